@@ -141,6 +141,7 @@ POSTGRES_OBJS = \
 	src/postgres/files.o \
 	src/postgres/foreign_conf.o \
 	src/postgres/history_file.o \
+	src/postgres/history_rules.o \
 	src/postgres/node_id.o \
 	src/postgres/own_conf.o \
 	src/postgres/postmaster_file.o \
@@ -281,6 +282,7 @@ STUB_OBJS = \
 	src/base/lease_page.o \
 	src/ha/rules.o \
 	src/node/commit_gate.o \
+	src/postgres/history_rules.o \
 	src/postgres/unused_history.o \
 	src/worker/apply.o \
 	src/worker/consumer_hold.o \
@@ -366,6 +368,7 @@ SIM_OBJS = \
 	src/sim/world.o
 SIM_SHIPPED_OBJS = $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) $(CONFIG_OBJS) \
 	src/postgres/divergence.o \
+	src/postgres/history_rules.o \
 	src/dcs/calls.o \
 	src/dcs/dcs.o \
 	src/dcs/expiry.o \

@@ -7,7 +7,6 @@
  */
 #include "postgres/postgres_dir.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -17,6 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "postgres/history_rules.h"
 #include "postgres/postgres_files.h"
 #include "postgres/unused_history.h"
 
@@ -25,10 +25,6 @@
 /* The reason in a file that history_file_place() made; tells it from a real one. */
 #define PLACED_REASON		"timeline id taken by another promotion (patroni)"
 
-/* More timelines than that between a checkpoint and the newest are no gap of ours. */
-#define BRIDGE_MAX			1000
-/* A server that is still on an older one than so many ago has to be cloned. */
-#define OLDER_MAX			100
 /* Before any position: the first WAL of a cluster comes later. */
 #define BRIDGE_LSN			1
 
@@ -201,10 +197,12 @@ history_file_place(const char *data_directory, uint32_t timeline, uint32_t paren
 
 /* Did history_file_place() make it?  Of a copy, too. */
 static bool
-is_placed(const char *path)
+is_placed(void *context, uint32_t timeline)
 {
-	size_t		length;
-	char	   *text = file_read(path, HISTORY_FILE_MAX, &length);
+	char		path[PATH_MAX];
+	size_t		length = 0;
+	char	   *text = history_path(*(const char **) context, timeline, path) ?
+		file_read(path, HISTORY_FILE_MAX, &length) : NULL;
 	char	   *last;
 	bool		is_ours;
 
@@ -218,48 +216,14 @@ is_placed(const char *path)
 	return is_ours;
 }
 
-/*
- * Take away what history_file_place() made, here or on the server it was
- * fetched from.  Called before following an upstream: the walreceiver does not
- * fetch a history file that is there.
- *
- * Those of timelines older than the newest with WAL or a real history file
- * here stay.  They hide nothing, as we come, or go, past them, but they are
- * links of a chain: a server that starts from a checkpoint of timeline 1 looks
- * for 00000002.history, then for 00000003.history, and ends at the first that
- * is not there.  With a minimum recovery point on timeline 3 it would not start
- * any more.
- */
+/* history_remove_placed() in this data directory. */
 void
 history_files_remove_placed(const char *data_directory)
 {
-	char		directory[PATH_MAX];
-	char		path[PATH_MAX];
-	DIR		   *dir;
-	struct dirent *entry;
-	uint32_t	from;
-	uint32_t	timeline;
+	HistoryFiles files = {.context = &data_directory, .before = history_file_before,
+		.remove = history_file_remove, .is_placed = is_placed};
 
-	if (!path_join(directory, sizeof(directory), data_directory, "pg_wal"))
-		return;
-	dir = opendir(directory);
-	if (dir == NULL)
-		return;
-	from = history_newest_segment(dir, 0);
-	while ((entry = readdir(dir)) != NULL)
-	{
-		timeline = history_timeline_of(directory, entry->d_name, path);
-		if (timeline > from && !is_placed(path))
-			from = timeline;
-	}
-	rewinddir(dir);
-	while ((entry = readdir(dir)) != NULL)
-	{
-		timeline = history_timeline_of(directory, entry->d_name, path);
-		if (timeline != 0 && timeline >= from && is_placed(path))
-			unlink(path);
-	}
-	closedir(dir);
+	history_remove_placed(&files, history_newest_segment(data_directory));
 }
 
 /*
@@ -283,56 +247,42 @@ own_line(const char *text, uint32_t timeline)
 	return NULL;
 }
 
-/*
- * Before a standby is started, after the above: have a history file of each
- * timeline up to the newest there is one of.
- *
- * Where one is missing between the timeline of the checkpoint, "from", and the
- * newest, the server would not look any further.  Where an older one is missing, as
- * after pg_basebackup, which fetches that of the newest only, no standby could
- * stream from this server, once it leads, that is on a timeline before it: a
- * walreceiver asks for all in between, and gives up at the first it does not get.
- *
- * What a timeline's own history says of an older one is put into the file of
- * that; an id in between was left out, because another promotion took it.
- */
+typedef struct Bridge
+{
+	const char *data_directory;		/* first, for history_file_before() */
+	Error	   *error;
+} Bridge;
+
+/* HistoryFiles.make */
+static bool
+make_link(void *context, uint32_t timeline, uint32_t newest, uint32_t parent)
+{
+	const Bridge *bridge = context;
+	char		path[PATH_MAX];
+	char	   *text = history_path(bridge->data_directory, newest, path) ?
+		file_read(path, HISTORY_FILE_MAX, NULL) : NULL;
+	const char *line = own_line(text, timeline);
+	bool		ok = true;
+
+	if (line == NULL)
+		ok = history_file_place(bridge->data_directory, timeline, parent, BRIDGE_LSN, bridge->error);
+	else if (line != text)
+		ok = write_file(bridge->data_directory, timeline, text, (size_t) (line - text), "", bridge->error);
+	free(text);
+	return ok;
+}
+
+/* history_bridge() in this data directory, whose checkpoint is on timeline "from". */
 bool
 history_files_bridge(const char *data_directory, uint32_t from, Error *error)
 {
+	Bridge		bridge = {data_directory, error};
+	HistoryFiles files = {.context = &bridge, .before = history_file_before, .make = make_link};
 	char		directory[PATH_MAX];
-	char		path[PATH_MAX];
-	char	   *text;
-	DIR		   *dir;
-	struct dirent *entry;
-	uint32_t	newest = 0;
-	bool		ok = true;
 
 	if (!path_join(directory, sizeof(directory), data_directory, "pg_wal"))
 		return error_set(error, "data directory name is too long");
-	dir = opendir(directory);
-	if (dir == NULL)
+	if (access(directory, R_OK) != 0)
 		return error_set(error, "could not open directory \"%s\": %s", directory, strerror(errno));
-	while ((entry = readdir(dir)) != NULL)
-	{
-		uint32_t	timeline = history_timeline_of(directory, entry->d_name, path);
-
-		if (timeline > newest)
-			newest = timeline;
-	}
-	closedir(dir);
-	if (from == 0 || (newest > from && newest - from > BRIDGE_MAX) ||
-		!history_path(data_directory, newest, path))
-		return true;
-	text = file_read(path, HISTORY_FILE_MAX, NULL);
-	for (uint32_t id = from > OLDER_MAX + 1 ? from - OLDER_MAX : 2; ok && id < newest; id++)
-	{
-		const char *line = text == NULL ? NULL : own_line(text, id);
-
-		if (line == NULL)
-			ok = history_file_place(data_directory, id, id > from ? from : 1, BRIDGE_LSN, error);
-		else if (line != text)
-			ok = write_file(data_directory, id, text, (size_t) (line - text), "", error);
-	}
-	free(text);
-	return ok;
+	return history_bridge(&files, from);
 }

@@ -7,11 +7,14 @@
  */
 #include "postgres/unused_history.h"
 
-#include <stdbool.h>
+#include <dirent.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "postgres/history_rules.h"
 
 static bool
 join(char path[PATH_MAX], const char *directory, const char *name)
@@ -32,63 +35,71 @@ timeline_of_name(const char *name)
 	return strspn(digits, "0123456789ABCDEF") == 8 ? (uint32_t) strtoul(digits, NULL, 16) : 0;
 }
 
-/* The newest timeline that there is a WAL segment of, "from" if that is newer. */
-uint32_t
-history_newest_segment(DIR *dir, uint32_t from)
+static bool
+is_segment(const char *name)
 {
+	return strlen(name) == 24 && strspn(name, "0123456789ABCDEF") == 24;
+}
+
+static bool
+is_history(const char *name)
+{
+	return strlen(name) == 16 && strcmp(name + 8, ".history") == 0;
+}
+
+/* The newest timeline before that one with such a file in pg_wal; 0: none. */
+static uint32_t
+newest_before(const char *data_directory, bool (*is_meant) (const char *name), uint32_t before)
+{
+	char		directory[PATH_MAX];
+	DIR		   *dir = join(directory, data_directory, "pg_wal") ? opendir(directory) : NULL;
 	struct dirent *entry;
+	uint32_t	newest = 0;
 
-	while ((entry = readdir(dir)) != NULL)
-		if (strlen(entry->d_name) == 24 &&
-			strspn(entry->d_name, "0123456789ABCDEF") == 24 &&
-			timeline_of_name(entry->d_name) > from)
-			from = timeline_of_name(entry->d_name);
-	rewinddir(dir);
-	return from;
-}
-
-/* The timeline of a history file, and its path; 0: it is none. */
-uint32_t
-history_timeline_of(const char *directory, const char *name, char path[PATH_MAX])
-{
-	if (strlen(name) != 16 || strcmp(name + 8, ".history") != 0 || !join(path, directory, name))
+	if (dir == NULL)
 		return 0;
-	return timeline_of_name(name);
+	while ((entry = readdir(dir)) != NULL)
+	{
+		uint32_t	timeline = is_meant(entry->d_name) ? timeline_of_name(entry->d_name) : 0;
+
+		if (timeline > newest && timeline < before)
+			newest = timeline;
+	}
+	closedir(dir);
+	return newest;
 }
 
-/*
- * Before a standby begins its recovery: take away the history files of
- * timelines above "from" of which no WAL is here.  Returns how many.
- *
- * The server goes to the newest timeline that it has a history file of, but
- * where it has no segment of that timeline it reads the older one's, also
- * beyond the place where the newer one left it.  A standby that had received
- * more than the new primary, fetched the new history, did not follow and
- * crashed would so replay WAL that is not in its history, and then stream as
- * if all were well.  Without the file it reads its own WAL to the end, fetches
- * the history again, and sees that it does not fit.
- */
+/* The newest timeline that there is a WAL segment of; 0: none. */
+uint32_t
+history_newest_segment(const char *data_directory)
+{
+	return newest_before(data_directory, is_segment, UINT32_MAX);
+}
+
+/* HistoryFiles.before */
+uint32_t
+history_file_before(void *context, uint32_t timeline)
+{
+	return newest_before(*(const char **) context, is_history, timeline);
+}
+
+/* HistoryFiles.remove */
+bool
+history_file_remove(void *context, uint32_t timeline)
+{
+	char		name[40];
+	char		path[PATH_MAX];
+
+	snprintf(name, sizeof(name), "pg_wal/%08X.history", timeline);
+	return join(path, *(const char **) context, name) && unlink(path) == 0;
+}
+
+/* history_remove_unused() there; "from" is the newest timeline that pg_control names. */
 int
 history_files_remove_unused(const char *data_directory, uint32_t from)
 {
-	char		directory[PATH_MAX];
-	DIR		   *dir;
-	struct dirent *entry;
-	int			n_removed = 0;
+	HistoryFiles files = {.context = &data_directory, .before = history_file_before, .remove = history_file_remove};
+	uint32_t	segment = history_newest_segment(data_directory);
 
-	if (!join(directory, data_directory, "pg_wal"))
-		return 0;
-	dir = opendir(directory);
-	if (dir == NULL)
-		return 0;
-	from = history_newest_segment(dir, from);
-	while ((entry = readdir(dir)) != NULL)
-	{
-		char		path[PATH_MAX];
-
-		if (history_timeline_of(directory, entry->d_name, path) > from && unlink(path) == 0)
-			n_removed++;
-	}
-	closedir(dir);
-	return n_removed;
+	return history_remove_unused(&files, segment > from ? segment : from);
 }

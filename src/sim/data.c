@@ -10,6 +10,7 @@
  */
 #include <string.h>
 
+#include "postgres/history_rules.h"
 #include "sim/postgres_model.h"
 
 #define FIRST_LSN	UINT64_C(0x2000000)
@@ -73,35 +74,6 @@ newest_with_wal(const SimData *data)
 	if (sim_timeline_of(data->end) > newest)
 		newest = sim_timeline_of(data->end);
 	return newest;
-}
-
-/* As before following somebody: history_files_remove_placed(). */
-void
-sim_history_remove_placed(SimData *data)
-{
-	uint32_t	from = newest_with_wal(data);
-	int			kept = 0;
-
-	for (int i = 0; i < data->n_history; i++)
-		if (!data->history[i].is_placed && data->history[i].timeline > from)
-			from = data->history[i].timeline;
-	for (int i = 0; i < data->n_history; i++)
-		if (!data->history[i].is_placed || data->history[i].timeline < from)
-			data->history[kept++] = data->history[i];
-	data->n_history = kept;
-}
-
-/* As before a standby is started: history_files_remove_unused(). */
-void
-sim_history_remove_unused(SimData *data)
-{
-	uint32_t	from = newest_with_wal(data);
-	int			kept = 0;
-
-	for (int i = 0; i < data->n_history; i++)
-		if (data->history[i].timeline <= from)
-			data->history[kept++] = data->history[i];
-	data->n_history = kept;
 }
 
 /* As PostgreSQL's findNewestTimeLine(): the unbroken run of files. */
@@ -177,29 +149,69 @@ sim_history_list(const SimData *data, uint32_t timeline, TimelineHistory *entrie
 	return count;
 }
 
-/* As after sim_history_remove_unused(): history_files_bridge(). */
+/* --- the files for postgres/history_rules.c --- */
+
+static uint32_t
+file_before(void *context, uint32_t timeline)
+{
+	const SimData *data = context;
+	uint32_t	newest = 0;
+
+	for (int i = 0; i < data->n_history; i++)
+		if (data->history[i].timeline > newest && data->history[i].timeline < timeline)
+			newest = data->history[i].timeline;
+	return newest;
+}
+
+static bool
+file_remove(void *context, uint32_t timeline)
+{
+	SimData    *data = context;
+	size_t		at = (size_t) (sim_history_find(data, timeline) - data->history);
+
+	data->history[at] = data->history[--data->n_history];
+	return true;
+}
+
+static bool
+file_is_placed(void *context, uint32_t timeline)
+{
+	return sim_history_find(context, timeline)->is_placed;
+}
+
+static bool
+file_make(void *context, uint32_t timeline, uint32_t newest, uint32_t parent)
+{
+	Lsn			lsn;
+
+	if (!sim_history_fork(context, newest, timeline, &lsn))
+		sim_history_add(context, timeline, parent, 0, true);
+	else if (find_parent(context, timeline, &parent, &lsn))
+		sim_history_add(context, timeline, parent, lsn, false);
+	return true;
+}
+
+#define FILES_OF(data)	(&(HistoryFiles) {data, file_before, file_remove, file_is_placed, file_make})
+
+/* Before somebody is followed. */
+void
+sim_history_remove_placed(SimData *data)
+{
+	history_remove_placed(FILES_OF(data), newest_with_wal(data));
+}
+
+/* Before a standby recovers. */
+void
+sim_history_remove_unused(SimData *data)
+{
+	(void) history_remove_unused(FILES_OF(data), newest_with_wal(data));
+}
+
+/* After that, if the supervisor starts it. */
 void
 sim_history_bridge(SimData *data)
 {
-	TimelineHistory entries[SIM_HISTORY_MAX];
-	uint32_t	newest = 0;
-	uint32_t	from = data->checkpoint_timeline;
-	int			n_entries;
-	int			at = 0;
-
-	for (int i = 0; i < data->n_history; i++)
-		if (data->history[i].timeline > newest)
-			newest = data->history[i].timeline;
-	n_entries = sim_history_list(data, newest, entries, SIM_HISTORY_MAX);
-	for (uint32_t id = 2; id < newest; id++)
-	{
-		while (at < n_entries && entries[at].timeline < id)
-			at++;
-		if (at == n_entries || entries[at].timeline != id)
-			sim_history_add(data, id, id > from ? from : 1, 0, true);
-		else if (at > 0)
-			sim_history_add(data, id, entries[at - 1].timeline, entries[at - 1].switch_lsn, false);
-	}
+	(void) history_bridge(FILES_OF(data), data->checkpoint_timeline);
 }
 
 /* initdb.  Only the first one makes the cluster that all others join. */
