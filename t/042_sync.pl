@@ -232,7 +232,7 @@ ok($writer->gets_nothing, 'strict: without a standby nothing is acknowledged');
 $leader->wait_for_sql("SELECT reason LIKE '%strict mode is on%' FROM patroni.synchronous");
 pass('and patroni.synchronous says why');
 
-# a receiver that is no member will do, as long as there is no member
+# a receiver that is no member will not do
 my $archive = "$cluster->{base}/archive";
 mkdir $archive;
 my $receiver = do
@@ -242,12 +242,13 @@ my $receiver = do
 		"host=$leader->{host} port=$leader->{port} user=replicator application_name=archive" ],
 		"$cluster->{base}/receivewal.out", keep_stderr => 1);
 };
-$writer->wait_for_more;
-$cluster->is_soon(sub { names($leader) }, '*', 'strict: pg_receivewal is a synchronous receiver');
-wait_for_sync([], 0);
+$leader->wait_for_sql("SELECT state = 'streaming' FROM pg_stat_replication WHERE application_name = 'archive'");
+ok($writer->gets_nothing, 'strict: pg_receivewal lets no commit go');
+$cluster->delete_key('sync');
+$cluster->is_soon(sub { names($leader) }, PatroniCluster::RESERVED_NAME, 'strict: where the key names nobody, commits wait for a name that nobody has');
+ok($writer->gets_nothing, 'nor has pg_receivewal');
 kill 'INT', $receiver;
 waitpid $receiver, 0;
-ok($writer->gets_nothing, 'and nothing is acknowledged when it has gone');
 edit_config({ synchronous_mode_strict => JSON::PP::false });
 $writer->wait_for_more;
 wait_for_sync([], 0);

@@ -19,6 +19,7 @@
 
 #define CLUSTER_NAME_MAX		128	/* member, scope; bytes with the final NUL */
 #define CLUSTER_HANG_MAX	176
+#define CLUSTER_RESERVED_NAME	"__patroni_strict_sync_replica_placeholder__"	/* of no member */
 #define CLUSTER_URL_MAX			512
 #define CLUSTER_SESSION_MAX		64	/* etcd lease, Consul session, ... */
 #define CLUSTER_VERSION_MAX		32

@@ -24,7 +24,6 @@
 #define TTL_MIN          2
 #define TTL_OF_PATRONI   20
 #define SECONDS_MAX      2147483
-#define PLACEHOLDER_NAME "__patroni_strict_sync_replica_placeholder__"
 
 /* Make settings empty. */
 void
@@ -528,7 +527,7 @@ merge_identity(Merge *merge, const json_t *document, bool with_name)
 	if (with_name)
 	{
 		ok = required_text(merge, document, "name", to->name, sizeof(to->name));
-		if (strchr(to->name, '/') != NULL || strcmp(to->name, PLACEHOLDER_NAME) == 0)
+		if (strchr(to->name, '/') != NULL || ascii_is_same(to->name, CLUSTER_RESERVED_NAME))
 			ok = report(&merge->reporter, true, "name", false, "\"%s\" cannot be the name of a member",
 			            to->name);
 	}

@@ -356,19 +356,14 @@ names_to_text(const HaNode *node, const SyncNames *names, char *text, size_t siz
  * server may take either for the member: such a member is not relied on.
  */
 static int
-find_candidates(const HaNode *node, SyncCandidate *candidates, int *n_other_receivers)
+find_candidates(const HaNode *node, SyncCandidate *candidates)
 {
 	const HaPostgres *postgres = &node->postgres;
 	const Member *senders[CLUSTER_MEMBERS_MAX];
 	int			n = 0;
 
-	*n_other_receivers = 0;
 	for (int i = 0; i < postgres->n_senders; i++)
-	{
 		senders[i] = sender_member(node, i);
-		if (senders[i] == NULL && postgres->senders[i].is_streaming && postgres->senders[i].flush_lsn != 0)
-			(*n_other_receivers)++;
-	}
 	for (int k = 0; k < node->view.n_members && n < CLUSTER_MEMBERS_MAX; k++)
 	{
 		const Member *member = &node->view.members[k];
@@ -442,7 +437,7 @@ make_plan(HaNode *node)
 	input.is_settling = sync->is_writing || sync->is_setting || !postgres->is_sync_settled ||
 		needs_touch(node);
 	input.names_lsn = input.is_settling ? 0 : postgres->sync_names_lsn;
-	input.n_candidates = find_candidates(node, candidates, &input.n_other_receivers);
+	input.n_candidates = find_candidates(node, candidates);
 	if (sync->promoted_ms != 0 && node->now_ms < settled_ms)
 	{
 		input.is_new_leader = true;

@@ -344,9 +344,9 @@ parse_list(SyncNames *names, const char *text, char end)
 		next_token(text, &token);
 	if (token.kind != '\0')
 		return false;
-	if (has_star)
+	if (has_star || (names->n_names == 1 && ascii_is_same(names->names[0], CLUSTER_RESERVED_NAME)))
 	{
-		names->kind = SYNC_NAMES_ALL;
+		names->kind = has_star ? SYNC_NAMES_ALL : SYNC_NAMES_RESERVED;
 		names->n_names = 0;
 	}
 	return true;
@@ -456,6 +456,8 @@ sync_names_write(const SyncNames *names, char *text, size_t size)
 	strcpy(text, head);
 	if (names->kind == SYNC_NAMES_ALL)
 		text[used++] = '*';
+	if (names->kind == SYNC_NAMES_RESERVED)
+		fits = append_name(text, size, &used, CLUSTER_RESERVED_NAME);
 	for (int i = 0; i < names->n_names && fits; i++)
 	{
 		if (i > 0 && used + 3 < size)
@@ -504,7 +506,7 @@ without_write(NameSet voters, const Wanted *names)
 	int			n_others = set_size(set_without(names->set, voters));
 	int			number = min_int(names->number, set_size(names->set));
 
-	if (names->kind == SYNC_NAMES_NONE || names->kind == SYNC_NAMES_ALL)
+	if (names->kind != SYNC_NAMES_PRIORITY && names->kind != SYNC_NAMES_QUORUM)
 		return n_voters;
 	return n_voters - max_int(0, number - n_others);
 }
@@ -646,9 +648,9 @@ set_names(Plan *plan, const Wanted *wanted, const char *rule)
 	if (wanted->kind == SYNC_NAMES_NONE)
 		decide(plan, SYNC_STEP_SET_NAMES, rule,
 			   "no standby can be synchronous: commits shall wait for nobody");
-	else if (wanted->kind == SYNC_NAMES_ALL)
+	else if (wanted->kind == SYNC_NAMES_RESERVED)
 		decide(plan, SYNC_STEP_SET_NAMES, rule, "no member can be synchronous and strict mode is on: "
-			   "commits shall wait for any receiver");
+			   "commits shall wait for one");
 	else
 		decide(plan, SYNC_STEP_SET_NAMES, rule, "commits shall wait for %d of %s", wanted->number,
 			   set_text(plan, wanted->set, text));
@@ -813,7 +815,7 @@ wanted_names(const Plan *plan)
 	{
 		if (plan->input->is_strict)
 		{
-			wanted.kind = SYNC_NAMES_ALL;
+			wanted.kind = SYNC_NAMES_RESERVED;
 			wanted.number = 1;
 		}
 	}
@@ -914,11 +916,10 @@ follow_names(Plan *plan, const Wanted *wanted)
 	goal.quorum = is_quorum ? set_size(plan->chosen) - wanted->number : 0;
 	if (same_voters && plan->key.quorum == goal.quorum)
 	{
-		plan->step->holds_commits = wanted->kind == SYNC_NAMES_ALL;
-		if (wanted->kind == SYNC_NAMES_ALL)
-			decide(plan, SYNC_STEP_NONE, "strict", plan->input->n_other_receivers > 0 ?
-				   "no member can be synchronous: commits wait for a receiver that is no member" :
-				   "no member can be synchronous and strict mode is on: commits wait for any receiver");
+		plan->step->holds_commits = wanted->kind == SYNC_NAMES_RESERVED;
+		if (wanted->kind == SYNC_NAMES_RESERVED)
+			decide(plan, SYNC_STEP_NONE, "strict",
+				   "no member can be synchronous and strict mode is on: commits wait for one");
 		else
 			decide(plan, SYNC_STEP_NONE, "done", "%s", set_size(plan->chosen) > 0 ?
 				   "the names and the key are as they should be" :
@@ -963,7 +964,7 @@ plan_before_writes(Plan *plan)
 
 	if (plan->input->is_strict)
 	{
-		wanted.kind = SYNC_NAMES_ALL;
+		wanted.kind = SYNC_NAMES_RESERVED;
 		wanted.number = 1;
 	}
 	if (plan->leader == plan->own && !plan->is_full && !plan->input->is_stale)
@@ -1055,8 +1056,7 @@ plan_on(Plan *plan)
 		set_size(set_common(plan->now.set, plan->streaming)) == 0)
 		decide(plan, SYNC_STEP_WAIT, "let-reconnect",
 			   "waiting for standbys to connect to the new primary");
-	else if (is_empty && input->is_strict && input->n_other_receivers == 0 &&
-			 set_size(plan->key.voters) > 0)
+	else if (is_empty && input->is_strict && set_size(plan->key.voters) > 0)
 	{
 		plan->step->holds_commits = true;
 		decide(plan, SYNC_STEP_WAIT, "strict",

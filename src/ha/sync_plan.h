@@ -30,6 +30,7 @@ typedef enum SyncNamesKind
 	SYNC_NAMES_PRIORITY,			/* a / n (a, b) / FIRST n (a, b) */
 	SYNC_NAMES_QUORUM,				/* ANY n (a, b) */
 	SYNC_NAMES_ALL,					/* "*": any receiver, member or not */
+	SYNC_NAMES_RESERVED,			/* CLUSTER_RESERVED_NAME: commits wait until the names change */
 } SyncNamesKind;
 
 /* What synchronous_standby_names says. */
@@ -37,7 +38,7 @@ typedef struct SyncNames
 {
 	SyncNamesKind kind;
 	int			number;				/* how many must confirm; 0 for NONE */
-	int			n_names;			/* 0 for NONE and ALL */
+	int			n_names;			/* 0 but for PRIORITY and QUORUM */
 	char		names[CLUSTER_MEMBERS_MAX][CLUSTER_NAME_MAX];
 } SyncNames;
 
@@ -79,7 +80,6 @@ typedef struct SyncPlanInput
 	const SyncNames *operator_names;	/* to go back to when off; NULL = none */
 	const SyncCandidate *candidates;
 	int			n_candidates;		/* at most CLUSTER_MEMBERS_MAX are looked at */
-	int			n_other_receivers;	/* streaming, not members: pg_receivewal, barman */
 } SyncPlanInput;
 
 typedef enum SyncStepKind
@@ -98,7 +98,7 @@ typedef struct SyncStep
 	char		because[HA_REASON_MAX];
 	bool		is_safe;			/* commits may be acknowledged and this node promoted
 									 * now, before this step */
-	bool		holds_commits;		/* strict mode: they wait until a receiver comes */
+	bool		holds_commits;		/* strict mode: they wait until a member comes */
 	bool		is_settling;		/* WAIT: for the last change to take effect */
 	bool		awaits_wal;			/* WAIT: for a standby to confirm some */
 	int			quorum;				/* WRITE_KEY */

@@ -275,6 +275,7 @@ write_names(const SimSyncNames *names, char *text, size_t size)
 
 	memset(&full, 0, sizeof(full));
 	full.kind = names->mode == SIM_ASYNC ? SYNC_NAMES_NONE : names->any ? SYNC_NAMES_ALL :
+		names->nodes == 0 ? SYNC_NAMES_RESERVED :
 		names->mode == SIM_SYNC_QUORUM ? SYNC_NAMES_QUORUM : SYNC_NAMES_PRIORITY;
 	full.number = names->mode == SIM_ASYNC ? 0 : names->number;
 	for (int k = 0; k < SIM_NODES_MAX; k++)

@@ -38,6 +38,7 @@ use Test::More;
 use Time::HiRes qw(usleep clock_gettime);
 
 use constant CLOCK_BOOTTIME => 7;
+use constant RESERVED_NAME => '__patroni_strict_sync_replica_placeholder__';
 
 # Time that a busy machine may take for nothing, with every process put aside now and then.  A bound of a test is there to
 # find what waits for a deadline or for ever, so it has this on top; how fast things are is for "make bench".
@@ -703,7 +704,7 @@ sub wait_until_synchronous
 		@named = split /,/, $key->{sync_standby} // '';
 		return unless @named == $n && ($key->{quorum} // 0) == $n - $count;
 		return [ map { $self->node($_) } @named ]
-		  if $names eq (!$n ? $config->{synchronous_mode_strict} ? '*' : ''
+		  if $names eq (!$n ? $config->{synchronous_mode_strict} ? RESERVED_NAME : ''
 			: $mode eq 'quorum' ? "ANY $count (" . join(',', @named) . ')'
 			: $n == 1 ? $named[0] : "$n (" . join(',', @named) . ')');
 		return;

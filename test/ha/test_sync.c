@@ -59,18 +59,12 @@ strict_mode_waits_for_anybody(void **state)
 	/* commits wait, the key stays: node2 has all that was acknowledged */
 	assert_null(last_key(HA_PUT_KEY, "sync"));
 	assert_int_equal(count(HA_SET_SYNC_NAMES), 0);
-	/* pg_receivewal comes: commits may wait for that */
+	/* pg_receivewal comes: it could not lead with what it has */
 	be_connected("receiver", SYNC_WALSENDER_ASYNC, END_OF_WAL);
-	sync_is_written(HA_PUT_KEY);
-	assert_string_equal(last(HA_SET_SYNC_NAMES)->text, "*");
-	/* it goes: that clients wait is said as long as they do */
-	memset(postgres.senders, 0, sizeof(postgres.senders));
-	postgres.n_senders = 0;
-	snprintf(postgres.sync_names, sizeof(postgres.sync_names), "*");
-	names_are_in_force();
+	assert_null(last_key(HA_PUT_KEY, "sync"));
+	assert_int_equal(count(HA_SET_SYNC_NAMES), 0);
 	ha_sync_report(node, &report);
 	assert_string_equal(report.rule, "strict");
-	assert_non_null(strstr(report.because, "commits wait for any receiver"));
 }
 
 static void

@@ -60,7 +60,6 @@ typedef struct Around
 	SyncPlanMode mode;
 	int			count;
 	bool		is_strict;
-	int			receivers;
 } Around;
 
 /* What the planner said, kept because it is asked the same for many states. */
@@ -99,9 +98,9 @@ static uint64_t
 encode(const Model *m)
 {
 	return (uint64_t) m->names | (uint64_t) m->voters << 7 | (uint64_t) m->holders << 14 |
-		(uint64_t) m->confirmed << 21 | (uint64_t) m->kind << 28 | (uint64_t) m->number << 30 |
+		(uint64_t) m->confirmed << 21 | (uint64_t) (m->kind & 3) << 28 | (uint64_t) m->number << 30 |
 		(uint64_t) m->quorum << 33 | (uint64_t) m->leader << 36 | (uint64_t) m->exists << 39 |
-		(uint64_t) m->is_writable << 40 | UINT64_C(1) << 41;
+		(uint64_t) m->is_writable << 40 | UINT64_C(1) << 41 | (uint64_t) (m->kind >> 2) << 59;
 }
 
 static Model
@@ -109,7 +108,7 @@ decode(uint64_t v)
 {
 	return (Model) {
 		.names = v & 127, .voters = v >> 7 & 127, .holders = v >> 14 & 127,
-		.confirmed = v >> 21 & 127, .kind = v >> 28 & 3, .number = v >> 30 & 7,
+		.confirmed = v >> 21 & 127, .kind = (v >> 28 & 3) | (v >> 59 & 1) << 2, .number = v >> 30 & 7,
 		.quorum = v >> 33 & 7, .leader = v >> 36 & 7, .exists = v >> 39 & 1,
 		.is_writable = v >> 40 & 1,
 	};
@@ -204,7 +203,6 @@ plan_with(const Model *m, const Around *around, bool trust_all, SyncStep *step)
 		.mode = around->mode, .is_strict = around->is_strict, .node_count = around->count,
 		.own_name = node_names[n_standbys], .own_lsn = 2000, .is_writable = m->is_writable,
 		.sync = &sync, .names = &names, .names_lsn = 1000, .candidates = candidates,
-		.n_other_receivers = around->receivers,
 	};
 
 	set_sync(m, &sync, text);
@@ -393,24 +391,21 @@ for_each_around(const Model *m, void (*function) (const Model *, const Around *)
 					continue;
 				function(m, &around);
 				/* strict mode differs only when nobody can be synchronous */
-				for (int i = 0; i < 2 && set == 0; i++)
+				if (set == 0)
 				{
 					around.is_strict = true;
-					around.receivers = i;
 					function(m, &around);
 				}
 				for (unsigned nosync = set; nosync != 0 && n_standbys <= 3;
 					 nosync = (nosync - 1) & set)
 				{
 					around.nosync = (uint8_t) nosync;
-					for (int i = 0; i < 3; i++)
+					for (int i = 0; i < 2; i++)
 					{
 						around.is_strict = i > 0;
-						around.receivers = i == 2;
 						function(m, &around);
 					}
 					around.is_strict = false;
-					around.receivers = 0;
 				}
 			}
 	}
@@ -432,7 +427,7 @@ question(const Model *m, const Around *around)
 	shown.confirmed &= around->streaming;
 	return encode(&shown) | (uint64_t) around->streaming << 42 | (uint64_t) around->nosync << 48 |
 		(uint64_t) around->mode << 54 | (uint64_t) around->count << 56 |
-		(uint64_t) around->is_strict << 58 | (uint64_t) around->receivers << 59;
+		(uint64_t) around->is_strict << 58;
 }
 
 /* Ask the planner, once for each question: it is a function. */
@@ -642,8 +637,8 @@ expect_goal(const Model *m, const Around *around)
 	if (n_able == 0 && around->is_strict)
 	{
 		assert_int_not_equal(m->kind, SYNC_NAMES_NONE);
-		if (around->receivers > 0)
-			assert_int_equal(m->kind, SYNC_NAMES_ALL);
+		if (m->voters == 0)
+			assert_int_equal(m->kind, SYNC_NAMES_RESERVED);
 		return;
 	}
 	assert_int_equal(m->voters, m->names);
@@ -954,6 +949,7 @@ test_names_text(void **state)
 	check_names("ANY 1 (\"n-1\", b)", SYNC_NAMES_QUORUM, 1, 2, "ANY 1 (\"n-1\",b)");
 	check_names("any 1 (b)", SYNC_NAMES_QUORUM, 1, 1, "ANY 1 (b)");
 	check_names("*", SYNC_NAMES_ALL, 1, 0, "*");
+	check_names("ANY 1 (" CLUSTER_RESERVED_NAME ")", SYNC_NAMES_RESERVED, 1, 0, CLUSTER_RESERVED_NAME);
 	check_names("2 (a, *)", SYNC_NAMES_ALL, 2, 0, "2 (*)");
 	check_names("a,A", SYNC_NAMES_PRIORITY, 1, 1, "a");
 	check_names("\"any\",firstnode,\"*\"", SYNC_NAMES_PRIORITY, 1, 3, "1 (\"any\",firstnode,\"*\")");
@@ -1102,12 +1098,8 @@ test_strict(void **state)
 	input.is_strict = true;
 	expect_rule(&input, SYNC_STEP_WAIT, "strict");
 	assert_true(story_step.is_safe);
-	input.n_other_receivers = 1;
-	expect_key(&input, "", 0);
 	story_sync.sync_standby = NULL;
-	expect_names(&input, "*");
-	input.n_other_receivers = 0;
-	expect_names(&input, "*");
+	expect_names(&input, CLUSTER_RESERVED_NAME);
 	input.is_strict = false;
 	expect_names(&input, "");
 }
@@ -1203,7 +1195,7 @@ test_new_leader(void **state)
 	input.is_writable = false;
 	expect_key(&input, "", 0);
 	input.is_strict = true;
-	expect_names(&input, "*");
+	expect_names(&input, CLUSTER_RESERVED_NAME);
 	/* off: the key goes first */
 	input = tell(SYNC_PLAN_OFF, "node-4", "node-1", 0, "");
 	expect_rule(&input, SYNC_STEP_DELETE_KEY, "switched-off");
