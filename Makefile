@@ -90,6 +90,7 @@ HA_OBJS = \
 	src/ha/hang.o \
 	src/ha/lease.o \
 	src/ha/origin.o \
+	src/ha/prepare.o \
 	src/ha/publish.o \
 	src/ha/race.o \
 	src/ha/failsafe.o \
@@ -127,6 +128,7 @@ CONFIG_OBJS = \
 	src/config/settings.o \
 	src/config/store_settings.o \
 	src/config/values.o \
+	src/config/watchdog_settings.o \
 	src/config/yaml.o \
 	src/config/yaml_text.o
 
@@ -244,7 +246,8 @@ SUPERVISOR_OBJS = \
 	src/supervisor/task_source.o \
 	src/supervisor/task_tool.o \
 	src/supervisor/task_wal_end.o \
-	src/supervisor/task_work.o
+	src/supervisor/task_work.o \
+	src/supervisor/watchdog.o
 
 SUPERVISOR_MAIN = src/supervisor/main.o
 

@@ -65,6 +65,9 @@ sub outage
 	$cluster->is_soon(sub { $leader->rest('/primary')->{status} }, 200, "$what: the leader is the primary for load balancers");
 	$cluster->is_soon(sub { $leader->sql("SELECT count(*) FROM patroni.explain() WHERE reason LIKE 'all members agree%'") }, 1,
 		"$what: patroni.explain() says so");
+	my $lsn = $leader->sql('SELECT pg_current_wal_flush_lsn()');
+	$cluster->is_soon(sub { ($cluster->standbys_of($leader))[0]->sql("SELECT min(restart_lsn) >= '$lsn' FROM pg_replication_slots") }, 't',
+		"$what: the slots of a standby move on");
 	$writer->wait_for_acks(20, after_us => $begin_us + $outage * 1e6, timeout => $outage + 90);
 	$end->();
 	$cluster->wait_for("$what: the leader has its key again",

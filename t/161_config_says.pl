@@ -10,7 +10,6 @@ my $cluster = PatroniCluster->new('says', members => 1, dcs => { ttl => 20 }, co
 	my ($node, $config) = @_;
 
 	$config->{log}{loggers} = { urllib3 => 'ERROR' };
-	$config->{watchdog} = { mode => 'required' };
 });
 my ($node) = $cluster->nodes;
 my $no_effect = 'has no effect in this release';
@@ -37,7 +36,6 @@ $cluster->start;
 # --- keys without effect ---
 
 is(count(qr/WARNING:  .*: log\.loggers: "loggers" \Q$no_effect\E/), 1, 'a key without effect is one line at the start');
-is(count(qr/WARNING:  .*: watchdog\.mode: .*no watchdog resets this machine/), 1, 'so is a watchdog that is required');
 is(count($no_effect, reload(qr/no local configuration item changed/)), 0, 'a reload does not repeat it');
 $node->{config}{thread_pool_size} = 6;
 $node->write_config;

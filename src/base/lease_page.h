@@ -219,6 +219,14 @@ typedef struct LeasePage
 	 * (synchronous_commit = off); 0 = none.
 	 */
 	_Atomic uint64_t told_unflushed_lsn;
+
+	/*
+	 * The watchdog runs, which it goes on with when a supervisor is killed; it is
+	 * required and cannot be used.  The supervisor writes, the next one and the
+	 * worker read.  0 also in a page of an earlier release.
+	 */
+	_Atomic uint32_t watchdog_runs;
+	_Atomic uint32_t watchdog_failed;
 } LeasePage;
 
 /* Is a deadline over?  The only test that backends make. */

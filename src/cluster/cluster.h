@@ -98,6 +98,7 @@ typedef struct Member
 	bool		has_pending_restart;
 	char		hang[CLUSTER_HANG_MAX];			/* ours: it hangs, and what was measured; "" = it does not */
 	bool		gives_way;						/* ours: it could not be promoted, and lets others go first */
+	char		unready[64];					/* ours: why, unless for timeline ids; "" = not said */
 	bool		is_cut_off;						/* ours: a primary whose commits wait, and nobody answers it */
 	bool		misses_leader;					/* ours: others answer this standby, and such a leader does not */
 	MemberTags	tags;

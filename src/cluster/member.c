@@ -151,6 +151,7 @@ read_fields(Member *member, json_t *object)
 	member->has_pending_restart = cluster_json_truth(json_object_get(object, "pending_restart"));
 	cluster_json_get_text(object, "hang", member->hang, sizeof(member->hang));
 	member->gives_way = cluster_json_truth(json_object_get(object, "gives_way"));
+	cluster_json_get_text(object, "unready", member->unready, sizeof(member->unready));
 	member->is_cut_off = cluster_json_truth(json_object_get(object, "cut_off"));
 	member->misses_leader = cluster_json_truth(json_object_get(object, "misses_leader"));
 	read_tags(&member->tags, tags);
@@ -233,6 +234,7 @@ member_to_text(const Member *member)
 	PUT(member->is_paused, "pause", json_true());
 	PUT(member->hang[0] != '\0', "hang", cluster_json_text(member->hang));
 	PUT(member->gives_way, "gives_way", json_true());
+	PUT(member->unready[0] != '\0', "unready", cluster_json_text(member->unready));
 	PUT(member->is_cut_off, "cut_off", json_true());
 	PUT(member->misses_leader, "misses_leader", json_true());
 	PUT(member->node_id[0] != '\0', "node_id", cluster_json_text(member->node_id));

@@ -139,6 +139,9 @@ extern void idle_warn(const char *section, const char *name, const json_t *map, 
 					  const Reporter *reporter);
 extern void idle_warn_method(const json_t *method, const char *path, const Reporter *reporter);
 
+/* --- watchdog_settings.c --- */
+extern bool merge_watchdog(Merge *merge, const json_t *document);
+
 /* --- pgbouncer.c --- */
 extern bool pgbouncer_settings(Settings *settings, const json_t *document,
 							   const Reporter *reporter);

@@ -4,7 +4,7 @@
  *      What to say of a key that is read and does nothing in this release.
  *
  * The rows of schema.c say which keys these are (KEY_IDLE).  Nothing is said
- * where the value asks for what happens anyway: "watchdog: {mode: off}".
+ * where the value asks for what happens anyway: "pg_ctl: pg_ctl".
  *-------------------------------------------------------------------------
  */
 #include "config/config_internal.h"
@@ -29,15 +29,10 @@ static const Idle idles[] = {
 	{ "log", "max_queue_size", NULL, "lines that nobody reads are counted, not kept" },
 	{ "log", "deduplicate_heartbeat_logs", NULL, "only changes are logged" },
 	{ "log", NULL, NULL, NULL },
-	{ "watchdog", "mode", "off|disable|disabled",
-	  "no watchdog resets this machine when it hangs; a primary whose lease is over refuses "
-	  "writes" },
-	{ "watchdog", NULL, NULL, "no watchdog is used" },
 	{ "postgresql", "use_unix_socket_repl", NULL, NULL },
 	{ "postgresql.bin_name", "pg_ctl", "pg_ctl", "the program is not used" },
 	{ "postgresql.bin_name", "pg_controldata", "pg_controldata", "the program is not used" },
 	{ "postgresql.bin_name", "pg_isready", "pg_isready", "the program is not used" },
-	{ "dcs", "primary_race_backoff", NULL, "a free lease is taken at once" },
 };
 
 static bool
@@ -75,10 +70,6 @@ idle_warn(const char *section, const char *name, const json_t *map, const char *
 			(idles[i].name == NULL || strcmp(idles[i].name, name) == 0))
 			idle = &idles[i];
 	if (is_usual(idle != NULL ? idle->usual : NULL, json_object_get(map, name)))
-		return;
-	/* nobody misses the device of a watchdog that is off */
-	if (strcmp(section, "watchdog") == 0 && json_object_get(map, "mode") != NULL &&
-		is_usual("off|disable|disabled", json_object_get(map, "mode")))
 		return;
 	report(reporter, false, path, true, "\"%.100s\" has no effect in this release%s%s", name,
 		   idle != NULL && idle->instead != NULL ? ": " : "",

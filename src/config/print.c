@@ -61,6 +61,7 @@ put_dynamic(json_t *document, const Settings *settings)
 		{ "max_timelines_history", settings->max_timelines_history },
 		{ "primary_start_timeout", settings->primary_start_timeout_ms / 1000 },
 		{ "primary_stop_timeout", settings->primary_stop_timeout_ms / 1000 },
+		{ "primary_race_backoff", settings->primary_race_backoff_ms / 1000 },
 		{ "member_slots_ttl", settings->member_slots_ttl_ms / 1000 },
 		{ "synchronous_node_count", settings->synchronous_node_count },
 		{ "health.connect_timeout", settings->health_connect_timeout_ms / 1000 },

@@ -117,10 +117,10 @@ static const Key keys[] = {
 	{ "ctl.authentication", "username", KEY_TEXT, 0, 0, NULL },
 	{ "ctl.authentication", "password", KEY_TEXT, 0, 0, NULL },
 
-	{ "watchdog", "mode", KEY_ANY | KEY_IDLE, 0, 0, NULL },
-	{ "watchdog", "device", KEY_TEXT | KEY_IDLE, 0, 0, NULL },
-	{ "watchdog", "safety_margin", KEY_INT | KEY_IDLE, -1, NO_LIMIT, NULL },
-	{ "watchdog", "driver", KEY_TEXT | KEY_IDLE, 0, 0, NULL },
+	{ "watchdog", "mode", KEY_ANY, 0, 0, NULL },
+	{ "watchdog", "device", KEY_TEXT, 0, 0, NULL },
+	{ "watchdog", "safety_margin", KEY_INT, -1, NO_LIMIT, NULL },
+	{ "watchdog", "driver", KEY_TEXT, 0, 0, NULL },
 
 	{ "tags", "nofailover", KEY_BOOL, 0, 0, NULL },
 	{ "tags", "failover_priority", KEY_INT, -NO_LIMIT, NO_LIMIT, NULL },
@@ -241,7 +241,7 @@ static const Key keys[] = {
 	{ "dcs", "master_start_timeout", KEY_INT, 0, NO_LIMIT, NULL },
 	{ "dcs", "primary_stop_timeout", KEY_INT, 0, NO_LIMIT, NULL },
 	{ "dcs", "master_stop_timeout", KEY_INT, 0, NO_LIMIT, NULL },
-	{ "dcs", "primary_race_backoff", KEY_INT | KEY_IDLE, 0, NO_LIMIT, NULL },
+	{ "dcs", "primary_race_backoff", KEY_INT, 0, NO_LIMIT, NULL },
 	{ "dcs", "synchronous_mode", KEY_SYNC_MODE, 0, 0, NULL },
 	{ "dcs", "synchronous_mode_strict", KEY_BOOL, 0, 0, NULL },
 	{ "dcs", "synchronous_node_count", KEY_INT, 1, NO_LIMIT, NULL },

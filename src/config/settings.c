@@ -499,6 +499,8 @@ merge_dynamic(Merge *merge, const json_t *document)
 	to->primary_stop_timeout_ms =
 	    1000 *
 	    dynamic_int(merge, "primary_stop_timeout", "master_stop_timeout", NULL, 0, 0, SECONDS_MAX);
+	to->primary_race_backoff_ms =
+	    1000 * dynamic_int(merge, "primary_race_backoff", NULL, NULL, 0, 0, SECONDS_MAX);
 	to->member_slots_ttl_ms =
 	    1000 * dynamic_int(merge, "member_slots_ttl", NULL, "s", 1800, 0, SECONDS_MAX);
 	to->health_connect_timeout_ms = health_timeout_ms(merge, "health.connect_timeout", 15);
@@ -867,9 +869,6 @@ check_not_applied(const Merge *merge, const json_t *document)
 		if (value_is_true(document_get(document, not_applied[i])))
 			report(&merge->reporter, false, not_applied[i], true,
 			       "settings for one role are not applied by this release");
-	if (value_is_true(document_get(document, "postgresql.pre_promote")))
-		report(&merge->reporter, false, "postgresql.pre_promote", true,
-		       "the command is not run by this release");
 	if (value_is_true(document_get(document, "standby_cluster.host")) ||
 	    value_is_true(document_get(document, "standby_cluster.port")) ||
 	    value_is_true(document_get(document, "standby_cluster.restore_command")))
@@ -938,6 +937,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	ok = merge_restapi(&merge, document) && ok;
 	ok = merge_postgresql(&merge, document) && ok;
 	ok = merge_tags(&merge, document) && ok;
+	ok = merge_watchdog(&merge, document) && ok;
 	ok = pgbouncer_settings(&next, document, &merge.reporter) && ok;
 	ok = check_not_applied(&merge, document) && ok;
 	json_decref((json_t *) merge.dynamic);

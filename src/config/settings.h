@@ -104,6 +104,21 @@ typedef struct PgBouncer
 	char		password[256];		/* "" = none */
 } PgBouncer;
 
+typedef enum WatchdogMode
+{
+	WATCHDOG_OFF,
+	WATCHDOG_AUTOMATIC,
+	WATCHDOG_REQUIRED,
+} WatchdogMode;
+
+typedef struct WatchdogSettings
+{
+	WatchdogMode mode;
+	char		device[SETTINGS_PATH_MAX];
+	int			timeout_s;
+	bool		is_stand_in;		/* driver: testing */
+} WatchdogSettings;
+
 typedef struct Address
 {
 	char		host[256];			/* "" or "*" = all */
@@ -131,6 +146,7 @@ typedef struct Settings
 	bool		check_timeline;
 	int64_t		primary_start_timeout_ms;
 	int64_t		primary_stop_timeout_ms;
+	int64_t		primary_race_backoff_ms;
 	int			max_timelines_history;
 	SyncMode	synchronous_mode;
 	bool		synchronous_mode_strict;
@@ -187,6 +203,8 @@ typedef struct Settings
 	char		pre_promote[SETTINGS_PATH_MAX];
 	char		before_stop[SETTINGS_PATH_MAX];
 	bool		may_bootstrap;		/* there is a bootstrap section */
+
+	WatchdogSettings watchdog;
 
 	/* pgbouncer */
 	PgBouncer  *pgbouncers;			/* owned */

@@ -23,6 +23,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 #define HA_IS_TAGGED		"is tagged nofailover"
 #define HA_HANGS			"hangs"
 #define HA_GIVES_WAY		"could not mark timeline ids as taken in its data directory, and gives way to others for a ttl"
+#define HA_IS_UNREADY		"cannot get ready to be a primary"
 #define HA_HAS_PROMISED		"has promised not to lead"
 #define HA_IS_OUTDATED		"is on an older timeline than the cluster"
 #define HA_LAGS				"lags more than maximum_lag_on_failover"
@@ -70,6 +71,10 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(GOAL_REPAIR,		"it has to be found out why this standby does not stream") \
 	X(GOAL_SHUTDOWN,	"the supervisor was told to stop") \
 	X(GOAL_REFUSE,		"this member refuses to take part") \
+	X(GOAL_PREPARE,		"the promotion of this member is being prepared") \
+	X(UNPREPARED,		"something has to be done before a promotion") \
+	X(UNREADY,			"this member " HA_IS_UNREADY) \
+	X(BACKS_OFF,		"WAL still arrives and primary_race_backoff is not over") \
 	X(HANDED_OVER,		"a candidate has all of this member's WAL") \
 	X(TAKER_UNPROMOTED,	"the member that leadership was handed over to is not a primary yet") \
 	X(LEADER_UNPROMOTED,	"the new leader is not a primary yet") \
@@ -132,6 +137,7 @@ enum
 	X(ASK_PEERS,		"ask the other members") \
 	X(CLAIM_TIMELINE,	"record the id of the next timeline") \
 	X(MARK_TIMELINES,	"mark timeline ids as taken") \
+	X(PREPARE,			"prepare the promotion") \
 	X(PROMOTE,			"promote the server") \
 	X(LEAD,				"lead") \
 	X(FOLLOW,			"follow the leader") \
@@ -186,6 +192,7 @@ typedef enum HaSays
 	HA_SAYS_REFUSAL,			/* and who did not agree that it goes on without the store */
 	HA_SAYS_PROMISE,			/* to whom it has promised not to lead */
 	HA_SAYS_SYNC,				/* what the sync key says */
+	HA_SAYS_UNREADY,			/* and what is in the way */
 } HaSays;
 
 typedef struct HaRule

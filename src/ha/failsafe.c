@@ -177,12 +177,12 @@ may_ask(const HaNode *node)
 }
 
 static char *
-request_text(const HaNode *node, const char *member)
+request_text(HaNode *node, const char *member)
 {
 	const HaSettings *settings = &node->settings;
-	json_t	   *body = json_pack("{s:s, s:s, s:s, s:{}, s:s, s:I}", "name", settings->name,
+	json_t	   *body = json_pack("{s:s, s:s, s:s, s:o, s:s, s:I}", "name", settings->name,
 								 "conn_url", settings->conn_url, "api_url", settings->api_url,
-								 "slots", "member", member,
+								 "slots", ha_slots_positions(node), "member", member,
 								 "ttl_ms", (json_int_t) node->failsafe.ttl_ms);
 	char	   *text = body == NULL ? NULL : json_dumps(body, JSON_COMPACT);
 
@@ -636,6 +636,7 @@ ha_failsafe_asked(HaNode *node, const HaCommand *command)
 		action->ok = true;
 		action->lsn = ha_own_position(node);
 		ha_set_text(node, action, strdup("Accepted"));
+		ha_slots_told(node, command->slots);
 	}
 }
 

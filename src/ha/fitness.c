@@ -82,11 +82,23 @@ add_hang(const HaCandidate *candidate, char *text, size_t size)
 	snprintf(text, size, "%s", hang_of(candidate));
 }
 
+static bool
+is_unready(const HaCandidate *candidate)
+{
+	return candidate->key != NULL && candidate->key->unready[0] != '\0';
+}
+
+static void
+add_unready(const HaCandidate *candidate, char *text, size_t size)
+{
+	snprintf(text, size, "%s", candidate->key->unready);
+}
+
 /* Waiting for it would be for ever: it tries again after a ttl. */
 static bool
 gives_way(const HaCandidate *candidate)
 {
-	return candidate->key != NULL && candidate->key->gives_way;
+	return candidate->key != NULL && candidate->key->gives_way && !is_unready(candidate);
 }
 
 static bool
@@ -175,6 +187,7 @@ static const struct
 	[HA_UNFIT_DOWN] = { is_down, "is not running", add_state },
 	[HA_UNFIT_UNASKABLE] = { is_unaskable, "publishes no api_url, so nobody can ask it", NULL },
 	[HA_UNFIT_HANGS] = { hangs, HA_HANGS, add_hang },
+	[HA_UNFIT_UNREADY] = { is_unready, HA_IS_UNREADY, add_unready },
 	[HA_UNFIT_GIVES_WAY] = { gives_way, HA_GIVES_WAY, NULL },
 	[HA_UNFIT_BOUND] = { is_bound, "cannot reach the store, or " HA_HAS_PROMISED, NULL },
 	[HA_UNFIT_ASYNCHRONOUS] = { is_asynchronous,

@@ -24,6 +24,7 @@ typedef enum HaUnfit
 	HA_UNFIT_DOWN,
 	HA_UNFIT_UNASKABLE,
 	HA_UNFIT_HANGS,
+	HA_UNFIT_UNREADY,
 	HA_UNFIT_GIVES_WAY,
 	HA_UNFIT_BOUND,
 	HA_UNFIT_ASYNCHRONOUS,
@@ -40,12 +41,14 @@ typedef enum HaUnfit
 /* Of a member that was not asked: what its key says by itself. */
 #define HA_WHY_BY_KEY \
 	(HA_WHY(HA_UNFIT_TAGGED) | HA_WHY(HA_UNFIT_DOWN) | HA_WHY(HA_UNFIT_UNASKABLE) | \
-	 HA_WHY(HA_UNFIT_HANGS) | HA_WHY(HA_UNFIT_GIVES_WAY) | HA_WHY(HA_UNFIT_ASYNCHRONOUS))
+	 HA_WHY(HA_UNFIT_HANGS) | HA_WHY(HA_UNFIT_UNREADY) | HA_WHY(HA_UNFIT_GIVES_WAY) | \
+	 HA_WHY(HA_UNFIT_ASYNCHRONOUS))
 
 /* Of one that was asked: why it would leave a free lease alone, whatever its WAL is. */
 #define HA_WHY_IDLE \
 	(HA_WHY(HA_UNFIT_SILENT) | HA_WHY(HA_UNFIT_TAGGED) | HA_WHY(HA_UNFIT_WATCHDOG) | \
-	 HA_WHY(HA_UNFIT_HANGS) | HA_WHY(HA_UNFIT_GIVES_WAY) | HA_WHY(HA_UNFIT_BOUND))
+	 HA_WHY(HA_UNFIT_HANGS) | HA_WHY(HA_UNFIT_UNREADY) | HA_WHY(HA_UNFIT_GIVES_WAY) | \
+	 HA_WHY(HA_UNFIT_BOUND))
 
 /* Likewise: why it could not take over from a primary that runs. */
 #define HA_WHY_NO_SUCCESSOR \

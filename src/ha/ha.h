@@ -94,6 +94,9 @@ typedef struct HaSettings
 	bool		remove_data_directory_on_rewind_failure;
 	bool		remove_data_directory_on_diverged_timelines;
 	bool		may_bootstrap;		/* the file has a bootstrap section */
+	bool		has_pre_promote;
+	bool		needs_watchdog;		/* mode: required */
+	int64_t		primary_race_backoff_ms;
 	MemberTags	tags;
 	char		tags_json[1024];	/* effective tags; "" = none */
 	char		initial_config[16384];	/* text for a missing "config" key */
@@ -197,6 +200,7 @@ typedef struct HaPostgres
 	bool		has_pending_restart;
 	char		pending_restart_reason[HA_TEXT_MAX];	/* JSON or "" */
 	char		hang[HA_HANG_MAX];	/* it hangs: what was measured; "" = it does not, as far as known */
+	bool		has_bad_watchdog;	/* it is required and cannot be used */
 
 	/*
 	 * synchronous_standby_names.  Changes of ours are numbered; a change is in
@@ -271,6 +275,7 @@ typedef enum HaTask
 	HA_TASK_WAL_END,			/* find the end of the WAL on disk of a crashed primary */
 	HA_TASK_REMOVE_DATA,		/* only what the operator allowed to be removed */
 	HA_TASK_MOVE_DATA_ASIDE,	/* failed bootstrap: to <dir>.failed */
+	HA_TASK_PREPARE,			/* what comes before a promotion: watchdog, pre_promote */
 } HaTask;
 
 typedef enum HaStopMode
@@ -333,6 +338,7 @@ typedef struct HaCommand
 	bool		from_leader;
 	bool		wait;				/* answer when it is over, not when accepted */
 	int64_t		timeout_ms;			/* for wait; 0 = 60 s */
+	char		slots[2048];		/* FAILSAFE: where the leader's stand, a JSON object; "" = not told */
 } HaCommand;
 
 /* --- inputs --- */

@@ -93,6 +93,7 @@ typedef enum HaGoal
 	HA_GOAL_REPAIR,				/* find out why a standby does not stream; rewind if needed */
 	HA_GOAL_SHUTDOWN,			/* stop, release, end */
 	HA_GOAL_REFUSE,				/* end, leaving the server alone */
+	HA_GOAL_PREPARE,			/* do what comes before a promotion */
 	HA_GOAL_COUNT,
 } HaGoal;
 
@@ -366,6 +367,9 @@ struct HaNode
 
 	HaRace		race;
 
+	bool		is_prepared;	/* for a promotion under this lease: prepare.c */
+	int64_t		unready_until_ms;	/* that has failed */
+	int64_t		wal_came_ms;	/* when this standby last got more of it */
 	bool		is_promoting;
 	int64_t		promote_ms;
 	uint32_t	claimed_timeline;
@@ -542,6 +546,13 @@ extern const char *ha_failsafe_promised_to(const HaNode *node);
 extern json_t *ha_failsafe_save(const HaNode *node);
 extern void ha_failsafe_load(HaNode *node, const json_t *saved, int64_t now_ms);
 
+/* prepare.c */
+extern const char *ha_unready(const HaNode *node);
+extern bool ha_may_prepare(const HaNode *node);
+extern void ha_prepare_look(HaNode *node);
+extern void ha_prepare_ended(HaNode *node, HaTaskOutcome outcome);
+extern HaFacts ha_prepare_facts(HaNode *node);
+
 /* hang.c */
 extern void ha_hang_look(HaNode *node);
 extern HaFacts ha_hang_facts(HaNode *node);
@@ -598,6 +609,8 @@ extern HaActionKind ha_put_kind(uint64_t version);
 extern void ha_slots_settings(HaNode *node);
 extern void ha_keep_slots(HaNode *node);
 extern bool ha_slots_status(HaNode *node, ClusterStatus *status);
+extern json_t *ha_slots_positions(HaNode *node);
+extern void ha_slots_told(HaNode *node, const char *positions);
 extern void ha_slots_free(HaNode *node);
 
 /* command.c */

@@ -37,7 +37,8 @@ ha_describe_self(HaNode *node, Member *member)
 	if (postgres->has_pending_restart && postgres->pending_restart_reason[0])
 		member->pending_restart_reason_json = (char *) postgres->pending_restart_reason;
 	ha_name_copy(member->hang, sizeof(member->hang), node->has_postgres ? postgres->hang : "");
-	member->gives_way = node->has_postgres && ha_cannot_mark(node);
+	ha_name_copy(member->unready, sizeof(member->unready), ha_unready(node));
+	member->gives_way = member->unready[0] != '\0' || (node->has_postgres && ha_cannot_mark(node));
 	member->is_cut_off = ha_is_cut_off(node);
 	member->misses_leader = ha_misses_leader(node);
 	if (node->restart_text[0] != '\0')
@@ -83,6 +84,7 @@ compare_members(const Member *then, const Member *now)
 		then->is_cut_off != now->is_cut_off || then->misses_leader != now->misses_leader ||
 		!json_text_equal(then->scheduled_restart_json ? then->scheduled_restart_json : "{}",
 						 now->scheduled_restart_json ? now->scheduled_restart_json : "{}") ||
+		strcmp(then->unready, now->unready) != 0 ||
 		strcmp(then->conn_url, now->conn_url) != 0 ||
 		strcmp(then->api_url, now->api_url) != 0 ||
 		strcmp(then->agent_version, now->agent_version) != 0 ||

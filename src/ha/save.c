@@ -32,6 +32,8 @@ static const Field plain_fields[] = {
 	FIELD(HaNode, goal_from_leader),
 	FIELD(HaNode, successor),
 	FIELD(HaNode, handover_lsn),
+	FIELD(HaNode, is_prepared),
+	FIELD(HaNode, unready_until_ms),
 	FIELD(HaNode, is_promoting),
 	FIELD(HaNode, promote_ms),
 	FIELD(HaNode, is_bootstrapping),
@@ -181,7 +183,7 @@ ha_node_load(HaNode *node, const char *saved_text, int64_t now_ms)
 	node->task_retry_ms = 0;
 	node->task_failures = 0;
 	node->failed_task = HA_TASK_NONE;
-	node->is_promoting = false;
+	node->is_promoting = node->is_prepared = false;
 	node->claimed_timeline = 0;
 	node->checkpoint_asked_ms = 0;
 	node->goal_from_leader = false;

@@ -471,12 +471,12 @@ put_position(ClusterStatus *status, const char *name, Lsn lsn)
 	status->slots[status->n_slots++].lsn = lsn;
 }
 
-/* The slots of members that are there or were lately, as a JSON list; NULL: none. */
+/* The slots of members that are there or were lately, as a JSON list. */
 static char *
 retained_to_text(HaNode *node, bool *ok)
 {
 	const HaSlots *slots = &node->slots;
-	ClusterSlot names[HA_SEEN_SLOTS_MAX];
+	ClusterSlot names[HA_SEEN_SLOTS_MAX + 1];
 	int			n = 0;
 	json_t	   *list;
 	char	   *text;
@@ -489,8 +489,8 @@ retained_to_text(HaNode *node, bool *ok)
 			node->now_ms < entry->seen_ms + node->settings.member_slots_ttl_ms)
 			ha_name_copy(names[n++].name, sizeof(names[0].name), entry->slot);
 	}
-	if (n == 0)
-		return NULL;
+	/* the others keep one for this member, too, when it is gone */
+	member_slot_name(node->settings.name, names[n++].name);
 	qsort(names, (size_t) n, sizeof(names[0]), compare_slots);
 	list = json_pack("[]");
 	for (int i = 0; i < n; i++)
@@ -645,4 +645,38 @@ ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
 		report_one(row, slot, is_primary);
 	}
 	return n;
+}
+
+/* --- without the store --- */
+
+/* Where the leader's slots stand, by name, for POST /failsafe.  A new reference; NULL: no memory. */
+json_t *
+ha_slots_positions(HaNode *node)
+{
+	ClusterStatus status = {.optime = node->postgres.flush_lsn};
+	json_t	   *positions = json_pack("{}");
+
+	if (ha_slots_status(node, &status))
+		for (int i = 0; i < status.n_slots; i++)
+			json_object_set_new(positions, status.slots[i].name, json_integer((json_int_t) status.slots[i].lsn));
+	free(status.slots);
+	free(status.retain_slots_json);
+	return positions;
+}
+
+/* The same as text, from the leader: it counts until the store tells more. */
+void
+ha_slots_told(HaNode *node, const char *positions)
+{
+	ClusterStatus *status = &node->view.status;
+	json_t	   *told = json_loads(positions, 0, NULL);
+
+	for (int i = 0; i < status->n_slots; i++)
+	{
+		json_int_t	lsn = json_integer_value(json_object_get(told, status->slots[i].name));
+
+		if (lsn > 0 && (Lsn) lsn > status->slots[i].lsn)
+			status->slots[i].lsn = (Lsn) lsn;
+	}
+	json_decref(told);
 }

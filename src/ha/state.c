@@ -425,6 +425,7 @@ task_facts(HaNode *node)
 		[HA_GOAL_REPAIR] = HA_FACT(GOAL_REPAIR),
 		[HA_GOAL_SHUTDOWN] = HA_FACT(GOAL_SHUTDOWN),
 		[HA_GOAL_REFUSE] = HA_FACT(GOAL_REFUSE),
+		[HA_GOAL_PREPARE] = HA_FACT(GOAL_PREPARE),
 	};
 	const HaSettings *settings = &node->settings;
 	bool		is_start = node->task == HA_TASK_START_PRIMARY || node->task == HA_TASK_START_STANDBY;
@@ -510,6 +511,25 @@ missed_writes(HaNode *node)
 	return false;
 }
 
+/*
+ * Does the last leader seem to live, and only to miss the store?  It has a
+ * loop_wait for each sign of that: patroni/ha.py, process_unhealthy_cluster().
+ */
+static bool
+backs_off(HaNode *node)
+{
+	int64_t		since_ms = node->leaderless_since_ms;
+	int64_t		until_ms = (node->wal_came_ms > since_ms ? node->wal_came_ms : since_ms) +
+		node->settings.loop_wait_ms;
+
+	if (since_ms == 0 || !node->postgres.is_streaming)
+		return false;
+	if (until_ms > since_ms + node->settings.primary_race_backoff_ms)
+		until_ms = since_ms + node->settings.primary_race_backoff_ms;
+	ha_wake(node, until_ms);
+	return node->now_ms < until_ms;
+}
+
 static HaFacts
 race_facts(HaNode *node)
 {
@@ -532,6 +552,8 @@ race_facts(HaNode *node)
 		purpose = RACE_HANDOVER;
 	if (ha_unfit(&candidate, HA_WHY(HA_UNFIT_TAGGED)) != HA_FIT)
 		facts |= HA_FACT(NO_FAILOVER);
+	if (backs_off(node))
+		facts |= HA_FACT(BACKS_OFF);
 	if (request->exists)
 	{
 		facts |= HA_FACT(REQUEST);
@@ -598,5 +620,5 @@ ha_gather_facts(HaNode *node)
 {
 	return store_facts(node) | server_facts(node) | task_facts(node) | race_facts(node) |
 		ha_sync_facts(node) | ha_failsafe_facts(node) | ha_hang_facts(node) |
-		ha_cut_off_facts(node);
+		ha_cut_off_facts(node) | ha_prepare_facts(node);
 }

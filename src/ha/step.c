@@ -155,6 +155,8 @@ take_postgres(HaNode *node, const HaPostgres *postgres)
 	bool		was_primary = ha_is_primary(node);
 	bool		is_first = !node->has_postgres;
 
+	if (postgres->received_lsn > node->postgres.received_lsn)
+		node->wal_came_ms = node->now_ms;
 	ha_postgres_copy(&node->postgres, postgres);
 	node->has_postgres = true;
 	ha_origin_seen(node);
@@ -732,6 +734,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	ha_keep_lease(node);
 	ha_hang_look(node);
 	ha_cut_off_look(node);
+	ha_prepare_look(node);
 
 	if (node->goal == HA_GOAL_DEMOTE && node->task == HA_TASK_NONE && ha_is_primary(node) &&
 		!ha_lease_is_over(node) && !node->store_silent)

@@ -26,6 +26,7 @@ static const char *const task_names[] = {
 	[HA_TASK_WAL_END] = "search for the end of WAL",
 	[HA_TASK_REMOVE_DATA] = "removal of the data directory",
 	[HA_TASK_MOVE_DATA_ASIDE] = "move of the data directory",
+	[HA_TASK_PREPARE] = "preparation of the promotion",
 };
 
 /* The task's name in messages. */
@@ -166,7 +167,8 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 	{
 		node->task_retry_ms = node->now_ms + pause_ms;
 		ha_name_copy(node->task_error, sizeof(node->task_error), message ? message : "no reason given");
-		if ((task == HA_TASK_POST_BOOTSTRAP || task == HA_TASK_INITDB) && outcome == HA_TASK_IMPOSSIBLE)
+		if (task == HA_TASK_PREPARE ||
+			((task == HA_TASK_POST_BOOTSTRAP || task == HA_TASK_INITDB) && outcome == HA_TASK_IMPOSSIBLE))
 			ha_log(node, 2, "task-failed", "%s failed: %s", ha_task_name(task), node->task_error);
 		else
 			ha_log(node, ha_is_unclear_again(node, task) ? 0 : 2, "task-failed",
@@ -417,5 +419,7 @@ ha_task_ended(HaNode *node, const HaInput *input)
 			note_unclear(node, NULL);
 		task_failed(node, input->task.task, input->task.outcome, input->task.message);
 	}
+	if (input->task.task == HA_TASK_PREPARE)
+		ha_prepare_ended(node, input->task.outcome);
 	node->is_task_cancelled = false;
 }

@@ -27,6 +27,7 @@ static const char *const goal_names[HA_GOAL_COUNT] = {
 	[HA_GOAL_REPAIR] = "repair",
 	[HA_GOAL_SHUTDOWN] = "shutdown",
 	[HA_GOAL_REFUSE] = "refuse",
+	[HA_GOAL_PREPARE] = "prepare",
 };
 
 /* The goal's name in messages and in the saved state; "" = none. */
@@ -83,6 +84,8 @@ supervise_task(HaNode *node, const HaRule *rule)
 		!node->has_lease && node->view.has_leader &&
 		!cluster_is_leader(&node->view, node->settings.name))
 		why = "another member became leader";
+	else if (node->task == HA_TASK_PREPARE && !ha_may_prepare(node))
+		why = "this member is not to be promoted any more";
 	else if (node->goal == HA_GOAL_SHUTDOWN && node->task != HA_TASK_STOP &&
 			 node->task != HA_TASK_REMOVE_DATA)
 		why = "the supervisor was told to stop";
@@ -271,6 +274,16 @@ repair(HaNode *node, const HaRule *rule)
 }
 
 static void
+prepare(HaNode *node, const HaRule *rule)
+{
+	if (!ha_may_prepare(node))
+		return;
+	ha_set_goal(node, HA_GOAL_PREPARE, rule->name, rule->because);
+	if (node->home == HA_HOME_SUPERVISOR)
+		ha_start_task(node, HA_TASK_PREPARE, NULL, HA_STOP_FAST, rule->name, rule->because);
+}
+
+static void
 rewind_from(HaNode *node, const Member *leader, const HaRule *rule)
 {
 	const char *other = NULL;
@@ -304,7 +317,8 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 {
 	const Member *leader = ha_leader_member(node);
 	/* what was measured belongs to the reason */
-	const char *because = rule->says == HA_SAYS_HANG ? node->decision.because : rule->because;
+	const char *because = rule->says == HA_SAYS_HANG || rule->says == HA_SAYS_UNREADY ?
+		node->decision.because : rule->because;
 
 	switch (rule->then)
 	{
@@ -332,6 +346,9 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			break;
 		case HA_DO_MARK_TIMELINES:
 			ha_mark_timelines(node, rule);
+			break;
+		case HA_DO_PREPARE:
+			prepare(node, rule);
 			break;
 		case HA_DO_PROMOTE:
 			ha_promote(node, rule);

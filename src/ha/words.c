@@ -79,6 +79,9 @@ ha_say_decision(const HaNode *node, const HaRule *rule, char because[HA_REASON_M
 						 " while \"%.100s\" goes on without the store",
 						 ha_failsafe_promised_to(node));
 			break;
+		case HA_SAYS_UNREADY:
+			snprintf(because, HA_REASON_MAX, "%s: %s", rule->because, ha_unready(node));
+			break;
 		case HA_SAYS_SYNC:
 			ha_sync_say_denied(node, because);
 			break;

@@ -84,6 +84,9 @@ settings_to_ha(Host *host)
 	ha->remove_data_directory_on_diverged_timelines =
 		settings->remove_data_directory_on_diverged_timelines;
 	ha->may_bootstrap = settings->may_bootstrap;
+	ha->has_pre_promote = settings->pre_promote[0] != '\0';
+	ha->needs_watchdog = settings->watchdog.mode == WATCHDOG_REQUIRED;
+	ha->primary_race_backoff_ms = settings->primary_race_backoff_ms;
 	ha->tags = settings->tags;
 	/* A JSON text that is cut is no JSON: rather none than half of one. */
 	if (settings->tags_json != NULL && strlen(settings->tags_json) < sizeof(ha->tags_json))

@@ -60,6 +60,7 @@ static const Field fields[] = {
 	FIELD(HaPostgres, has_pending_restart),
 	FIELD(HaPostgres, pending_restart_reason),
 	FIELD(HaPostgres, hang),
+	FIELD(HaPostgres, has_bad_watchdog),
 	FIELD(HaPostgres, has_sync),
 	FIELD(HaPostgres, is_sync_settled),
 	FIELD(HaPostgres, is_sync_overridden),

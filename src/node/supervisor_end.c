@@ -54,6 +54,7 @@ supervisor_end_look(SupervisorEnd *end, HaPostgres *postgres)
 		combine_views(postgres, &outside, &end->seen,
 					  end->is_connected && baton_worker_sees(page, clock_now_ms()));
 	}
+	postgres->has_bad_watchdog = atomic_load(&page->watchdog_failed) != 0;
 	end->ops->add_hang(end->context, postgres);
 }
 
@@ -265,10 +266,10 @@ supervisor_end_ask_consent(SupervisorEnd *end, uint64_t id, const json_t *body)
 	command.id = id;
 	if (host_is_driving(end->host))
 		return host_command(end->host, &command);
-	return supervisor_end_send(end, json_pack("{s:s, s:I, s:s, s:s, s:I}", "type", "failsafe", "id",
-											  (json_int_t) id, "name", command.leader, "member",
-											  command.member, "ttl_ms",
-											  (json_int_t) command.timeout_ms));
+	return supervisor_end_send(
+		end, json_pack("{s:s, s:I, s:s, s:s, s:I, s:O?}", "type", "failsafe", "id", (json_int_t) id,
+					   "name", command.leader, "member", command.member, "ttl_ms",
+					   (json_int_t) command.timeout_ms, "slots", json_object_get(body, "slots")));
 }
 
 /* What to do about the store's key of our name. */

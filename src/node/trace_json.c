@@ -151,6 +151,9 @@ static const Field settings_fields[] = {
 	FIELD(HaSettings, remove_data_directory_on_rewind_failure),
 	FIELD(HaSettings, remove_data_directory_on_diverged_timelines),
 	FIELD(HaSettings, may_bootstrap),
+	FIELD(HaSettings, has_pre_promote),
+	FIELD(HaSettings, needs_watchdog),
+	FIELD(HaSettings, primary_race_backoff_ms),
 	FIELD(HaSettings, tags.nofailover),
 	FIELD(HaSettings, tags.noloadbalance),
 	FIELD(HaSettings, tags.clonefrom),
@@ -198,6 +201,7 @@ static const Field command_fields[] = {
 	FIELD(HaCommand, postgres_version),
 	FIELD(HaCommand, force),
 	FIELD(HaCommand, from_leader),
+	FIELD(HaCommand, slots),
 	FIELD(HaCommand, wait),
 	FIELD(HaCommand, timeout_ms),
 };

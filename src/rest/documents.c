@@ -242,6 +242,8 @@ status_document(const RestFacts *facts)
 		add_scheduled_restart(json, facts);
 		add_settings_fields(json, status->settings);
 	}
+	if (status->page != NULL && atomic_load(&status->page->watchdog_failed) != 0)
+		set(json, "watchdog_failed", json_true());
 	if (!facts->can_lead)
 		set(json, "can_lead", json_false());
 	if (status->hang != NULL && status->hang[0] != '\0')

@@ -318,6 +318,12 @@ sim_task_server_changed(int node)
 }
 
 static void
+end_prepare(int node)
+{
+	finish(node, sim.node[node].task.must_fail ? HA_TASK_FAILED : HA_TASK_OK, NULL);
+}
+
+static void
 end_post_bootstrap(int node)
 {
 	SimNode    *self = &sim.node[node];
@@ -652,6 +658,7 @@ static const struct
 	[HA_TASK_WAL_END] = {end_wal_end, 3, 200},
 	[HA_TASK_REMOVE_DATA] = {end_files, 10, 300},
 	[HA_TASK_MOVE_DATA_ASIDE] = {end_files, 10, 300},
+	[HA_TASK_PREPARE] = {end_prepare, 2, 300},
 };
 
 /* HA_START_TASK.  The end comes through sim_task_done(). */

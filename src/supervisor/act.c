@@ -153,6 +153,33 @@ act_write_files(Supervisor *supervisor, Error *error)
 	return ok;
 }
 
+/*
+ * Have the watchdog run while this member leads with a server that is up, and
+ * while that is a primary; not in a pause.  False: it is required and of no use.
+ */
+bool
+act_keep_watchdog(Supervisor *supervisor)
+{
+	const Settings *settings = host_settings(supervisor->host);
+	const ClusterView *view = host_view(supervisor->host);
+	LeasePage *page = supervisor->page;
+	Watchdog *watchdog = &supervisor->watchdog;
+	bool leads = host_is_driving(supervisor->host) ? ha_has_lease(host_node(supervisor->host)) :
+		view != NULL && cluster_is_leader(view, settings->name);
+	bool is_wanted = !settings->is_paused &&
+		(atomic_load(&page->is_primary) != 0 || (leads && postmaster_pid(supervisor->postmaster) != 0));
+	bool has_failed;
+
+	/* one that a killed supervisor has left running has to be opened to be stopped */
+	if (!watchdog->is_open && atomic_load(&page->watchdog_runs) != 0)
+		is_wanted = true;
+	watchdog_keep(watchdog, settings, is_wanted, clock_now_ms());
+	has_failed = settings->watchdog.mode == WATCHDOG_REQUIRED && watchdog_has_failed(watchdog);
+	atomic_store(&page->watchdog_runs, watchdog->is_open);
+	atomic_store(&page->watchdog_failed, has_failed);
+	return !has_failed || settings->is_paused;
+}
+
 /* Start the task that an action asks for. */
 void
 act_start_task(Supervisor *supervisor, const HaAction *action)
@@ -177,7 +204,9 @@ act_start_task(Supervisor *supervisor, const HaAction *action)
 		request.start_lsn =
 			atomic_load_explicit(&supervisor->page->flush_lsn, memory_order_acquire);
 	log_write(LOG_LEVEL_DEBUG, ha_task_name(action->task), action->because, NULL);
-	if (task_start(supervisor->tasks, &request, host_settings(supervisor->host), &error))
+	if (action->task == HA_TASK_PREPARE && !act_keep_watchdog(supervisor))
+		error = supervisor->watchdog.problem;
+	else if (task_start(supervisor->tasks, &request, host_settings(supervisor->host), &error))
 		return;
 	log_error(LOG_LEVEL_WARNING, &error);
 	host_task_done(supervisor->host, action->task, action->task_id, HA_TASK_FAILED,

@@ -377,6 +377,8 @@ arm_check(Supervisor *supervisor, bool is_over)
 	int64_t every_ms =
 		supervisor_end_check_interval_ms(&supervisor->end, is_calm(supervisor));
 
+	if (every_ms > watchdog_interval_ms(&supervisor->watchdog))
+		every_ms = watchdog_interval_ms(&supervisor->watchdog);
 	if (!is_over && every_ms >= supervisor->check_every_ms)
 		return;
 	supervisor->check_every_ms = every_ms;
@@ -489,6 +491,7 @@ turn(Supervisor *supervisor)
 	if (supervisor->is_over)
 		return;
 	supervisor_end_turn(&supervisor->end, supervisor->stop != STOP_NOT);
+	(void) act_keep_watchdog(supervisor);
 	files_turn(supervisor);
 	bouncers_turn(supervisor->bouncers);
 	takeovers_look(&supervisor->takeovers, host_view(supervisor->host), clock_now_ms(),
@@ -684,6 +687,9 @@ close_parts(Supervisor *supervisor)
 		supervisor->signals[1],	   supervisor->signals[2], supervisor->signals[3],
 	};
 
+	if (supervisor->watchdog.is_open)
+		atomic_store(&supervisor->page->watchdog_runs, 0);
+	watchdog_close(&supervisor->watchdog);
 	if (supervisor->host != NULL)
 		supervisor_end_disconnected(&supervisor->end);
 	calls_close(supervisor->calls);

@@ -32,6 +32,7 @@
 #include "supervisor/process.h"
 #include "supervisor/supervisor.h"
 #include "supervisor/task.h"
+#include "supervisor/watchdog.h"
 
 #define LINKS_MAX		 4	 /* connections at a time; one is the worker */
 #define OBSERVE_IDLE_MS	 250
@@ -80,6 +81,7 @@ typedef struct Supervisor
 	CallbackRunner *callbacks;
 	bool is_restarting; /* the server was stopped to be started again */
 	Probes *probes;
+	Watchdog watchdog;
 	Bouncers *bouncers;
 	Rest *rest;
 
@@ -128,6 +130,7 @@ extern const char *observe_hang(const Supervisor *supervisor);
 /* act.c */
 extern void act_start_task(Supervisor *supervisor, const HaAction *action);
 extern void act_carry_out(void *context, const HaAction *action);
+extern bool act_keep_watchdog(Supervisor *supervisor);
 extern Lsn act_wal_end(void *context);
 extern void act_task_done(void *context, const TaskResult *result);
 extern bool act_write_files(Supervisor *supervisor, Error *error) MUST_CHECK;

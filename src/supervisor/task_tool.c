@@ -25,6 +25,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "cluster/ascii.h"
 #include "supervisor/process.h"
 
@@ -196,6 +197,15 @@ io_bytes(pid_t pid)
 	return sum;
 }
 
+/* Its status stays to be fetched. */
+static bool
+has_ended(pid_t pid)
+{
+	siginfo_t info = { 0 };
+
+	return waitid(P_PID, (id_t) pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid != 0;
+}
+
 static void
 take_output(TaskWork *work, char *line, int level)
 {
@@ -266,6 +276,8 @@ tool_run_with(TaskWork *work, const char *pgpass, const char *pgoptions, bool as
 	unsigned long long last_io = 0;
 	int status;
 	bool told = false;
+	bool is_late = false;
+	int64_t began_ms = clock_now_ms();
 	time_t touched = 0;
 	char text[100];
 	const char *name;
@@ -315,7 +327,16 @@ tool_run_with(TaskWork *work, const char *pgpass, const char *pgoptions, bool as
 			kill(tool_pid, SIGTERM);
 			told = true;
 		}
-		if (io != last_io)
+		/* what a script has left running may keep the pipe open */
+		if (work->limit_ms != 0 && ready == 0 && has_ended(tool_pid))
+			break;
+		is_late = work->limit_ms != 0 && clock_now_ms() - began_ms > work->limit_ms;
+		if (is_late)
+		{
+			kill(tool_pid, SIGKILL);
+			break;
+		}
+		if (io != last_io || work->limit_ms != 0)
 			task_report("H");
 		last_io = io;
 		if (ready > 0)
@@ -356,10 +377,26 @@ tool_run_with(TaskWork *work, const char *pgpass, const char *pgoptions, bool as
 	if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
 		return true;
 	process_status_text(status, text, sizeof(text));
+	if (is_late)
+		snprintf(text, sizeof(text), "was killed after %d s (pg_ctl_timeout)",
+				 (int) (work->limit_ms / 1000));
 	name = strrchr(work->words[0], '/') != NULL ? strrchr(work->words[0], '/') + 1 : work->words[0];
 	if (work->last_error[0] != '\0')
 		return error_set(error, "%s %s: %s", name, text, work->last_error);
 	return error_set(error, "%s %s", name, text);
+}
+
+/* A program of the operator's that others wait for: it has pg_ctl_timeout. */
+bool
+tool_run_in_time(TaskWork *work, Error *error)
+{
+	bool ok;
+
+	work->limit_ms =
+		work->settings->pg_ctl_timeout_ms > 0 ? work->settings->pg_ctl_timeout_ms : 60000;
+	ok = tool_run_with(work, NULL, NULL, false, 1, error);
+	work->limit_ms = 0;
+	return ok;
 }
 
 #define TOOL_OPTIONS "-c statement_timeout=0"

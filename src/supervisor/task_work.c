@@ -145,16 +145,35 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 	task_leave(work, errno == ENOENT ? HA_TASK_IMPOSSIBLE : HA_TASK_FAILED, error.message);
 }
 
+/* True also if there is none. */
+static bool
+run_script(TaskWork *work, const char *name, const char *command, Error *error)
+{
+	error_clear(error);
+	tool_no_words(work);
+	return command[0] == '\0' ||
+		   (command_words(command, work->words, &work->n_words, error) &&
+			(work->n_words == 0 || tool_run_in_time(work, error))) ||
+		   error_wrap(error, "%s script failed", name);
+}
+
 static void
 work_before_stop(TaskWork *work)
 {
 	Error error;
 
-	error_clear(&error);
-	tool_no_words(work);
-	if (!command_words(work->settings->before_stop, work->words, &work->n_words, &error) ||
-		work->n_words == 0 || !tool_run_with(work, NULL, NULL, false, 1, &error))
-		task_report("L2 before_stop script failed: %s", error.message);
+	if (!run_script(work, "before_stop", work->settings->before_stop, &error))
+		task_report("L2 %s", error.message);
+	task_leave(work, HA_TASK_OK, NULL);
+}
+
+static void
+work_prepare(TaskWork *work)
+{
+	Error error;
+
+	if (!run_script(work, "pre_promote", work->settings->pre_promote, &error))
+		task_leave(work, HA_TASK_FAILED, error.message);
 	task_leave(work, HA_TASK_OK, NULL);
 }
 
@@ -254,6 +273,9 @@ task_work(const TaskRequest *request, const Settings *settings, char *const *pos
 			break;
 		case HA_TASK_MOVE_DATA_ASIDE:
 			move_data_aside(&work);
+			break;
+		case HA_TASK_PREPARE:
+			work_prepare(&work);
 			break;
 		case HA_TASK_NONE:
 			break;

@@ -34,6 +34,7 @@ typedef struct TaskWork
 	bool keeps_locale;			   /* initdb: that of the system for the databases */
 	bool is_filling;			   /* the data directory: task_place.c */
 	int major;					   /* version of the server to copy; 0 = unknown */
+	int64_t limit_ms; /* a program is killed after so long; 0 = when it does not get on */
 	HaDivergence divergence;
 	Lsn lsn;
 } TaskWork;
@@ -78,6 +79,7 @@ extern void tool_no_words(TaskWork *work);
 extern bool tool_word(TaskWork *work, const char *format, ...) PRINTF_LIKE(2, 3);
 extern int tool_secret_file(const char *text);
 extern bool tool_run(TaskWork *work, Error *error) MUST_CHECK;
+extern bool tool_run_in_time(TaskWork *work, Error *error) MUST_CHECK;
 extern bool tool_run_as(TaskWork *work, const Credentials *user, Error *error) MUST_CHECK;
 extern bool tool_run_with(TaskWork *work, const char *pgpass, const char *pgoptions, bool as_tool,
 						  int level, Error *error) MUST_CHECK;

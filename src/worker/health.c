@@ -70,6 +70,7 @@ health_look(Worker *worker, int64_t now_ms, HaPostgres *postgres)
 	facts.supervisor_ms = health_supervisor_read(worker->page, now_ms, settings->ttl_ms);
 	health_watch_look(&worker->health, &facts);
 	worker->end.misses_supervisor = health_watch_misses_supervisor(&worker->health);
+	postgres->has_bad_watchdog = atomic_load(&worker->page->watchdog_failed) != 0;
 	memset(postgres->hang, 0, sizeof(postgres->hang));
 	strlcpy(postgres->hang, health_watch_verdict(&worker->health), sizeof(postgres->hang));
 }

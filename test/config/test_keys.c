@@ -96,8 +96,7 @@ test_every_key_is_read_or_warned_of(void **state)
 	for (size_t row = 0; schema_row(row, &section, &name, &is_idle); row++)
 	{
 		/* sections are read by way of their keys */
-		if (is_idle || is_other_store(section, name) || strcmp(name, "watchdog") == 0 ||
-			strcmp(name, "users") == 0)
+		if (is_idle || is_other_store(section, name) || strcmp(name, "users") == 0)
 			continue;
 		if (!is_read(name))
 			fail_msg("\"%s.%s\" is read nowhere: its row needs KEY_IDLE", section, name);
@@ -173,13 +172,6 @@ test_usual_values_are_silent(void **state)
 	assert_non_null(document);
 	schema_check_local(document, &reporter);
 	assert_int_equal(problems.count, 0);
-	json_object_set_new(document, "watchdog", json_pack("{s:s}", "mode", "required"));
-	json_object_set_new(json_object_get(json_object_get(document, "postgresql"), "backup"),
-						"no_leader", json_true());
-	schema_check_local(document, &reporter);
-	assert_int_equal(problems.count, 2);
-	assert_non_null(find_problem(&problems, false, NULL, "no watchdog resets this machine"));
-	assert_non_null(find_problem(&problems, false, NULL, "only while there is a leader"));
 	json_decref(document);
 	config_problems_free(&problems);
 }

@@ -334,8 +334,6 @@ test_not_applied(void **state)
 	assert_int_equal(problems.count, 0);
 	assert_false(merge(MINIMAL, NULL, "{\"standby_cluster\": {\"restore_command\": \"cp a b\"}}"));
 	assert_non_null(find_problem(&problems, true, "dynamic configuration", "not supported"));
-	assert_true(merge(MINIMAL "  pre_promote: /bin/true\n", NULL, NULL));
-	assert_non_null(find_problem(&problems, false, NULL, "is not run"));
 }
 
 static void

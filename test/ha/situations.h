@@ -568,6 +568,32 @@ name_taken(void)
 	refuse_name();
 }
 
+/* It has won the lease, and has a pre_promote. */
+static inline void
+prepare_first(void)
+{
+	win_race();
+	settings.has_pre_promote = true;
+	tell_settings();
+	assert_int_equal(count(HA_YIELD), 1);
+}
+
+static inline void
+preparing(void)
+{
+	prepare_first();
+	swap_home(HA_HOME_SUPERVISOR);
+	expect_task(HA_TASK_PREPARE);
+}
+
+static inline void
+lose_watchdog(void)
+{
+	settings.needs_watchdog = postgres.has_bad_watchdog = true;
+	tell_settings();
+	tell_postgres();
+}
+
 /* How a node comes to decide by one rule. */
 typedef struct RuleCase
 {

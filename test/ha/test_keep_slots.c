@@ -295,7 +295,7 @@ publishes_positions_of_slots(void **state)
 	assert_string_equal(
 		status_written(),
 		"{\"optime\":99000000,\"slots\":{\"feed\":1200,\"node1\":99000000,\"node2\":1000,"
-		"\"node3\":500},\"retain_slots\":[\"node2\",\"node3\"]}");
+		"\"node3\":500},\"retain_slots\":[\"node1\",\"node2\",\"node3\"]}");
 
 	/* a consumer that is ahead is said, once */
 	strcpy(postgres.slots[3].problem, "ahead");

@@ -301,7 +301,31 @@ hangs_unpromoted(void)
 	assert_int_equal(count(HA_PROMOTE), 0);
 }
 
+static void
+unready_leader(void)
+{
+	/* a script that ends well after the lease was lost prepares no later promotion */
+	preparing();
+	set_key("leader", "node2");
+	tell_view();
+	assert_int_equal(count(HA_CANCEL_TASK), 1);
+	end_task(HA_TASK_OK, HA_DIVERGENCE_UNKNOWN, 0);
+	assert_false(node->is_prepared);
+
+	preparing();
+	end_task(HA_TASK_OK, HA_DIVERGENCE_UNKNOWN, 0);
+	swap_home(HA_HOME_WORKER);
+	expect_rule("claim-timeline");
+
+	preparing();
+	end_task(HA_TASK_FAILED, HA_DIVERGENCE_UNKNOWN, 0);
+	assert_int_equal(count(HA_RELEASE), 1);
+	assert_int_equal(count(HA_PROMOTE), 0);
+}
+
 static const RuleCase cases[] = {
+	{ "prepare-first", prepare_first },
+	{ "unready-leader", unready_leader },
 	{ "cut-off-alone", cut_off_alone },
 	{ "cut-off-replaced", cut_off_replaced },
 	{ "hangs-replaced", hangs_replaced },

@@ -1581,6 +1581,7 @@ old_positions_are_not_trusted(void **state)
 }
 
 static const RuleCase cases[] = {
+	{ "preparing", preparing },
 	{ "look-first", look_first },
 	{ "refuse", refuse },
 	{ "task-running", task_running },

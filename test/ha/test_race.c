@@ -746,7 +746,40 @@ namesake_stays_out(void **state)
 	assert_string_not_equal(ha_decision(node)->rule, "name-taken");
 }
 
+static void
+unready(void)
+{
+	start_race();
+	lose_watchdog();
+	answers((Answer){ 0 });
+	assert_int_equal(count(HA_ACQUIRE), 0);
+	assert_non_null(strstr(ha_decision(node)->because, "watchdog is required"));
+}
+
+static void
+unready_demoted(void)
+{
+	start_leader(HA_HOME_WORKER);
+	lose_watchdog();
+	reply(HA_RELEASE, HA_OUTCOME_DONE);
+}
+
+static void
+race_backoff(void)
+{
+	start_race();
+	settings.primary_race_backoff_ms = 25000;
+	tell_settings();
+	tick(settings.loop_wait_ms);
+	assert_string_not_equal(ha_decision(node)->rule, "race-backoff");
+	postgres.received_lsn++;
+	tell_postgres();
+}
+
 static const RuleCase cases[] = {
+	{ "unready", unready },
+	{ "unready-demoted", unready_demoted },
+	{ "race-backoff", race_backoff },
 	{ "cut-off-waits", cut_off_waits },
 	{ "hangs-demoted", hangs_demoted },
 	{ "hangs", hangs_in_race },

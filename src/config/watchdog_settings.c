@@ -1,0 +1,66 @@
+/*-------------------------------------------------------------------------
+ *
+ * watchdog_settings.c
+ *      The section "watchdog": patroni/watchdog/base.py, WatchdogConfig.
+ *
+ * Without the section none is used, whereas Patroni tries: nobody's machine is
+ * reset who has not asked for that.
+ *-------------------------------------------------------------------------
+ */
+#include "cluster/ascii.h"
+#include "config/config_internal.h"
+
+#define SAFETY_MARGIN_S 5
+
+static WatchdogMode
+take_mode(const Merge *merge, const json_t *value)
+{
+	static const struct
+	{
+		const char *word;
+		WatchdogMode mode;
+	} words[] = {
+		{ "off", WATCHDOG_OFF },
+		{ "disable", WATCHDOG_OFF },
+		{ "disabled", WATCHDOG_OFF },
+		{ "auto", WATCHDOG_AUTOMATIC },
+		{ "automatic", WATCHDOG_AUTOMATIC },
+		{ "require", WATCHDOG_REQUIRED },
+		{ "required", WATCHDOG_REQUIRED },
+	};
+	char shown[80];
+
+	if (value == NULL || json_is_null(value))
+		return WATCHDOG_AUTOMATIC;
+	if (json_is_false(value))
+		return WATCHDOG_OFF;
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]) && json_is_string(value); i++)
+		if (ascii_is_same(words[i].word, json_string_value(value)))
+			return words[i].mode;
+	value_show("mode", value, shown, sizeof(shown));
+	report(&merge->reporter, false, "watchdog.mode", false,
+		   "%s is not \"off\", \"automatic\" or \"required\", no watchdog is used", shown);
+	return WATCHDOG_OFF;
+}
+
+/* Into the settings, whose ttl is known.  False after an error has been listed. */
+bool
+merge_watchdog(Merge *merge, const json_t *document)
+{
+	WatchdogSettings *to = &merge->to->watchdog;
+	const json_t *section = json_object_get(document, "watchdog");
+	const json_t *margin = json_object_get(section, "safety_margin");
+	const char *driver = json_string_value(json_object_get(section, "driver"));
+	int64_t ttl_s = merge->to->ttl_ms / 1000;
+	int64_t margin_s;
+
+	if (json_object_size(section) == 0)
+		return true;
+	if (margin == NULL || !value_to_int(margin, NULL, &margin_s))
+		margin_s = SAFETY_MARGIN_S;
+	/* a ttl that is made short must not leave a cluster without anybody who may lead */
+	to->timeout_s = (int) (margin_s < 0 || margin_s >= ttl_s ? ttl_s / 2 : ttl_s - margin_s);
+	to->is_stand_in = driver != NULL && ascii_is_same(driver, "testing");
+	to->mode = take_mode(merge, json_object_get(section, "mode"));
+	return take_path(merge, document, "watchdog.device", to->device, "/dev/watchdog");
+}

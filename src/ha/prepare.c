@@ -1,0 +1,75 @@
+/*-------------------------------------------------------------------------
+ *
+ * prepare.c
+ *      What has to go well before a server is promoted.
+ *
+ * The operator's script pre_promote, and a watchdog that is required: both are
+ * the supervisor's, so the member that has won the lease has a task run first.
+ *
+ * Invariants:
+ *  (1) A preparation counts for the lease under which it was made, and for one
+ *      promotion: another member may lead in between, which no script has fenced.
+ *  (2) Whose preparation has failed gives the lease back, and leaves it to others
+ *      for a ttl (patroni/ha.py, is_healthiest_node()).
+ *-------------------------------------------------------------------------
+ */
+#include "ha/internal.h"
+
+/* Why this member lets others go first; "": it does not.  Static. */
+const char *
+ha_unready(const HaNode *node)
+{
+	if (node->settings.needs_watchdog && node->postgres.has_bad_watchdog &&
+		!node->settings.is_paused)
+		return "its watchdog is required and cannot be used";
+	if (node->now_ms < node->unready_until_ms && !ha_is_primary(node))
+		return "pre_promote or the watchdog failed less than a ttl ago";
+	return "";
+}
+
+/* Is a promotion of this server to come, under a lease that still runs? */
+bool
+ha_may_prepare(const HaNode *node)
+{
+	return node->has_lease && !ha_lease_is_over(node) && ha_is_running(node) &&
+		   !ha_is_primary(node);
+}
+
+/* In each step: invariant (1). */
+void
+ha_prepare_look(HaNode *node)
+{
+	/* a home that has just taken over has not seen the server yet */
+	if (!node->has_postgres || ha_may_prepare(node))
+		return;
+	node->is_prepared = false;
+	if (node->goal == HA_GOAL_PREPARE && node->task == HA_TASK_NONE)
+		ha_clear_goal(node);
+}
+
+/* The task has ended. */
+void
+ha_prepare_ended(HaNode *node, HaTaskOutcome outcome)
+{
+	node->is_prepared = outcome == HA_TASK_OK && !node->is_task_cancelled;
+	node->task_retry_ms = 0;
+	if (outcome == HA_TASK_FAILED || outcome == HA_TASK_IMPOSSIBLE)
+		node->unready_until_ms = node->now_ms + node->settings.ttl_ms;
+	if (node->goal == HA_GOAL_PREPARE)
+		ha_clear_goal(node);
+}
+
+/* What the tables ask about it. */
+HaFacts
+ha_prepare_facts(HaNode *node)
+{
+	const HaSettings *settings = &node->settings;
+	HaFacts facts = 0;
+
+	ha_wake(node, node->unready_until_ms);
+	if (ha_unready(node)[0] != '\0')
+		facts |= HA_FACT(UNREADY);
+	if (!node->is_prepared && (settings->has_pre_promote || settings->needs_watchdog))
+		facts |= HA_FACT(UNPREPARED);
+	return facts;
+}
