@@ -124,6 +124,7 @@ CONFIG_OBJS = \
 	src/config/parameters.o \
 	src/config/pgbouncer.o \
 	src/config/print.o \
+	src/config/role.o \
 	src/config/schema.o \
 	src/config/settings.o \
 	src/config/store_settings.o \
@@ -236,6 +237,7 @@ SUPERVISOR_OBJS = \
 	src/supervisor/status.o \
 	src/supervisor/supervisor.o \
 	src/supervisor/task.o \
+	src/supervisor/task_archive.o \
 	src/supervisor/task_bootstrap.o \
 	src/supervisor/task_clone.o \
 	src/supervisor/task_compare.o \

@@ -19,6 +19,7 @@
 
 #define CLUSTER_NAME_MAX		128	/* member, scope; bytes with the final NUL */
 #define CLUSTER_HANG_MAX	176
+#define CLUSTER_PROGRESS_MAX	80
 #define CLUSTER_RESERVED_NAME	"__patroni_strict_sync_replica_placeholder__"	/* of no member */
 #define CLUSTER_URL_MAX			512
 #define CLUSTER_SESSION_MAX		64	/* etcd lease, Consul session, ... */
@@ -99,6 +100,7 @@ typedef struct Member
 	char		hang[CLUSTER_HANG_MAX];			/* ours: it hangs, and what was measured; "" = it does not */
 	bool		gives_way;						/* ours: it could not be promoted, and lets others go first */
 	char		unready[64];					/* ours: why, unless for timeline ids; "" = not said */
+	char		progress[CLUSTER_PROGRESS_MAX]; /* ours: of a copy, a rewind or a recovery; "" = none */
 	bool		is_cut_off;						/* ours: a primary whose commits wait, and nobody answers it */
 	bool		misses_leader;					/* ours: others answer this standby, and such a leader does not */
 	MemberTags	tags;

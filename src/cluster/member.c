@@ -150,6 +150,7 @@ read_fields(Member *member, json_t *object)
 	member->is_paused = cluster_json_truth(json_object_get(object, "pause"));
 	member->has_pending_restart = cluster_json_truth(json_object_get(object, "pending_restart"));
 	cluster_json_get_text(object, "hang", member->hang, sizeof(member->hang));
+	cluster_json_get_text(object, "progress", member->progress, sizeof(member->progress));
 	member->gives_way = cluster_json_truth(json_object_get(object, "gives_way"));
 	cluster_json_get_text(object, "unready", member->unready, sizeof(member->unready));
 	member->is_cut_off = cluster_json_truth(json_object_get(object, "cut_off"));
@@ -233,6 +234,7 @@ member_to_text(const Member *member)
 	PUT_RAW(member->scheduled_restart_json != NULL, "scheduled_restart", member->scheduled_restart_json);
 	PUT(member->is_paused, "pause", json_true());
 	PUT(member->hang[0] != '\0', "hang", cluster_json_text(member->hang));
+	PUT(member->progress[0] != '\0', "progress", cluster_json_text(member->progress));
 	PUT(member->gives_way, "gives_way", json_true());
 	PUT(member->unready[0] != '\0', "unready", cluster_json_text(member->unready));
 	PUT(member->is_cut_off, "cut_off", json_true());

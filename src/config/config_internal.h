@@ -137,7 +137,10 @@ extern void schema_check_dynamic(const json_t *document, const char *root,
 /* --- idle.c --- */
 extern void idle_warn(const char *section, const char *name, const json_t *map, const char *path,
 					  const Reporter *reporter);
-extern void idle_warn_method(const json_t *method, const char *path, const Reporter *reporter);
+
+/* --- role.c, and what it needs of settings.c --- */
+extern void check_roles(const Merge *merge, const json_t *document);
+extern void set_parameter(json_t *parameters, const char *name, json_t *value);
 
 /* --- watchdog_settings.c --- */
 extern bool merge_watchdog(Merge *merge, const json_t *document);

@@ -75,29 +75,3 @@ idle_warn(const char *section, const char *name, const json_t *map, const char *
 		   idle != NULL && idle->instead != NULL ? ": " : "",
 		   idle != NULL && idle->instead != NULL ? idle->instead : "");
 }
-
-/* The same for a method to copy a standby, whose other keys are arguments of its command. */
-void
-idle_warn_method(const json_t *method, const char *path, const Reporter *reporter)
-{
-	static const struct
-	{
-		const char *name;
-		const char *instead;
-	} flags[] = {
-		{ "no_leader", "a standby is copied only while there is a leader" },
-		{ "no_master", "a standby is copied only while there is a leader" },
-	};
-
-	for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++)
-	{
-		char below[CONFIG_PATH_MAX];
-		bool is_on = false;
-
-		snprintf(below, sizeof(below), "%s", path);
-		if (value_to_bool(json_object_get(method, flags[i].name), &is_on) && is_on &&
-			path_append(below, sizeof(below), flags[i].name))
-			report(reporter, false, below, true, "\"%s\" has no effect in this release: %s",
-				   flags[i].name, flags[i].instead);
-	}
-}

@@ -285,10 +285,15 @@ parameter_look(const char *name, int version, char *text, size_t size, char *pro
 	problem[0] = '\0';
 	if (strchr(name, '.') != NULL)
 		return true;
+	/* these say how WAL is replayed, not from whom or how far */
+	if (ascii_is_same(name, "restore_command") || ascii_is_same(name, "archive_cleanup_command") ||
+	    ascii_is_same(name, "recovery_end_command") || ascii_is_same(name, "recovery_min_apply_delay"))
+		return true;
 	if (parameter_is_recovery(name))
 	{
 		snprintf(problem, problem_size,
-		         "\"%.100s\" is left out; it belongs to postgresql.recovery_conf", name);
+		         "\"%.100s\" is left out; a member follows the leader, and only recovery_conf of a "
+		         "bootstrap method has a target", name);
 		return false;
 	}
 	if (rule == NULL)

@@ -725,11 +725,7 @@ check_section(const json_t *map, const char *section, const char *path, const js
 			if (is_open)
 				continue;
 			if (is_method(rows, map, name, value, document))
-			{
-				if (strcmp(rows, "postgresql") == 0)
-					idle_warn_method(value, below, reporter);
 				continue;
-			}
 			if (near != NULL)
 				report(reporter, false, below, true,
 				       "unknown key \"%.100s\" has no effect; did you mean \"%s\"?", name, near);

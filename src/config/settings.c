@@ -67,7 +67,7 @@ default_document(void)
 }
 
 /* Set a parameter; names of parameters have no case. */
-static void
+void
 set_parameter(json_t *parameters, const char *name, json_t *value)
 {
 	const char *key;
@@ -794,6 +794,44 @@ merge_postgresql(Merge *merge, const json_t *document)
 	return ok;
 }
 
+/* --- replica methods --- */
+
+/* See settings.h; the key has had two names. */
+json_t *
+settings_replica_methods(const Settings *settings)
+{
+	const json_t *methods = document_get(settings->document, "postgresql.create_replica_methods");
+
+	if (!json_is_array(methods))
+		methods = document_get(settings->document, "postgresql.create_replica_method");
+	return json_array_size(methods) == 0 ? json_pack("[s]", "basebackup") : json_deep_copy(methods);
+}
+
+/* Does it copy from a member?  Not with "no_leader", which was "no_master" before Patroni 3. */
+bool
+settings_method_needs_leader(const Settings *settings, const char *method)
+{
+	const json_t *section = json_object_get(json_object_get(settings->document, "postgresql"), method);
+	const json_t *value = json_object_get(section, "no_leader");
+	bool is_alone = false;
+
+	if (value == NULL)
+		value = json_object_get(section, "no_master");
+	return value == NULL || !value_to_bool(value, &is_alone) || !is_alone;
+}
+
+static bool
+has_leaderless_method(const Settings *settings)
+{
+	json_t *methods = settings_replica_methods(settings);
+	bool is_found = false;
+
+	for (size_t i = 0; i < json_array_size(methods) && !is_found; i++)
+		is_found = !settings_method_needs_leader(settings, json_string_value(json_array_get(methods, i)));
+	json_decref(methods);
+	return is_found;
+}
+
 /* --- tags --- */
 
 static void
@@ -852,23 +890,6 @@ merge_tags(Merge *merge, const json_t *document)
 static bool
 check_not_applied(const Merge *merge, const json_t *document)
 {
-	static const char *const not_applied[] = {
-		"postgresql.parameters_primary",
-		"postgresql.parameters_replica",
-		"postgresql.parameters_standby_leader",
-		"postgresql.pg_hba_primary",
-		"postgresql.pg_hba_replica",
-		"postgresql.pg_hba_standby_leader",
-		"postgresql.pg_ident_primary",
-		"postgresql.pg_ident_replica",
-		"postgresql.pg_ident_standby_leader",
-		NULL,
-	};
-
-	for (int i = 0; not_applied[i] != NULL; i++)
-		if (value_is_true(document_get(document, not_applied[i])))
-			report(&merge->reporter, false, not_applied[i], true,
-			       "settings for one role are not applied by this release");
 	if (value_is_true(document_get(document, "standby_cluster.host")) ||
 	    value_is_true(document_get(document, "standby_cluster.port")) ||
 	    value_is_true(document_get(document, "standby_cluster.restore_command")))
@@ -938,6 +959,8 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	ok = merge_postgresql(&merge, document) && ok;
 	ok = merge_tags(&merge, document) && ok;
 	ok = merge_watchdog(&merge, document) && ok;
+	check_roles(&merge, document);
+	next.can_clone_alone = has_leaderless_method(&next);
 	ok = pgbouncer_settings(&next, document, &merge.reporter) && ok;
 	ok = check_not_applied(&merge, document) && ok;
 	json_decref((json_t *) merge.dynamic);

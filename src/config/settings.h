@@ -203,6 +203,7 @@ typedef struct Settings
 	char		pre_promote[SETTINGS_PATH_MAX];
 	char		before_stop[SETTINGS_PATH_MAX];
 	bool		may_bootstrap;		/* there is a bootstrap section */
+	bool		can_clone_alone;	/* a replica method needs no leader */
 
 	WatchdogSettings watchdog;
 
@@ -230,6 +231,14 @@ extern void settings_free(Settings *settings);
  */
 extern bool settings_merge(Settings *settings, const LocalConfig *local,
 						   const char *dynamic_json, ConfigProblems *problems) MUST_CHECK;
+
+/* Settings for one role: role.c. */
+extern bool settings_have_roles(const Settings *settings);
+extern json_t *settings_for_role(const Settings *settings, MemberRole role);
+
+/* "create_replica_methods" as a list; the default is pg_basebackup alone.  A new reference. */
+extern json_t *settings_replica_methods(const Settings *settings);
+extern bool settings_method_needs_leader(const Settings *settings, const char *method);
 
 /* What settings_print() has to know beside the settings; all is borrowed. */
 typedef struct SettingsPrint

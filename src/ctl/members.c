@@ -27,6 +27,7 @@ typedef struct Listing
 	bool has_reason;
 	bool has_scheduled;
 	bool has_tags;
+	bool has_progress;
 	json_t *columns;
 	json_t *rows;
 	char align[32];
@@ -242,6 +243,8 @@ add_row(Listing *listing, const CtlGroup *group, const CtlMember *member, int de
 		json_array_append_new(row, scheduled_cell(member));
 	if (listing->has_tags)
 		json_array_append_new(row, tags_cell(listing, member));
+	if (listing->has_progress)
+		json_array_append_new(row, json_string(member->known.progress));
 	json_array_append_new(listing->rows, row);
 }
 
@@ -319,6 +322,8 @@ add_columns(Listing *listing)
 		add_column(listing, "Scheduled restart", 'l');
 	if (listing->has_tags)
 		add_column(listing, "Tags", 'l');
+	if (listing->has_progress)
+		add_column(listing, "Progress", 'l');
 }
 
 /* Which of the columns that are not always there, and do hosts need ports? */
@@ -343,6 +348,7 @@ look_at_members(Listing *listing)
 				is_new && value_is_true(json_object_get(data, "pending_restart_reason"));
 			listing->has_scheduled |= value_is_true(json_object_get(data, "scheduled_restart"));
 			listing->has_tags |= value_is_true(json_object_get(data, "tags"));
+			listing->has_progress |= member->known.progress[0] != '\0';
 			listing->has_ports |= member->port != 0 && member->port != 5432;
 			for (int k = 0; k <= i; k++)
 				for (int l = 0; l < (k == i ? j : cluster->groups[k].n_members); l++)

@@ -96,6 +96,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(CANDIDATE,		"another member could take over") \
 	X(WAL_END_KNOWN,	"the end of the WAL on disk is known") \
 	X(CLONE_SOURCE,		"there is a member to clone from") \
+	X(CLONES_ALONE,		"a replica method needs no leader") \
 	X(CHECKED,			"it is known whether the data directory has diverged") \
 	X(DIVERGED,			"this member has WAL that the leader does not have") \
 	X(CAN_REWIND,		"pg_rewind can be used") \

@@ -94,6 +94,7 @@ typedef struct HaSettings
 	bool		remove_data_directory_on_rewind_failure;
 	bool		remove_data_directory_on_diverged_timelines;
 	bool		may_bootstrap;		/* the file has a bootstrap section */
+	bool		can_clone_alone;	/* a replica method needs no leader */
 	bool		has_pre_promote;
 	bool		needs_watchdog;		/* mode: required */
 	int64_t		primary_race_backoff_ms;
@@ -166,6 +167,7 @@ typedef struct HaPostgres
 	HaDataDirectory data;
 	HaServer	server;
 	char		problem[HA_REASON_MAX];	/* why data or server is not usable */
+	char		progress[CLUSTER_PROGRESS_MAX];	/* of the task that makes it so; "" = none */
 
 	/* pg_control; valid when data is PRESENT */
 	uint64_t	system_identifier;

@@ -453,6 +453,7 @@ extern bool ha_lacks_timeline(const HaNode *node);
 extern Lsn	ha_own_position(const HaNode *node);
 extern uint32_t ha_own_timeline(const HaNode *node);
 extern const Member *ha_leader_member(const HaNode *node);
+extern bool ha_streams_from_nobody(const HaNode *node);
 extern const Member *ha_upstream(const HaNode *node);
 extern const Member *ha_clone_source(const HaNode *node);
 extern bool ha_request_is_due(const HaNode *node);

@@ -39,6 +39,7 @@ ha_describe_self(HaNode *node, Member *member)
 	ha_name_copy(member->hang, sizeof(member->hang), node->has_postgres ? postgres->hang : "");
 	ha_name_copy(member->unready, sizeof(member->unready), ha_unready(node));
 	member->gives_way = member->unready[0] != '\0' || (node->has_postgres && ha_cannot_mark(node));
+	ha_name_copy(member->progress, sizeof(member->progress), postgres->progress);
 	member->is_cut_off = ha_is_cut_off(node);
 	member->misses_leader = ha_misses_leader(node);
 	if (node->restart_text[0] != '\0')
@@ -95,7 +96,7 @@ compare_members(const Member *then, const Member *now)
 	if (strcmp(then->replication_state, now->replication_state) != 0)
 		return DIFFERS_IN_STREAM;
 	if (then->xlog_location != now->xlog_location || then->receive_lsn != now->receive_lsn ||
-		then->replay_lsn != now->replay_lsn)
+		then->replay_lsn != now->replay_lsn || strcmp(then->progress, now->progress) != 0)
 		return DIFFERS_IN_WAL;
 	return DIFFERS_NOT;
 }

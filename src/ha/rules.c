@@ -126,6 +126,8 @@ const HaRule ha_life_rules[] = {
 	"the cluster does not exist yet; it is made by a node that has its name to itself"},
 	{"claim-bootstrap", F(DATA_EMPTY) | F(LEASE_FREE) | F(MAY_BOOTSTRAP), F(INITIALIZED) | F(INITIALIZE_TAKEN) | F(NO_FAILOVER), HA_DO_CLAIM_INITIALIZE,
 	"the cluster does not exist yet"},
+	{"clone-alone", F(DATA_EMPTY) | F(LEASE_FREE) | F(INITIALIZED) | F(CLONES_ALONE), 0, HA_DO_CLONE,
+	"the data directory is empty and nobody leads; a replica method needs no leader"},
 	{"wait-for-data-holder", F(DATA_EMPTY) | F(LEASE_FREE) | F(INITIALIZED), 0, HA_DO_WAIT,
 	"the data directory is empty, nobody leads, and the key \"initialize\" says that the cluster exists: waiting for a member that has its data. If there is none any more, \"patroni_ctl remove\" makes room for a new cluster"},
 	{"wait-for-leader", F(DATA_EMPTY), 0, HA_DO_WAIT,

@@ -63,6 +63,13 @@ ha_leader_member(const HaNode *node)
 	return cluster_find_member(&node->view, node->view.leader);
 }
 
+/* Is this standby to have its WAL from the archive alone? */
+bool
+ha_streams_from_nobody(const HaNode *node)
+{
+	return node->settings.tags.nostream;
+}
+
 /* Whom a standby streams from: replicatefrom if it is there, else the leader. */
 const Member *
 ha_upstream(const HaNode *node)
@@ -70,7 +77,7 @@ ha_upstream(const HaNode *node)
 	const char *wanted = node->settings.tags.replicatefrom;
 	const Member *member = NULL;
 
-	if (node->settings.tags.nostream)
+	if (ha_streams_from_nobody(node))
 		return NULL;
 	if (wanted[0] != '\0' && strcmp(wanted, node->settings.name) != 0)
 		member = cluster_find_member(&node->view, wanted);
@@ -142,6 +149,8 @@ follows_right(HaNode *node)
 	int			port;
 	char		slot[64] = "";
 
+	if (ha_streams_from_nobody(node))
+		return node->postgres.upstream_host[0] == '\0';
 	if (upstream == NULL)
 		return true;			/* nobody better to follow: leave it */
 	if (is_beyond_leader(node))
@@ -346,6 +355,8 @@ store_facts(HaNode *node)
 		facts |= HA_FACT(TIMELINE_LACKED);
 	if (ha_clone_source(node) != NULL)
 		facts |= HA_FACT(CLONE_SOURCE);
+	if (settings->can_clone_alone)
+		facts |= HA_FACT(CLONES_ALONE);
 	/* who got the lease may still be lost before it is promoted */
 	if (leader == NULL || leader->has_checkpoint_pending ||
 		(leader->role != ROLE_PRIMARY && leader->role != ROLE_STANDBY_LEADER))

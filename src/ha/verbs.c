@@ -120,9 +120,15 @@ follow(HaNode *node, const HaRule *rule)
 	const Member *upstream = ha_upstream(node);
 	HaAction   *action;
 
-	if (upstream == NULL || node->now_ms < node->upstream_set_ms + FOLLOW_PAUSE_MS)
+	if (node->now_ms < node->upstream_set_ms + FOLLOW_PAUSE_MS)
 	{
 		ha_wake(node, node->upstream_set_ms + FOLLOW_PAUSE_MS);
+		return;
+	}
+	if (upstream == NULL)
+	{
+		ha_add(node, HA_FOLLOW, rule->name, "this member has its WAL from the archive alone");
+		node->upstream_set_ms = node->now_ms;
 		return;
 	}
 	action = ha_add(node, HA_FOLLOW, rule->name, "following \"%s\": %s", upstream->name, rule->because);

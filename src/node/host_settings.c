@@ -84,6 +84,7 @@ settings_to_ha(Host *host)
 	ha->remove_data_directory_on_diverged_timelines =
 		settings->remove_data_directory_on_diverged_timelines;
 	ha->may_bootstrap = settings->may_bootstrap;
+	ha->can_clone_alone = settings->can_clone_alone;
 	ha->has_pre_promote = settings->pre_promote[0] != '\0';
 	ha->needs_watchdog = settings->watchdog.mode == WATCHDOG_REQUIRED;
 	ha->primary_race_backoff_ms = settings->primary_race_backoff_ms;

@@ -32,6 +32,7 @@ static const char *const sync_names[] = { "async", "potential", "quorum", "sync"
 /* The plain fields; enums, slots, senders and history are done by hand. */
 static const Field fields[] = {
 	FIELD(HaPostgres, problem),
+	FIELD(HaPostgres, progress),
 	FIELD(HaPostgres, checkpoint_lsn),
 	FIELD(HaPostgres, checkpoint_redo),
 	FIELD(HaPostgres, checkpoint_timeline),

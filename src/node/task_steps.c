@@ -23,6 +23,15 @@ task_needs_no_server(HaTask task)
 		   task != HA_TASK_START_STANDBY && task != HA_TASK_PREPARE;
 }
 
+/* For which role does it write the server's files? */
+MemberRole
+task_role(HaTask task)
+{
+	return task == HA_TASK_INITDB || task == HA_TASK_START_PRIMARY || task == HA_TASK_POST_BOOTSTRAP
+			   ? ROLE_PRIMARY
+			   : ROLE_REPLICA;
+}
+
 /* The slot to stream from.  "wanted": the engine knows a better one. */
 const char *
 task_slot(const Settings *settings, const char *wanted, char slot[64])

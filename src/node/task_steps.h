@@ -47,6 +47,7 @@ typedef struct Rewind
 } Rewind;
 
 extern bool task_needs_no_server(HaTask task);
+extern MemberRole task_role(HaTask task);
 extern const char *task_slot(const Settings *settings, const char *wanted, char slot[64]);
 extern RewindStep rewind_next(Rewind *rewind);
 extern HaTaskOutcome source_judge(const DivergenceFacts *facts, const char *leader, Error *error);

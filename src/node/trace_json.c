@@ -151,6 +151,7 @@ static const Field settings_fields[] = {
 	FIELD(HaSettings, remove_data_directory_on_rewind_failure),
 	FIELD(HaSettings, remove_data_directory_on_diverged_timelines),
 	FIELD(HaSettings, may_bootstrap),
+	FIELD(HaSettings, can_clone_alone),
 	FIELD(HaSettings, has_pre_promote),
 	FIELD(HaSettings, needs_watchdog),
 	FIELD(HaSettings, primary_race_backoff_ms),

@@ -244,6 +244,8 @@ status_document(const RestFacts *facts)
 	}
 	if (status->page != NULL && atomic_load(&status->page->watchdog_failed) != 0)
 		set(json, "watchdog_failed", json_true());
+	if (status->postgres != NULL && status->postgres->progress[0] != '\0')
+		set_text(json, "progress", status->postgres->progress);
 	if (!facts->can_lead)
 		set(json, "can_lead", json_false());
 	if (status->hang != NULL && status->hang[0] != '\0')

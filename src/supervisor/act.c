@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "node/commit_gate.h"
+#include "node/task_steps.h"
 #include "postgres/describe.h"
 #include "postgres/postgres_dir.h"
 #include "supervisor/log.h"
@@ -107,6 +108,14 @@ server_version(const Supervisor *supervisor, int *version, Error *error)
 	return true;
 }
 
+/* For which role are the files of this running server? */
+MemberRole
+act_files_role(const Supervisor *supervisor, const HaPostgres *postgres)
+{
+	(void) supervisor;
+	return postgres->is_in_recovery ? ROLE_REPLICA : ROLE_PRIMARY;
+}
+
 /*
  * Write the server's configuration files anew, for the upstream that they
  * name now, and reload the server.  A data directory that does not exist yet
@@ -115,7 +124,8 @@ server_version(const Supervisor *supervisor, int *version, Error *error)
 bool
 act_write_files(Supervisor *supervisor, Error *error)
 {
-	const Settings *settings = host_settings(supervisor->host);
+	Settings of_role = *host_settings(supervisor->host);
+	const Settings *settings = &of_role;
 	HaPostgres *postgres = malloc(sizeof(HaPostgres));
 	ConfigProblems problems;
 	char host[256];
@@ -141,7 +151,9 @@ act_write_files(Supervisor *supervisor, Error *error)
 				 strchr(host, ':') == NULL ? "postgres://%s:%d/%s" : "postgres://[%s]:%d/%s", host,
 				 port, settings->database);
 	config_problems_init(&problems);
-	ok = server_version(supervisor, &version, error) &&
+	of_role.document = settings_for_role(settings, act_files_role(supervisor, postgres));
+	ok = (of_role.document != NULL || error_set(error, "out of memory")) &&
+		 server_version(supervisor, &version, error) &&
 		 conf_write_all(settings, version, url, slot, postgres->is_standby_configured, &problems,
 						error) &&
 		 reload_server(supervisor, error);
@@ -149,6 +161,7 @@ act_write_files(Supervisor *supervisor, Error *error)
 		log_format(problems.items[i].is_error ? LOG_LEVEL_ERROR : LOG_LEVEL_WARNING, "%s: %s",
 				   problems.items[i].key, problems.items[i].message);
 	config_problems_free(&problems);
+	json_decref(of_role.document);
 	free(postgres);
 	return ok;
 }
@@ -296,6 +309,10 @@ act_task_done(void *context, const TaskResult *result)
 	Supervisor *supervisor = context;
 	Lsn lsn = result->lsn;
 
+	supervisor->progress[0] = '\0';
+	supervisor->progress_said_ms = 0;
+	if (result->task == HA_TASK_START_PRIMARY || result->task == HA_TASK_START_STANDBY)
+		supervisor->written_role = task_role(result->task);
 	ask_program(supervisor);
 	supervisor_end_look_and_tell(&supervisor->end);
 	run_callback(supervisor, result);

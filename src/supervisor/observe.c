@@ -33,6 +33,7 @@ observe_server(void *context, HaPostgres *postgres)
 {
 	memset(postgres, 0, sizeof(*postgres));
 	postmaster_observe(((Supervisor *) context)->postmaster, postgres);
+	snprintf(postgres->progress, sizeof(postgres->progress), "%s", ((Supervisor *) context)->progress);
 }
 
 /* SupervisorOps.server */

@@ -37,6 +37,7 @@
 extern char **environ;
 
 #define SETTINGS_PROBLEMS_SHOWN 50
+#define PROGRESS_SAID_MS		10000
 
 /* HostOps.log and its like: one log for all parts. */
 void
@@ -440,10 +441,29 @@ postmaster_changed(void *context, PostmasterEvent event)
 static void
 task_progress(void *context, HaTask task, const char *text)
 {
-	(void) context;
+	Supervisor *supervisor = context;
+
 	(void) task;
 	notify_status(text);
+	snprintf(supervisor->progress, sizeof(supervisor->progress), "%s", text);
+	if (supervisor->progress_said_ms != 0 &&
+		clock_now_ms() < supervisor->progress_said_ms + PROGRESS_SAID_MS)
+		return;
+	supervisor->progress_said_ms = clock_now_ms();
 	log_write(LOG_LEVEL_LOG, text, NULL, NULL);
+}
+
+/* Has the server got another role since its files were written, and does that matter to them? */
+static bool
+has_other_role(Supervisor *supervisor)
+{
+	const HaPostgres *postgres = host_last_postgres(supervisor->host);
+	MemberRole before = supervisor->written_role;
+
+	if (postgres == NULL || postgres->server != HA_SERVER_RUNNING)
+		return false;
+	supervisor->written_role = act_files_role(supervisor, postgres);
+	return supervisor->written_role != before && settings_have_roles(host_settings(supervisor->host));
 }
 
 static void
@@ -455,20 +475,20 @@ files_turn(Supervisor *supervisor)
 
 	error_clear(&error);
 	/* a task writes the files itself; what changed meanwhile is written after it */
-	if (supervisor->must_write_files && task_running(supervisor->tasks) == HA_TASK_NONE)
+	if (task_running(supervisor->tasks) == HA_TASK_NONE &&
+		(has_other_role(supervisor) || supervisor->must_write_files))
 	{
+		bool is_reload = supervisor->must_write_files;
+
 		supervisor->must_write_files = false;
 		if (!act_write_files(supervisor, &error))
 		{
 			error_wrap(&error, "could not write the server's configuration");
 			log_error(LOG_LEVEL_WARNING, &error);
 		}
-		else if (postmaster_accepts(supervisor->postmaster))
+		else if (is_reload && postmaster_accepts(supervisor->postmaster))
 			callback_run(supervisor->callbacks, settings, "on_reload",
-						 host_last_postgres(supervisor->host) != NULL &&
-								 host_last_postgres(supervisor->host)->is_in_recovery
-							 ? "replica"
-							 : "primary");
+						 member_role_name(supervisor->written_role));
 	}
 	if (view != NULL && view->config_json != NULL &&
 		view->config_version != supervisor->cached_version &&

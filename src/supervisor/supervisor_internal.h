@@ -78,6 +78,8 @@ typedef struct Supervisor
 	ProcessTable *processes;
 	Postmaster *postmaster;
 	TaskRunner *tasks;
+	char progress[CLUSTER_PROGRESS_MAX]; /* of the task; "" = it has told of none */
+	int64_t progress_said_ms;
 	CallbackRunner *callbacks;
 	bool is_restarting; /* the server was stopped to be started again */
 	Probes *probes;
@@ -108,6 +110,7 @@ typedef struct Supervisor
 	/* reload */
 	json_t *written_part; /* owned; "postgresql" as last written to the files */
 	bool must_write_files;
+	MemberRole written_role;
 	uint64_t cached_version; /* of the dynamic configuration in the cache file */
 
 	StopStage stop;
@@ -133,6 +136,7 @@ extern void act_carry_out(void *context, const HaAction *action);
 extern bool act_keep_watchdog(Supervisor *supervisor);
 extern Lsn act_wal_end(void *context);
 extern void act_task_done(void *context, const TaskResult *result);
+extern MemberRole act_files_role(const Supervisor *supervisor, const HaPostgres *postgres);
 extern bool act_write_files(Supervisor *supervisor, Error *error) MUST_CHECK;
 
 /* namesake.c */

@@ -716,7 +716,7 @@ copy_request(TaskRunner *runner, const TaskRequest *request, const Settings *set
 	runner->request.slot = runner->texts[2];
 	runner->settings = *settings;
 	runner->settings.tags_json = NULL;
-	runner->settings.document = json_deep_copy(settings->document);
+	runner->settings.document = settings_for_role(settings, task_role(request->task));
 	runner->settings.superuser.options = json_deep_copy(settings->superuser.options);
 	runner->settings.replication.options = json_deep_copy(settings->replication.options);
 	runner->settings.rewind.options = json_deep_copy(settings->rewind.options);

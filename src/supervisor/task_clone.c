@@ -153,6 +153,7 @@ basebackup_once(TaskWork *work, Error *error)
 		tool_word(work, "--wal-method=stream");
 		tool_word(work, "--dbname=%s", conninfo);
 		tool_word(work, "--no-password");
+		tool_word(work, "--progress");
 		if (!option_list_has(options, "checkpoint"))
 			tool_word(work, "--checkpoint=fast");
 		memset(&facts, 0, sizeof(facts));
@@ -224,6 +225,7 @@ replica_method(TaskWork *work, const char *method, const json_t *section, bool k
 	if (!keep_data)
 		rmdir(settings->data_dir); /* as Patroni: the script may want to make it */
 	task_report("L1 creating replica with method \"%s\"", method);
+	task_report("Pcopying with method \"%s\"", method);
 	return tool_run_with(work, settings->pgpass[0] != '\0' ? settings->pgpass : NULL, NULL, false,
 						 1, error) &&
 		   (data_directory_version(settings->data_dir, &major, error) ||
@@ -234,7 +236,7 @@ void
 task_clone(TaskWork *work)
 {
 	const Settings *settings = work->settings;
-	json_t *methods = task_replica_methods(settings);
+	json_t *methods = settings_replica_methods(settings);
 	Error error;
 	size_t index;
 	json_t *item;
@@ -249,7 +251,7 @@ task_clone(TaskWork *work)
 		if (method == NULL || task_is_cancelled())
 			continue;
 		keep_data = task_method_flag(settings, method, "keep_data");
-		if (work->request->conn_url[0] == '\0' && !task_method_flag(settings, method, "no_leader"))
+		if (work->request->conn_url[0] == '\0' && settings_method_needs_leader(settings, method))
 			continue;
 		if (strcmp(method, "basebackup") == 0)
 		{

@@ -218,6 +218,9 @@ task_compare(TaskWork *work)
 		task_redact(work->settings, error.message);
 		task_leave(work, HA_TASK_FAILED, error.message);
 	}
+	/* whatever comes next, its WAL is not kept for long */
+	if (result.divergence != HA_DIVERGENCE_UNKNOWN && !facts.is_half_rewound)
+		task_archive(work);
 	work->divergence = result.divergence;
 	task_leave(work, result.is_other_cluster ? HA_TASK_IMPOSSIBLE : HA_TASK_OK, result.reason);
 }

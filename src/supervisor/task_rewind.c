@@ -119,7 +119,8 @@ run_pg_rewind(TaskWork *work, Error *error)
 	bool own_config_dir =
 		settings->config_dir[0] != '\0' && strcmp(settings->config_dir, settings->data_dir) != 0;
 	bool has_restore =
-		settings_text(settings, "postgresql", "recovery_conf", "restore_command") != NULL;
+		settings_text(settings, "postgresql", "recovery_conf", "restore_command") != NULL ||
+		settings_text(settings, "postgresql", "parameters", "restore_command") != NULL;
 	int major = task_version_num(settings) / 10000;
 	char conninfo[CONNINFO_MAX];
 	char path[PATH_MAX];
@@ -168,6 +169,8 @@ run_rewind(TaskWork *work, Rewind *rewind)
 	DivergenceFacts again = { 0 };
 	Error error;
 
+	if (!rewind->facts.is_half_rewound)
+		task_archive(work);
 	task_report("L1 running pg_rewind from \"%s\": %s", rewind->leader, rewind->result.reason);
 	task_report("Prewinding from \"%s\"", rewind->leader);
 	data_mark_set(work->settings->data_dir, DATA_MARK_REWIND, rewind->facts.leader_timeline);

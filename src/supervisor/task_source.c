@@ -23,19 +23,6 @@
 #include "node/task_steps.h"
 #include "postgres/postgres_files.h"
 
-/* "create_replica_methods" as a list; the default is pg_basebackup alone.  Owned by the caller. */
-json_t *
-task_replica_methods(const Settings *settings)
-{
-	const json_t *methods = settings_value(settings, "postgresql", "create_replica_methods", NULL);
-
-	if (!json_is_array(methods))
-		methods = settings_value(settings, "postgresql", "create_replica_method", NULL);
-	if (!json_is_array(methods) || json_array_size(methods) == 0)
-		return json_pack("[s]", "basebackup");
-	return json_deep_copy(methods);
-}
-
 /* A yes or no in the section of a replica method; false when it is not there. */
 bool
 task_method_flag(const Settings *settings, const char *method, const char *name)
@@ -134,7 +121,7 @@ task_can_be_copied(TaskWork *work, bool *keeps_data, HaTaskOutcome *outcome, Err
 	*outcome = source_judge(&facts, work->request->member, error);
 	if (*outcome != HA_TASK_OK)
 		return false;
-	methods = task_replica_methods(settings);
+	methods = settings_replica_methods(settings);
 	error_set(error, "create_replica_methods names no method");
 	*outcome = HA_TASK_IMPOSSIBLE;
 	json_array_foreach(methods, index, item)

@@ -31,6 +31,8 @@
 
 /* What pg_rewind says with --progress before it changes anything (pg_rewind.c, main()). */
 #define REWIND_BEGINS "need to copy"
+/* What the server says of each file from the archive (xlogarchive.c). */
+#define RESTORED "restored log file \""
 
 static volatile sig_atomic_t is_cancelled = 0;
 static pid_t tool_pid = 0;
@@ -206,6 +208,27 @@ has_ended(pid_t pid)
 	return waitid(P_PID, (id_t) pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid != 0;
 }
 
+/* "123/456 kB (26%)" is how pg_basebackup and pg_rewind tell of it: progress_report() in both. */
+static bool
+take_progress(const TaskWork *work, const char *line)
+{
+	char *rest;
+	double done = strtod(line, &rest);
+	double total = *rest == '/' ? strtod(rest + 1, &rest) : 0;
+	double left_s;
+
+	if (strncmp(rest, " kB (", 5) != 0)
+		return false;
+	if (done <= 0 || total < done)
+		return true;
+	left_s = (double) (clock_now_ms() - work->began_ms) / 1000 * (total - done) / done;
+	task_report("P%s %.0f of %.0f MB (%d%%), about %.0f %s left",
+				work->request->task == HA_TASK_REWIND ? "rewound" : "copied", done / 1024,
+				total / 1024, (int) (100 * done / total), left_s < 120 ? left_s : left_s / 60,
+				left_s < 120 ? "s" : "min");
+	return true;
+}
+
 static void
 take_output(TaskWork *work, char *line, int level)
 {
@@ -213,8 +236,17 @@ take_output(TaskWork *work, char *line, int level)
 	size_t length;
 
 	line[strcspn(line, "\r\n")] = '\0';
-	if (line[0] == '\0')
+	if (level == TOOL_VALUE)
+	{
+		length = strlen(work->value);
+		snprintf(work->value + length, sizeof(work->value) - length, "%s%s", length > 0 ? "\n" : "",
+				 line);
 		return;
+	}
+	if (line[0] == '\0' || take_progress(work, line))
+		return;
+	if (strstr(line, RESTORED) != NULL)
+		task_report("Precovering, at WAL file %.24s", strstr(line, RESTORED) + strlen(RESTORED));
 	task_redact(work->settings, line);
 	length = strlen(line) + 1;
 	if (length + 1 < sizeof(work->output))
@@ -277,12 +309,12 @@ tool_run_with(TaskWork *work, const char *pgpass, const char *pgoptions, bool as
 	int status;
 	bool told = false;
 	bool is_late = false;
-	int64_t began_ms = clock_now_ms();
 	time_t touched = 0;
 	char text[100];
 	const char *name;
 
-	work->output[0] = work->last_error[0] = '\0';
+	work->output[0] = work->last_error[0] = work->value[0] = '\0';
+	work->began_ms = clock_now_ms();
 	work->has_changed_files = false;
 	if (task_is_cancelled())
 		return error_set(error, "cancelled");
@@ -330,7 +362,7 @@ tool_run_with(TaskWork *work, const char *pgpass, const char *pgoptions, bool as
 		/* what a script has left running may keep the pipe open */
 		if (work->limit_ms != 0 && ready == 0 && has_ended(tool_pid))
 			break;
-		is_late = work->limit_ms != 0 && clock_now_ms() - began_ms > work->limit_ms;
+		is_late = work->limit_ms != 0 && clock_now_ms() - work->began_ms > work->limit_ms;
 		if (is_late)
 		{
 			kill(tool_pid, SIGKILL);

@@ -193,6 +193,8 @@ remove_data(TaskWork *work)
 
 	error_clear(&error);
 	ok = task_can_be_copied(work, &keeps_data, &outcome, &error);
+	if (ok && data_mark_get(dir) != DATA_MARK_REWIND && task_archive(work))
+		ok = task_can_be_copied(work, &keeps_data, &outcome, &error); /* that took its time */
 	if (!ok)
 		error_wrap(&error, "nothing is removed before there is a source");
 	else if (keeps_data)

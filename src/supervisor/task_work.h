@@ -22,6 +22,9 @@ typedef struct pg_conn PGconn;
 #define TASK_WORDS_MAX	 (4 * OPTION_WORDS_MAX)
 #define TASK_OUTPUT_KEPT 4096
 
+/* In the place of a level: the tool prints a value, which is not for the log. */
+#define TOOL_VALUE (-1)
+
 typedef struct TaskWork
 {
 	const TaskRequest *request;
@@ -30,6 +33,8 @@ typedef struct TaskWork
 	int n_words;
 	char output[TASK_OUTPUT_KEPT]; /* the end of the last tool's output */
 	char last_error[512];		   /* its last line that speaks of an error */
+	char value[8192];			   /* TOOL_VALUE: what it printed */
+	int64_t began_ms;			   /* of the last tool */
 	bool has_changed_files;		   /* pg_rewind has begun to */
 	bool keeps_locale;			   /* initdb: that of the system for the databases */
 	bool is_filling;			   /* the data directory: task_place.c */
@@ -62,6 +67,9 @@ extern void task_wal_end(TaskWork *work) __attribute__((noreturn));
 
 /* A method of the operator's to make a new cluster: task_restore.c; NULL: initdb. */
 extern const char *task_restore_method(const Settings *settings);
+
+/* What a former primary has not archived: task_archive.c. */
+extern bool task_archive(TaskWork *work);
 
 /* --- reports: task_tool.c --- */
 
@@ -102,7 +110,6 @@ extern bool task_find_divergence(TaskWork *work, DivergenceResult *result, Diver
 
 /* --- is there a source?  task_source.c --- */
 
-extern json_t *task_replica_methods(const Settings *settings);
 extern bool task_method_flag(const Settings *settings, const char *method, const char *name);
 extern bool task_can_be_copied(TaskWork *work, bool *keeps_data, HaTaskOutcome *outcome,
 							   Error *error) MUST_CHECK;

@@ -98,6 +98,10 @@ test_every_key_is_read_or_warned_of(void **state)
 		/* sections are read by way of their keys */
 		if (is_idle || is_other_store(section, name) || strcmp(name, "users") == 0)
 			continue;
+		/* role.c puts these names together */
+		if (strncmp(name, "parameters_", 11) == 0 || strncmp(name, "pg_hba_", 7) == 0 ||
+			strncmp(name, "pg_ident_", 9) == 0)
+			continue;
 		if (!is_read(name))
 			fail_msg("\"%s.%s\" is read nowhere: its row needs KEY_IDLE", section, name);
 		n_read++;

@@ -77,7 +77,7 @@ test_rules(void **state)
 	(void) state;
 	assert_true(
 	    parameters("{work_mem: 1kB, checkpoint_timeout: 10d, synchronous_commit: on,"
-	               " wal_compression: lz4, patroni.fence: on, restore_command: x, nosuch: 1,"
+	               " wal_compression: lz4, patroni.fence: on, recovery_target_name: x, nosuch: 1,"
 	               " log_connections: maybe, random_page_cost: 1.1, huge_pages: try,"
 	               " bgwriter_delay: 5, archive_mode: always, log_temp_files: null,"
 	               " vacuum_cost_delay: 200ms, transaction_timeout: 5s}",
@@ -92,7 +92,7 @@ test_rules(void **state)
 	FILE_IS("bgwriter_delay", "10");
 	FILE_IS("archive_mode", "always");
 	FILE_IS("vacuum_cost_delay", "100");
-	assert_null(json_object_get(config_file, "restore_command"));
+	assert_null(json_object_get(config_file, "recovery_target_name"));
 	assert_null(json_object_get(config_file, "nosuch"));
 	assert_null(json_object_get(config_file, "log_connections"));
 	assert_null(json_object_get(config_file, "log_temp_files"));
@@ -138,7 +138,7 @@ test_said_when_written(void **state)
 	config_problems_init(&found);
 	assert_true(dynamic_validate(
 	    "{\"postgresql\":{\"parameters\":{\"max_wal_size\":\"4G\",\"work_mem\":\"1GB\","
-	    "\"lock_timeout\":\"5 sec\",\"nosuch\":1,\"restore_command\":\"x\",\"a.b\":1}}}", NULL,
+	    "\"lock_timeout\":\"5 sec\",\"nosuch\":1,\"recovery_target_name\":\"x\",\"a.b\":1}}}", NULL,
 	    &found));
 	assert_non_null(find_problem(&found, false, NULL,
 	                             "\"4G\" is not a number with the unit B, kB, MB, GB or TB"));

@@ -1580,7 +1580,19 @@ old_positions_are_not_trusted(void **state)
 	expect_task(HA_TASK_WAL_END);
 }
 
+static void
+clone_alone(void)
+{
+	start_empty(HA_HOME_SUPERVISOR);
+	set_key("initialize", SYSID_TEXT);
+	settings.can_clone_alone = true;
+	tell_all();
+	expect_task(HA_TASK_BASEBACKUP);
+	assert_string_equal(last(HA_START_TASK)->url, "");
+}
+
 static const RuleCase cases[] = {
+	{ "clone-alone", clone_alone },
 	{ "preparing", preparing },
 	{ "look-first", look_first },
 	{ "refuse", refuse },
