@@ -102,6 +102,7 @@ HA_OBJS = \
 	src/ha/server_state.o \
 	src/ha/slot_plan.o \
 	src/ha/slots.o \
+	src/ha/standby_cluster.o \
 	src/ha/state.o \
 	src/ha/step.o \
 	src/ha/switchover.o \
@@ -127,6 +128,7 @@ CONFIG_OBJS = \
 	src/config/role.o \
 	src/config/schema.o \
 	src/config/settings.o \
+	src/config/standby_settings.o \
 	src/config/store_settings.o \
 	src/config/values.o \
 	src/config/watchdog_settings.o \
@@ -242,6 +244,7 @@ SUPERVISOR_OBJS = \
 	src/supervisor/task_clone.o \
 	src/supervisor/task_compare.o \
 	src/supervisor/task_connect.o \
+	src/supervisor/task_drain.o \
 	src/supervisor/task_place.o \
 	src/supervisor/task_restore.o \
 	src/supervisor/task_rewind.o \
@@ -361,6 +364,7 @@ SIM_OBJS = \
 	src/sim/request.o \
 	src/sim/server.o \
 	src/sim/shims.o \
+	src/sim/source.o \
 	src/sim/store.o \
 	src/sim/store_deposed.o \
 	src/sim/store_watch.o \
@@ -716,6 +720,7 @@ sim-check: $(BUILD)/patroni_sim
 	@scripts/tally.sh 'simulator, servers that hang' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile gray
 	@scripts/tally.sh 'simulator, former leaders of the store' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile deposed
 	@scripts/tally.sh 'simulator, a store that grants less' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile lease
+	@scripts/tally.sh 'simulator, standby clusters' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile standby
 
 # Every seed that has found a mistake.
 sim-regressions: $(BUILD)/patroni_sim

@@ -8,7 +8,7 @@ use PatroniCluster;
 use Test::More;
 
 my %as = (auth => 'operator:rest');
-my @standby = ('--host', '10.0.0.9', '--port', 5432);
+my @standby = ('--host', '127.0.0.1:1');
 my $cluster = PatroniCluster->new('lockout', members => 2, dcs => { ttl => 20 }, parameters => { work_mem => '5MB' }, config => sub {
 	my ($node, $config) = @_;
 
@@ -22,23 +22,23 @@ my $before = $cluster->key('config');
 
 # --- whoever writes is refused, with the key and the reason ---
 
-my $reason = 'standby_cluster: standby clusters are not supported by this release';
+my $reason = 'standby_cluster: a host has no port in it, that belongs into "port"';
 
 for my $node ($one, $two)
 {
 	for my $method ('PATCH', 'PUT')
 	{
-		my $answer = $node->rest('/config', method => $method, %as, body => { standby_cluster => { host => '10.0.0.9' } });
+		my $answer = $node->rest('/config', method => $method, %as, body => { standby_cluster => { host => '127.0.0.1:1' } });
 
 		is("$answer->{status} $answer->{content}", "400 $reason", "$method on $node->{name}");
 	}
 }
-($status, $out, $err) = $one->try_sql(q{SELECT patroni.edit_config('{"standby_cluster": {"host": "10.0.0.9"}, "pause": true}')});
+($status, $out, $err) = $one->try_sql(q{SELECT patroni.edit_config('{"standby_cluster": {"host": "127.0.0.1:1"}, "pause": true}')});
 like("$out$err", qr/\Q$reason\E/, 'SQL');
-($status, $out, $err) = $cluster->patroni_ctl('edit-config', '--force', '-s', 'standby_cluster.host=10.0.0.9');
+($status, $out, $err) = $cluster->patroni_ctl('edit-config', '--force', '-s', 'standby_cluster.host=127.0.0.1:1');
 is("$status $err", "1 Error: $reason", 'edit-config');
 ($status, $out, $err) = $cluster->patroni_ctl('demote-cluster', '--force', @standby);
-like("$status $err", qr/^1 Error: standby clusters are not supported by patroni_bgw \S+, .*nothing was changed$/, 'demote-cluster');
+like("$status $err", qr/^1 Error: Failed to demote .*\Q$reason\E/, 'demote-cluster');
 is($cluster->key('config'), $before, 'nothing was written');
 
 # --- another program writes it all the same ---
@@ -59,7 +59,7 @@ sub follows
 }
 
 my %offset = map { $_->{name} => $_->log_size } $cluster->nodes;
-$cluster->edit_config({ standby_cluster => { host => '10.0.0.9', port => 5432 }, maximum_lag_on_failover => 'some' });
+$cluster->edit_config({ standby_cluster => { host => '127.0.0.1:1', port => 5432 }, maximum_lag_on_failover => 'some' });
 $_->wait_for_log(qr/WARNING:  "standby_cluster" in the dynamic configuration cannot be used, all other keys are in force\n.*\Q$reason\E/,
 	$offset{ $_->{name} }) for $cluster->nodes;
 ok(1, 'members say which key they leave out, and why');
@@ -78,11 +78,15 @@ $cluster->wait_until_streaming;
 is($two->sql('SHOW work_mem'), '6MB', 'a member that is started again has the other keys');
 follows('after a start');
 
+my $refusal = "SELECT count(*) FROM patroni.explain() WHERE reason LIKE '%standby_cluster cannot be used'";
+$cluster->is_soon(sub { $one->sql($refusal) }, 1, 'nobody is promoted in what may be meant as a standby cluster');
+
 # --- the way out ---
 
 ($status, $out, $err) = $cluster->patroni_ctl('edit-config', '--force', '-s', 'standby_cluster=null');
 is($status, 0, 'edit-config removes the section') or diag("$out\n$err");
 is($cluster->key_json('config')->{standby_cluster}, undef, 'it is gone');
+$cluster->is_soon(sub { $one->sql($refusal) }, 0, 'the standby may lead again');
 is($cluster->key_json('config')->{maximum_lag_on_failover}, 'some', 'and refuses no change because of another one');
 
 done_testing();

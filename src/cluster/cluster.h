@@ -124,6 +124,15 @@ typedef struct ClusterStatus
 	char	   *retain_slots_json;	/* owned; NULL = absent */
 } ClusterStatus;
 
+/* The server that the leader of a standby cluster streams from. */
+typedef struct RemoteSource
+{
+	char		url[CLUSTER_URL_MAX];	/* as a conn_url, with all hosts; "" = none */
+	char		host[256];			/* the first */
+	int			port;
+	char		slot[64];			/* "" = none */
+} RemoteSource;
+
 /* The "failover" key: a request for a switchover or failover. */
 typedef struct FailoverRequest
 {

@@ -142,6 +142,9 @@ extern void idle_warn(const char *section, const char *name, const json_t *map, 
 extern void check_roles(const Merge *merge, const json_t *document);
 extern void set_parameter(json_t *parameters, const char *name, json_t *value);
 
+/* --- standby_settings.c --- */
+extern bool merge_standby_cluster(Merge *merge, const json_t *document);
+
 /* --- watchdog_settings.c --- */
 extern bool merge_watchdog(Merge *merge, const json_t *document);
 

@@ -310,7 +310,8 @@ settings_print(const Settings *settings, const SettingsPrint *what, FILE *out)
 	put_dynamic(document, settings);
 	put_local(document, settings);
 	json_object_del(document, "bootstrap");
-	json_object_del(document, "standby_cluster");
+	if (!settings->is_standby_cluster)
+		json_object_del(document, "standby_cluster");
 	shown = without_secrets(&print, "", document);
 	for (size_t i = 0; i < sizeof(first) / sizeof(first[0]); i++)
 	{

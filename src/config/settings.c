@@ -882,22 +882,6 @@ merge_tags(Merge *merge, const json_t *document)
 
 /* --- all of it --- */
 
-/*
- * Features whose keys we know and do not act upon.  Where it would be dangerous
- * not to, the configuration is refused: the leader of a standby cluster is no
- * primary.
- */
-static bool
-check_not_applied(const Merge *merge, const json_t *document)
-{
-	if (value_is_true(document_get(document, "standby_cluster.host")) ||
-	    value_is_true(document_get(document, "standby_cluster.port")) ||
-	    value_is_true(document_get(document, "standby_cluster.restore_command")))
-		return report(&merge->dynamic_reporter, true, "standby_cluster", true,
-		              "standby clusters are not supported by this release");
-	return true;
-}
-
 static const json_t *
 load_dynamic(const char *dynamic_json, ConfigProblems *problems)
 {
@@ -962,7 +946,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	check_roles(&merge, document);
 	next.can_clone_alone = has_leaderless_method(&next);
 	ok = pgbouncer_settings(&next, document, &merge.reporter) && ok;
-	ok = check_not_applied(&merge, document) && ok;
+	ok = merge_standby_cluster(&merge, document) && ok;
 	json_decref((json_t *) merge.dynamic);
 	if (!ok)
 	{

@@ -154,6 +154,8 @@ typedef struct Settings
 	bool		failsafe_mode;
 	int64_t		member_slots_ttl_ms;
 	bool		use_slots;
+	bool		is_standby_cluster;
+	RemoteSource remote;
 	int64_t		health_connect_timeout_ms;	/* 0 = not looked for */
 	int64_t		health_disk_timeout_ms;		/* likewise */
 
@@ -231,6 +233,8 @@ extern void settings_free(Settings *settings);
  */
 extern bool settings_merge(Settings *settings, const LocalConfig *local,
 						   const char *dynamic_json, ConfigProblems *problems) MUST_CHECK;
+
+extern bool settings_is_remote(const Settings *settings, const char *conn_url);
 
 /* Settings for one role: role.c. */
 extern bool settings_have_roles(const Settings *settings);

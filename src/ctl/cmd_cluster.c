@@ -11,8 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <libpq-fe.h>
+
 #include "base/clock.h"
-#include "base/version.h"
 
 #define POLL_S			  1
 #define REMOVE_ROUNDS_MAX 3
@@ -290,6 +291,37 @@ wait_for_role(Ctl *ctl, const char *name, const char *wanted)
 	}
 }
 
+/*
+ * Does the source of this standby cluster take writes?  It is asked as the replication user of
+ * our file, who may not be let in from here: false is no proof.
+ */
+static bool
+source_is_primary(const Ctl *ctl, const CtlGroup *group)
+{
+	static const char *const keys[] = { "host", "port", "user", "password", "replication", "target_session_attrs", "connect_timeout", NULL };
+	const json_t *section = json_object_get(group->config, "standby_cluster");
+	const json_t *port = json_object_get(section, "port");
+	const json_t *user = json_object_get(json_object_get(json_object_get(ctl->document, "postgresql"), "authentication"), "replication");
+	char number[24];
+	const char *values[] = {
+		json_string_value(json_object_get(section, "host")),
+		json_is_integer(port) ? number : json_string_value(port),
+		json_string_value(json_object_get(user, "username")),
+		json_string_value(json_object_get(user, "password")),
+		"true", "read-write", "3", NULL,
+	};
+	PGconn *conn;
+	bool is_primary;
+
+	if (values[0] == NULL || values[0][0] == '\0' || user == NULL)
+		return false;
+	snprintf(number, sizeof(number), "%lld", (long long) json_integer_value(port));
+	conn = PQconnectdbParams(keys, values, 0);
+	is_primary = PQstatus(conn) == CONNECTION_OK;
+	PQfinish(conn);
+	return is_primary;
+}
+
 /* "section" is what the cluster shall follow from now on; null = nothing. */
 static int
 change_cluster_role(Ctl *ctl, json_t *section)
@@ -314,10 +346,12 @@ change_cluster_role(Ctl *ctl, json_t *section)
 				 is_demotion ? "demotion" : "promotion");
 	else if (group_is_standby_cluster(group) == is_demotion)
 		ctl_fail("Cluster is already in the required state");
-	else if (is_demotion && client_program(ctl, cluster) == CTL_PROGRAM_OURS)
-		ctl_fail("standby clusters are not supported by patroni_bgw " PATRONI_BGW_VERSION
-				 ", which members of cluster %s run; nothing was changed",
-				 cluster->name);
+	else if (group_is_paused(group) && client_program(ctl, cluster) == CTL_PROGRAM_OURS)
+		ctl_fail("Cluster is paused and would stay what it is; run \"%s resume\" first", ctl->program);
+	else if (!is_demotion && client_program(ctl, cluster) == CTL_PROGRAM_OURS && source_is_primary(ctl, group))
+		ctl_fail("The source of cluster %s still takes writes; run \"%s demote-cluster\" there first. "
+				 "If there shall be two primaries, run \"%s edit-config -s standby_cluster=null\"",
+				 cluster->name, ctl->program, ctl->program);
 	else
 	{
 		members_print(ctl, cluster, "pretty", false);

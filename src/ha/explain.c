@@ -99,7 +99,7 @@ explain_unfit(const HaNode *node, const Member *member, Rows *rows)
 		reasons &= ~HA_WHY(HA_UNFIT_ASYNCHRONOUS);
 	else
 		reasons |= HA_WHY(HA_UNFIT_UNKNOWN_WAL) | HA_WHY(HA_UNFIT_LAGS) | HA_WHY(HA_UNFIT_OUTDATED);
-	if (lacks_timeline(node, member))
+	if (lacks_timeline(node, member) || node->settings.is_standby_cluster)
 		reasons &= ~HA_WHY(HA_UNFIT_OUTDATED);
 	if (member->xlog_location == 0)
 		reasons &= ~HA_WHY(HA_UNFIT_LAGS);

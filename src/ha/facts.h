@@ -30,6 +30,9 @@ __extension__ typedef unsigned __int128 HaFacts;
 
 #define HA_FACTS(X) \
 	X(PAUSED,			"the cluster is paused") \
+	X(STANDBY_CLUSTER,	"this is a standby cluster") \
+	X(SOURCE_SURE,		"the store has just confirmed which server is its source") \
+	X(LEADER_STREAMS,	"the standby leader streams from the source") \
 	X(STORE_SILENT,		"the store does not answer") \
 	X(LEASE_MINE,		"this member holds the leader lease") \
 	X(LEASE_UNSURE,		"the leader key names this member but the lease is not confirmed") \
@@ -209,6 +212,7 @@ typedef struct HaRule
 /* The first row whose facts hold decides; the last row matches always. */
 extern const HaRule ha_life_rules[];		/* no server, or a goal for the supervisor */
 extern const HaRule ha_leader_rules[];		/* a running server, the lease is ours */
+extern const HaRule ha_standby_leader_rules[];	/* likewise, in a standby cluster */
 extern const HaRule ha_race_rules[];		/* a running server, the lease is free */
 extern const HaRule ha_follower_rules[];	/* a running server, another leads */
 extern const HaRule ha_outage_rules[];		/* a running server, the store is silent */

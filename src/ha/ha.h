@@ -94,6 +94,9 @@ typedef struct HaSettings
 	bool		remove_data_directory_on_rewind_failure;
 	bool		remove_data_directory_on_diverged_timelines;
 	bool		may_bootstrap;		/* the file has a bootstrap section */
+	bool		is_standby_cluster;
+	RemoteSource remote;
+	bool		has_bad_source;		/* the store has such a section, which is left out */
 	bool		can_clone_alone;	/* a replica method needs no leader */
 	bool		has_pre_promote;
 	bool		needs_watchdog;		/* mode: required */
@@ -277,7 +280,8 @@ typedef enum HaTask
 	HA_TASK_WAL_END,			/* find the end of the WAL on disk of a crashed primary */
 	HA_TASK_REMOVE_DATA,		/* only what the operator allowed to be removed */
 	HA_TASK_MOVE_DATA_ASIDE,	/* failed bootstrap: to <dir>.failed */
-	HA_TASK_PREPARE,			/* what comes before a promotion: watchdog, pre_promote */
+	HA_TASK_PREPARE,			/* what comes before a promotion: watchdog, the last WAL of a
+								 * standby cluster's source (.url), pre_promote */
 } HaTask;
 
 typedef enum HaStopMode

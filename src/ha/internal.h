@@ -378,6 +378,10 @@ struct HaNode
 	int64_t		mark_since_ms;		/* this one since then; 0 = none has been tried */
 	int64_t		upstream_set_ms;	/* when we last re-pointed the server */
 
+	/* of a standby cluster's source: standby_cluster.c */
+	char		remote_url[CLUSTER_URL_MAX];
+	Member		remote;
+
 	HaOrigin	origin;
 	uint32_t	seen_timeline;	/* the newest of any member that was in the store; its key may be gone */
 	bool		is_wal_end_known;
@@ -455,6 +459,7 @@ extern uint32_t ha_own_timeline(const HaNode *node);
 extern const Member *ha_leader_member(const HaNode *node);
 extern bool ha_streams_from_nobody(const HaNode *node);
 extern const Member *ha_upstream(const HaNode *node);
+extern void ha_slot_at(const HaNode *node, const Member *upstream, char slot[64]);
 extern const Member *ha_clone_source(const HaNode *node);
 extern bool ha_request_is_due(const HaNode *node);
 extern bool ha_is_decimal(const char *text, uint64_t number);
@@ -513,6 +518,7 @@ extern HaCandidate ha_race_candidate(const HaNode *node, const char *name);
 extern const HaPeer *ha_race_willing(const HaNode *node, const char *name);
 extern const char *ha_race_giving_way(const HaNode *node);
 extern const HaPeer *ha_race_answer(const HaNode *node, const char *name);
+extern bool ha_race_is_better(const HaNode *node, const HaPeer *peer, const HaPeer *than);
 extern const HaPeer *ha_race_successor(const HaNode *node);
 extern const HaPeer *ha_race_holder_of(const HaNode *node, Lsn lsn, const char *only);
 
@@ -553,6 +559,15 @@ extern bool ha_may_prepare(const HaNode *node);
 extern void ha_prepare_look(HaNode *node);
 extern void ha_prepare_ended(HaNode *node, HaTaskOutcome outcome);
 extern HaFacts ha_prepare_facts(HaNode *node);
+
+/* standby_cluster.c */
+extern void ha_standby_cluster_look(HaNode *node);
+extern const Member *ha_remote(const HaNode *node);
+extern bool ha_is_remote_name(const char *name);
+extern const Member *ha_reference(const HaNode *node);
+extern bool ha_is_standby_leader(const HaNode *node);
+extern bool ha_feeds_others(const HaNode *node);
+extern HaFacts ha_standby_cluster_facts(const HaNode *node);
 
 /* hang.c */
 extern void ha_hang_look(HaNode *node);

@@ -402,6 +402,8 @@ ha_keep_lease(HaNode *node)
 	}
 	else if (node->settings.is_paused)
 		pause_fence(node);
+	else if (node->settings.is_standby_cluster)
+		ha_set_fence(node, 0, "this is a standby cluster");
 	else if (node->has_postgres && node->postgres.server == HA_SERVER_STARTING &&
 			 node->settings.sync_mode != SYNC_PLAN_OFF)
 		ha_set_fence(node, 0, "the server is starting: synchronous replication is prepared first");

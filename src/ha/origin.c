@@ -62,7 +62,7 @@ ha_source_differs(const HaNode *node)
 	const Member *upstream = ha_upstream(node);
 
 	if (!view->is_loaded || leader == NULL || upstream == NULL || ha_is_primary(node) ||
-		leader->role != ROLE_PRIMARY || leader->timeline < 2)
+		leader->role != ROLE_PRIMARY || leader->timeline < 2 || node->settings.is_standby_cluster)
 		return false;
 	/* early in its recovery a server shows the checkpoint's, which it may have left */
 	if (leader->timeline != ha_own_timeline(node) && leader->timeline != postgres->newest_timeline)
@@ -103,6 +103,8 @@ ha_history_differs(const HaNode *node)
 
 	if (!node->has_postgres || ha_is_primary(node) || (node->origin.is_checked && !node->origin.is_diverged))
 		return false;
+	if (node->settings.is_standby_cluster)
+		return false;
 	if (ha_source_differs(node) || is_on_unheard_timeline(node))
 		return true;
 	for (int i = 0; i < postgres->n_history; i++)
@@ -120,6 +122,8 @@ ha_history_differs(const HaNode *node)
 static uint32_t
 was_primary_on(const HaNode *node)
 {
+	if (node->settings.is_standby_cluster)
+		return 0;				/* the source's promotions are not in this store: the task judges */
 	if (!ha_is_running(node) && ha_was_primary(node))
 		return node->postgres.control_state == HA_CONTROL_SHUTDOWNED ?
 			node->postgres.checkpoint_timeline : 0;
@@ -368,6 +372,8 @@ ha_tell_same_timeline(HaNode *node, const char *other)
 bool
 ha_may_differ(const HaNode *node)
 {
+	if (node->settings.is_standby_cluster && ha_remote(node) == NULL)
+		return false;			/* there is nobody to compare with */
 	return node->origin.is_uncompared || ha_history_differs(node);
 }
 
@@ -408,6 +414,17 @@ look_at_leader(HaNode *node)
 	if (origin->is_checked && origin->is_checked_running && node->task == HA_TASK_NONE &&
 		ha_was_primary(node) && node->postgres.server == HA_SERVER_STOPPED)
 		forget_check(origin);
+	if (node->settings.is_standby_cluster || ha_is_remote_name(origin->checked_with))
+	{
+		/* the source counts, whoever leads; and no longer than it is the source */
+		if (node->task == HA_TASK_NONE &&
+			(!node->settings.is_standby_cluster || strcmp(origin->checked_with, node->remote.name) != 0))
+		{
+			forget_check(origin);
+			origin->checked_with[0] = '\0';
+		}
+		return;
+	}
 	if (!origin->is_checked || origin->checked_with[0] == '\0' || node->task != HA_TASK_NONE ||
 		!view->is_loaded || !view->has_leader || strcmp(view->leader, origin->checked_with) == 0 ||
 		cluster_is_leader(view, node->settings.name))
@@ -425,6 +442,10 @@ ha_origin_look(HaNode *node)
 	HaOrigin   *origin = &node->origin;
 
 	look_at_leader(node);
+	/* the archive has brought it to the source's next timeline, which the server has checked */
+	if (node->settings.is_standby_cluster && node->postgres.has_restore_command &&
+		origin->primary_timeline != 0 && ha_own_timeline(node) > origin->primary_timeline)
+		origin->is_uncompared = false;
 	if (ha_is_primary(node) && node->postgres.is_observed)
 	{
 		/* it is one again: what it was, or was found to be, does not matter */

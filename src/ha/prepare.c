@@ -3,8 +3,9 @@
  * prepare.c
  *      What has to go well before a server is promoted.
  *
- * The operator's script pre_promote, and a watchdog that is required: both are
- * the supervisor's, so the member that has won the lease has a task run first.
+ * The operator's script pre_promote, a watchdog that is required, the last WAL of
+ * a standby cluster's source: these are the supervisor's, so the member that has
+ * won the lease has a task run first.
  *
  * Invariants:
  *  (1) A preparation counts for the lease under which it was made, and for one
@@ -22,6 +23,9 @@ ha_unready(const HaNode *node)
 	if (node->settings.needs_watchdog && node->postgres.has_bad_watchdog &&
 		!node->settings.is_paused)
 		return "its watchdog is required and cannot be used";
+	/* to leave it out, as any other, might promote a standby cluster */
+	if (node->settings.has_bad_source && !ha_is_primary(node))
+		return "the section standby_cluster cannot be used";
 	if (node->now_ms < node->unready_until_ms && !ha_is_primary(node))
 		return "pre_promote or the watchdog failed less than a ttl ago";
 	return "";
@@ -32,7 +36,7 @@ bool
 ha_may_prepare(const HaNode *node)
 {
 	return node->has_lease && !ha_lease_is_over(node) && ha_is_running(node) &&
-		   !ha_is_primary(node);
+		   !ha_is_primary(node) && !node->settings.is_standby_cluster;
 }
 
 /* In each step: invariant (1). */
@@ -69,7 +73,8 @@ ha_prepare_facts(HaNode *node)
 	ha_wake(node, node->unready_until_ms);
 	if (ha_unready(node)[0] != '\0')
 		facts |= HA_FACT(UNREADY);
-	if (!node->is_prepared && (settings->has_pre_promote || settings->needs_watchdog))
+	if (!node->is_prepared &&
+		(settings->has_pre_promote || settings->needs_watchdog || ha_remote(node) != NULL))
 		facts |= HA_FACT(UNPREPARED);
 	return facts;
 }

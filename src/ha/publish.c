@@ -288,7 +288,7 @@ put_history(HaNode *node)
 				view->history[k].switch_lsn == lines[i].switch_lsn)
 				lines[i] = view->history[k];
 	}
-	if (lines[postgres->n_history - 1].new_leader[0] == '\0')
+	if (lines[postgres->n_history - 1].new_leader[0] == '\0' && ha_is_primary(node))
 	{
 		TimelineHistory *newest = &lines[postgres->n_history - 1];
 
@@ -311,7 +311,7 @@ put_history(HaNode *node)
 static void
 put_status(HaNode *node)
 {
-	ClusterStatus status = {.exists = true, .optime = node->postgres.flush_lsn};
+	ClusterStatus status = {.exists = true, .optime = ha_own_position(node)};
 	int64_t		due_ms = node->status_put_ms + node->settings.loop_wait_ms;
 	char	   *text;
 
@@ -364,7 +364,7 @@ ha_lead(HaNode *node)
 	const ClusterView *view = &node->view;
 
 	/* one on an older timeline would tell an older position and history */
-	if (!node->has_lease || !ha_is_primary(node) || ha_lease_is_over(node) || !view->is_loaded ||
+	if (!node->has_lease || !ha_feeds_others(node) || ha_lease_is_over(node) || !view->is_loaded ||
 		!ha_sees_lease(node) || ha_is_outdated(node))
 		return;
 	if (node->is_bootstrapping && !node->is_post_bootstrapped)

@@ -289,6 +289,14 @@ compare_place(Place a, Place b)
 	return (a.missing_slots < b.missing_slots) - (a.missing_slots > b.missing_slots);
 }
 
+/* Is that member better placed than the other one, which may be NULL? */
+bool
+ha_race_is_better(const HaNode *node, const HaPeer *peer, const HaPeer *than)
+{
+	(void) node;
+	return than == NULL || compare_place(place_of(than), place_of(peer)) < 0;
+}
+
 /*
  * Does it lag too much to lead?  It leaves the lease alone then, by rule
  * "lagging", on however new a timeline it may be: that of a promotion by hand.
@@ -469,7 +477,7 @@ ha_race_holder_of(const HaNode *node, Lsn lsn, const char *only)
 			continue;
 		if ((only == NULL || only[0] == '\0') && is_asynchronous(node, race->asked[i]))
 			continue;
-		if (best == NULL || compare_place(place_of(best), place_of(peer)) < 0)
+		if (ha_race_is_better(node, peer, best))
 			best = peer;
 	}
 	return best;

@@ -66,6 +66,8 @@ const HaRule ha_life_rules[] = {
 	"another member leads: this one must not be a primary any more"},
 	{"stop-hanging", F(GOAL_DEMOTE) | F(RUNNING) | F(HANGS), 0, HA_DO_STOP_IMMEDIATE,
 	"this server hangs and must not be a primary any more", HA_SAYS_HANG},
+	{"stop-for-source", F(GOAL_DEMOTE) | F(RUNNING) | F(STANDBY_CLUSTER), 0, HA_DO_STOP_FAST,
+	"this is a standby cluster now: stopping, so that all who stream get all of the WAL"},
 	{"stop-fenced", F(GOAL_DEMOTE) | F(RUNNING), 0, HA_DO_STOP_FAST,
 	"the lease is over and writes are refused: going on as a standby"},
 	{"stop-for-rewind", F(GOAL_REPAIR) | F(RUNNING) | F(DIVERGED), F(PAUSED), HA_DO_STOP_FAST,
@@ -94,7 +96,7 @@ const HaRule ha_life_rules[] = {
 	"the server is stopping"},
 
 	/* no server: what is there to start from? */
-	{"shutdown-confirm", F(GOAL_SHUTDOWN) | F(STOPPED) | F(LEASE_MINE) | F(CLEAN) | F(CANDIDATE), F(HANDED_OVER) | F(HANDOVER_LATE), HA_DO_ASK_PEERS,
+	{"shutdown-confirm", F(GOAL_SHUTDOWN) | F(STOPPED) | F(LEASE_MINE) | F(CLEAN) | F(CANDIDATE), F(HANDED_OVER) | F(HANDOVER_LATE) | F(STANDBY_CLUSTER), HA_DO_ASK_PEERS,
 	"the server is shut down; asking who has all of its WAL"},
 	{"shutdown-done", F(GOAL_SHUTDOWN) | F(STOPPED), 0, HA_DO_EXIT_STOPPED,
 	"the server is stopped and the supervisor was told to stop"},
@@ -118,6 +120,8 @@ const HaRule ha_life_rules[] = {
 	"the data directory is empty and the store does not answer"},
 	{"task-pause", F(TASK_PAUSE) | F(STOPPED), 0, HA_DO_WAIT,
 	"the last task failed a moment ago", HA_SAYS_FAILED_TASK},
+	{"clone-source", F(DATA_EMPTY) | F(BOOTSTRAPPING) | F(STANDBY_CLUSTER), 0, HA_DO_CLONE,
+	"this member won the race for the bootstrap of a standby cluster"},
 	{"initdb", F(DATA_EMPTY) | F(BOOTSTRAPPING), 0, HA_DO_INITDB,
 	"this member won the race for the bootstrap"},
 	{"clone", F(DATA_EMPTY) | F(LEASE_OTHER) | F(INITIALIZED) | F(CLONE_SOURCE), 0, HA_DO_CLONE,
@@ -126,6 +130,8 @@ const HaRule ha_life_rules[] = {
 	"the cluster does not exist yet; it is made by a node that has its name to itself"},
 	{"claim-bootstrap", F(DATA_EMPTY) | F(LEASE_FREE) | F(MAY_BOOTSTRAP), F(INITIALIZED) | F(INITIALIZE_TAKEN) | F(NO_FAILOVER), HA_DO_CLAIM_INITIALIZE,
 	"the cluster does not exist yet"},
+	{"clone-source-again", F(DATA_EMPTY) | F(LEASE_FREE) | F(INITIALIZED) | F(STANDBY_CLUSTER), F(CANDIDATE), HA_DO_CLONE,
+	"the data directory is empty and no member of this standby cluster can lead"},
 	{"clone-alone", F(DATA_EMPTY) | F(LEASE_FREE) | F(INITIALIZED) | F(CLONES_ALONE), 0, HA_DO_CLONE,
 	"the data directory is empty and nobody leads; a replica method needs no leader"},
 	{"wait-for-data-holder", F(DATA_EMPTY) | F(LEASE_FREE) | F(INITIALIZED), 0, HA_DO_WAIT,
@@ -168,6 +174,23 @@ const HaRule ha_life_rules[] = {
 	"the server is not running and the cluster is paused"},
 	{"hangs-stopped", F(STOPPED) | F(HANGS), F(LEASE_MINE), HA_DO_WAIT,
 	"the disk does not work: the server is not started before it does", HA_SAYS_HANG},
+
+	/* in a standby cluster there is nothing to hand over, and the source tells whose WAL is right */
+	{"source-diverged-leader", F(STOPPED) | F(STANDBY_CLUSTER) | F(DIVERGED) | F(LEASE_MINE), 0, HA_DO_RELEASE,
+	"this member leads but has WAL that the source does not have"},
+	{"source-rewind", F(STOPPED) | F(STANDBY_CLUSTER) | F(DIVERGED) | F(SOURCE_SURE) | F(CAN_REWIND), F(REWIND_FAILED), HA_DO_REWIND,
+	"this member has WAL that the source does not have"},
+	{"source-remove", F(STOPPED) | F(STANDBY_CLUSTER) | F(DIVERGED) | F(SOURCE_SURE) | F(MAY_REMOVE) | F(LEASE_OTHER) | F(LEADER_STREAMS), F(STORE_SILENT), HA_DO_REMOVE_DATA,
+	"this member has WAL that the source does not have, and the configuration allows to remove its data directory"},
+	{"source-diverged", F(STOPPED) | F(STANDBY_CLUSTER) | F(DIVERGED), 0, HA_DO_WAIT,
+	"this member has WAL that the source does not have. If it cannot be rewound, reinitialize it; while nobody leads, move its data directory away"},
+	{"source-start-failed", F(STOPPED) | F(STANDBY_CLUSTER) | F(START_FAILED) | F(LEASE_MINE) | F(CANDIDATE), F(STORE_SILENT), HA_DO_RELEASE,
+	"the server does not start and another member can follow the source"},
+	{"source-check", F(STOPPED) | F(STANDBY_CLUSTER) | F(START_FAILED) | F(SOURCE_SURE), F(CHECKED), HA_DO_CHECK_DIVERGENCE,
+	"the server does not start: it may have WAL that the source does not have"},
+	{"source-start", F(STOPPED) | F(STANDBY_CLUSTER), 0, HA_DO_START_STANDBY,
+	"the server is not running, and this is a standby cluster"},
+
 	{"crashed-find-end", F(STOPPED) | F(WAS_PRIMARY) | F(CANDIDATE), F(LEASE_OTHER) | F(LEASE_FREE) | F(CLEAN) | F(WAL_END_KNOWN) | F(START_TIMEOUT) | F(START_FAILED) | F(GOAL_SWITCHOVER) | F(GOAL_RESTART) | F(GOAL_REINIT), HA_DO_FIND_WAL_END,
 	"the server crashed; a candidate may have all of its WAL"},
 	{"confirm-lease", F(STOPPED) | F(LEASE_UNSURE), F(STORE_SILENT), HA_DO_REGAIN_LEASE,
@@ -262,6 +285,32 @@ const HaRule ha_leader_rules[] = {
 	"this member holds the leader lease"},
 };
 
+/* A running server, and the lease of a standby cluster is ours. */
+const HaRule ha_standby_leader_rules[] = {
+	{"source-foreign", F(FOREIGN), F(PAUSED), HA_DO_RELEASE,
+	"the system identifier of this server is not the cluster's"},
+	{"demote-cluster", F(PRIMARY), F(PAUSED), HA_DO_DEMOTE,
+	"this is a standby cluster now"},
+	{"demote-cluster-paused", F(PRIMARY), 0, HA_DO_WAIT,
+	"this is to be a standby cluster, but it is paused: the primary takes writes until it is resumed"},
+	{"source-hangs", F(HANGS) | F(CANDIDATE), F(PAUSED), HA_DO_RELEASE,
+	"this server hangs and another member can follow the source", HA_SAYS_HANG},
+	{"source-switchover", F(REQUEST) | F(REQUEST_DUE), 0, HA_DO_SWITCHOVER,
+	"a switchover or failover is requested"},
+	{"source-compare", F(WAS_PRIMARY), F(PAUSED) | F(TASK_PAUSE), HA_DO_REPAIR,
+	"this standby leader was a primary, and may have WAL that the source does not have"},
+	{"source-compare-later", F(WAS_PRIMARY), 0, HA_DO_LEAD,
+	"this standby leader was a primary; it follows the source when that is promoted and has all of its WAL"},
+	{"follow-source", 0, F(FOLLOWS), HA_DO_FOLLOW,
+	"this member leads a standby cluster"},
+	{"source-resume-replay", F(REPLAY_PAUSED), F(PAUSED), HA_DO_RESUME_REPLAY,
+	"replay stopped because a parameter is smaller than on the source"},
+	{"source-repair", F(STREAM_LOST), F(PAUSED), HA_DO_REPAIR,
+	"the server has not streamed from the source for a while"},
+	{"standby-lead", 0, 0, HA_DO_LEAD,
+	"this member is the standby leader and holds the leader lease"},
+};
+
 /* A running server, and nobody leads. */
 const HaRule ha_race_rules[] = {
 	{"foreign-running", F(FOREIGN), 0, HA_DO_REFUSE,
@@ -270,6 +319,8 @@ const HaRule ha_race_rules[] = {
 	"another node runs under this member's name: this one may not lead"},
 	{"name-taken-running", F(NAME_TAKEN), 0, HA_DO_WAIT,
 	"another node runs under this member's name: give one of them another"},
+	{"demote-for-source", F(PRIMARY) | F(STANDBY_CLUSTER), F(PAUSED), HA_DO_DEMOTE,
+	"a standby cluster has no primary"},
 	{"demote-outdated", F(PRIMARY) | F(TIMELINE_OLD), F(PAUSED), HA_DO_DEMOTE,
 	"this primary " HA_IS_OUTDATED},
 	{"outdated-paused", F(PRIMARY) | F(TIMELINE_OLD), 0, HA_DO_WAIT,
@@ -385,6 +436,7 @@ const HaRule ha_outage_rules[] = {
 const HaRuleTable ha_rule_tables[] = {
 	TABLE("life", ha_life_rules),
 	TABLE("leader", ha_leader_rules),
+	TABLE("standby leader", ha_standby_leader_rules),
 	TABLE("race", ha_race_rules),
 	TABLE("follower", ha_follower_rules),
 	TABLE("outage", ha_outage_rules),

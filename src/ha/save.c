@@ -33,6 +33,7 @@ static const Field plain_fields[] = {
 	FIELD(HaNode, successor),
 	FIELD(HaNode, handover_lsn),
 	FIELD(HaNode, is_prepared),
+	FIELD(HaNode, remote_url),
 	FIELD(HaNode, unready_until_ms),
 	FIELD(HaNode, is_promoting),
 	FIELD(HaNode, promote_ms),

@@ -58,11 +58,11 @@ read_slot(SlotConfigs *configs, const char *name, const json_t *value)
 				 "permanent slot \"%.80s\": the name may have 1 to 63 characters a to z, 0 to 9 and _", name);
 		return;
 	}
-	if (strcmp(text_of(value, "cluster_type"), "standby") == 0)
-		return;					/* for standby clusters only */
 	memset(slot, 0, sizeof(*slot));
 	copy(slot->name, sizeof(slot->name), name);
 	slot->is_logical = strcmp(type, "logical") == 0;
+	slot->is_for_primary = strcmp(text_of(value, "cluster_type"), "standby") != 0;
+	slot->is_for_standby = strcmp(text_of(value, "cluster_type"), "primary") != 0 && !slot->is_logical;
 	copy(slot->database, sizeof(slot->database), text_of(value, "database"));
 	copy(slot->plugin, sizeof(slot->plugin), text_of(value, "plugin"));
 	if (!slot->is_logical && type[0] != '\0' && strcmp(type, "physical") != 0)
@@ -278,6 +278,8 @@ slot_plan_make(SlotPlan *plan, const HaSettings *settings, const SlotConfigs *co
 		return;
 	for (int i = 0; i < configs->n_slots; i++)
 	{
+		if (settings->is_standby_cluster ? !configs->slots[i].is_for_standby : !configs->slots[i].is_for_primary)
+			continue;
 		if (!configs->slots[i].is_logical || is_primary || !settings->tags.nostream)
 			add_permanent(plan, &configs->slots[i], settings, view, is_primary);
 	}

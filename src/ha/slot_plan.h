@@ -21,6 +21,8 @@ typedef struct SlotConfig
 {
 	char		name[64];
 	bool		is_logical;
+	bool		is_for_primary;	/* cluster_type: for a cluster with a primary, for a standby cluster */
+	bool		is_for_standby;
 	char		database[64];	/* of logical ones */
 	char		plugin[64];
 } SlotConfig;

@@ -103,7 +103,7 @@ take_over_retained(HaNode *node)
 
 	if (!node->has_lease)
 		node->slots.is_leading = false;
-	if (node->slots.is_leading || !node->has_lease || !ha_is_primary(node))
+	if (node->slots.is_leading || !node->has_lease || !ha_feeds_others(node))
 		return;
 	node->slots.is_leading = true;
 	for (int k = 0; k < node->slots.n_seen; k++)
@@ -220,7 +220,7 @@ static void
 advance(HaNode *node, const WantedSlot *wanted, const HaSlot *slot, bool is_primary)
 {
 	const HaPostgres *postgres = &node->postgres;
-	Lsn			end = is_primary ? postgres->flush_lsn : postgres->replayed_lsn;
+	Lsn			end = ha_is_primary(node) ? postgres->flush_lsn : postgres->replayed_lsn;
 	Lsn			to = wanted->lsn != 0 || is_primary ? wanted->lsn : postgres->checkpoint_redo;
 	HaAction   *action;
 
@@ -401,7 +401,7 @@ ha_keep_slots(HaNode *node)
 {
 	const HaPostgres *postgres = &node->postgres;
 	HaSlots    *slots = &node->slots;
-	bool		is_primary = ha_is_primary(node);
+	bool		is_primary = ha_feeds_others(node);
 
 	if (node->home != HA_HOME_WORKER || !postgres->is_observed || !ha_is_running(node) ||
 		!node->settings.use_slots || !node->view.is_loaded || node->is_promoting)
@@ -439,12 +439,12 @@ ha_missing_slots(const HaSettings *settings, const HaPostgres *postgres)
 	SlotConfigs configs;
 	int			n = 0;
 
-	if (!settings->use_slots || settings->permanent_slots[0] == '\0')
+	if (!settings->use_slots || settings->permanent_slots[0] == '\0' || settings->is_standby_cluster)
 		return 0;
 	slot_configs_read(&configs, settings->permanent_slots, "");
 	for (int i = 0; i < configs.n_slots; i++)
 	{
-		bool		is_there = !configs.slots[i].is_logical;
+		bool		is_there = !configs.slots[i].is_logical || !configs.slots[i].is_for_primary;
 
 		for (int k = 0; k < postgres->n_slots; k++)
 			is_there |= strcmp(postgres->slots[k].name, configs.slots[i].name) == 0 &&
@@ -605,7 +605,7 @@ ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
 {
 	static const char *const kinds[] = {"member", "retained", "permanent"};
 	const SlotPlan *plan = &node->slots.plan;
-	bool		is_primary = ha_is_primary(node);
+	bool		is_primary = ha_feeds_others(node);
 	int			n = 0;
 
 	for (int i = 0; i < plan->n && n < max; i++)

@@ -67,6 +67,8 @@ ha_leader_member(const HaNode *node)
 bool
 ha_streams_from_nobody(const HaNode *node)
 {
+	if (node->settings.is_standby_cluster && node->has_lease)
+		return ha_remote(node) == NULL;
 	return node->settings.tags.nostream;
 }
 
@@ -79,11 +81,24 @@ ha_upstream(const HaNode *node)
 
 	if (ha_streams_from_nobody(node))
 		return NULL;
+	if (node->settings.is_standby_cluster && node->has_lease)
+		return ha_remote(node);
 	if (wanted[0] != '\0' && strcmp(wanted, node->settings.name) != 0)
 		member = cluster_find_member(&node->view, wanted);
 	if (member == NULL || member->conn_url[0] == '\0' || member->state != MEMBER_RUNNING)
 		member = ha_leader_member(node);
 	return member != NULL && member->conn_url[0] != '\0' ? member : NULL;
+}
+
+/* The slot that this member streams from there; "" = none. */
+void
+ha_slot_at(const HaNode *node, const Member *upstream, char slot[64])
+{
+	slot[0] = '\0';
+	if (upstream == &node->remote)
+		ha_name_copy(slot, 64, node->settings.remote.slot);
+	else if (node->settings.use_slots)
+		member_slot_name(node->settings.name, slot);
 }
 
 /* Whom to clone: a running member tagged clonefrom, else the leader. */
@@ -92,6 +107,8 @@ ha_clone_source(const HaNode *node)
 {
 	const Member *leader = ha_leader_member(node);
 
+	if (node->settings.is_standby_cluster && !node->view.has_leader)
+		return ha_remote(node);
 	for (int i = 0; i < node->view.n_members && !node->goal_from_leader; i++)
 	{
 		const Member *member = &node->view.members[i];
@@ -131,7 +148,7 @@ is_beyond_leader(HaNode *node)
 
 	if (!ha_is_running(node) || !node->postgres.is_in_recovery || !node->postgres.is_observed ||
 		node->postgres.is_streaming || ha_leader_member(node) == NULL ||
-		own == 0 || cluster_timeline(view) <= own)
+		own == 0 || cluster_timeline(view) <= own || node->settings.is_standby_cluster)
 		return false;
 	left = cluster_left_at(view, own);
 	if (left == 0 || ha_own_position(node) <= left)
@@ -155,10 +172,14 @@ follows_right(HaNode *node)
 		return true;			/* nobody better to follow: leave it */
 	if (is_beyond_leader(node))
 		return true;			/* it is compared first */
-	if (!member_host_port(upstream, host, &port))
+	if (upstream == &node->remote)
+	{
+		ha_name_copy(host, sizeof(host), node->settings.remote.host);
+		port = node->settings.remote.port;
+	}
+	else if (!member_host_port(upstream, host, &port))
 		return true;
-	if (node->settings.use_slots)
-		member_slot_name(node->settings.name, slot);
+	ha_slot_at(node, upstream, slot);
 	return strcmp(host, node->postgres.upstream_host) == 0 &&
 		port == node->postgres.upstream_port &&
 		strcmp(slot, node->postgres.upstream_slot) == 0;
@@ -197,7 +218,7 @@ promotion_is_awaited(HaNode *node, int64_t since_ms)
 static bool
 leader_is_unpromoted(HaNode *node)
 {
-	return ha_upstream(node) == ha_leader_member(node) &&
+	return !node->settings.is_standby_cluster && ha_upstream(node) == ha_leader_member(node) &&
 		promotion_is_awaited(node, node->leader_since_ms);
 }
 
@@ -211,6 +232,8 @@ stream_is_lost(HaNode *node)
 		return true;
 	if (since_ms == 0 || !node->postgres.is_observed || ha_upstream(node) == NULL)
 		return false;
+	if (node->settings.is_standby_cluster && ha_remote(node) == NULL)
+		return false;			/* there is nobody to compare with */
 	if (node->upstream_set_ms > since_ms)
 		since_ms = node->upstream_set_ms;
 	if (node->now_ms < since_ms + HA_STREAM_LOST_MS || node->now_ms < node->repair_next_ms)
@@ -233,7 +256,7 @@ bool
 ha_lacks_timeline(const HaNode *node)
 {
 	return !node->settings.check_timeline && ha_is_running(node) && node->postgres.is_in_recovery &&
-		ha_own_timeline(node) < cluster_timeline(&node->view) &&
+		ha_own_timeline(node) < cluster_timeline(&node->view) && !node->settings.is_standby_cluster &&
 		!node->origin.is_diverged && !ha_may_differ(node) &&
 		ha_has_only_common_wal(&node->view, ha_own_timeline(node), ha_own_position(node));
 }
@@ -257,7 +280,7 @@ timeline_is_old(const HaNode *node)
 	const ClusterView *view = &node->view;
 	uint32_t	own = ha_own_timeline(node);
 
-	if (own == 0)
+	if (own == 0 || node->settings.is_standby_cluster)
 		return false;
 	if (cluster_timeline(view) > own)
 		return !ha_lacks_timeline(node);
@@ -499,7 +522,7 @@ missed_writes(HaNode *node)
 
 	/* the position of a leader that was lost right after its promotion is from before that */
 	if ((view->status.optime <= ha_own_position(node) && !ha_lacks_timeline(node)) ||
-		node->leaderless_since_ms == 0 ||
+		node->leaderless_since_ms == 0 || node->settings.is_standby_cluster ||
 		node->now_ms >= node->leaderless_since_ms + node->settings.ttl_ms)
 		return false;
 	for (int i = 0; i < view->n_members; i++)
@@ -533,7 +556,7 @@ backs_off(HaNode *node)
 	int64_t		until_ms = (node->wal_came_ms > since_ms ? node->wal_came_ms : since_ms) +
 		node->settings.loop_wait_ms;
 
-	if (since_ms == 0 || !node->postgres.is_streaming)
+	if (since_ms == 0 || !node->postgres.is_streaming || node->settings.is_standby_cluster)
 		return false;
 	if (until_ms > since_ms + node->settings.primary_race_backoff_ms)
 		until_ms = since_ms + node->settings.primary_race_backoff_ms;
@@ -631,5 +654,5 @@ ha_gather_facts(HaNode *node)
 {
 	return store_facts(node) | server_facts(node) | task_facts(node) | race_facts(node) |
 		ha_sync_facts(node) | ha_failsafe_facts(node) | ha_hang_facts(node) |
-		ha_cut_off_facts(node) | ha_prepare_facts(node);
+		ha_cut_off_facts(node) | ha_prepare_facts(node) | ha_standby_cluster_facts(node);
 }

@@ -112,7 +112,7 @@ note_timelines(HaNode *node)
 			node->seen_timeline = view->members[i].timeline;
 	if (leader != NULL && leader->state == MEMBER_RUNNING && leader->role == ROLE_REPLICA &&
 		leader->timeline != 0 && leader->timeline == node->seen_timeline &&
-		leader->timeline < UINT32_MAX)
+		leader->timeline < UINT32_MAX && !node->settings.is_standby_cluster)
 		node->seen_timeline++;
 }
 
@@ -461,7 +461,7 @@ drop_goal(HaNode *node)
 	if (node->home != HA_HOME_SUPERVISOR || node->task != HA_TASK_NONE)
 		return;
 	if (node->goal == HA_GOAL_REPAIR &&
-		(node->settings.is_paused || (node->view.is_loaded && ha_leader_member(node) == NULL)))
+		(node->settings.is_paused || (node->view.is_loaded && ha_reference(node) == NULL)))
 	{
 		ha_log(node, 1, "repair-off", "%s", node->settings.is_paused ?
 			   "nothing is repaired while the cluster is paused" : "there is no leader to compare with");
@@ -494,7 +494,7 @@ note_patience(HaNode *node)
 	const ClusterView *view = &node->view;
 	const Member *leader = ha_leader_member(node);
 
-	if (!view->failover.exists || (leader != NULL && leader->role == ROLE_PRIMARY))
+	if (!view->failover.exists || (leader != NULL && (leader->role == ROLE_PRIMARY || leader->role == ROLE_STANDBY_LEADER)))
 		node->patience_version = 0;
 	else if (node->leaderless_since_ms != 0 && node->patience_version != view->failover.version &&
 			 ha_request_is_due(node))
@@ -554,6 +554,8 @@ role_of(const HaNode *node)
 		return ROLE_PROMOTED;
 	if (node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_DEMOTE)
 		return ROLE_DEMOTED;
+	if (node->settings.is_standby_cluster && node->has_lease)
+		return ROLE_STANDBY_LEADER;
 	if (node->postgres.server == HA_SERVER_STOPPED && node->has_lease &&
 		!node->postgres.is_standby_configured)
 		return ROLE_PRIMARY;
@@ -587,7 +589,7 @@ announce(HaNode *node)
 	HaAction   *action;
 
 	announce_lost_lead(node);
-	if (!ha_is_running(node) || (role != ROLE_PRIMARY && role != ROLE_REPLICA) ||
+	if (!ha_is_running(node) || (role != ROLE_PRIMARY && role != ROLE_REPLICA && role != ROLE_STANDBY_LEADER) ||
 		node->is_bootstrapping || role == node->announced_role)
 		return;
 	action = ha_add(node, HA_CALLBACK, "callback", "the server is a %s now", member_role_name(role));
@@ -632,6 +634,8 @@ decide(HaNode *node, HaFacts facts)
 		(facts & (HA_FACT(PRIMARY) | HA_FACT(LEASE_OTHER))) !=
 		(HA_FACT(PRIMARY) | HA_FACT(LEASE_OTHER)))
 		return ha_match(ha_outage_rules, facts);
+	if ((facts & HA_FACT(LEASE_MINE)) != 0 && (facts & HA_FACT(STANDBY_CLUSTER)) != 0)
+		return ha_match(ha_standby_leader_rules, facts);
 	if ((facts & (HA_FACT(LEASE_MINE) | HA_FACT(LEASE_UNSURE))) != 0)
 		return ha_match(ha_leader_rules, facts);
 	if ((facts & HA_FACT(LEASE_FREE)) != 0)
@@ -726,6 +730,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 		return;
 	}
 	node->wake_ms = node->now_ms + node->settings.loop_wait_ms;
+	ha_standby_cluster_look(node);
 	look_for_claim(node);
 	ha_member_requests_look(node);
 	ha_failsafe_look(node);
@@ -737,7 +742,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	ha_prepare_look(node);
 
 	if (node->goal == HA_GOAL_DEMOTE && node->task == HA_TASK_NONE && ha_is_primary(node) &&
-		!ha_lease_is_over(node) && !node->store_silent)
+		!ha_lease_is_over(node) && !node->store_silent && !node->settings.is_standby_cluster)
 	{
 		ha_log(node, 1, "demotion-off", "the store confirmed the lease before the server was stopped");
 		ha_clear_goal(node);

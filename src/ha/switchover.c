@@ -78,6 +78,31 @@ find_candidate_problem(const HaNode *node, char text[HA_REASON_MAX])
 }
 
 /*
+ * Write the best of those who can take over into the request, where a race would
+ * not do: a standby leader has most WAL, and would win it again.
+ */
+static void
+name_candidate(HaNode *node, const HaRule *rule)
+{
+	FailoverRequest request = node->view.failover;
+	const HaPeer *best = NULL;
+	char		text[HA_REASON_MAX];
+	HaAction   *action;
+
+	for (int i = 0; i < node->race.n_asked; i++)
+		if (candidate_problem(node, node->race.asked[i], text) == NULL &&
+			ha_race_is_better(node, &node->race.answers[i], best))
+			best = &node->race.answers[i];
+	if (best == NULL || !ha_is_ready(node, FOR_FAILOVER))
+		return;
+	ha_name_copy(request.candidate, sizeof(request.candidate), best->name);
+	action = ha_request(node, FOR_FAILOVER, HA_PUT_KEY, rule->name, "the best member is named as the candidate");
+	ha_name_copy(action->key, sizeof(action->key), "failover");
+	action->version = request.version;
+	ha_set_text(node, action, failover_to_text(&request));
+}
+
+/*
  * A checkpoint now makes the shutdown checkpoint short.  True when it is
  * done, cannot be asked for, or has been waited for long enough.
  */
@@ -251,6 +276,16 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 	{
 		ha_clear_request(node, refused, rule->name, "the request is refused");
 		node->checkpoint_asked_ms = 0;
+		return;
+	}
+	if (node->settings.is_standby_cluster && request->candidate[0] == '\0')
+	{
+		name_candidate(node, rule);
+		return;
+	}
+	if (node->settings.is_standby_cluster)
+	{
+		ha_release(node, 0, rule->name, "another member is to follow the source");
 		return;
 	}
 	if (!is_checkpointed(node, rule) || !is_candidate_ready(node, rule))

@@ -71,7 +71,9 @@ ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 	action->stop_mode = mode;
 	action->from_leader = node->goal_from_leader;
 	action->lsn = node->postgres.flush_lsn;
-	action->is_former_primary = task == HA_TASK_START_STANDBY && node->origin.is_uncompared;
+	action->is_former_primary = node->origin.is_uncompared &&
+		(task == HA_TASK_START_STANDBY ||
+		 (member == &node->remote && ha_own_timeline(node) == node->origin.primary_timeline));
 	if (action->is_former_primary)
 		action->timeline = node->origin.primary_from != 0 ? node->origin.primary_from : node->origin.primary_timeline;
 	/* the control file may show an older one until the next restartpoint */
@@ -81,8 +83,7 @@ ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 	{
 		ha_name_copy(action->member, sizeof(action->member), member->name);
 		ha_name_copy(action->url, sizeof(action->url), member->conn_url);
-		if (node->settings.use_slots)
-			member_slot_name(node->settings.name, action->slot);
+		ha_slot_at(node, member, action->slot);
 	}
 }
 
@@ -187,6 +188,11 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 				node->goal_since_ms = node->now_ms;
 			}
 			break;
+		case HA_TASK_BASEBACKUP:
+			/* of a standby cluster's source: another member may have more luck */
+			node->has_bootstrap_failed = node->has_bootstrap_failed || node->is_bootstrapping;
+			node->is_bootstrapping = false;
+			break;
 		case HA_TASK_REMOVE_DATA:
 			removal_refused(node, outcome);
 			break;
@@ -250,8 +256,9 @@ is_off_course(const HaNode *node)
 
 	return node->goal == HA_GOAL_REPAIR && !node->origin.is_uncompared && ha_is_running(node) &&
 		node->postgres.is_in_recovery && node->repair_failures % HA_OFF_COURSE_REPAIRS == 0 &&
-		leader != NULL && leader->role == ROLE_PRIMARY && ha_own_timeline(node) != 0 &&
-		leader->timeline > ha_own_timeline(node);
+		ha_own_timeline(node) != 0 &&
+		(node->settings.is_standby_cluster ? node->postgres.newest_timeline > ha_own_timeline(node) :
+		 leader != NULL && leader->role == ROLE_PRIMARY && leader->timeline > ha_own_timeline(node));
 }
 
 static void
@@ -339,6 +346,7 @@ task_succeeded(HaNode *node, const HaInput *input)
 	{
 		case HA_TASK_BASEBACKUP:
 			ha_origin_task_done(node, task);
+			node->is_bootstrapping = false;	/* a copy has its roles; who leads writes the keys */
 			node->goal_from_leader = false;
 			if (node->goal == HA_GOAL_REINIT)
 			{

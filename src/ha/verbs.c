@@ -110,7 +110,7 @@ acquire(HaNode *node, const HaRule *rule)
 	action->history_version = node->view.history_seen;
 	action->failsafe_version = node->view.failsafe_seen;
 	action->timeout_ms = (int) node->settings.retry_timeout_ms;
-	if (!ha_is_primary(node) && !node->is_promoting)
+	if (!ha_is_primary(node) && !node->is_promoting && !node->settings.is_standby_cluster)
 		ha_claim_with(node, action);
 }
 
@@ -134,8 +134,7 @@ follow(HaNode *node, const HaRule *rule)
 	action = ha_add(node, HA_FOLLOW, rule->name, "following \"%s\": %s", upstream->name, rule->because);
 	ha_name_copy(action->member, sizeof(action->member), upstream->name);
 	ha_name_copy(action->url, sizeof(action->url), upstream->conn_url);
-	if (node->settings.use_slots)
-		member_slot_name(node->settings.name, action->slot);
+	ha_slot_at(node, upstream, action->slot);
 	node->upstream_set_ms = node->now_ms;
 	node->repair_failures = 0;
 	node->repair_next_ms = node->now_ms;	/* what did not work was about another */
@@ -167,7 +166,7 @@ start_standby(HaNode *node, const HaRule *rule)
 	const Member *upstream = NULL;
 
 	ha_origin_begin_standby(node);
-	if (!node->has_lease && !ha_may_differ(node))
+	if ((!node->has_lease || node->settings.is_standby_cluster) && !ha_may_differ(node))
 		upstream = ha_upstream(node);
 	if (!node->origin.is_uncompared && upstream == NULL && node->successor[0] != '\0' && !node->has_lease)
 		upstream = cluster_find_member(&node->view, node->successor);
@@ -203,7 +202,7 @@ exit_stopped(HaNode *node, const HaRule *rule)
 	if (node->is_giving_away && !node->store_silent && !is_late)
 		return;					/* until the store has answered */
 	if (node->has_lease && is_stopped && !node->store_silent && !is_late &&
-		node->postgres.control_state == HA_CONTROL_SHUTDOWNED)
+		(node->postgres.control_state == HA_CONTROL_SHUTDOWNED || node->settings.is_standby_cluster))
 	{
 		ha_release(node, node->postgres.checkpoint_lsn, rule->name,
 				   "the server is shut down cleanly");
@@ -286,7 +285,7 @@ prepare(HaNode *node, const HaRule *rule)
 		return;
 	ha_set_goal(node, HA_GOAL_PREPARE, rule->name, rule->because);
 	if (node->home == HA_HOME_SUPERVISOR)
-		ha_start_task(node, HA_TASK_PREPARE, NULL, HA_STOP_FAST, rule->name, rule->because);
+		ha_start_task(node, HA_TASK_PREPARE, ha_remote(node), HA_STOP_FAST, rule->name, rule->because);
 }
 
 static void
@@ -365,7 +364,7 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			follow(node, rule);
 			break;
 		case HA_DO_RESUME_REPLAY:
-			if (leader != NULL)
+			if (leader != NULL || node->has_lease)
 				ha_add(node, HA_RESUME_REPLAY, rule->name, "%s", rule->because);
 			break;
 		case HA_DO_DEMOTE:
@@ -423,12 +422,12 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			ha_start_task(node, HA_TASK_CRASH_RECOVERY, NULL, HA_STOP_FAST, rule->name, rule->because);
 			break;
 		case HA_DO_CHECK_DIVERGENCE:
-			if (leader != NULL)
-				ha_start_task(node, HA_TASK_CHECK_DIVERGENCE, leader, HA_STOP_FAST,
+			if (ha_reference(node) != NULL)
+				ha_start_task(node, HA_TASK_CHECK_DIVERGENCE, ha_reference(node), HA_STOP_FAST,
 							  rule->name, rule->because);
 			break;
 		case HA_DO_REWIND:
-			rewind_from(node, leader, rule);
+			rewind_from(node, ha_reference(node), rule);
 			break;
 		case HA_DO_REMOVE_DATA:
 			/* who has to answer first: its key outlives it by up to ttl */

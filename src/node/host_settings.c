@@ -84,6 +84,9 @@ settings_to_ha(Host *host)
 	ha->remove_data_directory_on_diverged_timelines =
 		settings->remove_data_directory_on_diverged_timelines;
 	ha->may_bootstrap = settings->may_bootstrap;
+	ha->is_standby_cluster = settings->is_standby_cluster;
+	ha->remote = settings->remote;
+	ha->has_bad_source = host->has_bad_source && !settings->is_standby_cluster;
 	ha->can_clone_alone = settings->can_clone_alone;
 	ha->has_pre_promote = settings->pre_promote[0] != '\0';
 	ha->needs_watchdog = settings->watchdog.mode == WATCHDOG_REQUIRED;
@@ -320,7 +323,8 @@ host_apply_dynamic(Host *host, const ClusterView *view)
 	if (view->config_version != 0 && (view->config_version == host->refused_version ||
 									  view->config_version == host->partial_version))
 		return false;
-	if (host->dynamic != NULL && strcmp(host->dynamic, view->config_json) == 0)
+	if (host->dynamic != NULL && strcmp(host->dynamic, view->config_json) == 0 &&
+		!host->has_bad_source)
 		return false;
 
 	error_clear(&error);
@@ -346,6 +350,11 @@ host_apply_dynamic(Host *host, const ClusterView *view)
 		host->dynamic = usable;
 		host->refused_version = 0;
 		host->partial_version = problems.n_errors > 0 ? view->config_version : 0;
+		host->has_bad_source = false;
+		for (int i = 0; i < problems.count; i++)
+			host->has_bad_source |=
+				problems.items[i].is_error &&
+				strncmp(problems.items[i].key, "standby_cluster", strlen("standby_cluster")) == 0;
 		say_warnings(host, &problems);
 		adopt_settings(host, &fresh);
 		is_adopted = true;

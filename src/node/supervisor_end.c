@@ -409,8 +409,23 @@ supervisor_end_state(const SupervisorEnd *end, MemberRole *role, MemberState *st
 	{
 		*state = states[postgres->server];
 		if (postgres->data == HA_DATA_PRESENT)
-			*role = postgres->is_in_recovery ? ROLE_REPLICA : ROLE_PRIMARY;
+			*role = supervisor_end_role(end, postgres);
 	}
+}
+
+/* The role of this node's running server, whoever drives. */
+MemberRole
+supervisor_end_role(const SupervisorEnd *end, const HaPostgres *postgres)
+{
+	const Settings *settings = host_settings(end->host);
+	const ClusterView *view = host_view(end->host);
+
+	if (!postgres->is_in_recovery)
+		return ROLE_PRIMARY;
+	return settings != NULL && settings->is_standby_cluster && view != NULL &&
+				   cluster_is_leader(view, settings->name)
+			   ? ROLE_STANDBY_LEADER
+			   : ROLE_REPLICA;
 }
 
 /* ------------------------------------------------------------------------

@@ -112,6 +112,7 @@ extern NameVerdict supervisor_end_check_name(SupervisorEnd *end, bool (*is_local
 											 const Member **member);
 
 /* Questions how the node is. */
+extern MemberRole supervisor_end_role(const SupervisorEnd *end, const HaPostgres *postgres);
 extern void supervisor_end_state(const SupervisorEnd *end, MemberRole *role, MemberState *state);
 extern void supervisor_end_ask(SupervisorEnd *end, const Asker *asker);
 extern void supervisor_end_give_up(SupervisorEnd *end, bool all);

@@ -48,7 +48,7 @@ task_slot(const Settings *settings, const char *wanted, char slot[64])
 HaTaskOutcome
 source_judge(const DivergenceFacts *facts, const char *leader, Error *error)
 {
-	if (facts->leader_is_in_recovery)
+	if (facts->leader_is_in_recovery && !facts->is_standby_cluster)
 	{
 		error_set(error, "leader \"%s\" is still in recovery", leader);
 		return HA_TASK_FAILED;
@@ -95,7 +95,7 @@ rewind_next(Rewind *rewind)
 
 	if (rewind->end != REWIND_NOT_RUN)
 		return after_run(rewind);
-	if (rewind->facts.leader_is_in_recovery)
+	if (divergence_awaits_promotion(&rewind->facts))
 		error_set(&rewind->why, "leader \"%s\" is still in recovery", rewind->leader);
 	else if (!rewind->leader_has_checkpoint)
 		error_set(&rewind->why, "leader \"%s\" has not yet done its checkpoint after promotion",

@@ -127,6 +127,16 @@ scalar(const json_t *value, char buffer[64])
 	return buffer;
 }
 
+static void
+put_of_standby_cluster(FILE *file, const Settings *settings, const char *name)
+{
+	char		buffer[64];
+	const char *text = scalar(settings_value(settings, "standby_cluster", name, NULL), buffer);
+
+	if (settings->is_standby_cluster && text != NULL && text[0] != '\0')
+		put_setting(file, name, text);
+}
+
 /*
  * The recovery part.  A primary has the same one but for the upstream, so
  * that promotion and demotion change as little as they can.
@@ -143,6 +153,8 @@ put_recovery(FILE *file, const Settings *settings, const char *conn_url, const c
 
 	if (!conninfo_for_replication(settings, conn_url, conninfo, sizeof(conninfo), error))
 		return false;
+	if (settings_is_remote(settings, conn_url))
+		slot = settings->remote.slot;
 	fputs(RECOVERY_MARK, file);
 	put_setting(file, "primary_conninfo", conninfo);
 	put_setting(file, "primary_slot_name", has_upstream && slot != NULL ? slot : "");
@@ -165,6 +177,10 @@ put_recovery(FILE *file, const Settings *settings, const char *conn_url, const c
 			continue;
 		put_setting(file, key, text);
 	}
+	put_of_standby_cluster(file, settings, "restore_command");
+	put_of_standby_cluster(file, settings, "archive_cleanup_command");
+	/* by the time of the commit, so it does not add up from one standby to the next */
+	put_of_standby_cluster(file, settings, "recovery_min_apply_delay");
 	put_setting(file, "recovery_target_timeline", "latest");
 	return true;
 }

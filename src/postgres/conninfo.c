@@ -156,7 +156,8 @@ append_hosts(char *conninfo, size_t size, const ConnUrl *url)
 							   url->hosts[i].port > 0 ? url->hosts[i].port : 5432);
 	}
 	return (!has_host || conninfo_append(conninfo, size, "host", hosts)) &&
-		conninfo_append(conninfo, size, "port", ports);
+		conninfo_append(conninfo, size, "port", ports) &&
+		(url->n_hosts == 1 || conninfo_append(conninfo, size, "target_session_attrs", "read-write"));
 }
 
 /* Bounds of the wait, invariant (2). */

@@ -125,6 +125,13 @@ decide_same_timeline(const DivergenceFacts *facts, DivergenceResult *result)
 				 facts->local_timeline);
 	else if (!same_past(facts, facts->local_timeline, result))
 		result->divergence = HA_DIVERGENCE_CLONE;
+	else if (facts->was_primary)
+	{
+		snprintf(result->reason, sizeof(result->reason),
+				 "this server and the source have both been the primary of timeline %u: "
+				 "all members of this cluster have to be copied anew", facts->local_timeline);
+		result->divergence = HA_DIVERGENCE_CLONE;
+	}
 	else if (facts->leader_lsn == 0)
 		snprintf(result->reason, sizeof(result->reason), "the leader's WAL position is not known");
 	else if (end > facts->leader_lsn)
@@ -195,6 +202,17 @@ decide_older_timeline(const DivergenceFacts *facts, DivergenceResult *result)
 		result->divergence = HA_DIVERGENCE_REWIND;
 }
 
+/*
+ * Can nothing be said, as the other one is a standby and may get more?  The source
+ * of a standby cluster may stay one; of a timeline that it has left it gets no more.
+ */
+bool
+divergence_awaits_promotion(const DivergenceFacts *facts)
+{
+	return facts->leader_is_in_recovery &&
+		!(facts->is_standby_cluster && facts->leader_timeline > facts->local_timeline);
+}
+
 /* Decide from what was gathered; never fails.  UNKNOWN where nothing else is said. */
 void
 divergence_decide(const DivergenceFacts *facts, DivergenceResult *result)
@@ -226,7 +244,7 @@ divergence_decide(const DivergenceFacts *facts, DivergenceResult *result)
 				 facts->rewound_from, facts->leader_timeline);
 		result->divergence = HA_DIVERGENCE_CLONE;
 	}
-	else if (facts->leader_is_in_recovery)
+	else if (divergence_awaits_promotion(facts))
 		snprintf(result->reason, sizeof(result->reason), "the leader is still in recovery");
 	else if (facts->local_wal == LOCAL_WAL_UNKNOWN || facts->local_timeline == 0 ||
 			 facts->local_lsn == 0 || facts->leader_timeline == 0)

@@ -206,6 +206,8 @@ typedef struct DivergenceFacts
 	int			n_local_history;
 	bool		is_half_rewound;		/* pg_rewind was interrupted; nothing above counts then */
 	uint32_t	rewound_from;			/* so it was: the leader's timeline at that time */
+	bool		is_standby_cluster;		/* "leader" is its source, or its leader for a copy */
+	bool		was_primary;			/* in such a one: of local_timeline */
 
 	uint64_t	leader_system_identifier;
 	bool		leader_is_in_recovery;
@@ -224,6 +226,7 @@ typedef struct DivergenceResult
 
 extern void divergence_look(DivergenceFacts *facts, const ControlFile *control, bool is_fresh_copy,
 							uint32_t running_timeline);
+extern bool divergence_awaits_promotion(const DivergenceFacts *facts);
 extern void divergence_decide(const DivergenceFacts *facts, DivergenceResult *result);
 
 #endif							/* PATRONI_POSTGRES_POSTGRES_FILES_H */

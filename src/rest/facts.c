@@ -101,10 +101,11 @@ find_leader(const RestFacts *facts)
 	bool has_key = status->has_lease || (facts->view != NULL && status->settings != NULL &&
 	                                     cluster_is_leader(facts->view, status->settings->name));
 
+	/* its fence is closed, and two that read do no harm */
+	if (facts->is_standby_cluster)
+		return has_key && facts->view != NULL;
 	if (!facts->is_fence_open)
 		return false;
-	if (facts->is_standby_cluster)
-		return has_key;
 	if (__atomic_load_n((const uint32_t *) &status->page->is_primary, __ATOMIC_ACQUIRE) == 0)
 		return false;
 	return !status->is_paused || has_key;
@@ -122,7 +123,7 @@ is_outranked(const RestFacts *facts)
 	const Settings *settings = facts->status->settings;
 
 	return facts->is_replica && facts->view != NULL && !facts->view->has_leader &&
-	       settings != NULL &&
+	       settings != NULL && !facts->is_standby_cluster &&
 	       ha_is_outranked(facts->view, settings->name, facts->status->postgres,
 	                       settings->maximum_lag_on_failover, settings->check_timeline);
 }
@@ -142,23 +143,6 @@ shown_role(const RestFacts *facts)
 	return role;
 }
 
-/* As in Patroni, is_standby_cluster(): any of the three makes it one. */
-static bool
-has_standby_cluster(const json_t *document)
-{
-	static const char *const keys[] = {"host", "port", "restore_command"};
-	const json_t *section = json_object_get(document, "standby_cluster");
-
-	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
-	{
-		const json_t *value = json_object_get(section, keys[i]);
-
-		if (json_string_length(value) > 0 || json_integer_value(value) != 0)
-			return true;
-	}
-	return false;
-}
-
 /*
  * Find out what is true now.  A server whose worker does not answer counts as
  * one whose query failed: its state is "unknown" and nothing is said of its
@@ -175,8 +159,7 @@ rest_facts(RestFacts *facts, const RestStatus *status, int64_t now_ms, int64_t w
 	facts->now_ms = now_ms;
 	facts->wall_ms = wall_ms;
 	facts->view = believable_view(status, wall_ms);
-	facts->is_standby_cluster =
-		status->settings != NULL && has_standby_cluster(status->settings->document);
+	facts->is_standby_cluster = status->settings != NULL && status->settings->is_standby_cluster;
 	facts->is_fence_open = status->page != NULL && lease_page_is_open(status->page);
 	facts->is_running =
 	    status->is_fresh && postgres != NULL && postgres->server == HA_SERVER_RUNNING;

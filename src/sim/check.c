@@ -187,6 +187,8 @@ sim_check_step(void)
 	{
 		if (!check_has_open_fence(&sim.node[n]) || is_robbed(&sim.node[n]))
 			continue;
+		if (!sim_may_have_primary())
+			sim_fail("S1 %s has an open fence in a standby cluster", check_name(n));
 		if (open >= 0)
 		{
 			sim_fail("S1 %s and %s both have an open fence", check_name(open), check_name(n));
@@ -343,6 +345,9 @@ note_new_leader(int node)
 		check.n_optimes = 0;	/* somebody deleted it, since the last look as well */
 	check.optime[node] = check_old_optime(check.ttl_us / 2);
 	check.timeline[node] = check_history_timeline();
+	/* who leads a standby cluster is promoted because a person says so */
+	if (sim_is_standby_cluster())
+		check.is_named[node] = true;
 	/* a primary that takes the key after hands were at work decides what is lost */
 	if (check.had_hands && sim.node[node].server.state == HA_SERVER_RUNNING &&
 		!sim.node[node].server.is_in_recovery)
@@ -423,6 +428,8 @@ sim_check_promotion(int number, int branch)
 	is_by_hand = node->was_promoted_by_hand;
 	node->was_promoted_by_hand = false;
 	sim_note(number, "promoted", made->timeline, made->fork_lsn);
+	if (!sim_may_have_primary())
+		sim_fail("S1 %s was promoted in a standby cluster", check_name(number));
 	if (node->kind == SIM_PATRONI && !is_by_hand)
 	{
 		check.kind[branch] = BRANCH_PATRONI;

@@ -154,6 +154,9 @@ writable_primary(void)
 {
 	int			leader = sim_store_leader();
 
+	/* of a standby cluster: a leader that is up */
+	if (sim_is_standby_cluster())
+		return sim_server_answers(leader, leader) ? leader : -1;
 	return leader >= 0 && is_writable(&sim.node[leader]) ? leader : -1;
 }
 
@@ -210,6 +213,14 @@ has_twin(SimPosition position)
 	return false;
 }
 
+/* Can pg_rewind not bring it to the source of its standby cluster? */
+static bool
+is_lost_to_source(const SimNode *node)
+{
+	return node->data.rewind_failed_of == SIM_SOURCE + 1 ||
+		(node->data.is_rewinding && node->data.rewind_timeline != sim.node[SIM_SOURCE].server.timeline);
+}
+
 /*
  * A directory that went another way, when nobody allowed its removal and a
  * rewind is not allowed, is no help or has failed of this very primary for
@@ -225,6 +236,8 @@ waits_for_person(const SimNode *node, int primary)
 
 	if (node->data.state != HA_DATA_PRESENT)
 		return false;
+	if (sim_is_standby_cluster())
+		return !sim.profile.may_remove_data && is_lost_to_source(node);
 	/* what Patroni's members try in vain, for ever, is no promise of ours */
 	if (node->kind == SIM_PATRONI && node->server.state == HA_SERVER_STOPPED)
 		return true;
@@ -267,6 +280,8 @@ what_clients_wait_for(int primary)
 	bool		needs_standbys = sim.profile.sync_is_strict &&
 		sim_sync_missing(primary, &server->sync_names) > 0;
 
+	if (sim_is_standby_cluster())
+		return follows(primary, SIM_SOURCE) ? NULL : "does not follow the source";
 	if (server->is_isolated)
 		return "holds commits";
 	if (server->is_exposed && !needs_standbys)
@@ -394,6 +409,10 @@ sim_check_has_eligible(void)
 
 		if (!node->is_member || node->data.state == HA_DATA_UNREADABLE || node->data.is_broken)
 			continue;
+		if (sim.profile.has_source && (sim_is_standby_cluster() ? is_lost_to_source(node) : node->data.is_rewinding))
+			continue;
+		if (sim_is_standby_cluster() && sim.profile.nofailover != n)
+			return true;
 		if (node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 && check_sync_lets_lead(n) &&
 			failsafe_lets_lead(n) && sim.profile.nofailover != n && !waits_as_patroni(n) &&
 			(sim_timeline_of(node->data.end) >= timeline || may_lead_behind(node, timeline)) &&

@@ -365,7 +365,7 @@ read_from(int node)
 {
 	const SimNode *self = &sim.node[node];
 
-	if (self->host_is_up && is_primary(node) && self->process[SIM_SERVER].n_pauses == 0 &&
+	if (self->is_member && self->host_is_up && is_primary(node) && self->process[SIM_SERVER].n_pauses == 0 &&
 		!sim_commits_are_exposed(node, &self->server.sync_names))
 		sim_check_shows(node);
 }

@@ -572,6 +572,10 @@ strike(SimFault fault, int node)
 		return strike_deposed();
 	if (fault == SIM_FAULT_NAMESAKE)
 		return sim_strike_namesake();
+	if (fault == SIM_FAULT_SOURCE)
+		return sim_strike_source();
+	if (fault == SIM_FAULT_PROMOTE_CLUSTER)
+		return sim_strike_promote_cluster();
 	if (fault == SIM_FAULT_MOMENT)
 		return sim_strike_moment();
 	sim_operators_strike(fault);

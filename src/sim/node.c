@@ -481,6 +481,9 @@ make_configuration(const SimNode *self)
 		json_object_set_new(dcs, "maximum_lag_on_syncnode",
 							json_integer(profile->maximum_lag_on_syncnode));
 	}
+	if (profile->has_source)
+		json_object_set_new(json_object_get(json_object_get(json, "bootstrap"), "dcs"), "standby_cluster",
+							json_pack("{s:o}", "host", json_sprintf("node%d", SIM_SOURCE + 1)));
 	if (profile->check_timeline)
 		json_object_set_new(json_object_get(json_object_get(json, "bootstrap"), "dcs"),
 							"check_timeline", json_true());

@@ -102,6 +102,12 @@ static const Weight moment_faults[] = {
 	W(MOMENT, 10), {SIM_FAULT_COUNT, 0}
 };
 
+/* The source of a standby cluster, and what people do with such a cluster. */
+static const Weight standby_faults[] = {
+	W(SOURCE, 16), W(PROMOTE_CLUSTER, 8), W(SWITCHOVER, 8), W(FAILOVER, 3), W(RESTART, 4), W(REINITIALIZE, 3),
+	W(PAUSE_CLUSTER, 2), W(ADD_NODE, 2), W(SUPERVISOR_STOP, 4), {SIM_FAULT_COUNT, 0}
+};
+
 static const Weight quiet_faults[] = {{SIM_FAULT_COUNT, 0}};
 
 #define GROUPS_MAX	6
@@ -140,10 +146,11 @@ static const Kind kinds[] = {
 	/* another store than etcd: shorter leases than it is asked for, which end before their time, no transactions */
 	{"lease", {store_faults, process_faults, freeze_faults, network_faults, operator_faults}, {6, 2, 3, 4, 3}},
 	{"moments", {moment_faults, process_faults, network_faults, operator_faults}, {8, 3, 2, 2}},
+	{"standby", {standby_faults, process_faults, freeze_faults, network_faults, store_faults}, {10, 4, 2, 3, 2}},
 };
 
 #define N_KINDS ((int) (sizeof(kinds) / sizeof(kinds[0])))
-#define N_KINDS_NAMED	6		/* the last ones */
+#define N_KINDS_NAMED	7		/* the last ones */
 
 static const Kind *kind = &kinds[0];
 
@@ -293,6 +300,9 @@ sim_profile_draw(const char *name, int n_nodes)
 	else if (drawn_nodes < 2 && !is_named("default") && !is_named("quiet"))
 		drawn_nodes = 2;
 	profile->n_nodes = n_nodes > 0 ? n_nodes : drawn_nodes;
+	profile->has_source = is_named("standby");
+	if (profile->has_source && profile->n_nodes > SIM_SOURCE)
+		profile->n_nodes = SIM_SOURCE;
 	if (is_named("mixed") && profile->n_nodes > 1)
 		profile->n_patroni = 1 + sim_pick(profile->n_nodes - 1);
 	draw_timing(profile);
@@ -347,7 +357,7 @@ sim_profile_draw(const char *name, int n_nodes)
 	profile->sync_node_count = sim.seed / 5 % 3 == 0 ? 2 : 1;
 	profile->maximum_lag_on_syncnode = sim.seed / 7 % 5 == 0 ? 2000 : -1;
 	draw_commits(profile);
-	profile->use_pg_rewind = sim_chance(850);
+	profile->use_pg_rewind = sim_chance(850) || profile->has_source;
 	profile->may_remove_data = sim_chance(700);
 	if (!profile->use_pg_rewind)
 		profile->may_remove_data = true;	/* or a diverged member waits for a person */

@@ -31,6 +31,7 @@
 #include "node/sync_settling.h"
 
 #define SIM_NODES_MAX		9
+#define SIM_SOURCE			(SIM_NODES_MAX - 1)	/* of a standby cluster */
 #define SIM_BRANCHES_MAX	512
 #define SIM_CHECKPOINTS_MAX	8
 #define SIM_HISTORY_MAX		512		/* history files in one data directory */
@@ -444,6 +445,7 @@ typedef struct SimProfile
 	bool		is_mixed_release;	/* saved states cross a release boundary */
 	bool		failsafe_mode;
 	bool		has_namesake;	/* somebody forgets to change a name */
+	bool		has_source;		/* it begins as a standby cluster */
 	bool		engine_keeps_sync;	/* the cluster is in synchronous mode, S2 is checked */
 } SimProfile;
 
@@ -562,7 +564,7 @@ extern void sim_fail(const char *format,...) PRINTF_LIKE(1, 2);
 	X(SLOW_DISK) X(FULL_DISK) X(TASKS_FAIL) X(BROKEN_DATA) X(PROMOTE_BY_HAND) \
 	X(SWITCHOVER) X(FAILOVER) X(SCHEDULED_SWITCHOVER) X(RESTART) X(REINITIALIZE) X(RELOAD) \
 	X(PAUSE_CLUSTER) X(CONFIG_CHANGE) X(ADD_NODE) X(REMOVE_NODE) X(SUPERVISOR_STOP) \
-	X(KEY_DELETED) X(DISK_HANGS) X(STORE_DEPOSED) X(NAMESAKE) X(MOMENT)
+	X(KEY_DELETED) X(DISK_HANGS) X(STORE_DEPOSED) X(NAMESAKE) X(MOMENT) X(SOURCE) X(PROMOTE_CLUSTER)
 
 typedef enum SimFault
 {
@@ -582,6 +584,13 @@ extern void sim_faults_start(void);				/* plans them; each is counted when it st
 extern void sim_faults_heal(void);				/* peace: everything is repaired and started */
 extern void sim_operators_strike(SimFault fault);
 extern void sim_moment(int leader);				/* it changes who is synchronous */
+
+/* source.c */
+extern void sim_source_start(void);
+extern bool sim_strike_source(void);
+extern bool sim_strike_promote_cluster(void);
+extern bool sim_is_standby_cluster(void);
+extern bool sim_may_have_primary(void);
 
 /* ------------------------------------------------------------------------
  * One run: world.c;  words: trace.c

@@ -360,6 +360,7 @@ find_divergence(int node, DivergenceFacts *facts, DivergenceResult *result)
 
 	memset(facts, 0, sizeof(*facts));
 	facts->is_half_rewound = data->is_rewinding;
+	facts->is_standby_cluster = self->task.source == SIM_SOURCE && sim.profile.has_source;
 	/* a member of Patroni's tries in any case */
 	facts->rewound_from = self->kind == SIM_OURS ? data->rewind_timeline : leader->server.timeline;
 	if (!facts->is_half_rewound)
@@ -618,6 +619,7 @@ end_files(int node)
 		{
 			const SimNode *source = &sim.node[self->task.source];
 			DivergenceFacts facts = {
+				.is_standby_cluster = host_settings(self->host[HA_HOME_SUPERVISOR])->is_standby_cluster,
 				.leader_is_in_recovery = source->server.is_in_recovery,
 				.leader_system_identifier = source->data.system_identifier,
 				.local_system_identifier = self->data.state == HA_DATA_PRESENT ?
@@ -680,6 +682,8 @@ sim_task_start(int node, const HaAction *action)
 	task->task = action->task;
 	task->id = action->task_id;
 	task->source = action->member[0] != '\0' ? sim_node_of(action->member) : -1;
+	if (strchr(action->member, '/') != NULL)
+		task->source = SIM_SOURCE;
 	task->stop_mode = action->stop_mode;
 	task->timeline = action->timeline;
 	task->is_former_primary = action->is_former_primary;

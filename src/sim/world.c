@@ -69,6 +69,8 @@ form(void)
 		if (n < sim.profile.n_nodes)
 			sim_node_add(n);
 	}
+	if (sim.profile.has_source)
+		sim_source_start();
 	while (!sim.has_failed && !sim_check_is_healthy())
 	{
 		go_on(sim.now_us + PACE_US);

@@ -108,14 +108,6 @@ server_version(const Supervisor *supervisor, int *version, Error *error)
 	return true;
 }
 
-/* For which role are the files of this running server? */
-MemberRole
-act_files_role(const Supervisor *supervisor, const HaPostgres *postgres)
-{
-	(void) supervisor;
-	return postgres->is_in_recovery ? ROLE_REPLICA : ROLE_PRIMARY;
-}
-
 /*
  * Write the server's configuration files anew, for the upstream that they
  * name now, and reload the server.  A data directory that does not exist yet
@@ -146,12 +138,14 @@ act_write_files(Supervisor *supervisor, Error *error)
 		return true;
 	}
 	conf_read_upstream(settings, host, &port, slot);
-	if (host[0] != '\0')
+	if (strcmp(host, settings->remote.host) == 0 && port == settings->remote.port)
+		memcpy(url, settings->remote.url, sizeof(url));
+	else if (host[0] != '\0')
 		snprintf(url, sizeof(url),
 				 strchr(host, ':') == NULL ? "postgres://%s:%d/%s" : "postgres://[%s]:%d/%s", host,
 				 port, settings->database);
 	config_problems_init(&problems);
-	of_role.document = settings_for_role(settings, act_files_role(supervisor, postgres));
+	of_role.document = settings_for_role(settings, supervisor_end_role(&supervisor->end, postgres));
 	ok = (of_role.document != NULL || error_set(error, "out of memory")) &&
 		 server_version(supervisor, &version, error) &&
 		 conf_write_all(settings, version, url, slot, postgres->is_standby_configured, &problems,
@@ -180,7 +174,7 @@ act_keep_watchdog(Supervisor *supervisor)
 	bool leads = host_is_driving(supervisor->host) ? ha_has_lease(host_node(supervisor->host)) :
 		view != NULL && cluster_is_leader(view, settings->name);
 	bool is_wanted = !settings->is_paused &&
-		(atomic_load(&page->is_primary) != 0 || (leads && postmaster_pid(supervisor->postmaster) != 0));
+		(atomic_load(&page->is_primary) != 0 || (leads && !settings->is_standby_cluster && postmaster_pid(supervisor->postmaster) != 0));
 	bool has_failed;
 
 	/* one that a killed supervisor has left running has to be opened to be stopped */

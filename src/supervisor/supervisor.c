@@ -453,17 +453,39 @@ task_progress(void *context, HaTask task, const char *text)
 	log_write(LOG_LEVEL_LOG, text, NULL, NULL);
 }
 
-/* Has the server got another role since its files were written, and does that matter to them? */
+/*
+ * The restore_command of a standby cluster stays until there is a primary: a server that is
+ * promoted fetches with it what is left in the archive.
+ */
+static bool
+awaits_primary(const Supervisor *supervisor)
+{
+	const ClusterView *view = host_view(supervisor->host);
+	const Member *leader;
+
+	if (supervisor->written_source == NULL || host_settings(supervisor->host)->is_standby_cluster)
+		return false;
+	leader = view != NULL ? cluster_find_member(view, view->leader) : NULL;
+	return leader == NULL || leader->role != ROLE_PRIMARY;
+}
+
+/* Has the server or its cluster got another role since its files were written, which matters to them? */
 static bool
 has_other_role(Supervisor *supervisor)
 {
+	const Settings *settings = host_settings(supervisor->host);
 	const HaPostgres *postgres = host_last_postgres(supervisor->host);
+	json_t *source = settings->is_standby_cluster ? json_object_get(settings->document, "standby_cluster") : NULL;
 	MemberRole before = supervisor->written_role;
 
 	if (postgres == NULL || postgres->server != HA_SERVER_RUNNING)
 		return false;
-	supervisor->written_role = act_files_role(supervisor, postgres);
-	return supervisor->written_role != before && settings_have_roles(host_settings(supervisor->host));
+	supervisor->written_role = supervisor_end_role(&supervisor->end, postgres);
+	if (source == supervisor->written_source || json_equal(source, supervisor->written_source))
+		return supervisor->written_role != before && settings_have_roles(settings);
+	json_decref(supervisor->written_source);
+	supervisor->written_source = json_incref(source);
+	return true;
 }
 
 static void
@@ -475,7 +497,7 @@ files_turn(Supervisor *supervisor)
 
 	error_clear(&error);
 	/* a task writes the files itself; what changed meanwhile is written after it */
-	if (task_running(supervisor->tasks) == HA_TASK_NONE &&
+	if (task_running(supervisor->tasks) == HA_TASK_NONE && !awaits_primary(supervisor) &&
 		(has_other_role(supervisor) || supervisor->must_write_files))
 	{
 		bool is_reload = supervisor->must_write_files;
@@ -736,6 +758,7 @@ close_parts(Supervisor *supervisor)
 		event_base_free(supervisor->base);
 	json_decref(supervisor->local_document);
 	json_decref(supervisor->written_part);
+	json_decref(supervisor->written_source);
 	json_decref(supervisor->senders);
 	lease_page_close(supervisor->page);
 	if (is_alone)

@@ -111,6 +111,7 @@ typedef struct Supervisor
 	json_t *written_part; /* owned; "postgresql" as last written to the files */
 	bool must_write_files;
 	MemberRole written_role;
+	json_t *written_source; /* owned; "standby_cluster" likewise, NULL = it was none */
 	uint64_t cached_version; /* of the dynamic configuration in the cache file */
 
 	StopStage stop;
@@ -136,7 +137,6 @@ extern void act_carry_out(void *context, const HaAction *action);
 extern bool act_keep_watchdog(Supervisor *supervisor);
 extern Lsn act_wal_end(void *context);
 extern void act_task_done(void *context, const TaskResult *result);
-extern MemberRole act_files_role(const Supervisor *supervisor, const HaPostgres *postgres);
 extern bool act_write_files(Supervisor *supervisor, Error *error) MUST_CHECK;
 
 /* namesake.c */

@@ -150,3 +150,30 @@ task_archive(TaskWork *work)
 		task_report("L2 could not change to the root directory");
 	return n_entries > 0;
 }
+
+/*
+ * Of a primary that was shut down for a standby cluster with an archive: also the file with its
+ * shutdown checkpoint, which the server never archives (xlog.c, ShutdownXLOG()).  Else the other
+ * cluster would be promoted before that record, and this one could not follow it.  Nothing more
+ * is written to that file: a promotion here begins another timeline.
+ */
+void
+task_archive_shutdown(TaskWork *work)
+{
+	const Settings *settings = work->settings;
+	char path[PATH_MAX];
+	ControlFile control;
+	Error error;
+
+	if (!value_is_true(settings_value(settings, "standby_cluster", "restore_command", NULL)) ||
+		!control_file_load(settings->data_dir, &control, NULL) ||
+		control.state != HA_CONTROL_SHUTDOWNED || !ask_server(work, "archive_mode", &error) ||
+		strcmp(work->value, "off") == 0)
+		return;
+	snprintf(path, sizeof(path), "%s/" STATUS_DIR "/%08X%08X%08X" READY, settings->data_dir,
+			 control.checkpoint_timeline, (unsigned) (control.checkpoint_lsn >> 32),
+			 (unsigned) control.checkpoint_lsn / control.wal_segment_size);
+	if (!file_replace(path, "", 0, data_directory_file_mode(settings->data_dir), &error))
+		task_report("L2 could not archive the shutdown checkpoint: %s", error.message);
+	(void) task_archive(work);
+}

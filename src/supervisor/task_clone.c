@@ -232,17 +232,32 @@ replica_method(TaskWork *work, const char *method, const json_t *section, bool k
 			error_wrap(error, "method \"%s\" has made no data directory", method));
 }
 
+/* For a copy from the source of a standby cluster.  A new reference. */
+static json_t *
+remote_methods(const Settings *settings)
+{
+	const json_t *methods =
+		settings_value(settings, "standby_cluster", "create_replica_methods", NULL);
+
+	if (json_array_size(methods) > 0)
+		return json_deep_copy(methods);
+	return json_pack("[s]",
+					 json_string_length(methods) > 0 ? json_string_value(methods) : "basebackup");
+}
+
 void
 task_clone(TaskWork *work)
 {
 	const Settings *settings = work->settings;
-	json_t *methods = settings_replica_methods(settings);
+	bool is_remote = settings_is_remote(settings, work->request->conn_url);
+	json_t *methods = is_remote ? remote_methods(settings) : settings_replica_methods(settings);
 	Error error;
 	size_t index;
 	json_t *item;
 	bool ok = false;
 
-	error_set(&error, "no replica method can be used");
+	error_set(&error, "no replica method can be used%s",
+			  is_remote ? ": standby_cluster needs \"host\" or \"create_replica_methods\"" : "");
 	json_array_foreach(methods, index, item)
 	{
 		const char *method = json_string_value(item);
@@ -251,7 +266,9 @@ task_clone(TaskWork *work)
 		if (method == NULL || task_is_cancelled())
 			continue;
 		keep_data = task_method_flag(settings, method, "keep_data");
-		if (work->request->conn_url[0] == '\0' && settings_method_needs_leader(settings, method))
+		if (work->request->conn_url[0] == '\0' &&
+			(is_remote ? strcmp(method, "basebackup") == 0
+					   : settings_method_needs_leader(settings, method)))
 			continue;
 		if (strcmp(method, "basebackup") == 0)
 		{

@@ -32,6 +32,8 @@ task_ask_leader(TaskWork *work, DivergenceFacts *facts, Error *error)
 
 	if (conn == NULL)
 		return error_wrap(error, "could not connect to leader \"%s\"", work->request->member);
+	facts->is_standby_cluster = work->settings->is_standby_cluster;
+	facts->was_primary = facts->is_standby_cluster && work->request->is_former_primary;
 	result = PQexec(conn, "IDENTIFY_SYSTEM");
 	if (PQresultStatus(result) == PGRES_TUPLES_OK && PQntuples(result) == 1 &&
 		PQnfields(result) >= 3 && sscanf(PQgetvalue(result, 0, 2), "%X/%X", &high, &low) == 2)

@@ -119,6 +119,7 @@ run_pg_rewind(TaskWork *work, Error *error)
 	bool own_config_dir =
 		settings->config_dir[0] != '\0' && strcmp(settings->config_dir, settings->data_dir) != 0;
 	bool has_restore =
+		value_is_true(settings_value(settings, "standby_cluster", "restore_command", NULL)) ||
 		settings_text(settings, "postgresql", "recovery_conf", "restore_command") != NULL ||
 		settings_text(settings, "postgresql", "parameters", "restore_command") != NULL;
 	int major = task_version_num(settings) / 10000;

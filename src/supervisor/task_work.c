@@ -106,6 +106,8 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 		task_leave(work, HA_TASK_IMPOSSIBLE, "the data directory holds an unfinished copy");
 	if (is_standby && work->request->conn_url[0] == '\0' && !own_conf_may_lead(settings, &error))
 		task_leave(work, HA_TASK_FAILED, error.message);
+	if (is_standby && settings->is_standby_cluster && work->request->is_former_primary)
+		task_archive_shutdown(work);
 	/* before standby.signal: after that nothing else tells */
 	if (!is_standby || !work->request->is_former_primary)
 		data_former_primary_clear(settings->data_dir);
@@ -172,6 +174,7 @@ work_prepare(TaskWork *work)
 {
 	Error error;
 
+	task_drain(work);
 	if (!run_script(work, "pre_promote", work->settings->pre_promote, &error))
 		task_leave(work, HA_TASK_FAILED, error.message);
 	task_leave(work, HA_TASK_OK, NULL);

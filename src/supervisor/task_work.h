@@ -70,6 +70,10 @@ extern const char *task_restore_method(const Settings *settings);
 
 /* What a former primary has not archived: task_archive.c. */
 extern bool task_archive(TaskWork *work);
+extern void task_archive_shutdown(TaskWork *work);
+
+/* The last WAL of what was a standby cluster's source: task_drain.c. */
+extern void task_drain(TaskWork *work);
 
 /* --- reports: task_tool.c --- */
 

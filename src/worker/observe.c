@@ -417,16 +417,22 @@ look_at_standby(Observer *observer, HaPostgres *now)
 	TimeLineID	received_timeline;
 	TimeLineID	replayed_timeline = 0;
 	bool		is_streaming;
+	XLogRecPtr	replayed_before = GetXLogReplayRecPtr(NULL);
+	XLogRecPtr	senders_end;
 
 	SpinLockAcquire(&receiver->mutex);
 	is_streaming = receiver->walRcvState == WALRCV_STREAMING;
 	received = receiver->flushedUpto;
 	received_timeline = receiver->receivedTLI;
 	receiver_pid = receiver->pid;
+	senders_end = receiver->latestWalEnd;
 	message_sent = receiver->lastMsgSendTime;
 	message_received = receiver->lastMsgReceiptTime;
 	SpinLockRelease(&receiver->mutex);
 	is_streaming = is_streaming && has_stream(receiver_pid, message_sent, message_received);
+	/* beyond the place where the sender left this timeline, it gets the same old WAL again and again */
+	if (now->newest_timeline > received_timeline && senders_end != 0 && senders_end < replayed_before)
+		is_streaming = false;
 
 	now->is_in_recovery = true;
 	now->server = HotStandbyActive() ? HA_SERVER_RUNNING : HA_SERVER_STARTING;

@@ -83,7 +83,8 @@ sync_watch_settings(void)
 	variables = COMPAT_GUC_VARIABLES(&n_variables);
 	for (int i = 0; i < n_variables; i++)
 	{
-		const char *file = variables[i]->sourcefile;
+		/* a setting that is removed keeps the name of its file: ProcessConfigFileInternal() */
+		const char *file = variables[i]->source == PGC_S_FILE ? variables[i]->sourcefile : NULL;
 		const char *slash = file == NULL ? NULL : strrchr(file, '/');
 
 		if (strcmp(variables[i]->name, "synchronous_standby_names") == 0 && file != NULL)

@@ -37,7 +37,7 @@ uses(const char *config, const char *in_force, const char *expected, int n_unuse
 	free(text);
 }
 
-#define STANDBY "\"standby_cluster\": {\"host\": \"10.0.0.9\"}"
+#define STANDBY "\"standby_cluster\": {\"host\": \"10.0.0.9:5432\"}"
 
 static void
 test_one_bad_key_stops_no_other(void **state)
@@ -45,7 +45,7 @@ test_one_bad_key_stops_no_other(void **state)
 	(void) state;
 	uses("{\"ttl\": 30, \"pause\": true}", NULL, "{\"ttl\": 30, \"pause\": true}", 0);
 	uses("{\"pause\": true, " STANDBY "}", NULL, "{\"pause\": true}", 1);
-	assert_non_null(find_problem(&problems, true, "dynamic configuration", "not supported"));
+	assert_non_null(find_problem(&problems, true, "dynamic configuration", "has no port in it"));
 	assert_string_equal(problems.items[0].key, "standby_cluster");
 	uses("{\"ttl\": \"abc\", \"pause\": true}", "{\"ttl\": 20, \"pause\": false}",
 		 "{\"ttl\": 20, \"pause\": true}", 1);
@@ -139,7 +139,7 @@ test_what_was_wrong_before_refuses_no_other_change(void **state)
 	assert_true(dynamic_validate("{\"pause\": true, " STANDBY "}", "{" STANDBY "}", &problems));
 	assert_non_null(find_problem(&problems, false, NULL, "it has no effect"));
 	assert_false(dynamic_validate("{\"ttl\": \"x\", " STANDBY "}", "{" STANDBY "}", &problems));
-	assert_false(dynamic_validate("{\"standby_cluster\": {\"host\": \"10.0.0.8\"}}",
+	assert_false(dynamic_validate("{\"standby_cluster\": {\"host\": \"10.0.0.8:5432\"}}",
 								  "{" STANDBY "}", &problems));
 }
 

@@ -327,13 +327,20 @@ test_precedence(void **state)
 
 /* What would be missed is said, what is not asked for is not; a standby cluster's leader must not take writes. */
 static void
-test_not_applied(void **state)
+test_standby_cluster(void **state)
 {
 	(void) state;
 	assert_true(merge(MINIMAL, NULL, "{\"standby_cluster\": null}"));
 	assert_int_equal(problems.count, 0);
-	assert_false(merge(MINIMAL, NULL, "{\"standby_cluster\": {\"restore_command\": \"cp a b\"}}"));
-	assert_non_null(find_problem(&problems, true, "dynamic configuration", "not supported"));
+	assert_false(settings.is_standby_cluster);
+	assert_true(merge(MINIMAL, NULL, "{\"standby_cluster\": {\"restore_command\": \"cp a b\"}}"));
+	assert_true(settings.is_standby_cluster);
+	assert_string_equal(settings.remote.url, "");
+	assert_true(merge(MINIMAL, NULL, "{\"standby_cluster\": {\"host\": \"a, ::1,/tmp\", \"port\": 7}}"));
+	assert_string_equal(settings.remote.url, "postgres://a:7,%3A%3A1:7,%2Ftmp:7");
+	assert_false(merge(MINIMAL, NULL, "{\"standby_cluster\": {\"host\": \"a,b,c\", \"port\": \"1,2\"}}"));
+	assert_false(merge(MINIMAL, NULL, "{\"standby_cluster\": {\"port\": 65536}}"));
+	assert_false(merge(MINIMAL, NULL, "{\"standby_cluster\": {\"port\": 1, \"primary_slot_name\": \"a-b\"}}"));
 }
 
 static void
@@ -551,7 +558,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(test_minimal, NULL, forget),
-		cmocka_unit_test_setup_teardown(test_not_applied, NULL, forget),
+		cmocka_unit_test_setup_teardown(test_standby_cluster, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_health, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_places_of_errors, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_unknown_keys_warn, NULL, forget),

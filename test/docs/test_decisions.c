@@ -42,6 +42,7 @@ static const struct
 }			headings[] = {
 	{"life", "no server runs, or the supervisor has something to do"},
 	{"leader", "the server runs and this member holds the leader lease"},
+	{"standby leader", "the same in a standby cluster"},
 	{"race", "the server runs and nobody holds the leader lease"},
 	{"follower", "the server runs and another member holds the leader lease"},
 	{"outage", "the server runs and the store does not answer"},

@@ -594,6 +594,69 @@ lose_watchdog(void)
 	tell_postgres();
 }
 
+static inline void
+be_standby_cluster(void)
+{
+	settings.is_standby_cluster = true;
+	settings.remote = (RemoteSource){ "postgres://source:5432", "source", 5432, "site_b" };
+	tell_settings();
+}
+
+static inline void
+follow_source(void)
+{
+	start_race();
+	be_standby_cluster();
+	answers((Answer){ 0 });
+	assert_null(last(HA_ACQUIRE)->text); /* no timeline is claimed */
+	set_key("leader", "node1");
+	reply_to(last(HA_ACQUIRE), HA_OUTCOME_DONE, false, now, revision);
+	tell_view();
+	assert_string_equal(last(HA_FOLLOW)->url, settings.remote.url);
+	assert_string_equal(last(HA_FOLLOW)->slot, "site_b");
+}
+
+static inline void
+standby_lead(void)
+{
+	follow_source();
+	snprintf(postgres.upstream_host, sizeof(postgres.upstream_host), "source");
+	snprintf(postgres.upstream_slot, sizeof(postgres.upstream_slot), "site_b");
+	tell_postgres();
+	assert_int_equal(ha_role(node), ROLE_STANDBY_LEADER);
+	assert_true(node->fence_ms == 0);
+}
+
+static inline void
+source_repair(void)
+{
+	standby_lead();
+	postgres.is_streaming = false;
+	tell_postgres();
+	tick(HA_STREAM_LOST_MS);
+}
+
+static inline void
+stop_for_source(void)
+{
+	start_leader(HA_HOME_WORKER);
+	be_standby_cluster();
+	swap_home(HA_HOME_SUPERVISOR);
+	assert_int_equal(last(HA_START_TASK)->stop_mode, HA_STOP_FAST);
+}
+
+static inline void
+source_start(void)
+{
+	stop_for_source();
+	be_stopped(HA_CONTROL_SHUTDOWNED);
+	tell_postgres();
+	end_task(HA_TASK_OK, HA_DIVERGENCE_UNKNOWN, 0);
+	expect_task(HA_TASK_START_STANDBY);
+	assert_string_equal(last(HA_START_TASK)->url, "");
+	assert_true(ha_has_lease(node));
+}
+
 /* How a node comes to decide by one rule. */
 typedef struct RuleCase
 {

@@ -1591,7 +1591,105 @@ clone_alone(void)
 	assert_string_equal(last(HA_START_TASK)->url, "");
 }
 
+static void
+clone_source(void)
+{
+	start_empty(HA_HOME_SUPERVISOR);
+	be_standby_cluster();
+	tell_all();
+	reply(HA_CREATE_KEY, HA_OUTCOME_DONE);
+	assert_string_equal(last(HA_START_TASK)->url, settings.remote.url);
+}
+
+static void
+clone_source_again(void)
+{
+	start_empty(HA_HOME_SUPERVISOR);
+	set_key("initialize", SYSID_TEXT);
+	be_standby_cluster();
+	tell_all();
+	assert_int_equal(count(HA_START_TASK), 0);
+	set_key("members/node2", NULL);
+	set_key("members/node3", NULL);
+	tell_view();
+}
+
+static void
+source_diverged_leader(void)
+{
+	source_repair();
+	swap_home(HA_HOME_SUPERVISOR);
+	assert_string_equal(last(HA_START_TASK)->url, settings.remote.url);
+	end_task(HA_TASK_OK, HA_DIVERGENCE_REWIND, 0);
+	be_stopped(HA_CONTROL_SHUTDOWNED_IN_RECOVERY);
+	tell_postgres();
+	end_task(HA_TASK_OK, HA_DIVERGENCE_UNKNOWN, 0);
+}
+
+/* Its view is from before its own last write. */
+static void
+source_diverged(void)
+{
+	source_diverged_leader();
+	reply(HA_RELEASE, HA_OUTCOME_DONE);
+	set_key("leader", NULL);
+	reply_to(last(HA_PUT_MEMBER), HA_OUTCOME_DONE, false, now, revision);
+}
+
+static void
+source_rewind(void)
+{
+	/* not after the cluster's promotion */
+	source_diverged();
+	settings.is_standby_cluster = false;
+	tell_all();
+	expect_task(HA_TASK_START_STANDBY);
+
+	source_diverged();
+	tell_view();
+	assert_string_equal(last(HA_START_TASK)->url, settings.remote.url);
+}
+
+static void
+source_remove(void)
+{
+	source_diverged();
+	settings.use_pg_rewind = false;
+	settings.remove_data_directory_on_diverged_timelines = true;
+	set_key("leader", "node2");
+	tell_all();
+	expect_rule("source-diverged");
+	set_member("node2", ",\"role\":\"standby_leader\",\"replication_state\":\"streaming\"");
+	tell_view();
+}
+
+static void
+source_start_failed(void)
+{
+	source_start();
+	reply_to(last(HA_PUT_MEMBER), HA_OUTCOME_DONE, false, now, revision);
+	end_task(HA_TASK_FAILED, HA_DIVERGENCE_UNKNOWN, 0);
+	tick(HA_TASK_RETRY_MIN_MS);
+}
+
+static void
+source_check(void)
+{
+	source_start_failed();
+	reply(HA_RELEASE, HA_OUTCOME_DONE);
+}
+
 static const RuleCase cases[] = {
+	{ "stop-for-source", stop_for_source },
+	{ "clone-source", clone_source },
+	{ "clone-source-again", clone_source_again },
+	{ "source-diverged-leader", source_diverged_leader },
+	{ "source-rewind", source_rewind },
+	{ "source-remove", source_remove },
+	{ "source-diverged", source_diverged },
+	{ "source-start-failed", source_start_failed },
+	{ "source-check", source_check },
+	{ "source-start", source_start },
 	{ "clone-alone", clone_alone },
 	{ "preparing", preparing },
 	{ "look-first", look_first },

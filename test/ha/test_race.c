@@ -776,7 +776,17 @@ race_backoff(void)
 	tell_postgres();
 }
 
+static void
+demote_for_source(void)
+{
+	start_race();
+	be_standby_cluster();
+	be_primary();
+	tell_postgres();
+}
+
 static const RuleCase cases[] = {
+	{ "demote-for-source", demote_for_source },
 	{ "unready", unready },
 	{ "unready-demoted", unready_demoted },
 	{ "race-backoff", race_backoff },

@@ -110,6 +110,9 @@ static void
 forbidden_decisions(void **state)
 {
 	(void) state;
+	forbid(ha_standby_leader_rules, HA_DO_PROMOTE, 0, 0, "promotion in a standby cluster");
+	forbid(ha_life_rules, HA_DO_REWIND, F(STANDBY_CLUSTER), F(SOURCE_SURE), "a rewind to what was the source once");
+	forbid(ha_leader_rules, HA_DO_PROMOTE, F(UNPREPARED), 0, "promotion without pre_promote");
 	forbid(ha_race_rules, HA_DO_PROMOTE, 0, 0, "promotion without the lease");
 	forbid(ha_follower_rules, HA_DO_PROMOTE, 0, 0, "promotion under another leader");
 	forbid(ha_follower_rules, HA_DO_ACQUIRE, 0, 0, "race against a live leader");
