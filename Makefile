@@ -108,6 +108,7 @@ HA_OBJS = \
 	src/ha/switchover.o \
 	src/ha/sync.o \
 	src/ha/sync_plan.o \
+	src/ha/sync_sites.o \
 	src/ha/task.o \
 	src/ha/timeline.o \
 	src/ha/verbs.o \
@@ -721,6 +722,7 @@ sim-check: $(BUILD)/patroni_sim
 	@scripts/tally.sh 'simulator, former leaders of the store' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile deposed
 	@scripts/tally.sh 'simulator, a store that grants less' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile lease
 	@scripts/tally.sh 'simulator, standby clusters' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile standby
+	@scripts/tally.sh 'simulator, sites' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile sites
 
 # Every seed that has found a mistake.
 sim-regressions: $(BUILD)/patroni_sim

@@ -22,6 +22,7 @@
 #define CLUSTER_PROGRESS_MAX	80
 #define CLUSTER_RESERVED_NAME	"__patroni_strict_sync_replica_placeholder__"	/* of no member */
 #define CLUSTER_URL_MAX			512
+#define CLUSTER_SITE_MAX		64
 #define CLUSTER_SESSION_MAX		64	/* etcd lease, Consul session, ... */
 #define CLUSTER_VERSION_MAX		32
 #define CLUSTER_NODE_ID_MAX		40
@@ -85,6 +86,7 @@ typedef struct Member
 	char		conn_url[CLUSTER_URL_MAX];
 	char		api_url[CLUSTER_URL_MAX];
 	char		proxy_url[CLUSTER_URL_MAX];
+	char		site[CLUSTER_SITE_MAX];	/* "" = none */
 	MemberState state;
 	MemberRole	role;
 	char		agent_version[CLUSTER_VERSION_MAX];	/* "version" */
@@ -122,6 +124,7 @@ typedef struct ClusterStatus
 	ClusterSlot *slots;				/* owned */
 	int			n_slots;
 	char	   *retain_slots_json;	/* owned; NULL = absent */
+	char		current_site[CLUSTER_SITE_MAX];	/* of the leader that wrote it; "" = none */
 } ClusterStatus;
 
 /* The server that the leader of a standby cluster streams from. */
@@ -141,12 +144,24 @@ typedef struct FailoverRequest
 	char		candidate[CLUSTER_NAME_MAX];	/* JSON field "member" */
 	bool		is_scheduled;
 	bool		schedule_is_bad;	/* unparsable or without time zone */
+	char		site[CLUSTER_SITE_MAX];	/* of the candidate, while none is named; "" = any */
 	int64_t		scheduled_at_ms;	/* since 1970 */
 	char		scheduled_at[64];	/* as written */
 	char		refused[CLUSTER_REASON_MAX];	/* ours: why the last one was refused, in a
 											 * cleared key: {"refused": "..."}; "" = absent */
 	uint64_t	version;
 } FailoverRequest;
+
+/* synchronous_cross_site */
+typedef enum SyncSites
+{
+	SYNC_SITES_ANY,
+	SYNC_SITES_LOCAL_ONLY,
+	SYNC_SITES_REMOTE_ONLY,
+	SYNC_SITES_PREFER_LOCAL,
+	SYNC_SITES_PREFER_REMOTE,
+	SYNC_SITES_BALANCED,
+} SyncSites;
 
 typedef struct SyncState
 {

@@ -79,6 +79,8 @@ failover_from_text(FailoverRequest *request, const char *text)
 		cluster_json_get_text(object, "refused", request->refused, sizeof(request->refused));
 		cluster_json_get_name(object, "leader", request->leader);
 		cluster_json_get_name(object, "member", request->candidate);
+		if (request->candidate[0] == '\0')
+			cluster_json_get_text(object, "site", request->site, sizeof(request->site));
 		read_schedule(request, json_object_get(object, "scheduled_at"));
 	}
 	json_decref(object);
@@ -104,6 +106,8 @@ failover_to_json(const FailoverRequest *request)
 		ok = cluster_json_put(object, "leader", cluster_json_text(request->leader));
 	if (ok && request->candidate[0] != '\0')
 		ok = cluster_json_put(object, "member", cluster_json_text(request->candidate));
+	else if (ok && request->site[0] != '\0')
+		ok = cluster_json_put(object, "site", cluster_json_text(request->site));
 	if (ok && schedule[0] != '\0')
 		ok = cluster_json_put(object, "scheduled_at", cluster_json_text(schedule));
 	return cluster_json_end(object, ok);

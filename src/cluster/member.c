@@ -135,6 +135,7 @@ read_fields(Member *member, json_t *object)
 	cluster_json_get_text(object, "conn_url", member->conn_url, sizeof(member->conn_url));
 	cluster_json_get_text(object, "api_url", member->api_url, sizeof(member->api_url));
 	cluster_json_get_text(object, "proxy_url", member->proxy_url, sizeof(member->proxy_url));
+	cluster_json_get_text(object, "site", member->site, sizeof(member->site));
 	cluster_json_get_text(object, "version", member->agent_version, sizeof(member->agent_version));
 	cluster_json_get_text(object, "node_id", member->node_id, sizeof(member->node_id));
 	cluster_json_get_text(object, "replication_state",
@@ -220,6 +221,7 @@ member_to_text(const Member *member)
 	PUT(true, "role", json_string(member_role_name(member->role)));
 	PUT(true, "version", cluster_json_text(member->agent_version));
 	PUT(member->proxy_url[0] != '\0', "proxy_url", cluster_json_text(member->proxy_url));
+	PUT(member->site[0] != '\0', "site", cluster_json_text(member->site));
 	PUT(member->has_checkpoint_pending, "checkpoint_after_promote", json_false());
 	PUT_RAW(member->tags_json != NULL && strcmp(member->tags_json, "{}") != 0, "tags", member->tags_json);
 	PUT(member->has_pending_restart, "pending_restart", json_true());

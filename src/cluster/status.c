@@ -92,6 +92,7 @@ status_read(ClusterStatus *status, const char *text)
 	if (json_is_object(document))
 	{
 		fresh.optime = cluster_json_get_lsn(document, "optime");
+		cluster_json_get_text(document, "current_site", fresh.current_site, sizeof(fresh.current_site));
 		is_read = unwrap(document, "slots", &slots) && unwrap(document, "retain_slots", &retain_slots) &&
 			read_slots(&fresh, slots) && read_retain_slots(&fresh, retain_slots);
 	}
@@ -138,5 +139,7 @@ status_to_text(const ClusterStatus *status)
 		ok = cluster_json_put(slots, status->slots[i].name, cluster_json_lsn(status->slots[i].lsn));
 	if (ok && status->retain_slots_json != NULL && strcmp(status->retain_slots_json, "[]") != 0)
 		ok = cluster_json_put_raw(object, "retain_slots", status->retain_slots_json);
+	if (ok && status->current_site[0] != '\0')
+		ok = cluster_json_put(object, "current_site", cluster_json_text(status->current_site));
 	return cluster_json_write(cluster_json_end(object, ok));
 }

@@ -535,6 +535,8 @@ member_to_json(const ClusterView *view, const Member *member, const RoleWords *w
 			cluster_json_put(object, "port", json_integer(port));
 	if (ok && member->timeline != 0)
 		ok = cluster_json_put(object, "timeline", json_integer(member->timeline));
+	if (ok && member->site[0] != '\0')
+		ok = cluster_json_put(object, "site", cluster_json_text(member->site));
 	if (ok && member->progress[0] != '\0')
 		ok = cluster_json_put(object, "progress", cluster_json_text(member->progress));
 	if (ok && member->has_pending_restart)

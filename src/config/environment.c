@@ -41,6 +41,7 @@ static const Variable variables[] = {
 	{ "NAME", "name", VARIABLE_TEXT },
 	{ "NAMESPACE", "namespace", VARIABLE_TEXT },
 	{ "SCOPE", "scope", VARIABLE_TEXT },
+	{ "SITE", "site", VARIABLE_TEXT },
 	{ "THREAD_POOL_SIZE", "thread_pool_size", VARIABLE_INT },
 	{ "THREAD_STACK_SIZE", "thread_stack_size", VARIABLE_TEXT },
 	/* Old names; environment_overlay() lets the new ones win. */

@@ -54,6 +54,7 @@ typedef struct Key
 static const Key keys[] = {
 	{ "", "name", KEY_TEXT, 0, 0, NULL },
 	{ "", "scope", KEY_TEXT, 0, 0, NULL },
+	{ "", "site", KEY_TEXT, 0, 0, NULL },
 	{ "", "namespace", KEY_TEXT, 0, 0, NULL },
 	{ "", "thread_pool_size", KEY_INT | KEY_IDLE, 5, NO_LIMIT, NULL },
 	{ "", "thread_stack_size", KEY_INT | KEY_IDLE, 65536, NO_LIMIT, "B" },
@@ -235,6 +236,7 @@ static const Key keys[] = {
 	{ "dcs", "pause", KEY_BOOL, 0, 0, NULL },
 	{ "dcs", "maximum_lag_on_failover", KEY_INT, 0, 9e18, NULL },
 	{ "dcs", "maximum_lag_on_syncnode", KEY_INT, -1, 9e18, NULL },
+	{ "dcs", "synchronous_cross_site", KEY_ENUM, 0, 0, "any|local_only|remote_only|prefer_local|prefer_remote|balanced" },
 	{ "dcs", "max_timelines_history", KEY_INT, 0, NO_LIMIT, NULL },
 	{ "dcs", "check_timeline", KEY_BOOL, 0, 0, NULL },
 	{ "dcs", "primary_start_timeout", KEY_INT, 0, NO_LIMIT, NULL },

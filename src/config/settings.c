@@ -464,6 +464,25 @@ merge_timing(Merge *merge, json_t *document)
 	return true;
 }
 
+/* What is none of these has been reported by the schema. */
+static SyncSites
+read_sync_sites(const char *text)
+{
+	static const char *const names[] = {
+		[SYNC_SITES_ANY] = "any",
+		[SYNC_SITES_LOCAL_ONLY] = "local_only",
+		[SYNC_SITES_REMOTE_ONLY] = "remote_only",
+		[SYNC_SITES_PREFER_LOCAL] = "prefer_local",
+		[SYNC_SITES_PREFER_REMOTE] = "prefer_remote",
+		[SYNC_SITES_BALANCED] = "balanced",
+	};
+
+	for (size_t i = 0; text != NULL && i < sizeof(names) / sizeof(names[0]); i++)
+		if (ascii_is_same(text, names[i]))
+			return (SyncSites) i;
+	return SYNC_SITES_ANY;
+}
+
 static void
 merge_dynamic(Merge *merge, const json_t *document)
 {
@@ -485,6 +504,8 @@ merge_dynamic(Merge *merge, const json_t *document)
 		take_bool(merge, reporter, merge->dynamic, "synchronous_mode", &is_on, false);
 		to->synchronous_mode = is_on ? SYNC_MODE_ON : SYNC_MODE_OFF;
 	}
+	to->synchronous_cross_site =
+	    read_sync_sites(json_string_value(json_object_get(merge->dynamic, "synchronous_cross_site")));
 	to->synchronous_node_count = (int) dynamic_int(merge, "synchronous_node_count", NULL, NULL, 1,
 	                                               to->synchronous_mode_strict ? 1 : 0, 1000);
 	to->maximum_lag_on_failover =
@@ -533,6 +554,7 @@ merge_identity(Merge *merge, const json_t *document, bool with_name)
 			ok = report(&merge->reporter, true, "name", false, "\"%s\" cannot be the name of a member",
 			            to->name);
 	}
+	ok = take_text(merge, document, "site", to->site, sizeof(to->site), "") && ok;
 	ok = required_text(merge, document, "scope", to->scope, sizeof(to->scope)) && ok;
 	if (strchr(to->scope, '/') != NULL)
 		ok = report(&merge->reporter, true, "scope", false, "\"%s\" cannot contain a slash", to->scope);

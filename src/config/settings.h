@@ -149,6 +149,7 @@ typedef struct Settings
 	int64_t		primary_race_backoff_ms;
 	int			max_timelines_history;
 	SyncMode	synchronous_mode;
+	SyncSites	synchronous_cross_site;
 	bool		synchronous_mode_strict;
 	int			synchronous_node_count;
 	bool		failsafe_mode;
@@ -189,6 +190,7 @@ typedef struct Settings
 	int			connect_port;
 	char		conn_url[CLUSTER_URL_MAX];
 	char		proxy_url[CLUSTER_URL_MAX];		/* "" = none */
+	char		site[CLUSTER_SITE_MAX];			/* "" = none */
 	char		data_dir[SETTINGS_PATH_MAX];
 	char		config_dir[SETTINGS_PATH_MAX];	/* = data_dir unless set */
 	char		config_base_name[128];

@@ -83,6 +83,25 @@ choose_leader(Change *change)
 }
 
 static bool
+check_site(const Change *change)
+{
+	const char *site = change->ctl->values[OPTION_SITE];
+	const CtlGroup *group = change->group;
+
+	if (site == NULL)
+		return true;
+	if (change->ctl->values[OPTION_CANDIDATE] != NULL)
+		return ctl_refuse("--candidate and --site are mutually exclusive options");
+	/* it may be of a release that would take anybody */
+	if (group->leader_member == NULL || group->leader_member->known.site[0] == '\0')
+		return ctl_refuse("The leader has no site: use --candidate");
+	for (int i = 0; i < group->n_members && site[0] != '\0'; i++)
+		if (may_be_candidate(change, &group->members[i]) && strcmp(group->members[i].known.site, site) == 0)
+			return true;
+	return ctl_refuse("No candidates found in site %s", site);
+}
+
+static bool
 choose_candidate(Change *change)
 {
 	const char *given = change->ctl->values[OPTION_CANDIDATE];
@@ -99,7 +118,7 @@ choose_candidate(Change *change)
 	}
 	if (given != NULL)
 		change->candidate = strdup(given);
-	else if (change->ctl->flags[OPTION_FORCE])
+	else if (change->ctl->flags[OPTION_FORCE] || change->ctl->values[OPTION_SITE] != NULL)
 		change->candidate = strdup("");
 	else
 		change->candidate = ctl_prompt(question, "");
@@ -189,8 +208,7 @@ request_body(const Change *change)
 
 	if (strcmp(change->action, "failover") == 0)
 		return json_pack("{s:s?}", "candidate", candidate);
-	return json_pack("{s:s?,s:s?,s:s?}", "leader", change->leader, "candidate", candidate,
-					 "scheduled_at", at);
+	return json_pack("{s:s?,s:s?,s:s?,s:s*}", "leader", change->leader, "candidate", candidate, "scheduled_at", at, "site", change->ctl->values[OPTION_SITE]);
 }
 
 /*
@@ -210,6 +228,8 @@ write_to_store(const Change *change)
 	if (strcmp(change->action, "switchover") == 0 && change->leader != NULL)
 		snprintf(request.leader, sizeof(request.leader), "%s", change->leader);
 	snprintf(request.candidate, sizeof(request.candidate), "%s", change->candidate);
+	if (change->ctl->values[OPTION_SITE] != NULL)
+		snprintf(request.site, sizeof(request.site), "%s", change->ctl->values[OPTION_SITE]);
 	if (change->scheduled_at[0] != '\0')
 	{
 		bool has_zone;
@@ -322,7 +342,7 @@ change_leader(Ctl *ctl, const char *action)
 	if (choose_group(&change))
 	{
 		change.group = &change.cluster->groups[0];
-		if (choose_leader(&change) && choose_candidate(&change) && confirm_asynchronous(&change) &&
+		if (choose_leader(&change) && check_site(&change) && choose_candidate(&change) && confirm_asynchronous(&change) &&
 			choose_time(&change) && confirm_change(&change))
 			status = carry_out(&change);
 	}

@@ -28,6 +28,7 @@ typedef struct Listing
 	bool has_scheduled;
 	bool has_tags;
 	bool has_progress;
+	bool has_sites;
 	json_t *columns;
 	json_t *rows;
 	char align[32];
@@ -227,6 +228,8 @@ add_row(Listing *listing, const CtlGroup *group, const CtlMember *member, int de
 	json_array_append_new(row, json_string(listing->cluster->name));
 	if (listing->ctl->is_citus)
 		json_array_append_new(row, json_integer(group->number));
+	if (listing->has_sites)
+		json_array_append_new(row, json_string(member->known.site));
 	json_array_append_new(row, json_string(name));
 	json_array_append_new(row, host_cell(listing, member));
 	json_array_append_new(row, json_string(member_role_text(listing->ctl, group, member)));
@@ -300,6 +303,8 @@ add_columns(Listing *listing)
 	add_column(listing, "Cluster", 'l');
 	if (listing->ctl->is_citus)
 		add_column(listing, "Group", 'r');
+	if (listing->has_sites)
+		add_column(listing, "Site", 'l');
 	add_column(listing, "Member", 'l');
 	add_column(listing, "Host", 'l');
 	add_column(listing, "Role", 'l');
@@ -349,6 +354,7 @@ look_at_members(Listing *listing)
 			listing->has_scheduled |= value_is_true(json_object_get(data, "scheduled_restart"));
 			listing->has_tags |= value_is_true(json_object_get(data, "tags"));
 			listing->has_progress |= member->known.progress[0] != '\0';
+			listing->has_sites |= member->known.site[0] != '\0';
 			listing->has_ports |= member->port != 0 && member->port != 5432;
 			for (int k = 0; k <= i; k++)
 				for (int l = 0; l < (k == i ? j : cluster->groups[k].n_members); l++)
@@ -415,6 +421,8 @@ print_service_info(const Ctl *ctl, const CtlGroup *group)
 		printf("%24s: %s\n", "from", failover->leader);
 	if (failover->candidate[0] != '\0')
 		printf("%24s: %s\n", "to", failover->candidate);
+	if (failover->site[0] != '\0')
+		printf("%24s: %s\n", "to site", failover->site);
 }
 
 /* Print the members of a cluster, and what is going on in it. */

@@ -162,6 +162,7 @@ static const CtlOption switchover_options[] = {
 	GROUP,
 	LEADER,
 	CANDIDATE,
+	{ OPTION_SITE, "--site", "TEXT", "The site of which the best member is the candidate", NULL, false },
 	{ OPTION_SCHEDULED, "--scheduled", "TEXT",
 	  "Timestamp of a scheduled switchover in unambiguous format (e.g. ISO 8601)", NULL, false },
 	FORCE,

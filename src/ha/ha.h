@@ -69,6 +69,7 @@ typedef struct HaSettings
 	char		conn_url[CLUSTER_URL_MAX];
 	char		api_url[CLUSTER_URL_MAX];
 	char		proxy_url[CLUSTER_URL_MAX];		/* "" = none */
+	char		site[CLUSTER_SITE_MAX];			/* "" = none */
 	char		agent_version[CLUSTER_VERSION_MAX];	/* published as "version" */
 	char		node_id[CLUSTER_NODE_ID_MAX];	/* likewise; "" = not known */
 	int64_t		ttl_ms;
@@ -85,6 +86,7 @@ typedef struct HaSettings
 	SyncPlanMode sync_mode;
 	bool		sync_is_strict;
 	int			sync_node_count;
+	SyncSites	sync_sites;
 	int64_t		maximum_lag_on_syncnode;	/* bytes, <= 0 off */
 	bool		use_slots;
 	int64_t		member_slots_ttl_ms;

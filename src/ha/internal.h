@@ -460,6 +460,7 @@ extern const Member *ha_leader_member(const HaNode *node);
 extern bool ha_streams_from_nobody(const HaNode *node);
 extern const Member *ha_upstream(const HaNode *node);
 extern void ha_slot_at(const HaNode *node, const Member *upstream, char slot[64]);
+extern bool ha_is_in_site(const Member *member, const char *site);
 extern const Member *ha_clone_source(const HaNode *node);
 extern bool ha_request_is_due(const HaNode *node);
 extern bool ha_is_decimal(const char *text, uint64_t number);

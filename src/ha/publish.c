@@ -26,6 +26,7 @@ ha_describe_self(HaNode *node, Member *member)
 	ha_name_copy(member->conn_url, sizeof(member->conn_url), settings->conn_url);
 	ha_name_copy(member->api_url, sizeof(member->api_url), settings->api_url);
 	ha_name_copy(member->proxy_url, sizeof(member->proxy_url), settings->proxy_url);
+	ha_name_copy(member->site, sizeof(member->site), settings->site);
 	ha_name_copy(member->agent_version, sizeof(member->agent_version), settings->agent_version);
 	ha_name_copy(member->node_id, sizeof(member->node_id), settings->node_id);
 	member->state = node->state;
@@ -333,6 +334,7 @@ put_status(HaNode *node)
 	if (!ha_is_ready(node, FOR_STATUS))
 		return;
 	node->status_look_ms = node->now_ms;
+	ha_name_copy(status.current_site, sizeof(status.current_site), node->settings.site);
 	text = ha_slots_status(node, &status) ? status_to_text(&status) : NULL;
 	free(status.slots);
 	free(status.retain_slots_json);

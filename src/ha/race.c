@@ -261,19 +261,28 @@ typedef struct Place
 	Lsn			position;
 	int			priority;
 	int			missing_slots;
+	bool		is_in_leaders_site;
 } Place;
 
-static Place
-place_of(const HaPeer *peer)
+/* By the keys alone, so that all members see the same order. */
+static bool
+is_in_leaders_site(const HaNode *node, const char *name)
 {
-	return (Place) {peer->timeline, peer->position, peer->failover_priority, peer->missing_slots};
+	return ha_is_in_site(cluster_find_member(&node->view, name), node->view.status.current_site);
+}
+
+static Place
+place_of(const HaNode *node, const HaPeer *peer)
+{
+	return (Place) {peer->timeline, peer->position, peer->failover_priority, peer->missing_slots,
+		is_in_leaders_site(node, peer->name)};
 }
 
 static Place
 own_place(const HaNode *node)
 {
 	return (Place) {ha_own_timeline(node), ha_own_position(node), node->settings.tags.failover_priority,
-		ha_missing_slots(&node->settings, &node->postgres)};
+		ha_missing_slots(&node->settings, &node->postgres), is_in_leaders_site(node, node->settings.name)};
 }
 
 /* Negative: a is worse placed than b. */
@@ -284,6 +293,8 @@ compare_place(Place a, Place b)
 		return a.timeline < b.timeline ? -1 : 1;
 	if (a.position != b.position)
 		return a.position < b.position ? -1 : 1;
+	if (a.is_in_leaders_site != b.is_in_leaders_site)
+		return a.is_in_leaders_site ? 1 : -1;
 	if (a.priority != b.priority)
 		return a.priority < b.priority ? -1 : 1;
 	return (a.missing_slots < b.missing_slots) - (a.missing_slots > b.missing_slots);
@@ -293,8 +304,7 @@ compare_place(Place a, Place b)
 bool
 ha_race_is_better(const HaNode *node, const HaPeer *peer, const HaPeer *than)
 {
-	(void) node;
-	return than == NULL || compare_place(place_of(than), place_of(peer)) < 0;
+	return than == NULL || compare_place(place_of(node, than), place_of(node, peer)) < 0;
 }
 
 /*
@@ -381,7 +391,7 @@ ha_race_most_wal(const HaNode *node, char better[CLUSTER_NAME_MAX])
 		if (ha_sync_is_active(node) && node->settings.sync_mode == SYNC_PLAN_QUORUM &&
 			peer->timeline > ha_own_timeline(node))
 			continue;
-		if (compare_place(own_place(node), place_of(peer)) < 0)
+		if (compare_place(own_place(node), place_of(node, peer)) < 0)
 		{
 			ha_name_copy(better, CLUSTER_NAME_MAX, race->asked[i]);
 			return false;

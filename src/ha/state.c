@@ -101,11 +101,19 @@ ha_slot_at(const HaNode *node, const Member *upstream, char slot[64])
 		member_slot_name(node->settings.name, slot);
 }
 
-/* Whom to clone: a running member tagged clonefrom, else the leader. */
+/* Is that member, which may be NULL, in this site?  Nobody is in the site "". */
+bool
+ha_is_in_site(const Member *member, const char *site)
+{
+	return member != NULL && site[0] != '\0' && strcmp(member->site, site) == 0;
+}
+
+/* Whom to clone: a running member tagged clonefrom, else the leader; in the own site first. */
 const Member *
 ha_clone_source(const HaNode *node)
 {
 	const Member *leader = ha_leader_member(node);
+	const Member *elsewhere = NULL;
 
 	if (node->settings.is_standby_cluster && !node->view.has_leader)
 		return ha_remote(node);
@@ -116,8 +124,15 @@ ha_clone_source(const HaNode *node)
 		if (member->tags.clonefrom && member != leader && member->state == MEMBER_RUNNING &&
 			member->conn_url[0] != '\0' && strcmp(member->name, node->settings.name) != 0 &&
 			node->task_failures % 2 == 0)	/* every second try goes to the leader */
-			return member;
+		{
+			if (ha_is_in_site(member, node->settings.site))
+				return member;
+			if (elsewhere == NULL)
+				elsewhere = member;
+		}
 	}
+	if (elsewhere != NULL && !ha_is_in_site(leader, node->settings.site))
+		return elsewhere;
 	return leader != NULL && leader->conn_url[0] != '\0' ? leader : NULL;
 }
 

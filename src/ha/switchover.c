@@ -46,6 +46,15 @@ lacks_synchrony(const HaNode *node, const char *name)
 		(request->leader[0] != '\0' || request->candidate[0] == '\0');
 }
 
+/* Is that member where the request wants the next leader? */
+static bool
+is_in_wanted_site(const HaNode *node, const char *name)
+{
+	const char *site = node->view.failover.site;
+
+	return site[0] == '\0' || ha_is_in_site(cluster_find_member(&node->view, name), site);
+}
+
 /* Why a candidate cannot take over; NULL when it can. */
 static const char *
 candidate_problem(const HaNode *node, const char *name, char text[HA_REASON_MAX])
@@ -62,13 +71,16 @@ static const char *
 find_candidate_problem(const HaNode *node, char text[HA_REASON_MAX])
 {
 	const char *wanted = node->view.failover.candidate;
-	const char *problem = "there is no other member";
+	const char *problem = node->view.failover.site[0] != '\0' ?
+		"there is no other member in that site" : "there is no other member";
 
 	if (wanted[0] != '\0' && cluster_find_member(&node->view, wanted) == NULL)
 		return ha_unfit_say(NULL, HA_UNFIT_ABSENT, wanted, text);
 	for (int i = 0; i < node->race.n_asked; i++)
 	{
 		if (wanted[0] != '\0' && strcmp(wanted, node->race.asked[i]) != 0)
+			continue;
+		if (!is_in_wanted_site(node, node->race.asked[i]))
 			continue;
 		problem = candidate_problem(node, node->race.asked[i], text);
 		if (problem == NULL)
@@ -79,7 +91,7 @@ find_candidate_problem(const HaNode *node, char text[HA_REASON_MAX])
 
 /*
  * Write the best of those who can take over into the request, where a race would
- * not do: a standby leader has most WAL, and would win it again.
+ * not do: a standby leader has most WAL, and would win it again; a race stays in the site.
  */
 static void
 name_candidate(HaNode *node, const HaRule *rule)
@@ -91,6 +103,7 @@ name_candidate(HaNode *node, const HaRule *rule)
 
 	for (int i = 0; i < node->race.n_asked; i++)
 		if (candidate_problem(node, node->race.asked[i], text) == NULL &&
+			is_in_wanted_site(node, node->race.asked[i]) &&
 			ha_race_is_better(node, &node->race.answers[i], best))
 			best = &node->race.answers[i];
 	if (best == NULL || !ha_is_ready(node, FOR_FAILOVER))
@@ -278,7 +291,7 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 		node->checkpoint_asked_ms = 0;
 		return;
 	}
-	if (node->settings.is_standby_cluster && request->candidate[0] == '\0')
+	if ((node->settings.is_standby_cluster || request->site[0] != '\0') && request->candidate[0] == '\0')
 	{
 		name_candidate(node, rule);
 		return;

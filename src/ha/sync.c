@@ -387,6 +387,7 @@ find_candidates(const HaNode *node, SyncCandidate *candidates)
 		if (n_found > 1 || member->state != MEMBER_RUNNING)
 			candidate->is_streaming = false;
 		ha_name_copy(candidate->name, sizeof(candidate->name), member->name);
+		candidate->site = member->site[0] != '\0' ? member->site : NULL;
 		candidate->nosync = member->tags.nosync;
 		candidate->nofailover = member->tags.nofailover;
 		candidate->sync_priority = member->tags.sync_priority;
@@ -423,6 +424,8 @@ make_plan(HaNode *node)
 		.node_count = node->settings.sync_node_count,
 		.maximum_lag_on_syncnode = node->settings.maximum_lag_on_syncnode,
 		.own_name = node->settings.name,
+		.own_site = node->settings.site,
+		.sites = node->settings.sync_sites,
 		.own_lsn = postgres->flush_lsn,
 		.sync = &node->view.sync,
 		.names = &names,

@@ -84,6 +84,7 @@ typedef struct Plan
 	NameSet		streaming;
 	NameSet		confirmed;			/* have everything older than the names in force */
 	NameSet		chosen;				/* who shall be synchronous */
+	NameSet		misplaced;			/* connected, and in a site where nobody shall be */
 } Plan;
 
 /* --- sets --- */
@@ -735,6 +736,7 @@ typedef struct Ranked
 	int			index;
 	bool		is_voter;
 	Name		name;
+	int			turn;				/* by its site */
 } Ranked;
 
 /*
@@ -748,6 +750,8 @@ compare_ranked(const void *a, const void *b)
 	const Ranked *x = a;
 	const Ranked *y = b;
 
+	if (x->turn != y->turn)
+		return x->turn < y->turn ? -1 : 1;
 	if (x->candidate->nofailover != y->candidate->nofailover)
 		return x->candidate->nofailover ? 1 : -1;
 	if (x->candidate->sync_priority != y->candidate->sync_priority)
@@ -769,6 +773,8 @@ choose(Plan *plan)
 	int			wanted = max_int(1, input->node_count);
 	Ranked		ranked[CLUSTER_MEMBERS_MAX];
 	int			n_ranked = 0;
+	const SyncCandidate *best_first[CLUSTER_MEMBERS_MAX];
+	int			n_fit = 0;
 	Lsn			newest = 0;
 	NameSet		seen = {{0}};
 
@@ -777,14 +783,16 @@ choose(Plan *plan)
 		const SyncCandidate *candidate = &input->candidates[i];
 		int			index = intern(plan, candidate->name, strlen(candidate->name));
 
+		if (!sync_site_allows(input, candidate))
+			set_add(&plan->misplaced, index);
 		if (index < 0 || !set_has(plan->streaming, index) || set_has(seen, index) ||
-			candidate->nosync || candidate->is_cascading)
+			candidate->nosync || candidate->is_cascading || set_has(plan->misplaced, index))
 			continue;
 		set_add(&seen, index);
 		if (candidate->lsn > newest)
 			newest = candidate->lsn;
 		ranked[n_ranked++] = (Ranked) {candidate, index, set_has(plan->key.voters, index),
-			plan->names[index]};
+			plan->names[index], 0};
 	}
 	if (n_ranked == 1)
 		newest = input->own_lsn;
@@ -792,12 +800,21 @@ choose(Plan *plan)
 	for (int i = 0; i < n_ranked; i++)
 	{
 		const SyncCandidate *candidate = ranked[i].candidate;
-		bool		is_enough = set_size(plan->chosen) >= wanted;
 
 		if (input->maximum_lag_on_syncnode > 0 && newest > candidate->lsn &&
 			newest - candidate->lsn > (Lsn) input->maximum_lag_on_syncnode)
 			continue;
-		if (is_enough && (input->mode == SYNC_PLAN_ON || candidate->nofailover))
+		best_first[n_fit] = candidate;
+		ranked[i].turn = sync_site_turn(input, best_first, n_fit);
+		ranked[n_fit++] = ranked[i];
+	}
+	qsort(ranked, (size_t) n_fit, sizeof(*ranked), compare_ranked);
+	for (int i = 0; i < n_fit; i++)
+	{
+		const SyncCandidate *candidate = ranked[i].candidate;
+
+		if (set_size(plan->chosen) >= wanted &&
+			(input->mode == SYNC_PLAN_ON || candidate->nofailover || !sync_site_allows_spare(input, candidate)))
 			continue;
 		set_add(&plan->chosen, ranked[i].index);
 	}
@@ -919,10 +936,13 @@ follow_names(Plan *plan, const Wanted *wanted)
 		plan->step->holds_commits = wanted->kind == SYNC_NAMES_RESERVED;
 		if (wanted->kind == SYNC_NAMES_RESERVED)
 			decide(plan, SYNC_STEP_NONE, "strict",
-				   "no member can be synchronous and strict mode is on: commits wait for one");
+				   "no member %scan be synchronous and strict mode is on: commits wait for one",
+				   sync_sites_exclude(plan->input) ? "that synchronous_cross_site allows " : "");
 		else
 			decide(plan, SYNC_STEP_NONE, "done", "%s", set_size(plan->chosen) > 0 ?
 				   "the names and the key are as they should be" :
+				   set_size(plan->misplaced) > 0 ?
+				   "synchronous_cross_site allows none of the standbys: commits wait for nobody" :
 				   "no standby can be synchronous: commits wait for nobody");
 		return;
 	}
@@ -1056,7 +1076,8 @@ plan_on(Plan *plan)
 		set_size(set_common(plan->now.set, plan->streaming)) == 0)
 		decide(plan, SYNC_STEP_WAIT, "let-reconnect",
 			   "waiting for standbys to connect to the new primary");
-	else if (is_empty && input->is_strict && set_size(plan->key.voters) > 0)
+	else if (is_empty && input->is_strict && set_size(plan->key.voters) > 0 &&
+			 set_size(set_common(plan->now.set, plan->misplaced)) == 0)
 	{
 		plan->step->holds_commits = true;
 		decide(plan, SYNC_STEP_WAIT, "strict",
@@ -1091,6 +1112,7 @@ sync_plan_next(const SyncPlanInput *input, SyncStep *step)
 	memset(&plan.streaming, 0, sizeof(plan.streaming));
 	memset(&plan.confirmed, 0, sizeof(plan.confirmed));
 	memset(&plan.chosen, 0, sizeof(plan.chosen));
+	memset(&plan.misplaced, 0, sizeof(plan.misplaced));
 	gather(&plan, input);
 
 	step->quorum = 0;

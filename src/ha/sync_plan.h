@@ -50,6 +50,7 @@ typedef struct SyncCandidate
 	SyncWalsender state;
 	Lsn			lsn;				/* replay (remote_apply), write (remote_write),
 									 * otherwise flush; 0 = unknown */
+	const char *site;				/* NULL = none */
 	bool		nosync;
 	bool		nofailover;
 	bool		is_cascading;		/* shall follow another member that is connected */
@@ -63,6 +64,8 @@ typedef struct SyncPlanInput
 	int			node_count;			/* synchronous_node_count; < 1 counts as 1 */
 	int64_t		maximum_lag_on_syncnode;	/* bytes, <= 0 off */
 	const char *own_name;
+	const char *own_site;			/* NULL or "" = none: sites do not count */
+	SyncSites	sites;
 	Lsn			own_lsn;			/* the primary's; for the lag of a lone standby */
 	bool		is_writable;		/* false: no commit can be acknowledged yet (in
 									 * recovery, or fenced since the server started) */
@@ -135,5 +138,11 @@ extern bool sync_names_equal(const SyncNames *a, const SyncNames *b);
 extern const char *sync_step_kind_name(SyncStepKind kind);
 extern void sync_plan_next(const SyncPlanInput *input, SyncStep *step);
 extern bool sync_may_promote(const SyncCandidacy *candidacy, SyncVotes *votes);
+
+/* sync_sites.c */
+extern bool sync_sites_exclude(const SyncPlanInput *input);
+extern bool sync_site_allows(const SyncPlanInput *input, const SyncCandidate *candidate);
+extern bool sync_site_allows_spare(const SyncPlanInput *input, const SyncCandidate *candidate);
+extern int	sync_site_turn(const SyncPlanInput *input, const SyncCandidate *const *best_first, int index);
 
 #endif							/* PATRONI_HA_SYNC_PLAN_H */

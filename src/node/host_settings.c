@@ -57,6 +57,7 @@ settings_to_ha(Host *host)
 	host_copy_text(ha->conn_url, sizeof(ha->conn_url), settings->conn_url);
 	host_copy_text(ha->api_url, sizeof(ha->api_url), settings->api_url);
 	host_copy_text(ha->proxy_url, sizeof(ha->proxy_url), settings->proxy_url);
+	host_copy_text(ha->site, sizeof(ha->site), settings->site);
 	host_copy_text(ha->agent_version, sizeof(ha->agent_version), PATRONI_PROTOCOL_VERSION);
 	host_copy_text(ha->node_id, sizeof(ha->node_id), host->page->node_id);
 	ha->ttl_ms = settings->ttl_ms;
@@ -76,6 +77,7 @@ settings_to_ha(Host *host)
 	ha->sync_is_strict = settings->synchronous_mode_strict;
 	ha->sync_node_count = settings->synchronous_node_count;
 	ha->maximum_lag_on_syncnode = settings->maximum_lag_on_syncnode;
+	ha->sync_sites = settings->synchronous_cross_site;
 	ha->use_slots = settings->use_slots;
 	ha->member_slots_ttl_ms = settings->member_slots_ttl_ms;
 	slots_to_ha(host, ha);

@@ -43,6 +43,8 @@ typedef enum Problem
 	IS_ABSENT,
 	NO_OTHER,
 	NO_SYNCHRONOUS,
+	NOT_IN_SITE,
+	LEADER_WITHOUT_SITE,
 	NONE_IS_FIT,
 	PROBLEMS
 } Problem;
@@ -97,6 +99,13 @@ static const struct
 				   "55000", "There is no other member to switch over to.", "" },
 	[NO_SYNCHRONOUS] = { 412, "switchover is not possible: can not find sync_standby", "55000",
 						 "There is no synchronous standby to switch over to.", HINT_EXPLAIN },
+	[NOT_IN_SITE] = { 412,
+					  "switchover is not possible: that site has no standby, or no synchronous one",
+					  "55000", "That site has no standby, or no synchronous one.", HINT_EXPLAIN },
+	[LEADER_WITHOUT_SITE] = { 412,
+							  "switchover is not possible: the leader has no site, name a "
+							  "candidate",
+							  "55000", "The leader has no site.", "Name a candidate." },
 	[NONE_IS_FIT] = { 412, "is not possible: no good candidates have been found", "55000", NULL,
 					  "Name another candidate; SELECT * FROM patroni.explain() tells which ones "
 					  "could lead." },
@@ -149,6 +158,7 @@ move_read(Move *move, bool is_switchover, const json_t *body, MoveAnswer *answer
 	move->is_patronis = true;
 	if (!read_text(body, "leader", request->leader, sizeof(request->leader)) ||
 		!read_text(body, candidate_key, request->candidate, sizeof(request->candidate)) ||
+		!read_text(body, "site", request->site, sizeof(request->site)) ||
 		!read_text(body, "scheduled_at", request->scheduled_at, sizeof(request->scheduled_at)))
 	{
 		memset(answer, 0, sizeof(*answer));
@@ -156,6 +166,8 @@ move_read(Move *move, bool is_switchover, const json_t *body, MoveAnswer *answer
 		return false;
 	}
 	request->is_scheduled = request->scheduled_at[0] != '\0';
+	if (request->candidate[0] != '\0')
+		request->site[0] = '\0';
 	return true;
 }
 
@@ -229,6 +241,8 @@ find_candidate(const Move *move, bool must_be_sync, const ClusterView *view, cha
 				: cluster_is_leader(view, member->name) ||
 					  (must_be_sync && !sync_names_standby(&view->sync, member->name)))
 			continue;
+		if (move->request.site[0] != '\0' && strcmp(member->site, move->request.site) != 0)
+			continue;
 		n_named++;
 		unfit = ha_unfit(&candidate, UNFIT);
 		if (unfit == HA_FIT)
@@ -238,6 +252,8 @@ find_candidate(const Move *move, bool must_be_sync, const ClusterView *view, cha
 			length += (size_t) snprintf(why + length, HA_TEXT_MAX - length, "%s%s",
 										length > 0 ? "; " : "", reason);
 	}
+	if (n_named == 0 && move->request.site[0] != '\0')
+		return NOT_IN_SITE;
 	if (n_named == 0)
 		return must_be_sync ? NO_SYNCHRONOUS : NO_OTHER;
 	return NONE_IS_FIT;
@@ -277,6 +293,7 @@ find_problem(Move *move, const Settings *settings, const ClusterView *view, int6
 {
 	FailoverRequest *request = &move->request;
 	Problem problem = NO_PROBLEM;
+	const Member *leader = cluster_find_member(view, view->leader);
 
 	if (move->is_flush)
 		return view->failover.is_scheduled ? NO_PROBLEM : NOT_SCHEDULED;
@@ -296,6 +313,9 @@ find_problem(Move *move, const Settings *settings, const ClusterView *view, int6
 	move->is_switchover = move->is_switchover || request->leader[0] != '\0';
 	if (strcmp(request->leader, request->candidate) == 0)
 		return TO_ITSELF;
+	/* it may be of a release that would take anybody */
+	if (request->site[0] != '\0' && leader != NULL && leader->site[0] == '\0')
+		return LEADER_WITHOUT_SITE;
 	if (move->is_patronis && request->is_scheduled)
 		return NO_PROBLEM;
 	if (!move->is_patronis && view->failover.exists)

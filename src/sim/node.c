@@ -481,6 +481,17 @@ make_configuration(const SimNode *self)
 		json_object_set_new(dcs, "maximum_lag_on_syncnode",
 							json_integer(profile->maximum_lag_on_syncnode));
 	}
+	if (profile->n_sites > 0)
+	{
+		/* the last two may rightly leave a strict cluster without writes */
+		static const char *const modes[] = {"any", "prefer_local", "prefer_remote", "balanced", "remote_only", "local_only"};
+
+		json_object_set_new(json, "site", json_sprintf("site%d", self->index % profile->n_sites));
+		json_object_set_new(json_object_get(json_object_get(json, "bootstrap"), "dcs"), "synchronous_cross_site",
+							json_string(modes[sim.seed / 13 % (profile->sync_is_strict ? 4 : 6)]));
+		if (sim.seed % 3 == 0)
+			json_object_set_new(json_object_get(json, "postgresql"), "pre_promote", json_string("true"));
+	}
 	if (profile->has_source)
 		json_object_set_new(json_object_get(json_object_get(json, "bootstrap"), "dcs"), "standby_cluster",
 							json_pack("{s:o}", "host", json_sprintf("node%d", SIM_SOURCE + 1)));

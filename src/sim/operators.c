@@ -94,6 +94,8 @@ write_request(const HaCommand *command)
 		snprintf(request.leader, sizeof(request.leader), "%s", sim.node[leader].name);
 	}
 	snprintf(request.candidate, sizeof(request.candidate), "%s", command->candidate);
+	if (sim.profile.n_sites > 0)
+		snprintf(request.site, sizeof(request.site), "site%d", sim_pick(sim.profile.n_sites));
 	text = failover_to_text(&request);
 	sim_store_put("failover", text, "");
 	free(text);
@@ -121,7 +123,7 @@ strike_move(SimFault fault, int node)
 		command.is_scheduled = true;
 		command.scheduled_at_ms = sim_wall_ms() + sim_between(-500, 10000);
 	}
-	if (sim.profile.n_patroni > 0 && !command.is_scheduled && sim_chance(500))
+	if ((sim.profile.n_patroni > 0 || sim.profile.n_sites > 0) && !command.is_scheduled && sim_chance(500))
 		write_request(&command);
 	else
 		give(node, &command);

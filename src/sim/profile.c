@@ -147,10 +147,11 @@ static const Kind kinds[] = {
 	{"lease", {store_faults, process_faults, freeze_faults, network_faults, operator_faults}, {6, 2, 3, 4, 3}},
 	{"moments", {moment_faults, process_faults, network_faults, operator_faults}, {8, 3, 2, 2}},
 	{"standby", {standby_faults, process_faults, freeze_faults, network_faults, store_faults}, {10, 4, 2, 3, 2}},
+	{"sites", {process_faults, freeze_faults, network_faults, store_faults, operator_faults}, {5, 2, 5, 1, 5}},
 };
 
 #define N_KINDS ((int) (sizeof(kinds) / sizeof(kinds[0])))
-#define N_KINDS_NAMED	7		/* the last ones */
+#define N_KINDS_NAMED	8		/* the last ones */
 
 static const Kind *kind = &kinds[0];
 
@@ -350,6 +351,9 @@ sim_profile_draw(const char *name, int n_nodes)
 		profile->sync_mode = sim.seed % 8 == 0 ? SIM_SYNC_PRIORITY : SIM_SYNC_QUORUM;
 	if (is_named("moments") && sim.seed % 4 != 0)
 		profile->sync_mode = sim.seed % 4 == 1 ? SIM_SYNC_PRIORITY : SIM_SYNC_QUORUM;
+	profile->n_sites = is_named("sites") ? 2 + (int) (sim.seed / 11 % 2) : 0;
+	if (is_named("sites") && sim.seed % 5 != 0)
+		profile->sync_mode = sim.seed % 2 == 0 ? SIM_SYNC_PRIORITY : SIM_SYNC_QUORUM;
 	profile->has_namesake = is_named("default") && sim.seed % 4 == 1;
 	profile->engine_keeps_sync = profile->sync_mode != SIM_ASYNC;
 	/* from the seed, so that all other draws are what they were */

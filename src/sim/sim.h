@@ -432,6 +432,7 @@ typedef struct SimProfile
 	bool		sync_is_strict;
 	int			sync_node_count;
 	int64_t		maximum_lag_on_syncnode;
+	int			n_sites;		/* members are in them by turns; 0 = no sites */
 	bool		use_pg_rewind;
 	bool		may_remove_data;
 	int64_t		primary_start_timeout_ms;

@@ -164,6 +164,9 @@ fill(HaNode *filled)
 	filled->sync.may_lead = filled->sync.is_forced = filled->sync.must_touch = true;
 	filled->sync.is_stale = true;
 	filled->sync.raced_version = 30;
+	filled->is_prepared = true;
+	filled->unready_until_ms = now + 31;
+	strcpy(filled->remote_url, "postgres://a/b");
 }
 
 /* Neighbouring releases hand over to each other: each name and type stays. */
@@ -191,6 +194,7 @@ the_text_stays(void **state)
 		"\"agreed_ms\": 0, \"round\": 0, \"trusted_version\": 0, \"base_version\": 0, "
 		"\"maybe\": \"{}\", \"promise_ms\": 0, \"promised_to\": \"\"}, \"scheduled_restart\": "
 		"\"\", "
+		"\"is_prepared\": true, \"unready_until_ms\": 1000031, \"remote_url\": \"postgres://a/b\", "
 		"\"is_bootstrap_void\": true, \"sync\": {\"is_open\": true, \"is_writing\": true, "
 		"\"is_deleting\": false, \"base_version\": 26, \"text\": \"text\", \"is_setting\": true, "
 		"\"names_generation\": 27, \"names_sent_ms\": 999972, \"promoted_ms\": 999971, "

@@ -1088,6 +1088,56 @@ test_mode_on(void **state)
 	expect_names(&input, "\"node-4\"");
 }
 
+/* The leader is in "here"; node-2 as well, node-3 and node-4 are in "there". */
+static SyncPlanInput
+with_sites(SyncPlanInput input, SyncSites sites, int node_count)
+{
+	input.own_site = story[0].site = "here";
+	story[1].site = story[2].site = "there";
+	input.sites = sites;
+	input.node_count = node_count;
+	return input;
+}
+
+static void
+test_sites(void **state)
+{
+	static const struct
+	{
+		SyncPlanMode mode;
+		SyncSites	sites;
+		int			node_count;
+		const char *names;
+	}			cases[] = {
+		{SYNC_PLAN_ON, SYNC_SITES_LOCAL_ONLY, 2, "\"node-2\""},
+		{SYNC_PLAN_ON, SYNC_SITES_REMOTE_ONLY, 3, "2 (\"node-3\",\"node-4\")"},
+		{SYNC_PLAN_ON, SYNC_SITES_PREFER_LOCAL, 2, "2 (\"node-2\",\"node-3\")"},
+		{SYNC_PLAN_ON, SYNC_SITES_PREFER_REMOTE, 2, "2 (\"node-3\",\"node-4\")"},
+		{SYNC_PLAN_ON, SYNC_SITES_BALANCED, 1, "\"node-3\""},
+		{SYNC_PLAN_ON, SYNC_SITES_BALANCED, 2, "2 (\"node-2\",\"node-3\")"},
+		{SYNC_PLAN_QUORUM, SYNC_SITES_PREFER_REMOTE, 1, "ANY 1 (\"node-3\",\"node-4\")"},
+		{SYNC_PLAN_QUORUM, SYNC_SITES_BALANCED, 2, "ANY 2 (\"node-2\",\"node-3\")"},
+	};
+	SyncPlanInput input;
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+	{
+		input = with_sites(tell(cases[i].mode, "node-1", "", 0, ""), cases[i].sites, cases[i].node_count);
+		expect_names(&input, cases[i].names);
+	}
+	input = with_sites(tell(SYNC_PLAN_ON, "node-1", "", 0, ""), SYNC_SITES_REMOTE_ONLY, 1);
+	story[1].site = NULL;
+	expect_names(&input, "\"node-4\"");
+	input.own_site = "";
+	expect_names(&input, "\"node-2\"");
+	/* strict mode does not go on with a standby in the wrong site */
+	input = with_sites(tell(SYNC_PLAN_ON, "node-1", "node-2", 0, "\"node-2\""), SYNC_SITES_REMOTE_ONLY, 1);
+	input.is_strict = true;
+	input.n_candidates = 1;
+	expect_key(&input, "", 0);
+}
+
 static void
 test_strict(void **state)
 {
@@ -1252,6 +1302,7 @@ main(void)
 		cmocka_unit_test(test_patroni_invariant),
 		cmocka_unit_test(test_names_text),
 		cmocka_unit_test(test_mode_on),
+		cmocka_unit_test(test_sites),
 		cmocka_unit_test(test_strict),
 		cmocka_unit_test(test_mode_quorum),
 		cmocka_unit_test(test_new_leader),

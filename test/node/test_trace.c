@@ -83,6 +83,10 @@ test_settings(void **state)
 	end_text(settings.conn_url);
 	end_text(settings.api_url);
 	end_text(settings.proxy_url);
+	end_text(settings.site);
+	end_text(settings.remote.url);
+	end_text(settings.remote.host);
+	end_text(settings.remote.slot);
 	end_text(settings.agent_version);
 	end_text(settings.node_id);
 	end_text(settings.tags.replicatefrom);
@@ -143,6 +147,7 @@ test_command(void **state)
 	end_text(command.candidate);
 	end_text(command.role);
 	end_text(command.reason);
+	end_text(command.slots);
 	end_text(command.postgres_version);
 	clear_padding(&command);
 	result = round_trip(&input);
