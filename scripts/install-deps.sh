@@ -42,7 +42,7 @@ elif [ "$1" = test ]; then
 	packages="$packages clang clang-format clang-tidy libclang-rt-dev libcmocka-dev
 		etcd-server etcd-client patroni libipc-run-perl iproute2 procps openssl e2fsprogs"
 	# Programs of others that some tests use; without them those tests are skipped.
-	optional="curl haproxy nftables pgbackrest pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk"
+	optional="barman curl haproxy nftables pgbackrest pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk"
 fi
 
 list_missing() {

@@ -9,7 +9,7 @@ use Test::More;
 my $cluster = PatroniCluster->new('says', members => 1, dcs => { ttl => 20 }, config => sub {
 	my ($node, $config) = @_;
 
-	$config->{log}{loggers} = { urllib3 => 'ERROR' };
+	$config->{log}{loggers} = { urllib3 => 'DEBUG' };
 });
 my ($node) = $cluster->nodes;
 my $no_effect = 'has no effect in this release';

@@ -35,6 +35,15 @@ $cluster->wait_for('the new file has lines', sub { scalar records() });
 is(scalar(grep { !eval { JSON::PP->new->decode($_)->{text} } } records()), 0, 'JSON in each line')
 	or diag(join "\n", records());
 
+# One part says more than the others.
+$node->{config}{log} = { %{ $node->{config}{log} }, level => 'ERROR', loggers => { 'patroni.ha' => 'INFO' } };
+$node->write_config;
+$node->stop;
+unlink $file;
+$node->start;
+$cluster->wait_for('decisions are logged', sub { grep { /Rule / } records() });
+is(scalar(grep { /starting patroni_supervisor/ } records()), 0, 'a logger has a level of its own');
+
 # Back to standard error.
 my $offset = $node->log_size;
 delete $node->{config}{log};

@@ -26,10 +26,13 @@ static const Idle idles[] = {
 	{ "", "thread_stack_size", NULL, "there are no threads" },
 	{ "restapi", "thread_pool_size", NULL, "there are no threads" },
 	{ "log", "traceback_level", "ERROR", NULL },
-	{ "log", "max_queue_size", NULL, "lines that nobody reads are counted, not kept" },
+	{ "log", "max_queue_size", "1000", "lines that nobody reads are counted, not kept" },
 	{ "log", "deduplicate_heartbeat_logs", NULL, "only changes are logged" },
-	{ "log", NULL, NULL, NULL },
-	{ "postgresql", "use_unix_socket_repl", NULL, NULL },
+	{ "log", "loggers", NULL,
+	  "only patroni, patroni.ha, patroni.postgresql and patroni.api have a level, of DEBUG to "
+	  "CRITICAL" },
+	/* the own server is never asked over TCP for what replication tells */
+	{ "postgresql", "use_unix_socket_repl", "true|on", NULL },
 	{ "postgresql.bin_name", "pg_ctl", "pg_ctl", "the program is not used" },
 	{ "postgresql.bin_name", "pg_controldata", "pg_controldata", "the program is not used" },
 	{ "postgresql.bin_name", "pg_isready", "pg_isready", "the program is not used" },
@@ -55,6 +58,25 @@ is_usual(const char *usual, const json_t *value)
 	return false;
 }
 
+/* Is each of them one of ours, or told to be quiet, as one that does not exist is? */
+static bool
+are_loggers_obeyed(json_t *loggers)
+{
+	const char *name;
+	const json_t *level;
+
+	json_object_foreach(loggers, name, level)
+	{
+		bool is_ours = strcmp(name, "patroni") == 0 || strcmp(name, "patroni.ha") == 0 ||
+					   strcmp(name, "patroni.postgresql") == 0 || strcmp(name, "patroni.api") == 0;
+
+		if (!is_usual("WARN|WARNING|ERROR|FATAL|CRITICAL", level) &&
+			!(is_ours && is_usual("DEBUG|INFO", level)))
+			return false;
+	}
+	return json_is_object(loggers);
+}
+
 /*
  * Warn of the key "name" with this value, which stands in "map" at "path".
  * Its row is one of "section".
@@ -70,6 +92,8 @@ idle_warn(const char *section, const char *name, const json_t *map, const char *
 			(idles[i].name == NULL || strcmp(idles[i].name, name) == 0))
 			idle = &idles[i];
 	if (is_usual(idle != NULL ? idle->usual : NULL, json_object_get(map, name)))
+		return;
+	if (strcmp(name, "loggers") == 0 && are_loggers_obeyed(json_object_get(map, name)))
 		return;
 	report(reporter, false, path, true, "\"%.100s\" has no effect in this release%s%s", name,
 		   idle != NULL && idle->instead != NULL ? ": " : "",

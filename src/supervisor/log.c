@@ -326,16 +326,28 @@ send_record(const char *text, size_t length)
 	open_file();
 }
 
+/* The lowest level that is written: the logger's own, that of "patroni", or that of all. */
+static LogLevel
+lowest_of(const char *logger)
+{
+	const json_t *loggers = json_object_get(out.section, "loggers");
+	const char *name = json_string_value(json_object_get(loggers, logger));
+
+	if (name == NULL)
+		name = json_string_value(json_object_get(loggers, "patroni"));
+	return name != NULL ? level_of(name) : out.lowest;
+}
+
 static void
-write_record(LogLevel level, const char *message, bool is_clean, const char *detail,
-			 const char *hint)
+write_record(const char *logger, LogLevel level, const char *message, bool is_clean,
+			 const char *detail, const char *hint)
 {
 	char text[LOG_LINE_MAX];
 	char clean[3][LOG_LINE_MAX / 4];
 	LogRecord record = { level, clock_wall_ms(), clean[0], clean[1], clean[2] };
 	uint64_t n_lost = out.n_lost;
 
-	if (level < out.lowest)
+	if (level < lowest_of(logger))
 		return;
 	clean_line(clean[0], sizeof(clean[0]), message, is_clean);
 	clean_line(clean[1], sizeof(clean[1]), detail, false);
@@ -355,7 +367,14 @@ write_record(LogLevel level, const char *message, bool is_clean, const char *det
 void
 log_write(LogLevel level, const char *message, const char *detail, const char *hint)
 {
-	write_record(level, message, false, detail, hint);
+	write_record("patroni", level, message, false, detail, hint);
+}
+
+void
+log_as(const char *logger, int level, const char *message, const char *detail, const char *hint)
+{
+	write_record(logger, level <= 0 ? LOG_LEVEL_DEBUG : level > 2 ? LOG_LEVEL_ERROR : (LogLevel) level,
+				 message, false, detail, hint);
 }
 
 /*
@@ -393,7 +412,7 @@ log_problem(LogLevel level, const ConfigProblem *problem)
 	char line[LOG_LINE_MAX / 4];
 
 	log_problem_line(problem, NULL, line, sizeof(line));
-	write_record(level, line, true, NULL, NULL);
+	write_record("patroni", level, line, true, NULL, NULL);
 }
 
 /* Write one record without detail and hint. */

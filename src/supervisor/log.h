@@ -29,6 +29,8 @@ typedef enum LogLevel
 
 /* Detail and hint may be NULL or "".  Every text passes through log_redact(). */
 extern void log_write(LogLevel level, const char *message, const char *detail, const char *hint);
+/* The same for a part that "log.loggers" can name; level: 0 debug, 1 log, 2 warning, more: error. */
+extern void log_as(const char *logger, int level, const char *message, const char *detail, const char *hint);
 extern void log_format(LogLevel level, const char *format, ...) PRINTF_LIKE(2, 3);
 extern void log_problem_line(const ConfigProblem *problem, const char *kind, char *line, size_t size);
 extern void log_problem(LogLevel level, const ConfigProblem *problem);

@@ -39,22 +39,26 @@ extern char **environ;
 #define SETTINGS_PROBLEMS_SHOWN 50
 #define PROGRESS_SAID_MS		10000
 
-/* HostOps.log and its like: one log for all parts. */
+/* HostOps.log and its like; the loggers have the names of Patroni's modules. */
+static void
+host_log(void *context, int level, const char *message, const char *detail, const char *hint)
+{
+	(void) context;
+	log_as("patroni.ha", level, message, detail, hint);
+}
+
 void
 supervisor_log(void *context, int level, const char *message, const char *detail, const char *hint)
 {
 	(void) context;
-	log_write(level <= 0   ? LOG_LEVEL_DEBUG
-			  : level == 1 ? LOG_LEVEL_LOG
-			  : level == 2 ? LOG_LEVEL_WARNING
-						   : LOG_LEVEL_ERROR,
-			  message, detail, hint);
+	log_as("patroni.postgresql", level, message, detail, hint);
 }
 
 static void
 rest_log(void *context, int level, const char *message)
 {
-	supervisor_log(context, level, message, NULL, NULL);
+	(void) context;
+	log_as("patroni.api", level, message, NULL, NULL);
 }
 
 /* Leave the loop. */
@@ -644,7 +648,7 @@ make_parts(Supervisor *supervisor, Error *error)
 	HostOps host_ops = {
 		.context = supervisor,
 		.act = act_carry_out,
-		.log = supervisor_log,
+		.log = host_log,
 		.settings = settings_changed,
 		.moved = moved,
 		.cycles = cycles_are_steady() ? cycles_now : NULL,
