@@ -724,7 +724,8 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 
 	take_input(node, input);
 	settle_pause(node);
-	if (!node->has_settings)
+	/* the promise comes first when a home takes over: its settings are still those of its last time */
+	if (!node->has_settings || input->kind == HA_INPUT_PROMISE)
 	{
 		node->out = NULL;
 		return;
