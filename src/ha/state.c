@@ -87,6 +87,9 @@ ha_upstream(const HaNode *node)
 		member = cluster_find_member(&node->view, wanted);
 	if (member == NULL || member->conn_url[0] == '\0' || member->state != MEMBER_RUNNING)
 		member = ha_leader_member(node);
+	/* after a rewind it may need more WAL to come up at all, and nobody may be able to lead before */
+	if (member == NULL && node->settings.is_standby_cluster && !ha_is_running(node))
+		return ha_remote(node);
 	return member != NULL && member->conn_url[0] != '\0' ? member : NULL;
 }
 
@@ -96,7 +99,7 @@ ha_slot_at(const HaNode *node, const Member *upstream, char slot[64])
 {
 	slot[0] = '\0';
 	if (upstream == &node->remote)
-		ha_name_copy(slot, 64, node->settings.remote.slot);
+		ha_name_copy(slot, 64, node->has_lease ? node->settings.remote.slot : "");
 	else if (node->settings.use_slots)
 		member_slot_name(node->settings.name, slot);
 }
