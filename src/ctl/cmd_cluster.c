@@ -322,6 +322,22 @@ source_is_primary(const Ctl *ctl, const CtlGroup *group)
 	return is_primary;
 }
 
+/* The change makes control of the leader change hands, which may cut off its answer: the store tells. */
+static bool
+has_changed_role(Ctl *ctl, bool is_demotion)
+{
+	CtlCluster *cluster;
+	bool has_changed;
+
+	ctl_sleep(POLL_S);
+	cluster = cluster_load(ctl, ctl->scope);
+	if (cluster == NULL)
+		return false;
+	has_changed = group_is_standby_cluster(&cluster->groups[0]) == is_demotion;
+	cluster_unload(cluster);
+	return has_changed;
+}
+
 /* "section" is what the cluster shall follow from now on; null = nothing. */
 static int
 change_cluster_role(Ctl *ctl, json_t *section)
@@ -363,7 +379,7 @@ change_cluster_role(Ctl *ctl, json_t *section)
 			ctl_fail("Failed to %s %s cluster: %s", verb, cluster->name, error.message);
 		else
 		{
-			if (answer.status != 200)
+			if (answer.status != 200 && !has_changed_role(ctl, is_demotion))
 				ctl_fail("Failed to %s %s cluster: /config PATCH status code=%d, (%s)", verb,
 						 cluster->name, answer.status, answer.text);
 			else
