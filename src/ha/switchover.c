@@ -14,12 +14,22 @@
 
 #include "ha/internal.h"
 
+/* Replace the failover key, unless it has changed since it was read. */
+static void
+put_request(HaNode *node, const FailoverRequest *request, const char *rule, const char *because)
+{
+	HaAction   *action = ha_request(node, FOR_FAILOVER, HA_PUT_KEY, rule, because);
+
+	ha_name_copy(action->key, sizeof(action->key), "failover");
+	action->version = node->view.failover.version;
+	ha_set_text(node, action, failover_to_text(request));
+}
+
 /* Clear the failover key; "refused" says why, or NULL when it was carried out. */
 void
 ha_clear_request(HaNode *node, const char *refused, const char *rule, const char *because)
 {
 	FailoverRequest empty;
-	HaAction   *action;
 
 	if (!node->view.failover.exists || !ha_is_ready(node, FOR_FAILOVER))
 		return;
@@ -30,10 +40,7 @@ ha_clear_request(HaNode *node, const char *refused, const char *rule, const char
 		ha_log(node, 2, rule, "%s is not possible: %s",
 			   node->view.failover.leader[0] ? "switchover" : "failover", refused);
 	}
-	action = ha_request(node, FOR_FAILOVER, HA_PUT_KEY, rule, because);
-	ha_name_copy(action->key, sizeof(action->key), "failover");
-	action->version = node->view.failover.version;
-	ha_set_text(node, action, failover_to_text(&empty));
+	put_request(node, &empty, rule, because);
 }
 
 /* Would that member be refused for not being synchronous?  Not where an operator names it to replace a lost leader. */
@@ -99,7 +106,6 @@ name_candidate(HaNode *node, const HaRule *rule)
 	FailoverRequest request = node->view.failover;
 	const HaPeer *best = NULL;
 	char		text[HA_REASON_MAX];
-	HaAction   *action;
 
 	for (int i = 0; i < node->race.n_asked; i++)
 		if (candidate_problem(node, node->race.asked[i], text) == NULL &&
@@ -109,10 +115,7 @@ name_candidate(HaNode *node, const HaRule *rule)
 	if (best == NULL || !ha_is_ready(node, FOR_FAILOVER))
 		return;
 	ha_name_copy(request.candidate, sizeof(request.candidate), best->name);
-	action = ha_request(node, FOR_FAILOVER, HA_PUT_KEY, rule->name, "the best member is named as the candidate");
-	ha_name_copy(action->key, sizeof(action->key), "failover");
-	action->version = request.version;
-	ha_set_text(node, action, failover_to_text(&request));
+	put_request(node, &request, rule->name, "the best member is named as the candidate");
 }
 
 /*
