@@ -40,12 +40,21 @@ sub changes
 	  $node->sql("SELECT data FROM pg_logical_slot_get_changes('$slot', NULL, NULL)") =~ /INSERT: id\[bigint\]:(\d+)/g;
 }
 
+# All that a consumer gets up to this id.  A call gives only what a standby is known to have, a later one the rest.
 sub wait_until_given
 {
 	my ($node, $slot, $id) = @_;
+	my @given;
 
-	$cluster->wait_for("slot $slot gives change $id", sub { changes($node, $slot) =~ /\b$id$/ });
+	$cluster->wait_for("slot $slot gives change $id", sub {
+		push @given, split ' ', changes($node, $slot);
+		return @given && $given[-1] == $id;
+	});
+	return "@given";
 }
+
+# The server makes the first copy of a slot only when its consumer has passed what the standby has cleaned up.
+my @consumers = qw(feed away);
 
 # A consumer that reads lets its slot go on, for which the server has to say now and then what runs.
 sub wait_until_synced
@@ -56,7 +65,8 @@ sub wait_until_synced
 
 	$cluster->wait_for("@slots are synchronized on $node->{name}", sub {
 		$leader->sql('CHECKPOINT');
-		wait_until_given($leader, 'feed', insert($leader));
+		my $id = insert($leader);
+		wait_until_given($leader, $_, $id) for @consumers;
 		return $node->sql('SELECT count(*) FROM pg_replication_slots WHERE synced AND NOT temporary'
 			  . " AND invalidation_reason IS NULL AND slot_name IN ($list)") == @slots;
 	});
@@ -71,13 +81,13 @@ sub switchover
 }
 
 create_slot($_) for qw(feed away);
-for (1 .. 3)
-{
-	$first->sql('CHECKPOINT');
-	my $id = insert($first);
-	wait_until_given($first, $_, $id) for qw(feed away);
-}
 wait_until_synced($second, qw(feed away));
+@consumers = 'feed';
+my $position = q{SELECT confirmed_flush_lsn FROM pg_replication_slots WHERE slot_name = 'away'};
+$cluster->wait_for('the copy is where the consumer has stopped', sub {
+	wait_until_given($first, 'feed', insert($first));
+	return $second->sql($position) eq $first->sql($position);
+});
 
 # one that only this server has: nothing is synchronized on the other now
 $second->sql($_) for 'ALTER SYSTEM SET sync_replication_slots = off', 'SELECT pg_reload_conf()';
@@ -89,14 +99,16 @@ switchover($second);
 $second->sql($_) for 'ALTER SYSTEM RESET sync_replication_slots', 'SELECT pg_reload_conf()';
 is($second->sql(q{SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots WHERE failover}),
 	'away feed', 'the new primary has the slots that were synchronized');
-like(changes($second, 'feed'), qr/\b$missed$/, 'a consumer goes on there');
+wait_until_given($second, 'feed', $missed);
+pass('a consumer goes on there');
 wait_until_synced($first, qw(feed away));
 pass('the slots of a former primary are synchronized again');
 is($first->sql(q{SELECT synced FROM pg_replication_slots WHERE slot_name = 'alone'}),
 	'f', 'a slot that the new primary does not have stays');
 
 switchover($first);
-like(changes($first, 'away'), qr/^(\d+ )*$missed\b.*\b$next$/, 'a consumer that was away for two switchovers misses nothing');
+my $all = join ' ', $missed .. $next;
+like(wait_until_given($first, 'away', $next), qr/\b$all$/, 'a consumer that was away for two switchovers misses nothing');
 wait_until_synced($second, qw(feed away));
 
 # --- with a crash in between, WAL of the former primary may be taken back ---
