@@ -303,6 +303,28 @@ ha_failsafe_wanted(HaNode *node)
 	node->failsafe.must_ask = true;
 }
 
+/* What is left of an agreement is of no use to clients whose commits are held: they are told soon. */
+static void
+end_if_held(HaNode *node)
+{
+	HaFailsafe *failsafe = &node->failsafe;
+
+	if (!ha_is_primary(node) || !node->postgres.is_isolated || !ha_failsafe_holds(node))
+	{
+		failsafe->held_ms = 0;
+		return;
+	}
+	if (failsafe->held_ms == 0 || failsafe->agreed_ms >= failsafe->held_ms)
+		failsafe->held_ms = node->now_ms;
+	if (node->now_ms < failsafe->held_ms + node->settings.retry_timeout_ms)
+	{
+		ha_wake(node, failsafe->held_ms + node->settings.retry_timeout_ms);
+		return;
+	}
+	ha_log(node, 2, "failsafe-held", "commits have been held for retry_timeout: no longer leading by the agreement of the members");
+	ha_failsafe_end(node);
+}
+
 /* When the next round has to begin; INT64_MAX = none has to. */
 static int64_t
 round_due_ms(const HaNode *node)
@@ -335,6 +357,7 @@ ha_failsafe_look(HaNode *node)
 		ha_failsafe_end(node);
 	if (ha_lease_is_over(node))
 		failsafe->until_ms = 0;
+	end_if_held(node);
 	if (failsafe->is_asking && node->now_ms >= failsafe->give_up_ms)
 	{
 		for (int i = 0; i < failsafe->n_asked && failsafe->is_asking; i++)

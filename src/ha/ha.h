@@ -198,6 +198,7 @@ typedef struct HaPostgres
 	Lsn			replayed_lsn;		/* standby */
 	bool		is_streaming;		/* the walreceiver does, not only connects */
 	bool		has_restore_command;
+	bool		is_isolated;	/* commits are held, as neither a standby nor the store answers */
 	bool		is_replay_paused;
 	char		upstream_host[256];	/* of primary_conninfo as configured; "" = none */
 	int			upstream_port;

@@ -257,6 +257,7 @@ typedef struct HaFailsafe
 	int64_t		agreed_ms;		/* when the last round was sent in which all accepted */
 	int64_t		until_ms;		/* writes may be acknowledged until then; 0 = only under the lease */
 	char		refusal[HA_REASON_MAX];	/* who did not accept, and why */
+	int64_t		held_ms;		/* since when commits are held; 0 = they are not */
 
 	/* as another member */
 	int64_t		promise_ms;		/* it does not lead before */

@@ -742,7 +742,8 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	ha_cut_off_look(node);
 	ha_prepare_look(node);
 
-	if (node->goal == HA_GOAL_DEMOTE && node->task == HA_TASK_NONE && ha_is_primary(node) &&
+	/* a newer configuration, which the home before us knew, may have made this a standby cluster */
+	if (node->goal == HA_GOAL_DEMOTE && node->task == HA_TASK_NONE && ha_is_primary(node) && !was_paused_later(node) &&
 		!ha_lease_is_over(node) && !node->store_silent && !node->settings.is_standby_cluster)
 	{
 		ha_log(node, 1, "demotion-off", "the store confirmed the lease before the server was stopped");

@@ -52,6 +52,7 @@ static const Field fields[] = {
 	FIELD(HaPostgres, replayed_lsn),
 	FIELD(HaPostgres, is_streaming),
 	FIELD(HaPostgres, has_restore_command),
+	FIELD(HaPostgres, is_isolated),
 	FIELD(HaPostgres, is_replay_paused),
 	FIELD(HaPostgres, upstream_host),
 	FIELD(HaPostgres, upstream_port),

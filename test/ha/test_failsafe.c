@@ -144,6 +144,27 @@ everybody_has_to_accept(void **state)
 
 /* By the same arithmetic as the lease, from before the first request on. */
 static void
+held_commits_end_it_after_retry_timeout(void **state)
+{
+	(void) state;
+	lead_alone();
+	for (int i = 0; i < 5; i++)
+	{
+		tick(i == 0 ? 0 : 10000);
+		vote("node2", true, "");
+		vote("node3", true, "");
+	}
+	tick(1000);
+	postgres.is_isolated = true;
+	tell_postgres();
+	tick(settings.retry_timeout_ms - 1);
+	expect_rule("outage-failsafe");
+	tick(1);
+	assert_true(fence() < now);
+	assert_string_equal(ha_goal_name(node), "demote");
+}
+
+static void
 deadline_counts_from_the_question(void **state)
 {
 	int64_t		sent_ms;
@@ -459,6 +480,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(everybody_has_to_accept),
+		TEST(held_commits_end_it_after_retry_timeout),
 		TEST(deadline_counts_from_the_question),
 		TEST(what_has_ended_is_not_begun_anew),
 		TEST(only_an_own_key_is_relied_on),

@@ -44,6 +44,7 @@ fill(HaPostgres *postgres)
 	postgres->replayed_lsn = 10;
 	postgres->is_streaming = true;
 	postgres->has_restore_command = true;
+	postgres->is_isolated = true;
 	postgres->is_replay_paused = true;
 	strcpy(postgres->upstream_host, "fe80::1");
 	postgres->upstream_port = 5433;
