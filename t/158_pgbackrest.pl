@@ -56,7 +56,8 @@ PatroniCluster::spew("$base/pgbackrest.conf", "[global]\nrepo1-path=$base/reposi
 $origin->start;
 pgbackrest("--pg1-path=$first->{data_directory}", "--pg1-port=$first->{port}", "--pg1-socket-path=$origin->{sockets}", '--pg1-user=postgres', $_)
   for qw(stanza-create backup);
-$first->sql('CREATE TABLE marks (id int)');
+# pgBackRest takes a backup that has ended in an earlier second
+$first->sql('CREATE TABLE marks (id int); SELECT pg_sleep(1)');
 my $before_mistake = $first->sql('SELECT clock_timestamp()');
 $first->sql('DROP TABLE marks');
 $first->stop;
