@@ -39,6 +39,7 @@
 #define HA_RESTARTPOINT_RETRY_MS	200	/* a candidate asks for it so often: it needs the leader's record */
 #define HA_TAKER_WAIT_MS		300		/* at most, for a new leader to be a primary before it is followed */
 #define HA_WAS_PAUSED_MS		5000	/* so long the home before is believed about a pause */
+#define HA_CATCH_UP_MS		1000	/* by then a new watch has told what it had missed */
 #define HA_SETTLE_MS			1000	/* positions that begin to move are told so much later */
 #define HA_REST_LEFT_MS			5000	/* of its lease, when a member at rest renews it; at least */
 #define HA_PUBLISH_PAUSE_MS		300		/* what a member is doing in a switchover may wait that long */
@@ -281,6 +282,7 @@ typedef struct HaOrigin
 	uint32_t	primary_timeline;	/* a primary here was on it; 0 = unknown */
 	uint32_t	primary_from;	/* the first one since it last agreed with a leader; 0 = unknown */
 	bool		knows_past;		/* whether it is uncompared: else the mark on the data directory tells */
+	bool		has_missed_promotion;	/* of its standby cluster, and was not compared since */
 } HaOrigin;
 
 struct HaNode
@@ -316,6 +318,7 @@ struct HaNode
 	bool		is_fence_set;	/* we have set the fence since we drive */
 	bool		was_down_paused;	/* the server was down in this pause: who starts it means it */
 	bool		has_pause;		/* our own settings say that the cluster is paused */
+	int64_t		heard_again_ms; /* when the last silence of the store ended; 0 = there was none */
 	bool		was_paused;		/* so it was for the home that drove before, as of... */
 	uint64_t	was_paused_version;	/* ... this version of the configuration; 0 = unknown */
 	bool		is_overruled;	/* another member led when this pause met a primary with a closed fence */
@@ -481,6 +484,7 @@ extern void ha_origin_seen(HaNode *node);
 extern void ha_origin_look(HaNode *node);
 extern void ha_origin_begin_standby(HaNode *node);
 extern void ha_origin_compared(HaNode *node, HaDivergence divergence, const char *other);
+extern void ha_origin_cluster_promoted(HaNode *node);
 extern void ha_origin_agrees(HaNode *node);
 extern void ha_origin_cannot_rewind(HaNode *node);
 extern void ha_origin_start_failed(HaNode *node);

@@ -105,7 +105,8 @@ ha_history_differs(const HaNode *node)
 		return false;
 	if (node->settings.is_standby_cluster)
 		return false;
-	if (ha_source_differs(node) || is_on_unheard_timeline(node))
+	if (ha_source_differs(node) || is_on_unheard_timeline(node) ||
+		(node->origin.has_missed_promotion && ha_leader_member(node) != NULL))
 		return true;
 	for (int i = 0; i < postgres->n_history; i++)
 		for (int j = 0; j < view->n_history; j++)
@@ -435,6 +436,19 @@ look_at_leader(HaNode *node)
 	origin->checked_with[0] = '\0';
 }
 
+/*
+ * Another member leads what was a standby cluster until now.  Who does not follow it may have
+ * got WAL from the source, also of a timeline with the same id.
+ */
+void
+ha_origin_cluster_promoted(HaNode *node)
+{
+	const Member *upstream = ha_upstream(node);
+
+	node->origin.has_missed_promotion |= ha_is_running(node) && !ha_is_primary(node) && upstream != NULL &&
+		node->postgres.upstream_host[0] != '\0' && !is_set_to_follow(node, upstream);
+}
+
 /* In each step: does what is known still hold? */
 void
 ha_origin_look(HaNode *node)
@@ -449,7 +463,7 @@ ha_origin_look(HaNode *node)
 	if (ha_is_primary(node) && node->postgres.is_observed)
 	{
 		/* it is one again: what it was, or was found to be, does not matter */
-		origin->is_uncompared = origin->is_source_unsure = false;
+		origin->is_uncompared = origin->is_source_unsure = origin->has_missed_promotion = false;
 		if (node->task == HA_TASK_NONE && node->goal != HA_GOAL_REPAIR)
 			forget_check(origin);
 		origin->primary_timeline = ha_own_timeline(node);
@@ -519,7 +533,7 @@ ha_origin_compared(HaNode *node, HaDivergence divergence, const char *other)
 void
 ha_origin_agrees(HaNode *node)
 {
-	node->origin.is_uncompared = false;
+	node->origin.is_uncompared = node->origin.has_missed_promotion = false;
 }
 
 void
@@ -545,7 +559,7 @@ ha_origin_task_done(HaNode *node, HaTask task)
 	forget_check(origin);
 	if (task == HA_TASK_START_PRIMARY || task == HA_TASK_START_STANDBY)
 		return;
-	origin->is_uncompared = false;
+	origin->is_uncompared = origin->has_missed_promotion = false;
 	if (task == HA_TASK_REMOVE_DATA)
 		origin->primary_timeline = origin->primary_from = 0;
 	if (task == HA_TASK_REWIND)
@@ -567,6 +581,7 @@ static const Field origin_fields[] = {
 	FIELD(HaOrigin, primary_timeline),
 	FIELD(HaOrigin, primary_from),
 	FIELD(HaOrigin, knows_past),
+	FIELD(HaOrigin, has_missed_promotion),
 };
 
 /* Tell the next home (save.c).  False: no memory. */

@@ -26,6 +26,8 @@ ha_standby_cluster_look(HaNode *node)
 {
 	const Member *leader = node->remote_url[0] != '\0' ? ha_leader_member(node) : NULL;
 
+	if (!node->settings.is_standby_cluster && leader != NULL)
+		ha_origin_cluster_promoted(node);
 	if (node->settings.is_standby_cluster)
 		ha_name_copy(node->remote_url, sizeof(node->remote_url), node->settings.remote.url);
 	else if (ha_is_primary(node) || (leader != NULL && leader->role == ROLE_PRIMARY))

@@ -236,7 +236,15 @@ promotion_is_awaited(HaNode *node, int64_t since_ms)
 static bool
 leader_is_unpromoted(HaNode *node)
 {
-	return !node->settings.is_standby_cluster && ha_upstream(node) == ha_leader_member(node) &&
+	/* after an outage the watch may be about to tell that the whole cluster was promoted */
+	if (node->settings.is_standby_cluster)
+	{
+		if (node->heard_again_ms == 0 || node->now_ms >= node->heard_again_ms + HA_CATCH_UP_MS)
+			return false;
+		ha_wake(node, node->heard_again_ms + HA_CATCH_UP_MS);
+		return true;
+	}
+	return ha_upstream(node) == ha_leader_member(node) &&
 		promotion_is_awaited(node, node->leader_since_ms);
 }
 

@@ -401,6 +401,8 @@ take_input(HaNode *node, const HaInput *input)
 		case HA_INPUT_REACHABLE:
 			if (!input->reachable.is_reachable && !node->store_silent)
 				node->silent_since_ms = node->now_ms;
+			if (input->reachable.is_reachable && node->store_silent)
+				node->heard_again_ms = node->now_ms;
 			node->store_silent = !input->reachable.is_reachable;
 			break;
 		case HA_INPUT_REPLY:

@@ -463,6 +463,9 @@ is_excused(void)
 		if (n == sim_store_leader() &&
 			(is_tried_later(node) || node->server.state == HA_SERVER_STARTING))
 			return true;
+		/* who is rewound to the source has had to wait for it, whoever has got further */
+		if (sim_is_standby_cluster() && is_tried_later(node))
+			return true;
 		if (best != NULL && (node->data.state != HA_DATA_PRESENT || is_further(&best->data, &node->data)))
 			continue;
 		if (node->server.state == HA_SERVER_STARTING || node->server.state == HA_SERVER_STOPPING ||

@@ -75,6 +75,10 @@ come_back(int node, int64_t lost, void *owned)
 		sim_trace(node, "has failed over to timeline %u", timeline + 1);
 	}
 	sim_server_start(node, false);
+	/* who could not be rewound without it tries again only now and then */
+	for (int n = 0; n < sim.n_nodes && sim_is_standby_cluster(); n++)
+		if (sim.node[n].server.state == HA_SERVER_STOPPED)
+			sim.node[n].repaired_us = sim.now_us;
 }
 
 /* It dies; in its place comes the same, or another with all or less of its WAL. */
