@@ -122,11 +122,14 @@ CONFIG_OBJS = \
 	src/config/guc_rules.o \
 	src/config/idle.o \
 	src/config/known_server.o \
+	src/config/kubeconfig.o \
 	src/config/local.o \
+	src/config/own_store.o \
 	src/config/parameters.o \
 	src/config/pgbouncer.o \
 	src/config/print.o \
 	src/config/role.o \
+	src/config/sample.o \
 	src/config/schema.o \
 	src/config/settings.o \
 	src/config/standby_settings.o \
@@ -156,17 +159,30 @@ POSTGRES_OBJS = \
 DCS_OBJS = \
 	src/dcs/base64.o \
 	src/dcs/calls.o \
+	src/dcs/consul_service.o \
 	src/dcs/dcs.o \
+	src/dcs/errand.o \
+	src/dcs/errand_keys.o \
 	src/dcs/etcd3_health.o \
 	src/dcs/etcd3_shapes.o \
 	src/dcs/expiry.o \
+	src/dcs/finder.o \
 	src/dcs/follower.o \
 	src/dcs/http.o \
+	src/dcs/kubernetes_api.o \
+	src/dcs/kubernetes_keys.o \
 	src/dcs/link.o \
 	src/dcs/operation.o \
+	src/dcs/own_keys.o \
 	src/dcs/session.o \
 	src/dcs/stream.o \
-	src/dcs/wire_etcd3.o
+	src/dcs/wire_consul.o \
+	src/dcs/wire_etcd2.o \
+	src/dcs/wire_etcd3.o \
+	src/dcs/wire_kubernetes.o \
+	src/dcs/wire_zookeeper.o \
+	src/dcs/wires.o \
+	src/dcs/zookeeper_connection.o
 
 NODE_OBJS = \
 	src/node/baton.o \
@@ -267,6 +283,8 @@ CTL_OBJS = \
 	src/ctl/cmd_member.o \
 	src/ctl/cmd_query.o \
 	src/ctl/cmd_show.o \
+	src/ctl/cmd_store.o \
+	src/ctl/cmd_store_move.o \
 	src/ctl/cmd_switchover.o \
 	src/ctl/config.o \
 	src/ctl/config_change.o \
@@ -282,6 +300,12 @@ CTL_OBJS = \
 	src/ctl/yaml_text.o
 
 CTL_MAIN = src/ctl/main.o
+
+STORE_OBJS = \
+	src/store/admin.o \
+	src/store/child.o \
+	src/store/keeper.o
+STORE_MAIN = src/store/main.o
 
 # In the server.  The stub is loaded by the postmaster, the rest only by the
 # worker process.
@@ -426,20 +450,20 @@ REPLAY_OBJS = src/sim/replay.o $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) \
 
 PURE_OBJS   = $(CLUSTER_OBJS) $(HA_OBJS)
 SHARED_OBJS = $(BASE_OBJS) $(PURE_OBJS) $(CONFIG_OBJS) $(POSTGRES_OBJS) $(DCS_OBJS) $(NODE_OBJS)
-LIBRARY_OBJS = $(SHARED_OBJS) $(REST_OBJS) $(SUPERVISOR_OBJS) $(CTL_OBJS)
-MAIN_OBJS   = $(SUPERVISOR_MAIN) $(CTL_MAIN)
+LIBRARY_OBJS = $(SHARED_OBJS) $(REST_OBJS) $(SUPERVISOR_OBJS) $(STORE_OBJS) $(CTL_OBJS)
+MAIN_OBJS   = $(SUPERVISOR_MAIN) $(STORE_MAIN) $(CTL_MAIN)
 
 
 # ---------------------------------------------------------------------------
 # Flags
 
-MODULES_USED = jansson yaml-0.1 libcurl libevent libevent_openssl openssl libpq
+MODULES_USED = jansson yaml-0.1 libcurl libcares libevent libevent_openssl openssl libpq
 OUR_CPPFLAGS = -D_GNU_SOURCE -Isrc $(shell $(PKG_CONFIG) --cflags $(MODULES_USED) 2>/dev/null)
 OUR_CFLAGS   = -std=gnu11 -O2 -g -Wall -Wextra $(WERROR) $(CFLAGS)
 # sim/memo.c stands before member_read(), sim/wire.c before link_submit(); calls into a shared
 # jansson would cost 5 %
 SIM_LIBS     = -Wl,--wrap=member_read -Wl,--wrap=link_submit $(STATIC_JANSSON) -lyaml -lm
-PROGRAM_LIBS = -ljansson -lyaml -lcurl -levent -levent_openssl -lssl -lcrypto -lpq -lm
+PROGRAM_LIBS = -ljansson -lyaml -lcurl -lcares -levent -levent_openssl -lssl -lcrypto -lpq -lm
 
 ifneq ($(SANITIZE),)
 SANITIZE_FLAGS = -O1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
@@ -462,14 +486,14 @@ worker_objects = $(addprefix $(BUILD)/pic/,$(WORKER_OBJS)) $(addprefix $(COMMON)
 export PG_CONFIG BUILD CLANG WERROR
 .DELETE_ON_ERROR:
 .SECONDARY:
-.PHONY: all modules programs install install-modules install-programs uninstall deb deb-check dist clean unit sanitize pure layering headers lint symbols \
+.PHONY: kubernetes bench-stores all modules programs install install-modules install-programs uninstall deb deb-check dist clean unit sanitize pure layering headers lint symbols \
 	store regress tap tap-sanitized other-servers experimental major-upgrades mixed-releases \
 	fuzz fuzz-node compatibility check bench bench-quick bench-many demo demo-stop docs unit-programs clang lists FORCE \
 	sim sim-replay sim-check sim-mutants sim-patches sim-regressions sim-digests
 
 all: modules programs
 modules: $(BUILD)/patroni_bgw.so $(BUILD)/patroni_worker.so
-programs: $(BUILD)/patroni_supervisor $(BUILD)/patroni_ctl
+programs: $(BUILD)/patroni_supervisor $(BUILD)/patroni_store $(BUILD)/patroni_ctl
 
 # ---------------------------------------------------------------------------
 # Building
@@ -499,6 +523,9 @@ $(BUILD)/libpatroni.a: $(call objects,$(LIBRARY_OBJS))
 $(BUILD)/patroni_supervisor: $(call objects,$(SUPERVISOR_MAIN)) $(BUILD)/libpatroni.a
 	$(CC) $(OUR_CFLAGS) $(OUR_LDFLAGS) $(LDFLAGS) -o $@ $^ $(PROGRAM_LIBS)
 
+$(BUILD)/patroni_store: $(call objects,$(STORE_MAIN)) $(BUILD)/libpatroni.a
+	$(CC) $(OUR_CFLAGS) $(OUR_LDFLAGS) $(LDFLAGS) -o $@ $^ $(PROGRAM_LIBS)
+
 $(BUILD)/patroni_ctl: $(call objects,$(CTL_MAIN)) $(BUILD)/libpatroni.a
 	$(CC) $(OUR_CFLAGS) $(OUR_LDFLAGS) $(LDFLAGS) -o $@ $^ $(PROGRAM_LIBS)
 
@@ -508,13 +535,16 @@ $(BUILD)/patroni_sim: $(call objects,$(SIM_OBJS) $(SIM_SHIPPED_OBJS))
 $(BUILD)/patroni_replay: $(call objects,$(REPLAY_OBJS))
 	$(CC) $(OUR_CFLAGS) $(OUR_LDFLAGS) $(LDFLAGS) -o $@ $^ -ljansson
 
+$(BUILD)/store_contract: test/dcs/store_contract.c test/dcs/contract.h $(BUILD)/libpatroni.a
+	$(CC) $(OUR_CPPFLAGS) $(OUR_CFLAGS) $(OUR_LDFLAGS) $(LDFLAGS) -o $@ $(filter-out %.h,$^) $(PROGRAM_LIBS)
+
 $(BUILD)/many_clusters: bench/many_clusters.c $(BUILD)/libpatroni.a
 	$(CC) $(OUR_CPPFLAGS) $(OUR_CFLAGS) $(OUR_LDFLAGS) $(LDFLAGS) -o $@ $^ $(PROGRAM_LIBS)
 
 $(BUILD)/patroni_worker.so: $(worker_objects) src/worker/patroni_worker.map
 	$(CC) $(OUR_CFLAGS) $(LDFLAGS) -shared -o $@ $(filter %.o,$^) \
 		-Wl,--version-script=src/worker/patroni_worker.map \
-		-Wl,-Bsymbolic -Wl,--exclude-libs,ALL -Wl,--wrap=stdin $(STATIC_JANSSON) -lyaml -lcurl -lpq -lssl -lcrypto -lm
+		-Wl,-Bsymbolic -Wl,--exclude-libs,ALL -Wl,--wrap=stdin $(STATIC_JANSSON) -lyaml -lcurl -lcares -lpq -lssl -lcrypto -lm
 
 # The stub: PGXS in a directory of its own, sources found by a relative VPATH.
 $(BUILD)/patroni_bgw.so: $(BUILD)/server FORCE
@@ -543,16 +573,17 @@ install-modules: modules
 	$(INSTALL) -m 755 $(BUILD)/patroni_bgw.so $(BUILD)/patroni_worker.so '$(DESTDIR)$(PKGLIBDIR)'
 	$(INSTALL) -m 644 extension/*.sql patroni_bgw.control '$(DESTDIR)$(SHAREDIR)/extension'
 
-install-programs: programs $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_ctl.1
+install-programs: programs $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_store.1 $(BUILD)/patroni_ctl.1
 	$(INSTALL) -d '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(UNITDIR)' '$(DESTDIR)$(SYSCONFDIR)' '$(DESTDIR)$(DOCDIR)/docs' \
 		'$(DESTDIR)$(DOCDIR)/examples' '$(DESTDIR)$(BASHDIR)' '$(DESTDIR)$(MANDIR)/man1'
-	$(INSTALL) -m 755 $(BUILD)/patroni_supervisor $(BUILD)/patroni_ctl '$(DESTDIR)$(BINDIR)'
-	$(INSTALL) -m 644 $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_ctl.1 '$(DESTDIR)$(MANDIR)/man1'
+	$(INSTALL) -m 755 $(BUILD)/patroni_supervisor $(BUILD)/patroni_store $(BUILD)/patroni_ctl '$(DESTDIR)$(BINDIR)'
+	$(INSTALL) -m 644 $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_store.1 $(BUILD)/patroni_ctl.1 '$(DESTDIR)$(MANDIR)/man1'
 	$(INSTALL) -m 644 src/ctl/patroni_ctl.bash '$(DESTDIR)$(BASHDIR)/patroni_ctl'
 	scripts/link-patronictl.sh '$(PATRONICTL)' '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(BASHDIR)' '$(DESTDIR)'
-	sed 's,@BINDIR@,$(BINDIR),g; s,@SYSCONFDIR@,$(SYSCONFDIR),g; s,@DOCDIR@,$(DOCDIR),g' \
-		systemd/patroni_supervisor@.service > $(BUILD)/patroni_supervisor@.service
-	$(INSTALL) -m 644 $(BUILD)/patroni_supervisor@.service '$(DESTDIR)$(UNITDIR)'
+	for unit in patroni_supervisor@.service patroni_store@.service; do \
+		sed 's,@BINDIR@,$(BINDIR),g; s,@SYSCONFDIR@,$(SYSCONFDIR),g; s,@DOCDIR@,$(DOCDIR),g' systemd/$$unit > $(BUILD)/$$unit && \
+		$(INSTALL) -m 644 $(BUILD)/$$unit '$(DESTDIR)$(UNITDIR)' || exit; \
+	done
 	# the sample has the server's own directories
 	sed 's,/usr/lib/postgresql/15/bin,$(shell $(PG_CONFIG) --bindir),; s,/postgresql/15/,/postgresql/$(MAJOR)/,' \
 		examples/patroni.yml > $(BUILD)/patroni.yml.sample
@@ -564,6 +595,9 @@ install-programs: programs $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_ctl.1
 $(BUILD)/patroni_supervisor.1: $(BUILD)/patroni_supervisor scripts/man.sh
 	scripts/man.sh $< 1 'run one member of a PostgreSQL high availability cluster' > $@
 
+$(BUILD)/patroni_store.1: $(BUILD)/patroni_store scripts/man.sh
+	scripts/man.sh $< 1 'run one server of the store of a PostgreSQL high availability cluster' > $@
+
 $(BUILD)/patroni_ctl.1: $(BUILD)/patroni_ctl scripts/man.sh
 	scripts/man.sh $< 1 'look after a PostgreSQL high availability cluster' > $@
 
@@ -573,6 +607,7 @@ uninstall:
 		$(patsubst extension/%,'$(DESTDIR)$(SHAREDIR)/extension/%',$(wildcard extension/*.sql))
 	rm -f '$(DESTDIR)$(BINDIR)/patroni_supervisor' '$(DESTDIR)$(UNITDIR)/patroni_supervisor@.service'
 	scripts/link-patronictl.sh remove '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(BASHDIR)'
+	rm -f '$(DESTDIR)$(BINDIR)/patroni_store' '$(DESTDIR)$(UNITDIR)/patroni_store@.service' '$(DESTDIR)$(MANDIR)/man1/patroni_store.1'
 	rm -f '$(DESTDIR)$(BINDIR)/patroni_ctl' '$(DESTDIR)$(BASHDIR)/patroni_ctl'
 	rm -f '$(DESTDIR)$(MANDIR)/man1/patroni_supervisor.1' '$(DESTDIR)$(MANDIR)/man1/patroni_ctl.1'
 	rm -f '$(DESTDIR)$(SYSCONFDIR)/patroni.yml.sample'
@@ -661,8 +696,18 @@ regress: all
 	@scripts/regress.sh
 
 # What only it can find: failover, restart and fencing on real servers and a real store.
-tap: all $(BUILD)/patroni_replay
+tap: all $(BUILD)/patroni_replay $(BUILD)/store_contract
 	@scripts/tap.sh $(PROVE_TESTS)
+
+# Us and Patroni on each store; most of an hour.
+bench-stores: all
+	@scripts/test-store.sh kube-apiserver kubernetes-server
+	@TAP_TIMEOUT=0 scripts/tap.sh t/bench/stores.pl
+
+# What only it can find: an API server of Kubernetes that answers otherwise than we think.
+kubernetes: all $(BUILD)/store_contract
+	@scripts/test-store.sh kube-apiserver kubernetes-server
+	@test -e '$(BUILD)/stores/kube-apiserver' && scripts/tap.sh t/203_kubernetes.pl
 
 # What only it can find: a server of another major version that differs where we build on it.
 # OTHER_TESTS: what has to do with the server itself.
@@ -691,7 +736,7 @@ mixed-releases: all $(BUILD)/patroni_replay
 
 # What only it can find: memory errors of supervisor and worker while servers, networks and stores fail.
 tap-sanitized:
-	@+$(MAKE) --no-print-directory -s BUILD='$(BUILD)/sanitize' SANITIZE=yes all '$(BUILD)/sanitize/patroni_replay'
+	@+$(MAKE) --no-print-directory -s BUILD='$(BUILD)/sanitize' SANITIZE=yes all '$(BUILD)/sanitize/patroni_replay' '$(BUILD)/sanitize/store_contract'
 	@$(CC) -shared -fPIC -Wl,-z,initfirst -o '$(BUILD)/sanitize/sanitizer_first.so' test/tools/sanitizer_first.c
 	@BUILD='$(BUILD)/sanitize' SANITIZER_LIBRARIES="$$($(CC) -print-file-name=libasan.so) $$($(CC) -print-file-name=libubsan.so)" \
 		ASAN_OPTIONS=detect_leaks=0:abort_on_error=1 UBSAN_OPTIONS=print_stacktrace=1 scripts/tap.sh $(PROVE_TESTS)
@@ -700,7 +745,7 @@ tap-sanitized:
 clang:
 	@+scripts/tally.sh clang $(MAKE) --no-print-directory -s BUILD='$(BUILD)/clang' CC='$(CLANG)' \
 		'$(BUILD)/clang/patroni_worker.so' '$(BUILD)/clang/patroni_supervisor' \
-		'$(BUILD)/clang/patroni_ctl'
+		'$(BUILD)/clang/patroni_store' '$(BUILD)/clang/patroni_ctl'
 
 # ---------------------------------------------------------------------------
 # The simulator: docs/proof.md

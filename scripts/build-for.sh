@@ -7,5 +7,6 @@ programs=${BUILD:-build}
 config=$("$here/server.sh" "$1" "$programs/servers/$1") || exit 3
 "${MAKE:-make}" --no-print-directory -s -j"$(nproc)" \
 	PG_CONFIG="$config" BUILD="$programs/$1" COMMON="$programs" modules >&2 || exit 1
-cp "$programs/patroni_supervisor" "$programs/patroni_ctl" "$programs/patroni_replay" "$programs/$1/"
+[ ! -e "$programs/store_contract" ] || cp "$programs/store_contract" "$programs/$1/"
+cp "$programs/patroni_supervisor" "$programs/patroni_store" "$programs/patroni_ctl" "$programs/patroni_replay" "$programs/$1/"
 echo "$config"

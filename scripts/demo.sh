@@ -1,5 +1,5 @@
 #!/bin/bash
-# demo.sh [start]: a cluster of three members with one etcd on this machine;
+# demo.sh [start]: a cluster of three members with their own store on this machine;
 # a planned switchover, then the loss of a primary's whole node, each with the
 # time in which a client could not write.  Leaves the cluster running.
 # demo.sh stop: end it and remove its files.
@@ -92,7 +92,7 @@ stop() {
 	done
 	wait
 	[ -z "$primary" ] || stop_member "$primary"
-	signal_all TERM "$demo/etcd"
+	for member in $members; do signal_all TERM "$demo/$member-store"; done
 	wait_gone "$demo" 5 || signal_all KILL "$demo"
 	wait_gone "$demo" 5 || give_up "could not end all processes"
 	# the lease page and the socket of a member that was killed
@@ -137,7 +137,12 @@ restapi:
   listen: 127.0.0.1:$rest
   connect_address: 127.0.0.1:$rest
   authentication: {username: demo, password: $password}
-etcd3: {host: "127.0.0.1:$etcd_port"}
+members: [127.0.0.1:$peer_port, 127.0.0.2:$peer_port, 127.0.0.3:$peer_port]
+raft:
+  self_addr: 127.0.0.${name#node}:$peer_port
+  client_port_offset: $((client_port - peer_port))
+  data_dir: $demo/$name-store/data
+  password: "$password"
 bootstrap:
   dcs:
     ttl: 10
@@ -254,7 +259,7 @@ report_writes() {
 # ---------------------------------------------------------------------------
 
 start() {
-	local member stage etcd_peer output old standby first
+	local member stage output old standby first
 
 	trap 'echo; exit 130' INT TERM
 	if stop; then say 'ended the demo that was running'; fi
@@ -264,10 +269,10 @@ start() {
 		exit 1
 	}
 
-	title 'Starting etcd and three members'
+	title 'Starting three members and their store'
 	"$as_user" mkdir -m 700 "$demo" || exit 1
 	"$as_user" touch "$demo/is-a-demo"
-	"$as_user" mkdir "$demo/etcd" "$demo/writer" "$demo/sockets"
+	"$as_user" mkdir "$demo/writer" "$demo/sockets"
 	stage=$(TMPDIR=$demo scripts/stage.sh) || give_up 'could not stage the server'
 	bindir=$(. "$stage/env" && echo "$PG_BINDIR")
 	ln -s "$bindir" "$demo/bin"
@@ -278,15 +283,11 @@ start() {
 		test/tools/writer.c "-L$("$PG_CONFIG" --libdir)" -lpq || give_up 'could not build the writing client'
 	(umask 077 && echo "*:*:*:*:$password" > "$demo/writer/pgpass")
 
-	free_port 23790; etcd_port=$free
-	free_port 23890; etcd_peer=$free
-	run etcd etcd --name demo --data-dir "$demo/etcd/data" --log-level error \
-		--listen-client-urls "http://127.0.0.1:$etcd_port" --advertise-client-urls "http://127.0.0.1:$etcd_port" \
-		--listen-peer-urls "http://127.0.0.1:$etcd_peer" --initial-advertise-peer-urls "http://127.0.0.1:$etcd_peer" \
-		--initial-cluster "demo=http://127.0.0.1:$etcd_peer"
+	free_port 23790; client_port=$free
+	free_port 23890; peer_port=$free
 	hosts=
 	for member in $members; do
-		"$as_user" mkdir "$demo/$member"
+		"$as_user" mkdir "$demo/$member" "$demo/$member-store"
 		free_port 15432
 		echo "$free" > "$demo/$member/port"
 		hosts=$hosts${hosts:+,}127.0.0.1:$free
@@ -295,9 +296,12 @@ start() {
 	done
 	[ "$(id -u)" -ne 0 ] || chown -R "$user" "$demo"/node? "$demo/writer"
 	for member in $members; do
+		run "$member-store" "$stage/bin/patroni_store" "$demo/$member/patroni.yml"
 		run "$member" "$stage/bin/patroni_supervisor" "$demo/$member/patroni.yml"
 	done
 	wait_for 60 'the first start of the cluster' all_stream
+	all_vote() { "$stage/bin/patroni_ctl" -c "$demo/node1/patroni.yml" store > /dev/null 2>&1; }
+	wait_for 60 'the start of the store' all_vote
 	wait_for 10 'CREATE EXTENSION' sql "$leader" 'SELECT FROM patroni.lease'
 	sql "$leader" 'CREATE TABLE writes (id bigint PRIMARY KEY, sent_us bigint)' || give_up "$(cat "$demo/sql-errors")"
 	next_id=1
@@ -324,12 +328,14 @@ start() {
 	first=$(now_us)
 	signal_all KILL "$demo/$old"
 	signal_all KILL "$demo/$old"
+	signal_all KILL "$demo/$old-store"
 	say '    the lease of the dead node runs out (ttl is 10 s), then a standby is promoted'
 	wait_for 40 'the failover' leads_now
 	wait_for 20 'the first write after the failover' acked $((first + 1000000))
 	end_writer
 	report_writes
 	[ "$lost" -eq 0 ] || say '    (replication is asynchronous: what no standby had received is lost)'
+	run "$old-store" "$stage/bin/patroni_store" "$demo/$old/patroni.yml"
 	run "$old" "$stage/bin/patroni_supervisor" "$demo/$old/patroni.yml"
 	wait_for 60 "the return of $old" all_stream
 	say "    $old was started again and streams from $leader"

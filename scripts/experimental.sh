@@ -32,7 +32,7 @@ if [ ! -e "$root" ]; then
 			printf "Package: src:postgresql-19\nPin: release a=experimental\nPin-Priority: 900\n" > "$1/etc/apt/preferences.d/postgresql"
 			printf "#!/bin/sh\nexit 101\n" > "$1/usr/sbin/policy-rc.d"
 			chmod 755 "$1/usr/sbin/policy-rc.d"' \
-		--include=gcc,libc6-dev,make,pkgconf,postgresql-19,libpq-dev,libkrb5-dev,libcurl4-openssl-dev,libjansson-dev,libyaml-dev,libevent-dev,libcmocka-dev,libssl-dev \
+		--include=gcc,libc6-dev,make,pkgconf,postgresql-19,libpq-dev,libkrb5-dev,libcurl4-openssl-dev,libjansson-dev,libyaml-dev,libc-ares-dev,libevent-dev,libcmocka-dev,libssl-dev \
 		--include=etcd-server,etcd-client,libipc-run-perl,iproute2,procps,openssl,e2fsprogs,curl,patroni,python3-etcd,haproxy,nftables,pgbouncer \
 		--customize-hook='chroot "$1" sh -ec "cd /tmp; apt-get -q download postgresql-server-dev-19; dpkg-deb -x postgresql-server-dev-19*.deb /; rm postgresql-server-dev-19*.deb"' \
 		sid "$root.new" "deb $mirror sid main" "deb $mirror experimental main"

@@ -32,7 +32,7 @@ major=${major:-15}
 
 packages="gcc make pkg-config
 	postgresql-$major postgresql-server-dev-$major libpq-dev
-	libcurl4-openssl-dev libjansson-dev libyaml-dev libevent-dev libssl-dev"
+	libcurl4-openssl-dev libjansson-dev libyaml-dev libc-ares-dev libevent-dev libssl-dev"
 optional=
 if [ "$1" = deb ]; then
 	packages="$packages build-essential debhelper lintian postgresql-common"
@@ -42,7 +42,8 @@ elif [ "$1" = test ]; then
 	packages="$packages clang clang-format clang-tidy libclang-rt-dev libcmocka-dev
 		etcd-server etcd-client patroni libipc-run-perl iproute2 procps openssl e2fsprogs"
 	# Programs of others that some tests use; without them those tests are skipped.
-	optional="barman curl haproxy nftables pgbackrest pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk"
+	optional="barman curl haproxy nftables pgbackrest pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk
+		default-jre-headless dnsmasq-base libzookeeper-java python3-consul python3-kazoo"
 fi
 
 list_missing() {

@@ -16,7 +16,8 @@ allowed_for() {
 		worker)     echo 'base cluster ha config postgres dcs node worker' ;;
 		rest)       echo 'base cluster ha config postgres dcs node rest' ;;
 		supervisor) echo 'base cluster ha config postgres dcs node rest supervisor' ;;
-		ctl)        echo 'base cluster ha config postgres dcs node rest ctl' ;;
+		store)      echo 'base cluster config dcs supervisor store' ;;
+		ctl)        echo 'base cluster ha config postgres dcs node rest store ctl' ;;
 		sim)        echo 'base cluster ha config postgres dcs node rest sim' ;;
 		*)          echo '' ;;
 	esac

@@ -51,7 +51,7 @@ for file in patroni_bgw.so patroni_worker.so; do
 done
 rm -f "$pg$sharedir"/extension/patroni_bgw*
 cp extension/*.sql patroni_bgw.control "$pg$sharedir/extension/"
-for file in patroni_supervisor patroni_ctl patroni_replay; do
+for file in patroni_supervisor patroni_ctl patroni_replay patroni_store store_contract; do
 	[ ! -e "$build/$file" ] || cp "$build/$file" "$stage/bin/"
 done
 # another build of it: make fuzz-node

@@ -16,7 +16,13 @@ fi
 if grep -q '^use TwoReleases;' "$@"; then
 	"$here/first-release.sh" "${BUILD:-build}/release-1" || exit 1
 fi
+if grep -q "store => 'Consul'" "$@"; then
+	"$here/test-store.sh" consul consul
+fi
 stage=$("$here/stage.sh") || exit 1
+if grep -q '^use StoreTests;' "$@" && [ -d "${BUILD:-build}/stores" ]; then
+	cp -r "${BUILD:-build}/stores/." "$stage/bin/"
+fi
 mkdir "$stage/taken" "$stage/results" "$stage/pids"
 
 # A test that is told to end cleans up after itself.

@@ -108,6 +108,14 @@ extern void join_address(char *to, size_t size, const char *host, int port);
 /* --- store_settings.c --- */
 extern bool merge_store(Merge *merge, const json_t *document);
 
+/* --- own_store.c --- */
+extern void own_store_complete(json_t *document, const Reporter *reporter);
+extern bool merge_own_store(Merge *merge, const json_t *document);
+
+/* --- kubeconfig.c, and what it needs of local.c --- */
+extern void kubernetes_complete(json_t *document, char **environment, ConfigProblems *problems);
+extern char *config_read_file(const char *path, size_t *length, ConfigProblems *problems);
+
 /* --- yaml.c --- */
 extern json_t *yaml_parse(const char *text, size_t length, const char *name,
 						  Places *places, const char *root_path, int *n_nodes,

@@ -18,8 +18,8 @@
 #include <unistd.h>
 
 /* The whole of a regular file, malloc'ed and NUL-terminated; bounded. */
-static char *
-read_file(const char *path, size_t *length, ConfigProblems *problems)
+char *
+config_read_file(const char *path, size_t *length, ConfigProblems *problems)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	struct stat status;
@@ -89,7 +89,7 @@ merge_file(LocalConfig *config, const char *path, bool may_be_empty, int *n_node
            ConfigProblems *problems)
 {
 	size_t length;
-	char *text = read_file(path, &length, problems);
+	char *text = config_read_file(path, &length, problems);
 	bool ok;
 
 	if (text == NULL)
@@ -230,6 +230,8 @@ local_config_read(LocalConfig **config, const char *path, char **environment,
 		reporter.places = &read->places;
 		reporter.fallback = read->source;
 		schema_check_local(read->document, &reporter);
+		own_store_complete(read->document, &reporter);
+		kubernetes_complete(read->document, environment, problems);
 		if (json_is_object(document_get(read->document, "bootstrap.dcs")))
 			schema_check_dynamic(document_get(read->document, "bootstrap.dcs"), "bootstrap.dcs",
 			                     &reporter);

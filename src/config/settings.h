@@ -69,10 +69,13 @@ extern json_t *config_read_yaml(const char *text, size_t length, const char *nam
 								ConfigProblems *problems);
 /* The names of the recognised PATRONI_* variables are removed by this. */
 extern void local_config_scrub_environment(void);
+extern const char *store_section(const json_t *document);
+extern json_t *kubeconfig_read(const char *path, const char *context_name, ConfigProblems *problems);
 
 /* --- effective settings --- */
 
 #define SETTINGS_PATH_MAX	1024
+#define SETTINGS_OPTIONS_MAX	4096
 #define SETTINGS_HOSTS_MAX	16
 #define SETTINGS_PGBOUNCERS_MAX 256
 
@@ -172,6 +175,9 @@ typedef struct Settings
 	char		dcs_key[SETTINGS_PATH_MAX];
 	char		dcs_proxy[256];
 	bool		dcs_use_proxies;
+	bool		dcs_finds_hosts;	/* they are looked up: DNS SRV, or at the hosts of Exhibitor */
+	char		dcs_options[SETTINGS_OPTIONS_MAX];	/* JSON, with defaults: scope, name, and what only
+													 * this kind of store has.  Holds secrets */
 
 	/* tags */
 	MemberTags	tags;

@@ -77,7 +77,7 @@ add_hosts(const Merge *merge, const char *dotted, const json_t *value, int defau
 
 /* "https://user:password@host:2379" */
 static bool
-take_url(const Merge *merge, const char *dotted, const char *url)
+take_url(const Merge *merge, const char *dotted, const char *url, int default_port)
 {
 	Settings *to = merge->to;
 	const char *p = strstr(url, "://");
@@ -106,91 +106,337 @@ take_url(const Merge *merge, const char *dotted, const char *url)
 		n -= (size_t) (at + 1 - p);
 		p = at + 1;
 	}
-	return add_host(merge, dotted, p, n, 2379);
+	return add_host(merge, dotted, p, n, default_port);
+}
+
+#define SERVICE_ACCOUNT "/var/run/secrets/kubernetes.io/serviceaccount"
+
+/* The section that is being read. */
+typedef struct Section
+{
+	Merge *merge;
+	const json_t *document;
+	const char *name;
+	json_t *options; /* becomes Settings.dcs_options */
+	char dotted[64];
+} Section;
+
+/* "consul.token" of "token", until the next call. */
+static const char *
+dotted(Section *section, const char *key)
+{
+	snprintf(section->dotted, sizeof(section->dotted), "%s.%s", section->name, key);
+	return section->dotted;
+}
+
+/* NULL: it is not there, or empty. */
+static const json_t *
+given(Section *section, const char *key)
+{
+	const json_t *value = document_get(section->document, dotted(section, key));
+
+	return value_is_true(value) ? value : NULL;
+}
+
+#define TEXT(section, key, field, otherwise) \
+	take_text((section)->merge, (section)->document, dotted(section, key), \
+			  (section)->merge->to->field, sizeof((section)->merge->to->field), otherwise)
+
+static bool
+option_text(Section *section, const char *key, const char *otherwise)
+{
+	char text[SETTINGS_PATH_MAX];
+
+	return take_text(section->merge, section->document, dotted(section, key), text, sizeof(text),
+					 otherwise) &&
+		   (text[0] == '\0' || json_object_set_new(section->options, key, json_string(text)) == 0);
 }
 
 static bool
-merge_etcd3(Merge *merge, const json_t *document)
+option_path(Section *section, const char *key, const char *otherwise)
 {
-	Settings *to = merge->to;
-	const json_t *section = json_object_get(document, "etcd3");
-	const json_t *proxy = json_object_get(section, "proxy");
-	const json_t *url = json_object_get(section, "url");
-	const json_t *port_value = json_object_get(section, "port");
-	int64_t port = 2379;
-	bool ok = true;
+	char path[SETTINGS_PATH_MAX];
 
-	snprintf(to->dcs_driver, sizeof(to->dcs_driver), "etcd3");
-	ok = take_text(merge, document, "etcd3.protocol", to->dcs_protocol, sizeof(to->dcs_protocol),
-				   "http");
-	ok = take_text(merge, document, "etcd3.username", to->dcs_username, sizeof(to->dcs_username),
-				   "") &&
-		 ok;
-	ok = take_text(merge, document, "etcd3.password", to->dcs_password, sizeof(to->dcs_password),
-				   "") &&
-		 ok;
-	ok = take_path(merge, document, "etcd3.cacert", to->dcs_cacert, "") && ok;
-	ok = take_path(merge, document, "etcd3.cert", to->dcs_cert, "") && ok;
-	ok = take_path(merge, document, "etcd3.key", to->dcs_key, "") && ok;
-	take_bool(merge, &merge->reporter, document, "etcd3.use_proxies", &to->dcs_use_proxies, false);
-	if (!ok)
-		return false;
-	if (port_value != NULL && !json_is_null(port_value) &&
-		(!value_to_int(port_value, NULL, &port) || port < 1 || port > 65535))
-		return report(&merge->reporter, true, "etcd3.port", false,
-					  "the value is not a port (1 to 65535)");
-	for (char *p = to->dcs_protocol; *p != '\0'; p++)
-		if (*p >= 'A' && *p <= 'Z')
-			*p = (char) (*p + 'a' - 'A');
-	if (json_is_string(proxy) && json_string_value(proxy)[0] != '\0')
-	{
-		/* A proxy that speaks etcd: the only endpoint, taken as it is. */
-		to->dcs_use_proxies = true;
-		ok = take_url(merge, "etcd3.proxy", json_string_value(proxy));
-	}
-	else if (json_is_string(url) && json_string_value(url)[0] != '\0')
-		ok = take_url(merge, "etcd3.url", json_string_value(url));
-	else if (json_is_string(json_object_get(section, "srv")) ||
-			 json_is_string(json_object_get(section, "discovery_srv")) ||
-			 json_is_string(json_object_get(section, "srv_domain")))
-		return report(
-			&merge->reporter, true, "etcd3", true,
-			"finding etcd through DNS SRV records is not supported by this release; use \"hosts\"");
-	else if (json_object_get(section, "hosts") != NULL &&
-			 !json_is_null(json_object_get(section, "hosts")))
-		ok = add_hosts(merge, "etcd3.hosts", json_object_get(section, "hosts"), (int) port);
-	else if (json_object_get(section, "host") != NULL)
-		ok = add_hosts(merge, "etcd3.host", json_object_get(section, "host"), (int) port);
-	if (ok && to->n_dcs_hosts == 0)
-		ok = report(&merge->reporter, true, "etcd3", true,
-					"one of \"hosts\", \"host\", \"url\" and \"proxy\" is required in \"etcd3\"");
-	return ok;
+	return take_path(section->merge, section->document, dotted(section, key), path, otherwise) &&
+		   (path[0] == '\0' || json_object_set_new(section->options, key, json_string(path)) == 0);
 }
 
-/* The first configured store in Patroni's order; so far one is supported. */
+/* Returns its value. */
+static bool
+option_bool(Section *section, const char *key, bool otherwise)
+{
+	bool value;
+
+	take_bool(section->merge, &section->merge->reporter, section->document, dotted(section, key),
+			  &value, otherwise);
+	json_object_set_new(section->options, key, json_boolean(value));
+	return value;
+}
+
+static void
+option_as_it_is(Section *section, const char *key)
+{
+	if (given(section, key) != NULL)
+		json_object_set_new(section->options, key, json_deep_copy(given(section, key)));
+}
+
+/* A map whose values are texts, whatever YAML has made of them. */
+static bool
+option_texts(Section *section, const char *key)
+{
+	const char *name;
+	json_t *value;
+	char text[256];
+
+	json_object_set_new(section->options, key, json_pack("{}"));
+	json_object_foreach((json_t *) given(section, key), name, value)
+	{
+		if (!value_to_text(value, text, sizeof(text)))
+			return report(&section->merge->reporter, true, dotted(section, key), false,
+						  "the value of \"%s\" is not a short text", name);
+		json_object_set_new(json_object_get(section->options, key), name,
+							json_string(!json_is_boolean(value) ? text
+										: json_is_true(value)	? "true"
+																: "false"));
+	}
+	return true;
+}
+
+static bool
+take_certificates(Section *section, const char *cacert)
+{
+	Settings *to = section->merge->to;
+
+	return take_path(section->merge, section->document, dotted(section, "cacert"), to->dcs_cacert,
+					 cacert) &&
+		   take_path(section->merge, section->document, dotted(section, "cert"), to->dcs_cert,
+					 "") &&
+		   take_path(section->merge, section->document, dotted(section, "key"), to->dcs_key, "");
+}
+
+/* "url", else "hosts" or "host" with "port". */
+static bool
+take_hosts(Section *section, int default_port)
+{
+	const Merge *merge = section->merge;
+	const char *url = json_string_value(given(section, "url"));
+	const char *key = given(section, "hosts") != NULL ? "hosts" : "host";
+	const json_t *hosts = given(section, key);
+	const json_t *port_value = document_get(section->document, dotted(section, "port"));
+	int64_t port = default_port;
+
+	if (port_value != NULL && !json_is_null(port_value) &&
+		(!value_to_int(port_value, NULL, &port) || port < 1 || port > 65535))
+		return report(&merge->reporter, true, dotted(section, "port"), false,
+					  "the value is not a port (1 to 65535)");
+	if (url != NULL)
+		return take_url(merge, dotted(section, "url"), url, default_port);
+	return hosts == NULL || add_hosts(merge, dotted(section, key), hosts, (int) port);
+}
+
+static bool
+merge_etcd(Section *section)
+{
+	static const char *const domains[] = { "srv", "discovery_srv", "srv_domain", NULL };
+	Merge *merge = section->merge;
+	const char *proxy = json_string_value(given(section, "proxy"));
+
+	take_bool(merge, &merge->reporter, section->document, dotted(section, "use_proxies"),
+			  &merge->to->dcs_use_proxies, false);
+	if (!TEXT(section, "protocol", dcs_protocol, "http") ||
+		!TEXT(section, "username", dcs_username, "") ||
+		!TEXT(section, "password", dcs_password, "") || !take_certificates(section, ""))
+		return false;
+	if (proxy != NULL)
+	{
+		/* A proxy that speaks etcd: the only endpoint, taken as it is. */
+		merge->to->dcs_use_proxies = true;
+		return take_url(merge, dotted(section, "proxy"), proxy, 2379);
+	}
+	for (int i = 0; domains[i] != NULL && given(section, "url") == NULL; i++)
+	{
+		const char *domain = json_string_value(given(section, domains[i]));
+
+		if (domain == NULL)
+			continue;
+		merge->to->dcs_finds_hosts = true;
+		json_object_set_new(section->options, "srv", json_string(domain));
+		return option_text(section, "srv_suffix", "") && take_hosts(section, 2379);
+	}
+	return take_hosts(section, 2379);
+}
+
+static bool
+merge_consul(Section *section)
+{
+	char own[32];
+	int64_t port = 8500;
+
+	option_bool(section, "verify", true);
+	option_bool(section, "register_service", false);
+	option_as_it_is(section, "checks");
+	option_as_it_is(section, "service_tags");
+	if (!TEXT(section, "scheme", dcs_protocol, "http") || !take_certificates(section, "") ||
+		!option_text(section, "token", "") || !option_text(section, "dc", "") ||
+		!option_text(section, "consistency", "default") ||
+		!option_text(section, "service_check_interval", "5s") ||
+		!option_text(section, "service_check_tls_server_name", "") || !take_hosts(section, 8500))
+		return false;
+	if (given(section, "port") != NULL)
+		(void) value_to_int(given(section, "port"), NULL, &port);
+	join_address(own, sizeof(own), "127.0.0.1", (int) port);
+	return section->merge->to->n_dcs_hosts > 0 ||
+		   add_host(section->merge, "consul", own, strlen(own), 0);
+}
+
+/* "set_acls", with the permissions of each principal as ZooKeeper's bits (ZooDefs.Perms). */
+static bool
+option_acls(Section *section)
+{
+	static const char *const names[] = { "READ", "WRITE", "CREATE", "DELETE", "ADMIN" };
+	const char *principal;
+	json_t *list;
+
+	json_object_set_new(section->options, "set_acls", json_pack("{}"));
+	json_object_foreach((json_t *) given(section, "set_acls"), principal, list)
+	{
+		int all = 0;
+
+		for (size_t i = 0; i == 0 || i < json_array_size(list); i++)
+		{
+			const char *word = json_string_value(json_array_get(list, i));
+			int bits = 0;
+
+			for (int bit = 0; word != NULL && bit < 5; bit++)
+				if (ascii_is_same(word, names[bit]) || ascii_is_same(word, "ALL"))
+					bits |= 1 << bit;
+			if (bits == 0)
+				return report(
+					&section->merge->reporter, true, dotted(section, "set_acls"), false,
+					"permissions are a list of CREATE, READ, WRITE, DELETE, ADMIN and ALL");
+			all |= bits;
+		}
+		json_object_set_new(json_object_get(section->options, "set_acls"), principal,
+							json_integer(all));
+	}
+	return true;
+}
+
+static bool
+merge_zookeeper(Section *section)
+{
+	Settings *to = section->merge->to;
+
+	if (option_bool(section, "use_ssl", false))
+		snprintf(to->dcs_protocol, sizeof(to->dcs_protocol), "https");
+	option_bool(section, "verify", true);
+	return take_certificates(section, "") && option_text(section, "key_password", "") &&
+		   option_acls(section) && option_texts(section, "auth_data") && take_hosts(section, 2181);
+}
+
+static bool
+merge_exhibitor(Section *section)
+{
+	section->merge->to->dcs_finds_hosts = true;
+	return take_hosts(section, 8181);
+}
+
+static bool
+merge_kubernetes(Section *section)
+{
+	Settings *to = section->merge->to;
+	bool is_in_pod = given(section, "kubeconfig") == NULL;
+
+	/* it is a part of the names of objects (RFC 1123) */
+	if (to->scope[strspn(to->scope, "abcdefghijklmnopqrstuvwxyz0123456789-.")] != '\0')
+		return report(&section->merge->reporter, true, "scope", false,
+					  "on Kubernetes it can have only small letters, digits, \"-\" and \".\"");
+	to->dcs_use_proxies = !option_bool(section, "bypass_api_service", false) || to->name[0] == '\0';
+	option_bool(section, "use_endpoints", false);
+	option_as_it_is(section, "ports");
+	option_as_it_is(section, "retriable_http_codes");
+	return take_certificates(section, is_in_pod ? SERVICE_ACCOUNT "/ca.crt" : "") &&
+		   option_path(section, "token_file",
+					   is_in_pod && given(section, "cert") == NULL ? SERVICE_ACCOUNT "/token"
+																   : "") &&
+		   option_path(section, "kubeconfig", "") && option_text(section, "context", "") &&
+		   option_text(section, "namespace", "default") && option_texts(section, "labels") &&
+		   option_texts(section, "bootstrap_labels") &&
+		   option_text(section, "scope_label", "cluster-name") &&
+		   option_text(section, "role_label", "role") &&
+		   option_text(section, "tmp_role_label", "") &&
+		   option_text(section, "leader_label_value", "primary") &&
+		   option_text(section, "standby_leader_label_value", "primary") &&
+		   option_text(section, "follower_label_value", "replica") &&
+		   option_text(section, "pod_ip", "") && take_hosts(section, 443);
+}
+
+static bool
+merge_raft(Section *section)
+{
+	return merge_own_store(section->merge, section->document);
+}
+
+/* In Patroni's order: the first that is configured counts. */
+static const struct
+{
+	const char *name;
+	bool (*merge)(Section *section);
+	const char *where; /* the keys that say where it is */
+} stores[] = {
+	{ "consul", merge_consul, "\"host\"" },
+	{ "etcd", merge_etcd, "one of \"hosts\", \"host\", \"url\", \"proxy\" and \"srv\"" },
+	{ "etcd3", merge_etcd, "one of \"hosts\", \"host\", \"url\", \"proxy\" and \"srv\"" },
+	{ "exhibitor", merge_exhibitor, "\"hosts\"" },
+	{ "kubernetes", merge_kubernetes, "outside of a pod \"kubeconfig\" or \"url\"" },
+	{ "raft", merge_raft, "\"partner_addrs\"" },
+	{ "zookeeper", merge_zookeeper, "\"hosts\"" },
+	{ NULL, NULL, NULL },
+};
+
+/* The section of the store that a document names; NULL: none. */
+const char *
+store_section(const json_t *document)
+{
+	int i = 0;
+
+	while (stores[i].name != NULL && json_object_get(document, stores[i].name) == NULL)
+		i++;
+	return stores[i].name;
+}
+
+/* The fields "dcs_..." of the settings, which have name and scope already.  False: reported. */
 bool
 merge_store(Merge *merge, const json_t *document)
 {
-	static const char *const stores[] = {
-		"consul", "etcd", "etcd3", "exhibitor", "kubernetes", "raft", "zookeeper", NULL,
-	};
+	Settings *to = merge->to;
+	Section section = { .merge = merge,
+						.document = document,
+						.name = store_section(merge->local->document) };
+	int i = 0;
+	bool ok;
 
-	for (int i = 0; stores[i] != NULL; i++)
-	{
-		if (json_object_get(merge->local->document, stores[i]) == NULL)
-			continue;
-		if (strcmp(stores[i], "etcd3") == 0)
-			return merge_etcd3(merge, document);
-		if (strcmp(stores[i], "etcd") == 0)
-			report(&merge->reporter, true, stores[i], true,
-				   "the store \"etcd\" (API version 2) is not supported by this release; "
-				   "rename the section to \"etcd3\" if the servers are etcd 3.4 or newer");
-		else
-			report(&merge->reporter, true, stores[i], true,
-				   "the store \"%s\" is not supported by this release; use \"etcd3\"", stores[i]);
-		return false;
-	}
-	report(&merge->reporter, true, "etcd3", true,
-		   "there is no section for a consensus store; this release supports \"etcd3\"");
-	return false;
+	if (section.name == NULL)
+		return report(&merge->reporter, true, "members", true,
+					  "there is no section for a consensus store, as \"etcd3\", nor a list of "
+					  "\"members\" that run their own");
+	while (stores[i].name != section.name)
+		i++;
+	snprintf(to->dcs_driver, sizeof(to->dcs_driver), "%s", section.name);
+	snprintf(to->dcs_protocol, sizeof(to->dcs_protocol), "http");
+	section.options = json_pack("{s:s, s:s}", "scope", to->scope, "name", to->name);
+	ok = stores[i].merge(&section);
+	for (char *p = to->dcs_protocol; *p != '\0'; p++)
+		if (*p >= 'A' && *p <= 'Z')
+			*p = (char) (*p + 'a' - 'A');
+	if (ok && to->n_dcs_hosts == 0 && json_object_get(section.options, "srv") == NULL)
+		ok = report(&merge->reporter, true, section.name, true, "%s is required in \"%s\"",
+					stores[i].where, section.name);
+	memset(to->dcs_options, 0, sizeof(to->dcs_options));
+	if (ok && json_dumpb(section.options, to->dcs_options, sizeof(to->dcs_options), JSON_COMPACT) >=
+				  sizeof(to->dcs_options))
+		ok = report(&merge->reporter, true, section.name, true,
+					"the section is longer than %zu bytes", sizeof(to->dcs_options));
+	json_decref(section.options);
+	return ok;
 }

@@ -41,8 +41,9 @@ default_path(char *path, size_t size)
 	return access(path, R_OK) == 0;
 }
 
-static int
-fail_with_problems(const ConfigProblems *problems)
+/* Say the first error; returns CTL_EXIT_ERROR. */
+int
+ctl_fail_with_problems(const ConfigProblems *problems)
 {
 	for (int i = 0; i < problems->count; i++)
 	{
@@ -55,8 +56,8 @@ fail_with_problems(const ConfigProblems *problems)
 }
 
 /*
- * "[SCHEME://]HOST[:PORT][/NAMESPACE]" in the place of the file's store.  Of
- * etcd this release speaks version 3 only, so that is what 2379 means.
+ * "[SCHEME://]HOST[:PORT][/NAMESPACE]" in the place of the file's store.
+ * Without a scheme 2379 means version 3 of etcd.
  */
 static int
 take_dcs_url(Ctl *ctl, const char *url)
@@ -105,8 +106,8 @@ take_dcs_url(Ctl *ctl, const char *url)
 		for (store_index = 0; strcmp(stores[store_index].section, "etcd3") != 0;)
 			store_index++;
 
-	for (size_t i = 0; i < N_STORES; i++)
-		json_object_del(ctl->document, stores[i].section);
+	while (store_section(ctl->document) != NULL)
+		json_object_del(ctl->document, store_section(ctl->document));
 	snprintf(address, sizeof(address), strchr(host, ':') != NULL ? "[%.250s]:%d" : "%.250s:%d",
 			 host[0] != '\0' ? host : "localhost", port != 0 ? port : stores[store_index].port);
 	json_object_set_new(ctl->document, stores[store_index].section,
@@ -209,7 +210,7 @@ ctl_configure(Ctl *ctl)
 	local_config_free(local);
 	if (ctl->document == NULL)
 	{
-		status = fail_with_problems(&problems);
+		status = ctl_fail_with_problems(&problems);
 		config_problems_free(&problems);
 		return status;
 	}
@@ -250,7 +251,7 @@ ctl_settings(const Ctl *ctl, const char *scope, Settings *settings)
 	if (local != NULL)
 		ok = settings_for_client(settings, local, &problems);
 	if (!ok)
-		fail_with_problems(&problems);
+		ctl_fail_with_problems(&problems);
 	free(text);
 	json_decref(document);
 	local_config_free(local);

@@ -173,6 +173,7 @@ extern bool ctl_watch(const Ctl *ctl, bool is_first, bool clear);
 /* --- the configuration: config.c --- */
 
 extern int ctl_configure(Ctl *ctl);
+extern int ctl_fail_with_problems(const ConfigProblems *problems);
 extern bool ctl_settings(const Ctl *ctl, const char *scope, Settings *settings);
 
 /* --- the cluster: cluster.c --- */
@@ -308,5 +309,7 @@ extern int command_format_steps(void);
 extern int command_demote_cluster(Ctl *ctl);
 extern int command_promote_cluster(Ctl *ctl);
 extern int command_adopt(Ctl *ctl);
+extern int command_store(Ctl *ctl);
+extern int command_store_move(Ctl *ctl, const char *path);
 
 #endif /* PATRONI_CTL_CTL_H */

@@ -227,6 +227,7 @@ static const CtlOption demote_options[] = {
 	HELP,
 	END,
 };
+static const CtlOption store_options[] = { FORMAT("pretty"), FORCE, HELP, END };
 static const CtlOption promote_options[] = { FORCE, HELP, END };
 static const CtlOption adopt_options[] = {
 	{ OPTION_UPGRADED_FROM, "--upgraded-from", "DIRECTORY",
@@ -288,6 +289,11 @@ const CtlCommand ctl_commands[] = {
 	{ "resume", "Resume auto failover", CLUSTER, 0, 1, true, true, resume_options, command_resume },
 	{ "show-config", "Show cluster configuration", CLUSTER, 0, 1, true, true, group_options,
 	  command_show_config },
+	{ "store",
+	  "Show or repair the store, or move to another.\nrepair removes servers of the cluster's own "
+	  "store that are no longer configured, and frees space. move takes the running cluster to the "
+	  "store that FILE names.",
+	  "[show|repair|move] [FILE]", 0, 2, false, false, store_options, command_store },
 	{ "switchover", "Switchover to a replica", CLUSTER, 0, 1, true, false, switchover_options,
 	  command_switchover },
 	{ "topology", "Prints ASCII topology for given cluster", "[CLUSTER_NAMES]...", 0, -1, false,

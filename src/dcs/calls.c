@@ -68,7 +68,10 @@ endpoints_from_config(Link *link)
 	const DcsConfig *config = &link->dcs->config;
 
 	link->n_endpoints = 0;
-	if (config->proxy[0] != '\0')
+	link->lacks_endpoints = config->finds_hosts;
+	if (config->finds_hosts)
+		link->endpoints[link->n_endpoints++][0] = '\0'; /* WIRE_MEMBERS needs none then */
+	else if (config->proxy[0] != '\0')
 		endpoint_add_host(link, config->proxy);
 	else
 		for (int i = 0; i < config->n_hosts; i++)
@@ -118,14 +121,27 @@ endpoints_learn(Link *link, const WireAnswer *answer)
 {
 	char current[ENDPOINT_URL_MAX];
 	char watched[ENDPOINT_URL_MAX];
+	int n_configured;
 
 	if (answer->n_urls == 0)
 		return;
 	endpoints_in_use(link, current, watched);
-	endpoints_from_config(link);
+	link->n_endpoints = n_configured = 0;
+	if (!link->dcs->config.finds_hosts)
+	{
+		endpoints_from_config(link);
+		n_configured = link->n_endpoints;
+	}
 	for (int i = 0; i < answer->n_urls; i++)
 		(void) endpoint_add(link, answer->urls[i]);
+	if (link->n_endpoints == 0)
+		endpoints_from_config(link);
+	else
+		link->lacks_endpoints = false;
 	endpoints_were_replaced(link, current, watched);
+	if (answer->prefers_urls && link->watch_state == WATCH_NONE && !link->dcs->is_loaded &&
+		n_configured < link->n_endpoints)
+		link->current = n_configured;
 }
 
 /* The endpoints of a new link; false: there is none. */
@@ -148,7 +164,8 @@ endpoints_reconfigure(Link *link, Error *error)
 	int n_before = link->n_endpoints;
 
 	endpoints_in_use(link, current, watched);
-	endpoints_from_config(link);
+	if (!link->dcs->config.finds_hosts)
+		endpoints_from_config(link);
 	if (link->n_endpoints == 0)
 	{
 		/* Only the count was changed: the first entry is overwritten by none. */
@@ -358,11 +375,19 @@ call_attempt_failed(Call *call, bool was_sent, int64_t now_ms)
 	call_try(call, now_ms);
 }
 
+/* Can it be asked before anything is known of the store? */
+static bool
+comes_first(const Call *call)
+{
+	return call->kind == WIRE_HELLO ||
+		   (call->kind == WIRE_MEMBERS && call->link->dcs->config.finds_hosts);
+}
+
 /* Does the store want to know who asks? */
 static bool
 needs_token(const Call *call)
 {
-	return call->kind != WIRE_HELLO && call->kind != WIRE_LOGIN;
+	return !comes_first(call) && call->kind != WIRE_LOGIN;
 }
 
 /* It does, and does not know the token.  False: nothing can be done about it. */
@@ -523,7 +548,7 @@ call_try(Call *call, int64_t now_ms)
 		call_give_up(call);
 		return;
 	}
-	if (call->kind != WIRE_HELLO && !link->knows_version)
+	if (!comes_first(call) && !link->knows_version)
 		return;
 	if (needs_token(call) && login_is_missing(link))
 	{
@@ -580,7 +605,7 @@ calls_timer_at_ms(const Link *link, int64_t now_ms)
 			link_earlier(&at_ms, call->pause_until_ms);
 		else if (link->login_call == NULL && link->login_after_ms > now_ms)
 			link_earlier(&at_ms, link->login_after_ms);
-		else if (call->kind == WIRE_HELLO || link->knows_version)
+		else if (comes_first(call) || link->knows_version)
 			link_earlier(&at_ms, link->login_call == NULL ? now_ms : now_ms + BACKOFF_MIN_MS);
 	}
 	return at_ms;
@@ -592,7 +617,8 @@ calls_timer_at_ms(const Link *link, int64_t now_ms)
 bool
 login_is_missing(const Link *link)
 {
-	return link->dcs->config.username[0] != '\0' && !link->has_no_users && link->token[0] == '\0';
+	return (link->features & WIRE_HAS_LOGIN) != 0 && link->dcs->config.username[0] != '\0' &&
+		   !link->has_no_users && link->token[0] == '\0';
 }
 
 /* There is no token: say so to those who wait for one. */

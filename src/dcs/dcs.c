@@ -23,11 +23,6 @@
 #include "base/clock.h"
 #include "dcs/dcs_internal.h"
 
-/* Adding a store is one wire and one line here. */
-static const Wire *const wires[] = {
-	&etcd3_wire,
-};
-
 /* ---------------------------------------------------------------- configuration */
 
 /* See dcs.h. */
@@ -48,6 +43,8 @@ dcs_config_from_settings(DcsConfig *config, const Settings *settings)
 	snprintf(config->key, sizeof(config->key), "%.511s", settings->dcs_key);
 	snprintf(config->proxy, sizeof(config->proxy), "%s", settings->dcs_proxy);
 	config->use_proxies = settings->dcs_use_proxies;
+	config->finds_hosts = settings->dcs_finds_hosts;
+	snprintf(config->options, sizeof(config->options), "%s", settings->dcs_options);
 	config->ttl_ms = settings->ttl_ms;
 	config->loop_wait_ms = settings->loop_wait_ms;
 	config->retry_timeout_ms = settings->retry_timeout_ms;
@@ -58,7 +55,7 @@ config_check(const DcsConfig *config, Error *error)
 {
 	if (config->base[0] != '/' || config->base[1] == '\0')
 		return error_set(error, "base path \"%s\" of the store is not absolute", config->base);
-	if (config->n_hosts < 0 || (config->n_hosts == 0 && config->proxy[0] == '\0'))
+	if (config->n_hosts < 0 || (config->n_hosts == 0 && config->proxy[0] == '\0' && !config->finds_hosts))
 		return error_set(error, "no host of the store \"%s\" is given", config->driver);
 	if (config->ttl_ms <= 0 || config->retry_timeout_ms <= 0 || config->loop_wait_ms <= 0)
 		return error_set(error, "ttl, loop_wait and retry_timeout must be greater than zero");
@@ -72,7 +69,6 @@ bool
 dcs_open(Dcs **dcs, const DcsConfig *config, const DcsCallbacks *callbacks, Error *error)
 {
 	Dcs		   *new;
-	size_t		i;
 
 	*dcs = NULL;
 	if (!config_check(config, error))
@@ -80,9 +76,7 @@ dcs_open(Dcs **dcs, const DcsConfig *config, const DcsCallbacks *callbacks, Erro
 	new = calloc(1, sizeof(*new));
 	if (new == NULL)
 		return error_set(error, "out of memory");
-	for (i = 0; i < sizeof(wires) / sizeof(wires[0]); i++)
-		if (strcmp(wires[i]->name, config->driver) == 0)
-			new->wire = wires[i];
+	new->wire = wire_of(config);
 	if (new->wire == NULL)
 	{
 		free(new);
@@ -163,11 +157,39 @@ dcs_reconfigure(Dcs *dcs, const DcsConfig *config, Error *error)
 
 	if (!config_check(config, error))
 		return false;
-	if (strcmp(config->driver, old.driver) != 0 || strcmp(config->base, old.base) != 0)
+	if (strcmp(config->driver, old.driver) != 0 || strcmp(config->base, old.base) != 0 ||
+		config->finds_hosts != old.finds_hosts)
 		return error_set(error, "store and base path cannot be changed while it is open");
 	dcs->config = *config;
 	ok = link_reconfigure(dcs, error);
 	if (!ok)
+		dcs->config = old;
+	explicit_bzero(&old, sizeof(old));
+	return ok;
+}
+
+/*
+ * The same for what may be another store: dcs_fd() changes, requests under way end as
+ * DCS_UNKNOWN, and the view stays until the new store has been read.
+ */
+bool
+dcs_move(Dcs *dcs, const DcsConfig *config, Error *error)
+{
+	DcsConfig	old = dcs->config;
+	bool		ok;
+
+	if (!config_check(config, error))
+		return false;
+	dcs->config = *config;
+	ok = link_replace(dcs, error);
+	if (ok)
+	{
+		dcs_cache_forget(dcs);
+		memset(dcs->problems, 0, sizeof(dcs->problems));
+		dcs->is_reachable = false;
+		error_set(&dcs->reachable_error, "it is another one now, which has not been read yet");
+	}
+	else
 		dcs->config = old;
 	explicit_bzero(&old, sizeof(old));
 	return ok;
@@ -677,7 +699,8 @@ dcs_load(Dcs *dcs, DcsKey *keys, int n_keys, uint64_t revision, Error *error)
 	int			i;
 
 	(void) error;
-	qsort(keys, (size_t) n_keys, sizeof(DcsKey), key_compare);
+	if (n_keys > 0)
+		qsort(keys, (size_t) n_keys, sizeof(DcsKey), key_compare);
 	dcs->keys = keys;
 	dcs->n_keys = dcs->keys_size = n_keys;
 	dcs->revision = revision;

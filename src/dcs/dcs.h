@@ -127,6 +127,8 @@ typedef struct DcsConfig
 	char		key[512];
 	char		proxy[256];
 	bool		use_proxies;	/* do not learn the member list */
+	bool		finds_hosts;	/* as in Settings, as the next one */
+	char		options[SETTINGS_OPTIONS_MAX];
 	int64_t		ttl_ms;
 	int64_t		loop_wait_ms;
 	int64_t		retry_timeout_ms;
@@ -163,6 +165,7 @@ extern bool dcs_open(Dcs **dcs, const DcsConfig *config, const DcsCallbacks *cal
 /* Never revokes the session; NULL is fine.  In a callback: when dcs_process() is done with it. */
 extern void dcs_close(Dcs *dcs);
 extern bool dcs_reconfigure(Dcs *dcs, const DcsConfig *config, Error *error) MUST_CHECK;
+extern bool dcs_move(Dcs *dcs, const DcsConfig *config, Error *error) MUST_CHECK;
 extern int	dcs_fd(const Dcs *dcs);
 extern int	dcs_timeout_ms(const Dcs *dcs, int64_t now_ms);		/* -1 = none */
 extern void dcs_process(Dcs *dcs, int64_t now_ms);

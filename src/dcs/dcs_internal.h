@@ -75,6 +75,7 @@ struct Dcs
 /* --- link.c, for the front; none of them blocks --- */
 extern bool link_open(Dcs *dcs, Error *error) MUST_CHECK;
 extern bool link_reconfigure(Dcs *dcs, Error *error) MUST_CHECK;	/* dcs->config is new already */
+extern bool link_replace(Dcs *dcs, Error *error) MUST_CHECK;	/* likewise */
 extern int	link_fd(const Dcs *dcs);
 extern void link_submit(Dcs *dcs, DcsPending *pending);
 extern void link_abandon(Dcs *dcs, DcsPending *pending);

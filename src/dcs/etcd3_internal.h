@@ -29,6 +29,7 @@ extern char *etcd3_body_keepalive(const char *lease);
 extern char *etcd3_body_watch(const char *prefix, uint64_t revision);
 extern char *etcd3_body_authenticate(const char *username, const char *password);
 
+extern void etcd_members_read(const json_t *members, WireAnswer *answer);
 extern uint64_t etcd3_number(const json_t *value);
 extern bool etcd3_prefix_of_version(const char *version, char prefix[16]);
 extern WireOutcome etcd3_classify(int status, const json_t *answer, char *message, size_t size);

@@ -100,8 +100,11 @@ static bool
 watch_has_told(const Link *link, const WireAnswer *answer)
 {
 	const DcsKey *leader = dcs_cache_find(link->dcs, "leader");
-	uint64_t version = answer->n_keys > 0 ? answer->keys[0].version : 0;
+	uint64_t version = 0;
 
+	for (int i = 0; i < answer->n_keys; i++)
+		if (strcmp(answer->keys[i].name, "leader") == 0)
+			version = answer->keys[i].version;
 	return (version == (leader != NULL ? leader->version : 0) &&
 			answer->newest <= link->watch_revision) ||
 		   answer->revision <= link->watch_revision;
@@ -165,9 +168,27 @@ watch_failed(Link *link, int64_t now_ms, const char *why)
 		link->sync_at_ms = now_ms;
 		return;
 	}
+	link->members_are_due |= link->dcs->config.finds_hosts;
 	error_set(&error, "could not watch the %s keys under \"%s/\": %s", link->wire->title,
 			  link->dcs->config.base, why);
 	follower_failed(link, now_ms, &error);
+}
+
+/* The store tells how things are, not what has changed: what is not among them has gone. */
+static void
+watch_apply_whole(Link *link, const WireAnswer *news)
+{
+	Dcs *dcs = link->dcs;
+
+	if (news->revision < link->watch_revision)
+		return;
+	for (int i = 0; i < dcs->n_keys; i++)
+		(void) key_was_read(link, news, dcs->keys[i].name);
+	for (int i = 0; i < news->n_keys; i++)
+		dcs_cache_apply(dcs, news->keys[i].name, news->keys[i].value, news->keys[i].session,
+						news->keys[i].version);
+	link->watch_revision = news->revision;
+	dcs_cache_settle(dcs, news->revision);
 }
 
 static void
@@ -204,7 +225,10 @@ watch_news(WireAttempt *watch, const WireAnswer *news)
 		snprintf(link->watch_error, sizeof(link->watch_error), "the keys must be read again");
 		return false;
 	}
-	watch_apply(link, news);
+	if (news->is_whole)
+		watch_apply_whole(link, news);
+	else
+		watch_apply(link, news);
 	link->probe_at_ms = now_ms + probe_interval_ms(link);
 	/* the extension was answered before the watch told of a change before it */
 	if (link->extended_ms > link->dcs->sighting.at_ms &&
@@ -282,6 +306,8 @@ load_done(Call *call, const CallResult *result)
 	if (result->outcome != WIRE_ANSWERED)
 	{
 		link->load_linearizable = false;
+		if (result->outcome == WIRE_NO_LOGIN)
+			link->dcs->is_refused = true;
 		follower_failed(link, now_ms, &result->error);
 		return;
 	}
@@ -308,7 +334,7 @@ load_done(Call *call, const CallResult *result)
 		return;
 	}
 	link->watch_revision = link->checked_revision = answer->revision;
-	link->needs_load = link->load_linearizable = false;
+	link->needs_load = link->load_linearizable = link->dcs->is_refused = false;
 	link->sync_at_ms = now_ms;
 }
 
@@ -324,7 +350,10 @@ members_done(Call *call, const CallResult *result)
 	/* Without an answer the old list stays. */
 	if (result->outcome == WIRE_ANSWERED)
 		endpoints_learn(link, result->answer);
-	link->sync_at_ms = now_ms;
+	if (link->lacks_endpoints)
+		follower_failed(link, now_ms, &result->error);
+	else
+		link->sync_at_ms = now_ms;
 }
 
 static void
@@ -377,7 +406,9 @@ sync_step(Link *link, int64_t now_ms)
 	link->sync_at_ms = -1;
 	if (link->sync_call != NULL)
 		return;
-	if (!link->knows_version)
+	if (config->finds_hosts)
+		wants_members = link->members_are_due || link->lacks_endpoints;
+	if (!link->knows_version && !(config->finds_hosts && wants_members))
 	{
 		request.kind = WIRE_HELLO;
 		done = hello_done;

@@ -59,6 +59,8 @@ struct HttpRequest
 	char		curl_error[CURL_ERROR_SIZE];
 	int			dead_peer_ms;
 	int			n_sent;				/* how often sending began */
+	bool		is_raw;
+	curl_socket_t raw_fd;			/* once that is connected; else -1 */
 
 	char	   *buffer;				/* owned; what was received */
 	size_t		used;
@@ -265,6 +267,8 @@ request_free(HttpRequest *request)
 	if (request->next != NULL)
 		request->next->previous = request->previous;
 
+	if (request->raw_fd >= 0)
+		(void) epoll_ctl(http->epoll_fd, EPOLL_CTL_DEL, request->raw_fd, NULL);
 	signals_block(&saved);
 	curl_multi_remove_handle(http->multi, request->easy);
 	curl_easy_cleanup(request->easy);
@@ -385,12 +389,21 @@ finish(HttpRequest *request, CURLcode code)
 	Error		error;
 	long		status = 0;
 	long		request_size = 0;
+	long		verdict = 0;
 
 	error_clear(&error);
 	memset(&answer, 0, sizeof(answer));
 	curl_easy_getinfo(request->easy, CURLINFO_RESPONSE_CODE, &status);
 	curl_easy_getinfo(request->easy, CURLINFO_REQUEST_SIZE, &request_size);
 	answer.status = (int) status;
+	answer.request = request;
+	curl_easy_getinfo(request->easy, CURLINFO_SSL_VERIFYRESULT, &verdict);
+	answer.is_stranger = code != CURLE_OK && verdict > 1;	/* 1: it was not looked at */
+	/* libcurl has stopped to watch it */
+	if (code == CURLE_OK && request->is_raw &&
+		(curl_easy_getinfo(request->easy, CURLINFO_ACTIVESOCKET, &request->raw_fd) != CURLE_OK ||
+		 socket_callback(request->easy, request->raw_fd, CURL_POLL_IN, request->http, NULL) != 0))
+		code = CURLE_COULDNT_CONNECT;
 	answer.body = request->buffer != NULL ? request->buffer : "";
 	answer.length = request->used;
 	answer.repeated = request->n_sent > 1;
@@ -407,7 +420,7 @@ finish(HttpRequest *request, CURLcode code)
 					  request->curl_error : curl_easy_strerror(code));
 		answer.error = &error;
 	}
-	request->is_over = true;
+	request->is_over = !request->is_raw || code != CURLE_OK;
 	if (request->done != NULL)
 		request->done(request->context, &answer);
 }
@@ -505,6 +518,22 @@ is_given(const char *text)
 }
 
 static bool
+set_pem(CURL *easy, CURLoption of_file, CURLoption of_text, const char *given)
+{
+	struct curl_blob blob = {.data = (void *) given,.flags = CURL_BLOB_COPY};
+
+	if (!is_given(given))
+		return true;
+	if (strstr(given, "-----BEGIN ") == NULL)
+		return (curl_easy_setopt) (easy, of_file, given) == CURLE_OK;
+	blob.len = strlen(given);
+	/* else the authorities of the system would count beside it */
+	if (of_file == CURLOPT_CAINFO)
+		MUST_SET(easy, CURLOPT_CAPATH, NULL);
+	return (curl_easy_setopt) (easy, of_text, &blob) == CURLE_OK;
+}
+
+static bool
 configure(HttpRequest *request, const HttpOptions *options)
 {
 	CURL	   *easy = request->easy;
@@ -571,12 +600,15 @@ configure(HttpRequest *request, const HttpOptions *options)
 		MUST_SET(easy, CURLOPT_SSL_VERIFYPEER, 0L);
 	if (options->insecure || options->any_host)
 		MUST_SET(easy, CURLOPT_SSL_VERIFYHOST, 0L);
-	if (is_given(options->cacert))
-		MUST_SET(easy, CURLOPT_CAINFO, options->cacert);
-	if (is_given(options->cert))
-		MUST_SET(easy, CURLOPT_SSLCERT, options->cert);
-	if (is_given(options->key))
-		MUST_SET(easy, CURLOPT_SSLKEY, options->key);
+	if (!set_pem(easy, CURLOPT_CAINFO, CURLOPT_CAINFO_BLOB, options->cacert) ||
+		!set_pem(easy, CURLOPT_SSLCERT, CURLOPT_SSLCERT_BLOB, options->cert) ||
+		!set_pem(easy, CURLOPT_SSLKEY, CURLOPT_SSLKEY_BLOB, options->key))
+		return false;
+	if (options->is_raw)
+	{
+		MUST_SET(easy, CURLOPT_CONNECT_ONLY, 1L);
+		MUST_SET(easy, CURLOPT_SSL_ENABLE_ALPN, 0L);
+	}
 	if (is_given(options->key_password))
 		MUST_SET(easy, CURLOPT_KEYPASSWD, options->key_password);
 	return true;
@@ -596,6 +628,8 @@ http_start(Http *http, const HttpOptions *options)
 	if (request == NULL)
 		return NULL;
 	request->http = http;
+	request->is_raw = options->is_raw;
+	request->raw_fd = -1;
 	request->done = options->done;
 	request->data = options->data;
 	request->context = options->context;
@@ -622,6 +656,46 @@ http_start(Http *http, const HttpOptions *options)
 		return NULL;
 	}
 	return request;
+}
+
+/* The value of a header, valid until the next call; "" if there is none. */
+const char *
+http_header(const HttpAnswer *answer, const char *name)
+{
+	struct curl_header *header;
+
+	if (answer->request == NULL ||
+		curl_easy_header(answer->request->easy, name, 0, CURLH_HEADER, -1, &header) != CURLHE_OK)
+		return "";
+	return header->value;
+}
+
+/* On a raw connection: how many bytes went out, maybe none; -1 = it is broken. */
+ssize_t
+http_send(HttpRequest *request, const void *data, size_t length)
+{
+	size_t		n = 0;
+	sigset_t	saved;
+	CURLcode	code;
+
+	signals_block(&saved);
+	code = curl_easy_send(request->easy, data, length, &n);
+	signals_restore(&saved);
+	return code == CURLE_OK ? (ssize_t) n : code == CURLE_AGAIN ? 0 : -1;
+}
+
+/* Likewise, how many have come.  Only after 0 is http_fd() sure to tell of more. */
+ssize_t
+http_receive(HttpRequest *request, void *data, size_t size)
+{
+	size_t		n = 0;
+	sigset_t	saved;
+	CURLcode	code;
+
+	signals_block(&saved);
+	code = curl_easy_recv(request->easy, data, size, &n);
+	signals_restore(&saved);
+	return code == CURLE_OK && n > 0 ? (ssize_t) n : code == CURLE_AGAIN ? 0 : -1;
 }
 
 /* End a request without a callback.  Not allowed after "done" was called. */

@@ -15,6 +15,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "base/error.h"
 
@@ -36,6 +37,8 @@ typedef struct HttpAnswer
 								 * have happened once before this answer */
 	const char *body;			/* NUL-terminated; valid during the callback */
 	size_t		length;
+	bool		is_stranger;	/* its certificate was not signed by whom we trust */
+	const HttpRequest *request; /* for http_header() */
 	const Error *error;			/* set when outcome is not HTTP_ANSWERED */
 } HttpAnswer;
 
@@ -48,7 +51,10 @@ typedef struct HttpOptions
 	const char *authorization;	/* value of that header or NULL; never logged */
 	const char *username;		/* Basic, or NULL */
 	const char *password;
-	const char *cacert, *cert, *key, *key_password, *proxy;	/* NULL or "" = none */
+	const char *cacert, *cert, *key, *key_password, *proxy;	/* NULL or "" = none; the first
+															 * three are files, or PEM */
+	bool		is_raw;			/* only connect.  If "done" says HTTP_ANSWERED the connection is for
+								 * http_send() and http_receive(), until http_cancel() */
 	bool		insecure;		/* do not verify the server's certificate */
 	bool		any_host;		/* verify it, but not for whom it was made */
 	int			connect_timeout_ms;
@@ -76,5 +82,8 @@ extern void http_process(Http *http, int64_t now_ms);
 extern HttpRequest *http_start(Http *http, const HttpOptions *options);
 /* Ends it without a callback; not allowed after "done" was called. */
 extern void http_cancel(HttpRequest *request);
+extern const char *http_header(const HttpAnswer *answer, const char *name);
+extern ssize_t http_send(HttpRequest *request, const void *data, size_t length);
+extern ssize_t http_receive(HttpRequest *request, void *data, size_t size);
 
 #endif							/* PATRONI_DCS_HTTP_H */

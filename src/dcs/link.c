@@ -86,6 +86,9 @@ link_session_was_set(Dcs *dcs)
 {
 	Link *link = dcs->link;
 
+	/* the node has had another store before */
+	if (link->wire->names_session != NULL && !link->wire->names_session(link->line, dcs->session))
+		dcs->session[0] = '\0';
 	link->extension.sent_at_ms = 0;
 	link->session_ttl_s = 0;
 }
@@ -141,4 +144,36 @@ link_open(Dcs *dcs, Error *error)
 	}
 	free(link);
 	return false;
+}
+
+/* A new link in the place of the old one, which stays if there can be none. */
+bool
+link_replace(Dcs *dcs, Error *error)
+{
+	Link *old = dcs->link;
+	Link *new;
+	Error why;
+
+	dcs->wire = wire_of(&dcs->config);
+	if (dcs->wire == NULL || !link_open(dcs, error))
+	{
+		dcs->wire = old->wire;
+		return error_wrap(error, "could not open store \"%s\"", dcs->config.driver);
+	}
+	new = dcs->link;
+	dcs->link = old;
+	old->granting = NULL;
+	error_set(&why, "the store was changed for another");
+	for (int i = 0; i < DCS_PENDING_MAX; i++)
+	{
+		if (dcs->pending[i].operation == NULL)
+			continue;
+		operation_abandon(old, &dcs->pending[i]);
+		dcs_complete(dcs, &dcs->pending[i], DCS_UNKNOWN, 0, &why);
+	}
+	link_close(dcs);
+	dcs->link = new;
+	new->needs_load = new->load_linearizable = true;
+	link_session_was_set(dcs);
+	return true;
 }

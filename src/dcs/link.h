@@ -118,6 +118,7 @@ struct Link
 	int current;
 	unsigned generation;
 	bool members_are_due;
+	bool lacks_endpoints;  /* they are looked up, and none was found yet */
 	int64_t members_at_ms; /* when they were learned */
 	bool knows_version;
 	uint64_t store_id;

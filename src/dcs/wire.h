@@ -18,11 +18,12 @@
 
 #include "dcs/dcs.h"
 
-#define WIRE_CHECKS_MAX 5
-#define WIRE_WRITES_MAX 2
-#define WIRE_READS_MAX	4
-#define WIRE_URLS_MAX	32
-#define WIRE_SESSIONS	"sessions/" /* see WIRE_HAS_EXPIRY */
+#define WIRE_CHECKS_MAX	 5
+#define WIRE_WRITES_MAX	 2
+#define WIRE_READS_MAX	 4
+#define WIRE_URLS_MAX	 32
+#define WIRE_TTL_FOREIGN (-1)		 /* of a session that we cannot rely on, as one of Patroni */
+#define WIRE_SESSIONS	 "sessions/" /* see WIRE_HAS_EXPIRY */
 
 /* One key of the store as last seen. */
 typedef struct DcsKey
@@ -112,6 +113,8 @@ typedef struct WireAnswer
 	bool was_repeated;	/* sent again after a kept connection died: it may have happened before */
 	bool is_agreed;		/* a majority of the store's members had a part in it */
 	bool has_succeeded; /* WIRE_WRITE: all checks held */
+	bool is_whole;		/* WIRE_WATCH: "keys" are all that there are at "revision" */
+	bool prefers_urls;	/* WIRE_MEMBERS: to the configured hosts */
 	uint64_t store_id;	/* of the whole store; 0 = not told, as the next two */
 	uint64_t term;		/* in which the answer was given: grows with each leader of the store */
 	uint64_t revision;	/* of the store */
@@ -164,13 +167,15 @@ enum
 	 * good for, each extension writes it anew, and the members delete it: expiry.c.
 	 */
 	WIRE_HAS_EXPIRY = 1 << 3,
+	WIRE_HAS_LOGIN = 1 << 4, /* knows WIRE_LOGIN; else it sends a password by itself */
 };
 
 typedef struct Wire
 {
-	const char *name;  /* its section in the configuration: "etcd3" */
 	const char *title; /* as messages call the store: "etcd" */
 	int default_port;
+	/* Could this store have such a session?  One of another kind would be an error there.  May be NULL. */
+	bool (*names_session)(const void *line, const char *session);
 
 	/* The configuration stays where it is, but may change.  "features" is what it can do. */
 	bool (*open)(void **line, const DcsConfig *config, unsigned *features, Error *error);
@@ -185,6 +190,10 @@ typedef struct Wire
 	void (*cancel)(void *line, WireAttempt *attempt); /* one that is not under way is fine */
 } Wire;
 
-extern const Wire etcd3_wire;
+extern const Wire consul_wire, etcd2_wire, etcd3_wire, finder_wire, kubernetes_wire, zookeeper_wire;
+
+/* wires.c */
+extern const Wire *wire_of(const DcsConfig *config);
+extern const Wire *wire_of_section(const char *section);
 
 #endif /* PATRONI_DCS_WIRE_H */

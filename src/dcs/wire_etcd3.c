@@ -17,6 +17,7 @@
 #include "dcs/etcd3_health.h"
 #include "dcs/etcd3_internal.h"
 #include "dcs/http.h"
+#include "dcs/own_keys.h"
 #include "dcs/stream.h"
 
 typedef struct Etcd3
@@ -26,6 +27,7 @@ typedef struct Etcd3
 	char prefix[400]; /* "/service/batman/" */
 	char api[16];	  /* "/v3"; "" = not known yet */
 	JsonStream stream;
+	OwnKeys keys;		  /* of the cluster's own store */
 	WireAnswer watch_end; /* why a watch is of no more use */
 } Etcd3;
 
@@ -234,15 +236,16 @@ look_read(const Etcd3 *etcd, const json_t *json, WireAnswer *answer)
 	return keys_read(etcd, leader, answer);
 }
 
-static void
-members_read(const json_t *json, WireAnswer *answer)
+/* The client URLs of a list of members, borrowed; all of etcd's APIs write it alike. */
+void
+etcd_members_read(const json_t *members, WireAnswer *answer)
 {
 	const json_t *member;
 	const json_t *url;
 	size_t i;
 	size_t k;
 
-	json_array_foreach(json_object_get(json, "members"), i, member)
+	json_array_foreach(members, i, member)
 	{
 		/* a learner answers hardly anything */
 		if (json_is_true(json_object_get(member, "isLearner")))
@@ -317,7 +320,7 @@ answer_read(Etcd3 *etcd, const Letter *letter, const json_t *json, WireAnswer *a
 			answer->token = json_string_value(json_object_get(json, "token"));
 			return true;
 		case WIRE_MEMBERS:
-			members_read(json, answer);
+			etcd_members_read(json_object_get(json, "members"), answer);
 			return true;
 		case WIRE_HEALTH:
 			etcd3_health_read(json, answer->problem, sizeof(answer->problem));
@@ -521,6 +524,13 @@ etcd3_send(void *line, WireAttempt *attempt)
 
 	snprintf(url, sizeof(url), "%s%s%s", attempt->endpoint, letter->body != NULL ? etcd->api : "",
 			 letter->path);
+	if (strcmp(etcd->config->driver, "raft") == 0)
+	{
+		if (strcmp(etcd->keys.password, etcd->config->password) != 0 &&
+			!own_keys_make(&etcd->keys, etcd->config->password, NULL))
+			return false;
+		own_keys_use(&etcd->keys, &options);
+	}
 	if (is_watch)
 	{
 		json_stream_reset(&etcd->stream);
@@ -567,6 +577,7 @@ etcd3_close(void *line)
 
 	http_close(etcd->http);
 	json_stream_free(&etcd->stream);
+	explicit_bzero(&etcd->keys, sizeof(etcd->keys));
 	free(etcd);
 }
 
@@ -586,12 +597,21 @@ etcd3_open(void **line, const DcsConfig *config, unsigned *features, Error *erro
 		return false;
 	}
 	*line = etcd;
-	*features = WIRE_HAS_MEMBERS | WIRE_HAS_HEALTH | WIRE_HAS_TRANSACTIONS | WIRE_HAS_EXPIRY;
+	*features = WIRE_HAS_MEMBERS | WIRE_HAS_HEALTH | WIRE_HAS_TRANSACTIONS | WIRE_HAS_EXPIRY |
+				WIRE_HAS_LOGIN;
 	return true;
 }
 
+static bool
+etcd3_names_session(const void *line, const char *session)
+{
+	(void) line;
+	session += session[0] == '-';
+	return session[strspn(session, "0123456789")] == '\0';
+}
+
 const Wire etcd3_wire = {
-	.name = "etcd3",
+	.names_session = etcd3_names_session,
 	.title = "etcd",
 	.default_port = 2379,
 	.open = etcd3_open,

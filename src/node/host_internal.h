@@ -151,6 +151,7 @@ struct Host
 	uint64_t next_request_id;
 	uint64_t ask_id;     /* of host_ask_store(); 0 = none under way */
 	uint64_t release_id; /* of the last HA_RELEASE; 0 = it can do nothing any more */
+	uint64_t refusals[DCS_DELETE + 1]; /* by operation: hash of what was said of its last failure */
 	int64_t answered_ms; /* host_store_answered_ms() */
 
 	HostEvents events;

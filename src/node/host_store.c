@@ -9,6 +9,7 @@
 #include <sys/epoll.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "node/host_internal.h"
 
 /*
@@ -70,6 +71,25 @@ outcome_from_dcs(DcsOutcome outcome)
 	return HA_OUTCOME_UNKNOWN;
 }
 
+/* The engine just tries again.  Why a store that can be read does not take a request is said once. */
+static void
+say_refusal(Host *host, const DcsReply *reply)
+{
+	uint64_t *said = &host->refusals[reply->operation];
+
+	if (reply->outcome == DCS_DONE)
+		*said = 0;
+	if (reply->outcome != DCS_NOT_SENT || !dcs_is_reachable(host->dcs) ||
+		*said == hash_text(reply->error.message))
+		return;
+	*said = hash_text(reply->error.message);
+	host_log(host, 1,
+			 reply->operation == DCS_ACQUIRE_LEADER ? "could not take the leader lease yet"
+													: "could not write to the store",
+			 reply->error.message);
+	host_event(host, "store", "store-refuses", reply->error.message);
+}
+
 static void
 reply_came(void *context, const DcsReply *reply)
 {
@@ -89,6 +109,7 @@ reply_came(void *context, const DcsReply *reply)
 	}
 	if (!host_holds_baton(host))
 		return;
+	say_refusal(host, reply);
 	if (reply->id == host->release_id &&
 		(reply->outcome == DCS_DONE || reply->outcome == DCS_LOST_RACE))
 		host->release_id = 0;
@@ -136,6 +157,24 @@ dcs_logged(void *context, int level, const Error *message)
 					  message->hint[0] != '\0' ? message->hint : NULL);
 }
 
+/* Members that are in two stores would choose two leaders, unless the cluster is paused. */
+static bool
+change_store(Host *host, const DcsConfig *config, Error *error)
+{
+	const DcsConfig *old = &host->dcs_config;
+	bool is_other_kind =
+		strcmp(config->driver, old->driver) != 0 || config->finds_hosts != old->finds_hosts;
+
+	if (host->settings.is_paused &&
+		(is_other_kind || memcmp(config->hosts, old->hosts, sizeof(old->hosts)) != 0 ||
+		 strcmp(config->options, old->options) != 0))
+		return dcs_move(host->dcs, config, error);
+	if (is_other_kind)
+		return error_set(error, "it can be another one only while the cluster is paused; use "
+								"\"patroni_ctl store move\"");
+	return dcs_reconfigure(host->dcs, config, error);
+}
+
 /* Open the store, or tell it what changed.  On false it goes on as before. */
 bool
 host_configure_dcs(Host *host, const Settings *settings, Error *error)
@@ -172,7 +211,7 @@ host_configure_dcs(Host *host, const Settings *settings, Error *error)
 	else
 	{
 		old_fd = dcs_fd(host->dcs);
-		if (!dcs_reconfigure(host->dcs, &config, error))
+		if (!change_store(host, &config, error))
 			return error_wrap(error, "could not change the settings of the store");
 		if (dcs_fd(host->dcs) != old_fd)
 		{

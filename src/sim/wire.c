@@ -482,8 +482,7 @@ wire_open(void **opened, const DcsConfig *config, unsigned *features, Error *err
 	return true;
 }
 
-const Wire etcd3_wire = {
-	.name = "etcd3",
+static const Wire simulated_wire = {
 	.title = "etcd",
 	.open = wire_open,
 	.close = wire_close,
@@ -495,6 +494,14 @@ const Wire etcd3_wire = {
 	.send = wire_send,
 	.cancel = wire_cancel,
 };
+
+/* In the place of wires.c. */
+const Wire *
+wire_of(const DcsConfig *config)
+{
+	(void) config;
+	return &simulated_wire;
+}
 
 /* ---------------------------------------------------------------- what is checked */
 

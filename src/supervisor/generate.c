@@ -22,6 +22,7 @@
 
 #include <libpq-fe.h>
 
+#include "config/sample.h"
 #include "postgres/postgres_dir.h"
 #include "supervisor/log.h"
 #include "supervisor/supervisor.h"
@@ -275,4 +276,25 @@ supervisor_generate(const char *dsn, const char *path)
 	return out != NULL && fflush(out) == 0 && (path == NULL || fclose(out) == 0)
 			   ? SUPERVISOR_EXIT_OK
 			   : SUPERVISOR_EXIT_TROUBLE;
+}
+
+/* The same for a new cluster, of which only this machine is known.  Returns an exit code. */
+int
+supervisor_generate_sample(const char *path)
+{
+	char address[INET6_ADDRSTRLEN];
+	char members[sizeof(address) + 32];
+	Sample sample = {
+		.scope = "batman", .members = members, .clients = "samenet", .major = sample_newest_major()
+	};
+	FILE *out = path == NULL ? stdout : open_output(path);
+
+	if (out == NULL)
+		return SUPERVISOR_EXIT_TROUBLE;
+	find_address(address);
+	snprintf(members, sizeof(members), "%s," FIXME "-second," FIXME "-third", address);
+	if (sample_write(out, &sample) && (path == NULL || fclose(out) == 0))
+		return SUPERVISOR_EXIT_OK;
+	fprintf(stderr, "patroni_supervisor: could not write the configuration: %s\n", strerror(errno));
+	return SUPERVISOR_EXIT_TROUBLE;
 }

@@ -29,6 +29,8 @@ print_help(void)
 		   "  patroni_supervisor --generate-config [--dsn DSN] [FILE]\n"
 		   "                                             write a configuration for a server that\n"
 		   "                                             runs already, to take it over\n"
+		   "  patroni_supervisor --generate-sample-config [FILE]\n"
+		   "                                             write one for a new cluster\n"
 		   "  patroni_supervisor --help\n"
 		   "  patroni_supervisor --version\n"
 		   "\n"
@@ -68,6 +70,7 @@ main(int argc, char **argv)
 	bool validate = false;
 	bool print = false;
 	bool generate = false;
+	bool sample = false;
 	const char *dsn = NULL;
 	const char *config_path = NULL;
 	const char *trace_path = NULL;
@@ -92,6 +95,8 @@ main(int argc, char **argv)
 			print = true;
 		else if (strcmp(word, "--generate-config") == 0)
 			generate = true;
+		else if (strcmp(word, "--generate-sample-config") == 0)
+			sample = true;
 		else if (strncmp(word, "--dsn=", 6) == 0 && word[6] != '\0')
 			dsn = word + 6;
 		else if (strcmp(word, "--dsn") == 0 && i + 1 < argc)
@@ -113,6 +118,8 @@ main(int argc, char **argv)
 		return usage_error("only --generate-config takes", "--dsn");
 	if (generate)
 		return supervisor_generate(dsn, config_path);
+	if (sample)
+		return supervisor_generate_sample(config_path);
 	if (print)
 		return supervisor_print(config_path);
 	if (validate)

@@ -36,6 +36,7 @@ extern int supervisor_run(const char *config_path, const char *trace_path);
 extern int supervisor_print(const char *config_path);
 /* Write a configuration for the server that "dsn" (NULL: as psql does) leads to; "path" NULL: to stdout. */
 extern int supervisor_generate(const char *dsn, const char *path);
+extern int supervisor_generate_sample(const char *path);
 extern int supervisor_validate(const char *config_path);
 
 #endif /* PATRONI_SUPERVISOR_SUPERVISOR_H */

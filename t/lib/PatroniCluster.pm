@@ -178,7 +178,7 @@ sub yaml
 			my $item = $value->{$key};
 			my $is_block = (ref $item eq 'HASH' && %$item) || (ref $item eq 'ARRAY' && @$item);
 
-			$text .= "$blanks$key:" . ($is_block ? "\n" . yaml($item, ($indent // 0) + 1)
+			$text .= $blanks . ($key =~ /:/ ? yaml_scalar($key) : $key) . ':' . ($is_block ? "\n" . yaml($item, ($indent // 0) + 1)
 				: ref $item eq 'HASH' ? " {}\n" : ref $item eq 'ARRAY' ? " []\n" : ' ' . yaml_scalar($item) . "\n");
 		}
 	}
@@ -308,6 +308,7 @@ sub process_tree
 # --- the cluster ---
 
 # Option "etcds": how many etcd servers, where there are namespaces; one unless told.
+# Option "store": one of t/lib/Store in the place of etcd, as "Consul"; it is {store}.
 # Option "panics": PostgreSQL itself will, for what the test does to its files.
 # Option "https": the names of members that answer over HTTPS, and only to those who have the certificate, which is
 # {certificate} with .crt and .key behind it; the others answer over HTTP.
@@ -340,10 +341,19 @@ sub new
 	$self->{scope} = "test-$name";
 	$self->{option} = \%option;
 	$self->{nodes} = [];
+	$self->{store} = $self->new_store($option{store}) if $option{store};
 	$self->{certificate} = make_certificate("$self->{base}/rest") if $option{https};
 	$self->add_node("node$_", %{ $option{node}{"node$_"} // {} }) for 1 .. $option{members} // 3;
 	$self->make_namespaces if $self->{is_namespaced};
 	return $self;
+}
+
+sub new_store
+{
+	my ($self, $kind) = @_;
+
+	require "Store/$kind.pm";
+	return "Store::$kind"->new($self);
 }
 
 sub nodes { return @{ $_[0]{nodes} }; }
@@ -372,7 +382,7 @@ sub start
 	my ($self, @nodes) = @_;
 	my ($first, @others) = @nodes ? @nodes : $self->nodes;
 
-	$self->start_etcd;
+	$self->{store} ? $self->{store}->start : $self->start_etcd;
 	$first->start;
 	$self->wait_for_leader;
 	# the last that a new cluster gets
@@ -458,7 +468,7 @@ sub start_etcd
 				'--initial-cluster', join(',', map { "$_=$peer{$_}" } sort keys %peer), '--logger', 'zap', '--log-level', 'error' ],
 			$self->{etcd_log});
 	}
-	$self->wait_for('etcd answers', sub { defined $self->key('none') || $self->{etcd_answered} });
+	$self->wait_for('etcd answers', sub { $self->etcd_call('kv/range', { key => 'Lw==' }) });
 }
 
 # How it goes down does not matter to its clients.  One, or all.
@@ -495,7 +505,6 @@ sub etcd_call
 			{ content => JSON::PP::encode_json($body) });
 		last if $response->{success};
 	}
-	$self->{etcd_answered} = $response->{success};
 	return $response->{success} ? JSON::PP::decode_json($response->{content}) : undef;
 }
 
@@ -503,6 +512,8 @@ sub etcd_call
 sub key
 {
 	my ($self, $key) = @_;
+
+	return $self->{store}->get($key) if $self->{store};
 	my $answer = $self->etcd_call('kv/range', { key => encode_base64("/service/$self->{scope}/$key", '') });
 
 	return unless $answer && $answer->{kvs};
@@ -521,6 +532,7 @@ sub put_key
 {
 	my ($self, $key, $text) = @_;
 
+	return $self->{store}->put($key, $text) if $self->{store};
 	return $self->etcd_call('kv/put', { key => encode_base64("/service/$self->{scope}/$key", ''),
 			value => encode_base64($text, '') });
 }
@@ -529,6 +541,7 @@ sub delete_key
 {
 	my ($self, $key) = @_;
 
+	return $self->{store}->put($key, undef) if $self->{store};
 	return $self->etcd_call('kv/deleterange', { key => encode_base64("/service/$self->{scope}/$key", '') });
 }
 
@@ -1165,7 +1178,8 @@ sub default_config
 	return {
 		scope => $cluster->{scope},
 		name => $self->{name},
-		etcd3 => { hosts => join ',', map { "$cluster->{etcd_hosts}{$_}:$cluster->{etcd_port}" } $cluster->etcd_names },
+		$cluster->{store} ? $cluster->{store}->section($self)
+		: (etcd3 => { hosts => join ',', map { "$cluster->{etcd_hosts}{$_}:$cluster->{etcd_port}" } $cluster->etcd_names }),
 		restapi => {
 			listen => "$self->{host}:$self->{rest_port}",
 			connect_address => "$self->{host}:$self->{rest_port}",

@@ -70,20 +70,6 @@ is_read(const char *name)
 	return false;
 }
 
-/* Stores that this release does not have: one error says so. */
-static bool
-is_other_store(const char *section, const char *name)
-{
-	static const char *const stores[] = {
-		"consul", "zookeeper", "exhibitor", "kubernetes", "raft",
-	};
-
-	for (size_t i = 0; i < sizeof(stores) / sizeof(stores[0]); i++)
-		if (strcmp(section, stores[i]) == 0 || (section[0] == '\0' && strcmp(name, stores[i]) == 0))
-			return true;
-	return false;
-}
-
 static void
 test_every_key_is_read_or_warned_of(void **state)
 {
@@ -96,7 +82,7 @@ test_every_key_is_read_or_warned_of(void **state)
 	for (size_t row = 0; schema_row(row, &section, &name, &is_idle); row++)
 	{
 		/* sections are read by way of their keys */
-		if (is_idle || is_other_store(section, name) || strcmp(name, "users") == 0)
+		if (is_idle || strcmp(name, "users") == 0)
 			continue;
 		/* role.c puts these names together */
 		if (strncmp(name, "parameters_", 11) == 0 || strncmp(name, "pg_hba_", 7) == 0 ||

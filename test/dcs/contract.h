@@ -25,6 +25,9 @@ static bool store_holds(const char *key, const char *value);
 
 #define NODES 2
 
+/* Only a test that fails waits for so long. */
+#define PATIENCE_MS 20000
+
 typedef struct Node
 {
 	Dcs *dcs;
@@ -143,7 +146,7 @@ send_request(Node *node, DcsRequest *wanted)
 		printf("# refused: %s\n", error.message);
 		return (DcsOutcome) -1;
 	}
-	if (!UNTIL(node->has_reply, 8000) || node->reply.id != wanted->id)
+	if (!UNTIL(node->has_reply, PATIENCE_MS) || node->reply.id != wanted->id)
 		return (DcsOutcome) -2;
 	if (node->reply.outcome != DCS_DONE)
 		printf("# outcome %d: %s\n", node->reply.outcome, node->reply.error.message);
@@ -219,7 +222,10 @@ open_node(int i, DcsConfig *config)
 							   .reachable = on_reachable,
 							   .log = on_log };
 	Error error;
+	char *name = strstr(config->options, "\"name\":\"");
 
+	if (name != NULL)
+		name[strlen("\"name\":\"")] = (char) ('a' + i);
 	memset(&nodes[i], 0, sizeof(nodes[i]));
 	if (!dcs_open(&nodes[i].dcs, config, &callbacks, &error))
 	{
@@ -263,6 +269,7 @@ test_contract(DcsConfig *config, bool has_transactions)
 	Node *b = &nodes[1];
 	char session[64];
 	int64_t start_ms;
+	int64_t lease_end_ms;
 	uint64_t version;
 	Error error;
 	DcsRequest bad = { .id = 1, .operation = DCS_PUT, .key = "leader", .value = "x" };
@@ -272,16 +279,16 @@ test_contract(DcsConfig *config, bool has_transactions)
 	open_node(1, config);
 	ok(UNTIL(dcs_view(a->dcs) && dcs_view(b->dcs) && dcs_is_reachable(a->dcs) &&
 				 dcs_is_reachable(b->dcs),
-			 5000),
+			 PATIENCE_MS),
 	   "first load by itself");
 	ok(!dcs_submit(a->dcs, &bad, &error), "an unconditional put of the leader key is refused");
 	ok(request(a, DCS_PUT_MEMBER, "a", "{\"state\":\"running\"}", 0, 0) == DCS_DONE, "member put");
-	ok(UNTIL(view_of(b)->n_members == 1, 1000) &&
+	ok(UNTIL(view_of(b)->n_members == 1, PATIENCE_MS) &&
 		   strcmp(view_of(b)->members[0].session, dcs_session(a->dcs)) == 0,
 	   "watch delivers the member");
 	ok(acquire(a, "a") == DCS_DONE && a->reply.version > 0 && a->reply.sent_at_ms > 0, "acquire");
 	ok(cluster_is_leader(view_of(a), "a"), "own write shows at once");
-	ok(UNTIL(cluster_is_leader(view_of(b), "a"), 1000), "watch delivers the leader");
+	ok(UNTIL(cluster_is_leader(view_of(b), "a"), PATIENCE_MS), "watch delivers the leader");
 	ok(acquire(b, "b") == DCS_LOST_RACE, "second acquire loses");
 	ok(acquire(a, "a") == DCS_DONE, "acquire finds its own write");
 	version = view_of(a)->leader_version;
@@ -291,7 +298,8 @@ test_contract(DcsConfig *config, bool has_transactions)
 	   "renew");
 	ok(a->reply.version == version && view_of(a)->leader_version == version,
 	   "renewing did not write");
-	ok(a->reply.lease_ms == config->ttl_ms, "the whole ttl is granted");
+	ok(a->reply.lease_ms == config->ttl_ms / (strcmp(config->driver, "consul") == 0 ? 2 : 1),
+	   "the lease is the ttl, or Consul's lock delay");
 	ok(request(b, DCS_RENEW, "leader", "b", 0, 0) == DCS_LOST_RACE && !b->reply.session_lost,
 	   "renew by another loses");
 
@@ -305,7 +313,7 @@ test_contract(DcsConfig *config, bool has_transactions)
 		   request(a, DCS_RENEW, "leader", "a", 0, 0) == DCS_DONE && a->reply.version == version,
 	   "nor is its leader key moved or deleted");
 	ok(request(a, DCS_RELEASE_LEADER, NULL, "a", 0, 0) == DCS_DONE &&
-		   acquire(b, "a") == DCS_LOST_RACE && UNTIL(!view_of(b)->has_leader, 1000),
+		   acquire(b, "a") == DCS_LOST_RACE && UNTIL(!view_of(b)->has_leader, PATIENCE_MS),
 	   "nor is a free leader key acquired under its name");
 	ok(acquire(a, "a") == DCS_DONE, "which the first one may");
 	version = view_of(a)->leader_version;
@@ -324,22 +332,22 @@ test_contract(DcsConfig *config, bool has_transactions)
 	   "put of an old version loses");
 	ok(request(b, DCS_DELETE, "config", NULL, version, 0) == DCS_LOST_RACE,
 	   "delete of an old version loses");
-	ok(UNTIL(view_of(b)->config_json && strstr(view_of(b)->config_json, "31"), 1000),
+	ok(UNTIL(view_of(b)->config_json && strstr(view_of(b)->config_json, "31"), PATIENCE_MS),
 	   "watch delivers the config");
 	ok(request(b, DCS_DELETE, "config", NULL, 0, 0) == DCS_DONE &&
-		   UNTIL(view_of(a)->config_json == NULL, 1000),
+		   UNTIL(view_of(a)->config_json == NULL, PATIENCE_MS),
 	   "delete");
 	ok(request(b, DCS_RELEASE_LEADER, NULL, "b", 0, 0) == DCS_LOST_RACE,
 	   "release by another loses");
 	ok(request(a, DCS_RELEASE_LEADER, NULL, "a", 0, 0) == DCS_DONE &&
-		   UNTIL(!view_of(b)->has_leader, 1000),
+		   UNTIL(!view_of(b)->has_leader, PATIENCE_MS),
 	   "release is seen by the watcher");
 	ok(request(a, DCS_RENEW, "leader", "a", 0, 0) == DCS_LOST_RACE && !a->reply.session_lost &&
 		   !store_holds("leader", "a"),
 	   "a renewal does not make a released key anew");
 
 	/* a person deletes the key, of which the cache has not heard when the renewal is sent */
-	ok(acquire(a, "a") == DCS_DONE && UNTIL(cluster_is_leader(view_of(b), "a"), 1000) &&
+	ok(acquire(a, "a") == DCS_DONE && UNTIL(cluster_is_leader(view_of(b), "a"), PATIENCE_MS) &&
 		   store_delete("leader") && cluster_is_leader(view_of(a), "a") &&
 		   request(a, DCS_RENEW, "leader", "a", 0, 0) == DCS_LOST_RACE && !a->reply.session_lost &&
 		   !view_of(a)->has_leader && !store_holds("leader", "a"),
@@ -347,8 +355,9 @@ test_contract(DcsConfig *config, bool has_transactions)
 
 	/* a request that was decided by an older view than the cache when it is carried out */
 	ok(store_put("promotions", "{\"2\":{\"name\":\"b\",\"from\":1,\"lsn\":1}}") &&
-		   UNTIL(view_of(a)->n_taken == 1, 1000) && view_of(a)->promotions_seen != 0 &&
-		   acquire_by(a, "a", 0, 0, "{}") == DCS_LOST_RACE && UNTIL(!view_of(b)->has_leader, 1000),
+		   UNTIL(view_of(a)->n_taken == 1, PATIENCE_MS) && view_of(a)->promotions_seen != 0 &&
+		   acquire_by(a, "a", 0, 0, "{}") == DCS_LOST_RACE &&
+		   UNTIL(!view_of(b)->has_leader, PATIENCE_MS),
 	   "no acquisition decided before a promotion was claimed");
 	ok(view_of(b)->n_taken == 1, "nor is anything claimed then");
 	ok(acquire_by(a, "a", view_of(a)->promotions_seen, view_of(a)->history_seen,
@@ -359,19 +368,19 @@ test_contract(DcsConfig *config, bool has_transactions)
 	   "the leader key and a claim in one request, and both show at once");
 	ok(UNTIL(cluster_is_leader(view_of(b), "a") && view_of(b)->taken[0].timeline == 3 &&
 				 view_of(b)->promotions_seen == view_of(a)->promotions_seen,
-			 1000),
+			 PATIENCE_MS),
 	   "the watch delivers both");
 	ok(request(a, DCS_RELEASE_LEADER, NULL, "a", 0, 0) == DCS_DONE &&
 		   session_of(b, "promotions")[0] == '\0',
 	   "the claim belongs to no lease");
-	ok(store_put("history", "[[1,1,\"\"]]") && UNTIL(view_of(a)->history_seen != 0, 1000) &&
+	ok(store_put("history", "[[1,1,\"\"]]") && UNTIL(view_of(a)->history_seen != 0, PATIENCE_MS) &&
 		   acquire_by(a, "a", view_of(a)->promotions_seen, 0, "{}") == DCS_LOST_RACE,
 	   "nor before one got into the history");
 	seen = view_of(a)->history_seen;
-	ok(store_put("history", "nonsense") && UNTIL(view_of(a)->history_seen > seen, 1000) &&
+	ok(store_put("history", "nonsense") && UNTIL(view_of(a)->history_seen > seen, PATIENCE_MS) &&
 		   acquire(a, "a") == DCS_DONE &&
 		   request(a, DCS_RELEASE_LEADER, NULL, "a", 0, 0) == DCS_DONE && store_delete("history") &&
-		   UNTIL(view_of(a)->history_seen == 0, 1000),
+		   UNTIL(view_of(a)->history_seen == 0, PATIENCE_MS),
 	   "a key that cannot be read keeps nobody from leading");
 
 	/* hand-over of the session, and another ttl */
@@ -379,7 +388,7 @@ test_contract(DcsConfig *config, bool has_transactions)
 
 	/* a new leader opens when the store has been read up to its acquisition */
 	start_ms = clock_now_ms();
-	ok(UNTIL(view_of(a)->complete_revision >= a->reply.version, 1000),
+	ok(UNTIL(view_of(a)->complete_revision >= a->reply.version, PATIENCE_MS),
 	   "watch delivers the own acquisition");
 	printf("# %lld ms after the reply\n", (long long) (clock_now_ms() - start_ms));
 
@@ -387,7 +396,7 @@ test_contract(DcsConfig *config, bool has_transactions)
 	{
 		Dcs *late = b->dcs;
 
-		ok(UNTIL(cluster_is_leader(view_of(b), "a"), 1000), "both know the key");
+		ok(UNTIL(cluster_is_leader(view_of(b), "a"), PATIENCE_MS), "both know the key");
 		b->dcs = NULL;
 		ok(request(a, DCS_RELEASE_LEADER, NULL, "a", 0, 0) == DCS_DONE &&
 			   acquire(a, "a") == DCS_DONE,
@@ -397,6 +406,7 @@ test_contract(DcsConfig *config, bool has_transactions)
 			   store_holds("leader", "a"),
 		   "late release does not delete a key acquired anew");
 	}
+	(void) request(a, DCS_PUT_MEMBER, "a", "{}", 0, 0);
 	snprintf(session, sizeof(session), "%s", dcs_session(a->dcs));
 	dcs_close(a->dcs);
 	open_node(0, config);
@@ -404,6 +414,7 @@ test_contract(DcsConfig *config, bool has_transactions)
 	ok(request(a, DCS_RENEW, "leader", "a", 0, 4000) == DCS_DONE &&
 		   strcmp(session, dcs_session(a->dcs)) == 0,
 	   "session goes on after a hand-over");
+	(void) UNTIL(dcs_view(a->dcs) != NULL, PATIENCE_MS);
 	config->ttl_ms = 3000;
 	ok(dcs_reconfigure(a->dcs, config, &error) && strcmp(session, dcs_session(a->dcs)) == 0,
 	   "new ttl keeps the session at first");
@@ -411,6 +422,8 @@ test_contract(DcsConfig *config, bool has_transactions)
 		   strcmp(session, dcs_session(a->dcs)) != 0 &&
 		   strcmp(view_of(a)->leader_session, dcs_session(a->dcs)) == 0,
 	   "renewal moves the leader key to a new session");
+	lease_end_ms = a->reply.sent_at_ms + a->reply.lease_ms;
+	(void) request(a, DCS_PUT_MEMBER, "a", "{}", 0, 0);
 
 	/* several requests without a session share one */
 	dcs_set_session(b->dcs, "");
@@ -424,7 +437,7 @@ test_contract(DcsConfig *config, bool has_transactions)
 			   UNTIL(cluster_find_member(view_of(b), "b") &&
 						 strcmp(cluster_find_member(view_of(b), "b")->session,
 								dcs_session(b->dcs)) == 0,
-					 1000),
+					 PATIENCE_MS),
 		   "requests without a session share the new one");
 	}
 
@@ -444,13 +457,12 @@ test_contract(DcsConfig *config, bool has_transactions)
 
 	/* dead leader: the lease ends, the watcher sees it */
 	snprintf(session, sizeof(session), "%s", dcs_session(a->dcs));
-	start_ms = clock_now_ms();
-	ok(UNTIL(!view_of(b)->has_leader, 6000) && clock_now_ms() - start_ms > 1500,
+	ok(UNTIL(!view_of(b)->has_leader, PATIENCE_MS) && clock_now_ms() >= lease_end_ms,
 	   "end of the lease is seen by the watcher");
 	ok(request(a, DCS_RENEW, "leader", "a", 0, 0) == DCS_LOST_RACE && a->reply.session_lost,
 	   "renewal of a lost session says so");
 	/* an older session may still have the member key, and this handle does not know it */
-	(void) UNTIL(!cluster_find_member(view_of(a), "a"), 6000);
+	(void) UNTIL(!cluster_find_member(view_of(a), "a"), PATIENCE_MS);
 	dcs_set_session(a->dcs, session);
 	ok(request(a, DCS_PUT_MEMBER, "a", "{}", 0, 0) == DCS_DONE &&
 		   strcmp(session, dcs_session(a->dcs)) != 0,

@@ -23,6 +23,7 @@
 #include <jansson.h>
 
 #include "dcs/http.h"
+#include "dcs/wire.h"
 
 #define FAKE_MEMBERS	4
 #define FAKE_KEYS		64
@@ -758,6 +759,14 @@ http_timeout_ms(const Http *http, int64_t now_ms)
 			at_ms = request->act_ms;
 	}
 	return at_ms <= now_ms ? 0 : (int) (at_ms - now_ms);
+}
+
+/* In the place of wires.c: the others want more of http.h than is here. */
+const Wire *
+wire_of(const DcsConfig *config)
+{
+	(void) config;
+	return &etcd3_wire;
 }
 
 #endif /* PATRONI_TEST_FAKE_ETCD_H */

@@ -380,8 +380,7 @@ memory_open(void **line, const DcsConfig *config, unsigned *features, Error *err
 	return *line != NULL || error_set(error, "out of memory");
 }
 
-const Wire etcd3_wire = {
-	.name = "etcd3",
+static const Wire memory_wire = {
 	.title = "the test's memory",
 	.open = memory_open,
 	.close = memory_close,
@@ -393,5 +392,13 @@ const Wire etcd3_wire = {
 	.send = memory_send,
 	.cancel = memory_cancel,
 };
+
+/* In the place of wires.c. */
+const Wire *
+wire_of(const DcsConfig *config)
+{
+	(void) config;
+	return &memory_wire;
+}
 
 #endif /* PATRONI_TEST_MEMORY_WIRE_H */

@@ -89,6 +89,12 @@ link_reconfigure(Dcs *dcs, Error *error)
 	return true;
 }
 
+bool
+link_replace(Dcs *dcs, Error *error)
+{
+	return link_reconfigure(dcs, error);
+}
+
 void
 link_abandon(Dcs *dcs, DcsPending *pending)
 {
@@ -102,7 +108,13 @@ link_session_was_set(Dcs *dcs)
 	(void) dcs;
 }
 
-const Wire	etcd3_wire = {.name = "etcd3"};
+const Wire *
+wire_of(const DcsConfig *config)
+{
+	static const Wire none = {.title = "etcd"};
+
+	return strcmp(config->driver, "etcd3") == 0 ? &none : NULL;
+}
 
 static void
 note(char what)

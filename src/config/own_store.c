@@ -1,0 +1,302 @@
+/*-------------------------------------------------------------------------
+ *
+ * own_store.c
+ *      "members" and "raft": who runs the cluster's own store, and who this node is.
+ *
+ * No name is looked up: the worker reads this too, and never waits.
+ *-------------------------------------------------------------------------
+ */
+#include "config/own_store.h"
+
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cluster/ascii.h"
+#include "config/config_internal.h"
+
+/* Not etcd's own: its package starts a server there. */
+#define PEER_PORT	 2390
+#define PASSWORD_MIN 12
+
+/* An IPv4 or IPv6 address in 16 bytes; returns its family, or AF_UNSPEC for a name. */
+static int
+read_address(const char *host, struct in6_addr *address)
+{
+	if (inet_pton(AF_INET, host, address) == 1)
+		return AF_INET;
+	return inet_pton(AF_INET6, host, address) == 1 ? AF_INET6 : AF_UNSPEC;
+}
+
+/* Is it an address of this machine, or its name with or without a domain? */
+static bool
+is_this_machine(const char *host)
+{
+	struct in6_addr address;
+	int family = read_address(host, &address);
+	struct ifaddrs *list;
+	char name[256] = "";
+	bool is_found = false;
+
+	if (family == AF_UNSPEC)
+	{
+		size_t length = strcspn(host, ".");
+
+		gethostname(name, sizeof(name) - 1);
+		if (host[length] == '.' && strchr(name, '.') != NULL)
+			return ascii_is_same(host, name);
+		return length == strcspn(name, ".") && ascii_is_same_part(host, name, length);
+	}
+	if (getifaddrs(&list) != 0)
+		return false;
+	for (const struct ifaddrs *item = list; item != NULL && !is_found; item = item->ifa_next)
+	{
+		if (item->ifa_addr == NULL || item->ifa_addr->sa_family != family)
+			continue;
+		if (family == AF_INET)
+			is_found =
+				memcmp(&((struct sockaddr_in *) item->ifa_addr)->sin_addr, address.s6_addr, 4) == 0;
+		else
+			is_found = memcmp(((struct sockaddr_in6 *) item->ifa_addr)->sin6_addr.s6_addr,
+							  address.s6_addr, 16) == 0;
+	}
+	freeifaddrs(list);
+	return is_found;
+}
+
+/* Takes "value" over. */
+static void
+set_default(json_t *section, const char *key, json_t *value)
+{
+	if (!value_is_true(json_object_get(section, key)))
+		json_object_set(section, key, value);
+	json_decref(value);
+}
+
+/* A section that does not say how it is reached is at this host, and the port that it listens at. */
+static void
+default_address(json_t *section, const char *host, int port)
+{
+	const char *listen = json_string_value(json_object_get(section, "listen"));
+	char address[300];
+
+	if (listen != NULL)
+		(void) split_address(listen, address, sizeof(address), &port, port);
+	join_address(address, sizeof(address), host, port);
+	set_default(section, "connect_address", json_string(address));
+	join_address(address, sizeof(address), strchr(host, ':') != NULL ? "::" : "0.0.0.0", port);
+	set_default(section, "listen", json_string(address));
+}
+
+/*
+ * With "members" all nodes can have the same file: put in what differs, where it is not
+ * given.  A machine that is none of them, as that of an operator, gets nothing.
+ */
+void
+own_store_complete(json_t *document, const Reporter *reporter)
+{
+	json_t *members = json_object_get(document, "members");
+	const json_t *self = document_get(document, "raft.self_addr");
+	bool is_told = self != NULL;
+	char host[256];
+	int port;
+
+	if (!json_is_array(members))
+		return;
+	if (store_section(document) == NULL)
+		set_default(document, "raft", json_pack("{}"));
+	set_default(json_object_get(document, "raft"), "partner_addrs", json_deep_copy(members));
+	for (size_t i = 0; i < json_array_size(members); i++)
+	{
+		const json_t *member = json_array_get(members, i);
+
+		if (!json_is_string(member) ||
+			!split_address(json_string_value(member), host, sizeof(host), &port, PEER_PORT))
+			report(reporter, true, "members", false,
+				   "item %zu is not the address or name of a machine", i + 1);
+		else if (is_told || !is_this_machine(host))
+			continue;
+		else if (self != NULL)
+			report(
+				reporter, true, "members", false,
+				"\"%s\" and \"%s\" are both this machine; say which is meant by \"raft.self_addr\"",
+				json_string_value(self), json_string_value(member));
+		else
+			self = member;
+	}
+	if (!json_is_string(self) ||
+		!split_address(json_string_value(self), host, sizeof(host), &port, PEER_PORT))
+		return;
+	set_default(json_object_get(document, "raft"), "self_addr", json_deep_copy(self));
+	set_default(document, "name", json_string(host));
+	set_default(document, "restapi", json_pack("{}"));
+	default_address(json_object_get(document, "restapi"), host, 8008);
+	default_address(json_object_get(document, "postgresql"), host, 5432);
+}
+
+static bool
+read_voter(const Merge *merge, const json_t *document, const char *dotted, const char *text,
+		   Voter *voter)
+{
+	const json_t *given = document_get(document, "raft.client_port_offset");
+	int64_t offset = -1;
+	int port;
+
+	if (text == NULL || strpbrk(text, "/@,= \"\\") != NULL ||
+		!split_address(text, voter->host, sizeof(voter->host), &port, PEER_PORT))
+		return report(&merge->reporter, true, dotted, false,
+					  "the value is not an address like \"10.0.0.1:%d\"", PEER_PORT);
+	if ((given != NULL && !value_to_int(given, NULL, &offset)) || offset < 1 - port ||
+		offset > 65535 - port)
+		return report(&merge->reporter, true, "raft.client_port_offset", false,
+					  "added to %d it is no port", port);
+	join_address(voter->peer, sizeof(voter->peer), voter->host, port);
+	join_address(voter->client, sizeof(voter->client), voter->host, port + (int) offset);
+	return true;
+}
+
+static int
+find_voter(const OwnStore *store, const char *peer)
+{
+	for (int i = 0; i < store->n_voters; i++)
+		if (strcmp(store->voters[i].peer, peer) == 0)
+			return i;
+	return -1;
+}
+
+static int
+compare_voters(const void *a, const void *b)
+{
+	return strcmp(((const Voter *) a)->peer, ((const Voter *) b)->peer);
+}
+
+static bool
+take_voters(const Merge *merge, const json_t *document, OwnStore *store)
+{
+	const char *list =
+		json_object_get(document, "members") != NULL ? "members" : "raft.partner_addrs";
+	const json_t *partners = document_get(document, "raft.partner_addrs");
+	const json_t *self = document_get(document, "raft.self_addr");
+	Voter own = { .peer = "" };
+
+	if (value_is_true(self))
+	{
+		if (!read_voter(merge, document, "raft.self_addr", json_string_value(self), &own))
+			return false;
+		store->voters[store->n_voters++] = own;
+	}
+	for (size_t i = 0; i < json_array_size(partners); i++)
+	{
+		Voter voter = { .peer = "" };
+
+		if (!read_voter(merge, document, list, json_string_value(json_array_get(partners, i)),
+						&voter))
+			return false;
+		if (find_voter(store, voter.peer) >= 0)
+			continue;
+		if (store->n_voters == OWN_STORE_VOTERS_MAX)
+			return report(&merge->reporter, true, list, false,
+						  "at most %d machines can run the store", OWN_STORE_VOTERS_MAX);
+		store->voters[store->n_voters++] = voter;
+	}
+	qsort(store->voters, (size_t) store->n_voters, sizeof(Voter), compare_voters);
+	store->self = find_voter(store, own.peer);
+	if (store->n_voters == 2 && store->self >= 0)
+		return report(&merge->reporter, true, list, false,
+					  "of two machines neither can outvote the other, so that the loss of either "
+					  "would stop all writes; "
+					  "name a third, which needs to run only patroni_store");
+	for (int i = 0; i < store->n_voters; i++)
+		if (find_voter(store, store->voters[i].client) >= 0)
+			return report(
+				&merge->reporter, true, list, false,
+				"\"%s\" is needed for the clients of \"%s\"; set \"raft.client_port_offset\"",
+				store->voters[i].client, store->voters[i].peer);
+	return true;
+}
+
+static bool
+take_password(const Merge *merge, const json_t *document, char *to, size_t size)
+{
+	if (!take_text(merge, document, "raft.password", to, size, ""))
+		return false;
+	if (to[0] == '\0')
+		return report(&merge->reporter, true, "raft.password", true,
+					  "it is required, the same on all nodes: it keeps strangers out of the store; "
+					  "make one by \"openssl rand -hex 16\"");
+	if (strlen(to) < PASSWORD_MIN)
+		report(&merge->reporter, false, "raft.password", false,
+			   "one of less than %d characters can be guessed by anybody who reaches the store",
+			   PASSWORD_MIN);
+	return true;
+}
+
+/* What a client of the store needs: the own server first.  False: reported. */
+bool
+merge_own_store(Merge *merge, const json_t *document)
+{
+	Settings *to = merge->to;
+	OwnStore store = { .n_voters = 0 };
+
+	if (!take_voters(merge, document, &store))
+		return false;
+	for (int i = 0; i < store.n_voters; i++)
+		snprintf(to->dcs_hosts[to->n_dcs_hosts++], sizeof(to->dcs_hosts[0]), "%s",
+				 store.voters[(i + store.n_voters + store.self) % store.n_voters].client);
+	snprintf(to->dcs_protocol, sizeof(to->dcs_protocol), "https");
+	return take_password(merge, document, to->dcs_password, sizeof(to->dcs_password));
+}
+
+static int
+time_ms(const json_t *document, const char *dotted, int otherwise)
+{
+	double seconds = json_number_value(document_get(document, dotted));
+
+	return seconds > 0 && seconds < 1e6 ? (int) (seconds * 1000) : otherwise;
+}
+
+/* All that the section "raft" says; a witness has no more than that.  False: see "problems". */
+bool
+own_store_settings(OwnStore *store, const LocalConfig *local, ConfigProblems *problems)
+{
+	Merge merge = { .local = local, .reporter = { problems, &local->places, local->source } };
+	const json_t *document = local->document;
+	const char *bound = json_string_value(document_get(document, "raft.bind_addr"));
+	struct in6_addr address;
+	const Voter *self;
+	char text[300];
+
+	memset(store, 0, sizeof(*store));
+	if (json_object_get(document, "raft") == NULL)
+		return report(&merge.reporter, true, "raft", true,
+					  "this configuration has no store of its own");
+	if (!take_voters(&merge, document, store) ||
+		!take_password(&merge, document, store->password, sizeof(store->password)))
+		return false;
+	store->heartbeat_ms = time_ms(document, "raft.append_entries_period", 100);
+	store->election_ms = time_ms(document, "raft.min_timeout", 1000);
+	/* etcd's limits: Validate() in its embed/config.go */
+	if (store->heartbeat_ms < 1 || store->election_ms / 5 < store->heartbeat_ms ||
+		store->election_ms > 50000)
+		return report(&merge.reporter, true, "raft.min_timeout", false,
+					  "it has to be between five times \"append_entries_period\" and 50 seconds");
+	if (store->self < 0)
+		return true;
+	self = &store->voters[store->self];
+	snprintf(text, sizeof(text), "/var/lib/postgresql/patroni_store.%s",
+			 strrchr(self->peer, ':') + 1);
+	if (!take_path(&merge, document, "raft.data_dir", store->data_dir, text) ||
+		!read_voter(&merge, document, "raft.bind_addr", bound != NULL ? bound : self->peer,
+					&store->bound))
+		return false;
+	if (read_address(store->bound.host, &address) != AF_UNSPEC)
+		return true;
+	/* etcd listens at no name */
+	snprintf(text, sizeof(text), "%s%s",
+			 strcmp(store->bound.host, "localhost") == 0 ? "127.0.0.1" : "0.0.0.0",
+			 strrchr(store->bound.peer, ':'));
+	return read_voter(&merge, document, "raft.bind_addr", text, &store->bound);
+}

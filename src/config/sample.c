@@ -1,0 +1,114 @@
+/*-------------------------------------------------------------------------
+ *
+ * sample.c
+ *      The configuration file of a new cluster, the same for all of its machines.
+ *-------------------------------------------------------------------------
+ */
+#include "config/sample.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#define OLDEST_MAJOR 15
+#define NEWEST_MAJOR 19
+
+/* The newest PostgreSQL that is installed where Debian has it; without any the oldest that we serve. */
+int
+sample_newest_major(void)
+{
+	for (int major = NEWEST_MAJOR; major > OLDEST_MAJOR; major--)
+	{
+		char path[64];
+
+		snprintf(path, sizeof(path), "/usr/lib/postgresql/%d/bin/postgres", major);
+		if (access(path, X_OK) == 0)
+			return major;
+	}
+	return OLDEST_MAJOR;
+}
+
+/* Two lines, or with NULL the second alone. */
+static bool
+write_login(FILE *out, int indent, const char *user)
+{
+	uint64_t secret[2];
+
+	if (getrandom(secret, sizeof(secret), 0) != sizeof(secret))
+		return false;
+	if (user != NULL)
+		fprintf(out, "%*susername: %s\n", indent, "", user);
+	fprintf(out, "%*spassword: \"%016" PRIx64 "%016" PRIx64 "\"\n", indent, "", secret[0],
+			secret[1]);
+	return true;
+}
+
+/* A line for each member; "as_network": as pg_hba.conf names one machine. */
+static void
+write_members(FILE *out, const char *members, const char *before, bool as_network,
+			  const char *after)
+{
+	while (*(members += strspn(members, ", ")) != '\0')
+	{
+		size_t length = strcspn(members, ", ");
+		const char *mask = memchr(members, ':', length) != NULL		  ? "/128"
+						   : strspn(members, "0123456789.") == length ? "/32"
+																	  : "";
+
+		fprintf(out, "%s%.*s%s%s\n", before, (int) length, members, as_network ? mask : "", after);
+		members += length;
+	}
+}
+
+/* With new passwords.  False: errno says why not. */
+bool
+sample_write(FILE *out, const Sample *sample)
+{
+	bool ok;
+
+	fprintf(out,
+			"# The same file on all machines.  It holds passwords: mode 0600, owned by postgres.\n"
+			"scope: \"%s\"\n\n"
+			"members:  # each finds itself here by its address or host name\n",
+			sample->scope);
+	write_members(out, sample->members, "  - \"", false, "\"");
+	fputs("\nraft:  # the store that they run\n", out);
+	ok = write_login(out, 2, NULL);
+	fputs("\nrestapi:\n  authentication:\n", out);
+	ok &= write_login(out, 4, "admin");
+	fprintf(out,
+			"\nbootstrap:  # used once; later: patroni_ctl edit-config\n"
+			"  dcs:\n"
+			"    ttl: 10\n"
+			"    loop_wait: 5\n"
+			"    retry_timeout: 3\n"
+			"    synchronous_mode: %s\n"
+			"    postgresql:\n"
+			"      use_pg_rewind: true\n"
+			"  initdb:\n"
+			"    - encoding: UTF8\n"
+			"    - locale: C.UTF-8\n"
+			"    - data-checksums\n"
+			"\npostgresql:\n"
+			"  bin_dir: /usr/lib/postgresql/%d/bin\n"
+			"  data_dir: \"/var/lib/postgresql/%d/%s\"\n"
+			"  pgpass: \"/var/lib/postgresql/.pgpass-%s\"\n"
+			"  authentication:\n"
+			"    superuser:\n",
+			sample->is_synchronous ? "quorum" : "off", sample->major, sample->major, sample->scope,
+			sample->scope);
+	ok &= write_login(out, 6, "postgres");
+	fputs("    replication:\n", out);
+	ok &= write_login(out, 6, "replicator");
+	fputs("  parameters:\n"
+		  "    unix_socket_directories: /var/run/postgresql\n"
+		  "  pg_hba:\n"
+		  "    - local all all peer\n"
+		  "    - host all,replication all samehost scram-sha-256\n",
+		  out);
+	write_members(out, sample->members, "    - \"host all,replication all ", true,
+				  " scram-sha-256\"");
+	write_members(out, sample->clients, "    - \"host all all ", false, " scram-sha-256\"");
+	return ok && fflush(out) == 0;
+}

@@ -1,0 +1,26 @@
+/*-------------------------------------------------------------------------
+ *
+ * sample.h
+ *      The configuration file of a new cluster, the same for all of its machines.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CONFIG_SAMPLE_H
+#define PATRONI_CONFIG_SAMPLE_H
+
+#include <stdbool.h>
+#include <stdio.h>
+
+/* Texts are borrowed, and have nothing that needs an escape in double quotes. */
+typedef struct Sample
+{
+	const char *scope;
+	const char *members; /* with commas between them */
+	const char *clients; /* who may connect, as pg_hba.conf says it */
+	bool is_synchronous;
+	int major; /* of PostgreSQL */
+} Sample;
+
+extern int sample_newest_major(void);
+extern bool sample_write(FILE *out, const Sample *sample);
+
+#endif /* PATRONI_CONFIG_SAMPLE_H */

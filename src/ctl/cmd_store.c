@@ -1,0 +1,173 @@
+/*-------------------------------------------------------------------------
+ *
+ * cmd_store.c
+ *      patroni_ctl store: how the store is, and repairs of the cluster's own.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/ctl.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "dcs/errand.h"
+#include "store/admin.h"
+
+static bool
+is_configured(const OwnStore *store, const json_t *member)
+{
+	for (int i = 0; i < store->n_voters; i++)
+		if (strcmp(store->voters[i].peer, admin_peer_of(member)) == 0)
+			return true;
+	return false;
+}
+
+/* Frees "rows". */
+static void
+print_servers(const Ctl *ctl, json_t *rows)
+{
+	json_t *columns = json_pack("[s, s, s, s]", "Server", "State", "Size in MB", "Problem");
+
+	ctl_print_rows(ctl->values[OPTION_FORMAT] != NULL ? ctl->values[OPTION_FORMAT] : "pretty", NULL,
+				   columns, "llrl", rows, "\t");
+	json_decref(columns);
+	json_decref(rows);
+}
+
+/* "members": the store's own list; NULL: it has no majority. */
+static int
+show_own(const Ctl *ctl, StoreAdmin *admin, const json_t *members)
+{
+	json_t *rows = json_array();
+	bool is_whole = true;
+	const json_t *member;
+	VoterState state;
+	size_t i;
+
+	for (int voter = 0; voter < admin->store.n_voters; voter++)
+	{
+		const char *peer = admin->store.voters[voter].peer;
+		bool answers = admin_look(admin, voter, &state);
+
+		is_whole &= answers && !state.is_learner && !state.is_full;
+		if (answers)
+			json_array_append_new(rows, json_pack("[s, s, I, s]", peer,
+												  state.leads		 ? "leader"
+												  : state.is_learner ? "joining"
+																	 : "voter",
+												  (json_int_t) (state.size_bytes >> 20),
+												  state.is_full ? "it is full" : ""));
+		else
+			json_array_append_new(
+				rows, json_pack("[s, s, s, s]", peer,
+								text_of(admin->answer, "founder")[0] != '\0' ? "empty" : "silent",
+								"", admin->error.message));
+	}
+	json_array_foreach(members, i, member)
+	{
+		if (is_configured(&admin->store, member))
+			continue;
+		is_whole = false;
+		json_array_append_new(rows,
+							  json_pack("[s, s, s, s]", admin_peer_of(member), "not configured", "",
+										"it still counts; \"store repair\" removes it"));
+	}
+	print_servers(ctl, rows);
+	if (members == NULL)
+		return ctl_fail("The store has no majority. Start patroni_store where it is silent; if the "
+						"data is lost, see docs/recover.md");
+	return is_whole ? CTL_EXIT_OK : ctl_fail("The store works, but not all of its servers do");
+}
+
+static int
+repair_own(const Ctl *ctl, StoreAdmin *admin, int asked, const json_t *members)
+{
+	const json_t *member;
+	VoterState state;
+	size_t i;
+
+	json_array_foreach(members, i, member)
+	{
+		if (is_configured(&admin->store, member))
+			continue;
+		if (!ctl->flags[OPTION_FORCE] &&
+			!ctl_confirm("%s is not in this configuration. Remove it from the store?",
+						 admin_peer_of(member)))
+			return ctl_fail("Aborted repair");
+		if (!admin_tell_of(admin, asked, "cluster/member/remove", member))
+			return ctl_fail("Could not remove %s: %s", admin_peer_of(member), admin->error.message);
+		printf("Removed %s\n", admin_peer_of(member));
+	}
+	for (int voter = 0; voter < admin->store.n_voters; voter++)
+	{
+		if (!admin_look(admin, voter, &state) || state.is_learner)
+			continue;
+		if (!admin_make_room(admin, voter))
+			return ctl_fail("Could not make room on %s: %s", admin->store.voters[voter].peer,
+							admin->error.message);
+		printf("Made room on %s\n", admin->store.voters[voter].peer);
+	}
+	return CTL_EXIT_OK;
+}
+
+static int
+look_after_own(const Ctl *ctl, bool repairs)
+{
+	static StoreAdmin admin;
+	char *text = json_dumps(ctl->document, JSON_COMPACT);
+	LocalConfig *local = text != NULL ? local_config_from_json(text) : NULL;
+	ConfigProblems problems;
+	int status;
+
+	config_problems_init(&problems);
+	if (local == NULL || !own_store_settings(&admin.store, local, &problems))
+		status = ctl_fail_with_problems(&problems);
+	else if (!admin_open(&admin, NULL))
+		status = ctl_fail("%s", admin.error.message);
+	else
+	{
+		int asked = admin_find_majority(&admin, -1);
+		json_t *members = asked >= 0 ? admin_members(&admin, asked) : NULL;
+
+		status = repairs && members != NULL ? repair_own(ctl, &admin, asked, members)
+											: show_own(ctl, &admin, members);
+		json_decref(members);
+	}
+	admin_close(&admin);
+	config_problems_free(&problems);
+	local_config_free(local);
+	free(text);
+	return status;
+}
+
+/* Of somebody else's store we know only whether it serves this cluster. */
+static int
+show_other(Ctl *ctl)
+{
+	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
+
+	if (cluster == NULL)
+		return CTL_EXIT_ERROR;
+	print_servers(ctl,
+				  json_pack("[[s, s, s, s]]", store_section(ctl->document), "answers", "", ""));
+	cluster_unload(cluster);
+	return CTL_EXIT_OK;
+}
+
+/* store [show | repair | move FILE] */
+int
+command_store(Ctl *ctl)
+{
+	const char *verb = ctl->n_words > 0 ? ctl->words[0] : "show";
+	const char *section = store_section(ctl->document);
+	bool moves = strcmp(verb, "move") == 0;
+	bool repairs = strcmp(verb, "repair") == 0;
+
+	if (moves != (ctl->n_words == 2) || (!moves && !repairs && strcmp(verb, "show") != 0))
+		return ctl_usage_error(ctl, "Expected show, repair, or move with a file.");
+	if (repairs || (!moves && section != NULL && strcmp(section, "raft") == 0))
+		return look_after_own(ctl, repairs);
+	if (ctl->scope == NULL)
+		return ctl_fail("The configuration names no cluster");
+	return moves ? command_store_move(ctl, ctl->words[1]) : show_other(ctl);
+}

@@ -1,0 +1,171 @@
+/*-------------------------------------------------------------------------
+ *
+ * cmd_store_move.c
+ *      patroni_ctl store move: a running cluster goes to another store.
+ *
+ * While its members are in two stores each has no leader for some of them.  So:
+ *
+ * Invariants:
+ *  (1) It is paused in both, and stays so in the old one for whoever is left behind.
+ *  (2) It is resumed only when the new store has a leader and all members.
+ *  (3) Keys are copied only from a store with a leader to one without members.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/ctl.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* The configuration first: it has the pause. */
+static const char *const lasting_keys[] = { "config",	  "initialize", "history",
+											"promotions", "status",		"sync",
+											"failsafe",	  "failover",	NULL };
+
+/* The cluster as both stores have it. */
+typedef struct Move
+{
+	Ctl *old_ctl;
+	Ctl new_ctl;
+	CtlCluster *old;
+	CtlCluster *new;
+	bool has_paused;
+	char said[1024];
+} Move;
+
+/* False: it was said why not, as of the next ones. */
+static bool
+look(Move *move)
+{
+	cluster_unload(move->old);
+	cluster_unload(move->new);
+	move->old = cluster_load(move->old_ctl, move->old_ctl->scope);
+	move->new = move->old != NULL ? cluster_load(&move->new_ctl, move->old_ctl->scope) : NULL;
+	return move->new != NULL;
+}
+
+static bool
+set_pause(const CtlCluster *cluster, bool is_paused)
+{
+	const CtlGroup *group = &cluster->groups[0];
+	DcsOutcome outcome;
+	Error error;
+	char *text;
+
+	if (is_paused)
+		json_object_set_new(group->config, "pause", json_true());
+	else
+		json_object_del(group->config, "pause");
+	text = json_dumps(group->config, JSON_COMPACT);
+	outcome = store_write(cluster->store, DCS_PUT, "config", text, group->config_version, &error);
+	free(text);
+	return outcome == DCS_DONE ||
+		   ctl_refuse("Could not %s the cluster: %s", is_paused ? "pause" : "resume",
+					  outcome == DCS_LOST_RACE ? "its configuration has just changed"
+											   : error.message);
+}
+
+static bool
+copy_keys(const Move *move)
+{
+	for (const char *const *name = lasting_keys; *name != NULL; name++)
+	{
+		const char *value = NULL;
+		ClusterKey key;
+		Error error;
+
+		for (int i = 0; store_key(move->old->store, i, &key); i++)
+			if (strcmp(key.name, *name) == 0)
+				value = key.value;
+		if (store_write(move->new->store, value != NULL ? DCS_PUT : DCS_DELETE, *name, value, 0,
+						&error) != DCS_DONE)
+			return ctl_refuse("Could not write \"%s\" to the new store: %s", *name, error.message);
+	}
+	return true;
+}
+
+/* Until all members of the old store are paused, or are in the new one, where one leads. */
+static bool
+wait_for_members(Move *move, bool to_move)
+{
+	while (look(move))
+	{
+		const CtlGroup *old = &move->old->groups[0];
+		const CtlGroup *new = &move->new->groups[0];
+		char names[sizeof(move->said)] = "";
+
+		if (!group_is_paused(old))
+			return ctl_refuse("The cluster is not paused in the old store. Pause it there at once");
+		for (int i = 0; i < old->n_members; i++)
+			if (to_move ? group_find_member(new, old->members[i].known.name) == NULL
+						: !json_is_true(json_object_get(old->members[i].data, "pause")))
+				snprintf(names + strlen(names), sizeof(names) - strlen(names), " %s",
+						 old->members[i].known.name);
+		if (names[0] == '\0' && (!to_move || new->leader[0] != '\0'))
+			return true;
+		if (strcmp(names, move->said) != 0)
+			printf("Waiting for%s to %s\n", names[0] != '\0' ? names : " the leader",
+				   to_move ? "come to the new store" : "pause");
+		fflush(stdout);
+		memcpy(move->said, names, sizeof(names));
+		ctl_sleep(1);
+	}
+	return false;
+}
+
+static bool
+begin(Move *move)
+{
+	const CtlGroup *old = &move->old->groups[0];
+
+	if (old->leader[0] == '\0')
+		return ctl_refuse("The cluster has no leader in the store that it is to leave");
+	if (!move->old_ctl->flags[OPTION_FORCE] &&
+		!ctl_confirm("There is no automatic failover until all members have moved. Go on?"))
+		return ctl_refuse("Aborted move");
+	move->has_paused = !group_is_paused(old);
+	return (!move->has_paused || set_pause(move->old, true)) && wait_for_members(move, false) &&
+		   copy_keys(move);
+}
+
+static bool
+run(Move *move)
+{
+	const CtlGroup *old = &move->old->groups[0];
+	const CtlGroup *new = &move->new->groups[0];
+
+	if (move->new_ctl.scope == NULL || strcmp(move->new_ctl.scope, move->old_ctl->scope) != 0)
+		return ctl_refuse("The two files do not have the same scope");
+	if (new->has_initialize &&
+		(!old->has_initialize || strcmp(old->initialize, new->initialize) != 0))
+		return ctl_refuse("The new store has another cluster of that name");
+	if (new->n_members > 0 && !group_is_paused(old))
+		return ctl_refuse("The cluster has members in that store already. If it has just left it, "
+						  "wait for a ttl");
+	if (new->n_members == 0 && !begin(move))
+		return false;
+	printf("Now name the new store in the file of each member, and reload it; the leader last.\n");
+	snprintf(move->said, sizeof(move->said), "?");
+	if (!wait_for_members(move, true) || (move->has_paused && !set_pause(move->new, false)))
+		return false;
+	printf("Success: the cluster is in the new store%s\n",
+		   group_is_paused(&move->new->groups[0]) ? "; it is paused until \"patroni_ctl resume\""
+												  : "");
+	return true;
+}
+
+/* To the store that the configuration in "path" names.  Returns the exit code. */
+int
+command_store_move(Ctl *ctl, const char *path)
+{
+	Move move = { .old_ctl = ctl, .new_ctl = { .program = ctl->program, .command = ctl->command } };
+	bool ok;
+
+	move.new_ctl.values[OPTION_CONFIG_FILE] = path;
+	unsetenv("DCS_URL");
+	ok = ctl_configure(&move.new_ctl) == CTL_EXIT_OK && look(&move) && run(&move);
+	cluster_unload(move.old);
+	cluster_unload(move.new);
+	json_decref(move.new_ctl.document);
+	return ok ? CTL_EXIT_OK : CTL_EXIT_ERROR;
+}

@@ -1,0 +1,186 @@
+/*-------------------------------------------------------------------------
+ *
+ * admin.c
+ *      Looks after the cluster's own store through etcd's API, for programs that may wait.
+ *
+ * Requests and answers: etcdserverpb/rpc.proto.  A voter is an index into the settings.
+ * Where a function fails, "error" of the StoreAdmin says why.
+ *-------------------------------------------------------------------------
+ */
+#include "store/admin.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "dcs/errand.h"
+#include "dcs/etcd3_internal.h"
+
+#define ANSWER_MS	 3000
+#define MAKE_ROOM_MS 120000
+
+/* Its "store" is filled in, the rest zeroed.  "names" as for own_keys_make(). */
+bool
+admin_open(StoreAdmin *admin, const char *names)
+{
+	if (!own_keys_make(&admin->keys, admin->store.password, names))
+		return error_set(&admin->error, "could not make a certificate for the store");
+	return http_open(&admin->http, &admin->error);
+}
+
+/* Also one that could not be opened. */
+void
+admin_close(StoreAdmin *admin)
+{
+	http_close(admin->http);
+	json_decref(admin->answer);
+	explicit_bzero(admin, sizeof(*admin));
+}
+
+typedef struct Question
+{
+	StoreAdmin *admin;
+	bool is_over;
+	bool is_done;
+} Question;
+
+static void
+answered(void *context, const HttpAnswer *http)
+{
+	Question *question = context;
+	StoreAdmin *admin = question->admin;
+
+	admin->answer = json_loadb(http->body, http->length, 0, NULL);
+	question->is_over = true;
+	question->is_done = http->status == 200 && admin->answer != NULL;
+	error_clear(&admin->error);
+	if (http->outcome != HTTP_ANSWERED)
+		error_set(&admin->error, "%s",
+				  http->is_stranger ? "it has another \"raft.password\"" : http->error->message);
+	else if (!question->is_done)
+		(void) etcd3_classify(http->status, admin->answer, admin->error.message,
+							  sizeof(admin->error.message));
+}
+
+static bool
+ask_within(StoreAdmin *admin, int voter, const char *path, json_t *body, int timeout_ms)
+{
+	Question question = { .admin = admin };
+	char url[400];
+	char text[600] = "";
+	HttpOptions options = {
+		.url = url, .body = text, .timeout_ms = timeout_ms, .done = answered, .context = &question
+	};
+
+	snprintf(url, sizeof(url), "https://%s/v3/%s", admin->store.voters[voter].client, path);
+	(void) json_dumpb(body, text, sizeof(text) - 1, JSON_COMPACT);
+	json_decref(body);
+	json_decref(admin->answer);
+	admin->answer = NULL;
+	own_keys_use(&admin->keys, &options);
+	if (http_start(admin->http, &options) == NULL)
+		return error_set(&admin->error, "could not start a request");
+	while (!question.is_over)
+	{
+		struct pollfd readable = { .fd = http_fd(admin->http), .events = POLLIN };
+
+		(void) poll(&readable, 1, http_timeout_ms(admin->http, clock_now_ms()));
+		http_process(admin->http, clock_now_ms());
+	}
+	return question.is_done;
+}
+
+/* One request, as "kv/range".  Takes "body" over. */
+bool
+admin_ask(StoreAdmin *admin, int voter, const char *path, json_t *body)
+{
+	return ask_within(admin, voter, path, body, ANSWER_MS);
+}
+
+static json_t *
+header_of(const StoreAdmin *admin, const char *name)
+{
+	return json_object_get(json_object_get(admin->answer, "header"), name);
+}
+
+/* How is it?  False: no etcd answers there. */
+bool
+admin_look(StoreAdmin *admin, int voter, VoterState *state)
+{
+	const json_t *error;
+	size_t i;
+
+	memset(state, 0, sizeof(*state));
+	if (!admin_ask(admin, voter, "maintenance/status", json_object()))
+		return false;
+	state->leads =
+		json_equal(json_object_get(admin->answer, "leader"), header_of(admin, "member_id"));
+	state->is_learner = json_is_true(json_object_get(admin->answer, "isLearner"));
+	state->size_bytes = etcd3_number(json_object_get(admin->answer, "dbSize"));
+	state->used_bytes = etcd3_number(json_object_get(admin->answer, "dbSizeInUse"));
+	json_array_foreach(json_object_get(admin->answer, "errors"), i, error)
+	{
+		state->is_full |=
+			json_is_string(error) && strstr(json_string_value(error), "NOSPACE") != NULL;
+	}
+	return true;
+}
+
+/* A voter, but "except", that has a majority with it right now; -1: none. */
+int
+admin_find_majority(StoreAdmin *admin, int except)
+{
+	for (int i = 0; i < admin->store.n_voters; i++)
+		if (i != except && admin_ask(admin, i, "kv/range", json_pack("{s:s}", "key", "Lw==")))
+			return i;
+	return -1;
+}
+
+/* The list of servers as the store itself has it; the caller's.  NULL: no answer. */
+json_t *
+admin_members(StoreAdmin *admin, int voter)
+{
+	return admin_ask(admin, voter, "cluster/member/list", json_object())
+			   ? json_incref(json_object_get(admin->answer, "members"))
+			   : NULL;
+}
+
+/* Of one in that list, as Voter.peer; borrowed. */
+const char *
+admin_peer_of(const json_t *member)
+{
+	const char *url = json_string_value(json_array_get(json_object_get(member, "peerURLs"), 0));
+	const char *peer = url != NULL ? text_after(url, "https://") : NULL;
+
+	return peer != NULL ? peer : "";
+}
+
+/* "cluster/member/remove" or "cluster/member/promote". */
+bool
+admin_tell_of(StoreAdmin *admin, int voter, const char *path, const json_t *member)
+{
+	return admin_ask(admin, voter, path, json_pack("{s:s}", "ID", text_of(member, "ID")));
+}
+
+/* Forget old versions, shrink that server's file, and let it take writes again (etcd's "Maintenance"). */
+bool
+admin_make_room(StoreAdmin *admin, int voter)
+{
+	json_t *alarm;
+	bool ok;
+
+	if (!admin_ask(admin, voter, "maintenance/status", json_object()))
+		return false;
+	alarm = json_pack("{s:s, s:s, s:O}", "action", "DEACTIVATE", "alarm", "NOSPACE", "memberID",
+					  header_of(admin, "member_id"));
+	/* refused if another has just done it */
+	(void) ask_within(
+		admin, voter, "kv/compaction",
+		json_pack("{s:O, s:b}", "revision", header_of(admin, "revision"), "physical", true),
+		MAKE_ROOM_MS);
+	ok = ask_within(admin, voter, "maintenance/defragment", json_object(), MAKE_ROOM_MS) &&
+		 admin_ask(admin, voter, "maintenance/alarm", json_incref(alarm));
+	json_decref(alarm);
+	return ok;
+}

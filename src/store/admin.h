@@ -1,0 +1,42 @@
+/*-------------------------------------------------------------------------
+ *
+ * admin.h
+ *      Looks after the cluster's own store through etcd's API, for programs that may wait.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_STORE_ADMIN_H
+#define PATRONI_STORE_ADMIN_H
+
+#include "config/own_store.h"
+#include "dcs/own_keys.h"
+
+typedef struct StoreAdmin
+{
+	OwnStore store;
+	OwnKeys keys;
+	Http *http;
+	json_t *answer; /* to the last question, also a refusal; NULL: none came */
+	Error error;	/* why the last one failed */
+} StoreAdmin;
+
+/* One server, by its own word. */
+typedef struct VoterState
+{
+	bool leads;
+	bool is_learner;
+	bool is_full;
+	uint64_t size_bytes;
+	uint64_t used_bytes;
+} VoterState;
+
+extern bool admin_open(StoreAdmin *admin, const char *names) MUST_CHECK;
+extern void admin_close(StoreAdmin *admin);
+extern bool admin_ask(StoreAdmin *admin, int voter, const char *path, json_t *body);
+extern bool admin_look(StoreAdmin *admin, int voter, VoterState *state);
+extern int admin_find_majority(StoreAdmin *admin, int except);
+extern json_t *admin_members(StoreAdmin *admin, int voter);
+extern const char *admin_peer_of(const json_t *member);
+extern bool admin_tell_of(StoreAdmin *admin, int voter, const char *path, const json_t *member);
+extern bool admin_make_room(StoreAdmin *admin, int voter);
+
+#endif /* PATRONI_STORE_ADMIN_H */

@@ -1,0 +1,272 @@
+/*-------------------------------------------------------------------------
+ *
+ * child.c
+ *      The one child of patroni_store, and the files that it needs.
+ *
+ * That is etcd, or while there is no data for it the lobby, which says so at etcd's port.
+ * No child outlives its parent.
+ *-------------------------------------------------------------------------
+ */
+#include "store/keeper.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <netdb.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <event2/buffer.h>
+#include <event2/bufferevent_ssl.h>
+#include <event2/event.h>
+#include <event2/http.h>
+#include <openssl/ssl.h>
+
+#include "dcs/errand.h"
+
+#define STOP_WAIT_MS  10000
+#define ARGUMENTS_MAX 32
+
+static bool
+write_file(const char *name, const char *text, Error *error)
+{
+	int fd = open(name, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+	bool ok = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t) strlen(text);
+
+	if (!ok)
+		error_set(error, "could not write file \"%s\" in the store's directory: %s", name,
+				  strerror(errno));
+	if (fd >= 0)
+		close(fd);
+	return ok;
+}
+
+/* Make the data directory ours, and the working directory.  Before each child: it may have been removed. */
+bool
+child_prepare(Keeper *keeper, Error *error)
+{
+	static int lock = -1;
+	const char *directory = keeper->admin.store.data_dir;
+	const OwnKeys *keys = &keeper->admin.keys;
+
+	if (lock >= 0)
+		close(lock);
+	if ((mkdir(directory, 0700) != 0 && errno != EEXIST) || chdir(directory) != 0 ||
+		(lock = open(".", O_RDONLY | O_CLOEXEC)) < 0)
+	{
+		error_set(error, "could not use directory \"%s\": %s", directory, strerror(errno));
+		error_hint(error, "Create it for this user, or name another as \"raft.data_dir\".");
+		return false;
+	}
+	if (flock(lock, LOCK_EX | LOCK_NB) != 0)
+		return error_set(error, "another patroni_store runs in \"%s\"", directory);
+	return write_file(AUTHORITY_FILE, keys->authority, error) &&
+		   write_file(CERTIFICATE_FILE, keys->certificate, error) &&
+		   write_file(KEY_FILE, keys->key, error);
+}
+
+/* As fork(). */
+static pid_t
+fork_child(Keeper *keeper, Error *error)
+{
+	pid_t parent = getpid();
+	pid_t pid = fork();
+	sigset_t none;
+
+	keeper->child = pid > 0 ? pid : 0;
+	if (pid < 0)
+		error_set(error, "could not fork: %s", strerror(errno));
+	if (pid != 0)
+		return pid;
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent)
+		_exit(1);
+	return 0;
+}
+
+/* ---------------------------------------------------------------- the lobby */
+
+/* A socket that listens at "host:port"; -1: see "error". */
+static int
+listen_at(const char *host, const char *address, Error *error)
+{
+	struct addrinfo hints = { .ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM };
+	struct addrinfo *found;
+	int on = 1;
+	int fd;
+
+	error_set(error, "\"%s\" is no address to listen at", address);
+	if (getaddrinfo(host, strrchr(address, ':') + 1, &hints, &found) != 0)
+		return -1;
+	fd = socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||
+		bind(fd, found->ai_addr, found->ai_addrlen) != 0 || listen(fd, SOMAXCONN) != 0)
+	{
+		error_set(error, "could not listen at \"%s\": %s", address, strerror(errno));
+		error_hint(error,
+				   "Is that an address of this machine, and does no other program use the port?");
+		if (fd >= 0)
+			close(fd);
+		fd = -1;
+	}
+	freeaddrinfo(found);
+	return fd;
+}
+
+static struct bufferevent *
+accept_tls(struct event_base *base, void *tls)
+{
+	return bufferevent_openssl_socket_new(base, -1, SSL_new(tls), BUFFEREVENT_SSL_ACCEPTING,
+										  BEV_OPT_CLOSE_ON_FREE);
+}
+
+static void
+answer_in_lobby(struct evhttp_request *request, void *context)
+{
+	const Keeper *keeper = context;
+
+	evbuffer_add_printf(evhttp_request_get_output_buffer(request),
+						"{\"message\":\"this server of the store has no data yet; its log says "
+						"whom it waits for\",\"founder\":\"%s\",\"token\":\"%s\"}",
+						keeper->admin.store.voters[0].peer, keeper->token);
+	evhttp_send_reply(request, HTTP_SERVUNAVAIL, NULL, NULL);
+}
+
+static void
+run_lobby(Keeper *keeper, int fd)
+{
+	SSL_CTX *tls = SSL_CTX_new(TLS_server_method());
+	struct event_base *base = event_base_new();
+	struct evhttp *server = base != NULL ? evhttp_new(base) : NULL;
+
+	if (tls == NULL || server == NULL || !SSL_CTX_load_verify_file(tls, AUTHORITY_FILE) ||
+		!SSL_CTX_use_certificate_file(tls, CERTIFICATE_FILE, SSL_FILETYPE_PEM) ||
+		!SSL_CTX_use_PrivateKey_file(tls, KEY_FILE, SSL_FILETYPE_PEM))
+		return;
+	SSL_CTX_set_verify(tls, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+	SSL_CTX_set_num_tickets(tls, 0);
+	evhttp_set_bevcb(server, accept_tls, tls);
+	evhttp_set_gencb(server, answer_in_lobby, keeper);
+	evhttp_set_timeout(server, 10);
+	if (evhttp_accept_socket(server, fd) == 0)
+		event_base_dispatch(base);
+}
+
+/* False also if etcd could not listen. */
+bool
+child_start_lobby(Keeper *keeper, Error *error)
+{
+	const Voter *bound = &keeper->admin.store.bound;
+	int fd = listen_at(bound->host, bound->peer, error);
+
+	if (fd < 0)
+		return false;
+	close(fd);
+	fd = listen_at(bound->host, bound->client, error);
+	if (fd < 0)
+		return false;
+	if (fork_child(keeper, error) == 0)
+	{
+		run_lobby(keeper, fd);
+		_exit(1);
+	}
+	close(fd);
+	return keeper->child != 0;
+}
+
+/* ---------------------------------------------------------------- etcd */
+
+/* Returns only if it cannot be run. */
+static void
+run_etcd(const Keeper *keeper, const json_t *members)
+{
+	const OwnStore *store = &keeper->admin.store;
+	const Voter *self = &store->voters[store->self];
+	char servers[ERRAND_PATH_MAX] = "";
+	char line[2 * ERRAND_PATH_MAX];
+	char *arguments[ARGUMENTS_MAX] = { NULL };
+	char *rest = line;
+	const json_t *member;
+	size_t i;
+
+	path_add(servers, "%s=https://%s", self->peer, self->peer);
+	json_array_foreach(members, i, member)
+	{
+		if (strcmp(admin_peer_of(member), self->peer) != 0)
+			path_add(servers, ",%s=https://%s", admin_peer_of(member), admin_peer_of(member));
+	}
+	/* no address has a blank */
+	snprintf(line, sizeof(line),
+			 "etcd --name=%s --data-dir=. --logger=zap --log-level=error "
+			 "--listen-peer-urls=https://%s --initial-advertise-peer-urls=https://%s "
+			 "--listen-client-urls=https://%s --advertise-client-urls=https://%s "
+			 "--initial-cluster=%s --initial-cluster-state=%s --initial-cluster-token=%s "
+			 "--heartbeat-interval=%d --election-timeout=%d --pre-vote "
+			 "--auto-compaction-retention=1h --snapshot-count=10000 "
+			 "--client-cert-auth --trusted-ca-file=" AUTHORITY_FILE " --cert-file=" CERTIFICATE_FILE
+			 " --key-file=" KEY_FILE " "
+			 "--peer-client-cert-auth --peer-trusted-ca-file=" AUTHORITY_FILE
+			 " --peer-cert-file=" CERTIFICATE_FILE " --peer-key-file=" KEY_FILE,
+			 self->peer, store->bound.peer, self->peer, store->bound.client, self->client, servers,
+			 json_is_array(members) && json_array_size(members) == 0 ? "new" : "existing",
+			 keeper->token, store->heartbeat_ms, store->election_ms);
+	for (i = 0; i < ARGUMENTS_MAX - 1; i++)
+		arguments[i] = strsep(&rest, " ");
+	/* its own servers are not behind a proxy */
+	setenv("NO_PROXY", "*", 1);
+	local_config_scrub_environment();
+	execvp("etcd", arguments);
+}
+
+/* With the data that it has (NULL), to join these servers, or with none to found the store. */
+bool
+child_start_etcd(Keeper *keeper, const json_t *members, Error *error)
+{
+	int report[2];
+	int why = 0;
+
+	if (pipe2(report, O_CLOEXEC) != 0)
+		return error_set(error, "could not create pipe: %s", strerror(errno));
+	if (fork_child(keeper, error) == 0)
+	{
+		run_etcd(keeper, members);
+		why = errno;
+		_exit(write(report[1], &why, sizeof(why)) > 0 ? 127 : 1);
+	}
+	close(report[1]);
+	if (read(report[0], &why, sizeof(why)) > 0)
+	{
+		error_set(error, "could not run \"etcd\": %s", strerror(why));
+		error_hint(error, "Install it: apt install etcd-server");
+	}
+	close(report[0]);
+	return keeper->child != 0 && why == 0;
+}
+
+/* Collects one that has ended. */
+bool
+child_is_alive(Keeper *keeper)
+{
+	if (keeper->child != 0 && waitpid(keeper->child, NULL, WNOHANG) != 0)
+		keeper->child = 0;
+	return keeper->child != 0;
+}
+
+/* With this signal, and after a while for certain.  None is fine. */
+void
+child_stop(Keeper *keeper, int signal_number)
+{
+	for (int waited_ms = 0; child_is_alive(keeper); waited_ms += 10)
+	{
+		if (waited_ms == 0 || waited_ms == STOP_WAIT_MS)
+			kill(keeper->child, waited_ms == 0 ? signal_number : SIGKILL);
+		usleep(10000);
+	}
+}

@@ -1,0 +1,39 @@
+# etcd is found by its SRV records, those for clients or those of its servers, also when the name server comes late.
+# run as root
+
+use strict;
+use warnings;
+
+use PatroniCluster;
+use Test::More;
+
+plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
+my $dnsmasq = PatroniCluster::program('dnsmasq') or plan skip_all => 'dnsmasq is not installed';
+
+my $cluster = PatroniCluster->new('srv', members => 1, namespaces => 1, dcs => { LONG_LEASE },
+	config => sub { $_[1]{etcd3} = { srv => 'store.test', srv_suffix => 'blue' } });
+my ($node) = $cluster->nodes;
+my $address = $cluster->{etcd_hosts}{etcd};
+
+# The mounts of "ip netns exec" are its own.
+PatroniCluster::spew("$cluster->{base}/resolv.conf", "nameserver $address\n");
+my @there = ($cluster->in_namespace('node1'), 'sh', '-c', 'mount --bind "$0" /etc/resolv.conf && exec "$@"', "$cluster->{base}/resolv.conf");
+
+$cluster->start_etcd;
+{
+	no warnings qw(redefine once);
+	local *PatroniCluster::in_namespace = sub { @there };
+	$node->start;
+}
+ok($node->wait_for_log(qr/could not find an SRV record of etcd in "store.test"/), 'the log says what is missing');
+
+$cluster->run_beside('dns', [ $dnsmasq, qw(--no-daemon --no-resolv --no-hosts --conf-file=/dev/null --local=/test/), "--host-record=etcd.test,$address",
+		"--srv-host=_etcd-client-blue._tcp.store.test,etcd.test,$cluster->{etcd_port}",
+		"--srv-host=_etcd-server-green._tcp.store.test,etcd.test,$cluster->{etcd_peer_port}" ], in => 'etcd', as_root => 1);
+ok($cluster->wait_for_leader, 'a record for clients');
+ok($node->wait_for_log(qr/the store can be reached.*the store can be reached/s), 'the worker finds it, too');
+
+like((PatroniCluster::run_command([ @there, 'env', 'PATRONI_ETCD3_SRV_SUFFIX=green', 'patroni_ctl', '-c', $node->{yaml}, 'list' ]))[1], qr/node1 .* Leader/,
+	'a record of a server');
+
+done_testing();

@@ -1,0 +1,48 @@
+# Store: what the real servers in Store/ have alike.  Each has
+#   section($node)    its part of a member's configuration
+#   start             what does not run, and wait until it serves
+#   get, put          a key of the cluster, behind the back of its members; undef deletes
+#   front             the process that members talk to, by its name for run_beside()
+
+package Store;
+
+use strict;
+use warnings;
+
+use PatroniCluster;
+
+sub new
+{
+	my ($class, $cluster) = @_;
+	my $self = bless { cluster => $cluster, directory => PatroniCluster::make_directory("$cluster->{store_directory}/" . $class =~ s/.*:://r) }, $class;
+
+	$self->{certificate} = PatroniCluster::make_certificate("$self->{directory}/tls");
+	return $self;
+}
+
+sub port { my ($self, $name) = @_; return $self->{ports}{$name} //= PatroniCluster::free_port(); }
+sub path { my ($self, $key) = @_; return "/service/$self->{cluster}{scope}/$key"; }
+sub front { return 'store'; }
+sub signal { my ($self, $signal, $name) = @_; return kill $signal, $self->{cluster}{beside}{ $name // $self->front }; }
+
+# What a member of Patroni needs for it in its environment.
+sub environment { return {}; }
+
+sub run
+{
+	my ($self, $name, @command) = @_;
+
+	$self->{cluster}->run_beside($name, \@command) unless $self->{cluster}{beside}{$name};
+}
+
+# The JSON of an answer, true if it has none; undef for all but success.  @more is for curl.
+sub http
+{
+	my ($self, $method, $url, $body, @more) = @_;
+	my ($status, $out) = PatroniCluster::run_command([ qw(curl -sf --noproxy * --max-time 5 -X), $method, $url, @more,
+			defined $body ? ('--data-binary', '@-') : () ], input => ref $body ? JSON::PP::encode_json($body) : $body);
+
+	return $status != 0 ? undef : $out =~ /^[\[{]/ ? JSON::PP::decode_json($out) : 1;
+}
+
+1;

@@ -1,0 +1,72 @@
+# A server of Consul, and an agent in front of it that wants TLS and a token with no more rights than docs/stores.md names.
+
+package Store::Consul;
+
+use strict;
+use warnings;
+use parent 'Store';
+
+use MIME::Base64;
+
+use constant TOKEN => '7d1c0f5e-3b1a-4c57-9a52-5ec2e70c0de5';
+
+sub front { return 'agent'; }
+
+sub section
+{
+	my ($self, undef, $name) = @_;
+
+	return consul => { url => 'https://127.0.0.1:' . $self->port(($name // 'agent') . ' https'), cacert => "$self->{certificate}.crt",
+		verify => JSON::PP::true, token => TOKEN, dc => 'here', register_service => JSON::PP::true, service_tags => ['blue'],
+		service_check_interval => '1s' };
+}
+
+sub call
+{
+	my ($self, $method, $path, $body, $name) = @_;
+
+	return $self->http($method, 'http://127.0.0.1:' . $self->port(($name // 'store') . ' http') . "/v1/$path", $body, '-H', 'X-Consul-Token: root');
+}
+
+sub start
+{
+	my ($self) = @_;
+
+	for my $name (qw(store agent))
+	{
+		my $is_server = $name eq 'store';
+
+		PatroniCluster::spew("$self->{directory}/$name.json", JSON::PP::encode_json({
+			node_name => $name, datacenter => 'here', primary_datacenter => 'here', data_dir => "$self->{directory}/$name",
+			bind_addr => '127.0.0.1', ports => { serf_wan => -1, map { $_ => 0 + $self->port("$name $_") } qw(http https dns server serf_lan) },
+			cert_file => "$self->{certificate}.crt", key_file => "$self->{certificate}.key",
+			acl => { enabled => \1, default_policy => 'deny', tokens => { master => 'root', agent => 'root' } },
+			$is_server ? (server => \1, bootstrap => \1, session_ttl_min => $self->{shortest_ttl} // '500ms')
+			: (retry_join => [ '127.0.0.1:' . $self->port('store serf_lan') ], retry_interval => '1s'),
+			performance => { raft_multiplier => 1, leave_drain_time => '1ms' }, disable_update_check => \1, log_level => 'warn' }));
+		$self->run($name, 'consul', 'agent', "-config-file=$self->{directory}/$name.json");
+		$self->{cluster}->wait_for("Consul's $name serves", sub { ref $self->call(GET => "catalog/node/$name?consistent", undef, $name) }, every_ms => 100);
+	}
+	$self->{token} //= $self->{cluster}->wait_for('a token', sub {
+		$self->call(PUT => 'acl/policy', { Name => 'members', Rules => join "\n", map { qq($_ { policy = "write" }) }
+				'key_prefix "service/"', 'session_prefix ""', 'service_prefix "test-"' });
+		$self->call(PUT => 'acl/token', { SecretID => TOKEN, Policies => [ { Name => 'members' } ] });
+	});
+}
+
+sub get
+{
+	my ($self, $key) = @_;
+	my $found = $self->call(GET => 'kv' . $self->path($key)) or return;
+
+	return decode_base64($found->[0]{Value} // '');
+}
+
+sub put
+{
+	my ($self, $key, $value) = @_;
+
+	return $self->call(defined $value ? 'PUT' : 'DELETE', 'kv' . $self->path($key), $value);
+}
+
+1;

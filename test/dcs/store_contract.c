@@ -1,0 +1,63 @@
+/*-------------------------------------------------------------------------
+ *
+ * store_contract.c
+ *      The contract of dcs.h against the store that a configuration file names, as "a" and "b".
+ *
+ * For t/lib/StoreTests.pm, which reaches behind the back of dcs.h when it is asked by a
+ * line that begins with "?", and answers 0 or 1.
+ *-------------------------------------------------------------------------
+ */
+#include <unistd.h>
+
+#include "contract.h"
+
+static bool
+ask(const char *verb, const char *key, const char *value)
+{
+	char answer[8];
+
+	printf("? %s %s %s\n", verb, key, value);
+	fflush(stdout);
+	return fgets(answer, sizeof(answer), stdin) != NULL && answer[0] == '1';
+}
+
+static bool
+store_put(const char *key, const char *value)
+{
+	return ask("put", key, value);
+}
+
+static bool
+store_delete(const char *key)
+{
+	return ask("delete", key, "");
+}
+
+static bool
+store_holds(const char *key, const char *value)
+{
+	return ask("holds", key, value);
+}
+
+int
+main(int argc, char **argv)
+{
+	static Settings settings;
+	static DcsConfig config;
+	ConfigProblems problems;
+	LocalConfig *local;
+
+	config_problems_init(&problems);
+	if (argc != 2 || !local_config_read(&local, argv[1], environ, &problems) ||
+		!settings_merge(&settings, local, NULL, &problems))
+		return 2;
+	(void) configure;
+	dcs_config_from_settings(&config, &settings);
+	config.loop_wait_ms = 1000;
+	test_contract(&config,
+				  strcmp(config.driver, "etcd") != 0 && strcmp(config.driver, "kubernetes") != 0);
+	close_nodes();
+	local_config_free(local);
+	config_problems_free(&problems);
+	return n_failed > 0;
+}
