@@ -307,6 +307,9 @@ copy_allows(const Errand *errand)
 	KubePlace place = kube_place(kube, write.key);
 	bool needs_key = errand->request->kind == WIRE_EXTEND || write.value == NULL;
 
+	/* it may be the leader's session by now, which the others time by the leader's object alone */
+	if (errand->request->kind == WIRE_EXTEND && place.kind == KUBE_PODS)
+		return false;
 	return has_labels(kube, kube_object(kube, &place)) && errand_checks_hold(errand) &&
 		   (!needs_key || errand_key(errand, write.key) != NULL);
 }
