@@ -35,7 +35,8 @@ device_shows($one, qr/Ctimeout=16\n1+$/, 'it follows a new ttl');
 $one->sql('SELECT patroni.pause()');
 device_shows($one, qr/V$/, 'it is stopped in a pause');
 $one->sql('SELECT patroni.resume()');
-device_shows($one, qr/1$/, 'and started after it');
+# by the second ping its copy of the configuration, which the next supervisor begins with, has no pause any more
+device_shows($one, qr/11$/, 'and started after it');
 $one->kill9_part('supervisor');
 like(got($one, 'watchdog'), qr/1$/, 'a killed supervisor leaves it running');
 $one->start;
