@@ -54,6 +54,8 @@ UNITDIR    ?= $(PREFIX)/lib/systemd/system
 SYSCONFDIR ?= /etc/patroni_bgw
 DOCDIR     ?= $(PREFIX)/share/doc/patroni_bgw
 BASHDIR    ?= $(PREFIX)/share/bash-completion/completions
+ZSHDIR     ?= $(PREFIX)/share/zsh/$(if $(filter /usr,$(PREFIX)),vendor-completions,site-functions)
+FISHDIR    ?= $(PREFIX)/share/fish/vendor_completions.d
 MANDIR     ?= $(PREFIX)/share/man
 PATRONICTL ?= no
 BUILD      ?= build
@@ -226,6 +228,7 @@ REST_OBJS = \
 	src/rest/health.o \
 	src/rest/listen.o \
 	src/rest/metrics.o \
+	src/rest/page.o \
 	src/rest/query.o \
 	src/rest/request.o \
 	src/rest/rest.o \
@@ -236,23 +239,24 @@ REST_OBJS = \
 
 SUPERVISOR_OBJS = \
 	src/supervisor/act.o \
-	src/supervisor/link.o \
 	src/supervisor/cache.o \
 	src/supervisor/callback.o \
 	src/supervisor/console.o \
-	src/supervisor/generate.o \
 	src/supervisor/data_files.o \
+	src/supervisor/generate.o \
+	src/supervisor/link.o \
 	src/supervisor/log.o \
 	src/supervisor/log_file.o \
 	src/supervisor/log_style.o \
 	src/supervisor/namesake.o \
 	src/supervisor/notify.o \
 	src/supervisor/observe.o \
+	src/supervisor/overview.o \
 	src/supervisor/pgbouncer.o \
 	src/supervisor/postmaster.o \
 	src/supervisor/probe.o \
-	src/supervisor/show_settings.o \
 	src/supervisor/process.o \
+	src/supervisor/show_settings.o \
 	src/supervisor/status.o \
 	src/supervisor/supervisor.o \
 	src/supervisor/task.o \
@@ -274,14 +278,17 @@ SUPERVISOR_OBJS = \
 SUPERVISOR_MAIN = src/supervisor/main.o
 
 CTL_OBJS = \
+	src/ctl/check_server.o \
 	src/ctl/client.o \
 	src/ctl/cluster.o \
 	src/ctl/cmd_adopt.o \
+	src/ctl/cmd_check.o \
 	src/ctl/cmd_cluster.o \
 	src/ctl/cmd_config.o \
 	src/ctl/cmd_inner.o \
 	src/ctl/cmd_member.o \
 	src/ctl/cmd_query.o \
+	src/ctl/cmd_setup.o \
 	src/ctl/cmd_show.o \
 	src/ctl/cmd_store.o \
 	src/ctl/cmd_store_move.o \
@@ -486,7 +493,7 @@ worker_objects = $(addprefix $(BUILD)/pic/,$(WORKER_OBJS)) $(addprefix $(COMMON)
 export PG_CONFIG BUILD CLANG WERROR
 .DELETE_ON_ERROR:
 .SECONDARY:
-.PHONY: kubernetes bench-stores all modules programs install install-modules install-programs uninstall deb deb-check dist clean unit sanitize pure layering headers lint symbols \
+.PHONY: pictures kubernetes bench-stores all modules programs install install-modules install-programs uninstall deb deb-check dist clean unit sanitize pure layering headers lint symbols \
 	store regress tap tap-sanitized other-servers experimental major-upgrades mixed-releases \
 	fuzz fuzz-node compatibility check bench bench-quick bench-many demo demo-stop docs unit-programs clang lists FORCE \
 	sim sim-replay sim-check sim-mutants sim-patches sim-regressions sim-digests
@@ -515,6 +522,8 @@ $(BUILD)/pic/src/worker/%.o: src/worker/%.c Makefile $(BUILD)/server
 $(COMMON)/pic/%.o: %.c Makefile
 	@mkdir -p '$(@D)'
 	$(CC) $(OUR_CPPFLAGS) $(OUR_CFLAGS) -fPIC -MMD -MP -c -o $@ $<
+
+$(BUILD)/src/rest/page.o: src/rest/page.html
 
 $(BUILD)/libpatroni.a: $(call objects,$(LIBRARY_OBJS))
 	rm -f $@
@@ -573,12 +582,15 @@ install-modules: modules
 	$(INSTALL) -m 755 $(BUILD)/patroni_bgw.so $(BUILD)/patroni_worker.so '$(DESTDIR)$(PKGLIBDIR)'
 	$(INSTALL) -m 644 extension/*.sql patroni_bgw.control '$(DESTDIR)$(SHAREDIR)/extension'
 
-install-programs: programs $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_store.1 $(BUILD)/patroni_ctl.1
+install-programs: programs $(BUILD)/patroni.yml.5 $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_store.1 $(BUILD)/patroni_ctl.1
 	$(INSTALL) -d '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(UNITDIR)' '$(DESTDIR)$(SYSCONFDIR)' '$(DESTDIR)$(DOCDIR)/docs' \
 		'$(DESTDIR)$(DOCDIR)/examples' '$(DESTDIR)$(BASHDIR)' '$(DESTDIR)$(MANDIR)/man1'
 	$(INSTALL) -m 755 $(BUILD)/patroni_supervisor $(BUILD)/patroni_store $(BUILD)/patroni_ctl '$(DESTDIR)$(BINDIR)'
 	$(INSTALL) -m 644 $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_store.1 $(BUILD)/patroni_ctl.1 '$(DESTDIR)$(MANDIR)/man1'
 	$(INSTALL) -m 644 src/ctl/patroni_ctl.bash '$(DESTDIR)$(BASHDIR)/patroni_ctl'
+	$(INSTALL) -D -m 644 src/ctl/patroni_ctl.zsh '$(DESTDIR)$(ZSHDIR)/_patroni_ctl'
+	$(INSTALL) -D -m 644 src/ctl/patroni_ctl.fish '$(DESTDIR)$(FISHDIR)/patroni_ctl.fish'
+	$(INSTALL) -D -m 644 $(BUILD)/patroni.yml.5 '$(DESTDIR)$(MANDIR)/man5/patroni.yml.5'
 	scripts/link-patronictl.sh '$(PATRONICTL)' '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(BASHDIR)' '$(DESTDIR)'
 	for unit in patroni_supervisor@.service patroni_store@.service; do \
 		sed 's,@BINDIR@,$(BINDIR),g; s,@SYSCONFDIR@,$(SYSCONFDIR),g; s,@DOCDIR@,$(DOCDIR),g' systemd/$$unit > $(BUILD)/$$unit && \
@@ -589,11 +601,21 @@ install-programs: programs $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_store.
 		examples/patroni.yml > $(BUILD)/patroni.yml.sample
 	$(INSTALL) -m 644 $(BUILD)/patroni.yml.sample '$(DESTDIR)$(SYSCONFDIR)'
 	$(INSTALL) -m 644 README.md CHANGELOG.md LICENSE '$(DESTDIR)$(DOCDIR)'
-	$(INSTALL) -m 644 $(wildcard docs/*.md docs/*.svg) '$(DESTDIR)$(DOCDIR)/docs'
+	$(INSTALL) -m 644 $(wildcard docs/*.md docs/*.svg docs/*.png) '$(DESTDIR)$(DOCDIR)/docs'
 	$(INSTALL) -m 644 $(wildcard examples/*) '$(DESTDIR)$(DOCDIR)/examples'
 
 $(BUILD)/patroni_supervisor.1: $(BUILD)/patroni_supervisor scripts/man.sh
 	scripts/man.sh $< 1 'run one member of a PostgreSQL high availability cluster' > $@
+
+$(BUILD)/patroni.yml.5: scripts/man-configuration.sh docs/configuration.md docs/stores.md
+	@mkdir -p '$(@D)'
+	$^ > $@
+
+# After a change of docs/*.dot; wants Graphviz.
+pictures:
+	for text in docs/*.dot; do \
+		dot -Tsvg -Nshape=box -Gfontname=sans -Nfontname=sans -Efontname=sans -Glabeljust=l -Nfontsize=11 -Efontsize=10 -o $${text%.dot}.svg $$text || exit; \
+	done
 
 $(BUILD)/patroni_store.1: $(BUILD)/patroni_store scripts/man.sh
 	scripts/man.sh $< 1 'run one server of the store of a PostgreSQL high availability cluster' > $@
@@ -609,6 +631,7 @@ uninstall:
 	scripts/link-patronictl.sh remove '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(BASHDIR)'
 	rm -f '$(DESTDIR)$(BINDIR)/patroni_store' '$(DESTDIR)$(UNITDIR)/patroni_store@.service' '$(DESTDIR)$(MANDIR)/man1/patroni_store.1'
 	rm -f '$(DESTDIR)$(BINDIR)/patroni_ctl' '$(DESTDIR)$(BASHDIR)/patroni_ctl'
+	rm -f '$(DESTDIR)$(ZSHDIR)/_patroni_ctl' '$(DESTDIR)$(FISHDIR)/patroni_ctl.fish' '$(DESTDIR)$(MANDIR)/man5/patroni.yml.5'
 	rm -f '$(DESTDIR)$(MANDIR)/man1/patroni_supervisor.1' '$(DESTDIR)$(MANDIR)/man1/patroni_ctl.1'
 	rm -f '$(DESTDIR)$(SYSCONFDIR)/patroni.yml.sample'
 	rm -rf '$(DESTDIR)$(DOCDIR)'

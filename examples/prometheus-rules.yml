@@ -7,38 +7,58 @@ groups:
         expr: max by (scope) (last_over_time(patroni_primary[1d])) unless max by (scope) (patroni_primary) == 1
         for: 30s
         labels: {severity: page}
-        annotations: {summary: 'cluster {{ $labels.scope }} has no primary'}
+        annotations: {summary: 'cluster {{ $labels.scope }} has no primary', first_command: 'patroni_ctl list'}
       - alert: PatroniTwoPrimaries
         expr: sum by (scope) (patroni_primary) > 1
         for: 1m
         labels: {severity: page}
-        annotations: {summary: 'cluster {{ $labels.scope }} has more than one primary'}
+        annotations: {summary: 'cluster {{ $labels.scope }} has more than one primary', first_command: 'patroni_ctl list'}
       - alert: PatroniMemberDown
         expr: up{job="patroni"} == 0
         for: 1m
         labels: {severity: ticket}
-        annotations: {summary: '{{ $labels.instance }} does not answer'}
+        annotations: {summary: '{{ $labels.instance }} does not answer', first_command: 'systemctl status patroni_supervisor@main'}
       - alert: PatroniServerDown
         expr: patroni_postgres_running == 0
         for: 1m
         labels: {severity: ticket}
-        annotations: {summary: 'PostgreSQL of {{ $labels.name }} does not run'}
+        annotations: {summary: 'PostgreSQL of {{ $labels.name }} does not run', first_command: 'journalctl -u patroni_supervisor@main'}
       - alert: PatroniNotStreaming
         expr: patroni_replica == 1 and patroni_postgres_streaming == 0
         for: 5m
         labels: {severity: ticket}
-        annotations: {summary: '{{ $labels.name }} does not stream'}
+        annotations: {summary: '{{ $labels.name }} does not stream', first_command: 'journalctl -u patroni_supervisor@main'}
       - alert: PatroniStoreSilent
         expr: time() - patroni_dcs_last_seen > 60
         labels: {severity: ticket}
-        annotations: {summary: '{{ $labels.name }} does not reach the store'}
+        annotations: {summary: '{{ $labels.name }} does not reach the store', first_command: 'patroni_ctl store'}
       - alert: PatroniPaused
         expr: max by (scope) (patroni_is_paused) == 1
         for: 1h
         labels: {severity: ticket}
-        annotations: {summary: 'cluster {{ $labels.scope }} is paused: nobody takes over'}
+        annotations: {summary: 'cluster {{ $labels.scope }} is paused: nobody takes over', first_command: 'patroni_ctl resume'}
       - alert: PatroniPendingRestart
         expr: patroni_pending_restart == 1
         for: 1d
         labels: {severity: ticket}
-        annotations: {summary: '{{ $labels.name }} has settings that wait for a restart'}
+        annotations: {summary: '{{ $labels.name }} has settings that wait for a restart', first_command: 'patroni_ctl restart {{ $labels.scope }} --pending'}
+      - alert: PatroniLag
+        expr: max by (scope) (patroni_xlog_location) - on (scope) group_right () (patroni_xlog_replayed_location > 0) > 1e9
+        for: 10m
+        labels: {severity: ticket}
+        annotations: {summary: '{{ $labels.name }} is more than 1 GB behind', first_command: 'patroni_ctl check'}
+      - alert: PatroniSlotKeepsWal
+        expr: patroni_slot_retained_bytes > 10e9
+        for: 10m
+        labels: {severity: ticket}
+        annotations: {summary: 'slot {{ $labels.slot }} keeps more than 10 GB on {{ $labels.name }}', first_command: 'psql -c "TABLE patroni.slot"'}
+      - alert: PatroniCommitsRefused
+        expr: increase(patroni_fence_refused_commits_total[15m]) > 0
+        for: 1m
+        labels: {severity: ticket}
+        annotations: {summary: '{{ $labels.name }} has refused commits: its lease was over', first_command: 'patroni_ctl events -m {{ $labels.name }}'}
+      - alert: PatroniNoSynchronousStandby
+        expr: patroni_primary == 1 and patroni_synchronous_mode > 0 and patroni_synchronous_connected_standbys == 0
+        for: 2m
+        labels: {severity: page}
+        annotations: {summary: '{{ $labels.name }} has no synchronous standby: commits wait, or nobody can take over', first_command: 'psql -c "TABLE patroni.synchronous"'}

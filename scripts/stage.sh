@@ -71,7 +71,7 @@ fi
 for folder in sql expected t test src docs examples; do
 	[ ! -d $folder ] || cp -r $folder "$stage/src/"
 done
-cp Makefile patroni_bgw.c "$stage/src/"
+cp Makefile ./*.md LICENSE patroni_bgw.c "$stage/src/"
 cat > "$stage/env" <<END
 export PATH="$pg$bindir:$stage/bin:\$PATH"
 export PG_BINDIR="$pg$bindir"

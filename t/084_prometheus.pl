@@ -123,6 +123,13 @@ $cluster->wait_until_streaming;
 wait_for_query('it sees the primary move', 'patroni_primary', { map { $_->{name} => $_ == $second ? 1 : 0 } $cluster->nodes });
 wait_for_query('and all members tell how long that took', 'patroni_last_switchover_seconds{phase="total"} > bool 0', \%all);
 
+for my $panel (@{ JSON::PP::decode_json(PatroniCluster::slurp('examples/grafana.json'))->{panels} })
+{
+	ok($cluster->wait_for($panel->{title}, sub { scalar %{ query($panel->{targets}[0]{expr} =~ s/\$scope/$cluster->{scope}/gr) } }, every_ms => 200),
+		"the dashboard has values for \"$panel->{title}\"");
+}
+$cluster->is_soon(sub { join ' ', grep { !%{ query($_) } } map { /patroni_\w+/g } $rules =~ /expr: .*/g }, '', 'all series of the alerts exist');
+
 # A dead member in the job that the alert looks at, the last one that is not there.
 my ($dead) = grep { $_->{name} ne 'node3' } $second, $first;
 $dead->kill9;

@@ -110,21 +110,32 @@ repair_own(const Ctl *ctl, StoreAdmin *admin, int asked, const json_t *members)
 	return CTL_EXIT_OK;
 }
 
+/* False: it was said why not. */
+static bool
+open_own(const Ctl *ctl, StoreAdmin *admin)
+{
+	char *text = json_dumps(ctl->document, JSON_COMPACT);
+	LocalConfig *local = text != NULL ? local_config_from_json(text) : NULL;
+	ConfigProblems problems;
+	bool ok;
+
+	config_problems_init(&problems);
+	ok = local != NULL && own_store_settings(&admin->store, local, &problems);
+	if (!ok)
+		ctl_fail_with_problems(&problems);
+	config_problems_free(&problems);
+	local_config_free(local);
+	free(text);
+	return ok && (admin_open(admin, NULL) || ctl_refuse("%s", admin->error.message));
+}
+
 static int
 look_after_own(const Ctl *ctl, bool repairs)
 {
 	static StoreAdmin admin;
-	char *text = json_dumps(ctl->document, JSON_COMPACT);
-	LocalConfig *local = text != NULL ? local_config_from_json(text) : NULL;
-	ConfigProblems problems;
-	int status;
+	int status = CTL_EXIT_ERROR;
 
-	config_problems_init(&problems);
-	if (local == NULL || !own_store_settings(&admin.store, local, &problems))
-		status = ctl_fail_with_problems(&problems);
-	else if (!admin_open(&admin, NULL))
-		status = ctl_fail("%s", admin.error.message);
-	else
+	if (open_own(ctl, &admin))
 	{
 		int asked = admin_find_majority(&admin, -1);
 		json_t *members = asked >= 0 ? admin_members(&admin, asked) : NULL;
@@ -134,10 +145,24 @@ look_after_own(const Ctl *ctl, bool repairs)
 		json_decref(members);
 	}
 	admin_close(&admin);
-	config_problems_free(&problems);
-	local_config_free(local);
-	free(text);
 	return status;
+}
+
+/* Do all servers of the cluster's own store vote?  True of any other store. */
+bool
+own_store_is_whole(const Ctl *ctl)
+{
+	static StoreAdmin admin;
+	VoterState state;
+	bool is_whole;
+
+	if (strcmp(store_section(ctl->document), "raft") != 0)
+		return true;
+	is_whole = open_own(ctl, &admin);
+	for (int voter = 0; is_whole && voter < admin.store.n_voters; voter++)
+		is_whole = admin_look(&admin, voter, &state) && !state.is_learner;
+	admin_close(&admin);
+	return is_whole;
 }
 
 /* Of somebody else's store we know only whether it serves this cluster. */

@@ -74,6 +74,11 @@ typedef enum OptionId
 	OPTION_RESTORE_COMMAND,
 	OPTION_PRIMARY_SLOT_NAME,
 	OPTION_UPGRADED_FROM,
+	OPTION_SCOPE,
+	OPTION_MEMBERS,
+	OPTION_CLIENTS,
+	OPTION_SYNCHRONOUS,
+	OPTION_WITNESS,
 	OPTION_COUNT
 } OptionId;
 
@@ -309,6 +314,9 @@ extern int command_format_steps(void);
 extern int command_demote_cluster(Ctl *ctl);
 extern int command_promote_cluster(Ctl *ctl);
 extern int command_adopt(Ctl *ctl);
+extern int command_check(Ctl *ctl);
+extern int command_setup(Ctl *ctl);
+extern bool own_store_is_whole(const Ctl *ctl);
 extern int command_store(Ctl *ctl);
 extern int command_store_move(Ctl *ctl, const char *path);
 

@@ -228,6 +228,18 @@ static const CtlOption demote_options[] = {
 	END,
 };
 static const CtlOption store_options[] = { FORMAT("pretty"), FORCE, HELP, END };
+static const CtlOption check_options[] = { HELP, END };
+static const char *const yes_no[] = { "yes", "no", NULL };
+static const CtlOption setup_options[] = {
+	{ OPTION_SCOPE, "--scope", "TEXT", "Name of the cluster", NULL, false },
+	{ OPTION_MEMBERS, "--members", "TEXT", "Addresses of its machines, with commas", NULL, false },
+	{ OPTION_CLIENTS, "--clients", "TEXT", "Networks that clients connect from, with commas", NULL, false },
+	{ OPTION_SYNCHRONOUS, "--synchronous", "TEXT", "Whether commits wait for a standby", yes_no, false },
+	{ OPTION_WITNESS, "--witness", NULL, "This machine only votes, and runs no PostgreSQL", NULL, false },
+	FORCE,
+	HELP,
+	END,
+};
 static const CtlOption promote_options[] = { FORCE, HELP, END };
 static const CtlOption adopt_options[] = {
 	{ OPTION_UPGRADED_FROM, "--upgraded-from", "DIRECTORY",
@@ -246,6 +258,10 @@ const CtlCommand ctl_commands[] = {
 	  "Let the cluster go on with this member's data directory.\nFor one with another system "
 	  "identifier than the cluster's: after pg_upgrade, and on the way back.",
 	  CLUSTER, 0, 1, true, false, adopt_options, command_adopt },
+	{ "check",
+	  "Look for what would hurt in the next failover.\nRun it on a member, with that member's file. "
+	  "It changes nothing, and ends with exit code 1 if it finds something.",
+	  CLUSTER, 0, 1, true, false, check_options, command_check },
 	{ "demote-cluster", "Demote cluster to a standby cluster", CLUSTER, 0, 1, true, false,
 	  demote_options, command_demote_cluster },
 	{ "dsn", "Generate a dsn for the provided member, defaults to a dsn of the leader", CLUSTER, 0,
@@ -287,6 +303,11 @@ const CtlCommand ctl_commands[] = {
 	{ "restart", "Restart cluster member", CLUSTER_MEMBERS, 1, -1, true, false, restart_options,
 	  command_restart },
 	{ "resume", "Resume auto failover", CLUSTER, 0, 1, true, true, resume_options, command_resume },
+	{ "setup",
+	  "Set this machine up as one of a new cluster.\nUnless FILE (/etc/patroni_bgw/main.yml) is "
+	  "there it asks, and writes it: copy that to the other machines. Then it checks this machine, "
+	  "and starts its services.",
+	  "[FILE]", 0, 1, false, false, setup_options, command_setup },
 	{ "show-config", "Show cluster configuration", CLUSTER, 0, 1, true, true, group_options,
 	  command_show_config },
 	{ "store",

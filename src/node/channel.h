@@ -12,6 +12,8 @@
  *                                    replayed, 0 = none; senders in the order of those of
  *                                    postgres
  *    baton   {generation, saved}     gives the baton back (the page says SUPERVISOR already)
+ *    event   {rule, reason}          for the live page, while it drives
+ *    snapshot {snapshot}             reply to "snapshot": the engine's parts of node/snapshot.c
  *    callback {name, role}           please run a callback script
  *    command {id, kind, arguments}   a SQL command that the supervisor must do: "reload"
  *    result  {id, ok, text, detail, sqlstate, lsn}   the engine's answer to "command" or
@@ -23,6 +25,7 @@
  *    give    {reason, goal_command}  please give the baton back; goal_command: HaCommand to
  *                                    apply first, e.g. shutdown
  *    ask     {id}                    what does the server look like right now?
+ *    snapshot {}                     what does the engine think?
  *    failsafe {id, name, member, ttl_ms}   POST /failsafe: HA_COMMAND_FAILSAFE
  *    command {id, kind, arguments}   a command for the engine, as SQL has them; the id has
  *                                    CHANNEL_CALL_BIT, so that nobody else answers it

@@ -51,6 +51,8 @@ host_event(Host *host, const char *kind, const char *rule, const char *reason)
 {
 	events_add(&host->events, clock_now_ms(), clock_wall_ms(), kind, rule == NULL ? "" : rule,
 	           reason);
+	if (host->ops.event != NULL && host->is_driving)
+		host->ops.event(host->ops.context, rule == NULL ? "" : rule, reason);
 	host->snapshot_number++;
 }
 

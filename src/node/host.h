@@ -60,6 +60,8 @@ typedef struct HostOps
 	void (*moved)(void *context, uint64_t id, const MoveAnswer *answer);
 	/* The cycle counter (cycles.h); NULL where it is of no use. */
 	uint64_t (*cycles)(void);
+	/* An event for people was remembered; may be NULL. */
+	void (*event)(void *context, const char *rule, const char *reason);
 } HostOps;
 
 extern bool host_open(Host **host, HaHome home, LeasePage *page, const HostOps *ops,
@@ -180,6 +182,7 @@ extern int64_t host_postgres_at_ms(const Host *host); /* when it was given; CLOC
  * whenever its content may have changed: host_snapshot_number().
  */
 extern char *host_snapshot(const Host *host, int64_t now_ms);
+extern json_t *host_snapshot_document(const Host *host, int64_t now_ms);
 extern uint64_t host_snapshot_number(const Host *host);
 
 /* HaPostgres <-> JSON, for the channel between the homes. */

@@ -321,26 +321,30 @@ print_bounded(json_t *document)
 	}
 }
 
-/*
- * The document that patroni.snapshot() shows, malloc'ed and shorter than
- * SNAPSHOT_MAX; NULL when there is no memory.
- */
-char *
-host_snapshot(const Host *host, int64_t now_ms)
+/* The document, the caller's; NULL when there is no memory. */
+json_t *
+host_snapshot_document(const Host *host, int64_t now_ms)
 {
 	const ClusterView *view = host_view(host);
 	json_t *cluster = cluster_to_json(host, view);
 	json_t *config = json_object_get(cluster, "config");
-	json_t *document;
-	char *text;
 
-	document = json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "node", node_to_json(host, now_ms),
+	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "node", node_to_json(host, now_ms),
 	                     "cluster", cluster, "config",
 	                     config != NULL ? json_incref(config) : json_null(),
 	                     "history", history_to_json(view),
 	                     "events", events_to_json(&host->events), "explain",
 	                     explain_to_json(host, now_ms), "synchronous",
 	                     synchronous_to_json(host, view), "slots", slots_to_json(host->node), "taken_ms", (json_int_t) now_ms);
+}
+
+/* The same as patroni.snapshot() shows it, malloc'ed and shorter than SNAPSHOT_MAX. */
+char *
+host_snapshot(const Host *host, int64_t now_ms)
+{
+	json_t *document = host_snapshot_document(host, now_ms);
+	char *text;
+
 	if (document == NULL)
 		return NULL;
 	text = print_bounded(document);

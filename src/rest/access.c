@@ -62,6 +62,15 @@ is_equal(const char *given, const char *wanted)
 	return difference == 0;
 }
 
+static bool
+invites_other_sites(const Settings *settings)
+{
+	static const char header[] = "Access-Control-Allow-Origin";
+
+	return json_object_get(restapi_setting(settings, "http_extra_headers"), header) != NULL ||
+		json_object_get(restapi_setting(settings, "https_extra_headers"), header) != NULL;
+}
+
 /* 0, or the status: is the password right, if there is one? */
 static int
 password_code(const Settings *settings, const ServerRequest *request, bool *is_configured,
@@ -103,6 +112,10 @@ access_code(const Settings *settings, const Allowlist *list, const ClusterView *
 		*text = "there is no configuration yet";
 		return 403;
 	}
+	/* a browser lends its address, certificate and password to any page */
+	*text = "access is denied to pages of other sites";
+	if (request->is_cross_site && !invites_other_sites(settings))
+		return 403;
 	*text = "Access is denied";
 	if ((!is_of_members || allowlist_has_entries(list)) &&
 		!allowlist_allows(list, view, (const struct sockaddr *) &request->from))

@@ -142,6 +142,12 @@ names_word(const char *list, size_t length, const char *word)
 static int
 parse_headers(const char *head, const char *end, ServerRequest *request)
 {
+	const char *host = "";
+	const char *origin = NULL;
+	size_t host_length = 0;
+	size_t origin_length = 0;
+	bool is_same_origin = false;
+
 	request->content_length = -1;
 	while (head < end)
 	{
@@ -156,6 +162,15 @@ parse_headers(const char *head, const char *end, ServerRequest *request)
 		if ((value = header_value(head, line_end, "Connection:", &length)) != NULL &&
 		    names_word(value, length, "close"))
 			request->is_repeatable = false;
+		if ((value = header_value(head, line_end, "Accept:", &length)) != NULL)
+			request->wants_page = names_word(value, length, "application/xhtml+xml");
+		if ((value = header_value(head, line_end, "Host:", &host_length)) != NULL)
+			host = value;
+		if ((value = header_value(head, line_end, "Origin:", &origin_length)) != NULL)
+			origin = value;
+		/* over HTTPS the browser says so itself, whatever a proxy makes of "Host" */
+		if ((value = header_value(head, line_end, "Sec-Fetch-Site:", &length)) != NULL)
+			is_same_origin = names_word(value, length, "same-origin");
 		if ((value = header_value(head, line_end, "Authorization:", &length)) != NULL &&
 		    !request->has_authorization)
 		{
@@ -167,6 +182,9 @@ parse_headers(const char *head, const char *end, ServerRequest *request)
 			break;
 		head = newline + 1;
 	}
+	request->is_cross_site = origin != NULL && !is_same_origin &&
+		(origin_length <= host_length || origin[origin_length - host_length - 1] != '/' ||
+		 !ascii_is_same_part(origin + origin_length - host_length, host, host_length));
 	return 0;
 }
 

@@ -161,6 +161,29 @@ is_route(const char *path, const char *route)
 	return strncmp(path, route, length) == 0 && (path[length] == '\0' || path[length] == '/');
 }
 
+static bool
+has_page(const Rest *rest)
+{
+	return rest->ops.overview != NULL && page_is_on(rest->ops.settings(rest->ops.context));
+}
+
+/* malloc'ed; NULL: no memory. */
+static char *
+overview_text(const Rest *rest)
+{
+	json_t *overview = rest->ops.overview(rest->ops.context);
+	const X509 *certificate = rest->tls != NULL ? SSL_CTX_get0_certificate(rest->tls) : NULL;
+	int days;
+	int seconds;
+	char *text;
+
+	if (certificate != NULL && ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)))
+		json_object_set_new(overview, "certificate_days", json_integer(days));
+	text = json_dumps(overview, JSON_COMPACT);
+	json_decref(overview);
+	return text;
+}
+
 static void
 route_get(Rest *rest, Connection *connection, const ServerRequest *request,
           const RestFacts *facts, const RestQuery *query)
@@ -193,6 +216,10 @@ route_get(Rest *rest, Connection *connection, const ServerRequest *request,
 		connection_error_page(connection, 502, NULL);
 	else if (is_route(path, "/history"))
 		connection_error_page(connection, 503, NULL);
+	else if (strcmp(path, "/overview") == 0 && has_page(rest))
+		answer_json(connection, status, 200, overview_text(rest));
+	else if (strcmp(path, "/") == 0 && request->wants_page && has_page(rest))
+		page_answer(connection, status->settings, health_code(facts, path, query));
 	else if (is_route(path, "/metrics"))
 		answer_owned(connection, status, 200, "text/plain", metrics_document(facts));
 	else if (is_route(path, "/liveness"))
@@ -414,6 +441,8 @@ handle_request(void *context, Connection *connection, const ServerRequest *reque
 		return;
 	}
 	pending = pending_create(rest, connection, request);
+	if (pending != NULL && strcmp(request->path, "/overview") == 0 && has_page(rest))
+		rest->ops.want_overview(rest->ops.context);
 	if (pending != NULL)
 		rest->ops.status(rest->ops.context, status_found, pending);
 }

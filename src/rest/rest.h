@@ -115,6 +115,12 @@ typedef struct RestOps
 	 * that is not there is an empty object.
 	 */
 	void (*call)(void *context, RestCall call, const json_t *body, RestCallDone done, void *arg);
+	/*
+	 * GET /overview: the first is called before "status", the second after it, for a
+	 * document that is the caller's.  Both NULL: there is no live page.
+	 */
+	void (*want_overview)(void *context);
+	json_t *(*overview)(void *context);
 	/* level: 0 debug, 1 log, 2 warning; may be NULL */
 	void (*log)(void *context, int level, const char *message);
 } RestOps;

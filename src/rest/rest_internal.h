@@ -67,6 +67,10 @@ extern void answer_text(Connection *connection, const Settings *settings, int co
 extern int access_code(const Settings *settings, const Allowlist *list, const ClusterView *view,
                        const ServerRequest *request, bool is_of_members, const char **text);
 
+/* page.c */
+extern bool page_is_on(const Settings *settings);
+extern void page_answer(Connection *connection, const Settings *settings, int code);
+
 /* facts.c */
 extern void rest_facts(RestFacts *facts, const RestStatus *status, int64_t now_ms, int64_t wall_ms);
 

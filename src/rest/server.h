@@ -33,6 +33,8 @@ typedef struct ServerRequest
 	char path[SERVER_PATH_MAX];     /* as sent, without the query */
 	char query[SERVER_QUERY_MAX];   /* as sent, without the "?"; "" = none */
 	bool is_repeatable; /* HTTP/1.1, without "Connection: close": the connection may go on */
+	bool wants_page;    /* it accepts what only a browser does that opens a page */
+	bool is_cross_site; /* a browser sends it for a page that is not ours */
 	bool has_authorization;
 	char authorization[SERVER_AUTH_MAX]; /* the header's value; "" also when it is too long */
 	int64_t content_length;              /* -1 = no such header */

@@ -59,4 +59,6 @@ const RestOps status_ops = {
 	.settings = settings,
 	.view = view,
 	.call = request_call,
+	.want_overview = overview_want,
+	.overview = overview_document,
 };

@@ -101,6 +101,8 @@ typedef struct Supervisor
 	SupervisorEnd end;
 	int64_t replayed_at_ms; /* told by the worker with its last answer; 0 = unknown */
 	json_t *senders;		/* likewise; owned, NULL = unknown */
+	json_t *snapshot;		/* the worker's last one; owned, NULL = none */
+	int64_t overview_ask_ms;	/* it is not asked for another before */
 
 	HealthWatch health; /* does the server hang?  Looked at all the time, whoever drives */
 
@@ -162,5 +164,10 @@ extern char *cache_read(const LocalConfig *local, const char *data_directory, ch
 						size_t size);
 extern bool cache_write(const char *data_directory, const char *config_json,
 						Error *error) MUST_CHECK;
+
+/* --- overview.c --- */
+extern void overview_want(void *context);
+extern void overview_got_snapshot(Supervisor *supervisor, const json_t *message);
+extern json_t *overview_document(void *context);
 
 #endif /* PATRONI_SUPERVISOR_SUPERVISOR_INTERNAL_H */

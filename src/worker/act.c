@@ -8,6 +8,7 @@
  *
  *-------------------------------------------------------------------------
  */
+#include "cluster/fields.h"
 #include "postgres.h"
 
 #include "worker/worker.h"
@@ -38,6 +39,27 @@ act_log_record(void *context, int level, const char *message,
 			   const char *detail, const char *hint)
 {
 	records_say(&((Worker *) context)->records, level, message, detail, hint);
+}
+
+/* HostOps.event: the supervisor keeps it beyond the life of this server. */
+void
+act_event_record(void *context, const char *rule, const char *reason)
+{
+	Worker	   *worker = context;
+
+	if (worker->untold_events == NULL)
+		worker->untold_events = json_array();
+	json_array_append_new(worker->untold_events,
+						  json_pack("{s:s,s:s,s:o}", "type", "event", "rule", rule,
+									"reason", cluster_json_text(reason)));
+}
+
+static void
+tell_events(Worker *worker)
+{
+	for (size_t i = 0; i < json_array_size(worker->untold_events); i++)
+		worker_end_send(&worker->end, json_incref(json_array_get(worker->untold_events, i)), NULL);
+	json_array_clear(worker->untold_events);
 }
 
 static void
@@ -223,8 +245,10 @@ act_run_records(void *context)
 	static const RecordOps ops = {.act = act_guarded, .say = log_run};
 	Worker	   *worker = context;
 	int			n_lost = worker->records.n_lost;
-	bool		did_act = records_run(&worker->records, worker->host, &ops, worker);
+	bool		did_act;
 
+	tell_events(worker);
+	did_act = records_run(&worker->records, worker->host, &ops, worker);
 	if (n_lost > 0)
 	{
 		worker->records.n_lost = 0;

@@ -273,6 +273,19 @@ got_config(Worker *worker, void *argument)
 	forget_wait_set(worker);
 }
 
+/* Without what the supervisor knows itself. */
+static void
+send_snapshot(Worker *worker)
+{
+	json_t	   *snapshot = host_snapshot_document(worker->host, clock_now_ms());
+
+	json_object_del(snapshot, "cluster");
+	json_object_del(snapshot, "config");
+	json_object_del(snapshot, "history");
+	json_object_del(snapshot, "events");
+	worker_end_send(&worker->end, json_pack("{s:s,s:o}", "type", "snapshot", "snapshot", snapshot), NULL);
+}
+
 static void
 got_message(void *context, const char *type, const json_t *message)
 {
@@ -280,6 +293,8 @@ got_message(void *context, const char *type, const json_t *message)
 		(void) worker_guard(context, got_config, (void *) message);
 	else if (strcmp(type, "command") == 0)
 		(void) worker_guard(context, commands_from_supervisor, (void *) message);
+	else if (strcmp(type, "snapshot") == 0)
+		send_snapshot(context);
 }
 
 static const WorkerOps worker_ops = {
@@ -504,6 +519,7 @@ worker_create(LeasePage *page)
 		.context = worker,
 		.act = act_record,
 		.log = act_log_record,
+		.event = act_event_record,
 		.settings = settings_changed,
 		.cycles = cycles_are_steady() ? cycles_now : NULL,
 	};

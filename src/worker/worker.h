@@ -77,6 +77,7 @@ typedef struct Worker
 	uint64_t	snapshot_number;	/* last published */
 	int64_t		snapshot_at_ms;
 	bool		snapshot_too_long;	/* said so already */
+	json_t	   *untold_events;	/* owned; messages for the supervisor, or NULL */
 
 	int64_t		commands_wait_ms;	/* since then some wait for the baton; 0 = none does */
 
@@ -134,6 +135,7 @@ extern void slot_keeper_copy(Worker *worker, const HaAction *action);
 
 /* act.c */
 extern void act_record(void *context, const HaAction *action);
+extern void act_event_record(void *context, const char *rule, const char *reason);
 extern void act_log_record(void *context, int level, const char *message,
 						   const char *detail, const char *hint);
 extern bool act_run_records(void *context);	/* true: did something */

@@ -78,7 +78,7 @@ wait_for 60 leads
 ok $? 'the server is the primary'
 follow '4. Check' postgres
 man_pages=$(dpkg -L patroni-bgw | grep -c /man1/)
-ok $((2 - man_pages)) 'there are manual pages'
+ok $((3 - man_pages)) 'there are manual pages'
 
 # Debian's own cluster beside it.
 pg_conftool "$major" main set port 5433
@@ -121,6 +121,19 @@ wait_for 60 leads
 ok $? 'installed again, it goes on with its data'
 [ "$(sql 'SELECT count(*) FROM t')" = 2 ]
 ok $? 'all of it'
+
+# The short way of the README, with a store of its own.
+systemctl stop $unit
+printf 'robin\n10.0.0.1\n\n\ny\n' | patroni_ctl setup /etc/patroni_bgw/own.yml
+ok $? 'patroni_ctl setup starts another cluster'
+wait_for 60 leads
+ok $? 'which takes writes'
+patroni_ctl -c /etc/patroni_bgw/own.yml check > output
+cat output
+grep -q 'no standby' output && ! grep -q 'cannot log in\|would refuse' output
+ok $? 'and can be checked'
+systemctl disable --now patroni_supervisor@own
+rm /etc/patroni_bgw/own.yml
 
 follow 'Removing a server'
 files > after

@@ -1,0 +1,30 @@
+/*-------------------------------------------------------------------------
+ *
+ * check.h
+ *      What "patroni_ctl check" has looked at so far.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CTL_CHECK_H
+#define PATRONI_CTL_CHECK_H
+
+#include "ctl/ctl.h"
+
+/* A certificate or password that ends sooner is a problem. */
+#define CHECK_DAYS 60
+
+typedef struct Check
+{
+	Ctl *ctl;
+	const CtlGroup *group;
+	const CtlMember *member; /* that is being looked at; NULL: the whole cluster */
+	json_t *overview;		 /* of that member; NULL: it has given none */
+	json_t *alike;			 /* what all should have alike: by its name, who had it first and how */
+	int n_problems;
+} Check;
+
+extern void check_found(Check *check, const char *remedy, const char *format, ...)
+	PRINTF_LIKE(3, 4);
+extern void check_alike(Check *check, const char *what, const char *value, const char *remedy);
+extern void check_server(Check *check);
+
+#endif /* PATRONI_CTL_CHECK_H */

@@ -1,0 +1,243 @@
+/*-------------------------------------------------------------------------
+ *
+ * check_server.c
+ *      patroni_ctl check: what a member's server is asked, as the roles of the configuration.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/check.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <libpq-fe.h>
+#include <openssl/ssl.h>
+
+#include "dcs/errand.h"
+
+#define OPTIONS_MAX 24
+#define RELOAD		"patroni_ctl reload @"
+
+/* In front of each question: what is known of the member otherwise. */
+#define GIVEN \
+	"WITH given AS (SELECT * FROM json_to_record($1) AS (leads bool, may_lead bool, streams " \
+	"bool, " \
+	"n_members int, wal_free int8, data_free int8, days int, roles json)) "
+
+/* Each row of the answer is a problem. */
+static const struct
+{
+	const char *sql;
+	const char *remedy;
+} questions[] = {
+	{ GIVEN "SELECT 'it does not stream' FROM given WHERE NOT leads AND streams AND NOT EXISTS "
+			"(SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')",
+	  "its log says why; if WAL is missing: patroni_ctl reinit @" },
+	{ GIVEN "SELECT 'it has no slot at its upstream, which may remove WAL that it needs' FROM "
+			"given WHERE pg_is_in_recovery() AND current_setting('primary_conninfo') <> '' AND "
+			"current_setting('primary_slot_name') || current_setting('restore_command') = ''",
+	  "patroni_ctl edit-config -s postgresql.use_slots=true" },
+	{ GIVEN "SELECT 'replay is paused' WHERE CASE WHEN pg_is_in_recovery() THEN "
+			"pg_is_wal_replay_paused() END",
+	  "SELECT pg_wal_replay_resume()" },
+	{ GIVEN "SELECT 'it replays late by recovery_min_apply_delay, and may be promoted' FROM given "
+			"WHERE may_lead AND NOT leads AND current_setting('recovery_min_apply_delay') <> '0'",
+	  "tag it nofailover, then: " RELOAD },
+	{ GIVEN "SELECT format('the disk of its WAL has %s free, less than max_wal_size', "
+			"pg_size_pretty(wal_free)) FROM given WHERE wal_free < "
+			"pg_size_bytes(current_setting('max_wal_size'))",
+	  "make room; what keeps WAL: SELECT * FROM patroni.slot" },
+	{ GIVEN "SELECT format('the disk of its data has %s free', pg_size_pretty(data_free)) FROM "
+			"given WHERE data_free < 2 ^ 30",
+	  "make room" },
+	{ GIVEN "SELECT format('archiving fails, last of %s', last_failed_wal) FROM pg_stat_archiver "
+			"WHERE last_failed_time > coalesce(last_archived_time, '-infinity')",
+	  "its log has what archive_command says" },
+	{ GIVEN "SELECT format('slot \"%s\" %s', slot_name, CASE wal_status WHEN 'extended' THEN 'is "
+			"not used, and keeps more WAL than max_wal_size' ELSE 'loses its WAL' END) FROM "
+			"pg_replication_slots, given WHERE leads AND NOT active AND wal_status <> 'reserved'",
+	  "start who uses it, or: SELECT pg_drop_replication_slot(...)" },
+	{ GIVEN "SELECT format('%s is %s: too few for %s members and a new copy', name, setting, "
+			"n_members) FROM pg_settings, given WHERE name IN ('max_wal_senders', "
+			"'max_replication_slots') AND setting::int <= n_members",
+	  "patroni_ctl edit-config -p NAME=VALUE, then: patroni_ctl restart @" },
+	{ GIVEN "SELECT format('%s is off: a crash of the machine can corrupt its data', name) FROM "
+			"pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off'",
+	  "patroni_ctl edit-config -p NAME=on, or ALTER SYSTEM RESET" },
+	{ GIVEN "SELECT 'patroni.fence is off: it can take writes beside another primary' WHERE "
+			"current_setting('patroni.fence', true) = 'off'",
+	  "ALTER SYSTEM RESET patroni.fence, then: " RELOAD },
+	{ GIVEN "SELECT format('synchronous_commit is %s: commits do not wait for the synchronous "
+			"standbys', setting) FROM pg_settings WHERE name = 'synchronous_commit' AND setting IN "
+			"('off', 'local') AND current_setting('synchronous_standby_names') <> ''",
+	  "patroni_ctl edit-config -p synchronous_commit=on, or ALTER SYSTEM RESET" },
+	{ GIVEN "SELECT 'it has neither checksums nor wal_log_hints, so it cannot be rewound' WHERE "
+			"'on' NOT IN (current_setting('data_checksums'), current_setting('wal_log_hints'))",
+	  "patroni_ctl edit-config -p wal_log_hints=on, then: patroni_ctl restart @" },
+	{ GIVEN "SELECT format('%s waits for a restart, which a failover may bring unasked', name) "
+			"FROM pg_settings WHERE pending_restart",
+	  "patroni_ctl restart @" },
+	{ GIVEN
+	  "SELECT format('it would not start again: %s, line %s: %s', sourcefile, sourceline, error) "
+	  "FROM pg_file_settings WHERE error IS NOT NULL AND sourcefile IS NOT NULL AND NOT EXISTS "
+	  "(SELECT FROM pg_settings s WHERE s.name = pg_file_settings.name AND pending_restart) "
+	  "UNION ALL SELECT format('it would not start again: pg_hba.conf, line %s: %s', line_number, "
+	  "error) FROM pg_hba_file_rules WHERE error IS NOT NULL",
+	  "correct that, then: " RELOAD },
+	{ GIVEN "SELECT format('the password of \"%s\" ends on %s', rolname, rolvaliduntil::date) FROM "
+			"pg_roles, given WHERE leads AND rolname IN (SELECT json_array_elements_text(roles)) "
+			"AND rolvaliduntil < now() + days * interval '1 day'",
+	  "ALTER ROLE ... VALID UNTIL 'infinity'" },
+	{ GIVEN "SELECT format('database \"%s\" was made with version %s of its locale, this machine "
+			"has another: indexes may be wrong here', datname, datcollversion) FROM pg_database "
+			"WHERE datcollversion IS NOT NULL AND datcollversion IS DISTINCT FROM "
+			"pg_database_collation_actual_version(oid)",
+	  "give all machines the same release; REINDEX; ALTER DATABASE ... REFRESH COLLATION VERSION" },
+	{ GIVEN "SELECT format('the extension is at %s, not %s', installed_version, default_version) "
+			"FROM pg_available_extensions, given WHERE leads AND name = 'patroni_bgw' AND "
+			"installed_version <> default_version",
+	  "ALTER EXTENSION patroni_bgw UPDATE" },
+	{ NULL, NULL },
+};
+
+/* What clients or the archive would miss after a failover. */
+static const char alike_sql[] =
+	"SELECT name, setting FROM pg_settings WHERE name IN ('server_version_num', 'archive_mode', "
+	"'shared_preload_libraries', 'ssl') "
+	"UNION ALL SELECT 'the number of rules in pg_hba.conf', count(*)::text FROM pg_hba_file_rules";
+
+static json_t *
+role_of(const Check *check, const char *kind)
+{
+	return json_object_get(
+		json_object_get(json_object_get(check->ctl->document, "postgresql"), "authentication"),
+		kind);
+}
+
+/* As "superuser", "replication" or "rewind"; NULL: that was a problem. */
+static PGconn *
+log_in(Check *check, const char *kind)
+{
+	const char *database = text_of(json_object_get(check->ctl->document, "postgresql"), "database");
+	char port[16];
+	const char *keys[OPTIONS_MAX] = { "host",	 "port",	   "dbname", "connect_timeout",
+									  "options", "replication" };
+	const char *values[OPTIONS_MAX] = { check->member->host,
+										port,
+										database[0] != '\0' ? database : "postgres",
+										"10",
+										"-c search_path= -c statement_timeout=10s",
+										strcmp(kind, "replication") == 0 ? "true" : "false" };
+	int n = 6;
+	const char *key;
+	const json_t *value;
+	PGconn *conn;
+
+	snprintf(port, sizeof(port), "%d", check->member->port);
+	json_object_foreach(role_of(check, kind), key, value)
+	{
+		if (n == OPTIONS_MAX - 1)
+			break;
+		keys[n] = strcmp(key, "username") == 0 ? "user" : key;
+		values[n++] = json_string_value(value);
+	}
+	conn = PQconnectdbParams(keys, values, 0);
+	if (PQstatus(conn) == CONNECTION_OK)
+		return conn;
+	check_found(check, "compare postgresql.authentication with the role, and with its pg_hba",
+				"the %s role cannot log in from here: %.*s", kind,
+				(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
+	PQfinish(conn);
+	return NULL;
+}
+
+static void
+check_certificate(Check *check, PGconn *conn)
+{
+	const SSL *tls = PQsslStruct(conn, "OpenSSL");
+	const X509 *certificate = tls != NULL ? SSL_get0_peer_certificate(tls) : NULL;
+	int days;
+	int seconds;
+
+	if (certificate != NULL &&
+		ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)) && days < CHECK_DAYS)
+		check_found(check, "renew it, then: " RELOAD,
+					"the certificate of ssl_cert_file has %d days left", days);
+}
+
+/* The parameter of GIVEN; malloc'ed. */
+static char *
+what_is_given(const Check *check)
+{
+	const MemberTags *tags = &check->member->known.tags;
+	json_t *given =
+		json_pack("{s:b, s:b, s:b, s:i, s:O?, s:O?, s:i, s:[s, s, s]}", "leads",
+				  check->member == check->group->leader_member, "may_lead", !tags->nofailover,
+				  "streams", !tags->nostream, "n_members", check->group->n_members, "wal_free",
+				  json_object_get(check->overview, "wal_free"), "data_free",
+				  json_object_get(check->overview, "data_free"), "days", CHECK_DAYS, "roles",
+				  text_of(role_of(check, "superuser"), "username"),
+				  text_of(role_of(check, "replication"), "username"),
+				  text_of(role_of(check, "rewind"), "username"));
+	char *text = json_dumps(given, JSON_COMPACT);
+
+	json_decref(given);
+	return text;
+}
+
+static void
+ask_questions(Check *check, PGconn *conn)
+{
+	char *given = what_is_given(check);
+	PGresult *result;
+
+	for (int i = 0; questions[i].sql != NULL && PQstatus(conn) == CONNECTION_OK; i++)
+	{
+		result = PQexecParams(conn, questions[i].sql, 1, NULL, (const char *const *) &given, NULL,
+							  NULL, 0);
+		if (PQresultStatus(result) != PGRES_TUPLES_OK)
+			check_found(check, "look at its log", "a check has failed: %.*s",
+						(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
+		for (int row = 0; row < PQntuples(result); row++)
+			check_found(check, questions[i].remedy, "%s", PQgetvalue(result, row, 0));
+		PQclear(result);
+	}
+	free(given);
+	result = PQexec(conn, alike_sql);
+	for (int row = 0; row < PQntuples(result); row++)
+		check_alike(check, PQgetvalue(result, row, 0), PQgetvalue(result, row, 1),
+					"make the two machines alike, or that changes with a failover");
+	PQclear(result);
+}
+
+static void
+ignore_notice(void *context, const char *message)
+{
+	(void) context;
+	(void) message;
+}
+
+/* That of the member which is being looked at. */
+void
+check_server(Check *check)
+{
+	PGconn *conn;
+
+	if (check->member->known.state != MEMBER_RUNNING)
+	{
+		check_found(check, "journalctl -u patroni_supervisor@main there",
+					"its server is not running: %s", text_of(check->member->data, "state"));
+		return;
+	}
+	if (role_of(check, "replication") != NULL)
+		PQfinish(log_in(check, "replication"));
+	if (role_of(check, "rewind") != NULL)
+		PQfinish(log_in(check, "rewind"));
+	conn = log_in(check, "superuser");
+	if (conn == NULL)
+		return;
+	PQsetNoticeProcessor(conn, ignore_notice, NULL);
+	check_certificate(check, conn);
+	ask_questions(check, conn);
+	PQfinish(conn);
+}

@@ -1,0 +1,129 @@
+/*-------------------------------------------------------------------------
+ *
+ * overview.c
+ *      GET /overview: all that the live page and "patroni_ctl check" want to know of a node.
+ *
+ * It is the document of node/snapshot.c.  Cluster and events are the supervisor's, who
+ * hears of the worker's events and outlives it; what the engine thinks comes from whoever
+ * drives.  Anybody may ask, so the worker is asked only so often.
+ *-------------------------------------------------------------------------
+ */
+#include "supervisor/supervisor_internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/statvfs.h>
+
+#include "base/clock.h"
+#include "cluster/fields.h"
+#include "supervisor/log.h"
+
+#define ASK_EVERY_MS 200
+#define ANSWER_MS	 2000
+
+/* RestOps.want_overview: the worker answers this before the question for the status. */
+void
+overview_want(void *context)
+{
+	Supervisor *supervisor = context;
+
+	if (host_is_driving(supervisor->host) || clock_now_ms() < supervisor->overview_ask_ms)
+		return;
+	supervisor->overview_ask_ms = clock_now_ms() + ANSWER_MS;
+	(void) supervisor_end_send(&supervisor->end, json_pack("{s:s}", "type", "snapshot"));
+}
+
+/* The worker's message "snapshot". */
+void
+overview_got_snapshot(Supervisor *supervisor, const json_t *message)
+{
+	json_decref(supervisor->snapshot);
+	supervisor->snapshot = json_incref(json_object_get(message, "snapshot"));
+	supervisor->overview_ask_ms = clock_now_ms() + ASK_EVERY_MS;
+}
+
+/* What the supervisor's own engine has is from when it drove last. */
+static void
+take_workers_part(json_t *overview, const json_t *snapshot)
+{
+	static const char *const parts[] = { "node", "explain", "synchronous", "slots", NULL };
+
+	if (snapshot != NULL &&
+		json_integer_value(json_object_get(snapshot, "taken_ms")) + ANSWER_MS > clock_now_ms())
+	{
+		for (int i = 0; parts[i] != NULL; i++)
+			json_object_set(overview, parts[i], json_object_get(snapshot, parts[i]));
+		return;
+	}
+	json_array_clear(json_object_get(overview, "explain"));
+	json_array_clear(json_object_get(overview, "slots"));
+	json_object_set_new(
+		json_object_get(overview, "node"), "decision",
+		json_pack("{s:s}", "because", "its worker does not tell what it has decided"));
+}
+
+/* As the log would have it: it may quote what a script has said. */
+static void
+redact(json_t *object, const char *key)
+{
+	const char *text = json_string_value(json_object_get(object, key));
+	char clean[ERROR_TEXT_MAX];
+
+	log_redact(text != NULL ? text : "", clean, sizeof(clean));
+	json_object_set_new(object, key, cluster_json_text(clean));
+}
+
+static void
+add_takeover(json_t *list, const char *kind, const Takeover *takeover)
+{
+	if (takeover->exists)
+		json_array_append_new(list, json_pack("{s:s, s:I, s:I, s:I}", "kind", kind, "handover_ms",
+											  (json_int_t) takeover->handover_ms, "election_ms",
+											  (json_int_t) takeover->election_ms, "promotion_ms",
+											  (json_int_t) takeover->promotion_ms));
+}
+
+/* Bytes that the server may still write there; null: not known. */
+static json_t *
+free_bytes(const char *data_dir, const char *below)
+{
+	char path[SETTINGS_PATH_MAX + 16];
+	struct statvfs disk;
+
+	snprintf(path, sizeof(path), "%s/%s", data_dir, below);
+	return statvfs(path, &disk) == 0
+			   ? json_integer((json_int_t) disk.f_bavail * (json_int_t) disk.f_frsize)
+			   : json_null();
+}
+
+/* RestOps.overview */
+json_t *
+overview_document(void *context)
+{
+	Supervisor *supervisor = context;
+	const char *data_dir = host_settings(supervisor->host)->data_dir;
+	int64_t deadline_us = lease_page_deadline_us(supervisor->page);
+	int64_t left_ms = deadline_us / 1000 - clock_now_ms();
+	json_t *overview = host_snapshot_document(supervisor->host, clock_now_ms());
+	json_t *takeovers = json_array();
+	json_t *event;
+	size_t i;
+
+	if (!host_is_driving(supervisor->host))
+		take_workers_part(overview, supervisor->snapshot);
+	redact(json_object_get(json_object_get(overview, "node"), "decision"), "because");
+	json_array_foreach(json_object_get(overview, "events"), i, event)
+	{
+		redact(event, "reason");
+	}
+	json_object_del(json_object_get(overview, "node"), "postgres");
+	add_takeover(takeovers, "switchover", &supervisor->takeovers.last_switchover);
+	add_takeover(takeovers, "failover", &supervisor->takeovers.last_failover);
+	json_object_update_new(
+		overview, json_pack("{s:o, s:o, s:I, s:o, s:o}", "takeovers", takeovers, "lease_ms",
+							deadline_us == LEASE_NEVER_US ? json_null()
+														  : json_integer(left_ms > 0 ? left_ms : 0),
+							"clock_ms", (json_int_t) clock_wall_ms(), "data_free",
+							free_bytes(data_dir, ""), "wal_free", free_bytes(data_dir, "pg_wal")));
+	return overview;
+}

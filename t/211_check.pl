@@ -1,0 +1,86 @@
+# patroni_ctl check finds nothing in a sound cluster, and names the cause of each mistake that is planted in it;
+# patroni_ctl setup writes a file only of answers that can be used.
+
+use strict;
+use warnings;
+
+use PatroniCluster;
+use Test::More;
+
+my $cluster = PatroniCluster->new('check', members => 2, dcs => { LONG_LEASE }, parameters => { fsync => 'on', archive_mode => 'on', archive_command => 'true' },
+	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });
+my ($one, $two) = $cluster->nodes;
+
+sub finds
+{
+	my @patterns = @_;
+	my $out;
+
+	$cluster->wait_for('all is found', sub { $out = ($cluster->patroni_ctl('check'))[1]; !grep { $out !~ /^$_/m } @patterns }, every_ms => 300, or_undef => 1);
+	like($out, qr/^$_.*\n    \S/m, $_) for @patterns;
+}
+
+sub set
+{
+	my ($node, @settings) = @_;
+
+	$node->sql($_) for map({ "ALTER SYSTEM SET $_" } @settings), 'SELECT pg_reload_conf()';
+}
+
+$cluster->start;
+# an old etcd and a full disk are this machine's own
+$cluster->is_soon(sub { join "\n", grep { /^\S/ && !/^Members: 2|may end leases early|the disk of/ } split /\n/, ($cluster->patroni_ctl('check'))[1] || 'nothing' },
+	'', 'a sound cluster');
+
+my $tls = PatroniCluster::make_certificate("$cluster->{base}/tls");
+chmod 0600, "$tls.key";
+$one->sql("ALTER ROLE rewinder PASSWORD 'another'; UPDATE pg_extension SET extversion = '1.0';"
+	  . " UPDATE pg_database SET datcollversion = '2.17' WHERE datname = 'template1'");
+$one->sql("SELECT format('ALTER ROLE replicator VALID UNTIL %L', now() + interval '30 days') \\gexec");
+set($one, 'archive_command = false', 'full_page_writes = off', 'patroni.fence = off', "shared_buffers = '20MB'", 'synchronous_commit = local');
+set($two, 'fsync = off', "max_wal_size = '1000TB'", "ssl_cert_file = '$tls.crt'", "ssl_key_file = '$tls.key'", 'ssl = on');
+$one->sql('SELECT pg_switch_wal()');
+$cluster->edit_config({ synchronous_mode => JSON::PP::true, synchronous_mode_strict => JSON::PP::true });
+finds('node1: the rewind role cannot log in', 'node1: the password of "replicator" ends', 'node1: the extension is at 1.0', 'node2: database "template1" was made with version 2.17',
+	'node1: archiving fails', 'node1: full_page_writes is off', 'node1: patroni.fence is off', 'node1: shared_buffers waits for a restart',
+	'node1: synchronous_commit is local', 'node2: fsync is off', 'node2: the disk of its WAL has', 'node2: the certificate of ssl_cert_file has 1 day',
+	'node2: ssl is "on", but "off" on node1', 'test-check: with synchronous_mode_strict and two members');
+is(($cluster->patroni_ctl('check'))[0], 1, 'the exit code tells');
+
+$cluster->edit_config({ synchronous_mode => undef, maximum_lag_on_failover => 1000,
+		postgresql => { %{ $cluster->key_json('config')->{postgresql} }, use_slots => JSON::PP::false } });
+$two->{config}{restapi} = { %{ $two->{config}{restapi} }, authentication => { username => 'operator', password => 'other' }, certfile => "$tls.crt", keyfile => "$tls.key" };
+$two->{config}{postgresql}{recovery_conf} = { recovery_min_apply_delay => '1h' };
+push @{ $two->{config}{postgresql}{pg_hba} }, 'host all all 10.0.0.0/8 turst';
+$one->{config}{postgresql}{use_pg_rewind} = JSON::PP::false;
+$one->{config}{ctl}{cacert} = "$tls.crt";
+$_->write_config for $one, $two;
+$two->reload;
+finds('node2: it has no slot', 'node2: it would refuse a switchover', 'node2: the certificate of restapi.certfile', 'node2: it replays late',
+	'node2: it would not start again: pg_hba.conf.*turst', 'node2: the number of rules in pg_hba.conf', 'test-check: use_pg_rewind is off');
+
+$one->sql('ALTER ROLE replicator NOLOGIN');
+$one->sql('SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_replication; CREATE TABLE more AS SELECT generate_series(1, 1000)');
+finds('node1: the replication role cannot log in', 'node2: it does not stream', 'node2: it could not take over');
+$cluster->patroni_ctl('pause', '--wait');
+$two->kill9_part('supervisor');
+PatroniCluster::spew("$one->{data_directory}/postgresql.auto.conf", "work_mme = 1\n");
+finds('test-check: the cluster is paused', 'node2: it does not answer at', 'node1: it would not start again: .*auto.conf, line 1');
+
+# --- setup; test/tools/deb_trial.sh lets it start a cluster ---
+
+my $file = "$cluster->{base}/new.yml";
+
+sub setup { my ($input, @words) = @_; return join ' ', $cluster->patroni_ctl({ config => undef, input => $input }, 'setup', $file, @words); }
+
+like(setup("robin\n$_->[0]\n$_->[1]\n\n"), qr/^1 .*$_->[2]/s, "setup: $_->[2]")
+  for [ '127.0.0.1, 127.0.0.2', '', 'neither can outvote' ], [ '127.0.0.2', '', 'None of the members' ], [ '127.0.0.1', '10.1.1.1', 'is no network' ], [ 'a"b', '', 'cannot be used' ];
+ok(!-e $file, 'no file is left of those');
+like(setup('', '--force', '--members', '127.0.0.1,127.0.0.2,127.0.0.3'), qr/Wrote /, 'three machines');
+is((stat $file)[2] & 0777, 0600, 'nobody else can read the file');
+is(($cluster->run_supervisor('--validate', $file))[0], 0, 'and it can be used');
+like(setup('', '--scope', 'other'), qr/is there already/, 'it is not written again');
+PatroniCluster::spew($file, PatroniCluster::slurp($file) . "  listen: 127.0.0.1:$one->{port}\n");
+like(setup(''), qr/Port $one->{port} is in use/, 'a port that is taken');
+
+done_testing();
