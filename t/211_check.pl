@@ -67,6 +67,8 @@ $two->kill9_part('supervisor');
 PatroniCluster::spew("$one->{data_directory}/postgresql.auto.conf", "work_mme = 1\n");
 finds('test-check: the cluster is paused', 'node2: it does not answer at', 'node1: it would not start again: .*auto.conf, line 1');
 
+like(($cluster->patroni_ctl('check'))[1], qr/patroni_ctl reload test-check node1\n.*status patroni_supervisor\@main /s, 'remedies can be typed');
+
 # --- setup; test/tools/deb_trial.sh lets it start a cluster ---
 
 my $file = "$cluster->{base}/new.yml";

@@ -16,7 +16,7 @@
 #include "dcs/errand.h"
 
 #define OPTIONS_MAX 24
-#define RELOAD		"patroni_ctl reload @"
+#define RELOAD		"patroni_ctl reload $"
 
 /* In front of each question: what is known of the member otherwise. */
 #define GIVEN \
@@ -32,7 +32,7 @@ static const struct
 } questions[] = {
 	{ GIVEN "SELECT 'it does not stream' FROM given WHERE NOT leads AND streams AND NOT EXISTS "
 			"(SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')",
-	  "its log says why; if WAL is missing: patroni_ctl reinit @" },
+	  "its log says why; if WAL is missing: patroni_ctl reinit $" },
 	{ GIVEN "SELECT 'it has no slot at its upstream, which may remove WAL that it needs' FROM "
 			"given WHERE pg_is_in_recovery() AND current_setting('primary_conninfo') <> '' AND "
 			"current_setting('primary_slot_name') || current_setting('restore_command') = ''",
@@ -60,7 +60,7 @@ static const struct
 	{ GIVEN "SELECT format('%s is %s: too few for %s members and a new copy', name, setting, "
 			"n_members) FROM pg_settings, given WHERE name IN ('max_wal_senders', "
 			"'max_replication_slots') AND setting::int <= n_members",
-	  "patroni_ctl edit-config -p NAME=VALUE, then: patroni_ctl restart @" },
+	  "patroni_ctl edit-config -p NAME=VALUE, then: patroni_ctl restart $" },
 	{ GIVEN "SELECT format('%s is off: a crash of the machine can corrupt its data', name) FROM "
 			"pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off'",
 	  "patroni_ctl edit-config -p NAME=on, or ALTER SYSTEM RESET" },
@@ -73,10 +73,10 @@ static const struct
 	  "patroni_ctl edit-config -p synchronous_commit=on, or ALTER SYSTEM RESET" },
 	{ GIVEN "SELECT 'it has neither checksums nor wal_log_hints, so it cannot be rewound' WHERE "
 			"'on' NOT IN (current_setting('data_checksums'), current_setting('wal_log_hints'))",
-	  "patroni_ctl edit-config -p wal_log_hints=on, then: patroni_ctl restart @" },
+	  "patroni_ctl edit-config -p wal_log_hints=on, then: patroni_ctl restart $" },
 	{ GIVEN "SELECT format('%s waits for a restart, which a failover may bring unasked', name) "
 			"FROM pg_settings WHERE pending_restart",
-	  "patroni_ctl restart @" },
+	  "patroni_ctl restart $" },
 	{ GIVEN
 	  "SELECT format('it would not start again: %s, line %s: %s', sourcefile, sourceline, error) "
 	  "FROM pg_file_settings WHERE error IS NOT NULL AND sourcefile IS NOT NULL AND NOT EXISTS "

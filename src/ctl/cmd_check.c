@@ -16,12 +16,12 @@
 #define ANSWER_MS		10000
 #define CLOCKS_APART_MS 5000
 
-/* One problem, and what to do about it; there "@" stands for cluster and member. */
+/* One problem, and what to do about it; there "$" stands for cluster and member. */
 void
 check_found(Check *check, const char *remedy, const char *format, ...)
 {
 	const char *name = check->member != NULL ? check->member->known.name : check->ctl->scope;
-	size_t before = strcspn(remedy, "@");
+	size_t before = strcspn(remedy, "$");
 	va_list args;
 
 	check->n_problems++;
@@ -30,7 +30,7 @@ check_found(Check *check, const char *remedy, const char *format, ...)
 	vprintf(format, args);
 	va_end(args);
 	printf("\n    %.*s", (int) before, remedy);
-	if (remedy[before] == '@')
+	if (remedy[before] == '$')
 		printf("%s %s%s", check->ctl->scope, name, remedy + before + 1);
 	putchar('\n');
 }
@@ -173,7 +173,7 @@ check_overview(Check *check)
 					(long long) (number_of(check->overview, "clock_ms") - asked_ms) / 1000);
 	if (json_object_get(check->overview, "certificate_days") != NULL &&
 		number_of(check->overview, "certificate_days") < CHECK_DAYS)
-		check_found(check, "renew it, then: patroni_ctl reload @",
+		check_found(check, "renew it, then: patroni_ctl reload $",
 					"the certificate of restapi.certfile has %d days left",
 					(int) number_of(check->overview, "certificate_days"));
 	check_reasons(check);
