@@ -725,7 +725,7 @@ tap: all $(BUILD)/patroni_replay $(BUILD)/store_contract
 # Us and Patroni on each store; most of an hour.
 bench-stores: all
 	@scripts/test-store.sh kube-apiserver kubernetes-server
-	@TAP_TIMEOUT=0 scripts/tap.sh t/bench/stores.pl
+	@TAP_TIMEOUT=0 scripts/tap.sh t/stores.bench
 
 # What only it can find: an API server of Kubernetes that answers otherwise than we think.
 kubernetes: all $(BUILD)/store_contract
