@@ -283,6 +283,7 @@ typedef struct HaOrigin
 	uint32_t	primary_from;	/* the first one since it last agreed with a leader; 0 = unknown */
 	bool		knows_past;		/* whether it is uncompared: else the mark on the data directory tells */
 	bool		has_missed_promotion;	/* of its standby cluster, and was not compared since */
+	bool		has_followed_source;	/* or may have, by way of another member */
 } HaOrigin;
 
 struct HaNode

@@ -67,7 +67,9 @@ ha_source_differs(const HaNode *node)
 	/* early in its recovery a server shows the checkpoint's, which it may have left */
 	if (leader->timeline != ha_own_timeline(node) && leader->timeline != postgres->newest_timeline)
 		return false;
-	return ha_other_claimant(view, leader->name, leader->timeline) != NULL &&
+	/* the source of a standby cluster takes ids without a claim */
+	return ((node->origin.has_followed_source && leader->timeline == ha_own_timeline(node)) ||
+			ha_other_claimant(view, leader->name, leader->timeline) != NULL) &&
 		!has_claimed_after(view, leader->name, leader->timeline) && !is_set_to_follow(node, upstream);
 }
 
@@ -436,6 +438,23 @@ look_at_leader(HaNode *node)
 	origin->checked_with[0] = '\0';
 }
 
+/* Is it set to follow a member that was promoted, or that streams from such a one? */
+static bool
+follows_promoted_cluster(const HaNode *node)
+{
+	const ClusterView *view = &node->view;
+
+	for (int i = 0; i < view->n_members; i++)
+	{
+		const Member *member = &view->members[i];
+
+		if (is_set_to_follow(node, member))
+			return has_claimed_after(view, member->name, 0) ||
+				(member->role == ROLE_REPLICA && member->timeline >= ha_recorded_timeline(view));
+	}
+	return false;
+}
+
 /*
  * Another member leads what was a standby cluster until now.  Who does not follow it may have
  * got WAL from the source, also of a timeline with the same id.
@@ -447,6 +466,7 @@ ha_origin_cluster_promoted(HaNode *node)
 
 	node->origin.has_missed_promotion |= ha_is_running(node) && !ha_is_primary(node) && upstream != NULL &&
 		node->postgres.upstream_host[0] != '\0' && !is_set_to_follow(node, upstream);
+	node->origin.has_followed_source = node->origin.has_missed_promotion && !follows_promoted_cluster(node);
 }
 
 /* In each step: does what is known still hold? */
@@ -456,6 +476,10 @@ ha_origin_look(HaNode *node)
 	HaOrigin   *origin = &node->origin;
 
 	look_at_leader(node);
+	origin->has_followed_source &= origin->has_missed_promotion;
+	/* it has gone on with the source since it was compared; pg_rewind does nothing on an equal id */
+	if (origin->has_followed_source && origin->is_diverged && ha_source_differs(node))
+		origin->has_rewind_failed = true;
 	/* the archive has brought it to the source's next timeline, which the server has checked */
 	if (node->settings.is_standby_cluster && node->postgres.has_restore_command &&
 		origin->primary_timeline != 0 && ha_own_timeline(node) > origin->primary_timeline)
@@ -582,6 +606,7 @@ static const Field origin_fields[] = {
 	FIELD(HaOrigin, primary_from),
 	FIELD(HaOrigin, knows_past),
 	FIELD(HaOrigin, has_missed_promotion),
+	FIELD(HaOrigin, has_followed_source),
 };
 
 /* Tell the next home (save.c).  False: no memory. */

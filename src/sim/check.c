@@ -327,6 +327,18 @@ check_is_common(SimPosition position, uint32_t timeline)
 	return false;
 }
 
+/* The same, where the id after the history's last may be a person's, on which nobody has led. */
+static bool
+is_common_with_leader(SimPosition position, uint32_t timeline)
+{
+	uint32_t	led = UINT32_MAX;
+
+	for (int b = 0; b < sim.n_branches - 1; b++)	/* not the one that is being made */
+		if (sim.branch[b].timeline >= timeline && sim.branch[b].timeline < led && check.kind[b] == BRANCH_LEASE)
+			led = sim.branch[b].timeline;
+	return check_is_common(position, timeline) || check_is_common(position, led);
+}
+
 /* What an operator and the store said when a node became the leader. */
 static void
 note_new_leader(int node)
@@ -462,7 +474,7 @@ sim_check_promotion(int number, int branch)
 			sim_fail("S5 %s was promoted %lld bytes behind the last leader", check_name(number),
 					 (long long) (check.optime[number] - made->fork_lsn));
 		if (parent < check.timeline[number] &&
-			(sim.profile.check_timeline || !check_is_common((SimPosition) {made->parent, made->fork_lsn},
+			(sim.profile.check_timeline || !is_common_with_leader((SimPosition) {made->parent, made->fork_lsn},
 															check.timeline[number])))
 			sim_fail("S5 %s was promoted from timeline %u, the cluster was on %u already",
 					 check_name(number), parent, check.timeline[number]);

@@ -154,6 +154,7 @@ fill(HaNode *filled)
 	filled->origin.is_uncompared = filled->origin.is_source_unsure = true;
 	filled->origin.knows_past = true;
 	filled->origin.has_missed_promotion = true;
+	filled->origin.has_followed_source = true;
 	filled->origin.primary_timeline = UINT32_MAX;
 	filled->origin.primary_from = 25;
 	filled->sync.is_open = filled->sync.is_writing = filled->sync.is_setting = true;
@@ -189,6 +190,7 @@ the_text_stays(void **state)
 		"\"has_bootstrap_failed\": true, \"fence_is_never\": false, "
 		"\"checked_with\": \"node4\", \"primary_timeline\": 4294967295, \"primary_from\": 25, "
 		"\"is_uncompared\": true, \"knows_past\": true, \"has_missed_promotion\": true, "
+		"\"has_followed_source\": true, "
 		"\"is_checked_running\": true, "
 		"\"left_fence_ms\": 14, \"was_down_paused\": true, \"is_overruled\": true, "
 		"\"seen_timeline\": 21, \"is_source_unsure\": true, \"is_paused\": false, "
