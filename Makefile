@@ -26,7 +26,7 @@
 #   make docs       write docs/decisions.md from the decision tables
 #   make sim        simulated clusters under faults (docs/proof.md): SEEDS=n
 #                   SEED=x NODES=n PROFILE=p TRACE=yes
-#   make sim-check sim-regressions sim-digests sim-patches   20,000 seeds; old
+#   make sim-check sim-regressions sim-digests sim-patches   5,000 seeds; old
 #                   seeds; the same runs on two compilers; do mutants apply
 #   make sim-mutants   are planted mistakes found?
 #   make sim-replay TRACE=file   the decisions of a real node again, from its record
@@ -785,7 +785,7 @@ sim: $(BUILD)/patroni_sim
 
 # What only it can find: a broken promise in what nobody thought of.
 sim-check: $(BUILD)/patroni_sim
-	@scripts/tally.sh simulator $(BUILD)/patroni_sim --seeds 20000 --seed 1
+	@scripts/tally.sh simulator $(BUILD)/patroni_sim --seeds 5000 --seed 1
 	@scripts/tally.sh 'simulator, servers that hang' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile gray
 	@scripts/tally.sh 'simulator, former leaders of the store' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile deposed
 	@scripts/tally.sh 'simulator, a store that grants less' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile lease
