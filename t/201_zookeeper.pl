@@ -33,6 +33,7 @@ cmp_ok($leader->sql('SELECT remaining_ms FROM patroni.lease'), '<', 40_000, 'the
 
 $store->{is_secure} = 1;
 test_contract($cluster);
+like(($cluster->run_supervisor('--print', "$cluster->{base}/contract.yml"))[1], qr/auth_data: "\*\*\*"/, '--print keeps the password to itself');
 local $cluster->{scope} = 'test-contract';
 $store->{user} = 'stranger:guess';
 is($store->get('initialize'), '', 'by set_acls others may read');

@@ -189,6 +189,9 @@ without_secrets(const Print *print, const char *key, const json_t *value)
 	size_t i;
 	char *clean;
 
+	/* also a map, as zookeeper.auth_data */
+	if (text_is_secret(key) && value_is_true(value))
+		return json_string("***");
 	if (json_is_object(value))
 	{
 		copy = json_pack("{}");
@@ -203,8 +206,6 @@ without_secrets(const Print *print, const char *key, const json_t *value)
 			json_array_append_new(copy, without_secrets(print, key, item));
 		return copy;
 	}
-	if (text_is_secret(key) && value_is_true(value))
-		return json_string("***");
 	if (!json_is_string(value))
 		return json_deep_copy(value);
 	clean = malloc(json_string_length(value) * 4 + 8);
