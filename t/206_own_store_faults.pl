@@ -60,4 +60,25 @@ for my $kind ($ENV{FAULTS} ? map { $kinds[ rand @kinds ] } 1 .. $ENV{FAULTS} : g
 }
 measured(sprintf '%s: at most %.1f s without a write, ttl 6', $_, $longest_ms{$_} / 1000) for sort keys %longest_ms;
 
+# What a person has to do: docs/recover.md, and docs/stores.md on the password.
+if ($ENV{FAULTS})
+{
+	my (undef, @lost) = $cluster->nodes;
+
+	$cluster->stop_beside("store-$_->{name}", 'KILL'), PatroniCluster::remove_tree($store->data($_)) for @lost;
+	$store->start_on($_) for @lost;
+	$cluster->wait_for('two are empty', sub { ($store->ctl)[1] =~ /empty.*empty.*no majority/s }, every_ms => 500);
+	$cluster->stop_beside("store-$_->{name}"), rename $store->data($_) . '/member', $store->data($_) . '.old' for $cluster->nodes;
+	$store->start;
+	($leader) = settle($cluster, 'most servers have lost their data');
+
+	$leader->sql('SELECT patroni.pause()');
+	$store->{password} = 'another secret of the store';
+	$cluster->stop_beside("store-$_->{name}") for $cluster->nodes;
+	$store->start;
+	$_->{config}{raft}{password} = $store->{password}, $_->write_config, $_->reload for $cluster->nodes;
+	$cluster->wait_for('the pause ends', sub { ($leader->try_sql('SELECT patroni.resume()'))[0] == 0 });
+	settle($cluster, 'another password');
+}
+
 done_testing();

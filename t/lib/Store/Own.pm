@@ -24,7 +24,7 @@ sub section
 {
 	my ($self, $node) = @_;
 	my @peers = map { $self->host($_) . ':' . $self->port('peer') } 1 .. 3;
-	my %raft = (password => PASSWORD, data_dir => $self->data($node), client_port_offset => $self->port('client') - $self->port('peer'));
+	my %raft = (password => $self->{password} // PASSWORD, data_dir => $self->data($node), client_port_offset => $self->port('client') - $self->port('peer'));
 
 	return members => \@peers, raft => \%raft if $self->{cluster}{is_namespaced};
 	return raft => { %raft, self_addr => splice(@peers, $node->{number} - 1, 1), partner_addrs => \@peers };
