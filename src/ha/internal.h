@@ -320,6 +320,8 @@ struct HaNode
 	bool		was_down_paused;	/* the server was down in this pause: who starts it means it */
 	bool		has_pause;		/* our own settings say that the cluster is paused */
 	int64_t		heard_again_ms; /* when the last silence of the store ended; 0 = there was none */
+	bool		has_standby_section;	/* in the configuration as this home has it */
+	bool		was_promoted;	/* no standby cluster, as of was_paused_version */
 	bool		was_paused;		/* so it was for the home that drove before, as of... */
 	uint64_t	was_paused_version;	/* ... this version of the configuration; 0 = unknown */
 	bool		is_overruled;	/* another member led when this pause met a primary with a closed fence */

@@ -259,6 +259,9 @@ ha_is_leader_newer(const HaNode *node, Lsn end, const char **other)
 		*other = view->leader;
 		return true;
 	}
+	if (node->origin.has_followed_source && !node->settings.is_standby_cluster &&
+		(node->store_silent || leader == NULL || leader->role != ROLE_PRIMARY))
+		return false;
 	if (own == 0)
 		return true;
 	for (int i = 0; i < view->n_taken && *other == NULL; i++)
@@ -557,7 +560,9 @@ ha_origin_compared(HaNode *node, HaDivergence divergence, const char *other)
 void
 ha_origin_agrees(HaNode *node)
 {
-	node->origin.is_uncompared = node->origin.has_missed_promotion = false;
+	node->origin.is_uncompared = false;
+	/* a home that has not heard of the promotion has compared it with the source */
+	node->origin.has_missed_promotion &= ha_is_remote_name(node->task_member);
 }
 
 void

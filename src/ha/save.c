@@ -82,12 +82,13 @@ ha_node_save(const HaNode *node)
 	char	   *text = NULL;
 	bool		ok = fields_to_json(sync, &node->sync, sync_fields, N_FIELDS(sync_fields));
 
-	saved = json_pack("{s:i, s:s, s:I, s:b, s:b, s:I, s:s, s:o, s:o}",
+	saved = json_pack("{s:i, s:s, s:I, s:b, s:b, s:b, s:I, s:s, s:o, s:o}",
 					  "protocol", HA_PROTOCOL,
 					  "member_text", node->member_text ? node->member_text : "",
 					  "renewed_ms", (json_int_t) (node->has_renewed ? node->renewed_ms : 0),
 					  "fence_is_never", node->is_fence_set && node->fence_ms == HA_DEADLINE_NEVER,
 					  "is_paused", node->settings.is_paused,
+					  "is_standby_cluster", node->settings.is_standby_cluster,
 					  "config_version", (json_int_t) ha_pause_version(node),
 					  "scheduled_restart", node->restart_text,
 					  "sync", sync,
@@ -220,6 +221,7 @@ ha_node_load(HaNode *node, const char *saved_text, int64_t now_ms)
 	/* a fence that is open has been opened for good reason */
 	if (!json_is_object(json_object_get(saved, "sync")))
 		node->sync.is_open = node->left_fence_ms > now_ms || node->is_fence_set;
+	node->was_promoted = json_is_false(json_object_get(saved, "is_standby_cluster"));
 	node->was_paused = json_is_true(json_object_get(saved, "is_paused"));
 	number = get_int(saved, "config_version");
 	if (number > 0)

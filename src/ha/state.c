@@ -88,7 +88,7 @@ ha_upstream(const HaNode *node)
 	if (member == NULL || member->conn_url[0] == '\0' || member->state != MEMBER_RUNNING)
 		member = ha_leader_member(node);
 	/* after a rewind it may need more WAL to come up at all, and nobody may be able to lead before */
-	if (member == NULL && node->settings.is_standby_cluster && !ha_is_running(node))
+	if (member == NULL && node->settings.is_standby_cluster && !ha_is_running(node) && node->view.is_loaded)
 		return ha_remote(node);
 	return member != NULL && member->conn_url[0] != '\0' ? member : NULL;
 }

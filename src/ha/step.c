@@ -377,6 +377,9 @@ static void
 settle_pause(HaNode *node)
 {
 	node->settings.is_paused = was_paused_later(node) ? node->was_paused : node->has_pause;
+	/* likewise of a promotion of the cluster: it would demote the new primary */
+	node->settings.is_standby_cluster = node->has_standby_section &&
+		!(was_paused_later(node) && node->was_promoted);
 }
 
 static void
@@ -390,6 +393,7 @@ take_input(HaNode *node, const HaInput *input)
 			node->settings = *input->settings;
 			node->has_settings = true;
 			node->has_pause = node->settings.is_paused;
+			node->has_standby_section = node->settings.is_standby_cluster;
 			settle_pause(node);
 			ha_slots_settings(node);
 			if (node->view.is_loaded)

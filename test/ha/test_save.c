@@ -194,6 +194,7 @@ the_text_stays(void **state)
 		"\"is_checked_running\": true, "
 		"\"left_fence_ms\": 14, \"was_down_paused\": true, \"is_overruled\": true, "
 		"\"seen_timeline\": 21, \"is_source_unsure\": true, \"is_paused\": false, "
+		"\"is_standby_cluster\": false, "
 		"\"config_version\": 0, \"lease_lacks\": 13, \"failsafe\": {\"until_ms\": 0, "
 		"\"agreed_ms\": 0, \"round\": 0, \"trusted_version\": 0, \"base_version\": 0, "
 		"\"maybe\": \"{}\", \"promise_ms\": 0, \"promised_to\": \"\"}, \"scheduled_restart\": "
