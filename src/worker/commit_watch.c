@@ -50,12 +50,19 @@ commit_watch_create(void)
 	if (watch->shared != NULL && watch->shared->version != FENCE_SHARED_VERSION)
 		watch->shared = NULL;
 	/* what an earlier worker has begun is ended, or confirmed, by this one */
-	if (watch->shared != NULL && pg_atomic_read_u32(&watch->shared->is_isolated) != 0)
+	if (commit_watch_is_isolated(watch))
 		watch->isolation.held_since_ms = clock_now_ms();
 	return watch;
 }
 
 /* --- isolation --- */
+
+/* Are commits held for that?  False if the server's shared memory is of another release. */
+bool
+commit_watch_is_isolated(const CommitWatch *watch)
+{
+	return watch->shared != NULL && pg_atomic_read_u32(&watch->shared->is_isolated) != 0;
+}
 
 static void
 hold(Worker *worker, int64_t now_ms)

@@ -44,7 +44,6 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "worker/compat.h"
-#include "worker/fence_shared.h"
 
 /* utils/builtins.h declares SQL functions that have the names of jansson's. */
 extern bool parse_bool(const char *value, bool *result);
@@ -738,7 +737,7 @@ look_at_server(Worker *worker, void *argument)
 	if (observer->settings_are_stale)
 		look_at_settings(worker, now);
 	look_at_senders(worker, now, now_ms);
-	now->is_isolated = pg_atomic_read_u32(&patroni_fence_shared()->is_isolated) != 0;
+	now->is_isolated = commit_watch_is_isolated(worker->commit_watch);
 	health_look(worker, now_ms, now);
 	slot_keeper_native(worker, now, now_ms);
 }

@@ -103,6 +103,7 @@ extern Lsn	observer_confirmed_lsn(const Worker *worker);
 
 /* commit_watch.c */
 extern CommitWatch *commit_watch_create(void);	/* NULL: no memory */
+extern bool commit_watch_is_isolated(const CommitWatch *watch);
 extern void commit_watch_turn(Worker *worker, void *argument);
 extern int	commit_watch_timeout_ms(const Worker *worker, int64_t now_ms);
 
