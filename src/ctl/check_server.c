@@ -13,7 +13,7 @@
 #include <libpq-fe.h>
 #include <openssl/ssl.h>
 
-#include "dcs/errand.h"
+#include "cluster/text.h"
 
 #define OPTIONS_MAX 24
 #define RELOAD		"patroni_ctl reload $"

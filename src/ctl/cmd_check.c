@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "dcs/errand.h"
+#include "cluster/text.h"
 
 #define ANSWER_MS		10000
 #define CLOCKS_APART_MS 5000

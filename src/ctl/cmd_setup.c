@@ -25,9 +25,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cluster/text.h"
 #include "config/own_store.h"
 #include "config/sample.h"
-#include "dcs/errand.h"
 
 #define DIRECTORY  "/etc/patroni_bgw/"
 #define WORD	   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"

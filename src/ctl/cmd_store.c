@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dcs/errand.h"
+#include "cluster/text.h"
 #include "store/admin.h"
 
 static bool

@@ -18,6 +18,7 @@
 
 #include <jansson.h>
 
+#include "cluster/text.h"
 #include "dcs/http.h"
 #include "dcs/wire.h"
 
@@ -103,31 +104,5 @@ extern bool errand_invent_session(Errand *errand) MUST_CHECK;
 extern int64_t invented_session_ttl_s(const char *session);
 extern void path_add(char *path, const char *format, ...) PRINTF_LIKE(2, 3);
 extern void path_add_escaped(char *path, size_t size, const char *text);
-
-/* A text of an object; "" if there is none. */
-static inline const char *
-text_of(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text != NULL ? text : "";
-}
-
-/* Likewise a number; 0 if there is none. */
-static inline int64_t
-number_of(const json_t *object, const char *key)
-{
-	return json_integer_value(json_object_get(object, key));
-}
-
-/* What is behind the prefix; NULL: the text does not begin with it. */
-static inline const char *
-text_after(const char *text, const char *prefix)
-{
-	while (*prefix != '\0')
-		if (*text++ != *prefix++)
-			return NULL;
-	return text;
-}
 
 #endif /* PATRONI_DCS_ERRAND_H */

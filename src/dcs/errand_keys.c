@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "cluster/ascii.h"
 #include "dcs/dcs_internal.h"
 
 /* Before they are read anew. */
@@ -54,10 +55,7 @@ errand_add_key(Errand *errand, const char *name, const char *value, const char *
 const DcsKey *
 errand_key(const Errand *errand, const char *name)
 {
-	for (int i = 0; i < errand->answer.n_keys; i++)
-		if (strcmp(errand->answer.keys[i].name, name) == 0)
-			return &errand->answer.keys[i];
-	return NULL;
+	return wire_answer_key(&errand->answer, name);
 }
 
 static bool
@@ -175,8 +173,7 @@ path_add_escaped(char *path, size_t size, const char *text)
 	for (; *text != '\0' && used < size; text++)
 	{
 		unsigned char c = (unsigned char) *text;
-		bool is_plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-						strchr("0123456789-._~/", c) != NULL;
+		bool is_plain = ascii_is_letter_or_digit(*text) || strchr("-._~/", c) != NULL;
 
 		used += (size_t) snprintf(path + used, size - used, is_plain ? "%c" : "%%%02X", c);
 	}

@@ -100,11 +100,9 @@ static bool
 watch_has_told(const Link *link, const WireAnswer *answer)
 {
 	const DcsKey *leader = dcs_cache_find(link->dcs, "leader");
-	uint64_t version = 0;
+	const DcsKey *told = wire_answer_key(answer, "leader");
+	uint64_t version = told != NULL ? told->version : 0;
 
-	for (int i = 0; i < answer->n_keys; i++)
-		if (strcmp(answer->keys[i].name, "leader") == 0)
-			version = answer->keys[i].version;
 	return (version == (leader != NULL ? leader->version : 0) &&
 			answer->newest <= link->watch_revision) ||
 		   answer->revision <= link->watch_revision;

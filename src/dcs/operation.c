@@ -418,20 +418,14 @@ operation_may_write(DcsPending *pending)
 const DcsKey *
 key_was_read(Link *link, const WireAnswer *answer, const char *name)
 {
-	for (int i = 0; i < answer->n_keys; i++)
-	{
-		const DcsKey *key = &answer->keys[i];
+	const DcsKey *key = wire_answer_key(answer, name);
 
-		if (strcmp(key->name, name) != 0)
-			continue;
-		/* NULL: its value cannot be read */
-		if (key->value != NULL)
-			dcs_cache_apply(link->dcs, name, key->value, key->session, key->version);
-		return key;
-	}
-	if (dcs_cache_find(link->dcs, name) != NULL)
+	/* a value of NULL cannot be read */
+	if (key != NULL && key->value != NULL)
+		dcs_cache_apply(link->dcs, name, key->value, key->session, key->version);
+	else if (key == NULL && dcs_cache_find(link->dcs, name) != NULL)
 		dcs_cache_apply(link->dcs, name, NULL, "", answer->revision);
-	return NULL;
+	return key;
 }
 
 /*
@@ -708,10 +702,9 @@ claim_recorded(DcsPending *pending, const CallResult *result)
 static bool
 has_version(const WireAnswer *answer, const char *name, uint64_t version)
 {
-	for (int i = 0; i < answer->n_keys; i++)
-		if (strcmp(answer->keys[i].name, name) == 0)
-			return answer->keys[i].version == version;
-	return version == 0;
+	const DcsKey *key = wire_answer_key(answer, name);
+
+	return version == (key != NULL ? key->version : 0);
 }
 
 /* See acquire_compose() for what is compared, and why. */

@@ -16,6 +16,8 @@
 #ifndef PATRONI_DCS_WIRE_H
 #define PATRONI_DCS_WIRE_H
 
+#include <string.h>
+
 #include "dcs/dcs.h"
 
 #define WIRE_CHECKS_MAX	 5
@@ -132,6 +134,16 @@ typedef struct WireAnswer
 	char problem[DCS_PROBLEM_MAX];	 /* WIRE_HEALTH; "" = none */
 	Error error;					 /* why, if it is not WIRE_ANSWERED */
 } WireAnswer;
+
+/* The key of that name among those that were read, borrowed; NULL: it is not there. */
+static inline const DcsKey *
+wire_answer_key(const WireAnswer *answer, const char *name)
+{
+	for (int i = 0; i < answer->n_keys; i++)
+		if (strcmp(answer->keys[i].name, name) == 0)
+			return &answer->keys[i];
+	return NULL;
+}
 
 /*
  * One attempt to get an answer: the caller's memory, which has to be there until

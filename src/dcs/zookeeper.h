@@ -69,7 +69,7 @@ struct ZkConnection
 	HttpRequest *socket; /* NULL: it is over */
 	bool is_connected;
 	bool is_nodes; /* its session is the node's, and outlives it */
-	bool is_stale; /* it has not answered in time, or has an old password: nothing new is asked */
+	bool is_stale; /* it has not answered in time, or its session has moved: nothing new is asked */
 	ZkSession session;
 	int granted_ms; /* 0: the server has not accepted the session yet */
 	int64_t sent_ms;

@@ -20,6 +20,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "cluster/text.h"
 #include "node/trace.h"
 
 #define REPLAY_SAME      0
@@ -57,14 +58,6 @@ typedef struct Replay
  * For people
  * ------------------------------------------------------------------------
  */
-
-static const char *
-text_of(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text == NULL ? "" : text;
-}
 
 /* " key=value" of all members but some; long values are cut. */
 static void

@@ -14,7 +14,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "dcs/errand.h"
+#include "cluster/text.h"
 #include "dcs/etcd3_internal.h"
 
 #define ANSWER_MS	 3000

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "dcs/errand.h"
+#include "cluster/text.h"
 #include "supervisor/log.h"
 
 #define DATA		"member"

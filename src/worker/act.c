@@ -8,7 +8,6 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "cluster/fields.h"
 #include "postgres.h"
 
 #include "worker/worker.h"
@@ -23,6 +22,7 @@
 #include "replication/walsender.h"
 
 #include "base/clock.h"
+#include "cluster/fields.h"
 #include "postgres/postgres_dir.h"
 #include "worker/compat.h"
 
