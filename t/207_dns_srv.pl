@@ -4,6 +4,7 @@
 use strict;
 use warnings;
 
+use Digest::SHA qw(sha1);
 use PatroniCluster;
 use Test::More;
 
@@ -19,7 +20,14 @@ my $address = $cluster->{etcd_hosts}{etcd};
 PatroniCluster::spew("$cluster->{base}/resolv.conf", "nameserver $address\n");
 my @there = ($cluster->in_namespace('node1'), 'sh', '-c', 'mount --bind "$0" /etc/resolv.conf && exec "$@"', "$cluster->{base}/resolv.conf");
 
-$cluster->start_etcd;
+# The id of a member is a hash of its address and this (etcd, membership.NewMember()).  It shall need all 64 bits.
+my $token = 0;
+$token++ until ord(sha1("http://$address:$cluster->{etcd_peer_port}t$token")) >= 128;
+{
+	local $ENV{ETCD_INITIAL_CLUSTER_TOKEN} = "t$token";
+	$cluster->start_etcd;
+}
+cmp_ok($cluster->etcd_call('kv/range', { key => 'Lw==' })->{header}{member_id}, '>=', 2**63, 'the id of etcd is no signed number');
 {
 	no warnings qw(redefine once);
 	local *PatroniCluster::in_namespace = sub { @there };
@@ -33,7 +41,8 @@ $cluster->run_beside('dns', [ $dnsmasq, qw(--no-daemon --no-resolv --no-hosts --
 ok($cluster->wait_for_leader, 'a record for clients');
 ok($node->wait_for_log(qr/the store can be reached.*the store can be reached/s), 'the worker finds it, too');
 
-like((PatroniCluster::run_command([ @there, 'env', 'PATRONI_ETCD3_SRV_SUFFIX=green', 'patroni_ctl', '-c', $node->{yaml}, 'list' ]))[1], qr/node1 .* Leader/,
-	'a record of a server');
+my (undef, $list, $complaint) =
+  PatroniCluster::run_command([ @there, 'env', 'PATRONI_ETCD3_SRV_SUFFIX=green', 'patroni_ctl', '-c', $node->{yaml}, 'list' ]);
+like($list, qr/node1 .* Leader/, 'a record of a server') or diag $complaint;
 
 done_testing();

@@ -81,7 +81,9 @@ static void
 server_answered(void *context, const HttpAnswer *http)
 {
 	Errand *errand = context;
-	json_t *json = json_loadb(http->body, http->length, 0, NULL);
+	/* at its peer port etcd tells ids as numbers, half of which are beyond jansson's integers */
+	json_t *json = json_loadb(http->body, http->length, JSON_DECODE_INT_AS_REAL, NULL);
+	double port = json_real_value(json_object_get(json, "port"));
 	json_t *urls = json_array();
 	const json_t *server;
 	size_t i;
@@ -89,8 +91,8 @@ server_answered(void *context, const HttpAnswer *http)
 	errand->exchange = NULL;
 	json_array_foreach(json_object_get(json, "servers"), i, server)
 	{
-		if (json_is_string(server))
-			add_url(urls, "http", json_string_value(server), (int) number_of(json, "port"));
+		if (json_is_string(server) && port >= 1 && port <= UINT16_MAX)
+			add_url(urls, "http", json_string_value(server), (int) port);
 	}
 	etcd_members_read(json, &errand->answer);
 	if (errand->answer.n_urls > 0 || json_array_size(urls) > 0)
