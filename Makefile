@@ -269,6 +269,7 @@ SUPERVISOR_OBJS = \
 	src/supervisor/task_place.o \
 	src/supervisor/task_restore.o \
 	src/supervisor/task_rewind.o \
+	src/supervisor/task_same_wal.o \
 	src/supervisor/task_source.o \
 	src/supervisor/task_tool.o \
 	src/supervisor/task_wal_end.o \
@@ -496,7 +497,7 @@ export PG_CONFIG BUILD CLANG WERROR
 .PHONY: pictures kubernetes bench-stores all modules programs install install-modules install-programs uninstall deb deb-check dist clean unit sanitize pure layering headers lint symbols \
 	store regress tap tap-sanitized other-servers experimental major-upgrades mixed-releases \
 	fuzz fuzz-node compatibility check bench bench-quick bench-many demo demo-stop docs unit-programs clang lists FORCE \
-	sim sim-replay sim-check sim-mutants sim-patches sim-regressions sim-digests
+	test-programs sanitized-programs sim sim-replay sim-check sim-mutants sim-patches sim-regressions sim-digests
 
 all: modules programs
 modules: $(BUILD)/patroni_bgw.so $(BUILD)/patroni_worker.so
@@ -663,14 +664,19 @@ $(BUILD)/test/%: test/%.c $(BUILD)/libpatroni.a
 
 unit-programs: $(UNIT_PROGRAMS)
 
+# All that later parts of "make check" run, and the benchmark, which nothing else would keep building.
+test-programs: unit-programs sanitized-programs $(BUILD)/many_clusters
+
+sanitized-programs:
+	@+$(MAKE) --no-print-directory BUILD='$(BUILD)/sanitize' SANITIZE=yes \
+		'$(BUILD)/sanitize/patroni_supervisor' '$(BUILD)/sanitize/patroni_ctl' unit-programs
+
 # What only it can find: a function that does not do what its comment says.
 unit: $(UNIT_PROGRAMS)
 	@scripts/unit.sh $(UNIT_PROGRAMS)
 
 # What only it can find: memory and arithmetic errors that happen to work.
-sanitize:
-	@+$(MAKE) --no-print-directory BUILD='$(BUILD)/sanitize' SANITIZE=yes \
-		'$(BUILD)/sanitize/patroni_supervisor' '$(BUILD)/sanitize/patroni_ctl' unit-programs
+sanitize: sanitized-programs
 	@+$(MAKE) --no-print-directory BUILD='$(BUILD)/sanitize' SANITIZE=yes unit
 
 # The same requests as in the unit test test_fuzz, only more: FUZZ_REQUESTS=n FUZZ_SEED=x

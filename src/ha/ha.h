@@ -307,6 +307,7 @@ typedef enum HaDivergence
 	HA_DIVERGENCE_NONE,			/* it can simply follow */
 	HA_DIVERGENCE_REWIND,		/* it has WAL that .member does not have */
 	HA_DIVERGENCE_CLONE,		/* so it has, on one timeline id, which pg_rewind takes for the same */
+	HA_DIVERGENCE_SAME_WAL,		/* none, and that was seen in the WAL itself */
 } HaDivergence;
 
 /* --- commands: SQL, REST, signals, and requests/<member> --- */

@@ -322,6 +322,7 @@ struct HaNode
 	int64_t		heard_again_ms; /* when the last silence of the store ended; 0 = there was none */
 	bool		has_standby_section;	/* in the configuration as this home has it */
 	bool		was_promoted;	/* no standby cluster, as of was_paused_version */
+	bool		found_fence_open;	/* and no word from the home before: no standby cluster to that one */
 	bool		was_paused;		/* so it was for the home that drove before, as of... */
 	uint64_t	was_paused_version;	/* ... this version of the configuration; 0 = unknown */
 	bool		is_overruled;	/* another member led when this pause met a primary with a closed fence */

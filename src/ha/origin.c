@@ -467,6 +467,9 @@ ha_origin_cluster_promoted(HaNode *node)
 {
 	const Member *upstream = ha_upstream(node);
 
+	/* what is down may have been rewound to the source, or is being so */
+	node->origin.has_missed_promotion |= node->has_postgres && node->postgres.data == HA_DATA_PRESENT &&
+		node->postgres.server == HA_SERVER_STOPPED && ha_is_remote_name(node->task_member);
 	node->origin.has_missed_promotion |= ha_is_running(node) && !ha_is_primary(node) && upstream != NULL &&
 		node->postgres.upstream_host[0] != '\0' && !is_set_to_follow(node, upstream);
 	node->origin.has_followed_source = node->origin.has_missed_promotion && !follows_promoted_cluster(node);
@@ -588,7 +591,8 @@ ha_origin_task_done(HaNode *node, HaTask task)
 	forget_check(origin);
 	if (task == HA_TASK_START_PRIMARY || task == HA_TASK_START_STANDBY)
 		return;
-	origin->is_uncompared = origin->has_missed_promotion = false;
+	origin->is_uncompared = false;
+	origin->has_missed_promotion &= ha_is_remote_name(node->task_member);
 	if (task == HA_TASK_REMOVE_DATA)
 		origin->primary_timeline = origin->primary_from = 0;
 	if (task == HA_TASK_REWIND)

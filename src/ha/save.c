@@ -177,7 +177,7 @@ ha_node_load(HaNode *node, const char *saved_text, int64_t now_ms)
 	node->acquired_id = node->released_id = 0;
 	node->left_fence_ms = 0;
 	node->was_down_paused = node->is_overruled = false;
-	node->was_paused = false;
+	node->was_paused = node->found_fence_open = false;
 	node->was_paused_version = 0;
 	node->is_fence_set = false;
 	node->has_renewed = false;
@@ -221,6 +221,7 @@ ha_node_load(HaNode *node, const char *saved_text, int64_t now_ms)
 	/* a fence that is open has been opened for good reason */
 	if (!json_is_object(json_object_get(saved, "sync")))
 		node->sync.is_open = node->left_fence_ms > now_ms || node->is_fence_set;
+	node->found_fence_open = node->left_fence_ms > now_ms && json_object_get(saved, "is_standby_cluster") == NULL;
 	node->was_promoted = json_is_false(json_object_get(saved, "is_standby_cluster"));
 	node->was_paused = json_is_true(json_object_get(saved, "is_paused"));
 	number = get_int(saved, "config_version");

@@ -360,6 +360,14 @@ was_paused_later(const HaNode *node)
 		node->now_ms < node->born_ms + HA_WAS_PAUSED_MS;
 }
 
+/* The home before us said nothing but left the fence open, and what we have read may be older. */
+static bool
+was_left_open(const HaNode *node)
+{
+	return node->found_fence_open && node->now_ms < node->born_ms + HA_WAS_PAUSED_MS &&
+		(node->member_version == 0 || node->view.revision < node->member_version);
+}
+
 /* The version of the configuration that says whether the cluster is paused; 0 = unknown. */
 uint64_t
 ha_pause_version(const HaNode *node)
@@ -379,7 +387,7 @@ settle_pause(HaNode *node)
 	node->settings.is_paused = was_paused_later(node) ? node->was_paused : node->has_pause;
 	/* likewise of a promotion of the cluster: it would demote the new primary */
 	node->settings.is_standby_cluster = node->has_standby_section &&
-		!(was_paused_later(node) && node->was_promoted);
+		!(was_paused_later(node) && node->was_promoted) && !was_left_open(node);
 }
 
 static void

@@ -280,6 +280,9 @@ timelines_compared(HaNode *node, const HaInput *input)
 	HaDivergence divergence = input->task.divergence;
 	const char *other = NULL;
 
+	/* a former primary may not have replayed what it wrote itself yet */
+	if (divergence == HA_DIVERGENCE_SAME_WAL && node->origin.is_uncompared && !node->origin.is_source_unsure)
+		divergence = HA_DIVERGENCE_NONE;
 	if (divergence == HA_DIVERGENCE_UNKNOWN)
 	{
 		tells_nothing(node, input->task.message);

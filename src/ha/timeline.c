@@ -116,7 +116,7 @@ ha_record_timeline(HaNode *node)
 	record_double(node);
 	if (ha_is_running(node))
 		timeline = postgres->timeline;
-	else if (postgres->server == HA_SERVER_STOPPED && ha_was_primary(node))
+	else if ((postgres->server == HA_SERVER_STOPPED && ha_was_primary(node)) || ha_remote(node) != NULL)
 		timeline = postgres->checkpoint_timeline;
 	if (timeline < 2 || timeline >= UINT32_MAX - 1 || timeline <= ha_recorded_timeline(view) ||
 		!ha_is_ready(node, FOR_TIMELINE))

@@ -87,6 +87,22 @@ after_run(Rewind *rewind)
 	return over(rewind, HA_TASK_IMPOSSIBLE); /* it would end like that again */
 }
 
+/*
+ * A standby there needs nothing, and crash recovery would write a checkpoint of its own into the
+ * leader's timeline.  What ends with such a one must not follow.
+ */
+static RewindStep
+on_leaders_timeline(Rewind *rewind)
+{
+	if (rewind->facts.local_wal != LOCAL_WAL_SHUT_DOWN)
+		return REWIND_FOLLOW;
+	error_set(
+		&rewind->why,
+		"pg_rewind cannot help: this server has written WAL on timeline %u, which is the leader's",
+		rewind->facts.local_timeline);
+	return over(rewind, HA_TASK_IMPOSSIBLE);
+}
+
 /* Nothing here is changed before the leader has answered as one that can be rewound to. */
 RewindStep
 rewind_next(Rewind *rewind)
@@ -100,6 +116,9 @@ rewind_next(Rewind *rewind)
 	else if (!rewind->leader_has_checkpoint)
 		error_set(&rewind->why, "leader \"%s\" has not yet done its checkpoint after promotion",
 				  rewind->leader);
+	else if (result->divergence == HA_DIVERGENCE_NONE &&
+			 rewind->facts.local_timeline == rewind->facts.leader_timeline)
+		return on_leaders_timeline(rewind);
 	else if (!rewind->facts.is_half_rewound && !rewind->is_shut_down)
 		return REWIND_RECOVER;
 	else if (result->divergence == HA_DIVERGENCE_NONE)

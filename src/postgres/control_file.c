@@ -241,7 +241,7 @@ wal_path(char path[PATH_MAX], const char *data_directory, uint32_t timeline, Lsn
 }
 
 /* "size" bytes from "lsn" on, which are in one file. */
-static bool
+bool
 wal_read(const char *data_directory, uint32_t timeline, Lsn lsn, const ControlFile *control,
 		 unsigned char *bytes, size_t size, Error *error)
 {

@@ -213,6 +213,36 @@ divergence_awaits_promotion(const DivergenceFacts *facts)
 		!(facts->is_standby_cluster && facts->leader_timeline > facts->local_timeline);
 }
 
+/* What a rewind notes of whom it copies from: only from the same it can be repeated. */
+uint32_t
+divergence_rewind_mark(const DivergenceFacts *facts)
+{
+	return facts->leader_timeline | (facts->is_standby_cluster ? REWIND_OF_SOURCE : 0);
+}
+
+/* Ids and positions fit, but has this standby WAL of a promotion, which may have been another? */
+bool
+divergence_wants_sample(const DivergenceFacts *facts, const DivergenceResult *result)
+{
+	return result->divergence == HA_DIVERGENCE_NONE && facts->local_wal == LOCAL_WAL_IN_RECOVERY &&
+		facts->has_local_history && facts->n_local_history > 0 &&
+		facts->local_replayed > facts->local_history[facts->n_local_history - 1].switch_lsn;
+}
+
+/* What follows from that sample. */
+void
+divergence_sampled(const DivergenceFacts *facts, WalSample sample, DivergenceResult *result)
+{
+	if (sample == WAL_SAMPLE_EQUAL)
+		result->divergence = HA_DIVERGENCE_SAME_WAL;
+	if (sample != WAL_SAMPLE_DIFFERS)
+		return;
+	result->divergence = HA_DIVERGENCE_CLONE;
+	snprintf(result->reason, sizeof(result->reason),
+			 "timeline %u was made twice from one position, and the WAL of it here is not the leader's",
+			 facts->local_timeline);
+}
+
 /* Decide from what was gathered; never fails.  UNKNOWN where nothing else is said. */
 void
 divergence_decide(const DivergenceFacts *facts, DivergenceResult *result)
@@ -227,7 +257,7 @@ divergence_decide(const DivergenceFacts *facts, DivergenceResult *result)
 				 (unsigned long long) facts->local_system_identifier);
 		result->is_other_cluster = true;
 	}
-	else if (facts->is_half_rewound && facts->rewound_from == facts->leader_timeline)
+	else if (facts->is_half_rewound && facts->rewound_from == divergence_rewind_mark(facts))
 	{
 		snprintf(result->reason, sizeof(result->reason), "an interrupted pg_rewind has to be repeated");
 		result->divergence = HA_DIVERGENCE_REWIND;
@@ -240,8 +270,11 @@ divergence_decide(const DivergenceFacts *facts, DivergenceResult *result)
 		 * blocks from there would remain and be taken for good ones.
 		 */
 		snprintf(result->reason, sizeof(result->reason),
-				 "pg_rewind was interrupted when the leader was on timeline %u, it is on %u now",
-				 facts->rewound_from, facts->leader_timeline);
+				 "pg_rewind was interrupted when the %s was on timeline %u, %s is on %u now",
+				 (facts->rewound_from & REWIND_OF_SOURCE) != 0 ? "source" : "leader",
+				 facts->rewound_from & ~REWIND_OF_SOURCE,
+				 ((facts->rewound_from & REWIND_OF_SOURCE) != 0) == facts->is_standby_cluster ? "it" :
+				 facts->is_standby_cluster ? "the source" : "the leader", facts->leader_timeline);
 		result->divergence = HA_DIVERGENCE_CLONE;
 	}
 	else if (divergence_awaits_promotion(facts))

@@ -57,6 +57,8 @@ extern bool wal_record_end(const char *data_directory, uint32_t timeline, Lsn ls
 /* Where the segment files from "lsn" on end; where the last whole record before that does. */
 extern bool wal_files_end(const char *data_directory, uint32_t timeline, Lsn lsn,
 						  const ControlFile *control, Lsn *end, Error *error) MUST_CHECK;
+extern bool wal_read(const char *data_directory, uint32_t timeline, Lsn lsn, const ControlFile *control,
+					 unsigned char *bytes, size_t size, Error *error) MUST_CHECK;
 extern bool wal_last_end(const char *data_directory, uint32_t timeline, Lsn start, Lsn limit,
 						 const ControlFile *control, Lsn *end, Error *error) MUST_CHECK;
 
@@ -199,13 +201,14 @@ typedef struct DivergenceFacts
 	LocalWal	local_wal;
 	uint32_t	local_timeline;
 	Lsn			local_lsn;
+	Lsn			local_replayed;			/* by a standby that runs; 0 = not known */
 	Lsn			local_checkpoint_end;	/* SHUT_DOWN: end of its record; 0 = not known */
 	Lsn			local_checkpoint;		/* IN_RECOVERY: start of its record if it is on local_timeline */
 	bool		has_local_history;		/* true on timeline 1 as well */
 	const TimelineHistory *local_history;
 	int			n_local_history;
 	bool		is_half_rewound;		/* pg_rewind was interrupted; nothing above counts then */
-	uint32_t	rewound_from;			/* so it was: the leader's timeline at that time */
+	uint32_t	rewound_from;			/* so it was: divergence_rewind_mark() at that time */
 	bool		is_standby_cluster;		/* "leader" is its source, or its leader for a copy */
 	bool		was_primary;			/* in such a one: of local_timeline */
 
@@ -216,6 +219,17 @@ typedef struct DivergenceFacts
 	const TimelineHistory *leader_history;
 	int			n_leader_history;
 } DivergenceFacts;
+
+/* Some bytes of this member's last timeline, held against the leader's. */
+typedef enum WalSample
+{
+	WAL_SAMPLE_NONE,
+	WAL_SAMPLE_EQUAL,
+	WAL_SAMPLE_DIFFERS,
+} WalSample;
+
+/* In the mark of a rewind: it is to a standby cluster's source, whose ids are not this cluster's. */
+#define REWIND_OF_SOURCE	0x80000000U
 
 typedef struct DivergenceResult
 {
@@ -228,5 +242,8 @@ extern void divergence_look(DivergenceFacts *facts, const ControlFile *control, 
 							uint32_t running_timeline);
 extern bool divergence_awaits_promotion(const DivergenceFacts *facts);
 extern void divergence_decide(const DivergenceFacts *facts, DivergenceResult *result);
+extern uint32_t divergence_rewind_mark(const DivergenceFacts *facts);
+extern bool divergence_wants_sample(const DivergenceFacts *facts, const DivergenceResult *result);
+extern void divergence_sampled(const DivergenceFacts *facts, WalSample sample, DivergenceResult *result);
 
 #endif							/* PATRONI_POSTGRES_POSTGRES_FILES_H */

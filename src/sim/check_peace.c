@@ -6,9 +6,11 @@
  *
  *-------------------------------------------------------------------------
  */
+#include "postgres/postgres_files.h"
 #include "sim/check_internal.h"
 #include "sim/postgres_model.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define COMMANDS_MAX		256
@@ -218,7 +220,7 @@ static bool
 is_lost_to_source(const SimNode *node)
 {
 	return node->data.rewind_failed_of == SIM_SOURCE + 1 ||
-		(node->data.is_rewinding && node->data.rewind_timeline != sim.node[SIM_SOURCE].server.timeline);
+		(node->data.is_rewinding && node->data.rewind_timeline != (sim.node[SIM_SOURCE].server.timeline | REWIND_OF_SOURCE));
 }
 
 /*
@@ -345,6 +347,8 @@ best_placed(void)
 	{
 		const SimNode *node = &sim.node[n];
 
+		if (sim_is_standby_cluster() && is_lost_to_source(node))
+			continue;
 		if (node->is_member && node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 &&
 			check_sync_lets_lead(n) && (best == NULL || is_further(&node->data, &best->data)))
 			best = node;
@@ -396,6 +400,20 @@ may_lead_behind(const SimNode *node, uint32_t timeline)
 		!node->data.is_former_primary && check_is_common(node->data.end, timeline);
 }
 
+/* Has a person promoted it to an id that another member has claimed, and may have led on? */
+static bool
+has_doubled_claim(const SimNode *node)
+{
+	const SimKey *key = sim_store_find("promotions");
+	char		also[CLUSTER_NAME_MAX + 40];
+
+	if (key == NULL || !node->data.is_former_primary || check.kind[node->data.end.branch] != BRANCH_BY_HAND)
+		return false;
+	snprintf(also, sizeof(also), "\"also\":\"%s\",\"also_lsn\":%llu", node->name,
+			 (unsigned long long) sim.branch[node->data.end.branch].fork_lsn);
+	return strstr(key->value, also) != NULL;
+}
+
 /* Is there a member that its tags, lag and timeline let lead, and the keys "sync" and "failsafe"? */
 bool
 sim_check_has_eligible(void)
@@ -414,7 +432,7 @@ sim_check_has_eligible(void)
 		if (sim_is_standby_cluster() && sim.profile.nofailover != n)
 			return true;
 		if (node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 && check_sync_lets_lead(n) &&
-			failsafe_lets_lead(n) && sim.profile.nofailover != n && !waits_as_patroni(n) &&
+			failsafe_lets_lead(n) && sim.profile.nofailover != n && !waits_as_patroni(n) && !has_doubled_claim(node) &&
 			(sim_timeline_of(node->data.end) >= timeline || may_lead_behind(node, timeline)) &&
 			(node->data.end.lsn >= optime ||
 			 (int64_t) (optime - node->data.end.lsn) <= sim.profile.maximum_lag))

@@ -366,9 +366,9 @@ find_divergence(int node, DivergenceFacts *facts, DivergenceResult *result)
 	if (!facts->is_half_rewound)
 	{
 		divergence_look(facts, &control, data->is_fresh_copy && data->is_standby_configured &&
-						!data->is_former_primary, runs ? self->task.timeline : 0);
+						!data->is_former_primary, runs ? sim_timeline_of(data->end) : 0);
 		if (facts->local_wal == LOCAL_WAL_IN_RECOVERY && runs)
-			facts->local_lsn = sim.node[node].task.lsn = data->end.lsn;
+			facts->local_replayed = facts->local_lsn = sim.node[node].task.lsn = data->end.lsn;
 		if (facts->local_wal == LOCAL_WAL_SHUT_DOWN)
 			facts->local_checkpoint_end = sim.node[node].task.lsn =
 				data->checkpoint.lsn + MODEL_CHECKPOINT_SIZE;
@@ -404,6 +404,11 @@ end_check_divergence(int node)
 		return;
 	}
 	find_divergence(node, &facts, &result);
+	/* in most runs the leader has that file no more: the engine has to do without */
+	if ((sim.profile.has_source || sim.seed % 4 == 0) && self->kind == SIM_OURS &&
+		divergence_wants_sample(&facts, &result))
+		divergence_sampled(&facts, sim_wal_common(sim.node[self->task.source].data.end, self->data.end).lsn >=
+						   facts.local_lsn ? WAL_SAMPLE_EQUAL : WAL_SAMPLE_DIFFERS, &result);
 	self->task.divergence = result.divergence;
 	finish(node, result.is_other_cluster ? HA_TASK_IMPOSSIBLE : HA_TASK_OK, result.reason);
 }
@@ -510,7 +515,7 @@ begin_pg_rewind(int node, Rewind *rewind)
 	if (!data->is_rewinding && self->kind == SIM_OURS)
 		check_ancestor(node, self->task.source);
 	data->is_rewinding = true;
-	data->rewind_timeline = leader->server.timeline;
+	data->rewind_timeline = divergence_rewind_mark(&rewind->facts);
 	work_later(node, SIM_MS(200), SIM_MS(4000), end_pg_rewind);
 }
 

@@ -102,6 +102,7 @@ ask_self(TaskWork *work, const ControlFile *control, DivergenceFacts *facts)
 	Lsn replayed = 0;
 	Lsn received = 0;
 	Lsn whole;
+	uint32_t timeline;
 	Error error;
 	PGconn *conn = task_connect_local(settings, &settings->superuser, "postgres", conninfo,
 									  sizeof(conninfo), NULL);
@@ -115,6 +116,10 @@ ask_self(TaskWork *work, const ControlFile *control, DivergenceFacts *facts)
 						 NULL))
 		replayed = lsn_of(text);
 	PQfinish(conn);
+	/* these may be of a timeline that it has reached since the engine has looked */
+	timeline = task_ask_timeline(&settings->superuser, conninfo);
+	if (timeline > facts->local_timeline)
+		facts->local_timeline = timeline;
 	if (replayed != 0 && received > replayed)
 	{
 		error_clear(&error);
@@ -131,6 +136,7 @@ ask_self(TaskWork *work, const ControlFile *control, DivergenceFacts *facts)
 			received = whole;
 		}
 	}
+	facts->local_replayed = replayed;
 	if (replayed != 0 || received != 0)
 		facts->local_lsn = received > replayed ? received : replayed;
 	return received > replayed ? received : replayed;
@@ -220,6 +226,8 @@ task_compare(TaskWork *work)
 		task_redact(work->settings, error.message);
 		task_leave(work, HA_TASK_FAILED, error.message);
 	}
+	if (divergence_wants_sample(&facts, &result))
+		divergence_sampled(&facts, task_sample_wal(work, &facts), &result);
 	/* whatever comes next, its WAL is not kept for long */
 	if (result.divergence != HA_DIVERGENCE_UNKNOWN && !facts.is_half_rewound)
 		task_archive(work);

@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <libpq-fe.h>
@@ -57,12 +58,17 @@ task_connect(const TaskWork *work, const Credentials *user, const char *replicat
 	return connect_as(user, conninfo, replication, error);
 }
 
+static const char *
+option_of(const Credentials *user, const char *name)
+{
+	return json_string_value(json_object_get(user->options, name));
+}
+
 /* For our own server; no password in it. */
 static void
 local_conninfo(const Credentials *user, const char *host, int port, const char *database,
 			   char *conninfo, size_t size)
 {
-	const char *sslmode = json_string_value(json_object_get(user->options, "sslmode"));
 	char port_text[16];
 
 	conninfo[0] = '\0';
@@ -71,7 +77,10 @@ local_conninfo(const Credentials *user, const char *host, int port, const char *
 		!conninfo_append(conninfo, size, "user", user->username) ||
 		!conninfo_append(conninfo, size, "host", host) ||
 		!conninfo_append(conninfo, size, "port", port_text) ||
-		!conninfo_append(conninfo, size, "sslmode", sslmode) ||
+		!conninfo_append(conninfo, size, "sslmode", option_of(user, "sslmode")) ||
+		!conninfo_append(conninfo, size, "sslrootcert", option_of(user, "sslrootcert")) ||
+		!conninfo_append(conninfo, size, "sslcert", option_of(user, "sslcert")) ||
+		!conninfo_append(conninfo, size, "sslkey", option_of(user, "sslkey")) ||
 		!conninfo_append(conninfo, size, "connect_timeout", "3"))
 		conninfo[0] = '\0';
 }
@@ -107,6 +116,24 @@ task_connect_local(const Settings *settings, const Credentials *user, const char
 		conn = connect_as(user, conninfo, NULL, i == 0 ? error : &other);
 	}
 	return conn;
+}
+
+/*
+ * The timeline that a standby replays, which no SQL function tells; 0: no answer.
+ * pg_hba.conf takes this kind of connection for an ordinary one.
+ */
+uint32_t
+task_ask_timeline(const Credentials *user, const char *conninfo)
+{
+	PGconn *conn = connect_as(user, conninfo, "database", NULL);
+	PGresult *result = conn != NULL ? PQexec(conn, "IDENTIFY_SYSTEM") : NULL;
+	uint32_t timeline = 0;
+
+	if (PQntuples(result) == 1 && PQnfields(result) >= 2)
+		timeline = (uint32_t) strtoul(PQgetvalue(result, 0, 1), NULL, 10);
+	PQclear(result);
+	PQfinish(conn);
+	return timeline;
 }
 
 /* First value of a query, copied; false: error or no row. */

@@ -174,7 +174,8 @@ run_rewind(TaskWork *work, Rewind *rewind)
 		task_archive(work);
 	task_report("L1 running pg_rewind from \"%s\": %s", rewind->leader, rewind->result.reason);
 	task_report("Prewinding from \"%s\"", rewind->leader);
-	data_mark_set(work->settings->data_dir, DATA_MARK_REWIND, rewind->facts.leader_timeline);
+	data_mark_set(work->settings->data_dir, DATA_MARK_REWIND,
+				  divergence_rewind_mark(&rewind->facts));
 	if (run_pg_rewind(work, &rewind->why))
 		rewind->end =
 			strstr(work->output, "no rewind required") != NULL ? REWIND_NEEDLESS : REWIND_DONE;

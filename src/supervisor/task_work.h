@@ -103,8 +103,13 @@ extern PGconn *task_connect(const TaskWork *work, const Credentials *user, const
 							Error *error);
 extern PGconn *task_connect_local(const Settings *settings, const Credentials *user,
 								  const char *database, char *conninfo, size_t size, Error *error);
+extern uint32_t task_ask_timeline(const Credentials *user, const char *conninfo);
 extern bool task_query_value(PGconn *conn, const char *sql, char *value, size_t size, Error *error);
 extern bool task_sql(PGconn *conn, const char *sql, Error *error);
+
+/* --- its WAL and ours: task_same_wal.c --- */
+
+extern WalSample task_sample_wal(const TaskWork *work, const DivergenceFacts *facts);
 
 /* --- the leader: task_compare.c --- */
 

@@ -22,6 +22,7 @@ diverged(void)
 {
 	return (Rewind){
 		.leader = "a",
+		.facts = { .local_timeline = 1, .leader_timeline = 2 },
 		.result = { .divergence = HA_DIVERGENCE_REWIND, .reason = "it has more" },
 		.is_shut_down = true,
 		.leader_has_checkpoint = true,
@@ -59,6 +60,13 @@ a_crashed_server_recovers_first(void **state)
 	rewind.is_shut_down = false;
 	rewind.result.divergence = HA_DIVERGENCE_UNKNOWN;
 	assert_int_equal(rewind_next(&rewind), REWIND_RECOVER);
+	/* but no standby that has reached the leader's timeline meanwhile */
+	rewind.result.divergence = HA_DIVERGENCE_NONE;
+	rewind.facts.local_timeline = 2;
+	rewind.facts.local_wal = LOCAL_WAL_IN_RECOVERY;
+	assert_int_equal(rewind_next(&rewind), REWIND_FOLLOW);
+	rewind.facts.local_wal = LOCAL_WAL_SHUT_DOWN;
+	check_over(rewind, HA_TASK_IMPOSSIBLE, "has written WAL on timeline 2");
 	/* but not in a directory that is half of the leader's */
 	rewind.facts.is_half_rewound = true;
 	rewind.result.divergence = HA_DIVERGENCE_REWIND;

@@ -144,7 +144,12 @@ test_half_rewound(void **state)
 		divergence_decide(&facts, &result);
 		assert_int_equal(result.divergence, HA_DIVERGENCE_REWIND);
 
-		facts.rewound_from--;
+		/* the same id, but of the source that this cluster had until it was promoted */
+		facts.rewound_from |= REWIND_OF_SOURCE;
+		divergence_decide(&facts, &result);
+		assert_int_equal(result.divergence, HA_DIVERGENCE_CLONE);
+
+		facts.rewound_from = facts.leader_timeline - 1;
 		divergence_decide(&facts, &result);
 		assert_int_equal(result.divergence, HA_DIVERGENCE_CLONE);
 	}
