@@ -1053,8 +1053,20 @@ sub crashes
 	my ($self) = @_;
 	my $signals = $self->{option}{panics} ? '4|7|8|11' : '4|6|7|8|11';
 	my $signs = qr/^.*(?:was terminated by signal (?:$signals)\b|Sanitizer: |runtime error: ).*$/m;
+	my @crashes;
 
-	return map { my $node = $_; map { "$node->{name}: $_" } slurp($node->{log} // '') =~ /($signs)/g } $self->nodes;
+	for my $node ($self->nodes)
+	{
+		my $log = slurp($node->{log} // '');
+
+		# PostgreSQL does this without us, too: docs/troubleshoot.md, "A standby does not stream"
+		for my $pid ($log =~ m{\[(\d+)\] PANIC:  could not open file "pg_wal/[0-9A-F]{24}": No such}g)
+		{
+			$log =~ s/startup process \(PID $pid\) was terminated by signal 6// if $log =~ /\[$pid\] LOG:  new target timeline/;
+		}
+		push @crashes, map { "$node->{name}: $_" } $log =~ /($signs)/g;
+	}
+	return @crashes;
 }
 
 sub clean_up
