@@ -272,13 +272,6 @@ settings_changed(void *context, const Settings *settings)
 }
 
 static void
-lost_baton(void *context)
-{
-	(void) context;
-	give_up("a member lost the baton", "nobody can have taken it");
-}
-
-static void
 start_server(Machine *machine)
 {
 	HaPostgres *postgres = calloc(1, sizeof(HaPostgres));
@@ -311,7 +304,7 @@ start_home(Machine *machine, int which)
 {
 	Home	   *home = &machine->homes[which];
 	HostOps		ops = {.context = home, .act = act, .log = log_message,
-		.settings = settings_changed, .lost_baton = lost_baton};
+		.settings = settings_changed};
 	struct epoll_event event = {.events = EPOLLIN, .data.ptr = home};
 	ConfigProblems problems;
 	char		text[1024];

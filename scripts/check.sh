@@ -51,11 +51,14 @@ part() {
 : > "$tally"
 title build
 run "$here/tally.sh" build "$make" --no-print-directory -s -j"$(nproc)" all "${BUILD:-build}/patroni_sim"
-part clang -j"$(nproc)"
 (
 	trap stop INT TERM HUP
 	tally=$tally.beside idle=$here/idle.sh
 	: > "$tally"
+	part test-programs -s -j"$(nproc)"
+	touch "$results/built"
+	part clang -j"$(nproc)"
+	part headers
 	part lint
 	part sim-patches
 	part sim-digests -j"$(nproc)"
@@ -64,14 +67,14 @@ part clang -j"$(nproc)"
 ) > "$results/beside" &
 beside=$!
 part layering
-part headers
 part pure
 part symbols
-part unit -j"$(nproc)"
-part sanitize -j"$(nproc)"
 part store
 part regress
 part tap
+while [ ! -e "$results/built" ] && kill -0 "$beside"; do sleep 1; done
+part unit -j"$(nproc)"
+part sanitize -j"$(nproc)"
 part other-servers -k
 
 title 'beside these'
