@@ -84,5 +84,8 @@ is(($cluster->run_supervisor('--validate', $file))[0], 0, 'and it can be used');
 like(setup('', '--scope', 'other'), qr/is there already/, 'it is not written again');
 PatroniCluster::spew($file, PatroniCluster::slurp($file) . "  listen: 127.0.0.1:$one->{port}\n");
 like(setup(''), qr/Port $one->{port} is in use/, 'a port that is taken');
+is((stat "$cluster->{base}/new.key")[2] & 0777, 0600, 'nor can anybody read the key of its certificate');
+unlink "$cluster->{base}/new.key";
+like(setup(''), qr/^1 .*new.key is missing: copy it/s, 'the file was copied alone');
 
 done_testing();

@@ -44,6 +44,14 @@ write_login(FILE *out, int indent, const char *user)
 	return true;
 }
 
+/* All machines show one certificate, so that says nothing of their names. */
+static void
+write_verification(FILE *out, const Sample *sample)
+{
+	if (sample->tls != NULL)
+		fprintf(out, "      sslmode: verify-ca\n      sslrootcert: \"%s.crt\"\n", sample->tls);
+}
+
 /* A line for each member; "as_network": as pg_hba.conf names one machine. */
 static void
 write_members(FILE *out, const char *members, const char *before, bool as_network,
@@ -99,10 +107,15 @@ sample_write(FILE *out, const Sample *sample)
 			sample->is_synchronous ? "quorum" : "off", sample->major, sample->major, sample->scope,
 			sample->scope);
 	ok &= write_login(out, 6, "postgres");
+	write_verification(out, sample);
 	fputs("    replication:\n", out);
 	ok &= write_login(out, 6, "replicator");
-	fputs("  parameters:\n"
-		  "    unix_socket_directories: /var/run/postgresql\n"
+	write_verification(out, sample);
+	fputs("  parameters:\n", out);
+	if (sample->tls != NULL)
+		fprintf(out, "    ssl: on\n    ssl_cert_file: \"%s.crt\"\n    ssl_key_file: \"%s.key\"\n",
+				sample->tls, sample->tls);
+	fputs("    unix_socket_directories: /var/run/postgresql\n"
 		  "  pg_hba:\n"
 		  "    - local all all peer\n"
 		  "    - host all,replication all samehost scram-sha-256\n",

@@ -16,6 +16,7 @@ typedef struct Sample
 	const char *scope;
 	const char *members; /* with commas between them */
 	const char *clients; /* who may connect, as pg_hba.conf says it */
+	const char *tls; /* the path of certificate and key, without ".crt" and ".key"; NULL: none */
 	bool is_synchronous;
 	int major; /* of PostgreSQL */
 } Sample;

@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
+#include <limits.h>
 #include <locale.h>
 #include <netinet/in.h>
 #include <pwd.h>
@@ -37,6 +38,9 @@ typedef struct Setup
 {
 	const Ctl *ctl;
 	const char *path;
+	char stem[PATH_MAX]; /* the absolute path without ".yml" */
+	char certificate[PATH_MAX + 8];
+	char key[PATH_MAX + 8];
 	bool is_witness;
 	char store_unit[300]; /* "": systemd does not know of such a file, as the next one */
 	char supervisor_unit[300];
@@ -100,15 +104,76 @@ are_networks(const char *list)
 }
 
 static bool
+name_files(Setup *setup)
+{
+	char here[PATH_MAX] = "";
+	bool is_relative = setup->path[0] != '/';
+	const char *dot = strrchr(setup->path, '.');
+	int length = dot != NULL && strchr(dot, '/') == NULL ? (int) (dot - setup->path) : PATH_MAX;
+
+	if ((is_relative && getcwd(here, sizeof(here)) == NULL) ||
+		snprintf(setup->stem, PATH_MAX, "%s%s%.*s", here, is_relative ? "/" : "", length,
+				 setup->path) >= PATH_MAX ||
+		strpbrk(setup->stem, "\"\\\n") != NULL)
+		return ctl_refuse("The path %s cannot be used", setup->path);
+	snprintf(setup->certificate, sizeof(setup->certificate), "%s.crt", setup->stem);
+	snprintf(setup->key, sizeof(setup->key), "%s.key", setup->stem);
+	return true;
+}
+
+/* One for all machines, signed by itself; unless there is one. */
+static bool
+make_certificate(const Setup *setup)
+{
+	return ((access(setup->key, F_OK) == 0 ||
+			 RUN("openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256",
+				 "-out", setup->key)) &&
+			(access(setup->certificate, F_OK) == 0 ||
+			 RUN("openssl", "req", "-x509", "-days", "3650", "-subj", "/CN=patroni_bgw", "-key",
+				 setup->key, "-out", setup->certificate))) ||
+		   ctl_refuse("Could not make %s; it takes openssl: apt install openssl",
+					  setup->certificate);
+}
+
+/* As it may have been copied. */
+static bool
+protect(const char *path)
+{
+	const struct passwd *postgres = geteuid() == 0 ? getpwnam("postgres") : NULL;
+
+	if (geteuid() == 0 && postgres == NULL)
+		return ctl_refuse("There is no user postgres: apt install postgresql-common");
+	if (access(path, F_OK) != 0)
+		return ctl_refuse("%s is missing: copy it from the machine that was set up first", path);
+	if (chmod(path, 0600) != 0 ||
+		(postgres != NULL && lchown(path, postgres->pw_uid, postgres->pw_gid) != 0))
+		return ctl_refuse("Could not protect %s: %s", path, strerror(errno));
+	return true;
+}
+
+/* Those that the file names, if they are ours. */
+static bool
+protect_certificate(const Setup *setup)
+{
+	const json_t *server = json_object_get(setup->settings.document, "postgresql");
+
+	return strcmp(text_of(json_object_get(server, "parameters"), "ssl_key_file"), setup->key) !=
+			   0 ||
+		   (protect(setup->certificate) && protect(setup->key));
+}
+
+static bool
 write_file(const Setup *setup)
 {
 	char scope[1024];
 	char members[1024];
 	char clients[1024];
 	char synchronous[1024];
-	Sample sample = {
-		.scope = scope, .members = members, .clients = clients, .major = sample_newest_major()
-	};
+	Sample sample = { .scope = scope,
+					  .members = members,
+					  .clients = clients,
+					  .tls = setup->stem,
+					  .major = sample_newest_major() };
 	FILE *out;
 	bool ok;
 
@@ -138,7 +203,6 @@ write_file(const Setup *setup)
 static bool
 read_file(Setup *setup)
 {
-	const struct passwd *postgres = geteuid() == 0 ? getpwnam("postgres") : NULL;
 	LocalConfig *local = NULL;
 	ConfigProblems problems;
 	bool ok;
@@ -157,13 +221,7 @@ read_file(Setup *setup)
 	if (setup->store.self < 0)
 		return ctl_refuse(
 			"None of the members is this machine's host name or one of its addresses");
-	if (geteuid() == 0 && postgres == NULL)
-		return ctl_refuse("There is no user postgres: apt install postgresql-common");
-	/* as it may have been copied */
-	if (chmod(setup->path, 0600) != 0 ||
-		(postgres != NULL && lchown(setup->path, postgres->pw_uid, postgres->pw_gid) != 0))
-		return ctl_refuse("Could not protect %s: %s", setup->path, strerror(errno));
-	return true;
+	return protect(setup->path);
 }
 
 /* ---------------------------------------------------------------- this machine */
@@ -311,21 +369,22 @@ command_setup(Ctl *ctl)
 		if (!is_new && ctl->values[option] != NULL)
 			return ctl_fail("%s is there already. Run this without options to go on with it",
 							setup.path);
-	if (is_new && !write_file(&setup))
+	if (!name_files(&setup) || (is_new && !write_file(&setup)))
 		return CTL_EXIT_ERROR;
 	settings_init(&setup.settings);
-	if (!read_file(&setup))
+	if (!read_file(&setup) || (is_new && !make_certificate(&setup)))
 	{
 		if (is_new)
 			unlink(setup.path);
 		return CTL_EXIT_ERROR;
 	}
 	if (is_new)
-		printf("Wrote %s, with new passwords. Copy it to the other machines, and run \"patroni_ctl "
-			   "setup\" there.\n",
-			   setup.path);
+		printf("Wrote %s, with new passwords, and a certificate.\n"
+			   "Copy %s.* to the other machines, and run \"patroni_ctl setup\" there.\n",
+			   setup.path, setup.stem);
 	name_units(&setup);
 	ok = store_can_run(&setup);
+	ok &= protect_certificate(&setup);
 	ok &= setup.is_witness || server_can_run(&setup);
 	return ok && start(&setup) ? CTL_EXIT_OK : CTL_EXIT_ERROR;
 }

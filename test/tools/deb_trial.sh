@@ -60,6 +60,7 @@ chmod 755 editor . && chmod 644 install.md
 set +e
 
 # One machine is database server and etcd cluster at once.
+apt-get -q install etcd-server > output 2>&1 || tail output
 ip address add 10.0.0.1/24 dev lo
 ip address add 10.0.0.11/24 dev lo
 printf 'ETCD_LISTEN_CLIENT_URLS=http://10.0.0.11:2379\nETCD_ADVERTISE_CLIENT_URLS=http://10.0.0.11:2379\n' >> /etc/default/etcd
@@ -133,7 +134,7 @@ cat output
 grep -q 'no standby' output && ! grep -q 'cannot log in\|would refuse' output
 ok $? 'and can be checked'
 systemctl disable --now patroni_supervisor@own
-rm /etc/patroni_bgw/own.yml
+rm /etc/patroni_bgw/own.*
 
 follow 'Removing a server'
 files > after
