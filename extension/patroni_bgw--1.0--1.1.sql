@@ -22,7 +22,7 @@ COMMENT ON COLUMN patroni.event.topic IS 'decision, action, command, store or co
 -- also of a server that runs on with the library of 1.0, which says "baton" only
 CREATE OR REPLACE VIEW patroni.lease
 (is_managed, is_enabled, is_open, deadline, remaining_ms, refused_commits, withheld_acks, generation, baton,
- is_isolated, is_exposed, refused_lonely, control)
+ is_isolated, is_exposed, refused_lonely, control, is_waiting_for_sync, refused_no_sync_standby)
 AS SELECT (f.fence ->> 'is_managed')::pg_catalog.bool,
           (f.fence ->> 'is_enabled')::pg_catalog.bool,
           (f.fence ->> 'is_open')::pg_catalog.bool,
@@ -35,8 +35,12 @@ AS SELECT (f.fence ->> 'is_managed')::pg_catalog.bool,
           (f.fence ->> 'is_isolated')::pg_catalog.bool,
           (f.fence ->> 'is_exposed')::pg_catalog.bool,
           (f.fence ->> 'refused_lonely')::pg_catalog.int8,
-          f.fence ->> 'baton'
+          f.fence ->> 'baton',
+          (f.fence ->> 'is_exposed')::pg_catalog.bool,
+          (f.fence ->> 'refused_lonely')::pg_catalog.int8
      FROM (SELECT patroni.status() -> 'fence') AS f (fence);
 COMMENT ON COLUMN patroni.lease.generation IS 'how often control of this node went from one process to the other';
 COMMENT ON COLUMN patroni.lease.baton IS 'the same as control; for queries written for 1.0';
 COMMENT ON COLUMN patroni.lease.control IS 'which process controls this node: worker, supervisor or none';
+COMMENT ON COLUMN patroni.lease.is_waiting_for_sync IS 'whether clients wait after a crash until the synchronous standbys have what was recovered';
+COMMENT ON COLUMN patroni.lease.refused_no_sync_standby IS 'writes refused because synchronous standbys were missing for longer than patroni.commit_wait_timeout';

@@ -1,4 +1,5 @@
-# The manual: its links lead somewhere, and docs/tls.md works on a running cluster as it is written.
+# The manual: its links lead somewhere, the commands, options and SQL objects that it names exist, and
+# docs/tls.md works on a running cluster as it is written.
 
 use strict;
 use warnings;
@@ -29,6 +30,25 @@ my $step = 0;
 # a configuration may be a directory of files, which are merged
 $_->{yaml} = $_->{directory} for $one, $two;
 $cluster->start;
+
+my $manual = join '', map { PatroniCluster::slurp($_) } glob 'README.md docs/*.md';
+# the first are files, keys of JSON, Patroni's loggers, and a hidden setting
+my %is_known = map { $_ => 1 } qw(yml conf c log sync service dynamic name scope version ha postgresql api sync_generation), split /\n/, $one->sql(
+	"SELECT proname::text FROM pg_proc WHERE pronamespace = 'patroni'::regnamespace"
+	  . " UNION SELECT relname FROM pg_class WHERE relnamespace = 'patroni'::regnamespace"
+	  . " UNION SELECT split_part(name, '.', 2) FROM pg_settings WHERE name LIKE 'patroni.%'");
+my @unknown;
+
+is(join(' ', grep { !$is_known{$_} } $manual =~ m{(?<![\w/.-])patroni\.([a-z_]+)}g), '', 'functions, views and settings');
+while ($manual =~ /(?:^|`|    |sudo )patroni_ctl (?:-c \S+ )?([a-z][a-z-]+)([^`\n|#;]*)/mg)
+{
+	my ($command, $rest) = ($1, $2);
+	my ($status, $help) = PatroniCluster::run_command([ 'patroni_ctl', $command, '--help' ]);
+
+	push @unknown, "$command$rest" if $status != 0 || grep { $help !~ /\Q$_\E\b/ } $rest =~ / (--?[a-z][a-z-]*)/g;
+}
+is(join("\n", @unknown), '', 'commands of patroni_ctl, and their options');
+
 is((PatroniCluster::run_command([ 'sh', '-ec', "cd $cluster->{base}; $_" ]))[0], 0, 'a command') for $page =~ /^```sh\n(.*?)^```/msg;
 for my $settings ($page =~ /^```yaml\n(.*?)^```/msg)
 {

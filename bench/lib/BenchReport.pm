@@ -266,7 +266,7 @@ sub many_clusters
 
 Clusters of three members, with nothing to do, on one etcd $first->{etcd}{version} with its default settings, its data ${\($first->{etcd}{data} eq 'disk'
 	? 'on a disk' : 'in memory')},
-all on the same $first->{processors} processors ($first->{date}). Engine, driver and HTTP are ours, twice for each member as in a node (worker and
+all on the same $first->{processors} processors. Engine, driver and HTTP are ours, twice for each member as in a node (worker and
 supervisor); the servers are missing. `loop_wait` is 10 s with `ttl` 30 s, and half of `ttl` otherwise. Measured
 for $first->{idle_s} s, one `ttl` after all have started.$note
 
@@ -275,7 +275,7 @@ for $first->{idle_s} s, one `ttl` after all have started.$note
 $costs
 Expected is that each leader renews its session every `loop_wait`, or third of `ttl` if that is less, each standby two times while
 a leader does so three times (with a `ttl` of 10 s or more). A leader also reads its key with each renewal, as proof that the
-renewal counts; the table was measured without that read: add one request for each cluster and renewal. A standby's renewal
+renewal counts. A standby's renewal
 shows that nobody wrote to the store since the watch has last told something, so that no read is needed to check the watch, but for
 one every two `ttl`. Where somebody else writes to the same etcd, as one busy cluster among them does, it does not
 show that; then each standby looks every 7/12 of `ttl` whether its watch is right.
@@ -319,7 +319,7 @@ sub write_report
 This page is written by `make bench` from bench/results/benchmarks.json; nothing in it is edited by hand.
 
 ${note}Three members of each product on one machine ($machine->{processors} processors, $machine->{model}, $machine->{memory_gb} GB,
-Linux $machine->{kernel}), one product at a time, in one run on $machine->{date}. PostgreSQL $machine->{postgresql} with the same settings
+Linux $machine->{kernel}), one product at a time. PostgreSQL $machine->{postgresql} with the same settings
 for all (asynchronous replication, `fsync` ${\($conditions->{fsync} ? 'on' : 'off')}, data directories ${\($conditions->{disk}
 	? 'on a disk' : 'in memory, so that no disk has moods')}), etcd $machine->{etcd} with one member, in memory. ${\($conditions->{namespaces}
 	? 'Every member has a network name space of its own.' : 'Without network name spaces.')}

@@ -293,10 +293,11 @@ link_start(Supervisor *supervisor, Error *error)
 		if (!postmaster_has_page(supervisor->postmaster, supervisor->page_fd,
 								 supervisor->page_name))
 		{
-			error_set(error, "the running server is not under this supervisor's lease page");
-			error_detail(error,
-						 "It was started without patroni_supervisor, or its page was removed: "
-						 "nothing would keep it from acknowledging writes beside another leader.");
+			error_set(error, "the running server was not started by this supervisor");
+			error_detail(
+				error,
+				"It was started without patroni_supervisor, or its file in /dev/shm was removed: "
+				"nothing would keep it from acknowledging writes beside another leader.");
 			error_hint(
 				error,
 				"Stop the server (pg_ctl stop -D \"%s\"), then start patroni_supervisor again.",
