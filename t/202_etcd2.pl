@@ -3,6 +3,7 @@
 use strict;
 use warnings;
 
+use MovedClock;
 use PatroniCluster;
 use StoreTests;
 use Test::More;
@@ -10,13 +11,17 @@ use Test::More;
 my $cluster = store_cluster('etcd2', store => 'Etcd2');
 my $store = $cluster->{store};
 
+$store->{clock} = MovedClock->new($cluster, 'etcd');
 test_contract($cluster);
 start_writing($cluster);
 test_faults($cluster);
 
-# That is what a member of etcd makes of a renewal when its clock is behind the others'.
-test_one_writer($cluster, 'the key expires early', sub {
-	$store->http(PUT => $store->url . '/v2/keys' . $store->path($_) . '?ttl=0&refresh=true&prevExist=true') for 'leader', "members/$_[0]{name}";
+test_one_writer($cluster, "etcd's clock jumps", sub {
+	my $url = $store->url . '/v2/keys/hour';
+
+	$store->http(PUT => "$url?ttl=3600") or die 'could not write a key';
+	$store->{clock}->set(7200);
+	ok($cluster->wait_for('a key ends', sub { !$store->http(GET => $url) }), 'keys end before their time');
 });
 settle($cluster, 'the old leader is back');
 test_with_patroni($cluster, 'etcd');

@@ -1,5 +1,5 @@
 # The cluster's own store: founded only when nobody has data, whole again by itself after the loss of a disk, closed
-# to strangers; and a cluster moves from it to another store and back while a client writes.
+# to strangers; and a cluster moves from it to another store and back while a client writes.  OTHER=Consul or ZooKeeper: which one.
 
 use strict;
 use warnings;
@@ -64,12 +64,12 @@ sub name_store
 {
 	my ($node, $to) = @_;
 
-	delete @{ $node->{config} }{qw(raft etcd)};
+	delete @{ $node->{config} }{qw(raft etcd consul zookeeper)};
 	%{ $node->{config} } = (%{ $node->{config} }, $to->section($node));
 	$node->write_config;
 }
 
-my $outside = $cluster->new_store('Etcd2');
+my $outside = $cluster->new_store($ENV{OTHER} // 'Etcd2');
 $outside->start;
 name_store($two, $outside);
 $two->reload;

@@ -1,11 +1,12 @@
 # Three machines with the same list of "members" and their own store, one of which fails at a time: writes come back,
-# none is lost, and nobody types anything.  FAULTS=1000 draws so many at random; CUT=60 is how long a network is cut.
+# none is lost, and nobody types anything.  FAULTS=1000 draws so many at random, also wrong clocks; CUT=60 is how long a network is cut.
 # run as root
 
 use strict;
 use warnings;
 
 use List::Util qw(max);
+use MovedClock;
 use PatroniCluster;
 use StoreTests;
 use Test::More;
@@ -21,6 +22,7 @@ PatroniCluster::run_command([ @supervisor, '--generate-sample-config', "$cluster
 like((PatroniCluster::run_command([ @supervisor, '--print', "$cluster->{base}/sample.yml" ]))[1], qr/connect_address.*\Q$cluster->{subnet}\E\.2\.2:5432/,
 	'a sample configuration can be used, and knows this machine');
 
+$_->{clock} = MovedClock->new($cluster, $_->{name}) for $ENV{FAULTS} ? $cluster->nodes : ();
 my ($leader) = start_writing($cluster, $cluster->nodes);
 my $writer = $cluster->{writers}[0];
 
@@ -36,6 +38,14 @@ sub power_off
 my %faults = (
 	'power is off' => \&power_off,
 	'disk is emptied' => sub { power_off(@_); PatroniCluster::remove_tree($store->data(@_), $_[0]{data_directory}); },
+	'clock is moved' => sub {
+		my ($node) = @_;
+		my $seconds = int((rand(2) - 1) * 86400);
+
+		$node->{clock}->set($seconds);
+		$node->wait_for_sql('SELECT abs(extract(epoch FROM now()) - ' . (time + $seconds) . ') < 300');
+		$writer->wait_for_acks(5, after_us => PatroniCluster::now_us() + 7e6);
+	},
 	'etcd is killed' => sub { kill 'KILL', (PatroniCluster::process_tree($cluster->{beside}{"store-$_[0]{name}"}))[1] },
 	'network is cut' => sub {
 		my ($node) = @_;
@@ -47,7 +57,7 @@ my %faults = (
 my @kinds = sort keys %faults;
 my %longest_ms;
 
-for my $kind ($ENV{FAULTS} ? map { $kinds[ rand @kinds ] } 1 .. $ENV{FAULTS} : grep { !/power/ } @kinds)
+for my $kind ($ENV{FAULTS} ? map { $kinds[ rand @kinds ] } 1 .. $ENV{FAULTS} : grep { !/power|clock/ } @kinds)
 {
 	my $node = $ENV{FAULTS} ? ($cluster->nodes)[ rand 3 ] : $leader;
 	my $begin_us = PatroniCluster::now_us();

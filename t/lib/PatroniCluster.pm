@@ -1255,7 +1255,7 @@ sub start
 	$self->{supervisor_pid} = PatroniCluster::spawn(
 		[ $self->{cluster}->in_namespace($self->{name}), @as_user, $program, @{ $option{arguments} // [] },
 			$self->{yaml} ],
-		$self->{log}, environment => environment(%{ $option{environment} // {} }));
+		$self->{log}, environment => environment(%{ $option{environment} // ($self->{clock} ? $self->{clock}->environment : {}) }));
 	delete $self->{exit_status};
 	$self->{is_started} = 1;
 }

@@ -14,7 +14,7 @@ sub start
 	my ($self) = @_;
 	my ($client, $peer) = map { $self->url($_) } qw(client peer);
 
-	$self->run('store', qw(etcd --enable-v2 --logger=zap --log-level=error), "--data-dir=$self->{directory}/data", "--initial-cluster=default=$peer",
+	$self->run('store', $self->{clock} ? $self->{clock}->words : (), qw(etcd --enable-v2 --logger=zap --log-level=error), "--data-dir=$self->{directory}/data", "--initial-cluster=default=$peer",
 		"--listen-client-urls=$client", "--advertise-client-urls=$client", "--listen-peer-urls=$peer", "--initial-advertise-peer-urls=$peer");
 	$self->{cluster}->wait_for('etcd serves', sub { $self->http(GET => "$client/v2/keys?quorum=true") }, every_ms => 100);
 }

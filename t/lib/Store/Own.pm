@@ -37,7 +37,7 @@ sub start_on
 
 	return if $self->{cluster}{beside}{"store-$node->{name}"};
 	PatroniCluster::spew($file, PatroniCluster::yaml({ $self->section($node) }));
-	$self->{cluster}->run_beside("store-$node->{name}", [ 'patroni_store', $file ], in => $node->{name});
+	$self->{cluster}->run_beside("store-$node->{name}", [ $node->{clock} ? $node->{clock}->words : (), 'patroni_store', $file ], in => $node->{name});
 }
 
 # Exit status and output of "patroni_ctl store".
