@@ -164,6 +164,9 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 		pause_ms *= 2;
 	if (pause_ms > HA_TASK_RETRY_MAX_MS)
 		pause_ms = HA_TASK_RETRY_MAX_MS;
+	/* what comes next is something else */
+	if (task == HA_TASK_REWIND && outcome == HA_TASK_IMPOSSIBLE)
+		pause_ms = HA_TASK_RETRY_MIN_MS;
 	if (outcome != HA_TASK_CANCELLED)
 	{
 		node->task_retry_ms = node->now_ms + pause_ms;
