@@ -4,17 +4,17 @@
 set -eu
 cd /trial
 export HOME=/root
-trap 'echo "not ok - $BASH_COMMAND"; tail -n 30 output; journalctl -n 60 -o cat -u "patroni*"' ERR
+trap 'echo "not ok - line $LINENO"; tail -n 30 output; journalctl -n 60 -o cat -u "patroni*"' ERR
 
 soon() {
 	for _ in $(seq 120); do
 		if "$@" > output 2>&1; then return; fi
 		sleep 1
 	done
-	false
+	return 1
 }
 ctl() { patroni_ctl -c /etc/patroni_bgw/main.yml "$@"; }
-has_two_standbys() { [ "$(ctl list | grep -c 'Quorum Standby.*streaming')" = 2 ]; }
+has_two_standbys() { [ "$(ctl list | grep -c 'Quorum Standby.*running')" = 2 ]; }
 # as docs/tls.md has it
 sql() {
 	PGPASSWORD=$(sed -n '/superuser:/,/password/s/.*password: "\(.*\)"/\1/p' /etc/patroni_bgw/main.yml) psql -XAtc "$1" \
