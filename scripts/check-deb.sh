@@ -159,6 +159,7 @@ tail=$!
 status=0
 boot 2 &
 boot 3 &
+disown -a
 boot 1 || status=$?
 boot 0 || status=$?
 sleep 1

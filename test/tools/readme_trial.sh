@@ -14,7 +14,7 @@ soon() {
 	return 1
 }
 ctl() { patroni_ctl -c /etc/patroni_bgw/main.yml "$@"; }
-has_two_standbys() { [ "$(ctl list | grep -c 'Quorum Standby.*running')" = 2 ]; }
+has_two_standbys() { [ "$(ctl list | grep -c 'Sync Standby.*running')" = 2 ]; }
 # as docs/tls.md has it
 sql() {
 	PGPASSWORD=$(sed -n '/superuser:/,/password/s/.*password: "\(.*\)"/\1/p' /etc/patroni_bgw/main.yml) psql -XAtc "$1" \
