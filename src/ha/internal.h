@@ -573,6 +573,7 @@ extern HaFacts ha_prepare_facts(HaNode *node);
 /* standby_cluster.c */
 extern void ha_standby_cluster_look(HaNode *node);
 extern const Member *ha_remote(const HaNode *node);
+extern bool ha_has_caught_up(const HaNode *node);
 extern bool ha_is_remote_name(const char *name);
 extern const Member *ha_reference(const HaNode *node);
 extern bool ha_is_standby_leader(const HaNode *node);

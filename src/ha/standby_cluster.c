@@ -73,6 +73,13 @@ ha_feeds_others(const HaNode *node)
 	return ha_is_primary(node) || ha_is_standby_leader(node);
 }
 
+/* Has the view all that was written before this home's member key?  That key itself shows sooner. */
+bool
+ha_has_caught_up(const HaNode *node)
+{
+	return node->member_version != 0 && node->view.complete_revision >= node->member_version;
+}
+
 /* What the tables ask about it. */
 HaFacts
 ha_standby_cluster_facts(const HaNode *node)
@@ -82,9 +89,8 @@ ha_standby_cluster_facts(const HaNode *node)
 
 	if (!node->settings.is_standby_cluster)
 		return 0;
-	/* invariant (3): the view has all that was written before this home's member key */
-	if (ha_remote(node) != NULL && !node->store_silent && node->member_version != 0 &&
-		node->view.revision >= node->member_version)
+	/* invariant (3) */
+	if (ha_remote(node) != NULL && !node->store_silent && ha_has_caught_up(node))
 		facts |= HA_FACT(SOURCE_SURE);
 	leader = ha_leader_member(node);
 	if (leader != NULL && leader->role == ROLE_STANDBY_LEADER &&

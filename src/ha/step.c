@@ -364,8 +364,7 @@ was_paused_later(const HaNode *node)
 static bool
 was_left_open(const HaNode *node)
 {
-	return node->found_fence_open && node->now_ms < node->born_ms + HA_WAS_PAUSED_MS &&
-		(node->member_version == 0 || node->view.revision < node->member_version);
+	return node->found_fence_open && node->now_ms < node->born_ms + HA_WAS_PAUSED_MS && !ha_has_caught_up(node);
 }
 
 /* The version of the configuration that says whether the cluster is paused; 0 = unknown. */
@@ -385,9 +384,10 @@ static void
 settle_pause(HaNode *node)
 {
 	node->settings.is_paused = was_paused_later(node) ? node->was_paused : node->has_pause;
+	node->found_fence_open = was_left_open(node);
 	/* likewise of a promotion of the cluster: it would demote the new primary */
 	node->settings.is_standby_cluster = node->has_standby_section &&
-		!(was_paused_later(node) && node->was_promoted) && !was_left_open(node);
+		!(was_paused_later(node) && node->was_promoted) && !node->found_fence_open;
 }
 
 static void
