@@ -279,7 +279,7 @@ renewal counts. A standby's renewal
 shows that nobody wrote to the store since the watch has last told something, so that no read is needed to check the watch, but for
 one every two `ttl`. Where somebody else writes to the same etcd, as one busy cluster among them does, it does not
 show that; then each standby looks every 7/12 of `ttl` whether its watch is right.
-Not seen in these $first->{idle_s} s: each of a node's two processes asks for etcd's members every ten `ttl`. etcd needs two to three
+The other requests ask how etcd is. Each of a node's two processes asks for etcd's members every ten `ttl`. etcd needs two to three
 sockets for each process: mind its limit of open files.
 
 Then leaders fall silent, as when their hosts lose power. How long after the end of the lease, that is `ttl` after its last renewal was
