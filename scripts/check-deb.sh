@@ -92,6 +92,7 @@ inside apt-get -qq update
 inside sh -c 'apt-get -qq --download-only install /trial/*.deb etcd-server'
 inside sh -ec 'ssh-keygen -q -N "" -t ed25519 -f /root/.ssh/id_ed25519; cd /root/.ssh; cp id_ed25519.pub authorized_keys
 	sed "s/^/10.0.0.* /" /etc/ssh/ssh_host_ed25519_key.pub > known_hosts'
+echo force-unsafe-io > "$root/etc/dpkg/dpkg.cfg.d/trial"
 cat > "$root/etc/systemd/system/trial.service" <<END
 [Unit]
 After=multi-user.target
