@@ -158,8 +158,8 @@ ln -s readme_trial.sh "$base/1/trial/run"
 tail -q -n +1 -f "$base"/[01]/trial/log &
 tail=$!
 status=0
-boot 2 &
-boot 3 &
+{ boot 2; } 2> /dev/null &
+{ boot 3; } 2> /dev/null &
 disown -a
 boot 1 || status=$?
 boot 0 || status=$?

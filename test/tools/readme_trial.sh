@@ -31,7 +31,7 @@ soon has_two_standbys
 ctl list
 echo 'ok - the lines of the README make a cluster of three'
 # its status is that of the health check
-curl -sS -H 'Accept: text/html' http://10.0.0.1:8008/ -o output
+curl -sS -H 'Accept: text/html,application/xhtml+xml' http://10.0.0.1:8008/ -o output
 grep -qi '<!doctype html' output
 ctl check | tee output
 [ "$(grep -c 'cannot log in\|would refuse\|certificate' output)" = 0 ]
