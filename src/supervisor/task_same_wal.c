@@ -23,6 +23,7 @@
 #include <libpq-fe.h>
 
 #include "base/clock.h"
+#include "postgres/unused_history.h"
 
 #define SAMPLE_MAX	65536
 #define SAMPLE_MIN	8192 /* less may be records without a time, of two idle servers */
@@ -96,6 +97,9 @@ task_sample_wal(const TaskWork *work, const DivergenceFacts *facts)
 	/* after a switch of files replay is at the end of one, the rest of which may not have come */
 	if (!control_file_load(dir, &control, &error) || control.wal_segment_size == 0 ||
 		end % control.wal_segment_size == 0)
+		return WAL_SAMPLE_NONE;
+	/* it may replay this timeline from the next one's first file, out of an archive */
+	if (history_newest_segment(dir) != facts->local_timeline)
 		return WAL_SAMPLE_NONE;
 	start = end - end % control.wal_segment_size;
 	if (start < fork)
