@@ -159,7 +159,7 @@ for my $node ($one, $two)
 {
 	$node->start;
 	is($node->wait_for_exit, 1, "$node->{name} runs already: it is not taken over");
-	like($node->log_text, qr/FATAL:  the running server is not under .*\n.*DETAIL: .*\n.*HINT:  Stop the server \(pg_ctl stop/,
+	like($node->log_text, qr/FATAL:  the running server was not started by .*\n.*DETAIL: .*\n.*HINT:  Stop the server \(pg_ctl stop/,
 		'with the reason and what to do');
 }
 is(PatroniCluster::slurp("$one->{data_directory}/postgresql.conf"), $own{node1}, 'nothing was written');

@@ -31,6 +31,7 @@ use HTTP::Tiny;
 use IO::Socket::INET;
 use IPC::Run ();
 use JSON::PP ();
+use List::Util ();
 use MIME::Base64 qw(encode_base64 decode_base64);
 use POSIX qw(:sys_wait_h);
 use Scalar::Util qw(blessed);
@@ -396,7 +397,8 @@ sub wait_for
 {
 	my ($self, $what, $check, %option) = @_;
 	my $timeout = $option{timeout} // $default_timeout;
-	my $end_us = now_us() + $timeout * 1e6;
+	my $begin_us = now_us();
+	my $end_us = $begin_us + $timeout * 1e6;
 	my $result;
 
 	for (;;)
@@ -404,7 +406,8 @@ sub wait_for
 		$result = $check->();
 		return $result if $result;
 		last if now_us() > $end_us;
-		usleep(($option{every_ms} // 20) * 1000);
+		# most looks start a psql and a backend: who has waited long looks less often
+		usleep(1000 * ($option{every_ms} // 20 + List::Util::min(180, (now_us() - $begin_us) / 8000)));
 	}
 	$self->show_logs;
 	die "not within $timeout s: $what\n" unless $option{or_undef};
