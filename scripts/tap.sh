@@ -30,6 +30,8 @@ stop() {
 	touch "$stage/stop"
 	kill $(cat "$stage"/pids/*) 2> /dev/null
 	wait
+	# but not one with the test modules of PostgreSQL 15, which catch no signal
+	pkill -QUIT -f "^$stage/.*/postgres -D"
 	echo "stopped; logs are kept in $stage"
 	exit 1
 }
