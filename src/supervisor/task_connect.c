@@ -10,11 +10,11 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include <libpq-fe.h>
 
+#include "cluster/text.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 
@@ -58,12 +58,6 @@ task_connect(const TaskWork *work, const Credentials *user, const char *replicat
 	return connect_as(user, conninfo, replication, error);
 }
 
-static const char *
-option_of(const Credentials *user, const char *name)
-{
-	return json_string_value(json_object_get(user->options, name));
-}
-
 /* For our own server; no password in it. */
 static void
 local_conninfo(const Credentials *user, const char *host, int port, const char *database,
@@ -77,10 +71,10 @@ local_conninfo(const Credentials *user, const char *host, int port, const char *
 		!conninfo_append(conninfo, size, "user", user->username) ||
 		!conninfo_append(conninfo, size, "host", host) ||
 		!conninfo_append(conninfo, size, "port", port_text) ||
-		!conninfo_append(conninfo, size, "sslmode", option_of(user, "sslmode")) ||
-		!conninfo_append(conninfo, size, "sslrootcert", option_of(user, "sslrootcert")) ||
-		!conninfo_append(conninfo, size, "sslcert", option_of(user, "sslcert")) ||
-		!conninfo_append(conninfo, size, "sslkey", option_of(user, "sslkey")) ||
+		!conninfo_append(conninfo, size, "sslmode", text_of(user->options, "sslmode")) ||
+		!conninfo_append(conninfo, size, "sslrootcert", text_of(user->options, "sslrootcert")) ||
+		!conninfo_append(conninfo, size, "sslcert", text_of(user->options, "sslcert")) ||
+		!conninfo_append(conninfo, size, "sslkey", text_of(user->options, "sslkey")) ||
 		!conninfo_append(conninfo, size, "connect_timeout", "3"))
 		conninfo[0] = '\0';
 }
