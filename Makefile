@@ -79,6 +79,7 @@ CLUSTER_OBJS = \
 	src/cluster/member.o \
 	src/cluster/request.o \
 	src/cluster/status.o \
+	src/cluster/sync_data.o \
 	src/cluster/sync_state.o \
 	src/cluster/failsafe.o \
 	src/cluster/text.o \
@@ -109,6 +110,7 @@ HA_OBJS = \
 	src/ha/step.o \
 	src/ha/switchover.o \
 	src/ha/sync.o \
+	src/ha/sync_copies.o \
 	src/ha/sync_plan.o \
 	src/ha/sync_sites.o \
 	src/ha/task.o \
@@ -146,6 +148,7 @@ POSTGRES_OBJS = \
 	src/postgres/conninfo.o \
 	src/postgres/control_file.o \
 	src/postgres/data_directory.o \
+	src/postgres/data_id.o \
 	src/postgres/data_links.o \
 	src/postgres/describe.o \
 	src/postgres/divergence.o \

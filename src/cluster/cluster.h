@@ -26,6 +26,7 @@
 #define CLUSTER_SESSION_MAX		64	/* etcd lease, Consul session, ... */
 #define CLUSTER_VERSION_MAX		32
 #define CLUSTER_NODE_ID_MAX		40
+#define CLUSTER_DATA_ID_MAX		24
 #define CLUSTER_MEMBERS_MAX		64	/* further members are ignored, and said so */
 #define CLUSTER_HISTORY_MAX		1024
 #define CLUSTER_SLOTS_MAX		256
@@ -91,6 +92,7 @@ typedef struct Member
 	MemberRole	role;
 	char		agent_version[CLUSTER_VERSION_MAX];	/* "version" */
 	char		node_id[CLUSTER_NODE_ID_MAX];	/* ours: which node wrote it, whatever its name; "" = not said */
+	char		data_id[CLUSTER_DATA_ID_MAX];	/* ours: of its directory, see sync_data.c; "" = not said */
 	char		replication_state[32];			/* "streaming", "in archive recovery", "" */
 	Lsn			xlog_location;
 	Lsn			receive_lsn;
@@ -169,6 +171,7 @@ typedef struct SyncState
 	char		leader[CLUSTER_NAME_MAX];
 	int			quorum;
 	char	   *sync_standby;		/* owned; comma joined, NULL = none */
+	char	   *data_ids;			/* owned; ours, see sync_data.c; NULL = none */
 	uint64_t	version;
 } SyncState;
 
@@ -307,6 +310,9 @@ extern char *sync_to_text(const SyncState *sync);
 extern bool sync_next_standby(const char **list, const char **name, size_t *length);
 extern bool sync_names_standby(const SyncState *sync, const char *name);
 extern bool sync_names_member(const SyncState *sync, const char *name);
+extern const char *sync_data_id(const SyncState *sync, const char *name, char id[CLUSTER_DATA_ID_MAX]);
+extern bool sync_means_other_data(const SyncState *sync, const char *name, const char *data_id);
+extern bool sync_member_is_replaced(const ClusterView *view, const char *name);
 extern void status_from_text(ClusterStatus *status, const char *text);
 extern char *status_to_text(const ClusterStatus *status);
 extern char *history_to_text(const TimelineHistory *history, int n_history);

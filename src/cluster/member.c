@@ -138,6 +138,7 @@ read_fields(Member *member, json_t *object)
 	cluster_json_get_text(object, "site", member->site, sizeof(member->site));
 	cluster_json_get_text(object, "version", member->agent_version, sizeof(member->agent_version));
 	cluster_json_get_text(object, "node_id", member->node_id, sizeof(member->node_id));
+	cluster_json_get_text(object, "data_id", member->data_id, sizeof(member->data_id));
 	cluster_json_get_text(object, "replication_state",
 						  member->replication_state, sizeof(member->replication_state));
 	member->state = member_state_from_name(json_string_value(json_object_get(object, "state")));
@@ -242,6 +243,7 @@ member_to_text(const Member *member)
 	PUT(member->is_cut_off, "cut_off", json_true());
 	PUT(member->misses_leader, "misses_leader", json_true());
 	PUT(member->node_id[0] != '\0', "node_id", cluster_json_text(member->node_id));
+	PUT(member->data_id[0] != '\0', "data_id", cluster_json_text(member->data_id));
 #undef PUT
 #undef PUT_RAW
 	return cluster_json_write(cluster_json_end(object, ok));

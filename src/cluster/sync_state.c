@@ -90,6 +90,16 @@ normalize(const char *list, bool sorted, char **result)
 	return true;
 }
 
+/* Those that this leader wrote, or NULL: in Kubernetes Patroni leaves an earlier one's in place. */
+static const char *
+data_ids_of(const json_t *object, const char *leader)
+{
+	const char *ids = json_string_value(json_object_get(object, "data_ids"));
+	size_t		length = strlen(leader);
+
+	return ids != NULL && strncmp(ids, leader, length) == 0 && ids[length] == '=' ? ids : NULL;
+}
+
 /* As sync_from_text(), but false and nothing changed if memory is out. */
 bool
 sync_read(SyncState *sync, const char *text)
@@ -107,12 +117,17 @@ sync_read(SyncState *sync, const char *text)
 		if (cluster_json_integer(json_object_get(object, "quorum"), &quorum) && quorum > 0)
 			fresh.quorum = quorum > INT_MAX ? INT_MAX : (int) quorum;
 		is_read = normalize(json_string_value(json_object_get(object, "sync_standby")),
-							false, &fresh.sync_standby);
+							false, &fresh.sync_standby) &&
+			cluster_text_dup(&fresh.data_ids, data_ids_of(object, fresh.leader));
 	}
 	json_decref(object);
 	if (!is_read)
+	{
+		free(fresh.sync_standby);
 		return false;
+	}
 	free(sync->sync_standby);
+	free(sync->data_ids);
 	*sync = fresh;
 	return true;
 }
@@ -139,7 +154,8 @@ sync_to_json(const SyncState *sync)
 	ok = object != NULL && normalize(sync->sync_standby, true, &names) &&
 		cluster_json_put(object, "leader", cluster_json_text_or_null(sync->leader)) &&
 		cluster_json_put(object, "quorum", json_integer(sync->quorum)) &&
-		cluster_json_put(object, "sync_standby", cluster_json_text_or_null(names));
+		cluster_json_put(object, "sync_standby", cluster_json_text_or_null(names)) &&
+		(sync->data_ids == NULL || cluster_json_put(object, "data_ids", cluster_json_text(sync->data_ids)));
 	free(names);
 	return cluster_json_end(object, ok);
 }

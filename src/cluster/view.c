@@ -30,6 +30,7 @@ cluster_view_free(ClusterView *view)
 		return;
 	free(view->config_json);
 	free(view->sync.sync_standby);
+	free(view->sync.data_ids);
 	free(view->status.slots);
 	free(view->status.retain_slots_json);
 	free(view->failsafe_json);
@@ -101,6 +102,7 @@ cluster_view_copy(ClusterView *to, const ClusterView *from)
 		return true;
 	*to = *from;
 	to->config_json = to->sync.sync_standby = to->status.retain_slots_json = to->failsafe_json = NULL;
+	to->sync.data_ids = NULL;
 	to->status.slots = NULL;
 	to->history = NULL;
 	to->taken = NULL;
@@ -109,6 +111,7 @@ cluster_view_copy(ClusterView *to, const ClusterView *from)
 	to->n_requests = to->n_members = 0;
 	if (cluster_text_dup(&to->config_json, from->config_json) &&
 		cluster_text_dup(&to->sync.sync_standby, from->sync.sync_standby) &&
+		cluster_text_dup(&to->sync.data_ids, from->sync.data_ids) &&
 		cluster_text_dup(&to->status.retain_slots_json, from->status.retain_slots_json) &&
 		cluster_text_dup(&to->failsafe_json, from->failsafe_json) &&
 		array_dup((void **) &to->status.slots, from->status.slots, from->status.n_slots, sizeof(ClusterSlot)) &&

@@ -41,7 +41,7 @@ static const Record records[] = {
 	{ "initialize", "config", { NULL } },
 	{ "promotions", "leader", { NULL } },
 	{ "status", "leader", { "optime", "slots", "retain_slots", "current_site" } },
-	{ "sync", "sync", { "leader", "quorum", "sync_standby" } },
+	{ "sync", "sync", { "leader", "quorum", "sync_standby", "data_ids" } },
 	{ NULL, "leader", { NULL } },
 };
 

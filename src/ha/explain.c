@@ -146,6 +146,8 @@ explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *r
 	}
 	if (is_self && node->has_namesake)
 		say(rows, false, "another node runs under its name: give one of them another");
+	if (ha_sync_is_active(node) && sync_member_is_replaced(view, member->name))
+		say(rows, false, "its data directory is a copy, not the one that the sync key means by its name");
 	explain_unfit(node, member, rows);
 	if (is_self && node->has_postgres && node->postgres.data == HA_DATA_EMPTY && !view->has_leader &&
 		view->system_identifier[0] != '\0')

@@ -176,6 +176,7 @@ typedef struct HaPostgres
 
 	/* pg_control; valid when data is PRESENT */
 	uint64_t	system_identifier;
+	char		data_id[CLUSTER_DATA_ID_MAX];	/* no copy of the directory has it; "" = not known */
 	HaControlState control_state;
 	Lsn			checkpoint_lsn;
 	Lsn			checkpoint_redo;
@@ -258,6 +259,7 @@ typedef struct HaPeer
 	uint32_t	timeline;
 	Lsn			position;			/* max(received, replayed); primary: location */
 	Lsn			checkpoint_redo;	/* of a standby's last restartpoint (ours); 0 = not told */
+	char		data_id[CLUSTER_DATA_ID_MAX];	/* of its directory (ours); "" = not told */
 	MemberState state;
 
 	/* the answer to HA_ASK_CONSENT: nothing else of the above but name and round counts */

@@ -201,6 +201,7 @@ typedef struct HaSync
 	char	   *names_text;		/* owned: what was sent last; NULL = the operator's */
 	bool		has_names_text;
 
+	Lsn			replaced_lsn;	/* own end of WAL when a standby was found replaced; 0 = none was */
 	int64_t		promoted_ms;	/* 0 = not lately */
 	bool		may_lead;		/* raced with the key at "raced_version" */
 	uint64_t	raced_version;
@@ -539,6 +540,9 @@ extern void ha_sync_replied(HaNode *node, HaOutcome outcome);
 extern void ha_sync_race_won(HaNode *node, const char *rule);
 extern bool ha_sync_is_active(const HaNode *node);
 extern bool ha_sync_names_member(const HaNode *node, const char *name);
+extern char *ha_sync_key_text(const HaNode *node, const SyncState *state);
+extern bool ha_sync_is_own_stream(const HaNode *node, const Member *member, bool is_new_leader);
+extern void ha_sync_mend_ids(HaNode *node, SyncStep *step);
 extern void ha_sync_say_denied(const HaNode *node, char because[HA_REASON_MAX]);
 extern bool ha_sync_may_let_lead(const HaNode *node, const HaPeer *candidate);
 extern HaFacts ha_sync_facts(HaNode *node);

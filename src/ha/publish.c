@@ -29,6 +29,7 @@ ha_describe_self(HaNode *node, Member *member)
 	ha_name_copy(member->site, sizeof(member->site), settings->site);
 	ha_name_copy(member->agent_version, sizeof(member->agent_version), settings->agent_version);
 	ha_name_copy(member->node_id, sizeof(member->node_id), settings->node_id);
+	ha_name_copy(member->data_id, sizeof(member->data_id), postgres->data_id);
 	member->state = node->state;
 	member->role = node->role;
 	member->is_paused = settings->is_paused;
@@ -90,7 +91,7 @@ compare_members(const Member *then, const Member *now)
 		strcmp(then->conn_url, now->conn_url) != 0 ||
 		strcmp(then->api_url, now->api_url) != 0 ||
 		strcmp(then->agent_version, now->agent_version) != 0 ||
-		strcmp(then->node_id, now->node_id) != 0 ||
+		strcmp(then->node_id, now->node_id) != 0 || strcmp(then->data_id, now->data_id) != 0 ||
 		!json_text_equal(then->tags_json ? then->tags_json : "{}",
 						 now->tags_json ? now->tags_json : "{}"))
 		return DIFFERS_IN_MORE;

@@ -395,7 +395,7 @@ const HaRule ha_follower_rules[] = {
 	"another member holds the leader lease"},
 	{"promotion-lost", F(PROMOTING), 0, HA_DO_DEMOTE,
 	"another member took the leader lease while this one was being promoted"},
-	{"name-taken-following", F(NAME_TAKEN), 0, HA_DO_WAIT,
+	{"name-taken-following", F(NAME_TAKEN), 0, HA_DO_FOLLOW_NOBODY,
 	"another node runs under this member's name: give one of them another"},
 	{"compare-first", F(WAS_PRIMARY), F(PAUSED) | F(TASK_PAUSE), HA_DO_REPAIR,
 	"this standby was a primary, or followed one that did not lead, and may have WAL that the leader does not have"},

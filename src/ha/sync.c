@@ -38,17 +38,27 @@ ha_sync_is_active(const HaNode *node)
 	return node->settings.sync_mode != SYNC_PLAN_OFF && node->view.sync.exists;
 }
 
-/* Does the key, if it is there, name the member of that name? */
+/* Does the key, if it is there, name the member of that name, and mean its directory? */
 bool
 ha_sync_names_member(const HaNode *node, const char *name)
 {
-	return node->view.sync.exists && sync_names_member(&node->view.sync, name);
+	return node->view.sync.exists && sync_names_member(&node->view.sync, name) &&
+		!sync_member_is_replaced(&node->view, name);
+}
+
+/* Does the key mean another directory by this member's name? */
+static bool
+is_copy(const HaNode *node)
+{
+	return node->postgres.data_id[0] != '\0' &&
+		sync_means_other_data(&node->view.sync, node->settings.name, node->postgres.data_id);
 }
 
 static bool
 is_own_key(const HaNode *node)
 {
-	return node->view.sync.exists && ascii_is_same(node->view.sync.leader, node->settings.name);
+	return node->view.sync.exists && ascii_is_same(node->view.sync.leader, node->settings.name) &&
+		!is_copy(node);
 }
 
 /* --- the race --- */
@@ -77,6 +87,7 @@ key_lets_lead(const HaNode *node, char because[HA_REASON_MAX])
 		.sync = &node->view.sync,
 		.own_name = node->settings.name,
 		.answers = answers,
+		.is_copy = is_copy(node),
 	};
 	SyncVotes	votes;
 	bool		lets_lead;
@@ -89,6 +100,8 @@ key_lets_lead(const HaNode *node, char because[HA_REASON_MAX])
 			peer->position == 0)
 			continue;
 		answers[candidacy.n_answers].name = race->asked[i];
+		answers[candidacy.n_answers].is_copy =
+			sync_means_other_data(&node->view.sync, race->asked[i], peer->data_id);
 		answers[candidacy.n_answers++].is_ahead = ha_race_is_ahead(node, peer);
 	}
 	lets_lead = sync_may_promote(&candidacy, &votes);
@@ -115,6 +128,7 @@ ha_sync_may_let_lead(const HaNode *node, const HaPeer *candidate)
 	SyncVotes	votes;
 
 	answers[candidacy.n_answers].name = node->settings.name;
+	answers[candidacy.n_answers].is_copy = is_copy(node);
 	answers[candidacy.n_answers++].is_ahead = ha_own_timeline(node) == candidate->timeline &&
 		ha_own_position(node) > candidate->position;
 	for (int i = 0; i < race->n_asked; i++)
@@ -122,6 +136,7 @@ ha_sync_may_let_lead(const HaNode *node, const HaPeer *candidate)
 		const HaPeer *peer = &race->answers[i];
 
 		answers[candidacy.n_answers].name = race->asked[i];
+		answers[candidacy.n_answers].is_copy = sync_member_is_replaced(&node->view, race->asked[i]);
 		answers[candidacy.n_answers++].is_ahead = race->has_answered[i] && peer->is_reachable &&
 			peer->is_in_recovery && peer->timeline == candidate->timeline &&
 			peer->position > candidate->position;
@@ -356,7 +371,7 @@ names_to_text(const HaNode *node, const SyncNames *names, char *text, size_t siz
  * server may take either for the member: such a member is not relied on.
  */
 static int
-find_candidates(const HaNode *node, SyncCandidate *candidates)
+find_candidates(const HaNode *node, bool is_new_leader, SyncCandidate *candidates)
 {
 	const HaPostgres *postgres = &node->postgres;
 	const Member *senders[CLUSTER_MEMBERS_MAX];
@@ -384,7 +399,8 @@ find_candidates(const HaNode *node, SyncCandidate *candidates)
 		}
 		if (n_found == 0)
 			continue;
-		if (n_found > 1 || member->state != MEMBER_RUNNING)
+		if (n_found > 1 || member->state != MEMBER_RUNNING ||
+			!ha_sync_is_own_stream(node, member, is_new_leader))
 			candidate->is_streaming = false;
 		ha_name_copy(candidate->name, sizeof(candidate->name), member->name);
 		candidate->site = member->site[0] != '\0' ? member->site : NULL;
@@ -418,6 +434,7 @@ make_plan(HaNode *node)
 	int64_t		settled_ms = sync->promoted_ms + node->settings.loop_wait_ms;
 	SyncCandidate candidates[CLUSTER_MEMBERS_MAX];
 	SyncNames	names;
+	const SyncState anothers = {.exists = true, .leader = CLUSTER_RESERVED_NAME};
 	SyncPlanInput input = {
 		.mode = node->settings.sync_mode,
 		.is_strict = node->settings.sync_is_strict,
@@ -427,7 +444,7 @@ make_plan(HaNode *node)
 		.own_site = node->settings.site,
 		.sites = node->settings.sync_sites,
 		.own_lsn = postgres->flush_lsn,
-		.sync = &node->view.sync,
+		.sync = is_copy(node) ? &anothers : &node->view.sync,
 		.names = &names,
 		.operator_names = &names,	/* the operator's come back by taking ours away */
 		.candidates = candidates,
@@ -440,13 +457,17 @@ make_plan(HaNode *node)
 	input.is_settling = sync->is_writing || sync->is_setting || !postgres->is_sync_settled ||
 		needs_touch(node);
 	input.names_lsn = input.is_settling ? 0 : postgres->sync_names_lsn;
-	input.n_candidates = find_candidates(node, candidates);
+	if (input.names_lsn != 0 && input.names_lsn < sync->replaced_lsn)
+		input.names_lsn = sync->replaced_lsn;
 	if (sync->promoted_ms != 0 && node->now_ms < settled_ms)
 	{
 		input.is_new_leader = true;
 		ha_wake(node, settled_ms);
 	}
+	input.n_candidates = find_candidates(node, input.is_new_leader, candidates);
 	sync_plan_next(&input, &sync->step);
+	if (input.mode != SYNC_PLAN_OFF && input.is_writable && !input.is_settling && sync->step.is_safe)
+		ha_sync_mend_ids(node, &sync->step);
 	sync->has_plan = true;
 	if (sync->step.is_safe)
 		sync->is_open = true;
@@ -466,6 +487,7 @@ ha_sync_look(HaNode *node)
 		sync->is_open = sync->is_setting = false;
 		sync->is_stale = true;
 		sync->promoted_ms = 0;
+		sync->replaced_lsn = 0;
 	}
 	/* unless a home that died has left it open, and the lease is being confirmed */
 	if (!node->has_lease && node->now_ms >= node->left_fence_ms && !ha_failsafe_holds(node))
@@ -511,7 +533,7 @@ static void
 begin_write(HaNode *node, const SyncState *state, const char *rule, const char *because)
 {
 	HaSync	   *sync = &node->sync;
-	char	   *text = state == NULL ? NULL : sync_to_text(state);
+	char	   *text = state == NULL ? NULL : ha_sync_key_text(node, state);
 
 	if (state != NULL && text == NULL)
 	{

@@ -1178,7 +1178,7 @@ sync_may_promote(const SyncCandidacy *candidacy, SyncVotes *votes)
 		snprintf(votes->because, sizeof(votes->because), "synchronous mode is not active");
 		return true;
 	}
-	is_member = sync_names_member(sync, candidacy->own_name);
+	is_member = !candidacy->is_copy && sync_names_member(sync, candidacy->own_name);
 	votes->needed = max_int(0, min_int(sync->quorum, INT_MAX - 1)) + (is_member ? 0 : 1);
 	for (int i = 0; i < candidacy->n_answers; i++)
 	{
@@ -1190,16 +1190,22 @@ sync_may_promote(const SyncCandidacy *candidacy, SyncVotes *votes)
 		for (int j = 0; j < i && !is_known; j++)
 			is_known = same_name(answer->name, strlen(answer->name), candidacy->answers[j].name,
 								 strlen(candidacy->answers[j].name));
-		if (!is_known && !answer->is_ahead && sync_names_member(sync, answer->name))
+		if (!is_known && !answer->is_ahead && !answer->is_copy && sync_names_member(sync, answer->name))
 			votes->seen++;
 	}
 	if (same_name(sync->leader, strlen(sync->leader), candidacy->own_name,
-				  strlen(candidacy->own_name)) && n_ahead == 0)
+				  strlen(candidacy->own_name)) && is_member && n_ahead == 0)
 	{
 		votes->needed = 0;
 		snprintf(votes->because, sizeof(votes->because),
 				 "this member is the leader that the sync key names");
 		return true;
+	}
+	if (candidacy->is_copy && (candidacy->mode == SYNC_PLAN_ON || votes->seen < votes->needed))
+	{
+		snprintf(votes->because, sizeof(votes->because),
+				 "its data directory is a copy, not the one that the sync key means by its name");
+		return false;
 	}
 	if (!is_member && candidacy->mode == SYNC_PLAN_ON)
 	{

@@ -114,6 +114,7 @@ typedef struct SyncAnswer
 {
 	const char *name;
 	bool		is_ahead;			/* has more WAL than we have */
+	bool		is_copy;			/* the key means another directory by its name */
 } SyncAnswer;
 
 typedef struct SyncCandidacy
@@ -123,6 +124,7 @@ typedef struct SyncCandidacy
 	const char *own_name;
 	const SyncAnswer *answers;
 	int			n_answers;
+	bool		is_copy;			/* as in SyncAnswer */
 } SyncCandidacy;
 
 typedef struct SyncVotes

@@ -244,12 +244,13 @@ give_up_bootstrap(HaNode *node, const HaRule *rule)
 /*
  * Away from whom it followed when the histories went apart: that one may be copied
  * anew from the leader at any time, and the server would take WAL that does not fit
- * its own for more of the same timeline.
+ * its own for more of the same timeline.  And who has lost its name must not confirm
+ * commits under it.
  */
 static void
 follow_nobody(HaNode *node, const HaRule *rule)
 {
-	if (!ha_is_running(node) || !ha_history_differs(node) || node->settings.is_paused ||
+	if (!ha_is_running(node) || !(ha_history_differs(node) || node->has_namesake) || node->settings.is_paused ||
 		node->postgres.upstream_host[0] == '\0')
 		return;
 	if (node->now_ms < node->upstream_set_ms + FOLLOW_PAUSE_MS)

@@ -74,6 +74,7 @@ take_from_outside(HaPostgres *postgres, const HaPostgres *outside)
 	postgres->server = outside->server;
 	memcpy(postgres->problem, outside->problem, sizeof(postgres->problem));
 	postgres->system_identifier = outside->system_identifier;
+	memcpy(postgres->data_id, outside->data_id, sizeof(postgres->data_id));
 	postgres->control_state = outside->control_state;
 	postgres->checkpoint_lsn = outside->checkpoint_lsn;
 	postgres->checkpoint_redo = outside->checkpoint_redo;

@@ -75,7 +75,8 @@ warn_of_loss(Host *host, HostMove *move, const ClusterView *view)
 	char message[HA_TEXT_MAX];
 
 	if (move->move.is_switchover || host->settings.synchronous_mode == SYNC_MODE_OFF ||
-		!view->sync.exists || sync_names_member(&view->sync, name))
+		!view->sync.exists ||
+		(sync_names_member(&view->sync, name) && !sync_member_is_replaced(view, name)))
 		return;
 	if (host->has_postgres && host->postgres.server == HA_SERVER_RUNNING &&
 		!host->postgres.is_in_recovery && host->postgres.flush_lsn > newest)

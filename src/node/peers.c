@@ -155,6 +155,7 @@ peer_from_status(HaPeer *peer, const char *body, size_t length)
 	const json_t *tags = json_object_get(status, "tags");
 	const char *state = json_string_value(json_object_get(status, "state"));
 	const char *role = json_string_value(json_object_get(status, "role"));
+	const char *data_id = json_string_value(json_object_get(json_object_get(status, "patroni_bgw"), "data_id"));
 	MemberTags effective;
 	char *tags_text = json_is_object(tags) ? json_dumps(tags, JSON_COMPACT) : NULL;
 
@@ -171,6 +172,7 @@ peer_from_status(HaPeer *peer, const char *body, size_t length)
 	peer->nofailover = effective.nofailover;
 	peer->failover_priority = effective.failover_priority;
 	peer->missing_slots = (int) json_integer_value(json_object_get(status, "missing_slots"));
+	snprintf(peer->data_id, sizeof(peer->data_id), "%s", data_id != NULL ? data_id : "");
 	peer->timeline = (uint32_t) json_lsn(status, "timeline");
 	peer->is_in_recovery = !json_object_get(xlog, "location") &&
 	                       (role == NULL || member_role_from_name(role) != ROLE_PRIMARY);

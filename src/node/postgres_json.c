@@ -33,6 +33,7 @@ static const char *const sync_names[] = { "async", "potential", "quorum", "sync"
 static const Field fields[] = {
 	FIELD(HaPostgres, problem),
 	FIELD(HaPostgres, progress),
+	FIELD(HaPostgres, data_id),
 	FIELD(HaPostgres, checkpoint_lsn),
 	FIELD(HaPostgres, checkpoint_redo),
 	FIELD(HaPostgres, checkpoint_timeline),

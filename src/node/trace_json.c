@@ -186,6 +186,7 @@ static const Field peer_fields[] = {
 	FIELD(HaPeer, watchdog_failed),
 	FIELD(HaPeer, failover_priority),
 	FIELD(HaPeer, missing_slots),
+	FIELD(HaPeer, data_id),
 	FIELD(HaPeer, timeline),
 	FIELD(HaPeer, position),
 	FIELD(HaPeer, checkpoint_redo),

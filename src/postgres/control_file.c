@@ -189,6 +189,7 @@ control_file_read(const char *data_directory, HaPostgres *postgres, Error *error
 	if (!control_file_load(data_directory, &control, error))
 		return false;
 	postgres->system_identifier = control.system_identifier;
+	data_id_read(data_directory, postgres->data_id);
 	postgres->control_state = control.state;
 	postgres->checkpoint_lsn = control.checkpoint_lsn;
 	postgres->checkpoint_redo = control.checkpoint_redo;

@@ -17,6 +17,9 @@
 #include "config/settings.h"
 #include "ha/ha.h"
 
+/* What tells a data directory from its copies. */
+extern void data_id_read(const char *data_directory, char id[CLUSTER_DATA_ID_MAX]);
+
 /* pg_control of PostgreSQL 15 to 19, CRC checked.  Fills the pg_control part of HaPostgres. */
 extern bool control_file_read(const char *data_directory, HaPostgres *postgres,
 							  Error *error) MUST_CHECK;

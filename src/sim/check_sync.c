@@ -137,6 +137,12 @@ sim_check_page_lost(int number)
 			sim.write[i].is_cut_off = true;
 }
 
+static bool
+is_named(const SyncState *sync, const SimNode *node)
+{
+	return sync_names_member(sync, node->name) && !sync_means_other_data(sync, node->name, node->data.id);
+}
+
 /*
  * Could this member lead by the key, with the votes that can be had at all?  Nobody
  * votes for a member that lacks his WAL, unless that is the end of a timeline which
@@ -162,7 +168,7 @@ can_have_votes(const SyncState *sync, int number)
 			 sim_timeline_of(node->data.end) >= sim_timeline_of(end)))
 			n_ahead += check.had_hands;
 		else
-			n_voters += sync_names_member(sync, node->name);
+			n_voters += is_named(sync, node);
 	}
 	return (strcmp(sync->leader, sim.node[number].name) == 0 && n_ahead == 0) ||
 		n_voters >= sync->quorum;
@@ -187,7 +193,8 @@ check_sync_lets_lead(int number)
 	memset(&sync, 0, sizeof(sync));
 	sync_from_text(&sync, key->value);
 	lets_lead = node->is_member && sim.profile.nofailover != number && !node->data.is_rewinding &&
-		sync_names_member(&sync, node->name) && can_have_votes(&sync, number);
+		is_named(&sync, node) && can_have_votes(&sync, number);
 	free(sync.sync_standby);
+	free(sync.data_ids);
 	return lets_lead;
 }

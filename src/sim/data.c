@@ -8,6 +8,7 @@
  * files, or in the directory's own past if one is missing.
  *-------------------------------------------------------------------------
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "postgres/history_rules.h"
@@ -31,6 +32,16 @@ sim_data_clear(int node)
 	server->stream_from = -1;
 	if (server->state == HA_SERVER_UNKNOWN)
 		server->state = HA_SERVER_STOPPED;
+}
+
+/* The files of this directory are made now. */
+void
+sim_data_born(int node)
+{
+	SimData    *data = &sim.node[node].data;
+
+	data->state = HA_DATA_PRESENT;
+	snprintf(data->id, sizeof(data->id), "%d%llx", node + 1, (unsigned long long) sim.now_us);
 }
 
 /* NULL: no such file. */
@@ -221,7 +232,7 @@ sim_data_make_cluster(int node)
 	SimData    *data = &sim.node[node].data;
 
 	sim_data_clear(node);
-	data->state = HA_DATA_PRESENT;
+	sim_data_born(node);
 	data->system_identifier = SIM_SYSTEM_ID + (uint64_t) sim.n_branches;
 	data->end.branch = sim_branch_make(-1, 0, 1, node);
 	data->end.lsn = data->written_lsn = FIRST_LSN;

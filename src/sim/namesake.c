@@ -13,6 +13,7 @@
  * that name says, as clients and members find it.  Nobody copies the directory of
  * a running primary: a server that recovers from it writes WAL of its own on the
  * same timeline, which is trouble under any name.
+ * Copies are made file by file: nothing tells a snapshot of a disk from the disk.
  *-------------------------------------------------------------------------
  */
 #include <stdio.h>
@@ -36,6 +37,7 @@ copy_data(int node, int from)
 		(sim.node[from].server.state == HA_SERVER_RUNNING && !sim.node[from].server.is_in_recovery))
 		return;
 	*data = *source;
+	sim_data_born(node);
 	data->upstream = -1;
 }
 

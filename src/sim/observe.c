@@ -194,6 +194,7 @@ observe_server(int node, HaPostgres *postgres)
 
 	postgres->is_observed = true;
 	postgres->system_identifier = data->system_identifier;
+	memcpy(postgres->data_id, data->id, sizeof(postgres->data_id));
 	postgres->start_time_ms = server->start_wall_ms;
 	if (server->is_in_recovery || server->state == HA_SERVER_STARTING)
 		look_at_standby(node, postgres);
@@ -239,6 +240,7 @@ observe_outside(int node, HaPostgres *postgres)
 	if (data->state != HA_DATA_PRESENT)
 		return;
 	postgres->system_identifier = data->system_identifier;
+	memcpy(postgres->data_id, data->id, sizeof(postgres->data_id));
 	postgres->version_num = 150000;
 	copy_upstream(data, postgres);
 	observe_history(node, postgres);

@@ -156,6 +156,7 @@ typedef struct SimData
 {
 	HaDataDirectory state;
 	uint64_t	system_identifier;
+	char		id[CLUSTER_DATA_ID_MAX];	/* each copy has another */
 	HaControlState control_state;
 	SimPosition end;			/* durable WAL: what survives any crash */
 	Lsn			written_lsn;	/* >= end.lsn: lost when the host crashes, not with the server */
@@ -251,6 +252,7 @@ typedef struct SimTask
 
 extern uint32_t sim_timeline_of(SimPosition position);		/* its branch's id */
 extern void sim_data_clear(int node);						/* an empty directory */
+extern void sim_data_born(int node);
 extern void sim_history_add(SimData *data, uint32_t timeline, uint32_t parent, Lsn lsn, bool is_placed);
 
 /* The server.  Each may be called in any state; what makes no sense does nothing. */

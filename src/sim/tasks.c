@@ -181,7 +181,7 @@ end_basebackup(int node)
 		return;
 	}
 	sim_data_clear(node);
-	data->state = HA_DATA_PRESENT;
+	sim_data_born(node);
 	data->system_identifier = from->system_identifier;
 	data->control_state = from->control_state;
 	copy_wal(data, from);

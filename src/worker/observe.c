@@ -725,6 +725,8 @@ look_at_server(Worker *worker, void *argument)
 
 	now->is_observed = true;
 	now->system_identifier = GetSystemIdentifier();
+	if (now->data_id[0] == '\0')
+		data_id_read(DataDir, now->data_id);
 	now->start_time_ms = wall_ms(PgStartTime);
 
 	if (RecoveryInProgress())

@@ -256,6 +256,7 @@ typedef struct Answer
 	Lsn			position;		/* 0 = END_OF_WAL */
 	Lsn			checkpoint_redo;
 	int			missing_slots;
+	const char *data_id;
 } Answer;
 
 static inline void
@@ -277,6 +278,7 @@ answer_from(const char *name, Answer answer)
 	peer.timeline = answer.timeline ? answer.timeline : 1;
 	peer.position = answer.position ? answer.position : END_OF_WAL;
 	peer.checkpoint_redo = answer.checkpoint_redo;
+	snprintf(peer.data_id, sizeof(peer.data_id), "%s", answer.data_id ? answer.data_id : "");
 	peer.state = MEMBER_RUNNING;
 	input.peer = &peer;
 	step(&input);

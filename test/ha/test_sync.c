@@ -293,6 +293,87 @@ asynchronous_members_are_not_waited_for(void **state)
 	expect_rule("race-for-lease");
 }
 
+#define QUORUM_WITH(ids) \
+	"{\"leader\":\"node2\",\"quorum\":1,\"sync_standby\":\"node1,node3\",\"data_ids\":\"" ids "\"" \
+																							  "}"
+
+/* This member, on directory a1, needs the vote of node3, which tells this id. */
+static void
+race_with_vote_of(const char *key, const char *data_id)
+{
+	start_follower(HA_HOME_WORKER);
+	snprintf(postgres.data_id, sizeof(postgres.data_id), "a1");
+	be_synchronous(SYNC_PLAN_QUORUM, key);
+	set_key("leader", NULL);
+	tell_view();
+	answer_from("node2", (Answer){ .is_silent = true });
+	answer_from("node3", (Answer){ .data_id = data_id });
+}
+
+static void
+only_the_meant_directory_counts(void **state)
+{
+	static const struct
+	{
+		const char *key;
+		const char *told;
+		const char *rule;
+	} cases[] = {
+		{ QUORUM_WITH("node2=a2,node1=a1,node3=a3"), "a3", "race-for-lease" },
+		{ QUORUM_WITH("node2=a2,node1=a1,node3=a3"), "b3", "not-synchronous" },
+		{ QUORUM_WITH("node2=a2,node1=a1,node3=a3"), NULL, "not-synchronous" },
+		{ QUORUM_WITH("node2=a2,node1=b1,node3=a3"), "a3", "not-synchronous" },
+		/* a member of Patroni, and what a leader of Patroni left in Kubernetes */
+		{ QUORUM_WITH("node2=a2,node1=a1,node3="), NULL, "race-for-lease" },
+		{ QUORUM_WITH("node3=b3,node1=b1"), "a3", "race-for-lease" },
+	};
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+	{
+		race_with_vote_of(cases[i].key, cases[i].told);
+		expect_rule(cases[i].rule);
+	}
+}
+
+static void
+ids_are_written(const char *ids)
+{
+	const HaAction *action = last_key(HA_PUT_KEY, "sync");
+
+	assert_non_null(action);
+	sync_is_written(HA_PUT_KEY);
+	assert_string_equal(node->view.sync.data_ids, ids);
+}
+
+static void
+replaced_standby_catches_up_first(void **state)
+{
+	(void) state;
+	start_synchronous_leader();
+	snprintf(postgres.data_id, sizeof(postgres.data_id), "a1");
+	tell_postgres();
+	ids_are_written("node1=a1,node2=");
+	set_member("node2", ",\"data_id\":\"a2\"");
+	tell_view();
+	ids_are_written("node1=a1,node2=a2");
+
+	postgres.flush_lsn = postgres.write_lsn = END_OF_WAL + 1000;
+	tell_postgres();
+	set_member("node2", ",\"data_id\":\"b2\",\"replication_state\":\"streaming\"");
+	tell_view();
+	ids_are_written("node1=a1");
+	assert_string_equal(node->sync.step.rule, "wait-for-standby");
+	be_connected("node2", SYNC_WALSENDER_SYNC, END_OF_WAL + 1000);
+	ids_are_written("node1=a1,node2=b2");
+
+	/* who has the name now does not stream: the connection is another node's */
+	set_member("node2", ",\"data_id\":\"c2\"");
+	tell_view();
+	ids_are_written("node1=a1");
+	assert_string_equal(last(HA_SET_SYNC_NAMES)->text, "");
+}
+
 int
 main(void)
 {
@@ -307,6 +388,8 @@ main(void)
 		TEST(failover_to_an_asynchronous_member_is_warned_of),
 		TEST(outdated_leader_leaves_the_sync_key_alone),
 		TEST(asynchronous_members_are_not_waited_for),
+		TEST(only_the_meant_directory_counts),
+		TEST(replaced_standby_catches_up_first),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

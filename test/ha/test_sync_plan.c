@@ -1255,7 +1255,7 @@ test_new_leader(void **state)
 static bool
 can_win(SyncPlanMode mode, const char *own, const char *a, const char *b, bool b_is_ahead)
 {
-	SyncAnswer	answers[] = {{a, false}, {b, b_is_ahead}};
+	SyncAnswer	answers[] = {{a, false, false}, {b, b_is_ahead, false}};
 	SyncCandidacy candidacy = {.mode = mode, .sync = &story_sync, .own_name = own,
 		.answers = answers, .n_answers = b == NULL ? (a == NULL ? 0 : 1) : 2};
 	SyncVotes	votes;

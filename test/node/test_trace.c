@@ -127,6 +127,7 @@ test_peer(void **state)
 	fill(&peer);
 	end_text(peer.name);
 	end_text(peer.refusal);
+	end_text(peer.data_id);
 	clear_padding(&peer);
 	result = round_trip(&input);
 	assert_memory_equal(&result->peer, &peer, sizeof(peer));
