@@ -442,7 +442,7 @@ ask_worker(SupervisorEnd *end)
 
 	if (!end->is_connected || (end->asked_ms != 0 && now_ms < end->asked_ms + ASK_TIMEOUT_MS))
 		return;
-	for (int i = 0; i < SUPERVISOR_ASKS_MAX; i++)
+	for (int i = 0; i < end->n_asks; i++)
 	{
 		SupervisorAsk *ask = &end->asks[i];
 
@@ -467,8 +467,10 @@ supervisor_end_ask(SupervisorEnd *end, const Asker *asker)
 	bool is_driving = host_is_driving(end->host);
 	SupervisorAsk *ask = NULL;
 
-	for (int i = 0; i < SUPERVISOR_ASKS_MAX && ask == NULL; i++)
+	for (int i = 0; i < end->n_asks && ask == NULL; i++)
 		ask = end->asks[i].deadline_ms == 0 ? &end->asks[i] : NULL;
+	if (ask == NULL && end->n_asks < SUPERVISOR_ASKS_MAX)
+		ask = &end->asks[end->n_asks++];
 	if (!is_driving && end->is_connected && ask != NULL)
 	{
 		*ask = (SupervisorAsk){ .asker = *asker, .deadline_ms = clock_now_ms() + ASK_TIMEOUT_MS };
@@ -486,7 +488,7 @@ static void
 answer(SupervisorEnd *end, uint64_t id, int64_t until_ms)
 {
 	end->answer_number++;
-	for (int i = 0; i < SUPERVISOR_ASKS_MAX; i++)
+	for (int i = 0; i < end->n_asks; i++)
 	{
 		SupervisorAsk ask = end->asks[i];
 
@@ -522,7 +524,7 @@ supervisor_end_ask_due_ms(const SupervisorEnd *end)
 {
 	int64_t due_ms = INT64_MAX;
 
-	for (int i = 0; i < SUPERVISOR_ASKS_MAX; i++)
+	for (int i = 0; i < end->n_asks; i++)
 	{
 		if (end->asks[i].deadline_ms != 0 && end->asks[i].deadline_ms < due_ms)
 			due_ms = end->asks[i].deadline_ms;

@@ -84,6 +84,7 @@ typedef struct SupervisorEnd
 	int64_t seen_server;
 
 	SupervisorAsk asks[SUPERVISOR_ASKS_MAX];
+	int n_asks; /* those after so many have never been used */
 	uint64_t next_ask_id;
 	int64_t asked_ms;		/* when the message under way was sent; 0 = none is */
 	uint64_t answer_number; /* grows with each look at the server that is answered from */
