@@ -15,6 +15,8 @@ rules:
   # With use_endpoints, in the place of the line before:
   # - {apiGroups: [""], resources: [endpoints], verbs: [get, list, watch, patch, create]}
   # - {apiGroups: [""], resources: [services], verbs: [create]}
+  # With bypass_api_service, in a Role of the namespace "default":
+  #   - {apiGroups: [""], resources: [endpoints], resourceNames: [kubernetes], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -240,10 +240,10 @@ sub program
 # A key and a certificate for 127.0.0.1, signed by itself: $base.key and $base.crt.
 sub make_certificate
 {
-	my ($base) = @_;
+	my ($base, @more_addresses) = @_;
 	my ($status, undef, $err) = run_command([ 'openssl', 'req', '-x509', '-newkey', 'ec', '-pkeyopt',
 		'ec_paramgen_curve:P-256', '-nodes', '-keyout', "$base.key", '-out', "$base.crt", '-subj', '/CN=patroni',
-		'-addext', 'subjectAltName=IP:127.0.0.1', '-days', 2 ]);
+		'-addext', join(',IP:', 'subjectAltName=IP:127.0.0.1', @more_addresses), '-days', 2 ]);
 
 	die "could not make a certificate: $err" if $status != 0;
 	spew($_, slurp($_)) for "$base.key", "$base.crt";		# for the user the servers run as

@@ -32,7 +32,7 @@ sub run
 {
 	my ($self, $name, @command) = @_;
 
-	$self->{cluster}->run_beside($name, \@command) unless $self->{cluster}{beside}{$name};
+	$self->{cluster}->run_beside($name, \@command, in => 'etcd') unless $self->{cluster}{beside}{$name};
 }
 
 # The JSON of an answer, true if it has none; undef for all but success.  @more is for curl.

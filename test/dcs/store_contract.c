@@ -7,8 +7,10 @@
  * line that begins with "?", and answers 0 or 1.
  *-------------------------------------------------------------------------
  */
+#include <inttypes.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "contract.h"
 
 static bool
@@ -39,6 +41,27 @@ store_holds(const char *key, const char *value)
 	return ask("holds", key, value);
 }
 
+/*
+ * Both homes of a node have its session.  One knows it from the pod, has not heard yet that the
+ * other has made it the leader's, and renews it.  Others time a leader by the leader's object alone.
+ */
+static void
+test_renewal_behind(void)
+{
+	Node *a = &nodes[0];
+	char under[CLUSTER_SESSION_MAX + 20];
+
+	snprintf(under, sizeof(under), "%s %" PRIx64, dcs_session(a->dcs), hash_text("then"));
+	/* the watch is by labels */
+	ok(store_delete("label:application") && store_put("acquireTime", "then") &&
+		   store_put("renewTime", "then") && store_put("patroni-bgw.session", under) &&
+		   store_put("leader", "a"),
+	   "the leader's object is as the other home would write it");
+	ok(!view_of(a)->has_leader && request(a, DCS_RENEW, NULL, NULL, 0, 0) == DCS_DONE &&
+		   !a->reply.session_lost && !store_holds("renewTime", "then"),
+	   "a home whose watch is behind renews where the others look");
+}
+
 int
 main(int argc, char **argv)
 {
@@ -56,6 +79,8 @@ main(int argc, char **argv)
 	config.loop_wait_ms = 1000;
 	test_contract(&config,
 				  strcmp(config.driver, "etcd") != 0 && strcmp(config.driver, "kubernetes") != 0);
+	if (strcmp(config.driver, "kubernetes") == 0)
+		test_renewal_behind();
 	close_nodes();
 	local_config_free(local);
 	config_problems_free(&problems);

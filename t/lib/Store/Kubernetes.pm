@@ -1,5 +1,5 @@
 # An API server of Kubernetes with examples/kubernetes.yml in it, whose service account the members use.  Nothing runs
-# pods: they are objects.  With {use_endpoints} the records are Endpoints.
+# pods: they are objects.  With {use_endpoints} the records are Endpoints.  In namespaces it shares that of etcd.
 
 package Store::Kubernetes;
 
@@ -7,7 +7,8 @@ use strict;
 use warnings;
 use parent 'Store';
 
-sub url { my ($self) = @_; return 'https://127.0.0.1:' . $self->port('api'); }
+sub host { my ($self) = @_; return $self->{cluster}{etcd_hosts}{etcd}; }
+sub url { my ($self) = @_; return 'https://' . $self->host . ':' . $self->port('api'); }
 sub environment { my ($self) = @_; return { KUBECONFIG => "$self->{directory}/kubeconfig" }; }
 
 sub section
@@ -43,8 +44,9 @@ sub start
 
 	PatroniCluster::spew("$self->{directory}/users", "root,root,1,system:masters\n");
 	$cluster->start_etcd;
-	$self->run('store', qw(kube-apiserver --bind-address=127.0.0.1 --advertise-address=127.0.0.1 --authorization-mode=RBAC --endpoint-reconciler-type=none
+	$self->run('store', qw(kube-apiserver --advertise-address=127.0.0.1 --authorization-mode=RBAC --endpoint-reconciler-type=none
 		  --service-cluster-ip-range=10.0.0.0/24 --disable-admission-plugins=ServiceAccount), '--etcd-servers=' . $cluster->etcd_url,
+		'--bind-address=' . ($cluster->{is_namespaced} ? '0.0.0.0' : $self->host),
 		'--secure-port=' . $self->port('api'), "--tls-cert-file=$tls.crt", "--tls-private-key-file=$tls.key", "--token-auth-file=$self->{directory}/users",
 		'--service-account-issuer=' . $self->url, "--service-account-key-file=$tls.crt", "--service-account-signing-key-file=$tls.key");
 	$cluster->wait_for('the API server serves', sub { $self->call(GET => '/readyz') && $self->call(GET => '/api/v1/namespaces/default') }, every_ms => 300);
@@ -85,12 +87,14 @@ sub get
 	return $key eq 'sync' ? JSON::PP::encode_json($annotations) : $annotations->{$name};
 }
 
+# "label:NAME" is a label of the leader's object.
 sub put
 {
 	my ($self, $key, $value) = @_;
 	my ($object, $name) = $self->place($key);
+	my $map = $name =~ s/^label:// ? 'labels' : 'annotations';
 
-	return $self->call(PATCH => $object, { metadata => { annotations => { $name => $value } } });
+	return $self->call(PATCH => $object, { metadata => { $map => { $name => $value } } });
 }
 
 1;
