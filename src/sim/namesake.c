@@ -101,6 +101,14 @@ sim_namesakes_mend(void)
 		mend(n, 0, NULL);
 }
 
+/* The model knows synchronous names by place, and that of a removed member may still be one. */
+static bool
+is_vacant(const SimNode *place)
+{
+	return !place->is_member && place->kind == SIM_OURS &&
+		   (place->name[0] == '\0' || !sim.profile.engine_keeps_sync);
+}
+
 /* Somebody starts a node with the name of another one.  False: there is no place for it. */
 bool
 sim_strike_namesake(void)
@@ -111,7 +119,7 @@ sim_strike_namesake(void)
 
 	if (sim.profile.n_nodes < MEMBERS_MIN)
 		return false;
-	while (node < SIM_NODES_MAX && (sim.node[node].is_member || sim.node[node].kind != SIM_OURS))
+	while (node < SIM_NODES_MAX && !is_vacant(&sim.node[node]))
 		node++;
 	if (named < 0 || from < 0 || node == SIM_NODES_MAX || sim.node[named].is_namesake)
 		return false;
