@@ -37,10 +37,14 @@ sync_later(Link *link, int64_t now_ms)
 		link->sync_backoff_ms = BACKOFF_MAX_MS;
 }
 
-/* No endpoint could be read: say so and try again later. */
+/*
+ * No endpoint could be read: say so and try again later.  Then all is read: the store may come
+ * back empty or restored under its old id, and once it is beyond our revision no probe tells.
+ */
 void
 follower_failed(Link *link, int64_t now_ms, const Error *error)
 {
+	link->needs_load = true;
 	dcs_set_reachable(link->dcs, false, error);
 	sync_later(link, now_ms);
 }

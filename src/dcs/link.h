@@ -21,7 +21,8 @@
  *      the store's members showed the key or wrote it, in no newer term than the
  *      session was extended in: session_is_proven().
  *  (4) The watch goes on at the highest revision whose events were applied,
- *      plus one; nothing is skipped.  Where that is impossible all is read.
+ *      plus one; nothing is skipped.  Where that is impossible, and after an
+ *      outage, all is read.
  *  (5) A healthy watch was heard of, or compared with a linearizable read by
  *      one of the node's homes, within the last two thirds of ttl.
  *  (6) Whatever ends is only marked as over.  Its memory is given back by

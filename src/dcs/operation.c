@@ -441,6 +441,7 @@ operation_knew_old_owner(DcsPending *pending, const char *session)
 		(session[0] != '\0' && !dcs_is_own_session(operation->link->dcs, session)))
 		return false;
 	operation->n_rewrites++;
+	snprintf(operation->owner, sizeof(operation->owner), "%s", session);
 	operation->was_refused = operation->may_be_written = false;
 	return true;
 }
@@ -1077,9 +1078,14 @@ operation_write(DcsPending *pending)
 		snprintf(owned, sizeof(owned), "members/%s", request->value);
 	else
 		snprintf(owned, sizeof(owned), "%s", name);
-	snprintf(operation->owner, sizeof(operation->owner), "%s", dcs_own_session_of(dcs, owned));
-	if (request->operation == DCS_PUT_MEMBER && dcs_cache_find(dcs, owned) == NULL)
-		operation->owner[0] = '\0';
+	/* what the store has just said counts: the cache may be of one that had higher versions */
+	if (request->operation != DCS_PUT_MEMBER || operation->n_rewrites == 0)
+	{
+		bool is_new = request->operation == DCS_PUT_MEMBER && dcs_cache_find(dcs, owned) == NULL;
+
+		snprintf(operation->owner, sizeof(operation->owner), "%s",
+				 is_new ? "" : dcs_own_session_of(dcs, owned));
+	}
 	write_compose(&wire, pending, name, owned);
 	operation_call(pending, &wire, false, write_done);
 }

@@ -52,6 +52,20 @@ store_holds(const char *key, const char *value)
 	return found != NULL && strcmp(found->last->value, value) == 0;
 }
 
+/* The cache still has the member key of a store that is gone, with a higher version than any. */
+static void
+test_emptied_store(void)
+{
+	int n_sessions = memory.n_sessions;
+
+	memory_reset();
+	memory.n_sessions = n_sessions;
+	ok(cluster_find_member(view_of(&nodes[0]), "a") != NULL &&
+		   request(&nodes[0], DCS_PUT_MEMBER, "a", "{}", 0, 0) == DCS_DONE &&
+		   store_holds("members/a", "{}"),
+	   "a member key that an emptied store lacks is not another node's");
+}
+
 int
 main(void)
 {
@@ -60,6 +74,7 @@ main(void)
 
 	configure(&config, &host, 1);
 	test_contract(&config, false);
+	test_emptied_store();
 	close_nodes();
 	memory_reset();
 	printf("1..%d\n", n_tests);
