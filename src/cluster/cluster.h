@@ -188,7 +188,8 @@ typedef struct TimelineHistory
  * Our own key "promotions": the timeline ids that were taken, written before
  * each promotion, so that no two promotions share an id.
  *   {"2": {"name": "node2", "from": 1, "lsn": 50331800}}
- * A server that a person promoted to such an id adds "also" and "also_lsn".
+ * A server that a person promoted to such an id adds "also" and "also_lsn", and if it
+ * goes on from that WAL under the lease, "from_also" to its own claim.
  */
 typedef struct TakenTimeline
 {
@@ -198,6 +199,7 @@ typedef struct TakenTimeline
 	char		name[CLUSTER_NAME_MAX];
 	char		also[CLUSTER_NAME_MAX];	/* who has other WAL on it, promoted by hand; "" = nobody known */
 	Lsn			also_lsn;			/* where that forked */
+	bool		is_from_also;		/* "parent" is not its claimant's, but that other WAL */
 } TakenTimeline;
 
 /*

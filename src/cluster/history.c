@@ -185,6 +185,7 @@ taken_read(ClusterView *view, const char *text)
 		cluster_json_get_name(value, "name", item->name);
 		cluster_json_get_name(value, "also", item->also);
 		item->also_lsn = cluster_json_get_lsn(value, "also_lsn");
+		item->is_from_also = json_is_true(json_object_get(value, "from_also"));
 		n_taken++;
 	}
 	json_decref(object);
@@ -226,6 +227,8 @@ taken_to_text(const TakenTimeline *taken, int n_taken)
 		if (ok && taken[i].also[0] != '\0')
 			ok = cluster_json_put(item, "also", cluster_json_text(taken[i].also)) &&
 				cluster_json_put(item, "also_lsn", cluster_json_lsn(taken[i].also_lsn));
+		if (ok && taken[i].is_from_also)
+			ok = cluster_json_put(item, "from_also", json_true());
 	}
 	return cluster_json_write(cluster_json_end(object, ok));
 }

@@ -282,6 +282,7 @@ typedef struct HaOrigin
 	bool		is_source_unsure;	/* it was none: it has its WAL from another member than the one that leads */
 	uint32_t	primary_timeline;	/* a primary here was on it; 0 = unknown */
 	uint32_t	primary_from;	/* the first one since it last agreed with a leader; 0 = unknown */
+	uint32_t	claimed_timeline;	/* the last on which it led under a claim of its own; 0 = unknown */
 	bool		knows_past;		/* whether it is uncompared: else the mark on the data directory tells */
 	bool		has_missed_promotion;	/* of its standby cluster, and was not compared since */
 	bool		has_followed_source;	/* or may have, by way of another member */
@@ -479,7 +480,7 @@ extern const char *ha_other_claimant(const ClusterView *view, const char *name, 
 extern bool ha_source_differs(const HaNode *node);
 extern bool ha_history_differs(const HaNode *node);
 extern bool ha_may_differ(const HaNode *node);
-extern bool ha_is_leader_newer(const HaNode *node, Lsn end, const char **other);
+extern bool ha_is_leader_newer(const HaNode *node, Lsn end, bool is_same_wal, const char **other);
 extern bool ha_has_doubled(const HaNode *node, const TakenTimeline *taken, Lsn *lsn);
 extern uint32_t ha_recorded_timeline(const ClusterView *view);
 extern bool ha_is_recorded(const HaNode *node);

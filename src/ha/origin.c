@@ -47,11 +47,25 @@ is_set_to_follow(const HaNode *node, const Member *member)
 }
 
 /*
+ * Does the leader go on from what it wrote after a promotion by hand to the id of this
+ * member's timeline?  Its claim says so, before it is promoted.
+ */
+static bool
+leader_goes_on_from_double(const HaNode *node)
+{
+	const ClusterView *view = &node->view;
+	const TakenTimeline *last = view->n_taken > 0 ? &view->taken[view->n_taken - 1] : NULL;
+
+	return last != NULL && last->is_from_also && last->parent == ha_own_timeline(node) &&
+		cluster_is_leader(view, last->name) && strcmp(last->name, node->settings.name) != 0;
+}
+
+/*
  * Is the leader a primary on this standby's timeline, the id of which somebody
  * else had claimed, while this standby is not set to follow it?  Then the
  * leader was promoted to it by hand, and this standby has it from the other
  * one.  Where both promotions began at the same position, no ids and no
- * positions tell their WAL apart.
+ * positions tell their WAL apart.  The same holds when it has left that timeline.
  */
 bool
 ha_source_differs(const HaNode *node)
@@ -62,7 +76,11 @@ ha_source_differs(const HaNode *node)
 	const Member *upstream = ha_upstream(node);
 
 	if (!view->is_loaded || leader == NULL || upstream == NULL || ha_is_primary(node) ||
-		leader->role != ROLE_PRIMARY || leader->timeline < 2 || node->settings.is_standby_cluster)
+		node->settings.is_standby_cluster)
+		return false;
+	if (leader_goes_on_from_double(node))
+		return !is_set_to_follow(node, upstream);
+	if (leader->role != ROLE_PRIMARY || leader->timeline < 2)
 		return false;
 	/* early in its recovery a server shows the checkpoint's, which it may have left */
 	if (leader->timeline != ha_own_timeline(node) && leader->timeline != postgres->newest_timeline)
@@ -156,9 +174,23 @@ has_made(const HaNode *node, uint32_t timeline)
 	return false;
 }
 
+/* Has this member claimed that id? */
+static bool
+has_claimed(const HaNode *node, uint32_t timeline)
+{
+	const ClusterView *view = &node->view;
+
+	for (int i = 0; i < view->n_taken; i++)
+		if (view->taken[i].timeline == timeline &&
+			strcmp(view->taken[i].name, node->settings.name) == 0)
+			return true;
+	return false;
+}
+
 /*
  * Has this member led on that timeline?  The history that a leader writes names
- * it, and so does its claim; a promotion by hand leaves neither.
+ * it, and so does its claim; a promotion by hand leaves neither.  Nor has a store
+ * that lost its keys, so the claim is remembered.
  */
 static bool
 has_led_on(const HaNode *node, uint32_t timeline)
@@ -169,11 +201,8 @@ has_led_on(const HaNode *node, uint32_t timeline)
 	for (int i = 0; i < view->n_history; i++)
 		if (view->history[i].timeline < timeline)
 			began = &view->history[i];
-	for (int i = 0; i < view->n_taken; i++)
-		if (view->taken[i].timeline == timeline &&
-			strcmp(view->taken[i].name, node->settings.name) == 0)
-			return true;
-	return began == NULL || strcmp(began->new_leader, node->settings.name) == 0;
+	return has_claimed(node, timeline) || timeline == node->origin.claimed_timeline ||
+		began == NULL || strcmp(began->new_leader, node->settings.name) == 0;
 }
 
 /*
@@ -243,12 +272,12 @@ other_promoted(const HaNode *node, const TakenTimeline *taken)
  * further on that timeline than "end", where this standby is or the former
  * primary was shut down (0 = unknown): it was its own, and there cannot be
  * more of it than its primary wrote; nor as much, if this one never led on it,
- * so that nobody was to follow it.  False:
+ * so that nobody was to follow it, and the WAL there was not seen to be the same.  False:
  * that is not known yet, the leader's key or the history is from before its
  * promotion.
  */
 bool
-ha_is_leader_newer(const HaNode *node, Lsn end, const char **other)
+ha_is_leader_newer(const HaNode *node, Lsn end, bool is_same_wal, const char **other)
 {
 	const ClusterView *view = &node->view;
 	const Member *leader = cluster_find_member(view, node->task_member);
@@ -274,7 +303,8 @@ ha_is_leader_newer(const HaNode *node, Lsn end, const char **other)
 		return true;
 	if (leader == NULL || leader->timeline <= own)
 		return false;
-	if (end != 0 && (cluster_left_at(view, own) > end || (cluster_left_at(view, own) == end && !has_led_on(node, own))))
+	if (end != 0 && (cluster_left_at(view, own) > end ||
+					 (cluster_left_at(view, own) == end && !is_same_wal && !has_led_on(node, own))))
 		*other = leader->name;
 	return *other != NULL || end == 0 || cluster_timeline(view) > own;
 }
@@ -497,6 +527,8 @@ ha_origin_look(HaNode *node)
 		if (node->task == HA_TASK_NONE && node->goal != HA_GOAL_REPAIR)
 			forget_check(origin);
 		origin->primary_timeline = ha_own_timeline(node);
+		if (node->has_lease && has_claimed(node, origin->primary_timeline))
+			origin->claimed_timeline = origin->primary_timeline;
 		/* by hand, a member is promoted again before it was compared with anybody */
 		if (origin->primary_from == 0 || origin->primary_from > origin->primary_timeline)
 			origin->primary_from = origin->primary_timeline;
@@ -593,6 +625,8 @@ ha_origin_task_done(HaNode *node, HaTask task)
 		return;
 	origin->is_uncompared = false;
 	origin->has_missed_promotion &= ha_is_remote_name(node->task_member);
+	if (task == HA_TASK_REMOVE_DATA || task == HA_TASK_REWIND)
+		origin->claimed_timeline = 0;
 	if (task == HA_TASK_REMOVE_DATA)
 		origin->primary_timeline = origin->primary_from = 0;
 	if (task == HA_TASK_REWIND)
@@ -613,6 +647,7 @@ static const Field origin_fields[] = {
 	FIELD(HaOrigin, is_source_unsure),
 	FIELD(HaOrigin, primary_timeline),
 	FIELD(HaOrigin, primary_from),
+	FIELD(HaOrigin, claimed_timeline),
 	FIELD(HaOrigin, knows_past),
 	FIELD(HaOrigin, has_missed_promotion),
 	FIELD(HaOrigin, has_followed_source),

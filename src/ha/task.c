@@ -291,7 +291,8 @@ timelines_compared(HaNode *node, const HaInput *input)
 		tells_nothing(node, input->task.message);
 		return;
 	}
-	if (divergence == HA_DIVERGENCE_NONE && !ha_is_leader_newer(node, input->task.lsn, &other))
+	if (divergence == HA_DIVERGENCE_NONE &&
+		!ha_is_leader_newer(node, input->task.lsn, input->task.divergence == HA_DIVERGENCE_SAME_WAL, &other))
 	{
 		tells_nothing(node, "the leader's timeline is not known yet");
 		return;

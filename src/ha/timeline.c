@@ -158,6 +158,13 @@ next_timeline(HaNode *node, const char *rule, TakenTimeline *item)
 	item->parent = node->postgres.timeline;
 	item->lsn = ha_own_position(node);
 	ha_name_copy(item->name, CLUSTER_NAME_MAX, node->settings.name);
+	for (int i = 0; i < node->view.n_taken; i++)
+	{
+		Lsn			began = 0;
+
+		if (node->view.taken[i].timeline == item->parent)
+			item->is_from_also = ha_has_doubled(node, &node->view.taken[i], &began);
+	}
 	return true;
 }
 

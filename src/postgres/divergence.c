@@ -220,12 +220,18 @@ divergence_rewind_mark(const DivergenceFacts *facts)
 	return facts->leader_timeline | (facts->is_standby_cluster ? REWIND_OF_SOURCE : 0);
 }
 
-/* Ids and positions fit, but has this standby WAL of a promotion, which may have been another? */
+/*
+ * Ids and positions fit, but has this standby, or this primary that was shut down where the
+ * leader's history goes on, WAL of a promotion, which may have been another?
+ */
 bool
 divergence_wants_sample(const DivergenceFacts *facts, const DivergenceResult *result)
 {
-	return result->divergence == HA_DIVERGENCE_NONE && facts->local_wal == LOCAL_WAL_IN_RECOVERY &&
-		facts->has_local_history && facts->n_local_history > 0 &&
+	if (result->divergence != HA_DIVERGENCE_NONE || !facts->has_local_history || facts->n_local_history == 0)
+		return false;
+	if (facts->local_wal == LOCAL_WAL_SHUT_DOWN)
+		return facts->local_timeline < facts->leader_timeline && !facts->is_standby_cluster;
+	return facts->local_wal == LOCAL_WAL_IN_RECOVERY &&
 		facts->local_replayed > facts->local_history[facts->n_local_history - 1].switch_lsn;
 }
 

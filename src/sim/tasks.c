@@ -408,7 +408,7 @@ end_check_divergence(int node)
 	if ((sim.profile.has_source || sim.seed % 4 == 0) && self->kind == SIM_OURS &&
 		divergence_wants_sample(&facts, &result))
 		divergence_sampled(&facts, sim_wal_common(sim.node[self->task.source].data.end, self->data.end).lsn >=
-						   facts.local_lsn ? WAL_SAMPLE_EQUAL : WAL_SAMPLE_DIFFERS, &result);
+						   self->task.lsn ? WAL_SAMPLE_EQUAL : WAL_SAMPLE_DIFFERS, &result);
 	self->task.divergence = result.divergence;
 	finish(node, result.is_other_cluster ? HA_TASK_IMPOSSIBLE : HA_TASK_OK, result.reason);
 }

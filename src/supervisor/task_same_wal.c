@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * task_same_wal.c
- *      Is the last WAL of this standby the leader's, byte for byte?
+ *      Is the last WAL of this member the leader's, byte for byte?
  *
  * Two promotions from one position that knew nothing of each other have the same
  * timeline id and the same history file.  Their WAL tells them apart: the first
@@ -77,18 +77,32 @@ fetch(const TaskWork *work, uint32_t timeline, Lsn start, unsigned char *bytes, 
 	return ok;
 }
 
+/* Of at most SAMPLE_MAX bytes in one file. */
+static WalSample
+compare(const TaskWork *work, const ControlFile *control, uint32_t timeline, Lsn start, Lsn end)
+{
+	static unsigned char own[SAMPLE_MAX];
+	static unsigned char leaders[SAMPLE_MAX];
+	Error error;
+
+	if (!wal_read(work->settings->data_dir, timeline, start, control, own, end - start, &error) ||
+		!fetch(work, timeline, start, leaders, end - start))
+		return WAL_SAMPLE_NONE;
+	return memcmp(own, leaders, end - start) == 0 ? WAL_SAMPLE_EQUAL : WAL_SAMPLE_DIFFERS;
+}
+
 /*
- * Compare what is before facts->local_replayed, where divergence_wants_sample().  Never fails:
+ * Compare the shutdown checkpoint, or what is before facts->local_replayed, where divergence_wants_sample().  Never fails:
  * what cannot be had, or proves nothing, is WAL_SAMPLE_NONE.  In a task's process.
  */
 WalSample
 task_sample_wal(const TaskWork *work, const DivergenceFacts *facts)
 {
-	static unsigned char own[SAMPLE_MAX];
-	static unsigned char leaders[SAMPLE_MAX];
 	const char *dir = work->settings->data_dir;
 	Lsn fork = facts->local_history[facts->n_local_history - 1].switch_lsn;
-	Lsn end = facts->local_replayed;
+	bool is_shut_down = facts->local_wal == LOCAL_WAL_SHUT_DOWN;
+	Lsn end = is_shut_down ? facts->local_checkpoint_end : facts->local_replayed;
+	WalSample sample;
 	Lsn start;
 	Lsn whole;
 	ControlFile control;
@@ -102,15 +116,17 @@ task_sample_wal(const TaskWork *work, const DivergenceFacts *facts)
 	if (history_newest_segment(dir) != facts->local_timeline)
 		return WAL_SAMPLE_NONE;
 	start = end - end % control.wal_segment_size;
+	if (is_shut_down)
+		return facts->local_lsn < start
+				   ? WAL_SAMPLE_NONE
+				   : compare(work, &control, facts->local_timeline, facts->local_lsn, end);
 	if (start < fork)
 		start = fork;
 	if (end - start > SAMPLE_MAX)
 		start = end - SAMPLE_MAX;
-	if (!wal_read(dir, facts->local_timeline, start, &control, own, end - start, &error) ||
-		!fetch(work, facts->local_timeline, start, leaders, end - start))
-		return WAL_SAMPLE_NONE;
-	if (memcmp(own, leaders, end - start) != 0)
-		return WAL_SAMPLE_DIFFERS;
+	sample = compare(work, &control, facts->local_timeline, start, end);
+	if (sample != WAL_SAMPLE_EQUAL)
+		return sample;
 	if (!wal_last_end(dir, facts->local_timeline,
 					  end - end % control.wal_segment_size + control.wal_block_size, end, &control,
 					  &whole, &error))

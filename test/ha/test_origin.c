@@ -92,6 +92,58 @@ as_much_as_its_primary_wrote(void **state)
 	}
 }
 
+/* A store that was emptied has forgotten who led on a timeline. */
+static void
+handover_outlives_the_store(void **state)
+{
+	(void) state;
+	for (int i = 0; i < 2; i++)
+	{
+		come_back_uncompared("{\"2\":{\"name\":\"\",\"from\":1,\"lsn\":1000}}", ",\"timeline\":3");
+		/* i == 0: the WAL tells; 1: the member remembers */
+		node->origin.claimed_timeline = i == 0 ? 0 : 2;
+		expect_task(HA_TASK_CHECK_DIVERGENCE);
+		end_task(HA_TASK_OK, i == 0 ? HA_DIVERGENCE_SAME_WAL : HA_DIVERGENCE_NONE, END_OF_WAL);
+		tick(200);
+		assert_false(node->origin.is_diverged);
+		assert_string_equal(last(HA_FOLLOW)->member, "node2");
+	}
+	start_leader(HA_HOME_WORKER);
+	postgres.timeline = postgres.newest_timeline = 2;
+	tell_postgres();
+	assert_int_equal(node->origin.claimed_timeline, 0);
+	set_key("promotions", "{\"2\":{\"name\":\"node1\",\"from\":1,\"lsn\":1000}}");
+	tell_view();
+	swap_home(HA_HOME_SUPERVISOR);
+	assert_int_equal(node->origin.claimed_timeline, 2);
+}
+
+/* The leader goes on from what it wrote by hand under the id that this standby has from its claimant. */
+static void
+leader_comes_from_the_double(void **state)
+{
+	(void) state;
+	for (int i = 0; i < 2; i++)
+	{
+		char promotions[256];
+
+		create(HA_HOME_WORKER);
+		be_standby(); /* it is set to follow node2 */
+		postgres.timeline = postgres.newest_timeline = 2;
+		/* i == 1: it was copied anew from the claimant in between */
+		snprintf(promotions, sizeof(promotions),
+				 "{\"2\":{\"name\":\"node2\",\"from\":1,\"lsn\":1000,\"also\":\"node3\",\"also_"
+				 "lsn\":1000},"
+				 "\"3\":{\"name\":\"node3\",\"from\":2,\"lsn\":83886080%s}}",
+				 i == 0 ? ",\"from_also\":true" : "");
+		set_key("promotions", promotions);
+		set_key("leader", "node3");
+		set_member("node3", ",\"timeline\":3,\"role\":\"primary\"");
+		tell_all();
+		assert_int_equal(ha_may_differ(node), i == 0);
+	}
+}
+
 /* pg_rewind compares ids and positions, and takes one timeline id for one timeline. */
 static void
 rewind_that_would_be_fooled(void **state)
@@ -482,6 +534,8 @@ main(void)
 		TEST(shut_down_twin_has_diverged),
 		TEST(two_primaries_on_one_timeline_have_diverged),
 		TEST(as_much_as_its_primary_wrote),
+		TEST(handover_outlives_the_store),
+		TEST(leader_comes_from_the_double),
 		TEST(rewind_that_would_be_fooled),
 		TEST(rewind_after_two_promotions_by_hand),
 		TEST(claimant_meets_a_successor_of_the_other),

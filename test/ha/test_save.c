@@ -157,6 +157,7 @@ fill(HaNode *filled)
 	filled->origin.has_followed_source = true;
 	filled->origin.primary_timeline = UINT32_MAX;
 	filled->origin.primary_from = 25;
+	filled->origin.claimed_timeline = 32;
 	filled->sync.is_open = filled->sync.is_writing = filled->sync.is_setting = true;
 	filled->sync.base_version = 26;
 	filled->sync.text = strdup("text");
@@ -189,6 +190,7 @@ the_text_stays(void **state)
 		"\"next_id\": 22, \"is_giving_away\": false, \"request_problem\": \"problem\", "
 		"\"has_bootstrap_failed\": true, \"fence_is_never\": false, "
 		"\"checked_with\": \"node4\", \"primary_timeline\": 4294967295, \"primary_from\": 25, "
+		"\"claimed_timeline\": 32, "
 		"\"is_uncompared\": true, \"knows_past\": true, \"has_missed_promotion\": true, "
 		"\"has_followed_source\": true, "
 		"\"is_checked_running\": true, "
