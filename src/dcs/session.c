@@ -24,6 +24,10 @@ dcs_add_own_session(Dcs *dcs, const char *session)
 {
 	if (session[0] == '\0' || dcs_is_own_session(dcs, session))
 		return;
+	/* the leader key may not have been moved yet, however many sessions came after its own */
+	if (dcs->view.has_leader && dcs->view.leader_session[0] != '\0' &&
+		strcmp(dcs->own_sessions[dcs->next_own_session], dcs->view.leader_session) == 0)
+		dcs->next_own_session = (dcs->next_own_session + 1) % DCS_OWN_SESSIONS;
 	snprintf(dcs->own_sessions[dcs->next_own_session], CLUSTER_SESSION_MAX, "%s", session);
 	dcs->next_own_session = (dcs->next_own_session + 1) % DCS_OWN_SESSIONS;
 }
