@@ -147,7 +147,7 @@ for my $part ('backend', 'postmaster')
 		return $status == 0;
 	});
 	is($answer, '1', 'given up: without strict mode clients get in, and see the commit');
-	is_deeply($cluster->key_json('sync'), { leader => $leader->{name}, quorum => 0, sync_standby => undef },
+	is_deeply($cluster->key_json('sync'), { leader => $leader->{name}, quorum => 0, sync_standby => undef, data_ids => "$leader->{name}=" . $leader->data_id },
 		'given up: but nobody else may lead now');
 	ok($leader->wait_for_log(qr/clients need not wait for the synchronous standbys any longer.*No synchronous standbys are named any more/s, $offset),
 		'given up: the log says that it is over');

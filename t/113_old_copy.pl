@@ -11,7 +11,6 @@ my $cluster = PatroniCluster->new('old_copy', members => 2,
 my ($leader, $standby) = $cluster->nodes;
 my $is_copy = qr/its data directory is a copy, not the one that the sync key means by its name/;
 
-sub data_id { return $_[0]->rest('/patroni')->{json}{patroni_bgw}{data_id}; }
 sub ids_in_key { return $cluster->key_json('sync')->{data_ids}; }
 
 sub copy_tree
@@ -22,7 +21,7 @@ sub copy_tree
 
 $cluster->start;
 $cluster->wait_until_synchronous;
-my $ids = 'node1=' . data_id($leader) . ',node2=' . data_id($standby);
+my $ids = 'node1=' . $leader->data_id . ',node2=' . $standby->data_id;
 is(ids_in_key(), $ids, 'the sync key tells which directories it means');
 
 # The copy has the name and the node id of the leader, and the data of the standby.
@@ -73,6 +72,6 @@ $standby->start;
 ok($standby->wait_for_log($is_copy, $offset), "a copy of the primary's own directory waits");
 $standby->sql("SELECT patroni.failover('node2')");
 $standby->wait_for_sql('SELECT NOT pg_is_in_recovery()');
-is(ids_in_key(), 'node2=' . data_id($standby), 'until it is named for a failover');
+is(ids_in_key(), 'node2=' . $standby->data_id, 'until it is named for a failover');
 
 done_testing();

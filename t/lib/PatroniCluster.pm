@@ -1565,6 +1565,7 @@ sub passwords_in
 	return grep { index($text, $self->{passwords}{$_}) >= 0 } sort keys %{ $self->{passwords} };
 }
 
+sub data_id { my ($self) = @_; return $self->rest('/patroni')->{json}{patroni_bgw}{data_id}; }
 sub log_size { my ($self) = @_; return -s $self->{log} // 0; }
 sub log_text { my ($self, $offset) = @_; return PatroniCluster::slurp($self->{log}, $offset); }
 
