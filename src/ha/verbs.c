@@ -400,7 +400,8 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			ha_start_task(node, HA_TASK_INITDB, NULL, HA_STOP_FAST, rule->name, rule->because);
 			break;
 		case HA_DO_POST_BOOTSTRAP:
-			if (!node->is_post_bootstrapped)
+			/* its commits would be refused: the fence opens when the watch has told of the lease */
+			if (!node->is_post_bootstrapped && ha_sees_lease(node))
 				ha_start_task(node, HA_TASK_POST_BOOTSTRAP, NULL, HA_STOP_FAST, rule->name, rule->because);
 			break;
 		case HA_DO_MOVE_ASIDE:

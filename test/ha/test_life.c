@@ -199,8 +199,11 @@ post_bootstrap(void)
 	bootstrap(false);
 	expect_rule("bootstrap-lease");
 	set_key("leader", "node1");
-	tell_view();
 	reply_to(last(HA_ACQUIRE), HA_OUTCOME_DONE, false, now, revision);
+	/* the answer has come before the watch: the fence is still closed */
+	assert_int_equal(node->task, HA_TASK_NONE);
+	tell_view();
+	assert_true(last(HA_FENCE)->deadline_ms > now);
 	expect_task(HA_TASK_POST_BOOTSTRAP);
 	/* the identifier is written only when it is over */
 	assert_null(last_key(HA_PUT_KEY, "initialize"));
