@@ -286,6 +286,7 @@ typedef struct HaOrigin
 	bool		knows_past;		/* whether it is uncompared: else the mark on the data directory tells */
 	bool		has_missed_promotion;	/* of its standby cluster, and was not compared since */
 	bool		has_followed_source;	/* or may have, by way of another member */
+	bool		was_set_to_source;	/* and has been set to follow no member since */
 } HaOrigin;
 
 struct HaNode
@@ -577,6 +578,7 @@ extern HaFacts ha_prepare_facts(HaNode *node);
 
 /* standby_cluster.c */
 extern void ha_standby_cluster_look(HaNode *node);
+extern bool ha_is_set_to_source(const HaNode *node);
 extern const Member *ha_remote(const HaNode *node);
 extern bool ha_has_caught_up(const HaNode *node);
 extern bool ha_is_remote_name(const char *name);

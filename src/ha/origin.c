@@ -501,7 +501,8 @@ ha_origin_cluster_promoted(HaNode *node)
 	node->origin.has_missed_promotion |= node->has_postgres && node->postgres.data == HA_DATA_PRESENT &&
 		node->postgres.server == HA_SERVER_STOPPED && ha_is_remote_name(node->task_member);
 	node->origin.has_missed_promotion |= ha_is_running(node) && !ha_is_primary(node) && upstream != NULL &&
-		node->postgres.upstream_host[0] != '\0' && !is_set_to_follow(node, upstream);
+		(node->postgres.upstream_host[0] != '\0' || node->origin.was_set_to_source) &&
+		!is_set_to_follow(node, upstream);
 	node->origin.has_followed_source = node->origin.has_missed_promotion && !follows_promoted_cluster(node);
 }
 
@@ -512,6 +513,8 @@ ha_origin_look(HaNode *node)
 	HaOrigin   *origin = &node->origin;
 
 	look_at_leader(node);
+	origin->was_set_to_source = ha_is_set_to_source(node) ||
+		(origin->was_set_to_source && node->postgres.upstream_host[0] == '\0' && !ha_is_primary(node));
 	origin->has_followed_source &= origin->has_missed_promotion;
 	/* it has gone on with the source since it was compared; pg_rewind does nothing on an equal id */
 	if (origin->has_followed_source && origin->is_diverged && ha_source_differs(node))
@@ -651,6 +654,7 @@ static const Field origin_fields[] = {
 	FIELD(HaOrigin, knows_past),
 	FIELD(HaOrigin, has_missed_promotion),
 	FIELD(HaOrigin, has_followed_source),
+	FIELD(HaOrigin, was_set_to_source),
 };
 
 /* Tell the next home (save.c).  False: no memory. */

@@ -37,6 +37,17 @@ ha_standby_cluster_look(HaNode *node)
 	ha_name_copy(node->remote.conn_url, sizeof(node->remote.conn_url), node->remote_url);
 }
 
+/* Is the server of this member of a standby cluster set to stream from the source itself? */
+bool
+ha_is_set_to_source(const HaNode *node)
+{
+	const RemoteSource *source = &node->settings.remote;
+
+	return node->settings.is_standby_cluster && source->host[0] != '\0' &&
+		   strcmp(source->host, node->postgres.upstream_host) == 0 &&
+		   source->port == node->postgres.upstream_port;
+}
+
 /* The source, or what was that until now; NULL: none, or an archive alone.  Borrowed. */
 const Member *
 ha_remote(const HaNode *node)

@@ -239,6 +239,11 @@ leader_is_unpromoted(HaNode *node)
 	/* after an outage the watch may be about to tell that the whole cluster was promoted */
 	if (node->settings.is_standby_cluster)
 	{
+		const Member *upstream = ha_upstream(node);
+
+		/* that one has nothing for this member yet, and may be promoted to the source's id */
+		if (upstream != NULL && upstream->timeline != 0 && upstream->timeline < ha_own_timeline(node))
+			return true;
 		if (node->heard_again_ms == 0 || node->now_ms >= node->heard_again_ms + HA_CATCH_UP_MS)
 			return false;
 		ha_wake(node, node->heard_again_ms + HA_CATCH_UP_MS);

@@ -131,6 +131,14 @@ follow(HaNode *node, const HaRule *rule)
 		node->upstream_set_ms = node->now_ms;
 		return;
 	}
+	/* until it is gone the source may bring a timeline that the upstream is not on: rule "follow-later" */
+	if (upstream != ha_remote(node) && ha_is_set_to_source(node))
+	{
+		ha_add(node, HA_FOLLOW, rule->name, "leaving the source before \"%s\" is followed", upstream->name);
+		node->upstream_set_ms = node->now_ms;
+		ha_wake(node, node->now_ms + FOLLOW_PAUSE_MS);
+		return;
+	}
 	action = ha_add(node, HA_FOLLOW, rule->name, "following \"%s\": %s", upstream->name, rule->because);
 	ha_name_copy(action->member, sizeof(action->member), upstream->name);
 	ha_name_copy(action->url, sizeof(action->url), upstream->conn_url);

@@ -254,6 +254,29 @@ follow_promoted(void)
 	assert_int_equal(count(HA_FOLLOW), 0);
 }
 
+/* It has the source's next timeline, whose id the new leader may get for other WAL. */
+static void
+follow_later(void)
+{
+	start_follower(HA_HOME_WORKER);
+	be_standby_cluster();
+	set_member("node3", ",\"timeline\":1");
+	set_key("leader", "node3");
+	tell_view();
+	tick(1000);
+	strcpy(postgres.upstream_host, "source");
+	tell_postgres();
+	tick(1000);
+	/* that timeline comes while it leaves the source */
+	assert_string_equal(last(HA_FOLLOW)->member, "");
+	forget();
+	postgres.upstream_host[0] = '\0';
+	postgres.timeline = postgres.newest_timeline = 2;
+	tell_postgres();
+	tick(1000);
+	assert_int_equal(count(HA_FOLLOW), 0);
+}
+
 static void
 follow(void)
 {
@@ -375,6 +398,7 @@ static const RuleCase cases[] = {
 	{ "name-taken-following", name_taken_following },
 	{ "compare-first", compare_first },
 	{ "compare-later", compare_later },
+	{ "follow-later", follow_later },
 	{ "follow-promoted", follow_promoted },
 	{ "follow", follow },
 	{ "resume-replay", resume_replay },

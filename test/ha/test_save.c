@@ -155,6 +155,7 @@ fill(HaNode *filled)
 	filled->origin.knows_past = true;
 	filled->origin.has_missed_promotion = true;
 	filled->origin.has_followed_source = true;
+	filled->origin.was_set_to_source = true;
 	filled->origin.primary_timeline = UINT32_MAX;
 	filled->origin.primary_from = 25;
 	filled->origin.claimed_timeline = 32;
@@ -192,7 +193,7 @@ the_text_stays(void **state)
 		"\"checked_with\": \"node4\", \"primary_timeline\": 4294967295, \"primary_from\": 25, "
 		"\"claimed_timeline\": 32, "
 		"\"is_uncompared\": true, \"knows_past\": true, \"has_missed_promotion\": true, "
-		"\"has_followed_source\": true, "
+		"\"has_followed_source\": true, \"was_set_to_source\": true, "
 		"\"is_checked_running\": true, "
 		"\"left_fence_ms\": 14, \"was_down_paused\": true, \"is_overruled\": true, "
 		"\"seen_timeline\": 21, \"is_source_unsure\": true, \"is_paused\": false, "
