@@ -293,9 +293,8 @@ asynchronous_members_are_not_waited_for(void **state)
 	expect_rule("race-for-lease");
 }
 
-#define QUORUM_WITH(ids) \
-	"{\"leader\":\"node2\",\"quorum\":1,\"sync_standby\":\"node1,node3\",\"data_ids\":\"" ids "\"" \
-																							  "}"
+#define QUORUM_KEY		 "{\"leader\":\"node2\",\"quorum\":1,\"sync_standby\":\"node1,node3\""
+#define QUORUM_WITH(ids) QUORUM_KEY ",\"data_ids\":\"" ids "\"}"
 
 /* This member, on directory a1, needs the vote of node3, which tells this id. */
 static void
