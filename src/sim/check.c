@@ -407,6 +407,18 @@ sim_check_leader_key(const char *before, bool lease_ran, const char *after, bool
 		note_new_leader(node);
 }
 
+/* By its session: the name in it may be that of a second node which is gone. */
+static bool
+holds_leader_key(const SimNode *node)
+{
+	char		session[LEASE_SESSION_MAX];
+	char		former[LEASE_SESSION_MAX];
+	const SimKey *key = sim_store_find("leader");
+
+	lease_page_get_sessions(node->page, session, former);
+	return key != NULL && (strcmp(key->session, session) == 0 || strcmp(key->session, former) == 0);
+}
+
 /*
  * A server ended its recovery: it writes on a new branch from now on.
  *
@@ -483,7 +495,8 @@ sim_check_promotion(int number, int branch)
 		check.n_optimes = 0;	/* what that person left behind is no measure for the next one */
 
 	/* frozen in its promotion while its lease ended: what counts is whether it gets to write */
-	if (sim_store_leader() != number && (sim_store_leader() >= 0 || !check_has_open_fence(node)))
+	if ((sim_store_leader() != number && sim_store_leader() >= 0) ||
+		(!holds_leader_key(node) && !check_has_open_fence(node)))
 		check.is_late[branch] = true;
 	else
 		take_over(number, fork);
