@@ -364,6 +364,17 @@ read_arguments(const char *text, HaCommand *command)
 	json_decref(arguments);
 }
 
+/* Is the member key of this name another node's?  The store says so only when it is written. */
+static bool
+name_shows_other_node(const HaNode *node)
+{
+	const Member *shown = cluster_find_member(&node->view, node->settings.name);
+
+	return shown != NULL && shown->node_id[0] != '\0' &&
+		(strcmp(shown->node_id, node->settings.node_id) != 0 ||
+		 strcmp(shown->api_url, node->settings.api_url) != 0);
+}
+
 /* Is there a request of another member for us? */
 void
 ha_member_requests_look(HaNode *node)
@@ -375,7 +386,7 @@ ha_member_requests_look(HaNode *node)
 
 	/* what is asked of a namesake is not for us */
 	if (request == NULL || request->is_done || request->id[0] == '\0' || node->store_silent ||
-		node->has_namesake ||
+		node->has_namesake || name_shows_other_node(node) ||
 		!ha_is_ready(node, FOR_MEMBER_REQUEST))
 		return;
 	/* a start is over soon; to refuse because of it would help nobody */

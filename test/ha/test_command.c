@@ -96,6 +96,19 @@ unreadable_request_is_replaced(void **state)
 	assert_null(last_key(HA_PUT_KEY, "requests/node1"));
 }
 
+/* Before the store has refused this node the name, its key shows whose it is. */
+static void
+request_of_a_namesake_is_left(void **state)
+{
+	(void) state;
+	start_follower(HA_HOME_SUPERVISOR);
+	set_member("node1", ",\"node_id\":\"another\"");
+	set_key("requests/node1", "{\"id\":\"a-1\",\"command\":\"reinitialize\",\"arguments\":{}}");
+	tell_view();
+	assert_string_equal(ha_goal_name(node), "");
+	assert_null(last_key(HA_PUT_KEY, "requests/node1"));
+}
+
 static void
 member_requests(void **state)
 {
@@ -243,6 +256,7 @@ main(void)
 		TEST(seventeenth_command_is_refused),
 		TEST(unreadable_request_is_replaced),
 		TEST(refused_commands),
+		TEST(request_of_a_namesake_is_left),
 		TEST(member_requests),
 		TEST(failed_restart_is_said),
 		TEST(names_of_other_scripts),
