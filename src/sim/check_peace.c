@@ -543,6 +543,9 @@ sim_check_peace(void)
 			peace.excused_us += passed_us;
 			peace.primary_base_us = sim.now_us;
 		}
+		/* it gives a lease that nobody has any more its full time again */
+		if (sim.now_us <= sim.late_until_us)
+			peace.primary_base_us = sim.now_us;
 		peace.healthy_base_us = sim.now_us;
 	}
 	if (sim.now_us > peace.primary_base_us + bound_us)

@@ -467,6 +467,7 @@ typedef struct SimWorld
 	int			n_writes;
 	bool		is_faulty;		/* faults may happen; false: peace */
 	int64_t		peace_us;		/* when peace began */
+	int64_t		late_until_us;	/* when the last extension of a lease arrives that a fault has held up */
 	bool		is_traced;
 	uint64_t	digest;			/* of all that happened */
 	bool		has_failed;

@@ -109,7 +109,13 @@ transmit(Line *line, Trip *trip)
 		return;
 	delay_us += way_us;
 	if (sim_chance(sim.store_faults.late_request))
+	{
+		const SimRequest *late = trip->attempt->letter;
+
 		delay_us += sim_between(SIM_MS(200), SIM_MS(8000));
+		if (late->wire.kind == WIRE_EXTEND && sim.now_us + delay_us > sim.late_until_us)
+			sim.late_until_us = sim.now_us + delay_us;
+	}
 	sent = sim_request_copy(trip->attempt->letter);
 	sent->call_id = trip->id;
 	sim_later(delay_us, sim_store_arrive, node, 0, sent);
