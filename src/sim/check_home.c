@@ -17,6 +17,7 @@
 static uint64_t handed_over[SIM_NODES_MAX]; /* version of the leader key when its release was judged */
 static bool has_hung[SIM_NODES_MAX];	/* a home saw its server hang when its turn before this one was over */
 
+static bool has_restarted[SIM_NODES_MAX];	/* in a pause, since the fence was last moved */
 static int	in_vain[SIM_NODES_MAX]; /* looks of a supervisor in a row that left the baton to a worker that stands still */
 
 /* Nothing was asked yet. */
@@ -26,6 +27,7 @@ sim_check_home_reset(void)
 	memset(in_vain, 0, sizeof(in_vain));
 	memset(handed_over, 0, sizeof(handed_over));
 	memset(has_hung, 0, sizeof(has_hung));
+	memset(has_restarted, 0, sizeof(has_restarted));
 }
 
 static const char *
@@ -128,6 +130,12 @@ is_hanging(const Host *host)
 	return host_last_postgres(host) != NULL && host_last_postgres(host)->hang[0] != '\0';
 }
 
+static bool
+is_paused(const Host *host)
+{
+	return host_settings(host) != NULL && host_settings(host)->is_paused;
+}
+
 /* A release while the server runs: the rules that say so. */
 static bool
 gives_away(int number, const Host *host)
@@ -168,13 +176,21 @@ check_fence(int number, HaHome home, int64_t before_us)
 	int64_t		now_us = lease_page_deadline_us(node->page);
 	const ClusterView *view;
 	const SimKey *key;
+	bool		was_restarted = has_restarted[number];
 
+	if (now_us != before_us)
+		has_restarted[number] = false;
+	else if (host != NULL && node->server.state == HA_SERVER_STARTING && is_paused(host))
+		has_restarted[number] = true;
 	if (now_us == before_us || host == NULL)
 		return;
 	if (host_is_driving(host) && host_generation(host) != lease_page_generation(node->page))
 		sim_fail("S8 the %s of %s moves the fence without the baton", home_name(home), node->name);
 	if (now_us != LEASE_CLOSED_US || before_us == LEASE_NEVER_US ||
 		sim_clock_us(number) >= before_us || !host_is_driving(host))
+		return;
+	/* the pause kept the fence open; after it synchronous replication is prepared, as after any start */
+	if (was_restarted && host_settings(host)->synchronous_mode != SYNC_MODE_OFF)
 		return;
 	view = host_view(host);
 	key = sim_store_find("leader");

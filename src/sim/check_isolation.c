@@ -33,6 +33,7 @@ typedef struct Watched
 	int64_t		looked_us;
 	int64_t		deadline_us;	/* of the fence, at that look */
 	Lsn			confirmed_lsn[SIM_NODES_MAX];	/* by each standby, to this start of the server */
+	bool		may_lead[SIM_NODES_MAX];	/* as its worker knew at the last look */
 	uint32_t	incarnation;
 } Watched;
 
@@ -148,11 +149,17 @@ sim_check_watched(int number)
 	for (int n = 0; n < sim.n_nodes; n++)
 		if ((node->server.receivers >> n & 1) == 0)
 			at->confirmed_lsn[n] = 0;
-	/* a standby had everything before it was seen that it may lead */
+	/* what a standby has confirmed is an answer from when it is seen that it may lead */
 	for (int n = 0; n < sim.n_nodes; n++)
-		if ((node->server.receivers >> n & 1) != 0 && may_lead(number, n, false) &&
-			node->server.receiver_flush[n] >= node->data.end.lsn)
+	{
+		bool		was_known = at->may_lead[n];
+
+		at->may_lead[n] = (node->server.receivers >> n & 1) != 0 && may_lead(number, n, false);
+		if (at->may_lead[n] && node->server.receiver_flush[n] >= node->data.end.lsn)
 			at->unanswered_us = 0;
+		else if (at->may_lead[n] && !was_known && at->confirmed_lsn[n] != 0 && at->unanswered_us != 0)
+			at->unanswered_us = sim.now_us;
+	}
 	at->deadline_us = deadline_us;
 	at->looked_us = sim.now_us;
 }
