@@ -254,7 +254,7 @@ $writer->wait_for_more;
 wait_for_sync([], 0);
 $cluster->is_soon(sub { names($leader) }, '', 'not strict: commits wait for nobody');
 $_->start for @standbys;
-$cluster->wait_until_streaming;
+$cluster->wait_until_published;
 wait_until_synchronous('on');
 
 # --- whom an operator may name ---

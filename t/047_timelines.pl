@@ -64,7 +64,7 @@ $old->sql('CHECKPOINT');
 PatroniCluster::run_command([ @start, '-w', '-m', 'fast', 'stop' ], timeout => 90);
 my $offset = $old->log_size;
 $old->start;
-$cluster->wait_until_streaming;
+$cluster->wait_until_published;
 $cluster->wait_until_replayed;
 is($old->sql("SELECT string_agg(what, ' ' ORDER BY what) FROM t"), 'after everywhere', 'it has the past of the leader');
 is($old->sql("SELECT count(*) FROM pg_class WHERE relname = 'lost'"), '0', 'and nothing else');

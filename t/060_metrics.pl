@@ -78,7 +78,7 @@ SKIP:
 
 # A switchover and a failover are measured by every member.
 $cluster->switch_to($standby);
-$cluster->wait_until_streaming;
+$cluster->wait_until_published;
 for my $node ($leader, $standby)
 {
 	my $all;

@@ -66,7 +66,7 @@ $reply = $leader->rest('/switchover', method => 'POST', body => { leader => $lea
 	%$as_client, timeout => 60);
 is("$reply->{status} $reply->{content}", qq{200 Successfully switched over to "$standby->{name}"}, 'one with it is done');
 $cluster->wait_for_leader(is => $standby);
-$cluster->wait_until_streaming;
+$cluster->wait_until_published;
 
 SKIP:
 {

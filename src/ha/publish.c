@@ -152,13 +152,21 @@ publish_due_ms(HaNode *node, const Member *then, Difference difference)
  * a leader's timeline may be from before is known where it matters.  But what a
  * home that was frozen, or a slow store, writes late would stay, and others wait
  * for a leader that does not seem to be promoted: then it is written again.
+ *
+ * This tells when; INT64_MAX if the key is what was written, as far as is known.
+ * State and role are mended soon: the last word of the home that hands over may
+ * overtake the first of the other, and nobody switches over to one that "starts".
  */
-static bool
-is_overwritten(const HaNode *node, const Member *then, const Member *now, Difference difference)
+static int64_t
+rewrite_due_ms(const HaNode *node, const Member *then, const Member *now, Difference difference)
 {
-	return node->view.revision >= node->member_version &&
-		node->now_ms >= node->member_put_ms + node->settings.loop_wait_ms &&
-		(difference > DIFFERS_IN_WAL || then->xlog_location != now->xlog_location);
+	if (node->view.revision < node->member_version)
+		return INT64_MAX;
+	if (then->state != now->state || then->role != now->role)
+		return node->member_put_ms + HA_PUBLISH_PAUSE_MS;
+	if (difference > DIFFERS_IN_WAL || then->xlog_location != now->xlog_location)
+		return node->member_put_ms + node->settings.loop_wait_ms;
+	return INT64_MAX;
 }
 
 /* Write the member key when it is missing, differs, or is due. */
@@ -204,13 +212,16 @@ ha_publish(HaNode *node)
 		node->out->is_incomplete = true;
 		return;
 	}
-	if (shown != NULL && node->member_text != NULL && strcmp(text, node->member_text) == 0 &&
-		!is_overwritten(node, shown, &self, difference))
+	if (shown != NULL && node->member_text != NULL && strcmp(text, node->member_text) == 0)
+		due_ms = rewrite_due_ms(node, shown, &self, difference);
+	if (node->now_ms < due_ms)
 	{
 		if (difference <= DIFFERS_IN_WAL)
 			node->member_put_ms = node->now_ms;
 		node->unpublished_ms = 0;
 		ha_wake(node, node->now_ms + node->settings.loop_wait_ms);
+		if (difference == DIFFERS_IN_MORE && due_ms != INT64_MAX)
+			ha_wake(node, due_ms);
 		free(text);
 		return;
 	}

@@ -207,6 +207,20 @@ write_member_key(void)
 	tell_view();
 }
 
+/* The supervisor's last word, "starting", may overtake the worker's first.  A switchover would be refused. */
+static void
+overtaken_state_is_written_again_soon(void **state)
+{
+	(void) state;
+	start_published_follower();
+	set_key("members/node1", "{\"state\":\"starting\",\"role\":\"replica\"}");
+	tell_view();
+	assert_int_equal(count(HA_PUT_MEMBER), 0);
+	assert_int_equal(last(HA_WAKE_AT)->deadline_ms, now + HA_PUBLISH_PAUSE_MS);
+	tick(HA_PUBLISH_PAUSE_MS);
+	assert_non_null(strstr(last(HA_PUT_MEMBER)->text, "\"state\":\"running\""));
+}
+
 /* The member's key has a time of its own only while the store shows less WAL than there is. */
 static void
 wakes_for_the_member_key_when_wal_moves(void **state)
@@ -242,9 +256,13 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(publishes_when_it_is_over),		   TEST(publishes_positions_when_they_have_settled),
-		TEST(publishes_positions_after_a_renewal), TEST(new_primary_asks_for_a_checkpoint),
-		TEST(member_key_is_written_again),		   TEST(wakes_for_the_member_key_when_wal_moves),
+		TEST(publishes_when_it_is_over),
+		TEST(publishes_positions_when_they_have_settled),
+		TEST(publishes_positions_after_a_renewal),
+		TEST(new_primary_asks_for_a_checkpoint),
+		TEST(member_key_is_written_again),
+		TEST(overtaken_state_is_written_again_soon),
+		TEST(wakes_for_the_member_key_when_wal_moves),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
