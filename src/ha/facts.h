@@ -118,7 +118,8 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(SUCCESSOR,		"another member has answered that can take over from it") \
 	X(CUT_OFF,			"commits wait for standbys and no other member answers") \
 	X(MISSED,			"a synchronous standby reaches other members and not this one") \
-	X(GAVE_LEAD,		"this member gave the lead to members that do not reach it")
+	X(GAVE_LEAD,		"this member gave the lead to members that do not reach it") \
+	X(CRASH_GAVE_LEAD,	"this member has just given the lead away, as its server crashed")
 
 enum
 {

@@ -362,6 +362,7 @@ struct HaNode
 	bool		goal_from_leader;
 	Lsn			handover_lsn;	/* shutdown checkpoint or end of WAL; 0 = unknown */
 	bool		is_handed_over;
+	int64_t		crash_gave_lead_ms;	/* until the next task; 0 = it has not */
 	int64_t		checkpoint_asked_ms;
 	Lsn			checkpoint_from;
 	uint64_t	checkpoint_version;	/* of the request it was asked for */

@@ -213,6 +213,11 @@ const HaRule ha_life_rules[] = {
 	"this member holds the leader lease and its server is down"},
 	{"start-with-lease", F(STOPPED) | F(LEASE_MINE), 0, HA_DO_START_STANDBY,
 	"this member holds the leader lease; it starts read-only and is promoted then"},
+	{"crashed-wait-for-taker", F(STOPPED) | F(CRASH_GAVE_LEAD) | F(TAKER_UNPROMOTED), F(START_FAILED), HA_DO_WAIT,
+	"clients wait for the promotion of another member, which a start of this server could slow down"},
+	/* not "recover-crashed": that writes WAL, which the new leader would not have */
+	{"crashed-follow-taker", F(STOPPED) | F(CRASH_GAVE_LEAD), F(START_FAILED) | F(DIVERGED), HA_DO_START_STANDBY,
+	"the server crashed and the lead was given away; it recovers as a standby"},
 	{"rewind-after-checkpoint", F(STOPPED) | F(LEASE_OTHER) | F(DIVERGED) | F(LEADER_CHECKPOINT_PENDING) | F(CAN_REWIND), F(REWIND_FAILED), HA_DO_WAIT,
 	"waiting for the leader's checkpoint before pg_rewind"},
 	{"rewind", F(STOPPED) | F(LEASE_OTHER) | F(DIVERGED) | F(CAN_REWIND), F(REWIND_FAILED), HA_DO_REWIND,

@@ -668,7 +668,9 @@ race_facts(HaNode *node)
 		facts &= ~HA_FACT(ASKED);
 	if (node->is_handed_over)
 		facts |= HA_FACT(HANDED_OVER);
-	if (node->is_handed_over && promotion_is_awaited(node, node->down_since_ms))
+	if (node->crash_gave_lead_ms != 0)
+		facts |= HA_FACT(CRASH_GAVE_LEAD);
+	if (promotion_is_awaited(node, node->is_handed_over ? node->down_since_ms : node->crash_gave_lead_ms))
 		facts |= HA_FACT(TAKER_UNPROMOTED);
 	/* nobody takes writes meanwhile: not for longer than a failover would take */
 	if ((node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_SHUTDOWN) &&

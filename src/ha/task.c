@@ -63,6 +63,7 @@ ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 	node->task = task;
 	node->task_id = ++node->next_id;
 	node->task_started_ms = node->now_ms;
+	node->crash_gave_lead_ms = 0;
 	node->is_task_cancelled = false;
 	ha_name_copy(node->task_member, sizeof(node->task_member), member ? member->name : "");
 	action = ha_add(node, HA_START_TASK, rule, "%s", because);

@@ -448,6 +448,7 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			ask_peers(node, rule);
 			break;
 		case HA_DO_HAND_OVER_CRASHED:
+			node->crash_gave_lead_ms = node->now_ms;
 			ha_release(node, node->handover_lsn, rule->name, because);
 			break;
 		case HA_DO_EXIT_STOPPED:

@@ -580,6 +580,9 @@ do_task(int n, const HaAction *action)
 			postgres->control_state = HA_CONTROL_SHUTDOWNED;
 			postgres->checkpoint_timeline = postgres->timeline;
 			break;
+		case HA_TASK_REMOVE_DATA:
+			*postgres = (HaPostgres) {.data = HA_DATA_EMPTY,.server = HA_SERVER_STOPPED};
+			break;
 		case HA_TASK_WAL_END:
 			input.task.lsn = end_of_wal;
 			break;

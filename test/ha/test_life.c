@@ -1078,6 +1078,32 @@ crashed_lossless(void)
 }
 
 static void
+crashed_wait_for_taker(void)
+{
+	crashed_lossless();
+	reply(HA_RELEASE, HA_OUTCOME_DONE);
+	forget();
+	set_key("leader", "node2");
+	tell_view();
+	assert_int_equal(count(HA_START_TASK), 0);
+}
+
+/* Recovery in single-user mode would make it diverge from a leader that has all of its WAL. */
+static void
+crashed_follow_taker(void)
+{
+	/* not for ever */
+	crashed_wait_for_taker();
+	tick(HA_TAKER_WAIT_MS);
+	expect_task(HA_TASK_START_STANDBY);
+
+	crashed_wait_for_taker();
+	set_member("node2", ",\"role\":\"primary\"");
+	tell_view();
+	assert_string_equal(expect_task(HA_TASK_START_STANDBY)->member, ""); /* before it is compared */
+}
+
+static void
 crashed_no_restart(void)
 {
 	create(HA_HOME_SUPERVISOR);
@@ -1770,6 +1796,8 @@ static const RuleCase cases[] = {
 	{ "crashed-ask", crashed_ask },
 	{ "restart-in-place", restart_in_place },
 	{ "start-with-lease", start_with_lease },
+	{ "crashed-wait-for-taker", crashed_wait_for_taker },
+	{ "crashed-follow-taker", crashed_follow_taker },
 	{ "rewind-after-checkpoint", rewind_after_checkpoint },
 	{ "rewind", pg_rewind },
 	{ "remove-diverged", remove_diverged },
