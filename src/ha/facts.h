@@ -85,7 +85,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(REQUEST,			"a switchover or failover is requested") \
 	X(REQUEST_DUE,		"the requested time has come") \
 	X(REQUEST_FOR_ME,	"the request names this member as the candidate") \
-	X(REQUEST_FOR_OTHER,	"the request names another member, which can take over") \
+	X(REQUEST_FOR_OTHER,	"the request names another member that can take over") \
 	X(NO_FAILOVER,		"this member " HA_IS_TAGGED) \
 	X(LAGS,				"this member " HA_LAGS) \
 	X(ASKING,			"the answers of the other members are awaited") \
@@ -119,7 +119,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(CUT_OFF,			"commits wait for standbys and no other member answers") \
 	X(MISSED,			"a synchronous standby reaches other members and not this one") \
 	X(GAVE_LEAD,		"this member gave the lead to members that do not reach it") \
-	X(CRASH_GAVE_LEAD,	"this member has just given the lead away, as its server crashed")
+	X(CRASH_GAVE_LEAD,	"this member has just given the lead away after a crash")
 
 enum
 {

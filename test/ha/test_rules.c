@@ -150,6 +150,16 @@ forbidden_decisions(void **state)
 	forbid(ha_follower_rules, HA_DO_FOLLOW, F(WAS_PRIMARY), 0, "a former primary follows without a comparison");
 }
 
+/* The words of several facts are joined by commas, and patroni.rules() splits them there. */
+static void
+facts_have_no_comma(void **state)
+{
+	(void) state;
+#define HAS_NO_COMMA(name, text) assert_null(strchr(text, ','));
+	HA_FACTS(HAS_NO_COMMA)
+#undef HAS_NO_COMMA
+}
+
 int
 main(void)
 {
@@ -158,6 +168,7 @@ main(void)
 		cmocka_unit_test(last_row_matches_always),
 		cmocka_unit_test(names_are_unique),
 		cmocka_unit_test(forbidden_decisions),
+		cmocka_unit_test(facts_have_no_comma),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
