@@ -130,12 +130,6 @@ is_hanging(const Host *host)
 	return host_last_postgres(host) != NULL && host_last_postgres(host)->hang[0] != '\0';
 }
 
-static bool
-is_paused(const Host *host)
-{
-	return host_settings(host) != NULL && host_settings(host)->is_paused;
-}
-
 /* A release while the server runs: the rules that say so. */
 static bool
 gives_away(int number, const Host *host)
@@ -180,7 +174,7 @@ check_fence(int number, HaHome home, int64_t before_us)
 
 	if (now_us != before_us)
 		has_restarted[number] = false;
-	else if (host != NULL && node->server.state == HA_SERVER_STARTING && is_paused(host))
+	else if (host != NULL && node->server.state == HA_SERVER_STARTING && ha_is_paused(host_node(host)))
 		has_restarted[number] = true;
 	if (now_us == before_us || host == NULL)
 		return;
