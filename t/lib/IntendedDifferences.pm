@@ -157,7 +157,7 @@ our @list = (
 		only_with => 'luck',
 	},
 	{
-		column => qr/^SN$/,
+		column => qr/^(SN|SO)$/,
 		difference => qr/^key -replication$/,
 		reason => 'Without a leader each request has Patroni connect to its own server for replication, and it may count that connection.',
 		only_with => 'luck',
