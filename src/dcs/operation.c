@@ -348,10 +348,17 @@ extend_done(DcsPending *pending, const CallResult *result)
 		operation_grant(pending);
 		return;
 	}
-	/* A session of another ttl than ours would make deadlines wrong. */
+	/*
+	 * A session of another ttl than ours would make deadlines wrong.  But it is not
+	 * replaced for the member key: the leader key would stay under it until the next
+	 * renewal, and the node's other home is told of two sessions only.
+	 */
 	if (link->session_ttl_s != link_ttl_s(link) && granted_s != link_ttl_s(link))
 	{
-		operation_grant(pending);
+		if (pending->request.operation == DCS_PUT_MEMBER)
+			operation_write(pending);
+		else
+			operation_grant(pending);
 		return;
 	}
 	session_was_extended(pending, result, answer->term);
