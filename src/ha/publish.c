@@ -156,10 +156,14 @@ publish_due_ms(HaNode *node, const Member *then, Difference difference)
  * This tells when; INT64_MAX if the key is what was written, as far as is known.
  * State and role are mended soon: the last word of the home that hands over may
  * overtake the first of the other, and nobody switches over to one that "starts".
+ * A key that was refused is written even if it is right: the node's other home may
+ * have got it since, and only the store's answer tells that it is ours.
  */
 static int64_t
 rewrite_due_ms(const HaNode *node, const Member *then, const Member *now, Difference difference)
 {
+	if (node->has_namesake)
+		return 0;
 	if (node->view.revision < node->member_version)
 		return INT64_MAX;
 	if (then->state != now->state || then->role != now->role)

@@ -221,6 +221,26 @@ overtaken_state_is_written_again_soon(void **state)
 	assert_non_null(strstr(last(HA_PUT_MEMBER)->text, "\"state\":\"running\""));
 }
 
+/* The node's other home has written the key since it was refused here: only a write tells that. */
+static void
+refused_key_is_written_though_it_is_right(void **state)
+{
+	(void) state;
+	start_published_follower();
+	set_member("node1", ",\"node_id\":\"other\"");
+	tell_view();
+	tick(11000);
+	reply(HA_PUT_MEMBER, HA_OUTCOME_LOST_RACE);
+	expect_rule("name-taken-following");
+	set_key("members/node1", last(HA_PUT_MEMBER)->text);
+	forget();
+	tell_view();
+	tick(11000);
+	assert_int_equal(count(HA_PUT_MEMBER), 1);
+	write_member_key();
+	expect_rule("following");
+}
+
 /* The member's key has a time of its own only while the store shows less WAL than there is. */
 static void
 wakes_for_the_member_key_when_wal_moves(void **state)
@@ -262,6 +282,7 @@ main(void)
 		TEST(new_primary_asks_for_a_checkpoint),
 		TEST(member_key_is_written_again),
 		TEST(overtaken_state_is_written_again_soon),
+		TEST(refused_key_is_written_though_it_is_right),
 		TEST(wakes_for_the_member_key_when_wal_moves),
 	};
 
