@@ -475,11 +475,13 @@ is_excused(void)
 			return true;
 		/*
 		 * The leader's own matters whoever has got further: its crash recovery is
-		 * waited for up to primary_start_timeout, and who got further by a
-		 * promotion by hand has a directory that is being rewound.
+		 * waited for up to primary_start_timeout, its stop up to wal_sender_timeout,
+		 * and who got further by a promotion by hand has a directory that is being
+		 * rewound.
 		 */
 		if (n == sim_store_leader() &&
-			(is_tried_later(node) || node->server.state == HA_SERVER_STARTING))
+			(is_tried_later(node) || node->server.state == HA_SERVER_STARTING ||
+			 node->server.state == HA_SERVER_STOPPING))
 			return true;
 		/* who is rewound to the source has had to wait for it, whoever has got further */
 		if (sim_is_standby_cluster() && is_tried_later(node))
