@@ -337,25 +337,6 @@ is_further(const SimData *a, const SimData *b)
 	return a_timeline != b_timeline ? a_timeline > b_timeline : a->end.lsn > b->end.lsn;
 }
 
-/* The best placed of those that the key "sync" lets lead; NULL when none has data. */
-static const SimNode *
-best_placed(void)
-{
-	const SimNode *best = NULL;
-
-	for (int n = 0; n < sim.n_nodes; n++)
-	{
-		const SimNode *node = &sim.node[n];
-
-		if (sim_is_standby_cluster() && is_lost_to_source(node))
-			continue;
-		if (node->is_member && node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 &&
-			check_sync_lets_lead(n) && (best == NULL || is_further(&node->data, &best->data)))
-			best = node;
-	}
-	return best;
-}
-
 /*
  * Does this member, being Patroni's, wait for another one of its kind?  They
  * compare positions alone: with check_timeline a member on the newest timeline
@@ -414,13 +395,44 @@ has_doubled_claim(const SimNode *node)
 	return strstr(key->value, also) != NULL;
 }
 
-/* Is there a member that its tags, lag and timeline let lead, and the keys "sync" and "failsafe"? */
-bool
-sim_check_has_eligible(void)
+/* Do its tags, lag and timeline let this member lead, and the keys "sync" and "failsafe"? */
+static bool
+is_eligible(int n)
 {
+	const SimNode *node = &sim.node[n];
 	uint32_t	timeline = check_history_timeline();
 	Lsn			optime = check_old_optime(0);
 
+	return node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 && check_sync_lets_lead(n) &&
+		failsafe_lets_lead(n) && sim.profile.nofailover != n && !waits_as_patroni(n) && !has_doubled_claim(node) &&
+		(sim_timeline_of(node->data.end) >= timeline || may_lead_behind(node, timeline)) &&
+		(node->data.end.lsn >= optime || (int64_t) (optime - node->data.end.lsn) <= sim.profile.maximum_lag);
+}
+
+/* The best placed of those that may lead; NULL when there is none. */
+static const SimNode *
+best_placed(void)
+{
+	const SimNode *best = NULL;
+
+	for (int n = 0; n < sim.n_nodes; n++)
+	{
+		const SimNode *node = &sim.node[n];
+
+		if (sim_is_standby_cluster() && is_lost_to_source(node))
+			continue;
+		if (node->is_member && node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 &&
+			(sim_is_standby_cluster() ? check_sync_lets_lead(n) : is_eligible(n)) &&
+			(best == NULL || is_further(&node->data, &best->data)))
+			best = node;
+	}
+	return best;
+}
+
+/* Is there a member that may lead? */
+bool
+sim_check_has_eligible(void)
+{
 	for (int n = 0; n < sim.n_nodes; n++)
 	{
 		const SimNode *node = &sim.node[n];
@@ -431,11 +443,7 @@ sim_check_has_eligible(void)
 			continue;
 		if (sim_is_standby_cluster() && sim.profile.nofailover != n)
 			return true;
-		if (node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 && check_sync_lets_lead(n) &&
-			failsafe_lets_lead(n) && sim.profile.nofailover != n && !waits_as_patroni(n) && !has_doubled_claim(node) &&
-			(sim_timeline_of(node->data.end) >= timeline || may_lead_behind(node, timeline)) &&
-			(node->data.end.lsn >= optime ||
-			 (int64_t) (optime - node->data.end.lsn) <= sim.profile.maximum_lag))
+		if (is_eligible(n))
 			return true;
 		/* nofailover does not keep a primary from going on */
 		if (node->server.state == HA_SERVER_RUNNING && !node->server.is_in_recovery)
