@@ -165,6 +165,9 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 		pause_ms *= 2;
 	if (pause_ms > HA_TASK_RETRY_MAX_MS)
 		pause_ms = HA_TASK_RETRY_MAX_MS;
+	/* all clients wait for it, and nobody tells us that its disk has room again */
+	if (task == HA_TASK_START_PRIMARY && pause_ms > node->settings.loop_wait_ms)
+		pause_ms = node->settings.loop_wait_ms;
 	/* what comes next is something else */
 	if (task == HA_TASK_REWIND && outcome == HA_TASK_IMPOSSIBLE)
 		pause_ms = HA_TASK_RETRY_MIN_MS;

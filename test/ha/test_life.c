@@ -1273,6 +1273,25 @@ diverged(void)
 	tick(HA_TASK_RETRY_MIN_MS);
 }
 
+/* Who has made room on the leader's disk does not wait for long. */
+static void
+primary_is_tried_every_loop_wait(void **state)
+{
+	(void) state;
+	start_stopped_leader(HA_CONTROL_SHUTDOWNED);
+	set_key("members/node2", NULL);
+	set_key("members/node3", NULL);
+	tell_view();
+	for (int i = 0; i < 7; i++)
+	{
+		expect_task(HA_TASK_START_PRIMARY);
+		end_task(HA_TASK_FAILED, 0, 0);
+		forget();
+		tick(settings.loop_wait_ms);
+		reply(HA_RENEW, HA_OUTCOME_DONE);
+	}
+}
+
 /* The leader may be gone for a while: that is no verdict on pg_rewind. */
 static void
 rewind_is_tried_until_the_leader_answers(void **state)
@@ -1828,6 +1847,7 @@ main(void)
 		TEST(reinit_refused),
 		TEST(silence_delays_no_handover),
 		TEST(slow_restart_gives_the_lease_away),
+		TEST(primary_is_tried_every_loop_wait),
 		TEST(rewind_is_tried_until_the_leader_answers),
 		TEST(repairs_who_was_promoted_meanwhile),
 		TEST(failed_restart_is_over),
