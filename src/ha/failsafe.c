@@ -36,6 +36,8 @@
  *  (7) It asks all members that the key names and all that are named by a write
  *      of its own that may still be carried out.  What a home that died has
  *      written is not known to the next: that one writes first, see (6).
+ *      And it adds nobody to the key while an agreement, which that member had no
+ *      part in, keeps the fence open for longer than the lease runs.
  *  So who takes the lease, when that of an old leader has run out in the store,
  *  is named by a key that the old leader asks by.
  *
@@ -469,6 +471,15 @@ is_wanted(const HaFailsafe *failsafe, const FailsafeMember *wanted, int n_wanted
 }
 
 static bool
+adds_somebody(const HaFailsafe *failsafe, const FailsafeMember *wanted, int n_wanted)
+{
+	for (int i = 0; i < n_wanted; i++)
+		if (find_in(failsafe->listed, failsafe->n_listed, wanted[i].name) == NULL)
+			return true;
+	return false;
+}
+
+static bool
 add_maybe(HaFailsafe *failsafe, const FailsafeMember *wanted, int n_wanted)
 {
 	for (int i = 0; i < n_wanted; i++)
@@ -518,6 +529,8 @@ ha_failsafe_lead(HaNode *node)
 	if (failsafe->trusted_version == failsafe->read_version &&
 		failsafe->trusted_version > node->lease_version && is_wanted(failsafe, wanted, n_wanted))
 		return;
+	if (ha_fence_outlasts_lease(node) && adds_somebody(failsafe, wanted, n_wanted))
+		return;					/* invariant (7); a renewal ends that */
 	if (!ha_is_ready(node, FOR_FAILSAFE))
 		return;
 	if (failsafe->base_version != view->failsafe_seen)

@@ -503,6 +503,7 @@ extern void ha_origin_load(HaNode *node, const json_t *saved);
 /* lease.c */
 extern int64_t ha_margin_ms(int64_t ttl_ms);
 extern int64_t ha_deadline_ms(const HaNode *node);
+extern bool ha_fence_outlasts_lease(const HaNode *node);
 extern bool ha_lease_is_over(const HaNode *node);
 extern bool ha_sees_lease(const HaNode *node);
 extern void ha_keep_lease(HaNode *node);

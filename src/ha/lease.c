@@ -76,6 +76,15 @@ ha_deadline_ms(const HaNode *node)
 	return failsafe_ms > lease_ms ? failsafe_ms : lease_ms;
 }
 
+/* May the fence be open when the lease has run out in the store?  A home that died may have left it so. */
+bool
+ha_fence_outlasts_lease(const HaNode *node)
+{
+	int64_t		lease_ms = lease_deadline_ms(node);
+
+	return ha_failsafe_deadline_ms(node) > lease_ms || node->left_fence_ms > lease_ms;
+}
+
 /*
  * When was asked, at the earliest, for what gave this deadline?  Leases and
  * agreements last for ttl, as of when they were asked for and as it is now,

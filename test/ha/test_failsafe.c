@@ -234,6 +234,23 @@ writes_under_way_are_asked_by(void **state)
 	assert_true(fence() == now + 28500);
 }
 
+/* Who was not asked could take a lease that runs out before the agreement does. */
+static void
+nobody_is_added_before_the_lease_is_renewed(void **state)
+{
+	(void) state;
+	lead_alone();
+	vote("node2", true, "");
+	vote("node3", true, "");
+	set_member("node4", "");
+	tell_reachable(true);
+	tell_all();
+	expect_rule("lead");
+	assert_null(last_key(HA_PUT_KEY, "failsafe"));
+	reply(HA_RENEW, HA_OUTCOME_DONE);
+	assert_non_null(strstr(last_write(HA_PUT_KEY)->text, "node4"));
+}
+
 static void
 lost_key_is_taken_again(void **state)
 {
@@ -485,6 +502,7 @@ main(void)
 		TEST(what_has_ended_is_not_begun_anew),
 		TEST(only_an_own_key_is_relied_on),
 		TEST(writes_under_way_are_asked_by),
+		TEST(nobody_is_added_before_the_lease_is_renewed),
 		TEST(lost_key_is_taken_again),
 		TEST(pause_asks_nobody),
 		TEST(key_goes_with_the_mode),
