@@ -24,11 +24,12 @@ find_parting(int number, int upstream, int *ours, int *other)
 }
 
 /*
- * Does a Patroni member follow another one that Patroni promoted to the same
+ * Does a member follow one that Patroni promoted to the same
  * timeline id?  A Patroni that gets the leader key asks nobody which ids are
  * taken, and its replicas start to stream from it when the ids are the same,
  * whatever the positions where they began: PostgreSQL, too, looks at no more
- * than the id.  No member of ours has had any part in that.
+ * than the id.  No member of ours has had any part in that.  Nor can a standby of
+ * ours tell the two apart where both began at the same position: there is no claim.
  */
 bool
 sim_check_is_patronis(int number, int upstream)
@@ -36,8 +37,8 @@ sim_check_is_patronis(int number, int upstream)
 	int			ours;
 	int			other;
 
-	return sim.node[number].kind == SIM_PATRONI && sim.node[upstream].kind == SIM_PATRONI &&
-		find_parting(number, upstream, &ours, &other) &&
+	return sim.node[upstream].kind == SIM_PATRONI && find_parting(number, upstream, &ours, &other) &&
+		(sim.node[number].kind == SIM_PATRONI || sim.branch[ours].fork_lsn == sim.branch[other].fork_lsn) &&
 		check.kind[ours] == BRANCH_PATRONI && check.kind[other] == BRANCH_PATRONI &&
 		sim.branch[ours].timeline == sim.branch[other].timeline;
 }

@@ -404,9 +404,9 @@ end_check_divergence(int node)
 		return;
 	}
 	find_divergence(node, &facts, &result);
-	/* in most runs the leader has that file no more: the engine has to do without */
-	if ((sim.profile.has_source || sim.seed % 4 == 0) && self->kind == SIM_OURS &&
-		divergence_wants_sample(&facts, &result))
+	/* in most runs the leader has that file no more: the engine has to do without, where it can */
+	if (self->kind == SIM_OURS && divergence_wants_sample(&facts, &result) &&
+		(sim.profile.has_source || sim.seed % 4 == 0 || sim_check_is_patronis(node, self->task.source)))
 		divergence_sampled(&facts, sim_wal_common(sim.node[self->task.source].data.end, self->data.end).lsn >=
 						   self->task.lsn ? WAL_SAMPLE_EQUAL : WAL_SAMPLE_DIFFERS, &result);
 	self->task.divergence = result.divergence;
