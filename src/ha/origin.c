@@ -92,6 +92,22 @@ ha_source_differs(const HaNode *node)
 }
 
 /*
+ * May that turn out to be so, once the leader's key tells of its promotion?  Patroni
+ * claims no id and heeds no claim: it may get one that this standby has, or is
+ * getting at this moment, from the claimant.
+ */
+static bool
+source_may_differ(const HaNode *node)
+{
+	const Member *leader = ha_leader_member(node);
+
+	return leader != NULL && leader->node_id[0] == '\0' && !node->settings.is_standby_cluster &&
+		leader->timeline != 0 && leader->role != ROLE_PRIMARY &&
+		ha_other_claimant(&node->view, leader->name, leader->timeline + 1) != NULL &&
+		!has_claimed_after(&node->view, leader->name, leader->timeline) && !is_set_to_follow(node, leader);
+}
+
+/*
  * Did whom this standby follows go to a timeline that the store, before it fell
  * silent, had not told of, although that one did not lead?  A person may have
  * promoted it.  Asked once the stream has ended: a leader that the store can
@@ -125,7 +141,7 @@ ha_history_differs(const HaNode *node)
 		return false;
 	if (node->settings.is_standby_cluster)
 		return false;
-	if (ha_source_differs(node) || is_on_unheard_timeline(node) ||
+	if (ha_source_differs(node) || source_may_differ(node) || is_on_unheard_timeline(node) ||
 		(node->origin.has_missed_promotion && ha_leader_member(node) != NULL))
 		return true;
 	for (int i = 0; i < postgres->n_history; i++)
@@ -292,7 +308,7 @@ ha_is_leader_newer(const HaNode *node, Lsn end, bool is_same_wal, const char **o
 		(node->store_silent || leader == NULL || leader->role != ROLE_PRIMARY))
 		return false;
 	if (own == 0)
-		return true;
+		return !source_may_differ(node);
 	for (int i = 0; i < view->n_taken && *other == NULL; i++)
 		if (has_made(node, view->taken[i].timeline))
 			*other = other_promoted(node, &view->taken[i]);

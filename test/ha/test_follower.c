@@ -240,6 +240,15 @@ follow_promoted(void)
 	tick(1);
 	assert_string_equal(last(HA_FOLLOW)->member, "node3");
 
+	/* but Patroni may get the id of this member's timeline: that is looked at first */
+	start_follower(HA_HOME_WORKER);
+	postgres.timeline = postgres.newest_timeline = 2;
+	tell_postgres();
+	set_key("promotions", "{\"2\":{\"name\":\"node2\",\"from\":1,\"lsn\":1000}}");
+	set_key("leader", "node3");
+	tell_view();
+	expect_rule("compare-first");
+
 	start_follower(HA_HOME_WORKER);
 	set_key("leader", "node3");
 	tell_view();
