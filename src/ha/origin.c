@@ -383,10 +383,11 @@ begins_alike(const HaNode *node, const TakenTimeline *taken)
  * promoted to a timeline that this former primary made, and from the same
  * position.  Who that was is said by its claim, or by what it adds to the claim
  * of this member; if a person promoted it, and this member never led on that
- * timeline, it is the leader that was on it.
+ * timeline, it is the leader that was on it.  So it is if the leader went further on
+ * it than "end", where the WAL here ends (0 = unknown): Patroni heeds no claim.
  */
 bool
-ha_fools_rewind(const HaNode *node, const char **other)
+ha_fools_rewind(const HaNode *node, Lsn end, const char **other)
 {
 	const ClusterView *view = &node->view;
 
@@ -401,6 +402,8 @@ ha_fools_rewind(const HaNode *node, const char **other)
 		*other = other_promoted(node, taken);
 		if (*other == NULL && taken->name[0] == '\0' && leader_was_on(view, taken->timeline) &&
 			!has_led_on(node, taken->timeline))
+			*other = view->leader;
+		if (*other == NULL && end != 0 && cluster_left_at(view, taken->timeline) > end)
 			*other = view->leader;
 	}
 	return *other != NULL;

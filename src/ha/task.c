@@ -307,7 +307,7 @@ timelines_compared(HaNode *node, const HaInput *input)
 		return;
 	}
 	if (divergence == HA_DIVERGENCE_REWIND)
-		(void) ha_fools_rewind(node, &other);
+		(void) ha_fools_rewind(node, input->task.lsn, &other);
 	if (ha_is_unclear_again(node, HA_TASK_CHECK_DIVERGENCE))
 		ha_log(node, 1, "compared",
 			   "the timelines could be compared with \"%s\" now, after %d tries that told nothing",

@@ -303,7 +303,7 @@ rewind_from(HaNode *node, const Member *leader, const HaRule *rule)
 	const char *other = NULL;
 
 	/* who claimed what may have become known only after the comparison */
-	if (ha_fools_rewind(node, &other))
+	if (ha_fools_rewind(node, 0, &other))
 	{
 		ha_origin_cannot_rewind(node);
 		ha_tell_same_timeline(node, other);

@@ -353,6 +353,17 @@ waits_as_patroni(int number)
 	return false;
 }
 
+/* Does it let one go first that has got further, and waits like that? */
+static bool
+yields_to_waiting(int number)
+{
+	for (int n = 0; n < sim.n_nodes; n++)
+		if (sim.node[n].is_member && sim.profile.nofailover != n && waits_as_patroni(n) &&
+			is_further(&sim.node[n].data, &sim.node[number].data))
+			return true;
+	return false;
+}
+
 /*
  * May this member lead by the key "failsafe"?  If that does not name it, a leader
  * without the store would not ask it for its consent: it may be taken for gone.
@@ -404,7 +415,8 @@ is_eligible(int n)
 	Lsn			optime = check_old_optime(0);
 
 	return node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 && check_sync_lets_lead(n) &&
-		failsafe_lets_lead(n) && sim.profile.nofailover != n && !waits_as_patroni(n) && !has_doubled_claim(node) &&
+		failsafe_lets_lead(n) && sim.profile.nofailover != n && !waits_as_patroni(n) && !yields_to_waiting(n) &&
+		!has_doubled_claim(node) &&
 		(sim_timeline_of(node->data.end) >= timeline || may_lead_behind(node, timeline)) &&
 		(node->data.end.lsn >= optime || (int64_t) (optime - node->data.end.lsn) <= sim.profile.maximum_lag);
 }
