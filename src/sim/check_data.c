@@ -37,10 +37,14 @@ sim_check_is_patronis(int number, int upstream)
 	int			ours;
 	int			other;
 
-	return sim.node[upstream].kind == SIM_PATRONI && find_parting(number, upstream, &ours, &other) &&
-		(sim.node[number].kind == SIM_PATRONI || sim.branch[ours].fork_lsn == sim.branch[other].fork_lsn) &&
-		check.kind[ours] == BRANCH_PATRONI && check.kind[other] == BRANCH_PATRONI &&
-		sim.branch[ours].timeline == sim.branch[other].timeline;
+	if (!find_parting(number, upstream, &ours, &other) || check.kind[ours] != BRANCH_PATRONI ||
+		sim.branch[ours].timeline != sim.branch[other].timeline)
+		return false;
+	/* its own promotion, which it did not get to record before a member of ours claimed the id */
+	if (check.kind[other] == BRANCH_LEASE)
+		return sim.node[number].kind == SIM_PATRONI && sim.branch[ours].node == number;
+	return sim.node[upstream].kind == SIM_PATRONI && check.kind[other] == BRANCH_PATRONI &&
+		(sim.node[number].kind == SIM_PATRONI || sim.branch[ours].fork_lsn == sim.branch[other].fork_lsn);
 }
 
 /*
