@@ -92,19 +92,23 @@ ha_source_differs(const HaNode *node)
 }
 
 /*
- * May that turn out to be so, once the leader's key tells of its promotion?  Patroni
- * claims no id and heeds no claim: it may get one that this standby has, or is
- * getting at this moment, from the claimant.
+ * May the leader turn out to have made a timeline a second time, once the store tells
+ * of its promotion?  Patroni claims no id and heeds no claim: it may get one that
+ * this standby has, or is getting from the claimant at this moment.
  */
 static bool
 source_may_differ(const HaNode *node)
 {
 	const Member *leader = ha_leader_member(node);
+	const Member *upstream = ha_upstream(node);
 
-	return leader != NULL && leader->node_id[0] == '\0' && !node->settings.is_standby_cluster &&
-		leader->timeline != 0 && leader->role != ROLE_PRIMARY &&
-		ha_other_claimant(&node->view, leader->name, leader->timeline + 1) != NULL &&
-		!has_claimed_after(&node->view, leader->name, leader->timeline) && !is_set_to_follow(node, leader);
+	if (leader == NULL || leader->node_id[0] != '\0' || leader->timeline == 0 ||
+		leader->role == ROLE_PRIMARY || node->settings.is_standby_cluster ||
+		has_claimed_after(&node->view, leader->name, leader->timeline) ||
+		upstream == NULL || is_set_to_follow(node, upstream))
+		return false;
+	return leader->timeline < ha_own_timeline(node) ||
+		ha_other_claimant(&node->view, leader->name, leader->timeline + 1) != NULL;
 }
 
 /*

@@ -244,6 +244,12 @@ follow_promoted(void)
 	start_follower(HA_HOME_WORKER);
 	postgres.timeline = postgres.newest_timeline = 2;
 	tell_postgres();
+	set_key("leader", "node3");
+	tell_view();
+	expect_rule("compare-first");
+
+	/* or one that was claimed, and may be on its way here */
+	start_follower(HA_HOME_WORKER);
 	set_key("promotions", "{\"2\":{\"name\":\"node2\",\"from\":1,\"lsn\":1000}}");
 	set_key("leader", "node3");
 	tell_view();
