@@ -178,12 +178,10 @@ take_postgres(HaNode *node, const HaPostgres *postgres)
 			node->needs_checkpoint = postgres->checkpoint_timeline != 0 &&
 				postgres->checkpoint_timeline < postgres->timeline;
 	}
-	else if (node->is_promoting &&
-			 (postgres->server == HA_SERVER_STOPPED ||
-			  node->now_ms >= node->promote_ms + HA_PROMOTE_TIMEOUT_MS))
-		node->is_promoting = false;
 	if (postgres->server == HA_SERVER_STOPPED || postgres->server == HA_SERVER_STARTING)
 	{
+		/* also after a restart of its processes: the signal went to a startup process that is gone */
+		node->is_promoting = false;
 		if (node->down_since_ms == 0)
 			node->down_since_ms = node->now_ms;
 	}
@@ -745,6 +743,8 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 		return;
 	}
 	node->wake_ms = node->now_ms + node->settings.loop_wait_ms;
+	if (node->now_ms >= node->promote_ms + HA_PROMOTE_TIMEOUT_MS)
+		node->is_promoting = false;
 	ha_standby_cluster_look(node);
 	look_for_claim(node);
 	ha_member_requests_look(node);

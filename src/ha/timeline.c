@@ -70,10 +70,24 @@ highest_timeline(const HaNode *node)
 	return highest;
 }
 
+/* Does a Patroni member lead on this id, which another had claimed?  "lsn" is where it began. */
+static bool
+leader_has_doubled(const HaNode *node, const TakenTimeline *taken, Lsn *lsn)
+{
+	const Member *leader = ha_leader_member(node);
+
+	if (leader == NULL || leader->node_id[0] != '\0' || leader->role != ROLE_PRIMARY ||
+		leader->timeline != taken->timeline || taken->timeline != ha_recorded_timeline(&node->view) ||
+		ha_other_claimant(&node->view, leader->name, taken->timeline) == NULL)
+		return false;
+	*lsn = cluster_left_at(&node->view, taken->parent);
+	return *lsn != 0;
+}
+
 /*
- * One that got an id which another member had claimed says so beside the claim.
- * Who follows it may lead before the claimant is back, and that one would see a
- * successor of its own.
+ * One that got an id which another member had claimed says so beside the claim; for
+ * Patroni, whoever sees it.  Who follows it may lead before the claimant is back, and
+ * that one would see a successor of its own.
  */
 static void
 record_double(HaNode *node)
@@ -83,13 +97,18 @@ record_double(HaNode *node)
 	for (int i = 0; i < view->n_taken; i++)
 	{
 		TakenTimeline item = view->taken[i];
+		bool		is_own;
 
 		item.also_lsn = 0;
-		if (item.also[0] != '\0' || !ha_has_doubled(node, &item, &item.also_lsn) ||
-			!ha_is_ready(node, FOR_TIMELINE))
+		if (item.also[0] != '\0')
 			continue;
-		ha_name_copy(item.also, sizeof(item.also), node->settings.name);
-		put_taken(node, &item, "record-timeline", "this server is on a timeline that another member claimed");
+		is_own = ha_has_doubled(node, &item, &item.also_lsn);
+		if ((!is_own && !leader_has_doubled(node, &item, &item.also_lsn)) || !ha_is_ready(node, FOR_TIMELINE))
+			continue;
+		ha_name_copy(item.also, sizeof(item.also), is_own ? node->settings.name : view->leader);
+		put_taken(node, &item, "record-timeline",
+				  is_own ? "this server is on a timeline that another member claimed"
+				  : "the leader is on a timeline that another member claimed");
 		return;
 	}
 }

@@ -247,6 +247,22 @@ doubled_timelines_are_recorded(void **state)
 	}
 }
 
+/* Patroni heeds no claim and records nothing. */
+static void
+doubles_of_patroni_are_recorded(void **state)
+{
+	(void) state;
+	start_follower(HA_HOME_WORKER);
+	set_key("promotions", "{\"2\":{\"name\":\"node3\",\"from\":1,\"lsn\":1000}}");
+	set_key("history", "[[1,990,\"no recovery target specified\"]]");
+	tell_view();
+	assert_null(last_key(HA_PUT_KEY, "promotions"));
+	set_member("node2", ",\"role\":\"primary\",\"timeline\":2");
+	tell_view();
+	assert_non_null(
+		strstr(last_key(HA_PUT_KEY, "promotions")->text, "\"also\":\"node2\",\"also_lsn\":990"));
+}
+
 /* An id that a member is on is taken before anybody recorded it. */
 static void
 claims_skip_timelines_of_members(void **state)
@@ -294,9 +310,14 @@ old_claims_do_not_count(void **state)
 	assert_int_equal(count(HA_PROMOTE), 1);
 	tick(HA_PROMOTE_TIMEOUT_MS);
 	reply(HA_RENEW, HA_OUTCOME_DONE);
-	tell_postgres();
 	tick(1);
 	assert_int_equal(count(HA_PROMOTE), 2);
+	/* at once if the server has restarted its processes: they know nothing of it */
+	postgres.server = HA_SERVER_STARTING;
+	tell_postgres();
+	postgres.server = HA_SERVER_RUNNING;
+	tell_postgres();
+	assert_int_equal(count(HA_PROMOTE), 3);
 }
 
 static void
@@ -335,10 +356,15 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(claims_skip_taken_ids),		   TEST(gives_way_for_a_ttl),
-		TEST(former_primary_relies_on_nobody), TEST(promotions_by_hand_are_recorded),
-		TEST(doubled_timelines_are_recorded),  TEST(claims_skip_timelines_of_members),
-		TEST(old_claims_do_not_count),		   TEST(gaps_of_timelines_are_bounded),
+		TEST(claims_skip_taken_ids),
+		TEST(gives_way_for_a_ttl),
+		TEST(former_primary_relies_on_nobody),
+		TEST(promotions_by_hand_are_recorded),
+		TEST(doubled_timelines_are_recorded),
+		TEST(doubles_of_patroni_are_recorded),
+		TEST(claims_skip_timelines_of_members),
+		TEST(old_claims_do_not_count),
+		TEST(gaps_of_timelines_are_bounded),
 		TEST(claims_no_id_that_was_seen),
 	};
 
