@@ -148,6 +148,7 @@ is_named(const SyncState *sync, const SimNode *node)
  * votes for a member that lacks his WAL, unless that is the end of a timeline which
  * was left; where persons have promoted, nobody knows that.  And a server that is
  * down, because it waits for a leader to be rewound to, tells nobody what it has.
+ * The key's leader needs no votes unless it sees more WAL, as it may if it was never promoted.
  */
 static bool
 can_have_votes(const SyncState *sync, int number)
@@ -166,7 +167,7 @@ can_have_votes(const SyncState *sync, int number)
 		if (!sim_wal_contains(end, node->data.end) &&
 			(check.had_hands || node->server.state == HA_SERVER_STOPPED ||
 			 sim_timeline_of(node->data.end) >= sim_timeline_of(end)))
-			n_ahead += check.had_hands;
+			n_ahead += check.had_hands || node->server.state != HA_SERVER_STOPPED;
 		else
 			n_voters += is_named(sync, node);
 	}
