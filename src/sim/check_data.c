@@ -24,12 +24,11 @@ find_parting(int number, int upstream, int *ours, int *other)
 }
 
 /*
- * Does a member follow one that Patroni promoted to the same
- * timeline id?  A Patroni that gets the leader key asks nobody which ids are
- * taken, and its replicas start to stream from it when the ids are the same,
- * whatever the positions where they began: PostgreSQL, too, looks at no more
- * than the id.  No member of ours has had any part in that.  Nor can a standby of
- * ours tell the two apart where both began at the same position: there is no claim.
+ * Does a member follow one with other WAL under an id that Patroni made?  A Patroni
+ * that gets the leader key asks nobody which ids are taken, and its replicas start to
+ * stream when the ids are the same, whatever the positions where they began:
+ * PostgreSQL, too, looks at no more than the id.  A standby of ours has no claim to go
+ * by, and cannot tell the two apart where both began at the same position.
  */
 bool
 sim_check_is_patronis(int number, int upstream)
