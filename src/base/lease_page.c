@@ -319,6 +319,12 @@ set_sessions(LeasePage *page, const char *session, const char *former)
 
 	atomic_store_explicit(&page->session_sequence, sequence | 1, memory_order_release);
 	atomic_thread_fence(memory_order_seq_cst);
+	if (page->former_session[0] != '\0' && strncmp(page->former_session, former, LEASE_SESSION_MAX) != 0)
+	{
+		memmove(&page->earlier_sessions[1], &page->earlier_sessions[0],
+				sizeof(page->earlier_sessions) - sizeof(page->earlier_sessions[0]));
+		memcpy(page->earlier_sessions[0], page->former_session, LEASE_SESSION_MAX);
+	}
 	snprintf(page->former_session, sizeof(page->former_session), "%s", former);
 	snprintf(page->session, sizeof(page->session), "%s", session);
 	atomic_thread_fence(memory_order_seq_cst);
@@ -371,6 +377,19 @@ lease_page_get_sessions(const LeasePage *page, char session[LEASE_SESSION_MAX],
 			return;
 	}
 	session[0] = former[0] = '\0';
+}
+
+/* One of those before the two, 0 being the newest; "" = none, or it is being written. */
+void
+lease_page_get_earlier_session(const LeasePage *page, int age, char session[LEASE_SESSION_MAX])
+{
+	uint32_t	before = atomic_load_explicit(&page->session_sequence, memory_order_acquire);
+
+	memcpy(session, page->earlier_sessions[age], LEASE_SESSION_MAX);
+	session[LEASE_SESSION_MAX - 1] = '\0';
+	atomic_thread_fence(memory_order_seq_cst);
+	if ((before & 1) != 0 || before != atomic_load_explicit(&page->session_sequence, memory_order_acquire))
+		session[0] = '\0';
 }
 
 /* The session alone. */

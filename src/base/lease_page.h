@@ -36,6 +36,7 @@
 #define LEASE_PAGE_SIZE			4096
 #define LEASE_PAGE_NAME_MAX		64
 #define LEASE_SESSION_MAX		64
+#define LEASE_EARLIER_SESSIONS	4
 #define LEASE_NODE_ID_MAX		40
 
 /* Deadlines are microseconds of CLOCK_BOOTTIME in 48 bits (8.9 years). */
@@ -227,6 +228,12 @@ typedef struct LeasePage
 	 */
 	_Atomic uint32_t watchdog_runs;
 	_Atomic uint32_t watchdog_failed;
+
+	/*
+	 * The sessions before "former_session", the newest first; likewise guarded.  A
+	 * slow store may not have moved a key while control changed hands several times.
+	 */
+	char		earlier_sessions[LEASE_EARLIER_SESSIONS][LEASE_SESSION_MAX];
 } LeasePage;
 
 /* Is a deadline over?  The only test that backends make. */
@@ -325,6 +332,7 @@ extern void lease_page_set_session(LeasePage *page, const char *session);
 extern void lease_page_get_session(const LeasePage *page, char session[LEASE_SESSION_MAX]);
 extern void lease_page_get_sessions(const LeasePage *page, char session[LEASE_SESSION_MAX],
 									char former[LEASE_SESSION_MAX]);
+extern void lease_page_get_earlier_session(const LeasePage *page, int age, char session[LEASE_SESSION_MAX]);
 /* Supervisor: keys under this session are ours, too. */
 extern void lease_page_adopt_session(LeasePage *page, const char *session);
 

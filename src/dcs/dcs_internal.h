@@ -16,7 +16,7 @@
 
 #define DCS_PENDING_MAX		64
 #define DCS_PROBLEMS_MAX	8
-#define DCS_OWN_SESSIONS	4		/* of a node that are remembered */
+#define DCS_OWN_SESSIONS	8		/* of a node that are remembered */
 #define DCS_KEYS_MAX		8192	/* further keys are ignored, and said so */
 #define DCS_VALUE_MAX		((size_t) 1024 * 1024)	/* etcd itself refuses more than 1.5 MiB */
 

@@ -351,7 +351,7 @@ extend_done(DcsPending *pending, const CallResult *result)
 	/*
 	 * A session of another ttl than ours would make deadlines wrong.  But it is not
 	 * replaced for the member key: the leader key would stay under it until the next
-	 * renewal, and the node's other home is told of two sessions only.
+	 * renewal, and the node's other home is told of a few sessions only.
 	 */
 	if (link->session_ttl_s != link_ttl_s(link) && granted_s != link_ttl_s(link))
 	{

@@ -115,6 +115,11 @@ host_drive(Host *host, uint32_t generation, const char *saved, Error *error)
 
 	if (host->is_driving)
 		stop_driving(host, "control of the node changed hands before the command was done");
+	for (int age = LEASE_EARLIER_SESSIONS - 1; age >= 0; age--)
+	{
+		lease_page_get_earlier_session(host->page, age, former);
+		dcs_add_own_session(host->dcs, former);
+	}
 	lease_page_get_sessions(host->page, session, former);
 	if (strcmp(session, dcs_session(host->dcs)) != 0)
 		dcs_set_session(host->dcs, session);
