@@ -69,6 +69,22 @@ sim_check_looks_the_same(int number, int upstream)
 }
 
 /*
+ * S6: the former upstream of a standby was promoted by hand to the id of the new one,
+ * after the standby had been told to follow the new one and before its server had let go.
+ * No decision can come between the two; the next look at its history file has to mend it.
+ */
+bool
+sim_check_came_too_late(int number, int upstream)
+{
+	int			ours;
+	int			other;
+
+	return find_parting(number, upstream, &ours, &other) && check.kind[ours] == BRANCH_BY_HAND &&
+		sim.branch[ours].timeline == sim.branch[other].timeline && sim.branch[ours].node != number &&
+		sim.branch[ours].made_us > sim.node[number].data.upstream_changed_us;
+}
+
+/*
  * S7: a data directory is about to lose everything beyond "kept" (lsn 0: all).
  * What it holds of acknowledged writes that are not lost is durable in
  * another member's data directory too.  And a whole directory goes only when the

@@ -126,7 +126,8 @@ sim_check_confirmed(int number, int standby)
 	if (!is_on() || lsn == watched[number].confirmed_lsn[standby])
 		return;
 	watched[number].confirmed_lsn[standby] = lsn;
-	if (may_lead(number, standby, false))
+	/* what the store has answered for does not wait again because a standby is behind */
+	if (may_lead(number, standby, false) && watched[number].unanswered_us != 0)
 		watched[number].unanswered_us =
 			lsn < sim.node[number].data.end.lsn ? sim.now_us : 0;
 }

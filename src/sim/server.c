@@ -563,6 +563,8 @@ sim_server_follow(int node, int upstream, const char *slot)
 
 	if (length >= sizeof(data->upstream_slot))
 		length = sizeof(data->upstream_slot) - 1;
+	if (data->upstream != upstream)
+		data->upstream_changed_us = sim.now_us;
 	data->upstream = upstream;
 	memset(data->upstream_slot, 0, sizeof(data->upstream_slot));
 	if (length > 0)

@@ -187,6 +187,8 @@ may_follow(int node, int upstream)
 		return refused(node, "other WAL on the same timeline, made by Patroni: what it would replay is not modelled");
 	if (!sim_wal_contains(other->data.end, self->data.end) && !sim_check_looks_the_same(node, upstream))
 	{
+		if (sim_check_came_too_late(node, upstream))
+			return refused(node, "other WAL on the same timeline, got while it was sent here: what it would replay is not modelled");
 		sim_fail("S6 %s follows %s on timeline %u with other WAL below %llX",
 				 self->name, other->name, theirs, (unsigned long long) self->data.end.lsn);
 		return false;
