@@ -664,13 +664,38 @@ ha_slots_positions(HaNode *node)
 	return positions;
 }
 
-/* The same as text, from the leader: it counts until the store tells more. */
+/* Note the position of a slot that the key does not name, if there is memory. */
+static void
+add_unpublished(ClusterStatus *status, const char *name, Lsn lsn)
+{
+	ClusterSlot *slots = realloc(status->slots, sizeof(*slots) * ((size_t) status->n_slots + 1));
+
+	if (slots == NULL)
+		return;
+	status->slots = slots;
+	put_position(status, name, lsn);
+}
+
+/*
+ * The same as text, from the leader: it counts until the store tells more.  The
+ * store may have gone before the leader had published a slot, which must not
+ * keep WAL here for the whole outage.
+ */
 void
 ha_slots_told(HaNode *node, const char *positions)
 {
 	ClusterStatus *status = &node->view.status;
 	json_t	   *told = json_loads(positions, 0, NULL);
 
+	for (int i = 0; i < node->slots.plan.n; i++)
+	{
+		const char *name = node->slots.plan.items[i].name;
+		json_int_t	lsn = json_integer_value(json_object_get(told, name));
+		Lsn			published;
+
+		if (lsn > 0 && !slot_status_position(status, name, &published))
+			add_unpublished(status, name, (Lsn) lsn);
+	}
 	for (int i = 0; i < status->n_slots; i++)
 	{
 		json_int_t	lsn = json_integer_value(json_object_get(told, status->slots[i].name));

@@ -123,6 +123,35 @@ moves_slots_on_a_standby(void **state)
 	assert_string_equal(last(HA_DROP_SLOT)->slot, "node3");
 }
 
+/* Without the store the leader tells, also of slots that it had not published before. */
+static void
+moves_slots_as_the_leader_tells(void **state)
+{
+	HaCommand command = {.id = 7, .kind = HA_COMMAND_FAILSAFE, .leader = "node2"};
+
+	(void) state;
+	start_follower(HA_HOME_WORKER);
+	settings.failsafe_mode = true;
+	use_slots("{\"archive\":null}", "");
+	add_slot("node2")->restart_lsn = postgres.replayed_lsn;
+	add_slot("node3")->restart_lsn = postgres.replayed_lsn;
+	add_slot("archive");
+	tell_postgres();
+	tick(1000);
+	for (Lsn lsn = postgres.replayed_lsn - 2; lsn < postgres.replayed_lsn; lsn++)
+	{
+		forget();
+		snprintf(command.slots, sizeof(command.slots), "{\"archive\":%llu,\"stranger\":1}",
+				 (unsigned long long) lsn);
+		give(command);
+		tick(1000);
+		assert_int_not_equal(count(HA_ADVANCE_SLOT), 0);
+		assert_string_equal(last(HA_ADVANCE_SLOT)->slot, "archive");
+		assert_int_equal(last(HA_ADVANCE_SLOT)->lsn, lsn);
+		assert_int_equal(count(HA_CREATE_SLOT), 0);
+	}
+}
+
 /* Nor does anybody move one on the leader whose member streams from another one. */
 static void
 moves_slots_of_cascades(void **state)
@@ -382,6 +411,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(drops_slots_of_members_gone),
 		TEST(moves_slots_on_a_standby),
+		TEST(moves_slots_as_the_leader_tells),
 		TEST(moves_slots_of_cascades),
 		TEST(asks_less_often_for_a_slot),
 		TEST(makes_and_copies_logical_slots),
