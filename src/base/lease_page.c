@@ -392,6 +392,24 @@ lease_page_get_earlier_session(const LeasePage *page, int age, char session[LEAS
 		session[0] = '\0';
 }
 
+/* Is that one of the sessions that this node has or had, as far as the page remembers? */
+bool
+lease_page_knows_session(const LeasePage *page, const char *session)
+{
+	char		current[LEASE_SESSION_MAX];
+	char		former[LEASE_SESSION_MAX];
+	bool		is_known;
+
+	lease_page_get_sessions(page, current, former);
+	is_known = strcmp(session, current) == 0 || strcmp(session, former) == 0;
+	for (int age = 0; age < LEASE_EARLIER_SESSIONS && !is_known; age++)
+	{
+		lease_page_get_earlier_session(page, age, former);
+		is_known = strcmp(session, former) == 0;
+	}
+	return is_known && session[0] != '\0';
+}
+
 /* The session alone. */
 void
 lease_page_get_session(const LeasePage *page, char session[LEASE_SESSION_MAX])

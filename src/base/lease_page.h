@@ -333,6 +333,7 @@ extern void lease_page_get_session(const LeasePage *page, char session[LEASE_SES
 extern void lease_page_get_sessions(const LeasePage *page, char session[LEASE_SESSION_MAX],
 									char former[LEASE_SESSION_MAX]);
 extern void lease_page_get_earlier_session(const LeasePage *page, int age, char session[LEASE_SESSION_MAX]);
+extern bool lease_page_knows_session(const LeasePage *page, const char *session);
 /* Supervisor: keys under this session are ours, too. */
 extern void lease_page_adopt_session(LeasePage *page, const char *session);
 

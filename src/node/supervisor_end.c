@@ -277,15 +277,11 @@ static NameVerdict
 judge_name(const SupervisorEnd *end, NameClaim *claim)
 {
 	const Settings *settings = host_settings(end->host);
-	char current[LEASE_SESSION_MAX];
-	char former[LEASE_SESSION_MAX];
 	NameVerdict verdict;
 
-	lease_page_get_sessions(end->host->page, current, former);
 	claim->member = cluster_find_member(host_view(end->host), settings->name);
-	claim->is_own_session = claim->member != NULL && claim->member->session[0] != '\0' &&
-							(strcmp(claim->member->session, current) == 0 ||
-							 strcmp(claim->member->session, former) == 0);
+	claim->is_own_session =
+		claim->member != NULL && lease_page_knows_session(end->host->page, claim->member->session);
 	claim->node_id = end->host->page->node_id;
 	claim->api_url = settings->api_url;
 	claim->ttl_ms = settings->ttl_ms;

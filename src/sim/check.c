@@ -411,12 +411,9 @@ sim_check_leader_key(const char *before, bool lease_ran, const char *after, bool
 static bool
 holds_leader_key(const SimNode *node)
 {
-	char		session[LEASE_SESSION_MAX];
-	char		former[LEASE_SESSION_MAX];
 	const SimKey *key = sim_store_find("leader");
 
-	lease_page_get_sessions(node->page, session, former);
-	return key != NULL && (strcmp(key->session, session) == 0 || strcmp(key->session, former) == 0);
+	return key != NULL && lease_page_knows_session(node->page, key->session);
 }
 
 /*
