@@ -84,13 +84,17 @@ $new->try_sql("SELECT patroni.switchover('$old->{name}')");
 $old->wait_for_log(qr/could not mark a timeline as taken.*"cannot-mark"/s, $offset);
 like($old->log_text($offset), qr/"mark-timelines"/, 'ids of others are marked as taken before a promotion');
 is($old->sql('SELECT pg_is_in_recovery()'), 't', 'and it waits for that');
-$cluster->wait_for_leader(is => $new);
-$new->wait_for_log(qr/"$old->{name}" gives way/, $new_offset);
-$new->wait_for_log(qr/switchover is not possible: "$old->{name}" could not mark timeline ids/, $new_offset);
-pass('others go first, and say why');
+$new->wait_for_log(qr/promoted to primary/, $new_offset);
+like($new->log_text($new_offset), qr/"$old->{name}" gives way/, 'others go first, and say why');
+# The request is still there. With the history files that the candidate now fetches nothing is left to mark, and it may
+# say so before the leader has judged the request.
+$cluster->wait_for('the request is refused with the reason, or carried out', sub {
+	$new->log_text($new_offset) =~ /switchover is not possible: "$old->{name}" could not mark timeline ids/
+	  || $old->log_text($offset) =~ /promoted to primary/;
+});
 $cluster->wait_until_streaming;
 rmdir $obstacle;
-$cluster->wait_for('a switchover to it after a ttl', sub {
+$cluster->wait_for('a switchover to it', sub {
 	$new->try_sql("SELECT patroni.switchover('$old->{name}')");
 	return ($cluster->key('leader') // '') eq $old->{name};
 }, every_ms => 200);
