@@ -69,6 +69,11 @@ run() {
 			{
 				echo "$test: exit status $result, $bad failed"
 				grep -a -A 6 '^not ok ' "$output" | head -n 20
+				# of one that died: how far it came, and its last words
+				if [ $result -gt "$bad" ]; then
+					grep -a '^ok ' "$output" | tail -n 1
+					grep -av '^ok \|^not ok \|^#' "$output" | tail -n 3
+				fi
 			} > "$stage/$name.failure"
 		fi
 		grep -a '^# measured: ' "$output"
