@@ -14,6 +14,28 @@ jobs=${JOBS:-$(nproc)}
 passed=0 failed=0
 here=$(pwd)
 
+# search DIRECTORY [--profile NAME]: print the first broken promise that is the mistake's doing.
+# A run that overtaxes the simulator is none, nor is one that fails without the mistake as well.
+search() {
+	mutant=$1 from=1
+	shift
+	while [ "$from" -le "$seeds" ]; do
+		"$mutant/patroni_sim" "$@" --seed "$from" --seeds $((seeds - from + 1)) --jobs "$jobs" --first --quiet \
+			> "$mutant/out" 2>> "$mutant/log" && break
+		line=$(grep -m 1 '^seed ' "$mutant/out") || { echo "the simulator did not run"; return 1; }
+		seed=$(echo "$line" | cut -d ' ' -f 2)
+		if echo "$line" | grep -q '): [SL][0-9]* at ' &&
+			"$build/patroni_sim" "$@" --seed "$seed" --seeds 1 --quiet > /dev/null 2>&1; then
+			echo "$line"
+			return 0
+		fi
+		echo "$name: does not count: $line" >&2
+		from=$((seed + 1))
+	done
+	echo "NOT FOUND in $seeds seeds"
+	return 1
+}
+
 for patch in test/sim/mutants/*.patch; do
 	name=$(basename "$patch" .patch)
 	case " ${MUTANTS:-$name} " in *" $name "*) ;; *) continue ;; esac
@@ -56,14 +78,11 @@ for patch in test/sim/mutants/*.patch; do
 		tail -5 "$dir/log"
 		failed=$((failed + 1))
 	# $profile is two words or none
-	elif "$dir/patroni_sim" $profile --seeds "$seeds" --jobs "$jobs" --first --quiet > "$dir/out" 2>> "$dir/log"; then
-		echo "$name: NOT FOUND in $seeds seeds"
-		failed=$((failed + 1))
-	elif grep -q '^seed ' "$dir/out"; then
-		sed -n "1s/^/$name: /p" "$dir/out"
+	elif found=$(search "$dir" $profile); then
+		echo "$name: $found"
 		passed=$((passed + 1))
 	else
-		echo "$name: the simulator did not run"
+		echo "$name: $found"
 		failed=$((failed + 1))
 	fi
 	rm -rf "$dir/src"

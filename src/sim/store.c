@@ -668,6 +668,21 @@ knows_sessions(const WireRequest *wire)
 	return true;
 }
 
+/* S3 where members delete what a session has left behind: not another's key while its session runs. */
+static void
+check_deletion(const char *name, int node)
+{
+	const SimKey *key = find(name);
+	const char *owner;
+
+	if (!sim.profile.lacks_expiry || key == NULL || node < 0 || !sim_store_lease_runs(key->session))
+		return;
+	owner = strcmp(name, "leader") == 0 ? key->value :
+		strncmp(name, "members/", strlen("members/")) == 0 ? name + strlen("members/") : NULL;
+	if (owner != NULL && strcmp(owner, sim.node[node].name) != 0)
+		sim_fail("S3 %s deleted the key \"%s\" of %s while its session ran", sim.node[node].name, name, owner);
+}
+
 static SimReply *
 write_keys(const SimRequest *request)
 {
@@ -696,6 +711,8 @@ write_keys(const SimRequest *request)
 		{
 			const WireWrite *write = &wire->writes[i];
 
+			if (write->value == NULL)
+				check_deletion(write->key, request->node);
 			(void) change(write->key, write->value, write->session, cause);
 			reply->versions[i] = revision;
 		}
