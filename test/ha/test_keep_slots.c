@@ -127,7 +127,7 @@ moves_slots_on_a_standby(void **state)
 static void
 moves_slots_as_the_leader_tells(void **state)
 {
-	HaCommand command = {.id = 7, .kind = HA_COMMAND_FAILSAFE, .leader = "node2"};
+	HaCommand command = { .id = 7, .kind = HA_COMMAND_FAILSAFE, .leader = "node2" };
 
 	(void) state;
 	start_follower(HA_HOME_WORKER);
@@ -409,16 +409,11 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(drops_slots_of_members_gone),
-		TEST(moves_slots_on_a_standby),
-		TEST(moves_slots_as_the_leader_tells),
-		TEST(moves_slots_of_cascades),
-		TEST(asks_less_often_for_a_slot),
-		TEST(makes_and_copies_logical_slots),
-		TEST(makes_no_logical_slot_with_a_gap),
-		TEST(publishes_positions_of_slots),
-		TEST(prefers_who_has_logical_slots),
-		TEST(makes_slots_in_spite_of_nofailover),
+		TEST(drops_slots_of_members_gone),		TEST(moves_slots_on_a_standby),
+		TEST(moves_slots_as_the_leader_tells),	TEST(moves_slots_of_cascades),
+		TEST(asks_less_often_for_a_slot),		TEST(makes_and_copies_logical_slots),
+		TEST(makes_no_logical_slot_with_a_gap), TEST(publishes_positions_of_slots),
+		TEST(prefers_who_has_logical_slots),	TEST(makes_slots_in_spite_of_nofailover),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
