@@ -2,8 +2,8 @@
 #
 # PGXS builds patroni_bgw.so (scripts/pgxs.mk); rules of our own build
 # patroni_worker.so, patroni_supervisor and libpatroni.a, the library that the
-# unit tests link.  Every object is listed by name; "make layering" complains
-# about a source file that no list names.
+# unit tests link.  A new source file is built with the other files of its
+# folder; only STUB_OBJS and what the simulator borrows are listed by name.
 #
 #   make [all]      build everything into $(BUILD)
 #   make install    PG_CONFIG, PREFIX and DESTDIR say where; PATRONICTL=yes: also under
@@ -65,258 +65,24 @@ COMMON     ?= $(BUILD)
 WERROR     ?= -Werror
 SANITIZE   ?=
 
-BASE_OBJS = \
-	src/base/cycles.o \
-	src/base/error.o \
-	src/base/lease_page.o
+# The objects of a folder of src, without the main function of its program.
+folder = $(sort $(filter-out %/main.o,$(patsubst %.c,%.o,$(wildcard src/$(1)/*.c))))
 
-CLUSTER_OBJS = \
-	src/cluster/application_name.o \
-	src/cluster/failover.o \
-	src/cluster/fields.o \
-	src/cluster/history.o \
-	src/cluster/json_text.o \
-	src/cluster/member.o \
-	src/cluster/request.o \
-	src/cluster/status.o \
-	src/cluster/sync_data.o \
-	src/cluster/sync_state.o \
-	src/cluster/failsafe.o \
-	src/cluster/text.o \
-	src/cluster/view.o
-
-HA_OBJS = \
-	src/ha/actions.o \
-	src/ha/command.o \
-	src/ha/cut_off.o \
-	src/ha/explain.o \
-	src/ha/hang.o \
-	src/ha/lease.o \
-	src/ha/origin.o \
-	src/ha/prepare.o \
-	src/ha/publish.o \
-	src/ha/race.o \
-	src/ha/failsafe.o \
-	src/ha/fitness.o \
-	src/ha/requests.o \
-	src/ha/restart.o \
-	src/ha/rules.o \
-	src/ha/save.o \
-	src/ha/server_state.o \
-	src/ha/slot_plan.o \
-	src/ha/slots.o \
-	src/ha/standby_cluster.o \
-	src/ha/state.o \
-	src/ha/step.o \
-	src/ha/switchover.o \
-	src/ha/sync.o \
-	src/ha/sync_copies.o \
-	src/ha/sync_plan.o \
-	src/ha/sync_sites.o \
-	src/ha/task.o \
-	src/ha/timeline.o \
-	src/ha/verbs.o \
-	src/ha/words.o
-
-CONFIG_OBJS = \
-	src/config/document.o \
-	src/config/dynamic.o \
-	src/config/dynamic_check.o \
-	src/config/environment.o \
-	src/config/guc_rules.o \
-	src/config/idle.o \
-	src/config/known_server.o \
-	src/config/kubeconfig.o \
-	src/config/local.o \
-	src/config/own_store.o \
-	src/config/parameters.o \
-	src/config/pgbouncer.o \
-	src/config/print.o \
-	src/config/role.o \
-	src/config/sample.o \
-	src/config/schema.o \
-	src/config/settings.o \
-	src/config/standby_settings.o \
-	src/config/store_settings.o \
-	src/config/values.o \
-	src/config/watchdog_settings.o \
-	src/config/yaml.o \
-	src/config/yaml_text.o
-
-POSTGRES_OBJS = \
-	src/postgres/conf_file.o \
-	src/postgres/conninfo.o \
-	src/postgres/control_file.o \
-	src/postgres/data_directory.o \
-	src/postgres/data_id.o \
-	src/postgres/data_links.o \
-	src/postgres/describe.o \
-	src/postgres/divergence.o \
-	src/postgres/files.o \
-	src/postgres/foreign_conf.o \
-	src/postgres/history_file.o \
-	src/postgres/history_rules.o \
-	src/postgres/node_id.o \
-	src/postgres/own_conf.o \
-	src/postgres/postmaster_file.o \
-	src/postgres/unused_history.o
-
-DCS_OBJS = \
-	src/dcs/base64.o \
-	src/dcs/calls.o \
-	src/dcs/consul_service.o \
-	src/dcs/dcs.o \
-	src/dcs/errand.o \
-	src/dcs/errand_keys.o \
-	src/dcs/etcd3_health.o \
-	src/dcs/etcd3_shapes.o \
-	src/dcs/expiry.o \
-	src/dcs/finder.o \
-	src/dcs/follower.o \
-	src/dcs/http.o \
-	src/dcs/kubernetes_api.o \
-	src/dcs/kubernetes_keys.o \
-	src/dcs/link.o \
-	src/dcs/operation.o \
-	src/dcs/own_keys.o \
-	src/dcs/session.o \
-	src/dcs/stream.o \
-	src/dcs/wire_consul.o \
-	src/dcs/wire_etcd2.o \
-	src/dcs/wire_etcd3.o \
-	src/dcs/wire_kubernetes.o \
-	src/dcs/wire_zookeeper.o \
-	src/dcs/wires.o \
-	src/dcs/zookeeper_connection.o
-
-NODE_OBJS = \
-	src/node/baton.o \
-	src/node/channel.o \
-	src/node/combine.o \
-	src/node/commit_gate.o \
-	src/node/edit_config.o \
-	src/node/events.o \
-	src/node/health_watch.o \
-	src/node/host.o \
-	src/node/host_act.o \
-	src/node/host_drive.o \
-	src/node/host_move.o \
-	src/node/host_settings.o \
-	src/node/host_store.o \
-	src/node/host_trace.o \
-	src/node/isolation_watch.o \
-	src/node/look.o \
-	src/node/move.o \
-	src/node/name_claim.o \
-	src/node/peers.o \
-	src/node/postgres_json.o \
-	src/node/put_key.o \
-	src/node/queue.o \
-	src/node/records.o \
-	src/node/snapshot.o \
-	src/node/supervisor_end.o \
-	src/node/sync_settling.o \
-	src/node/task_steps.o \
-	src/node/trace.o \
-	src/node/trace_json.o \
-	src/node/worker_end.o
-
-REST_OBJS = \
-	src/rest/access.o \
-	src/rest/allowlist.o \
-	src/rest/answer.o \
-	src/rest/calls.o \
-	src/rest/documents.o \
-	src/rest/facts.o \
-	src/rest/health.o \
-	src/rest/listen.o \
-	src/rest/metrics.o \
-	src/rest/page.o \
-	src/rest/query.o \
-	src/rest/request.o \
-	src/rest/rest.o \
-	src/rest/restart.o \
-	src/rest/server.o \
-	src/rest/takeover.o \
-	src/rest/tls.o
-
-SUPERVISOR_OBJS = \
-	src/supervisor/act.o \
-	src/supervisor/cache.o \
-	src/supervisor/callback.o \
-	src/supervisor/console.o \
-	src/supervisor/data_files.o \
-	src/supervisor/generate.o \
-	src/supervisor/link.o \
-	src/supervisor/log.o \
-	src/supervisor/log_file.o \
-	src/supervisor/log_style.o \
-	src/supervisor/namesake.o \
-	src/supervisor/notify.o \
-	src/supervisor/observe.o \
-	src/supervisor/overview.o \
-	src/supervisor/pgbouncer.o \
-	src/supervisor/postmaster.o \
-	src/supervisor/probe.o \
-	src/supervisor/process.o \
-	src/supervisor/show_settings.o \
-	src/supervisor/status.o \
-	src/supervisor/supervisor.o \
-	src/supervisor/task.o \
-	src/supervisor/task_archive.o \
-	src/supervisor/task_bootstrap.o \
-	src/supervisor/task_clone.o \
-	src/supervisor/task_compare.o \
-	src/supervisor/task_connect.o \
-	src/supervisor/task_drain.o \
-	src/supervisor/task_place.o \
-	src/supervisor/task_restore.o \
-	src/supervisor/task_rewind.o \
-	src/supervisor/task_same_wal.o \
-	src/supervisor/task_source.o \
-	src/supervisor/task_tool.o \
-	src/supervisor/task_wal_end.o \
-	src/supervisor/task_work.o \
-	src/supervisor/watchdog.o
+BASE_OBJS       = $(call folder,base)
+CLUSTER_OBJS    = $(call folder,cluster)
+HA_OBJS         = $(call folder,ha)
+CONFIG_OBJS     = $(call folder,config)
+POSTGRES_OBJS   = $(call folder,postgres)
+DCS_OBJS        = $(call folder,dcs)
+NODE_OBJS       = $(call folder,node)
+REST_OBJS       = $(call folder,rest)
+SUPERVISOR_OBJS = $(call folder,supervisor)
+CTL_OBJS        = $(call folder,ctl)
+STORE_OBJS      = $(call folder,store)
 
 SUPERVISOR_MAIN = src/supervisor/main.o
-
-CTL_OBJS = \
-	src/ctl/check_server.o \
-	src/ctl/client.o \
-	src/ctl/cluster.o \
-	src/ctl/cmd_adopt.o \
-	src/ctl/cmd_check.o \
-	src/ctl/cmd_cluster.o \
-	src/ctl/cmd_config.o \
-	src/ctl/cmd_inner.o \
-	src/ctl/cmd_member.o \
-	src/ctl/cmd_query.o \
-	src/ctl/cmd_setup.o \
-	src/ctl/cmd_show.o \
-	src/ctl/cmd_store.o \
-	src/ctl/cmd_store_move.o \
-	src/ctl/cmd_switchover.o \
-	src/ctl/config.o \
-	src/ctl/config_change.o \
-	src/ctl/diff.o \
-	src/ctl/members.o \
-	src/ctl/options.o \
-	src/ctl/say.o \
-	src/ctl/store.o \
-	src/ctl/table.o \
-	src/ctl/tree.o \
-	src/ctl/values.o \
-	src/ctl/when.o \
-	src/ctl/yaml_text.o
-
-CTL_MAIN = src/ctl/main.o
-
-STORE_OBJS = \
-	src/store/admin.o \
-	src/store/child.o \
-	src/store/keeper.o
-STORE_MAIN = src/store/main.o
+CTL_MAIN        = src/ctl/main.o
+STORE_MAIN      = src/store/main.o
 
 # In the server.  The stub is loaded by the postmaster, the rest only by the
 # worker process.
@@ -350,67 +116,10 @@ STUB_OBJS = \
 	src/worker/wal_sent.o \
 	src/worker/walsender.o
 
-WORKER_OBJS = \
-	src/worker/act.o \
-	src/worker/commands.o \
-	src/worker/commit_watch.o \
-	src/worker/health.o \
-	src/worker/loop.o \
-	src/worker/no_stdin.o \
-	src/worker/observe.o \
-	src/worker/server_layout.o \
-	src/worker/shared_worker.o \
-	src/worker/slot_copier.o \
-	src/worker/slot_copy.o \
-	src/worker/slot_keeper.o \
-	src/worker/slot_leader.o \
-	src/worker/slot_maker.o \
-	src/worker/slot_native.o \
-	src/worker/sync_watch.o
+WORKER_OBJS = $(filter-out $(STUB_OBJS),$(call folder,worker)) src/worker/server_layout.o
 
 # The simulator, and what it links of what ships; the rest it replaces.
-SIM_OBJS = \
-	src/sim/act.o \
-	src/sim/check.o \
-	src/sim/check_data.o \
-	src/sim/check_home.o \
-	src/sim/check_isolation.o \
-	src/sim/check_peace.o \
-	src/sim/check_sync.o \
-	src/sim/client.o \
-	src/sim/commits.o \
-	src/sim/data.o \
-	src/sim/faults.o \
-	src/sim/home.o \
-	src/sim/home_supervisor.o \
-	src/sim/home_worker.o \
-	src/sim/http.o \
-	src/sim/main.o \
-	src/sim/memo.o \
-	src/sim/moments.o \
-	src/sim/namesake.o \
-	src/sim/network.o \
-	src/sim/node.o \
-	src/sim/observe.o \
-	src/sim/operators.o \
-	src/sim/patroni.o \
-	src/sim/profile.o \
-	src/sim/queue.o \
-	src/sim/random.o \
-	src/sim/request.o \
-	src/sim/server.o \
-	src/sim/shims.o \
-	src/sim/source.o \
-	src/sim/store.o \
-	src/sim/store_deposed.o \
-	src/sim/store_watch.o \
-	src/sim/stream.o \
-	src/sim/sync.o \
-	src/sim/tasks.o \
-	src/sim/trace.o \
-	src/sim/wal.o \
-	src/sim/wire.o \
-	src/sim/world.o
+SIM_OBJS = $(filter-out src/sim/replay.o,$(call folder,sim)) src/sim/main.o
 SIM_SHIPPED_OBJS = $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) $(CONFIG_OBJS) \
 	src/postgres/divergence.o \
 	src/postgres/history_rules.o \
@@ -421,34 +130,7 @@ SIM_SHIPPED_OBJS = $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) $(CONFIG_OBJS) \
 	src/dcs/link.o \
 	src/dcs/operation.o \
 	src/dcs/session.o \
-	src/node/baton.o \
-	src/node/combine.o \
-	src/node/commit_gate.o \
-	src/node/edit_config.o \
-	src/node/events.o \
-	src/node/host.o \
-	src/node/host_act.o \
-	src/node/host_drive.o \
-	src/node/host_move.o \
-	src/node/host_settings.o \
-	src/node/host_store.o \
-	src/node/host_trace.o \
-	src/node/isolation_watch.o \
-	src/node/look.o \
-	src/node/move.o \
-	src/node/name_claim.o \
-	src/node/peers.o \
-	src/node/postgres_json.o \
-	src/node/put_key.o \
-	src/node/queue.o \
-	src/node/records.o \
-	src/node/snapshot.o \
-	src/node/supervisor_end.o \
-	src/node/sync_settling.o \
-	src/node/task_steps.o \
-	src/node/trace.o \
-	src/node/trace_json.o \
-	src/node/worker_end.o \
+	$(filter-out src/node/channel.o src/node/health_watch.o,$(NODE_OBJS)) \
 	src/rest/calls.o \
 	src/rest/documents.o \
 	src/rest/facts.o \
@@ -491,8 +173,8 @@ STATIC_JANSSON = $(shell $(PKG_CONFIG) --variable=libdir jansson)/libjansson.a
 UNIT_SOURCES  = $(wildcard test/*/test_*.c)
 UNIT_PROGRAMS = $(UNIT_SOURCES:%.c=$(BUILD)/%)
 
-objects = $(addprefix $(BUILD)/,$(1))
-worker_objects = $(addprefix $(BUILD)/pic/,$(WORKER_OBJS)) $(addprefix $(COMMON)/pic/,$(SHARED_OBJS))
+objects = $(addprefix $(COMMON)/,$(1))
+worker_objects = $(addprefix $(BUILD)/pic/,$(WORKER_OBJS)) $(addprefix $(COMMON)/,$(SHARED_OBJS))
 
 export PG_CONFIG BUILD CLANG WERROR
 .DELETE_ON_ERROR:
@@ -509,9 +191,10 @@ programs: $(BUILD)/patroni_supervisor $(BUILD)/patroni_store $(BUILD)/patroni_ct
 # ---------------------------------------------------------------------------
 # Building
 
-$(BUILD)/%.o: %.c Makefile
+# One object serves both the programs and patroni_worker.so.
+$(COMMON)/%.o: %.c Makefile
 	@mkdir -p '$(@D)'
-	$(CC) $(OUR_CPPFLAGS) $(OUR_CFLAGS) -MMD -MP -c -o $@ $<
+	$(CC) $(OUR_CPPFLAGS) $(OUR_CFLAGS) -fPIC -fno-semantic-interposition -MMD -MP -c -o $@ $<
 
 # Which server the modules are for: "make install" with another PG_CONFIG than "make" builds them again.
 $(BUILD)/server: FORCE
@@ -523,11 +206,7 @@ $(BUILD)/pic/src/worker/%.o: src/worker/%.c Makefile $(BUILD)/server
 	@mkdir -p '$(@D)'
 	$(CC) $(OUR_CPPFLAGS) -I$(SERVER_INCLUDE) $(OUR_CFLAGS) $(SERVER_CFLAGS) -MMD -MP -c -o $@ $<
 
-$(COMMON)/pic/%.o: %.c Makefile
-	@mkdir -p '$(@D)'
-	$(CC) $(OUR_CPPFLAGS) $(OUR_CFLAGS) -fPIC -MMD -MP -c -o $@ $<
-
-$(BUILD)/src/rest/page.o: src/rest/page.html
+$(COMMON)/src/rest/page.o: src/rest/page.html
 
 $(BUILD)/libpatroni.a: $(call objects,$(LIBRARY_OBJS))
 	rm -f $@
