@@ -185,6 +185,7 @@ typedef struct HaPostgres
 	uint32_t	minimum_recovery_timeline;
 	bool		can_rewind;			/* wal_log_hints or data checksums */
 	bool		is_standby_configured;	/* standby.signal or recovery.signal is there */
+	bool		has_backup_label;	/* a base backup whose recovery has not begun */
 	bool		is_former_primary;	/* marked as one that was not compared with a leader */
 	uint32_t	former_timeline;	/* the first that it was on as one; 0 = unknown */
 
@@ -200,7 +201,8 @@ typedef struct HaPostgres
 	bool		is_streaming;		/* the walreceiver does, not only connects */
 	bool		has_restore_command;
 	bool		is_isolated;	/* commits are held, as neither a standby nor the store answers */
-	bool		is_replay_paused;
+	bool		is_replay_paused;	/* for whatever reason */
+	bool		is_replay_held;		/* paused by an operator or at a recovery target: never resumed by us */
 	char		upstream_host[256];	/* of primary_conninfo as configured; "" = none */
 	int			upstream_port;
 	char		upstream_slot[64];
@@ -258,6 +260,9 @@ typedef struct HaPeer
 	int			missing_slots;		/* logical slots that a consumer could not use there */
 	uint32_t	timeline;
 	Lsn			position;			/* max(received, replayed); primary: location */
+	Lsn			replayed_lsn;		/* of a standby; 0 = not told */
+	bool		is_replay_held;		/* as in HaPostgres */
+	bool		is_fence_unlimited;	/* a primary whose fence has no deadline, as in a pause */
 	Lsn			checkpoint_redo;	/* of a standby's last restartpoint (ours); 0 = not told */
 	char		data_id[CLUSTER_DATA_ID_MAX];	/* of its directory (ours); "" = not told */
 	MemberState state;

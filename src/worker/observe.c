@@ -181,6 +181,7 @@ look_at_files(Worker *worker, void *argument)
 		now->minimum_recovery_timeline = found->minimum_recovery_timeline;
 		now->can_rewind = found->can_rewind;
 		now->is_standby_configured = found->is_standby_configured;
+		now->has_backup_label = found->has_backup_label;
 		now->is_former_primary = found->is_former_primary;
 		now->former_timeline = found->former_timeline;
 		observer->files_failed = false;
