@@ -1,23 +1,67 @@
 #!/bin/sh
-# lint.sh: clang-format and clang-tidy on every C file that is not listed in
-# scripts/unformatted.txt.  Those are older than the rule and keep their looks.
+# lint.sh [FILE...]: check the given files, or all of them.
+#
+#   C       clang-format and clang-tidy, unless scripts/unformatted.txt lists the file
+#   shell   shellcheck, unless scripts/unlinted.txt lists the file
+#   Perl    perlcritic at its default severity, unless scripts/unlinted.txt lists the file
+#
+# The listed files are older than these rules.  Do not add to the lists.
 passed=0 failed=0
 server=$("${PG_CONFIG:-pg_config}" --includedir-server)
 flags="-std=gnu11 -D_GNU_SOURCE -Isrc -Itest $(${PKG_CONFIG:-pkg-config} --cflags jansson yaml-0.1 libcurl libevent openssl libpq)"
 output=$(mktemp) || exit 1
 trap 'rm -f "$output"' EXIT
 
-for file in $(find src test bench ./*.c -name '*.[ch]' | sed 's,^\./,,' | LC_ALL=C sort | LC_ALL=C comm -23 - scripts/unformatted.txt); do
+check_c() {
 	# postgres.h comes first where it is used, and its own code is not ours to judge
 	extra=
-	if grep -q '^#include "postgres\.h"' "$file"; then extra="-isystem $server"; fi
-	case $file in src/worker/*.h) extra="-isystem $server -include postgres.h" ;; esac
-	if ${CLANG_FORMAT:-clang-format} --dry-run -Werror "$file" > "$output" 2>&1 &&
-		${CLANG_TIDY:-clang-tidy} --quiet "$file" -- -xc $flags $extra > "$output" 2>&1; then
+	if grep -q '^#include "postgres\.h"' "$1"; then extra="-isystem $server"; fi
+	case $1 in src/worker/*.h) extra="-isystem $server -include postgres.h" ;; esac
+	if ! ${CLANG_FORMAT:-clang-format} --dry-run -Werror "$1"; then
+		echo "HINT: Run \"clang-format -i $1\"."
+		return 1
+	fi
+	# shellcheck disable=SC2086 # both are lists of options
+	${CLANG_TIDY:-clang-tidy} --quiet "$1" -- -xc $flags $extra
+}
+
+check_shell() {
+	${SHELLCHECK:-shellcheck} --norc --external-sources "$1"
+}
+
+check_perl() {
+	${PERLCRITIC:-perlcritic} --noprofile --quiet --verbose 8 "$1"
+}
+
+# Print "c", "shell" or "perl", or nothing for any other file.
+language_of() {
+	case $1 in
+		*.[ch]) echo c ;;
+		*.sh | *.bash) echo shell ;;
+		*.pl | *.pm | *.t) echo perl ;;
+		*) sed -n '1s,^#!.*[/ ]\(ba\)\?sh\b.*,shell,p; 1s,^#!.*[/ ]perl\b.*,perl,p; q' "$1" ;;
+	esac
+}
+
+# shellcheck disable=SC2046 # no file name in the tree has a space
+[ $# -gt 0 ] || set -- $(find .ci bench examples scripts src t test ./*.c -type f | LC_ALL=C sort)
+
+for file in "$@"; do
+	file=${file#./}
+	if [ ! -f "$file" ]; then
+		echo "$file: no such file"
+		failed=$((failed + 1))
+		continue
+	fi
+	language=$(language_of "$file")
+	if [ -z "$language" ] || grep -qxF "$file" scripts/unformatted.txt scripts/unlinted.txt; then
+		continue
+	fi
+	if "check_$language" "$file" > "$output" 2>&1; then
 		passed=$((passed + 1))
 	else
 		cat "$output"
-		echo "$file: not as our style has it; \"clang-format -i $file\" mends what is format"
+		echo "$file: does not pass the style checks"
 		failed=$((failed + 1))
 	fi
 done
