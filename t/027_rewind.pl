@@ -45,13 +45,16 @@ for my $round (1 .. 2)
 # --- one that is interrupted ---
 
 # In the place of pg_rewind: stops and waits before it changes anything, or after
-# it has begun to, or gets out of the way.
+# it has emptied the files that it is about to copy, or gets out of the way.
 my $control = "$cluster->{base}/rewind";
 PatroniCluster::spew("$cluster->{base}/pg_rewind", <<"END");
 #!/bin/sh
 case "\$(cat $control)" in
 	before) echo "pg_rewind: reading source file list" ;;
-	after) echo "pg_rewind: need to copy 9 MB (total source directory size is 99 MB)" ;;
+	after)
+		echo "pg_rewind: need to copy 9 MB (total source directory size is 99 MB)"
+		while [ "\$1" != -D ]; do shift; done
+		truncate -s 0 "\$2"/pg_wal/0* "\$2"/pg_xact/* ;;
 	*) exec pg_rewind "\$@" ;;
 esac
 touch $control.waits
@@ -108,22 +111,25 @@ sub lose
 
 	$old->kill9;
 	end_rewind();
+
+	# after a reboot the disk may have another device number
+	my $mark = "$old->{data_directory}.patroni-incomplete";
+	PatroniCluster::spew($mark, PatroniCluster::slurp($mark) =~ s/^rewind (\d+)/'rewind ' . ($1 + 1)/er);
+	$offset = $old->log_size;
 	$old->start;
 	$cluster->wait_until_streaming;
-	like($old->log_text($offset), qr/an interrupted pg_rewind has to be repeated/, 'an interrupted one is repeated');
+	like($old->log_text($offset), qr/removing the rest of an interrupted pg_rewind/, 'after an interrupted one the member is cloned');
+	unlike($old->log_text($offset), qr/running pg_rewind/, 'without a second run');
 }
 {
 	my ($old, $new, $offset) = begin_rewind('after');
 
-	my $third = lose($old, $new);
+	lose($old, $new);
 	end_rewind();
 	$new->start;
-	$old->wait_for_log(qr/pg_rewind was interrupted when the leader was on timeline \d+, it is on \d+ now/, $offset);
-	$old->wait_for_log(qr/may neither rewind nor remove its data directory/, $offset);
-	unlike($old->log_text($offset), qr/has to be repeated/, 'not from a leader that may lack what was copied');
-	$third->sql("SELECT patroni.reinitialize('$old->{name}')");
 	$cluster->wait_until_streaming;
-	ok(1, 'it is copied anew then');
+	like($old->log_text($offset), qr/unusable, so it will be cloned again.*removing the rest of an interrupted pg_rewind/s,
+		'also after one that failed because its source was lost');
 }
 
 # With nothing of its own it simply follows.

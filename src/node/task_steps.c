@@ -71,16 +71,20 @@ over(Rewind *rewind, HaTaskOutcome outcome)
 	return REWIND_OVER;
 }
 
-/* pg_rewind has ended.  Of a repeated one nothing is void: files were changed before. */
+/*
+ * pg_rewind has ended.  It truncates files long before their content arrives, history and WAL
+ * files included, so a run that has begun to change files cannot be repeated (manual, pg_rewind,
+ * "Warning: Failures While Rewinding").
+ */
 static RewindStep
 after_run(Rewind *rewind)
 {
-	bool is_repeat = rewind->facts.is_half_rewound;
-
-	if (rewind->end == REWIND_DONE || (rewind->end == REWIND_NEEDLESS && is_repeat))
+	if (rewind->end == REWIND_DONE)
 		return REWIND_FOLLOW;
-	rewind->is_untouched = rewind->end != REWIND_HALF_WAY && !is_repeat;
-	if (rewind->end == REWIND_NEEDLESS)
+	rewind->is_untouched = rewind->end != REWIND_HALF_WAY;
+	if (rewind->end == REWIND_HALF_WAY)
+		error_wrap(&rewind->why, REWIND_INTERRUPTED);
+	else if (rewind->end == REWIND_NEEDLESS)
 		error_set(&rewind->why, "pg_rewind found nothing to do although %s", rewind->result.reason);
 	else if (!rewind->leader_is_well)
 		return over(rewind, HA_TASK_FAILED);
@@ -119,7 +123,7 @@ rewind_next(Rewind *rewind)
 	else if (result->divergence == HA_DIVERGENCE_NONE &&
 			 rewind->facts.local_timeline == rewind->facts.leader_timeline)
 		return on_leaders_timeline(rewind);
-	else if (!rewind->facts.is_half_rewound && !rewind->is_shut_down)
+	else if (!rewind->is_shut_down)
 		return REWIND_RECOVER;
 	else if (result->divergence == HA_DIVERGENCE_NONE)
 		return REWIND_FOLLOW;

@@ -13,6 +13,9 @@
 #include "ha/ha.h"
 #include "postgres/postgres_files.h"
 
+#define REWIND_INTERRUPTED \
+	"an interrupted pg_rewind left the data directory unusable, so it will be cloned again"
+
 typedef enum RewindStep
 {
 	REWIND_RECOVER, /* end the server's crash recovery, look again and ask again */
@@ -28,7 +31,7 @@ typedef enum RewindEnd
 	REWIND_DONE,
 	REWIND_NEEDLESS, /* it says */
 	REWIND_REFUSED,	 /* it failed before it changed a file */
-	REWIND_HALF_WAY,
+	REWIND_HALF_WAY, /* it may have changed files: the directory counts as empty */
 } RewindEnd;
 
 typedef struct Rewind

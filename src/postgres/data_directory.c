@@ -19,10 +19,7 @@
 
 #include "postgres/postgres_files.h"
 
-#define MARK_SUFFIX		".patroni-incomplete"
 #define FORMER_SUFFIX		".patroni-former-primary"
-#define BEATS			" beats"
-#define BEAT_SLACK_S	10		/* between two touches, and for what is left of killed processes */
 
 /* The data directory's mode decides for files inside it, as in the server. */
 mode_t
@@ -33,182 +30,6 @@ data_directory_file_mode(const char *data_directory)
 	if (stat(data_directory, &st) == 0 && (st.st_mode & 0050) == 0050)
 		return 0640;
 	return 0600;
-}
-
-static const char *const mark_words[] = {
-	[DATA_MARK_NONE] = "",
-	[DATA_MARK_CLONE] = "clone",
-	[DATA_MARK_REWIND] = "rewind",
-	[DATA_MARK_INITDB] = "initdb",
-};
-
-/* "more": BEATS, or "". */
-static void
-write_mark(const char *data_directory, DataMark mark, uint32_t timeline, const char *more)
-{
-	char		path[PATH_MAX];
-	char		text[128];
-	struct stat st;
-	Error		ignored;
-	int			length;
-
-	if (!path_beside(path, data_directory, MARK_SUFFIX))
-		return;
-	if (stat(data_directory, &st) != 0)
-	{
-		/* what makes a copy may make the directory */
-		if (mark == DATA_MARK_REWIND)
-			return;
-		memset(&st, 0, sizeof(st));
-	}
-	length = snprintf(text, sizeof(text), "%s %llu %llu %u%s\n", mark_words[mark],
-					  (unsigned long long) st.st_dev, (unsigned long long) st.st_ino, timeline, more);
-	if (!file_replace(path, text, (size_t) length, 0600, &ignored))
-		return;
-}
-
-/*
- * Say that a clone or a rewind has begun.  Best effort: the parent directory
- * may belong to somebody else, then a crash half-way needs an operator.
- */
-void
-data_mark_set(const char *data_directory, DataMark mark, uint32_t timeline)
-{
-	write_mark(data_directory, mark, timeline, "");
-}
-
-/*
- * Say that what makes the directory is still at work, at least each few
- * seconds.  What is changed there later is somebody else's: a backup that a
- * person has restored after our copy was interrupted must not be taken for
- * the rest of it.  For the process that does the work alone.
- */
-void
-data_mark_touch(const char *data_directory)
-{
-	char		path[PATH_MAX];
-	char	   *text;
-	bool		is_clone;
-	bool		is_initdb;
-
-	/* not what read_mark() makes of it: the caller may have been stopped for longer than the slack */
-	if (!path_beside(path, data_directory, MARK_SUFFIX) || (text = file_read(path, 1024, NULL)) == NULL)
-		return;
-	is_clone = strncmp(text, "clone ", 6) == 0;
-	is_initdb = strncmp(text, "initdb ", 7) == 0;
-	free(text);
-	if (!is_clone && !is_initdb)
-		return;
-	write_mark(data_directory, is_clone ? DATA_MARK_CLONE : DATA_MARK_INITDB, 0, BEATS);
-	utimensat(AT_FDCWD, path, NULL, 0);
-}
-
-/*
- * Was this file or directory last changed while the marked work went on?
- * Nobody can set the time that is compared, not even who restores files with
- * the times that they had.  Without a mark, or one that does not beat: yes.
- */
-bool
-data_mark_covers(const char *data_directory, const char *path)
-{
-	char		mark[PATH_MAX];
-	char	   *text;
-	struct stat marked;
-	struct stat st;
-	bool		beats;
-
-	if (!path_beside(mark, data_directory, MARK_SUFFIX) || (text = file_read(mark, 1024, NULL)) == NULL)
-		return true;
-	beats = strstr(text, BEATS) != NULL;
-	free(text);
-	return !beats || stat(mark, &marked) != 0 || stat(path, &st) != 0 ||
-		st.st_ctim.tv_sec <= marked.st_mtim.tv_sec + BEAT_SLACK_S;
-}
-
-/*
- * Has somebody put a data directory there after the copy of ours had ended?
- * Only one with pg_control is worth anything; pg_basebackup writes that last.
- */
-static bool
-is_replaced(const char *data_directory)
-{
-	char		path[PATH_MAX];
-
-	return path_join(path, sizeof(path), data_directory, "global/pg_control") &&
-		!data_mark_covers(data_directory, path);
-}
-
-static DataMark
-read_mark(const char *data_directory, unsigned *timeline)
-{
-	char		path[PATH_MAX];
-	char		opts[PATH_MAX];
-	char		word[16];
-	char	   *text;
-	unsigned long long dev;
-	unsigned long long ino;
-	struct stat st;
-	DataMark	mark = DATA_MARK_NONE;
-
-	*timeline = 0;
-	if (!path_beside(path, data_directory, MARK_SUFFIX))
-		return DATA_MARK_NONE;
-	if (stat(data_directory, &st) != 0)
-		memset(&st, 0, sizeof(st));
-	text = file_read(path, 1024, NULL);
-	if (text == NULL)
-		return DATA_MARK_NONE;
-	if (sscanf(text, "%15s %llu %llu %u", word, &dev, &ino, timeline) >= 3)
-	{
-		bool		is_this = dev == (unsigned long long) st.st_dev && ino == (unsigned long long) st.st_ino;
-
-		if (strcmp(word, "rewind") == 0)
-			mark = is_this ? DATA_MARK_REWIND : DATA_MARK_NONE;
-		else if ((is_this || ino == 0) && !is_replaced(data_directory) &&
-				 path_join(opts, sizeof(opts), data_directory, "postmaster.opts") &&
-				 access(opts, F_OK) != 0)
-			mark = strcmp(word, "initdb") == 0 ? DATA_MARK_INITDB : DATA_MARK_CLONE;
-	}
-	free(text);
-	return mark;
-}
-
-/*
- * What the mark says, if it is about this very directory.  A directory in
- * which a server was started (postmaster.opts, which base backups leave out)
- * is never taken for an unfinished clone.
- */
-DataMark
-data_mark_get(const char *data_directory)
-{
-	unsigned	timeline;
-
-	return read_mark(data_directory, &timeline);
-}
-
-/* Is there nothing in it yet that could be started or is worth keeping? */
-bool
-data_mark_is_unfinished(DataMark mark)
-{
-	return mark == DATA_MARK_CLONE || mark == DATA_MARK_INITDB;
-}
-
-/* Of a rewind: from which timeline of a leader; 0 = there is none, or it is not known. */
-uint32_t
-data_mark_timeline(const char *data_directory)
-{
-	unsigned	timeline;
-
-	return read_mark(data_directory, &timeline) == DATA_MARK_REWIND ? timeline : 0;
-}
-
-void
-data_mark_clear(const char *data_directory)
-{
-	char		path[PATH_MAX];
-
-	if (path_beside(path, data_directory, MARK_SUFFIX))
-		unlink(path);
 }
 
 /*
@@ -233,7 +54,7 @@ data_former_primary_set(const char *data_directory, uint32_t timeline, Error *er
 	return file_replace(path, text, (size_t) length, 0600, error);
 }
 
-/* Was that said of this very directory? */
+/* Was that said of this very directory?  The device number can change at each boot. */
 bool
 data_former_primary_get(const char *data_directory, uint32_t *timeline)
 {
@@ -252,7 +73,7 @@ data_former_primary_get(const char *data_directory, uint32_t *timeline)
 	if (text == NULL)
 		return false;
 	is_one = sscanf(text, "%u %llu %llu", &id, &dev, &ino) == 3 && stat(data_directory, &st) == 0 &&
-		dev == (unsigned long long) st.st_dev && ino == (unsigned long long) st.st_ino;
+		ino == (unsigned long long) st.st_ino;
 	free(text);
 	if (is_one)
 		*timeline = id;
@@ -300,6 +121,20 @@ is_empty(DIR *dir)
 	return true;
 }
 
+/*
+ * While pg_rewind runs it is not known what it leaves.  The mark is read again
+ * because the rewind may have ended, and removed it, before the lock was tested.
+ */
+static bool
+is_unfinished(const char *data_directory)
+{
+	DataMark	mark = data_mark_get(data_directory);
+
+	if (mark == DATA_MARK_REWIND)
+		mark = data_mark_is_locked(data_directory) ? DATA_MARK_NONE : data_mark_get(data_directory);
+	return data_mark_is_unfinished(mark);
+}
+
 /* Fill .data, .problem and, when present, the pg_control part. */
 void
 data_directory_look(const char *data_directory, HaPostgres *postgres)
@@ -332,7 +167,7 @@ data_directory_look(const char *data_directory, HaPostgres *postgres)
 	if (fstat(dirfd(dir), &st) != 0)
 		memset(&st, 0, sizeof(st));
 	closedir(dir);
-	if (empty || data_mark_is_unfinished(data_mark_get(data_directory)))
+	if (empty || is_unfinished(data_directory))
 	{
 		postgres->data = HA_DATA_EMPTY;
 		return;

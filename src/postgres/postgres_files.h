@@ -79,8 +79,7 @@ extern mode_t data_directory_file_mode(const char *data_directory);
 
 /*
  * A clone or a rewind that is not over yet is marked beside the data
- * directory, so that a crash in the middle is seen.  The mark names the
- * directory's inode, and for a rewind the timeline of the leader (0 = not known).
+ * directory, so that a crash in the middle is seen: data_mark.c.
  */
 typedef enum DataMark
 {
@@ -90,12 +89,14 @@ typedef enum DataMark
 	DATA_MARK_INITDB,			/* a new cluster instead of a clone */
 } DataMark;
 
-extern void data_mark_set(const char *data_directory, DataMark mark, uint32_t timeline);
+extern bool data_mark_set(const char *data_directory, DataMark purpose, uint32_t timeline);
 extern DataMark data_mark_get(const char *data_directory);
 extern uint32_t data_mark_timeline(const char *data_directory);
 extern void data_mark_touch(const char *data_directory);
 extern bool data_mark_covers(const char *data_directory, const char *path);
 extern bool data_mark_is_unfinished(DataMark mark);
+extern int	data_mark_lock(const char *data_directory);
+extern bool data_mark_is_locked(const char *data_directory);
 extern void data_mark_clear(const char *data_directory);
 
 /*

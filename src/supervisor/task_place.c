@@ -96,7 +96,8 @@ clear_rest(TaskWork *work, DataMark purpose, Error *error)
 	if (data != HA_DATA_EMPTY)
 		return error_set(error, "data directory \"%s\" is not empty", dir);
 	mark = data_mark_get(dir);
-	if (purpose == DATA_MARK_INITDB && mark == DATA_MARK_CLONE && !is_empty(dir))
+	if (purpose == DATA_MARK_INITDB && (mark == DATA_MARK_CLONE || mark == DATA_MARK_REWIND) &&
+		!is_empty(dir))
 	{
 		/* there is no member to copy it from any more */
 		task_report("L2 keeping the unfinished copy in \"%s\" as \"%s.failed\"", dir, dir);
@@ -104,10 +105,18 @@ clear_rest(TaskWork *work, DataMark purpose, Error *error)
 	}
 	if (data_mark_is_unfinished(mark))
 	{
-		task_report("L1 removing the rest of an unfinished copy from \"%s\"", dir);
+		task_report("L1 removing the rest of an %s from \"%s\"",
+					mark == DATA_MARK_REWIND ? "interrupted pg_rewind" : "unfinished copy", dir);
 		return data_files_remove(dir, error);
 	}
 	return true;
+}
+
+/* For a method with keep_data: what an interrupted pg_rewind left becomes an unfinished copy. */
+static bool
+keep_rest(const char *dir, Error *error)
+{
+	return data_mark_get(dir) != DATA_MARK_REWIND || data_files_give_up(dir, error);
 }
 
 /* Make ready for what is about to fill it; false: nothing is begun, *error says why. */
@@ -117,8 +126,9 @@ task_place_begin(TaskWork *work, const TaskPlace *place, Error *error)
 	const char *dir = work->settings->data_dir;
 	const DataLinks *wanted = &place->outside;
 	DataLinks known = { 0 };
-	bool ok = (place->keeps_rest || clear_rest(work, place->purpose, error)) &&
-			  data_links_recall(dir, &known, error);
+	bool ok =
+		(place->keeps_rest ? keep_rest(dir, error) : clear_rest(work, place->purpose, error)) &&
+		data_links_recall(dir, &known, error);
 
 	for (int i = 0; ok && place->must_be_empty && i < wanted->count; i++)
 		if (!is_empty(wanted->items[i].target))

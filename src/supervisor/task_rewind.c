@@ -151,6 +151,8 @@ begin_rewind(TaskWork *work, Rewind *rewind)
 	const char *dir = work->settings->data_dir;
 	ControlFile control;
 
+	if (data_mark_get(dir) != DATA_MARK_NONE)
+		task_leave(work, HA_TASK_IMPOSSIBLE, REWIND_INTERRUPTED);
 	if (!control_file_load(dir, &control, &rewind->why))
 		task_leave(work, HA_TASK_IMPOSSIBLE, rewind->why.message);
 	rewind->is_shut_down = control.state == HA_CONTROL_SHUTDOWNED ||
@@ -167,15 +169,19 @@ begin_rewind(TaskWork *work, Rewind *rewind)
 static void
 run_rewind(TaskWork *work, Rewind *rewind)
 {
+	const char *dir = work->settings->data_dir;
 	DivergenceFacts again = { 0 };
 	Error error;
 
-	if (!rewind->facts.is_half_rewound)
-		task_archive(work);
+	task_archive(work);
 	task_report("L1 running pg_rewind from \"%s\": %s", rewind->leader, rewind->result.reason);
 	task_report("Prewinding from \"%s\"", rewind->leader);
-	data_mark_set(work->settings->data_dir, DATA_MARK_REWIND,
-				  divergence_rewind_mark(&rewind->facts));
+	(void) data_mark_lock(dir); /* until this process ends */
+	if (!data_mark_set(dir, DATA_MARK_REWIND, rewind->facts.leader_timeline))
+		task_report("L2 could not mark data directory \"%s\" as incomplete: if pg_rewind is "
+					"interrupted, reinitialize this member",
+					dir);
+	work->has_changed_files = false;
 	if (run_pg_rewind(work, &rewind->why))
 		rewind->end =
 			strstr(work->output, "no rewind required") != NULL ? REWIND_NEEDLESS : REWIND_DONE;

@@ -67,10 +67,6 @@ a_crashed_server_recovers_first(void **state)
 	assert_int_equal(rewind_next(&rewind), REWIND_FOLLOW);
 	rewind.facts.local_wal = LOCAL_WAL_SHUT_DOWN;
 	check_over(rewind, HA_TASK_IMPOSSIBLE, "has written WAL on timeline 2");
-	/* but not in a directory that is half of the leader's */
-	rewind.facts.is_half_rewound = true;
-	rewind.result.divergence = HA_DIVERGENCE_REWIND;
-	assert_int_equal(rewind_next(&rewind), REWIND_RUN);
 }
 
 static void
@@ -90,33 +86,36 @@ the_divergence_says_what_to_do(void **state)
 	check_over(rewind, HA_TASK_IMPOSSIBLE, "it has more");
 }
 
-/* How it ended, and whether it repeated an interrupted one: is the note of it void? */
+/* The mark stays exactly if files may have been changed, and such a run is never repeated. */
 static void
 what_pg_rewind_leaves(void **state)
 {
-	(void) state;
-	for (RewindEnd end = REWIND_DONE; end <= REWIND_HALF_WAY; end++)
+	static const struct
 	{
-		for (int i = 0; i < 4; i++)
-		{
-			Rewind rewind = diverged();
-			bool is_repeat = (i & 1) != 0;
+		RewindEnd end;
+		bool leader_is_well;
+		HaTaskOutcome outcome;
+		bool is_untouched;
+	} cases[] = {
+		{ REWIND_NEEDLESS, false, HA_TASK_IMPOSSIBLE, true },
+		{ REWIND_REFUSED, true, HA_TASK_IMPOSSIBLE, true },
+		{ REWIND_REFUSED, false, HA_TASK_FAILED, true },
+		{ REWIND_HALF_WAY, true, HA_TASK_IMPOSSIBLE, false },
+		{ REWIND_HALF_WAY, false, HA_TASK_IMPOSSIBLE, false },
+	};
+	Rewind rewind = diverged();
 
-			rewind.end = end;
-			rewind.facts.is_half_rewound = is_repeat;
-			rewind.leader_is_well = (i & 2) != 0;
-			if (end == REWIND_DONE || (end == REWIND_NEEDLESS && is_repeat))
-			{
-				assert_int_equal(rewind_next(&rewind), REWIND_FOLLOW);
-				continue;
-			}
-			assert_int_equal(rewind_next(&rewind), REWIND_OVER);
-			assert_int_equal(rewind.is_untouched, end != REWIND_HALF_WAY && !is_repeat);
-			/* it would fail again, unless that was because of the leader */
-			assert_int_equal(rewind.outcome, end == REWIND_NEEDLESS || rewind.leader_is_well
-												 ? HA_TASK_IMPOSSIBLE
-												 : HA_TASK_FAILED);
-		}
+	(void) state;
+	rewind.end = REWIND_DONE;
+	assert_int_equal(rewind_next(&rewind), REWIND_FOLLOW);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+	{
+		rewind = diverged();
+		rewind.end = cases[i].end;
+		rewind.leader_is_well = cases[i].leader_is_well;
+		assert_int_equal(rewind_next(&rewind), REWIND_OVER);
+		assert_int_equal(rewind.outcome, cases[i].outcome);
+		assert_int_equal(rewind.is_untouched, cases[i].is_untouched);
 	}
 }
 

@@ -84,21 +84,23 @@ another_directory_is_none(void **state)
 	assert_false(data_former_primary_set(aside, 3, &error));
 }
 
-/* From which timeline a rewind copied; marks of others do not say. */
+/* The device number can change at each boot. */
 static void
-rewind_is_kept(void **state)
+another_device_is_the_same(void **state)
 {
+	char		path[PATH_MAX];
+	char		text[64];
+	struct stat st;
+	uint32_t	timeline;
+
 	(void) state;
-	assert_int_equal(data_mark_get(data), DATA_MARK_NONE);
-	assert_int_equal(data_mark_timeline(data), 0);
-	data_mark_set(data, DATA_MARK_REWIND, 29);
-	assert_int_equal(data_mark_get(data), DATA_MARK_REWIND);
-	assert_int_equal(data_mark_timeline(data), 29);
-	data_mark_set(data, DATA_MARK_CLONE, 0);
-	assert_int_equal(data_mark_get(data), DATA_MARK_CLONE);
-	assert_int_equal(data_mark_timeline(data), 0);
-	data_mark_clear(data);
-	assert_int_equal(data_mark_get(data), DATA_MARK_NONE);
+	assert_int_equal(stat(data, &st), 0);
+	snprintf(text, sizeof(text), "5 %llu %llu\n", (unsigned long long) st.st_dev + 1,
+			 (unsigned long long) st.st_ino);
+	assert_true(path_beside(path, data, ".patroni-former-primary"));
+	assert_true(file_replace(path, text, strlen(text), 0600, NULL));
+	assert_true(data_former_primary_get(data, &timeline));
+	assert_int_equal(timeline, 5);
 }
 
 int
@@ -107,7 +109,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(former_primary_is_kept, make_directory, remove_directory),
 		cmocka_unit_test_setup_teardown(another_directory_is_none, make_directory, remove_directory),
-		cmocka_unit_test_setup_teardown(rewind_is_kept, make_directory, remove_directory),
+		cmocka_unit_test_setup_teardown(another_device_is_the_same, make_directory, remove_directory),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
