@@ -7,6 +7,7 @@
  *-------------------------------------------------------------------------
  */
 #include "sim/check_internal.h"
+#include "sim/postgres_model.h"
 
 /* The two branches on which the WAL of a member and its upstream parts. */
 static bool
@@ -88,7 +89,8 @@ sim_check_came_too_late(int number, int upstream)
  * S7: a data directory is about to lose everything beyond "kept" (lsn 0: all).
  * What it holds of acknowledged writes that are not lost is durable in
  * another member's data directory too.  And a whole directory goes only when the
- * configuration allows it, or a person asked for a new copy.
+ * configuration allows it, a person asked for a new copy, a rewind or a base backup
+ * left it unusable, or it is merely behind and the source has removed the WAL it needs.
  */
 void
 sim_check_destroy(int number, SimPosition kept)
@@ -97,7 +99,9 @@ sim_check_destroy(int number, SimPosition kept)
 
 	if (node->data.state != HA_DATA_PRESENT || node->data.end.lsn == 0)
 		return;
-	if (kept.lsn == 0 && !sim.profile.may_remove_data && !node->may_be_cloned)
+	if (kept.lsn == 0 && !sim.profile.may_remove_data && !node->may_be_cloned && sim_data_is_usable(&node->data) &&
+		!(sim_needs_removed_wal(number, node->task.source) &&
+		  sim_wal_contains(sim.node[node->task.source].data.end, node->data.end)))
 		sim_fail("S7 %s removes its data directory, which nobody has allowed", check_name(number));
 	for (int i = sim.n_writes - 1; i >= 0; i--)
 	{

@@ -238,6 +238,8 @@ waits_for_person(const SimNode *node, int primary)
 
 	if (node->data.state != HA_DATA_PRESENT)
 		return false;
+	if (!sim.profile.may_remove_data && sim_needs_removed_wal(node->index, primary) && sim_data_is_usable(&node->data))
+		return true;
 	if (sim_is_standby_cluster())
 		return !sim.profile.may_remove_data && is_lost_to_source(node);
 	/* what Patroni's members try in vain, for ever, is no promise of ours */
@@ -415,6 +417,7 @@ is_eligible(int n)
 	Lsn			optime = check_old_optime(0);
 
 	return node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 && check_sync_lets_lead(n) &&
+		node->data.consistent_at.lsn == 0 &&
 		failsafe_lets_lead(n) && sim.profile.nofailover != n && !waits_as_patroni(n) && !yields_to_waiting(n) &&
 		!has_doubled_claim(node) &&
 		(sim_timeline_of(node->data.end) >= timeline || may_lead_behind(node, timeline)) &&

@@ -137,6 +137,25 @@ sim_check_page_lost(int number)
 			sim.write[i].is_cut_off = true;
 }
 
+/*
+ * A member's disk is restored from a snapshot.  The promise for the writes that go with
+ * that rested on this member, and nobody can tell that it has forgotten them.
+ */
+void
+sim_check_restored(int number, SimPosition end)
+{
+	for (int i = 0; i < sim.n_writes; i++)
+	{
+		SimWrite   *write = &sim.write[i];
+
+		if (!sim_wal_contains(sim.node[number].data.end, write->commit) || sim_wal_contains(end, write->commit))
+			continue;
+		write->mode = SIM_ASYNC;
+		write->is_shown = false;
+		write->is_cut_off = true;
+	}
+}
+
 static bool
 is_named(const SyncState *sync, const SimNode *node)
 {
@@ -161,8 +180,7 @@ can_have_votes(const SyncState *sync, int number)
 	{
 		const SimNode *node = &sim.node[n];
 
-		if (n == number || !node->is_member || node->data.state != HA_DATA_PRESENT ||
-			node->data.is_broken || node->data.is_rewinding)
+		if (n == number || !node->is_member || !sim_data_is_usable(&node->data) || node->data.is_broken)
 			continue;
 		if (!sim_wal_contains(end, node->data.end) &&
 			(check.had_hands || node->server.state == HA_SERVER_STOPPED ||

@@ -26,7 +26,7 @@ sim_data_clear(int node)
 	memset(data, 0, sizeof(*data));
 	data->state = HA_DATA_EMPTY;
 	data->control_state = HA_CONTROL_UNKNOWN;
-	data->end.branch = data->checkpoint.branch = data->minimum_recovery.branch = -1;
+	data->end.branch = data->checkpoint.branch = data->minimum_recovery.branch = data->consistent_at.branch = -1;
 	data->upstream = -1;
 	server->n_slots = 0;
 	server->stream_from = -1;
@@ -44,10 +44,37 @@ sim_data_born(int node)
 	snprintf(data->id, sizeof(data->id), "%d%llx", node + 1, (unsigned long long) sim.now_us);
 }
 
+/* Can a server run on it without WAL or files from elsewhere? */
+bool
+sim_data_is_usable(const SimData *data)
+{
+	return data->state == HA_DATA_PRESENT && !data->is_rewinding && data->consistent_at.lsn == 0;
+}
+
+/* As UpdateMinRecoveryPoint(): it never goes back before what a rewind has set. */
+void
+sim_data_needs_wal_up_to(SimData *data, SimPosition replayed)
+{
+	if (data->consistent_at.lsn == 0 || replayed.lsn > data->minimum_recovery.lsn)
+		data->minimum_recovery = replayed;
+}
+
+/* A history file from before the run; all directories share these. */
+static const SimHistoryFile *
+ancient_file(uint32_t timeline)
+{
+	static SimHistoryFile files[SIM_TIMELINES_MAX];
+
+	files[timeline] = (SimHistoryFile) {timeline, timeline - 1, FIRST_LSN / 2 + (Lsn) timeline * 1024, false};
+	return &files[timeline];
+}
+
 /* NULL: no such file. */
 const SimHistoryFile *
 sim_history_find(const SimData *data, uint32_t timeline)
 {
+	if (timeline > 1 && timeline <= sim.profile.first_timeline)
+		return ancient_file(timeline);
 	for (int i = 0; i < data->n_history; i++)
 		if (data->history[i].timeline == timeline)
 			return &data->history[i];
@@ -151,11 +178,16 @@ sim_history_list(const SimData *data, uint32_t timeline, TimelineHistory *entrie
 
 	for (uint32_t at = timeline; count < max && find_parent(data, at, &parent, &lsn); at = parent)
 	{
-		for (int i = count; i > 0; i--)
-			entries[i] = entries[i - 1];
-		entries[0].timeline = parent;
-		entries[0].switch_lsn = lsn;
+		entries[count].timeline = parent;
+		entries[count].switch_lsn = lsn;
 		count++;
+	}
+	for (int i = 0; i < count / 2; i++)
+	{
+		TimelineHistory newer = entries[i];
+
+		entries[i] = entries[count - 1 - i];
+		entries[count - 1 - i] = newer;
 	}
 	return count;
 }
@@ -234,12 +266,12 @@ sim_data_make_cluster(int node)
 	sim_data_clear(node);
 	sim_data_born(node);
 	data->system_identifier = SIM_SYSTEM_ID + (uint64_t) sim.n_branches;
-	data->end.branch = sim_branch_make(-1, 0, 1, node);
+	data->end.branch = sim_branch_make(-1, 0, sim.profile.first_timeline, node);
 	data->end.lsn = data->written_lsn = FIRST_LSN;
 	data->checkpoint = data->end;
 	data->checkpoint.lsn -= MODEL_CHECKPOINT_SIZE;
 	data->checkpoint_redo = data->checkpoint.lsn;
-	data->checkpoint_timeline = 1;
+	data->checkpoint_timeline = sim.profile.first_timeline;
 	data->control_state = HA_CONTROL_SHUTDOWNED;
 	sim_wal_written(data->end);
 }

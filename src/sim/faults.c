@@ -487,14 +487,13 @@ strike_store(SimFault fault)
 }
 
 /* Does another member that may lead have all that this directory has? */
-static bool
-has_copy(int node)
+bool
+sim_has_copy(int node)
 {
 	for (int n = 0; n < sim.n_nodes; n++)
 		if (n != node && n != sim.profile.nofailover && sim.node[n].is_member &&
 			!sim.node[n].is_namesake &&
-			!sim.node[n].data.is_broken &&
-			sim.node[n].data.state == HA_DATA_PRESENT &&
+			!sim.node[n].data.is_broken && sim_data_is_usable(&sim.node[n].data) &&
 			sim_wal_contains(sim.node[n].data.end, sim.node[node].data.end))
 			return true;
 	return false;
@@ -509,7 +508,7 @@ strike_disk(SimFault fault, int node)
 	{
 		SimData    *data = &sim.node[node].data;
 
-		if (data->state != HA_DATA_PRESENT || data->is_broken || !has_copy(node))
+		if (data->state != HA_DATA_PRESENT || data->is_broken || !sim_has_copy(node))
 			return false;
 		data->is_broken = true;
 		return true;
@@ -578,6 +577,8 @@ strike(SimFault fault, int node)
 		return sim_strike_promote_cluster();
 	if (fault == SIM_FAULT_MOMENT)
 		return sim_strike_moment();
+	if (fault == SIM_FAULT_SNAPSHOT)
+		return sim_strike_snapshot(node);
 	sim_operators_strike(fault);
 	return true;
 }
@@ -693,7 +694,7 @@ repair_data(int node)
 
 	if (!data->is_broken && data->state != HA_DATA_UNREADABLE)
 		return;
-	if (has_copy(node) && sim.node[node].server.state == HA_SERVER_STOPPED)
+	if (sim_has_copy(node) && sim.node[node].server.state == HA_SERVER_STOPPED)
 	{
 		sim_trace(node, "an operator empties the broken data directory");
 		sim_data_clear(node);

@@ -35,6 +35,7 @@ typedef struct Options
 	int			n_nodes;		/* 0 = by chance */
 	const char *profile;		/* NULL = all in turns */
 	const char *list;			/* file of seeds */
+	uint32_t	hardships;		/* that runs may have, unless they are from a list */
 	int			jobs;
 	bool		is_traced;
 	bool		shows_digests;
@@ -47,6 +48,7 @@ typedef struct Failure
 	uint64_t	seed;
 	int			n_nodes;
 	char		profile[32];
+	uint32_t	hardships;
 	char		text[sizeof(((SimWorld *) NULL)->failure)];
 } Failure;
 
@@ -55,6 +57,7 @@ typedef struct Job
 	uint64_t	seed;			/* under way */
 	char		profile[32];
 	int			n_nodes;
+	uint32_t	hardships;
 	uint64_t	n_runs;
 	uint64_t	n_steps;
 	uint64_t	n_events;
@@ -85,7 +88,9 @@ static const char usage[] =
 "  --seed X         the first seed (default 1); alone: run just this one and show it\n"
 "  --nodes N        nodes in each cluster, 1 to 9 (default: by chance)\n"
 "  --profile NAME   the kind of trouble (default: all in turns)\n"
-"  --list FILE      run the seeds in FILE: lines of SEED PROFILE NODES, # begins a comment\n"
+"  --list FILE      run the seeds in FILE: lines of SEED PROFILE NODES [HARDSHIPS], # begins a comment\n"
+"  --with NAMES     allow these hardships, separated by commas, or all\n"
+"  --without NAMES  do not allow these; the options apply from left to right\n"
 "  --jobs N         processes (default: one a core)\n"
 "  --trace          show what happens\n"
 "  --digests        show a digest of each run\n"
@@ -94,7 +99,9 @@ static const char usage[] =
 "  --profiles       list the profiles\n"
 "  --help           show this help\n"
 "\n"
-"Exit status is 0 if all promises held, 1 if not, 2 on a wrong option.\n";
+"Exit status is 0 if all promises held, 1 if not, 2 on a wrong option.\n"
+"\n"
+"Hardships:\n";
 
 /* ------------------------------------------------------------------------
  * One seed
@@ -114,17 +121,18 @@ profile_of(const Options *options, uint64_t seed)
 }
 
 static void
-note_failure(uint64_t seed, const char *profile, int n_nodes, const char *text)
+note_failure(const Job *job, const char *text)
 {
 	int			slot = atomic_fetch_add(&board->n_failures, 1);
 	Failure    *failure = &board->failures[slot];
 
 	if (slot >= FAILURES_MAX)
 		return;
-	failure->n_nodes = n_nodes;
-	snprintf(failure->profile, sizeof(failure->profile), "%s", profile);
+	failure->n_nodes = job->n_nodes;
+	failure->hardships = job->hardships;
+	snprintf(failure->profile, sizeof(failure->profile), "%s", job->profile);
 	snprintf(failure->text, sizeof(failure->text), "%s", text);
-	failure->seed = seed;
+	failure->seed = job->seed;
 	if (slot == FAILURES_MAX - 1)
 		atomic_store(&board->must_stop, 1);
 }
@@ -145,6 +153,7 @@ run_one(const Options *options, Job *job, uint64_t seed, const char *profile, in
 
 	job->seed = seed;
 	job->n_nodes = n_nodes;
+	job->hardships = sim_hardships_allowed;
 	snprintf(job->profile, sizeof(job->profile), "%s", profile);
 	limit_run(HANG_S);
 	is_ok = sim_run(seed, profile, n_nodes, options->is_traced);
@@ -160,7 +169,7 @@ run_one(const Options *options, Job *job, uint64_t seed, const char *profile, in
 		printf("%" PRIu64 " %s %016" PRIx64 "\n", seed, profile, sim.digest);
 	if (!is_ok)
 	{
-		note_failure(seed, profile, n_nodes, sim.failure);
+		note_failure(job, sim.failure);
 		if (options->stops_at_first)
 			atomic_store(&board->must_stop, 1);
 	}
@@ -198,13 +207,17 @@ run_list(const Options *options, int number)
 	{
 		uint64_t	seed;
 		char		profile[32];
+		char		names[256] = "";
 		int			n_nodes = 0;
 
 		if (line[0] == '#' || line[0] == '\n')
 			continue;
-		if (sscanf(line, "%" SCNu64 " %31s %d", &seed, profile, &n_nodes) < 2)
+		/* a seed keeps the hardships that it was found with, whatever is added later */
+		sim_hardships_allowed = 0;
+		if (sscanf(line, "%" SCNu64 " %31s %d %255[a-z,-]", &seed, profile, &n_nodes, names) < 2 ||
+			(names[0] != '\0' && !sim_hardships_parse(names, &sim_hardships_allowed)))
 		{
-			fprintf(stderr, "patroni_sim: \"%s\" has a line that is not SEED PROFILE NODES: %s",
+			fprintf(stderr, "patroni_sim: \"%s\" has a line that is not SEED PROFILE NODES [HARDSHIPS]: %s",
 					options->list, line);
 			_exit(2);
 		}
@@ -247,7 +260,7 @@ wait_for_jobs(const Options *options, const pid_t *pids)
 			snprintf(text, sizeof(text), "the run died of signal %d", WTERMSIG(status));
 		else
 			snprintf(text, sizeof(text), "the run ended with status %d", WEXITSTATUS(status));
-		note_failure(board->jobs[i].seed, board->jobs[i].profile, board->jobs[i].n_nodes, text);
+		note_failure(&board->jobs[i], text);
 	}
 }
 
@@ -293,6 +306,25 @@ show_faults(const uint64_t *faults)
 		printf("\n");
 }
 
+/* What was wrong, and the command that shows that run. */
+static void
+show_failure(const Failure *failure)
+{
+	bool		is_default = failure->hardships == sim_hardships_default();
+	char		names[256];
+
+	sim_hardships_format(failure->hardships, names, sizeof(names));
+	printf("seed %" PRIu64 " (%s): %s\n", failure->seed, failure->profile, failure->text);
+	if (is_default)
+		printf("    make sim SEED=%" PRIu64 " PROFILE=%s", failure->seed, failure->profile);
+	else
+		printf("    build/patroni_sim --seed %" PRIu64 " --profile %s --without all%s%s", failure->seed,
+			   failure->profile, names[0] != '\0' ? " --with " : "", names);
+	if (failure->n_nodes > 0)
+		printf(" %s%d", is_default ? "NODES=" : "--nodes ", failure->n_nodes);
+	printf("\n");
+}
+
 static int
 show_summary(const Options *options, double seconds)
 {
@@ -314,15 +346,7 @@ show_summary(const Options *options, double seconds)
 			all.faults[k] += job->faults[k];
 	}
 	for (int i = 0; i < n_failures && i < FAILURES_MAX; i++)
-	{
-		const Failure *failure = &board->failures[i];
-		char		nodes[24] = "";
-
-		if (failure->n_nodes > 0)
-			snprintf(nodes, sizeof(nodes), " NODES=%d", failure->n_nodes);
-		printf("seed %" PRIu64 " (%s): %s\n    make sim SEED=%" PRIu64 " PROFILE=%s%s\n",
-			   failure->seed, failure->profile, failure->text, failure->seed, failure->profile, nodes);
-	}
+		show_failure(&board->failures[i]);
 	if (!options->is_quiet)
 	{
 		show_faults(all.faults);
@@ -358,6 +382,19 @@ number_or_die(const char *option, const char *text, uint64_t low, uint64_t high)
 	return number;
 }
 
+static uint32_t
+hardships_or_die(const char *names)
+{
+	uint32_t	set;
+
+	if (!sim_hardships_parse(names, &set))
+	{
+		fprintf(stderr, "patroni_sim: \"%s\" is not a list of hardships\nTry \"patroni_sim --help\".\n", names);
+		exit(2);
+	}
+	return set;
+}
+
 static void
 list_profiles(void)
 {
@@ -375,6 +412,7 @@ read_options(Options *options, int argc, char **argv)
 		{"trace", no_argument, NULL, 't'}, {"digests", no_argument, NULL, 'd'},
 		{"first", no_argument, NULL, 'f'}, {"quiet", no_argument, NULL, 'q'},
 		{"profiles", no_argument, NULL, 'P'}, {"help", no_argument, NULL, 'h'},
+		{"with", required_argument, NULL, 'w'}, {"without", required_argument, NULL, 'W'},
 		{NULL, 0, NULL, 0},
 	};
 	bool		has_seed = false;
@@ -385,6 +423,7 @@ read_options(Options *options, int argc, char **argv)
 	memset(options, 0, sizeof(*options));
 	options->first = 1;
 	options->count = 1000;
+	options->hardships = sim_hardships_default();
 	options->jobs = cores < 1 ? 1 : cores > JOBS_MAX ? JOBS_MAX : (int) cores;
 	while ((option = getopt_long(argc, argv, "", known, NULL)) != -1)
 	{
@@ -410,6 +449,12 @@ read_options(Options *options, int argc, char **argv)
 			case 'j':
 				options->jobs = (int) number_or_die("jobs", optarg, 1, JOBS_MAX);
 				break;
+			case 'w':
+				options->hardships |= hardships_or_die(optarg);
+				break;
+			case 'W':
+				options->hardships &= ~hardships_or_die(optarg);
+				break;
 			case 't':
 				options->is_traced = true;
 				break;
@@ -427,6 +472,7 @@ read_options(Options *options, int argc, char **argv)
 				exit(0);
 			case 'h':
 				fputs(usage, stdout);
+				sim_hardships_list();
 				exit(0);
 			default:
 				fprintf(stderr, "Try \"patroni_sim --help\".\n");
@@ -480,6 +526,7 @@ main(int argc, char **argv)
 
 	read_options(&options, argc, argv);
 	check_profile(options.profile);
+	sim_hardships_allowed = options.hardships;
 	sim.current_node = -1;
 	board = mmap(NULL, sizeof(Board), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (board == MAP_FAILED)

@@ -119,14 +119,14 @@ look_at_standby(int node, HaPostgres *postgres)
 	postgres->is_in_recovery = true;
 	postgres->server = server->state == HA_SERVER_RUNNING ? HA_SERVER_RUNNING : HA_SERVER_STARTING;
 	postgres->is_streaming = server->is_streaming;
-	postgres->received_lsn = streamed[node] == this_one ? data->end.lsn : 0;
+	postgres->received_lsn = streamed[node] == this_one ? server->streamed.lsn : 0;
 	postgres->replayed_lsn = server->replayed_lsn;
 	postgres->write_lsn = postgres->flush_lsn = 0;
 	postgres->is_replay_paused = server->is_replay_paused;
 	while (replayed.lsn != 0 && sim.branch[replayed.branch].parent >= 0 &&
 		   replayed.lsn <= sim.branch[replayed.branch].fork_lsn)
 		replayed.branch = sim.branch[replayed.branch].parent;
-	postgres->timeline = combine_standby_timeline(postgres, postgres->received_lsn != 0 ? sim_timeline_of(data->end) : 0,
+	postgres->timeline = combine_standby_timeline(postgres, postgres->received_lsn != 0 ? sim_timeline_of(server->streamed) : 0,
 												  replayed.lsn != 0 ? sim_timeline_of(replayed) : 0);
 }
 
@@ -210,7 +210,7 @@ observe_server(int node, HaPostgres *postgres)
 	}
 	look_at_connections(node, postgres);
 	postgres->version_num = 150020;
-	postgres->has_restore_command = false;
+	postgres->has_restore_command = sim.has_archive;
 	postgres->is_isolated = server->is_isolated;
 	postgres->has_pending_restart = false;
 	copy_upstream(data, postgres);

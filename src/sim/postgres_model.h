@@ -29,8 +29,23 @@ extern int	sim_history_list(const SimData *data, uint32_t timeline, TimelineHist
 extern uint32_t sim_newest_after(const SimData *data, uint32_t timeline);
 extern void sim_data_make_cluster(int node);
 extern void sim_data_crash_recovery(int node);
+extern void sim_data_needs_wal_up_to(SimData *data, SimPosition replayed);
+
+/* archive.c */
+extern void sim_archive_start(void);
+extern void sim_archive_put(int node, bool with_wal);
+extern bool sim_archive_has(int node, uint32_t timeline, bool with_wal);
+extern uint32_t sim_archive_newest_after(int node, uint32_t timeline);
+extern void sim_archive_fetch_history(int node, uint32_t timeline);
+extern bool sim_archive_continues(int node, SimPosition *end);
+
+/* recycling.c */
+extern void sim_recycling_start(void);
+extern bool sim_needs_removed_wal(int node, int upstream);
 
 /* server.c */
+extern bool sim_server_recovers(int node);	/* a standby that looks for more WAL */
+extern void sim_server_replayed(int node);
 extern bool sim_server_answers(int node, int asked);	/* can "node" talk to that server? */
 extern void sim_server_insert(int node, int bytes);
 extern void sim_server_flush(int node);
@@ -38,6 +53,7 @@ extern int64_t sim_disk_us(int node, int64_t us);
 
 /* stream.c */
 extern void sim_stream_begin(int node);		/* walreceiver wanted: recovery is through with local WAL */
+extern void sim_stream_restore(int node);	/* replay what the archive has */
 extern void sim_stream_end(int node);		/* walreceiver ends */
 extern void sim_stream_upstream_gone(int node);	/* this server's walsenders end */
 extern void sim_stream_flushed(int node);	/* more WAL to send */

@@ -355,6 +355,7 @@ sim_profile_draw(const char *name, int n_nodes)
 	if (is_named("sites") && sim.seed % 5 != 0)
 		profile->sync_mode = sim.seed % 2 == 0 ? SIM_SYNC_PRIORITY : SIM_SYNC_QUORUM;
 	profile->has_namesake = is_named("default") && sim.seed % 4 == 1;
+	sim_hardships_draw();
 	profile->engine_keeps_sync = profile->sync_mode != SIM_ASYNC;
 	/* from the seed, so that all other draws are what they were */
 	profile->sync_is_strict = sim.seed / 3 % 4 == 0;

@@ -26,6 +26,13 @@ spread(uint64_t seed)
 	return z == 0 ? 1 : z;
 }
 
+/* A number that depends on this one only, and has nothing in common with that of its neighbours. */
+uint64_t
+sim_hash(uint64_t number)
+{
+	return spread(number);
+}
+
 /* Begin a run. */
 void
 sim_seed(uint64_t seed)

@@ -13,7 +13,8 @@
  * and for connected receivers after it; WAL that was written but not flushed
  * survives the server but not the host; crash recovery makes commits visible
  * whose clients were never told; pg_control shows a promotion late; a standby
- * does not start on a timeline that left its own before its checkpoint.
+ * does not start on a timeline that left its own before its checkpoint; a
+ * rewound or copied one stays "starting" until it is consistent.
  *-------------------------------------------------------------------------
  */
 #include <string.h>
@@ -86,7 +87,7 @@ end_server(int node)
 	for (int i = self->process[SIM_SERVER].n_pauses; i > 0; i--)
 		sim_resume(node, SIM_SERVER);	/* a pause of its own ends with it */
 	server->is_promoting = server->is_told_to_stop = server->is_stop_sent = false;
-	server->is_flushing_checkpoint = false;
+	server->is_flushing_checkpoint = server->is_inconsistent = false;
 	server->is_in_recovery = false;
 	server->insert = self->data.end;
 	set_state(node, HA_SERVER_STOPPED);
@@ -244,11 +245,16 @@ can_recover(int node)
 {
 	SimNode    *self = &sim.node[node];
 	SimData    *data = &self->data;
-	uint32_t	target = sim_newest_after(data, data->checkpoint_timeline);
+	uint32_t	target = sim_archive_newest_after(node, data->checkpoint_timeline);
+	uint32_t	needed = sim_timeline_of(data->minimum_recovery);
 	uint32_t	own = sim_timeline_of(data->end);
 	Lsn			fork_lsn = 0;
 
 	self->server.recovery_target = target;
+	sim_archive_fetch_history(node, data->checkpoint_timeline);
+	if (data->minimum_recovery.lsn > data->end.lsn && target > needed &&
+		(!sim_history_fork(data, target, needed, &fork_lsn) || data->minimum_recovery.lsn > fork_lsn))
+		return false;			/* "does not contain minimum recovery point" */
 	if (target != data->checkpoint_timeline &&
 		(!sim_history_fork(data, target, data->checkpoint_timeline, &fork_lsn) ||
 		 data->checkpoint.lsn >= fork_lsn))
@@ -265,6 +271,18 @@ can_recover(int node)
 	}
 	if (data->minimum_recovery.lsn > fork_lsn || own != sim_timeline_of(data->checkpoint))
 		return false;			/* "does not contain minimum recovery point" */
+	if (sim_archive_has(node, target, false))
+	{
+		/*
+		 * XLogFileReadAnyTLI() prefers the segment of the newer timeline.  Without one, and in
+		 * crash recovery, it reads its own WAL past the fork, and cannot follow from there.
+		 */
+		if (is_crashed_primary(data) || !sim_archive_has(node, target, true))
+			self->server.recovery_target = own;
+		else
+			data->written_lsn = data->end.lsn = fork_lsn;
+		return true;
+	}
 	if (self->kind == SIM_PATRONI)
 	{
 		/* Patroni does nothing about that: it is its member, and not ours, that has other data then */
@@ -315,7 +333,8 @@ start_done(int node, int64_t as_standby, void *owned)
 	if (server->state != HA_SERVER_STARTING || server->is_told_to_stop)
 		return;
 	if (data->is_broken || data->is_rewinding || data->state != HA_DATA_PRESENT ||
-		(!as_standby && self->disk_is_full) || (as_standby && !can_recover(node)))
+		(!as_standby && (self->disk_is_full || data->consistent_at.lsn != 0)) ||
+	    (as_standby && !can_recover(node)))
 	{
 		sim_trace(node, "server cannot start: checkpoint %X of timeline %u, minimum recovery %X of %u, "
 				  "newest timeline %u%s%s", (unsigned) data->checkpoint.lsn, data->checkpoint_timeline,
@@ -330,7 +349,15 @@ start_done(int node, int64_t as_standby, void *owned)
 	server->insert = data->end;
 	server->replayed_lsn = data->end.lsn;
 	server->timeline = sim_timeline_of(data->end);
-	set_state(node, HA_SERVER_RUNNING);
+	server->is_inconsistent = !sim_wal_contains(data->end, data->consistent_at);
+	if (server->is_inconsistent)
+		sim_trace(node, "is not consistent before %X of timeline %u, WAL ends at %X",
+				  (unsigned) data->consistent_at.lsn, sim_timeline_of(data->consistent_at), (unsigned) data->end.lsn);
+	else
+	{
+		data->consistent_at = (SimPosition) {-1, 0};
+		set_state(node, HA_SERVER_RUNNING);
+	}
 	if (as_standby)
 	{
 		/*
@@ -347,6 +374,34 @@ start_done(int node, int64_t as_standby, void *owned)
 	}
 	else
 		begin_as_primary(node);
+	changed(node);
+}
+
+/* Is it a standby whose startup process looks for more WAL? */
+bool
+sim_server_recovers(int node)
+{
+	const SimServer *server = &sim.node[node].server;
+
+	return server->is_in_recovery &&
+		(server->state == HA_SERVER_RUNNING || (server->state == HA_SERVER_STARTING && server->is_inconsistent));
+}
+
+/* Replay has advanced.  As CheckRecoveryConsistency(): does it accept connections now? */
+void
+sim_server_replayed(int node)
+{
+	SimData    *data = &sim.node[node].data;
+	SimServer  *server = &sim.node[node].server;
+	SimPosition replayed = {data->end.branch, server->replayed_lsn};
+
+	if (!server->is_inconsistent || server->state != HA_SERVER_STARTING ||
+		!sim_wal_contains(replayed, data->consistent_at))
+		return;
+	sim_data_needs_wal_up_to(data, data->consistent_at);
+	data->consistent_at = (SimPosition) {-1, 0};
+	server->is_inconsistent = false;
+	set_state(node, HA_SERVER_RUNNING);
 	changed(node);
 }
 
@@ -394,6 +449,7 @@ begin_start(int node, bool as_standby)
 	server->is_promoting = server->is_told_to_stop = server->is_stop_sent = false;
 	server->is_flushing_checkpoint = false;
 	server->is_replay_paused = server->is_sending = server->is_replay_pending = false;
+	server->is_inconsistent = false;
 	server->visible_lsn = 0;
 	sim_sync_begin(node);
 	sim_commits_begin(node);
@@ -458,7 +514,7 @@ promotion_done(int node, int64_t number, void *owned)
 	SimNode    *self = &sim.node[node];
 	SimData    *data = &self->data;
 	SimServer  *server = &self->server;
-	uint32_t	parent = sim_timeline_of(data->end);
+	uint32_t	parent;
 	uint32_t	timeline;
 	int64_t		delay_us;
 	int			branch;
@@ -472,8 +528,10 @@ promotion_done(int node, int64_t number, void *owned)
 		end_server(node);		/* the startup process fails, and the server with it */
 		return;
 	}
-	timeline = sim_newest_after(data, server->recovery_target > parent ?
-								server->recovery_target : parent) + 1;
+	sim_stream_restore(node);
+	parent = sim_timeline_of(data->end);
+	timeline = sim_archive_newest_after(node, server->recovery_target > parent ?
+										server->recovery_target : parent) + 1;
 	branch = sim_branch_make(data->end.branch, data->end.lsn, timeline, node);
 	sim_history_add(data, timeline, parent, data->end.lsn, false);
 	server->is_promoting = false;
@@ -491,6 +549,7 @@ promotion_done(int node, int64_t number, void *owned)
 	sim_check_promotion(node, branch);
 	sim_check_shows(node);
 	sim_server_flush(node);
+	sim_archive_put(node, false);
 	delay_us = sim_between(SIM_MS(50), SIM_MS(10000));
 	sim_later_in(node, SIM_SERVER, delay_us, checkpoint_in_time, 0, NULL);
 	changed(node);
@@ -546,7 +605,7 @@ reloaded(int node, int64_t number, void *owned)
 
 	(void) number;
 	(void) owned;
-	if (server->state == HA_SERVER_RUNNING && server->is_in_recovery && !server->is_promoting)
+	if (sim_server_recovers(node) && !server->is_promoting)
 	{
 		sim_stream_end(node);
 		sim_stream_begin(node);
@@ -605,8 +664,7 @@ shutdown_checkpoint(int node, int64_t number, void *owned)
 	{
 		if (self->data.is_standby_configured)
 		{
-			self->data.minimum_recovery = self->data.end;
-			self->data.minimum_recovery.lsn = server->replayed_lsn;
+			sim_data_needs_wal_up_to(&self->data, (SimPosition) {self->data.end.branch, server->replayed_lsn});
 			self->data.control_state = HA_CONTROL_SHUTDOWNED_IN_RECOVERY;
 		}
 		end_server(node);
@@ -617,6 +675,7 @@ shutdown_checkpoint(int node, int64_t number, void *owned)
 		end_server(node);		/* PANIC: not a clean end */
 		return;
 	}
+	sim_archive_put(node, true);
 	write_checkpoint(node);
 	self->data.control_state = HA_CONTROL_SHUTDOWNED;
 	server->stop_until_us = sim.now_us + SENDER_TIMEOUT_US;

@@ -29,12 +29,14 @@
 #include "ha/ha.h"
 #include "node/host.h"
 #include "node/sync_settling.h"
+#include "sim/hardship.h"
 
 #define SIM_NODES_MAX		9
 #define SIM_SOURCE			(SIM_NODES_MAX - 1)	/* of a standby cluster */
 #define SIM_BRANCHES_MAX	512
 #define SIM_CHECKPOINTS_MAX	8
 #define SIM_HISTORY_MAX		512		/* history files in one data directory */
+#define SIM_TIMELINES_MAX	2048	/* lines of a history file */
 #define SIM_WRITES_MAX		65536	/* of clients, in one run */
 #define SIM_SYSTEM_ID		UINT64_C(7277694203142172922)
 #define SIM_MS(ms)			((int64_t) (ms) * 1000)
@@ -46,6 +48,7 @@
 
 extern void sim_seed(uint64_t seed);
 extern uint64_t sim_random(void);
+extern uint64_t sim_hash(uint64_t number);			/* no draw */
 extern int	sim_pick(int n);						/* 0 .. n - 1; n > 0 */
 extern bool sim_chance(int per_mille);
 extern int64_t sim_between(int64_t low, int64_t high);	/* both included */
@@ -164,6 +167,8 @@ typedef struct SimData
 	Lsn			checkpoint_redo;
 	uint32_t	checkpoint_timeline;
 	SimPosition minimum_recovery;	/* pg_control's; .lsn 0 on a primary */
+	SimPosition consistent_at;	/* of a rewind or a base backup that has to replay up to there; .lsn 0 = it has */
+	Lsn			oldest_lsn;		/* WAL before it is not in pg_wal */
 	bool		is_rewinding;	/* pg_rewind has begun and not ended: marked unusable */
 	uint32_t	rewind_timeline;	/* the leader's, then */
 	int			rewind_failed_of;	/* 1 + the node pg_rewind failed of for good; 0 none */
@@ -214,6 +219,8 @@ typedef struct SimServer
 
 	/* private to server.c and stream.c */
 	bool		is_promoting;
+	bool		is_inconsistent;	/* STARTING, and waits for the WAL up to data.consistent_at */
+	SimPosition streamed;		/* end of what the walreceiver has flushed */
 	bool		is_told_to_stop;
 	bool		is_stop_sent;	/* the signal may be waiting for a paused postmaster */
 	bool		is_flushing_checkpoint;
@@ -241,6 +248,8 @@ typedef struct SimTask
 	bool		is_former_primary;
 	int			harshness;		/* of a stop, as in stop_patience_ms() */
 	int64_t		told_us;		/* the server was told to stop */
+	SimPosition source_end;		/* of a rewind or a base backup: the source's WAL when it began */
+	SimPosition source_checkpoint;
 	bool		must_fail;
 	bool		is_waiting;		/* for the server to start or stop */
 	bool		is_over;		/* the result waits for the supervisor */
@@ -254,6 +263,7 @@ typedef struct SimTask
 extern uint32_t sim_timeline_of(SimPosition position);		/* its branch's id */
 extern void sim_data_clear(int node);						/* an empty directory */
 extern void sim_data_born(int node);
+extern bool sim_data_is_usable(const SimData *data);
 extern void sim_history_add(SimData *data, uint32_t timeline, uint32_t parent, Lsn lsn, bool is_placed);
 
 /* The server.  Each may be called in any state; what makes no sense does nothing. */
@@ -290,6 +300,7 @@ extern void sim_check_sync_key(bool exists);		/* the key "sync" was written or d
 extern void sim_check_shown(int write);				/* S2: a primary shows it to whoever looks */
 extern void sim_check_shows(int node);				/* S2: all that is visible there */
 extern void sim_check_wal_ends(int node);			/* S2: what was behind it never came to be */
+extern void sim_check_restored(int node, SimPosition end);	/* S2: its WAL goes back to there */
 extern void sim_check_page_lost(int node);			/* S2: a host forgets whose wait it cut off */
 
 extern void sim_clients_start(void);
@@ -450,6 +461,8 @@ typedef struct SimProfile
 	bool		failsafe_mode;
 	bool		has_namesake;	/* somebody forgets to change a name */
 	bool		has_source;		/* it begins as a standby cluster */
+	uint32_t	hardships;		/* a bit for each SimHardship */
+	uint32_t	first_timeline;	/* of the new cluster; every directory has the history files up to it */
 	bool		engine_keeps_sync;	/* the cluster is in synchronous mode, S2 is checked */
 } SimProfile;
 
@@ -466,6 +479,7 @@ typedef struct SimWorld
 	int			n_branches;
 	SimWrite   *write;			/* SIM_WRITES_MAX of them */
 	int			n_writes;
+	bool		has_archive;	/* archive_command and restore_command are set */
 	bool		is_faulty;		/* faults may happen; false: peace */
 	int64_t		peace_us;		/* when peace began */
 	int64_t		late_until_us;	/* when the last extension of a lease arrives that a fault has held up */
@@ -570,7 +584,8 @@ extern void sim_fail(const char *format,...) PRINTF_LIKE(1, 2);
 	X(SLOW_DISK) X(FULL_DISK) X(TASKS_FAIL) X(BROKEN_DATA) X(PROMOTE_BY_HAND) \
 	X(SWITCHOVER) X(FAILOVER) X(SCHEDULED_SWITCHOVER) X(RESTART) X(REINITIALIZE) X(RELOAD) \
 	X(PAUSE_CLUSTER) X(CONFIG_CHANGE) X(ADD_NODE) X(REMOVE_NODE) X(SUPERVISOR_STOP) \
-	X(KEY_DELETED) X(DISK_HANGS) X(STORE_DEPOSED) X(NAMESAKE) X(MOMENT) X(SOURCE) X(PROMOTE_CLUSTER)
+	X(KEY_DELETED) X(DISK_HANGS) X(STORE_DEPOSED) X(NAMESAKE) X(MOMENT) X(SOURCE) X(PROMOTE_CLUSTER) \
+	X(SNAPSHOT)
 
 typedef enum SimFault
 {

@@ -183,6 +183,8 @@ may_follow(int node, int upstream)
 			!sim_history_fork(&self->data, self->server.recovery_target, theirs, &fork_lsn))
 			return refused(node, "its recovery goes to a timeline the upstream is not on");
 	}
+	if (sim_needs_removed_wal(node, upstream))
+		return refused(node, "the requested WAL segment has already been removed");
 	if (!sim_wal_contains(other->data.end, self->data.end) && sim_check_is_patronis(node, upstream))
 		return refused(node, "other WAL on the same timeline, made by Patroni: what it would replay is not modelled");
 	if (!sim_wal_contains(other->data.end, self->data.end) && !sim_check_looks_the_same(node, upstream))
@@ -217,6 +219,7 @@ connected(int node, int64_t generation, void *owned)
 	}
 	server->is_streaming = true;
 	server->stream_from = upstream;
+	server->streamed = self->data.end;
 	server->is_sending = false;
 	server->heard_us = sim.now_us;
 	sim.node[upstream].server.receivers |= UINT32_C(1) << node;
@@ -232,6 +235,48 @@ connected(int node, int64_t generation, void *owned)
 	sim_client_progress(upstream, node);
 }
 
+/*
+ * The standby has WAL up to "end" now.  False: its server has ended, as checkTimeLineSwitch()
+ * refuses a new timeline before the minimum recovery point.
+ */
+static bool
+append_wal(int node, SimPosition end)
+{
+	SimData    *data = &sim.node[node].data;
+
+	if (data->minimum_recovery.lsn > data->end.lsn &&
+		sim_timeline_of(end) > sim_timeline_of(data->minimum_recovery) &&
+		!sim_wal_contains(end, data->minimum_recovery))
+	{
+		sim_trace(node, "PANIC: unexpected timeline ID %u before reaching minimum recovery point", sim_timeline_of(end));
+		sim_server_kill(node);
+		return false;
+	}
+	data->end = end;
+	data->written_lsn = end.lsn;
+	sim.node[node].server.insert = end;
+	sim.node[node].server.timeline = sim_timeline_of(end);
+	return true;
+}
+
+/* restore_command: the startup process replays what the archive has on its way to the target timeline. */
+void
+sim_stream_restore(int node)
+{
+	SimNode    *self = &sim.node[node];
+	SimPosition end;
+
+	if (!sim.has_archive || self->disk_is_full || !sim_archive_continues(node, &end) || !append_wal(node, end))
+		return;
+	sim_note(node, "restores", end.lsn, sim_timeline_of(end));
+	sim_trace(node, "has restored WAL up to %X of timeline %u", (unsigned) end.lsn, sim_timeline_of(end));
+	self->server.replayed_lsn = end.lsn;
+	sim_data_needs_wal_up_to(&self->data, end);
+	sim_server_replayed(node);
+	sim_server_changed(node);
+	sim_stream_flushed(node);
+}
+
 static void
 try_connect(int node, int64_t generation, void *owned)
 {
@@ -242,8 +287,14 @@ try_connect(int node, int64_t generation, void *owned)
 
 	(void) owned;
 	if (server->stream_generation != (uint32_t) generation || server->is_streaming ||
-		server->state != HA_SERVER_RUNNING || !server->is_in_recovery || upstream < 0)
+		!sim_server_recovers(node) || (upstream < 0 && !sim.has_archive))
 		return;
+	if (sim.has_archive && server->replayed_lsn == sim.node[node].data.end.lsn)
+	{
+		sim_archive_fetch_history(node, server->recovery_target);
+		rescan_timelines(server, &sim.node[node].data);
+		sim_stream_restore(node);
+	}
 	if (upstream != node && sim_server_answers(node, upstream))
 	{
 		delay_us = sim_send_delay(node, upstream);
@@ -264,7 +315,7 @@ sim_stream_begin(int node)
 	SimServer  *server = &sim.node[node].server;
 
 	server->stream_generation++;
-	if (sim.node[node].data.upstream >= 0)
+	if (sim.node[node].data.upstream >= 0 || sim.has_archive)
 		sim_later_in(node, SIM_SERVER, SIM_MS(1), try_connect, server->stream_generation, NULL);
 }
 
@@ -351,7 +402,8 @@ replayed(int node, int64_t number, void *owned)
 		return;
 	self->server.replayed_lsn = self->data.end.lsn;
 	if (sim_chance(100))
-		self->data.minimum_recovery = self->data.end;	/* some page was written */
+		sim_data_needs_wal_up_to(&self->data, self->data.end);	/* some page was written */
+	sim_server_replayed(node);
 }
 
 static void
@@ -372,10 +424,9 @@ received(int node, int64_t generation, void *owned)
 		disconnected(node);
 		return;
 	}
-	self->data.end = server->in_flight;
-	self->data.written_lsn = self->data.end.lsn;
-	server->insert = self->data.end;
-	server->timeline = sim_timeline_of(self->data.end);
+	if (!append_wal(node, server->in_flight))
+		return;
+	server->streamed = self->data.end;
 	acknowledge(node);
 	if (!server->is_replay_pending)
 	{

@@ -13,8 +13,8 @@
  * that ships (node/task_steps.c, postgres/divergence.c), from what the two
  * servers could tell each other.
  *
- * Simplified: copying is one step at its end; there are no replica methods,
- * scripts or recovery from an archive.
+ * Simplified: copying is one step at its end; there are no scripts, and a
+ * replica method is a base backup without WAL.
  *-------------------------------------------------------------------------
  */
 #include <stdio.h>
@@ -26,7 +26,7 @@
 
 #define CONNECT_LIMIT_US	SIM_MS(3000)
 #define HOST_POLL_US		SIM_MS(50)
-#define HISTORY_LINES_MAX	64
+#define HISTORY_LINES_MAX	SIM_TIMELINES_MAX
 
 static TimelineHistory local_lines[HISTORY_LINES_MAX];
 static TimelineHistory leader_lines[HISTORY_LINES_MAX];
@@ -154,7 +154,38 @@ copy_wal(SimData *data, const SimData *from)
 	data->checkpoint_redo = from->checkpoint_redo;
 	data->checkpoint_timeline = from->checkpoint_timeline;
 	data->minimum_recovery = from->end;
+	data->consistent_at = (SimPosition) {-1, 0};
 	data->is_broken = data->is_broken || from->is_broken;
+}
+
+/* A rewind or a base backup begins to write files; "step" is its end. */
+static void
+begin_copying(int node, int64_t low_us, int64_t high_us, void (*step) (int))
+{
+	SimTask    *task = &sim.node[node].task;
+	int64_t		delay_us = sim_disk_us(node, sim_between(low_us, high_us));
+
+	task->source_end = sim.node[task->source].data.end;
+	task->source_checkpoint = sim.node[task->source].data.checkpoint;
+	step_in(node, delay_us, step);
+	sim_interrupt_task(node, delay_us);
+}
+
+/* The files hold changes up to the end of the copy, but the WAL only up to its beginning. */
+static void
+drop_wal_since_beginning(int node)
+{
+	SimData    *data = &sim.node[node].data;
+	const SimTask *task = &sim.node[node].task;
+
+	if (sim.node[node].kind != SIM_OURS || task->source_end.lsn >= data->end.lsn ||
+		sim_timeline_of(task->source_checkpoint) != sim_timeline_of(data->end))
+		return;
+	data->consistent_at = data->end;
+	data->end = task->source_end;
+	data->written_lsn = data->end.lsn;
+	data->checkpoint = task->source_checkpoint;
+	data->checkpoint_redo = data->checkpoint.lsn;
 }
 
 static void
@@ -185,6 +216,10 @@ end_basebackup(int node)
 	data->system_identifier = from->system_identifier;
 	data->control_state = from->control_state;
 	copy_wal(data, from);
+	if (sim_has(SIM_WITH_BACKUP_END))
+		drop_wal_since_beginning(node);
+	data->minimum_recovery = data->end;	/* pg_control does not say where a backup ends */
+	data->oldest_lsn = data->checkpoint_redo;
 	data->is_standby_configured = true;
 	data->is_fresh_copy = true;
 	file = sim_history_find(from, sim_timeline_of(from->end));
@@ -207,7 +242,7 @@ begin_basebackup(int node)
 	{
 		task->source_incarnation = sim.node[task->source].process[SIM_SERVER].incarnation;
 		sim_server_checkpoint(task->source);
-		work_later(node, SIM_MS(100), SIM_MS(5000), end_basebackup);
+		begin_copying(node, SIM_MS(100), SIM_MS(5000), end_basebackup);
 	}
 }
 
@@ -446,6 +481,10 @@ end_pg_rewind(int node)
 	}
 	from = &sim.node[self->task.source].data;
 	copy_wal(data, from);
+	/* pg_rewind lists the WAL files first, and asks for the minimum recovery point last */
+	if (sim_has(SIM_WITH_REWIND_END))
+		drop_wal_since_beginning(node);
+	data->oldest_lsn = from->oldest_lsn;
 	data->control_state = HA_CONTROL_IN_ARCHIVE_RECOVERY;
 	memcpy(data->history, from->history, sizeof(SimHistoryFile) * (size_t) from->n_history);
 	data->n_history = from->n_history;
@@ -497,6 +536,10 @@ begin_pg_rewind(int node, Rewind *rewind)
 		rewind->end = REWIND_REFUSED;
 	else if (!data->is_rewinding && data->checkpoint_timeline == leader->data.checkpoint_timeline)
 		rewind->end = REWIND_NEEDLESS;	/* it looks at no more of pg_control, also when this one is behind */
+	else if (data->consistent_at.lsn != 0)
+		rewind->end = REWIND_REFUSED;	/* it cannot read the WAL up to the minimum recovery point */
+	else if (data->is_rewinding && sim_has(SIM_WITH_INTERRUPTIONS))
+		rewind->end = REWIND_REFUSED;	/* the first run has emptied the history files */
 	else if (!data->is_rewinding && self->kind == SIM_OURS &&
 			 data->control_state != HA_CONTROL_SHUTDOWNED &&
 			 sim_timeline_of(data->minimum_recovery) > data->checkpoint_timeline)
@@ -516,7 +559,7 @@ begin_pg_rewind(int node, Rewind *rewind)
 		check_ancestor(node, self->task.source);
 	data->is_rewinding = true;
 	data->rewind_timeline = divergence_rewind_mark(&rewind->facts);
-	work_later(node, SIM_MS(200), SIM_MS(4000), end_pg_rewind);
+	begin_copying(node, SIM_MS(200), SIM_MS(4000), end_pg_rewind);
 }
 
 static void
@@ -545,7 +588,7 @@ begin_rewind(int node)
 	switch (rewind_next(&rewind))
 	{
 		case REWIND_RECOVER:
-			if (data->is_broken || self->disk_is_full)
+			if (data->is_broken || self->disk_is_full || data->consistent_at.lsn != 0)
 				finish(node, HA_TASK_IMPOSSIBLE, "crash recovery in single user mode failed");
 			else
 			{
@@ -574,7 +617,7 @@ end_crash_recovery(int node)
 	SimNode    *self = &sim.node[node];
 
 	if (self->task.must_fail || self->disk_is_full || self->data.is_broken ||
-		self->data.is_rewinding || self->data.state != HA_DATA_PRESENT)
+		!sim_data_is_usable(&self->data))
 	{
 		finish(node, HA_TASK_FAILED, "crash recovery in single user mode failed");
 		return;

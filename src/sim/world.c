@@ -87,6 +87,7 @@ have_trouble(void)
 	sim.is_faulty = sim.profile.has_faults;
 	if (sim.is_faulty)
 		sim_faults_start();
+	sim_hardships_start();
 	go_on(sim.now_us + sim.profile.duration_us);
 	sim.is_faulty = false;
 	sim_trace(-1, "peace");

@@ -1,0 +1,212 @@
+/*-------------------------------------------------------------------------
+ *
+ * hardship.c
+ *      Which hardships a run has, and when their faults strike.
+ *
+ * A hash of the seed decides, not a draw.  A run without a hardship is therefore
+ * the same whether or not that hardship is allowed.
+ *-------------------------------------------------------------------------
+ */
+#include "sim/hardship.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "sim/postgres_model.h"
+#include "sim/trouble.h"
+
+#define BIT(hardship) (UINT32_C(1) << (hardship))
+
+static const struct
+{
+	const char *name;
+	int per_mille; /* of the runs */
+	bool is_default;
+	bool needs_ours; /* the model of a Patroni member cannot deal with it */
+	const char *description;
+} hardships[SIM_HARDSHIPS] = {
+	[SIM_WITH_ARCHIVE] = { "archive", 250, false, true, "a WAL archive and restore_command" },
+	[SIM_WITH_REWIND_END] = { "rewind-end", 600, false, false,
+							  "a rewound member needs more WAL to become consistent" },
+	[SIM_WITH_BACKUP_END] = { "backup-end", 200, false, false,
+							  "base backups do not include their WAL" },
+	[SIM_WITH_REMOVED_WAL] = { "removed-wal", 150, false, true,
+							   "servers remove WAL that a standby still needs" },
+	[SIM_WITH_SNAPSHOTS] = { "snapshots", 150, false, true,
+							 "a host is restored from a snapshot of its disk" },
+	[SIM_WITH_INTERRUPTIONS] = { "interruptions", 300, false, true,
+								 "faults aim at running rewinds and base backups" },
+	[SIM_WITH_TIMELINES] = { "timelines", 40, false, false,
+							 "the cluster begins above timeline 64, or above 1024" },
+	[SIM_WITH_SYNC] = { "sync", 250, false, true, "synchronous mode, whatever the profile" },
+	[SIM_WITH_SLOW_REPLAY] = { "slow-replay", 150, false, true, "a standby replays slowly" },
+	[SIM_WITH_BLOCKED_REPLAY] = { "blocked-replay", 150, false, true,
+								  "a query on a standby blocks replay" },
+	[SIM_WITH_SLOW_PEERS] = { "slow-peers", 200, false, false,
+							  "a member takes up to 1.5 s to answer over REST" },
+	[SIM_WITH_MINORITY] = { "minority", 150, false, true,
+							"a member reaches only a DCS server without a majority" },
+};
+
+uint32_t sim_hardships_allowed;
+
+/* The set that is allowed unless the command line says otherwise. */
+uint32_t
+sim_hardships_default(void)
+{
+	uint32_t set = 0;
+
+	for (int i = 0; i < SIM_HARDSHIPS; i++)
+		if (hardships[i].is_default)
+			set |= BIT(i);
+	return set;
+}
+
+/* Parse names separated by commas, or "all", into *set.  False: a name is unknown. */
+bool
+sim_hardships_parse(const char *names, uint32_t *set)
+{
+	*set = 0;
+	if (strcmp(names, "all") == 0)
+	{
+		*set = BIT(SIM_HARDSHIPS) - 1;
+		return true;
+	}
+	for (;;)
+	{
+		size_t length = strcspn(names, ",");
+		int i = 0;
+
+		while (i < SIM_HARDSHIPS && (strlen(hardships[i].name) != length ||
+									 strncmp(hardships[i].name, names, length) != 0))
+			i++;
+		if (i == SIM_HARDSHIPS)
+			return false;
+		*set |= BIT(i);
+		if (names[length] == '\0')
+			return true;
+		names += length + 1;
+	}
+}
+
+/* The reverse, into the caller's buffer; 256 bytes hold all names. */
+void
+sim_hardships_format(uint32_t set, char *text, size_t size)
+{
+	size_t length = 0;
+
+	text[0] = '\0';
+	for (int i = 0; i < SIM_HARDSHIPS && length < size; i++)
+		if ((set & BIT(i)) != 0)
+			length += (size_t) snprintf(text + length, size - length, "%s%s", length > 0 ? "," : "",
+										hardships[i].name);
+}
+
+/* Print them for --help. */
+void
+sim_hardships_list(void)
+{
+	for (int i = 0; i < SIM_HARDSHIPS; i++)
+		printf("  %-16s %s (%d %% of the runs%s)\n", hardships[i].name, hardships[i].description,
+			   hardships[i].per_mille / 10, hardships[i].is_default ? "" : ", only with --with");
+}
+
+static uint64_t
+hash(SimHardship hardship)
+{
+	return sim_hash(sim_hash(sim.seed) + (uint64_t) hardship);
+}
+
+/* One of 0 .. n - 1, the same throughout a run: which variant of a hardship it has. */
+int
+sim_hardship_pick(SimHardship hardship, int n)
+{
+	return (int) (hash(hardship) / 1000 % (uint64_t) n);
+}
+
+/* Does this run have it? */
+bool
+sim_has(SimHardship hardship)
+{
+	return (sim.profile.hardships & BIT(hardship)) != 0;
+}
+
+/* Choose those of this run.  The rest of sim.profile is drawn, except for what depends on them. */
+void
+sim_hardships_draw(void)
+{
+	SimProfile *profile = &sim.profile;
+
+	for (int i = 0; i < SIM_HARDSHIPS; i++)
+		if (hash((SimHardship) i) % 1000 < (uint64_t) hardships[i].per_mille &&
+			(profile->n_patroni == 0 || !hardships[i].needs_ours))
+			profile->hardships |= BIT(i) & sim_hardships_allowed;
+	if (profile->has_source)
+		profile->hardships &= ~BIT(SIM_WITH_ARCHIVE);
+
+	profile->first_timeline = 1;
+	if (sim_has(SIM_WITH_TIMELINES))
+	{
+		/* just below a round number, so that the run crosses it, or above */
+		int variant = sim_hardship_pick(SIM_WITH_TIMELINES, 64);
+
+		profile->first_timeline = (uint32_t) ((variant < 56 ? 63 : 1023) + variant % 8);
+	}
+	if (sim_has(SIM_WITH_SYNC) && profile->sync_mode == SIM_ASYNC)
+		profile->sync_mode =
+			sim_hardship_pick(SIM_WITH_SYNC, 2) == 0 ? SIM_SYNC_PRIORITY : SIM_SYNC_QUORUM;
+}
+
+static void
+fault_is_due(int node, int64_t fault, void *owned)
+{
+	(void) owned;
+	if (node < 0)
+		node = sim_some_node();
+	if (sim.is_faulty && node >= 0 && sim.node[node].is_member)
+		sim_faults_strike((SimFault) fault, node, -1);
+}
+
+static void
+plan(SimHardship hardship, SimFault fault, int count)
+{
+	for (int i = 0; i < count && sim_has(hardship); i++)
+		sim_later(sim_between(0, sim.profile.duration_us), fault_is_due, -1, fault, NULL);
+}
+
+/* The cluster is formed: start what runs in the background, and plan the faults. */
+void
+sim_hardships_start(void)
+{
+	char names[256];
+
+	sim_hardships_format(sim.profile.hardships, names, sizeof(names));
+	if (names[0] != '\0')
+		sim_trace(-1, "hardships: %s", names);
+	sim_archive_start();
+	if (!sim.profile.has_faults)
+		return;
+	sim_recycling_start();
+	plan(SIM_WITH_SNAPSHOTS, SIM_FAULT_SNAPSHOT, 2);
+}
+
+/*
+ * A rewind or a base backup has begun to write files, and will take duration_us.
+ * Two times in three a fault strikes this member or its source, before the end or
+ * just after it, when the member is not yet consistent.
+ */
+void
+sim_interrupt_task(int node, int64_t duration_us)
+{
+	static const SimFault faults[] = { SIM_FAULT_HOST_CRASH, SIM_FAULT_SUPERVISOR_KILL,
+									   SIM_FAULT_CUT_NODE, SIM_FAULT_SERVER_KILL };
+	int victim;
+	int64_t delay_us;
+
+	if (!sim_has(SIM_WITH_INTERRUPTIONS) || !sim.is_faulty || !sim_chance(667))
+		return;
+	victim = sim_chance(500) ? node : sim.node[node].task.source;
+	delay_us =
+		sim_chance(600) ? sim_between(0, duration_us) : duration_us + sim_between(0, SIM_MS(200));
+	sim_later(delay_us, fault_is_due, victim, faults[sim_pick(4)], NULL);
+}
