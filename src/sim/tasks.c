@@ -5,8 +5,8 @@
  *      take: one task at a time, in a child, with a result for the engine.
  *
  * A child goes on while its supervisor is paused and the result waits.  When
- * the supervisor dies its child dies too, wherever it is: an unfinished clone
- * counts as an empty directory, an unfinished pg_rewind as an unusable one.
+ * the supervisor dies its child dies too, wherever it is: an unfinished clone or
+ * pg_rewind counts as an empty directory.  A Patroni member repeats pg_rewind.
  * A server that was told to start or stop goes on without anybody watching.
  *
  * What is to be done next, and which outcome follows, is decided by the code
@@ -50,6 +50,16 @@ deliver(int node, int64_t serial, void *owned)
 		sim_task_done(node, &result);
 }
 
+/* The child is gone.  What its pg_rewind has half overwritten is of no use any more. */
+static void
+abandon_rewind(int node)
+{
+	if (!sim.node[node].data.is_rewinding || sim.node[node].kind != SIM_OURS)
+		return;
+	sim_trace(node, "pg_rewind was interrupted: the data directory counts as empty");
+	sim_data_clear(node);
+}
+
 /* The result; the supervisor hears of it when it runs. */
 static void
 finish(int node, HaTaskOutcome outcome, const char *message)
@@ -66,6 +76,7 @@ finish(int node, HaTaskOutcome outcome, const char *message)
 		sim.node[node].data.rewind_failed_of = task->source + 1;
 	else if ((task->task == HA_TASK_REWIND || task->task == HA_TASK_START_STANDBY) && outcome == HA_TASK_OK)
 		sim.node[node].data.rewind_failed_of = 0;
+	abandon_rewind(node);
 	sim_note(node, "task", (uint64_t) task->task, (uint64_t) outcome);
 	sim_trace(node, "task \"%s\" ends: %s%s%s", ha_task_name(task->task),
 			  outcome == HA_TASK_OK ? "done" : outcome == HA_TASK_FAILED ? "failed" :
@@ -538,8 +549,6 @@ begin_pg_rewind(int node, Rewind *rewind)
 		rewind->end = REWIND_NEEDLESS;	/* it looks at no more of pg_control, also when this one is behind */
 	else if (data->consistent_at.lsn != 0)
 		rewind->end = REWIND_REFUSED;	/* it cannot read the WAL up to the minimum recovery point */
-	else if (data->is_rewinding && sim_has(SIM_WITH_INTERRUPTIONS))
-		rewind->end = REWIND_REFUSED;	/* the first run has emptied the history files */
 	else if (!data->is_rewinding && self->kind == SIM_OURS &&
 			 data->control_state != HA_CONTROL_SHUTDOWNED &&
 			 sim_timeline_of(data->minimum_recovery) > data->checkpoint_timeline)
@@ -777,6 +786,7 @@ sim_task_running(int node)
 void
 sim_task_forget(int node)
 {
+	abandon_rewind(node);
 	sim.node[node].task.task = HA_TASK_NONE;
 	sim.node[node].task.is_over = false;
 	sim.node[node].task.serial++;
