@@ -34,7 +34,6 @@
 #define HA_PROTOCOL			1		/* of the saved state */
 #define HA_DEADLINE_NEVER	INT64_MAX
 #define HA_SYNC_NAMES_MAX	4096	/* synchronous_standby_names, as text */
-#define HA_SLOTS_TEXT_MAX	8192	/* "slots" and "ignore_slots", as JSON */
 #define HA_EXIT_BOOTSTRAP	3		/* HA_EXIT: a new cluster could not be set up as configured */
 #define HA_EXIT_FOREIGN		6		/* HA_EXIT: the data directory belongs to another cluster */
 
@@ -90,8 +89,6 @@ typedef struct HaSettings
 	int64_t		maximum_lag_on_syncnode;	/* bytes, <= 0 off */
 	bool		use_slots;
 	int64_t		member_slots_ttl_ms;
-	char		permanent_slots[HA_SLOTS_TEXT_MAX];	/* JSON; "" = none */
-	char		ignore_slots[HA_SLOTS_TEXT_MAX];
 	bool		use_pg_rewind;
 	bool		remove_data_directory_on_rewind_failure;
 	bool		remove_data_directory_on_diverged_timelines;
@@ -104,9 +101,16 @@ typedef struct HaSettings
 	bool		needs_watchdog;		/* mode: required */
 	int64_t		primary_race_backoff_ms;
 	MemberTags	tags;
-	char		tags_json[1024];	/* effective tags; "" = none */
-	char		initial_config[16384];	/* text for a missing "config" key */
+
+	/* JSON texts of any length; NULL = none.  Owned after ha_settings_copy(). */
+	const char *permanent_slots;
+	const char *ignore_slots;
+	const char *tags_json;		/* effective tags */
+	const char *initial_config;	/* text for a missing "config" key */
 } HaSettings;
+
+extern bool ha_settings_copy(HaSettings *to, const HaSettings *from);
+extern void ha_settings_free(HaSettings *settings);
 
 /* --- the local server, as a home observes it --- */
 
@@ -227,23 +231,30 @@ typedef struct HaPostgres
 	/*
 	 * What varies in number comes last: slots and who is connected
 	 * (primary and standby), and the parsed local history file of "timeline".
-	 * Entries past the count are zero: ha_postgres_copy() keeps them so.
+	 * Slots and senders past the count are zero.
 	 */
 	int			n_slots;
 	int			n_senders;
 	int			n_history;			/* 0 on timeline 1 */
-	HaSlot		slots[CLUSTER_MEMBERS_MAX];
-	HaSender	senders[CLUSTER_MEMBERS_MAX];
-	TimelineHistory history[64];
+	int			n_slots_allocated;
+	int			n_senders_allocated;
+	HaSlot	   *slots;				/* owned; see ha_postgres_reserve() */
+	HaSender   *senders;			/* likewise */
+	TimelineHistory *history;		/* sorted by timeline; shared, see cluster/history_list.h */
 } HaPostgres;
 
 /*
- * The structure is large and mostly unused; these touch only what is used.
- * Each needs structures that were zeroed once.
+ * A HaPostgres is zeroed once.  From then on it is copied, reset and freed
+ * with these functions, never by assignment or memset().
  */
 extern void ha_postgres_copy(HaPostgres *to, const HaPostgres *from);
 extern bool ha_postgres_equal(const HaPostgres *a, const HaPostgres *b);
-extern void ha_postgres_reset(HaPostgres *postgres);	/* to zero */
+extern void ha_postgres_reset(HaPostgres *postgres);
+extern void ha_postgres_free(HaPostgres *postgres);
+extern bool ha_postgres_reserve(HaPostgres *postgres, int n_slots, int n_senders);
+extern void ha_postgres_clear_slots(HaPostgres *postgres);
+extern void ha_postgres_clear_senders(HaPostgres *postgres);
+extern void ha_postgres_set_history(HaPostgres *postgres, TimelineHistory *history, int n_history);
 
 /* A peer's answer to GET api_url, or its silence. */
 typedef struct HaPeer

@@ -34,7 +34,7 @@ ha_describe_self(HaNode *node, Member *member)
 	member->role = node->role;
 	member->is_paused = settings->is_paused;
 	member->tags = settings->tags;
-	member->tags_json = settings->tags_json[0] ? (char *) settings->tags_json : NULL;
+	member->tags_json = (char *) settings->tags_json;
 	member->has_pending_restart = postgres->has_pending_restart;
 	if (postgres->has_pending_restart && postgres->pending_restart_reason[0])
 		member->pending_restart_reason_json = (char *) postgres->pending_restart_reason;
@@ -396,7 +396,7 @@ ha_lead(HaNode *node)
 		put_key(node, FOR_INITIALIZE, HA_PUT_KEY, "initialize", strdup(text), 0,
 				"the cluster's system identifier");
 	}
-	if (view->config_version == 0 && node->settings.initial_config[0] != '\0' &&
+	if (view->config_version == 0 && node->settings.initial_config != NULL &&
 		ha_is_ready(node, FOR_CONFIG))
 		put_key(node, FOR_CONFIG, ha_put_kind(view->config_seen), "config",
 				strdup(node->settings.initial_config), view->config_seen,

@@ -90,12 +90,12 @@ read_matcher(SlotConfigs *configs, const json_t *value)
 	configs->n_matchers++;
 }
 
-/* "slots" and "ignore_slots" of the dynamic configuration, as JSON; "" = absent. */
+/* "slots" and "ignore_slots" of the dynamic configuration, as JSON; NULL = absent. */
 void
 slot_configs_read(SlotConfigs *configs, const char *slots_json, const char *ignore_json)
 {
-	json_t	   *slots = slots_json[0] == '\0' ? NULL : json_loads(slots_json, 0, NULL);
-	json_t	   *ignore = ignore_json[0] == '\0' ? NULL : json_loads(ignore_json, 0, NULL);
+	json_t	   *slots = slots_json == NULL ? NULL : json_loads(slots_json, 0, NULL);
+	json_t	   *ignore = ignore_json == NULL ? NULL : json_loads(ignore_json, 0, NULL);
 	const char *name;
 	json_t	   *value;
 	size_t		i;

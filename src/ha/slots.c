@@ -439,7 +439,7 @@ ha_missing_slots(const HaSettings *settings, const HaPostgres *postgres)
 	SlotConfigs configs;
 	int			n = 0;
 
-	if (!settings->use_slots || settings->permanent_slots[0] == '\0' || settings->is_standby_cluster)
+	if (!settings->use_slots || settings->permanent_slots == NULL || settings->is_standby_cluster)
 		return 0;
 	slot_configs_read(&configs, settings->permanent_slots, "");
 	for (int i = 0; i < configs.n_slots; i++)

@@ -44,6 +44,8 @@ ha_node_free(HaNode *node)
 	free(node->member_sent);
 	free(node->status_text);
 	ha_slots_free(node);
+	ha_postgres_free(&node->postgres);
+	ha_settings_free(&node->settings);
 	free(node);
 }
 
@@ -396,7 +398,8 @@ take_input(HaNode *node, const HaInput *input)
 		case HA_INPUT_TICK:
 			break;
 		case HA_INPUT_SETTINGS:
-			node->settings = *input->settings;
+			if (!ha_settings_copy(&node->settings, input->settings))
+				ha_log(node, 2, "settings", "out of memory: changes to slots and tags are not applied");
 			node->has_settings = true;
 			node->has_pause = node->settings.is_paused;
 			node->has_standby_section = node->settings.is_standby_cluster;

@@ -374,31 +374,31 @@ static int
 find_candidates(const HaNode *node, bool is_new_leader, SyncCandidate *candidates)
 {
 	const HaPostgres *postgres = &node->postgres;
-	const Member *senders[CLUSTER_MEMBERS_MAX];
+	int			n_connections[CLUSTER_MEMBERS_MAX] = {0};
+	const HaSender *senders[CLUSTER_MEMBERS_MAX] = {0};	/* by member */
 	int			n = 0;
 
 	for (int i = 0; i < postgres->n_senders; i++)
-		senders[i] = sender_member(node, i);
+	{
+		const Member *member = sender_member(node, i);
+
+		if (member == NULL)
+			continue;
+		n_connections[member - node->view.members]++;
+		senders[member - node->view.members] = &postgres->senders[i];
+	}
 	for (int k = 0; k < node->view.n_members && n < CLUSTER_MEMBERS_MAX; k++)
 	{
 		const Member *member = &node->view.members[k];
 		SyncCandidate *candidate = &candidates[n];
-		int			n_found = 0;
+		int			n_found = n_connections[k];
 
-		if (ascii_is_same(member->name, node->settings.name))
+		if (n_found == 0 || ascii_is_same(member->name, node->settings.name))
 			continue;
 		memset(candidate, 0, sizeof(*candidate));
-		for (int i = 0; i < postgres->n_senders; i++)
-		{
-			if (senders[i] != member)
-				continue;
-			n_found++;
-			candidate->is_streaming = postgres->senders[i].is_streaming;
-			candidate->state = postgres->senders[i].sync_state;
-			candidate->lsn = postgres->senders[i].sync_lsn;
-		}
-		if (n_found == 0)
-			continue;
+		candidate->is_streaming = senders[k]->is_streaming;
+		candidate->state = senders[k]->sync_state;
+		candidate->lsn = senders[k]->sync_lsn;
 		if (n_found > 1 || member->state != MEMBER_RUNNING ||
 			!ha_sync_is_own_stream(node, member, is_new_leader))
 			candidate->is_streaming = false;

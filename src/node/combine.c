@@ -120,7 +120,6 @@ combine_views(HaPostgres *postgres, const HaPostgres *outside, const HaPostgres 
 		postgres->is_in_recovery = false;
 		postgres->timeline = outside->timeline;
 		postgres->newest_timeline = outside->newest_timeline;
-		memcpy(postgres->history, outside->history, sizeof(postgres->history));
-		postgres->n_history = outside->n_history;
+		ha_postgres_set_history(postgres, outside->history, outside->n_history);
 	}
 }

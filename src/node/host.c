@@ -460,6 +460,8 @@ host_close(Host *host)
 	ha_actions_free(&host->actions);
 	trace_close(host->trace);
 	ha_node_free(host->node);
+	ha_postgres_free(&host->postgres);
+	ha_settings_free(&host->ha_settings);
 	settings_free(&host->settings);
 	local_config_free(host->local);
 	config_problems_free(&host->said);

@@ -187,6 +187,7 @@ extern uint64_t host_snapshot_number(const Host *host);
 
 /* HaPostgres <-> JSON, for the channel between the homes. */
 extern json_t *postgres_to_json(const HaPostgres *postgres);
+extern json_t *postgres_to_json_complete(const HaPostgres *postgres);
 extern bool postgres_from_json(HaPostgres *postgres, const json_t *json);
 
 #endif /* PATRONI_NODE_HOST_H */

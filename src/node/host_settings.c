@@ -14,32 +14,34 @@
 /* Of a configuration in which nothing is right, not everything is said. */
 #define LEFT_OUT_SHOWN 10
 
-/* A list of slots as text.  One that is too long names none, or all. */
-static void
-slots_to_text(Host *host, const char *key, const char *otherwise, char text[HA_SLOTS_TEXT_MAX])
+/* A key of the merged configuration as malloc'ed JSON, NULL if absent.  Clears *ok if out of memory. */
+static char *
+key_to_text(const Settings *settings, const char *key, bool *ok)
 {
-	const json_t *value = json_object_get(host->settings.document, key);
-	char *dump = value == NULL ? NULL : json_dumps(value, JSON_COMPACT);
+	const json_t *value = json_object_get(settings->document, key);
+	char *text = value == NULL ? NULL : json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
 
-	if (dump != NULL && strlen(dump) < HA_SLOTS_TEXT_MAX)
-		host_copy_text(text, HA_SLOTS_TEXT_MAX, dump);
-	else if (value != NULL)
-	{
-		host_log(host, 2, "the list of slots in the dynamic configuration is too long", key);
-		host_copy_text(text, HA_SLOTS_TEXT_MAX, otherwise);
-	}
-	free(dump);
+	if (value != NULL && text == NULL)
+		*ok = false;
+	return text;
 }
 
-/* What cannot be read must not make slots go: then all are left alone. */
+/* Copy the JSON texts.  Slots are left alone unless both of their lists are known. */
 static void
-slots_to_ha(Host *host, HaSettings *ha)
+texts_to_ha(Host *host, HaSettings *ha)
 {
-	slots_to_text(host, "ignore_slots", "[{}]", ha->ignore_slots);
-	slots_to_text(host, "slots", "{}", ha->permanent_slots);
-	if (json_object_size(json_object_get(host->settings.document, "slots")) > 0 &&
-		strcmp(ha->permanent_slots, "{}") == 0)
-		host_copy_text(ha->ignore_slots, sizeof(ha->ignore_slots), "[{}]");
+	const Settings *settings = &host->settings;
+	bool ok = true;
+
+	ha->permanent_slots = key_to_text(settings, "slots", &ok);
+	ha->ignore_slots = key_to_text(settings, "ignore_slots", &ok);
+	ha->use_slots = settings->use_slots && ok;
+	ha->tags_json = settings->tags_json == NULL ? NULL : strdup(settings->tags_json);
+	/* what is in force, if the key should be lost later */
+	ha->initial_config =
+		host->dynamic != NULL ? strdup(host->dynamic) : settings_initial_dynamic(host->local);
+	if (!ok || (settings->tags_json != NULL && ha->tags_json == NULL))
+		host_log(host, 2, "out of memory: changes to slots and tags are not applied", NULL);
 }
 
 static void
@@ -47,11 +49,8 @@ settings_to_ha(Host *host)
 {
 	const Settings *settings = &host->settings;
 	HaSettings *ha = &host->ha_settings;
-	/* what is in force, if the key should be lost later */
-	char *initial =
-		host->dynamic != NULL ? strdup(host->dynamic) : settings_initial_dynamic(host->local);
 
-	memset(ha, 0, sizeof(*ha));
+	ha_settings_free(ha);
 	host_copy_text(ha->name, sizeof(ha->name), settings->name);
 	host_copy_text(ha->scope, sizeof(ha->scope), settings->scope);
 	host_copy_text(ha->conn_url, sizeof(ha->conn_url), settings->conn_url);
@@ -78,9 +77,7 @@ settings_to_ha(Host *host)
 	ha->sync_node_count = settings->synchronous_node_count;
 	ha->maximum_lag_on_syncnode = settings->maximum_lag_on_syncnode;
 	ha->sync_sites = settings->synchronous_cross_site;
-	ha->use_slots = settings->use_slots;
 	ha->member_slots_ttl_ms = settings->member_slots_ttl_ms;
-	slots_to_ha(host, ha);
 	ha->use_pg_rewind = settings->use_pg_rewind;
 	ha->remove_data_directory_on_rewind_failure = settings->remove_data_directory_on_rewind_failure;
 	ha->remove_data_directory_on_diverged_timelines =
@@ -94,16 +91,7 @@ settings_to_ha(Host *host)
 	ha->needs_watchdog = settings->watchdog.mode == WATCHDOG_REQUIRED;
 	ha->primary_race_backoff_ms = settings->primary_race_backoff_ms;
 	ha->tags = settings->tags;
-	/* A JSON text that is cut is no JSON: rather none than half of one. */
-	if (settings->tags_json != NULL && strlen(settings->tags_json) < sizeof(ha->tags_json))
-		host_copy_text(ha->tags_json, sizeof(ha->tags_json), settings->tags_json);
-	else if (settings->tags_json != NULL)
-		host_log(host, 2, "tags are too long to be published", NULL);
-	if (initial != NULL && strlen(initial) < sizeof(ha->initial_config))
-		host_copy_text(ha->initial_config, sizeof(ha->initial_config), initial);
-	else if (initial != NULL)
-		host_log(host, 2, "the dynamic configuration is too long to be written to the store", NULL);
-	free(initial);
+	texts_to_ha(host, ha);
 }
 
 /* Settings that were merged without error come into force; takes *fresh over. */

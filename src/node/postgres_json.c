@@ -7,7 +7,7 @@
  * What postgres_to_json() writes, postgres_from_json() reads back the same,
  * field by field.  Fields that are missing stay zero, unknown ones are
  * ignored, so that neighbouring releases understand each other.  The reader
- * trusts nothing: lists and texts are cut at their bounds.
+ * trusts nothing: texts are cut at their bounds.
  *-------------------------------------------------------------------------
  */
 #include <inttypes.h>
@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/history_list.h"
 #include "node/host_internal.h"
 
 static const char *const data_names[] = { "unknown", "empty", "present", "unreadable", NULL };
@@ -100,7 +101,11 @@ static const Field sender_fields[] = {
 	FIELD(HaSender, is_streaming),
 };
 
-#define HISTORY_MAX ((int) (sizeof(((HaPostgres *) NULL)->history) / sizeof(TimelineHistory)))
+/*
+ * A longer history is left out of messages and snapshots, which are written
+ * several times a second; the supervisor reads it from the history file.
+ */
+#define HISTORY_INLINE_MAX 64
 
 static json_t *
 slots_to_json(const HaPostgres *postgres)
@@ -155,12 +160,8 @@ history_to_json(const HaPostgres *postgres)
 	return list;
 }
 
-/*
- * The state of a server as JSON, a new reference (NULL: no memory).  The
- * system identifier is a text: it may be larger than what all readers take.
- */
-json_t *
-postgres_to_json(const HaPostgres *postgres)
+static json_t *
+state_to_json(const HaPostgres *postgres, bool with_history)
 {
 	char identifier[24];
 	json_t *json;
@@ -170,12 +171,31 @@ postgres_to_json(const HaPostgres *postgres)
 	                 "server", server_names[postgres->server], "control_state",
 	                 control_names[postgres->control_state], "system_identifier", identifier,
 	                 "slots", slots_to_json(postgres), "senders", senders_to_json(postgres),
-	                 "history", history_to_json(postgres));
+	                 "history", with_history ? history_to_json(postgres) : json_array());
 	if (json != NULL)
 		(void) fields_to_json(json, postgres, fields, N_FIELDS(fields));
 	return json;
 }
 
+/*
+ * The state of a server as JSON, a new reference (NULL: no memory).  The
+ * system identifier is a text: it may be larger than what all readers take.
+ * A history of more than HISTORY_INLINE_MAX entries is written as empty.
+ */
+json_t *
+postgres_to_json(const HaPostgres *postgres)
+{
+	return state_to_json(postgres, postgres->n_history <= HISTORY_INLINE_MAX);
+}
+
+/* Likewise, with the history however long it is. */
+json_t *
+postgres_to_json_complete(const HaPostgres *postgres)
+{
+	return state_to_json(postgres, true);
+}
+
+/* The caller has made room for all entries. */
 static void
 lists_from_json(HaPostgres *postgres, const json_t *json)
 {
@@ -188,8 +208,6 @@ lists_from_json(HaPostgres *postgres, const json_t *json)
 	{
 		HaSlot *slot = &postgres->slots[postgres->n_slots];
 
-		if (postgres->n_slots == CLUSTER_MEMBERS_MAX)
-			break;
 		fields_from_json(slot, slot_fields, N_FIELDS(slot_fields), item);
 		fields_from_json(slot, slot_flags, N_FIELDS(slot_flags), item);
 		fields_from_json(slot, logical_fields, N_FIELDS(logical_fields), item);
@@ -201,8 +219,6 @@ lists_from_json(HaPostgres *postgres, const json_t *json)
 		HaSender *sender = &postgres->senders[postgres->n_senders];
 		int sync_state = word_index(sync_names, json_string_value(json_object_get(item, "sync_state")));
 
-		if (postgres->n_senders == CLUSTER_MEMBERS_MAX)
-			break;
 		fields_from_json(sender, sender_fields, N_FIELDS(sender_fields), item);
 		sender->sync_state = sync_state < 0 ? SYNC_WALSENDER_ASYNC : (SyncWalsender) sync_state;
 		postgres->n_senders++;
@@ -212,8 +228,6 @@ lists_from_json(HaPostgres *postgres, const json_t *json)
 	{
 		TimelineHistory *entry = &postgres->history[postgres->n_history];
 
-		if (postgres->n_history == HISTORY_MAX)
-			break;
 		entry->timeline = (uint32_t) json_integer_value(json_array_get(item, 0));
 		entry->switch_lsn = (Lsn) json_integer_value(json_array_get(item, 1));
 		host_copy_text(entry->reason, sizeof(entry->reason),
@@ -228,7 +242,8 @@ lists_from_json(HaPostgres *postgres, const json_t *json)
 
 /*
  * Read what postgres_to_json() wrote.  False, and *postgres untouched, when
- * it does not say in known words what the data directory and the server are.
+ * it does not say in known words what the data directory and the server are,
+ * or if out of memory.
  */
 bool
 postgres_from_json(HaPostgres *postgres, const json_t *json)
@@ -237,10 +252,17 @@ postgres_from_json(HaPostgres *postgres, const json_t *json)
 	int server = word_index(server_names, json_string_value(json_object_get(json, "server")));
 	int control = word_index(control_names, json_string_value(json_object_get(json, "control_state")));
 	const char *identifier = json_string_value(json_object_get(json, "system_identifier"));
+	int n_slots = (int) json_array_size(json_object_get(json, "slots"));
+	int n_senders = (int) json_array_size(json_object_get(json, "senders"));
+	TimelineHistory *history;
 
-	if (data < 0 || server < 0)
+	if (data < 0 || server < 0 || !ha_postgres_reserve(postgres, n_slots, n_senders))
 		return false;
-	memset(postgres, 0, sizeof(*postgres));
+	history = history_list_create(json_array_size(json_object_get(json, "history")));
+	if (history == NULL)
+		return false;
+	ha_postgres_reset(postgres);
+	postgres->history = history;
 	postgres->data = (HaDataDirectory) data;
 	postgres->server = (HaServer) server;
 	postgres->control_state = control < 0 ? HA_CONTROL_UNKNOWN : (HaControlState) control;

@@ -147,8 +147,6 @@ static const Field settings_fields[] = {
 	FIELD(HaSettings, sync_sites),
 	FIELD(HaSettings, use_slots),
 	FIELD(HaSettings, member_slots_ttl_ms),
-	FIELD(HaSettings, permanent_slots),
-	FIELD(HaSettings, ignore_slots),
 	FIELD(HaSettings, use_pg_rewind),
 	FIELD(HaSettings, remove_data_directory_on_rewind_failure),
 	FIELD(HaSettings, remove_data_directory_on_diverged_timelines),
@@ -171,8 +169,6 @@ static const Field settings_fields[] = {
 	FIELD(HaSettings, tags.failover_priority),
 	FIELD(HaSettings, tags.sync_priority),
 	FIELD(HaSettings, tags.replicatefrom),
-	FIELD(HaSettings, tags_json),
-	FIELD(HaSettings, initial_config),
 };
 
 static const Field peer_fields[] = {
@@ -463,6 +459,29 @@ add_text(json_t *json, const char *key, const char *text)
 		json_object_set_new(json, key, text_to_json(text));
 }
 
+static void
+add_settings_texts(json_t *json, const HaSettings *settings)
+{
+	add_text(json, "permanent_slots", settings->permanent_slots);
+	add_text(json, "ignore_slots", settings->ignore_slots);
+	add_text(json, "tags_json", settings->tags_json);
+	/* what matters of it is that there is one */
+	add_text(json, "initial_config", settings->initial_config == NULL ? NULL : "{}");
+}
+
+static bool
+settings_texts_from_json(HaSettings *settings, const json_t *json)
+{
+	HaSettings borrowed = {
+		.permanent_slots = json_string_value(json_object_get(json, "permanent_slots")),
+		.ignore_slots = json_string_value(json_object_get(json, "ignore_slots")),
+		.tags_json = json_string_value(json_object_get(json, "tags_json")),
+		.initial_config = json_string_value(json_object_get(json, "initial_config")),
+	};
+
+	return ha_settings_copy(settings, &borrowed);
+}
+
 /* What its table of fields is about. */
 static const void *
 input_object(const HaInput *input)
@@ -493,12 +512,11 @@ trace_input_to_json(const HaInput *input)
 	json_t *json;
 
 	if (input->kind == HA_INPUT_POSTGRES)
-		return postgres_to_json(input->postgres);
+		return postgres_to_json_complete(input->postgres);
 	json = struct_to_json(input_object(input), inputs[input->kind].fields,
 	                      inputs[input->kind].n_fields);
-	/* what matters of it is that there is one */
-	if (input->kind == HA_INPUT_SETTINGS && input->settings->initial_config[0] != '\0')
-		json_object_set_new(json, "initial_config", json_string("{}"));
+	if (input->kind == HA_INPUT_SETTINGS)
+		add_settings_texts(json, input->settings);
 	if (inputs[input->kind].text != 0)
 		add_text(json, "text", *input_text(input));
 	return json;
@@ -522,6 +540,8 @@ trace_input_from_json(TraceInput *result, const char *name, const json_t *docume
 	{
 		case HA_INPUT_SETTINGS:
 			input->settings = &result->settings;
+			if (!settings_texts_from_json(&result->settings, document))
+				return false;
 			break;
 		case HA_INPUT_CLUSTER:
 			input->view = &result->view;
@@ -553,6 +573,8 @@ void
 trace_input_free(TraceInput *input)
 {
 	cluster_view_free(&input->view);
+	ha_settings_free(&input->settings);
+	ha_postgres_free(&input->postgres);
 	memset(input, 0, sizeof(*input));
 }
 

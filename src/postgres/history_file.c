@@ -16,11 +16,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/history_list.h"
+#include "postgres/history_load.h"
 #include "postgres/history_rules.h"
 #include "postgres/postgres_files.h"
 #include "postgres/unused_history.h"
 
-#define HISTORY_FILE_MAX	(1024 * 1024)
+/* Guards against a file that is something else; this holds millions of timelines. */
+#define HISTORY_FILE_MAX	((size_t) 256 * 1024 * 1024)
 
 /* The reason in a file that history_file_place() made; tells it from a real one. */
 #define PLACED_REASON		"timeline id taken by another promotion (patroni)"
@@ -61,7 +64,10 @@ history_parse(const char *text, TimelineHistory *entries, int max)
 			at++;
 		if (at < end && *at != '#')
 		{
-			if (count >= max || sscanf(at, "%u %X/%X%n", &timeline, &high, &low, &used) != 3 ||
+			char		head[64];	/* sscanf() takes time for all of the text that it is given */
+
+			snprintf(head, sizeof(head), "%.*s", (int) (end - at), at);
+			if (count >= max || sscanf(head, "%u %X/%X%n", &timeline, &high, &low, &used) != 3 ||
 				at + used > end || timeline == 0)
 				return -1;
 			entry = &entries[count];
@@ -104,6 +110,73 @@ history_file_read(const char *data_directory, uint32_t timeline, TimelineHistory
 		*count = 0;
 		return error_set(error, "file \"%s\" is no history file with at most %d lines", path, max);
 	}
+	return true;
+}
+
+/* An upper bound of the number of entries in the text of a history file. */
+int
+history_count_lines(const char *text)
+{
+	int			count = 0;
+
+	for (const char *at = text; *at != '\0'; at++)
+		count += *at != '\n' && (at == text || at[-1] == '\n');
+	return count;
+}
+
+/* A history file as it was parsed last. */
+typedef struct ParsedHistory
+{
+	char	   *text;
+	TimelineHistory *entries;
+	int			count;
+} ParsedHistory;
+
+/* See history_load.h. */
+bool
+history_file_load(const char *data_directory, HaPostgres *postgres, Error *error)
+{
+	/* two, because a standby's pg_control can be on an older timeline than its replay */
+	static ParsedHistory parsed[2];
+	static int	last_used;
+	char		path[PATH_MAX];
+	ParsedHistory fresh;
+	int			n_lines;
+
+	ha_postgres_set_history(postgres, NULL, 0);
+	if (postgres->timeline <= 1)
+		return true;
+	if (!history_path(data_directory, postgres->timeline, path))
+		return error_set(error, "data directory name is too long");
+	fresh.text = file_read(path, HISTORY_FILE_MAX, NULL);
+	if (fresh.text == NULL)
+		return error_set(error, "could not read file \"%s\": %s", path, strerror(errno));
+	for (int i = 0; i < 2; i++)
+	{
+		if (parsed[i].text == NULL || strcmp(parsed[i].text, fresh.text) != 0)
+			continue;
+		free(fresh.text);
+		last_used = i;
+		ha_postgres_set_history(postgres, parsed[i].entries, parsed[i].count);
+		return true;
+	}
+
+	n_lines = history_count_lines(fresh.text);
+	fresh.entries = history_list_create((size_t) n_lines);
+	fresh.count = fresh.entries == NULL ? -1 : history_parse(fresh.text, fresh.entries, n_lines);
+	if (fresh.count < 0)
+	{
+		error_set(error, "could not read file \"%s\": %s", path,
+				  fresh.entries == NULL ? "out of memory" : "syntax error in timeline history");
+		history_list_release(fresh.entries);
+		free(fresh.text);
+		return false;
+	}
+	last_used = 1 - last_used;
+	free(parsed[last_used].text);
+	history_list_release(parsed[last_used].entries);
+	parsed[last_used] = fresh;
+	ha_postgres_set_history(postgres, fresh.entries, fresh.count);
 	return true;
 }
 

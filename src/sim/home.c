@@ -187,8 +187,11 @@ message_free(SimMessage *message)
 	json_decref(message->json);
 	if (message->postgres != NULL && n_spare_states < SPARE_STATES)
 		spare_states[n_spare_states++] = message->postgres;
-	else
+	else if (message->postgres != NULL)
+	{
+		ha_postgres_free(message->postgres);
 		free(message->postgres);
+	}
 	free(message);
 }
 
@@ -381,6 +384,9 @@ open_home(int node, HaHome which)
 
 	if (home->is_open)
 		return;
+	ha_postgres_free(&home->inside.look.now);
+	ha_postgres_free(&home->inside.look.told);
+	ha_postgres_free(&home->outside.seen);
 	memset(home, 0, sizeof(*home));
 	home->node = node;
 	home->home = which;

@@ -13,8 +13,10 @@
 #include "sim/home.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "cluster/history_list.h"
 #include "node/combine.h"
 #include "sim/postgres_model.h"
 
@@ -78,11 +80,9 @@ observe_history(int node, HaPostgres *postgres)
 {
 	const SimData *data = &sim.node[node].data;
 	const SimHistoryFile *file = sim_history_find(data, postgres->timeline);
-	const int	max = (int) (sizeof(postgres->history) / sizeof(postgres->history[0]));
 	int			n = 0;
 
-	memset(postgres->history, 0, sizeof(postgres->history[0]) * (size_t) postgres->n_history);
-	postgres->n_history = 0;
+	ha_postgres_set_history(postgres, NULL, 0);
 	if (postgres->timeline <= 1)
 		return;
 	for (const SimHistoryFile *f = file; f != NULL; f = sim_history_find(data, f->parent))
@@ -91,8 +91,9 @@ observe_history(int node, HaPostgres *postgres)
 		if (f->parent >= f->timeline || f->parent <= 1)
 			break;
 	}
-	if (n > max)
-		return;					/* as history_file_read(): more lines than there is room for */
+	postgres->history = history_list_create((size_t) n);
+	if (postgres->history == NULL)
+		abort();
 	postgres->n_history = n;
 	for (const SimHistoryFile *f = file; n > 0; f = sim_history_find(data, f->parent))
 	{
@@ -136,8 +137,10 @@ look_at_connections(int node, HaPostgres *postgres)
 	const SimServer *server = &sim.node[node].server;
 	int			n = 0;
 
-	memset(postgres->slots, 0, sizeof(postgres->slots[0]) * (size_t) postgres->n_slots);
-	memset(postgres->senders, 0, sizeof(postgres->senders[0]) * (size_t) postgres->n_senders);
+	ha_postgres_clear_slots(postgres);
+	ha_postgres_clear_senders(postgres);
+	if (!ha_postgres_reserve(postgres, server->n_slots, SIM_NODES_MAX))
+		abort();
 	for (int i = 0; i < server->n_slots; i++)
 	{
 		memcpy(postgres->slots[i].name, server->slots[i], sizeof(postgres->slots[i].name));

@@ -118,7 +118,7 @@ act_write_files(Supervisor *supervisor, Error *error)
 {
 	Settings of_role = *host_settings(supervisor->host);
 	const Settings *settings = &of_role;
-	HaPostgres *postgres = malloc(sizeof(HaPostgres));
+	HaPostgres *postgres = calloc(1, sizeof(HaPostgres));
 	ConfigProblems problems;
 	char host[256];
 	char slot[64];
@@ -134,6 +134,7 @@ act_write_files(Supervisor *supervisor, Error *error)
 	ok = postgres->data == HA_DATA_PRESENT && postgres->server != HA_SERVER_STOPPED;
 	if (!ok)
 	{
+		ha_postgres_free(postgres);
 		free(postgres);
 		return true;
 	}
@@ -156,6 +157,7 @@ act_write_files(Supervisor *supervisor, Error *error)
 				   problems.items[i].key, problems.items[i].message);
 	config_problems_free(&problems);
 	json_decref(of_role.document);
+	ha_postgres_free(postgres);
 	free(postgres);
 	return ok;
 }

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/version.h"
 #include "supervisor/log.h"
+#include "postgres/history_load.h"
 #include "supervisor/supervisor_internal.h"
 
 static void link_close(Link *link);
@@ -137,7 +138,11 @@ got_message(Link *link, const json_t *message)
 	const char *type = json_string_value(json_object_get(message, "type"));
 	const json_t *state = json_object_get(message, "postgres");
 	bool has_state = json_is_object(state) && postgres_from_json(&postgres, state);
+	Error ignored;
 
+	/* the worker leaves out a long history */
+	if (has_state && postgres.n_history == 0)
+		(void) history_file_load(host_settings(supervisor->host)->data_dir, &postgres, &ignored);
 	if (strcmp(type, "hello") == 0 ? got_hello(link, message) : link == supervisor->worker)
 		supervisor_end_got(&supervisor->end, message, has_state ? &postgres : NULL);
 }

@@ -31,7 +31,6 @@ observe_add_hang(void *context, HaPostgres *postgres)
 void
 observe_server(void *context, HaPostgres *postgres)
 {
-	memset(postgres, 0, sizeof(*postgres));
 	postmaster_observe(((Supervisor *) context)->postmaster, postgres);
 	snprintf(postgres->progress, sizeof(postgres->progress), "%s", ((Supervisor *) context)->progress);
 }

@@ -22,6 +22,7 @@
 
 #include "base/clock.h"
 #include "node/combine.h"
+#include "postgres/history_load.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "supervisor/postmaster_internal.h"
@@ -383,7 +384,7 @@ postmaster_observe(Postmaster *postmaster, HaPostgres *postgres)
 	/* before pg_control, which is then at least as new */
 	has_file = postmaster->pid > 0 && postmaster_file_read(data_dir, &file) &&
 		file.pid == postmaster->pid;
-	memset(postgres, 0, sizeof(*postgres));
+	ha_postgres_reset(postgres);
 	data_directory_look(data_dir, postgres);
 	postgres->server = postmaster->pid > 0 ? HA_SERVER_STARTING : HA_SERVER_STOPPED;
 	if (has_file && strcmp(file.status, "stopping") == 0)
@@ -399,10 +400,7 @@ postmaster_observe(Postmaster *postmaster, HaPostgres *postgres)
 		return;
 	conf_read_upstream(&postmaster->paths, postgres->upstream_host, &postgres->upstream_port,
 					   postgres->upstream_slot);
-	if (!history_file_read(data_dir, postgres->timeline, postgres->history,
-						   (int) (sizeof(postgres->history) / sizeof(postgres->history[0])),
-						   &postgres->n_history, &ignored))
-		postgres->n_history = 0;
+	(void) history_file_load(data_dir, postgres, &ignored);
 }
 
 /* Through the pidfd: never to a recycled pid. */

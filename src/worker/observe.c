@@ -25,6 +25,7 @@
 #include "lib/stringinfo.h"
 #include "miscadmin.h"
 #include "pgstat.h"
+#include "replication/slot.h"
 #include "replication/walreceiver.h"
 #include "replication/walsender.h"
 #include "replication/walsender_private.h"
@@ -41,6 +42,7 @@
 #include "config/known_server.h"
 #include "ha/fitness.h"
 #include "node/combine.h"
+#include "postgres/history_load.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "worker/compat.h"
@@ -201,24 +203,9 @@ look_at_files(Worker *worker, void *argument)
 		if (now->newest_timeline < now->timeline)
 			now->newest_timeline = now->timeline;
 	}
-	if (now->timeline != observer->files_timeline)
-	{
-		int			count = 0;
-
-		memset(now->history, 0, sizeof(now->history));
-		now->n_history = 0;
-		if (now->timeline <= 1)
-			observer->files_timeline = now->timeline;
-		else if (history_file_read(DataDir, now->timeline, now->history,
-								   lengthof(now->history), &count, &error))
-		{
-			now->n_history = Max(0, Min(count, (int) lengthof(now->history)));
-			observer->files_timeline = now->timeline;
-		}
-		else
-			/* a standby gets the file a moment after the first WAL of it */
-			memset(now->history, 0, sizeof(now->history));
-	}
+	/* a standby gets the file a moment after the first WAL of it */
+	if (now->timeline != observer->files_timeline && history_file_load(DataDir, now, &error))
+		observer->files_timeline = now->timeline;
 }
 
 /* Is the wanted text of a setting another value than the one in force? */
@@ -552,8 +539,7 @@ look_at_senders(Worker *worker, HaPostgres *now, int64_t now_ms)
 	int			n_unknown = 0;
 	int			n = 0;
 
-	memset(now->senders, 0, now->n_senders * sizeof(now->senders[0]));
-	now->n_senders = 0;
+	ha_postgres_clear_senders(now);
 	for (int i = 0; i < max_wal_senders && n < CLUSTER_MEMBERS_MAX; i++)
 	{
 		WalSnd	   *sender = &WalSndCtl->walsnds[i];
@@ -724,6 +710,8 @@ look_at_server(Worker *worker, void *argument)
 	int64_t		now_ms = *(const int64_t *) argument;
 	HaPostgres *now = &worker->end.look.now;
 
+	if (!ha_postgres_reserve(now, max_replication_slots, max_wal_senders))
+		ereport(ERROR, (errcode(ERRCODE_OUT_OF_MEMORY), errmsg("out of memory")));
 	now->is_observed = true;
 	now->system_identifier = GetSystemIdentifier();
 	if (now->data_id[0] == '\0')

@@ -86,21 +86,19 @@ find_consumers_ahead(HaPostgres *now)
 	}
 }
 
-/* Fill in the slots of this server. */
+/* Fill in the slots of this server; "now" has room for max_replication_slots. */
 void
 slot_keeper_look(const Worker *worker, HaPostgres *now)
 {
 	pid_t		copier_pid = worker->has_shared ? patroni_shared_memory()->slots.copier_pid : 0;
 	bool		has_logical = false;
 
-	memset(now->slots, 0, now->n_slots * sizeof(now->slots[0]));
-	now->n_slots = 0;
+	ha_postgres_clear_slots(now);
 	if (max_replication_slots <= 0)
 		return;
 
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots &&
-		 now->n_slots < (int) lengthof(now->slots); i++)
+	for (int i = 0; i < max_replication_slots; i++)
 	{
 		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
 		HaSlot	   *seen = &now->slots[now->n_slots];

@@ -21,6 +21,8 @@
 
 #include <cmocka.h>
 
+#include "../postgres_state.h"
+
 #include "ha/internal.h"
 
 #define SYSID		UINT64_C(7277694203142172922)
@@ -312,13 +314,13 @@ create(HaHome home)
 	forget();
 	memset(keys, 0, sizeof(keys));
 	memset(&settings, 0, sizeof(settings));
-	memset(&postgres, 0, sizeof(postgres));
+	reset_postgres(&postgres);
 	now = 1000000;
 	revision = 100;
 	snprintf(settings.name, sizeof(settings.name), "node1");
 	snprintf(settings.conn_url, sizeof(settings.conn_url), "postgres://10.0.0.1:5432/postgres");
 	snprintf(settings.api_url, sizeof(settings.api_url), "http://10.0.0.1:8008/patroni");
-	snprintf(settings.initial_config, sizeof(settings.initial_config), "{\"ttl\":30}");
+	settings.initial_config = "{\"ttl\":30}";
 	settings.ttl_ms = 30000;
 	settings.loop_wait_ms = 10000;
 	settings.retry_timeout_ms = 10000;

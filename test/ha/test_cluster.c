@@ -23,6 +23,8 @@
 
 #include <cmocka.h>
 
+#include "../postgres_state.h"
+
 #include "dcs/memory_wire.h"
 #include "ha/ha.h"
 
@@ -516,7 +518,7 @@ set_upstream(HaPostgres *postgres, const char *member)
 	if (nodes[n].postgres.server == HA_SERVER_RUNNING && !nodes[n].postgres.is_in_recovery)
 	{
 		postgres->timeline = postgres->newest_timeline = nodes[n].postgres.timeline;
-		memcpy(postgres->history, nodes[n].postgres.history, sizeof(postgres->history));
+		memmove(postgres->history, nodes[n].postgres.history, TEST_LIST_ROOM * sizeof(TimelineHistory));
 		postgres->n_history = nodes[n].postgres.n_history;
 	}
 }
@@ -581,7 +583,9 @@ do_task(int n, const HaAction *action)
 			postgres->checkpoint_timeline = postgres->timeline;
 			break;
 		case HA_TASK_REMOVE_DATA:
-			*postgres = (HaPostgres) {.data = HA_DATA_EMPTY,.server = HA_SERVER_STOPPED};
+			reset_postgres(postgres);
+			postgres->data = HA_DATA_EMPTY;
+			postgres->server = HA_SERVER_STOPPED;
 			break;
 		case HA_TASK_WAL_END:
 			input.task.lsn = end_of_wal;
@@ -691,7 +695,7 @@ run_actions(int n, HaActions *actions)
 			case HA_PROMOTE:
 				node->postgres.is_in_recovery = false;
 				node->postgres.is_standby_configured = false;
-				if (node->postgres.n_history < 64)
+				if (node->postgres.n_history < TEST_LIST_ROOM)
 				{
 					TimelineHistory *entry = &node->postgres.history[node->postgres.n_history++];
 
@@ -873,12 +877,14 @@ setup_over(bool has_dcs)
 		HaSettings *settings = &node->settings;
 		HaInput		input = {.kind = HA_INPUT_SETTINGS};
 
+		ha_postgres_free(&node->postgres);
 		memset(node, 0, sizeof(*node));
+		reset_postgres(&node->postgres);
 		snprintf(node->name, sizeof(node->name), "node%d", n + 1);
 		snprintf(settings->name, sizeof(settings->name), "node%d", n + 1);
 		snprintf(settings->conn_url, sizeof(settings->conn_url), "postgres://10.0.0.%d:5432/postgres", n + 1);
 		snprintf(settings->api_url, sizeof(settings->api_url), "http://10.0.0.%d:8008/patroni", n + 1);
-		snprintf(settings->initial_config, sizeof(settings->initial_config), "{\"ttl\":10}");
+		settings->initial_config = "{\"ttl\":10}";
 		settings->ttl_ms = 10000;
 		settings->loop_wait_ms = 5000;
 		settings->retry_timeout_ms = 3000;
@@ -1326,7 +1332,7 @@ never_promotes_nofailover(void **state)
 		if (n == old)
 			continue;
 		nodes[n].settings.tags.nofailover = true;
-		snprintf(nodes[n].settings.tags_json, sizeof(nodes[n].settings.tags_json), "{\"nofailover\":true}");
+		nodes[n].settings.tags_json = "{\"nofailover\":true}";
 		later(n, 1, &input, NULL);
 	}
 	run(6000);

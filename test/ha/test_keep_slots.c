@@ -35,8 +35,8 @@ use_slots(const char *permanent, const char *ignored)
 {
 	settings.use_slots = true;
 	settings.member_slots_ttl_ms = 60000;
-	snprintf(settings.permanent_slots, sizeof(settings.permanent_slots), "%s", permanent);
-	snprintf(settings.ignore_slots, sizeof(settings.ignore_slots), "%s", ignored);
+	settings.permanent_slots = permanent;
+	settings.ignore_slots = ignored;
 	tell_settings();
 }
 
@@ -238,7 +238,7 @@ makes_and_copies_logical_slots(void **state)
 	for (int i = 0; i < n_seen; i++)
 		assert_false(seen[i].kind == HA_CREATE_SLOT && strcmp(seen[i].slot, "feed") == 0);
 	forget();
-	settings.permanent_slots[0] = '\0';
+	settings.permanent_slots = NULL;
 	tell_settings();
 	tick(1000);
 	assert_int_equal(count(HA_COPY_SLOTS), 1);

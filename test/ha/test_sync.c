@@ -15,7 +15,7 @@ synchronous_standby_comes_and_goes(void **state)
 	start_synchronous_leader();
 
 	/* its walsender ends: first the key, then the names, in the same moment */
-	memset(postgres.senders, 0, sizeof(postgres.senders));
+	memset(postgres.senders, 0, TEST_LIST_ROOM * sizeof(HaSender));
 	postgres.n_senders = 0;
 	tell_postgres();
 	expect_sync(HA_PUT_KEY, "node1", 0, NULL);
@@ -52,7 +52,7 @@ strict_mode_waits_for_anybody(void **state)
 	start_synchronous_leader();
 	settings.sync_is_strict = true;
 	tell_settings();
-	memset(postgres.senders, 0, sizeof(postgres.senders));
+	memset(postgres.senders, 0, TEST_LIST_ROOM * sizeof(HaSender));
 	postgres.n_senders = 0;
 	tell_postgres();
 	tick(1000);
@@ -86,7 +86,7 @@ unknown_write_of_the_sync_key_is_repeated(void **state)
 
 	(void) state;
 	start_synchronous_leader();
-	memset(postgres.senders, 0, sizeof(postgres.senders));
+	memset(postgres.senders, 0, TEST_LIST_ROOM * sizeof(HaSender));
 	postgres.n_senders = 0;
 	tell_postgres();
 	first = last_key(HA_PUT_KEY, "sync");
@@ -113,7 +113,7 @@ unknown_write_of_the_sync_key_is_repeated(void **state)
 	reply_to(last_key(HA_PUT_KEY, "sync"), HA_OUTCOME_UNKNOWN, false, now, 0);
 	swap_home(HA_HOME_SUPERVISOR);
 	forget();
-	memset(postgres.senders, 0, sizeof(postgres.senders));
+	memset(postgres.senders, 0, TEST_LIST_ROOM * sizeof(HaSender));
 	postgres.n_senders = 0;
 	swap_home(HA_HOME_WORKER);
 	tick(2000);

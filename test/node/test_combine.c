@@ -13,6 +13,8 @@
 
 #include <cmocka.h>
 
+#include "../postgres_state.h"
+
 #include "node/combine.h"
 
 static HaPostgres combined;
@@ -25,7 +27,7 @@ set_up(void **state)
 {
 	(void) state;
 	ha_postgres_reset(&combined);
-	ha_postgres_reset(&outside);
+	reset_postgres(&outside);
 	ha_postgres_reset(&seen);
 	outside.data = HA_DATA_PRESENT;
 	outside.server = HA_SERVER_RUNNING;
@@ -33,7 +35,7 @@ set_up(void **state)
 	outside.timeline = outside.newest_timeline = 3;
 	outside.checkpoint_redo = 500;
 	strcpy(outside.upstream_host, "file");
-	seen = outside;
+	ha_postgres_copy(&seen, &outside);
 	seen.is_observed = true;
 	seen.flush_lsn = 700;
 	seen.checkpoint_redo = 400;

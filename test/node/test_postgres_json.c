@@ -17,11 +17,23 @@
 
 #include <cmocka.h>
 
+#include "../postgres_state.h"
+
+#define N_SLOTS 1000
+#define N_TIMELINES 10000
+
+static void
+discard(HaPostgres *postgres)
+{
+	ha_postgres_free(postgres);
+	free(postgres);
+}
+
 /* Every field gets a value of its own, so that a forgotten or swapped one shows. */
 static void
 fill(HaPostgres *postgres)
 {
-	memset(postgres, 0, sizeof(*postgres));
+	reset_postgres_with_room(postgres, N_TIMELINES);
 	postgres->data = HA_DATA_PRESENT;
 	postgres->server = HA_SERVER_RUNNING;
 	strcpy(postgres->problem, "a \"problem\" with \\ and \xc3\xa4");
@@ -46,6 +58,8 @@ fill(HaPostgres *postgres)
 	postgres->has_restore_command = true;
 	postgres->is_isolated = true;
 	postgres->is_replay_paused = true;
+	postgres->is_replay_held = true;
+	postgres->has_backup_label = true;
 	strcpy(postgres->upstream_host, "fe80::1");
 	postgres->upstream_port = 5433;
 	strcpy(postgres->upstream_slot, "node_2");
@@ -53,8 +67,8 @@ fill(HaPostgres *postgres)
 	postgres->version_num = 150020;
 	postgres->has_pending_restart = true;
 	strcpy(postgres->pending_restart_reason, "{\"max_connections\": {\"old_value\": \"1\"}}");
-	postgres->n_slots = CLUSTER_MEMBERS_MAX;
-	for (int i = 0; i < CLUSTER_MEMBERS_MAX; i++)
+	postgres->n_slots = N_SLOTS;
+	for (int i = 0; i < N_SLOTS; i++)
 	{
 		snprintf(postgres->slots[i].name, 64, "slot_%d", i);
 		postgres->slots[i].is_active = i % 2 == 0;
@@ -108,16 +122,41 @@ through_text(const HaPostgres *from, HaPostgres *to)
 static void
 test_full(void **state)
 {
-	HaPostgres *from = malloc(sizeof(HaPostgres));
-	HaPostgres *to = malloc(sizeof(HaPostgres));
+	HaPostgres *from = calloc(1, sizeof(HaPostgres));
+	HaPostgres *to = calloc(1, sizeof(HaPostgres));
 
 	(void) state;
 	fill(from);
-	memset(to, 0xff, sizeof(*to));
+	fill(to);
+	to->senders[to->n_senders++].flush_lsn = 1;
+	strcpy(to->slots[1].problem, "left over");
+	strcpy(to->hang, "left over");
 	assert_true(through_text(from, to));
-	assert_memory_equal(from, to, sizeof(HaPostgres));
-	free(from);
-	free(to);
+	assert_true(ha_postgres_equal(from, to));
+	discard(from);
+	discard(to);
+}
+
+/* Messages leave out a long history; a trace has all of it. */
+static void
+test_long_history(void **state)
+{
+	HaPostgres *from = calloc(1, sizeof(HaPostgres));
+	HaPostgres *to = calloc(1, sizeof(HaPostgres));
+	json_t *json;
+
+	(void) state;
+	fill(from);
+	for (; from->n_history < N_TIMELINES; from->n_history++)
+		from->history[from->n_history].timeline = (uint32_t) from->n_history + 1;
+	assert_true(through_text(from, to));
+	assert_int_equal(to->n_history, 0);
+	json = postgres_to_json_complete(from);
+	assert_true(postgres_from_json(to, json));
+	assert_true(ha_postgres_equal(from, to));
+	json_decref(json);
+	discard(from);
+	discard(to);
 }
 
 static void
@@ -137,12 +176,12 @@ test_each_enum(void **state)
 				from->server = (HaServer) server;
 				from->control_state = (HaControlState) control;
 				assert_true(through_text(from, to));
-				assert_memory_equal(from, to, sizeof(HaPostgres));
+				assert_true(ha_postgres_equal(from, to));
 			}
 		}
 	}
-	free(from);
-	free(to);
+	discard(from);
+	discard(to);
 }
 
 /* A text that is no UTF-8 must not make the whole state unsendable. */
@@ -153,6 +192,7 @@ test_bad_text(void **state)
 	HaPostgres *to = calloc(1, sizeof(HaPostgres));
 
 	(void) state;
+	reset_postgres(from);
 	strcpy(from->problem, "\377\376");
 	strcpy(from->slots[0].name, "\377");
 	from->n_slots = 1;
@@ -160,8 +200,8 @@ test_bad_text(void **state)
 	assert_true(through_text(from, to));
 	assert_int_equal(to->flush_lsn, 5);
 	assert_int_equal(to->n_slots, 1);
-	free(from);
-	free(to);
+	discard(from);
+	discard(to);
 }
 
 static void
@@ -174,8 +214,8 @@ test_refused(void **state)
 		"{\"data\":2,\"server\":3}",
 		"{\"data\":\"present\",\"server\":\"flying\"}",
 	};
-	HaPostgres *postgres = malloc(sizeof(HaPostgres));
-	HaPostgres *before = malloc(sizeof(HaPostgres));
+	HaPostgres *postgres = calloc(1, sizeof(HaPostgres));
+	HaPostgres *before = calloc(1, sizeof(HaPostgres));
 
 	(void) state;
 	fill(postgres);
@@ -185,19 +225,19 @@ test_refused(void **state)
 		json_t *json = json_loads(texts[i], 0, NULL);
 
 		assert_false(postgres_from_json(postgres, json));
-		assert_memory_equal(postgres, before, sizeof(HaPostgres));
+		assert_true(ha_postgres_equal(postgres, before));
 		json_decref(json);
 	}
 	assert_false(postgres_from_json(postgres, NULL));
-	free(postgres);
-	free(before);
+	discard(postgres);
+	discard(before);
 }
 
-/* Lists and texts that are too long are cut; wrong types are zero. */
+/* Texts that are too long are cut; wrong types are zero. */
 static void
 test_bounds(void **state)
 {
-	HaPostgres *postgres = malloc(sizeof(HaPostgres));
+	HaPostgres *postgres = calloc(1, sizeof(HaPostgres));
 	json_t *json =
 	    json_pack("{s:s, s:s, s:s, s:s, s:I, s:I}", "data", "empty", "server", "stopped",
 	              "control_state", "from the future", "timeline", "seven", "upstream_port",
@@ -221,10 +261,10 @@ test_bounds(void **state)
 	json_object_set_new(json, "problem", json_string(long_text));
 
 	assert_true(postgres_from_json(postgres, json));
-	assert_int_equal(postgres->n_slots, CLUSTER_MEMBERS_MAX);
+	assert_int_equal(postgres->n_slots, 501);
 	assert_int_equal(strlen(postgres->slots[0].name), 63);
 	assert_int_equal(postgres->n_senders, 0);
-	assert_int_equal(postgres->n_history, 64);
+	assert_int_equal(postgres->n_history, 500);
 	assert_int_equal(strlen(postgres->history[63].reason), CLUSTER_REASON_MAX - 1);
 	assert_int_equal(strlen(postgres->problem), HA_REASON_MAX - 1);
 	assert_int_equal(postgres->control_state, HA_CONTROL_UNKNOWN);
@@ -232,7 +272,7 @@ test_bounds(void **state)
 	assert_int_equal(postgres->upstream_port, 0);
 	assert_int_equal(postgres->checkpoint_timeline, 0);
 	json_decref(json);
-	free(postgres);
+	discard(postgres);
 }
 
 int
@@ -241,7 +281,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_full),     cmocka_unit_test(test_each_enum),
 		cmocka_unit_test(test_bad_text), cmocka_unit_test(test_refused),
-		cmocka_unit_test(test_bounds),
+		cmocka_unit_test(test_bounds),   cmocka_unit_test(test_long_history),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -90,17 +90,24 @@ test_settings(void **state)
 	end_text(settings.agent_version);
 	end_text(settings.node_id);
 	end_text(settings.tags.replicatefrom);
-	end_text(settings.tags_json);
-	end_text(settings.permanent_slots);
-	end_text(settings.ignore_slots);
-	memset(settings.initial_config, 0, sizeof(settings.initial_config));
+	settings.tags_json = settings.permanent_slots = settings.ignore_slots = NULL;
+	settings.initial_config = NULL;
 	clear_padding(&settings);
 	result = round_trip(&input);
 	assert_memory_equal(&result->settings, &settings, sizeof(settings));
 	drop(result);
 
+	settings.tags_json = "{\"a\":1}";
+	settings.permanent_slots = "{\"b\":{}}";
+	settings.ignore_slots = "[{}]";
+	result = round_trip(&input);
+	assert_string_equal(result->settings.tags_json, settings.tags_json);
+	assert_string_equal(result->settings.permanent_slots, settings.permanent_slots);
+	assert_string_equal(result->settings.ignore_slots, settings.ignore_slots);
+	drop(result);
+
 	/* of the configuration only that there is one */
-	strcpy(settings.initial_config, "{\"ttl\": 30}");
+	settings.initial_config = "{\"ttl\": 30}";
 	result = round_trip(&input);
 	assert_string_equal(result->settings.initial_config, "{}");
 	drop(result);
@@ -174,7 +181,7 @@ test_postgres(void **state)
 	result = round_trip(&input);
 	assert_string_equal(result->postgres.problem, "gr\xc3\xbc\xc3\x9f" "e ?");
 	strcpy(postgres.problem, result->postgres.problem);
-	assert_memory_equal(&result->postgres, &postgres, sizeof(postgres));
+	assert_true(ha_postgres_equal(&result->postgres, &postgres));
 	drop(result);
 }
 
@@ -371,7 +378,7 @@ record(int64_t limit)
 	error_clear(&error);
 	strcpy(settings->name, "node1");
 	strcpy(settings->scope, "test");
-	strcpy(settings->initial_config, "{\"password\": \"secret\"}");
+	settings->initial_config = "{\"password\": \"secret\"}";
 	settings->ttl_ms = 3000;
 	settings->loop_wait_ms = settings->retry_timeout_ms = 1000;
 	settings->may_bootstrap = true;

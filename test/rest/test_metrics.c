@@ -14,6 +14,8 @@
 
 #include <cmocka.h>
 
+#include "../postgres_state.h"
+
 #include "base/clock.h"
 #include "rest/rest_internal.h"
 
@@ -56,6 +58,7 @@ setup(void **state)
 {
 	Node *node = calloc(1, sizeof(Node));
 
+	reset_postgres(&node->postgres);
 	settings_init(&node->settings);
 	strcpy(node->settings.name, "node1");
 	strcpy(node->settings.scope, "de\\m\"o");
@@ -94,6 +97,7 @@ teardown(void **state)
 	settings_free(&node->settings);
 	cluster_view_free(&node->view);
 	free(node->text);
+	ha_postgres_free(&node->postgres);
 	free(node);
 	return 0;
 }

@@ -23,6 +23,8 @@
 
 #include <cmocka.h>
 
+#include "../postgres_state.h"
+
 #include "http_answer.h"
 #include "node/baton.h"
 #include "node/peers.h"
@@ -420,6 +422,7 @@ setup(void **state)
 	        "\"role\":\"replica\",\"replication_state\":\"streaming\",\"timeline\":2,"
 	        "\"xlog_location\":50331000,\"replay_lsn\":50331000,\"tags\":{\"a\":1}}");
 	put_key(node, "status", "{\"optime\":50331648}");
+	reset_postgres(&node->postgres);
 	node->postgres.timeline = 2;
 	node->postgres.version_num = 150020;
 	node->postgres.start_time_ms = INT64_C(1767225600123);
@@ -446,6 +449,7 @@ teardown(void **state)
 	settings_free(&node->settings);
 	cluster_view_free(&node->view);
 	free(node->call_body);
+	ha_postgres_free(&node->postgres);
 	free(node);
 	return 0;
 }
