@@ -1,13 +1,13 @@
 #!/bin/sh
-# install-deps.sh [build|deb|test]: install the Debian packages that building needs,
-# or "make deb", or the demo and the tests; only what is missing.  Does
+# install-deps.sh [build|deb|test|soak]: install the Debian packages that building needs,
+# or "make deb", the demo and the tests, or "make soak"; only what is missing.  Does
 # nothing, and needs no rights, when all are there.  "test" brings etcd, Patroni,
 # HAProxy and others along: not for a server that has work to do.  Packages of
 # servers would start them; a policy-rc.d prevents that while they are installed.
 case ${1:-build} in
-	build | deb | test) ;;
+	build | deb | test | soak) ;;
 	*)
-		echo "usage: $0 [build|deb|test]" >&2
+		echo "usage: $0 [build|deb|test|soak]" >&2
 		exit 2
 		;;
 esac
@@ -39,11 +39,13 @@ if [ "$1" = deb ]; then
 	# since 260 pg_buildext has a package of its own
 	[ -z "$(apt-cache show postgresql-common-dev 2> /dev/null)" ] || packages="$packages postgresql-common-dev"
 elif [ "$1" = test ]; then
-	packages="$packages clang clang-format clang-tidy libclang-rt-dev libcmocka-dev
+	packages="$packages clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev libcmocka-dev
 		etcd-server etcd-client patroni libipc-run-perl iproute2 procps openssl e2fsprogs"
 	# Programs of others that some tests use; without them those tests are skipped.
 	optional="barman curl haproxy nftables pgbackrest pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk
 		chromium-driver default-jre-headless dnsmasq-base libzookeeper-java python3-consul python3-kazoo"
+elif [ "$1" = soak ]; then
+	packages="$packages etcd-server iproute2 procps openssl e2fsprogs nftables vde-switch vde-wirefilter libdbd-pg-perl"
 fi
 
 list_missing() {
