@@ -20,6 +20,8 @@
 #   make compatibility  docs/compatibility.md, from the test t/087_compatibility.pl
 #                   in all of its states
 #   make fuzz       100,000 malformed requests to the HTTP server, sanitized
+#   make soak       three hosts under random faults (docs/proof.md), as root: SEED=x MINUTES=20
+#                   MODE=synchronous|asynchronous; SOAK_OPTIONS=--help lists more
 #   make bench bench-quick   us and others side by side (docs/benchmarks.md): hours, or minutes
 #   make bench-many   1, 100 and 1000 idle clusters on one etcd, for the same page: half an hour
 #   make demo       a cluster of three members on this machine; demo-stop
@@ -181,7 +183,7 @@ export PG_CONFIG BUILD CLANG WERROR
 .SECONDARY:
 .PHONY: pictures kubernetes bench-stores all modules programs install install-modules install-programs uninstall deb deb-check dist clean unit sanitize pure layering headers lint symbols \
 	store regress tap tap-sanitized other-servers experimental major-upgrades mixed-releases \
-	fuzz fuzz-node compatibility check bench bench-quick bench-many demo demo-stop docs unit-programs clang lists FORCE \
+	fuzz fuzz-node soak compatibility check bench bench-quick bench-many demo demo-stop docs unit-programs clang lists FORCE \
 	test-programs sanitized-programs sim sim-replay sim-check sim-mutants sim-patches sim-regressions sim-digests
 
 all: modules programs
@@ -409,6 +411,12 @@ regress: all
 # What only it can find: failover, restart and fencing on real servers and a real store.
 tap: all $(BUILD)/patroni_replay $(BUILD)/store_contract
 	@scripts/tap.sh $(PROVE_TESTS)
+
+# What only it can find: a member that does not recover from a real fault, or from two in a row.
+# It installs the packages that it needs and builds by itself.
+soak:
+	@+test/soak/soak.pl $(if $(SEED),--seed '$(SEED)') $(if $(MINUTES),--minutes '$(MINUTES)') \
+		$(if $(MODE),--mode '$(MODE)') $(SOAK_OPTIONS)
 
 # Us and Patroni on each store; most of an hour.
 bench-stores: all

@@ -1,0 +1,66 @@
+# The checks of "make soak" fail on records of a cluster that misbehaves, and pass on those of one that does not.
+
+use strict;
+use warnings;
+
+use lib 'test/soak';
+
+use Soak::Faults;
+use Soak::Verdict;
+use Test::More;
+
+# Each argument is a line of a client: "id host timeline sent acknowledged".
+sub records { my (@lines) = @_; return Soak::Verdict::parse_records(join '', map { "$_\n" } @lines); }
+sub two_writers { my (@lines) = @_; return [ Soak::Verdict::two_writers(records(@lines)) ]; }
+
+is_deeply([ Soak::Verdict::parse_records("1 a 2 3.5 4.5\n2 a 2 5") ],
+	[ { id => 1, host => 'a', timeline => 2, sent => 3.5, acknowledged => 4.5 } ], 'an incomplete last record is ignored');
+like(eval { records('1 a x 3 4') } // $@, qr/malformed record: 1 a x/, 'a malformed record is an error');
+
+is_deeply(two_writers('1 a 1 1 2', '2 b 2 3 4', '3 a 3 5 6'), [], 'a failover and a failback are not two writers');
+is_deeply(two_writers('1 a 1 1 2', '2 a 1 3 20', '3 b 2 10 11', '4 b 2 21 22'), [], 'nor is an acknowledgement that arrives late');
+is_deeply(two_writers('1 a 1 1 2', '2 b 2 3 4', '3 a 1 5 6'),
+	['b acknowledged write 2 on timeline 2 between two writes of a on timeline 1'], 'one write on the former primary is');
+is(scalar @{ two_writers('1 a 2 1 2', '2 b 2 3 4', '3 a 2 5 6', '4 b 2 7 8') }, 2, 'and so are two hosts on one timeline');
+
+my @records = records('1 a 1 1 2', '2 a 1 3 4', '3 b 2 14 15');
+is_deeply([ Soak::Verdict::lost_writes([ 1, 2, 3, 4 ], @records) ], [], 'a row without an acknowledgement is allowed');
+is_deeply([ Soak::Verdict::lost_writes([ 1, 3 ], @records) ], [ $records[1] ], 'an acknowledgement without a row is a lost write');
+is(Soak::Verdict::longest_gap(0, 16, @records), 11, 'the longest gap between writes');
+is(Soak::Verdict::longest_gap(0, 40, @records), 25, 'a gap at the end counts too');
+
+# The problems of a healthy cluster after these changes to its members.
+sub unhealthy
+{
+	my ($is_synchronous, %changes) = @_;
+	my %members = (a => { role => 'primary', streaming => 2, synchronous => 2 }, map { $_ => { role => 'replica' } } qw(b c));
+
+	return join '; ', Soak::Verdict::unhealthy_members($is_synchronous,
+		map { +{ name => $_, has_write => 1, %{ $members{$_} }, %{ $changes{$_} // {} } } } sort keys %members);
+}
+
+is(unhealthy(1), '', 'three healthy members');
+is(unhealthy(1, b => { role => undef }), 'b does not accept queries', 'a member that is down');
+is(unhealthy(1, c => { has_write => 0 }), 'c lacks a recent write', 'a standby that does not replay');
+is(unhealthy(1, a => { streaming => 1 }), '1 standbys stream from a', 'a standby that does not stream');
+is(unhealthy(1, a => { role => 'replica' }), 'there are 0 primaries', 'no primary');
+is(unhealthy(1, b => { role => 'primary' }), 'there are 2 primaries', 'two primaries');
+is(unhealthy(1, a => { synchronous => 0 }), 'a has no synchronous standby', 'commits that wait for no standby');
+is(unhealthy(0, a => { synchronous => 0 }), '', 'which is healthy in asynchronous mode');
+
+ok(!Soak::Verdict::unequal_data(a => 1, b => 1, c => 1), 'equal data');
+is(Soak::Verdict::unequal_data(a => 1, b => 2, c => 1), 'a has 1, b has 2, c has 1', 'different data');
+ok(Soak::Verdict::unequal_data(a => undef, b => undef, c => undef), 'unreadable data is not equal data');
+
+my @crashes = ('background worker "x" (PID 7) was terminated by signal 11: Segmentation fault',
+	'supervisor was terminated by signal 6', 'supervisor exited with code 3 and is not restarted');
+my @expected = ('store was terminated by signal 9', 'server process (PID 7) was terminated by signal 6: Aborted', 'store exited with code 1');
+is_deeply([ Soak::Verdict::crashes(join "\n", @expected, @crashes) ], \@crashes, 'crashes are told from the effects of faults');
+
+my @kinds = Soak::Faults::kinds();
+my @plans = map { [ Soak::Faults::plan($_, scalar @kinds, @kinds) ] } 1, 2, 1;
+is_deeply($plans[2], $plans[0], 'a seed determines the faults');
+isnt($plans[1][0]{target}, $plans[0][0]{target}, 'another seed gives other faults');
+is_deeply([ sort map { $_->{kind} } @{ $plans[0] } ], \@kinds, 'every kind occurs before one is repeated');
+
+done_testing();

@@ -1,0 +1,207 @@
+# The faults of the soak test.  Each function injects one fault, keeps it for a while and removes its cause again.
+# Everything else is left to the cluster.
+package Soak::Faults;
+
+use strict;
+use warnings;
+
+use List::Util qw(shuffle);
+use Soak::Network;
+use Soak::System qw(now);
+use Time::HiRes qw(sleep);
+
+my %FAULTS = (
+	cut => \&cut,
+	latency => \&latency,
+	freeze => \&freeze,
+	power => \&power_loss,
+	full => \&full_disk,
+	restore => \&restore,
+	kill => \&kill_processes,
+);
+
+sub kinds { my @kinds = sort keys %FAULTS; return @kinds; }
+
+# The first $count faults for a seed; the kinds are drawn without replacement, so even a short run has all of them.
+# A fault is { kind, seconds, target, variant, coin, delay }; all but the first two are random numbers in [0, 1).
+sub plan
+{
+	my ($seed, $count, @kinds) = @_;
+	my @plan;
+
+	srand $seed;
+	while (@plan < $count)
+	{
+		# Half of the faults are shorter than the ttl of 10 s.
+		push @plan, { kind => $_, seconds => rand() < 0.5 ? 1 + int rand 9 : 10 + int rand 26, map { $_ => rand } qw(target variant coin delay) }
+			for shuffle @kinds;
+	}
+	return @plan[ 0 .. $count - 1 ];
+}
+
+sub pick
+{
+	my ($random, @choices) = @_;
+
+	return $choices[ $random * @choices ];
+}
+
+# The primary in half of the cases; otherwise a host that is being rewound or copied, or any standby.
+sub target
+{
+	my ($cluster, $fault) = @_;
+	my $primary = $cluster->last_primary;
+
+	return $primary if $fault->{target} < 0.5;
+	return $cluster->host_under_repair // pick(2 * $fault->{target} - 1, $cluster->others($primary));
+}
+
+# Returns when the cause of the fault has been removed.
+sub inject
+{
+	my ($cluster, $fault, $host) = @_;
+
+	return $FAULTS{ $fault->{kind} }->($cluster, $fault, $host);
+}
+
+sub names { my (@hosts) = @_; return join ', ', map { $_->{name} } @hosts; }
+
+# The target alone in most cases, sometimes with one other host or with both.
+sub group
+{
+	my ($cluster, $fault, $host) = @_;
+
+	return ($host, $cluster->others($host))[ 0 .. pick($fault->{variant}, 0, 0, 0, 0, 1, 2) ];
+}
+
+sub cut
+{
+	my ($cluster, $fault, $host) = @_;
+	my @others = $cluster->others($host);
+	my $other = pick($fault->{coin}, @others);
+	my @in = map { [ $_, $host ] } @others;
+	my @out = map { [ $host, $_ ] } @others;
+	my ($text, $links, @ports) = @{ pick($fault->{variant},
+		([ "$host->{name} is cut off", [ @in, @out ] ]) x 2,
+		[ "$host->{name} receives nothing", \@in ],
+		[ "nothing from $host->{name} arrives", \@out ],
+		[ "the link between $host->{name} and $other->{name} is cut", [ [ $host, $other ], [ $other, $host ] ] ],
+		[ "$host->{name} is cut off on the ports of etcd", [ @in, @out ], 2389, 2390 ],
+		[ "$host->{name} is cut off on the port of PostgreSQL", [ @in, @out ], 5432 ],
+		[ 'all hosts are cut off from each other', [ @in, @out, \@others, [ reverse @others ] ] ]) };
+
+	$cluster->note("  $text for $fault->{seconds} s");
+	Soak::Network::cut(@$_, @ports) for @$links;
+	sleep $fault->{seconds};
+	Soak::Network::remove_cuts($_) for $cluster->hosts;
+	return;
+}
+
+sub latency
+{
+	my ($cluster, $fault, $host) = @_;
+	my @hosts = $fault->{coin} < 0.5 ? $host : $cluster->hosts;
+	my ($delay_ms, $loss_percent) = @{ pick($fault->{variant}, [ 30, 0 ], [ 100, 2.5 ], [ 100, 2.5 ], [ 400, 5 ]) };
+
+	$cluster->note('  the links of ' . names(@hosts) . " delay by $delay_ms ms +- 50 % and lose $loss_percent % for $fault->{seconds} s");
+	my @ends = map { Soak::Network::slow_down($_, $delay_ms, $loss_percent) } @hosts;
+	sleep $fault->{seconds};
+	$_->() for @ends;
+	return;
+}
+
+sub freeze
+{
+	my ($cluster, $fault, $host) = @_;
+	my @hosts = group($cluster, $fault, $host);
+
+	$cluster->note('  freezing ' . names(@hosts) . " for $fault->{seconds} s");
+	$_->freeze for @hosts;
+	sleep $fault->{seconds};
+	$_->thaw for @hosts;
+	return;
+}
+
+sub boot
+{
+	my ($cluster, $host) = @_;
+
+	$cluster->note("  $host->{name} boots from $host->{disk}{device}");
+	$host->power_on;
+	return $host->start_services;
+}
+
+# Several hosts come back one after the other.
+sub power_loss
+{
+	my ($cluster, $fault, $host) = @_;
+	my @hosts = group($cluster, $fault, $host);
+
+	$cluster->note('  power loss on ' . names(@hosts) . " for $fault->{seconds} s");
+	$_->freeze for @hosts;
+	$_->power_off for @hosts;
+	for my $next ($fault->{delay} < 0.5 ? @hosts : reverse @hosts)
+	{
+		sleep $fault->{seconds} / @hosts;
+		$next->{disk}->attach if $fault->{coin} < 0.5;
+		boot($cluster, $next);
+	}
+	return;
+}
+
+sub full_disk
+{
+	my ($cluster, $fault, $host) = @_;
+	my $mount = $host->path($Soak::Host::HOME);
+	my $seconds = $fault->{seconds} + 10;    # it takes a while until a file has to grow
+
+	$cluster->note("  the disk of $host->{name} is full for $seconds s");
+	$host->{disk}->fill($mount);
+
+	# With a new WAL segment to create, the server notices at once.
+	$host->sql('SELECT pg_switch_wal()', 5) if $fault->{coin} < 0.5;
+	sleep $seconds;
+	return $host->{disk}->make_room($mount);
+}
+
+# No software survives the loss of all copies of a write, or of the data of two of the three etcd servers.  So the
+# snapshot is restored only if both other hosts have all writes and the previous restore has been repaired.
+# Otherwise this is a plain power loss.
+sub restore
+{
+	my ($cluster, $fault, $host) = @_;
+	my $deadline = now() + 30;
+	my $is_safe = 0;
+
+	$cluster->note("  power loss on $host->{name}, to restore its snapshot of $host->{snapshot_time}");
+	$host->power_off;
+	sleep $fault->{seconds} / 2;
+	sleep 1 while !$cluster->{is_restored} && !($is_safe = $cluster->others_have_all_writes($host)) && now() < $deadline;
+	if ($is_safe)
+	{
+		$host->{disk}->restore_snapshot;
+		$cluster->{is_restored} = 1;
+		$cluster->{restores}++;
+	}
+	else
+	{
+		$cluster->note('  the snapshot is not restored, because the other hosts may need this disk');
+	}
+	return boot($cluster, $host);
+}
+
+sub kill_processes
+{
+	my ($cluster, $fault, $host) = @_;
+	my ($text, $pattern) = @{ pick($fault->{variant},
+		([ 'all processes', undef ]) x 2,
+		[ 'patroni_supervisor and its tasks', qr{^\S*patroni_supervisor\b} ],
+		[ 'the postmaster', qr{^\S*/postgres\0} ],
+		[ 'etcd', qr{^\S*etcd\0} ]) };
+
+	$cluster->note("  killing $text on $host->{name}");
+	kill 'KILL', grep { $_ != $host->{init} } $host->processes($pattern);
+	return sleep 1;
+}
+
+1;

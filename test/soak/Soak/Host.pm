@@ -1,0 +1,150 @@
+# A host: network, mount, PID and IPC namespaces that last from one boot to the next power loss, and a disk.
+# Its first process is init.pl.
+package Soak::Host;
+
+use strict;
+use warnings;
+
+use FindBin;
+use Soak::Disk;
+use Soak::Network;
+use Soak::System qw(append_file children_of read_file run spawn timestamp try_run wait_until);
+
+# Where the disk is mounted.  It holds the data directory, etcd's data and the configuration file.
+our $HOME = '/var/lib/postgresql';
+our $CONFIG = "$HOME/main.yml";
+
+# $directory is for disk images and sockets, $logs for logs.
+sub new
+{
+	my ($class, $number, $directory, $logs) = @_;
+
+	return bless {
+		number => $number,
+		name => "host$number",
+		address => Soak::Network::address_of($number),
+		disk => Soak::Disk->new("$directory/disk$number"),
+		directory => $directory,
+		logs => $logs,
+	}, $class;
+}
+
+# Prefixes for a command that is to run on the host, as root or as postgres.
+sub enter { my ($self) = @_; return ('nsenter', '--target', $self->{init}, qw(--net --mount --pid --ipc --)); }
+
+sub as_postgres
+{
+	my ($self, $timeout) = @_;
+
+	return ($self->enter, qw(setpriv --reuid=postgres --regid=postgres --init-groups timeout -s KILL), $timeout);
+}
+
+# The path by which the test reaches a file of the host.
+sub path { my ($self, $path) = @_; return "/proc/$self->{init}/root$path"; }
+
+# These return whether the command succeeded, and its output.
+sub sql
+{
+	my ($self, $query, $timeout) = @_;
+
+	return try_run($self->as_postgres($timeout // 10), "$ENV{PG_BINDIR}/psql", qw(-XAtq -v ON_ERROR_STOP=1 -h /var/run/postgresql -c), $query);
+}
+
+sub patroni_ctl
+{
+	my ($self, @arguments) = @_;
+
+	return try_run($self->as_postgres(30), 'patroni_ctl', '-c', $CONFIG, @arguments);
+}
+
+sub note
+{
+	my ($self, $text) = @_;
+
+	append_file("$self->{logs}/$self->{name}-$_.log", timestamp() . " soak: $text\n") for qw(supervisor store);
+	return;
+}
+
+# Boot, without starting the services.
+sub power_on
+{
+	my ($self) = @_;
+	my $ready = "$self->{directory}/ready$self->{number}";
+	my $log = "$self->{logs}/$self->{name}-init.log";
+
+	unlink $ready;
+	@{$self}{qw(pid input)} = spawn($log, qw(unshare --net --mount --ipc --pid --fork --kill-child --mount-proc),
+		$^X, "$FindBin::RealBin/init.pl", $self->{disk}{device}, $HOME, $ready, "$self->{logs}/$self->{name}");
+	wait_until("$self->{name} has booted (see $log)", sub { -e $ready });
+	($self->{init}) = children_of($self->{pid});
+	return Soak::Network::plug($self);
+}
+
+sub start_services
+{
+	my ($self) = @_;
+
+	print { $self->{input} } "start\n" or die "could not start the services of $self->{name}: $!\n";
+	return;
+}
+
+# The PIDs, in the test's namespace, of the host's processes whose command line matches $pattern.
+sub processes
+{
+	my ($self, $pattern) = @_;
+	my $namespace = readlink "/proc/$self->{init}/ns/pid" // die "the init process of $self->{name} has exited\n";
+
+	return grep { (readlink("/proc/$_/ns/pid") // '') eq $namespace && (!$pattern || read_file("/proc/$_/cmdline") =~ $pattern) }
+		map { m{(\d+)$} } glob '/proc/[0-9]*';
+}
+
+# Stop all processes, including those that are forked meanwhile.
+sub freeze
+{
+	my ($self) = @_;
+
+	return wait_until("$self->{name} is frozen", sub {
+		my @running = grep { read_file("/proc/$_/stat") =~ /.*\) ([A-Za-z]) /s && $1 !~ /[TZ]/ } $self->processes;
+		my $changed = grep { !$self->{frozen}{$_}++ } @running;
+
+		# A process that waits for the child of its vfork() remains in state D.
+		kill 'STOP', @running;
+		return !$changed;
+	});
+}
+
+sub thaw
+{
+	my ($self) = @_;
+
+	delete $self->{frozen};
+	kill 'CONT', $self->processes;
+	return;
+}
+
+# The other hosts see no connection being closed; unflushed writes and shared memory are lost.
+sub power_off
+{
+	my ($self) = @_;
+
+	$self->freeze;
+	Soak::Network::unplug($self);
+	$self->{disk}->cut_power($self->path($HOME));
+	kill 'KILL', $self->{init};
+	waitpid $self->{pid}, 0;
+	delete @{$self}{qw(init pid input frozen)};
+	return $self->{disk}->wait_until_unmounted;
+}
+
+# Like the snapshot of a virtual machine, this pauses the host while it is taken.
+sub take_snapshot
+{
+	my ($self) = @_;
+
+	$self->freeze;
+	$self->{disk}->take_snapshot($self->path($HOME));
+	$self->{snapshot_time} = timestamp();
+	return $self->thaw;
+}
+
+1;

@@ -1,0 +1,107 @@
+# The checks of the soak test, as pure functions.  t/290_soak_verdict.pl tests them.
+#
+# A record describes one acknowledged write: { id, host, timeline, sent, acknowledged }.  The times are seconds on
+# one clock, and the commit happened at some moment between them.
+package Soak::Verdict;
+
+use strict;
+use warnings;
+
+use List::Util qw(first max min uniq);
+
+# Parse the lines of client.pl.  An incomplete last line is ignored; any other malformed line is an error.
+sub parse_records
+{
+	my ($text) = @_;
+	my @records;
+
+	for my $line ($text =~ /(.*)\n/g)
+	{
+		my %record;
+
+		@record{qw(id host timeline sent acknowledged)} = $line =~ /^(\d+) (\w+) (\d+) ([\d.]+) ([\d.]+)$/
+			or die "malformed record: $line\n";
+		push @records, \%record;
+	}
+	return @records;
+}
+
+# One message for each case of two writers.
+#
+# A term is one host on one timeline.  Two hosts were writable at once if a write on one began and ended between
+# two writes of one term of the other.  An acknowledgement that merely arrives late proves nothing.
+sub two_writers
+{
+	my (@records) = @_;
+	my (%terms, @problems);
+
+	push @{ $terms{"$_->{host} on timeline $_->{timeline}"} }, $_ for @records;
+	for my $name (sort keys %terms)
+	{
+		my $host = $terms{$name}[0]{host};
+		my $from = min map { $_->{acknowledged} } @{ $terms{$name} };
+		my $to = max map { $_->{sent} } @{ $terms{$name} };
+		my $other = first { $_->{host} ne $host && $_->{sent} > $from && $_->{acknowledged} < $to } @records;
+
+		push @problems, "$other->{host} acknowledged write $other->{id} on timeline $other->{timeline} between two writes of $name"
+			if $other;
+	}
+	return @problems;
+}
+
+# The records whose ID is not in the array $ids.
+sub lost_writes
+{
+	my ($ids, @records) = @_;
+	my %exists = map { $_ => 1 } @$ids;
+
+	return grep { !$exists{ $_->{id} } } @records;
+}
+
+# The longest time between $from and $to without an acknowledgement, in seconds.
+sub longest_gap
+{
+	my ($from, $to, @records) = @_;
+	my @times = ($from, (sort { $a <=> $b } grep { $_ > $from && $_ < $to } map { $_->{acknowledged} } @records), $to);
+
+	return max map { $times[$_] - $times[ $_ - 1 ] } 1 .. $#times;
+}
+
+# Messages that say why the members are not healthy; none if they are.  A member is
+# { name, role, has_write, streaming, synchronous }: role is undefined if the server does not answer, has_write tells
+# whether it has a recent write, and the last two count its standbys.
+sub unhealthy_members
+{
+	my ($is_synchronous, @members) = @_;
+	my @primaries = grep { ($_->{role} // '') eq 'primary' } @members;
+	my @problems;
+
+	for my $member (@members)
+	{
+		push @problems, "$member->{name} does not accept queries" if !$member->{role};
+		push @problems, "$member->{name} lacks a recent write" if $member->{role} && !$member->{has_write};
+	}
+	return (@problems, 'there are ' . @primaries . ' primaries') if @primaries != 1;
+	push @problems, "$primaries[0]{streaming} standbys stream from $primaries[0]{name}" if $primaries[0]{streaming} != $#members;
+	push @problems, "$primaries[0]{name} has no synchronous standby" if $is_synchronous && !$primaries[0]{synchronous};
+	return @problems;
+}
+
+# A message unless all hosts have the same checksum.  An undefined checksum means that the data could not be read.
+sub unequal_data
+{
+	my (%checksums) = @_;
+
+	return if !grep({ !defined } values %checksums) && uniq(values %checksums) == 1;
+	return join ', ', map { "$_ has " . ($checksums{$_} // 'no readable data') } sort keys %checksums;
+}
+
+# The lines of a log that report a crash.  The test itself sends SIGKILL, and PostgreSQL aborts when its disk is full.
+sub crashes
+{
+	my ($log) = @_;
+
+	return grep { /terminated by signal (?:4|7|8|11)\b|(?:supervisor|store) was terminated by signal 6\b|is not restarted/ } split /\n/, $log;
+}
+
+1;

@@ -1,0 +1,64 @@
+#!/usr/bin/perl
+# client.pl NUMBER ADDRESS RECORD_FILE: try to write to one host 20 times a second, whatever its role.
+#
+# Each acknowledged write appends "id host timeline sent acknowledged" to RECORD_FILE; see Soak/Verdict.pm.
+# There is no statement timeout, so an acknowledgement that a frozen or isolated host sends late is recorded.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib $FindBin::RealBin;
+
+use DBI;
+use Soak::System qw(append_file now timestamp);
+use Time::HiRes qw(sleep);
+
+my ($number, $address, $records) = @ARGV;
+my $source = "dbi:Pg:host=$address dbname=postgres user=soak sslmode=disable connect_timeout=5 "
+	. 'tcp_user_timeout=10000 keepalives_idle=3 keepalives_interval=1';
+my $id = $number * 1_000_000_000;
+my $last_error = '';
+
+STDOUT->autoflush(1);
+
+sub report_error
+{
+	my ($error) = DBI->errstr =~ /(.*)/;
+
+	print timestamp(), " $error\n" if $error ne $last_error;
+	$last_error = $error;
+	return sleep 0.5;
+}
+
+# Returns when the connection is lost.
+sub write_to
+{
+	my ($connection) = @_;
+
+	while (1)
+	{
+		my $sent = now();
+		my $row = $connection->selectrow_arrayref('SELECT write_row(' . ++$id . ')');
+
+		if (!$row)
+		{
+			report_error();
+			last unless $connection->ping;
+		}
+		elsif (defined $row->[0])
+		{
+			append_file($records, sprintf("%d host%d %d %.6f %.6f\n", $id, $number, $row->[0], $sent, now()));
+			$last_error = '';
+		}
+		sleep 0.05;
+	}
+	return;
+}
+
+while (1)
+{
+	my $connection = DBI->connect($source, undef, undef, { AutoCommit => 1, PrintError => 0, RaiseError => 0 });
+
+	$connection ? write_to($connection) : report_error();
+}

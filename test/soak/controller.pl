@@ -1,0 +1,171 @@
+#!/usr/bin/perl
+# controller.pl: the soak test proper.  soak.pl checks the options and starts this as the first process of new namespaces.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib $FindBin::RealBin;
+
+use List::Util qw(first max uniq);
+use Soak::Cluster;
+use Soak::Faults;
+use Soak::Network;
+use Soak::System qw(now read_file run);
+use Soak::Verdict;
+use Time::HiRes qw(sleep);
+
+my ($logs, $seed, $minutes, $mode, $patience, @kinds) = @ARGV;
+my ($passed, $failed) = (0, 0);
+my $cluster;
+
+die "run soak.pl instead\n" if $$ != 1;
+STDOUT->autoflush(1);
+
+sub check
+{
+	my ($what, @problems) = @_;
+
+	@problems ? $failed++ : $passed++;
+	print @problems ? 'not ok' : 'ok', " - $what\n", map { "    $_\n" } grep { defined } @problems[ 0 .. 9 ];
+	return;
+}
+
+sub start_cluster
+{
+	my $directory = '/mnt';
+	my $deadline = now() + $patience;
+	my $primary;
+
+	# The hosts see the installation as if it had been made in /usr.  These mounts are private to the test.
+	run('mount', '-t', 'overlay', 'overlay', '-o', "lowerdir=$logs/install/usr:/usr", '/usr');
+	run('mount', '-t', 'tmpfs', '-o', 'mode=755,size=16G', 'tmpfs', $directory);
+	Soak::Network::create();
+	$cluster = Soak::Cluster->new(directory => $directory, logs => $logs, is_synchronous => $mode eq 'synchronous');
+	$cluster->start;
+
+	until ($primary && !grep { !Soak::Cluster::rest_says($_, 'replica') } $cluster->others($primary))
+	{
+		die "the cluster did not start within $patience s\n" if now() > $deadline;
+		sleep 1;
+		$primary = first { Soak::Cluster::rest_says($_, 'primary') } $cluster->hosts;
+	}
+	$cluster->note('loaded ' . $cluster->load_data($primary) . " on $primary->{name}");
+	$cluster->start_clients;
+	for my $host ($cluster->hosts, undef)
+	{
+		my $problem = $cluster->wait_until_healthy($patience);
+
+		die "the cluster is not healthy before the first fault: $problem\n" if $problem;
+		$host->take_snapshot if $host;
+	}
+	return;
+}
+
+# Wait up to $seconds after a fault, but only until pg_rewind or pg_basebackup has been running for a moment.
+# Returns why the cluster is not healthy then, or ''.
+sub wait_for_recovery_phase
+{
+	my ($seconds, $fault) = @_;
+	my $deadline = now() + $seconds;
+
+	sleep 0.2 while now() < $deadline && !$cluster->host_under_repair;
+	sleep $fault->{coin} if now() < $deadline;
+	return $cluster->problem;
+}
+
+# Inject faults until the time is over or the cluster does not recover.  Returns the statistics, with the last problem.
+sub inject_faults
+{
+	my %result = (faults => 0, early => 0, slowest => 0, began => now());
+
+	for my $fault (Soak::Faults::plan($seed, 60 * $minutes + 1, @kinds))
+	{
+		my $healed = now();
+		my $is_over = $healed > $result{began} + 60 * $minutes;
+
+		# Some faults need no recovery.  The further the share of early faults is below half, the shorter the wait.
+		my $deficit = $result{faults} + 1 - 2 * $result{early};
+		my $recovering = $result{faults} && !$is_over && $deficit > 0 && wait_for_recovery_phase(16 * $fault->{delay} / $deficit**2, $fault);
+
+		if (!$recovering)
+		{
+			$result{problem} = $cluster->wait_until_healthy($patience);
+			$result{slowest} = max($result{slowest}, now() - $healed);
+			last if $result{problem};
+			$cluster->note(sprintf 'healthy after %.0f s; the primary is %s', now() - $healed, $cluster->last_primary->{name});
+			last if $is_over;
+		}
+
+		my $host = Soak::Faults::target($cluster, $fault);
+		if ($fault->{kind} eq 'restore' && !$recovering && $fault->{variant} < 0.7)
+		{
+			$cluster->note("taking a snapshot of $host->{name}");
+			$host->take_snapshot;
+			sleep 3 + 12 * $fault->{coin};
+		}
+		$result{faults}++;
+		$result{early}++ if $recovering;
+		$result{kinds}{ $fault->{kind} }++;
+		$cluster->note("fault $result{faults}: $fault->{kind}" . ($recovering ? ", during recovery ($recovering)" : ''));
+		Soak::Faults::inject($cluster, $fault, $host);
+		$cluster->note("  end of fault $result{faults}");
+	}
+	$result{ended} = now();
+	return \%result;
+}
+
+# Wait until the standbys have replayed all of the primary's WAL, then compare.
+sub compare_data
+{
+	my $primary = $cluster->last_primary;
+	my $deadline = now() + 60;
+
+	# A write that was in progress when its client stopped may still commit.
+	sleep 0.5 while ($primary->sql("SELECT count(*) FROM pg_stat_activity WHERE usename = 'soak'"))[1] ne '0' && now() < $deadline;
+	my (undef, $lsn) = $primary->sql('SELECT pg_current_wal_lsn()');
+	for my $host ($cluster->others($primary))
+	{
+		sleep 0.5 while ($host->sql("SELECT pg_last_wal_replay_lsn() >= '$lsn'"))[1] ne 't' && now() < $deadline;
+	}
+	return Soak::Verdict::unequal_data($cluster->checksums);
+}
+
+sub judge
+{
+	my ($result) = @_;
+	my $clients = $cluster->stop_clients;
+	my @records = @{ $cluster->records };
+	my ($is_read, $ids) = $cluster->last_primary->sql('SELECT id FROM writes', 120);
+	my @lost = $is_read ? Soak::Verdict::lost_writes([ split /\n/, $ids ], @records) : ();
+
+	printf "\nseed %d, %s: %d faults in %.1f minutes, %d of them during a recovery\n", $seed, $mode, $result->{faults},
+		($result->{ended} - $result->{began}) / 60, $result->{early};
+	printf "faults: %s; %d snapshots restored\n", join(', ', map { "$_ " . ($result->{kinds}{$_} // 0) } @kinds), $cluster->{restores} // 0;
+	printf "writes: %d acknowledged on %d timelines, %s lost\n", scalar @records, scalar(uniq map { $_->{timeline} } @records),
+		$is_read ? scalar @lost : 'an unknown number';
+	printf "longest time without a write: %.1f s; longest recovery: %.0f s\n\n",
+		Soak::Verdict::longest_gap(@{$result}{qw(began ended)}, @records), $result->{slowest};
+
+	check('the clients ran until the end', $clients == 3 ? () : "only $clients of them did");
+	check('three members are healthy without a manual step', $result->{problem} ? "after $patience s: $result->{problem}" : ());
+	check('all members have the same data', compare_data()) unless $result->{problem};
+	check('there never were two writers', Soak::Verdict::two_writers(@records));
+	check('no acknowledged write is lost',
+		$is_read ? map { "write $_->{id}, acknowledged by $_->{host} on timeline $_->{timeline}" } @lost : "could not read the table: $ids")
+		if $cluster->{is_synchronous};
+	check('no process crashed or gave up', map { Soak::Verdict::crashes(read_file($_)) } glob "$logs/host*.log");
+	return;
+}
+
+eval {
+	start_cluster();
+	judge(inject_faults());
+	1;
+} or check('the test ran to its end', split /\n/, $@);
+$cluster->save_state if $failed && $cluster;
+print "the logs are kept in $logs\n" if $failed;
+print "$passed passed, $failed failed\n";
+
+# The kernel now kills the other processes of the PID namespace, which releases the mounts and the loop devices.
+exit($failed ? 1 : 0);

@@ -1,0 +1,77 @@
+#!/usr/bin/perl
+# init.pl DEVICE HOME READY_FILE LOG_PREFIX: the first process of a host of the soak test.
+#
+# Mounts the host's file systems, creates READY_FILE and waits for a line on standard input.  Then it runs the
+# installed systemd units and restarts them as systemd.service(5) specifies for their Restart, RestartSec and
+# RestartPreventExitStatus settings.  KillMode=mixed needs nothing here: etcd exits with its parent.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib $FindBin::RealBin;
+
+use POSIX qw(:signal_h :sys_wait_h);
+use Soak::System qw(now read_file run spawn timestamp write_file);
+use Time::HiRes qw(sleep);
+
+my ($device, $home, $ready, $log_prefix) = @ARGV;
+
+STDOUT->autoflush(1);
+
+sub read_unit
+{
+	my ($name) = @_;
+	my %unit = read_file("/usr/local/lib/systemd/system/patroni_$name\@.service") =~ /^(\w+)=(.*)$/mg;
+
+	die "unit $name: only Restart=on-failure is supported\n" if ($unit{Restart} // '') ne 'on-failure';
+	$unit{ExecStart} =~ s{\S+/%i\.yml}{$home/main.yml};
+	return { %unit, name => $name, start_at => 0 };
+}
+
+sub start
+{
+	my ($unit) = @_;
+
+	($unit->{pid}) = spawn("$log_prefix-$unit->{name}.log", qw(setsid setpriv --init-groups), "--reuid=$unit->{User}",
+		"--regid=$unit->{Group}", 'env', "HOME=$home", split ' ', $unit->{ExecStart});
+	delete $unit->{start_at};
+	print timestamp(), " started $unit->{name}\n";
+	return;
+}
+
+sub handle_exit
+{
+	my ($unit, $status) = @_;
+	my ($signal, $code) = ($status & 127, $status >> 8);
+	my @final = $signal ? (SIGHUP, SIGINT, SIGTERM, SIGPIPE) : (0, split ' ', $unit->{RestartPreventExitStatus} // '');
+	my $is_final = grep { $_ == ($signal || $code) } @final;
+
+	print timestamp(), " $unit->{name} ", $signal ? "was terminated by signal $signal" : "exited with code $code",
+		$is_final ? " and is not restarted\n" : "\n";
+	$unit->{pid} = 0;
+	$unit->{start_at} = now() + $unit->{RestartSec} unless $is_final;
+	return;
+}
+
+run('mount', '-t', 'ext4', '-o', 'discard', $device, $home);
+run('mount', '-t', 'tmpfs', 'tmpfs', $_) for '/dev/shm', '/run';
+run('install', '-d', '-o', 'postgres', '-g', 'postgres', $home, '/run/postgresql');
+chdir '/' or die "could not change to /: $!\n";
+print timestamp(), " booted from $device\n";
+write_file($ready, '');
+defined readline STDIN or exit 1;
+
+my @units = map { read_unit($_) } qw(store supervisor);
+
+while (1)
+{
+	start($_) for grep { defined $_->{start_at} && $_->{start_at} <= now() } @units;
+	sleep 0.25;
+	while ((my $pid = waitpid(-1, WNOHANG)) > 0)
+	{
+		my $status = $?;
+
+		handle_exit($_, $status) for grep { $_->{pid} == $pid } @units;
+	}
+}
