@@ -11,6 +11,7 @@
 
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -73,7 +74,11 @@ ask_within(StoreAdmin *admin, int voter, const char *path, json_t *body, int tim
 		.url = url, .body = text, .timeout_ms = timeout_ms, .done = answered, .context = &question
 	};
 
-	snprintf(url, sizeof(url), "https://%s/v3/%s", admin->store.voters[voter].client, path);
+	/* a path from the root is outside of the v3 API, and is read with GET */
+	snprintf(url, sizeof(url), "https://%s%s%s", admin->store.voters[voter].client,
+			 path[0] == '/' ? "" : "/v3/", path);
+	if (path[0] == '/')
+		options.body = NULL;
 	(void) json_dumpb(body, text, sizeof(text) - 1, JSON_COMPACT);
 	json_decref(body);
 	json_decref(admin->answer);
@@ -119,12 +124,35 @@ admin_look(StoreAdmin *admin, int voter, VoterState *state)
 	state->is_learner = json_is_true(json_object_get(admin->answer, "isLearner"));
 	state->size_bytes = etcd3_number(json_object_get(admin->answer, "dbSize"));
 	state->used_bytes = etcd3_number(json_object_get(admin->answer, "dbSizeInUse"));
+	state->raft_index = etcd3_number(json_object_get(admin->answer, "raftIndex"));
 	json_array_foreach(json_object_get(admin->answer, "errors"), i, error)
 	{
 		state->is_full |=
 			json_is_string(error) && strstr(json_string_value(error), "NOSPACE") != NULL;
 	}
 	return true;
+}
+
+/* Read "3.4" from the start of a text such as "3.4.23".  False: it is no version. */
+bool
+etcd_version_parse(const char *text, EtcdVersion *version)
+{
+	char *end;
+
+	version->major = strtol(text, &end, 10);
+	if (end == text || *end != '.')
+		return false;
+	version->minor = strtol(end + 1, NULL, 10);
+	return true;
+}
+
+/* The version that etcd's servers have agreed on: the lowest among them. */
+bool
+admin_cluster_version(StoreAdmin *admin, int voter, EtcdVersion *version)
+{
+	return admin_ask(admin, voter, "/version", NULL) &&
+		   (etcd_version_parse(text_of(admin->answer, "etcdcluster"), version) ||
+			error_set(&admin->error, "the servers have not agreed on a version yet"));
 }
 
 /* A voter, but "except", that has a majority with it right now; -1: none. */

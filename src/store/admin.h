@@ -27,12 +27,21 @@ typedef struct VoterState
 	bool is_full;
 	uint64_t size_bytes;
 	uint64_t used_bytes;
+	uint64_t raft_index;
 } VoterState;
 
+typedef struct EtcdVersion
+{
+	long major;
+	long minor;
+} EtcdVersion;
+
+extern bool etcd_version_parse(const char *text, EtcdVersion *version);
 extern bool admin_open(StoreAdmin *admin, const char *names) MUST_CHECK;
 extern void admin_close(StoreAdmin *admin);
 extern bool admin_ask(StoreAdmin *admin, int voter, const char *path, json_t *body);
 extern bool admin_look(StoreAdmin *admin, int voter, VoterState *state);
+extern bool admin_cluster_version(StoreAdmin *admin, int voter, EtcdVersion *version);
 extern int admin_find_majority(StoreAdmin *admin, int except);
 extern json_t *admin_members(StoreAdmin *admin, int voter);
 extern const char *admin_peer_of(const json_t *member);

@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -28,6 +29,7 @@
 #include <event2/http.h>
 #include <openssl/ssl.h>
 
+#include "cluster/text.h"
 #include "dcs/errand.h"
 
 #define STOP_WAIT_MS  10000
@@ -37,8 +39,11 @@ static bool
 write_file(const char *name, const char *text, Error *error)
 {
 	int fd = open(name, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-	bool ok = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t) strlen(text);
+	bool ok;
 
+	if (fd >= 0)
+		errno = ENOSPC; /* a short write does not set it */
+	ok = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t) strlen(text);
 	if (!ok)
 		error_set(error, "could not write file \"%s\" in the store's directory: %s", name,
 				  strerror(errno));
@@ -53,7 +58,6 @@ child_prepare(Keeper *keeper, Error *error)
 {
 	static int lock = -1;
 	const char *directory = keeper->admin.store.data_dir;
-	const OwnKeys *keys = &keeper->admin.keys;
 
 	if (lock >= 0)
 		close(lock);
@@ -66,6 +70,15 @@ child_prepare(Keeper *keeper, Error *error)
 	}
 	if (flock(lock, LOCK_EX | LOCK_NB) != 0)
 		return error_set(error, "another patroni_store runs in \"%s\"", directory);
+	return true;
+}
+
+/* Write the certificates and the key that a child needs into the working directory. */
+bool
+child_write_keys(Keeper *keeper, Error *error)
+{
+	const OwnKeys *keys = &keeper->admin.keys;
+
 	return write_file(AUTHORITY_FILE, keys->authority, error) &&
 		   write_file(CERTIFICATE_FILE, keys->certificate, error) &&
 		   write_file(KEY_FILE, keys->key, error);
@@ -248,6 +261,35 @@ child_start_etcd(Keeper *keeper, const json_t *members, Error *error)
 	}
 	close(report[0]);
 	return keeper->child != 0 && why == 0;
+}
+
+/* The version of the installed etcd, from "etcd --version".  No other child may be running. */
+bool
+child_etcd_version(Keeper *keeper, EtcdVersion *version, Error *error)
+{
+	struct pollfd readable = { .events = POLLIN };
+	char output[256] = "";
+	const char *number;
+	int ends[2];
+
+	if (pipe2(ends, O_CLOEXEC) != 0)
+		return error_set(error, "could not create pipe: %s", strerror(errno));
+	if (fork_child(keeper, error) == 0)
+	{
+		local_config_scrub_environment();
+		if (dup2(ends[1], STDOUT_FILENO) >= 0)
+			execlp("etcd", "etcd", "--version", (char *) NULL);
+		_exit(127);
+	}
+	close(ends[1]);
+	readable.fd = ends[0];
+	if (poll(&readable, 1, STOP_WAIT_MS) > 0)
+		(void) !read(ends[0], output, sizeof(output) - 1);
+	close(ends[0]);
+	child_stop(keeper, SIGKILL);
+	number = text_after(output, "etcd Version: ");
+	return (number != NULL && etcd_version_parse(number, version)) ||
+		   error_set(error, "\"etcd --version\" does not print a version");
 }
 
 /* Collects one that has ended. */

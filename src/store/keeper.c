@@ -13,21 +13,25 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "store/disk.h"
 #include "supervisor/log.h"
 
-#define DATA		"member"
-#define BROKEN_DATA "member.broken"
+#define DATA		 "member"
+#define BROKEN_DATA	 "member.broken"
+#define JOINING_FILE "joining" /* exists until the server that owns DATA has had a vote */
 
-#define SOON_MS			   300
-#define LOOK_MS			   2000
-#define SILENT_MS		   30000 /* then it hangs, if the others do not */
-#define FAILURES_MAX	   4	 /* starts in a row after which it never answered */
-#define WASTE_BYTES		   (UINT64_C(128) * 1024 * 1024)
-#define MAKE_ROOM_EVERY_MS 10000
+#define SOON_MS				300
+#define LOOK_MS				2000
+#define SILENT_MS			30000 /* then it hangs, if the others do not */
+#define FAILURES_MAX		4	  /* starts in a row after which it never answered */
+#define WASTE_BYTES			(UINT64_C(128) * 1024 * 1024)
+#define MAKE_ROOM_EVERY_MS	10000
+#define LEADERSHIP_EVERY_MS 10000
 
 static void say(Keeper *keeper, LogLevel level, const char *detail, const char *format, ...)
 	PRINTF_LIKE(4, 5);
@@ -88,12 +92,16 @@ remove_one(const char *path, const struct stat *status, int kind, struct FTW *pl
 	return remove(path);
 }
 
-/* Whatever etcd has left.  What was put aside before goes. */
+/* Whatever etcd has left.  It replaces what was put aside before, but for invariant (5). */
 static bool
 put_data_aside(Error *error)
 {
 	if (access(DATA, F_OK) != 0)
 		return true;
+	if (access(JOINING_FILE, F_OK) == 0 && access(BROKEN_DATA, F_OK) == 0)
+		return nftw(DATA, remove_one, 8, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 ||
+			   error_set(error, "could not remove \"" DATA "\" in the store's directory: %s",
+						 strerror(errno));
 	(void) nftw(BROKEN_DATA, remove_one, 8, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
 	return rename(DATA, BROKEN_DATA) == 0 ||
 		   error_set(error, "could not rename \"" DATA "\" in the store's directory: %s",
@@ -204,6 +212,8 @@ start_without_data(Keeper *keeper, Error *error)
 
 	if (!child_start_lobby(keeper, error) || !put_data_aside(error))
 		return false;
+	/* without the file, invariant (5) is lost but the server can still join */
+	(void) mknod(JOINING_FILE, S_IFREG | 0600, 0);
 	while ((members = find_place(keeper)) == NULL && rest(keeper, SOON_MS) &&
 		   child_is_alive(keeper))
 		;
@@ -228,13 +238,35 @@ ask_for_vote(StoreAdmin *admin)
 	json_decref(members);
 }
 
+/*
+ * Move etcd's leadership away if this host runs a primary.  That must be seen twice in a
+ * row, so that the transfer does not fall into a failover.  Returns whether it was seen.
+ */
+static bool
+keep_leadership_away(Keeper *keeper, bool was_seen)
+{
+	StoreAdmin *admin = &keeper->admin;
+	int target = leadership_find_target(admin);
+
+	if (target < 0 || !was_seen)
+		return target >= 0;
+	if (leadership_transfer(admin, target))
+		log_format(LOG_LEVEL_LOG, "moved etcd's leadership to \"%s\": this host runs a primary",
+				   admin->store.voters[target].peer);
+	else
+		say(keeper, LOG_LEVEL_LOG, admin->error.message, "could not move etcd's leadership");
+	return false;
+}
+
 /* Until it has ended, or has to.  Returns whether it ever answered. */
 static bool
 watch_etcd(Keeper *keeper)
 {
 	StoreAdmin *admin = &keeper->admin;
-	int64_t heard_ms = clock_now_ms();
+	int64_t silent_ms = 0; /* since then only the other servers answer; 0 = not so */
 	int64_t room_ms = 0;
+	int64_t leadership_ms = 0;
+	bool leads_beside_primary = false;
 	bool has_answered = false;
 	bool votes = false;
 	VoterState state;
@@ -249,22 +281,36 @@ watch_etcd(Keeper *keeper)
 		}
 		if (!admin_look(admin, admin->store.self, &state))
 		{
-			if (clock_now_ms() < heard_ms + SILENT_MS ||
-				admin_find_majority(admin, admin->store.self) < 0)
+			if (admin_find_majority(admin, admin->store.self) < 0)
+				silent_ms = 0;
+			else if (silent_ms == 0)
+				silent_ms = clock_now_ms();
+			if (silent_ms == 0 || clock_now_ms() < silent_ms + SILENT_MS)
 				continue;
 			say(keeper, LOG_LEVEL_WARNING, NULL,
 				"etcd does not answer, while the other servers do: stopping it");
 			break;
 		}
-		heard_ms = clock_now_ms();
+		silent_ms = 0;
 		has_answered = true;
 		if (state.is_learner)
 			ask_for_vote(admin);
 		else if (!votes)
+		{
+			(void) unlink(JOINING_FILE);
 			say(keeper, LOG_LEVEL_LOG, NULL, "this server of the store has a vote");
+		}
 		votes = !state.is_learner;
+		disk_fill_reserve();
+		if (!state.leads)
+			leads_beside_primary = false;
+		else if (clock_now_ms() >= leadership_ms)
+		{
+			leads_beside_primary = keep_leadership_away(keeper, leads_beside_primary);
+			leadership_ms = clock_now_ms() + LEADERSHIP_EVERY_MS;
+		}
 		if ((state.is_full || state.size_bytes > state.used_bytes + WASTE_BYTES) &&
-			heard_ms >= room_ms)
+			clock_now_ms() >= room_ms)
 		{
 			say(keeper, LOG_LEVEL_LOG, NULL, "making room in the store");
 			if (!admin_make_room(admin, admin->store.self))
@@ -274,6 +320,116 @@ watch_etcd(Keeper *keeper)
 		}
 	}
 	return has_answered;
+}
+
+/* ---------------------------------------------------------------- when etcd does not run */
+
+#define DATA_IS_KEPT \
+	"This server keeps its data and its vote.  etcd is started again when the cause is removed."
+
+/*
+ * Write the files that a child needs, using the reserve file if the disk is full.  A new
+ * server also needs room for its data.  False: the cause was logged.
+ */
+static bool
+prepare_disk(Keeper *keeper)
+{
+	Error why;
+
+	error_clear(&why);
+	if (!disk_takes_writes(&why) && (errno == ENOSPC || errno == EDQUOT) && disk_release_reserve())
+		log_write(LOG_LEVEL_WARNING,
+				  "the disk of \"raft.data_dir\" is full: releasing a part of the reserve file",
+				  NULL, "Free space on that disk.");
+	if ((has_data() ? disk_takes_writes(&why) : disk_has_room(&why)) &&
+		child_write_keys(keeper, &why))
+		return true;
+	say(keeper, LOG_LEVEL_WARNING, has_data() ? DATA_IS_KEPT : NULL, "cannot start etcd: %s",
+		why.message);
+	return false;
+}
+
+/*
+ * Could the installed etcd join the servers that "voter" belongs to?  It must have their
+ * minor version or the next one (isCompatibleWithCluster() in etcd).
+ */
+static bool
+etcd_is_compatible(Keeper *keeper, int voter, Error *error)
+{
+	EtcdVersion installed = { 0 };
+	EtcdVersion cluster;
+
+	if (!child_etcd_version(keeper, &installed, error))
+		return false;
+	if (!admin_cluster_version(&keeper->admin, voter, &cluster))
+		return error_set(error, "could not get the version of the other servers: %s",
+						 keeper->admin.error.message);
+	return (installed.major == cluster.major &&
+			(installed.minor == cluster.minor || installed.minor == cluster.minor + 1)) ||
+		   error_set(error, "version %ld.%ld is installed, but the other servers use %ld.%ld",
+					 installed.major, installed.minor, cluster.major, cluster.minor);
+}
+
+/* Log a cause other than the data for which etcd does not run, and wait.  Returns false. */
+static bool
+wait_for_repair(Keeper *keeper, const Error *why)
+{
+	say(keeper, LOG_LEVEL_WARNING, DATA_IS_KEPT, "etcd does not run: %s", why->message);
+	(void) rest(keeper, LOOK_MS);
+	return false;
+}
+
+/*
+ * Is the data the only explanation for a failed start?  If not, the other cause is logged.
+ * "voter" has a majority without this server; -1 = none has.
+ */
+static bool
+only_data_explains(Keeper *keeper, int voter)
+{
+	Error why;
+
+	error_clear(&why);
+	if (!disk_has_room(&why) || (has_data() && !disk_can_read(DATA, &why)) ||
+		(voter >= 0 && !etcd_is_compatible(keeper, voter, &why)))
+		return wait_for_repair(keeper, &why);
+	return true;
+}
+
+/*
+ * Run etcd once, until it ends.  "n_failures" counts the starts in a row after which it
+ * never answered, and for which no other cause was found.  False: it cannot go on.
+ */
+static bool
+run_etcd_once(Keeper *keeper, int *n_failures, Error *error)
+{
+	StoreAdmin *admin = &keeper->admin;
+	int voter = *n_failures >= FAILURES_MAX ? admin_find_majority(admin, admin->store.self) : -1;
+	bool is_broken = voter >= 0 && only_data_explains(keeper, voter); /* invariant (4) */
+	bool has_answered;
+	bool ok;
+
+	if (voter >= 0)
+		*n_failures = 0;
+	if (is_broken)
+		say(keeper, LOG_LEVEL_WARNING, "It is kept as \"" BROKEN_DATA "\".",
+			"etcd does not run with the data that it has: replacing that by the other servers'");
+	ok = has_data() && !is_broken ? child_start_etcd(keeper, NULL, error)
+								  : start_without_data(keeper, error);
+	has_answered = ok && watch_etcd(keeper);
+	child_stop(keeper, keeper->is_stopping ? SIGTERM : SIGKILL);
+	if (!ok || keeper->is_stopping)
+		return ok;
+	if (!has_answered && !only_data_explains(keeper, -1))
+	{
+		*n_failures = 0;
+		return true;
+	}
+	if (has_answered)
+		*n_failures = 0;
+	else if (*n_failures < FAILURES_MAX)
+		(*n_failures)++;
+	say(keeper, LOG_LEVEL_WARNING, NULL, "etcd has ended: starting it again");
+	return true;
 }
 
 /* Until SIGTERM or SIGINT.  False: it cannot go on. */
@@ -287,27 +443,15 @@ keeper_run(Keeper *keeper, Error *error)
 	sigprocmask(SIG_BLOCK, &signals, NULL);
 	while (ok && rest(keeper, n_failures * SOON_MS))
 	{
-		/* invariant (4) */
-		bool is_broken = n_failures >= FAILURES_MAX &&
-						 admin_find_majority(&keeper->admin, keeper->admin.store.self) >= 0;
-
-		if (is_broken)
+		if (!child_prepare(keeper, error))
+			return false;
+		if (prepare_disk(keeper))
+			ok = run_etcd_once(keeper, &n_failures, error);
+		else
 		{
-			say(keeper, LOG_LEVEL_WARNING, "It is kept as \"" BROKEN_DATA "\".",
-				"etcd does not run with the data that it has: replacing that by the other "
-				"servers'");
 			n_failures = 0;
+			(void) rest(keeper, SOON_MS);
 		}
-		ok = child_prepare(keeper, error) &&
-			 (has_data() && !is_broken ? child_start_etcd(keeper, NULL, error)
-									   : start_without_data(keeper, error));
-		if (ok && watch_etcd(keeper))
-			n_failures = 0;
-		else if (n_failures < FAILURES_MAX)
-			n_failures++;
-		child_stop(keeper, keeper->is_stopping ? SIGTERM : SIGKILL);
-		if (ok && !keeper->is_stopping)
-			say(keeper, LOG_LEVEL_WARNING, NULL, "etcd has ended: starting it again");
 	}
 	return ok;
 }
