@@ -127,6 +127,9 @@ typedef struct ClusterStatus
 	int			n_slots;
 	char	   *retain_slots_json;	/* owned; NULL = absent */
 	char		current_site[CLUSTER_SITE_MAX];	/* of the leader that wrote it; "" = none */
+	bool		is_final;			/* ours: the leader has stopped, and no commit follows optime */
+	char		paused_leader[CLUSTER_NAME_MAX];	/* ours: see ha/pause.c; "" = none */
+	uint64_t	paused_version;		/* ours: of the configuration that paused it */
 } ClusterStatus;
 
 /* The server that the leader of a standby cluster streams from. */

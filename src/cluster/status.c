@@ -93,6 +93,9 @@ status_read(ClusterStatus *status, const char *text)
 	{
 		fresh.optime = cluster_json_get_lsn(document, "optime");
 		cluster_json_get_text(document, "current_site", fresh.current_site, sizeof(fresh.current_site));
+		fresh.is_final = json_is_true(json_object_get(document, "final"));
+		cluster_json_get_text(document, "paused_leader", fresh.paused_leader, sizeof(fresh.paused_leader));
+		fresh.paused_version = cluster_json_get_lsn(document, "paused_version");
 		is_read = unwrap(document, "slots", &slots) && unwrap(document, "retain_slots", &retain_slots) &&
 			read_slots(&fresh, slots) && read_retain_slots(&fresh, retain_slots);
 	}
@@ -141,5 +144,10 @@ status_to_text(const ClusterStatus *status)
 		ok = cluster_json_put_raw(object, "retain_slots", status->retain_slots_json);
 	if (ok && status->current_site[0] != '\0')
 		ok = cluster_json_put(object, "current_site", cluster_json_text(status->current_site));
+	if (ok && status->is_final)
+		ok = cluster_json_put(object, "final", json_true());
+	if (ok && status->paused_leader[0] != '\0')
+		ok = cluster_json_put(object, "paused_leader", cluster_json_text(status->paused_leader)) &&
+			cluster_json_put(object, "paused_version", cluster_json_lsn(status->paused_version));
 	return cluster_json_write(cluster_json_end(object, ok));
 }
