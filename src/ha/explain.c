@@ -129,6 +129,13 @@ explain_standby(const HaNode *node, const Member *member, Rows *rows)
 		say(rows, true, "%s", member->replication_state);
 	if (!view->has_leader && node->settings.is_paused)
 		say(rows, false, "there is no automatic failover while the cluster is paused");
+	else if (ha_pause_blocks(node, member->name))
+	{
+		char		text[HA_REASON_MAX];
+
+		ha_pause_say_blocked(node, member->name, text);
+		say(rows, false, "%s", text);
+	}
 }
 
 static void

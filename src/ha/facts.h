@@ -91,6 +91,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(ASKING,			"the answers of the other members are awaited") \
 	X(ASKED,			"the other members have been asked") \
 	X(PRIMARY_ALIVE,	"another member says it is a primary") \
+	X(PAUSED_LEADER,	"the leader during a pause may still accept writes") \
 	X(MOST_WAL,			"no reachable member is better placed") \
 	X(MISSED_WRITES,	"a member that may have more of the last leader's WAL has not answered") \
 	X(START_TIMEOUT,	"primary_start_timeout is over or zero") \
@@ -196,6 +197,7 @@ typedef enum HaSays
 	HA_SAYS_FAILED_TASK,		/* which one failed, and why */
 	HA_SAYS_REFUSAL,			/* and who did not agree that it goes on without the store */
 	HA_SAYS_PROMISE,			/* to whom it has promised not to lead */
+	HA_SAYS_PAUSED_LEADER,		/* who may still accept writes, and what the operator can do */
 	HA_SAYS_SYNC,				/* what the sync key says */
 	HA_SAYS_UNREADY,			/* and what is in the way */
 } HaSays;

@@ -571,6 +571,14 @@ extern const char *ha_failsafe_promised_to(const HaNode *node);
 extern json_t *ha_failsafe_save(const HaNode *node);
 extern void ha_failsafe_load(HaNode *node, const json_t *saved, int64_t now_ms);
 
+/* pause.c */
+extern bool ha_pause_may_open_fence(const HaNode *node);
+extern void ha_pause_describe(const HaNode *node, ClusterStatus *status);
+extern void ha_pause_record(HaNode *node);
+extern bool ha_pause_blocks(const HaNode *node, const char *name);
+extern void ha_pause_say_blocked(const HaNode *node, const char *candidate, char text[HA_REASON_MAX]);
+extern HaFacts ha_pause_facts(const HaNode *node);
+
 /* prepare.c */
 extern const char *ha_unready(const HaNode *node);
 extern bool ha_may_prepare(const HaNode *node);

@@ -242,16 +242,24 @@ ha_race_was_hasty(const HaNode *node, HaRacePurpose purpose)
 	return false;
 }
 
-/* Does a member that can reach the store say that it is still a primary? */
+/*
+ * Does a member say that it is still a primary?  One that cannot reach the DCS
+ * does not count, because its fence has closed with its lease, unless the fence
+ * has no deadline.
+ */
 bool
 ha_race_primary_alive(const HaNode *node)
 {
 	const HaRace *race = &node->race;
 
 	for (int i = 0; i < race->n_asked; i++)
-		if (race->has_answered[i] && race->answers[i].is_reachable &&
-			race->answers[i].can_lead && !race->answers[i].is_in_recovery)
+	{
+		const HaPeer *peer = &race->answers[i];
+
+		if (race->has_answered[i] && !peer->is_in_recovery &&
+			(peer->is_fence_unlimited || (peer->is_reachable && peer->can_lead)))
 			return true;
+	}
 	return false;
 }
 

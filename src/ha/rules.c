@@ -354,6 +354,8 @@ const HaRule ha_race_rules[] = {
 	"this member " HA_GIVES_WAY},
 	{"hangs", F(HANGS) | F(CANDIDATE), F(PAUSED), HA_DO_WAIT,
 	"this server hangs: another member goes first", HA_SAYS_HANG},
+	{"paused-leader-unconfirmed", F(PAUSED_LEADER), 0, HA_DO_WAIT,
+	"the primary during the pause may still accept writes: it has to reach the DCS, or an operator has to request a failover", HA_SAYS_PAUSED_LEADER},
 	{"named", F(REQUEST_FOR_ME), F(NO_FAILOVER) | F(SYNC_DENIES), HA_DO_ACQUIRE,
 	"the operator named this member"},
 	{"named-asking", F(REQUEST_FOR_ME) | F(ASKING), F(NO_FAILOVER), HA_DO_WAIT,

@@ -82,6 +82,9 @@ ha_say_decision(const HaNode *node, const HaRule *rule, char because[HA_REASON_M
 		case HA_SAYS_UNREADY:
 			snprintf(because, HA_REASON_MAX, "%s: %s", rule->because, ha_unready(node));
 			break;
+		case HA_SAYS_PAUSED_LEADER:
+			ha_pause_say_blocked(node, node->settings.name, because);
+			break;
 		case HA_SAYS_SYNC:
 			ha_sync_say_denied(node, because);
 			break;

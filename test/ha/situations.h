@@ -142,11 +142,37 @@ swap_home(HaHome home)
 	tell_all();
 }
 
+/* The DCS accepts the key "status" that was written last. */
+static inline void
+status_is_written(void)
+{
+	const HaAction *action = last_key(HA_PUT_KEY, "status");
+
+	if (action == NULL)
+		action = last_key(HA_CREATE_KEY, "status");
+	if (action == NULL)
+	{
+		fail_msg("the status key is not written");
+		return;
+	}
+	set_key("status", action->text);
+	tell_view();
+	reply_to(action, HA_OUTCOME_DONE, false, now, revision);
+}
+
+/* A leader records the pause in the key "status", and the DCS accepts that. */
 static inline void
 pause_cluster(bool is_paused)
 {
+	int first = n_seen;
+	bool is_recorded = false;
+
 	settings.is_paused = is_paused;
 	tell_settings();
+	for (int i = first; i < n_seen; i++)
+		is_recorded = is_recorded || strcmp(seen[i].rule, "record-pause") == 0;
+	if (is_recorded)
+		status_is_written();
 }
 
 static inline void

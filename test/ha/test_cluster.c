@@ -1315,6 +1315,10 @@ pauses(void **state)
 		nodes[n].settings.is_paused = false;
 		later(n, 1, &input, NULL);
 	}
+	/* to the others, a dead primary looks like one that has not seen the resume */
+	run(30000);
+	assert_int_equal(leader_index(), -1);
+	put_key("failover", old == 0 ? "{\"member\":\"node2\"}" : "{\"member\":\"node1\"}", -1);
 	run(3000);
 	assert_true(leader_index() >= 0 && leader_index() != old);
 	check_healthy();

@@ -152,7 +152,11 @@ fence_is_closed_without_a_view(void **state)
 	tell_postgres();
 	assert_int_equal(count(HA_FENCE), 0); /* may be one that another member has replaced */
 	tell_reachable(false);
-	assert_int_equal(last(HA_FENCE)->deadline_ms, HA_DEADLINE_NEVER);
+	assert_int_equal(count(HA_FENCE), 0); /* and the others may not know that it is paused */
+	assert_true(ha_node_load(node, "{\"protocol\":1,\"fence_is_never\":true}", now));
+	tell_settings();
+	tell_postgres();
+	assert_int_equal(count(HA_FENCE), 0); /* but a fence without a deadline stays so */
 	pause_cluster(false);
 	assert_int_equal(last(HA_FENCE)->deadline_ms, 0);
 	/* taken over in an outage from a home that died: what it left ends by itself ... */

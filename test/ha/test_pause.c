@@ -68,6 +68,7 @@ pause_opens_no_closed_fence(void **state)
 	set_key("leader", "node1");
 	reply_to(last(HA_ACQUIRE), HA_OUTCOME_DONE, false, now, revision);
 	tell_view();
+	status_is_written();
 	assert_int_equal(last(HA_FENCE)->deadline_ms, HA_DEADLINE_NEVER);
 	/* who lost the lease in the pause goes on, whoever leads */
 	forget();
@@ -206,6 +207,10 @@ pause_rules(void **state)
 	set_key("promotions", last_key(HA_CREATE_KEY, "promotions")->text);
 	tell_view();
 	last(HA_PROMOTE);
+	/* the new primary depends on its lease until the DCS has its record */
+	assert_true(node->fence_ms != HA_DEADLINE_NEVER);
+	status_is_written();
+	assert_int_equal(last(HA_FENCE)->deadline_ms, HA_DEADLINE_NEVER);
 
 	/* schedules rest */
 	start_leader(HA_HOME_WORKER);
@@ -242,13 +247,71 @@ pause_rules(void **state)
 	expect_task(HA_TASK_STOP);
 }
 
+static void
+leader_records_pause_first(void **state)
+{
+	(void) state;
+	start_leader(HA_HOME_WORKER);
+	settings.is_paused = true;
+	tell_settings();
+	assert_non_null(strstr(last_key(HA_CREATE_KEY, "status")->text, "\"paused_leader\":\"node1\""));
+	assert_true(node->fence_ms != HA_DEADLINE_NEVER);
+	/* the record never arrives, so the fence closes with the lease */
+	tell_reachable(false);
+	tick(settings.ttl_ms);
+	assert_true(node->fence_ms <= now);
+
+	/* a later position keeps the record, and the resume removes it after the fence is limited */
+	start_leader(HA_HOME_WORKER);
+	pause_cluster(true);
+	forget();
+	postgres.flush_lsn++;
+	tell_postgres();
+	tick(settings.loop_wait_ms);
+	assert_non_null(strstr(last_key(HA_PUT_KEY, "status")->text, "paused_leader"));
+	status_is_written();
+	forget();
+	settings.is_paused = false;
+	tell_settings();
+	assert_null(strstr(last_key(HA_PUT_KEY, "status")->text, "paused_leader"));
+	assert_true(last(HA_FENCE)->deadline_ms != HA_DEADLINE_NEVER);
+	assert_true(last(HA_FENCE) < last_key(HA_PUT_KEY, "status"));
+
+	/* that removal may still arrive, so the next pause cannot rely on the old record */
+	set_key("config", "{\"ttl\":30,\"pause\":true}");
+	tell_view();
+	settings.is_paused = true;
+	tell_settings();
+	assert_true(node->fence_ms != HA_DEADLINE_NEVER);
+}
+
+/* A member whose server is down confirms the resume without the lease. */
+static void
+stopped_leader_confirms_resume(void **state)
+{
+	(void) state;
+	create(HA_HOME_SUPERVISOR);
+	be_stopped(HA_CONTROL_SHUTDOWNED);
+	settings.is_paused = true;
+	set_key("status", "{\"optime\":16,\"paused_leader\":\"node1\",\"paused_version\":1}");
+	tell_all();
+	assert_null(last_key(HA_PUT_KEY, "status"));
+	pause_cluster(false);
+	assert_string_equal(last_key(HA_PUT_KEY, "status")->text, "{\"optime\":16}");
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(hangs_paused),		  TEST(pause_opens_no_closed_fence),
-		TEST(new_pause_is_known), TEST(old_pause_is_not_believed),
-		TEST(pause_rules),		  TEST(next_leader_ends_pause),
+		TEST(hangs_paused),
+		TEST(pause_opens_no_closed_fence),
+		TEST(new_pause_is_known),
+		TEST(old_pause_is_not_believed),
+		TEST(pause_rules),
+		TEST(next_leader_ends_pause),
+		TEST(leader_records_pause_first),
+		TEST(stopped_leader_confirms_resume),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -318,6 +318,75 @@ primary_alive(void)
 	assert_int_equal(count(HA_ACQUIRE), 0);
 }
 
+/* Give node1 an answer that the harness has no field for. */
+static void
+answer_with(const char *name, HaPeer peer)
+{
+	HaInput input = { .kind = HA_INPUT_PEER, .peer = &peer };
+
+	snprintf(peer.name, sizeof(peer.name), "%s", name);
+	peer.round = last(HA_ASK_PEER)->round;
+	step(&input);
+}
+
+/* It has lost the DCS during a pause; it counts even if its worker is too slow to tell a position. */
+static void
+primary_without_deadline_stops_election(void **state)
+{
+	(void) state;
+	for (int has_position = 0; has_position < 2; has_position++)
+	{
+		start_race();
+		answer_with("node2", (HaPeer){ .is_reachable = has_position, .is_fence_unlimited = true });
+		answer_from("node3", (Answer){ 0 });
+		expect_rule("primary-alive");
+	}
+}
+
+static bool
+is_ruled_out(const char *member, const char *words)
+{
+	HaExplanation rows[32];
+	int n_rows = ha_explain(node, now, rows, 32);
+
+	for (int i = 0; i < n_rows; i++)
+		if (strcmp(rows[i].member, member) == 0 && strstr(rows[i].reason, words) != NULL)
+			return !rows[i].is_eligible;
+	return false;
+}
+
+/* This standby has not seen the pause itself. */
+static void
+paused_leader_unconfirmed(void)
+{
+	start_follower(HA_HOME_WORKER);
+	set_key("status", "{\"optime\":16,\"paused_leader\":\"node2\",\"paused_version\":1}");
+	set_key("members/node2", NULL);
+	set_key("leader", NULL);
+	tell_view();
+	tick(10 * settings.ttl_ms);
+	assert_int_equal(count(HA_ACQUIRE), 0);
+	assert_true(is_ruled_out("node3", "patroni_ctl failover --candidate node3"));
+}
+
+static void
+paused_leader_is_replaced_on_request_only(void **state)
+{
+	(void) state;
+	paused_leader_unconfirmed();
+	request_failover("{\"leader\":\"node2\",\"member\":\"node1\"}");
+	expect_rule("paused-leader-unconfirmed");
+	request_failover("{\"member\":\"node3\"}");
+	expect_rule("paused-leader-unconfirmed");
+	request_failover("{\"member\":\"node1\"}");
+	expect_rule("named");
+	/* or when it has confirmed the resume */
+	paused_leader_unconfirmed();
+	set_key("status", "{\"optime\":16}");
+	tell_view();
+	expect_rule("ask");
+}
+
 static void
 candidate_first(void)
 {
@@ -805,6 +874,7 @@ static const RuleCase cases[] = {
 	{ "promoting-without-lease", promoting_without_lease },
 	{ "unseen", unseen },
 	{ "promotion-denied", promotion_denied },
+	{ "paused-leader-unconfirmed", paused_leader_unconfirmed },
 	{ "named", named },
 	{ "named-asking", named_asking },
 	{ "named-ask", named_ask },
@@ -836,6 +906,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(every_rule_decides),
 		TEST(races),
+		TEST(primary_without_deadline_stops_election),
+		TEST(paused_leader_is_replaced_on_request_only),
 		TEST(silent_peer_costs_little),
 		TEST(candidate_is_not_waited_for_for_ever),
 		TEST(candidate_is_waited_for_once),

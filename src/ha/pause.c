@@ -1,0 +1,170 @@
+/*-------------------------------------------------------------------------
+ *
+ * pause.c
+ *      Prevents split-brain when a paused cluster is resumed.
+ *
+ * While the cluster is paused, the primary accepts writes without a lease.  If
+ * it then loses the DCS it does not see the resume, so the expiry of its lease
+ * does not prove that it has stopped.  The leader therefore records its name in
+ * the key "status" before it removes the deadline from its fence.  The record
+ * is in the DCS because a standby may be down during the whole pause.
+ *
+ * Invariants:
+ *  (1) A leader removes the deadline only after the DCS shows its record for
+ *      the current version of the configuration.  The key is written by
+ *      compare-and-swap, so a late removal of an older record cannot succeed.
+ *  (2) A member removes its record only when its fence has a deadline again,
+ *      or when its server is no longer a primary.
+ *  (3) While the record names another member, a standby acquires the lease
+ *      only if an operator has requested a failover to it.
+ *
+ * A server that an operator starts or promotes by hand during a pause is the
+ * operator's responsibility.  The fence itself is set in lease.c.
+ *-------------------------------------------------------------------------
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "ha/internal.h"
+
+static bool
+has_no_deadline(const HaNode *node)
+{
+	return node->is_fence_set && node->fence_ms == HA_DEADLINE_NEVER;
+}
+
+static bool
+is_standby(const HaNode *node)
+{
+	return ha_is_running(node) && node->postgres.is_in_recovery;
+}
+
+static bool
+names_self(const HaNode *node)
+{
+	return strcmp(node->view.status.paused_leader, node->settings.name) == 0;
+}
+
+/* The leader of a standby cluster accepts no writes, so it needs no record. */
+static bool
+leads_writable_cluster(const HaNode *node)
+{
+	return node->has_lease && (!node->settings.is_standby_cluster || ha_is_primary(node));
+}
+
+/*
+ * In a paused cluster: may the fence be without a deadline?  If not, the fence
+ * follows the lease as it does without a pause.  Invariant (1).
+ */
+bool
+ha_pause_may_open_fence(const HaNode *node)
+{
+	if (node->has_lease && !ha_lease_is_over(node) && names_self(node) &&
+		node->view.status.paused_version == ha_pause_version(node))
+		return true;
+	if (is_standby(node))
+		return !leads_writable_cluster(node) && !node->is_promoting;
+	/* lease.c keeps the fence closed if another member leads */
+	return has_no_deadline(node) || node->was_down_paused ||
+		   (!node->has_lease && node->view.has_leader &&
+			!cluster_is_leader(&node->view, node->settings.name));
+}
+
+/* Invariant (2). */
+static bool
+may_remove_record(const HaNode *node)
+{
+	if (node->has_namesake)
+		return false;
+	if (node->settings.is_paused)
+		return node->is_handed_over || (is_standby(node) && !node->is_promoting);
+	return node->is_fence_set && !has_no_deadline(node);
+}
+
+/*
+ * Set the record in *status, which this member is about to write, to what the
+ * key should contain now.
+ */
+void
+ha_pause_describe(const HaNode *node, ClusterStatus *status)
+{
+	const ClusterStatus *shown = &node->view.status;
+	const char *name = shown->paused_leader;
+	uint64_t version = shown->paused_version;
+
+	if (node->settings.is_paused && leads_writable_cluster(node))
+	{
+		name = node->settings.name;
+		version = ha_pause_version(node);
+	}
+	else if (names_self(node) ? may_remove_record(node) : node->has_lease)
+	{
+		name = "";
+		version = 0;
+	}
+	ha_name_copy(status->paused_leader, sizeof(status->paused_leader), name);
+	status->paused_version = version;
+}
+
+/* Write the key "status" at once if its record has to change.  Called in each step. */
+void
+ha_pause_record(HaNode *node)
+{
+	const ClusterView *view = &node->view;
+	ClusterStatus status;
+	HaAction *action;
+
+	if (!view->is_loaded || (!node->settings.is_paused && view->status.paused_leader[0] == '\0') ||
+		(node->has_lease && (ha_lease_is_over(node) || !ha_sees_lease(node))))
+		return;
+	status = view->status;
+	ha_pause_describe(node, &status);
+	if ((strcmp(status.paused_leader, view->status.paused_leader) == 0 &&
+		 (status.paused_leader[0] == '\0' ||
+		  status.paused_version == view->status.paused_version)) ||
+		!ha_is_ready(node, FOR_STATUS))
+		return;
+	action = ha_request(node, FOR_STATUS, ha_put_kind(view->status_seen), "record-pause",
+						status.paused_leader[0] != '\0'
+							? "this member accepts writes without a lease during the pause"
+							: "no member accepts writes without a lease any more");
+	ha_name_copy(action->key, sizeof(action->key), "status");
+	action->version = view->status_seen;
+	ha_set_text(node, action, status_to_text(&status));
+	node->status_sent = status.optime;
+}
+
+/* Does the record name another member, which may still accept writes? */
+bool
+ha_pause_blocks(const HaNode *node, const char *name)
+{
+	const char *recorded = node->view.status.paused_leader;
+
+	return !node->view.has_leader && recorded[0] != '\0' && strcmp(recorded, name) != 0 &&
+		   !node->settings.is_standby_cluster;
+}
+
+/* Write why no standby is promoted, with the command that promotes "candidate", into "text". */
+void
+ha_pause_say_blocked(const HaNode *node, const char *candidate, char text[HA_REASON_MAX])
+{
+	snprintf(text, HA_REASON_MAX,
+			 "\"%.55s\" was the primary during the pause and may still accept writes; let it reach "
+			 "the DCS, or stop it and run: patroni_ctl failover --candidate %.55s",
+			 node->view.status.paused_leader, candidate);
+}
+
+/* The fact for invariant (3). */
+HaFacts
+ha_pause_facts(const HaNode *node)
+{
+	const FailoverRequest *request = &node->view.failover;
+	bool is_named = request->exists && ha_request_is_due(node) &&
+					strcmp(request->candidate, node->settings.name) == 0;
+
+	/* a switchover relies on the leader to stop; a failover does not */
+	if (!ha_pause_blocks(node, node->settings.name) ||
+		(is_named ? request->leader[0] == '\0' : node->settings.is_paused))
+		return 0;
+	return HA_FACT(PAUSED_LEADER);
+}
