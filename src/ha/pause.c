@@ -78,6 +78,9 @@ may_remove_record(const HaNode *node)
 		return false;
 	if (node->settings.is_paused)
 		return node->is_handed_over || (is_standby(node) && !node->is_promoting);
+	/* a primary acquires the lease first: it may have commits that no standby has */
+	if (!node->has_postgres || (ha_is_primary(node) && !node->has_lease))
+		return false;
 	return node->is_fence_set && !has_no_deadline(node);
 }
 

@@ -285,6 +285,26 @@ leader_records_pause_first(void **state)
 	assert_true(node->fence_ms != HA_DEADLINE_NEVER);
 }
 
+/* No standby is elected in place of a primary that only has to acquire the lease again. */
+static void
+primary_confirms_resume_with_lease(void **state)
+{
+	(void) state;
+	start_leader(HA_HOME_WORKER);
+	pause_cluster(true);
+	set_key("leader", NULL);
+	tell_view();
+	forget();
+	pause_cluster(false);
+	assert_int_equal(last(HA_FENCE)->deadline_ms, 0);
+	assert_null(last_key(HA_PUT_KEY, "status"));
+	set_key("leader", "node1");
+	reply_to(&(HaAction){ .request_id = node->pending[FOR_ACQUIRE].id }, HA_OUTCOME_DONE, false,
+			 now, revision);
+	tell_view();
+	assert_null(strstr(last_key(HA_PUT_KEY, "status")->text, "paused_leader"));
+}
+
 /* A member whose server is down confirms the resume without the lease. */
 static void
 stopped_leader_confirms_resume(void **state)
@@ -312,6 +332,7 @@ main(void)
 		TEST(next_leader_ends_pause),
 		TEST(leader_records_pause_first),
 		TEST(stopped_leader_confirms_resume),
+		TEST(primary_confirms_resume_with_lease),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
