@@ -409,7 +409,7 @@ ha_keep_lease(HaNode *node)
 		node->was_down_paused = node->settings.is_paused;
 		ha_set_fence(node, 0, "the server is down: whatever is left of it must not acknowledge writes");
 	}
-	else if (node->settings.is_paused)
+	else if (node->settings.is_paused && ha_pause_may_open_fence(node))
 		pause_fence(node);
 	else if (node->settings.is_standby_cluster)
 		ha_set_fence(node, 0, "this is a standby cluster");
@@ -483,6 +483,8 @@ ha_release(HaNode *node, Lsn lsn, const char *rule, const char *because)
 		action->version = node->view.status_seen;
 		status.exists = true;
 		status.optime = lsn;
+		status.is_final = true;
+		ha_pause_describe(node, &status);
 		ha_name_copy(action->key, sizeof(action->key), "status");
 		ha_set_text(node, action, status_to_text(&status));
 		node->status_sent = lsn;

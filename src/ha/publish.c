@@ -32,7 +32,8 @@ ha_describe_self(HaNode *node, Member *member)
 	ha_name_copy(member->data_id, sizeof(member->data_id), postgres->data_id);
 	member->state = node->state;
 	member->role = node->role;
-	member->is_paused = settings->is_paused;
+	/* "pause --wait" returns only when the leader no longer depends on the DCS */
+	member->is_paused = settings->is_paused && (!node->has_lease || ha_pause_may_open_fence(node));
 	member->tags = settings->tags;
 	member->tags_json = (char *) settings->tags_json;
 	member->has_pending_restart = postgres->has_pending_restart;
@@ -351,6 +352,7 @@ put_status(HaNode *node)
 		return;
 	node->status_look_ms = node->now_ms;
 	ha_name_copy(status.current_site, sizeof(status.current_site), node->settings.site);
+	ha_pause_describe(node, &status);
 	text = ha_slots_status(node, &status) ? status_to_text(&status) : NULL;
 	free(status.slots);
 	free(status.retain_slots_json);
