@@ -10,8 +10,8 @@
  * must come about (L1, L2, L3).
  *
  * What is not held against the engine, and why:
- *  - A server that a person promoted by hand, and whatever a cluster does
- *    while it is paused: there the fence is open by definition.
+ *  - A server that a person promoted by hand, and a primary of a paused cluster
+ *    beside which a person made another one: its fence is open by definition.
  *  - What a Patroni member acknowledges after it lost the lease: it has no
  *    fence.  Such writes count as lost from the beginning.
  *  - Writes that an asynchronous cluster left behind when it failed over.
@@ -27,6 +27,7 @@
 
 #include "sim/check_internal.h"
 
+#define GAP_US				SIM_MS(5000)	/* L3: without a writable primary */
 #define LOOK_US				SIM_MS(250)		/* between two looks at the store's "status" */
 
 Check		check;
@@ -38,6 +39,7 @@ sim_check_reset(void)
 	memset(&check, 0, sizeof(check));
 	check_isolation_reset();
 	check_peace_reset();
+	check_successor_reset();
 	sim_check_home_reset();
 }
 
@@ -131,6 +133,23 @@ is_robbed(const SimNode *node)
 		lease_page_deadline_us(node->page) <= check.robbed_until_us[node->index];
 }
 
+/* An operator has chosen a primary, or removed the leader key.  A fence without a deadline is no promise now. */
+static void
+overrule(void)
+{
+	for (int n = 0; n < sim.n_nodes; n++)
+		if (sim.node[n].kind == SIM_OURS && sim.node[n].page != NULL && check_has_endless_fence(&sim.node[n]))
+			check.is_overruled[n] = true;
+}
+
+/* Does it acknowledge writes without a deadline, and is that not an operator's doing? */
+static bool
+is_unfenced_primary(const SimNode *node)
+{
+	return node->kind == SIM_OURS && node->server.state == HA_SERVER_RUNNING && !node->server.is_in_recovery &&
+		check_has_endless_fence(node) && !check_is_excused(node, node->server.insert.branch);
+}
+
 /* Remember what the key "status" said; a ring of the last few seconds. */
 static void
 look_at_status(void)
@@ -182,11 +201,19 @@ void
 sim_check_step(void)
 {
 	int			open = -1;
+	bool		has_robbed = false;
 
 	for (int n = 0; n < sim.n_nodes; n++)
 	{
-		if (!check_has_open_fence(&sim.node[n]) || is_robbed(&sim.node[n]))
+		if (check.is_overruled[n] && !check_has_endless_fence(&sim.node[n]))
+			check.is_overruled[n] = false;
+		if (!check_has_open_fence(&sim.node[n]))
 			continue;
+		if (is_robbed(&sim.node[n]))
+		{
+			has_robbed = true;
+			continue;
+		}
 		if (!sim_may_have_primary())
 			sim_fail("S1 %s has an open fence in a standby cluster", check_name(n));
 		if (open >= 0)
@@ -196,6 +223,13 @@ sim_check_step(void)
 		}
 		open = n;
 	}
+	if (has_robbed && open >= 0)
+		sim_except(SIM_EXCEPT_LEADER_KEY_DELETED);
+	if (open >= 0 || !check.is_formed)
+		check.writable_us = sim.now_us;
+	else if (sim.now_us - check.writable_us > GAP_US)
+		sim_fail("L3 no member has accepted writes for %d s without any fault", (int) (GAP_US / 1000000));
+	check_successor_step();
 	if (sim.now_us >= check.next_look_us)
 		look_at_status();
 }
@@ -211,6 +245,12 @@ leave_behind(SimPosition position)
 		if ((write->is_left && (write->acked_us < 0 || write->is_lost)) ||
 			sim_wal_contains(position, write->commit))
 			continue;
+		/* only an operator's choice gets here with a write that S2 protects */
+		if (write->is_shown || (write->acked_us >= 0 && !write->is_lost && write->mode != SIM_ASYNC))
+			sim_except(SIM_EXCEPT_OPERATOR_PROMOTED);
+		for (int e = 0; e < SIM_EXCEPTIONS; e++)
+			if ((write->exceptions >> e & 1) != 0)
+				sim_except((SimException) e);
 		write->is_left = true;
 		write->is_shown = false;
 		if (write->acked_us >= 0)
@@ -224,6 +264,7 @@ take_over(int number, SimPosition from)
 {
 	if (sim.profile.engine_keeps_sync && !check.is_forced[number])
 		check_sync_promotion(number, from);
+	check_successor(number, from);
 	leave_behind(from);
 }
 
@@ -232,7 +273,16 @@ bool
 check_is_excused(const SimNode *node, int branch)
 {
 	return check.kind[branch] == BRANCH_BY_HAND || node->kind != SIM_OURS ||
-		check_has_endless_fence(node) || is_robbed(node);
+		(check_has_endless_fence(node) && (check.is_overruled[node->index] || !sim_has(SIM_WITH_CHECK_RESUME))) ||
+		is_robbed(node);
+}
+
+/* A primary that nothing could have fenced has acknowledged this write, and another one leads. */
+static void
+lose_unfenced(SimWrite *write)
+{
+	write->is_lost = true;
+	sim_except(sim.node[write->node].kind == SIM_OURS ? SIM_EXCEPT_UNFENCED_WRITE : SIM_EXCEPT_PATRONI_WRITE);
 }
 
 /*
@@ -273,7 +323,7 @@ sim_check_acknowledged(int number)
 			sim_wal_contains((SimPosition) {b, other->fork_lsn}, write->commit))
 			continue;
 		if (is_excused || check.kind[b] == BRANCH_BY_HAND)
-			write->is_lost = true;
+			lose_unfenced(write);
 		else
 			sim_fail("S1 %s acknowledged a write on timeline %u after %s had done so on its successor %u",
 					 check_name(write->node), sim.branch[branch].timeline, check_name(other->node),
@@ -281,7 +331,7 @@ sim_check_acknowledged(int number)
 	}
 	/* two primaries by hand: whoever does not lead is on the losing side */
 	if (is_excused && write->node != sim_store_leader())
-		write->is_lost = true;
+		lose_unfenced(write);
 	check.has_acknowledged[branch] = true;
 }
 
@@ -360,6 +410,9 @@ note_new_leader(int node)
 	/* who leads a standby cluster is promoted because a person says so */
 	if (sim_is_standby_cluster())
 		check.is_named[node] = true;
+	if (check.is_named[node])
+		overrule();
+	check_successor_elected(node);
 	/* a primary that takes the key after hands were at work decides what is lost */
 	if (check.had_hands && sim.node[node].server.state == HA_SERVER_RUNNING &&
 		!sim.node[node].server.is_in_recovery)
@@ -402,7 +455,10 @@ sim_check_leader_key(const char *before, bool lease_ran, const char *after, bool
 
 		sim_check_ttl(sim.profile.ttl_ms, sim.profile.loop_wait_ms);
 		check.robbed_until_us[robbed] = sim_clock_us(robbed) + check.ttl_us;
+		overrule();
 	}
+	if (after[0] == '\0')
+		check_successor_vacancy();
 	if (node >= 0)
 		note_new_leader(node);
 }
@@ -462,6 +518,7 @@ sim_check_promotion(int number, int branch)
 	{
 		check.kind[branch] = BRANCH_BY_HAND;
 		check.had_hands = true;
+		overrule();
 		/* a failover that a person ordered in a paused cluster leaves writes behind too */
 		if (sim_store_leader() == number)
 			leave_behind(fork);
@@ -476,6 +533,10 @@ sim_check_promotion(int number, int branch)
 
 	if (!check.is_named[number])
 	{
+		for (int n = 0; n < sim.n_nodes; n++)
+			if (n != number && is_unfenced_primary(&sim.node[n]) && holds_leader_key(node))
+				sim_fail("S1 %s was promoted while %s is a primary whose fence has no deadline",
+						 check_name(number), check_name(n));
 		if (sim.profile.nofailover == number)
 			sim_fail("S5 %s was promoted but is tagged nofailover", check_name(number));
 		if (check.optime[number] > made->fork_lsn &&
@@ -489,7 +550,12 @@ sim_check_promotion(int number, int branch)
 					 check_name(number), parent, check.timeline[number]);
 	}
 	else
+	{
+		if (!sim.profile.has_source &&
+			(sim.profile.nofailover == number || check.optime[number] > made->fork_lsn + (Lsn) sim.profile.maximum_lag))
+			sim_except(SIM_EXCEPT_NAMED_UNFIT);
 		check.n_optimes = 0;	/* what that person left behind is no measure for the next one */
+	}
 
 	/* frozen in its promotion while its lease ended: what counts is whether it gets to write */
 	if ((sim_store_leader() != number && sim_store_leader() >= 0) ||

@@ -104,8 +104,12 @@ sim_check_request(int number, HaHome home, const DcsRequest *request)
 		bool		is_hand_over = node->server.state == HA_SERVER_STOPPED ||
 			host_last_postgres(host)->hang[0] == '\0';
 
-		if (is_hand_over && key->version != handed_over[number] && !somebody_has_all_of(number))
+		if (key->version != handed_over[number] && somebody_has_all_of(number))
+			sim_check_handed_over(number);
+		else if (key->version != handed_over[number] && is_hand_over)
 			sim_fail("S4 %s hands over to nobody who has all of its WAL", node->name);
+		else if (key->version != handed_over[number])
+			sim_except(SIM_EXCEPT_HANGING_STOP);
 		handed_over[number] = key->version;
 	}
 	if (request->operation == DCS_RELEASE_LEADER && home == HA_HOME_SUPERVISOR &&
@@ -115,6 +119,8 @@ sim_check_request(int number, HaHome home, const DcsRequest *request)
 
 		if (key->version != handed_over[number] && !somebody_has_all_told(number))
 			sim_fail("S4 %s was killed and gives way, but nobody has all that its clients were told of", node->name);
+		if (key->version != handed_over[number])
+			sim_check_handed_over(number);
 		handed_over[number] = key->version;
 	}
 	if (request->operation == DCS_ACQUIRE_LEADER && ha_is_paused(host_node(host)) &&
@@ -130,14 +136,24 @@ is_hanging(const Host *host)
 	return host_last_postgres(host) != NULL && host_last_postgres(host)->hang[0] != '\0';
 }
 
-/* A release while the server runs: the rules that say so. */
+/* Has another member been promoted since this one's timeline began? */
+static bool
+is_superseded(int number)
+{
+	for (int b = sim.node[number].data.end.branch + 1; b < sim.n_branches; b++)
+		if (sim.branch[b].node != number)
+			return true;
+	return false;
+}
+
+/* Has it a reason to release the lease while its server runs? */
 static bool
 gives_away(int number, const Host *host)
 {
 	const HaNode *node = host_node(host);
-
+	const char *goal = ha_goal_name(node);
 	static const char *const rules[] = {
-		"foreign-leader-running", "outdated-leader", "paused-not-primary", "hand-over", "cut-off-replaced",
+		"paused-not-primary", "hand-over", "cut-off-replaced",
 		"starting",				/* it has not seen yet that the server runs */
 	};
 
@@ -150,7 +166,10 @@ gives_away(int number, const Host *host)
 	/* hang.c; the rule may be another one by the end of the turn, and the server hang no more */
 	if (has_hung[number] || is_hanging(host))
 		return true;
-	return ha_goal_name(node)[0] != '\0';
+	/* what an operator has asked for, and synchronous replication after a start */
+	if (strcmp(goal, "switchover") == 0 || strcmp(goal, "shutdown") == 0 || strcmp(goal, "prepare") == 0)
+		return true;
+	return is_superseded(number);
 }
 
 /*
@@ -191,8 +210,14 @@ check_fence(int number, HaHome home, int64_t before_us)
 	if (node->server.state == HA_SERVER_RUNNING && !node->server.is_in_recovery &&
 		view != NULL && cluster_is_leader(view, node->name) && sim_store_leader() == number &&
 		key != NULL && strcmp(key->session, view->leader_session) == 0 &&
-		sim_store_lease_runs(key->session) && !gives_away(number, host))
-		sim_fail("L4 the %s of %s gives up a lease that is its own", home_name(home), node->name);
+		sim_store_lease_runs(key->session))
+	{
+		if (gives_away(number, host))
+			sim_except(SIM_EXCEPT_LEASE_GIVEN_UP);
+		else
+			sim_fail("L4 the %s of %s gives up a lease that is its own (rule %s, goal \"%s\")", home_name(home),
+					 node->name, ha_decision(host_node(host))->rule, ha_goal_name(host_node(host)));
+	}
 }
 
 /*

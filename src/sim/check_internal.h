@@ -32,6 +32,7 @@ typedef struct Check
 	/* what the store said when the leader key went to a node */
 	bool		is_named[SIM_NODES_MAX];	/* by an operator, in the key "failover" */
 	bool		is_forced[SIM_NODES_MAX];	/* the same, for a failover: writes may be lost */
+	bool		is_overruled[SIM_NODES_MAX];	/* an operator chose another while its fence had no deadline */
 	bool		has_sync_key;	/* the leader has written it, and nobody deleted it since */
 	Lsn			optime[SIM_NODES_MAX];
 	uint32_t	timeline[SIM_NODES_MAX];
@@ -50,6 +51,7 @@ typedef struct Check
 
 	/* L3 */
 	bool		is_formed;
+	int64_t		writable_us;	/* a fence was last open */
 	bool		may_move;
 } Check;
 
@@ -72,7 +74,15 @@ extern void check_isolation_acknowledged(int write);
 extern void check_sync_promotion(int node, SimPosition fork);
 extern bool check_sync_lets_lead(int number);
 
+/* check_successor.c */
+extern void check_successor_reset(void);
+extern void check_successor_step(void);
+extern void check_successor_vacancy(void);
+extern void check_successor_elected(int winner);
+extern void check_successor(int winner, SimPosition from);
+
 /* check_peace.c */
+extern bool check_is_eligible(int number);
 extern void check_peace_reset(void);
 
 #endif							/* PATRONI_SIM_CHECK_INTERNAL_H */

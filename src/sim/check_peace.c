@@ -37,6 +37,7 @@ typedef struct Peace
 	int64_t		healthy_base_us;
 	int64_t		last_look_us;
 	int64_t		excused_us;
+	int64_t		writable_us;	/* there last was a primary, or nobody who may lead */
 	int64_t		hopeless_us;	/* nobody may lead for so long */
 
 	Command		commands[COMMANDS_MAX];
@@ -224,6 +225,24 @@ is_lost_to_source(const SimNode *node)
 }
 
 /*
+ * Does this member of ours need a clone that its configuration forbids?  It really has WAL
+ * that the primary lacks, and pg_rewind is not allowed, cannot tell the two apart, or has
+ * refused; or the primary has removed the WAL that it needs.
+ */
+static bool
+is_repair_forbidden(const SimNode *node, int primary)
+{
+	SimPosition leader = sim.node[primary].server.insert;
+
+	if (sim.profile.may_remove_data || !sim_data_is_usable(&node->data))
+		return false;
+	if (sim_wal_contains(leader, node->data.end))
+		return sim_needs_removed_wal(node->index, primary);
+	return !sim.profile.use_pg_rewind || node->data.rewind_failed_of == primary + 1 ||
+		has_same_id(leader, node->data.end);
+}
+
+/*
  * A directory that went another way, when nobody allowed its removal and a
  * rewind is not allowed, is no help or has failed of this very primary for
  * good, waits for a person to reinitialize it: pg_rewind's manual says to take
@@ -238,6 +257,8 @@ waits_for_person(const SimNode *node, int primary)
 
 	if (node->data.state != HA_DATA_PRESENT)
 		return false;
+	if (node->kind == SIM_OURS && sim_has(SIM_WITH_CHECK_REJOIN))
+		return is_repair_forbidden(node, sim_is_standby_cluster() ? SIM_SOURCE : primary);
 	if (!sim.profile.may_remove_data && sim_needs_removed_wal(node->index, primary) && sim_data_is_usable(&node->data))
 		return true;
 	if (sim_is_standby_cluster())
@@ -409,8 +430,8 @@ has_doubled_claim(const SimNode *node)
 }
 
 /* Do its tags, lag and timeline let this member lead, and the keys "sync" and "failsafe"? */
-static bool
-is_eligible(int n)
+bool
+check_is_eligible(int n)
 {
 	const SimNode *node = &sim.node[n];
 	uint32_t	timeline = check_history_timeline();
@@ -437,7 +458,7 @@ best_placed(void)
 		if (sim_is_standby_cluster() && is_lost_to_source(node))
 			continue;
 		if (node->is_member && node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 &&
-			(sim_is_standby_cluster() ? check_sync_lets_lead(n) : is_eligible(n)) &&
+			(sim_is_standby_cluster() ? check_sync_lets_lead(n) : check_is_eligible(n)) &&
 			(best == NULL || is_further(&node->data, &best->data)))
 			best = node;
 	}
@@ -458,7 +479,7 @@ sim_check_has_eligible(void)
 			continue;
 		if (sim_is_standby_cluster() && sim.profile.nofailover != n)
 			return true;
-		if (is_eligible(n))
+		if (check_is_eligible(n))
 			return true;
 		/* nofailover does not keep a primary from going on */
 		if (node->server.state == HA_SERVER_RUNNING && !node->server.is_in_recovery)
@@ -543,7 +564,7 @@ sim_check_peace(void)
 	if (!peace.has_peace)
 	{
 		peace.has_peace = true;
-		peace.primary_base_us = sim.peace_us;
+		peace.primary_base_us = peace.writable_us = sim.peace_us;
 		peace.healthy_base_us = sim.peace_us;
 		passed_us = 0;
 	}
@@ -551,7 +572,7 @@ sim_check_peace(void)
 	look_at_commands();
 	if (writable_primary() >= 0)
 	{
-		peace.primary_base_us = sim.now_us;
+		peace.primary_base_us = peace.writable_us = sim.now_us;
 		peace.hopeless_us = 0;
 	}
 	else
@@ -559,7 +580,7 @@ sim_check_peace(void)
 		if (!sim_check_has_eligible())
 		{
 			peace.hopeless_us += passed_us;
-			peace.primary_base_us = sim.now_us;
+			peace.primary_base_us = peace.writable_us = sim.now_us;
 		}
 		else
 			peace.hopeless_us = 0;
@@ -579,6 +600,8 @@ sim_check_peace(void)
 				 (long long) ((sim.now_us - peace.primary_base_us) / 1000));
 		return;
 	}
+	if (sim.now_us > peace.writable_us + bound_us)
+		sim_except(SIM_EXCEPT_SLOW_RECOVERY);
 	if (sim_check_is_healthy())
 		peace.healthy_base_us = sim.now_us;
 	else if (sim.now_us > peace.healthy_base_us + FOLLOW_US)
@@ -597,11 +620,29 @@ sim_check_peace(void)
 	}
 }
 
-/* The run is over: L2 for all that is left, L3 as a whole. */
+/*
+ * The run is over: L2 for all that is left, L3 as a whole.  S7: the primary has every
+ * acknowledged write that no promotion was allowed to leave behind.
+ */
 void
 sim_check_end(void)
 {
+	int			primary = writable_primary();
+
 	look_at_commands();
-	if (!sim.profile.has_faults && writable_primary() < 0)
+	if (!sim.profile.has_faults && primary < 0)
 		sim_fail("L3 the primary is gone without any fault");
+	if (primary < 0)
+	{
+		sim_except(SIM_EXCEPT_NO_CANDIDATE);
+		return;
+	}
+	for (int n = 0; n < sim.n_nodes; n++)
+		if (n != primary && sim.node[n].is_member && !follows(n, primary))
+			sim_except(sim.node[n].kind == SIM_OURS ? SIM_EXCEPT_REPAIR_FORBIDDEN : SIM_EXCEPT_PATRONI_STUCK);
+	for (int i = 0; i < sim.n_writes; i++)
+		if (sim.write[i].acked_us >= 0 && !sim.write[i].is_lost &&
+			!sim_wal_contains(sim.node[primary].data.end, sim.write[i].commit))
+			sim_fail("S7 the last primary, %s, lacks write %d, acknowledged by %s at %lld ms", check_name(primary),
+					 i, check_name(sim.write[i].node), (long long) (sim.write[i].acked_us / 1000));
 }

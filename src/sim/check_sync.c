@@ -18,6 +18,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* S2 holds for this write no more. */
+static void
+withdraw_promise(SimWrite *write)
+{
+	if (write->mode != SIM_ASYNC || write->is_shown)
+		write->exceptions |= UINT32_C(1) << SIM_EXCEPT_PROMISE_WITHDRAWN;
+	write->mode = SIM_ASYNC;
+	write->is_shown = false;
+}
+
 /*
  * The promise of S2 begins when the leader has written the key "sync".  Who
  * deletes it takes it back for all that was acknowledged and shown before.
@@ -27,10 +37,7 @@ sim_check_sync_key(bool exists)
 {
 	check.has_sync_key = exists;
 	for (int i = 0; i < sim.n_writes && !exists; i++)
-	{
-		sim.write[i].mode = SIM_ASYNC;
-		sim.write[i].is_shown = false;
-	}
+		withdraw_promise(&sim.write[i]);
 }
 
 /* What a write is promised that is acknowledged, or shown, now. */
@@ -76,10 +83,13 @@ sim_check_shown(int number)
 	SimWrite   *write = &sim.write[number];
 	int			node = write->node;
 
-	if (write->is_shown || write->is_cut_off || write->is_left ||
-		!is_trusted(&sim.node[node], write->commit.branch))
+	if (write->is_shown || write->is_left || sim_check_sync_promise() == SIM_ASYNC)
 		return;
-	if (check_is_excused(&sim.node[node], write->commit.branch) && node != sim_store_leader())
+	if (write->is_cut_off)
+		write->exceptions |= UINT32_C(1) << SIM_EXCEPT_CUT_OFF_COMMIT;
+	else if (!is_trusted(&sim.node[node], write->commit.branch))
+		write->exceptions |= UINT32_C(1) << SIM_EXCEPT_FENCED_READER;
+	else if (check_is_excused(&sim.node[node], write->commit.branch) && node != sim_store_leader())
 		write->is_left = true;
 	else
 		write->is_shown = true;
@@ -100,9 +110,13 @@ sim_check_shows(int number)
 	{
 		SimWrite   *write = &sim.write[i];
 
-		if (!write->is_shown && !write->is_lost && !write->is_cut_off && !write->is_left &&
-			write->commit.lsn <= seen.lsn && sim_wal_contains(seen, write->commit))
+		if (write->is_shown || write->is_lost || write->is_left || write->commit.lsn > seen.lsn ||
+			!sim_wal_contains(seen, write->commit))
+			continue;
+		if (!write->is_cut_off)
 			write->is_shown = true;
+		else if (write->is_cut_by_stop)
+			write->exceptions |= UINT32_C(1) << SIM_EXCEPT_CUT_OFF_FORGOTTEN;
 	}
 }
 
@@ -150,8 +164,7 @@ sim_check_restored(int number, SimPosition end)
 
 		if (!sim_wal_contains(sim.node[number].data.end, write->commit) || sim_wal_contains(end, write->commit))
 			continue;
-		write->mode = SIM_ASYNC;
-		write->is_shown = false;
+		withdraw_promise(write);
 		write->is_cut_off = true;
 	}
 }

@@ -55,6 +55,8 @@ sim_data_is_usable(const SimData *data)
 void
 sim_data_needs_wal_up_to(SimData *data, SimPosition replayed)
 {
+	while (replayed.branch >= 0 && replayed.lsn < sim.branch[replayed.branch].fork_lsn)
+		replayed.branch = sim.branch[replayed.branch].parent;
 	if (data->consistent_at.lsn == 0 || replayed.lsn > data->minimum_recovery.lsn)
 		data->minimum_recovery = replayed;
 }

@@ -15,6 +15,7 @@
  */
 #include <string.h>
 
+#include "sim/postgres_model.h"
 #include "sim/trouble.h"
 
 #define LASTING_MAX		64
@@ -40,6 +41,7 @@ typedef struct Lasting
 static Lasting lasting[LASTING_MAX];
 static uint32_t n_struck;
 static SimLink calm_link[SIM_ENDPOINTS][SIM_ENDPOINTS];
+static int64_t troubled_us[SIM_ENDPOINTS][SIM_ENDPOINTS];	/* when a fault of that link last ended */
 
 #define FAULT_NAME(name) #name,
 static const char *const fault_names[SIM_FAULT_COUNT] = {
@@ -154,6 +156,14 @@ apply_link(const Lasting *fault)
 				cut(to, n, fault->is_refusing);
 			}
 			break;
+		case SIM_FAULT_STORE_MINORITY:
+			/* half of the time its host is cut off, and reaches only the server on that host */
+			for (int to = 0; to < SIM_NODES_MAX && fault->number % 2 == 0; to++)
+			{
+				cut(n, to, false);
+				cut(to, n, false);
+			}
+			break;
 		case SIM_FAULT_LOSSY:
 		case SIM_FAULT_SLOW_NETWORK:
 			for (int to = 0; to < SIM_ENDPOINTS; to++)
@@ -193,6 +203,10 @@ apply_store(const Lasting *fault, SimStoreFaults *store)
 		case SIM_FAULT_STORE_DEPOSED:
 			store->has_deposed = true;
 			break;
+		case SIM_FAULT_STORE_MINORITY:
+			store->minority |= UINT32_C(1) << fault->node;
+			store->minority_revision = (uint64_t) fault->amount;
+			break;
 		default:
 			break;
 	}
@@ -213,6 +227,31 @@ apply_disk(const Lasting *fault)
 		node->task_failure = (int) fault->amount;
 	else if (fault->fault == SIM_FAULT_DISK_HANGS)
 		node->disk_hangs = true;
+	else if (fault->fault == SIM_FAULT_SLOW_REPLAY)
+		node->replay_rate = (int) fault->amount;
+	else if (fault->fault == SIM_FAULT_SLOW_PEER)
+		node->rest_delay_us = fault->amount;
+}
+
+static bool
+is_troubled(int from, int to)
+{
+	const SimLink *link = &sim.link[from][to];
+	const SimStoreFaults *store = &sim.store_faults;
+
+	if (link->is_cut || link->loss > 0 || link->delay_us != calm_link[from][to].delay_us)
+		return true;
+	return to == SIM_STORE &&
+		(store->is_down || store->is_frozen || store->lost_reply > 0 || store->late_request > 0 ||
+		 store->stale_read > 0 || store->watch_lag_us > 0 || store->has_deposed || (store->minority >> from & 1) != 0);
+}
+
+/* Has the link between two endpoints, and the store if b is that, been without a fault since then? */
+bool
+sim_link_is_calm(int a, int b, int64_t since_us)
+{
+	return sim.profile.has_faults && !is_troubled(a, b) && !is_troubled(b, a) &&
+		troubled_us[a][b] < since_us && troubled_us[b][a] < since_us;
 }
 
 /* Make links, store and disks what the list says. */
@@ -222,12 +261,18 @@ apply_all(void)
 	SimStoreFaults store = {.is_down = sim.store_faults.is_down};
 	bool		is_down = false;
 
+	for (int a = 0; a < SIM_ENDPOINTS; a++)
+		for (int b = 0; b < SIM_ENDPOINTS; b++)
+			if (is_troubled(a, b))
+				troubled_us[a][b] = sim.now_us;
 	memcpy(sim.link, calm_link, sizeof(sim.link));
 	for (int n = 0; n < SIM_NODES_MAX; n++)
 	{
 		sim.node[n].disk_slowness = 1;
 		sim.node[n].disk_is_full = false;
 		sim.node[n].disk_hangs = false;
+		sim.node[n].replay_rate = 0;
+		sim.node[n].rest_delay_us = 0;
 		if (sim.node[n].task_failure != 0)
 			sim.node[n].repaired_us = sim.now_us;
 		sim.node[n].task_failure = 0;
@@ -275,6 +320,8 @@ end_lasting(Lasting *fault)
 		sim_resume(fault->node, fault->process);
 	else if (fault->fault == SIM_FAULT_HOST_CRASH && node->is_member && !node->host_is_up)
 		sim_host_boot(fault->node);
+	else if (fault->fault == SIM_FAULT_BLOCKED_REPLAY)
+		sim_redo_unblock(fault->node);
 	apply_all();
 }
 
@@ -313,7 +360,7 @@ draw_duration(SimFault fault)
 	int64_t		ttl_us = SIM_MS(sim.profile.ttl_ms);
 
 	/* long enough for leases to run out */
-	if (fault == SIM_FAULT_STORE_DEPOSED)
+	if (fault == SIM_FAULT_STORE_DEPOSED || fault == SIM_FAULT_STORE_MINORITY || fault == SIM_FAULT_SLOW_PEER)
 		return sim_between(ttl_us, 5 * ttl_us);
 	/* what failsafe mode is for: longer than a ttl */
 	if (sim.profile.failsafe_mode && sim_chance(500))
@@ -551,6 +598,28 @@ strike_by_hand(int node)
 	return true;
 }
 
+/* The faults that hardship.c plans. */
+static bool
+strike_hardship(SimFault fault, int node)
+{
+	int64_t		amount = 0;
+
+	if (fault == SIM_FAULT_SNAPSHOT)
+		return sim_strike_snapshot(node);
+	if (is_lasting(fault, node) || (fault == SIM_FAULT_BLOCKED_REPLAY && !sim_redo_block(node)))
+		return false;
+	if (fault == SIM_FAULT_SLOW_REPLAY)
+		amount = sim_between(200, 2000);
+	else if (fault == SIM_FAULT_SLOW_PEER)
+		amount = SIM_MS(sim_between(200, 1500));
+	else if (fault == SIM_FAULT_STORE_MINORITY)
+		amount = (int64_t) sim_store_revision();
+	if (begin_lasting(fault, node, -1, amount) == NULL)
+		return false;
+	apply_all();
+	return true;
+}
+
 /* One fault, if it makes sense now.  False: it did not strike. */
 static bool
 strike(SimFault fault, int node)
@@ -577,8 +646,8 @@ strike(SimFault fault, int node)
 		return sim_strike_promote_cluster();
 	if (fault == SIM_FAULT_MOMENT)
 		return sim_strike_moment();
-	if (fault == SIM_FAULT_SNAPSHOT)
-		return sim_strike_snapshot(node);
+	if (fault >= SIM_FAULT_SNAPSHOT)
+		return strike_hardship(fault, node);
 	sim_operators_strike(fault);
 	return true;
 }
@@ -661,6 +730,7 @@ void
 sim_faults_start(void)
 {
 	memset(lasting, 0, sizeof(lasting));
+	memset(troubled_us, 0, sizeof(troubled_us));
 	n_struck = 0;
 	memcpy(calm_link, sim.link, sizeof(calm_link));
 	sim_operators_reset();

@@ -46,6 +46,12 @@ static const struct
 							  "a member takes up to 1.5 s to answer over REST" },
 	[SIM_WITH_MINORITY] = { "minority", 150, false, true,
 							"a member reaches only a DCS server without a majority" },
+	[SIM_WITH_CHECK_RESUME] = { "check-resume", 1000, false, false,
+								"S1 for a primary that missed a resume" },
+	[SIM_WITH_CHECK_ELECTION] = { "check-election", 1000, false, true,
+								  "S4 and S5 for the best standby" },
+	[SIM_WITH_CHECK_REJOIN] = { "check-rejoin", 1000, false, false,
+								"L1 without waiting for a person" },
 };
 
 uint32_t sim_hardships_allowed;
@@ -112,16 +118,16 @@ sim_hardships_list(void)
 }
 
 static uint64_t
-hash(SimHardship hardship)
+hash(uint64_t seed, SimHardship hardship)
 {
-	return sim_hash(sim_hash(sim.seed) + (uint64_t) hardship);
+	return sim_hash(sim_hash(seed) + (uint64_t) hardship);
 }
 
 /* One of 0 .. n - 1, the same throughout a run: which variant of a hardship it has. */
 int
 sim_hardship_pick(SimHardship hardship, int n)
 {
-	return (int) (hash(hardship) / 1000 % (uint64_t) n);
+	return (int) (hash(sim.seed, hardship) / 1000 % (uint64_t) n);
 }
 
 /* Does this run have it? */
@@ -131,16 +137,28 @@ sim_has(SimHardship hardship)
 	return (sim.profile.hardships & BIT(hardship)) != 0;
 }
 
+/* Those that a seed has if its profile and the command line allow them, a bit each. */
+uint32_t
+sim_hardships_of_seed(uint64_t seed)
+{
+	uint32_t set = 0;
+
+	for (int i = 0; i < SIM_HARDSHIPS; i++)
+		if (hash(seed, (SimHardship) i) % 1000 < (uint64_t) hardships[i].per_mille)
+			set |= BIT(i);
+	return set;
+}
+
 /* Choose those of this run.  The rest of sim.profile is drawn, except for what depends on them. */
 void
 sim_hardships_draw(void)
 {
 	SimProfile *profile = &sim.profile;
 
+	profile->hardships = sim_hardships_of_seed(sim.seed) & sim_hardships_allowed;
 	for (int i = 0; i < SIM_HARDSHIPS; i++)
-		if (hash((SimHardship) i) % 1000 < (uint64_t) hardships[i].per_mille &&
-			(profile->n_patroni == 0 || !hardships[i].needs_ours))
-			profile->hardships |= BIT(i) & sim_hardships_allowed;
+		if (profile->n_patroni > 0 && hardships[i].needs_ours)
+			profile->hardships &= ~BIT(i);
 	if (profile->has_source)
 		profile->hardships &= ~BIT(SIM_WITH_ARCHIVE);
 
@@ -167,6 +185,26 @@ fault_is_due(int node, int64_t fault, void *owned)
 		sim_faults_strike((SimFault) fault, node, -1);
 }
 
+/* The standby that has the newest WAL answers slowly when the primary is lost. */
+static void
+slow_election(int unused, int64_t number, void *owned)
+{
+	int leader = sim_store_leader();
+	int slow = sim_some_live_node();
+
+	(void) unused;
+	(void) number;
+	(void) owned;
+	if (!sim.is_faulty || leader < 0 || slow < 0 || slow == leader)
+		return;
+	sim_faults_strike(SIM_FAULT_SLOW_PEER, slow, -1);
+	for (int n = 0; n < sim.n_nodes; n++)
+		if (n != leader && n != slow && sim.node[n].is_member)
+			sim_faults_strike(SIM_FAULT_CUT_LINK, leader, n);
+	sim_later(sim_between(SIM_MS(100), SIM_MS(400)), fault_is_due, leader, SIM_FAULT_HOST_CRASH,
+			  NULL);
+}
+
 static void
 plan(SimHardship hardship, SimFault fault, int count)
 {
@@ -188,6 +226,12 @@ sim_hardships_start(void)
 		return;
 	sim_recycling_start();
 	plan(SIM_WITH_SNAPSHOTS, SIM_FAULT_SNAPSHOT, 2);
+	plan(SIM_WITH_SLOW_REPLAY, SIM_FAULT_SLOW_REPLAY, 4);
+	plan(SIM_WITH_BLOCKED_REPLAY, SIM_FAULT_BLOCKED_REPLAY, 4);
+	plan(SIM_WITH_SLOW_PEERS, SIM_FAULT_SLOW_PEER, 2);
+	if (sim_has(SIM_WITH_SLOW_PEERS))
+		sim_later(sim_between(0, sim.profile.duration_us), slow_election, -1, 0, NULL);
+	plan(SIM_WITH_MINORITY, SIM_FAULT_STORE_MINORITY, 2);
 }
 
 /*

@@ -28,6 +28,9 @@ typedef enum SimHardship
 	SIM_WITH_BLOCKED_REPLAY,
 	SIM_WITH_SLOW_PEERS,
 	SIM_WITH_MINORITY,
+	SIM_WITH_CHECK_RESUME,
+	SIM_WITH_CHECK_ELECTION,
+	SIM_WITH_CHECK_REJOIN,
 	SIM_HARDSHIPS,
 } SimHardship;
 
@@ -39,6 +42,7 @@ extern bool sim_hardships_parse(const char *names, uint32_t *set);
 extern void sim_hardships_format(uint32_t set, char *text, size_t size);
 extern void sim_hardships_list(void);
 
+extern uint32_t sim_hardships_of_seed(uint64_t seed);
 extern void sim_hardships_draw(void);
 extern bool sim_has(SimHardship hardship);
 extern int sim_hardship_pick(SimHardship hardship, int n);

@@ -233,8 +233,8 @@ request_arrives(int node, int64_t number, void *owned)
 	if (!sim.node[node].host_is_up || !sim.node[node].is_member)
 		return;
 	if (sim.node[node].process[SIM_SUPERVISOR].is_alive)
-		sim_later_in(node, SIM_SUPERVISOR, sim_between(50, 500), request_read, 0,
-					 letter_copy(request, request->text));
+		sim_later_in(node, SIM_SUPERVISOR, sim_between(50, 500) + sim.node[node].rest_delay_us,
+					 request_read, 0, letter_copy(request, request->text));
 	else
 		sim_http_answer(request, 0, "");
 }

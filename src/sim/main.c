@@ -36,6 +36,8 @@ typedef struct Options
 	const char *profile;		/* NULL = all in turns */
 	const char *list;			/* file of seeds */
 	uint32_t	hardships;		/* that runs may have, unless they are from a list */
+	uint32_t	only;			/* skip the seeds that have none of these hardships; 0 = skip none */
+	SimException shown;			/* list the runs that use it; SIM_EXCEPTIONS = none */
 	int			jobs;
 	bool		is_traced;
 	bool		shows_digests;
@@ -65,6 +67,7 @@ typedef struct Job
 	uint64_t	digest;			/* of all its runs */
 	int64_t		virtual_us;
 	uint64_t	faults[SIM_FAULT_COUNT];
+	SimExceptionCounts exceptions;
 } Job;
 
 typedef struct Board
@@ -91,6 +94,9 @@ static const char usage[] =
 "  --list FILE      run the seeds in FILE: lines of SEED PROFILE NODES [HARDSHIPS], # begins a comment\n"
 "  --with NAMES     allow these hardships, separated by commas, or all\n"
 "  --without NAMES  do not allow these; the options apply from left to right\n"
+"  --only NAMES     allow these hardships, and skip the seeds that have none of them\n"
+"  --show-exception NAME\n"
+"                   list the runs that use this exception\n"
 "  --jobs N         processes (default: one a core)\n"
 "  --trace          show what happens\n"
 "  --digests        show a digest of each run\n"
@@ -99,7 +105,8 @@ static const char usage[] =
 "  --profiles       list the profiles\n"
 "  --help           show this help\n"
 "\n"
-"Exit status is 0 if all promises held, 1 if not, 2 on a wrong option.\n"
+"Exit status is 0 if all promises held and no exception was used too often, 1 if not,\n"
+"2 on a wrong option.\n"
 "\n"
 "Hardships:\n";
 
@@ -165,6 +172,9 @@ run_one(const Options *options, Job *job, uint64_t seed, const char *profile, in
 	job->virtual_us += sim.now_us;
 	job->digest = job->digest * 31 + sim.digest;
 	memcpy(job->faults, sim_fault_count, sizeof(job->faults));
+	sim_exceptions_count(&job->exceptions);
+	if ((sim.exceptions >> options->shown & 1) != 0)
+		printf("%" PRIu64 " %s uses the exception\n", seed, profile);
 	if (options->shows_digests)
 		printf("%" PRIu64 " %s %016" PRIx64 "\n", seed, profile, sim.digest);
 	if (!is_ok)
@@ -187,7 +197,8 @@ run_range(const Options *options, int number)
 	{
 		uint64_t	seed = options->first + i;
 
-		run_one(options, &board->jobs[number], seed, profile_of(options, seed), options->n_nodes);
+		if (options->only == 0 || (sim_hardships_of_seed(seed) & options->only) != 0)
+			run_one(options, &board->jobs[number], seed, profile_of(options, seed), options->n_nodes);
 	}
 }
 
@@ -330,6 +341,7 @@ show_summary(const Options *options, double seconds)
 {
 	Job			all;
 	int			n_failures = atomic_load(&board->n_failures);
+	int			n_exceeded = 0;
 
 	memset(&all, 0, sizeof(all));
 	for (int i = 0; i < options->jobs; i++)
@@ -342,14 +354,20 @@ show_summary(const Options *options, double seconds)
 		all.n_writes += job->n_writes;
 		all.virtual_us += job->virtual_us;
 		all.digest ^= job->digest;
+		sim_exceptions_add(&all.exceptions, &job->exceptions);
 		for (int k = 0; k < SIM_FAULT_COUNT; k++)
 			all.faults[k] += job->faults[k];
 	}
 	for (int i = 0; i < n_failures && i < FAILURES_MAX; i++)
 		show_failure(&board->failures[i]);
+	/* the recorded shares are those of seeds that nobody has picked */
+	if (options->list == NULL && options->n_nodes == 0 && options->only == 0 && !options->stops_at_first)
+		n_exceeded = sim_exceptions_judge(&all.exceptions);
 	if (!options->is_quiet)
 	{
 		show_faults(all.faults);
+		if (!options->is_traced)
+			sim_exceptions_show(&all.exceptions);
 		printf("%.1f simulated hours, %" PRIu64 " steps of the engine, %" PRIu64 " events, %"
 			   PRIu64 " commits, digest %016" PRIx64 "\n",
 			   (double) all.virtual_us / 3.6e9, all.n_steps, all.n_events, all.n_writes, all.digest);
@@ -357,8 +375,8 @@ show_summary(const Options *options, double seconds)
 			   seconds > 0 ? (double) all.n_runs / seconds : 0);
 	}
 	printf("%" PRIu64 " passed, %d failed\n",
-		   all.n_runs > (uint64_t) n_failures ? all.n_runs - (uint64_t) n_failures : 0, n_failures);
-	return n_failures == 0 ? 0 : 1;
+		   all.n_runs > (uint64_t) n_failures ? all.n_runs - (uint64_t) n_failures : 0, n_failures + n_exceeded);
+	return n_failures + n_exceeded == 0 ? 0 : 1;
 }
 
 /* ------------------------------------------------------------------------
@@ -395,6 +413,19 @@ hardships_or_die(const char *names)
 	return set;
 }
 
+static SimException
+exception_or_die(const char *name)
+{
+	SimException exception = sim_exception_named(name);
+
+	if (exception == SIM_EXCEPTIONS)
+	{
+		fprintf(stderr, "patroni_sim: there is no exception \"%s\"\nThe summary of a series lists them.\n", name);
+		exit(2);
+	}
+	return exception;
+}
+
 static void
 list_profiles(void)
 {
@@ -413,6 +444,7 @@ read_options(Options *options, int argc, char **argv)
 		{"first", no_argument, NULL, 'f'}, {"quiet", no_argument, NULL, 'q'},
 		{"profiles", no_argument, NULL, 'P'}, {"help", no_argument, NULL, 'h'},
 		{"with", required_argument, NULL, 'w'}, {"without", required_argument, NULL, 'W'},
+		{"only", required_argument, NULL, 'o'}, {"show-exception", required_argument, NULL, 'e'},
 		{NULL, 0, NULL, 0},
 	};
 	bool		has_seed = false;
@@ -423,6 +455,7 @@ read_options(Options *options, int argc, char **argv)
 	memset(options, 0, sizeof(*options));
 	options->first = 1;
 	options->count = 1000;
+	options->shown = SIM_EXCEPTIONS;
 	options->hardships = sim_hardships_default();
 	options->jobs = cores < 1 ? 1 : cores > JOBS_MAX ? JOBS_MAX : (int) cores;
 	while ((option = getopt_long(argc, argv, "", known, NULL)) != -1)
@@ -454,6 +487,13 @@ read_options(Options *options, int argc, char **argv)
 				break;
 			case 'W':
 				options->hardships &= ~hardships_or_die(optarg);
+				break;
+			case 'o':
+				options->only = hardships_or_die(optarg);
+				options->hardships |= options->only;
+				break;
+			case 'e':
+				options->shown = exception_or_die(optarg);
 				break;
 			case 't':
 				options->is_traced = true;

@@ -13,8 +13,9 @@
 
 #define DELAY_MIN_US	200
 #define DELAY_MAX_US	1000
-#define DISTANT_US		67000	/* and up to as much again, in each direction */
-#define DISTANT_LOSS	50		/* per mille */
+#define DISTANT_US		133000	/* and up to as much again, in each direction */
+#define DISTANT_LOSS	50		/* per mille of the packets */
+#define RTO_US			SIM_MS(600)	/* TCP's first retransmission on such a link (RFC 6298) */
 
 static bool
 is_up(int endpoint)
@@ -29,6 +30,7 @@ int64_t
 sim_send_delay(int from, int to)
 {
 	const SimLink *link = &sim.link[from][to];
+	int64_t		resent_us = 0;
 
 	if (link->is_cut || !is_up(from) || !is_up(to))
 		return -1;
@@ -36,7 +38,9 @@ sim_send_delay(int from, int to)
 		return 20;
 	if (sim_chance(link->loss))
 		return -1;
-	return link->delay_us + sim_between(0, link->delay_us);
+	while (sim.is_distant && sim_chance(DISTANT_LOSS))
+		resent_us = 2 * resent_us + RTO_US;
+	return resent_us + link->delay_us + sim_between(0, link->delay_us);
 }
 
 /* Do both directions let something through? */
@@ -59,14 +63,22 @@ sim_link_refuses(int a, int b)
 	return b == SIM_STORE && sim.store_faults.is_down && !there->is_cut && !back->is_cut;
 }
 
+/* From now on every packet takes 200 ms +- 67, and one in twenty has to be sent again. */
+void
+sim_network_distant(void)
+{
+	sim.is_distant = true;
+	for (int a = 0; a < SIM_ENDPOINTS; a++)
+		for (int b = 0; b < SIM_ENDPOINTS; b++)
+			sim.link[a][b].delay_us = DISTANT_US;
+}
+
 /* A network without faults, with delays that are typical for this run. */
 void
 sim_network_reset(void)
 {
 	int64_t		delay_us = sim_between(DELAY_MIN_US, DELAY_MAX_US);
 
-	if (sim.profile.is_distant)
-		delay_us = DISTANT_US;
 	for (int a = 0; a < SIM_ENDPOINTS; a++)
 	{
 		for (int b = 0; b < SIM_ENDPOINTS; b++)
@@ -75,7 +87,7 @@ sim_network_reset(void)
 
 			link->is_cut = false;
 			link->is_refusing = false;
-			link->loss = sim.profile.is_distant ? DISTANT_LOSS : 0;
+			link->loss = 0;
 			link->delay_us = delay_us;
 		}
 	}

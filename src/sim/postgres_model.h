@@ -39,6 +39,12 @@ extern uint32_t sim_archive_newest_after(int node, uint32_t timeline);
 extern void sim_archive_fetch_history(int node, uint32_t timeline);
 extern bool sim_archive_continues(int node, SimPosition *end);
 
+/* redo.c */
+extern void sim_redo_wake(int node);
+extern bool sim_redo_block(int node);
+extern void sim_redo_unblock(int node);
+extern bool sim_redo_is_behind(int node);
+
 /* recycling.c */
 extern void sim_recycling_start(void);
 extern bool sim_needs_removed_wal(int node, int upstream);

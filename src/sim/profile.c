@@ -139,7 +139,7 @@ static const Kind kinds[] = {
 	/* from here on only when named: the seeds of all others stay what they were */
 	{"gray", {gray_faults, process_faults, freeze_faults, network_faults, operator_faults}, {8, 2, 1, 2, 3}},
 	{"deposed", {deposed_faults, process_faults, freeze_faults, network_faults, operator_faults}, {8, 1, 1, 2, 2}},
-	/* no fault but the network: 200 ms there and back, and one message of 20 is lost */
+	/* no fault but the network: 200 ms each way, and one packet of 20 is lost */
 	{"distance", {quiet_faults}, {1}},
 	{"namesake", {name_faults, process_faults, freeze_faults, network_faults, store_faults, operator_faults},
 	{8, 3, 2, 3, 2, 2}},
@@ -314,8 +314,8 @@ sim_profile_draw(const char *name, int n_nodes)
 	if (profile->is_distant)
 	{
 		/* those that people have */
-		profile->ttl_ms = sim.seed % 2 == 0 ? 10000 : 30000;
-		profile->loop_wait_ms = profile->retry_timeout_ms = profile->ttl_ms / 3;
+		profile->ttl_ms = sim.seed % 3 == 0 ? 5000 : sim.seed % 3 == 1 ? 10000 : 30000;
+		profile->loop_wait_ms = profile->retry_timeout_ms = (profile->ttl_ms + 1000) / 3000 * 1000;
 	}
 	profile->granted_percent = is_named("lease") ? 60 + (int) (sim.seed % 5) * 10 : 100;
 	if (is_named("lease") && sim.seed / 5 % 4 != 0)

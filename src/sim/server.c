@@ -23,6 +23,7 @@
 
 #define STOP_POLL_US			SIM_MS(5)
 #define STOP_SLOW_POLL_US		SIM_MS(50)
+#define REPLAY_POLL_US			SIM_MS(20)
 #define SENDER_TIMEOUT_US		SIM_MS(60000)
 #define DISK_LIMIT_US			SIM_MS(8000)
 #define STOP_IMMEDIATELY		1
@@ -166,7 +167,7 @@ make_restartpoint(int node, Lsn lsn)
 	data->checkpoint = record;
 	data->checkpoint_redo = record.lsn;
 	data->checkpoint_timeline = sim_timeline_of(record);
-	data->minimum_recovery = replayed;
+	sim_data_needs_wal_up_to(data, replayed);
 	sim_server_changed(node);
 }
 
@@ -449,7 +450,7 @@ begin_start(int node, bool as_standby)
 	server->is_promoting = server->is_told_to_stop = server->is_stop_sent = false;
 	server->is_flushing_checkpoint = false;
 	server->is_replay_paused = server->is_sending = server->is_replay_pending = false;
-	server->is_inconsistent = false;
+	server->is_inconsistent = server->is_replay_blocked = false;
 	server->visible_lsn = 0;
 	sim_sync_begin(node);
 	sim_commits_begin(node);
@@ -528,6 +529,12 @@ promotion_done(int node, int64_t number, void *owned)
 		end_server(node);		/* the startup process fails, and the server with it */
 		return;
 	}
+	if (sim_redo_is_behind(node))
+	{
+		sim_later_in(node, SIM_SERVER, REPLAY_POLL_US, promotion_done, 0, NULL);
+		return;
+	}
+	server->is_replay_blocked = false;
 	sim_stream_restore(node);
 	parent = sim_timeline_of(data->end);
 	timeline = sim_archive_newest_after(node, server->recovery_target > parent ?

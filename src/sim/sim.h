@@ -29,6 +29,7 @@
 #include "ha/ha.h"
 #include "node/host.h"
 #include "node/sync_settling.h"
+#include "sim/exception.h"
 #include "sim/hardship.h"
 
 #define SIM_NODES_MAX		9
@@ -209,6 +210,7 @@ typedef struct SimServer
 	int64_t		lonely_since_us;	/* commits have too few standbys to wait for; 0 = enough */
 	bool		is_isolated;	/* neither a standby nor the store answers: commits are held */
 	bool		is_replay_paused;
+	bool		is_replay_blocked;	/* by a query: redo.c */
 	/* walsenders, a bit for each node that streams from here */
 	uint32_t	receivers;
 	Lsn			receiver_flush[SIM_NODES_MAX];	/* as the walsender knows it */
@@ -291,6 +293,7 @@ typedef struct SimWrite
 	bool		is_left;		/* a promotion left it behind, and was allowed to */
 	bool		is_cut_off;		/* its wait was cancelled: seen by all, and promised to nobody */
 	bool		is_cut_by_stop; /* a stop ended its wait, and the lease page remembers that */
+	uint32_t	exceptions;		/* that are used if it is left behind */
 	SimSyncMode mode;			/* promised when it was acknowledged; SIM_ASYNC: nothing */
 } SimWrite;
 
@@ -334,6 +337,8 @@ typedef struct SimLink
 /* One message: its delay, or -1 when it gets lost.  Both ends must be up. */
 extern int64_t sim_send_delay(int from, int to);
 extern bool sim_is_connected(int a, int b);		/* both directions let something through */
+extern bool sim_link_is_calm(int a, int b, int64_t since_us);	/* faults.c */
+extern void sim_network_distant(void);
 extern void sim_network_reset(void);			/* no faults */
 
 /* ------------------------------------------------------------------------
@@ -353,6 +358,8 @@ typedef struct SimStoreFaults
 	int			stale_read;		/* per mille of loads that are not linearisable */
 	int64_t		watch_lag_us;	/* events come that much later */
 	bool		has_deposed;	/* a former leader of the store extends leases in vain */
+	uint32_t	minority;		/* nodes whose server of the store has no majority, a bit each */
+	uint64_t	minority_revision;	/* the last one that server has */
 } SimStoreFaults;
 
 typedef struct SimKey
@@ -365,6 +372,7 @@ typedef struct SimKey
 } SimKey;
 
 extern void sim_store_reset(void);
+extern uint64_t sim_store_revision(void);
 extern const SimKey *sim_store_find(const char *name);		/* NULL: absent */
 extern int	sim_store_leader(void);			/* node, -1 none or unknown name */
 extern int	sim_node_of(const char *name);	/* -1 unknown */
@@ -414,6 +422,8 @@ typedef struct SimNode
 	bool		disk_hangs;
 	int64_t		disk_hangs_since_us;
 	int			disk_slowness;	/* 1 = normal; factor of everything on disk */
+	int			replay_rate;	/* bytes a second; 0 = it keeps up */
+	int64_t		rest_delay_us;	/* before it reads a request of another member */
 	int			task_failure;	/* per mille of tasks that fail */
 	bool		may_be_cloned;	/* a person asked to reinitialize it */
 	bool		was_promoted_by_hand;	/* the last promotion that began */
@@ -479,12 +489,14 @@ typedef struct SimWorld
 	int			n_branches;
 	SimWrite   *write;			/* SIM_WRITES_MAX of them */
 	int			n_writes;
+	bool		is_distant;		/* sim_network_distant() */
 	bool		has_archive;	/* archive_command and restore_command are set */
 	bool		is_faulty;		/* faults may happen; false: peace */
 	int64_t		peace_us;		/* when peace began */
 	int64_t		late_until_us;	/* when the last extension of a lease arrives that a fault has held up */
 	bool		is_traced;
 	uint64_t	digest;			/* of all that happened */
+	uint32_t	exceptions;		/* that it has used, a bit for each SimException */
 	bool		has_failed;
 	char		failure[256];	/* "S1 ...": the first thing that was wrong */
 	int			current_node;	/* whose code runs: its clock counts; -1 none */
@@ -562,6 +574,7 @@ extern void sim_check_thawed(int node, SimProcessKind kind);	/* it goes on after
 extern void sim_check_held(int node);			/* and begins to hold commits */
 /* check_home.c: S4 S5 S8 L4 L6 */
 extern void sim_check_home_reset(void);
+extern void sim_check_handed_over(int node);	/* check_successor.c */
 extern void sim_check_frozen(int node);	/* a supervisor has looked for its worker */
 extern void sim_check_request(int node, HaHome home, const DcsRequest *request);
 extern void sim_check_turn(int node, HaHome home, int64_t before_us);
@@ -585,7 +598,7 @@ extern void sim_fail(const char *format,...) PRINTF_LIKE(1, 2);
 	X(SWITCHOVER) X(FAILOVER) X(SCHEDULED_SWITCHOVER) X(RESTART) X(REINITIALIZE) X(RELOAD) \
 	X(PAUSE_CLUSTER) X(CONFIG_CHANGE) X(ADD_NODE) X(REMOVE_NODE) X(SUPERVISOR_STOP) \
 	X(KEY_DELETED) X(DISK_HANGS) X(STORE_DEPOSED) X(NAMESAKE) X(MOMENT) X(SOURCE) X(PROMOTE_CLUSTER) \
-	X(SNAPSHOT)
+	X(SNAPSHOT) X(SLOW_REPLAY) X(BLOCKED_REPLAY) X(SLOW_PEER) X(STORE_MINORITY)
 
 typedef enum SimFault
 {

@@ -577,9 +577,10 @@ load(const SimRequest *request)
 	SimReply   *reply;
 
 	memcpy(shown, keys, sizeof(SimKey) * (size_t) n_keys);
-	if (request->wire.may_be_old && sim_chance(sim.store_faults.stale_read))
+	if (request->wire.may_be_old && (sim_is_in_minority(request->node) || sim_chance(sim.store_faults.stale_read)))
 	{
-		uint64_t	behind = (uint64_t) sim_between(1, STALE_MAX);
+		uint64_t	behind = sim_is_in_minority(request->node) ?
+			revision - sim.store_faults.minority_revision : (uint64_t) sim_between(1, STALE_MAX);
 
 		/* Not before what the log knows to undo, and revisions begin with 1. */
 		while (behind-- > 0 && as_of > 1 && as_of >= first_revision)
@@ -845,6 +846,10 @@ sim_store_arrive(int node, int64_t number, void *owned)
 		hold(request);
 		return;
 	}
+	/* without a majority etcd still answers serializable reads and opens watches; all else times out */
+	if (sim_is_in_minority(node) && request->wire.kind != WIRE_HELLO && request->wire.kind != WIRE_WATCH &&
+		!request->wire.may_be_old)
+		return;
 	if (sim_deposed_is_asked(node, request->home) && request->wire.kind != WIRE_HELLO && !request->wire.may_be_old)
 	{
 		reply = execute_deposed(request);
@@ -979,6 +984,13 @@ sim_store_outage(bool is_down)
 		sim_watches_end(SIM_WATCH_ENDED);
 	sim.store_faults.is_down = is_down;
 	look();
+}
+
+/* Of the last change. */
+uint64_t
+sim_store_revision(void)
+{
+	return revision;
 }
 
 /* An empty store, as a run begins. */

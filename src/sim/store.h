@@ -106,6 +106,12 @@ extern void sim_wire_reply(int node, int64_t number, void *owned);	/* event: a S
 /* network.c */
 extern bool sim_link_refuses(int a, int b);		/* and says so, at once */
 
+static inline bool
+sim_is_in_minority(int node)
+{
+	return (sim.store_faults.minority >> node & 1) != 0;
+}
+
 static inline SimProcessKind
 sim_process_of(HaHome home)
 {

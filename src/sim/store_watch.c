@@ -64,7 +64,7 @@ watch_message(int node, HaHome home, SimAnswer answer, uint64_t revision)
 	int64_t		arrival_us;
 
 	if (delay_us < 0 || sim.store_faults.is_frozen || sim.link[node][SIM_STORE].is_cut ||
-		sim_deposed_is_asked(node, home))
+		sim_deposed_is_asked(node, home) || (answer == SIM_WATCH_EVENTS && sim_is_in_minority(node)))
 		return false;
 	reply = calloc(1, sizeof(SimReply));
 	if (reply == NULL)

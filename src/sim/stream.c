@@ -185,17 +185,21 @@ may_follow(int node, int upstream)
 	}
 	if (sim_needs_removed_wal(node, upstream))
 		return refused(node, "the requested WAL segment has already been removed");
-	if (!sim_wal_contains(other->data.end, self->data.end) && sim_check_is_patronis(node, upstream))
-		return refused(node, "other WAL on the same timeline, made by Patroni: what it would replay is not modelled");
-	if (!sim_wal_contains(other->data.end, self->data.end) && !sim_check_looks_the_same(node, upstream))
+	if (sim_wal_contains(other->data.end, self->data.end))
+		return true;
+	if (sim_check_is_patronis(node, upstream))
+		sim_except(SIM_EXCEPT_TWIN_OF_PATRONI);
+	else if (sim_check_looks_the_same(node, upstream))
 	{
-		if (sim_check_came_too_late(node, upstream))
-			return refused(node, "other WAL on the same timeline, got while it was sent here: what it would replay is not modelled");
+		sim_except(SIM_EXCEPT_TWIN_UNSEEN);
+		return true;
+	}
+	else if (sim_check_came_too_late(node, upstream))
+		sim_except(SIM_EXCEPT_TWIN_TOO_LATE);
+	else
 		sim_fail("S6 %s follows %s on timeline %u with other WAL below %llX",
 				 self->name, other->name, theirs, (unsigned long long) self->data.end.lsn);
-		return false;
-	}
-	return true;
+	return refused(node, "record with incorrect prev-link: other WAL on the same timeline");
 }
 
 static void stream_push(int upstream, int node);
@@ -266,7 +270,8 @@ sim_stream_restore(int node)
 	SimNode    *self = &sim.node[node];
 	SimPosition end;
 
-	if (!sim.has_archive || self->disk_is_full || !sim_archive_continues(node, &end) || !append_wal(node, end))
+	if (!sim.has_archive || self->disk_is_full || self->server.is_replay_blocked ||
+		!sim_archive_continues(node, &end) || !append_wal(node, end))
 		return;
 	sim_note(node, "restores", end.lsn, sim_timeline_of(end));
 	sim_trace(node, "has restored WAL up to %X of timeline %u", (unsigned) end.lsn, sim_timeline_of(end));
@@ -391,29 +396,12 @@ acknowledge(int node)
 }
 
 static void
-replayed(int node, int64_t number, void *owned)
-{
-	SimNode    *self = &sim.node[node];
-
-	(void) number;
-	(void) owned;
-	self->server.is_replay_pending = false;
-	if (self->server.is_replay_paused || !self->server.is_in_recovery)
-		return;
-	self->server.replayed_lsn = self->data.end.lsn;
-	if (sim_chance(100))
-		sim_data_needs_wal_up_to(&self->data, self->data.end);	/* some page was written */
-	sim_server_replayed(node);
-}
-
-static void
 received(int node, int64_t generation, void *owned)
 {
 	SimNode    *self = &sim.node[node];
 	SimServer  *server = &self->server;
 	int			upstream = server->stream_from;
 	uint32_t	timeline = server->timeline;
-	int64_t		delay_us;
 
 	(void) owned;
 	if (!is_current(node, generation) || !server->is_in_recovery)
@@ -428,12 +416,7 @@ received(int node, int64_t generation, void *owned)
 		return;
 	server->streamed = self->data.end;
 	acknowledge(node);
-	if (!server->is_replay_pending)
-	{
-		server->is_replay_pending = true;
-		delay_us = sim_disk_us(node, sim_between(100, 3000));
-		sim_later_in(node, SIM_SERVER, delay_us, replayed, 0, NULL);
-	}
+	sim_redo_wake(node);
 	if (server->timeline != timeline)
 		sim_server_changed(node);
 	sim_stream_flushed(node);

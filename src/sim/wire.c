@@ -289,7 +289,8 @@ trip_answered(Line *line, Trip *trip, const SimReply *reply)
 		trip_end(line, trip, &answer, WIRE_UNLEASED, "etcdserver: requested lease not found");
 		return;
 	}
-	sim_check_store_answered(line->node, line->home);
+	if (!sim_is_in_minority(line->node) || answer.is_agreed)
+		sim_check_store_answered(line->node, line->home);
 	memcpy(answer.session, reply->session, sizeof(reply->session));
 	keys_unpack(reply, &answer);
 	trip_end(line, trip, &answer, WIRE_ANSWERED, NULL);

@@ -7,7 +7,7 @@
  *                  state must come within FORM_US
  *      trouble     writers write, faults strike (none in a quiet profile)
  *      peace       everything is repaired; L1 says how long it may take
- *      end         a little calm, then what must have ended has ended
+ *      end         the cluster has been healthy for CALM_US; no write is missing
  *
  * The promises are looked at after every event.
  *-------------------------------------------------------------------------
@@ -84,6 +84,8 @@ static void
 have_trouble(void)
 {
 	sim_clients_start();
+	if (sim.profile.is_distant)
+		sim_network_distant();
 	sim.is_faulty = sim.profile.has_faults;
 	if (sim.is_faulty)
 		sim_faults_start();
@@ -96,6 +98,8 @@ have_trouble(void)
 static void
 find_peace(void)
 {
+	int64_t		unwell_us = sim.now_us;
+
 	sim.peace_us = sim.now_us;
 	if (sim.profile.has_faults)
 		sim_faults_heal();
@@ -104,9 +108,10 @@ find_peace(void)
 		go_on(sim.now_us + PACE_US);
 		sim_check_peace();
 		if (sim.now_us > sim.peace_us + PEACE_US)
-			sim_fail("bug in the simulator: peace does not end");
-	} while (!sim.has_failed && !sim_check_is_healthy());
-	go_on(sim.now_us + CALM_US);
+			sim_fail("L1 the cluster does not stay healthy");
+		if (!sim_check_is_healthy())
+			unwell_us = sim.now_us;
+	} while (!sim.has_failed && sim.now_us - unwell_us <= CALM_US);
 }
 
 /*

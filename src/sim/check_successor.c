@@ -1,0 +1,161 @@
+/*-------------------------------------------------------------------------
+ *
+ * check_successor.c
+ *      No failover loses writes that it could have kept (S4, S5), no query delays
+ *      a promotion (L8), and a primary without a DCS majority steps down (L7).
+ *
+ * These promises hold for members that are undisturbed: all their processes
+ * run, and the links that matter have had no fault for a while.  A slow answer
+ * over REST and slow or blocked replay are no disturbance.
+ *-------------------------------------------------------------------------
+ */
+#include <string.h>
+
+#include "sim/check_internal.h"
+#include "sim/postgres_model.h"
+
+#define SETTLED_US SIM_MS(3000) /* and loop_wait: its member key is up to date by then */
+#define BLOCKED_US SIM_MS(2000) /* L8 */
+#define DEMOTE_US  SIM_MS(2000) /* L7: on top of what the settings allow */
+
+typedef struct Observed
+{
+	int64_t disturbed_us;	/* a process was last dead or frozen */
+	int64_t no_standby_us;	/* it last was anything but a running standby */
+	int64_t not_fenced_us;	/* it last was anything but a fenced primary in a minority */
+	int64_t not_blocked_us; /* it last was not in a promotion that a query blocks */
+	SimPosition at_vacancy; /* its WAL when the leader key went */
+	uint32_t rivals;		/* who could have led instead when it got the key, a bit each */
+} Observed;
+
+static Observed members[SIM_NODES_MAX];
+static int64_t vacancy_us;
+static int released_by; /* with a successor that has all its writes; -1 nobody */
+
+/* A run begins. */
+void
+check_successor_reset(void)
+{
+	memset(members, 0, sizeof(members));
+	vacancy_us = 0;
+	released_by = -1;
+}
+
+static bool
+runs(const SimNode *node)
+{
+	for (int kind = 0; kind < SIM_PROCESSES; kind++)
+		if (!node->process[kind].is_alive || node->process[kind].n_pauses > 0)
+			return false;
+	return node->server.state == HA_SERVER_RUNNING && node->disk_slowness <= 1 &&
+		   !node->disk_hangs && !node->disk_is_full && node->task_failure == 0;
+}
+
+/* One retry_timeout to find that the DCS does not answer, and one that the primary waits then. */
+static bool
+is_demotion_overdue(int node)
+{
+	const Host *host = sim.node[node].host[HA_HOME_SUPERVISOR];
+
+	return host != NULL && !ha_is_paused(host_node(host)) &&
+		   sim.now_us - members[node].not_fenced_us >
+			   2 * SIM_MS(host_settings(host)->retry_timeout_ms) + DEMOTE_US;
+}
+
+/* After every event. */
+void
+check_successor_step(void)
+{
+	for (int n = 0; n < sim.n_nodes; n++)
+	{
+		const SimNode *node = &sim.node[n];
+		Observed *member = &members[n];
+		bool is_well = runs(node);
+
+		if (!is_well)
+			member->disturbed_us = sim.now_us;
+		if (!is_well || !node->server.is_in_recovery || node->data.is_former_primary ||
+			node->task.task != HA_TASK_NONE)
+			member->no_standby_us = sim.now_us;
+		if (!is_well || !node->server.is_promoting || !node->server.is_replay_blocked ||
+			node->was_promoted_by_hand || !check_has_open_fence(node))
+			member->not_blocked_us = sim.now_us;
+		if (!is_well || (sim.store_faults.minority >> n & 1) == 0 || node->server.is_in_recovery ||
+			check_has_open_fence(node) || check_has_endless_fence(node))
+			member->not_fenced_us = sim.now_us;
+
+		if (sim.now_us - member->not_blocked_us > BLOCKED_US)
+			sim_fail("L8 a query delays the promotion of %s", check_name(n));
+		if (sim.now_us - member->not_fenced_us > DEMOTE_US && is_demotion_overdue(n))
+			sim_fail("L7 %s reaches no majority of the DCS and stays a primary", check_name(n));
+	}
+}
+
+/* S4: this primary releases the leader key, as another member has all its writes. */
+void
+sim_check_handed_over(int node)
+{
+	released_by = node;
+}
+
+/* The leader key is gone. */
+void
+check_successor_vacancy(void)
+{
+	vacancy_us = sim.now_us;
+	for (int n = 0; n < sim.n_nodes; n++)
+		members[n].at_vacancy = sim.node[n].data.end;
+}
+
+/* This member has acquired the leader key: remember whom it could have asked. */
+void
+check_successor_elected(int winner)
+{
+	int64_t since_us = vacancy_us - check.loop_wait_us - SETTLED_US;
+
+	members[winner].rivals = 0;
+	if (winner == released_by)
+		released_by = -1;
+	if (!sim_link_is_calm(winner, SIM_STORE, since_us) ||
+		members[winner].disturbed_us >= vacancy_us)
+		return;
+	for (int n = 0; n < sim.n_nodes; n++)
+		if (n != winner && sim.node[n].is_member && !sim.node[n].is_namesake &&
+			members[n].no_standby_us < since_us && sim_link_is_calm(winner, n, since_us) &&
+			sim_link_is_calm(n, SIM_STORE, since_us) && check_is_eligible(n) &&
+			sim_timeline_of(members[n].at_vacancy) >= sim_timeline_of(sim.node[winner].data.end))
+			members[winner].rivals |= UINT32_C(1) << n;
+}
+
+/*
+ * A member becomes the primary under the lease, with the WAL up to "from".
+ *
+ * S5: unless an operator named it, it has every acknowledged write that an
+ * undisturbed standby had which could have led instead.
+ *
+ * S4: after a switchover, or the release by a killed primary, it has every
+ * acknowledged write, unless no such standby has it any more.
+ */
+void
+check_successor(int winner, SimPosition from)
+{
+	int releaser = released_by;
+
+	released_by = -1;
+	for (int i = 0; i < sim.n_writes && !check.is_forced[winner]; i++)
+	{
+		const SimWrite *write = &sim.write[i];
+
+		if (write->acked_us < 0 || write->is_lost || sim_wal_contains(from, write->commit))
+			continue;
+		for (int n = 0; n < sim.n_nodes && sim_has(SIM_WITH_CHECK_ELECTION); n++)
+			if ((members[winner].rivals >> n & 1) != 0 &&
+				(!check.is_named[winner] || write->node == releaser) &&
+				sim_wal_contains(members[n].at_vacancy, write->commit))
+				sim_fail(
+					"%s %s was promoted without write %d, which %s has and could have led with",
+					write->node == releaser ? "S4" : "S5", check_name(winner), i, check_name(n));
+		if (write->node == releaser)
+			sim_except(SIM_EXCEPT_SUCCESSOR_LOST);
+	}
+}
