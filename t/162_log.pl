@@ -31,8 +31,10 @@ rename $file, "$file.moved" or die $!;
 $node->{config}{log} = { %{ $node->{config}{log} }, type => 'json', format => ['levelname', { message => 'text' }] };
 $node->write_config;
 $node->reload;
-$cluster->wait_for('the new file has lines', sub { scalar records() });
-is(scalar(grep { !eval { JSON::PP->new->decode($_)->{text} } } records()), 0, 'JSON in each line')
+$cluster->wait_for('the reload is logged', sub { grep { /reloaded the configuration/ } records() });
+my @after_reload = records();
+shift @after_reload until $after_reload[0] =~ /reloaded the configuration/;
+is(scalar(grep { !eval { JSON::PP->new->decode($_)->{text} } } @after_reload), 0, 'JSON in each line')
 	or diag(join "\n", records());
 
 # One part says more than the others.

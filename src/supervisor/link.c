@@ -122,6 +122,8 @@ got_home_message(void *context, const char *type, const json_t *message)
 	else if (strcmp(type, "event") == 0 && json_is_string(json_object_get(message, "reason")))
 		host_tell_event(supervisor->host, json_string_value(json_object_get(message, "rule")),
 						json_string_value(json_object_get(message, "reason")));
+	else if (strcmp(type, "log") == 0)
+		log_from_worker(message);
 	else if (strcmp(type, "callback") == 0)
 		got_callback(supervisor, message);
 	else if (strcmp(type, "command") == 0 && kind != NULL && strcmp(kind, "reload") == 0)

@@ -30,6 +30,8 @@
 
 #include "base/clock.h"
 #include "cluster/ascii.h"
+#include "cluster/text.h"
+#include "node/log_relay.h"
 #include "supervisor/log_file.h"
 #include "supervisor/log_style.h"
 
@@ -339,12 +341,12 @@ lowest_of(const char *logger)
 }
 
 static void
-write_record(const char *logger, LogLevel level, const char *message, bool is_clean,
-			 const char *detail, const char *hint)
+write_record_at(int64_t wall_ms, const char *logger, LogLevel level, const char *message,
+				bool is_clean, const char *detail, const char *hint)
 {
 	char text[LOG_LINE_MAX];
 	char clean[3][LOG_LINE_MAX / 4];
-	LogRecord record = { level, clock_wall_ms(), clean[0], clean[1], clean[2] };
+	LogRecord record = { level, wall_ms, clean[0], clean[1], clean[2] };
 	uint64_t n_lost = out.n_lost;
 
 	if (level < lowest_of(logger))
@@ -363,6 +365,19 @@ write_record(const char *logger, LogLevel level, const char *message, bool is_cl
 			   (unsigned long long) n_lost);
 }
 
+static void
+write_record(const char *logger, LogLevel level, const char *message, bool is_clean,
+			 const char *detail, const char *hint)
+{
+	write_record_at(clock_wall_ms(), logger, level, message, is_clean, detail, hint);
+}
+
+static LogLevel
+level_of_number(json_int_t level)
+{
+	return level <= 0 ? LOG_LEVEL_DEBUG : level > 2 ? LOG_LEVEL_ERROR : (LogLevel) level;
+}
+
 /* Write one record. */
 void
 log_write(LogLevel level, const char *message, const char *detail, const char *hint)
@@ -373,8 +388,22 @@ log_write(LogLevel level, const char *message, const char *detail, const char *h
 void
 log_as(const char *logger, int level, const char *message, const char *detail, const char *hint)
 {
-	write_record(logger, level <= 0 ? LOG_LEVEL_DEBUG : level > 2 ? LOG_LEVEL_ERROR : (LogLevel) level,
-				 message, false, detail, hint);
+	write_record(logger, level_of_number(level), message, false, detail, hint);
+}
+
+void
+log_from_worker(const json_t *message)
+{
+	char own_stderr[LOG_RELAY_FILE_ID_MAX];
+
+	log_relay_file_id(STDERR_FILENO, own_stderr);
+	if (out.fd == 0 && !log_style_is_wanted(out.section) &&
+		strcmp(text_of(message, "stderr"), own_stderr) == 0)
+		return;
+	write_record_at(json_integer_value(json_object_get(message, "wall_ms")), "patroni.ha",
+					level_of_number(json_integer_value(json_object_get(message, "level"))),
+					text_of(message, "message"), false, text_of(message, "detail"),
+					text_of(message, "hint"));
 }
 
 /*

@@ -31,6 +31,12 @@ typedef enum LogLevel
 extern void log_write(LogLevel level, const char *message, const char *detail, const char *hint);
 /* The same for a part that "log.loggers" can name; level: 0 debug, 1 log, 2 warning, more: error. */
 extern void log_as(const char *logger, int level, const char *message, const char *detail, const char *hint);
+/*
+ * Write a "log" message of the worker (node/log_relay.h) with the time at which
+ * the worker logged it.  It is skipped if the server has already written it to
+ * this log, and this log has the server's format.
+ */
+extern void log_from_worker(const json_t *message);
 extern void log_format(LogLevel level, const char *format, ...) PRINTF_LIKE(2, 3);
 extern void log_problem_line(const ConfigProblem *problem, const char *kind, char *line, size_t size);
 extern void log_problem(LogLevel level, const ConfigProblem *problem);
