@@ -46,6 +46,7 @@
 #include "base/version.h"
 #include "postgres/postgres_dir.h"
 #include "worker/compat.h"
+#include "worker/log_forward.h"
 #include "worker/server_layout.h"
 
 COMPAT_MODULE_MAGIC("patroni_worker", PATRONI_BGW_VERSION);
@@ -322,6 +323,7 @@ leave(Worker *worker)
 	int64_t		deadline_ms = clock_now_ms() + LEAVE_FLUSH_MS;
 	bool		is_shutdown;
 
+	log_forward_send(worker);
 	worker_end_leave(&worker->end);
 	while (worker->channel != NULL && channel_wants_write(worker->channel))
 	{
@@ -418,6 +420,7 @@ turn_outputs(Worker *worker, void *argument)
 	if (worker->channel != NULL && channel_wants_write(worker->channel) &&
 		!channel_flush(worker->channel))
 		worker_end_disconnect(&worker->end);
+	log_forward_send(worker);
 }
 
 static void
@@ -581,6 +584,7 @@ patroni_worker_main(Datum argument)
 		proc_exit(0);
 	}
 
+	log_forward_start();
 	worker = worker_create(page);
 	worker->has_shared = shared_attach();
 	if (!worker->has_shared)
