@@ -75,7 +75,7 @@ foreign_conf_clean(const char *text, const char *directory)
 		end = *at == '\n' ? at + 1 : at;
 		if (conf_line(&line, name, sizeof(name), value, sizeof(value)) && line == end &&
 			(is_place(name) || is_missing_include(name, value, directory)))
-			fputs("# of the server that this is a copy of: ", file);
+			fputs(FOREIGN_CONF_MARK, file);
 		fwrite(text, 1, (size_t) (end - text), file);
 		text = end;
 	}

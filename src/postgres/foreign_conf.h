@@ -8,6 +8,9 @@
 #ifndef PATRONI_POSTGRES_FOREIGN_CONF_H
 #define PATRONI_POSTGRES_FOREIGN_CONF_H
 
+/* Put before each line that is commented out. */
+#define FOREIGN_CONF_MARK "# of the server that this is a copy of: "
+
 /* Without what names files of the server that it is from; malloc'ed, NULL: no memory. */
 extern char *foreign_conf_clean(const char *text, const char *directory);
 

@@ -23,7 +23,6 @@
 #include "cluster/ascii.h"
 #include "postgres/postgres_dir.h"
 
-#define OWN_CONF_MAX	(4 * 1024 * 1024)
 #define INCLUDE_DEPTH	10		/* the server's own limit */
 
 static bool value_in_file(const char *path, const char *name, char *value, size_t size, int depth);
@@ -157,6 +156,26 @@ value_in_file(const char *path, const char *name, char *value, size_t size, int 
 	return found;
 }
 
+/* What ALTER SYSTEM has set a parameter to; false: nothing, and "value" is not changed. */
+bool
+own_conf_altered(const Settings *settings, const char *name, char *value, size_t size)
+{
+	char		path[PATH_MAX];
+
+	return path_join(path, sizeof(path), settings->data_dir, "postgresql.auto.conf") &&
+		value_in_file(path, name, value, size, 0);
+}
+
+/* What the server would read from all of its files, ours included; false: nothing. */
+bool
+own_conf_in_force(const Settings *settings, const char *name, char *value, size_t size)
+{
+	char		path[PATH_MAX];
+
+	return own_conf_altered(settings, name, value, size) ||
+		(conf_path(settings, path, sizeof(path)) && value_in_file(path, name, value, size, 0));
+}
+
 /* What the operator's files say of a parameter; false: nothing. */
 bool
 own_conf_value(const Settings *settings, const char *name, char *value, size_t size)
@@ -166,13 +185,12 @@ own_conf_value(const Settings *settings, const char *name, char *value, size_t s
 
 	found = conf_own_path(settings, path, sizeof(path)) &&
 		value_in_file(path, name, value, size, 0);
-	return (path_join(path, sizeof(path), settings->data_dir, "postgresql.auto.conf") &&
-			value_in_file(path, name, value, size, 0)) || found;
+	return own_conf_altered(settings, name, value, size) || found;
 }
 
 /* The same number (in that unit, if it has one), the same truth, or the same text. */
-static bool
-same_value(const char *a, const char *b, const char *unit)
+bool
+own_conf_is_same(const char *a, const char *b, const char *unit)
 {
 	json_t	   *values[] = {json_string(a), json_string(b)};
 	int64_t		number[2];
@@ -195,7 +213,7 @@ compare_one(const Settings *settings, const char *name, const char *in_force, co
 	char		own[256];
 
 	if (in_force != NULL && own_conf_value(settings, name, own, sizeof(own)) &&
-		!same_value(own, in_force, unit))
+		!own_conf_is_same(own, in_force, unit))
 		parameter_overruled(problems, name, own, in_force);
 }
 

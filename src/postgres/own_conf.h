@@ -11,8 +11,13 @@
 
 #include "postgres/postgres_files.h"
 
+#define OWN_CONF_MAX	(4 * 1024 * 1024)	/* bytes of a configuration file */
+
 extern bool conf_line(const char **text, char *name, size_t name_size, char *value, size_t size);
 extern bool own_conf_value(const Settings *settings, const char *name, char *value, size_t size);
+extern bool own_conf_altered(const Settings *settings, const char *name, char *value, size_t size);
+extern bool own_conf_in_force(const Settings *settings, const char *name, char *value, size_t size);
+extern bool own_conf_is_same(const char *a, const char *b, const char *unit);
 extern void own_conf_compare(const Settings *settings, ConfigProblems *problems);
 extern bool own_conf_may_lead(const Settings *settings, Error *error) MUST_CHECK;
 

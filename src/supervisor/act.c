@@ -18,6 +18,7 @@
 #include "node/commit_gate.h"
 #include "node/task_steps.h"
 #include "postgres/describe.h"
+#include "postgres/manual_conf.h"
 #include "postgres/postgres_dir.h"
 #include "supervisor/log.h"
 #include "supervisor/supervisor_internal.h"
@@ -26,6 +27,12 @@ static void
 warn(const char *what, const Error *error)
 {
 	log_format(LOG_LEVEL_WARNING, "could not %s: %s", what, error->message);
+}
+
+static void
+warn_with_hint(const Error *warning)
+{
+	log_error(LOG_LEVEL_WARNING, warning);
 }
 
 static bool
@@ -148,7 +155,10 @@ act_write_files(Supervisor *supervisor, Error *error)
 	config_problems_init(&problems);
 	of_role.document = settings_for_role(settings, supervisor_end_role(&supervisor->end, postgres));
 	ok = (of_role.document != NULL || error_set(error, "out of memory")) &&
-		 server_version(supervisor, &version, error) &&
+		 server_version(supervisor, &version, error);
+	if (ok)
+		manual_conf_review(settings, version, postgres->is_standby_configured, warn_with_hint);
+	ok = ok &&
 		 conf_write_all(settings, version, url, slot, postgres->is_standby_configured, &problems,
 						error) &&
 		 reload_server(supervisor, error);
@@ -359,7 +369,7 @@ act_carry_out(void *context, const HaAction *action)
 						 member_role_name(action->role));
 			break;
 		case HA_EXIT:
-			log_write(LOG_LEVEL_LOG, "the supervisor ends", action->because,
+			log_write(action->exit_code == 0 ? LOG_LEVEL_LOG : LOG_LEVEL_FATAL, "the supervisor ends", action->because,
 					  action->exit_code != HA_EXIT_FOREIGN ? NULL :
 					  "If the cluster was upgraded by pg_upgrade, run \"patroni_ctl adopt\" where that was done, and give "
 					  "the other members a new data_dir, into which they copy it. Else data_dir, scope or the store are wrong.");
