@@ -168,7 +168,8 @@ process_child_init(int keep)
 		dup2(keep, 3);
 		keep = 3;
 	}
-	syscall(SYS_close_range, keep >= 0 ? 4u : 3u, ~0u, 0u);
+	if (syscall(SYS_close_range, keep >= 0 ? 4u : 3u, ~0u, 0u) != 0)
+		closefrom(keep >= 0 ? 4 : 3);	/* before Linux 5.9, or under a seccomp filter */
 	null_fd = open("/dev/null", O_RDWR);
 	if (null_fd >= 0)
 	{

@@ -72,7 +72,9 @@ run_command(TaskWork *work, const char *command, const char *name, Error *error)
 	tool_no_words(work);
 	tool_word(work, "/bin/sh");
 	tool_word(work, "/proc/self/fd/%d", fd);
+	work->directory = work->settings->data_dir; /* as the server does */
 	ok = tool_run_in_time(work, error);
+	work->directory = NULL;
 	close(fd);
 	return ok;
 }
@@ -80,18 +82,19 @@ run_command(TaskWork *work, const char *command, const char *name, Error *error)
 static bool
 archive_file(TaskWork *work, const char *command, const char *name, Error *error)
 {
+	const char *data_dir = work->settings->data_dir;
 	char path[PATH_MAX];
 	char done[PATH_MAX];
 
-	snprintf(path, sizeof(path), "pg_wal/%s", name);
+	snprintf(path, sizeof(path), "%s/pg_wal/%s", data_dir, name);
 	if (access(path, F_OK) != 0)
 		return true; /* a crash can leave the status of a file that was removed */
 	task_report("Parchiving %s", name);
 	if (!run_command(work, command, name, error))
 		return error_wrap(error, "archive_command failed for %s", name);
 	task_report("L1 archived %s, which this server had left over as a primary", name);
-	snprintf(path, sizeof(path), STATUS_DIR "/%s" READY, name);
-	snprintf(done, sizeof(done), STATUS_DIR "/%s.done", name);
+	snprintf(path, sizeof(path), "%s/" STATUS_DIR "/%s" READY, data_dir, name);
+	snprintf(done, sizeof(done), "%s/" STATUS_DIR "/%s.done", data_dir, name);
 	(void) rename(path, done); /* else it is archived once more, as after a crash */
 	return true;
 }
@@ -132,13 +135,14 @@ bool
 task_archive(TaskWork *work)
 {
 	struct dirent **entries = NULL;
+	char path[PATH_MAX];
 	int n_entries;
 	Error error;
 
-	if (chdir(work->settings->data_dir) != 0)
+	if (!path_join(path, sizeof(path), work->settings->data_dir, STATUS_DIR))
 		return false;
 	error_clear(&error);
-	n_entries = scandir(STATUS_DIR, &entries, is_ready, alphasort);
+	n_entries = scandir(path, &entries, is_ready, alphasort);
 	if (n_entries > 0 && !archive_files(work, entries, n_entries, &error))
 		task_report(
 			"L2 the archive may lack WAL of this former primary, take a new base backup: %s",
@@ -146,8 +150,6 @@ task_archive(TaskWork *work)
 	for (int i = 0; i < n_entries; i++)
 		free(entries[i]);
 	free(entries);
-	if (chdir("/") != 0)
-		task_report("L2 could not change to the root directory");
 	return n_entries > 0;
 }
 

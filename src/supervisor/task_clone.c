@@ -171,20 +171,41 @@ basebackup_once(TaskWork *work, Error *error)
 	return ok;
 }
 
+/* With no_params the method still gets the keys that are its own. */
+static bool
+add_arguments(TaskWork *work, const char *method, const json_t *section, const char *conninfo,
+			  Error *error)
+{
+	static const char *const command[] = { "command", NULL };
+	static const char *const flags[] = { "command",	  "keep_data", "no_params",
+										 "no_leader", "no_master", NULL };
+	const Settings *settings = work->settings;
+	json_t *options;
+	bool ok;
+
+	if (task_method_flag(settings, method, "no_params"))
+		return tool_options(work, section, flags, error);
+	options = json_is_object(section) ? json_deep_copy(section) : json_pack("{}");
+	if (json_object_set_new(options, "scope", json_string(settings->scope)) != 0 ||
+		json_object_set_new(options, "role", json_string("replica")) != 0 ||
+		json_object_set_new(options, "datadir", json_string_nocheck(settings->data_dir)) != 0 ||
+		json_object_set_new(options, "connstring", json_string_nocheck(conninfo)) != 0)
+		ok = error_set(error, "out of memory");
+	else
+		ok = tool_options(work, options, command, error);
+	json_decref(options);
+	return ok;
+}
+
 /* A command of the operator's: patroni/postgresql/bootstrap.py, create_replica(). */
 static bool
 replica_method(TaskWork *work, const char *method, const json_t *section, bool keep_data,
 			   Error *error)
 {
-	static const char *const own[] = { "command",	"keep_data", "no_params",
-									   "no_leader", "no_master", NULL };
 	const Settings *settings = work->settings;
 	const char *command = json_string_value(json_object_get(section, "command"));
-	bool no_params = task_method_flag(settings, method, "no_params");
 	TaskPlace place = { .purpose = DATA_MARK_CLONE, .keeps_rest = keep_data };
 	char conninfo[CONNINFO_MAX] = "";
-	const char *key;
-	json_t *value;
 	int major;
 	bool ok;
 
@@ -198,24 +219,8 @@ replica_method(TaskWork *work, const char *method, const json_t *section, bool k
 							conninfo, sizeof(conninfo), error) ||
 		 !pgpass_ensure(settings, work->request->conn_url, error)))
 		return false;
-	if (!no_params)
-	{
-		json_object_foreach((json_t *) section, key, value)
-		{
-			if (word_index(own, key) >= 0 || json_is_null(value))
-				continue;
-			if (json_is_string(value))
-				tool_word(work, "--%s=%s", key, json_string_value(value));
-			else if (json_is_integer(value))
-				tool_word(work, "--%s=%lld", key, (long long) json_integer_value(value));
-			else if (json_is_boolean(value))
-				tool_word(work, "--%s=%s", key, json_is_true(value) ? "True" : "False");
-		}
-		tool_word(work, "--scope=%s", settings->scope);
-		tool_word(work, "--role=replica");
-		tool_word(work, "--datadir=%s", settings->data_dir);
-		tool_word(work, "--connstring=%s", conninfo);
-	}
+	if (!add_arguments(work, method, section, conninfo, error))
+		return false;
 	ok = (work->request->conn_url[0] == '\0' ||
 		  find_tablespaces(work, &place.outside, false, error)) &&
 		 task_place_begin(work, &place, error);
@@ -256,12 +261,14 @@ task_clone(TaskWork *work)
 	json_t *item;
 	bool ok = false;
 
+	error_clear(&error);
 	error_set(&error, "no replica method can be used%s",
 			  is_remote ? ": standby_cluster needs \"host\" or \"create_replica_methods\"" : "");
 	json_array_foreach(methods, index, item)
 	{
 		const char *method = json_string_value(item);
 		bool keep_data;
+		Error why;
 
 		if (method == NULL || task_is_cancelled())
 			continue;
@@ -278,13 +285,17 @@ task_clone(TaskWork *work)
 		else
 		{
 			ok = replica_method(work, method, settings_value(settings, "postgresql", method, NULL),
-								keep_data, &error);
+								keep_data, &error) &&
+				 task_backup_can_follow(work, &error);
 			if (ok)
 				task_put_wal_back(work);
 		}
 		if (ok)
 			break;
-		task_report("L2 could not create replica with method \"%s\": %s", method, error.message);
+		why = error;
+		error_wrap(&why, "could not create replica with method \"%s\"", method);
+		task_warn(&why);
+		error.hint[0] = '\0';
 		if (strcmp(method, "basebackup") == 0 || !keep_data)
 			task_place_clean(work);
 		work->is_filling = false;

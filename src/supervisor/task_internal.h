@@ -6,6 +6,7 @@
  *
  * The process reports lines through descriptor 3:
  *      L<level> <text>                         for the log
+ *      N<text>                                 the hint of the next L line
  *      P<text>                                 for people
  *      H                                       it is alive and gets on
  *      R<outcome> <divergence> <lsn> <text>    the result, last line

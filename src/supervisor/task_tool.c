@@ -4,7 +4,18 @@
  *      How the process of a task runs programs and reports.
  *
  * Secrets for tools are handed over in anonymous memory files of mode 0600,
- * which nobody can find by name.
+ * which nobody can find by name.  Standard input is always /dev/null, unless
+ * the caller sets TaskWork.input_fd: the children of a program inherit it.
+ *
+ * A program has ended when its process has, not when its output is closed.  If
+ * it succeeds, the processes that it started may outlive it.  If it fails, is
+ * cancelled or exceeds its time limit, they are killed and waited for, so that
+ * none of them writes to the data directory afterwards.
+ *
+ * A task that reports nothing is killed (task.c).  For PostgreSQL's programs,
+ * I/O of any descendant is reported.  The operator's commands are reported as
+ * long as they run, since the work may be done elsewhere (ssh, a tape robot);
+ * a long silence is only a warning.
  *
  *-------------------------------------------------------------------------
  */
@@ -18,6 +29,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -28,14 +40,43 @@
 #include "base/clock.h"
 #include "cluster/ascii.h"
 #include "supervisor/process.h"
+#include "supervisor/process_tree.h"
 
 /* What pg_rewind says with --progress before it changes anything (pg_rewind.c, main()). */
 #define REWIND_BEGINS "need to copy"
 /* What the server says of each file from the archive (xlogarchive.c). */
 #define RESTORED "restored log file \""
 
+/* What a server in single-user mode prints before it reads a statement (postgres.c). */
+#define PROMPT "backend> "
+
+#define TICK_MS			 1000
+#define POLL_MS			 10
+#define TERMINATE_MS	 3000 /* from SIGTERM to SIGKILL; task.c kills the task after 5 s */
+#define FIRST_WARNING_MS 120000
+/* A password of this length is not part of another word by coincidence. */
+#define DISTINCT_LENGTH 12
+
+/* A program that runs. */
+typedef struct Run
+{
+	TaskWork *work;
+	int level;
+	bool is_patient; /* it is not killed for doing nothing */
+	pid_t pid;
+	int status;
+	bool has_ended;
+	bool is_late;
+	int output_fd; /* -1: all writers have closed it */
+	char line[8192];
+	size_t used;
+	uint64_t io_bytes;
+	int64_t tick_ms;
+	int64_t active_ms;	   /* when it last printed, read or wrote something */
+	int64_t warn_after_ms; /* of inactivity */
+} Run;
+
 static volatile sig_atomic_t is_cancelled = 0;
-static pid_t tool_pid = 0;
 
 static void
 on_sigterm(int signal)
@@ -100,22 +141,61 @@ task_leave(TaskWork *work, HaTaskOutcome outcome, const char *message)
 	_exit(outcome == HA_TASK_OK ? 0 : 1);
 }
 
-/* Hide every password we know, and what looks like one. */
+/* Log a warning with the hint of "error", if it has one. */
+void
+task_warn(const Error *error)
+{
+	if (error->hint[0] != '\0')
+		task_report("N%s", error->hint);
+	task_report("L2 %s", error->message);
+}
+
+static bool
+is_word_character(char c)
+{
+	return ascii_is_letter_or_digit(c) || c == '_';
+}
+
+/*
+ * Is the text at "at" the password, and not a part of a longer word?  Hiding
+ * such a part would reveal it.  In "-pSECRET" the option is not part of the word.
+ */
+static bool
+is_password(const char *line, const char *at, size_t length)
+{
+	bool follows_option = at - line >= 2 && at[-2] == '-' && (at - line == 2 || at[-3] == ' ');
+	bool joins_left =
+		at > line && is_word_character(at[-1]) && is_word_character(at[0]) && !follows_option;
+	bool joins_right = is_word_character(at[length]) && is_word_character(at[length - 1]);
+
+	return length >= DISTINCT_LENGTH || (!joins_left && !joins_right);
+}
+
+/* Replace, in place, every configured password and what follows "password=" with asterisks. */
 void
 task_redact(const Settings *settings, char *line)
 {
 	const char *secrets[] = { settings->superuser.password, settings->replication.password,
 							  settings->rewind.password };
+	size_t longest = 0;
 	char *at;
 
-	for (size_t i = 0; i < sizeof(secrets) / sizeof(secrets[0]); i++)
+	for (at = line; *at != '\0'; at += longest > 0 ? 3 : 1)
 	{
-		size_t length = strlen(secrets[i]);
+		/* one password may begin with another */
+		longest = 0;
+		for (size_t i = 0; i < sizeof(secrets) / sizeof(secrets[0]); i++)
+		{
+			size_t length = strlen(secrets[i]);
 
-		if (length < 3)
+			if (length >= 3 && length > longest && strncmp(at, secrets[i], length) == 0 &&
+				is_password(line, at, length))
+				longest = length;
+		}
+		if (longest == 0)
 			continue;
-		for (at = line; (at = strstr(at, secrets[i])) != NULL; at += length)
-			memset(at, '*', length);
+		memset(at, '*', 3);
+		memmove(at + 3, at + longest, strlen(at + longest) + 1);
 	}
 	for (at = line; (at = strcasestr(at, "password=")) != NULL;)
 		for (at += 9; *at != '\0' && !ascii_is_space(*at); at++)
@@ -179,35 +259,6 @@ tool_secret_file(const char *text)
 	return fd;
 }
 
-/* Bytes read and written so far; does the tool get on? */
-static unsigned long long
-io_bytes(pid_t pid)
-{
-	char path[64];
-	char *text;
-	const char *r;
-	const char *w;
-	unsigned long long sum = 0;
-
-	snprintf(path, sizeof(path), "/proc/%d/io", (int) pid);
-	text = file_read(path, 4096, NULL);
-	if (text != NULL && (r = strstr(text, "rchar: ")) != NULL)
-		sum += strtoull(r + 7, NULL, 10);
-	if (text != NULL && (w = strstr(text, "wchar: ")) != NULL)
-		sum += strtoull(w + 7, NULL, 10);
-	free(text);
-	return sum;
-}
-
-/* Its status stays to be fetched. */
-static bool
-has_ended(pid_t pid)
-{
-	siginfo_t info = { 0 };
-
-	return waitid(P_PID, (id_t) pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid != 0;
-}
-
 /* "123/456 kB (26%)" is how pg_basebackup and pg_rewind tell of it: progress_report() in both. */
 static bool
 take_progress(const TaskWork *work, const char *line)
@@ -243,6 +294,8 @@ take_output(TaskWork *work, char *line, int level)
 				 line);
 		return;
 	}
+	while (strncmp(line, PROMPT, strlen(PROMPT)) == 0)
+		line += strlen(PROMPT);
 	if (line[0] == '\0' || take_progress(work, line))
 		return;
 	if (strstr(line, RESTORED) != NULL)
@@ -295,127 +348,299 @@ set_locale(const TaskWork *work)
 }
 
 /*
- * Run work->words, its output to the log; true: exit code 0.  *pgpass and
- * *pgoptions go to its environment when not NULL.
+ * Change to the root directory if the working directory cannot be reached by
+ * its name, as after "sudo -u postgres" in /root.  PostgreSQL's programs need
+ * that to find their own executable (common/exec.c).
+ */
+void
+tool_leave_unreachable_directory(void)
+{
+	char path[PATH_MAX];
+
+	if ((getcwd(path, sizeof(path)) == NULL || access(path, X_OK) != 0) && chdir("/") != 0)
+		task_report("L2 could not change to the root directory: %s", strerror(errno));
+}
+
+static void __attribute__((noreturn))
+execute(const TaskWork *work, int output_fd, const char *pgpass, const char *pgoptions,
+		bool as_tool)
+{
+	signal(SIGTERM, SIG_DFL);
+	signal(SIGPIPE, SIG_DFL); /* an ignored signal would stay ignored in shell pipelines */
+	prctl(PR_SET_PDEATHSIG, SIGTERM);
+	if (work->input_fd > 0)
+		dup2(work->input_fd, STDIN_FILENO);
+	dup2(output_fd, STDOUT_FILENO);
+	dup2(output_fd, STDERR_FILENO);
+	if (work->directory != NULL && chdir(work->directory) != 0)
+	{
+		fprintf(stderr, "could not change to directory \"%s\": %s\n", work->directory,
+				strerror(errno));
+		_exit(127);
+	}
+	if (as_tool)
+	{
+		set_locale(work);
+		tool_leave_unreachable_directory();
+	}
+	if (pgpass != NULL)
+		setenv("PGPASSFILE", pgpass, 1);
+	if (pgoptions != NULL)
+		setenv("PGOPTIONS", pgoptions, 1);
+	execvp(work->words[0], work->words);
+	fprintf(stderr, "could not execute \"%s\": %s\n", work->words[0], strerror(errno));
+	_exit(127);
+}
+
+static const char *
+program_name(const TaskWork *work)
+{
+	const char *slash = strrchr(work->words[0], '/');
+
+	return slash != NULL ? slash + 1 : work->words[0];
+}
+
+/* Read once and log the complete lines.  Returns the number of bytes. */
+static size_t
+read_output(Run *run)
+{
+	ssize_t got = read(run->output_fd, run->line + run->used, sizeof(run->line) - 1 - run->used);
+	char *newline;
+
+	if (got < 0 && errno == EINTR)
+		return 0;
+	if (got <= 0)
+	{
+		close(run->output_fd);
+		run->output_fd = -1;
+		return 0;
+	}
+	run->active_ms = clock_now_ms();
+	run->used += (size_t) got;
+	run->line[run->used] = '\0';
+	while ((newline = strpbrk(run->line, "\r\n")) != NULL)
+	{
+		size_t length = (size_t) (newline - run->line) + 1;
+
+		*newline = '\0';
+		take_output(run->work, run->line, run->level);
+		run->used -= length;
+		memmove(run->line, run->line + length, run->used + 1);
+	}
+	if (run->used >= sizeof(run->line) - 1)
+	{
+		take_output(run->work, run->line, run->level);
+		run->used = 0;
+	}
+	return (size_t) got;
+}
+
+/* Collect the program's status, and the orphans that this process has inherited. */
+static void
+reap(Run *run)
+{
+	int status;
+	pid_t pid;
+
+	while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
+		if (pid == run->pid)
+		{
+			run->status = status;
+			run->has_ended = true;
+		}
+}
+
+/* Once a second: tell the supervisor whether the program makes progress. */
+static void
+tick(Run *run, int64_t now_ms)
+{
+	const TaskWork *work = run->work;
+
+	if (work->is_filling)
+		data_mark_touch(work->settings->data_dir);
+	if (run->active_ms < run->tick_ms)
+	{
+		uint64_t io_bytes = process_tree_io(getpid());
+
+		if (io_bytes != run->io_bytes)
+			run->active_ms = now_ms;
+		run->io_bytes = io_bytes;
+	}
+	if (run->active_ms >= run->tick_ms)
+		run->warn_after_ms = FIRST_WARNING_MS;
+	if (run->active_ms >= run->tick_ms || run->is_patient)
+		task_report("H");
+	if (run->is_patient && now_ms - run->active_ms >= run->warn_after_ms)
+	{
+		task_report("NIt has no time limit. If it hangs, terminate process %d.", (int) run->pid);
+		task_report("L2 still waiting for \"%s\", which has not read or written anything for %d s",
+					program_name(work), (int) ((now_ms - run->active_ms) / 1000));
+		run->warn_after_ms *= 2;
+	}
+	run->tick_ms = now_ms + 1;
+}
+
+/* Wait up to "wait_ms" for output or, through the pidfd "end_fd", for the end of the program. */
+static void
+wait_once(Run *run, int end_fd, int wait_ms)
+{
+	struct pollfd fds[] = { { .fd = run->output_fd, .events = POLLIN },
+							{ .fd = end_fd, .events = POLLIN } };
+
+	if (poll(fds, 2, wait_ms) > 0 && fds[0].revents != 0)
+		read_output(run);
+	reap(run);
+}
+
+/* Until the program ends, the task is cancelled, or the time limit is exceeded. */
+static void
+supervise(Run *run)
+{
+	const TaskWork *work = run->work;
+	int end_fd = process_pidfd(run->pid);
+
+	while (!run->has_ended && !run->is_late && !task_is_cancelled())
+	{
+		int64_t now_ms = clock_now_ms();
+
+		if (now_ms - run->tick_ms >= TICK_MS - POLL_MS)
+			tick(run, now_ms);
+		wait_once(run, end_fd, end_fd < 0 && run->output_fd < 0 ? POLL_MS : TICK_MS);
+		run->is_late = !run->has_ended && work->limit_ms != 0 &&
+					   clock_now_ms() - work->began_ms > work->limit_ms;
+	}
+	if (end_fd >= 0)
+		close(end_fd);
+}
+
+/* Has this process a child left?  As a subreaper, it has no other descendants then. */
+static bool
+has_children(void)
+{
+	siginfo_t info = { 0 };
+
+	return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
+}
+
+/* End the program and all that it has started; they get "grace_ms" to clean up. */
+static void
+terminate(Run *run, int64_t grace_ms)
+{
+	int64_t kill_ms = clock_now_ms() + grace_ms;
+
+	if (!has_children())
+		return;
+	process_tree_signal(getpid(), SIGTERM);
+	while (has_children() && clock_now_ms() < kill_ms)
+		wait_once(run, -1, POLL_MS);
+	/* the count leaves out what belongs to another user, after sudo */
+	while (has_children() && process_tree_signal(getpid(), SIGKILL) > 0)
+		wait_once(run, -1, POLL_MS);
+	reap(run);
+}
+
+/*
+ * A daemon that the program has started still has the pipe, and would get
+ * SIGPIPE without a reader.  Its output goes where that of callbacks goes.
+ */
+static void
+forward_output(int output_fd)
+{
+	pid_t pid = fork();
+
+	if (pid == 0)
+	{
+		/* twice, since the task may become the postmaster, which must not get an unknown child */
+		if (fork() != 0)
+			_exit(0);
+		setsid();
+		process_child_init(output_fd);
+		dup2(3, STDIN_FILENO);
+		close(3);
+		dup2(STDERR_FILENO, STDOUT_FILENO);
+		if (chdir("/") == 0)
+			execlp("cat", "cat", (char *) NULL);
+		_exit(127);
+	}
+	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+		;
+}
+
+/* Log what the pipe holds now.  It is not read to its end: a daemon may write for ever. */
+static void
+finish_output(Run *run)
+{
+	struct pollfd pipe_end = { .fd = run->output_fd, .events = POLLIN };
+	int left = 0;
+
+	if (run->output_fd >= 0 && ioctl(run->output_fd, FIONREAD, &left) != 0)
+		left = 0;
+	while (left > 0 && run->output_fd >= 0)
+		left -= (int) read_output(run);
+	if (run->used > 0)
+		take_output(run->work, run->line, run->level);
+	if (run->output_fd < 0)
+		return;
+	if (poll(&pipe_end, 1, 0) <= 0 || pipe_end.revents != POLLHUP)
+		forward_output(run->output_fd);
+	close(run->output_fd);
+}
+
+/*
+ * Run work->words and log its output at "level".  True: it exited with code 0.
+ * "pgpass" and "pgoptions" go to its environment when not NULL.  "as_tool": it
+ * is a program of PostgreSQL, not a command of the operator's.
  */
 bool
 tool_run_with(TaskWork *work, const char *pgpass, const char *pgoptions, bool as_tool, int level,
 			  Error *error)
 {
+	Run run = { .work = work,
+				.level = level,
+				.is_patient = !as_tool || work->runs_commands || work->limit_ms != 0,
+				.warn_after_ms = FIRST_WARNING_MS };
 	int fds[2];
-	char buffer[8192];
-	size_t used = 0;
-	unsigned long long last_io = 0;
-	int status;
-	bool told = false;
-	bool is_late = false;
-	time_t touched = 0;
 	char text[100];
-	const char *name;
+	bool ok;
 
 	work->output[0] = work->last_error[0] = work->value[0] = '\0';
-	work->began_ms = clock_now_ms();
+	work->began_ms = run.active_ms = run.tick_ms = clock_now_ms();
 	work->has_changed_files = false;
 	if (task_is_cancelled())
 		return error_set(error, "cancelled");
+	if (work->n_words == 0)
+		return error_set(error, "the command is empty");
 	if (pipe2(fds, O_CLOEXEC) != 0)
 		return error_set(error, "could not create pipe: %s", strerror(errno));
-	tool_pid = fork();
-	if (tool_pid == 0)
-	{
-		signal(SIGTERM, SIG_DFL);
-		prctl(PR_SET_PDEATHSIG, SIGTERM);
-		dup2(fds[1], 1);
-		dup2(fds[1], 2);
-		if (as_tool)
-			set_locale(work);
-		if (pgpass != NULL)
-			setenv("PGPASSFILE", pgpass, 1);
-		if (pgoptions != NULL)
-			setenv("PGOPTIONS", pgoptions, 1);
-		execvp(work->words[0], work->words);
-		fprintf(stderr, "could not execute \"%s\": %s\n", work->words[0], strerror(errno));
-		_exit(127);
-	}
+	run.pid = fork();
+	if (run.pid == 0)
+		execute(work, fds[1], pgpass, pgoptions, as_tool);
 	close(fds[1]);
-	if (tool_pid < 0)
+	if (run.pid < 0)
 	{
 		close(fds[0]);
 		return error_set(error, "could not fork: %s", strerror(errno));
 	}
-	for (;;)
-	{
-		struct pollfd wait_for = { .fd = fds[0], .events = POLLIN };
-		int ready = poll(&wait_for, 1, 1000);
-		unsigned long long io = io_bytes(tool_pid);
-
-		if (work->is_filling && time(NULL) != touched)
-		{
-			data_mark_touch(work->settings->data_dir);
-			touched = time(NULL);
-		}
-		if (task_is_cancelled() && !told)
-		{
-			kill(tool_pid, SIGTERM);
-			told = true;
-		}
-		/* what a script has left running may keep the pipe open */
-		if (work->limit_ms != 0 && ready == 0 && has_ended(tool_pid))
-			break;
-		is_late = work->limit_ms != 0 && clock_now_ms() - work->began_ms > work->limit_ms;
-		if (is_late)
-		{
-			kill(tool_pid, SIGKILL);
-			break;
-		}
-		if (io != last_io || work->limit_ms != 0)
-			task_report("H");
-		last_io = io;
-		if (ready > 0)
-		{
-			ssize_t got = read(fds[0], buffer + used, sizeof(buffer) - 1 - used);
-			char *newline;
-
-			if (got < 0 && errno == EINTR)
-				continue;
-			if (got <= 0)
-				break;
-			used += (size_t) got;
-			buffer[used] = '\0';
-			while ((newline = strpbrk(buffer, "\r\n")) != NULL)
-			{
-				size_t length = (size_t) (newline - buffer) + 1;
-
-				*newline = '\0';
-				take_output(work, buffer, level);
-				used -= length;
-				memmove(buffer, buffer + length, used + 1);
-			}
-			if (used >= sizeof(buffer) - 1)
-			{
-				take_output(work, buffer, level);
-				used = 0;
-			}
-		}
-	}
-	if (used > 0)
-		take_output(work, buffer, level);
-	close(fds[0]);
-	while (waitpid(tool_pid, &status, 0) < 0 && errno == EINTR)
-		;
-	tool_pid = 0;
+	run.output_fd = fds[0];
+	run.tick_ms -= TICK_MS; /* the first tick is due at once */
+	supervise(&run);
+	ok = run.has_ended && run.status == 0 && !task_is_cancelled();
+	if (!ok)
+		terminate(&run, run.is_late ? 0 : TERMINATE_MS);
+	finish_output(&run);
+	if (work->is_filling)
+		data_mark_touch(work->settings->data_dir);
 	if (task_is_cancelled())
 		return error_set(error, "cancelled");
-	if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
+	if (ok)
 		return true;
-	process_status_text(status, text, sizeof(text));
-	if (is_late)
+	process_status_text(run.status, text, sizeof(text));
+	if (run.is_late)
 		snprintf(text, sizeof(text), "was killed after %d s (pg_ctl_timeout)",
 				 (int) (work->limit_ms / 1000));
-	name = strrchr(work->words[0], '/') != NULL ? strrchr(work->words[0], '/') + 1 : work->words[0];
 	if (work->last_error[0] != '\0')
-		return error_set(error, "%s %s: %s", name, text, work->last_error);
-	return error_set(error, "%s %s", name, text);
+		return error_set(error, "%s %s: %s", program_name(work), text, work->last_error);
+	return error_set(error, "%s %s", program_name(work), text);
 }
 
 /* A program of the operator's that others wait for: it has pg_ctl_timeout. */
@@ -445,15 +670,15 @@ bool
 tool_run_as(TaskWork *work, const Credentials *user, Error *error)
 {
 	char *lines = pgpass_lines(user, work->request->conn_url);
-	int fd = lines != NULL ? tool_secret_file(lines) : -1;
-	char pgpass[64] = "/dev/null";
+	int fd = tool_secret_file(lines != NULL ? lines : ""); /* libpq warns about /dev/null */
+	char pgpass[64];
 	bool ok;
 
 	free(lines);
-	if (fd >= 0)
-		snprintf(pgpass, sizeof(pgpass), "/proc/self/fd/%d", fd);
+	if (fd < 0)
+		return error_set(error, "could not create password file: %s", strerror(errno));
+	snprintf(pgpass, sizeof(pgpass), "/proc/self/fd/%d", fd);
 	ok = tool_run_with(work, pgpass, TOOL_OPTIONS, true, 1, error);
-	if (fd >= 0)
-		close(fd);
+	close(fd);
 	return ok;
 }

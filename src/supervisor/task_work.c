@@ -28,6 +28,7 @@
 
 #include "node/task_steps.h"
 #include "postgres/describe.h"
+#include "postgres/manual_conf.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
@@ -46,7 +47,7 @@ task_version_num(const Settings *settings)
 
 /* postgresql.conf and all that, with the problems in the log. */
 bool
-task_write_configuration(TaskWork *work, bool is_standby, Error *error)
+task_write_files(TaskWork *work, bool is_standby, Error *error)
 {
 	ConfigProblems problems;
 	const char *url = work->request->conn_url;
@@ -64,6 +65,43 @@ task_write_configuration(TaskWork *work, bool is_standby, Error *error)
 					problems.items[i].message);
 	config_problems_free(&problems);
 	return ok ? true : error_wrap(error, "could not write configuration");
+}
+
+/* The same, with a warning for each setting made by hand that is lost by it. */
+bool
+task_write_configuration(TaskWork *work, bool is_standby, Error *error)
+{
+	manual_conf_review(work->settings, task_version_num(work->settings), is_standby, task_warn);
+	return task_write_files(work, is_standby, error);
+}
+
+/*
+ * A recovery that was set up by hand is neither started as a standby nor
+ * repaired: both would discard its target.  It is not compared with the leader
+ * either, since the result could have its data directory removed.
+ */
+static void
+refuse_manual_recovery(TaskWork *work)
+{
+	const Settings *settings = work->settings;
+	HaTask task = work->request->task;
+	PostmasterFile file;
+	Error error;
+
+	if (task != HA_TASK_START_PRIMARY && task != HA_TASK_START_STANDBY &&
+		task != HA_TASK_CHECK_DIVERGENCE && task != HA_TASK_CRASH_RECOVERY &&
+		task != HA_TASK_REWIND)
+		return;
+	/* pg_rewind copies the leader's configuration files; a running server has its target already */
+	if (data_mark_get(settings->data_dir) != DATA_MARK_NONE ||
+		(postmaster_file_read(settings->data_dir, &file) &&
+		 postmaster_is_alive(settings->data_dir, file.pid)))
+		return;
+	error_clear(&error);
+	if (manual_conf_may_start(settings, work->request->conn_url[0] != '\0', &error))
+		return;
+	task_warn(&error);
+	task_leave(work, HA_TASK_FAILED, error.message);
 }
 
 /*
@@ -108,6 +146,10 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 		task_leave(work, HA_TASK_FAILED, error.message);
 	if (is_standby && settings->is_standby_cluster && work->request->is_former_primary)
 		task_archive_shutdown(work);
+	if (path_join(path, sizeof(path), settings->data_dir, "recovery.signal") &&
+		access(path, F_OK) == 0)
+		task_report("L1 removing recovery.signal: a member replays all WAL as a standby, and is "
+					"promoted only if it becomes the leader");
 	/* before standby.signal: after that nothing else tells */
 	if (!is_standby || !work->request->is_former_primary)
 		data_former_primary_clear(settings->data_dir);
@@ -141,6 +183,7 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 		snprintf(pid, sizeof(pid), "%d", (int) file.pid);
 		setenv("PG_GRANDPARENT_PID", pid, 1);
 	}
+	tool_leave_unreachable_directory();
 	signal(SIGTERM, SIG_DFL);
 	execvp(work->words[0], work->words);
 	error_set(&error, "could not execute \"%s\": %s", work->words[0], strerror(errno));
@@ -239,8 +282,10 @@ task_work(const TaskRequest *request, const Settings *settings, char *const *pos
 	prctl(PR_SET_PDEATHSIG, SIGTERM);
 	process_scrub_environment();
 	umask(077);
-	if (chdir("/") != 0)
-		task_report("L2 could not change to the root directory");
+	/* not for a start: the attribute survives exec, and the postmaster must not get orphans */
+	if (request->task != HA_TASK_START_PRIMARY && request->task != HA_TASK_START_STANDBY)
+		prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
+	refuse_manual_recovery(&work);
 	switch (request->task)
 	{
 		case HA_TASK_INITDB:

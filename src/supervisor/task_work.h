@@ -39,7 +39,10 @@ typedef struct TaskWork
 	bool keeps_locale;			   /* initdb: that of the system for the databases */
 	bool is_filling;			   /* the data directory: task_place.c */
 	int major;					   /* version of the server to copy; 0 = unknown */
-	int64_t limit_ms; /* a program is killed after so long; 0 = when it does not get on */
+	int64_t limit_ms;	   /* a program is killed after so long; 0 = when it does not get on */
+	bool runs_commands;	   /* the server's program runs the operator's, and so has no time limit */
+	int input_fd;		   /* standard input of the next program; 0 = /dev/null */
+	const char *directory; /* where programs run; NULL = where the supervisor was started */
 	HaDivergence divergence;
 	Lsn lsn;
 } TaskWork;
@@ -67,6 +70,7 @@ extern void task_wal_end(TaskWork *work) __attribute__((noreturn));
 
 /* A method of the operator's to make a new cluster: task_restore.c; NULL: initdb. */
 extern const char *task_restore_method(const Settings *settings);
+extern bool task_restore_check(const Settings *settings, Error *error) MUST_CHECK;
 
 /* What a former primary has not archived: task_archive.c. */
 extern bool task_archive(TaskWork *work);
@@ -82,6 +86,7 @@ extern bool task_is_cancelled(void);
 extern void task_report(const char *format, ...) PRINTF_LIKE(1, 2);
 extern void task_leave(TaskWork *work, HaTaskOutcome outcome, const char *message)
 	__attribute__((noreturn));
+extern void task_warn(const Error *error);
 extern void task_redact(const Settings *settings, char *line);
 
 /* --- running programs: task_tool.c --- */
@@ -89,12 +94,18 @@ extern void task_redact(const Settings *settings, char *line);
 extern void tool_begin(TaskWork *work, const char *name);
 extern void tool_no_words(TaskWork *work);
 extern bool tool_word(TaskWork *work, const char *format, ...) PRINTF_LIKE(2, 3);
+extern void tool_leave_unreachable_directory(void);
 extern int tool_secret_file(const char *text);
 extern bool tool_run(TaskWork *work, Error *error) MUST_CHECK;
 extern bool tool_run_in_time(TaskWork *work, Error *error) MUST_CHECK;
 extern bool tool_run_as(TaskWork *work, const Credentials *user, Error *error) MUST_CHECK;
 extern bool tool_run_with(TaskWork *work, const char *pgpass, const char *pgoptions, bool as_tool,
 						  int level, Error *error) MUST_CHECK;
+
+/* --- arguments of the operator's methods: task_arguments.c --- */
+
+extern bool tool_options(TaskWork *work, const json_t *options, const char *const *skipped,
+						 Error *error) MUST_CHECK;
 
 /* --- connections: task_connect.c; "error" may be NULL --- */
 
@@ -117,6 +128,10 @@ extern bool task_ask_leader(TaskWork *work, DivergenceFacts *facts, Error *error
 extern bool task_find_divergence(TaskWork *work, DivergenceResult *result, DivergenceFacts *facts,
 								 Error *error) MUST_CHECK;
 
+/* --- a restored backup: task_backup.c --- */
+
+extern bool task_backup_can_follow(TaskWork *work, Error *error) MUST_CHECK;
+
 /* --- is there a source?  task_source.c --- */
 
 extern bool task_method_flag(const Settings *settings, const char *method, const char *name);
@@ -136,6 +151,7 @@ extern const char *task_option(const TaskWork *work, const char *name);
 /* --- configuration: task_work.c --- */
 
 extern int task_version_num(const Settings *settings);
+extern bool task_write_files(TaskWork *work, bool is_standby, Error *error) MUST_CHECK;
 extern bool task_write_configuration(TaskWork *work, bool is_standby, Error *error) MUST_CHECK;
 
 #endif /* PATRONI_SUPERVISOR_TASK_WORK_H */

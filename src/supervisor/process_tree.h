@@ -1,0 +1,18 @@
+/*-------------------------------------------------------------------------
+ *
+ * process_tree.h
+ *      The descendants of a process, whatever their process group or session.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_SUPERVISOR_PROCESS_TREE_H
+#define PATRONI_SUPERVISOR_PROCESS_TREE_H
+
+#include <stdint.h>
+#include <sys/types.h>
+
+extern int process_tree_signal(pid_t root, int signal_number);
+extern void process_tree_kill(pid_t root);
+extern uint64_t process_tree_io(pid_t root);
+
+#endif /* PATRONI_SUPERVISOR_PROCESS_TREE_H */
