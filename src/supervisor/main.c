@@ -24,6 +24,9 @@ print_help(void)
 		   "  patroni_supervisor [--trace FILE] CONFIG   run in the foreground\n"
 		   "  patroni_supervisor --validate CONFIG       check a configuration, show its problems;\n"
 		   "                                             exit code 0: it can be used, 1: it cannot\n"
+		   "                                             -p, --print: then show the settings, too\n"
+		   "                                             -i, --ignore-listen-port: accepted, as in\n"
+		   "                                             Patroni; ports in use are never an error\n"
 		   "  patroni_supervisor --print CONFIG          show the settings in force, and where each\n"
 		   "                                             comes from, without secrets\n"
 		   "  patroni_supervisor --generate-config [--dsn DSN] [FILE]\n"
@@ -71,6 +74,7 @@ main(int argc, char **argv)
 	bool print = false;
 	bool generate = false;
 	bool sample = false;
+	const char *ignores_port = NULL;
 	const char *dsn = NULL;
 	const char *config_path = NULL;
 	const char *trace_path = NULL;
@@ -91,8 +95,15 @@ main(int argc, char **argv)
 		}
 		if (strcmp(word, "--validate") == 0 || strcmp(word, "--validate-config") == 0)
 			validate = true;
-		else if (strcmp(word, "--print") == 0)
+		else if (strcmp(word, "--print") == 0 || strcmp(word, "-p") == 0)
 			print = true;
+		else if (strcmp(word, "--ignore-listen-port") == 0 || strcmp(word, "-i") == 0)
+			ignores_port = word;	/* Patroni's option; no port is checked here */
+		else if (strcmp(word, "-ip") == 0 || strcmp(word, "-pi") == 0)
+		{
+			print = true;
+			ignores_port = "-i";
+		}
 		else if (strcmp(word, "--generate-config") == 0)
 			generate = true;
 		else if (strcmp(word, "--generate-sample-config") == 0)
@@ -116,14 +127,20 @@ main(int argc, char **argv)
 	}
 	if (dsn != NULL && !generate)
 		return usage_error("only --generate-config takes", "--dsn");
+	if (ignores_port != NULL && !validate)
+		return usage_error("only --validate takes", ignores_port);
 	if (generate)
 		return supervisor_generate(dsn, config_path);
 	if (sample)
 		return supervisor_generate_sample(config_path);
+	if (validate)
+	{
+		int exit_code = supervisor_validate(config_path);
+
+		return print && exit_code == SUPERVISOR_EXIT_OK ? supervisor_print(config_path) : exit_code;
+	}
 	if (print)
 		return supervisor_print(config_path);
-	if (validate)
-		return supervisor_validate(config_path);
 	if (geteuid() == 0)
 	{
 		log_write(LOG_LEVEL_FATAL, "patroni_supervisor cannot be run as root",

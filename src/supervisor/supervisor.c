@@ -26,6 +26,7 @@
 #include "base/clock.h"
 #include "base/version.h"
 #include "cluster/ascii.h"
+#include "config/config_internal.h"
 #include "node/look.h"
 #include "postgres/describe.h"
 #include "postgres/node_id.h"
@@ -33,6 +34,7 @@
 #include "supervisor/log.h"
 #include "supervisor/notify.h"
 #include "supervisor/supervisor_internal.h"
+#include "supervisor/task_work.h"
 
 extern char **environ;
 
@@ -134,6 +136,18 @@ learn_parameters(const char *config_path)
 	config_problems_free(&ignored);
 }
 
+/* Only a warning: a member of a cluster that exists does not use its bootstrap method. */
+static void
+check_bootstrap(const Settings *settings, const char *config_path, ConfigProblems *problems)
+{
+	Error error;
+
+	error_clear(&error);
+	if (!task_restore_check(settings, &error))
+		problem_at(problems, false, config_path != NULL ? config_path : "", "bootstrap.method",
+				   "%.300s; set it to \"promote\"", error.message);
+}
+
 /* Print the problems of a configuration, one a line.  Returns an exit code. */
 int
 supervisor_validate(const char *config_path)
@@ -153,7 +167,10 @@ supervisor_validate(const char *config_path)
 
 		ok = settings_merge(&settings, local, dynamic, &problems);
 		if (ok)
+		{
 			own_conf_compare(&settings, &problems);
+			check_bootstrap(&settings, config_path, &problems);
+		}
 		free(dynamic);
 	}
 	supervisor_print_problems(&problems);
@@ -205,11 +222,24 @@ keep_dynamic(Supervisor *supervisor, const char *config_json)
 	free(text);
 }
 
-/* The part of the settings that ends up in the server's files. */
+/*
+ * What ends up in the server's files; a new reference.  The parameters are taken as they would be
+ * written, since other sections decide some of them: a logical slot turns hot_standby_feedback on.
+ * The standby_cluster section is the business of has_other_role().
+ */
 static json_t *
 files_part(const Settings *settings)
 {
-	return json_object_get(settings->document, "postgresql");
+	json_t *command_line = NULL;
+	json_t *config_file = NULL;
+	ConfigProblems ignored;
+
+	config_problems_init(&ignored);
+	if (!settings_server_parameters(settings, 0, &command_line, &config_file, &ignored))
+		command_line = config_file = NULL;	/* writing the files reports why */
+	config_problems_free(&ignored);
+	return json_pack("[o?o?o?]", json_deep_copy(json_object_get(settings->document, "postgresql")),
+					 command_line, config_file);
 }
 
 /* HostOps.settings: what is in force has changed. */
@@ -217,6 +247,7 @@ static void
 settings_changed(void *context, const Settings *settings)
 {
 	Supervisor *supervisor = context;
+	json_t *part = files_part(settings);
 	Error error;
 
 	error_clear(&error);
@@ -225,11 +256,10 @@ settings_changed(void *context, const Settings *settings)
 	if (supervisor->postmaster != NULL &&
 		!postmaster_configure(supervisor->postmaster, settings, &error))
 		log_error(LOG_LEVEL_WARNING, &error);
-	if (supervisor->written_part != NULL &&
-		!json_equal(supervisor->written_part, files_part(settings)))
+	if (supervisor->written_part != NULL && !json_equal(supervisor->written_part, part))
 		supervisor->must_write_files = true;
 	json_decref(supervisor->written_part);
-	supervisor->written_part = json_deep_copy(files_part(settings));
+	supervisor->written_part = part;
 }
 
 /* The member's REST address may have changed. */
