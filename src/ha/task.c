@@ -14,7 +14,7 @@
 
 static const char *const task_names[] = {
 	[HA_TASK_NONE] = "",
-	[HA_TASK_INITDB] = "initdb",
+	[HA_TASK_INITDB] = "bootstrap",
 	[HA_TASK_BASEBACKUP] = "base backup",
 	[HA_TASK_START_PRIMARY] = "start as primary",
 	[HA_TASK_START_STANDBY] = "start as standby",

@@ -26,6 +26,7 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "supervisor/postmaster_internal.h"
+#include "supervisor/process_tree.h"
 #include "supervisor/task_internal.h"
 
 #define CLEAN_POLL_MS			3
@@ -71,6 +72,7 @@ struct TaskRunner
 	struct event *timer;
 	char		line[TASK_LINE_MAX];
 	size_t		line_used;
+	char		hint[ERROR_TEXT_MAX];	/* for the next line of the log; "" = none */
 	char		last_progress[256];
 	int64_t		last_progress_ms;
 	/* kept for START, whose process is made after the cleaning */
@@ -157,7 +159,7 @@ task_runner_free(TaskRunner *runner)
 	if (runner == NULL)
 		return;
 	if (runner->child > 0 && runner->phase == PHASE_WORK)
-		kill(-runner->child, SIGKILL);
+		process_tree_kill(runner->child);
 	forget_child(runner);
 	forget_request(runner);
 	if (runner->timer != NULL)
@@ -261,8 +263,13 @@ take_line(TaskRunner *runner, char *line)
 	switch (line[0])
 	{
 		case 'L':
-			if (line[1] >= '0' && line[1] <= '2' && line[2] == ' ')
-				log_line(runner, line[1] - '0', line + 3);
+			if (line[1] >= '0' && line[1] <= '2' && line[2] == ' ' && runner->ops.log != NULL)
+				runner->ops.log(runner->ops.context, line[1] - '0', line + 3, NULL,
+								runner->hint[0] != '\0' ? runner->hint : NULL);
+			runner->hint[0] = '\0';
+			break;
+		case 'N':
+			snprintf(runner->hint, sizeof(runner->hint), "%.*s", ERROR_TEXT_MAX - 1, line + 1);
 			break;
 		case 'P':
 			if (runner->ops.progress != NULL && strcmp(line + 1, runner->last_progress) != 0 &&
@@ -353,8 +360,9 @@ on_child(void *context, pid_t pid, int wait_status)
 		return;
 	runner->child_exited = true;
 	runner->child_status = wait_status;
-	if (runner->phase == PHASE_WORK && runner->task != HA_TASK_NONE)
-		kill(-pid, SIGKILL);		/* what it may have left in its group */
+	/* a task that exits has ended its programs itself, except for daemons that may stay */
+	if (runner->phase == PHASE_WORK && (!WIFEXITED(wait_status) || runner->is_cancelled))
+		kill(-pid, SIGKILL);
 	work_ended(runner);
 }
 
@@ -628,7 +636,7 @@ continue_work(TaskRunner *runner)
 	{
 		if (now_ms - runner->cancel_ms >= CANCEL_KILL_MS && runner->child > 0)
 		{
-			kill(-runner->child, SIGKILL);
+			process_tree_kill(runner->child);
 			finish(runner, HA_TASK_CANCELLED, "cancelled");
 			return;
 		}
@@ -638,7 +646,7 @@ continue_work(TaskRunner *runner)
 		int64_t		seconds = (now_ms - runner->progress_ms) / 1000;
 
 		if (runner->child > 0)
-			kill(-runner->child, SIGKILL);
+			process_tree_kill(runner->child);
 		/* the operator's script of a bootstrap may have done half of its work */
 		finish(runner, runner->task == HA_TASK_POST_BOOTSTRAP ? HA_TASK_IMPOSSIBLE : HA_TASK_FAILED,
 			   "no progress for %lld s, so its processes were killed",

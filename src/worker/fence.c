@@ -60,8 +60,10 @@
 
 #include "worker/fence.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "worker/compat.h"
 
@@ -302,6 +304,22 @@ log_withheld(int code, Datum argument)
 }
 
 /*
+ * A session without a destination, as after a terminated wait for a standby,
+ * prints the prompt of single-user mode before it exits (ReadCommand() in
+ * postgres.c).  Its standard output is the server log.
+ */
+static void
+discard_prompt(void)
+{
+	int			fd = open("/dev/null", O_WRONLY | O_CLOEXEC);
+
+	if (fd < 0)
+		return;
+	(void) dup2(fd, STDOUT_FILENO);
+	close(fd);
+}
+
+/*
  * End this session without another byte to its client.
  *
  * As the server does when the wait for a synchronous standby is cut off, and
@@ -327,6 +345,8 @@ withhold(bool is_commit)
 		whereToSendOutput = DestNone;
 	if (MyProcPort != NULL && MyProcPort->sock != PGINVALID_SOCKET)
 		(void) shutdown(MyProcPort->sock, SHUT_RDWR);
+	if (whereToSendOutput != DestRemote)
+		discard_prompt();
 	ProcDiePending = true;
 	InterruptPending = true;
 }

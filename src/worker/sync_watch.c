@@ -39,6 +39,7 @@
 #include "base/clock.h"
 #include "ha/sync_plan.h"
 #include "node/sync_settling.h"
+#include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 #include "worker/compat.h"
 #include "worker/sync.h"
@@ -269,6 +270,8 @@ bool
 sync_watch_set(const Worker *worker, const char *names, Error *error)
 {
 	const Settings *settings = host_settings(worker->host);
+	char		altered[1024];
+	bool		is_altered;
 	uint32		generation;
 
 	if (settings == NULL || !worker->has_shared)
@@ -278,8 +281,15 @@ sync_watch_set(const Worker *worker, const char *names, Error *error)
 	if (generation >= PG_INT32_MAX)
 		generation = 0;
 	generation++;
+	is_altered = names != NULL &&
+		own_conf_altered(settings, "synchronous_standby_names", altered, sizeof(altered));
 	if (!conf_write_sync(settings, names, generation, error))
 		return false;
+	if (is_altered)
+		ereport(WARNING,
+				(errmsg("removed synchronous_standby_names = '%s' from postgresql.auto.conf", altered),
+				 errhint("With synchronous_mode the cluster chooses the synchronous standbys. Use "
+						 "synchronous_node_count and the tags nosync and sync_priority.")));
 	watch.file_generation = generation;
 	watch.file_at_ms = clock_now_ms();
 	sync_settling_reloaded(&watch.settling, watch.file_at_ms);
