@@ -32,7 +32,7 @@ sub backup
 	my ($name) = @_;
 
 	local $ENV{PGPASSWORD} = $source->{passwords}{replication};
-	run_tool('pg_basebackup', '-X', 'none', '-c', 'fast', '--no-sync', '-D', "$old->{base}/$name",
+	run_tool('pg_basebackup', '-c', 'fast', '--no-sync', '-D', "$old->{base}/$name",
 		'-d', "host=$source->{host} port=$source->{port} user=replicator");
 	return "$old->{base}/$name";
 }
@@ -90,9 +90,7 @@ unlike($one->log_text, qr/backend> |Another-1/, 'the log has neither a prompt no
 $two->{config}{postgresql}{create_replica_methods} = [qw(late early basebackup)];
 $two->{config}{postgresql}{late} = { command => "cp -a $late $two->{data_directory}", no_params => 1 };
 $two->{config}{postgresql}{early} = { command => "cp -a $early $two->{data_directory}", no_params => 1 };
-$two->{config}{postgresql}{recovery_conf} = { restore_command => $restore_command };
 $two->write_config;
-run_tool('cp', "$one->{data_directory}/pg_wal/00000002.history", $archive);
 $two->start;
 $two->wait_for_log(qr/base backup done/);
 like($two->log_text, qr/WARNING: .*method "late": the backup .* the leader left that timeline at .*\n.*HINT:  Take a new backup/,
@@ -101,7 +99,6 @@ unlike($two->log_text, qr/could not create replica with method "early"/, 'one fr
 $new->wait_until_streaming;
 is($two->sql('SELECT i FROM kept'), 1, 'and follows the leader');
 $_->stop for $two, $one;
-unlink "$archive/00000002.history";
 
 # --- by hand ---
 
