@@ -26,7 +26,8 @@
 #define HA_RETRY_MAX_MS			1000
 #define HA_LAST_WAL_MS			100		/* so long a standby may still write what a killed primary has sent */
 #define HA_RACE_VALID_MS		500		/* answers of peers are used that long */
-#define HA_PATIENT_ASK_MS		2000	/* before a switchover is given up; Patroni waits as long */
+#define HA_PATIENT_ASK_MS		2000	/* for a member whose key is alive; Patroni waits as long */
+#define HA_ASK_AGAIN_MS			100		/* meanwhile, after an answer without a position */
 #define HA_TASK_RETRY_MIN_MS	1000
 #define HA_TASK_RETRY_MAX_MS	30000
 #define HA_REINIT_PATIENCE_MS	60000	/* for a source, before the old data goes on serving */
@@ -151,12 +152,14 @@ typedef struct HaRace
 	uint64_t	round;
 	int64_t		started_ms;
 	int64_t		deadline_ms;	/* silent peers are given up then */
+	int64_t		patient_ms;		/* those whose key is alive, then; 0 = no later than the others */
 	int64_t		ended_ms;		/* 0 = still asking */
 	bool		is_patient;		/* the second time: a slow member is not a silent one */
 	int			n_asked;
 	int			n_answered;
 	char		asked[CLUSTER_MEMBERS_MAX][CLUSTER_NAME_MAX];
 	bool		has_answered[CLUSTER_MEMBERS_MAX];
+	int64_t		again_ms[CLUSTER_MEMBERS_MAX];	/* when it may be asked again; 0 = it is being asked */
 	HaPeer		answers[CLUSTER_MEMBERS_MAX];
 } HaRace;
 
@@ -521,6 +524,7 @@ extern void ha_ask_peers(HaNode *node, HaRacePurpose purpose, const char *only, 
 extern void ha_ask_patiently(HaNode *node, HaRacePurpose purpose, const char *only, const char *because);
 extern bool ha_race_was_hasty(const HaNode *node, HaRacePurpose purpose);
 extern void ha_peer_answered(HaNode *node, const HaPeer *peer);
+extern void ha_race_look(HaNode *node);
 extern bool ha_race_is_asking(HaNode *node, HaRacePurpose purpose);
 extern bool ha_race_is_asked(HaNode *node, HaRacePurpose purpose);
 extern bool ha_race_primary_alive(const HaNode *node);

@@ -3,7 +3,8 @@
  * race.c
  *      Asking the other members, and what their answers mean.
  *
- * All peers are asked at once; a silent one costs peer_timeout_ms at most.
+ * All peers are asked at once; a silent one costs peer_timeout_ms, or up to
+ * HA_PATIENT_ASK_MS if its member key says that it is a running standby.
  * Positions are compared as (timeline, LSN): WAL of an older timeline is
  * never better.  Equal positions go to the higher failover_priority, then to
  * who has more of the permanent logical slots; equal in all, the store decides
@@ -26,22 +27,82 @@ is_known_peer(const HaNode *node, const char *name)
 	return false;
 }
 
+/* Has the last leader published its final position, and does this member have all of that WAL? */
+static bool
+has_final_wal(const HaNode *node, const Member *other)
+{
+	const ClusterView *view = &node->view;
+
+	return view->status.is_final && !node->settings.is_standby_cluster &&
+		ha_own_position(node) >= view->status.optime &&
+		ha_own_timeline(node) >= cluster_timeline(view) && ha_own_timeline(node) >= other->timeline;
+}
+
+/*
+ * Is the answer of this member worth waiting for beyond peer_timeout_ms?  In an
+ * election it may have WAL that would be lost.  The key of the last leader does
+ * not say "replica", so nobody waits for that member.
+ */
+static bool
+is_worth_waiting(const HaNode *node, const char *name)
+{
+	const Member *member = cluster_find_member(&node->view, name);
+
+	if (node->race.patient_ms == 0 || member == NULL || member->state != MEMBER_RUNNING)
+		return false;
+	return node->race.purpose != RACE_LEADER ||
+		(member->role == ROLE_REPLICA && ha_is_candidate(node, member) && !has_final_wal(node, member));
+}
+
+/*
+ * Does the round still wait for this member?  A supervisor whose worker is slow
+ * answers without a position; that is final only if it says that the server is down.
+ */
+static bool
+is_awaited(const HaNode *node, int index)
+{
+	const HaRace *race = &node->race;
+	const HaPeer *peer = &race->answers[index];
+
+	if (race->has_answered[index] &&
+		(peer->is_reachable || (peer->state != MEMBER_RUNNING && peer->state != MEMBER_STATE_UNKNOWN)))
+		return false;
+	return node->now_ms < race->patient_ms && is_worth_waiting(node, race->asked[index]);
+}
+
+static bool
+awaits_any(const HaNode *node)
+{
+	for (int i = 0; i < node->race.n_asked; i++)
+		if (is_awaited(node, i))
+			return true;
+	return false;
+}
+
+static void
+send_question(HaNode *node, const char *name, const char *api_url, const char *because)
+{
+	const HaRace *race = &node->race;
+	HaAction   *action = ha_add(node, HA_ASK_PEER, "ask", "%s", because);
+
+	ha_name_copy(action->member, sizeof(action->member), name);
+	ha_name_copy(action->url, sizeof(action->url), api_url);
+	action->round = race->round;
+	action->timeout_ms = (int) ((is_worth_waiting(node, name) ? race->patient_ms : race->deadline_ms) -
+								node->now_ms);
+}
+
 static void
 ask_peer(HaNode *node, const char *name, const char *api_url, const char *only, const char *because)
 {
 	HaRace	   *race = &node->race;
-	HaAction   *action;
 
 	if (strcmp(name, node->settings.name) == 0 || api_url[0] == '\0' ||
 		(only != NULL && only[0] != '\0' && strcmp(only, name) != 0))
 		return;
 	ha_name_copy(race->asked[race->n_asked], CLUSTER_NAME_MAX, name);
 	race->n_asked++;
-	action = ha_add(node, HA_ASK_PEER, "ask", "%s", because);
-	ha_name_copy(action->member, sizeof(action->member), name);
-	ha_name_copy(action->url, sizeof(action->url), api_url);
-	action->round = race->round;
-	action->timeout_ms = (int) (race->deadline_ms - race->started_ms);
+	send_question(node, name, api_url, because);
 }
 
 static void
@@ -55,6 +116,8 @@ ask_peers(HaNode *node, HaRacePurpose purpose, int64_t timeout_ms, const char *o
 	race->round = round;
 	race->started_ms = node->now_ms;
 	race->deadline_ms = node->now_ms + timeout_ms;
+	if (purpose == RACE_LEADER || (purpose == RACE_SWITCHOVER && timeout_ms == HA_PATIENT_ASK_MS))
+		race->patient_ms = node->now_ms + HA_PATIENT_ASK_MS;
 	for (int i = 0; i < node->n_peers; i++)
 		ask_peer(node, node->peers[i].name, node->peers[i].api_url, only, because);
 	/* and those of the failsafe key, who may be known from there only */
@@ -99,14 +162,38 @@ ha_peer_answered(HaNode *node, const HaPeer *peer)
 		return;
 	for (int i = 0; i < race->n_asked; i++)
 	{
-		if (strcmp(race->asked[i], peer->name) != 0 || race->has_answered[i])
+		if (strcmp(race->asked[i], peer->name) != 0 ||
+			(race->has_answered[i] && race->answers[i].is_reachable))
 			continue;
+		if (!race->has_answered[i])
+			race->n_answered++;
 		race->has_answered[i] = true;
 		race->answers[i] = *peer;
-		race->n_answered++;
+		race->again_ms[i] = node->now_ms + HA_ASK_AGAIN_MS;
 	}
-	if (race->n_answered == race->n_asked && race->ended_ms == 0)
+	if (race->n_answered == race->n_asked && race->ended_ms == 0 && !awaits_any(node))
 		race->ended_ms = node->now_ms;
+}
+
+/* Ask those members again that are awaited and have told no position.  Called in each step. */
+void
+ha_race_look(HaNode *node)
+{
+	HaRace	   *race = &node->race;
+
+	for (int i = 0; i < race->n_asked && race->purpose != RACE_NONE && race->ended_ms == 0; i++)
+	{
+		if (race->again_ms[i] == 0 || !is_awaited(node, i))
+			continue;
+		if (node->now_ms < race->again_ms[i])
+			ha_wake(node, race->again_ms[i]);
+		else
+		{
+			race->again_ms[i] = 0;
+			send_question(node, race->asked[i], cluster_find_member(&node->view, race->asked[i])->api_url,
+						  "its member key says that it is running, but it has told no position");
+		}
+	}
 }
 
 /* Are answers for this purpose still awaited?  Silence ends by time. */
@@ -117,13 +204,13 @@ ha_race_is_asking(HaNode *node, HaRacePurpose purpose)
 
 	if (race->purpose != purpose || race->ended_ms != 0)
 		return false;
-	if (node->now_ms >= race->deadline_ms)
-	{
+	if (node->now_ms < race->deadline_ms && race->n_answered < race->n_asked)
+		ha_wake(node, race->deadline_ms);
+	else if (awaits_any(node))
+		ha_wake(node, race->patient_ms);
+	else
 		race->ended_ms = node->now_ms;
-		return false;
-	}
-	ha_wake(node, race->deadline_ms);
-	return true;
+	return race->ended_ms == 0;
 }
 
 /* Are there answers that are fresh enough to decide by? */

@@ -567,11 +567,29 @@ missed_writes(HaNode *node)
 			continue;
 		if (member->timeline != 0 && member->timeline < ha_own_timeline(node))
 			continue;			/* what it has more is of a branch that was left behind */
+		if (member->state == MEMBER_START_FAILED)
+			continue;			/* it will not tell a position */
 		if (peer == NULL || !peer->is_reachable || peer->position == 0)
 		{
 			ha_wake(node, node->leaderless_since_ms + node->settings.ttl_ms);
 			return true;
 		}
+	}
+	return false;
+}
+
+/* Does the key of a primary say that it has released the lease for another member to take? */
+static bool
+primary_gave_up(const HaNode *node)
+{
+	for (int i = 0; i < node->view.n_members; i++)
+	{
+		const Member *member = &node->view.members[i];
+
+		if (member->role == ROLE_DEMOTED ||
+			(member->role == ROLE_PRIMARY &&
+			 (member->hang[0] != '\0' || member->is_cut_off || member->gives_way)))
+			return true;
 	}
 	return false;
 }
@@ -587,7 +605,8 @@ backs_off(HaNode *node)
 	int64_t		until_ms = (node->wal_came_ms > since_ms ? node->wal_came_ms : since_ms) +
 		node->settings.loop_wait_ms;
 
-	if (since_ms == 0 || !node->postgres.is_streaming || node->settings.is_standby_cluster)
+	if (since_ms == 0 || !node->postgres.is_streaming || node->settings.is_standby_cluster ||
+		primary_gave_up(node))
 		return false;
 	if (until_ms > since_ms + node->settings.primary_race_backoff_ms)
 		until_ms = since_ms + node->settings.primary_race_backoff_ms;

@@ -755,6 +755,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	ha_restart_look(node);
 	ha_sync_look(node);
 	ha_keep_lease(node);
+	ha_race_look(node);
 	ha_hang_look(node);
 	ha_cut_off_look(node);
 	ha_prepare_look(node);

@@ -388,6 +388,7 @@ who_promises_nothing(void **state)
 	tell_all();
 	answer_from("node2", (Answer) {.is_silent = true});
 	answer_from("node3", (Answer) {.is_silent = true});
+	tick(HA_PATIENT_ASK_MS);
 	last(HA_ACQUIRE);
 	assert_true(last(HA_ACQUIRE)->failsafe_version == node->view.failsafe_seen);
 	assert_string_equal(ask("node2", "node1", 0), "55000");	/* it may lead already */

@@ -187,6 +187,7 @@ not_synchronous(void)
 		tell_postgres();
 		answer_from("node2", (Answer){ .position = END_OF_WAL - 50 });
 		answer_from("node3", (Answer){ .is_silent = true });
+		tick(HA_PATIENT_ASK_MS);
 		assert_int_equal(count(HA_ACQUIRE), i);
 	}
 
@@ -306,7 +307,7 @@ ask(void)
 	start_race();
 	assert_int_equal(count(HA_ASK_PEER), 2);
 	assert_string_equal(last(HA_ASK_PEER)->url, "http://10.0.0.3:8008/patroni");
-	assert_int_equal(last(HA_ASK_PEER)->timeout_ms, 300);
+	assert_int_equal(last(HA_ASK_PEER)->timeout_ms, HA_PATIENT_ASK_MS);
 	assert_int_equal(count(HA_ACQUIRE), 0);
 }
 
@@ -646,8 +647,9 @@ static void
 silent_peer_costs_little(void **state)
 {
 	(void) state;
+	/* the last leader, although its key is still there */
 	start_race();
-	answer_from("node2", (Answer){ 0 });
+	answer_from("node3", (Answer){ 0 });
 	tick(299);
 	assert_int_equal(count(HA_ACQUIRE), 0);
 	assert_int_equal(last(HA_WAKE_AT)->deadline_ms, now + 1);
@@ -675,6 +677,84 @@ silent_peer_costs_little(void **state)
 	forget();
 	tick(HA_RACE_VALID_MS + 1);
 	assert_int_equal(count(HA_ASK_PEER), 2);
+}
+
+/* node2 led and is dead; the key of node3 is alive, but it has not answered in 300 ms. */
+static void
+start_race_with_slow_standby(void)
+{
+	start_race();
+	tick(1000);
+	expect_rule("asking");
+	assert_int_equal(count(HA_ACQUIRE), 0);
+}
+
+static void
+slow_standby_is_awaited(void **state)
+{
+	(void) state;
+	start_race_with_slow_standby();
+	answer_from("node3", (Answer){ .position = END_OF_WAL + 1 });
+	expect_rule("better-placed");
+
+	/* the round ends with its answer, without one from the dead leader */
+	start_race_with_slow_standby();
+	answer_from("node3", (Answer){ .position = END_OF_WAL - 1 });
+	expect_rule("race-for-lease");
+
+	/* its supervisor answers without a position, so it is asked again */
+	start_race_with_slow_standby();
+	answer_from("node3", (Answer){ .is_silent = true });
+	expect_rule("asking");
+	forget();
+	tick(HA_ASK_AGAIN_MS);
+	assert_int_equal(count(HA_ASK_PEER), 1);
+	answer_from("node3", (Answer){ .position = END_OF_WAL + 1 });
+	expect_rule("better-placed");
+}
+
+static void
+wait_for_slow_standby_ends(void **state)
+{
+	(void) state;
+	start_race_with_slow_standby();
+	tick(HA_PATIENT_ASK_MS - 1000);
+	expect_rule("race-for-lease");
+
+	start_race_with_slow_standby();
+	set_key("members/node3", NULL);
+	tell_view();
+	expect_rule("race-for-lease");
+
+	/* nobody can have more than the final position of the last leader */
+	start_race_with_slow_standby();
+	set_key("status", "{\"optime\":83886081,\"final\":true}");
+	tell_view();
+	expect_rule("asking");
+	set_key("status", "{\"optime\":83886080,\"final\":true}");
+	tell_view();
+	expect_rule("race-for-lease");
+}
+
+static void
+nobody_waits_for_a_leader_that_gave_up(void **state)
+{
+	(void) state;
+	start_follower(HA_HOME_WORKER);
+	settings.primary_race_backoff_ms = 25000;
+	tell_settings();
+	set_key("leader", NULL);
+	tell_view();
+	expect_rule("race-backoff");
+	set_member("node2", ",\"role\":\"primary\",\"hang\":\"its supervisor does not answer\"");
+	tell_view();
+	expect_rule("ask");
+
+	missed_writes();
+	expect_rule("missed-writes");
+	set_member("node2", ",\"state\":\"start failed\"");
+	tell_view();
+	assert_int_equal(count(HA_ACQUIRE), 1);
 }
 
 static void
@@ -906,6 +986,9 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(every_rule_decides),
 		TEST(races),
+		TEST(slow_standby_is_awaited),
+		TEST(wait_for_slow_standby_ends),
+		TEST(nobody_waits_for_a_leader_that_gave_up),
 		TEST(primary_without_deadline_stops_election),
 		TEST(paused_leader_is_replaced_on_request_only),
 		TEST(silent_peer_costs_little),

@@ -8,12 +8,13 @@
  */
 #include "situations.h"
 
-/* It is asked twice before it counts as silent. */
+/* It is asked for HA_PATIENT_ASK_MS before it counts as silent. */
 static void
 stay_silent(const char *name)
 {
 	answer_from(name, (Answer){ .is_silent = true });
 	answer_from(name, (Answer){ .is_silent = true });
+	tick(HA_PATIENT_ASK_MS);
 }
 
 /* The leader has made its checkpoint, node2 answers that its last restartpoint is from before it. */
@@ -207,7 +208,7 @@ refused_switchovers(void **state)
 		if (count(HA_ASK_PEER) > 0)
 			answer_from("node2", table[i].answer);
 		if (table[i].answer.is_silent)
-			answer_from("node2", table[i].answer);
+			stay_silent("node2");
 		tick(1);
 		clear = last_key(HA_PUT_KEY, "failover");
 		if (clear == NULL || strstr(clear->text, table[i].refused) == NULL)
@@ -280,6 +281,18 @@ slow_candidate_is_asked_again(void **state)
 	assert_int_equal(count(HA_ASK_PEER), 2);
 	assert_int_equal(last(HA_ASK_PEER)->timeout_ms, HA_PATIENT_ASK_MS);
 	tick(HA_PATIENT_ASK_MS - 1);
+	assert_null(last_key(HA_PUT_KEY, "failover"));
+	answer_from("node2", (Answer){ 0 });
+	assert_string_equal(ha_goal_name(node), "switchover");
+
+	/* while its worker stalls, its supervisor answers promptly but without a position */
+	start_leader(HA_HOME_WORKER);
+	ask_for_switchover();
+	for (int i = 0; i < 5; i++)
+	{
+		answer_from("node2", (Answer){ .is_silent = true });
+		tick(HA_ASK_AGAIN_MS);
+	}
 	assert_null(last_key(HA_PUT_KEY, "failover"));
 	answer_from("node2", (Answer){ 0 });
 	assert_string_equal(ha_goal_name(node), "switchover");
