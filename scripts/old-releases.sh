@@ -1,19 +1,32 @@
 #!/bin/sh
-# first-release.sh DIRECTORY: build release 1.0.0 there, from the history of this
-# repository, unless it is there already.  The test of upgrades begins with it;
-# without the history (an archive, a shallow clone) that test is skipped.
-commit=03dd660
-[ ! -e "$1/build/patroni_supervisor" ] || exit 0
-git cat-file -e "$commit^{commit}" 2> /dev/null || {
-	echo "the history of release 1.0.0 is not here: no upgrade is tried"
-	exit 0
+# old-releases.sh BUILD: build each earlier release in BUILD/release-VERSION, from the history of
+# this repository, unless it is there already.  The tests of upgrades start with them.  Without
+# the history (an archive, a shallow clone) those tests are skipped.
+#
+# Add a line at the end for each release, and a test like t/292_upgrade_1_1.pl.
+set -e
+build=$1
+major=$("${PG_CONFIG:-pg_config}" --version | sed 's/^PostgreSQL \([0-9]*\).*/\1/')
+
+# release VERSION COMMIT NEWEST_POSTGRESQL
+release() {
+	directory=$build/release-$1
+	if [ -e "$directory/built-for-$major" ]; then
+		return
+	fi
+	rm -rf "$directory"
+	if ! git cat-file -e "$2^{commit}" 2> /dev/null; then
+		echo "the history of release $1 is not here: upgrades from it are not tested"
+	elif [ "$major" -gt "$3" ]; then
+		echo "release $1 does not support PostgreSQL $major: upgrades from it are not tested"
+	else
+		mkdir -p "$directory"
+		git archive "$2" | tar -x -C "$directory"
+		# without optimization it builds in a fraction of the time
+		env -u MAKEFLAGS -u MAKELEVEL CFLAGS='-O0 -g1' make -s -C "$directory" -j"$(nproc)" BUILD=build WERROR= all
+		touch "$directory/built-for-$major"
+	fi
 }
-case $("${PG_CONFIG:-pg_config}" --version) in
-	"PostgreSQL 15"*) ;;
-	*)
-		echo "release 1.0.0 is for PostgreSQL 15: no upgrade from it is tried"
-		exit 0
-		;;
-esac
-rm -rf "$1" && mkdir -p "$1" && git archive "$commit" | tar -x -C "$1" &&
-	env -u MAKEFLAGS -u MAKELEVEL make -s -C "$1" -j"$(nproc)" BUILD=build WERROR= all
+
+release 1.0.0 03dd660 15
+release 1.1.0 1d1f93e 18

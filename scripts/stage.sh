@@ -56,13 +56,15 @@ for file in patroni_supervisor patroni_ctl patroni_replay patroni_store store_co
 done
 # another build of it: make fuzz-node
 [ -z "$STAGE_SUPERVISOR" ] || cp "$STAGE_SUPERVISOR" "$stage/bin/patroni_supervisor"
-# what t/181_upgrade.pl begins with
-if [ -e "$build/release-1/build/patroni_supervisor" ]; then
-	mkdir "$stage/release-1"
-	for file in build/patroni_supervisor build/patroni_ctl build/patroni_bgw.so build/patroni_worker.so extension/patroni_bgw--1.0.sql patroni_bgw.control; do
-		cp "$build/release-1/$file" "$stage/release-1/"
+# what the tests of upgrades start with: see old-releases.sh
+for stamp in "$build"/release-*/built-for-*; do
+	[ -e "$stamp" ] || continue
+	release=$(dirname "$stamp")
+	mkdir "$stage/${release##*/}"
+	for file in "$release"/build/patroni_* "$release"/extension/*.sql "$release/patroni_bgw.control"; do
+		cp "$file" "$stage/${release##*/}/"
 	done
-fi
+done
 # make tap-sanitized
 if [ -n "$SANITIZER_LIBRARIES" ]; then
 	cp "$build/sanitizer_first.so" "$stage/bin/"

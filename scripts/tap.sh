@@ -13,8 +13,8 @@ if [ ! -e "$1" ]; then
 	echo "there is no TAP test"
 	exit 1
 fi
-if grep -q '^use TwoReleases;' "$@"; then
-	"$here/first-release.sh" "${BUILD:-build}/release-1" || exit 1
+if grep -q '^use \(TwoReleases\|UpgradeTests\)\b' "$@"; then
+	"$here/old-releases.sh" "${BUILD:-build}" || exit 1
 fi
 if grep -q "store => 'Consul'" "$@"; then
 	"$here/test-store.sh" consul consul

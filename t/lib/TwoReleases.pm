@@ -1,4 +1,4 @@
-# Members that have a server installation of their own each, with release 1.0.0 of ours ("old") or this one ("new") in it.
+# Members that have a server installation of their own each, with an earlier release of ours ("old") or this one ("new") in it.
 
 package TwoReleases;
 
@@ -6,16 +6,26 @@ use strict;
 use warnings;
 
 use Exporter qw(import);
-our @EXPORT = qw(has_first_release use_own_server install start_with);
+our @EXPORT = qw(use_old_release programs_of use_own_server install start_with);
 
 use File::Copy qw(copy);
 use PatroniCluster;
 
 my ($stage) = $ENV{PATRONI_SUPERVISOR} =~ m{(.*)/bin/};
-my %directory = (old => "$stage/release-1", new => "$stage/bin");
+my %directory = (new => "$stage/bin");
 my %files;		# of each release: {place in an installation => file}
 
-sub has_first_release { return -e "$directory{old}/patroni_supervisor"; }
+# Choose which release is "old".  Returns false if scripts/old-releases.sh has not built it.
+sub use_old_release
+{
+	my ($version) = @_;
+
+	$directory{old} = "$stage/release-$version";
+	return -e "$directory{old}/patroni_supervisor";
+}
+
+# The directory with the programs of the "old" or the "new" release.
+sub programs_of { my ($release) = @_; return $directory{$release}; }
 
 # For the option "config" of a cluster.
 sub use_own_server
