@@ -74,6 +74,7 @@ static const struct
 	SimException exception;
 	int per_mille;
 } shares[] = {
+	{ "gray", SIM_EXCEPT_LEASE_GIVEN_UP, 900 },
 	{ "mixed", SIM_EXCEPT_PATRONI_STUCK, 100 },
 };
 
