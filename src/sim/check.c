@@ -106,7 +106,7 @@ check_name(int node)
 bool
 check_has_endless_fence(const SimNode *node)
 {
-	return lease_page_deadline_us(node->page) == LEASE_NEVER_US;
+	return node->page != NULL && lease_page_deadline_us(node->page) == LEASE_NEVER_US;
 }
 
 /* Open by a deadline that is still to come; never is another matter. */
@@ -133,12 +133,15 @@ is_robbed(const SimNode *node)
 		lease_page_deadline_us(node->page) <= check.robbed_until_us[node->index];
 }
 
-/* An operator has chosen a primary, or removed the leader key.  A fence without a deadline is no promise now. */
-static void
-overrule(void)
+/*
+ * An operator has chosen a primary, or deleted a key that names the present one.  The members
+ * cannot keep a primary whose fence has no deadline from being a second one now.
+ */
+void
+sim_check_overruled(void)
 {
 	for (int n = 0; n < sim.n_nodes; n++)
-		if (sim.node[n].kind == SIM_OURS && sim.node[n].page != NULL && check_has_endless_fence(&sim.node[n]))
+		if (sim.node[n].kind == SIM_OURS && check_has_endless_fence(&sim.node[n]))
 			check.is_overruled[n] = true;
 }
 
@@ -273,8 +276,7 @@ bool
 check_is_excused(const SimNode *node, int branch)
 {
 	return check.kind[branch] == BRANCH_BY_HAND || node->kind != SIM_OURS ||
-		(check_has_endless_fence(node) && (check.is_overruled[node->index] || !sim_has(SIM_WITH_CHECK_RESUME))) ||
-		is_robbed(node);
+		(check_has_endless_fence(node) && check.is_overruled[node->index]) || is_robbed(node);
 }
 
 /* A primary that nothing could have fenced has acknowledged this write, and another one leads. */
@@ -411,7 +413,7 @@ note_new_leader(int node)
 	if (sim_is_standby_cluster())
 		check.is_named[node] = true;
 	if (check.is_named[node])
-		overrule();
+		sim_check_overruled();
 	check_successor_elected(node);
 	/* a primary that takes the key after hands were at work decides what is lost */
 	if (check.had_hands && sim.node[node].server.state == HA_SERVER_RUNNING &&
@@ -455,7 +457,7 @@ sim_check_leader_key(const char *before, bool lease_ran, const char *after, bool
 
 		sim_check_ttl(sim.profile.ttl_ms, sim.profile.loop_wait_ms);
 		check.robbed_until_us[robbed] = sim_clock_us(robbed) + check.ttl_us;
-		overrule();
+		sim_check_overruled();
 	}
 	if (after[0] == '\0')
 		check_successor_vacancy();
@@ -518,7 +520,7 @@ sim_check_promotion(int number, int branch)
 	{
 		check.kind[branch] = BRANCH_BY_HAND;
 		check.had_hands = true;
-		overrule();
+		sim_check_overruled();
 		/* a failover that a person ordered in a paused cluster leaves writes behind too */
 		if (sim_store_leader() == number)
 			leave_behind(fork);

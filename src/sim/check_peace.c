@@ -11,6 +11,7 @@
 #include "sim/postgres_model.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define COMMANDS_MAX		256
@@ -429,6 +430,24 @@ has_doubled_claim(const SimNode *node)
 	return strstr(key->value, also) != NULL;
 }
 
+/* Was the leader of a pause removed for good?  Only an operator can know that it takes no writes. */
+static bool
+is_paused_leader_gone(void)
+{
+	const SimKey *key = sim_store_find("status");
+	ClusterStatus status;
+	int			node;
+
+	if (key == NULL || key->value == NULL || strstr(key->value, "paused_leader") == NULL)
+		return false;
+	memset(&status, 0, sizeof(status));
+	status_from_text(&status, key->value);
+	free(status.slots);
+	free(status.retain_slots_json);
+	node = sim_node_of(status.paused_leader);
+	return node < 0 || !sim.node[node].is_member;
+}
+
 /* Do its tags, lag and timeline let this member lead, and the keys "sync" and "failsafe"? */
 bool
 check_is_eligible(int n)
@@ -438,7 +457,7 @@ check_is_eligible(int n)
 	Lsn			optime = check_old_optime(0);
 
 	return node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 && check_sync_lets_lead(n) &&
-		node->data.consistent_at.lsn == 0 &&
+		node->data.consistent_at.lsn == 0 && !is_paused_leader_gone() &&
 		failsafe_lets_lead(n) && sim.profile.nofailover != n && !waits_as_patroni(n) && !yields_to_waiting(n) &&
 		!has_doubled_claim(node) &&
 		(sim_timeline_of(node->data.end) >= timeline || may_lead_behind(node, timeline)) &&

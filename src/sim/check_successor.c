@@ -148,7 +148,7 @@ check_successor(int winner, SimPosition from)
 
 		if (write->acked_us < 0 || write->is_lost || sim_wal_contains(from, write->commit))
 			continue;
-		for (int n = 0; n < sim.n_nodes && sim_has(SIM_WITH_CHECK_ELECTION); n++)
+		for (int n = 0; n < sim.n_nodes && sim.profile.n_patroni == 0; n++)
 			if ((members[winner].rivals >> n & 1) != 0 &&
 				(!check.is_named[winner] || write->node == releaser) &&
 				sim_wal_contains(members[n].at_vacancy, write->commit))

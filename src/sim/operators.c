@@ -345,6 +345,8 @@ sim_strike_key_deleted(void)
 	sim_trace(-1, "OPERATOR deletes the key \"%s\"", name);
 	sim_check_operator_writes(true);
 	sim_check_may_move();
+	if (strcmp(name, "status") == 0)
+		sim_check_overruled();
 	if (sim_store_find(name) != NULL)
 		sim_store_put(name, NULL, "");
 	sim_check_operator_writes(false);

@@ -39,6 +39,7 @@ extern void sim_operators_end_pause(int tries);	/* until the store's config show
 /* check.c */
 extern void sim_check_ttl(int64_t ttl_ms, int64_t loop_wait_ms);	/* these may be in force now */
 extern void sim_check_operator_writes(bool is_writing);		/* by hand, in the store: S3 is not asked */
+extern void sim_check_overruled(void);
 extern void sim_check_may_move(void);			/* somebody commanded it: L3 does not count */
 extern bool sim_check_has_eligible(void);		/* L1: is there anybody who may lead? */
 
