@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "postgres/data_note.h"
 #include "postgres/postgres_files.h"
 
 #define FORMER_SUFFIX		".patroni-former-primary"
@@ -40,25 +41,20 @@ data_directory_file_mode(const char *data_directory)
 bool
 data_former_primary_set(const char *data_directory, uint32_t timeline, Error *error)
 {
-	char		path[PATH_MAX];
 	char		text[128];
 	struct stat st;
-	int			length;
 
-	if (!path_beside(path, data_directory, FORMER_SUFFIX))
-		return error_set(error, "data directory name is too long");
 	if (stat(data_directory, &st) != 0)
 		return error_set(error, "could not stat \"%s\": %s", data_directory, strerror(errno));
-	length = snprintf(text, sizeof(text), "%u %llu %llu\n", timeline,
-					  (unsigned long long) st.st_dev, (unsigned long long) st.st_ino);
-	return file_replace(path, text, (size_t) length, 0600, error);
+	snprintf(text, sizeof(text), "%u %llu %llu\n", timeline,
+			 (unsigned long long) st.st_dev, (unsigned long long) st.st_ino);
+	return data_note_write(data_directory, FORMER_SUFFIX, text, error);
 }
 
 /* Was that said of this very directory?  The device number can change at each boot. */
 bool
 data_former_primary_get(const char *data_directory, uint32_t *timeline)
 {
-	char		path[PATH_MAX];
 	char	   *text;
 	unsigned	id;
 	unsigned long long dev;
@@ -67,9 +63,7 @@ data_former_primary_get(const char *data_directory, uint32_t *timeline)
 	bool		is_one;
 
 	*timeline = 0;
-	if (!path_beside(path, data_directory, FORMER_SUFFIX))
-		return false;
-	text = file_read(path, 1024, NULL);
+	text = data_note_read(data_directory, FORMER_SUFFIX, NULL);
 	if (text == NULL)
 		return false;
 	is_one = sscanf(text, "%u %llu %llu", &id, &dev, &ino) == 3 && stat(data_directory, &st) == 0 &&
@@ -84,10 +78,7 @@ data_former_primary_get(const char *data_directory, uint32_t *timeline)
 void
 data_former_primary_clear(const char *data_directory)
 {
-	char		path[PATH_MAX];
-
-	if (path_beside(path, data_directory, FORMER_SUFFIX))
-		unlink(path);
+	data_note_remove(data_directory, FORMER_SUFFIX, NULL);
 }
 
 /* 15 for "15". */

@@ -19,10 +19,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "postgres/data_note.h"
 #include "postgres/postgres_files.h"
 
-#define LINKS_SUFFIX   ".patroni-links"
-#define LINKS_FILE_MAX (64 * 1024 * 1024)
+#define LINKS_SUFFIX ".patroni-links"
 
 /* Free what the list holds; the list itself is the caller's. */
 void
@@ -131,18 +131,14 @@ unescape(char *text)
 bool
 data_links_recall(const char *data_directory, DataLinks *links, Error *error)
 {
-	char path[PATH_MAX];
-	char *text;
+	char *text = data_note_read(data_directory, LINKS_SUFFIX, NULL);
 	char *line;
 	char *rest = NULL;
 	bool ok = true;
 
-	if (!path_beside(path, data_directory, LINKS_SUFFIX))
-		return error_set(error, "data directory name is too long");
-	text = file_read(path, LINKS_FILE_MAX, NULL);
 	if (text == NULL)
-		return errno == ENOENT ||
-			   error_set(error, "could not read file \"%s\": %s", path, strerror(errno));
+		return errno == ENOENT || error_set(error, "could not read file \"%s" LINKS_SUFFIX "\": %s",
+											data_directory, strerror(errno));
 	for (line = strtok_r(text, "\n", &rest); ok && line != NULL; line = strtok_r(NULL, "\n", &rest))
 	{
 		unsigned long long inode;
@@ -166,17 +162,13 @@ data_links_recall(const char *data_directory, DataLinks *links, Error *error)
 bool
 data_links_remember(const char *data_directory, const DataLinks *links, Error *error)
 {
-	char path[PATH_MAX];
 	char *text = NULL;
 	size_t length = 0;
 	FILE *file;
 	bool ok;
 
-	if (!path_beside(path, data_directory, LINKS_SUFFIX))
-		return error_set(error, "data directory name is too long");
 	if (links->count == 0)
-		return unlink(path) == 0 || errno == ENOENT ||
-			   error_set(error, "could not remove file \"%s\": %s", path, strerror(errno));
+		return data_note_remove(data_directory, LINKS_SUFFIX, error);
 	file = open_memstream(&text, &length);
 	if (file == NULL)
 		return error_set(error, "out of memory");
@@ -191,7 +183,7 @@ data_links_remember(const char *data_directory, const DataLinks *links, Error *e
 		fputc('\n', file);
 	}
 	ok = fclose(file) == 0 || error_set(error, "out of memory");
-	ok = ok && file_replace(path, text, length, 0600, error);
+	ok = ok && data_note_write(data_directory, LINKS_SUFFIX, text, error);
 	free(text);
 	return ok;
 }

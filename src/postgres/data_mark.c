@@ -4,7 +4,7 @@
  *      Marks a data directory that a copy, initdb or pg_rewind has not finished.
  *
  * A marked directory is never started, and the next copy removes its content.
- * The mark is one line in <data directory>.patroni-incomplete:
+ * The mark is one line in the note .patroni-incomplete (data_note.c):
  *
  *      purpose device inode timeline [control=ID] [started=TIME] [beats]
  *
@@ -13,11 +13,6 @@
  * wrote neither.  "beats" means that the mark is touched while the work goes on.
  * The device number is written for older versions only, because it can change at
  * each boot.
- *
- * Where the parent directory cannot be written, as above many mount points, the
- * line is kept in an extended attribute of the data directory (xattr(7)), behind
- * the time of writing.  A file inside would not do: pg_basebackup and initdb
- * refuse a directory that is not empty, and pg_rewind removes unknown files.
  *
  * Invariants:
  *  (1) A mark holds unless there is evidence that the content was replaced, or
@@ -33,18 +28,17 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "postgres/data_note.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 
-#define MARK_SUFFIX	   ".patroni-incomplete"
-#define MARK_ATTRIBUTE "user.patroni.incomplete"
-#define MARK_TEXT_MAX  256
-#define BEAT_SLACK_S   10 /* between two touches, and for what is left of killed processes */
-#define NS_PER_S	   1000000000LL
+#define MARK_SUFFIX	  ".patroni-incomplete"
+#define MARK_TEXT_MAX 256
+#define BEAT_SLACK_S  10 /* between two touches, and for what is left of killed processes */
+#define NS_PER_S	  1000000000LL
 
 typedef struct Mark
 {
@@ -113,24 +107,14 @@ parse_mark(const char *text, Mark *mark)
 static bool
 load_mark(const char *data_directory, Mark *mark)
 {
-	char path[PATH_MAX];
-	char value[MARK_TEXT_MAX + 32];
-	ssize_t length = getxattr(data_directory, MARK_ATTRIBUTE, value, sizeof(value) - 1);
-	struct stat st;
-	char *text;
+	struct timespec written;
+	char *text = data_note_read(data_directory, MARK_SUFFIX, &written);
 	bool found;
 
 	memset(mark, 0, sizeof(*mark));
-	if (length > 0)
-	{
-		value[length] = '\0';
-		mark->written_ns = strtoll(value, &text, 10);
-		return parse_mark(text, mark);
-	}
-	if (!path_beside(path, data_directory, MARK_SUFFIX) || stat(path, &st) != 0 ||
-		(text = file_read(path, 1024, NULL)) == NULL)
+	if (text == NULL)
 		return false;
-	mark->written_ns = time_ns(st.st_mtim);
+	mark->written_ns = time_ns(written);
 	found = parse_mark(text, mark);
 	free(text);
 	return found;
@@ -139,11 +123,8 @@ load_mark(const char *data_directory, Mark *mark)
 static bool
 store_mark(const char *data_directory, const Mark *mark)
 {
-	char path[PATH_MAX];
 	char text[MARK_TEXT_MAX];
-	char value[MARK_TEXT_MAX + 32];
 	char identity[CLUSTER_DATA_ID_MAX + 48] = "";
-	struct timespec now;
 	struct stat st;
 
 	/* a replica method may create the directory itself */
@@ -155,18 +136,7 @@ store_mark(const char *data_directory, const Mark *mark)
 	snprintf(text, sizeof(text), "%s %llu %llu %u%s%s\n", purpose_words[mark->purpose],
 			 (unsigned long long) st.st_dev, (unsigned long long) st.st_ino, mark->timeline,
 			 identity, mark->beats ? " beats" : "");
-	if (path_beside(path, data_directory, MARK_SUFFIX) &&
-		file_replace(path, text, strlen(text), 0600, NULL))
-	{
-		utimensat(AT_FDCWD, path, NULL, 0);
-		if (removexattr(data_directory, MARK_ATTRIBUTE) == 0)
-			return directory_sync(data_directory, NULL);
-		return true;
-	}
-	clock_gettime(CLOCK_REALTIME, &now);
-	snprintf(value, sizeof(value), "%lld %s", time_ns(now), text);
-	return setxattr(data_directory, MARK_ATTRIBUTE, value, strlen(value), 0) == 0 &&
-		   directory_sync(data_directory, NULL);
+	return data_note_write(data_directory, MARK_SUFFIX, text, NULL);
 }
 
 /*
@@ -353,14 +323,5 @@ data_mark_is_locked(const char *data_directory)
 void
 data_mark_clear(const char *data_directory)
 {
-	char path[PATH_MAX];
-	char *slash;
-
-	if (removexattr(data_directory, MARK_ATTRIBUTE) == 0)
-		(void) !directory_sync(data_directory, NULL);
-	if (!path_beside(path, data_directory, MARK_SUFFIX) || unlink(path) != 0 ||
-		(slash = strrchr(path, '/')) == NULL)
-		return;
-	slash[1] = '\0';
-	(void) !directory_sync(path, NULL);
+	data_note_remove(data_directory, MARK_SUFFIX, NULL);
 }
