@@ -98,7 +98,8 @@ after_run(Rewind *rewind)
 static RewindStep
 on_leaders_timeline(Rewind *rewind)
 {
-	if (rewind->facts.local_wal != LOCAL_WAL_SHUT_DOWN)
+	if (rewind->result.divergence == HA_DIVERGENCE_NONE &&
+		rewind->facts.local_wal != LOCAL_WAL_SHUT_DOWN)
 		return REWIND_FOLLOW;
 	error_set(
 		&rewind->why,
@@ -107,7 +108,13 @@ on_leaders_timeline(Rewind *rewind)
 	return over(rewind, HA_TASK_IMPOSSIBLE);
 }
 
-/* Nothing here is changed before the leader has answered as one that can be rewound to. */
+/*
+ * Nothing here is changed before the leader has answered as one that can be rewound to.
+ *
+ * Crash recovery writes a checkpoint at the end of the local WAL.  It is therefore run only if
+ * that is beyond the fork point, where pg_rewind discards it: before, it would be a divergence
+ * that pg_rewind does not see.
+ */
 RewindStep
 rewind_next(Rewind *rewind)
 {
@@ -115,18 +122,26 @@ rewind_next(Rewind *rewind)
 
 	if (rewind->end != REWIND_NOT_RUN)
 		return after_run(rewind);
+	if (rewind->is_inconsistent)
+	{
+		error_set(&rewind->why, "pg_rewind cannot help: the data directory is a base backup or a "
+								"rewound copy that has never reached a consistent state");
+		return over(rewind, HA_TASK_IMPOSSIBLE);
+	}
 	if (divergence_awaits_promotion(&rewind->facts))
 		error_set(&rewind->why, "leader \"%s\" is still in recovery", rewind->leader);
 	else if (!rewind->leader_has_checkpoint)
 		error_set(&rewind->why, "leader \"%s\" has not yet done its checkpoint after promotion",
 				  rewind->leader);
-	else if (result->divergence == HA_DIVERGENCE_NONE &&
-			 rewind->facts.local_timeline == rewind->facts.leader_timeline)
+	else if (rewind->facts.local_timeline == rewind->facts.leader_timeline &&
+			 (result->divergence == HA_DIVERGENCE_NONE ||
+			  (result->divergence == HA_DIVERGENCE_UNKNOWN && !result->is_other_cluster &&
+			   rewind->facts.local_wal == LOCAL_WAL_CRASHED)))
 		return on_leaders_timeline(rewind);
-	else if (!rewind->is_shut_down)
-		return REWIND_RECOVER;
 	else if (result->divergence == HA_DIVERGENCE_NONE)
 		return REWIND_FOLLOW;
+	else if (result->divergence == HA_DIVERGENCE_REWIND && !rewind->is_shut_down)
+		return rewind->ends_by_fork ? REWIND_FOLLOW : REWIND_RECOVER;
 	else if (result->divergence == HA_DIVERGENCE_REWIND)
 		return REWIND_RUN;
 	else

@@ -39,7 +39,9 @@ typedef struct Rewind
 	const char *leader;
 	DivergenceFacts facts; /* the last look at both sides, and what follows from it */
 	DivergenceResult result;
-	bool is_shut_down;			/* says pg_control here */
+	bool is_shut_down;	  /* says pg_control here */
+	bool is_inconsistent; /* a base backup or a rewind whose recovery has not reached its end */
+	bool ends_by_fork;	  /* not shut down, and no WAL here is beyond the leader's history */
 	bool leader_has_checkpoint; /* of its timeline: pg_rewind goes by that */
 	RewindEnd end;
 	bool leader_is_well; /* after a failure: it answers, and is a primary */

@@ -55,6 +55,7 @@ enum
 	AT_TIMELINE = 48,
 	AT_MINIMUM_RECOVERY = 136,
 	AT_MINIMUM_RECOVERY_TIMELINE = 144,
+	AT_BACKUP_START = 152,
 	AT_WAL_LOG_HINTS = 176,
 	AT_MAX_CONNECTIONS = 180,
 	AT_MAX_WORKER_PROCESSES = 184,
@@ -131,6 +132,7 @@ control_file_parse(const unsigned char *data, size_t size, ControlFile *control,
 	recovery = data + layout->recovery_moved;
 	control->minimum_recovery_lsn = get64(recovery + AT_MINIMUM_RECOVERY);
 	control->minimum_recovery_timeline = get32(recovery + AT_MINIMUM_RECOVERY_TIMELINE);
+	control->backup_start_lsn = get64(recovery + AT_BACKUP_START);
 	control->wal_log_hints = recovery[AT_WAL_LOG_HINTS] != 0;
 	control->max_connections = (int) get32(recovery + AT_MAX_CONNECTIONS);
 	control->max_worker_processes = (int) get32(recovery + AT_MAX_WORKER_PROCESSES);

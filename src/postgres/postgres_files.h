@@ -36,6 +36,7 @@ typedef struct ControlFile
 	uint32_t	checkpoint_timeline;
 	Lsn			minimum_recovery_lsn;
 	uint32_t	minimum_recovery_timeline;
+	Lsn			backup_start_lsn;	/* not 0 until recovery has reached the end of a base backup */
 	bool		wal_log_hints;
 	uint32_t	data_checksum_version;
 	int			max_connections;

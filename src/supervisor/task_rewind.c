@@ -19,7 +19,9 @@
 #include "node/task_steps.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
+#include "postgres/wal_fork.h"
 #include "supervisor/data_files.h"
+#include "supervisor/task_discard.h"
 
 static bool
 crash_recovery(TaskWork *work, Error *error)
@@ -44,6 +46,9 @@ crash_recovery(TaskWork *work, Error *error)
 	tool_word(work, "archive_mode=on");
 	tool_word(work, "-c");
 	tool_word(work, "archive_command=false");
+	/* its checkpoints must not recycle the WAL back to the last common checkpoint */
+	tool_word(work, "-c");
+	tool_word(work, "wal_keep_size=%d", INT_MAX);
 	tool_word(work, "template1");
 	task_report("Pdoing crash recovery in single user mode");
 	if (!tool_run_with(work, NULL, NULL, true, 1, error))
@@ -144,6 +149,36 @@ run_pg_rewind(TaskWork *work, Error *error)
 	return tool_run_as(work, user, error);
 }
 
+/* The server renames backup_label when recovery begins; pg_control tells from then on. */
+static bool
+is_inconsistent(const char *dir, const ControlFile *control)
+{
+	char path[PATH_MAX];
+
+	return control->backup_start_lsn != 0 ||
+		   (path_join(path, sizeof(path), dir, "backup_label") && access(path, F_OK) == 0);
+}
+
+/* Did the leader leave this timeline at or after the end of the WAL that is here? */
+static bool
+ends_by_fork(const char *dir, const DivergenceFacts *facts)
+{
+	int n_entries = facts->n_local_history;
+	Lsn begin = n_entries > 0 ? facts->local_history[n_entries - 1].switch_lsn : 0;
+	ForkRange *ranges = calloc((size_t) n_entries + 1, sizeof(*ranges));
+	WalSegments segments = { 0 };
+	int first;
+	int count;
+	bool is_before = ranges != NULL && wal_fork_ranges(facts, ranges) == 1 &&
+					 ranges[0].start > facts->local_lsn && ranges[0].start > begin &&
+					 wal_segments_list(dir, facts->local_system_identifier, &segments, NULL) &&
+					 !wal_segments_cover(&segments, &ranges[0], &first, &count);
+
+	free(ranges);
+	free(segments.items);
+	return is_before;
+}
+
 /* Look at both sides, again after crash recovery: it may take long, and another lead by then. */
 static RewindStep
 begin_rewind(TaskWork *work, Rewind *rewind)
@@ -157,13 +192,37 @@ begin_rewind(TaskWork *work, Rewind *rewind)
 		task_leave(work, HA_TASK_IMPOSSIBLE, rewind->why.message);
 	rewind->is_shut_down = control.state == HA_CONTROL_SHUTDOWNED ||
 						   control.state == HA_CONTROL_SHUTDOWNED_IN_RECOVERY;
+	rewind->is_inconsistent = is_inconsistent(dir, &control);
+	if (rewind->is_inconsistent)
+		return rewind_next(rewind);
 	if (!task_find_divergence(work, &rewind->result, &rewind->facts, &rewind->why) ||
 		!ask_for_checkpoint(work, rewind, &rewind->why))
 	{
 		rewind->outcome = HA_TASK_FAILED;
 		return REWIND_OVER;
 	}
+	rewind->ends_by_fork = !rewind->is_shut_down && ends_by_fork(dir, &rewind->facts);
 	return rewind_next(rewind);
+}
+
+/*
+ * A rewound server is consistent when it has replayed up to the source's insert position
+ * (perform_rewind() in pg_rewind.c).  At the beginning of a page that is behind the page header,
+ * where no record ends, so it needs one more record, which an idle primary does not write.  An
+ * abort record is flushed soon, waits for no standby and needs no privilege.
+ */
+static void
+write_record_on_leader(TaskWork *work)
+{
+	Error error;
+	PGconn *conn = task_connect(work, task_rewind_user(work->settings), NULL, &error);
+
+	if (conn == NULL ||
+		!task_sql(conn, "BEGIN; SELECT pg_catalog.pg_current_xact_id(); ROLLBACK", &error))
+		task_report("L1 could not write a WAL record on \"%s\", so this server may accept "
+					"connections only after the next write there: %s",
+					work->request->member, error.message);
+	PQfinish(conn);
 }
 
 static void
@@ -174,6 +233,7 @@ run_rewind(TaskWork *work, Rewind *rewind)
 	Error error;
 
 	task_archive(work);
+	task_save_wal(work, &rewind->facts, false);
 	task_report("L1 running pg_rewind from \"%s\": %s", rewind->leader, rewind->result.reason);
 	task_report("Prewinding from \"%s\"", rewind->leader);
 	(void) data_mark_lock(dir); /* until this process ends */
@@ -223,5 +283,7 @@ task_rewind(TaskWork *work)
 		!conf_restore_backups(settings, &error) || !task_write_configuration(work, true, &error))
 		task_leave(work, HA_TASK_FAILED, error.message);
 	data_mark_clear(settings->data_dir);
+	if (rewind.end == REWIND_DONE && !rewind.facts.leader_is_in_recovery)
+		write_record_on_leader(work);
 	task_leave(work, HA_TASK_OK, NULL);
 }

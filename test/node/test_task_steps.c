@@ -58,15 +58,29 @@ a_crashed_server_recovers_first(void **state)
 
 	(void) state;
 	rewind.is_shut_down = false;
-	rewind.result.divergence = HA_DIVERGENCE_UNKNOWN;
 	assert_int_equal(rewind_next(&rewind), REWIND_RECOVER);
-	/* but no standby that has reached the leader's timeline meanwhile */
+	/* but only where pg_rewind will discard the checkpoint that this writes */
+	rewind.ends_by_fork = true;
+	assert_int_equal(rewind_next(&rewind), REWIND_FOLLOW);
+	rewind.ends_by_fork = false;
+	rewind.result.divergence = HA_DIVERGENCE_UNKNOWN;
+	check_over(rewind, HA_TASK_FAILED, "it has more");
+	rewind.result.divergence = HA_DIVERGENCE_CLONE;
+	check_over(rewind, HA_TASK_IMPOSSIBLE, "pg_rewind cannot help");
 	rewind.result.divergence = HA_DIVERGENCE_NONE;
+	assert_int_equal(rewind_next(&rewind), REWIND_FOLLOW);
+	/* nor on the leader's timeline */
 	rewind.facts.local_timeline = 2;
 	rewind.facts.local_wal = LOCAL_WAL_IN_RECOVERY;
 	assert_int_equal(rewind_next(&rewind), REWIND_FOLLOW);
 	rewind.facts.local_wal = LOCAL_WAL_SHUT_DOWN;
 	check_over(rewind, HA_TASK_IMPOSSIBLE, "has written WAL on timeline 2");
+	rewind.facts.local_wal = LOCAL_WAL_CRASHED;
+	rewind.result.divergence = HA_DIVERGENCE_UNKNOWN;
+	check_over(rewind, HA_TASK_IMPOSSIBLE, "has written WAL on timeline 2");
+	/* nor in a copy that was never consistent, whatever the leader says */
+	rewind = (Rewind){ .is_inconsistent = true };
+	check_over(rewind, HA_TASK_IMPOSSIBLE, "never reached a consistent state");
 }
 
 static void
