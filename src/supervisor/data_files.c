@@ -23,9 +23,18 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 
-#define DEPTH_MAX		64
-
 static bool remove_content(int fd, const char *prefix, int depth, Error *error);
+
+/* Give this user full access to a directory of its own.  Any other is left as it is. */
+void
+data_files_allow_owner(int parent, const char *name)
+{
+	struct stat st;
+
+	if (fstatat(parent, name, &st, 0) == 0 && S_ISDIR(st.st_mode) && st.st_uid == geteuid() &&
+		(st.st_mode & S_IRWXU) != S_IRWXU)
+		(void) fchmodat(parent, name, (st.st_mode & 07777) | S_IRWXU, 0);
+}
 
 /* Remove one entry of the directory "parent", whatever it is. */
 static bool
@@ -38,10 +47,11 @@ remove_entry(int parent, const char *name, int depth, Error *error)
 		return true;
 	if (errno != EISDIR && errno != EPERM)
 		return error_set(error, "could not remove \"%s\": %s", name, strerror(errno));
+	data_files_allow_owner(parent, name);
 	fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (fd < 0)
 		return error_set(error, "could not open directory \"%s\": %s", name, strerror(errno));
-	ok = depth < DEPTH_MAX ? remove_content(fd, NULL, depth + 1, error) :
+	ok = depth < DATA_FILES_DEPTH_MAX ? remove_content(fd, NULL, depth + 1, error) :
 		error_set(error, "directory \"%s\" is nested too deep", name);
 	close(fd);
 	if (ok && unlinkat(parent, name, AT_REMOVEDIR) != 0 && errno != ENOENT)
@@ -154,26 +164,50 @@ find_outside(const char *data_directory, DataLinks *outside, DataLinks *known, E
 	return true;
 }
 
-/* Of a tablespace only what this server's version has there, or all if a copy of ours made it. */
+/*
+ * The directories outside that data_files_remove() empties, added to the list.
+ * False: one is somebody else's, or their places could not be remembered for
+ * the next copy.
+ */
+bool
+data_files_outside(const char *data_directory, DataLinks *outside, Error *error)
+{
+	DataLinks	known = {0};
+	bool		ok = find_outside(data_directory, outside, &known, error) &&
+		(outside->count == 0 || data_links_remember(data_directory, &known, error));
+
+	data_links_free(&known);
+	return ok;
+}
+
+/*
+ * The beginning of the names that are removed behind a link: of a tablespace
+ * only what this server's version has there, or all if a copy of ours made it.
+ * False: nothing is removed, as the version is not known.
+ */
+bool
+data_files_prefix(const char *data_directory, const DataLink *link, char prefix[DATA_FILES_PREFIX_MAX])
+{
+	int			major;
+
+	snprintf(prefix, DATA_FILES_PREFIX_MAX, "%s", strcmp(link->name, DATA_LINK_WAL) == 0 ? "" : "PG_");
+	if (prefix[0] == '\0' || link->is_filling)
+		return true;
+	if (!data_directory_version(data_directory, &major, NULL))
+		return false;
+	snprintf(prefix, DATA_FILES_PREFIX_MAX, "PG_%d_", major);
+	return true;
+}
+
 static bool
-remove_outside(const DataLinks *outside, int major, Error *error)
+remove_outside(const char *data_directory, const DataLinks *outside, Error *error)
 {
 	for (int i = 0; i < outside->count; i++)
 	{
-		const DataLink *link = &outside->items[i];
-		char		prefix[32] = "PG_";
+		char		prefix[DATA_FILES_PREFIX_MAX];
 
-		if (strcmp(link->name, DATA_LINK_WAL) == 0)
-		{
-			if (!data_files_empty(link->target, NULL, error))
-				return false;
-			continue;
-		}
-		if (!link->is_filling && major == 0)
-			continue;
-		if (!link->is_filling)
-			snprintf(prefix, sizeof(prefix), "PG_%d_", major);
-		if (!data_files_empty(link->target, prefix, error))
+		if (data_files_prefix(data_directory, &outside->items[i], prefix) &&
+			!data_files_empty(outside->items[i].target, prefix, error))
 			return false;
 	}
 	return true;
@@ -214,18 +248,15 @@ data_files_remove(const char *data_directory, Error *error)
 {
 	DataLinks	outside = {0};
 	DataLinks	known = {0};
-	int			major = 0;
 	struct stat st;
 	bool		exists = stat(data_directory, &st) == 0 || errno != ENOENT;
 	bool		ok = !exists || check_directory(data_directory, error);
 
-	if (ok && !data_directory_version(data_directory, &major, NULL))
-		major = 0;
 	ok = ok && find_outside(data_directory, &outside, &known, error);
 	if (ok)
 	{
 		begin_removal(data_directory, &known, &outside);
-		ok = remove_outside(&outside, major, error) &&
+		ok = remove_outside(data_directory, &outside, error) &&
 			(!exists || data_files_empty(data_directory, NULL, error));
 	}
 	if (ok)

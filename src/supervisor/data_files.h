@@ -9,6 +9,10 @@
 #define PATRONI_SUPERVISOR_DATA_FILES_H
 
 #include "base/error.h"
+#include "postgres/data_links.h"
+
+#define DATA_FILES_DEPTH_MAX	64
+#define DATA_FILES_PREFIX_MAX	32
 
 /* All refuse while a server runs there.  They block: for task processes. */
 extern bool data_files_remove(const char *data_directory, Error *error) MUST_CHECK;
@@ -18,5 +22,11 @@ extern bool data_files_move_aside(const char *data_directory, Error *error) MUST
 
 /* What is in any directory: names that begin with prefix, or all (NULL). */
 extern bool data_files_empty(const char *path, const char *prefix, Error *error) MUST_CHECK;
+
+/* For data_check.c: what data_files_remove() is going to do. */
+extern void data_files_allow_owner(int parent, const char *name);
+extern bool data_files_outside(const char *data_directory, DataLinks *outside, Error *error) MUST_CHECK;
+extern bool data_files_prefix(const char *data_directory, const DataLink *link,
+							  char prefix[DATA_FILES_PREFIX_MAX]);
 
 #endif							/* PATRONI_SUPERVISOR_DATA_FILES_H */

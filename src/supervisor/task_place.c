@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "postgres/postgres_dir.h"
+#include "supervisor/data_check.h"
 #include "supervisor/data_files.h"
 
 /* One that is not there is empty, too. */
@@ -71,6 +72,8 @@ make_room(TaskWork *work, const DataLink *wanted, const DataLinks *known,
 		if (!data_files_empty(wanted->target, is_wal ? NULL : prefix, error))
 			return false;
 	}
+	if (!data_check_lost_and_found(wanted->target, error))
+		return false;
 	if (!is_empty(wanted->target))
 		return error_set(error,
 						 "directory \"%s\" for the %s is not empty, and nothing says that it "
@@ -119,6 +122,29 @@ keep_rest(const char *dir, Error *error)
 	return data_mark_get(dir) != DATA_MARK_REWIND || data_files_give_up(dir, error);
 }
 
+/*
+ * pg_basebackup takes an existing directory with the mode that it has, but the server accepts
+ * only 0700 and 0750 (checkDataDir() in miscinit.c).  Mount points mostly have 0755.
+ */
+static bool
+make_data_directory(const char *dir, const TaskPlace *place, Error *error)
+{
+	struct stat st;
+
+	if ((mkdir(dir, 0700) != 0 && errno != EEXIST) || stat(dir, &st) != 0)
+		return error_set(error, "could not create data directory \"%s\": %s", dir, strerror(errno));
+	if ((st.st_mode & 0727) != 0700 && chmod(dir, 0700) != 0)
+		return error_set(error, "could not change permissions of data directory \"%s\": %s", dir,
+						 strerror(errno));
+	if (!place->must_be_empty)
+		return true;
+	if (place->purpose == DATA_MARK_CLONE)
+		return data_check_lost_and_found(dir, error) && data_check_only(dir, NULL, error);
+	/* a bootstrap method may accept what is left, and initdb explains it well */
+	(void) !data_check_lost_and_found(dir, NULL);
+	return true;
+}
+
 /* Make ready for what is about to fill it; false: nothing is begun, *error says why. */
 bool
 task_place_begin(TaskWork *work, const TaskPlace *place, Error *error)
@@ -136,8 +162,7 @@ task_place_begin(TaskWork *work, const TaskPlace *place, Error *error)
 	for (int i = 0; ok && i < wanted->count; i++)
 		ok = data_links_set(&known, wanted->items[i].name, wanted->items[i].target,
 							is_empty(wanted->items[i].target), error);
-	if (ok && mkdir(dir, 0700) != 0 && errno != EEXIST)
-		ok = error_set(error, "could not create data directory \"%s\": %s", dir, strerror(errno));
+	ok = ok && make_data_directory(dir, place, error);
 	if (ok && !data_links_remember(dir, &known, error))
 		task_report("L2 the directories outside of \"%s\" will not be known after a crash: %s", dir,
 					error->message);

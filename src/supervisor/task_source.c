@@ -10,7 +10,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "supervisor/task_work.h"
+#include "supervisor/task_discard.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -95,21 +95,23 @@ can_run(TaskWork *work, const char *method, Error *error)
 
 /*
  * The leader answers as a primary, has this data directory's system
- * identifier, and one of the methods can be run.  *keeps_data: the first of
- * these wants what is here now.  *outcome: can asking again help?
+ * identifier, and one of the methods can be run.  "chosen" gets the first of
+ * these, and is empty on failure.  *outcome: can asking again help?
  */
 bool
-task_can_be_copied(TaskWork *work, bool *keeps_data, HaTaskOutcome *outcome, Error *error)
+task_choose_method(TaskWork *work, char chosen[TASK_METHOD_MAX], HaTaskOutcome *outcome,
+				   Error *error)
 {
 	const Settings *settings = work->settings;
 	json_t *methods;
+	char wal[PATH_MAX];
 	ControlFile control;
 	DivergenceFacts facts;
 	size_t index;
 	json_t *item;
 	bool ok = false;
 
-	*keeps_data = false;
+	chosen[0] = '\0';
 	*outcome = HA_TASK_FAILED;
 	memset(&facts, 0, sizeof(facts));
 	if (work->request->conn_url[0] == '\0')
@@ -118,6 +120,8 @@ task_can_be_copied(TaskWork *work, bool *keeps_data, HaTaskOutcome *outcome, Err
 		return false;
 	if (control_file_load(settings->data_dir, &control, NULL))
 		facts.local_system_identifier = control.system_identifier;
+	else if (path_join(wal, sizeof(wal), settings->data_dir, DATA_LINK_WAL))
+		facts.local_system_identifier = wal_system_identifier(wal);
 	*outcome = source_judge(&facts, work->request->member, error);
 	if (*outcome != HA_TASK_OK)
 		return false;
@@ -128,7 +132,7 @@ task_can_be_copied(TaskWork *work, bool *keeps_data, HaTaskOutcome *outcome, Err
 	{
 		const char *method = json_string_value(item);
 
-		if (method == NULL)
+		if (method == NULL || strlen(method) >= TASK_METHOD_MAX)
 			continue;
 		if (!can_run(work, method, error))
 			continue;
@@ -138,9 +142,20 @@ task_can_be_copied(TaskWork *work, bool *keeps_data, HaTaskOutcome *outcome, Err
 			*outcome = HA_TASK_FAILED;
 			continue;
 		}
-		*keeps_data = task_method_flag(settings, method, "keep_data");
+		snprintf(chosen, TASK_METHOD_MAX, "%s", method);
 		break;
 	}
 	json_decref(methods);
+	return ok;
+}
+
+/* The same; *keeps_data: the chosen method wants what is here now. */
+bool
+task_can_be_copied(TaskWork *work, bool *keeps_data, HaTaskOutcome *outcome, Error *error)
+{
+	char method[TASK_METHOD_MAX];
+	bool ok = task_choose_method(work, method, outcome, error);
+
+	*keeps_data = ok && task_method_flag(work->settings, method, "keep_data");
 	return ok;
 }
