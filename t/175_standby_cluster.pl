@@ -35,15 +35,17 @@ sub ctl
 	my ($status, $out, $err) = $cluster->patroni_ctl(@words, '--force');
 
 	die "@words: $out $err" if $status != 0;
+	return "$out\n$err";
 }
 
 # The command takes one port, as hosts of their own have the same.
 sub demote
 {
-	my ($cluster, $to) = @_;
+	my ($cluster, $to, @more) = @_;
+	my $out = ctl($cluster, 'demote-cluster', '--host', $to->leader->{host}, '--port', $to->leader->{port}, '--primary-slot-name', 'other_site', @more);
 
-	ctl($cluster, 'demote-cluster', '--host', $to->leader->{host}, '--port', $to->leader->{port}, '--primary-slot-name', 'other_site');
 	$cluster->edit_config({ standby_cluster => source($to) });
+	return $out;
 }
 
 sub all_follow
@@ -92,9 +94,25 @@ for my $pair (([ $first, $second ], [ $second, $first ]) x ($ENV{RUNS} || 1))
 		$from->leader->wait_for_sql("SELECT NOT active FROM pg_replication_slots WHERE slot_name = 'other_site'");
 	}
 	$writer->wait_for_more;
-	demote($from, $to);
+	if ($from == $first)
+	{
+		my ($status, undef, $err) = $from->patroni_ctl('demote-cluster', '--force', '--host', $to->leader->{host}, '--port', $to->leader->{port});
+
+		like("$status $err", qr/^1 Error: The other site is not known to stream .*its WAL stays at/, 'no demotion while the other site does not stream');
+		($status, undef, $err) = $from->patroni_ctl('demote-cluster', '--force', '--host', '127.0.0.1', '--port', PatroniCluster::free_port());
+		like("$status $err", qr/^1 Error: .*does not accept connections.*--skip-stream-check/, 'nor while it cannot be reached');
+		$writer->wait_for_more;
+		like(demote($from, $to, '--skip-stream-check'), qr/WARNING: The other site is not known to have received all/, 'unless the check is skipped');
+	}
+	else
+	{
+		my $out = demote($from, $to);
+		my $end = $from->leader->sql('SELECT pg_last_wal_replay_lsn()');
+
+		like($out, qr/ends at \Q$end\E on timeline \d+\nThe other site has received all of it/, 'the demotion prints where the WAL ends');
+	}
 	is(join('', map { $_->sql('SELECT pg_is_in_recovery()') } @all), 'tttt', 'no primary is left before the other is promoted');
-	ctl($to, 'promote-cluster');
+	unlike(ctl($to, 'promote-cluster'), qr/WARNING:/, 'a promotion with all WAL has no warning');
 	$writer->wait_for_more;
 	all_follow($to, "$to->{name} is promoted");
 	is($to->lost_writes($writer), 0, 'no write is lost');
@@ -107,7 +125,7 @@ $writer->stop;
 $second->edit_config({ standby_cluster => undef });
 $second->wait_for_leader->wait_for_log(qr/is still a primary: from now on there are two/);
 $first->leader->sql('CREATE TABLE only_here ()');
-demote($first, $second);
+like(demote($first, $second), qr/WARNING: The other site already has a primary/, 'a demotion beside a primary warns');
 all_follow($second, 'a cluster that went on by itself is demoted');
 is($_->sql("SELECT to_regclass('only_here')"), '', "$_->{name} was rewound") for $first->nodes;
 unlike(join('', map { $_->log_text } @all), qr/is not what it was set to/, 'synchronous mode came to rest each time');
