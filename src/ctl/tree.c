@@ -224,6 +224,8 @@ static const CtlOption demote_options[] = {
 	  "Command to restore WAL records from the remote primary", NULL, false },
 	{ OPTION_PRIMARY_SLOT_NAME, "--primary-slot-name", "TEXT",
 	  "Name of the slot on the remote node to use for replication", NULL, false },
+	{ OPTION_SKIP_STREAM_CHECK, "--skip-stream-check", NULL,
+	  "Demote even if the other site does not stream from this cluster", NULL, false },
 	HELP,
 	END,
 };

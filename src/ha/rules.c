@@ -104,7 +104,7 @@ const HaRule ha_life_rules[] = {
 	"another node runs under this member's name: give one of them another"},
 	{"data-unreadable", F(DATA_UNREADABLE) | F(LEASE_MINE), 0, HA_DO_RELEASE,
 	"this member leads but its data directory cannot be used"},
-	{"wait-for-data", F(DATA_UNREADABLE), 0, HA_DO_WAIT,
+	{"wait-for-data", F(DATA_UNREADABLE), F(GOAL_REINIT), HA_DO_WAIT,
 	"the data directory cannot be used", HA_SAYS_DATA},
 	{"foreign-leader", F(FOREIGN) | F(LEASE_MINE), 0, HA_DO_RELEASE,
 	"the system identifier of the data directory is not the cluster's"},

@@ -486,7 +486,7 @@ drop_goal(HaNode *node)
 		ha_clear_goal(node);
 	}
 	if (node->goal == HA_GOAL_REINIT && is_leaderless && node->leaderless_since_ms != 0 &&
-		node->postgres.server == HA_SERVER_STOPPED && node->postgres.data == HA_DATA_PRESENT)
+		node->postgres.server == HA_SERVER_STOPPED && node->postgres.data != HA_DATA_EMPTY)
 	{
 		int64_t		until_ms = node->leaderless_since_ms + node->settings.ttl_ms;
 

@@ -147,7 +147,7 @@ ha_reinit_off(HaNode *node, const char *why)
 static void
 removal_refused(HaNode *node, HaTaskOutcome outcome)
 {
-	if (node->goal == HA_GOAL_REINIT && node->postgres.data == HA_DATA_PRESENT &&
+	if (node->goal == HA_GOAL_REINIT && node->postgres.data != HA_DATA_EMPTY &&
 		outcome != HA_TASK_CANCELLED &&
 		(outcome == HA_TASK_IMPOSSIBLE || node->now_ms >= node->goal_since_ms + HA_REINIT_PATIENCE_MS))
 		ha_reinit_off(node, node->task_error);

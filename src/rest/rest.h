@@ -47,6 +47,7 @@ typedef struct RestStatus
 	MemberState state;
 	bool has_lease; /* the engine's view; the page decides */
 	bool is_paused;
+	bool is_reinitializing; /* known only if is_remembered */
 	bool can_lead; /* false: cannot reach the store, hangs, or has promised not to */
 	const char *hang; /* it hangs: what was measured; NULL or "" = it does not */
 	int missing_slots; /* logical slots that could not be used here after a failover */

@@ -34,6 +34,7 @@
 #include "postgres/postgres_files.h"
 #include "postgres/unused_history.h"
 #include "supervisor/data_files.h"
+#include "supervisor/task_discard.h"
 
 int
 task_version_num(const Settings *settings)
@@ -223,42 +224,6 @@ work_prepare(TaskWork *work)
 	task_leave(work, HA_TASK_OK, NULL);
 }
 
-/*
- * The leader key outlives a leader: what is here may be all that is left.  To
- * keep it until the copy is complete would take twice the disk, which few have,
- * so the source is asked right before.
- */
-static void
-remove_data(TaskWork *work)
-{
-	const char *dir = work->settings->data_dir;
-	HaTaskOutcome outcome;
-	bool keeps_data;
-	Error error;
-	bool ok;
-
-	error_clear(&error);
-	ok = task_can_be_copied(work, &keeps_data, &outcome, &error);
-	if (ok && data_mark_get(dir) != DATA_MARK_REWIND && task_archive(work))
-		ok = task_can_be_copied(work, &keeps_data, &outcome, &error); /* that took its time */
-	if (!ok)
-		error_wrap(&error, "nothing is removed before there is a source");
-	else if (keeps_data)
-	{
-		task_report("L1 leaving what is in \"%s\" for the copy (keep_data)", dir);
-		ok = data_files_give_up(dir, &error);
-		outcome = HA_TASK_FAILED;
-	}
-	else
-	{
-		ok = data_files_remove(dir, &error);
-		outcome = HA_TASK_FAILED;
-	}
-	if (!ok)
-		task_redact(work->settings, error.message);
-	task_leave(work, ok ? HA_TASK_OK : outcome, ok ? NULL : error.message);
-}
-
 static void
 move_data_aside(TaskWork *work)
 {
@@ -319,7 +284,7 @@ task_work(const TaskRequest *request, const Settings *settings, char *const *pos
 			task_wal_end(&work);
 			break;
 		case HA_TASK_REMOVE_DATA:
-			remove_data(&work);
+			task_remove_data(&work);
 			break;
 		case HA_TASK_MOVE_DATA_ASIDE:
 			move_data_aside(&work);

@@ -135,8 +135,6 @@ extern bool task_backup_can_follow(TaskWork *work, Error *error) MUST_CHECK;
 /* --- is there a source?  task_source.c --- */
 
 extern bool task_method_flag(const Settings *settings, const char *method, const char *name);
-extern bool task_can_be_copied(TaskWork *work, bool *keeps_data, HaTaskOutcome *outcome,
-							   Error *error) MUST_CHECK;
 
 /* --- the place of a new data directory: task_place.c --- */
 
