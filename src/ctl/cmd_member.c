@@ -16,8 +16,10 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "cluster/text.h"
 
 #define REINIT_POLL_S 2
+#define REINIT_UNCHANGED_MAX 30
 
 /* "Success: ..." or "Failed: ..."; false if the member refused. */
 static bool
@@ -300,30 +302,70 @@ reinitialize_member(Ctl *ctl, const CtlMember *member, int *status)
 	}
 }
 
-/* Does the member say that it is done?  No answer is none. */
-static bool
-is_reinitialized(Ctl *ctl, const CtlMember *member)
+/* What a member has shown of its data directory and server. */
+typedef struct ReinitWatch
+{
+	char		data_id[CLUSTER_DATA_ID_MAX];	/* before the request; "" = none */
+	char		start_time[64];			/* likewise */
+	bool		has_copied;
+	int			n_unchanged;			/* polls that showed no sign of the request */
+} ReinitWatch;
+
+typedef enum ReinitState
+{
+	REINIT_GOING_ON,
+	REINIT_DONE,
+	REINIT_GIVEN_UP,
+} ReinitState;
+
+/* GET /patroni; a new reference, NULL without an answer. */
+static json_t *
+member_status(Ctl *ctl, const CtlMember *member)
 {
 	RestAnswer answer;
 	Error error;
 	json_t *status;
-	const char *state;
-	bool is_done;
 
 	if (!client_call(ctl, member, "GET", "patroni", NULL, 10000, &answer, &error))
-		return false;
+		return NULL;
 	status = json_loads(answer.text, 0, NULL);
-	state = json_string_value(json_object_get(status, "state"));
-	is_done = state != NULL && strcmp(state, "creating replica") != 0;
-	json_decref(status);
 	client_answer_free(&answer);
-	return is_done;
+	return status;
 }
 
-static void
-wait_for_reinitialize(Ctl *ctl, CtlMembers *members)
+/*
+ * A member of ours may give up and go on with its old data directory.  It has the field
+ * "reinitializing" only while its supervisor has control, and not in versions up to 1.1.
+ */
+static ReinitState
+reinit_state(const json_t *status, ReinitWatch *watch)
+{
+	const json_t *own = json_object_get(status, "patroni_bgw");
+	const json_t *is_going_on = json_object_get(own, "reinitializing");
+	const char *state = text_of(status, "state");
+	const char *data_id = text_of(own, "data_id");
+
+	watch->has_copied |= strcmp(state, "creating replica") == 0;
+	if (state[0] == '\0' || strcmp(state, "creating replica") == 0 || json_is_true(is_going_on))
+		return REINIT_GOING_ON;
+	if (own == NULL || (data_id[0] != '\0' && (watch->has_copied || strcmp(data_id, watch->data_id) != 0)))
+		return REINIT_DONE;
+	if (json_is_false(is_going_on))
+		return REINIT_GIVEN_UP;
+	if (strcmp(state, "running") != 0)
+		return REINIT_GOING_ON;
+	if (data_id[0] == '\0' && strcmp(text_of(status, "postmaster_start_time"), watch->start_time) != 0)
+		return REINIT_DONE;			/* version 1.0 has no data_id */
+	return strcmp(text_of(status, "postmaster_start_time"), watch->start_time) != 0 ||
+		++watch->n_unchanged > REINIT_UNCHANGED_MAX ? REINIT_GIVEN_UP : REINIT_GOING_ON;
+}
+
+/* False: some member has kept its data directory. */
+static bool
+wait_for_reinitialize(Ctl *ctl, CtlMembers *members, ReinitWatch *watches)
 {
 	int shown = -1;
+	bool ok = true;
 
 	while (members->count > 0)
 	{
@@ -340,13 +382,25 @@ wait_for_reinitialize(Ctl *ctl, CtlMembers *members)
 		ctl_sleep(REINIT_POLL_S);
 		for (int i = 0; i < members->count; i++)
 		{
-			if (is_reinitialized(ctl, members->items[i]))
-				printf("Reinitialize is completed on: %s\n", members->items[i]->known.name);
+			const char *name = members->items[i]->known.name;
+			json_t *status = member_status(ctl, members->items[i]);
+			ReinitState state = reinit_state(status, &watches[i]);
+
+			json_decref(status);
+			if (state == REINIT_DONE)
+				printf("Reinitialize is completed on: %s\n", name);
+			else if (state == REINIT_GIVEN_UP)
+				ok = ctl_refuse("Member %s was not reinitialized and keeps its data directory; "
+								"its log has the reason", name);
 			else
+			{
+				watches[kept] = watches[i];
 				members->items[kept++] = members->items[i];
+			}
 		}
 		members->count = kept;
 	}
+	return ok;
 }
 
 static int
@@ -354,16 +408,30 @@ reinitialize_members(Ctl *ctl, CtlCluster *cluster, CtlMembers *members)
 {
 	int status = CTL_EXIT_OK;
 	int kept = 0;
+	ReinitWatch *watches;
 
 	(void) cluster;
 	if (!members_confirm(ctl, members, "reinitialize", NULL))
 		return CTL_EXIT_ERROR;
+	watches = calloc((size_t) members->count + 1, sizeof(*watches));
+	if (watches == NULL)
+		return ctl_fail("out of memory");
 	for (int i = 0; i < members->count; i++)
+	{
+		json_t *before = ctl->flags[OPTION_WAIT] ? member_status(ctl, members->items[i]) : NULL;
+		ReinitWatch *watch = &watches[kept];
+
+		snprintf(watch->data_id, sizeof(watch->data_id), "%s",
+				 text_of(json_object_get(before, "patroni_bgw"), "data_id"));
+		snprintf(watch->start_time, sizeof(watch->start_time), "%s", text_of(before, "postmaster_start_time"));
+		json_decref(before);
 		if (reinitialize_member(ctl, members->items[i], &status))
 			members->items[kept++] = members->items[i];
+	}
 	members->count = kept;
-	if (ctl->flags[OPTION_WAIT])
-		wait_for_reinitialize(ctl, members);
+	if (ctl->flags[OPTION_WAIT] && !wait_for_reinitialize(ctl, members, watches))
+		status = CTL_EXIT_ERROR;
+	free(watches);
 	return status;
 }
 

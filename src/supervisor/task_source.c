@@ -148,14 +148,3 @@ task_choose_method(TaskWork *work, char chosen[TASK_METHOD_MAX], HaTaskOutcome *
 	json_decref(methods);
 	return ok;
 }
-
-/* The same; *keeps_data: the chosen method wants what is here now. */
-bool
-task_can_be_copied(TaskWork *work, bool *keeps_data, HaTaskOutcome *outcome, Error *error)
-{
-	char method[TASK_METHOD_MAX];
-	bool ok = task_choose_method(work, method, outcome, error);
-
-	*keeps_data = ok && task_method_flag(work->settings, method, "keep_data");
-	return ok;
-}
