@@ -20,7 +20,7 @@
 #   make compatibility  docs/compatibility.md, from the test t/087_compatibility.pl
 #                   in all of its states
 #   make fuzz       100,000 malformed requests to the HTTP server, sanitized
-#   make soak       three hosts under random faults (docs/proof.md), as root: SEED=x MINUTES=20
+#   make soak       three hosts under random faults (docs/soak.md), as root: SEED=x MINUTES=20
 #                   MODE=synchronous|asynchronous; SOAK_OPTIONS=--help lists more
 #   make bench bench-quick   us and others side by side (docs/benchmarks.md): hours, or minutes
 #   make bench-many   1, 100 and 1000 idle clusters on one etcd, for the same page: half an hour

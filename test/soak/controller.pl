@@ -62,15 +62,35 @@ sub start_cluster
 	return;
 }
 
-# Wait up to $seconds after a fault, but only until pg_rewind or pg_basebackup has been running for a moment.
-# Returns why the cluster is not healthy then, or ''.
+# Wait for the moment of a fault that is to strike during a recovery.  $deficit is how many such faults are missing to
+# make them half of all.  Returns why the cluster is not healthy at that moment, or '' if the fault has to wait.
 sub wait_for_recovery_phase
 {
-	my ($seconds, $fault) = @_;
-	my $deadline = now() + $seconds;
+	my ($fault, $deficit, $has_failed_over) = @_;
 
-	sleep 0.2 while now() < $deadline && !$cluster->host_under_repair;
-	sleep $fault->{coin} if now() < $deadline;
+	# After a failover, aim at the repair of the former primary.  Some other faults need no recovery at all, so
+	# the wait gets shorter as the deficit grows.
+	my $seconds = $has_failed_over && $deficit > -2 ? 4 + 26 * $fault->{delay} : $deficit > 0 ? 16 * $fault->{delay} / $deficit**2 : 0;
+	my $deadline = now() + $seconds;
+	my $next_check = now() + 3;
+
+	return '' if $seconds == 0;
+	while (now() < $deadline)
+	{
+		if ($cluster->host_under_repair)
+		{
+			sleep $fault->{coin} / 2;
+			my $host = $cluster->host_under_repair;
+
+			return $host ? "pg_rewind or pg_basebackup is running on $host->{name}" : $cluster->problem;
+		}
+		if (now() > $next_check)
+		{
+			return '' unless $cluster->problem;
+			$next_check = now() + 3;
+		}
+		sleep 0.1;
+	}
 	return $cluster->problem;
 }
 
@@ -78,15 +98,14 @@ sub wait_for_recovery_phase
 sub inject_faults
 {
 	my %result = (faults => 0, early => 0, slowest => 0, began => now());
+	my $primary = $cluster->last_primary;    # before the previous fault
 
 	for my $fault (Soak::Faults::plan($seed, 60 * $minutes + 1, @kinds))
 	{
 		my $healed = now();
 		my $is_over = $healed > $result{began} + 60 * $minutes;
-
-		# Some faults need no recovery.  The further the share of early faults is below half, the shorter the wait.
-		my $deficit = $result{faults} + 1 - 2 * $result{early};
-		my $recovering = $result{faults} && !$is_over && $deficit > 0 && wait_for_recovery_phase(16 * $fault->{delay} / $deficit**2, $fault);
+		my $recovering = $result{faults} && !$is_over
+			&& wait_for_recovery_phase($fault, $result{faults} + 1 - 2 * $result{early}, $cluster->last_primary != $primary);
 
 		if (!$recovering)
 		{
@@ -104,6 +123,7 @@ sub inject_faults
 			$host->take_snapshot;
 			sleep 3 + 12 * $fault->{coin};
 		}
+		$primary = $cluster->last_primary;
 		$result{faults}++;
 		$result{early}++ if $recovering;
 		$result{kinds}{ $fault->{kind} }++;

@@ -32,8 +32,8 @@ sub plan
 	srand $seed;
 	while (@plan < $count)
 	{
-		# Half of the faults are shorter than the ttl of 10 s.
-		push @plan, { kind => $_, seconds => rand() < 0.5 ? 1 + int rand 9 : 10 + int rand 26, map { $_ => rand } qw(target variant coin delay) }
+		# A third of the faults are shorter than the ttl of 10 s.
+		push @plan, { kind => $_, seconds => rand(3) < 1 ? 1 + int rand 9 : 10 + int rand 21, map { $_ => rand } qw(target variant coin delay) }
 			for shuffle @kinds;
 	}
 	return @plan[ 0 .. $count - 1 ];
@@ -46,14 +46,14 @@ sub pick
 	return $choices[ $random * @choices ];
 }
 
-# The primary in half of the cases; otherwise a host that is being rewound or copied, or any standby.
+# While a host is being rewound or copied, that host or the primary.  Otherwise the primary in two of three cases.
 sub target
 {
 	my ($cluster, $fault) = @_;
 	my $primary = $cluster->last_primary;
+	my $repaired = $cluster->host_under_repair;
 
-	return $primary if $fault->{target} < 0.5;
-	return $cluster->host_under_repair // pick(2 * $fault->{target} - 1, $cluster->others($primary));
+	return pick($fault->{target}, $repaired ? ($primary, $repaired) : (($primary) x 4, $cluster->others($primary)));
 }
 
 # Returns when the cause of the fault has been removed.
