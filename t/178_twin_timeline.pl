@@ -54,7 +54,7 @@ $sound->wait_for_sql('SELECT pg_last_wal_replay_lsn() = pg_last_wal_receive_lsn(
 	  . " AND wait_event = 'RecoveryWalStream' FROM pg_stat_activity WHERE pid = $startup");
 kill 'STOP', $startup;
 kill 'TERM', $receiver;
-$sound->wait_for_log(qr/the last \d+ bytes of WAL here are those of/);
+$sound->wait_for_log(qr/the last \d+ bytes of WAL before \S+ are those of/);
 unlike($sound->log_text, qr/made twice/, "the leader's WAL is known as such");
 
 done_testing();

@@ -96,6 +96,10 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(MISSED_WRITES,	"a member that may have more of the last leader's WAL has not answered") \
 	X(START_TIMEOUT,	"primary_start_timeout is over or zero") \
 	X(START_FAILED,		"the last start of the server failed") \
+	X(START_STALLED,	"the standby is starting and its recovery has not advanced for longer than primary_start_timeout") \
+	X(START_CHECK_DUE,	"the standby is still starting and has not been compared with the leader lately") \
+	X(MAYBE_RESTORED,	"the DCS knows of later WAL than the last checkpoint of a server that this supervisor has not seen running") \
+	X(RESTORED,			"the data directory is older than the WAL that the DCS knows of") \
 	X(LOSSLESS,			"a candidate has all of the crashed primary's WAL that clients know of") \
 	X(CANDIDATE,		"another member could take over") \
 	X(WAL_END_KNOWN,	"the end of the WAL on disk is known") \
@@ -165,7 +169,7 @@ enum
 	X(CLONE,			"clone another member") \
 	X(START_PRIMARY,	"start as primary") \
 	X(START_STANDBY,	"start as standby") \
-	X(CRASH_RECOVERY,	"run crash recovery in single user mode") \
+	X(CHECK_START,		"compare with the leader while the server keeps starting") \
 	X(CHECK_DIVERGENCE,	"compare the timelines with the leader's") \
 	X(REWIND,			"run pg_rewind") \
 	X(REMOVE_DATA,		"remove the data directory") \
@@ -193,6 +197,7 @@ typedef enum HaSays
 	HA_SAYS_LEAD,				/* that it leads in spite of a hanging server, if so */
 	HA_SAYS_HANG,				/* and what was measured */
 	HA_SAYS_DATA,				/* what is wrong with the data directory */
+	HA_SAYS_WAITING,			/* and what the member is waiting for */
 	HA_SAYS_TASK,				/* which task runs */
 	HA_SAYS_FAILED_TASK,		/* which one failed, and why */
 	HA_SAYS_REFUSAL,			/* and who did not agree that it goes on without the store */

@@ -190,6 +190,7 @@ typedef struct HaPostgres
 	bool		can_rewind;			/* wal_log_hints or data checksums */
 	bool		is_standby_configured;	/* standby.signal or recovery.signal is there */
 	bool		has_backup_label;	/* a base backup whose recovery has not begun */
+	bool		is_unfinished_copy;	/* that, or one whose recovery has not reached the backup's end */
 	bool		is_former_primary;	/* marked as one that was not compared with a leader */
 	uint32_t	former_timeline;	/* the first that it was on as one; 0 = unknown */
 
@@ -326,6 +327,8 @@ typedef enum HaDivergence
 	HA_DIVERGENCE_REWIND,		/* it has WAL that .member does not have */
 	HA_DIVERGENCE_CLONE,		/* so it has, on one timeline id, which pg_rewind takes for the same */
 	HA_DIVERGENCE_SAME_WAL,		/* none, and that was seen in the WAL itself */
+	HA_DIVERGENCE_SAME_FORK,	/* as REWIND, and the WAL before the fork was seen to be the same */
+	HA_DIVERGENCE_WAL_GONE,		/* none, but its upstream has removed WAL that it needs */
 } HaDivergence;
 
 /* --- commands: SQL, REST, signals, and requests/<member> --- */
@@ -481,7 +484,7 @@ typedef enum HaActionKind
 	HA_SET_SYNC_NAMES,			/* .text = synchronous_standby_names; NULL = the operator's own value */
 	/* the server; supervisor only */
 	HA_START_TASK,				/* .task .task_id .member .url .stop_mode .from_leader;
-								 * .timeline of a running standby;
+								 * .timeline and replayed .lsn of a standby;
 								 * START_STANDBY: .is_former_primary of .timeline */
 	HA_CANCEL_TASK,				/* .task_id */
 	HA_CALLBACK,				/* .key = on_start, on_stop, on_restart, on_role_change; .role */

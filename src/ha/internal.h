@@ -15,6 +15,7 @@
 #include "ha/facts.h"
 #include "ha/fitness.h"
 #include "ha/ha.h"
+#include "ha/rejoin.h"
 #include "ha/slot_plan.h"
 #include "ha/sync_plan.h"
 
@@ -279,6 +280,7 @@ typedef struct HaOrigin
 	bool		is_checked_running;	/* as a standby: says nothing of what it writes as a primary since */
 	bool		is_diverged;
 	bool		has_rewind_failed;
+	bool		is_fork_proven;	/* the WAL before the fork was seen to be the leader's */
 
 	/* what was a primary here, and has not been compared since */
 	bool		is_uncompared;	/* a standby that was started from a primary's data directory unseen */
@@ -291,6 +293,22 @@ typedef struct HaOrigin
 	bool		has_followed_source;	/* or may have, by way of another member */
 	bool		was_set_to_source;	/* and has been set to follow no member since */
 } HaOrigin;
+
+/* A standby that makes no progress: changed in repair.c, and in task.c where tasks end. */
+typedef struct HaRepair
+{
+	Lsn			replayed_lsn;
+	int64_t		advanced_ms;	/* when replay got there, or last had nothing to do; 0 = no standby */
+	bool		had_caught_up;	/* in the last step, as "was_streaming" */
+	bool		was_streaming;
+	int			n_breaks;		/* of the stream, since "advanced_ms" */
+	bool		lacks_wal;		/* its upstream has removed the WAL after that */
+	int64_t		compare_ms;		/* of a standby that is starting: the next comparison */
+	int			n_compared;
+	bool		is_start_suspended;	/* the task that waits for the start gave way to a comparison */
+	int			n_failed_starts;	/* in a row */
+	bool		has_seen_server;	/* running or starting, since this process began */
+} HaRepair;
 
 struct HaNode
 {
@@ -398,6 +416,7 @@ struct HaNode
 	Member		remote;
 
 	HaOrigin	origin;
+	HaRepair	repair;
 	uint32_t	seen_timeline;	/* the newest of any member that was in the store; its key may be gone */
 	bool		is_wal_end_known;
 	int64_t		down_since_ms;	/* 0 = the server runs */
@@ -466,6 +485,7 @@ extern uint64_t ha_pause_version(const HaNode *node);
 extern HaFacts ha_gather_facts(HaNode *node);
 extern bool ha_is_primary(const HaNode *node);
 extern bool ha_was_primary(const HaNode *node);
+extern bool ha_may_remove_diverged(const HaNode *node);
 extern bool ha_is_running(const HaNode *node);
 extern bool ha_is_outdated(const HaNode *node);
 extern bool ha_lacks_timeline(const HaNode *node);
@@ -482,10 +502,11 @@ extern bool ha_is_decimal(const char *text, uint64_t number);
 
 /* origin.c */
 extern const char *ha_other_claimant(const ClusterView *view, const char *name, uint32_t timeline);
+extern bool ha_is_set_to_upstream(const HaNode *node);
 extern bool ha_source_differs(const HaNode *node);
 extern bool ha_history_differs(const HaNode *node);
 extern bool ha_may_differ(const HaNode *node);
-extern bool ha_is_leader_newer(const HaNode *node, Lsn end, bool is_same_wal, const char **other);
+extern bool ha_is_leader_newer(const HaNode *node, Lsn end, const char **other);
 extern bool ha_has_doubled(const HaNode *node, const TakenTimeline *taken, Lsn *lsn);
 extern uint32_t ha_recorded_timeline(const ClusterView *view);
 extern bool ha_is_recorded(const HaNode *node);
@@ -494,7 +515,7 @@ extern void ha_tell_same_timeline(HaNode *node, const char *other);
 extern void ha_origin_seen(HaNode *node);
 extern void ha_origin_look(HaNode *node);
 extern void ha_origin_begin_standby(HaNode *node);
-extern void ha_origin_compared(HaNode *node, HaDivergence divergence, const char *other);
+extern void ha_origin_compared(HaNode *node, const RejoinVerdict *verdict);
 extern void ha_origin_cluster_promoted(HaNode *node);
 extern void ha_origin_agrees(HaNode *node);
 extern void ha_origin_cannot_rewind(HaNode *node);
@@ -502,6 +523,15 @@ extern void ha_origin_start_failed(HaNode *node);
 extern void ha_origin_task_done(HaNode *node, HaTask task);
 extern bool ha_origin_save(const HaNode *node, json_t *saved);
 extern void ha_origin_load(HaNode *node, const json_t *saved);
+
+/* repair.c */
+extern void ha_repair_look(HaNode *node);
+extern bool ha_stream_keeps_breaking(const HaNode *node);
+extern HaFacts ha_repair_facts(HaNode *node);
+extern void ha_repair_check_start(HaNode *node, const HaRule *rule);
+extern bool ha_repair_continue(HaNode *node, bool was_start);
+extern const char *ha_repair_compared(HaNode *node, const HaInput *input);
+extern const char *ha_waiting_for(const HaNode *node, char text[CLUSTER_PROGRESS_MAX]);
 
 /* lease.c */
 extern int64_t ha_margin_ms(int64_t ttl_ms);
@@ -622,6 +652,7 @@ extern void ha_say_decision(const HaNode *node, const HaRule *rule, char because
 
 /* verbs.c */
 extern void ha_carry_out(HaNode *node, const HaRule *rule);
+extern void ha_start_standby(HaNode *node, const char *rule, const char *because);
 extern void ha_yield(HaNode *node, const char *rule, const char *because);
 extern void ha_set_goal(HaNode *node, HaGoal goal, const char *rule, const char *because);
 extern void ha_clear_goal(HaNode *node);

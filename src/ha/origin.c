@@ -5,7 +5,8 @@
  *
  * Two servers promoted by hand can be on the same timeline id with different
  * WAL, and then neither streaming nor pg_rewind finds that out.  What members
- * claimed and did is asked here before either is relied upon.
+ * claimed and did is inference: it decides when a member has to be compared
+ * with the leader, and rejoin.c uses it only if the WAL cannot be compared.
  *
  * What is known of that is in HaOrigin.  The second half says when it changes.
  *-------------------------------------------------------------------------
@@ -44,6 +45,17 @@ is_set_to_follow(const HaNode *node, const Member *member)
 
 	return member_host_port(member, host, &port) &&
 		strcmp(host, node->postgres.upstream_host) == 0 && port == node->postgres.upstream_port;
+}
+
+/* Does primary_conninfo name the server that this standby should stream from? */
+bool
+ha_is_set_to_upstream(const HaNode *node)
+{
+	const Member *upstream = ha_upstream(node);
+
+	if (upstream != NULL && upstream == ha_remote(node))
+		return ha_is_set_to_source(node);
+	return upstream != NULL && is_set_to_follow(node, upstream);
 }
 
 /*
@@ -148,29 +160,42 @@ ha_history_differs(const HaNode *node)
 	if (ha_source_differs(node) || source_may_differ(node) || is_on_unheard_timeline(node) ||
 		(node->origin.has_missed_promotion && ha_leader_member(node) != NULL))
 		return true;
-	for (int i = 0; i < postgres->n_history; i++)
-		for (int j = 0; j < view->n_history; j++)
-			if (postgres->history[i].timeline == view->history[j].timeline &&
-				postgres->history[i].switch_lsn != view->history[j].switch_lsn)
-				return true;
+	for (int i = 0, j = 0; i < postgres->n_history && j < view->n_history;)
+	{
+		if (postgres->history[i].timeline < view->history[j].timeline)
+			i++;
+		else if (postgres->history[i].timeline == view->history[j].timeline &&
+				 postgres->history[i].switch_lsn != view->history[j].switch_lsn)
+			return true;
+		else
+			j++;
+	}
 	return false;
 }
 
 /*
- * The timeline on which a primary wrote WAL here that was not compared; 0 none.
- * The checkpoint of one that crashed may be from before its promotion.
+ * The timeline of a stopped primary.  The checkpoint of one that crashed may be
+ * from before its promotion, which wrote the newest history file.
  */
+static uint32_t
+stopped_timeline(const HaPostgres *postgres)
+{
+	return postgres->control_state != HA_CONTROL_SHUTDOWNED &&
+		postgres->newest_timeline > postgres->checkpoint_timeline ?
+		postgres->newest_timeline : postgres->checkpoint_timeline;
+}
+
+/* The timeline on which a primary wrote WAL here that was not compared; 0 none. */
 static uint32_t
 was_primary_on(const HaNode *node)
 {
 	if (node->settings.is_standby_cluster)
 		return 0;				/* the source's promotions are not in this store: the task judges */
 	if (!ha_is_running(node) && ha_was_primary(node))
-		return node->postgres.control_state == HA_CONTROL_SHUTDOWNED ?
-			node->postgres.checkpoint_timeline : 0;
+		return stopped_timeline(&node->postgres);
 	if (!node->origin.is_uncompared)
 		return 0;
-	/* it has followed nobody since: what it has replayed is what it wrote */
+	/* it has followed nobody since, nor the archive: see ha_origin_look() */
 	return ha_is_running(node) && ha_own_timeline(node) > node->origin.primary_timeline ?
 		ha_own_timeline(node) : node->origin.primary_timeline;
 }
@@ -292,12 +317,12 @@ other_promoted(const HaNode *node, const TakenTimeline *taken)
  * further on that timeline than "end", where this standby is or the former
  * primary was shut down (0 = unknown): it was its own, and there cannot be
  * more of it than its primary wrote; nor as much, if this one never led on it,
- * so that nobody was to follow it, and the WAL there was not seen to be the same.  False:
+ * so that nobody was to follow it.  False:
  * that is not known yet, the leader's key or the history is from before its
  * promotion.
  */
 bool
-ha_is_leader_newer(const HaNode *node, Lsn end, bool is_same_wal, const char **other)
+ha_is_leader_newer(const HaNode *node, Lsn end, const char **other)
 {
 	const ClusterView *view = &node->view;
 	const Member *leader = cluster_find_member(view, node->task_member);
@@ -324,7 +349,7 @@ ha_is_leader_newer(const HaNode *node, Lsn end, bool is_same_wal, const char **o
 	if (leader == NULL || leader->timeline <= own)
 		return false;
 	if (end != 0 && (cluster_left_at(view, own) > end ||
-					 (cluster_left_at(view, own) == end && !is_same_wal && !has_led_on(node, own))))
+					 (cluster_left_at(view, own) == end && !has_led_on(node, own))))
 		*other = leader->name;
 	return *other != NULL || end == 0 || cluster_timeline(view) > own;
 }
@@ -421,8 +446,8 @@ ha_tell_same_timeline(HaNode *node, const char *other)
 	const Member *member = cluster_find_member(&node->view, other);
 
 	ha_log(node, 2, "same-timeline",
-		   "%s and \"%s\" were both promoted to timeline %u, and their WAL differs: "
-		   "this member has to be cloned anew",
+		   "this member has to be cloned again: its WAL could not be compared, and either %s and "
+		   "\"%s\" were both promoted to timeline %u, or its data directory was restored",
 		   own == 0 ? "another member" : "this member", other,
 		   own == 0 && member != NULL ? member->timeline : own);
 }
@@ -441,7 +466,7 @@ ha_may_differ(const HaNode *node)
 static void
 forget_check(HaOrigin *origin)
 {
-	origin->is_checked = origin->is_diverged = origin->has_rewind_failed = false;
+	origin->is_checked = origin->is_diverged = origin->has_rewind_failed = origin->is_fork_proven = false;
 }
 
 /* The server has been looked at: the first time, its directory tells whether it was a primary. */
@@ -542,9 +567,14 @@ ha_origin_look(HaNode *node)
 	/* it has gone on with the source since it was compared; pg_rewind does nothing on an equal id */
 	if (origin->has_followed_source && origin->is_diverged && ha_source_differs(node))
 		origin->has_rewind_failed = true;
-	/* the archive has brought it to the source's next timeline, which the server has checked */
-	if (node->settings.is_standby_cluster && node->postgres.has_restore_command &&
-		origin->primary_timeline != 0 && ha_own_timeline(node) > origin->primary_timeline)
+	/*
+	 * The archive has brought it to a later timeline, and the server has checked that
+	 * this begins after its own WAL (rescanLatestTimeLine() in xlogrecovery.c).
+	 */
+	if (node->postgres.has_restore_command && origin->primary_timeline != 0 &&
+		ha_own_timeline(node) > origin->primary_timeline &&
+		(node->settings.is_standby_cluster ||
+		 (ha_is_running(node) && !origin->is_source_unsure && !has_claimed(node, ha_own_timeline(node)))))
 		origin->is_uncompared = false;
 	if (ha_is_primary(node) && node->postgres.is_observed)
 	{
@@ -592,28 +622,22 @@ ha_origin_begin_standby(HaNode *node)
 	}
 	origin->is_uncompared = true;
 	origin->is_source_unsure = false;
-	/* of one that crashed it may be from before the promotion */
-	if (postgres->control_state == HA_CONTROL_SHUTDOWNED &&
-		postgres->checkpoint_timeline > origin->primary_timeline)
-		origin->primary_timeline = postgres->checkpoint_timeline;
+	if (stopped_timeline(postgres) > origin->primary_timeline)
+		origin->primary_timeline = stopped_timeline(postgres);
 }
 
-/* It was compared with the member of the task; "other" was promoted to the same id, NULL: nobody. */
+/* It was compared with the member of the task. */
 void
-ha_origin_compared(HaNode *node, HaDivergence divergence, const char *other)
+ha_origin_compared(HaNode *node, const RejoinVerdict *verdict)
 {
 	HaOrigin   *origin = &node->origin;
 
 	origin->is_checked = true;
 	origin->is_checked_running = ha_is_running(node);
 	ha_name_copy(origin->checked_with, sizeof(origin->checked_with), node->task_member);
-	origin->is_diverged = divergence == HA_DIVERGENCE_REWIND || divergence == HA_DIVERGENCE_CLONE ||
-		other != NULL;
-	/*
-	 * pg_rewind goes by ids and positions, too.  Asked again later, when the
-	 * leader has gone on, these may say otherwise.
-	 */
-	if (other != NULL || divergence == HA_DIVERGENCE_CLONE)
+	origin->is_diverged = verdict->has_own_wal;
+	origin->is_fork_proven = verdict->action == REJOIN_REWIND && !verdict->is_inferred;
+	if (verdict->has_own_wal && verdict->action == REJOIN_CLONE)
 		origin->has_rewind_failed = true;
 }
 
@@ -651,9 +675,8 @@ ha_origin_task_done(HaNode *node, HaTask task)
 		return;
 	origin->is_uncompared = false;
 	origin->has_missed_promotion &= ha_is_remote_name(node->task_member);
-	if (task == HA_TASK_REMOVE_DATA || task == HA_TASK_REWIND)
-		origin->claimed_timeline = 0;
-	if (task == HA_TASK_REMOVE_DATA)
+	origin->claimed_timeline = 0;
+	if (task != HA_TASK_REWIND)
 		origin->primary_timeline = origin->primary_from = 0;
 	if (task == HA_TASK_REWIND)
 	{
@@ -669,6 +692,7 @@ static const Field origin_fields[] = {
 	FIELD(HaOrigin, is_checked_running),
 	FIELD(HaOrigin, is_diverged),
 	FIELD(HaOrigin, has_rewind_failed),
+	FIELD(HaOrigin, is_fork_proven),
 	FIELD(HaOrigin, is_uncompared),
 	FIELD(HaOrigin, is_source_unsure),
 	FIELD(HaOrigin, primary_timeline),

@@ -19,6 +19,7 @@ static void
 ha_describe_self(HaNode *node, Member *member)
 {
 	const HaSettings *settings = &node->settings;
+	char		waiting[CLUSTER_PROGRESS_MAX];
 	const HaPostgres *postgres = &node->postgres;
 
 	memset(member, 0, sizeof(*member));
@@ -42,7 +43,8 @@ ha_describe_self(HaNode *node, Member *member)
 	ha_name_copy(member->hang, sizeof(member->hang), node->has_postgres ? postgres->hang : "");
 	ha_name_copy(member->unready, sizeof(member->unready), ha_unready(node));
 	member->gives_way = member->unready[0] != '\0' || (node->has_postgres && ha_cannot_mark(node));
-	ha_name_copy(member->progress, sizeof(member->progress), postgres->progress);
+	ha_name_copy(member->progress, sizeof(member->progress),
+				 postgres->progress[0] != '\0' ? postgres->progress : ha_waiting_for(node, waiting));
 	member->is_cut_off = ha_is_cut_off(node);
 	member->misses_leader = ha_misses_leader(node);
 	if (node->restart_text[0] != '\0')

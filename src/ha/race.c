@@ -518,6 +518,7 @@ ha_is_outranked(const ClusterView *view, const char *name, const HaPostgres *pos
 	Lsn			position = postgres->received_lsn > postgres->replayed_lsn ?
 		postgres->received_lsn : postgres->replayed_lsn;
 	uint32_t	timeline = postgres->timeline;
+	bool		is_from_archive = postgres->has_restore_command && postgres->former_timeline < timeline;
 
 	if (timeline == 0)
 		return false;
@@ -535,7 +536,7 @@ ha_is_outranked(const ClusterView *view, const char *name, const HaPostgres *pos
 					 HA_WHY(HA_UNFIT_LAGS)) == HA_FIT)
 			return true;
 	}
-	if (postgres->is_former_primary && postgres->former_timeline != 0 &&
+	if (postgres->is_former_primary && postgres->former_timeline != 0 && !is_from_archive &&
 		postgres->former_timeline <= timeline && ha_other_claimant(view, name, timeline) != NULL)
 		return true;
 	return timeline < cluster_timeline(view) &&

@@ -47,6 +47,10 @@ static const Field plain_fields[] = {
 	FIELD(HaNode, request_problem),
 	FIELD(HaNode, repair_next_ms),
 	FIELD(HaNode, repair_failures),
+	FIELD(HaNode, repair.replayed_lsn),
+	FIELD(HaNode, repair.advanced_ms),
+	FIELD(HaNode, repair.had_caught_up),
+	FIELD(HaNode, repair.lacks_wal),
 };
 
 /* These take the place of what this home knows only if they tell more. */

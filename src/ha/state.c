@@ -31,8 +31,16 @@ ha_was_primary(const HaNode *node)
 	const HaPostgres *postgres = &node->postgres;
 
 	return postgres->data == HA_DATA_PRESENT && !postgres->is_standby_configured &&
-		postgres->control_state != HA_CONTROL_SHUTDOWNED_IN_RECOVERY &&
+		!postgres->has_backup_label && postgres->control_state != HA_CONTROL_SHUTDOWNED_IN_RECOVERY &&
 		postgres->control_state != HA_CONTROL_IN_ARCHIVE_RECOVERY;
+}
+
+/* Does the configuration allow the removal of this data directory if it has diverged? */
+bool
+ha_may_remove_diverged(const HaNode *node)
+{
+	return node->settings.remove_data_directory_on_diverged_timelines ||
+		(node->origin.has_rewind_failed && node->settings.remove_data_directory_on_rewind_failure);
 }
 
 /* Our WAL position: what a standby has safely received or replayed. */
@@ -265,6 +273,8 @@ stream_is_lost(HaNode *node)
 		return false;
 	if (node->settings.is_standby_cluster && ha_remote(node) == NULL)
 		return false;			/* there is nobody to compare with */
+	if (ha_stream_keeps_breaking(node))
+		since_ms = node->repair.advanced_ms;
 	if (node->upstream_set_ms > since_ms)
 		since_ms = node->upstream_set_ms;
 	if (node->now_ms < since_ms + HA_STREAM_LOST_MS || node->now_ms < node->repair_next_ms)
@@ -517,8 +527,7 @@ task_facts(HaNode *node)
 		facts |= HA_FACT(DIVERGED);
 	if (node->origin.has_rewind_failed)
 		facts |= HA_FACT(REWIND_FAILED);
-	if (settings->remove_data_directory_on_diverged_timelines ||
-		(node->origin.has_rewind_failed && settings->remove_data_directory_on_rewind_failure))
+	if (ha_may_remove_diverged(node))
 		facts |= HA_FACT(MAY_REMOVE);
 	if (node->is_wal_end_known)
 		facts |= HA_FACT(WAL_END_KNOWN);
@@ -704,7 +713,7 @@ race_facts(HaNode *node)
 HaFacts
 ha_gather_facts(HaNode *node)
 {
-	return store_facts(node) | server_facts(node) | task_facts(node) | race_facts(node) |
+	return store_facts(node) | server_facts(node) | task_facts(node) | race_facts(node) | ha_repair_facts(node) |
 		ha_sync_facts(node) | ha_failsafe_facts(node) | ha_hang_facts(node) |
 		ha_pause_facts(node) | ha_cut_off_facts(node) | ha_prepare_facts(node) | ha_standby_cluster_facts(node);
 }

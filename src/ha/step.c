@@ -552,7 +552,7 @@ state_of(const HaNode *node)
 	if (node->failed_task == HA_TASK_START_PRIMARY || node->failed_task == HA_TASK_START_STANDBY)
 		return MEMBER_START_FAILED;
 	if (node->postgres.data == HA_DATA_PRESENT && !node->postgres.is_standby_configured &&
-		node->postgres.control_state == HA_CONTROL_IN_PRODUCTION)
+		!node->postgres.has_backup_label && node->postgres.control_state == HA_CONTROL_IN_PRODUCTION)
 		return MEMBER_CRASHED;
 	return MEMBER_STOPPED;
 }
@@ -684,7 +684,7 @@ is_same_comparison(const HaNode *node, const HaRule *rule)
 		return ha_is_unclear_again(node, node->task);
 	if (rule->says == HA_SAYS_FAILED_TASK)
 		return ha_is_unclear_again(node, node->failed_task);
-	return rule->then == HA_DO_CHECK_DIVERGENCE && node->n_unclear > 1;
+	return (rule->then == HA_DO_CHECK_DIVERGENCE || rule->then == HA_DO_CHECK_START) && node->n_unclear > 1;
 }
 
 /* Are these the same words, but for what was measured? */
@@ -770,6 +770,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	take_back_claim(node);
 	drop_goal(node);
 	ha_origin_look(node);
+	ha_repair_look(node);
 	note_patience(node);
 	facts = ha_gather_facts(node);
 	rule = decide(node, facts);

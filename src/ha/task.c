@@ -71,7 +71,7 @@ ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 	action->task_id = node->task_id;
 	action->stop_mode = mode;
 	action->from_leader = node->goal_from_leader;
-	action->lsn = node->postgres.flush_lsn;
+	action->lsn = task == HA_TASK_CHECK_DIVERGENCE ? 0 : node->postgres.flush_lsn;
 	action->is_former_primary = node->origin.is_uncompared &&
 		(task == HA_TASK_START_STANDBY ||
 		 (member == &node->remote && ha_own_timeline(node) == node->origin.primary_timeline));
@@ -80,6 +80,12 @@ ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 	/* the control file may show an older one until the next restartpoint */
 	if (ha_is_running(node) && node->postgres.is_in_recovery)
 		action->timeline = ha_own_timeline(node);
+	/* a standby that is starting cannot be asked by SQL */
+	if (task == HA_TASK_CHECK_DIVERGENCE && node->postgres.server == HA_SERVER_STARTING)
+	{
+		action->lsn = node->postgres.is_observed ? node->postgres.replayed_lsn : 0;
+		action->timeline = action->lsn != 0 ? ha_own_timeline(node) : 0;
+	}
 	if (member != NULL)
 	{
 		ha_name_copy(action->member, sizeof(action->member), member->name);
@@ -168,6 +174,9 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 	/* all clients wait for it, and nobody tells us that its disk has room again */
 	if (task == HA_TASK_START_PRIMARY && pause_ms > node->settings.loop_wait_ms)
 		pause_ms = node->settings.loop_wait_ms;
+	/* a comparison is cheap, and the leader may be reachable again at any moment */
+	if (task == HA_TASK_CHECK_DIVERGENCE && node->repair.n_failed_starts == 0 && pause_ms > HA_STREAM_LOST_MS)
+		pause_ms = HA_STREAM_LOST_MS;
 	/* what comes next is something else */
 	if (task == HA_TASK_REWIND && outcome == HA_TASK_IMPOSSIBLE)
 		pause_ms = HA_TASK_RETRY_MIN_MS;
@@ -214,7 +223,10 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 		case HA_TASK_START_PRIMARY:
 		case HA_TASK_START_STANDBY:
 			if (task == HA_TASK_START_STANDBY && outcome != HA_TASK_CANCELLED)
+			{
+				node->repair.n_failed_starts++;
 				ha_origin_start_failed(node);
+			}
 			/* as after any other failure from now on */
 			if (task == HA_TASK_START_STANDBY && node->goal == HA_GOAL_SWITCHOVER && node->is_handed_over)
 				ha_clear_goal(node);
@@ -249,89 +261,21 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 }
 
 /*
- * A standby recovers to the newest timeline that it has found a history file
- * of.  When the leader that made that timeline is lost before any of its WAL
- * came, and the next one comes from another, a running server stays on its
- * course for ever ("new timeline is not a child of database system timeline");
- * it looks again when it is started.  Not at each try: the leader may be about
- * to make a slot, or to come up.  A try in which it does not answer counts.
- */
-static bool
-is_off_course(const HaNode *node)
-{
-	const Member *leader = cluster_find_member(&node->view, node->task_member);
-
-	return node->goal == HA_GOAL_REPAIR && !node->origin.is_uncompared && ha_is_running(node) &&
-		node->postgres.is_in_recovery && node->repair_failures % HA_OFF_COURSE_REPAIRS == 0 &&
-		ha_own_timeline(node) != 0 &&
-		(node->settings.is_standby_cluster ? node->postgres.newest_timeline > ha_own_timeline(node) :
-		 leader != NULL && leader->role == ROLE_PRIMARY && leader->timeline > ha_own_timeline(node));
-}
-
-static void
-tells_nothing(HaNode *node, const char *why)
-{
-	note_unclear(node, why != NULL ? why : "no reason given");
-	task_failed(node, HA_TASK_CHECK_DIVERGENCE, HA_TASK_FAILED, why);
-}
-
-/*
- * What a comparison with the leader has found, and what it says of this member.
- * One that tells nothing, as the store does not show enough yet, is made again
- * after the shortest pause, but between starts that fail: it did not fail itself.
- * It is said once, until the reason changes.
+ * A comparison that decides nothing is made again after a pause.  It is logged
+ * once, until the reason changes.
  */
 static void
 timelines_compared(HaNode *node, const HaInput *input)
 {
-	HaDivergence divergence = input->task.divergence;
-	const char *other = NULL;
+	const char *unclear = ha_repair_compared(node, input);
 
-	/* a former primary may not have replayed what it wrote itself yet */
-	if (divergence == HA_DIVERGENCE_SAME_WAL && node->origin.is_uncompared && !node->origin.is_source_unsure)
-		divergence = HA_DIVERGENCE_NONE;
-	if (divergence == HA_DIVERGENCE_UNKNOWN)
-	{
-		tells_nothing(node, input->task.message);
-		return;
-	}
-	if (divergence == HA_DIVERGENCE_NONE &&
-		!ha_is_leader_newer(node, input->task.lsn, input->task.divergence == HA_DIVERGENCE_SAME_WAL, &other))
-	{
-		tells_nothing(node, "the leader's timeline is not known yet");
-		return;
-	}
-	if (divergence == HA_DIVERGENCE_REWIND && !ha_is_recorded(node))
-	{
-		tells_nothing(node, "this member's timeline is not in the store yet");
-		return;
-	}
-	if (divergence == HA_DIVERGENCE_REWIND)
-		(void) ha_fools_rewind(node, input->task.lsn, &other);
-	if (ha_is_unclear_again(node, HA_TASK_CHECK_DIVERGENCE))
+	if (unclear == NULL && ha_is_unclear_again(node, HA_TASK_CHECK_DIVERGENCE))
 		ha_log(node, 1, "compared",
 			   "the timelines could be compared with \"%s\" now, after %d tries that told nothing",
 			   node->task_member, node->n_unclear);
-	note_unclear(node, NULL);
-	ha_origin_compared(node, divergence, other);
-	if (other != NULL)
-		ha_tell_same_timeline(node, other);
-	else if (node->origin.is_diverged)
-		ha_log(node, 2, "diverged", "this member has WAL that \"%s\" does not have%s%s",
-			   node->task_member, input->task.message ? ": " : "",
-			   input->task.message ? input->task.message : "");
-	else
-	{
-		bool		is_stuck = is_off_course(node);
-
-		ha_origin_agrees(node);
-		if (node->goal == HA_GOAL_REPAIR)
-			ha_clear_goal(node);
-		if (is_stuck)
-			ha_set_goal(node, HA_GOAL_RESTART, "off-course",
-						"the leader can be reached and has all of this member's WAL, yet its newer "
-						"timeline is not reached: looking for it anew");
-	}
+	note_unclear(node, unclear);
+	if (unclear != NULL)
+		task_failed(node, HA_TASK_CHECK_DIVERGENCE, HA_TASK_FAILED, unclear);
 }
 
 static void
@@ -352,7 +296,10 @@ task_succeeded(HaNode *node, const HaInput *input)
 	}
 	node->task_retry_ms = 0;
 	if (task != HA_TASK_CHECK_DIVERGENCE && task != HA_TASK_STOP)
+	{
+		node->repair.n_failed_starts = 0;
 		note_unclear(node, NULL);
+	}
 	switch (task)
 	{
 		case HA_TASK_BASEBACKUP:
@@ -421,10 +368,14 @@ task_succeeded(HaNode *node, const HaInput *input)
 void
 ha_task_ended(HaNode *node, const HaInput *input)
 {
+	bool		is_start = input->task.task == HA_TASK_START_STANDBY;
+
 	if (node->task == HA_TASK_NONE || input->task.id != node->task_id ||
 		input->task.task != node->task)
 		return;
 	node->task = HA_TASK_NONE;
+	if (is_start && input->task.outcome != HA_TASK_CANCELLED)
+		node->repair.is_start_suspended = false;
 	if (input->task.outcome == HA_TASK_OK)
 	{
 		ha_log(node, ha_is_unclear_again(node, input->task.task) ? 0 : 1, "task-done",
@@ -432,13 +383,15 @@ ha_task_ended(HaNode *node, const HaInput *input)
 			   (long long) (node->now_ms - node->task_started_ms));
 		task_succeeded(node, input);
 	}
-	else
+	else if (!is_start || !node->repair.is_start_suspended)
 	{
 		if (input->task.task == HA_TASK_CHECK_DIVERGENCE && input->task.outcome != HA_TASK_CANCELLED)
-			note_unclear(node, NULL);
+			note_unclear(node, input->task.message);
 		task_failed(node, input->task.task, input->task.outcome, input->task.message);
 	}
 	if (input->task.task == HA_TASK_PREPARE)
 		ha_prepare_ended(node, input->task.outcome);
 	node->is_task_cancelled = false;
+	if (node->repair.is_start_suspended && !ha_repair_continue(node, is_start))
+		task_failed(node, HA_TASK_START_STANDBY, HA_TASK_FAILED, "server exited while it was starting");
 }

@@ -168,8 +168,9 @@ ask_peers(HaNode *node, const HaRule *rule)
 		ha_ask_peers(node, purpose, is_handover ? node->goal_candidate : NULL, rule->because);
 }
 
-static void
-start_standby(HaNode *node, const HaRule *rule)
+/* Start the server as a standby, or wait for the one that is starting. */
+void
+ha_start_standby(HaNode *node, const char *rule, const char *because)
 {
 	const Member *upstream = NULL;
 
@@ -178,7 +179,7 @@ start_standby(HaNode *node, const HaRule *rule)
 		upstream = ha_upstream(node);
 	if (!node->origin.is_uncompared && upstream == NULL && node->successor[0] != '\0' && !node->has_lease)
 		upstream = cluster_find_member(&node->view, node->successor);
-	ha_start_task(node, HA_TASK_START_STANDBY, upstream, HA_STOP_FAST, rule->name, rule->because);
+	ha_start_task(node, HA_TASK_START_STANDBY, upstream, HA_STOP_FAST, rule, because);
 }
 
 static void
@@ -303,7 +304,7 @@ rewind_from(HaNode *node, const Member *leader, const HaRule *rule)
 	const char *other = NULL;
 
 	/* who claimed what may have become known only after the comparison */
-	if (ha_fools_rewind(node, 0, &other))
+	if (!node->origin.is_fork_proven && ha_fools_rewind(node, 0, &other))
 	{
 		ha_origin_cannot_rewind(node);
 		ha_tell_same_timeline(node, other);
@@ -426,10 +427,10 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			ha_start_task(node, HA_TASK_START_PRIMARY, NULL, HA_STOP_FAST, rule->name, rule->because);
 			break;
 		case HA_DO_START_STANDBY:
-			start_standby(node, rule);
+			ha_start_standby(node, rule->name, rule->because);
 			break;
-		case HA_DO_CRASH_RECOVERY:
-			ha_start_task(node, HA_TASK_CRASH_RECOVERY, NULL, HA_STOP_FAST, rule->name, rule->because);
+		case HA_DO_CHECK_START:
+			ha_repair_check_start(node, rule);
 			break;
 		case HA_DO_CHECK_DIVERGENCE:
 			if (ha_reference(node) != NULL)

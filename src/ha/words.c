@@ -27,6 +27,8 @@ void
 ha_say_decision(const HaNode *node, const HaRule *rule, char because[HA_REASON_MAX])
 {
 	char better[CLUSTER_NAME_MAX];
+	char text[CLUSTER_PROGRESS_MAX];
+	const char *waiting;
 
 	ha_name_copy(because, HA_REASON_MAX, rule->because);
 	switch (rule->says)
@@ -59,6 +61,11 @@ ha_say_decision(const HaNode *node, const HaRule *rule, char because[HA_REASON_M
 			if (node->postgres.problem[0] != '\0')
 				snprintf(because, HA_REASON_MAX, "the data directory cannot be used: %.190s",
 						 node->postgres.problem);
+			break;
+		case HA_SAYS_WAITING:
+			waiting = ha_waiting_for(node, text);
+			if (waiting[0] != '\0')
+				snprintf(because, HA_REASON_MAX, "%s: %s", rule->because, waiting);
 			break;
 		case HA_SAYS_TASK:
 			snprintf(because, HA_REASON_MAX, "%s is under way", ha_task_name(node->task));

@@ -84,6 +84,7 @@ take_from_outside(HaPostgres *postgres, const HaPostgres *outside)
 	postgres->can_rewind = outside->can_rewind;
 	postgres->is_standby_configured = outside->is_standby_configured;
 	postgres->has_backup_label = outside->has_backup_label;
+	postgres->is_unfinished_copy = outside->is_unfinished_copy;
 	postgres->is_former_primary = outside->is_former_primary;
 	postgres->former_timeline = outside->former_timeline;
 	if (outside->start_time_ms != 0)

@@ -43,6 +43,7 @@ static const Field fields[] = {
 	FIELD(HaPostgres, can_rewind),
 	FIELD(HaPostgres, is_standby_configured),
 	FIELD(HaPostgres, has_backup_label),
+	FIELD(HaPostgres, is_unfinished_copy),
 	FIELD(HaPostgres, is_former_primary),
 	FIELD(HaPostgres, former_timeline),
 	FIELD(HaPostgres, is_observed),

@@ -540,3 +540,15 @@ pgpass_ensure(const Settings *settings, const char *conn_url, Error *error)
 	free(hosts);
 	return ok;
 }
+
+void
+conf_upstream_url(const Settings *settings, const char *host, int port, char url[CLUSTER_URL_MAX])
+{
+	url[0] = '\0';
+	if (strcmp(host, settings->remote.host) == 0 && port == settings->remote.port)
+		memcpy(url, settings->remote.url, CLUSTER_URL_MAX);
+	else if (host[0] != '\0')
+		snprintf(url, CLUSTER_URL_MAX,
+				 strchr(host, ':') == NULL ? "postgres://%s:%d/%s" : "postgres://[%s]:%d/%s", host,
+				 port, settings->database);
+}

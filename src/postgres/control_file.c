@@ -56,6 +56,7 @@ enum
 	AT_MINIMUM_RECOVERY = 136,
 	AT_MINIMUM_RECOVERY_TIMELINE = 144,
 	AT_BACKUP_START = 152,
+	AT_BACKUP_END = 160,
 	AT_WAL_LOG_HINTS = 176,
 	AT_MAX_CONNECTIONS = 180,
 	AT_MAX_WORKER_PROCESSES = 184,
@@ -133,6 +134,7 @@ control_file_parse(const unsigned char *data, size_t size, ControlFile *control,
 	control->minimum_recovery_lsn = get64(recovery + AT_MINIMUM_RECOVERY);
 	control->minimum_recovery_timeline = get32(recovery + AT_MINIMUM_RECOVERY_TIMELINE);
 	control->backup_start_lsn = get64(recovery + AT_BACKUP_START);
+	control->backup_end_lsn = get64(recovery + AT_BACKUP_END);
 	control->wal_log_hints = recovery[AT_WAL_LOG_HINTS] != 0;
 	control->max_connections = (int) get32(recovery + AT_MAX_CONNECTIONS);
 	control->max_worker_processes = (int) get32(recovery + AT_MAX_WORKER_PROCESSES);
@@ -187,6 +189,7 @@ bool
 control_file_read(const char *data_directory, HaPostgres *postgres, Error *error)
 {
 	ControlFile control;
+	char		path[PATH_MAX];
 
 	if (!control_file_load(data_directory, &control, error))
 		return false;
@@ -198,6 +201,9 @@ control_file_read(const char *data_directory, HaPostgres *postgres, Error *error
 	postgres->checkpoint_timeline = control.checkpoint_timeline;
 	postgres->minimum_recovery_lsn = control.minimum_recovery_lsn;
 	postgres->minimum_recovery_timeline = control.minimum_recovery_timeline;
+	postgres->has_backup_label = path_join(path, sizeof(path), data_directory, "backup_label") &&
+		access(path, F_OK) == 0;
+	postgres->is_unfinished_copy = postgres->has_backup_label || control.backup_start_lsn != 0;
 	postgres->can_rewind = control.wal_log_hints || control.data_checksum_version != 0;
 	return true;
 }

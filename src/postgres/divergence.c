@@ -30,6 +30,7 @@ divergence_look(DivergenceFacts *facts, const ControlFile *control, bool is_fres
 	facts->local_system_identifier = control->system_identifier;
 	facts->local_timeline = control->checkpoint_timeline;
 	facts->local_lsn = control->checkpoint_lsn;
+	facts->open_backup_lsn = control->backup_end_lsn == 0 ? control->backup_start_lsn : 0;
 	switch (control->state)
 	{
 		case HA_CONTROL_SHUTDOWNED:
@@ -59,6 +60,22 @@ divergence_look(DivergenceFacts *facts, const ControlFile *control, bool is_fres
 		facts->local_timeline = running_timeline;
 	if (control->checkpoint_timeline == facts->local_timeline)
 		facts->local_checkpoint = control->checkpoint_lsn;
+}
+
+/*
+ * Add what the worker has seen of a standby that is still starting (0 = nothing).  It
+ * has to reach its minimum recovery point, so that counts while replay is behind it.
+ */
+void
+divergence_look_starting(DivergenceFacts *facts, uint32_t timeline, Lsn replayed)
+{
+	facts->is_starting = true;
+	facts->needed_lsn = facts->local_replayed = replayed;
+	if (facts->local_wal != LOCAL_WAL_IN_RECOVERY || replayed < facts->local_lsn)
+		return;
+	facts->local_lsn = replayed;
+	if (timeline > facts->local_timeline)
+		facts->local_timeline = timeline;
 }
 
 #define LSN_ARGS(lsn)	(unsigned) ((lsn) >> 32), (unsigned) (lsn)
@@ -104,6 +121,8 @@ known_end(const DivergenceFacts *facts)
 {
 	if (facts->local_wal == LOCAL_WAL_SHUT_DOWN && facts->local_checkpoint_end != 0)
 		return facts->local_checkpoint_end;
+	if (facts->local_wal == LOCAL_WAL_CRASHED && facts->local_crash_end != 0)
+		return facts->local_crash_end;
 
 	/*
 	 * Of a former primary that was started as a standby the minimum recovery
@@ -141,10 +160,13 @@ decide_same_timeline(const DivergenceFacts *facts, DivergenceResult *result)
 				 facts->local_timeline, LSN_ARGS(end), LSN_ARGS(facts->leader_lsn));
 		result->divergence = HA_DIVERGENCE_CLONE;
 	}
-	else if (facts->local_wal == LOCAL_WAL_CRASHED)
+	else if (facts->local_wal == LOCAL_WAL_CRASHED && facts->local_crash_end == 0)
+	{
 		snprintf(result->reason, sizeof(result->reason),
-				 "this server crashed as primary of timeline %u; how far its WAL reaches is not known before crash recovery",
+				 "this server crashed as primary of timeline %u, and its WAL cannot be read",
 				 facts->local_timeline);
+		result->divergence = HA_DIVERGENCE_CLONE;
+	}
 	else
 	{
 		snprintf(result->reason, sizeof(result->reason),
@@ -186,17 +208,20 @@ decide_older_timeline(const DivergenceFacts *facts, DivergenceResult *result)
 	 */
 	if (facts->local_wal == LOCAL_WAL_COPY)
 		result->divergence = facts->local_lsn >= fork->switch_lsn ? HA_DIVERGENCE_REWIND : HA_DIVERGENCE_NONE;
-	else if (facts->local_wal == LOCAL_WAL_IN_RECOVERY)
+	else if (facts->local_wal == LOCAL_WAL_IN_RECOVERY ||
+			 (facts->local_wal == LOCAL_WAL_CRASHED && facts->local_crash_end != 0))
 		result->divergence = end > fork->switch_lsn ? HA_DIVERGENCE_REWIND : HA_DIVERGENCE_NONE;
 	else if (facts->local_wal == LOCAL_WAL_SHUT_DOWN && facts->local_lsn < fork->switch_lsn)
 	{
+		/*
+		 * WAL that ends before the fork is from a restored backup.  It can follow if
+		 * its shutdown checkpoint is in the leader's WAL, which only the bytes tell.
+		 */
 		if (facts->local_checkpoint_end == 0)
 			snprintf(result->reason, sizeof(result->reason),
-					 "the end of the shutdown checkpoint at %X/%X is not known",
-					 LSN_ARGS(facts->local_lsn));
-		else
-			result->divergence = facts->local_checkpoint_end == fork->switch_lsn ?
-				HA_DIVERGENCE_NONE : HA_DIVERGENCE_REWIND;
+					 "the shutdown checkpoint at %X/%X cannot be read", LSN_ARGS(facts->local_lsn));
+		result->divergence = end == fork->switch_lsn ? HA_DIVERGENCE_NONE :
+			end > fork->switch_lsn ? HA_DIVERGENCE_REWIND : HA_DIVERGENCE_CLONE;
 	}
 	else
 		result->divergence = HA_DIVERGENCE_REWIND;
@@ -213,40 +238,97 @@ divergence_awaits_promotion(const DivergenceFacts *facts)
 		!(facts->is_standby_cluster && facts->leader_timeline > facts->local_timeline);
 }
 
-/* What a rewind notes of whom it copies from: only from the same it can be repeated. */
-uint32_t
-divergence_rewind_mark(const DivergenceFacts *facts)
+/* Where the local WAL certainly ends, so that the bytes before it can be compared; 0: unknown. */
+static Lsn
+readable_end(const DivergenceFacts *facts, const DivergenceResult *result)
 {
-	return facts->leader_timeline | (facts->is_standby_cluster ? REWIND_OF_SOURCE : 0);
-}
-
-/*
- * Ids and positions fit, but has this standby, or this primary that was shut down where the
- * leader's history goes on, WAL of a promotion, which may have been another?
- */
-bool
-divergence_wants_sample(const DivergenceFacts *facts, const DivergenceResult *result)
-{
-	if (result->divergence != HA_DIVERGENCE_NONE || !facts->has_local_history || facts->n_local_history == 0)
-		return false;
+	if (result->divergence == HA_DIVERGENCE_REWIND)
+		return facts->local_wal == LOCAL_WAL_COPY ? 0 : known_end(facts);
 	if (facts->local_wal == LOCAL_WAL_SHUT_DOWN)
-		return facts->local_timeline < facts->leader_timeline && !facts->is_standby_cluster;
-	return facts->local_wal == LOCAL_WAL_IN_RECOVERY &&
-		facts->local_replayed > facts->local_history[facts->n_local_history - 1].switch_lsn;
+		return facts->local_checkpoint_end;
+	return facts->local_wal == LOCAL_WAL_CRASHED ? facts->local_crash_end : facts->local_replayed;
 }
 
-/* What follows from that sample. */
+/* The last timeline of both histories, as findCommonAncestorTimeline() of pg_rewind finds it. */
+static WalRange
+common_range(const DivergenceFacts *facts, const DivergenceResult *result)
+{
+	WalRange	range = {0};
+	Lsn			own_end = readable_end(facts, result);
+	bool		is_own = false;
+
+	for (int i = 0; i <= facts->n_local_history && i <= facts->n_leader_history; i++)
+	{
+		const TimelineHistory *local = i < facts->n_local_history ? &facts->local_history[i] : NULL;
+		const TimelineHistory *leader = i < facts->n_leader_history ? &facts->leader_history[i] : NULL;
+		uint32_t	timeline = local != NULL ? local->timeline : facts->local_timeline;
+		Lsn			local_end = local != NULL ? local->switch_lsn : own_end;
+		Lsn			leader_end = leader != NULL ? leader->switch_lsn : facts->leader_lsn;
+
+		if (timeline != (leader != NULL ? leader->timeline : facts->leader_timeline))
+			break;
+		range = (WalRange) {timeline, range.end, local_end < leader_end ? local_end : leader_end};
+		is_own = local == NULL;
+		if (local_end != leader_end)
+			break;
+	}
+	if (!facts->has_local_history || range.end <= range.begin)
+		return (WalRange) {0};
+	/* a rewind needs the WAL before the fork, a standby all of its own */
+	if (result->divergence == HA_DIVERGENCE_REWIND)
+		return is_own && range.end == own_end ? (WalRange) {0} : range;
+	return is_own && range.end == own_end ? range : (WalRange) {0};
+}
+
+/* What follows from comparing the last bytes of result->common. */
 void
-divergence_sampled(const DivergenceFacts *facts, WalSample sample, DivergenceResult *result)
+divergence_sampled(WalSample sample, DivergenceResult *result)
 {
 	if (sample == WAL_SAMPLE_EQUAL)
-		result->divergence = HA_DIVERGENCE_SAME_WAL;
+		result->divergence = result->divergence == HA_DIVERGENCE_REWIND ?
+			HA_DIVERGENCE_SAME_FORK : HA_DIVERGENCE_SAME_WAL;
 	if (sample != WAL_SAMPLE_DIFFERS)
 		return;
 	result->divergence = HA_DIVERGENCE_CLONE;
 	snprintf(result->reason, sizeof(result->reason),
-			 "timeline %u was made twice from one position, and the WAL of it here is not the leader's",
-			 facts->local_timeline);
+			 "timeline %u was made twice from one position, or written again from a restored backup: "
+			 "its WAL before %X/%X is not the leader's", result->common.timeline, LSN_ARGS(result->common.end));
+}
+
+/* Is this a standby that has not diverged, and has run out of WAL?  Then its upstream is asked for it. */
+bool
+divergence_may_lack_wal(const DivergenceFacts *facts, const DivergenceResult *result)
+{
+	return (result->divergence == HA_DIVERGENCE_NONE || result->divergence == HA_DIVERGENCE_SAME_WAL) &&
+		!facts->has_unreplayed_wal && facts->needed_lsn != 0 && facts->needed_lsn < facts->leader_lsn;
+}
+
+/*
+ * What only a standby that is still in the middle of its recovery can have.  The end
+ * of a base backup is a record on the timeline where it began (xlog_redo(), XLOG_BACKUP_END).
+ */
+static void
+decide_unfinished_recovery(const DivergenceFacts *facts, DivergenceResult *result)
+{
+	for (int i = 0; i < facts->n_leader_history && facts->open_backup_lsn != 0; i++)
+	{
+		const TimelineHistory *fork = &facts->leader_history[i];
+
+		if (fork->switch_lsn <= facts->open_backup_lsn || fork->switch_lsn >= facts->local_replayed)
+			continue;
+		snprintf(result->reason, sizeof(result->reason),
+				 "the leader left timeline %u at %X/%X, before the end of this base backup",
+				 fork->timeline, LSN_ARGS(fork->switch_lsn));
+		result->divergence = HA_DIVERGENCE_CLONE;
+		return;
+	}
+	/* a former primary's files are as new as the end of its WAL, however far it has replayed */
+	if (facts->has_unreplayed_wal && (facts->is_starting ||
+									  (facts->is_former_primary && facts->local_timeline < facts->leader_timeline)))
+	{
+		snprintf(result->reason, sizeof(result->reason), "the server is still replaying its local WAL");
+		result->divergence = HA_DIVERGENCE_UNKNOWN;
+	}
 }
 
 /* Decide from what was gathered; never fails.  UNKNOWN where nothing else is said. */
@@ -262,26 +344,6 @@ divergence_decide(const DivergenceFacts *facts, DivergenceResult *result)
 				 (unsigned long long) facts->leader_system_identifier,
 				 (unsigned long long) facts->local_system_identifier);
 		result->is_other_cluster = true;
-	}
-	else if (facts->is_half_rewound && facts->rewound_from == divergence_rewind_mark(facts))
-	{
-		snprintf(result->reason, sizeof(result->reason), "an interrupted pg_rewind has to be repeated");
-		result->divergence = HA_DIVERGENCE_REWIND;
-	}
-	else if (facts->is_half_rewound)
-	{
-		/*
-		 * What was copied stays, and pg_rewind looks only at the WAL from here
-		 * for what to copy: where this leader lacks some WAL of the one before,
-		 * blocks from there would remain and be taken for good ones.
-		 */
-		snprintf(result->reason, sizeof(result->reason),
-				 "pg_rewind was interrupted when the %s was on timeline %u, %s is on %u now",
-				 (facts->rewound_from & REWIND_OF_SOURCE) != 0 ? "source" : "leader",
-				 facts->rewound_from & ~REWIND_OF_SOURCE,
-				 ((facts->rewound_from & REWIND_OF_SOURCE) != 0) == facts->is_standby_cluster ? "it" :
-				 facts->is_standby_cluster ? "the source" : "the leader", facts->leader_timeline);
-		result->divergence = HA_DIVERGENCE_CLONE;
 	}
 	else if (divergence_awaits_promotion(facts))
 		snprintf(result->reason, sizeof(result->reason), "the leader is still in recovery");
@@ -299,4 +361,11 @@ divergence_decide(const DivergenceFacts *facts, DivergenceResult *result)
 		decide_same_timeline(facts, result);
 	else
 		decide_older_timeline(facts, result);
+	if (result->divergence == HA_DIVERGENCE_NONE)
+		decide_unfinished_recovery(facts, result);
+	/* of the reasons for a clone, equal bytes can refute only a shutdown before the fork */
+	if (result->divergence == HA_DIVERGENCE_NONE || result->divergence == HA_DIVERGENCE_REWIND ||
+		(result->divergence == HA_DIVERGENCE_CLONE && facts->local_wal == LOCAL_WAL_SHUT_DOWN &&
+		 facts->local_timeline < facts->leader_timeline))
+		result->common = common_range(facts, result);
 }

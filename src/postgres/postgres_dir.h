@@ -57,6 +57,8 @@ extern bool conf_write_recovery(const Settings *settings, const char *conn_url,
 								const char *slot, bool is_standby, Error *error) MUST_CHECK;
 /* What the recovery part says now; texts may come out as "". */
 extern void conf_read_upstream(const Settings *settings, char host[256], int *port, char slot[64]);
+/* The conn_url of that host and port; "" if there is no host. */
+extern void conf_upstream_url(const Settings *settings, const char *host, int port, char url[CLUSTER_URL_MAX]);
 
 /*
  * The file that postgresql.conf includes last, with synchronous_standby_names

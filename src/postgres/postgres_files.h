@@ -37,6 +37,7 @@ typedef struct ControlFile
 	Lsn			minimum_recovery_lsn;
 	uint32_t	minimum_recovery_timeline;
 	Lsn			backup_start_lsn;	/* not 0 until recovery has reached the end of a base backup */
+	Lsn			backup_end_lsn;	/* 0: that end is a WAL record, of a backup of a primary */
 	bool		wal_log_hints;
 	uint32_t	data_checksum_version;
 	int			max_connections;
@@ -186,8 +187,6 @@ extern bool conf_restore_backups(const Settings *settings, Error *error) MUST_CH
 
 /* --- has this directory WAL that the leader does not have? pure --- */
 
-#define DIVERGENCE_HISTORY_MAX	1024
-
 typedef enum LocalWal
 {
 	LOCAL_WAL_UNKNOWN,
@@ -205,12 +204,16 @@ typedef struct DivergenceFacts
 	Lsn			local_lsn;
 	Lsn			local_replayed;			/* by a standby that runs; 0 = not known */
 	Lsn			local_checkpoint_end;	/* SHUT_DOWN: end of its record; 0 = not known */
+	Lsn			local_crash_end;		/* CRASHED: end of its last valid record; 0 = not known */
 	Lsn			local_checkpoint;		/* IN_RECOVERY: start of its record if it is on local_timeline */
 	bool		has_local_history;		/* true on timeline 1 as well */
 	const TimelineHistory *local_history;
 	int			n_local_history;
-	bool		is_half_rewound;		/* pg_rewind was interrupted; nothing above counts then */
-	uint32_t	rewound_from;			/* so it was: divergence_rewind_mark() at that time */
+	Lsn			open_backup_lsn;		/* start of a backup whose end record is not replayed yet */
+	Lsn			needed_lsn;				/* the WAL that a standby reads next; 0 = not known */
+	bool		has_unreplayed_wal;		/* there is a valid record at that position */
+	bool		is_starting;			/* it runs, but does not accept connections yet */
+	bool		is_former_primary;		/* it runs as a standby, and has not been compared */
 	bool		is_standby_cluster;		/* "leader" is its source, or its leader for a copy */
 	bool		was_primary;			/* in such a one: of local_timeline */
 
@@ -230,22 +233,28 @@ typedef enum WalSample
 	WAL_SAMPLE_DIFFERS,
 } WalSample;
 
-/* In the mark of a rewind: it is to a standby cluster's source, whose ids are not this cluster's. */
-#define REWIND_OF_SOURCE	0x80000000U
+/* The part of one timeline that both servers have, if their history files are right. */
+typedef struct WalRange
+{
+	uint32_t	timeline;				/* 0 = none, or its end is not known */
+	Lsn			begin;
+	Lsn			end;
+} WalRange;
 
 typedef struct DivergenceResult
 {
 	HaDivergence divergence;
 	bool		is_other_cluster;		/* never, however often it is asked */
+	WalRange	common;					/* the last one; comparing its bytes may change the result */
 	char		reason[256];
 } DivergenceResult;
 
 extern void divergence_look(DivergenceFacts *facts, const ControlFile *control, bool is_fresh_copy,
 							uint32_t running_timeline);
+extern void divergence_look_starting(DivergenceFacts *facts, uint32_t timeline, Lsn replayed);
 extern bool divergence_awaits_promotion(const DivergenceFacts *facts);
 extern void divergence_decide(const DivergenceFacts *facts, DivergenceResult *result);
-extern uint32_t divergence_rewind_mark(const DivergenceFacts *facts);
-extern bool divergence_wants_sample(const DivergenceFacts *facts, const DivergenceResult *result);
-extern void divergence_sampled(const DivergenceFacts *facts, WalSample sample, DivergenceResult *result);
+extern void divergence_sampled(WalSample sample, DivergenceResult *result);
+extern bool divergence_may_lack_wal(const DivergenceFacts *facts, const DivergenceResult *result);
 
 #endif							/* PATRONI_POSTGRES_POSTGRES_FILES_H */

@@ -221,8 +221,7 @@ has_twin(SimPosition position)
 static bool
 is_lost_to_source(const SimNode *node)
 {
-	return node->data.rewind_failed_of == SIM_SOURCE + 1 ||
-		(node->data.is_rewinding && node->data.rewind_timeline != (sim.node[SIM_SOURCE].server.timeline | REWIND_OF_SOURCE));
+	return node->data.rewind_failed_of == SIM_SOURCE + 1;
 }
 
 /*
@@ -270,9 +269,6 @@ waits_for_person(const SimNode *node, int primary)
 	if (!sim.profile.may_remove_data && node->server.state == HA_SERVER_STOPPED &&
 		(check.had_hands || has_twin(node->data.end) || node->data.rewind_failed_of == primary + 1))
 		return true;
-	if (node->data.is_rewinding && node->kind == SIM_OURS && !sim.profile.may_remove_data &&
-		node->data.rewind_timeline != sim.node[primary].server.timeline)
-		return true;			/* half of it is of another leader */
 	if (!node->data.is_rewinding && sim_wal_contains(leader, node->data.end))
 		return false;
 	if (node->kind == SIM_PATRONI && has_same_id(leader, node->data.end))

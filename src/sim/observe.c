@@ -68,6 +68,8 @@ observe_files(int node, HaPostgres *postgres)
 		postgres->minimum_recovery_lsn = data->minimum_recovery.lsn;
 		postgres->minimum_recovery_timeline = sim_timeline_of(data->minimum_recovery);
 	}
+	postgres->has_backup_label = data->is_fresh_copy;
+	postgres->is_unfinished_copy = data->is_fresh_copy || data->consistent_at.lsn != 0;
 	postgres->can_rewind = true;
 	postgres->is_standby_configured = data->is_standby_configured;
 	postgres->is_former_primary = data->is_former_primary;

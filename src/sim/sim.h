@@ -171,7 +171,6 @@ typedef struct SimData
 	SimPosition consistent_at;	/* of a rewind or a base backup that has to replay up to there; .lsn 0 = it has */
 	Lsn			oldest_lsn;		/* WAL before it is not in pg_wal */
 	bool		is_rewinding;	/* pg_rewind has begun and not ended: marked unusable */
-	uint32_t	rewind_timeline;	/* the leader's, then */
 	int			rewind_failed_of;	/* 1 + the node pg_rewind failed of for good; 0 none */
 	bool		is_standby_configured;	/* standby.signal */
 	bool		is_fresh_copy;	/* backup_label is there: a base backup that never ran */

@@ -405,21 +405,28 @@ find_divergence(int node, DivergenceFacts *facts, DivergenceResult *result)
 	};
 
 	memset(facts, 0, sizeof(*facts));
-	facts->is_half_rewound = data->is_rewinding;
 	facts->is_standby_cluster = self->task.source == SIM_SOURCE && sim.profile.has_source;
-	/* a member of Patroni's tries in any case */
-	facts->rewound_from = self->kind == SIM_OURS ? data->rewind_timeline : leader->server.timeline;
-	if (!facts->is_half_rewound)
+	if (data->consistent_at.lsn != 0 && data->minimum_recovery.lsn < data->consistent_at.lsn)
+		control.backup_start_lsn = data->checkpoint_redo;
+	divergence_look(facts, &control, data->is_fresh_copy, runs ? sim_timeline_of(data->end) : 0);
+	if (facts->local_wal == LOCAL_WAL_IN_RECOVERY && runs)
 	{
-		divergence_look(facts, &control, data->is_fresh_copy && data->is_standby_configured &&
-						!data->is_former_primary, runs ? sim_timeline_of(data->end) : 0);
-		if (facts->local_wal == LOCAL_WAL_IN_RECOVERY && runs)
-			facts->local_replayed = facts->local_lsn = sim.node[node].task.lsn = data->end.lsn;
-		if (facts->local_wal == LOCAL_WAL_SHUT_DOWN)
-			facts->local_checkpoint_end = sim.node[node].task.lsn =
-				data->checkpoint.lsn + MODEL_CHECKPOINT_SIZE;
-		if (facts->local_wal == LOCAL_WAL_CRASHED)
-			facts->local_timeline = sim_newest_after(data, facts->local_timeline);
+		facts->needed_lsn = facts->local_replayed = facts->local_lsn = sim.node[node].task.lsn = data->end.lsn;
+		facts->has_unreplayed_wal = self->server.replayed_lsn < data->end.lsn;
+		facts->is_former_primary = data->is_former_primary;
+	}
+	if (facts->local_wal == LOCAL_WAL_SHUT_DOWN)
+		facts->local_checkpoint_end = sim.node[node].task.lsn =
+			data->checkpoint.lsn + MODEL_CHECKPOINT_SIZE;
+	if (facts->local_wal == LOCAL_WAL_CRASHED)
+		facts->local_timeline = sim_newest_after(data, facts->local_timeline);
+	if (facts->local_wal == LOCAL_WAL_CRASHED && self->kind == SIM_OURS && !data->is_broken)
+		facts->local_crash_end = sim.node[node].task.lsn =
+			data->written_lsn > data->end.lsn ? data->written_lsn : data->end.lsn;
+	if (self->server.state == HA_SERVER_STARTING)
+	{
+		divergence_look_starting(facts, sim_timeline_of(data->end), data->end.lsn);
+		facts->has_unreplayed_wal = !self->server.is_inconsistent;
 	}
 	facts->local_history = local_lines;
 	facts->n_local_history = sim_history_list(data, facts->local_timeline, local_lines, HISTORY_LINES_MAX);
@@ -434,6 +441,8 @@ find_divergence(int node, DivergenceFacts *facts, DivergenceResult *result)
 	facts->n_leader_history = sim_history_list(&leader->data, facts->leader_timeline,
 											   leader_lines, HISTORY_LINES_MAX);
 	divergence_decide(facts, result);
+	if (data->is_rewinding)
+		result->divergence = HA_DIVERGENCE_REWIND;	/* a member of Patroni's tries again */
 }
 
 static void
@@ -451,10 +460,19 @@ end_check_divergence(int node)
 	}
 	find_divergence(node, &facts, &result);
 	/* in most runs the leader has that file no more: the engine has to do without, where it can */
-	if (self->kind == SIM_OURS && divergence_wants_sample(&facts, &result) &&
+	if (self->kind == SIM_OURS && result.common.timeline != 0 && !sim_needs_removed_wal(node, self->task.source) &&
 		(sim.profile.has_source || sim.seed % 4 == 0 || sim_check_is_patronis(node, self->task.source)))
-		divergence_sampled(&facts, sim_wal_common(sim.node[self->task.source].data.end, self->data.end).lsn >=
-						   self->task.lsn ? WAL_SAMPLE_EQUAL : WAL_SAMPLE_DIFFERS, &result);
+	{
+		SimPosition own = self->data.end;
+
+		if (self->data.written_lsn > own.lsn)
+			own.lsn = self->data.written_lsn;
+		divergence_sampled(sim_wal_common(sim.node[self->task.source].data.end, own).lsn >= result.common.end ?
+						   WAL_SAMPLE_EQUAL : WAL_SAMPLE_DIFFERS, &result);
+	}
+	if (self->kind == SIM_OURS && divergence_may_lack_wal(&facts, &result) &&
+		sim_needs_removed_wal(node, self->data.upstream) && sim_server_answers(node, self->data.upstream))
+		result.divergence = HA_DIVERGENCE_WAL_GONE;
 	self->task.divergence = result.divergence;
 	finish(node, result.is_other_cluster ? HA_TASK_IMPOSSIBLE : HA_TASK_OK, result.reason);
 }
@@ -567,7 +585,6 @@ begin_pg_rewind(int node, Rewind *rewind)
 	if (!data->is_rewinding && self->kind == SIM_OURS)
 		check_ancestor(node, self->task.source);
 	data->is_rewinding = true;
-	data->rewind_timeline = divergence_rewind_mark(&rewind->facts);
 	begin_copying(node, SIM_MS(200), SIM_MS(4000), end_pg_rewind);
 }
 

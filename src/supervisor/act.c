@@ -20,6 +20,7 @@
 #include "postgres/describe.h"
 #include "postgres/manual_conf.h"
 #include "postgres/postgres_dir.h"
+#include "supervisor/archive_hold.h"
 #include "supervisor/log.h"
 #include "supervisor/supervisor_internal.h"
 
@@ -146,12 +147,7 @@ act_write_files(Supervisor *supervisor, Error *error)
 		return true;
 	}
 	conf_read_upstream(settings, host, &port, slot);
-	if (strcmp(host, settings->remote.host) == 0 && port == settings->remote.port)
-		memcpy(url, settings->remote.url, sizeof(url));
-	else if (host[0] != '\0')
-		snprintf(url, sizeof(url),
-				 strchr(host, ':') == NULL ? "postgres://%s:%d/%s" : "postgres://[%s]:%d/%s", host,
-				 port, settings->database);
+	conf_upstream_url(settings, host, port, url);
 	config_problems_init(&problems);
 	of_role.document = settings_for_role(settings, supervisor_end_role(&supervisor->end, postgres));
 	ok = (of_role.document != NULL || error_set(error, "out of memory")) &&
@@ -222,6 +218,8 @@ act_start_task(Supervisor *supervisor, const HaAction *action)
 	if (action->task == HA_TASK_WAL_END)
 		request.start_lsn =
 			atomic_load_explicit(&supervisor->page->flush_lsn, memory_order_acquire);
+	else if (action->task == HA_TASK_CHECK_DIVERGENCE)
+		request.start_lsn = action->lsn;
 	log_write(LOG_LEVEL_DEBUG, ha_task_name(action->task), action->because, NULL);
 	if (action->task == HA_TASK_PREPARE && !act_keep_watchdog(supervisor))
 		error = supervisor->watchdog.problem;
@@ -314,6 +312,7 @@ act_task_done(void *context, const TaskResult *result)
 {
 	Supervisor *supervisor = context;
 	Lsn lsn = result->lsn;
+	Error error;
 
 	supervisor->progress[0] = '\0';
 	supervisor->progress_said_ms = 0;
@@ -321,6 +320,11 @@ act_task_done(void *context, const TaskResult *result)
 		supervisor->written_role = task_role(result->task);
 	ask_program(supervisor);
 	supervisor_end_look_and_tell(&supervisor->end);
+	error_clear(&error);
+	if (result->task == HA_TASK_START_STANDBY &&
+		archive_hold_is_set(host_settings(supervisor->host)) &&
+		!act_write_files(supervisor, &error))
+		warn("enable restore_command", &error);
 	run_callback(supervisor, result);
 	if (result->task == HA_TASK_WAL_END && result->outcome == HA_TASK_OK)
 		lsn = needed_wal(supervisor, lsn);

@@ -75,7 +75,8 @@ typedef struct TaskRequest
 	bool		from_leader;	/* BASEBACKUP: informational */
 	bool		is_former_primary;	/* START_STANDBY: of .timeline (0 = unknown), not compared */
 	uint32_t	timeline;		/* CHECK_DIVERGENCE: of the running standby; 0 = unknown */
-	Lsn			start_lsn;		/* WAL_END: where to begin looking; 0 = checkpoint */
+	Lsn			start_lsn;		/* WAL_END: where to begin looking; 0 = checkpoint.
+								 * CHECK_DIVERGENCE: replayed by a standby that is starting */
 } TaskRequest;
 
 typedef struct TaskRunner TaskRunner;

@@ -39,11 +39,14 @@ require_source(TaskWork *work, char method[TASK_METHOD_MAX])
 static bool
 has_hidden_fork(TaskWork *work, const DivergenceFacts *facts, const DivergenceResult *result)
 {
-	if (facts->local_timeline == facts->leader_timeline)
-		return facts->was_primary || facts->local_lsn > facts->leader_lsn ||
-			   facts->local_wal == LOCAL_WAL_SHUT_DOWN || facts->local_wal == LOCAL_WAL_CRASHED;
-	return divergence_wants_sample(facts, result) &&
-		   task_sample_wal(work, facts) == WAL_SAMPLE_DIFFERS;
+	WalSample sample = result->common.timeline != 0 ? task_sample_wal(work, facts, &result->common)
+													: WAL_SAMPLE_NONE;
+
+	if (sample != WAL_SAMPLE_NONE)
+		return sample == WAL_SAMPLE_DIFFERS;
+	return facts->local_timeline == facts->leader_timeline &&
+		   (facts->was_primary || facts->local_lsn > facts->leader_lsn ||
+			facts->local_wal == LOCAL_WAL_SHUT_DOWN || facts->local_wal == LOCAL_WAL_CRASHED);
 }
 
 static void

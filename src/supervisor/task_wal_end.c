@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "postgres/history_load.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 
@@ -35,56 +36,76 @@ parse_wal_end(TaskWork *work, uint32_t timeline, const ControlFile *control, Lsn
 	return error_set(error, "pg_waldump did not say where the WAL ends: %s", work->last_error);
 }
 
+static bool
+run_waldump(TaskWork *work, uint32_t timeline, Lsn start, Lsn limit, const char *option,
+			Error *error)
+{
+	tool_begin(work, "pg_waldump");
+	tool_word(work, "--path=%s/pg_wal", work->settings->data_dir);
+	tool_word(work, "--timeline=%u", timeline);
+	tool_word(work, "--start=%X/%X", (unsigned) (start >> 32), (unsigned) start);
+	/* told to go on beyond the last file, pg_waldump waits five seconds for the next */
+	tool_word(work, "--end=%X/%X", (unsigned) (limit >> 32), (unsigned) limit);
+	tool_word(work, "%s", option);
+	task_report("H");
+	return tool_run_with(work, NULL, NULL, true, 0, error);
+}
+
+/*
+ * Is there a valid record at "lsn" in pg_wal?  True also if pg_waldump cannot
+ * tell, because a "no" may cause the member to be cloned.
+ */
+bool
+task_has_wal_record(TaskWork *work, uint32_t timeline, Lsn lsn, const ControlFile *control)
+{
+	Error error;
+	Lsn limit;
+
+	if (!wal_files_end(work->settings->data_dir, timeline, lsn, control, &limit, &error))
+		return false;
+	return run_waldump(work, timeline, lsn, limit, "--limit=1", &error) ||
+		   strstr(work->output, "pg_waldump: ") == NULL;
+}
+
+/*
+ * Find the end of the valid WAL of a server that has crashed.  "from" is a position
+ * that the WAL is known to reach, or 0.  False if pg_waldump cannot read it.
+ */
+bool
+task_find_wal_end(TaskWork *work, const ControlFile *control, Lsn from, Lsn *end, Error *error)
+{
+	const char *dir = work->settings->data_dir;
+	static HaPostgres files;
+	Lsn starts[2] = { from, control->checkpoint_lsn };
+
+	files.timeline = history_newest_timeline(dir, control->checkpoint_timeline);
+	if (files.timeline != control->checkpoint_timeline && history_file_load(dir, &files, NULL) &&
+		files.n_history > 0 && files.history[files.n_history - 1].switch_lsn > starts[1])
+		starts[1] = files.history[files.n_history - 1].switch_lsn;
+	for (int i = from > control->checkpoint_lsn ? 0 : 1; i < 2 && !task_is_cancelled(); i++)
+	{
+		Lsn limit;
+
+		if (!wal_files_end(dir, files.timeline, starts[i], control, &limit, error))
+			continue;
+		if (run_waldump(work, files.timeline, starts[i], limit, "--stats", error)
+				? wal_last_end(dir, files.timeline, starts[i], limit, control, end, error)
+				: !task_is_cancelled() && parse_wal_end(work, files.timeline, control, end, error))
+			return true;
+	}
+	return false;
+}
+
 void
 task_wal_end(TaskWork *work)
 {
-	const char *dir = work->settings->data_dir;
 	ControlFile control;
 	Error error;
-	uint32_t timeline;
-	Lsn starts[3];
-	int n_starts = 0;
 
 	error_clear(&error);
-	if (!control_file_load(dir, &control, &error))
+	if (!control_file_load(work->settings->data_dir, &control, &error))
 		task_leave(work, HA_TASK_IMPOSSIBLE, error.message);
-	timeline = history_newest_timeline(dir, control.checkpoint_timeline);
-	if (work->request->start_lsn > control.checkpoint_lsn)
-		starts[n_starts++] = work->request->start_lsn;
-	starts[n_starts++] = control.checkpoint_lsn;
-	if (timeline != control.checkpoint_timeline)
-	{
-		TimelineHistory *history = calloc(DIVERGENCE_HISTORY_MAX, sizeof(*history));
-		int count = 0;
-
-		if (history != NULL &&
-			history_file_read(dir, timeline, history, DIVERGENCE_HISTORY_MAX, &count, NULL) &&
-			count > 0 && history[count - 1].switch_lsn > control.checkpoint_lsn)
-			starts[n_starts - 1] = history[count - 1].switch_lsn;
-		free(history);
-	}
-	for (int i = 0; i < n_starts; i++)
-	{
-		Lsn limit;
-		bool is_all_valid;
-
-		/* told to go on beyond the last file, pg_waldump waits five seconds for the next */
-		if (!wal_files_end(dir, timeline, starts[i], &control, &limit, &error))
-			continue;
-		tool_begin(work, "pg_waldump");
-		tool_word(work, "--path=%s/pg_wal", dir);
-		tool_word(work, "--timeline=%u", timeline);
-		tool_word(work, "--start=%X/%X", (unsigned) (starts[i] >> 32), (unsigned) starts[i]);
-		tool_word(work, "--end=%X/%X", (unsigned) (limit >> 32), (unsigned) limit);
-		tool_word(work, "--stats");
-		task_report("H");
-		is_all_valid = tool_run_with(work, NULL, NULL, true, 0, &error);
-		if (task_is_cancelled())
-			break;
-		if (is_all_valid
-				? wal_last_end(dir, timeline, starts[i], limit, &control, &work->lsn, &error)
-				: parse_wal_end(work, timeline, &control, &work->lsn, &error))
-			task_leave(work, HA_TASK_OK, NULL);
-	}
-	task_leave(work, HA_TASK_FAILED, error.message);
+	if (!task_find_wal_end(work, &control, work->request->start_lsn, &work->lsn, &error))
+		task_leave(work, HA_TASK_FAILED, error.message);
+	task_leave(work, HA_TASK_OK, NULL);
 }

@@ -33,6 +33,7 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/unused_history.h"
+#include "supervisor/archive_hold.h"
 #include "supervisor/data_files.h"
 #include "supervisor/task_discard.h"
 
@@ -159,6 +160,7 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 	config_problems_init(&problems);
 	if ((is_standby && !prepare_timelines(settings->data_dir, &error)) ||
 		!task_write_configuration(work, is_standby, &error) ||
+		(is_standby && !archive_hold_set(settings, &error)) ||
 		!server_parameters(settings, task_version_num(settings), is_standby, &command_line,
 						   &config_file, &problems, &error) ||
 		!conf_path(settings, path, sizeof(path)))

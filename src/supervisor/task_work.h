@@ -120,7 +120,17 @@ extern bool task_sql(PGconn *conn, const char *sql, Error *error);
 
 /* --- its WAL and ours: task_same_wal.c --- */
 
-extern WalSample task_sample_wal(const TaskWork *work, const DivergenceFacts *facts);
+extern WalSample task_sample_wal(const TaskWork *work, const DivergenceFacts *facts,
+								 const WalRange *range);
+extern bool task_wal_is_gone(TaskWork *work, const DivergenceFacts *facts);
+
+/* --- the local WAL: task_local_wal.c, task_wal_end.c --- */
+
+extern bool task_look_at_local_wal(TaskWork *work, DivergenceFacts *facts, Error *error) MUST_CHECK;
+extern bool task_find_wal_end(TaskWork *work, const ControlFile *control, Lsn from, Lsn *end,
+							  Error *error) MUST_CHECK;
+extern bool task_has_wal_record(TaskWork *work, uint32_t timeline, Lsn lsn,
+								const ControlFile *control);
 
 /* --- the leader: task_compare.c --- */
 

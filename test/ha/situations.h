@@ -403,6 +403,28 @@ come_back_uncompared(const char *promotions, const char *leader)
 	tick(1);
 }
 
+/* A copy whose server has been started, and is not consistent yet. */
+static inline void
+start_recovering_standby(void)
+{
+	start_stopped_follower(HA_CONTROL_SHUTDOWNED_IN_RECOVERY);
+	expect_task(HA_TASK_START_STANDBY);
+	be_standby();
+	postgres.server = HA_SERVER_STARTING;
+	postgres.is_streaming = false;
+	postgres.is_unfinished_copy = true;
+	tell_postgres();
+}
+
+static inline void
+check_start(void)
+{
+	start_recovering_standby();
+	tick(10000);
+	expect_rule("check-start");
+	last(HA_CANCEL_TASK);
+}
+
 /* Three rounds of questions; who is silent to this member? */
 static inline void
 ask_thrice(bool node2_is_silent, bool node3_is_silent)

@@ -76,19 +76,19 @@ comparison_in_vain_is_said_once(void **state)
 	postgres.timeline = postgres.checkpoint_timeline = postgres.newest_timeline = 2;
 	tell_postgres();
 	end_task(HA_TASK_OK, HA_DIVERGENCE_REWIND, 0);
-	assert_non_null(strstr(node->task_error, "not in the store yet"));
+	assert_non_null(strstr(node->task_error, "not in the DCS yet"));
 	assert_int_equal(count_warnings(), 2);
 	tick(HA_TASK_RETRY_MIN_MS);
 
-	/* another kind of failure, each time */
+	/* a failure, which is tried again every few seconds, likewise */
 	end_task(HA_TASK_FAILED, 0, 0);
 	assert_int_equal(count_warnings(), 3);
 	tick(HA_TASK_RETRY_MAX_MS);
 	end_task(HA_TASK_FAILED, 0, 0);
-	assert_int_equal(count_warnings(), 4);
+	assert_int_equal(count_warnings(), 3);
 	tick(HA_TASK_RETRY_MAX_MS);
 	compare_in_vain(2);
-	assert_int_equal(count_warnings(), 5);
+	assert_int_equal(count_warnings(), 4);
 
 	/* and the end of it */
 	n_said = count_said();

@@ -1313,15 +1313,81 @@ rewind_is_tried_until_the_leader_answers(void **state)
 }
 
 static void
-recover_crashed(void)
+stop_starting_for_reinit(void)
 {
-	start_stopped_follower(HA_CONTROL_IN_PRODUCTION);
-	expect_task(HA_TASK_CRASH_RECOVERY);
+	start_recovering_standby();
+	node->goal = HA_GOAL_REINIT;
+	tick(1);
+	last(HA_CANCEL_TASK);
+}
+
+/* Its upstream server was the last leader. */
+static void
+stop_starting_for_repair(void)
+{
+	check_start();
+	end_task(HA_TASK_CANCELLED, 0, 0);
+	postgres.upstream_port++;
+	tell_postgres();
+	end_task(HA_TASK_OK, HA_DIVERGENCE_NONE, 0);
+	expect_task(HA_TASK_STOP);
+}
+
+static void
+start_stalled(void)
+{
+	start_leader(HA_HOME_SUPERVISOR);
+	settings.primary_start_timeout_ms = 1000;
+	tell_settings();
+	be_standby();
+	postgres.server = HA_SERVER_STARTING;
+	tell_postgres();
+	tick(10000 + settings.primary_start_timeout_ms);
+	last(HA_RELEASE);
+}
+
+/* The supervisor starts, with the lease of its last life and a data directory from before that. */
+static void
+start_restored(HaControlState control_state)
+{
+	create(HA_HOME_SUPERVISOR);
+	be_stopped(control_state);
+	set_key("leader", "node1");
+	set_key("status", "{\"optime\":93886080}");
+	set_key("members/node2", NULL);
+	set_key("members/node3", NULL);
+	tell_all();
+	reply_to(last(HA_RENEW), HA_OUTCOME_DONE, false, now, revision);
+}
+
+static void
+restored_find_end(void)
+{
+	start_restored(HA_CONTROL_IN_PRODUCTION);
+	expect_task(HA_TASK_WAL_END);
+}
+
+static void
+restored_primary(void)
+{
+	restored_find_end();
+	end_task(HA_TASK_OK, 0, 93886080);
+	expect_task(HA_TASK_START_PRIMARY);
+
+	restored_find_end();
+	end_task(HA_TASK_OK, 0, END_OF_WAL);
+	last(HA_RELEASE);
+
+	start_restored(HA_CONTROL_SHUTDOWNED);
+	last(HA_RELEASE);
 }
 
 static void
 check_former_primary(void)
 {
+	/* crash recovery would write a checkpoint that the leader does not have */
+	start_stopped_follower(HA_CONTROL_IN_PRODUCTION);
+	expect_task(HA_TASK_CHECK_DIVERGENCE);
 	start_stopped_follower(HA_CONTROL_SHUTDOWNED);
 	assert_string_equal(expect_task(HA_TASK_CHECK_DIVERGENCE)->member, "node2");
 }
@@ -1821,7 +1887,12 @@ static const RuleCase cases[] = {
 	{ "rewind", pg_rewind },
 	{ "remove-diverged", remove_diverged },
 	{ "diverged", diverged },
-	{ "recover-crashed", recover_crashed },
+	{ "stop-starting-for-reinit", stop_starting_for_reinit },
+	{ "stop-starting-for-repair", stop_starting_for_repair },
+	{ "start-stalled", start_stalled },
+	{ "check-start", check_start },
+	{ "restored-find-end", restored_find_end },
+	{ "restored-primary", restored_primary },
 	{ "check-former-primary", check_former_primary },
 	{ "check-failed-start", check_failed_start },
 	{ "diverged-leaderless", diverged_leaderless },

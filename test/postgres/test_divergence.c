@@ -33,8 +33,12 @@ static const Case cases[] = {
 	{"standby beyond the fork", LOCAL_WAL_IN_RECOVERY, 1, 208, 0, 0, 2, 900, 200, HA_DIVERGENCE_REWIND},
 	{"clean shutdown, fork at its end", LOCAL_WAL_SHUT_DOWN, 1, 100, 200, 0, 2, 900, 200, HA_DIVERGENCE_NONE},
 	{"clean shutdown, fork before its end", LOCAL_WAL_SHUT_DOWN, 1, 100, 208, 0, 2, 900, 200, HA_DIVERGENCE_REWIND},
-	{"clean shutdown, end not known", LOCAL_WAL_SHUT_DOWN, 1, 100, 0, 0, 2, 900, 200, HA_DIVERGENCE_UNKNOWN},
+	{"clean shutdown, end not known", LOCAL_WAL_SHUT_DOWN, 1, 100, 0, 0, 2, 900, 200, HA_DIVERGENCE_CLONE},
+	{"clean shutdown before the fork", LOCAL_WAL_SHUT_DOWN, 1, 100, 192, 0, 2, 900, 200, HA_DIVERGENCE_CLONE},
 	{"clean shutdown after the fork", LOCAL_WAL_SHUT_DOWN, 1, 200, 208, 0, 2, 900, 200, HA_DIVERGENCE_REWIND},
+	{"crashed at the fork", LOCAL_WAL_CRASHED, 1, 100, 200, 0, 2, 900, 200, HA_DIVERGENCE_NONE},
+	{"crashed before the fork", LOCAL_WAL_CRASHED, 1, 100, 160, 0, 2, 900, 200, HA_DIVERGENCE_NONE},
+	{"crashed beyond the fork", LOCAL_WAL_CRASHED, 1, 100, 208, 0, 2, 900, 200, HA_DIVERGENCE_REWIND},
 	{"crashed primary", LOCAL_WAL_CRASHED, 1, 100, 0, 0, 2, 900, 200, HA_DIVERGENCE_REWIND},
 	{"copy from before the fork", LOCAL_WAL_COPY, 1, 100, 0, 0, 2, 900, 200, HA_DIVERGENCE_NONE},
 	{"copy from after the fork", LOCAL_WAL_COPY, 1, 200, 0, 0, 2, 900, 200, HA_DIVERGENCE_REWIND},
@@ -44,7 +48,8 @@ static const Case cases[] = {
 	{"same timeline, behind", LOCAL_WAL_IN_RECOVERY, 2, 100, 0, 50, 2, 900, 50, HA_DIVERGENCE_NONE},
 	{"same timeline, beyond", LOCAL_WAL_IN_RECOVERY, 2, 901, 0, 50, 2, 900, 50, HA_DIVERGENCE_CLONE},
 	{"same timeline id, other fork", LOCAL_WAL_IN_RECOVERY, 2, 100, 0, 50, 2, 900, 58, HA_DIVERGENCE_CLONE},
-	{"same timeline, crashed", LOCAL_WAL_CRASHED, 1, 100, 0, 0, 1, 900, 0, HA_DIVERGENCE_UNKNOWN},
+	{"same timeline, crashed", LOCAL_WAL_CRASHED, 1, 100, 200, 0, 1, 900, 0, HA_DIVERGENCE_NONE},
+	{"same timeline, crashed, end not known", LOCAL_WAL_CRASHED, 1, 100, 0, 0, 1, 900, 0, HA_DIVERGENCE_CLONE},
 	{"same timeline, leader's position not known", LOCAL_WAL_IN_RECOVERY, 1, 100, 0, 0, 1, 0, 0, HA_DIVERGENCE_UNKNOWN},
 	{"nothing known", LOCAL_WAL_UNKNOWN, 1, 100, 0, 0, 1, 900, 0, HA_DIVERGENCE_UNKNOWN},
 };
@@ -61,7 +66,7 @@ facts_of(const Case *c)
 	return (DivergenceFacts) {
 		.local_system_identifier = 7, .leader_system_identifier = 7,
 		.local_wal = c->wal, .local_timeline = c->local_timeline, .local_lsn = c->local_lsn,
-		.local_checkpoint_end = c->checkpoint_end, .has_local_history = true,
+		.local_checkpoint_end = c->checkpoint_end, .local_crash_end = c->checkpoint_end, .has_local_history = true,
 		.local_history = &local, .n_local_history = c->local_fork != 0,
 		.leader_timeline = c->leader_timeline, .leader_lsn = c->leader_lsn,
 		.leader_history = &leader, .n_leader_history = c->leader_fork != 0,
@@ -129,30 +134,67 @@ test_never_follow(void **state)
 	}
 }
 
-/* What is here says nothing any more: only the leader's timeline counts. */
+/* The bytes before the end of the common history confirm or refute what the positions suggest. */
 static void
-test_half_rewound(void **state)
+test_samples(void **state)
 {
-	(void) state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+	static const struct
 	{
-		DivergenceFacts facts = facts_of(&cases[i]);
+		Case		of;
+		Lsn			end;
+		HaDivergence if_equal;
+	}			sampled[] = {
+		{{"restored, crashed", LOCAL_WAL_CRASHED, 1, 100, 160, 0, 2, 900, 200, 0}, 160, HA_DIVERGENCE_SAME_WAL},
+		{{"restored, shut down", LOCAL_WAL_SHUT_DOWN, 1, 100, 160, 0, 2, 900, 200, 0}, 160, HA_DIVERGENCE_SAME_WAL},
+		{{"diverged", LOCAL_WAL_CRASHED, 1, 100, 300, 0, 2, 900, 200, 0}, 200, HA_DIVERGENCE_SAME_FORK},
+		{{"left earlier", LOCAL_WAL_IN_RECOVERY, 2, 400, 0, 150, 3, 900, 200, 0}, 150, HA_DIVERGENCE_SAME_FORK},
+		{{"one id, two forks", LOCAL_WAL_SHUT_DOWN, 2, 300, 400, 150, 2, 900, 200, 0}, 0, 0},
+		{{"end not known", LOCAL_WAL_CRASHED, 1, 100, 0, 0, 2, 900, 200, 0}, 0, 0},
+	};
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(sampled) / sizeof(sampled[0]); i++)
+	{
+		DivergenceFacts facts = facts_of(&sampled[i].of);
 		DivergenceResult result;
 
-		facts.is_half_rewound = true;
-		facts.rewound_from = facts.leader_timeline;
 		divergence_decide(&facts, &result);
-		assert_int_equal(result.divergence, HA_DIVERGENCE_REWIND);
-
-		/* the same id, but of the source that this cluster had until it was promoted */
-		facts.rewound_from |= REWIND_OF_SOURCE;
-		divergence_decide(&facts, &result);
-		assert_int_equal(result.divergence, HA_DIVERGENCE_CLONE);
-
-		facts.rewound_from = facts.leader_timeline - 1;
-		divergence_decide(&facts, &result);
+		assert_int_equal(result.common.end, sampled[i].end);
+		assert_int_equal(result.common.timeline, sampled[i].end != 0);
+		if (sampled[i].end == 0)
+			continue;
+		divergence_sampled(WAL_SAMPLE_EQUAL, &result);
+		assert_int_equal(result.divergence, sampled[i].if_equal);
+		divergence_sampled(WAL_SAMPLE_DIFFERS, &result);
 		assert_int_equal(result.divergence, HA_DIVERGENCE_CLONE);
 	}
+}
+
+static HaDivergence
+decide_starting(Lsn minimum, uint32_t timeline, Lsn replayed, Lsn open_backup, bool is_busy)
+{
+	DivergenceFacts facts = facts_of(&(Case) {"", LOCAL_WAL_IN_RECOVERY, 1, minimum, 0, timeline > 1 ? 200 : 0, 2, 900, 200, 0});
+	DivergenceResult result;
+
+	facts.open_backup_lsn = open_backup;
+	facts.has_unreplayed_wal = is_busy;
+	divergence_look_starting(&facts, timeline, replayed);
+	divergence_decide(&facts, &result);
+	assert_int_equal(divergence_may_lack_wal(&facts, &result), result.divergence == HA_DIVERGENCE_NONE);
+	return result.divergence;
+}
+
+/* The leader left timeline 1 at 200. */
+static void
+test_starting(void **state)
+{
+	(void) state;
+	assert_int_equal(decide_starting(160, 1, 120, 0, false), HA_DIVERGENCE_NONE);
+	assert_int_equal(decide_starting(160, 1, 120, 0, true), HA_DIVERGENCE_UNKNOWN);
+	assert_int_equal(decide_starting(208, 1, 120, 0, true), HA_DIVERGENCE_REWIND);
+	assert_int_equal(decide_starting(160, 1, 208, 0, false), HA_DIVERGENCE_REWIND);
+	assert_int_equal(decide_starting(100, 2, 400, 100, true), HA_DIVERGENCE_CLONE);
+	assert_int_equal(decide_starting(300, 2, 400, 300, false), HA_DIVERGENCE_NONE);
 }
 
 int
@@ -162,7 +204,8 @@ main(void)
 		cmocka_unit_test(test_cases),
 		cmocka_unit_test(test_checkpoint_in_recovery),
 		cmocka_unit_test(test_never_follow),
-		cmocka_unit_test(test_half_rewound),
+		cmocka_unit_test(test_samples),
+		cmocka_unit_test(test_starting),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

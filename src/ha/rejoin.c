@@ -1,0 +1,109 @@
+/*-------------------------------------------------------------------------
+ *
+ * rejoin.c
+ *      Decides how a member rejoins the cluster after it has been compared
+ *      with the leader.
+ *
+ * The kinds of evidence, strongest first:
+ *  (1) The WAL itself.  Equal bytes before the end of the common history prove
+ *      that both servers mean the same timeline; different bytes disprove it.
+ *  (2) History files and positions.  They can prove a divergence, but not its
+ *      absence, because two promotions can choose the same timeline id.
+ *  (3) The promotions recorded in the DCS.  They are consulted only when (1)
+ *      is not available, usually because the leader has recycled that WAL.
+ *
+ * postgres/divergence.c reads (1) and (2), origin.c reads (3), and repair.c
+ * acts on the verdict.
+ *-------------------------------------------------------------------------
+ */
+#include "ha/rejoin.h"
+
+static RejoinVerdict
+verdict(RejoinAction action, const char *because)
+{
+	return (RejoinVerdict){ .action = action, .because = because };
+}
+
+static RejoinVerdict
+diverged(RejoinAction action, const char *because)
+{
+	return (RejoinVerdict){ .action = action, .has_own_wal = true, .because = because };
+}
+
+/* The histories were compared, but not the WAL. */
+static RejoinVerdict
+judge_by_history(const RejoinEvidence *evidence)
+{
+	bool has_diverged = evidence->found == HA_DIVERGENCE_REWIND;
+	RejoinVerdict result;
+
+	if (evidence->is_dcs_behind)
+		result =
+			verdict(REJOIN_UNKNOWN, has_diverged ? "this member's timeline is not in the DCS yet"
+												 : "the leader's timeline is not known yet");
+	else if (evidence->is_id_doubtful)
+		result = diverged(REJOIN_CLONE, "one timeline id may stand for different WAL");
+	else if (has_diverged)
+		result = diverged(REJOIN_REWIND, "it has WAL that the leader does not have");
+	else
+		result = verdict(REJOIN_FOLLOW, "its history is part of the leader's");
+	result.is_inferred = true;
+	return result;
+}
+
+/* The upstream server has removed WAL that this member needs. */
+static RejoinVerdict
+judge_missing_wal(const RejoinEvidence *evidence)
+{
+	if (!evidence->follows_upstream)
+		return verdict(REJOIN_FOLLOW, "its new upstream server may have the WAL that it needs");
+	if (evidence->is_standby_leader)
+		return verdict(REJOIN_UNKNOWN, "the source has removed WAL that this cluster needs");
+	if (evidence->has_archive && evidence->stalled_ms < REJOIN_ARCHIVE_WAIT_MS)
+		return verdict(REJOIN_UNKNOWN, "waiting for the archive to supply WAL that it needs");
+	return verdict(REJOIN_CLONE, "the WAL that it needs is no longer available");
+}
+
+static RejoinVerdict
+judge_wal(const RejoinEvidence *evidence)
+{
+	switch (evidence->found)
+	{
+		case HA_DIVERGENCE_SAME_WAL:
+			return verdict(REJOIN_FOLLOW, "its WAL is part of the leader's");
+		case HA_DIVERGENCE_SAME_FORK:
+			return diverged(REJOIN_REWIND, "it has WAL that the leader does not have");
+		case HA_DIVERGENCE_CLONE:
+			return diverged(REJOIN_CLONE, "pg_rewind cannot find where its WAL diverged");
+		case HA_DIVERGENCE_WAL_GONE:
+			return judge_missing_wal(evidence);
+		case HA_DIVERGENCE_NONE:
+		case HA_DIVERGENCE_REWIND:
+			return judge_by_history(evidence);
+		case HA_DIVERGENCE_UNKNOWN:
+			break;
+	}
+	return verdict(REJOIN_UNKNOWN, "the comparison had no result");
+}
+
+/*
+ * Decide how a member rejoins.  Never fails.
+ *
+ * A CLONE verdict without has_own_wal discards nothing that this member wrote,
+ * so it needs no permission from remove_data_directory_on_*.
+ */
+RejoinVerdict
+ha_rejoin_judge(const RejoinEvidence *evidence)
+{
+	RejoinVerdict result = judge_wal(evidence);
+
+	if (!evidence->is_unfinished_copy)
+		return result;
+
+	/* pg_rewind needs a consistent target, and the copy has never served a client. */
+	if (result.has_own_wal)
+		return verdict(REJOIN_CLONE, "its data directory is a copy that cannot become consistent");
+	if (result.action == REJOIN_FOLLOW && evidence->n_failed_starts >= REJOIN_FAILED_STARTS)
+		return verdict(REJOIN_CLONE, "its data directory is a copy whose recovery keeps failing");
+	return result;
+}

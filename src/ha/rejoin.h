@@ -1,0 +1,58 @@
+/*-------------------------------------------------------------------------
+ *
+ * rejoin.h
+ *      How a member rejoins the cluster: follow, rewind, clone or unknown.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_HA_REJOIN_H
+#define PATRONI_HA_REJOIN_H
+
+#include "ha/ha.h"
+
+/* How long a standby waits for the archive to supply WAL that its upstream has removed. */
+#define REJOIN_ARCHIVE_WAIT_MS 300000
+
+/* After this many failed starts in a row, a copy that never became consistent is replaced. */
+#define REJOIN_FAILED_STARTS 4
+
+typedef enum RejoinAction
+{
+	REJOIN_UNKNOWN, /* compare again later */
+	REJOIN_FOLLOW,
+	REJOIN_REWIND,
+	REJOIN_CLONE,
+} RejoinAction;
+
+typedef struct RejoinEvidence
+{
+	/* What the comparison read from the history files and the WAL of both servers. */
+	HaDivergence found;
+
+	/* The local server. */
+	bool is_unfinished_copy; /* a base backup or rewound directory that was never consistent */
+	int n_failed_starts;	 /* in a row, during the recovery of that copy */
+	bool has_archive;		 /* restore_command is set */
+	int64_t stalled_ms;		 /* time since replay last advanced */
+	bool follows_upstream;	 /* primary_conninfo names the member that it should name */
+	bool is_standby_leader;	 /* there is no member to clone */
+
+	/*
+	 * What the DCS suggests (origin.c).  This is inference, and counts only
+	 * when the WAL itself could not be compared.
+	 */
+	bool is_dcs_behind;	 /* it does not show the last promotion yet */
+	bool is_id_doubtful; /* two servers may have written different WAL under one timeline id */
+} RejoinEvidence;
+
+typedef struct RejoinVerdict
+{
+	RejoinAction action;
+	bool has_own_wal;	 /* it may hold commits that the leader lacks */
+	bool is_inferred;	 /* the verdict rests on the DCS, not on the WAL */
+	const char *because; /* static */
+} RejoinVerdict;
+
+extern RejoinVerdict ha_rejoin_judge(const RejoinEvidence *evidence);
+
+#endif /* PATRONI_HA_REJOIN_H */

@@ -1,0 +1,375 @@
+/*-------------------------------------------------------------------------
+ *
+ * repair.c
+ *      Notices a standby that makes no progress, and acts on the result of its
+ *      comparison with the leader.
+ *
+ * Invariants:
+ *  (1) A standby that stays in its start is compared again and again.  Only
+ *      one task runs at a time, so the task that waits for the start is
+ *      suspended meanwhile; the server itself keeps running.
+ *  (2) Nothing is stopped or removed because time has passed.  Time only
+ *      causes a comparison, and rejoin.c decides from what that finds.
+ *  (3) While a member waits, ha_waiting_for() says for what.
+ *-------------------------------------------------------------------------
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "ha/internal.h"
+#include "ha/rejoin.h"
+
+#define STALL_MS	  10000 /* replay that has not advanced for this long is stalled */
+#define STREAM_BREAKS 3
+
+#define CHECKPOINT_RECORD_MAX 200 /* bytes, with a page header in the middle */
+
+#define LSN_ARGS(lsn) (unsigned) ((lsn) >> 32), (unsigned) (lsn)
+
+static bool
+is_starting_standby(const HaNode *node)
+{
+	return node->has_postgres && node->postgres.server == HA_SERVER_STARTING &&
+		   node->postgres.is_standby_configured;
+}
+
+static int64_t
+stalled_ms(const HaNode *node)
+{
+	return node->repair.advanced_ms == 0 ? 0 : node->now_ms - node->repair.advanced_ms;
+}
+
+/* Has this member been set to follow its upstream since before the last task began? */
+static bool
+follows_upstream(const HaNode *node)
+{
+	return ha_is_set_to_upstream(node) && node->upstream_set_ms <= node->task_started_ms;
+}
+
+static void
+set_advanced(HaNode *node, int64_t at_ms)
+{
+	node->repair.advanced_ms = at_ms;
+	node->repair.replayed_lsn = node->postgres.replayed_lsn;
+	node->repair.n_breaks = 0;
+	node->repair.lacks_wal = false;
+}
+
+/* Note whether replay advances.  Called in each step. */
+void
+ha_repair_look(HaNode *node)
+{
+	HaRepair *repair = &node->repair;
+	const HaPostgres *postgres = &node->postgres;
+	bool is_running = ha_is_running(node) && postgres->is_in_recovery;
+	bool has_caught_up =
+		is_running && postgres->is_streaming && postgres->received_lsn <= postgres->replayed_lsn;
+
+	if (!node->has_postgres)
+		return;
+	repair->has_seen_server |=
+		postgres->server != HA_SERVER_STOPPED && postgres->server != HA_SERVER_UNKNOWN;
+	if (!is_starting_standby(node))
+		repair->compare_ms = repair->n_compared = 0;
+	else if (repair->compare_ms == 0 || node->leader_since_ms == node->now_ms)
+	{
+		repair->compare_ms = node->now_ms + STALL_MS;
+		repair->n_compared = 0;
+	}
+	if (!is_running && !is_starting_standby(node))
+		set_advanced(node, 0);
+	else if (repair->advanced_ms == 0 || has_caught_up || repair->had_caught_up ||
+			 (postgres->is_observed && postgres->replayed_lsn != repair->replayed_lsn))
+		set_advanced(node, node->now_ms);
+	else if (repair->was_streaming && !postgres->is_streaming)
+		repair->n_breaks++;
+	repair->had_caught_up = has_caught_up;
+	repair->was_streaming = postgres->is_streaming;
+}
+
+/*
+ * Does the stream keep breaking while replay stands still?  That is how a standby
+ * behaves that cannot read the record it receives: it restarts its walreceiver
+ * each wal_retrieve_retry_interval, and so is never without a stream for long.
+ */
+bool
+ha_stream_keeps_breaking(const HaNode *node)
+{
+	return node->repair.n_breaks >= STREAM_BREAKS && stalled_ms(node) >= STALL_MS;
+}
+
+/*
+ * Is this stopped primary older than what it had published?  That happens when a
+ * host returns from a disk snapshot within ttl.  Started as the primary, it would
+ * write different WAL on the same timeline.
+ */
+static HaFacts
+restored_facts(const HaNode *node)
+{
+	const HaPostgres *postgres = &node->postgres;
+	Lsn known = node->view.status.optime;
+
+	if (node->repair.has_seen_server || !node->has_lease || !ha_was_primary(node))
+		return 0;
+	for (int i = 0; i < node->view.n_members; i++)
+		if (node->view.members[i].timeline >= postgres->checkpoint_timeline &&
+			node->view.members[i].timeline >= cluster_timeline(&node->view) &&
+			node->view.members[i].xlog_location > known)
+			known = node->view.members[i].xlog_location;
+	if (known <= postgres->checkpoint_lsn + CHECKPOINT_RECORD_MAX)
+		return 0;
+	if (postgres->control_state == HA_CONTROL_SHUTDOWNED ||
+		(node->is_wal_end_known && node->handover_lsn != 0 && node->handover_lsn < known))
+		return HA_FACT(MAYBE_RESTORED) | HA_FACT(RESTORED);
+	return HA_FACT(MAYBE_RESTORED);
+}
+
+/*
+ * The facts about a standby that is still starting.  One that streams is
+ * compared although its replay advances: it never finds the end of its base
+ * backup if the leader left that timeline earlier.
+ */
+HaFacts
+ha_repair_facts(HaNode *node)
+{
+	const HaRepair *repair = &node->repair;
+	HaFacts facts = 0;
+
+	if (!is_starting_standby(node))
+		return restored_facts(node);
+	if (stalled_ms(node) < STALL_MS)
+		ha_wake(node, repair->advanced_ms + STALL_MS);
+	else if (stalled_ms(node) >= STALL_MS + node->settings.primary_start_timeout_ms)
+		facts |= HA_FACT(START_STALLED);
+	if (ha_reference(node) == NULL || (stalled_ms(node) < STALL_MS && !node->postgres.is_streaming))
+		return facts;
+	if (node->now_ms >= repair->compare_ms)
+		facts |= HA_FACT(START_CHECK_DUE);
+	else
+		ha_wake(node, repair->compare_ms);
+	return facts;
+}
+
+/* Compare a standby that is still starting with the leader: invariant (1). */
+void
+ha_repair_check_start(HaNode *node, const HaRule *rule)
+{
+	HaRepair *repair = &node->repair;
+	int64_t pause_ms = (int64_t) STALL_MS << (repair->n_compared < 3 ? repair->n_compared : 3);
+
+	repair->is_start_suspended = node->task == HA_TASK_START_STANDBY;
+	repair->compare_ms = node->now_ms + (pause_ms < HA_REPAIR_MAX_MS ? pause_ms : HA_REPAIR_MAX_MS);
+	repair->n_compared++;
+	ha_start_task(node, HA_TASK_CHECK_DIVERGENCE, ha_reference(node), HA_STOP_FAST, rule->name,
+				  rule->because);
+}
+
+/*
+ * Continue with invariant (1) after a task has ended: the comparison follows
+ * the suspended start, and the start follows the comparison.  Returns false if
+ * the server exited while no task was waiting for it.
+ */
+bool
+ha_repair_continue(HaNode *node, bool was_start)
+{
+	bool is_wanted = node->goal != HA_GOAL_SHUTDOWN && node->goal != HA_GOAL_REFUSE &&
+					 node->goal != HA_GOAL_REINIT && node->goal != HA_GOAL_REPAIR;
+
+	node->repair.is_start_suspended = false;
+	if (!is_wanted)
+		return true;
+	if (node->postgres.server == HA_SERVER_STOPPED)
+		return false;
+	if (was_start && ha_reference(node) != NULL)
+	{
+		node->repair.is_start_suspended = true;
+		ha_start_task(node, HA_TASK_CHECK_DIVERGENCE, ha_reference(node), HA_STOP_FAST,
+					  "check-start", "the server does not finish starting");
+	}
+	else
+		ha_start_standby(node, "starting", "the server is still starting");
+	return true;
+}
+
+/* Replace the current goal by a repair, unless the supervisor is about to exit. */
+static void
+begin_repair(HaNode *node, HaGoal goal, const char *rule, const char *because)
+{
+	if (node->goal == HA_GOAL_SHUTDOWN || node->goal == HA_GOAL_REFUSE ||
+		node->goal == HA_GOAL_REINIT)
+		return;
+	if (node->goal == HA_GOAL_RESTART && node->is_request_running)
+		ha_finish_member_request(node, false,
+								 "the server does not finish starting and is being repaired");
+	ha_set_goal(node, goal, rule, because);
+}
+
+/*
+ * A standby recovers to the newest timeline of which it has found a history
+ * file.  If the leader that created that timeline is lost before any of its WAL
+ * arrives, and the next leader branches off earlier, the server keeps its target
+ * ("new timeline is not a child of database system timeline") until it restarts.
+ */
+static bool
+may_have_wrong_target(const HaNode *node)
+{
+	const Member *leader = cluster_find_member(&node->view, node->task_member);
+	uint32_t own = ha_own_timeline(node);
+
+	if (own == 0)
+		return false;
+	if (node->settings.is_standby_cluster)
+		return node->postgres.newest_timeline > own;
+	return leader != NULL && leader->role == ROLE_PRIMARY && leader->timeline > own;
+}
+
+static void
+follow(HaNode *node)
+{
+	/* Not after each comparison: the leader may be about to create a slot. */
+	bool needs_restart = node->goal == HA_GOAL_REPAIR && !node->origin.is_uncompared &&
+						 ha_is_running(node) && node->postgres.is_in_recovery &&
+						 node->repair_failures % HA_OFF_COURSE_REPAIRS == 0 &&
+						 may_have_wrong_target(node);
+
+	ha_origin_agrees(node);
+	if (node->goal == HA_GOAL_REPAIR)
+		ha_clear_goal(node);
+	if (needs_restart)
+		ha_set_goal(node, HA_GOAL_RESTART, "off-course",
+					"the leader has all of this member's WAL, but recovery does not reach its "
+					"timeline");
+	else if (is_starting_standby(node) && stalled_ms(node) >= STALL_MS &&
+			 ha_upstream(node) != NULL &&
+			 (!ha_is_set_to_upstream(node) || may_have_wrong_target(node)))
+		begin_repair(node, HA_GOAL_REPAIR, "off-course",
+					 "recovery waits for WAL that the leader has: restarting to follow it");
+}
+
+static void
+report_divergence(HaNode *node, const RejoinVerdict *verdict, const char *other, const char *detail)
+{
+	if (verdict->action == REJOIN_CLONE && verdict->is_inferred)
+		ha_tell_same_timeline(node, other);
+	else
+		ha_log(node, 2, "diverged", "this member has WAL that \"%s\" does not have%s%s",
+			   node->task_member, detail != NULL ? ": " : "", detail != NULL ? detail : "");
+}
+
+/* "other" is set to who else may have written on this member's timeline, borrowed from the view. */
+static RejoinEvidence
+gather_evidence(const HaNode *node, const HaInput *input, const char **other)
+{
+	const HaPostgres *postgres = &node->postgres;
+	bool failed_in_recovery =
+		node->failed_task == HA_TASK_START_STANDBY && !postgres->has_backup_label;
+	RejoinEvidence evidence = {
+		.found = input->task.divergence,
+		.is_unfinished_copy = postgres->is_unfinished_copy && !ha_is_running(node),
+		.n_failed_starts = failed_in_recovery ? node->repair.n_failed_starts : 0,
+		.has_archive = postgres->has_restore_command || !postgres->is_observed,
+		.stalled_ms = stalled_ms(node),
+		.follows_upstream = follows_upstream(node),
+		.is_standby_leader = node->has_lease,
+	};
+
+	if (evidence.found == HA_DIVERGENCE_NONE)
+		evidence.is_dcs_behind = !ha_is_leader_newer(node, input->task.lsn, other);
+	else if (evidence.found == HA_DIVERGENCE_REWIND)
+	{
+		evidence.is_dcs_behind = !ha_is_recorded(node);
+		(void) ha_fools_rewind(node, input->task.lsn, other);
+	}
+	evidence.is_id_doubtful = *other != NULL;
+	return evidence;
+}
+
+/*
+ * Act on a finished comparison.  Returns NULL, or why it decided nothing; that
+ * text is static or borrowed from "input".
+ */
+const char *
+ha_repair_compared(HaNode *node, const HaInput *input)
+{
+	const char *other = NULL;
+	const char *detail = input->task.message;
+	RejoinEvidence evidence = gather_evidence(node, input, &other);
+	RejoinVerdict verdict = ha_rejoin_judge(&evidence);
+
+	node->repair.lacks_wal = evidence.found == HA_DIVERGENCE_WAL_GONE && evidence.follows_upstream;
+	if (verdict.action == REJOIN_UNKNOWN)
+		return evidence.found == HA_DIVERGENCE_UNKNOWN && detail != NULL ? detail : verdict.because;
+	ha_origin_compared(node, &verdict);
+	if (verdict.action == REJOIN_FOLLOW)
+		follow(node);
+	else if (verdict.has_own_wal)
+	{
+		report_divergence(node, &verdict, other, detail);
+		if (is_starting_standby(node))
+			begin_repair(node, HA_GOAL_REPAIR, "diverged", verdict.because);
+	}
+	else
+	{
+		ha_log(node, 2, "clone-again", "cloning this member again: %s%s%s", verdict.because,
+			   detail != NULL ? ": " : "", detail != NULL ? detail : "");
+		begin_repair(node, HA_GOAL_REINIT, "clone-again", verdict.because);
+	}
+	return NULL;
+}
+
+static const char *
+stopped_waits_for(const HaNode *node, char text[CLUSTER_PROGRESS_MAX])
+{
+	bool can_rewind = node->postgres.can_rewind && node->settings.use_pg_rewind &&
+					  !node->origin.has_rewind_failed;
+
+	if (node->postgres.data == HA_DATA_UNREADABLE)
+		return "data directory is unusable; see the log, or run patroni_ctl reinit";
+	if (node->origin.is_diverged && !node->view.has_leader)
+		return "diverged; waiting for a leader";
+	if (node->origin.is_diverged && !can_rewind && !ha_may_remove_diverged(node))
+		return "diverged and cannot be rewound; run patroni_ctl reinit";
+	if (node->failed_task == HA_TASK_NONE || node->task_error[0] == '\0')
+		return "";
+	snprintf(text, CLUSTER_PROGRESS_MAX, "%s failed; see the log", ha_task_name(node->failed_task));
+	return text;
+}
+
+static const char *
+stalled_waits_for(const HaNode *node, char text[CLUSTER_PROGRESS_MAX])
+{
+	const HaPostgres *postgres = &node->postgres;
+
+	if (postgres->is_replay_held)
+		return "replay is paused; run pg_wal_replay_resume()";
+	if (node->repair.lacks_wal)
+		snprintf(text, CLUSTER_PROGRESS_MAX, "needs WAL at %X/%X, which its upstream has removed",
+				 LSN_ARGS(postgres->replayed_lsn));
+	else if (!ha_is_running(node))
+		snprintf(text, CLUSTER_PROGRESS_MAX, "recovery has not advanced beyond %X/%X%s",
+				 LSN_ARGS(postgres->replayed_lsn), node->view.has_leader ? "" : "; no leader");
+	else if (postgres->is_streaming && !ha_stream_keeps_breaking(node))
+		return "replay waits for a query or for recovery_min_apply_delay";
+	else if (ha_upstream(node) == NULL)
+		return "";
+	else if (ha_may_differ(node))
+		return "waiting to be compared with the leader";
+	else
+		snprintf(text, CLUSTER_PROGRESS_MAX, "not streaming; waiting for WAL at %X/%X",
+				 LSN_ARGS(postgres->replayed_lsn));
+	return text;
+}
+
+/*
+ * What this member is waiting for, for its member key: invariant (3).  Returns
+ * "" if nothing, else a static text or "text".
+ */
+const char *
+ha_waiting_for(const HaNode *node, char text[CLUSTER_PROGRESS_MAX])
+{
+	if (!node->has_postgres)
+		return "";
+	if (node->postgres.server == HA_SERVER_STOPPED)
+		return node->task == HA_TASK_NONE ? stopped_waits_for(node, text) : "";
+	return stalled_ms(node) >= STALL_MS ? stalled_waits_for(node, text) : "";
+}

@@ -1,0 +1,17 @@
+/*-------------------------------------------------------------------------
+ *
+ * archive_hold.h
+ *      Keeps restore_command off while a crashed primary starts as a standby.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_SUPERVISOR_ARCHIVE_HOLD_H
+#define PATRONI_SUPERVISOR_ARCHIVE_HOLD_H
+
+#include "base/error.h"
+#include "config/settings.h"
+
+extern bool archive_hold_set(const Settings *settings, Error *error) MUST_CHECK;
+extern bool archive_hold_is_set(const Settings *settings);
+
+#endif /* PATRONI_SUPERVISOR_ARCHIVE_HOLD_H */
