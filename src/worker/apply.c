@@ -127,8 +127,8 @@ write_position(char *message, int at, uint64 value)
  * Does this server promise that a failover loses nothing, or as little as can
  * be?  With asynchronous replication patroni.wal_send_wait says so.
  */
-static bool
-is_promised(void)
+bool
+apply_is_protected(void)
 {
 	return COMPAT_SYNC_STANDBYS_DEFINED() || wal_send_wait_ms > 0;
 }
@@ -138,7 +138,7 @@ static bool
 look(void)
 {
 	XLogRecPtr before = confirmed;
-	XLogRecPtr has = is_promised() ? next_primary_lsn() : NEXT_PRIMARY_HAS_ALL;
+	XLogRecPtr has = apply_is_protected() ? next_primary_lsn() : NEXT_PRIMARY_HAS_ALL;
 
 	while (awaited.remote != InvalidXLogRecPtr && awaited.local <= has)
 	{

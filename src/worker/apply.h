@@ -9,6 +9,9 @@
 #ifndef PATRONI_WORKER_APPLY_H
 #define PATRONI_WORKER_APPLY_H
 
+#include "postgres.h"
+
 extern void apply_before_commit(void);
+extern bool apply_is_protected(void);
 
 #endif /* PATRONI_WORKER_APPLY_H */

@@ -89,6 +89,13 @@ compat_next_target(const PlannedStmt *plan, int *position)
 #endif
 }
 
+/* 19: the replication origin of this session is a field of a struct; needs replication/origin.h. */
+#if PG_VERSION_NUM >= 190000
+#define COMPAT_SESSION_ORIGIN			(replorigin_xact_state.origin)
+#else
+#define COMPAT_SESSION_ORIGIN			(replorigin_session_origin)
+#endif
+
 /* 19: how long this walsender waits for its standby when the server stops; NULL: older servers. */
 static inline int *
 compat_shutdown_timeout(void)
