@@ -103,7 +103,9 @@ STUB_OBJS = \
 	src/worker/fence_shared.o \
 	src/worker/foreign.o \
 	src/worker/isolation.o \
+	src/worker/long_text.o \
 	src/worker/next_primary.o \
+	src/worker/origin_hold.o \
 	src/worker/recovery.o \
 	src/worker/refuse.o \
 	src/worker/server_layout.o \

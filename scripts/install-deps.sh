@@ -43,7 +43,8 @@ elif [ "$1" = test ]; then
 		etcd-server etcd-client patroni libipc-run-perl iproute2 procps openssl e2fsprogs"
 	# Programs of others that some tests use; without them those tests are skipped.
 	optional="barman curl haproxy nftables pgbackrest pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk
-		chromium-driver default-jre-headless dnsmasq-base libzookeeper-java python3-consul python3-kazoo"
+		chromium-driver default-jre-headless dnsmasq-base libzookeeper-java python3-consul python3-kazoo
+		postgresql-$major-pglogical"
 elif [ "$1" = soak ]; then
 	packages="$packages etcd-server iproute2 procps openssl e2fsprogs nftables vde-switch vde-wirefilter libdbd-pg-perl"
 fi
