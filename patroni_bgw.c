@@ -24,6 +24,8 @@
 #include "worker/compat.h"
 #include "worker/fence.h"
 #include "worker/isolation.h"
+#include "worker/long_text.h"
+#include "worker/origin_hold.h"
 #include "worker/recovery.h"
 #include "worker/shared.h"
 #include "worker/sync.h"
@@ -182,6 +184,7 @@ define_settings(void)
 							   GUC_SUPERUSER_ONLY,
 							   check_trace_file, NULL, NULL);
 	consumer_hold_define();
+	origin_hold_define();
 	sync_report_define();
 	MarkGUCPrefixReserved("patroni");
 }
@@ -232,12 +235,14 @@ _PG_init(void)
 		return;
 	define_settings();
 	shared_init();
+	long_text_init();
 	if (!IsPostmasterEnvironment || IsBinaryUpgrade)
 		return;
 	map_lease_page();
 	if (lease_page != NULL)
 	{
 		fence_init();
+		origin_hold_init();
 		recovery_init();
 	}
 	if (patroni_socket_path()[0] != '\0')
