@@ -20,7 +20,17 @@
 #define CONFIG_FILES_MAX		256
 #define CONFIG_DEPTH_MAX		64
 #define CONFIG_NODES_MAX		50000
+#define CONFIG_EXPANDED_MAX		(2 * 1024 * 1024)	/* bytes of keys and values, with aliases expanded */
 #define CONFIG_PROBLEMS_MAX		200
+
+#define WARNING_OF_PATRONI_TTL	"Patroni members in the same cluster want a ttl of at least 20"
+
+/* How much all YAML documents of one configuration hold, with aliases expanded. */
+typedef struct YamlSize
+{
+	int			n_nodes;
+	size_t		n_bytes;
+} YamlSize;
 
 /* Where a key and its value stand. */
 typedef struct Place
@@ -77,6 +87,8 @@ typedef struct Reporter
 	const char *fallback;			/* the place when there are no places */
 } Reporter;
 
+extern bool warnings_are_full(const Reporter *reporter);
+
 /* Both return false, so that who refuses something can return it. */
 extern bool problem_at(ConfigProblems *problems, bool is_error, const char *place,
 					   const char *key, const char *format,...) PRINTF_LIKE(5, 6);
@@ -103,6 +115,7 @@ extern bool take_path(const Merge *merge, const json_t *document, const char *do
 extern void take_bool(const Merge *merge, const Reporter *reporter, const json_t *document,
 					  const char *dotted, bool *to, bool otherwise);
 extern bool split_address(const char *text, char *host, size_t size, int *port, int otherwise);
+extern const char *sync_sites_name(SyncSites sites);
 extern void join_address(char *to, size_t size, const char *host, int port);
 
 /* --- store_settings.c --- */
@@ -118,7 +131,7 @@ extern char *config_read_file(const char *path, size_t *length, ConfigProblems *
 
 /* --- yaml.c --- */
 extern json_t *yaml_parse(const char *text, size_t length, const char *name,
-						  Places *places, const char *root_path, int *n_nodes,
+						  Places *places, const char *root_path, YamlSize *total,
 						  ConfigProblems *problems);
 
 /* --- yaml_text.c --- */
@@ -132,7 +145,7 @@ extern bool text_is_cut_by_comment(const char *text, size_t line_number, size_t 
 
 /* --- environment.c --- */
 extern bool environment_overlay(LocalConfig *config, char **environment,
-								int *n_nodes, ConfigProblems *problems);
+								YamlSize *total, ConfigProblems *problems);
 extern const char *environment_value(char **environment, const char *name);
 
 /* --- schema.c --- */
@@ -148,7 +161,14 @@ extern void idle_warn(const char *section, const char *name, const json_t *map, 
 
 /* --- role.c, and what it needs of settings.c --- */
 extern void check_roles(const Merge *merge, const json_t *document);
-extern void set_parameter(json_t *parameters, const char *name, json_t *value);
+extern json_t *parameter_index(const json_t *parameters);
+extern void set_parameter(json_t *parameters, json_t *index, const char *name, json_t *value);
+
+/* --- limits.c --- */
+extern bool check_limits(const Merge *merge, const json_t *document);
+
+/* --- dynamic_size.c --- */
+extern int	value_depth(const json_t *value);
 
 /* --- standby_settings.c --- */
 extern bool merge_standby_cluster(Merge *merge, const json_t *document);

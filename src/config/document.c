@@ -87,6 +87,13 @@ problem_add(ConfigProblems *problems, bool is_error, const char *place, const ch
 	vsnprintf(item->message, sizeof(item->message), format, args);
 }
 
+/* Would another warning be dropped?  Then the work of composing it can be saved. */
+bool
+warnings_are_full(const Reporter *reporter)
+{
+	return reporter->problems == NULL || reporter->problems->count >= CONFIG_PROBLEMS_MAX;
+}
+
 /* Add a problem whose place is known as text. */
 bool
 problem_at(ConfigProblems *problems, bool is_error, const char *place, const char *key,
@@ -133,6 +140,8 @@ report(const Reporter *reporter, bool is_error, const char *dotted, bool of_key,
 	char place[SETTINGS_PATH_MAX + 64];
 	va_list args;
 
+	if (!is_error && warnings_are_full(reporter))
+		return false;
 	snprintf(path, sizeof(path), "%s", dotted);
 	if (strchr(path, CONFIG_SEP) == NULL)
 	{

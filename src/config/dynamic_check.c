@@ -21,6 +21,9 @@
 
 #define SOURCE "dynamic configuration"
 
+/* In a large map, keys are checked in batches; only those of a batch that fails are checked singly. */
+#define BATCH_SIZE 64
+
 /* A key that is judged by itself, and the maps that it stands in. */
 typedef struct Step
 {
@@ -122,6 +125,27 @@ say(const Check *check, const ConfigProblems *why, bool is_new, bool is_replaced
 					   "%s%s", why->items[i].message, effect);
 }
 
+/* Would a member take the next BATCH_SIZE keys of a map, from "position" on? */
+static bool
+batch_is_usable(const Check *check, const json_t *map, void *position, const Step *above)
+{
+	json_t *batch = json_pack("{}");
+	ConfigProblems ignored;
+	bool ok = true;
+
+	for (int i = 0; ok && i < BATCH_SIZE && position != NULL; i++)
+	{
+		ok = json_object_set(batch, json_object_iter_key(position),
+							 json_object_iter_value(position)) == 0;
+		position = json_object_iter_next((json_t *) map, position);
+	}
+	config_problems_init(&ignored);
+	ok = ok && part_is_usable(check, above, batch, &ignored);
+	config_problems_free(&ignored);
+	json_decref(batch);
+	return ok;
+}
+
 /*
  * A new map of all that can be used.  In the place of what cannot, there is the
  * value of "before", if that has a usable one.
@@ -130,6 +154,8 @@ static json_t *
 usable_parts(const Check *check, const json_t *map, const json_t *before, const Step *above)
 {
 	json_t *result = json_pack("{}");
+	size_t n_seen = 0;
+	bool is_batch_usable = false;
 	const char *key;
 	json_t *value;
 
@@ -140,6 +166,13 @@ usable_parts(const Check *check, const json_t *map, const json_t *before, const 
 		ConfigProblems why;
 		ConfigProblems ignored;
 
+		if (n_seen++ % BATCH_SIZE == 0 && json_object_size(map) > BATCH_SIZE)
+			is_batch_usable = batch_is_usable(check, map, json_object_key_to_iter(key), above);
+		if (is_batch_usable)
+		{
+			json_object_set(result, key, value);
+			continue;
+		}
 		if (json_is_object(value) && has_parts(&step))
 		{
 			json_object_set_new(result, key, usable_parts(check, value, old, &step));
@@ -269,6 +302,17 @@ dynamic_usable(const char *config_json, const char *in_force_json, ConfigProblem
 	json_decref(in_force);
 	json_decref(config);
 	return text;
+}
+
+/* See settings.h.  Patroni cannot use the built-in DCS, so its minimum ttl is irrelevant there. */
+void
+dynamic_drop_inapplicable(ConfigProblems *problems, const char *store)
+{
+	ConfigProblem warning = { .key = "ttl", .message = WARNING_OF_PATRONI_TTL };
+	const ConfigProblems inapplicable = { .items = &warning, .count = 1 };
+
+	if (problems != NULL && store != NULL && strcmp(store, "raft") == 0)
+		config_problems_drop_said(problems, &inapplicable);
 }
 
 /* See settings.h. */

@@ -246,7 +246,7 @@ split_list(const char *text)
 
 /* A list or map written in one variable; NULL when it cannot be read. */
 static json_t *
-parse_yaml_value(const char *text, VariableKind kind, const char *place, int *n_nodes)
+parse_yaml_value(const char *text, VariableKind kind, const char *place, YamlSize *total)
 {
 	const char *p = text + strspn(text, " \t\r\n");
 	bool is_bare = kind == VARIABLE_MAP ? *p != '{' : !(*p == '-' || strchr(text, '[') != NULL);
@@ -259,7 +259,7 @@ parse_yaml_value(const char *text, VariableKind kind, const char *place, int *n_
 	if (is_bare && asprintf(&wrapped, kind == VARIABLE_MAP ? "{%s}" : "[%s]", text) < 0)
 		return NULL;
 	value = yaml_parse(wrapped ? wrapped : text, strlen(wrapped ? wrapped : text), place, &places,
-	                   "", n_nodes, &problems);
+	                   "", total, &problems);
 	free(wrapped);
 	config_problems_free(&problems);
 	places_free(&places);
@@ -271,7 +271,7 @@ parse_yaml_value(const char *text, VariableKind kind, const char *place, int *n_
 
 /* The value of a variable as JSON, or NULL and *wanted says what it should be. */
 static json_t *
-variable_value(const char *text, VariableKind kind, const char *place, int *n_nodes,
+variable_value(const char *text, VariableKind kind, const char *place, YamlSize *total,
                const char **wanted)
 {
 	int64_t integer;
@@ -291,15 +291,15 @@ variable_value(const char *text, VariableKind kind, const char *place, int *n_no
 			return text_to_bool(text, &truth) ? json_boolean(truth) : NULL;
 		case VARIABLE_LIST:
 			*wanted = "a list";
-			return parse_yaml_value(text, kind, place, n_nodes);
+			return parse_yaml_value(text, kind, place, total);
 		case VARIABLE_MAP:
 			*wanted = "a map (\"key: value, key: value\")";
-			return parse_yaml_value(text, kind, place, n_nodes);
+			return parse_yaml_value(text, kind, place, total);
 		case VARIABLE_FORMAT:
 			if (strstr(text, "%(") == NULL)
 			{
 				*wanted = "a list";
-				return parse_yaml_value(text, VARIABLE_LIST, place, n_nodes);
+				return parse_yaml_value(text, VARIABLE_LIST, place, total);
 			}
 			break;
 		case VARIABLE_TEXT:
@@ -353,7 +353,7 @@ environment_value(char **environment, const char *name)
 
 static bool
 overlay_one(LocalConfig *config, const char *name, const char *text, const char *path,
-            VariableKind kind, int *n_nodes, ConfigProblems *problems)
+            VariableKind kind, YamlSize *total, ConfigProblems *problems)
 {
 	char place[160];
 	char internal[CONFIG_PATH_MAX];
@@ -363,7 +363,7 @@ overlay_one(LocalConfig *config, const char *name, const char *text, const char 
 	int source;
 
 	snprintf(place, sizeof(place), "environment variable %s%.100s", PREFIX, name);
-	value = variable_value(text, kind, place, n_nodes, &wanted);
+	value = variable_value(text, kind, place, total, &wanted);
 	if (value == NULL)
 		return problem_at(problems, true, place, path, "\"%.100s\" is not %s",
 		                  text_is_secret(leaf ? leaf + 1 : path) ? "(hidden)" : text, wanted);
@@ -385,7 +385,7 @@ overlay_one(LocalConfig *config, const char *name, const char *text, const char 
  * as are PATRONI_* variables that mean nothing (Kubernetes makes such ones).
  */
 bool
-environment_overlay(LocalConfig *config, char **environment, int *n_nodes, ConfigProblems *problems)
+environment_overlay(LocalConfig *config, char **environment, YamlSize *total, ConfigProblems *problems)
 {
 	bool ok = true;
 
@@ -412,7 +412,7 @@ environment_overlay(LocalConfig *config, char **environment, int *n_nodes, Confi
 			if ((strncmp(name, "LOGLEVEL", 8) == 0 || strncmp(name, "LOGFORMAT", 9) == 0 ||
 			     strcmp(name, "LOG_DATEFMT") == 0) != (pass == 0))
 				continue;
-			if (!overlay_one(config, name, equals + 1, path, kind, n_nodes, problems))
+			if (!overlay_one(config, name, equals + 1, path, kind, total, problems))
 				ok = false;
 		}
 	return ok;

@@ -25,6 +25,9 @@ static const Idle idles[] = {
 	{ "", "thread_pool_size", NULL, "there are no threads" },
 	{ "", "thread_stack_size", NULL, "there are no threads" },
 	{ "restapi", "thread_pool_size", NULL, "there are no threads" },
+	{ "dcs", "manage_synchronized_standby_slots", NULL,
+	  "the server parameter patroni.hold_consumers, which is on by default, keeps logical "
+	  "consumers behind the standbys" },
 	{ "raft", NULL, NULL,
 	  "the store is an etcd, which takes \"append_entries_period\" and \"min_timeout\"" },
 	{ "exhibitor", "poll_interval", "300",

@@ -67,9 +67,9 @@ config_read_file(const char *path, size_t *length, ConfigProblems *problems)
 /* Read one text and merge it into the document. */
 static bool
 merge_text(LocalConfig *config, const char *text, size_t length, const char *name,
-           bool may_be_empty, int *n_nodes, ConfigProblems *problems)
+           bool may_be_empty, YamlSize *total, ConfigProblems *problems)
 {
-	json_t *value = yaml_parse(text, length, name, &config->places, "", n_nodes, problems);
+	json_t *value = yaml_parse(text, length, name, &config->places, "", total, problems);
 	bool ok = false;
 
 	if (value == NULL)
@@ -85,7 +85,7 @@ merge_text(LocalConfig *config, const char *text, size_t length, const char *nam
 }
 
 static bool
-merge_file(LocalConfig *config, const char *path, bool may_be_empty, int *n_nodes,
+merge_file(LocalConfig *config, const char *path, bool may_be_empty, YamlSize *total,
            ConfigProblems *problems)
 {
 	size_t length;
@@ -94,7 +94,7 @@ merge_file(LocalConfig *config, const char *path, bool may_be_empty, int *n_node
 
 	if (text == NULL)
 		return false;
-	ok = merge_text(config, text, length, path, may_be_empty, n_nodes, problems);
+	ok = merge_text(config, text, length, path, may_be_empty, total, problems);
 	free(text);
 	return ok;
 }
@@ -115,7 +115,7 @@ by_name(const struct dirent **a, const struct dirent **b)
 
 /* All *.yml and *.yaml of a directory, in the order of their names. */
 static bool
-merge_directory(LocalConfig *config, const char *path, int *n_nodes, ConfigProblems *problems)
+merge_directory(LocalConfig *config, const char *path, YamlSize *total, ConfigProblems *problems)
 {
 	struct dirent **entries;
 	int n = scandir(path, &entries, is_yaml_name, by_name);
@@ -139,7 +139,7 @@ merge_directory(LocalConfig *config, const char *path, int *n_nodes, ConfigProbl
 				           CONFIG_FILES_MAX);
 				ok = false;
 			}
-			else if (!merge_file(config, file, false, n_nodes, problems))
+			else if (!merge_file(config, file, false, total, problems))
 				ok = false;
 		}
 		free(entries[i]);
@@ -165,7 +165,7 @@ read_sources(LocalConfig *config, const char *path, char **environment, ConfigPr
 {
 	const char *text;
 	struct stat status;
-	int n_nodes = 0;
+	YamlSize total = { 0 };
 	bool exists = path != NULL && path[0] != '\0' && stat(path, &status) == 0;
 	bool ok = true;
 
@@ -173,19 +173,19 @@ read_sources(LocalConfig *config, const char *path, char **environment, ConfigPr
 	{
 		snprintf(config->source, sizeof(config->source), "%s", path);
 		if (S_ISDIR(status.st_mode))
-			ok = merge_directory(config, path, &n_nodes, problems);
+			ok = merge_directory(config, path, &total, problems);
 		else
-			ok = merge_file(config, path, true, &n_nodes, problems);
+			ok = merge_file(config, path, true, &total, problems);
 	}
 	else if ((text = environment_value(environment, "PATRONI_CONFIGURATION")) != NULL &&
 	         text[0] != '\0')
 	{
 		snprintf(config->source, sizeof(config->source), "PATRONI_CONFIGURATION");
-		return merge_text(config, text, strlen(text), config->source, true, &n_nodes, problems);
+		return merge_text(config, text, strlen(text), config->source, true, &total, problems);
 	}
 	else
 		snprintf(config->source, sizeof(config->source), "environment");
-	if (!environment_overlay(config, environment, &n_nodes, problems))
+	if (!environment_overlay(config, environment, &total, problems))
 		ok = false;
 	if (path != NULL && path[0] != '\0' && !exists)
 	{
@@ -196,6 +196,20 @@ read_sources(LocalConfig *config, const char *path, char **environment, ConfigPr
 		return ok && !is_empty;
 	}
 	return ok;
+}
+
+/* Check bootstrap.dcs; its size is that of the key which a new cluster begins with. */
+static void
+check_initial(const LocalConfig *config, const Reporter *reporter)
+{
+	char *initial = settings_initial_dynamic(config);
+	Error error;
+
+	error_clear(&error);
+	schema_check_dynamic(document_get(config->document, "bootstrap.dcs"), "bootstrap.dcs", reporter);
+	if (initial != NULL && !dynamic_size_fits(initial, NULL, store_section(config->document), &error))
+		report(reporter, true, "bootstrap.dcs", true, "%s", error.message);
+	free(initial);
 }
 
 /*
@@ -233,8 +247,7 @@ local_config_read(LocalConfig **config, const char *path, char **environment,
 		own_store_complete(read->document, &reporter);
 		kubernetes_complete(read->document, environment, problems);
 		if (json_is_object(document_get(read->document, "bootstrap.dcs")))
-			schema_check_dynamic(document_get(read->document, "bootstrap.dcs"), "bootstrap.dcs",
-			                     &reporter);
+			check_initial(read, &reporter);
 	}
 	if (problems->n_errors > n_before)
 	{

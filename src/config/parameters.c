@@ -20,7 +20,8 @@
 #define OWN_LIBRARY        "patroni_bgw"
 #define OWN_PRELOAD "shared_preload_libraries"
 #define WAL_SEGMENT_MB     16
-#define PARAMETER_TEXT_MAX 16384
+#define PRELOAD_TEXT_MAX   16384
+#define NUMBER_TEXT_SIZE   64
 
 typedef enum ControlledKind
 {
@@ -339,6 +340,13 @@ parameter_look(const char *name, int version, char *text, size_t size, char *pro
 	return false;
 }
 
+/* Bytes that hold the text of a value, or what parameter_look() replaces it with. */
+static size_t
+text_size(const json_t *value)
+{
+	return json_string_length(value) + NUMBER_TEXT_SIZE;
+}
+
 /*
  * Is there something to say of the value of an ordinary parameter, before it is
  * written?  For the server that is known here, else for any.  False: *problem
@@ -347,15 +355,15 @@ parameter_look(const char *name, int version, char *text, size_t size, char *pro
 bool
 parameter_value_valid(const char *name, const json_t *value, char *problem, size_t size)
 {
-	char *text = malloc(PARAMETER_TEXT_MAX);
+	char *text = malloc(text_size(value));
 
 	problem[0] = '\0';
 	if (text != NULL && !parameter_is_controlled(name) && !json_is_null(value))
 	{
-		if (!value_to_text(value, text, PARAMETER_TEXT_MAX))
-			snprintf(problem, size, "left out: the value is a list, a map, or too long");
+		if (!value_to_text(value, text, text_size(value)))
+			snprintf(problem, size, "left out: the value is a list or a map");
 		else
-			(void) parameter_look(name, 0, text, PARAMETER_TEXT_MAX, problem, size);
+			(void) parameter_look(name, 0, text, text_size(value), problem, size);
 	}
 	free(text);
 	return problem[0] == '\0';
@@ -508,7 +516,7 @@ set_preload(json_t *file, ConfigProblems *problems)
 {
 	const char *key = parameter_key(file, OWN_PRELOAD);
 	const char *list = json_string_value(json_object_get(file, key));
-	char result[PARAMETER_TEXT_MAX];
+	char result[PRELOAD_TEXT_MAX];
 
 	if (!preload_add(list != NULL ? list : "", OWN_LIBRARY, result, sizeof(result)))
 	{
@@ -602,27 +610,31 @@ settings_server_parameters(const Settings *settings, int server_version_num, jso
                            json_t **config_file, ConfigProblems *problems)
 {
 	const json_t *parameters = document_get(settings->document, "postgresql.parameters");
-	char *text = malloc(PARAMETER_TEXT_MAX);
+	char *text = NULL;
 	json_t *options = json_pack("{}");
 	json_t *file = json_pack("{}");
 	const char *name;
 	json_t *value;
 
 	*command_line = *config_file = NULL;
-	if (text == NULL || options == NULL || file == NULL)
+	if (options == NULL || file == NULL)
 		goto failed;
 	set_command_line(settings, parameters, options);
 	json_object_foreach((json_t *) parameters, name, value)
 	{
 		if (parameter_is_controlled(name) || json_is_null(value))
 			continue;
-		if (!value_to_text(value, text, PARAMETER_TEXT_MAX))
+		free(text);
+		text = malloc(text_size(value));
+		if (text == NULL)
+			goto failed;
+		if (!value_to_text(value, text, text_size(value)))
 		{
 			parameter_problem(problems, false, name,
-			                  "left out: the value is a list, a map, or too long%s%s", "", "");
+			                  "left out: the value is a list or a map%s%s", "", "");
 			continue;
 		}
-		if (parameter_accept(name, server_version_num, text, PARAMETER_TEXT_MAX, problems))
+		if (parameter_accept(name, server_version_num, text, text_size(value), problems))
 			json_object_set_new(file, name, json_string(text));
 	}
 	set_wal_keep(parameters, file);

@@ -70,6 +70,9 @@ put_dynamic(json_t *document, const Settings *settings)
 
 	put(document, "pause", json_boolean(settings->is_paused));
 	put(document, "failsafe_mode", json_boolean(settings->failsafe_mode));
+	put(document, "check_timeline", json_boolean(settings->check_timeline));
+	put(document, "synchronous_cross_site",
+		json_string(sync_sites_name(settings->synchronous_cross_site)));
 	put(document, "synchronous_mode", json_string(modes[settings->synchronous_mode]));
 	put(document, "synchronous_mode_strict", json_boolean(settings->synchronous_mode_strict));
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)

@@ -44,6 +44,7 @@ settings_for_role(const Settings *settings, MemberRole role)
 	for (size_t i = 0; i < N_OF(sections); i++)
 	{
 		json_t *own = section_of(document, sections[i], role);
+		json_t *index = parameter_index(json_object_get(postgresql, sections[i]));
 		const char *name;
 		json_t *value;
 
@@ -52,8 +53,9 @@ settings_for_role(const Settings *settings, MemberRole role)
 		json_object_foreach(own, name, value)
 		{
 			if (!parameter_is_controlled(name))
-				set_parameter(json_object_get(postgresql, sections[i]), name, value);
+				set_parameter(json_object_get(postgresql, sections[i]), index, name, value);
 		}
+		json_decref(index);
 	}
 	return document;
 }

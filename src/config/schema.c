@@ -249,6 +249,7 @@ static const Key keys[] = {
 	{ "dcs", "synchronous_mode", KEY_SYNC_MODE, 0, 0, NULL },
 	{ "dcs", "synchronous_mode_strict", KEY_BOOL, 0, 0, NULL },
 	{ "dcs", "synchronous_node_count", KEY_INT, 1, NO_LIMIT, NULL },
+	{ "dcs", "manage_synchronized_standby_slots", KEY_BOOL | KEY_IDLE, 0, 0, NULL },
 	{ "dcs", "failsafe_mode", KEY_BOOL, 0, 0, NULL },
 	{ "dcs", "member_slots_ttl", KEY_INT, 0, NO_LIMIT, "s" },
 	{ "dcs", "slots", KEY_SLOTS, 0, 0, NULL },
@@ -485,7 +486,7 @@ check_ordinary(const char *path, const char *name, const json_t *value, const Re
 {
 	char problem[400];
 
-	if (!parameter_value_valid(name, value, problem, sizeof(problem)))
+	if (!warnings_are_full(reporter) && !parameter_value_valid(name, value, problem, sizeof(problem)))
 		report(reporter, false, path, false, "%s", problem);
 }
 
@@ -730,12 +731,13 @@ check_section(const json_t *map, const char *section, const char *path, const js
 			continue;
 		if (key == NULL)
 		{
-			const char *near = nearest_key(rows, name);
+			const char *near;
 
-			if (is_open)
+			if (is_open || warnings_are_full(reporter))
 				continue;
 			if (is_method(rows, map, name, value, document))
 				continue;
+			near = nearest_key(rows, name);
 			if (near != NULL)
 				report(reporter, false, below, true,
 				       "unknown key \"%.100s\" has no effect; did you mean \"%s\"?", name, near);
@@ -903,6 +905,12 @@ schema_check_dynamic(const json_t *document, const char *root, const Reporter *r
 	const char *name;
 	json_t *value;
 
+	json_object_foreach((json_t *) document, name, value)
+	{
+		if (1 + value_depth(value) > CONFIG_DEPTH_MAX)
+			report(reporter, true, name, true, "values are nested deeper than %d levels",
+			       CONFIG_DEPTH_MAX);
+	}
 	if (root[0] == '\0')
 		check_section(document, "dcs", "", document, reporter, 0);
 	warn_local_only(postgresql, root, reporter);

@@ -25,6 +25,14 @@
 #define TTL_OF_PATRONI   20
 #define SECONDS_MAX      2147483
 
+/*
+ * The health timeouts default to ttl (disk) and half of it (connections), but
+ * not to less than these seconds: a checkpoint can delay an fsync(), and a
+ * burst of connections the postmaster, by several seconds on a healthy host.
+ */
+#define DISK_TIMEOUT_FLOOR    10
+#define CONNECT_TIMEOUT_FLOOR 8
+
 /* Make settings empty. */
 void
 settings_init(Settings *settings)
@@ -66,24 +74,53 @@ default_document(void)
 	                 parameters);
 }
 
-/* Set a parameter; names of parameters have no case. */
-void
-set_parameter(json_t *parameters, const char *name, json_t *value)
+/* The name in lower case, malloc'ed; NULL without memory. */
+static char *
+fold_name(const char *name)
 {
-	const char *key;
-	json_t *old;
+	char *folded = strdup(name);
 
-	json_object_foreach(parameters, key, old) if (ascii_is_same(key, name))
+	for (char *p = folded; p != NULL && *p != '\0'; p++)
+		if (*p >= 'A' && *p <= 'Z')
+			*p = (char) (*p + 'a' - 'A');
+	return folded;
+}
+
+/* For set_parameter(): a new map from each name in lower case to its spelling in "parameters". */
+json_t *
+parameter_index(const json_t *parameters)
+{
+	json_t *index = json_pack("{}");
+	const char *name;
+	json_t *value;
+
+	json_object_foreach((json_t *) parameters, name, value)
 	{
-		json_object_set(parameters, key, value);
-		return;
+		char *folded = fold_name(name);
+
+		json_object_set_new(index, folded, json_string(name));
+		free(folded);
 	}
-	json_object_set(parameters, name, value);
+	return index;
+}
+
+/* Set a parameter, and keep its index up to date; names of parameters have no case. */
+void
+set_parameter(json_t *parameters, json_t *index, const char *name, json_t *value)
+{
+	char *folded = fold_name(name);
+	const char *spelling = json_string_value(json_object_get(index, folded));
+
+	json_object_set(parameters, spelling != NULL ? spelling : name, value);
+	if (spelling == NULL)
+		json_object_set_new(index, folded, json_string(name));
+	free(folded);
 }
 
 static void
 merge_dynamic_parameters(Merge *merge, json_t *parameters, const json_t *given)
 {
+	json_t *index = parameter_index(parameters);
 	const char *name;
 	json_t *value;
 
@@ -95,14 +132,14 @@ merge_dynamic_parameters(Merge *merge, json_t *parameters, const json_t *given)
 
 		if (!parameter_is_controlled(name))
 		{
-			set_parameter(parameters, name, value);
+			set_parameter(parameters, index, name, value);
 			continue;
 		}
 		if (json_is_null(value))
 			continue;
 		if (parameter_controlled_valid(name, value, &allowed))
 		{
-			set_parameter(parameters, name, value);
+			set_parameter(parameters, index, name, value);
 			continue;
 		}
 		if (allowed == NULL)
@@ -112,6 +149,7 @@ merge_dynamic_parameters(Merge *merge, json_t *parameters, const json_t *given)
 		report(&merge->dynamic_reporter, false, path, false,
 		       "%s is not allowed (it must be %s), the default is used", shown, allowed);
 	}
+	json_decref(index);
 }
 
 static void
@@ -143,13 +181,17 @@ merge_local_postgresql(const json_t *given, json_t *postgresql)
 	{
 		if (strcmp(name, "parameters") == 0)
 		{
+			json_t *parameters = json_object_get(postgresql, "parameters");
+			json_t *index = parameter_index(parameters);
 			const char *parameter;
 			json_t *parameter_value;
 
-			json_object_foreach(value, parameter,
-			                    parameter_value) if (!parameter_is_controlled(parameter))
-			    set_parameter(json_object_get(postgresql, "parameters"), parameter,
-			                  parameter_value);
+			json_object_foreach(value, parameter, parameter_value)
+			{
+				if (!parameter_is_controlled(parameter))
+					set_parameter(parameters, index, parameter, parameter_value);
+			}
+			json_decref(index);
 		}
 		else if (strcmp(name, "use_slots") != 0 && !json_is_null(value))
 			json_object_set_new(postgresql, name, json_deep_copy(value));
@@ -366,6 +408,12 @@ dynamic_int(const Merge *merge, const char *name, const char *alias, const char 
 	return result;
 }
 
+static int64_t
+at_least(int64_t value, int64_t minimum)
+{
+	return value < minimum ? minimum : value;
+}
+
 /* A budget of the dynamic section "health", in ms. */
 static int64_t
 health_timeout_ms(const Merge *merge, const char *dotted, int64_t otherwise_s)
@@ -433,8 +481,9 @@ merge_timing(Merge *merge, json_t *document)
 	given_retry_timeout = retry_timeout;
 	if (ttl < TTL_OF_PATRONI)
 	{
-		report(&merge->dynamic_reporter, false, "ttl", false,
-		       "Patroni members in the same cluster want a ttl of at least 20");
+		report(&merge->dynamic_reporter, false, "ttl", false, WARNING_OF_PATRONI_TTL);
+		dynamic_drop_inapplicable(merge->dynamic_reporter.problems,
+		                          store_section(merge->local->document));
 		if (retry_timeout > ttl)
 			retry_timeout = ttl;
 		if (loop_wait > ttl / 2)
@@ -464,9 +513,9 @@ merge_timing(Merge *merge, json_t *document)
 	return true;
 }
 
-/* What is none of these has been reported by the schema. */
-static SyncSites
-read_sync_sites(const char *text)
+/* The value of synchronous_cross_site that means "sites"; static, NULL past the last. */
+const char *
+sync_sites_name(SyncSites sites)
 {
 	static const char *const names[] = {
 		[SYNC_SITES_ANY] = "any",
@@ -477,9 +526,16 @@ read_sync_sites(const char *text)
 		[SYNC_SITES_BALANCED] = "balanced",
 	};
 
-	for (size_t i = 0; text != NULL && i < sizeof(names) / sizeof(names[0]); i++)
-		if (ascii_is_same(text, names[i]))
-			return (SyncSites) i;
+	return (size_t) sites < sizeof(names) / sizeof(names[0]) ? names[sites] : NULL;
+}
+
+/* What is none of these has been reported by the schema. */
+static SyncSites
+read_sync_sites(const char *text)
+{
+	for (SyncSites sites = 0; text != NULL && sync_sites_name(sites) != NULL; sites++)
+		if (ascii_is_same(text, sync_sites_name(sites)))
+			return sites;
 	return SYNC_SITES_ANY;
 }
 
@@ -489,6 +545,7 @@ merge_dynamic(Merge *merge, const json_t *document)
 	Settings *to = merge->to;
 	const json_t *mode = json_object_get(merge->dynamic, "synchronous_mode");
 	const Reporter *reporter = &merge->dynamic_reporter;
+	int64_t ttl = to->ttl_ms / 1000;
 	bool is_on = false;
 
 	take_bool(merge, reporter, merge->dynamic, "pause", &to->is_paused, false);
@@ -524,8 +581,10 @@ merge_dynamic(Merge *merge, const json_t *document)
 	    1000 * dynamic_int(merge, "primary_race_backoff", NULL, NULL, 0, 0, SECONDS_MAX);
 	to->member_slots_ttl_ms =
 	    1000 * dynamic_int(merge, "member_slots_ttl", NULL, "s", 1800, 0, SECONDS_MAX);
-	to->health_connect_timeout_ms = health_timeout_ms(merge, "health.connect_timeout", 15);
-	to->health_disk_timeout_ms = health_timeout_ms(merge, "health.disk_timeout", 30);
+	to->health_connect_timeout_ms = health_timeout_ms(merge, "health.connect_timeout",
+	                                                  at_least(ttl / 2, CONNECT_TIMEOUT_FLOOR));
+	to->health_disk_timeout_ms =
+	    health_timeout_ms(merge, "health.disk_timeout", at_least(ttl, DISK_TIMEOUT_FLOOR));
 }
 
 static bool
@@ -627,10 +686,16 @@ take_address(const Merge *merge, const json_t *document, const char *dotted, cha
              size_t size, int *port, int otherwise)
 {
 	char text[512];
+	char any[sizeof(text) + 1];
 
 	if (!take_text(merge, document, dotted, text, sizeof(text), ""))
 		return false;
 	if (text[0] == '\0' || split_address(text, host, size, port, otherwise))
+		return true;
+	/* ":8008" is every address, as in Patroni */
+	snprintf(any, sizeof(any), "*%s", text);
+	if (strcmp(dotted, "restapi.listen") == 0 && strrchr(text, ':') == text &&
+	    split_address(any, host, size, port, otherwise))
 		return true;
 	report(&merge->reporter, true, dotted, false, "\"%s\" is not an address like \"%s\"", text,
 	       strcmp(dotted, "postgresql.listen") == 0 ? "127.0.0.1,10.0.0.1:5432" : "10.0.0.1:8008");
@@ -964,6 +1029,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	ok = merge_restapi(&merge, document) && ok;
 	ok = merge_postgresql(&merge, document) && ok;
 	ok = merge_tags(&merge, document) && ok;
+	ok = check_limits(&merge, document) && ok;
 	ok = merge_watchdog(&merge, document) && ok;
 	check_roles(&merge, document);
 	next.can_clone_alone = has_leaderless_method(&next);

@@ -79,6 +79,18 @@ extern json_t *kubeconfig_read(const char *path, const char *context_name, Confi
 #define SETTINGS_HOSTS_MAX	16
 #define SETTINGS_PGBOUNCERS_MAX 256
 
+/* Checked by limits.c for the code that uses the values. */
+#define SETTINGS_COMMAND_WORDS_MAX	 63		/* less than OPTION_WORDS_MAX */
+#define SETTINGS_PROGRAM_OPTIONS_MAX 48		/* likewise, with room for our own options */
+#define SETTINGS_OPTION_VALUE_MAX	 4095	/* map_words() in postgres/files.c */
+#define SETTINGS_ALLOWLIST_MAX		 256
+#define SETTINGS_HEADERS_MAX		 8192
+#define SETTINGS_TAGS_MAX			 65536	/* CLUSTER_FRAGMENT_MAX */
+
+/* Bytes of a dynamic configuration that may be written; see dynamic_size.c. */
+#define DYNAMIC_SIZE_MAX			((size_t) 320 * 1024)
+#define DYNAMIC_SIZE_MAX_KUBERNETES ((size_t) 224 * 1024)
+
 typedef enum SyncMode
 {
 	SYNC_MODE_OFF,
@@ -283,6 +295,11 @@ extern char *dynamic_patch(const char *config_json, const char *patch_json, Erro
  * what was wrong in the old one refuses no change of another key. */
 extern bool dynamic_validate(const char *config_json, const char *old_json,
 							 ConfigProblems *problems) MUST_CHECK;
+/* Check its size before it is written: dynamic_size.c. */
+extern bool dynamic_size_fits(const char *config_json, const char *old_json, const char *store,
+							  Error *error) MUST_CHECK;
+/* Remove the warnings that do not apply to the DCS whose section is named "store" (may be NULL). */
+extern void dynamic_drop_inapplicable(ConfigProblems *problems, const char *store);
 /* Warn of parameters that are new in it, and set in the file "local" as well: there the file wins. */
 extern void dynamic_warn_overridden(const json_t *config, const json_t *old, const json_t *local,
 									ConfigProblems *problems);

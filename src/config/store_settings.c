@@ -33,8 +33,8 @@ add_host(const Merge *merge, const char *dotted, const char *text, size_t length
 	if (length >= sizeof(copy) || strpbrk(copy, "/@, ") != NULL ||
 		!split_address(copy, host, sizeof(host), &port, default_port))
 		return report(&merge->reporter, true, dotted, false,
-					  "%s is not an address like \"10.0.0.1:2379\"",
-					  strchr(copy, '@') != NULL ? "(hidden)" : copy);
+					  "%s is not an address like \"10.0.0.1:%d\"",
+					  strchr(copy, '@') != NULL ? "(hidden)" : copy, default_port);
 	join_address(to->dcs_hosts[to->n_dcs_hosts++], sizeof(to->dcs_hosts[0]), host, port);
 	return true;
 }
@@ -54,8 +54,8 @@ add_hosts(const Merge *merge, const char *dotted, const json_t *value, int defau
 			text = json_string_value(item);
 			if (text == NULL)
 				return report(&merge->reporter, true, dotted, false,
-							  "item %zu of the list is not a text like \"10.0.0.1:2379\"",
-							  item_index + 1);
+							  "item %zu of the list is not a text like \"10.0.0.1:%d\"",
+							  item_index + 1, default_port);
 			if (!add_host(merge, dotted, text, strlen(text), default_port))
 				return false;
 		}
@@ -89,7 +89,7 @@ take_url(const Merge *merge, const char *dotted, const char *url, int default_po
 	if (p == NULL || !((n == 4 && ascii_is_same_part(url, "http", 4)) ||
 					   (n == 5 && ascii_is_same_part(url, "https", 5))))
 		return report(&merge->reporter, true, dotted, false,
-					  "the value is not a URL like \"https://10.0.0.1:2379\"");
+					  "the value is not a URL like \"https://10.0.0.1:%d\"", default_port);
 	snprintf(to->dcs_protocol, sizeof(to->dcs_protocol), "%s", n == 4 ? "http" : "https");
 	p += 3;
 	n = strcspn(p, "/?#");
@@ -98,11 +98,14 @@ take_url(const Merge *merge, const char *dotted, const char *url, int default_po
 	if (at != NULL)
 	{
 		colon = memchr(p, ':', (size_t) (at - p));
-		(void) url_decode(p, (size_t) ((colon != NULL ? colon : at) - p), false, to->dcs_username,
-						  sizeof(to->dcs_username));
-		if (colon != NULL)
-			(void) url_decode(colon + 1, (size_t) (at - colon - 1), false, to->dcs_password,
-							  sizeof(to->dcs_password));
+		if (!url_decode(p, (size_t) ((colon != NULL ? colon : at) - p), false, to->dcs_username,
+						sizeof(to->dcs_username)) ||
+			(colon != NULL && !url_decode(colon + 1, (size_t) (at - colon - 1), false,
+										  to->dcs_password, sizeof(to->dcs_password))))
+			return report(&merge->reporter, true, dotted, false,
+						  "the user name can have at most %zu bytes, the password at most %zu, and "
+						  "neither a NUL",
+						  sizeof(to->dcs_username) - 1, sizeof(to->dcs_password) - 1);
 		n -= (size_t) (at + 1 - p);
 		p = at + 1;
 	}
@@ -322,6 +325,54 @@ option_acls(Section *section)
 	return true;
 }
 
+/* Put the keys of the cluster below "chroot", a path that begins with a slash. */
+static bool
+take_chroot(Section *section, const char *chroot)
+{
+	Settings *to = section->merge->to;
+	char base[sizeof(to->base)];
+	size_t length = strlen(chroot);
+
+	while (length > 0 && (chroot[length - 1] == '/' || chroot[length - 1] == ' '))
+		length--;
+	if (strchr(chroot, ',') != NULL || strstr(chroot, "//") != NULL)
+		return report(&section->merge->reporter, true, dotted(section, "hosts"), false,
+					  "a chroot is one path after the last host, as in \"a:2181,b:2181/patroni\"");
+	if (length + strlen(to->base) >= sizeof(base))
+		return report(&section->merge->reporter, true, dotted(section, "hosts"), false,
+					  "chroot, namespace and scope together are longer than %zu bytes",
+					  sizeof(base) - 1);
+	memcpy(base, chroot, length);
+	memcpy(base + length, to->base, strlen(to->base) + 1);
+	memcpy(to->base, base, strlen(base) + 1);
+	return true;
+}
+
+/* ZooKeeper's connection string can end in a chroot: "a:2181,b:2181/patroni". */
+static bool
+take_zookeeper_hosts(Section *section)
+{
+	const json_t *value = given(section, "hosts");
+	size_t n_items = json_array_size(value);
+	const char *last = json_string_value(n_items > 0 ? json_array_get(value, n_items - 1) : value);
+	const char *chroot = last == NULL ? NULL : strchr(last, '/');
+	json_t *before;
+	json_t *rest;
+	bool ok;
+
+	if (chroot == NULL)
+		return take_hosts(section, 2181);
+	before = n_items > 0 ? json_deep_copy(value) : json_array();
+	(void) json_array_remove(before, n_items - 1);
+	rest = json_stringn(last, (size_t) (chroot - last));
+	ok = add_hosts(section->merge, dotted(section, "hosts"), before, 2181) &&
+		 take_chroot(section, chroot) &&
+		 add_hosts(section->merge, dotted(section, "hosts"), rest, 2181);
+	json_decref(before);
+	json_decref(rest);
+	return ok;
+}
+
 static bool
 merge_zookeeper(Section *section)
 {
@@ -331,7 +382,8 @@ merge_zookeeper(Section *section)
 		snprintf(to->dcs_protocol, sizeof(to->dcs_protocol), "https");
 	option_bool(section, "verify", true);
 	return take_certificates(section, "") && option_text(section, "key_password", "") &&
-		   option_acls(section) && option_texts(section, "auth_data") && take_hosts(section, 2181);
+		   option_acls(section) && option_texts(section, "auth_data") &&
+		   take_zookeeper_hosts(section);
 }
 
 static bool
@@ -436,7 +488,7 @@ merge_store(Merge *merge, const json_t *document)
 	if (ok && json_dumpb(section.options, to->dcs_options, sizeof(to->dcs_options), JSON_COMPACT) >=
 				  sizeof(to->dcs_options))
 		ok = report(&merge->reporter, true, section.name, true,
-					"the section is longer than %zu bytes", sizeof(to->dcs_options));
+					"the section is longer than %zu bytes", sizeof(to->dcs_options) - 1);
 	json_decref(section.options);
 	return ok;
 }

@@ -10,7 +10,7 @@
  *
  * Invariants:
  *  (1) Depth, number of nodes and size are bounded; an alias counts as many
- *      nodes as it stands for, so that no bomb of aliases grows.
+ *      levels, nodes and bytes as it stands for.
  *  (2) No NUL byte gets into a value, and none that is not UTF-8.
  *-------------------------------------------------------------------------
  */
@@ -33,7 +33,7 @@ typedef struct Anchor
 {
 	char *name;
 	json_t *value; /* NULL while it is being read */
-	int n_nodes;
+	YamlSize size; /* of the value; until it is read, the total before it */
 } Anchor;
 
 typedef struct Reader
@@ -45,7 +45,7 @@ typedef struct Reader
 	Places *places;
 	int source;
 	ConfigProblems *problems;
-	int *n_nodes;
+	YamlSize *total;
 	char path[CONFIG_PATH_MAX];
 	Anchor anchors[YAML_ANCHORS_MAX];
 	int n_anchors;
@@ -148,14 +148,28 @@ next_event(Reader *reader, yaml_event_t *event)
 static bool
 count_node(Reader *reader, yaml_mark_t mark, int n)
 {
-	if (n > CONFIG_NODES_MAX - *reader->n_nodes)
+	if (n > CONFIG_NODES_MAX - reader->total->n_nodes)
 	{
 		fail(reader, true, mark,
 		     "the configuration has more than %d values (aliases count each time)",
 		     CONFIG_NODES_MAX);
 		return false;
 	}
-	*reader->n_nodes += n;
+	reader->total->n_nodes += n;
+	return true;
+}
+
+static bool
+count_bytes(Reader *reader, yaml_mark_t mark, size_t n)
+{
+	if (n > (size_t) CONFIG_EXPANDED_MAX - reader->total->n_bytes)
+	{
+		fail(reader, true, mark,
+		     "the keys and values have more than %d bytes (aliases count each time)",
+		     CONFIG_EXPANDED_MAX);
+		return false;
+	}
+	reader->total->n_bytes += n;
 	return true;
 }
 
@@ -398,7 +412,7 @@ anchor_begin(Reader *reader, const yaml_char_t *name, yaml_mark_t mark)
 	if (anchor->name == NULL)
 		return -2;
 	anchor->value = NULL;
-	anchor->n_nodes = *reader->n_nodes;
+	anchor->size = *reader->total;
 	return reader->n_anchors++;
 }
 
@@ -411,7 +425,8 @@ anchor_end(Reader *reader, int anchor_index, json_t *value)
 		return;
 	anchor = &reader->anchors[anchor_index];
 	anchor->value = json_deep_copy(value);
-	anchor->n_nodes = *reader->n_nodes - anchor->n_nodes + 1;
+	anchor->size.n_nodes = reader->total->n_nodes - anchor->size.n_nodes + 1;
+	anchor->size.n_bytes = reader->total->n_bytes - anchor->size.n_bytes;
 }
 
 static json_t *
@@ -428,8 +443,12 @@ read_alias(Reader *reader, const yaml_event_t *event)
 			continue;
 		if (anchor->value == NULL)
 			return fail(reader, true, event->start_mark, "an alias stands inside its own anchor");
-		if (!count_node(reader, event->start_mark, anchor->n_nodes))
+		if (!count_node(reader, event->start_mark, anchor->size.n_nodes) ||
+		    !count_bytes(reader, event->start_mark, anchor->size.n_bytes))
 			return NULL;
+		if (reader->depth - 1 + value_depth(anchor->value) > CONFIG_DEPTH_MAX)
+			return fail(reader, true, event->start_mark, "values are nested deeper than %d levels",
+			            CONFIG_DEPTH_MAX);
 		return json_deep_copy(anchor->value);
 	}
 	return fail(reader, true, event->start_mark,
@@ -551,7 +570,7 @@ read_pair(Reader *reader, json_t *map, json_t *merged, const yaml_event_t *key_e
 		fail(reader, true, mark, "a key cannot contain control characters");
 		return false;
 	}
-	if (!count_node(reader, mark, 1))
+	if (!count_node(reader, mark, 1) || !count_bytes(reader, mark, key_event->data.scalar.length))
 		return false;
 	is_merge = key_event->data.scalar.plain_implicit && strcmp(key, "<<") == 0;
 	if (!is_merge && !path_append(reader->path, sizeof(reader->path), key))
@@ -640,7 +659,7 @@ read_node(Reader *reader, yaml_event_t *event)
 	{
 		case YAML_SCALAR_EVENT:
 			anchor_index = anchor_begin(reader, event->data.scalar.anchor, mark);
-			if (anchor_index != -2)
+			if (anchor_index != -2 && count_bytes(reader, mark, event->data.scalar.length))
 				value = read_scalar(reader, event);
 			break;
 		case YAML_ALIAS_EVENT:
@@ -721,11 +740,11 @@ read_stream(Reader *reader)
  * Read one YAML document.  "name" is what problems call it; "root_path" is
  * the path of its value in the whole configuration ("" for a file).  Returns
  * a new reference (null for an empty text), or NULL after an error has been
- * listed.  *n_nodes counts over all documents of one configuration.
+ * listed.  *total counts over all documents of one configuration.
  */
 json_t *
 yaml_parse(const char *text, size_t length, const char *name, Places *places, const char *root_path,
-           int *n_nodes, ConfigProblems *problems)
+           YamlSize *total, ConfigProblems *problems)
 {
 	Reader *reader = calloc(1, sizeof(*reader));
 	char *utf8 = NULL;
@@ -736,7 +755,7 @@ yaml_parse(const char *text, size_t length, const char *name, Places *places, co
 	reader->name = name;
 	reader->places = places;
 	reader->problems = problems;
-	reader->n_nodes = n_nodes;
+	reader->total = total;
 	snprintf(reader->path, sizeof(reader->path), "%s", root_path);
 	reader->source = places_add_source(places, name);
 	if (length > CONFIG_FILE_SIZE_MAX)
@@ -773,8 +792,8 @@ json_t *
 config_read_yaml(const char *text, size_t length, const char *name, ConfigProblems *problems)
 {
 	Places places = { 0 };
-	int n_nodes = 0;
-	json_t *value = yaml_parse(text, length, name, &places, "", &n_nodes, problems);
+	YamlSize total = { 0 };
+	json_t *value = yaml_parse(text, length, name, &places, "", &total, problems);
 
 	places_free(&places);
 	return value;

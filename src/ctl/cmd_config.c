@@ -282,14 +282,24 @@ refuse_mistakes(Ctl *ctl, const CtlCluster *cluster, const json_t *config, const
 	CtlProgram program = CTL_PROGRAM_UNKNOWN;
 	ConfigProblems problems;
 	ConfigProblems old;
+	Error error;
 	bool is_refused;
 
+	error_clear(&error);
+	if (!dynamic_size_fits(config_json, before, store_section(ctl->document), &error) &&
+		client_program(ctl, cluster) != CTL_PROGRAM_PATRONI)
+	{
+		free(before);
+		ctl_fail("%s", error.message);
+		return true;
+	}
 	config_problems_init(&problems);
 	config_problems_init(&old);
 	is_refused = !dynamic_validate(config_json, before, &problems);
 	if (before != NULL && !dynamic_validate(before, before, &old))
 		config_problems_free(&old);
 	config_problems_drop_said(&problems, &old);
+	dynamic_drop_inapplicable(&problems, store_section(ctl->document));
 	dynamic_warn_overridden(config, cluster->groups[0].config, ctl->document, &problems);
 	if (problems.count > 0)
 		program = client_program(ctl, cluster);

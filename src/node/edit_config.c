@@ -233,7 +233,8 @@ edit_attempt(Host *host, HostEdit *edit)
 	free(edit->written);
 	edit->written =
 	    dynamic_patch(edit->is_whole ? NULL : view->config_json, edit->patch, &error);
-	if (edit->written == NULL)
+	if (edit->written == NULL ||
+	    !dynamic_size_fits(edit->written, view->config_json, host->settings.dcs_driver, &error))
 	{
 		edit_end(host, edit, false, error.message, error.detail, "22023");
 		return;

@@ -23,8 +23,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ENTRIES_MAX	   256
-#define NAMES_MAX	   64
+#define ENTRIES_MAX	   SETTINGS_ALLOWLIST_MAX
+#define NAMES_MAX	   (SETTINGS_ALLOWLIST_MAX + CLUSTER_MEMBERS_MAX)
 #define NAME_ADDRESSES 8
 #define REFRESH_MS	   60000
 #define RETRY_MS	   5000

@@ -11,7 +11,8 @@
 #include "cluster/ascii.h"
 #include "rest/rest_internal.h"
 
-#define HEADERS_MAX 2048
+/* The configured headers, and one of the answer's own. */
+#define HEADERS_MAX (SETTINGS_HEADERS_MAX + 1024)
 
 /* One setting of restapi, borrowed; NULL: it is not set. */
 const json_t *

@@ -10,6 +10,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "rest/rest_internal.h"
 #include "rest/server_internal.h"
 #include "cluster/ascii.h"
 
@@ -29,6 +30,17 @@ take_word(const char **text, const char *end, char *word, size_t size)
 	while (*text < end && **text == ' ')
 		(*text)++;
 	return true;
+}
+
+/* How many parameters a query string has at most: each is a name, "=" and a value. */
+static int
+count_parameters(const char *query)
+{
+	int count = 0;
+
+	for (; (query = strchr(query, '=')) != NULL; query += strcspn(query, "&"))
+		count++;
+	return count;
 }
 
 /*
@@ -71,7 +83,8 @@ parse_request_line(const char *line, const char *end, ServerRequest *request)
 	if (query != NULL)
 		*query++ = '\0';
 	if (strlen(path) >= sizeof(request->path) ||
-	    (query != NULL && strlen(query) >= sizeof(request->query)))
+	    (query != NULL && (strlen(query) >= sizeof(request->query) ||
+	                       count_parameters(query) > REST_PARAMETERS_MAX)))
 		return 414;
 	strcpy(request->path, path);
 	strcpy(request->query, query == NULL ? "" : query);

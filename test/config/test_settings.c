@@ -365,6 +365,81 @@ test_health(void **state)
 }
 
 static void
+health_times(const char *dynamic, int connect_s, int disk_s)
+{
+	assert_true(merge(MINIMAL, NULL, dynamic));
+	assert_int_equal(settings.health_connect_timeout_ms, connect_s * 1000);
+	assert_int_equal(settings.health_disk_timeout_ms, disk_s * 1000);
+}
+
+static void
+test_health_follows_ttl(void **state)
+{
+	(void) state;
+	health_times("{\"ttl\": 60}", 30, 60);
+	health_times("{\"ttl\": 20}", 10, 20);
+	health_times("{\"ttl\": 2}", 8, 10);
+	health_times("{\"ttl\": 2, \"health\": {\"connect_timeout\": 1, \"disk_timeout\": 90}}", 1, 90);
+}
+
+static void
+test_listen_without_host(void **state)
+{
+	char *any[] = { "PATRONI_RESTAPI_LISTEN=:8009", NULL };
+	char *unreachable[] = { "PATRONI_RESTAPI_CONNECT_ADDRESS=:8009", NULL };
+
+	(void) state;
+	assert_true(merge(MINIMAL, any, NULL));
+	assert_string_equal(settings.restapi_listen.host, "*");
+	assert_int_equal(settings.restapi_listen.port, 8009);
+	assert_non_null(find_problem(&problems, false, NULL, "set restapi.connect_address"));
+	assert_false(merge(MINIMAL, unreachable, NULL));
+}
+
+#define WITHOUT_STORE \
+	"scope: batman\nname: node1\nrestapi: {listen: '10.0.0.1:8008'}\n" \
+	"postgresql: {listen: 10.0.0.1, data_dir: data, authentication: {replication: {username: r}}}\n"
+
+static void
+test_zookeeper_chroot(void **state)
+{
+	static const char *const files[] = {
+		WITHOUT_STORE "zookeeper: {hosts: 'a:2181,b/apps/patroni/'}\n",
+		WITHOUT_STORE "zookeeper: {hosts: [a, 'b:2181/apps/patroni']}\n",
+		WITHOUT_STORE "zookeeper: {hosts: [a, b, /apps/patroni]}\n",
+	};
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
+	{
+		assert_true(merge(files[i], NULL, NULL));
+		assert_string_equal(settings.base, "/apps/patroni/service/batman");
+		assert_int_equal(settings.n_dcs_hosts, 2);
+		assert_string_equal(settings.dcs_hosts[1], "b:2181");
+	}
+	assert_false(merge(WITHOUT_STORE "zookeeper: {hosts: 'a/x,b/x'}\n", NULL, NULL));
+	assert_non_null(find_problem(&problems, true, NULL, "one path after the last host"));
+	assert_false(merge(WITHOUT_STORE "zookeeper: {hosts: 'a:b'}\n", NULL, NULL));
+	assert_non_null(find_problem(&problems, true, NULL, "like \"10.0.0.1:2181\""));
+}
+
+static void
+test_warnings_about_patroni(void **state)
+{
+	const char *short_ttl = "{\"ttl\": 10, \"loop_wait\": 5, \"retry_timeout\": 3}";
+
+	(void) state;
+	assert_true(merge(MINIMAL, NULL, short_ttl));
+	assert_non_null(find_problem(&problems, false, NULL, "at least 20"));
+	assert_true(merge(WITHOUT_STORE "raft: {self_addr: '10.0.0.1:2222', data_dir: /store, password: secret,"
+	                  " partner_addrs: ['10.0.0.2:2222', '10.0.0.3:2222']}\n", NULL, short_ttl));
+	for (int i = 0; i < problems.count; i++)
+		assert_null(strstr(problems.items[i].message, "at least 20"));
+	assert_true(dynamic_validate("{\"manage_synchronized_standby_slots\": true}", NULL, &problems));
+	assert_non_null(find_problem(&problems, false, NULL, "patroni.hold_consumers"));
+}
+
+static void
 times(const char *dynamic, int ttl, int loop_wait, int retry_timeout)
 {
 	assert_true(merge(MINIMAL, NULL, dynamic));
@@ -564,6 +639,10 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_minimal, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_standby_cluster, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_health, NULL, forget),
+		cmocka_unit_test_setup_teardown(test_health_follows_ttl, NULL, forget),
+		cmocka_unit_test_setup_teardown(test_listen_without_host, NULL, forget),
+		cmocka_unit_test_setup_teardown(test_zookeeper_chroot, NULL, forget),
+		cmocka_unit_test_setup_teardown(test_warnings_about_patroni, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_places_of_errors, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_unknown_keys_warn, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_pgbouncers, NULL, forget),

@@ -10,11 +10,11 @@ static json_t *
 parse(const char *text, ConfigProblems *problems)
 {
 	Places places = { 0 };
-	int n_nodes = 0;
+	YamlSize total = { 0 };
 	json_t *value;
 
 	config_problems_init(problems);
-	value = yaml_parse(text, strlen(text), "x.yml", &places, "", &n_nodes, problems);
+	value = yaml_parse(text, strlen(text), "x.yml", &places, "", &total, problems);
 	places_free(&places);
 	assert_true((value == NULL) == (problems->n_errors > 0));
 	return value;
