@@ -35,7 +35,7 @@ SELECT patroni.switchover(scheduled_at => 'infinity');
 SELECT patroni.edit_config('[]');
 SELECT patroni.edit_config(NULL) IS NULL AS is_null;
 \set VERBOSITY terse
-SELECT patroni.edit_config(jsonb_build_object('x', repeat('y', 5000)));
+SELECT patroni.edit_config(jsonb_build_object('x', repeat('y', 1048576)));
 \set VERBOSITY default
 
 -- programs can tell these apart

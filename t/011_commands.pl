@@ -116,8 +116,8 @@ sub fails
 
 fails('a refusal is an error with all its parts', q{SELECT patroni.switchover(reason => 'refuse')},
 	qr/ERROR:  0A000: refused\nDETAIL:  Because\.\nHINT:  Do not\./);
-fails('an answer that is too long', q{SELECT patroni.switchover(reason => 'long')},
-	qr/ERROR:  54000: the answer of the patroni worker is too long/);
+like($node->safe_psql('postgres', q{SELECT patroni.switchover(reason => 'long')}), qr/^ {8189}end$/,
+	'an answer that exceeds its field arrives whole');
 fails('an answer that is no JSON', q{SELECT patroni.switchover(reason => 'broken')},
 	qr/invalid input syntax for type json/);
 fails('no answer in time', q{SELECT patroni.switchover(reason => 'never', timeout => '5s')},

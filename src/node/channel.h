@@ -44,7 +44,7 @@
 #include "base/error.h"
 
 #define CHANNEL_PROTOCOL    1
-#define CHANNEL_MESSAGE_MAX (1024 * 1024)
+#define CHANNEL_MESSAGE_MAX (16 * 1024 * 1024)
 
 /* In the id of a command of the supervisor's: the answer goes back there. */
 #define CHANNEL_CALL_BIT (UINT64_C(1) << 62)

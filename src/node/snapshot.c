@@ -19,22 +19,25 @@
  * lease_deadline_ms is CLOCK_BOOTTIME; 0 = no lease, -1 = never ends.  Times
  * are ISO 8601 in UTC, null when unknown; duration_ms is null when unknown.
  *
- * The text is shorter than SNAPSHOT_TEXT_MAX: of lists that can grow, the
- * oldest entries are left out until it fits.
+ * snapshot_complete() leaves nothing out.  host_snapshot() is the fallback for
+ * a fixed amount of shared memory: it drops the oldest entries of lists until
+ * the text is shorter than SNAPSHOT_TEXT_MAX.
  *-------------------------------------------------------------------------
  */
+#include "node/snapshot.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/version.h"
+#include "cluster/cluster_internal.h"
 #include "node/host_internal.h"
 
 #define SNAPSHOT_TEXT_MAX    (512 * 1024) /* SNAPSHOT_MAX of the shared memory */
-#define SNAPSHOT_HISTORY_MAX 256
-#define SNAPSHOT_EXPLAIN_MAX (4 * CLUSTER_MEMBERS_MAX)
-#define SNAPSHOT_SLOTS_MAX 256
+#define RECENT_HISTORY       256 /* entries in a document that is not complete */
+#define FIRST_ROWS           256 /* more are allocated until a report fits */
 
 static json_t *
 json_time(int64_t wall_ms)
@@ -106,25 +109,44 @@ node_to_json(const Host *host, int64_t now_ms)
 	return json;
 }
 
-static json_t *
-cluster_to_json(const Host *host, const ClusterView *view)
+/* The index of the first of the latest "n" entries of the history. */
+static int
+history_start(const ClusterView *view, int n)
 {
-	json_t *cluster = view == NULL ? NULL : cluster_view_to_object(view);
+	return view == NULL || view->n_history <= n ? 0 : view->n_history - n;
+}
 
+/*
+ * The cluster without the two parts that can be large: its history is empty,
+ * and its configuration has only what the names of the roles depend on.
+ */
+static json_t *
+cluster_to_json(const Host *host, const ClusterView *view, const char *roles_json)
+{
+	ClusterView small;
+	json_t *cluster;
+
+	if (view == NULL)
+		return json_null();
+	small = *view;
+	small.n_history = 0;
+	small.config_json = (char *) roles_json;
+	cluster = cluster_view_to_object(&small);
 	if (cluster == NULL)
 		return json_null();
+	json_object_del(cluster, "config");
+	json_object_del(cluster, "history");
 	json_object_set_new(cluster, "pause", json_boolean(host->settings.is_paused));
 	json_object_set_new(cluster, "scope", cluster_json_text(host->settings.scope));
 	return cluster;
 }
 
 static json_t *
-history_to_json(const ClusterView *view)
+history_rows(const ClusterView *view, int first)
 {
 	json_t *list = json_array();
-	int first = view == NULL ? 0 : view->n_history - SNAPSHOT_HISTORY_MAX;
 
-	for (int i = first < 0 ? 0 : first; view != NULL && i < view->n_history; i++)
+	for (int i = first; view != NULL && i < view->n_history; i++)
 	{
 		const TimelineHistory *entry = &view->history[i];
 		char lsn[24];
@@ -182,9 +204,16 @@ explain_to_json(const Host *host, int64_t now_ms)
 {
 	const HaNode *node = host->node;
 	json_t *list = json_array();
-	HaExplanation *rows = calloc(SNAPSHOT_EXPLAIN_MAX, sizeof(HaExplanation));
-	int count = rows == NULL ? 0 : ha_explain(node, now_ms, rows, SNAPSHOT_EXPLAIN_MAX);
+	HaExplanation *rows = NULL;
+	int count = 0;
 
+	for (int capacity = FIRST_ROWS, is_full = true; is_full; capacity *= 2)
+	{
+		free(rows);
+		rows = calloc((size_t) capacity, sizeof(HaExplanation));
+		count = rows == NULL ? 0 : ha_explain(node, now_ms, rows, capacity);
+		is_full = count == capacity;
+	}
 	for (int i = 0; i < count; i++)
 		json_array_append_new(list,
 		                      json_pack("{s:o, s:b, s:b, s:o}", "member", cluster_json_text(rows[i].member),
@@ -255,9 +284,16 @@ static json_t *
 slots_to_json(const HaNode *node)
 {
 	json_t *list = json_array();
-	HaSlotReport *rows = calloc(SNAPSHOT_SLOTS_MAX, sizeof(HaSlotReport));
-	int count = rows == NULL ? 0 : ha_slot_report(node, rows, SNAPSHOT_SLOTS_MAX);
+	HaSlotReport *rows = NULL;
+	int count = 0;
 
+	for (int capacity = FIRST_ROWS, is_full = true; is_full; capacity *= 8)
+	{
+		free(rows);
+		rows = calloc((size_t) capacity, sizeof(HaSlotReport));
+		count = rows == NULL ? 0 : ha_slot_report(node, rows, capacity);
+		is_full = count == capacity;
+	}
 	for (int i = 0; i < count; i++)
 	{
 		const HaSlotReport *row = &rows[i];
@@ -309,8 +345,9 @@ print_bounded(json_t *document)
 		if (text == NULL || strlen(text) < SNAPSHOT_TEXT_MAX)
 			return text;
 		free(text);
-		/* The cluster repeats the history: that goes first. */
-		if (json_object_del(json_object_get(document, "cluster"), "history") == 0)
+		/* The cluster repeats the history and the configuration: those go first. */
+		if (json_object_del(json_object_get(document, "cluster"), "history") == 0 ||
+		    json_object_del(json_object_get(document, "cluster"), "config") == 0)
 			continue;
 		for (int i = 0; i < 4 && !is_shorter; i++)
 			is_shorter = halve(lists[i]);
@@ -321,24 +358,145 @@ print_bounded(json_t *document)
 	}
 }
 
-/* The document, the caller's; NULL when there is no memory. */
+/* The document without configuration and history; NULL when there is no memory. */
+static json_t *
+changing_parts(const Host *host, int64_t now_ms, const char *roles_json)
+{
+	const ClusterView *view = host_view(host);
+
+	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "node", node_to_json(host, now_ms),
+	                 "cluster", cluster_to_json(host, view, roles_json), "events",
+	                 events_to_json(&host->events), "explain", explain_to_json(host, now_ms),
+	                 "synchronous", synchronous_to_json(host, view), "slots",
+	                 slots_to_json(host->node), "taken_ms", (json_int_t) now_ms);
+}
+
+/* The dynamic configuration, or null; a new reference. */
+static json_t *
+config_to_json(const ClusterView *view)
+{
+	json_t *config = NULL;
+
+	if (view != NULL)
+		(void) cluster_json_read(view->config_json, &config);
+	return config != NULL ? config : json_null();
+}
+
+/* The keys of a configuration that cluster_view_to_object() needs, as malloc'ed JSON. */
+static char *
+roles_of(const json_t *config)
+{
+	return cluster_json_write(json_pack("{s:O*, s:O*}", "standby_cluster",
+	                                    json_object_get(config, "standby_cluster"), "synchronous_mode",
+	                                    json_object_get(config, "synchronous_mode")));
+}
+
+/* The document with the latest RECENT_HISTORY timelines, the caller's; NULL when there is no memory. */
 json_t *
 host_snapshot_document(const Host *host, int64_t now_ms)
 {
 	const ClusterView *view = host_view(host);
-	json_t *cluster = cluster_to_json(host, view);
-	json_t *config = json_object_get(cluster, "config");
+	int first = history_start(view, RECENT_HISTORY);
+	json_t *config = config_to_json(view);
+	char *roles = roles_of(config);
+	json_t *document = changing_parts(host, now_ms, roles);
+	json_t *cluster = json_object_get(document, "cluster");
 
-	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "node", node_to_json(host, now_ms),
-	                     "cluster", cluster, "config",
-	                     config != NULL ? json_incref(config) : json_null(),
-	                     "history", history_to_json(view),
-	                     "events", events_to_json(&host->events), "explain",
-	                     explain_to_json(host, now_ms), "synchronous",
-	                     synchronous_to_json(host, view), "slots", slots_to_json(host->node), "taken_ms", (json_int_t) now_ms);
+	free(roles);
+	if (json_is_object(cluster))
+	{
+		json_object_set(cluster, "config", config);
+		json_object_set_new(cluster, "history",
+		                    history_to_json(first > 0 ? view->history + first : view->history,
+		                                    view->n_history - first));
+	}
+	json_object_set_new(document, "config", config);
+	json_object_set_new(document, "history", history_rows(view, first));
+	return document;
 }
 
-/* The same as patroni.snapshot() shows it, malloc'ed and shorter than SNAPSHOT_MAX. */
+/* Replace a cached text with that of a value, whose reference is stolen. */
+static void
+cache_text(char **text, json_t *value)
+{
+	free(*text);
+	*text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
+	json_decref(value);
+}
+
+/* Rebuild the parts whose DCS keys have changed; false when there is no memory. */
+static bool
+refresh_cache(SnapshotCache *cache, const ClusterView *view)
+{
+	uint64_t config_version = view == NULL ? 0 : view->config_seen;
+	uint64_t history_version = view == NULL ? 0 : view->history_seen;
+
+	if (cache->config == NULL || cache->roles == NULL || cache->config_version != config_version)
+	{
+		json_t *config = config_to_json(view);
+
+		free(cache->roles);
+		cache->roles = roles_of(config);
+		cache_text(&cache->config, config);
+		cache->config_version = config_version;
+	}
+	if (cache->history == NULL || cache->cluster_history == NULL ||
+	    cache->history_version != history_version)
+	{
+		cache_text(&cache->history, history_rows(view, 0));
+		cache_text(&cache->cluster_history,
+		           view == NULL ? json_array() : history_to_json(view->history, view->n_history));
+		cache->history_version = history_version;
+	}
+	return cache->config != NULL && cache->history != NULL && cache->cluster_history != NULL;
+}
+
+/*
+ * The text that patroni.snapshot() shows, with nothing left out.  malloc'ed;
+ * NULL when there is no memory.  The configuration and the history are only
+ * printed when they have changed, and are otherwise copied from the cache.
+ */
+char *
+snapshot_complete(const Host *host, int64_t now_ms, SnapshotCache *cache)
+{
+	json_t *document;
+	char *cluster;
+	char *rest;
+	char *text = NULL;
+	int length = -1;
+
+	if (!refresh_cache(cache, host_view(host)))
+		return NULL;
+	document = changing_parts(host, now_ms, cache->roles);
+	cluster = json_dumps(json_object_get(document, "cluster"), JSON_COMPACT | JSON_EMBED);
+	json_object_del(document, "cluster");
+	rest = json_dumps(document, JSON_COMPACT | JSON_EMBED);
+	json_decref(document);
+	if (rest != NULL && cluster != NULL)
+		length = asprintf(&text,
+		                  "{%s,\"cluster\":{%s,\"config\":%s,\"history\":%s},\"config\":%s,\"history\":%s}",
+		                  rest, cluster, cache->config, cache->cluster_history, cache->config,
+		                  cache->history);
+	else if (rest != NULL)
+		length = asprintf(&text, "{%s,\"cluster\":null,\"config\":%s,\"history\":%s}", rest,
+		                  cache->config, cache->history);
+	free(cluster);
+	free(rest);
+	return length < 0 ? NULL : text;
+}
+
+/* Free what a cache holds; it can be used again. */
+void
+snapshot_cache_free(SnapshotCache *cache)
+{
+	free(cache->config);
+	free(cache->roles);
+	free(cache->history);
+	free(cache->cluster_history);
+	memset(cache, 0, sizeof(*cache));
+}
+
+/* The text of host_snapshot_document(), malloc'ed and shortened to less than SNAPSHOT_MAX. */
 char *
 host_snapshot(const Host *host, int64_t now_ms)
 {

@@ -50,7 +50,9 @@ answer_text(uint64_t id, bool ok, const char *message, const char *detail,
 							  "\"sqlstate\":\"55000\"}");
 		return;
 	}
-	shared_finish_command(id, text);
+	/* a command that took effect is never reported as failed for the length of its result */
+	if (!shared_try_finish_command(id, text))
+		shared_finish_command(id, ok ? "{\"ok\":true}" : text);
 	free(text);
 }
 
@@ -285,6 +287,7 @@ commands_take(Worker *worker, int64_t now_ms)
 			refuse(request.id, "55000",
 				   "this node's HA loop is in the hands of the supervisor right now",
 				   "", "Try again in a moment.");
+		pfree(request.arguments);
 	}
 	if (!is_patient || !shared_command_waits())
 		worker->commands_wait_ms = 0;

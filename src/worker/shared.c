@@ -27,6 +27,7 @@
 
 #include "base/clock.h"
 #include "worker/compat.h"
+#include "worker/long_text.h"
 
 #define SHARED_NAME			"patroni"
 
@@ -114,20 +115,17 @@ shared_worker_pid(void)
 char *
 shared_snapshot(uint64 *number, int64 *taken_ms)
 {
-	char	   *text = palloc(SNAPSHOT_MAX + 1);
-	uint32		length;
+	char	   *text = NULL;
 
 	LWLockAcquire(shared->lock, LW_SHARED);
 	*number = shared->snapshot_number;
 	*taken_ms = shared->snapshot_taken_ms;
-	length = Min(shared->snapshot_length, SNAPSHOT_MAX);
-	memcpy(text, shared->snapshot, length);
+	if (*number != 0 && shared->snapshot[0] == '{')
+		text = pnstrdup(shared->snapshot, Min(shared->snapshot_length, SNAPSHOT_MAX));
+	else if (*number != 0)
+		text = long_texts.get(shared->snapshot);
 	LWLockRelease(shared->lock);
-	text[length] = '\0';
-	if (*number != 0)
-		return text;
-	pfree(text);
-	return NULL;
+	return text;
 }
 
 static void
@@ -149,25 +147,30 @@ static pg_noinline CommandSlot *
 give_command(const char *kind, const char *arguments)
 {
 	CommandSlot *slot = NULL;
+	char		reference[LONG_TEXT_REFERENCE_SIZE] = "";
+	int			limit = strcmp(kind, "edit_config") == 0 ? COMMAND_PATCH_MAX : COMMAND_ARGUMENTS_MAX;
 
-	if (strlen(kind) >= COMMAND_KIND_MAX || strlen(arguments) >= COMMAND_ARGUMENTS_MAX)
+	if (strlen(kind) >= COMMAND_KIND_MAX || strlen(arguments) >= (size_t) limit)
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 				 errmsg("arguments of command \"%s\" are too long", kind),
 				 errdetail("They have %zu bytes, at most %d are possible.",
-						   strlen(arguments), COMMAND_ARGUMENTS_MAX - 1)));
-	LWLockAcquire(shared->lock, LW_EXCLUSIVE);
-	if (shared->worker_latch == NULL && patroni_socket_path()[0] == '\0')
-	{
-		LWLockRelease(shared->lock);
+						   strlen(arguments), limit - 1)));
+	if (shared_worker_pid() == 0 && patroni_socket_path()[0] == '\0')
 		raise_no_worker();
-	}
+	if (strlen(arguments) >= COMMAND_ARGUMENTS_MAX && !long_texts.put(arguments, reference))
+		ereport(ERROR,
+				(errcode(ERRCODE_INSUFFICIENT_RESOURCES),
+				 errmsg("too many dynamic shared memory segments"),
+				 errhint("Try again later.")));
+	LWLockAcquire(shared->lock, LW_EXCLUSIVE);
 	for (int i = 0; i < COMMAND_SLOTS && slot == NULL; i++)
 		if (shared->commands[i].state == COMMAND_FREE)
 			slot = &shared->commands[i];
 	if (slot == NULL)
 	{
 		LWLockRelease(shared->lock);
+		long_texts.clear(reference);
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
 				 errmsg("too many commands are under way"),
@@ -177,7 +180,7 @@ give_command(const char *kind, const char *arguments)
 	slot->id = shared->next_command_id++;
 	slot->backend_latch = MyLatch;
 	strlcpy(slot->kind, kind, sizeof(slot->kind));
-	strlcpy(slot->arguments, arguments, sizeof(slot->arguments));
+	strlcpy(slot->arguments, reference[0] != '\0' ? reference : arguments, sizeof(slot->arguments));
 	slot->result[0] = '\0';
 	slot->state = COMMAND_WAITING;
 	if (shared->worker_latch != NULL)
@@ -192,7 +195,15 @@ leave_command(int code, Datum argument)
 {
 	CommandSlot *slot = (CommandSlot *) DatumGetPointer(argument);
 
+	/* an error in long_texts.get() leaves the lock held */
+	if (LWLockHeldByMe(shared->lock))
+	{
+		HOLD_INTERRUPTS();
+		LWLockRelease(shared->lock);
+	}
 	LWLockAcquire(shared->lock, LW_EXCLUSIVE);
+	long_texts.clear(slot->arguments);
+	long_texts.clear(slot->result);
 	slot->backend_latch = NULL;
 	slot->state = slot->state == COMMAND_RUNNING ? COMMAND_ABANDONED : COMMAND_FREE;
 	LWLockRelease(shared->lock);
@@ -200,7 +211,7 @@ leave_command(int code, Datum argument)
 
 /* Look at the slot once. */
 static CommandState
-look_at_command(CommandSlot *slot, char result[COMMAND_RESULT_MAX], bool *has_worker)
+look_at_command(CommandSlot *slot, char **result, bool *has_worker)
 {
 	CommandState state;
 
@@ -208,7 +219,7 @@ look_at_command(CommandSlot *slot, char result[COMMAND_RESULT_MAX], bool *has_wo
 	state = slot->state;
 	*has_worker = shared->worker_pid != 0 && shared->worker_latch != NULL;
 	if (state == COMMAND_DONE)
-		strlcpy(result, slot->result, COMMAND_RESULT_MAX);
+		*result = long_texts.get(slot->result);
 	LWLockRelease(shared->lock);
 	return state;
 }
@@ -227,9 +238,8 @@ raise_too_late(const char *kind, CommandState state, int64 timeout_ms)
 			 errhint("It will not take place; look at the server log, then try again.")));
 }
 
-static void
-wait_for_command(CommandSlot *slot, const char *kind, int64 timeout_ms,
-				 char result[COMMAND_RESULT_MAX])
+static char *
+wait_for_command(CommandSlot *slot, const char *kind, int64 timeout_ms)
 {
 	int64		begin_ms = clock_now_ms();
 	int64		worker_seen_ms = begin_ms;
@@ -237,12 +247,13 @@ wait_for_command(CommandSlot *slot, const char *kind, int64 timeout_ms,
 	for (;;)
 	{
 		bool		has_worker;
-		CommandState state = look_at_command(slot, result, &has_worker);
+		char	   *result = NULL;
+		CommandState state = look_at_command(slot, &result, &has_worker);
 		int64		now_ms = clock_now_ms();
 		int64		left_ms = begin_ms + timeout_ms + WAIT_GRACE_MS - now_ms;
 
 		if (state == COMMAND_DONE)
-			return;
+			return result;
 		if (has_worker)
 			worker_seen_ms = now_ms;
 		if (now_ms - worker_seen_ms > WORKER_ABSENCE_MS)
@@ -263,12 +274,12 @@ wait_for_command(CommandSlot *slot, const char *kind, int64 timeout_ms,
 char *
 shared_run_command(const char *kind, const char *arguments, int64 timeout_ms)
 {
-	char	   *result = palloc0(COMMAND_RESULT_MAX);
+	char	   *volatile result = NULL;
 	CommandSlot *slot = give_command(kind, arguments);
 
 	PG_ENSURE_ERROR_CLEANUP(leave_command, PointerGetDatum(slot));
 	{
-		wait_for_command(slot, kind, timeout_ms, result);
+		result = wait_for_command(slot, kind, timeout_ms);
 	}
 	PG_END_ENSURE_ERROR_CLEANUP(leave_command, PointerGetDatum(slot));
 	leave_command(0, PointerGetDatum(slot));

@@ -11,6 +11,9 @@
  * The layout is an interface between two libraries that may be of different
  * releases: whoever changes it changes SHARED_VERSION.
  *
+ * A snapshot, arguments or a result that exceed their field are stored outside
+ * of it: see long_text.h.
+ *
  * The snapshot is one JSON object:
  *	{"node": {name, scope, role, state, timeline, decision: {...}, ...},
  *	 "cluster": {..., "members": [{name, role, state, host, port, timeline,
@@ -54,6 +57,7 @@
 #define COMMAND_KIND_MAX		32
 #define COMMAND_ARGUMENTS_MAX	4096
 #define COMMAND_RESULT_MAX		8192
+#define COMMAND_PATCH_MAX		(1024 * 1024)	/* the arguments of edit_config */
 
 typedef enum CommandState
 {
@@ -120,16 +124,17 @@ typedef struct SharedCommand
 {
 	uint64		id;
 	char		kind[COMMAND_KIND_MAX];
-	char		arguments[COMMAND_ARGUMENTS_MAX];
+	char	   *arguments;		/* palloc'ed */
 } SharedCommand;
 
 extern bool shared_attach(void);		/* false: another release's layout */
-extern bool shared_publish_snapshot(const char *text, size_t length);	/* false: too long */
+extern bool shared_publish_snapshot(const char *text, size_t length);	/* false: no room */
 
 /* The oldest that waits, of those whose kind "may" lets through (NULL: all); false: there is none. */
 extern bool shared_next_command(SharedCommand *command, bool (*may) (const char *kind));
 extern bool shared_command_waits(void);
 extern void shared_finish_command(uint64 id, const char *json);
+extern bool shared_try_finish_command(uint64 id, const char *json);	/* false: no room */
 
 /* The worker's entry point, in patroni_worker.so. */
 #define WORKER_LIBRARY		"patroni_worker"

@@ -20,6 +20,7 @@
 
 #include "base/clock.h"
 #include "worker/compat.h"
+#include "worker/long_text.h"
 
 #define LOST_COMMAND \
 	"{\"ok\": false, \"sqlstate\": \"55000\"," \
@@ -33,21 +34,22 @@
 	" \"detail\": \"Whether the command took effect is not known.\"," \
 	" \"hint\": \"See patroni.event and patroni.member.\"}"
 
-/* Answer one running command; the lock is held. */
-static void
+/* NULL: the server runs a patroni_bgw.so that has no long texts. */
+static const LongTexts *texts;
+
+/* Answer one running command; the lock is held.  False: no backend waits for it. */
+static bool
 finish_slot(CommandSlot *slot, const char *json)
 {
 	if (slot->state == COMMAND_ABANDONED)
-	{
 		slot->state = COMMAND_FREE;
-		return;
-	}
 	if (slot->state != COMMAND_RUNNING)
-		return;
+		return false;
 	strlcpy(slot->result, json, sizeof(slot->result));
 	slot->state = COMMAND_DONE;
 	if (slot->backend_latch != NULL)
 		SetLatch(slot->backend_latch);
+	return true;
 }
 
 static void
@@ -78,10 +80,11 @@ shared_attach(void)
 
 	if (shared == NULL || shared->version != SHARED_VERSION)
 		return false;
+	texts = *find_rendezvous_variable(LONG_TEXT_RENDEZVOUS);
 	before_shmem_exit(detach, (Datum) 0);
 	LWLockAcquire(shared->lock, LW_EXCLUSIVE);
 	for (int i = 0; i < COMMAND_SLOTS; i++)
-		finish_slot(&shared->commands[i], LOST_COMMAND);
+		(void) finish_slot(&shared->commands[i], LOST_COMMAND);
 	shared->worker_pid = MyProcPid;
 	shared->worker_latch = MyLatch;
 	LWLockRelease(shared->lock);
@@ -89,17 +92,25 @@ shared_attach(void)
 }
 
 /*
- * Show a new snapshot, a JSON object of "length" bytes.  False, and the old
- * one stays, when it is longer than SNAPSHOT_MAX.
+ * Show a new snapshot, a JSON object of "length" bytes before its NUL.  False,
+ * and the old one stays, when there is no room; SNAPSHOT_MAX bytes always fit.
  */
 bool
 shared_publish_snapshot(const char *text, size_t length)
 {
 	PatroniShared *shared = patroni_shared_memory();
+	char		reference[LONG_TEXT_REFERENCE_SIZE];
 
 	if (length > SNAPSHOT_MAX)
-		return false;
+	{
+		if (texts == NULL || !texts->put(text, reference))
+			return false;
+		text = reference;
+		length = strlen(reference) + 1;
+	}
 	LWLockAcquire(shared->lock, LW_EXCLUSIVE);
+	if (texts != NULL)
+		texts->clear(shared->snapshot);
 	memcpy(shared->snapshot, text, length);
 	shared->snapshot_length = (uint32) length;
 	shared->snapshot_taken_ms = clock_now_ms();
@@ -126,10 +137,10 @@ shared_next_command(SharedCommand *command, bool (*may) (const char *kind))
 	}
 	if (oldest != NULL)
 	{
+		command->arguments = texts != NULL ? texts->get(oldest->arguments) : pstrdup(oldest->arguments);
 		oldest->state = COMMAND_RUNNING;
 		command->id = oldest->id;
 		strlcpy(command->kind, oldest->kind, sizeof(command->kind));
-		strlcpy(command->arguments, oldest->arguments, sizeof(command->arguments));
 	}
 	LWLockRelease(shared->lock);
 	return oldest != NULL;
@@ -150,19 +161,36 @@ shared_command_waits(void)
 }
 
 /*
- * Answer a command taken with shared_next_command().  An answer that does not
- * fit is replaced by one that says so: half a JSON text helps nobody.
+ * Answer a command taken with shared_next_command().  False, and the command
+ * is not answered, when there is no room for the text.
  */
-void
-shared_finish_command(uint64 id, const char *json)
+bool
+shared_try_finish_command(uint64 id, const char *json)
 {
 	PatroniShared *shared = patroni_shared_memory();
+	char		reference[LONG_TEXT_REFERENCE_SIZE] = "";
+	bool		is_delivered = false;
 
 	if (strlen(json) >= COMMAND_RESULT_MAX)
-		json = LONG_ANSWER;
+	{
+		if (texts == NULL || !texts->put(json, reference))
+			return false;
+		json = reference;
+	}
 	LWLockAcquire(shared->lock, LW_EXCLUSIVE);
 	for (int i = 0; i < COMMAND_SLOTS; i++)
 		if (shared->commands[i].id == id)
-			finish_slot(&shared->commands[i], json);
+			is_delivered = finish_slot(&shared->commands[i], json);
 	LWLockRelease(shared->lock);
+	if (!is_delivered && texts != NULL)
+		texts->clear(reference);
+	return true;
+}
+
+/* The same, but an answer that does not fit is replaced by one that says so. */
+void
+shared_finish_command(uint64 id, const char *json)
+{
+	if (!shared_try_finish_command(id, json))
+		(void) shared_try_finish_command(id, LONG_ANSWER);
 }

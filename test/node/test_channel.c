@@ -258,7 +258,7 @@ test_peer_does_not_read(void **state)
 	Pair *pair = *state;
 	int sent = 0;
 
-	while (sent < 100 && channel_send(pair->server, message_of_size(256 * 1024)))
+	while (sent < 100 && channel_send(pair->server, message_of_size(CHANNEL_MESSAGE_MAX / 4)))
 		sent++;
 	assert_true(sent >= 4);
 	assert_true(sent < 30);

@@ -4,7 +4,7 @@
  *      Stands in for patroni_worker.so in tests of the command queue.
  *
  * Answers as the argument "reason" or "member" of a command says: "refuse",
- * "long" (an answer that does not fit), "never", "exit" (the worker ends with
+ * "long" (an answer that exceeds its field), "never", "exit" (the worker ends with
  * the command in its hands), "broken" (no JSON); anything else is answered
  * with the command's own arguments.  Publishes one snapshot, that of the file
  * named by the setting "command_worker.snapshot".
@@ -41,8 +41,9 @@ publish(const char *path)
 		elog(FATAL, "could not read \"%s\"", path);
 	length = fread(text, 1, SNAPSHOT_MAX + 2, file);
 	FreeFile(file);
-	if (shared_publish_snapshot(text, SNAPSHOT_MAX + 1))
-		elog(FATAL, "a snapshot that is too long was taken");
+	/* the next snapshot replaces one that exceeds its field */
+	if (!shared_publish_snapshot(psprintf("{%*s}", SNAPSHOT_MAX, ""), SNAPSHOT_MAX + 2))
+		elog(FATAL, "a long snapshot was not taken");
 	if (!shared_publish_snapshot(text, length))
 		elog(FATAL, "the snapshot was not taken");
 }
@@ -65,8 +66,9 @@ answer(const SharedCommand *command)
 		strlcpy(json, "{\"ok\": tr", sizeof(json));
 	else if (strstr(arguments, "\"long\"") != NULL)
 	{
-		memset(json, 'x', sizeof(json));
-		json[sizeof(json) - 1] = '\0';
+		shared_finish_command(command->id, psprintf("{\"ok\": true, \"result\": \"%*s\"}",
+													COMMAND_RESULT_MAX, "end"));
+		return;
 	}
 	else
 		snprintf(json, sizeof(json), "{\"ok\": true, \"result\": %s}", arguments);
