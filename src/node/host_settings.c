@@ -345,6 +345,7 @@ host_apply_dynamic(Host *host, const ClusterView *view)
 			host->has_bad_source |=
 				problems.items[i].is_error &&
 				strncmp(problems.items[i].key, "standby_cluster", strlen("standby_cluster")) == 0;
+		dynamic_drop_inapplicable(&problems, fresh.dcs_driver);
 		say_warnings(host, &problems);
 		adopt_settings(host, &fresh);
 		is_adopted = true;

@@ -44,6 +44,7 @@
 
 #include "base/clock.h"
 #include "base/version.h"
+#include "node/snapshot.h"
 #include "postgres/postgres_dir.h"
 #include "worker/compat.h"
 #include "worker/log_forward.h"
@@ -350,6 +351,7 @@ leave(Worker *worker)
 static void
 publish_snapshot(Worker *worker, int64_t now_ms)
 {
+	static SnapshotCache cache;
 	const Settings *settings = host_settings(worker->host);
 	uint64_t	number = host_snapshot_number(worker->host);
 	/* a little more: the renewal of the lease brings a new one */
@@ -363,17 +365,25 @@ publish_snapshot(Worker *worker, int64_t now_ms)
 		(number != worker->snapshot_number ? SNAPSHOT_EVERY_MS : at_least_every_ms))
 		return;
 	worker->snapshot_at_ms = now_ms;
-	text = host_snapshot(worker->host, now_ms);
+	text = snapshot_complete(worker->host, now_ms, &cache);
 	if (text == NULL)
 		return;
 	if (shared_publish_snapshot(text, strlen(text)))
 		worker->snapshot_too_long = false;
-	else if (!worker->snapshot_too_long)
+	else
 	{
+		if (!worker->snapshot_too_long)
+			ereport(WARNING,
+					(errmsg("the views of schema patroni show only a part of the cluster's state"),
+					 errdetail("It has %zu bytes, and only %d bytes of shared memory are available.",
+							   strlen(text), SNAPSHOT_MAX),
+					 errhint("Restart the server if patroni_bgw was upgraded since its start; "
+							 "otherwise make room for dynamic shared memory.")));
 		worker->snapshot_too_long = true;
-		ereport(WARNING,
-				(errmsg("could not publish the state of the cluster"),
-				 errdetail("It has %zu bytes, the limit is %d.", strlen(text), SNAPSHOT_MAX)));
+		free(text);
+		text = host_snapshot(worker->host, now_ms);
+		if (text != NULL)
+			(void) shared_publish_snapshot(text, strlen(text));
 	}
 	worker->snapshot_number = number;
 	free(text);
