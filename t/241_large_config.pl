@@ -6,11 +6,13 @@ use strict;
 use warnings;
 
 use PatroniCluster;
+use POSIX ();
 use Test::More;
 
 use constant LIMIT => 320 * 1024;
 
 my $json = JSON::PP->new->canonical;
+my %call = (auth => 'operator:secret', timeout => 60);
 my @rules = map { sprintf 'host application some_user 10.%d.%d.0/24 scram-sha-256', $_ / 256, $_ % 256 } 0 .. 3999;
 my %parameters = map { ("app.setting_$_" => "value $_") } 1 .. 2000;
 
@@ -18,7 +20,10 @@ my $cluster = PatroniCluster->new('large', members => 2,
 	dcs => { ttl => 10, retry_timeout => 3, postgresql => { pg_hba => [ 'local all all trust', 'host all all 127.0.0.1/32 trust',
 				'host replication all 127.0.0.1/32 trust', @rules ] } },
 	parameters => \%parameters,
-	config => sub { delete $_[1]{postgresql}{pg_hba} });
+	config => sub {
+		delete $_[1]{postgresql}{pg_hba};
+		$_[1]{restapi}{authentication} = { username => 'operator', password => 'secret' };
+	});
 $cluster->start;
 
 my $leader = $cluster->wait_for_leader;
@@ -26,6 +31,15 @@ my ($standby) = $cluster->standbys;
 my $offset = $leader->log_size;
 
 sub stored { return $cluster->key('config'); }
+
+# In seconds.
+sub worker_cpu
+{
+	my ($node) = @_;
+	my @stat = split / /, PatroniCluster::slurp('/proc/' . $node->worker_pid . '/stat') =~ s/.*\) //sr;
+
+	return ($stat[11] + $stat[12]) / POSIX::sysconf(POSIX::_SC_CLK_TCK());
+}
 
 sub edit
 {
@@ -49,7 +63,7 @@ cmp_ok($out || 0, '>', 256 * 1024, 'patroni.edit_config() takes and returns all 
 $leader->wait_for_sql("SELECT count(*) = 4000 FROM pg_hba_file_rules WHERE user_name = '{next_user}'");
 
 $config->{postgresql}{parameters}{'app.setting_1'} = 'put';
-is($leader->rest('/config', method => 'PUT', body => $config, timeout => 60)->{status}, 200, 'PUT /config takes it');
+is($leader->rest('/config', method => 'PUT', body => $config, %call)->{status}, 200, 'PUT /config takes it');
 $standby->wait_for_sql("SELECT current_setting('app.setting_1') = 'put'");
 
 ($status, $out, $err) = $cluster->patroni_ctl('edit-config', '--force', '-p', 'app.setting_1=edited');
@@ -61,13 +75,13 @@ my $before = stored();
 my $room = LIMIT - length($json->encode($cluster->key_json('config'))) - length ',"a":""';
 my $too_much = { a => 'x' x ($room + 1) };
 my $refusal = qr/too large: 327681 bytes as JSON, the limit is 327680/;
-my $response = $leader->rest('/config', method => 'PATCH', body => $too_much, timeout => 60);
+my $response = $leader->rest('/config', method => 'PATCH', body => $too_much, %call);
 
 like("$response->{status} $response->{content}", qr/^400 .*$refusal/, 'PATCH /config refuses one byte too many');
 like((edit($leader, $too_much))[2], qr/22023: .*$refusal/, 'so does patroni.edit_config()');
 ($status, $out, $err) = $cluster->patroni_ctl({ input => $json->encode($too_much) }, 'edit-config', '--force', '--quiet', '--apply', '-');
 like("$status $err", qr/^1 .*$refusal/s, 'and edit-config');
-is($leader->rest('/config', method => 'PATCH', body => { a => 'x' x 900_000 }, timeout => 60)->{status}, 400, '900 kB are refused');
+is($leader->rest('/config', method => 'PATCH', body => { a => 'x' x 900_000 }, %call)->{status}, 400, '900 kB are refused');
 like((edit($leader, { a => $json->decode('[' x 64 . ']' x 64) }))[2], qr/22023: a: values are nested deeper than 64/,
 	'so is deep nesting');
 is($leader->rest('/replica?' . join '&', map {"tag_$_=1"} 1 .. 33)->{status}, 414, 'and a query with 33 parameters');
@@ -75,6 +89,7 @@ ok(stored() eq $before, 'nothing was changed');
 is((edit($leader, { a => 'x' x $room }))[0], 0, 'the limit itself is accepted');
 
 # Another program knows nothing of the limit.
+my $worker_cpu = worker_cpu($leader);
 $config->{a} = 'x' x 700_000;
 $config->{postgresql}{parameters}{'app.setting_1'} = 'foreign';
 $cluster->put_key('config', $json->encode($config)) or die 'could not write the configuration';
@@ -83,12 +98,12 @@ $_->wait_for_sql("SELECT current_setting('app.setting_1') = 'foreign' AND length
 is(($standby->try_sql('SELECT patroni.pause()'))[2], '', 'the cluster can be paused');
 ok($cluster->key_json('config')->{pause}, 'and is');
 is(($leader->try_sql('SELECT patroni.resume()'))[2], '', 'and resumed');
+measured(sprintf 'three writes of 1 MB cost the primary\'s worker %.2f s of CPU', worker_cpu($leader) - $worker_cpu);
 
 # The supervisor passes the configuration to a new worker.
-my $worker = $standby->worker_pid;
-kill 'TERM', $worker;
-$standby->wait_for_sql("SELECT (patroni.status() #>> '{worker,pid}')::int <> $worker"
-	  . " AND patroni.status() #>> '{fence,control}' = 'worker'");
+my $restart_offset = $standby->log_size;
+kill 'TERM', $standby->worker_pid;
+$standby->wait_for_log(qr/worker with PID (\d+) connected.*\[\1\] LOG:  the store can be reached/s, $restart_offset);
 is((edit($standby, { a => undef }))[0], 0, 'a restarted worker takes commands');
 $standby->wait_for_sql("SELECT NOT patroni.config() ? 'a'");
 

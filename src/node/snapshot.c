@@ -500,11 +500,18 @@ snapshot_cache_free(SnapshotCache *cache)
 char *
 host_snapshot(const Host *host, int64_t now_ms)
 {
+	const ClusterView *view = host_view(host);
 	json_t *document = host_snapshot_document(host, now_ms);
 	char *text;
 
 	if (document == NULL)
 		return NULL;
+	/* print_bounded() would print it again for each list that it shortens, which takes seconds */
+	if (view != NULL && view->config_json != NULL && strlen(view->config_json) > SNAPSHOT_TEXT_MAX / 2)
+	{
+		json_object_del(json_object_get(document, "cluster"), "config");
+		json_object_set_new(document, "config", json_null());
+	}
 	text = print_bounded(document);
 	json_decref(document);
 	return text;
