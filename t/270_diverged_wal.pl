@@ -4,6 +4,7 @@
 use strict;
 use warnings;
 
+use File::Path qw(remove_tree);
 use PatroniCluster;
 use Test::More;
 
@@ -53,6 +54,12 @@ sub check_saved
 
 my ($old, $new, @xids) = diverge(3);
 my $offset = $old->log_size;
+
+# nothing but the rewind itself keeps crash recovery from recycling the WAL
+my $data = quotemeta $old->{data_directory};
+remove_tree(glob "$data/pg_replslot/*");
+PatroniCluster::spew(s{pg_wal/(\w+)$}{pg_wal/archive_status/$1.done}r, '') for glob "$data/pg_wal/0*";
+PatroniCluster::spew("$old->{data_directory}/postgresql.auto.conf", "wal_keep_size = 0\n");
 
 # pg_rewind ends where a new WAL file begins, and the leader writes nothing by itself
 my $wrapper = "$cluster->{base}/pg_rewind";

@@ -33,7 +33,7 @@ data_files_allow_owner(int parent, const char *name)
 
 	if (fstatat(parent, name, &st, 0) == 0 && S_ISDIR(st.st_mode) && st.st_uid == geteuid() &&
 		(st.st_mode & S_IRWXU) != S_IRWXU)
-		(void) fchmodat(parent, name, (st.st_mode & 07777) | S_IRWXU, 0);
+		(void) !fchmodat(parent, name, (st.st_mode & 07777) | S_IRWXU, 0);
 }
 
 /* Remove one entry of the directory "parent", whatever it is. */
