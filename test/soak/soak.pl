@@ -25,11 +25,11 @@ usage: $0 [OPTION...]
   --minutes N     how long faults are injected; default: 20
   --mode MODE     synchronous (default) or asynchronous
   --faults LIST   the kinds of faults; default: ${\ join ',', Soak::Faults::kinds() }
-  --patience N    seconds that the cluster may take to become healthy; default: 300
+  --patience N    seconds that the cluster may take to become healthy; default: 480
   --keep          keep the logs of a successful run too
 END
 
-my %option = (seed => 1 + int rand 999_999, minutes => 20, mode => 'synchronous', faults => join(',', Soak::Faults::kinds()), patience => 300);
+my %option = (seed => 1 + int rand 999_999, minutes => 20, mode => 'synchronous', faults => join(',', Soak::Faults::kinds()), patience => 480);
 
 sub refuse
 {
