@@ -189,7 +189,10 @@ take_postgres(HaNode *node, const HaPostgres *postgres)
 	}
 	else
 	{
-		node->down_since_ms = node->crash_gave_lead_ms = 0;
+		/* a start that is stopped for taking too long stays timed out */
+		if (postgres->server != HA_SERVER_STOPPING)
+			node->down_since_ms = 0;
+		node->crash_gave_lead_ms = 0;
 		node->is_wal_end_known = false;
 	}
 	if (ha_is_running(node) && postgres->is_in_recovery && !postgres->is_streaming)

@@ -107,6 +107,9 @@ find_leader(const RestFacts *facts)
 		return has_key && facts->view != NULL;
 	if (!facts->is_fence_open)
 		return false;
+	/* after the crash of a backend the page still describes the server before its recovery */
+	if (status->postgres != NULL && status->postgres->server == HA_SERVER_STARTING)
+		return false;
 	if (__atomic_load_n((const uint32_t *) &status->page->is_primary, __ATOMIC_ACQUIRE) == 0)
 		return false;
 	return !status->is_paused || has_key;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * recovery.c
- *      What has to be done before a standby's recovery begins.
+ *      What has to be done before recovery begins.
  *
  * The supervisor does it before it starts the server.  But after the crash of
  * a child the postmaster stops all others and begins recovery anew without the
@@ -20,10 +20,28 @@
 #include "common/controldata_utils.h"
 #include "miscadmin.h"
 #include "storage/ipc.h"
+#include "utils/pidfile.h"
 
 #include "postgres/unused_history.h"
 
 static shmem_startup_hook_type previous_startup_hook;
+
+/*
+ * The postmaster leaves "ready" in postmaster.pid while it recovers from the
+ * crash of a child, and pg_control says "in production" until the data directory
+ * has been synced, which can take long.  The supervisor would take the server
+ * for a running one.  The postmaster writes "ready" again when it accepts
+ * connections (PostgreSQL's postmaster.c).
+ */
+static void
+report_restart(void)
+{
+	static bool has_started;
+
+	if (has_started && !IsUnderPostmaster)
+		AddToDataDirLockFile(LOCK_FILE_LINE_PM_STATUS, PM_STATUS_STARTING);
+	has_started = true;
+}
 
 /*
  * A standby must not go to a timeline of which it has a history file and no
@@ -40,6 +58,7 @@ before_recovery(void)
 
 	if (previous_startup_hook)
 		previous_startup_hook();
+	report_restart();
 	if (IsUnderPostmaster || access(STANDBY_SIGNAL_FILE, F_OK) != 0)
 		return;
 	control = get_controlfile(DataDir, &is_intact);
