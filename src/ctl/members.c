@@ -29,6 +29,7 @@ typedef struct Listing
 	bool has_tags;
 	bool has_progress;
 	bool has_sites;
+	bool has_replay_lag; /* a standby is visibly further behind in replay than in receiving */
 	json_t *columns;
 	json_t *rows;
 	char align[32];
@@ -69,13 +70,27 @@ state_cell(const Ctl *ctl, const CtlMember *member, bool is_primary)
 	return state != NULL ? json_incref(state) : json_string("");
 }
 
-static json_t *
-megabytes(Lsn optime, Lsn lsn)
+static json_int_t
+lag_megabytes(Lsn optime, Lsn lsn)
 {
 	Lsn lag = optime > lsn ? optime - lsn : 0;
 
 	/* halves go to the even number */
-	return json_integer((json_int_t) nearbyint((double) lag / 1024 / 1024));
+	return (json_int_t) nearbyint((double) lag / 1024 / 1024);
+}
+
+static json_t *
+megabytes(Lsn optime, Lsn lsn)
+{
+	return json_integer(lag_megabytes(optime, lsn));
+}
+
+/* The position of the leader may be older than what the standby has received. */
+static json_int_t
+replay_lag_megabytes(const CtlGroup *group, const Member *member)
+{
+	return lag_megabytes(group->optime > member->xlog_location ? group->optime : member->xlog_location,
+						 member->replay_lsn);
 }
 
 static json_t *
@@ -106,6 +121,10 @@ add_lag_cells(const Listing *listing, json_t *row, const CtlGroup *group, const 
 			json_array_append_new(row, json_string("unknown"));
 		else
 			json_array_append_new(row, megabytes(group->optime, lsn));
+		if (listing->has_replay_lag)
+			json_array_append_new(row, is_leader || member->known.replay_lsn == 0
+										   ? json_string("")
+										   : json_integer(replay_lag_megabytes(group, &member->known)));
 		return;
 	}
 	/* a member older than 4.1 knows one position only */
@@ -319,6 +338,8 @@ add_columns(Listing *listing)
 	}
 	else
 		add_column(listing, "Lag in MB", 'r');
+	if (listing->has_replay_lag)
+		add_column(listing, "Replay lag in MB", 'r');
 	if (listing->has_pending)
 		add_column(listing, "Pending restart", 'l');
 	if (listing->has_reason)
@@ -337,6 +358,9 @@ look_at_members(Listing *listing)
 {
 	const CtlCluster *cluster = listing->cluster;
 	bool is_new = listing->ctl->layout >= CTL_LAYOUT_4_0;
+	/* layout 4.1 always shows it, and the formats for programs keep their fields */
+	bool may_add_replay_lag = listing->ctl->layout < CTL_LAYOUT_4_1 &&
+		(strcmp(listing->format, "pretty") == 0 || strcmp(listing->format, "topology") == 0);
 
 	listing->has_pending = listing->has_scheduled = listing->has_tags = listing->is_extended;
 	listing->has_reason = listing->is_extended && is_new;
@@ -354,6 +378,9 @@ look_at_members(Listing *listing)
 			listing->has_scheduled |= value_is_true(json_object_get(data, "scheduled_restart"));
 			listing->has_tags |= value_is_true(json_object_get(data, "tags"));
 			listing->has_progress |= member->known.progress[0] != '\0';
+			listing->has_replay_lag |= may_add_replay_lag && member->known.replay_lsn != 0 &&
+				replay_lag_megabytes(&cluster->groups[i], &member->known) >
+				lag_megabytes(cluster->groups[i].optime, member->known.xlog_location);
 			listing->has_sites |= member->known.site[0] != '\0';
 			listing->has_ports |= member->port != 0 && member->port != 5432;
 			for (int k = 0; k <= i; k++)

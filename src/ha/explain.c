@@ -122,6 +122,12 @@ explain_standby(const HaNode *node, const Member *member, Rows *rows)
 			"is a synchronous standby: it has every acknowledged write");
 	if (member->xlog_location != 0 && (int64_t) lag <= node->settings.maximum_lag_on_failover)
 		say(rows, true, "lags by %llu bytes", (unsigned long long) lag);
+	if (member->replay_lsn != 0 && member->xlog_location > member->replay_lsn + HA_REPLAY_BACKLOG_MAX)
+		say(rows, true, "has %llu MB of received WAL to replay before it could accept writes: "
+			"others with the same WAL are preferred",
+			(unsigned long long) ((member->xlog_location - member->replay_lsn) >> 20));
+	if (strcmp(member->name, node->settings.name) == 0 && node->postgres.is_replay_held)
+		say(rows, true, HA_HOLDS_REPLAY);
 	if (lacks_timeline(node, member))
 		say(rows, true, "has nothing of timeline %u, on which the cluster is: its writes would be lost",
 			cluster_timeline(view));

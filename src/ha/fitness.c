@@ -174,6 +174,12 @@ add_lag(const HaCandidate *candidate, char *text, size_t size)
 			 (long long) candidate->maximum_lag);
 }
 
+static bool
+is_replay_held(const HaCandidate *candidate)
+{
+	return candidate->answer != NULL && candidate->answer->is_replay_held;
+}
+
 static const struct
 {
 	bool (*holds)(const HaCandidate *candidate);
@@ -198,6 +204,7 @@ static const struct
 	[HA_UNFIT_AHEAD] = { is_ahead, "is on a newer timeline than the leader", add_timeline },
 	[HA_UNFIT_UNKNOWN_WAL] = { tells_no_position, "tells no WAL position", NULL },
 	[HA_UNFIT_LAGS] = { lags, HA_LAGS, add_lag },
+	[HA_UNFIT_REPLAY_HELD] = { is_replay_held, HA_HOLDS_REPLAY, NULL },
 };
 
 /* The first of these reasons that holds; HA_FIT: none does. */

@@ -16,6 +16,7 @@
 #include "ha/fitness.h"
 #include "ha/ha.h"
 #include "ha/rejoin.h"
+#include "ha/replay.h"
 #include "ha/slot_plan.h"
 #include "ha/sync_plan.h"
 
@@ -39,6 +40,8 @@
 #define HA_RESTARTPOINT_WAIT_MS	5000	/* before a switchover, for the candidate's; then likewise */
 #define HA_RESTARTPOINT_ASK_MS	50		/* whether it has it */
 #define HA_RESTARTPOINT_RETRY_MS	200	/* a candidate asks for it so often: it needs the leader's record */
+#define HA_REPLAY_BACKLOG_MAX	(16 * 1024 * 1024)	/* bytes; a promotion replays that much quickly */
+#define HA_REPLAY_WAIT_MS		15000	/* before a switchover, for the candidate to replay the rest */
 #define HA_TAKER_WAIT_MS		300		/* at most, for a new leader to be a primary before it is followed */
 #define HA_WAS_PAUSED_MS		5000	/* so long the home before is believed about a pause */
 #define HA_CATCH_UP_MS		1000	/* by then a new watch has told what it had missed */
@@ -388,6 +391,8 @@ struct HaNode
 	Lsn			checkpoint_from;
 	uint64_t	checkpoint_version;	/* of the request it was asked for */
 	int64_t		checkpointed_ms;	/* when it was done; 0 = not yet */
+	uint64_t	replay_wait_version;	/* of the request whose candidate has WAL to replay */
+	int64_t		replay_wait_since_ms;
 	uint64_t	restartpoint_version;	/* of the request that this member gets ready for */
 	int64_t		restartpoint_since_ms;
 	int64_t		restartpoint_asked_ms;
@@ -613,6 +618,12 @@ extern bool ha_pause_blocks(const HaNode *node, const char *name);
 extern void ha_pause_say_blocked(const HaNode *node, const char *candidate, char text[HA_REASON_MAX]);
 extern HaFacts ha_pause_facts(const HaNode *node);
 
+/* replay.c */
+extern Lsn	ha_replay_backlog(const HaPeer *peer);
+extern int	ha_replay_compare(const HaPeer *a, const HaPeer *b);
+extern bool ha_replay_is_comparable(const HaNode *node);
+extern void ha_replay_warn_of_promotion(HaNode *node);
+
 /* prepare.c */
 extern const char *ha_unready(const HaNode *node);
 extern bool ha_may_prepare(const HaNode *node);
@@ -644,6 +655,7 @@ extern HaFacts ha_cut_off_facts(HaNode *node);
 
 /* switchover.c */
 extern void ha_do_switchover(HaNode *node, const HaRule *rule);
+extern bool ha_may_win_request(const HaNode *node);
 extern void ha_prepare_candidate(HaNode *node);
 extern void ha_clear_request(HaNode *node, const char *refused, const char *rule, const char *because);
 

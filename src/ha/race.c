@@ -6,9 +6,9 @@
  * All peers are asked at once; a silent one costs peer_timeout_ms, or up to
  * HA_PATIENT_ASK_MS if its member key says that it is a running standby.
  * Positions are compared as (timeline, LSN): WAL of an older timeline is
- * never better.  Equal positions go to the higher failover_priority, then to
- * who has more of the permanent logical slots; equal in all, the store decides
- * who was first.
+ * never better.  Equal positions go to who is not far behind in replay, then to
+ * the higher failover_priority, to who has more of the permanent logical slots,
+ * and to who has replayed more; equal in all, the store decides who was first.
  *
  * Facts of the protocol: patroni/ha.py, is_healthiest_node() and
  * manual_failover_process_no_leader().
@@ -350,15 +350,6 @@ ha_race_primary_alive(const HaNode *node)
 	return false;
 }
 
-typedef struct Place
-{
-	uint32_t	timeline;
-	Lsn			position;
-	int			priority;
-	int			missing_slots;
-	bool		is_in_leaders_site;
-} Place;
-
 /* By the keys alone, so that all members see the same order. */
 static bool
 is_in_leaders_site(const HaNode *node, const char *name)
@@ -366,40 +357,51 @@ is_in_leaders_site(const HaNode *node, const char *name)
 	return ha_is_in_site(cluster_find_member(&node->view, name), node->view.status.current_site);
 }
 
-static Place
-place_of(const HaNode *node, const HaPeer *peer)
-{
-	return (Place) {peer->timeline, peer->position, peer->failover_priority, peer->missing_slots,
-		is_in_leaders_site(node, peer->name)};
-}
-
-static Place
+/* What this member would answer, as far as it is compared. */
+static HaPeer
 own_place(const HaNode *node)
 {
-	return (Place) {ha_own_timeline(node), ha_own_position(node), node->settings.tags.failover_priority,
-		ha_missing_slots(&node->settings, &node->postgres), is_in_leaders_site(node, node->settings.name)};
+	HaPeer		self = {
+		.timeline = ha_own_timeline(node),
+		.position = ha_own_position(node),
+		.replayed_lsn = node->postgres.replayed_lsn,
+		.is_replay_held = node->postgres.is_replay_held,
+		.failover_priority = node->settings.tags.failover_priority,
+		.missing_slots = ha_missing_slots(&node->settings, &node->postgres),
+	};
+
+	ha_name_copy(self.name, sizeof(self.name), node->settings.name);
+	return self;
 }
 
 /* Negative: a is worse placed than b. */
 static int
-compare_place(Place a, Place b)
+compare_place(const HaNode *node, const HaPeer *a, const HaPeer *b)
 {
-	if (a.timeline != b.timeline && a.timeline != 0 && b.timeline != 0)
-		return a.timeline < b.timeline ? -1 : 1;
-	if (a.position != b.position)
-		return a.position < b.position ? -1 : 1;
-	if (a.is_in_leaders_site != b.is_in_leaders_site)
-		return a.is_in_leaders_site ? 1 : -1;
-	if (a.priority != b.priority)
-		return a.priority < b.priority ? -1 : 1;
-	return (a.missing_slots < b.missing_slots) - (a.missing_slots > b.missing_slots);
+	bool		compares_replay = ha_replay_is_comparable(node);
+
+	if (a->timeline != b->timeline && a->timeline != 0 && b->timeline != 0)
+		return a->timeline < b->timeline ? -1 : 1;
+	if (a->position != b->position)
+		return a->position < b->position ? -1 : 1;
+	if (compares_replay && ha_replay_compare(a, b) != 0)
+		return ha_replay_compare(a, b);
+	if (is_in_leaders_site(node, a->name) != is_in_leaders_site(node, b->name))
+		return is_in_leaders_site(node, a->name) ? 1 : -1;
+	if (a->failover_priority != b->failover_priority)
+		return a->failover_priority < b->failover_priority ? -1 : 1;
+	if (a->missing_slots != b->missing_slots)
+		return a->missing_slots > b->missing_slots ? -1 : 1;
+	if (compares_replay && ha_replay_backlog(a) != ha_replay_backlog(b))
+		return ha_replay_backlog(a) > ha_replay_backlog(b) ? -1 : 1;
+	return 0;
 }
 
 /* Is that member better placed than the other one, which may be NULL? */
 bool
 ha_race_is_better(const HaNode *node, const HaPeer *peer, const HaPeer *than)
 {
-	return than == NULL || compare_place(place_of(node, than), place_of(node, peer)) < 0;
+	return than == NULL || compare_place(node, than, peer) < 0;
 }
 
 /*
@@ -473,6 +475,7 @@ bool
 ha_race_most_wal(const HaNode *node, char better[CLUSTER_NAME_MAX])
 {
 	const HaRace *race = &node->race;
+	const HaPeer self = own_place(node);
 
 	better[0] = '\0';
 	for (int i = 0; i < race->n_asked; i++)
@@ -486,7 +489,7 @@ ha_race_most_wal(const HaNode *node, char better[CLUSTER_NAME_MAX])
 		if (ha_sync_is_active(node) && node->settings.sync_mode == SYNC_PLAN_QUORUM &&
 			peer->timeline > ha_own_timeline(node))
 			continue;
-		if (compare_place(own_place(node), place_of(node, peer)) < 0)
+		if (compare_place(node, &self, peer) < 0)
 		{
 			ha_name_copy(better, CLUSTER_NAME_MAX, race->asked[i]);
 			return false;

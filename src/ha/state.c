@@ -482,7 +482,7 @@ server_facts(HaNode *node)
 		facts |= HA_FACT(LEADER_UNPROMOTED);
 	if (stream_is_lost(node))
 		facts |= HA_FACT(STREAM_LOST);
-	if (postgres->is_replay_paused)
+	if (postgres->is_replay_paused && !postgres->is_replay_held)
 		facts |= HA_FACT(REPLAY_PAUSED);
 	if (postgres->can_rewind && node->settings.use_pg_rewind)
 		facts |= HA_FACT(CAN_REWIND);

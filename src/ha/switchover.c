@@ -67,10 +67,14 @@ static const char *
 candidate_problem(const HaNode *node, const char *name, char text[HA_REASON_MAX])
 {
 	HaCandidate candidate = ha_race_candidate(node, name);
+	unsigned	reasons = HA_WHY_NO_SUCCESSOR;
 	HaUnfit		why;
 
 	candidate.is_asynchronous = lacks_synchrony(node, name);
-	why = ha_unfit(&candidate, HA_WHY_NO_SUCCESSOR);
+	/* only a failover overrides an operator's pause of replay */
+	if (node->view.failover.leader[0] != '\0')
+		reasons |= HA_WHY(HA_UNFIT_REPLAY_HELD);
+	why = ha_unfit(&candidate, reasons);
 	return why == HA_FIT ? NULL : ha_unfit_say(&candidate, why, name, text);
 }
 
@@ -116,6 +120,74 @@ name_candidate(HaNode *node, const HaRule *rule)
 		return;
 	ha_name_copy(request.candidate, sizeof(request.candidate), best->name);
 	put_request(node, &request, rule->name, "the best member is named as the candidate");
+}
+
+/* If all possible candidates are far behind in replay, the least backlog in bytes; else 0. */
+static Lsn
+least_backlog(const HaNode *node)
+{
+	const HaRace *race = &node->race;
+	Lsn			least = 0;
+	char		text[HA_REASON_MAX];
+
+	for (int i = 0; i < race->n_asked; i++)
+	{
+		Lsn			backlog = ha_replay_backlog(&race->answers[i]);
+
+		if (candidate_problem(node, race->asked[i], text) != NULL || !is_in_wanted_site(node, race->asked[i]))
+			continue;
+		if (backlog <= HA_REPLAY_BACKLOG_MAX)
+			return 0;
+		if (least == 0 || backlog < least)
+			least = backlog;
+	}
+	return least;
+}
+
+/*
+ * No member accepts writes from the stop of the primary until the candidate has
+ * replayed its backlog, so it replays most of that first.  True: the request can
+ * go on.  If the candidate is too slow, a switchover is refused and a failover
+ * goes on.
+ */
+static bool
+has_candidate_replayed(HaNode *node, const HaRule *rule)
+{
+	const FailoverRequest *request = &node->view.failover;
+	Lsn			backlog = least_backlog(node);
+	char		text[HA_REASON_MAX];
+
+	if (backlog == 0)
+		return true;
+	/* only a named candidate terminates the queries that block its replay */
+	if (request->candidate[0] == '\0')
+	{
+		name_candidate(node, rule);
+		return false;
+	}
+	if (node->replay_wait_version != request->version)
+	{
+		node->replay_wait_version = request->version;
+		node->replay_wait_since_ms = node->now_ms;
+		ha_log(node, 1, rule->name, "waiting for \"%.100s\" to replay %llu MB of WAL before the primary is stopped",
+			   request->candidate, (unsigned long long) (backlog >> 20));
+	}
+	if (node->now_ms < node->replay_wait_since_ms + HA_REPLAY_WAIT_MS)
+	{
+		if (node->now_ms >= node->race.ended_ms + HA_ASK_AGAIN_MS)
+			ha_ask_peers(node, RACE_SWITCHOVER, request->candidate, rule->because);
+		else
+			ha_wake(node, node->race.ended_ms + HA_ASK_AGAIN_MS);
+		return false;
+	}
+	if (request->leader[0] == '\0')
+		return true;
+	snprintf(text, sizeof(text),
+			 "\"%.60s\" still has %llu MB of WAL to replay; check its recovery_min_apply_delay, try again "
+			 "later, or use \"patroni_ctl failover\" to accept a longer outage",
+			 request->candidate, (unsigned long long) (backlog >> 20));
+	ha_clear_request(node, text, rule->name, "the request is refused");
+	return false;
 }
 
 /*
@@ -182,6 +254,20 @@ is_candidate_ready(HaNode *node, const HaRule *rule)
 	return false;
 }
 
+/* Is a request due that could make this standby the leader? */
+bool
+ha_may_win_request(const HaNode *node)
+{
+	const FailoverRequest *request = &node->view.failover;
+	const char *self = node->settings.name;
+
+	return request->exists && node->view.has_leader && !node->settings.tags.nofailover &&
+		ha_request_is_due(node) &&
+		(request->leader[0] == '\0' || strcmp(request->leader, node->view.leader) == 0) &&
+		(request->candidate[0] == '\0' || strcmp(request->candidate, self) == 0) &&
+		!lacks_synchrony(node, self);
+}
+
 /*
  * A standby that may win a requested switchover makes a restartpoint while the
  * leader makes its checkpoint.  It needs the record of that checkpoint, which no
@@ -194,14 +280,9 @@ ha_prepare_candidate(HaNode *node)
 {
 	const FailoverRequest *request = &node->view.failover;
 	const HaPostgres *postgres = &node->postgres;
-	const char *self = node->settings.name;
 
-	if (node->home != HA_HOME_WORKER || !request->exists || !node->view.has_leader ||
-		!ha_is_running(node) || !postgres->is_observed || !postgres->is_in_recovery ||
-		node->settings.tags.nofailover || !ha_request_is_due(node) ||
-		(request->leader[0] != '\0' && strcmp(request->leader, node->view.leader) != 0) ||
-		(request->candidate[0] != '\0' && strcmp(request->candidate, self) != 0) ||
-		lacks_synchrony(node, self))
+	if (node->home != HA_HOME_WORKER || !ha_is_running(node) || !postgres->is_observed ||
+		!postgres->is_in_recovery || !ha_may_win_request(node))
 		return;
 	if (node->restartpoint_version != request->version)
 	{
@@ -304,7 +385,7 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 		ha_release(node, 0, rule->name, "another member is to follow the source");
 		return;
 	}
-	if (!is_checkpointed(node, rule) || !is_candidate_ready(node, rule))
+	if (!has_candidate_replayed(node, rule) || !is_checkpointed(node, rule) || !is_candidate_ready(node, rule))
 		return;
 	node->checkpoint_asked_ms = 0;
 	snprintf(because, sizeof(because), "%s to %s%.100s%s was requested",

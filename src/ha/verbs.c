@@ -367,6 +367,7 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			break;
 		case HA_DO_PROMOTE:
 			ha_promote(node, rule);
+			ha_replay_warn_of_promotion(node);
 			break;
 		case HA_DO_LEAD:
 			break;				/* ha_lead() does it each step */

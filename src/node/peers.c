@@ -182,7 +182,11 @@ peer_from_status(HaPeer *peer, const char *body, size_t length)
 	{
 		Lsn received = json_lsn(xlog, "received_location");
 		Lsn replayed = json_lsn(xlog, "replayed_location");
+		const json_t *held = json_object_get(json_object_get(status, "patroni_bgw"), "replay_held");
 
+		/* only members that tell this compare replay; see ha_replay_is_comparable() */
+		peer->replayed_lsn = json_is_boolean(held) ? replayed : 0;
+		peer->is_replay_held = json_is_true(held);
 		peer->checkpoint_redo = json_lsn(json_object_get(status, "patroni_bgw"), "checkpoint_redo");
 		peer->position = received > replayed ? received : replayed;
 	}

@@ -9,7 +9,8 @@
  * node cannot reach the store, or hangs, and so could not take the lease, "hang"
  * with what was measured while its server hangs, "missing_slots"
  * while consumers of so many logical slots could not go on here; and of a standby
- * "patroni_bgw.checkpoint_redo", which a primary waits for before a switchover.
+ * "patroni_bgw.checkpoint_redo", which a primary waits for before a switchover,
+ * and "patroni_bgw.replay_held": whether an operator has paused replay.
  *-------------------------------------------------------------------------
  */
 #include <inttypes.h>
@@ -213,7 +214,10 @@ fence_to_json(const RestFacts *facts)
 	if (facts->status->postgres != NULL && facts->status->postgres->data_id[0] != '\0')
 		set_text(json, "data_id", facts->status->postgres->data_id);
 	if (facts->is_running && facts->is_replica)
+	{
 		set_lsn(json, "checkpoint_redo", facts->status->postgres->checkpoint_redo);
+		set(json, "replay_held", json_boolean(facts->status->postgres->is_replay_held));
+	}
 	return json;
 }
 

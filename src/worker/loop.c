@@ -48,6 +48,7 @@
 #include "postgres/postgres_dir.h"
 #include "worker/compat.h"
 #include "worker/log_forward.h"
+#include "worker/replay_blockers.h"
 #include "worker/server_layout.h"
 
 COMPAT_MODULE_MAGIC("patroni_worker", PATRONI_BGW_VERSION);
@@ -444,6 +445,7 @@ worker_turn(Worker *worker)
 	(void) worker_guard(worker, turn_inputs, NULL);
 	(void) worker_guard(worker, turn_engine, NULL);
 	(void) worker_guard(worker, commit_watch_turn, NULL);
+	(void) worker_guard(worker, replay_blockers_turn, NULL);
 	(void) worker_guard(worker, turn_outputs, NULL);
 	MemoryContextSwitchTo(worker->context);
 	MemoryContextReset(worker->turn_context);
@@ -483,6 +485,7 @@ wait_timeout_ms(const Worker *worker, int64_t now_ms)
 	int			timeout_ms = Min(WAIT_MAX_MS, worker_end_timeout_ms(&worker->end, now_ms));
 
 	timeout_ms = Min(timeout_ms, commit_watch_timeout_ms(worker, now_ms));
+	timeout_ms = Min(timeout_ms, replay_blockers_timeout_ms(worker));
 	if (worker->records.first != NULL || (worker->channel != NULL && worker->channel_is_readable))
 		timeout_ms = 0;
 	return timeout_ms;

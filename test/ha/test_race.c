@@ -714,6 +714,52 @@ slow_standby_is_awaited(void **state)
 }
 
 static void
+replay_decides_between_equal_wal(void **state)
+{
+	const Lsn far = HA_REPLAY_BACKLOG_MAX + 1;
+	const struct
+	{
+		const char *what;
+		Lsn own_backlog;
+		int own_priority;
+		Lsn position;
+		Lsn replayed_lsn;
+		bool is_held;
+		bool wins;
+	} table[] = {
+		{ "a little behind here", 1, 1, END_OF_WAL, END_OF_WAL, false, false },
+		{ "a little does not outweigh priority", 1, 2, END_OF_WAL, END_OF_WAL, false, true },
+		{ "much does", far, 2, END_OF_WAL, END_OF_WAL, false, false },
+		{ "but never WAL", far, 1, END_OF_WAL - 1, END_OF_WAL - 1, false, true },
+		{ "nor does a pause", 0, 1, END_OF_WAL + 1, END_OF_WAL - far, true, false },
+		{ "further behind there", far, 0, END_OF_WAL, END_OF_WAL - far - 1, false, true },
+		{ "paused there", far, 0, END_OF_WAL, END_OF_WAL, true, true },
+		{ "Patroni goes by priority", far, 2, END_OF_WAL, 0, false, true },
+	};
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+	{
+		start_race();
+		settings.tags.failover_priority = table[i].own_priority;
+		postgres.replayed_lsn -= table[i].own_backlog;
+		tell_settings();
+		tell_postgres();
+		answer_from("node2", (Answer){ .is_silent = true });
+		answer_with("node3", (HaPeer){ .is_reachable = true,
+									   .is_in_recovery = true,
+									   .can_lead = true,
+									   .failover_priority = 1,
+									   .timeline = 1,
+									   .position = table[i].position,
+									   .replayed_lsn = table[i].replayed_lsn,
+									   .is_replay_held = table[i].is_held });
+		if ((count(HA_ACQUIRE) == 1) != table[i].wins)
+			fail_msg("%s: the rule is \"%s\"", table[i].what, ha_decision(node)->rule);
+	}
+}
+
+static void
 wait_for_slow_standby_ends(void **state)
 {
 	(void) state;
@@ -986,6 +1032,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(every_rule_decides),
 		TEST(races),
+		TEST(replay_decides_between_equal_wal),
 		TEST(slow_standby_is_awaited),
 		TEST(wait_for_slow_standby_ends),
 		TEST(nobody_waits_for_a_leader_that_gave_up),

@@ -298,6 +298,81 @@ slow_candidate_is_asked_again(void **state)
 	assert_string_equal(ha_goal_name(node), "switchover");
 }
 
+/* The member has all WAL, of which it has not replayed so many bytes. */
+static void
+answer_backlog(const char *name, Lsn backlog, bool is_held)
+{
+	HaPeer peer = { .round = last(HA_ASK_PEER)->round,
+					.is_reachable = true,
+					.is_in_recovery = true,
+					.can_lead = true,
+					.timeline = 1,
+					.position = END_OF_WAL,
+					.replayed_lsn = END_OF_WAL - backlog,
+					.is_replay_held = is_held };
+
+	snprintf(peer.name, sizeof(peer.name), "%s", name);
+	step(&(HaInput){ .kind = HA_INPUT_PEER, .peer = &peer });
+}
+
+/* Request this, and let node2 stay far behind in replay for so long. */
+static void
+request_with_backlog(const char *request, int64_t for_ms)
+{
+	start_leader(HA_HOME_WORKER);
+	request_failover(request);
+	answer_backlog("node2", HA_REPLAY_BACKLOG_MAX + 1, false);
+	assert_string_equal(ha_goal_name(node), "");
+	tick(for_ms);
+}
+
+static void
+primary_runs_until_candidate_has_replayed(void **state)
+{
+	(void) state;
+	request_with_backlog("{\"leader\":\"node1\",\"member\":\"node2\"}", HA_ASK_AGAIN_MS);
+	answer_backlog("node2", HA_REPLAY_BACKLOG_MAX, false);
+	assert_string_equal(ha_goal_name(node), "switchover");
+
+	request_with_backlog("{\"leader\":\"node1\",\"member\":\"node2\"}", HA_REPLAY_WAIT_MS);
+	answer_backlog("node2", HA_REPLAY_BACKLOG_MAX + 1, false);
+	assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, "16 MB of WAL to replay"));
+	assert_string_equal(ha_goal_name(node), "");
+
+	request_with_backlog("{\"member\":\"node2\"}", HA_REPLAY_WAIT_MS);
+	answer_backlog("node2", HA_REPLAY_BACKLOG_MAX + 1, false);
+	assert_string_equal(ha_goal_name(node), "switchover");
+
+	/* if all are far behind, the best one is named, so that only its queries are terminated */
+	start_leader(HA_HOME_WORKER);
+	request_failover("{\"leader\":\"node1\"}");
+	answer_backlog("node2", HA_REPLAY_BACKLOG_MAX + 2, false);
+	answer_backlog("node3", HA_REPLAY_BACKLOG_MAX + 1, false);
+	assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, "node3"));
+
+	start_leader(HA_HOME_WORKER);
+	ask_for_switchover();
+	answer_backlog("node2", 0, true);
+	assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, "pg_wal_replay_resume()"));
+}
+
+static void
+only_the_named_candidate_must_replay(void **state)
+{
+	(void) state;
+	start_candidate();
+	assert_false(ha_must_replay(node));
+	request_failover("{\"leader\":\"node2\"}");
+	assert_false(ha_must_replay(node));
+	request_failover("{\"leader\":\"node2\",\"member\":\"node1\",\"scheduled_at\":\"2099-01-01T00:"
+					 "00:00+00:00\"}");
+	assert_false(ha_must_replay(node));
+	request_failover("{\"leader\":\"node2\",\"member\":\"node1\"}");
+	assert_true(ha_must_replay(node));
+	promoting();
+	assert_true(ha_must_replay(node));
+}
+
 /* Nor is it one to start the old primary again. */
 static void
 slow_successor_is_asked_again(void **state)
@@ -339,6 +414,8 @@ main(void)
 		TEST(done_switchovers_are_forgotten),
 		TEST(each_request_is_checked_anew),
 		TEST(slow_candidate_is_asked_again),
+		TEST(primary_runs_until_candidate_has_replayed),
+		TEST(only_the_named_candidate_must_replay),
 		TEST(slow_successor_is_asked_again),
 		TEST(handover_needs_our_timeline),
 	};

@@ -1,0 +1,224 @@
+/*-------------------------------------------------------------------------
+ *
+ * replay_blockers.c
+ *      Terminates sessions that block replay on a standby that is to be promoted.
+ *
+ * The startup process waits for conflicting queries for up to
+ * max_standby_streaming_delay, even after a promotion was requested, and does
+ * not read a changed setting while it waits (PostgreSQL's storage/ipc/standby.c).
+ * Its wait event shows the kind of conflict:
+ *
+ *  - For a lock, the sessions that hold it are terminated.
+ *  - For a snapshot, a buffer pin or a tablespace, the server does not show who
+ *    is in the way.  The transactions with the oldest snapshot are terminated,
+ *    and so on until replay continues.
+ *
+ * When this is done is decided by ha_must_replay().
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "worker/replay_blockers.h"
+
+#include <limits.h>
+#include <signal.h>
+#include <string.h>
+
+#include "access/transam.h"
+#include "miscadmin.h"
+#include "pgstat.h"
+#include "storage/lock.h"
+#include "storage/proc.h"
+#include "storage/procarray.h"
+#include "utils/backend_status.h"
+#include "utils/memutils.h"
+#include "utils/wait_event.h"
+
+#include "base/clock.h"
+#include "ha/replay.h"
+#include "worker/compat.h"
+
+/* Between two checks; the first one is that late too, as most promotions need none. */
+#define CHECK_EVERY_MS 20
+
+/* A session that was told to exit has this long before the next snapshot is chosen. */
+#define EXIT_WAIT_MS 100
+
+static int64_t next_check_ms; /* 0 = replay need not be watched */
+static int startup_pid;		  /* 0 = not looked up yet */
+static List *terminated;	  /* PIDs that were signalled; in TopMemoryContext */
+
+static const PGPROC *
+find_startup_process(void)
+{
+	if (startup_pid == 0)
+	{
+		int n_entries = pgstat_fetch_stat_numbackends();
+
+		for (int i = 1; i <= n_entries; i++)
+		{
+			const LocalPgBackendStatus *entry = COMPAT_BACKEND_ENTRY(i);
+
+			if (entry != NULL && entry->backendStatus.st_backendType == B_STARTUP)
+				startup_pid = entry->backendStatus.st_procpid;
+		}
+		pgstat_clear_backend_activity_snapshot();
+	}
+	return AuxiliaryPidGetProc(startup_pid);
+}
+
+/* Is this a wait for a recovery conflict other than a lock?  PostgreSQL 19 renames BufferPin. */
+static bool
+is_snapshot_conflict(uint32 wait_event)
+{
+	const char *name = pgstat_get_wait_event(wait_event);
+
+	return name != NULL && (strncmp(name, "RecoveryConflict", strlen("RecoveryConflict")) == 0 ||
+							strcmp(name, "BufferPin") == 0 || strcmp(name, "BufferCleanup") == 0);
+}
+
+/* The process behind a lock if it can still be terminated, else NULL. */
+static const PGPROC *
+session_of(const LockInstanceData *lock)
+{
+	if (lock->holdMask == 0 || lock->pid == startup_pid || lock->pid == MyProcPid ||
+		list_member_int(terminated, lock->pid))
+		return NULL;
+	return BackendPidGetProc(lock->pid);
+}
+
+static void
+terminate(int pid, const char *conflict)
+{
+	MemoryContext before = MemoryContextSwitchTo(TopMemoryContext);
+
+	terminated = lappend_int(terminated, pid);
+	MemoryContextSwitchTo(before);
+	if (kill(pid, SIGTERM) != 0)
+		return; /* it has just exited */
+	ereport(LOG,
+			(errmsg("terminating process %d because it delays the promotion of this standby", pid),
+			 errdetail("WAL replay is waiting for %s.", conflict)));
+}
+
+static void
+terminate_lock_holders(const LockData *locks)
+{
+	const LOCKTAG *wanted = NULL;
+
+	for (int i = 0; i < locks->nelements; i++)
+		if (locks->locks[i].pid == startup_pid && locks->locks[i].waitLockMode != NoLock)
+			wanted = &locks->locks[i].locktag;
+	for (int i = 0; i < locks->nelements && wanted != NULL; i++)
+		if (memcmp(&locks->locks[i].locktag, wanted, sizeof(LOCKTAG)) == 0 &&
+			session_of(&locks->locks[i]) != NULL)
+			terminate(locks->locks[i].pid, "a lock that the process holds");
+}
+
+/* Each transaction holds a lock on its virtual transaction ID.  Else NULL. */
+static const PGPROC *
+transaction_of(const LockInstanceData *lock)
+{
+	return lock->locktag.locktag_type == LOCKTAG_VIRTUALTRANSACTION ? session_of(lock) : NULL;
+}
+
+/* Transactions without a snapshot come last.  Returns whether any was terminated. */
+static bool
+terminate_oldest_transactions(const LockData *locks)
+{
+	TransactionId oldest = InvalidTransactionId;
+	bool has_terminated = false;
+
+	for (int i = 0; i < locks->nelements; i++)
+	{
+		const volatile PGPROC *process = transaction_of(&locks->locks[i]);
+		TransactionId xmin = process != NULL ? process->xmin : InvalidTransactionId;
+
+		if (TransactionIdIsValid(xmin) &&
+			(!TransactionIdIsValid(oldest) || TransactionIdPrecedes(xmin, oldest)))
+			oldest = xmin;
+	}
+	for (int i = 0; i < locks->nelements; i++)
+	{
+		const volatile PGPROC *process = transaction_of(&locks->locks[i]);
+
+		if (process == NULL || process->xmin != oldest)
+			continue;
+		terminate(locks->locks[i].pid,
+				  "queries to end, and this process has the oldest transaction");
+		has_terminated = true;
+	}
+	return has_terminated;
+}
+
+static bool
+is_wanted(const Worker *worker)
+{
+	return host_is_driving(worker->host) && ha_must_replay(host_node(worker->host));
+}
+
+/* Is a process that was terminated still there? */
+static bool
+is_any_exiting(void)
+{
+	ListCell *cell;
+
+	foreach (cell, terminated)
+		if (BackendPidGetProc(lfirst_int(cell)) != NULL)
+			return true;
+	return false;
+}
+
+/*
+ * A WorkerStep: if replay must not wait and is blocked, terminate the sessions
+ * that block it.  It does not wait for them to exit.  May raise an ERROR.
+ */
+void
+replay_blockers_turn(Worker *worker, void *argument)
+{
+	static int64_t terminated_ms;
+	static bool is_startup_woken;
+	int64_t now_ms = clock_now_ms();
+	const volatile PGPROC *startup;
+	uint32 wait_event;
+
+	(void) argument;
+	if (!is_wanted(worker))
+	{
+		next_check_ms = 0;
+		list_free(terminated);
+		terminated = NIL;
+		return;
+	}
+	if (next_check_ms == 0)
+		next_check_ms = now_ms + CHECK_EVERY_MS;
+	if (now_ms < next_check_ms)
+		return;
+	next_check_ms = now_ms + CHECK_EVERY_MS;
+	startup = find_startup_process();
+	wait_event = startup != NULL ? startup->wait_event_info : 0;
+	if (wait_event == (PG_WAIT_LOCK | LOCKTAG_RELATION))
+		terminate_lock_holders(GetLockStatusData());
+	else if (!is_snapshot_conflict(wait_event) ||
+			 (now_ms < terminated_ms + EXIT_WAIT_MS && is_any_exiting()))
+		is_startup_woken = false;
+	else if (!is_startup_woken)
+	{
+		/* it polls, sleeping for up to a second: let it see first who has left */
+		(void) kill(startup_pid, SIGUSR1);
+		is_startup_woken = true;
+	}
+	else
+	{
+		if (terminate_oldest_transactions(GetLockStatusData()))
+			terminated_ms = now_ms;
+		is_startup_woken = false;
+	}
+}
+
+/* Milliseconds until replay_blockers_turn() has to be called again; INT_MAX = no need. */
+int
+replay_blockers_timeout_ms(const Worker *worker)
+{
+	return is_wanted(worker) ? CHECK_EVERY_MS : INT_MAX;
+}

@@ -1,0 +1,15 @@
+/*-------------------------------------------------------------------------
+ *
+ * replay_blockers.h
+ *      Terminates sessions that block replay on a standby that is to be promoted.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_WORKER_REPLAY_BLOCKERS_H
+#define PATRONI_WORKER_REPLAY_BLOCKERS_H
+
+#include "worker/worker.h"
+
+extern void replay_blockers_turn(Worker *worker, void *argument);
+extern int replay_blockers_timeout_ms(const Worker *worker);
+
+#endif /* PATRONI_WORKER_REPLAY_BLOCKERS_H */

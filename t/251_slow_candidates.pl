@@ -1,0 +1,97 @@
+# A standby that is slow to answer or to replay neither loses an election that it
+# should win nor delays a promotion, and a primary in crash recovery is replaced.
+
+use strict;
+use warnings;
+
+use PatroniCluster;
+use Test::More;
+
+# No conflict with replay ever times out, so a promotion that waits for one fails the test.
+my $cluster = PatroniCluster->new('slow', members => 2, dcs => { LONG_LEASE, primary_start_timeout => 5 },
+	parameters => { max_standby_streaming_delay => -1, max_standby_archive_delay => -1, autovacuum => 'off',
+		wal_keep_size => '256MB' });
+$cluster->start;
+my $primary = $cluster->leader;
+my ($standby) = $cluster->standbys;
+$primary->sql('CREATE TABLE sales AS SELECT 1 AS i; CREATE TABLE other AS SELECT 1 AS i');
+
+# Start a session on the standby that runs these statements and then sleeps.
+sub start_report
+{
+	my ($name, $sql) = @_;
+
+	$cluster->wait_until_replayed;
+	$cluster->run_beside($name, [ 'psql', '-X', '-d',
+			"host=$cluster->{sockets} port=$standby->{port} user=postgres dbname=postgres application_name=$name",
+			'-c', "$sql; SELECT pg_sleep(3600)" ]);
+	$standby->wait_for_sql("SELECT wait_event = 'PgSleep' FROM pg_stat_activity WHERE application_name = '$name'");
+	return;
+}
+
+sub replay_waits_for
+{
+	my ($event) = @_;
+
+	return $standby->wait_for_sql("SELECT wait_event = '$event' FROM pg_stat_activity WHERE backend_type = 'startup'");
+}
+
+sub is_connected
+{
+	my ($name) = @_;
+
+	return $standby->sql("SELECT count(*) FROM pg_stat_activity WHERE application_name = '$name'");
+}
+
+sub switch_over
+{
+	return $primary->rest('/switchover', method => 'POST', timeout => 120,
+		body => { leader => $primary->{name}, candidate => $standby->{name} });
+}
+
+sub swap_roles
+{
+	$cluster->wait_until_published;
+	($primary, $standby) = ($standby, $primary);
+	return;
+}
+
+# --- a switchover behind a lock and much WAL ---
+
+start_report('holder', 'BEGIN; SELECT FROM sales');
+start_report('bystander', 'BEGIN; SELECT FROM other');
+$primary->sql('ALTER TABLE sales ADD COLUMN j int');
+replay_waits_for('relation');
+$primary->sql("SELECT pg_logical_emit_message(true, 'filler', repeat('x', 24 * 1024 * 1024))");
+ok($cluster->wait_for('list shows the lag', sub { ($cluster->patroni_ctl('list'))[1] =~ /Replay lag in MB.*\| +2\d \|$/ms }),
+	'list shows replay lag');
+unlike(($cluster->patroni_ctl('list', '-f', 'json'))[1], qr/Replay lag/, 'and its JSON keeps its fields');
+like(switch_over()->{content}, qr/Successfully switched over/, 'a query that holds a lock does not delay a switchover');
+$cluster->wait_for_leader(is => $standby);
+is(is_connected('holder'), 0, 'its session was terminated');
+is(is_connected('bystander'), 1, 'other sessions were not');
+$standby->sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'bystander'");
+swap_roles();
+
+# --- a failover behind a snapshot, from a primary whose crash recovery does not end ---
+
+start_report('snapshot', 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM other');
+$primary->sql('DELETE FROM sales');
+$primary->sql('VACUUM (TRUNCATE false) sales');
+$primary->sql('CREATE TABLE last_one ()');
+replay_waits_for('RecoveryConflictSnapshot');
+
+# The startup process opens backup_label before it changes pg_control, and blocks on a FIFO.
+my $fifo = "$primary->{data_directory}/backup_label";
+POSIX::mkfifo($fifo, oct(666)) or die "could not create $fifo: $!";
+my $offset = $primary->log_size;
+kill 'KILL', $primary->sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'");
+$primary->wait_for_log(qr/database system was interrupted/, $offset);
+unlink $fifo;
+$cluster->is_soon(sub { $primary->rest('/patroni')->{json}{state} }, 'starting', 'a primary in crash recovery is starting');
+is($primary->rest($_)->{status}, 503, "and answers 503 to $_") for qw(/primary /health /readiness);
+ok($cluster->wait_for_leader(is => $standby), 'primary_start_timeout applies, and an old snapshot does not delay the failover');
+like($primary->log_text($offset), qr/Rule "start-too-slow"/, 'the former primary says why');
+is($standby->sql("SELECT to_regclass('last_one') IS NOT NULL"), 't', 'all received WAL was replayed');
+
+done_testing();
