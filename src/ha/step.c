@@ -232,6 +232,15 @@ forget_own_leader_key(HaNode *node)
 	node->view.leader[0] = '\0';
 }
 
+/* Is the server down without a stop of ours, and was it a primary, or is there no telling? */
+static bool
+is_primary_down(const HaNode *node)
+{
+	return node->postgres.server == HA_SERVER_STOPPED && node->goal == HA_GOAL_NONE &&
+		(ha_was_primary(node) || node->postgres.data == HA_DATA_UNREADABLE ||
+		 node->postgres.data == HA_DATA_EMPTY) && !node->is_bootstrapping;
+}
+
 static void
 take_reply(HaNode *node, const HaInput *input)
 {
@@ -295,8 +304,7 @@ take_reply(HaNode *node, const HaInput *input)
 				node->has_lease = false;
 				node->is_giving_away = false;
 				node->released_id = node->next_id;
-				node->has_led_down = node->postgres.server == HA_SERVER_STOPPED && ha_was_primary(node) &&
-					node->goal == HA_GOAL_NONE;
+				node->has_led_down = is_primary_down(node);
 				ha_log(node, 1, "lease-released", "released the leader lease");
 				/* else it is what starts the server again: "follow-successor", "follow-taker" */
 				if (node->goal == HA_GOAL_SWITCHOVER && !node->settings.is_paused && !node->is_handed_over)
@@ -582,7 +590,8 @@ role_of(const HaNode *node)
 
 /*
  * Scripts hold addresses for a primary.  When its server is down and stays so,
- * they hear at once that another member leads, not when it can be started.
+ * they hear at once that it has lost the lease, not when it can be started.  The
+ * role is "demoted", as with Patroni: there is no standby yet to send clients to.
  */
 static void
 announce_lost_lead(HaNode *node)
@@ -592,11 +601,11 @@ announce_lost_lead(HaNode *node)
 	if (!node->has_led_down)
 		return;
 	node->has_led_down = false;
-	action = ha_add(node, HA_CALLBACK, "callback", "the lead was given away while the server is down");
+	action = ha_add(node, HA_CALLBACK, "callback", "this member has lost the leader lease while its server is down");
 	ha_name_copy(action->key, sizeof(action->key), "on_role_change");
-	action->role = ROLE_REPLICA;
-	if (node->announced_role == ROLE_PRIMARY)
-		node->announced_role = ROLE_REPLICA;
+	action->role = ROLE_DEMOTED;
+	if (node->announced_role != ROLE_UNINITIALIZED)
+		node->announced_role = ROLE_DEMOTED;
 }
 
 /* Patroni's callbacks: on_start first, on_role_change when the role changed. */
@@ -730,6 +739,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 {
 	HaFacts		facts;
 	const HaRule *rule;
+	bool		had_lease = node->has_lease;
 
 	ha_actions_reset(actions);
 	node->out = actions;
@@ -741,6 +751,9 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	node->wake_ms = INT64_MAX;
 
 	take_input(node, input);
+	/* it has expired; a lease that is released is announced with the reply */
+	if (had_lease && !node->has_lease && !node->is_giving_away && is_primary_down(node))
+		node->has_led_down = true;
 	settle_pause(node);
 	/* the promise comes first when a home takes over: its settings are still those of its last time */
 	if (!node->has_settings || input->kind == HA_INPUT_PROMISE)

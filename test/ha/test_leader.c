@@ -38,6 +38,32 @@ outdated_leader_tells_no_position(void **state)
 	assert_false(tells_key("status"));
 }
 
+/* Callbacks hold the address of the cluster, so they must hear of every loss of the lease. */
+static void
+lost_primary_is_announced(void **state)
+{
+	static const HaDataDirectory data[] = { HA_DATA_UNREADABLE, HA_DATA_EMPTY, HA_DATA_PRESENT };
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(data) / sizeof(data[0]); i++)
+	{
+		start_leader(HA_HOME_SUPERVISOR);
+		be_stopped(HA_CONTROL_IN_PRODUCTION);
+		postgres.data = data[i];
+		tell_postgres();
+		if (data[i] != HA_DATA_PRESENT)
+			reply(HA_RELEASE, HA_OUTCOME_DONE);
+		set_key("leader", "node2");
+		tell_view();
+		assert_int_equal(count(HA_CALLBACK), 1);
+		assert_string_equal(last(HA_CALLBACK)->key, "on_role_change");
+		assert_int_equal(last(HA_CALLBACK)->role, ROLE_DEMOTED);
+	}
+	be_standby();
+	tell_postgres();
+	assert_int_equal(last(HA_CALLBACK)->role, ROLE_REPLICA);
+}
+
 static void
 confirming_lease(void)
 {
@@ -364,6 +390,7 @@ main(void)
 		TEST(lead_is_taken_back),
 		TEST(hangs_alone),
 		TEST(outdated_leader_tells_no_position),
+		TEST(lost_primary_is_announced),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1055,7 +1055,7 @@ start_failed(void)
 	assert_int_equal(count(HA_CALLBACK), 0);
 	reply(HA_RELEASE, HA_OUTCOME_DONE);
 	assert_string_equal(last(HA_CALLBACK)->key, "on_role_change");
-	assert_int_equal(last(HA_CALLBACK)->role, ROLE_REPLICA);
+	assert_int_equal(last(HA_CALLBACK)->role, ROLE_DEMOTED);
 	tick(100);
 	assert_int_equal(count(HA_CALLBACK), 1);
 
