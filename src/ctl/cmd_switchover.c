@@ -248,6 +248,23 @@ write_to_store(const Change *change)
 	return outcome == DCS_DONE;
 }
 
+/* REST refuses in Patroni's words, which do not say what is wrong with the candidates. */
+static void
+print_unfit_candidates(const Change *change)
+{
+	for (int i = 0; i < change->group->n_members; i++)
+	{
+		const Member *member = &change->group->members[i].known;
+		const HaCandidate candidate = { .key = member };
+		HaUnfit why = ha_unfit(&candidate, HA_WHY_BY_KEY);
+		char text[HA_REASON_MAX];
+
+		if (why != HA_FIT && strcmp(member->name, change->group->leader) != 0 &&
+			(change->candidate[0] == '\0' || strcmp(change->candidate, member->name) == 0))
+			ctl_warn("Member %s", ha_unfit_say(&candidate, why, member->name, text));
+	}
+}
+
 /* Give the order; what comes of it is shown, and is no error of ours. */
 static int
 carry_out(Change *change)
@@ -288,6 +305,8 @@ carry_out(Change *change)
 
 		printf("%s %s, details: %d, %s\n", title_case(change->action),
 			   is_unknown ? "result unknown" : "failed", answer.status, answer.text);
+		if (strstr(answer.text, "no good candidates") != NULL)
+			print_unfit_candidates(change);
 		client_answer_free(&answer);
 		return CTL_EXIT_OK;
 	}

@@ -194,7 +194,7 @@ refuse(const Move *move, Problem problem, const char *why, MoveAnswer *answer)
 	if (problem != NONE_IS_FIT)
 		snprintf(answer->text, sizeof(answer->text), "%s", text);
 	else
-		snprintf(answer->text, sizeof(answer->text), "%s %s: %.400s", move_name(move), text, why);
+		snprintf(answer->text, sizeof(answer->text), "%s %s", move_name(move), text);
 	if (problems[problem].detail != NULL)
 		snprintf(answer->detail, sizeof(answer->detail), "%s", problems[problem].detail);
 	else

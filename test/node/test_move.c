@@ -108,13 +108,7 @@ test_refusals(void **state)
 	Scene *scene = *state;
 	const char *no_leader = "Switchover could be performed only from a specific leader";
 	const char *no_candidate = "Failover could be performed only to a specific candidate";
-	const char *tagged = "switchover is not possible: no good candidates have been found: "
-						 "\"shy\" is tagged nofailover";
-	const char *down = "switchover is not possible: no good candidates have been found: "
-					   "\"dead\" is not running: its state is \"stopped\"";
-	const char *none_good = "switchover is not possible: no good candidates have been found: "
-							"\"dead\" is not running: its state is \"stopped\"; "
-							"\"shy\" is tagged nofailover";
+	const char *none_good = "switchover is not possible: no good candidates have been found";
 	char long_name[400];
 
 	expect(scene, SWITCHOVER, "{\"candidate\":\"node2\"}", 400, no_leader);
@@ -135,11 +129,10 @@ test_refusals(void **state)
 	expect(scene, FAILOVER, "{\"leader\":\"node2\",\"candidate\":\"node3\"}", 412,
 		   "leader name does not match");
 	expect(scene, FAILOVER, "{\"candidate\":\"node9\"}", 412, "candidate does not exists");
-	expect(scene, SWITCHOVER, "{\"leader\":\"node1\",\"candidate\":\"shy\"}", 412, tagged);
-	expect(scene, SWITCHOVER, "{\"leader\":\"node1\",\"candidate\":\"dead\"}", 412, down);
+	expect(scene, SWITCHOVER, "{\"leader\":\"node1\",\"candidate\":\"shy\"}", 412, none_good);
+	expect(scene, SWITCHOVER, "{\"leader\":\"node1\",\"candidate\":\"dead\"}", 412, none_good);
 	expect(scene, FAILOVER, "{\"candidate\":\"shy\"}", 412,
-		   "failover is not possible: no good candidates have been found: \"shy\" is tagged "
-		   "nofailover");
+		   "failover is not possible: no good candidates have been found");
 	expect(scene, FAILOVER, "{\"candidate\":\"node1\"}", 503,
 		   "Failover failed: the candidate is the leader already");
 	put_key(scene, "members/node2", NULL);
