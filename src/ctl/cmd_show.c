@@ -6,6 +6,7 @@
  *-------------------------------------------------------------------------
  */
 #include "ctl/ctl.h"
+#include "ctl/members.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -42,7 +43,7 @@ show_members(Ctl *ctl, const char *format)
 				return CTL_EXIT_ERROR;
 			if (cluster == NULL)
 				continue;
-			members_print(ctl, cluster, format, ctl->flags[OPTION_EXTENDED]);
+			members_print_site(ctl, cluster, format, ctl->flags[OPTION_EXTENDED], ctl->values[OPTION_SITE]);
 			cluster_unload(cluster);
 		}
 	}

@@ -8,6 +8,7 @@
  *-------------------------------------------------------------------------
  */
 #include "ctl/ctl.h"
+#include "ctl/members.h"
 #include "cluster/ascii.h"
 
 #include <math.h>
@@ -452,9 +453,10 @@ print_service_info(const Ctl *ctl, const CtlGroup *group)
 		printf("%24s: %s\n", "to site", failover->site);
 }
 
-/* Print the members of a cluster, and what is going on in it. */
+/* Like members_print(), but only the members in "site" unless that is NULL. */
 void
-members_print(const Ctl *ctl, const CtlCluster *cluster, const char *format, bool extended)
+members_print_site(const Ctl *ctl, const CtlCluster *cluster, const char *format, bool extended,
+				   const char *site)
 {
 	Listing listing = {
 		.ctl = ctl,
@@ -478,7 +480,10 @@ members_print(const Ctl *ctl, const CtlCluster *cluster, const char *format, boo
 
 		if (!is_tree)
 			for (int j = 0; j < group->n_members; j++)
-				add_row(&listing, group, &group->members[j], 0);
+			{
+				if (site == NULL || strcmp(group->members[j].known.site, site) == 0)
+					add_row(&listing, group, &group->members[j], 0);
+			}
 		else
 		{
 			if (leader != NULL)
@@ -494,6 +499,13 @@ members_print(const Ctl *ctl, const CtlCluster *cluster, const char *format, boo
 	json_decref(listing.rows);
 	for (int i = 0; is_drawn && i < cluster->n_groups; i++)
 		print_service_info(ctl, &cluster->groups[i]);
+}
+
+/* Print the members of a cluster, and what is going on in it. */
+void
+members_print(const Ctl *ctl, const CtlCluster *cluster, const char *format, bool extended)
+{
+	members_print_site(ctl, cluster, format, extended, NULL);
 }
 
 /* Ask whether they are to be restarted, reloaded, ... */

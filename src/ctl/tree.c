@@ -90,6 +90,7 @@ static const CtlOption list_options[] = {
 	GROUP,
 	{ OPTION_EXTENDED, "-e, --extended", NULL, "Show some extra information", NULL, false },
 	{ OPTION_TIMESTAMP, "-t, --timestamp", NULL, "Print timestamp", NULL, false },
+	{ OPTION_SITE, "--site", "TEXT", "Show only the members in this site", NULL, false },
 	FORMAT("pretty"),
 	WATCH,
 	HELP,
