@@ -10,10 +10,17 @@ use Test::More;
 # No conflict with replay ever times out, so a promotion that waits for one fails the test.
 my $cluster = PatroniCluster->new('slow', members => 2, dcs => { LONG_LEASE, primary_start_timeout => 5 },
 	parameters => { max_standby_streaming_delay => -1, max_standby_archive_delay => -1, autovacuum => 'off',
-		wal_keep_size => '256MB' });
+		wal_keep_size => '256MB' },
+	config => sub {
+		my ($node, $config) = @_;
+		$config->{site} = "site$node->{number}";
+		$config->{restapi}{allowlist} = ['127.0.0.1'];
+	});
 $cluster->start;
 my $primary = $cluster->leader;
 my ($standby) = $cluster->standbys;
+is_deeply([ map { $_->{Member} } @{ JSON::PP::decode_json(($cluster->patroni_ctl(qw(list -f json --site site2)))[1]) } ],
+	['node2'], 'list --site shows the members of that site');
 $primary->sql('CREATE TABLE sales AS SELECT 1 AS i; CREATE TABLE other AS SELECT 1 AS i');
 
 # Start a session on the standby that runs these statements and then sleeps.
@@ -66,6 +73,12 @@ $primary->sql("SELECT pg_logical_emit_message(true, 'filler', repeat('x', 24 * 1
 ok($cluster->wait_for('list shows the lag', sub { ($cluster->patroni_ctl('list'))[1] =~ /Replay lag in MB.*\| +2\d \|$/ms }),
 	'list shows replay lag');
 unlike(($cluster->patroni_ctl('list', '-f', 'json'))[1], qr/Replay lag/, 'and its JSON keeps its fields');
+$cluster->stop_etcd;
+$primary->sql("SELECT pg_logical_emit_message(true, 'filler', repeat('x', 8 * 1024 * 1024))");
+$cluster->is_soon(sub { $standby->rest('/replica?lag=30MB')->{status} }, 503, 'lag is measured against the WAL that the primary has announced');
+is($standby->rest('/replica?lag=60MB')->{status}, 200, 'which is not too much for a higher limit');
+$cluster->start_etcd;
+$cluster->wait_for('all members reach the DCS', sub { !grep { !$_->rest('/patroni')->{json}{patroni_bgw}{can_lead} } $cluster->nodes });
 like(switch_over()->{content}, qr/Successfully switched over/, 'a query that holds a lock does not delay a switchover');
 $cluster->wait_for_leader(is => $standby);
 is(is_connected('holder'), 0, 'its session was terminated');

@@ -23,10 +23,13 @@ size_parameter(const RestQuery *query, const char *name, int64_t *bytes)
 	return ok;
 }
 
+/* The key "status" may be loop_wait old; the walreceiver may know a later position. */
 static Lsn
 leader_position(const RestFacts *facts)
 {
-	return facts->view != NULL && facts->view->status.exists ? facts->view->status.optime : 0;
+	Lsn published = facts->view != NULL && facts->view->status.exists ? facts->view->status.optime : 0;
+
+	return facts->status->upstream_end_lsn > published ? facts->status->upstream_end_lsn : published;
 }
 
 static bool
@@ -231,7 +234,7 @@ readiness_code(const RestFacts *facts, const RestQuery *query)
 	if (settings == NULL || facts->state != MEMBER_RUNNING ||
 	    strcmp(facts->replication_state, "streaming") != 0)
 		return 503;
-	if (facts->view == NULL)
+	if (facts->view == NULL && leader == 0)
 		return facts->status->is_failsafe_active ? 200 : 503;
 	if (!size_parameter(query, "lag", &allowed_bytes))
 		allowed_bytes = settings->maximum_lag_on_failover;

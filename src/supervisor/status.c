@@ -20,6 +20,7 @@ status_answer(void *context, const Asker *asker, bool is_fresh)
 		.page = supervisor->page,
 		.hang = observe_hang(supervisor),
 		.replayed_at_ms = is_of_worker ? supervisor->replayed_at_ms : 0,
+		.upstream_end_lsn = is_of_worker ? supervisor->upstream_end_lsn : 0,
 		.senders = is_of_worker ? supervisor->senders : NULL,
 		.takeovers = &supervisor->takeovers,
 	};

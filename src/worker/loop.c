@@ -35,11 +35,13 @@
 #include "postmaster/bgworker.h"
 #include "postmaster/interrupt.h"
 #include "replication/slot.h"
+#include "replication/walreceiver.h"
 #include "storage/condition_variable.h"
 #include "storage/fd.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "storage/lwlock.h"
+#include "storage/spin.h"
 #include "utils/guc.h"
 
 #include "base/clock.h"
@@ -175,6 +177,18 @@ connect_supervisor(void *context)
 	return true;
 }
 
+/* The end of WAL that the upstream server has last told the walreceiver. */
+static Lsn
+upstream_end_lsn(void)
+{
+	Lsn			lsn;
+
+	SpinLockAcquire(&WalRcv->mutex);
+	lsn = WalRcv->latestWalEnd;
+	SpinLockRelease(&WalRcv->mutex);
+	return lsn;
+}
+
 static bool
 send_message(void *context, json_t *message, const HaPostgres *postgres)
 {
@@ -186,6 +200,8 @@ send_message(void *context, json_t *message, const HaPostgres *postgres)
 	if (postgres != NULL && json_object_get(message, "id") != NULL)
 	{
 		json_object_set_new(message, "replayed_at_ms", json_integer(observer_replayed_at_ms()));
+		if (postgres->is_streaming)
+			json_object_set_new(message, "upstream_end_lsn", json_integer((json_int_t) upstream_end_lsn()));
 		json_object_set_new(message, "senders", observer_senders(worker));
 	}
 	return channel_send(worker->channel, message);

@@ -566,6 +566,9 @@ test_parameters(void **state)
 	become_lagging(node);
 	assert_int_equal(ask(node, "GET", "/replica?lag=1MB"), 503);
 	assert_int_equal(ask(node, "GET", "/replica?lag=4MB"), 200);
+	node->status.upstream_end_lsn = node->status.postgres->replayed_lsn + 4 * 1024 * 1024 + 1;
+	assert_int_equal(ask(node, "GET", "/replica?lag=4MB"), 503);
+	node->status.upstream_end_lsn = 0;
 	assert_int_equal(ask(node, "GET", "/replica?lag=1048576"), 503);
 	assert_int_equal(ask(node, "GET", "/replica?lag=0"), 503);
 	assert_int_equal(ask(node, "GET", "/replica?lag=soup"), 200);
