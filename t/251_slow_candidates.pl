@@ -4,6 +4,8 @@
 use strict;
 use warnings;
 
+use Fcntl qw(O_NONBLOCK O_WRONLY);
+use POSIX ();
 use PatroniCluster;
 use Test::More;
 
@@ -99,7 +101,8 @@ my $fifo = "$primary->{data_directory}/backup_label";
 POSIX::mkfifo($fifo, oct(666)) or die "could not create $fifo: $!";
 my $offset = $primary->log_size;
 kill 'KILL', $primary->sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'");
-$primary->wait_for_log(qr/database system was interrupted/, $offset);
+my $writing_end;
+$cluster->wait_for('the startup process reads the FIFO', sub { sysopen($writing_end, $fifo, O_WRONLY | O_NONBLOCK) });
 unlink $fifo;
 $cluster->is_soon(sub { $primary->rest('/patroni')->{json}{state} }, 'starting', 'a primary in crash recovery is starting');
 is($primary->rest($_)->{status}, 503, "and answers 503 to $_") for qw(/primary /health /readiness);
