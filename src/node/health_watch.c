@@ -152,6 +152,23 @@ is_counted(const HealthFacts *facts, HealthSign sign)
 	return true;
 }
 
+/* For how long a sign must be seen before it is a verdict. */
+static int64_t
+budget_ms(const HealthFacts *facts, HealthSign sign)
+{
+	int			error = facts->probes[LEASE_PROBE_DISK].error;
+
+	if (sign == HEALTH_CONNECTION)
+		return facts->connect_timeout_ms;
+	if (sign == HEALTH_SUPERVISOR)
+		return facts->supervisor_timeout_ms / 2;
+	/* these are answers; other errors may pass, as when a path to the storage is switched */
+	if (sign == HEALTH_DISK_ERROR && (error == ENOSPC || error == EDQUOT || error == EROFS) &&
+		facts->disk_timeout_ms > HEALTH_DISK_FULL_MS)
+		return HEALTH_DISK_FULL_MS;
+	return facts->disk_timeout_ms;
+}
+
 static void
 say(const HealthFacts *facts, HealthSign sign, int64_t waited_ms, char text[HA_HANG_MAX])
 {
@@ -205,8 +222,6 @@ health_watch_look(HealthWatch *watch, const HealthFacts *facts)
 	for (HealthSign sign = 0; sign < HEALTH_SIGNS; sign++)
 	{
 		uint64_t	key = sign_key(facts, sign);
-		int64_t		budget_ms = sign == HEALTH_CONNECTION ? facts->connect_timeout_ms :
-			sign == HEALTH_SUPERVISOR ? facts->supervisor_timeout_ms / 2 : facts->disk_timeout_ms;
 
 		if (key == 0 || key != watch->signs[sign].key)
 		{
@@ -217,7 +232,7 @@ health_watch_look(HealthWatch *watch, const HealthFacts *facts)
 		else if (is_counted(facts, sign))
 			watch->signs[sign].waited_ms += gap_ms;
 		if (key != 0 && watch->signs[sign].text[0] == '\0' &&
-			watch->signs[sign].waited_ms >= budget_ms)
+			watch->signs[sign].waited_ms >= budget_ms(facts, sign))
 			say(facts, sign, watch->signs[sign].waited_ms, watch->signs[sign].text);
 	}
 }

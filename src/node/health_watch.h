@@ -15,6 +15,12 @@
 #include "base/lease_page.h"
 #include "ha/ha.h"
 
+/*
+ * A full or read-only disk is a verdict after this time.  A query whose temporary
+ * files fill the disk fails and removes them sooner.
+ */
+#define HEALTH_DISK_FULL_MS	1000
+
 /* What can be wrong, in the order in which it is said. */
 typedef enum HealthSign
 {

@@ -229,7 +229,8 @@ probe_disk(const ProbeSelf *self)
 			error = try_directory(data_directory);
 		}
 		end(self, error);
-		pause_ms(self, every_ms);
+		/* a full disk is a verdict within a second: show soon if there is space again */
+		pause_ms(self, error != 0 ? PAUSE_MIN_MS : every_ms);
 	}
 }
 

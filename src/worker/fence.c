@@ -231,6 +231,8 @@ leave_dead_server(void)
 				 errmsg("terminating connection due to unexpected postmaster exit")));
 }
 
+#define CLOCK_TOLERANCE_US	100000
+
 /* Why the lease is over; an errdetail(). */
 static int
 lease_detail(int64 deadline_us)
@@ -239,6 +241,9 @@ lease_detail(int64 deadline_us)
 
 	if (deadline_us == LEASE_CLOSED_US || lease_page_is_open(patroni_lease_page()))
 		return errdetail("This node does not hold the leader lease.");
+	/* the cycle counter and the clock never agree exactly */
+	if (late_us < 0 && late_us > -CLOCK_TOLERANCE_US)
+		late_us = 0;
 	if (late_us < 0)
 		return errdetail("The clock of this machine has stood still: by the processor's cycle counter the lease has ended, %lld.%03lld seconds before its time by the clock.",
 						 (long long) (-late_us / 1000000), (long long) (-late_us / 1000 % 1000));

@@ -133,11 +133,13 @@ full_disk(void **state)
 	(void) state;
 	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
 	{
+		int64_t		budget_ms = errors[i] == EIO ? DISK_MS : HEALTH_DISK_FULL_MS;
+
 		set_up(NULL);
 		disk->error = errors[i];
 		disk->failing_ms = facts.now_ms;
 		disk->step = LEASE_STEP_WAL;
-		assert_in_range(look_for(2 * DISK_MS), DISK_MS, DISK_MS + LOOK_MS);
+		assert_in_range(look_for(2 * DISK_MS), budget_ms, budget_ms + LOOK_MS);
 		assert_non_null(strstr(health_watch_verdict(&watch), strerror(errors[i])));
 		disk->error = 0;
 		disk->failing_ms = 0;
