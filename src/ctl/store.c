@@ -4,7 +4,7 @@
  *      The consensus store for a program that may wait: open it, have its
  *      keys, write one key at a time.
  *
- * Each open reads anew, so what is shown is what the store holds now.
+ * Each open makes a linearizable read, so what is shown is what the store holds now.
  *-------------------------------------------------------------------------
  */
 #include "ctl/ctl.h"
@@ -88,6 +88,7 @@ store_open(Store **opened, const Settings *settings, int group, Error *error)
 	if (store == NULL)
 		return error_set(error, "out of memory");
 	dcs_config_from_settings(&config, settings);
+	config.needs_majority = true;
 	if (group >= 0)
 		snprintf(config.base, sizeof(config.base), "%.370s/%d", settings->base, group);
 	if (!dcs_open(&store->dcs, &config, &callbacks, error))

@@ -4,6 +4,13 @@
  *      One question to the store: at which endpoint, how often, with which
  *      token, and may it have been done?
  *
+ * A call that changes no key is not abandoned when its answer is late.  Another
+ * attempt is sent beside the first, to the next endpoint, and the first answer counts,
+ * with the time at which that very attempt was sent.  The other attempts run to their
+ * end, because canceling one closes its connection, and a new connection costs one
+ * round trip more, or two with TLS.  (Dean and Barroso, "The Tail at Scale", call
+ * these hedged requests.)
+ *
  * The invariants are in link.h.
  *-------------------------------------------------------------------------
  */
@@ -17,6 +24,9 @@
 
 #define LOGINS_MAX		  2	   /* of one call */
 #define WRONG_PASSWORD_MS 5000 /* each try costs etcd some 100 ms of a core */
+#define FIRST_ATTEMPTS	  3	   /* of a renewal, that follow each other quickly */
+#define SLOW_MIN_MS		  250
+#define CONNECT_MAX_MS	  4000 /* Linux sends a SYN after 0, 1 and 3 s */
 
 /* ---------------------------------------------------------------- endpoints */
 
@@ -90,6 +100,7 @@ endpoints_were_replaced(Link *link, const char *current, const char *watched)
 	for (int i = link->n_endpoints; i < DCS_PROBLEMS_MAX; i++)
 		dcs_set_problem(link->dcs, i, "");
 	link->watch_endpoint = -1;
+	link->watch_late_ms = 0;
 	for (int i = 0; i < link->n_endpoints; i++)
 	{
 		if (strcmp(link->endpoints[i], current) == 0)
@@ -188,19 +199,6 @@ endpoint_avoid(Link *link, int endpoint)
 		link->current = (endpoint + 1) % link->n_endpoints;
 }
 
-/* A request to this endpoint went wrong. */
-static void
-endpoint_failed(Link *link, int endpoint, int64_t now_ms)
-{
-	endpoint_avoid(link, endpoint);
-	if (link->watch_endpoint != endpoint || link->watch_state != WATCH_HEALTHY)
-		return;
-	if (link->n_endpoints > 1)
-		watch_failed(link, now_ms, "its endpoint does not answer");
-	else if (link->probe_call == NULL && link->probe_at_ms > now_ms)
-		link->probe_at_ms = now_ms;
-}
-
 /* ---------------------------------------------------------------- who answers */
 
 /* The store that answered; another one than before has to be read anew. */
@@ -239,6 +237,7 @@ majority_learn(Link *link, const WireAnswer *answer, int64_t sent_at_ms)
 	store_learn(link, answer->store_id);
 	if (sent_at_ms > link->majority_ms)
 		link->majority_ms = sent_at_ms;
+	link->lacks_majority = false;
 	if (answer->term == 0 || answer->term == link->term)
 		return;
 	if (answer->term < link->term)
@@ -277,19 +276,86 @@ call_start(Link *link, const WireRequest *request, int64_t deadline_ms,
 	call->done = done;
 	call->pending = pending;
 	call->backoff_ms = BACKOFF_MIN_MS;
+	call->next_attempt_ms = call->late_ms = -1;
 	call->next = link->calls;
 	link->calls = call;
 	return call;
 }
 
-/* End it without telling anybody. */
+static int
+attempts_under_way(const Call *call)
+{
+	int n = 0;
+
+	for (int i = 0; i < ATTEMPTS_MAX; i++)
+		n += call->attempts[i].is_under_way;
+	return n;
+}
+
+/* End it and all of its attempts without telling anybody. */
 void
 call_drop(Call *call)
 {
-	if (call->state == CALL_OVER)
-		return;
 	call->state = CALL_OVER;
-	call->link->wire->cancel(call->link->line, &call->attempt);
+	for (int i = 0; i < ATTEMPTS_MAX; i++)
+	{
+		if (call->attempts[i].is_under_way)
+			call->link->wire->cancel(call->link->line, &call->attempts[i].wire);
+		call->attempts[i].is_under_way = false;
+	}
+}
+
+/* Is it a part of a renewal, or another short read that a decision waits for? */
+static bool
+is_urgent(const Call *call)
+{
+	return call->kind == WIRE_EXTEND || call->kind == WIRE_LOOK || call->kind == WIRE_READ;
+}
+
+/* May several attempts be under way at once? */
+static bool
+is_parallel(const Call *call)
+{
+	return (call->link->features & WIRE_IS_SERIAL) == 0 && call->is_idempotent &&
+		   !call->is_pinned && call->kind != WIRE_WRITE && call->kind != WIRE_LOGIN;
+}
+
+/* An urgent call that takes longer than this is slow. */
+static int64_t
+slow_ms(const Link *link)
+{
+	int64_t ms = link->dcs->config.ttl_ms / 20;
+
+	return ms < SLOW_MIN_MS ? SLOW_MIN_MS : ms > TRY_MIN_MS ? TRY_MIN_MS : ms;
+}
+
+/* Append to "error" what the call is waiting for. */
+void
+call_explain_timeout(const Call *call, Error *error)
+{
+	const Link *link = call->link;
+	const Error before = *error;
+
+	if (call->last_error.message[0] != '\0')
+		error_set(error, "%s: %s", before.message, call->last_error.message);
+	else if (call->last != NULL && call->last->generation == link->generation)
+		error_set(error, "%s: no answer to %d request(s), the last to \"%s\"", before.message,
+				  call->n_sent, link->endpoints[call->last->endpoint]);
+}
+
+/*
+ * Send nothing for as long as this answer asks, but for a third of ttl at most: one
+ * renewal must still fit into the lease.
+ */
+void
+calls_hold(Link *link, const WireAnswer *answer, int64_t now_ms)
+{
+	int64_t wait_ms = answer->retry_after_ms;
+
+	if (wait_ms > link_dead_peer_ms(link))
+		wait_ms = link_dead_peer_ms(link);
+	if (wait_ms > 0 && now_ms + wait_ms > link->busy_until_ms)
+		link->busy_until_ms = now_ms + wait_ms;
 }
 
 /* Free what is over.  Only where nothing of the link is up the stack. */
@@ -302,7 +368,7 @@ calls_sweep(Link *link)
 	{
 		Call *call = *next;
 
-		if (call->state != CALL_OVER)
+		if (call->state != CALL_OVER || attempts_under_way(call) > 0)
 		{
 			next = &call->next;
 			continue;
@@ -319,8 +385,8 @@ call_end(Call *call, CallResult *result)
 	if (call->state == CALL_OVER)
 		return;
 	call->state = CALL_OVER;
-	result->sent_at_ms = call->sent_at_ms;
-	result->was_repeated = call->may_be_done;
+	result->sent_at_ms = call->last != NULL ? call->last->sent_at_ms : 0;
+	result->was_repeated = call->may_be_done || attempts_under_way(call) > 0;
 	if (result->error.message[0] == '\0' && call->last_error.message[0] != '\0')
 		result->error = call->last_error;
 	call->done(call, result);
@@ -331,7 +397,8 @@ static void
 call_give_up(Call *call)
 {
 	const Link *link = call->link;
-	CallResult result = { .outcome = call->may_be_done ? WIRE_UNKNOWN : WIRE_NOT_SENT };
+	bool may_be_done = call->may_be_done || attempts_under_way(call) > 0;
+	CallResult result = { .outcome = may_be_done ? WIRE_UNKNOWN : WIRE_NOT_SENT };
 
 	if (call->last_error.message[0] == '\0')
 	{
@@ -351,7 +418,7 @@ call_pause(Call *call, int64_t now_ms)
 	call->pause_until_ms = now_ms + call->backoff_ms;
 	call->backoff_ms =
 		call->backoff_ms * 2 > BACKOFF_MAX_MS ? BACKOFF_MAX_MS : call->backoff_ms * 2;
-	if (call->pause_until_ms >= call->deadline_ms)
+	if (call->pause_until_ms >= call->deadline_ms && attempts_under_way(call) == 0)
 		call_give_up(call);
 }
 
@@ -361,12 +428,14 @@ call_attempt_failed(Call *call, bool was_sent, int64_t now_ms)
 {
 	if (was_sent)
 		call->may_be_done = true;
-	else if (!call->may_be_done && call->pending != NULL)
+	else if (!call->may_be_done && call->pending != NULL && attempts_under_way(call) == 0)
 		call->pending->may_be_done = call->follows_write;
-	if (call->generation == call->link->generation)
-		endpoint_failed(call->link, call->endpoint, now_ms);
-	if (call->state == CALL_OVER)
-		return; /* it was the probe of a watch that has ended with this */
+	if (call->last->generation == call->link->generation)
+		endpoint_avoid(call->link, call->last->endpoint);
+	watch_endpoint_is_late(call->link, call->last);
+	/* another endpoint may answer at once; with a single one the store itself is in doubt */
+	if (call->link->n_endpoints == 1)
+		follower_doubts(call->link, now_ms);
 	if (was_sent && !call->is_idempotent)
 	{
 		call_give_up(call);
@@ -405,7 +474,7 @@ call_log_in_again(Call *call)
 	if (!needs_token(call) || call->n_logins++ >= LOGINS_MAX)
 		return false;
 	link->has_no_users = false;
-	if (call->token_number == link->token_number)
+	if (call->last->token_number == link->token_number)
 		link->token[0] = '\0';
 	call->tried = 0;
 	return true;
@@ -423,9 +492,9 @@ call_refused(Call *call, const WireAnswer *answer, int64_t now_ms)
 	{
 		case WIRE_NOT_SENT:
 		case WIRE_UNKNOWN:
-			if (call->generation == link->generation)
+			if (call->last->generation == link->generation)
 				(void) error_wrap(&call->last_error, "could not reach %s at \"%s\"",
-								  link->wire->title, link->endpoints[call->endpoint]);
+								  link->wire->title, link->endpoints[call->last->endpoint]);
 			call_attempt_failed(call, answer->outcome == WIRE_UNKNOWN, now_ms);
 			return;
 		case WIRE_UNAVAILABLE:
@@ -452,82 +521,181 @@ call_refused(Call *call, const WireAnswer *answer, int64_t now_ms)
 	call_end(call, &result);
 }
 
-static void
-call_attempt_done(WireAttempt *attempt, WireAnswer *answer)
+/* Learn from an answer, also from one that lost to another.  False: it must not be believed. */
+static bool
+attempt_was_answered(const Attempt *attempt, const WireAnswer *answer, int64_t now_ms)
 {
-	Call *call = attempt->context;
+	Link *link = attempt->call->link;
+
+	if (answer->is_agreed)
+		majority_learn(link, answer, attempt->sent_at_ms);
+	else if (!answer_is_current(link, answer))
+		return false;
+	/* all else is also answered by a member that has no majority */
+	if (answer->is_agreed || attempt->call->kind == WIRE_EXTEND)
+	{
+		watch_endpoint_answered(link, attempt, now_ms);
+		dcs_was_heard(link->dcs);
+	}
+	if (answer->is_agreed)
+		follower_heard_majority(link);
+	return true;
+}
+
+/* This attempt has answered the call: its endpoint is asked first from now on. */
+static void
+attempt_has_won(const Attempt *attempt, int64_t now_ms)
+{
+	const Call *call = attempt->call;
+	Link *link = call->link;
+
+	if (is_urgent(call) && now_ms - attempt->sent_at_ms > slow_ms(link))
+		link->slow_until_ms = now_ms + link->dcs->config.ttl_ms;
+	for (int i = 0; i < ATTEMPTS_MAX; i++)
+		if (call->attempts[i].is_under_way)
+			watch_endpoint_is_late(link, &call->attempts[i]);
+	if (attempt->generation == link->generation && link->current != attempt->endpoint &&
+		!call->is_pinned)
+	{
+		link->current = attempt->endpoint;
+		link->members_are_due |= !link_is_slow(link);
+	}
+}
+
+static void
+call_attempt_done(WireAttempt *wire, WireAnswer *answer)
+{
+	Attempt *attempt = wire->context;
+	Call *call = attempt->call;
 	Link *link = call->link;
 	int64_t now_ms = clock_now_ms();
 	CallResult result = { .outcome = WIRE_ANSWERED, .answer = answer };
+	bool is_good;
 
+	attempt->is_under_way = false;
+	calls_hold(link, answer, now_ms);
+	is_good = answer->outcome == WIRE_ANSWERED && attempt_was_answered(attempt, answer, now_ms);
+	if (call->state == CALL_OVER)
+		return;
+	call->last = attempt;
 	if (answer->was_repeated)
 		call->may_be_done = true;
 	if (answer->outcome != WIRE_ANSWERED)
-	{
 		call_refused(call, answer, now_ms);
-		return;
-	}
-	if (answer->is_agreed)
-		majority_learn(link, answer, call->sent_at_ms);
-	else if (!answer_is_current(link, answer))
+	else if (!is_good)
 	{
 		error_set(&call->last_error, "member of %s is behind the others", link->wire->title);
 		call_attempt_failed(call, true, now_ms);
-		return;
 	}
-	if (call->generation == link->generation && link->current != call->endpoint && !call->is_pinned)
+	else
 	{
-		link->current = call->endpoint;
-		link->members_are_due = true;
+		attempt_has_won(attempt, now_ms);
+		call_end(call, &result);
 	}
-	dcs_was_heard(link->dcs);
-	call_end(call, &result);
 }
 
-/* How long one endpoint may take: patroni/dcs/etcd.py, _calculate_timeouts(). */
+/* One endpoint's share of the time: patroni/dcs/etcd.py, _calculate_timeouts(). */
 static int
 try_timeout_ms(const Call *call, int64_t remaining_ms)
 {
+	const Link *link = call->link;
+	/* a renewal is open for most of ttl; each pass over the endpoints waits longer */
+	int64_t urgent_ms = link->dcs->config.ttl_ms / 6 * (1 + call->n_sent / link->n_endpoints);
 	int64_t share = remaining_ms;
 
-	if (call->link->n_endpoints > 1)
-		share = remaining_ms / call->link->n_endpoints;
+	if (link->n_endpoints > 1)
+		share = remaining_ms / link->n_endpoints;
 	else if (call->is_idempotent && !call->is_single_pass)
 		share = remaining_ms / 2;
-	if (share < TRY_MIN_MS)
-		share = TRY_MIN_MS;
+	if (is_urgent(call) && !call->is_single_pass && share > urgent_ms)
+		share = urgent_ms;
+	if (share < link_try_ms(link))
+		share = link_try_ms(link);
 	return (int) (share < remaining_ms ? share : remaining_ms);
 }
 
-/* Send it to this endpoint. */
+/*
+ * How long after the attempt that is being sent the next one follows.  On a slow
+ * network the first endpoints are asked at once: the nearest one then wins, and a
+ * lost packet costs nothing.
+ */
+static int64_t
+next_attempt_wait_ms(const Call *call, int64_t remaining_ms)
+{
+	const Link *link = call->link;
+	int64_t later_ms = link->dcs->config.ttl_ms / 6;
+
+	if (!is_urgent(call))
+		return try_timeout_ms(call, remaining_ms);
+	if (call->n_sent + 1 < FIRST_ATTEMPTS && call->n_sent + 1 < link->n_endpoints)
+		return link_is_slow(link) ? 0 : slow_ms(link);
+	if (later_ms > link->dcs->config.retry_timeout_ms)
+		later_ms = link->dcs->config.retry_timeout_ms;
+	return later_ms > TRY_MIN_MS ? later_ms : TRY_MIN_MS;
+}
+
+/* Set the times of an attempt, and when the next one is due. */
 static void
-call_send(Call *call, int endpoint, int timeout_ms)
+attempt_set_times(Call *call, WireAttempt *wire, int64_t now_ms)
+{
+	const Link *link = call->link;
+	int64_t remaining_ms = call->deadline_ms - now_ms;
+
+	if (is_parallel(call))
+	{
+		wire->timeout_ms = (int) remaining_ms;
+		wire->connect_timeout_ms = CONNECT_MAX_MS;
+		call->next_attempt_ms = now_ms + next_attempt_wait_ms(call, remaining_ms);
+	}
+	else
+	{
+		wire->timeout_ms = try_timeout_ms(call, remaining_ms);
+		wire->connect_timeout_ms =
+			wire->timeout_ms > 2 * link_try_ms(link) ? wire->timeout_ms / 2 : link_try_ms(link);
+	}
+	/* two lost packets must not end an idle connection that is kept for later */
+	wire->dead_peer_ms = link_dead_peer_ms(link) * 3;
+	if (call->n_sent == 0 && is_urgent(call))
+		call->late_ms = now_ms + link_try_ms(link);
+}
+
+/* Send it to this endpoint.  Fewer than ATTEMPTS_MAX are under way. */
+static void
+call_send(Call *call, int endpoint, int64_t now_ms)
 {
 	Link *link = call->link;
-	WireAttempt *attempt = &call->attempt;
+	Attempt *attempt = call->attempts;
+	WireAttempt *wire;
 
-	call->endpoint = endpoint;
+	while (attempt->is_under_way)
+		attempt++;
+	wire = &attempt->wire;
+	/* the wire may want to know that this request was sent before */
+	wire->line = call->last != NULL ? call->last->wire.line : NULL;
+	wire->letter = call->letter;
+	wire->endpoint = link->endpoints[endpoint];
+	wire->token = needs_token(call) && !link->has_no_users ? link->token : NULL;
+	wire->done = call_attempt_done;
+	wire->context = attempt;
+	attempt_set_times(call, wire, now_ms);
+	attempt->call = call;
+	attempt->endpoint = endpoint;
+	attempt->generation = link->generation;
+	attempt->token_number = link->token_number;
+	attempt->sent_at_ms = clock_now_ms();
+
 	call->tried |= 1U << endpoint;
-	call->generation = link->generation;
-	call->token_number = link->token_number;
-	attempt->letter = call->letter;
-	attempt->endpoint = link->endpoints[endpoint];
-	attempt->token = needs_token(call) && !link->has_no_users ? link->token : NULL;
-	attempt->timeout_ms = timeout_ms;
-	attempt->connect_timeout_ms = timeout_ms > 2 * TRY_MIN_MS ? timeout_ms / 2 : TRY_MIN_MS;
-	attempt->dead_peer_ms = link_dead_peer_ms(link);
-	attempt->done = call_attempt_done;
-	attempt->context = call;
-
-	call->sent_at_ms = clock_now_ms();
+	call->n_sent++;
+	call->last = attempt;
 	if (call->pending != NULL)
 	{
 		call->pending->may_be_done = true;
 		if (call->pending->sent_at_ms == 0)
-			call->pending->sent_at_ms = call->sent_at_ms;
+			call->pending->sent_at_ms = attempt->sent_at_ms;
 	}
 	call->state = CALL_RUNNING;
-	if (link->wire->send(link->line, attempt))
+	attempt->is_under_way = link->wire->send(link->line, wire);
+	if (attempts_under_way(call) > 0)
 		return;
 	if (call->pending != NULL)
 		call->pending->may_be_done = call->may_be_done || call->follows_write;
@@ -535,15 +703,23 @@ call_send(Call *call, int endpoint, int timeout_ms)
 	call_give_up(call);
 }
 
+/* Not before this time is anything sent for it. */
+static int64_t
+paused_until_ms(const Call *call)
+{
+	return call->pause_until_ms > call->link->busy_until_ms ? call->pause_until_ms
+															: call->link->busy_until_ms;
+}
+
 /* Begin the next attempt, or wait for what is missing, or give up. */
 void
 call_try(Call *call, int64_t now_ms)
 {
 	Link *link = call->link;
-	int64_t remaining_ms = call->deadline_ms - now_ms;
 
 	call->state = CALL_WAITING;
-	if (remaining_ms <= 0)
+	call->next_attempt_ms = -1;
+	if (call->deadline_ms <= now_ms)
 	{
 		call_give_up(call);
 		return;
@@ -556,17 +732,25 @@ call_try(Call *call, int64_t now_ms)
 		login_start(link, now_ms);
 		return;
 	}
-	if (call->pause_until_ms > now_ms)
+	if (paused_until_ms(call) > now_ms)
 		return;
-	for (int i = 0; i < link->n_endpoints; i++)
+	for (int i = 0; i < link->n_endpoints && attempts_under_way(call) < ATTEMPTS_MAX; i++)
 	{
 		int endpoint = (link->current + i) % link->n_endpoints;
 
 		if ((call->tried & (1U << endpoint)) == 0)
 		{
-			call_send(call, endpoint, try_timeout_ms(call, remaining_ms));
+			call_send(call, endpoint, now_ms);
 			return;
 		}
+	}
+	if (attempts_under_way(call) > 0)
+	{
+		/* what is under way may still be answered; if not, all endpoints are tried again */
+		call->state = CALL_RUNNING;
+		if (!call->is_single_pass)
+			call->next_attempt_ms = now_ms + TRY_MIN_MS;
+		return;
 	}
 	link->members_are_due = true;
 	if (call->is_single_pass)
@@ -575,22 +759,50 @@ call_try(Call *call, int64_t now_ms)
 		call_pause(call, now_ms);
 }
 
-/* Let waiting calls try, the oldest first; the list may grow under us. */
+/* No attempt has been answered yet: send one more, in a new pass if all endpoints were asked. */
+static void
+call_try_beside(Call *call, int64_t now_ms)
+{
+	uint32_t all = (uint32_t) ((UINT64_C(1) << call->link->n_endpoints) - 1);
+
+	if ((call->tried & all) == all && !call->is_single_pass)
+		call->tried = 0;
+	call_try(call, now_ms);
+}
+
+static bool
+is_due(int64_t at_ms, int64_t now_ms)
+{
+	return at_ms >= 0 && at_ms <= now_ms;
+}
+
+/* Let calls go on that wait or are late, the oldest first; the list may grow under us. */
 void
 calls_kick(Link *link, int64_t now_ms)
 {
-	Call *waiting[DCS_PENDING_MAX + 8];
+	Call *open[DCS_PENDING_MAX + 8];
 	int n = 0;
 
 	for (Call *call = link->calls; call != NULL && n < DCS_PENDING_MAX + 8; call = call->next)
-		if (call->state == CALL_WAITING)
-			waiting[n++] = call;
+		if (call->state != CALL_OVER)
+			open[n++] = call;
 	for (int i = n - 1; i >= 0; i--)
-		if (waiting[i]->state == CALL_WAITING)
-			call_try(waiting[i], now_ms);
+	{
+		Call *call = open[i];
+
+		if (call->state != CALL_OVER && is_due(call->late_ms, now_ms))
+		{
+			call->late_ms = -1;
+			follower_doubts(link, now_ms);
+		}
+		if (call->state == CALL_WAITING)
+			call_try(call, now_ms);
+		else if (call->state == CALL_RUNNING && is_due(call->next_attempt_ms, now_ms))
+			call_try_beside(call, now_ms);
+	}
 }
 
-/* When a waiting call can go on, or has waited long enough. */
+/* When a call can go on, or has waited long enough. */
 int64_t
 calls_timer_at_ms(const Link *link, int64_t now_ms)
 {
@@ -598,11 +810,15 @@ calls_timer_at_ms(const Link *link, int64_t now_ms)
 
 	for (const Call *call = link->calls; call != NULL; call = call->next)
 	{
+		if (call->state != CALL_OVER)
+			link_earlier(&at_ms, call->late_ms);
+		if (call->state == CALL_RUNNING)
+			link_earlier(&at_ms, call->next_attempt_ms);
 		if (call->state != CALL_WAITING)
 			continue;
 		link_earlier(&at_ms, call->deadline_ms);
-		if (call->pause_until_ms > now_ms)
-			link_earlier(&at_ms, call->pause_until_ms);
+		if (paused_until_ms(call) > now_ms)
+			link_earlier(&at_ms, paused_until_ms(call));
 		else if (link->login_call == NULL && link->login_after_ms > now_ms)
 			link_earlier(&at_ms, link->login_after_ms);
 		else if (comes_first(call) || link->knows_version)

@@ -302,7 +302,7 @@ dcs_forget_all(Dcs *dcs)
 		if (!pending->is_used)
 			continue;
 		if (pending->is_submitted && !pending->is_complete)
-			link_abandon(dcs, pending);
+			link_abandon(dcs, pending, NULL);
 		pending_free(dcs, pending);
 	}
 }
@@ -367,7 +367,7 @@ expire_pending(Dcs *dcs, int64_t now_ms)
 			continue;
 		error_set(&error, "store did not answer in time");
 		if (pending->is_submitted)
-			link_abandon(dcs, pending);
+			link_abandon(dcs, pending, &error);
 		dcs_complete(dcs, pending, pending->may_be_done ? DCS_UNKNOWN : DCS_NOT_SENT, 0, &error);
 		pending->is_submitted = true;
 	}

@@ -78,7 +78,7 @@ extern bool link_reconfigure(Dcs *dcs, Error *error) MUST_CHECK;	/* dcs->config 
 extern bool link_replace(Dcs *dcs, Error *error) MUST_CHECK;	/* likewise */
 extern int	link_fd(const Dcs *dcs);
 extern void link_submit(Dcs *dcs, DcsPending *pending);
-extern void link_abandon(Dcs *dcs, DcsPending *pending);
+extern void link_abandon(Dcs *dcs, DcsPending *pending, Error *why);
 extern void link_socket_ready(Dcs *dcs, int64_t now_ms);
 extern int64_t link_timer_at_ms(const Dcs *dcs, int64_t now_ms);	/* -1 = none */
 extern void link_timer_due(Dcs *dcs, int64_t now_ms);

@@ -257,12 +257,23 @@ errand_fail(Errand *errand, WireOutcome outcome, const char *format, ...)
 	errand_end(errand);
 }
 
+/* Pass on the header Retry-After (RFC 9110, 10.2.3).  Kubernetes sends seconds; a date is ignored. */
+void
+errand_note_retry_after(Errand *errand, const HttpAnswer *http)
+{
+	long seconds = strtol(http_header(http, "Retry-After"), NULL, 10);
+
+	if (seconds > 0)
+		errand->answer.retry_after_ms = (seconds < INT32_MAX ? seconds : INT32_MAX) * INT64_C(1000);
+}
+
 /* End it for a status that the wire has no use for. */
 void
 errand_refused(Errand *errand, const HttpAnswer *http, const json_t *json)
 {
 	WireOutcome outcome = WIRE_NOT_SENT; /* another member may do better */
 
+	errand_note_retry_after(errand, http);
 	if (http->status == 401 || http->status == 403)
 		outcome = WIRE_NO_LOGIN;
 	else if (http->status == 429)

@@ -89,6 +89,7 @@ extern void errand_again(Errand *errand);
 extern void errand_end(Errand *errand);
 extern void errand_fail(Errand *errand, WireOutcome outcome, const char *format, ...)
 	PRINTF_LIKE(3, 4);
+extern void errand_note_retry_after(Errand *errand, const HttpAnswer *http);
 extern void errand_refused(Errand *errand, const HttpAnswer *http, const json_t *json);
 extern bool errand_tell(Errand *errand);
 

@@ -44,9 +44,25 @@ sync_later(Link *link, int64_t now_ms)
 void
 follower_failed(Link *link, int64_t now_ms, const Error *error)
 {
-	link->needs_load = true;
+	link->needs_load = link->lacks_majority = true;
 	dcs_set_reachable(link->dcs, false, error);
 	sync_later(link, now_ms);
+}
+
+/* A majority has answered.  Invariant (7). */
+void
+follower_heard_majority(Link *link)
+{
+	if (link->watch_state == WATCH_HEALTHY && !link->needs_load && !link->dcs->is_reachable)
+		dcs_set_reachable(link->dcs, true, NULL);
+}
+
+/* An answer is overdue: find out now whether a majority answers. */
+void
+follower_doubts(Link *link, int64_t now_ms)
+{
+	if (link->probe_call == NULL && link->probe_at_ms > now_ms)
+		link->probe_at_ms = now_ms;
 }
 
 /* ---------------------------------------------------------------- is the watch right? */
@@ -139,10 +155,57 @@ watch_stop(Link *link)
 	link->wire->cancel(link->line, &link->watch);
 	link->watch_state = WATCH_NONE;
 	link->watch_endpoint = -1;
+	link->watch_late_ms = 0;
 	link->is_suspect = false;
+}
+
+static void
+probe_stop(Link *link)
+{
 	if (link->probe_call != NULL)
 		call_drop(link->probe_call);
 	link->probe_call = NULL;
+}
+
+static bool
+went_to_watch_endpoint(const Link *link, const Attempt *attempt)
+{
+	return attempt->generation == link->generation && attempt->endpoint == link->watch_endpoint;
+}
+
+/* This attempt has failed, or another endpoint has answered before it. */
+void
+watch_endpoint_is_late(Link *link, const Attempt *attempt)
+{
+	if (went_to_watch_endpoint(link, attempt) && link->watch_late_ms == 0)
+		link->watch_late_ms = attempt->sent_at_ms;
+}
+
+/* This attempt was answered by a member that is in touch with the others. */
+void
+watch_endpoint_answered(Link *link, const Attempt *attempt, int64_t now_ms)
+{
+	if (!went_to_watch_endpoint(link, attempt))
+		link->others_answer_ms = now_ms;
+	else if (attempt->sent_at_ms >= link->watch_late_ms)
+		link->watch_late_ms = 0;
+}
+
+/* For so long the watch's endpoint may be silent. */
+static int
+watch_patience_ms(const Link *link)
+{
+	return link_dead_peer_ms(link) * (link_is_slow(link) ? 3 : 1);
+}
+
+/* When the watch is moved: its endpoint owes an answer, and another one answers.  -1 = never. */
+static int64_t
+watch_move_at_ms(const Link *link)
+{
+	if (link->watch_state != WATCH_HEALTHY || link->watch_late_ms == 0 ||
+		link->others_answer_ms < link->watch_late_ms)
+		return -1;
+	return link->watch_late_ms + watch_patience_ms(link);
 }
 
 /* The watch is of no more use: open another, first at once, then ever slower. */
@@ -216,6 +279,7 @@ watch_news(WireAttempt *watch, const WireAnswer *news)
 {
 	Link *link = watch->context;
 	int64_t now_ms = clock_now_ms();
+	uint64_t told_revision = link->watch_revision;
 
 	if (!answer_is_current(link, news))
 	{
@@ -231,20 +295,28 @@ watch_news(WireAttempt *watch, const WireAnswer *news)
 		watch_apply_whole(link, news);
 	else
 		watch_apply(link, news);
-	link->probe_at_ms = now_ms + probe_interval_ms(link);
+	/* a member without a majority opens a watch as well, but has no changes to tell */
+	if (link->watch_revision > told_revision)
+	{
+		link->probe_at_ms = now_ms + probe_interval_ms(link);
+		link->watch_late_ms = 0;
+		dcs_was_heard(link->dcs);
+	}
 	/* the extension was answered before the watch told of a change before it */
 	if (link->extended_ms > link->dcs->sighting.at_ms &&
 		link->extended_revision <= link->watch_revision && !link->is_suspect &&
 		extension_is_look(link))
 		watch_was_checked(link, link->extended_ms);
-	dcs_was_heard(link->dcs);
 	if (link->watch_state != WATCH_HEALTHY)
 	{
 		link->watch_state = WATCH_HEALTHY;
 		link->healthy_ms = now_ms;
 		link->n_watch_failures = 0;
 		link->sync_backoff_ms = BACKOFF_MIN_MS;
-		dcs_set_reachable(link->dcs, true, NULL);
+		if (link->lacks_majority)
+			link->probe_at_ms = now_ms;
+		else
+			follower_heard_majority(link);
 	}
 	return true;
 }
@@ -258,6 +330,7 @@ watch_done(WireAttempt *watch, WireAnswer *end)
 
 	snprintf(why, sizeof(why), "%.290s",
 			 link->watch_error[0] != '\0' ? link->watch_error : end->error.message);
+	calls_hold(link, end, now_ms);
 	if (end->outcome == WIRE_LOST)
 		link->needs_load = true;
 	/*
@@ -280,15 +353,15 @@ watch_start(Link *link, int64_t now_ms)
 	watch->letter = link->watch_letter = link->wire->compose(link->line, &request);
 	watch->endpoint = link->endpoints[link->current];
 	watch->token = link->has_no_users ? NULL : link->token;
-	watch->connect_timeout_ms = TRY_MIN_MS;
-	watch->dead_peer_ms = link_dead_peer_ms(link);
+	watch->connect_timeout_ms = link_try_ms(link);
+	watch->dead_peer_ms = watch_patience_ms(link);
 	watch->done = watch_done;
 	watch->news = watch_news;
 	watch->context = link;
 	link->watch_error[0] = '\0';
 	link->watch_endpoint = link->current;
 	link->watch_state = WATCH_STARTING;
-	link->watch_deadline_ms = now_ms + 2 * TRY_MIN_MS;
+	link->watch_deadline_ms = now_ms + 2 * (int64_t) link_try_ms(link);
 	if (watch->letter == NULL || !link->wire->send(link->line, watch))
 		watch_failed(link, now_ms, "could not start it");
 }
@@ -336,6 +409,8 @@ load_done(Call *call, const CallResult *result)
 		return;
 	}
 	link->watch_revision = link->checked_revision = answer->revision;
+	link->probe_at_ms = now_ms + probe_interval_ms(link);
+	dcs_was_heard(link->dcs);
 	link->needs_load = link->load_linearizable = link->dcs->is_refused = false;
 	link->sync_at_ms = now_ms;
 }
@@ -387,12 +462,25 @@ sync_watch(Link *link, int64_t now_ms)
 {
 	if (link->watch_state != WATCH_NONE)
 		return;
-	if (!login_is_missing(link))
+	if (now_ms < link->busy_until_ms)
+		link->sync_at_ms = link->busy_until_ms;
+	else if (!login_is_missing(link))
 		watch_start(link, now_ms);
 	else if (link->login_call == NULL && now_ms < link->login_after_ms)
 		link->sync_at_ms = link->login_after_ms;
 	else
 		login_start(link, now_ms); /* its end comes back to here */
+}
+
+/*
+ * May one member answer a load by itself?  Not after an outage: whether that has
+ * ended is up to a majority.
+ */
+static bool
+load_may_be_old(const Link *link)
+{
+	return !link->load_linearizable && !link->dcs->config.needs_majority &&
+		   !(link->dcs->is_loaded && link->lacks_majority);
 }
 
 /* Take the next step towards a healthy watch. */
@@ -402,7 +490,7 @@ sync_step(Link *link, int64_t now_ms)
 	const DcsConfig *config = &link->dcs->config;
 	bool wants_members = (link->features & WIRE_HAS_MEMBERS) != 0 && !config->use_proxies &&
 						 config->proxy[0] == '\0' && link->members_are_due;
-	WireRequest request = { .kind = WIRE_LOAD, .may_be_old = !link->load_linearizable };
+	WireRequest request = { .kind = WIRE_LOAD, .may_be_old = load_may_be_old(link) };
 	void (*done)(Call * call, const CallResult *result) = load_done;
 
 	link->sync_at_ms = -1;
@@ -426,7 +514,10 @@ sync_step(Link *link, int64_t now_ms)
 		return;
 	}
 	else
+	{
 		watch_stop(link);
+		probe_stop(link);
+	}
 	link->sync_call = call_start(link, &request, now_ms + config->retry_timeout_ms, done, NULL);
 	if (link->sync_call == NULL)
 	{
@@ -440,6 +531,22 @@ sync_step(Link *link, int64_t now_ms)
 
 /* ---------------------------------------------------------------- probes */
 
+/* Unless a majority has answered something else meanwhile, the store is unreachable. */
+static void
+probe_failed(Link *link, int64_t now_ms, const Error *why)
+{
+	Error error = *why;
+
+	if (link->majority_ms > link->probe_started_ms)
+	{
+		link->probe_at_ms = now_ms + BACKOFF_MAX_MS;
+		return;
+	}
+	(void) error_wrap(&error, "a linearizable read failed");
+	watch_stop(link);
+	follower_failed(link, now_ms, &error);
+}
+
 /*
  * A linearizable look at the leader key, also that it is gone, and at the last
  * write of the cluster: is the silent watch right?
@@ -452,14 +559,13 @@ probe_done(Call *call, const CallResult *result)
 
 	link->probe_call = NULL;
 	link->probe_at_ms = now_ms + probe_interval_ms(link);
-	if (link->watch_state != WATCH_HEALTHY)
-		return;
 	if (result->outcome != WIRE_ANSWERED)
 	{
-		watch_failed(link, now_ms, result->error.message);
-		dcs_set_reachable(link->dcs, false, &result->error);
+		probe_failed(link, now_ms, &result->error);
 		return;
 	}
+	if (link->watch_state != WATCH_HEALTHY)
+		return;
 	if (result->answer->revision < link->probe_revision)
 	{
 		/*
@@ -502,7 +608,7 @@ probe_is_spared(Link *link, int64_t now_ms)
 	int64_t until_ms = others->at_ms + link_dead_peer_ms(link) * 2;
 
 	if (others->at_ms == 0 || until_ms <= now_ms || others->revision > link->watch_revision ||
-		link->is_suspect)
+		link->is_suspect || link->lacks_majority)
 		return false;
 	link->probe_at_ms = until_ms;
 	return true;
@@ -516,6 +622,8 @@ probe_start(Link *link, int64_t now_ms)
 
 	if (wait_ms < TRY_MIN_MS)
 		wait_ms = TRY_MIN_MS;
+	if (link_is_slow(link))
+		wait_ms *= 2;
 	link->probe_at_ms = now_ms + wait_ms + probe_interval_ms(link);
 	if (link->probe_call != NULL)
 		return;
@@ -524,6 +632,7 @@ probe_start(Link *link, int64_t now_ms)
 	if (link->probe_call == NULL)
 		return;
 	link->probe_revision = link->watch_revision;
+	link->probe_started_ms = now_ms;
 	link->probe_call->is_idempotent = true;
 	link->probe_call->is_single_pass = true;
 	call_try(link->probe_call, now_ms);
@@ -535,8 +644,8 @@ health_done(Call *call, const CallResult *result)
 	Link *link = call->link;
 
 	link->health_call = NULL;
-	if (result->outcome == WIRE_ANSWERED && call->generation == link->generation)
-		dcs_set_problem(link->dcs, call->endpoint, result->answer->problem);
+	if (result->outcome == WIRE_ANSWERED && call->last->generation == link->generation)
+		dcs_set_problem(link->dcs, call->last->endpoint, result->answer->problem);
 }
 
 /* Ask the next server how it is. */
@@ -551,7 +660,7 @@ health_start(Link *link, int64_t now_ms)
 		now_ms + (link->health_endpoint != 0 ? HEALTH_FIRST_MS : 3 * link->dcs->config.ttl_ms);
 	if (link->health_call != NULL)
 		return;
-	link->health_call = call_start(link, &request, now_ms + TRY_MIN_MS, health_done, NULL);
+	link->health_call = call_start(link, &request, now_ms + link_try_ms(link), health_done, NULL);
 	if (link->health_call == NULL)
 		return;
 	link->health_call->is_idempotent = link->health_call->is_single_pass = true;
@@ -568,6 +677,7 @@ follower_open(Link *link, int64_t now_ms)
 {
 	link->sync_backoff_ms = BACKOFF_MIN_MS;
 	link->sync_at_ms = now_ms;
+	link->lacks_majority = true;
 	link->health_at_ms = -1;
 	if ((link->features & WIRE_HAS_HEALTH) != 0)
 		link->health_at_ms = now_ms + HEALTH_FIRST_MS;
@@ -578,6 +688,7 @@ void
 follower_close(Link *link)
 {
 	watch_stop(link);
+	probe_stop(link);
 	link->wire->discard(link->watch_letter);
 }
 
@@ -593,6 +704,7 @@ follower_timer_at_ms(const Link *link)
 	{
 		link_earlier(&at_ms, link->probe_at_ms);
 		link_earlier(&at_ms, link->health_at_ms);
+		link_earlier(&at_ms, watch_move_at_ms(link));
 	}
 	return at_ms;
 }
@@ -609,6 +721,11 @@ follower_turn(Link *link, int64_t now_ms)
 
 		snprintf(why, sizeof(why), "%s did not answer in time", link->wire->title);
 		watch_failed(link, now_ms, why);
+	}
+	if (watch_move_at_ms(link) >= 0 && watch_move_at_ms(link) <= now_ms)
+	{
+		endpoint_avoid(link, link->watch_endpoint);
+		watch_failed(link, now_ms, "its endpoint does not answer");
 	}
 	if (link->watch_state == WATCH_HEALTHY && link->probe_at_ms <= now_ms)
 	{

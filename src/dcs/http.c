@@ -37,6 +37,7 @@
 
 #define HTTP_BODY_MAX		((size_t) 16 * 1024 * 1024)
 #define HTTP_EVENTS_MAX		32
+#define HTTP_KEPT_MAX		16	/* more idle connections are closed, the oldest first */
 
 struct Http
 {
@@ -104,6 +105,19 @@ signals_restore(const sigset_t *saved)
 	pthread_sigmask(SIG_SETMASK, saved, NULL);
 }
 
+static int	sockopt_callback(void *context, curl_socket_t fd, curlsocktype purpose);
+
+/* A stream may get a kept connection, whose timeouts are those of an earlier request. */
+static void
+tune_stream(CURL *easy, curl_socket_t fd)
+{
+	char	   *private = NULL;
+
+	if (curl_easy_getinfo(easy, CURLINFO_PRIVATE, &private) == CURLE_OK && private != NULL &&
+		((HttpRequest *) private)->data != NULL)
+		(void) sockopt_callback(private, fd, CURLSOCKTYPE_IPCXN);
+}
+
 /* libcurl wants to know of other events of a socket. */
 static int
 socket_callback(CURL *easy, curl_socket_t fd, int what, void *context, void *socket_context)
@@ -111,7 +125,6 @@ socket_callback(CURL *easy, curl_socket_t fd, int what, void *context, void *soc
 	Http	   *http = context;
 	struct epoll_event event;
 
-	(void) easy;
 	(void) socket_context;
 	memset(&event, 0, sizeof(event));
 	event.data.fd = fd;
@@ -120,6 +133,7 @@ socket_callback(CURL *easy, curl_socket_t fd, int what, void *context, void *soc
 		(void) epoll_ctl(http->epoll_fd, EPOLL_CTL_DEL, fd, &event);
 		return 0;
 	}
+	tune_stream(easy, fd);
 	if (what & CURL_POLL_IN)
 		event.events |= EPOLLIN;
 	if (what & CURL_POLL_OUT)
@@ -249,6 +263,8 @@ http_open(Http **http, Error *error)
 	curl_multi_setopt(new->multi, CURLMOPT_TIMERFUNCTION, timer_callback);
 	curl_multi_setopt(new->multi, CURLMOPT_TIMERDATA, new);
 	curl_multi_setopt(new->multi, CURLMOPT_PIPELINING, (long) CURLPIPE_NOTHING);
+	/* by default the number of kept connections shrinks with that of the requests under way */
+	curl_multi_setopt(new->multi, CURLMOPT_MAXCONNECTS, (long) HTTP_KEPT_MAX);
 	*http = new;
 	return true;
 }

@@ -118,6 +118,7 @@ kube_refused(Errand *errand, const HttpAnswer *http, const json_t *json)
 		is_retriable |= json_integer_value(json_array_get(codes, i)) == http->status;
 	if (http->status == 401)
 		((Kube *) errand->line)->credentials_ms = 0;
+	errand_note_retry_after(errand, http);
 	if (is_retriable)
 		errand_fail(errand, WIRE_BUSY, "Kubernetes answered with status %d: %s", http->status,
 					text_of(json, "message"));

@@ -28,10 +28,12 @@ link_submit(Dcs *dcs, DcsPending *pending)
 	link_sweep(dcs->link);
 }
 
-/* The front gave up waiting; forget it, without dcs_complete(). */
+/* The front gave up waiting; forget it, without dcs_complete().  "why" gets the cause appended; NULL is fine. */
 void
-link_abandon(Dcs *dcs, DcsPending *pending)
+link_abandon(Dcs *dcs, DcsPending *pending, Error *why)
 {
+	if (why != NULL)
+		operation_explain_timeout(pending, why);
 	operation_abandon(dcs->link, pending);
 	link_sweep(dcs->link);
 }

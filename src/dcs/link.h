@@ -28,11 +28,15 @@
  *  (6) Whatever ends is only marked as over.  Its memory is given back by
  *      link_sweep(), when the front's call of link.c returns: the failure of one
  *      thing may end others, also those that are being worked on up the stack.
+ *  (7) The store is reachable only while the watch is healthy and a majority of its
+ *      members has answered since the last failure.  A member without a majority
+ *      still serves watches and reads that may be old.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_DCS_LINK_H
 #define PATRONI_DCS_LINK_H
 
+#include "base/clock.h"
 #include "dcs/dcs_internal.h"
 #include "dcs/wire.h"
 
@@ -41,6 +45,7 @@
 #define BACKOFF_MIN_MS	 100
 #define BACKOFF_MAX_MS	 500
 #define TRY_MIN_MS		 1000
+#define ATTEMPTS_MAX	 8 /* of one call that are under way at once */
 
 typedef struct Link Link;
 typedef struct Call Call;
@@ -71,6 +76,18 @@ typedef enum CallState
 	CALL_OVER, /* "done" was called or never will be; link_sweep() frees it */
 } CallState;
 
+/* One sending of a call to one endpoint. */
+typedef struct Attempt
+{
+	WireAttempt wire;
+	Call *call;
+	bool is_under_way;
+	int endpoint;
+	unsigned generation;   /* of the endpoint list */
+	unsigned token_number; /* that it was sent with */
+	int64_t sent_at_ms;
+} Attempt;
+
 struct Call
 {
 	Link *link;
@@ -85,14 +102,14 @@ struct Call
 	int64_t pause_until_ms;
 	int backoff_ms;
 	uint32_t tried; /* endpoints of this pass, a bit each */
-	int endpoint;
-	unsigned generation;   /* of the endpoint list */
-	unsigned token_number; /* used with this attempt */
+	int n_sent;
 	int n_logins;
-	int64_t sent_at_ms;
-	bool may_be_done;	/* an earlier attempt was sent */
-	bool follows_write; /* its operation may be done, whatever becomes of this */
-	WireAttempt attempt;
+	int64_t next_attempt_ms; /* when another is sent beside those under way; -1 = never */
+	int64_t late_ms;		 /* when the follower is told that there is no answer yet; -1 = never */
+	const Attempt *last;	 /* that was sent or has ended; NULL = none */
+	bool may_be_done;		 /* an earlier attempt was sent */
+	bool follows_write;		 /* its operation may be done, whatever becomes of this */
+	Attempt attempts[ATTEMPTS_MAX];
 	DcsPending *pending; /* NULL: the follower's own */
 	void (*done)(Call *call, const CallResult *result);
 	Error last_error;
@@ -123,9 +140,11 @@ struct Link
 	int64_t members_at_ms; /* when they were learned */
 	bool knows_version;
 	uint64_t store_id;
-	uint64_t term;		 /* the newest that a majority has answered in */
-	int64_t term_ms;	 /* when it was learned */
-	int64_t majority_ms; /* when the last request was sent that a majority has answered */
+	uint64_t term;		   /* the newest that a majority has answered in */
+	int64_t term_ms;	   /* when it was learned */
+	int64_t majority_ms;   /* when the last request was sent that a majority has answered */
+	int64_t slow_until_ms; /* answers have been slow: see link_is_slow() */
+	int64_t busy_until_ms; /* the store has asked for no requests until then */
 	char token[2048];
 	unsigned token_number;
 	int64_t token_ms; /* when it was got */
@@ -155,9 +174,13 @@ struct Link
 	uint64_t extended_revision; /* of the store when the session was last extended */
 	int64_t extended_ms;
 	int64_t watch_deadline_ms;
+	int64_t watch_late_ms;	  /* its endpoint owes an answer since then; 0 = it does not */
+	int64_t others_answer_ms; /* when another endpoint than the watch's last answered */
 	int n_watch_failures;
+	bool lacks_majority; /* none has answered since the start, or since the last failure */
 	Call *probe_call;
 	int64_t probe_at_ms;
+	int64_t probe_started_ms;
 	uint64_t probe_revision;   /* of the watch when the probe was started */
 	bool is_suspect;		   /* a probe saw what the watch had not told */
 	uint64_t suspect_revision; /* of the watch at that time */
@@ -187,6 +210,20 @@ link_dead_peer_ms(const Link *link)
 	return third < 1000 ? 1000 : (int) third;
 }
 
+/* Has an answer taken long within the last ttl?  Then all waits are longer. */
+static inline bool
+link_is_slow(const Link *link)
+{
+	return clock_now_ms() < link->slow_until_ms;
+}
+
+/* The least time that one endpoint gets for an answer. */
+static inline int
+link_try_ms(const Link *link)
+{
+	return link_is_slow(link) ? 3 * TRY_MIN_MS : TRY_MIN_MS;
+}
+
 /* calls.c */
 extern bool endpoints_open(Link *link);
 extern bool endpoints_reconfigure(Link *link, Error *error) MUST_CHECK;
@@ -197,6 +234,8 @@ extern Call *call_start(Link *link, const WireRequest *request, int64_t deadline
 						void (*done)(Call *call, const CallResult *result), DcsPending *pending);
 extern void call_try(Call *call, int64_t now_ms);
 extern void call_drop(Call *call);
+extern void call_explain_timeout(const Call *call, Error *error);
+extern void calls_hold(Link *link, const WireAnswer *answer, int64_t now_ms);
 extern void calls_kick(Link *link, int64_t now_ms);
 extern int64_t calls_timer_at_ms(const Link *link, int64_t now_ms);
 extern void calls_sweep(Link *link);
@@ -206,6 +245,7 @@ extern void login_start(Link *link, int64_t now_ms);
 /* operation.c */
 extern void operation_start(Link *link, DcsPending *pending);
 extern void operation_abandon(Link *link, DcsPending *pending);
+extern void operation_explain_timeout(const DcsPending *pending, Error *error);
 extern void operations_sweep(Link *link);
 extern const DcsKey *key_was_read(Link *link, const WireAnswer *answer, const char *name);
 
@@ -216,6 +256,10 @@ extern int64_t follower_timer_at_ms(const Link *link);
 extern void follower_turn(Link *link, int64_t now_ms);
 extern void follower_failed(Link *link, int64_t now_ms, const Error *error);
 extern bool follower_waits_for_token(const Link *link);
+extern void follower_doubts(Link *link, int64_t now_ms);
+extern void follower_heard_majority(Link *link);
+extern void watch_endpoint_is_late(Link *link, const Attempt *attempt);
+extern void watch_endpoint_answered(Link *link, const Attempt *attempt, int64_t now_ms);
 extern void watch_failed(Link *link, int64_t now_ms, const char *why);
 extern void watch_was_extended(Link *link, uint64_t revision, int64_t sent_at_ms);
 extern void watch_compare(Link *link, const WireAnswer *answer, int64_t sent_at_ms);

@@ -1152,6 +1152,14 @@ operation_start(Link *link, DcsPending *pending)
 		operation_write(pending);
 }
 
+/* Append to "error" what it is waiting for, if that is known. */
+void
+operation_explain_timeout(const DcsPending *pending, Error *error)
+{
+	if (pending->operation != NULL && pending->operation->call != NULL)
+		call_explain_timeout(pending->operation->call, error);
+}
+
 /* The front gave up waiting. */
 void
 operation_abandon(Link *link, DcsPending *pending)

@@ -131,8 +131,9 @@ typedef struct WireAnswer
 	const char *token;				   /* WIRE_LOGIN */
 	int n_urls;
 	const char *urls[WIRE_URLS_MAX]; /* WIRE_MEMBERS */
-	char problem[DCS_PROBLEM_MAX];	 /* WIRE_HEALTH; "" = none */
-	Error error;					 /* why, if it is not WIRE_ANSWERED */
+	int64_t retry_after_ms; /* the store asks for no request before that much time has passed */
+	char problem[DCS_PROBLEM_MAX]; /* WIRE_HEALTH; "" = none */
+	Error error;				   /* why, if it is not WIRE_ANSWERED */
 } WireAnswer;
 
 /* The key of that name among those that were read, borrowed; NULL: it is not there. */
@@ -180,6 +181,8 @@ enum
 	 */
 	WIRE_HAS_EXPIRY = 1 << 3,
 	WIRE_HAS_LOGIN = 1 << 4, /* knows WIRE_LOGIN; else it sends a password by itself */
+	/* a request is not sent a second time while the first is under way: see calls.c */
+	WIRE_IS_SERIAL = 1 << 5,
 };
 
 typedef struct Wire

@@ -450,7 +450,7 @@ etcd2_open(void **line, const DcsConfig *config, unsigned *features, Error *erro
 	if (own == NULL)
 		return false;
 	own->sign = sign;
-	*features = WIRE_HAS_MEMBERS | WIRE_HAS_EXPIRY;
+	*features = WIRE_HAS_MEMBERS | WIRE_HAS_EXPIRY | WIRE_IS_SERIAL;
 	return true;
 }
 

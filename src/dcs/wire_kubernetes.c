@@ -369,7 +369,7 @@ kubernetes_open(void **line, const DcsConfig *config, unsigned *features, Error 
 		return false;
 	kube->line.sign = kube_sign;
 	kube->line.end = kube_errand_ended;
-	*features = WIRE_HAS_MEMBERS;
+	*features = WIRE_HAS_MEMBERS | WIRE_IS_SERIAL;
 	for (int kind = 0; kind < KUBE_KINDS; kind++)
 	{
 		kube->lists[kind].kube = kube;

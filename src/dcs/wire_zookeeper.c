@@ -526,7 +526,7 @@ zookeeper_open(void **line, const DcsConfig *config, unsigned *features, Error *
 		return false;
 	zk->line.end = zk_errand_ended;
 	zk->on_change = read_nodes;
-	*features = WIRE_HAS_TRANSACTIONS | WIRE_HAS_EXPIRY;
+	*features = WIRE_HAS_TRANSACTIONS | WIRE_HAS_EXPIRY | WIRE_IS_SERIAL;
 	return true;
 }
 

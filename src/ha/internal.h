@@ -361,6 +361,7 @@ struct HaNode
 	bool		has_renewed;	/* the session was renewed since we drive */
 	int64_t		renewed_ms;
 	bool		is_renewing_lease;	/* the renewal under way is for the leader key too */
+	int64_t		renewals_fail_ms;	/* since then those of the leader key are late or fail; 0 = not */
 
 	HaPending	pending[FOR_COUNT];
 	uint64_t	next_id;
@@ -545,6 +546,8 @@ extern bool ha_fence_outlasts_lease(const HaNode *node);
 extern bool ha_lease_is_over(const HaNode *node);
 extern bool ha_sees_lease(const HaNode *node);
 extern void ha_keep_lease(HaNode *node);
+extern bool ha_lease_is_abandoned(const HaNode *node);
+extern int64_t ha_renew_timeout_ms(const HaNode *node);
 extern void ha_lease_granted(HaNode *node, HaPurpose purpose, int64_t lease_ms);
 extern void ha_lease_got(HaNode *node, HaPurpose purpose, int64_t sent_ms, uint64_t version);
 extern void ha_lease_lost(HaNode *node, const char *because);

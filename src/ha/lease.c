@@ -24,6 +24,8 @@
  *      the lease: failsafe.c.  A member that has promised not to lead opens none.
  *  (8) In synchronous mode it opens only once the sync key and the names in
  *      force suit each other: sync.c.
+ *  (9) A member that cannot use its lease does not keep it from the others: see
+ *      ha_lease_is_abandoned().
  *
  * Sources: etcd "lease keepalive" (the TTL restarts when the leader of the
  * store handles the request, so later than it was sent).
@@ -294,6 +296,99 @@ renew_interval_ms(const HaNode *node)
 }
 
 /*
+ * How long a renewal stays open, in ms: until the previous one expires.  Meanwhile
+ * src/dcs repeats its requests on other connections.
+ */
+int64_t
+ha_renew_timeout_ms(const HaNode *node)
+{
+	int64_t		timeout_ms = kept_ms(node) - renew_interval_ms(node);
+
+	return timeout_ms > 200 ? timeout_ms : 200;
+}
+
+/*
+ * Note since when the leader key cannot be renewed.  A renewal that is late
+ * counts as failed, also for failsafe.c, although it may still succeed.
+ */
+static void
+watch_renewals(HaNode *node)
+{
+	HaPending  *pending = &node->pending[FOR_RENEW];
+	int64_t		late_ms = node->settings.ttl_ms / 6;
+
+	if (late_ms > node->settings.retry_timeout_ms)
+		late_ms = node->settings.retry_timeout_ms;
+	if (pending->id != 0 && pending->failures == 0)
+	{
+		if (node->now_ms >= pending->sent_ms + late_ms)
+			pending->failures = 1;
+		else if (node->settings.failsafe_mode)
+			ha_wake(node, pending->sent_ms + late_ms);
+	}
+	if (pending->failures == 0 || !node->is_renewing_lease || node->settings.is_paused ||
+		(!node->has_lease && !cluster_is_leader(&node->view, node->settings.name)))
+		node->renewals_fail_ms = 0;
+	else if (node->renewals_fail_ms < node->heard_again_ms || node->renewals_fail_ms == 0)
+		node->renewals_fail_ms = node->now_ms;
+}
+
+/* When the lease is given up unless a renewal succeeds; INT64_MAX = renewals do not fail. */
+static int64_t
+abandon_at_ms(const HaNode *node)
+{
+	int64_t		from_ms = node->renewals_fail_ms;
+
+	if (from_ms == 0)
+		return INT64_MAX;
+	if (ha_deadline_ms(node) > from_ms)
+		from_ms = ha_deadline_ms(node);
+	if (node->left_fence_ms > from_ms)
+		from_ms = node->left_fence_ms;
+	return from_ms + node->settings.retry_timeout_ms;
+}
+
+/*
+ * Has the lease been expired for retry_timeout, while renewals failed?  Then the
+ * DCS counts as unreachable even if it serves reads, so a primary is demoted.
+ * Only a running primary gets the time to try: the home that takes over for the
+ * demotion has seen no failure yet, and must not start a primary again.
+ */
+bool
+ha_lease_is_abandoned(const HaNode *node)
+{
+	if (node->has_lease && !node->settings.is_paused && !ha_is_primary(node) &&
+		node->now_ms >= ha_deadline_ms(node) + node->settings.retry_timeout_ms)
+		return true;
+	return node->now_ms >= abandon_at_ms(node);
+}
+
+/*
+ * Requests whose answers come too late still extend the session, and with it a
+ * leader key that nobody can use.  So none is sent for an abandoned lease until
+ * the key has expired, or the DCS is back from an outage.  If the key is still
+ * there after twice the ttl, renewals are tried again for retry_timeout.
+ */
+static bool
+may_renew(HaNode *node)
+{
+	int64_t		at_ms = abandon_at_ms(node);
+	int64_t		phase_ms;
+
+	if (node->now_ms < at_ms)
+	{
+		if (at_ms != INT64_MAX)
+			ha_wake(node, at_ms);
+		return true;
+	}
+	phase_ms = (node->now_ms - at_ms) % (2 * node->settings.ttl_ms + node->settings.retry_timeout_ms);
+	if (phase_ms >= 2 * node->settings.ttl_ms)
+		return true;
+	ha_wake(node, node->now_ms + 2 * node->settings.ttl_ms - phase_ms);
+	return false;
+}
+
+/*
  * A release that may or may not have happened is sent again, until the store
  * answers or shows that the key is not ours.
  */
@@ -380,9 +475,10 @@ ha_keep_lease(HaNode *node)
 		due_ms = node->lease_sent_ms + renew_interval_ms(node);
 	if (is_unsure)
 		due_ms = 0;
+	watch_renewals(node);
 	if (node->view.is_loaded && node->now_ms >= due_ms && !ha_is_pending(node, FOR_ACQUIRE))
 	{
-		if (ha_is_ready(node, FOR_RENEW))
+		if (may_renew(node) && ha_is_ready(node, FOR_RENEW))
 		{
 			HaAction   *action = ha_request(node, FOR_RENEW, HA_RENEW, "renew",
 											node->has_lease ? "renewing the leader lease" :
@@ -391,12 +487,8 @@ ha_keep_lease(HaNode *node)
 			node->is_renewing_lease = node->has_lease || is_unsure;
 			if (node->is_renewing_lease)
 				ha_name_copy(action->value, sizeof(action->value), node->settings.name);
-			/* a short bound, so that a dead connection leaves time to try again */
-			action->timeout_ms = (int) (node->settings.ttl_ms / 6);
-			if (action->timeout_ms > node->settings.retry_timeout_ms)
-				action->timeout_ms = (int) node->settings.retry_timeout_ms;
-			if (action->timeout_ms < 200)
-				action->timeout_ms = 200;
+			action->timeout_ms = (int) ha_renew_timeout_ms(node);
+			watch_renewals(node);
 		}
 	}
 	else

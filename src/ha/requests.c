@@ -10,9 +10,13 @@
 
 /* A reply that does not come within this is not waited for any more. */
 static int64_t
-patience_ms(const HaNode *node)
+patience_ms(const HaNode *node, HaPurpose purpose)
 {
-	return 2 * node->settings.retry_timeout_ms + 1000;
+	int64_t		usual_ms = 2 * node->settings.retry_timeout_ms;
+
+	if (purpose == FOR_RENEW && ha_renew_timeout_ms(node) > usual_ms)
+		return ha_renew_timeout_ms(node) + 1000;
+	return usual_ms + 1000;
 }
 
 /* Is a request of this purpose under way? */
@@ -28,11 +32,11 @@ ha_is_ready(HaNode *node, HaPurpose purpose)
 {
 	HaPending  *pending = &node->pending[purpose];
 
-	if (pending->id != 0 && node->now_ms - pending->sent_ms > patience_ms(node))
+	if (pending->id != 0 && node->now_ms - pending->sent_ms > patience_ms(node, purpose))
 		pending->id = 0;
 	if (pending->id != 0)
 	{
-		ha_wake(node, pending->sent_ms + patience_ms(node) + 1);
+		ha_wake(node, pending->sent_ms + patience_ms(node, purpose) + 1);
 		return false;
 	}
 	if (node->now_ms < pending->next_try_ms)

@@ -370,7 +370,7 @@ store_facts(HaNode *node)
 		facts |= HA_FACT(NAME_MINE);
 	if (settings->may_bootstrap)
 		facts |= HA_FACT(MAY_BOOTSTRAP);
-	if (node->store_silent || !view->is_loaded)
+	if (node->store_silent || !view->is_loaded || ha_lease_is_abandoned(node))
 	{
 		int64_t		grace_from_ms = node->silent_since_ms;
 

@@ -96,8 +96,9 @@ link_replace(Dcs *dcs, Error *error)
 }
 
 void
-link_abandon(Dcs *dcs, DcsPending *pending)
+link_abandon(Dcs *dcs, DcsPending *pending, Error *why)
 {
+	(void) why;
 	(void) dcs;
 	(void) pending;
 }

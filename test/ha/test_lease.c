@@ -19,7 +19,8 @@ deadline_counts_from_before_the_request(void **state)
 	assert_int_equal(ha_lease_deadline_ms(node), sent + 30000 - 1500);
 	tick(10000);
 	assert_string_equal(last(HA_RENEW)->value, "node1");
-	assert_true(last(HA_RENEW)->timeout_ms <= 5000);
+	/* it stays open until the lease before it expires */
+	assert_int_equal(last(HA_RENEW)->timeout_ms, 20000);
 	now += 4000;
 	reply_to(last(HA_RENEW), HA_OUTCOME_DONE, false, now - 3990, 0);
 	assert_int_equal(last(HA_FENCE)->deadline_ms, sent + 10010 + 30000 - 1500);
@@ -100,6 +101,38 @@ store_grants_less_than_it_is_asked_for(void **state)
 	assert_int_equal(last(HA_FENCE)->deadline_ms, now + 10000 - 500);
 }
 
+/* The DCS counts as reachable throughout, but no renewal is answered. */
+static void
+expired_lease_is_abandoned(void **state)
+{
+	int64_t abandon_ms;
+
+	(void) state;
+	start_leader(HA_HOME_WORKER);
+	abandon_ms = ha_lease_deadline_ms(node) + settings.retry_timeout_ms;
+	while (now < abandon_ms - 500)
+	{
+		tick(500);
+		if (node->pending[FOR_RENEW].id != 0)
+			reply_to(&(HaAction){ .request_id = node->pending[FOR_RENEW].id }, HA_OUTCOME_UNKNOWN,
+					 false, now, 0);
+		assert_int_equal(count(HA_YIELD), 0);
+		forget();
+	}
+	tick(500);
+	assert_int_equal(count(HA_YIELD), 1);
+	assert_int_equal(node->goal, HA_GOAL_DEMOTE);
+	for (int i = 0; i < 2 * 30 - 1; i++)
+	{
+		assert_int_equal(count(HA_RENEW), 0);
+		forget();
+		tick(1000);
+	}
+	/* the key has not expired after twice the ttl */
+	tick(1000);
+	assert_int_equal(count(HA_RENEW), 1);
+}
+
 static void
 renewal_is_done(void)
 {
@@ -119,13 +152,13 @@ renews_less_often_at_rest(void **state)
 	assert_int_equal(count(HA_RENEW), 0);
 	tick(1);
 	assert_int_equal(count(HA_RENEW), 1);
-	/* without an answer it is repeated, twice before the lease is over */
-	assert_true(last(HA_RENEW)->timeout_ms <= 5000);
-	tick(5000);
+	/* it is open until the session expires, and repeated if it fails sooner */
+	assert_int_equal(last(HA_RENEW)->timeout_ms, 15000);
+	tick(1000);
 	reply(HA_RENEW, HA_OUTCOME_UNKNOWN);
 	tick(100);
 	assert_int_equal(count(HA_RENEW), 2);
-	tick(5000);
+	tick(1000);
 	reply(HA_RENEW, HA_OUTCOME_UNKNOWN);
 	tick(200);
 	assert_int_equal(count(HA_RENEW), 3);
@@ -490,6 +523,7 @@ main(void)
 		TEST(ttl_changes),
 		TEST(store_grants_less_than_it_is_asked_for),
 		TEST(renews_less_often_at_rest),
+		TEST(expired_lease_is_abandoned),
 		TEST(old_views_say_nothing),
 		TEST(acquisition_tells_what_it_knows),
 		TEST(acquisition_claims_the_timeline),
