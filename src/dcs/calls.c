@@ -191,6 +191,17 @@ endpoints_reconfigure(Link *link, Error *error)
 	return true;
 }
 
+/* As messages show it; borrowed.  ZooKeeper does not speak HTTP, so it has no scheme. */
+static const char *
+endpoint_name(const Link *link, int endpoint)
+{
+	const char *url = link->endpoints[endpoint];
+	const char *separator = strstr(url, "://");
+
+	return separator != NULL && strcmp(link->dcs->config.driver, "zookeeper") == 0 ? separator + 3
+																				   : url;
+}
+
 /* Prefer another endpoint than this one. */
 void
 endpoint_avoid(Link *link, int endpoint)
@@ -340,7 +351,7 @@ call_explain_timeout(const Call *call, Error *error)
 		error_set(error, "%s: %s", before.message, call->last_error.message);
 	else if (call->last != NULL && call->last->generation == link->generation)
 		error_set(error, "%s: no answer to %d request(s), the last to \"%s\"", before.message,
-				  call->n_sent, link->endpoints[call->last->endpoint]);
+				  call->n_sent, endpoint_name(link, call->last->endpoint));
 }
 
 /*
@@ -492,9 +503,11 @@ call_refused(Call *call, const WireAnswer *answer, int64_t now_ms)
 	{
 		case WIRE_NOT_SENT:
 		case WIRE_UNKNOWN:
-			if (call->last->generation == link->generation)
+			if (call->last->generation != link->generation)
+				(void) error_wrap(&call->last_error, "could not reach %s", link->wire->title);
+			else
 				(void) error_wrap(&call->last_error, "could not reach %s at \"%s\"",
-								  link->wire->title, link->endpoints[call->last->endpoint]);
+								  link->wire->title, endpoint_name(link, call->last->endpoint));
 			call_attempt_failed(call, answer->outcome == WIRE_UNKNOWN, now_ms);
 			return;
 		case WIRE_UNAVAILABLE:
@@ -550,7 +563,11 @@ attempt_has_won(const Attempt *attempt, int64_t now_ms)
 	Link *link = call->link;
 
 	if (is_urgent(call) && now_ms - attempt->sent_at_ms > slow_ms(link))
+	{
 		link->slow_until_ms = now_ms + link->dcs->config.ttl_ms;
+		dcs_log(link->dcs, 0, "%s answered %s after %" PRId64 " ms", link->wire->title,
+				call->kind == WIRE_EXTEND ? "a keepalive" : "a read", now_ms - attempt->sent_at_ms);
+	}
 	for (int i = 0; i < ATTEMPTS_MAX; i++)
 		if (call->attempts[i].is_under_way)
 			watch_endpoint_is_late(link, &call->attempts[i]);

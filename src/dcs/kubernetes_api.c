@@ -242,6 +242,7 @@ stream_ended(void *context, const HttpAnswer *http)
 	KubeList *list = context;
 
 	list->watch = NULL;
+	errand_note_retry_after(list->kube->watch, http);
 	if (http->outcome == HTTP_ANSWERED && http->status == 200)
 		errand_wait(list->kube->watch, REOPEN_MS, open_streams);
 	else

@@ -17,7 +17,7 @@
  *      compare, and created by DCS_ACQUIRE_LEADER only.  It and the member key
  *      are changed only where they are absent or under a session of this node.
  *  (3) sent_at_ms of a reply that says "we hold the key" is taken before the
- *      request that last extended the session was sent.  After that a majority of
+ *      request that last extended the session was sent.  After that time a majority of
  *      the store's members showed the key or wrote it, in no newer term than the
  *      session was extended in: session_is_proven().
  *  (4) The watch goes on at the highest revision whose events were applied,

@@ -18,6 +18,16 @@
 #define EXTENSIONS_MAX 4
 #define REWRITES_MAX   3
 
+/* A read of the leader key that was sent together with the extension: early_look_start(). */
+typedef struct EarlyLook
+{
+	Call *call;		  /* under way, or NULL */
+	bool is_awaited;  /* the extension has been answered */
+	uint64_t version; /* of the leader key, if it is ours under the session; else 0 */
+	uint64_t term;
+	int64_t sent_at_ms;
+} EarlyLook;
+
 /* Where an operation stands; kept in DcsPending.operation. */
 struct Operation
 {
@@ -28,6 +38,7 @@ struct Operation
 	bool waits;			 /* for the session that another operation is granting */
 	Extension extension; /* of the session, for it */
 	int n_extensions;
+	EarlyLook early;
 	bool is_doubted;				   /* one member of the store does not know the session */
 	char session[CLUSTER_SESSION_MAX]; /* that the key was written under */
 	bool may_be_written;			   /* what comes now only looks at what a write has done */
@@ -49,6 +60,7 @@ struct Operation
 static void operation_end_because(DcsPending *pending, DcsOutcome outcome, const char *format, ...)
 	PRINTF_LIKE(3, 4);
 static void operation_leader_step(DcsPending *pending);
+static void early_look_use(DcsPending *pending);
 static void operation_write(DcsPending *pending);
 static void operation_grant(DcsPending *pending);
 
@@ -60,6 +72,8 @@ operation_drop(DcsPending *pending)
 {
 	Operation *operation = pending->operation;
 
+	if (operation->early.call != NULL)
+		call_drop(operation->early.call);
 	pending->operation = NULL;
 	operation->next = operation->link->ended;
 	operation->link->ended = operation;
@@ -363,7 +377,12 @@ extend_done(DcsPending *pending, const CallResult *result)
 	}
 	session_was_extended(pending, result, answer->term);
 	watch_was_extended(link, answer->revision, result->sent_at_ms);
-	operation_with_session(pending);
+	if (operation->n_extensions == 1 && operation->early.call != NULL)
+		operation->early.is_awaited = true;
+	else if (operation->n_extensions == 1 && operation->early.version != 0)
+		early_look_use(pending);
+	else
+		operation_with_session(pending);
 }
 
 /* Extend the session; again, if the store has got another leader meanwhile. */
@@ -573,6 +592,73 @@ operation_leader_step(DcsPending *pending)
 	}
 	snprintf(operation->session, sizeof(operation->session), "%s", operation->link->dcs->session);
 	operation_call(pending, &request, true, leader_read_done);
+}
+
+/* Both answers are there.  Whatever is unusual is left to a read after the extension. */
+static void
+early_look_use(DcsPending *pending)
+{
+	Operation *operation = pending->operation;
+	const EarlyLook *early = &operation->early;
+	WireAnswer answer = { .term = early->term };
+
+	if (early->version == 0 || strcmp(operation->session, operation->link->dcs->session) != 0)
+	{
+		operation_leader_step(pending);
+		return;
+	}
+	if (early->sent_at_ms < operation->extension.sent_at_ms)
+		operation->extension.sent_at_ms = early->sent_at_ms;
+	operation_holds(pending, &answer, early->version);
+}
+
+static void
+early_look_done(Call *call, const CallResult *result)
+{
+	DcsPending *pending = call->pending;
+	Operation *operation = pending->operation;
+	EarlyLook *early = &operation->early;
+
+	early->call = NULL;
+	if (result->outcome == WIRE_ANSWERED)
+	{
+		const DcsKey *leader;
+
+		watch_compare(operation->link, result->answer, result->sent_at_ms);
+		leader = key_was_read(operation->link, result->answer, "leader");
+		if (holds_name(leader, pending->request.value) &&
+			strcmp(leader->session, operation->session) == 0)
+			early->version = leader->version;
+		early->term = result->answer->term;
+		early->sent_at_ms = result->sent_at_ms;
+	}
+	if (early->is_awaited)
+		early_look_use(pending);
+}
+
+/*
+ * On a slow network, read the leader key beside the extension instead of after it.  The
+ * lease then counts from the earlier of the two requests.  session_is_proven() still
+ * holds: a majority had no newer leader after that time, so any successor restarts the
+ * session later.
+ */
+static void
+early_look_start(DcsPending *pending)
+{
+	Operation *operation = pending->operation;
+	Link *link = operation->link;
+	WireRequest request = { .kind = WIRE_LOOK };
+
+	if (!link_is_slow(link) || pending->request.operation != DCS_RENEW ||
+		pending->request.key == NULL || (link->features & WIRE_IS_SERIAL) != 0 ||
+		(link->features & WIRE_HAS_EXPIRY) == 0)
+		return;
+	operation->early.call =
+		call_start(link, &request, pending->deadline_ms, early_look_done, pending);
+	if (operation->early.call == NULL)
+		return;
+	operation->early.call->is_idempotent = true;
+	call_try(operation->early.call, clock_now_ms());
 }
 
 /* ---------------------------------------------------------------- acquisition */
@@ -1147,7 +1233,11 @@ operation_start(Link *link, DcsPending *pending)
 			operation_grant(pending);
 	}
 	else if (kind == DCS_RENEW || (asks_first && !is_fresh))
+	{
 		operation_extend(pending);
+		if (pending->operation != NULL)
+			early_look_start(pending);
+	}
 	else
 		operation_write(pending);
 }
@@ -1156,8 +1246,12 @@ operation_start(Link *link, DcsPending *pending)
 void
 operation_explain_timeout(const DcsPending *pending, Error *error)
 {
-	if (pending->operation != NULL && pending->operation->call != NULL)
-		call_explain_timeout(pending->operation->call, error);
+	const Operation *operation = pending->operation;
+
+	if (operation != NULL && operation->call != NULL)
+		call_explain_timeout(operation->call, error);
+	else if (operation != NULL && operation->early.call != NULL)
+		call_explain_timeout(operation->early.call, error);
 }
 
 /* The front gave up waiting. */

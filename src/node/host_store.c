@@ -12,6 +12,8 @@
 #include "base/hash.h"
 #include "node/host_internal.h"
 
+#define RENEWALS_FAIL UINT64_MAX /* in Host.refusals, in the place of the hash of a message */
+
 /*
  * Keep the store's session in the page, so that whoever drives next goes on
  * with the same lease, also if we die.
@@ -90,6 +92,26 @@ say_refusal(Host *host, const DcsReply *reply)
 	host_event(host, "store", "store-refuses", reply->error.message);
 }
 
+/* Log once that the leader lease cannot be renewed, and why, and once that it can again. */
+static void
+say_renewal(Host *host, const DcsReply *reply)
+{
+	uint64_t *said = &host->refusals[DCS_RENEW];
+
+	if (reply->outcome == DCS_DONE || reply->outcome == DCS_LOST_RACE)
+	{
+		if (*said == RENEWALS_FAIL && reply->outcome == DCS_DONE)
+			host_log(host, 1, "the leader lease can be renewed again", NULL);
+		*said = 0;
+	}
+	else if (*said != RENEWALS_FAIL)
+	{
+		*said = RENEWALS_FAIL;
+		host_log(host, 2, "could not renew the leader lease", reply->error.message);
+		host_event(host, "store", "renewal-failed", reply->error.message);
+	}
+}
+
 static void
 reply_came(void *context, const DcsReply *reply)
 {
@@ -109,7 +131,10 @@ reply_came(void *context, const DcsReply *reply)
 	}
 	if (!host_holds_baton(host))
 		return;
-	say_refusal(host, reply);
+	if (reply->operation == DCS_RENEW && ha_has_lease(host->node))
+		say_renewal(host, reply);
+	else
+		say_refusal(host, reply);
 	if (reply->id == host->release_id &&
 		(reply->outcome == DCS_DONE || reply->outcome == DCS_LOST_RACE))
 		host->release_id = 0;

@@ -11,6 +11,7 @@ use strict;
 use warnings;
 
 use PatroniCluster;
+use Test::More;
 
 # Are the programs there?
 sub is_possible
@@ -27,10 +28,10 @@ sub read_address
 	return $address;
 }
 
-# Put a cable between the hub and one host, whose number its address has.
+# Put a cable between the hub and one host, whose number its address has.  $delay is "MS+JITTER".
 sub stretch_link
 {
-	my ($cluster, $name, $n, $delay_ms) = @_;
+	my ($cluster, $name, $n, $delay) = @_;
 	my $net = $cluster->{subnet};
 	my $hub = "$net-hub";
 	my $socket = "$cluster->{base}/cable$n";
@@ -49,7 +50,7 @@ sub stretch_link
 	PatroniCluster::ip("-n $hub link set far$n up");
 	$run->("vde_switch --hub --tap near$n --sock '$socket'");
 	$cluster->wait_for("the cable to $name takes plugs", sub { -e "$socket/ctl" });
-	$run->("wirefilter --delay $delay_ms --vde-plug '$socket:tap://far$n'");
+	$run->("wirefilter --delay $delay --vde-plug '$socket:tap://far$n'");
 	$cluster->wait_for("the cable to $name is plugged in",
 		sub { system("ip -n $hub link show far$n | grep -q LOWER_UP") == 0 });
 
@@ -63,15 +64,15 @@ sub stretch_link
 	PatroniCluster::ip("-n $net-$name neigh replace $net.$n.1 lladdr " . read_address($hub, "far$n") . ' dev eth0 nud permanent');
 }
 
-# From now on a round trip between two hosts takes that long, and a share of the packets is lost in each direction.
+# From now on each packet between two hosts is late by latency_ms +- jitter_ms, and lost_percent of them are lost.
 sub slow_down
 {
 	my ($cluster, %option) = @_;
 	my %number = map { $_ => $cluster->{etcd_hosts}{$_} =~ /\.(\d+)\.2$/ } $cluster->etcd_names;
 
 	$number{ $_->{name} } = $_->{number} for $cluster->nodes;
-	# there and back, two cables each way
-	stretch_link($cluster, $_, $number{$_}, $option{round_trip_ms} / 4) for sort keys %number;
+	# a packet passes two cables
+	stretch_link($cluster, $_, $number{$_}, $option{latency_ms} / 2 . '+' . $option{jitter_ms} / 2) for sort keys %number;
 	system('ip', 'netns', 'exec', "$cluster->{subnet}-hub", 'nft',
 		'add table ip slow; add chain ip slow forwarded { type filter hook forward priority 0; }; '
 		  . 'add rule ip slow forwarded iifname "far*" oifname "far*" '
@@ -98,6 +99,50 @@ sub round_trip_ms
 	open(my $answer, '-|', $cluster->in_namespace($from->{name}), 'perl', '-e', $program,
 		"$to->{host}:$to->{port}") or die "could not run perl: $!";
 	return scalar <$answer>;
+}
+
+# The timeouts of the tests below.  TTL=5 sets another ttl.
+sub timeouts
+{
+	my $ttl = $ENV{TTL} // 10;
+
+	return (ttl => $ttl, loop_wait => 2, retry_timeout => $ttl < 10 ? 2 : 3);
+}
+
+# Slow the network down by 200 ms +- 100 with 5 % loss, and write for 2.5 times ttl, in which a lease that is not
+# renewed would go to another member.  SLOW_SECONDS=60 sets another duration.
+sub test_writes
+{
+	my ($cluster) = @_;
+	my %timeouts = timeouts();
+	my $seconds = $ENV{SLOW_SECONDS} // 2.5 * $timeouts{ttl};
+	my $leader = $cluster->wait_for_leader;
+	my ($standby) = $cluster->standbys;
+	my $timeline_sql = 'SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)';
+	my $timeline = $leader->sql($timeline_sql);
+	my $offset = $leader->log_size;
+	my $writer = $cluster->writer(patience_ms => 0, connect_ms => 5000);
+
+	$writer->wait_for_more;
+	slow_down($cluster, latency_ms => 200, jitter_ms => 100, lost_percent => 5);
+	my $begin_us = PatroniCluster::now_us();
+	cmp_ok(round_trip_ms($cluster, $leader, $standby), '>=', 200, 'the network is slow');
+	$writer->wait_for_acks(1, after_us => $begin_us + 1e6 * $seconds * $_ / 4) for 1 .. 4;
+	my $result = $writer->stop;
+	my $n_watches = () = substr(PatroniCluster::slurp($leader->{log}), $offset) =~ /watch of the etcd keys/g;
+	my $n_lost = lost_packets($cluster);
+
+	system('ip', 'netns', 'exec', "$cluster->{subnet}-hub", qw(nft delete table ip slow));
+	cmp_ok($n_lost, '>', 0, 'and loses packets');
+	is($leader->sql($timeline_sql), $timeline, 'no member was promoted');
+	is($result->{errors}, 0, 'no commit was refused');
+	is($result->{connects}, 1, 'and no connection lost');
+	$cluster->wait_until_streaming;
+	is($cluster->lost_writes, 0, 'no acknowledged write is lost');
+	measured(
+		sprintf('ttl %d, %d s: %d writes, longest gap %d ms; %d packets lost, %d watches ended on the primary',
+			$timeouts{ttl}, $seconds, $result->{acks}, $result->{longest_gap_ms}, $n_lost, $n_watches));
+	return;
 }
 
 1;

@@ -40,7 +40,8 @@ typedef enum FakeMood
 	FAKE_BREAKS,  /* closes the connection half way */
 	FAKE_BABBLES, /* something that is no JSON */
 	FAKE_OVERLOADED,
-	FAKE_DEPOSED, /* led the others and has not heard that it does no more; see fake_set_mood() */
+	FAKE_DEPOSED,  /* led the others and has not heard that it does no more; see fake_set_mood() */
+	FAKE_MINORITY, /* has no majority: opens watches, and answers what one member can */
 	FAKE_MOODS,
 } FakeMood;
 
@@ -93,9 +94,13 @@ typedef struct FakeEtcd
 	int n_leases;
 	int64_t lease_until_ms[FAKE_LEASES];
 	int lease_ttl_s[FAKE_LEASES];
+	bool always_starts; /* http_start() never fails */
 	bool has_users;
 	int token; /* the one that is good */
 	int n_requests;
+	int n_watches;
+	int n_cancels;			  /* each closes a connection */
+	int lag_ms[FAKE_MEMBERS]; /* of the answers of a good one */
 } FakeEtcd;
 
 static FakeEtcd fake;
@@ -500,6 +505,7 @@ http_cancel(HttpRequest *request)
 		return;
 	if (request->is_ending)
 		abort(); /* not allowed after "done" was called */
+	fake.n_cancels++;
 	fake_request_free(fake_http, request);
 }
 
@@ -532,7 +538,7 @@ http_start(Http *http, const HttpOptions *options)
 
 	fake_http = http;
 	fake.n_requests++;
-	if (fake_random(200) == 0)
+	if (!fake.always_starts && fake_random(200) == 0)
 		return NULL;
 	request = calloc(1, sizeof(*request));
 	request->options = *options;
@@ -547,6 +553,19 @@ http_start(Http *http, const HttpOptions *options)
 
 	request->act_ms = fake.now_ms + fake_random(5);
 	request->at_ms = request->act_ms + fake_random(5);
+	fake.n_watches += options->data != NULL;
+	if (request->mood == FAKE_MINORITY)
+		request->mood = options->data != NULL || options->body == NULL ||
+								strstr(request->url, "/member/list") != NULL ||
+								strstr(request->body, "\"serializable\":true") != NULL
+							? FAKE_GOOD
+							: FAKE_DEAF;
+	if (request->mood == FAKE_GOOD && fake.lag_ms[request->member] > 0)
+	{
+		request->at_ms += fake.lag_ms[request->member];
+		if (options->timeout_ms > 0 && request->at_ms > fake.now_ms + limit_ms)
+			request->mood = FAKE_MUTE;
+	}
 	switch (request->mood)
 	{
 		case FAKE_REFUSES:
@@ -707,7 +726,8 @@ fake_step(Http *http)
 		}
 		if (is_watch && fake.moods[request->member] == FAKE_DEPOSED)
 			continue;
-		if (is_watch && fake.moods[request->member] != FAKE_GOOD && !request->is_deaf_to_moods)
+		if (is_watch && fake.moods[request->member] != FAKE_GOOD &&
+			fake.moods[request->member] != FAKE_MINORITY && !request->is_deaf_to_moods)
 		{
 			request->mood = fake.moods[request->member];
 			request->at_ms = fake.now_ms + (request->mood == FAKE_DEAF || request->mood == FAKE_MUTE
