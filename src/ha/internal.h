@@ -362,6 +362,8 @@ struct HaNode
 	int64_t		renewed_ms;
 	bool		is_renewing_lease;	/* the renewal under way is for the leader key too */
 	int64_t		renewals_fail_ms;	/* since then those of the leader key are late or fail; 0 = not */
+	uint64_t	earlier_renewals[3];	/* ids of those still open beside pending[FOR_RENEW]; 0 = none */
+	int64_t		earlier_renewals_ttl_ms;	/* the ttl that they were sent under */
 
 	HaPending	pending[FOR_COUNT];
 	uint64_t	next_id;

@@ -333,6 +333,35 @@ watch_renewals(HaNode *node)
 		node->renewals_fail_ms = node->now_ms;
 }
 
+/*
+ * When a renewal of the leader lease has been open for a quarter of ttl, make room
+ * for another beside it.  One after the other, two slow renewals must fit into one
+ * lease; overlapping, one and a quarter of ttl must.  The earlier ones count only
+ * while the lease is held under the same ttl.
+ */
+static void
+overlap_renewals(HaNode *node)
+{
+	HaPending  *pending = &node->pending[FOR_RENEW];
+	size_t		n = sizeof(node->earlier_renewals) / sizeof(node->earlier_renewals[0]);
+	int64_t		due_ms = pending->sent_ms + kept_ms(node) / 4;
+
+	if (!node->has_lease || node->earlier_renewals_ttl_ms != node->settings.ttl_ms)
+		memset(node->earlier_renewals, 0, sizeof(node->earlier_renewals));
+	if (pending->id == 0 || !node->is_renewing_lease || node->now_ms >= lease_deadline_ms(node) ||
+		pending->ttl_ms != node->settings.ttl_ms)
+		return;
+	if (node->now_ms < due_ms)
+	{
+		ha_wake(node, due_ms);
+		return;
+	}
+	memmove(&node->earlier_renewals[1], &node->earlier_renewals[0], (n - 1) * sizeof(uint64_t));
+	node->earlier_renewals[0] = pending->id;
+	node->earlier_renewals_ttl_ms = pending->ttl_ms;
+	pending->id = 0;
+}
+
 /* When the lease is given up unless a renewal succeeds; INT64_MAX = renewals do not fail. */
 static int64_t
 abandon_at_ms(const HaNode *node)
@@ -476,6 +505,7 @@ ha_keep_lease(HaNode *node)
 	if (is_unsure)
 		due_ms = 0;
 	watch_renewals(node);
+	overlap_renewals(node);
 	if (node->view.is_loaded && node->now_ms >= due_ms && !ha_is_pending(node, FOR_ACQUIRE))
 	{
 		if (may_renew(node) && ha_is_ready(node, FOR_RENEW))
@@ -489,6 +519,7 @@ ha_keep_lease(HaNode *node)
 				ha_name_copy(action->value, sizeof(action->value), node->settings.name);
 			action->timeout_ms = (int) ha_renew_timeout_ms(node);
 			watch_renewals(node);
+			overlap_renewals(node);		/* these two ask for their ticks */
 		}
 	}
 	else

@@ -3,6 +3,7 @@
  * requests.c
  *      Requests to the store: one of each purpose at a time, tried again
  *      after a growing pause, forgotten when their reply never comes.
+ *      Only renewals of the leader lease overlap: see lease.c.
  *
  *-------------------------------------------------------------------------
  */
@@ -60,10 +61,36 @@ ha_request(HaNode *node, HaPurpose purpose, HaActionKind kind, const char *rule,
 	return action;
 }
 
+/*
+ * A renewal has ended: forget those whose answers are of no more use.  After a
+ * success these are the older ones, after a refusal all.  Returns whether it is
+ * one of the earlier renewals, and has a definite outcome.
+ */
+static bool
+settle_renewals(HaNode *node, uint64_t id, HaOutcome outcome)
+{
+	size_t		n = sizeof(node->earlier_renewals) / sizeof(node->earlier_renewals[0]);
+	bool		is_earlier = false;
+
+	for (size_t i = 0; i < n; i++)
+		is_earlier |= node->earlier_renewals[i] == id;
+	if (id == 0 || (!is_earlier && node->pending[FOR_RENEW].id != id))
+		return false;
+	for (size_t i = 0; i < n; i++)
+		if (node->earlier_renewals[i] == id || outcome == HA_OUTCOME_LOST_RACE ||
+			(outcome == HA_OUTCOME_DONE && node->earlier_renewals[i] < id))
+			node->earlier_renewals[i] = 0;
+	if (is_earlier && outcome == HA_OUTCOME_LOST_RACE)
+		node->pending[FOR_RENEW].id = 0;
+	return is_earlier && (outcome == HA_OUTCOME_DONE || outcome == HA_OUTCOME_LOST_RACE);
+}
+
 /* What was the request for?  FOR_COUNT: not (any more) one of ours. */
 HaPurpose
 ha_reply_purpose(HaNode *node, uint64_t id, HaOutcome outcome)
 {
+	if (settle_renewals(node, id, outcome))
+		return FOR_RENEW;
 	for (int i = 0; i < FOR_COUNT; i++)
 	{
 		HaPending  *pending = &node->pending[i];

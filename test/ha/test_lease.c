@@ -101,6 +101,37 @@ store_grants_less_than_it_is_asked_for(void **state)
 	assert_int_equal(last(HA_FENCE)->deadline_ms, now + 10000 - 500);
 }
 
+static void
+slow_renewals_overlap(void **state)
+{
+	HaAction first = { 0 };
+	HaAction second = { 0 };
+	uint64_t third_id;
+	int64_t first_ms;
+
+	(void) state;
+	start_leader(HA_HOME_WORKER);
+	forget();
+	tick(10000);
+	first.request_id = last(HA_RENEW)->request_id;
+	first_ms = now;
+	tick(7500);
+	assert_int_equal(count(HA_RENEW), 2);
+	second.request_id = last(HA_RENEW)->request_id;
+	tick(1000);
+	reply_to(&first, HA_OUTCOME_DONE, false, first_ms, 0);
+	assert_int_equal(last(HA_FENCE)->deadline_ms, first_ms + 28500);
+
+	/* after a refusal no other open renewal brings the lease back */
+	tick(6500);
+	assert_int_equal(count(HA_RENEW), 3);
+	third_id = last(HA_RENEW)->request_id;
+	reply_to(&second, HA_OUTCOME_LOST_RACE, false, first_ms + 7500, 0);
+	assert_false(ha_has_lease(node));
+	reply_to(&(HaAction){ .request_id = third_id }, HA_OUTCOME_DONE, false, now, 0);
+	assert_false(ha_has_lease(node));
+}
+
 /* The DCS counts as reachable throughout, but no renewal is answered. */
 static void
 expired_lease_is_abandoned(void **state)
@@ -523,6 +554,7 @@ main(void)
 		TEST(ttl_changes),
 		TEST(store_grants_less_than_it_is_asked_for),
 		TEST(renews_less_often_at_rest),
+		TEST(slow_renewals_overlap),
 		TEST(expired_lease_is_abandoned),
 		TEST(old_views_say_nothing),
 		TEST(acquisition_tells_what_it_knows),
