@@ -331,6 +331,16 @@ is_parallel(const Call *call)
 		   !call->is_pinned && call->kind != WIRE_WRITE && call->kind != WIRE_LOGIN;
 }
 
+/* End it without telling anybody.  Attempts that change no key run on, to keep their connections. */
+void
+call_abandon(Call *call)
+{
+	if (is_parallel(call))
+		call->state = CALL_OVER;
+	else
+		call_drop(call);
+}
+
 /* An urgent call that takes longer than this is slow. */
 static int64_t
 slow_ms(const Link *link)
@@ -417,6 +427,7 @@ call_give_up(Call *call)
 			error_set(&result.error, "%s did not answer in time", link->wire->title);
 		else
 			error_set(&result.error, "no endpoint of %s has answered yet", link->wire->title);
+		call_explain_timeout(call, &result.error);
 	}
 	call_end(call, &result);
 }
@@ -660,7 +671,8 @@ attempt_set_times(Call *call, WireAttempt *wire, int64_t now_ms)
 
 	if (is_parallel(call))
 	{
-		wire->timeout_ms = (int) remaining_ms;
+		/* an answer after the deadline is of no use, but it keeps the connection */
+		wire->timeout_ms = (int) remaining_ms + (link_is_slow(link) ? link_try_ms(link) : 0);
 		wire->connect_timeout_ms = CONNECT_MAX_MS;
 		call->next_attempt_ms = now_ms + next_attempt_wait_ms(call, remaining_ms);
 	}
@@ -787,6 +799,17 @@ call_try_beside(Call *call, int64_t now_ms)
 	call_try(call, now_ms);
 }
 
+/* When a running call sends another attempt, or ends before its attempts do; -1 = never. */
+static int64_t
+running_timer_at_ms(const Call *call)
+{
+	int64_t at_ms = call->next_attempt_ms;
+
+	if (is_parallel(call))
+		link_earlier(&at_ms, call->deadline_ms);
+	return at_ms;
+}
+
 static bool
 is_due(int64_t at_ms, int64_t now_ms)
 {
@@ -814,7 +837,7 @@ calls_kick(Link *link, int64_t now_ms)
 		}
 		if (call->state == CALL_WAITING)
 			call_try(call, now_ms);
-		else if (call->state == CALL_RUNNING && is_due(call->next_attempt_ms, now_ms))
+		else if (call->state == CALL_RUNNING && is_due(running_timer_at_ms(call), now_ms))
 			call_try_beside(call, now_ms);
 	}
 }
@@ -830,7 +853,7 @@ calls_timer_at_ms(const Link *link, int64_t now_ms)
 		if (call->state != CALL_OVER)
 			link_earlier(&at_ms, call->late_ms);
 		if (call->state == CALL_RUNNING)
-			link_earlier(&at_ms, call->next_attempt_ms);
+			link_earlier(&at_ms, running_timer_at_ms(call));
 		if (call->state != CALL_WAITING)
 			continue;
 		link_earlier(&at_ms, call->deadline_ms);

@@ -234,6 +234,7 @@ extern Call *call_start(Link *link, const WireRequest *request, int64_t deadline
 						void (*done)(Call *call, const CallResult *result), DcsPending *pending);
 extern void call_try(Call *call, int64_t now_ms);
 extern void call_drop(Call *call);
+extern void call_abandon(Call *call);
 extern void call_explain_timeout(const Call *call, Error *error);
 extern void calls_hold(Link *link, const WireAnswer *answer, int64_t now_ms);
 extern void calls_kick(Link *link, int64_t now_ms);

@@ -73,7 +73,7 @@ operation_drop(DcsPending *pending)
 	Operation *operation = pending->operation;
 
 	if (operation->early.call != NULL)
-		call_drop(operation->early.call);
+		call_abandon(operation->early.call);
 	pending->operation = NULL;
 	operation->next = operation->link->ended;
 	operation->link->ended = operation;
@@ -1263,7 +1263,7 @@ operation_abandon(Link *link, DcsPending *pending)
 	if (operation == NULL)
 		return;
 	if (operation->call != NULL)
-		call_drop(operation->call);
+		call_abandon(operation->call);
 	operation_drop(pending);
 	if (link->granting == pending)
 	{

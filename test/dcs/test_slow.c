@@ -124,6 +124,9 @@ late_answers_renew_the_lease(void **state)
 		assert_true(i == 0 || fake.now_ms < asked_ms + 1200 + SLACK_MS);
 	}
 	assert_int_equal(fake.n_watches, 0);
+	/* nor does a renewal that times out close a connection */
+	set_all(FAKE_GOOD, RENEW_MS + 100);
+	assert_int_equal(ask(DCS_RENEW), DCS_UNKNOWN);
 	assert_int_equal(fake.n_cancels, 0);
 }
 
