@@ -304,6 +304,9 @@ ha_renew_timeout_ms(const HaNode *node)
 {
 	int64_t		timeout_ms = kept_ms(node) - renew_interval_ms(node);
 
+	/* those of the leader lease overlap, and a later answer still opens the fence for a while */
+	if (node->has_lease && timeout_ms < kept_ms(node) * 4 / 5)
+		timeout_ms = kept_ms(node) * 4 / 5;
 	return timeout_ms > 200 ? timeout_ms : 200;
 }
 
@@ -348,8 +351,8 @@ overlap_renewals(HaNode *node)
 
 	if (!node->has_lease || node->earlier_renewals_ttl_ms != node->settings.ttl_ms)
 		memset(node->earlier_renewals, 0, sizeof(node->earlier_renewals));
-	if (pending->id == 0 || !node->is_renewing_lease || node->now_ms >= lease_deadline_ms(node) ||
-		pending->ttl_ms != node->settings.ttl_ms)
+	if (pending->id == 0 || !node->is_renewing_lease || !node->has_lease ||
+		pending->ttl_ms != node->settings.ttl_ms || ha_lease_is_abandoned(node))
 		return;
 	if (node->now_ms < due_ms)
 	{

@@ -19,8 +19,8 @@ deadline_counts_from_before_the_request(void **state)
 	assert_int_equal(ha_lease_deadline_ms(node), sent + 30000 - 1500);
 	tick(10000);
 	assert_string_equal(last(HA_RENEW)->value, "node1");
-	/* it stays open until the lease before it expires */
-	assert_int_equal(last(HA_RENEW)->timeout_ms, 20000);
+	/* it stays open while its answer is of use */
+	assert_int_equal(last(HA_RENEW)->timeout_ms, 24000);
 	now += 4000;
 	reply_to(last(HA_RENEW), HA_OUTCOME_DONE, false, now - 3990, 0);
 	assert_int_equal(last(HA_FENCE)->deadline_ms, sent + 10010 + 30000 - 1500);
