@@ -74,4 +74,14 @@ is( $one->sql('SELECT what, count(*) FROM t GROUP BY 1 ORDER BY 1'),
 	"by two|1\neverywhere|1\nkept|2000",
 	'it is rewound when there is a leader');
 
+# The archive has the history file of a promotion that the cluster did not follow.
+my $stray = sprintf '%08X.history', $two->sql('SELECT timeline_id + 1 FROM pg_control_checkpoint()');
+$one->stop;
+PatroniCluster::spew("$archive/$stray", "1\t0/1000000\tno recovery target specified\n");
+$offset = $one->log_size;
+$one->start;
+$cluster->wait_until_streaming;
+like($one->log_text($offset), qr/is not a child of this server's history/,
+	'a standby starts although PostgreSQL finds a foreign timeline in the archive');
+
 done_testing();

@@ -123,18 +123,18 @@ insert();
 base_backup($one, "$cluster->{base}/backup");
 $one->kill9;
 $cluster->delete_key($_) for 'leader', 'members/node1';
+$two->{config}{tags}{nofailover} = JSON::PP::true;
+$two->write_config;
 $two->start;
-$cluster->wait_for_leader(is => $two);
-$two->sql('SELECT patroni.pause()');
-$cluster->wait_for('the pause is in the DCS', sub { $cluster->key_json('config')->{pause} });
 $offset = start_from($one, "$cluster->{base}/backup");
-$one->wait_for_log(qr/the cluster is paused/, $offset);
-$one->rest('/restart', method => 'POST', body => {}, timeout => 1);
 my $waits = qr/recovery has not advanced beyond/;
 ok($cluster->wait_for('list tells', sub { ($cluster->patroni_ctl('list'))[1] =~ $waits }),
 	'list says what a starting standby waits for');
-like($two->sql("SELECT * FROM patroni.explain() WHERE member = 'node1'"), $waits, 'so does explain()');
-$two->sql('SELECT patroni.resume()');
+ok($cluster->wait_for('explain() tells', sub { ($two->try_sql('SELECT * FROM patroni.explain()'))[1] =~ /^node1.*$waits/m }),
+	'so does explain()');
+$two->{config}{tags}{nofailover} = JSON::PP::false;
+$two->write_config;
+$two->reload;
 ok($one->wait_for_log(qr/cloning this member again: its data directory is a copy that cannot become consistent/, $offset),
 	'a copy from beyond the fork is recognized');
 has_same_rows('it is cloned again, although remove_data_directory_on_* are off');

@@ -516,6 +516,7 @@ typedef struct HaAction
 	HaStopMode	stop_mode;
 	bool		from_leader;
 	bool		is_former_primary;
+	bool		holds_archive;	/* START_STANDBY: without restore_command at first */
 	bool		ok;
 	int			exit_code;
 	uint32_t	timeline;

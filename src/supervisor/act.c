@@ -214,6 +214,7 @@ act_start_task(Supervisor *supervisor, const HaAction *action)
 		request.stop_mode = HA_STOP_IMMEDIATE;
 	request.from_leader = action->from_leader;
 	request.timeline = action->timeline;
+	request.holds_archive = action->holds_archive;
 	request.is_former_primary = action->is_former_primary;
 	if (action->task == HA_TASK_WAL_END)
 		request.start_lsn =

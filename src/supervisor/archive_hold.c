@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * archive_hold.c
- *      Keeps restore_command off while a crashed primary starts as a standby.
+ *      Keeps restore_command off while a standby chooses its target timeline.
  *
  * The data files of a crashed primary may be as new as the end of its WAL, but
  * pg_control has no minimum recovery point that says so.  If the server found a
@@ -10,6 +10,10 @@
  * xlogrecovery.c), and could replay it on top of changes that were discarded.
  * Without the archive it first replays its own WAL; a timeline that it finds
  * afterwards is checked against that position (rescanLatestTimeLine()).
+ *
+ * The same helps any standby that exits at its start because the newest timeline
+ * in the archive is not the leader's ("requested timeline is not a child of this
+ * server's history"), as after a promotion by hand.
  *
  * The hold is a last line in postgresql.conf, so any rewrite of that file ends it.
  *-------------------------------------------------------------------------
@@ -25,7 +29,7 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 
-#define HOLD_LINE	  "restore_command = ''\t# until crash recovery has finished\n"
+#define HOLD_LINE	  "restore_command = ''\t# until the server has started\n"
 #define CONF_READ_MAX ((size_t) 64 * 1024 * 1024)
 
 static bool
@@ -40,18 +44,18 @@ is_crashed_primary(const char *data_dir)
 }
 
 /*
- * Set the hold if the data directory is that of a crashed primary.  Call this
- * after postgresql.conf has been written for a start as a standby.  False if
- * the file cannot be extended.
+ * Set the hold if it is wanted, or if the data directory is that of a crashed
+ * primary.  Call this after postgresql.conf has been written for a start as a
+ * standby.  False if the file cannot be extended.
  */
 bool
-archive_hold_set(const Settings *settings, Error *error)
+archive_hold_set(const Settings *settings, bool is_wanted, Error *error)
 {
 	char path[PATH_MAX];
 	FILE *file;
 	bool is_written;
 
-	if (!is_crashed_primary(settings->data_dir))
+	if (!is_wanted && !is_crashed_primary(settings->data_dir))
 		return true;
 	if (!conf_path(settings, path, sizeof(path)))
 		return error_set(error, "configuration directory name is too long");

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * archive_hold.h
- *      Keeps restore_command off while a crashed primary starts as a standby.
+ *      Keeps restore_command off while a standby chooses its target timeline.
  *
  *-------------------------------------------------------------------------
  */
@@ -11,7 +11,7 @@
 #include "base/error.h"
 #include "config/settings.h"
 
-extern bool archive_hold_set(const Settings *settings, Error *error) MUST_CHECK;
+extern bool archive_hold_set(const Settings *settings, bool is_wanted, Error *error) MUST_CHECK;
 extern bool archive_hold_is_set(const Settings *settings);
 
 #endif /* PATRONI_SUPERVISOR_ARCHIVE_HOLD_H */

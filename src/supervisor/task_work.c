@@ -160,7 +160,7 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 	config_problems_init(&problems);
 	if ((is_standby && !prepare_timelines(settings->data_dir, &error)) ||
 		!task_write_configuration(work, is_standby, &error) ||
-		(is_standby && !archive_hold_set(settings, &error)) ||
+		(is_standby && !archive_hold_set(settings, work->request->holds_archive, &error)) ||
 		!server_parameters(settings, task_version_num(settings), is_standby, &command_line,
 						   &config_file, &problems, &error) ||
 		!conf_path(settings, path, sizeof(path)))
