@@ -33,7 +33,7 @@ typedef struct Options
 	uint64_t	first;
 	uint64_t	count;
 	int			n_nodes;		/* 0 = by chance */
-	const char *profile;		/* NULL = all in turns */
+	const char *profile;		/* NULL = the mixture */
 	const char *list;			/* file of seeds */
 	uint32_t	hardships;		/* that runs may have, unless they are from a list */
 	uint32_t	only;			/* skip the seeds that have none of these hardships; 0 = skip none */
@@ -90,7 +90,7 @@ static const char usage[] =
 "  --seeds N        how many seeds to run (default 1000)\n"
 "  --seed X         the first seed (default 1); alone: run just this one and show it\n"
 "  --nodes N        nodes in each cluster, 1 to 9 (default: by chance)\n"
-"  --profile NAME   the kind of trouble (default: all in turns)\n"
+"  --profile NAME   the kind of trouble (default: a mixture); all: every profile in turn\n"
 "  --list FILE      run the seeds in FILE: lines of SEED PROFILE NODES [HARDSHIPS], # begins a comment\n"
 "  --with NAMES     allow these hardships, separated by commas, or all\n"
 "  --without NAMES  do not allow these; the options apply from left to right\n"
@@ -121,8 +121,14 @@ profile_of(const Options *options, uint64_t seed)
 	const char *const *names = sim_profile_names();
 	int			count = sim_profiles_in_turn();
 
-	if (options->profile != NULL)
+	if (options->profile != NULL && strcmp(options->profile, "all") != 0)
 		return options->profile;
+	if (options->profile != NULL)
+	{
+		while (names[count] != NULL)
+			count++;
+		return names[seed % (uint64_t) count];
+	}
 	/* every second one is the mixture of all trouble */
 	return seed % 2 == 0 ? names[0] : names[seed / 2 % (uint64_t) count];
 }
@@ -537,7 +543,7 @@ read_options(Options *options, int argc, char **argv)
 static void
 check_profile(const char *profile)
 {
-	if (profile == NULL)
+	if (profile == NULL || strcmp(profile, "all") == 0)
 		return;
 	for (const char *const *name = sim_profile_names(); *name != NULL; name++)
 		if (strcmp(*name, profile) == 0)
