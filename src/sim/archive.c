@@ -39,8 +39,8 @@ find(uint32_t timeline)
 static bool
 reaches_archive(int node)
 {
-	return sim.has_archive && !sim.link[node][SIM_STORE].is_cut &&
-		   !sim.link[SIM_STORE][node].is_cut &&
+	return sim.has_archive && !sim.node[node].server.is_archive_held &&
+		   !sim.link[node][SIM_STORE].is_cut && !sim.link[SIM_STORE][node].is_cut &&
 		   sim.node[node].data.system_identifier == system_identifier;
 }
 

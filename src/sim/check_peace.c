@@ -201,22 +201,6 @@ has_same_id(SimPosition a, SimPosition b)
 	return false;
 }
 
-/*
- * Was its timeline made twice, somewhere in the cluster?  Then ids and
- * positions may not tell whose of the two the leader has, and a member that
- * supposes the worse is right.  So it is where somebody was promoted by hand:
- * nobody may have heard of it.
- */
-static bool
-has_twin(SimPosition position)
-{
-	for (int i = position.branch; i >= 0; i = sim.branch[i].parent)
-		for (int j = 0; j < sim.n_branches; j++)
-			if (j != i && sim.branch[i].timeline == sim.branch[j].timeline)
-				return true;
-	return false;
-}
-
 /* Can pg_rewind not bring it to the source of its standby cluster? */
 static bool
 is_lost_to_source(const SimNode *node)
@@ -225,9 +209,10 @@ is_lost_to_source(const SimNode *node)
 }
 
 /*
- * Does this member of ours need a clone that its configuration forbids?  It really has WAL
+ * Does this member need a clone that its configuration forbids?  It really has WAL
  * that the primary lacks, and pg_rewind is not allowed, cannot tell the two apart, or has
- * refused; or the primary has removed the WAL that it needs.
+ * refused; or the primary has removed the WAL that it needs; or it was restored from a
+ * snapshot of a primary, and only the bytes could tell that from a second promotion.
  */
 static bool
 is_repair_forbidden(const SimNode *node, int primary)
@@ -237,18 +222,16 @@ is_repair_forbidden(const SimNode *node, int primary)
 	if (sim.profile.may_remove_data || !sim_data_is_usable(&node->data))
 		return false;
 	if (sim_wal_contains(leader, node->data.end))
-		return sim_needs_removed_wal(node->index, primary);
+		return sim_needs_removed_wal(node->index, primary) ||
+			(node->data.is_restored && !sim_can_compare_wal() && sim.branch[node->data.end.branch].node == node->index);
 	return !sim.profile.use_pg_rewind || node->data.rewind_failed_of == primary + 1 ||
 		has_same_id(leader, node->data.end);
 }
 
 /*
- * A directory that went another way, when nobody allowed its removal and a
- * rewind is not allowed, is no help or has failed of this very primary for
- * good, waits for a person to reinitialize it: pg_rewind's manual says to take
- * a new backup then.  Patroni, which asks nothing more, would start a member
- * with the same timeline id; the model of it leaves it alone, even when it
- * might remove its data.
+ * May this member stay out of the cluster?  What a Patroni member tries in vain is no
+ * promise of ours.  Patroni would start one that has other WAL under the leader's timeline
+ * id; the model of it leaves that member alone, even when it might remove its data.
  */
 static bool
 waits_for_person(const SimNode *node, int primary)
@@ -257,25 +240,11 @@ waits_for_person(const SimNode *node, int primary)
 
 	if (node->data.state != HA_DATA_PRESENT)
 		return false;
-	if (node->kind == SIM_OURS && sim_has(SIM_WITH_CHECK_REJOIN))
-		return is_repair_forbidden(node, sim_is_standby_cluster() ? SIM_SOURCE : primary);
-	if (!sim.profile.may_remove_data && sim_needs_removed_wal(node->index, primary) && sim_data_is_usable(&node->data))
+	if (node->kind == SIM_PATRONI &&
+		(node->server.state == HA_SERVER_STOPPED ||
+		 (!sim_wal_contains(leader, node->data.end) && has_same_id(leader, node->data.end))))
 		return true;
-	if (sim_is_standby_cluster())
-		return !sim.profile.may_remove_data && is_lost_to_source(node);
-	/* what Patroni's members try in vain, for ever, is no promise of ours */
-	if (node->kind == SIM_PATRONI && node->server.state == HA_SERVER_STOPPED)
-		return true;
-	if (!sim.profile.may_remove_data && node->server.state == HA_SERVER_STOPPED &&
-		(check.had_hands || has_twin(node->data.end) || node->data.rewind_failed_of == primary + 1))
-		return true;
-	if (!node->data.is_rewinding && sim_wal_contains(leader, node->data.end))
-		return false;
-	if (node->kind == SIM_PATRONI && has_same_id(leader, node->data.end))
-		return true;
-	return !sim.profile.may_remove_data &&
-		(!sim.profile.use_pg_rewind || node->data.rewind_failed_of == primary + 1 ||
-		 has_same_id(leader, node->data.end));
+	return is_repair_forbidden(node, sim_is_standby_cluster() ? SIM_SOURCE : primary);
 }
 
 /*

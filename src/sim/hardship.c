@@ -26,13 +26,13 @@ static const struct
 	const char *description;
 } hardships[SIM_HARDSHIPS] = {
 	[SIM_WITH_ARCHIVE] = { "archive", 250, false, true, "a WAL archive and restore_command" },
-	[SIM_WITH_REWIND_END] = { "rewind-end", 600, false, false,
+	[SIM_WITH_REWIND_END] = { "rewind-end", 600, true, false,
 							  "a rewound member needs more WAL to become consistent" },
-	[SIM_WITH_BACKUP_END] = { "backup-end", 200, false, false,
+	[SIM_WITH_BACKUP_END] = { "backup-end", 200, true, false,
 							  "base backups do not include their WAL" },
-	[SIM_WITH_REMOVED_WAL] = { "removed-wal", 150, false, true,
+	[SIM_WITH_REMOVED_WAL] = { "removed-wal", 150, true, true,
 							   "servers remove WAL that a standby still needs" },
-	[SIM_WITH_SNAPSHOTS] = { "snapshots", 150, false, true,
+	[SIM_WITH_SNAPSHOTS] = { "snapshots", 150, true, true,
 							 "a host is restored from a snapshot of its disk" },
 	[SIM_WITH_INTERRUPTIONS] = { "interruptions", 300, true, true,
 								 "faults aim at running rewinds and base backups" },
@@ -46,8 +46,6 @@ static const struct
 							  "a member takes up to 1.5 s to answer over REST" },
 	[SIM_WITH_MINORITY] = { "minority", 150, false, true,
 							"a member reaches only a DCS server without a majority" },
-	[SIM_WITH_CHECK_REJOIN] = { "check-rejoin", 1000, false, false,
-								"L1 without waiting for a person" },
 };
 
 uint32_t sim_hardships_allowed;

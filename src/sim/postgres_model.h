@@ -88,5 +88,6 @@ extern Lsn	sim_commits_told(int node);	/* what its clients know of; 0 = not know
 
 /* tasks.c */
 extern void sim_task_server_changed(int node);
+extern bool sim_can_compare_wal(void);
 
 #endif							/* PATRONI_SIM_POSTGRES_MODEL_H */

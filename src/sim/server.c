@@ -64,6 +64,8 @@ static void
 set_state(int node, HaServer state)
 {
 	sim.node[node].server.state = state;
+	if (state != HA_SERVER_STARTING)
+		sim.node[node].server.is_archive_held = false;
 	sim_note(node, "server", (uint64_t) state, sim.node[node].data.end.lsn);
 	sim_trace(node, "server is %s, WAL ends at %X on timeline %u",
 			  state == HA_SERVER_STOPPED ? "stopped" : state == HA_SERVER_STARTING ? "starting" :

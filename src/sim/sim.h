@@ -182,6 +182,7 @@ typedef struct SimData
 	SimHistoryFile history[SIM_HISTORY_MAX];
 	int			n_history;
 	SimSyncNames sync_file;		/* patroni.sync.conf */
+	bool		is_restored;	/* from a snapshot, and it has not streamed since */
 	bool		is_broken;		/* server does not start from it, or it cannot be read */
 } SimData;
 
@@ -220,6 +221,7 @@ typedef struct SimServer
 
 	/* private to server.c and stream.c */
 	bool		is_promoting;
+	bool		is_archive_held;	/* restore_command is off until it runs: supervisor/archive_hold.c */
 	bool		is_inconsistent;	/* STARTING, and waits for the WAL up to data.consistent_at */
 	SimPosition streamed;		/* end of what the walreceiver has flushed */
 	bool		is_told_to_stop;

@@ -35,6 +35,7 @@ restore(int node, int64_t number, void *owned)
 		return;
 	sim_check_restored(node, snapshot->data.end);
 	self->data = snapshot->data;
+	self->data.is_restored = true;
 	self->data.written_lsn = self->data.end.lsn;
 	self->server.insert = self->data.end;
 	self->server.n_slots = snapshot->server.n_slots;

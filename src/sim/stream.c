@@ -223,6 +223,7 @@ connected(int node, int64_t generation, void *owned)
 	}
 	server->is_streaming = true;
 	server->stream_from = upstream;
+	self->data.is_restored = false;
 	server->streamed = self->data.end;
 	server->is_sending = false;
 	server->heard_us = sim.now_us;

@@ -259,6 +259,14 @@ begin_basebackup(int node)
 
 /* --- start and stop --- */
 
+static bool
+is_crashed_primary(const SimData *data)
+{
+	return !data->is_fresh_copy && data->consistent_at.lsn == 0 &&
+		(data->control_state == HA_CONTROL_IN_PRODUCTION || data->control_state == HA_CONTROL_IN_CRASH_RECOVERY ||
+		 data->control_state == HA_CONTROL_SHUTDOWNING);
+}
+
 static void
 begin_start(int node)
 {
@@ -286,6 +294,7 @@ begin_start(int node)
 		}
 		if (is_standby)
 			sim_server_follow(node, task->source, task->slot);
+		self->server.is_archive_held = is_standby && is_crashed_primary(&self->data);
 		task->is_waiting = true;
 		sim_server_start(node, is_standby);
 	}
@@ -445,6 +454,13 @@ find_divergence(int node, DivergenceFacts *facts, DivergenceResult *result)
 		result->divergence = HA_DIVERGENCE_REWIND;	/* a member of Patroni's tries again */
 }
 
+/* In half of the runs the leader's WAL files cannot be read: the engine has to do without, where it can. */
+bool
+sim_can_compare_wal(void)
+{
+	return sim.profile.has_source || sim.seed % 4 == 0 || sim.seed % 4 == 3;
+}
+
 static void
 end_check_divergence(int node)
 {
@@ -459,9 +475,8 @@ end_check_divergence(int node)
 		return;
 	}
 	find_divergence(node, &facts, &result);
-	/* in most runs the leader has that file no more: the engine has to do without, where it can */
 	if (self->kind == SIM_OURS && result.common.timeline != 0 && !sim_needs_removed_wal(node, self->task.source) &&
-		(sim.profile.has_source || sim.seed % 4 == 0 || sim_check_is_patronis(node, self->task.source)))
+		sim_can_compare_wal())
 	{
 		SimPosition own = self->data.end;
 
@@ -610,7 +625,11 @@ begin_rewind(int node)
 	leader = &sim.node[self->task.source];
 	rewind.leader = leader->name;
 	rewind.leader_has_checkpoint = leader->data.checkpoint_timeline == leader->server.timeline;
+	rewind.is_inconsistent = self->kind == SIM_OURS && (data->is_fresh_copy || data->consistent_at.lsn != 0);
 	find_divergence(node, &rewind.facts, &rewind.result);
+	rewind.ends_by_fork = self->kind == SIM_OURS && !rewind.is_shut_down &&
+		rewind.facts.local_timeline < rewind.facts.leader_timeline &&
+		sim_wal_contains(leader->data.end, (SimPosition) {data->end.branch, data->written_lsn});
 	switch (rewind_next(&rewind))
 	{
 		case REWIND_RECOVER:
