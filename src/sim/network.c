@@ -79,6 +79,7 @@ sim_network_reset(void)
 {
 	int64_t		delay_us = sim_between(DELAY_MIN_US, DELAY_MAX_US);
 
+	sim.is_distant = false;
 	for (int a = 0; a < SIM_ENDPOINTS; a++)
 	{
 		for (int b = 0; b < SIM_ENDPOINTS; b++)

@@ -103,6 +103,8 @@ find_peace(void)
 	sim.peace_us = sim.now_us;
 	if (sim.profile.has_faults)
 		sim_faults_heal();
+	if (sim.is_distant)
+		sim_network_reset();
 	do
 	{
 		go_on(sim.now_us + PACE_US);
