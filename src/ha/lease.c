@@ -340,7 +340,8 @@ watch_renewals(HaNode *node)
  * When a renewal of the leader lease has been open for a quarter of ttl, make room
  * for another beside it.  One after the other, two slow renewals must fit into one
  * lease; overlapping, one and a quarter of ttl must.  The earlier ones count only
- * while the lease is held under the same ttl.
+ * while the lease is held under the same ttl.  More requests do not help while the
+ * DCS is unreachable.
  */
 static void
 overlap_renewals(HaNode *node)
@@ -351,7 +352,7 @@ overlap_renewals(HaNode *node)
 
 	if (!node->has_lease || node->earlier_renewals_ttl_ms != node->settings.ttl_ms)
 		memset(node->earlier_renewals, 0, sizeof(node->earlier_renewals));
-	if (pending->id == 0 || !node->is_renewing_lease || !node->has_lease ||
+	if (pending->id == 0 || !node->is_renewing_lease || !node->has_lease || node->store_silent ||
 		pending->ttl_ms != node->settings.ttl_ms || ha_lease_is_abandoned(node))
 		return;
 	if (node->now_ms < due_ms)

@@ -537,10 +537,11 @@ requests_are_tried_again(void **state)
 		assert_int_equal(count(HA_RENEW), 1);
 	}
 	reply(HA_RENEW, HA_OUTCOME_DONE);
-	/* a reply that never comes */
+	/* a reply that never comes is waited for a second longer than its timeout */
+	tell_reachable(false);
 	tick(10000);
 	sent = count(HA_RENEW);
-	tick(21000);
+	tick(25000);
 	assert_int_equal(count(HA_RENEW), sent);
 	tick(1);
 	assert_int_equal(count(HA_RENEW), sent + 1);
