@@ -46,6 +46,7 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "worker/compat.h"
+#include "worker/replay_pause.h"
 
 /* utils/builtins.h declares SQL functions that have the names of jansson's. */
 extern bool parse_bool(const char *value, bool *result);
@@ -343,7 +344,7 @@ look_at_primary(HaPostgres *now)
 	now->received_lsn = 0;
 	now->replayed_lsn = 0;
 	now->is_streaming = false;
-	now->is_replay_paused = false;
+	now->is_replay_paused = now->is_replay_held = false;
 }
 
 /*
@@ -431,7 +432,7 @@ look_at_standby(Observer *observer, HaPostgres *now)
 	now->received_lsn = received;
 	now->write_lsn = 0;
 	now->flush_lsn = 0;
-	now->is_replay_paused = GetRecoveryPauseState() != RECOVERY_NOT_PAUSED;
+	replay_pause_look(now);
 	now->timeline = combine_standby_timeline(now, received_timeline, replayed_timeline);
 }
 
