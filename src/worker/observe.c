@@ -47,12 +47,14 @@
 #include "postgres/postgres_files.h"
 #include "worker/compat.h"
 #include "worker/replay_pause.h"
+#include "worker/slots.h"
 
 /* utils/builtins.h declares SQL functions that have the names of jansson's. */
 extern bool parse_bool(const char *value, bool *result);
 
 #define RECONNECT_MS		5000	/* so long a standby hurries to stream from a new leader */
 #define RECONNECT_EVERY_MS	100
+#define NAMELESS_EVERY_MS	1000	/* an empty application name is looked up again so often */
 
 /* The application name of a walsender, remembered while its process lives. */
 typedef struct SenderName
@@ -61,6 +63,7 @@ typedef struct SenderName
 	char		name[64];
 	char		address[INET6_ADDRSTRLEN];	/* of the client; "" = a local one */
 	int			priority;		/* sync_priority, now */
+	int			state;			/* WalSndState, now */
 } SenderName;
 
 struct Observer
@@ -80,8 +83,10 @@ struct Observer
 	Lsn			whole_received;
 	uint32_t	whole_timeline;
 
-	SenderName	sender_names[CLUSTER_MEMBERS_MAX];
-	const SenderName *senders[CLUSTER_MEMBERS_MAX];	/* of now.senders, in their order */
+	/* each with max_wal_senders entries */
+	SenderName *sender_names;	/* in the order of WalSndCtl->walsnds */
+	WatchedSender *watched;		/* in the order of now.senders */
+	int64_t		names_at_ms;	/* when application names were last looked up */
 };
 
 const LookPace observer_pace = {
@@ -119,6 +124,15 @@ observer_create(void)
 
 	if (observer == NULL)
 		return NULL;
+	observer->sender_names = calloc((size_t) max_wal_senders + 1, sizeof(SenderName));
+	observer->watched = calloc((size_t) max_wal_senders + 1, sizeof(WatchedSender));
+	if (observer->sender_names == NULL || observer->watched == NULL)
+	{
+		free(observer->sender_names);
+		free(observer->watched);
+		free(observer);
+		return NULL;
+	}
 	observer->settings_are_stale = true;
 	learn_parameters();
 	return observer;
@@ -503,9 +517,9 @@ address_text(const SockAddr *client, char address[INET6_ADDRSTRLEN])
 		address[0] = '\0';
 }
 
-/* The application names of these processes; those not found stay "". */
+/* Fill in the application names that are still empty. */
 static void
-find_application_names(SenderName *const *wanted, int n_wanted)
+find_application_names(SenderName *names)
 {
 	int			n_entries = pgstat_fetch_stat_numbackends();
 
@@ -513,14 +527,15 @@ find_application_names(SenderName *const *wanted, int n_wanted)
 	{
 		LocalPgBackendStatus *entry = COMPAT_BACKEND_ENTRY(i);
 
-		if (entry == NULL || entry->backendStatus.st_appname == NULL)
+		if (entry == NULL || entry->backendStatus.st_appname == NULL ||
+			entry->backendStatus.st_backendType != B_WAL_SENDER)
 			continue;
-		for (int k = 0; k < n_wanted; k++)
+		for (int k = 0; k < max_wal_senders; k++)
 		{
-			if (wanted[k]->pid != entry->backendStatus.st_procpid)
+			if (names[k].pid != entry->backendStatus.st_procpid || names[k].name[0] != '\0')
 				continue;
-			strlcpy(wanted[k]->name, entry->backendStatus.st_appname, sizeof(wanted[k]->name));
-			address_text(&entry->backendStatus.st_clientaddr, wanted[k]->address);
+			strlcpy(names[k].name, entry->backendStatus.st_appname, sizeof(names[k].name));
+			address_text(&entry->backendStatus.st_clientaddr, names[k].address);
 		}
 	}
 	pgstat_clear_backend_activity_snapshot();
@@ -534,14 +549,12 @@ static void
 look_at_senders(Worker *worker, HaPostgres *now, int64_t now_ms)
 {
 	Observer   *observer = worker->observer;
-	WatchedSender watched[CLUSTER_MEMBERS_MAX];
-	SenderName *unknown[CLUSTER_MEMBERS_MAX];
-	SenderName *names[CLUSTER_MEMBERS_MAX];
-	int			n_unknown = 0;
+	WatchedSender *watched = observer->watched;
+	bool		wants_names = false;
 	int			n = 0;
 
 	ha_postgres_clear_senders(now);
-	for (int i = 0; i < max_wal_senders && n < CLUSTER_MEMBERS_MAX; i++)
+	for (int i = 0; i < max_wal_senders; i++)
 	{
 		WalSnd	   *sender = &WalSndCtl->walsnds[i];
 		pid_t		pid;
@@ -550,7 +563,7 @@ look_at_senders(Worker *worker, HaPostgres *now, int64_t now_ms)
 		XLogRecPtr	flush;
 		XLogRecPtr	apply;
 		int			priority;
-		SenderName *name = NULL;
+		SenderName *name = &observer->sender_names[i];
 
 		SpinLockAcquire(&sender->mutex);
 		pid = sender->pid;
@@ -560,31 +573,16 @@ look_at_senders(Worker *worker, HaPostgres *now, int64_t now_ms)
 		apply = sender->apply;
 		priority = sender->sync_standby_priority;
 		SpinLockRelease(&sender->mutex);
+		if (name->pid != pid)
+			*name = (SenderName) {.pid = pid, .state = -1};
 		if (pid == 0)
 			continue;
 
-		for (int k = 0; k < CLUSTER_MEMBERS_MAX && name == NULL; k++)
-		{
-			if (observer->sender_names[k].pid == pid)
-				name = &observer->sender_names[k];
-		}
-		for (int k = 0; k < CLUSTER_MEMBERS_MAX && name == NULL; k++)
-		{
-			if (observer->sender_names[k].pid == 0)
-				name = &observer->sender_names[k];
-		}
-		if (name == NULL)
-			continue;			/* one that ended has the place; seen next time */
-		if (name->pid != pid)
-		{
-			memset(name, 0, sizeof(*name));
-			name->pid = pid;
-		}
-		if (name->name[0] == '\0')
-			unknown[n_unknown++] = name;
+		if (name->name[0] == '\0' &&
+			(name->state != (int) state || now_ms >= observer->names_at_ms + NAMELESS_EVERY_MS))
+			wants_names = true;
+		name->state = (int) state;
 		name->priority = priority;
-		names[n] = name;
-		observer->senders[n] = name;
 		now->senders[n].flush_lsn = flush;
 		now->senders[n].sync_lsn =
 			synchronous_commit == SYNCHRONOUS_COMMIT_REMOTE_APPLY ? apply :
@@ -594,25 +592,17 @@ look_at_senders(Worker *worker, HaPostgres *now, int64_t now_ms)
 		n++;
 	}
 
-	if (n_unknown > 0)
-		find_application_names(unknown, n_unknown);
+	if (wants_names)
+	{
+		observer->names_at_ms = now_ms;
+		find_application_names(observer->sender_names);
+	}
 	for (int i = 0; i < n; i++)
-		memcpy(now->senders[i].application_name, names[i]->name,
+		memcpy(now->senders[i].application_name, observer->sender_names[watched[i].index].name,
 			   sizeof(now->senders[i].application_name));
 	now->n_senders = n;
 	sync_watch_look(worker, now, watched, now_ms);
 	slot_keeper_candidates(worker, now, watched);
-
-	/* forget the processes that ended */
-	for (int k = 0; k < CLUSTER_MEMBERS_MAX; k++)
-	{
-		bool		is_used = false;
-
-		for (int i = 0; i < n; i++)
-			is_used = is_used || names[i] == &observer->sender_names[k];
-		if (!is_used)
-			memset(&observer->sender_names[k], 0, sizeof(SenderName));
-	}
 }
 
 /*
@@ -632,22 +622,14 @@ observer_confirmed_lsn(const Worker *worker)
 		WalSnd	   *sender = &WalSndCtl->walsnds[i];
 		pid_t		pid;
 		XLogRecPtr	flush;
-		const char *name = NULL;
-		const Member *member;
+		const SenderName *name = &observer->sender_names[i];
 
 		SpinLockAcquire(&sender->mutex);
 		pid = sender->pid;
 		flush = sender->flush;
 		SpinLockRelease(&sender->mutex);
-		if (pid == 0 || flush <= confirmed)
-			continue;
-		for (int k = 0; k < CLUSTER_MEMBERS_MAX && name == NULL; k++)
-		{
-			if (observer->sender_names[k].pid == pid)
-				name = observer->sender_names[k].name;
-		}
-		member = name == NULL ? NULL : application_name_member(view, name);
-		if (ha_could_lead(member))
+		if (pid != 0 && pid == name->pid && flush > confirmed &&
+			ha_could_lead(application_name_member(view, name->name)))
 			confirmed = flush;
 	}
 	return confirmed;
@@ -671,10 +653,13 @@ observer_senders(const Worker *worker)
 	const Observer *observer = worker->observer;
 	json_t	   *list = json_pack("[]");
 
-	for (int i = 0; i < worker->end.look.now.n_senders && observer->senders[i] != NULL; i++)
-		json_array_append_new(list, json_pack("{s:s,s:i}",
-											  "client_addr", observer->senders[i]->address,
-											  "sync_priority", observer->senders[i]->priority));
+	for (int i = 0; i < worker->end.look.now.n_senders; i++)
+	{
+		const SenderName *name = &observer->sender_names[observer->watched[i].index];
+
+		json_array_append_new(list, json_pack("{s:s,s:i}", "client_addr", name->address,
+											  "sync_priority", name->priority));
+	}
 	return list;
 }
 
@@ -701,7 +686,8 @@ observer_add_facts(void *context, LookFacts *facts)
 
 	facts->is_reconnecting = is_reconnecting(worker->observer, facts->now_ms);
 	facts->settling_ms = sync_watch_interval_ms(worker, facts->now_ms);
-	facts->is_wanted = worker->observer->settings_are_stale || sync_watch_is_due(worker);
+	facts->is_wanted = worker->observer->settings_are_stale || sync_watch_is_due(worker) ||
+		slot_keeper_is_due(facts->now_ms);
 }
 
 static void
@@ -732,6 +718,7 @@ look_at_server(Worker *worker, void *argument)
 	now->is_isolated = commit_watch_is_isolated(worker->commit_watch);
 	health_look(worker, now_ms, now);
 	slot_keeper_native(worker, now, now_ms);
+	slot_keeper_make_next(now_ms);
 }
 
 /* WorkerOps.see */

@@ -45,6 +45,7 @@
 
 #include "worker/compat.h"
 #include "worker/shared.h"
+#include "worker/slot_lists.h"
 
 #define EVERY_MS			1000	/* between two looks at the leader's slots */
 #define HURRY_MS			300		/* while a copy is not safe yet */
@@ -57,7 +58,7 @@ static struct
 	uint32		number;			/* of the wishes below */
 	char		held_by[NAMEDATALEN];
 	int			n_copies;
-	Copy		copies[SLOT_WISHES_MAX];
+	Copy	   *copies;			/* in TopMemoryContext */
 	bool		has_leader;		/* somebody to ask */
 	MemoryContext context;
 } copier;
@@ -72,7 +73,7 @@ detach(int code, Datum argument)
 	{
 		shared->slots.copier_pid = 0;
 		shared->slots.copier_latch = NULL;
-		shared->slots.n_reports = 0;
+		*slot_lists_get().n_reports = 0;
 	}
 	LWLockRelease(shared->lock);
 }
@@ -103,7 +104,8 @@ static void
 read_wishes(void)
 {
 	SlotShare  *share = &patroni_shared_memory()->slots;
-	static Copy fresh[SLOT_WISHES_MAX];
+	SlotLists	lists;
+	Copy	   *fresh;
 	char		conninfo[sizeof(share->conninfo)];
 	char		password[sizeof(share->password)];
 	int			n;
@@ -114,10 +116,11 @@ read_wishes(void)
 		LWLockRelease(patroni_shared_memory()->lock);
 		return;
 	}
-	n = share->n_wishes;
-	memset(fresh, 0, sizeof(fresh));
+	lists = slot_lists_get();
+	n = lists.n_wishes;
+	fresh = MemoryContextAllocZero(TopMemoryContext, (n + 1) * sizeof(Copy));
 	for (int i = 0; i < n; i++)
-		fresh[i].wish = share->wishes[i];
+		fresh[i].wish = lists.wishes[i];
 	copier.number = share->number;
 	strlcpy(conninfo, share->conninfo, sizeof(conninfo));
 	strlcpy(password, share->password, sizeof(password));
@@ -128,7 +131,9 @@ read_wishes(void)
 	explicit_bzero(password, sizeof(password));
 	/* copies that were not safe are begun anew: the leader may be another one */
 	ReplicationSlotCleanup(COMPAT_SLOT_CLEANUP_ARGUMENT);
-	memcpy(copier.copies, fresh, sizeof(fresh));
+	if (copier.copies != NULL)
+		pfree(copier.copies);
+	copier.copies = fresh;
 	copier.n_copies = n;
 	copier.has_leader = conninfo[0] != '\0';
 }
@@ -141,11 +146,13 @@ write_reports(void)
 	LWLockAcquire(patroni_shared_memory()->lock, LW_EXCLUSIVE);
 	if (share->number == copier.number)
 	{
-		share->n_reports = copier.n_copies;
+		SlotLists	lists = slot_lists_get();
+
+		*lists.n_reports = copier.n_copies;
 		for (int i = 0; i < copier.n_copies; i++)
 		{
-			memcpy(share->reports[i].name, copier.copies[i].wish.name, NAMEDATALEN);
-			memcpy(share->reports[i].problem, copier.copies[i].problem, sizeof(share->reports[i].problem));
+			memcpy(lists.reports[i].name, copier.copies[i].wish.name, NAMEDATALEN);
+			memcpy(lists.reports[i].problem, copier.copies[i].problem, sizeof(lists.reports[i].problem));
 		}
 	}
 	LWLockRelease(patroni_shared_memory()->lock);
@@ -161,6 +168,7 @@ copy_slots(void)
 	slots = slot_leader_read(copier.copies, copier.n_copies, copier.held_by, false);
 	if (slots == NULL)
 		return AFTER_ERROR_MS;
+	slot_copy_begin_round();
 	PG_TRY();
 	{
 		for (int i = 0; i < copier.n_copies; i++)
@@ -248,7 +256,7 @@ patroni_slot_copier_main(Datum argument)
 		is_only = true;
 		shared->slots.copier_pid = MyProcPid;
 		shared->slots.copier_latch = MyLatch;
-		shared->slots.n_reports = 0;
+		*slot_lists_get().n_reports = 0;
 	}
 	LWLockRelease(shared->lock);
 	if (!is_only)

@@ -36,6 +36,7 @@
 #define FEEDBACK_EVERY_MS	5000
 
 static int64 feedback_ms;		/* when it was last asked for */
+static int64 replay_deadline_ms;	/* of this round; 0 = it has not waited yet */
 
 /* What a logical slot here is at; false: there is none. */
 static bool
@@ -79,7 +80,7 @@ has_wal(XLogRecPtr lsn)
 	if (segment <= XLogGetLastRemovedSegno())
 		return false;
 	(void) replayed(&timeline);
-	for (TimeLineID id = timeline; id > 0 && timeline - id < 1000; id--)
+	for (TimeLineID id = timeline; id > 0; id--)
 	{
 		char		path[MAXPGPATH];
 		char		name[MAXFNAMELEN];
@@ -275,12 +276,20 @@ judge_copy(Copy *copy, const Remote *remote, const char *held_by, int64 now_ms)
 					copy->wish.name)));
 }
 
+/* The leader's slots have been read again. */
+void
+slot_copy_begin_round(void)
+{
+	replay_deadline_ms = 0;
+}
+
+/* All slots of a round share one wait, since their positions were read together. */
 static void
 wait_for_replay(XLogRecPtr lsn)
 {
-	int64		deadline_ms = clock_now_ms() + REPLAY_WAIT_MS;
-
-	while (replayed(NULL) < lsn && clock_now_ms() < deadline_ms)
+	if (replay_deadline_ms == 0 && replayed(NULL) < lsn)
+		replay_deadline_ms = clock_now_ms() + REPLAY_WAIT_MS;
+	while (replayed(NULL) < lsn && clock_now_ms() < replay_deadline_ms)
 		slot_copier_nap(20, PGINVALID_SOCKET, 0);
 }
 

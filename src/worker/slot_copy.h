@@ -52,6 +52,7 @@ extern void slot_leader_free(LeaderSlots *slots);
 extern void slot_leader_find(const LeaderSlots *slots, const char *name, Remote *remote);
 
 /* slot_copy.c: the copies on this server */
+extern void slot_copy_begin_round(void);
 extern void slot_copy_keep(Copy *copy, Remote *remote, const char *held_by);
 extern XLogRecPtr slot_copy_restart_lsn(const char *name);	/* 0: there is none */
 

@@ -23,19 +23,30 @@
 #include "replication/walsender_private.h"
 #include "storage/lwlock.h"
 #include "storage/spin.h"
+#include "utils/memutils.h"
 
 #include "base/clock.h"
 #include "cluster/application_name.h"
+#include "cluster/name_index.h"
 #include "ha/fitness.h"
 #include "node/isolation_watch.h"
 #include "postgres/postgres_files.h"
 #include "worker/compat.h"
-#include "worker/slots.h"
+#include "worker/slot_lists.h"
 
 #define START_EVERY_MS		2000	/* a process that does not come up is not started without end */
+#define AFTER_FAILURE_MS	500		/* between a slot that could not be created and the next */
 
 static int64 copier_started_ms;
-static int64 maker_started_ms;
+
+/* Logical slots are created one after the other, each by a process of its own. */
+static struct
+{
+	List	   *queue;			/* of SlotWish, in TopMemoryContext */
+	char		last[NAMEDATALEN];	/* the slot that was handed to a process last; "" = none */
+	int64		started_ms;		/* when that was */
+	int64		not_before_ms;
+}			maker;
 
 /* --- looking --- */
 
@@ -43,29 +54,34 @@ static int64 maker_started_ms;
 static void
 add_reports(HaPostgres *now)
 {
-	SlotShare  *share = &patroni_shared_memory()->slots;
+	static NameIndex index;		/* of the wishes with this number */
+	static uint32 number;
+	PatroniShared *shared = patroni_shared_memory();
+	SlotLists	lists;
 
-	LWLockAcquire(patroni_shared_memory()->lock, LW_SHARED);
+	LWLockAcquire(shared->lock, LW_SHARED);
+	lists = slot_lists_get();
+	if (number != shared->slots.number)
+		name_index_clear(&index);
+	number = shared->slots.number;
 	for (int i = 0; i < now->n_slots; i++)
 	{
 		HaSlot	   *slot = &now->slots[i];
+		const SlotWish *wish;
 
 		if (!slot->is_logical)
 			continue;
-		for (int k = 0; k < share->n_wishes; k++)
-		{
-			if (strcmp(share->wishes[k].name, slot->name) == 0)
-				strlcpy(slot->database, share->wishes[k].database, sizeof(slot->database));
-		}
-		if (now->is_in_recovery && !slot->is_native)
+		wish = name_index_find(&index, lists.wishes, lists.n_wishes, sizeof(SlotWish), slot->name);
+		if (wish != NULL)
+			strlcpy(slot->database, wish->database, sizeof(slot->database));
+		if (!now->is_in_recovery)
+			continue;
+		if (wish != NULL && wish - lists.wishes < *lists.n_reports)
+			strlcpy(slot->problem, lists.reports[wish - lists.wishes].problem, sizeof(slot->problem));
+		else if (!slot->is_native)
 			strlcpy(slot->problem, "it has not been compared with the leader's yet", sizeof(slot->problem));
-		for (int k = 0; k < share->n_reports && now->is_in_recovery; k++)
-		{
-			if (strcmp(share->reports[k].name, slot->name) == 0)
-				strlcpy(slot->problem, share->reports[k].problem, sizeof(slot->problem));
-		}
 	}
-	LWLockRelease(patroni_shared_memory()->lock);
+	LWLockRelease(shared->lock);
 }
 
 /*
@@ -300,28 +316,75 @@ start_process(const char *name, const char *function, bool needs_database)
 				 errhint("Raise \"max_worker_processes\".")));
 }
 
+/* Can the next logical slot of the queue be created now? */
+bool
+slot_keeper_is_due(int64 now_ms)
+{
+	const volatile SlotShare *share;
+
+	if (maker.queue == NIL || now_ms < maker.not_before_ms)
+		return false;
+	share = &patroni_shared_memory()->slots;
+	return share->maker_pid == 0 &&
+		(share->to_make.name[0] == '\0' || now_ms >= maker.started_ms + START_EVERY_MS);
+}
+
+/* Start a process for the next logical slot of the queue, if the previous one has ended. */
+void
+slot_keeper_make_next(int64 now_ms)
+{
+	PatroniShared *shared = patroni_shared_memory();
+
+	while (slot_keeper_is_due(now_ms))
+	{
+		SlotWish	wish = *(SlotWish *) linitial(maker.queue);
+
+		if (maker.last[0] != '\0' && SearchNamedReplicationSlot(maker.last, true) == NULL)
+		{
+			maker.last[0] = '\0';
+			maker.not_before_ms = now_ms + AFTER_FAILURE_MS;
+			return;
+		}
+		pfree(linitial(maker.queue));
+		maker.queue = list_delete_first(maker.queue);
+		if (SearchNamedReplicationSlot(wish.name, true) != NULL)
+			continue;
+		strlcpy(maker.last, wish.name, sizeof(maker.last));
+		maker.started_ms = now_ms;
+		LWLockAcquire(shared->lock, LW_EXCLUSIVE);
+		shared->slots.to_make = wish;
+		LWLockRelease(shared->lock);
+		start_process("patroni slot maker", SLOT_MAKER_FUNCTION, true);
+		return;
+	}
+}
+
+/* Queue a logical slot.  If it cannot be created, the engine asks again. */
 static void
 make_logical(Worker *worker, const HaAction *action)
 {
-	PatroniShared *shared = patroni_shared_memory();
-	int64		now_ms = clock_now_ms();
-	SlotWish	wish;
+	SlotWish   *wish = NULL;
+	ListCell   *cell;
 
-	if (!worker->has_shared || RecoveryInProgress() ||
-		SearchNamedReplicationSlot(action->slot, true) != NULL)
+	if (!worker->has_shared || RecoveryInProgress())
 		return;
-	memset(&wish, 0, sizeof(wish));
-	strlcpy(wish.name, action->slot, sizeof(wish.name));
-	strlcpy(wish.database, action->database, sizeof(wish.database));
-	strlcpy(wish.plugin, action->plugin, sizeof(wish.plugin));
-	/* one at a time: the engine asks again */
-	if (shared->slots.maker_pid != 0 || now_ms < maker_started_ms + START_EVERY_MS)
-		return;
-	maker_started_ms = now_ms;
-	LWLockAcquire(shared->lock, LW_EXCLUSIVE);
-	shared->slots.to_make = wish;
-	LWLockRelease(shared->lock);
-	start_process("patroni slot maker", SLOT_MAKER_FUNCTION, true);
+	foreach(cell, maker.queue)
+	{
+		if (strcmp(((SlotWish *) lfirst(cell))->name, action->slot) == 0)
+			wish = lfirst(cell);
+	}
+	if (wish == NULL)
+	{
+		MemoryContext previous = MemoryContextSwitchTo(TopMemoryContext);
+
+		wish = palloc0(sizeof(SlotWish));
+		maker.queue = lappend(maker.queue, wish);
+		MemoryContextSwitchTo(previous);
+	}
+	strlcpy(wish->name, action->slot, sizeof(wish->name));
+	strlcpy(wish->database, action->database, sizeof(wish->database));
+	strlcpy(wish->plugin, action->plugin, sizeof(wish->plugin));
+	slot_keeper_make_next(clock_now_ms());
 }
 
 /* HA_CREATE_SLOT */
@@ -334,22 +397,23 @@ slot_keeper_create(Worker *worker, const HaAction *action)
 		create_physical(action->slot);
 }
 
-static int
-read_wishes(const char *text, SlotWish wishes[SLOT_WISHES_MAX])
+/* The list of HA_COPY_SLOTS as a palloc'ed array. */
+static SlotWish *
+read_wishes(const char *text, int *n_wishes)
 {
 	json_t	   *list = text == NULL ? NULL : json_loads(text, 0, NULL);
 	json_t	   *item;
 	size_t		i;
 	int			n = 0;
+	SlotWish   *wishes = palloc0((json_array_size(list) + 1) * sizeof(SlotWish));
 
-	memset(wishes, 0, sizeof(SlotWish) * SLOT_WISHES_MAX);
 	json_array_foreach(list, i, item)
 	{
 		const char *name = json_string_value(json_object_get(item, "name"));
 		const char *database = json_string_value(json_object_get(item, "database"));
 		const char *plugin = json_string_value(json_object_get(item, "plugin"));
 
-		if (n == SLOT_WISHES_MAX || name == NULL || database == NULL || plugin == NULL)
+		if (name == NULL || database == NULL || plugin == NULL)
 			continue;
 		strlcpy(wishes[n].name, name, sizeof(wishes[n].name));
 		strlcpy(wishes[n].database, database, sizeof(wishes[n].database));
@@ -357,17 +421,21 @@ read_wishes(const char *text, SlotWish wishes[SLOT_WISHES_MAX])
 		n++;
 	}
 	json_decref(list);
-	return n;
+	*n_wishes = n;
+	return wishes;
 }
 
 /* Tell the copier what to do with whose slots, and see that there is one. */
 static void
-tell_copier(Worker *worker, const char *url, const char *held_by, const char *wishes)
+tell_copier(Worker *worker, const char *url, const char *held_by, const char *text)
 {
 	PatroniShared *shared = patroni_shared_memory();
 	const Settings *settings = host_settings(worker->host);
 	const Credentials *user;
 	static SlotShare wanted;
+	SlotWish   *wishes;
+	int			n_wishes;
+	SlotLists	lists;
 	int64		now_ms = clock_now_ms();
 	Error		error;
 	bool		is_running;
@@ -375,7 +443,7 @@ tell_copier(Worker *worker, const char *url, const char *held_by, const char *wi
 	if (!worker->has_shared || settings == NULL)
 		return;
 	memset(&wanted, 0, sizeof(wanted));
-	wanted.n_wishes = read_wishes(wishes, wanted.wishes);
+	wishes = read_wishes(text, &n_wishes);
 	user = settings->use_pg_rewind && settings->rewind.exists ? &settings->rewind : &settings->superuser;
 	error_clear(&error);
 	if (url[0] != '\0' &&
@@ -389,19 +457,17 @@ tell_copier(Worker *worker, const char *url, const char *held_by, const char *wi
 	strlcpy(wanted.held_by, held_by, sizeof(wanted.held_by));
 
 	LWLockAcquire(shared->lock, LW_EXCLUSIVE);
+	lists = slot_lists_get();
 	if (strcmp(wanted.conninfo, shared->slots.conninfo) != 0 ||
 		strcmp(wanted.password, shared->slots.password) != 0 ||
 		strcmp(wanted.held_by, shared->slots.held_by) != 0 ||
-		wanted.n_wishes != shared->slots.n_wishes ||
-		memcmp(wanted.wishes, shared->slots.wishes, sizeof(wanted.wishes)) != 0)
+		n_wishes != lists.n_wishes ||
+		memcmp(wishes, lists.wishes, n_wishes * sizeof(SlotWish)) != 0)
 	{
+		slot_lists_set(wishes, n_wishes);
 		memcpy(shared->slots.conninfo, wanted.conninfo, sizeof(wanted.conninfo));
 		memcpy(shared->slots.password, wanted.password, sizeof(wanted.password));
 		memcpy(shared->slots.held_by, wanted.held_by, sizeof(wanted.held_by));
-		memcpy(shared->slots.wishes, wanted.wishes, sizeof(wanted.wishes));
-		shared->slots.n_wishes = wanted.n_wishes;
-		shared->slots.n_reports = 0;
-		shared->slots.number++;
 	}
 	is_running = shared->slots.copier_pid != 0;
 	if (is_running && shared->slots.copier_latch != NULL)

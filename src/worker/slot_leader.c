@@ -220,6 +220,7 @@ slot_leader_find(const LeaderSlots *result, const char *name, Remote *remote)
 		if (!PQgetisnull(result, row, 10))
 			remote->snapshot = PQgetvalue(result, row, 10);
 		remote->timeline = (TimeLineID) strtoul(PQgetvalue(result, row, 11), NULL, 16);
+		return;
 	}
 }
 

@@ -37,7 +37,12 @@ detach(int code, Datum argument)
 
 	LWLockAcquire(shared->lock, LW_EXCLUSIVE);
 	if (shared->slots.maker_pid == MyProcPid)
+	{
 		shared->slots.maker_pid = 0;
+		/* the next slot may be waiting */
+		if (shared->worker_latch != NULL)
+			SetLatch(shared->worker_latch);
+	}
 	LWLockRelease(shared->lock);
 }
 
@@ -59,6 +64,8 @@ patroni_slot_maker_main(Datum argument)
 	if (shared->slots.maker_pid == 0)
 		shared->slots.maker_pid = MyProcPid;
 	wish = shared->slots.to_make;
+	if (shared->slots.maker_pid == MyProcPid)
+		shared->slots.to_make.name[0] = '\0';
 	LWLockRelease(shared->lock);
 	if (shared->slots.maker_pid != MyProcPid || wish.name[0] == '\0')
 		proc_exit(0);

@@ -39,16 +39,16 @@
 /* Since when one of them is ahead of the leader's; 0: none is. */
 static int64 ahead_since_ms;
 
-/* Those that nobody uses; returns how many. */
+/* Up to "max" of those that nobody uses; returns how many. */
 static int
-find(Copy copies[SLOT_WISHES_MAX])
+find(Copy *copies, int max)
 {
 	int n = 0;
 
 	if (!COMPAT_SYNCS_SLOTS())
 		return 0;
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
-	for (int i = 0; i < max_replication_slots && n < SLOT_WISHES_MAX; i++)
+	for (int i = 0; i < max_replication_slots && n < max; i++)
 	{
 		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
 
@@ -68,9 +68,9 @@ find(Copy copies[SLOT_WISHES_MAX])
 bool
 slot_native_waits(void)
 {
-	Copy copies[SLOT_WISHES_MAX];
+	Copy copy;
 
-	return find(copies) > 0;
+	return find(&copy, 1) > 0;
 }
 
 /* The slot is acquired.  Returns false if it has to wait for its consumer. */
@@ -115,13 +115,12 @@ hand_over(const char *name, const Remote *remote)
 void
 slot_native_keep(const char *held_by)
 {
-	Copy copies[SLOT_WISHES_MAX];
+	Copy *copies = palloc0(((Size) max_replication_slots + 1) * sizeof(Copy));
 	LeaderSlots *volatile slots;
 	volatile bool is_ahead = false;
 	int n;
 
-	memset(copies, 0, sizeof(copies));
-	n = find(copies);
+	n = find(copies, max_replication_slots);
 	slots = n == 0 ? NULL : slot_leader_read(copies, n, held_by, true);
 	if (slots == NULL)
 		return;

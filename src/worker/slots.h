@@ -14,7 +14,7 @@
 
 #include "storage/latch.h"
 
-#define SLOT_WISHES_MAX		64
+#define SLOT_WISHES_MAX		64	/* in SlotShare; for longer lists see slot_lists.h */
 #define SLOT_CANDIDATES_MAX	64
 
 #define SLOT_CANDIDATE_AWAY	(-1)	/* no process has that number */
@@ -61,13 +61,17 @@ typedef struct SlotShare
 	SlotCandidate candidates[SLOT_CANDIDATES_MAX];
 
 	/* the slot that is being made on a primary */
-	SlotWish	to_make;
+	SlotWish	to_make;		/* the maker clears the name when it has read it */
 	pid_t		maker_pid;		/* 0: there is none */
 } SlotShare;
 
 /* Entry points of the processes, in patroni_worker.so. */
 #define SLOT_COPIER_FUNCTION	"patroni_slot_copier_main"
 #define SLOT_MAKER_FUNCTION		"patroni_slot_maker_main"
+
+/* slot_keeper.c: the queue of logical slots to create, in the worker */
+extern bool slot_keeper_is_due(int64 now_ms);
+extern void slot_keeper_make_next(int64 now_ms);
 
 /* slot_native.c: has the copier something to do, whatever is configured? */
 extern bool slot_native_waits(void);

@@ -23,7 +23,7 @@
 
 #include "port/atomics.h"
 
-#define SYNC_REPORTS_MAX	256		/* walsenders at a time; more are not relied on */
+#define SYNC_REPORTS_MAX	256		/* in SyncReports; the others are in SyncMoreReports */
 
 typedef struct SyncReport
 {
@@ -38,6 +38,30 @@ typedef struct SyncReports
 	pg_atomic_uint32 changes;		/* grows when a walsender comes or goes */
 	SyncReport	walsenders[SYNC_REPORTS_MAX];
 } SyncReports;
+
+/*
+ * The entries for a max_wal_senders above SYNC_REPORTS_MAX.  The worker finds
+ * them in a rendezvous variable, which is NULL if none are needed or the server
+ * still runs a patroni_bgw.so without them.  A walsender that has no entry is
+ * not relied on.
+ */
+#define SYNC_MORE_REPORTS_NAME	"patroni sync reports 1"
+
+typedef struct SyncMoreReports
+{
+	int			count;
+	SyncReport	walsenders[FLEXIBLE_ARRAY_MEMBER];
+} SyncMoreReports;
+
+/* Entry "index" of both arrays taken as one; NULL past the end.  "more" may be NULL. */
+static inline SyncReport *
+sync_report_at(SyncReports *reports, SyncMoreReports *more, int index)
+{
+	if (index < SYNC_REPORTS_MAX)
+		return &reports->walsenders[index];
+	index -= SYNC_REPORTS_MAX;
+	return more != NULL && index < more->count ? &more->walsenders[index] : NULL;
+}
 
 /* sync_report.c */
 extern void sync_report_define(void);		/* for _PG_init() */

@@ -20,18 +20,22 @@
 
 #include "worker/compat.h"
 
+#include "fmgr.h"
 #include "miscadmin.h"
 #include "postmaster/bgwriter.h"
 #include "replication/walsender.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "storage/lwlock.h"
+#include "storage/shmem.h"
 
 #include "worker/shared.h"
 
 static int	sync_generation;	/* the setting, as this process has read it */
 static SyncReport *own_report;	/* NULL: not a walsender, or no room */
 static ClientAuthentication_hook_type previous_authentication_hook;
+static shmem_request_hook_type previous_request_hook;
+static SyncMoreReports *more_reports;
 
 /* GUC assign hook: this process has read a change. */
 static void
@@ -72,9 +76,10 @@ end_report(int code, Datum argument)
 static void
 begin_report(PatroniShared *shared)
 {
-	for (int i = 0; i < SYNC_REPORTS_MAX && own_report == NULL; i++)
+	SyncReport *report;
+
+	for (int i = 0; own_report == NULL && (report = sync_report_at(&shared->sync, more_reports, i)) != NULL; i++)
 	{
-		SyncReport *report = &shared->sync.walsenders[i];
 		uint32		nobody = 0;
 
 		if (pg_atomic_read_u32(&report->pid) != 0 ||
@@ -98,16 +103,45 @@ report_authentication(Port *port, int status)
 		begin_report(shared);
 }
 
-/* Nobody has reported; called whenever the postmaster makes its shared memory. */
+/* The size of SyncMoreReports; 0 if it is not needed. */
+static Size
+more_reports_size(void)
+{
+	if (max_wal_senders <= SYNC_REPORTS_MAX)
+		return 0;
+	return offsetof(SyncMoreReports, walsenders) + (max_wal_senders - SYNC_REPORTS_MAX) * sizeof(SyncReport);
+}
+
+static void
+request_memory(void)
+{
+	if (previous_request_hook)
+		previous_request_hook();
+	RequestAddinShmemSpace(more_reports_size());
+}
+
+/*
+ * Nobody has reported; called whenever the postmaster makes its shared memory,
+ * with AddinShmemInitLock held.
+ */
 void
 sync_report_init_memory(SyncReports *reports)
 {
+	SyncReport *report;
+	bool		found;
+
+	if (more_reports_size() > 0)
+	{
+		more_reports = ShmemInitStruct(SYNC_MORE_REPORTS_NAME, more_reports_size(), &found);
+		more_reports->count = max_wal_senders - SYNC_REPORTS_MAX;
+		*find_rendezvous_variable(SYNC_MORE_REPORTS_NAME) = more_reports;
+	}
 	pg_atomic_init_u32(&reports->checkpointer, (uint32) sync_generation);
 	pg_atomic_init_u32(&reports->changes, 0);
-	for (int i = 0; i < SYNC_REPORTS_MAX; i++)
+	for (int i = 0; (report = sync_report_at(reports, more_reports, i)) != NULL; i++)
 	{
-		pg_atomic_init_u32(&reports->walsenders[i].pid, 0);
-		pg_atomic_init_u32(&reports->walsenders[i].generation, 0);
+		pg_atomic_init_u32(&report->pid, 0);
+		pg_atomic_init_u32(&report->generation, 0);
 	}
 }
 
@@ -125,4 +159,6 @@ sync_report_define(void)
 							NULL, assign_sync_generation, NULL);
 	previous_authentication_hook = ClientAuthentication_hook;
 	ClientAuthentication_hook = report_authentication;
+	previous_request_hook = shmem_request_hook;
+	shmem_request_hook = request_memory;
 }

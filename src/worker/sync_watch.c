@@ -26,6 +26,7 @@
 
 #include "access/xact.h"
 #include "access/xlog.h"
+#include "fmgr.h"
 #include "miscadmin.h"
 #include "cluster/ascii.h"
 #include "replication/message.h"
@@ -35,6 +36,7 @@
 #include "storage/spin.h"
 #include "utils/guc.h"
 #include "utils/guc_tables.h"
+#include "utils/memutils.h"
 
 #include "base/clock.h"
 #include "ha/sync_plan.h"
@@ -115,20 +117,31 @@ is_named(const char *name)
 	return false;
 }
 
-/* Has this walsender read what this process has?  *generation 0: it reports nothing. */
+/* The number of the change that a walsender has read.  False: it reports nothing. */
 static bool
-find_report(const SyncReports *reports, pid_t pid, uint32 *generation)
+find_report(SyncReports *reports, const WatchedSender *sender, uint32 *generation)
 {
-	for (int i = 0; i < SYNC_REPORTS_MAX; i++)
-	{
-		SyncReport *report = (SyncReport *) &reports->walsenders[i];
+	static SyncReport **found_last; /* by the walsender's index; saves the search */
+	SyncReport *report;
 
-		if (pg_atomic_read_u32(&report->pid) != (uint32) pid)
-			continue;
-		*generation = pg_atomic_read_u32(&report->generation);
-		return true;
+	if (found_last == NULL)
+		found_last = MemoryContextAllocZero(TopMemoryContext, max_wal_senders * sizeof(SyncReport *));
+	report = found_last[sender->index];
+	if (report == NULL || pg_atomic_read_u32(&report->pid) != (uint32) sender->pid)
+	{
+		SyncMoreReports *more = *find_rendezvous_variable(SYNC_MORE_REPORTS_NAME);
+
+		for (int i = 0; (report = sync_report_at(reports, more, i)) != NULL; i++)
+		{
+			if (pg_atomic_read_u32(&report->pid) == (uint32) sender->pid)
+				break;
+		}
+		found_last[sender->index] = report;
 	}
-	return false;
+	if (report == NULL)
+		return false;
+	*generation = pg_atomic_read_u32(&report->generation);
+	return true;
 }
 
 /*
@@ -153,7 +166,7 @@ sender_state(int index, pid_t pid, int priority, const SyncRepStandbyData *chose
  * read the names?  Returns whether all have.
  */
 static bool
-look_at_walsenders(const SyncReports *reports, HaPostgres *now, const WatchedSender *senders)
+look_at_walsenders(SyncReports *reports, HaPostgres *now, const WatchedSender *senders)
 {
 	SyncRepStandbyData *chosen = NULL;
 	int			n_chosen = SyncRepGetCandidateStandbys(&chosen);
@@ -164,9 +177,9 @@ look_at_walsenders(const SyncReports *reports, HaPostgres *now, const WatchedSen
 		const WatchedSender *sender = &senders[i];
 		uint32		generation = 0;
 
-		if (!find_report(reports, sender->pid, &generation))
+		if (!find_report(reports, sender, &generation))
 		{
-			/* it ends, or there are too many of them */
+			/* it ends, or has no entry: see SyncMoreReports */
 			now->senders[i].is_streaming = false;
 			now->senders[i].sync_state = SYNC_WALSENDER_ASYNC;
 			continue;
