@@ -27,9 +27,18 @@
 #define CLUSTER_VERSION_MAX		32
 #define CLUSTER_NODE_ID_MAX		40
 #define CLUSTER_DATA_ID_MAX		24
-#define CLUSTER_MEMBERS_MAX		64	/* further members are ignored, and said so */
-#define CLUSTER_HISTORY_MAX		1024
-#define CLUSTER_SLOTS_MAX		256
+#define CLUSTER_MEMBERS_MAX		64	/* further members are ignored, with a warning */
+
+/*
+ * The keys "history" and "promotions" hold the newest timelines only, so that
+ * they remain writable; a server's history file has all of them.  The sizes
+ * are chosen for Kubernetes, where both keys and the configuration must fit
+ * into 256 KiB of annotations.
+ */
+#define CLUSTER_HISTORY_MAX		1024	/* entries of each */
+#define CLUSTER_HISTORY_BYTES	((size_t) 100 * 1024)
+#define CLUSTER_PROMOTIONS_BYTES ((size_t) 50 * 1024)
+
 #define CLUSTER_REASON_MAX		256
 
 typedef uint64_t Lsn;				/* WAL position in bytes; 0 = unknown */
@@ -253,8 +262,9 @@ typedef struct ClusterView
 	char	   *failsafe_json;		/* owned; NULL = absent, or not an object */
 
 	bool		has_history;		/* the key exists and parses */
-	TimelineHistory *history;		/* owned */
+	TimelineHistory *history;		/* shared, see history_list.h */
 	int			n_history;
+	bool		is_history_sorted;	/* by timeline, as any that a member wrote is */
 
 	TakenTimeline *taken;			/* owned, ascending */
 	int			n_taken;
@@ -272,6 +282,7 @@ typedef struct ClusterView
 
 	Member	   *members;			/* owned, sorted by name */
 	int			n_members;
+	char		ignored_member[CLUSTER_NAME_MAX];	/* one beyond CLUSTER_MEMBERS_MAX; "" = none */
 } ClusterView;
 
 /* --- the view, built from the store's keys --- */
@@ -321,6 +332,7 @@ extern bool sync_member_is_replaced(const ClusterView *view, const char *name);
 extern void status_from_text(ClusterStatus *status, const char *text);
 extern char *status_to_text(const ClusterStatus *status);
 extern char *history_to_text(const TimelineHistory *history, int n_history);
+extern char *history_to_key(const TimelineHistory *history, int n_history, int *n_written);
 extern char *taken_to_text(const TakenTimeline *taken, int n_taken);
 extern char *request_to_text(const MemberRequest *request);
 /* How many members the text names, at most CLUSTER_MEMBERS_MAX; -1: it cannot be used.  NULL: 0. */

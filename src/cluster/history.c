@@ -12,6 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/history_list.h"
+
 /* One element of the list; false if it has no usable timeline. */
 static bool
 read_entry(TimelineHistory *entry, const json_t *element)
@@ -54,7 +56,7 @@ history_read(ClusterView *view, const char *text)
 	{
 		size_t		first = n_elements > CLUSTER_HISTORY_MAX ? n_elements - CLUSTER_HISTORY_MAX : 0;
 
-		history = calloc(n_elements - first, sizeof(*history));
+		history = history_list_create(n_elements - first);
 		if (history == NULL)
 		{
 			json_decref(list);
@@ -65,9 +67,13 @@ history_read(ClusterView *view, const char *text)
 				n_history++;
 	}
 	json_decref(list);
-	free(view->history);
+	history_list_release(view->history);
 	view->history = history;
 	view->n_history = n_history;
+	view->is_history_sorted = true;
+	for (int i = 1; i < n_history; i++)
+		if (history[i - 1].timeline >= history[i].timeline)
+			view->is_history_sorted = false;
 	view->has_history = n_history > 0 || (text != NULL && strcmp(text, "[]") == 0);
 	return true;
 }
@@ -85,6 +91,12 @@ cluster_timeline(const ClusterView *view)
 Lsn
 cluster_left_at(const ClusterView *view, uint32_t timeline)
 {
+	if (view->is_history_sorted)
+	{
+		const TimelineHistory *entry = history_list_find(view->history, view->n_history, timeline);
+
+		return entry == NULL ? 0 : entry->switch_lsn;
+	}
 	for (int i = 0; i < view->n_history; i++)
 		if (view->history[i].timeline == timeline)
 			return view->history[i].switch_lsn;
@@ -122,11 +134,39 @@ history_to_json(const TimelineHistory *history, int n_history)
 	return cluster_json_end(list, ok);
 }
 
-/* The value of the key "history". */
+/* The whole list as JSON text. */
 char *
 history_to_text(const TimelineHistory *history, int n_history)
 {
 	return cluster_json_write(history_to_json(history, n_history));
+}
+
+/* How many of "count" entries, whose text has "length" bytes, to try next to stay within "limit". */
+static int
+count_to_fit(int count, size_t length, size_t limit)
+{
+	int			fewer = (int) ((size_t) count * limit / length);
+
+	return fewer < 1 ? 1 : fewer;
+}
+
+/*
+ * The value of the key "history": the newest entries that its limits allow.
+ * Sets *n_written to their number.  Returns malloc'ed text, NULL if out of memory.
+ */
+char *
+history_to_key(const TimelineHistory *history, int n_history, int *n_written)
+{
+	*n_written = n_history < CLUSTER_HISTORY_MAX ? n_history : CLUSTER_HISTORY_MAX;
+	for (;;)
+	{
+		char	   *text = history_to_text(history + n_history - *n_written, *n_written);
+
+		if (text == NULL || strlen(text) <= CLUSTER_HISTORY_BYTES)
+			return text;
+		*n_written = count_to_fit(*n_written, strlen(text), CLUSTER_HISTORY_BYTES);
+		free(text);
+	}
 }
 
 static int
@@ -202,9 +242,8 @@ taken_read(ClusterView *view, const char *text)
 	return true;
 }
 
-/* The value of the key "promotions". */
-char *
-taken_to_text(const TakenTimeline *taken, int n_taken)
+static char *
+all_taken_to_text(const TakenTimeline *taken, int n_taken)
 {
 	json_t	   *object = json_pack("{}");
 	bool		ok = object != NULL;
@@ -231,4 +270,23 @@ taken_to_text(const TakenTimeline *taken, int n_taken)
 			ok = cluster_json_put(item, "from_also", json_true());
 	}
 	return cluster_json_write(cluster_json_end(object, ok));
+}
+
+/*
+ * The value of the key "promotions": the last entries of the list that its
+ * size limit allows.  Returns malloc'ed text, NULL if out of memory.
+ */
+char *
+taken_to_text(const TakenTimeline *taken, int n_taken)
+{
+	char	   *text = all_taken_to_text(taken, n_taken);
+	int			count = n_taken;
+
+	while (text != NULL && strlen(text) > CLUSTER_PROMOTIONS_BYTES)
+	{
+		count = count_to_fit(count, strlen(text), CLUSTER_PROMOTIONS_BYTES);
+		free(text);
+		text = all_taken_to_text(taken + n_taken - count, count);
+	}
+	return text;
 }

@@ -33,16 +33,13 @@ read_slots(ClusterStatus *status, json_t *slots)
 	if (!json_is_object(slots))
 		return true;
 	/* An empty list is not the same as none: one element at least. */
-	status->slots = calloc(json_object_size(slots) < CLUSTER_SLOTS_MAX ? json_object_size(slots) + 1 : CLUSTER_SLOTS_MAX,
-						   sizeof(*status->slots));
+	status->slots = calloc(json_object_size(slots) + 1, sizeof(*status->slots));
 	if (status->slots == NULL)
 		return false;
 	json_object_foreach(slots, name, value)
 	{
 		int64_t		lsn;
 
-		if (status->n_slots == CLUSTER_SLOTS_MAX)
-			break;
 		if (name[0] == '\0' || strlen(name) >= sizeof(status->slots->name) || !cluster_name_is_valid(name) ||
 			!cluster_json_integer(value, &lsn) || lsn < 0)
 			continue;
@@ -68,7 +65,7 @@ read_retain_slots(ClusterStatus *status, json_t *list)
 		return false;
 	json_array_foreach(list, i, name)
 	{
-		if (json_is_string(name) && json_array_size(names) < CLUSTER_SLOTS_MAX)
+		if (json_is_string(name))
 			ok = ok && json_array_append(names, name) == 0;
 	}
 	if (ok && json_array_size(names) > 0)

@@ -11,6 +11,7 @@
  */
 #include "cluster/cluster_internal.h"
 #include "cluster/ascii.h"
+#include "cluster/history_list.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -34,7 +35,7 @@ cluster_view_free(ClusterView *view)
 	free(view->status.slots);
 	free(view->status.retain_slots_json);
 	free(view->failsafe_json);
-	free(view->history);
+	history_list_release(view->history);
 	free(view->taken);
 	for (int i = 0; i < view->n_requests; i++)
 		request_free(&view->requests[i]);
@@ -104,7 +105,7 @@ cluster_view_copy(ClusterView *to, const ClusterView *from)
 	to->config_json = to->sync.sync_standby = to->status.retain_slots_json = to->failsafe_json = NULL;
 	to->sync.data_ids = NULL;
 	to->status.slots = NULL;
-	to->history = NULL;
+	to->history = history_list_retain(from->history);
 	to->taken = NULL;
 	to->requests = NULL;
 	to->members = NULL;
@@ -115,7 +116,6 @@ cluster_view_copy(ClusterView *to, const ClusterView *from)
 		cluster_text_dup(&to->status.retain_slots_json, from->status.retain_slots_json) &&
 		cluster_text_dup(&to->failsafe_json, from->failsafe_json) &&
 		array_dup((void **) &to->status.slots, from->status.slots, from->status.n_slots, sizeof(ClusterSlot)) &&
-		array_dup((void **) &to->history, from->history, from->n_history, sizeof(TimelineHistory)) &&
 		array_dup((void **) &to->taken, from->taken, from->n_taken, sizeof(TakenTimeline)) &&
 		copy_requests(to, from) && copy_members(to, from))
 		return true;
@@ -333,6 +333,8 @@ apply_member(ClusterView *view, const ClusterKey *key, const char *name)
 
 	if (key->value == NULL)
 	{
+		if (strcmp(view->ignored_member, name) == 0)
+			view->ignored_member[0] = '\0';
 		if (is_found)
 		{
 			member_free(&view->members[place]);
@@ -350,9 +352,13 @@ apply_member(ClusterView *view, const ClusterKey *key, const char *name)
 		member_free(&view->members[place]);
 	else if (!open_place((void **) &view->members, &view->n_members, sizeof(Member), place))
 	{
+		if (view->n_members == CLUSTER_MEMBERS_MAX)
+			strcpy(view->ignored_member, name);
 		member_free(&fresh);
 		return false;
 	}
+	if (strcmp(view->ignored_member, name) == 0)
+		view->ignored_member[0] = '\0';
 	view->members[place] = fresh;
 	return true;
 }

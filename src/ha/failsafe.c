@@ -179,12 +179,12 @@ may_ask(const HaNode *node)
 }
 
 static char *
-request_text(HaNode *node, const char *member)
+request_text(HaNode *node, const char *member, json_t *slots)
 {
 	const HaSettings *settings = &node->settings;
-	json_t	   *body = json_pack("{s:s, s:s, s:s, s:o, s:s, s:I}", "name", settings->name,
+	json_t	   *body = json_pack("{s:s, s:s, s:s, s:O, s:s, s:I}", "name", settings->name,
 								 "conn_url", settings->conn_url, "api_url", settings->api_url,
-								 "slots", ha_slots_positions(node), "member", member,
+								 "slots", slots, "member", member,
 								 "ttl_ms", (json_int_t) node->failsafe.ttl_ms);
 	char	   *text = body == NULL ? NULL : json_dumps(body, JSON_COMPACT);
 
@@ -243,6 +243,7 @@ begin_round(HaNode *node)
 	const FailsafeMember *voters[2 * CLUSTER_MEMBERS_MAX];
 	int			n_voters = find_voters(node, voters);
 	int64_t		timeout_ms = node->settings.ttl_ms / 6;
+	json_t	   *slots = ha_slots_positions(node);
 
 	if (timeout_ms < TIMEOUT_MIN_MS)
 		timeout_ms = TIMEOUT_MIN_MS;
@@ -268,8 +269,9 @@ begin_round(HaNode *node)
 					 member->api_url : voters[i]->api_url);
 		action->round = failsafe->round;
 		action->timeout_ms = (int) timeout_ms;
-		ha_set_text(node, action, request_text(node, voters[i]->name));
+		ha_set_text(node, action, request_text(node, voters[i]->name, slots));
 	}
+	json_decref(slots);
 	if (n_voters == 0)
 		finish_round(node);
 	else
@@ -294,6 +296,7 @@ ha_failsafe_voted(HaNode *node, const HaPeer *vote)
 			return;
 		}
 		failsafe->has_accepted[i] = true;
+		ha_slots_member_position(node, vote->name, vote->position);
 	}
 	finish_round(node);
 }

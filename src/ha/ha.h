@@ -279,7 +279,7 @@ typedef struct HaPeer
 	char		data_id[CLUSTER_DATA_ID_MAX];	/* of its directory (ours); "" = not told */
 	MemberState state;
 
-	/* the answer to HA_ASK_CONSENT: nothing else of the above but name and round counts */
+	/* the answer to HA_ASK_CONSENT: of the above, only name, round and position are set */
 	bool		is_vote;
 	bool		has_accepted;
 	char		refusal[128];		/* why it has not; "" = it did not answer */
@@ -369,7 +369,7 @@ typedef struct HaCommand
 	bool		from_leader;
 	bool		wait;				/* answer when it is over, not when accepted */
 	int64_t		timeout_ms;			/* for wait; 0 = 60 s */
-	char		slots[2048];		/* FAILSAFE: where the leader's stand, a JSON object; "" = not told */
+	const struct json_t *slots; /* FAILSAFE: the leader's slot positions by name; borrowed, may be NULL */
 } HaCommand;
 
 /* --- inputs --- */

@@ -17,7 +17,7 @@
 #include "ha/ha.h"
 #include "ha/rejoin.h"
 #include "ha/replay.h"
-#include "ha/slot_plan.h"
+#include "ha/slots.h"
 #include "ha/sync_plan.h"
 
 /* How much earlier than the store's own expiry the fence closes: ha_margin_ms(). */
@@ -119,36 +119,6 @@ typedef struct HaKnownPeer
 	char		name[CLUSTER_NAME_MAX];
 	char		api_url[CLUSTER_URL_MAX];
 } HaKnownPeer;
-
-#define HA_SEEN_SLOTS_MAX	(2 * CLUSTER_MEMBERS_MAX)
-#define HA_CREATE_LOGICAL_MS	10000	/* between two attempts */
-
-/* A slot that was wanted, or is here. */
-typedef struct HaSeenSlot
-{
-	char		slot[64];
-	int64_t		seen_ms;		/* last wanted, or used, or first seen here */
-	bool		is_member;		/* it was a member's */
-	bool		was_here;		/* on this server, since this member leads */
-	bool		has_problem;	/* which has been said, on the leader */
-	int64_t		asked_ms;		/* when it was last asked for; 0 = never */
-	int			n_asked;		/* so often a physical one was, in vain */
-} HaSeenSlot;
-
-/* Replication slots: changed in slots.c only. */
-typedef struct HaSlots
-{
-	SlotConfigs configs;
-	SlotPlan	plan;			/* of the last step that looked */
-	HaSeenSlot	seen[HA_SEEN_SLOTS_MAX];
-	int			n_seen;
-	int64_t		asked_ms;		/* when slots were last made or dropped */
-	bool		is_leading;		/* the list of retained slots was taken over */
-	char		said[HA_REASON_MAX];	/* the last complaint */
-	char	   *copy_text;		/* owned: what was asked for last; NULL = nothing */
-	char		copy_url[CLUSTER_URL_MAX];
-	int64_t		copy_ms;
-} HaSlots;
 
 typedef struct HaRace
 {
@@ -439,6 +409,7 @@ struct HaNode
 	bool		is_successor_asked;	/* a round about a server that hangs has ended; hang.c */
 
 	/* what was published */
+	bool		has_said_too_many;	/* the warning about members that are ignored */
 	bool		has_namesake;	/* the store refused our member key: it is another node's */
 	char	   *member_text;	/* owned */
 	uint64_t	member_version;	/* revision of the store with it; 0 = the other home wrote it */
@@ -706,7 +677,7 @@ extern void ha_slots_settings(HaNode *node);
 extern void ha_keep_slots(HaNode *node);
 extern bool ha_slots_status(HaNode *node, ClusterStatus *status);
 extern json_t *ha_slots_positions(HaNode *node);
-extern void ha_slots_told(HaNode *node, const char *positions);
+extern void ha_slots_told(HaNode *node, const json_t *positions);
 extern void ha_slots_free(HaNode *node);
 
 /* command.c */

@@ -13,6 +13,7 @@
  */
 #include <string.h>
 
+#include "cluster/history_list.h"
 #include "ha/internal.h"
 
 /* Who else claimed this id?  NULL: nobody, or it was a promotion in nobody's name. */
@@ -261,6 +262,7 @@ ha_has_doubled(const HaNode *node, const TakenTimeline *taken, Lsn *lsn)
 	const HaPostgres *postgres = &node->postgres;
 	uint32_t	own = was_primary_on(node);
 	bool		is_made = false;
+	const TimelineHistory *parent;
 
 	if (ha_is_primary(node))
 		own = ha_own_timeline(node);
@@ -268,15 +270,12 @@ ha_has_doubled(const HaNode *node, const TakenTimeline *taken, Lsn *lsn)
 		own = node->origin.is_source_unsure ? 0 : node->origin.primary_timeline;
 	if (own == 0 || taken->name[0] == '\0' || strcmp(taken->name, node->settings.name) == 0)
 		return false;
-	for (int i = 0; i < postgres->n_history; i++)
-	{
-		const TimelineHistory *past = &postgres->history[i];
-
-		if (past->timeline == taken->timeline && node->origin.primary_from != 0)
-			is_made = taken->timeline >= node->origin.primary_from && taken->timeline < own;
-		if (past->timeline == taken->parent)
-			*lsn = past->switch_lsn;
-	}
+	if (node->origin.primary_from != 0 &&
+		history_list_find(postgres->history, postgres->n_history, taken->timeline) != NULL)
+		is_made = taken->timeline >= node->origin.primary_from && taken->timeline < own;
+	parent = history_list_find(postgres->history, postgres->n_history, taken->parent);
+	if (parent != NULL)
+		*lsn = parent->switch_lsn;
 	return *lsn != 0 && (is_made || taken->timeline == own);
 }
 

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/history_list.h"
 #include "ha/internal.h"
 
 /* Fill in the member key of this node.  Texts in it are borrowed. */
@@ -176,6 +177,24 @@ rewrite_due_ms(const HaNode *node, const Member *then, const Member *now, Differ
 	return INT64_MAX;
 }
 
+/* Warn when members begin to be ignored, and note when that ends. */
+static void
+report_ignored_members(HaNode *node)
+{
+	bool		has_too_many = node->view.ignored_member[0] != '\0';
+
+	if (has_too_many == node->has_said_too_many)
+		return;
+	node->has_said_too_many = has_too_many;
+	if (has_too_many)
+		ha_log(node, 2, "publish",
+			   "the cluster has more than %d members: \"%.64s\" and any others beyond that number are ignored "
+			   "for slots, synchronous replication and failover; stop the surplus members",
+			   CLUSTER_MEMBERS_MAX, node->view.ignored_member);
+	else
+		ha_log(node, 1, "publish", "the member that was ignored has left or is now counted");
+}
+
 /* Write the member key when it is missing, differs, or is due. */
 void
 ha_publish(HaNode *node)
@@ -189,8 +208,9 @@ ha_publish(HaNode *node)
 
 	if (!node->view.is_loaded || node->goal == HA_GOAL_REFUSE)
 		return;
-	/* the store refuses it as long as the other one is there */
-	if (node->has_namesake && shown != NULL &&
+	report_ignored_members(node);
+	/* the store refuses it as long as the other one is there; a full view does not show it */
+	if ((shown != NULL ? node->has_namesake : node->has_said_too_many && node->member_put_ms != 0) &&
 		node->now_ms < node->member_put_ms + node->settings.loop_wait_ms)
 	{
 		ha_wake(node, node->member_put_ms + node->settings.loop_wait_ms);
@@ -277,15 +297,13 @@ put_history(HaNode *node)
 	const ClusterView *view = &node->view;
 	TimelineHistory *lines;
 	HaAction   *action;
-	int			first = 0;
+	int			n_wanted = postgres->n_history;
+	int			n_lines;
+	int			n_written;
 
-	if (postgres->timeline < 2 || postgres->n_history == 0 || !postgres->is_observed ||
-		postgres->history[postgres->n_history - 1].timeline != postgres->timeline - 1)
-	{
-		/* ids can be skipped: the last entry is the parent, whatever its id */
-		if (postgres->timeline < 2 || postgres->n_history == 0 || !postgres->is_observed)
-			return;
-	}
+	/* ids can be skipped: the last entry is the parent, whatever its id */
+	if (postgres->timeline < 2 || postgres->n_history == 0 || !postgres->is_observed)
+		return;
 	if (view->n_history > 0 &&
 		view->history[view->n_history - 1].timeline ==
 		postgres->history[postgres->n_history - 1].timeline &&
@@ -294,37 +312,42 @@ put_history(HaNode *node)
 		return;
 	if (!ha_is_ready(node, FOR_HISTORY))
 		return;
-	lines = calloc((size_t) postgres->n_history, sizeof(*lines));
+	if (node->settings.max_timelines_history > 0 && n_wanted > node->settings.max_timelines_history)
+		n_wanted = node->settings.max_timelines_history;
+	n_lines = n_wanted < CLUSTER_HISTORY_MAX ? n_wanted : CLUSTER_HISTORY_MAX;
+	lines = calloc((size_t) n_lines, sizeof(*lines));
 	if (lines == NULL)
 	{
 		node->out->is_incomplete = true;
 		return;
 	}
-	for (int i = 0; i < postgres->n_history; i++)
+	memcpy(lines, postgres->history + postgres->n_history - n_lines, (size_t) n_lines * sizeof(*lines));
+	/* keep the time and the name that the key has for an entry */
+	for (int i = 0; i < view->n_history; i++)
 	{
-		lines[i] = postgres->history[i];
-		for (int k = 0; k < view->n_history; k++)
-			if (view->history[k].timeline == lines[i].timeline &&
-				view->history[k].switch_lsn == lines[i].switch_lsn)
-				lines[i] = view->history[k];
+		const TimelineHistory *own = history_list_find(lines, n_lines, view->history[i].timeline);
+
+		if (own != NULL && own->switch_lsn == view->history[i].switch_lsn)
+			lines[own - lines] = view->history[i];
 	}
-	if (lines[postgres->n_history - 1].new_leader[0] == '\0' && ha_is_primary(node))
+	if (lines[n_lines - 1].new_leader[0] == '\0' && ha_is_primary(node))
 	{
-		TimelineHistory *newest = &lines[postgres->n_history - 1];
+		TimelineHistory *newest = &lines[n_lines - 1];
 
 		ha_name_copy(newest->new_leader, sizeof(newest->new_leader), node->settings.name);
 		if (newest->timestamp[0] == '\0')
 			timestamp_to_text(node->wall_ms, newest->timestamp);
 	}
-	if (node->settings.max_timelines_history > 0 &&
-		postgres->n_history > node->settings.max_timelines_history)
-		first = postgres->n_history - node->settings.max_timelines_history;
 	action = put_key(node, FOR_HISTORY, ha_put_kind(view->history_seen), "history",
-					 history_to_text(lines + first, postgres->n_history - first),
+					 history_to_key(lines, n_lines, &n_written),
 					 view->history_seen, "the history of timelines");
 	/* nobody may lead who is on an older timeline than it tells of, so no late word of ours */
 	action->leader_version = view->leader_version;
 	free(lines);
+	if (n_written < n_wanted)
+		ha_log(node, 1, "lead",
+			   "the DCS key \"history\" has room for the newest %d of %d timelines; the history file in pg_wal has all",
+			   n_written, postgres->n_history);
 }
 
 /* The leader's position and those of its slots, at most each loop_wait. */

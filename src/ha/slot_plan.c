@@ -26,7 +26,10 @@
 static void
 copy(char *to, size_t size, const char *from)
 {
-	snprintf(to, size, "%s", from == NULL ? "" : from);
+	size_t		length = strnlen(from, size - 1);
+
+	memcpy(to, from, length);
+	to[length] = '\0';
 }
 
 /* ^[a-z0-9_]{1,63}$ */
@@ -90,76 +93,106 @@ read_matcher(SlotConfigs *configs, const json_t *value)
 	configs->n_matchers++;
 }
 
+static int
+compare_matchers(const void *a, const void *b)
+{
+	return strcmp(((const SlotMatcher *) a)->name, ((const SlotMatcher *) b)->name);
+}
+
+/* Free the lists; the structure is then empty and can be used again. */
+void
+slot_configs_free(SlotConfigs *configs)
+{
+	free(configs->slots);
+	free(configs->matchers);
+	memset(configs, 0, sizeof(*configs));
+}
+
+/* NULL if the text is absent; also if it cannot be parsed, which is noted. */
+static json_t *
+parse_list(SlotConfigs *configs, const char *text)
+{
+	json_t	   *list;
+
+	if (text == NULL || text[0] == '\0')
+		return NULL;
+	list = json_loads(text, JSON_DECODE_ANY, NULL);
+	configs->is_incomplete |= list == NULL;
+	return list;
+}
+
 /* "slots" and "ignore_slots" of the dynamic configuration, as JSON; NULL = absent. */
 void
 slot_configs_read(SlotConfigs *configs, const char *slots_json, const char *ignore_json)
 {
-	json_t	   *slots = slots_json == NULL ? NULL : json_loads(slots_json, 0, NULL);
-	json_t	   *ignore = ignore_json == NULL ? NULL : json_loads(ignore_json, 0, NULL);
+	json_t	   *slots;
+	json_t	   *ignore;
 	const char *name;
 	json_t	   *value;
 	size_t		i;
 
-	configs->n_slots = configs->n_matchers = 0;
-	configs->problem[0] = '\0';
-	json_object_foreach(slots, name, value)
+	slot_configs_free(configs);
+	slots = parse_list(configs, slots_json);
+	ignore = parse_list(configs, ignore_json);
+	configs->slots = calloc(json_object_size(slots) + 1, sizeof(SlotConfig));
+	configs->matchers = calloc(json_array_size(ignore) + 1, sizeof(SlotMatcher));
+	if (configs->is_incomplete || configs->slots == NULL || configs->matchers == NULL)
 	{
-		if (configs->n_slots < SLOT_CONFIG_MAX)
-			read_slot(configs, name, value);
-		else
-			snprintf(configs->problem, sizeof(configs->problem),
-					 "more than %d permanent slots are configured", SLOT_CONFIG_MAX);
+		configs->is_incomplete = true;
+		copy(configs->problem, sizeof(configs->problem),
+			 "could not read \"slots\" and \"ignore_slots\"; no replication slot is dropped");
 	}
-	json_array_foreach(ignore, i, value)
+	else
 	{
-		if (configs->n_matchers < SLOT_MATCHERS_MAX)
+		json_object_foreach(slots, name, value)
+			read_slot(configs, name, value);
+		json_array_foreach(ignore, i, value)
 			read_matcher(configs, value);
-		else
-			snprintf(configs->problem, sizeof(configs->problem),
-					 "\"ignore_slots\" has more than %d entries", SLOT_MATCHERS_MAX);
+		qsort(configs->matchers, (size_t) configs->n_matchers, sizeof(SlotMatcher), compare_matchers);
 	}
 	json_decref(slots);
 	json_decref(ignore);
 }
 
+/* Free the list; the plan is then empty and can be used again. */
+void
+slot_plan_free(SlotPlan *plan)
+{
+	free(plan->items);
+	name_index_clear(&plan->index);
+	memset(plan, 0, sizeof(*plan));
+}
+
 /* The slot of that name in the plan, or NULL. */
 const WantedSlot *
-slot_plan_find(const SlotPlan *plan, const char *name)
+slot_plan_find(SlotPlan *plan, const char *name)
 {
-	for (int i = 0; i < plan->n; i++)
-	{
-		if (strcmp(plan->items[i].name, name) == 0)
-			return &plan->items[i];
-	}
-	return NULL;
+	return name_index_find(&plan->index, plan->items, plan->n, sizeof(WantedSlot), name);
 }
 
-/* The position that the leader has published for a slot. */
-bool
-slot_status_position(const ClusterStatus *status, const char *name, Lsn *lsn)
-{
-	for (int i = 0; i < status->n_slots; i++)
-	{
-		if (strcmp(status->slots[i].name, name) != 0)
-			continue;
-		*lsn = status->slots[i].lsn;
-		return true;
-	}
-	return false;
-}
-
+/* Append a slot; NULL if out of memory. */
 static WantedSlot *
-add(SlotPlan *plan, const char *name, SlotReason reason, const ClusterStatus *status)
+add(SlotPlan *plan, const char *name, SlotReason reason)
 {
-	WantedSlot *slot = &plan->items[plan->n];
+	WantedSlot *slot;
 
-	if (plan->n == SLOT_PLAN_MAX)
-		return NULL;
-	plan->n++;
+	if (plan->n == plan->n_allocated)
+	{
+		int			wanted = 2 * plan->n + 8;
+		WantedSlot *items = realloc(plan->items, (size_t) wanted * sizeof(WantedSlot));
+
+		if (items == NULL)
+		{
+			plan->is_incomplete = true;
+			return NULL;
+		}
+		plan->items = items;
+		plan->n_allocated = wanted;
+	}
+	slot = &plan->items[plan->n++];
 	memset(slot, 0, sizeof(*slot));
 	copy(slot->name, sizeof(slot->name), name);
 	slot->reason = reason;
-	(void) slot_status_position(status, name, &slot->lsn);
 	return slot;
 }
 
@@ -198,14 +231,11 @@ add_member(SlotPlan *plan, const Member *member, const HaSettings *settings, con
 				 member->name, name);
 		return;
 	}
-	slot = add(plan, name, SLOT_FOR_MEMBER, &view->status);
+	slot = add(plan, name, SLOT_FOR_MEMBER);
 	if (slot == NULL)
 		return;
 	copy(slot->member, sizeof(slot->member), member->name);
 	slot->is_used_here = is_used_here;
-	/* a leader of an older release publishes no positions of members */
-	if ((slot->lsn == 0 || member->tags.replicatefrom[0] != '\0') && member->xlog_location > slot->lsn)
-		slot->lsn = member->xlog_location;
 }
 
 static void
@@ -222,19 +252,17 @@ add_retained(SlotPlan *plan, const HaSettings *settings, const ClusterStatus *st
 		const char *name = json_string_value(value);
 
 		if (name != NULL && is_slot_name(name) && strcmp(name, own) != 0 && slot_plan_find(plan, name) == NULL)
-			(void) add(plan, name, SLOT_RETAINED, status);
+			(void) add(plan, name, SLOT_RETAINED);
 	}
 	json_decref(list);
 }
 
 static void
 add_permanent(SlotPlan *plan, const SlotConfig *config, const HaSettings *settings,
-			  const ClusterView *view, bool is_primary)
+			  const char *own, bool is_primary)
 {
 	WantedSlot *slot = (WantedSlot *) slot_plan_find(plan, config->name);
-	char		own[64];
 
-	member_slot_name(settings->name, own);
 	if (config->is_logical && (slot != NULL || strcmp(config->name, own) == 0))
 	{
 		snprintf(plan->conflict, sizeof(plan->conflict),
@@ -246,7 +274,7 @@ add_permanent(SlotPlan *plan, const SlotConfig *config, const HaSettings *settin
 		return;
 	if (slot == NULL)
 	{
-		slot = add(plan, config->name, SLOT_PERMANENT, &view->status);
+		slot = add(plan, config->name, SLOT_PERMANENT);
 		if (slot == NULL)
 			return;
 		slot->is_used_here = is_primary;
@@ -257,13 +285,88 @@ add_permanent(SlotPlan *plan, const SlotConfig *config, const HaSettings *settin
 	copy(slot->plugin, sizeof(slot->plugin), config->plugin);
 }
 
+/*
+ * The member tagged nostream through which this standby gets its WAL, or NULL.
+ * Such a member sends no feedback, so the leader does not keep the catalog rows
+ * that a copy of a logical slot would need here.
+ */
+static const Member *
+find_nostream_upstream(const HaSettings *settings, const ClusterView *view)
+{
+	const char *from = settings->tags.replicatefrom;
+
+	/* bounded, because the tags can form a cycle */
+	for (int i = 0; i < view->n_members && view->has_leader; i++)
+	{
+		const Member *upstream = cluster_find_member(view, from);
+
+		if (upstream == NULL || cluster_is_leader(view, from))
+			break;
+		if (upstream->tags.nostream)
+			return upstream;
+		from = upstream->tags.replicatefrom;
+	}
+	return NULL;
+}
+
+static void
+add_configured(SlotPlan *plan, const HaSettings *settings, const SlotConfigs *configs,
+			   const ClusterView *view, bool is_primary)
+{
+	const Member *nostream = is_primary ? NULL : find_nostream_upstream(settings, view);
+	char		own[64];
+
+	member_slot_name(settings->name, own);
+	for (int i = 0; i < configs->n_slots; i++)
+	{
+		const SlotConfig *config = &configs->slots[i];
+
+		if (settings->is_standby_cluster ? !config->is_for_standby : !config->is_for_primary)
+			continue;
+		/* logical ones need what is streamed */
+		if (config->is_logical && !is_primary && settings->tags.nostream)
+			continue;
+		if (config->is_logical && nostream != NULL)
+			copy(plan->nostream_upstream, sizeof(plan->nostream_upstream), nostream->name);
+		else
+			add_permanent(plan, config, settings, own, is_primary);
+	}
+}
+
+/* Note how far each slot may be advanced. */
+static void
+add_positions(SlotPlan *plan, const ClusterView *view)
+{
+	for (int i = 0; i < view->status.n_slots; i++)
+	{
+		WantedSlot *slot = (WantedSlot *) slot_plan_find(plan, view->status.slots[i].name);
+
+		if (slot == NULL)
+			continue;
+		slot->lsn = view->status.slots[i].lsn;
+		slot->is_published = true;
+	}
+	for (int i = 0; i < plan->n_members; i++)
+	{
+		WantedSlot *slot = &plan->items[i];
+		const Member *member = cluster_find_member(view, slot->member);
+
+		/* a leader of an older release publishes no positions of members */
+		if (member != NULL && (slot->lsn == 0 || member->tags.replicatefrom[0] != '\0') &&
+			member->xlog_location > slot->lsn)
+			slot->lsn = member->xlog_location;
+	}
+}
+
 /* The slots that this member shall have. */
 void
 slot_plan_make(SlotPlan *plan, const HaSettings *settings, const SlotConfigs *configs,
 			   const ClusterView *view, bool is_primary)
 {
 	plan->n = 0;
-	plan->conflict[0] = '\0';
+	plan->is_incomplete = configs->is_incomplete;
+	plan->conflict[0] = plan->nostream_upstream[0] = '\0';
+	name_index_clear(&plan->index);
 	for (int i = 0; i < view->n_members; i++)
 	{
 		const Member *member = &view->members[i];
@@ -271,18 +374,13 @@ slot_plan_make(SlotPlan *plan, const HaSettings *settings, const SlotConfigs *co
 		if (strcmp(member->name, settings->name) != 0 && !member->tags.nostream)
 			add_member(plan, member, settings, view, is_primary);
 	}
+	plan->n_members = plan->n;
 	if (!is_primary && !settings->tags.nofailover && settings->member_slots_ttl_ms > 0)
 		add_retained(plan, settings, &view->status);
-	/* what cannot become primary needs none; logical ones need what is streamed */
-	if (settings->tags.nofailover && !is_primary)
-		return;
-	for (int i = 0; i < configs->n_slots; i++)
-	{
-		if (settings->is_standby_cluster ? !configs->slots[i].is_for_standby : !configs->slots[i].is_for_primary)
-			continue;
-		if (!configs->slots[i].is_logical || is_primary || !settings->tags.nostream)
-			add_permanent(plan, &configs->slots[i], settings, view, is_primary);
-	}
+	/* what cannot become primary needs none */
+	if (is_primary || !settings->tags.nofailover)
+		add_configured(plan, settings, configs, view, is_primary);
+	add_positions(plan, view);
 }
 
 /*
@@ -306,18 +404,27 @@ is_transient(const char *name)
 	return at[0] == '_' && at[1] != '\0' && at[1 + strspn(at + 1, digits)] == '\0';
 }
 
-/* Does "ignore_slots" say that this slot is none of our business? */
-bool
-slot_is_ignored(const SlotConfigs *configs, const HaSlot *slot)
+/* Does one of the matchers with this name, which may be "", fit the slot? */
+static bool
+is_matched(const SlotConfigs *configs, const char *name, const HaSlot *slot)
 {
-	if (slot->is_logical && is_transient(slot->name))
-		return true;
-	for (int i = 0; i < configs->n_matchers; i++)
+	int			low = 0;
+	int			high = configs->n_matchers;
+
+	while (low < high)
+	{
+		int			middle = low + (high - low) / 2;
+
+		if (strcmp(configs->matchers[middle].name, name) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	for (int i = low; i < configs->n_matchers && strcmp(configs->matchers[i].name, name) == 0; i++)
 	{
 		const SlotMatcher *matcher = &configs->matchers[i];
 
-		if ((matcher->name[0] == '\0' || strcmp(matcher->name, slot->name) == 0) &&
-			(matcher->type[0] == '\0' ||
+		if ((matcher->type[0] == '\0' ||
 			 strcmp(matcher->type, slot->is_logical ? "logical" : "physical") == 0) &&
 			/* the name of the database may not be known: then it may be that one */
 			(matcher->database[0] == '\0' || (slot->is_logical && slot->database[0] == '\0') ||
@@ -326,6 +433,14 @@ slot_is_ignored(const SlotConfigs *configs, const HaSlot *slot)
 			return true;
 	}
 	return false;
+}
+
+/* Does "ignore_slots" say that this slot is none of our business? */
+bool
+slot_is_ignored(const SlotConfigs *configs, const HaSlot *slot)
+{
+	return (slot->is_logical && is_transient(slot->name)) ||
+		is_matched(configs, "", slot) || is_matched(configs, slot->name, slot);
 }
 
 /* Is the slot of that name not the one that is wanted? */

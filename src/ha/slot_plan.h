@@ -10,11 +10,8 @@
 #ifndef PATRONI_HA_SLOT_PLAN_H
 #define PATRONI_HA_SLOT_PLAN_H
 
+#include "cluster/name_index.h"
 #include "ha/ha.h"
-
-#define SLOT_CONFIG_MAX		64		/* entries of "slots" */
-#define SLOT_MATCHERS_MAX	64		/* entries of "ignore_slots" */
-#define SLOT_PLAN_MAX		(CLUSTER_MEMBERS_MAX + SLOT_CONFIG_MAX + 64)
 
 /* An entry of "slots". */
 typedef struct SlotConfig
@@ -36,12 +33,14 @@ typedef struct SlotMatcher
 	char		plugin[64];
 } SlotMatcher;
 
+/* Zeroed once, then filled by slot_configs_read() and freed by slot_configs_free(). */
 typedef struct SlotConfigs
 {
 	int			n_slots;
 	int			n_matchers;
-	SlotConfig	slots[SLOT_CONFIG_MAX];
-	SlotMatcher matchers[SLOT_MATCHERS_MAX];
+	SlotConfig *slots;			/* owned */
+	SlotMatcher *matchers;		/* owned; sorted by name */
+	bool		is_incomplete;	/* the lists could not be read: no slot may be dropped */
 	char		problem[HA_REASON_MAX];	/* an entry that cannot be used; "" = none */
 } SlotConfigs;
 
@@ -62,21 +61,29 @@ typedef struct WantedSlot
 	char		member[CLUSTER_NAME_MAX];	/* SLOT_FOR_MEMBER */
 	bool		is_used_here;	/* by who streams from this member: it moves by itself */
 	Lsn			lsn;			/* where the one of the leader stands; 0 = unknown */
+	bool		is_published;	/* the key "status" names it */
 } WantedSlot;
 
+/* Zeroed once, then filled by slot_plan_make() and freed by slot_plan_free(). */
 typedef struct SlotPlan
 {
 	int			n;
-	WantedSlot	items[SLOT_PLAN_MAX];
+	int			n_allocated;
+	WantedSlot *items;			/* owned; those of current members come first */
+	int			n_members;		/* how many these are */
+	NameIndex	index;
+	bool		is_incomplete;	/* out of memory: no slot may be dropped */
+	char		nostream_upstream[CLUSTER_NAME_MAX];	/* why logical slots are left out; "" = not so */
 	char		conflict[HA_REASON_MAX];	/* what cannot be had, and why; "" = nothing */
 } SlotPlan;
 
 extern void slot_configs_read(SlotConfigs *configs, const char *slots_json, const char *ignore_json);
 extern void slot_plan_make(SlotPlan *plan, const HaSettings *settings, const SlotConfigs *configs,
 						   const ClusterView *view, bool is_primary);
-extern const WantedSlot *slot_plan_find(const SlotPlan *plan, const char *name);
+extern void slot_configs_free(SlotConfigs *configs);
+extern void slot_plan_free(SlotPlan *plan);
+extern const WantedSlot *slot_plan_find(SlotPlan *plan, const char *name);
 extern bool slot_is_ignored(const SlotConfigs *configs, const HaSlot *slot);
 extern bool slot_differs(const WantedSlot *wanted, const HaSlot *slot);
-extern bool slot_status_position(const ClusterStatus *status, const char *name, Lsn *lsn);
 
 #endif							/* PATRONI_HA_SLOT_PLAN_H */

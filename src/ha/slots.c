@@ -13,17 +13,24 @@
  *      that is not of the kind that is wanted.
  *  (2) A logical slot that was on the leader before and is not here is not
  *      made anew: its consumer would go on behind a gap without noticing.
- *  (3) Lists are bounded; what does not fit is not dropped.
+ *  (3) There is no limit on the number of slots, and a step takes time in
+ *      proportion to it.  The actions of one step are limited; the next step
+ *      goes on with the slot whose action was postponed first.
+ *  (4) No slot is dropped as unwanted while the plan is incomplete.
  *
  * The slots themselves are made, moved and dropped by the worker.
  *-------------------------------------------------------------------------
  */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <jansson.h>
 
 #include "ha/internal.h"
+
+#define NOSTREAM_REASON \
+	"not copied here, because this standby gets its WAL through member \"%.100s\", which is tagged nostream"
 
 /* Other settings: read the lists again. */
 void
@@ -39,34 +46,57 @@ ha_slots_settings(HaNode *node)
 void
 ha_slots_free(HaNode *node)
 {
-	free(node->slots.copy_text);
+	slot_configs_free(&node->slots.configs);
+	slot_plan_free(&node->slots.plan);
+	free(node->slots.seen);
+	name_index_clear(&node->slots.seen_index);
+	name_index_clear(&node->slots.here_index);
 }
 
 static const HaSlot *
-find_here(const HaNode *node, const char *name)
+find_observed(NameIndex *index, const HaPostgres *postgres, const char *name)
 {
-	for (int i = 0; i < node->postgres.n_slots; i++)
-	{
-		if (strcmp(node->postgres.slots[i].name, name) == 0)
-			return &node->postgres.slots[i];
-	}
-	return NULL;
+	return name_index_find(index, postgres->slots, postgres->n_slots, sizeof(HaSlot), name);
 }
 
-/* What is remembered of a slot, from now on if nothing is yet; NULL: too many. */
+/* Valid after make_plan(). */
+static const HaSlot *
+find_here(HaNode *node, const char *name)
+{
+	return find_observed(&node->slots.here_index, &node->postgres, name);
+}
+
+static void
+make_plan(HaNode *node, bool is_primary)
+{
+	HaSlots    *slots = &node->slots;
+
+	name_index_clear(&slots->here_index);
+	slot_plan_make(&slots->plan, &node->settings, &slots->configs, &node->view, is_primary);
+}
+
+/*
+ * What is remembered of a slot, from now on if nothing is yet; NULL if out of
+ * memory.  Valid until this is called for a new name.
+ */
 static HaSeenSlot *
 seen(HaNode *node, const char *name)
 {
 	HaSlots    *slots = &node->slots;
-	HaSeenSlot *entry;
+	HaSeenSlot *entry = name_index_find(&slots->seen_index, slots->seen, slots->n_seen, sizeof(HaSeenSlot), name);
 
-	for (int i = 0; i < slots->n_seen; i++)
+	if (entry != NULL)
+		return entry;
+	if (slots->n_seen == slots->n_seen_allocated)
 	{
-		if (strcmp(slots->seen[i].slot, name) == 0)
-			return &slots->seen[i];
+		int			wanted = 2 * slots->n_seen + 8;
+		HaSeenSlot *larger = realloc(slots->seen, (size_t) wanted * sizeof(HaSeenSlot));
+
+		if (larger == NULL)
+			return NULL;
+		slots->seen = larger;
+		slots->n_seen_allocated = wanted;
 	}
-	if (slots->n_seen == HA_SEEN_SLOTS_MAX)
-		return NULL;
 	entry = &slots->seen[slots->n_seen++];
 	memset(entry, 0, sizeof(*entry));
 	ha_name_copy(entry->slot, sizeof(entry->slot), name);
@@ -74,7 +104,7 @@ seen(HaNode *node, const char *name)
 	return entry;
 }
 
-/* Forget what is neither wanted nor here, so that there is room for others. */
+/* Forget what is neither wanted nor here. */
 static void
 forget_unseen(HaNode *node)
 {
@@ -89,6 +119,8 @@ forget_unseen(HaNode *node)
 			(entry->is_member && node->now_ms < entry->seen_ms + node->settings.member_slots_ttl_ms))
 			slots->seen[n++] = *entry;
 	}
+	if (n < slots->n_seen)
+		name_index_clear(&slots->seen_index);
 	slots->n_seen = n;
 }
 
@@ -123,6 +155,23 @@ take_over_retained(HaNode *node)
 	json_decref(list);
 }
 
+/* Count an action against the limits of this step.  False: it has to wait for a later step. */
+static bool
+has_room(HaNode *node, bool writes_to_disk)
+{
+	HaSlots    *slots = &node->slots;
+	int		   *count = writes_to_disk ? &slots->n_disk_actions : &slots->n_cheap_actions;
+
+	if (*count >= (writes_to_disk ? HA_SLOT_DISK_ACTIONS_MAX : HA_SLOT_CHEAP_ACTIONS_MAX))
+	{
+		slots->n_postponed++;
+		ha_wake(node, node->now_ms + HA_SLOTS_PAUSE_MS);
+		return false;
+	}
+	(*count)++;
+	return true;
+}
+
 /* Whose slot an action is about; the next look waits until the server shows what became of it. */
 static void
 ask(HaNode *node, HaAction *action, const char *slot)
@@ -139,20 +188,19 @@ static bool
 is_gone(HaNode *node, const WantedSlot *wanted)
 {
 	const HaSeenSlot *entry = seen(node, wanted->name);
-	Lsn			lsn;
 
-	return wanted->is_logical && wanted->lsn != 0 && (entry == NULL || !entry->was_here) &&
-		slot_status_position(&node->view.status, wanted->name, &lsn);
+	return wanted->is_logical && wanted->lsn != 0 && wanted->is_published &&
+		(entry == NULL || !entry->was_here);
 }
 
 /* A slot that does not come (there is room for so many only) is asked for less and less often. */
 static bool
-may_ask(HaNode *node, HaSeenSlot *entry)
+may_ask(HaNode *node, const WantedSlot *wanted, HaSeenSlot *entry)
 {
 	int64_t		pause_ms = HA_SLOTS_PAUSE_MS;
 
 	if (entry == NULL)
-		return true;
+		return has_room(node, true);
 	for (int i = 1; i < entry->n_asked && pause_ms < node->settings.loop_wait_ms; i++)
 		pause_ms *= 2;
 	if (entry->n_asked > 0 && node->now_ms < entry->asked_ms + pause_ms)
@@ -160,6 +208,9 @@ may_ask(HaNode *node, HaSeenSlot *entry)
 		ha_wake(node, entry->asked_ms + pause_ms);
 		return false;
 	}
+	/* a member cannot stream without its slot, so it never waits for others */
+	if (wanted->member[0] == '\0' && !has_room(node, true))
+		return false;
 	entry->asked_ms = node->now_ms;
 	entry->n_asked++;
 	return true;
@@ -173,7 +224,7 @@ create(HaNode *node, const WantedSlot *wanted)
 
 	if (!wanted->is_logical)
 	{
-		if (!may_ask(node, entry))
+		if (!may_ask(node, wanted, entry))
 			return;
 		action = wanted->reason == SLOT_FOR_MEMBER ?
 			ha_add(node, HA_CREATE_SLOT, "slots", "for member \"%s\"", wanted->member) :
@@ -187,6 +238,8 @@ create(HaNode *node, const WantedSlot *wanted)
 		return;
 	if (is_gone(node, wanted))
 	{
+		if (entry->asked_ms == 0 && !has_room(node, false))
+			return;
 		if (entry->asked_ms == 0)
 			ha_log(node, 2, "slots",
 				   "logical slot \"%s\" was not copied here before the last leader was lost; it is "
@@ -199,6 +252,9 @@ create(HaNode *node, const WantedSlot *wanted)
 		ha_wake(node, entry->asked_ms + HA_CREATE_LOGICAL_MS);
 		return;
 	}
+	/* the worker only queues it */
+	if (!has_room(node, false))
+		return;
 	entry->asked_ms = node->now_ms;
 	action = ha_add(node, HA_CREATE_SLOT, "slots", "it is a permanent slot");
 	ask(node, action, wanted->name);
@@ -209,7 +265,8 @@ create(HaNode *node, const WantedSlot *wanted)
 static void
 drop(HaNode *node, const char *name, const char *because)
 {
-	ask(node, ha_add(node, HA_DROP_SLOT, "slots", "%s", because), name);
+	if (has_room(node, true))
+		ask(node, ha_add(node, HA_DROP_SLOT, "slots", "%s", because), name);
 }
 
 /*
@@ -226,7 +283,7 @@ advance(HaNode *node, const WantedSlot *wanted, const HaSlot *slot, bool is_prim
 
 	if (to > end)
 		to = end;
-	if (slot->restart_lsn == 0 || to <= slot->restart_lsn)
+	if (slot->restart_lsn == 0 || to <= slot->restart_lsn || !has_room(node, false))
 		return;
 	action = ha_add(node, HA_ADVANCE_SLOT, "slots", "to where its user is");
 	ask(node, action, wanted->name);
@@ -250,7 +307,7 @@ keep(HaNode *node, const WantedSlot *wanted, bool is_primary)
 			entry->was_here = true;
 	}
 	if (entry != NULL && slot != NULL && is_primary && slot->is_logical &&
-		entry->has_problem != (slot->problem[0] != '\0'))
+		entry->has_problem != (slot->problem[0] != '\0') && has_room(node, false))
 	{
 		entry->has_problem = !entry->has_problem;
 		if (entry->has_problem)
@@ -314,13 +371,16 @@ drop_unwanted(HaNode *node, const HaSlot *slot, bool is_primary)
 static void
 complain(HaNode *node)
 {
-	const char *conflict = node->slots.plan.conflict;
+	const SlotPlan *plan = &node->slots.plan;
+	const char *cause = plan->conflict[0] != '\0' ? plan->conflict : plan->nostream_upstream;
 
-	if (strcmp(conflict, node->slots.said) == 0)
+	if (strcmp(cause, node->slots.said) == 0)
 		return;
-	ha_name_copy(node->slots.said, sizeof(node->slots.said), conflict);
-	if (conflict[0] != '\0')
-		ha_log(node, 2, "slots", "%s: it cannot be had", conflict);
+	ha_name_copy(node->slots.said, sizeof(node->slots.said), cause);
+	if (plan->conflict[0] != '\0')
+		ha_log(node, 2, "slots", "%s: it cannot be had", plan->conflict);
+	else if (cause[0] != '\0')
+		ha_log(node, 1, "slots", "permanent logical slots are " NOSTREAM_REASON, cause);
 }
 
 /*
@@ -345,47 +405,69 @@ held_by(const HaNode *node, char slot[64])
 	member_slot_name(name, slot);
 }
 
+/* A hash of the logical slots in the plan; 0 if there are none. */
+static uint64_t
+hash_logical(const SlotPlan *plan)
+{
+	uint64_t	hash = NAME_HASH_START;
+
+	for (int i = 0; i < plan->n; i++)
+	{
+		const WantedSlot *wanted = &plan->items[i];
+
+		if (wanted->is_logical)
+			hash = name_hash(name_hash(name_hash(hash, wanted->name), wanted->database), wanted->plugin);
+	}
+	return hash == NAME_HASH_START ? 0 : hash;
+}
+
+/* The logical slots in the plan as a JSON list; malloc'ed, NULL if out of memory. */
+static char *
+logical_to_text(const SlotPlan *plan)
+{
+	json_t	   *list = json_pack("[]");
+	bool		ok = list != NULL;
+	char	   *text;
+
+	for (int i = 0; ok && i < plan->n; i++)
+	{
+		const WantedSlot *wanted = &plan->items[i];
+
+		if (wanted->is_logical)
+			ok = json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "name", wanted->name,
+													   "database", wanted->database,
+													   "plugin", wanted->plugin)) == 0;
+	}
+	text = ok ? json_dumps(list, JSON_COMPACT) : NULL;
+	json_decref(list);
+	return text;
+}
+
 /* A standby has the worker copy the logical slots of the leader. */
 static void
 copy_logical(HaNode *node, bool is_primary)
 {
 	HaSlots    *slots = &node->slots;
 	const Member *leader = ha_leader_member(node);
-	bool		is_wanted = !is_primary;
-	json_t	   *list;
+	uint64_t	hash = is_primary ? 0 : hash_logical(&slots->plan);
 	char	   *text;
 	HaAction   *action;
 
 	/* without a leader what is known of the copies stays true */
-	if (is_wanted && (leader == NULL || leader->conn_url[0] == '\0'))
+	if (!is_primary && (leader == NULL || leader->conn_url[0] == '\0'))
 		return;
-	list = json_pack("[]");
-	for (int i = 0; is_wanted && i < slots->plan.n; i++)
-	{
-		const WantedSlot *wanted = &slots->plan.items[i];
-
-		if (wanted->is_logical)
-			json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "name", wanted->name,
-												  "database", wanted->database, "plugin", wanted->plugin));
-	}
-	text = list == NULL ? NULL : json_dumps(list, JSON_COMPACT);
-	json_decref(list);
+	if (hash == slots->copy_hash &&
+		(hash == 0 || (strcmp(slots->copy_url, leader->conn_url) == 0 &&
+					   node->now_ms < slots->copy_ms + node->settings.loop_wait_ms)))
+		return;
+	text = hash == 0 ? strdup("[]") : logical_to_text(&slots->plan);
 	if (text == NULL)
 		return;
-	if ((slots->copy_text == NULL && strcmp(text, "[]") == 0) ||
-		(slots->copy_text != NULL && strcmp(text, slots->copy_text) == 0 &&
-		 (strcmp(text, "[]") == 0 || (strcmp(slots->copy_url, leader->conn_url) == 0 &&
-									  node->now_ms < slots->copy_ms + node->settings.loop_wait_ms))))
-	{
-		free(text);
-		return;
-	}
-	free(slots->copy_text);
-	slots->copy_text = strdup(text);
+	slots->copy_hash = hash;
 	slots->copy_ms = node->now_ms;
 	action = ha_add(node, HA_COPY_SLOTS, "slots", "logical slots are kept as the leader has them");
 	slots->copy_url[0] = '\0';
-	if (is_wanted && strcmp(text, "[]") != 0)
+	if (hash != 0)
 	{
 		ha_name_copy(slots->copy_url, sizeof(slots->copy_url), leader->conn_url);
 		ha_name_copy(action->url, sizeof(action->url), leader->conn_url);
@@ -393,6 +475,29 @@ copy_logical(HaNode *node, bool is_primary)
 		held_by(node, action->slot);
 	}
 	ha_set_text(node, action, text);
+}
+
+/* All slots of the plan: those of members first, then the others in rotation.  Invariant (3). */
+static void
+keep_wanted(HaNode *node, bool is_primary)
+{
+	HaSlots    *slots = &node->slots;
+	const SlotPlan *plan = &slots->plan;
+	int			n_others = plan->n - plan->n_members;
+	int			first = slots->resume_at;
+
+	for (int i = 0; i < plan->n_members; i++)
+		keep(node, &plan->items[i], is_primary);
+	slots->n_postponed = slots->resume_at = 0;
+	for (int i = 0; i < n_others; i++)
+	{
+		int			at = (first + i) % n_others;
+		bool		was_complete = slots->n_postponed == 0;
+
+		keep(node, &plan->items[plan->n_members + at], is_primary);
+		if (was_complete && slots->n_postponed > 0)
+			slots->resume_at = at;
+	}
 }
 
 /* Make, move and drop slots, each step of the worker's engine. */
@@ -412,12 +517,14 @@ ha_keep_slots(HaNode *node)
 		return;
 	}
 	slots->asked_ms = 0;
-	slot_plan_make(&slots->plan, &node->settings, &slots->configs, &node->view, is_primary);
+	slots->n_disk_actions = slots->n_cheap_actions = 0;
+	make_plan(node, is_primary);
 	forget_unseen(node);
 	take_over_retained(node);
 	complain(node);
-	for (int i = 0; i < slots->plan.n; i++)
-		keep(node, &slots->plan.items[i], is_primary);
+	keep_wanted(node, is_primary);
+	if (slots->plan.is_incomplete)
+		return;
 	for (int i = 0; i < postgres->n_slots && !node->settings.is_paused; i++)
 	{
 		if (slot_plan_find(&slots->plan, postgres->slots[i].name) == NULL)
@@ -436,21 +543,24 @@ is_usable(const HaSlot *slot)
 int
 ha_missing_slots(const HaSettings *settings, const HaPostgres *postgres)
 {
-	SlotConfigs configs;
+	SlotConfigs configs = {0};
+	NameIndex	index = {0};
 	int			n = 0;
 
 	if (!settings->use_slots || settings->permanent_slots == NULL || settings->is_standby_cluster)
 		return 0;
-	slot_configs_read(&configs, settings->permanent_slots, "");
+	slot_configs_read(&configs, settings->permanent_slots, NULL);
 	for (int i = 0; i < configs.n_slots; i++)
 	{
-		bool		is_there = !configs.slots[i].is_logical || !configs.slots[i].is_for_primary;
+		const HaSlot *slot;
 
-		for (int k = 0; k < postgres->n_slots; k++)
-			is_there |= strcmp(postgres->slots[k].name, configs.slots[i].name) == 0 &&
-				is_usable(&postgres->slots[k]);
-		n += !is_there;
+		if (!configs.slots[i].is_logical || !configs.slots[i].is_for_primary)
+			continue;
+		slot = find_observed(&index, postgres, configs.slots[i].name);
+		n += slot == NULL || !is_usable(slot);
 	}
+	name_index_clear(&index);
+	slot_configs_free(&configs);
 	return n;
 }
 
@@ -462,10 +572,11 @@ compare_slots(const void *a, const void *b)
 	return strcmp(((const ClusterSlot *) a)->name, ((const ClusterSlot *) b)->name);
 }
 
+/* The caller has made room for it. */
 static void
 put_position(ClusterStatus *status, const char *name, Lsn lsn)
 {
-	if (lsn == 0 || status->n_slots == CLUSTER_SLOTS_MAX)
+	if (lsn == 0)
 		return;
 	ha_name_copy(status->slots[status->n_slots].name, sizeof(status->slots[0].name), name);
 	status->slots[status->n_slots++].lsn = lsn;
@@ -476,11 +587,14 @@ static char *
 retained_to_text(HaNode *node, bool *ok)
 {
 	const HaSlots *slots = &node->slots;
-	ClusterSlot names[HA_SEEN_SLOTS_MAX + 1];
+	ClusterSlot *names = calloc((size_t) slots->n_seen + 1, sizeof(*names));
 	int			n = 0;
 	json_t	   *list;
 	char	   *text;
 
+	*ok = names != NULL;
+	if (names == NULL)
+		return NULL;
 	for (int i = 0; i < slots->n_seen; i++)
 	{
 		const HaSeenSlot *entry = &slots->seen[i];
@@ -497,6 +611,7 @@ retained_to_text(HaNode *node, bool *ok)
 		json_array_append_new(list, json_pack("s", names[i].name));
 	text = list == NULL ? NULL : json_dumps(list, JSON_COMPACT);
 	json_decref(list);
+	free(names);
 	*ok = text != NULL;
 	return text;
 }
@@ -535,8 +650,10 @@ ha_slots_status(HaNode *node, ClusterStatus *status)
 	if (node->home != HA_HOME_WORKER || !postgres->is_observed)
 		return keep_status(&node->view.status, status);
 	take_over_retained(node);
-	slot_plan_make(&slots->plan, &node->settings, &slots->configs, &node->view, true);
-	status->slots = calloc(CLUSTER_SLOTS_MAX, sizeof(*status->slots));
+	make_plan(node, true);
+	if (slots->plan.is_incomplete)
+		return keep_status(&node->view.status, status);
+	status->slots = calloc((size_t) slots->plan.n + (size_t) postgres->n_slots + 1, sizeof(*status->slots));
 	if (status->slots == NULL)
 		return false;
 	for (int i = 0; i < slots->plan.n; i++)
@@ -599,6 +716,35 @@ report_one(HaSlotReport *row, const HaSlot *slot, bool is_primary)
 		ha_name_copy(row->because, sizeof(row->because), "it keeps WAL from its position on");
 }
 
+/* Rows for the logical slots that this standby does not copy.  Returns how many were filled. */
+static int
+report_not_copied(const HaNode *node, NameIndex *observed, HaSlotReport *rows, int max)
+{
+	const HaSlots *slots = &node->slots;
+	int			n = 0;
+
+	if (slots->plan.nostream_upstream[0] == '\0')
+		return 0;
+	for (int i = 0; i < slots->configs.n_slots && n < max; i++)
+	{
+		const SlotConfig *config = &slots->configs.slots[i];
+		HaSlotReport *row = &rows[n];
+
+		if (!config->is_logical || !config->is_for_primary ||
+			find_observed(observed, &node->postgres, config->name) != NULL)
+			continue;
+		n++;
+		memset(row, 0, sizeof(*row));
+		ha_name_copy(row->name, sizeof(row->name), config->name);
+		row->kind = "permanent";
+		row->is_logical = true;
+		ha_name_copy(row->database, sizeof(row->database), config->database);
+		ha_name_copy(row->plugin, sizeof(row->plugin), config->plugin);
+		snprintf(row->because, sizeof(row->because), "it is " NOSTREAM_REASON, slots->plan.nostream_upstream);
+	}
+	return n;
+}
+
 /* What slots there are and should be.  Returns how many rows were filled. */
 int
 ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
@@ -606,12 +752,14 @@ ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
 	static const char *const kinds[] = {"member", "retained", "permanent"};
 	const SlotPlan *plan = &node->slots.plan;
 	bool		is_primary = ha_feeds_others(node);
+	NameIndex	observed = {0};
+	NameIndex	planned = {0};
 	int			n = 0;
 
 	for (int i = 0; i < plan->n && n < max; i++)
 	{
 		const WantedSlot *wanted = &plan->items[i];
-		const HaSlot *slot = find_here(node, wanted->name);
+		const HaSlot *slot = find_observed(&observed, &node->postgres, wanted->name);
 		HaSlotReport *row = &rows[n++];
 
 		memset(row, 0, sizeof(*row));
@@ -636,7 +784,7 @@ ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
 		const HaSlot *slot = &node->postgres.slots[i];
 		HaSlotReport *row = &rows[n];
 
-		if (slot_plan_find(plan, slot->name) != NULL)
+		if (name_index_find(&planned, plan->items, plan->n, sizeof(WantedSlot), slot->name) != NULL)
 			continue;
 		n++;
 		memset(row, 0, sizeof(*row));
@@ -644,6 +792,9 @@ ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
 		row->kind = slot_is_ignored(&node->slots.configs, slot) ? "ignored" : "foreign";
 		report_one(row, slot, is_primary);
 	}
+	n += report_not_copied(node, &observed, rows + n, max - n);
+	name_index_clear(&observed);
+	name_index_clear(&planned);
 	return n;
 }
 
@@ -664,44 +815,67 @@ ha_slots_positions(HaNode *node)
 	return positions;
 }
 
-/* Note the position of a slot that the key does not name, if there is memory. */
+/*
+ * Advance a position in this engine's copy of the key "status", where it counts
+ * until the DCS is read again.  A slot that the key does not name is added, if
+ * there is memory.
+ */
 static void
-add_unpublished(ClusterStatus *status, const char *name, Lsn lsn)
+note_position(ClusterStatus *status, NameIndex *index, const char *name, Lsn lsn)
 {
-	ClusterSlot *slots = realloc(status->slots, sizeof(*slots) * ((size_t) status->n_slots + 1));
+	ClusterSlot *slot = name_index_find(index, status->slots, status->n_slots, sizeof(ClusterSlot), name);
+	ClusterSlot *larger;
 
-	if (slots == NULL)
+	if (slot != NULL)
+	{
+		if (lsn > slot->lsn)
+			slot->lsn = lsn;
 		return;
-	status->slots = slots;
+	}
+	larger = realloc(status->slots, sizeof(*larger) * ((size_t) status->n_slots + 1));
+	if (larger == NULL)
+		return;
+	status->slots = larger;
 	put_position(status, name, lsn);
 }
 
 /*
- * The same as text, from the leader: it counts until the store tells more.  The
- * store may have gone before the leader had published a slot, which must not
- * keep WAL here for the whole outage.
+ * The positions that the leader has sent with POST /failsafe.  The store may
+ * have gone before the leader had published a slot, which must not keep WAL
+ * here for the whole outage.
  */
 void
-ha_slots_told(HaNode *node, const char *positions)
+ha_slots_told(HaNode *node, const json_t *positions)
 {
-	ClusterStatus *status = &node->view.status;
-	json_t	   *told = json_loads(positions, 0, NULL);
+	NameIndex	index = {0};
 
 	for (int i = 0; i < node->slots.plan.n; i++)
 	{
 		const char *name = node->slots.plan.items[i].name;
-		json_int_t	lsn = json_integer_value(json_object_get(told, name));
-		Lsn			published;
+		json_int_t	lsn = json_integer_value(json_object_get(positions, name));
 
-		if (lsn > 0 && !slot_status_position(status, name, &published))
-			add_unpublished(status, name, (Lsn) lsn);
+		if (lsn > 0)
+			note_position(&node->view.status, &index, name, (Lsn) lsn);
 	}
-	for (int i = 0; i < status->n_slots; i++)
-	{
-		json_int_t	lsn = json_integer_value(json_object_get(told, status->slots[i].name));
+	name_index_clear(&index);
+}
 
-		if (lsn > 0 && (Lsn) lsn > status->slots[i].lsn)
-			status->slots[i].lsn = (Lsn) lsn;
-	}
-	json_decref(told);
+/*
+ * The position in a member's answer to POST /failsafe (header "lsn"; see
+ * patroni/ha.py, check_failsafe_topology()).  The slot of a member that streams
+ * from another standby is normally advanced by its member key, which cannot
+ * change while the DCS is unavailable.
+ */
+void
+ha_slots_member_position(HaNode *node, const char *member, Lsn lsn)
+{
+	NameIndex	index = {0};
+	char		name[64];
+	const WantedSlot *wanted;
+
+	member_slot_name(member, name);
+	wanted = slot_plan_find(&node->slots.plan, name);
+	if (lsn != 0 && wanted != NULL && !wanted->is_used_here && strcmp(wanted->member, member) == 0)
+		note_position(&node->view.status, &index, name, lsn);
+	name_index_clear(&index);
 }

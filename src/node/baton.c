@@ -116,15 +116,12 @@ void
 baton_failsafe_command(HaCommand *command, const json_t *body)
 {
 	json_int_t ttl_ms = json_integer_value(json_object_get(body, "ttl_ms"));
-	const json_t *slots = json_object_get(body, "slots");
 
 	memset(command, 0, sizeof(*command));
 	command->kind = HA_COMMAND_FAILSAFE;
 	command->id = (uint64_t) json_integer_value(json_object_get(body, "id"));
 	command->timeout_ms = ttl_ms > 0 ? ttl_ms : 0;
-	if (json_dumpb(slots, command->slots, sizeof(command->slots) - 1, JSON_COMPACT) >=
-		sizeof(command->slots))
-		command->slots[0] = '\0';
+	command->slots = json_object_get(body, "slots");
 	host_copy_text(command->leader, sizeof(command->leader),
 				   json_string_value(json_object_get(body, "name")));
 	host_copy_text(command->member, sizeof(command->member),

@@ -204,6 +204,8 @@ host_take_input(Host *host, HostInput *waiting)
 			break;
 		case HA_INPUT_COMMAND:
 			input->command = &waiting->command;
+			if (waiting->command.id == host->failsafe_slots_id)
+				waiting->command.slots = host->failsafe_slots;
 			if (host_holds_baton(host))
 				break;
 			command_forget(host, waiting->command.id);
@@ -305,6 +307,14 @@ host_command(Host *host, const HaCommand *command)
 		return false;
 	}
 	input->command = *command;
+	input->command.slots = NULL;
+	if (command->slots != NULL)
+	{
+		/* only the newest positions are kept */
+		json_decref(host->failsafe_slots);
+		host->failsafe_slots = json_incref((json_t *) command->slots);
+		host->failsafe_slots_id = command->id;
+	}
 	return true;
 }
 
@@ -461,6 +471,7 @@ host_close(Host *host)
 	trace_close(host->trace);
 	ha_node_free(host->node);
 	ha_postgres_free(&host->postgres);
+	json_decref(host->failsafe_slots);
 	ha_settings_free(&host->ha_settings);
 	settings_free(&host->settings);
 	local_config_free(host->local);

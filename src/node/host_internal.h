@@ -116,6 +116,8 @@ struct Host
 	uint64_t partial_version; /* of one of which "dynamic" is what can be used */
 	bool has_bad_source; /* "standby_cluster" is among what is left out */
 	HaSettings ha_settings;
+	json_t *failsafe_slots; /* owned; HaCommand.slots of the command with the id below */
+	uint64_t failsafe_slots_id;
 
 	Dcs *dcs; /* NULL until configured */
 	DcsConfig dcs_config;

@@ -229,6 +229,7 @@ consent_answered(void *context, const HttpAnswer *answer)
 
 		peer.has_accepted = answer->status == 200 && answer->length == strlen(ACCEPTED) &&
 		                    memcmp(body, ACCEPTED, strlen(ACCEPTED)) == 0;
+		peer.position = (Lsn) strtoull(http_header(answer, "lsn"), NULL, 10);
 		if (!peer.has_accepted)
 			snprintf(peer.refusal, sizeof(peer.refusal), "HTTP status %d%s%.*s", (int) answer->status,
 			         body[0] == '\0' || body[0] == '<' ? "" : ", ",

@@ -210,7 +210,6 @@ static const Field command_fields[] = {
 	FIELD(HaCommand, postgres_version),
 	FIELD(HaCommand, force),
 	FIELD(HaCommand, from_leader),
-	FIELD(HaCommand, slots),
 	FIELD(HaCommand, wait),
 	FIELD(HaCommand, timeout_ms),
 };
@@ -517,6 +516,8 @@ trace_input_to_json(const HaInput *input)
 	                      inputs[input->kind].n_fields);
 	if (input->kind == HA_INPUT_SETTINGS)
 		add_settings_texts(json, input->settings);
+	if (input->kind == HA_INPUT_COMMAND && input->command->slots != NULL)
+		json_object_set(json, "slots", (json_t *) input->command->slots);
 	if (inputs[input->kind].text != 0)
 		add_text(json, "text", *input_text(input));
 	return json;
@@ -554,6 +555,7 @@ trace_input_from_json(TraceInput *result, const char *name, const json_t *docume
 			break;
 		case HA_INPUT_COMMAND:
 			input->command = &result->command;
+			result->command.slots = json_incref(json_object_get(document, "slots"));
 			break;
 		default:
 			break;
@@ -575,6 +577,7 @@ trace_input_free(TraceInput *input)
 	cluster_view_free(&input->view);
 	ha_settings_free(&input->settings);
 	ha_postgres_free(&input->postgres);
+	json_decref((json_t *) input->command.slots);
 	memset(input, 0, sizeof(*input));
 }
 

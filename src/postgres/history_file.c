@@ -332,11 +332,14 @@ make_link(void *context, uint32_t timeline, uint32_t newest, uint32_t parent)
 {
 	const Bridge *bridge = context;
 	char		path[PATH_MAX];
-	char	   *text = history_path(bridge->data_directory, newest, path) ?
-		file_read(path, HISTORY_FILE_MAX, NULL) : NULL;
-	const char *line = own_line(text, timeline);
+	char	   *text;
+	const char *line;
 	bool		ok = true;
 
+	if (history_path(bridge->data_directory, timeline, path) && access(path, F_OK) == 0)
+		return true;
+	text = history_path(bridge->data_directory, newest, path) ? file_read(path, HISTORY_FILE_MAX, NULL) : NULL;
+	line = own_line(text, timeline);
 	if (line == NULL)
 		ok = history_file_place(bridge->data_directory, timeline, parent, BRIDGE_LSN, bridge->error);
 	else if (line != text)
@@ -345,12 +348,27 @@ make_link(void *context, uint32_t timeline, uint32_t newest, uint32_t parent)
 	return ok;
 }
 
+/* HistoryFiles.n_entries */
+static uint32_t
+count_entries(void *context, uint32_t timeline)
+{
+	const Bridge *bridge = context;
+	char		path[PATH_MAX];
+	char	   *text = history_path(bridge->data_directory, timeline, path) ?
+		file_read(path, HISTORY_FILE_MAX, NULL) : NULL;
+	int			count = text == NULL ? 0 : history_count_lines(text);
+
+	free(text);
+	return (uint32_t) count;
+}
+
 /* history_bridge() in this data directory, whose checkpoint is on timeline "from". */
 bool
 history_files_bridge(const char *data_directory, uint32_t from, Error *error)
 {
 	Bridge		bridge = {data_directory, error};
-	HistoryFiles files = {.context = &bridge, .before = history_file_before, .make = make_link};
+	HistoryFiles files = {.context = &bridge, .before = history_file_before, .make = make_link,
+		.n_entries = count_entries};
 	char		directory[PATH_MAX];
 
 	if (!path_join(directory, sizeof(directory), data_directory, "pg_wal"))

@@ -9,9 +9,20 @@
  */
 #include "postgres/history_rules.h"
 
-/* More timelines than that between a checkpoint and the newest are no gap of ours. */
-#define BRIDGE_MAX 1000
-/* A server that is still on an older one than so many ago has to be cloned. */
+#include <stddef.h>
+
+/*
+ * The newest history file may be so many ids further from the checkpoint than
+ * it has entries.  One that is further still is a stray file, not worth
+ * creating millions of others for.
+ */
+#define SKIPPED_IDS_MAX 1000
+
+/*
+ * Files are created for so many timelines before the checkpoint's.  This does
+ * not limit the history: the files are missing only in a base backup, which has
+ * no WAL to send to a standby on such an old timeline either.
+ */
 #define OLDER_MAX 100
 
 /*
@@ -61,7 +72,8 @@ history_remove_placed(const HistoryFiles *files, uint32_t with_wal)
 
 /*
  * Before a standby is started, after the above: have a history file of each
- * timeline up to the newest there is one of.  Calls before(), make(), and fails with that.
+ * timeline up to the newest there is one of.  Calls before(), n_entries() and
+ * make(), and fails if that does.
  *
  * Where one is missing between the timeline of the checkpoint and the
  * newest, the server would not look any further.  Where an older one is missing, as
@@ -77,8 +89,15 @@ history_bridge(const HistoryFiles *files, uint32_t checkpoint_timeline)
 {
 	uint32_t from = checkpoint_timeline;
 	uint32_t newest = files->before(files->context, UINT32_MAX);
+	uint32_t gap = newest > from ? newest - from : 0;
 
-	if (from == 0 || (newest > from && newest - from > BRIDGE_MAX))
+	if (gap > SKIPPED_IDS_MAX && files->n_entries != NULL)
+	{
+		uint32_t n_entries = files->n_entries(files->context, newest);
+
+		gap -= n_entries < gap ? n_entries : gap;
+	}
+	if (from == 0 || gap > SKIPPED_IDS_MAX)
 		return true;
 	for (uint32_t id = from > OLDER_MAX + 1 ? from - OLDER_MAX : 2; id < newest; id++)
 		if (!files->make(files->context, id, newest, id > from ? from : 1))

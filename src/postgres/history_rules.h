@@ -25,6 +25,8 @@ typedef struct HistoryFiles
 	 * come from there, as a mark that forks from "parent".  False: it could not be written.
 	 */
 	bool (*make)(void *context, uint32_t timeline, uint32_t newest, uint32_t parent);
+	/* How many entries the file of that timeline has; may be NULL. */
+	uint32_t (*n_entries)(void *context, uint32_t timeline);
 } HistoryFiles;
 
 extern int history_remove_unused(const HistoryFiles *files, uint32_t with_wal);

@@ -236,7 +236,7 @@ file_make(void *context, uint32_t timeline, uint32_t newest, uint32_t parent)
 	return true;
 }
 
-#define FILES_OF(data)	(&(HistoryFiles) {data, file_before, file_remove, file_is_placed, file_make})
+#define FILES_OF(data)	(&(HistoryFiles) {data, file_before, file_remove, file_is_placed, file_make, NULL})
 
 /* Before somebody is followed. */
 void

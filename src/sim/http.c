@@ -102,6 +102,15 @@ http_timeout_ms(const Http *http, int64_t now_ms)
 	return (int) wait_ms;
 }
 
+/* Simulated answers have no headers. */
+const char *
+http_header(const HttpAnswer *answer, const char *name)
+{
+	(void) answer;
+	(void) name;
+	return "";
+}
+
 /* Ends it without a callback. */
 void
 http_cancel(HttpRequest *request)

@@ -76,6 +76,33 @@ lead_alone(void)
 	assert_int_equal(count(HA_ASK_CONSENT), 2);
 }
 
+/* The slot of a member that streams from another standby advances by its answers. */
+static void
+answers_advance_slots_of_cascades(void **state)
+{
+	HaPeer		peer = {.name = "node3", .is_vote = true, .has_accepted = true, .position = END_OF_WAL};
+	HaInput		input = {.kind = HA_INPUT_PEER, .peer = &peer};
+
+	(void) state;
+	lead_safely();
+	settings.use_slots = true;
+	settings.member_slots_ttl_ms = 60000;
+	set_member("node3", ",\"tags\":{\"replicatefrom\":\"node2\"},\"xlog_location\":1000");
+	postgres.slots[postgres.n_slots++] = (HaSlot) {.name = "node2", .restart_lsn = 1000};
+	postgres.slots[postgres.n_slots++] = (HaSlot) {.name = "node3", .restart_lsn = 1000};
+	tell_view();
+	tell_all();
+	tell_reachable(false);
+	forget();
+	tick(10001);
+	assert_int_equal(count(HA_ADVANCE_SLOT), 0);
+	peer.round = last(HA_ASK_CONSENT)->round;
+	step(&input);
+	assert_int_equal(count(HA_ADVANCE_SLOT), 1);
+	assert_string_equal(last(HA_ADVANCE_SLOT)->slot, "node3");
+	assert_int_equal(last(HA_ADVANCE_SLOT)->lsn, END_OF_WAL);
+}
+
 static int64_t
 fence(void)
 {
@@ -509,6 +536,7 @@ main(void)
 		TEST(key_goes_with_the_mode),
 		TEST(members_gone_are_kept_for_a_while),
 		TEST(handed_over),
+		TEST(answers_advance_slots_of_cascades),
 		TEST(asked_for_at_once),
 		TEST(who_promises_nothing),
 		TEST(promise_lasts),

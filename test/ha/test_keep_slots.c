@@ -141,9 +141,9 @@ moves_slots_as_the_leader_tells(void **state)
 	for (Lsn lsn = postgres.replayed_lsn - 2; lsn < postgres.replayed_lsn; lsn++)
 	{
 		forget();
-		snprintf(command.slots, sizeof(command.slots), "{\"archive\":%llu,\"stranger\":1}",
-				 (unsigned long long) lsn);
+		command.slots = json_pack("{s:I, s:i}", "archive", (json_int_t) lsn, "stranger", 1);
 		give(command);
+		json_decref((json_t *) command.slots);
 		tick(1000);
 		assert_int_not_equal(count(HA_ADVANCE_SLOT), 0);
 		assert_string_equal(last(HA_ADVANCE_SLOT)->slot, "archive");

@@ -155,7 +155,6 @@ wrong_entries_are_said(void **state)
 		{"{\"a\":{\"type\":\"logical\",\"database\":\"d\"}}", "needs \"database\" and \"plugin\""},
 		{"{\"a\":{\"type\":\"other\"}}", "neither physical nor logical"},
 	};
-	char		many[8192] = "{";
 
 	(void) state;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
@@ -164,14 +163,32 @@ wrong_entries_are_said(void **state)
 		assert_int_equal(configs.n_slots, 0);
 		assert_non_null(strstr(configs.problem, cases[i].says));
 	}
-	for (int i = 0; i < SLOT_CONFIG_MAX + 1; i++)
-		sprintf(many + strlen(many), "%s\"s%d\":null", i > 0 ? "," : "", i);
-	strcat(many, "}");
-	slot_configs_read(&configs, many, "");
-	assert_int_equal(configs.n_slots, SLOT_CONFIG_MAX);
-	assert_non_null(strstr(configs.problem, "more than"));
 	slot_configs_read(&configs, "nonsense", "nonsense");
 	assert_int_equal(configs.n_slots + configs.n_matchers, 0);
+	assert_true(configs.is_incomplete);
+}
+
+/* Behind a member tagged nostream, however far, logical slots cannot be kept safe. */
+static void
+keeps_no_logical_slots_behind_nostream(void **state)
+{
+	(void) state;
+	slot_configs_read(&configs, "{\"feed\":{\"type\":\"logical\",\"database\":\"d\",\"plugin\":\"p\"},\"wal\":null}", NULL);
+	settings.member_slots_ttl_ms = 0;
+	strcpy(settings.tags.replicatefrom, "node2");
+	put("leader", "node4");
+	put("members/node2", "{\"tags\":{\"replicatefrom\":\"node-3\"}}");
+	put("members/node-3", "{\"tags\":{\"replicatefrom\":\"node2\"}}");
+	assert_string_equal(names(false), "feed wal");
+	put("members/node-3", "{\"tags\":{\"nostream\":true}}");
+	assert_string_equal(names(false), "wal");
+	assert_string_equal(plan.nostream_upstream, "node-3");
+	assert_string_equal(names(true), "feed wal");
+	/* the tag means nothing on a leader, or on one that has just been lost */
+	put("leader", "node-3");
+	assert_string_equal(names(false), "feed wal");
+	put("leader", NULL);
+	assert_string_equal(names(false), "feed wal");
 }
 
 static void
@@ -290,6 +307,7 @@ main(void)
 		TEST(with_ttl_zero_only_those_in_use),
 		TEST(nofailover_needs_none_but_for_its_own),
 		TEST(permanent_slots),
+		TEST(keeps_no_logical_slots_behind_nostream),
 		TEST(wrong_entries_are_said),
 		TEST(conflicts_are_said),
 		TEST(members_that_were_there_lately),

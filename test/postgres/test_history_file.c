@@ -19,6 +19,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "postgres/history_load.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/unused_history.h"
@@ -183,11 +184,75 @@ older_files_come_back(void **state)
 	assert_int_equal(history_newest_timeline(directory, 1), 4);
 }
 
+/* Write the file of a timeline that descends from all before it. */
+static void
+put_history(unsigned timeline, const char *reason)
+{
+	char		path[256];
+	FILE	   *file;
+
+	snprintf(path, sizeof(path), "%s/pg_wal/%08X.history", directory, timeline);
+	file = fopen(path, "w");
+	assert_non_null(file);
+	for (unsigned id = 1; id < timeline; id++)
+		fprintf(file, "%u\t0/%X\t%s\n\n", id, 8 * id, reason);
+	assert_int_equal(fclose(file), 0);
+}
+
+static void
+long_history_is_read(void **state)
+{
+	static HaPostgres postgres = {.timeline = 30001};
+	const TimelineHistory *first;
+	Error		error;
+
+	(void) state;
+	put_history(30001, "no recovery target specified");
+	assert_true(history_file_load(directory, &postgres, &error));
+	assert_int_equal(postgres.n_history, 30000);
+	assert_int_equal(postgres.history[29999].switch_lsn, 8 * 30000);
+
+	/* it is parsed again only when it has changed */
+	first = postgres.history;
+	assert_true(history_file_load(directory, &postgres, &error));
+	assert_ptr_equal(postgres.history, first);
+	put_history(30001, "NO RECOVERY TARGET SPECIFIED");
+	assert_true(history_file_load(directory, &postgres, &error));
+	assert_string_equal(postgres.history[0].reason, "NO RECOVERY TARGET SPECIFIED");
+
+	put_history(30001, "a line follows that is\nno entry");
+	assert_false(history_file_load(directory, &postgres, &error));
+	assert_int_equal(postgres.n_history, 0);
+	ha_postgres_free(&postgres);
+}
+
+/* A long distance to the newest timeline is bridged if its history accounts for it. */
+static void
+long_gap_is_bridged(void **state)
+{
+	Error		error;
+
+	(void) state;
+	for (unsigned id = 2; id < 1200; id++)
+	{
+		char		name[32];
+
+		snprintf(name, sizeof(name), "%08X.history", id);
+		if (id != 7)
+			put(name);
+	}
+	put_history(1200, "no recovery target specified");
+	assert_true(history_files_bridge(directory, 1, &error));
+	assert_int_equal(history_newest_timeline(directory, 1), 1200);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(unused_files_go, make_directory, remove_directory),
+		cmocka_unit_test_setup_teardown(long_history_is_read, make_directory, remove_directory),
+		cmocka_unit_test_setup_teardown(long_gap_is_bridged, make_directory, remove_directory),
 		cmocka_unit_test_setup_teardown(gaps_are_bridged, make_directory, remove_directory),
 		cmocka_unit_test_setup_teardown(older_files_come_back, make_directory, remove_directory),
 		cmocka_unit_test_setup_teardown(placed_files_go, make_directory, remove_directory),
