@@ -25,7 +25,7 @@ static const struct
 	bool needs_ours; /* the model of a Patroni member cannot deal with it */
 	const char *description;
 } hardships[SIM_HARDSHIPS] = {
-	[SIM_WITH_ARCHIVE] = { "archive", 250, false, true, "a WAL archive and restore_command" },
+	[SIM_WITH_ARCHIVE] = { "archive", 250, true, true, "a WAL archive and restore_command" },
 	[SIM_WITH_REWIND_END] = { "rewind-end", 600, true, false,
 							  "a rewound member needs more WAL to become consistent" },
 	[SIM_WITH_BACKUP_END] = { "backup-end", 200, true, false,
@@ -44,7 +44,7 @@ static const struct
 								  "a query on a standby blocks replay" },
 	[SIM_WITH_SLOW_PEERS] = { "slow-peers", 200, true, false,
 							  "a member takes up to 1.5 s to answer over REST" },
-	[SIM_WITH_MINORITY] = { "minority", 150, false, true,
+	[SIM_WITH_MINORITY] = { "minority", 150, true, true,
 							"a member reaches only a DCS server without a majority" },
 };
 

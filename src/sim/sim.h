@@ -253,6 +253,7 @@ typedef struct SimTask
 	int64_t		told_us;		/* the server was told to stop */
 	SimPosition source_end;		/* of a rewind or a base backup: the source's WAL when it began */
 	SimPosition source_checkpoint;
+	bool		holds_archive;
 	bool		must_fail;
 	bool		is_waiting;		/* for the server to start or stop */
 	bool		is_over;		/* the result waits for the supervisor */

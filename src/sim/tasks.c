@@ -76,6 +76,8 @@ finish(int node, HaTaskOutcome outcome, const char *message)
 		sim.node[node].data.rewind_failed_of = task->source + 1;
 	else if ((task->task == HA_TASK_REWIND || task->task == HA_TASK_START_STANDBY) && outcome == HA_TASK_OK)
 		sim.node[node].data.rewind_failed_of = 0;
+	if (task->task == HA_TASK_START_STANDBY)
+		sim.node[node].server.is_archive_held = false;
 	abandon_rewind(node);
 	sim_note(node, "task", (uint64_t) task->task, (uint64_t) outcome);
 	sim_trace(node, "task \"%s\" ends: %s%s%s", ha_task_name(task->task),
@@ -294,7 +296,7 @@ begin_start(int node)
 		}
 		if (is_standby)
 			sim_server_follow(node, task->source, task->slot);
-		self->server.is_archive_held = is_standby && is_crashed_primary(&self->data);
+		self->server.is_archive_held = is_standby && (task->holds_archive || is_crashed_primary(&self->data));
 		task->is_waiting = true;
 		sim_server_start(node, is_standby);
 	}
@@ -779,6 +781,7 @@ sim_task_start(int node, const HaAction *action)
 		task->source = SIM_SOURCE;
 	task->stop_mode = action->stop_mode;
 	task->timeline = action->timeline;
+	task->holds_archive = action->holds_archive;
 	task->is_former_primary = action->is_former_primary;
 	task->must_fail = sim_chance(self->task_failure);
 	task->divergence = HA_DIVERGENCE_UNKNOWN;
