@@ -74,12 +74,11 @@ sub wait_until_unmounted
 sub fill
 {
 	my ($self, $mount) = @_;
-	my $n = 0;
 
-	mkdir "$mount/filler" or die "could not create $mount/filler: $!\n";
+	-d "$mount/filler" or mkdir "$mount/filler" or die "could not create $mount/filler: $!\n";
 	for my $size (qw(3G 1M 4K))
 	{
-		1 while (try_run('fallocate', '-l', $size, "$mount/filler/" . $n++))[0];
+		1 while (try_run('fallocate', '-l', $size, "$mount/filler/" . $self->{fillers}++))[0];
 	}
 	my $free = run('stat', '-f', '-c', '%a', $mount);
 	die "$mount still has $free free blocks\n" if $free > 25000;    # a checkpoint may have removed WAL since

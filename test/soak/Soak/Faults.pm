@@ -154,13 +154,19 @@ sub full_disk
 	my ($cluster, $fault, $host) = @_;
 	my $mount = $host->path($Soak::Host::HOME);
 	my $seconds = $fault->{seconds} + 10;    # it takes a while until a file has to grow
+	my $deadline = now() + $seconds;
+	my $is_refilled = $fault->{variant} < 0.5;
 
-	$cluster->note("  the disk of $host->{name} is full for $seconds s");
+	$cluster->note("  the disk of $host->{name} is full for $seconds s" . ($is_refilled ? ', and freed space is filled again' : ''));
 	$host->{disk}->fill($mount);
 
 	# With a new WAL segment to create, the server notices at once.
 	$host->sql('SELECT pg_switch_wal()', 5) if $fault->{coin} < 0.5;
-	sleep $seconds;
+	while (now() < $deadline)
+	{
+		sleep 1;
+		$host->{disk}->fill($mount) if $is_refilled;
+	}
 	return $host->{disk}->make_room($mount);
 }
 
