@@ -25,6 +25,7 @@
 #define LOGINS_MAX		  2	   /* of one call */
 #define WRONG_PASSWORD_MS 5000 /* each try costs etcd some 100 ms of a core */
 #define FIRST_ATTEMPTS	  3	   /* of a renewal, that follow each other quickly */
+#define LINGER_MS		  3000
 #define SLOW_MIN_MS		  250
 #define CONNECT_MAX_MS	  4000 /* Linux sends a SYN after 0, 1 and 3 s */
 
@@ -603,8 +604,11 @@ call_attempt_done(WireAttempt *wire, WireAnswer *answer)
 	attempt->is_under_way = false;
 	calls_hold(link, answer, now_ms);
 	is_good = answer->outcome == WIRE_ANSWERED && attempt_was_answered(attempt, answer, now_ms);
+	if (is_good && !call->was_answered && now_ms > call->deadline_ms)
+		link->slow_until_ms = now_ms + link->dcs->config.ttl_ms;
 	if (call->state == CALL_OVER)
 		return;
+	call->was_answered = is_good;
 	call->last = attempt;
 	if (answer->was_repeated)
 		call->may_be_done = true;
@@ -671,8 +675,8 @@ attempt_set_times(Call *call, WireAttempt *wire, int64_t now_ms)
 
 	if (is_parallel(call))
 	{
-		/* an answer after the deadline is of no use, but it keeps the connection */
-		wire->timeout_ms = (int) remaining_ms + (link_is_slow(link) ? link_try_ms(link) : 0);
+		/* an answer after the deadline keeps the connection, and shows a slow network */
+		wire->timeout_ms = (int) remaining_ms + LINGER_MS;
 		wire->connect_timeout_ms = CONNECT_MAX_MS;
 		call->next_attempt_ms = now_ms + next_attempt_wait_ms(call, remaining_ms);
 	}

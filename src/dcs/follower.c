@@ -483,6 +483,15 @@ load_may_be_old(const Link *link)
 		   !(link->dcs->is_loaded && link->lacks_majority);
 }
 
+static int64_t
+sync_timeout_ms(const Link *link)
+{
+	int64_t timeout_ms = link->dcs->config.retry_timeout_ms;
+	int64_t slow_ms = 2 * (int64_t) link_try_ms(link);
+
+	return link_is_slow(link) && timeout_ms < slow_ms ? slow_ms : timeout_ms;
+}
+
 /* Take the next step towards a healthy watch. */
 static void
 sync_step(Link *link, int64_t now_ms)
@@ -518,7 +527,7 @@ sync_step(Link *link, int64_t now_ms)
 		watch_stop(link);
 		probe_stop(link);
 	}
-	link->sync_call = call_start(link, &request, now_ms + config->retry_timeout_ms, done, NULL);
+	link->sync_call = call_start(link, &request, now_ms + sync_timeout_ms(link), done, NULL);
 	if (link->sync_call == NULL)
 	{
 		sync_later(link, now_ms);
@@ -531,13 +540,15 @@ sync_step(Link *link, int64_t now_ms)
 
 /* ---------------------------------------------------------------- probes */
 
-/* Unless a majority has answered something else meanwhile, the store is unreachable. */
+/* Unless a majority has answered this or the other home meanwhile, the store is unreachable. */
 static void
 probe_failed(Link *link, int64_t now_ms, const Error *why)
 {
 	Error error = *why;
 
-	if (link->majority_ms > link->probe_started_ms)
+	if (link->majority_ms > link->probe_started_ms ||
+		(!link->lacks_majority && !link->is_suspect &&
+		 link->dcs->others_sighting.at_ms > link->probe_started_ms))
 	{
 		link->probe_at_ms = now_ms + BACKOFF_MAX_MS;
 		return;

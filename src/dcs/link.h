@@ -103,6 +103,7 @@ struct Call
 	int backoff_ms;
 	uint32_t tried; /* endpoints of this pass, a bit each */
 	int n_sent;
+	bool was_answered;
 	int n_logins;
 	int64_t next_attempt_ms; /* when another is sent beside those under way; -1 = never */
 	int64_t late_ms;		 /* when the follower is told that there is no answer yet; -1 = never */

@@ -212,6 +212,17 @@ first_read_can_need_a_majority(void **state)
 	assert_non_null(dcs_view(dcs));
 }
 
+/* Each answer takes longer than retry_timeout. */
+static void
+slow_store_is_read_at_the_start(void **state)
+{
+	(void) state;
+	open_store(FAKE_REFUSES, false);
+	set_all(FAKE_GOOD, 2500);
+	run_for(6 * TTL_MS);
+	assert_true(dcs_is_reachable(dcs));
+}
+
 #define AS_LEADER(test) cmocka_unit_test_setup_teardown(test, open_as_leader, close_store)
 
 int
@@ -224,6 +235,7 @@ main(void)
 		AS_LEADER(watch_leaves_a_member_without_majority),
 		AS_LEADER(minority_is_not_reachable),
 		cmocka_unit_test_teardown(minority_is_not_reachable_at_the_start, close_store),
+		cmocka_unit_test_teardown(slow_store_is_read_at_the_start, close_store),
 		cmocka_unit_test_teardown(first_read_can_need_a_majority, close_store),
 	};
 
