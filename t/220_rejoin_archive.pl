@@ -75,13 +75,20 @@ is( $one->sql('SELECT what, count(*) FROM t GROUP BY 1 ORDER BY 1'),
 	'it is rewound when there is a leader');
 
 # The archive has the history file of a promotion that the cluster did not follow.
-my $stray = sprintf '%08X.history', $two->sql('SELECT timeline_id + 1 FROM pg_control_checkpoint()');
-$one->stop;
-PatroniCluster::spew("$archive/$stray", "1\t0/1000000\tno recovery target specified\n");
-$offset = $one->log_size;
-$one->start;
-$cluster->wait_until_streaming;
-like($one->log_text($offset), qr/is not a child of this server's history/,
-	'a standby starts although PostgreSQL finds a foreign timeline in the archive');
+my $timeline = $two->sql('SELECT timeline_id FROM pg_control_checkpoint()');
+my $history = PatroniCluster::slurp(sprintf '%s/%08X.history', $archive, $timeline);
+my ($fork) = $history =~ /\t(\S+)\t[^\n]*\s*\z/;
+for my $stray (
+	[ "$history$timeline\t$fork\tby hand\n", qr/is not a child of this server's history/, 'exits' ],
+	[ "1\t0/1000000\tby hand\n", qr/unexpected timeline ID/, 'hangs' ])
+{
+	$one->stop;
+	PatroniCluster::spew(sprintf('%s/%08X.history', $archive, $timeline + 1), $stray->[0]);
+	$offset = $one->log_size;
+	$one->start;
+	$cluster->wait_until_streaming;
+	like($one->log_text($offset), $stray->[1],
+		"a standby starts although PostgreSQL first $stray->[2] on a foreign timeline in the archive");
+}
 
 done_testing();

@@ -280,6 +280,9 @@ typedef struct HaRepair
 	int			n_compared;
 	bool		is_start_suspended;	/* the task that waits for the start gave way to a comparison */
 	int			n_failed_starts;	/* in a row */
+	bool		has_restarted;	/* a stalled start, under this leader and at this position: */
+	Lsn			restarted_lsn;
+	bool		holds_archive;	/* for the next start */
 	bool		has_seen_server;	/* running or starting, since this process began */
 } HaRepair;
 

@@ -69,6 +69,8 @@ ha_repair_look(HaNode *node)
 		return;
 	repair->has_seen_server |=
 		postgres->server != HA_SERVER_STOPPED && postgres->server != HA_SERVER_UNKNOWN;
+	if (is_running || node->leader_since_ms == node->now_ms)
+		repair->has_restarted = false;
 	if (!is_starting_standby(node))
 		repair->compare_ms = repair->n_compared = 0;
 	else if (repair->compare_ms == 0 || node->leader_since_ms == node->now_ms)
@@ -223,6 +225,30 @@ may_have_wrong_target(const HaNode *node)
 	return leader != NULL && leader->role == ROLE_PRIMARY && leader->timeline > own;
 }
 
+/*
+ * Restart a stalled start if it follows the wrong server, or once if it has asked
+ * for WAL and cannot use it.  Its target timeline is then chosen without the
+ * archive, which may hold the history of a promotion that the cluster did not follow.
+ */
+static void
+restart_stalled_start(HaNode *node, bool has_agreed)
+{
+	HaRepair *repair = &node->repair;
+	bool wants_wal = node->postgres.is_streaming || repair->n_breaks > 0 ||
+					 (has_agreed && may_have_wrong_target(node));
+	bool is_first = !repair->has_restarted || repair->restarted_lsn != repair->replayed_lsn;
+
+	if (!is_starting_standby(node) || stalled_ms(node) < STALL_MS || ha_upstream(node) == NULL ||
+		repair->lacks_wal)
+		return;
+	if (ha_is_set_to_upstream(node) ? !wants_wal || !is_first : !has_agreed)
+		return;
+	repair->has_restarted = repair->holds_archive = true;
+	repair->restarted_lsn = repair->replayed_lsn;
+	begin_repair(node, HA_GOAL_REPAIR, "off-course",
+				 "recovery does not advance: restarting it on the leader's timeline");
+}
+
 static void
 follow(HaNode *node)
 {
@@ -239,11 +265,8 @@ follow(HaNode *node)
 		ha_set_goal(node, HA_GOAL_RESTART, "off-course",
 					"the leader has all of this member's WAL, but recovery does not reach its "
 					"timeline");
-	else if (is_starting_standby(node) && stalled_ms(node) >= STALL_MS &&
-			 ha_upstream(node) != NULL &&
-			 (!ha_is_set_to_upstream(node) || may_have_wrong_target(node)))
-		begin_repair(node, HA_GOAL_REPAIR, "off-course",
-					 "recovery waits for WAL that the leader has: restarting to follow it");
+	node->repair.holds_archive = needs_restart;
+	restart_stalled_start(node, true);
 }
 
 static void
@@ -298,7 +321,10 @@ ha_repair_compared(HaNode *node, const HaInput *input)
 
 	node->repair.lacks_wal = evidence.found == HA_DIVERGENCE_WAL_GONE && evidence.follows_upstream;
 	if (verdict.action == REJOIN_UNKNOWN)
+	{
+		restart_stalled_start(node, false);
 		return evidence.found == HA_DIVERGENCE_UNKNOWN && detail != NULL ? detail : verdict.because;
+	}
 	ha_origin_compared(node, &verdict);
 	if (verdict.action == REJOIN_FOLLOW)
 		follow(node);

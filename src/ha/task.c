@@ -82,7 +82,9 @@ ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 		action->timeline = ha_own_timeline(node);
 	/* a history file in the archive may be why the last start failed; the upstream has the right ones */
 	action->holds_archive = task == HA_TASK_START_STANDBY && member != NULL &&
-		node->repair.n_failed_starts % 2 == 1;
+		(node->repair.n_failed_starts % 2 == 1 || node->repair.holds_archive);
+	if (task == HA_TASK_START_STANDBY)
+		node->repair.holds_archive = false;
 	/* a standby that is starting cannot be asked by SQL */
 	if (task == HA_TASK_CHECK_DIVERGENCE && node->postgres.server == HA_SERVER_STARTING)
 	{
@@ -255,7 +257,7 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 			node->task_retry_ms = 0;
 			break;
 		case HA_TASK_CHECK_DIVERGENCE:
-			if (node->goal == HA_GOAL_REPAIR)
+			if (node->goal == HA_GOAL_REPAIR && !node->repair.holds_archive)
 				ha_clear_goal(node);
 			break;
 		default:

@@ -118,6 +118,34 @@ start_goes_on_after_a_comparison(void **state)
 	}
 }
 
+/* It streams, so it is not busy with its own WAL. */
+static void
+stalled_start_is_restarted_once(void **state)
+{
+	(void) state;
+	comparison_follows_suspended_start();
+	for (int i = 0; i < 2; i++)
+	{
+		postgres.is_streaming = true;
+		tell_postgres();
+		end_task(HA_TASK_OK, HA_DIVERGENCE_UNKNOWN, 0);
+		if (i == 1)
+			break;
+		expect_task(HA_TASK_STOP);
+		be_stopped(HA_CONTROL_SHUTDOWNED_IN_RECOVERY);
+		tell_postgres();
+		end_task(HA_TASK_OK, 0, 0);
+		assert_true(expect_task(HA_TASK_START_STANDBY)->holds_archive);
+		be_standby();
+		postgres.server = HA_SERVER_STARTING;
+		tell_postgres();
+		tick(10000);
+		end_task(HA_TASK_CANCELLED, 0, 0);
+		expect_task(HA_TASK_CHECK_DIVERGENCE);
+	}
+	expect_task(HA_TASK_START_STANDBY);
+}
+
 static void
 copy_beyond_the_fork_is_cloned(void **state)
 {
@@ -200,6 +228,7 @@ main(void)
 		TEST(only_an_unfinished_copy_is_cloned_for_failed_starts),
 		TEST(slow_start_is_left_alone),
 		TEST(start_goes_on_after_a_comparison),
+		TEST(stalled_start_is_restarted_once),
 		TEST(copy_beyond_the_fork_is_cloned),
 		TEST(exit_during_comparison_is_a_failed_start),
 		TEST(stream_that_keeps_breaking_is_compared),
