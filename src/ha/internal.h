@@ -283,7 +283,8 @@ typedef struct HaRepair
 	bool		has_restarted;	/* a stalled start, under this leader and at this position: */
 	Lsn			restarted_lsn;
 	bool		holds_archive;	/* for the next start */
-	bool		has_seen_server;	/* running or starting, since this process began */
+	bool		has_looked;		/* at the server, since this process began */
+	bool		may_be_restored;	/* see note_restore() */
 } HaRepair;
 
 struct HaNode

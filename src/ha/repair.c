@@ -55,6 +55,26 @@ set_advanced(HaNode *node, int64_t at_ms)
 	node->repair.lacks_wal = false;
 }
 
+/*
+ * A supervisor that finds its server stopped cannot know what has happened to the
+ * data directory.  That matters as long as the leader key is one from before.
+ */
+static void
+note_restore(HaNode *node)
+{
+	HaRepair *repair = &node->repair;
+
+	if (!repair->has_looked && node->postgres.server != HA_SERVER_UNKNOWN)
+	{
+		repair->has_looked = true;
+		repair->may_be_restored |=
+			node->home == HA_HOME_SUPERVISOR && node->postgres.server == HA_SERVER_STOPPED;
+	}
+	if (ha_is_primary(node) || (node->view.is_loaded && !node->has_lease &&
+								!cluster_is_leader(&node->view, node->settings.name)))
+		repair->may_be_restored = false;
+}
+
 /* Note whether replay advances.  Called in each step. */
 void
 ha_repair_look(HaNode *node)
@@ -67,8 +87,7 @@ ha_repair_look(HaNode *node)
 
 	if (!node->has_postgres)
 		return;
-	repair->has_seen_server |=
-		postgres->server != HA_SERVER_STOPPED && postgres->server != HA_SERVER_UNKNOWN;
+	note_restore(node);
 	if (is_running || node->leader_since_ms == node->now_ms)
 		repair->has_restarted = false;
 	if (!is_starting_standby(node))
@@ -101,9 +120,9 @@ ha_stream_keeps_breaking(const HaNode *node)
 }
 
 /*
- * Is this stopped primary older than what it had published?  That happens when a
- * host returns from a disk snapshot within ttl.  Started as the primary, it would
- * write different WAL on the same timeline.
+ * Is this leader's data directory older than what it had published?  That happens
+ * when a host returns from a disk snapshot within ttl.  Its lease was then won
+ * for other data, and it has to go through an election like any standby.
  */
 static HaFacts
 restored_facts(const HaNode *node)
@@ -111,14 +130,19 @@ restored_facts(const HaNode *node)
 	const HaPostgres *postgres = &node->postgres;
 	Lsn known = node->view.status.optime;
 
-	if (node->repair.has_seen_server || !node->has_lease || !ha_was_primary(node))
+	if (!node->repair.may_be_restored || !node->has_lease || node->settings.is_standby_cluster)
 		return 0;
 	for (int i = 0; i < node->view.n_members; i++)
 		if (node->view.members[i].timeline >= postgres->checkpoint_timeline &&
 			node->view.members[i].timeline >= cluster_timeline(&node->view) &&
 			node->view.members[i].xlog_location > known)
 			known = node->view.members[i].xlog_location;
-	if (known <= postgres->checkpoint_lsn + CHECKPOINT_RECORD_MAX)
+	if (ha_is_running(node))
+		return ha_own_position(node) < known ||
+					   ha_own_timeline(node) < cluster_timeline(&node->view)
+				   ? HA_FACT(RESTORED)
+				   : 0;
+	if (!ha_was_primary(node) || known <= postgres->checkpoint_lsn + CHECKPOINT_RECORD_MAX)
 		return 0;
 	if (postgres->control_state == HA_CONTROL_SHUTDOWNED ||
 		(node->is_wal_end_known && node->handover_lsn != 0 && node->handover_lsn < known))

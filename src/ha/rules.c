@@ -281,6 +281,8 @@ const HaRule ha_leader_rules[] = {
 	"this server hangs before it is promoted: another member goes first", HA_SAYS_HANG},
 	{"outdated-standby", F(TIMELINE_OLD), F(REQUEST_FOR_ME), HA_DO_RELEASE,
 	"this member " HA_IS_OUTDATED},
+	{"restored-standby", F(RESTORED), 0, HA_DO_RELEASE,
+	"releasing the leader lock: the data directory is older than what this member wrote, and may have been restored"},
 	{"nofailover-leader", F(NO_FAILOVER), 0, HA_DO_RELEASE,
 	"this member " HA_IS_TAGGED " and not a primary any more: it may not be promoted"},
 	{"sync-key-changed", F(SYNC_DENIES), 0, HA_DO_RELEASE,

@@ -148,6 +148,23 @@ outdated_standby(void)
 }
 
 /* It led in spite of its tag, promoted by hand, until an outage made it a standby. */
+/* The host has returned within ttl, with a snapshot from the time when it was a standby. */
+static void
+restored_standby(void)
+{
+	create(HA_HOME_SUPERVISOR);
+	be_stopped(HA_CONTROL_SHUTDOWNED_IN_RECOVERY);
+	set_key("leader", "node1");
+	set_key("status", "{\"optime\":83886088}");
+	tell_all();
+	confirm_lease();
+	be_standby();
+	tell_postgres();
+	end_task(HA_TASK_OK, 0, 0);
+	last(HA_RELEASE);
+	assert_int_equal(count(HA_PROMOTE), 0);
+}
+
 static void
 nofailover_leader(void)
 {
@@ -366,6 +383,7 @@ static const RuleCase cases[] = {
 	{ "paused-not-primary", paused_not_primary },
 	{ "promoting", promoting },
 	{ "outdated-standby", outdated_standby },
+	{ "restored-standby", restored_standby },
 	{ "nofailover-leader", nofailover_leader },
 	{ "claim-timeline", claim_timeline },
 	{ "sync-key-changed", sync_key_changed },
