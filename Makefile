@@ -489,6 +489,7 @@ sim-check: $(BUILD)/patroni_sim
 	@scripts/tally.sh 'simulator, a store that grants less' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile lease
 	@scripts/tally.sh 'simulator, standby clusters' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile standby
 	@scripts/tally.sh 'simulator, sites' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile sites
+	@scripts/tally.sh 'simulator, a slow network' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile distance
 
 # Every seed that has found a mistake.
 sim-regressions: $(BUILD)/patroni_sim
