@@ -52,7 +52,7 @@ sim_fail(const char *format,...)
 	char		promise[4] = "";
 	va_list		args;
 
-	if (sim.has_failed)
+	if (sim.has_failed || sim.is_abandoned)
 		return;
 	va_start(args, format);
 	vsnprintf(text, sizeof(text), format, args);

@@ -86,6 +86,28 @@ sim_check_came_too_late(int number, int upstream)
 }
 
 /*
+ * S6: a primary that was restored from a snapshot does not write its timeline a second
+ * time.  It cannot know of the restore if the position in the key "status" is not past
+ * the end of its WAL.  That is a documented limit, after which nothing is promised.
+ */
+void
+sim_check_starts_as_primary(int number)
+{
+	const SimData *data = &sim.node[number].data;
+
+	if (!data->is_restored || data->end.lsn >= sim.branch[data->end.branch].tip)
+		return;
+	if (check_old_optime(0) > data->end.lsn)
+		sim_fail("S6 %s was restored from a snapshot and starts as the primary behind the published position",
+				 check_name(number));
+	else
+	{
+		sim_except(SIM_EXCEPT_RESTORED_UNNOTICED);
+		sim.is_abandoned = true;
+	}
+}
+
+/*
  * S7: a data directory is about to lose everything beyond "kept" (lsn 0: all).
  * What it holds of acknowledged writes that are not lost is durable in
  * another member's data directory too.  And a whole directory goes only when the

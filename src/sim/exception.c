@@ -25,45 +25,48 @@ static const struct
 	int per_mille; /* of the runs of a profile that is not in "shares" */
 	const char *description;
 } exceptions[SIM_EXCEPTIONS] = {
-	[SIM_EXCEPT_UNFENCED_WRITE] = { "unfenced-write", 50,
+	[SIM_EXCEPT_UNFENCED_WRITE] = { "unfenced-write", 12,
 									"S1: a write of a second primary that an operator caused is "
 									"lost" },
-	[SIM_EXCEPT_LEADER_KEY_DELETED] = { "leader-key-deleted", 50,
+	[SIM_EXCEPT_LEADER_KEY_DELETED] = { "leader-key-deleted", 5,
 										"S1: two open fences after the leader key was deleted" },
-	[SIM_EXCEPT_PATRONI_WRITE] = { "patroni-write", 50,
+	[SIM_EXCEPT_PATRONI_WRITE] = { "patroni-write", 0,
 								   "S1: a Patroni member acknowledges without the leader key" },
-	[SIM_EXCEPT_OPERATOR_PROMOTED] = { "operator-promoted", 50,
+	[SIM_EXCEPT_OPERATOR_PROMOTED] = { "operator-promoted", 3,
 									   "S2: an operator's choice of primary loses promised "
 									   "writes" },
-	[SIM_EXCEPT_PROMISE_WITHDRAWN] = { "promise-withdrawn", 50,
+	[SIM_EXCEPT_PROMISE_WITHDRAWN] = { "promise-withdrawn", 4,
 									   "S2: loss after a deleted sync key or a restored snapshot" },
-	[SIM_EXCEPT_CUT_OFF_COMMIT] = { "cancelled-commit", 50,
+	[SIM_EXCEPT_CUT_OFF_COMMIT] = { "cancelled-commit", 12,
 									"S2: a commit that was visible after a cancelled wait is "
 									"lost" },
-	[SIM_EXCEPT_CUT_OFF_FORGOTTEN] = { "cut-off-forgotten", 50,
+	[SIM_EXCEPT_CUT_OFF_FORGOTTEN] = { "cut-off-forgotten", 1,
 									   "S2: the same after a stop and then a power loss" },
-	[SIM_EXCEPT_FENCED_READER] = { "fenced-reader", 50,
+	[SIM_EXCEPT_FENCED_READER] = { "fenced-reader", 1,
 								   "S2: a commit that a fenced primary showed is lost" },
-	[SIM_EXCEPT_HANGING_STOP] = { "hanging-stop", 50,
+	[SIM_EXCEPT_HANGING_STOP] = { "hanging-stop", 1,
 								  "S4: a switchover does not wait for a server that hangs" },
-	[SIM_EXCEPT_SUCCESSOR_LOST] = { "successor-lost", 50,
+	[SIM_EXCEPT_SUCCESSOR_LOST] = { "successor-lost", 3,
 									"S4: the member that had all WAL fails after the release" },
-	[SIM_EXCEPT_NAMED_UNFIT] = { "named-unfit", 50,
+	[SIM_EXCEPT_NAMED_UNFIT] = { "named-unfit", 2,
 								 "S5: an operator names a member that may not lead" },
-	[SIM_EXCEPT_TWIN_UNSEEN] = { "twin-unseen", 50,
+	[SIM_EXCEPT_TWIN_UNSEEN] = { "twin-unseen", 1,
 								 "S6: one id twice from one position, once by hand" },
-	[SIM_EXCEPT_TWIN_TOO_LATE] = { "twin-too-late", 50,
+	[SIM_EXCEPT_TWIN_TOO_LATE] = { "twin-too-late", 1,
 								   "S6: the upstream is promoted by hand while it is being left" },
-	[SIM_EXCEPT_TWIN_OF_PATRONI] = { "twin-of-patroni", 50,
+	[SIM_EXCEPT_TWIN_OF_PATRONI] = { "twin-of-patroni", 0,
 									 "S6: a Patroni member takes an id that is in use" },
-	[SIM_EXCEPT_NO_CANDIDATE] = { "no-candidate", 50,
+	[SIM_EXCEPT_RESTORED_UNNOTICED] = { "restored-unnoticed", 3,
+										"S6: the DCS knows no more WAL than a restored primary "
+										"has" },
+	[SIM_EXCEPT_NO_CANDIDATE] = { "no-candidate", 3,
 								  "L1: the run ends without a leader, as no member may lead" },
-	[SIM_EXCEPT_REPAIR_FORBIDDEN] = { "repair-forbidden", 50,
+	[SIM_EXCEPT_REPAIR_FORBIDDEN] = { "repair-forbidden", 10,
 									  "L1: a member needs a clone that its configuration forbids" },
-	[SIM_EXCEPT_PATRONI_STUCK] = { "patroni-stuck", 50, "L1: a Patroni member does not rejoin" },
-	[SIM_EXCEPT_SLOW_RECOVERY] = { "slow-recovery", 50,
+	[SIM_EXCEPT_PATRONI_STUCK] = { "patroni-stuck", 0, "L1: a Patroni member does not rejoin" },
+	[SIM_EXCEPT_SLOW_RECOVERY] = { "slow-recovery", 4,
 								   "L1: boots, starts and tasks delay the primary past its bound" },
-	[SIM_EXCEPT_LEASE_GIVEN_UP] = { "lease-given-up", 50,
+	[SIM_EXCEPT_LEASE_GIVEN_UP] = { "lease-given-up", 3,
 									"L4: a running primary gives up a valid lease for a reason" },
 };
 
@@ -74,8 +77,13 @@ static const struct
 	SimException exception;
 	int per_mille;
 } shares[] = {
-	{ "gray", SIM_EXCEPT_LEASE_GIVEN_UP, 900 },
-	{ "mixed", SIM_EXCEPT_PATRONI_STUCK, 100 },
+	{ "gray", SIM_EXCEPT_CUT_OFF_COMMIT, 25 },		{ "gray", SIM_EXCEPT_HANGING_STOP, 10 },
+	{ "gray", SIM_EXCEPT_LEASE_GIVEN_UP, 850 },		{ "mixed", SIM_EXCEPT_PATRONI_STUCK, 30 },
+	{ "mixed", SIM_EXCEPT_PATRONI_WRITE, 10 },		{ "mixed", SIM_EXCEPT_TWIN_OF_PATRONI, 5 },
+	{ "moments", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },	{ "moments", SIM_EXCEPT_OPERATOR_PROMOTED, 30 },
+	{ "operators", SIM_EXCEPT_UNFENCED_WRITE, 40 }, { "quorum", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },
+	{ "sites", SIM_EXCEPT_CUT_OFF_COMMIT, 25 },		{ "standby", SIM_EXCEPT_NO_CANDIDATE, 25 },
+	{ "standby", SIM_EXCEPT_REPAIR_FORBIDDEN, 25 }, { "sync", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },
 };
 
 /* This run passes only because of that exception. */

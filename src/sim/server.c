@@ -307,6 +307,8 @@ begin_as_primary(int node)
 	bool		was_clean = is_clean(data);
 	int64_t		delay_us;
 
+	sim_check_starts_as_primary(node);
+	data->is_restored = false;
 	if (!sim_wal_is_owner(node, data->end))
 		data->end.branch = sim_branch_make(data->end.branch, data->end.lsn,
 										   sim_timeline_of(data->end), node);

@@ -499,6 +499,7 @@ typedef struct SimWorld
 	bool		is_traced;
 	uint64_t	digest;			/* of all that happened */
 	uint32_t	exceptions;		/* that it has used, a bit for each SimException */
+	bool		is_abandoned;	/* no promise holds from here on: the run ends, and passes */
 	bool		has_failed;
 	char		failure[256];	/* "S1 ...": the first thing that was wrong */
 	int			current_node;	/* whose code runs: its clock counts; -1 none */
@@ -565,6 +566,7 @@ extern bool sim_check_looks_the_same(int node, int upstream);	/* S6: what nobody
 extern bool sim_check_came_too_late(int node, int upstream);	/* S6: what nobody could know in time */
 extern bool sim_check_is_patronis(int node, int upstream);	/* S6: what Patroni members do to each other */
 extern void sim_check_acknowledged(int write);				/* S1: by an open fence, on the right branch */
+extern void sim_check_starts_as_primary(int node);	/* S6 */
 extern void sim_check_destroy(int node, SimPosition kept);	/* S7: kept.lsn 0 = all goes */
 extern void sim_check_act(int node, HaHome home, const HaAction *action);	/* S8 */
 /* check_isolation.c: S9 L5 */

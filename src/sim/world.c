@@ -47,11 +47,17 @@ reset(uint64_t seed, bool is_traced)
 	sim_check_reset();
 }
 
+static bool
+is_over(void)
+{
+	return sim.has_failed || sim.is_abandoned;
+}
+
 /* Let the world go on until then; false: something was wrong. */
 static bool
 go_on(int64_t until_us)
 {
-	while (!sim.has_failed && sim_next(until_us))
+	while (!is_over() && sim_next(until_us))
 	{
 		sim_check_step();
 		if (sim.n_events > EVENTS_MAX)
@@ -113,7 +119,7 @@ find_peace(void)
 			sim_fail("L1 the cluster does not stay healthy");
 		if (!sim_check_is_healthy())
 			unwell_us = sim.now_us;
-	} while (!sim.has_failed && sim.now_us - unwell_us <= CALM_US);
+	} while (!is_over() && sim.now_us - unwell_us <= CALM_US);
 }
 
 /*
@@ -133,9 +139,9 @@ sim_run(uint64_t seed, const char *profile, int n_nodes, bool is_traced)
 	form();
 	if (!sim.has_failed)
 		have_trouble();
-	if (!sim.has_failed)
+	if (!is_over())
 		find_peace();
-	if (!sim.has_failed)
+	if (!is_over())
 		sim_check_end();
 	sim_clients_stop();
 	return !sim.has_failed;
