@@ -304,6 +304,26 @@ divergence_may_lack_wal(const DivergenceFacts *facts, const DivergenceResult *re
 }
 
 /*
+ * Where the archive lacks a segment of the target timeline, recovery reads that of
+ * an older one, also beyond the fork (XLogFileReadAnyTLI() in xlogrecovery.c).
+ */
+static void
+decide_replayed_timeline(const DivergenceFacts *facts, DivergenceResult *result)
+{
+	for (int i = 0; i < facts->n_leader_history; i++)
+	{
+		const TimelineHistory *fork = &facts->leader_history[i];
+
+		if (fork->timeline != facts->replayed_timeline || facts->local_replayed <= fork->switch_lsn)
+			continue;
+		snprintf(result->reason, sizeof(result->reason),
+				 "timeline %u was replayed up to %X/%X here, the leader left that timeline at %X/%X",
+				 fork->timeline, LSN_ARGS(facts->local_replayed), LSN_ARGS(fork->switch_lsn));
+		result->divergence = HA_DIVERGENCE_REWIND;
+	}
+}
+
+/*
  * What only a standby that is still in the middle of its recovery can have.  The end
  * of a base backup is a record on the timeline where it began (xlog_redo(), XLOG_BACKUP_END).
  */
@@ -361,6 +381,8 @@ divergence_decide(const DivergenceFacts *facts, DivergenceResult *result)
 		decide_same_timeline(facts, result);
 	else
 		decide_older_timeline(facts, result);
+	if (result->divergence == HA_DIVERGENCE_NONE)
+		decide_replayed_timeline(facts, result);
 	if (result->divergence == HA_DIVERGENCE_NONE)
 		decide_unfinished_recovery(facts, result);
 	/* of the reasons for a clone, equal bytes can refute only a shutdown before the fork */

@@ -203,6 +203,7 @@ typedef struct DivergenceFacts
 	uint32_t	local_timeline;
 	Lsn			local_lsn;
 	Lsn			local_replayed;			/* by a standby that runs; 0 = not known */
+	uint32_t	replayed_timeline;		/* of that; it may receive a later one.  0 = not known */
 	Lsn			local_checkpoint_end;	/* SHUT_DOWN: end of its record; 0 = not known */
 	Lsn			local_crash_end;		/* CRASHED: end of its last valid record; 0 = not known */
 	Lsn			local_checkpoint;		/* IN_RECOVERY: start of its record if it is on local_timeline */

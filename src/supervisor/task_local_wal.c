@@ -80,6 +80,7 @@ ask_standby(TaskWork *work, const ControlFile *control, DivergenceFacts *facts)
 	PQfinish(conn);
 	/* these may be of a timeline that it has reached since the engine has looked */
 	timeline = task_ask_timeline(&settings->superuser, conninfo);
+	facts->replayed_timeline = timeline;
 	if (timeline > facts->local_timeline)
 		facts->local_timeline = timeline;
 	if (replayed != 0 && received > replayed)

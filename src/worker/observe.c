@@ -395,18 +395,19 @@ whole_records(Observer *observer, uint32_t timeline, Lsn replayed, Lsn received)
  * "streaming" before it has connected (WalReceiverMain() in walreceiver.c), and
  * one that is refused again and again is nearly always.  It streams if a message
  * has come, until when both times are that of its start, or if it waits for one
- * in its main loop: an idle leader may send nothing for long.
+ * in its main loop: an idle leader may send nothing for long.  One that is ahead
+ * of its upstream waits in that state for wal_receiver_timeout, in minor releases
+ * that have the wait event for it.
  */
 static bool
 has_stream(pid_t receiver_pid, TimestampTz sent, TimestampTz received)
 {
-	const PGPROC *process;
+	const PGPROC *process = receiver_pid != 0 ? AuxiliaryPidGetProc(receiver_pid) : NULL;
+	uint32		event = process != NULL ? *(const volatile uint32 *) &process->wait_event_info : 0;
 
-	if (sent != received)
-		return true;
-	process = receiver_pid != 0 ? AuxiliaryPidGetProc(receiver_pid) : NULL;
-	return process != NULL &&
-		*(const volatile uint32 *) &process->wait_event_info == WAIT_EVENT_WAL_RECEIVER_MAIN;
+	if ((event & 0xFF000000U) == PG_WAIT_IPC && strstr(pgstat_get_wait_event(event), "UpstreamCatchup") != NULL)
+		return false;
+	return sent != received || event == WAIT_EVENT_WAL_RECEIVER_MAIN;
 }
 
 static void

@@ -170,6 +170,22 @@ test_samples(void **state)
 	}
 }
 
+/* It receives timeline 2, but has read timeline 1 from the archive. */
+static void
+test_replayed_beyond_the_fork(void **state)
+{
+	DivergenceFacts facts = facts_of(&(Case) {"", LOCAL_WAL_IN_RECOVERY, 2, 400, 0, 200, 2, 900, 200, 0});
+	DivergenceResult result;
+
+	(void) state;
+	facts.replayed_timeline = 1;
+	for (facts.local_replayed = 200; facts.local_replayed <= 208; facts.local_replayed += 8)
+	{
+		divergence_decide(&facts, &result);
+		assert_int_equal(result.divergence, facts.local_replayed > 200 ? HA_DIVERGENCE_REWIND : HA_DIVERGENCE_NONE);
+	}
+}
+
 static HaDivergence
 decide_starting(Lsn minimum, uint32_t timeline, Lsn replayed, Lsn open_backup, bool is_busy)
 {
@@ -205,6 +221,7 @@ main(void)
 		cmocka_unit_test(test_checkpoint_in_recovery),
 		cmocka_unit_test(test_never_follow),
 		cmocka_unit_test(test_samples),
+		cmocka_unit_test(test_replayed_beyond_the_fork),
 		cmocka_unit_test(test_starting),
 	};
 
