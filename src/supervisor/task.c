@@ -702,8 +702,6 @@ progress_limit_ms(const TaskRunner *runner, HaTask task)
 			return 30000;
 		case HA_TASK_POST_BOOTSTRAP:
 			return 600000;			/* a script of the operator's */
-		case HA_TASK_CRASH_RECOVERY:
-			return 600000;
 		default:
 			return 120000;
 	}

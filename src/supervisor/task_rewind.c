@@ -61,17 +61,6 @@ crash_recovery(TaskWork *work, Error *error)
 	return true;
 }
 
-void
-task_crash_recovery(TaskWork *work)
-{
-	Error error;
-
-	error_clear(&error);
-	if (!crash_recovery(work, &error))
-		task_leave(work, HA_TASK_FAILED, error.message);
-	task_leave(work, HA_TASK_OK, NULL);
-}
-
 /*
  * pg_rewind looks at the leader's pg_control, which shows the new timeline
  * only after the first checkpoint; before that it would say "no rewind

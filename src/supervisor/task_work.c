@@ -91,8 +91,7 @@ refuse_manual_recovery(TaskWork *work)
 	Error error;
 
 	if (task != HA_TASK_START_PRIMARY && task != HA_TASK_START_STANDBY &&
-		task != HA_TASK_CHECK_DIVERGENCE && task != HA_TASK_CRASH_RECOVERY &&
-		task != HA_TASK_REWIND)
+		task != HA_TASK_CHECK_DIVERGENCE && task != HA_TASK_REWIND)
 		return;
 	/* pg_rewind copies the leader's configuration files; a running server has its target already */
 	if (data_mark_get(settings->data_dir) != DATA_MARK_NONE ||
@@ -279,9 +278,6 @@ task_work(const TaskRequest *request, const Settings *settings, char *const *pos
 		case HA_TASK_REWIND:
 			task_rewind(&work);
 			break;
-		case HA_TASK_CRASH_RECOVERY:
-			task_crash_recovery(&work);
-			break;
 		case HA_TASK_WAL_END:
 			task_wal_end(&work);
 			break;
@@ -294,6 +290,7 @@ task_work(const TaskRequest *request, const Settings *settings, char *const *pos
 		case HA_TASK_PREPARE:
 			work_prepare(&work);
 			break;
+		case HA_TASK_CRASH_RECOVERY: /* part of the rewind */
 		case HA_TASK_NONE:
 			break;
 	}

@@ -64,7 +64,6 @@ extern void task_restore(TaskWork *work, const char *method) __attribute__((nore
 extern void task_post_bootstrap(TaskWork *work) __attribute__((noreturn));
 extern void task_clone(TaskWork *work) __attribute__((noreturn));
 extern void task_compare(TaskWork *work) __attribute__((noreturn));
-extern void task_crash_recovery(TaskWork *work) __attribute__((noreturn));
 extern void task_rewind(TaskWork *work) __attribute__((noreturn));
 extern void task_wal_end(TaskWork *work) __attribute__((noreturn));
 
