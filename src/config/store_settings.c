@@ -338,12 +338,11 @@ take_chroot(Section *section, const char *chroot)
 	if (strchr(chroot, ',') != NULL || strstr(chroot, "//") != NULL)
 		return report(&section->merge->reporter, true, dotted(section, "hosts"), false,
 					  "a chroot is one path after the last host, as in \"a:2181,b:2181/patroni\"");
-	if (length + strlen(to->base) >= sizeof(base))
+	if ((size_t) snprintf(base, sizeof(base), "%.*s%s", (int) length, chroot, to->base) >=
+		sizeof(base))
 		return report(&section->merge->reporter, true, dotted(section, "hosts"), false,
 					  "chroot, namespace and scope together are longer than %zu bytes",
 					  sizeof(base) - 1);
-	memcpy(base, chroot, length);
-	memcpy(base + length, to->base, strlen(to->base) + 1);
 	memcpy(to->base, base, strlen(base) + 1);
 	return true;
 }
