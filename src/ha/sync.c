@@ -46,6 +46,25 @@ ha_sync_names_member(const HaNode *node, const char *name)
 		!sync_member_is_replaced(&node->view, name);
 }
 
+/*
+ * Has the last leader kept this member, its former primary, as its synchronous
+ * standby (keeps_former_leader() in sync_plan.c)?  That leader was promoted
+ * from this member's WAL, so the two need no comparison up to that point.
+ * That stays true when this member has won the lease and has written the key
+ * for its own promotion, with no standby in it.
+ */
+bool
+ha_sync_keeps_former_primary(const HaNode *node)
+{
+	const char *name = node->settings.name;
+
+	return node->settings.sync_mode == SYNC_PLAN_ON && node->settings.sync_is_strict &&
+		ha_sync_names_member(node, name) &&
+		(strcmp(node->view.sync.leader, name) != 0 || node->view.sync.sync_standby == NULL) &&
+		node->origin.is_uncompared && !node->origin.is_source_unsure && !ha_history_differs(node) &&
+		ha_other_claimant(&node->view, name, ha_own_timeline(node)) == NULL;
+}
+
 /* Does the key mean another directory by this member's name? */
 static bool
 is_copy(const HaNode *node)

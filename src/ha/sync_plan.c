@@ -975,6 +975,22 @@ follow_names(Plan *plan, const Wanted *wanted)
 		   set_text(plan, set_without(plan->chosen, plan->confirmed), text));
 }
 
+/*
+ * In strict mode the new leader acknowledges nothing without a standby, so the
+ * former leader still has every acknowledged write and stays a candidate.  The
+ * other standbys of the key do not: they may lack WAL that the new leader has
+ * and shows to its clients.  Where synchronous_cross_site excludes sites, the
+ * former leader might be one whose confirmation must not count.
+ */
+static bool
+keeps_former_leader(const Plan *plan)
+{
+	const SyncPlanInput *input = plan->input;
+
+	return input->mode == SYNC_PLAN_ON && input->is_strict && set_size(plan->key.voters) > 0 &&
+		!plan->is_full && !input->is_stale && !sync_sites_exclude(input);
+}
+
 /* As long as nothing can be acknowledged: agree with the key before that changes. */
 static void
 plan_before_writes(Plan *plan)
@@ -1026,6 +1042,12 @@ plan_before_writes(Plan *plan)
 		else
 			memset(&key, 0, sizeof(key));
 	}
+	else if (keeps_former_leader(plan))
+	{
+		set_add(&key.voters, plan->leader);
+		wanted.kind = SYNC_NAMES_PRIORITY;
+		wanted.set = key.voters;
+	}
 	if (!is_in_force(plan, &wanted))
 		set_names(plan, &wanted, "names-before-writes");
 	else
@@ -1072,7 +1094,9 @@ plan_on(Plan *plan)
 	choose(plan);
 	wanted = wanted_names(plan);
 	is_empty = set_size(plan->chosen) == 0;
+	/* commits do not wait for a former leader (keeps_former_leader()) once a standby streams */
 	if (input->is_new_leader && set_size(plan->key.voters) > 0 &&
+		(input->mode != SYNC_PLAN_ON || !input->is_strict || is_empty) &&
 		set_size(set_common(plan->now.set, plan->streaming)) == 0)
 		decide(plan, SYNC_STEP_WAIT, "let-reconnect",
 			   "waiting for standbys to connect to the new primary");

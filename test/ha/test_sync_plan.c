@@ -1244,7 +1244,14 @@ test_new_leader(void **state)
 	input = tell(SYNC_PLAN_ON, "node-4", "node-1", 0, "");
 	input.is_writable = false;
 	expect_key(&input, "", 0);
+	/* strict: the former leader has every write, as no commit is acknowledged without it */
 	input.is_strict = true;
+	expect_names(&input, "\"node-4\"");
+	input = tell(SYNC_PLAN_ON, "node-4", "node-1,node-2", 0, "\"node-4\"");
+	input.is_writable = false;
+	input.is_strict = true;
+	expect_key(&input, "node-4", 0);
+	input.is_stale = true;
 	expect_names(&input, CLUSTER_RESERVED_NAME);
 	/* off: the key goes first */
 	input = tell(SYNC_PLAN_OFF, "node-4", "node-1", 0, "");
