@@ -563,6 +563,7 @@ extern void ha_sync_replied(HaNode *node, HaOutcome outcome);
 extern void ha_sync_race_won(HaNode *node, const char *rule);
 extern bool ha_sync_is_active(const HaNode *node);
 extern bool ha_sync_names_member(const HaNode *node, const char *name);
+extern bool ha_sync_keeps_former_primary(const HaNode *node);
 extern char *ha_sync_key_text(const HaNode *node, const SyncState *state);
 extern bool ha_sync_is_own_stream(const HaNode *node, const Member *member, bool is_new_leader);
 extern void ha_sync_mend_ids(HaNode *node, SyncStep *step);

@@ -298,7 +298,7 @@ ha_lacks_timeline(const HaNode *node)
 {
 	return !node->settings.check_timeline && ha_is_running(node) && node->postgres.is_in_recovery &&
 		ha_own_timeline(node) < cluster_timeline(&node->view) && !node->settings.is_standby_cluster &&
-		!node->origin.is_diverged && !ha_may_differ(node) &&
+		!node->origin.is_diverged && (!ha_may_differ(node) || ha_sync_keeps_former_primary(node)) &&
 		ha_has_only_common_wal(&node->view, ha_own_timeline(node), ha_own_position(node));
 }
 
