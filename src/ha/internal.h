@@ -280,6 +280,7 @@ typedef struct HaRepair
 	int			n_compared;
 	bool		is_start_suspended;	/* the task that waits for the start gave way to a comparison */
 	int			n_failed_starts;	/* in a row */
+	int			n_rewinds;		/* from this leader */
 	bool		has_restarted;	/* a stalled start, under this leader and at this position: */
 	Lsn			restarted_lsn;
 	bool		holds_archive;	/* for the next start */

@@ -97,6 +97,9 @@ ha_rejoin_judge(const RejoinEvidence *evidence)
 {
 	RejoinVerdict result = judge_wal(evidence);
 
+	/* The archive can lead a standby past the fork again; a new base backup begins after it. */
+	if (result.action == REJOIN_REWIND && evidence->n_rewinds >= REJOIN_REWINDS)
+		result = diverged(REJOIN_CLONE, "it has diverged again after each pg_rewind");
 	if (!evidence->is_unfinished_copy)
 		return result;
 

@@ -16,6 +16,9 @@
 /* After this many failed starts in a row, a copy that never became consistent is replaced. */
 #define REJOIN_FAILED_STARTS 4
 
+/* A member that has diverged again after this many rewinds from one leader is not rewound again. */
+#define REJOIN_REWINDS 2
+
 typedef enum RejoinAction
 {
 	REJOIN_UNKNOWN, /* compare again later */
@@ -32,6 +35,7 @@ typedef struct RejoinEvidence
 	/* The local server. */
 	bool is_unfinished_copy; /* a base backup or rewound directory that was never consistent */
 	int n_failed_starts;	 /* in a row, during the recovery of that copy */
+	int n_rewinds;			 /* from this leader, since this member last was a primary */
 	bool has_archive;		 /* restore_command is set */
 	int64_t stalled_ms;		 /* time since replay last advanced */
 	bool follows_upstream;	 /* primary_conninfo names the member that it should name */

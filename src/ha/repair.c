@@ -88,6 +88,8 @@ ha_repair_look(HaNode *node)
 	if (!node->has_postgres)
 		return;
 	note_restore(node);
+	if (ha_is_primary(node) || node->leader_since_ms == node->now_ms)
+		repair->n_rewinds = 0;
 	if (is_running || node->leader_since_ms == node->now_ms)
 		repair->has_restarted = false;
 	if (!is_starting_standby(node))
@@ -314,6 +316,7 @@ gather_evidence(const HaNode *node, const HaInput *input, const char **other)
 		.found = input->task.divergence,
 		.is_unfinished_copy = postgres->is_unfinished_copy && !ha_is_running(node),
 		.n_failed_starts = failed_in_recovery ? node->repair.n_failed_starts : 0,
+		.n_rewinds = node->settings.is_standby_cluster ? 0 : node->repair.n_rewinds,
 		.has_archive = postgres->has_restore_command || !postgres->is_observed,
 		.stalled_ms = stalled_ms(node),
 		.follows_upstream = follows_upstream(node),

@@ -347,6 +347,7 @@ task_succeeded(HaNode *node, const HaInput *input)
 			break;
 		case HA_TASK_REWIND:
 		case HA_TASK_REMOVE_DATA:
+			node->repair.n_rewinds = task == HA_TASK_REWIND ? node->repair.n_rewinds + 1 : 0;
 			ha_origin_task_done(node, task);
 			break;				/* a goal to reinitialize is reached with the copy */
 		case HA_TASK_MOVE_DATA_ASIDE:

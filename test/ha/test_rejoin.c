@@ -186,6 +186,29 @@ stream_that_keeps_breaking_is_compared(void **state)
 }
 
 static void
+rewind_is_not_repeated_for_ever(void **state)
+{
+	(void) state;
+	start_stopped_follower(HA_CONTROL_SHUTDOWNED);
+	settings.use_pg_rewind = settings.remove_data_directory_on_rewind_failure = true;
+	postgres.can_rewind = true;
+	tell_settings();
+	tell_postgres();
+	for (int i = 0; i < REJOIN_REWINDS; i++)
+	{
+		end_task(HA_TASK_OK, HA_DIVERGENCE_SAME_FORK, 0);
+		expect_task(HA_TASK_REWIND);
+		end_task(HA_TASK_OK, 0, 0);
+		expect_task(HA_TASK_START_STANDBY);
+		end_task(HA_TASK_FAILED, 0, 0);
+		tick(HA_TASK_RETRY_MIN_MS);
+		expect_task(HA_TASK_CHECK_DIVERGENCE);
+	}
+	end_task(HA_TASK_OK, HA_DIVERGENCE_SAME_FORK, 0);
+	expect_task(HA_TASK_REMOVE_DATA);
+}
+
+static void
 base_backup_is_not_a_crashed_primary(void **state)
 {
 	(void) state;
@@ -232,6 +255,7 @@ main(void)
 		TEST(copy_beyond_the_fork_is_cloned),
 		TEST(exit_during_comparison_is_a_failed_start),
 		TEST(stream_that_keeps_breaking_is_compared),
+		TEST(rewind_is_not_repeated_for_ever),
 		TEST(base_backup_is_not_a_crashed_primary),
 		TEST(former_primary_may_replay_the_archive),
 	};
