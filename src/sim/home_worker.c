@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "ha/replay.h"
 #include "sim/postgres_model.h"
 
 static LeasePage *
@@ -197,6 +198,9 @@ worker_turn(SimHome *worker)
 	if (worker->must_close)
 		return;
 	sim_commits_turn(worker);
+	/* as worker/replay_blockers.c */
+	if (host_is_driving(worker->host) && ha_must_replay(host_node(worker->host)))
+		sim_redo_unblock(worker->node);
 	wait_ms = worker->records.first != NULL ? 0 : worker_end_timeout_ms(&worker->inside, now_ms);
 	due_ms = isolation_watch_due_ms(&worker->isolation, sim.profile.isolation_hold_after_ms);
 	if (due_ms - now_ms < wait_ms)
