@@ -11,7 +11,8 @@ use Test::More;
 plan skip_all => 'network namespaces need root, and a machine that lets it'
   unless PatroniCluster::can_cut_networks;
 
-my $cluster = PatroniCluster->new('resume', members => 2, namespaces => 1, dcs => { ttl => 6, retry_timeout => 2 });
+my $cluster = PatroniCluster->new('resume', members => 2, namespaces => 1, dcs => { ttl => 6, retry_timeout => 2 },
+	config => sub { my ($node, $config) = @_; $config->{restapi}{allowlist} = ["$node->{cluster}{subnet}.0.0/16"]; });
 $cluster->start;
 my $primary = $cluster->leader;
 my ($standby) = $cluster->standbys;
@@ -45,9 +46,9 @@ like($standby->sql("SELECT reason FROM patroni.explain() WHERE member = '$standb
 	qr/"$primary->{name}" was the primary during the pause.*patroni_ctl failover --candidate $standby->{name}/,
 	'explain() names the command that promotes the standby');
 $primary->kill9;
-my ($status, undef, $err) =
+my (undef, $out, $err) =
   $cluster->patroni_ctl({ config => $standby->{yaml} }, 'failover', '--candidate', $standby->{name}, '--force');
-is($status, 0, 'that command works') or diag($err);
+like($out, qr/Successfully failed over/, 'that command works') or diag($err);
 $cluster->wait_for_leader(is => $standby);
 $cluster->is_soon(sub { $cluster->key_json('status')->{paused_leader} // 'none' }, 'none',
 	'the new leader removes the record');

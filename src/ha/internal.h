@@ -320,6 +320,7 @@ struct HaNode
 	bool		is_giving_away;	/* a release was decided and its end is not known */
 	bool		is_fence_set;	/* we have set the fence since we drive */
 	bool		was_down_paused;	/* the server was down in this pause: who starts it means it */
+	int64_t		resumed_ms;		/* when this home last saw a pause end; 0 = never */
 	bool		has_pause;		/* our own settings say that the cluster is paused */
 	int64_t		heard_again_ms; /* when the last silence of the store ended; 0 = there was none */
 	bool		has_standby_section;	/* in the configuration as this home has it */

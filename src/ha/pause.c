@@ -109,6 +109,25 @@ ha_pause_describe(const HaNode *node, ClusterStatus *status)
 	status->paused_version = version;
 }
 
+/*
+ * A former primary that removes its record without the lease allows an election.
+ * No other member has led since, and its position may not have been published
+ * during the pause; without it the standbys would not know what they lack.
+ */
+static void
+add_last_position(const HaNode *node, ClusterStatus *status)
+{
+	const Lsn positions[] = { node->postgres.checkpoint_lsn, node->postgres.flush_lsn,
+							  ha_own_position(node) };
+
+	if (node->has_lease || node->view.has_leader || node->postgres.data != HA_DATA_PRESENT ||
+		!ha_is_decimal(node->view.system_identifier, node->postgres.system_identifier))
+		return;
+	for (size_t i = 0; i < sizeof(positions) / sizeof(positions[0]); i++)
+		if (positions[i] > status->optime)
+			status->optime = positions[i];
+}
+
 /* Write the key "status" at once if its record has to change.  Called in each step. */
 void
 ha_pause_record(HaNode *node)
@@ -127,6 +146,7 @@ ha_pause_record(HaNode *node)
 		  status.paused_version == view->status.paused_version)) ||
 		!ha_is_ready(node, FOR_STATUS))
 		return;
+	add_last_position(node, &status);
 	action = ha_request(node, FOR_STATUS, ha_put_kind(view->status_seen), "record-pause",
 						status.paused_leader[0] != '\0'
 							? "this member accepts writes without a lease during the pause"

@@ -379,6 +379,9 @@ store_facts(HaNode *node)
 			grace_from_ms = ha_deadline_ms(node);
 		if (node->left_fence_ms > grace_from_ms)
 			grace_from_ms = node->left_fence_ms;
+		/* the resume is read a moment before the DCS is reported as reachable again */
+		if (node->resumed_ms > grace_from_ms)
+			grace_from_ms = node->resumed_ms;
 		if (node->now_ms >= grace_from_ms + settings->retry_timeout_ms)
 			facts |= HA_FACT(GRACE_OVER);
 		else

@@ -412,6 +412,8 @@ take_input(HaNode *node, const HaInput *input)
 			if (!ha_settings_copy(&node->settings, input->settings))
 				ha_log(node, 2, "settings", "out of memory: changes to slots and tags are not applied");
 			node->has_settings = true;
+			if (node->has_pause && !node->settings.is_paused)
+				node->resumed_ms = node->now_ms;
 			node->has_pause = node->settings.is_paused;
 			node->has_standby_section = node->settings.is_standby_cluster;
 			settle_pause(node);

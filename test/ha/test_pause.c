@@ -305,7 +305,22 @@ primary_confirms_resume_with_lease(void **state)
 	assert_null(strstr(last_key(HA_PUT_KEY, "status")->text, "paused_leader"));
 }
 
-/* A member whose server is down confirms the resume without the lease. */
+/* After a long outage the new configuration arrives before the DCS is reported as reachable. */
+static void
+resume_after_outage_does_not_demote(void **state)
+{
+	(void) state;
+	start_leader(HA_HOME_WORKER);
+	pause_cluster(true);
+	tell_reachable(false);
+	tick(10 * settings.ttl_ms);
+	pause_cluster(false);
+	expect_rule("outage-fenced");
+	tick(settings.retry_timeout_ms);
+	assert_string_equal(ha_goal_name(node), "demote");
+}
+
+/* A member whose server is down confirms the resume without the lease, and publishes its position. */
 static void
 stopped_leader_confirms_resume(void **state)
 {
@@ -317,7 +332,7 @@ stopped_leader_confirms_resume(void **state)
 	tell_all();
 	assert_null(last_key(HA_PUT_KEY, "status"));
 	pause_cluster(false);
-	assert_string_equal(last_key(HA_PUT_KEY, "status")->text, "{\"optime\":16}");
+	assert_string_equal(last_key(HA_PUT_KEY, "status")->text, "{\"optime\":83886080}");
 }
 
 int
@@ -332,6 +347,7 @@ main(void)
 		TEST(next_leader_ends_pause),
 		TEST(leader_records_pause_first),
 		TEST(stopped_leader_confirms_resume),
+		TEST(resume_after_outage_does_not_demote),
 		TEST(primary_confirms_resume_with_lease),
 	};
 
