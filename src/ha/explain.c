@@ -153,7 +153,10 @@ explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *r
 	if (cluster_is_leader(view, member->name))
 	{
 		say(rows, true, "holds the leader lease");
-		if (is_self && node->has_lease && !node->settings.is_paused)
+		if (is_self && node->has_lease && !node->settings.is_paused && now_ms >= ha_deadline_ms(node))
+			say(rows, false, "has not renewed its lease in time: it has refused writes for %lld ms",
+				(long long) (now_ms - ha_deadline_ms(node)));
+		else if (is_self && node->has_lease && !node->settings.is_paused)
 			say(rows, true, "its lease runs for another %lld ms",
 				(long long) (ha_deadline_ms(node) - now_ms));
 	}

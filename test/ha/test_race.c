@@ -356,6 +356,16 @@ is_ruled_out(const char *member, const char *words)
 	return false;
 }
 
+static void
+expired_lease_is_explained(void **state)
+{
+	(void) state;
+	start_leader(HA_HOME_WORKER);
+	tell_reachable(false);
+	tick(settings.ttl_ms);
+	assert_true(is_ruled_out("node1", "has refused writes for 1500 ms"));
+}
+
 /* This standby has not seen the pause itself. */
 static void
 paused_leader_unconfirmed(void)
@@ -1032,6 +1042,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(every_rule_decides),
 		TEST(races),
+		TEST(expired_lease_is_explained),
 		TEST(replay_decides_between_equal_wal),
 		TEST(slow_standby_is_awaited),
 		TEST(wait_for_slow_standby_ends),
