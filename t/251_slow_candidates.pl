@@ -65,6 +65,13 @@ sub swap_roles
 	return;
 }
 
+# --- replay that an operator has paused ---
+
+$standby->sql('SELECT pg_wal_replay_pause()');
+$cluster->wait_for('the standby tells of the pause', sub { $standby->rest('/patroni')->{json}{patroni_bgw}{replay_held} });
+like(switch_over()->{content}, qr/has WAL replay paused.*pg_wal_replay_resume/, 'a switchover does not end a pause of replay');
+$standby->sql('SELECT pg_wal_replay_resume()');
+
 # --- a switchover behind a lock and much WAL ---
 
 start_report('holder', 'BEGIN; SELECT FROM sales');
