@@ -80,8 +80,9 @@ ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 	/* the control file may show an older one until the next restartpoint */
 	if (ha_is_running(node) && node->postgres.is_in_recovery)
 		action->timeline = ha_own_timeline(node);
-	/* a history file in the archive may be why the last start failed; the upstream has the right ones */
-	action->holds_archive = task == HA_TASK_START_STANDBY && member != NULL &&
+	/* a history file in the archive may be why the last start failed; a copy needs some source of WAL */
+	action->holds_archive = task == HA_TASK_START_STANDBY &&
+		(member != NULL || !node->postgres.is_unfinished_copy) &&
 		(node->repair.n_failed_starts % 2 == 1 || node->repair.holds_archive);
 	if (task == HA_TASK_START_STANDBY)
 		node->repair.holds_archive = false;
