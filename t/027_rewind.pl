@@ -132,8 +132,10 @@ sub lose
 		'also after one that failed because its source was lost');
 }
 
-# With nothing of its own it simply follows.
+# With nothing of its own it simply follows, also if its last record is a segment switch.
 my $old = $cluster->leader;
+$old->sql("INSERT INTO t VALUES ('before the switch')");
+$old->sql('SELECT pg_switch_wal()');
 $cluster->wait_until_replayed;
 my $offset = $old->log_size;
 $old->freeze('all');

@@ -411,3 +411,40 @@ wal_last_end(const char *data_directory, uint32_t timeline, Lsn start, Lsn limit
 		*end = page;
 	return true;
 }
+
+/* Fields of struct XLogRecord, and XLOG_SWITCH of RM_XLOG_ID. */
+#define AT_RECORD_INFO		16
+#define AT_RECORD_MANAGER	17
+#define AT_RECORD_CRC		20
+#define INFO_SWITCH			0x40
+
+/*
+ * The position that a standby has after it has replayed the record that ends at
+ * "end".  That is the end of the segment if the record is a segment switch
+ * (XLogDecodeNextRecord() in xlogreader.c), else "end" itself.  A switch record
+ * is a header alone, which its CRC tells from the data of a longer record.
+ */
+Lsn
+wal_end_after_switch(const char *data_directory, uint32_t timeline, Lsn end, const ControlFile *control)
+{
+	unsigned char record[RECORD_HEADER];
+	Lsn			page;
+	size_t		on_page;
+	size_t		before;
+
+	if (!has_wal_sizes(control, NULL) || end % control->wal_segment_size == 0)
+		return end;
+	page = (end - 1) - (end - 1) % control->wal_block_size;
+	if (end <= page + page_header(control, page))
+		return end;
+	on_page = end - page - page_header(control, page);
+	before = on_page < RECORD_HEADER ? RECORD_HEADER - on_page : 0;
+	if ((before > 0 && !wal_read(data_directory, timeline, page - before, control, record, before, NULL)) ||
+		!wal_read(data_directory, timeline, end - (RECORD_HEADER - before), control, record + before,
+				  RECORD_HEADER - before, NULL) ||
+		get32(record) != RECORD_HEADER || record[AT_RECORD_MANAGER] != 0 ||
+		(record[AT_RECORD_INFO] & 0xF0) != INFO_SWITCH ||
+		get32(record + AT_RECORD_CRC) != crc32c(record, AT_RECORD_CRC))
+		return end;
+	return end - end % control->wal_segment_size + control->wal_segment_size;
+}

@@ -63,6 +63,8 @@ extern bool wal_read(const char *data_directory, uint32_t timeline, Lsn lsn, con
 					 unsigned char *bytes, size_t size, Error *error) MUST_CHECK;
 extern bool wal_last_end(const char *data_directory, uint32_t timeline, Lsn start, Lsn limit,
 						 const ControlFile *control, Lsn *end, Error *error) MUST_CHECK;
+extern Lsn	wal_end_after_switch(const char *data_directory, uint32_t timeline, Lsn end,
+								 const ControlFile *control);
 
 /* --- files --- */
 

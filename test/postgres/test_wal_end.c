@@ -220,6 +220,32 @@ the_file_was_switched(void **state)
 	assert_int_equal(end_of(1), switched);
 }
 
+/* A switch record that PostgreSQL 15 wrote, within a page and across two. */
+static void
+a_standby_skips_the_rest_after_a_switch(void **state)
+{
+	static const unsigned char record[24] = {
+		0x18, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x88, 0x1A, 0x51, 0x01,
+		0x00, 0x00, 0x00, 0x00, 0x40, 0x00, 0x00, 0x00, 0x5F, 0xBA, 0xC4, 0xC0
+	};
+	unsigned char *second = wal + 2 * BLOCK;
+
+	(void) state;
+	memcpy(wal + 800, record, 24);
+	memcpy(wal + BLOCK - 24, record, 24);
+	memcpy(second - 8, record, 8);
+	memcpy(second + 24, record + 8, 16);
+	memcpy(wal + 1600, record, 23);	/* with a wrong CRC it is data */
+	wal[1623] = (unsigned char) ~record[23];
+	write_files(1);
+	assert_int_equal(wal_end_after_switch(data, 3, FIRST + 824, &control), FIRST + MEGABYTE);
+	assert_int_equal(wal_end_after_switch(data, 3, FIRST + BLOCK, &control), FIRST + MEGABYTE);
+	assert_int_equal(wal_end_after_switch(data, 3, FIRST + 2 * BLOCK + 40, &control), FIRST + MEGABYTE);
+	assert_int_equal(wal_end_after_switch(data, 3, FIRST + 832, &control), FIRST + 832);
+	assert_int_equal(wal_end_after_switch(data, 3, FIRST + 1624, &control), FIRST + 1624);
+	assert_int_equal(wal_end_after_switch(data, 3, FIRST, &control), FIRST);
+}
+
 /*
  * A standby has WAL up to anywhere: whole records count, and not what a recycled
  * file has behind that.  Tried for each position.
@@ -294,6 +320,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(it_is_longer_than_a_file, make_directory, remove_directory),
 		cmocka_unit_test_setup_teardown(it_ends_with_the_file, make_directory, remove_directory),
 		cmocka_unit_test_setup_teardown(it_begins_a_page, make_directory, remove_directory),
+		cmocka_unit_test_setup_teardown(a_standby_skips_the_rest_after_a_switch, make_directory, remove_directory),
 		cmocka_unit_test_setup_teardown(the_file_was_switched, make_directory, remove_directory),
 		cmocka_unit_test_setup_teardown(a_stream_was_cut, make_directory, remove_directory),
 		cmocka_unit_test_setup_teardown(there_is_no_wal, make_directory, remove_directory),
