@@ -175,6 +175,8 @@ look_at_former_primary(TaskWork *work, const ControlFile *control, DivergenceFac
 			(*end % control->wal_segment_size < control->wal_block_size ? LONG_PAGE_HEADER
 																		: SHORT_PAGE_HEADER))
 		*end -= *end % control->wal_block_size;
+	if (has_crashed)
+		*end = wal_end_after_switch(dir, facts->local_timeline, *end, control);
 	work->lsn = *end;
 }
 
