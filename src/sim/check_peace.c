@@ -211,8 +211,9 @@ is_lost_to_source(const SimNode *node)
 /*
  * Does this member need a clone that its configuration forbids?  It really has WAL
  * that the primary lacks, and pg_rewind is not allowed, cannot tell the two apart, or has
- * refused; or the primary has removed the WAL that it needs; or it was restored from a
- * snapshot of a primary, and only the bytes could tell that from a second promotion.
+ * refused; or the primary has removed the WAL that it needs, and there is no archive; or it
+ * was restored from a snapshot of a primary, and only the bytes could tell that from a
+ * second promotion.
  */
 static bool
 is_repair_forbidden(const SimNode *node, int primary)
@@ -222,7 +223,7 @@ is_repair_forbidden(const SimNode *node, int primary)
 	if (sim.profile.may_remove_data || !sim_data_is_usable(&node->data))
 		return false;
 	if (sim_wal_contains(leader, node->data.end))
-		return sim_needs_removed_wal(node->index, primary) ||
+		return (sim_needs_removed_wal(node->index, primary) && !sim.has_archive) ||
 			(node->data.is_restored && !sim_can_compare_wal() && sim.branch[node->data.end.branch].node == node->index);
 	return !sim.profile.use_pg_rewind || node->data.rewind_failed_of == primary + 1 ||
 		has_same_id(leader, node->data.end);
