@@ -166,6 +166,9 @@ gives_away(int number, const Host *host)
 	/* hang.c; the rule may be another one by the end of the turn, and the server hang no more */
 	if (has_hung[number] || is_hanging(host))
 		return true;
+	/* nobody told it that the fence is still open, so it prepares synchronous replication again */
+	if (sim.profile.engine_keeps_sync && sim_clock_us(number) / 1000 < sim.node[number].untold_fence_ms)
+		return true;
 	/* what an operator has asked for, and synchronous replication after a start */
 	if (strcmp(goal, "switchover") == 0 || strcmp(goal, "shutdown") == 0 || strcmp(goal, "prepare") == 0)
 		return true;

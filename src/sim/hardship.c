@@ -40,7 +40,7 @@ static const struct
 							 "the cluster begins above timeline 64, or above 1024" },
 	[SIM_WITH_SYNC] = { "sync", 250, true, true, "synchronous mode, whatever the profile" },
 	[SIM_WITH_SLOW_REPLAY] = { "slow-replay", 150, true, true, "a standby replays slowly" },
-	[SIM_WITH_BLOCKED_REPLAY] = { "blocked-replay", 150, false, true,
+	[SIM_WITH_BLOCKED_REPLAY] = { "blocked-replay", 150, true, true,
 								  "a query on a standby blocks replay" },
 	[SIM_WITH_SLOW_PEERS] = { "slow-peers", 200, true, false,
 							  "a member takes up to 1.5 s to answer over REST" },

@@ -249,6 +249,7 @@ change_release(json_t *message)
 	const char *saved = json_string_value(json_object_get(message, "saved"));
 	json_t	   *json;
 	char	   *text;
+	int64_t		left_fence_ms;
 
 	if (!sim.profile.is_mixed_release || saved == NULL)
 		return;
@@ -259,6 +260,7 @@ change_release(json_t *message)
 		return;
 	}
 	json_object_set_new(json, "of_a_later_release", json_pack("{s:i}", "number", 1));
+	left_fence_ms = json_integer_value(json_object_get(json, "left_fence_ms"));
 	if (sim_chance(300))
 	{
 		for (size_t i = 0; i < sizeof(newer) / sizeof(newer[0]); i++)
@@ -267,6 +269,8 @@ change_release(json_t *message)
 				json_object_del(json, newer[i]);
 		}
 	}
+	if (left_fence_ms != 0 && json_object_get(json, "left_fence_ms") == NULL && sim.current_node >= 0)
+		sim.node[sim.current_node].untold_fence_ms = left_fence_ms;
 	text = json_dumps(json, JSON_COMPACT);
 	json_decref(json);
 	json_object_set_new(message, "saved", json_string(text));

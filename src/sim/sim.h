@@ -427,6 +427,7 @@ typedef struct SimNode
 	int			replay_rate;	/* bytes a second; 0 = it keeps up */
 	int64_t		rest_delay_us;	/* before it reads a request of another member */
 	int			task_failure;	/* per mille of tasks that fail */
+	int64_t		untold_fence_ms;	/* own clock: a deadline that a saved state of another release left out */
 	bool		may_be_cloned;	/* a person asked to reinitialize it */
 	bool		was_promoted_by_hand;	/* the last promotion that began */
 	int64_t		repaired_us;	/* its data directory was repaired, or its tasks last failed; 0 never */
