@@ -208,6 +208,21 @@ is_lost_to_source(const SimNode *node)
 	return node->data.rewind_failed_of == SIM_SOURCE + 1;
 }
 
+/* Does the key "promotions" name two members for its timeline, as a copy of a directory can cause? */
+static bool
+is_claimed_twice(const SimNode *node)
+{
+	const SimKey *key = sim_store_find("promotions");
+	char		id[24];
+	const char *claim;
+	const char *also;
+
+	snprintf(id, sizeof(id), "\"%u\":{", sim_timeline_of(node->data.end));
+	claim = key != NULL ? strstr(key->value, id) : NULL;
+	also = claim != NULL ? strstr(claim, "\"also\"") : NULL;
+	return also != NULL && also < claim + strcspn(claim, "}");
+}
+
 /*
  * Does this member need a clone that its configuration forbids?  It really has WAL
  * that the primary lacks, and pg_rewind is not allowed, cannot tell the two apart, or has
@@ -226,7 +241,7 @@ is_repair_forbidden(const SimNode *node, int primary)
 		return (sim_needs_removed_wal(node->index, primary) && !sim.has_archive) ||
 			(node->data.is_restored && !sim_can_compare_wal() && sim.branch[node->data.end.branch].node == node->index);
 	return !sim.profile.use_pg_rewind || node->data.rewind_failed_of == primary + 1 ||
-		has_same_id(leader, node->data.end);
+		has_same_id(leader, node->data.end) || (!sim_can_compare_wal() && is_claimed_twice(node));
 }
 
 /*

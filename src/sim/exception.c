@@ -61,7 +61,7 @@ static const struct
 										"has" },
 	[SIM_EXCEPT_NO_CANDIDATE] = { "no-candidate", 3,
 								  "L1: the run ends without a leader, as no member may lead" },
-	[SIM_EXCEPT_REPAIR_FORBIDDEN] = { "repair-forbidden", 10,
+	[SIM_EXCEPT_REPAIR_FORBIDDEN] = { "repair-forbidden", 15,
 									  "L1: a member needs a clone that its configuration forbids" },
 	[SIM_EXCEPT_PATRONI_STUCK] = { "patroni-stuck", 0, "L1: a Patroni member does not rejoin" },
 	[SIM_EXCEPT_SLOW_RECOVERY] = { "slow-recovery", 4,
