@@ -147,7 +147,7 @@ restored_facts(const HaNode *node)
 	if (!ha_was_primary(node) || known <= postgres->checkpoint_lsn + CHECKPOINT_RECORD_MAX)
 		return 0;
 	if (postgres->control_state == HA_CONTROL_SHUTDOWNED ||
-		(node->is_wal_end_known && node->handover_lsn != 0 && node->handover_lsn < known))
+		(node->is_wal_end_known && node->handover_lsn < known))
 		return HA_FACT(MAYBE_RESTORED) | HA_FACT(RESTORED);
 	return HA_FACT(MAYBE_RESTORED);
 }

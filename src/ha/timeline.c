@@ -137,6 +137,9 @@ ha_record_timeline(HaNode *node)
 		timeline = postgres->timeline;
 	else if ((postgres->server == HA_SERVER_STOPPED && ha_was_primary(node)) || ha_remote(node) != NULL)
 		timeline = postgres->checkpoint_timeline;
+	/* a primary that crashed before its first checkpoint shows its timeline only there */
+	if (postgres->server == HA_SERVER_STOPPED && ha_was_primary(node) && postgres->minimum_recovery_timeline > timeline)
+		timeline = postgres->minimum_recovery_timeline;
 	if (timeline < 2 || timeline >= UINT32_MAX - 1 || timeline <= ha_recorded_timeline(view) ||
 		!ha_is_ready(node, FOR_TIMELINE))
 		return;
