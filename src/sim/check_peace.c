@@ -239,7 +239,8 @@ is_repair_forbidden(const SimNode *node, int primary)
 		return false;
 	if (sim_wal_contains(leader, node->data.end))
 		return (sim_needs_removed_wal(node->index, primary) && !sim.has_archive) ||
-			(node->data.is_restored && !sim_can_compare_wal() && sim.branch[node->data.end.branch].node == node->index);
+			(node->data.is_restored && (!sim_can_compare_wal() || sim_needs_removed_wal(node->index, primary)) &&
+			 sim.branch[node->data.end.branch].node == node->index);
 	return !sim.profile.use_pg_rewind || node->data.rewind_failed_of == primary + 1 ||
 		has_same_id(leader, node->data.end) || (!sim_can_compare_wal() && is_claimed_twice(node));
 }

@@ -23,6 +23,7 @@ typedef struct Observed
 	int64_t disturbed_us;	/* a process was last dead or frozen */
 	int64_t no_standby_us;	/* it last was anything but a running standby */
 	int64_t not_fenced_us;	/* it last was anything but a fenced primary in a minority */
+	int64_t majority_us;	/* it last was in no minority */
 	int64_t not_blocked_us; /* it last was not in a promotion that a query blocks */
 	SimPosition at_vacancy; /* its WAL when the leader key went */
 	uint32_t rivals;		/* who could have led instead when it got the key, a bit each */
@@ -56,8 +57,10 @@ static bool
 is_demotion_overdue(int node)
 {
 	const Host *host = sim.node[node].host[HA_HOME_SUPERVISOR];
+	const Host *worker = sim.node[node].host[HA_HOME_WORKER];
 
 	return host != NULL && !ha_is_paused(host_node(host)) &&
+		   (worker == NULL || !ha_is_paused(host_node(worker))) &&
 		   sim.now_us - members[node].not_fenced_us >
 			   2 * SIM_MS(host_settings(host)->retry_timeout_ms) + DEMOTE_US;
 }
@@ -82,6 +85,12 @@ check_successor_step(void)
 			member->not_blocked_us = sim.now_us;
 		if (!is_well || (sim.store_faults.minority >> n & 1) == 0 || node->server.is_in_recovery ||
 			check_has_open_fence(node) || check_has_endless_fence(node))
+			member->not_fenced_us = sim.now_us;
+		if ((sim.store_faults.minority >> n & 1) == 0)
+			member->majority_us = sim.now_us;
+		/* a fence that was closed, as for synchronous replication, says nothing of the lease */
+		else if (is_well && lease_page_deadline_us(node->page) == LEASE_CLOSED_US &&
+				 sim.now_us - member->majority_us < check.ttl_us)
 			member->not_fenced_us = sim.now_us;
 
 		if (sim.now_us - member->not_blocked_us > BLOCKED_US)
