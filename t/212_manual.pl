@@ -1,5 +1,6 @@
-# The manual: its links lead somewhere, the commands, options and SQL objects that it names exist, and
-# docs/tls.md works on a running cluster as it is written.
+# The manual: its links are valid, the commands, options and SQL objects that it names exist, and every setting is
+# documented.  The commands of docs/operations.md and docs/backup-restore.md that need neither systemd nor another host,
+# and the TLS procedure of docs/security.md, are run on a cluster as they are written.
 
 use strict;
 use warnings;
@@ -16,22 +17,44 @@ sub has_target
 	return -e $file && (!$anchor || grep { lc($_) =~ s/[^\w -]//gr =~ tr/ /-/r eq $anchor } PatroniCluster::slurp($file) =~ /^#+ (.*)/mg);
 }
 
-for my $page (glob '*.md docs/*.md')
+for my $page (glob '*.md docs/*.md docs/internals/*.md')
 {
 	is(join(' ', grep { !has_target($page, $_) } PatroniCluster::slurp($page) =~ /\]\(([^):]+)\)/g), '', "links of $page");
 }
 
+my $reference = PatroniCluster::slurp('docs/configuration.md');
+# Old spellings, and settings whose name has a role in it, which the page writes as ROLE.
+my $is_alias = qr/^(?:create_replica_method|permanent_\w+|discovery_srv|srv_domain|\w+_(?:primary|replica|standby_leader))$/;
+my @settings = PatroniCluster::slurp('src/config/schema.c') =~ /^\t\{ "[\w.]*", "(\w+)", KEY_\w+,/mg;
+
+cmp_ok(scalar @settings, '>', 200, 'the settings that have an effect were found in the source');
+is(join(' ', grep { !/$is_alias/ && $reference !~ /[`.]$_[`.]/ } @settings), '', 'every setting is in the reference');
+
 my $cluster = PatroniCluster->new('tls', members => 2, dcs => { LONG_LEASE },
 	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });
-my $page = PatroniCluster::slurp('docs/tls.md') =~ s{/etc/patroni_bgw}{$cluster->{base}}gr =~ s/10\.0\.0\.1/127.0.0.1/r;
+my $page = PatroniCluster::slurp('docs/security.md') =~ s{/etc/patroni_bgw}{$cluster->{base}}gr =~ s/10\.0\.0\.1/127.0.0.1/r;
 my ($one, $two) = $cluster->nodes;
 my $step = 0;
 
 # a configuration may be a directory of files, which are merged
 $_->{yaml} = $_->{directory} for $one, $two;
-$cluster->start;
 
-my $manual = join '', map { PatroniCluster::slurp($_) } glob 'README.md docs/*.md';
+# Each member has its own pgbackrest.conf: that of the page, with the paths and the port of this cluster.
+my ($backup_config) = PatroniCluster::slurp('docs/backup-restore.md') =~ /^( +\[global\]\n.*?pg1-path=)/ms or die 'no pgbackrest.conf';
+$backup_config =~ s/^ +//mg;
+$backup_config =~ s{/var/lib/pgbackrest}{$cluster->{base}/repository\nlock-path=$cluster->{base}/locks\nlog-level-file=off};
+$cluster->start_etcd;
+for my $node ($one, $two)
+{
+	$node->{backup_environment} = { PGBACKREST_CONFIG => "$node->{directory}/pgbackrest.conf" };
+	PatroniCluster::spew($node->{backup_environment}{PGBACKREST_CONFIG},
+		"$backup_config$node->{data_directory}\npg1-port=$node->{port}\npg1-socket-path=$cluster->{sockets}\npg1-user=postgres\n");
+	$node->start(environment => $node->{backup_environment});
+	$cluster->wait_for('the extension exists', sub { ($node->try_sql('SELECT patroni.status()'))[0] == 0 });
+}
+$cluster->wait_until_published;
+
+my $manual = join '', map { PatroniCluster::slurp($_) } glob 'README.md docs/*.md docs/internals/*.md';
 # the first are files, keys of JSON, Patroni's loggers, and a hidden setting
 my %is_known = map { $_ => 1 } qw(yml conf c log sync service dynamic name scope version ha postgresql api sync_generation), split /\n/, $one->sql(
 	"SELECT proname::text FROM pg_proc WHERE pronamespace = 'patroni'::regnamespace"
@@ -48,6 +71,60 @@ while ($manual =~ /(?:^|`|    |sudo )patroni_ctl (?:-c \S+ )?([a-z][a-z-]+)([^`\
 	push @unknown, "$command$rest" if $status != 0 || grep { $help !~ /\Q$_\E\b/ } $rest =~ / (--?[a-z][a-z-]*)/g;
 }
 is(join("\n", @unknown), '', 'commands of patroni_ctl, and their options');
+
+# The patroni_ctl and pgbackrest commands in the code blocks below a heading.
+sub commands_of
+{
+	my ($file, $heading) = @_;
+	my ($section) = PatroniCluster::slurp($file) =~ /^## \Q$heading\E\n(.*?)(?=^## |\z)/ms or die "$file has no section $heading";
+
+	return $section =~ s/\\\n//gr =~ /^ {4,}(?:sudo -u postgres )?((?:patroni_ctl|pgbackrest) .*)/mg;
+}
+
+# Run them with the names of this cluster.  One pattern for each command says what it must print.
+sub follow
+{
+	my ($file, $heading, @expected) = @_;
+	my @commands = commands_of($file, $heading);
+
+	is(scalar @commands, scalar @expected, "number of commands in \"$heading\"");
+	for my $command (@commands)
+	{
+		my $line = $command =~ s/ 10\.0\.0\.(\d)/ node$1/gr =~ s/ demo\b/ $cluster->{scope}/r;
+		local %ENV = (%ENV, %{ $cluster->wait_for_leader->{backup_environment} }, PATRONICTL_CONFIG_FILE => $one->{yaml});
+
+		$line .= ' --force' if $line =~ /^patroni_ctl (?!pause|resume)/;
+		$_->wait_for_sql('SELECT bool_and(pending_restart) FROM patroni.member') for $line =~ /replica --pending/ ? ($one, $two) : ();
+		my ($status, $out, $err) = PatroniCluster::run_command([ 'sh', '-c', $line ], timeout => 300);
+		my $pattern = shift @expected;
+
+		ok($status == 0 && $out =~ $pattern, $command) or diag("exit code $status\n$out$err");
+		$cluster->wait_until_published;
+	}
+	return;
+}
+
+my ($changed, $restarted) = (qr/Configuration changed/, qr/Success: restart on member/);
+
+follow('docs/operations.md', 'Switchover', qr/Successfully switched over to "node2"/, qr/Switchover scheduled/, qr/Success: scheduled switchover deleted/);
+follow('docs/operations.md', 'Manual failover', qr/Successfully failed over to "node1"/);
+follow('docs/operations.md', 'Maintenance mode', qr/Success: cluster management is paused/, qr/Success: cluster management is resumed/);
+follow('docs/operations.md', 'Changing settings', $changed, $restarted, $restarted, qr/Reload request received/);
+is($_->sql('SHOW max_connections'), 200, "$_->{name} has the new value") for $one, $two;
+follow('docs/operations.md', 'Reinitializing a standby', qr/Reinitialize is completed on: node2/);
+
+SKIP:
+{
+	skip 'pgBackRest is not installed', 1 unless PatroniCluster::program('pgbackrest');
+	{
+		local $ENV{PGBACKREST_CONFIG} = $one->{backup_environment}{PGBACKREST_CONFIG};
+		my (undef, $out, $err) = PatroniCluster::run_command([qw(pgbackrest --stanza=demo stanza-create)]);
+
+		skip 'this pgBackRest is older than the server', 1 if "$out$err" =~ /unexpected control version/;
+	}
+	follow('docs/backup-restore.md', 'Setting up WAL archiving', qr/\A/, $changed, $restarted, $restarted, qr/\A/);
+	follow('docs/backup-restore.md', 'Taking backups', qr/\A/, qr/status: ok.*full backup/s);
+}
 
 is((PatroniCluster::run_command([ 'sh', '-ec', "cd $cluster->{base}; $_" ]))[0], 0, 'a command') for $page =~ /^```sh\n(.*?)^```/msg;
 for my $settings ($page =~ /^```yaml\n(.*?)^```/msg)
