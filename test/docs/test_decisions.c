@@ -1,9 +1,9 @@
 /*-------------------------------------------------------------------------
  *
  * test_decisions.c
- *      docs/decisions.md says what the decision tables say.
+ *      docs/internals/decisions.md says what the decision tables say.
  *
- *      test_decisions --print      the text of docs/decisions.md: "make docs"
+ *      test_decisions --print      the text of docs/internals/decisions.md: "make docs"
  *
  * Run in the root of the work tree.
  *-------------------------------------------------------------------------
@@ -20,7 +20,7 @@
 
 #include "ha/rules.h"
 
-#define DOCUMENT	"docs/decisions.md"
+#define DOCUMENT	"docs/internals/decisions.md"
 
 static const char introduction[] =
 "# Decisions\n"
