@@ -17,16 +17,16 @@
 #   make unit sanitize pure layering headers lint symbols store regress tap other-servers   its parts
 #   make tap-sanitized   the TAP tests with supervisor, worker and extension built to find memory errors
 #   make fuzz-node  100,000 malformed requests to a running node, whose supervisor is sanitized
-#   make compatibility  docs/compatibility.md, from the test t/087_compatibility.pl
+#   make compatibility  docs/internals/compatibility.md, from the test t/087_compatibility.pl
 #                   in all of its states
 #   make fuzz       100,000 malformed requests to the HTTP server, sanitized
-#   make soak       three hosts under random faults (docs/soak.md), as root: SEED=x MINUTES=20
+#   make soak       three hosts under random faults (docs/internals/soak.md), as root: SEED=x MINUTES=20
 #                   MODE=synchronous|asynchronous; SOAK_OPTIONS=--help lists more
-#   make bench bench-quick   us and others side by side (docs/benchmarks.md): hours, or minutes
+#   make bench bench-quick   us and others side by side (docs/internals/benchmarks.md): hours, or minutes
 #   make bench-many   1, 100 and 1000 idle clusters on one etcd, for the same page: half an hour
 #   make demo       a cluster of three members on this machine; demo-stop
-#   make docs       write docs/decisions.md from the decision tables
-#   make sim        simulated clusters under faults (docs/proof.md): SEEDS=n
+#   make docs       write docs/internals/decisions.md from the decision tables
+#   make sim        simulated clusters under faults (docs/internals/simulator.md): SEEDS=n
 #                   SEED=x NODES=n PROFILE=p TRACE=yes
 #   make sim-check sim-regressions sim-digests sim-patches   5,000 seeds; old
 #                   seeds; the same runs on two compilers; do mutants apply
@@ -270,7 +270,7 @@ install-modules: modules
 	$(INSTALL) -m 644 extension/*.sql patroni_bgw.control '$(DESTDIR)$(SHAREDIR)/extension'
 
 install-programs: programs $(BUILD)/patroni.yml.5 $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_store.1 $(BUILD)/patroni_ctl.1
-	$(INSTALL) -d '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(UNITDIR)' '$(DESTDIR)$(SYSCONFDIR)' '$(DESTDIR)$(DOCDIR)/docs' \
+	$(INSTALL) -d '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(UNITDIR)' '$(DESTDIR)$(SYSCONFDIR)' '$(DESTDIR)$(DOCDIR)/docs/internals' \
 		'$(DESTDIR)$(DOCDIR)/examples' '$(DESTDIR)$(BASHDIR)' '$(DESTDIR)$(MANDIR)/man1'
 	$(INSTALL) -m 755 $(BUILD)/patroni_supervisor $(BUILD)/patroni_store $(BUILD)/patroni_ctl '$(DESTDIR)$(BINDIR)'
 	$(INSTALL) -m 644 $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_store.1 $(BUILD)/patroni_ctl.1 '$(DESTDIR)$(MANDIR)/man1'
@@ -289,18 +289,19 @@ install-programs: programs $(BUILD)/patroni.yml.5 $(BUILD)/patroni_supervisor.1 
 	$(INSTALL) -m 644 $(BUILD)/patroni.yml.sample '$(DESTDIR)$(SYSCONFDIR)'
 	$(INSTALL) -m 644 README.md CHANGELOG.md LICENSE '$(DESTDIR)$(DOCDIR)'
 	$(INSTALL) -m 644 $(wildcard docs/*.md docs/*.svg docs/*.png) '$(DESTDIR)$(DOCDIR)/docs'
+	$(INSTALL) -m 644 $(wildcard docs/internals/*.md docs/internals/*.svg) '$(DESTDIR)$(DOCDIR)/docs/internals'
 	$(INSTALL) -m 644 $(wildcard examples/*) '$(DESTDIR)$(DOCDIR)/examples'
 
 $(BUILD)/patroni_supervisor.1: $(BUILD)/patroni_supervisor scripts/man.sh
 	scripts/man.sh $< 1 'run one member of a PostgreSQL high availability cluster' > $@
 
-$(BUILD)/patroni.yml.5: scripts/man-configuration.sh docs/configuration.md docs/stores.md
+$(BUILD)/patroni.yml.5: scripts/man-configuration.sh docs/configuration.md
 	@mkdir -p '$(@D)'
 	$^ > $@
 
 # After a change of docs/*.dot; wants Graphviz.
 pictures:
-	for text in docs/*.dot; do \
+	for text in docs/*.dot docs/internals/*.dot; do \
 		dot -Tsvg -Nshape=box -Gfontname=sans -Nfontname=sans -Efontname=sans -Glabeljust=l -Nfontsize=11 -Efontsize=10 -o $${text%.dot}.svg $$text || exit; \
 	done
 
@@ -377,10 +378,10 @@ fuzz-node: all
 	@STAGE_SUPERVISOR='$(BUILD)/sanitize/patroni_supervisor' FUZZ_REQUESTS=$(or $(FUZZ_REQUESTS),100000) \
 		scripts/tap.sh t/063_fuzz.pl
 
-# Write down what the test has found: docs/compatibility.md
+# Write down what the test has found: docs/internals/compatibility.md
 compatibility: all
 	@file=$$(mktemp) && chmod 666 "$$file" && PATRONI_TEST_ALL_STATES=yes PATRONI_WRITE_COMPATIBILITY="$$file" scripts/tap.sh t/087_compatibility.pl && \
-		cp "$$file" docs/compatibility.md; status=$$?; rm -f "$$file"; exit $$status
+		cp "$$file" docs/internals/compatibility.md; status=$$?; rm -f "$$file"; exit $$status
 
 # What only it can find: the engine reaching for a clock, a socket or a file.
 pure: $(call objects,$(PURE_OBJS))
@@ -469,7 +470,7 @@ clang:
 		'$(BUILD)/clang/patroni_store' '$(BUILD)/clang/patroni_ctl'
 
 # ---------------------------------------------------------------------------
-# The simulator: docs/proof.md
+# The simulator: docs/internals/simulator.md
 
 SIM_OPTIONS = $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SEED),--seed $(SEED)) \
 	$(if $(NODES),--nodes $(NODES)) $(if $(PROFILE),--profile $(PROFILE)) $(if $(TRACE),--trace)
@@ -513,7 +514,7 @@ check:
 
 # BENCH_OPTIONS: bench/bench.pl --help
 bench: all
-	@bench/bench.pl --runs 20 --rounds 4 --results bench/results/benchmarks.json --report docs $(BENCH_OPTIONS)
+	@bench/bench.pl --runs 20 --rounds 4 --results bench/results/benchmarks.json --report docs/internals $(BENCH_OPTIONS)
 
 bench-quick: all
 	@bench/bench.pl --quick --results bench/results/quick.json $(BENCH_OPTIONS)
@@ -521,7 +522,7 @@ bench-quick: all
 # MANY: what bench/many_clusters.sh shall measure, if not all; --help says how
 bench-many: $(BUILD)/many_clusters
 	@RESULTS=bench/results/many_clusters.json bench/many_clusters.sh $(MANY)
-	@bench/bench.pl --report-only --results bench/results/benchmarks.json --report docs
+	@bench/bench.pl --report-only --results bench/results/benchmarks.json --report docs/internals
 
 # installs what is missing and builds by itself, as "make check" does
 demo:
@@ -531,7 +532,7 @@ demo-stop:
 	@scripts/demo.sh stop
 
 docs: $(BUILD)/test/docs/test_decisions
-	$< --print > docs/decisions.md
+	$< --print > docs/internals/decisions.md
 
 -include $(patsubst %.o,%.d,$(call objects,$(LIBRARY_OBJS) $(MAIN_OBJS) $(SIM_OBJS) src/sim/replay.o) \
 	$(worker_objects)) $(addsuffix .d,$(UNIT_PROGRAMS))

@@ -21,7 +21,7 @@
 #
 # Needs etcd, curl and a build (make); 3 to 8 minutes for each number.  etcd has its
 # own limit of descriptors: 1000 clusters open about 14000 connections.
-# "make bench-many" writes the results to docs/benchmarks.md.
+# "make bench-many" writes the results to docs/internals/benchmarks.md.
 set -e
 case $1 in -h|--help) sed -n '2,/^set -e/{/^set -e/d;s/^# \{0,1\}//;p}' "$0"; exit ;; esac
 cd "$(dirname "$0")/.."

@@ -1,6 +1,6 @@
 #!/bin/sh
 # layering.sh OBJECT...: a folder includes headers only of folders listed
-# before it (docs/architecture.md), and every source file is in a list of the
+# before it (docs/internals/architecture.md), and every source file is in a list of the
 # Makefile.  One result for each folder, one for the lists.
 passed=0 failed=0
 

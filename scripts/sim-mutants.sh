@@ -4,7 +4,7 @@
 # Each test/sim/mutants/NAME.patch plants one mistake in what ships.  The
 # files it touches are compiled anew from a patched copy, the simulator is
 # linked with them, and must break a promise within SEEDS seeds (0: only look
-# whether the patches still apply, and are listed in docs/proof.md), of one profile if the line "# profile NAME"
+# whether the patches still apply, and are listed in docs/internals/simulator.md), of one profile if the line "# profile NAME"
 # of the patch says so.  CC, FLAGS and LIBRARIES come from the
 # Makefile; MUTANTS names the ones to try.
 build=$1
@@ -53,7 +53,7 @@ for patch in test/sim/mutants/*.patch; do
 		why="the patch does not apply"
 	fi
 	if [ "$seeds" = 0 ]; then
-		grep -q "^| \`$name\` |" docs/proof.md || why="${why:-docs/proof.md does not list it}"
+		grep -q "^| \`$name\` |" docs/internals/simulator.md || why="${why:-docs/internals/simulator.md does not list it}"
 		[ -n "$why" ] && echo "$name: $why" && failed=$((failed + 1)) || passed=$((passed + 1))
 		rm -rf "$dir"
 		continue

@@ -24,7 +24,7 @@ my $rules = PatroniCluster::slurp('examples/prometheus-rules.yml');
 my ($jobs) = $config =~ /^(scrape_configs:\n.*)/ms;
 my %instance = map { $_->{name} => "$_->{host}:$_->{rest_port}" } $cluster->nodes;
 
-ok(index(PatroniCluster::slurp('docs/clients.md'), $jobs =~ s/^/    /mgr) >= 0, 'docs/clients.md shows the example as it is');
+ok(index(PatroniCluster::slurp('docs/monitoring.md'), $jobs =~ s/^/    /mgr) >= 0, 'docs/monitoring.md shows the example as it is');
 $config =~ s/^(  scrape_interval:) 15s$/$1 1s\n  evaluation_interval: 500ms/m or die;
 $config =~ s/\['10.*\]/['$instance{node1}', '$instance{node2}']/ or die;
 $config .= <<"END_JOB";

@@ -4,7 +4,7 @@
 # Two clusters of two members, theirs and ours, are led through the same states
 # and asked for the same.  PATRONI_TEST_ALL_STATES=yes: also with the store down, and
 # calls that really move the leader or copy a member again.
-# PATRONI_WRITE_COMPATIBILITY=FILE writes what was found as docs/compatibility.md
+# PATRONI_WRITE_COMPATIBILITY=FILE writes what was found as docs/internals/compatibility.md
 # ("make compatibility").
 
 use strict;

@@ -70,7 +70,7 @@ for my $kind ($ENV{FAULTS} ? map { $kinds[ rand @kinds ] } 1 .. $ENV{FAULTS} : g
 }
 measured(sprintf '%s: at most %.1f s without a write, ttl 6', $_, $longest_ms{$_} / 1000) for sort keys %longest_ms;
 
-# What a person has to do: docs/recover.md, and docs/stores.md on the password.
+# What a person has to do: docs/recover.md, and docs/security.md on the password.
 if ($ENV{FAULTS})
 {
 	my (undef, @lost) = $cluster->nodes;

@@ -1,7 +1,7 @@
 # BenchPaths: other ways to the leader than libpq's list of hosts: HAProxy, which
 # asks the product's health check, and PgBouncer with an HAProxy of its own.
 #
-# PgBouncer is set up as docs/pgbouncer.md says, the same for each product that
+# PgBouncer is set up as docs/connecting.md says, the same for each product that
 # has a health check; only that it is told of a switchover is ours alone.
 
 package BenchPaths;
@@ -84,7 +84,7 @@ END_OF_TEXT
 }
 
 # For clients the configuration of Patroni's documentation, but asking every
-# second; for PgBouncer that of docs/pgbouncer.md.
+# second; for PgBouncer that of docs/connecting.md.
 sub start_haproxy
 {
 	my ($cluster) = @_;

@@ -321,7 +321,7 @@ This page is written by `make bench` from bench/results/benchmarks.json; nothing
 ${note}Three members of each product on one machine ($machine->{processors} processors, $machine->{model}, $machine->{memory_gb} GB,
 Linux $machine->{kernel}), one product at a time. PostgreSQL $machine->{postgresql} with the same settings
 for all (asynchronous replication, `fsync` ${\($conditions->{fsync} ? 'on' : 'off')}, data directories ${\($conditions->{disk}
-	? 'on a disk' : 'in memory, so that no disk has moods')}), etcd $machine->{etcd} with one member, in memory. ${\($conditions->{namespaces}
+	? 'on a disk' : 'in memory')}), etcd $machine->{etcd} with one member, in memory. ${\($conditions->{namespaces}
 	? 'Every member has a network name space of its own.' : 'Without network name spaces.')}
 A client (libpq, all members in its connection string, `target_session_attrs=read-write`) writes a row every 5 ms, gives an
 answer up after 1 s, and connects again at once; beside it $load. "No write acknowledged for" is the longest time
@@ -334,7 +334,7 @@ What is frozen stands still for $conditions->{freeze_s} s, the store is gone for
 watched for $conditions->{idle_s} s. "Through HAProxy": it asks `/primary` every second and cuts off whom a dead server had
 (`inter 1s fall 2 rise 1 on-marked-down shutdown-sessions`). "Through PgBouncer": the client is connected to PgBouncer in
 transaction mode (`server_login_retry = 0.02`), and that to the leader by a section of HAProxy of its own, which asks every 100 ms
-(`inter 100ms fall 1 rise 1`, `retries 0`) and cuts nobody off: for all products the settings of [pgbouncer.md](pgbouncer.md). Only patroni_bgw
+(`inter 100ms fall 1 rise 1`, `retries 0`) and cuts nobody off: for all products the settings of [connecting.md](../connecting.md#pgbouncer). Only patroni_bgw
 is told of PgBouncer, to pause it during a switchover; others have no such thing. Neither runs while an idle cluster is watched.
 No product had a watchdog device. repmgr's commands reach another member by a stand-in for ssh that needs no time to log in.
 

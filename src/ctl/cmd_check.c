@@ -137,7 +137,7 @@ check_reasons(Check *check)
 	{
 		if (may_follow_on && strcmp(text_of(row, "kind"), "permanent") == 0 &&
 			!is_on(row, "is_safe", true))
-			check_found(check, "SELECT * FROM patroni.slot; see docs/slots.md",
+			check_found(check, "SELECT * FROM patroni.slot; see docs/replication.md",
 						"slot \"%s\" could not be used here: %s", text_of(row, "name"),
 						text_of(row, "reason"));
 	}
@@ -149,7 +149,7 @@ check_reasons(Check *check)
 		if (!json_is_string(row) || json_object_get(check->alike, json_string_value(row)) != NULL)
 			continue;
 		json_object_set_new(check->alike, json_string_value(row), json_null());
-		check_found(check, "see docs/troubleshoot.md", "%s", json_string_value(row));
+		check_found(check, "see docs/troubleshooting.md", "%s", json_string_value(row));
 	}
 }
 

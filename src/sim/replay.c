@@ -2,7 +2,7 @@
  *
  * replay.c
  *      Takes the steps of a recorded trace again and compares: what a real
- *      node decided, and why (docs/trace.md).
+ *      node decided, and why (docs/internals/trace.md).
  *
  * Each "begin" in the trace is a new engine, told apart by home and process
  * id.  It gets what the trace says it got, at the times it says; what it

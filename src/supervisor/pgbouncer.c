@@ -25,7 +25,7 @@
  *  (3) What the key names is resumed, or tried again, until it is deleted; it
  *      is deleted when all is resumed or GIVE_UP_MS after the latest time.
  *
- * How to set up PgBouncer: docs/pgbouncer.md.
+ * How to set up PgBouncer: docs/connecting.md.
  *-------------------------------------------------------------------------
  */
 #include "supervisor/pgbouncer.h"

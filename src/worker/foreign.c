@@ -14,7 +14,7 @@
  * server commit, the transaction is not refused any more, only withheld.
  *
  * What dblink() or a program does elsewhere is done at once and not undone by
- * anybody; docs/fence.md says so.
+ * anybody; docs/internals/fence.md says so.
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"

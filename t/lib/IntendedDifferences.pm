@@ -1,7 +1,7 @@
 # IntendedDifferences: where our REST API answers otherwise than that of
 # Debian's Patroni (3.0.2), and why.  The only list of it: the test
 # t/087_compatibility.pl fails on any other difference, and on one of these that
-# is no longer seen; docs/compatibility.md shows them.
+# is no longer seen; docs/internals/compatibility.md shows them.
 #
 # request, column: which answers (all, if absent); difference: the line, as
 # Compatibility.pm makes them.  The first that matches counts.  only_with: it is

@@ -784,7 +784,7 @@ sub run_beside
 	return $pid;
 }
 
-# PgBouncer as docs/pgbouncer.md sets it up.  Options: listen and server, [host, port] each; database of it, and
+# PgBouncer as docs/connecting.md sets it up.  Options: listen and server, [host, port] each; database of it, and
 # dbname of the server if that is another; users, name => secret.  The process id.
 sub run_pgbouncer
 {
@@ -1062,7 +1062,7 @@ sub crashes
 	{
 		my $log = slurp($node->{log} // '');
 
-		# PostgreSQL does this without us, too: docs/troubleshoot.md, "A standby does not stream"
+		# PostgreSQL does this without us, too: docs/troubleshooting.md, "Other messages"
 		for my $pid ($log =~ m{\[(\d+)\] PANIC:  could not open file "pg_wal/[0-9A-F]{24}": No such}g)
 		{
 			$log =~ s/startup process \(PID $pid\) was terminated by signal 6// if $log =~ /\[$pid\] LOG:  new target timeline/;

@@ -73,11 +73,11 @@ apt-get -q install $others > output 2>&1 || tail output
 files > before
 
 follow 'Debian packages'
-follow '2. Configure'
-follow '3. Start'
+follow '1. Configure'
+follow '2. Start'
 wait_for 60 leads
 ok $? 'the server is the primary'
-follow '4. Check' postgres
+follow '3. Verify' postgres
 man_pages=$(dpkg -L patroni-bgw | grep -c /man1/)
 ok $((3 - man_pages)) 'there are manual pages'
 
@@ -136,7 +136,7 @@ ok $? 'and can be checked'
 systemctl disable --now patroni_supervisor@own
 rm /etc/patroni_bgw/own.*
 
-follow 'Removing a server'
+follow 'Uninstalling'
 files > after
 # nor does it count that Debian's own cluster was disabled
 diff before after | grep '^[<>]' | grep -v -e ' /var/lib/postgresql' -e ' /etc/patroni_bgw$' -e ' /etc/patroni_bgw/main.yml$' \

@@ -15,7 +15,7 @@ soon() {
 }
 ctl() { patroni_ctl -c /etc/patroni_bgw/main.yml "$@"; }
 has_two_standbys() { [ "$(ctl list | grep -c 'Sync Standby.*running')" = 2 ]; }
-# as docs/tls.md has it
+# as docs/security.md has it
 sql() {
 	PGPASSWORD=$(sed -n '/superuser:/,/password/s/.*password: "\(.*\)"/\1/p' /etc/patroni_bgw/main.yml) psql -XAtc "$1" \
 		'host=10.0.0.1,10.0.0.2,10.0.0.3 user=postgres target_session_attrs=read-write connect_timeout=2 sslmode=verify-ca sslrootcert=/etc/patroni_bgw/main.crt'
