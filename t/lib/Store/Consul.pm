@@ -44,8 +44,22 @@ sub start
 			$is_server ? (server => \1, bootstrap => \1, session_ttl_min => $self->{shortest_ttl} // '500ms')
 			: (retry_join => [ '127.0.0.1:' . $self->port('store serf_lan') ], retry_interval => '1s'),
 			performance => { raft_multiplier => 1, leave_drain_time => '1ms' }, disable_update_check => \1, log_level => 'warn' }));
-		$self->run($name, 'consul', 'agent', "-config-file=$self->{directory}/$name.json");
-		$self->{cluster}->wait_for("Consul's $name serves", sub { ref $self->call(GET => "catalog/node/$name?consistent", undef, $name) }, every_ms => 100);
+		my @command = ('consul', 'agent', "-config-file=$self->{directory}/$name.json");
+		my $log = $self->{cluster}->log_beside($name);
+		my $offset = -s $log // 0;
+
+		$self->run($name, @command);
+		$self->{cluster}->wait_for("Consul's $name serves", sub {
+			# Consul 1.7.3 can crash in its first moment, in a race between its own goroutines.
+			if (PatroniCluster::slurp($log, $offset) =~ /^panic: .*monitorACLMode/ms)
+			{
+				PatroniCluster::measured("Consul's $name crashed in monitorACLMode and is started again");
+				$self->{cluster}->stop_beside($name, 'KILL');
+				$offset = -s $log;
+				$self->run($name, @command);
+			}
+			return ref $self->call(GET => "catalog/node/$name?consistent", undef, $name);
+		}, every_ms => 100);
 	}
 	$self->{token} //= $self->{cluster}->wait_for('a token', sub {
 		$self->call(PUT => 'acl/policy', { Name => 'members', Rules => join "\n", map { qq($_ { policy = "write" }) }
