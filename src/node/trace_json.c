@@ -263,6 +263,7 @@ static const Field action_fields[] = {
 	FIELD(HaAction, stop_mode),
 	FIELD(HaAction, from_leader),
 	FIELD(HaAction, is_former_primary),
+	FIELD(HaAction, holds_archive),
 	FIELD(HaAction, ok),
 	FIELD(HaAction, exit_code),
 	FIELD(HaAction, timeline),
