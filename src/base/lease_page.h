@@ -52,7 +52,7 @@ typedef enum LeaseHolder
 	LEASE_HOLDER_WORKER = 2,
 } LeaseHolder;
 
-/* What a probe tries again and again; docs/gray-failures.md. */
+/* What a probe tries again and again; docs/internals/gray-failures.md. */
 typedef enum LeaseProbeKind
 {
 	LEASE_PROBE_DISK,			/* a small file can be written and flushed */

@@ -2,7 +2,7 @@
  *
  * trace.h
  *      A record of what the engine was told and what it answered, from which
- *      every step can be taken again elsewhere: docs/trace.md.
+ *      every step can be taken again elsewhere: docs/internals/trace.md.
  *
  * A file of lines, each a JSON object.  Both homes of a node append to the
  * same file, one write() a line.  What every line has:

@@ -88,7 +88,7 @@ typedef struct PatroniShared
 	pid_t		worker_pid;		/* likewise, 0 when it left */
 	uint64		next_command_id;
 
-	/* JSON document, see docs/architecture.md; written by the worker. */
+	/* JSON document, see docs/internals/architecture.md; written by the worker. */
 	uint64		snapshot_number;	/* grows with each snapshot; 0 = none yet */
 	int64		snapshot_taken_ms;	/* CLOCK_BOOTTIME */
 	uint32		snapshot_length;
