@@ -45,6 +45,7 @@
 #include <curl/curl.h>
 #include <jansson.h>
 
+#include "cluster/history_list.h"
 #include "dcs/base64.h"
 #include "ha/internal.h"
 #include "node/host.h"
@@ -58,7 +59,7 @@
 #define START_MS			400000
 #define LEADER_MS			300 /* between two leaders that fall silent, of all processes */
 #define PROCESSES_MAX		64
-#define TAKEOVERS_MAX		32	/* of a cluster: its history has 64 entries */
+#define TAKEOVERS_MAX		32	/* of a cluster */
 #define SERVER_PORT			5432
 #define REST_PORT			1
 
@@ -196,12 +197,20 @@ static void
 promote(Machine *machine, uint32_t timeline)
 {
 	HaPostgres *postgres = machine->postgres;
+	int			n_history = postgres->n_history;
+	TimelineHistory *history = history_list_create((size_t) n_history + 1);
 
+	if (history == NULL)
+		abort();
+	if (n_history > 0)
+		memcpy(history, postgres->history, (size_t) n_history * sizeof(*history));
 	postgres->is_in_recovery = postgres->is_streaming = false;
 	postgres->is_standby_configured = false;
 	postgres->upstream_host[0] = '\0';
-	postgres->history[postgres->n_history].timeline = postgres->timeline;
-	postgres->history[postgres->n_history++].switch_lsn = END_OF_WAL;
+	history[n_history].timeline = postgres->timeline;
+	history[n_history].switch_lsn = END_OF_WAL;
+	ha_postgres_set_history(postgres, history, n_history + 1);
+	history_list_release(history);
 	postgres->timeline = postgres->newest_timeline = postgres->checkpoint_timeline = timeline;
 	postgres->write_lsn = postgres->flush_lsn = END_OF_WAL;
 	postgres->received_lsn = postgres->replayed_lsn = 0;
@@ -213,8 +222,7 @@ static void
 take_timeline(Machine *machine, const Machine *upstream)
 {
 	machine->postgres->timeline = machine->postgres->newest_timeline = upstream->postgres->timeline;
-	machine->postgres->n_history = upstream->postgres->n_history;
-	memcpy(machine->postgres->history, upstream->postgres->history, sizeof(upstream->postgres->history));
+	ha_postgres_set_history(machine->postgres, upstream->postgres->history, upstream->postgres->n_history);
 	change(machine);
 }
 
