@@ -379,7 +379,9 @@ look_at_members(Listing *listing)
 			listing->has_scheduled |= value_is_true(json_object_get(data, "scheduled_restart"));
 			listing->has_tags |= value_is_true(json_object_get(data, "tags"));
 			listing->has_progress |= member->known.progress[0] != '\0';
-			listing->has_replay_lag |= may_add_replay_lag && member->known.replay_lsn != 0 &&
+			/* a cluster of Patroni is listed exactly as patronictl does it */
+			listing->has_replay_lag |= may_add_replay_lag && member->known.node_id[0] != '\0' &&
+				member->known.replay_lsn != 0 &&
 				replay_lag_megabytes(&cluster->groups[i], &member->known) >
 				lag_megabytes(cluster->groups[i].optime, member->known.xlog_location);
 			listing->has_sites |= member->known.site[0] != '\0';
