@@ -161,7 +161,7 @@ look_at_former_primary(TaskWork *work, const ControlFile *control, DivergenceFac
 	error_clear(&error);
 	/* pg_control is behind if it crashed before the first checkpoint after its promotion */
 	if (has_crashed)
-		facts->local_timeline = history_newest_timeline(dir, control->checkpoint_timeline);
+		facts->local_timeline = history_newest_timeline(dir, facts->local_timeline);
 	if (has_crashed ? !task_find_wal_end(work, control, 0, end, &error)
 					: !wal_record_end(dir, control->checkpoint_timeline, control->checkpoint_lsn,
 									  control, end, &error))
