@@ -331,6 +331,9 @@ gather_evidence(const HaNode *node, const HaInput *input, const char **other)
 		(void) ha_fools_rewind(node, input->task.lsn, other);
 	}
 	evidence.is_id_doubtful = *other != NULL;
+	/* only the worker knows whether the timeline of a running standby may be from the archive */
+	if (evidence.is_id_doubtful && ha_is_running(node) && !postgres->is_observed)
+		evidence.is_dcs_behind = true;
 	return evidence;
 }
 
