@@ -40,6 +40,7 @@ static bool
 reaches_archive(int node)
 {
 	return sim.has_archive && !sim.node[node].server.is_archive_held &&
+		   sim.now_us >= sim.node[node].server.archive_from_us &&
 		   !sim.link[node][SIM_STORE].is_cut && !sim.link[SIM_STORE][node].is_cut &&
 		   sim.node[node].data.system_identifier == system_identifier;
 }

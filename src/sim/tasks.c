@@ -78,6 +78,8 @@ finish(int node, HaTaskOutcome outcome, const char *message)
 		sim.node[node].data.rewind_failed_of = 0;
 	if (task->task == HA_TASK_START_STANDBY)
 		sim.node[node].server.is_archive_held = false;
+	if (task->task == HA_TASK_START_STANDBY && outcome == HA_TASK_OK && task->holds_archive && task->source >= 0)
+		sim.node[node].server.archive_from_us = sim.now_us + SIM_MS(5000);
 	abandon_rewind(node);
 	sim_note(node, "task", (uint64_t) task->task, (uint64_t) outcome);
 	sim_trace(node, "task \"%s\" ends: %s%s%s", ha_task_name(task->task),
@@ -297,6 +299,7 @@ begin_start(int node)
 		if (is_standby)
 			sim_server_follow(node, task->source, task->slot);
 		self->server.is_archive_held = is_standby && (task->holds_archive || is_crashed_primary(&self->data));
+		self->server.archive_from_us = 0;
 		task->is_waiting = true;
 		sim_server_start(node, is_standby);
 	}

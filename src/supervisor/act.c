@@ -179,10 +179,13 @@ act_keep_watchdog(Supervisor *supervisor)
 	const ClusterView *view = host_view(supervisor->host);
 	LeasePage *page = supervisor->page;
 	Watchdog *watchdog = &supervisor->watchdog;
-	bool leads = host_is_driving(supervisor->host) ? ha_has_lease(host_node(supervisor->host)) :
-		view != NULL && cluster_is_leader(view, settings->name);
-	bool is_wanted = !settings->is_paused &&
-		(atomic_load(&page->is_primary) != 0 || (leads && !settings->is_standby_cluster && postmaster_pid(supervisor->postmaster) != 0));
+	bool leads = host_is_driving(supervisor->host)
+					 ? ha_has_lease(host_node(supervisor->host))
+					 : view != NULL && cluster_is_leader(view, settings->name);
+	bool is_wanted =
+		!settings->is_paused &&
+		(atomic_load(&page->is_primary) != 0 ||
+		 (leads && !settings->is_standby_cluster && postmaster_pid(supervisor->postmaster) != 0));
 	bool has_failed;
 
 	/* one that a killed supervisor has left running has to be opened to be stopped */
@@ -215,6 +218,7 @@ act_start_task(Supervisor *supervisor, const HaAction *action)
 	request.from_leader = action->from_leader;
 	request.timeline = action->timeline;
 	request.holds_archive = action->holds_archive;
+	supervisor->holds_archive = action->holds_archive && action->url[0] != '\0';
 	request.is_former_primary = action->is_former_primary;
 	if (action->task == HA_TASK_WAL_END)
 		request.start_lsn =
@@ -273,7 +277,8 @@ needed_wal(const Supervisor *supervisor, Lsn wal_end)
 
 	if (needed < wal_end)
 		log_format(LOG_LEVEL_LOG,
-				   "the last %lld bytes of WAL hold nothing that clients were told of: who takes over need not have them",
+				   "the last %lld bytes of WAL hold nothing that clients were told of: who takes "
+				   "over need not have them",
 				   (long long) (wal_end - needed));
 	return needed;
 }
@@ -307,13 +312,38 @@ run_callback(Supervisor *supervisor, const TaskResult *result)
 					 member_role_name(role));
 }
 
+static void
+release_archive(evutil_socket_t fd, short what, void *context)
+{
+	Supervisor *supervisor = context;
+	Error error;
+
+	(void) fd;
+	(void) what;
+	error_clear(&error);
+	if (task_running(supervisor->tasks) != HA_TASK_START_STANDBY &&
+		archive_hold_is_set(host_settings(supervisor->host)) &&
+		!act_write_files(supervisor, &error))
+		warn("enable restore_command", &error);
+}
+
+/* Turn restore_command on again after a start, at once or after ARCHIVE_HOLD_STREAM_S. */
+static void
+end_archive_hold(Supervisor *supervisor, bool streams_first)
+{
+	const struct timeval delay = { .tv_sec = ARCHIVE_HOLD_STREAM_S };
+
+	if (!streams_first ||
+		event_base_once(supervisor->base, -1, EV_TIMEOUT, release_archive, supervisor, &delay) != 0)
+		release_archive(-1, 0, supervisor);
+}
+
 /* The end of a task: what it left behind first, then its result. */
 void
 act_task_done(void *context, const TaskResult *result)
 {
 	Supervisor *supervisor = context;
 	Lsn lsn = result->lsn;
-	Error error;
 
 	supervisor->progress[0] = '\0';
 	supervisor->progress_said_ms = 0;
@@ -321,11 +351,8 @@ act_task_done(void *context, const TaskResult *result)
 		supervisor->written_role = task_role(result->task);
 	ask_program(supervisor);
 	supervisor_end_look_and_tell(&supervisor->end);
-	error_clear(&error);
-	if (result->task == HA_TASK_START_STANDBY &&
-		archive_hold_is_set(host_settings(supervisor->host)) &&
-		!act_write_files(supervisor, &error))
-		warn("enable restore_command", &error);
+	if (result->task == HA_TASK_START_STANDBY)
+		end_archive_hold(supervisor, result->outcome == HA_TASK_OK && supervisor->holds_archive);
 	run_callback(supervisor, result);
 	if (result->task == HA_TASK_WAL_END && result->outcome == HA_TASK_OK)
 		lsn = needed_wal(supervisor, lsn);
@@ -374,10 +401,14 @@ act_carry_out(void *context, const HaAction *action)
 						 member_role_name(action->role));
 			break;
 		case HA_EXIT:
-			log_write(action->exit_code == 0 ? LOG_LEVEL_LOG : LOG_LEVEL_FATAL, "the supervisor ends", action->because,
-					  action->exit_code != HA_EXIT_FOREIGN ? NULL :
-					  "If the cluster was upgraded by pg_upgrade, run \"patroni_ctl adopt\" where that was done, and give "
-					  "the other members a new data_dir, into which they copy it. Else data_dir, scope or the store are wrong.");
+			log_write(action->exit_code == 0 ? LOG_LEVEL_LOG : LOG_LEVEL_FATAL,
+					  "the supervisor ends", action->because,
+					  action->exit_code != HA_EXIT_FOREIGN
+						  ? NULL
+						  : "If the cluster was upgraded by pg_upgrade, run \"patroni_ctl adopt\" "
+							"where that was done, and give "
+							"the other members a new data_dir, into which they copy it. Else "
+							"data_dir, scope or the store are wrong.");
 			supervisor_end(supervisor, action->exit_code);
 			break;
 		case HA_ANSWER:

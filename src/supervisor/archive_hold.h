@@ -11,6 +11,9 @@
 #include "base/error.h"
 #include "config/settings.h"
 
+/* After its start, the standby has this long to stream past the fork of a foreign timeline. */
+#define ARCHIVE_HOLD_STREAM_S 5
+
 extern bool archive_hold_set(const Settings *settings, bool is_wanted, Error *error) MUST_CHECK;
 extern bool archive_hold_is_set(const Settings *settings);
 

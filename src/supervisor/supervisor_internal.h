@@ -34,9 +34,9 @@
 #include "supervisor/task.h"
 #include "supervisor/watchdog.h"
 
-#define LINKS_MAX		 4	 /* connections at a time; one is the worker */
+#define LINKS_MAX		 4 /* connections at a time; one is the worker */
 #define OBSERVE_IDLE_MS	 250
-#define OBSERVE_HURRY_MS 5	  /* while the server starts or stops */
+#define OBSERVE_HURRY_MS 5 /* while the server starts or stops */
 
 struct Supervisor;
 
@@ -61,7 +61,7 @@ typedef struct Supervisor
 {
 	const char *config_path;
 	char trace_path[1024]; /* absolute; "" = nothing is recorded */
-	char **environment; /* as it was at the start */
+	char **environment;	   /* as it was at the start */
 	struct event_base *base;
 
 	LeasePage *page;
@@ -82,6 +82,7 @@ typedef struct Supervisor
 	int64_t progress_said_ms;
 	CallbackRunner *callbacks;
 	bool is_restarting; /* the server was stopped to be started again */
+	bool holds_archive; /* the last task starts a standby that is to stream before it restores */
 	Probes *probes;
 	Watchdog watchdog;
 	Bouncers *bouncers;
@@ -96,14 +97,14 @@ typedef struct Supervisor
 
 	/* the worker */
 	Link links[LINKS_MAX];
-	Link *worker;			  /* the one that said hello last; NULL */
-	int64_t check_every_ms;	  /* what check_timer is set to */
+	Link *worker;			/* the one that said hello last; NULL */
+	int64_t check_every_ms; /* what check_timer is set to */
 	SupervisorEnd end;
-	int64_t replayed_at_ms; /* told by the worker with its last answer; 0 = unknown */
-	Lsn upstream_end_lsn;	/* likewise */
-	json_t *senders;		/* likewise; owned, NULL = unknown */
-	json_t *snapshot;		/* the worker's last one; owned, NULL = none */
-	int64_t overview_ask_ms;	/* it is not asked for another before */
+	int64_t replayed_at_ms;	 /* told by the worker with its last answer; 0 = unknown */
+	Lsn upstream_end_lsn;	 /* likewise */
+	json_t *senders;		 /* likewise; owned, NULL = unknown */
+	json_t *snapshot;		 /* the worker's last one; owned, NULL = none */
+	int64_t overview_ask_ms; /* it is not asked for another before */
 
 	HealthWatch health; /* does the server hang?  Looked at all the time, whoever drives */
 
@@ -114,7 +115,7 @@ typedef struct Supervisor
 	json_t *written_part; /* owned; "postgresql" as last written to the files */
 	bool must_write_files;
 	MemberRole written_role;
-	json_t *written_source; /* owned; "standby_cluster" likewise, NULL = it was none */
+	json_t *written_source;	 /* owned; "standby_cluster" likewise, NULL = it was none */
 	uint64_t cached_version; /* of the dynamic configuration in the cache file */
 
 	StopStage stop;
