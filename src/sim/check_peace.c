@@ -245,6 +245,18 @@ is_repair_forbidden(const SimNode *node, int primary)
 		has_same_id(leader, node->data.end) || (!sim_can_compare_wal() && is_claimed_twice(node));
 }
 
+/* Has it fetched the history of another promotion, whose id a Patroni leader took again? */
+static bool
+has_history_of_twin(const SimNode *node, int primary)
+{
+	const SimNode *leader = &sim.node[primary];
+	const SimHistoryFile *own = sim_history_find(&node->data, leader->server.timeline);
+	const SimHistoryFile *right = sim_history_find(&leader->data, leader->server.timeline);
+
+	return leader->kind == SIM_PATRONI && own != NULL && right != NULL &&
+		(own->parent != right->parent || own->lsn != right->lsn);
+}
+
 /*
  * May this member stay out of the cluster?  What a Patroni member tries in vain is no
  * promise of ours.  Patroni would start one that has other WAL under the leader's timeline
@@ -258,7 +270,7 @@ waits_for_person(const SimNode *node, int primary)
 	if (node->data.state != HA_DATA_PRESENT)
 		return false;
 	if (node->kind == SIM_PATRONI &&
-		(node->server.state == HA_SERVER_STOPPED ||
+		(node->server.state == HA_SERVER_STOPPED || has_history_of_twin(node, primary) ||
 		 (!sim_wal_contains(leader, node->data.end) && has_same_id(leader, node->data.end))))
 		return true;
 	return is_repair_forbidden(node, sim_is_standby_cluster() ? SIM_SOURCE : primary);
