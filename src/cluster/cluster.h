@@ -138,6 +138,7 @@ typedef struct ClusterStatus
 	char		current_site[CLUSTER_SITE_MAX];	/* of the leader that wrote it; "" = none */
 	bool		is_final;			/* ours: the leader has stopped, and no commit follows optime */
 	char		paused_leader[CLUSTER_NAME_MAX];	/* ours: see ha/pause.c; "" = none */
+	char		paused_data_id[CLUSTER_DATA_ID_MAX];	/* ours: of its data directory; "" = not known */
 	uint64_t	paused_version;		/* ours: of the configuration that paused it */
 } ClusterStatus;
 

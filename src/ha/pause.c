@@ -39,10 +39,15 @@ is_standby(const HaNode *node)
 	return ha_is_running(node) && node->postgres.is_in_recovery;
 }
 
+/* A copy can take over the name and the node id of an isolated primary, but not its data id. */
 static bool
 names_self(const HaNode *node)
 {
-	return strcmp(node->view.status.paused_leader, node->settings.name) == 0;
+	const ClusterStatus *status = &node->view.status;
+
+	return strcmp(status->paused_leader, node->settings.name) == 0 &&
+		   (status->paused_data_id[0] == '\0' ||
+			strcmp(status->paused_data_id, node->postgres.data_id) == 0);
 }
 
 /* The leader of a standby cluster accepts no writes, so it needs no record. */
@@ -93,19 +98,23 @@ ha_pause_describe(const HaNode *node, ClusterStatus *status)
 {
 	const ClusterStatus *shown = &node->view.status;
 	const char *name = shown->paused_leader;
+	const char *data_id = shown->paused_data_id;
 	uint64_t version = shown->paused_version;
 
 	if (node->settings.is_paused && leads_writable_cluster(node))
 	{
 		name = node->settings.name;
+		if (node->postgres.data_id[0] != '\0' || strcmp(shown->paused_leader, name) != 0)
+			data_id = node->postgres.data_id;
 		version = ha_pause_version(node);
 	}
 	else if (names_self(node) ? may_remove_record(node) : node->has_lease)
 	{
-		name = "";
+		name = data_id = "";
 		version = 0;
 	}
 	ha_name_copy(status->paused_leader, sizeof(status->paused_leader), name);
+	ha_name_copy(status->paused_data_id, sizeof(status->paused_data_id), data_id);
 	status->paused_version = version;
 }
 
@@ -142,6 +151,7 @@ ha_pause_record(HaNode *node)
 	status = view->status;
 	ha_pause_describe(node, &status);
 	if ((strcmp(status.paused_leader, view->status.paused_leader) == 0 &&
+		 strcmp(status.paused_data_id, view->status.paused_data_id) == 0 &&
 		 (status.paused_leader[0] == '\0' ||
 		  status.paused_version == view->status.paused_version)) ||
 		!ha_is_ready(node, FOR_STATUS))
@@ -162,8 +172,10 @@ bool
 ha_pause_blocks(const HaNode *node, const char *name)
 {
 	const char *recorded = node->view.status.paused_leader;
+	bool is_recorded =
+		strcmp(name, node->settings.name) == 0 ? names_self(node) : strcmp(recorded, name) == 0;
 
-	return !node->view.has_leader && recorded[0] != '\0' && strcmp(recorded, name) != 0 &&
+	return !node->view.has_leader && recorded[0] != '\0' && !is_recorded &&
 		   !node->settings.is_standby_cluster;
 }
 
