@@ -139,6 +139,7 @@ typedef struct ClusterStatus
 	bool		is_final;			/* ours: the leader has stopped, and no commit follows optime */
 	char		paused_leader[CLUSTER_NAME_MAX];	/* ours: see ha/pause.c; "" = none */
 	char		paused_data_id[CLUSTER_DATA_ID_MAX];	/* ours: of its data directory; "" = not known */
+	char		paused_node[CLUSTER_DATA_ID_MAX];	/* ours: a hash of its node id and address */
 	uint64_t	paused_version;		/* ours: of the configuration that paused it */
 } ClusterStatus;
 

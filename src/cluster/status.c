@@ -93,6 +93,7 @@ status_read(ClusterStatus *status, const char *text)
 		fresh.is_final = json_is_true(json_object_get(document, "final"));
 		cluster_json_get_text(document, "paused_leader", fresh.paused_leader, sizeof(fresh.paused_leader));
 		cluster_json_get_text(document, "paused_data_id", fresh.paused_data_id, sizeof(fresh.paused_data_id));
+		cluster_json_get_text(document, "paused_node", fresh.paused_node, sizeof(fresh.paused_node));
 		fresh.paused_version = cluster_json_get_lsn(document, "paused_version");
 		is_read = unwrap(document, "slots", &slots) && unwrap(document, "retain_slots", &retain_slots) &&
 			read_slots(&fresh, slots) && read_retain_slots(&fresh, retain_slots);
@@ -148,6 +149,7 @@ status_to_text(const ClusterStatus *status)
 		ok = cluster_json_put(object, "paused_leader", cluster_json_text(status->paused_leader)) &&
 			cluster_json_put(object, "paused_version", cluster_json_lsn(status->paused_version));
 	if (ok && status->paused_leader[0] != '\0' && status->paused_data_id[0] != '\0')
-		ok = cluster_json_put(object, "paused_data_id", cluster_json_text(status->paused_data_id));
+		ok = cluster_json_put(object, "paused_data_id", cluster_json_text(status->paused_data_id)) &&
+			cluster_json_put(object, "paused_node", cluster_json_text(status->paused_node));
 	return cluster_json_write(cluster_json_end(object, ok));
 }

@@ -25,6 +25,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "ha/internal.h"
 
 static bool
@@ -39,15 +40,31 @@ is_standby(const HaNode *node)
 	return ha_is_running(node) && node->postgres.is_in_recovery;
 }
 
-/* A copy can take over the name and the node id of an isolated primary, but not its data id. */
+static void
+node_token(const HaNode *node, char token[CLUSTER_DATA_ID_MAX])
+{
+	snprintf(token, CLUSTER_DATA_ID_MAX, "%llx",
+			 (unsigned long long) (hash_text(node->settings.node_id) ^
+								   hash_text(node->settings.conn_url)));
+}
+
+/*
+ * A copy can take over the name and the node id of an isolated primary.  The record
+ * is about this member if it has the same data directory, or if it is the same node
+ * at the same address, whose directory was damaged or restored.
+ */
 static bool
 names_self(const HaNode *node)
 {
 	const ClusterStatus *status = &node->view.status;
+	char token[CLUSTER_DATA_ID_MAX];
 
-	return strcmp(status->paused_leader, node->settings.name) == 0 &&
-		   (status->paused_data_id[0] == '\0' ||
-			strcmp(status->paused_data_id, node->postgres.data_id) == 0);
+	if (strcmp(status->paused_leader, node->settings.name) != 0)
+		return false;
+	node_token(node, token);
+	return status->paused_data_id[0] == '\0' ||
+		   strcmp(status->paused_data_id, node->postgres.data_id) == 0 ||
+		   strcmp(status->paused_node, token) == 0;
 }
 
 /* The leader of a standby cluster accepts no writes, so it needs no record. */
@@ -101,9 +118,11 @@ ha_pause_describe(const HaNode *node, ClusterStatus *status)
 	const char *data_id = shown->paused_data_id;
 	uint64_t version = shown->paused_version;
 
+	memmove(status->paused_node, shown->paused_node, sizeof(status->paused_node));
 	if (node->settings.is_paused && leads_writable_cluster(node))
 	{
 		name = node->settings.name;
+		node_token(node, status->paused_node);
 		if (node->postgres.data_id[0] != '\0' || strcmp(shown->paused_leader, name) != 0)
 			data_id = node->postgres.data_id;
 		version = ha_pause_version(node);
