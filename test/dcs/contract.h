@@ -359,7 +359,8 @@ test_contract(DcsConfig *config, bool has_transactions)
 		   acquire_by(a, "a", 0, 0, "{}") == DCS_LOST_RACE &&
 		   UNTIL(!view_of(b)->has_leader, PATIENCE_MS),
 	   "no acquisition decided before a promotion was claimed");
-	ok(view_of(b)->n_taken == 1, "nor is anything claimed then");
+	ok(!store_holds("promotions", "{}") && UNTIL(view_of(b)->n_taken == 1, PATIENCE_MS),
+	   "nor is anything claimed then");
 	ok(acquire_by(a, "a", view_of(a)->promotions_seen, view_of(a)->history_seen,
 				  "{\"3\":{\"name\":\"a\",\"from\":1,\"lsn\":2}}") == DCS_DONE &&
 		   cluster_is_leader(view_of(a), "a") && view_of(a)->n_taken == 1 &&
