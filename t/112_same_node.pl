@@ -7,7 +7,8 @@ use PatroniCluster;
 use Test::More;
 
 # long enough for a host to come up, also on a busy machine
-my $cluster = PatroniCluster->new('same', members => 2, dcs => { ttl => 30 });
+my $cluster = PatroniCluster->new('same', members => 2, dcs => { ttl => 30, loop_wait => 1 },
+	parameters => { autovacuum => 'off' });
 my ($leader, $standby) = $cluster->nodes;
 $cluster->start;
 
@@ -25,15 +26,33 @@ is($cluster->key_json('members/node1')->{node_id} . "\n", $id, 'which is in its 
 
 # --- the host loses its power, and what it had in memory ---
 
-$standby->freeze('all');	# it would take over, as it may
-$leader->kill9;
-unlink '/dev/shm' . $leader->page_name;
-$leader->start;
-$cluster->wait_for('the leader is back', sub { $leader->rest('/primary')->{status} == 200 });
-is(created('leader'), $created, 'its leader key was kept');
+# The WAL ends with a segment switch, as after a base backup or archive_timeout.
+# pg_waldump stops differently with and without a file for the next segment.
+for my $next_file ('missing', 'empty')
+{
+	$leader->sql("SELECT pg_logical_emit_message(true, 'last', ''); SELECT pg_switch_wal()");
+	my ($end, $next) = split /\|/, $leader->sql("SELECT lsn - '0/0', pg_walfile_name(lsn + 1) FROM pg_current_wal_lsn() AS lsn");
+	my $path = "$leader->{data_directory}/pg_wal/$next";
+
+	$cluster->wait_for('the DCS has the position', sub { $cluster->key_json('members/node1')->{xlog_location} >= $end });
+	$standby->freeze('all');	# it would take over, as it may
+	$leader->kill9;
+	unlink '/dev/shm' . $leader->page_name;
+	if ($next_file eq 'empty')
+	{
+		# many, because pg_waldump may read the first file in the order of the directory
+		my @files = ($path, map { $path =~ s/..\z/sprintf('%02X', $_)/er } 32 .. 127);
+
+		system('truncate', '--size=16M', @files) == 0 or die "could not create $path";
+	}
+	elsif (-e $path && PatroniCluster::slurp($path) !~ /[^\0]/) { unlink $path or die "could not remove $path: $!"; }
+	$leader->start;
+	$cluster->wait_for('the leader is back', sub { $leader->rest('/primary')->{status} == 200 });
+	is(created('leader'), $created, "next WAL file $next_file: its leader key was kept");
+	$standby->thaw;
+	$cluster->wait_until_streaming;
+}
 is(PatroniCluster::slurp("$leader->{data_directory}.patroni-node"), $id, 'it has its id still');
-$standby->thaw;
-$cluster->wait_until_streaming;
 
 # --- the standby's disk goes to another machine: other address, other path ---
 

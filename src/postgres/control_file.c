@@ -233,9 +233,9 @@ page_header(const ControlFile *control, Lsn page)
 	return page % control->wal_segment_size == 0 ? LONG_HEADER : SHORT_HEADER;
 }
 
-/* The name of the segment file that has the byte at "lsn". */
-static bool
-wal_path(char path[PATH_MAX], const char *data_directory, uint32_t timeline, Lsn lsn,
+/* Write the path of the segment file of "lsn" to PATH_MAX bytes.  False if it is too long. */
+bool
+wal_path(char *path, const char *data_directory, uint32_t timeline, Lsn lsn,
 		 const ControlFile *control, Error *error)
 {
 	uint64_t	segments_per_id = UINT64_C(0x100000000) / control->wal_segment_size;
@@ -410,6 +410,23 @@ wal_last_end(const char *data_directory, uint32_t timeline, Lsn start, Lsn limit
 	if (*end == page + page_header(control, page))
 		*end = page;
 	return true;
+}
+
+/*
+ * Is the last page before the segment boundary "limit" unused?  In valid WAL it
+ * is only after a segment switch, which fills the rest of the segment with zeros,
+ * page headers included (CopyXLogRecordToWAL() in xlog.c).  False if the page
+ * cannot be read.
+ */
+bool
+wal_last_page_is_unused(const char *data_directory, uint32_t timeline, Lsn limit, const ControlFile *control)
+{
+	unsigned char bytes[PAGE_READ];
+	Lsn			page = limit - control->wal_block_size;
+
+	return has_wal_sizes(control, NULL) &&
+		wal_read(data_directory, timeline, page, control, bytes, sizeof(bytes), NULL) &&
+		get64(bytes + AT_PAGE_ADDRESS) != page;
 }
 
 /* Fields of struct XLogRecord, and XLOG_SWITCH of RM_XLOG_ID. */

@@ -59,10 +59,14 @@ extern bool wal_record_end(const char *data_directory, uint32_t timeline, Lsn ls
 /* Where the segment files from "lsn" on end; where the last whole record before that does. */
 extern bool wal_files_end(const char *data_directory, uint32_t timeline, Lsn lsn,
 						  const ControlFile *control, Lsn *end, Error *error) MUST_CHECK;
+extern bool wal_path(char *path, const char *data_directory, uint32_t timeline, Lsn lsn,
+					 const ControlFile *control, Error *error) MUST_CHECK;
 extern bool wal_read(const char *data_directory, uint32_t timeline, Lsn lsn, const ControlFile *control,
 					 unsigned char *bytes, size_t size, Error *error) MUST_CHECK;
 extern bool wal_last_end(const char *data_directory, uint32_t timeline, Lsn start, Lsn limit,
 						 const ControlFile *control, Lsn *end, Error *error) MUST_CHECK;
+extern bool wal_last_page_is_unused(const char *data_directory, uint32_t timeline, Lsn limit,
+									const ControlFile *control);
 extern Lsn	wal_end_after_switch(const char *data_directory, uint32_t timeline, Lsn end,
 								 const ControlFile *control);
 

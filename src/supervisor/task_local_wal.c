@@ -25,10 +25,6 @@
 
 #define LSN_ARGS(lsn) (unsigned) ((lsn) >> 32), (unsigned) (lsn)
 
-/* SizeOfXLogShortPHD and SizeOfXLogLongPHD of access/xlog_internal.h */
-#define SHORT_PAGE_HEADER 24
-#define LONG_PAGE_HEADER  40
-
 #define LABEL_MAX 65536
 
 /* A WAL position as SQL shows it; 0 if "text" is none. */
@@ -169,14 +165,6 @@ look_at_former_primary(TaskWork *work, const ControlFile *control, DivergenceFac
 		task_report("L2 %s", error.message);
 		*end = 0;
 	}
-	/* pg_waldump reports where the next record would begin; a fork there is before the page header */
-	if (has_crashed && *end != 0 &&
-		*end % control->wal_block_size ==
-			(*end % control->wal_segment_size < control->wal_block_size ? LONG_PAGE_HEADER
-																		: SHORT_PAGE_HEADER))
-		*end -= *end % control->wal_block_size;
-	if (has_crashed)
-		*end = wal_end_after_switch(dir, facts->local_timeline, *end, control);
 	work->lsn = *end;
 }
 

@@ -7,6 +7,7 @@
  */
 #include "supervisor/task_work.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,10 @@
 #include "postgres/history_load.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
+
+/* SizeOfXLogShortPHD and SizeOfXLogLongPHD in xlog_internal.h. */
+#define SHORT_PAGE_HEADER 24
+#define LONG_PAGE_HEADER  40
 
 /* What pg_waldump said where it stopped. */
 static bool
@@ -36,17 +41,28 @@ parse_wal_end(TaskWork *work, uint32_t timeline, const ControlFile *control, Lsn
 	return error_set(error, "pg_waldump did not say where the WAL ends: %s", work->last_error);
 }
 
+/*
+ * The files are named.  Otherwise pg_waldump takes the segment size from any file
+ * in the directory, and fails on one that was preallocated and is still all zeros
+ * (search_directory() in pg_waldump.c).
+ */
 static bool
-run_waldump(TaskWork *work, uint32_t timeline, Lsn start, Lsn limit, const char *option,
-			Error *error)
+run_waldump(TaskWork *work, uint32_t timeline, Lsn start, Lsn limit, const ControlFile *control,
+			const char *option, Error *error)
 {
+	char first[PATH_MAX];
+	char last[PATH_MAX];
+
+	if (!wal_path(first, work->settings->data_dir, timeline, start, control, error) ||
+		!wal_path(last, work->settings->data_dir, timeline, limit - 1, control, error))
+		return false;
 	tool_begin(work, "pg_waldump");
-	tool_word(work, "--path=%s/pg_wal", work->settings->data_dir);
-	tool_word(work, "--timeline=%u", timeline);
 	tool_word(work, "--start=%X/%X", (unsigned) (start >> 32), (unsigned) start);
 	/* told to go on beyond the last file, pg_waldump waits five seconds for the next */
 	tool_word(work, "--end=%X/%X", (unsigned) (limit >> 32), (unsigned) limit);
 	tool_word(work, "%s", option);
+	tool_word(work, "%s", first);
+	tool_word(work, "%s", last);
 	task_report("H");
 	return tool_run_with(work, NULL, NULL, true, 0, error);
 }
@@ -63,13 +79,39 @@ task_has_wal_record(TaskWork *work, uint32_t timeline, Lsn lsn, const ControlFil
 
 	if (!wal_files_end(work->settings->data_dir, timeline, lsn, control, &limit, &error))
 		return false;
-	return run_waldump(work, timeline, lsn, limit, "--limit=1", &error) ||
+	return run_waldump(work, timeline, lsn, limit, control, "--limit=1", &error) ||
 		   strstr(work->output, "pg_waldump: ") == NULL;
 }
 
+/* The end of WAL that pg_waldump has read up to "limit", the end of the last file. */
+static bool
+end_of_full_files(const char *dir, uint32_t timeline, Lsn start, Lsn limit,
+				  const ControlFile *control, Lsn *end, Error *error)
+{
+	if (!wal_last_page_is_unused(dir, timeline, limit, control))
+		return wal_last_end(dir, timeline, start, limit, control, end, error);
+	*end = limit;
+	return true;
+}
+
 /*
- * Find the end of the valid WAL of a server that has crashed.  "from" is a position
- * that the WAL is known to reach, or 0.  False if pg_waldump cannot read it.
+ * The position that a server reports after it has replayed the WAL up to "end".
+ * pg_waldump reports where the next record would begin, after a page header.
+ */
+static Lsn
+replay_position(const char *dir, uint32_t timeline, Lsn end, const ControlFile *control)
+{
+	bool is_first_page = end % control->wal_segment_size < control->wal_block_size;
+
+	if (end % control->wal_block_size == (is_first_page ? LONG_PAGE_HEADER : SHORT_PAGE_HEADER))
+		end -= end % control->wal_block_size;
+	return wal_end_after_switch(dir, timeline, end, control);
+}
+
+/*
+ * Find the end of the valid WAL of a server that has crashed, as a standby would
+ * report it.  "from" is a position that the WAL is known to reach, or 0.  False
+ * if pg_waldump cannot read it.
  */
 bool
 task_find_wal_end(TaskWork *work, const ControlFile *control, Lsn from, Lsn *end, Error *error)
@@ -88,10 +130,13 @@ task_find_wal_end(TaskWork *work, const ControlFile *control, Lsn from, Lsn *end
 
 		if (!wal_files_end(dir, files.timeline, starts[i], control, &limit, error))
 			continue;
-		if (run_waldump(work, files.timeline, starts[i], limit, "--stats", error)
-				? wal_last_end(dir, files.timeline, starts[i], limit, control, end, error)
+		if (run_waldump(work, files.timeline, starts[i], limit, control, "--stats", error)
+				? end_of_full_files(dir, files.timeline, starts[i], limit, control, end, error)
 				: !task_is_cancelled() && parse_wal_end(work, files.timeline, control, end, error))
+		{
+			*end = replay_position(dir, files.timeline, *end, control);
 			return true;
+		}
 	}
 	return false;
 }
