@@ -105,6 +105,8 @@ static const Key keys[] = {
 	{ "restapi", "https_extra_headers", KEY_MAP, 0, 0, NULL },
 	{ "restapi", "request_queue_size", KEY_INT, 0, 4096, NULL },
 	{ "restapi", "thread_pool_size", KEY_INT | KEY_IDLE, 5, NO_LIMIT, NULL },
+	{ "restapi", "plain_http_checks", KEY_BOOL, 0, 0, NULL },
+	{ "restapi", "protect_config", KEY_BOOL, 0, 0, NULL },
 	{ "restapi", "ui", KEY_BOOL, 0, 0, NULL },
 	{ "restapi", "server_tokens", KEY_ENUM, 0, 0, "original|minimal|productonly" },
 	{ "restapi.authentication", "username", KEY_TEXT, 0, 0, NULL },

@@ -22,6 +22,16 @@ restapi_setting(const Settings *settings, const char *key)
 	                        : json_object_get(json_object_get(settings->document, "restapi"), key);
 }
 
+/* A boolean setting of restapi whose default is false. */
+bool
+restapi_is_on(const Settings *settings, const char *key)
+{
+	const json_t *value = restapi_setting(settings, key);
+	bool is_on;
+
+	return value != NULL && value_to_bool(value, &is_on) && is_on;
+}
+
 /* restapi.server_tokens: how we call ourselves; a constant. */
 const char *
 server_token(const Settings *settings)
@@ -58,9 +68,8 @@ add_headers(const json_t *headers, const json_t *winners, char *text, size_t siz
 
 /* restapi.http_extra_headers; with TLS those of https_extra_headers come before them. */
 static void
-extra_headers(const Settings *settings, char *text, size_t size)
+extra_headers(const Settings *settings, bool is_tls, char *text, size_t size)
 {
-	bool is_tls = restapi_setting(settings, "certfile") != NULL;
 	const json_t *winners = is_tls ? restapi_setting(settings, "https_extra_headers") : NULL;
 	size_t used;
 
@@ -90,7 +99,7 @@ answer_text(Connection *connection, const Settings *settings, int code, const ch
 	ServerAnswer answer;
 	size_t used = (size_t) snprintf(headers, sizeof(headers), "%s", header);
 
-	extra_headers(settings, headers + used, sizeof(headers) - used);
+	extra_headers(settings, connection_has_tls(connection), headers + used, sizeof(headers) - used);
 	memset(&answer, 0, sizeof(answer));
 	answer.status = code;
 	answer.server = server_token(settings);

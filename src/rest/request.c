@@ -151,6 +151,20 @@ names_word(const char *list, size_t length, const char *word)
 	return false;
 }
 
+/* Copy the Host header if it is safe to put into a URL. */
+static void
+take_host(ServerRequest *request, const char *host, size_t length)
+{
+	if (length >= sizeof(request->host))
+		return;
+	for (size_t i = 0; i < length; i++)
+	{
+		if (!ascii_is_letter(host[i]) && memchr("0123456789.-_:[]", host[i], 16) == NULL)
+			return;
+	}
+	memcpy(request->host, host, length);
+}
+
 /* The headers that matter.  Returns 0, or the status of the error page. */
 static int
 parse_headers(const char *head, const char *end, ServerRequest *request)
@@ -195,6 +209,7 @@ parse_headers(const char *head, const char *end, ServerRequest *request)
 			break;
 		head = newline + 1;
 	}
+	take_host(request, host, host_length);
 	request->is_cross_site = origin != NULL && !is_same_origin &&
 		(origin_length <= host_length || origin[origin_length - host_length - 1] != '/' ||
 		 !ascii_is_same_part(origin + origin_length - host_length, host, host_length));

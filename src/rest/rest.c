@@ -15,6 +15,8 @@
  *  (2) rest_stop() may come while statuses and results are awaited; those
  *      that come later are ignored.
  *  (3) No call reaches the supervisor that access_code() did not allow.
+ *  (4) Over plain HTTP on a port with TLS, only checks are served, and with
+ *      restapi.protect_config the configuration needs credentials: exposure.c.
  *-------------------------------------------------------------------------
  */
 #include "rest/rest.h"
@@ -40,6 +42,40 @@ typedef enum BodyKind
 	BODY_NEEDED,   /* an object that is not empty */
 } BodyKind;
 
+/* What a GET asks for. */
+typedef enum Route
+{
+	ROUTE_HEALTH, /* any other path */
+	ROUTE_LIVENESS,
+	ROUTE_READINESS,
+	ROUTE_STATUS,
+	ROUTE_LEADER_KEY,
+	ROUTE_METRICS,
+	ROUTE_LAST_CHECK = ROUTE_METRICS, /* those up to here are served over plain HTTP */
+	ROUTE_CLUSTER,
+	ROUTE_HISTORY,
+	ROUTE_FAILSAFE,
+	ROUTE_CONFIG,
+	ROUTE_OVERVIEW,
+	ROUTE_PAGE,
+} Route;
+
+static const struct
+{
+	const char *path;
+	Route route;
+} routes[] = {
+	{ "/patroni", ROUTE_STATUS },
+	{ LEADER_KEY_ROUTE, ROUTE_LEADER_KEY },
+	{ "/cluster", ROUTE_CLUSTER },
+	{ "/history", ROUTE_HISTORY },
+	{ "/config", ROUTE_CONFIG },
+	{ "/failsafe", ROUTE_FAILSAFE },
+	{ "/metrics", ROUTE_METRICS },
+	{ "/liveness", ROUTE_LIVENESS },
+	{ "/readiness", ROUTE_READINESS },
+};
+
 typedef struct Pending
 {
 	Rest *rest; /* NULL: rest_stop() was called */
@@ -47,6 +83,8 @@ typedef struct Pending
 	struct Pending *previous;
 	Connection *connection; /* NULL: the client is gone */
 	ServerRequest request;
+	Route route;
+	bool hides_config; /* the client may not read the configuration */
 	RestCall call; /* when it changes something */
 	BodyKind body;
 } Pending;
@@ -142,12 +180,15 @@ shared_document(Rest *rest, const RestFacts *facts)
 }
 
 static void
-answer_status(Rest *rest, Connection *connection, const RestFacts *facts, int code)
+answer_status(const Pending *pending, const RestFacts *facts, int code)
 {
-	const char *document = shared_document(rest, facts);
+	Connection *connection = pending->connection;
+	const char *document = shared_document(pending->rest, facts);
 
 	if (document == NULL)
 		connection_error_page(connection, 503, NULL);
+	else if (pending->hides_config)
+		answer_json(connection, facts->status, code, exposure_public_text(strdup(document)));
 	else
 		answer_text(connection, facts->status->settings, code, "application/json", "", document);
 }
@@ -167,9 +208,27 @@ has_page(const Rest *rest)
 	return rest->ops.overview != NULL && page_is_on(rest->ops.settings(rest->ops.context));
 }
 
+/* HEAD and OPTIONS are health checks, whatever their path. */
+static Route
+find_route(const Rest *rest, const ServerRequest *request)
+{
+	if (strcmp(request->method, "GET") != 0)
+		return ROUTE_HEALTH;
+	for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++)
+	{
+		if (is_route(request->path, routes[i].path))
+			return routes[i].route;
+	}
+	if (strcmp(request->path, "/overview") == 0 && has_page(rest))
+		return ROUTE_OVERVIEW;
+	if (strcmp(request->path, "/") == 0 && request->wants_page && has_page(rest))
+		return ROUTE_PAGE;
+	return ROUTE_HEALTH;
+}
+
 /* malloc'ed; NULL: no memory. */
 static char *
-overview_text(const Rest *rest)
+overview_text(const Rest *rest, bool hides_config)
 {
 	json_t *overview = rest->ops.overview(rest->ops.context);
 	const X509 *certificate = rest->tls != NULL ? SSL_CTX_get0_certificate(rest->tls) : NULL;
@@ -179,55 +238,84 @@ overview_text(const Rest *rest)
 
 	if (certificate != NULL && ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)))
 		json_object_set_new(overview, "certificate_days", json_integer(days));
+	if (hides_config)
+		exposure_restrict_overview(overview);
 	text = json_dumps(overview, JSON_COMPACT);
 	json_decref(overview);
 	return text;
 }
 
+/* A key of the DCS as it was last read; 502 if it is not known. */
 static void
-route_get(Rest *rest, Connection *connection, const ServerRequest *request,
-          const RestFacts *facts, const RestQuery *query)
+answer_key(Connection *connection, const RestStatus *status, const char *json)
 {
+	if (json == NULL)
+		connection_error_page(connection, 502, NULL);
+	else
+		answer_text(connection, status->settings, 200, "application/json", "", json);
+}
+
+/* malloc'ed; NULL: there is no view, or no memory. */
+static char *
+history_text(const ClusterView *view)
+{
+	if (view == NULL)
+		return NULL;
+	return view->n_history == 0 ? strdup("[]") : history_to_text(view->history, view->n_history);
+}
+
+static void
+route_get(const Pending *pending, const RestFacts *facts, const RestQuery *query)
+{
+	Connection *connection = pending->connection;
 	const RestStatus *status = facts->status;
-	const char *path = request->path;
+	const char *path = pending->request.path;
 	char *document;
 	int code;
 
-	if (is_route(path, "/patroni"))
-		answer_status(rest, connection, facts, 200);
-	else if (is_route(path, LEADER_KEY_ROUTE))
+	switch (pending->route)
 	{
-		document = leader_key_document(facts, path, &code);
-		answer_json(connection, status, code, document);
+		case ROUTE_HEALTH:
+			answer_status(pending, facts, health_code(facts, path, query));
+			break;
+		case ROUTE_LIVENESS:
+			answer_status_line(connection, liveness_code(facts, pending->rest->started_ms));
+			break;
+		case ROUTE_READINESS:
+			answer_status_line(connection, readiness_code(facts, query));
+			break;
+		case ROUTE_STATUS:
+			answer_status(pending, facts, 200);
+			break;
+		case ROUTE_LEADER_KEY:
+			document = leader_key_document(facts, path, &code);
+			answer_json(connection, status, code, document);
+			break;
+		case ROUTE_METRICS:
+			answer_owned(connection, status, 200, "text/plain", metrics_document(facts));
+			break;
+		case ROUTE_CLUSTER:
+			document = cluster_document(facts);
+			answer_json(connection, status, 200,
+			            pending->hides_config ? exposure_public_text(document) : document);
+			break;
+		case ROUTE_HISTORY:
+			answer_json(connection, status, 200, history_text(facts->view));
+			break;
+		case ROUTE_FAILSAFE:
+			/* the last one known: it is asked for when the DCS is unreachable */
+			answer_key(connection, status, status->view == NULL ? NULL : status->view->failsafe_json);
+			break;
+		case ROUTE_CONFIG:
+			answer_key(connection, status, facts->view == NULL ? NULL : facts->view->config_json);
+			break;
+		case ROUTE_OVERVIEW:
+			answer_json(connection, status, 200, overview_text(pending->rest, pending->hides_config));
+			break;
+		case ROUTE_PAGE:
+			page_answer(connection, status->settings, health_code(facts, path, query));
+			break;
 	}
-	else if (is_route(path, "/cluster"))
-		answer_json(connection, status, 200, cluster_document(facts));
-	else if (is_route(path, "/history") && facts->view != NULL)
-		answer_json(connection, status, 200,
-		            facts->view->n_history == 0
-		                ? strdup("[]")
-		                : history_to_text(facts->view->history, facts->view->n_history));
-	else if (is_route(path, "/config") && facts->view != NULL && facts->view->config_json != NULL)
-		answer_json(connection, status, 200, strdup(facts->view->config_json));
-	else if (is_route(path, "/failsafe") && status->view != NULL && status->view->failsafe_json != NULL)
-		/* the last one known: it is asked for when the store does not answer */
-		answer_json(connection, status, 200, strdup(status->view->failsafe_json));
-	else if (is_route(path, "/config") || is_route(path, "/failsafe"))
-		connection_error_page(connection, 502, NULL);
-	else if (is_route(path, "/history"))
-		connection_error_page(connection, 503, NULL);
-	else if (strcmp(path, "/overview") == 0 && has_page(rest))
-		answer_json(connection, status, 200, overview_text(rest));
-	else if (strcmp(path, "/") == 0 && request->wants_page && has_page(rest))
-		page_answer(connection, status->settings, health_code(facts, path, query));
-	else if (is_route(path, "/metrics"))
-		answer_owned(connection, status, 200, "text/plain", metrics_document(facts));
-	else if (is_route(path, "/liveness"))
-		answer_status_line(connection, liveness_code(facts, rest->started_ms));
-	else if (is_route(path, "/readiness"))
-		answer_status_line(connection, readiness_code(facts, query));
-	else
-		answer_status(rest, connection, facts, health_code(facts, path, query));
 }
 
 static void
@@ -264,7 +352,7 @@ status_found(void *arg, const RestStatus *status)
 		query_parse(&query, pending->request.query);
 		rest_facts(&facts, status, clock_now_ms(), clock_wall_ms());
 		if (strcmp(pending->request.method, "GET") == 0)
-			route_get(pending->rest, pending->connection, &pending->request, &facts, &query);
+			route_get(pending, &facts, &query);
 		else
 			answer_status_line(pending->connection,
 			                   health_code(&facts, pending->request.path, &query));
@@ -379,6 +467,14 @@ rest_view(const Rest *rest)
 	return rest->ops.view == NULL ? NULL : rest->ops.view(rest->ops.context);
 }
 
+/* Refuse a request with the status and the reason that access_code() gave. */
+static void
+refuse_access(Connection *connection, const Settings *settings, int code, const char *text)
+{
+	answer_text(connection, settings, code, "text/html",
+	            code == 401 ? "WWW-Authenticate: Basic realm=\"Patroni\"\r\n" : "", text);
+}
+
 static void
 handle_call(Rest *rest, Connection *connection, const ServerRequest *request, size_t index)
 {
@@ -391,8 +487,7 @@ handle_call(Rest *rest, Connection *connection, const ServerRequest *request, si
 	                   calls[index].call == REST_FAILSAFE, &text);
 	if (code != 0)
 	{
-		answer_text(connection, settings, code, "text/html",
-		            code == 401 ? "WWW-Authenticate: Basic realm=\"Patroni\"\r\n" : "", text);
+		refuse_access(connection, settings, code, text);
 		return;
 	}
 	code = body_code(calls[index].body, request->content_length);
@@ -419,13 +514,50 @@ handle_call(Rest *rest, Connection *connection, const ServerRequest *request, si
 	}
 }
 
+/*
+ * GET, HEAD or OPTIONS.  A client that may not read the configuration gets the
+ * other documents without it; but /overview reports a wrong password.
+ */
+static void
+handle_question(Rest *rest, Connection *connection, const ServerRequest *request, Route route)
+{
+	const Settings *settings = rest->ops.settings(rest->ops.context);
+	const char *text = "";
+	Pending *pending;
+	int code = 0;
+
+	if (restapi_is_on(settings, "protect_config"))
+		code = request->lacks_tls
+		           ? 403
+		           : access_code(settings, rest->allowlist, rest_view(rest), request, false, &text);
+	if (code != 0 && (route == ROUTE_CONFIG || (route == ROUTE_OVERVIEW && request->has_authorization)))
+	{
+		refuse_access(connection, settings, code, text);
+		return;
+	}
+	pending = pending_create(rest, connection, request);
+	if (pending == NULL)
+		return;
+	pending->route = route;
+	pending->hides_config = code != 0;
+	if (route == ROUTE_OVERVIEW)
+		rest->ops.want_overview(rest->ops.context);
+	rest->ops.status(rest->ops.context, status_found, pending);
+}
+
 static void
 handle_request(void *context, Connection *connection, const ServerRequest *request)
 {
 	Rest *rest = context;
-	Pending *pending;
+	Route route = find_route(rest, request);
 	char reason[64];
 
+	if (request->lacks_tls && (!is_allowed(request->method) || route > ROUTE_LAST_CHECK))
+	{
+		exposure_refuse_plain(connection, rest->ops.settings(rest->ops.context), request,
+		                      route == ROUTE_PAGE);
+		return;
+	}
 	for (size_t i = 0; rest->ops.call != NULL && i < sizeof(calls) / sizeof(calls[0]); i++)
 	{
 		if (strcmp(request->method, calls[i].method) == 0 && is_route(request->path, calls[i].path))
@@ -440,17 +572,23 @@ handle_request(void *context, Connection *connection, const ServerRequest *reque
 		connection_error_page(connection, 501, reason);
 		return;
 	}
-	pending = pending_create(rest, connection, request);
-	if (pending != NULL && strcmp(request->path, "/overview") == 0 && has_page(rest))
-		rest->ops.want_overview(rest->ops.context);
-	if (pending != NULL)
-		rest->ops.status(rest->ops.context, status_found, pending);
+	handle_question(rest, connection, request, route);
 }
 
 /* ------------------------------------------------------------------------
  * Life
  * ------------------------------------------------------------------------
  */
+
+static void
+configure_server(const Rest *rest, Server *server)
+{
+	const Settings *settings = rest->ops.settings(rest->ops.context);
+
+	server_set_tls(server, rest->tls);
+	server_accept_plain(server, restapi_is_on(settings, "plain_http_checks"));
+	server_set_name(server, server_token(settings));
+}
 
 static Server *
 listen_at(Rest *rest, const RestListen *listen, Error *error)
@@ -466,10 +604,7 @@ listen_at(Rest *rest, const RestListen *listen, Error *error)
 	config.context = rest;
 	server = server_start(rest->base, &config, error);
 	if (server != NULL)
-	{
-		server_set_tls(server, rest->tls);
-		server_set_name(server, server_token(rest->ops.settings(rest->ops.context)));
-	}
+		configure_server(rest, server);
 	return server;
 }
 
@@ -496,19 +631,19 @@ take_settings(Rest *rest, Error *error)
 {
 	const Settings *settings = rest->ops.settings(rest->ops.context);
 	SSL_CTX *tls;
+	bool is_loaded;
 
 	allowlist_configure(rest->allowlist, settings);
 	look_due(-1, 0, rest);
-	if (!tls_context(&tls, settings, error))
-		return error_wrap(error, "could not set up HTTPS");
-	SSL_CTX_free(rest->tls);
-	rest->tls = tls;
-	if (rest->server != NULL)
+	is_loaded = tls_context(&tls, settings, error);
+	if (is_loaded)
 	{
-		server_set_tls(rest->server, tls);
-		server_set_name(rest->server, server_token(settings));
+		SSL_CTX_free(rest->tls);
+		rest->tls = tls;
 	}
-	return true;
+	if (rest->server != NULL)
+		configure_server(rest, rest->server);
+	return is_loaded || error_wrap(error, "could not set up HTTPS");
 }
 
 /* restapi.listen and restapi.request_queue_size. */

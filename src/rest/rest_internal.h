@@ -58,6 +58,7 @@ extern const char *query_get(const RestQuery *query, const char *name); /* NULL 
 
 /* answer.c */
 extern const json_t *restapi_setting(const Settings *settings, const char *key);
+extern bool restapi_is_on(const Settings *settings, const char *key);
 extern const char *server_token(const Settings *settings);
 extern void answer_status_line(Connection *connection, int code);
 extern void answer_text(Connection *connection, const Settings *settings, int code,
@@ -66,6 +67,12 @@ extern void answer_text(Connection *connection, const Settings *settings, int co
 /* access.c: 0 = allowed; else the status, and the reason in *text */
 extern int access_code(const Settings *settings, const Allowlist *list, const ClusterView *view,
                        const ServerRequest *request, bool is_of_members, const char **text);
+
+/* exposure.c */
+extern void exposure_refuse_plain(Connection *connection, const Settings *settings,
+                                  const ServerRequest *request, bool is_page);
+extern char *exposure_public_text(char *text);
+extern void exposure_restrict_overview(json_t *overview);
 
 /* page.c */
 extern bool page_is_on(const Settings *settings);

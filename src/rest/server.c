@@ -29,6 +29,8 @@
  *  (6) The TLS handshake counts as part of the head: the same seconds are for
  *      both.  An end of TLS is said, as no length is: without that an answer
  *      could have been cut short.
+ *  (7) Where both TLS and plain HTTP are accepted, the first byte decides.  Until
+ *      it arrives the connection has no buffer, and its head is not complete.
  *-------------------------------------------------------------------------
  */
 #include "rest/server_internal.h"
@@ -68,7 +70,9 @@ struct Connection
 	Connection *next;
 	Connection *previous;
 	Connection **place; /* who waits for it; set to NULL when it ends */
-	struct bufferevent *buffer;
+	evutil_socket_t fd;         /* the buffer's, once there is one */
+	struct event *first_byte;   /* NULL unless both protocols are accepted */
+	struct bufferevent *buffer; /* NULL until the protocol is known */
 	struct event *timer;
 	struct sockaddr_storage from;
 	SSL *tls; /* the buffer's; NULL = none */
@@ -88,6 +92,7 @@ struct Server
 	void (*handle)(void *context, Connection *connection, const ServerRequest *request);
 	void *context;
 	SSL_CTX *tls; /* NULL = none */
+	bool accepts_plain; /* in addition to TLS */
 	const char *name;
 	Connection *connections;
 	int n_connections;
@@ -123,8 +128,13 @@ connection_close(Connection *connection)
 		connection->next->previous = connection->previous;
 	server->n_connections--;
 	event_free(connection->timer);
+	if (connection->first_byte != NULL)
+		event_free(connection->first_byte);
 	end_tls(connection);
-	bufferevent_free(connection->buffer);
+	if (connection->buffer != NULL)
+		bufferevent_free(connection->buffer);
+	else
+		close(connection->fd);
 	free(connection);
 }
 
@@ -134,6 +144,13 @@ connection_set_timer(Connection *connection, int seconds)
 	struct timeval timeout = { seconds, 0 };
 
 	event_add(connection->timer, &timeout);
+}
+
+/* Is this connection encrypted? */
+bool
+connection_has_tls(const Connection *connection)
+{
+	return connection->tls != NULL;
 }
 
 /* Remember where the connection is kept, to be told when the client goes away. */
@@ -157,6 +174,8 @@ usual_reason(int status)
 			return "OK";
 		case 202:
 			return "Accepted";
+		case 307:
+			return "Temporary Redirect";
 		case 400:
 			return "Bad Request";
 		case 401:
@@ -324,7 +343,7 @@ speaks_as_now(const Connection *connection)
 {
 	const SSL_CTX *tls = connection->tls == NULL ? NULL : SSL_get_SSL_CTX(connection->tls);
 
-	return tls == connection->server->tls;
+	return tls == connection->server->tls || (tls == NULL && connection->server->accepts_plain);
 }
 
 /*
@@ -364,6 +383,7 @@ read_head(Connection *connection)
 	memset(&request, 0, sizeof(request));
 	request.from = connection->from;
 	request.has_certificate = has_certificate(connection);
+	request.lacks_tls = connection->tls == NULL && connection->server->tls != NULL;
 	status = request_parse(&request, data, length);
 	connection->has_body =
 	    status != 0 || request_announces_body(data, data + length) || evbuffer_get_length(input) > length;
@@ -540,12 +560,12 @@ on_timer(evutil_socket_t fd, short what, void *context)
 
 /* Takes the descriptor over if it returns one. */
 static struct bufferevent *
-make_buffer(const Server *server, evutil_socket_t fd, SSL **tls)
+make_buffer(const Server *server, evutil_socket_t fd, bool is_plain, SSL **tls)
 {
 	struct bufferevent *buffer;
 
 	*tls = NULL;
-	if (server->tls == NULL)
+	if (server->tls == NULL || is_plain)
 		return bufferevent_socket_new(server->base, fd, BEV_OPT_CLOSE_ON_FREE);
 	*tls = SSL_new(server->tls);
 	if (*tls == NULL)
@@ -557,6 +577,40 @@ make_buffer(const Server *server, evutil_socket_t fd, SSL **tls)
 	else /* a client that just hangs up is no news */
 		bufferevent_openssl_set_allow_dirty_shutdown(buffer, 1);
 	return buffer;
+}
+
+/* Begin to read the request, or close the connection. */
+static void
+start_reading(Connection *connection, bool is_plain)
+{
+	SSL *tls;
+
+	connection->buffer = make_buffer(connection->server, connection->fd, is_plain, &tls);
+	if (connection->buffer == NULL)
+	{
+		connection_close(connection);
+		return;
+	}
+	connection->tls = tls;
+	bufferevent_setcb(connection->buffer, on_read, on_written, on_event, connection);
+	limit_reading(connection, HEAD_MAX);
+	bufferevent_enable(connection->buffer, EV_READ);
+}
+
+/* TLS begins with a handshake record (RFC 8446, section 5.1), HTTP with a letter. */
+static void
+on_first_byte(evutil_socket_t fd, short what, void *context)
+{
+	Connection *connection = context;
+	unsigned char first;
+	ssize_t n = recv(fd, &first, 1, MSG_PEEK | MSG_DONTWAIT);
+
+	(void) what;
+	if (n == 1)
+		start_reading(connection, first != SSL3_RT_HANDSHAKE);
+	else if (n == 0 || (errno != EAGAIN && errno != EINTR) ||
+	         event_add(connection->first_byte, NULL) != 0)
+		connection_close(connection);
 }
 
 /* The list is in the order of age, the newest first. */
@@ -591,16 +645,11 @@ on_accept(struct evconnlistener *listener, evutil_socket_t fd, struct sockaddr *
 		close(fd);
 		return;
 	}
-	connection->buffer = make_buffer(server, fd, &connection->tls);
+	connection->fd = fd;
 	connection->timer = evtimer_new(server->base, on_timer, connection);
-	if (connection->buffer == NULL || connection->timer == NULL)
+	if (connection->timer == NULL)
 	{
-		if (connection->buffer != NULL)
-			bufferevent_free(connection->buffer);
-		else
-			close(fd);
-		if (connection->timer != NULL)
-			event_free(connection->timer);
+		close(fd);
 		free(connection);
 		return;
 	}
@@ -612,10 +661,15 @@ on_accept(struct evconnlistener *listener, evutil_socket_t fd, struct sockaddr *
 		connection->next->previous = connection;
 	server->connections = connection;
 	server->n_connections++;
-	bufferevent_setcb(connection->buffer, on_read, on_written, on_event, connection);
-	limit_reading(connection, HEAD_MAX);
 	connection_set_timer(connection, REQUEST_SECONDS);
-	bufferevent_enable(connection->buffer, EV_READ);
+	if (server->tls == NULL || !server->accepts_plain)
+	{
+		start_reading(connection, false);
+		return;
+	}
+	connection->first_byte = event_new(server->base, fd, EV_READ, on_first_byte, connection);
+	if (connection->first_byte == NULL || event_add(connection->first_byte, NULL) != 0)
+		connection_close(connection);
 }
 
 /* ------------------------------------------------------------------------
@@ -681,6 +735,13 @@ server_set_tls(Server *server, SSL_CTX *tls)
 		SSL_CTX_up_ref(tls);
 	SSL_CTX_free(server->tls);
 	server->tls = tls;
+}
+
+/* With TLS, also accept plain HTTP on new connections. */
+void
+server_accept_plain(Server *server, bool accepts)
+{
+	server->accepts_plain = accepts;
 }
 
 /* How long a connection that goes on waits before its next request is read, below 1000 ms; 0: not at all. */

@@ -22,6 +22,7 @@
 #define SERVER_PATH_MAX   1024
 #define SERVER_QUERY_MAX  4096
 #define SERVER_AUTH_MAX   1024
+#define SERVER_HOST_MAX   300
 #define SERVER_BODY_MAX   (1024 * 1024)
 
 typedef struct Server Server;
@@ -35,6 +36,8 @@ typedef struct ServerRequest
 	bool is_repeatable; /* HTTP/1.1, without "Connection: close": the connection may go on */
 	bool wants_page;    /* it accepts what only a browser does that opens a page */
 	bool is_cross_site; /* a browser sends it for a page that is not ours */
+	bool lacks_tls;     /* it came as plain HTTP to a port with TLS */
+	char host[SERVER_HOST_MAX]; /* the Host header; "" unless it is a host and perhaps a port */
 	bool has_authorization;
 	char authorization[SERVER_AUTH_MAX]; /* the header's value; "" also when it is too long */
 	int64_t content_length;              /* -1 = no such header */
@@ -75,6 +78,8 @@ extern int server_port(const Server *server);
  * shared, the caller may free its reference.
  */
 extern void server_set_tls(Server *server, SSL_CTX *tls);
+/* With TLS, also accept plain HTTP; such requests have "lacks_tls". */
+extern void server_accept_plain(Server *server, bool accepts);
 /*
  * How long a connection that goes on waits before its next request is read,
  * below 1000 ms; 0, as at first: not at all.
@@ -92,6 +97,7 @@ extern void connection_read_body(Connection *connection, size_t length, ServerBo
                                  void *arg);
 /* The answer may take that long; without this it is some seconds. */
 extern void connection_allow_seconds(Connection *connection, int seconds);
+extern bool connection_has_tls(const Connection *connection);
 extern void connection_keep(Connection *connection, Connection **place);
 extern void connection_answer(Connection *connection, const ServerAnswer *answer);
 /* Python's error page, as Patroni's clients know it. */

@@ -37,6 +37,7 @@ static Rest *rest;
 static Settings settings;
 static LeasePage page;
 static HaPostgres postgres;
+static ClusterView view;
 static char answer[65536];
 static size_t body_length;
 static int n_before;
@@ -134,6 +135,8 @@ give_status(void *context, RestDone done, void *arg)
 	status.page = &page;
 	status.postgres = &postgres;
 	status.state = MEMBER_STOPPED;
+	status.view = &view;
+	status.store_is_reachable = true;
 	done(arg, &status);
 }
 
@@ -155,11 +158,28 @@ take_call(void *context, RestCall call, const json_t *body, RestCallDone done, v
 	done(arg, &result);
 }
 
+static void
+want_overview(void *context)
+{
+	(void) context;
+}
+
+static json_t *
+give_overview(void *context)
+{
+	(void) context;
+	return json_loads("{\"config\": {\"a\": \"s3cret\"}, \"events\": [{\"reason\": \"s3cret\"}],"
+					  " \"cluster\": {\"config\": {\"a\": \"s3cret\"}, \"members\":"
+					  " [{\"name\": \"node1\", \"pending_restart_reason\": {\"a\": \"s3cret\"}}]}}",
+					  0, NULL);
+}
+
 /* Like a reload, or the start if there was none. */
 static bool
 configure(const char *certificate, const char *key, json_t *more)
 {
-	RestOps ops = { .status = give_status, .settings = give_settings, .call = take_call };
+	RestOps ops = { .status = give_status, .settings = give_settings, .call = take_call,
+					.want_overview = want_overview, .overview = give_overview };
 	RestListen listen = { .host = "127.0.0.1" };
 	json_t *restapi = json_pack("{}");
 	Error error;
@@ -370,6 +390,52 @@ post(const char *certificate)
 	return ask(request, strlen(request), 0, certificate, NULL);
 }
 
+#define LOGIN "Authorization: Basic YWRtaW46YWRtMW4=\r\n"
+
+/* "line" is a method and a path.  Returns the status; 0: there was no response. */
+static int
+ask_plain(const char *line, const char *headers)
+{
+	int fd = client_connect();
+	int64_t end_ms = clock_now_ms() + CLIENT_MS;
+	size_t used = 0;
+	int code = 0;
+	ssize_t n;
+
+	/* the server accepts the connection before its first byte is there */
+	event_base_loop(base, EVLOOP_NONBLOCK);
+	assert_true(dprintf(fd, "%s HTTP/1.0\r\n%s\r\n", line, headers) > 0);
+	while ((n = recv(fd, answer + used, sizeof(answer) - 1 - used, 0)) > 0 ||
+		   (n < 0 && errno == EAGAIN))
+	{
+		used += n > 0 ? (size_t) n : 0;
+		assert_true(clock_now_ms() < end_ms);
+		event_base_loop(base, EVLOOP_NONBLOCK);
+		usleep(50);
+	}
+	close(fd);
+	answer[used] = '\0';
+	sscanf(answer, "HTTP/1.0 %d", &code);
+	return code;
+}
+
+static int
+ask_tls(const char *line, const char *headers)
+{
+	char request[512];
+
+	snprintf(request, sizeof(request), "%s HTTP/1.0\r\n%s\r\n", line, headers);
+	return ask(request, strlen(request), 0, NULL, NULL);
+}
+
+static json_t *
+with_password(bool plain_http_checks, bool protect_config)
+{
+	return json_pack("{s:b, s:b, s:{s:s, s:s}, s:{s:s}}", "plain_http_checks", plain_http_checks,
+					 "protect_config", protect_config, "authentication", "username", "admin",
+					 "password", "adm1n", "https_extra_headers", "X-Secure", "yes");
+}
+
 /* ------------------------------------------------------------------------
  * Tests
  * ------------------------------------------------------------------------
@@ -563,6 +629,79 @@ test_nonsense(void **state)
 	assert_int_equal(get(NULL, NULL), 200);
 }
 
+static void
+test_plain_http_checks(void **state)
+{
+	static const char *const refused[] = {
+		"GET /config",	 "GET /config/x", "GET /cluster", "GET /history",	"GET /failsafe",
+		"GET /overview", "POST /reload",  "PATCH /config", "POST /failsafe",
+	};
+	int silent;
+
+	(void) state;
+	assert_true(configure("server.crt", "server.key", with_password(true, false)));
+	silent = client_connect();
+	close(client_connect());
+	assert_int_equal(ask_plain("GET /primary", ""), 503);
+	assert_int_equal(ask_plain("OPTIONS /replica", ""), 503);
+	assert_int_equal(ask_plain("GET /metrics", ""), 200);
+	assert_int_equal(ask_plain("GET /patroni", ""), 200);
+	assert_null(strstr(answer, "X-Secure"));
+	for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++)
+	{
+		assert_int_equal(ask_plain(refused[i], LOGIN), 403);
+		assert_non_null(strstr(answer, "requires HTTPS"));
+	}
+	assert_int_equal(ask_plain("GET /", "Host: db1:8008\r\nAccept: application/xhtml+xml\r\n"), 307);
+	assert_non_null(strstr(answer, "\r\nLocation: https://db1:8008/\r\n"));
+	assert_int_equal(ask_plain("GET /", "Host: a\rb@c\r\nAccept: application/xhtml+xml\r\n"), 403);
+	assert_int_equal(ask_tls("POST /reload", LOGIN), 200);
+	assert_non_null(strstr(answer, "X-Secure"));
+
+	assert_true(configure("server.crt", "server.key", with_password(false, false)));
+	assert_int_equal(ask_plain("GET /patroni", ""), 0);
+	/* without TLS the setting has no effect */
+	assert_true(configure(NULL, NULL, with_password(true, false)));
+	assert_int_equal(ask_plain("POST /reload", LOGIN), 200);
+	close(silent);
+}
+
+static void
+test_protect_config(void **state)
+{
+	static const char *const documents[] = { "GET /patroni", "GET /health", "GET /overview",
+											 "GET /config" };
+	char config[] = "{\"a\": \"s3cret\"}";
+
+	(void) state;
+	view.is_loaded = true;
+	view.config_json = config;
+	postgres.has_pending_restart = true;
+	strcpy(postgres.pending_restart_reason, "{\"a\": {\"new_value\": \"s3cret\"}}");
+	for (size_t i = 0; i < sizeof(documents) / sizeof(documents[0]); i++)
+	{
+		bool is_config = strcmp(documents[i], "GET /config") == 0;
+		int code;
+
+		assert_true(configure("server.crt", "server.key", with_password(true, false)));
+		code = ask_tls(documents[i], "");
+		assert_non_null(strstr(answer, "s3cret"));
+		assert_true(configure("server.crt", "server.key", with_password(true, true)));
+		assert_int_equal(ask_tls(documents[i], LOGIN), code);
+		assert_non_null(strstr(answer, "s3cret"));
+		assert_int_equal(ask_tls(documents[i], ""), is_config ? 401 : code);
+		assert_null(strstr(answer, "s3cret"));
+		assert_true(is_config || strstr(answer, "node1") != NULL);
+		assert_int_not_equal(ask_plain(documents[i], LOGIN), 0);
+		assert_null(strstr(answer, "s3cret"));
+	}
+	assert_int_equal(ask_tls("GET /cluster", ""), 200);
+	assert_int_equal(ask_tls("GET /overview", "Authorization: Basic YTpi\r\n"), 401);
+	assert_int_equal(ask_tls("GET /patroni", "Authorization: Basic YTpi\r\n"), 200);
+	view.config_json = NULL;
+	postgres.has_pending_restart = false;
+}
+
 int
 main(void)
 {
@@ -575,6 +714,8 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_certificate_and_password, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_bodies, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_nonsense, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_plain_http_checks, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_protect_config, setup, teardown),
 	};
 
 	return cmocka_run_group_tests(tests, setup_all, teardown_all);

@@ -1,0 +1,94 @@
+/*-------------------------------------------------------------------------
+ *
+ * exposure.c
+ *      What a client gets without TLS (restapi.plain_http_checks) and without
+ *      credentials (restapi.protect_config).
+ *
+ * Invariants:
+ *  (1) On a port with TLS, a plain request gets only a health check or the
+ *      metrics.  Its credentials are never examined.
+ *  (2) With restapi.protect_config, only a client that may change the
+ *      configuration can read it.
+ *-------------------------------------------------------------------------
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "rest/rest_internal.h"
+
+/* It has the old and the new values of parameters. */
+#define RESTART_REASON "pending_restart_reason"
+
+/*
+ * Respond to a plain request for something that needs HTTPS.  Only a browser
+ * that opens the web UI is redirected: any other client would follow the
+ * redirection and go on sending its password in clear text first.
+ */
+void
+exposure_refuse_plain(Connection *connection, const Settings *settings,
+					  const ServerRequest *request, bool is_page)
+{
+	char location[SERVER_HOST_MAX + 32];
+
+	if (is_page && request->host[0] != '\0')
+	{
+		snprintf(location, sizeof(location), "Location: https://%s/\r\n", request->host);
+		answer_text(connection, settings, 307, "text/plain", location,
+					"the web UI requires HTTPS\n");
+		return;
+	}
+	answer_text(connection, settings, 403, "text/plain", "",
+				"this request requires HTTPS: plain HTTP serves only health checks and /metrics\n");
+}
+
+static void
+remove_key_everywhere(json_t *value, const char *key)
+{
+	const char *name;
+	json_t *item;
+	size_t i;
+
+	json_object_del(value, key);
+	json_object_foreach(value, name, item)
+	{
+		remove_key_everywhere(item, key);
+	}
+	json_array_foreach(value, i, item)
+	{
+		remove_key_everywhere(item, key);
+	}
+}
+
+/*
+ * The JSON text of /patroni or /cluster without values of parameters.  Takes
+ * "text" over and returns a malloc'ed one; NULL if "text" is NULL or there is
+ * no memory.
+ */
+char *
+exposure_public_text(char *text)
+{
+	json_t *document;
+
+	if (text == NULL || strstr(text, RESTART_REASON) == NULL)
+		return text;
+	document = json_loads(text, 0, NULL);
+	free(text);
+	remove_key_everywhere(document, RESTART_REASON);
+	text = json_dumps(document, JSON_ENSURE_ASCII);
+	json_decref(document);
+	return text;
+}
+
+/*
+ * Remove the configuration from the document of /overview.  That includes the
+ * slots, and the events, which quote settings and the output of scripts.
+ */
+void
+exposure_restrict_overview(json_t *overview)
+{
+	remove_key_everywhere(overview, RESTART_REASON);
+	remove_key_everywhere(overview, "config");
+	json_object_update_new(
+		overview, json_pack("{s:n, s:[], s:[], s:b}", "config", "events", "slots", "restricted", 1));
+}
