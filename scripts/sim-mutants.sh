@@ -6,7 +6,7 @@
 # linked with them, and must break a promise within SEEDS seeds (0: only look
 # whether the patches still apply, and are listed in docs/internals/simulator.md), of one profile if the line "# profile NAME"
 # of the patch says so.  CC, FLAGS and LIBRARIES come from the
-# Makefile; MUTANTS names the ones to try.
+# make/sim.mk; MUTANTS names the ones to try.
 build=$1
 shift
 seeds=${SEEDS:-50000}

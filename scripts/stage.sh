@@ -1,6 +1,6 @@
 #!/bin/sh
 # stage.sh: make a private PostgreSQL that has our libraries and our extension,
-# and print the directory it is in.  See the Makefile for why.
+# and print the directory it is in.  See make/test.mk for why.
 #
 #   DIR/pg/...      the installation, at the same relative places as the real one
 #   DIR/bin         patroni_supervisor, patroni_ctl, patroni_replay, and a link to the server's programs: pgbin
@@ -70,7 +70,7 @@ if [ -n "$SANITIZER_LIBRARIES" ]; then
 	cp "$build/sanitizer_first.so" "$stage/bin/"
 	SANITIZER_LIBRARIES="$SANITIZER_LIBRARIES $stage/bin/sanitizer_first.so"
 fi
-for folder in sql expected t test src docs examples; do
+for folder in make sql expected t test src docs examples; do
 	[ ! -d $folder ] || cp -r $folder "$stage/src/"
 done
 cp Makefile ./*.md LICENSE patroni_bgw.c "$stage/src/"

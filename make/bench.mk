@@ -1,0 +1,25 @@
+# The benchmarks: docs/internals/benchmarks.md.
+#
+#   make bench         patroni_bgw beside its peers; takes hours
+#   make bench-quick   the same in minutes
+#   make bench-many    1, 100 and 1000 idle clusters on one etcd; takes half an hour
+#   make bench-stores  patroni_bgw beside Patroni on each DCS
+
+.PHONY: bench bench-quick bench-many bench-stores
+
+# BENCH_OPTIONS: bench/bench.pl --help
+bench: all
+	@bench/bench.pl --runs 20 --rounds 4 --results bench/results/benchmarks.json --report docs/internals $(BENCH_OPTIONS)
+
+bench-quick: all
+	@bench/bench.pl --quick --results bench/results/quick.json $(BENCH_OPTIONS)
+
+# MANY: what bench/many_clusters.sh shall measure, if not all; --help says how
+bench-many: $(BUILD)/many_clusters
+	@RESULTS=bench/results/many_clusters.json bench/many_clusters.sh $(MANY)
+	@bench/bench.pl --report-only --results bench/results/benchmarks.json --report docs/internals
+
+# Us and Patroni on each store; most of an hour.
+bench-stores: all
+	@scripts/test-store.sh kube-apiserver kubernetes-server
+	@TAP_TIMEOUT=0 scripts/tap.sh t/stores.bench

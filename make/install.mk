@@ -1,0 +1,85 @@
+# Installation and packages.
+#
+#   make install    PG_CONFIG, PREFIX and DESTDIR choose where; PATRONICTL=yes also installs
+#                   patroni_ctl as patronictl unless that exists.  Its parts are
+#                   install-modules (for one server) and install-programs
+#   make uninstall
+#   make deb        Debian packages for every installed major version of PostgreSQL, in $(BUILD)
+#   make deb-check  install them on fresh Debian systems and follow the README, as root
+#   make dist       the archive for PGXN, in $(BUILD)
+
+.PHONY: install install-modules install-programs uninstall deb deb-check dist
+
+PKGLIBDIR = $(shell $(PG_CONFIG) --pkglibdir)
+SHAREDIR  = $(shell $(PG_CONFIG) --sharedir)
+MAJOR     = $(shell $(PG_CONFIG) --version | sed 's/^PostgreSQL \([0-9]*\).*/\1/')
+
+install: install-modules install-programs
+
+install-modules: modules
+	$(INSTALL) -d '$(DESTDIR)$(PKGLIBDIR)' '$(DESTDIR)$(SHAREDIR)/extension'
+	$(INSTALL) -m 755 $(BUILD)/patroni_bgw.so $(BUILD)/patroni_worker.so '$(DESTDIR)$(PKGLIBDIR)'
+	$(INSTALL) -m 644 extension/*.sql patroni_bgw.control '$(DESTDIR)$(SHAREDIR)/extension'
+
+install-programs: programs $(BUILD)/patroni.yml.5 $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_store.1 $(BUILD)/patroni_ctl.1
+	$(INSTALL) -d '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(UNITDIR)' '$(DESTDIR)$(SYSCONFDIR)' '$(DESTDIR)$(DOCDIR)/docs/internals' \
+		'$(DESTDIR)$(DOCDIR)/examples' '$(DESTDIR)$(BASHDIR)' '$(DESTDIR)$(MANDIR)/man1'
+	$(INSTALL) -m 755 $(BUILD)/patroni_supervisor $(BUILD)/patroni_store $(BUILD)/patroni_ctl '$(DESTDIR)$(BINDIR)'
+	$(INSTALL) -m 644 $(BUILD)/patroni_supervisor.1 $(BUILD)/patroni_store.1 $(BUILD)/patroni_ctl.1 '$(DESTDIR)$(MANDIR)/man1'
+	$(INSTALL) -m 644 src/ctl/patroni_ctl.bash '$(DESTDIR)$(BASHDIR)/patroni_ctl'
+	$(INSTALL) -D -m 644 src/ctl/patroni_ctl.zsh '$(DESTDIR)$(ZSHDIR)/_patroni_ctl'
+	$(INSTALL) -D -m 644 src/ctl/patroni_ctl.fish '$(DESTDIR)$(FISHDIR)/patroni_ctl.fish'
+	$(INSTALL) -D -m 644 $(BUILD)/patroni.yml.5 '$(DESTDIR)$(MANDIR)/man5/patroni.yml.5'
+	scripts/link-patronictl.sh '$(PATRONICTL)' '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(BASHDIR)' '$(DESTDIR)'
+	for unit in patroni_supervisor@.service patroni_store@.service; do \
+		sed 's,@BINDIR@,$(BINDIR),g; s,@SYSCONFDIR@,$(SYSCONFDIR),g; s,@DOCDIR@,$(DOCDIR),g' systemd/$$unit > $(BUILD)/$$unit && \
+		$(INSTALL) -m 644 $(BUILD)/$$unit '$(DESTDIR)$(UNITDIR)' || exit; \
+	done
+	# the sample has the server's own directories
+	sed 's,/usr/lib/postgresql/15/bin,$(shell $(PG_CONFIG) --bindir),; s,/postgresql/15/,/postgresql/$(MAJOR)/,' \
+		examples/patroni.yml > $(BUILD)/patroni.yml.sample
+	$(INSTALL) -m 644 $(BUILD)/patroni.yml.sample '$(DESTDIR)$(SYSCONFDIR)'
+	$(INSTALL) -m 644 README.md CHANGELOG.md LICENSE '$(DESTDIR)$(DOCDIR)'
+	$(INSTALL) -m 644 $(wildcard docs/*.md docs/*.svg docs/*.png) '$(DESTDIR)$(DOCDIR)/docs'
+	$(INSTALL) -m 644 $(wildcard docs/internals/*.md docs/internals/*.svg) '$(DESTDIR)$(DOCDIR)/docs/internals'
+	$(INSTALL) -m 644 $(wildcard examples/*) '$(DESTDIR)$(DOCDIR)/examples'
+
+$(BUILD)/patroni_supervisor.1: $(BUILD)/patroni_supervisor scripts/man.sh
+	scripts/man.sh $< 1 'run one member of a PostgreSQL high availability cluster' > $@
+
+$(BUILD)/patroni.yml.5: scripts/man-configuration.sh docs/configuration.md
+	@mkdir -p '$(@D)'
+	$^ > $@
+
+$(BUILD)/patroni_store.1: $(BUILD)/patroni_store scripts/man.sh
+	scripts/man.sh $< 1 'run one server of the store of a PostgreSQL high availability cluster' > $@
+
+$(BUILD)/patroni_ctl.1: $(BUILD)/patroni_ctl scripts/man.sh
+	scripts/man.sh $< 1 'look after a PostgreSQL high availability cluster' > $@
+
+uninstall:
+	rm -f '$(DESTDIR)$(PKGLIBDIR)/patroni_bgw.so' '$(DESTDIR)$(PKGLIBDIR)/patroni_worker.so'
+	rm -f '$(DESTDIR)$(SHAREDIR)/extension/patroni_bgw.control' \
+		$(patsubst extension/%,'$(DESTDIR)$(SHAREDIR)/extension/%',$(wildcard extension/*.sql))
+	rm -f '$(DESTDIR)$(BINDIR)/patroni_supervisor' '$(DESTDIR)$(UNITDIR)/patroni_supervisor@.service'
+	scripts/link-patronictl.sh remove '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(BASHDIR)'
+	rm -f '$(DESTDIR)$(BINDIR)/patroni_store' '$(DESTDIR)$(UNITDIR)/patroni_store@.service' '$(DESTDIR)$(MANDIR)/man1/patroni_store.1'
+	rm -f '$(DESTDIR)$(BINDIR)/patroni_ctl' '$(DESTDIR)$(BASHDIR)/patroni_ctl'
+	rm -f '$(DESTDIR)$(ZSHDIR)/_patroni_ctl' '$(DESTDIR)$(FISHDIR)/patroni_ctl.fish' '$(DESTDIR)$(MANDIR)/man5/patroni.yml.5'
+	rm -f '$(DESTDIR)$(MANDIR)/man1/patroni_supervisor.1' '$(DESTDIR)$(MANDIR)/man1/patroni_ctl.1'
+	rm -f '$(DESTDIR)$(SYSCONFDIR)/patroni.yml.sample'
+	rm -rf '$(DESTDIR)$(DOCDIR)'
+
+# ---------------------------------------------------------------------------
+# Packages
+
+deb:
+	@scripts/deb.sh
+
+# What only it can find: a step of docs/install.md that fails on a bare Debian, a file that a removed package leaves.
+deb-check: deb
+	@scripts/check-deb.sh
+
+# Of what is committed.
+dist:
+	@scripts/dist.sh

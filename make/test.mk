@@ -1,0 +1,152 @@
+# The tests.  With TALLY=file, each target appends "passed failed name" to that file,
+# and one line for each skipped test to file.skips.
+#
+#   make check      build and run the tests; the last line is "N passed, N failed, N skipped"
+#   make unit sanitize pure layering released headers lint symbols store regress tap
+#   other-servers   its parts
+#   make tap-sanitized  the TAP tests with a sanitized supervisor, worker and extension
+#   make fuzz       100,000 malformed requests to the sanitized HTTP server
+#   make fuzz-node  the same against a running member with a sanitized supervisor
+#   make kubernetes the tests that need a Kubernetes API server
+#   make experimental   build and test for PostgreSQL 19
+#   make compatibility  write docs/internals/compatibility.md from t/087_compatibility.pl
+#   make soak       three hosts under random faults (docs/internals/soak.md), as root: SEED=x
+#                   MINUTES=20 MODE=synchronous|asynchronous; SOAK_OPTIONS=--help lists more
+#
+# The tests need a server that finds our libraries and extension, and must not change
+# this machine's PostgreSQL installation or clusters.  PostgreSQL finds its files relative
+# to its programs, so scripts/stage.sh creates a private installation in a temporary
+# directory: the programs are copied, the rest is linked, and our files are added.  That
+# does not need root.  Under root, servers run as an unprivileged user (scripts/as-user.sh),
+# who may not be able to read the work tree, so the tests are copied there as well.
+
+.PHONY: check unit-programs test-programs sanitized-programs unit sanitize fuzz fuzz-node \
+	compatibility pure layering headers lint symbols store regress tap soak kubernetes \
+	other-servers experimental major-upgrades mixed-releases tap-sanitized clang released
+
+check:
+	@+scripts/check.sh
+
+$(BUILD)/test/%: test/%.c $(BUILD)/libpatroni.a
+	@mkdir -p '$(@D)'
+	$(CC) $(OUR_CPPFLAGS) -Itest $(OUR_CFLAGS) -Wno-format-truncation $(OUR_LDFLAGS) -MMD -MP -MF $@.d -o $@ $< \
+		$(BUILD)/libpatroni.a -lcmocka $(PROGRAM_LIBS)
+
+unit-programs: $(UNIT_PROGRAMS)
+
+# All that later parts of "make check" run, and the benchmark, which nothing else would keep building.
+test-programs: unit-programs sanitized-programs $(BUILD)/many_clusters
+
+sanitized-programs:
+	@+$(MAKE) --no-print-directory BUILD='$(BUILD)/sanitize' SANITIZE=yes \
+		'$(BUILD)/sanitize/patroni_supervisor' '$(BUILD)/sanitize/patroni_ctl' unit-programs
+
+# What only it can find: a function that does not do what its comment says.
+unit: $(UNIT_PROGRAMS)
+	@scripts/unit.sh $(UNIT_PROGRAMS)
+
+# What only it can find: memory and arithmetic errors that happen to work.
+sanitize: sanitized-programs
+	@+$(MAKE) --no-print-directory BUILD='$(BUILD)/sanitize' SANITIZE=yes unit
+
+# The same requests as in the unit test test_fuzz, only more: FUZZ_REQUESTS=n FUZZ_SEED=x
+fuzz:
+	@+$(MAKE) --no-print-directory -s BUILD='$(BUILD)/sanitize' SANITIZE=yes '$(BUILD)/sanitize/test/rest/test_fuzz'
+	@TESTS=fuzz FUZZ_REQUESTS=$(or $(FUZZ_REQUESTS),50000) FUZZ_SEED=$(or $(FUZZ_SEED),1) \
+		scripts/unit.sh '$(BUILD)/sanitize/test/rest/test_fuzz'
+
+# What only it can find: memory errors of a whole supervisor under 100,000 malformed requests.
+fuzz-node: all
+	@+$(MAKE) --no-print-directory -s BUILD='$(BUILD)/sanitize' SANITIZE=yes '$(BUILD)/sanitize/patroni_supervisor'
+	@STAGE_SUPERVISOR='$(BUILD)/sanitize/patroni_supervisor' FUZZ_REQUESTS=$(or $(FUZZ_REQUESTS),100000) \
+		scripts/tap.sh t/063_fuzz.pl
+
+# Write down what the test has found: docs/internals/compatibility.md
+compatibility: all
+	@file=$$(mktemp) && chmod 666 "$$file" && PATRONI_TEST_ALL_STATES=yes PATRONI_WRITE_COMPATIBILITY="$$file" scripts/tap.sh t/087_compatibility.pl && \
+		cp "$$file" docs/internals/compatibility.md; status=$$?; rm -f "$$file"; exit $$status
+
+# What only it can find: the engine reaching for a clock, a socket or a file.
+pure: $(call objects,$(PURE_OBJS))
+	@scripts/pure.sh $(call objects,$(PURE_OBJS)) -- $(PURE_OBJS:.o=.c)
+
+# What only it can find: an include that points upwards, a file no list names.
+layering:
+	@scripts/layering.sh $(LIBRARY_OBJS) $(MAIN_OBJS) $(STUB_OBJS) $(WORKER_OBJS) $(SIM_OBJS) src/sim/replay.o
+
+# What only it can find: a change to an extension script that has been released.
+released:
+	@scripts/tally.sh 'released extension scripts' sha256sum --check --quiet test/released-scripts.sha256
+
+# What only it can find: a header that needs another one included before it.
+headers:
+	@scripts/headers.sh
+
+# What only it can find: a new file that looks otherwise than the others, or a slip that compilers let through.
+lint:
+	@scripts/lint.sh
+
+# What only it can find: a name in our libraries that the server has as well.
+symbols: $(BUILD)/patroni_worker.so $(BUILD)/patroni_bgw.so
+	@scripts/tally.sh symbols test/check_symbols.sh $(BUILD)/patroni_worker.so $(BUILD)/patroni_bgw.so
+
+# What only it can find: a real etcd that answers otherwise than we think.
+store: $(BUILD)/test/dcs/live_etcd3 $(BUILD)/test/dcs/live_frozen
+	@TESTS=store UNIT_JOBS=1 scripts/unit.sh test/dcs/live_etcd3.sh test/dcs/live_frozen.sh
+
+# What only it can find: what SQL shows and refuses on a real server.
+regress: all
+	@scripts/regress.sh
+
+# What only it can find: failover, restart and fencing on real servers and a real store.
+tap: all $(BUILD)/patroni_replay $(BUILD)/store_contract
+	@scripts/tap.sh $(PROVE_TESTS)
+
+# What only it can find: a member that does not recover from a real fault, or from two in a row.
+# It installs the packages that it needs and builds by itself.
+soak:
+	@+test/soak/soak.pl $(if $(SEED),--seed '$(SEED)') $(if $(MINUTES),--minutes '$(MINUTES)') \
+		$(if $(MODE),--mode '$(MODE)') $(SOAK_OPTIONS)
+
+# What only it can find: an API server of Kubernetes that answers otherwise than we think.
+kubernetes: all $(BUILD)/store_contract
+	@scripts/test-store.sh kube-apiserver kubernetes-server
+	@test -e '$(BUILD)/stores/kube-apiserver' && scripts/tap.sh t/203_kubernetes.pl t/208_kubernetes_bypass.pl
+
+# What only it can find: a server of another major version that differs where we build on it.
+# OTHER_TESTS: what has to do with the server itself.
+OTHER_TESTS = t/010_fence.pl t/021_switchover.pl t/022_crash.pl t/043_cancelled_commit.pl t/051_slots.pl \
+	t/098_wal_end.pl t/121_consumers.pl t/122_fenced_subscriber.pl t/123_table_sync.pl t/130_fence_functions.pl \
+	t/132_fence_elsewhere.pl t/190_failover_slots.pl t/191_frozen_standby.pl
+other-servers: other-server-15 other-server-16 other-server-17 other-server-18
+other-server-16: OTHER_TESTS =
+other-server-%: all $(BUILD)/patroni_replay $(BUILD)/test/config/test_parameters
+	@+scripts/other-server.sh $* $(OTHER_TESTS)
+
+# The same on PostgreSQL 19, in a Debian of its own; wants root, and minutes more at the first time.
+experimental:
+	@scripts/experimental.sh
+
+# What only it can find: a step of docs/upgrade.md that fails or loses data, from one major release of PostgreSQL to another.
+# 15.18, as later ones write what 17.10 cannot read: a new server has to be as recent as the old one
+UPGRADES = 15.18-17 17-18
+major-upgrades: all $(BUILD)/patroni_replay
+	@+scripts/major-upgrades.sh $(UPGRADES)
+
+# What only it can find: a change of leader in which members of an earlier release and of this one misunderstand each other.
+RUNS = 20
+mixed-releases: all $(BUILD)/patroni_replay
+	@RUNS='$(RUNS)' scripts/tap.sh t/183_mixed_upgrade.pl t/294_mixed_1_1.pl
+
+# What only it can find: memory errors of supervisor and worker while servers, networks and stores fail.
+tap-sanitized:
+	@+$(MAKE) --no-print-directory -s BUILD='$(BUILD)/sanitize' SANITIZE=yes all '$(BUILD)/sanitize/patroni_replay' '$(BUILD)/sanitize/store_contract'
+	@$(CC) -shared -fPIC -Wl,-z,initfirst -o '$(BUILD)/sanitize/sanitizer_first.so' test/tools/sanitizer_first.c
+	@BUILD='$(BUILD)/sanitize' SANITIZER_LIBRARIES="$$($(CC) -print-file-name=libasan.so) $$($(CC) -print-file-name=libubsan.so)" \
+		ASAN_OPTIONS=detect_leaks=0:abort_on_error=1 UBSAN_OPTIONS=print_stacktrace=1 scripts/tap.sh $(PROVE_TESTS)
+
+# What only it can find: what clang warns of and gcc does not.
+clang:
+	@+scripts/tally.sh clang $(MAKE) --no-print-directory -s BUILD='$(BUILD)/clang' CC='$(CLANG)' \
+		'$(BUILD)/clang/patroni_worker.so' '$(BUILD)/clang/patroni_supervisor' \
+		'$(BUILD)/clang/patroni_store' '$(BUILD)/clang/patroni_ctl'
