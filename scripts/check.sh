@@ -1,7 +1,7 @@
 #!/bin/sh
 # check.sh: install what is missing, build, run every test, sum up.  The last
-# line is "N passed, N failed".  A part that dies without a result of its own
-# counts as one failed test.
+# line is "N passed, N failed, N skipped".  A part that dies without a result of
+# its own counts as one failed test.
 #
 # The tests on real servers wait most of their time.  What only computes runs
 # beside them, while a processor is free, and is printed when both are over.
@@ -49,6 +49,7 @@ part() {
 }
 
 : > "$tally"
+: > "$tally.skips"
 title build
 run "$here/tally.sh" build "$make" --no-print-directory -s -j"$(nproc)" all "${BUILD:-build}/patroni_sim"
 (
@@ -67,6 +68,7 @@ run "$here/tally.sh" build "$make" --no-print-directory -s -j"$(nproc)" all "${B
 ) > "$results/beside" &
 beside=$!
 part layering
+part released
 part pure
 part symbols
 part store
@@ -82,9 +84,11 @@ wait "$beside" || echo '0 1 beside' >> "$tally"
 beside=''
 cat "$results/beside"
 cat "$tally.beside" >> "$tally"
+cat "$tally.beside.skips" >> "$tally.skips" 2> /dev/null
 
 title summary
 # where somebody looks who has only the end of the output
 cat "$tally.failures" 2> /dev/null
-awk '{ p += $1; f += $2; n = $1 " passed, " $2 " failed"; $1 = $2 = ""; print " " $0 ": " n }
-	END { printf "%d passed, %d failed\n", p, f; exit (f > 0 || p == 0) }' "$tally"
+sort "$tally.skips" | uniq -c | sed 's/^ *\([0-9]*\) /   \1 skipped: /'
+awk -v skipped="$(wc -l < "$tally.skips")" '{ p += $1; f += $2; n = $1 " passed, " $2 " failed"; $1 = $2 = ""; print " " $0 ": " n }
+	END { printf "%d passed, %d failed, %d skipped\n", p, f, skipped; exit (f > 0 || p == 0) }' "$tally"

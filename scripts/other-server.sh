@@ -17,6 +17,7 @@ case $? in
 	0) ;;
 	3)
 		echo "nothing is tried on PostgreSQL $version"
+		[ -z "$TALLY" ] || echo "PostgreSQL $version: this server is not available" >> "$TALLY.skips"
 		exit 0
 		;;
 	*) exit 1 ;;
@@ -24,7 +25,7 @@ esac
 BUILD=$programs/$version
 export PG_CONFIG BUILD
 results=$(mktemp) || exit 1
-trap 'rm -f "$results" "$results.failures"' EXIT
+trap 'rm -f "$results" "$results.failures" "$results.skips"' EXIT
 
 sum=$TALLY TALLY=$results
 export TALLY
@@ -38,6 +39,7 @@ if [ $# -gt 0 ]; then
 fi
 if [ -n "$sum" ]; then
 	sed "s/\$/ on PostgreSQL $version/" "$results" >> "$sum"
+	sed "s/\$/ (on PostgreSQL $version)/" "$results.skips" >> "$sum.skips"
 	[ ! -e "$results.failures" ] || sed "1s/^/on PostgreSQL $version: /" "$results.failures" >> "$sum.failures"
 fi
 exit $status

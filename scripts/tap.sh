@@ -53,8 +53,9 @@ run() {
 	wait $!
 	result=$?
 	rm "$stage/pids/$name"
-	good=$(grep -ac '^ok ' "$output")
-	bad=$(grep -a '^not ok ' "$output" | grep -cv '# SKIP')
+	read -r good bad skipped <<- END
+		$("$here/count-tap.sh" "$test" "$output")
+	END
 	if [ $result -ne 0 ] && [ "$bad" -eq 0 ]; then bad=1; fi
 	{
 		if [ $result -ne 0 ]; then
@@ -77,7 +78,8 @@ run() {
 			} > "$stage/$name.failure"
 		fi
 		grep -a '^# measured: ' "$output"
-		echo "$test: $good passed, $bad failed ($(($(date +%s) - began)) s)"
+		uniq "$output.skips" | sed 's/^/# skipped: /'
+		echo "$test: $good passed, $bad failed, $skipped skipped ($(($(date +%s) - began)) s)"
 	} > "$stage/$name.report"
 	echo "$good $bad $result" > "$stage/results/$name"
 	cat "$stage/$name.report"
@@ -115,7 +117,10 @@ for file in "$stage"/results/*; do
 	passed=$((passed + good)) failed=$((failed + bad))
 	[ "$result" -eq 0 ] || status=1
 done
-[ -z "$TALLY" ] || echo "$passed $failed tap" >> "$TALLY"
+if [ -n "$TALLY" ]; then
+	echo "$passed $failed tap" >> "$TALLY"
+	cat "$stage"/*.skips >> "$TALLY.skips"
+fi
 if [ $status -eq 0 ] && [ -z "$PATRONI_TEST_KEEP_LOGS" ]; then
 	rm -rf "$stage"
 else
