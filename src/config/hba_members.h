@@ -1,0 +1,19 @@
+/*-------------------------------------------------------------------------
+ *
+ * hba_members.h
+ *      Lines of pg_hba.conf that follow the setting "members".
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CONFIG_HBA_MEMBERS_H
+#define PATRONI_CONFIG_HBA_MEMBERS_H
+
+#include <stdio.h>
+
+#include <jansson.h>
+
+/* In place of an address.  No host has this name, so no working line contains it by accident. */
+#define HBA_MEMBERS "{members}"
+
+extern void hba_write_line(FILE *out, const char *line, const json_t *document);
+
+#endif /* PATRONI_CONFIG_HBA_MEMBERS_H */
