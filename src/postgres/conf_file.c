@@ -22,6 +22,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "config/hba_members.h"
 #include "postgres/foreign_conf.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_files.h"
@@ -568,7 +569,7 @@ write_lines(const Settings *settings, const char *key, const char *file_name, Er
 	fputs(header, file);
 	json_array_foreach((json_t *) lines, index, line)
 		if (json_is_string(line))
-			fprintf(file, "%s\n", json_string_value(line));
+			hba_write_line(file, json_string_value(line), settings->document);
 	ok = fclose(file) == 0 || error_set(error, "out of memory");
 	ok = ok && keep_own_lines(settings, path, error) &&
 		file_replace(path, text, length, file_mode(settings, path), error);
