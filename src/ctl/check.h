@@ -11,6 +11,9 @@
 
 /* A certificate or password that ends sooner is a problem. */
 #define CHECK_DAYS 60
+#define CHECK_RENEW \
+	"patroni_ctl renew-certificate on that node; with a CA of your own, replace the files, then: " \
+	"patroni_ctl reload $"
 
 typedef struct Check
 {

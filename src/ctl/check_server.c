@@ -161,8 +161,7 @@ check_certificate(Check *check, PGconn *conn)
 
 	if (certificate != NULL &&
 		ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)) && days < CHECK_DAYS)
-		check_found(check, "renew it, then: " RELOAD,
-					"the certificate of ssl_cert_file has %d days left", days);
+		check_found(check, CHECK_RENEW, "the certificate of ssl_cert_file has %d days left", days);
 }
 
 /* The parameter of GIVEN; malloc'ed. */

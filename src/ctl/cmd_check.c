@@ -173,7 +173,7 @@ check_overview(Check *check)
 					(long long) (number_of(check->overview, "clock_ms") - asked_ms) / 1000);
 	if (json_object_get(check->overview, "certificate_days") != NULL &&
 		number_of(check->overview, "certificate_days") < CHECK_DAYS)
-		check_found(check, "renew it, then: patroni_ctl reload $",
+		check_found(check, CHECK_RENEW,
 					"the certificate of restapi.certfile has %d days left",
 					(int) number_of(check->overview, "certificate_days"));
 	check_reasons(check);

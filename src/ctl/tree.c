@@ -235,10 +235,13 @@ static const CtlOption check_options[] = { HELP, END };
 static const char *const yes_no[] = { "yes", "no", NULL };
 static const CtlOption setup_options[] = {
 	{ OPTION_SCOPE, "--scope", "TEXT", "Name of the cluster", NULL, false },
-	{ OPTION_MEMBERS, "--members", "TEXT", "Addresses of its machines, with commas", NULL, false },
-	{ OPTION_CLIENTS, "--clients", "TEXT", "Networks that clients connect from, with commas", NULL, false },
-	{ OPTION_SYNCHRONOUS, "--synchronous", "TEXT", "Whether commits wait for a standby", yes_no, false },
-	{ OPTION_WITNESS, "--witness", NULL, "This machine only votes, and runs no PostgreSQL", NULL, false },
+	{ OPTION_MEMBERS, "--members", "TEXT", "Addresses or host names of the nodes, separated by commas", NULL, false },
+	{ OPTION_CLIENTS, "--clients", "TEXT", "Networks that clients connect from, separated by commas", NULL, false },
+	{ OPTION_SYNCHRONOUS, "--synchronous", "TEXT", "Use synchronous replication (default: yes)", yes_no, false },
+	{ OPTION_SECURE, "--secure", NULL,
+	  "Create a CA and node certificates, require TLS, and admit the superuser from members only. "
+	  "This is the default without --force", NULL, false },
+	{ OPTION_WITNESS, "--witness", NULL, "This node only votes in the DCS and runs no PostgreSQL", NULL, false },
 	FORCE,
 	HELP,
 	END,
@@ -303,13 +306,18 @@ const CtlCommand ctl_commands[] = {
 	  reload_options, command_reload },
 	{ "remove", "Remove cluster from DCS", "CLUSTER_NAME", 1, 1, true, false, remove_options,
 	  command_remove },
+	{ "renew-certificate",
+	  "Renew the certificate of this node.\nRun it as root on each node of a cluster from \"setup "
+	  "--secure\". It creates a new key, signs it with the cluster's CA and reloads the member. No "
+	  "connection is interrupted.",
+	  "", 0, 0, false, false, check_options, command_renew_certificate },
 	{ "restart", "Restart cluster member", CLUSTER_MEMBERS, 1, -1, true, false, restart_options,
 	  command_restart },
 	{ "resume", "Resume auto failover", CLUSTER, 0, 1, true, true, resume_options, command_resume },
 	{ "setup",
-	  "Set this machine up as one of a new cluster.\nUnless FILE (/etc/patroni_bgw/main.yml) is "
-	  "there it asks, and writes it: copy that to the other machines. Then it checks this machine, "
-	  "and starts its services.",
+	  "Set up this host as a node of a cluster.\nIf FILE (/etc/patroni_bgw/main.yml) does not exist, "
+	  "it is created from the options or from your answers; copy it to the other nodes. Then the "
+	  "host is checked and its services are started.",
 	  "[FILE]", 0, 1, false, false, setup_options, command_setup },
 	{ "show-config", "Show cluster configuration", CLUSTER, 0, 1, true, true, group_options,
 	  command_show_config },
