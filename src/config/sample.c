@@ -11,6 +11,8 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "config/hba_members.h"
+
 #define OLDEST_MAJOR 15
 #define NEWEST_MAJOR 19
 
@@ -44,12 +46,30 @@ write_login(FILE *out, int indent, const char *user)
 	return true;
 }
 
-/* All machines show one certificate, so that says nothing of their names. */
+/* A shared certificate names no host, so it cannot pass verify-full. */
 static void
 write_verification(FILE *out, const Sample *sample)
 {
-	if (sample->tls != NULL)
-		fprintf(out, "      sslmode: verify-ca\n      sslrootcert: \"%s.crt\"\n", sample->tls);
+	if (sample->ca != NULL)
+		fprintf(out, "      sslmode: verify-full\n      sslrootcert: \"%s\"\n", sample->ca);
+	else if (sample->certificate != NULL)
+		fprintf(out, "      sslmode: verify-ca\n      sslrootcert: \"%s\"\n", sample->certificate);
+}
+
+/* The rest of the section "restapi", and the section "ctl". */
+static void
+write_https(FILE *out, const Sample *sample)
+{
+	fprintf(out,
+			"  certfile: \"%s\"  # renew with: patroni_ctl renew-certificate\n"
+			"  keyfile: \"%s\"\n"
+			"  plain_http_checks: true  # health checks and metrics also answer plain HTTP\n"
+			"  protect_config: true  # reading the configuration needs the password\n"
+			"\nctl:  # members and patroni_ctl verify the REST API\n"
+			"  cacert: \"%s\"\n"
+			"  certfile: \"%s\"\n"
+			"  keyfile: \"%s\"\n",
+			sample->certificate, sample->key, sample->ca, sample->certificate, sample->key);
 }
 
 /* A line for each member; "as_network": as pg_hba.conf names one machine. */
@@ -69,6 +89,26 @@ write_members(FILE *out, const char *members, const char *before, bool as_networ
 	}
 }
 
+static void
+write_hba(FILE *out, const Sample *sample)
+{
+	fputs("  pg_hba:\n    - local all all peer\n", out);
+	if (sample->ca != NULL)
+	{
+		fputs("    - hostssl all,replication all samehost scram-sha-256\n"
+			  "    - \"hostssl all,replication all " HBA_MEMBERS " scram-sha-256\""
+			  "  # one line for each of \"members\"\n"
+			  "    - hostssl all postgres,replicator all reject\n",
+			  out);
+		write_members(out, sample->clients, "    - \"hostssl all all ", false, " scram-sha-256\"");
+		return;
+	}
+	fputs("    - host all,replication all samehost scram-sha-256\n", out);
+	write_members(out, sample->members, "    - \"host all,replication all ", true,
+				  " scram-sha-256\"");
+	write_members(out, sample->clients, "    - \"host all all ", false, " scram-sha-256\"");
+}
+
 /* With new passwords.  False: errno says why not. */
 bool
 sample_write(FILE *out, const Sample *sample)
@@ -76,15 +116,17 @@ sample_write(FILE *out, const Sample *sample)
 	bool ok;
 
 	fprintf(out,
-			"# The same file on all machines.  It holds passwords: mode 0600, owned by postgres.\n"
+			"# The same file on all nodes.  It contains passwords: mode 0600, owned by postgres.\n"
 			"scope: \"%s\"\n\n"
-			"members:  # each finds itself here by its address or host name\n",
+			"members:  # each node finds itself here by its address or host name\n",
 			sample->scope);
 	write_members(out, sample->members, "  - \"", false, "\"");
-	fputs("\nraft:  # the store that they run\n", out);
+	fputs("\nraft:  # the built-in DCS\n", out);
 	ok = write_login(out, 2, NULL);
 	fputs("\nrestapi:\n  authentication:\n", out);
 	ok &= write_login(out, 4, "admin");
+	if (sample->ca != NULL)
+		write_https(out, sample);
 	fprintf(out,
 			"\nbootstrap:  # used once; later: patroni_ctl edit-config\n"
 			"  dcs:\n"
@@ -115,16 +157,10 @@ sample_write(FILE *out, const Sample *sample)
 	ok &= write_login(out, 6, "replicator");
 	write_verification(out, sample);
 	fputs("  parameters:\n", out);
-	if (sample->tls != NULL)
-		fprintf(out, "    ssl: on\n    ssl_cert_file: \"%s.crt\"\n    ssl_key_file: \"%s.key\"\n",
-				sample->tls, sample->tls);
-	fputs("    unix_socket_directories: /var/run/postgresql\n"
-		  "  pg_hba:\n"
-		  "    - local all all peer\n"
-		  "    - host all,replication all samehost scram-sha-256\n",
-		  out);
-	write_members(out, sample->members, "    - \"host all,replication all ", true,
-				  " scram-sha-256\"");
-	write_members(out, sample->clients, "    - \"host all all ", false, " scram-sha-256\"");
+	if (sample->certificate != NULL)
+		fprintf(out, "    ssl: on\n    ssl_cert_file: \"%s\"\n    ssl_key_file: \"%s\"\n",
+				sample->certificate, sample->key);
+	fputs("    unix_socket_directories: /var/run/postgresql\n", out);
+	write_hba(out, sample);
 	return ok && fflush(out) == 0;
 }

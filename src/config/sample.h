@@ -16,7 +16,9 @@ typedef struct Sample
 	const char *scope;
 	const char *members; /* with commas between them */
 	const char *clients; /* who may connect, as pg_hba.conf says it */
-	const char *tls; /* the path of certificate and key, without ".crt" and ".key"; NULL: none */
+	const char *certificate; /* paths; NULL: no TLS */
+	const char *key;
+	const char *ca; /* not NULL selects the secure profile; NULL: all nodes share the certificate */
 	bool is_synchronous;
 	int major; /* of PostgreSQL */
 } Sample;

@@ -1,106 +1,93 @@
 /*-------------------------------------------------------------------------
  *
  * cmd_setup.c
- *      patroni_ctl setup: from an installed package to a running machine of a new cluster.
+ *      patroni_ctl setup: from an installed package to a running node.
  *
- * It can be run again at any point: a file that is there is never written, and nothing
- * is started while something stands in the way.
+ * It can be run again at any point: the configuration file and the CA are never overwritten, and
+ * nothing is started while a check fails.  The configuration file is written last and appears
+ * complete, so a cluster that has it also has its CA.
  *-------------------------------------------------------------------------
  */
 #include "ctl/ctl.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
 #include <locale.h>
 #include <netinet/in.h>
 #include <pwd.h>
-#include <spawn.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/timex.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "cluster/text.h"
 #include "config/own_store.h"
 #include "config/sample.h"
+#include "ctl/certificate.h"
+#include "ctl/services.h"
+#include "ctl/setup_questions.h"
 
-#define DIRECTORY  "/etc/patroni_bgw/"
-#define WORD	   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
-#define FREE_BYTES (UINT64_C(2) << 30) /* twice the default of max_wal_size */
+#define DEFAULT_FILE SERVICES_DIRECTORY "main.yml"
+#define FREE_BYTES	 (UINT64_C(2) << 30) /* twice the default of max_wal_size */
 
 typedef struct Setup
 {
 	const Ctl *ctl;
 	const char *path;
-	char stem[PATH_MAX]; /* the absolute path without ".yml" */
-	char certificate[PATH_MAX + 8];
-	char key[PATH_MAX + 8];
+	char stem[PATH_MAX];				   /* the absolute path without ".yml" */
+	char shared_certificate[PATH_MAX + 8]; /* of a cluster without the secure profile */
+	char shared_key[PATH_MAX + 8];
 	bool is_witness;
-	char store_unit[300]; /* "": systemd does not know of such a file, as the next one */
-	char supervisor_unit[300];
+	bool is_secure;
+	CertificateFiles files; /* if is_secure */
+	Services services;
+	json_t *document; /* owned; the local configuration */
 	OwnStore store;
 	Settings settings; /* not of a witness */
 } Setup;
 
-/* Does it end well?  Its output is dropped, its errors are not. */
-static bool
-run(const char *const *words)
+/* Functions that return false have reported the reason. */
+
+static void PRINTF_LIKE(1, 2) warn(const char *format, ...)
 {
-	posix_spawn_file_actions_t actions;
-	pid_t pid;
-	int status = -1;
+	va_list args;
 
 	fflush(stdout);
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-	if (posix_spawnp(&pid, words[0], &actions, NULL, (char *const *) words, environ) == 0)
-		waitpid(pid, &status, 0);
-	posix_spawn_file_actions_destroy(&actions);
-	return status == 0;
+	fputs("Warning: ", stderr);
+	va_start(args, format);
+	vfprintf(stderr, format, args);
+	va_end(args);
+	putc('\n', stderr);
 }
 
-#define RUN(...) run((const char *const[]){ __VA_ARGS__, NULL })
+/* ---------------------------------------------------------------- the files */
 
-/* ---------------------------------------------------------------- the file */
-
-/* The option, or the answer to the question, in 1024 bytes.  False: it was said why not, as of all below. */
-static bool
-learn(const Ctl *ctl, OptionId option, const char *question, const char *otherwise,
-	  const char *letters, char *answer)
+/* The argument; else the file of patroni_ctl, unless it exists and is only a client's. */
+static const char *
+choose_path(const Ctl *ctl)
 {
-	char *typed = ctl->values[option] == NULL && !ctl->flags[OPTION_FORCE]
-					  ? ctl_prompt(question, otherwise)
-					  : NULL;
-	const char *text = typed != NULL				 ? typed
-					   : ctl->values[option] != NULL ? ctl->values[option]
-													 : otherwise;
-	bool ok = snprintf(answer, 1024, "%s", text != NULL ? text : "") < 1024 && answer[0] != '\0' &&
-			  answer[strspn(answer, letters)] == '\0';
+	const char *path = ctl->values[OPTION_CONFIG_FILE];
+	LocalConfig *local = NULL;
+	ConfigProblems problems;
 
-	free(typed);
-	return ok || ctl_refuse("%s: \"%s\" cannot be used", question, answer);
-}
-
-/* In pg_hba.conf an address without a mask would keep the server from starting. */
-static bool
-are_networks(const char *list)
-{
-	while (*(list += strspn(list, ", ")) != '\0')
-	{
-		size_t length = strcspn(list, ", ");
-
-		if (memchr(list, '/', length) == NULL &&
-			(strspn(list, "0123456789.") == length || memchr(list, ':', length) != NULL))
-			return ctl_refuse("\"%.*s\" is no network like 10.0.0.0/24", (int) length, list);
-		list += length;
-	}
-	return true;
+	if (ctl->n_words > 0)
+		return ctl->words[0];
+	if (path == NULL || path[0] == '\0')
+		path = getenv("PATRONICTL_CONFIG_FILE");
+	if (path == NULL || path[0] == '\0')
+		return DEFAULT_FILE;
+	config_problems_init(&problems);
+	if (access(path, F_OK) == 0 && local_config_read(&local, path, environ, &problems) &&
+		json_object_get(local_config_document(local), "members") == NULL)
+		path = DEFAULT_FILE;
+	config_problems_free(&problems);
+	local_config_free(local);
+	return path;
 }
 
 static bool
@@ -115,116 +102,198 @@ name_files(Setup *setup)
 		snprintf(setup->stem, PATH_MAX, "%s%s%.*s", here, is_relative ? "/" : "", length,
 				 setup->path) >= PATH_MAX ||
 		strpbrk(setup->stem, "\"\\\n") != NULL)
-		return ctl_refuse("The path %s cannot be used", setup->path);
-	snprintf(setup->certificate, sizeof(setup->certificate), "%s.crt", setup->stem);
-	snprintf(setup->key, sizeof(setup->key), "%s.key", setup->stem);
+		return ctl_refuse("the path \"%s\" cannot be used", setup->path);
+	snprintf(setup->shared_certificate, sizeof(setup->shared_certificate), "%s.crt", setup->stem);
+	snprintf(setup->shared_key, sizeof(setup->shared_key), "%s.key", setup->stem);
+	if (dot != NULL && strcmp(dot, ".yml") == 0)
+		services_init(&setup->services, setup->stem);
 	return true;
 }
 
-/* One for all machines, signed by itself; unless there is one. */
+/* One self-signed certificate for all nodes, unless it exists. */
 static bool
-make_certificate(const Setup *setup)
+create_shared_certificate(const Setup *setup)
 {
-	return ((access(setup->key, F_OK) == 0 ||
+	return ((access(setup->shared_key, F_OK) == 0 ||
 			 RUN("openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256",
-				 "-out", setup->key)) &&
-			(access(setup->certificate, F_OK) == 0 ||
+				 "-out", setup->shared_key)) &&
+			(access(setup->shared_certificate, F_OK) == 0 ||
 			 RUN("openssl", "req", "-x509", "-days", "3650", "-subj", "/CN=patroni_bgw", "-key",
-				 setup->key, "-out", setup->certificate))) ||
-		   ctl_refuse("Could not make %s; it takes openssl: apt install openssl",
-					  setup->certificate);
+				 setup->shared_key, "-out", setup->shared_certificate))) ||
+		   ctl_refuse("could not create %s with openssl (apt install openssl)",
+					  setup->shared_certificate);
 }
 
-/* As it may have been copied. */
+/* link() does not replace a file that has appeared in the meantime. */
 static bool
-protect(const char *path)
+write_file(const char *path, const Sample *sample)
 {
-	const struct passwd *postgres = geteuid() == 0 ? getpwnam("postgres") : NULL;
-
-	if (geteuid() == 0 && postgres == NULL)
-		return ctl_refuse("There is no user postgres: apt install postgresql-common");
-	if (access(path, F_OK) != 0)
-		return ctl_refuse("%s is missing: copy it from the machine that was set up first", path);
-	if (chmod(path, 0600) != 0 ||
-		(postgres != NULL && lchown(path, postgres->pw_uid, postgres->pw_gid) != 0))
-		return ctl_refuse("Could not protect %s: %s", path, strerror(errno));
-	return true;
-}
-
-/* Those that the file names, if they are ours. */
-static bool
-protect_certificate(const Setup *setup)
-{
-	const json_t *server = json_object_get(setup->settings.document, "postgresql");
-
-	return strcmp(text_of(json_object_get(server, "parameters"), "ssl_key_file"), setup->key) !=
-			   0 ||
-		   (protect(setup->certificate) && protect(setup->key));
-}
-
-static bool
-write_file(const Setup *setup)
-{
-	char scope[1024];
-	char members[1024];
-	char clients[1024];
-	char synchronous[1024];
-	Sample sample = { .scope = scope,
-					  .members = members,
-					  .clients = clients,
-					  .tls = setup->stem,
-					  .major = sample_newest_major() };
+	char temporary[PATH_MAX + 16];
 	FILE *out;
+	int fd;
 	bool ok;
 
-	if (!learn(setup->ctl, OPTION_SCOPE, "Name of the cluster", "batman", WORD, scope) ||
-		!learn(setup->ctl, OPTION_MEMBERS, "Addresses of its three machines, with commas", NULL,
-			   WORD ".:, ", members) ||
-		!learn(setup->ctl, OPTION_CLIENTS, "Networks that clients connect from", "samenet",
-			   WORD ".:/, ", clients) ||
-		!are_networks(clients) ||
-		!learn(setup->ctl, OPTION_SYNCHRONOUS,
-			   "Shall commits wait for a standby, so that a failover loses none", "yes", "yesno",
-			   synchronous))
-		return false;
-	sample.is_synchronous = synchronous[0] != 'n';
-	umask(077);
-	out = fopen(setup->path, "wxe");
-	if (out == NULL)
-		return ctl_refuse("Could not create %s: %s", setup->path, strerror(errno));
-	ok = sample_write(out, &sample);
-	if (fclose(out) == 0 && ok)
-		return true;
-	ctl_fail("Could not write %s: %s", setup->path, strerror(errno));
-	unlink(setup->path);
-	return false;
+	snprintf(temporary, sizeof(temporary), "%s.XXXXXX", path);
+	fd = mkstemp(temporary);
+	if (fd < 0)
+		return ctl_refuse("could not create file \"%s\": %s", path, strerror(errno));
+	out = fdopen(fd, "w");
+	ok = (out != NULL && sample_write(out, sample) && fsync(fd) == 0 &&
+		  link(temporary, path) == 0) ||
+		 ctl_refuse("could not write file \"%s\": %s", path, strerror(errno));
+	if (out != NULL)
+		fclose(out);
+	else
+		close(fd);
+	unlink(temporary);
+	return ok;
 }
 
+/* Said before the questions, so that no answers are typed in vain. */
+static bool
+directory_is_writable(const Setup *setup)
+{
+	char copy[PATH_MAX];
+
+	memcpy(copy, setup->stem, sizeof(copy));
+	return access(dirname(copy), W_OK) == 0 ||
+		   ctl_refuse("could not create file \"%s\": %s%s", setup->path, strerror(errno),
+					  errno == EACCES ? ". Run this command as root" : "");
+}
+
+static bool
+create_files(const Setup *setup)
+{
+	SetupAnswers answers;
+	CertificateFiles files;
+	Sample sample = { .scope = answers.scope,
+					  .members = answers.members,
+					  .clients = answers.clients,
+					  .certificate = setup->shared_certificate,
+					  .key = setup->shared_key,
+					  .major = sample_newest_major() };
+	Error error;
+
+	if (!directory_is_writable(setup) || !setup_ask(setup->ctl, &answers))
+		return false;
+	error_clear(&error);
+	umask(077);
+	sample.is_synchronous = answers.is_synchronous;
+	if (answers.is_secure)
+	{
+		certificate_files_init(&files, setup->stem);
+		sample.certificate = sample.key = files.node;
+		sample.ca = files.ca;
+		if (!certificate_create_ca(&files, answers.scope, &error))
+			return ctl_report(&error);
+	}
+	else if (!create_shared_certificate(setup))
+		return false;
+	return write_file(setup->path, &sample);
+}
+
+static bool
+is_voter(const Setup *setup)
+{
+	return setup->store.self >= 0;
+}
+
+static bool
+refuse_stranger(const Setup *setup)
+{
+	Error error;
+
+	error_clear(&error);
+	error_set(&error, "none of the members in %s is this host's name or one of its addresses",
+			  setup->path);
+	error_hint(&error,
+			   "To add this host, or to replace a node with it, put its address into \"members\" "
+			   "on every node, run \"systemctl reload patroni_supervisor@main\" on the others, and "
+			   "run setup here again. docs/operations.md has the full procedures, also for a "
+			   "standby that does not vote in the DCS.");
+	return ctl_report(&error);
+}
+
+/* A host outside "members" is a standby without a vote if the file gives it a name. */
 static bool
 read_file(Setup *setup)
 {
 	LocalConfig *local = NULL;
 	ConfigProblems problems;
+	bool is_node = false;
 	bool ok;
 
 	config_problems_init(&problems);
 	ok = local_config_read(&local, setup->path, environ, &problems) &&
-		 own_store_settings(&setup->store, local, &problems) &&
-		 (setup->store.self < 0 || setup->is_witness ||
-		  settings_merge(&setup->settings, local, NULL, &problems));
+		 own_store_settings(&setup->store, local, &problems);
+	if (ok)
+	{
+		setup->document = json_deep_copy(local_config_document(local));
+		setup->is_secure = certificate_files_of(&setup->files, setup->document);
+		is_node = is_voter(setup) ||
+				  (!setup->is_witness && json_object_get(setup->document, "name") != NULL);
+		ok = !is_node || setup->is_witness ||
+			 settings_merge(&setup->settings, local, NULL, &problems);
+	}
 	if (!ok)
 		ctl_fail_with_problems(&problems);
 	config_problems_free(&problems);
 	local_config_free(local);
-	if (!ok)
-		return false;
-	if (setup->store.self < 0)
-		return ctl_refuse(
-			"None of the members is this machine's host name or one of its addresses");
-	return protect(setup->path);
+	return ok && (is_node || refuse_stranger(setup));
 }
 
-/* ---------------------------------------------------------------- this machine */
+/* Set mode and owner, which a copy loses.  Only root can change the owner. */
+static bool
+protect(const char *path, mode_t mode, const char *user)
+{
+	const struct passwd *owner = geteuid() == 0 ? getpwnam(user) : NULL;
+	struct stat status;
+
+	if (geteuid() == 0 && owner == NULL)
+		return ctl_refuse("user \"%s\" does not exist: apt install postgresql-common", user);
+	if (stat(path, &status) != 0)
+		return ctl_refuse("%s is missing: copy it from the node that was set up first", path);
+	if (((status.st_mode & 07777) != mode && chmod(path, mode) != 0) ||
+		(owner != NULL && lchown(path, owner->pw_uid, owner->pw_gid) != 0))
+		return ctl_refuse("could not set the permissions of \"%s\": %s", path, strerror(errno));
+	return true;
+}
+
+/* The CA's key is needed only to issue a certificate; it may be kept elsewhere at other times. */
+static bool
+prepare_node_certificate(const Setup *setup)
+{
+	const CertificateFiles *files = &setup->files;
+	Error error;
+
+	error_clear(&error);
+	if (!protect(files->ca, 0644, "root") ||
+		(access(files->ca_key, F_OK) == 0 && !protect(files->ca_key, 0600, "root")))
+		return false;
+	if (certificate_is_usable(files, setup->document))
+		return protect(files->node, 0600, "postgres");
+	if (!certificate_issue(files, setup->document, &error))
+		return ctl_report(&error);
+	printf("Wrote %s, the key and certificate of this node.\n", files->node);
+	return !service_is_running(setup->services.supervisor) ||
+		   RUN("systemctl", "reload", setup->services.supervisor);
+}
+
+/* Certificates that setup has not created are left alone. */
+static bool
+prepare_certificate(const Setup *setup)
+{
+	const json_t *server = json_object_get(setup->settings.document, "postgresql");
+	const char *key = text_of(json_object_get(server, "parameters"), "ssl_key_file");
+
+	if (setup->is_secure)
+		return prepare_node_certificate(setup);
+	return strcmp(key, setup->shared_key) != 0 ||
+		   (protect(setup->shared_certificate, 0600, "postgres") &&
+			protect(setup->shared_key, 0600, "postgres"));
+}
+
+/* ---------------------------------------------------------------- this host */
 
 static bool
 port_is_free(int port, const char *remedy)
@@ -239,13 +308,7 @@ port_is_free(int port, const char *remedy)
 	(void) setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
 	is_used = bind(fd, (struct sockaddr *) &any, sizeof(any)) != 0 && errno == EADDRINUSE;
 	close(fd);
-	return !is_used || ctl_refuse("Port %d is in use; \"ss -ltnp\" says by whom%s", port, remedy);
-}
-
-static bool
-is_active(const char *unit)
-{
-	return unit[0] != '\0' && RUN("systemctl", "is-active", unit);
+	return !is_used || ctl_refuse("port %d is in use; \"ss -ltnp\" shows the process%s", port, remedy);
 }
 
 static bool
@@ -256,8 +319,8 @@ store_can_run(const Setup *setup)
 		RUN("etcd", "--version") || ctl_refuse("etcd is not installed: apt install etcd-server");
 
 	if (adjtimex(&clock) == TIME_ERROR)
-		ctl_warn("The clock is not synchronized: timedatectl set-ntp true");
-	if (is_active(setup->store_unit))
+		warn("the clock is not synchronized: timedatectl set-ntp true");
+	if (service_is_running(setup->services.store))
 		return ok;
 	ok &= port_is_free((int) strtol(strrchr(setup->store.bound.peer, ':') + 1, NULL, 10), "");
 	ok &= port_is_free((int) strtol(strrchr(setup->store.bound.client, ':') + 1, NULL, 10), "");
@@ -277,7 +340,7 @@ has_locales(const Settings *settings)
 		locale_t locale = newlocale(LC_ALL_MASK, name[0] != '\0' ? name : "C", (locale_t) 0);
 
 		if (locale == (locale_t) 0)
-			return ctl_refuse("The locale %s is not installed: dpkg-reconfigure locales", name);
+			return ctl_refuse("locale %s is not installed: dpkg-reconfigure locales", name);
 		freelocale(locale);
 	}
 	return true;
@@ -294,20 +357,20 @@ server_can_run(const Setup *setup)
 
 	snprintf(path, sizeof(path), "%s/../lib/patroni_bgw.so", settings->bin_dir);
 	if (major != NULL && access(path, F_OK) != 0)
-		ok = ctl_refuse("The package postgresql-%.2s-patroni-bgw is not installed; all machines "
-						"need the same major release",
+		ok = ctl_refuse("package postgresql-%.2s-patroni-bgw is not installed; all nodes "
+						"need the same major version",
 						major);
 	snprintf(path, sizeof(path), "%s", settings->data_dir);
 	for (char *up = path; statvfs(up, &disk) != 0 && strcmp(up, "/") != 0;)
 		up = dirname(up);
 	if (disk.f_bavail * disk.f_frsize < FREE_BYTES)
-		ctl_warn("There are only %d MB free for %s", (int) (disk.f_bavail * disk.f_frsize >> 20),
+		warn("only %d MB are free for %s", (int) (disk.f_bavail * disk.f_frsize >> 20),
 				 settings->data_dir);
-	if (is_active(setup->supervisor_unit))
+	if (service_is_running(setup->services.supervisor))
 		return ok;
 	snprintf(path, sizeof(path), "%s/PG_VERSION", settings->data_dir);
 	if (access(path, F_OK) == 0)
-		ok = ctl_refuse("%s has data already. Name another data_dir, or see docs/adopt-existing.md",
+		ok = ctl_refuse("%s is not empty. Set another data_dir, or see docs/adopt-existing.md",
 						settings->data_dir);
 	ok &= port_is_free(settings->port,
 					   ". If it is Debian's own cluster: systemctl disable --now postgresql");
@@ -317,74 +380,156 @@ server_can_run(const Setup *setup)
 
 /* ---------------------------------------------------------------- the start */
 
-static void
-name_units(Setup *setup)
+/* NULL is a unit that this node does not run. */
+static bool
+require_mounts(const Setup *setup, const char *store, const char *supervisor)
 {
-	const char *file = text_after(setup->path, DIRECTORY);
-	int length = file != NULL ? (int) strspn(file, WORD) : 0;
+	Error error;
 
-	if (length == 0 || strcmp(file + length, ".yml") != 0 ||
-		access("/run/systemd/system", F_OK) != 0)
-		return;
-	snprintf(setup->store_unit, sizeof(setup->store_unit), "patroni_store@%.*s", length, file);
-	snprintf(setup->supervisor_unit, sizeof(setup->supervisor_unit), "patroni_supervisor@%.*s",
-			 length, file);
+	error_clear(&error);
+	if ((store != NULL && !service_require_mounts(store, setup->store.data_dir, &error)) ||
+		(supervisor != NULL &&
+		 !service_require_mounts(supervisor, setup->settings.data_dir, &error)))
+		return ctl_report(&error);
+	return RUN("systemctl", "daemon-reload") || ctl_refuse("could not reload systemd");
 }
 
 static bool
 start(const Setup *setup)
 {
-	if (setup->store_unit[0] == '\0')
+	const char *store = is_voter(setup) ? setup->services.store : NULL;
+	const char *supervisor = setup->is_witness ? NULL : setup->services.supervisor;
+
+	if (setup->services.store[0] == '\0')
 	{
-		printf("This machine is ready. Run, as postgres:\n    patroni_store %s\n", setup->path);
-		if (!setup->is_witness)
+		puts("This node is ready. Run as postgres:");
+		if (store != NULL)
+			printf("    patroni_store %s\n", setup->path);
+		if (supervisor != NULL)
 			printf("    patroni_supervisor %s\n", setup->path);
 		return true;
 	}
 	if (!setup->ctl->flags[OPTION_FORCE] &&
-		!ctl_confirm("This machine is ready. Start it, now and at each boot?"))
-		return ctl_refuse("Nothing was started; run this again when it is time");
-	if (!RUN("systemctl", "enable", "--now", "--no-block", setup->store_unit,
-			 setup->is_witness ? NULL : setup->supervisor_unit))
-		return ctl_refuse("Could not start %s", setup->store_unit);
-	printf("Started. The cluster is made when all of its machines are. Then:\n    sudo patroni_ctl "
-		   "-c %s check\n",
-		   setup->path);
+		!ctl_confirm("This node is ready. Start it now and at every boot?"))
+		return ctl_refuse("nothing was started; run this command again to start the node");
+	if (!require_mounts(setup, store, supervisor))
+		return false;
+	if (!RUN("systemctl", "enable", "--now", "--no-block", store != NULL ? store : supervisor,
+			 store != NULL ? supervisor : NULL))
+		return ctl_refuse("could not start the services; see \"journalctl -u 'patroni_*'\"");
+	puts("Started. A new cluster is initialized once all of its nodes are up.");
 	return true;
 }
 
-/* Returns the exit code. */
+/* For the example role and database; libpq tries the hosts until it finds the primary. */
+static void
+print_connection_string(const Setup *setup)
+{
+	fputs("    psql 'host=", stdout);
+	for (int i = 0; i < setup->store.n_voters; i++)
+		printf("%s%s", i > 0 ? "," : "", setup->store.voters[i].host);
+	if (!is_voter(setup))
+		printf(",%s", setup->settings.connect_host);
+	printf(" port=%d dbname=app user=app target_session_attrs=read-write connect_timeout=3",
+		   setup->settings.connect_port);
+	if (setup->is_secure)
+		printf(strchr(setup->files.ca, ' ') == NULL
+				   ? " sslmode=verify-full sslrootcert=%s"
+				   : " sslmode=verify-full sslrootcert='\\''%s'\\''",
+			   setup->files.ca);
+	puts("'");
+}
+
+static void
+print_next_steps(const Setup *setup)
+{
+	const json_t *rest = json_object_get(setup->document, "restapi");
+	const char *user = text_of(json_object_get(rest, "authentication"), "username");
+	char port[16] = "";
+
+	if (setup->settings.port != 5432)
+		snprintf(port, sizeof(port), " -p %d", setup->settings.port);
+	printf("\nWhen all nodes are up, check the cluster and find the leader, as root:\n"
+		   "    patroni_ctl -c %s check\n"
+		   "    patroni_ctl -c %s list\n"
+		   "On the leader, create a role and a database:\n"
+		   "    runuser -u postgres -- createuser%s --pwprompt app\n"
+		   "    runuser -u postgres -- createdb%s --owner app app\n",
+		   setup->path, setup->path, port, port);
+	if (setup->is_secure)
+		printf("Connect to the primary (other hosts need a copy of %s):\n", setup->files.ca);
+	else
+		puts("Connect to the primary:");
+	print_connection_string(setup);
+	printf("Web UI: %s://%s/\n", setup->settings.restapi_is_tls ? "https" : "http",
+		   text_of(rest, "connect_address"));
+	if (user[0] != '\0')
+		printf("    Log in as %s, with the password under restapi.authentication in %s.\n", user,
+			   setup->path);
+}
+
+static void
+print_new_files(const Setup *setup)
+{
+	printf("Wrote %s with new passwords, and %s.\n", setup->path,
+		   setup->is_secure ? "the cluster's CA" : "a certificate");
+	if (setup->store.n_voters > 1)
+		printf("Copy %s.* to the other nodes, and run \"patroni_ctl setup%s%s\" there.\n",
+			   setup->stem, strcmp(setup->path, DEFAULT_FILE) == 0 ? "" : " ",
+			   strcmp(setup->path, DEFAULT_FILE) == 0 ? "" : setup->path);
+	if (!setup->is_secure)
+		warn("without --secure, the REST API uses plain HTTP, TLS is optional for clients, and the "
+			 "superuser can log in from all client networks. See docs/security.md");
+}
+
+static bool
+set_up(Setup *setup)
+{
+	const Ctl *ctl = setup->ctl;
+	bool is_new = access(setup->path, F_OK) != 0;
+	bool ok;
+
+	for (int option = OPTION_SCOPE; option <= OPTION_SYNCHRONOUS; option++)
+		if (!is_new && ctl->values[option] != NULL)
+			return ctl_refuse("%s already exists. To continue with it, omit --scope, --members, "
+							  "--clients and --synchronous",
+							  setup->path);
+	if (!name_files(setup) || (is_new && !create_files(setup)))
+		return false;
+	if (!read_file(setup))
+	{
+		if (is_new)
+			unlink(setup->path);
+		return false;
+	}
+	if (ctl->flags[OPTION_SECURE] && !setup->is_secure)
+		return ctl_refuse("%s was not created with --secure, and setup does not change it. To "
+						  "secure an existing cluster, see docs/security.md",
+						  setup->path);
+	if (is_new)
+		print_new_files(setup);
+	if (is_voter(setup) && setup->store.n_voters % 2 == 0)
+		warn("a DCS of %d nodes tolerates no more failures than one of %d", setup->store.n_voters,
+			 setup->store.n_voters - 1);
+	ok = protect(setup->path, 0600, "postgres") && prepare_certificate(setup);
+	ok &= !is_voter(setup) || store_can_run(setup);
+	ok &= setup->is_witness || server_can_run(setup);
+	if (!ok || !start(setup))
+		return false;
+	if (!setup->is_witness)
+		print_next_steps(setup);
+	return true;
+}
+
+/* Returns the exit code.  ctl->document is not loaded. */
 int
 command_setup(Ctl *ctl)
 {
 	static Setup setup;
-	bool is_new;
-	bool ok;
 
 	setup.ctl = ctl;
-	setup.path = ctl->n_words > 0 ? ctl->words[0] : DIRECTORY "main.yml";
+	setup.path = choose_path(ctl);
 	setup.is_witness = ctl->flags[OPTION_WITNESS];
-	is_new = access(setup.path, F_OK) != 0;
-	for (int option = OPTION_SCOPE; option <= OPTION_SYNCHRONOUS; option++)
-		if (!is_new && ctl->values[option] != NULL)
-			return ctl_fail("%s is there already. Run this without options to go on with it",
-							setup.path);
-	if (!name_files(&setup) || (is_new && !write_file(&setup)))
-		return CTL_EXIT_ERROR;
 	settings_init(&setup.settings);
-	if (!read_file(&setup) || (is_new && !make_certificate(&setup)))
-	{
-		if (is_new)
-			unlink(setup.path);
-		return CTL_EXIT_ERROR;
-	}
-	if (is_new)
-		printf("Wrote %s, with new passwords, and a certificate.\n"
-			   "Copy %s.* to the other machines, and run \"patroni_ctl setup\" there.\n",
-			   setup.path, setup.stem);
-	name_units(&setup);
-	ok = store_can_run(&setup);
-	ok &= protect_certificate(&setup);
-	ok &= setup.is_witness || server_can_run(&setup);
-	return ok && start(&setup) ? CTL_EXIT_OK : CTL_EXIT_ERROR;
+	return set_up(&setup) ? CTL_EXIT_OK : CTL_EXIT_ERROR;
 }

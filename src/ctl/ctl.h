@@ -79,6 +79,7 @@ typedef enum OptionId
 	OPTION_MEMBERS,
 	OPTION_CLIENTS,
 	OPTION_SYNCHRONOUS,
+	OPTION_SECURE,
 	OPTION_WITNESS,
 	OPTION_COUNT
 } OptionId;
@@ -153,6 +154,8 @@ extern int ctl_complete(Ctl *ctl, int argc, char **argv);
 
 /* "Error: ...", returns CTL_EXIT_ERROR. */
 extern int ctl_fail(const char *format, ...) PRINTF_LIKE(1, 2);
+/* The same with the detail and the hint of an Error; returns false. */
+extern bool ctl_report(const Error *error);
 /* The same where false is the answer. */
 #define ctl_refuse(...) (ctl_fail(__VA_ARGS__) == CTL_EXIT_OK)
 /* "<time> - WARNING - ..." on standard error. */
@@ -317,6 +320,7 @@ extern int command_promote_cluster(Ctl *ctl);
 extern int command_adopt(Ctl *ctl);
 extern int command_check(Ctl *ctl);
 extern int command_setup(Ctl *ctl);
+extern int command_renew_certificate(Ctl *ctl);
 extern bool own_store_is_whole(const Ctl *ctl);
 extern int command_store(Ctl *ctl);
 extern int command_store_move(Ctl *ctl, const char *path);

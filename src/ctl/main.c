@@ -60,7 +60,10 @@ main(int argc, char **argv)
 	else
 	{
 		status = ctl_parse(&ctl, argc, argv);
-		if (status < 0)
+		/* setup reads the configuration itself, after creating it if necessary */
+		if (status < 0 && ctl.command->run == command_setup)
+			status = command_setup(&ctl);
+		else if (status < 0)
 			status = ctl_configure(&ctl);
 		if (status == CTL_EXIT_OK && ctl.document != NULL)
 			status = ctl.command->run(&ctl);

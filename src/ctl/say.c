@@ -33,6 +33,18 @@ ctl_fail(const char *format, ...)
 	return CTL_EXIT_ERROR;
 }
 
+/* Print an error with its detail and hint; returns false. */
+bool
+ctl_report(const Error *error)
+{
+	ctl_fail("%s", error->message);
+	if (error->detail[0] != '\0')
+		fprintf(stderr, "Detail: %s\n", error->detail);
+	if (error->hint[0] != '\0')
+		fprintf(stderr, "Hint: %s\n", error->hint);
+	return false;
+}
+
 /* In the form of Patroni's log; nothing when less than warnings is wanted. */
 void
 ctl_warn(const char *format, ...)

@@ -1,0 +1,528 @@
+/*-------------------------------------------------------------------------
+ *
+ * certificate.c
+ *      The CA of a cluster, and the certificate that it issues to this node.
+ *
+ * STEM.ca.crt and STEM.ca.key are copied to all nodes along with STEM.yml, so that each node can
+ * issue its own certificate and the loss of a node does not lose the CA.  STEM-node.pem does not
+ * match "STEM.*": a node's private key never leaves it.
+ *
+ * Invariants:
+ *  (1) A node's key and certificate are in one file, which is replaced by rename().  No
+ *      interruption can leave a key with the wrong certificate.
+ *  (2) The files of the CA are never replaced.
+ *
+ * The extensions follow RFC 5280, section 4.2.  Keys are ECDSA with SHA-256, because SCRAM's
+ * channel binding (RFC 5929) needs a signature algorithm that names a hash.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/certificate.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <libgen.h>
+#include <netdb.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include "cluster/text.h"
+#include "config/config_internal.h"
+#include "postgres/postgres_files.h"
+
+#define NODE_SUFFIX	   "-node.pem"
+#define CA_DAYS		   (20 * 365)
+#define NODE_DAYS	   (5 * 365)
+#define BACKDATED_DAYS 1 /* for nodes and clients whose clock is behind */
+#define SERIAL_BITS	   127
+#define NAME_PART_MAX  64 /* RFC 5280, ub-common-name */
+#define PROBE_SECONDS  5
+
+/* Name the files that begin with "stem", an absolute path. */
+void
+certificate_files_init(CertificateFiles *files, const char *stem)
+{
+	snprintf(files->stem, sizeof(files->stem), "%s", stem);
+	snprintf(files->ca, sizeof(files->ca), "%s.ca.crt", stem);
+	snprintf(files->ca_key, sizeof(files->ca_key), "%s.ca.key", stem);
+	snprintf(files->node, sizeof(files->node), "%s" NODE_SUFFIX, stem);
+}
+
+/* Name the files that a configuration uses.  False: its certificates are not of this kind. */
+bool
+certificate_files_of(CertificateFiles *files, const json_t *document)
+{
+	const json_t *section = json_object_get(document, "ctl");
+	const char *node = text_of(section, "certfile");
+	int length = (int) strlen(node) - (int) strlen(NODE_SUFFIX);
+	char stem[PATH_MAX];
+
+	if (length <= 0 || length >= PATH_MAX)
+		return false;
+	snprintf(stem, sizeof(stem), "%.*s", length, node);
+	certificate_files_init(files, stem);
+	return strcmp(node, files->node) == 0 && strcmp(text_of(section, "cacert"), files->ca) == 0;
+}
+
+/* ---------------------------------------------------------------- files */
+
+static bool
+openssl_failed(Error *error, const char *action)
+{
+	const char *reason = ERR_reason_error_string(ERR_get_error());
+
+	return error_set(error, "could not %s: %s", action, reason != NULL ? reason : "unknown error");
+}
+
+static FILE *
+open_pem(const char *path, Error *error)
+{
+	FILE *file = fopen(path, "re");
+	int cause = errno;
+
+	if (file != NULL)
+		return file;
+	error_set(error, "could not open file \"%s\": %s", path, strerror(cause));
+	if (cause == EACCES)
+		error_hint(error, "Run this command as root.");
+	else if (cause == ENOENT)
+		error_hint(error, "Copy the file from another node.");
+	return NULL;
+}
+
+/* NULL: see "error". */
+static X509 *
+read_certificate(const char *path, Error *error)
+{
+	FILE *file = open_pem(path, error);
+	X509 *certificate;
+
+	if (file == NULL)
+		return NULL;
+	certificate = PEM_read_X509(file, NULL, NULL, NULL);
+	if (certificate == NULL)
+		error_set(error, "file \"%s\" does not contain a certificate", path);
+	fclose(file);
+	return certificate;
+}
+
+/* NULL: see "error". */
+static EVP_PKEY *
+read_key(const char *path, Error *error)
+{
+	FILE *file = open_pem(path, error);
+	EVP_PKEY *key;
+
+	if (file == NULL)
+		return NULL;
+	key = PEM_read_PrivateKey(file, NULL, NULL, NULL);
+	if (key == NULL)
+		error_set(error, "file \"%s\" does not contain a private key", path);
+	fclose(file);
+	return key;
+}
+
+/*
+ * Write a certificate, a key or both, and make the file appear complete and with its final owner
+ * (NULL: this user).  Only a file without a key is readable by others.
+ */
+static bool
+write_pem(const char *path, X509 *certificate, EVP_PKEY *key, const struct passwd *owner,
+		  Error *error)
+{
+	char temporary[PATH_MAX + 32];
+	FILE *file;
+	int fd;
+	bool ok;
+
+	snprintf(temporary, sizeof(temporary), "%s.XXXXXX", path);
+	fd = mkstemp(temporary);
+	if (fd < 0)
+		return error_set(error, "could not create file \"%s\": %s", path, strerror(errno));
+	file = fdopen(fd, "w");
+	ok = file != NULL && (certificate == NULL || PEM_write_X509(file, certificate)) &&
+		 (key == NULL || PEM_write_PrivateKey(file, key, NULL, NULL, 0, NULL, NULL)) &&
+		 fflush(file) == 0 && fchmod(fd, key != NULL ? 0600 : 0644) == 0 &&
+		 (owner == NULL || fchown(fd, owner->pw_uid, owner->pw_gid) == 0) && fsync(fd) == 0 &&
+		 rename(temporary, path) == 0;
+	if (!ok)
+	{
+		error_set(error, "could not write file \"%s\": %s", path, strerror(errno));
+		unlink(temporary);
+	}
+	if (file != NULL)
+		fclose(file);
+	else
+		close(fd);
+	return ok && directory_sync(dirname(temporary), error);
+}
+
+/* ---------------------------------------------------------------- names */
+
+/* Append a name to a JSON array unless it is there, or is no name of one host. */
+static void
+add_name(json_t *names, const char *name)
+{
+	const json_t *known;
+	size_t i;
+
+	if (name[0] == '\0' || strpbrk(name, "*,") != NULL || strcmp(name, "0.0.0.0") == 0 ||
+		strcmp(name, "::") == 0)
+		return;
+	json_array_foreach(names, i, known)
+	{
+		if (strcmp(json_string_value(known), name) == 0)
+			return;
+	}
+	json_array_append_new(names, json_string(name));
+}
+
+/* The names and addresses at which this node is reached, the main one first.  The caller's. */
+static json_t *
+node_names(const json_t *document)
+{
+	static const char *const settings[] = {
+		"postgresql.connect_address", "restapi.connect_address",  "raft.self_addr",
+		"postgresql.listen",		  "postgresql.proxy_address",
+	};
+	json_t *names = json_array();
+	char host[256] = "";
+	int port;
+
+	for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++)
+	{
+		const char *address = json_string_value(document_get(document, settings[i]));
+
+		if (address != NULL && split_address(address, host, sizeof(host), &port, 1))
+			add_name(names, host);
+	}
+	if (gethostname(host, sizeof(host)) == 0)
+		add_name(names, host);
+	/* the supervisor connects to its own server there */
+	add_name(names, "localhost");
+	add_name(names, "127.0.0.1");
+	add_name(names, "::1");
+	return names;
+}
+
+static bool
+push_name(GENERAL_NAMES *list, int type, const char *text)
+{
+	GENERAL_NAME *name = a2i_GENERAL_NAME(NULL, NULL, NULL, type, text, 0);
+
+	if (name != NULL && sk_GENERAL_NAME_push(list, name) > 0)
+		return true;
+	GENERAL_NAME_free(name);
+	return false;
+}
+
+/* An IPv4 address is also listed as a DNS name: libpq before version 15 compares only those. */
+static bool
+set_alternative_names(X509 *certificate, const json_t *names)
+{
+	GENERAL_NAMES *list = GENERAL_NAMES_new();
+	bool ok = list != NULL;
+
+	for (size_t i = 0; ok && i < json_array_size(names); i++)
+	{
+		const char *name = json_string_value(json_array_get(names, i));
+		struct in_addr address;
+		bool is_ipv6 = strchr(name, ':') != NULL;
+
+		if (is_ipv6 || inet_pton(AF_INET, name, &address) == 1)
+			ok = push_name(list, GEN_IPADD, name);
+		if (ok && !is_ipv6)
+			ok = push_name(list, GEN_DNS, name);
+	}
+	ok = ok && X509_add1_ext_i2d(certificate, NID_subject_alt_name, list, 0, 0) == 1;
+	GENERAL_NAMES_free(list);
+	return ok;
+}
+
+/* ---------------------------------------------------------------- issuing */
+
+/* The subject is only a label; clients compare the alternative names. */
+static bool
+add_subject_part(X509 *certificate, const char *field, const char *text)
+{
+	return X509_NAME_add_entry_by_txt(X509_get_subject_name(certificate), field, MBSTRING_ASC,
+									  (const unsigned char *) text,
+									  (int) strnlen(text, NAME_PART_MAX), -1, 0) == 1;
+}
+
+/* An unsigned certificate without issuer and extensions; NULL: OpenSSL has failed. */
+static X509 *
+new_certificate(EVP_PKEY *key, const char *scope, const char *common_name, int days)
+{
+	X509 *certificate = X509_new();
+	BIGNUM *serial = BN_new();
+	bool ok = certificate != NULL && serial != NULL && key != NULL &&
+			  X509_set_version(certificate, X509_VERSION_3) &&
+			  BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) &&
+			  BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(certificate)) != NULL &&
+			  X509_time_adj_ex(X509_getm_notBefore(certificate), -BACKDATED_DAYS, 0, NULL) &&
+			  X509_time_adj_ex(X509_getm_notAfter(certificate), days, 0, NULL) &&
+			  (scope[0] == '\0' || add_subject_part(certificate, "O", scope)) &&
+			  add_subject_part(certificate, "CN", common_name) && X509_set_pubkey(certificate, key);
+
+	BN_free(serial);
+	if (ok)
+		return certificate;
+	X509_free(certificate);
+	return NULL;
+}
+
+static bool
+add_extension(X509 *certificate, X509 *issuer, int kind, const char *value)
+{
+	X509V3_CTX context = { 0 };
+	X509_EXTENSION *extension;
+	bool ok;
+
+	X509V3_set_ctx(&context, issuer, certificate, NULL, NULL, 0);
+	extension = X509V3_EXT_conf_nid(NULL, &context, kind, value);
+	ok = extension != NULL && X509_add_ext(certificate, extension, -1) == 1;
+	X509_EXTENSION_free(extension);
+	return ok;
+}
+
+/* The CA's certificate is its own issuer. */
+static bool
+sign(X509 *certificate, X509 *issuer, EVP_PKEY *issuer_key)
+{
+	bool is_ca = certificate == issuer;
+
+	return X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) &&
+		   add_extension(certificate, issuer, NID_basic_constraints,
+						 is_ca ? "critical,CA:TRUE,pathlen:0" : "critical,CA:FALSE") &&
+		   add_extension(certificate, issuer, NID_key_usage,
+						 is_ca ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature") &&
+		   add_extension(certificate, issuer, NID_subject_key_identifier, "hash") &&
+		   (is_ca ||
+			(add_extension(certificate, issuer, NID_authority_key_identifier, "keyid,issuer") &&
+			 add_extension(certificate, issuer, NID_ext_key_usage, "serverAuth,clientAuth"))) &&
+		   X509_sign(certificate, issuer_key, EVP_sha256()) > 0;
+}
+
+/*
+ * Create the CA of the cluster "scope".  Files that exist are kept, so an interrupted call can be
+ * repeated.  False: see "error".
+ */
+bool
+certificate_create_ca(const CertificateFiles *files, const char *scope, Error *error)
+{
+	bool has_key = access(files->ca_key, F_OK) == 0;
+	EVP_PKEY *key;
+	X509 *ca;
+	bool ok;
+
+	if (access(files->ca, F_OK) == 0)
+		return true;
+	key = has_key ? read_key(files->ca_key, error) : EVP_EC_gen("P-256");
+	if (has_key && key == NULL)
+		return false;
+	ca = new_certificate(key, scope, "patroni_bgw CA", CA_DAYS);
+	ok = ((ca != NULL && sign(ca, ca, key)) || openssl_failed(error, "create the CA")) &&
+		 (has_key || write_pem(files->ca_key, NULL, key, NULL, error)) &&
+		 write_pem(files->ca, ca, NULL, NULL, error);
+	X509_free(ca);
+	EVP_PKEY_free(key);
+	return ok;
+}
+
+/* Would a client that trusts the CA file accept the certificate?  False: see "error". */
+static bool
+is_trusted(const CertificateFiles *files, X509 *certificate, Error *error)
+{
+	X509_STORE *store = X509_STORE_new();
+	X509_STORE_CTX *context = X509_STORE_CTX_new();
+	bool ok = store != NULL && context != NULL && X509_STORE_load_file(store, files->ca) &&
+			  X509_STORE_CTX_init(context, store, certificate, NULL);
+
+	if (!ok)
+		openssl_failed(error, "verify the certificate");
+	else if (X509_verify_cert(context) != 1)
+		ok = error_set(error, "the CA in \"%s\" cannot be used: %s", files->ca,
+					   X509_verify_cert_error_string(X509_STORE_CTX_get_error(context)));
+	X509_STORE_CTX_free(context);
+	X509_STORE_free(store);
+	return ok;
+}
+
+static bool
+issue_with(const CertificateFiles *files, const json_t *document, X509 *ca, EVP_PKEY *ca_key,
+		   Error *error)
+{
+	const struct passwd *owner = geteuid() == 0 ? getpwnam("postgres") : NULL;
+	json_t *names = node_names(document);
+	EVP_PKEY *key = EVP_EC_gen("P-256");
+	const char *main_name = json_string_value(json_array_get(names, 0));
+	X509 *node = main_name == NULL
+					 ? NULL
+					 : new_certificate(key, text_of(document, "scope"), main_name, NODE_DAYS);
+	bool ok = node != NULL;
+
+	/* it cannot be verified any longer than its CA, and "check" reads only its own date */
+	if (ok && ASN1_TIME_compare(X509_get0_notAfter(ca), X509_get0_notAfter(node)) < 0)
+		ok = X509_set1_notAfter(node, X509_get0_notAfter(ca));
+	ok = ((ok && set_alternative_names(node, names) && sign(node, ca, ca_key)) ||
+		  openssl_failed(error, "create the certificate")) &&
+		 is_trusted(files, node, error) && write_pem(files->node, node, key, owner, error);
+	X509_free(node);
+	EVP_PKEY_free(key);
+	json_decref(names);
+	return ok;
+}
+
+/*
+ * Replace this node's key and certificate by new ones for the addresses in "document", the local
+ * configuration.  If root calls this, the file belongs to postgres.  False: see "error"; the
+ * previous file is still valid.
+ */
+bool
+certificate_issue(const CertificateFiles *files, const json_t *document, Error *error)
+{
+	X509 *ca = read_certificate(files->ca, error);
+	EVP_PKEY *ca_key = ca != NULL ? read_key(files->ca_key, error) : NULL;
+	bool ok = ca_key != NULL;
+
+	if (ok && X509_check_private_key(ca, ca_key) != 1)
+	{
+		ok = error_set(error, "\"%s\" is not the key of \"%s\"", files->ca_key, files->ca);
+		error_hint(error, "Copy both files from another node.");
+	}
+	ok = ok && issue_with(files, document, ca, ca_key, error);
+	EVP_PKEY_free(ca_key);
+	X509_free(ca);
+	return ok;
+}
+
+/* ---------------------------------------------------------------- inspecting */
+
+/* Does the node have a key, and a valid certificate of the CA for all addresses in "document"? */
+bool
+certificate_is_usable(const CertificateFiles *files, const json_t *document)
+{
+	Error ignored;
+	X509 *node = read_certificate(files->node, &ignored);
+	EVP_PKEY *key = read_key(files->node, &ignored);
+	json_t *names = node_names(document);
+	bool ok = node != NULL && key != NULL && X509_check_private_key(node, key) == 1 &&
+			  is_trusted(files, node, &ignored);
+
+	for (size_t i = 0; ok && i < json_array_size(names); i++)
+	{
+		const char *name = json_string_value(json_array_get(names, i));
+
+		ok = X509_check_ip_asc(node, name, 0) == 1 || X509_check_host(node, name, 0, 0, NULL) == 1;
+	}
+	json_decref(names);
+	EVP_PKEY_free(key);
+	X509_free(node);
+	ERR_clear_error();
+	return ok;
+}
+
+/* The day (UTC) on which the node's certificate expires, as "2031-12-25".  False: unreadable. */
+bool
+certificate_expiry(const CertificateFiles *files, char *date, size_t size)
+{
+	Error ignored;
+	X509 *node = read_certificate(files->node, &ignored);
+	struct tm time;
+	bool ok = node != NULL && ASN1_TIME_to_tm(X509_get0_notAfter(node), &time) &&
+			  strftime(date, size, "%Y-%m-%d", &time) > 0;
+
+	X509_free(node);
+	return ok;
+}
+
+/* A blocking socket with timeouts, connected to "host:port"; -1: see errno. */
+static int
+connect_to(const char *address, int default_port)
+{
+	struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
+	struct timeval timeout = { .tv_sec = PROBE_SECONDS };
+	struct addrinfo *found;
+	char host[256];
+	char service[16];
+	int port = 0;
+	int fd = -1;
+	int cause = EHOSTUNREACH;
+	bool is_valid = split_address(address, host, sizeof(host), &port, default_port);
+
+	snprintf(service, sizeof(service), "%d", port);
+	if (is_valid && getaddrinfo(host, service, &hints, &found) == 0)
+	{
+		for (const struct addrinfo *item = found; item != NULL && fd < 0; item = item->ai_next)
+		{
+			fd = socket(item->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+			if (fd >= 0 &&
+				(setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)) != 0 ||
+				 setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout)) != 0 ||
+				 connect(fd, item->ai_addr, item->ai_addrlen) != 0))
+			{
+				cause = errno;
+				close(fd);
+				fd = -1;
+			}
+		}
+		freeaddrinfo(found);
+	}
+	errno = cause;
+	return fd;
+}
+
+/* The PostgreSQL manual, "Message Formats", SSLRequest. */
+static bool
+request_tls(int fd)
+{
+	const uint32_t request[2] = { htonl(8), htonl(80877103) };
+	char answer;
+
+	return write(fd, request, sizeof(request)) == sizeof(request) && read(fd, &answer, 1) == 1 &&
+		   answer == 'S';
+}
+
+/*
+ * Does the HTTPS or PostgreSQL server at "host:port" present the certificate that is in the node's
+ * file?  Blocks for a few seconds at most in each step.  The caller ignores SIGPIPE.
+ */
+CertificateUse
+certificate_use(const CertificateFiles *files, const char *address, bool is_postgres)
+{
+	int fd = connect_to(address, is_postgres ? 5432 : 8008);
+	SSL_CTX *context;
+	SSL *tls = NULL;
+	bool is_served = false;
+
+	if (fd < 0)
+		return errno == ECONNREFUSED ? CERTIFICATE_NO_SERVER : CERTIFICATE_NOT_SERVED;
+	context = SSL_CTX_new(TLS_client_method());
+	/* the server may require a client certificate */
+	if (context != NULL && SSL_CTX_use_certificate_file(context, files->node, SSL_FILETYPE_PEM) &&
+		SSL_CTX_use_PrivateKey_file(context, files->node, SSL_FILETYPE_PEM))
+		tls = SSL_new(context);
+	if (tls != NULL && (!is_postgres || request_tls(fd)) && SSL_set_fd(tls, fd) &&
+		SSL_connect(tls) == 1)
+	{
+		const X509 *presented = SSL_get0_peer_certificate(tls);
+
+		is_served = presented != NULL && X509_cmp(presented, SSL_get_certificate(tls)) == 0;
+		/* the second call waits for the server, which would log a reset otherwise */
+		if (SSL_shutdown(tls) == 0)
+			(void) SSL_shutdown(tls);
+	}
+	SSL_free(tls);
+	SSL_CTX_free(context);
+	close(fd);
+	return is_served ? CERTIFICATE_SERVED : CERTIFICATE_NOT_SERVED;
+}

@@ -1,0 +1,44 @@
+/*-------------------------------------------------------------------------
+ *
+ * certificate.h
+ *      The CA of a cluster, and the certificate that it issues to this node.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CTL_CERTIFICATE_H
+#define PATRONI_CTL_CERTIFICATE_H
+
+#include <limits.h>
+#include <sys/types.h>
+
+#include <jansson.h>
+
+#include "base/error.h"
+
+typedef struct CertificateFiles
+{
+	char stem[PATH_MAX]; /* what the names below begin with */
+	char ca[PATH_MAX + 16];
+	char ca_key[PATH_MAX + 16];
+	char node[PATH_MAX + 16]; /* key and certificate */
+} CertificateFiles;
+
+extern void certificate_files_init(CertificateFiles *files, const char *stem);
+extern bool certificate_files_of(CertificateFiles *files, const json_t *document);
+extern bool certificate_create_ca(const CertificateFiles *files, const char *scope,
+								  Error *error) MUST_CHECK;
+extern bool certificate_issue(const CertificateFiles *files, const json_t *document,
+							  Error *error) MUST_CHECK;
+extern bool certificate_is_usable(const CertificateFiles *files, const json_t *document);
+extern bool certificate_expiry(const CertificateFiles *files, char *date, size_t size);
+
+typedef enum CertificateUse
+{
+	CERTIFICATE_NO_SERVER, /* nothing listens at the address */
+	CERTIFICATE_NOT_SERVED,
+	CERTIFICATE_SERVED,
+} CertificateUse;
+
+extern CertificateUse certificate_use(const CertificateFiles *files, const char *address,
+									  bool is_postgres);
+
+#endif /* PATRONI_CTL_CERTIFICATE_H */

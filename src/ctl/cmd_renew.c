@@ -1,0 +1,128 @@
+/*-------------------------------------------------------------------------
+ *
+ * cmd_renew.c
+ *      patroni_ctl renew-certificate: a new key and certificate for this node, without downtime.
+ *
+ * The CA does not change, so other nodes and clients need nothing.  The command succeeds only
+ * when every server of the node that is running presents the new certificate.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/ctl.h"
+
+#include <signal.h>
+#include <stdio.h>
+
+#include "base/clock.h"
+#include "cluster/text.h"
+#include "ctl/certificate.h"
+#include "ctl/services.h"
+
+#define RELOAD_MS 30000
+
+static const char *
+address_of(const Ctl *ctl, const char *section)
+{
+	return text_of(json_object_get(ctl->document, section), "connect_address");
+}
+
+/* systemd is preferred: the REST API cannot be verified once its certificate has expired. */
+static bool
+reload_supervisor(Ctl *ctl, const CertificateFiles *files, Error *error)
+{
+	CtlMember self = { 0 };
+	Services services;
+	RestAnswer answer;
+	bool ok;
+
+	services_init(&services, files->stem);
+	if (service_is_running(services.supervisor))
+		return RUN("systemctl", "reload", services.supervisor) ||
+			   error_set(error, "\"systemctl reload %s\" failed", services.supervisor);
+	snprintf(self.known.api_url, sizeof(self.known.api_url), "https://%s/",
+			 address_of(ctl, "restapi"));
+	if (!client_call(ctl, &self, "POST", "reload", NULL, RELOAD_MS, &answer, error))
+		return false;
+	ok = answer.status / 100 == 2 ||
+		 error_set(error, "the REST API responded with status %d", answer.status);
+	client_answer_free(&answer);
+	return ok;
+}
+
+/* Wait until the server presents the new certificate.  One that is not running reads it at start. */
+static bool
+await_certificate(const CertificateFiles *files, const char *address, bool is_postgres,
+				  Error *error)
+{
+	const char *server = is_postgres ? "PostgreSQL" : "the REST API";
+	int64_t deadline_ms = clock_now_ms() + RELOAD_MS;
+	CertificateUse use;
+
+	while ((use = certificate_use(files, address, is_postgres)) == CERTIFICATE_NOT_SERVED)
+	{
+		if (clock_now_ms() > deadline_ms)
+		{
+			error_set(error, "%s at %s does not present the new certificate", server, address);
+			error_hint(error, "Check the supervisor's log for a failed reload.");
+			return false;
+		}
+		ctl_sleep(1);
+	}
+	if (use == CERTIFICATE_SERVED)
+		printf("The new certificate is in use by %s.\n", server);
+	else
+		printf("The new certificate will be used when %s starts.\n", server);
+	return true;
+}
+
+static bool
+activate(Ctl *ctl, const CertificateFiles *files, Error *error)
+{
+	const char *rest = address_of(ctl, "restapi");
+	const char *postgres = address_of(ctl, "postgresql");
+
+	signal(SIGPIPE, SIG_IGN);
+	if (certificate_use(files, rest, false) != CERTIFICATE_NO_SERVER &&
+		!reload_supervisor(ctl, files, error))
+	{
+		error_hint(error, "Send SIGHUP to patroni_supervisor to load the new certificate.");
+		return error_wrap(error, "could not reload the member");
+	}
+	return await_certificate(files, rest, false, error) &&
+		   await_certificate(files, postgres, true, error);
+}
+
+static bool
+renew(Ctl *ctl, Error *error)
+{
+	CertificateFiles files;
+	char date[16];
+
+	if (!certificate_files_of(&files, ctl->document))
+	{
+		error_set(error, "this configuration does not use a CA created by \"setup --secure\"");
+		error_hint(error, "Name the member's file with -c, or see docs/security.md for other "
+						  "certificates.");
+		return false;
+	}
+	if (address_of(ctl, "restapi")[0] == '\0' || address_of(ctl, "postgresql")[0] == '\0')
+	{
+		error_set(error, "this host is not listed in \"members\" and has no connect_address");
+		error_hint(error, "Run this command on each node of the cluster.");
+		return false;
+	}
+	if (!certificate_issue(&files, ctl->document, error))
+		return false;
+	if (certificate_expiry(&files, date, sizeof(date)))
+		printf("Wrote %s, valid until %s.\n", files.node, date);
+	return activate(ctl, &files, error);
+}
+
+/* Returns the exit code. */
+int
+command_renew_certificate(Ctl *ctl)
+{
+	Error error;
+
+	error_clear(&error);
+	return renew(ctl, &error) || ctl_report(&error) ? CTL_EXIT_OK : CTL_EXIT_ERROR;
+}

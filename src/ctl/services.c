@@ -1,0 +1,109 @@
+/*-------------------------------------------------------------------------
+ *
+ * services.c
+ *      The systemd units of this node, and other programs that patroni_ctl runs.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/services.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cluster/text.h"
+#include "postgres/postgres_files.h"
+
+#define DROP_IN_DIRECTORY "/etc/systemd/system/%s.service.d"
+
+/* Name the units that read the file STEM.yml. */
+void
+services_init(Services *services, const char *stem)
+{
+	const char *instance = text_after(stem, SERVICES_DIRECTORY);
+
+	memset(services, 0, sizeof(*services));
+	/* the last test is that of sd_booted(3) */
+	if (instance == NULL || instance[0] == '\0' ||
+		instance[strspn(instance, NAME_CHARACTERS)] != '\0' ||
+		access("/run/systemd/system", F_OK) != 0)
+		return;
+	snprintf(services->store, sizeof(services->store), "patroni_store@%.255s", instance);
+	snprintf(services->supervisor, sizeof(services->supervisor), "patroni_supervisor@%.255s",
+			 instance);
+}
+
+/* Run a program with "output" as its standard output, -1 to discard it.  True: it exited with 0. */
+static bool
+run(const char *const *words, int output)
+{
+	posix_spawn_file_actions_t actions;
+	pid_t pid;
+	int status = -1;
+
+	fflush(stdout);
+	posix_spawn_file_actions_init(&actions);
+	if (output >= 0)
+		posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+	else
+		posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+	if (posix_spawnp(&pid, words[0], &actions, NULL, (char *const *) words, environ) == 0)
+		waitpid(pid, &status, 0);
+	posix_spawn_file_actions_destroy(&actions);
+	return status == 0;
+}
+
+/* Run a program and discard its standard output; "words" ends with NULL.  True: it exited with 0. */
+bool
+run_quietly(const char *const *words)
+{
+	return run(words, -1);
+}
+
+/*
+ * Does the unit have a process?  False also for "".  This is not "systemctl is-active": the DCS of
+ * a new cluster is "activating" until all of its nodes are up.
+ */
+bool
+service_is_running(const char *unit)
+{
+	const char *const words[] = { "systemctl", "show", "--value", "-p", "MainPID", unit, NULL };
+	char first_digit = '0';
+	int ends[2];
+	bool ok;
+
+	if (unit[0] == '\0' || pipe2(ends, O_CLOEXEC) != 0)
+		return false;
+	ok = run(words, ends[1]);
+	close(ends[1]);
+	ok = ok && read(ends[0], &first_digit, 1) == 1;
+	close(ends[0]);
+	return ok && first_digit != '0';
+}
+
+/*
+ * Write a drop-in that keeps the unit from starting unless the file systems of "directory" are
+ * mounted (systemd.unit(5), RequiresMountsFor).  The caller reloads systemd.  False: see "error".
+ */
+bool
+service_require_mounts(const char *unit, const char *directory, Error *error)
+{
+	char path[PATH_MAX];
+	char text[PATH_MAX + 100];
+
+	if (strpbrk(directory, "%\"\\\n") != NULL ||
+		snprintf(text, sizeof(text),
+				 "# Written by patroni_ctl setup\n[Unit]\nRequiresMountsFor=\"%s\"\n",
+				 directory) >= (int) sizeof(text))
+		return error_set(error, "the path \"%s\" cannot be used in a systemd unit", directory);
+	snprintf(path, sizeof(path), DROP_IN_DIRECTORY, unit);
+	if (mkdir(path, 0755) == 0 ? chmod(path, 0755) != 0 : errno != EEXIST)
+		return error_set(error, "could not create directory \"%s\": %s", path, strerror(errno));
+	snprintf(path, sizeof(path), DROP_IN_DIRECTORY "/setup-mounts.conf", unit);
+	return file_replace(path, text, strlen(text), 0644, error);
+}

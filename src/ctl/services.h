@@ -1,0 +1,32 @@
+/*-------------------------------------------------------------------------
+ *
+ * services.h
+ *      The systemd units of this node, and other programs that patroni_ctl runs.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CTL_SERVICES_H
+#define PATRONI_CTL_SERVICES_H
+
+#include "base/error.h"
+
+/* Where the units look for INSTANCE.yml. */
+#define SERVICES_DIRECTORY "/etc/patroni_bgw/"
+
+/* The characters of the name of a cluster or of an instance. */
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+
+/* Names of units; "" if systemd does not manage the configuration file. */
+typedef struct Services
+{
+	char store[300];
+	char supervisor[300];
+} Services;
+
+extern void services_init(Services *services, const char *stem);
+extern bool service_is_running(const char *unit);
+extern bool service_require_mounts(const char *unit, const char *directory, Error *error) MUST_CHECK;
+extern bool run_quietly(const char *const *words);
+
+#define RUN(...) run_quietly((const char *const[]){ __VA_ARGS__, NULL })
+
+#endif /* PATRONI_CTL_SERVICES_H */

@@ -1,0 +1,233 @@
+/*-------------------------------------------------------------------------
+ *
+ * setup_questions.c
+ *      What "patroni_ctl setup" must know of a new cluster, from options or from questions.
+ *
+ * A wrong answer is explained and the question is repeated; a wrong option is an error.  Scripts
+ * pipe answers in, so the number and the order of the questions do not change.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/setup_questions.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/ascii.h"
+#include "config/own_store.h"
+#include "ctl/services.h"
+
+#define SEPARATORS ", "
+
+typedef struct Question
+{
+	OptionId option;
+	const char *option_name;
+	const char *text;
+	const char *otherwise; /* NULL: there is no default */
+	bool (*check)(const char *answer, Error *error);
+} Question;
+
+static bool
+has_only(const char *text, const char *characters, const char *description, Error *error)
+{
+	return (text[0] != '\0' && text[strspn(text, characters)] == '\0') ||
+		   error_set(error, "\"%s\" cannot be used: enter %s", text, description);
+}
+
+static bool
+check_scope(const char *answer, Error *error)
+{
+	return has_only(answer, NAME_CHARACTERS, "letters, digits, \"-\" and \"_\"", error);
+}
+
+/* The items of a list, as a JSON array that the caller frees. */
+static json_t *
+split_list(const char *list)
+{
+	json_t *items = json_array();
+
+	while (*(list += strspn(list, SEPARATORS)) != '\0')
+	{
+		size_t length = strcspn(list, SEPARATORS);
+
+		json_array_append_new(items, json_stringn(list, length));
+		list += length;
+	}
+	return items;
+}
+
+/* An address, with a prefix length where "is_network", or a host name. */
+static bool
+is_address_or_name(const char *item, bool is_network)
+{
+	char host[SETUP_ANSWER_MAX];
+	size_t length = strcspn(item, "/");
+	const char *bits = item + length + (item[length] == '/');
+	bool is_ipv6 = strchr(item, ':') != NULL;
+	struct in6_addr address;
+
+	snprintf(host, sizeof(host), "%.*s", (int) length, item);
+	if (!is_ipv6 && host[strspn(host, "0123456789.")] != '\0')
+		return item[length] == '\0';
+	if (inet_pton(is_ipv6 ? AF_INET6 : AF_INET, host, &address) != 1)
+		return false;
+	return !is_network || (bits[0] != '\0' && bits[strspn(bits, "0123456789")] == '\0' &&
+						   strtol(bits, NULL, 10) <= (is_ipv6 ? 128 : 32));
+}
+
+/* An invalid address in pg_hba.conf would keep PostgreSQL from starting. */
+static bool
+check_items(const char *list, bool are_networks, Error *error)
+{
+	json_t *items = split_list(list);
+	const json_t *item;
+	size_t i;
+	bool ok = true;
+
+	json_array_foreach(items, i, item)
+	{
+		if (ok && !is_address_or_name(json_string_value(item), are_networks))
+			ok = error_set(error, "\"%s\" is not %s", json_string_value(item),
+						   are_networks ? "a network such as 10.0.0.0/24"
+										: "an IP address or a host name");
+	}
+	json_decref(items);
+	return ok;
+}
+
+/* Would the built-in DCS accept these nodes, and is this host one of them? */
+static bool
+check_voters(const char *list, Error *error)
+{
+	static const char variable[] = "PATRONI_CONFIGURATION=";
+	json_t *document =
+		json_pack("{s:o, s:{s:s, s:s*}}", "members", split_list(list), "raft", "password",
+				  "not generated yet", "self_addr", getenv("PATRONI_RAFT_SELF_ADDR"));
+	char *text = json_dumps(document, JSON_COMPACT);
+	char *environment[2] = { NULL, NULL };
+	LocalConfig *local = NULL;
+	ConfigProblems problems;
+	OwnStore store;
+	bool ok;
+
+	if (text == NULL || asprintf(&environment[0], "%s%s", variable, text) < 0)
+		environment[0] = NULL;
+	config_problems_init(&problems);
+	ok = local_config_read(&local, NULL, environment, &problems) &&
+		 own_store_settings(&store, local, &problems);
+	for (int i = problems.count - 1; i >= 0; i--)
+		if (problems.items[i].is_error)
+			error_set(error, "%s", problems.items[i].message);
+	if (ok && store.self < 0)
+	{
+		ok = error_set(error, "none of the members is this host's name or one of its addresses");
+		error_hint(error, "Include this host (\"hostname -I\" lists its addresses), or run setup "
+						  "on one of the members.");
+	}
+	config_problems_free(&problems);
+	local_config_free(local);
+	free(environment[0]);
+	free(text);
+	json_decref(document);
+	return ok;
+}
+
+static bool
+check_members(const char *answer, Error *error)
+{
+	return has_only(answer, NAME_CHARACTERS ".:" SEPARATORS, "addresses or host names", error) &&
+		   check_items(answer, false, error) && check_voters(answer, error);
+}
+
+static bool
+check_clients(const char *answer, Error *error)
+{
+	return has_only(answer, NAME_CHARACTERS ".:/" SEPARATORS, "networks such as 10.0.0.0/24",
+					error) &&
+		   check_items(answer, true, error);
+}
+
+static bool
+is_yes(const char *answer)
+{
+	return ascii_is_same(answer, "y") || ascii_is_same(answer, "yes");
+}
+
+static bool
+check_yes_or_no(const char *answer, Error *error)
+{
+	return is_yes(answer) || ascii_is_same(answer, "n") || ascii_is_same(answer, "no") ||
+		   error_set(error, "\"%s\" cannot be used: enter yes or no", answer);
+}
+
+/* Copy "text" without the spaces around it, and check it. */
+static bool
+take(const Question *question, const char *text, char *answer)
+{
+	size_t length;
+	Error error;
+
+	error_clear(&error);
+	text += strspn(text, " \t");
+	for (length = strlen(text); length > 0 && ascii_is_space(text[length - 1]);)
+		length--;
+	if (length >= SETUP_ANSWER_MAX)
+		return ctl_refuse("the value of %s is longer than %d characters", question->option_name,
+						  SETUP_ANSWER_MAX - 1);
+	snprintf(answer, SETUP_ANSWER_MAX, "%.*s", (int) length, text);
+	return question->check(answer, &error) || ctl_report(&error);
+}
+
+static bool
+ask(const Ctl *ctl, const Question *question, char *answer)
+{
+	bool ok = false;
+
+	if (ctl->values[question->option] != NULL)
+		return take(question, ctl->values[question->option], answer);
+	if (ctl->flags[OPTION_FORCE] && question->otherwise == NULL)
+		return ctl_refuse("%s is required to create a cluster. To join one, copy its "
+						  "configuration file and certificates to this host first",
+						  question->option_name);
+	if (ctl->flags[OPTION_FORCE])
+		return take(question, question->otherwise, answer);
+	while (!ok)
+	{
+		char *typed = ctl_prompt(question->text, question->otherwise);
+
+		ok = typed != NULL && take(question, typed, answer);
+		free(typed);
+	}
+	return true;
+}
+
+/*
+ * Fill in "answers".  With --force nothing is asked, and the defaults are those that existing
+ * scripts rely on.  False: an option is wrong, which has been reported.  The end of the input ends
+ * the program.
+ */
+bool
+setup_ask(const Ctl *ctl, SetupAnswers *answers)
+{
+	bool is_secure = ctl->flags[OPTION_SECURE] || !ctl->flags[OPTION_FORCE];
+	const Question scope = { OPTION_SCOPE, "--scope", "Name of the cluster",
+							 is_secure ? "cluster1" : "batman", check_scope };
+	const Question members = { OPTION_MEMBERS, "--members",
+							   "Addresses of the nodes (usually three), separated by commas", NULL,
+							   check_members };
+	const Question clients = { OPTION_CLIENTS, "--clients",
+							   "Networks that clients connect from (samenet: the node's subnets)",
+							   "samenet", check_clients };
+	const Question synchronous = { OPTION_SYNCHRONOUS, "--synchronous",
+								   "Use synchronous replication (no data loss on failover)? (y/n)",
+								   "yes", check_yes_or_no };
+	char yes_or_no[SETUP_ANSWER_MAX];
+
+	if (!ask(ctl, &scope, answers->scope) || !ask(ctl, &members, answers->members) ||
+		!ask(ctl, &clients, answers->clients) || !ask(ctl, &synchronous, yes_or_no))
+		return false;
+	answers->is_synchronous = is_yes(yes_or_no);
+	answers->is_secure = is_secure;
+	return true;
+}

@@ -1,0 +1,26 @@
+/*-------------------------------------------------------------------------
+ *
+ * setup_questions.h
+ *      What "patroni_ctl setup" must know of a new cluster, from options or from questions.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CTL_SETUP_QUESTIONS_H
+#define PATRONI_CTL_SETUP_QUESTIONS_H
+
+#include "ctl/ctl.h"
+
+#define SETUP_ANSWER_MAX 1024
+
+/* No text needs an escape in YAML's double quotes. */
+typedef struct SetupAnswers
+{
+	char scope[SETUP_ANSWER_MAX];
+	char members[SETUP_ANSWER_MAX]; /* separated by commas or spaces, as are the clients */
+	char clients[SETUP_ANSWER_MAX];
+	bool is_synchronous;
+	bool is_secure;
+} SetupAnswers;
+
+extern bool setup_ask(const Ctl *ctl, SetupAnswers *answers) MUST_CHECK;
+
+#endif /* PATRONI_CTL_SETUP_QUESTIONS_H */

@@ -1,0 +1,111 @@
+# patroni_ctl setup repeats a question after a wrong answer, writes a file only from usable answers, and can be run again.
+
+use strict;
+use warnings;
+
+use IO::Socket::INET;
+use PatroniCluster;
+use Test::More;
+
+my $cluster = PatroniCluster->new('setup', members => 0);
+my $base = $cluster->{base};
+my $three = '127.0.0.1,127.0.0.2,127.0.0.3';
+my %port = map { $_ => PatroniCluster::free_port() } qw(postgres rest);
+
+local @ENV{qw(PATRONI_POSTGRESQL_BIN_DIR PATRONI_POSTGRESQL_DATA_DIR PATRONI_POSTGRESQL_LISTEN PATRONI_RESTAPI_LISTEN)} =
+  ($ENV{PG_BINDIR}, "$base/data", "127.0.0.1:$port{postgres}", "127.0.0.1:$port{rest}");
+
+# Exit status, output and errors in one text.
+sub ctl
+{
+	my ($input, @words) = @_;
+
+	return join ' ', $cluster->patroni_ctl({ config => undef, input => $input }, @words);
+}
+
+sub setup { my ($name, $input, @words) = @_; return ctl($input, 'setup', "$base/$name.yml", @words); }
+sub text { my ($name) = @_; return PatroniCluster::slurp("$base/$name"); }
+sub mode { my ($name) = @_; return sprintf '%o', (stat "$base/$name")[2] & oct 777; }
+sub files { my ($name) = @_; return join ' ', map { s{.*/}{}r } sort glob "$base/$name*"; }
+
+# --- questions ---
+
+my @wrong = (
+	[ 'a"b', 'cannot be used' ], ['robin'],
+	[ '127.0.0.1, 127.0.0.2', 'third' ], [ '127.0.0.2', 'none of the members' ], [ '127.0.0.1,10.0.0.300,db3', 'is not an IP address' ], [$three],
+	[ '10.1.1.1', 'is not a network' ], [ '10.1.1.0/33', 'is not a network' ], [' 10.1.1.0/24, samenet '],
+	[ 'yse', 'enter yes or no' ], ['Y']);
+my $errors = join '.*', map { $_->[1] // () } @wrong;
+
+like(setup('asked', join '', map { "$_->[0]\n" } @wrong), qr/^0 .*Wrote .*$errors/s, 'each wrong answer is explained, and asked for again');
+like(text('asked.yml'), qr/scope: "robin".*synchronous_mode: quorum.*hostssl all all 10.1.1.0\/24 /s, 'the right answers are kept');
+is(files('asked'), 'asked-node.pem asked.ca.crt asked.ca.key asked.yml', 'the questions choose the secure profile');
+is(join(' ', map { mode($_) } split / /, files('asked')), '600 644 600 600', 'only the CA certificate is public');
+is(($cluster->run_supervisor('--validate', "$base/asked.yml"))[0], 0, 'the file is valid');
+for my $answer ([ 'n', 'off' ], [ 'NO', 'off' ], [ 'y', 'quorum' ], [ '', 'quorum' ])
+{
+	setup("sync$answer->[0]", "\n127.0.0.1\n\n$answer->[0]\n");
+	like(text("sync$answer->[0].yml"), qr/synchronous_mode: $answer->[1]\n/, "answer \"$answer->[0]\"");
+}
+like(setup('none', "robin\n127.0.0.2\n"), qr/^1 .*Aborted/s, 'the input ends before the last answer');
+like(setup('none', '', qw(--force --secure --members), '127.0.0.1,127.0.0.2'), qr/^1 .*third/s, 'a wrong option is an error');
+like(setup('none', '', '--force'), qr/^1 .*--members is required/s, 'so is a missing one');
+is(files('none'), '', 'and no file is left');
+
+# --- running it again ---
+
+my %before = map { $_ => text($_) } split / /, files('asked');
+
+like(setup('asked', '', '--scope', 'other'), qr/^1 .*already exists/s, 'the file is not written again');
+like(setup('asked', '', '--force', '--secure'), qr/^0 /, 'setup can be repeated');
+is_deeply({ map { $_ => text($_) } keys %before }, \%before, 'and changes nothing');
+rename "$base/asked.ca.key", "$base/offline" or die $!;
+like(setup('asked', ''), qr/^0 /, 'a node that has its certificate does not need the key of the CA');
+like(ctl('', '-c', "$base/asked.yml", 'renew-certificate'), qr/^1 .*asked.ca.key.*Copy the file/s, 'renewal does');
+PatroniCluster::spew("$base/asked.ca.key", text('syncy.ca.key'));
+like(ctl('', '-c', "$base/asked.yml", 'renew-certificate'), qr/^1 .*is not the key of/s, 'and refuses the key of another CA');
+is(text('asked-node.pem'), $before{'asked-node.pem'}, 'a failed renewal keeps the certificate');
+rename "$base/offline", "$base/asked.ca.key" or die $!;
+like(ctl('', '-c', "$base/asked.yml", 'renew-certificate'), qr/^0 .*will be used when PostgreSQL starts/s, 'renewal on a stopped node');
+for my $bad ([ 'of another CA', text('syncy-node.pem') ], [ 'that is empty', '' ])
+{
+	PatroniCluster::spew("$base/asked-node.pem", $bad->[1]);
+	like(setup('asked', ''), qr/^0 Wrote \S+-node.pem/, "setup replaces a certificate $bad->[0]");
+}
+PatroniCluster::spew("$base/asked.yml", text('asked.yml') . "  proxy_address: db.example.com:5000\n");
+like(setup('asked', ''), qr/^0 Wrote \S+-node.pem/, 'and one that lacks an address');
+is((PatroniCluster::run_command([ qw(openssl verify -x509_strict -verify_hostname db.example.com -CAfile), "$base/asked.ca.crt", "$base/asked-node.pem" ]))[0],
+	0, 'the new one is valid for the proxy');
+
+PatroniCluster::spew("$base/half.ca.key", text('asked.ca.key'));
+like(setup('half', '', qw(--force --secure --members 127.0.0.1)), qr/^0 /, 'setup continues after an interruption that left only the key of the CA');
+
+PatroniCluster::spew("$base/other.yml", text('asked.yml') =~ s/"127.0.0.1"/"127.0.0.4"/r);
+like(setup('other', ''), qr/^1 .*none of the members.*Hint: .*"members"/s, 'a host that is not a member is told the next step');
+
+{
+	local $ENV{PATRONICTL_CONFIG_FILE} = "$base/variable.yml";
+
+	like(ctl('', qw(setup --force --secure --members 127.0.0.1)), qr/^0 Wrote \S+variable.yml/, 'PATRONICTL_CONFIG_FILE names the file to create');
+	like(ctl('', qw(setup --force)), qr/^0 .*patroni_supervisor \S+variable.yml/s, 'and to continue with');
+}
+
+# --- scripts that predate --secure ---
+
+like(setup('plain', '', '--force', '--members', $three), qr/^0 .*Warning: without --secure/s, '--force alone warns');
+is(files('plain'), 'plain.crt plain.key plain.yml', 'and creates one shared certificate');
+is(mode('plain.key') . ' ' . mode('plain.yml'), '600 600', 'nobody else can read key and file');
+like(text('plain.yml'), qr/scope: "batman".*sslmode: verify-ca.*"host all,replication all 127.0.0.3\/32 .*"host all all samenet /s, 'with the former settings');
+unlike(text('plain.yml'), qr/certfile|hostssl/, 'and without HTTPS');
+is(($cluster->run_supervisor('--validate', "$base/plain.yml"))[0], 0, 'the file is valid');
+like(setup('plain', '', '--secure'), qr/^1 .*was not created with --secure/s, '--secure is not silently ignored');
+like(ctl('', '-c', "$base/plain.yml", 'renew-certificate'), qr/^1 .*does not use a CA/s, 'renewal leaves other certificates alone');
+{
+	my $socket = IO::Socket::INET->new(LocalAddr => '127.0.0.1', LocalPort => $port{postgres}, Listen => 1) or die $!;
+
+	like(setup('plain', ''), qr/^1 .*port $port{postgres} is in use/s, 'a port that is in use');
+}
+unlink "$base/plain.key";
+like(setup('plain', ''), qr/^1 .*plain.key is missing: copy it/s, 'the file was copied alone');
+
+done_testing();
