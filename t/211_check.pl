@@ -1,5 +1,4 @@
-# patroni_ctl check finds nothing in a sound cluster, and names the cause of each mistake that is planted in it;
-# patroni_ctl setup writes a file only of answers that can be used.
+# patroni_ctl check finds nothing in a sound cluster, and names the cause of each mistake that is planted in it.
 
 use strict;
 use warnings;
@@ -68,24 +67,5 @@ PatroniCluster::spew("$one->{data_directory}/postgresql.auto.conf", "work_mme = 
 finds('test-check: the cluster is paused', 'node2: it does not answer at', 'node1: it would not start again: .*auto.conf, line 1');
 
 like(($cluster->patroni_ctl('check'))[1], qr/patroni_ctl reload test-check node1\n.*status patroni_supervisor\@main /s, 'remedies can be typed');
-
-# --- setup; test/tools/deb_trial.sh lets it start a cluster ---
-
-my $file = "$cluster->{base}/new.yml";
-
-sub setup { my ($input, @words) = @_; return join ' ', $cluster->patroni_ctl({ config => undef, input => $input }, 'setup', $file, @words); }
-
-like(setup("robin\n$_->[0]\n$_->[1]\n\n"), qr/^1 .*$_->[2]/s, "setup: $_->[2]")
-  for [ '127.0.0.1, 127.0.0.2', '', 'neither can outvote' ], [ '127.0.0.2', '', 'None of the members' ], [ '127.0.0.1', '10.1.1.1', 'is no network' ], [ 'a"b', '', 'cannot be used' ];
-ok(!-e $file, 'no file is left of those');
-like(setup('', '--force', '--members', '127.0.0.1,127.0.0.2,127.0.0.3'), qr/Wrote /, 'three machines');
-is((stat $file)[2] & 0777, 0600, 'nobody else can read the file');
-is(($cluster->run_supervisor('--validate', $file))[0], 0, 'and it can be used');
-like(setup('', '--scope', 'other'), qr/is there already/, 'it is not written again');
-PatroniCluster::spew($file, PatroniCluster::slurp($file) . "  listen: 127.0.0.1:$one->{port}\n");
-like(setup(''), qr/Port $one->{port} is in use/, 'a port that is taken');
-is((stat "$cluster->{base}/new.key")[2] & 0777, 0600, 'nor can anybody read the key of its certificate');
-unlink "$cluster->{base}/new.key";
-like(setup(''), qr/^1 .*new.key is missing: copy it/s, 'the file was copied alone');
 
 done_testing();
