@@ -1,0 +1,169 @@
+/*
+ * page.js
+ *      The web UI: polls GET /overview and shows the health verdict.
+ *
+ * The verdict is the server's.  The page adds only "unknown", which replaces it as
+ * soon as the last response is no longer current.
+ */
+
+import { actionButton, confirmAction, getOverview } from './page_actions.js';
+import { showCharts } from './page_charts.js';
+import { $, capitalized, element, show, state, time } from './page_dom.js';
+import { listMembers } from './page_members.js';
+import { copyConnection, showConnection, showEvents, showLeaderChanges, showMembers, showScheduled, showSlots } from './page_panels.js';
+import { showDcs, showTopology } from './page_topology.js';
+
+const POLL_MS = 1000;
+const TIMEOUT_MS = 3000;
+
+const VERDICTS = {
+	healthy: { tone: 'good', color: '#1a9648' },
+	degraded: { tone: 'warn', color: '#e39b0b' },
+	down: { tone: 'bad', color: '#d92d20' },
+	unknown: { tone: 'muted', color: '#7d8999' },
+};
+const SEVERITIES = { down: 'bad', degraded: 'warn', note: 'info' };
+const WRITES = { accepted: 'good', read_only: 'good', refused: 'bad', unknown: 'warn' };
+
+let overview;	// the last response
+let members = [];
+let receivedAt = 0;	// by Date.now(), which also advances while the computer sleeps
+
+function showVerdict(verdict, summary, reasons) {
+	const { tone, color } = VERDICTS[verdict];
+	const icon = `data:image/svg+xml,${encodeURIComponent(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 2 2"><circle cx="1" cy="1" r="1" fill="${color}"/></svg>`)}`;
+
+	$('#health').className = tone;
+	$('#verdict').dataset.verdict = verdict;
+	show('#verdict', capitalized(verdict));
+	show('#summary', summary);
+	show('#reasons', reasons.map(reason => element('li', {},
+		state(SEVERITIES[reason.severity], `${capitalized(reason.message)}.`), ' ', reason.hint)));
+	document.title = `${capitalized(verdict)}: ${overview?.node.scope ?? 'patroni_bgw'}`;
+	if ($('#icon').href !== icon)
+		$('#icon').href = icon;
+}
+
+function showCounts(health) {
+	const down = health.members.filter(member => member.is_up === false).length;
+	const candidates = health.members.filter(member => member.is_candidate).length;
+	const isKnown = health.members_up !== null;
+	const count = (name, value, tone) => element('div', { class: tone }, element('dt', {}, name), element('dd', {}, value));
+
+	show('#counts',
+		count('Members up', isKnown ? `${health.members_up} of ${health.members_expected}` : 'unknown'),
+		count('Members down', isKnown ? down : 'unknown', down > 0 && 'bad'),
+		count('Failover candidates', candidates, candidates === 0 && 'warn'),
+		count('Writes', health.writes.replace('_', '-'), WRITES[health.writes]));
+}
+
+/* Grey out what is shown, and disable the actions, or undo that. */
+function setStale(isStale) {
+	$('#panels').classList.toggle('stale', isStale);
+	for (const button of document.querySelectorAll('button[name]'))
+		button.disabled = isStale;
+}
+
+function showOverview() {
+	const { health, node, cluster } = overview;
+
+	members = listMembers(overview);
+	setStale(false);
+	show('#scope', node.scope);
+	show('#source', `Served by ${node.name}, version ${node.version}. Updated `, time(overview.clock_ms), '.');
+	show('#cluster-actions', overview.restricted && overview.login.asks_for_password && actionButton('login', 'Log in'),
+		cluster && (cluster.pause ? actionButton('resume', 'Resume') : actionButton('pause', 'Pause')));
+	showVerdict(health.verdict, `${health.summary}.`, [...health.reasons, ...health.notes]);
+	showCounts(health);
+	showTopology(members);
+	showDcs(overview);
+	showCharts(overview, members);
+	showMembers(overview, members);
+	showLeaderChanges(overview);
+	showConnection(members);
+	showScheduled(overview, members);
+	showSlots(overview);
+	showEvents(overview);
+	$('#panels').hidden = false;
+}
+
+function showUnknown(problem) {
+	const others = members.filter(member => !member.isSelf && member.pageUrl);
+
+	showVerdict('unknown', [problem, overview && ' The data below is out of date.', others.length > 0 && [' Try ',
+		others.map((member, i) => [i > 0 && ', ', element('a', { href: member.pageUrl }, member.name)]), '.']], []);
+	show('#counts');
+	setStale(true);
+}
+
+/* The next overview; null, after showing why, if there is none. */
+async function fetchOverview() {
+	const name = overview?.node.name ?? 'This member';
+
+	try {
+		const response = await getOverview(overview?.login, AbortSignal.timeout(TIMEOUT_MS));
+		const body = response.ok ? await response.json() : null;
+
+		if (body?.health)
+			return body;
+		showUnknown(`${name} does not report the state of the cluster (HTTP status ${response.status}).`);
+	} catch {
+		showUnknown(`${name} does not respond.`);
+	}
+	return null;
+}
+
+/* Browsers suspend the timers of hidden tabs and of a sleeping computer. */
+function expire() {
+	if (overview && $('#verdict').dataset.verdict !== 'unknown' && Date.now() - receivedAt > 2 * (POLL_MS + TIMEOUT_MS) && !document.hidden)
+		showUnknown(`Waiting for a response of ${overview.node.name}.`);
+}
+
+async function poll() {
+	expire();
+
+	const next = await fetchOverview();
+
+	setTimeout(poll, POLL_MS);
+	if (!next)
+		return;
+	overview = next;
+	receivedAt = Date.now();
+	try {
+		showOverview();
+	} catch (error) {
+		showUnknown(`The response could not be displayed (${error.message}). Reload the page.`);
+	}
+}
+
+function setUpTheme() {
+	const prefersDark = matchMedia('(prefers-color-scheme: dark)');
+	const apply = () => {
+		const choice = $('#theme').value;
+
+		document.documentElement.dataset.theme = choice === 'dark' || (choice !== 'light' && prefersDark.matches) ? 'dark' : 'light';
+	};
+
+	try {
+		$('#theme').value = localStorage.getItem('theme') ?? 'system';
+		$('#theme').addEventListener('change', () => localStorage.setItem('theme', $('#theme').value));
+	} catch {
+		// Without storage, the choice lasts until the page is closed.
+	}
+	$('#theme').addEventListener('change', apply);
+	prefersDark.addEventListener('change', apply);
+	apply();
+}
+
+document.addEventListener('click', event => {
+	if (event.target.matches('button[name]'))
+		confirmAction(event.target, members, overview);
+});
+document.addEventListener('visibilitychange', expire);
+$('#copy').onclick = copyConnection;
+$('#format').onchange = () => {
+	show('#copied');
+	showConnection(members);
+};
+setUpTheme();
+poll();

@@ -1,0 +1,162 @@
+/*
+ * page_actions.js
+ *      The actions of the web UI: each states its consequences in a dialog, and then
+ *      sends one request of docs/rest.md to the member that serves the page.
+ */
+
+import { $, element, show } from './page_dom.js';
+
+/* Each is a function of the selected member (if any), of all members, and of the overview. */
+const ACTIONS = {
+	switchover: (member, members, { health: { leader } }) => ({
+		verb: 'Switch over',
+		question: `Make ${member.name} the leader?`,
+		consequences: [
+			member.isCandidate ? `${member.name} is a failover candidate.`
+				: `The switchover will probably be refused: ${member.objections.join('; ') || `${member.name} is not a failover candidate`}.`,
+			`All sessions on ${leader} are disconnected, and it becomes a standby.`,
+			'No acknowledged commit is lost.'],
+		request: { method: 'POST', path: 'switchover', body: { leader, candidate: member.name } },
+		scheduleField: 'scheduled_at',
+	}),
+	restart: member => ({
+		verb: 'Restart',
+		question: `Restart PostgreSQL on ${member.name}?`,
+		consequences: [
+			'All of its sessions are disconnected.',
+			member.isLeader && 'It is the leader: the cluster accepts no writes until it is back.',
+			member.isSynchronous && 'It is a synchronous standby: commits may wait for it.'],
+		request: { method: 'POST', path: 'restart', body: {} },
+		scheduleField: 'schedule',
+	}),
+	reinitialize: (member, members) => ({
+		verb: 'Delete and copy',
+		isDestructive: true,
+		question: `Reinitialize ${member.name}?`,
+		consequences: [
+			'Its data directory is deleted and replaced with a new base backup.',
+			'Until then it serves no queries and cannot be promoted.',
+			!members.some(other => other !== member && other.isCandidate) && 'The cluster has no other failover candidate.'],
+		request: { method: 'POST', path: 'reinitialize', body: {} },
+	}),
+	pause: () => ({
+		verb: 'Pause',
+		question: 'Pause the cluster?',
+		consequences: ['PostgreSQL keeps running on all members.', 'Automatic failover is off: if the primary fails, no standby is promoted.'],
+		request: { method: 'PATCH', path: 'config', body: { pause: true } },
+	}),
+	resume: () => ({
+		verb: 'Resume',
+		question: 'Resume the cluster?',
+		consequences: ['Automatic failover is on again.', 'Stopped servers are started, and a primary that is not the leader is demoted.'],
+		request: { method: 'PATCH', path: 'config', body: { pause: null } },
+	}),
+	login: () => ({
+		verb: 'Log in',
+		question: 'Log in to this member?',
+		consequences: ['Its events and replication slots become visible.', 'The login lasts until you reload or close this page.'],
+		request: { method: 'GET', path: 'overview' },
+	}),
+	'cancel-switchover': (member, members, { health: { leader } }) => ({
+		verb: 'Cancel switchover',
+		question: 'Cancel the scheduled switchover?',
+		consequences: [leader && `${leader} remains the leader.`],
+		request: { method: 'DELETE', path: 'switchover' },
+	}),
+	'cancel-restart': member => ({
+		verb: 'Cancel restart',
+		question: `Cancel the scheduled restart of ${member.name}?`,
+		consequences: [member.key.pending_restart ? 'Its changed parameters stay pending until the next restart.' : 'PostgreSQL keeps running.'],
+		request: { method: 'DELETE', path: 'restart' },
+	}),
+};
+
+let dialogNumber = 0;	// a response that arrives after its dialog was replaced is not shown
+let acceptedHeaders;	// those of the last request that succeeded; kept in memory only
+
+/* With credentials, a browser answers a wrong password with its own dialog; but a client certificate needs them. */
+const credentialsMode = login => login?.asks_for_certificate === false ? 'omit' : 'same-origin';
+
+/* GET /overview, with the last accepted password while it is valid.  "login" is from the previous overview, if any. */
+export async function getOverview(login, signal) {
+	const response = await fetch('overview', { cache: 'no-store', credentials: credentialsMode(login), headers: acceptedHeaders, signal });
+
+	if (!acceptedHeaders || ![401, 403].includes(response.status))
+		return response;
+	acceptedHeaders = undefined;
+	return getOverview(login, signal);
+}
+
+/* A button that opens the dialog of an action; "member" is optional. */
+export function actionButton(action, label, member) {
+	return element('button', { name: action, value: member?.name, 'aria-label': member && `${label}: ${member.name}` }, label);
+}
+
+function showResult(tone, text) {
+	$('#result').className = tone;
+	show('#result', text);
+}
+
+/* Send the request; returns the tone and the text of its outcome, and whether it may be sent again. */
+async function send({ request: { method, path, body }, scheduleField }, login) {
+	const runAt = scheduleField && $('#run-at').value;
+	const credentials = new TextEncoder().encode(`${$('#user').value}:${$('#password').value}`);
+	const headers = login.asks_for_password ? { Authorization: `Basic ${btoa(String.fromCharCode(...credentials))}` } : undefined;
+
+	try {
+		const response = await fetch(path, {
+			method,
+			body: JSON.stringify(runAt ? { ...body, [scheduleField]: new Date(runAt).toISOString() } : body),
+			credentials: credentialsMode(login),
+			headers,
+		});
+		const text = await response.text();
+
+		if (response.ok) {
+			acceptedHeaders = headers;
+			return { tone: 'good', text: runAt ? 'Scheduled.' : 'Done.' };
+		}
+		if (response.status === 401)
+			return { tone: 'bad', text: 'Not done: wrong user or password.', mayRetry: true };
+		// The server's generic error pages are HTML.
+		return { tone: 'bad', text: `Failed: ${text.startsWith('<!') ? `${response.status} ${response.statusText}` : text}`, mayRetry: true };
+	} catch {
+		return { tone: 'warn', text: 'The member did not respond. The action may have been carried out; check the cluster before you repeat it.' };
+	}
+}
+
+/* Open the dialog for a button of actionButton(). */
+export function confirmAction(button, members, overview) {
+	const action = ACTIONS[button.name](members.find(member => member.name === button.value), members, overview);
+	const number = ++dialogNumber;
+
+	show('#question', action.question);
+	show('#consequences', action.consequences.filter(Boolean).map(line => element('li', {}, line)));
+	show('#login-help', 'The user and password are under ', element('code', {}, 'restapi.authentication'),
+		` in the configuration file of ${overview.node.name}. After `, element('code', {}, 'patroni_ctl setup'), ', the user is ',
+		element('code', {}, 'admin'), ' and the file is ', element('code', {}, `/etc/patroni_bgw/${overview.node.scope}.yml`), '.');
+	show('#do', action.verb);
+	showResult('', '');
+	$('#login').hidden = !overview.login.asks_for_password;
+	$('#schedule').hidden = !action.scheduleField;
+	$('#run-at').value = '';
+	$('#do').className = action.isDestructive ? 'bad' : '';
+	$('#do').disabled = false;
+	$('form').onsubmit = async event => {
+		event.preventDefault();
+		$('#do').disabled = true;
+		showResult('muted', 'In progress…');
+
+		const outcome = await send(action, overview.login);
+
+		if (number !== dialogNumber)
+			return;
+		showResult(outcome.tone, outcome.text);
+		$('#do').disabled = !outcome.mayRetry;
+		$(outcome.mayRetry ? '#do' : '#close').focus();
+	};
+	$('dialog').showModal();
+	$($('#login').hidden || $('#password').value ? '#close' : '#user').focus();
+}
+
+$('#close').onclick = () => $('dialog').close();

@@ -1,0 +1,62 @@
+/*
+ * page_members.js
+ *      Joins what /overview reports of each member: its key in the DCS, its health,
+ *      and why it is or is not a failover candidate.
+ */
+
+const ROLES = {
+	leader: 'Primary',
+	standby_leader: 'Standby leader',
+	sync_standby: 'Synchronous standby',
+	quorum_standby: 'Quorum standby',
+	replica: 'Standby',
+};
+
+/* The color of a member follows the server's findings.  Without the DCS, is_up is null. */
+function toneOf(member, health) {
+	const reasons = health.reasons.filter(reason => reason.member === member.name);
+
+	if (member.is_up === false || reasons.some(reason => reason.severity === 'down'))
+		return 'bad';
+	if (member.is_up === null)
+		return 'muted';
+	return reasons.length > 0 ? 'warn' : 'good';
+}
+
+/* Whom a standby is configured to stream from, as in ha_upstream(). */
+function upstreamOf(key, keys, leader) {
+	const wanted = keys.find(other => other !== key && other.name === key?.tags?.replicatefrom);
+
+	return wanted?.member_state === 'running' ? wanted.name : leader;
+}
+
+/* All members, including those that are down, the leader first. */
+export function listMembers(overview) {
+	const { health, explain } = overview;
+	const keys = overview.cluster?.members ?? [];
+
+	return health.members.map(member => {
+		const key = keys.find(other => other.name === member.name);
+
+		return {
+			name: member.name,
+			key: key ?? {},
+			host: key?.host ?? member.host,
+			port: key?.port ?? member.port,
+			isSelf: member.name === overview.node.name,
+			isUp: member.is_up,
+			isLeader: member.is_leader,
+			isCandidate: member.is_candidate,
+			isSynchronous: ['sync_standby', 'quorum_standby'].includes(key?.role),
+			isStreaming: member.is_up && key?.state === 'streaming',
+			downSince: member.since,
+			role: ROLES[key?.role]?.concat(member.is_up === null ? ' (last known)' : ''),
+			state: member.is_up && key ? key.state : member.state,
+			tone: toneOf(member, health),
+			upstream: member.is_leader ? undefined : upstreamOf(key, keys, health.leader),
+			lag: member.is_up ? [key?.replay_lag, key?.lag].find(Number.isFinite) : undefined,
+			objections: explain.filter(row => row.member === member.name && !row.is_for).map(row => row.reason),
+			pageUrl: /^https?:\/\/[^/]+/.exec(key?.api_url ?? '')?.[0].concat('/'),
+		};
+	}).sort((a, b) => b.isLeader - a.isLeader || a.name.localeCompare(b.name, 'en', { numeric: true }));
+}
