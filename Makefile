@@ -182,7 +182,7 @@ $(BUILD)/pic/src/worker/%.o: src/worker/%.c Makefile $(BUILD)/server
 	@mkdir -p '$(@D)'
 	$(CC) $(OUR_CPPFLAGS) -I$(SERVER_INCLUDE) $(OUR_CFLAGS) $(SERVER_CFLAGS) -MMD -MP -c -o $@ $<
 
-$(COMMON)/src/rest/page.o: src/rest/page.html
+$(COMMON)/src/rest/page.o: src/rest/page.html src/rest/page.css $(wildcard src/rest/page*.js)
 
 $(BUILD)/libpatroni.a: $(call objects,$(LIBRARY_OBJS))
 	rm -f $@

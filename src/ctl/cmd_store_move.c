@@ -20,7 +20,8 @@
 /* The configuration first: it has the pause. */
 static const char *const lasting_keys[] = { "config",	  "initialize", "history",
 											"promotions", "status",		"sync",
-											"failsafe",	  "failover",	NULL };
+											"failsafe",	  "failover",	"leader_changes",
+											NULL };
 
 /* The cluster as both stores have it. */
 typedef struct Move

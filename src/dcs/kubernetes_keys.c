@@ -39,6 +39,7 @@ static const Record records[] = {
 	{ "failsafe", "leader", { NULL } },
 	{ "history", "config", { NULL } },
 	{ "initialize", "config", { NULL } },
+	{ "leader_changes", "config", { NULL } },
 	{ "promotions", "leader", { NULL } },
 	{ "status", "leader", { "optime", "slots", "retain_slots", "current_site" } },
 	{ "sync", "sync", { "leader", "quorum", "sync_standby", "data_ids" } },

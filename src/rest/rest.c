@@ -26,6 +26,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "rest/page.h"
 #include "rest/rest_internal.h"
 #include "rest/server.h"
 #include "rest/tls.h"
@@ -58,6 +59,7 @@ typedef enum Route
 	ROUTE_CONFIG,
 	ROUTE_OVERVIEW,
 	ROUTE_PAGE,
+	ROUTE_PAGE_FILE,
 } Route;
 
 static const struct
@@ -223,6 +225,8 @@ find_route(const Rest *rest, const ServerRequest *request)
 		return ROUTE_OVERVIEW;
 	if (strcmp(request->path, "/") == 0 && request->wants_page && has_page(rest))
 		return ROUTE_PAGE;
+	if (is_route(request->path, PAGE_FILE_ROUTE) && has_page(rest))
+		return ROUTE_PAGE_FILE;
 	return ROUTE_HEALTH;
 }
 
@@ -238,6 +242,7 @@ overview_text(const Rest *rest, bool hides_config)
 
 	if (certificate != NULL && ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)))
 		json_object_set_new(overview, "certificate_days", json_integer(days));
+	json_object_set_new(overview, "login", page_login_to_json(rest->ops.settings(rest->ops.context)));
 	if (hides_config)
 		exposure_restrict_overview(overview);
 	text = json_dumps(overview, JSON_COMPACT);
@@ -311,6 +316,9 @@ route_get(const Pending *pending, const RestFacts *facts, const RestQuery *query
 			break;
 		case ROUTE_OVERVIEW:
 			answer_json(connection, status, 200, overview_text(pending->rest, pending->hides_config));
+			break;
+		case ROUTE_PAGE_FILE:
+			page_answer_file(connection, status->settings, path);
 			break;
 		case ROUTE_PAGE:
 			page_answer(connection, status->settings, health_code(facts, path, query));

@@ -74,10 +74,6 @@ extern void exposure_refuse_plain(Connection *connection, const Settings *settin
 extern char *exposure_public_text(char *text);
 extern void exposure_restrict_overview(json_t *overview);
 
-/* page.c */
-extern bool page_is_on(const Settings *settings);
-extern void page_answer(Connection *connection, const Settings *settings, int code);
-
 /* facts.c */
 extern void rest_facts(RestFacts *facts, const RestStatus *status, int64_t now_ms, int64_t wall_ms);
 

@@ -117,6 +117,7 @@ overview_document(void *context)
 		redact(event, "reason");
 	}
 	json_object_del(json_object_get(overview, "node"), "postgres");
+	json_object_set_new(overview, "leader_changes", leader_log_to_json(supervisor));
 	add_takeover(takeovers, "switchover", &supervisor->takeovers.last_switchover);
 	add_takeover(takeovers, "failover", &supervisor->takeovers.last_failover);
 	json_object_update_new(

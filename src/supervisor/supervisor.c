@@ -572,6 +572,7 @@ turn(Supervisor *supervisor)
 	bouncers_turn(supervisor->bouncers);
 	takeovers_look(&supervisor->takeovers, host_view(supervisor->host), clock_now_ms(),
 				   clock_wall_ms());
+	leader_log_turn(supervisor);
 	calls_turn(supervisor->calls);
 	arm_check(supervisor, false);
 	if (host_is_driving(supervisor->host) && !evtimer_pending(supervisor->observe_timer, NULL))

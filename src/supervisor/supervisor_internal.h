@@ -26,6 +26,7 @@
 #include "rest/calls.h"
 #include "rest/rest.h"
 #include "supervisor/callback.h"
+#include "supervisor/leader_log.h"
 #include "supervisor/pgbouncer.h"
 #include "supervisor/postmaster.h"
 #include "supervisor/probe.h"
@@ -110,6 +111,7 @@ typedef struct Supervisor
 
 	Calls *calls;		 /* what REST is asked to change */
 	Takeovers takeovers; /* changes of the leader, as seen here */
+	LeaderLog leader_log;
 
 	/* reload */
 	json_t *written_part; /* owned; "postgresql" as last written to the files */

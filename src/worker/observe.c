@@ -666,13 +666,13 @@ observer_senders(const Worker *worker)
 
 /*
  * When the last transaction that a standby has replayed was committed; 0: none
- * was, or this is no standby.  It changes all the time, so it is no part of the
+ * was.  A promotion keeps it.  It changes all the time, so it is no part of the
  * observation: who wants to know it asks.
  */
 int64_t
 observer_replayed_at_ms(void)
 {
-	TimestampTz replayed = RecoveryInProgress() ? GetLatestXTime() : 0;
+	TimestampTz replayed = GetLatestXTime();
 
 	return replayed == 0 ? 0 : wall_ms(replayed);
 }
