@@ -4,7 +4,7 @@
 set -eu
 cd /trial
 export HOME=/root
-trap 'echo "not ok - line $LINENO"; tail -n 30 output; journalctl -n 60 -o cat -u "patroni*"' ERR
+trap 'echo "not ok - line $LINENO"; tail -n 60 output; journalctl -n 60 -o cat -u "patroni*"' ERR
 
 soon() {
 	for _ in $(seq 120); do
@@ -13,13 +13,10 @@ soon() {
 	done
 	return 1
 }
-ctl() { patroni_ctl -c /etc/patroni_bgw/main.yml "$@"; }
-has_two_standbys() { [ "$(ctl list | grep -c 'Sync Standby.*running')" = 2 ]; }
-# as docs/security.md has it
-sql() {
-	PGPASSWORD=$(sed -n '/superuser:/,/password/s/.*password: "\(.*\)"/\1/p' /etc/patroni_bgw/main.yml) psql -XAtc "$1" \
-		'host=10.0.0.1,10.0.0.2,10.0.0.3 user=postgres target_session_attrs=read-write connect_timeout=2 sslmode=verify-ca sslrootcert=/etc/patroni_bgw/main.crt'
-}
+has_two_standbys() { [ "$(patroni_ctl list | grep -c 'Standby.*\(running\|streaming\)')" = 2 ]; }
+# With the connection string that setup has printed, as a user without privileges.
+sql() { setpriv --reuid=nobody env HOME=/nonexistent PGPASSWORD=secret sh -c "$psql -XAtc \"\$1\"" sh "$1"; }
+on_leader() { ssh "$(patroni_ctl list -f tsv | awk -F '\t' '$4 == "Leader" { print $3 }')" "cd / && $1"; }
 
 for n in 1 2 3; do soon ssh 10.0.0.$n true; done
 mkdir build
@@ -27,23 +24,50 @@ cp ./*.deb build
 sed -n '/^```sh$/,/^```$/p' README.md | grep -v '^```\|make deb$' > commands
 bash -ex commands > output 2>&1 < /dev/null
 tail -n 20 output
+cp output printed
 soon has_two_standbys
-ctl list
-echo 'ok - the lines of the README make a cluster of three'
-# its status is that of the health check
-curl -sS -H 'Accept: text/html,application/xhtml+xml' http://10.0.0.1:8008/ -o output
-grep -qi '<!doctype html' output
-ctl check | tee output
-[ "$(grep -c 'cannot log in\|would refuse\|certificate' output)" = 0 ]
-echo 'ok - which shows its page, and can be checked'
+patroni_ctl list
+echo 'ok - the lines of the README create a cluster of three'
 
-curl -sf http://10.0.0.2:8008/primary -o output || ctl switchover --candidate 10.0.0.2 --force
-soon has_two_standbys
-[ "$(sql 'SELECT count(*) FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) WHERE ssl')" = 2 ]
+soon patroni_ctl check
+cat output
+echo 'ok - patroni_ctl check exits with 0'
+
+page=$(sed -n 's/^Web UI: //p' printed | head -n 1)
+# its status is that of the health check
+curl -sS --cacert /etc/patroni_bgw/main.ca.crt -H 'Accept: text/html,application/xhtml+xml' "$page" -o output
+grep -qi '<!doctype html' output
+curl -sSf http://10.0.0.1:8008/health -o output
+[ "$(curl -sS --cacert /etc/patroni_bgw/main.ca.crt -o output -w '%{http_code}' "${page}config")" = 401 ]
+echo 'ok - the web UI answers HTTPS, health checks answer HTTP, and the configuration needs a password'
+
+printf 'secret\nsecret\n' | on_leader "$(grep -m 1 createuser printed)" > output 2>&1
+on_leader "$(grep -m 1 createdb printed)"
+psql=$(grep -m 1 '^ *psql .*sslmode=verify-full' printed)
 sql 'CREATE TABLE t AS SELECT 1'
+echo 'ok - psql connects with the printed string and sslmode=verify-full'
+
+for n in 1 2 3; do ssh "10.0.0.$n" "journalctl -o short-iso -u 'patroni*'"; done > logs
+grep -q 'ready to accept connections' logs
+if grep -i '\<\(warn\|warning\|error\|fatal\|panic\)\>' logs > output; then false; fi
+echo 'ok - no log has a warning'
+
+serial() { openssl s_client -connect "10.0.0.$n:$1" "${@:2}" < /dev/null 2> /dev/null | openssl x509 -noout -serial; }
+has_new_certificate() { [ "$(serial 8008)" != "$old" ] && [ "$(serial 5432 -starttls postgres)" = "$(serial 8008)" ]; }
+for n in 1 2 3; do
+	old=$(serial 8008)
+	ssh "10.0.0.$n" 'patroni_ctl renew-certificate && systemctl reload patroni_store@main' > output 2>&1
+	soon has_new_certificate
+done
+soon patroni_ctl check
+echo 'ok - the certificates are renewed'
+
+curl -sf http://10.0.0.2:8008/primary -o output || patroni_ctl switchover --candidate 10.0.0.2 --force
+soon has_two_standbys
+[ "$(on_leader "runuser -u postgres -- psql -XAtc 'SELECT count(*) FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) WHERE ssl'")" = 2 ]
 ssh 10.0.0.2 "systemd-run --on-active=1 sh -c 'ip link set eth0 down; pkill -KILL -u postgres'"
 has_moved() { sql 'SELECT inet_server_addr()' | grep '[13]$'; }
 soon has_moved
 soon sql 'INSERT INTO t VALUES (2)'
 [ "$(sql 'SELECT count(DISTINCT t) FROM t')" = 2 ]
-echo "ok - and survives the primary's machine"
+echo "ok - the cluster survives the loss of the primary's host"
