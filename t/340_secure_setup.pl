@@ -91,6 +91,12 @@ for my $node ($two, $three)
 }
 is(join(' ', map { sprintf '%s:%o', scalar getpwuid((stat)[4]), (stat)[2] & oct 777 } map { "$two->{directory}/main$_" } qw(.yml -node.pem .ca.crt .ca.key)),
 	'postgres:600 postgres:600 root:644 root:600', 'only root can read the key of the CA, and everybody its certificate');
+
+PatroniCluster::spew("$cluster->{base}/hosts", "$two->{host} db2.example.com db2\n$three->{host} db3\n");
+is(join(' ', run_on($one, qw(unshare --mount sh -c), "mount --bind $cluster->{base}/hosts /etc/hosts && "
+			  . "patroni_ctl setup --secure --force --members $one->{host},db2,db3 $cluster->{base}/names.yml") =~ /member "(\w+)" resolves back to "(.*?)"/g),
+	'db2 db2.example.com', 'setup warns about a host name that pg_hba.conf would not admit');
+
 start($_) for @three;
 
 my $superuser = $printed =~ s/=app/=postgres/gr;
@@ -112,6 +118,12 @@ sql($_) for q{CREATE ROLE app LOGIN PASSWORD 'secret'}, 'CREATE DATABASE app OWN
 # --- who is admitted ---
 
 my $app = "$printed connect_timeout=30";
+
+# libpq does not try the next host if a standby has not replayed the role yet
+for my $node (@three)
+{
+	$cluster->wait_for("$node->{name} knows the role", sub { psql(undef, "$app host=$node->{host} target_session_attrs=any", 'secret', 'SELECT') =~ /^0 / });
+}
 
 like($printed, qr/ sslmode=verify-full /, 'the printed connection string verifies the server');
 is(psql(undef, "$app channel_binding=require", 'secret', 'SELECT pg_is_in_recovery()'), '0 f ', 'and finds the primary');
@@ -154,6 +166,8 @@ my $writer = do {
 my $renewal_us = PatroniCluster::now_us();
 my $start_times = sub { join ' ', map { psql($one, "$superuser host=$_->{host} target_session_attrs=any connect_timeout=30", $password{postgres}, 'SELECT pg_postmaster_start_time()') } @three };
 my $started = $start_times->();
+
+like($started, qr/^(?:0 \d{4}-\S+ \S+ +){3}$/, 'the start times of the servers');
 
 for my $node (@three, $one)
 {

@@ -5,6 +5,7 @@ use warnings;
 
 use IO::Socket::INET;
 use PatroniCluster;
+use POSIX ();
 use Test::More;
 
 my $cluster = PatroniCluster->new('setup', members => 0);
@@ -64,8 +65,10 @@ like(setup('asked', ''), qr/^0 /, 'a node that has its certificate does not need
 like(ctl('', '-c', "$base/asked.yml", 'renew-certificate'), qr/^1 .*asked.ca.key.*Copy the file/s, 'renewal does');
 PatroniCluster::spew("$base/asked.ca.key", text('syncy.ca.key'));
 like(ctl('', '-c', "$base/asked.yml", 'renew-certificate'), qr/^1 .*is not the key of/s, 'and refuses the key of another CA');
-is(text('asked-node.pem'), $before{'asked-node.pem'}, 'a failed renewal keeps the certificate');
 rename "$base/offline", "$base/asked.ca.key" or die $!;
+is((PatroniCluster::run_command([ 'sh', '-c', "ulimit -c 0; ulimit -f 0; exec patroni_ctl -c $base/asked.yml renew-certificate" ]))[0],
+	128 + POSIX::SIGXFSZ(), 'a renewal is killed while it writes the file');
+is(text('asked-node.pem'), $before{'asked-node.pem'}, 'failed and interrupted renewals keep the certificate');
 like(ctl('', '-c', "$base/asked.yml", 'renew-certificate'), qr/^0 .*will be used when PostgreSQL starts/s, 'renewal on a stopped node');
 for my $bad ([ 'of another CA', text('syncy-node.pem') ], [ 'that is empty', '' ])
 {
@@ -82,6 +85,13 @@ like(setup('half', '', qw(--force --secure --members 127.0.0.1)), qr/^0 /, 'setu
 
 PatroniCluster::spew("$base/other.yml", text('asked.yml') =~ s/"127.0.0.1"/"127.0.0.4"/r);
 like(setup('other', ''), qr/^1 .*none of the members.*Hint: .*"members"/s, 'a host that is not a member is told the next step');
+PatroniCluster::spew("$base/other.yml", text('other.yml') . "name: db4\n");
+{
+	local @ENV{qw(PATRONI_POSTGRESQL_CONNECT_ADDRESS PATRONI_RESTAPI_CONNECT_ADDRESS)} = ('127.0.0.1:5432', '127.0.0.1:8008');
+
+	like(setup('other', ''), qr/^0 .*as postgres:\n +patroni_supervisor /s, 'with a name it is a standby without a vote');
+}
+like(setup('asked', '', '--witness'), qr/^0 .*as postgres:\n +patroni_store \S+ (?!.*psql)/s, 'a witness runs only the DCS');
 
 {
 	local $ENV{PATRONICTL_CONFIG_FILE} = "$base/variable.yml";

@@ -14,8 +14,8 @@
 typedef struct Sample
 {
 	const char *scope;
-	const char *members; /* with commas between them */
-	const char *clients; /* who may connect, as pg_hba.conf says it */
+	const char *members;	 /* with commas between them */
+	const char *clients;	 /* who may connect, as pg_hba.conf says it */
 	const char *certificate; /* paths; NULL: no TLS */
 	const char *key;
 	const char *ca; /* not NULL selects the secure profile; NULL: all nodes share the certificate */

@@ -38,6 +38,8 @@ reload_supervisor(Ctl *ctl, const CertificateFiles *files, Error *error)
 	if (service_is_running(services.supervisor))
 		return RUN("systemctl", "reload", services.supervisor) ||
 			   error_set(error, "\"systemctl reload %s\" failed", services.supervisor);
+	if (certificate_use(files, address_of(ctl, "restapi"), false) == CERTIFICATE_NO_SERVER)
+		return true;
 	snprintf(self.known.api_url, sizeof(self.known.api_url), "https://%s/",
 			 address_of(ctl, "restapi"));
 	if (!client_call(ctl, &self, "POST", "reload", NULL, RELOAD_MS, &answer, error))
@@ -62,7 +64,7 @@ await_certificate(const CertificateFiles *files, const char *address, bool is_po
 		if (clock_now_ms() > deadline_ms)
 		{
 			error_set(error, "%s at %s does not present the new certificate", server, address);
-			error_hint(error, "Check the supervisor's log for a failed reload.");
+			error_hint(error, "Check that patroni_supervisor is running, and read its log.");
 			return false;
 		}
 		ctl_sleep(1);
@@ -77,18 +79,14 @@ await_certificate(const CertificateFiles *files, const char *address, bool is_po
 static bool
 activate(Ctl *ctl, const CertificateFiles *files, Error *error)
 {
-	const char *rest = address_of(ctl, "restapi");
-	const char *postgres = address_of(ctl, "postgresql");
-
 	signal(SIGPIPE, SIG_IGN);
-	if (certificate_use(files, rest, false) != CERTIFICATE_NO_SERVER &&
-		!reload_supervisor(ctl, files, error))
+	if (!reload_supervisor(ctl, files, error))
 	{
 		error_hint(error, "Send SIGHUP to patroni_supervisor to load the new certificate.");
 		return error_wrap(error, "could not reload the member");
 	}
-	return await_certificate(files, rest, false, error) &&
-		   await_certificate(files, postgres, true, error);
+	return await_certificate(files, address_of(ctl, "restapi"), false, error) &&
+		   await_certificate(files, address_of(ctl, "postgresql"), true, error);
 }
 
 static bool

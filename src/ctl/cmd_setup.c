@@ -11,9 +11,11 @@
 #include "ctl/ctl.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <libgen.h>
 #include <limits.h>
 #include <locale.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <pwd.h>
 #include <stdarg.h>
@@ -25,6 +27,7 @@
 #include <sys/timex.h>
 #include <unistd.h>
 
+#include "cluster/ascii.h"
 #include "cluster/text.h"
 #include "config/own_store.h"
 #include "config/sample.h"
@@ -33,7 +36,8 @@
 #include "ctl/setup_questions.h"
 
 #define DEFAULT_FILE SERVICES_DIRECTORY "main.yml"
-#define FREE_BYTES	 (UINT64_C(2) << 30) /* twice the default of max_wal_size */
+#define MARKERS		 "/var/lib/patroni_bgw/*.initialized" /* of the units; see marker.c */
+#define FREE_BYTES	 (UINT64_C(2) << 30)				  /* twice the default of max_wal_size */
 
 typedef struct Setup
 {
@@ -149,7 +153,7 @@ write_file(const char *path, const Sample *sample)
 	return ok;
 }
 
-/* Said before the questions, so that no answers are typed in vain. */
+/* Checked before the questions, so that no answers are typed in vain. */
 static bool
 directory_is_writable(const Setup *setup)
 {
@@ -199,7 +203,7 @@ is_voter(const Setup *setup)
 }
 
 static bool
-refuse_stranger(const Setup *setup)
+refuse_non_member(const Setup *setup)
 {
 	Error error;
 
@@ -239,7 +243,7 @@ read_file(Setup *setup)
 		ctl_fail_with_problems(&problems);
 	config_problems_free(&problems);
 	local_config_free(local);
-	return ok && (is_node || refuse_stranger(setup));
+	return ok && (is_node || refuse_non_member(setup));
 }
 
 /* Set mode and owner, which a copy loses.  Only root can change the owner. */
@@ -308,7 +312,8 @@ port_is_free(int port, const char *remedy)
 	(void) setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
 	is_used = bind(fd, (struct sockaddr *) &any, sizeof(any)) != 0 && errno == EADDRINUSE;
 	close(fd);
-	return !is_used || ctl_refuse("port %d is in use; \"ss -ltnp\" shows the process%s", port, remedy);
+	return !is_used ||
+		   ctl_refuse("port %d is in use; \"ss -ltnp\" shows the process%s", port, remedy);
 }
 
 static bool
@@ -325,6 +330,35 @@ store_can_run(const Setup *setup)
 	ok &= port_is_free((int) strtol(strrchr(setup->store.bound.peer, ':') + 1, NULL, 10), "");
 	ok &= port_is_free((int) strtol(strrchr(setup->store.bound.client, ':') + 1, NULL, 10), "");
 	return ok;
+}
+
+/*
+ * pg_hba.conf admits a host name only if the reverse lookup of the client's address yields that
+ * name (the PostgreSQL manual, "The pg_hba.conf File").  Otherwise the member is never cloned.
+ */
+static void
+check_member_name(const char *host)
+{
+	struct addrinfo hints = { .ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM };
+	struct addrinfo *found;
+	char reverse[NI_MAXHOST] = "";
+	bool is_admitted = getaddrinfo(host, NULL, &hints, &found) == 0;
+
+	hints.ai_flags = 0;
+	if (!is_admitted && getaddrinfo(host, NULL, &hints, &found) != 0)
+	{
+		warn("could not resolve the host name of member \"%s\"", host);
+		return;
+	}
+	for (const struct addrinfo *item = found; item != NULL && !is_admitted; item = item->ai_next)
+		is_admitted = getnameinfo(item->ai_addr, item->ai_addrlen, reverse, sizeof(reverse), NULL,
+								  0, 0) == 0 &&
+					  ascii_is_same(reverse, host);
+	freeaddrinfo(found);
+	if (!is_admitted)
+		warn("the address of member \"%s\" resolves back to \"%s\", so pg_hba.conf will not admit "
+			 "it. Use that name or the address in \"members\"",
+			 host, reverse);
 }
 
 static bool
@@ -355,6 +389,9 @@ server_can_run(const Setup *setup)
 	bool ok = has_locales(settings);
 	struct statvfs disk = { .f_bavail = 0 };
 
+	for (int i = 0; i < setup->store.n_voters; i++)
+		if (i != setup->store.self)
+			check_member_name(setup->store.voters[i].host);
 	snprintf(path, sizeof(path), "%s/../lib/patroni_bgw.so", settings->bin_dir);
 	if (major != NULL && access(path, F_OK) != 0)
 		ok = ctl_refuse("package postgresql-%.2s-patroni-bgw is not installed; all nodes "
@@ -365,13 +402,14 @@ server_can_run(const Setup *setup)
 		up = dirname(up);
 	if (disk.f_bavail * disk.f_frsize < FREE_BYTES)
 		warn("only %d MB are free for %s", (int) (disk.f_bavail * disk.f_frsize >> 20),
-				 settings->data_dir);
+			 settings->data_dir);
 	if (service_is_running(setup->services.supervisor))
 		return ok;
 	snprintf(path, sizeof(path), "%s/PG_VERSION", settings->data_dir);
 	if (access(path, F_OK) == 0)
-		ok = ctl_refuse("%s is not empty. Set another data_dir, or see docs/adopt-existing.md",
-						settings->data_dir);
+		ok = ctl_refuse(
+			"%s already contains data. Set another data_dir, or see docs/adopt-existing.md",
+			settings->data_dir);
 	ok &= port_is_free(settings->port,
 					   ". If it is Debian's own cluster: systemctl disable --now postgresql");
 	ok &= port_is_free(settings->restapi_listen.port, "");
@@ -482,6 +520,18 @@ print_new_files(const Setup *setup)
 			 "superuser can log in from all client networks. See docs/security.md");
 }
 
+static void
+warn_of_markers(void)
+{
+	glob_t found;
+
+	if (glob(MARKERS, 0, NULL, &found) != 0)
+		return;
+	globfree(&found);
+	warn("this host has been part of a cluster, which can prevent a new one from being "
+		 "initialized. If that cluster is gone for good, run on every node: rm " MARKERS);
+}
+
 static bool
 set_up(Setup *setup)
 {
@@ -508,6 +558,8 @@ set_up(Setup *setup)
 						  setup->path);
 	if (is_new)
 		print_new_files(setup);
+	if (is_new && setup->services.store[0] != '\0')
+		warn_of_markers();
 	if (is_voter(setup) && setup->store.n_voters % 2 == 0)
 		warn("a DCS of %d nodes tolerates no more failures than one of %d", setup->store.n_voters,
 			 setup->store.n_voters - 1);

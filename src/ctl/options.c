@@ -184,8 +184,8 @@ print_help(const Ctl *ctl)
 		print_options(ctl->command->options);
 		return CTL_EXIT_OK;
 	}
-	puts("\n  Look after a PostgreSQL cluster of patroni_bgw or Patroni: show its members,\n"
-		 "  change who leads, restart, pause, and edit the settings of all members.");
+	puts("\n  Manage a PostgreSQL cluster of patroni_bgw or Patroni: list its members,\n"
+		 "  switch over, restart, pause, and edit the dynamic configuration.");
 	print_options(ctl_global_options);
 	puts("\nCommands:");
 	for (const CtlCommand *command = ctl_commands; command->name != NULL; command++)
@@ -194,7 +194,7 @@ print_help(const Ctl *ctl)
 
 		printf("  %-16s %.*s\n", command->name, first_line, command->help);
 	}
-	printf("\n%s COMMAND --help says more of a command; the manual is docs/ctl.md.\n",
+	printf("\n%s COMMAND --help describes a command; the manual is docs/ctl.md.\n",
 		   ctl->program);
 	return CTL_EXIT_OK;
 }

@@ -222,7 +222,7 @@ setup_ask(const Ctl *ctl, SetupAnswers *answers)
 	const Question synchronous = { OPTION_SYNCHRONOUS, "--synchronous",
 								   "Use synchronous replication (no data loss on failover)? (y/n)",
 								   "yes", check_yes_or_no };
-	char yes_or_no[SETUP_ANSWER_MAX];
+	char yes_or_no[SETUP_ANSWER_MAX] = "";
 
 	if (!ask(ctl, &scope, answers->scope) || !ask(ctl, &members, answers->members) ||
 		!ask(ctl, &clients, answers->clients) || !ask(ctl, &synchronous, yes_or_no))

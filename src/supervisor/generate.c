@@ -140,7 +140,7 @@ put_cluster(FILE *out, PGconn *conn)
 		put(out, parameters[i], value, NULL);
 	}
 	if (PQntuples(slots) > 0)
-		fputs("    ignore_slots:  # who uses them is no member yet\n", out);
+		fputs("    ignore_slots:  # their consumers are not members yet\n", out);
 	for (int i = 0; i < PQntuples(slots); i++)
 	{
 		fputs("      - ", out);
@@ -210,11 +210,11 @@ put_configuration(FILE *out, PGconn *conn)
 	gethostname(name, sizeof(name) - 1);
 	name[strcspn(name, ".")] = '\0';
 	find_address(address);
-	fputs("# Made from the running server.  Correct each FIXME, then look what is wrong with it:\n"
+	fputs("# Generated from the running server.  Replace each FIXME, then check the file:\n"
 		  "#     patroni_supervisor --validate FILE\n\n",
 		  out);
 	put(out, "scope", FIXME, "name of the cluster; the same on all nodes");
-	put(out, "name", name, "of this member, unique in the cluster");
+	put(out, "name", name, "name of this member, unique in the cluster");
 	fputs("\nrestapi:\n  ", out);
 	put(out, "listen", "0.0.0.0:8008", NULL);
 	snprintf(both, sizeof(both), "%s:8008", address);
@@ -254,7 +254,7 @@ supervisor_generate(const char *dsn, const char *path)
 		log_redact(PQerrorMessage(conn), clean, sizeof(clean));
 		fprintf(stderr,
 				"patroni_supervisor: %s"
-				"Say with --dsn how the server is reached, for example --dsn "
+				"Specify the connection with --dsn, for example --dsn "
 				"'host=/var/run/postgresql user=postgres'.\n",
 				clean);
 		PQfinish(conn);
@@ -264,7 +264,8 @@ supervisor_generate(const char *dsn, const char *path)
 	if (strcmp(is_superuser, "on") != 0)
 	{
 		fprintf(stderr,
-				"patroni_supervisor: \"%s\" is no superuser, who alone sees where the data is\n",
+				"patroni_supervisor: \"%s\" is not a superuser, which is required to read "
+				"data_directory\n",
 				PQuser(conn));
 		PQfinish(conn);
 		return SUPERVISOR_EXIT_TROUBLE;
