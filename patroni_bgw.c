@@ -67,7 +67,7 @@ check_lease_page(char **value, void **extra, GucSource source)
 		return true;
 	if ((*value)[0] != '/' || (*value)[1] == '\0' || strchr(*value + 1, '/') != NULL)
 	{
-		GUC_check_errdetail("The name of a shared memory object begins with its only slash.");
+		GUC_check_errdetail("The name of a shared memory object must begin with a slash and contain no other.");
 		return false;
 	}
 	if (strlen(*value) >= LEASE_PAGE_NAME_MAX)
@@ -120,40 +120,40 @@ static void
 define_settings(void)
 {
 	DefineCustomBoolVariable("patroni.fence",
-							 "Refuses to acknowledge writes when this node's leader lease is over.",
-							 "Switching it off allows two nodes to take writes at the same time.",
+							 "Rejects commits when the leader lease of this server has expired.",
+							 "Turning this off allows split-brain.",
 							 &fence_is_enabled,
 							 true,
 							 PGC_SIGHUP,
 							 GUC_SUPERUSER_ONLY,
 							 NULL, NULL, NULL);
 	DefineCustomIntVariable("patroni.commit_wait_timeout",
-							"Refuses writing transactions when synchronous standbys have been missing for that long.",
-							"0 lets their commits wait for as long as it takes.",
+							"Rejects writing transactions when synchronous standbys have been missing for this long.",
+							"0 lets commits wait indefinitely.",
 							&commit_wait_timeout_ms,
 							0, 0, INT_MAX,
 							PGC_SIGHUP,
 							GUC_UNIT_MS,
 							NULL, NULL, NULL);
 	DefineCustomBoolVariable("patroni.defer_cancel",
-							 "Lets a commit wait for its synchronous standbys when the session is cancelled or terminated.",
-							 "The session is cancelled or terminated after that. A shutdown of the server ends the wait.",
+							 "Keeps a commit waiting for its synchronous standbys when the session is canceled or terminated.",
+							 "The session is canceled or terminated afterwards. A server shutdown ends the wait.",
 							 &synchronous_defers_cancel,
 							 false,
 							 PGC_SIGHUP,
 							 0,
 							 NULL, NULL, NULL);
 	DefineCustomIntVariable("patroni.isolation_hold_after",
-							"Holds commits when neither a standby nor the store has answered for that long.",
-							"The store is asked when no standby has confirmed a commit for that long, and is given as long to answer. -1 switches it off.",
+							"Holds commits when neither a standby nor the DCS has responded for this long.",
+							"The DCS is queried when no standby has confirmed a commit for this long, and has the same time to respond. -1 disables the hold.",
 							&isolation_hold_after_ms,
 							500, -1, ISOLATION_HOLD_MAX_MS,
 							PGC_SIGHUP,
 							GUC_UNIT_MS,
 							check_isolation_hold, NULL, NULL);
 	DefineCustomIntVariable("patroni.wal_send_wait",
-							"Lets the answer to a commit wait until a standby has been sent its WAL, for at most that long.",
-							"It waits for the walsender alone, not for the standby. 0 switches it off.",
+							"Sets the maximum time that a commit waits for its WAL to be sent to a standby.",
+							"The commit waits only for the walsender, not for the standby. 0 disables the wait.",
 							&wal_send_wait_ms,
 							100, 0, WAL_SEND_WAIT_MAX_MS,
 							PGC_SIGHUP,
@@ -161,7 +161,7 @@ define_settings(void)
 							NULL, NULL, NULL);
 	DefineCustomStringVariable("patroni.lease_page",
 							   "Name of the shared memory object that holds the leader lease.",
-							   "Set by patroni_supervisor; empty on a server it does not run.",
+							   "Set by patroni_supervisor; empty on a server that it does not manage.",
 							   &lease_page_name,
 							   "",
 							   PGC_POSTMASTER,
@@ -169,7 +169,7 @@ define_settings(void)
 							   check_lease_page, NULL, NULL);
 	DefineCustomStringVariable("patroni.socket",
 							   "Path of the socket of patroni_supervisor.",
-							   "Set by patroni_supervisor; empty on a server it does not run.",
+							   "Set by patroni_supervisor; empty on a server that it does not manage.",
 							   &socket_path,
 							   "",
 							   PGC_POSTMASTER,
@@ -177,7 +177,7 @@ define_settings(void)
 							   check_socket, NULL, NULL);
 	DefineCustomStringVariable("patroni.trace_file",
 							   "File in which the inputs of the HA loop are recorded.",
-							   "Empty: the file that patroni_supervisor was told, or none.",
+							   "An empty string selects the trace file of patroni_supervisor, if any.",
 							   &trace_file,
 							   "",
 							   PGC_SIGHUP,
@@ -202,7 +202,7 @@ map_lease_page(void)
 		ereport(FATAL,
 				(errcode(ERRCODE_CONFIG_FILE_ERROR),
 				 errmsg("%s", error.message),
-				 errdetail("Without it nothing keeps this server from taking writes after its leader lease is over."),
+				 errdetail("Without it, this server could accept writes after its leader lease has expired."),
 				 errhint("Start the server with patroni_supervisor, or unset \"patroni.lease_page\" to run it without high availability.")));
 }
 

@@ -19,7 +19,7 @@ use Test::More;
 # a client that is put aside notes an answer late; one that is not fenced goes on for a minute
 use constant SLACK_US => 10_000_000;
 
-my $over = qr/cannot \w.*: this node's leader lease is over/;
+my $over = qr/cannot \w.*: the leader lease of this server has expired/;
 my $lost = qr/server closed the connection unexpectedly|connection to server was lost/;
 
 # --- the servers ---
@@ -110,10 +110,10 @@ is(rows('refused'), 0, 'nothing refused is there');
 
 my ($status, $stdout, $stderr) =
   $node->psql('postgres', "INSERT INTO t VALUES ('refused');", extra_params => [ '-v', 'VERBOSITY=verbose' ]);
-like($stderr, qr/DETAIL:  This node does not hold the leader lease\./, 'a closed page is told');
+like($stderr, qr/DETAIL:  This server does not hold the leader lock\./, 'a closed page is told');
 lease('open_for', -5000);
 ($status, $stdout, $stderr) = $node->psql('postgres', "INSERT INTO t VALUES ('refused');");
-like($stderr, qr/DETAIL:  The lease ended (?:[5-9]|\d\d+)\.\d+ seconds ago\./, 'a lease that is over is told');
+like($stderr, qr/DETAIL:  The lease expired (?:[5-9]|\d\d+)\.\d+ seconds ago\./, 'a lease that is over is told');
 like($stderr, qr/HINT:  Connect to the current primary/, 'and what to do');
 
 is($node->safe_psql('postgres', 'BEGIN; SELECT count(*) > 0 FROM pg_class; COMMIT;'), 't', 'reading goes on');

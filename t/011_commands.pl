@@ -121,7 +121,7 @@ like($node->safe_psql('postgres', q{SELECT patroni.switchover(reason => 'long')}
 fails('an answer that is no JSON', q{SELECT patroni.switchover(reason => 'broken')},
 	qr/invalid input syntax for type json/);
 fails('no answer in time', q{SELECT patroni.switchover(reason => 'never', timeout => '5s')},
-	qr/ERROR:  57014: command "switchover" did not end within 5000 ms\nDETAIL:  The patroni worker has begun it\./);
+	qr/ERROR:  57014: command "switchover" did not finish within 5000 ms\nDETAIL:  The patroni worker has started it\./);
 fails('a canceled wait', q{SET statement_timeout = '200ms'; SELECT patroni.switchover(reason => 'never')},
 	qr/ERROR:  57014: canceling statement due to statement timeout/);
 fails('a worker that ends with the command', q{SELECT patroni.switchover(reason => 'exit')},
@@ -140,11 +140,11 @@ $node->poll_query_until('postgres',
 	"SELECT count(*) = 16 FROM pg_stat_activity WHERE application_name = 'waits' AND wait_event = 'Extension'")
   or die 'the sessions do not wait';
 fails('one command too many', 'SELECT patroni.pause()',
-	qr/ERROR:  53400: too many commands are under way\nDETAIL:  At most 16 /);
+	qr/ERROR:  53400: too many commands are in progress\nDETAIL:  At most 16 /);
 
 $node->safe_psql('postgres', "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'waits'");
 $_->finish for @clients;
-fails('slots that were left stay with the worker', 'SELECT patroni.pause()', qr/too many commands are under way/);
+fails('slots that were left stay with the worker', 'SELECT patroni.pause()', qr/too many commands are in progress/);
 
 my $old = $node->safe_psql('postgres', "SELECT patroni.status() -> 'worker' ->> 'pid'");
 kill 'TERM', $old;

@@ -44,7 +44,7 @@ $leader->wait_for_sql('SELECT count(*) > 0 FROM writes');
 ok(1, 'reading goes on');
 is($leader->rest('/primary')->{status}, 503, 'health checks say so');
 $cluster->wait_for('the standbys know that the store is gone', sub {
-	2 == grep { $_->log_text($offset{ $_->{name} }) =~ /the store does not answer/ } $cluster->standbys_of($leader);
+	2 == grep { $_->log_text($offset{ $_->{name} }) =~ /the DCS is unreachable.*Rule/ } $cluster->standbys_of($leader);
 });
 for my $node ($cluster->standbys_of($leader))
 {

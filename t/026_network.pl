@@ -79,7 +79,7 @@ check_cut('cut from the store and the members', 'etcd', 'nodes');
 	my $offset = $standby->log_size;
 
 	$cluster->cut($standby, 'etcd');
-	$standby->wait_for_log(qr/the store does not answer/, $offset);
+	$standby->wait_for_log(qr/the DCS is unreachable.*Rule/, $offset);
 	$writer->wait_for_more(100);
 	$cluster->is_soon(sub { $standby->sql('SELECT status FROM pg_stat_wal_receiver') }, 'streaming', 'a standby that is cut from the store streams on');
 	$cluster->join_again($standby, 'etcd');

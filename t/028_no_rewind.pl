@@ -22,7 +22,7 @@ $cluster->wait_for_leader(is => $new);
 my $offset = $old->log_size;
 $old->start;
 $old->wait_for_log(qr/Rule "diverged"/, $offset);
-like($old->log_text($offset), qr/this member has WAL that the leader does not have, and may neither rewind nor remove/,
+like($old->log_text($offset), qr/this member has diverged from the leader, and can be neither rewound nor cloned again/,
 	'the diverged member says why it waits');
 is($old->postmaster_pid, undef, 'its server does not run');
 ok(-s "$old->{data_directory}/$precious", 'its data is still there');

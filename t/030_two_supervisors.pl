@@ -16,7 +16,7 @@ my $begin_us = PatroniCluster::now_us();
 
 my ($status, $out, $err) = $cluster->run_supervisor($node->{yaml});
 is($status, 5, 'a second supervisor ends with an exit status of its own');
-like("$out$err", qr/another supervisor runs this data directory already/, 'and says why');
+like("$out$err", qr/another supervisor already manages this data directory/, 'and says why');
 like("$out$err", qr/HINT:  Stop the other patroni_supervisor first/, 'and what to do');
 
 # Other addresses and another path to the same place do not deceive it.

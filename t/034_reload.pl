@@ -29,7 +29,7 @@ sub is_refused
 
 	PatroniCluster::spew($node->{yaml}, $text);
 	$node->reload;
-	$node->wait_for_log(qr/could not reload the configuration, the old one stays in force/, $offset);
+	$node->wait_for_log(qr/could not reload the configuration, keeping the previous one/, $offset);
 	like($node->log_text($offset), $pattern, "$name: the log names the place and the reason");
 	$cluster->is_soon(sub { $node->rest('/primary')->{status} }, 200, "$name: the node goes on");
 	is($node->sql("SHOW work_mem"), '4MB', "$name: nothing changed");

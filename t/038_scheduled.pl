@@ -22,7 +22,7 @@ is($shown->{to}, 'node2', 'and to whom');
 ok($shown->{at}, 'and when');
 is($cluster->key_json('failover')->{leader}, 'node1', 'it is in the store as Patroni writes it');
 my ($status, undef, $err) = $leader->try_sql("SELECT patroni.switchover('node2')");
-like($err, qr/Another switchover or failover is requested already/, 'no other one can be asked for meanwhile');
+like($err, qr/Another switchover or failover is already requested/, 'no other one can be asked for meanwhile');
 my $leads = $cluster->leader;
 ok($leads == $leader || time >= $when_s, 'the leader leads until then');
 

@@ -104,7 +104,7 @@ $cluster->wait_until_streaming;
 
 hold_control($two);
 ($status, $out, $err) = $two->try_sql('SELECT patroni.reload()');
-like($err, qr/ERROR:  55000.*in the hands of the supervisor/, 'but not for ever');
+like($err, qr/ERROR:  55000.*the supervisor is running the HA loop/, 'but not for ever');
 $two->thaw;
 $cluster->wait_until_streaming;
 

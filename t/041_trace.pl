@@ -57,7 +57,7 @@ $cluster->wait_until_streaming;
 $two->sql('ALTER SYSTEM RESET patroni.trace_file');
 $two->sql('SELECT pg_reload_conf()');
 $cluster->wait_for('the record of node2 ends',
-	sub { $two->log_text =~ /the inputs of the HA loop are not recorded any more/ });
+	sub { $two->log_text =~ /stopped recording the inputs of the HA loop/ });
 $_->stop for ($cluster->standbys, $cluster->leader);
 
 # --- again ---

@@ -12,7 +12,7 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-my $unknown = qr/FATAL:  (08007: )?the wait for a synchronous standby was cut off, the outcome of the transaction is not known/;
+my $unknown = qr/FATAL:  (08007: )?the wait for a synchronous standby was interrupted, the outcome of the transaction is not known/;
 
 lease('create');
 lease('never');
@@ -91,11 +91,11 @@ sub is_not_acknowledged
 	is($client->{out}, '', "$name: the client is not told that it is committed");
 	isnt($client->{psql}->result(0), 0, "$name: it is an error");
 	like($client->{err}, $unknown, "$name: the client hears that the outcome is not known");
-	like($client->{err}, qr/FATAL:  08007:.*DETAIL:  The transaction is committed on this server.*HINT:  Connect again/s,
+	like($client->{err}, qr/FATAL:  08007:.*DETAIL:  The transaction is committed on this server.*HINT:  Reconnect and check/s,
 		"$name: with SQLSTATE, detail and hint");
 	like($client->{err}, qr/connection/, "$name: the session ends");
 	is(lease_counter('withheld_acks'), $before + 1, "$name: it is counted");
-	$node->wait_for_log(qr/LOG:  withheld the acknowledgement of a commit: its wait for a synchronous standby was cut off/,
+	$node->wait_for_log(qr/LOG:  withheld the acknowledgement of a commit: its wait for a synchronous standby was interrupted/,
 		$log_offset);
 	unlike(slurp_file($node->logfile, $log_offset), qr/PANIC|backend>/, "$name: nothing else happens");
 }
@@ -150,7 +150,7 @@ for my $how ('pg_cancel_backend', 'pg_terminate_backend')
 	$node->poll_query_until('postgres', "SELECT count(*) = 1 FROM ($apply) w") or die 'the subscriber does not wait';
 	my $log_offset = -s $node->logfile;
 	$node->safe_psql('postgres', "SELECT pg_cancel_backend(pid) FROM ($apply) w");
-	$node->wait_for_log(qr/LOG:  withheld the acknowledgement of a commit: its wait for a synchronous standby was cut off/, $log_offset);
+	$node->wait_for_log(qr/LOG:  withheld the acknowledgement of a commit: its wait for a synchronous standby was interrupted/, $log_offset);
 	ok(1, 'the worker of a subscription whose wait was cut off ends');
 	is(lease_counter('withheld_acks'), $before + 1, 'and is counted');
 	set_option('synchronous_standby_names', '');

@@ -18,7 +18,7 @@ $cluster->wait_until_synchronous;
 $cluster->create_writes_table;
 $cluster->wait_for_leader->sql('CREATE ROLE reader LOGIN; GRANT SELECT, INSERT ON writes TO reader');
 
-my $turned_away = qr/FATAL:  this server has been restarted and waits for its synchronous standbys/;
+my $turned_away = qr/FATAL:  this server was restarted and is waiting for its synchronous standbys/;
 
 # Through the Unix socket, as a user who may not see it.
 sub try_read
@@ -74,7 +74,7 @@ for my $part ('backend', 'postmaster')
 	});
 	is(scalar @answers, 0, "$part: no client gets in before that");
 	my ($status, $out, $err) = try_read($leader);
-	like($err, qr/FATAL:  this server has been restarted.*DETAIL:  Until they have the WAL up to .*HINT:  Try again in a moment/s,
+	like($err, qr/FATAL:  this server was restarted.*DETAIL:  Until they have the WAL up to .*HINT:  Try again in a moment/s,
 		"$part: clients are turned away, and hear why") or diag($err);
 	is($leader->sql("SELECT count(*) FROM writes WHERE id = $id"), '1',
 		"$part: recovery made the commit visible, to superusers");
@@ -83,7 +83,7 @@ for my $part ('backend', 'postmaster')
 	like((try_read($leader, user => 'rewinder'))[2], qr/password|$turned_away/, "$part: other users do not");
 	my ($ready) = PatroniCluster::run_command([ 'pg_isready', '-t', 30, '-h', $cluster->{sockets}, '-p', $leader->{port}, '-U', 'reader', '-d', 'postgres' ]);
 	is($ready, 1, "$part: pg_isready says that connections are rejected (SQLSTATE 57P03)");
-	like($leader->log_text($offset), qr/LOG:  clients wait until the synchronous standbys have the WAL of this server/,
+	like($leader->log_text($offset), qr/LOG:  rejecting client connections until the synchronous standbys have the WAL of this server/,
 		"$part: the log says so");
 
 	my $thaw_us = PatroniCluster::now_us();
@@ -96,7 +96,7 @@ for my $part ('backend', 'postmaster')
 	}, every_ms => 5);
 	measured(sprintf('%s: clients get in %.2f s after the standbys are back', $part, (PatroniCluster::now_us() - $thaw_us) / 1e6));
 	is($out, '1', "$part: they see the commit");
-	ok($leader->wait_for_log(qr/LOG:  clients need not wait for the synchronous standbys any longer/, $offset), "$part: the log says that it is over");
+	ok($leader->wait_for_log(qr/LOG:  accepting client connections again/, $offset), "$part: the log says that it is over");
 	$cluster->wait_until_streaming;
 	$cluster->wait_until_replayed;
 	is($_->sql("SELECT count(*) FROM writes WHERE id = $id"), '1', "$part: $_->{name} has it") for $cluster->standbys;
@@ -149,12 +149,12 @@ for my $part ('backend', 'postmaster')
 	is($answer, '1', 'given up: without strict mode clients get in, and see the commit');
 	is_deeply($cluster->key_json('sync'), { leader => $leader->{name}, quorum => 0, sync_standby => undef, data_ids => "$leader->{name}=" . $leader->data_id },
 		'given up: but nobody else may lead now');
-	ok($leader->wait_for_log(qr/clients need not wait for the synchronous standbys any longer.*No synchronous standbys are named any more/s, $offset),
+	ok($leader->wait_for_log(qr/accepting client connections again.*No synchronous standbys are configured any more/s, $offset),
 		'given up: the log says that it is over');
 	$leader->kill9;
 	my %offset = map { $_->{name} => $_->log_size } @others;
 	$_->thaw for @others;
-	$_->wait_for_log(qr/the sync key does not name this member/, $offset{ $_->{name} }) for @others;
+	$_->wait_for_log(qr/the \/sync key does not list this member/, $offset{ $_->{name} }) for @others;
 	$leader->start;
 	is($cluster->wait_for_leader, $leader, 'given up: the others wait for the leader that has it');
 	is($leader->sql('SELECT count(*) FROM writes WHERE id = 4'), '1', 'given up: so what clients saw is still there');
@@ -230,7 +230,7 @@ $cluster->wait_until_synchronous;
 	$leader->try_sql('SELECT patroni.restart()');
 	$leader->wait_for_log(qr/database system is ready to accept connections/, $offset);
 	$cluster->wait_for('a client gets in', sub { (try_read($leader))[0] == 0 });
-	unlike($leader->log_text($offset), qr/clients wait until|$turned_away/, 'after a clean restart nobody waits');
+	unlike($leader->log_text($offset), qr/rejecting client connections until|$turned_away/, 'after a clean restart nobody waits');
 }
 
 # --- a clean restart that cuts off the wait of a commit ---
@@ -267,7 +267,7 @@ $cluster->wait_until_synchronous;
 	$leader->try_sql('SELECT patroni.restart()');
 	$leader->wait_for_log(qr/database system is ready to accept connections/, $offset);
 	$cluster->wait_for('a client gets in', sub { (try_read($leader))[0] == 0 });
-	unlike($leader->log_text($offset), qr/clients wait until|$turned_away/, 'after the next restart nobody waits');
+	unlike($leader->log_text($offset), qr/rejecting client connections until|$turned_away/, 'after the next restart nobody waits');
 }
 
 done_testing();

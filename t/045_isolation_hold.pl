@@ -21,7 +21,7 @@ plan skip_all => 'network namespaces need root, and a machine that lets it'
 my $ttl = $ENV{ISOLATION_TTL} // 8;
 my $rounds = $ENV{ISOLATION_ROUNDS} // 1;
 my $loop_wait = $ttl >= 30 ? 10 : 2;
-my $held = qr/WARNING:  holding commits: neither a standby nor the store answers/;
+my $held = qr/WARNING:  holding commits: no standby and no DCS server responds/;
 
 my $cluster = PatroniCluster->new('isolation', namespaces => 1,
 	dcs => { ttl => $ttl, loop_wait => $loop_wait, retry_timeout => $ttl >= 30 ? 10 : 2 });

@@ -82,16 +82,16 @@ $offset = $old->log_size;
 my $new_offset = $new->log_size;
 # asked for again if the candidate's answer comes late, on a busy machine
 $cluster->wait_for('the leader takes the request',
-	sub { ($new->try_sql("SELECT patroni.switchover('$old->{name}')"))[2] !~ /did not answer over REST/ });
-$old->wait_for_log(qr/could not mark a timeline as taken.*"cannot-mark"/s, $offset);
+	sub { ($new->try_sql("SELECT patroni.switchover('$old->{name}')"))[2] !~ /did not respond to a REST API request/ });
+$old->wait_for_log(qr/could not reserve a timeline.*"cannot-mark"/s, $offset);
 like($old->log_text($offset), qr/"mark-timelines"/, 'ids of others are marked as taken before a promotion');
 is($old->sql('SELECT pg_is_in_recovery()'), 't', 'and it waits for that');
 $new->wait_for_log(qr/promoted to primary/, $new_offset);
-like($new->log_text($new_offset), qr/"$old->{name}" gives way/, 'others go first, and say why');
+like($new->log_text($new_offset), qr/"$old->{name}" could not reserve timeline IDs/, 'others go first, and say why');
 # The request is still there. With the history files that the candidate now fetches nothing is left to mark, and it may
 # say so before the leader has judged the request.
 $cluster->wait_for('the request is refused with the reason, or carried out', sub {
-	$new->log_text($new_offset) =~ /switchover is not possible: "$old->{name}" could not mark timeline ids/
+	$new->log_text($new_offset) =~ /switchover is not possible: "$old->{name}" could not reserve timeline IDs/
 	  || $old->log_text($offset) =~ /promoted to primary/;
 });
 $cluster->wait_until_streaming;

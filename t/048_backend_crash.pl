@@ -25,7 +25,7 @@ $cluster->wait_for_leader(is => $leader);
 is($leader->postmaster_pid, $postmaster, 'the server went on by itself');
 is($leader->sql('SELECT count(*) FROM filler'), 600000, 'with all it had');
 is($leader->sql('SELECT timeline_id FROM pg_control_checkpoint()'), 1, 'on its timeline');
-unlike($leader->log_text($offset), qr/Rule "(claim-timeline|promote)"|is a replica now/,
+unlike($leader->log_text($offset), qr/Rule "(claim-timeline|promote)"|is now a replica/,
 	'and nobody took it for a standby');
 is($cluster->key('promotions'), undef, 'no timeline id was taken');
 $cluster->wait_until_streaming;

@@ -17,7 +17,7 @@ my ($standby) = $cluster->standbys;
 $leader->sql('CREATE EXTENSION IF NOT EXISTS patroni_bgw; CREATE TABLE t (what text); CREATE PROCEDURE write(what text) LANGUAGE sql'
 	  . ' AS $$ INSERT INTO t VALUES (what) $$');
 
-my $refused = qr/ERROR:  55000: cannot write: there is no synchronous standby that would confirm it\n.*?DETAIL:  Too few of the standbys in "synchronous_standby_names" have been connected for \d+\.\d+ seconds; "patroni.commit_wait_timeout" is 700 ms\.\nHINT:  Try again when a standby is back/s;
+my $refused = qr/ERROR:  55000: cannot write: no synchronous standby is available to confirm it\n.*?DETAIL:  Too few of the standbys in "synchronous_standby_names" have been connected for \d+\.\d+ seconds; "patroni.commit_wait_timeout" is 700 ms\.\nHINT:  Try again when a standby is back/s;
 
 sub set_timeout
 {
@@ -91,7 +91,7 @@ is_done('EXPLAIN', "EXPLAIN INSERT INTO t VALUES ('x')");
 is_done('a session that does not wait', "SET synchronous_commit = local; CREATE TEMP TABLE x (i int); INSERT INTO x VALUES (1); INSERT INTO t VALUES ('local')");
 $early->{in} .= "COMMIT;\n\\q\n";
 $early->{psql}->finish;
-like($early->{err}, qr/ERROR:  55000: cannot commit: there is no synchronous standby/, 'a transaction that had begun is refused at its commit');
+like($early->{err}, qr/ERROR:  55000: cannot commit: no synchronous standby is available/, 'a transaction that had begun is refused at its commit');
 is($leader->sql("SELECT count(*) FROM t WHERE what IN ('x', 'early')"), '0', 'nothing refused is there');
 $leader->wait_for_sql(waits('hangs'));
 ok(1, 'a commit that waited before goes on to wait');

@@ -63,7 +63,7 @@ sub outage
 	$writer->wait_for_acks(20, after_us => $begin_us + $ttl * 1.2e6, timeout => $ttl + 90);
 	$cluster->is_soon(sub { scalar grep { is_active($_) } $cluster->nodes }, 3, "$what: failsafe mode is active on all members");
 	$cluster->is_soon(sub { $leader->rest('/primary')->{status} }, 200, "$what: the leader is the primary for load balancers");
-	$cluster->is_soon(sub { $leader->sql("SELECT count(*) FROM patroni.explain() WHERE reason LIKE 'all members agree%'") }, 1,
+	$cluster->is_soon(sub { $leader->sql("SELECT count(*) FROM patroni.explain() WHERE reason LIKE 'remains the primary in failsafe mode%'") }, 1,
 		"$what: patroni.explain() says so");
 	my $lsn = $leader->sql('SELECT pg_current_wal_flush_lsn()');
 	$cluster->is_soon(sub { ($cluster->standbys_of($leader))[0]->sql("SELECT min(restart_lsn) >= '$lsn' FROM pg_replication_slots") }, 't',
@@ -96,9 +96,9 @@ $cluster->freeze_etcd;
 $leader->wait_for_sql('SELECT NOT is_open FROM patroni.lease', timeout => $ttl + 90);
 my $last_us = (reverse $writer->acks)[0]{acked_us};
 cmp_ok($last_us - $begin_us, '<', $ttl * 1e6 + 1000 * BUSY_MS, 'with one member down the leader gives up within the ttl');
-$leader->wait_for_log(qr/not all members agree that this one goes on leading without the store: "$down->{name}" does not answer/, $offset);
+$leader->wait_for_log(qr/failsafe mode cannot keep this member the primary: "$down->{name}" is unreachable/, $offset);
 ok(1, 'and the log says which member it was');
-$leader->wait_for_log(qr/the store does not answer and the lease (?:may be over: writes are refused|is over); "$down->{name}" does not answer/, $offset);
+$leader->wait_for_log(qr/the DCS is unreachable and the leader lease (?:may have|has) expired; "$down->{name}" is unreachable/, $offset);
 ok(1, 'so does the decision');
 measured(sprintf('one member down: the last write was acknowledged %.1f s after the store went, ttl %d',
 		($last_us - $begin_us) / 1e6, $ttl));

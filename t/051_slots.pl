@@ -253,7 +253,7 @@ is(slot($standby, 'late', 'is_safe'), 'f', 'a copy for which vacuum is not held 
 like(slot($standby, 'late', 'reason'), qr/does not hold back vacuum/, 'patroni.slot says why');
 $offset = $standby->log_size;
 is($cluster->switch_to($standby), $standby, 'the member with that copy becomes the leader');
-ok($standby->wait_for_log(qr/logical slot "late" was not copied here .*it is not made anew/, $offset),
+ok($standby->wait_for_log(qr/logical slot "late" was not copied here .*it is not recreated/, $offset),
 	'the log says that consumers of the slot have to be looked after');
 is(slots_of($standby) =~ /late/ ? 1 : 0, 0, 'nobody can use it, and it is not made anew with a gap');
 $standby->sql(q{SELECT pg_create_logical_replication_slot('late', 'test_decoding')});

@@ -88,8 +88,8 @@ for my $mode (split / /, $ENV{SYNC_MODES} // 'on quorum-strict')
 		$cluster->wait_until_synchronous;
 		$sync->kill9;
 		ok($writer->gets_nothing, "$mode: without a standby nothing is acknowledged");
-		$cluster->wait_for('the view says why', sub { report($leader) =~ /waiting for a synchronous standby; strict mode is on/ });
-		ok($leader->wait_for_log(qr/waiting for a synchronous standby; strict mode is on/), "$mode: and the log says why, as the view does");
+		$cluster->wait_for('the view says why', sub { report($leader) =~ /blocking commits until a synchronous standby connects: strict mode is on/ });
+		ok($leader->wait_for_log(qr/blocking commits until a synchronous standby connects: strict mode is on/), "$mode: and the log says why, as the view does");
 	}
 	else
 	{
@@ -113,10 +113,10 @@ for my $mode (split / /, $ENV{SYNC_MODES} // 'on quorum-strict')
 	{
 		for my $node (@standbys)
 		{
-			$node->wait_for_log(qr/the sync key.*\(it names $leader->{name}\)/,
+			$node->wait_for_log(qr/the \/sync key.*\(it lists $leader->{name}\)/,
 				$offset{ $node->{name} });
 			$cluster->is_soon(sub { $node->sql("SELECT is_eligible, reason FROM patroni.explain() WHERE member = '$leader->{name}'") },
-				'f|is not running, but the sync key names it: it may have acknowledged writes that others lack',
+				'f|is not running, but is listed in the /sync key: it may have acknowledged commits that others lack',
 				"$mode: $node->{name} explains who is waited for") if !defined $cluster->key("members/$leader->{name}");
 			ok($node->wait_for_sql("SELECT bool_or(reason LIKE '%is not a synchronous standby%') FROM patroni.explain() WHERE member = '$node->{name}'"),
 				"$mode: $node->{name} does not lead, and explains why");

@@ -65,7 +65,7 @@ is($is_open, 'f', 'a machine that was stopped has no lease');
 cmp_ok($remaining_ms, '>', 1000, 'though by its clock the lease has not ended');
 my ($status, undef, $err) = $old->try_sql('INSERT INTO writes VALUES (1, 1)');
 like($err, qr/25006.*cannot commit/, 'it refuses to write');
-like($err, qr/DETAIL:  The clock of this machine has stood still/, 'and says why');
+like($err, qr/DETAIL:  The system clock was suspended/, 'and says why');
 is(scalar(grep { $_->{after_us} > $go_on_us } $pinned->acks), 0, 'a client of it is told of no write');
 measured(sprintf('stopped for %.1f s; by its clock the lease ran for another %.1f s', ($go_on_us - $stop_us) / 1e6, $remaining_ms / 1000));
 

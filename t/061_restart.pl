@@ -45,7 +45,7 @@ is($leader->sql('SELECT timeline_id FROM pg_control_checkpoint()'), 1, 'on the s
 
 my $pid = $standby->postmaster_pid;
 for (
-	[ { role => 'primary' }, qr/^503 restart conditions are not satisfied: the member's role is another one$/ ],
+	[ { role => 'primary' }, qr/^503 restart conditions are not satisfied: the member has a different role$/ ],
 	[ { restart_pending => JSON::PP::true }, qr/^503 restart conditions are not satisfied: no restart is pending$/ ],
 	[ { postgres_version => '9.6.1' }, qr/^503 restart conditions are not satisfied: / ],
 	[ { postgres_version => '16' }, qr/^400 Invalid PostgreSQL version format/ ],

@@ -198,7 +198,7 @@ LUA
 			$least_free, $least_loaded));
 	cmp_ok($least_loaded, '>', 0, 'the lease is renewed in time under load');
 	my @nodes = $cluster->nodes;
-	my @late = grep { $_ ne '' } map { $nodes[$_]->log_text($offsets[$_]) =~ /^(.*lease is over.*|.*store does not answer.*)$/m ? $1 : '' } 0, 1;
+	my @late = grep { $_ ne '' } map { $nodes[$_]->log_text($offsets[$_]) =~ /^(.*lease .*expired.*|.*DCS is unreachable.*)$/m ? $1 : '' } 0, 1;
 
 	is_deeply(\@late, [], 'and nobody noticed anything');
 }

@@ -167,7 +167,7 @@ is(PatroniCluster::slurp("$one->{data_directory}/postgresql.conf"), $own{node1},
 # The standby first, by mistake: it must not become a second primary.
 plain_stop($two);
 $two->start;
-$two->wait_for_log(qr/start as standby failed.*"standby\.signal" is there, this server was not managed before, and no member leads: start the member on its primary first/);
+$two->wait_for_log(qr/start as standby failed.*"standby\.signal" exists, this server was not managed before, and there is no leader: start the member on its primary first/);
 is($cluster->key('leader'), undef, 'a standby does not lead while its primary is not a member');
 is($two->stop, 0, 'told to stop, its supervisor ends');
 is(PatroniCluster::slurp(conf($two, 'postgresql.conf')), $own{node2}, 'its files are as they were');

@@ -62,7 +62,7 @@ sub is_replaced
 	$old->wait_for_log($reason, $offset);
 	ok(1, "$what: its log says why");
 	$cluster->wait_for("$what: it gives the lease away for it", sub {
-		($why) = $old->log_text($offset) =~ /(this server hangs and another member.*)\n.*Rule "hangs-replaced"/;
+		($why) = $old->log_text($offset) =~ /(this server is stalled, and another member.*) \[Rule "hangs-replaced"/;
 	}, or_undef => 1);
 	ok($why, "$what: and gives the lease away for it");
 	measured("$what: " . ($why // 'nothing was said'));
@@ -87,11 +87,11 @@ sub stop_disk { my ($node, $mode) = @_; PatroniCluster::spew(control_file($node)
 sub start_disk { my ($node) = @_; unlink control_file($node); }
 
 is_replaced('frozen postmaster', sub { $_[0]->freeze('postmaster') },
-	qr/the postmaster has not answered a new connection since/, sub { });
+	qr/the postmaster has not accepted a connection since/, sub { });
 is_replaced('WAL that is not flushed', sub { stop_disk($_[0], 'wal') },
-	qr/WAL is not flushed beyond .* and processes wait for it/, \&start_disk);
+	qr/WAL has not been flushed beyond .* and processes are waiting/, \&start_disk);
 is_replaced('stopped disk', sub { stop_disk($_[0], 'disk') },
-	qr/(writing a probe file in "pg_wal" has not ended|WAL is not flushed beyond \S+) since/, \&start_disk, 1);
+	qr/(writing a probe file in "pg_wal" has been blocked|WAL has not been flushed beyond \S+) since/, \&start_disk, 1);
 
 # Too many clients are no reason, however long they stay.
 {
@@ -120,7 +120,7 @@ is_replaced('stopped disk', sub { stop_disk($_[0], 'disk') },
 	}, every_ms => 100);
 	$steady->wait_for_acks(20, after_us => PatroniCluster::now_us() + 1.5e6 * $timeout_s);
 	is($cluster->leader, $leader, 'a server without a connection left leads on');
-	unlike($leader->log_text($offset), qr/hangs/, 'and nobody says that it hangs');
+	unlike($leader->log_text($offset), qr/is stalled|server stalled|Rule "hangs/, 'and nobody says that it hangs');
 	# a session that sleeps does not notice that its client is gone
 	$cluster->wait_for('they are gone', sub {
 		kill 'TERM', grep { PatroniCluster::slurp("/proc/$_/cmdline") =~ /postgres postgres \[local\] SELECT/ }

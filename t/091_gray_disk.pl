@@ -48,7 +48,7 @@ sub is_replaced
 	cmp_ok($took_ms, '<', 1000 * (BUDGET + TTL) + SLOW_MS, "$what: it takes writes within the budget and ttl");
 	$old->wait_for_log($reason, $offset);
 	measured(sprintf('%s: the first write of another member came after %.2f s', $what, $took_ms / 1000));
-	measured("$what: $1") if $old->log_text($offset) =~ /(this server hangs and another.*)/;
+	measured("$what: $1") if $old->log_text($offset) =~ /(this server is stalled, and another.*)/;
 	$cluster->wait_for("$what: the old one is no primary for a load balancer", sub { $old->rest('/primary')->{status} != 200 });
 	ok(1, "$what: the old one is no primary for a load balancer");
 	# a server that stops makes room: then the next probe goes well
@@ -78,7 +78,7 @@ sub finish
 
 is($cluster->leader, $one, 'the member with the disk that will stand still leads');
 my $check = is_replaced('frozen disk', $one, $two, sub { $cluster->freeze_disk($disk) },
-	qr/(writing a probe file in "pg_wal" has not ended|WAL is not flushed beyond \S+) since/, 1);
+	qr/(writing a probe file in "pg_wal" has been blocked|WAL has not been flushed beyond \S+) since/, 1);
 ok($one->postmaster_pid, 'frozen disk: its postmaster is still there');
 $cluster->thaw_disk($disk);
 $check->();

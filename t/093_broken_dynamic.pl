@@ -7,7 +7,8 @@ use warnings;
 use PatroniCluster;
 use Test::More;
 
-my $cluster = PatroniCluster->new('broken', members => 2, dcs => { ttl => 20 }, parameters => { work_mem => '5MB' });
+my $cluster = PatroniCluster->new('broken', members => 2, dcs => { ttl => 20 }, parameters => { work_mem => '5MB' },
+	config => sub { $_[1]{postgresql}{parameters}{log_min_messages} = 'debug1' });
 my ($one, $two) = $cluster->nodes;
 
 $cluster->start;
@@ -16,7 +17,7 @@ my $good = $cluster->key_json('config');
 my %offset = map { $_->{name} => $_->log_size } $one, $two;
 
 $cluster->edit_config({ ttl => 'abc' });
-$_->wait_for_log(qr/"ttl" in the dynamic configuration cannot be used, all other keys are in force\n.*ttl: "abc" is not an integer; the value before/, $offset{ $_->{name} })
+$_->wait_for_log(qr/ignoring invalid setting "ttl" in the dynamic configuration\n.*ttl: "abc" is not an integer; the value before/, $offset{ $_->{name} })
   for $one, $two;
 ok(1, 'members say why they do not use it');
 
@@ -27,10 +28,10 @@ sub restarted
 	my $offset = $node->log_size;
 
 	$do->();
-	$node->wait_for_log(qr/the worker controls this node/, $offset);
+	$node->wait_for_log(qr/the worker runs the HA loop/, $offset);
 	$cluster->wait_until_streaming;
 	is($node->sql('SHOW work_mem'), '5MB', "$what: the old one is in force");
-	unlike($node->log_text($offset), qr/could not take control of this node/, "$what: its worker can use what it gets");
+	unlike($node->log_text($offset), qr/could not take over the HA loop/, "$what: its worker can use what it gets");
 }
 
 restarted('a restarted server', $two, sub { $one->sql("SELECT patroni.restart('node2', wait => false)") });
@@ -46,7 +47,7 @@ restarted('a useless copy', $two, sub {
 	PatroniCluster::spew("$two->{data_directory}/patroni.dynamic.json", '{"ttl": "abc"}');
 	$two->start;
 });
-like($two->log_text, qr/WARNING:  the dynamic configuration in ".*patroni\.dynamic\.json" cannot be used/, 'it is said');
+like($two->log_text, qr/WARNING:  the dynamic configuration in ".*patroni\.dynamic\.json" is partly invalid/, 'it is said');
 
 $cluster->switch_to($two);
 $cluster->wait_until_streaming;

@@ -159,7 +159,7 @@ kill 'CONT', $pid{app2};
 
 is((console('app2', 'PAUSE app'))[0], 0, 'somebody pauses the other one');
 ($log) = switch_over('one is paused by somebody');
-like($log, qr/PgBouncer "app2".* is left alone: it is paused already/, 'that is said');
+like($log, qr/PgBouncer "app2".* is skipped: it is already paused/, 'that is said');
 is(wait_for_paused('app2'), 1, 'and it stays paused');
 console('app2', 'RESUME app');
 
@@ -191,7 +191,7 @@ sub pause_and
 	cmp_ok($paused_ms, '<', 8000 + 60_000, "$what: another member resumes after resume_timeout");
 	measured(sprintf('%s: %.0f ms until RESUME', $what, $paused_ms));
 	$cluster->wait_for('it says so', sub {
-		grep { $_->log_text($offset{ $_->{name} }) =~ /resuming PgBouncer \d+ ms after the pause, come what may/ } @others;
+		grep { $_->log_text($offset{ $_->{name} }) =~ /resuming PgBouncer unconditionally, \d+ ms after the pause/ } @others;
 	});
 	ok(1, 'it says so');
 	$cluster->wait_for('all are resumed', sub { !grep { wait_for_paused($_) ne '0' } qw(app1 app2) });

@@ -58,9 +58,9 @@ sub crash_in
 	my $new = $cluster->wait_for_leader(not => $leader);
 	my $ms = (PatroniCluster::now_us() - $begin_us) / 1000;
 
-	ok($leader->wait_for_log(qr/a candidate has all of its WAL/, $offset, or_undef => 1), 'the lease is given to who has all WAL');
+	ok($leader->wait_for_log(qr/a candidate has every acknowledged commit/, $offset, or_undef => 1), 'the lease is given to who has all WAL');
 	my $log = $leader->log_text($offset);
-	my ($search_ms) = $log =~ /search for the end of WAL done after (\d+) ms/;
+	my ($search_ms) = $log =~ /search for the end of WAL completed in (\d+) ms/;
 	measured(sprintf('%s: searched for %d ms, another member leads after %.0f ms', $end, $search_ms // -1, $ms));
 	# the old one asks for the next file
 	$new->sql("SELECT pg_logical_emit_message(true, 'on', repeat('x', 100000))");

@@ -98,10 +98,10 @@ for my $case ('an empty directory', "a standby's directory", "a copy of the lead
 		is(store(), $before, 'the keys in the store are as they were');
 		is(scalar(grep { !$is_old{$_} } sessions()), 0, 'and no session was made');
 		my $log = $second->log_text($offset);
-		like($log, qr/FATAL:  there is already a member "$leader->{name}" in cluster "[^"]+", it answers at http:\S+:$leader->{rest_port}\b/,
+		like($log, qr/FATAL:  there is already a member "$leader->{name}" in cluster "[^"]+", responding at http:\S+:$leader->{rest_port}\b/,
 			'the message names the member and its address');
 		like($log, qr/HINT:  .*"name" in \Q$second->{yaml}\E/, 'and the setting');
-		unlike($log, qr/is under way|starting PostgreSQL/, 'its server was not started, nor its data touched');
+		unlike($log, qr/is in progress|completed in|starting PostgreSQL|Rule "(?:clone|initdb|check-|rewind|remove|crashed)/, 'its server was not started, nor its data touched');
 		$writer->stop;
 		is(scalar($writer->errors), 0, 'no write failed');
 		is($leader->rest('/primary', timeout => 60)->{status}, 200, 'the leader leads');

@@ -9,7 +9,7 @@ use Test::More;
 my $cluster = PatroniCluster->new('old_copy', members => 2,
 	dcs => { synchronous_mode => 'quorum', maximum_lag_on_failover => 1 << 30 });
 my ($leader, $standby) = $cluster->nodes;
-my $is_copy = qr/its data directory is a copy, not the one that the sync key means by its name/;
+my $is_copy = qr/its data directory is a copy, not the one recorded in the \/sync key/;
 
 sub ids_in_key { return $cluster->key_json('sync')->{data_ids}; }
 
@@ -39,7 +39,7 @@ $copy->start;
 ok($copy->wait_for_log($is_copy), 'the copy says why it does not lead');
 my $offset = $standby->log_size;
 $standby->start;
-ok($standby->wait_for_log(qr/0 of the others that the sync key names have no more WAL/, $offset),
+ok($standby->wait_for_log(qr/0 other members in the \/sync key have no more WAL/, $offset),
 	'and its vote does not count');
 ok($cluster->wait_for('explain() tells', sub { $standby->sql('SELECT * FROM patroni.explain()') =~ /^node1\b.*$is_copy/m }),
 	'explain() tells');
@@ -57,7 +57,7 @@ $standby->stop;
 rename $standby->{data_directory}, "$standby->{data_directory}.before" or die $!;
 copy_tree($copy->{data_directory}, $standby->{data_directory});
 $standby->start;
-ok($leader->wait_for_log(qr/node2 runs on another data directory/), 'a restored standby leaves the key');
+ok($leader->wait_for_log(qr/removing node2 from the \/sync key until it catches up/), 'a restored standby leaves the key');
 $cluster->wait_for('it is named anew', sub { my $now = ids_in_key(); $now ne $ids && $now =~ /node2=\w/ });
 $leader->kill9;
 $standby->wait_for_sql('SELECT NOT pg_is_in_recovery()');

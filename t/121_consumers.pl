@@ -91,7 +91,7 @@ push @{ $standby->{frozen} }, $receiver;
 my $kept = insert();
 my $offset = $leader->log_size;
 kill 'INT', $leader->postmaster_pid;
-ok($leader->wait_for_log(qr/ending the connection of a logical consumer: the server stops/, $offset, or_undef => 1),
+ok($leader->wait_for_log(qr/terminating the connection of a logical consumer: the server is shutting down/, $offset, or_undef => 1),
 	'a consumer whose changes no standby has is sent away when the server stops');
 ok($leader->wait_for_log(qr/checkpoint complete/, $offset, or_undef => 1), 'so the server comes to its last checkpoint');
 unlike(PatroniCluster::slurp($out), qr/INSERT: id\[integer\]:$kept$/m, 'and it has not got them');

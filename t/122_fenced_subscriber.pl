@@ -55,7 +55,7 @@ my $offset = -s $subscriber->logfile;
 lease('close');
 $publisher->safe_psql('postgres', "COMMIT PREPARED 'one'");
 my $lsn = $publisher->lsn('flush');
-$subscriber->wait_for_log(qr/cannot apply the publisher's changes: this node's leader lease is over/, $offset);
+$subscriber->wait_for_log(qr/cannot apply the publisher's changes: the leader lease of this server has expired/, $offset);
 $subscriber->poll_query_until('postgres', q{SELECT count(*) = 1 FROM pg_stat_activity
 	WHERE backend_type LIKE 'logical replication%worker' AND wait_event = 'Extension'})
   or die 'no worker waits for the lease';
@@ -76,7 +76,7 @@ lease('close');
 my $poll = q{SELECT count(*) FROM pg_logical_slot_get_changes('polled', NULL, NULL) WHERE data LIKE '%INSERT%'};
 is($subscriber->safe_psql('postgres', $poll), '0', 'a consumer gets nothing without the lease');
 my (undef, undef, $err) = $subscriber->psql('postgres', q{SELECT pg_replication_slot_advance('polled', pg_current_wal_lsn())});
-like($err, qr/cannot use a replication slot: this node's leader lease is over/, 'nor can it go on to the end');
+like($err, qr/cannot use a replication slot: the leader lease of this server has expired/, 'nor can it go on to the end');
 lease('never');
 is($subscriber->safe_psql('postgres', $poll), '1', 'and all of it with the next one');
 

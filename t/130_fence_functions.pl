@@ -11,7 +11,7 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-my $over = qr/cannot \w.*: this node's leader lease is over/;
+my $over = qr/cannot \w.*: the leader lease of this server has expired/;
 my $lost = qr/server closed the connection unexpectedly|connection to server was lost/;
 
 lease('create');
@@ -161,7 +161,7 @@ like($err, qr/cannot execute nextval\(\) in a read-only transaction/, 'and says 
 
 lease('never');
 ($status, $out, $err) = $node->psql('postgres', 'SELECT pg_try_advisory_lock(2), close_fence()', extra_params => [ '-v', 'VERBOSITY=verbose' ]);
-like($err, qr/ERROR:  25006: cannot commit: this node's leader lease is over/, 'a lease that ends inside the statement fails it');
+like($err, qr/ERROR:  25006: cannot commit: the leader lease of this server has expired/, 'a lease that ends inside the statement fails it');
 lease('never');
 ($status, $out, $err) = $node->psql('postgres', "BEGIN;\nSELECT pg_try_advisory_lock(3), close_fence();");
 like($err, $lost, 'inside a transaction the answer is withheld');

@@ -94,7 +94,7 @@ kill 'STOP', $pid;
 $node->safe_psql('postgres', "NOTIFY q, 'late'");
 lease('close');
 kill 'CONT', $pid;
-$node->wait_for_log(qr/LOG:  withheld an answer: this node's leader lease is over/, $log_offset);
+$node->wait_for_log(qr/LOG:  withheld a response: the leader lease of this server has expired/, $log_offset);
 unlike(ask($listener, 'SELECT 1', qr/^1$/m), qr/late/, 'a listener hears nothing after the deadline');
 is(lease_counter('withheld_acks'), $withheld + 1, 'that is counted');
 $listener->{psql}->finish;

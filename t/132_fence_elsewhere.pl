@@ -11,7 +11,7 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-my $over = qr/cannot \w.*: this node's leader lease is over/;
+my $over = qr/cannot \w.*: the leader lease of this server has expired/;
 my $lost = qr/server closed the connection unexpectedly|connection to server was lost/;
 
 lease('create');
@@ -112,13 +112,13 @@ is(remote_slots(), 0, 'with the lease it does');
 $node->safe_psql('postgres', 'CREATE EVENT TRIGGER late ON ddl_command_end EXECUTE FUNCTION close_fence()');
 lease('never');
 like(is_refused('a subscription that is made when the lease ends', "$create;"),
-	qr/HINT:  .*Look on the publisher whether it has made or dropped the subscription's slot/, 'the error says where to look');
+	qr/HINT:  .*Check whether the publisher has already created or dropped the subscription's slot/, 'the error says where to look');
 lease('never');
 
 # --- statements that work long or in several transactions ---
 
 like(is_refused('an index that is built when the lease ends', 'CREATE INDEX CONCURRENTLY late ON local (i);'),
-	qr/HINT:  .*an index that is marked invalid/, 'the error says what may be left');
+	qr/HINT:  .*an invalid index/, 'the error says what may be left');
 lease('never');
 $node->safe_psql('postgres', 'SET session_replication_role = replica; DROP EVENT TRIGGER late; DROP INDEX IF EXISTS late; CREATE INDEX i ON local (i)');
 lease('close');

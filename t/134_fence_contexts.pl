@@ -11,7 +11,7 @@ use PostgreSQL::Test::Cluster;
 use PostgreSQL::Test::Utils;
 use Test::More;
 
-my $over = qr/cannot \w.*: this node's leader lease is over/;
+my $over = qr/cannot \w.*: the leader lease of this server has expired/;
 
 lease('create');
 lease('never');

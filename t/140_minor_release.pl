@@ -81,7 +81,7 @@ for ([ 'WalSnd', 'replication/walsender_private.h' ], [ 'PGPROC', 'storage/proc.
 	$node = new_node("wrong_$struct", $wrong);
 	is($node->start(fail_ok => 1), 0, "a server with another $struct does not start");
 	my $log = slurp_file($node->logfile);
-	like($log, qr/FATAL:  library "patroni_bgw" was built for a server whose memory is laid out otherwise/, '... and says why');
+	like($log, qr/FATAL:  library "patroni_bgw" was built for a server with a different memory layout/, '... and says why');
 	like($log, qr/HINT:  Install the package postgresql-\d+-patroni-bgw .*make clean && make install PG_CONFIG=\S+\/pg_config/, '... and what to do');
 }
 

@@ -39,7 +39,7 @@ $cluster->wait_for('the leader takes no standbys', sub {
 });
 my $offset = $standby->log_size;
 $leader->sql('SELECT pg_terminate_backend(pid) FROM pg_stat_replication');
-$standby->wait_for_log(qr/timeline check (done after|failed)/, $offset);
+$standby->wait_for_log(qr/timeline check (completed in|failed)/, $offset);
 unlike($standby->log_text($offset), qr/terminated by signal/, 'no process of a task ends with a signal');
 like($standby->log_text($offset), qr/timeline check failed.*could not connect to leader "\Q$leader->{name}\E".*pg_hba\.conf/,
 	'the log says why it does not stream');

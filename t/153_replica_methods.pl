@@ -60,7 +60,7 @@ my $inode = (stat "$data/PG_VERSION")[1];
 my $offset = $standby->log_size;
 $leader->sql("SELECT patroni.reinitialize('$standby->{name}')");
 $standby->wait_for_log(qr/removal of the data directory (done|failed)/, $offset);
-like($standby->log_text($offset), qr/nothing is removed before there is a source: program ".*" of method "gone" cannot be executed/,
+like($standby->log_text($offset), qr/keeping the data directory until a base backup can start: program ".*" of method "gone" cannot be executed/,
 	'without a method that can be run nothing is removed, and the log says why');
 $cluster->wait_until_streaming;
 is((stat "$data/PG_VERSION")[1], $inode, 'the member goes on with the data that it had');

@@ -29,7 +29,7 @@ $node->{config}{bootstrap}{initdb} = ['data-checksums'];
 $node->write_config;
 my %environment = (LANG => 'C.UTF-8', LC_ALL => '');
 $node->start(environment => \%environment);
-$node->wait_for_log(qr/key "initialize" says that the cluster exists.*patroni_ctl remove/);
+$node->wait_for_log(qr/but the cluster is initialized.*patroni_ctl remove/);
 pass('with a left-over key "initialize" the log names it, and the command that helps');
 $cluster->delete_key('initialize');
 

@@ -20,12 +20,12 @@ $cluster->start_etcd;
 $leader->start;
 $cluster->wait_for_leader;
 $standby->start;
-$standby->wait_for_log(qr/"\Q$wal\E" for the WAL holds WAL of another cluster \(system identifier 7123456789012345678\)/);
+$standby->wait_for_log(qr/"\Q$wal\E" for the WAL contains WAL of another cluster \(system identifier 7123456789012345678\)/);
 ok(-s "$wal/000000010000000000000001", 'WAL of another cluster is left alone, and the log says whose it is');
 my $offset = $standby->log_size;
 PatroniCluster::spew("$wal/precious", "by hand\n");		# first: an empty directory would be used at once
 unlink "$wal/000000010000000000000001" or die;
-$standby->wait_for_log(qr/"\Q$wal\E" for the WAL is not empty, and nothing says that it belongs to this member/, $offset);
+$standby->wait_for_log(qr/"\Q$wal\E" for the WAL is not empty, and is not known to belong to this member/, $offset);
 is(PatroniCluster::slurp("$wal/precious"), "by hand\n", 'so is any other file');
 unlink "$wal/precious" or die;
 $cluster->wait_until_streaming;

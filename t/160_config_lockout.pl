@@ -60,7 +60,7 @@ sub follows
 
 my %offset = map { $_->{name} => $_->log_size } $cluster->nodes;
 $cluster->edit_config({ standby_cluster => { host => '127.0.0.1:1', port => 5432 }, maximum_lag_on_failover => 'some' });
-$_->wait_for_log(qr/WARNING:  "standby_cluster" in the dynamic configuration cannot be used, all other keys are in force\n.*\Q$reason\E/,
+$_->wait_for_log(qr/WARNING:  ignoring invalid setting "standby_cluster" in the dynamic configuration\n.*\Q$reason\E/,
 	$offset{ $_->{name} }) for $cluster->nodes;
 ok(1, 'members say which key they leave out, and why');
 follows('with a section of another program');
@@ -78,7 +78,7 @@ $cluster->wait_until_streaming;
 is($two->sql('SHOW work_mem'), '6MB', 'a member that is started again has the other keys');
 follows('after a start');
 
-my $refusal = "SELECT count(*) FROM patroni.explain() WHERE reason LIKE '%standby_cluster cannot be used'";
+my $refusal = "SELECT count(*) FROM patroni.explain() WHERE reason LIKE '%standby_cluster section is invalid'";
 $cluster->is_soon(sub { $one->sql($refusal) }, 1, 'nobody is promoted in what may be meant as a standby cluster');
 
 # --- the way out ---

@@ -55,7 +55,7 @@ sub printed
 }
 
 $node->wait_for_sql(q{SELECT count(*) = 1 FROM pg_extension WHERE extname = 'patroni_bgw'});
-$node->wait_for_log(qr/the worker controls this node/);
+$node->wait_for_sql(q{SELECT count(*) > 0 FROM patroni.event WHERE reason = 'the worker runs the HA loop'});
 $node->sql(q{SELECT patroni.edit_config('{"postgresql": {"parameters": {"work_mem": "6MB"}}}')});
 $cluster->wait_for('the copy is that of the store', sub {
 	PatroniCluster::slurp("$node->{data_directory}/patroni.dynamic.json") =~ /"6MB"/ });

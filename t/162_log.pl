@@ -20,10 +20,10 @@ my $line = qr/\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}\|/;
 sub records { return split /\n/, -e $file ? PatroniCluster::slurp($file) : ''; }
 
 $cluster->start;
-$cluster->wait_for('the log tells who leads', sub { grep { /^${line}INFO   \|.*acquired the leader lease/ } records() });
+$cluster->wait_for('the log tells who leads', sub { grep { /^${line}INFO   \|.*acquired the leader lock/ } records() });
 is(scalar(grep { !/^$line/ } records()), 0, 'each line has the look that was asked for');
 is((stat $file)[2] & 0777, 0640, 'and the file its permissions');
-like($node->log_text, qr/the log goes on in directory "\Q$node->{directory}\E/, 'standard error says where it is');
+like($node->log_text, qr/logging continues in directory "\Q$node->{directory}\E/, 'standard error says where it is');
 unlike($node->log_text, qr/starting patroni_supervisor/, 'and no more');
 
 # A reload changes it, and a file that was moved away is made anew.

@@ -66,7 +66,7 @@ $cluster->is_soon(sub { $two->sql("SELECT count(*) FROM patroni.explain() e WHER
 	1, 'so does explain() on another');
 $two->stop;
 like(got($two, 'watchdog'), qr/V$/, 'a supervisor that ends stops its watchdog');
-$one->wait_for_log(qr/cannot get ready to be a primary: its watchdog is required/, $offset);
+$one->wait_for_log(qr/is not ready for promotion: its watchdog is required/, $offset);
 is($cluster->key('leader'), undef, 'without one that is required nobody leads');
 
 done_testing();

@@ -50,12 +50,12 @@ $cluster->wait_for("$other->{name} follows $new->{name}", sub {
 is($other->postmaster_pid, $postmaster{ $other->{name} }, 'its server was not stopped for that');
 like(PatroniCluster::slurp((glob "$new->{data_directory}/pg_wal/*.history")[0]), qr/^1\t\Q$whole\E\t/m,
 	'the new timeline begins where the last whole record ends');
-unlike($other->log_text, qr/has WAL that "?\w+"? does not have/, 'nothing is taken for WAL that the new leader lacks');
+unlike($other->log_text, qr/has WAL that "?\w+"? does not have|has diverged/, 'nothing is taken for WAL that the new leader lacks');
 
 # The old primary has the record whole, or half as well: it never told anybody that it was done.
 $old->start;
 $cluster->wait_for("$old->{name} says what its WAL is worth", sub {
-	$old->log_text =~ /Rule "(diverged|follow)"/ || ($old->try_sql('SELECT'))[0] == 0;
+	$old->log_text =~ /Rule "(diverged|following)"/ || ($old->try_sql('SELECT'))[0] == 0;
 });
 is($new->sql("SELECT string_agg(what, ',' ORDER BY what) FROM t"), 'after,everywhere', 'all writes are there');
 

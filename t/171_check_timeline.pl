@@ -33,7 +33,7 @@ is($cluster->key('leader'), undef, 'and nobody leads');
 
 $cluster->edit_config({ check_timeline => JSON::PP::false });
 $cluster->wait_for_leader(is => $behind);
-like($behind->log_text($offset), qr/what was written there is lost, up to maximum_lag_on_failover, as check_timeline is off/,
+like($behind->log_text($offset), qr/those writes are lost, up to maximum_lag_on_failover, because check_timeline is off/,
 	'without it leads, and says what that may cost');
 is($behind->sql('SELECT what FROM t'), 'everywhere', 'it lacks what only the lost leader had');
 

@@ -123,11 +123,11 @@ $writer->stop;
 
 # as when the source was out of reach: both go on
 $second->edit_config({ standby_cluster => undef });
-$second->wait_for_leader->wait_for_log(qr/is still a primary: from now on there are two/);
+$second->wait_for_leader->wait_for_log(qr/is still a primary: both clusters now accept writes/);
 $first->leader->sql('CREATE TABLE only_here ()');
 like(demote($first, $second), qr/WARNING: The other site already has a primary/, 'a demotion beside a primary warns');
 all_follow($second, 'a cluster that went on by itself is demoted');
 is($_->sql("SELECT to_regclass('only_here')"), '', "$_->{name} was rewound") for $first->nodes;
-unlike(join('', map { $_->log_text } @all), qr/is not what it was set to/, 'synchronous mode came to rest each time');
+unlike(join('', map { $_->log_text } @all), qr/synchronous_standby_names again: it was overridden/, 'synchronous mode came to rest each time');
 
 done_testing();

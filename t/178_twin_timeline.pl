@@ -44,7 +44,7 @@ is(PatroniCluster::slurp("$twin->{data_directory}/pg_wal/00000002.history"), Pat
 # Who does not stream is compared.
 by_hand($_) for qw(start stop);
 $twin->start;
-ok($twin->wait_for_log(qr/timeline 2 was made twice from one position/), 'other WAL is found');
+ok($twin->wait_for_log(qr/timeline 2 was created twice from one position/), 'other WAL is found');
 
 # Nothing new comes, all is replayed, and nobody starts another receiver.
 my $startup = $sound->sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'");
@@ -54,7 +54,7 @@ $sound->wait_for_sql('SELECT pg_last_wal_replay_lsn() = pg_last_wal_receive_lsn(
 	  . " AND wait_event = 'RecoveryWalStream' FROM pg_stat_activity WHERE pid = $startup");
 kill 'STOP', $startup;
 kill 'TERM', $receiver;
-$sound->wait_for_log(qr/the last \d+ bytes of WAL before \S+ are those of/);
-unlike($sound->log_text, qr/made twice/, "the leader's WAL is known as such");
+$sound->wait_for_log(qr/the last \d+ bytes of WAL before \S+ match those of/);
+unlike($sound->log_text, qr/created twice/, "the leader's WAL is known as such");
 
 done_testing();

@@ -33,7 +33,7 @@ for my $way (sort keys %ways)
 	$cluster->wait_for_leader(not => $old);
 	$ways{$way}[1]->($old);
 	$old->wait_for_log(qr/Rule "(same-timeline|following)"/, $offset);
-	unlike($old->log_text($offset), qr/were both promoted|another node runs under/, "the primary $way, and follows")
+	unlike($old->log_text($offset), qr/were both promoted|another node (?:runs under|uses)/, "the primary $way, and follows")
 	  or last;
 }
 $cluster->wait_until_streaming if Test::More->builder->is_passing;

@@ -18,7 +18,7 @@ my $offset = $killed->log_size;
 $killed->kill9_part('postmaster');
 $cluster->wait_for_leader;
 check_cluster($cluster, 'the postmaster of an old server is killed');
-unlike($killed->log_text($offset), qr/hold nothing that clients were told of/, 'so all of its WAL counts');
+unlike($killed->log_text($offset), qr/contain no acknowledged commit|hold nothing that clients were told of/, 'so all of its WAL counts');
 
 upgrade_servers($cluster);
 

@@ -47,7 +47,7 @@ $old->wait_for_sql($unsent);
 my $offset = kill_server($old);
 $client->finish;
 my $new = $cluster->wait_for_leader(not => $old);
-ok($old->wait_for_log(qr/a candidate has all of its WAL that clients know of/, $offset, or_undef => 1),
+ok($old->wait_for_log(qr/a candidate has every acknowledged commit/, $offset, or_undef => 1),
 	'WAL of a transaction that had not ended keeps no standby from taking over');
 is($new->sql("SELECT string_agg(id::text, ',') FROM writes"), '1', 'what was acknowledged is there, and nothing else');
 $cluster->wait_until_streaming;

@@ -25,7 +25,7 @@ $cluster->switch_to($candidate);
 $writer->wait_for_more;
 measured(sprintf 'the switchover took %d ms', (PatroniCluster::now_us() - $begin_us) / 1000);
 is($cluster->leader, $candidate, 'the other standby leads while one is frozen');
-$old->wait_for_log(qr/(?:ending the connection of a standby that hangs|terminating walsender process due to replication shutdown timeout)/, $offset);
+$old->wait_for_log(qr/(?:terminating the connection of a stalled standby|terminating walsender process due to replication shutdown timeout)/, $offset);
 ok(1, 'its walsender ended with the server');
 $old->wait_for_sql(q{SELECT status = 'streaming' FROM pg_stat_wal_receiver});
 ok(1, 'and the old primary follows it');

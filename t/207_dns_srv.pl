@@ -39,7 +39,7 @@ $cluster->run_beside('dns', [ $dnsmasq, qw(--no-daemon --no-resolv --no-hosts --
 		"--srv-host=_etcd-client-blue._tcp.store.test,etcd.test,$cluster->{etcd_port}",
 		"--srv-host=_etcd-server-green._tcp.store.test,etcd.test,$cluster->{etcd_peer_port}" ], in => 'etcd', as_root => 1);
 ok($cluster->wait_for_leader, 'a record for clients');
-ok($node->wait_for_log(qr/the store can be reached.*the store can be reached/s), 'the worker finds it, too');
+ok($node->wait_for_log(qr/connected to the DCS.*connected to the DCS/s), 'the worker finds it, too');
 
 my (undef, $list, $complaint) =
   PatroniCluster::run_command([ @there, 'env', 'PATRONI_ETCD3_SRV_SUFFIX=green', 'patroni_ctl', '-c', $node->{yaml}, 'list' ]);

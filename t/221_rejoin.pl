@@ -94,7 +94,7 @@ $two->stop;
 $cluster->wait_for_leader(is => $one);
 $offset = start_from($two, "$cluster->{base}/snapshot");
 has_same_rows('so does one that finds a new leader');
-unlike($two->log_text($offset), qr/pg_rewind|base backup|single user/, 'its WAL is recognized as the leader\'s');
+unlike($two->log_text($offset), qr/pg_rewind|base backup|single-user/, 'its WAL is recognized as the leader\'s');
 
 # A base backup without WAL and without standby.signal.
 $two->stop;
@@ -102,7 +102,7 @@ base_backup($one, "$cluster->{base}/backup");
 insert();
 $offset = start_from($two, "$cluster->{base}/backup");
 has_same_rows('a base backup that was unpacked by hand starts as a standby');
-unlike($two->log_text($offset), qr/single user|base backup/, 'it is used as it is');
+unlike($two->log_text($offset), qr/single-user|base backup/, 'it is used as it is');
 
 # The primary recycles the WAL that a stopped standby needs.
 $two->stop;

@@ -102,8 +102,9 @@ measured(sprintf 'three writes of 1 MB cost the primary\'s worker %.2f s of CPU'
 
 # The supervisor passes the configuration to a new worker.
 my $restart_offset = $standby->log_size;
-kill 'TERM', $standby->worker_pid;
-$standby->wait_for_log(qr/worker with PID (\d+) connected.*\[\1\] LOG:  the store can be reached/s, $restart_offset);
+my $old_worker = $standby->worker_pid;
+kill 'TERM', $old_worker;
+$standby->wait_for_log(qr/\[(?!$old_worker\]|$standby->{supervisor_pid}\])\d+\] LOG:  connected to the DCS/, $restart_offset);
 is((edit($standby, { a => undef }))[0], 0, 'a restarted worker takes commands');
 $standby->wait_for_sql("SELECT NOT patroni.config() ? 'a'");
 

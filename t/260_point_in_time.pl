@@ -68,7 +68,7 @@ like($out, qr/^scope: "?test-new/m, '-p prints the settings');
 like($err, qr/warning: bootstrap.method: recovery_target_action "pause" is not supported/, 'a pause is reported');
 $one->start;
 is($one->wait_for_exit, 3, 'and the bootstrap is refused');
-like($one->log_text, qr/FATAL:  the supervisor ends/, 'which is logged at any log level');
+like($one->log_text, qr/FATAL:  the supervisor is exiting/, 'which is logged at any log level');
 
 $recovery{recovery_target_action} = 'promote';
 delete $one->{config}{log};

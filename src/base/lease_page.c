@@ -111,7 +111,7 @@ check_owner(int fd, const char *page_name, off_t *size, Error *error)
 	if (fstat(fd, &st) != 0)
 		return error_set(error, "could not stat lease page \"%s\": %s", page_name, strerror(errno));
 	if (st.st_uid != geteuid() || (st.st_mode & 077) != 0)
-		return error_set(error, "lease page \"%s\" belongs to another user or is open to others",
+		return error_set(error, "lease page \"%s\" belongs to another user or is accessible to others",
 						 page_name);
 	*size = st.st_size;
 	return true;
@@ -138,8 +138,8 @@ lease_page_create(const char *page_name, LeasePage **page, int *fd, Error *error
 		goto failed;
 	if (flock(*fd, LOCK_EX | LOCK_NB) != 0)
 	{
-		error_set(error, "another supervisor runs this data directory already");
-		error_hint(error, "Stop the other patroni_supervisor first, or name another data_dir.");
+		error_set(error, "another supervisor already manages this data directory");
+		error_hint(error, "Stop the other patroni_supervisor first, or specify another data_dir.");
 		goto failed;
 	}
 	if (size < LEASE_PAGE_SIZE && ftruncate(*fd, LEASE_PAGE_SIZE) != 0)
@@ -159,7 +159,7 @@ lease_page_create(const char *page_name, LeasePage **page, int *fd, Error *error
 	}
 	if ((*page)->magic != LEASE_PAGE_MAGIC || (*page)->version != LEASE_PAGE_VERSION)
 	{
-		error_set(error, "lease page \"%s\" is of another version", page_name);
+		error_set(error, "lease page \"%s\" has an incompatible version", page_name);
 		error_hint(error, "Stop the server of this data directory, then remove /dev/shm%s.", page_name);
 		goto failed;
 	}
@@ -195,7 +195,7 @@ lease_page_open(const char *page_name, LeasePage **page, Error *error)
 	{
 		lease_page_close(*page);
 		*page = NULL;
-		return error_set(error, "lease page \"%s\" is of another version", page_name);
+		return error_set(error, "lease page \"%s\" has an incompatible version", page_name);
 	}
 	return ok;
 }

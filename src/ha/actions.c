@@ -92,17 +92,20 @@ ha_set_text(HaNode *node, HaAction *action, char *text)
 		action->text = text;
 }
 
-/* Words for the log: 0 debug, 1 log, 2 warning. */
-void
+/* Words for the log: 0 debug, 1 log, 2 warning.  Returns the action, as ha_add() does. */
+HaAction *
 ha_log(HaNode *node, int level, const char *rule, const char *because,...)
 {
 	char		text[HA_REASON_MAX];
+	HaAction   *action;
 	va_list		args;
 
 	va_start(args, because);
 	vsnprintf(text, sizeof(text), because, args);
 	va_end(args);
-	ha_add(node, HA_LOG, rule, "%s", text)->level = level;
+	action = ha_add(node, HA_LOG, rule, "%s", text);
+	action->level = level;
+	return action;
 }
 
 /*

@@ -37,7 +37,7 @@ answer_ok(HaNode *node, uint64_t id, const char *format,...)
 	va_start(args, format);
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
-	action = ha_add(node, HA_ANSWER, "answer", "the command is over");
+	action = ha_add(node, HA_ANSWER, "answer", "the command has finished");
 	action->command_id = id;
 	action->ok = true;
 	ha_set_text(node, action, strdup(text));
@@ -53,7 +53,7 @@ refuse(HaNode *node, uint64_t id, const char *sqlstate, const char *message,
 	ha_log(node, 1, "refused", "%s%s%s", message, detail ? ": " : "", detail ? detail : "");
 	if (id == 0)
 		return;
-	action = ha_add(node, HA_ANSWER, "answer", "the command is refused");
+	action = ha_add(node, HA_ANSWER, "answer", "the command was rejected");
 	action->command_id = id;
 	action->ok = false;
 	action->sqlstate = sqlstate;
@@ -80,7 +80,7 @@ wait_for(HaNode *node, const HaCommand *command)
 			(command->timeout_ms > 0 ? command->timeout_ms : HA_COMMAND_TIMEOUT_MS);
 		return waiting;
 	}
-	snprintf(detail, sizeof(detail), "At most %d commands can wait for their end at a time.", HA_COMMANDS_MAX);
+	snprintf(detail, sizeof(detail), "At most %d commands can be in progress at a time.", HA_COMMANDS_MAX);
 	refuse(node, command->id, "53400", "too many commands are waiting", detail, "Try again later.");
 	return NULL;
 }
@@ -125,7 +125,7 @@ send_to_member(HaNode *node, const HaCommand *command)
 	if (command->is_scheduled || command->version_below != 0)
 	{
 		refuse(node, command->id, SQLSTATE_NOT_NOW, message,
-			   "Another member's restart cannot be scheduled here.", "Ask that member.");
+			   "A restart of another member cannot be scheduled on this one.", "Send the command to that member.");
 		return;
 	}
 	if (cluster_find_member(&node->view, command->member) == NULL)
@@ -137,7 +137,7 @@ send_to_member(HaNode *node, const HaCommand *command)
 	}
 	if (node->store_silent || !ha_is_ready(node, FOR_MEMBER_REQUEST))
 	{
-		refuse(node, command->id, SQLSTATE_NOT_NOW, message, "The store does not answer, or is busy.",
+		refuse(node, command->id, SQLSTATE_NOT_NOW, message, "The DCS is unreachable or busy.",
 			   "Try again.");
 		return;
 	}
@@ -155,7 +155,7 @@ send_to_member(HaNode *node, const HaCommand *command)
 	request.arguments_json = arguments ? json_dumps(arguments, JSON_COMPACT) : NULL;
 	json_decref(arguments);
 	action = ha_request(node, FOR_MEMBER_REQUEST, old ? HA_PUT_KEY : HA_CREATE_KEY, "command",
-						"an operator asked another member for it");
+						"requested by an operator for another member");
 	snprintf(action->key, sizeof(action->key), "requests/%s", command->member);
 	action->version = old ? old->version : 0;
 	ha_set_text(node, action, request_to_text(&request));
@@ -183,7 +183,7 @@ reinitialize_here(HaNode *node, const HaCommand *command, HaProblem *problem)
 	if ((!command->force || node->goal == HA_GOAL_SHUTDOWN) && !ha_is_free(node, problem))
 		return false;
 	node->goal_from_leader = command->from_leader;
-	ha_set_goal(node, HA_GOAL_REINIT, "command", "an operator asked for it");
+	ha_set_goal(node, HA_GOAL_REINIT, "command", "requested by an operator");
 	return true;
 }
 
@@ -206,7 +206,7 @@ member_command(HaNode *node, const HaCommand *command)
 	else if (command->kind == HA_COMMAND_REINITIALIZE)
 		is_done = reinitialize_here(node, command, &problem);
 	else
-		ha_add(node, HA_RELOAD, "command", "an operator asked for it");
+		ha_add(node, HA_RELOAD, "command", "requested by an operator");
 	if (is_done)
 	{
 		answer_ok(node, command->id, "%s of \"%s\" %s", command_name(command->kind),
@@ -243,7 +243,7 @@ ha_command(HaNode *node, const HaCommand *command)
 				refuse(node, command->id, SQLSTATE_NO_SUCH, "no restarts are scheduled", NULL, NULL);
 			break;
 		case HA_COMMAND_SHUTDOWN:
-			ha_set_goal(node, HA_GOAL_SHUTDOWN, "command", "the supervisor was told to stop");
+			ha_set_goal(node, HA_GOAL_SHUTDOWN, "command", "the supervisor received a shutdown request");
 			answer_ok(node, command->id, "shutting down");
 			break;
 		case HA_COMMAND_FAILSAFE:
@@ -272,10 +272,10 @@ ha_command_reply(HaNode *node, HaOutcome outcome)
 		if (outcome == HA_OUTCOME_DONE)
 			continue;
 		refuse(node, waiting->command.id, SQLSTATE_NOT_NOW,
-			   outcome == HA_OUTCOME_UNKNOWN ? "the request may or may not have been written to the store"
-			   : "could not write the request to the store",
-			   outcome == HA_OUTCOME_LOST_RACE ? "Somebody else wrote it at the same time." :
-			   "The store did not answer.", "SELECT * FROM patroni.event tells what happened.");
+			   outcome == HA_OUTCOME_UNKNOWN ? "the request may or may not have been written to the DCS"
+			   : "could not write the request to the DCS",
+			   outcome == HA_OUTCOME_LOST_RACE ? "Another client wrote it concurrently." :
+			   "The DCS did not respond.", "SELECT * FROM patroni.event shows what happened.");
 		waiting->command.id = 0;
 	}
 }
@@ -319,8 +319,8 @@ ha_commands_look(HaNode *node)
 			continue;
 		if (node->now_ms >= waiting->deadline_ms)
 		{
-			refuse(node, waiting->command.id, "57014", "the command did not end in time",
-				   "It may still be carried out.", "SELECT * FROM patroni.event tells what happened.");
+			refuse(node, waiting->command.id, "57014", "the command timed out",
+				   "It may still be executed.", "SELECT * FROM patroni.event shows what happened.");
 			waiting->command.id = 0;
 		}
 		else
@@ -345,7 +345,7 @@ ha_finish_member_request(HaNode *node, bool ok, const char *result)
 	done.is_done = true;
 	done.is_refused = !ok;
 	ha_name_copy(done.result, sizeof(done.result), result);
-	action = ha_request(node, FOR_MEMBER_REQUEST, HA_PUT_KEY, "command", "the answer to a request");
+	action = ha_request(node, FOR_MEMBER_REQUEST, HA_PUT_KEY, "command", "response to a request");
 	snprintf(action->key, sizeof(action->key), "requests/%s", node->settings.name);
 	action->version = request->version;
 	ha_set_text(node, action, request_to_text(&done));
@@ -418,13 +418,13 @@ ha_member_requests_look(HaNode *node)
 		is_begun = reinitialize_here(node, &command, &problem);
 	else if (strcmp(request->command, "reload") == 0)
 	{
-		ha_add(node, HA_RELOAD, "command", "another member's operator asked for it");
+		ha_add(node, HA_RELOAD, "command", "requested by an operator on another member");
 		ha_finish_member_request(node, true, "reloaded");
 		return;
 	}
 	else
 	{
-		ha_finish_member_request(node, false, "this release does not know the command");
+		ha_finish_member_request(node, false, "this version does not support the command");
 		return;
 	}
 	if (!is_begun)

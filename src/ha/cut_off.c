@@ -125,9 +125,11 @@ ha_cut_off_look(HaNode *node)
 			return;
 		}
 	}
-	ha_ask_peers(node, RACE_CUT_OFF, NULL,
-				 ha_is_primary(node) ? "commits wait for standbys: does any member answer?"
-									 : "the leader says that nobody answers it: who does?");
+	ha_ask_peers(
+		node, RACE_CUT_OFF, NULL,
+		ha_is_primary(node)
+			? "checking whether any member is reachable: commits are waiting for standbys"
+			: "checking which members are reachable: the leader reports that it reaches none");
 }
 
 static bool

@@ -54,19 +54,19 @@ explain_failsafe(const HaNode *node, const Member *member, int64_t now_ms, Rows 
 	for (int i = 0; ha_failsafe_listed(node, i) != NULL; i++)
 		is_listed = is_listed || strcmp(ha_failsafe_listed(node, i)->name, member->name) == 0;
 	if (ha_failsafe_listed(node, 0) != NULL && !is_listed)
-		say(rows, false, "is not in the failsafe key: a leader without the store would not ask it");
+		say(rows, false, "is not in the /failsafe key: a leader without the DCS would not contact it");
 	if (!is_self)
 		return;
 	if (ha_failsafe_holds(node))
-		say(rows, true, "all members agree that it goes on leading for another %lld ms",
+		say(rows, true, "remains the primary in failsafe mode for another %lld ms",
 			(long long) (ha_failsafe_deadline_ms(node) - now_ms));
 	else if (ha_failsafe_refusal(node)[0] != '\0')
-		say(rows, false, "cannot go on leading without the store: %s", ha_failsafe_refusal(node));
+		say(rows, false, "cannot remain the primary without the DCS: %s", ha_failsafe_refusal(node));
 	if (bound_ms != 0 && ha_failsafe_promised_to(node)[0] != '\0')
-		say(rows, false, "has promised not to lead for another %lld ms: \"%.100s\" goes on without the store",
+		say(rows, false, "cannot be promoted for another %lld ms: \"%.100s\" is the primary in failsafe mode",
 			(long long) (bound_ms - now_ms), ha_failsafe_promised_to(node));
 	else if (bound_ms != 0)
-		say(rows, false, "may have promised not to lead before its host was started: it waits for another %lld ms",
+		say(rows, false, "cannot be promoted for another %lld ms: it may have confirmed a failsafe primary before its node restarted",
 			(long long) (bound_ms - now_ms));
 }
 
@@ -118,8 +118,8 @@ explain_standby(const HaNode *node, const Member *member, Rows *rows)
 
 	if (ha_sync_is_active(node) && ha_sync_names_member(node, member->name))
 		say(rows, true, node->settings.sync_mode == SYNC_PLAN_QUORUM ?
-			"is one of the synchronous standbys of which a quorum has every acknowledged write" :
-			"is a synchronous standby: it has every acknowledged write");
+			"is a quorum standby" :
+			"is a synchronous standby: it has every acknowledged commit");
 	if (member->xlog_location != 0 && (int64_t) lag <= node->settings.maximum_lag_on_failover)
 		say(rows, true, "lags by %llu bytes", (unsigned long long) lag);
 	if (member->replay_lsn != 0 && member->xlog_location > member->replay_lsn + HA_REPLAY_BACKLOG_MAX)
@@ -129,7 +129,7 @@ explain_standby(const HaNode *node, const Member *member, Rows *rows)
 	if (strcmp(member->name, node->settings.name) == 0 && node->postgres.is_replay_held)
 		say(rows, true, HA_HOLDS_REPLAY);
 	if (lacks_timeline(node, member))
-		say(rows, true, "has nothing of timeline %u, on which the cluster is: its writes would be lost",
+		say(rows, true, "has no WAL of the cluster's timeline %u: the writes on that timeline would be lost",
 			cluster_timeline(view));
 	if (member->replication_state[0] != '\0')
 		say(rows, true, "%s", member->replication_state);
@@ -152,42 +152,42 @@ explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *r
 
 	if (cluster_is_leader(view, member->name))
 	{
-		say(rows, true, "holds the leader lease");
+		say(rows, true, "holds the leader lock");
 		if (is_self && node->has_lease && !node->settings.is_paused && now_ms >= ha_deadline_ms(node))
-			say(rows, false, "has not renewed its lease in time: it has refused writes for %lld ms",
+			say(rows, false, "has not renewed its lease in time: it has rejected writes for %lld ms",
 				(long long) (now_ms - ha_deadline_ms(node)));
 		else if (is_self && node->has_lease && !node->settings.is_paused)
-			say(rows, true, "its lease runs for another %lld ms",
+			say(rows, true, "its lease expires in %lld ms",
 				(long long) (ha_deadline_ms(node) - now_ms));
 	}
 	if (is_self && node->has_namesake)
-		say(rows, false, "another node runs under its name: give one of them another");
+		say(rows, false, "another node uses the same member name: rename one of them");
 	if (ha_sync_is_active(node) && sync_member_is_replaced(view, member->name))
-		say(rows, false, "its data directory is a copy, not the one that the sync key means by its name");
+		say(rows, false, "its data directory is a copy, not the one recorded in the /sync key");
 	explain_unfit(node, member, rows);
 	if (member->progress[0] != '\0')
 		say(rows, member->state == MEMBER_RUNNING, "%s", member->progress);
 	if (is_self && node->has_postgres && node->postgres.data == HA_DATA_EMPTY && !view->has_leader &&
 		view->system_identifier[0] != '\0')
-		say(rows, false, "has no data, and the key \"initialize\" says that the cluster exists: if no member "
-			"has its data any more, \"patroni_ctl remove\" makes room for a new cluster");
+		say(rows, false, "has no data, but the cluster is initialized: if no member has the data "
+			"any more, run \"patroni_ctl remove\" to allow a new bootstrap");
 	if (!cluster_is_leader(view, member->name))
 		explain_standby(node, member, rows);
 	if (member->is_cut_off)
-		say(rows, false, "its commits wait for standbys, and no other member answers it");
+		say(rows, false, "its commits are waiting for standbys, and it cannot reach any other member");
 	if (member->misses_leader)
-		say(rows, true, "reaches other members, and not the leader");
+		say(rows, true, "can reach other members, but not the leader");
 	if (is_self && !ha_is_primary(node))
 	{
 		int			missing = ha_missing_slots(&node->settings, &node->postgres);
 
 		/* it is preferred to none that has more WAL for it */
 		if (missing > 0)
-			say(rows, true, "lacks %d logical slots: where others have as much WAL they are preferred",
+			say(rows, true, "lacks %d logical slots: others with the same WAL are preferred",
 				missing);
 	}
 	if (is_self && node->store_silent)
-		say(rows, ha_failsafe_holds(node), "cannot reach the store");
+		say(rows, ha_failsafe_holds(node), "cannot reach the DCS");
 	explain_failsafe(node, member, now_ms, rows);
 }
 
@@ -198,7 +198,7 @@ explain_named(const HaNode *node, const char *name, Rows *rows)
 		if (ascii_is_same(node->view.members[i].name, name))
 			return;
 	rows->member = name;
-	say(rows, false, "is not running, but the sync key names it: it may have acknowledged writes that others lack");
+	say(rows, false, "is not running, but is listed in the /sync key: it may have acknowledged commits that others lack");
 }
 
 /*
@@ -238,7 +238,7 @@ ha_explain(const HaNode *node, int64_t now_ms, HaExplanation *explanations, int 
 		for (int k = rows.first; k < rows.count; k++)
 			is_eligible = is_eligible && explanations[k].is_for;
 		if (is_eligible && node->view.has_leader && !cluster_is_leader(&node->view, rows.member))
-			say(&rows, true, "could take over from \"%.100s\" if asked to, or when its lease ends",
+			say(&rows, true, "can replace \"%.100s\" in a switchover or failover",
 				node->view.leader);
 		for (int k = rows.first; k < rows.count; k++)
 			explanations[k].is_eligible = is_eligible;

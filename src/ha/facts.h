@@ -21,10 +21,10 @@ __extension__ typedef unsigned __int128 HaFacts;
  * tables, in what people are told of other members (fitness.c) and below.
  */
 #define HA_IS_TAGGED		"is tagged nofailover"
-#define HA_HANGS			"hangs"
-#define HA_GIVES_WAY		"could not mark timeline ids as taken in its data directory, and gives way to others for a ttl"
-#define HA_IS_UNREADY		"cannot get ready to be a primary"
-#define HA_HAS_PROMISED		"has promised not to lead"
+#define HA_HANGS			"is stalled"
+#define HA_GIVES_WAY		"could not reserve timeline IDs in its data directory, and is not a candidate for one ttl"
+#define HA_IS_UNREADY		"is not ready for promotion"
+#define HA_HAS_PROMISED		"has confirmed a primary in failsafe mode"
 #define HA_IS_OUTDATED		"is on an older timeline than the cluster"
 #define HA_HOLDS_REPLAY		"has WAL replay paused: run SELECT pg_wal_replay_resume() there before a switchover to it"
 #define HA_LAGS				"lags more than maximum_lag_on_failover"
@@ -32,77 +32,77 @@ __extension__ typedef unsigned __int128 HaFacts;
 #define HA_FACTS(X) \
 	X(PAUSED,			"the cluster is paused") \
 	X(STANDBY_CLUSTER,	"this is a standby cluster") \
-	X(SOURCE_SURE,		"the store has just confirmed which server is its source") \
+	X(SOURCE_SURE,		"the DCS has just confirmed the source server") \
 	X(LEADER_STREAMS,	"the standby leader streams from the source") \
-	X(STORE_SILENT,		"the store does not answer") \
-	X(LEASE_MINE,		"this member holds the leader lease") \
-	X(LEASE_UNSURE,		"the leader key names this member but the lease is not confirmed") \
-	X(LEASE_FREE,		"the leader lease is free") \
-	X(LEASE_OTHER,		"another member holds the leader lease") \
-	X(LEASE_OVER,		"the deadline of the lease has passed") \
-	X(GRACE_OVER,		"the store has been silent for longer than the grace period") \
+	X(STORE_SILENT,		"the DCS is unreachable") \
+	X(LEASE_MINE,		"this member holds the leader lock") \
+	X(LEASE_UNSURE,		"the leader key names this member but its lease is not confirmed") \
+	X(LEASE_FREE,		"the leader lock is free") \
+	X(LEASE_OTHER,		"another member holds the leader lock") \
+	X(LEASE_OVER,		"the lease has expired") \
+	X(GRACE_OVER,		"the DCS has been unreachable for longer than the grace period") \
 	X(INITIALIZED,		"the cluster has a system identifier") \
 	X(INITIALIZE_TAKEN,	"another member is bootstrapping the cluster") \
-	X(NAME_TAKEN,		"another node runs under this member's name") \
+	X(NAME_TAKEN,		"another node uses this member's name") \
 	X(FOREIGN,			"the data directory belongs to another cluster") \
 	X(MAY_BOOTSTRAP,	"the configuration has a bootstrap section") \
-	X(NAME_MINE,		"the store shows this node under its member's name") \
+	X(NAME_MINE,		"the member name is registered to this node in the DCS") \
 	X(BOOTSTRAPPING,	"this member is bootstrapping the cluster") \
-	X(BOOTSTRAP_VOID,	"the new cluster could not be set up") \
-	X(DATA_UNKNOWN,		"the data directory has not been looked at") \
+	X(BOOTSTRAP_VOID,	"the bootstrap of the cluster failed") \
+	X(DATA_UNKNOWN,		"the data directory has not been checked") \
 	X(DATA_EMPTY,		"the data directory is empty") \
 	X(DATA_UNREADABLE,	"the data directory cannot be used") \
-	X(STOPPED,			"the server is not running") \
-	X(STARTING,			"the server is starting") \
-	X(STOPPING,			"the server is stopping") \
-	X(RUNNING,			"the server is running") \
-	X(OBSERVED,			"the worker sees the server") \
+	X(STOPPED,			"PostgreSQL is not running") \
+	X(STARTING,			"PostgreSQL is starting") \
+	X(STOPPING,			"PostgreSQL is stopping") \
+	X(RUNNING,			"PostgreSQL is running") \
+	X(OBSERVED,			"the worker reports the state of PostgreSQL") \
 	X(PRIMARY,			"the server is a primary") \
 	X(WAS_PRIMARY,		"the data directory is that of a primary") \
 	X(CLEAN,			"the server was shut down cleanly") \
 	X(PROMOTING,		"the server is being promoted") \
-	X(TIMELINE_CLAIMED,	"the id of the next timeline is recorded in the store") \
-	X(TIMELINES_UNMARKED,	"the server would choose a timeline id that another promotion took") \
-	X(CANNOT_MARK,		"this member tried in vain to mark timeline ids as taken") \
+	X(TIMELINE_CLAIMED,	"the next timeline ID is reserved in the DCS") \
+	X(TIMELINES_UNMARKED,	"the server would choose a timeline ID that another promotion has used") \
+	X(CANNOT_MARK,		"this member could not reserve timeline IDs") \
 	X(TIMELINE_OLD,		"the cluster is on a newer timeline") \
-	X(TIMELINE_LACKED,	"check_timeline is off and this member has nothing of the last leader's timeline") \
+	X(TIMELINE_LACKED,	"check_timeline is off and this member has no WAL of the last leader's timeline") \
 	X(TASK,				"a task is running") \
-	X(TASK_PAUSE,		"the last task failed a moment ago") \
-	X(GOAL_SWITCHOVER,	"a switchover away from this member is under way") \
-	X(GOAL_RESTART,		"a restart of this member is under way") \
+	X(TASK_PAUSE,		"the last task failed recently") \
+	X(GOAL_SWITCHOVER,	"a switchover away from this member is in progress") \
+	X(GOAL_RESTART,		"a restart of this member is in progress") \
 	X(GOAL_DEMOTE,		"this member is being demoted") \
 	X(GOAL_REINIT,		"this member is being reinitialized") \
-	X(GOAL_REPAIR,		"it has to be found out why this standby does not stream") \
-	X(GOAL_SHUTDOWN,	"the supervisor was told to stop") \
-	X(GOAL_REFUSE,		"this member refuses to take part") \
+	X(GOAL_REPAIR,		"this standby is being checked because it does not stream") \
+	X(GOAL_SHUTDOWN,	"the supervisor received a shutdown request") \
+	X(GOAL_REFUSE,		"this member cannot join the cluster") \
 	X(GOAL_PREPARE,		"the promotion of this member is being prepared") \
-	X(UNPREPARED,		"something has to be done before a promotion") \
+	X(UNPREPARED,		"the promotion needs preparation") \
 	X(UNREADY,			"this member " HA_IS_UNREADY) \
-	X(BACKS_OFF,		"WAL still arrives and primary_race_backoff is not over") \
+	X(BACKS_OFF,		"WAL still arrives and primary_race_backoff has not elapsed") \
 	X(HANDED_OVER,		"a candidate has all of this member's WAL") \
-	X(TAKER_UNPROMOTED,	"the member that leadership was handed over to is not a primary yet") \
+	X(TAKER_UNPROMOTED,	"the switchover candidate is not a primary yet") \
 	X(LEADER_UNPROMOTED,	"the new leader is not a primary yet") \
 	X(HANDOVER_LATE,	"no candidate confirmed all of the WAL in time") \
 	X(REQUEST,			"a switchover or failover is requested") \
-	X(REQUEST_DUE,		"the requested time has come") \
+	X(REQUEST_DUE,		"the scheduled time has been reached") \
 	X(REQUEST_FOR_ME,	"the request names this member as the candidate") \
-	X(REQUEST_FOR_OTHER,	"the request names another member that can take over") \
+	X(REQUEST_FOR_OTHER,	"the request names another member that can be promoted") \
 	X(NO_FAILOVER,		"this member " HA_IS_TAGGED) \
 	X(LAGS,				"this member " HA_LAGS) \
-	X(ASKING,			"the answers of the other members are awaited") \
-	X(ASKED,			"the other members have been asked") \
-	X(PRIMARY_ALIVE,	"another member says it is a primary") \
+	X(ASKING,			"responses of other members are pending") \
+	X(ASKED,			"the other members have been queried") \
+	X(PRIMARY_ALIVE,	"another member reports that it is a primary") \
 	X(PAUSED_LEADER,	"the leader during a pause may still accept writes") \
-	X(MOST_WAL,			"no reachable member is better placed") \
-	X(MISSED_WRITES,	"a member that may have more of the last leader's WAL has not answered") \
-	X(START_TIMEOUT,	"primary_start_timeout is over or zero") \
+	X(MOST_WAL,			"no reachable member is a better candidate") \
+	X(MISSED_WRITES,	"a member that may have more of the last leader's WAL has not responded") \
+	X(START_TIMEOUT,	"primary_start_timeout has elapsed or is zero") \
 	X(START_FAILED,		"the last start of the server failed") \
 	X(START_STALLED,	"the standby is starting and its recovery has not advanced for longer than primary_start_timeout") \
 	X(START_CHECK_DUE,	"the standby is still starting and has not been compared with the leader lately") \
 	X(MAYBE_RESTORED,	"the DCS knows of later WAL than the last checkpoint of a server that this supervisor has not seen running") \
 	X(RESTORED,			"the data directory is older than the WAL that the DCS knows of") \
-	X(LOSSLESS,			"a candidate has all of the crashed primary's WAL that clients know of") \
-	X(CANDIDATE,		"another member could take over") \
+	X(LOSSLESS,			"a candidate has every acknowledged commit of the crashed primary") \
+	X(CANDIDATE,		"another member can be promoted") \
 	X(WAL_END_KNOWN,	"the end of the WAL on disk is known") \
 	X(CLONE_SOURCE,		"there is a member to clone from") \
 	X(CLONES_ALONE,		"a replica method needs no leader") \
@@ -112,20 +112,20 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(REWIND_FAILED,	"pg_rewind has failed") \
 	X(MAY_REMOVE,		"the configuration allows the data directory to be removed") \
 	X(LEADER_CHECKPOINT_PENDING,	"the leader is not promoted yet or has not finished its checkpoint after that") \
-	X(FOLLOWS,			"the server follows the right member") \
+	X(FOLLOWS,			"the server follows the correct member") \
 	X(STREAM_LOST,		"the server has not streamed for a while or cannot") \
-	X(REPLAY_PAUSED,	"replay of WAL is paused") \
-	X(SYNC_DENIES,		"the sync key does not let this member lead") \
+	X(REPLAY_PAUSED,	"WAL replay is paused") \
+	X(SYNC_DENIES,		"the /sync key does not allow this member to be promoted") \
 	X(SYNC_UNREADY,		"synchronous replication is not prepared for a primary here") \
-	X(FAILSAFE,			"all members agree that this one goes on leading") \
+	X(FAILSAFE,			"all members have confirmed this primary in failsafe mode") \
 	X(PROMISED,			"this member " HA_HAS_PROMISED) \
-	X(NOT_LISTED,		"the failsafe key names other members only") \
+	X(NOT_LISTED,		"this member is not in the /failsafe key") \
 	X(HANGS,			"this server " HA_HANGS) \
-	X(SUCCESSOR,		"another member has answered that can take over from it") \
-	X(CUT_OFF,			"commits wait for standbys and no other member answers") \
-	X(MISSED,			"a synchronous standby reaches other members and not this one") \
-	X(GAVE_LEAD,		"this member gave the lead to members that do not reach it") \
-	X(CRASH_GAVE_LEAD,	"this member has just given the lead away after a crash")
+	X(SUCCESSOR,		"another member has confirmed that it can be promoted") \
+	X(CUT_OFF,			"commits are waiting for standbys and no other member is reachable") \
+	X(MISSED,			"a synchronous standby can reach other members but not this one") \
+	X(GAVE_LEAD,		"this member released the leader lock to members that cannot reach it") \
+	X(CRASH_GAVE_LEAD,	"this member has just released the leader lock after a crash")
 
 enum
 {
@@ -141,32 +141,32 @@ enum
 /* What can be decided.  The words are those of patroni.rules(). */
 #define HA_VERBS(X) \
 	X(WAIT,				"wait") \
-	X(SUPERVISE_TASK,	"let the task go on, or cancel it") \
+	X(SUPERVISE_TASK,	"continue or cancel the task") \
 	X(REGAIN_LEASE,		"confirm the lease") \
-	X(ACQUIRE,			"acquire the leader lease") \
-	X(RELEASE,			"release the leader lease") \
-	X(ASK_PEERS,		"ask the other members") \
-	X(CLAIM_TIMELINE,	"record the id of the next timeline") \
-	X(MARK_TIMELINES,	"mark timeline ids as taken") \
+	X(ACQUIRE,			"acquire the leader lock") \
+	X(RELEASE,			"release the leader lock") \
+	X(ASK_PEERS,		"query the other members") \
+	X(CLAIM_TIMELINE,	"reserve the next timeline ID in the DCS") \
+	X(MARK_TIMELINES,	"reserve used timeline IDs in pg_wal") \
 	X(PREPARE,			"prepare the promotion") \
 	X(PROMOTE,			"promote the server") \
-	X(LEAD,				"lead") \
+	X(LEAD,				"remain the leader") \
 	X(FOLLOW,			"follow the leader") \
 	X(RESUME_REPLAY,	"resume replay") \
-	X(DEMOTE,			"stop at once and come back as a standby") \
-	X(DEMOTE_OFFLINE,	"restart as a standby of nobody") \
-	X(REPAIR,			"find out why it does not stream") \
-	X(SWITCHOVER,		"check the request and hand over") \
+	X(DEMOTE,			"stop immediately and restart as a standby") \
+	X(DEMOTE_OFFLINE,	"restart as a standby without an upstream server") \
+	X(REPAIR,			"check why it does not stream") \
+	X(SWITCHOVER,		"validate the request and switch over") \
 	X(STOP_FAST,		"stop the server") \
-	X(STOP_IMMEDIATE,	"stop the server at once") \
-	X(FOLLOW_NOBODY,	"follow nobody") \
-	X(FINISH_HANDOVER,	"release the leader lease to the candidate") \
-	X(ABORT_HANDOVER,	"give up the switchover and start again as primary") \
+	X(STOP_IMMEDIATE,	"stop the server immediately") \
+	X(FOLLOW_NOBODY,	"stop following the upstream server") \
+	X(FINISH_HANDOVER,	"release the leader lock to the candidate") \
+	X(ABORT_HANDOVER,	"cancel the switchover and restart as primary") \
 	X(CLAIM_INITIALIZE,	"claim the bootstrap of the cluster") \
 	X(INITDB,			"create a new cluster") \
 	X(POST_BOOTSTRAP,	"create roles and the extension") \
-	X(MOVE_ASIDE,		"keep the data directory under another name") \
-	X(GIVE_UP_BOOTSTRAP,	"let others create the cluster and end the supervisor") \
+	X(MOVE_ASIDE,		"rename the data directory") \
+	X(GIVE_UP_BOOTSTRAP,	"release the bootstrap claim and exit") \
 	X(CLONE,			"clone another member") \
 	X(START_PRIMARY,	"start as primary") \
 	X(START_STANDBY,	"start as standby") \
@@ -175,9 +175,9 @@ enum
 	X(REWIND,			"run pg_rewind") \
 	X(REMOVE_DATA,		"remove the data directory") \
 	X(FIND_WAL_END,		"find the end of the WAL on disk") \
-	X(HAND_OVER_CRASHED,	"release the leader lease instead of restarting") \
-	X(EXIT_STOPPED,		"release the leader lease and end the supervisor") \
-	X(REFUSE,			"refuse to take part")
+	X(HAND_OVER_CRASHED,	"release the leader lock instead of restarting") \
+	X(EXIT_STOPPED,		"release the leader lock and exit") \
+	X(REFUSE,			"exit without joining the cluster")
 
 typedef enum HaVerb
 {

@@ -201,10 +201,10 @@ round_failed(HaNode *node, const char *name, const char *why)
 	failsafe->is_asking = false;
 	failsafe->next_ms = node->now_ms + RETRY_MS;
 	snprintf(refusal, sizeof(refusal), "\"%.60s\" %s%.130s", name,
-			 why[0] != '\0' ? "refuses: " : "does not answer", why);
+			 why[0] != '\0' ? "refuses: " : "is unreachable", why);
 	if (strcmp(refusal, failsafe->refusal) != 0)
 		ha_log(node, 2, "failsafe-refused",
-			   "not all members agree that this one goes on leading without the store: %s", refusal);
+			   "failsafe mode cannot keep this member the primary: %s", refusal);
 	memcpy(failsafe->refusal, refusal, sizeof(refusal));
 }
 
@@ -260,7 +260,7 @@ begin_round(HaNode *node)
 	{
 		const Member *member = cluster_find_member(&node->view, voters[i]->name);
 		HaAction   *action = ha_add(node, HA_ASK_CONSENT, "failsafe",
-									"the lease is not renewed: may this member go on leading?");
+									"requesting failsafe confirmation: the leader lock was not renewed");
 
 		ha_name_copy(failsafe->asked[failsafe->n_asked], CLUSTER_NAME_MAX, voters[i]->name);
 		failsafe->has_accepted[failsafe->n_asked++] = false;
@@ -326,7 +326,7 @@ end_if_held(HaNode *node)
 		ha_wake(node, failsafe->held_ms + node->settings.retry_timeout_ms);
 		return;
 	}
-	ha_log(node, 2, "failsafe-held", "commits have been held for retry_timeout: no longer leading by the agreement of the members");
+	ha_log(node, 2, "failsafe-held", "leaving failsafe mode: commits have been held for retry_timeout");
 	ha_failsafe_end(node);
 }
 
@@ -525,7 +525,7 @@ ha_failsafe_lead(HaNode *node)
 	if (!node->settings.failsafe_mode)
 	{
 		if (view->failsafe_seen != 0 && ha_is_ready(node, FOR_FAILSAFE))
-			send_key(node, HA_DELETE_KEY, NULL, "failsafe_mode is off: any member may lead");
+			send_key(node, HA_DELETE_KEY, NULL, "failsafe_mode is off: any member can be promoted");
 		return;
 	}
 	n_wanted = find_wanted(node, wanted);
@@ -553,7 +553,7 @@ ha_failsafe_lead(HaNode *node)
 		return;					/* more names than can be asked: the store has to show first which it has */
 	}
 	send_key(node, ha_put_kind(view->failsafe_seen), text,
-			 "the members whose consent a leader without the store needs");
+			 "the members that must confirm a primary in failsafe mode");
 }
 
 /* The end of a write of the key. */
@@ -577,7 +577,7 @@ ha_failsafe_lease_acquired(HaNode *node, bool by_request)
 	if (!by_request || failsafe->page_made_ms == 0)
 		return;
 	failsafe->page_made_ms = 0;
-	ha_add(node, HA_PROMISE, "failsafe", "this member was free to take the lease")->ok = true;
+	ha_add(node, HA_PROMISE, "failsafe", "this member was free to acquire the leader lock")->ok = true;
 }
 
 /* --- the member's promise --- */
@@ -615,7 +615,7 @@ ha_failsafe_bound_ms(const HaNode *node)
 static void
 refuse(HaNode *node, uint64_t id, const char *sqlstate, const char *text)
 {
-	HaAction   *action = ha_add(node, HA_ANSWER, "failsafe", "nothing is promised");
+	HaAction   *action = ha_add(node, HA_ANSWER, "failsafe", "no failsafe primary is confirmed");
 
 	action->command_id = id;
 	action->sqlstate = sqlstate;
@@ -637,24 +637,24 @@ ha_failsafe_asked(HaNode *node, const HaCommand *command)
 	if (!node->settings.failsafe_mode)
 		refuse(node, command->id, "0A000", "failsafe_mode is off");
 	else if (!node->has_postgres)
-		refuse(node, command->id, "57P03", "this member has not looked at its server yet");
+		refuse(node, command->id, "57P03", "this member has not checked its server yet");
 	else if (ha_is_primary(node))
 		refuse(node, command->id, "55000", "Running as a leader");
 	else if (node->has_lease || node->is_promoting || ha_is_pending(node, FOR_ACQUIRE) ||
 			 ha_failsafe_holds(node))
-		refuse(node, command->id, "55000", "this member is about to lead");
+		refuse(node, command->id, "55000", "this member is about to become the leader");
 	else if (command->member[0] != '\0' && strcmp(command->member, node->settings.name) != 0)
-		refuse(node, command->id, "55006", "this is another member");
+		refuse(node, command->id, "55006", "the request is for another member");
 	else if (ttl_ms > HA_TTL_MAX_MS)
-		refuse(node, command->id, "22023", "the time asked for is too long");
+		refuse(node, command->id, "22023", "the requested time is too long");
 	else if (view->is_loaded && view->has_leader && strcmp(view->leader, command->leader) != 0)
 	{
-		snprintf(text, sizeof(text), "\"%.100s\" leads, as far as this member knows", view->leader);
+		snprintf(text, sizeof(text), "the last known leader is \"%.100s\"", view->leader);
 		refuse(node, command->id, "55006", text);
 	}
 	else if (failsafe->has_read && failsafe->n_listed != 0 &&
 			 find_in(failsafe->listed, failsafe->n_listed, command->leader) == NULL)
-		refuse(node, command->id, "55006", "the failsafe key does not name the one that asks");
+		refuse(node, command->id, "55006", "the requesting member is not in the /failsafe key");
 	else
 	{
 		bool		is_news = node->now_ms >= failsafe->promise_ms ||
@@ -666,11 +666,11 @@ ha_failsafe_asked(HaNode *node, const HaCommand *command)
 		ha_name_copy(failsafe->promised_to, sizeof(failsafe->promised_to), command->leader);
 		if (is_news)
 			ha_log(node, 1, "failsafe-promise",
-				   "\"%.100s\" goes on leading without the store: this member has promised not to lead for %lld ms",
+				   "confirmed \"%.100s\" as the primary in failsafe mode: this member will not be promoted for %lld ms",
 				   command->leader, (long long) (until_ms - node->now_ms));
-		ha_add(node, HA_PROMISE, "failsafe", "\"%.100s\" goes on leading without the store",
+		ha_add(node, HA_PROMISE, "failsafe", "\"%.100s\" is the primary in failsafe mode",
 			   command->leader)->deadline_ms = failsafe->promise_ms;
-		action = ha_add(node, HA_ANSWER, "failsafe", "promised not to lead");
+		action = ha_add(node, HA_ANSWER, "failsafe", "confirmed the failsafe primary");
 		action->command_id = command->id;
 		action->ok = true;
 		action->lsn = ha_own_position(node);

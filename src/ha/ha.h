@@ -496,12 +496,22 @@ typedef enum HaActionKind
 	HA_WAKE_AT,					/* .deadline_ms: a tick is wanted then, at the latest */
 } HaActionKind;
 
+/* How often a message may appear in the log; see node/decision_log.h. */
+typedef enum HaLogPace
+{
+	HA_LOG_ALWAYS,				/* an event */
+	HA_LOG_ONCE_A_MINUTE,		/* a state that the member may return to again and again */
+	HA_LOG_IF_SLOW,				/* likewise, but only if it lasts */
+} HaLogPace;
+
 typedef struct HaAction
 {
 	HaActionKind kind;
 	const char *rule;			/* name of the rule; static */
 	char		because[HA_REASON_MAX];	/* the reason in plain words */
 	int			level;			/* HA_LOG: 0 debug, 1 log, 2 warning */
+	HaLogPace	pace;			/* HA_LOG */
+	const char *doing;			/* HA_LOG: the action that "because" explains; static, or NULL */
 	uint64_t	request_id;
 	uint64_t	version;
 	uint64_t	history_version;

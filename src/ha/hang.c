@@ -45,7 +45,7 @@ ha_hang_look(HaNode *node)
 			return;
 		}
 	}
-	ha_ask_peers(node, RACE_HANG, NULL, "this server hangs: who can take over?");
+	ha_ask_peers(node, RACE_HANG, NULL, "looking for a failover candidate: this server is stalled");
 }
 
 HaFacts

@@ -451,7 +451,7 @@ struct HaNode
 /* actions.c */
 extern HaAction *ha_add(HaNode *node, HaActionKind kind, const char *rule,
 						const char *because,...) PRINTF_LIKE(4, 5);
-extern void ha_log(HaNode *node, int level, const char *rule, const char *because,...) PRINTF_LIKE(4, 5);
+extern HaAction *ha_log(HaNode *node, int level, const char *rule, const char *because,...) PRINTF_LIKE(4, 5);
 extern void ha_set_text(HaNode *node, HaAction *action, char *text);	/* takes "text" */
 extern void ha_wake(HaNode *node, int64_t at_ms);
 extern void ha_name_copy(char *to, size_t size, const char *from);
@@ -644,6 +644,9 @@ extern void ha_clear_request(HaNode *node, const char *refused, const char *rule
 
 /* words.c */
 extern void ha_say_decision(const HaNode *node, const HaRule *rule, char because[HA_REASON_MAX]);
+
+/* decision_text.c */
+extern void ha_log_decision(HaNode *node, int level, const HaRule *rule, const char *because);
 
 /* verbs.c */
 extern void ha_carry_out(HaNode *node, const HaRule *rule);

@@ -512,7 +512,7 @@ look_at_leader(HaNode *node)
 		!view->is_loaded || !view->has_leader || strcmp(view->leader, origin->checked_with) == 0 ||
 		cluster_is_leader(view, node->settings.name))
 		return;
-	ha_log(node, 1, "new-leader", "\"%s\" leads instead of \"%s\": timelines are to be compared again",
+	ha_log(node, 1, "new-leader", "comparing timelines again: the leader is now \"%s\" instead of \"%s\"",
 		   view->leader, origin->checked_with);
 	forget_check(origin);
 	origin->checked_with[0] = '\0';

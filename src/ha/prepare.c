@@ -25,7 +25,7 @@ ha_unready(const HaNode *node)
 		return "its watchdog is required and cannot be used";
 	/* to leave it out, as any other, might promote a standby cluster */
 	if (node->settings.has_bad_source && !ha_is_primary(node))
-		return "the section standby_cluster cannot be used";
+		return "the standby_cluster section is invalid";
 	if (node->now_ms < node->unready_until_ms && !ha_is_primary(node))
 		return "pre_promote or the watchdog failed less than a ttl ago";
 	return "";

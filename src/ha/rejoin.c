@@ -42,7 +42,7 @@ judge_by_history(const RejoinEvidence *evidence)
 			verdict(REJOIN_UNKNOWN, has_diverged ? "this member's timeline is not in the DCS yet"
 												 : "the leader's timeline is not known yet");
 	else if (evidence->is_id_doubtful)
-		result = diverged(REJOIN_CLONE, "one timeline id may stand for different WAL");
+		result = diverged(REJOIN_CLONE, "one timeline ID may have been used twice");
 	else if (has_diverged)
 		result = diverged(REJOIN_REWIND, "it has WAL that the leader does not have");
 	else

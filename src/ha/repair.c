@@ -212,10 +212,10 @@ ha_repair_continue(HaNode *node, bool was_start)
 	{
 		node->repair.is_start_suspended = true;
 		ha_start_task(node, HA_TASK_CHECK_DIVERGENCE, ha_reference(node), HA_STOP_FAST,
-					  "check-start", "the server does not finish starting");
+					  "check-start", "PostgreSQL does not finish starting");
 	}
 	else
-		ha_start_standby(node, "starting", "the server is still starting");
+		ha_start_standby(node, "starting", "PostgreSQL is still starting");
 	return true;
 }
 
@@ -228,7 +228,7 @@ begin_repair(HaNode *node, HaGoal goal, const char *rule, const char *because)
 		return;
 	if (node->goal == HA_GOAL_RESTART && node->is_request_running)
 		ha_finish_member_request(node, false,
-								 "the server does not finish starting and is being repaired");
+								 "PostgreSQL does not finish starting and is being repaired");
 	ha_set_goal(node, goal, rule, because);
 }
 

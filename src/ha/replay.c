@@ -88,7 +88,7 @@ ha_replay_warn_of_promotion(HaNode *node)
 	if (!node->is_promoting || !node->postgres.is_replay_held)
 		return;
 	action = ha_add(node, HA_LOG, "promote",
-					"the promotion ends the pause of WAL replay on this member");
+					"the promotion resumes the paused WAL replay on this member");
 	action->level = 2;
 	ha_name_copy(action->detail, sizeof(action->detail),
 				 "Replay was paused with pg_wal_replay_pause(), but this member was named as the "

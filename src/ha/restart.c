@@ -57,11 +57,11 @@ conditions_hold(const HaNode *node, const HaCommand *command, HaProblem *problem
 {
 	if (command->role[0] != '\0' && strcmp(command->role, "any") != 0 &&
 		strcmp(command->role, member_role_name(node->role)) != 0)
-		return refuse(problem, SQLSTATE_NOT_NOW, "the member's role is another one");
+		return refuse(problem, SQLSTATE_NOT_NOW, "the member has a different role");
 	if (command->only_pending && !node->postgres.has_pending_restart)
 		return refuse(problem, SQLSTATE_NOT_NOW, "no restart is pending");
 	if (command->version_below != 0 && node->postgres.version_num >= command->version_below)
-		return refuse(problem, SQLSTATE_NOT_NOW, "the server's version is not an older one");
+		return refuse(problem, SQLSTATE_NOT_NOW, "the PostgreSQL version is not older than the requested one");
 	return true;
 }
 
@@ -115,7 +115,7 @@ forget(HaNode *node)
 static void
 drop(HaNode *node, const char *because)
 {
-	ha_log(node, 1, "scheduled-restart-off", "the scheduled restart is forgotten: %s", because);
+	ha_log(node, 1, "scheduled-restart-off", "canceling the scheduled restart: %s", because);
 	forget(node);
 }
 
@@ -180,14 +180,14 @@ schedule_restart(HaNode *node, const HaCommand *command, HaProblem *problem)
 	if (node->restart.is_scheduled)
 		return refuse(problem, SQLSTATE_IN_USE, "another restart is already scheduled");
 	if (!is_observed(node))
-		return refuse(problem, SQLSTATE_STARTING, "the server is not running");
+		return refuse(problem, SQLSTATE_STARTING, "PostgreSQL is not running");
 	node->restart = *command;
 	if (!describe(node))
 	{
 		forget(node);
-		return refuse(problem, "53000", "the schedule cannot be kept");
+		return refuse(problem, "53000", "the schedule cannot be stored");
 	}
-	ha_log(node, 1, "scheduled-restart", "a restart is scheduled: %s", node->restart_text);
+	ha_log(node, 1, "scheduled-restart", "scheduled a restart: %s", node->restart_text);
 	return true;
 }
 
@@ -226,17 +226,17 @@ ha_restart_look(HaNode *node)
 		return;
 	due_ms = node->restart.scheduled_at_ms;
 	if (!is_same_server(node))
-		drop(node, "the server has been restarted since");
+		drop(node, "PostgreSQL has been restarted in the meantime");
 	else if (node->wall_ms < due_ms)
 		ha_wake(node, node->now_ms + (due_ms - node->wall_ms));
 	else if (node->wall_ms > due_ms + HA_SCHEDULE_STALE_MS)
-		drop(node, "its time is long over");
+		drop(node, "the scheduled time is too far in the past");
 	else if (!conditions_hold(node, &node->restart, &problem))
 		drop(node, problem.text);
 	else if (ha_is_free(node, &problem))
 	{
 		forget(node);
-		ha_set_goal(node, HA_GOAL_RESTART, "scheduled-restart", "its time has come");
+		ha_set_goal(node, HA_GOAL_RESTART, "scheduled-restart", "the scheduled time has been reached");
 	}
 }
 
@@ -253,8 +253,8 @@ ha_restart_here(HaNode *node, const HaCommand *command, HaProblem *problem)
 	/* one that was stopped in pause mode is started, as by Patroni */
 	if (!ha_is_running(node) && !(node->settings.is_paused && node->postgres.data == HA_DATA_PRESENT &&
 								  node->postgres.server == HA_SERVER_STOPPED))
-		return refuse(problem, SQLSTATE_STARTING, "the server is not running");
-	ha_set_goal(node, HA_GOAL_RESTART, "command", "an operator asked for it");
+		return refuse(problem, SQLSTATE_STARTING, "PostgreSQL is not running");
+	ha_set_goal(node, HA_GOAL_RESTART, "command", "requested by an operator");
 	return true;
 }
 
@@ -264,6 +264,6 @@ ha_restart_forget(HaNode *node)
 {
 	if (!node->restart.is_scheduled)
 		return false;
-	drop(node, "an operator asked for it");
+	drop(node, "requested by an operator");
 	return true;
 }

@@ -58,7 +58,7 @@ read_slot(SlotConfigs *configs, const char *name, const json_t *value)
 	if (!is_slot_name(name))
 	{
 		snprintf(configs->problem, sizeof(configs->problem),
-				 "permanent slot \"%.80s\": the name may have 1 to 63 characters a to z, 0 to 9 and _", name);
+				 "permanent slot \"%.80s\": the name must have 1 to 63 characters from a to z, 0 to 9 and _", name);
 		return;
 	}
 	memset(slot, 0, sizeof(*slot));

@@ -229,7 +229,7 @@ create(HaNode *node, const WantedSlot *wanted)
 		action = wanted->reason == SLOT_FOR_MEMBER ?
 			ha_add(node, HA_CREATE_SLOT, "slots", "for member \"%s\"", wanted->member) :
 			ha_add(node, HA_CREATE_SLOT, "slots", "%s", wanted->reason == SLOT_PERMANENT ?
-				   "it is a permanent slot" : "its member was there lately");
+				   "it is a permanent slot" : "its member was registered recently");
 		ask(node, action, wanted->name);
 		return;
 	}
@@ -242,8 +242,8 @@ create(HaNode *node, const WantedSlot *wanted)
 			return;
 		if (entry->asked_ms == 0)
 			ha_log(node, 2, "slots",
-				   "logical slot \"%s\" was not copied here before the last leader was lost; it is "
-				   "not made anew, as changes would be missing without notice", wanted->name);
+				   "logical slot \"%s\" was not copied here before the last leader was lost; it "
+				   "is not recreated, because its consumer would silently miss changes", wanted->name);
 		entry->asked_ms = node->now_ms;
 		return;
 	}
@@ -285,7 +285,7 @@ advance(HaNode *node, const WantedSlot *wanted, const HaSlot *slot, bool is_prim
 		to = end;
 	if (slot->restart_lsn == 0 || to <= slot->restart_lsn || !has_room(node, false))
 		return;
-	action = ha_add(node, HA_ADVANCE_SLOT, "slots", "to where its user is");
+	action = ha_add(node, HA_ADVANCE_SLOT, "slots", "to the position of its consumer");
 	ask(node, action, wanted->name);
 	action->lsn = to;
 }
@@ -318,19 +318,19 @@ keep(HaNode *node, const WantedSlot *wanted, bool is_primary)
 	else if (slot->is_active || slot->is_native || slot->is_copying)
 		return;
 	else if (slot_differs(wanted, slot))
-		drop(node, slot->name, "it is not of the kind that is wanted");
+		drop(node, slot->name, "it does not match its configuration");
 	else if (node->settings.is_paused)
 		return;
 	else if (slot->is_lost)
 	{
 		/* of a logical one on the leader its consumer has to be told */
 		if (!slot->is_logical || !is_primary)
-			drop(node, slot->name, "it has lost what it needs; it is made anew");
+			drop(node, slot->name, "it is invalidated and will be recreated");
 	}
 	else if (!slot->is_logical && !wanted->is_used_here)
 	{
 		if (slot->has_xmin)
-			drop(node, slot->name, "it holds back vacuum for nobody; it is made anew");
+			drop(node, slot->name, "it holds back vacuum needlessly and will be recreated");
 		else
 			advance(node, wanted, slot, is_primary);
 	}
@@ -364,7 +364,7 @@ drop_unwanted(HaNode *node, const HaSlot *slot, bool is_primary)
 		drop(node, slot->name, "its member has been gone for longer than member_slots_ttl");
 	else
 		drop(node, slot->name,
-			 "it belongs to no member, and neither slots nor ignore_slots of the configuration has it");
+			 "it belongs to no member, and is listed in neither slots nor ignore_slots");
 }
 
 /* Say what is wrong with the configuration, once. */
@@ -378,7 +378,7 @@ complain(HaNode *node)
 		return;
 	ha_name_copy(node->slots.said, sizeof(node->slots.said), cause);
 	if (plan->conflict[0] != '\0')
-		ha_log(node, 2, "slots", "%s: it cannot be had", plan->conflict);
+		ha_log(node, 2, "slots", "%s: it cannot be created", plan->conflict);
 	else if (cause[0] != '\0')
 		ha_log(node, 1, "slots", "permanent logical slots are " NOSTREAM_REASON, cause);
 }
@@ -465,7 +465,7 @@ copy_logical(HaNode *node, bool is_primary)
 		return;
 	slots->copy_hash = hash;
 	slots->copy_ms = node->now_ms;
-	action = ha_add(node, HA_COPY_SLOTS, "slots", "logical slots are kept as the leader has them");
+	action = ha_add(node, HA_COPY_SLOTS, "slots", "logical slots are synchronized from the leader");
 	slots->copy_url[0] = '\0';
 	if (hash != 0)
 	{
@@ -702,18 +702,18 @@ report_one(HaSlotReport *row, const HaSlot *slot, bool is_primary)
 	ha_name_copy(row->plugin, sizeof(row->plugin), slot->plugin);
 	row->is_safe = is_usable(slot);
 	if (slot->is_lost)
-		ha_name_copy(row->because, sizeof(row->because), "it has lost WAL or rows that it needs");
+		ha_name_copy(row->because, sizeof(row->because), "it is invalidated: required WAL or rows were removed");
 	else if (slot->problem[0] != '\0')
 		ha_name_copy(row->because, sizeof(row->because), slot->problem);
 	else if (slot->is_copying)
 		ha_name_copy(row->because, sizeof(row->because), "it is being copied from the leader");
 	else if (slot->is_native)
-		ha_name_copy(row->because, sizeof(row->because), "the server itself keeps it on standbys");
+		ha_name_copy(row->because, sizeof(row->because), "PostgreSQL synchronizes it to standbys");
 	else if (slot->is_logical)
 		ha_name_copy(row->because, sizeof(row->because),
-					 is_primary ? "consumers use it here" : "its consumer can go on here");
+					 is_primary ? "consumers use it here" : "its consumer can continue here");
 	else
-		ha_name_copy(row->because, sizeof(row->because), "it keeps WAL from its position on");
+		ha_name_copy(row->because, sizeof(row->because), "it retains WAL from its position");
 }
 
 /* Rows for the logical slots that this standby does not copy.  Returns how many were filled. */
@@ -771,10 +771,10 @@ ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
 			report_one(row, slot, is_primary);
 		else
 			ha_name_copy(row->because, sizeof(row->because),
-						 !wanted->is_logical ? "it is not made yet" :
-						 !is_primary ? "it is not copied yet" :
-						 wanted->lsn != 0 ? "it was on the last leader and was not copied here: make it when its consumer has all it needs" :
-						 "it is not made yet");
+						 !wanted->is_logical ? "it has not been created yet" :
+						 !is_primary ? "it has not been copied yet" :
+						 wanted->lsn != 0 ? "it existed on the last leader and was not copied here: create it once its consumer is resynchronized" :
+						 "it has not been created yet");
 		ha_name_copy(row->database, sizeof(row->database), wanted->database);
 		ha_name_copy(row->plugin, sizeof(row->plugin), wanted->plugin);
 		row->leader_lsn = wanted->lsn;

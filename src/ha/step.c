@@ -28,7 +28,7 @@ ha_node_create(HaHome home)
 	node->announced_role = ROLE_UNINITIALIZED;
 	node->state = MEMBER_STOPPED;
 	node->decision.rule = "starting-up";
-	snprintf(node->decision.because, sizeof(node->decision.because), "nothing is known yet");
+	snprintf(node->decision.because, sizeof(node->decision.because), "starting up");
 	return node;
 }
 
@@ -170,7 +170,7 @@ take_postgres(HaNode *node, const HaPostgres *postgres)
 				   postgres->timeline, (long long) (node->now_ms - node->promote_ms));
 			if (node->claimed_timeline != 0 && postgres->timeline != 0 &&
 				postgres->timeline != node->claimed_timeline)
-				ha_log(node, 2, "timeline-differs", "the server chose timeline %u, not %u",
+				ha_log(node, 2, "timeline-differs", "PostgreSQL chose timeline %u instead of %u",
 					   postgres->timeline, node->claimed_timeline);
 			node->claimed_timeline = 0;
 			node->sync.promoted_ms = node->now_ms;
@@ -270,7 +270,7 @@ take_reply(HaNode *node, const HaInput *input)
 				 * before; if not, the next one says so, and the fence ends as ever.
 				 */
 				if (node->is_renewing_lease)
-					ha_lease_lost(node, input->reply.session_lost ? "the lease has expired in the store"
+					ha_lease_lost(node, input->reply.session_lost ? "the lease has expired in the DCS"
 								  : "another member owns the leader key");
 				if (input->reply.session_lost)
 				{
@@ -287,12 +287,12 @@ take_reply(HaNode *node, const HaInput *input)
 			if (is_done && node->view.is_loaded && input->reply.version != 0 &&
 				node->view.revision >= input->reply.version &&
 				!cluster_is_leader(&node->view, node->settings.name))
-				ha_log(node, 2, "lease-gone", "the leader key was gone again before the store's answer came");
+				ha_log(node, 2, "lease-gone", "lost the leader lock: the leader key was removed before the DCS confirmed it");
 			else if (is_done)
 			{
 				ha_lease_got(node, FOR_ACQUIRE, input->reply.sent_at_ms, input->reply.version);
 				node->acquired_id = input->reply.id;
-				ha_log(node, 1, "lease-acquired", "acquired the leader lease");
+				ha_log(node, 1, "lease-acquired", "acquired the leader lock");
 			}
 			node->race.purpose = RACE_NONE;
 			break;
@@ -305,7 +305,7 @@ take_reply(HaNode *node, const HaInput *input)
 				node->is_giving_away = false;
 				node->released_id = node->next_id;
 				node->has_led_down = is_primary_down(node);
-				ha_log(node, 1, "lease-released", "released the leader lease");
+				ha_log(node, 1, "lease-released", "released the leader lock");
 				/* else it is what starts the server again: "follow-successor", "follow-taker" */
 				if (node->goal == HA_GOAL_SWITCHOVER && !node->settings.is_paused && !node->is_handed_over)
 					ha_clear_goal(node);
@@ -473,7 +473,7 @@ take_back_claim(HaNode *node)
 	else if (ha_is_ready(node, FOR_INITIALIZE))
 	{
 		ha_name_copy(ha_request(node, FOR_INITIALIZE, HA_DELETE_KEY, "bootstrap-failed",
-								"the bootstrap failed: another member may try")->key,
+								"the bootstrap failed: another member can try")->key,
 					 CLUSTER_NAME_MAX, "initialize");
 		node->is_deleting_claim = true;
 	}
@@ -492,7 +492,7 @@ drop_goal(HaNode *node)
 		(node->settings.is_paused || (node->view.is_loaded && ha_reference(node) == NULL)))
 	{
 		ha_log(node, 1, "repair-off", "%s", node->settings.is_paused ?
-			   "nothing is repaired while the cluster is paused" : "there is no leader to compare with");
+			   "canceling the timeline check: the cluster is paused" : "canceling the timeline check: there is no leader to compare with");
 		/* this home's view may lag behind the one that asked for it: soon again, not at once */
 		node->repair_failures = 0;
 		node->repair_next_ms = node->now_ms + HA_TASK_RETRY_MIN_MS;
@@ -603,7 +603,7 @@ announce_lost_lead(HaNode *node)
 	if (!node->has_led_down)
 		return;
 	node->has_led_down = false;
-	action = ha_add(node, HA_CALLBACK, "callback", "this member has lost the leader lease while its server is down");
+	action = ha_add(node, HA_CALLBACK, "callback", "this member lost the leader lock while PostgreSQL is down");
 	ha_name_copy(action->key, sizeof(action->key), "on_role_change");
 	action->role = ROLE_DEMOTED;
 	if (node->announced_role != ROLE_UNINITIALIZED)
@@ -621,7 +621,7 @@ announce(HaNode *node)
 	if (!ha_is_running(node) || (role != ROLE_PRIMARY && role != ROLE_REPLICA && role != ROLE_STANDBY_LEADER) ||
 		node->is_bootstrapping || role == node->announced_role)
 		return;
-	action = ha_add(node, HA_CALLBACK, "callback", "the server is a %s now", member_role_name(role));
+	action = ha_add(node, HA_CALLBACK, "callback", "the server is now a %s", member_role_name(role));
 	ha_name_copy(action->key, sizeof(action->key),
 				 node->announced_role == ROLE_UNINITIALIZED ? "on_start" : "on_role_change");
 	action->role = role;
@@ -631,10 +631,10 @@ announce(HaNode *node)
 /* --- the decision --- */
 
 static const HaRule first_load = {
-	"first-load", 0, 0, HA_DO_WAIT, "the store has not been read yet", HA_SAYS_BECAUSE
+	"first-load", 0, 0, HA_DO_WAIT, "waiting for the first response from the DCS", HA_SAYS_BECAUSE
 };
 static const HaRule yielded = {
-	"yield", 0, 0, HA_DO_WAIT, "the supervisor has to act", HA_SAYS_BECAUSE
+	"yield", 0, 0, HA_DO_WAIT, "handing control to the supervisor", HA_SAYS_BECAUSE
 };
 
 static const HaRule *
@@ -727,7 +727,7 @@ note_decision(HaNode *node, const HaRule *rule, HaFacts facts)
 		decision->since_ms = node->now_ms;
 	decision->rule = rule->name;
 	memcpy(decision->because, because, sizeof(because));
-	ha_log(node, level, rule->name, "%s", because);
+	ha_log_decision(node, level, rule, because);
 }
 
 /*
@@ -782,7 +782,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	if (node->goal == HA_GOAL_DEMOTE && node->task == HA_TASK_NONE && ha_is_primary(node) && !was_paused_later(node) &&
 		!ha_lease_is_over(node) && !node->store_silent && !node->settings.is_standby_cluster)
 	{
-		ha_log(node, 1, "demotion-off", "the store confirmed the lease before the server was stopped");
+		ha_log(node, 1, "demotion-off", "canceling the demotion: the DCS confirmed the leader lock before PostgreSQL was stopped");
 		ha_clear_goal(node);
 	}
 	take_back_claim(node);

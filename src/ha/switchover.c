@@ -119,7 +119,7 @@ name_candidate(HaNode *node, const HaRule *rule)
 	if (best == NULL || !ha_is_ready(node, FOR_FAILOVER))
 		return;
 	ha_name_copy(request.candidate, sizeof(request.candidate), best->name);
-	put_request(node, &request, rule->name, "the best member is named as the candidate");
+	put_request(node, &request, rule->name, "the best candidate was chosen");
 }
 
 /* If all possible candidates are far behind in replay, the least backlog in bytes; else 0. */
@@ -186,7 +186,7 @@ has_candidate_replayed(HaNode *node, const HaRule *rule)
 			 "\"%.60s\" still has %llu MB of WAL to replay; check its recovery_min_apply_delay, try again "
 			 "later, or use \"patroni_ctl failover\" to accept a longer outage",
 			 request->candidate, (unsigned long long) (backlog >> 20));
-	ha_clear_request(node, text, rule->name, "the request is refused");
+	ha_clear_request(node, text, rule->name, "the request was rejected");
 	return false;
 }
 
@@ -205,7 +205,7 @@ is_checkpointed(HaNode *node, const HaRule *rule)
 		node->checkpointed_ms = 0;
 		node->checkpoint_version = node->view.failover.version;
 		node->checkpoint_from = node->postgres.flush_lsn;
-		ha_add(node, HA_CHECKPOINT, rule->name, "a checkpoint before the switchover makes it short");
+		ha_add(node, HA_CHECKPOINT, rule->name, "a checkpoint shortens the switchover");
 	}
 	if (node->postgres.checkpoint_redo >= node->checkpoint_from ||
 		node->now_ms >= node->checkpoint_asked_ms + HA_CHECKPOINT_WAIT_MS)
@@ -243,7 +243,7 @@ is_candidate_ready(HaNode *node, const HaRule *rule)
 		return true;
 	if (node->now_ms >= node->checkpointed_ms + HA_RESTARTPOINT_WAIT_MS)
 	{
-		ha_log(node, 1, rule->name, "the restartpoint of \"%.100s\" is not waited for any longer",
+		ha_log(node, 1, rule->name, "continuing the switchover without waiting for the restartpoint of \"%.100s\"",
 			   behind->name);
 		return true;
 	}
@@ -302,7 +302,7 @@ ha_prepare_candidate(HaNode *node)
 	node->restartpoint_asked_ms = node->now_ms;
 	node->restartpoint_replayed = postgres->replayed_lsn;
 	ha_add(node, HA_CHECKPOINT, "prepare",
-		   "a restartpoint before the switchover leaves less to do after the promotion");
+		   "a restartpoint shortens the promotion");
 }
 
 /* The leader's way with a request that is due. */
@@ -320,32 +320,32 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 	if (node->checkpoint_version != request->version)
 		node->checkpoint_asked_ms = 0;
 	if (request->schedule_is_bad)
-		refused = "scheduled_at cannot be understood or has no time zone";
+		refused = "scheduled_at is invalid or has no time zone";
 	else if (request->is_scheduled &&
 			 node->wall_ms > request->scheduled_at_ms + HA_SCHEDULE_STALE_MS +
 			 3 * node->settings.loop_wait_ms / 2)
-		refused = "the scheduled time has long passed";
+		refused = "the scheduled time is too far in the past";
 	else if (request->leader[0] != '\0' && strcmp(request->leader, self) != 0)
 	{
 		if (request->version < node->lease_version || strcmp(request->candidate, self) == 0)
 		{
-			ha_clear_request(node, NULL, "switchover-done", "the requested switchover is done");
+			ha_clear_request(node, NULL, "switchover-done", "the requested switchover is complete");
 			return;
 		}
-		snprintf(text, sizeof(text), "the request names \"%.100s\" as the leader, but \"%.100s\" leads",
+		snprintf(text, sizeof(text), "the request names \"%.100s\" as the leader instead of \"%.100s\"",
 				 request->leader, self);
 		refused = text;
 	}
 	else if (strcmp(request->candidate, self) == 0)
 	{
 		ha_clear_request(node, request->version < node->lease_version ? NULL :
-						 "the candidate is the leader already", "switchover-done",
-						 "this member is the leader already");
+						 "the candidate is already the leader", "switchover-done",
+						 "this member is already the leader");
 		return;
 	}
 	else if (request->leader[0] == '\0' && request->version < node->lease_version)
 	{
-		ha_clear_request(node, NULL, "failover-done", "the requested failover is over");
+		ha_clear_request(node, NULL, "failover-done", "the requested failover is complete");
 		return;
 	}
 	else if (request->candidate[0] == '\0' && node->settings.is_paused)
@@ -371,7 +371,7 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 	}
 	if (refused != NULL)
 	{
-		ha_clear_request(node, refused, rule->name, "the request is refused");
+		ha_clear_request(node, refused, rule->name, "the request was rejected");
 		node->checkpoint_asked_ms = 0;
 		return;
 	}
@@ -382,7 +382,7 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 	}
 	if (node->settings.is_standby_cluster)
 	{
-		ha_release(node, 0, rule->name, "another member is to follow the source");
+		ha_release(node, 0, rule->name, "another member will follow the source");
 		return;
 	}
 	if (!has_candidate_replayed(node, rule) || !is_checkpointed(node, rule) || !is_candidate_ready(node, rule))
@@ -390,7 +390,7 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 	node->checkpoint_asked_ms = 0;
 	snprintf(because, sizeof(because), "%s to %s%.100s%s was requested",
 			 request->leader[0] ? "switchover" : "failover",
-			 request->candidate[0] ? "\"" : "", request->candidate[0] ? request->candidate : "the best member",
+			 request->candidate[0] ? "\"" : "", request->candidate[0] ? request->candidate : "the best candidate",
 			 request->candidate[0] ? "\"" : "");
 	ha_set_goal(node, HA_GOAL_SWITCHOVER, rule->name, because);
 	ha_name_copy(node->goal_candidate, sizeof(node->goal_candidate), request->candidate);

@@ -172,7 +172,7 @@ ha_sync_say_denied(const HaNode *node, char because[HA_REASON_MAX])
 	char		why[HA_REASON_MAX];
 
 	(void) key_lets_lead(node, why);
-	snprintf(because, HA_REASON_MAX, "this member may lack acknowledged writes: %.110s (it names %.60s%s%.60s)",
+	snprintf(because, HA_REASON_MAX, "this member may lack acknowledged commits: %.110s (it lists %.60s%s%.60s)",
 			 why, sync->leader, *list != '\0' ? "," : "", list);
 }
 
@@ -190,8 +190,8 @@ ha_sync_race_won(HaNode *node, const char *rule)
 	sync->is_forced = is_failover_to_me(node) && ha_sync_is_active(node) &&
 		!key_lets_lead(node, NULL) && !ha_is_primary(node);
 	if (sync->is_forced)
-		ha_log(node, 2, rule, "the sync key does not name this member, but an operator did: "
-			   "at least %lld bytes of WAL may be lost, acknowledged writes among them",
+		ha_log(node, 2, rule, "promoting an asynchronous standby at an operator's request: at "
+			   "least %lld bytes of WAL may be lost, including acknowledged commits",
 			   (long long) (view->status.optime > position ? view->status.optime - position : 0));
 }
 
@@ -269,7 +269,7 @@ settle_names(HaNode *node)
 	else if (node->now_ms >= sync->names_sent_ms + HA_SYNC_NAMES_WAIT_MS)
 	{
 		ha_log(node, 2, "sync-names-unseen",
-			   "the server does not show the change of synchronous_standby_names; it is made again");
+			   "setting synchronous_standby_names again: the change has not taken effect");
 		sync->is_setting = false;
 	}
 	else
@@ -292,7 +292,7 @@ ha_sync_replied(HaNode *node, HaOutcome outcome)
 		case HA_OUTCOME_LOST_RACE:
 			/* the view will show who was faster, if only a write of our own */
 			sync->retry_ms = node->now_ms + node->settings.loop_wait_ms;
-			ha_log(node, 1, "sync-key-race", "the sync key was changed by somebody else");
+			ha_log(node, 1, "sync-key-race", "the /sync key was changed concurrently");
 			break;
 		case HA_OUTCOME_NOT_SENT:
 			if (!sync->is_unsure)
@@ -590,7 +590,7 @@ set_names(HaNode *node, const char *text, const char *rule, const char *because)
 		return;
 	}
 	if (is_again)
-		ha_log(node, 2, rule, "synchronous_standby_names is not what it was set to: it is set again");
+		ha_log(node, 2, rule, "setting synchronous_standby_names again: it was overridden");
 	action = ha_add(node, HA_SET_SYNC_NAMES, rule, "%s", because);
 	if (text != NULL)
 		ha_set_text(node, action, strdup(text));
@@ -653,13 +653,13 @@ ha_sync_act(HaNode *node)
 		if (node->now_ms < sync->retry_ms)
 			ha_wake(node, sync->retry_ms);
 		else if (ha_is_ready(node, FOR_SYNC))
-			send_write(node, "sync-again", "it is not known whether the sync key was written");
+			send_write(node, "sync-again", "it is not known whether the /sync key was written");
 		return;
 	}
 	if (needs_touch(node))
 	{
 		begin_write(node, &node->view.sync, "sync-touch",
-					"writes of the sync key by an earlier process of this member become void");
+					"invalidating pending writes of the /sync key by an earlier process of this member");
 		return;
 	}
 	switch (step->kind)
@@ -685,7 +685,7 @@ ha_sync_act(HaNode *node)
 			if (node->settings.sync_mode == SYNC_PLAN_OFF && node->postgres.is_sync_overridden &&
 				!sync->is_setting)
 				set_names(node, NULL, "switched-off",
-						  "synchronous mode is off: the configured value holds again");
+						  "restoring the configured synchronous_standby_names: synchronous mode is off");
 			if (!step->holds_commits)
 				break;
 			say_waiting(node);	/* clients are */
@@ -712,13 +712,13 @@ ha_sync_report(const HaNode *node, HaSyncReport *report)
 		if (report->mode == SYNC_PLAN_OFF)
 			ha_name_copy(report->because, sizeof(report->because), "synchronous mode is off");
 		else if (!node->has_lease)
-			ha_name_copy(report->because, sizeof(report->because), "another member leads, or nobody");
+			ha_name_copy(report->because, sizeof(report->because), "this member is not the leader");
 		else if (node->postgres.is_observed && !node->postgres.has_sync)
 			ha_name_copy(report->because, sizeof(report->because),
-						 "the library patroni_bgw in this server is of another release: restart the server");
+						 "this server has loaded a different version of patroni_bgw: restart the server");
 		else
 			ha_name_copy(report->because, sizeof(report->because),
-						 "the worker in the server has not told yet what is in force");
+						 "the worker has not reported the current synchronous_standby_names yet");
 		return;
 	}
 	report->step = sync_step_kind_name(step->kind);

@@ -103,15 +103,15 @@ ha_sync_mend_ids(HaNode *node, SyncStep *step)
 		node->sync.replaced_lsn = node->postgres.flush_lsn;
 		step->rule = "standby-replaced";
 		snprintf(step->because, sizeof(step->because),
-				 "%.100s runs on another data directory: it may not become primary before it has "
-				 "caught up",
+				 "removing %.100s from the /sync key until it catches up: it has a different data "
+				 "directory",
 				 replaced);
 	}
 	else if (lacks_id && node->postgres.data_id[0] != '\0' && step->kind == SYNC_STEP_NONE)
 	{
 		step->rule = "note-ids";
 		ha_name_copy(step->because, sizeof(step->because),
-					 "the sync key shall tell which data directories it means");
+					 "recording the members' data directories in the /sync key");
 	}
 	else
 		return;

@@ -648,12 +648,12 @@ set_names(Plan *plan, const Wanted *wanted, const char *rule)
 	put_names(plan, wanted);
 	if (wanted->kind == SYNC_NAMES_NONE)
 		decide(plan, SYNC_STEP_SET_NAMES, rule,
-			   "no standby can be synchronous: commits shall wait for nobody");
+			   "clearing synchronous_standby_names: no standby can be synchronous");
 	else if (wanted->kind == SYNC_NAMES_RESERVED)
-		decide(plan, SYNC_STEP_SET_NAMES, rule, "no member can be synchronous and strict mode is on: "
-			   "commits shall wait for one");
+		decide(plan, SYNC_STEP_SET_NAMES, rule, "blocking commits: no standby can be synchronous, "
+			   "and strict mode is on");
 	else
-		decide(plan, SYNC_STEP_SET_NAMES, rule, "commits shall wait for %d of %s", wanted->number,
+		decide(plan, SYNC_STEP_SET_NAMES, rule, "setting synchronous_standby_names: commits wait for %d of %s", wanted->number,
 			   set_text(plan, wanted->set, text));
 }
 
@@ -664,10 +664,10 @@ write_key(Plan *plan, const Key *key, const char *rule, const char *because)
 
 	put_key(plan, key);
 	if (key->quorum > 0)
-		decide(plan, SYNC_STEP_WRITE_KEY, rule, "%s: %s may become primary with the vote of %d others",
+		decide(plan, SYNC_STEP_WRITE_KEY, rule, "updating the /sync key (%s): %s can be promoted, after comparing WAL with %d more of them",
 			   because, set_text(plan, key->voters, text), key->quorum);
 	else
-		decide(plan, SYNC_STEP_WRITE_KEY, rule, "%s: besides this member %s may become primary",
+		decide(plan, SYNC_STEP_WRITE_KEY, rule, "updating the /sync key (%s): %s can be promoted",
 			   because, set_text(plan, key->voters, text));
 }
 
@@ -885,7 +885,7 @@ go_by_one(Plan *plan)
 	if (change_is_safe(plan, &wanted))
 		set_names(plan, &wanted, "names-by-one");
 	else
-		write_key(plan, &key, "key-first", "the names are about to change");
+		write_key(plan, &key, "key-first", "the synchronous standbys are changing");
 	return true;
 }
 
@@ -910,14 +910,14 @@ make_room(Plan *plan, const Wanted *wanted)
 							 without_mixed(key.voters, &plan->now, wanted));
 		if (key_is_useful(plan, &key) && set_size(key.voters) <= CLUSTER_MEMBERS_MAX)
 		{
-			write_key(plan, &key, "key-first", "the names are about to change");
+			write_key(plan, &key, "key-first", "the synchronous standbys are changing");
 			return;
 		}
 	}
 	if (go_by_one(plan))
 		return;
 	memset(&key, 0, sizeof(key));
-	write_key(plan, &key, "key-first", "the names are about to change");
+	write_key(plan, &key, "key-first", "the synchronous standbys are changing");
 }
 
 /* The names are as wanted: bring the key there as far as it is safe. */
@@ -936,20 +936,20 @@ follow_names(Plan *plan, const Wanted *wanted)
 		plan->step->holds_commits = wanted->kind == SYNC_NAMES_RESERVED;
 		if (wanted->kind == SYNC_NAMES_RESERVED)
 			decide(plan, SYNC_STEP_NONE, "strict",
-				   "no member %scan be synchronous and strict mode is on: commits wait for one",
+				   "blocking commits: no member %scan be synchronous, and strict mode is on",
 				   sync_sites_exclude(plan->input) ? "that synchronous_cross_site allows " : "");
 		else
 			decide(plan, SYNC_STEP_NONE, "done", "%s", set_size(plan->chosen) > 0 ?
-				   "the names and the key are as they should be" :
+				   "synchronous_standby_names and the /sync key are up to date" :
 				   set_size(plan->misplaced) > 0 ?
-				   "synchronous_cross_site allows none of the standbys: commits wait for nobody" :
-				   "no standby can be synchronous: commits wait for nobody");
+				   "committing asynchronously: synchronous_cross_site allows none of the standbys" :
+				   "committing asynchronously: no standby can be synchronous");
 		return;
 	}
 	key.quorum = needed_quorum(plan, key.voters);
 	if (key.quorum <= goal.quorum)
 	{
-		write_key(plan, &goal, "reach-goal", "commits wait for them");
+		write_key(plan, &goal, "reach-goal", "new synchronous standbys");
 		return;
 	}
 	/* a smaller quorum, or any at all, is better than what there is */
@@ -957,7 +957,7 @@ follow_names(Plan *plan, const Wanted *wanted)
 		(same_voters ? key.quorum < plan->key.quorum :
 		 is_quorum && set_size(plan->key.voters) <= plan->key.quorum))
 	{
-		write_key(plan, &key, "approach-goal", "more have confirmed");
+		write_key(plan, &key, "approach-goal", "more standbys have caught up");
 		return;
 	}
 	/* some of them have everything already */
@@ -966,12 +966,12 @@ follow_names(Plan *plan, const Wanted *wanted)
 	if (!is_quorum && key.quorum == 0 && set_size(key.voters) > 0 &&
 		!set_equal(key.voters, plan->key.voters))
 	{
-		write_key(plan, &key, "approach-goal", "commits wait for them");
+		write_key(plan, &key, "approach-goal", "new synchronous standbys");
 		return;
 	}
 	plan->step->awaits_wal = true;
 	decide(plan, SYNC_STEP_WAIT, "wait-for-standby",
-		   "waiting for %s to confirm the WAL from before commits waited for them",
+		   "waiting for %s to catch up before it counts as synchronous",
 		   set_text(plan, set_without(plan->chosen, plan->confirmed), text));
 }
 
@@ -1012,7 +1012,7 @@ plan_before_writes(Plan *plan)
 		if (plan->input->mode == SYNC_PLAN_QUORUM || plan->key.quorum > 0)
 			wanted.kind = SYNC_NAMES_QUORUM;
 		if (names_are_safe(plan, &plan->now))
-			decide(plan, SYNC_STEP_NONE, "done", "the names in force suit the key");
+			decide(plan, SYNC_STEP_NONE, "done", "synchronous_standby_names matches the /sync key");
 		else
 			set_names(plan, &wanted, "names-before-writes");
 		return;
@@ -1051,7 +1051,7 @@ plan_before_writes(Plan *plan)
 	if (!is_in_force(plan, &wanted))
 		set_names(plan, &wanted, "names-before-writes");
 	else
-		write_key(plan, &key, "new-leader", "this member is the new leader");
+		write_key(plan, &key, "new-leader", "new leader");
 }
 
 static void
@@ -1071,7 +1071,7 @@ plan_off(Plan *plan)
 	{
 		plan->step->names = *operator_names;
 		decide(plan, SYNC_STEP_SET_NAMES, "switched-off",
-			   "synchronous mode is off: the configured value holds again");
+			   "restoring the configured synchronous_standby_names: synchronous mode is off");
 	}
 	else
 		decide(plan, SYNC_STEP_NONE, "done", "synchronous mode is off");
@@ -1088,7 +1088,7 @@ plan_on(Plan *plan)
 	if (!key_is_safe(plan))
 	{
 		write_key(plan, &nobody, "repair", plan->leader == plan->own ?
-				  "the key does not suit the names in force" : "the key names another leader");
+				  "it does not match synchronous_standby_names" : "it names another leader");
 		return;
 	}
 	choose(plan);
@@ -1105,7 +1105,7 @@ plan_on(Plan *plan)
 	{
 		plan->step->holds_commits = true;
 		decide(plan, SYNC_STEP_WAIT, "strict",
-			   "waiting for a synchronous standby; strict mode is on, commits wait as well");
+			   "blocking commits until a synchronous standby connects: strict mode is on");
 	}
 	else if (is_in_force(plan, &wanted))
 		follow_names(plan, &wanted);
@@ -1222,22 +1222,21 @@ sync_may_promote(const SyncCandidacy *candidacy, SyncVotes *votes)
 	{
 		votes->needed = 0;
 		snprintf(votes->because, sizeof(votes->because),
-				 "this member is the leader that the sync key names");
+				 "this member is the leader in the /sync key");
 		return true;
 	}
 	if (candidacy->is_copy && (candidacy->mode == SYNC_PLAN_ON || votes->seen < votes->needed))
 	{
 		snprintf(votes->because, sizeof(votes->because),
-				 "its data directory is a copy, not the one that the sync key means by its name");
+				 "its data directory is a copy, not the one recorded in the /sync key");
 		return false;
 	}
 	if (!is_member && candidacy->mode == SYNC_PLAN_ON)
 	{
-		snprintf(votes->because, sizeof(votes->because), "the sync key does not name this member");
+		snprintf(votes->because, sizeof(votes->because), "the /sync key does not list this member");
 		return false;
 	}
 	snprintf(votes->because, sizeof(votes->because),
-			 "%d of the others that the sync key names have no more WAL than this member, "
-			 "%d are needed", votes->seen, votes->needed);
+			 "%d other members in the /sync key have no more WAL than this one, %d are needed", votes->seen, votes->needed);
 	return votes->seen >= votes->needed;
 }

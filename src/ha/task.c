@@ -12,6 +12,9 @@
 
 #include "ha/internal.h"
 
+/* Further failures of a series are logged once a minute, unless the error changes. */
+#define FAILURES_ALWAYS_LOGGED	5
+
 static const char *const task_names[] = {
 	[HA_TASK_NONE] = "",
 	[HA_TASK_INITDB] = "bootstrap",
@@ -150,7 +153,7 @@ ha_reinit_off(HaNode *node, const char *why)
 	node->goal_from_leader = false;
 	node->task_retry_ms = 0;
 	if (node->settings.is_paused)
-		ha_set_goal(node, HA_GOAL_RESTART, "reinit-off", "its data was left as it is: starting it again");
+		ha_set_goal(node, HA_GOAL_RESTART, "reinit-off", "its data directory is unchanged");
 	if (node->is_request_running)
 		ha_finish_member_request(node, false, result);
 }
@@ -195,8 +198,9 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 			ha_log(node, 2, "task-failed", "%s failed: %s", ha_task_name(task), node->task_error);
 		else
 			ha_log(node, ha_is_unclear_again(node, task) ? 0 : 2, "task-failed",
-				   "%s failed, trying again in %d s: %s", ha_task_name(task),
-				   (int) (pause_ms / 1000), node->task_error);
+				   "%s failed, retrying in %d s: %s", ha_task_name(task),
+				   (int) (pause_ms / 1000), node->task_error)->pace =
+				node->task_failures > FAILURES_ALWAYS_LOGGED ? HA_LOG_ONCE_A_MINUTE : HA_LOG_ALWAYS;
 	}
 	switch (task)
 	{
@@ -241,7 +245,7 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 			{
 				char		result[HA_REASON_MAX];
 
-				snprintf(result, sizeof(result), "the server does not start: %.200s", node->task_error);
+				snprintf(result, sizeof(result), "PostgreSQL does not start: %.200s", node->task_error);
 				ha_clear_goal(node);
 				if (node->is_request_running)
 					ha_finish_member_request(node, false, result);
@@ -277,7 +281,7 @@ timelines_compared(HaNode *node, const HaInput *input)
 
 	if (unclear == NULL && ha_is_unclear_again(node, HA_TASK_CHECK_DIVERGENCE))
 		ha_log(node, 1, "compared",
-			   "the timelines could be compared with \"%s\" now, after %d tries that told nothing",
+			   "compared the timelines with \"%s\" after %d inconclusive attempts",
 			   node->task_member, node->n_unclear);
 	note_unclear(node, unclear);
 	if (unclear != NULL)
@@ -317,7 +321,7 @@ task_succeeded(HaNode *node, const HaInput *input)
 				ha_clear_goal(node);
 				if (node->settings.is_paused)
 					ha_set_goal(node, HA_GOAL_RESTART, "reinitialized",
-								"the copy is there; the pause does not keep its server down");
+								"the clone is complete, and is started although the cluster is paused");
 			}
 			ha_finish_member_request(node, true, "reinitialized");
 			break;
@@ -386,8 +390,9 @@ ha_task_ended(HaNode *node, const HaInput *input)
 	if (input->task.outcome == HA_TASK_OK)
 	{
 		ha_log(node, ha_is_unclear_again(node, input->task.task) ? 0 : 1, "task-done",
-			   "%s done after %lld ms", ha_task_name(input->task.task),
-			   (long long) (node->now_ms - node->task_started_ms));
+			   "%s completed in %lld ms", ha_task_name(input->task.task),
+			   (long long) (node->now_ms - node->task_started_ms))->pace =
+			input->task.task == HA_TASK_CHECK_DIVERGENCE ? HA_LOG_ONCE_A_MINUTE : HA_LOG_ALWAYS;
 		task_succeeded(node, input);
 	}
 	else if (!is_start || !node->repair.is_start_suspended)

@@ -107,8 +107,8 @@ record_double(HaNode *node)
 			continue;
 		ha_name_copy(item.also, sizeof(item.also), is_own ? node->settings.name : view->leader);
 		put_taken(node, &item, "record-timeline",
-				  is_own ? "this server is on a timeline that another member claimed"
-				  : "the leader is on a timeline that another member claimed");
+				  is_own ? "this server is on a timeline that another member reserved"
+				  : "the leader is on a timeline that another member reserved");
 		return;
 	}
 }
@@ -152,7 +152,7 @@ ha_record_timeline(HaNode *node)
 	}
 	else
 		item.parent = timeline - 1;
-	put_taken(node, &item, "record-timeline", "this server is on a timeline that nobody claimed");
+	put_taken(node, &item, "record-timeline", "this server is on a timeline that no member reserved");
 }
 
 /* The id that the next timeline will get, in our name.  False: not known now. */
@@ -171,7 +171,7 @@ next_timeline(HaNode *node, const char *rule, TakenTimeline *item)
 		next = highest_timeline(node);
 	if (next >= UINT32_MAX - 1)
 	{
-		ha_log(node, 2, rule, "timeline %u is taken: no id is left", next);
+		ha_log(node, 2, rule, "cannot reserve a timeline ID: timeline %u is in use, and no higher ID is left", next);
 		node->pending[FOR_TIMELINE].next_try_ms = node->now_ms + node->settings.loop_wait_ms;
 		return false;
 	}
@@ -264,7 +264,7 @@ ha_mark_timelines(HaNode *node, const HaRule *rule)
 	for (uint32_t id = first; id < node->claimed_timeline && id - first < HA_PLACE_MAX; id++)
 	{
 		HaAction   *action = ha_add(node, HA_PLACE_HISTORY, rule->name,
-									"timeline %u is taken by another promotion", id);
+									"timeline %u is used by another promotion", id);
 
 		action->timeline = id;
 		action->parent = 1;

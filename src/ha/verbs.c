@@ -30,6 +30,17 @@ static const char *const goal_names[HA_GOAL_COUNT] = {
 	[HA_GOAL_PREPARE] = "prepare",
 };
 
+static const char *const goal_actions[HA_GOAL_COUNT] = {
+	[HA_GOAL_SWITCHOVER] = "switching over",
+	[HA_GOAL_RESTART] = "restarting PostgreSQL",
+	[HA_GOAL_DEMOTE] = "demoting",
+	[HA_GOAL_REINIT] = "reinitializing",
+	[HA_GOAL_REPAIR] = "checking replication",
+	[HA_GOAL_SHUTDOWN] = "shutting down",
+	[HA_GOAL_REFUSE] = "exiting",
+	[HA_GOAL_PREPARE] = "preparing the promotion",
+};
+
 /* The goal's name in messages and in the saved state; "" = none. */
 const char *
 ha_goal_name(const HaNode *node)
@@ -51,7 +62,9 @@ ha_set_goal(HaNode *node, HaGoal goal, const char *rule, const char *because)
 {
 	if (node->goal != goal)
 	{
-		ha_log(node, 1, rule, "%s: %s", goal_names[goal], because);
+		bool		is_logged_as_decision = strcmp(node->decision.because, because) == 0;
+
+		ha_log(node, is_logged_as_decision ? 0 : 1, rule, "%s: %s", goal_actions[goal], because);
 		node->goal = goal;
 		node->goal_since_ms = node->now_ms;
 		ha_name_copy(node->goal_because, sizeof(node->goal_because), because);
@@ -83,12 +96,12 @@ supervise_task(HaNode *node, const HaRule *rule)
 	if (node->task == HA_TASK_START_PRIMARY && !node->settings.is_paused &&
 		!node->has_lease && node->view.has_leader &&
 		!cluster_is_leader(&node->view, node->settings.name))
-		why = "another member became leader";
+		why = "another member became the leader";
 	else if (node->task == HA_TASK_PREPARE && !ha_may_prepare(node))
-		why = "this member is not to be promoted any more";
+		why = "this member is no longer being promoted";
 	else if (node->goal == HA_GOAL_SHUTDOWN && node->task != HA_TASK_STOP &&
 			 node->task != HA_TASK_REMOVE_DATA)
-		why = "the supervisor was told to stop";
+		why = "the supervisor received a shutdown request";
 	if (why == NULL || node->is_task_cancelled)
 		return;
 	node->is_task_cancelled = true;
@@ -127,14 +140,14 @@ follow(HaNode *node, const HaRule *rule)
 	}
 	if (upstream == NULL)
 	{
-		ha_add(node, HA_FOLLOW, rule->name, "this member has its WAL from the archive alone");
+		ha_add(node, HA_FOLLOW, rule->name, "this member gets its WAL only from the archive");
 		node->upstream_set_ms = node->now_ms;
 		return;
 	}
 	/* until it is gone the source may bring a timeline that the upstream is not on: rule "follow-later" */
 	if (upstream != ha_remote(node) && ha_is_set_to_source(node))
 	{
-		ha_add(node, HA_FOLLOW, rule->name, "leaving the source before \"%s\" is followed", upstream->name);
+		ha_add(node, HA_FOLLOW, rule->name, "disconnecting from the source before following \"%s\"", upstream->name);
 		node->upstream_set_ms = node->now_ms;
 		ha_wake(node, node->now_ms + FOLLOW_PAUSE_MS);
 		return;
@@ -214,7 +227,7 @@ exit_stopped(HaNode *node, const HaRule *rule)
 		(node->postgres.control_state == HA_CONTROL_SHUTDOWNED || node->settings.is_standby_cluster))
 	{
 		ha_release(node, node->postgres.checkpoint_lsn, rule->name,
-				   "the server is shut down cleanly");
+				   "PostgreSQL was shut down cleanly");
 		return;
 	}
 	if (!ha_is_pending(node, FOR_RELEASE))

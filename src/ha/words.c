@@ -17,8 +17,9 @@ say_lead(const HaNode *node, char because[HA_REASON_MAX])
 		return;
 	snprintf(because, HA_REASON_MAX, "%s: %s",
 			 node->is_successor_asked
-				 ? "this server hangs, but no other member can take over: it goes on leading"
-				 : "this server hangs; asking who can take over",
+				 ? "remaining the primary, because no other member can be promoted; this server is "
+				   "stalled"
+				 : "looking for a failover candidate, because this server is stalled",
 			 node->postgres.hang);
 }
 
@@ -38,17 +39,18 @@ ha_say_decision(const HaNode *node, const HaRule *rule, char because[HA_REASON_M
 			break;
 		case HA_SAYS_BETTER:
 			if (!ha_race_most_wal(node, better))
-				snprintf(because, HA_REASON_MAX, "\"%.100s\" is better placed to lead", better);
+				snprintf(because, HA_REASON_MAX, "\"%.100s\" is a better candidate", better);
 			break;
 		case HA_SAYS_GIVING_WAY:
 			if (ha_race_giving_way(node) != NULL)
 				snprintf(because, HA_REASON_MAX,
-						 "\"%.60s\" gives way, as it could not mark timeline ids as taken; "
-						 "the leader lease is free and nobody else is better placed",
+						 "there is no leader, \"%.60s\" could not reserve timeline IDs, and no "
+						 "other member is a better candidate",
 						 ha_race_giving_way(node));
 			break;
 		case HA_SAYS_LEADER:
-			snprintf(because, HA_REASON_MAX, "\"%.100s\" leads and this member follows it",
+			snprintf(because, HA_REASON_MAX, "%s \"%.100s\"",
+					 rule->then == HA_DO_FOLLOW ? "the leader is" : "following leader",
 					 node->view.leader);
 			break;
 		case HA_SAYS_LEAD:
@@ -68,11 +70,11 @@ ha_say_decision(const HaNode *node, const HaRule *rule, char because[HA_REASON_M
 				snprintf(because, HA_REASON_MAX, "%s: %s", rule->because, waiting);
 			break;
 		case HA_SAYS_TASK:
-			snprintf(because, HA_REASON_MAX, "%s is under way", ha_task_name(node->task));
+			snprintf(because, HA_REASON_MAX, "%s is in progress", ha_task_name(node->task));
 			break;
 		case HA_SAYS_FAILED_TASK:
-			snprintf(because, HA_REASON_MAX, "%s failed a moment ago: %.180s",
-					 ha_task_name(node->failed_task), node->task_error);
+			snprintf(because, HA_REASON_MAX, "%s failed: %.180s", ha_task_name(node->failed_task),
+					 node->task_error);
 			break;
 		case HA_SAYS_REFUSAL:
 			if (ha_failsafe_refusal(node)[0] != '\0')
@@ -81,9 +83,7 @@ ha_say_decision(const HaNode *node, const HaRule *rule, char because[HA_REASON_M
 			break;
 		case HA_SAYS_PROMISE:
 			if (ha_failsafe_promised_to(node)[0] != '\0')
-				snprintf(because, HA_REASON_MAX,
-						 "this member " HA_HAS_PROMISED
-						 " while \"%.100s\" goes on without the store",
+				snprintf(because, HA_REASON_MAX, "this member " HA_HAS_PROMISED ", \"%.100s\"",
 						 ha_failsafe_promised_to(node));
 			break;
 		case HA_SAYS_UNREADY:

@@ -183,9 +183,11 @@ baton_watch_turn(const BatonWatch *watch, const BatonFacts *facts)
 	if (facts->is_driving || facts->holder != LEASE_HOLDER_WORKER)
 		return leave;
 	if (!facts->has_server)
-		return take_it("The server is not running.");
+		return (BatonVerdict){ .step = BATON_TAKE,
+							   .because = "PostgreSQL is not running.",
+							   .is_routine = true };
 	if (!facts->is_connected && watch->worker_drives)
-		return take_it("The worker is gone.");
+		return take_it("The worker has exited.");
 	return leave;
 }
 
@@ -199,12 +201,12 @@ baton_watch_check(BatonWatch *watch, const BatonFacts *facts)
 	BatonVerdict verdict = { .step = BATON_LEAVE };
 
 	if (!facts->is_driving && facts->holder != LEASE_HOLDER_WORKER)
-		verdict = take_it("Nobody had it.");
+		verdict = take_it("No process was running the HA loop.");
 	else if (!facts->is_driving && facts->silent_ms > facts->patience_ms)
-		verdict = take_it("The worker has not taken a turn for too long.");
+		verdict = take_it("The worker has stalled.");
 	else if (!facts->is_driving && watch->give_deadline_ms != 0 &&
 			 facts->now_ms >= watch->give_deadline_ms)
-		verdict = take_it("The worker did not give it when asked.");
+		verdict = take_it("The worker did not hand over control when requested.");
 
 	/* once may be this process, which has just been woken up itself */
 	watch->stale_checks = verdict.step == BATON_TAKE ? watch->stale_checks + 1 : 0;
@@ -274,7 +276,8 @@ baton_watch_stop(BatonWatch *watch, Host *host, const BatonFacts *facts)
 		return false;
 	memset(&command, 0, sizeof(command));
 	command.kind = HA_COMMAND_SHUTDOWN;
-	host_copy_text(command.reason, sizeof(command.reason), "the supervisor was told to stop");
+	host_copy_text(command.reason, sizeof(command.reason),
+				   "the supervisor received a shutdown request");
 	watch->knows_shutdown =
 		strcmp(ha_goal_name(host->node), "shutdown") == 0 || host_command(host, &command);
 	return false;

@@ -68,6 +68,7 @@ typedef enum BatonStep
 
 typedef struct BatonVerdict
 {
+	bool is_routine; /* BATON_TAKE: nothing is wrong with the worker */
 	BatonStep step;
 	const char *because; /* BATON_TAKE */
 } BatonVerdict;

@@ -64,11 +64,11 @@ check_peer(int fd, Error *error)
 	socklen_t length = sizeof(peer);
 
 	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &length) != 0)
-		return error_set(error, "could not find out who is at the other end of the socket: %s",
+		return error_set(error, "could not identify the peer of the socket: %s",
 		                 strerror(errno));
 	if (peer.uid != geteuid())
 	{
-		error_set(error, "connection from another user is refused");
+		error_set(error, "rejected a connection from another user");
 		error_detail(error, "The peer's process %d runs as user %u, this one as user %u.",
 		             (int) peer.pid, (unsigned) peer.uid, (unsigned) geteuid());
 		return false;
@@ -127,7 +127,7 @@ channel_listen(const char *path, int *fd, Error *error)
 	umask(old_mask);
 	if (result != 0 || listen(*fd, 8) != 0)
 	{
-		error_set(error, "could not listen at socket \"%s\": %s", path, strerror(errno));
+		error_set(error, "could not listen on socket \"%s\": %s", path, strerror(errno));
 		close(*fd);
 		*fd = -1;
 		return false;

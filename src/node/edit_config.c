@@ -132,9 +132,9 @@ edit_time_out(Host *host, HostEdit *edit)
 	}
 	if (view != NULL)
 		(void) members_without(view, edit->pause_wanted, names);
-	snprintf(message, sizeof(message), "members have not recognised the %s yet: %s",
+	snprintf(message, sizeof(message), "members have not confirmed the %s yet: %s",
 	         edit->pause_wanted ? "pause" : "resumption", names);
-	edit_refuse(host, edit, message, "The configuration was changed; they may still follow it.");
+	edit_refuse(host, edit, message, "The configuration was changed; they may still apply it.");
 }
 
 static void
@@ -202,7 +202,7 @@ edit_submit(Host *host, HostEdit *edit, uint64_t version)
 	request.value = edit->written;
 	request.version = version;
 	if (!dcs_submit(host->dcs, &request, &error))
-		edit_refuse(host, edit, "could not send the configuration to the store", error.message);
+		edit_refuse(host, edit, "could not send the configuration to the DCS", error.message);
 }
 
 /* Apply the patch to what the store holds, check it and write it. */
@@ -215,12 +215,12 @@ edit_attempt(Host *host, HostEdit *edit)
 	error_clear(&error);
 	if (view == NULL || !view->is_loaded)
 	{
-		edit_refuse(host, edit, "the store has not been read yet", NULL);
+		edit_refuse(host, edit, "waiting for the first response from the DCS", NULL);
 		return;
 	}
 	if (view->config_json == NULL && !edit->is_whole)
 	{
-		edit_refuse(host, edit, "the cluster has no configuration in the store yet", NULL);
+		edit_refuse(host, edit, "the cluster has no configuration in the DCS yet", NULL);
 		return;
 	}
 	if (edit->is_only_pause && config_is_paused(view->config_json) == edit->pause_wanted)
@@ -267,13 +267,13 @@ edit_reply(Host *host, const DcsReply *reply)
 			break;
 		case DCS_LOST_RACE:
 			if (edit->attempts >= HOST_EDIT_ATTEMPTS)
-				edit_end(host, edit, false, "the configuration is being changed by others",
-				         "Each attempt found that somebody else had changed it.", "40001");
+				edit_end(host, edit, false, "the configuration is being changed concurrently",
+				         "Another client changed it during each attempt.", "40001");
 			else
 				edit->state = HOST_EDIT_RACING;
 			break;
 		case DCS_NOT_SENT:
-			edit_refuse(host, edit, "could not write the configuration to the store",
+			edit_refuse(host, edit, "could not write the configuration to the DCS",
 			            reply->error.message);
 			break;
 		case DCS_UNKNOWN:

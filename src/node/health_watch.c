@@ -179,11 +179,11 @@ say(const HealthFacts *facts, HealthSign sign, int64_t waited_ms, char text[HA_H
 	switch (sign)
 	{
 		case HEALTH_CONNECTION:
-			snprintf(text, HA_HANG_MAX, "the postmaster has not answered a new connection since %s, %d tries in %.1f s",
+			snprintf(text, HA_HANG_MAX, "the postmaster has not accepted a connection since %s, %d attempts in %.1f s",
 					 since, facts->probes[LEASE_PROBE_CONNECTION].n_tries + 1, (double) waited_ms / 1000);
 			break;
 		case HEALTH_DISK_STALL:
-			snprintf(text, HA_HANG_MAX, "writing a probe file in %s has not ended since %s, for %.1f s",
+			snprintf(text, HA_HANG_MAX, "writing a probe file in %s has been blocked since %s, for %.1f s",
 					 place_of(disk->step), since, (double) waited_ms / 1000);
 			break;
 		case HEALTH_DISK_ERROR:
@@ -191,13 +191,13 @@ say(const HealthFacts *facts, HealthSign sign, int64_t waited_ms, char text[HA_H
 					 place_of(disk->step), since, (double) waited_ms / 1000, strerror(disk->error));
 			break;
 		case HEALTH_WAL_STALL:
-			snprintf(text, HA_HANG_MAX, "WAL is not flushed beyond %X/%X since %s, for %.1f s, and processes wait for it",
+			snprintf(text, HA_HANG_MAX, "WAL has not been flushed beyond %X/%X since %s, for %.1f s, and processes are waiting",
 					 (unsigned) (facts->flushed_lsn >> 32), (unsigned) facts->flushed_lsn, since,
 					 (double) waited_ms / 1000);
 			break;
 		case HEALTH_SUPERVISOR:
 			timestamp_to_text(facts->wall_ms - (facts->now_ms - facts->supervisor_ms), since);
-			snprintf(text, HA_HANG_MAX, "patroni_supervisor has not answered since %s, so all health checks of this member fail",
+			snprintf(text, HA_HANG_MAX, "patroni_supervisor has not responded since %s, so all health checks of this member fail",
 					 since);
 			break;
 		case HEALTH_SIGNS:

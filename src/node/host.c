@@ -115,7 +115,7 @@ host_step(Host *host, HaInput *input)
 		host->snapshot_number++;
 	if (host->actions.is_incomplete)
 	{
-		host_log(host, 2, "out of memory in the HA loop, the step is taken again", NULL);
+		host_log(host, 2, "out of memory in the HA loop, retrying", NULL);
 		host->wake_at_ms = clock_now_ms() + 100;
 		return;
 	}
@@ -131,6 +131,7 @@ host_step(Host *host, HaInput *input)
 	{
 		atomic_store(&host->page->failsafe_until_ms, ha_failsafe_until_ms(host->node));
 		atomic_store(&host->page->bound_until_ms, ha_failsafe_bound_ms(host->node));
+		host_log_held_decision(host);
 	}
 }
 
@@ -210,7 +211,7 @@ host_take_input(Host *host, HostInput *waiting)
 				break;
 			command_forget(host, waiting->command.id);
 			host_answer(host, waiting->command.id, false,
-			            "this process does not control the node at the moment",
+			            "this process is not running the HA loop at the moment",
 			            "Try again in a moment.", "57P03");
 			return false;
 		case HA_INPUT_PROMISE:
@@ -274,8 +275,8 @@ host_task_done(Host *host, HaTask task, uint64_t task_id, HaTaskOutcome outcome,
 	char text[HA_REASON_MAX];
 
 	snprintf(text, sizeof(text), "task \"%s\" %s%s%.150s", ha_task_name(task),
-	         outcome == HA_TASK_OK          ? "is done"
-	         : outcome == HA_TASK_CANCELLED ? "was cancelled"
+	         outcome == HA_TASK_OK          ? "completed"
+	         : outcome == HA_TASK_CANCELLED ? "was canceled"
 	                                        : "failed",
 	         message != NULL && message[0] != '\0' ? ": " : "", message != NULL ? message : "");
 	host_event(host, "action", ha_task_name(task), text);
@@ -440,7 +441,7 @@ host_open(Host **result, HaHome home, LeasePage *page, const HostOps *ops, Error
 	if (host->queue == NULL || host->node == NULL || host->epoll_fd < 0)
 	{
 		host_close(host);
-		return error_set(error, "could not make the HA loop: %s", strerror(errno));
+		return error_set(error, "could not create the HA loop: %s", strerror(errno));
 	}
 	if (!peers_open(&host->peers, peer_answered, host, error) ||
 	    !host_watch_fd(host, peers_fd(host->peers), error))

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "node/host_internal.h"
 
 /* A member that could not be asked is silent. */
@@ -80,21 +81,50 @@ set_fence(Host *host, const HaAction *action)
 		char text[HA_REASON_MAX + 32];
 
 		snprintf(text, sizeof(text), "%s%s%s",
-				 is_open ? "writes are allowed" : "writes are refused",
+				 is_open ? "writes are allowed" : "writes are rejected",
 				 action->because[0] != '\0' ? ": " : "", action->because);
 		host_event(host, "action", is_open ? "fence-open" : "fence-closed", text);
 	}
 }
 
+/* A decision that recurs after one of these has changed is news again. */
+static void
+note_situation(Host *host)
+{
+	const ClusterView *view = dcs_view(host->dcs);
+	char text[CLUSTER_NAME_MAX + 80];
+
+	snprintf(text, sizeof(text), "%d %d %d %d %d %d %s", (int) ha_role(host->node),
+			 ha_has_lease(host->node), ha_is_paused(host->node), host->is_reachable,
+			 host->postgres.server == HA_SERVER_RUNNING, host->postgres.hang[0] != '\0',
+			 view != NULL && view->has_leader ? view->leader : "");
+	decision_log_situation(&host->decision_log, hash_text(text));
+}
+
+/* After each step: log the decision in force if it was held back and has lasted. */
+void
+host_log_held_decision(Host *host)
+{
+	const char *line =
+		decision_log_due(&host->decision_log, clock_now_ms(), ha_decision(host->node)->rule);
+
+	if (line != NULL)
+		host_log(host, 1, line, NULL);
+}
+
 static void
 log_decision(Host *host, const HaAction *action)
 {
-	char detail[HA_TEXT_MAX + 128];
+	char line[DECISION_LOG_LINE_MAX];
+	int level;
 
-	snprintf(detail, sizeof(detail), "Rule \"%s\".%s%s", action->rule == NULL ? "" : action->rule,
-			 action->detail[0] != '\0' ? " " : "", action->detail);
+	note_situation(host);
+	level = decision_log_level(&host->decision_log, clock_now_ms(), action,
+							   ha_decision(host->node)->rule);
+	decision_log_line(action, line);
 	if (host->ops.log != NULL)
-		host->ops.log(host->ops.context, action->level, action->because, detail,
+		host->ops.log(host->ops.context, level, line,
+					  action->detail[0] != '\0' ? action->detail : NULL,
 					  action->hint[0] != '\0' ? action->hint : NULL);
 	if (action->level > 0)
 		host_event(host, "decision", action->rule, action->because);
@@ -107,22 +137,24 @@ describe_action(const HaAction *action, char *text, size_t size)
 	switch (action->kind)
 	{
 		case HA_ACQUIRE:
-			snprintf(text, size, "try to take the leader lease");
+			snprintf(text, size, "try to acquire the leader lock");
 			break;
 		case HA_RELEASE:
-			snprintf(text, size, "release the leader lease");
+			snprintf(text, size, "release the leader lock");
 			break;
 		case HA_YIELD:
-			snprintf(text, size, "give control to the supervisor");
+			snprintf(text, size, "hand control to the supervisor");
 			break;
 		case HA_PROMOTE:
 			snprintf(text, size, "promote");
 			break;
 		case HA_PLACE_HISTORY:
-			snprintf(text, size, "mark timeline %u as taken", action->timeline);
+			snprintf(text, size, "reserve timeline %u", action->timeline);
 			break;
 		case HA_FOLLOW:
-			snprintf(text, size, action->url[0] == '\0' ? "follow nobody" : "follow \"%.120s\"",
+			snprintf(text, size,
+					 action->url[0] == '\0' ? "stop following the upstream server"
+											: "follow \"%.120s\"",
 					 action->member);
 			break;
 		case HA_CREATE_SLOT:
@@ -136,7 +168,7 @@ describe_action(const HaAction *action, char *text, size_t size)
 			break;
 		case HA_SET_SYNC_NAMES:
 			if (action->text == NULL)
-				snprintf(text, size, "let the configured synchronous_standby_names hold again");
+				snprintf(text, size, "restore the configured synchronous_standby_names");
 			else
 				snprintf(text, size, "set synchronous_standby_names to \"%.150s\"", action->text);
 			break;
@@ -144,13 +176,13 @@ describe_action(const HaAction *action, char *text, size_t size)
 			snprintf(text, size, "start task \"%s\"", ha_task_name(action->task));
 			break;
 		case HA_CANCEL_TASK:
-			snprintf(text, size, "cancel the task under way");
+			snprintf(text, size, "cancel the running task");
 			break;
 		case HA_CALLBACK:
 			snprintf(text, size, "run callback \"%.60s\"", action->key);
 			break;
 		case HA_EXIT:
-			snprintf(text, size, "end the supervisor with exit code %d", action->exit_code);
+			snprintf(text, size, "exit with code %d", action->exit_code);
 			break;
 		default:
 			return false;

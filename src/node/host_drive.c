@@ -48,7 +48,7 @@ host_lose_baton(Host *host)
 	if (!host->is_driving)
 		return;
 	host->is_driving = false;
-	snprintf(text, sizeof(text), "the %s took control of this node", other_name(host));
+	snprintf(text, sizeof(text), "the %s took over the HA loop", other_name(host));
 	host_log(host, 2, text, NULL);
 	host_event(host, "baton", "lost-baton", text);
 
@@ -65,7 +65,7 @@ host_lose_baton(Host *host)
 		host->ops.act(host->ops.context, &actions.items[i]);
 	}
 	ha_actions_free(&actions);
-	stop_driving(host, "control of the node changed hands before the command was done");
+	stop_driving(host, "the HA loop moved to another process before the command finished");
 	host->has_lost_baton = true;
 }
 
@@ -97,9 +97,9 @@ host_drive(Host *host, uint32_t generation, const char *saved, Error *error)
 		host->has_postgres && now_ms - host->postgres_at_ms <= POSTGRES_FRESH_MS;
 
 	if (host->local == NULL)
-		return error_set(error, "cannot drive the node without a configuration");
+		return error_set(error, "cannot run the HA loop without a configuration");
 	if (lease_page_generation(host->page) != generation)
-		return error_set(error, "control of this node has changed hands since generation %u",
+		return error_set(error, "the HA loop has moved to another process since generation %u",
 						 generation);
 	/* of a home that died nothing is known but how it left the fence */
 	if (saved == NULL && left_us == LEASE_NEVER_US)
@@ -114,7 +114,7 @@ host_drive(Host *host, uint32_t generation, const char *saved, Error *error)
 		return error_set(error, "could not read the state that the %s saved", other_name(host));
 
 	if (host->is_driving)
-		stop_driving(host, "control of the node changed hands before the command was done");
+		stop_driving(host, "the HA loop moved to another process before the command finished");
 	for (int age = LEASE_EARLIER_SESSIONS - 1; age >= 0; age--)
 	{
 		lease_page_get_earlier_session(host->page, age, former);
@@ -141,11 +141,12 @@ host_drive(Host *host, uint32_t generation, const char *saved, Error *error)
 	if (dcs_view(host->dcs) != NULL)
 		queue_push_once(host, HA_INPUT_CLUSTER, &host->view_is_queued);
 	if (host->has_been_told)
-		queue_push_reachable(host, "the store was not reachable when control was taken over");
+		queue_push_reachable(host,
+							 "the DCS was unreachable when this process took over the HA loop");
 	queue_push_once(host, HA_INPUT_TICK, &host->tick_is_queued);
 	host_event(host, "baton", "drive",
-			   host->home == HA_HOME_WORKER ? "the worker controls this node"
-											: "the supervisor controls this node");
+			   host->home == HA_HOME_WORKER ? "the worker runs the HA loop"
+											: "the supervisor runs the HA loop");
 	return true;
 }
 
@@ -163,10 +164,10 @@ host_rest(Host *host)
 	saved = ha_node_save(host->node);
 	if (saved == NULL)
 		saved = strdup("{}");
-	stop_driving(host, "control of the node changed hands before the command was done");
+	stop_driving(host, "the HA loop moved to another process before the command finished");
 	host_event(host, "baton", "rest",
-			   host->home == HA_HOME_WORKER ? "the worker gave control back"
-											: "the supervisor gave control to the worker");
+			   host->home == HA_HOME_WORKER ? "the worker handed the HA loop to the supervisor"
+											: "the supervisor handed the HA loop to the worker");
 	return saved;
 }
 

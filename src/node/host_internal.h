@@ -9,6 +9,7 @@
 
 #include <string.h>
 
+#include "node/decision_log.h"
 #include "node/events.h"
 #include "node/host.h"
 #include "node/move.h"
@@ -157,6 +158,7 @@ struct Host
 	int64_t answered_ms; /* host_store_answered_ms() */
 
 	HostEvents events;
+	DecisionLog decision_log;
 	uint64_t snapshot_number;
 
 	Trace *trace;     /* NULL: nothing is recorded */
@@ -213,6 +215,7 @@ extern void host_tell_sighting(Host *host);
 extern void host_hear_sighting(Host *host);
 
 /* host_act.c */
+extern void host_log_held_decision(Host *host);
 extern void host_carry_out(Host *host, const HaAction *action);
 
 /* edit_config.c */

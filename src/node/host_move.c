@@ -82,8 +82,8 @@ warn_of_loss(Host *host, HostMove *move, const ClusterView *view)
 		!host->postgres.is_in_recovery && host->postgres.flush_lsn > newest)
 		newest = host->postgres.flush_lsn;
 	snprintf(move->warning, sizeof(move->warning),
-			 "; it is not a synchronous standby: %lld bytes of WAL or more may be lost, "
-			 "acknowledged writes among them",
+			 "; it is not a synchronous standby: %lld bytes of WAL or more may be lost, including "
+			 "acknowledged commits",
 			 (long long) (newest > position ? newest - position : 0));
 	snprintf(message, sizeof(message), "failover to \"%.100s\"%s", name, move->warning);
 	host_log(host, 2, message, NULL);
@@ -96,10 +96,10 @@ log_request(Host *host, const HostMove *move)
 	const char *quote = request->candidate[0] != '\0' ? "\"" : "";
 	char message[HA_TEXT_MAX];
 
-	snprintf(message, sizeof(message), "%s asks for a %s%s to %s%.100s%s%s%s%s%.200s",
+	snprintf(message, sizeof(message), "%s requested a %s%s to %s%.100s%s%s%s%s%.200s",
 			 move->move.is_patronis ? "REST" : "SQL", request->is_scheduled ? "scheduled " : "",
 			 move_name(&move->move), quote,
-			 request->candidate[0] != '\0' ? request->candidate : "the best member", quote,
+			 request->candidate[0] != '\0' ? request->candidate : "the best candidate", quote,
 			 request->is_scheduled ? " at " : "", request->scheduled_at,
 			 move->reason[0] != '\0' ? ": " : "", move->reason);
 	host_log(host, 1, message, NULL);
@@ -283,7 +283,7 @@ move_give_up(Host *host, const char *reason)
 		HostMove *move = &host->moves[i];
 		MoveAnswer answer = {
 			.sqlstate = "57P03",
-			.detail = "The command may still be carried out; look at the state of the cluster.",
+			.detail = "The command may still be executed; check the state of the cluster.",
 			.hint = "",
 		};
 

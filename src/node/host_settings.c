@@ -235,10 +235,9 @@ refuse_dynamic(Host *host, const ClusterView *view, const ConfigProblems *proble
 
 	snprintf(detail, sizeof(detail), "%s%s%s", first == NULL ? "" : first->key,
 			 first == NULL ? "" : ": ", first == NULL ? "" : first->message);
-	host_log(host, 2, "the dynamic configuration cannot be used, the old one stays in force",
-			 detail);
+	host_log(host, 2, "the dynamic configuration is invalid, keeping the previous one", detail);
 	host_event(host, "store", "bad-configuration",
-			   "the dynamic configuration cannot be used, the old one stays in force");
+			   "the dynamic configuration is invalid, keeping the previous one");
 	host->refused_version = view->config_version;
 }
 
@@ -258,8 +257,7 @@ say_left_out(Host *host, const ConfigProblems *problems)
 			continue;
 		n_said++;
 		snprintf(message, sizeof(message),
-				 "\"%s\" in the dynamic configuration cannot be used, all other keys are in force",
-				 problem->key);
+				 "ignoring invalid setting \"%s\" in the dynamic configuration", problem->key);
 		snprintf(detail, sizeof(detail), "%s: %s.", problem->key, problem->message);
 		if (host->ops.log != NULL)
 			host->ops.log(host->ops.context, 2, message, detail,

@@ -86,8 +86,8 @@ say_refusal(Host *host, const DcsReply *reply)
 		return;
 	*said = hash_text(reply->error.message);
 	host_log(host, 1,
-			 reply->operation == DCS_ACQUIRE_LEADER ? "could not take the leader lease yet"
-													: "could not write to the store",
+			 reply->operation == DCS_ACQUIRE_LEADER ? "could not acquire the leader lock yet"
+													: "could not write to the DCS",
 			 reply->error.message);
 	host_event(host, "store", "store-refuses", reply->error.message);
 }
@@ -101,13 +101,13 @@ say_renewal(Host *host, const DcsReply *reply)
 	if (reply->outcome == DCS_DONE || reply->outcome == DCS_LOST_RACE)
 	{
 		if (*said == RENEWALS_FAIL && reply->outcome == DCS_DONE)
-			host_log(host, 1, "the leader lease can be renewed again", NULL);
+			host_log(host, 1, "renewed the leader lock again", NULL);
 		*said = 0;
 	}
 	else if (*said != RENEWALS_FAIL)
 	{
 		*said = RENEWALS_FAIL;
-		host_log(host, 2, "could not renew the leader lease", reply->error.message);
+		host_log(host, 2, "could not renew the leader lock", reply->error.message);
 		host_event(host, "store", "renewal-failed", reply->error.message);
 	}
 }
@@ -158,15 +158,20 @@ reachable_changed(void *context, bool is_reachable, const Error *error)
 {
 	Host *host = context;
 	const char *reason = error == NULL ? "" : error->message;
+	/* the DCS of a new cluster has no quorum until most of its nodes have been started */
+	bool is_expected =
+		dcs_view(host->dcs) == NULL && host->has_postgres && host->postgres.data == HA_DATA_EMPTY;
 	char text[HA_REASON_MAX];
 
 	host->is_reachable = is_reachable;
 	host->has_been_told = true;
 	if (is_reachable)
-		host_copy_text(text, sizeof(text), "the store can be reached");
+		host_copy_text(text, sizeof(text), "connected to the DCS");
+	else if (is_expected)
+		snprintf(text, sizeof(text), "waiting for the DCS: %.200s", reason);
 	else
-		snprintf(text, sizeof(text), "the store cannot be reached: %.200s", reason);
-	host_log(host, is_reachable ? 1 : 2, text, NULL);
+		snprintf(text, sizeof(text), "the DCS is unreachable: %.200s", reason);
+	host_log(host, is_reachable || is_expected ? 1 : 2, text, NULL);
 	host_event(host, "store", is_reachable ? "store-reachable" : "store-unreachable", text);
 	queue_push_reachable(host, reason);
 }
@@ -195,8 +200,8 @@ change_store(Host *host, const DcsConfig *config, Error *error)
 		 strcmp(config->options, old->options) != 0))
 		return dcs_move(host->dcs, config, error);
 	if (is_other_kind)
-		return error_set(error, "it can be another one only while the cluster is paused; use "
-								"\"patroni_ctl store move\"");
+		return error_set(error, "a different DCS can be configured only while the cluster is "
+								"paused; use \"patroni_ctl store move\"");
 	return dcs_reconfigure(host->dcs, config, error);
 }
 
@@ -224,7 +229,7 @@ host_configure_dcs(Host *host, const Settings *settings, Error *error)
 		if (!dcs_open(&host->dcs, &config, &callbacks, error))
 		{
 			host->dcs = NULL;
-			return error_wrap(error, "could not open the store");
+			return error_wrap(error, "could not connect to the DCS");
 		}
 		if (!host_watch_fd(host, dcs_fd(host->dcs), error))
 		{
@@ -237,7 +242,7 @@ host_configure_dcs(Host *host, const Settings *settings, Error *error)
 	{
 		old_fd = dcs_fd(host->dcs);
 		if (!change_store(host, &config, error))
-			return error_wrap(error, "could not change the settings of the store");
+			return error_wrap(error, "could not change the DCS settings");
 		if (dcs_fd(host->dcs) != old_fd)
 		{
 			(void) epoll_ctl(host->epoll_fd, EPOLL_CTL_DEL, old_fd, NULL);
@@ -271,7 +276,7 @@ submit_request(Host *host, const HaAction *action, DcsOperation operation, const
 	request.timeout_ms = action->timeout_ms;
 	if (!dcs_submit(host->dcs, &request, &error))
 	{
-		host_log(host, 2, "could not send a request to the store", error.message);
+		host_log(host, 2, "could not send a request to the DCS", error.message);
 		queue_push_not_sent(host, action->request_id, error.message);
 	}
 }

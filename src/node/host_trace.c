@@ -13,7 +13,7 @@
 static void
 trace_failed(Host *host, const Error *error)
 {
-	host_log(host, 2, error->message, "The HA loop goes on, its inputs are not recorded any more.");
+	host_log(host, 2, error->message, "The HA loop continues without recording its inputs.");
 	trace_close(host->trace);
 	host->trace = NULL;
 }
@@ -88,7 +88,7 @@ host_trace(Host *host, const char *path, Error *error)
 	{
 		trace_close(host->trace);
 		host->trace = NULL;
-		host_log(host, 1, "the inputs of the HA loop are not recorded any more", NULL);
+		host_log(host, 1, "stopped recording the inputs of the HA loop", NULL);
 	}
 	if (path == NULL || path[0] == '\0')
 		return true;

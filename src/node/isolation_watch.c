@@ -103,8 +103,8 @@ look_for_answers(IsolationWatch *watch, const IsolationFacts *facts, IsolationVe
 	}
 	else if (store_answers || facts->deadline_us > watch->seen_deadline_us)
 	{
-		release(watch, facts->now_ms, store_answers ? "the store answers" :
-				"the leader lease was prolonged", verdict);
+		release(watch, facts->now_ms, store_answers ? "the DCS has responded" :
+				"the leader lock was renewed", verdict);
 		forget_wal(watch);
 		watch->proven_lsn = facts->flushed_lsn;
 	}
@@ -120,7 +120,7 @@ isolation_watch_look(IsolationWatch *watch, const IsolationFacts *facts)
 
 	if (!facts->is_at_risk)
 	{
-		release(watch, now_ms, "there is nothing to hold them for", &verdict);
+		release(watch, now_ms, "the hold no longer applies", &verdict);
 		forget_wal(watch);
 		watch->looked_at_ms = 0;
 		return verdict;

@@ -20,7 +20,7 @@
 /* What keeps a member from being a candidate, as far as its key tells; the leader asks it. */
 #define UNFIT (HA_WHY(HA_UNFIT_TAGGED) | HA_WHY(HA_UNFIT_DOWN) | HA_WHY(HA_UNFIT_UNASKABLE))
 
-#define HINT_EXPLAIN "SELECT * FROM patroni.explain() tells which members could lead."
+#define HINT_EXPLAIN "SELECT * FROM patroni.explain() shows which members can be promoted."
 
 typedef enum Problem
 {
@@ -57,14 +57,14 @@ static const struct
 	const char *detail; /* NULL: what speaks against the candidates */
 	const char *hint;
 } problems[PROBLEMS] = {
-	[STORE_SILENT] = { 503, "the store cannot be reached", "55000", "The store does not answer.",
+	[STORE_SILENT] = { 503, "the DCS is unreachable", "55000", "The DCS is unreachable.",
 					   "SELECT patroni.status() shows since when." },
 	[NOT_SCHEDULED] = { 404, "no switchover is scheduled", "55000", "", "" },
 	[NO_CANDIDATE] = { 400, "Failover could be performed only to a specific candidate", "22023",
 					   "A failover needs a candidate.", HINT_EXPLAIN },
 	[NO_LEADER] = { 400, "Switchover could be performed only from a specific leader", "55000",
 					"The cluster has no leader.",
-					"Use patroni.failover() to name a member that shall lead." },
+					"Use patroni.failover() to name the member to promote." },
 	[FAILOVER_LATER] = { 400, "Failover can't be scheduled", "22023",
 						 "A failover cannot be scheduled.", "" },
 	[PAUSED_LATER] = { 400, "Can't schedule switchover in the paused state", "55000",
@@ -73,7 +73,7 @@ static const struct
 	[TIME_UNREADABLE] = { 422,
 						  "Unable to parse scheduled timestamp. It should be in an unambiguous "
 						  "format, e.g. ISO 8601",
-						  "22023", "The scheduled time cannot be read.", "" },
+						  "22023", "The scheduled time is invalid.", "" },
 	[TIME_WITHOUT_ZONE] = { 400, "Timezone information is mandatory for the scheduled switchover",
 							"22023", "The scheduled time has no time zone.", "" },
 	[TIME_IS_PAST] = { 422, "Cannot schedule switchover in the past", "22023",
@@ -82,15 +82,15 @@ static const struct
 				 "55000", "A candidate must be named while the cluster is paused.",
 				 "Name a candidate, or SELECT patroni.resume() first." },
 	[TO_ITSELF] = { 400, "Switchover target and source are the same", "22023",
-					"The candidate is the leader already.", "" },
+					"The candidate is already the leader.", "" },
 	[OTHER_LEADER] = { 412, "leader name does not match", "22023",
-					   "The named leader does not lead.",
-					   "SELECT name FROM patroni.member WHERE role = 'leader' tells who does." },
-	[LEADS_ALREADY] = { 503, "Failover failed: the candidate is the leader already", "22023",
-						"The candidate is the leader already.", "" },
-	[IS_REQUESTED] = { 503, "another switchover or failover is requested already", "55000",
-					   "Another switchover or failover is requested already.",
-					   "patroni_ctl flush CLUSTER switchover forgets a scheduled one." },
+					   "The named member is not the leader.",
+					   "SELECT name FROM patroni.member WHERE role = 'leader' shows the leader." },
+	[LEADS_ALREADY] = { 503, "Failover failed: the candidate is already the leader", "22023",
+						"The candidate is already the leader.", "" },
+	[IS_REQUESTED] = { 503, "another switchover or failover is already requested", "55000",
+					   "Another switchover or failover is already requested.",
+					   "patroni_ctl flush CLUSTER switchover cancels a scheduled one." },
 	[IS_ASYNCHRONOUS] = { 412, "candidate name does not match with sync_standby", "55000", NULL,
 						  HINT_EXPLAIN },
 	[IS_ABSENT] = { 412, "candidate does not exists", "42704", NULL,
@@ -107,8 +107,8 @@ static const struct
 							  "candidate",
 							  "55000", "The leader has no site.", "Name a candidate." },
 	[NONE_IS_FIT] = { 412, "is not possible: no good candidates have been found", "55000", NULL,
-					  "Name another candidate; SELECT * FROM patroni.explain() tells which ones "
-					  "could lead." },
+					  "Name another candidate; SELECT * FROM patroni.explain() shows which "
+					  "members can be promoted." },
 };
 
 /* Its name for people. */
@@ -413,8 +413,8 @@ move_look(const Move *move, const ClusterView *view, MoveAnswer *answer)
 			 move->is_switchover ? "Switchover" : "Failover", refused[0] != '\0' ? ": " : "",
 			 refused);
 	snprintf(answer->message, sizeof(answer->message), "%s failed", move_name(move));
-	snprintf(answer->detail, sizeof(answer->detail), "The leader refused: %s.",
-			 refused[0] != '\0' ? refused : "it gave no reason");
+	snprintf(answer->detail, sizeof(answer->detail), "The leader rejected the request: %s.",
+			 refused[0] != '\0' ? refused : "no reason given");
 	return true;
 }
 
@@ -425,7 +425,7 @@ move_accept(const Move *move, MoveAnswer *answer)
 	const char *candidate = move->request.candidate;
 
 	end_well(answer, 202, "%s to %s accepted", move_name(move),
-			 candidate[0] != '\0' ? candidate : "the best member");
+			 candidate[0] != '\0' ? candidate : "the best candidate");
 }
 
 /* The key was not written, as far as is known. */
@@ -435,15 +435,15 @@ move_fail(const Move *move, DcsOutcome outcome, MoveAnswer *answer)
 	memset(answer, 0, sizeof(*answer));
 	answer->status = move->is_flush && outcome == DCS_LOST_RACE ? 409 : 503;
 	answer->sqlstate = "55000";
-	answer->hint = "SELECT * FROM patroni.event tells what happened.";
+	answer->hint = "SELECT * FROM patroni.event shows what happened.";
 	if (!move->is_flush)
 		snprintf(answer->text, sizeof(answer->text), "failed to write failover key into DCS");
 	snprintf(answer->message, sizeof(answer->message), "%s",
-			 outcome == DCS_UNKNOWN ? "the request may or may not have been written to the store"
-									: "could not write the request to the store");
+			 outcome == DCS_UNKNOWN ? "the request may or may not have been written to the DCS"
+									: "could not write the request to the DCS");
 	snprintf(answer->detail, sizeof(answer->detail), "%s",
-			 outcome == DCS_LOST_RACE ? "Somebody else wrote it at the same time."
-									  : "The store did not answer.");
+			 outcome == DCS_LOST_RACE ? "Another client wrote it concurrently."
+									  : "The DCS did not respond.");
 }
 
 /* It is not over after so long. */
@@ -453,10 +453,10 @@ move_time_out(const Move *move, int seconds, MoveAnswer *answer)
 	memset(answer, 0, sizeof(*answer));
 	answer->status = 503;
 	answer->sqlstate = "57014";
-	answer->hint = "SELECT * FROM patroni.event tells what happened.";
+	answer->hint = "SELECT * FROM patroni.event shows what happened.";
 	snprintf(answer->text, sizeof(answer->text),
 			 "%s status unknown after %d seconds; operation may still be in progress",
 			 move->is_switchover ? "Switchover" : "Failover", seconds);
-	snprintf(answer->message, sizeof(answer->message), "the command did not end in time");
-	snprintf(answer->detail, sizeof(answer->detail), "It may still be carried out.");
+	snprintf(answer->message, sizeof(answer->message), "the command timed out");
+	snprintf(answer->detail, sizeof(answer->detail), "It may still be executed.");
 }

@@ -38,7 +38,7 @@ put_succeed(Host *host, HostPut *put, uint64_t version)
 	action.command_id = put->command_id;
 	action.ok = true;
 	action.version = version;
-	host_copy_text(action.because, sizeof(action.because), "the request is in the store");
+	host_copy_text(action.because, sizeof(action.because), "the request was written to the DCS");
 	memset(put, 0, sizeof(*put));
 	host_event(host, "command", rule, action.because);
 	host->ops.act(host->ops.context, &action);
@@ -68,11 +68,11 @@ put_reply(Host *host, const DcsReply *reply)
 				put_succeed(host, put, reply->version);
 				break;
 			case DCS_LOST_RACE:
-				put_refuse(host, put, "somebody else wrote the request at the same time", NULL,
+				put_refuse(host, put, "another client wrote the request concurrently", NULL,
 						   "40001");
 				break;
 			case DCS_NOT_SENT:
-				put_refuse(host, put, "could not write the request to the store",
+				put_refuse(host, put, "could not write the request to the DCS",
 						   reply->error.message, "55000");
 				break;
 			case DCS_UNKNOWN:
@@ -116,7 +116,7 @@ put_submit(Host *host, const HostPut *wanted, DcsRequest *request)
 	request->id = HOST_REQUEST_BIT | host->next_request_id++;
 	if (!dcs_submit(host->dcs, request, &error))
 	{
-		host_log(host, 2, "could not send a request to the store", error.message);
+		host_log(host, 2, "could not send a request to the DCS", error.message);
 		return false;
 	}
 	*put = *wanted;

@@ -38,7 +38,7 @@ queue_push(Host *host, HaInputKind kind)
 
 	if (host->queue_count == HOST_QUEUE)
 	{
-		host_log(host, 2, "too many events wait, one is dropped", NULL);
+		host_log(host, 2, "the event queue is full, dropping an event", NULL);
 		return NULL;
 	}
 	input = &host->queue[(host->queue_first + host->queue_count) % HOST_QUEUE];
@@ -174,8 +174,7 @@ commands_give_up(Host *host, const char *reason)
 		uint64_t id = host->commands[--host->n_commands];
 
 		host_answer(host, id, false, reason,
-					"The command may still be carried out; look at the state of the cluster.",
-					"57P03");
+					"The command may still be executed; check the state of the cluster.", "57P03");
 	}
 	edit_give_up(host, reason);
 	move_give_up(host, reason);

@@ -115,11 +115,11 @@ drive(SupervisorEnd *end, uint32_t generation, const char *saved)
 }
 
 static void
-drive_instead(SupervisorEnd *end, uint32_t generation, const char *because)
+drive_instead(SupervisorEnd *end, uint32_t generation, int level, const char *because)
 {
 	if (generation == 0)
 		return;
-	host_log(end->host, 1, "took control of this node", because);
+	host_log(end->host, level, "the supervisor took over the HA loop", because);
 	drive(end, generation, NULL);
 }
 
@@ -148,10 +148,10 @@ follow(SupervisorEnd *end, BatonVerdict verdict)
 	if (message != NULL)
 	{
 		end->watch.worker_drives = true;
-		host_log(end->host, 1, "gave control of this node to the worker", NULL);
+		host_log(end->host, 0, "handed the HA loop to the worker", NULL);
 		(void) supervisor_end_send(end, message);
 	}
-	drive_instead(end, generation, verdict.because);
+	drive_instead(end, generation, verdict.is_routine ? 0 : 1, verdict.because);
 	return generation != 0;
 }
 
@@ -163,7 +163,9 @@ bool
 supervisor_end_start(SupervisorEnd *end)
 {
 	BatonFacts facts = facts_now(end);
-	BatonVerdict verdict = { .step = BATON_TAKE, .because = "The supervisor was started." };
+	BatonVerdict verdict = { .step = BATON_TAKE,
+							 .because = "The supervisor was started.",
+							 .is_routine = true };
 
 	return (facts.has_server && facts.holder == LEASE_HOLDER_WORKER) || follow(end, verdict);
 }
@@ -177,8 +179,8 @@ supervisor_end_turn(SupervisorEnd *end, bool must_stop)
 	supervisor_end_give_up(end, false);
 	if (must_stop && baton_watch_stop(&end->watch, end->host, &facts))
 		(void) supervisor_end_send(end, json_pack("{s:s, s:s, s:s}", "type", "give", "reason",
-												  "the supervisor was told to stop", "goal_command",
-												  "shutdown"));
+												  "the supervisor received a shutdown request",
+												  "goal_command", "shutdown"));
 	(void) follow(end, baton_watch_turn(&end->watch, &facts));
 }
 
@@ -229,8 +231,8 @@ got_hello(SupervisorEnd *end, const json_t *message)
 	end->is_connected = true;
 	supervisor_end_send_config(end);
 	if (end->is_connected)
-		drive_instead(end, baton_watch_hello(&end->watch, end->host->page, message),
-					  "The worker that had control is gone.");
+		drive_instead(end, baton_watch_hello(&end->watch, end->host->page, message), 1,
+					  "The worker that ran the HA loop has exited.");
 }
 
 static void
@@ -241,15 +243,16 @@ got_baton(SupervisorEnd *end, const json_t *message)
 
 	if (!baton_watch_returned(&end->watch, end->host->page, message))
 	{
-		baton_say(end->host, 2, NULL, "the worker gave back generation %u, which is not current",
+		baton_say(end->host, 2, NULL,
+				  "the worker returned generation %u of the HA loop, which is not current",
 				  generation);
 		return;
 	}
 	if (end->watch.was_refused)
-		home->log(home->context, 2, "the worker cannot take control of this node",
-				  "The supervisor goes on in its place.", "The server's log says why.");
+		home->log(home->context, 2, "the worker cannot run the HA loop",
+				  "The supervisor runs it instead.", "See the server log for the reason.");
 	else
-		host_log(end->host, 1, "the worker gave control of this node back", NULL);
+		host_log(end->host, 0, "the worker handed the HA loop to the supervisor", NULL);
 	drive(end, generation, json_string_value(json_object_get(message, "saved")));
 }
 
@@ -331,9 +334,9 @@ tell_wait(SupervisorEnd *end, const char *url)
 	if (end->name.has_told)
 		return;
 	snprintf(detail, sizeof(detail),
-			 "It is from another node or address, %s, which does not answer.",
-			 url[0] == '\0' ? "that it does not tell" : url);
-	host_log(end->host, 1, "waiting for the store to forget the last member of this name", detail);
+			 "It was registered from another node or address, %s, which is unreachable.",
+			 url[0] == '\0' ? "not published" : url);
+	host_log(end->host, 1, "waiting for the previous member key of this name to expire", detail);
 	end->name.has_told = true;
 }
 

@@ -57,8 +57,8 @@ source_judge(const DivergenceFacts *facts, const char *leader, Error *error)
 		facts->local_system_identifier == facts->leader_system_identifier)
 		return HA_TASK_OK;
 	error_set(error,
-			  "this data directory is of another cluster (system identifier %llu, leader \"%s\" "
-			  "has %llu): if nobody needs it, remove it by hand",
+			  "this data directory belongs to another cluster (system identifier %llu, leader "
+			  "\"%s\" has %llu): remove it by hand if it is not needed",
 			  (unsigned long long) facts->local_system_identifier, leader,
 			  (unsigned long long) facts->leader_system_identifier);
 	return HA_TASK_IMPOSSIBLE;
@@ -131,7 +131,7 @@ rewind_next(Rewind *rewind)
 	if (divergence_awaits_promotion(&rewind->facts))
 		error_set(&rewind->why, "leader \"%s\" is still in recovery", rewind->leader);
 	else if (!rewind->leader_has_checkpoint)
-		error_set(&rewind->why, "leader \"%s\" has not yet done its checkpoint after promotion",
+		error_set(&rewind->why, "leader \"%s\" has not completed its checkpoint after promotion",
 				  rewind->leader);
 	else if (rewind->facts.local_timeline == rewind->facts.leader_timeline &&
 			 (result->divergence == HA_DIVERGENCE_NONE ||

@@ -50,16 +50,16 @@ check_file(const Trace *trace, Error *error)
 	char start[sizeof(LINE_START) - 1];
 
 	if (fstat(trace->fd, &st) != 0)
-		return error_set(error, "could not look at it: %s", strerror(errno));
+		return error_set(error, "could not stat it: %s", strerror(errno));
 	if (!S_ISREG(st.st_mode))
-		return error_set(error, "it is no regular file");
+		return error_set(error, "it is not a regular file");
 	if (st.st_uid != geteuid())
 		return error_set(error, "it belongs to another user");
 	if (st.st_size > 0 && (pread(trace->fd, start, sizeof(start), 0) != (ssize_t) sizeof(start) ||
 	                       memcmp(start, LINE_START, sizeof(start)) != 0))
-		return error_set(error, "it holds something else than a trace");
+		return error_set(error, "it is not a trace file");
 	if ((st.st_mode & 077) != 0 && fchmod(trace->fd, 0600) != 0)
-		return error_set(error, "could not make it private: %s", strerror(errno));
+		return error_set(error, "could not restrict its permissions: %s", strerror(errno));
 	return true;
 }
 
@@ -164,7 +164,7 @@ write_line(Trace *trace, json_t *line, Error *error)
 	if (ok)
 		return true;
 	trace->has_ended = true;
-	return error_wrap(error, "could not write trace file \"%s\" any more", trace->path);
+	return error_wrap(error, "could not write trace file \"%s\"", trace->path);
 }
 
 /* From here on there is an engine that knows nothing. */

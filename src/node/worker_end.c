@@ -176,17 +176,17 @@ worker_end_yield(WorkerEnd *end, const char *why)
 	if (end->is_connected && !end->misses_supervisor)
 	{
 		end->has_said_so = false;
-		host_log(end->host, 1, "giving control of this node to the supervisor", why);
+		host_log(end->host, 0, "handing the HA loop to the supervisor", why);
 		worker_end_leave(end);
 		return true;
 	}
-	snprintf(detail, sizeof(detail), "It %s; control is wanted there because: %s.",
-			 end->is_connected ? "does not answer" : "is not connected",
+	snprintf(detail, sizeof(detail), "The supervisor %s, and is needed because %s.",
+			 end->is_connected ? "is unreachable" : "is not connected",
 			 why[0] != '\0' ? why : "no reason given");
 	if (!end->has_said_so)
-		home->log(home->context, 2, "could not give control of this node to the supervisor", detail,
-				  "Start patroni_supervisor for this data directory, if it does not go on by "
-				  "itself.");
+		home->log(home->context, 2, "could not hand the HA loop to the supervisor", detail,
+				  "Start patroni_supervisor for this data directory, unless it restarts "
+				  "automatically.");
 	end->has_said_so = true;
 	return false;
 }
@@ -205,8 +205,8 @@ got_baton(WorkerEnd *end, const json_t *message)
 		end->host->has_lost_baton = true;
 		snprintf(detail, sizeof(detail), "The lease page is at generation %u.",
 				 lease_page_generation(end->host->page));
-		baton_say(end->host, 1, detail, "ignoring control of this node under generation %u",
-				  generation);
+		baton_say(end->host, 1, detail,
+				  "ignoring an outdated hand-over of the HA loop, generation %u", generation);
 		return;
 	}
 	/* also what the supervisor wrote to files */
@@ -216,10 +216,10 @@ got_baton(WorkerEnd *end, const json_t *message)
 	error_clear(&error);
 	if (host_drive(end->host, generation, saved, &error))
 	{
-		baton_say(end->host, 1, NULL, "the worker controls this node, generation %u", generation);
+		baton_say(end->host, 0, NULL, "the worker runs the HA loop, generation %u", generation);
 		return;
 	}
-	baton_say(end->host, 2, NULL, "could not take control of this node: %s", error.message);
+	baton_say(end->host, 2, NULL, "could not take over the HA loop: %s", error.message);
 	generation = lease_page_take(end->host->page, generation, LEASE_HOLDER_SUPERVISOR);
 	if (generation != 0)
 		worker_end_send(end, baton_message(generation, saved, true), NULL);
@@ -241,7 +241,7 @@ got_give(WorkerEnd *end, const json_t *message)
 		host_process(end->host, clock_now_ms());
 		(void) end->ops->act(end->context);
 	}
-	worker_end_yield(end, reason != NULL ? reason : "the supervisor asked for it");
+	worker_end_yield(end, reason != NULL ? reason : "the supervisor requested it");
 }
 
 /* ------------------------------------------------------------------------
@@ -327,7 +327,7 @@ worker_end_listen(WorkerEnd *end)
 	if (is_closed)
 	{
 		host_log(end->host, 1, "the supervisor closed the connection",
-				 baton_is_held(end->host) ? "The worker goes on controlling this node." : NULL);
+				 baton_is_held(end->host) ? "The worker continues to run the HA loop." : NULL);
 		worker_end_disconnect(end);
 	}
 	look_and_tell(end);
@@ -347,7 +347,7 @@ worker_end_decide(WorkerEnd *end)
 	if (end->host->has_lost_baton)
 	{
 		end->host->has_lost_baton = false;
-		baton_say(end->host, 1, NULL, "the supervisor took control of this node, generation %u",
+		baton_say(end->host, 1, NULL, "the supervisor took over the HA loop, generation %u",
 				  lease_page_generation(end->host->page));
 		worker_end_disconnect(end);
 		connect_if_due(end);

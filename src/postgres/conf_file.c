@@ -371,7 +371,7 @@ server_parameters(const Settings *settings, int server_version_num, bool is_stan
 
 	*command_line = *config_file = NULL;
 	if (!settings_server_parameters(settings, server_version_num, command_line, config_file, problems))
-		return error_set(error, "server parameters cannot be used");
+		return error_set(error, "invalid server parameters");
 	if (!keep_preload(settings, *command_line, *config_file, error))
 	{
 		json_decref(*command_line);

@@ -86,7 +86,7 @@ conn_url_parse(const char *conn_url, ConnUrl *url, Error *error)
 		at = user + 1;
 	if (path != NULL &&
 		!url_decode(path + 1, (size_t) (end - path - 1), false, url->database, sizeof(url->database)))
-		return error_set(error, "conn_url has a bad database name");
+		return error_set(error, "conn_url has an invalid database name");
 	if (path == NULL)
 		path = end;
 	for (;;)
@@ -97,7 +97,7 @@ conn_url_parse(const char *conn_url, ConnUrl *url, Error *error)
 		if (url->n_hosts >= CONNINFO_HOSTS_MAX)
 			return error_set(error, "conn_url names more than %d hosts", CONNINFO_HOSTS_MAX);
 		if (!parse_host(at, (size_t) (stop - at), &url->hosts[url->n_hosts]))
-			return error_set(error, "conn_url has a bad host or port");
+			return error_set(error, "conn_url has an invalid host or port");
 		url->n_hosts++;
 		if (comma == NULL)
 			break;

@@ -117,12 +117,12 @@ control_file_parse(const unsigned char *data, size_t size, ControlFile *control,
 		if (layouts[i].control_version == control->control_version)
 			layout = &layouts[i];
 	if (layout == NULL)
-		return error_set(error, "control file has version %u, which this release does not know",
+		return error_set(error, "control file has unsupported version %u",
 						 control->control_version);
 	if (size < layout->at_crc + 4)
 		return error_set(error, "control file is too short");
 	if (crc32c(data, layout->at_crc) != get32(data + layout->at_crc))
-		return error_set(error, "control file has a wrong checksum");
+		return error_set(error, "control file has an incorrect checksum");
 
 	control->system_identifier = get64(data + AT_SYSTEM_IDENTIFIER);
 	state = get32(data + AT_STATE);
@@ -275,7 +275,7 @@ has_wal_sizes(const ControlFile *control, Error *error)
 {
 	if (control->wal_segment_size >= 1024 * 1024 && control->wal_block_size >= 1024)
 		return true;
-	return error_set(error, "control file has no sizes of WAL");
+	return error_set(error, "control file has no valid WAL sizes");
 }
 
 /*

@@ -96,7 +96,7 @@ data_directory_version(const char *data_directory, int *major, Error *error)
 	*major = atoi(text);
 	free(text);
 	if (*major < 9 || *major > 99)
-		return error_set(error, "file \"%s\" does not hold a version", path);
+		return error_set(error, "file \"%s\" does not contain a version number", path);
 	return true;
 }
 

@@ -161,8 +161,8 @@ decide_same_timeline(const DivergenceFacts *facts, DivergenceResult *result)
 	else if (facts->was_primary)
 	{
 		snprintf(result->reason, sizeof(result->reason),
-				 "this server and the source have both been the primary of timeline %u: "
-				 "all members of this cluster have to be copied anew", facts->local_timeline);
+				 "this server and the source have both been the primary of timeline %u: all "
+				 "members of this cluster must be cloned again", facts->local_timeline);
 		result->divergence = HA_DIVERGENCE_CLONE;
 	}
 	else if (facts->leader_lsn == 0)
@@ -305,8 +305,8 @@ divergence_sampled(WalSample sample, DivergenceResult *result)
 		return;
 	result->divergence = HA_DIVERGENCE_CLONE;
 	snprintf(result->reason, sizeof(result->reason),
-			 "timeline %u was made twice from one position, or written again from a restored backup: "
-			 "its WAL before %X/%X is not the leader's", result->common.timeline, LSN_ARGS(result->common.end));
+			 "timeline %u was created twice from one position, or written again from a restored "
+			 "backup: its WAL before %X/%X is not the leader's", result->common.timeline, LSN_ARGS(result->common.end));
 }
 
 /* Is this a standby that has not diverged, and has run out of WAL?  Then its upstream is asked for it. */
@@ -374,7 +374,7 @@ divergence_decide(const DivergenceFacts *facts, DivergenceResult *result)
 		facts->leader_system_identifier != facts->local_system_identifier)
 	{
 		snprintf(result->reason, sizeof(result->reason),
-				 "the leader is of another cluster: its system identifier is %llu, ours %llu",
+				 "the leader belongs to another cluster: its system identifier is %llu, this server's is %llu",
 				 (unsigned long long) facts->leader_system_identifier,
 				 (unsigned long long) facts->local_system_identifier);
 		result->is_other_cluster = true;

@@ -336,7 +336,7 @@ map_words(const json_t *map, const char *const *forbidden, const char *what,
 			(json_is_string(value) && json_string_length(value) == 0))
 			continue;
 		if (!scalar_text(value, text, sizeof(text)))
-			return error_set(error, "option \"%s\" of %s has no plain value", key, what);
+			return error_set(error, "option \"%s\" of %s must have a scalar value", key, what);
 		if (!add_option(key, json_is_true(value) ? NULL : text, forbidden, what,
 						words, n_words, error))
 			return false;
@@ -421,7 +421,7 @@ command_words(const char *command, char **words, int *n_words, Error *error)
 			if (c == '\0' && quote != '\0')
 			{
 				free(word);
-				return error_set(error, "command has an unfinished quote");
+				return error_set(error, "command has an unterminated quote");
 			}
 			if (in_word)
 			{

@@ -108,7 +108,7 @@ history_file_read(const char *data_directory, uint32_t timeline, TimelineHistory
 	if (*count < 0)
 	{
 		*count = 0;
-		return error_set(error, "file \"%s\" is no history file with at most %d lines", path, max);
+		return error_set(error, "file \"%s\" is not a history file of at most %d lines", path, max);
 	}
 	return true;
 }

@@ -265,8 +265,8 @@ own_conf_may_lead(const Settings *settings, Error *error)
 		return true;
 	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
 		if (path_join(path, sizeof(path), settings->data_dir, signals[i]) && access(path, F_OK) == 0)
-			return error_set(error, "\"%s\" is there, this server was not managed before, and no member "
-							 "leads: start the member on its primary first, or promote this server by "
-							 "hand to make it the primary", signals[i]);
+			return error_set(error, "\"%s\" exists, this server was not managed before, and there "
+							 "is no leader: start the member on its primary first, or "
+							 "promote this server by hand to make it the primary", signals[i]);
 	return true;
 }

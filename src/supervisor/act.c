@@ -51,7 +51,7 @@ promote(Supervisor *supervisor, Error *error)
 	pid_t pid = postmaster_pid(supervisor->postmaster);
 
 	if (pid == 0)
-		return error_set(error, "the server is not running");
+		return error_set(error, "PostgreSQL is not running");
 	return postmaster_promote(settings->data_dir, pid, error);
 }
 
@@ -277,8 +277,8 @@ needed_wal(const Supervisor *supervisor, Lsn wal_end)
 
 	if (needed < wal_end)
 		log_format(LOG_LEVEL_LOG,
-				   "the last %lld bytes of WAL hold nothing that clients were told of: who takes "
-				   "over need not have them",
+				   "the last %lld bytes of WAL contain no acknowledged commit: a failover "
+				   "candidate does not need them",
 				   (long long) (wal_end - needed));
 	return needed;
 }
@@ -378,7 +378,7 @@ act_carry_out(void *context, const HaAction *action)
 		case HA_PLACE_HISTORY:
 			if (!history_file_place(settings->data_dir, action->timeline, action->parent,
 									action->lsn, &error))
-				warn("mark a timeline as taken", &error);
+				warn("reserve a timeline", &error);
 			break;
 		case HA_FOLLOW:
 			if (!follow(supervisor, action, &error))
@@ -402,13 +402,13 @@ act_carry_out(void *context, const HaAction *action)
 			break;
 		case HA_EXIT:
 			log_write(action->exit_code == 0 ? LOG_LEVEL_LOG : LOG_LEVEL_FATAL,
-					  "the supervisor ends", action->because,
+					  "the supervisor is exiting", action->because,
 					  action->exit_code != HA_EXIT_FOREIGN
 						  ? NULL
-						  : "If the cluster was upgraded by pg_upgrade, run \"patroni_ctl adopt\" "
-							"where that was done, and give "
-							"the other members a new data_dir, into which they copy it. Else "
-							"data_dir, scope or the store are wrong.");
+						  : "If the cluster was upgraded with pg_upgrade, run \"patroni_ctl "
+							"adopt\" on the upgraded member, and give the other members a new "
+							"data_dir to clone into. Otherwise check data_dir, scope and the DCS "
+							"address.");
 			supervisor_end(supervisor, action->exit_code);
 			break;
 		case HA_ANSWER:

@@ -68,7 +68,7 @@ cache_apply(LocalConfig *local, const char *data_directory)
 			local_config_set_initial(local, usable);
 		if (!is_whole)
 			log_format(LOG_LEVEL_WARNING,
-					   "the dynamic configuration in \"%s\" cannot be used as a whole", path);
+					   "the dynamic configuration in \"%s\" is partly invalid", path);
 		json_decref(usable);
 	}
 	json_decref(cached);

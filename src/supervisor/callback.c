@@ -103,7 +103,7 @@ callback_run(CallbackRunner *runner, const Settings *settings, const char *actio
 	}
 	if (slot->pid > 0)
 	{
-		snprintf(message, sizeof(message), "killing the callback script for %s: %s is next",
+		snprintf(message, sizeof(message), "killing the callback script for %s to run %s",
 				 slot->action, action);
 		runner->log(runner->log_context, 1, message, NULL, NULL);
 		process_unwatch(runner->processes, slot->pid);

@@ -123,9 +123,9 @@ timer_due(evutil_socket_t fd, short what, void *arg)
 {
 	Console *console = arg;
 	char text[512];
-	const char *doing = console->state == CONSOLE_LOOKING_UP   ? "the host's name was not found"
+	const char *doing = console->state == CONSOLE_LOOKING_UP   ? "could not resolve the host name"
 						: console->state == CONSOLE_CONNECTING ? "no connection"
-															   : "no answer";
+															   : "no response";
 
 	(void) fd;
 	(void) what;
@@ -179,7 +179,7 @@ poll_connection(Console *console)
 			return;
 	}
 	if (!ok)
-		fail(console, "could not set up the loop");
+		fail(console, "could not set up the event loop");
 }
 
 /* A command's answer is complete. */
@@ -235,7 +235,7 @@ read_answer(Console *console)
 			PQclear(result);
 	}
 	if (!watch(console, left > 0 ? EV_READ | EV_WRITE : EV_READ))
-		fail(console, "could not set up the loop");
+		fail(console, "could not set up the event loop");
 }
 
 static void
@@ -299,7 +299,7 @@ connect_now(Console *console)
 	else if (PQstatus(console->conn) == CONNECTION_BAD)
 		fail_later(console, PQerrorMessage(console->conn));
 	else if (!watch(console, EV_WRITE))
-		fail_later(console, "could not set up the loop");
+		fail_later(console, "could not set up the event loop");
 }
 
 static void
@@ -360,7 +360,7 @@ look_up(Console *console, struct evdns_base *names)
 	if (lookup == NULL || names == NULL)
 	{
 		free(lookup);
-		fail_later(console, "could not look up the host's name");
+		fail_later(console, "could not start resolving the host name");
 		return;
 	}
 	lookup->console = console;
@@ -424,7 +424,7 @@ console_send(Console *console, const char *command, int timeout_ms)
 	{
 		console->state = CONSOLE_SENDING;
 		if (!watch(console, EV_READ | EV_WRITE))
-			fail_later(console, "could not set up the loop");
+			fail_later(console, "could not set up the event loop");
 	}
 }
 

@@ -113,7 +113,7 @@ check_content(char path[PATH_MAX], const char *prefix, int depth, Error *error)
 		else if (depth >= DATA_FILES_DEPTH_MAX ||
 				 snprintf(path + length, PATH_MAX - length, "/%s", entry->d_name) >=
 					 (int) (PATH_MAX - length))
-			ok = error_set(error, "directory \"%.900s\" is nested too deep", path);
+			ok = error_set(error, "directory \"%.900s\" is nested too deeply", path);
 		else
 			ok = check_entry(path, &parent, &status, error) &&
 				 (!S_ISDIR(status.stx_mode) || check_content(path, "", depth + 1, error));

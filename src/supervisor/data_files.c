@@ -52,7 +52,7 @@ remove_entry(int parent, const char *name, int depth, Error *error)
 	if (fd < 0)
 		return error_set(error, "could not open directory \"%s\": %s", name, strerror(errno));
 	ok = depth < DATA_FILES_DEPTH_MAX ? remove_content(fd, NULL, depth + 1, error) :
-		error_set(error, "directory \"%s\" is nested too deep", name);
+		error_set(error, "directory \"%s\" is nested too deeply", name);
 	close(fd);
 	if (ok && unlinkat(parent, name, AT_REMOVEDIR) != 0 && errno != ENOENT)
 		ok = error_set(error, "could not remove directory \"%s\": %s", name, strerror(errno));
@@ -110,7 +110,7 @@ check_directory(const char *data_directory, Error *error)
 	char		real[PATH_MAX];
 
 	if (data_directory[0] != '/' || strlen(data_directory) >= PATH_MAX - 64)
-		return error_set(error, "data directory \"%s\" is no absolute path", data_directory);
+		return error_set(error, "data directory \"%s\" is not an absolute path", data_directory);
 	if (realpath(data_directory, real) == NULL)
 		return error_set(error, "could not resolve data directory \"%s\": %s",
 						 data_directory, strerror(errno));
@@ -118,7 +118,7 @@ check_directory(const char *data_directory, Error *error)
 		return error_set(error, "data directory \"%s\" is the root directory", data_directory);
 	if ((postmaster_file_read(data_directory, &file) &&
 		 postmaster_is_alive(data_directory, file.pid)) || postmaster_orphans(data_directory, 0) > 0)
-		return error_set(error, "a server runs in data directory \"%s\"", data_directory);
+		return error_set(error, "a server is running in data directory \"%s\"", data_directory);
 	return true;
 }
 
@@ -152,10 +152,10 @@ find_outside(const char *data_directory, DataLinks *outside, DataLinks *known, E
 		if (!data_link_is_free(link->target, data_directory, error))
 			return false;
 		if (link->is_filling && !data_mark_covers(data_directory, link->target))
-			return error_set(error, "directory \"%s\" was changed after the copy into it had ended",
+			return error_set(error, "directory \"%s\" was modified after the clone had finished",
 							 link->target);
 		if (found != 0 && found != control.system_identifier)
-			return error_set(error, "directory \"%s\" holds WAL of another cluster (system identifier %llu, here %llu)",
+			return error_set(error, "directory \"%s\" contains WAL of another cluster (system identifier %llu, here %llu)",
 							 link->target, (unsigned long long) found,
 							 (unsigned long long) control.system_identifier);
 		if (!data_links_set(known, link->name, link->target, link->is_filling, error))
@@ -291,7 +291,7 @@ data_files_give_up(const char *data_directory, Error *error)
 	data_mark_set(data_directory, DATA_MARK_CLONE, 0);
 	data_former_primary_clear(data_directory);
 	return data_mark_get(data_directory) == DATA_MARK_CLONE ||
-		error_set(error, "could not write a file beside data directory \"%s\"", data_directory);
+		error_set(error, "could not write a file next to data directory \"%s\"", data_directory);
 }
 
 /*

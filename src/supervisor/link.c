@@ -73,7 +73,8 @@ got_hello(Link *link, const json_t *message)
 
 	if (protocol != CHANNEL_PROTOCOL)
 	{
-		log_format(LOG_LEVEL_WARNING, "the worker speaks protocol %lld, this supervisor speaks %d",
+		log_format(LOG_LEVEL_WARNING,
+				   "the worker uses protocol version %lld, but this supervisor uses %d",
 				   (long long) protocol, CHANNEL_PROTOCOL);
 		link_close(link);
 		return false;
@@ -85,9 +86,8 @@ got_hello(Link *link, const json_t *message)
 	supervisor->worker = link;
 	link->pid = (pid_t) json_integer_value(json_object_get(message, "pid"));
 	atomic_store(&supervisor->page->worker_pid, (int32_t) link->pid);
-	log_format(LOG_LEVEL_LOG, "worker with PID %d connected%s", (int) link->pid,
-			   json_is_true(json_object_get(message, "has_baton")) ? ", it controls this node"
-																   : "");
+	log_format(LOG_LEVEL_DEBUG, "worker with PID %d connected%s", (int) link->pid,
+			   json_is_true(json_object_get(message, "has_baton")) ? ", running the HA loop" : "");
 	return true;
 }
 
@@ -131,7 +131,7 @@ got_home_message(void *context, const char *type, const json_t *message)
 	else if (strcmp(type, "command") == 0 && kind != NULL && strcmp(kind, "reload") == 0)
 		supervisor_reload(supervisor);
 	else
-		log_format(LOG_LEVEL_DEBUG, "unknown message \"%.30s\" from the worker is ignored", type);
+		log_format(LOG_LEVEL_DEBUG, "ignoring unknown message \"%.30s\" from the worker", type);
 }
 
 static void
@@ -197,7 +197,7 @@ link_close(Link *link)
 	if (supervisor->worker != link)
 		return;
 	supervisor->worker = NULL;
-	log_format(LOG_LEVEL_LOG, "worker with PID %d disconnected", (int) link->pid);
+	log_format(LOG_LEVEL_DEBUG, "worker with PID %d disconnected", (int) link->pid);
 	supervisor_end_disconnected(&supervisor->end);
 }
 
@@ -265,8 +265,8 @@ link_open(Supervisor *supervisor, Channel *channel)
 		link->channel = channel;
 		return;
 	}
-	log_write(LOG_LEVEL_WARNING, "connection of a worker is refused",
-			  "There are too many connections already.", NULL);
+	log_write(LOG_LEVEL_WARNING, "rejected a connection from a worker",
+			  "There are too many connections.", NULL);
 	channel_close(channel);
 }
 
@@ -297,7 +297,7 @@ link_start(Supervisor *supervisor, Error *error)
 		return error_set(error, "could not watch the worker's socket");
 	if (postmaster_attach(supervisor->postmaster))
 	{
-		log_format(LOG_LEVEL_LOG, "the server is running already with PID %d",
+		log_format(LOG_LEVEL_LOG, "PostgreSQL is already running with PID %d",
 				   (int) postmaster_pid(supervisor->postmaster));
 		if (!postmaster_has_page(supervisor->postmaster, supervisor->page_fd,
 								 supervisor->page_name))
@@ -305,8 +305,8 @@ link_start(Supervisor *supervisor, Error *error)
 			error_set(error, "the running server was not started by this supervisor");
 			error_detail(
 				error,
-				"It was started without patroni_supervisor, or its file in /dev/shm was removed: "
-				"nothing would keep it from acknowledging writes beside another leader.");
+				"It was started without patroni_supervisor, or its file in /dev/shm was removed, "
+				"so the write fence cannot prevent split-brain.");
 			error_hint(
 				error,
 				"Stop the server (pg_ctl stop -D \"%s\"), then start patroni_supervisor again.",
@@ -315,7 +315,7 @@ link_start(Supervisor *supervisor, Error *error)
 		}
 	}
 	if (!supervisor_end_start(&supervisor->end))
-		return error_set(error, "could not take control of this node");
+		return error_set(error, "could not take over the HA loop");
 	return true;
 }
 

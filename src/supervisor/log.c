@@ -91,8 +91,8 @@ open_file(void)
 	fd = log_file_start(&out.file, &error);
 	if (fd < 0)
 	{
-		error_hint(&error, "The log goes to standard error.  Have the directory made, with the "
-						   "right to write there, and reload.");
+		error_hint(&error, "Logging to standard error instead. Create the directory, make it "
+						   "writable, and reload.");
 		log_error(LOG_LEVEL_WARNING, &error);
 		return;
 	}
@@ -124,7 +124,7 @@ log_configure(const json_t *section)
 	if (memcmp(&file, &out.file, sizeof(file)) == 0)
 		return;
 	if (file.directory[0] != '\0')
-		log_format(LOG_LEVEL_LOG, "the log goes on in directory \"%s\"", file.directory);
+		log_format(LOG_LEVEL_LOG, "logging continues in directory \"%s\"", file.directory);
 	close_file();
 	out.file = file;
 	if (file.directory[0] != '\0')
@@ -361,7 +361,7 @@ write_record_at(int64_t wall_ms, const char *logger, LogLevel level, const char 
 	if (n_lost == 0 || out.n_lost != n_lost)
 		return;
 	out.n_lost = 0;
-	log_format(LOG_LEVEL_WARNING, "%llu records of this log are missing: nobody read them",
+	log_format(LOG_LEVEL_WARNING, "dropped %llu log records: the log output was blocked",
 			   (unsigned long long) n_lost);
 }
 

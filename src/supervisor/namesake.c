@@ -34,17 +34,17 @@ refuse(Supervisor *supervisor, const Member *member, bool has_answered)
 
 	error_clear(&error);
 	if (has_answered)
-		error_set(&error, "there is already a member \"%s\" in cluster \"%s\", it answers at %s",
+		error_set(&error, "there is already a member \"%s\" in cluster \"%s\", responding at %s",
 				  settings->name, settings->scope, member->api_url);
 	else
 		error_set(&error, "there is already a member \"%s\" in cluster \"%s\", at \"%s\"",
 				  settings->name, settings->scope, member->api_url);
-	error_detail(&error,
-				 "Two nodes of one name would take the leader lease from each other. "
-				 "This one has changed nothing and does not start.%s",
-				 has_answered ? ""
-							  : " The other one does not answer, but keeps its key in the store.");
-	error_hint(&error, "Give this node a name of its own: \"name\" in %s.",
+	error_detail(
+		&error,
+		"Two nodes with the same name would compete for the leader lock. This node has "
+		"changed nothing and does not start.%s",
+		has_answered ? "" : " The other node is unreachable, but keeps renewing its member key.");
+	error_hint(&error, "Give this node a unique \"name\" in %s.",
 			   supervisor->config_path != NULL ? supervisor->config_path
 											   : "the configuration (PATRONI_NAME)");
 	log_error(LOG_LEVEL_FATAL, &error);

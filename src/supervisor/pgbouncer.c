@@ -145,8 +145,8 @@ hint_for(const char *problem)
 {
 	if (strstr(problem, "auth") != NULL || strstr(problem, "no such user") != NULL ||
 		strstr(problem, "not allowed") != NULL || strstr(problem, "password") != NULL)
-		return "Compare pgbouncer.username and the secret beside it with PgBouncer's auth_file; "
-			   "the user must be one of its admin_users.";
+		return "Check pgbouncer.username and its password against PgBouncer's auth_file; the user "
+			   "must be one of its admin_users.";
 	if (strstr(problem, "admin access") != NULL)
 		return "The user must be one of PgBouncer's admin_users, not of its stats_users.";
 	return NULL;
@@ -294,7 +294,7 @@ console_told(void *context, const PGresult *result, const char *problem)
 	switch (job)
 	{
 		case JOB_NONE:
-			log_format(LOG_LEVEL_DEBUG, "no console of PgBouncer \"%s\": %s", target->where.name,
+			log_format(LOG_LEVEL_DEBUG, "could not connect to the admin console of PgBouncer \"%s\": %s", target->where.name,
 					   problem);
 			break;
 		case JOB_LOOK:
@@ -549,8 +549,8 @@ end_pausing(Bouncers *bouncers)
 		go_on(bouncers);
 		return;
 	}
-	leave_behind(bouncers, JOB_PAUSE, "is paused, but has transactions that go on",
-				 "going on without waiting for them any longer");
+	leave_behind(bouncers, JOB_PAUSE, "is paused, but has open transactions",
+				 "continuing without waiting for them");
 	snprintf(text, sizeof(text), "paused %d of %d databases of PgBouncer in %lld ms",
 			 count_chosen(bouncers), bouncers->n_targets,
 			 (long long) (clock_now_ms() - bouncers->started_ms));
@@ -572,7 +572,7 @@ begin_marking(Bouncers *bouncers)
 
 	if (count_chosen(bouncers) == 0)
 	{
-		tell(bouncers, "pgbouncer-pause", "no PgBouncer can be paused, going on without");
+		tell(bouncers, "pgbouncer-pause", "continuing without PgBouncer: none could be paused");
 		go_on(bouncers);
 		return;
 	}
@@ -584,8 +584,8 @@ begin_marking(Bouncers *bouncers)
 	bouncers->mark_id = MARK_BIT | ++bouncers->last_id;
 	if (text == NULL || !host_put_key(bouncers->supervisor->host, bouncers->mark_id, &put))
 	{
-		log_write(LOG_LEVEL_WARNING, "no PgBouncer is paused",
-				  "The store cannot be told which ones to resume.", NULL);
+		log_write(LOG_LEVEL_WARNING, "not pausing PgBouncer",
+				  "The list of databases to resume cannot be written to the DCS.", NULL);
 		go_on(bouncers);
 	}
 	free(text);
@@ -606,8 +606,8 @@ bouncers_answer(Bouncers *bouncers, const HaAction *answer)
 		begin_pausing(bouncers);
 		return true;
 	}
-	log_format(LOG_LEVEL_WARNING, "no PgBouncer is paused: %s%s%s",
-			   answer->ok ? "the store took too long" : answer->because,
+	log_format(LOG_LEVEL_WARNING, "not pausing PgBouncer: %s%s%s",
+			   answer->ok ? "the DCS did not respond in time" : answer->because,
 			   !answer->ok && answer->detail[0] != '\0' ? ": " : "",
 			   answer->ok ? "" : answer->detail);
 	go_on(bouncers);
@@ -653,7 +653,7 @@ look_answered(Target *target, const PGresult *result, const char *problem)
 	else if (bouncers->mark_version != 0 && target->is_marked)
 		target->is_chosen = true; /* by us, before */
 	else
-		complain(target, "is left alone", "it is paused already, and not by a switchover");
+		complain(target, "is skipped", "it is already paused, and not by a switchover");
 	if (target->is_chosen)
 		target->problem[0] = '\0';
 }
@@ -679,7 +679,7 @@ end_looking(Bouncers *bouncers)
 {
 	char problem[64];
 
-	snprintf(problem, sizeof(problem), "no answer within %lld ms",
+	snprintf(problem, sizeof(problem), "no response within %lld ms",
 			 (long long) (clock_now_ms() - bouncers->started_ms));
 	leave_behind(bouncers, JOB_LOOK,
 				 bouncers->phase == PHASE_CHECKING ? "could not be paused now" : "is not paused",
@@ -741,7 +741,7 @@ phase_turn(Bouncers *bouncers)
 		case PHASE_MARKING:
 			if (!is_over)
 				break;
-			log_write(LOG_LEVEL_WARNING, "no PgBouncer is paused", "The store does not answer.",
+			log_write(LOG_LEVEL_WARNING, "not pausing PgBouncer", "The DCS is unreachable.",
 					  NULL);
 			go_on(bouncers);
 			break;
@@ -792,8 +792,8 @@ probe_told(void *context, const PGresult *result, const char *problem)
 	if (problem == NULL && PQntuples(result) == 1 && strcmp(PQgetvalue(result, 0, 0), "f") == 0)
 		target->is_probed = true;
 	else
-		log_format(LOG_LEVEL_DEBUG, "PgBouncer \"%s\" does not lead to the new primary yet: %s",
-				   target->where.name, problem != NULL ? problem : "it leads to a standby");
+		log_format(LOG_LEVEL_DEBUG, "PgBouncer \"%s\" does not connect to the new primary yet: %s",
+				   target->where.name, problem != NULL ? problem : "it connects to a standby");
 	end_probe(target);
 	target->probe_retry_ms = clock_now_ms() + PROBE_RETRY_MS;
 }
@@ -942,7 +942,7 @@ resume_turn(Bouncers *bouncers)
 		{
 			bouncers->is_late_said = true;
 			log_format(LOG_LEVEL_WARNING,
-					   "resuming PgBouncer %lld ms after the pause, come what may",
+					   "resuming PgBouncer unconditionally, %lld ms after the pause",
 					   (long long) (now_ms - bouncers->mark_seen_ms));
 		}
 		resume(target, is_late);
@@ -953,7 +953,7 @@ resume_turn(Bouncers *bouncers)
 	{
 		if (bouncers->targets[i].is_marked && !bouncers->targets[i].is_resumed)
 			complain(&bouncers->targets[i], "is not resumed",
-					 "this is given up; send RESUME by hand");
+					 "giving up; run RESUME by hand");
 	}
 	delete_mark(bouncers, now_ms);
 }

@@ -128,7 +128,7 @@ postmaster_configure(Postmaster *postmaster, const Settings *settings, Error *er
 	Settings   *paths = &postmaster->paths;
 
 	if (postmaster->pid > 0 && strcmp(paths->data_dir, settings->data_dir) != 0)
-		return error_set(error, "data_dir cannot change from \"%s\" to \"%s\" while the server runs",
+		return error_set(error, "data_dir cannot change from \"%s\" to \"%s\" while PostgreSQL is running",
 						 paths->data_dir, settings->data_dir);
 	memcpy(paths->data_dir, settings->data_dir, sizeof(paths->data_dir));
 	memcpy(paths->config_dir, settings->config_dir, sizeof(paths->config_dir));
@@ -197,7 +197,7 @@ died(Postmaster *postmaster)
 	bool		told = postmaster->is_stopping;
 
 	snprintf(message, sizeof(message), "postmaster (PID %d) %s", (int) postmaster->pid,
-			 postmaster->last_end[0] != '\0' ? postmaster->last_end : "has ended");
+			 postmaster->last_end[0] != '\0' ? postmaster->last_end : "has exited");
 	detach(postmaster);
 	log_line(postmaster, told ? 1 : 2, message);
 	tell(postmaster, POSTMASTER_DIED);
@@ -246,7 +246,7 @@ hold(Postmaster *postmaster, pid_t pid, bool is_child, Error *error)
 		if (!process_watch(postmaster->processes, pid, on_child_exit, postmaster))
 		{
 			detach(postmaster);
-			return error_set(error, "too many children are watched");
+			return error_set(error, "too many child processes");
 		}
 	}
 	else
@@ -255,7 +255,7 @@ hold(Postmaster *postmaster, pid_t pid, bool is_child, Error *error)
 		if (!postmaster_is_alive(postmaster->paths.data_dir, pid))
 		{
 			detach(postmaster);
-			return error_set(error, "process %d is no server of this directory", (int) pid);
+			return error_set(error, "process %d is not the postmaster of this data directory", (int) pid);
 		}
 		postmaster->death = event_new(postmaster->base, pidfd, EV_READ, on_pidfd, postmaster);
 		if (postmaster->death == NULL || event_add(postmaster->death, NULL) != 0)
@@ -329,7 +329,7 @@ bool
 postmaster_adopt(Postmaster *postmaster, pid_t child, Error *error)
 {
 	if (postmaster->pid > 0)
-		return error_set(error, "there is a postmaster already");
+		return error_set(error, "a postmaster is already running");
 	if (!hold(postmaster, child, true, error))
 		return false;
 	/* it may have been faster than we: that is news all the same */
@@ -408,7 +408,7 @@ bool
 postmaster_signal(Postmaster *postmaster, int signal, Error *error)
 {
 	if (postmaster->pid == 0)
-		return error_set(error, "the server is not running");
+		return error_set(error, "PostgreSQL is not running");
 	if (syscall(SYS_pidfd_send_signal, postmaster->pidfd, signal, NULL, 0) != 0)
 		return error_set(error, "could not send signal %d to postmaster (PID %d): %s",
 						 signal, (int) postmaster->pid, strerror(errno));
@@ -444,7 +444,7 @@ postmaster_kill_orphans(Postmaster *postmaster)
 	{
 		char		message[120];
 
-		snprintf(message, sizeof(message), "ending %d processes that outlived their postmaster", count);
+		snprintf(message, sizeof(message), "terminating %d processes that outlived their postmaster", count);
 		log_line(postmaster, 2, message);
 		postmaster->orphans_told = true;
 		postmaster_orphans(postmaster->paths.data_dir, SIGQUIT);

@@ -122,7 +122,7 @@ process_status_text(int wait_status, char *text, size_t size)
 		snprintf(text, size, "was terminated by signal %d: %s", WTERMSIG(wait_status),
 				 strsignal(WTERMSIG(wait_status)));
 	else
-		snprintf(text, size, "ended with status %d", wait_status);
+		snprintf(text, size, "exited with status %d", wait_status);
 }
 
 int

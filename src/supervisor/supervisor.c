@@ -291,7 +291,7 @@ supervisor_reload(Supervisor *supervisor)
 	if (!local_config_read(&local, supervisor->config_path, supervisor->environment, &problems))
 	{
 		log_problems(&problems);
-		log_write(LOG_LEVEL_ERROR, "could not reload the configuration, the old one stays in force",
+		log_write(LOG_LEVEL_ERROR, "could not reload the configuration, keeping the previous one",
 				  NULL, NULL);
 		local_config_free(local);
 	}
@@ -305,7 +305,7 @@ supervisor_reload(Supervisor *supervisor)
 		{
 			log_problems(&problems);
 			log_write(LOG_LEVEL_ERROR,
-					  "could not reload the configuration, the old one stays in force", NULL, NULL);
+					  "could not reload the configuration, keeping the previous one", NULL, NULL);
 			local_config_free(local);
 			json_decref(supervisor->local_document);
 			supervisor->local_document = json_incref(old);
@@ -343,14 +343,14 @@ ask_for_stop(Supervisor *supervisor)
 	{
 		supervisor->stop = STOP_ASKED;
 		notify_stopping();
-		log_write(LOG_LEVEL_LOG, "received a request to stop",
-				  "Leadership is handed over and the server is stopped.", NULL);
+		log_write(LOG_LEVEL_LOG, "received a shutdown request",
+				  "PostgreSQL will be stopped, and the leader lock released if this member holds it.", NULL);
 	}
 	else if (supervisor->stop == STOP_ASKED)
 	{
 		supervisor->stop = STOP_FASTER;
-		log_write(LOG_LEVEL_LOG, "received another request to stop",
-				  "The server is stopped at once and recovers when it is started again.", NULL);
+		log_write(LOG_LEVEL_LOG, "received a second shutdown request",
+				  "PostgreSQL is stopped immediately and will run crash recovery at its next start.", NULL);
 		if (postmaster_pid(supervisor->postmaster) != 0 &&
 			!postmaster_signal(supervisor->postmaster, SIGQUIT, &error))
 			log_error(LOG_LEVEL_WARNING, &error);
@@ -369,7 +369,7 @@ signal_received(evutil_socket_t signal_number, short what, void *arg)
 			supervisor_reload(supervisor);
 			break;
 		case SIGQUIT:
-			log_write(LOG_LEVEL_LOG, "the supervisor ends, the server is left alone", NULL, NULL);
+			log_write(LOG_LEVEL_LOG, "the supervisor is exiting without stopping PostgreSQL", NULL, NULL);
 			supervisor_end(supervisor, SUPERVISOR_EXIT_OK);
 			break;
 		default:
@@ -654,7 +654,7 @@ watch_events(Supervisor *supervisor, Error *error)
 	if (supervisor->host_event == NULL || supervisor->host_timer == NULL ||
 		supervisor->observe_timer == NULL ||
 		supervisor->check_timer == NULL || event_add(supervisor->host_event, NULL) != 0)
-		return error_set(error, "could not set up the loop");
+		return error_set(error, "could not set up the event loop");
 	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
 	{
 		supervisor->signals[i] =
@@ -704,7 +704,7 @@ make_parts(Supervisor *supervisor, Error *error)
 			 "--patroni.socket=%s", supervisor->socket_path);
 	supervisor->base = event_base_new();
 	if (supervisor->base == NULL)
-		return error_set(error, "could not set up the loop");
+		return error_set(error, "could not set up the event loop");
 	supervisor->processes = process_table_create(supervisor->base);
 	supervisor->postmaster =
 		supervisor->processes == NULL
@@ -847,7 +847,7 @@ start_and_run(Supervisor *supervisor, LocalConfig *local, const Settings *settin
 		atomic_store(&supervisor->page->instance, instance);
 	if (!node_id_get(settings->data_dir, supervisor->page->node_id, &error))
 	{
-		error_wrap(&error, "could not keep this node's id beside its data directory");
+		error_wrap(&error, "could not store the node ID next to the data directory");
 		log_error(LOG_LEVEL_WARNING, &error);
 		error_clear(&error);
 	}
@@ -923,7 +923,7 @@ keep_trace_path(Supervisor *supervisor, const char *path)
 	if (supervisor->trace_path[0] == '/' && (size_t) length < sizeof(supervisor->trace_path))
 		return;
 	supervisor->trace_path[0] = '\0';
-	log_write(LOG_LEVEL_WARNING, "the trace file's path is too long, nothing is recorded", NULL,
+	log_write(LOG_LEVEL_WARNING, "not recording a trace: the path of the trace file is too long", NULL,
 			  NULL);
 }
 
@@ -970,7 +970,7 @@ supervisor_run(const char *config_path, const char *trace_path)
 	else
 	{
 		log_problems(&problems);
-		log_write(LOG_LEVEL_FATAL, "the configuration cannot be used", NULL,
+		log_write(LOG_LEVEL_FATAL, "the configuration is invalid", NULL,
 				  "Correct it; patroni_supervisor --validate FILE shows all problems.");
 		local_config_free(local);
 	}

@@ -12,12 +12,12 @@
 
 /* How the program ends.  X(name, code, may trying again help?, explanation) */
 #define SUPERVISOR_EXITS(X) \
-	X(OK, 0, false, "the supervisor was told to stop, and did") \
-	X(TROUBLE, 1, true, "something failed; the log says what") \
-	X(USAGE, 2, false, "the command line is wrong") \
-	X(CONFIGURATION, 3, false, "the configuration cannot be used, or another node has the member's name") \
+	X(OK, 0, false, "stopped on request") \
+	X(TROUBLE, 1, true, "an error occurred; see the log") \
+	X(USAGE, 2, false, "invalid command line") \
+	X(CONFIGURATION, 3, false, "the configuration is invalid, or another node uses the member name") \
 	X(WRONG_USER, 4, false, "started as root, or as a user who does not own the data") \
-	X(ANOTHER_RUNS, 5, true, "another supervisor runs this data directory") \
+	X(ANOTHER_RUNS, 5, true, "another supervisor manages this data directory") \
 	X(FOREIGN, HA_EXIT_FOREIGN, false, "the data directory belongs to another cluster")
 
 typedef enum SupervisorExit

@@ -318,7 +318,7 @@ work_ended(TaskRunner *runner)
 	{
 		process_status_text(runner->child_status, status, sizeof(status));
 		if (is_start(runner->task))
-			finish(runner, HA_TASK_FAILED, "server %s right at its start", status);
+			finish(runner, HA_TASK_FAILED, "server %s immediately after its start", status);
 		else
 			finish(runner, HA_TASK_FAILED, "process of task \"%s\" %s",
 				   ha_task_name(runner->task), status);
@@ -463,7 +463,7 @@ continue_clean(TaskRunner *runner)
 		if (is_start(runner->task))
 			enter(runner, PHASE_WAIT_START, 0);	/* it runs: what was wanted, or nearly */
 		else
-			finish(runner, HA_TASK_FAILED, "the server is running");
+			finish(runner, HA_TASK_FAILED, "PostgreSQL is running");
 	}
 	else if (postmaster_kill_orphans(runner->postmaster) == 0)
 	{
@@ -476,7 +476,7 @@ continue_clean(TaskRunner *runner)
 	}
 	else if (clock_now_ms() - runner->phase_since_ms > CLEAN_LIMIT_MS)
 		finish(runner, HA_TASK_FAILED,
-			   "processes of the server before it do not end, not even by SIGKILL");
+			   "processes of the previous server do not exit, even after SIGKILL");
 	else
 		schedule(runner, CLEAN_POLL_MS);
 }
@@ -495,7 +495,7 @@ signal_stop(TaskRunner *runner)
 	{
 		char		message[120];
 
-		snprintf(message, sizeof(message), "server has not stopped in time, now stopping it %s",
+		snprintf(message, sizeof(message), "server did not stop in time, now stopping it %s",
 				 words[runner->harshness]);
 		log_line(runner, 2, message);
 	}
@@ -573,7 +573,7 @@ continue_stop(TaskRunner *runner)
 		if (postmaster_kill_orphans(runner->postmaster) == 0)
 			stopped(runner);
 		else if (waited_ms > CLEAN_LIMIT_MS)
-			finish(runner, HA_TASK_FAILED, "processes of the server do not end, not even by SIGKILL");
+			finish(runner, HA_TASK_FAILED, "processes of the server do not exit, even after SIGKILL");
 		else
 			schedule(runner, CLEAN_POLL_MS);
 		return;

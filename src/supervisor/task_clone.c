@@ -75,7 +75,8 @@ add_mapping(TaskWork *work, const char *location, const char *target, Error *err
 	}
 	ok = fclose(file) == 0 && tool_word(work, "--tablespace-mapping=%s", text);
 	free(text);
-	return ok || error_set(error, "too many tablespaces have other places here than on the source");
+	return ok ||
+		   error_set(error, "too many tablespaces have different locations than on the source");
 }
 
 /*
@@ -234,7 +235,7 @@ replica_method(TaskWork *work, const char *method, const json_t *section, bool k
 	return tool_run_with(work, settings->pgpass[0] != '\0' ? settings->pgpass : NULL, NULL, false,
 						 1, error) &&
 		   (data_directory_version(settings->data_dir, &major, error) ||
-			error_wrap(error, "method \"%s\" has made no data directory", method));
+			error_wrap(error, "method \"%s\" did not create a data directory", method));
 }
 
 /* For a copy from the source of a standby cluster.  A new reference. */

@@ -88,7 +88,7 @@ task_find_divergence(TaskWork *work, DivergenceResult *result, DivergenceFacts *
 	memset(result, 0, sizeof(*result));
 	memset(facts, 0, sizeof(*facts));
 	if (work->request->conn_url[0] == '\0')
-		return error_set(error, "there is no leader to compare with");
+		return error_set(error, "canceling the timeline check: there is no leader to compare with");
 	if (!task_look_at_local_wal(work, facts, error) || !task_ask_leader(work, facts, error))
 		return false;
 	divergence_decide(facts, result);

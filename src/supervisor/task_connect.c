@@ -91,7 +91,7 @@ task_connect_local(const Settings *settings, const Credentials *user, const char
 	PGconn *conn = NULL;
 
 	conninfo[0] = '\0';
-	error_set(error, "the server does not say where it listens");
+	error_set(error, "the server reports no listen address");
 	(void) postmaster_file_read(settings->data_dir, &file);
 	snprintf(hosts[1], sizeof(hosts[1]), "%s", file.socket_directory);
 	snprintf(hosts[0], sizeof(hosts[0]), "%.*s", (int) strcspn(listen, ", "), listen);

@@ -47,7 +47,8 @@ ask_host(TaskWork *work, const char *address, uint64_t system_identifier, Source
 	else if (facts.leader_system_identifier == system_identifier)
 	{
 		if (!facts.leader_is_in_recovery)
-			task_report("L2 the former source \"%s\" is still a primary: from now on there are two",
+			task_report("L2 the former source \"%s\" is still a primary: both clusters now accept "
+						"writes (split-brain)",
 						address);
 		source.timeline = facts.leader_timeline;
 		source.lsn = facts.leader_lsn;
@@ -98,7 +99,7 @@ fetch(const Settings *settings, PGconn *conn, const Source *source, Error *error
 		if (own > before)
 			moved_ms = clock_now_ms();
 		if (clock_now_ms() - moved_ms > PATIENCE_MS)
-			return error_set(error, "%llu bytes do not come",
+			return error_set(error, "%llu bytes were not received",
 							 (unsigned long long) (source->lsn - own));
 	}
 	return true;

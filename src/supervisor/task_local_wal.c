@@ -85,11 +85,11 @@ ask_standby(TaskWork *work, const ControlFile *control, DivergenceFacts *facts)
 		if (!wal_last_end(settings->data_dir, facts->local_timeline,
 						  replayed - replayed % control->wal_block_size, received, control, &whole,
 						  &error))
-			task_report("L1 could not find the last whole record before %X/%X: %s",
+			task_report("L1 could not find the last complete record before %X/%X: %s",
 						LSN_ARGS(received), error.message);
 		else if (whole != received)
 		{
-			task_report("L1 WAL was received up to %X/%X, whole records up to %X/%X",
+			task_report("L1 WAL was received up to %X/%X, complete records up to %X/%X",
 						LSN_ARGS(received), LSN_ARGS(whole));
 			received = whole;
 		}

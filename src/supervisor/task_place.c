@@ -58,16 +58,15 @@ make_room(TaskWork *work, const DataLink *wanted, const DataLinks *known,
 	char prefix[32];
 
 	if (!data_link_is_free(wanted->target, work->settings->data_dir, error))
-		return error_wrap(error, "cannot put the %s there", what);
+		return error_wrap(error, "cannot use the directory for the %s", what);
 	if (found != 0 && system_identifier != 0 && found != system_identifier)
 		return error_set(error,
-						 "directory \"%s\" for the WAL holds WAL of another cluster (system "
-						 "identifier %llu): name another one",
+						 "directory \"%s\" for the WAL contains WAL of another cluster (system "
+						 "identifier %llu): specify another one",
 						 wanted->target, (unsigned long long) found);
 	if (was_ours && (is_wal || work->major != 0))
 	{
-		task_report("L1 removing from \"%s\" what is left of the data directory before this one",
-					wanted->target);
+		task_report("L1 removing files of the previous data directory from \"%s\"", wanted->target);
 		snprintf(prefix, sizeof(prefix), "PG_%d_", work->major);
 		if (!data_files_empty(wanted->target, is_wal ? NULL : prefix, error))
 			return false;
@@ -76,8 +75,8 @@ make_room(TaskWork *work, const DataLink *wanted, const DataLinks *known,
 		return false;
 	if (!is_empty(wanted->target))
 		return error_set(error,
-						 "directory \"%s\" for the %s is not empty, and nothing says that it "
-						 "belongs to this member: if nobody needs what is in it, remove that",
+						 "directory \"%s\" for the %s is not empty, and is not known to belong to "
+						 "this member: empty it if its contents are not needed",
 						 wanted->target, what);
 	return true;
 }
@@ -108,7 +107,7 @@ clear_rest(TaskWork *work, DataMark purpose, Error *error)
 	}
 	if (data_mark_is_unfinished(mark))
 	{
-		task_report("L1 removing the rest of an %s from \"%s\"",
+		task_report("L1 removing the remains of an %s from \"%s\"",
 					mark == DATA_MARK_REWIND ? "interrupted pg_rewind" : "unfinished copy", dir);
 		return data_files_remove(dir, error);
 	}
@@ -220,7 +219,7 @@ task_place_wal(TaskWork *work, char target[PATH_MAX])
 		if (found)
 			snprintf(target, PATH_MAX, "%s", link->target);
 		else
-			task_report("L2 pg_wal was a link to \"%s\", which is not there now: WAL comes into "
+			task_report("L2 pg_wal was a link to \"%s\", which no longer exists: storing WAL in "
 						"the data directory",
 						link->target);
 	}
@@ -293,7 +292,7 @@ task_put_wal_back(TaskWork *work)
 					task_report("L2 could not remove directory \"%s\"", old);
 				return;
 			}
-			error_set(&error, "could not make the link: %s", strerror(errno));
+			error_set(&error, "could not create the link: %s", strerror(errno));
 			if (rename(old, path) != 0)
 				task_report("L2 could not rename \"%s\" to \"%s\": %s", old, path, strerror(errno));
 		}

@@ -31,7 +31,7 @@ require_source(TaskWork *work, char method[TASK_METHOD_MAX])
 	error_clear(&error);
 	if (task_choose_method(work, method, &outcome, &error))
 		return;
-	error_wrap(&error, "nothing is removed before there is a source");
+	error_wrap(&error, "keeping the data directory until a base backup can start");
 	fail(work, outcome, &error);
 }
 
@@ -65,7 +65,7 @@ save_wal(TaskWork *work)
 	memset(&facts, 0, sizeof(facts));
 	if (!task_ask_leader(work, &facts, &error))
 	{
-		error_wrap(&error, "nothing is removed before there is a source");
+		error_wrap(&error, "keeping the data directory until a base backup can start");
 		fail(work, HA_TASK_FAILED, &error);
 	}
 	task_save_wal(work, &facts, false);
@@ -103,7 +103,7 @@ task_remove_data(TaskWork *work)
 	if (task_is_cancelled())
 		task_leave(work, HA_TASK_FAILED, "cancelled");
 	if (keeps_data)
-		task_report("L1 leaving what is in \"%s\" for the copy (keep_data)", dir);
+		task_report("L1 keeping the contents of \"%s\" for the replica method (keep_data)", dir);
 	if (!(keeps_data ? data_files_give_up(dir, &error) : data_files_remove(dir, &error)))
 		fail(work, HA_TASK_FAILED, &error);
 	task_leave(work, HA_TASK_OK, NULL);

@@ -93,7 +93,7 @@ run_command(const Restore *restore, Error *error)
 	task_report("Prestoring with method \"%s\"", restore->method);
 	return tool_run_with(work, NULL, NULL, false, 1, error) &&
 		   (data_directory_version(data_dir, &major, error) ||
-			error_wrap(error, "bootstrap method \"%s\" has made no data directory",
+			error_wrap(error, "bootstrap method \"%s\" did not create a data directory",
 					   restore->method));
 }
 

@@ -50,14 +50,14 @@ crash_recovery(TaskWork *work, Error *error)
 	tool_word(work, "-c");
 	tool_word(work, "wal_keep_size=%d", INT_MAX);
 	tool_word(work, "template1");
-	task_report("Pdoing crash recovery in single user mode");
+	task_report("Prunning crash recovery in single-user mode");
 	if (!tool_run_with(work, NULL, NULL, true, 1, error))
-		return error_wrap(error, "crash recovery in single user mode failed");
+		return error_wrap(error, "crash recovery in single-user mode failed");
 	if (!control_file_load(settings->data_dir, &control, error))
 		return false;
 	if (control.state != HA_CONTROL_SHUTDOWNED)
 		return error_set(error,
-						 "crash recovery in single user mode did not end in a clean shutdown");
+						 "crash recovery in single-user mode did not end in a clean shutdown");
 	return true;
 }
 

@@ -181,7 +181,7 @@ task_sample_wal(const TaskWork *work, const DivergenceFacts *facts, const WalRan
 	if (last.begin != range->begin && last.end - last.begin < SAMPLE_MIN &&
 		(last.end != facts->local_checkpoint_end || last.begin > facts->local_lsn))
 		return WAL_SAMPLE_NONE;
-	task_report("L1 the last %d bytes of WAL before %X/%X are those of \"%s\"",
+	task_report("L1 the last %d bytes of WAL before %X/%X match those of \"%s\"",
 				(int) (last.end - last.begin), (unsigned) (last.end >> 32), (unsigned) last.end,
 				work->request->member);
 	return WAL_SAMPLE_EQUAL;

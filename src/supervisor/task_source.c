@@ -66,7 +66,7 @@ accepts_two_connections(TaskWork *work, Error *error)
 	PQfinish(second);
 	return second != NULL || error_wrap(error,
 										"member \"%s\" does not accept the two replication "
-										"connections that a copy needs",
+										"connections that a base backup needs",
 										work->request->member);
 }
 
@@ -115,7 +115,7 @@ task_choose_method(TaskWork *work, char chosen[TASK_METHOD_MAX], HaTaskOutcome *
 	*outcome = HA_TASK_FAILED;
 	memset(&facts, 0, sizeof(facts));
 	if (work->request->conn_url[0] == '\0')
-		return error_set(error, "there is no member to copy from");
+		return error_set(error, "there is no member to clone");
 	if (!task_ask_leader(work, &facts, error))
 		return false;
 	if (control_file_load(settings->data_dir, &control, NULL))
@@ -126,7 +126,7 @@ task_choose_method(TaskWork *work, char chosen[TASK_METHOD_MAX], HaTaskOutcome *
 	if (*outcome != HA_TASK_OK)
 		return false;
 	methods = settings_replica_methods(settings);
-	error_set(error, "create_replica_methods names no method");
+	error_set(error, "create_replica_methods lists no method");
 	*outcome = HA_TASK_IMPOSSIBLE;
 	json_array_foreach(methods, index, item)
 	{

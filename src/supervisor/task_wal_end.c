@@ -38,7 +38,7 @@ parse_wal_end(TaskWork *work, uint32_t timeline, const ControlFile *control, Lsn
 		sscanf(at + 23, "%X/%X", &high, &low) == 2)
 		return wal_record_end(work->settings->data_dir, timeline, ((Lsn) high << 32) | low, control,
 							  end, error);
-	return error_set(error, "pg_waldump did not say where the WAL ends: %s", work->last_error);
+	return error_set(error, "pg_waldump did not report the end of WAL: %s", work->last_error);
 }
 
 /*

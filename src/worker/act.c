@@ -110,7 +110,7 @@ act_place_history(Worker *worker, const HaAction *action)
 	error_clear(&error);
 	if (!history_file_place(DataDir, action->timeline, action->parent,
 							action->lsn, &error))
-		report_error("could not mark a timeline as taken", &error);
+		report_error("could not reserve a timeline", &error);
 	worker->end.look.files_are_stale = true;
 }
 
@@ -207,7 +207,7 @@ act_run(Worker *worker, void *argument)
 			break;
 		default:
 			ereport(WARNING,
-					(errmsg("cannot carry out action %d inside the server", action->kind),
+					(errmsg("cannot execute action %d inside the server", action->kind),
 					 errdetail("Rule \"%s\": %s.",
 							   action->rule != NULL ? action->rule : "",
 							   action->because)));
@@ -254,7 +254,7 @@ act_run_records(void *context)
 		worker->records.n_lost = 0;
 		ereport(WARNING,
 				(errmsg("%d actions or messages of the HA loop were lost", n_lost),
-				 errdetail("Too many waited, or there was no memory.")));
+				 errdetail("The queue was full, or memory ran out.")));
 	}
 	return did_act;
 }

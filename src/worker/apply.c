@@ -175,9 +175,12 @@ end_when_closed(void)
 {
 	if (!fence_is_closed())
 		return;
-	ereport(LOG, (errmsg("cannot apply the publisher's changes: this node's leader lease is over"),
-				  errdetail("What was not confirmed to the publisher is sent again, here or to "
-							"the next primary.")));
+	ereport(
+		LOG,
+		(errmsg(
+			 "cannot apply the publisher's changes: the leader lease of this server has expired"),
+		 errdetail("The publisher resends unconfirmed changes, to this server or to the "
+				   "next primary.")));
 	proc_exit(0);
 }
 

@@ -103,7 +103,7 @@ argument_text(const json_t *arguments, const char *name, char *text, size_t size
 	if (value == NULL || json_is_null(value))
 		return true;
 	if (!json_is_string(value))
-		return error_set(error, "argument \"%s\" is not a text", name);
+		return error_set(error, "argument \"%s\" is not a string", name);
 	if (json_string_length(value) >= size ||
 		strlen(json_string_value(value)) != json_string_length(value))
 		return error_set(error, "argument \"%s\" is too long", name);
@@ -223,7 +223,7 @@ edit_config(Worker *worker, uint64_t id, const char *kind, const json_t *argumen
 								 argument_timeout_ms(arguments));
 	free(text);
 	if (!is_queued)
-		return error_set(error, "too many changes of the configuration are under way");
+		return error_set(error, "too many changes of the configuration are in progress");
 	return true;
 }
 
@@ -256,7 +256,7 @@ command_begin(Worker *worker, const SharedCommand *request)
 	{
 		command.id = request->id;
 		if (!host_command(worker->host, &command))
-			refuse(request->id, "53000", "too many commands are under way", "",
+			refuse(request->id, "53000", "too many commands are in progress", "",
 				   "Try again later.");
 	}
 	json_decref(arguments);
@@ -285,7 +285,7 @@ commands_take(Worker *worker, int64_t now_ms)
 			command_begin(worker, &request);
 		else
 			refuse(request.id, "55000",
-				   "this node's HA loop is in the hands of the supervisor right now",
+				   "the supervisor is running the HA loop of this member at the moment",
 				   "", "Try again in a moment.");
 		pfree(request.arguments);
 	}
@@ -314,7 +314,7 @@ commands_from_supervisor(Worker *worker, void *argument)
 	if (!baton_is_held(worker->host))
 	{
 		refusal.sqlstate = "57P03";
-		error_set(&error, "the worker does not control this node");
+		error_set(&error, "the worker is not running the HA loop");
 	}
 	else if (!command_from_json(&command, kind, json_object_get(message, "arguments"), &error))
 		refusal.sqlstate = "22023";
@@ -324,7 +324,7 @@ commands_from_supervisor(Worker *worker, void *argument)
 		if (host_command(worker->host, &command))
 			return;
 		refusal.sqlstate = "53000";
-		error_set(&error, "too many commands are under way");
+		error_set(&error, "too many commands are in progress");
 	}
 	refusal.text = error.message;
 	worker_end_answer(&worker->end, &refusal);

@@ -72,14 +72,14 @@ hold(Worker *worker, int64_t now_ms)
 
 	pg_atomic_write_u32(&watch->shared->is_isolated, 1);
 	host_tell_event(worker->host, "isolation-hold",
-					"commits are held: neither a standby nor the store answers");
+					"commits are held: no standby and no DCS server responds");
 	ereport(WARNING,
-			(errmsg("holding commits: neither a standby nor the store answers"),
-			 errdetail("No standby has confirmed the WAL up to %X/%X for %lld ms; the store has not answered for %lld ms.",
+			(errmsg("holding commits: no standby and no DCS server responds"),
+			 errdetail("No standby has confirmed the WAL up to %X/%X for %lld ms; the DCS has not responded for %lld ms.",
 					   LSN_FORMAT_ARGS(watch->isolation.unconfirmed_lsn),
 					   (long long) (now_ms - watch->isolation.unconfirmed_ms),
 					   (long long) (now_ms - answered_ms)),
-			 errhint("They go on when one of them answers, and are refused when the leader lease is over before that.")));
+			 errhint("Commits continue when either responds, and are rejected if the leader lease expires first.")));
 }
 
 static void

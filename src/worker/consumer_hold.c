@@ -105,10 +105,10 @@ end_when_stopping(XLogRecPtr lsn)
 	if (!synchronous_server_is_stopping())
 		return;
 	ereport(LOG,
-			(errmsg("ending the connection of a logical consumer: the server stops, and no standby has its next changes"),
+			(errmsg("terminating the connection of a logical consumer: the server is shutting down, and no standby has its next changes"),
 			 errdetail("They end at %X/%X, and the standbys have the WAL up to %X/%X.",
 					   LSN_FORMAT_ARGS(lsn), LSN_FORMAT_ARGS(safe_lsn)),
-			 errhint("The consumer goes on with the next primary, and misses nothing.")));
+			 errhint("The consumer can continue on the next primary without missing changes.")));
 	/* as the server's WalSndShutdown(): it may not read what we would say */
 	whereToSendOutput = DestNone;
 	proc_exit(0);
@@ -200,8 +200,8 @@ void
 consumer_hold_define(void)
 {
 	DefineCustomBoolVariable("patroni.hold_consumers",
-							 "Keeps changes from logical consumers until a standby that may be promoted has them.",
-							 "Without it a consumer can miss changes after a failover without notice.",
+							 "Withholds changes from logical consumers until a failover candidate has them.",
+							 "Without it, a consumer can silently miss changes after a failover.",
 							 &consumer_hold_is_enabled,
 							 true,
 							 PGC_SIGHUP,

@@ -91,8 +91,8 @@ exposure_begin(FenceShared *shared)
 		return;
 	pg_atomic_write_u32(&shared->exposure, EXPOSURE_HELD);
 	ereport(LOG,
-			(errmsg("clients wait until the synchronous standbys have the WAL of this server"),
-			 errdetail("A commit that was waiting for them when the server ended will be visible, and a failover could lose it."),
+			(errmsg("rejecting client connections until the synchronous standbys have the WAL of this server"),
+			 errdetail("A commit that was waiting for them when the server stopped would be visible, and a failover could lose it."),
 			 errhint("Superusers and standbys can connect.")));
 }
 
@@ -149,10 +149,10 @@ patroni_exposure_lasts(XLogRecPtr *wanted, XLogRecPtr *replicated)
 		return true;
 	if (pg_atomic_compare_exchange_u32(&shared->exposure, &held, EXPOSURE_NONE))
 		ereport(LOG,
-				(errmsg("clients need not wait for the synchronous standbys any longer"),
+				(errmsg("accepting client connections again"),
 				 standbys_are_named() ?
 				 errdetail("The synchronous standbys have the WAL up to %X/%X.", LSN_FORMAT_ARGS(*replicated)) :
-				 errdetail("No synchronous standbys are named any more.")));
+				 errdetail("No synchronous standbys are configured any more.")));
 	return false;
 }
 
@@ -183,8 +183,8 @@ exposure_refuse_client(const Port *port)
 		return;
 	ereport(FATAL,
 			(errcode(ERRCODE_CANNOT_CONNECT_NOW),
-			 errmsg("this server has been restarted and waits for its synchronous standbys"),
-			 errdetail("Until they have the WAL up to %X/%X, a failover could lose what you would see; they have it up to %X/%X.",
+			 errmsg("this server was restarted and is waiting for its synchronous standbys"),
+			 errdetail("Until they have the WAL up to %X/%X, a failover could lose visible data; they have it up to %X/%X.",
 					   LSN_FORMAT_ARGS(wanted), LSN_FORMAT_ARGS(replicated)),
 			 errhint("Try again in a moment.")));
 }

@@ -111,11 +111,11 @@
 
 /* What a client hears, who is not told of its commit: fields of an ErrorResponse. */
 #define CUT_OFF_MESSAGE \
-	"the wait for a synchronous standby was cut off, the outcome of the transaction is not known"
+	"the wait for a synchronous standby was interrupted, the outcome of the transaction is not known"
 #define CUT_OFF_DETAIL \
 	"The transaction is committed on this server, but a failover may lose it."
 #define CUT_OFF_HINT \
-	"Connect again and look whether it is there before you repeat it."
+	"Reconnect and check whether the transaction committed before you repeat it."
 #define CUT_OFF_RESPONSE \
 	"SFATAL\0" "VFATAL\0" "C08007\0" "M" CUT_OFF_MESSAGE "\0" \
 	"D" CUT_OFF_DETAIL "\0" "H" CUT_OFF_HINT "\0"
@@ -240,14 +240,14 @@ lease_detail(int64 deadline_us)
 	int64		late_us = clock_now_us() - deadline_us;
 
 	if (deadline_us == LEASE_CLOSED_US || lease_page_is_open(patroni_lease_page()))
-		return errdetail("This node does not hold the leader lease.");
+		return errdetail("This server does not hold the leader lock.");
 	/* the cycle counter and the clock never agree exactly */
 	if (late_us < 0 && late_us > -CLOCK_TOLERANCE_US)
 		late_us = 0;
 	if (late_us < 0)
-		return errdetail("The clock of this machine has stood still: by the processor's cycle counter the lease has ended, %lld.%03lld seconds before its time by the clock.",
+		return errdetail("The system clock was suspended: according to the CPU cycle counter the lease has expired, %lld.%03lld seconds earlier than the clock indicates.",
 						 (long long) (-late_us / 1000000), (long long) (-late_us / 1000 % 1000));
-	return errdetail("The lease ended %lld.%03lld seconds ago.",
+	return errdetail("The lease expired %lld.%03lld seconds ago.",
 					 (long long) (late_us / 1000000), (long long) (late_us / 1000 % 1000));
 }
 
@@ -271,7 +271,7 @@ fence_refuse(const char *what)
 	atomic_fetch_add_explicit(&page->refused_commits, 1, memory_order_relaxed);
 	ereport(ERROR,
 			(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-			 errmsg("cannot %s: this node's leader lease is over", what),
+			 errmsg("cannot %s: the leader lease of this server has expired", what),
 			 lease_detail(deadline_us),
 			 left_behind == NULL ?
 			 errhint("Connect to the current primary of the cluster.") :
@@ -287,25 +287,25 @@ log_withheld(int code, Datum argument)
 	if (is_cut_off)
 	{
 		ereport(LOG,
-				(errmsg("withheld the acknowledgement of a commit: its wait for a synchronous standby was cut off"),
+				(errmsg("withheld the acknowledgement of a commit: its wait for a synchronous standby was interrupted"),
 				 errdetail(CUT_OFF_DETAIL)));
 		return;
 	}
 	if (is_orphaned)
 	{
 		ereport(LOG,
-				(errmsg("withheld an answer: the postmaster is gone"),
-				 errdetail("A commit that was made after its end is on no standby.")));
+				(errmsg("withheld a response: the postmaster has exited"),
+				 errdetail("A commit made after its exit has not reached any standby.")));
 		return;
 	}
 	ereport(LOG,
 			(is_commit_withheld ?
-			 errmsg("withheld the acknowledgement of a commit: this node's leader lease is over") :
-			 errmsg("withheld an answer: this node's leader lease is over"),
+			 errmsg("withheld the acknowledgement of a commit: the leader lease of this server has expired") :
+			 errmsg("withheld a response: the leader lease of this server has expired"),
 			 lease_detail(withheld_deadline_us),
 			 is_commit_withheld ?
-			 errhint("Whether the transaction survives is known on the current primary only.") :
-			 errhint("It was a notification, or what a function promised that needs no commit.")));
+			 errhint("Check on the current primary whether the transaction committed.") :
+			 errhint("It was a notification, or the result of a function that takes effect without a commit.")));
 }
 
 /*
@@ -870,7 +870,7 @@ static void
 refuse_to_go_on(void)
 {
 	if (is_promise_pending)
-		fence_refuse("go on with this transaction");
+		fence_refuse("continue this transaction");
 }
 
 static void

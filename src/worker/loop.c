@@ -164,7 +164,7 @@ connect_supervisor(void *context)
 			ereport(LOG,
 					(errmsg("could not connect to the supervisor at \"%s\"%s%s", path,
 							error.message[0] != '\0' ? ": " : "", error.message),
-					 errdetail("The HA loop goes on as it is until the supervisor is back.")));
+					 errdetail("The HA loop continues until the supervisor is back.")));
 		worker->connect_failure_is_logged = true;
 		return false;
 	}
@@ -251,7 +251,7 @@ help_trace_begin(Worker *worker, int64_t now_ms)
 		!worker->end.is_connected || !baton_is_held(worker->host))
 		return;
 	worker->trace_give_at_ms = now_ms + TRACE_GIVE_MS;
-	worker_end_yield(&worker->end, "the record of the HA loop's inputs begins with a change of control");
+	worker_end_yield(&worker->end, "recording of the HA loop's inputs begins at the next hand-over");
 }
 
 /* host_configure() takes the configuration over, or leaves it to us. */
@@ -359,7 +359,7 @@ leave(Worker *worker)
 	is_shutdown = postmaster_file_read(DataDir, &file) &&
 		strcmp(file.status, "stopping") == 0;
 	ereport(is_shutdown ? DEBUG1 : LOG,
-			(errmsg_internal("patroni worker is leaving")));
+			(errmsg_internal("patroni worker is exiting")));
 	proc_exit(is_shutdown ? 0 : 1);
 }
 
@@ -618,8 +618,8 @@ patroni_worker_main(Datum argument)
 	worker->has_shared = shared_attach();
 	if (!worker->has_shared)
 		ereport(WARNING,
-				(errmsg("the library patroni_bgw in this server is of another release"),
-				 errdetail("SQL commands and views of schema patroni do not work until then."),
+				(errmsg("this server has loaded a different version of library patroni_bgw"),
+				 errdetail("SQL commands and views of schema patroni do not work until the server is restarted."),
 				 errhint("Restart the server.")));
 
 	follow_trace_settings(worker);

@@ -207,7 +207,7 @@ look_at_files(Worker *worker, void *argument)
 	{
 		observer->files_failed = true;
 		ereport(LOG,
-				(errmsg("could not look at the data directory \"%s\"", DataDir),
+				(errmsg("could not read data directory \"%s\"", DataDir),
 				 errdetail("%s", found->problem)));
 	}
 	now->data = HA_DATA_PRESENT;
@@ -381,7 +381,7 @@ whole_records(Observer *observer, uint32_t timeline, Lsn replayed, Lsn received)
 					  &observer->whole_lsn, &error))
 	{
 		ereport(DEBUG1,
-				(errmsg_internal("could not find the last whole record before %X/%X", LSN_FORMAT_ARGS(received)),
+				(errmsg_internal("could not find the last complete record before %X/%X", LSN_FORMAT_ARGS(received)),
 				 errdetail_internal("%s", error.message)));
 		return received;
 	}

@@ -128,7 +128,7 @@ wait_for_next_primary(XLogRecPtr lsn)
 	while (next_primary_lsn() < lsn)
 	{
 		if (fence_is_closed())
-			return "this node's leader lease is over";
+			return "the leader lease of this server has expired";
 		if (clock_now_ms() - checked_ms >= CHECK_EVERY_MS)
 		{
 			if (is_terminated || ProcDiePending || !PostmasterIsAlive() ||
@@ -201,9 +201,8 @@ origin_hold_define(void)
 {
 	DefineCustomBoolVariable(
 		"patroni.hold_apply_workers",
-		"Makes apply workers of extensions wait until a standby that may be promoted has their "
-		"commits.",
-		"Without it a pglogical subscriber can miss changes after a failover without notice.",
+		"Makes apply workers of extensions wait until a failover candidate has their commits.",
+		"Without it, a pglogical subscriber can silently miss changes after a failover.",
 		&is_enabled, true, PGC_SIGHUP, 0, NULL, NULL, NULL);
 }
 

@@ -72,7 +72,7 @@ before_recovery(void)
 				(errmsg_plural("removed %d history file of a timeline without WAL",
 							   "removed %d history files of timelines without WAL",
 							   n_removed, n_removed),
-				 errdetail("Recovery would read the WAL of an older timeline in its place, also beyond the fork.")));
+				 errdetail("Recovery would read the WAL of an older timeline instead, even beyond the fork.")));
 }
 
 /* For _PG_init() in the postmaster of a managed server. */

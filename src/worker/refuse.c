@@ -100,12 +100,12 @@ static const char *const promising_functions[] = {
 static bool is_promising[FirstGenbkiObjectId];
 
 /* What a statement leaves on a server that cannot commit its end. */
-#define LEFT_INDEX \
-	"If this server gets its lease back, look there for an index that is marked invalid."
+#define LEFT_INDEX "If this server regains the leader lock, check it for an invalid index."
 #define LEFT_PARTITION \
-	"If this server gets its lease back, run ALTER TABLE ... DETACH PARTITION ... FINALIZE there."
+	"If this server regains the leader lock, run ALTER TABLE ... DETACH PARTITION ... FINALIZE " \
+	"on it."
 #define LEFT_SLOT \
-	"Look on the publisher whether it has made or dropped the subscription's slot already."
+	"Check whether the publisher has already created or dropped the subscription's slot."
 
 static bool
 is_concurrent_drop(const Node *node)

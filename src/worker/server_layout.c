@@ -111,15 +111,15 @@ server_layout_check(const char *library)
 		return;
 	strlcpy(directory, my_exec_path, sizeof(directory));
 	get_parent_directory(directory);
-	ereport(FATAL,
-			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("library \"%s\" was built for a server whose memory is laid out otherwise",
-					library),
-			 errdetail("It was built for PostgreSQL %s; this is %s.", PG_VERSION,
-					   GetConfigOption("server_version", false, false)),
-			 PG_VERSION_NUM > running_release() && IsUnderPostmaster
-				 ? errhint("Restart the server with the release that is installed now.")
-				 : errhint("Install the package postgresql-%d-patroni-bgw for this release, "
-						   "or build it again: make clean && make install PG_CONFIG=%s/pg_config",
-						   PG_VERSION_NUM / 10000, directory)));
+	ereport(
+		FATAL,
+		(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
+		 errmsg("library \"%s\" was built for a server with a different memory layout", library),
+		 errdetail("It was built for PostgreSQL %s; this is %s.", PG_VERSION,
+				   GetConfigOption("server_version", false, false)),
+		 PG_VERSION_NUM > running_release() && IsUnderPostmaster
+			 ? errhint("Restart the server with the installed version.")
+			 : errhint("Install the package postgresql-%d-patroni-bgw for this version, or "
+					   "rebuild it: make clean && make install PG_CONFIG=%s/pg_config",
+					   PG_VERSION_NUM / 10000, directory)));
 }

@@ -135,11 +135,11 @@ raise_no_worker(void)
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("the patroni worker is not running"),
 			 patroni_socket_path()[0] == '\0' ?
-			 errdetail("This server is not run by patroni_supervisor: \"patroni.socket\" is not set.") :
-			 errdetail("It is started again one second after it ends."),
+			 errdetail("This server was not started by patroni_supervisor: \"patroni.socket\" is not set.") :
+			 errdetail("It is restarted one second after it exits."),
 			 patroni_socket_path()[0] == '\0' ?
 			 errhint("Start the server with patroni_supervisor.") :
-			 errhint("Look for the reason in the server log, then try again.")));
+			 errhint("Check the server log for the reason, then try again.")));
 }
 
 /* Take a free slot and give it to the worker.  Inlined, gcc fears for it where its caller catches errors. */
@@ -154,7 +154,7 @@ give_command(const char *kind, const char *arguments)
 		ereport(ERROR,
 				(errcode(ERRCODE_PROGRAM_LIMIT_EXCEEDED),
 				 errmsg("arguments of command \"%s\" are too long", kind),
-				 errdetail("They have %zu bytes, at most %d are possible.",
+				 errdetail("They have %zu bytes; the maximum is %d.",
 						   strlen(arguments), limit - 1)));
 	if (shared_worker_pid() == 0 && patroni_socket_path()[0] == '\0')
 		raise_no_worker();
@@ -173,9 +173,9 @@ give_command(const char *kind, const char *arguments)
 		long_texts.clear(reference);
 		ereport(ERROR,
 				(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
-				 errmsg("too many commands are under way"),
+				 errmsg("too many commands are in progress"),
 				 errdetail("At most %d commands can wait for the patroni worker.", COMMAND_SLOTS),
-				 errhint("Wait until one of them ends, or cancel a session that waits.")));
+				 errhint("Wait until one of them finishes, or cancel a waiting session.")));
 	}
 	slot->id = shared->next_command_id++;
 	slot->backend_latch = MyLatch;
@@ -229,13 +229,13 @@ raise_too_late(const char *kind, CommandState state, int64 timeout_ms)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_QUERY_CANCELED),
-			 errmsg("command \"%s\" did not end within %lld ms", kind, (long long) timeout_ms),
+			 errmsg("command \"%s\" did not finish within %lld ms", kind, (long long) timeout_ms),
 			 state == COMMAND_RUNNING ?
-			 errdetail("The patroni worker has begun it.") :
-			 errdetail("The patroni worker has not begun it."),
+			 errdetail("The patroni worker has started it.") :
+			 errdetail("The patroni worker has not started it."),
 			 state == COMMAND_RUNNING ?
-			 errhint("It may still take place: see patroni.event and patroni.member.") :
-			 errhint("It will not take place; look at the server log, then try again.")));
+			 errhint("It may still take effect: see patroni.event and patroni.member.") :
+			 errhint("It will not take effect; check the server log, then try again.")));
 }
 
 static char *

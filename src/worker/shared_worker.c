@@ -30,7 +30,7 @@
 
 #define LONG_ANSWER \
 	"{\"ok\": false, \"sqlstate\": \"54000\"," \
-	" \"message\": \"the answer of the patroni worker is too long\"," \
+	" \"message\": \"the response of the patroni worker is too long\"," \
 	" \"detail\": \"Whether the command took effect is not known.\"," \
 	" \"hint\": \"See patroni.event and patroni.member.\"}"
 

@@ -59,9 +59,10 @@ take_back_slot(void)
 	fence_refuse("create a replication slot");
 
 	/* the lease has just come back, but the slot is gone */
-	ereport(ERROR, (errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-					errmsg("cannot create a replication slot: this node had no leader lease"),
-					errhint("Try again.")));
+	ereport(ERROR,
+			(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+			 errmsg("cannot create a replication slot: this server did not hold the leader lock"),
+			 errhint("Try again.")));
 }
 
 static int

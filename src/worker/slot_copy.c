@@ -209,7 +209,7 @@ begin_copy(Copy *copy, const Remote *remote, int64 now_ms)
 	{
 		ReplicationSlotRelease();
 		ReplicationSlotDrop(copy->wish.name, true);
-		strlcpy(copy->problem, "WAL that it needs is not here; it is copied when the consumer has gone on",
+		strlcpy(copy->problem, "required WAL is missing here; it is copied once the consumer has advanced",
 				sizeof(copy->problem));
 		return false;
 	}
@@ -272,7 +272,7 @@ judge_copy(Copy *copy, const Remote *remote, const char *held_by, int64 now_ms)
 	ReplicationSlotPersist();
 	ReplicationSlotRelease();
 	ereport(LOG,
-			(errmsg("logical replication slot \"%s\" is safe to be used after a failover",
+			(errmsg("logical replication slot \"%s\" is ready for failover",
 					copy->wish.name)));
 }
 
@@ -300,11 +300,11 @@ why_not(const Copy *copy, const Remote *remote)
 	if (!remote->exists)
 		return "the leader has no such slot";
 	if (remote->is_lost)
-		return "the leader's slot has lost WAL or rows that it needs";
+		return "the leader's slot is invalidated: required WAL or rows were removed";
 	if (remote->is_two_phase)
 		return "a slot with two_phase cannot be copied";
 	if (strcmp(remote->database, copy->wish.database) != 0 || strcmp(remote->plugin, copy->wish.plugin) != 0)
-		return "the leader's slot has another database or plugin";
+		return "the leader's slot has a different database or plugin";
 	return NULL;
 }
 
@@ -335,7 +335,7 @@ slot_copy_keep(Copy *copy, Remote *remote, const char *held_by)
 	{
 		ReplicationSlotDrop(copy->wish.name, true);
 		ereport(LOG,
-				(errmsg("dropped logical replication slot \"%s\" to copy it anew", copy->wish.name),
+				(errmsg("dropped logical replication slot \"%s\" to copy it again", copy->wish.name),
 				 errdetail("It was ahead of the leader, on a timeline that has ended.")));
 		copy->since_ms = 0;
 		is_here = false;
@@ -343,7 +343,7 @@ slot_copy_keep(Copy *copy, Remote *remote, const char *held_by)
 	wait_for_replay(remote->confirmed_lsn);
 	if (replayed(NULL) < remote->confirmed_lsn)
 	{
-		strlcpy(copy->problem, "this standby has not replayed yet what the consumer has", sizeof(copy->problem));
+		strlcpy(copy->problem, "this standby has not replayed up to the consumer's position yet", sizeof(copy->problem));
 		return;
 	}
 

@@ -156,9 +156,11 @@ wait_for_next_primary(void)
 {
 	if (consumer_hold_is_enabled && !RecoveryInProgress() &&
 		!next_primary_wait(GetFlushRecPtr(NULL)))
-		ereport(ERROR, (errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
-						errmsg("cannot use a replication slot: this node's leader lease is over"),
-						errhint("Connect to the current primary of the cluster.")));
+		ereport(
+			ERROR,
+			(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+			 errmsg("cannot use a replication slot: the leader lease of this server has expired"),
+			 errhint("Connect to the current primary of the cluster.")));
 }
 
 static void

@@ -97,7 +97,7 @@ find_consumers_ahead(HaPostgres *now)
 	for (int i = 0; i < now->n_slots; i++)
 	{
 		if (now->slots[i].is_logical && now->slots[i].confirmed_lsn > end)
-			strlcpy(now->slots[i].problem, "its consumer was ahead of this server and misses changes",
+			strlcpy(now->slots[i].problem, "its consumer was ahead of this server and will miss changes",
 					sizeof(now->slots[i].problem));
 	}
 }
@@ -313,7 +313,7 @@ start_process(const char *name, const char *function, bool needs_database)
 	if (!RegisterDynamicBackgroundWorker(&process, &handle))
 		ereport(WARNING,
 				(errmsg("could not start process \"%s\"", name),
-				 errhint("Raise \"max_worker_processes\".")));
+				 errhint("Increase \"max_worker_processes\".")));
 }
 
 /* Can the next logical slot of the queue be created now? */

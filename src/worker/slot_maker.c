@@ -79,7 +79,7 @@ patroni_slot_maker_main(Datum argument)
 			 quote_literal_cstr(wish.name), quote_literal_cstr(wish.plugin));
 	pgstat_report_activity(STATE_RUNNING, query);
 	if (SPI_execute(query, false, 0) != SPI_OK_SELECT)
-		elog(ERROR, "could not make replication slot \"%s\"", wish.name);
+		elog(ERROR, "could not create replication slot \"%s\"", wish.name);
 	SPI_finish();
 	PopActiveSnapshot();
 	CommitTransactionCommand();

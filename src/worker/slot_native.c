@@ -96,18 +96,19 @@ hand_over(const char *name, const Remote *remote)
 		ReplicationSlotMarkDirty();
 		ReplicationSlotSave();
 		ReplicationSlotRelease();
-		ereport(LOG, (errmsg("the server synchronizes replication slot \"%s\" from now on", name),
-					  errdetail("It is from when this server was the primary.")));
+		ereport(LOG, (errmsg("PostgreSQL now synchronizes replication slot \"%s\"", name),
+					  errdetail("It was created while this server was the primary.")));
 		return true;
 	}
 	ReplicationSlotRelease();
 	ReplicationSlotDrop(name, true);
-	ereport(LOG,
-			(errmsg("dropped replication slot \"%s\" for the server to copy the leader's", name),
-			 errdetail("It is from when this server was the primary, and %s.",
-					   is_lost	  ? "has lost what it needs"
-					   : is_ahead ? "is ahead of the leader's"
-								  : "is not of the leader's database and plugin")));
+	ereport(LOG, (errmsg("dropped replication slot \"%s\" so that PostgreSQL can synchronize it "
+						 "from the leader",
+						 name),
+				  errdetail("It was created while this server was the primary, and %s.",
+							is_lost	   ? "is invalidated"
+							: is_ahead ? "is ahead of the leader's"
+									   : "has a different database or plugin than the leader's")));
 	return true;
 }
 

@@ -60,10 +60,11 @@ stop_patience_begin(void)
 static void
 end_session(void)
 {
-	ereport(LOG, (errmsg("ending the connection of a standby that hangs: the server stops"),
-				  errdetail("It has confirmed the WAL up to %X/%X, and %X/%X was sent.",
-							LSN_FORMAT_ARGS(confirmed), LSN_FORMAT_ARGS(sent)),
-				  errhint("It goes on with the next primary.")));
+	ereport(LOG,
+			(errmsg("terminating the connection of a stalled standby: the server is shutting down"),
+			 errdetail("It has confirmed the WAL up to %X/%X, and %X/%X was sent.",
+					   LSN_FORMAT_ARGS(confirmed), LSN_FORMAT_ARGS(sent)),
+			 errhint("The standby will continue from the next primary.")));
 	whereToSendOutput = DestNone;
 	proc_exit(0);
 }

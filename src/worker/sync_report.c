@@ -151,7 +151,7 @@ sync_report_define(void)
 {
 	DefineCustomIntVariable("patroni.sync_generation",
 							"Number of the last change of synchronous_standby_names by patroni.",
-							"Written by the patroni worker; not for people.",
+							"Set by the patroni worker; for internal use.",
 							&sync_generation,
 							0, 0, PG_INT32_MAX,
 							PGC_SIGHUP,

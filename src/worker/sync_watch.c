@@ -271,7 +271,7 @@ sync_watch_turn(const Worker *worker, int64_t now_ms)
 		!sync_settling_wants_reload(&watch.settling, now_ms))
 		return;
 	ereport(LOG,
-			(errmsg("reloading the server: synchronous_standby_names is not in force everywhere yet"),
+			(errmsg("reloading the configuration: not all processes have applied synchronous_standby_names yet"),
 			 errdetail("It was changed %lld ms ago.", (long long) (now_ms - watch.settling.unsettled_ms))));
 	error_clear(&error);
 	if (!postmaster_reload(PostmasterPid, &error))
@@ -288,7 +288,7 @@ sync_watch_set(const Worker *worker, const char *names, Error *error)
 	uint32		generation;
 
 	if (settings == NULL || !worker->has_shared)
-		return error_set(error, "the server does not know how to report them");
+		return error_set(error, "the server cannot report them");
 	generation = Max(Max(watch.generation, watch.file_generation),
 					 conf_read_sync_generation(settings));
 	if (generation >= PG_INT32_MAX)

@@ -321,7 +321,7 @@ synchronous_refuse_lonely(const char *what)
 	pg_atomic_fetch_add_u64(&patroni_fence_shared()->refused_lonely, 1);
 	ereport(ERROR,
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
-			 errmsg("cannot %s: there is no synchronous standby that would confirm it", what),
+			 errmsg("cannot %s: no synchronous standby is available to confirm it", what),
 			 errdetail("Too few of the standbys in \"synchronous_standby_names\" have been connected for %lld.%03lld seconds; \"patroni.commit_wait_timeout\" is %d ms.",
 					   (long long) (alone_us / 1000000), (long long) (alone_us / 1000 % 1000),
 					   commit_wait_timeout_ms),

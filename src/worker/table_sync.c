@@ -81,7 +81,7 @@ drop(WalReceiverConn *connection, const char *command)
 		ereport(WARNING,
 				(errmsg("could not drop a replication slot on the publisher: %s", result->err),
 				 errdetail("The command was: %s", command),
-				 errhint("It is tried again when a worker of the subscription starts.")));
+				 errhint("It is retried when a worker of the subscription starts.")));
 	walrcv_clear_result(result);
 }
 

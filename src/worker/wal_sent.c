@@ -312,5 +312,5 @@ wal_sent_wait(XLogRecPtr lsn)
 		pg_atomic_compare_exchange_u32(&shared->wal_senders, &word, WAL_SENDERS_NEXT(word)))
 		ereport(LOG_SERVER_ONLY,
 				(errmsg("the WAL of a commit was not sent to a standby within %d ms", wal_send_wait_ms),
-				 errdetail("Commits do not wait for that until a standby has been sent everything.")));
+				 errdetail("Commits do not wait for the walsender until a standby has been sent all WAL.")));
 }

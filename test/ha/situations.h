@@ -472,8 +472,9 @@ hangs_asking(void)
 	assert_int_equal(count(HA_ASK_PEER), 2);
 	assert_int_equal(count(HA_RELEASE), 0);
 	expect_rule("lead");
-	assert_string_equal(ha_decision(node)->because,
-						"this server hangs; asking who can take over: it was measured");
+	assert_string_equal(
+		ha_decision(node)->because,
+		"looking for a failover candidate, because this server is stalled: it was measured");
 	/* the member key says so, too */
 	if (strstr(last(HA_PUT_MEMBER)->text, "measured") == NULL)
 		reply(HA_PUT_MEMBER, HA_OUTCOME_DONE);
@@ -566,7 +567,7 @@ static inline void
 cut_off_replaced(void)
 {
 	cut_off_alone();
-	set_member("node3", ",\"misses_leader\":true"); /* it may lack acknowledged writes */
+	set_member("node3", ",\"misses_leader\":true"); /* it may lack acknowledged commits */
 	tell_view();
 	assert_int_equal(count(HA_RELEASE), 0);
 	set_member("node2", ",\"misses_leader\":true");

@@ -1045,7 +1045,7 @@ refuses_a_dead_candidate(void **state)
 	run(3000);
 	assert_int_equal(leader_index(), old);
 	assert_non_null(strstr(find_key("failover")->value, "refused"));
-	assert_non_null(strstr(find_key("failover")->value, "did not answer"));
+	assert_non_null(strstr(find_key("failover")->value, "did not respond"));
 }
 
 static void

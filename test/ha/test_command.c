@@ -38,7 +38,7 @@ refused_commands(void **state)
 		HaCommand command;
 		const char *detail;
 	} bad[] = {
-		{ { .kind = HA_COMMAND_RESTART, .role = "primary" }, "role is another one" },
+		{ { .kind = HA_COMMAND_RESTART, .role = "primary" }, "has a different role" },
 		{ { .kind = HA_COMMAND_RESTART, .only_pending = true }, "No restart is pending" },
 		{ { .kind = HA_COMMAND_RESTART, .member = "node9" }, "no member \"node9\"" },
 	};
@@ -68,7 +68,7 @@ refused_commands(void **state)
 	/* without the store */
 	tell_reachable(false);
 	give((HaCommand){ .id = 7, .kind = HA_COMMAND_RESTART, .member = "node2" });
-	assert_non_null(strstr(last(HA_ANSWER)->detail, "does not answer"));
+	assert_non_null(strstr(last(HA_ANSWER)->detail, "is unreachable"));
 }
 
 /* A text that nobody can read is replaced, not taken for a free key. */
@@ -155,7 +155,7 @@ member_requests(void **state)
 	start_follower(HA_HOME_WORKER);
 	set_key("requests/node1", "{\"id\":\"a-4\",\"command\":\"format\",\"arguments\":[1,2]}");
 	tell_view();
-	assert_non_null(strstr(last_key(HA_PUT_KEY, "requests/node1")->text, "does not know"));
+	assert_non_null(strstr(last_key(HA_PUT_KEY, "requests/node1")->text, "does not support"));
 	/* and what is for others, or done */
 	forget();
 	set_key("requests/node2", "{\"id\":\"a-5\",\"command\":\"restart\"}");

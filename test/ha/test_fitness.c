@@ -71,15 +71,15 @@ keys_tell(void **state)
 	key = good_key;
 	key.api_url[0] = '\0';
 	expect_reason(candidate, by_key, HA_UNFIT_UNASKABLE,
-				  "publishes no api_url, so nobody can ask it");
+				  "publishes no api_url, so it cannot be queried");
 	key = good_key;
 	snprintf(key.hang, sizeof(key.hang), "the disk sleeps");
-	expect_reason(candidate, by_key, HA_UNFIT_HANGS, "hangs: the disk sleeps");
+	expect_reason(candidate, by_key, HA_UNFIT_HANGS, "is stalled: the disk sleeps");
 	key = good_key;
 	key.gives_way = true;
 	expect_reason(candidate, by_key, HA_UNFIT_GIVES_WAY,
-				  "could not mark timeline ids as taken in its data directory, and gives way to "
-				  "others for a ttl");
+				  "could not reserve timeline IDs in its data directory, and is not a "
+				  "candidate for one ttl");
 	key = good_key;
 	key.timeline = 1;
 	expect_reason(candidate, by_key, HA_UNFIT_OUTDATED,
@@ -87,7 +87,7 @@ keys_tell(void **state)
 	key = good_key;
 	key.xlog_location = 0;
 	expect_reason(candidate, by_key & ~HA_WHY(HA_UNFIT_LAGS), HA_UNFIT_UNKNOWN_WAL,
-				  "tells no WAL position");
+				  "reports no WAL position");
 	key.xlog_location = END_OF_WAL - 100;
 	assert_int_equal(ha_unfit(&candidate, by_key), HA_FIT);
 	key.xlog_location--;
@@ -96,7 +96,7 @@ keys_tell(void **state)
 	key = good_key;
 	candidate.is_asynchronous = true;
 	expect_reason(candidate, by_key, HA_UNFIT_ASYNCHRONOUS,
-				  "is not a synchronous standby: it may lack acknowledged writes");
+				  "is not a synchronous standby: it may lack acknowledged commits");
 	/* the first of several is told */
 	key.tags.nofailover = true;
 	key.xlog_location = 0;
@@ -115,14 +115,14 @@ answers_tell(void **state)
 	expect_reason(candidate, ALL, HA_UNFIT_TAGGED, "is tagged nofailover");
 	answer = good_answer;
 	answer.watchdog_failed = true;
-	expect_reason(candidate, ALL, HA_UNFIT_WATCHDOG, "has a watchdog that does not work");
+	expect_reason(candidate, ALL, HA_UNFIT_WATCHDOG, "has an unusable watchdog");
 	answer = good_answer;
 	answer.is_hanging = true;
-	expect_reason(candidate, ALL, HA_UNFIT_HANGS, "hangs");
+	expect_reason(candidate, ALL, HA_UNFIT_HANGS, "is stalled");
 	answer = good_answer;
 	answer.can_lead = false;
 	expect_reason(candidate, ALL, HA_UNFIT_BOUND,
-				  "cannot reach the store, or has promised not to lead");
+				  "cannot reach the DCS, or has confirmed a primary in failsafe mode");
 	answer = good_answer;
 	answer.is_in_recovery = false;
 	expect_reason(candidate, ALL, HA_UNFIT_PRIMARY, "is not a standby");
@@ -132,9 +132,9 @@ answers_tell(void **state)
 				  "is on a newer timeline than the leader: 3, not 2");
 	answer = good_answer;
 	answer.is_reachable = false;
-	expect_reason(candidate, ALL, HA_UNFIT_SILENT, "did not answer over REST");
+	expect_reason(candidate, ALL, HA_UNFIT_SILENT, "did not respond to a REST API request");
 	candidate.answer = NULL;
-	expect_reason(candidate, ALL, HA_UNFIT_SILENT, "did not answer over REST");
+	expect_reason(candidate, ALL, HA_UNFIT_SILENT, "did not respond to a REST API request");
 
 	/* it says itself what its key, which is older, does not say yet */
 	answer = good_answer;
@@ -159,8 +159,8 @@ all_say_the_same(void **state)
 		  "lags more than maximum_lag_on_failover: by 83886064 bytes, 1048576 are allowed" },
 		{ ",\"gives_way\":true",
 		  { 0 },
-		  "could not mark timeline ids as taken in its data directory, and gives way to others "
-		  "for a ttl" },
+		  "could not reserve timeline IDs in its data directory, and is not a candidate "
+		  "for one ttl" },
 	};
 	HaExplanation rows[32];
 

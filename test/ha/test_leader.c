@@ -273,7 +273,7 @@ static void
 expect_alone(void)
 {
 	expect_rule("lead");
-	assert_non_null(strstr(ha_decision(node)->because, "no other member can take over"));
+	assert_non_null(strstr(ha_decision(node)->because, "no other member can be promoted"));
 	assert_non_null(strstr(ha_decision(node)->because, "it was measured"));
 }
 
@@ -301,7 +301,7 @@ hangs_alone(void **state)
 	hang("");
 	expect_rule("lead");
 	assert_string_equal(ha_decision(node)->because,
-						"this member is the primary and holds the leader lease");
+						"running as the primary: this member holds the leader lock");
 	assert_int_equal(count(HA_RELEASE), 0);
 
 	/* others that may not lead are not even asked */

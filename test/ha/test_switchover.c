@@ -63,7 +63,7 @@ switchover_waits_for_the_restartpoint(void **state)
 	start_switchover_of_unready();
 	tick(HA_RESTARTPOINT_ASK_MS);
 	stay_silent("node2");
-	assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, "did not answer"));
+	assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, "did not respond"));
 }
 
 /* node2 leads, and this member follows it; all of the WAL that is known is replayed. */
@@ -161,7 +161,7 @@ refused_switchovers(void **state)
 		{ "{\"leader\":\"node1\",\"member\":\"node2\"}",
 		  { .is_silent = true },
 		  false,
-		  "did not answer" },
+		  "did not respond" },
 		{ "{\"leader\":\"node1\",\"member\":\"node2\"}",
 		  { .nofailover = true },
 		  false,
@@ -173,7 +173,7 @@ refused_switchovers(void **state)
 		{ "{\"leader\":\"node1\",\"member\":\"node2\"}",
 		  { .cannot_lead = true },
 		  false,
-		  "cannot reach the store" },
+		  "cannot reach the DCS" },
 		{ "{\"leader\":\"node1\",\"member\":\"node2\"}",
 		  { .is_primary = true },
 		  false,
@@ -183,9 +183,9 @@ refused_switchovers(void **state)
 		  false,
 		  "lags" },
 		{ "{\"leader\":\"node1\",\"member\":\"node9\"}", { 0 }, false, "no member" },
-		{ "{\"member\":\"node2\"}", { .is_silent = true }, false, "did not answer" },
+		{ "{\"member\":\"node2\"}", { .is_silent = true }, false, "did not respond" },
 		{ "{\"leader\":\"node3\",\"member\":\"node2\"}", { 0 }, false, "as the leader" },
-		{ "{\"leader\":\"node1\",\"member\":\"node1\"}", { 0 }, false, "leader already" },
+		{ "{\"leader\":\"node1\",\"member\":\"node1\"}", { 0 }, false, "already the leader" },
 		{ "{\"leader\":\"node1\"}", { 0 }, true, "candidate must be named" },
 		{ "{\"leader\":\"node1\",\"scheduled_at\":\"2026-01-01T00:00:00\"}",
 		  { 0 },
@@ -194,7 +194,7 @@ refused_switchovers(void **state)
 		{ "{\"leader\":\"node1\",\"scheduled_at\":\"2001-01-01T00:00:00+00:00\"}",
 		  { 0 },
 		  false,
-		  "long passed" },
+		  "too far in the past" },
 	};
 
 	(void) state;
@@ -266,7 +266,7 @@ each_request_is_checked_anew(void **state)
 	ask_for_switchover();
 	stay_silent("node2");
 	assert_string_equal(ha_goal_name(node), "");
-	assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, "did not answer"));
+	assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, "did not respond"));
 }
 
 /* A busy member answers late: that is no reason to refuse a person. */

@@ -202,7 +202,7 @@ who_may_not_lead_says_so_once(void **state)
 	set_key("leader", NULL);
 	tell_view();
 	ask_in_vain();
-	assert_non_null(strstr(ha_decision(node)->because, "it names node9"));
+	assert_non_null(strstr(ha_decision(node)->because, "it lists node9"));
 	forget();
 	for (int i = 0; i < 5; i++)
 	{

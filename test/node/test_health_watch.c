@@ -102,8 +102,8 @@ silent_postmaster(void **state)
 	connection->n_tries = 3;
 	assert_in_range(look_for(2 * CONNECT_MS), CONNECT_MS, CONNECT_MS + LOOK_MS);
 	snprintf(text, sizeof(text), "%s", health_watch_verdict(&watch));
-	assert_non_null(strstr(text, "the postmaster has not answered a new connection since 2023-11-14T22:13:20.1"));
-	assert_non_null(strstr(text, "4 tries in 3.0 s"));
+	assert_non_null(strstr(text, "the postmaster has not accepted a connection since 2023-11-14T22:13:20.1"));
+	assert_non_null(strstr(text, "4 attempts in 3.0 s"));
 	/* the words stay */
 	assert_string_equal(look_after(5000), text);
 	/* until it answers */
@@ -117,7 +117,7 @@ slow_write(void **state)
 	(void) state;
 	begin(disk, LEASE_STEP_DATA);
 	assert_in_range(look_for(2 * DISK_MS), DISK_MS, DISK_MS + LOOK_MS);
-	assert_non_null(strstr(health_watch_verdict(&watch), "writing a probe file in the data directory has not ended"));
+	assert_non_null(strstr(health_watch_verdict(&watch), "writing a probe file in the data directory has been blocked"));
 	/* the next one is another one */
 	begin(disk, LEASE_STEP_WAL);
 	assert_string_equal(look_after(LOOK_MS), "");
@@ -169,7 +169,7 @@ wal_that_is_awaited(void **state)
 	(void) state;
 	facts.is_wal_awaited = true;
 	assert_in_range(look_for(2 * DISK_MS), DISK_MS, DISK_MS + LOOK_MS);
-	assert_non_null(strstr(health_watch_verdict(&watch), "WAL is not flushed beyond 0/3000060"));
+	assert_non_null(strstr(health_watch_verdict(&watch), "WAL has not been flushed beyond 0/3000060"));
 	facts.flushed_lsn++;
 	assert_string_equal(look_after(LOOK_MS), "");
 	/* as long as it goes on, however slowly */
@@ -239,7 +239,7 @@ supervisor_is_missed(void **state)
 	facts.supervisor_ms = facts.now_ms - 15000;
 	assert_in_range(look_for(40000), 14000, 16000);
 	assert_true(health_watch_misses_supervisor(&watch));
-	assert_non_null(strstr(health_watch_verdict(&watch), "patroni_supervisor has not answered since"));
+	assert_non_null(strstr(health_watch_verdict(&watch), "patroni_supervisor has not responded since"));
 	facts.supervisor_ms = 0;
 	assert_string_equal(look_after(LOOK_MS), "");
 	kill(child, SIGKILL);

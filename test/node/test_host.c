@@ -270,7 +270,7 @@ test_edit_config(void **state)
 	need_etcd();
 	answer = edit(node, "{\"ttl\":30}", false, 0);
 	assert_false(answer->ok);
-	assert_string_equal(answer->text, "the cluster has no configuration in the store yet");
+	assert_string_equal(answer->text, "the cluster has no configuration in the DCS yet");
 
 	put_config(node, "{\"ttl\":20,\"loop_wait\":5,\"retry_timeout\":5}");
 	answer = edit(node, "{\"loop_wait\":6}", false, 0);
@@ -441,7 +441,7 @@ test_moves(void **state)
 	store_put(current_scope, "failover", "{\"refused\":\"no mood\"}");
 	answer = answer_of(node);
 	assert_string_equal(answer->text, "switchover failed");
-	assert_string_equal(answer->detail, "The leader refused: no mood.");
+	assert_string_equal(answer->detail, "The leader rejected the request: no mood.");
 
 	give(node, HA_COMMAND_SWITCHOVER, "", true);
 	run_until(node, host_view(node->host)->failover.exists);
@@ -463,7 +463,7 @@ test_moves(void **state)
 	run_until(node, host_view(node->host)->failover.is_scheduled);
 	give(node, HA_COMMAND_SWITCHOVER, "node2", false);
 	assert_string_equal(answer_of(node)->detail,
-	                    "Another switchover or failover is requested already.");
+	                    "Another switchover or failover is already requested.");
 	give(node, HA_COMMAND_FLUSH_SWITCHOVER, "", false);
 	assert_string_equal(answer_of(node)->text, "scheduled switchover deleted");
 	run_until(node, !host_view(node->host)->failover.is_scheduled);

@@ -196,13 +196,13 @@ goes_on_when_somebody_answers(void **state)
 	expect_release("a standby has confirmed them");
 	hold_now();
 	facts.store_answered_ms = facts.now_ms;
-	expect_release("the store answers");
+	expect_release("the DCS has responded");
 	hold_now();
 	facts.deadline_us += 5000000;
-	expect_release("the leader lease was prolonged");
+	expect_release("the leader lock was renewed");
 	hold_now();
 	facts.is_at_risk = false;
-	expect_release("there is nothing to hold them for");
+	expect_release("the hold no longer applies");
 }
 
 static void

@@ -134,7 +134,7 @@ test_refusals(void **state)
 	expect(scene, FAILOVER, "{\"candidate\":\"shy\"}", 412,
 		   "failover is not possible: no good candidates have been found");
 	expect(scene, FAILOVER, "{\"candidate\":\"node1\"}", 503,
-		   "Failover failed: the candidate is the leader already");
+		   "Failover failed: the candidate is already the leader");
 	put_key(scene, "members/node2", NULL);
 	put_key(scene, "members/node3", NULL);
 	expect(scene, SWITCHOVER, "{\"leader\":\"node1\"}", 412, none_good);
@@ -310,8 +310,8 @@ test_sql(void **state)
 	Scene *scene = *state;
 
 	expect_sql(scene, FAILOVER, "", "22023", "A failover needs a candidate.");
-	expect_sql(scene, SWITCHOVER, "node1", "22023", "The candidate is the leader already.");
-	expect_sql(scene, FAILOVER, "node1", "22023", "The candidate is the leader already.");
+	expect_sql(scene, SWITCHOVER, "node1", "22023", "The candidate is already the leader.");
+	expect_sql(scene, FAILOVER, "node1", "22023", "The candidate is already the leader.");
 	expect_sql(scene, SWITCHOVER, "node9", "42704",
 			   "There is no member \"node9\" in this cluster.");
 	expect_sql(scene, SWITCHOVER, "shy", "55000", "Member \"shy\" is tagged nofailover.");
@@ -320,7 +320,7 @@ test_sql(void **state)
 	scene->settings.synchronous_mode = SYNC_MODE_ON;
 	put_key(scene, "sync", "{\"leader\":\"node1\",\"sync_standby\":\"node2\"}");
 	expect_sql(scene, SWITCHOVER, "node3", "55000",
-			   "Member \"node3\" is not a synchronous standby: it may lack acknowledged writes.");
+			   "Member \"node3\" is not a synchronous standby: it may lack acknowledged commits.");
 	expect_sql(scene, SWITCHOVER, "node9", "42704",
 			   "There is no member \"node9\" in this cluster.");
 	scene->settings.synchronous_mode = SYNC_MODE_OFF;
@@ -331,7 +331,7 @@ test_sql(void **state)
 	/* REST takes the place of an earlier request, SQL does not */
 	put_key(scene, "failover", "{\"leader\":\"node1\",\"member\":\"node3\"}");
 	expect_sql(scene, SWITCHOVER, "node2", "55000",
-			   "Another switchover or failover is requested already.");
+			   "Another switchover or failover is already requested.");
 	assert_true(check(scene, SWITCHOVER, "{\"leader\":\"node1\",\"candidate\":\"node2\"}"));
 	put_key(scene, "failover", NULL);
 	put_key(scene, "leader", NULL);

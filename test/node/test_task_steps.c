@@ -46,7 +46,7 @@ the_leader_is_judged_before_anything_is_changed(void **state)
 	(void) state;
 	rewind.is_shut_down = false;
 	rewind.leader_has_checkpoint = false;
-	check_over(rewind, HA_TASK_FAILED, "leader \"a\" has not yet done its checkpoint");
+	check_over(rewind, HA_TASK_FAILED, "leader \"a\" has not completed its checkpoint");
 	rewind.facts.leader_is_in_recovery = true;
 	check_over(rewind, HA_TASK_FAILED, "leader \"a\" is still in recovery");
 }

@@ -568,7 +568,7 @@ test_file(void **state)
 	/* what is no trace is left alone */
 	write_file("15\n", 0644);
 	assert_false(trace_open(&trace, path, HA_HOME_WORKER, TRACE_LIMIT, &error));
-	assert_non_null(strstr(error.message, "something else"));
+	assert_non_null(strstr(error.message, "not a trace file"));
 	assert_null(trace);
 	stat(path, &st);
 	assert_int_equal(st.st_mode & 07777, 0644);

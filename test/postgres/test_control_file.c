@@ -69,7 +69,7 @@ test_refused(void **state)
 	assert_non_null(strstr(error.message, "too short"));
 	bytes[40] ^= 1;
 	assert_false(control_file_parse(bytes, sizeof(bytes), &control, &error));
-	assert_non_null(strstr(error.message, "wrong checksum"));
+	assert_non_null(strstr(error.message, "incorrect checksum"));
 	bytes[8] = 0xff;
 	assert_false(control_file_parse(bytes, sizeof(bytes), &control, &error));
 	assert_non_null(strstr(error.message, "version 1535"));

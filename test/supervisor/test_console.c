@@ -297,7 +297,7 @@ test_silence(void **state)
 	console_send(console, "WAIT", 40);
 	wait_until_told();
 	assert_false(had_result);
-	assert_string_equal(problem_told, "no answer within 40 ms");
+	assert_string_equal(problem_told, "no response within 40 ms");
 }
 
 static void

@@ -113,7 +113,7 @@ reader_that_stops_is_not_waited_for(void **state)
 	text[length] = '\0';
 	assert_non_null(strstr(text, "LOG:  read again\n"));
 	assert_non_null(strstr(text, "WARNING:  "));
-	assert_int_equal(sscanf(strstr(text, "WARNING:  "), "WARNING:  %d records of this log are missing", &n_lost), 1);
+	assert_int_equal(sscanf(strstr(text, "WARNING:  "), "WARNING:  dropped %d log records", &n_lost), 1);
 	assert_true(n_lost > 1000 && n_lost < 5000);
 }
 
