@@ -64,7 +64,7 @@ $moved->write_config;
 rename $standby->{data_directory}, $moved->{data_directory} or die $!;
 rename "$standby->{data_directory}.patroni-node", "$moved->{data_directory}.patroni-node" or die $!;
 $moved->start;
-$moved->wait_for_log(qr/waiting for the store to forget the last member of this name/);
+$moved->wait_for_log(qr/waiting for the previous member key of this name to expire/);
 $cluster->wait_for('it is a member again', sub { $moved->rest('/replica')->{status} == 200 }, timeout => 240);
 is($cluster->key_json("members/$standby->{name}")->{api_url}, "http://$moved->{host}:$moved->{rest_port}/patroni",
 	'at its new address');

@@ -53,7 +53,7 @@ shows('#verdict', qr/^node2 leads/, 'a switchover');
 measured(sprintf 'the page showed the new leader %d ms after the store', (PatroniCluster::now_us() - $begin_us) / 1000);
 shows('#result', qr/done/i, 'its answer');
 $browser->click('#close');
-shows('#events', qr/"node2" leads and this member follows.*switchover/s, 'events outlive the server that had them');
+shows('#events', qr/following leader "node2".*switchover/s, 'events outlive the server that had them');
 shows('#takeovers', qr/switchover.*\d m?s/, 'its phases');
 shows('#notes', qr/Could take over: node1/, 'who is next');
 $browser->picture('two');

@@ -27,14 +27,14 @@ my $leader = $cluster->wait_for_leader;
 my $offset = $leader->log_size;
 
 $cluster->stop_beside("store-$_->{name}", 'KILL') for $cluster->standbys_of($leader);
-ok($leader->wait_for_log(qr/the store cannot be reached/, $offset), 'one etcd of three is not a reachable DCS');
+ok($leader->wait_for_log(qr/WARNING:  the DCS is unreachable: /, $offset), 'one etcd of three is not a reachable DCS');
 my ($status) = $cluster->patroni_ctl({ config => $leader->{yaml} }, 'list');
 isnt($status, 0, 'patroni_ctl does not show what that etcd last knew');
 $leader->wait_for_sql('SELECT pg_is_in_recovery()');
 my $log = substr(PatroniCluster::slurp($leader->{log}), $offset);
-like($log, qr/could not renew the leader lease\n.*DETAIL: .*etcd|could not renew the leader lease\n.*DETAIL: .*https:/,
+like($log, qr/could not renew the leader lock\n.*DETAIL: .*etcd|could not renew the leader lock\n.*DETAIL: .*https:/,
 	'the primary says why it cannot renew its lease, and is demoted');
-unlike($log, qr/the store can be reached/, 'the DCS does not become reachable without a majority');
+unlike($log, qr/connected to the DCS/, 'the DCS does not become reachable without a majority');
 
 $cluster->{store}->start;
 $cluster->wait_for_leader->wait_for_sql('SELECT NOT pg_is_in_recovery()');

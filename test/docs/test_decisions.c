@@ -26,11 +26,11 @@ static const char introduction[] =
 "# Decisions\n"
 "\n"
 "How a node decides. This page is printed from the tables in `src/ha/rules.c` by `make docs`; a test compares them.\n"
-"`SELECT * FROM patroni.rules()` shows the tables of the release that runs.\n"
+"`SELECT * FROM patroni.rules()` shows the tables of the running version.\n"
 "\n"
 "Each step of the engine gathers facts, takes one table and tries its rules from the top: the first rule of which every fact\n"
 "under *when* holds and no fact under *unless* holds decides. The name of the rule and its reason are in the server's log\n"
-"(`DETAIL:  Rule \"...\".`), in `patroni.event` and in `patroni.status() -> 'node' -> 'decision'`.\n"
+"(`action: reason [Rule \"...\"]`, see [Reading the log](../logs.md)), in `patroni.event` and in `patroni.status() -> 'node' -> 'decision'`.\n"
 "\n"
 "Rules whose work needs a stopped server, or a tool outside of it, are carried out by the supervisor: the worker hands the\n"
 "control over first ([architecture.md](architecture.md)).\n";
@@ -41,11 +41,11 @@ static const struct
 	const char *heading;
 }			headings[] = {
 	{"life", "no server runs, or the supervisor has something to do"},
-	{"leader", "the server runs and this member holds the leader lease"},
+	{"leader", "the server runs and this member holds the leader lock"},
 	{"standby leader", "the same in a standby cluster"},
-	{"race", "the server runs and nobody holds the leader lease"},
-	{"follower", "the server runs and another member holds the leader lease"},
-	{"outage", "the server runs and the store does not answer"},
+	{"race", "the server runs and no member holds the leader lock"},
+	{"follower", "the server runs and another member holds the leader lock"},
+	{"outage", "the server runs and the DCS is unreachable"},
 };
 
 static const char *

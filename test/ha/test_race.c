@@ -288,7 +288,7 @@ race_behind(void)
 	tell_view();
 	answers((Answer){ .is_silent = true });
 	assert_int_equal(count(HA_ACQUIRE), 1);
-	assert_non_null(strstr(ha_decision(node)->because, "what was written there is lost"));
+	assert_non_null(strstr(ha_decision(node)->because, "those writes are lost"));
 }
 
 static void
@@ -363,7 +363,7 @@ expired_lease_is_explained(void **state)
 	start_leader(HA_HOME_WORKER);
 	tell_reachable(false);
 	tick(settings.ttl_ms);
-	assert_true(is_ruled_out("node1", "has refused writes for 1500 ms"));
+	assert_true(is_ruled_out("node1", "has rejected writes for 1500 ms"));
 }
 
 /* This standby has not seen the pause itself. */
@@ -878,11 +878,11 @@ nobody_waits_for_who_gives_way(void **state)
 	set_member("node3", ",\"gives_way\":true");
 	tell_view();
 	expect_rule("race-for-lease");
-	assert_non_null(strstr(ha_decision(node)->because, "\"node3\" gives way"));
+	assert_non_null(strstr(ha_decision(node)->because, "\"node3\" could not reserve"));
 	n_rows = ha_explain(node, now, rows, 32);
 	for (int i = 0; i < n_rows; i++)
-		is_explained |=
-			strcmp(rows[i].member, "node3") == 0 && strstr(rows[i].reason, "gives way") != NULL;
+		is_explained |= strcmp(rows[i].member, "node3") == 0 &&
+						strstr(rows[i].reason, "is not a candidate for one ttl") != NULL;
 	assert_true(is_explained);
 	/* the one with most WAL */
 	start_race();
@@ -902,7 +902,8 @@ nobody_waits_for_who_gives_way(void **state)
 	set_member("node2", ",\"gives_way\":true");
 	request_failover("{\"leader\":\"node1\",\"member\":\"node2\"}");
 	answer_from("node2", (Answer){ 0 });
-	assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, "could not mark timeline ids"));
+	assert_non_null(
+		strstr(last_key(HA_PUT_KEY, "failover")->text, "could not reserve timeline IDs"));
 }
 
 /* Two nodes of one name: who does not have the key stays out of it, and says so. */
@@ -921,7 +922,7 @@ namesake_stays_out(void **state)
 	n_rows = ha_explain(node, now, rows, 32);
 	for (int i = 0; i < n_rows; i++)
 		is_explained |= strcmp(rows[i].member, "node1") == 0 &&
-						strstr(rows[i].reason, "runs under its name") != NULL;
+						strstr(rows[i].reason, "uses the same member name") != NULL;
 	assert_true(is_explained);
 
 	/* the other one leads: its lease is not asked for, taken or given away */
