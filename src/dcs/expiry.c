@@ -14,10 +14,14 @@
  *      holder counts.  So only the speed of two clocks is compared.
  *  (2) A session is deleted only as it was when the time began to count: an extension
  *      that nobody has told of wins.
- *  (3) After a gap in what the watch tells the time counts anew: the holder may not
- *      have been able to extend it either.
+ *  (3) After an outage the time starts again, because the holder may not have been able
+ *      to extend it either.  That only avoids a needless failover; safety rests on (1) and
+ *      (2).  So it happens at most once in twice the ttl, and not for a watch that was
+ *      merely reopened: no series of interruptions prevents a failover.
  *  (4) No session comes back, and none is younger than a key under it.  So a key is
  *      nobody's once the watch has told of it, and its session is not there.
+ *  (5) A deletion that fails or hangs delays no failover: the leader key and its session
+ *      have a queue of their own.  In a queue, the keys that are due take turns.
  *-------------------------------------------------------------------------
  */
 #include <stdio.h>
@@ -25,13 +29,14 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "cluster/text.h"
 #include "dcs/link.h"
 
 /* When the time of this session is over if it does not change; -1 = it is none. */
 static int64_t
 session_ends_ms(const Link *link, const DcsKey *key)
 {
-	int64_t since_ms = key->seen_ms > link->healthy_ms ? key->seen_ms : link->healthy_ms;
+	int64_t since_ms = key->seen_ms > link->restart_ms ? key->seen_ms : link->restart_ms;
 	int64_t lease_ms;
 
 	if (strncmp(key->name, WIRE_SESSIONS, strlen(WIRE_SESSIONS)) != 0)
@@ -52,13 +57,34 @@ is_left_behind(const Dcs *dcs, const DcsKey *key)
 	return dcs_cache_find(dcs, session) == NULL;
 }
 
-/* The key that has to be deleted first, and when; NULL: none ever. */
+static ExpiryKind
+kind_of(const Dcs *dcs, const DcsKey *key)
+{
+	const char *session = text_after(key->name, WIRE_SESSIONS);
+	const DcsKey *leader = dcs_cache_find(dcs, "leader");
+
+	if (leader != NULL &&
+		(key == leader || (session != NULL && strcmp(session, leader->session) == 0)))
+		return EXPIRY_LEADER;
+	return EXPIRY_OTHERS;
+}
+
+/*
+ * The key that this queue deletes next, borrowed, and when: not before "now_ms".  Of those
+ * that are due together, the one whose name follows that of the last try.  NULL: there is
+ * none, or the queue cannot start a deletion.
+ */
 static const DcsKey *
-first_to_go(const Link *link, int64_t *at_ms)
+next_to_delete(const Link *link, ExpiryKind kind, int64_t now_ms, int64_t *at_ms)
 {
 	const Dcs *dcs = link->dcs;
-	const DcsKey *first = NULL;
+	const ExpiryQueue *queue = &link->expiry[kind];
+	int64_t earliest_ms = queue->after_ms > now_ms ? queue->after_ms : now_ms;
+	const DcsKey *next = NULL;
 
+	if ((link->features & WIRE_HAS_EXPIRY) != 0 || link->watch_state != WATCH_HEALTHY ||
+		queue->call != NULL)
+		return NULL;
 	for (int i = 0; i < dcs->n_keys; i++)
 	{
 		const DcsKey *key = &dcs->keys[i];
@@ -67,66 +93,104 @@ first_to_go(const Link *link, int64_t *at_ms)
 		if (key->value == NULL)
 			continue;
 		ends_ms = is_left_behind(dcs, key) ? 0 : session_ends_ms(link, key);
-		if (ends_ms < 0 || (first != NULL && ends_ms >= *at_ms))
+		if (ends_ms < 0 || kind_of(dcs, key) != kind)
 			continue;
-		first = key;
-		*at_ms = ends_ms;
+		if (ends_ms < earliest_ms)
+			ends_ms = earliest_ms;
+		/* the keys are sorted by name */
+		if (next == NULL || ends_ms < *at_ms ||
+			(ends_ms == *at_ms && strcmp(next->name, queue->key) <= 0 &&
+			 strcmp(key->name, queue->key) > 0))
+		{
+			next = key;
+			*at_ms = ends_ms;
+		}
 	}
-	return first;
+	return next;
 }
 
-/* It was deleted, by us or somebody else, or has changed. */
+/* The key was deleted, by us or by another member, or has changed, or the request has failed. */
 static void
 deletion_done(Call *call, const CallResult *result)
 {
 	Link *link = call->link;
+	ExpiryKind kind = call == link->expiry[EXPIRY_LEADER].call ? EXPIRY_LEADER : EXPIRY_OTHERS;
+	ExpiryQueue *queue = &link->expiry[kind];
+	bool had_failed = queue->has_failed;
 
-	link->expiry_call = NULL;
-	if (result->outcome != WIRE_ANSWERED)
-		link->expiry_after_ms = clock_now_ms() + BACKOFF_MAX_MS;
+	queue->call = NULL;
+	queue->has_failed = result->outcome != WIRE_ANSWERED;
+	if (queue->has_failed)
+	{
+		queue->after_ms =
+			clock_now_ms() + (kind == EXPIRY_LEADER ? BACKOFF_MAX_MS : link_dead_peer_ms(link));
+		if (!had_failed)
+			dcs_log(link->dcs, 2, "could not delete expired key \"%s\": %s", queue->key,
+					result->error.message);
+	}
 	else if (result->answer->has_succeeded)
-		dcs_cache_apply(link->dcs, link->expiry_key, NULL, "", result->answer->versions[0]);
+		dcs_cache_apply(link->dcs, queue->key, NULL, "", result->answer->versions[0]);
 	else
-		(void) key_was_read(link, result->answer, link->expiry_key);
+		(void) key_was_read(link, result->answer, queue->key);
+}
+
+static void
+deletion_start(Link *link, ExpiryKind kind, const DcsKey *key, int64_t now_ms)
+{
+	ExpiryQueue *queue = &link->expiry[kind];
+	WireRequest request = { .kind = WIRE_WRITE, .n_checks = 1, .n_writes = 1, .n_reads = 1 };
+
+	snprintf(queue->key, sizeof(queue->key), "%s", key->name);
+	request.checks[0] =
+		(WireCheck){ .test = WIRE_HAS_VERSION, .key = key->name, .version = key->version };
+	request.writes[0] = (WireWrite){ .key = key->name };
+	request.reads[0] = key->name;
+	queue->call = call_start(link, &request, now_ms + link_dead_peer_ms(link), deletion_done, NULL);
+	if (queue->call == NULL)
+	{
+		queue->after_ms = now_ms + BACKOFF_MAX_MS;
+		return;
+	}
+	/* the second time it finds the key gone */
+	queue->call->is_idempotent = true;
+	queue->call->is_single_pass = kind != EXPIRY_LEADER;
+	call_try(queue->call, now_ms);
+}
+
+/* The store can be watched again after an outage.  Invariant (3). */
+void
+expiry_outage_ended(Link *link, int64_t now_ms)
+{
+	if (link->restart_ms == 0 || now_ms - link->restart_ms >= 2 * link->dcs->config.ttl_ms)
+		link->restart_ms = now_ms;
 }
 
 /* When expiry_turn() has something to do; -1 = never. */
 int64_t
 expiry_timer_at_ms(const Link *link, int64_t now_ms)
 {
-	int64_t at_ms;
+	int64_t first_ms = -1;
 
-	if ((link->features & WIRE_HAS_EXPIRY) != 0 || link->watch_state != WATCH_HEALTHY ||
-		link->expiry_call != NULL || first_to_go(link, &at_ms) == NULL)
-		return -1;
-	if (at_ms < link->expiry_after_ms)
-		at_ms = link->expiry_after_ms;
-	return at_ms > now_ms ? at_ms : now_ms;
+	for (int kind = 0; kind < EXPIRY_KINDS; kind++)
+	{
+		int64_t at_ms = -1;
+
+		if (next_to_delete(link, (ExpiryKind) kind, now_ms, &at_ms) != NULL)
+			link_earlier(&first_ms, at_ms);
+	}
+	return first_ms;
 }
 
-/* Delete what is due, one key at a time. */
+/* Delete what is due, one key of each queue at a time. */
 void
 expiry_turn(Link *link, int64_t now_ms)
 {
-	int64_t at_ms = expiry_timer_at_ms(link, now_ms);
-	WireRequest request = { .kind = WIRE_WRITE, .n_checks = 1, .n_writes = 1, .n_reads = 1 };
-	const DcsKey *key;
+	for (int kind = 0; kind < EXPIRY_KINDS; kind++)
+	{
+		int64_t at_ms = -1;
+		const DcsKey *key = next_to_delete(link, (ExpiryKind) kind, now_ms, &at_ms);
 
-	if (at_ms < 0 || at_ms > now_ms)
-		return;
-	key = first_to_go(link, &at_ms);
-	snprintf(link->expiry_key, sizeof(link->expiry_key), "%s", key->name);
-	request.checks[0] =
-		(WireCheck){ .test = WIRE_HAS_VERSION, .key = key->name, .version = key->version };
-	request.writes[0] = (WireWrite){ .key = key->name };
-	request.reads[0] = key->name;
-	link->expiry_after_ms = now_ms + BACKOFF_MAX_MS;
-	link->expiry_call =
-		call_start(link, &request, now_ms + link_dead_peer_ms(link), deletion_done, NULL);
-	if (link->expiry_call == NULL)
-		return;
-	link->expiry_after_ms = 0;
-	/* the second time it finds the key gone */
-	link->expiry_call->is_idempotent = true;
-	call_try(link->expiry_call, now_ms);
+		if (key != NULL && at_ms <= now_ms)
+			deletion_start(link, (ExpiryKind) kind, key, now_ms);
+	}
 }

@@ -310,7 +310,8 @@ watch_news(WireAttempt *watch, const WireAnswer *news)
 	if (link->watch_state != WATCH_HEALTHY)
 	{
 		link->watch_state = WATCH_HEALTHY;
-		link->healthy_ms = now_ms;
+		if (link->dcs->reachable_error.message[0] != '\0')
+			expiry_outage_ended(link, now_ms);
 		link->n_watch_failures = 0;
 		link->sync_backoff_ms = BACKOFF_MIN_MS;
 		if (link->lacks_majority)
@@ -343,6 +344,29 @@ watch_done(WireAttempt *watch, WireAnswer *end)
 	watch_failed(link, now_ms, why);
 }
 
+/* How long a step towards a watch may take, at all endpoints together. */
+static int64_t
+sync_timeout_ms(const Link *link, WireKind kind)
+{
+	int64_t timeout_ms = link->dcs->config.retry_timeout_ms;
+	int64_t slow_ms = 2 * (int64_t) link_try_ms(link);
+
+	/* each list gets retry_timeout, as in ObjectCache._list() of patroni/dcs/kubernetes.py */
+	if ((link->features & WIRE_HAS_LISTS) != 0 && (kind == WIRE_LOAD || kind == WIRE_WATCH))
+		timeout_ms *= 2;
+	return link_is_slow(link) && timeout_ms < slow_ms ? slow_ms : timeout_ms;
+}
+
+/* How long one endpoint may take to open a watch: as long as for a load, if it includes one. */
+static int64_t
+watch_timeout_ms(const Link *link)
+{
+	int64_t timeout_ms = 2 * (int64_t) link_try_ms(link);
+	int64_t load_ms = sync_timeout_ms(link, WIRE_WATCH) / link->n_endpoints;
+
+	return (link->features & WIRE_HAS_LISTS) != 0 && load_ms > timeout_ms ? load_ms : timeout_ms;
+}
+
 static void
 watch_start(Link *link, int64_t now_ms)
 {
@@ -361,7 +385,7 @@ watch_start(Link *link, int64_t now_ms)
 	link->watch_error[0] = '\0';
 	link->watch_endpoint = link->current;
 	link->watch_state = WATCH_STARTING;
-	link->watch_deadline_ms = now_ms + 2 * (int64_t) link_try_ms(link);
+	link->watch_deadline_ms = now_ms + watch_timeout_ms(link);
 	if (watch->letter == NULL || !link->wire->send(link->line, watch))
 		watch_failed(link, now_ms, "could not start it");
 }
@@ -483,15 +507,6 @@ load_may_be_old(const Link *link)
 		   !(link->dcs->is_loaded && link->lacks_majority);
 }
 
-static int64_t
-sync_timeout_ms(const Link *link)
-{
-	int64_t timeout_ms = link->dcs->config.retry_timeout_ms;
-	int64_t slow_ms = 2 * (int64_t) link_try_ms(link);
-
-	return link_is_slow(link) && timeout_ms < slow_ms ? slow_ms : timeout_ms;
-}
-
 /* Take the next step towards a healthy watch. */
 static void
 sync_step(Link *link, int64_t now_ms)
@@ -527,7 +542,8 @@ sync_step(Link *link, int64_t now_ms)
 		watch_stop(link);
 		probe_stop(link);
 	}
-	link->sync_call = call_start(link, &request, now_ms + sync_timeout_ms(link), done, NULL);
+	link->sync_call =
+		call_start(link, &request, now_ms + sync_timeout_ms(link, request.kind), done, NULL);
 	if (link->sync_call == NULL)
 	{
 		sync_later(link, now_ms);

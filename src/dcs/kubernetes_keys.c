@@ -510,6 +510,24 @@ record_annotations(const Record *record, const json_t *old, const char *value)
 	return annotations;
 }
 
+/*
+ * A member that took the leader lock while its pod could not be written has its session in the
+ * leader object only.  The pod gets it with the member key, which must never be seen without it.
+ */
+static json_t *
+member_annotations(const Kube *kube, const json_t *old, const WireWrite *write)
+{
+	json_t *annotations = json_pack("{s:s?, s:o}", "status", write->value, UNDER,
+									under(write->session, write->value));
+	char beat[KUBE_NAME_MAX];
+
+	if (write->session != NULL &&
+		strcmp(write->session, text_of(json_object_get(kube->keys, "leader"), "session")) == 0 &&
+		json_object_get(old, joined(beat, BEAT, write->session)) == NULL)
+		json_object_set_new(annotations, beat, new_time(""));
+	return annotations;
+}
+
 /* Takes both over. */
 static json_t *
 patch_of(const json_t *object, const char *name, json_t *labels, json_t *annotations)
@@ -542,8 +560,7 @@ kube_patch(const Kube *kube, const KubePlace *place, const WireWrite *write)
 	}
 	if (place->kind == KUBE_PODS)
 		return patch_of(object, place->name, role_labels(kube, place->name, write->value),
-						json_pack("{s:s?, s:o}", "status", write->value, UNDER,
-								  under(write->session, write->value)));
+						member_annotations(kube, old, write));
 	if (record_of(write->key)->key != NULL)
 		return patch_of(object, place->name, kube_labels(kube),
 						record_annotations(record_of(write->key), old, write->value));

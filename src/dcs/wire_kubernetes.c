@@ -5,6 +5,10 @@
  *
  * A write is first tried by what the copy says.  Only if that fails, or the copy speaks
  * against it, is the object read.
+ *
+ * Taking and keeping the leader lock needs no write to a pod, which an admission webhook may
+ * refuse or delay.  The leader's session is recorded in the leader object.  It is written to
+ * the pod as well only so that the member key outlives a release of the lock.
  *-------------------------------------------------------------------------
  */
 #include "dcs/kubernetes.h"
@@ -12,6 +16,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "base/clock.h"
+
+#define POD_WAIT_MS 1000 /* the longest that a new leader waits for a write to its pod */
 
 static void go_on(Errand *errand);
 
@@ -100,7 +108,11 @@ written(Errand *errand, const HttpAnswer *http, json_t *json)
 	}
 	if (http->status / 100 != 2 || kube_version(json) == 0)
 	{
-		kube_refused(errand, http, json);
+		errand_note_retry_after(errand, http);
+		if (errand->request->is_for_leader)
+			errand_end(errand);
+		else
+			kube_refused(errand, http, json);
 		return;
 	}
 	learn(errand, http, json);
@@ -177,6 +189,12 @@ write_object(Errand *errand)
 
 	note_place(errand, &place);
 	kube_path(kube, place.kind, place.name, path);
+	if (errand->request->is_for_leader && errand->on_wake == NULL)
+	{
+		int64_t half_ms = (errand->deadline_ms - clock_now_ms()) / 2;
+
+		errand_wait(errand, half_ms < POD_WAIT_MS ? half_ms : POD_WAIT_MS, errand_end);
+	}
 	if (place.kind == KUBE_PODS && !has_labels(kube, object))
 		errand_fail(
 			errand, WIRE_REFUSED,
@@ -369,7 +387,7 @@ kubernetes_open(void **line, const DcsConfig *config, unsigned *features, Error 
 		return false;
 	kube->line.sign = kube_sign;
 	kube->line.end = kube_errand_ended;
-	*features = WIRE_HAS_MEMBERS | WIRE_IS_SERIAL;
+	*features = WIRE_HAS_MEMBERS | WIRE_IS_SERIAL | WIRE_HAS_LISTS;
 	for (int kind = 0; kind < KUBE_KINDS; kind++)
 	{
 		kube->lists[kind].kube = kube;
