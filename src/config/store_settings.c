@@ -377,6 +377,11 @@ merge_zookeeper(Section *section)
 {
 	Settings *to = section->merge->to;
 
+	/* for Patroni's client, kazoo, this scheme selects a SASL handshake instead of addAuth */
+	if (json_object_get(given(section, "auth_data"), "sasl") != NULL)
+		return report(&section->merge->reporter, true, dotted(section, "auth_data"), false,
+					  "SASL authentication is not supported; use the scheme \"digest\" or a client "
+					  "certificate, and grant that identity access to the cluster's znodes");
 	if (option_bool(section, "use_ssl", false))
 		snprintf(to->dcs_protocol, sizeof(to->dcs_protocol), "https");
 	option_bool(section, "verify", true);

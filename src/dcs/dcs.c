@@ -718,8 +718,15 @@ dcs_load(Dcs *dcs, DcsKey *keys, int n_keys, uint64_t revision, Error *error)
 		cache_show(dcs, &dcs->keys[i]);
 	}
 	for (i = 0; i < n_old; i++)
+	{
+		bool		found;
+		int			position = key_position(dcs, old[i].name, &found);
+
 		if (old[i].version > revision)
 			dcs_cache_apply(dcs, old[i].name, old[i].value, old[i].session, old[i].version);
+		else if (found && dcs->keys[position].version == old[i].version)
+			dcs->keys[position].seen_ms = old[i].seen_ms;
+	}
 	dcs_keys_free(old, n_old);
 	dcs->view.revision = dcs->revision;
 	dcs->is_changed = true;

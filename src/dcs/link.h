@@ -123,6 +123,22 @@ typedef enum WatchState
 	WATCH_HEALTHY,
 } WatchState;
 
+typedef enum ExpiryKind
+{
+	EXPIRY_LEADER, /* the leader key and its session */
+	EXPIRY_OTHERS,
+	EXPIRY_KINDS,
+} ExpiryKind;
+
+/* Deletes the expired keys of one kind, one at a time. */
+typedef struct ExpiryQueue
+{
+	Call *call;		  /* under way, or NULL */
+	char key[640];	  /* that it deletes, or tried last */
+	int64_t after_ms; /* not before this time again */
+	bool has_failed;  /* the last try; that was logged */
+} ExpiryQueue;
+
 struct Link
 {
 	Dcs *dcs;
@@ -189,12 +205,10 @@ struct Link
 	Call *health_call;
 	int64_t health_at_ms;
 	int health_endpoint; /* the next one to be asked */
-	int64_t healthy_ms;	 /* since then the watch has told of everything */
 
 	/* expiry.c */
-	Call *expiry_call;
-	char expiry_key[640];	 /* that it is to delete */
-	int64_t expiry_after_ms; /* not before this time again */
+	ExpiryQueue expiry[EXPIRY_KINDS];
+	int64_t restart_ms; /* no session's time counts from before this; 0 = no outage yet */
 };
 
 static inline int64_t
@@ -267,6 +281,7 @@ extern void watch_was_extended(Link *link, uint64_t revision, int64_t sent_at_ms
 extern void watch_compare(Link *link, const WireAnswer *answer, int64_t sent_at_ms);
 
 /* expiry.c */
+extern void expiry_outage_ended(Link *link, int64_t now_ms);
 extern int64_t expiry_timer_at_ms(const Link *link, int64_t now_ms);
 extern void expiry_turn(Link *link, int64_t now_ms);
 

@@ -286,6 +286,7 @@ operation_grant(DcsPending *pending)
 	Link *link = operation->link;
 	WireRequest request = { .kind = WIRE_GRANT, .ttl_s = link_ttl_s(link) };
 
+	request.is_for_leader = pending->request.operation == DCS_RENEW && pending->request.key != NULL;
 	if (link->granting != NULL)
 	{
 		operation->waits = true;
@@ -898,6 +899,7 @@ claim_start(DcsPending *pending)
 {
 	WireRequest request = { .kind = WIRE_GRANT, .ttl_s = link_ttl_s(pending->operation->link) };
 
+	request.is_for_leader = true;
 	operation_call(pending, &request, true, claim_session_done);
 }
 

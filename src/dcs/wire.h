@@ -80,7 +80,8 @@ typedef struct WireWrite
 typedef struct WireRequest
 {
 	WireKind kind;
-	bool may_be_old; /* WIRE_LOAD: one member may answer by itself */
+	bool may_be_old;	/* WIRE_LOAD: one member may answer by itself */
+	bool is_for_leader; /* WIRE_GRANT: the leader key is written under it next */
 	int n_checks;
 	int n_writes;
 	int n_reads;
@@ -183,6 +184,8 @@ enum
 	WIRE_HAS_LOGIN = 1 << 4, /* knows WIRE_LOGIN; else it sends a password by itself */
 	/* a request is not sent a second time while the first is under way: see calls.c */
 	WIRE_IS_SERIAL = 1 << 5,
+	/* WIRE_LOAD and WIRE_WATCH begin with two lists, which a busy store answers last */
+	WIRE_HAS_LISTS = 1 << 6,
 };
 
 typedef struct Wire

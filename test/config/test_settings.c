@@ -424,6 +424,15 @@ test_zookeeper_chroot(void **state)
 }
 
 static void
+test_zookeeper_sasl_is_refused(void **state)
+{
+	(void) state;
+	assert_true(merge(WITHOUT_STORE "zookeeper: {hosts: a, auth_data: {digest: 'u:p'}}\n", NULL, NULL));
+	assert_false(merge(WITHOUT_STORE "zookeeper: {hosts: a, auth_data: {sasl: 'u:p'}}\n", NULL, NULL));
+	assert_non_null(find_problem(&problems, true, NULL, "SASL authentication is not supported"));
+}
+
+static void
 test_warnings_about_patroni(void **state)
 {
 	const char *short_ttl = "{\"ttl\": 10, \"loop_wait\": 5, \"retry_timeout\": 3}";
@@ -642,6 +651,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_health_follows_ttl, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_listen_without_host, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_zookeeper_chroot, NULL, forget),
+		cmocka_unit_test_setup_teardown(test_zookeeper_sasl_is_refused, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_warnings_about_patroni, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_places_of_errors, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_unknown_keys_warn, NULL, forget),
