@@ -11,7 +11,11 @@ restapi:
   connect_address: 10.0.0.1:8008      # (node) how other members and load balancers reach it
   authentication:                     # asked for by everything that changes something
     username: admin
-    password: CHANGE_ME_REST          # placeholder
+    password: CHANGE_ME_REST          # placeholder; any password can also be "password_file: PATH"
+#  protect_config: true               # reading the configuration needs that password, too
+#  certfile: /etc/patroni_bgw/node.crt  # HTTPS
+#  keyfile: /etc/patroni_bgw/node.key
+#  plain_http_checks: true            # with HTTPS, health checks and metrics also answer plain HTTP
 
 etcd3:
   hosts:                              # the etcd servers; one that answers is enough to start

@@ -57,6 +57,7 @@ struct LocalConfig
 {
 	json_t	   *document;
 	Places		places;
+	ConfigProblems unread;			/* secrets whose files could not be read */
 	char		source[SETTINGS_PATH_MAX];		/* what was read, for messages */
 	char		directory[SETTINGS_PATH_MAX];	/* relative paths start here */
 	char		home[SETTINGS_PATH_MAX];		/* for the default of pgpass */
@@ -135,11 +136,13 @@ extern json_t *yaml_parse(const char *text, size_t length, const char *name,
 						  ConfigProblems *problems);
 
 /* --- yaml_text.c --- */
+#define HINT_OF_ASSIGNMENT "write \"key: value\" instead of \"key = value\""
 extern char *text_to_utf8(const char *text, size_t length, size_t *new_length);
 extern bool text_has_odd_blank(const char *text);
 extern bool text_has_odd_quote(const char *text);
 extern void text_explain(const char *text, size_t line_number, size_t column, char *hint,
 						 size_t size);
+extern bool text_is_assignment(const char *text, size_t line_number);
 extern size_t text_line_before(const char *text, size_t line_number);
 extern bool text_is_cut_by_comment(const char *text, size_t line_number, size_t column);
 
@@ -154,6 +157,22 @@ extern void schema_check_local(const json_t *document, const Reporter *reporter)
 extern bool schema_row(size_t row, const char **section, const char **name, bool *is_idle);
 extern void schema_check_dynamic(const json_t *document, const char *root,
 								 const Reporter *reporter);
+
+extern const char *text_nearest(const char *const *words, const char *text);
+
+/* --- secrets.c --- */
+#define SECRET_FILE_SUFFIX "_file"
+extern void secrets_resolve(LocalConfig *config, char **environment, ConfigProblems *problems);
+extern bool secret_has_file_form(const char *dotted);
+extern bool text_cut_suffix(char *text, const char *suffix);
+
+/* --- hba_check.c --- */
+extern void hba_check(const json_t *lines, const char *path, const Reporter *reporter);
+
+/* --- pitfalls.c --- */
+extern void pitfalls_of_text(const char *name, const json_t *value, const char *path,
+							 const Reporter *reporter);
+extern void pitfalls_of_addresses(const Merge *merge, const json_t *document);
 
 /* --- idle.c --- */
 extern void idle_warn(const char *section, const char *name, const json_t *map, const char *path,

@@ -31,6 +31,18 @@ config_problems_free(ConfigProblems *problems)
 	memset(problems, 0, sizeof(*problems));
 }
 
+/* See settings.h. */
+void
+config_problems_make_strict(ConfigProblems *problems)
+{
+	for (int i = 0; i < problems->count; i++)
+		if (problems->items[i].fails_validation && !problems->items[i].is_error)
+		{
+			problems->items[i].is_error = true;
+			problems->n_errors++;
+		}
+}
+
 /* Is the same said there of the same key, wherever it stands? */
 static bool
 has_problem(const ConfigProblems *problems, const ConfigProblem *problem)
@@ -425,6 +437,7 @@ local_config_free(LocalConfig *config)
 		return;
 	json_decref(config->document);
 	places_free(&config->places);
+	config_problems_free(&config->unread);
 	free(config);
 }
 

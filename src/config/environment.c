@@ -189,12 +189,9 @@ is_section_key(const char *name, const char *section, const char *key, const cha
 	return true;
 }
 
-/*
- * What the variable of this name (without prefix) sets.  False when it is
- * none of ours.
- */
+/* What one of Patroni's variables sets; see variable_find(). */
 static bool
-variable_find(const char *name, char *path, size_t size, VariableKind *kind)
+variable_find_plain(const char *name, char *path, size_t size, VariableKind *kind)
 {
 	for (size_t i = 0; i < N_OF(variables); i++)
 		if (strcmp(variables[i].name, name) == 0)
@@ -217,6 +214,25 @@ variable_find(const char *name, char *path, size_t size, VariableKind *kind)
 				return true;
 			}
 	return false;
+}
+
+/*
+ * What the variable of this name (without prefix) sets.  False when it is
+ * none of ours.  That of a secret also exists with the suffix _FILE.
+ */
+static bool
+variable_find(const char *name, char *path, size_t size, VariableKind *kind)
+{
+	char plain[160];
+
+	if (variable_find_plain(name, path, size, kind))
+		return true;
+	snprintf(plain, sizeof(plain), "%s", name);
+	if (!text_cut_suffix(plain, "_FILE") || !variable_find_plain(plain, path, size, kind) ||
+	    !secret_has_file_form(path))
+		return false;
+	snprintf(path + strlen(path), size - strlen(path), SECRET_FILE_SUFFIX);
+	return true;
 }
 
 /* "a, b" that is no YAML list: IPv6 addresses in brackets, for instance. */

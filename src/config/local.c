@@ -243,6 +243,7 @@ local_config_read(LocalConfig **config, const char *path, char **environment,
 		reporter.problems = problems;
 		reporter.places = &read->places;
 		reporter.fallback = read->source;
+		secrets_resolve(read, environment, problems);
 		schema_check_local(read->document, &reporter);
 		own_store_complete(read->document, &reporter);
 		kubernetes_complete(read->document, environment, problems);

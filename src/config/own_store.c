@@ -273,7 +273,8 @@ own_store_settings(OwnStore *store, const LocalConfig *local, ConfigProblems *pr
 	if (json_object_get(document, "raft") == NULL)
 		return report(&merge.reporter, true, "raft", true,
 					  "this configuration has no store of its own");
-	if (!take_voters(&merge, document, store) ||
+	if (!local_config_has_secrets(local, "raft.", problems) ||
+		!take_voters(&merge, document, store) ||
 		!take_password(&merge, document, store->password, sizeof(store->password)))
 		return false;
 	store->heartbeat_ms = time_ms(document, "raft.append_entries_period", 100);

@@ -21,6 +21,7 @@ typedef enum KeyKind
 	KEY_SECTION, /* a map whose keys have rows */
 	KEY_MAP,     /* a map of any keys */
 	KEY_LIST,
+	KEY_HBA, /* list of lines of pg_hba.conf */
 	KEY_LIST_OR_TEXT,
 	KEY_OPTIONS, /* list or map: options of a program */
 	KEY_TEXT,    /* any scalar */
@@ -142,7 +143,7 @@ static const Key keys[] = {
 	{ "bootstrap", "dcs", KEY_SECTION, 0, 0, NULL },
 	{ "bootstrap", "method", KEY_TEXT, 0, 0, NULL },
 	{ "bootstrap", "initdb", KEY_OPTIONS, 0, 0, NULL },
-	{ "bootstrap", "pg_hba", KEY_LIST, 0, 0, NULL },
+	{ "bootstrap", "pg_hba", KEY_HBA, 0, 0, NULL },
 	{ "bootstrap", "post_bootstrap", KEY_COMMAND, 0, 0, NULL },
 	{ "bootstrap", "post_init", KEY_COMMAND, 0, 0, NULL },
 	{ "bootstrap", "users", KEY_ANY, 0, 0, NULL },
@@ -175,10 +176,10 @@ static const Key keys[] = {
 	{ "postgresql", "parameters_primary", KEY_PARAMETERS, 0, 0, NULL },
 	{ "postgresql", "parameters_replica", KEY_PARAMETERS, 0, 0, NULL },
 	{ "postgresql", "parameters_standby_leader", KEY_PARAMETERS, 0, 0, NULL },
-	{ "postgresql", "pg_hba", KEY_LIST, 0, 0, NULL },
-	{ "postgresql", "pg_hba_primary", KEY_LIST, 0, 0, NULL },
-	{ "postgresql", "pg_hba_replica", KEY_LIST, 0, 0, NULL },
-	{ "postgresql", "pg_hba_standby_leader", KEY_LIST, 0, 0, NULL },
+	{ "postgresql", "pg_hba", KEY_HBA, 0, 0, NULL },
+	{ "postgresql", "pg_hba_primary", KEY_HBA, 0, 0, NULL },
+	{ "postgresql", "pg_hba_replica", KEY_HBA, 0, 0, NULL },
+	{ "postgresql", "pg_hba_standby_leader", KEY_HBA, 0, 0, NULL },
 	{ "postgresql", "pg_ident", KEY_LIST, 0, 0, NULL },
 	{ "postgresql", "pg_ident_primary", KEY_LIST, 0, 0, NULL },
 	{ "postgresql", "pg_ident_replica", KEY_LIST, 0, 0, NULL },
@@ -445,24 +446,37 @@ edit_distance(const char *a, const char *b)
 	return row[n];
 }
 
-static const char *
-nearest_key(const char *rows, const char *name)
+/* The one of "words", which end with NULL, that "text" may be a misspelling of; or NULL. */
+const char *
+text_nearest(const char *const *words, const char *text)
 {
 	const char *best = NULL;
 	int best_distance = 3;
 
+	for (; *words != NULL; words++)
+	{
+		int distance = edit_distance(text, *words);
+
+		if (distance < best_distance && distance * 3 <= (int) strlen(text))
+		{
+			best = *words;
+			best_distance = distance;
+		}
+	}
+	return best;
+}
+
+static const char *
+nearest_key(const char *rows, const char *name)
+{
+	const char *names[N_KEYS + 1];
+	size_t n = 0;
+
 	for (size_t i = 0; i < N_KEYS; i++)
 		if (strcmp(keys[i].section, rows) == 0)
-		{
-			int distance = edit_distance(name, keys[i].name);
-
-			if (distance < best_distance && distance * 3 <= (int) strlen(name))
-			{
-				best = keys[i].name;
-				best_distance = distance;
-			}
-		}
-	return best;
+			names[n++] = keys[i].name;
+	names[n] = NULL;
+	return text_nearest(names, name);
 }
 
 static void
@@ -609,8 +623,11 @@ check_value(const Key *key, const char *path, const json_t *value, const Reporte
 				wrong(reporter, path, key->name, value, "a map");
 			break;
 		case KEY_LIST:
+		case KEY_HBA:
 			if (!json_is_array(value))
 				wrong(reporter, path, key->name, value, "a list");
+			else if (key_kind(key) == KEY_HBA)
+				hba_check(value, path, reporter);
 			break;
 		case KEY_LIST_OR_TEXT:
 			if (json_is_object(value))
@@ -623,6 +640,7 @@ check_value(const Key *key, const char *path, const json_t *value, const Reporte
 		case KEY_TEXT:
 			if (!is_scalar(value))
 				wrong(reporter, path, key->name, value, "a text");
+			pitfalls_of_text(key->name, value, path, reporter);
 			break;
 		case KEY_COMMAND:
 			if (!json_is_string(value))
@@ -648,7 +666,10 @@ check_value(const Key *key, const char *path, const json_t *value, const Reporte
 			break;
 		case KEY_PARAMETERS:
 			if (!json_is_object(value))
-				wrong(reporter, path, key->name, value, "a map of parameters");
+				wrong(reporter, path, key->name, value,
+				      json_is_string(value) && text_is_assignment(json_string_value(value), 0)
+				          ? "a map of parameters; " HINT_OF_ASSIGNMENT
+				          : "a map of parameters");
 			else
 				check_parameters(key, path, value, reporter);
 			break;
@@ -735,15 +756,19 @@ check_section(const json_t *map, const char *section, const char *path, const js
 		{
 			const char *near;
 
-			if (is_open || warnings_are_full(reporter))
+			if (warnings_are_full(reporter))
 				continue;
 			if (is_method(rows, map, name, value, document))
 				continue;
 			near = nearest_key(rows, name);
-			if (near != NULL)
+			if (near != NULL && is_open)
+				report(reporter, false, below, true,
+				       "tag \"%.100s\" is published but has no effect; did you mean \"%s\"?", name,
+				       near);
+			else if (near != NULL)
 				report(reporter, false, below, true,
 				       "unknown key \"%.100s\" has no effect; did you mean \"%s\"?", name, near);
-			else
+			else if (!is_open)
 				report(reporter, false, below, true, "unknown key \"%.100s\" has no effect", name);
 			continue;
 		}

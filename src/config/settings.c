@@ -1010,6 +1010,8 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	json_t *document;
 	bool ok;
 
+	if (!local_config_has_secrets(local, "", problems))
+		return false;
 	merge_begin(&merge, &next, local, problems);
 	merge.dynamic = load_dynamic(dynamic_json, problems);
 	if (merge.dynamic == NULL)
@@ -1032,6 +1034,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	ok = check_limits(&merge, document) && ok;
 	ok = merge_watchdog(&merge, document) && ok;
 	check_roles(&merge, document);
+	pitfalls_of_addresses(&merge, document);
 	next.can_clone_alone = has_leaderless_method(&next);
 	ok = pgbouncer_settings(&next, document, &merge.reporter) && ok;
 	ok = merge_standby_cluster(&merge, document) && ok;

@@ -29,6 +29,7 @@ typedef struct LocalConfig LocalConfig;
 typedef struct ConfigProblem
 {
 	bool		is_error;
+	bool		fails_validation;	/* a warning at start and reload, an error for --validate */
 	char		place[300];			/* "patroni.yml:12:3" or "environment variable X" */
 	char		key[160];			/* "restapi.listen" */
 	char		message[400];		/* full sentence in lower case, says the value */
@@ -43,6 +44,8 @@ typedef struct ConfigProblems
 
 extern void config_problems_init(ConfigProblems *problems);
 extern void config_problems_free(ConfigProblems *problems);
+/* Turn the warnings that have "fails_validation" into errors. */
+extern void config_problems_make_strict(ConfigProblems *problems);
 /* Take out of "problems" the warnings that are in "said" as well, wherever they stand. */
 extern void config_problems_drop_said(ConfigProblems *problems, const ConfigProblems *said);
 /* What is to be said if there is room for one; NULL: there is no error. */
@@ -59,6 +62,9 @@ extern void config_problems_append(ConfigProblems *to, const ConfigProblems *fro
 extern bool local_config_read(LocalConfig **config, const char *path, char **environment,
 							  ConfigProblems *problems) MUST_CHECK;
 extern void local_config_free(LocalConfig *config);
+/* Could the secrets be read from their files?  See secrets.c. */
+extern bool local_config_has_secrets(const LocalConfig *config, const char *prefix,
+									 ConfigProblems *problems);
 /* Borrowed: the merged document (environment included). */
 extern const json_t *local_config_document(const LocalConfig *config);
 /* Put another dynamic configuration in the place of bootstrap.dcs; nothing

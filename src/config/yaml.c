@@ -134,6 +134,10 @@ next_event(Reader *reader, yaml_event_t *event)
 		/* a text without "key: " was the whole document */
 		if (strcmp(problem, "did not find expected <document start>") == 0)
 			mark.line = text_line_before(reader->text, mark.line), mark.column = 0;
+		/* "key = value" is read as a string, and fails only at the key that follows */
+		if (!text_is_assignment(reader->text, mark.line) &&
+		       text_is_assignment(reader->text, text_line_before(reader->text, mark.line)))
+			mark.line = text_line_before(reader->text, mark.line), mark.column = 0;
 		text_explain(reader->text, mark.line, mark.column, hint, sizeof(hint));
 		if (hint[0] != '\0')
 			fail(reader, true, mark, "cannot read the YAML: %s", hint);

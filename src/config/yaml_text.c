@@ -194,6 +194,20 @@ lacks_blank(const char *line)
 		   strstr(colon, ": ") == NULL;
 }
 
+/* Is the line with this number, from 0, written as in postgresql.conf? */
+bool
+text_is_assignment(const char *text, size_t line_number)
+{
+	char line[1024];
+	const char *key;
+	const char *end;
+
+	line_copy(text, line_number, line, sizeof(line));
+	key = line + strspn(line, " ");
+	end = key + strspn(key, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.");
+	return end > key && end[strspn(end, " ")] == '=';
+}
+
 /*
  * Why can the text not be read at this line and column (from 0)?  A cause and
  * what to type, or "" when nothing better is known than what libyaml says.
@@ -218,6 +232,8 @@ text_explain(const char *text, size_t line_number, size_t column, char *hint, si
 				 "the line is not YAML but from the page that the text was copied from");
 	else if (strstr(line, "{{") != NULL)
 		snprintf(hint, size, "a template was not filled in: {{ ... }}");
+	else if (text_is_assignment(text, line_number))
+		snprintf(hint, size, HINT_OF_ASSIGNMENT);
 	else if (*at == '"' || *at == '\'')
 		snprintf(hint, size, "the closing quote (%c) is missing", *at);
 	else if (before == '[' && *at == ':')

@@ -1,0 +1,89 @@
+/*-------------------------------------------------------------------------
+ *
+ * pitfalls.c
+ *      Warnings about values that are valid but probably not what was meant.
+ *
+ * None is an error, because a cluster may already be running with the value.
+ *-------------------------------------------------------------------------
+ */
+#include "config/config_internal.h"
+
+#include <fnmatch.h>
+#include <string.h>
+
+#include "cluster/ascii.h"
+
+#define PLACEHOLDER "CHANGE_ME"
+
+/* Check the string setting "name" at "path".  The value is not shown: it may be a secret. */
+void
+pitfalls_of_text(const char *name, const json_t *value, const char *path, const Reporter *reporter)
+{
+	const char *text = json_string_value(value);
+	char dotted[CONFIG_PATH_MAX];
+
+	if (text == NULL)
+		return;
+	path_show(path, dotted, sizeof(dotted));
+	if (text_is_secret(name) && ascii_is_same_part(text, PLACEHOLDER, strlen(PLACEHOLDER)))
+		report(reporter, false, path, false,
+			   "the value is a " PLACEHOLDER " placeholder that anyone can guess; generate one "
+			   "with \"openssl rand -hex 16\"");
+	else if (fnmatch("*${[A-Za-z_]*}*", text, 0) == 0)
+	{
+		if (secret_has_file_form(dotted))
+			report(reporter, false, path, false,
+				   "variables are not expanded, so \"${...}\" is used literally; to read the value "
+				   "from a file, set \"%s" SECRET_FILE_SUFFIX "\"",
+				   name);
+		else
+			report(reporter, false, path, false,
+				   "variables are not expanded, so \"${...}\" is used literally");
+	}
+	else if (!text_is_secret(name) && fnmatch("~*/*", text, 0) == 0)
+		report(reporter, false, path, false,
+			   "the path is relative, because \"~\" is not expanded; write an absolute path");
+}
+
+static bool
+is_loopback(const char *host)
+{
+	return ascii_is_same(host, "localhost") || fnmatch("127.[0-9]*", host, 0) == 0 ||
+		   strcmp(host, "::1") == 0;
+}
+
+/* Is a server of the DCS on another host?  Then other members probably are, too. */
+static bool
+has_remote_dcs(const Settings *settings)
+{
+	for (int i = 0; i < settings->n_dcs_hosts; i++)
+	{
+		char host[256];
+		int port;
+
+		if (split_address(settings->dcs_hosts[i], host, sizeof(host), &port, 1) &&
+			!is_loopback(host))
+			return true;
+	}
+	return false;
+}
+
+/* Warn of a connect_address on the loopback interface, unless the whole cluster is on one host. */
+void
+pitfalls_of_addresses(const Merge *merge, const json_t *document)
+{
+	static const char *const keys[] = { "restapi.connect_address", "postgresql.connect_address" };
+
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+	{
+		const char *text = json_string_value(document_get(document, keys[i]));
+		char host[256];
+		int port;
+
+		if (text != NULL && split_address(text, host, sizeof(host), &port, 1) &&
+			is_loopback(host) && has_remote_dcs(merge->to))
+			report(&merge->reporter, false, keys[i], false,
+				   "members on other hosts cannot connect to \"%s\"; use this host's address",
+				   host);
+	}
+}
