@@ -38,6 +38,7 @@ typedef struct Query
 	const char *user;	  /* NULL = as libpq finds it */
 	const char *password; /* the same */
 	const char *database; /* the same */
+	const json_t *role_options; /* of the configuration file, if its role is used */
 	PGconn *connection;
 	char error[ERROR_TEXT_MAX]; /* what the server or libpq said last */
 } Query;
@@ -136,8 +137,12 @@ take_error(Query *query, json_t *rows, const PGresult *result)
 static PGconn *
 connect_to(const Query *query, const CtlMember *member)
 {
-	const char *keywords[10];
-	const char *values[10];
+	static const char *const options[] = {
+		"sslmode", "sslcert",	"sslkey",	  "sslpassword",	 "sslrootcert",
+		"sslcrl",  "sslcrldir", "gssencmode", "channel_binding", "sslnegotiation",
+	};
+	const char *keywords[10 + sizeof(options) / sizeof(options[0])];
+	const char *values[sizeof(keywords) / sizeof(keywords[0])];
 	char port[16];
 	int n = 0;
 
@@ -159,6 +164,8 @@ connect_to(const Query *query, const CtlMember *member)
 	ADD("user", query->user);
 	ADD("password", query->password);
 	ADD("dbname", query->database);
+	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
+		ADD(options[i], json_string_value(json_object_get(query->role_options, options[i])));
 #undef ADD
 	keywords[n] = values[n] = NULL;
 	return PQconnectdbParams(keywords, values, 0);
@@ -309,6 +316,38 @@ choose_server(Query *query, Ctl *ctl)
 	return true;
 }
 
+/* Connect to the database of the configuration file, unless another one is named. */
+static void
+choose_database(Query *query, const Ctl *ctl)
+{
+	if (query->database == NULL)
+		query->database = getenv("PGDATABASE");
+	if (query->database == NULL)
+		query->database =
+			json_string_value(json_object_get(json_object_get(ctl->document, "postgresql"), "database"));
+	if (query->database == NULL)
+		query->database = "postgres";
+}
+
+/*
+ * Connect as the superuser of the configuration file, with its password and TLS
+ * settings.  False if the file has none, or another user is named.
+ */
+static bool
+choose_superuser(Query *query, const Ctl *ctl)
+{
+	const json_t *superuser = json_object_get(
+		json_object_get(json_object_get(ctl->document, "postgresql"), "authentication"), "superuser");
+
+	if (superuser == NULL || query->user != NULL || getenv("PGUSER") != NULL)
+		return false;
+	query->user = json_string_value(json_object_get(superuser, "username"));
+	if (query->password == NULL)
+		query->password = json_string_value(json_object_get(superuser, "password"));
+	query->role_options = superuser;
+	return true;
+}
+
 static void
 forget_password(char *password)
 {
@@ -362,6 +401,8 @@ command_query(Ctl *ctl)
 		return ctl_fail("You need to specify either --command or --file");
 	if (ctl->flags[OPTION_PASSWORD])
 		query.password = password = ctl_prompt_password();
+	if (choose_superuser(&query, ctl))
+		choose_database(&query, ctl);
 	if (file != NULL)
 	{
 		query.sql = text = read_sql(file);
@@ -382,30 +423,6 @@ command_query(Ctl *ctl)
 	forget_password(password);
 	free(text);
 	return CTL_EXIT_OK;
-}
-
-/*
- * For our own views: the superuser of the configuration file unless somebody
- * else is named, and the database that has the extension in a new cluster.
- */
-static void
-choose_monitor(Query *query, const Ctl *ctl)
-{
-	const json_t *postgresql = json_object_get(ctl->document, "postgresql");
-	const json_t *superuser =
-		json_object_get(json_object_get(postgresql, "authentication"), "superuser");
-	const char *database = json_string_value(json_object_get(postgresql, "database"));
-
-	if (query->user == NULL && getenv("PGUSER") == NULL)
-	{
-		query->user = json_string_value(json_object_get(superuser, "username"));
-		if (query->password == NULL)
-			query->password = json_string_value(json_object_get(superuser, "password"));
-	}
-	if (query->database == NULL)
-		query->database = getenv("PGDATABASE");
-	if (query->database == NULL)
-		query->database = database != NULL ? database : "postgres";
 }
 
 /* Nulls of ours are nothing to read. */
@@ -433,7 +450,8 @@ show_view(Ctl *ctl, const char *sql)
 		return CTL_EXIT_ERROR;
 	if (ctl->flags[OPTION_PASSWORD])
 		query.password = password = ctl_prompt_password();
-	choose_monitor(&query, ctl);
+	choose_superuser(&query, ctl);
+	choose_database(&query, ctl);
 	for (bool is_first = true; ctl_watch(ctl, is_first, true); is_first = false)
 	{
 		json_t *rows = json_array();

@@ -8,9 +8,12 @@
  */
 #include "ctl/ctl.h"
 
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "ctl/node_file.h"
 
 extern char **environ;
 
@@ -176,49 +179,113 @@ take_group(Ctl *ctl)
 	return ctl->group < 0 ? ctl_fail("Invalid Citus group") : CTL_EXIT_OK;
 }
 
+static bool
+is_given(const char *text)
+{
+	return text != NULL && text[0] != '\0';
+}
+
+/* Do the PATRONI_* variables name a DCS?  Then they are a configuration of their own. */
+static bool
+variables_name_dcs(void)
+{
+	ConfigProblems ignored;
+	LocalConfig *local = NULL;
+	bool has_dcs;
+
+	config_problems_init(&ignored);
+	has_dcs = local_config_read(&local, NULL, environ, &ignored) &&
+			  store_section(local_config_document(local)) != NULL;
+	local_config_free(local);
+	config_problems_free(&ignored);
+	return has_dcs || is_given(getenv("PATRONI_CONFIGURATION"));
+}
+
 /*
- * Read the configuration into ctl->document.  Without a file in its usual
- * place the variables are all there is; maybe --dcs-url says enough.
+ * The file to read: that of -c, of PATRONICTL_CONFIG_FILE, patronictl's usual
+ * one, or the node's if nothing else names a DCS.  "" if there is none.
+ */
+static bool
+choose_file(const Ctl *ctl, const char *url, char *path, size_t size)
+{
+	const char *named = ctl->values[OPTION_CONFIG_FILE];
+	bool needs_cluster = ctl->command->run != command_version || ctl->n_words > 0;
+	Error error;
+
+	if (!is_given(named))
+		named = getenv("PATRONICTL_CONFIG_FILE");
+	if (is_given(named))
+		return (access(named, R_OK) == 0 && snprintf(path, size, "%s", named) < (int) size) ||
+			   ctl_refuse("Provided config file %s not existing or no read rights. "
+						  "Check the -c/--config-file parameter",
+						  named);
+	if (default_path(path, size))
+		return true;
+	path[0] = '\0';
+	if (!needs_cluster || is_given(url) || variables_name_dcs())
+		return true;
+	error_clear(&error);
+	return node_file_find(NODE_FILE_DIRECTORY, path, size, &error) || ctl_refuse("%s", error.message);
+}
+
+/*
+ * Report secrets whose files cannot be read.  Only those of the DCS are an
+ * error: many commands need no others.
+ */
+static bool
+check_secrets(const LocalConfig *local, const char *dcs_section)
+{
+	ConfigProblems unread;
+	char prefix[32];
+	bool ok = true;
+
+	config_problems_init(&unread);
+	if (dcs_section != NULL)
+	{
+		snprintf(prefix, sizeof(prefix), "%s.", dcs_section);
+		ok = local_config_has_secrets(local, prefix, &unread);
+	}
+	if (!ok)
+		ctl_fail_with_problems(&unread);
+	else if (!local_config_has_secrets(local, "", &unread))
+		for (int i = 0; i < unread.count; i++)
+			ctl_warn("%s: %s", unread.items[i].place, unread.items[i].message);
+	config_problems_free(&unread);
+	return ok;
+}
+
+/*
+ * Read the configuration into ctl->document.  Without a file the variables are
+ * all there is; maybe --dcs-url says enough.
  */
 int
 ctl_configure(Ctl *ctl)
 {
-	const char *path = ctl->values[OPTION_CONFIG_FILE];
 	const char *url = ctl->values[OPTION_DCS_URL];
-	char usual[SETTINGS_PATH_MAX];
+	char path[PATH_MAX];
 	ConfigProblems problems;
 	LocalConfig *local = NULL;
-	bool is_usual = false;
-	int status;
+	int status = CTL_EXIT_OK;
 
-	if (path == NULL || path[0] == '\0')
-		path = getenv("PATRONICTL_CONFIG_FILE");
-	if (path != NULL && path[0] != '\0' && access(path, R_OK) != 0)
-		return ctl_fail("Provided config file %s not existing or no read rights. "
-						"Check the -c/--config-file parameter",
-						path);
-	if (path == NULL || path[0] == '\0')
-	{
-		is_usual = true;
-		path = default_path(usual, sizeof(usual)) ? usual : NULL;
-	}
+	if (!is_given(url))
+		url = getenv("DCS_URL");
+	if (!choose_file(ctl, url, path, sizeof(path)))
+		return CTL_EXIT_ERROR;
 	config_problems_init(&problems);
 	if (local_config_read(&local, path, environ, &problems))
 		ctl->document = json_deep_copy(local_config_document(local));
-	else if (is_usual && path == NULL && getenv("PATRONI_CONFIGURATION") == NULL)
+	else if (path[0] == '\0' && getenv("PATRONI_CONFIGURATION") == NULL)
 		ctl->document = json_pack("{}");
-	local_config_free(local);
 	if (ctl->document == NULL)
-	{
 		status = ctl_fail_with_problems(&problems);
-		config_problems_free(&problems);
-		return status;
-	}
+	else if (local != NULL && !check_secrets(local, is_given(url) ? NULL : store_section(ctl->document)))
+		status = CTL_EXIT_ERROR;
+	local_config_free(local);
 	config_problems_free(&problems);
+	if (status != CTL_EXIT_OK)
+		return status;
 
-	if (url == NULL || url[0] == '\0')
-		url = getenv("DCS_URL");
-	if (url != NULL && url[0] != '\0' && (status = take_dcs_url(ctl, url)) != CTL_EXIT_OK)
+	if (is_given(url) && (status = take_dcs_url(ctl, url)) != CTL_EXIT_OK)
 		return status;
 	if ((status = take_group(ctl)) != CTL_EXIT_OK || (status = take_layout(ctl)) != CTL_EXIT_OK)
 		return status;
