@@ -216,7 +216,15 @@ static const CtlOption resume_options[] = {
 	HELP,
 	END,
 };
-static const CtlOption remove_options[] = { GROUP, FORMAT("pretty"), HELP, END };
+static const CtlOption remove_options[] = {
+	GROUP,
+	FORMAT("pretty"),
+	{ OPTION_KEEP_CONFIG, "--keep-config", NULL,
+	  "Keep the dynamic configuration, for a cluster that will be restored from a backup", NULL,
+	  false },
+	HELP,
+	END,
+};
 static const CtlOption demote_options[] = {
 	FORCE,
 	{ OPTION_HOST, "--host", "TEXT", "Address of the remote node", NULL, false },

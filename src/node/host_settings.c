@@ -149,6 +149,13 @@ check_identity(const Host *host, const Settings *fresh, ConfigProblems *problems
 				: "scope and namespace cannot be changed without a restart of the supervisor");
 		return false;
 	}
+	if (host->home != HA_HOME_WORKER && strcmp(host->settings.data_dir, fresh->data_dir) != 0)
+	{
+		add_problem(problems, "postgresql.data_dir",
+					"the data directory cannot be changed by a reload; stop the supervisor, move "
+					"the data, and start it again");
+		return false;
+	}
 	return true;
 }
 

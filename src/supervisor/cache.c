@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "postgres/postgres_files.h"
+#include "supervisor/kept_config.h"
 #include "supervisor/log.h"
 #include "supervisor/supervisor_internal.h"
 
@@ -58,7 +59,10 @@ cache_apply(LocalConfig *local, const char *data_directory)
 	json_t *cached;
 
 	snprintf(path, sizeof(path), "%s/" CACHE_FILE, data_directory);
+	kept_config_note_file(local);
 	cached = json_load_file(path, JSON_REJECT_DUPLICATES, NULL);
+	if (cached == NULL)
+		cached = kept_config_for_restore(local, data_directory);
 	if (json_is_object(cached) && json_object_size(cached) > 0)
 	{
 		bool is_whole;
@@ -106,6 +110,7 @@ cache_write(const char *data_directory, const char *config_json, Error *error)
 {
 	char path[CACHE_PATH_MAX];
 
+	kept_config_write(data_directory, config_json);
 	snprintf(path, sizeof(path), "%s/PG_VERSION", data_directory);
 	if (access(path, F_OK) != 0)
 		return true;

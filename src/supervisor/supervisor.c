@@ -173,6 +173,7 @@ supervisor_validate(const char *config_path)
 		}
 		free(dynamic);
 	}
+	config_problems_make_strict(&problems);
 	supervisor_print_problems(&problems);
 	settings_free(&settings);
 	local_config_free(local);
