@@ -133,10 +133,10 @@ command_resume(Ctl *ctl)
 
 /* Three answers that nobody gives by accident. */
 static bool
-confirm_removal(const CtlCluster *cluster)
+confirm_removal(const CtlCluster *cluster, bool keeps_config)
 {
 	static const char aware[] = "Yes I am aware";
-	char question[CLUSTER_NAME_MAX + 120];
+	char question[CLUSTER_NAME_MAX + 160];
 	char *answer = ctl_prompt("Please confirm the cluster name to remove", NULL);
 	bool ok = strcmp(answer, cluster->name) == 0;
 
@@ -144,8 +144,8 @@ confirm_removal(const CtlCluster *cluster)
 	if (!ok)
 		return ctl_refuse("Cluster names specified do not match");
 	snprintf(question, sizeof(question),
-			 "You are about to remove all information in DCS for %s, please type: \"%s\"",
-			 cluster->name, aware);
+			 "You are about to remove all information in DCS for %s%s, please type: \"%s\"",
+			 cluster->name, keeps_config ? " except its configuration" : "", aware);
 	answer = ctl_prompt(question, NULL);
 	ok = strcmp(answer, aware) == 0;
 	free(answer);
@@ -163,9 +163,15 @@ confirm_removal(const CtlCluster *cluster)
 	return ok;
 }
 
+static bool
+is_to_remove(const ClusterKey *key, bool keeps_config)
+{
+	return key->value != NULL && !(keeps_config && strcmp(key->name, "config") == 0);
+}
+
 /* All keys, the leader's last: until then nobody begins anew. */
 static bool
-remove_keys(CtlCluster *cluster)
+remove_keys(CtlCluster *cluster, bool keeps_config)
 {
 	char *names[CLUSTER_MEMBERS_MAX * 2];
 	Error error;
@@ -182,7 +188,7 @@ remove_keys(CtlCluster *cluster)
 			for (int i = 0;
 				 n < (int) (sizeof(names) / sizeof(names[0])) && store_key(cluster->store, i, &key);
 				 i++)
-				if (key.value != NULL && strcmp(key.name, "leader") != 0 &&
+				if (is_to_remove(&key, keeps_config) && strcmp(key.name, "leader") != 0 &&
 					(names[n] = strdup(key.name)) != NULL)
 					n++;
 			for (int i = 0; i < n; i++)
@@ -204,10 +210,42 @@ remove_keys(CtlCluster *cluster)
 						&error) == DCS_UNKNOWN)
 			return ctl_refuse("could not remove the leader key: %s", error.message);
 		for (int i = 0; store_key(cluster->store, i, &key); i++)
-			is_empty &= key.value == NULL;
+			is_empty &= !is_to_remove(&key, keeps_config);
 		if (is_empty)
 			break;
 	}
+	return true;
+}
+
+/* With "pause" or "standby_cluster" in the configuration, no member would restore a backup. */
+static bool
+prepare_config_for_restore(const CtlCluster *cluster)
+{
+	const CtlGroup *group = &cluster->groups[0];
+	DcsOutcome outcome = DCS_NOT_SENT;
+	Error error;
+	char *text;
+
+	if (group->config == NULL)
+	{
+		printf("The DCS has no dynamic configuration to keep\n");
+		return true;
+	}
+	if (group_is_paused(group) || group_is_standby_cluster(group))
+	{
+		json_object_del(group->config, "pause");
+		json_object_del(group->config, "standby_cluster");
+		text = json_dumps(group->config, JSON_COMPACT);
+		error_set(&error, "out of memory");
+		if (text != NULL)
+			outcome = store_write(cluster->store, DCS_PUT, "config", text, group->config_version, &error);
+		free(text);
+		if (outcome != DCS_DONE)
+			return ctl_refuse("could not remove \"pause\" and \"standby_cluster\" from the dynamic "
+							  "configuration (%s); run the command again",
+							  error.message[0] != '\0' ? error.message : "it was changed meanwhile");
+	}
+	printf("Success: the cluster is removed, and its dynamic configuration is kept\n");
 	return true;
 }
 
@@ -215,6 +253,7 @@ int
 command_remove(Ctl *ctl)
 {
 	const char *format = ctl->values[OPTION_FORMAT];
+	bool keeps_config = ctl->flags[OPTION_KEEP_CONFIG];
 	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
 	int status = CTL_EXIT_ERROR;
 
@@ -225,7 +264,8 @@ command_remove(Ctl *ctl)
 	else
 	{
 		members_print(ctl, cluster, format != NULL ? format : "pretty", false);
-		if (confirm_removal(cluster) && remove_keys(cluster))
+		if (confirm_removal(cluster, keeps_config) && remove_keys(cluster, keeps_config) &&
+			(!keeps_config || prepare_config_for_restore(cluster)))
 			status = CTL_EXIT_OK;
 	}
 	cluster_unload(cluster);
