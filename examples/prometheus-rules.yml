@@ -2,6 +2,18 @@
 groups:
   - name: patroni
     rules:
+      # Each member reports the verdict as it sees the cluster.  One that is cut off reports "down" while the others work,
+      # so the cluster is down only if all members that respond say so, or none responds.
+      - alert: PatroniClusterDown
+        expr: max by (scope) (last_over_time(patroni_cluster_health[1d])) unless min by (scope) (patroni_cluster_health) < 2
+        for: 30s
+        labels: {severity: page}
+        annotations: {summary: 'cluster {{ $labels.scope }} accepts no writes', first_command: 'patroni_ctl list'}
+      - alert: PatroniClusterDegraded
+        expr: max by (scope) (patroni_cluster_health) > 0 and min by (scope) (patroni_cluster_health) < 2
+        for: 2m
+        labels: {severity: ticket}
+        annotations: {summary: 'cluster {{ $labels.scope }} is degraded', first_command: 'patroni_ctl list'}
       # also when no member answers any more: then there are no values of now, so those of the last day say who is missed
       - alert: PatroniNoPrimary
         expr: max by (scope) (last_over_time(patroni_primary[1d])) unless max by (scope) (patroni_primary) == 1

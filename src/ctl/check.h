@@ -22,11 +22,13 @@ typedef struct Check
 	const CtlMember *member; /* that is being looked at; NULL: the whole cluster */
 	json_t *overview;		 /* of that member; NULL: it has given none */
 	json_t *alike;			 /* what all should have alike: by its name, who had it first and how */
+	json_t *remarks;		 /* by text: its remedy and the members that it applies to */
 	int n_problems;
 } Check;
 
 extern void check_found(Check *check, const char *remedy, const char *format, ...)
 	PRINTF_LIKE(3, 4);
+extern void check_remark(Check *check, const char *remedy, const char *text);
 extern void check_alike(Check *check, const char *what, const char *value, const char *remedy);
 extern void check_server(Check *check);
 

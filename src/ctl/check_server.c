@@ -100,6 +100,29 @@ static const struct
 	{ NULL, NULL },
 };
 
+/* Each of these that returns a row is remarked on, and is not a problem. */
+static const struct
+{
+	const char *sql;
+	const char *text;
+	const char *remedy;
+} remarks[] = {
+	{ "SELECT WHERE NOT pg_is_in_recovery() AND (current_setting('archive_mode') = 'off' OR "
+	  "current_setting('archive_command') || current_setting('archive_library') = '')",
+	  "Note: WAL is not archived, so point-in-time recovery is not possible",
+	  "Replication is not a backup; see docs/backup-restore.md." },
+	/* a rule for other hosts that needs no TLS, unless an earlier one rejects all of them */
+	{ "WITH rule AS (SELECT * FROM pg_hba_file_rules WHERE type IN ('host', 'hostnossl') AND "
+	  "user_name && ARRAY['all', current_user::text] AND database <> '{replication}') "
+	  "SELECT FROM rule r WHERE auth_method <> 'reject' AND address !~ "
+	  "'^(127[.]|::1$|localhost$|samehost$)' AND NOT EXISTS (SELECT FROM rule WHERE line_number < "
+	  "r.line_number AND auth_method = 'reject' AND database = '{all}' AND (address = 'all' OR "
+	  "netmask IN ('0.0.0.0', '::')))",
+	  "Note: pg_hba.conf admits the superuser from other hosts without TLS",
+	  "Use hostssl in postgresql.pg_hba; see docs/security.md." },
+	{ NULL, NULL, NULL },
+};
+
 /* What clients or the archive would miss after a failover. */
 static const char alike_sql[] =
 	"SELECT name, setting FROM pg_settings WHERE name IN ('server_version_num', 'archive_mode', "
@@ -210,6 +233,19 @@ ask_questions(Check *check, PGconn *conn)
 }
 
 static void
+find_remarks(Check *check, PGconn *conn)
+{
+	for (int i = 0; remarks[i].sql != NULL; i++)
+	{
+		PGresult *result = PQexec(conn, remarks[i].sql);
+
+		if (PQntuples(result) > 0)
+			check_remark(check, remarks[i].remedy, remarks[i].text);
+		PQclear(result);
+	}
+}
+
+static void
 ignore_notice(void *context, const char *message)
 {
 	(void) context;
@@ -238,5 +274,6 @@ check_server(Check *check)
 	PQsetNoticeProcessor(conn, ignore_notice, NULL);
 	check_certificate(check, conn);
 	ask_questions(check, conn);
+	find_remarks(check, conn);
 	PQfinish(conn);
 }

@@ -189,11 +189,21 @@ take_all_keys(Ctl *ctl, CtlCluster *cluster)
 CtlCluster *
 cluster_load(Ctl *ctl, const char *scope)
 {
+	bool is_unreadable;
+
+	return cluster_read(ctl, scope, &is_unreadable);
+}
+
+/* As cluster_load().  *is_unreadable: the configuration is usable, but the DCS could not be read. */
+CtlCluster *
+cluster_read(Ctl *ctl, const char *scope, bool *is_unreadable)
+{
 	CtlCluster *cluster;
 	Settings settings;
 	Error error;
 	bool ok;
 
+	*is_unreadable = false;
 	if (scope == NULL || scope[0] == '\0')
 	{
 		ctl_fail("No cluster name was provided, and the configuration has no \"scope\"");
@@ -206,6 +216,7 @@ cluster_load(Ctl *ctl, const char *scope)
 	ok = cluster != NULL &&
 		 store_open(&cluster->store, &settings, ctl->has_group ? ctl->group : -1, &error);
 	settings_free(&settings);
+	*is_unreadable = !ok;
 	if (ok)
 	{
 		snprintf(cluster->name, sizeof(cluster->name), "%s", scope);

@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "ctl/cluster_health.h"
 
 #define ANSWER_MS		10000
 #define CLOCKS_APART_MS 5000
@@ -33,6 +34,41 @@ check_found(Check *check, const char *remedy, const char *format, ...)
 	if (remedy[before] == '$')
 		printf("%s %s%s", check->ctl->scope, name, remedy + before + 1);
 	putchar('\n');
+}
+
+/*
+ * Something that does not count as a problem; "text" begins with "Note:" or "Warning:".
+ * It is printed once at the end, with the members that it applies to.
+ */
+void
+check_remark(Check *check, const char *remedy, const char *text)
+{
+	if (json_object_get(check->remarks, text) == NULL)
+		json_object_set_new(check->remarks, text, json_pack("{s:s, s:[]}", "remedy", remedy, "members"));
+	if (check->member != NULL)
+		json_array_append_new(json_object_get(json_object_get(check->remarks, text), "members"),
+							  json_string(check->member->known.name));
+}
+
+static void
+print_remarks(const Check *check)
+{
+	const char *text;
+	const json_t *remark;
+	const json_t *name;
+	size_t i;
+
+	json_object_foreach(check->remarks, text, remark)
+	{
+		const json_t *names = json_object_get(remark, "members");
+
+		fputs(text, stdout);
+		json_array_foreach(names, i, name)
+		{
+			printf("%s%s", i == 0 ? " (" : ", ", json_string_value(name));
+		}
+		printf("%s\n    %s\n", json_array_size(names) > 0 ? ")" : "", text_of(remark, "remedy"));
+	}
 }
 
 /* It is one if a member before this one had another value. */
@@ -67,24 +103,82 @@ postgresql_has(const Check *check, const char *key, bool otherwise)
 				 is_on(json_object_get(check->group->config, "postgresql"), key, otherwise));
 }
 
+/* The verdict comes first, and each of its reasons is a problem. */
+static void
+check_health(Check *check, const json_t *health)
+{
+	const json_t *reason;
+	size_t i;
+
+	printf("Health: %s (%s)\n", text_of(health, "verdict"), text_of(health, "summary"));
+	json_array_foreach(json_object_get(health, "reasons"), i, reason)
+	{
+		check->n_problems++;
+		printf("%s: %s\n    %s\n", check->ctl->scope, text_of(reason, "message"),
+			   text_of(reason, "hint"));
+	}
+	json_array_foreach(json_object_get(health, "notes"), i, reason)
+	{
+		char text[ERROR_TEXT_MAX];
+
+		snprintf(text, sizeof(text), "Note: %s", text_of(reason, "message"));
+		check_remark(check, text_of(reason, "hint"), text);
+	}
+}
+
+/* Does an expected member run on the node of this DCS server, which is named "host:port"? */
+static bool
+has_member_at(const json_t *health, const char *server)
+{
+	const json_t *member;
+	size_t i;
+
+	json_array_foreach(json_object_get(health, "members"), i, member)
+	{
+		const char *rest = text_after(server + (server[0] == '['), text_of(member, "host"));
+
+		if (rest != NULL && (rest[0] == ':' || rest[0] == ']'))
+			return true;
+	}
+	return false;
+}
+
+/* With the built-in DCS the configuration names all nodes: which of them have not joined? */
+static void
+check_awaited_nodes(Check *check, const json_t *health)
+{
+	const json_t *servers = json_object_get(json_object_get(health, "dcs"), "servers");
+	const json_t *server;
+	size_t i;
+
+	if (json_object_get(check->ctl->document, "raft") == NULL ||
+		number_of(health, "members_expected") >= (int64_t) json_array_size(servers))
+		return;
+	json_array_foreach(servers, i, server)
+	{
+		const char *name = text_of(server, "name");
+		int host_length = (int) (strrchr(name, ':') != NULL ? strrchr(name, ':') - name : 0);
+		char text[ERROR_TEXT_MAX];
+
+		if (has_member_at(health, name))
+			continue;
+		snprintf(text, sizeof(text), "Note: no member has joined on %.*s", host_length, name);
+		if (strcmp(text_of(server, "state"), "down") == 0)
+			check_found(check, "Copy the configuration file to that node, and run there: patroni_ctl setup",
+						"waiting for node %.*s", host_length, name);
+		else if (check->group != NULL)
+			check_remark(check,
+						 "That is correct for a witness. Otherwise wait, or run there: systemctl "
+						 "status patroni_supervisor@main",
+						 text);
+	}
+}
+
 static void
 check_cluster(Check *check)
 {
 	const CtlGroup *group = check->group;
-	int n_heirs = 0;
 
-	for (int i = 0; i < group->n_members; i++)
-		n_heirs +=
-			&group->members[i] != group->leader_member && !group->members[i].known.tags.nofailover;
-	if (group->leader[0] == '\0')
-		check_found(check, "patroni_ctl explain", "nobody leads");
-	if (n_heirs == 0)
-		check_found(check,
-					"systemctl start patroni_supervisor@main on another machine, or remove its tag "
-					"nofailover",
-					"there is no standby that may take over");
-	if (group_is_paused(group))
-		check_found(check, "patroni_ctl resume", "the cluster is paused: nobody takes over");
 	if (group->n_members == 2 && is_on(group->config, "synchronous_mode_strict", false))
 		check_found(
 			check, "add a member, or: patroni_ctl edit-config -s synchronous_mode_strict=false",
@@ -93,8 +187,6 @@ check_cluster(Check *check)
 		!postgresql_has(check, "remove_data_directory_on_diverged_timelines", false))
 		check_found(check, "patroni_ctl edit-config -s postgresql.use_pg_rewind=true",
 					"use_pg_rewind is off: a primary that has failed does not come back by itself");
-	if (!own_store_is_whole(check->ctl))
-		check_found(check, "patroni_ctl store", "not all servers of the store vote");
 }
 
 /* Its answer to GET, the caller's; NULL: none of that kind. */
@@ -176,6 +268,11 @@ check_overview(Check *check)
 		check_found(check, CHECK_RENEW,
 					"the certificate of restapi.certfile has %d days left",
 					(int) number_of(check->overview, "certificate_days"));
+	if (json_is_true(json_object_get(check->overview, "dcs_shares_wal_device")))
+		check_remark(check,
+					 "Heavy WAL traffic can delay etcd until the leader lease expires. Put "
+					 "raft.data_dir on a disk of its own.",
+					 "Warning: the built-in etcd shares a device with pg_wal");
 	check_reasons(check);
 	/* the one call that needs the right to change something, and does nothing */
 	if (!client_call(check->ctl, check->member, "POST", "sigterm", NULL, ANSWER_MS, &answer,
@@ -208,6 +305,9 @@ check_member(Check *check)
 	if (is_on(status, "watchdog_failed", false))
 		check_found(check, "modprobe softdog; chown postgres /dev/watchdog",
 					"its watchdog is required and cannot be used");
+	if (text_after(check->member->known.api_url, "http://") != NULL)
+		check_remark(check, "Set restapi.certfile and restapi.keyfile; see docs/security.md.",
+					 "Note: the REST API uses plain HTTP, so its password is sent unencrypted");
 	if (ours != NULL)
 		check_overview(check);
 	check_server(check);
@@ -216,28 +316,58 @@ check_member(Check *check)
 	check->overview = NULL;
 }
 
+/* Returns how many members were checked. */
+static int
+check_members(Check *check, const CtlCluster *cluster)
+{
+	CtlMembers members;
+	int count;
+
+	members_leader_first(cluster, &members);
+	for (count = 0; count < members.count; count++)
+	{
+		check->member = members.items[count];
+		check_member(check);
+	}
+	check->member = NULL;
+	members_free(&members);
+	return count;
+}
+
 /* Returns the exit code. */
 int
 command_check(Ctl *ctl)
 {
-	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
-	Check check = { .ctl = ctl };
-	CtlMembers members;
+	bool is_unreadable;
+	CtlCluster *cluster = cluster_read(ctl, ctl->scope, &is_unreadable);
+	Check check = { .ctl = ctl, .group = cluster != NULL ? &cluster->groups[0] : NULL };
+	json_t *health = NULL;
 
-	if (cluster == NULL)
-		return CTL_EXIT_ERROR;
-	check.group = &cluster->groups[0];
-	check.alike = json_object();
-	check_cluster(&check);
-	members_leader_first(cluster, &members);
-	for (int i = 0; i < members.count; i++)
+	if (cluster != NULL && (health = cluster_health(ctl, cluster)) == NULL)
+		ctl_fail("out of memory");
+	else if (is_unreadable)
+		health = cluster_health_without_dcs(ctl, ctl->scope);
+	if (health == NULL)
 	{
-		check.member = members.items[i];
-		check_member(&check);
+		cluster_unload(cluster);
+		return CTL_EXIT_ERROR;
 	}
-	printf("Members: %d, problems: %d\n", members.count, check.n_problems);
-	members_free(&members);
+	check.alike = json_object();
+	check.remarks = json_object();
+	check_health(&check, health);
+	check_awaited_nodes(&check, health);
+	if (cluster != NULL)
+	{
+		int n_members;
+
+		check_cluster(&check);
+		n_members = check_members(&check, cluster);
+		print_remarks(&check);
+		printf("Members: %d, problems: %d\n", n_members, check.n_problems);
+	}
 	json_decref(check.alike);
+	json_decref(check.remarks);
+	json_decref(health);
 	cluster_unload(cluster);
 	return check.n_problems == 0 ? CTL_EXIT_OK : CTL_EXIT_ERROR;
 }

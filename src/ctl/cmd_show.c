@@ -6,12 +6,53 @@
  *-------------------------------------------------------------------------
  */
 #include "ctl/ctl.h"
+#include "ctl/cluster_health.h"
 #include "ctl/members.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/version.h"
+#include "cluster/roster.h"
+#include "cluster/text.h"
+
+/* Was the program called as patronictl, or asked for one of its layouts?  Then it adds nothing. */
+static bool
+imitates_patronictl(const Ctl *ctl)
+{
+	const char *layout = getenv("PATRONICTL_LAYOUT");
+
+	return strcmp(ctl->program, "patronictl") == 0 || ctl->values[OPTION_LAYOUT] != NULL ||
+		   (layout != NULL && layout[0] != '\0') ||
+		   json_object_get(json_object_get(ctl->document, "ctl"), "layout") != NULL;
+}
+
+/* Has a member of patroni_bgw ever joined?  A cluster of Patroni is listed as by patronictl. */
+static bool
+has_own_members(const CtlCluster *cluster)
+{
+	ClusterKey key;
+
+	for (int i = 0; i < cluster->groups[0].n_members; i++)
+		if (cluster->groups[0].members[i].known.node_id[0] != '\0')
+			return true;
+	return cluster_find_key(cluster, ROSTER_KEY, &key);
+}
+
+/* The verdict below a drawn table, or below the error if "cluster" is NULL. */
+static void
+show_health(Ctl *ctl, const char *scope, const CtlCluster *cluster, const char *format)
+{
+	json_t *health;
+
+	if ((strcmp(format, "pretty") != 0 && strcmp(format, "topology") != 0) || ctl->is_citus ||
+		imitates_patronictl(ctl) || (cluster != NULL && !has_own_members(cluster)))
+		return;
+	fflush(stdout);
+	health = cluster != NULL ? cluster_health(ctl, cluster) : cluster_health_without_dcs(ctl, scope);
+	cluster_health_print(cluster != NULL ? stdout : stderr, health);
+	json_decref(health);
+}
 
 static int
 show_members(Ctl *ctl, const char *format)
@@ -36,14 +77,16 @@ show_members(Ctl *ctl, const char *format)
 		}
 		for (int i = 0; i < n_names; i++)
 		{
-			CtlCluster *cluster = cluster_load(ctl, names[i]);
+			bool is_unreadable;
+			CtlCluster *cluster = cluster_read(ctl, names[i], &is_unreadable);
 
+			if (cluster != NULL)
+				members_print_site(ctl, cluster, format, ctl->flags[OPTION_EXTENDED], ctl->values[OPTION_SITE]);
+			if (cluster != NULL || is_unreadable)
+				show_health(ctl, names[i], cluster, format);
 			/* who watches wants to see the end of an outage */
 			if (cluster == NULL && is_first)
 				return CTL_EXIT_ERROR;
-			if (cluster == NULL)
-				continue;
-			members_print_site(ctl, cluster, format, ctl->flags[OPTION_EXTENDED], ctl->values[OPTION_SITE]);
 			cluster_unload(cluster);
 		}
 	}
@@ -139,8 +182,9 @@ server_version_text(json_int_t version, char text[32])
 		snprintf(text, 32, "%d.%d", (int) (version / 10000), (int) (version % 10000));
 }
 
+/* A member of patroni_bgw is also added to "own_versions", a list of names by version. */
 static void
-show_version_of(Ctl *ctl, const CtlMember *member)
+show_version_of(Ctl *ctl, const CtlMember *member, json_t *own_versions)
 {
 	const char *name = member->known.name;
 	RestAnswer answer;
@@ -148,6 +192,7 @@ show_version_of(Ctl *ctl, const CtlMember *member)
 	json_t *status;
 	json_int_t server;
 	const char *agent;
+	const char *own;
 	char text[32];
 
 	if (!client_call(ctl, member, "GET", NULL, NULL, 0, &answer, &error))
@@ -157,6 +202,10 @@ show_version_of(Ctl *ctl, const CtlMember *member)
 	}
 	status = json_loads(answer.text, 0, NULL);
 	agent = json_string_value(json_object_get(json_object_get(status, "patroni"), "version"));
+	own = text_of(json_object_get(status, "patroni_bgw"), "version");
+	if (own[0] != '\0' && json_object_get(own_versions, own) == NULL)
+		json_object_set_new(own_versions, own, json_array());
+	json_array_append_new(json_object_get(own_versions, own), json_string(name));
 	server = json_integer_value(json_object_get(status, "server_version"));
 	server_version_text(server, text);
 	if (!json_is_object(status))
@@ -168,11 +217,32 @@ show_version_of(Ctl *ctl, const CtlMember *member)
 	client_answer_free(&answer);
 }
 
+/* Below patronictl's lines, which scripts parse: "patroni_bgw 1.1.0: node1, node2". */
+static void
+show_own_versions(json_t *own_versions)
+{
+	const char *version;
+	const json_t *names;
+	const json_t *name;
+	size_t i;
+
+	if (json_object_size(own_versions) > 0)
+		putchar('\n');
+	json_object_foreach(own_versions, version, names)
+	{
+		printf("patroni_bgw %s:", version);
+		json_array_foreach(names, i, name)
+			printf("%s %s", i > 0 ? "," : "", json_string_value(name));
+		putchar('\n');
+	}
+}
+
 int
 command_version(Ctl *ctl)
 {
 	CtlCluster *cluster;
 	CtlMembers members;
+	json_t *own_versions;
 
 	printf("%s version %s\n", ctl->program, PATRONI_BGW_VERSION);
 	if (ctl->n_words == 0)
@@ -181,6 +251,7 @@ command_version(Ctl *ctl)
 	cluster = cluster_load(ctl, ctl->words[0]);
 	if (cluster == NULL)
 		return CTL_EXIT_ERROR;
+	own_versions = json_object();
 	members_of_role(cluster, "any", &members);
 	for (int i = 0; i < members.count; i++)
 	{
@@ -189,8 +260,11 @@ command_version(Ctl *ctl)
 		for (int j = 1; j < ctl->n_words; j++)
 			is_wanted |= strcmp(ctl->words[j], members.items[i]->known.name) == 0;
 		if (is_wanted && members.items[i]->known.api_url[0] != '\0')
-			show_version_of(ctl, members.items[i]);
+			show_version_of(ctl, members.items[i], own_versions);
 	}
+	if (!imitates_patronictl(ctl))
+		show_own_versions(own_versions);
+	json_decref(own_versions);
 	members_free(&members);
 	cluster_unload(cluster);
 	return CTL_EXIT_OK;

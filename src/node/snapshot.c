@@ -14,6 +14,7 @@
  *   "history": [{"timeline", "lsn", "reason", "timestamp", "new_leader"}],
  *   "events": [{"time", "kind", "rule", "reason", "duration_ms"}], newest last,
  *   "explain": [{"member", "is_eligible", "is_for", "reason"}],
+ *   "health": {... as verdict_of()}, if the supervisor that computed it is running,
  *   "taken_ms": CLOCK_BOOTTIME}
  *
  * lease_deadline_ms is CLOCK_BOOTTIME; 0 = no lease, -1 = never ends.  Times
@@ -33,6 +34,7 @@
 #include "base/clock.h"
 #include "base/version.h"
 #include "cluster/cluster_internal.h"
+#include "cluster/verdict_limits.h"
 #include "node/host_internal.h"
 
 #define SNAPSHOT_TEXT_MAX    (512 * 1024) /* SNAPSHOT_MAX of the shared memory */
@@ -358,17 +360,40 @@ print_bounded(json_t *document)
 	}
 }
 
+/* Keep the verdict of the supervisor's message "health" for the snapshot. */
+void
+snapshot_take_health(Host *host, const json_t *message)
+{
+	json_t *health = json_object_get(message, "health");
+
+	json_decref(host->health);
+	host->health = json_is_object(health) ? json_incref(health) : NULL;
+	host->health_pid = (int32_t) json_integer_value(json_object_get(message, "pid"));
+	host->snapshot_number++;
+}
+
+/* The supervisor sends only changes, so its last verdict holds while it runs.  Borrowed. */
+static json_t *
+current_health(const Host *host, int64_t now_ms)
+{
+	if (host->health == NULL || host->health_pid != atomic_load(&host->page->supervisor_pid) ||
+	    now_ms - atomic_load(&host->page->supervisor_heartbeat_ms) > VERDICT_HEARTBEAT_MS)
+		return NULL;
+	return host->health;
+}
+
 /* The document without configuration and history; NULL when there is no memory. */
 static json_t *
 changing_parts(const Host *host, int64_t now_ms, const char *roles_json)
 {
 	const ClusterView *view = host_view(host);
 
-	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "node", node_to_json(host, now_ms),
+	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:O*, s:I}", "node", node_to_json(host, now_ms),
 	                 "cluster", cluster_to_json(host, view, roles_json), "events",
 	                 events_to_json(&host->events), "explain", explain_to_json(host, now_ms),
 	                 "synchronous", synchronous_to_json(host, view), "slots",
-	                 slots_to_json(host->node), "taken_ms", (json_int_t) now_ms);
+	                 slots_to_json(host->node), "health", current_health(host, now_ms),
+	                 "taken_ms", (json_int_t) now_ms);
 }
 
 /* The dynamic configuration, or null; a new reference. */

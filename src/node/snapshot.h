@@ -24,6 +24,7 @@ typedef struct SnapshotCache
 	uint64_t history_version;
 } SnapshotCache;
 
+extern void snapshot_take_health(Host *host, const json_t *message);
 extern char *snapshot_complete(const Host *host, int64_t now_ms, SnapshotCache *cache);
 extern void snapshot_cache_free(SnapshotCache *cache);
 

@@ -10,7 +10,8 @@
  * with what was measured while its server hangs, "missing_slots"
  * while consumers of so many logical slots could not go on here; and of a standby
  * "patroni_bgw.checkpoint_redo", which a primary waits for before a switchover,
- * and "patroni_bgw.replay_held": whether an operator has paused replay.
+ * and "patroni_bgw.replay_held": whether an operator has paused replay.  The
+ * health verdict reads "patroni_bgw.commits_blocked" and "patroni_bgw.standby_lsns".
  *-------------------------------------------------------------------------
  */
 #include <inttypes.h>
@@ -194,6 +195,32 @@ add_scheduled_restart(json_t *json, const RestFacts *facts)
 	set(json, "scheduled_restart", restart);
 }
 
+/* Do commits on this primary wait for standbys that are not connected? */
+static bool
+commits_are_blocked(const HaPostgres *postgres)
+{
+	const char *names = postgres->sync_names;
+	long n_missing = names[0] != '\0';
+
+	/* "[FIRST | ANY] n (names)", or a list of names of which one must confirm */
+	if (names[strcspn(names, "\"(")] == '(')
+		n_missing = strtol(names + strcspn(names, "0123456789"), NULL, 10);
+	for (int i = 0; i < postgres->n_senders; i++)
+		n_missing -= postgres->senders[i].sync_state >= SYNC_WALSENDER_QUORUM;
+	return postgres->is_isolated || n_missing > 0;
+}
+
+/* How far each connected standby has flushed WAL, by application name. */
+static json_t *
+standby_lsns_to_json(const HaPostgres *postgres)
+{
+	json_t *json = json_pack("{}");
+
+	for (int i = 0; i < postgres->n_senders; i++)
+		set_lsn(json, postgres->senders[i].application_name, postgres->senders[i].flush_lsn);
+	return json;
+}
+
 static json_t *
 fence_to_json(const RestFacts *facts)
 {
@@ -218,6 +245,10 @@ fence_to_json(const RestFacts *facts)
 		set_lsn(json, "checkpoint_redo", facts->status->postgres->checkpoint_redo);
 		set(json, "replay_held", json_boolean(facts->status->postgres->is_replay_held));
 	}
+	if (facts->is_primary)
+		set(json, "commits_blocked", json_boolean(commits_are_blocked(facts->status->postgres)));
+	if (facts->is_running && facts->status->postgres->n_senders > 0)
+		set(json, "standby_lsns", standby_lsns_to_json(facts->status->postgres));
 	return json;
 }
 

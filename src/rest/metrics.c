@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/version.h"
+#include "cluster/text.h"
 #include "rest/rest_internal.h"
 
 #define LABELS_MAX (4 * CLUSTER_NAME_MAX + 64)
@@ -378,6 +379,79 @@ add_slots(const Page *page, const RestFacts *facts)
 	}
 }
 
+/* A series with one more label, whose value may be any name. */
+static void
+add_labeled(const Page *page, const char *name, const char *label, const char *text, int value)
+{
+	char more[LABELS_MAX];
+
+	add_label(more, 0, label, text);
+	fprintf(page->out, "%s{%s,%s} %d\n", name, page->labels, more, value);
+}
+
+/* One series for each code that applies, with the number of its reasons. */
+static void
+add_reasons(const Page *page, const json_t *reasons)
+{
+	json_t *counts = json_pack("{}");
+	const json_t *item;
+	const char *code;
+	size_t i;
+
+	json_array_foreach(reasons, i, item)
+	{
+		code = text_of(item, "code");
+		json_object_set_new(counts, code, json_integer(number_of(counts, code) + 1));
+	}
+	if (json_object_size(counts) > 0)
+		add_head(page, "patroni_cluster_health_reason", "gauge",
+		         "How many times this reason applies to the health verdict; absent if it does not.");
+	json_object_foreach(counts, code, item)
+		add_labeled(page, "patroni_cluster_health_reason", "reason", code, (int) json_integer_value(item));
+	json_decref(counts);
+}
+
+/* Without the DCS the states of the members are unknown, and are left out. */
+static void
+add_members(const Page *page, const json_t *health)
+{
+	const json_t *members = json_object_get(health, "members");
+	const json_t *member;
+	int n_candidates = 0;
+	size_t i;
+
+	if (json_is_null(json_object_get(health, "members_up")) || json_array_size(members) == 0)
+		return;
+	add_head(page, "patroni_cluster_member_up", "gauge",
+	         "Value is 1 if this expected member is up, 0 if it is down.");
+	json_array_foreach(members, i, member)
+	{
+		add_labeled(page, "patroni_cluster_member_up", "member", text_of(member, "name"),
+		            json_is_true(json_object_get(member, "is_up")));
+		n_candidates += json_is_true(json_object_get(member, "is_candidate"));
+	}
+	add(page, "patroni_cluster_failover_candidates", "gauge", "How many standbys could take over.",
+	    "%d", n_candidates);
+}
+
+/* The health verdict, as this member sees the cluster. */
+static void
+add_health(const Page *page, const json_t *health)
+{
+	static const char *const verdicts[] = { "healthy", "degraded", "down", NULL };
+	const json_t *spare_votes = json_object_get(json_object_get(health, "dcs"), "spare_votes");
+
+	add(page, "patroni_cluster_health", "gauge",
+	    "Health of the cluster as this member sees it: 0 healthy, 1 degraded, 2 down.", "%d",
+	    word_index(verdicts, text_of(health, "verdict")));
+	add_reasons(page, json_object_get(health, "reasons"));
+	add_members(page, health);
+	if (json_is_integer(spare_votes))
+		add(page, "patroni_dcs_spare_votes", "gauge",
+		    "How many more DCS servers may fail before the quorum is lost.", "%d",
+		    (int) json_integer_value(spare_votes));
+}
+
 /* The whole page.  malloc'ed; NULL: no configuration yet, or no memory. */
 char *
 metrics_document(const RestFacts *facts)
@@ -423,6 +497,8 @@ metrics_document(const RestFacts *facts)
 	add_synchronous(&page, facts);
 	add_failsafe(&page, facts);
 	add_slots(&page, facts);
+	if (status->health != NULL)
+		add_health(&page, status->health);
 	if (status->takeovers != NULL)
 	{
 		add_takeover(&page, "patroni_last_switchover_seconds",

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "cluster/fields.h"
 #include "supervisor/log.h"
+#include "supervisor/shared_device.h"
 
 #define ASK_EVERY_MS 200
 #define ANSWER_MS	 2000
@@ -118,6 +119,9 @@ overview_document(void *context)
 	}
 	json_object_del(json_object_get(overview, "node"), "postgres");
 	json_object_set_new(overview, "leader_changes", leader_log_to_json(supervisor));
+	json_object_set_new(overview, "health", survey_watch(supervisor->survey));
+	json_object_set_new(overview, "dcs_shares_wal_device",
+						json_boolean(dcs_shares_wal_device(supervisor->local_document, data_dir)));
 	add_takeover(takeovers, "switchover", &supervisor->takeovers.last_switchover);
 	add_takeover(takeovers, "failover", &supervisor->takeovers.last_failover);
 	json_object_update_new(

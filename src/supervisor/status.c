@@ -23,6 +23,7 @@ status_answer(void *context, const Asker *asker, bool is_fresh)
 		.upstream_end_lsn = is_of_worker ? supervisor->upstream_end_lsn : 0,
 		.senders = is_of_worker ? supervisor->senders : NULL,
 		.takeovers = &supervisor->takeovers,
+		.health = survey_verdict(supervisor->survey),
 	};
 
 	rest_status(&status, &supervisor->end, is_fresh);

@@ -12,6 +12,7 @@
  */
 #include "postgres.h"
 
+#include "access/xlog.h"
 #include "catalog/pg_type.h"
 #include "fmgr.h"
 #include "funcapi.h"
@@ -28,6 +29,7 @@
 
 #include "base/clock.h"
 #include "base/lease_page.h"
+#include "cluster/verdict_limits.h"
 #include "ha/rules.h"
 #include "worker/compat.h"
 #include "worker/fence.h"
@@ -256,6 +258,49 @@ live_json(int64 taken_ms, bool has_snapshot)
 	return json.data;
 }
 
+/* The key "health" of the status, for a single reason; nothing is said of other members. */
+static char *
+local_health_json(bool is_down, const char *code, const char *message)
+{
+	const char *verdict = is_down ? "down" : "degraded";
+
+	return psprintf("{\"health\": {\"verdict\": \"%s\", \"summary\": \"%s\", \"writes\": \"unknown\", "
+					"\"leader\": null, \"notes\": [], \"members_expected\": null, \"members_up\": null, "
+					"\"members\": [], \"dcs\": null, \"reasons\": [{\"code\": \"%s\", \"severity\": \"%s\", "
+					"\"member\": null, \"message\": \"%s\", "
+					"\"hint\": \"Read the log on this node: journalctl -u patroni_supervisor@main\"}]}}",
+					verdict, message, code, verdict, message);
+}
+
+/*
+ * The verdict in a snapshot is only as recent as the supervisor that computed it and
+ * the worker that passed it on, and the fence may have closed since.  Returns an object
+ * to merge into the status: a replacement for the verdict, or an empty one.
+ */
+static char *
+health_correction_json(Jsonb *status)
+{
+	LeasePage  *page = patroni_lease_page();
+	char	   *health = json_member(status, "health");
+	char	   *verdict = health ? json_member(DatumGetJsonbP(jsonb_from_text(health)), "verdict") : NULL;
+	int64		oldest_ms = clock_now_ms() - VERDICT_HEARTBEAT_MS;
+	bool		is_current;
+
+	if (page == NULL)
+		return "{}";
+	is_current = verdict != NULL && atomic_load(&page->worker_heartbeat_ms) >= oldest_ms &&
+		atomic_load(&page->supervisor_heartbeat_ms) >= oldest_ms;
+	if (is_current && strcmp(verdict, "down") == 0)
+		return "{}";
+	if (!RecoveryInProgress() && !lease_page_is_open(page))
+		return local_health_json(true, "leader_read_only",
+								 "this server refuses writes: it does not hold the leader lease");
+	if (is_current)
+		return "{}";
+	return local_health_json(false, "not_checked",
+							 "the supervisor or the worker of this member does not report the cluster's health");
+}
+
 /*
  * patroni.status(): this node and the cluster, with the lease page as it is
  * at this moment.  Also answers when nothing is known of the cluster.
@@ -274,6 +319,8 @@ patroni_status(PG_FUNCTION_ARGS)
 	status = jsonb_from_text(text != NULL ? text : "{}");
 	for (int i = 0; i < (int) lengthof(own_views); i++)
 		status = DirectFunctionCall2(jsonb_delete, status, CStringGetTextDatum(own_views[i]));
+	status = DirectFunctionCall2(jsonb_concat, status,
+								 jsonb_from_text(health_correction_json(DatumGetJsonbP(status))));
 	PG_RETURN_DATUM(DirectFunctionCall2(jsonb_concat, status,
 										jsonb_from_text(live_json(taken_ms, text != NULL))));
 }

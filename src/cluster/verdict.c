@@ -1,0 +1,519 @@
+/*-------------------------------------------------------------------------
+ *
+ * verdict.c
+ *      The health of a cluster as one observer sees it: healthy, degraded or down.
+ *
+ * Keys in the DCS outlive their members by up to ttl, so they never prove that
+ * writes are accepted.  Only the leader's own status does.  That document may come
+ * from Patroni or an older version, which lack the fields below "patroni_bgw".
+ *-------------------------------------------------------------------------
+ */
+#include "cluster/verdict.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "cluster/application_name.h"
+#include "cluster/cluster_internal.h"
+#include "cluster/roster.h"
+#include "cluster/text.h"
+
+#define TEXT_MAX 1024
+
+#define SEE_ITS_LOG "Read the log on that node: journalctl -u patroni_supervisor@main"
+#define SEE_EXPLAIN "Show what prevents each member's promotion: patroni_ctl explain"
+#define SEE_STORE	"Find the DCS servers that are down, and start them: patroni_ctl store"
+
+typedef enum Severity
+{
+	SEVERITY_NOTE,
+	SEVERITY_DEGRADED,
+	SEVERITY_DOWN,
+	SEVERITY_COUNT,
+} Severity;
+
+typedef enum Writes
+{
+	WRITES_UNKNOWN,
+	WRITES_REFUSED,
+	WRITES_ACCEPTED,
+	WRITES_READ_ONLY,
+} Writes;
+
+typedef struct Judgement
+{
+	const VerdictFacts *facts;
+	json_t *reasons[SEVERITY_COUNT];
+	bool is_incomplete; /* out of memory */
+	Writes writes;
+	int n_up;
+	int n_candidates;
+} Judgement;
+
+static void add_reason(Judgement *judgement, Severity severity, const char *code,
+					   const char *member, const char *hint, const char *format, ...)
+	PRINTF_LIKE(6, 7);
+
+static void
+add_reason(Judgement *judgement, Severity severity, const char *code, const char *member,
+		   const char *hint, const char *format, ...)
+{
+	static const char *const names[] = { "note", "degraded", "down" };
+	char message[TEXT_MAX];
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(message, sizeof(message), format, args);
+	va_end(args);
+	if (json_array_append_new(
+			judgement->reasons[severity],
+			json_pack("{s:s, s:s, s:o, s:o, s:o}", "code", code, "severity", names[severity],
+					  "member", cluster_json_text_or_null(member), "message",
+					  cluster_json_text(message), "hint", cluster_json_text(hint))) != 0)
+		judgement->is_incomplete = true;
+}
+
+/*
+ * The member whose status tells whether writes are accepted; "" if there is none.
+ * A paused cluster can have a primary without a leader key.  "view" may be NULL.
+ * The name is borrowed from it.
+ */
+const char *
+verdict_leader(const ClusterView *view, bool is_paused)
+{
+	if (view == NULL)
+		return "";
+	if (view->has_leader)
+		return view->leader;
+	for (int i = 0; is_paused && i < view->n_members; i++)
+		if (view->members[i].role == ROLE_PRIMARY)
+			return view->members[i].name;
+	return "";
+}
+
+/* Did the member respond without knowing its server's state?  Asking again may help. */
+bool
+verdict_status_is_unknown(const json_t *status)
+{
+	return member_state_from_name(text_of(status, "state")) == MEMBER_STATE_UNKNOWN;
+}
+
+/* --- are writes accepted? --- */
+
+static bool
+has_synchronous_standby(const json_t *status)
+{
+	const json_t *sender;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "replication"), i, sender)
+	{
+		if (strcmp(text_of(sender, "sync_state"), "sync") == 0 ||
+			strcmp(text_of(sender, "sync_state"), "quorum") == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool
+commits_are_blocked(const VerdictFacts *facts)
+{
+	const json_t *status = facts->leader->status;
+	const json_t *told = json_object_get(json_object_get(status, "patroni_bgw"), "commits_blocked");
+
+	if (told != NULL)
+		return json_is_true(told);
+	return facts->is_synchronous && facts->is_strict && !has_synchronous_standby(status);
+}
+
+/* The leader has responded, and its server is running. */
+static Writes
+judge_running_leader(Judgement *judgement)
+{
+	const VerdictFacts *facts = judgement->facts;
+	const char *name = facts->leader->name;
+	const json_t *status = facts->leader->status;
+
+	if (text_of(status, "hang")[0] != '\0')
+		add_reason(judgement, SEVERITY_DOWN, "leader_stalled", name, SEE_ITS_LOG,
+				   "PostgreSQL on leader \"%s\" is stalled", name);
+	else if (facts->is_standby_cluster)
+		return WRITES_READ_ONLY;
+	else if (facts->is_leader_fenced ||
+			 member_role_from_name(text_of(status, "role")) != ROLE_PRIMARY)
+		add_reason(judgement, SEVERITY_DOWN, "leader_read_only", name,
+				   facts->is_dcs_reachable ? SEE_ITS_LOG : SEE_STORE,
+				   "leader \"%s\" refuses writes: its lease has expired, or it is not promoted yet",
+				   name);
+	else if (commits_are_blocked(facts))
+		add_reason(judgement, SEVERITY_DOWN, "commits_blocked", name,
+				   "Start or reconnect a standby. For details: TABLE patroni.synchronous",
+				   "commits on primary \"%s\" wait for a standby that is not connected", name);
+	else
+		return WRITES_ACCEPTED;
+	return WRITES_REFUSED;
+}
+
+static Writes
+judge_writes(Judgement *judgement)
+{
+	const VerdictFacts *facts = judgement->facts;
+	const LeaderReport *leader = facts->leader;
+	const char *name = leader->name;
+
+	/* without the DCS, the last known leader may have been replaced */
+	Writes failure = facts->is_dcs_reachable ? WRITES_REFUSED : WRITES_UNKNOWN;
+
+	if (name[0] == '\0')
+	{
+		add_reason(judgement, SEVERITY_DOWN, "no_leader", NULL,
+				   facts->is_dcs_reachable ? SEE_EXPLAIN : SEE_STORE,
+				   facts->is_dcs_reachable ? "the cluster has no leader" : "no leader is known");
+		return failure;
+	}
+	if (leader->contact == LEADER_NOT_ASKED)
+		add_reason(judgement, SEVERITY_DEGRADED, "not_checked", name, "Try again in a moment.",
+				   "leader \"%s\" has not been checked yet", name);
+	else if (leader->contact == LEADER_UNREACHABLE)
+		add_reason(judgement, SEVERITY_DOWN, "leader_unreachable", name,
+				   "Check that node and the network. A failover can start when its lease has expired.",
+				   "leader \"%s\" does not respond", name);
+	else if (leader->contact == LEADER_PORT_ONLY || verdict_status_is_unknown(leader->status))
+		add_reason(judgement, SEVERITY_DEGRADED, "leader_state_unknown", name,
+				   "Check its supervisor, restapi.connect_address and the firewall.",
+				   "leader \"%s\" does not report whether it accepts writes", name);
+	else if (member_state_from_name(text_of(leader->status, "state")) != MEMBER_RUNNING)
+	{
+		add_reason(judgement, SEVERITY_DOWN, "leader_not_running", name, SEE_ITS_LOG,
+				   "PostgreSQL on leader \"%s\" is not running: its state is \"%.60s\"", name,
+				   text_of(leader->status, "state"));
+		return failure;
+	}
+	else
+	{
+		Writes writes = judge_running_leader(judgement);
+
+		return writes == WRITES_REFUSED ? failure : writes;
+	}
+	return WRITES_UNKNOWN;
+}
+
+/* --- can the DCS lose another server? --- */
+
+/* Returns how many more voters may fail, or -1 if that is not known or there is no quorum. */
+static int
+judge_servers(Judgement *judgement)
+{
+	const DcsServers *servers = judgement->facts->servers;
+	bool has_alarm = false;
+	int n_voters = 0;
+	int n_voting = 0;
+	int spare;
+
+	for (int i = 0; i < servers->count; i++)
+	{
+		n_voters += servers->items[i].is_voter;
+		n_voting += servers->items[i].is_voter && servers->items[i].state >= DCS_SERVER_UP;
+		has_alarm |= servers->items[i].has_alarm;
+	}
+	spare = n_voting - (n_voters / 2 + 1);
+	if (spare < 0)
+		add_reason(judgement, SEVERITY_DEGRADED, "dcs_no_quorum", NULL, SEE_STORE,
+				   "no majority of the %d DCS servers responds", n_voters);
+	else if (spare == 0 && n_voting < n_voters)
+		add_reason(judgement, SEVERITY_DEGRADED, "dcs_no_spare_vote", NULL, SEE_STORE,
+				   "%d of %d DCS servers are up: the DCS cannot lose another", n_voting, n_voters);
+	else if (spare == 0)
+		add_reason(judgement, SEVERITY_NOTE, "dcs_not_redundant", NULL,
+				   "Run three DCS servers, or turn on failsafe_mode.",
+				   "the DCS has only %d server%s, and cannot lose any", n_voters,
+				   n_voters == 1 ? "" : "s");
+	for (int i = 0; i < servers->count; i++)
+	{
+		const DcsServer *server = &servers->items[i];
+
+		if (server->state == DCS_SERVER_DOWN)
+			add_reason(judgement, SEVERITY_DEGRADED, "dcs_server_down", NULL, SEE_STORE,
+					   "DCS server %s does not respond", server->name);
+		else if (server->state < DCS_SERVER_UP && spare >= 0)
+			add_reason(judgement, SEVERITY_DEGRADED, "dcs_server_not_voting", NULL, SEE_STORE,
+					   "DCS server %s is joining or cannot reach the others", server->name);
+	}
+	if (has_alarm)
+		add_reason(judgement, SEVERITY_DEGRADED, "dcs_alarm", NULL,
+				   "For the built-in DCS: patroni_ctl store repair. Otherwise: etcdctl alarm list",
+				   "etcd is out of space or corrupt, so no failover is possible");
+	return spare < 0 ? -1 : spare;
+}
+
+static json_t *
+judge_dcs(Judgement *judgement)
+{
+	static const char *const states[] = { "down", "no_leader", "learner",
+										  "up",	  "follower",  "leader" };
+	const VerdictFacts *facts = judgement->facts;
+	const DcsServers *servers = facts->servers;
+	json_t *list = json_array();
+	int spare = -1;
+
+	if (!facts->is_dcs_reachable)
+		add_reason(judgement, SEVERITY_DEGRADED, "dcs_unreachable", NULL, SEE_STORE,
+				   "the DCS is unreachable from here, or has no quorum");
+	if (judgement->writes == WRITES_ACCEPTED &&
+		json_is_true(json_object_get(facts->leader->status, "failsafe_mode_is_active")))
+		add_reason(judgement, SEVERITY_DEGRADED, "failsafe_active", facts->leader->name, SEE_STORE,
+				   "primary \"%s\" runs in failsafe mode: writes stop if any member fails",
+				   facts->leader->name);
+	if (!servers->is_checked)
+		add_reason(judgement, SEVERITY_DEGRADED, "not_checked", NULL, "Try again in a moment.",
+				   "the DCS servers have not been checked yet");
+	else if (servers->count == 0)
+		add_reason(judgement, SEVERITY_NOTE, "dcs_servers_hidden", NULL,
+				   "Monitor the DCS with its own tools.",
+				   "the servers of this DCS cannot be checked from here");
+	else
+		spare = judge_servers(judgement);
+	for (int i = 0; i < servers->count; i++)
+		judgement->is_incomplete |=
+			json_array_append_new(list, json_pack("{s:o, s:s}", "name",
+												  cluster_json_text(servers->items[i].name),
+												  "state", states[servers->items[i].state])) != 0;
+	return json_pack("{s:b, s:o, s:o}", "is_reachable", facts->is_dcs_reachable, "spare_votes",
+					 spare < 0 ? json_null() : json_integer(spare), "servers", list);
+}
+
+/* --- are the members up, and can one take over? --- */
+
+/* The entry of the leader's pg_stat_replication for a member; NULL if it has none. */
+static const json_t *
+find_sender(const VerdictFacts *facts, const Member *member)
+{
+	const json_t *sender;
+	size_t i;
+
+	json_array_foreach(json_object_get(facts->leader->status, "replication"), i, sender)
+	{
+		if (application_name_member(facts->view, text_of(sender, "application_name")) == member)
+			return sender;
+	}
+	return NULL;
+}
+
+/* The key of a standby that has died still says "streaming"; the leader notices sooner. */
+static bool
+is_replicating(const Judgement *judgement, const Member *member)
+{
+	const VerdictFacts *facts = judgement->facts;
+	bool leader_knows = judgement->writes == WRITES_ACCEPTED &&
+						cluster_find_member(facts->view, member->tags.replicatefrom) == NULL;
+
+	if (member->tags.nostream || find_sender(facts, member) != NULL)
+		return true;
+	return !leader_knows && strcmp(member->replication_state, "streaming") == 0;
+}
+
+/* A member key is written only every loop_wait, which under load would look like lag. */
+static Lsn
+position_of(const VerdictFacts *facts, const Member *member)
+{
+	const json_t *positions =
+		json_object_get(json_object_get(facts->leader->status, "patroni_bgw"), "standby_lsns");
+	Lsn flushed =
+		cluster_json_get_lsn(positions, text_of(find_sender(facts, member), "application_name"));
+
+	return flushed > member->xlog_location ? flushed : member->xlog_location;
+}
+
+/* Returns whether this running standby could take over. */
+static bool
+judge_standby(Judgement *judgement, const Member *member)
+{
+	const VerdictFacts *facts = judgement->facts;
+	bool has_source = judgement->writes == WRITES_ACCEPTED || judgement->writes == WRITES_READ_ONLY;
+
+	if (member->hang[0] != '\0')
+		add_reason(judgement, SEVERITY_DEGRADED, "member_stalled", member->name, SEE_ITS_LOG,
+				   "PostgreSQL on member \"%s\" is stalled", member->name);
+	if (has_source && !is_replicating(judgement, member))
+	{
+		add_reason(judgement, SEVERITY_DEGRADED, "not_replicating", member->name, SEE_ITS_LOG,
+				   "member \"%s\" is not streaming WAL", member->name);
+		return false;
+	}
+	return facts->can_take_over(facts, member, position_of(facts, member));
+}
+
+/* Patroni before 3.0.4 publishes no replication state, and such a leader cannot be judged. */
+static void
+judge_standby_leader(Judgement *judgement, const Member *member)
+{
+	if (member->replication_state[0] == '\0' && member->node_id[0] != '\0')
+		add_reason(judgement, SEVERITY_DEGRADED, "not_replicating", member->name, SEE_ITS_LOG,
+				   "standby leader \"%s\" receives no WAL from its source", member->name);
+}
+
+static void
+report_down(Judgement *judgement, const char *name)
+{
+	char hint[TEXT_MAX];
+
+	snprintf(hint, sizeof(hint), "Start it. If it is gone for good: patroni_ctl forget %s %s",
+			 judgement->facts->scope, name);
+	add_reason(judgement, SEVERITY_DEGRADED, "member_down", name, hint, "member \"%s\" is down",
+			   name);
+}
+
+static json_t *
+judge_member(Judgement *judgement, const char *name, const json_t *entry)
+{
+	const VerdictFacts *facts = judgement->facts;
+	const Member *member = cluster_find_member(facts->view, name);
+	bool is_leader = strcmp(name, facts->leader->name) == 0;
+	const char *state = member != NULL ? member_state_name(member->state) : "down";
+	bool is_up = false;
+	bool is_candidate = false;
+
+	if (!facts->is_dcs_reachable)
+		state = "unknown";
+	else if (member == NULL)
+		report_down(judgement, name);
+	else if (is_leader && facts->leader->contact == LEADER_UNREACHABLE)
+		state = "unreachable";
+	else if (member->state != MEMBER_RUNNING)
+		add_reason(judgement, SEVERITY_DEGRADED, "member_not_running", name, SEE_ITS_LOG,
+				   "PostgreSQL on member \"%s\" is not running: its state is \"%s\"", name, state);
+	else
+	{
+		is_up = true;
+		if (!is_leader)
+			is_candidate = judge_standby(judgement, member);
+		else if (judgement->writes == WRITES_READ_ONLY)
+			judge_standby_leader(judgement, member);
+	}
+	judgement->n_up += is_up;
+	judgement->n_candidates += is_candidate;
+	return json_pack("{s:s, s:o, s:s, s:O?, s:b, s:b, s:O?, s:O?}", "name", name, "is_up",
+					 facts->is_dcs_reachable ? json_boolean(is_up) : json_null(), "state", state,
+					 "since", json_object_get(entry, "down_since"), "is_leader", is_leader,
+					 "is_candidate", is_candidate, "host", json_object_get(entry, "host"), "port",
+					 json_object_get(entry, "port"));
+}
+
+static int
+compare_names(const void *a, const void *b)
+{
+	return strcmp(*(const char *const *) a, *(const char *const *) b);
+}
+
+/* The expected members, sorted by name. */
+static json_t *
+judge_members(Judgement *judgement)
+{
+	const VerdictFacts *facts = judgement->facts;
+	const char *names[CLUSTER_MEMBERS_MAX + ROSTER_DOWN_MAX];
+	json_t *list = json_array();
+	json_t *roster;
+	const char *name;
+	const json_t *entry;
+	size_t count = 0;
+
+	if (facts->view == NULL)
+		return list;
+	roster = roster_merge(facts->roster, facts->view, 0);
+	judgement->is_incomplete |= roster == NULL;
+	json_object_foreach(roster, name, entry)
+	{
+		names[count++] = name;
+	}
+	qsort(names, count, sizeof(names[0]), compare_names);
+	for (size_t i = 0; i < count; i++)
+		judgement->is_incomplete |=
+			json_array_append_new(
+				list, judge_member(judgement, names[i], json_object_get(roster, names[i]))) != 0;
+	json_decref(roster);
+	return list;
+}
+
+static void
+judge_failover(Judgement *judgement)
+{
+	const VerdictFacts *facts = judgement->facts;
+
+	if (facts->is_paused)
+		add_reason(judgement, SEVERITY_DEGRADED, "paused", NULL,
+				   "End maintenance mode: patroni_ctl resume",
+				   "the cluster is paused: there is no automatic failover");
+	if (!facts->is_dcs_reachable || facts->view == NULL)
+		return;
+	if (judgement->n_candidates == 0 && facts->leader->name[0] != '\0')
+		add_reason(judgement, SEVERITY_DEGRADED, "no_candidate", NULL,
+				   facts->view->n_members > 1 ? SEE_EXPLAIN : "Start a standby on another node.",
+				   "no standby can take over");
+	if (facts->view->ignored_member[0] != '\0')
+		add_reason(judgement, SEVERITY_DEGRADED, "too_many_members", NULL,
+				   "Stop the surplus members.",
+				   "the cluster has more than %d members: \"%s\" and any further ones are ignored",
+				   CLUSTER_MEMBERS_MAX, facts->view->ignored_member);
+}
+
+/* --- the document --- */
+
+static json_t *
+summary_of(const Judgement *judgement, size_t n_expected)
+{
+	const char *leader = judgement->facts->leader->name;
+	char writes[CLUSTER_NAME_MAX + 40];
+	char text[TEXT_MAX];
+
+	if (judgement->writes == WRITES_ACCEPTED)
+		snprintf(writes, sizeof(writes), "%s accepts writes", leader);
+	else if (judgement->writes == WRITES_READ_ONLY)
+		snprintf(writes, sizeof(writes), "%s leads a standby cluster", leader);
+	else
+		snprintf(writes, sizeof(writes), "%s",
+				 judgement->writes == WRITES_REFUSED ? "no member accepts writes"
+													 : "no member is known to accept writes");
+	if (judgement->facts->is_dcs_reachable)
+		snprintf(text, sizeof(text), "%s, %d of %zu members are up", writes, judgement->n_up,
+				 n_expected);
+	else
+		snprintf(text, sizeof(text), "%s, the DCS is unreachable", writes);
+	return cluster_json_text(text);
+}
+
+/* The verdict with its reasons, worst first.  Returns a new object, or NULL when out of memory. */
+json_t *
+verdict_of(const VerdictFacts *facts)
+{
+	static const char *const writes[] = { "unknown", "refused", "accepted", "read_only" };
+	Judgement judgement = { .facts = facts,
+							.reasons = { json_array(), json_array(), json_array() } };
+	json_t *reasons = judgement.reasons[SEVERITY_DOWN];
+	json_t *degraded = judgement.reasons[SEVERITY_DEGRADED];
+	const char *verdict;
+	json_t *members;
+	json_t *dcs;
+	json_t *document;
+
+	judgement.writes = judge_writes(&judgement);
+	dcs = judge_dcs(&judgement);
+	members = judge_members(&judgement);
+	judge_failover(&judgement);
+	verdict = json_array_size(reasons) > 0	  ? "down"
+			  : json_array_size(degraded) > 0 ? "degraded"
+											  : "healthy";
+	judgement.is_incomplete |= json_array_extend(reasons, degraded) != 0;
+	json_decref(degraded);
+	document = json_pack("{s:s, s:o, s:s, s:o, s:o, s:o, s:I, s:o, s:o, s:o}", "verdict", verdict,
+						 "summary", summary_of(&judgement, json_array_size(members)), "writes",
+						 writes[judgement.writes], "leader",
+						 cluster_json_text_or_null(facts->leader->name), "reasons", reasons,
+						 "notes", judgement.reasons[SEVERITY_NOTE], "members_expected",
+						 (json_int_t) json_array_size(members), "members_up",
+						 facts->is_dcs_reachable ? json_integer(judgement.n_up) : json_null(),
+						 "members", members, "dcs", dcs);
+	return cluster_json_end(document, !judgement.is_incomplete);
+}

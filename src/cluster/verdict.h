@@ -1,0 +1,92 @@
+/*-------------------------------------------------------------------------
+ *
+ * verdict.h
+ *      The health of a cluster as one observer sees it: healthy, degraded or down.
+ *
+ * Down: writes are refused, or nothing indicates that they are accepted.
+ * Degraded: there is any other reason for concern, which includes not knowing.
+ * Healthy: the leader itself has confirmed that it accepts writes, and no reason applies.
+ *
+ * docs/monitoring.md describes the JSON document and the codes of the reasons.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CLUSTER_VERDICT_H
+#define PATRONI_CLUSTER_VERDICT_H
+
+#include <jansson.h>
+
+#include "cluster/cluster.h"
+
+#define DCS_SERVERS_MAX		16
+#define DCS_SERVER_NAME_MAX 300
+
+typedef enum DcsServerState
+{
+	DCS_SERVER_DOWN,
+	DCS_SERVER_NO_LEADER, /* it responds, but belongs to no majority */
+	DCS_SERVER_LEARNER,
+	DCS_SERVER_UP, /* it responds, but discloses its role only after a login */
+	DCS_SERVER_FOLLOWER,
+	DCS_SERVER_LEADER,
+} DcsServerState;
+
+typedef struct DcsServer
+{
+	char name[DCS_SERVER_NAME_MAX]; /* "host:port" */
+	DcsServerState state;
+	bool is_voter;
+	bool has_alarm; /* out of space, or corrupt */
+} DcsServer;
+
+typedef struct DcsServers
+{
+	bool is_checked;
+	int count; /* 0 = this DCS does not show its servers */
+	DcsServer items[DCS_SERVERS_MAX];
+} DcsServers;
+
+/* The result of a request for the leader's status. */
+typedef enum LeaderContact
+{
+	LEADER_NOT_ASKED,
+	LEADER_UNREACHABLE, /* neither its REST API nor PostgreSQL's port responds */
+	LEADER_PORT_ONLY,	/* only PostgreSQL's port accepts connections */
+	LEADER_RESPONDED,
+} LeaderContact;
+
+typedef struct LeaderReport
+{
+	char name[CLUSTER_NAME_MAX]; /* "" = there is no leader to ask */
+	LeaderContact contact;
+	json_t *status; /* LEADER_RESPONDED: its GET /patroni */
+	Lsn optime;		/* its published position before the request */
+} LeaderReport;
+
+typedef struct VerdictFacts VerdictFacts;
+
+/* All pointers are borrowed. */
+struct VerdictFacts
+{
+	const char *scope;
+	const ClusterView *view; /* the last one read; NULL = none */
+	const char *roster;		 /* the value of that key; NULL = absent */
+	bool is_dcs_reachable;
+	const DcsServers *servers;
+	const LeaderReport *leader;
+	bool is_leader_fenced; /* the observer is the leader, and its fence is closed now */
+
+	bool is_paused;
+	bool is_standby_cluster;
+	bool is_synchronous;
+	bool is_strict;
+	int64_t maximum_lag; /* bytes */
+
+	/* Could this standby be promoted if it has WAL up to "position"? */
+	bool (*can_take_over)(const VerdictFacts *facts, const Member *member, Lsn position);
+};
+
+extern const char *verdict_leader(const ClusterView *view, bool is_paused);
+extern bool verdict_status_is_unknown(const json_t *status);
+extern json_t *verdict_of(const VerdictFacts *facts);
+
+#endif /* PATRONI_CLUSTER_VERDICT_H */

@@ -1,0 +1,16 @@
+/*-------------------------------------------------------------------------
+ *
+ * verdict_limits.h
+ *      What the server's backends, which have no JSON library, share with the worker.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CLUSTER_VERDICT_LIMITS_H
+#define PATRONI_CLUSTER_VERDICT_LIMITS_H
+
+/*
+ * The supervisor and the worker take a turn at least once a second.  After this long
+ * without one, the verdict that they have passed on is no longer shown.
+ */
+#define VERDICT_HEARTBEAT_MS 5000
+
+#endif /* PATRONI_CLUSTER_VERDICT_LIMITS_H */

@@ -1,0 +1,231 @@
+/*-------------------------------------------------------------------------
+ *
+ * cluster_health.c
+ *      The health verdict, as patroni_ctl sees the cluster.
+ *
+ * It collects the same facts as a supervisor (supervisor/survey.c), so it also works
+ * with members of Patroni and of older versions.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/cluster_health.h"
+
+#include <poll.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "cluster/roster.h"
+#include "cluster/text.h"
+#include "dcs/port_probe.h"
+#include "dcs/server_survey.h"
+#include "ha/takeover_fitness.h"
+
+#define RESPONSE_MS			3000
+#define STATUS_ATTEMPTS		3
+#define DEFAULT_MAXIMUM_LAG 1048576
+
+/* Find a key as it was read from the DCS; its texts are borrowed from the cluster. */
+bool
+cluster_find_key(const CtlCluster *cluster, const char *name, ClusterKey *key)
+{
+	for (int i = 0; store_key(cluster->store, i, key); i++)
+		if (key->value != NULL && strcmp(key->name, name) == 0)
+			return true;
+	return false;
+}
+
+static void
+wait_for_http(Http *http)
+{
+	struct pollfd readable = { .fd = http_fd(http), .events = POLLIN };
+
+	(void) poll(&readable, 1, http_timeout_ms(http, clock_now_ms()));
+	http_process(http, clock_now_ms());
+}
+
+/* The JSON object that a member returns, or NULL; the caller frees it. */
+static json_t *
+get_json(Ctl *ctl, const CtlMember *member, const char *endpoint)
+{
+	RestAnswer answer;
+	Error error;
+	json_t *json;
+
+	if (!client_call(ctl, member, "GET", endpoint, NULL, RESPONSE_MS, &answer, &error))
+		return NULL;
+	json = json_loads(answer.text, 0, NULL);
+	client_answer_free(&answer);
+	return json;
+}
+
+static void
+ask_leader(Ctl *ctl, const CtlMember *leader, LeaderReport *report)
+{
+	PortProbe port;
+
+	for (int i = 0; leader != NULL && i < STATUS_ATTEMPTS; i++)
+	{
+		json_decref(report->status);
+		report->status = get_json(ctl, leader, NULL);
+		if (report->status == NULL || !verdict_status_is_unknown(report->status))
+			break;
+	}
+	report->contact = LEADER_RESPONDED;
+	if (json_object_get(report->status, "state") != NULL)
+		return;
+	port_probe_start(&port, ctl->http, leader != NULL ? &leader->known : NULL, RESPONSE_MS);
+	while (port.request != NULL)
+		wait_for_http(ctl->http);
+	report->contact = port.is_open ? LEADER_PORT_ONLY : LEADER_UNREACHABLE;
+}
+
+static bool
+is_on(const json_t *config, const char *key)
+{
+	const json_t *value = json_object_get(config, key);
+	bool result;
+
+	/* the only other value that is valid is synchronous_mode's "quorum" */
+	return value_is_true(value) && (!value_to_bool(value, &result) || result);
+}
+
+static void
+read_dynamic_settings(VerdictFacts *facts, const CtlGroup *group)
+{
+	const json_t *lag = json_object_get(group->config, "maximum_lag_on_failover");
+
+	facts->is_paused = group_is_paused(group);
+	facts->is_standby_cluster = group_is_standby_cluster(group);
+	facts->is_synchronous = !facts->is_standby_cluster && is_on(group->config, "synchronous_mode");
+	facts->is_strict = is_on(group->config, "synchronous_mode_strict");
+	if (facts->is_standby_cluster)
+		facts->maximum_lag = INT64_MAX;
+	else if (lag == NULL || !value_to_int(lag, NULL, &facts->maximum_lag))
+		facts->maximum_lag = DEFAULT_MAXIMUM_LAG;
+}
+
+/* Fill in what the DCS and the leader say. */
+static void
+read_cluster(Ctl *ctl, const CtlCluster *cluster, VerdictFacts *facts, ClusterView *view,
+			 LeaderReport *leader)
+{
+	ClusterKey key;
+
+	for (int i = 0; store_key(cluster->store, i, &key); i++)
+		cluster_view_apply(view, &key);
+	facts->view = view;
+	facts->is_dcs_reachable = true;
+	facts->roster = cluster_find_key(cluster, ROSTER_KEY, &key) ? key.value : NULL;
+	read_dynamic_settings(facts, &cluster->groups[0]);
+	leader->optime = view->status.optime;
+	snprintf(leader->name, sizeof(leader->name), "%s", verdict_leader(view, facts->is_paused));
+	if (leader->name[0] != '\0')
+		ask_leader(ctl, group_find_member(&cluster->groups[0], leader->name), leader);
+}
+
+/* "cluster" is NULL if the DCS could not be read. */
+static json_t *
+judge(Ctl *ctl, const char *scope, const CtlCluster *cluster)
+{
+	LeaderReport leader = { .contact = LEADER_NOT_ASKED };
+	VerdictFacts facts = { .scope = scope, .leader = &leader, .can_take_over = ha_can_take_over };
+	ServerSurvey *survey;
+	ClusterView view;
+	Settings settings;
+	Error error;
+	json_t *health;
+
+	if (ctl->http == NULL && !http_open(&ctl->http, &error))
+		return NULL;
+	if (!ctl_settings(ctl, scope, &settings))
+		return NULL;
+	survey = server_survey_create(ctl->http);
+	if (survey != NULL)
+		server_survey_start(survey, &settings, RESPONSE_MS);
+	settings_free(&settings);
+	if (survey == NULL)
+		return NULL;
+	cluster_view_init(&view);
+	if (cluster != NULL)
+		read_cluster(ctl, cluster, &facts, &view, &leader);
+	while (server_survey_is_running(survey))
+		wait_for_http(ctl->http);
+	facts.servers = server_survey_result(survey);
+	health = verdict_of(&facts);
+	json_decref(leader.status);
+	cluster_view_free(&view);
+	server_survey_free(survey);
+	return health;
+}
+
+/*
+ * The document of verdict_of() for a cluster that was read from the DCS.  Takes several
+ * seconds if nodes do not respond.  The caller frees it; NULL when out of memory.
+ */
+json_t *
+cluster_health(Ctl *ctl, const CtlCluster *cluster)
+{
+	return judge(ctl, cluster->name, cluster);
+}
+
+/* The verdict of the member whose configuration file is used, or NULL. */
+static json_t *
+ask_own_member(Ctl *ctl, const char *scope)
+{
+	const json_t *restapi = json_object_get(ctl->document, "restapi");
+	const char *address = text_of(restapi, "connect_address");
+	CtlMember member = { .has_key = false };
+	json_t *overview;
+	json_t *health;
+
+	if (address[0] == '\0' || strcmp(text_of(ctl->document, "scope"), scope) != 0)
+		return NULL;
+	snprintf(member.known.api_url, sizeof(member.known.api_url), "%s://%s/patroni",
+			 text_of(restapi, "certfile")[0] != '\0' ? "https" : "http", address);
+	overview = get_json(ctl, &member, "overview");
+	health = json_incref(json_object_get(overview, "health"));
+	json_decref(overview);
+	return health;
+}
+
+/*
+ * As cluster_health(), when the DCS could not be read.  Writes may still be accepted in
+ * failsafe mode or in a pause, but only a member knows where to ask.  NULL also if that
+ * member finds the cluster healthy: then the fault lies with this client.
+ */
+json_t *
+cluster_health_without_dcs(Ctl *ctl, const char *scope)
+{
+	json_t *health = ask_own_member(ctl, scope);
+
+	if (health == NULL)
+		return judge(ctl, scope, NULL);
+	if (strcmp(text_of(health, "verdict"), "healthy") != 0)
+		return health;
+	json_decref(health);
+	return NULL;
+}
+
+/*
+ * Print the verdict to "out", and its reasons to standard error.  Scripts search the
+ * standard output of "list" for names and roles, so the first line contains neither.
+ * Prints nothing if "health" is NULL.
+ */
+void
+cluster_health_print(FILE *out, const json_t *health)
+{
+	const json_t *reason;
+	size_t i;
+
+	if (health == NULL)
+		return;
+	fprintf(out, " Health: %s", text_of(health, "verdict"));
+	if (json_is_integer(json_object_get(health, "members_up")))
+		fprintf(out, " (%d of %d members up)", (int) number_of(health, "members_up"),
+				(int) number_of(health, "members_expected"));
+	fputc('\n', out);
+	fflush(out);
+	json_array_foreach(json_object_get(health, "reasons"), i, reason)
+	{
+		fprintf(stderr, "  - %s\n    %s\n", text_of(reason, "message"), text_of(reason, "hint"));
+	}
+}

@@ -1,0 +1,77 @@
+/*-------------------------------------------------------------------------
+ *
+ * roster_keeper.c
+ *      Keeps the DCS key "roster" up to date with the member keys.
+ *
+ * The leader writes the key.  The other members do so only if it stays outdated,
+ * which happens when the leader runs Patroni or an older version.  Every write is a
+ * compare-and-swap, so none can undo "patroni_ctl forget".  No HA decision depends
+ * on the key.
+ *-------------------------------------------------------------------------
+ */
+#include "node/roster_keeper.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "cluster/roster.h"
+#include "node/host_internal.h"
+
+/* The write must not compete with those of a promotion. */
+#define LEADER_WAIT_MS 500
+
+/* The response is ignored: if the write has failed, the key is still outdated. */
+static void
+write_roster(Host *host, const json_t *roster, uint64_t version)
+{
+	char *text = json_dumps(roster, JSON_COMPACT | JSON_SORT_KEYS);
+	const DcsRequest request = {
+		.id = HOST_REQUEST_BIT | host->next_request_id++,
+		.operation = version != 0 ? DCS_PUT : DCS_CREATE,
+		.key = ROSTER_KEY,
+		.value = text,
+		.version = version,
+	};
+	Error error;
+
+	error_clear(&error);
+	if (text != NULL && !dcs_submit(host->dcs, &request, &error))
+		host_log(host, 0, "could not write the list of expected members", error.message);
+	free(text);
+}
+
+/* Write the key if that is due.  To be called about once a second, or more often. */
+void
+roster_keep(RosterKeeper *keeper, Host *host, int64_t now_ms)
+{
+	const ClusterView *view = host_view(host);
+	int64_t wall_ms = keeper->outdated_wall_ms != 0 ? keeper->outdated_wall_ms : clock_wall_ms();
+	int64_t wait_ms = LEADER_WAIT_MS;
+	ClusterKey key;
+	json_t *stored;
+	json_t *wanted;
+
+	/* a cluster that is being created or removed has no system identifier */
+	if (view == NULL || !host_store_is_reachable(host) || view->system_identifier[0] == '\0')
+	{
+		keeper->outdated_wall_ms = 0;
+		return;
+	}
+	if (!host_key(host, ROSTER_KEY, &key))
+		key = (ClusterKey){ 0 };
+	if (!cluster_is_leader(view, host->settings.name))
+		wait_ms += 2 * host->settings.loop_wait_ms;
+	stored = roster_read(key.value);
+	wanted = roster_merge(key.value, view, wall_ms);
+	if (wanted == NULL || json_equal(stored, wanted))
+		keeper->outdated_wall_ms = 0;
+	else if (keeper->outdated_wall_ms == 0)
+		*keeper = (RosterKeeper){ .outdated_wall_ms = wall_ms, .wait_from_ms = now_ms };
+	else if (view->has_leader && now_ms >= keeper->wait_from_ms + wait_ms)
+	{
+		write_roster(host, wanted, key.version);
+		keeper->wait_from_ms = now_ms + host->settings.retry_timeout_ms;
+	}
+	json_decref(stored);
+	json_decref(wanted);
+}

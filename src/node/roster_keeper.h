@@ -1,0 +1,21 @@
+/*-------------------------------------------------------------------------
+ *
+ * roster_keeper.h
+ *      Keeps the DCS key "roster" up to date with the member keys.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_NODE_ROSTER_KEEPER_H
+#define PATRONI_NODE_ROSTER_KEEPER_H
+
+#include "node/host.h"
+
+/* Zero it before the first use. */
+typedef struct RosterKeeper
+{
+	int64_t outdated_wall_ms; /* since when the key is outdated; 0 = it is not */
+	int64_t wait_from_ms;	  /* that moment or the last write, as clock_now_ms() */
+} RosterKeeper;
+
+extern void roster_keep(RosterKeeper *keeper, Host *host, int64_t now_ms);
+
+#endif /* PATRONI_NODE_ROSTER_KEEPER_H */

@@ -1,0 +1,456 @@
+/*-------------------------------------------------------------------------
+ *
+ * survey.c
+ *      Collects the facts for the health verdict, and passes the verdict on.
+ *
+ * The leader is asked for its status every loop_wait, and so are the servers of the
+ * built-in DCS.  An external DCS may serve many clusters, and is asked less often.
+ * The intervals are shorter after a change, and while /overview is being read.
+ *
+ * The REST API and the worker, and through it patroni.status(), all show the verdict
+ * that is computed here.  No HA decision depends on it.
+ *-------------------------------------------------------------------------
+ */
+#include "supervisor/survey.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cluster/roster.h"
+#include "dcs/port_probe.h"
+#include "dcs/server_survey.h"
+#include "ha/takeover_fitness.h"
+#include "node/peers.h"
+#include "node/roster_keeper.h"
+#include "rest/rest_internal.h"
+#include "supervisor/supervisor_internal.h"
+
+#define JUDGE_EVERY_MS	 200
+#define AFTER_CHANGE_MS	 300 /* a promotion or a switchover goes first */
+#define HURRIED_EVERY_MS 1000
+#define HURRY_FOR_MS	 3000
+#define RESPONSE_MS		 2000
+#define EXTERNAL_TTLS	 3
+
+/* A busy leader may not know its state once; only so many such responses in a row count. */
+#define UNKNOWN_TIMES 3
+
+typedef enum LeaderStep
+{
+	STEP_IDLE,
+	STEP_STATUS,
+	STEP_PORT,
+} LeaderStep;
+
+struct Survey
+{
+	Supervisor *supervisor;
+	Http *http;
+	Peers *peers;
+	struct event *events[2];
+	struct event *timer;
+
+	ServerSurvey *servers;
+	int64_t servers_asked_ms;
+
+	LeaderStep step;
+	LeaderReport asked;	 /* the request that is running */
+	LeaderReport report; /* the last result; owns its status */
+	int64_t leader_asked_ms;
+	int64_t reported_ms;
+	int n_unknown;
+	PortProbe port;
+
+	int64_t hurry_from_ms;
+	int64_t hurry_until_ms;
+	int n_streams; /* WAL senders and receivers of the local server */
+
+	RosterKeeper roster;
+	json_t *verdict; /* owned; NULL = none yet */
+	int64_t judged_ms;
+	uint64_t judged_number; /* host_snapshot_number() at that time */
+	bool has_news;			/* a request has ended since */
+	pid_t told_pid;			/* of the worker that has this verdict; 0 = none */
+};
+
+static bool
+is_self(const Survey *survey, const char *name)
+{
+	return strcmp(name, host_settings(survey->supervisor->host)->name) == 0;
+}
+
+/* A primary with an open fence knows that it accepts writes, also without the DCS. */
+static const char *
+leader_name(const Survey *survey)
+{
+	const Supervisor *supervisor = survey->supervisor;
+	const Settings *settings = host_settings(supervisor->host);
+	const char *name = verdict_leader(host_view(supervisor->host), settings->is_paused);
+
+	if (name[0] == '\0' && atomic_load(&supervisor->page->is_primary) != 0 &&
+		lease_page_is_open(supervisor->page))
+		return settings->name;
+	return name;
+}
+
+static const Member *
+find_member(const Survey *survey, const char *name)
+{
+	const ClusterView *view = host_view(survey->supervisor->host);
+
+	return view != NULL ? cluster_find_member(view, name) : NULL;
+}
+
+/* The member is not asked yet; its position is the one that the DCS has now. */
+static LeaderReport
+new_report(const Survey *survey)
+{
+	const ClusterView *view = host_view(survey->supervisor->host);
+	LeaderReport report = { .optime = view != NULL ? view->status.optime : 0 };
+
+	snprintf(report.name, sizeof(report.name), "%s", leader_name(survey));
+	return report;
+}
+
+static void
+hurry(Survey *survey, int64_t now_ms)
+{
+	if (now_ms >= survey->hurry_until_ms)
+		survey->hurry_from_ms = now_ms + AFTER_CHANGE_MS;
+	survey->hurry_until_ms = now_ms + HURRY_FOR_MS;
+}
+
+/* --- asking the leader --- */
+
+/* Steals the reference to "status". */
+static void
+take_report(Survey *survey, LeaderContact contact, json_t *status)
+{
+	json_decref(survey->report.status);
+	survey->report = survey->asked;
+	survey->report.contact = contact;
+	survey->report.status = status;
+	survey->reported_ms = clock_now_ms();
+	survey->has_news = true;
+}
+
+/* "text" is the leader's response, or NULL if there was none. */
+static void
+take_status(Survey *survey, const char *text)
+{
+	json_t *status = text != NULL ? json_loads(text, 0, NULL) : NULL;
+
+	if (json_object_get(status, "state") == NULL)
+	{
+		json_decref(status);
+		survey->step = STEP_PORT;
+		port_probe_start(&survey->port, survey->http, find_member(survey, survey->asked.name),
+						 RESPONSE_MS);
+		return;
+	}
+	survey->step = STEP_IDLE;
+	survey->n_unknown = verdict_status_is_unknown(status) ? survey->n_unknown + 1 : 0;
+	if (survey->n_unknown == 0 || survey->n_unknown >= UNKNOWN_TIMES)
+		take_report(survey, LEADER_RESPONDED, status);
+	else
+	{
+		json_decref(status);
+		hurry(survey, clock_now_ms());
+	}
+}
+
+static void
+remote_status_done(void *context, const HttpAnswer *answer)
+{
+	take_status(context, answer->outcome == HTTP_ANSWERED ? answer->body : NULL);
+}
+
+static void
+own_status_done(void *arg, const RestStatus *status)
+{
+	RestFacts facts;
+	char *text;
+
+	rest_facts(&facts, status, clock_now_ms(), clock_wall_ms());
+	text = status_document(&facts);
+	take_status(arg, text);
+	free(text);
+}
+
+static void
+ask_leader(Survey *survey)
+{
+	const Member *member;
+
+	survey->asked = new_report(survey);
+	if (survey->asked.name[0] == '\0')
+		return;
+	survey->step = STEP_STATUS;
+	if (is_self(survey, survey->asked.name))
+	{
+		status_ops.status(survey->supervisor, own_status_done, survey);
+		return;
+	}
+	member = find_member(survey, survey->asked.name);
+	peers_configure(survey->peers, host_settings(survey->supervisor->host));
+	if (member == NULL ||
+		!peers_get(survey->peers, member->api_url, RESPONSE_MS, remote_status_done, survey))
+		take_status(survey, NULL);
+}
+
+/* When to ask next, given the time of the last request and the two intervals. */
+static int64_t
+due_ms(const Survey *survey, int64_t asked_ms, int64_t calm_ms, int64_t hurried_ms)
+{
+	int64_t soon_ms = asked_ms + hurried_ms;
+
+	if (asked_ms == 0)
+		return 0;
+	if (soon_ms < survey->hurry_from_ms)
+		soon_ms = survey->hurry_from_ms;
+	return soon_ms < survey->hurry_until_ms && soon_ms < asked_ms + calm_ms ? soon_ms
+																			: asked_ms + calm_ms;
+}
+
+static void
+start_requests(Survey *survey, int64_t now_ms)
+{
+	const Settings *settings = host_settings(survey->supervisor->host);
+	bool is_built_in = strcmp(settings->dcs_driver, "raft") == 0;
+
+	if (survey->step == STEP_IDLE &&
+		now_ms >= due_ms(survey, survey->leader_asked_ms, settings->loop_wait_ms, HURRIED_EVERY_MS))
+	{
+		survey->leader_asked_ms = now_ms;
+		ask_leader(survey);
+	}
+	if (!server_survey_is_running(survey->servers) &&
+		now_ms >= due_ms(survey, survey->servers_asked_ms,
+						 is_built_in ? settings->loop_wait_ms : EXTERNAL_TTLS * settings->ttl_ms,
+						 is_built_in ? HURRIED_EVERY_MS : settings->loop_wait_ms))
+	{
+		survey->servers_asked_ms = now_ms;
+		server_survey_start(survey->servers, settings, RESPONSE_MS);
+	}
+}
+
+/* --- the verdict --- */
+
+static json_t *
+compute_verdict(const Survey *survey)
+{
+	const Supervisor *supervisor = survey->supervisor;
+	const Settings *settings = host_settings(supervisor->host);
+	const LeaderReport unasked = new_report(survey);
+	ClusterKey roster;
+	const VerdictFacts facts = {
+		.scope = settings->scope,
+		.view = host_view(supervisor->host),
+		.roster = host_key(supervisor->host, ROSTER_KEY, &roster) ? roster.value : NULL,
+		.is_dcs_reachable = host_store_is_reachable(supervisor->host),
+		.servers = server_survey_result(survey->servers),
+		.leader = unasked.name[0] != '\0' && strcmp(survey->report.name, unasked.name) == 0 ? &survey->report : &unasked,
+		.is_leader_fenced = is_self(survey, unasked.name) && !lease_page_is_open(supervisor->page),
+		.is_paused = settings->is_paused,
+		.is_standby_cluster = settings->is_standby_cluster,
+		.is_synchronous = settings->synchronous_mode != SYNC_MODE_OFF,
+		.is_strict = settings->synchronous_mode_strict,
+		.maximum_lag = settings->maximum_lag_on_failover,
+		.can_take_over = ha_can_take_over,
+	};
+
+	return verdict_of(&facts);
+}
+
+static void
+judge(Survey *survey, int64_t now_ms)
+{
+	Supervisor *supervisor = survey->supervisor;
+	const HaPostgres *postgres = host_last_postgres(supervisor->host);
+	int n_streams = postgres != NULL ? postgres->n_senders + postgres->is_streaming : 0;
+	json_t *verdict = compute_verdict(survey);
+
+	/* the report of a former leader must not count if that member is elected again */
+	if (strcmp(survey->report.name, leader_name(survey)) != 0)
+		survey->report.name[0] = '\0';
+	/* a broken replication connection is the first sign that another member has died */
+	if (n_streams != survey->n_streams)
+		hurry(survey, now_ms);
+	if (!json_equal(verdict, survey->verdict))
+	{
+		hurry(survey, now_ms);
+		survey->told_pid = 0;
+	}
+	json_decref(survey->verdict);
+	survey->verdict = verdict;
+	survey->n_streams = n_streams;
+	survey->judged_ms = now_ms;
+	survey->judged_number = host_snapshot_number(supervisor->host);
+	survey->has_news = false;
+	roster_keep(&survey->roster, supervisor->host, now_ms);
+}
+
+static void
+tell_worker(Survey *survey)
+{
+	Supervisor *supervisor = survey->supervisor;
+
+	if (supervisor->worker == NULL)
+		survey->told_pid = 0;
+	else if (survey->told_pid != supervisor->worker->pid)
+	{
+		survey->told_pid = supervisor->worker->pid;
+		if (!supervisor_end_send(&supervisor->end, json_pack("{s:s, s:i, s:O?}", "type", "health", "pid", (int) getpid(), "health", survey->verdict)))
+			survey->told_pid = 0;
+	}
+}
+
+/* --- the event loop --- */
+
+static int
+sooner(int timeout_ms, int other_ms)
+{
+	return timeout_ms < 0 || (other_ms >= 0 && other_ms < timeout_ms) ? other_ms : timeout_ms;
+}
+
+/* At rest no timer is needed: the supervisor takes a turn at least once a second. */
+static void
+arm_timer(Survey *survey, int64_t now_ms)
+{
+	int timeout_ms =
+		sooner(http_timeout_ms(survey->http, now_ms), peers_timeout_ms(survey->peers, now_ms));
+
+	if (now_ms < survey->hurry_until_ms ||
+		survey->judged_number != host_snapshot_number(survey->supervisor->host))
+		timeout_ms = sooner(timeout_ms, JUDGE_EVERY_MS);
+	if (timeout_ms >= 0)
+	{
+		struct timeval wait = { .tv_sec = timeout_ms / 1000,
+								.tv_usec = (suseconds_t) (timeout_ms % 1000) * 1000 };
+
+		event_add(survey->timer, &wait);
+	}
+	else
+		event_del(survey->timer);
+}
+
+/* The survey's part of each turn of the supervisor's loop. */
+void
+survey_turn(Survey *survey)
+{
+	int64_t now_ms = clock_now_ms();
+
+	if (survey->step == STEP_PORT && survey->port.request == NULL)
+	{
+		survey->step = STEP_IDLE;
+		take_report(survey, survey->port.is_open ? LEADER_PORT_ONLY : LEADER_UNREACHABLE, NULL);
+	}
+	if (survey->has_news || now_ms >= survey->judged_ms + JUDGE_EVERY_MS)
+	{
+		judge(survey, now_ms);
+		start_requests(survey, now_ms);
+	}
+	tell_worker(survey);
+	arm_timer(survey, now_ms);
+}
+
+static void
+run_requests(evutil_socket_t fd, short what, void *arg)
+{
+	Survey *survey = arg;
+	bool was_running = server_survey_is_running(survey->servers);
+
+	(void) fd;
+	(void) what;
+	peers_process(survey->peers, clock_now_ms());
+	http_process(survey->http, clock_now_ms());
+	survey->has_news |= was_running && !server_survey_is_running(survey->servers);
+}
+
+/* The latest verdict, borrowed until the next turn; NULL if there is none. */
+const json_t *
+survey_verdict(const Survey *survey)
+{
+	return survey->verdict;
+}
+
+/* The leader's remaining lease in ms; null if it is unknown or unlimited. */
+static json_t *
+leader_lease_ms(const Survey *survey, int64_t now_ms)
+{
+	const json_t *told = json_object_get(json_object_get(survey->report.status, "patroni_bgw"),
+										 "lease_remaining_ms");
+	int64_t left_ms = json_integer_value(told) - (now_ms - survey->reported_ms);
+
+	if (!json_is_integer(told) || strcmp(survey->report.name, leader_name(survey)) != 0)
+		return json_null();
+	return json_integer(left_ms > 0 ? left_ms : 0);
+}
+
+/*
+ * The verdict for /overview, with "lease_ms".  Its reader will ask again, so the facts
+ * are collected more often for a while.  Returns a new object, or NULL when out of memory.
+ */
+json_t *
+survey_watch(Survey *survey)
+{
+	int64_t now_ms = clock_now_ms();
+	json_t *verdict = compute_verdict(survey);
+
+	hurry(survey, now_ms);
+	json_object_set_new(verdict, "lease_ms", leader_lease_ms(survey, now_ms));
+	return verdict;
+}
+
+static bool
+watch_descriptor(Survey *survey, int index, int fd)
+{
+	survey->events[index] =
+		event_new(survey->supervisor->base, fd, EV_READ | EV_PERSIST, run_requests, survey);
+	return survey->events[index] != NULL && event_add(survey->events[index], NULL) == 0;
+}
+
+/* NULL when out of memory or file descriptors. */
+Survey *
+survey_create(Supervisor *supervisor)
+{
+	Survey *survey = calloc(1, sizeof(*survey));
+	Error error;
+
+	if (survey == NULL)
+		return NULL;
+	survey->supervisor = supervisor;
+	if (http_open(&survey->http, &error) && peers_open(&survey->peers, NULL, NULL, &error))
+	{
+		survey->servers = server_survey_create(survey->http);
+		survey->timer = evtimer_new(supervisor->base, run_requests, survey);
+	}
+	if (survey->servers != NULL && survey->timer != NULL &&
+		watch_descriptor(survey, 0, http_fd(survey->http)) &&
+		watch_descriptor(survey, 1, peers_fd(survey->peers)))
+		return survey;
+	survey_free(survey);
+	return NULL;
+}
+
+/* Requests to the worker must have been answered or given up.  NULL is allowed. */
+void
+survey_free(Survey *survey)
+{
+	if (survey == NULL)
+		return;
+	for (int i = 0; i < 2; i++)
+		if (survey->events[i] != NULL)
+			event_free(survey->events[i]);
+	if (survey->timer != NULL)
+		event_free(survey->timer);
+	peers_close(survey->peers);
+	http_close(survey->http);
+	server_survey_free(survey->servers);
+	json_decref(survey->report.status);
+	json_decref(survey->verdict);
+	free(survey);
+}
