@@ -148,23 +148,6 @@ look_after_own(const Ctl *ctl, bool repairs)
 	return status;
 }
 
-/* Do all servers of the cluster's own store vote?  True of any other store. */
-bool
-own_store_is_whole(const Ctl *ctl)
-{
-	static StoreAdmin admin;
-	VoterState state;
-	bool is_whole;
-
-	if (strcmp(store_section(ctl->document), "raft") != 0)
-		return true;
-	is_whole = open_own(ctl, &admin);
-	for (int voter = 0; is_whole && voter < admin.store.n_voters; voter++)
-		is_whole = admin_look(&admin, voter, &state) && !state.is_learner;
-	admin_close(&admin);
-	return is_whole;
-}
-
 /* Of somebody else's store we know only whether it serves this cluster. */
 static int
 show_other(Ctl *ctl)

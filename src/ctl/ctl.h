@@ -228,6 +228,7 @@ typedef struct CtlCluster
 
 /* Read it from the store.  NULL: it has been said why not. */
 extern CtlCluster *cluster_load(Ctl *ctl, const char *scope);
+extern CtlCluster *cluster_read(Ctl *ctl, const char *scope, bool *is_unreadable);
 extern void cluster_unload(CtlCluster *cluster); /* NULL is fine */
 extern bool group_is_paused(const CtlGroup *group);
 extern bool group_is_standby_cluster(const CtlGroup *group);
@@ -320,9 +321,9 @@ extern int command_demote_cluster(Ctl *ctl);
 extern int command_promote_cluster(Ctl *ctl);
 extern int command_adopt(Ctl *ctl);
 extern int command_check(Ctl *ctl);
+extern int command_forget(Ctl *ctl);
 extern int command_setup(Ctl *ctl);
 extern int command_renew_certificate(Ctl *ctl);
-extern bool own_store_is_whole(const Ctl *ctl);
 extern int command_store(Ctl *ctl);
 extern int command_store_move(Ctl *ctl, const char *path);
 

@@ -41,6 +41,7 @@ static const Record records[] = {
 	{ "initialize", "config", { NULL } },
 	{ "leader_changes", "config", { NULL } },
 	{ "promotions", "leader", { NULL } },
+	{ "roster", "leader", { NULL } },
 	{ "status", "leader", { "optime", "slots", "retain_slots", "current_site" } },
 	{ "sync", "sync", { "leader", "quorum", "sync_standby", "data_ids" } },
 	{ NULL, "leader", { NULL } },

@@ -160,6 +160,8 @@ struct Host
 	HostEvents events;
 	DecisionLog decision_log;
 	uint64_t snapshot_number;
+	json_t *health;     /* owned; in the worker: the supervisor's last verdict, or NULL */
+	int32_t health_pid; /* of that supervisor */
 
 	Trace *trace;     /* NULL: nothing is recorded */
 	bool has_stepped; /* the engine's node is not as ha_node_create() made it */

@@ -60,6 +60,7 @@ typedef struct RestStatus
 	Lsn upstream_end_lsn;       /* end of WAL that the upstream server last reported; 0 unknown */
 	const json_t *senders;      /* array of {client_addr, sync_priority}; NULL: not known */
 	const Takeovers *takeovers; /* NULL: not measured */
+	const json_t *health;       /* verdict_of(); NULL: none yet */
 } RestStatus;
 
 typedef void (*RestDone)(void *arg, const RestStatus *status);

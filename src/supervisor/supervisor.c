@@ -575,6 +575,7 @@ turn(Supervisor *supervisor)
 				   clock_wall_ms());
 	leader_log_turn(supervisor);
 	calls_turn(supervisor->calls);
+	survey_turn(supervisor->survey);
 	arm_check(supervisor, false);
 	if (host_is_driving(supervisor->host) && !evtimer_pending(supervisor->observe_timer, NULL))
 		arm_timer(supervisor->observe_timer, OBSERVE_HURRY_MS);
@@ -732,7 +733,8 @@ make_parts(Supervisor *supervisor, Error *error)
 	supervisor->end.host = supervisor->host;
 	supervisor->end.look_every_ms = OBSERVE_IDLE_MS;
 	supervisor->calls = calls_create(&supervisor->end);
-	return supervisor->calls != NULL || error_set(error, "out of memory");
+	supervisor->survey = supervisor->calls == NULL ? NULL : survey_create(supervisor);
+	return supervisor->survey != NULL || error_set(error, "out of memory");
 }
 
 static bool
@@ -776,6 +778,7 @@ close_parts(Supervisor *supervisor)
 	link_close_all(supervisor);
 	if (supervisor->socket_path[0] != '\0')
 		unlink(supervisor->socket_path);
+	survey_free(supervisor->survey);
 	probes_free(supervisor->probes);
 	bouncers_free(supervisor->bouncers);
 	callback_runner_free(supervisor->callbacks);

@@ -32,6 +32,7 @@
 #include "supervisor/probe.h"
 #include "supervisor/process.h"
 #include "supervisor/supervisor.h"
+#include "supervisor/survey.h"
 #include "supervisor/task.h"
 #include "supervisor/watchdog.h"
 
@@ -87,6 +88,7 @@ typedef struct Supervisor
 	Probes *probes;
 	Watchdog watchdog;
 	Bouncers *bouncers;
+	Survey *survey;
 	Rest *rest;
 
 	struct event *host_event;

@@ -314,6 +314,8 @@ got_message(void *context, const char *type, const json_t *message)
 		(void) worker_guard(context, commands_from_supervisor, (void *) message);
 	else if (strcmp(type, "snapshot") == 0)
 		send_snapshot(context);
+	else if (strcmp(type, "health") == 0)
+		snapshot_take_health(((Worker *) context)->host, message);
 }
 
 static const WorkerOps worker_ops = {

@@ -22,7 +22,8 @@ sub new
 	$cluster->wait_for('the driver answers', sub { HTTP::Tiny->new->get("$self->{url}/status")->{success} });
 	$self->{url} .= '/session/' . $self->call(session => { capabilities => { alwaysMatch => { 'goog:chromeOptions' => { args => [
 		qw(--headless --disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update --disable-sync --no-proxy-server),
-		'--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1', '--window-size=1200,1000', "--user-data-dir=$home/profile" ] } } } })->{sessionId};
+		join(', EXCLUDE ', '--host-resolver-rules=MAP * ~NOTFOUND', '127.0.0.1', map { $_->{host} } $cluster->nodes),
+		'--window-size=1200,1000', "--user-data-dir=$home/profile" ] } } } })->{sessionId};
 	return $self;
 }
 
