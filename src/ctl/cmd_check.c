@@ -3,6 +3,8 @@
  * cmd_check.c
  *      patroni_ctl check: what would hurt in the next failover, by the store and the members'
  * own word.  What their servers are asked is in check_server.c.
+ *
+ * Scripts rely on this: only problems and the final count begin in the first column.
  *-------------------------------------------------------------------------
  */
 #include "ctl/check.h"
@@ -62,7 +64,7 @@ print_remarks(const Check *check)
 	{
 		const json_t *names = json_object_get(remark, "members");
 
-		fputs(text, stdout);
+		printf(" %s", text);
 		json_array_foreach(names, i, name)
 		{
 			printf("%s%s", i == 0 ? " (" : ", ", json_string_value(name));
@@ -110,7 +112,7 @@ check_health(Check *check, const json_t *health)
 	const json_t *reason;
 	size_t i;
 
-	printf("Health: %s (%s)\n", text_of(health, "verdict"), text_of(health, "summary"));
+	printf(" Health: %s (%s)\n", text_of(health, "verdict"), text_of(health, "summary"));
 	json_array_foreach(json_object_get(health, "reasons"), i, reason)
 	{
 		check->n_problems++;
