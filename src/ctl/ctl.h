@@ -321,7 +321,7 @@ extern int command_demote_cluster(Ctl *ctl);
 extern int command_promote_cluster(Ctl *ctl);
 extern int command_adopt(Ctl *ctl);
 extern int command_check(Ctl *ctl);
-extern int command_forget(Ctl *ctl);
+extern int command_forget_members(Ctl *ctl);
 extern int command_setup(Ctl *ctl);
 extern int command_renew_certificate(Ctl *ctl);
 extern int command_store(Ctl *ctl);

@@ -302,7 +302,7 @@ const CtlCommand ctl_commands[] = {
 	{ "forget",
 	  "Stop expecting members that are gone for good.\nA member that is down makes the cluster "
 	  "degraded until it returns or is forgotten. If it starts again, it is expected again.",
-	  "CLUSTER_NAME MEMBER_NAME...", 2, -1, true, false, check_options, command_forget },
+	  "CLUSTER_NAME MEMBER_NAME...", 2, -1, true, false, check_options, command_forget_members },
 	{ "history", "Show the history of failovers/switchovers", CLUSTER, 0, 1, true, true,
 	  history_options, command_history },
 	{ "list", "List the Patroni members for a given Patroni", "[CLUSTER_NAMES]...", 0, -1, false,
