@@ -133,8 +133,8 @@ $cluster->is_soon(sub { join ' ', grep { !%{ query($_) } } map { /patroni_\w+/g 
 # A dead member in the job that the alert looks at, the last one that is not there.
 my ($dead) = grep { $_->{name} ne 'node3' } $second, $first;
 $dead->kill9;
-$cluster->wait_for('it sees that a member is dead', sub { alerts() eq 'PatroniMemberDown' }, every_ms => 200, or_undef => 1);
-is($alerts, 'PatroniMemberDown', 'a dead member raises an alert, and after the failover that one alone');
+$cluster->wait_for('it sees that a member is dead', sub { alerts() eq 'PatroniClusterDegraded PatroniMemberDown' }, every_ms => 200, or_undef => 1);
+is($alerts, 'PatroniClusterDegraded PatroniMemberDown', 'a dead member raises two alerts, and after the failover those alone');
 wait_for_query('it sees one primary', 'sum(patroni_primary)', { '' => 1 });
 
 # Nobody can lead: no store.
@@ -147,5 +147,6 @@ $_->kill9 for grep { $_ != $dead } $cluster->nodes;
 wait_for_query('no member answers', 'count(up == 0)', { '' => 3 });
 wait_for_query('and none has a value', 'patroni_primary', {});
 is(join(' ', grep { $_ eq 'PatroniNoPrimary' } split / /, alerts()), 'PatroniNoPrimary', 'the alert stays when all members are down');
+$cluster->is_soon(sub { join ' ', grep { /^PatroniCluster/ } split / /, alerts() }, 'PatroniClusterDown', 'and the verdict is "down"');
 
 done_testing();

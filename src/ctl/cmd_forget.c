@@ -60,7 +60,7 @@ try_to_forget(const Ctl *ctl, const CtlCluster *cluster)
 
 /* forget CLUSTER_NAME MEMBER_NAME...; returns the exit code. */
 int
-command_forget(Ctl *ctl)
+command_forget_members(Ctl *ctl)
 {
 	DcsOutcome outcome = DCS_LOST_RACE;
 

@@ -385,7 +385,8 @@ leader_lease_ms(const Survey *survey, int64_t now_ms)
 										 "lease_remaining_ms");
 	int64_t left_ms = json_integer_value(told) - (now_ms - survey->reported_ms);
 
-	if (!json_is_integer(told) || strcmp(survey->report.name, leader_name(survey)) != 0)
+	if (!json_is_integer(told) || now_ms - survey->reported_ms > 2 * HURRIED_EVERY_MS ||
+		strcmp(survey->report.name, leader_name(survey)) != 0)
 		return json_null();
 	return json_integer(left_ms > 0 ? left_ms : 0);
 }

@@ -1,0 +1,309 @@
+/*-------------------------------------------------------------------------
+ *
+ * test_verdict.c
+ *      The health verdict for what each kind of observer can know, and the roster.
+ *-------------------------------------------------------------------------
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "cluster/roster.h"
+#include "cluster/text.h"
+#include "ha/takeover_fitness.h"
+
+#define STANDBY(more) \
+	"{\"state\":\"running\",\"role\":\"replica\",\"replication_state\":\"streaming\"," \
+	"\"api_url\":\"http://h/\",\"conn_url\":\"postgres://h:5433/\",\"xlog_location\":1000" more "}"
+#define SENDER(name, sync) "{\"application_name\":\"" name "\",\"sync_state\":\"" sync "\"}"
+#define PRIMARY(senders, more) \
+	"{\"state\":\"running\",\"role\":\"primary\",\"replication\":[" senders "]" more "}"
+#define BOTH SENDER("b", "async") "," SENDER("c", "async")
+
+/* Each test begins with a healthy cluster: the primary a, and the standbys b and c. */
+static ClusterView view;
+static DcsServers servers;
+static LeaderReport leader;
+static VerdictFacts facts;
+static json_t *health;
+
+static void
+put(const char *name, const char *value)
+{
+	cluster_view_apply(&view, &(ClusterKey){ .name = name, .value = value, .session = "" });
+}
+
+static void
+leader_says(const char *text)
+{
+	json_decref(leader.status);
+	leader.status = text != NULL ? json_loads(text, 0, NULL) : NULL;
+	assert_true(text == NULL || leader.status != NULL);
+}
+
+static int
+set_up(void **state)
+{
+	(void) state;
+	cluster_view_init(&view);
+	put("leader", "a");
+	put("members/a", "{\"state\":\"running\",\"role\":\"primary\",\"node_id\":\"1\"}");
+	put("members/b", STANDBY(""));
+	put("members/c", STANDBY(""));
+	servers = (DcsServers){ .is_checked = true, .count = 3 };
+	for (int i = 0; i < DCS_SERVERS_MAX; i++)
+		servers.items[i] = (DcsServer){ "h:2379", DCS_SERVER_FOLLOWER, true, false };
+	leader = (LeaderReport){ .name = "a", .contact = LEADER_RESPONDED, .optime = 1000 };
+	leader_says(PRIMARY(BOTH, ""));
+	facts = (VerdictFacts){ .scope = "main",
+							.view = &view,
+							.roster = "{\"a\":{},\"b\":{},\"c\":{}}",
+							.is_dcs_reachable = true,
+							.servers = &servers,
+							.leader = &leader,
+							.maximum_lag = 100,
+							.can_take_over = ha_can_take_over };
+	return 0;
+}
+
+static int
+tear_down(void **state)
+{
+	(void) state;
+	leader_says(NULL);
+	cluster_view_free(&view);
+	json_decref(health);
+	health = NULL;
+	return 0;
+}
+
+/* "verdict writes: reasons (notes)" */
+static const char *
+judged(void)
+{
+	static char text[1024];
+	const json_t *item;
+	size_t used;
+	size_t i;
+
+	json_decref(health);
+	health = verdict_of(&facts);
+	used = (size_t) snprintf(text, sizeof(text), "%s %s:", text_of(health, "verdict"),
+							 text_of(health, "writes"));
+	json_array_foreach(json_object_get(health, "reasons"), i, item)
+	{
+		used += (size_t) snprintf(text + used, sizeof(text) - used, " %s", text_of(item, "code"));
+	}
+	json_array_foreach(json_object_get(health, "notes"), i, item)
+	{
+		used += (size_t) snprintf(text + used, sizeof(text) - used, " (%s)", text_of(item, "code"));
+	}
+	return text;
+}
+
+#define assert_judged(wanted) assert_string_equal(judged(), wanted)
+
+static void
+test_keys_alone_prove_nothing(void **state)
+{
+	(void) state;
+	assert_judged("healthy accepted:");
+	assert_string_equal(text_of(health, "summary"), "a accepts writes, 3 of 3 members are up");
+	leader_says("{\"state\":\"unknown\",\"role\":\"primary\"}");
+	assert_judged("degraded unknown: leader_state_unknown");
+	leader_says(NULL);
+	leader.contact = LEADER_NOT_ASKED;
+	assert_judged("degraded unknown: not_checked");
+	leader.contact = LEADER_PORT_ONLY;
+	assert_judged("degraded unknown: leader_state_unknown");
+	leader.contact = LEADER_UNREACHABLE;
+	assert_judged("down unknown: leader_unreachable");
+	assert_int_equal(number_of(health, "members_up"), 2);
+}
+
+static void
+test_leader_refuses_writes(void **state)
+{
+	(void) state;
+	facts.is_leader_fenced = true;
+	assert_judged("down refused: leader_read_only");
+	facts.is_leader_fenced = false;
+	leader_says("{\"state\":\"running\",\"role\":\"replica\"}");
+	assert_judged("down refused: leader_read_only");
+	leader_says("{\"state\":\"starting\",\"role\":\"primary\"}");
+	assert_judged("down refused: leader_not_running");
+	leader_says(PRIMARY(BOTH, ",\"hang\":\"its disk\""));
+	assert_judged("down refused: leader_stalled");
+	leader_says(PRIMARY(BOTH, ",\"patroni_bgw\":{\"commits_blocked\":true}"));
+	assert_judged("down refused: commits_blocked");
+	leader.name[0] = '\0';
+	assert_judged("down refused: no_leader");
+}
+
+static void
+test_strict_mode_under_patroni(void **state)
+{
+	(void) state;
+	facts.is_synchronous = facts.is_strict = true;
+	put("sync", "{\"leader\":\"a\",\"sync_standby\":null}");
+	assert_judged("down refused: commits_blocked no_candidate");
+	facts.is_strict = false;
+	assert_judged("degraded accepted: no_candidate");
+	facts.is_strict = true;
+	put("sync", "{\"leader\":\"a\",\"sync_standby\":\"b\"}");
+	leader_says(
+		"{\"state\":\"running\",\"role\":\"master\",\"replication\":[" SENDER("b", "sync") "," SENDER("c", "async") "]}");
+	assert_judged("healthy accepted:");
+}
+
+static void
+test_without_dcs(void **state)
+{
+	(void) state;
+	facts.is_dcs_reachable = false;
+	assert_judged("degraded accepted: dcs_unreachable");
+	assert_true(json_is_null(json_object_get(health, "members_up")));
+	leader_says(PRIMARY(BOTH, ",\"failsafe_mode_is_active\":true"));
+	assert_judged("degraded accepted: dcs_unreachable failsafe_active");
+	facts.is_leader_fenced = true;
+	assert_judged("down unknown: leader_read_only dcs_unreachable");
+	facts.view = NULL;
+	leader.name[0] = '\0';
+	assert_judged("down unknown: no_leader dcs_unreachable");
+}
+
+static void
+test_dcs_servers(void **state)
+{
+	(void) state;
+	servers.items[0].state = DCS_SERVER_DOWN;
+	assert_judged("degraded accepted: dcs_no_spare_vote dcs_server_down");
+	servers.count = 5;
+	assert_judged("degraded accepted: dcs_server_down");
+	assert_int_equal(number_of(json_object_get(health, "dcs"), "spare_votes"), 1);
+	servers.count = 3;
+	servers.items[1].state = DCS_SERVER_NO_LEADER;
+	assert_judged("degraded accepted: dcs_no_quorum dcs_server_down");
+	servers.items[0].state = DCS_SERVER_LEADER;
+	servers.items[1] = (DcsServer){ "h:2379", DCS_SERVER_LEARNER, false, false };
+	assert_judged("degraded accepted: dcs_server_not_voting (dcs_not_redundant)");
+	servers.count = 1;
+	assert_judged("healthy accepted: (dcs_not_redundant)");
+	servers.items[0].has_alarm = true;
+	assert_judged("degraded accepted: dcs_alarm (dcs_not_redundant)");
+	servers.count = 0;
+	assert_judged("healthy accepted: (dcs_servers_hidden)");
+	servers.is_checked = false;
+	assert_judged("degraded accepted: not_checked");
+}
+
+static void
+test_members(void **state)
+{
+	(void) state;
+	leader_says(PRIMARY(SENDER("b", "async"), ""));
+	assert_judged("degraded accepted: not_replicating");
+	put("members/c", STANDBY(",\"tags\":{\"replicatefrom\":\"b\"}"));
+	assert_judged("healthy accepted:");
+	put("members/c", "{\"state\":\"creating replica\"}");
+	assert_judged("degraded accepted: member_not_running");
+	put("members/c", NULL);
+	assert_judged("degraded accepted: member_down");
+	facts.roster = "[not valid";
+	assert_judged("healthy accepted:");
+	put("members/b", STANDBY(",\"tags\":{\"nofailover\":true}"));
+	assert_judged("degraded accepted: no_candidate");
+	strcpy(view.ignored_member, "z");
+	assert_judged("degraded accepted: no_candidate too_many_members");
+}
+
+static void
+test_lag_is_measured_by_the_leader(void **state)
+{
+	(void) state;
+	leader.optime = 5000;
+	assert_judged("degraded accepted: no_candidate");
+	leader_says(PRIMARY(BOTH, ",\"patroni_bgw\":{\"standby_lsns\":{\"b\":4900,\"c\":4000}}"));
+	assert_judged("healthy accepted:");
+}
+
+static void
+test_pause(void **state)
+{
+	(void) state;
+	facts.is_paused = true;
+	assert_judged("degraded accepted: paused");
+	put("leader", NULL);
+	assert_string_equal(verdict_leader(&view, true), "a");
+	assert_string_equal(verdict_leader(&view, false), "");
+}
+
+static void
+test_standby_cluster(void **state)
+{
+	(void) state;
+	facts.is_standby_cluster = facts.is_leader_fenced = true;
+	leader_says("{\"state\":\"running\",\"role\":\"standby_leader\"}");
+	assert_judged("degraded read_only: not_replicating");
+	put("members/a", STANDBY(",\"node_id\":\"1\""));
+	assert_judged("healthy read_only:");
+}
+
+static void
+test_roster(void **state)
+{
+	json_t *roster = roster_merge(
+		"{\"b\":{\"down_since\":\"then\"},\"d\":{},\"e\":{\"down_since\":\"then\"},\"f\":1}", &view,
+		1000);
+	char *text = json_dumps(roster, JSON_COMPACT | JSON_SORT_KEYS);
+
+	(void) state;
+	assert_string_equal(
+		text, "{\"a\":{},\"b\":{\"host\":\"h\",\"port\":5433},\"c\":{\"host\":\"h\",\"port\":5433},"
+			  "\"d\":{\"down_since\":\"1970-01-01T00:00:01.000000+00:00\"},"
+			  "\"e\":{\"down_since\":\"then\"}}");
+	free(text);
+	json_object_clear(roster);
+	for (int i = 200; i > 0; i--)
+	{
+		char name[16];
+
+		snprintf(name, sizeof(name), "%03d", i);
+		json_object_set_new(roster, name, json_pack("{s:s}", "down_since", name));
+	}
+	text = json_dumps(roster, JSON_COMPACT);
+	json_decref(roster);
+	roster = roster_merge(text, &view, 1000);
+	assert_int_equal(json_object_size(roster), 3 + ROSTER_DOWN_MAX);
+	assert_non_null(json_object_get(roster, "137"));
+	assert_null(json_object_get(roster, "136"));
+	json_decref(roster);
+	free(text);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(test_keys_alone_prove_nothing),
+		TEST(test_leader_refuses_writes),
+		TEST(test_strict_mode_under_patroni),
+		TEST(test_without_dcs),
+		TEST(test_dcs_servers),
+		TEST(test_members),
+		TEST(test_lag_is_measured_by_the_leader),
+		TEST(test_pause),
+		TEST(test_standby_cluster),
+		TEST(test_roster),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
