@@ -108,6 +108,7 @@ SIM_SHIPPED_OBJS = $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) $(CONFIG_OBJS) \
 	src/dcs/follower.o \
 	src/dcs/link.o \
 	src/dcs/operation.o \
+	src/dcs/renewal.o \
 	src/dcs/session.o \
 	$(filter-out src/node/channel.o src/node/health_watch.o,$(NODE_OBJS)) \
 	src/rest/calls.o \

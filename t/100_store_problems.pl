@@ -21,6 +21,11 @@ $cluster->wait_for('the metrics count it', sub {
 	$node->rest('/metrics')->{content} =~ /^patroni_store_problems\{.*\} [1-9]/m;
 });
 
+# etcd refuses to write the key "renewal" now.
+my $until = $node->sql(q{SELECT clock_timestamp() + interval '20 s'});
+$node->wait_for_sql(qq{SELECT is_open AND clock_timestamp() + remaining_ms * interval '1 ms' > '$until' FROM patroni.lease});
+pass('the primary still renews its lease');
+
 # The alarm is disarmed for each server that has raised it.
 my ($alarm) = @{ $cluster->etcd_call('maintenance/alarm', {})->{alarms} };
 $cluster->etcd_call('maintenance/alarm', { %$alarm, action => 'DEACTIVATE' });

@@ -116,6 +116,7 @@ typedef struct Member
 	char		progress[CLUSTER_PROGRESS_MAX]; /* ours: of a copy, a rewind or a recovery; "" = none */
 	bool		is_cut_off;						/* ours: a primary whose commits wait, and nobody answers it */
 	bool		misses_leader;					/* ours: others answer this standby, and such a leader does not */
+	bool		respects_renewal;				/* ours: it writes and respects the key "renewal" */
 	MemberTags	tags;
 	char	   *tags_json;						/* owned; NULL = no tags */
 	char	   *pending_restart_reason_json;	/* owned; NULL = absent */
@@ -250,6 +251,8 @@ typedef struct ClusterView
 	char		leader[CLUSTER_NAME_MAX];
 	char		leader_session[CLUSTER_SESSION_MAX];
 	uint64_t	leader_version;		/* 0 when there is none */
+	bool		has_foreign_renewal;	/* another node's lease may be valid, even without the leader
+										 * key; set by dcs/renewal.c */
 
 	bool		has_initialize;		/* the key exists, maybe empty */
 	char		system_identifier[32];	/* "" while bootstrapping or invalid (< 10 digits) */

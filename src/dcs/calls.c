@@ -9,7 +9,8 @@
  * with the time at which that very attempt was sent.  The other attempts run to their
  * end, because canceling one closes its connection, and a new connection costs one
  * round trip more, or two with TLS.  (Dean and Barroso, "The Tail at Scale", call
- * these hedged requests.)
+ * these hedged requests.)  The same goes for a WIRE_LOOK that writes the key "renewal",
+ * because writing it twice only makes other members wait longer.
  *
  * The invariants are in link.h.
  *-------------------------------------------------------------------------
@@ -98,7 +99,7 @@ endpoints_were_replaced(Link *link, const char *current, const char *watched)
 	if (link->health_endpoint >= link->n_endpoints)
 		link->health_endpoint = 0;
 	/* those of servers that are gone */
-	for (int i = link->n_endpoints; i < DCS_PROBLEMS_MAX; i++)
+	for (int i = link->n_endpoints; i < DCS_PROBLEM_OF_MEMBERS; i++)
 		dcs_set_problem(link->dcs, i, "");
 	link->watch_endpoint = -1;
 	link->watch_late_ms = 0;
@@ -556,6 +557,12 @@ attempt_was_answered(const Attempt *attempt, const WireAnswer *answer, int64_t n
 		majority_learn(link, answer, attempt->sent_at_ms);
 	else if (!answer_is_current(link, answer))
 		return false;
+	if (attempt->call->kind == WIRE_HEALTH && attempt->generation == link->generation)
+	{
+		snprintf(link->defective_versions[attempt->endpoint], sizeof(link->defective_versions[0]),
+				 "%s", answer->defective_version != NULL ? answer->defective_version : "");
+		renewal_update_problem(link->dcs);
+	}
 	/* all else is also answered by a member that has no majority */
 	if (answer->is_agreed || attempt->call->kind == WIRE_EXTEND)
 	{

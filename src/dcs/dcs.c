@@ -456,6 +456,7 @@ process(Dcs *dcs, int64_t now_ms)
 	if (dcs->is_changed)
 	{
 		dcs->is_changed = false;
+		renewal_update_problem(dcs);
 		if (dcs->callbacks.view != NULL)
 			dcs->callbacks.view(dcs->callbacks.context, &dcs->view);
 	}
@@ -552,6 +553,8 @@ cache_show(Dcs *dcs, const DcsKey *key)
 	if (strcmp(key->name, "optime/leader") == 0 && dcs_cache_find(dcs, "status") != NULL)
 		return;
 	view_apply(&dcs->view, key);
+	if (strcmp(key->name, RENEWAL_KEY) == 0)
+		renewal_update_view(dcs);
 	if (strcmp(key->name, "status") == 0 && key->value == NULL)
 	{
 		const DcsKey *legacy = dcs_cache_find(dcs, "optime/leader");
@@ -688,7 +691,7 @@ dcs_cache_settle(Dcs *dcs, uint64_t revision)
 /*
  * For the link: take a whole snapshot, whose keys become the front's in any
  * case.  What is newer in the cache (own writes made while the snapshot was
- * on its way) stays.
+ * on its way) stays, and so does the time since which a key is unchanged.
  */
 bool
 dcs_load(Dcs *dcs, DcsKey *keys, int n_keys, uint64_t revision, Error *error)

@@ -50,6 +50,8 @@ typedef enum DcsOperation
 	 * only to move it to another session, and an absent key is never made
 	 * anew: that takes DCS_ACQUIRE_LEADER.  LOST_RACE: the session is gone
 	 * (reply.session_lost), somebody else owns the key, or it is gone.
+	 * With etcd and Consul the same request writes the key "renewal", which the
+	 * next two operations also respect, write and delete: see renewal.c.
 	 */
 	DCS_RENEW,
 	/*
@@ -86,6 +88,7 @@ typedef struct DcsRequest
 	uint64_t	failsafe_version;	/* likewise */
 	uint64_t	leader_version; /* of DCS_CREATE and DCS_PUT; 0 = whoever leads */
 	int			timeout_ms;		/* bound of the wait; 0 = retry_timeout */
+	bool		is_probe;		/* of DCS_RENEW: no fence relies on it, so it is not recorded */
 } DcsRequest;
 
 typedef struct DcsReply
@@ -95,8 +98,10 @@ typedef struct DcsReply
 	DcsOutcome	outcome;
 	bool		session_lost;	/* with DCS_LOST_RACE */
 	int64_t		sent_at_ms;		/* clock_now_ms() before the first byte went out */
-	int64_t		lease_ms;		/* DONE of DCS_RENEW and DCS_ACQUIRE_LEADER: for how long the
-								 * store surely keeps the session, counted from sent_at_ms */
+	int64_t		lease_ms;		/* DONE of DCS_RENEW and DCS_ACQUIRE_LEADER: for how long no
+								 * other node can get the leader key, counted from sent_at_ms */
+	int64_t		session_ms;		/* likewise the session, if the key "renewal" makes lease_ms longer
+								 * than that; else 0 */
 	uint64_t	version;		/* new version of a written key, else 0 */
 	Error		error;			/* when outcome is neither DONE nor LOST_RACE */
 } DcsReply;

@@ -15,7 +15,9 @@
 #include "dcs/wire.h"
 
 #define DCS_PENDING_MAX		64
-#define DCS_PROBLEMS_MAX	8
+#define DCS_PROBLEMS_MAX	9
+#define DCS_PROBLEM_OF_MEMBERS 8	/* the parts before it are the store's servers */
+#define RENEWAL_KEY			"renewal"
 #define DCS_OWN_SESSIONS	8		/* of a node that are remembered */
 #define DCS_KEYS_MAX		8192	/* further keys are ignored, and said so */
 #define DCS_VALUE_MAX		((size_t) 1024 * 1024)	/* etcd itself refuses more than 1.5 MiB */
@@ -47,6 +49,7 @@ struct Dcs
 	int			keys_size;
 	uint64_t	revision;			/* highest revision put into the cache */
 	ClusterView view;
+	int64_t		renewal_ms;			/* the lease that the cached key "renewal" states */
 	bool		is_loaded;
 	bool		is_changed;			/* the view was, its callback is due */
 	bool		is_overfull;		/* said once that there are too many keys */
@@ -84,6 +87,10 @@ extern int64_t link_timer_at_ms(const Dcs *dcs, int64_t now_ms);	/* -1 = none */
 extern void link_timer_due(Dcs *dcs, int64_t now_ms);
 extern void link_session_was_set(Dcs *dcs);
 extern void link_close(Dcs *dcs);
+
+/* --- renewal.c, for the front --- */
+extern void renewal_update_view(Dcs *dcs);
+extern void renewal_update_problem(Dcs *dcs);
 
 /* --- the front, for the link --- */
 

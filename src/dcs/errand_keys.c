@@ -101,7 +101,7 @@ errand_judge(Errand *errand)
 	if (kind == WIRE_WATCH)
 		return errand_tell(errand);
 	errand->answer.is_agreed = !errand->request->may_be_old;
-	if (kind == WIRE_WRITE && errand_checks_hold(errand))
+	if (errand->request->n_writes > 0 && errand_checks_hold(errand))
 		return true;
 	errand_end(errand);
 	return false;

@@ -16,19 +16,23 @@
 #include <string.h>
 
 /*
- * Does this version extend and revoke leases while another member leads?  Mended in
- * 3.4.31 and 3.5.13: CHANGELOG-3.4.md and CHANGELOG-3.5.md.
+ * The version in an answer to /maintenance/status, borrowed, if it can revoke leases early
+ * (fixed in 3.4.31 and 3.5.13) or answer a linearizable read with old data (fixed in 3.4.42,
+ * 3.5.28 and 3.6.9); else NULL.  See etcd's change logs.
  */
-static bool
-loses_leases(const char *version)
+const char *
+etcd3_defective_version(const json_t *status)
 {
+	static const unsigned fixed_patches[] = { [4] = 42, [5] = 28, [6] = 9 };
+	const char *version = json_string_value(json_object_get(status, "version"));
 	unsigned major = 0;
 	unsigned minor = 0;
 	unsigned patch = 0;
 
-	if (sscanf(version, "%u.%u.%u", &major, &minor, &patch) != 3)
-		return false;
-	return major == 3 && (minor < 4 || (minor == 4 && patch < 31) || (minor == 5 && patch < 13));
+	if (version == NULL || sscanf(version, "%u.%u.%u", &major, &minor, &patch) != 3)
+		return NULL;
+	return major == 3 && (minor < 4 || (minor <= 6 && patch < fixed_patches[minor])) ? version
+																					 : NULL;
 }
 
 /*
@@ -39,7 +43,6 @@ void
 etcd3_health_read(const json_t *status, char *problem, size_t size)
 {
 	const json_t *errors = json_object_get(status, "errors");
-	const char *version = json_string_value(json_object_get(status, "version"));
 
 	problem[0] = '\0';
 	for (size_t i = 0; i < json_array_size(errors); i++)
@@ -63,9 +66,4 @@ etcd3_health_read(const json_t *status, char *problem, size_t size)
 			return;
 		}
 	}
-	if (version != NULL && loses_leases(version))
-		snprintf(problem, size,
-				 "etcd %.20s may end leases early when its disk hangs, and let two members lead; "
-				 "3.4.31 and 3.5.13 do not",
-				 version);
 }

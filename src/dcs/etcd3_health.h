@@ -13,6 +13,7 @@
 
 #include <jansson.h>
 
+extern const char *etcd3_defective_version(const json_t *status);
 extern void etcd3_health_read(const json_t *status, char *problem, size_t size);
 
 #endif /* PATRONI_DCS_ETCD3_HEALTH_H */

@@ -21,7 +21,7 @@
 
 extern char *etcd3_range_end(const char *prefix);
 extern char *etcd3_body_range(const char *prefix, bool serializable);
-extern char *etcd3_body_newest(const char *prefix);
+extern char *etcd3_body_look(const char *prefix, const WireRequest *request);
 extern char *etcd3_body_read(const char *prefix, const WireRequest *request);
 extern char *etcd3_body_write(const char *prefix, const WireRequest *request);
 extern char *etcd3_body_grant(int64_t ttl_s);

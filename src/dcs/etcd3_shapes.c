@@ -106,18 +106,15 @@ etcd3_body_range(const char *prefix, bool serializable)
 						  "serializable", serializable));
 }
 
-/*
- * The leader key, and which key of the cluster was written last, in one read:
- * a transaction that only reads is no proposal.
- */
-char *
-etcd3_body_newest(const char *prefix)
+/* The reads of the leader key, and of the key of the cluster that was written last. */
+static json_t *
+look_to_json(const char *prefix)
 {
-	return dump(json_pack("{s:[{s:{s:o}},{s:{s:o,s:o,s:s,s:s,s:s,s:b}}]}", "success",
-						  "request_range", "key", key64(prefix, "leader"),
-						  "request_range", "key", text64(prefix), "range_end", range_end64(prefix),
-						  "limit", "1", "sort_order", "DESCEND", "sort_target", "MOD",
-						  "keys_only", 1));
+	return json_pack("[{s:{s:o}},{s:{s:o,s:o,s:s,s:s,s:s,s:b}}]",
+					 "request_range", "key", key64(prefix, "leader"),
+					 "request_range", "key", text64(prefix), "range_end", range_end64(prefix),
+					 "limit", "1", "sort_order", "DESCEND", "sort_target", "MOD",
+					 "keys_only", 1);
 }
 
 /* Adds an item to a list; takes both references.  NULL if one of them is. */
@@ -193,24 +190,49 @@ check_to_json(const char *prefix, const WireCheck *check)
 	return NULL;
 }
 
+/* The checks of a request, and its writes after the operations in "success", which it takes over. */
+static json_t *
+transaction_to_json(const char *prefix, const WireRequest *request, json_t *success)
+{
+	json_t	   *checks = json_array();
+
+	for (int i = 0; i < request->n_checks; i++)
+		checks = with(checks, check_to_json(prefix, &request->checks[i]));
+	for (int i = 0; i < request->n_writes; i++)
+		success = with(success, json_pack("{s:o}", request->writes[i].value != NULL ? "request_put" :
+										  "request_delete_range", write_to_json(prefix, &request->writes[i])));
+	return json_pack("{s:o,s:o}", "compare", checks, "success", success);
+}
+
+/*
+ * A WIRE_LOOK.  Without writes it is a linearizable read; with one it goes through
+ * the Raft log, even if a check fails (isTxnReadonly() in etcdserver/v3_server.go).
+ */
+char *
+etcd3_body_look(const char *prefix, const WireRequest *request)
+{
+	json_t	   *json;
+
+	if (request->n_writes == 0)
+		return dump(json_pack("{s:o}", "success", look_to_json(prefix)));
+	json = transaction_to_json(prefix, request, look_to_json(prefix));
+	if (json_object_set_new(json, "failure", look_to_json(prefix)) != 0)
+	{
+		json_decref(json);
+		return NULL;
+	}
+	return dump(json);
+}
+
 /* A plain put or deletion, or a transaction if there is something to check. */
 char *
 etcd3_body_write(const char *prefix, const WireRequest *request)
 {
-	json_t	   *checks;
-	json_t	   *writes;
 	json_t	   *json;
 
 	if (request->n_checks == 0 && request->n_writes == 1)
 		return dump(write_to_json(prefix, &request->writes[0]));
-	checks = json_array();
-	for (int i = 0; i < request->n_checks; i++)
-		checks = with(checks, check_to_json(prefix, &request->checks[i]));
-	writes = json_array();
-	for (int i = 0; i < request->n_writes; i++)
-		writes = with(writes, json_pack("{s:o}", request->writes[i].value != NULL ? "request_put" :
-										"request_delete_range", write_to_json(prefix, &request->writes[i])));
-	json = json_pack("{s:o,s:o}", "compare", checks, "success", writes);
+	json = transaction_to_json(prefix, request, json_array());
 	if (json != NULL && request->n_reads > 0 &&
 		json_object_set_new(json, "failure", reads_to_json(prefix, request)) != 0)
 	{
@@ -287,6 +309,7 @@ static const struct
 	{"authentication is not enabled", WIRE_NO_USERS},
 	{"invalid auth token", WIRE_NO_TOKEN},
 	{"required revision has been compacted", WIRE_LOST},
+	{"database space exceeded", WIRE_FULL},
 	{"not a primary lessor", WIRE_UNAVAILABLE},
 	{"context deadline exceeded", WIRE_UNAVAILABLE},
 };

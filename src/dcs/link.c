@@ -66,6 +66,7 @@ link_timer_at_ms(const Dcs *dcs, int64_t now_ms)
 
 	link_earlier(&at_ms, follower_timer_at_ms(link));
 	link_earlier(&at_ms, calls_timer_at_ms(link, now_ms));
+	link_earlier(&at_ms, renewal_timer_at_ms(link));
 	link_earlier(&at_ms, expiry_timer_at_ms(link, now_ms));
 	return at_ms;
 }
@@ -78,6 +79,7 @@ link_timer_due(Dcs *dcs, int64_t now_ms)
 
 	calls_kick(link, now_ms);
 	follower_turn(link, now_ms);
+	renewal_turn(link, now_ms);
 	expiry_turn(link, now_ms);
 	link_sweep(link);
 }

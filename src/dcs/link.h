@@ -9,7 +9,8 @@
  * unknown (calls.c).  An *operation* is a request of the front, made of one to
  * four calls (operation.c).  The *follower* learns version, members and keys, and
  * keeps one watch open that goes on at its revision (follower.c).  Where a store
- * lets no session end, its members do (expiry.c).
+ * lets no session end, its members do (expiry.c).  Where it may end one early, the leader
+ * records its renewals in a key (renewal.c).
  *
  * Invariants:
  *  (1) A write is repeated only when it certainly did not happen.
@@ -46,6 +47,7 @@
 #define BACKOFF_MAX_MS	 500
 #define TRY_MIN_MS		 1000
 #define ATTEMPTS_MAX	 8 /* of one call that are under way at once */
+#define RENEWAL_TEXT_MAX (CLUSTER_SESSION_MAX + 64)
 
 typedef struct Link Link;
 typedef struct Call Call;
@@ -56,6 +58,7 @@ typedef struct Extension
 {
 	int64_t sent_at_ms; /* before it was asked for; 0 = not known */
 	int64_t lease_ms;	/* for so long the store surely keeps the session since */
+	int64_t record_ms;	/* the lease that the key "renewal" states for it; at least lease_ms */
 	uint64_t term;		/* of the member that said so; 0 = a majority has agreed */
 } Extension;
 
@@ -206,6 +209,11 @@ struct Link
 	int64_t health_at_ms;
 	int health_endpoint; /* the next one to be asked */
 
+	/* renewal.c */
+	Call *renewal_call;
+	int64_t renewal_after_ms; /* no deletion is sent before this time */
+	char defective_versions[ENDPOINTS_MAX][24]; /* as in WireAnswer; "" = none */
+
 	/* expiry.c */
 	ExpiryQueue expiry[EXPIRY_KINDS];
 	int64_t restart_ms; /* no session's time counts from before this; 0 = no outage yet */
@@ -223,6 +231,12 @@ link_dead_peer_ms(const Link *link)
 	int64_t third = link->dcs->config.ttl_ms / 3;
 
 	return third < 1000 ? 1000 : (int) third;
+}
+
+static inline bool
+link_records_renewals(const Link *link)
+{
+	return (link->features & WIRE_RECORDS) != 0;
 }
 
 /* Has an answer taken long within the last ttl?  Then all waits are longer. */
@@ -279,6 +293,14 @@ extern void watch_endpoint_answered(Link *link, const Attempt *attempt, int64_t 
 extern void watch_failed(Link *link, int64_t now_ms, const char *why);
 extern void watch_was_extended(Link *link, uint64_t revision, int64_t sent_at_ms);
 extern void watch_compare(Link *link, const WireAnswer *answer, int64_t sent_at_ms);
+
+/* renewal.c */
+extern void renewal_add_write(WireRequest *request, char text[RENEWAL_TEXT_MAX],
+							  const char *session, int64_t lease_ms);
+extern void renewal_add_check(const Link *link, WireRequest *request);
+extern const char *renewal_ignored_by(const Dcs *dcs);
+extern int64_t renewal_timer_at_ms(const Link *link);
+extern void renewal_turn(Link *link, int64_t now_ms);
 
 /* expiry.c */
 extern void expiry_outage_ended(Link *link, int64_t now_ms);

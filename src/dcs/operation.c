@@ -39,6 +39,8 @@ struct Operation
 	Extension extension; /* of the session, for it */
 	int n_extensions;
 	EarlyLook early;
+	bool must_record;				   /* it counts only if it writes the key "renewal" */
+	char record[RENEWAL_TEXT_MAX];	   /* the value that it writes there */
 	bool is_doubted;				   /* one member of the store does not know the session */
 	char session[CLUSTER_SESSION_MAX]; /* that the key was written under */
 	bool may_be_written;			   /* what comes now only looks at what a write has done */
@@ -180,6 +182,24 @@ add_write(WireRequest *wire, const char *key, const char *value, const char *ses
 	wire->writes[wire->n_writes++] = (WireWrite){ .key = key, .value = value, .session = session };
 }
 
+/* Add the write of the key "renewal" to a request that proves a lease, if it is needed. */
+static void
+add_record(WireRequest *wire, Operation *operation)
+{
+	if (operation->must_record)
+		renewal_add_write(wire, operation->record, operation->session,
+						  operation->extension.record_ms);
+}
+
+/* Make a WIRE_LOOK write the key "renewal" if the leader key is under our session. */
+static void
+look_add_record(WireRequest *wire, Operation *operation)
+{
+	add_record(wire, operation);
+	if (wire->n_writes > 0)
+		add_check(wire, WIRE_IS_UNDER, "leader", operation->session, 0);
+}
+
 /* ---------------------------------------------------------------- the session */
 
 /* The store does not know this session; a newer one may stand already. */
@@ -251,7 +271,10 @@ session_was_extended(DcsPending *pending, const CallResult *result, uint64_t ter
 	link->session_ttl_s = link_ttl_s(link);
 	link->extension = (Extension){ .sent_at_ms = result->sent_at_ms,
 								   .lease_ms = result->answer->lease_ms,
+								   .record_ms = result->answer->ttl_s * 1000,
 								   .term = term };
+	if (link->extension.record_ms < link->extension.lease_ms)
+		link->extension.record_ms = link->extension.lease_ms;
 	operation->extension = link->extension;
 	pending->sent_at_ms = result->sent_at_ms;
 }
@@ -404,7 +427,7 @@ operation_extend(DcsPending *pending)
 	operation_call(pending, &request, true, extend_done);
 }
 
-/* The leader key is ours under our session, as this answer shows. */
+/* The leader key is ours under our session, as this answer shows; with must_record, to a write. */
 static void
 operation_holds(DcsPending *pending, const WireAnswer *answer, uint64_t version)
 {
@@ -418,6 +441,12 @@ operation_holds(DcsPending *pending, const WireAnswer *answer, uint64_t version)
 	}
 	pending->sent_at_ms = operation->extension.sent_at_ms;
 	pending->reply.lease_ms = operation->extension.lease_ms;
+	if (operation->must_record && operation->extension.record_ms > operation->extension.lease_ms &&
+		renewal_ignored_by(operation->link->dcs) == NULL)
+	{
+		pending->reply.session_ms = operation->extension.lease_ms;
+		pending->reply.lease_ms = operation->extension.record_ms;
+	}
 	operation_end(pending, DCS_DONE, version, NULL);
 }
 
@@ -523,7 +552,7 @@ confirm_done(DcsPending *pending, const CallResult *result)
 static void
 operation_confirm(DcsPending *pending, uint64_t version)
 {
-	const Operation *operation = pending->operation;
+	Operation *operation = pending->operation;
 	const char *name = pending->request.value;
 	WireRequest request = {
 		.kind = WIRE_WRITE,
@@ -534,6 +563,7 @@ operation_confirm(DcsPending *pending, uint64_t version)
 		.writes = { { .key = "leader", .value = name, .session = operation->session } },
 	};
 
+	add_record(&request, operation);
 	/* Running it twice does no harm: it may be repeated. */
 	operation_call(pending, &request, true, confirm_done);
 }
@@ -550,6 +580,13 @@ leader_read_done(DcsPending *pending, const CallResult *result)
 	Link *link = operation->link;
 	const DcsKey *leader;
 
+	if (result->outcome == WIRE_FULL && operation->must_record)
+	{
+		/* nobody can acquire the leader key meanwhile, so a read keeps the primary writable */
+		operation->must_record = false;
+		operation_leader_step(pending);
+		return;
+	}
 	if (result->outcome != WIRE_ANSWERED)
 	{
 		operation_fail(pending, result);
@@ -592,6 +629,8 @@ operation_leader_step(DcsPending *pending)
 		return;
 	}
 	snprintf(operation->session, sizeof(operation->session), "%s", operation->link->dcs->session);
+	if (!operation->is_doubted)
+		look_add_record(&request, operation);
 	operation_call(pending, &request, true, leader_read_done);
 }
 
@@ -654,6 +693,10 @@ early_look_start(DcsPending *pending)
 		pending->request.key == NULL || (link->features & WIRE_IS_SERIAL) != 0 ||
 		(link->features & WIRE_HAS_EXPIRY) == 0)
 		return;
+	/* the length of a session from the other home is known only after the extension */
+	if (operation->must_record && link->session_ttl_s == 0)
+		return;
+	look_add_record(&request, operation);
 	operation->early.call =
 		call_start(link, &request, pending->deadline_ms, early_look_done, pending);
 	if (operation->early.call == NULL)
@@ -689,7 +732,12 @@ acquire_check_done(DcsPending *pending, const CallResult *result)
 	owner = member != NULL ? member->session : "";
 	if (holds_name(leader, pending->request.value) &&
 		strcmp(leader->session, operation->session) == 0)
-		operation_holds(pending, result->answer, leader->version);
+	{
+		if (operation->must_record)
+			operation_leader_step(pending);
+		else
+			operation_holds(pending, result->answer, leader->version);
+	}
 	else if (operation->was_refused && leader == NULL && operation_knew_old_owner(pending, owner))
 		operation_write(pending);
 	else if (operation->was_refused && leader == NULL && owner[0] == '\0')
@@ -1012,6 +1060,8 @@ write_succeeded(DcsPending *pending, const WireAnswer *answer)
 	operation_key(request, name, sizeof(name));
 	dcs_cache_apply(dcs, name, deletes ? NULL : request->value,
 					has_session(request) ? operation->session : "", answer->versions[0]);
+	if (request->operation == DCS_RELEASE_LEADER && link_records_renewals(operation->link))
+		dcs_cache_apply(dcs, RENEWAL_KEY, NULL, "", answer->versions[0]);
 	if (request->operation != DCS_ACQUIRE_LEADER)
 	{
 		operation_end(pending, DCS_DONE, answer->versions[0], NULL);
@@ -1059,7 +1109,7 @@ write_done(DcsPending *pending, const CallResult *result)
  * name never share the two keys.
  */
 static void
-acquire_compose(WireRequest *wire, const DcsRequest *request, const Operation *operation,
+acquire_compose(WireRequest *wire, const DcsRequest *request, Operation *operation,
 				const char *member)
 {
 	add_check(wire, WIRE_IS_ABSENT, "leader", NULL, 0);
@@ -1070,6 +1120,9 @@ acquire_compose(WireRequest *wire, const DcsRequest *request, const Operation *o
 	add_write(wire, "leader", request->value, operation->session);
 	if (request->promotions != NULL)
 		add_write(wire, "promotions", request->promotions, NULL);
+	if (operation->must_record)
+		renewal_add_check(operation->link, wire);
+	add_record(wire, operation);
 }
 
 /* Does it count only while a certain leader leads? */
@@ -1085,7 +1138,7 @@ static void
 write_compose(WireRequest *wire, const DcsPending *pending, const char *name, const char *owned)
 {
 	const DcsRequest *request = &pending->request;
-	const Operation *operation = pending->operation;
+	Operation *operation = pending->operation;
 	bool answers_key = false;
 
 	switch (request->operation)
@@ -1100,6 +1153,8 @@ write_compose(WireRequest *wire, const DcsPending *pending, const char *name, co
 			add_check(wire, WIRE_IS_UNDER, name, operation->owner, 0);
 			add_check(wire, WIRE_IS_NO_NEWER, name, NULL, operation->known_revision);
 			add_write(wire, name, NULL, NULL);
+			if (link_records_renewals(operation->link))
+				add_write(wire, RENEWAL_KEY, NULL, NULL);
 			answers_key = true;
 			break;
 		case DCS_PUT_MEMBER:
@@ -1208,6 +1263,7 @@ operation_start(Link *link, DcsPending *pending)
 	}
 	operation->link = link;
 	operation->extension = link->extension;
+	operation->must_record = link_records_renewals(link) && !pending->request.is_probe;
 	pending->operation = operation;
 	if (kind == DCS_ACQUIRE_LEADER && (link->features & WIRE_HAS_TRANSACTIONS) == 0)
 	{

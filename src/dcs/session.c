@@ -30,6 +30,7 @@ dcs_add_own_session(Dcs *dcs, const char *session)
 		dcs->next_own_session = (dcs->next_own_session + 1) % DCS_OWN_SESSIONS;
 	snprintf(dcs->own_sessions[dcs->next_own_session], CLUSTER_SESSION_MAX, "%s", session);
 	dcs->next_own_session = (dcs->next_own_session + 1) % DCS_OWN_SESSIONS;
+	renewal_update_view(dcs);
 }
 
 /* Is, or was, this a session of this node? */

@@ -20,8 +20,8 @@
 
 #include "dcs/dcs.h"
 
-#define WIRE_CHECKS_MAX	 5
-#define WIRE_WRITES_MAX	 2
+#define WIRE_CHECKS_MAX	 6
+#define WIRE_WRITES_MAX	 3
 #define WIRE_READS_MAX	 4
 #define WIRE_URLS_MAX	 32
 #define WIRE_TTL_FOREIGN (-1)		 /* of a session that we cannot rely on, as one of Patroni */
@@ -44,7 +44,7 @@ typedef enum WireKind
 	WIRE_MEMBERS, /* where else does the store answer? */
 	WIRE_HEALTH,  /* how is the member that is asked? */
 	WIRE_LOAD,	  /* all keys */
-	WIRE_LOOK,	  /* the leader key, and which version was written last */
+	WIRE_LOOK,	  /* the leader key, and which version was written last; see WIRE_RECORDS */
 	WIRE_READ,	  /* the keys "reads", as they were at one moment */
 	WIRE_GRANT,	  /* a session */
 	WIRE_EXTEND,  /* its full time for the session again */
@@ -102,6 +102,7 @@ typedef enum WireOutcome
 	/* these say that it did not happen */
 	WIRE_BUSY,	   /* it may if it is sent again */
 	WIRE_REFUSED,  /* nor will it */
+	WIRE_FULL,	   /* not before the store has space again */
 	WIRE_STRANGE,  /* another version answers there than the one that said hello */
 	WIRE_UNLEASED, /* there is no such session */
 	WIRE_LOST,	   /* the changes that a watch asks for are not kept any more */
@@ -133,6 +134,7 @@ typedef struct WireAnswer
 	int n_urls;
 	const char *urls[WIRE_URLS_MAX]; /* WIRE_MEMBERS */
 	int64_t retry_after_ms; /* the store asks for no request before that much time has passed */
+	const char *defective_version; /* WIRE_HEALTH: the server's, if it needs renewal.c; or NULL */
 	char problem[DCS_PROBLEM_MAX]; /* WIRE_HEALTH; "" = none */
 	Error error;				   /* why, if it is not WIRE_ANSWERED */
 } WireAnswer;
@@ -186,6 +188,11 @@ enum
 	WIRE_IS_SERIAL = 1 << 5,
 	/* WIRE_LOAD and WIRE_WATCH begin with two lists, which a busy store answers last */
 	WIRE_HAS_LISTS = 1 << 6,
+	/*
+	 * Renewals are recorded in a key: renewal.c.  Needs transactions.  WIRE_LOOK may then have
+	 * checks and writes, which follow its reads; it answers with the keys in either case.
+	 */
+	WIRE_RECORDS = 1 << 7,
 };
 
 typedef struct Wire

@@ -5,7 +5,9 @@
  *
  * A session may end at any moment: its agent leaves, a check fails, a person destroys it.
  * What Consul does promise is that nobody locks its keys for the lock delay after that
- * (kvsPreApply() in agent/consul/kvs_endpoint.go).  So the lease is the lock delay.
+ * (kvsPreApply() in agent/consul/kvs_endpoint.go).  So the session is sure for the lock
+ * delay only, which can be shorter than an election among Consul's servers.  The key "renewal"
+ * makes the lease last for ttl, provided that all members respect it: renewal.c.
  *
  * Invariants:
  *  (1) A key under a session is written by "lock" alone: the other verbs ignore the delay.
@@ -311,7 +313,7 @@ keys_read(Errand *errand, const HttpAnswer *http, json_t *json)
 	consul->n_keys = answer->n_keys;
 	if (!errand_judge(errand))
 		return;
-	if (errand->request->kind == WIRE_WRITE)
+	if (errand->request->n_writes > 0)
 		write_keys(errand);
 	else /* without keys it is woken by each write anywhere in the store */
 		errand_wait(
@@ -410,7 +412,7 @@ consul_open(void **line, const DcsConfig *config, unsigned *features, Error *err
 	if (own == NULL)
 		return false;
 	own->sign = sign;
-	*features = WIRE_HAS_HEALTH | WIRE_HAS_TRANSACTIONS | WIRE_HAS_EXPIRY;
+	*features = WIRE_HAS_HEALTH | WIRE_HAS_TRANSACTIONS | WIRE_HAS_EXPIRY | WIRE_RECORDS;
 	return true;
 }
 

@@ -85,7 +85,7 @@ body_of(const Etcd3 *etcd, const WireRequest *request)
 		case WIRE_LOAD:
 			return etcd3_body_range(etcd->prefix, request->may_be_old);
 		case WIRE_LOOK:
-			return etcd3_body_newest(etcd->prefix);
+			return etcd3_body_look(etcd->prefix, request);
 		case WIRE_READ:
 			return etcd3_body_read(etcd->prefix, request);
 		case WIRE_GRANT:
@@ -324,6 +324,7 @@ answer_read(Etcd3 *etcd, const Letter *letter, const json_t *json, WireAnswer *a
 			return true;
 		case WIRE_HEALTH:
 			etcd3_health_read(json, answer->problem, sizeof(answer->problem));
+			answer->defective_version = etcd3_defective_version(json);
 			return true;
 		case WIRE_LOAD:
 			return keys_read(etcd, json, answer);
@@ -598,7 +599,7 @@ etcd3_open(void **line, const DcsConfig *config, unsigned *features, Error *erro
 	}
 	*line = etcd;
 	*features = WIRE_HAS_MEMBERS | WIRE_HAS_HEALTH | WIRE_HAS_TRANSACTIONS | WIRE_HAS_EXPIRY |
-				WIRE_HAS_LOGIN;
+				WIRE_HAS_LOGIN | WIRE_RECORDS;
 	return true;
 }
 

@@ -119,6 +119,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(SYNC_UNREADY,		"synchronous replication is not prepared for a primary here") \
 	X(FAILSAFE,			"all members have confirmed this primary in failsafe mode") \
 	X(PROMISED,			"this member " HA_HAS_PROMISED) \
+	X(FORMER_LEASE,		"the last leader's lease may still be valid") \
 	X(NOT_LISTED,		"this member is not in the /failsafe key") \
 	X(HANGS,			"this server " HA_HANGS) \
 	X(SUCCESSOR,		"another member has confirmed that it can be promoted") \

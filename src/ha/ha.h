@@ -422,6 +422,7 @@ typedef struct HaInput
 			bool		session_lost;
 			int64_t		sent_at_ms;
 			int64_t		lease_ms;		/* the store keeps the lease for so long since; 0 = not told */
+			int64_t		session_ms;		/* and the session, if that is shorter; else 0 */
 			uint64_t	version;
 			const char *error;		/* or NULL */
 		}			reply;

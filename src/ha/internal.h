@@ -313,6 +313,7 @@ struct HaNode
 	int64_t		lease_sent_ms;	/* before the renewal that succeeded was sent */
 	int64_t		lease_ttl_ms;	/* the ttl under which it was granted or renewed */
 	int			lease_lacks;	/* per mille of ttl that the store did not grant last */
+	int64_t		session_ms;		/* of the session, if it was shorter than the lease; else 0 */
 	uint64_t	lease_version;	/* store version at which we got the key */
 	uint64_t	acquired_id;	/* of the request: a renewal that was sent before may have been refused before */
 	uint64_t	released_id;	/* the newest request when it was released: they speak of before */
@@ -527,7 +528,7 @@ extern bool ha_sees_lease(const HaNode *node);
 extern void ha_keep_lease(HaNode *node);
 extern bool ha_lease_is_abandoned(const HaNode *node);
 extern int64_t ha_renew_timeout_ms(const HaNode *node);
-extern void ha_lease_granted(HaNode *node, HaPurpose purpose, int64_t lease_ms);
+extern void ha_lease_granted(HaNode *node, HaPurpose purpose, int64_t lease_ms, int64_t session_ms);
 extern void ha_lease_got(HaNode *node, HaPurpose purpose, int64_t sent_ms, uint64_t version);
 extern void ha_lease_lost(HaNode *node, const char *because);
 extern void ha_lease_from_view(HaNode *node);

@@ -120,16 +120,18 @@ ha_set_fence(HaNode *node, int64_t deadline_ms, const char *because)
 /*
  * For so long the store surely keeps the lease that this request has extended,
  * counted from when it was sent: it may grant less than it was asked for, or end
- * a lease before its time.  0: it did not say.
+ * a lease before its time.  0: it did not say.  "session_ms" is not 0 if the session
+ * under it is shorter than the lease.
  */
 void
-ha_lease_granted(HaNode *node, HaPurpose purpose, int64_t lease_ms)
+ha_lease_granted(HaNode *node, HaPurpose purpose, int64_t lease_ms, int64_t session_ms)
 {
 	HaPending  *pending = &node->pending[purpose];
 	int64_t		asked_ms = pending->ttl_ms > 0 ? pending->ttl_ms : node->settings.ttl_ms;
 
 	if (lease_ms <= 0)
 		return;
+	node->session_ms = session_ms;
 	node->lease_lacks = 0;
 	if (lease_ms >= asked_ms)
 		return;
@@ -201,7 +203,7 @@ ha_lease_from_view(HaNode *node)
 		!cluster_is_leader(view, node->settings.name))
 		ha_lease_lost(node, view->has_leader ? "another member owns the leader key"
 					  : "the leader key is gone");
-	if (view->has_leader || node->has_lease)
+	if (view->has_leader || view->has_foreign_renewal || node->has_lease)
 		node->leaderless_since_ms = 0;
 	else if (node->leaderless_since_ms == 0)
 		node->leaderless_since_ms = node->now_ms;
@@ -285,7 +287,7 @@ is_at_rest(const HaNode *node)
 static int64_t
 renew_interval_ms(const HaNode *node)
 {
-	int64_t		ttl_ms = kept_ms(node);
+	int64_t		ttl_ms = node->session_ms > 0 && node->session_ms < kept_ms(node) ? node->session_ms : kept_ms(node);
 	int64_t		interval_ms = ttl_ms / 3;
 	int64_t		rest_ms;
 

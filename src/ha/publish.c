@@ -32,6 +32,7 @@ ha_describe_self(HaNode *node, Member *member)
 	ha_name_copy(member->agent_version, sizeof(member->agent_version), settings->agent_version);
 	ha_name_copy(member->node_id, sizeof(member->node_id), settings->node_id);
 	ha_name_copy(member->data_id, sizeof(member->data_id), postgres->data_id);
+	member->respects_renewal = true;
 	member->state = node->state;
 	member->role = node->role;
 	/* "pause --wait" returns only when the leader no longer depends on the DCS */
@@ -91,7 +92,7 @@ compare_members(const Member *then, const Member *now)
 		then->is_cut_off != now->is_cut_off || then->misses_leader != now->misses_leader ||
 		!json_text_equal(then->scheduled_restart_json ? then->scheduled_restart_json : "{}",
 						 now->scheduled_restart_json ? now->scheduled_restart_json : "{}") ||
-		strcmp(then->unready, now->unready) != 0 ||
+		strcmp(then->unready, now->unready) != 0 || then->respects_renewal != now->respects_renewal ||
 		strcmp(then->conn_url, now->conn_url) != 0 ||
 		strcmp(then->api_url, now->api_url) != 0 ||
 		strcmp(then->agent_version, now->agent_version) != 0 ||

@@ -351,6 +351,8 @@ const HaRule ha_race_rules[] = {
 	"not acquiring the leader lock for one ttl: it was released to members that cannot reach this one"},
 	{"unready-demoted", F(PRIMARY) | F(UNREADY), 0, HA_DO_DEMOTE,
 	"this member " HA_IS_UNREADY, HA_SAYS_UNREADY},
+	{"former-lease-valid", F(FORMER_LEASE), 0, HA_DO_WAIT,
+	"waiting for up to ttl: the leader lock is gone, but the last leader did not release it and may still accept writes"},
 	{"retake-lease", F(PRIMARY), 0, HA_DO_ACQUIRE,
 	"this member is a primary and the leader lock is free"},
 	{"promotion-denied", F(PROMOTING) | F(SYNC_DENIES), F(PAUSED), HA_DO_DEMOTE,

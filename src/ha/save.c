@@ -58,6 +58,7 @@ static const Field plain_fields[] = {
 /* These take the place of what this home knows only if they tell more. */
 static const Field compared_fields[] = {
 	FIELD(HaNode, lease_lacks),
+	FIELD(HaNode, session_ms),
 	FIELD(HaNode, announced_role),
 	FIELD(HaNode, seen_timeline),
 	FIELD(HaNode, next_id),
@@ -243,6 +244,9 @@ ha_node_load(HaNode *node, const char *saved_text, int64_t now_ms)
 	number = get_int(saved, "lease_lacks");
 	if (number > 0 && number < 1000)
 		node->lease_lacks = (int) number;
+	number = get_int(saved, "session_ms");
+	if (number > 0)
+		node->session_ms = number;
 	number = get_int(saved, "announced_role");
 	if (number >= ROLE_UNINITIALIZED && number <= ROLE_UNKNOWN)
 		node->announced_role = (MemberRole) number;

@@ -394,7 +394,7 @@ store_facts(HaNode *node)
 	else if (view->is_loaded && view->has_leader)
 		facts |= HA_FACT(LEASE_OTHER);
 	else if (view->is_loaded)
-		facts |= HA_FACT(LEASE_FREE);
+		facts |= HA_FACT(LEASE_FREE) | (view->has_foreign_renewal ? HA_FACT(FORMER_LEASE) : 0);
 	/* a primary whose last home died in an outage writes on until the fence ends that it left */
 	if (ha_is_primary(node) && node->now_ms < node->left_fence_ms)
 		ha_wake(node, node->left_fence_ms);

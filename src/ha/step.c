@@ -250,7 +250,7 @@ take_reply(HaNode *node, const HaInput *input)
 	bool		is_refused = outcome == HA_OUTCOME_LOST_RACE;
 
 	if (is_done && (purpose == FOR_RENEW || purpose == FOR_ACQUIRE))
-		ha_lease_granted(node, purpose, input->reply.lease_ms);
+		ha_lease_granted(node, purpose, input->reply.lease_ms, input->reply.session_ms);
 	switch (purpose)
 	{
 		case FOR_RENEW:

@@ -148,6 +148,7 @@ reply_came(void *context, const DcsReply *reply)
 	input->input.reply.session_lost = reply->session_lost;
 	input->input.reply.sent_at_ms = reply->sent_at_ms;
 	input->input.reply.lease_ms = reply->lease_ms;
+	input->input.reply.session_ms = reply->session_ms;
 	input->input.reply.version = reply->version;
 	if (reply->outcome == DCS_NOT_SENT || reply->outcome == DCS_UNKNOWN)
 		queue_set_text(input, reply->error.message);
@@ -409,6 +410,7 @@ host_ask_store(Host *host)
 	request.key = "leader";
 	request.value = host->settings.name;
 	request.timeout_ms = HOST_ASK_TIMEOUT;
+	request.is_probe = true;
 	if (dcs_submit(host->dcs, &request, &error))
 		host->ask_id = request.id;
 }

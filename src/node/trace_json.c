@@ -220,6 +220,7 @@ static const Field reply_fields[] = {
 	PART(reply, session_lost),
 	PART(reply, sent_at_ms),
 	PART(reply, lease_ms),
+	PART(reply, session_ms),
 	PART(reply, version),
 };
 
@@ -245,6 +246,7 @@ static const Field view_fields[] = {
 	FIELD(ClusterView, is_incomplete),
 	FIELD(ClusterView, revision),
 	FIELD(ClusterView, complete_revision),
+	FIELD(ClusterView, has_foreign_renewal),
 };
 
 static const Field action_fields[] = {

@@ -124,7 +124,8 @@ check_has_open_fence(const SimNode *node)
 
 /*
  * A person deleted its leader key while its lease ran: until what it had got
- * then is over, its fence is that person's fault.
+ * then is over, its fence is that person's fault.  This holds only where the key
+ * "renewal" is not used, or Patroni members ignore it.
  */
 static bool
 is_robbed(const SimNode *node)
@@ -456,7 +457,8 @@ sim_check_leader_key(const char *before, bool lease_ran, const char *after, bool
 		int			robbed = sim_node_of(before);
 
 		sim_check_ttl(sim.profile.ttl_ms, sim.profile.loop_wait_ms);
-		check.robbed_until_us[robbed] = sim_clock_us(robbed) + check.ttl_us;
+		if (!sim.profile.records_renewals || sim.profile.n_patroni > 0)
+			check.robbed_until_us[robbed] = sim_clock_us(robbed) + check.ttl_us;
 		sim_check_overruled();
 	}
 	if (after[0] == '\0')

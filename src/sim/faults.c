@@ -587,6 +587,24 @@ strike_deposed(void)
 	return true;
 }
 
+/*
+ * The store ends the leader's lease, or all leases, before their time.  Mostly the
+ * leader cannot learn of it.
+ */
+static bool
+strike_revocation(void)
+{
+	static const SimFault blinding[] = {SIM_FAULT_CUT_STORE, SIM_FAULT_CUT_NODE, SIM_FAULT_PAUSE_WORKER};
+	int			leader = sim_store_leader();
+
+	if (!sim.profile.records_renewals || leader < 0 || sim.store_faults.is_down || sim.store_faults.is_frozen)
+		return false;
+	if (sim_chance(700))
+		sim_faults_strike(blinding[sim_pick(3)], leader, -1);
+	sim_store_revoke(sim_chance(500));
+	return true;
+}
+
 static bool
 strike_by_hand(int node)
 {
@@ -638,6 +656,8 @@ strike(SimFault fault, int node)
 		return strike_hang(node);
 	if (fault == SIM_FAULT_STORE_DEPOSED)
 		return strike_deposed();
+	if (fault == SIM_FAULT_STORE_REVOKES)
+		return strike_revocation();
 	if (fault == SIM_FAULT_NAMESAKE)
 		return sim_strike_namesake();
 	if (fault == SIM_FAULT_SOURCE)

@@ -89,7 +89,12 @@ static const Weight gray_faults[] = {
 
 /* A member of the store that led it goes on as if it did. */
 static const Weight deposed_faults[] = {
-	W(STORE_DEPOSED, 10), {SIM_FAULT_COUNT, 0}
+	W(STORE_DEPOSED, 10), W(STORE_REVOKES, 10), {SIM_FAULT_COUNT, 0}
+};
+
+/* A session that ends at any moment, as in Consul. */
+static const Weight revocation_faults[] = {
+	W(STORE_REVOKES, 10), {SIM_FAULT_COUNT, 0}
 };
 
 /* A name that is used twice, while others come and go. */
@@ -144,7 +149,8 @@ static const Kind kinds[] = {
 	{"namesake", {name_faults, process_faults, freeze_faults, network_faults, store_faults, operator_faults},
 	{8, 3, 2, 3, 2, 2}},
 	/* another store than etcd: shorter leases than it is asked for, which end before their time, no transactions */
-	{"lease", {store_faults, process_faults, freeze_faults, network_faults, operator_faults}, {6, 2, 3, 4, 3}},
+	{"lease", {store_faults, process_faults, freeze_faults, network_faults, operator_faults, revocation_faults},
+	{6, 2, 3, 4, 3, 3}},
 	{"moments", {moment_faults, process_faults, network_faults, operator_faults}, {8, 3, 2, 2}},
 	{"standby", {standby_faults, process_faults, freeze_faults, network_faults, store_faults}, {10, 4, 2, 3, 2}},
 	{"sites", {process_faults, freeze_faults, network_faults, store_faults, operator_faults}, {5, 2, 5, 1, 5}},
@@ -322,6 +328,7 @@ sim_profile_draw(const char *name, int n_nodes)
 		profile->early_part = 4 << sim.seed / 20 % 3;
 	profile->lacks_transactions = is_named("lease") && sim.seed % 2 == 1;
 	profile->lacks_expiry = is_named("lease") && sim.seed % 7 < 2;
+	profile->records_renewals = !is_named("lease") || (sim.seed % 4 == 0 && !profile->lacks_expiry);
 	profile->late_answer = is_named("lease") && sim.seed % 2 == 0 ? 20 : 0;
 	profile->has_faults = !is_named("quiet") && !profile->is_distant;
 	profile->duration_us = sim_chance(800) ? SIM_MS(sim_between(10000, 35000))

@@ -388,6 +388,7 @@ extern bool sim_store_lease_runs(const char *session);
 /* A change of the leader inside the store: all leases get their full time again. */
 extern void sim_store_new_leader(void);
 extern void sim_store_depose(void);			/* the same, and the old one has not heard of it */
+extern void sim_store_revoke(bool all);
 extern void sim_store_compact(void);		/* watches must load again */
 extern void sim_store_outage(bool is_down);	/* leases stop while down, full time after */
 
@@ -451,6 +452,7 @@ typedef struct SimProfile
 	int			granted_percent;	/* of what is asked for */
 	int			early_part;		/* leases may end by one part of so many before their time; 0 = not */
 	bool		lacks_transactions;	/* one request, one key */
+	bool		records_renewals;	/* the driver uses the key "renewal": renewal.c */
 	bool		lacks_expiry;	/* a session is a key, and the members end it: expiry.c */
 	int			late_answer;	/* per mille of answers that come up to a ttl later */
 	int64_t		duration_us;	/* of the faults */
@@ -603,7 +605,8 @@ extern void sim_fail(const char *format,...) PRINTF_LIKE(1, 2);
 	X(SLOW_DISK) X(FULL_DISK) X(TASKS_FAIL) X(BROKEN_DATA) X(PROMOTE_BY_HAND) \
 	X(SWITCHOVER) X(FAILOVER) X(SCHEDULED_SWITCHOVER) X(RESTART) X(REINITIALIZE) X(RELOAD) \
 	X(PAUSE_CLUSTER) X(CONFIG_CHANGE) X(ADD_NODE) X(REMOVE_NODE) X(SUPERVISOR_STOP) \
-	X(KEY_DELETED) X(DISK_HANGS) X(STORE_DEPOSED) X(NAMESAKE) X(MOMENT) X(SOURCE) X(PROMOTE_CLUSTER) \
+	X(KEY_DELETED) X(DISK_HANGS) X(STORE_DEPOSED) X(STORE_REVOKES) \
+	X(NAMESAKE) X(MOMENT) X(SOURCE) X(PROMOTE_CLUSTER) \
 	X(SNAPSHOT) X(SLOW_REPLAY) X(BLOCKED_REPLAY) X(SLOW_PEER) X(STORE_MINORITY)
 
 typedef enum SimFault

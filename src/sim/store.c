@@ -7,7 +7,7 @@
  *  (1) A request takes effect at one instant, when it arrives, or not at all.
  *  (2) Each put and each deletion has a revision of its own, one more than
  *      the one before.
- *  (3) No lease ends before its time.  It ends 0 to 350 ms late, as measured
+ *  (3) No lease ends before its time, unless a fault revokes it.  It ends 0 to 350 ms late, as measured
  *      with etcd 3.4, or up to a second later still when a fault says so.  In the
  *      profile "lease" its time is over earlier than it was granted for, as that of
  *      a ZooKeeper session: what the store promises is less, and is told.  In a part
@@ -568,8 +568,9 @@ undo(SimKey *shown, int *n_shown, const SimChange *last)
 	memcpy(shown[at].session, last->old_session, sizeof(shown[at].session));
 }
 
+/* All keys as they were that many revisions ago.  This answers any kind of read. */
 static SimReply *
-load(const SimRequest *request)
+read_behind(const SimRequest *request, uint64_t behind)
 {
 	static SimKey shown[KEYS_MAX];
 	int			n_shown = n_keys;
@@ -577,18 +578,27 @@ load(const SimRequest *request)
 	SimReply   *reply;
 
 	memcpy(shown, keys, sizeof(SimKey) * (size_t) n_keys);
-	if (request->wire.may_be_old && (sim_is_in_minority(request->node) || sim_chance(sim.store_faults.stale_read)))
-	{
-		uint64_t	behind = sim_is_in_minority(request->node) ?
-			revision - sim.store_faults.minority_revision : (uint64_t) sim_between(1, STALE_MAX);
-
-		/* Not before what the log knows to undo, and revisions begin with 1. */
-		while (behind-- > 0 && as_of > 1 && as_of >= first_revision)
-			undo(shown, &n_shown, &changes[as_of-- % CHANGES_MAX]);
-	}
+	/* Not before what the log knows to undo, and revisions begin with 1. */
+	while (behind-- > 0 && as_of > 1 && as_of >= first_revision)
+		undo(shown, &n_shown, &changes[as_of-- % CHANGES_MAX]);
 	reply = reply_with_keys(request, shown, n_shown);
 	reply->revision = as_of;
+	for (int i = 0; i < n_shown; i++)
+		if (shown[i].version > reply->newest)
+			reply->newest = shown[i].version;
 	return reply;
+}
+
+static SimReply *
+load(const SimRequest *request)
+{
+	uint64_t	behind = 0;
+
+	if (request->wire.may_be_old && sim_is_in_minority(request->node))
+		behind = revision - sim.store_faults.minority_revision;
+	else if (request->wire.may_be_old && sim_chance(sim.store_faults.stale_read))
+		behind = (uint64_t) sim_between(1, STALE_MAX);
+	return read_behind(request, behind);
 }
 
 /* The leader key, and the version that was written last. */
@@ -721,6 +731,18 @@ write_keys(const SimRequest *request)
 	return reply;
 }
 
+/* A look, and then its writes if it has any. */
+static SimReply *
+look_and_write(const SimRequest *request)
+{
+	SimReply   *reply = look_up(request);
+
+	if (request->wire.n_writes > 0)
+		free(write_keys(request));
+	reply->revision = revision;
+	return reply;
+}
+
 /* The key that a session is in a store that ends none. */
 static void
 session_write(const char *session, int64_t lease_us)
@@ -777,7 +799,7 @@ execute(const SimRequest *request)
 		case WIRE_LOAD:
 			return load(request);
 		case WIRE_LOOK:
-			return look_up(request);
+			return look_and_write(request);
 		case WIRE_READ:
 			return read_keys(request);
 		case WIRE_GRANT:
@@ -800,6 +822,12 @@ execute_deposed(const SimRequest *request)
 {
 	SimReply   *reply;
 
+	if (sim_deposed_answers_read(&request->wire))
+	{
+		reply = read_behind(request, revision - deposed_revision);
+		reply->term = raft_term - 1;
+		return reply;
+	}
 	if (request->wire.kind != WIRE_EXTEND)
 		return NULL;
 	reply = reply_new(request, 0);
@@ -964,6 +992,19 @@ sim_store_depose(void)
 	for (int i = 0; i < n_leases; i++)
 		sim_deposed_remember(leases[i].session, leases[i].ttl_us);
 	sim_store_new_leader();
+}
+
+/* End the lease of the leader key now, or all leases, as a former leader of etcd may. */
+void
+sim_store_revoke(bool all)
+{
+	char		session[SIM_SESSION_MAX];
+
+	look();
+	memcpy(session, find("leader")->session, sizeof(session));
+	for (int i = n_leases - 1; i >= 0; i--)
+		if (all || strcmp(leases[i].session, session) == 0)
+			lease_end(&leases[i]);
 }
 
 /* Older changes cannot be had any more; who watches has to load again. */

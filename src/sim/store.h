@@ -97,6 +97,7 @@ extern void sim_watches_end(SimAnswer answer);
 extern void sim_deposed_begin(void);
 extern void sim_deposed_remember(const char *session, int64_t ttl_us);
 extern int64_t sim_deposed_extends_us(const char *session);
+extern bool sim_deposed_answers_read(const WireRequest *wire);
 extern bool sim_deposed_is_asked(int node, HaHome home);
 extern void sim_deposed_leave(int node, HaHome home);
 

@@ -6,12 +6,14 @@
  *
  * Etcd before 3.4.31 and 3.5.13: it extends leases in its memory, which its
  * successor lets run out, and says so in the term in which it led.  Its watches
- * stand and are silent; what takes a majority gets no answer from it.
+ * stand and are silent, and it answers no write.  In half of the cases it answers
+ * linearizable reads with the keys that it had, as etcd before 3.4.42, 3.5.28 and
+ * 3.6.9 may after a pause; a real server does so only for a moment.
  *
  * What is simplified: some homes ask it, the others its successor; one that
  * gets no answer goes to the successor and stays there.  When the disk goes on,
  * such a member may revoke leases that were renewed with the successor since.
- * That is not modelled: no client can do anything about it.
+ * That is a fault of its own: sim_store_revoke().
  *-------------------------------------------------------------------------
  */
 #include <string.h>
@@ -28,6 +30,7 @@ typedef struct Remembered
 
 static Remembered remembered[REMEMBERED_MAX];
 static int n_remembered;
+static bool answers_reads;
 static bool is_asked[SIM_NODES_MAX][2]; /* by this home of this node */
 
 /* The member is deposed now, and knows no lease yet.  Most homes ask it. */
@@ -35,6 +38,7 @@ void
 sim_deposed_begin(void)
 {
 	n_remembered = 0;
+	answers_reads = sim_chance(500);
 	for (int node = 0; node < SIM_NODES_MAX; node++)
 		for (int home = 0; home < 2; home++)
 			is_asked[node][home] = sim_chance(700);
@@ -58,6 +62,14 @@ sim_deposed_extends_us(const char *session)
 		if (strcmp(remembered[i].session, session) == 0)
 			return remembered[i].ttl_us;
 	return 0;
+}
+
+/* Does it answer this request with old keys? */
+bool
+sim_deposed_answers_read(const WireRequest *wire)
+{
+	return answers_reads && wire->n_writes == 0 &&
+		   (wire->kind == WIRE_LOAD || wire->kind == WIRE_LOOK || wire->kind == WIRE_READ);
 }
 
 /* Does this home ask the deposed member? */

@@ -74,6 +74,16 @@ answer_locally(const Line *line, uint64_t call_id, SimAnswer answer)
 				 2 * sim.link[line->node][SIM_STORE].delay_us, sim_wire_reply, 0, reply);
 }
 
+/* Does it write the key "renewal", and so restart the time that other members wait? */
+static bool
+is_recorded(const WireRequest *wire)
+{
+	for (int i = 0; i < wire->n_writes; i++)
+		if (strcmp(wire->writes[i].key, RENEWAL_KEY) == 0 && wire->writes[i].value != NULL)
+			return true;
+	return false;
+}
+
 /* Send a copy of a request.  n_sent grows when it left, whether or not it arrives. */
 static void
 transmit(Line *line, Trip *trip)
@@ -113,7 +123,8 @@ transmit(Line *line, Trip *trip)
 		const SimRequest *late = trip->attempt->letter;
 
 		delay_us += sim_between(SIM_MS(200), SIM_MS(8000));
-		if (late->wire.kind == WIRE_EXTEND && sim.now_us + delay_us > sim.late_until_us)
+		if ((late->wire.kind == WIRE_EXTEND || is_recorded(&late->wire)) &&
+			sim.now_us + delay_us > sim.late_until_us)
 			sim.late_until_us = sim.now_us + delay_us;
 	}
 	sent = sim_request_copy(trip->attempt->letter);
@@ -485,7 +496,8 @@ wire_open(void **opened, const DcsConfig *config, unsigned *features, Error *err
 	lines[line->node][line->home] = line;
 	*opened = line;
 	*features = (sim.profile.lacks_transactions ? 0 : WIRE_HAS_TRANSACTIONS) |
-				(sim.profile.lacks_expiry ? 0 : WIRE_HAS_EXPIRY);
+				(sim.profile.lacks_expiry ? 0 : WIRE_HAS_EXPIRY) |
+				(sim.profile.records_renewals ? WIRE_RECORDS : 0);
 	return true;
 }
 

@@ -305,6 +305,9 @@ fake_holds(const json_t *compare)
 
 	if (strcmp(target, "VALUE") == 0)
 		return key != NULL && strcmp(key->value, fake_text(compare, "value")) == 0;
+	if (strcmp(target, "LEASE") == 0)
+		return strcmp(key != NULL && key->lease[0] != '\0' ? key->lease : "0",
+					  fake_text(compare, "lease")) == 0;
 	if (strcmp(target, "MOD") == 0)
 		return (key != NULL ? key->version : 0) ==
 			   strtoull(fake_text(compare, "mod_revision"), NULL, 10);
@@ -326,13 +329,14 @@ fake_txn(const json_t *body)
 	const json_t *requests = json_object_get(body, "success");
 	json_t *responses = json_array();
 	const json_t *item;
+	bool has_succeeded = true;
 	bool writes = false;
 	size_t i;
 
 	json_array_foreach(json_object_get(body, "compare"), i, item) if (!fake_holds(item))
 	{
-		json_decref(responses);
-		return json_pack("{s:o}", "header", fake_header());
+		requests = json_object_get(body, "failure");
+		has_succeeded = false;
 	}
 	json_array_foreach(requests, i, item)
 	{
@@ -357,8 +361,8 @@ fake_txn(const json_t *body)
 			responses, range != NULL ? json_pack("{s:o}", "response_range", fake_range(range))
 									 : json_pack("{}"));
 	}
-	return json_pack("{s:o,s:b,s:o}", "header", fake_header(), "succeeded", true, "responses",
-					 responses);
+	return json_pack("{s:o,s:b,s:o}", "header", fake_header(), "succeeded", has_succeeded,
+					 "responses", responses);
 }
 
 static json_t *
@@ -711,6 +715,14 @@ fake_finish(Http *http, HttpRequest *request)
 	fake_request_free(http, request);
 }
 
+/* A member that is cut off from the others learns of no changes. */
+static bool
+fake_is_silent(const HttpRequest *watch)
+{
+	return fake.moods[watch->member] == FAKE_DEPOSED ||
+		   (fake.moods[watch->member] == FAKE_MINORITY && watch->is_open);
+}
+
 /* The first thing that is due; false: nothing is. */
 static bool
 fake_step(Http *http)
@@ -724,7 +736,7 @@ fake_step(Http *http)
 			request->act_ms = -1;
 			fake_act(request);
 		}
-		if (is_watch && fake.moods[request->member] == FAKE_DEPOSED)
+		if (is_watch && fake_is_silent(request))
 			continue;
 		if (is_watch && fake.moods[request->member] != FAKE_GOOD &&
 			fake.moods[request->member] != FAKE_MINORITY && !request->is_deaf_to_moods)
@@ -770,8 +782,8 @@ http_timeout_ms(const Http *http, int64_t now_ms)
 
 	for (const HttpRequest *request = http->requests; request != NULL; request = request->next)
 	{
-		if (request->is_open && request->mood == FAKE_GOOD &&
-			fake.moods[request->member] != FAKE_DEPOSED && request->next_event < fake.n_events)
+		if (request->is_open && request->mood == FAKE_GOOD && !fake_is_silent(request) &&
+			request->next_event < fake.n_events)
 			return 0;
 		if (request->at_ms >= 0 && request->at_ms < at_ms)
 			at_ms = request->at_ms;

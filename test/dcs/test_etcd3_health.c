@@ -28,15 +28,10 @@ static void
 problems(void **state)
 {
 	(void) state;
-	expect("{\"version\":\"3.4.23\"}", "etcd 3.4.23 may");
-	expect("{\"version\":\"3.4.30\"}", "leases early");
-	expect("{\"version\":\"3.5.12\"}", "leases early");
-	expect("{\"version\":\"3.4.31\"}", NULL);
-	expect("{\"version\":\"3.5.13\"}", NULL);
+	expect("{\"version\":\"3.4.23\"}", NULL);
 	expect("{\"version\":\"3.6.0\",\"errors\":[]}", NULL);
 	expect("{\"version\":\"new\"}", NULL);
 	expect("{\"version\":7,\"errors\":[7]}", NULL);
-	/* the alarm is worse than the version */
 	expect("{\"version\":\"3.4.23\",\"errors\":[\"memberID:865312067528504062 alarm:NOSPACE \"]}",
 		   "out of space");
 	expect("{\"version\":\"3.5.21\",\"errors\":[\"etcdserver: no leader\",\"memberID:8 "
@@ -45,11 +40,35 @@ problems(void **state)
 	expect("{\"version\":\"3.5.21\",\"errors\":[\"etcdserver: no leader\"]}", NULL);
 }
 
+static bool
+is_defective(const char *version)
+{
+	json_t *status = json_pack("{s:s*}", "version", version);
+	bool result = etcd3_defective_version(status) != NULL;
+
+	json_decref(status);
+	return result;
+}
+
+static void
+versions(void **state)
+{
+	static const char *const defective[] = { "3.3.27", "3.4.23", "3.4.41", "3.5.27", "3.6.8" };
+	static const char *const others[] = { "3.4.42", "3.5.28", "3.6.9", "3.7.0", "new", NULL };
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(defective) / sizeof(defective[0]); i++)
+		assert_true(is_defective(defective[i]));
+	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+		assert_false(is_defective(others[i]));
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(problems),
+		cmocka_unit_test(versions),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

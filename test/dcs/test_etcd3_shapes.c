@@ -105,7 +105,7 @@ bodies(void **state)
 	body_is(etcd3_body_read(PREFIX, &read),
 			"{\"success\":[{\"request_range\":{\"key\":" K "}},"
 			"{\"request_range\":{\"key\":\"L3NlcnZpY2UvYmF0bWFuLw==\"}}]}");
-	body_is(etcd3_body_newest(PREFIX),
+	body_is(etcd3_body_look(PREFIX, &(WireRequest) {.kind = WIRE_LOOK}),
 			"{\"success\":[{\"request_range\":{\"key\":" K "}},"
 			"{\"request_range\":{\"key\":\"L3NlcnZpY2UvYmF0bWFuLw==\",\"range_end\":\"L3NlcnZpY2UvYmF0bWFuMA==\","
 			"\"limit\":\"1\",\"sort_order\":\"DESCEND\",\"sort_target\":\"MOD\",\"keys_only\":true}}]}");
@@ -173,7 +173,7 @@ errors(void **state)
 		{500, "{\"error\":\"etcdserver: not a primary lessor\",\"code\":2}", WIRE_UNAVAILABLE},
 		{500, "{\"error\":\"something new\",\"code\":2}", WIRE_UNAVAILABLE},
 		{412, "{\"error\":\"something new\",\"code\":9}", WIRE_BUSY},
-		{429, "{\"error\":\"etcdserver: mvcc: database space exceeded\",\"code\":8}", WIRE_REFUSED},
+		{429, "{\"error\":\"etcdserver: mvcc: database space exceeded\",\"code\":8}", WIRE_FULL},
 		{400, "{\"error\":\"etcdserver: key is not provided\",\"code\":3}", WIRE_REFUSED},
 		{404, NULL, WIRE_STRANGE},
 		{502, NULL, WIRE_UNAVAILABLE},

@@ -109,6 +109,18 @@ link_session_was_set(Dcs *dcs)
 	(void) dcs;
 }
 
+void
+renewal_update_view(Dcs *dcs)
+{
+	(void) dcs;
+}
+
+void
+renewal_update_problem(Dcs *dcs)
+{
+	(void) dcs;
+}
+
 const Wire *
 wire_of(const DcsConfig *config)
 {

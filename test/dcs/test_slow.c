@@ -43,9 +43,11 @@ run_for(int duration_ms)
 static DcsOutcome
 ask(DcsOperation operation)
 {
-	DcsRequest request = {
-		.id = 1, .operation = operation, .key = "leader", .value = "node1", .timeout_ms = RENEW_MS
-	};
+	DcsRequest request = { .id = 1,
+						   .operation = operation,
+						   .key = operation == DCS_PUT_MEMBER ? "node1" : "leader",
+						   .value = "node1",
+						   .timeout_ms = RENEW_MS };
 	Error error;
 
 	reply.id = 0;
@@ -93,6 +95,7 @@ open_as_leader(void **state)
 {
 	(void) state;
 	open_store(FAKE_GOOD, false);
+	assert_int_equal(ask(DCS_PUT_MEMBER), DCS_DONE);
 	assert_int_equal(ask(DCS_ACQUIRE_LEADER), DCS_DONE);
 	run_for(100);
 	fake.n_watches = fake.n_cancels = 0;

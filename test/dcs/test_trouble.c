@@ -308,8 +308,9 @@ former_leader_of_etcd_extends_nothing(void **state)
 		config.n_hosts = FAKE_MEMBERS;
 		config.ttl_ms = TTL_MIN_MS;
 		assert_true(dcs_open(&dcs, &config, &callbacks, &error));
-		while (n_done == 0)
+		while (held_until_ms == 0)
 		{
+			submit(DCS_PUT_MEMBER, "node1", "{}");
 			submit(DCS_ACQUIRE_LEADER, NULL, "node1");
 			for (int i = 0; i < 20; i++)
 				step();

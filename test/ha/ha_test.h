@@ -145,7 +145,8 @@ set_member(const char *name, const char *more)
 	snprintf(key, sizeof(key), "members/%s", name);
 	snprintf(value, sizeof(value), "{\"conn_url\":\"postgres://10.0.0.%d:5432/postgres\","
 			 "\"api_url\":\"http://10.0.0.%d:8008/patroni\",\"state\":\"running\","
-			 "\"role\":\"replica\",\"timeline\":1,\"xlog_location\":83886080%s}", number, number, more);
+			 "\"role\":\"replica\",\"timeline\":1,\"xlog_location\":83886080,\"respects_renewal\":true%s}",
+			 number, number, more);
 	set_key(key, value);
 }
 
@@ -163,6 +164,7 @@ tell_view_at(uint64_t at_revision)
 
 		if (keys[i].name[0] != '\0')
 			cluster_view_apply(&view, &key);
+		view.has_foreign_renewal |= strcmp(keys[i].name, "renewal") == 0;
 	}
 	view.revision = view.complete_revision = at_revision;
 	input.view = &view;

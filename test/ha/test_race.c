@@ -532,6 +532,18 @@ not_listed(void)
 	assert_int_equal(count(HA_ASK_PEER) + count(HA_ACQUIRE), 0);
 }
 
+/* Positions and votes are worthless while the last leader may still write, so nobody is asked. */
+static void
+former_lease_valid(void)
+{
+	start_follower(HA_HOME_WORKER);
+	set_key("renewal", "{}");
+	set_key("leader", NULL);
+	tell_view();
+	tick(2 * settings.ttl_ms);
+	assert_int_equal(count(HA_ASK_PEER) + count(HA_ACQUIRE), 0);
+}
+
 static void
 hangs_in_race(void)
 {
@@ -1007,6 +1019,7 @@ static const RuleCase cases[] = {
 	{ "outdated-paused", outdated_paused },
 	{ "promised", promised },
 	{ "not-listed", not_listed },
+	{ "former-lease-valid", former_lease_valid },
 	{ "retake-lease", retake_lease },
 	{ "promoting-without-lease", promoting_without_lease },
 	{ "unseen", unseen },

@@ -124,6 +124,7 @@ fill(HaNode *filled)
 	filled->lease_ttl_ms = 30000;
 	filled->lease_version = 12;
 	filled->lease_lacks = 13;
+	filled->session_ms = 10000;
 	filled->left_fence_ms = 14;
 	filled->was_down_paused = filled->is_overruled = true;
 	filled->goal = HA_GOAL_DEMOTE;
@@ -201,6 +202,7 @@ the_text_stays(void **state)
 		"\"left_fence_ms\": 14, \"was_down_paused\": true, \"is_overruled\": true, "
 		"\"seen_timeline\": 21, \"is_source_unsure\": true, \"is_paused\": false, "
 		"\"is_standby_cluster\": false, "
+		"\"session_ms\": 10000, "
 		"\"config_version\": 0, \"lease_lacks\": 13, \"failsafe\": {\"until_ms\": 0, "
 		"\"agreed_ms\": 0, \"round\": 0, \"trusted_version\": 0, \"base_version\": 0, "
 		"\"maybe\": \"{}\", \"promise_ms\": 0, \"promised_to\": \"\"}, \"scheduled_restart\": "
