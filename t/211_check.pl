@@ -28,7 +28,7 @@ sub set
 
 $cluster->start;
 # an old etcd and a full disk are this machine's own
-$cluster->is_soon(sub { join "\n", grep { /^\S/ && !/^Members: 2|may end leases early|the disk of/ } split /\n/, ($cluster->patroni_ctl('check'))[1] || 'nothing' },
+$cluster->is_soon(sub { join "\n", grep { /^\S/ && !/^Members: 2|the disk of/ } split /\n/, ($cluster->patroni_ctl('check'))[1] || 'nothing' },
 	'', 'a sound cluster');
 
 my $tls = PatroniCluster::make_certificate("$cluster->{base}/tls");
