@@ -83,35 +83,21 @@ static const struct
 
 /* Intermediate steps, which are worth a line only if the member gets stuck in one. */
 static const char *const steps[] = {
-	"look-first",
-	"task-running",
-	"task-pause",
-	"starting",
-	"stopping",
-	"unseen",
-	"paused-unseen",
-	"name-first",
-	"claim-bootstrap",
-	"bootstrap-lease",
-	"bootstrap-wait",
-	"switchover",
-	"source-switchover",
-	"handover-confirm",
-	"handover-confirm-early",
-	"shutdown-confirm",
-	"crashed-ask",
-	"wait-for-taker",
-	"ask",
-	"asking",
-	"named-ask",
-	"named-asking",
-	"confirm-lease",
-	"confirming-lease",
-	"preparing",
-	"claim-timeline",
-	"sync-first",
-	"promoting",
-	"follow",
+	"look-first",		"task-running",
+	"task-pause",		"starting",
+	"stopping",			"unseen",
+	"paused-unseen",	"wait-for-leader",
+	"name-first",		"claim-bootstrap",
+	"bootstrap-lease",	"bootstrap-wait",
+	"switchover",		"source-switchover",
+	"handover-confirm", "handover-confirm-early",
+	"shutdown-confirm", "crashed-ask",
+	"wait-for-taker",	"ask",
+	"asking",			"named-ask",
+	"named-asking",		"confirm-lease",
+	"confirming-lease", "preparing",
+	"claim-timeline",	"sync-first",
+	"promoting",		"follow",
 	"follow-promoted",
 };
 
@@ -125,8 +111,13 @@ action_of(const HaRule *rule)
 }
 
 static bool
-is_step(const HaRule *rule)
+is_step(const HaNode *node, const HaRule *rule)
 {
+	/* the supervisor hands a healthy server to the worker at once, which logs the same decision */
+	if (node->home == HA_HOME_SUPERVISOR &&
+		(strcmp(rule->name, "lead") == 0 || strcmp(rule->name, "standby-lead") == 0 ||
+		 strcmp(rule->name, "following") == 0))
+		return true;
 	for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++)
 		if (strcmp(steps[i], rule->name) == 0)
 			return true;
@@ -140,5 +131,5 @@ ha_log_decision(HaNode *node, int level, const HaRule *rule, const char *because
 	HaAction *action = ha_log(node, level, rule->name, "%s", because);
 
 	action->doing = action_of(rule);
-	action->pace = is_step(rule) ? HA_LOG_IF_SLOW : HA_LOG_ONCE_A_MINUTE;
+	action->pace = is_step(node, rule) ? HA_LOG_IF_SLOW : HA_LOG_ONCE_A_MINUTE;
 }

@@ -57,15 +57,15 @@ explain_failsafe(const HaNode *node, const Member *member, int64_t now_ms, Rows 
 		say(rows, false, "is not in the /failsafe key: a leader without the DCS would not contact it");
 	if (!is_self)
 		return;
-	if (ha_failsafe_holds(node))
+	if (ha_failsafe_holds(node) && ha_failsafe_deadline_ms(node) > now_ms)
 		say(rows, true, "remains the primary in failsafe mode for another %lld ms",
 			(long long) (ha_failsafe_deadline_ms(node) - now_ms));
 	else if (ha_failsafe_refusal(node)[0] != '\0')
 		say(rows, false, "cannot remain the primary without the DCS: %s", ha_failsafe_refusal(node));
-	if (bound_ms != 0 && ha_failsafe_promised_to(node)[0] != '\0')
+	if (bound_ms > now_ms && ha_failsafe_promised_to(node)[0] != '\0')
 		say(rows, false, "cannot be promoted for another %lld ms: \"%.100s\" is the primary in failsafe mode",
 			(long long) (bound_ms - now_ms), ha_failsafe_promised_to(node));
-	else if (bound_ms != 0)
+	else if (bound_ms > now_ms)
 		say(rows, false, "cannot be promoted for another %lld ms: it may have confirmed a failsafe primary before its node restarted",
 			(long long) (bound_ms - now_ms));
 }

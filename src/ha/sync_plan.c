@@ -220,7 +220,7 @@ set_text(const Plan *plan, NameSet set, char text[96])
 	int			count = sorted_names(plan, set, names);
 	size_t		used = 0;
 
-	strcpy(text, count == 0 ? "nobody" : "");
+	strcpy(text, count == 0 ? "no standby" : "");
 	for (int i = 0; i < count; i++)
 	{
 		if (used + names[i].length + 10 > 96)
@@ -664,11 +664,11 @@ write_key(Plan *plan, const Key *key, const char *rule, const char *because)
 
 	put_key(plan, key);
 	if (key->quorum > 0)
-		decide(plan, SYNC_STEP_WRITE_KEY, rule, "updating the /sync key (%s): %s can be promoted, after comparing WAL with %d more of them",
-			   because, set_text(plan, key->voters, text), key->quorum);
+		decide(plan, SYNC_STEP_WRITE_KEY, rule, "setting the /sync key to %s with quorum %d: %s",
+			   set_text(plan, key->voters, text), key->quorum, because);
 	else
-		decide(plan, SYNC_STEP_WRITE_KEY, rule, "updating the /sync key (%s): %s can be promoted",
-			   because, set_text(plan, key->voters, text));
+		decide(plan, SYNC_STEP_WRITE_KEY, rule, "setting the /sync key to %s: %s",
+			   set_text(plan, key->voters, text), because);
 }
 
 /* --- what is --- */
@@ -949,7 +949,7 @@ follow_names(Plan *plan, const Wanted *wanted)
 	key.quorum = needed_quorum(plan, key.voters);
 	if (key.quorum <= goal.quorum)
 	{
-		write_key(plan, &goal, "reach-goal", "new synchronous standbys");
+		write_key(plan, &goal, "reach-goal", "commits now wait for these standbys");
 		return;
 	}
 	/* a smaller quorum, or any at all, is better than what there is */
@@ -966,7 +966,7 @@ follow_names(Plan *plan, const Wanted *wanted)
 	if (!is_quorum && key.quorum == 0 && set_size(key.voters) > 0 &&
 		!set_equal(key.voters, plan->key.voters))
 	{
-		write_key(plan, &key, "approach-goal", "new synchronous standbys");
+		write_key(plan, &key, "approach-goal", "commits now wait for these standbys");
 		return;
 	}
 	plan->step->awaits_wal = true;
@@ -1051,7 +1051,7 @@ plan_before_writes(Plan *plan)
 	if (!is_in_force(plan, &wanted))
 		set_names(plan, &wanted, "names-before-writes");
 	else
-		write_key(plan, &key, "new-leader", "new leader");
+		write_key(plan, &key, "new-leader", "this member is the new leader");
 }
 
 static void
@@ -1088,7 +1088,7 @@ plan_on(Plan *plan)
 	if (!key_is_safe(plan))
 	{
 		write_key(plan, &nobody, "repair", plan->leader == plan->own ?
-				  "it does not match synchronous_standby_names" : "it names another leader");
+				  "it did not match synchronous_standby_names" : "it named another leader");
 		return;
 	}
 	choose(plan);

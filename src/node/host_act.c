@@ -94,9 +94,9 @@ note_situation(Host *host)
 	const ClusterView *view = dcs_view(host->dcs);
 	char text[CLUSTER_NAME_MAX + 80];
 
-	snprintf(text, sizeof(text), "%d %d %d %d %d %d %s", (int) ha_role(host->node),
-			 ha_has_lease(host->node), ha_is_paused(host->node), host->is_reachable,
-			 host->postgres.server == HA_SERVER_RUNNING, host->postgres.hang[0] != '\0',
+	snprintf(text, sizeof(text), "%d %d %d %d %d %d %s", host->postgres.server == HA_SERVER_RUNNING,
+			 host->postgres.is_in_recovery, host->postgres.hang[0] != '\0',
+			 ha_has_lease(host->node), host->settings.is_paused, host->is_reachable,
 			 view != NULL && view->has_leader ? view->leader : "");
 	decision_log_situation(&host->decision_log, hash_text(text));
 }

@@ -160,8 +160,8 @@ reachable_changed(void *context, bool is_reachable, const Error *error)
 	Host *host = context;
 	const char *reason = error == NULL ? "" : error->message;
 	/* the DCS of a new cluster has no quorum until most of its nodes have been started */
-	bool is_expected =
-		dcs_view(host->dcs) == NULL && host->has_postgres && host->postgres.data == HA_DATA_EMPTY;
+	bool is_expected = dcs_view(host->dcs) == NULL &&
+					   (!host->has_postgres || host->postgres.data == HA_DATA_EMPTY);
 	char text[HA_REASON_MAX];
 
 	host->is_reachable = is_reachable;

@@ -127,7 +127,7 @@ copy_segments(SavedWal *saved, const char *wal, const char *copy)
 		{
 			bytes += segments->segment_size;
 			if (saved->may_go_on != NULL && !saved->may_go_on())
-				ok = error_set(&saved->incomplete, "cancelled");
+				ok = error_set(&saved->incomplete, "canceled");
 			else if (bytes > saved->max_bytes)
 				ok = error_set(&saved->incomplete, "at most %llu MB are saved",
 							   (unsigned long long) (saved->max_bytes >> 20));
@@ -275,7 +275,7 @@ saved_wal_write(SavedWal *saved, Error *error)
 	if (ok)
 		copy_segments(saved, wal, partial);
 	if (ok && saved->may_go_on != NULL && !saved->may_go_on())
-		ok = error_set(error, "cancelled");
+		ok = error_set(error, "canceled");
 	if (ok && saved->n_ranges == 0)
 		ok = error_set(error, "%s", saved->incomplete.message);
 	ok = ok && keep_copy(saved, base, partial, error);

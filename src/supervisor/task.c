@@ -346,7 +346,7 @@ work_ended(TaskRunner *runner)
 		{
 			enter(runner, PHASE_WAIT_START, 1000);
 			if (runner->is_cancelled)
-				finish(runner, HA_TASK_CANCELLED, "cancelled");
+				finish(runner, HA_TASK_CANCELLED, "canceled");
 		}
 	}
 }
@@ -637,7 +637,7 @@ continue_work(TaskRunner *runner)
 		if (now_ms - runner->cancel_ms >= CANCEL_KILL_MS && runner->child > 0)
 		{
 			process_tree_kill(runner->child);
-			finish(runner, HA_TASK_CANCELLED, "cancelled");
+			finish(runner, HA_TASK_CANCELLED, "canceled");
 			return;
 		}
 	}
@@ -789,5 +789,5 @@ task_cancel(TaskRunner *runner)
 	else if (runner->phase == PHASE_WORK)
 		return;					/* about to be the postmaster: work_ended() sees it */
 	else
-		finish(runner, HA_TASK_CANCELLED, "cancelled");
+		finish(runner, HA_TASK_CANCELLED, "canceled");
 }

@@ -89,7 +89,7 @@ ask_standby(TaskWork *work, const ControlFile *control, DivergenceFacts *facts)
 						LSN_ARGS(received), error.message);
 		else if (whole != received)
 		{
-			task_report("L1 WAL was received up to %X/%X, complete records up to %X/%X",
+			task_report("L0 WAL was received up to %X/%X, complete records up to %X/%X",
 						LSN_ARGS(received), LSN_ARGS(whole));
 			received = whole;
 		}

@@ -101,7 +101,7 @@ task_remove_data(TaskWork *work)
 		keeps_data = task_method_flag(settings, method, "keep_data");
 	}
 	if (task_is_cancelled())
-		task_leave(work, HA_TASK_FAILED, "cancelled");
+		task_leave(work, HA_TASK_FAILED, "canceled");
 	if (keeps_data)
 		task_report("L1 keeping the contents of \"%s\" for the replica method (keep_data)", dir);
 	if (!(keeps_data ? data_files_give_up(dir, &error) : data_files_remove(dir, &error)))

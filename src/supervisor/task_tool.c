@@ -607,7 +607,7 @@ tool_run_with(TaskWork *work, const char *pgpass, const char *pgoptions, bool as
 	work->began_ms = run.active_ms = run.tick_ms = clock_now_ms();
 	work->has_changed_files = false;
 	if (task_is_cancelled())
-		return error_set(error, "cancelled");
+		return error_set(error, "canceled");
 	if (work->n_words == 0)
 		return error_set(error, "the command is empty");
 	if (pipe2(fds, O_CLOEXEC) != 0)
@@ -631,7 +631,7 @@ tool_run_with(TaskWork *work, const char *pgpass, const char *pgoptions, bool as
 	if (work->is_filling)
 		data_mark_touch(work->settings->data_dir);
 	if (task_is_cancelled())
-		return error_set(error, "cancelled");
+		return error_set(error, "canceled");
 	if (ok)
 		return true;
 	process_status_text(run.status, text, sizeof(text));

@@ -46,7 +46,7 @@ answer_text(uint64_t id, bool ok, const char *message, const char *detail,
 	{
 		/* no memory, or a text that is not UTF-8 */
 		shared_finish_command(id, ok ? "{\"ok\":true}" :
-							  "{\"ok\":false,\"message\":\"command was refused\","
+							  "{\"ok\":false,\"message\":\"command was rejected\","
 							  "\"sqlstate\":\"55000\"}");
 		return;
 	}

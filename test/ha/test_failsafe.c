@@ -445,6 +445,22 @@ promise_lasts(void **state)
 	assert_non_null(strstr(ha_decision(node)->because, "\"node2\""));
 }
 
+/* explain() can be called long after the engine's last step. */
+static void
+expired_promise_is_not_explained(void **state)
+{
+	HaExplanation rows[32];
+	int			n_rows;
+
+	(void) state;
+	follow();
+	assert_string_equal(ask("node2", "", 0), "");
+	n_rows = ha_explain(node, ha_failsafe_bound_ms(node) + 5000, rows, 32);
+	assert_true(n_rows > 0);
+	for (int i = 0; i < n_rows; i++)
+		assert_null(strstr(rows[i].reason, "for another"));
+}
+
 /* A home that takes over from one that died has it from the page. */
 static void
 page_keeps_the_promise(void **state)
@@ -540,6 +556,7 @@ main(void)
 		TEST(asked_for_at_once),
 		TEST(who_promises_nothing),
 		TEST(promise_lasts),
+		TEST(expired_promise_is_not_explained),
 		TEST(page_keeps_the_promise),
 		TEST(new_page_binds),
 		TEST(late_lease_is_given_back),
