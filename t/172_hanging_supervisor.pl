@@ -15,7 +15,7 @@ my $writer = $cluster->writer;
 
 my $offset = $old->log_size;
 $old->freeze('supervisor');
-$old->wait_for_log(qr/no other member can be promoted; this server is stalled: patroni_supervisor has not responded since/, $offset);
+$old->wait_for_log(qr/while stalled, as no other member can be promoted: patroni_supervisor has not responded since/, $offset);
 ok(1, 'it says what is wrong, and why it stays');
 is($cluster->leader, $old, 'it leads as long as nobody else may');
 $writer->wait_for_more;

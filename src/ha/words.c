@@ -17,8 +17,7 @@ say_lead(const HaNode *node, char because[HA_REASON_MAX])
 		return;
 	snprintf(because, HA_REASON_MAX, "%s: %s",
 			 node->is_successor_asked
-				 ? "remaining the primary, because no other member can be promoted; this server is "
-				   "stalled"
+				 ? "remaining the primary while stalled, as no other member can be promoted"
 				 : "looking for a failover candidate, because this server is stalled",
 			 node->postgres.hang);
 }
