@@ -1,4 +1,4 @@
-# What is worth waking somebody for, or looking at in the morning.
+# Alerts with the severity "page" need attention at once; those with "ticket" can wait.
 groups:
   - name: patroni
     rules:
@@ -29,26 +29,26 @@ groups:
         expr: up{job="patroni"} == 0
         for: 1m
         labels: {severity: ticket}
-        annotations: {summary: '{{ $labels.instance }} does not answer', first_command: 'systemctl status patroni_supervisor@main'}
+        annotations: {summary: '{{ $labels.instance }} does not respond', first_command: 'systemctl status patroni_supervisor@main'}
       - alert: PatroniServerDown
         expr: patroni_postgres_running == 0
         for: 1m
         labels: {severity: ticket}
-        annotations: {summary: 'PostgreSQL of {{ $labels.name }} does not run', first_command: 'journalctl -u patroni_supervisor@main'}
+        annotations: {summary: 'PostgreSQL of {{ $labels.name }} is not running', first_command: 'journalctl -u patroni_supervisor@main'}
       - alert: PatroniNotStreaming
         expr: patroni_replica == 1 and patroni_postgres_streaming == 0
         for: 5m
         labels: {severity: ticket}
-        annotations: {summary: '{{ $labels.name }} does not stream', first_command: 'journalctl -u patroni_supervisor@main'}
+        annotations: {summary: '{{ $labels.name }} is not streaming', first_command: 'journalctl -u patroni_supervisor@main'}
       - alert: PatroniStoreSilent
         expr: time() - patroni_dcs_last_seen > 60
         labels: {severity: ticket}
-        annotations: {summary: '{{ $labels.name }} does not reach the store', first_command: 'patroni_ctl store'}
+        annotations: {summary: '{{ $labels.name }} cannot reach the DCS', first_command: 'patroni_ctl store'}
       - alert: PatroniPaused
         expr: max by (scope) (patroni_is_paused) == 1
         for: 1h
         labels: {severity: ticket}
-        annotations: {summary: 'cluster {{ $labels.scope }} is paused: nobody takes over', first_command: 'patroni_ctl resume'}
+        annotations: {summary: 'cluster {{ $labels.scope }} is paused: there is no automatic failover', first_command: 'patroni_ctl resume'}
       - alert: PatroniPendingRestart
         expr: patroni_pending_restart == 1
         for: 1d
@@ -63,14 +63,14 @@ groups:
         expr: patroni_slot_retained_bytes > 10e9
         for: 10m
         labels: {severity: ticket}
-        annotations: {summary: 'slot {{ $labels.slot }} keeps more than 10 GB on {{ $labels.name }}', first_command: 'psql -c "TABLE patroni.slot"'}
+        annotations: {summary: 'slot {{ $labels.slot }} retains more than 10 GB on {{ $labels.name }}', first_command: 'psql -c "TABLE patroni.slot"'}
       - alert: PatroniCommitsRefused
         expr: increase(patroni_fence_refused_commits_total[15m]) > 0
         for: 1m
         labels: {severity: ticket}
-        annotations: {summary: '{{ $labels.name }} has refused commits: its lease was over', first_command: 'patroni_ctl events -m {{ $labels.name }}'}
+        annotations: {summary: '{{ $labels.name }} has refused commits: its lease had expired', first_command: 'patroni_ctl events -m {{ $labels.name }}'}
       - alert: PatroniNoSynchronousStandby
         expr: patroni_primary == 1 and patroni_synchronous_mode > 0 and patroni_synchronous_connected_standbys == 0
         for: 2m
         labels: {severity: page}
-        annotations: {summary: '{{ $labels.name }} has no synchronous standby: commits wait, or nobody can take over', first_command: 'psql -c "TABLE patroni.synchronous"'}
+        annotations: {summary: '{{ $labels.name }} has no synchronous standby: commits wait, or no standby can be promoted', first_command: 'psql -c "TABLE patroni.synchronous"'}

@@ -32,7 +32,7 @@ static const struct
 } questions[] = {
 	{ GIVEN "SELECT 'it does not stream' FROM given WHERE NOT leads AND streams AND NOT EXISTS "
 			"(SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')",
-	  "its log says why; if WAL is missing: patroni_ctl reinit $" },
+	  "see its log; if WAL is missing: patroni_ctl reinit $" },
 	{ GIVEN "SELECT 'it has no slot at its upstream, which may remove WAL that it needs' FROM "
 			"given WHERE pg_is_in_recovery() AND current_setting('primary_conninfo') <> '' AND "
 			"current_setting('primary_slot_name') || current_setting('restore_command') = ''",
@@ -40,31 +40,33 @@ static const struct
 	{ GIVEN "SELECT 'replay is paused' WHERE CASE WHEN pg_is_in_recovery() THEN "
 			"pg_is_wal_replay_paused() END",
 	  "SELECT pg_wal_replay_resume()" },
-	{ GIVEN "SELECT 'it replays late by recovery_min_apply_delay, and may be promoted' FROM given "
+	{ GIVEN "SELECT 'it replays late because of recovery_min_apply_delay, but can be promoted' "
+			"FROM given "
 			"WHERE may_lead AND NOT leads AND current_setting('recovery_min_apply_delay') <> '0'",
 	  "tag it nofailover, then: " RELOAD },
 	{ GIVEN "SELECT format('the disk of its WAL has %s free, less than max_wal_size', "
 			"pg_size_pretty(wal_free)) FROM given WHERE wal_free < "
 			"pg_size_bytes(current_setting('max_wal_size'))",
-	  "make room; what keeps WAL: SELECT * FROM patroni.slot" },
+	  "free some space; to see what retains WAL: SELECT * FROM patroni.slot" },
 	{ GIVEN "SELECT format('the disk of its data has %s free', pg_size_pretty(data_free)) FROM "
 			"given WHERE data_free < 2 ^ 30",
-	  "make room" },
-	{ GIVEN "SELECT format('archiving fails, last of %s', last_failed_wal) FROM pg_stat_archiver "
+	  "free some space" },
+	{ GIVEN "SELECT format('archiving fails, most recently for %s', last_failed_wal) FROM "
+			"pg_stat_archiver "
 			"WHERE last_failed_time > coalesce(last_archived_time, '-infinity')",
-	  "its log has what archive_command says" },
+	  "see its log for the output of archive_command" },
 	{ GIVEN "SELECT format('slot \"%s\" %s', slot_name, CASE wal_status WHEN 'extended' THEN 'is "
-			"not used, and keeps more WAL than max_wal_size' ELSE 'loses its WAL' END) FROM "
+			"inactive, and retains more WAL than max_wal_size' ELSE 'loses its WAL' END) FROM "
 			"pg_replication_slots, given WHERE leads AND NOT active AND wal_status <> 'reserved'",
-	  "start who uses it, or: SELECT pg_drop_replication_slot(...)" },
-	{ GIVEN "SELECT format('%s is %s: too few for %s members and a new copy', name, setting, "
+	  "start its consumer, or: SELECT pg_drop_replication_slot(...)" },
+	{ GIVEN "SELECT format('%s is %s: too few for %s members and a base backup', name, setting, "
 			"n_members) FROM pg_settings, given WHERE name IN ('max_wal_senders', "
 			"'max_replication_slots') AND setting::int <= n_members",
 	  "patroni_ctl edit-config -p NAME=VALUE, then: patroni_ctl restart $" },
-	{ GIVEN "SELECT format('%s is off: a crash of the machine can corrupt its data', name) FROM "
+	{ GIVEN "SELECT format('%s is off: an operating system crash can corrupt its data', name) FROM "
 			"pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off'",
 	  "patroni_ctl edit-config -p NAME=on, or ALTER SYSTEM RESET" },
-	{ GIVEN "SELECT 'patroni.fence is off: it can take writes beside another primary' WHERE "
+	{ GIVEN "SELECT 'patroni.fence is off: a split-brain is possible' WHERE "
 			"current_setting('patroni.fence', true) = 'off'",
 	  "ALTER SYSTEM RESET patroni.fence, then: " RELOAD },
 	{ GIVEN "SELECT format('synchronous_commit is %s: commits do not wait for the synchronous "
@@ -74,7 +76,7 @@ static const struct
 	{ GIVEN "SELECT 'it has neither checksums nor wal_log_hints, so it cannot be rewound' WHERE "
 			"'on' NOT IN (current_setting('data_checksums'), current_setting('wal_log_hints'))",
 	  "patroni_ctl edit-config -p wal_log_hints=on, then: patroni_ctl restart $" },
-	{ GIVEN "SELECT format('%s waits for a restart, which a failover may bring unasked', name) "
+	{ GIVEN "SELECT format('%s waits for a restart, which a failover can cause at any time', name) "
 			"FROM pg_settings WHERE pending_restart",
 	  "patroni_ctl restart $" },
 	{ GIVEN
@@ -88,11 +90,13 @@ static const struct
 			"pg_roles, given WHERE leads AND rolname IN (SELECT json_array_elements_text(roles)) "
 			"AND rolvaliduntil < now() + days * interval '1 day'",
 	  "ALTER ROLE ... VALID UNTIL 'infinity'" },
-	{ GIVEN "SELECT format('database \"%s\" was made with version %s of its locale, this machine "
-			"has another: indexes may be wrong here', datname, datcollversion) FROM pg_database "
-			"WHERE datcollversion IS NOT NULL AND datcollversion IS DISTINCT FROM "
-			"pg_database_collation_actual_version(oid)",
-	  "give all machines the same release; REINDEX; ALTER DATABASE ... REFRESH COLLATION VERSION" },
+	{ GIVEN
+	  "SELECT format('database \"%s\" was made with version %s of its collation, but this host has "
+	  "another: indexes may be corrupt here', datname, datcollversion) FROM pg_database "
+	  "WHERE datcollversion IS NOT NULL AND datcollversion IS DISTINCT FROM "
+	  "pg_database_collation_actual_version(oid)",
+	  "install the same locale library on all nodes; REINDEX; ALTER DATABASE ... REFRESH COLLATION "
+	  "VERSION" },
 	{ GIVEN "SELECT format('the extension is at %s, not %s', installed_version, default_version) "
 			"FROM pg_available_extensions, given WHERE leads AND name = 'patroni_bgw' AND "
 			"installed_version <> default_version",
@@ -218,7 +222,7 @@ ask_questions(Check *check, PGconn *conn)
 		result = PQexecParams(conn, questions[i].sql, 1, NULL, (const char *const *) &given, NULL,
 							  NULL, 0);
 		if (PQresultStatus(result) != PGRES_TUPLES_OK)
-			check_found(check, "look at its log", "a check has failed: %.*s",
+			check_found(check, "see its log", "a query failed: %.*s",
 						(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
 		for (int row = 0; row < PQntuples(result); row++)
 			check_found(check, questions[i].remedy, "%s", PQgetvalue(result, row, 0));
@@ -228,7 +232,7 @@ ask_questions(Check *check, PGconn *conn)
 	result = PQexec(conn, alike_sql);
 	for (int row = 0; row < PQntuples(result); row++)
 		check_alike(check, PQgetvalue(result, row, 0), PQgetvalue(result, row, 1),
-					"make the two machines alike, or that changes with a failover");
+					"use the same value on both nodes, or a failover changes it");
 	PQclear(result);
 }
 
@@ -260,8 +264,8 @@ check_server(Check *check)
 
 	if (check->member->known.state != MEMBER_RUNNING)
 	{
-		check_found(check, "journalctl -u patroni_supervisor@main there",
-					"its server is not running: %s", text_of(check->member->data, "state"));
+		check_found(check, "journalctl -u patroni_supervisor@main on that node",
+					"PostgreSQL is not running: %s", text_of(check->member->data, "state"));
 		return;
 	}
 	if (role_of(check, "replication") != NULL)

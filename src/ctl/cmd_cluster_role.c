@@ -146,7 +146,7 @@ other_site_follows(Ctl *ctl, const CtlGroup *group, const json_t *status, RoleCh
 	if (site->has_primary)
 	{
 		warn("The other site already has a primary. Transactions that only this cluster has will "
-			 "be discarded; the log of each member tells where their WAL is saved.");
+			 "be discarded; the log of each member shows where their WAL is saved.");
 		return true;
 	}
 	if (change->own.lsn == 0)
@@ -199,7 +199,7 @@ check_other_site(Ctl *ctl, const CtlCluster *cluster, bool is_demotion, RoleChan
 	else if (!is_demotion && site->has_primary)
 		ok = ctl_refuse(
 			"The source of cluster %s still takes writes; run \"%s demote-cluster\" there first. "
-			"If there shall be two primaries, run \"%s edit-config -s standby_cluster=null\"",
+			"To have two primaries, run \"%s edit-config -s standby_cluster=null\"",
 			cluster->name, ctl->program, ctl->program);
 	else if (!is_demotion && site->n_answered < site->n_hosts)
 		warn_of_source(cluster, status, change);
@@ -345,7 +345,7 @@ may_change(Ctl *ctl, const CtlCluster *cluster, const json_t *body, bool is_demo
 		return ctl_refuse("Cluster is already in the required state");
 	is_ours = client_program(ctl, cluster) == CTL_PROGRAM_OURS;
 	if (is_ours && group_is_paused(group))
-		return ctl_refuse("Cluster is paused and would stay what it is; run \"%s resume\" first",
+		return ctl_refuse("Cluster is paused and would not change its role; run \"%s resume\" first",
 						  ctl->program);
 	change->section = json_object_get(is_demotion ? body : group->config, "standby_cluster");
 	if (is_ours && is_valid(body) && !check_other_site(ctl, cluster, is_demotion, change))

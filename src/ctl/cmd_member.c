@@ -527,8 +527,8 @@ flush_switchover(Ctl *ctl, CtlCluster *cluster)
 	printf("%s Could not find any accessible member of cluster %s\n", now, cluster->name);
 	if (store_write(cluster->store, DCS_PUT, "failover", "{}", cluster->groups[0].failover.version,
 					&error) != DCS_DONE)
-		return ctl_fail("could not clear the scheduled switchover in the store: %s",
-						error.message[0] != '\0' ? error.message : "it has changed since");
+		return ctl_fail("could not clear the scheduled switchover in the DCS: %s",
+						error.message[0] != '\0' ? error.message : "it was changed concurrently");
 	return CTL_EXIT_OK;
 }
 

@@ -209,7 +209,7 @@ show_version_of(Ctl *ctl, const CtlMember *member, json_t *own_versions)
 	server = json_integer_value(json_object_get(status, "server_version"));
 	server_version_text(server, text);
 	if (!json_is_object(status))
-		printf("%s: failed to get version: the answer is no JSON object\n", name);
+		printf("%s: failed to get version: the response is not a JSON object\n", name);
 	else
 		printf("%s: Patroni %s%s%s\n", name, agent != NULL ? agent : "None",
 			   server != 0 ? " PostgreSQL " : "", server != 0 ? text : "");

@@ -2,7 +2,7 @@
  *
  * cmd_switchover.c
  *      switchover and failover: ask what is missing, then ask the leader over
- *      its REST API; when nobody answers there, write the request to the store.
+ *      its REST API; when nobody answers there, write the request to the DCS.
  *
  *-------------------------------------------------------------------------
  */
@@ -244,7 +244,7 @@ write_to_store(const Change *change)
 	outcome = store_write(change->cluster->store, DCS_PUT, "failover", text, 0, &error);
 	free(text);
 	if (outcome != DCS_DONE)
-		ctl_fail("could not write the request to the store: %s", error.message);
+		ctl_fail("could not write the request to the DCS: %s", error.message);
 	return outcome == DCS_DONE;
 }
 

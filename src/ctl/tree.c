@@ -79,7 +79,7 @@ const CtlOption ctl_global_options[] = {
 	{ OPTION_INSECURE, "-k, --insecure", NULL, "Allow connections to SSL sites without certs", NULL,
 	  false },
 	{ OPTION_LAYOUT, "--layout", "TEXT",
-	  "Tables of members as this Patroni draws them, 3.0 by default; also PATRONICTL_LAYOUT",
+	  "Draw member tables as this version of patronictl does, 3.0 by default; also PATRONICTL_LAYOUT",
 	  layouts, false },
 	{ OPTION_VERSION, "--version", NULL, "Show the version and exit.", NULL, false },
 	HELP,
@@ -123,8 +123,8 @@ static const CtlOption query_options[] = {
 static const CtlOption explain_options[] = {
 	GROUP,
 	FORMAT("pretty"),
-	MEMBER("Ask this member"),
-	ROLE("Ask any member with this role"),
+	MEMBER("Query this member"),
+	ROLE("Query any member with this role"),
 	CONNECTION,
 	WATCH,
 	HELP,
@@ -134,8 +134,8 @@ static const CtlOption events_options[] = {
 	GROUP,
 	FORMAT("pretty"),
 	{ OPTION_LIMIT, "-n, --limit", "INTEGER", "How many, the latest; 20 by default", NULL, false },
-	MEMBER("Ask this member"),
-	ROLE("Ask any member with this role"),
+	MEMBER("Query this member"),
+	ROLE("Query any member with this role"),
 	CONNECTION,
 	WATCH,
 	HELP,
@@ -163,7 +163,7 @@ static const CtlOption switchover_options[] = {
 	GROUP,
 	LEADER,
 	CANDIDATE,
-	{ OPTION_SITE, "--site", "TEXT", "The site of which the best member is the candidate", NULL, false },
+	{ OPTION_SITE, "--site", "TEXT", "Choose the best member of this site as the candidate", NULL, false },
 	{ OPTION_SCHEDULED, "--scheduled", "TEXT",
 	  "Timestamp of a scheduled switchover in unambiguous format (e.g. ISO 8601)", NULL, false },
 	FORCE,
@@ -257,7 +257,7 @@ static const CtlOption setup_options[] = {
 static const CtlOption promote_options[] = { FORCE, HELP, END };
 static const CtlOption adopt_options[] = {
 	{ OPTION_UPGRADED_FROM, "--upgraded-from", "DIRECTORY",
-	  "The old data directory that pg_upgrade has read: checked to be the last leader's", NULL,
+	  "The old data directory given to pg_upgrade; it must be the last leader's", NULL,
 	  false },
 	FORCE,
 	HELP,
@@ -269,12 +269,12 @@ static const CtlOption adopt_options[] = {
 
 const CtlCommand ctl_commands[] = {
 	{ "adopt",
-	  "Let the cluster go on with this member's data directory.\nFor one with another system "
-	  "identifier than the cluster's: after pg_upgrade, and on the way back.",
+	  "Register this member's data directory as the cluster's.\nUse it when the system "
+	  "identifier has changed: after pg_upgrade, or its rollback.",
 	  CLUSTER, 0, 1, true, false, adopt_options, command_adopt },
 	{ "check",
-	  "Look for what would hurt in the next failover.\nRun it on a member, with that member's file. "
-	  "It changes nothing, and ends with exit code 1 if it finds something.",
+	  "Show the cluster's health and check that a failover would work.\nRun it on a member, with "
+	  "that member's configuration file. It changes nothing, and exits with 1 if it finds a problem.",
 	  CLUSTER, 0, 1, true, false, check_options, command_check },
 	{ "demote-cluster", "Demote cluster to a standby cluster", CLUSTER, 0, 1, true, false,
 	  demote_options, command_demote_cluster },
@@ -285,13 +285,13 @@ const CtlCommand ctl_commands[] = {
 	  "changes are shown before they are applied.",
 	  CLUSTER, 0, 1, true, true, edit_config_options, command_edit_config },
 	{ "events",
-	  "Show what a member decided and did lately, and why.\nReads patroni.event of the member "
+	  "Show a member's recent decisions and their reasons.\nReads patroni.event of the member "
 	  "(the leader by default); the role needs pg_monitor. The user is that of -U, else "
 	  "postgresql.authentication.superuser of the configuration file, else as for psql.",
 	  CLUSTER, 0, 1, true, false, events_options, command_events },
 	{ "explain",
-	  "Show who could lead, and what speaks against the others.\nReads patroni.explain() of a "
-	  "member (the leader, if there is none any other that answers); the role needs pg_monitor. "
+	  "Show which members can be promoted, and why the others cannot.\nReads patroni.explain() of a "
+	  "member (the leader, or any other if there is none); the role needs pg_monitor. "
 	  "The user is that of -U, else postgresql.authentication.superuser of the configuration "
 	  "file, else as for psql.",
 	  CLUSTER, 0, 1, true, false, explain_options, command_explain },
@@ -300,7 +300,7 @@ const CtlCommand ctl_commands[] = {
 	{ "flush", "Discard scheduled events", "CLUSTER_NAME [MEMBER_NAMES]... {restart|switchover}", 2,
 	  -1, true, false, flush_options, command_flush },
 	{ "forget",
-	  "Stop expecting members that are gone for good.\nA member that is down makes the cluster "
+	  "Remove dead members from the list of expected members.\nA member that is down makes the cluster "
 	  "degraded until it returns or is forgotten. If it starts again, it is expected again.",
 	  "CLUSTER_NAME MEMBER_NAME...", 2, -1, true, false, check_options, command_forget_members },
 	{ "history", "Show the history of failovers/switchovers", CLUSTER, 0, 1, true, true,
@@ -312,7 +312,7 @@ const CtlCommand ctl_commands[] = {
 	  promote_options, command_promote_cluster },
 	{ "query", "Query a Patroni PostgreSQL member", CLUSTER, 0, 1, true, false, query_options,
 	  command_query },
-	{ "reinit", "Reinitialize cluster member.\nIts data directory is thrown away and copied anew.",
+	{ "reinit", "Reinitialize cluster member.\nIts data directory is deleted and cloned again.",
 	  CLUSTER_MEMBERS, 1, -1, true, false, reinit_options, command_reinit },
 	{ "reload", "Reload cluster member configuration", CLUSTER_MEMBERS, 1, -1, true, false,
 	  reload_options, command_reload },
@@ -334,9 +334,9 @@ const CtlCommand ctl_commands[] = {
 	{ "show-config", "Show cluster configuration", CLUSTER, 0, 1, true, true, group_options,
 	  command_show_config },
 	{ "store",
-	  "Show or repair the store, or move to another.\nrepair removes servers of the cluster's own "
-	  "store that are no longer configured, and frees space. move takes the running cluster to the "
-	  "store that FILE names.",
+	  "Show or repair the DCS, or move to another.\nrepair removes servers of the built-in DCS "
+	  "that are no longer configured, and frees space. move migrates the running cluster to the "
+	  "DCS that FILE configures.",
 	  "[show|repair|move] [FILE]", 0, 2, false, false, store_options, command_store },
 	{ "switchover", "Switchover to a replica", CLUSTER, 0, 1, true, false, switchover_options,
 	  command_switchover },

@@ -262,7 +262,7 @@ ha_publish(HaNode *node)
 	node->member_sent = strdup(text);
 	node->member_put_ms = node->now_ms;
 	node->unpublished_ms = node->moved_ms = 0;
-	action = ha_request(node, FOR_MEMBER, HA_PUT_MEMBER, "publish", "what this member is doing");
+	action = ha_request(node, FOR_MEMBER, HA_PUT_MEMBER, "publish", "the state of this member");
 	ha_name_copy(action->key, sizeof(action->key), node->settings.name);
 	ha_set_text(node, action, text);
 }

@@ -168,7 +168,7 @@ add_cluster(const Page *page, const RestFacts *facts)
 	    "Epoch timestamp when DCS was last contacted successfully by Patroni.", "%" PRId64,
 	    status->store_last_seen_ms / 1000);
 	add(page, "patroni_store_problems", "gauge",
-	    "Problems of the store that will hurt, though it works: see the log or patroni.status().", "%d",
+	    "Number of warnings about the DCS; see the log or patroni.status().", "%d",
 	    status->n_store_problems);
 	add_flag(page, "patroni_pending_restart",
 	         "Value is 1 if the node needs a restart, 0 otherwise.",
@@ -227,10 +227,10 @@ add_fence(const Page *page, const RestFacts *facts)
 	if (lease == NULL)
 		return;
 	add(page, "patroni_fence_refused_commits_total", "counter",
-	    "Commits that were refused because the lease was over.", "%" PRIu64,
+	    "Commits that were rejected because the lease had expired.", "%" PRIu64,
 	    __atomic_load_n((const uint64_t *) &lease->refused_commits, __ATOMIC_RELAXED));
 	add(page, "patroni_fence_withheld_acknowledgements_total", "counter",
-	    "Commits that were done, but not acknowledged because the lease was over.", "%" PRIu64,
+	    "Commits that completed, but were not acknowledged because the lease had expired.", "%" PRIu64,
 	    __atomic_load_n((const uint64_t *) &lease->withheld_acks, __ATOMIC_RELAXED));
 }
 
@@ -259,18 +259,18 @@ add_synchronous(const Page *page, const RestFacts *facts)
 	    : settings->synchronous_mode == SYNC_MODE_ON ? 1
 	                                                 : 2);
 	add_flag(page, "patroni_synchronous_mode_strict",
-	         "Value is 1 if commits wait also when no standby is there, 0 otherwise.",
+	         "Value is 1 if commits wait even when no standby is connected, 0 otherwise.",
 	         settings->synchronous_mode_strict);
 	add(page, "patroni_synchronous_named_standbys", "gauge",
-	    "How many standbys the sync key names: these may become primary.", "%d", n_named);
+	    "Number of standbys in the /sync key, which can be promoted.", "%d", n_named);
 	add(page, "patroni_synchronous_quorum", "gauge",
-	    "How many others of the sync key must not be ahead of a member that is to lead.", "%d",
+	    "Number of other members in the /sync key that a candidate must not be behind.", "%d",
 	    sync != NULL && sync->exists ? sync->quorum : 0);
 	add(page, "patroni_synchronous_connected_standbys", "gauge",
-	    "How many standbys stream that commits wait for, 0 if this node is not the leader.", "%d",
+	    "Number of synchronous standbys that are streaming, 0 if this node is not the leader.", "%d",
 	    n_connected);
 	add_flag(page, "patroni_synchronous_in_force",
-	         "Value is 1 if this primary's setting is in force in all its processes, 0 otherwise.",
+	         "Value is 1 if all processes of this primary have loaded synchronous_standby_names, 0 otherwise.",
 	         postgres != NULL && postgres->is_sync_settled);
 }
 
@@ -285,11 +285,11 @@ add_failsafe(const Page *page, const RestFacts *facts)
 	int64_t bound_ms = lease == NULL ? 0 : atomic_load(&lease->bound_until_ms) - facts->now_ms;
 
 	add(page, "patroni_failsafe_key_members", "gauge",
-	    "How many members have to agree that the leader goes on without the DCS.", "%zu",
+	    "Number of members that must agree for the leader to continue without the DCS.", "%zu",
 	    json_object_size(members));
 	json_decref(members);
 	add(page, "patroni_failsafe_remaining_seconds", "gauge",
-	    "For how long what all members agreed to still lasts, 0 if failsafe mode is not active.",
+	    "Remaining time of the agreement of all members, 0 if failsafe mode is not active.",
 	    "%.3f", agreed_ms > 0 ? (double) agreed_ms / 1000.0 : 0.0);
 	add(page, "patroni_failsafe_promise_seconds", "gauge",
 	    "For how long this node has promised not to become leader, 0 if it has not.", "%.3f",
@@ -336,10 +336,10 @@ static const struct
 	const char *help;
 } slot_series[] = {
 	{ "patroni_slot_active", slot_is_active,
-	  "Value is 1 if somebody is connected to the slot here, 0 otherwise." },
+	  "Value is 1 if a consumer is connected to the slot here, 0 otherwise." },
 	{ "patroni_slot_usable", slot_is_usable,
-	  "Value is 1 if the user of the slot could go on here, 0 otherwise." },
-	{ "patroni_slot_retained_bytes", slot_retained_bytes, "WAL that the slot keeps on this node." },
+	  "Value is 1 if the consumer of the slot could continue here, 0 otherwise." },
+	{ "patroni_slot_retained_bytes", slot_retained_bytes, "WAL that the slot retains on this node." },
 	{ "patroni_slot_unconfirmed_bytes", slot_unconfirmed_bytes,
 	  "WAL that the consumer of the logical slot has not confirmed, as this node knows." },
 };

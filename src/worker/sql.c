@@ -157,10 +157,10 @@ require_snapshot(void)
 				 errmsg("nothing is known of the cluster yet"),
 				 patroni_socket_path()[0] == '\0' ?
 				 errdetail("This server is not run by patroni_supervisor: \"patroni.socket\" is not set.") :
-				 errdetail("The patroni worker has not looked at the cluster since the server was started."),
+				 errdetail("The patroni worker has not read the cluster's state since the server was started."),
 				 patroni_socket_path()[0] == '\0' ?
 				 errhint("Start the server with patroni_supervisor.") :
-				 errhint("Try again in a moment; if that does not help, look at the server log.")));
+				 errhint("Try again in a moment; if that does not help, check the server log.")));
 	return text;
 }
 
