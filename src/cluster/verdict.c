@@ -178,9 +178,10 @@ judge_writes(Judgement *judgement)
 		add_reason(judgement, SEVERITY_DEGRADED, "not_checked", name, "Try again in a moment.",
 				   "leader \"%s\" has not been checked yet", name);
 	else if (leader->contact == LEADER_UNREACHABLE)
-		add_reason(judgement, SEVERITY_DOWN, "leader_unreachable", name,
-				   "Check that node and the network. A failover can start when its lease has expired.",
-				   "leader \"%s\" does not respond", name);
+		add_reason(
+			judgement, SEVERITY_DOWN, "leader_unreachable", name,
+			"Check that node and the network. A failover can start when its lease has expired.",
+			"leader \"%s\" does not respond", name);
 	else if (leader->contact == LEADER_PORT_ONLY || verdict_status_is_unknown(leader->status))
 		add_reason(judgement, SEVERITY_DEGRADED, "leader_state_unknown", name,
 				   "Check its supervisor, restapi.connect_address and the firewall.",
@@ -252,8 +253,9 @@ judge_servers(Judgement *judgement)
 static json_t *
 judge_dcs(Judgement *judgement)
 {
-	static const char *const states[] = { "down", "no_leader", "learner",
-										  "up",	  "follower",  "leader" };
+	static const char *const states[] = {
+		"down", "no_leader", "learner", "up", "follower", "leader"
+	};
 	const VerdictFacts *facts = judgement->facts;
 	const DcsServers *servers = facts->servers;
 	json_t *list = json_array();
@@ -360,7 +362,8 @@ report_down(Judgement *judgement, const char *name)
 {
 	char hint[TEXT_MAX];
 
-	snprintf(hint, sizeof(hint), "Start it. If it is gone for good: patroni_ctl forget %s %s",
+	snprintf(hint, sizeof(hint),
+			 "Start it. If it was removed permanently: patroni_ctl forget %s %s",
 			 judgement->facts->scope, name);
 	add_reason(judgement, SEVERITY_DEGRADED, "member_down", name, hint, "member \"%s\" is down",
 			   name);
@@ -507,13 +510,12 @@ verdict_of(const VerdictFacts *facts)
 											  : "healthy";
 	judgement.is_incomplete |= json_array_extend(reasons, degraded) != 0;
 	json_decref(degraded);
-	document = json_pack("{s:s, s:o, s:s, s:o, s:o, s:o, s:I, s:o, s:o, s:o}", "verdict", verdict,
-						 "summary", summary_of(&judgement, json_array_size(members)), "writes",
-						 writes[judgement.writes], "leader",
-						 cluster_json_text_or_null(facts->leader->name), "reasons", reasons,
-						 "notes", judgement.reasons[SEVERITY_NOTE], "members_expected",
-						 (json_int_t) json_array_size(members), "members_up",
-						 facts->is_dcs_reachable ? json_integer(judgement.n_up) : json_null(),
-						 "members", members, "dcs", dcs);
+	document = json_pack(
+		"{s:s, s:o, s:s, s:o, s:o, s:o, s:I, s:o, s:o, s:o}", "verdict", verdict, "summary",
+		summary_of(&judgement, json_array_size(members)), "writes", writes[judgement.writes],
+		"leader", cluster_json_text_or_null(facts->leader->name), "reasons", reasons, "notes",
+		judgement.reasons[SEVERITY_NOTE], "members_expected", (json_int_t) json_array_size(members),
+		"members_up", facts->is_dcs_reachable ? json_integer(judgement.n_up) : json_null(),
+		"members", members, "dcs", dcs);
 	return cluster_json_end(document, !judgement.is_incomplete);
 }

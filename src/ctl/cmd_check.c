@@ -46,7 +46,8 @@ void
 check_remark(Check *check, const char *remedy, const char *text)
 {
 	if (json_object_get(check->remarks, text) == NULL)
-		json_object_set_new(check->remarks, text, json_pack("{s:s, s:[]}", "remedy", remedy, "members"));
+		json_object_set_new(check->remarks, text,
+							json_pack("{s:s, s:[]}", "remedy", remedy, "members"));
 	if (check->member != NULL)
 		json_array_append_new(json_object_get(json_object_get(check->remarks, text), "members"),
 							  json_string(check->member->known.name));
@@ -166,7 +167,9 @@ check_awaited_nodes(Check *check, const json_t *health)
 			continue;
 		snprintf(text, sizeof(text), "Note: no member has joined on %.*s", host_length, name);
 		if (strcmp(text_of(server, "state"), "down") == 0)
-			check_found(check, "Copy the configuration file to that node, and run there: patroni_ctl setup",
+			check_found(check,
+						"If that node is new, copy the configuration to it, and run there: "
+						"patroni_ctl setup",
 						"waiting for node %.*s", host_length, name);
 		else if (check->group != NULL)
 			check_remark(check,
@@ -188,7 +191,7 @@ check_cluster(Check *check)
 	if (!postgresql_has(check, "use_pg_rewind", false) &&
 		!postgresql_has(check, "remove_data_directory_on_diverged_timelines", false))
 		check_found(check, "patroni_ctl edit-config -s postgresql.use_pg_rewind=true",
-					"use_pg_rewind is off: a primary that has failed does not come back by itself");
+					"use_pg_rewind is off: a failed primary does not rejoin automatically");
 }
 
 /* Its answer to GET, the caller's; NULL: none of that kind. */
@@ -257,18 +260,17 @@ check_overview(Check *check)
 
 	check->overview = ask(check, "overview", &error);
 	if (check->overview == NULL)
-		ctl_warn("%s tells nothing of its disks, clock and slots: restapi.ui is off, or it is an "
-				 "older release",
+		ctl_warn("%s does not report its disks, clock and slots: restapi.ui is off, or it runs an "
+				 "older version",
 				 check->member->known.name);
 	else if (number_of(check->overview, "clock_ms") < asked_ms - CLOCKS_APART_MS ||
 			 number_of(check->overview, "clock_ms") > clock_wall_ms() + CLOCKS_APART_MS)
 		check_found(check, "timedatectl set-ntp true",
-					"its clock differs from this machine's by %lld s",
+					"its clock differs from this host's by %lld s",
 					(long long) (number_of(check->overview, "clock_ms") - asked_ms) / 1000);
 	if (json_object_get(check->overview, "certificate_days") != NULL &&
 		number_of(check->overview, "certificate_days") < CHECK_DAYS)
-		check_found(check, CHECK_RENEW,
-					"the certificate of restapi.certfile has %d days left",
+		check_found(check, CHECK_RENEW, "the certificate of restapi.certfile has %d days left",
 					(int) number_of(check->overview, "certificate_days"));
 	if (json_is_true(json_object_get(check->overview, "dcs_shares_wal_device")))
 		check_remark(check,
@@ -282,7 +284,7 @@ check_overview(Check *check)
 		return;
 	if (answer.status == 401 || answer.status == 403)
 		check_found(check,
-					"give all files the same restapi.authentication, then: systemctl reload "
+					"set the same restapi.authentication on all nodes, then: systemctl reload "
 					"patroni_supervisor@main",
 					"it would refuse a switchover or restart from here: %.200s", answer.text);
 	client_answer_free(&answer);
@@ -297,12 +299,12 @@ check_member(Check *check)
 
 	if (status == NULL)
 		check_found(check,
-					"systemctl status patroni_supervisor@main there; look at "
+					"systemctl status patroni_supervisor@main on that node; check "
 					"restapi.connect_address and the firewall",
-					"it does not answer at %s, where members ask before one takes over: %s",
+					"it does not answer at %s, which the other members query before a failover: %s",
 					check->member->known.api_url, error.message);
 	else
-		check_alike(check, "the release", ours != NULL ? text_of(ours, "version") : "Patroni",
+		check_alike(check, "the version", ours != NULL ? text_of(ours, "version") : "Patroni",
 					"see docs/upgrade.md");
 	if (is_on(status, "watchdog_failed", false))
 		check_found(check, "modprobe softdog; chown postgres /dev/watchdog",

@@ -58,9 +58,8 @@ take_workers_part(json_t *overview, const json_t *snapshot)
 	}
 	json_array_clear(json_object_get(overview, "explain"));
 	json_array_clear(json_object_get(overview, "slots"));
-	json_object_set_new(
-		json_object_get(overview, "node"), "decision",
-		json_pack("{s:s}", "because", "its worker does not tell what it has decided"));
+	json_object_set_new(json_object_get(overview, "node"), "decision",
+						json_pack("{s:s}", "because", "the worker does not respond"));
 }
 
 /* As the log would have it: it may quote what a script has said. */
@@ -121,7 +120,8 @@ overview_document(void *context)
 	json_object_set_new(overview, "leader_changes", leader_log_to_json(supervisor));
 	json_object_set_new(overview, "health", survey_watch(supervisor->survey));
 	json_object_set_new(overview, "dcs_shares_wal_device",
-						json_boolean(dcs_shares_wal_device(supervisor->local_document, data_dir)));
+						json_boolean(dcs_shares_wal_device(supervisor->local_document,
+														   host_settings(supervisor->host))));
 	add_takeover(takeovers, "switchover", &supervisor->takeovers.last_switchover);
 	add_takeover(takeovers, "failover", &supervisor->takeovers.last_failover);
 	json_object_update_new(

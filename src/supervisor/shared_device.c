@@ -44,9 +44,12 @@ is_same_device(const char *one_path, const char *other_path)
 			one.st_ino == other.st_ino);
 }
 
-/* False also if this node runs no built-in etcd, or a directory cannot be examined. */
+/*
+ * "local_document" is the result of local_config_to_json().  False also if this node runs no
+ * built-in etcd, or a directory cannot be examined.
+ */
 bool
-dcs_shares_wal_device(const json_t *local_document, const char *data_dir)
+dcs_shares_wal_device(const json_t *local_document, const Settings *settings)
 {
 	char wal[SETTINGS_PATH_MAX + 16];
 	ConfigProblems problems;
@@ -55,13 +58,13 @@ dcs_shares_wal_device(const json_t *local_document, const char *data_dir)
 	bool is_shared;
 	char *text;
 
-	if (json_object_get(local_document, "raft") == NULL ||
+	if (strcmp(settings->dcs_driver, "raft") != 0 ||
 		(text = json_dumps(local_document, JSON_COMPACT)) == NULL)
 		return false;
 	local = local_config_from_json(text);
 	explicit_bzero(text, strlen(text));
 	free(text);
-	snprintf(wal, sizeof(wal), "%s/pg_wal", data_dir);
+	snprintf(wal, sizeof(wal), "%s/pg_wal", settings->data_dir);
 	config_problems_init(&problems);
 	is_shared = local != NULL && own_store_settings(&store, local, &problems) && store.self >= 0 &&
 				is_same_device(store.data_dir, wal);

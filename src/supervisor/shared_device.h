@@ -7,10 +7,8 @@
 #ifndef PATRONI_SUPERVISOR_SHARED_DEVICE_H
 #define PATRONI_SUPERVISOR_SHARED_DEVICE_H
 
-#include <stdbool.h>
+#include "config/settings.h"
 
-#include <jansson.h>
-
-extern bool dcs_shares_wal_device(const json_t *local_document, const char *data_dir);
+extern bool dcs_shares_wal_device(const json_t *local_document, const Settings *settings);
 
 #endif /* PATRONI_SUPERVISOR_SHARED_DEVICE_H */

@@ -233,7 +233,10 @@ start_requests(Survey *survey, int64_t now_ms)
 						 is_built_in ? HURRIED_EVERY_MS : settings->loop_wait_ms))
 	{
 		survey->servers_asked_ms = now_ms;
-		server_survey_start(survey->servers, settings, RESPONSE_MS);
+		server_survey_start(survey->servers, settings,
+							settings->retry_timeout_ms > RESPONSE_MS
+								? (int) settings->retry_timeout_ms
+								: RESPONSE_MS);
 	}
 }
 
@@ -252,7 +255,9 @@ compute_verdict(const Survey *survey)
 		.roster = host_key(supervisor->host, ROSTER_KEY, &roster) ? roster.value : NULL,
 		.is_dcs_reachable = host_store_is_reachable(supervisor->host),
 		.servers = server_survey_result(survey->servers),
-		.leader = unasked.name[0] != '\0' && strcmp(survey->report.name, unasked.name) == 0 ? &survey->report : &unasked,
+		.leader = unasked.name[0] != '\0' && strcmp(survey->report.name, unasked.name) == 0
+					  ? &survey->report
+					  : &unasked,
 		.is_leader_fenced = is_self(survey, unasked.name) && !lease_page_is_open(supervisor->page),
 		.is_paused = settings->is_paused,
 		.is_standby_cluster = settings->is_standby_cluster,
@@ -303,7 +308,9 @@ tell_worker(Survey *survey)
 	else if (survey->told_pid != supervisor->worker->pid)
 	{
 		survey->told_pid = supervisor->worker->pid;
-		if (!supervisor_end_send(&supervisor->end, json_pack("{s:s, s:i, s:O?}", "type", "health", "pid", (int) getpid(), "health", survey->verdict)))
+		if (!supervisor_end_send(&supervisor->end,
+								 json_pack("{s:s, s:i, s:O?}", "type", "health", "pid",
+										   (int) getpid(), "health", survey->verdict)))
 			survey->told_pid = 0;
 	}
 }

@@ -20,7 +20,8 @@
 
 #define STANDBY(more) \
 	"{\"state\":\"running\",\"role\":\"replica\",\"replication_state\":\"streaming\"," \
-	"\"api_url\":\"http://h/\",\"conn_url\":\"postgres://h:5433/\",\"xlog_location\":1000" more "}"
+	"\"api_url\":\"http://h/\",\"conn_url\":\"postgres://h:5433/\",\"xlog_location\":1000" more \
+	"}"
 #define SENDER(name, sync) "{\"application_name\":\"" name "\",\"sync_state\":\"" sync "\"}"
 #define PRIMARY(senders, more) \
 	"{\"state\":\"running\",\"role\":\"primary\",\"replication\":[" senders "]" more "}"
@@ -157,8 +158,8 @@ test_strict_mode_under_patroni(void **state)
 	assert_judged("degraded accepted: no_candidate");
 	facts.is_strict = true;
 	put("sync", "{\"leader\":\"a\",\"sync_standby\":\"b\"}");
-	leader_says(
-		"{\"state\":\"running\",\"role\":\"master\",\"replication\":[" SENDER("b", "sync") "," SENDER("c", "async") "]}");
+	leader_says("{\"state\":\"running\",\"role\":\"master\",\"replication\":[" SENDER(
+		"b", "sync") "," SENDER("c", "async") "]}");
 	assert_judged("healthy accepted:");
 }
 
