@@ -154,7 +154,7 @@ like($log, qr/paused 1 of 2 databases/, 'and the other one was paused');
 start_pgbouncer('app2');
 kill 'STOP', $pid{app2};
 ($log) = switch_over('one is frozen');
-like($log, qr/PgBouncer "app2".* is not paused: no (answer|connection) within \d{4,} ms/, 'one is frozen: that is said');
+like($log, qr/PgBouncer "app2".* is not paused: no (response|connection) within \d{4,} ms/, 'one is frozen: that is said');
 kill 'CONT', $pid{app2};
 
 is((console('app2', 'PAUSE app'))[0], 0, 'somebody pauses the other one');

@@ -45,7 +45,7 @@ sub reinitialize
 	my $offset = $standby->log_size;
 
 	$leader->sql("SELECT patroni.reinitialize('$standby->{name}')");
-	$standby->wait_for_log(qr/base backup done/, $offset);
+	$standby->wait_for_log(qr/base backup completed in/, $offset);
 	$cluster->wait_until_streaming;
 	$cluster->wait_until_replayed;
 	is($standby->sql('SELECT count(*), pg_is_in_recovery() FROM t'), '1000|t', "$when: it is a standby with all data");

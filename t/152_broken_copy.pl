@@ -37,7 +37,7 @@ my $offset = $standby->log_size;
 $leader->sql("SELECT pg_terminate_backend(pid) FROM pg_stat_replication");
 $standby->wait_for_log(qr/base backup failed/, $offset);
 # it removes what the first one has left, and then makes files anew
-$standby->wait_for_log(qr/base backup failed.*removing the remains of an unfinished copy/s, $offset);
+$standby->wait_for_log(qr/base backup failed.*copying from/s, $offset);
 $cluster->wait_for('the next try has begun', sub { files_in($table_there) });
 unlike($standby->log_text($offset), qr/not empty/, 'after the connection broke the next try begins anew');
 

@@ -50,7 +50,7 @@ $leader->wait_for_sql("SELECT count(*) = 1 FROM pg_extension WHERE extname = 'pa
 $standby->start;
 $cluster->wait_until_streaming;
 like($standby->log_text, qr/method "half": .* exit code 3/, 'a method failed half-way');
-like($standby->log_text, qr/base backup done/, 'and the next one made the copy');
+like($standby->log_text, qr/base backup completed in/, 'and the next one made the copy');
 
 # The program of the only method is not installed.
 $postgresql->{gone} = { command => "$cluster->{base}/not installed" };
@@ -59,7 +59,7 @@ reload();
 my $inode = (stat "$data/PG_VERSION")[1];
 my $offset = $standby->log_size;
 $leader->sql("SELECT patroni.reinitialize('$standby->{name}')");
-$standby->wait_for_log(qr/removal of the data directory (done|failed)/, $offset);
+$standby->wait_for_log(qr/removal of the data directory (completed|failed)/, $offset);
 like($standby->log_text($offset), qr/keeping the data directory until a base backup can start: program ".*" of method "gone" cannot be executed/,
 	'without a method that can be run nothing is removed, and the log says why');
 $cluster->wait_until_streaming;
@@ -72,7 +72,7 @@ use_methods(qw(delta basebackup));
 reload();
 $offset = $standby->log_size;
 $leader->sql("SELECT patroni.reinitialize('$standby->{name}')");
-$standby->wait_for_log(qr/base backup done/, $offset);
+$standby->wait_for_log(qr/base backup completed in/, $offset);
 $cluster->wait_until_streaming;
 like(PatroniCluster::slurp("$cluster->{base}/seen"), qr/^$inode /, 'a method with keep_data finds the old files');
 $cluster->wait_until_replayed;

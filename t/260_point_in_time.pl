@@ -92,7 +92,7 @@ $two->{config}{postgresql}{late} = { command => "cp -a $late $two->{data_directo
 $two->{config}{postgresql}{early} = { command => "cp -a $early $two->{data_directory}", no_params => 1 };
 $two->write_config;
 $two->start;
-$two->wait_for_log(qr/base backup done/);
+$two->wait_for_log(qr/base backup completed in/);
 like($two->log_text, qr/WARNING: .*method "late": the backup .* the leader left that timeline at .*\n.*HINT:  Take a new backup/,
 	'a backup from after the fork is rejected');
 unlike($two->log_text, qr/could not create replica with method "early"/, 'one from before it is accepted');
@@ -111,7 +111,7 @@ my $by_hand = "restore_command = '$restore_command'\nrecovery_target_name = 'goo
 PatroniCluster::spew("$data/postgresql.auto.conf", $by_hand);
 my $offset = $source->log_size;
 $source->start;
-$source->wait_for_log(qr/start as standby failed|start as standby done/, $offset);
+$source->wait_for_log(qr/start as standby failed|start as standby completed/, $offset);
 like($source->log_text($offset), qr/WARNING: .*recovery_target_name is set to 'good'\n.*HINT:  To finish this recovery/,
 	'a recovery target that was set by hand is not discarded');
 $source->stop;

@@ -73,7 +73,7 @@ $old->write_config;
 my $bgwriter = $new->sql(q{SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer'});
 kill 'STOP', $bgwriter;
 $old->start;
-$old->wait_for_log(qr/pg_rewind done/, $offset);
+$old->wait_for_log(qr/pg_rewind completed in/, $offset);
 $old->wait_for_sql('SELECT pg_is_in_recovery()');
 pass('the rewound member accepts connections while the leader is idle');
 kill 'CONT', $bgwriter;
@@ -100,7 +100,7 @@ $cluster->wait_until_replayed;
 $offset = $old->log_size;
 $old->start;
 $cluster->wait_until_streaming;
-like($old->log_text($offset), qr/removal of the data directory done/, 'without pg_rewind the directory is removed');
+like($old->log_text($offset), qr/removal of the data directory completed in/, 'without pg_rewind the directory is removed');
 check_saved($old, $offset, 'removal', @xids);
 ok(scalar(grep { -f "$_/00000002.history" } copies($old)), 'the history files are saved, too');
 
