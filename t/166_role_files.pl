@@ -63,8 +63,8 @@ for my $name (sort keys %templates)
 
 	my @lines = map { split /\n/, PatroniCluster::slurp($_) } $one->{log}, glob "$one->{directory}/*.log $one->{directory}/pgroot/pg_log/*";
 	# pg_createcluster has chosen a port, which is the file's where people use it
-	@lines = grep { !/parameters\.port: .* in the server's own files/ } @lines;
-	is(join("\n", grep { /no effect|left out|unknown key|patroni\.yml:\d/ } @lines), '', "$name: no warning of a key");
+	@lines = grep { !/parameters\.port: .* in PostgreSQL's own files/ } @lines;
+	is(join("\n", grep { /no effect|is ignored|ignored: |unknown setting|patroni\.yml:\d/ } @lines), '', "$name: no warning of a key");
 	is(join("\n", grep { /-pass\b/ } @lines), '', "$name: no password in a log");
 	$cluster->stop_etcd;
 }

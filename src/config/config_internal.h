@@ -23,7 +23,7 @@
 #define CONFIG_EXPANDED_MAX		(2 * 1024 * 1024)	/* bytes of keys and values, with aliases expanded */
 #define CONFIG_PROBLEMS_MAX		200
 
-#define WARNING_OF_PATRONI_TTL	"Patroni members in the same cluster want a ttl of at least 20"
+#define WARNING_OF_PATRONI_TTL	"Patroni members in the same cluster need a ttl of at least 20"
 
 /* How much all YAML documents of one configuration hold, with aliases expanded. */
 typedef struct YamlSize

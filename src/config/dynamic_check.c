@@ -116,7 +116,7 @@ say(const Check *check, const ConfigProblems *why, bool is_new, bool is_replaced
 	const char *effect = "";
 
 	if (!check->is_writer)
-		effect = is_replaced ? "; the value before stays in force" : "; it is left out";
+		effect = is_replaced ? "; the previous value remains in effect" : "; it is ignored";
 	else if (!is_new)
 		effect = "; it has no effect";
 	for (int i = 0; i < why->count; i++)
@@ -337,8 +337,7 @@ dynamic_warn_overridden(const json_t *config, const json_t *old, const json_t *l
 			if (!ascii_is_same(own, name) || json_is_null(own_value))
 				continue;
 			snprintf(key, sizeof(key), "postgresql.parameters.%.100s", name);
-			problem_at(problems, false, SOURCE, key,
-					   "the file of this node sets it as well, and wins there");
+			problem_at(problems, false, SOURCE, key, "this node's configuration file overrides it");
 		}
 	}
 }

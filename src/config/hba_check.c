@@ -21,10 +21,10 @@
 static const char *const types[] = { "local",	   "host",		   "hostssl", "hostnossl",
 									 "hostgssenc", "hostnogssenc", NULL };
 static const char *const includes[] = { "include", "include_if_exists", "include_dir", NULL };
-static const char *const methods[] = { "trust", "reject", "scram-sha-256", "md5",  "password",
-									   "gss",	"sspi",	  "ident",		   "peer", "ldap",
-									   "radius", "cert",  "pam",		   "bsd",  "oauth",
-									   NULL };
+static const char *const methods[] = { "trust",	   "reject", "scram-sha-256", "md5",
+									   "password", "gss",	 "sspi",		  "ident",
+									   "peer",	   "ldap",	 "radius",		  "cert",
+									   "pam",	   "bsd",	 "oauth",		  NULL };
 
 /*
  * Cut the next field out of *rest, without its quotes; NULL at the end of the

@@ -17,7 +17,7 @@ typedef struct Idle
 	const char *section; /* the rows, as in schema.c */
 	const char *name;	 /* NULL: every other one of the section */
 	const char *usual;	 /* "a|b": values that ask for what happens anyway, or NULL */
-	const char *instead; /* what happens instead, after "no effect in this release", or NULL */
+	const char *instead; /* what happens instead, after "no effect in this version", or NULL */
 } Idle;
 
 /* The first row that fits. */
@@ -29,11 +29,11 @@ static const Idle idles[] = {
 	  "the server parameter patroni.hold_consumers, which is on by default, keeps logical "
 	  "consumers behind the standbys" },
 	{ "raft", NULL, NULL,
-	  "the store is an etcd, which takes \"append_entries_period\" and \"min_timeout\"" },
+	  "the built-in DCS is etcd, which uses \"append_entries_period\" and \"min_timeout\"" },
 	{ "exhibitor", "poll_interval", "300",
-	  "the list is read after ten times ttl, and when no server answers" },
+	  "the list is read every 10 ttl, and when no server responds" },
 	{ "log", "traceback_level", "ERROR", NULL },
-	{ "log", "max_queue_size", "1000", "lines that nobody reads are counted, not kept" },
+	{ "log", "max_queue_size", "1000", "lines that cannot be written are counted and discarded" },
 	{ "log", "deduplicate_heartbeat_logs", NULL, "only changes are logged" },
 	{ "log", "loggers", NULL,
 	  "only patroni, patroni.ha, patroni.postgresql and patroni.api have a level, of DEBUG to "
@@ -102,7 +102,7 @@ idle_warn(const char *section, const char *name, const json_t *map, const char *
 		return;
 	if (strcmp(name, "loggers") == 0 && are_loggers_obeyed(json_object_get(map, name)))
 		return;
-	report(reporter, false, path, true, "\"%.100s\" has no effect in this release%s%s", name,
+	report(reporter, false, path, true, "\"%.100s\" has no effect in this version%s%s", name,
 		   idle != NULL && idle->instead != NULL ? ": " : "",
 		   idle != NULL && idle->instead != NULL ? idle->instead : "");
 }

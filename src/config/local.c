@@ -77,7 +77,7 @@ merge_text(LocalConfig *config, const char *text, size_t length, const char *nam
 	if (json_is_null(value) && may_be_empty)
 		ok = true;
 	else if (!json_is_object(value))
-		problem_at(problems, true, name, "", "the file does not contain a map of keys and values");
+		problem_at(problems, true, name, "", "the file does not contain a map of settings");
 	else
 		ok = document_patch(config->document, value, 0);
 	json_decref(value);
@@ -192,7 +192,7 @@ read_sources(LocalConfig *config, const char *path, char **environment, ConfigPr
 		bool is_empty = json_object_size(config->document) == 0;
 
 		problem_at(problems, is_empty, path, "", "could not find the file%s",
-		           is_empty ? "" : ", the environment alone is used");
+		           is_empty ? "" : "; using only the environment variables");
 		return ok && !is_empty;
 	}
 	return ok;

@@ -293,8 +293,8 @@ parameter_look(const char *name, int version, char *text, size_t size, char *pro
 	if (parameter_is_recovery(name))
 	{
 		snprintf(problem, problem_size,
-		         "\"%.100s\" is left out; a member follows the leader, and only recovery_conf of a "
-		         "bootstrap method has a target", name);
+		         "\"%.100s\" is ignored; standbys follow the leader, and only recovery_conf of a "
+		         "bootstrap method can set a recovery target", name);
 		return false;
 	}
 	if (rule == NULL)
@@ -304,10 +304,10 @@ parameter_look(const char *name, int version, char *text, size_t size, char *pro
 			return true;
 		if (version == 0)
 			snprintf(problem, problem_size,
-			         "\"%.100s\" is left out; it is no known parameter of any server version", name);
+			         "\"%.100s\" is ignored; no PostgreSQL version has such a parameter", name);
 		else
 			snprintf(problem, problem_size,
-			         "\"%.100s\" is left out; PostgreSQL %d has no such parameter", name,
+			         "\"%.100s\" is ignored; PostgreSQL %d has no such parameter", name,
 			         version / 10000);
 		return false;
 	}
@@ -332,11 +332,11 @@ parameter_look(const char *name, int version, char *text, size_t size, char *pro
 	if (ok)
 		return true;
 	if (rule->kind == GUC_BOOL)
-		snprintf(problem, problem_size, "left out: \"%.60s\" is not a boolean", text);
+		snprintf(problem, problem_size, "ignored: \"%.60s\" is not a boolean", text);
 	else if (rule->values != NULL)
-		snprintf(problem, problem_size, "left out: \"%.60s\" is not one of %s", text, rule->values);
+		snprintf(problem, problem_size, "ignored: \"%.60s\" is not one of %s", text, rule->values);
 	else
-		snprintf(problem, problem_size, "left out: \"%.60s\" is not a number%s", text, units_of(rule));
+		snprintf(problem, problem_size, "ignored: \"%.60s\" is not a number%s", text, units_of(rule));
 	return false;
 }
 
@@ -361,7 +361,7 @@ parameter_value_valid(const char *name, const json_t *value, char *problem, size
 	if (text != NULL && !parameter_is_controlled(name) && !json_is_null(value))
 	{
 		if (!value_to_text(value, text, text_size(value)))
-			snprintf(problem, size, "left out: the value is a list or a map");
+			snprintf(problem, size, "ignored: the value is a list or a map");
 		else
 			(void) parameter_look(name, 0, text, text_size(value), problem, size);
 	}
@@ -494,8 +494,8 @@ parameter_overruled(ConfigProblems *problems, const char *name, const char *own,
 	const Controlled *parameter = controlled_find(name);
 	const char *format =
 	    parameter != NULL && parameter->kind == CONTROLLED_FIXED
-	        ? "\"%s\" in the server's own files has no effect, postgresql.listen says \"%s\""
-	        : "\"%s\" in the server's own files has no effect, the cluster's configuration says \"%s\"";
+	        ? "\"%s\" in PostgreSQL's own files has no effect, postgresql.listen sets \"%s\""
+	        : "\"%s\" in PostgreSQL's own files has no effect, the dynamic configuration sets \"%s\"";
 
 	parameter_problem(problems, false, name, format, own, in_force);
 }
@@ -631,7 +631,7 @@ settings_server_parameters(const Settings *settings, int server_version_num, jso
 		if (!value_to_text(value, text, text_size(value)))
 		{
 			parameter_problem(problems, false, name,
-			                  "left out: the value is a list or a map%s%s", "", "");
+			                  "ignored: the value is a list or a map%s%s", "", "");
 			continue;
 		}
 		if (parameter_accept(name, server_version_num, text, text_size(value), problems))

@@ -50,9 +50,9 @@ take(const json_t *map, const char *instance, const char *key, char *to, size_t 
 	explicit_bzero(text, sizeof(text));
 	key_path(path, instance, key);
 	if (json_is_boolean(value))
-		report(reporter, true, path, false, "the value is not a text (put it in quotes)");
+		report(reporter, true, path, false, "the value is not a string (put it in quotes)");
 	else
-		report(reporter, true, path, false, "the value is not a text of at most %zu bytes",
+		report(reporter, true, path, false, "the value is not a string of at most %zu bytes",
 			   size - 1);
 	return false;
 }
@@ -100,7 +100,7 @@ take_instance(PgBouncer *to, const char *name, const json_t *map, const Reporter
 
 	key_path(path, name, NULL);
 	if (strlen(name) >= sizeof(to->name))
-		return report(reporter, true, path, true, "the name is too long, at most %zu bytes fit",
+		return report(reporter, true, path, true, "the name is too long, the limit is %zu bytes",
 		              sizeof(to->name) - 1);
 	strcpy(to->name, name);
 	ok = take(map, name, "host", to->host, sizeof(to->host), reporter);

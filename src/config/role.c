@@ -77,7 +77,7 @@ check_roles(const Merge *merge, const json_t *document)
 					 member_role_name(roles[k]), name);
 			if (parameter_is_controlled(name))
 				report(&merge->reporter, false, path, true,
-					   "\"%.64s\" has no effect here: it is the same on all members", name);
+					   "\"%.64s\" has no effect here: it must match on all members", name);
 		}
 	}
 }

@@ -546,7 +546,7 @@ check_slots(const char *path, const json_t *value, const Reporter *reporter)
 			continue;
 		value_show(name, slot, shown, sizeof(shown));
 		report(reporter, false, below, false,
-		       "%s is not a map that describes a slot; the slot is a physical one", shown);
+		       "%s is not a map that describes a slot; a physical slot is assumed", shown);
 	}
 }
 
@@ -631,7 +631,7 @@ check_value(const Key *key, const char *path, const json_t *value, const Reporte
 			break;
 		case KEY_LIST_OR_TEXT:
 			if (json_is_object(value))
-				wrong(reporter, path, key->name, value, "a list or a text");
+				wrong(reporter, path, key->name, value, "a list or a string");
 			break;
 		case KEY_OPTIONS:
 			if (is_scalar(value))
@@ -639,7 +639,7 @@ check_value(const Key *key, const char *path, const json_t *value, const Reporte
 			break;
 		case KEY_TEXT:
 			if (!is_scalar(value))
-				wrong(reporter, path, key->name, value, "a text");
+				wrong(reporter, path, key->name, value, "a string");
 			pitfalls_of_text(key->name, value, path, reporter);
 			break;
 		case KEY_COMMAND:
@@ -767,9 +767,9 @@ check_section(const json_t *map, const char *section, const char *path, const js
 				       near);
 			else if (near != NULL)
 				report(reporter, false, below, true,
-				       "unknown key \"%.100s\" has no effect; did you mean \"%s\"?", name, near);
+				       "unknown setting \"%.100s\" has no effect; did you mean \"%s\"?", name, near);
 			else if (!is_open)
-				report(reporter, false, below, true, "unknown key \"%.100s\" has no effect", name);
+				report(reporter, false, below, true, "unknown setting \"%.100s\" has no effect", name);
 			continue;
 		}
 		check_value(key, below, value, reporter);
@@ -824,7 +824,7 @@ check_preload(const char *path, const char *name, const json_t *value, bool is_e
 		return;
 	value_show(name, value, shown, sizeof(shown));
 	report(reporter, is_error, path, false,
-	       "%s is not a list of libraries with commas between them", shown);
+	       "%s is not a comma-separated list of libraries", shown);
 }
 
 /* Keys that are right where they stand but do nothing there. */
@@ -916,7 +916,7 @@ warn_local_only(const json_t *postgresql, const char *root, const Reporter *repo
 			snprintf(path, sizeof(path), "%s%spostgresql.%s", root, root[0] != '\0' ? "." : "",
 			         local_only[i]);
 			report(reporter, false, path, true,
-			       "\"%s\" has no effect here; it belongs to the file of each node", local_only[i]);
+			       "\"%s\" has no effect here; set it in each node's configuration file", local_only[i]);
 		}
 }
 
@@ -961,7 +961,7 @@ schema_check_dynamic(const json_t *document, const char *root, const Reporter *r
 		value_show(name, value, shown, sizeof(shown));
 		if (allowed == NULL)
 			report(reporter, false, path, true,
-			       "\"%s\" cannot be set here; it is taken from the file of each node", name);
+			       "\"%s\" cannot be set here; it comes from each node's configuration file", name);
 		else
 			report(reporter, true, path, false, "%s is not allowed for \"%s\": it must be %s",
 			       shown, name, allowed);

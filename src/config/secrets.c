@@ -199,10 +199,10 @@ resolve_one(const Resolver *resolver, json_t *section, const char *path, const j
 		return;
 	}
 	secret = read_secret(resolver, file_key, json_string_value(given));
-	if (secret != NULL && (json_object_set_new(section, key, secret) != 0 ||
-						   (place.source >= 0 &&
-							!places_add(places, path, place.source, place.key_line, place.key_column,
-										place.line, place.column, true))))
+	if (secret != NULL &&
+		(json_object_set_new(section, key, secret) != 0 ||
+		 (place.source >= 0 && !places_add(places, path, place.source, place.key_line,
+										   place.key_column, place.line, place.column, true))))
 		report(&resolver->reporter, true, file_key, false, "out of memory");
 }
 

@@ -322,10 +322,10 @@ take_text(const Merge *merge, const json_t *document, const char *dotted, char *
 	to[0] = '\0';
 	value_show(leaf ? leaf + 1 : dotted, value, shown, sizeof(shown));
 	if (json_is_string(value))
-		report(&merge->reporter, true, dotted, false, "the text is too long, at most %zu bytes fit",
+		report(&merge->reporter, true, dotted, false, "the value is too long, the limit is %zu bytes",
 		       size - 1);
 	else
-		report(&merge->reporter, true, dotted, false, "%s is not a text%s", shown,
+		report(&merge->reporter, true, dotted, false, "%s is not a string%s", shown,
 		       json_is_boolean(value) ? " (put it in quotes)" : "");
 	return false;
 }
@@ -628,7 +628,7 @@ merge_identity(Merge *merge, const json_t *document, bool with_name)
 	if (json_is_integer(document_get(document, "citus.group")) &&
 	    json_is_string(document_get(document, "citus.database")))
 		ok = report(&merge->reporter, true, "citus", true,
-		            "Citus clusters are not supported by this release");
+		            "Citus clusters are not supported");
 	return ok;
 }
 
@@ -785,7 +785,7 @@ merge_addresses(Merge *merge, const json_t *document)
 		to->connect_port = to->port;
 		if (strchr(to->listen_addresses, ',') != NULL || is_any_address(to->listen_addresses))
 			report(&merge->reporter, false, "postgresql.listen", false,
-			       "other members are told to connect to \"%s\"; set postgresql.connect_address",
+			       "other members would connect to \"%s\"; set postgresql.connect_address",
 			       to->connect_host);
 	}
 	else if (is_any_address(to->connect_host))
@@ -860,7 +860,7 @@ merge_postgresql(Merge *merge, const json_t *document)
 	ok = merge_credentials(merge, document, "rewind", &to->rewind) && ok;
 	if (!to->replication.exists)
 		ok = report(reporter, true, "postgresql.authentication.replication", true,
-		            "\"postgresql.authentication.replication\" is required: members replicate with it");
+		            "\"postgresql.authentication.replication\" is required: standbys connect with this role");
 	take_bool(merge, reporter, document, "postgresql.use_unix_socket", &to->use_unix_socket, false);
 	take_bool(merge, reporter, document, "postgresql.use_unix_socket_repl",
 	          &to->use_unix_socket_repl, false);

@@ -70,7 +70,7 @@ take_addresses(const Merge *merge, char *host_list, char *port_list, RemoteSourc
 
 	if (n_hosts < 0 || n_ports < 0 || (n_ports > 1 && n_ports != n_hosts))
 		return report(reporter, true, "standby_cluster", true,
-					  "name at most %d hosts, and one port for all or one for each", HOSTS_MAX);
+					  "specify at most %d hosts, and one port for all or one for each", HOSTS_MAX);
 	for (int i = 0; i == 0 || i < n_hosts; i++)
 	{
 		const char *port = ports[n_ports > 1 ? i : 0];
@@ -80,7 +80,7 @@ take_addresses(const Merge *merge, char *host_list, char *port_list, RemoteSourc
 			return report(reporter, true, "standby_cluster", true, "\"%.40s\" is not a port", port);
 		if (colon != NULL && strchr(colon + 1, ':') == NULL)
 			return report(reporter, true, "standby_cluster", true,
-						  "a host has no port in it, that belongs into \"port\"");
+						  "a host cannot include a port; set \"port\"");
 		if (!add_address(to->url, hosts[i], port_of(port)))
 			return report(reporter, true, "standby_cluster", true, "the list of hosts is too long");
 	}
@@ -104,7 +104,7 @@ merge_standby_cluster(Merge *merge, const json_t *document)
 		return false;
 	if (to->remote.slot[strspn(to->remote.slot, "abcdefghijklmnopqrstuvwxyz0123456789_")] != '\0')
 		return report(&merge->dynamic_reporter, true, "standby_cluster", true,
-					  "primary_slot_name may have the characters a to z, 0 to 9 and _");
+					  "primary_slot_name can contain only a to z, 0 to 9 and _");
 	if ((hosts[0] != '\0' || ports[0] != '\0') && !take_addresses(merge, hosts, ports, &to->remote))
 		return false;
 	to->is_standby_cluster =

@@ -120,7 +120,7 @@ next_event(Reader *reader, yaml_event_t *event)
 		mark = byte_place(reader, parser->problem_offset);
 		if (memchr(reader->text, '\0', reader->length) != NULL)
 			fail(reader, true, mark,
-			     "the text is not UTF-8 but perhaps UTF-16 without a byte order mark; save it as UTF-8");
+			     "the file is not UTF-8 but perhaps UTF-16 without a byte order mark; save it as UTF-8");
 		else if (strcmp(problem, "control characters are not allowed") == 0)
 			fail(reader, true, mark, "there is a control character; remove it");
 		else
@@ -342,20 +342,20 @@ warn_of_scalar(Reader *reader, const yaml_event_t *event, const json_t *value)
 		return;
 	if (text_has_odd_quote(text))
 		fail(reader, false, mark,
-		     "the value begins with a typographic quote, which is a part of it; use \" or '");
+		     "the value begins with a typographic quote, which becomes part of the value; use \" or '");
 	else if (text_has_odd_blank(text))
-		fail(reader, false, mark, "the value has a no-break space in it; type a blank instead");
+		fail(reader, false, mark, "the value contains a no-break space; replace it with a space");
 	if (text[0] == '\0' && event->data.scalar.anchor != NULL)
 		fail(reader, false, mark,
-		     "the value is empty, as \"&\" begins an anchor; put it in quotes if it is no anchor");
+		     "the value is empty, as \"&\" begins an anchor; put it in quotes if that is not intended");
 	else if (text_is_secret(key) &&
 	         text_is_cut_by_comment(reader->text, event->end_mark.line, event->end_mark.column))
 		fail(reader, false, mark,
-		     "the value ends before \"#\", which begins a comment; put it in quotes if it is none");
+		     "the value ends before \"#\", which begins a comment; put it in quotes if that is not intended");
 	else if (json_is_number(value) && is_literal(key) &&
 	         (!value_to_text(value, read, sizeof(read)) || strcmp(read, text) != 0))
 		fail(reader, false, mark,
-		     "the value is read as a number, whose digits are not those that were typed; put it in "
+		     "the value is read as a number, which changes its digits; put it in "
 		     "quotes");
 }
 
@@ -446,7 +446,7 @@ read_alias(Reader *reader, const yaml_event_t *event)
 		if (strcmp(anchor->name, name) != 0)
 			continue;
 		if (anchor->value == NULL)
-			return fail(reader, true, event->start_mark, "an alias stands inside its own anchor");
+			return fail(reader, true, event->start_mark, "an alias is used inside its own anchor");
 		if (!count_node(reader, event->start_mark, anchor->size.n_nodes) ||
 		    !count_bytes(reader, event->start_mark, anchor->size.n_bytes))
 			return NULL;
@@ -566,7 +566,7 @@ read_pair(Reader *reader, json_t *map, json_t *merged, const yaml_event_t *key_e
 	if (key_event->type != YAML_SCALAR_EVENT)
 	{
 		text_explain(reader->text, mark.line, mark.column, hint, sizeof(hint));
-		fail(reader, true, mark, "a key must be a plain text%s%s", hint[0] != '\0' ? ": " : "", hint);
+		fail(reader, true, mark, "a key must be a plain string%s%s", hint[0] != '\0' ? ": " : "", hint);
 		return false;
 	}
 	if (memchr(key, '\0', key_event->data.scalar.length) != NULL || strchr(key, CONFIG_SEP) != NULL)
@@ -584,7 +584,7 @@ read_pair(Reader *reader, json_t *map, json_t *merged, const yaml_event_t *key_e
 	}
 	if (text_has_odd_blank(key) || text_has_odd_quote(key))
 		fail(reader, false, mark,
-		     "the key has a no-break space or a typographic quote in it; type it again");
+		     "the key contains a no-break space or a typographic quote; type it again");
 	if (!is_merge && json_object_get(map, key) != NULL)
 		fail(reader, false, mark, "the key \"%.100s\" occurs twice, the last one wins", key);
 	if (!next_event(reader, &event))

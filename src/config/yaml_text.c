@@ -224,12 +224,11 @@ text_explain(const char *text, size_t line_number, size_t column, char *hint, si
 	before = at > line ? at[-1] : '\0';
 	hint[0] = '\0';
 	if (memchr(line, '\t', strspn(line, " \t")) != NULL)
-		snprintf(hint, size, "a tab cannot indent a line; use blanks");
+		snprintf(hint, size, "a tab cannot indent a line; use spaces");
 	else if (text_has_odd_blank(line))
-		snprintf(hint, size, "the line has a no-break space, which is no blank; type it again");
+		snprintf(hint, size, "the line contains a no-break space; replace it with a space");
 	else if (strncmp(line, "```", 3) == 0)
-		snprintf(hint, size,
-				 "the line is not YAML but from the page that the text was copied from");
+		snprintf(hint, size, "the line is a Markdown code fence; remove it");
 	else if (strstr(line, "{{") != NULL)
 		snprintf(hint, size, "a template was not filled in: {{ ... }}");
 	else if (text_is_assignment(text, line_number))
@@ -238,7 +237,8 @@ text_explain(const char *text, size_t line_number, size_t column, char *hint, si
 		snprintf(hint, size, "the closing quote (%c) is missing", *at);
 	else if (before == '[' && *at == ':')
 	{
-		snprintf(hint, size, "a value that begins with \"[\" and is no list has to be in quotes");
+		snprintf(hint, size,
+				 "a value that begins with \"[\" and is not a list has to be in quotes");
 		add_example(line, hint, size);
 	}
 	else if (*at != '\0' && strchr("*&!%@`|>,]}", *at) != NULL && column > 0)
@@ -251,7 +251,7 @@ text_explain(const char *text, size_t line_number, size_t column, char *hint, si
 		snprintf(hint, size,
 				 "a quote ends the value before the end of the line; between '...' write it twice");
 	else if (lacks_blank(line))
-		snprintf(hint, size, "a blank is missing after \":\"");
+		snprintf(hint, size, "a space is missing after \":\"");
 	else if (*at == ':')
 		snprintf(hint, size,
 				 "a value with \": \" in it has to be in quotes, and keys of one map begin in one "

@@ -148,7 +148,7 @@ client_call(Ctl *ctl, const CtlMember *member, const char *method, const char *e
 		return true;
 	*error = call.error;
 	if (error->message[0] == '\0')
-		error_set(error, "no answer from \"%s\"", url);
+		error_set(error, "no response from \"%s\"", url);
 	return false;
 }
 

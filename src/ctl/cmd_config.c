@@ -71,7 +71,7 @@ read_yaml_file(const char *path, Error *error)
 	if (value != NULL && !json_is_object(value))
 	{
 		json_decref(value);
-		error_set(error, "the file \"%s\" does not contain a map of keys and values", path);
+		error_set(error, "the file \"%s\" does not contain a map of settings", path);
 		return NULL;
 	}
 	return value;
@@ -391,7 +391,7 @@ edit_config(Ctl *ctl, CtlCluster *cluster, json_t *config, const char *before)
 			json_decref(edited);
 			return ctl_fail("%s", error.message[0] != '\0'
 									  ? error.message
-									  : "the configuration is not a map of keys and values");
+									  : "the configuration is not a map of settings");
 		}
 		config = edited;
 	}

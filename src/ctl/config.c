@@ -151,7 +151,7 @@ take_layout(Ctl *ctl)
 			ctl->layout = (CtlLayout) i;
 			return CTL_EXIT_OK;
 		}
-	return ctl_fail("The layout of tables is 3.0, 4.0 or 4.1");
+	return ctl_fail("The table layout must be 3.0, 4.0 or 4.1");
 }
 
 static int

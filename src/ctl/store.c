@@ -105,7 +105,7 @@ store_open(Store **opened, const Settings *settings, int group, Error *error)
 		if (dcs_is_refused(store->dcs) && why[0] != '\0')
 			*error = store->unreachable;
 		else
-			error_set(error, "could not read the store within %d seconds%s%s", STORE_WAIT_MS / 1000,
+			error_set(error, "could not read the DCS within %d seconds%s%s", STORE_WAIT_MS / 1000,
 				  why[0] != '\0' ? ": " : "", why);
 		store_close(store);
 		return false;

@@ -126,7 +126,7 @@ access_code(const Settings *settings, const Allowlist *list, const ClusterView *
 	code = password_code(settings, request, &has_password, text);
 	if (code == 0 && !is_of_members && !has_password && !asks_certificate && !allowlist_is_used(list))
 	{
-		*text = "access is denied: calls that change something need restapi.authentication "
+		*text = "access is denied: this request needs restapi.authentication "
 				"(username and password), restapi.allowlist or restapi.verify_client in the "
 				"configuration of this member";
 		return 403;

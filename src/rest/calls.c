@@ -396,7 +396,7 @@ start_config(SupervisorEnd *end, Call *call, const json_t *body)
 	/* also of a change that changes nothing here: elsewhere it may be otherwise by now */
 	if (!host_store_is_reachable(end->host))
 	{
-		call_end_text(call, 503, "the store cannot be reached");
+		call_end_text(call, 503, "the DCS is unreachable");
 		return;
 	}
 	/* patroni/api.py, do_PATCH_config(): an error page when there is nothing to patch */
@@ -420,7 +420,7 @@ start_move(SupervisorEnd *end, Call *call, const json_t *body)
 	if (!move.is_flush && !move_read(&move, call->kind == REST_SWITCHOVER, body, &answer))
 		call_end_move(call, &answer);
 	else if (!host_move(end->host, call->id, &move, call->seconds))
-		call_end_text(call, 503, "too many calls are under way, try again later");
+		call_end_text(call, 503, "too many requests are in progress, try again later");
 }
 
 static void
@@ -433,8 +433,9 @@ start_failsafe(SupervisorEnd *end, Call *call, const json_t *body)
 		call_end_text(call, 400, NULL);
 	else if (!supervisor_end_ask_consent(end, call->id, body))
 		call_end_text(call, 503,
-					  host_is_driving(end->host) ? "too many commands are under way"
-												 : "nobody controls this member at the moment");
+					  host_is_driving(end->host)
+						  ? "too many commands are in progress"
+						  : "neither the worker nor the supervisor accepts commands at the moment");
 }
 
 static void
@@ -452,7 +453,7 @@ start_command(SupervisorEnd *end, Call *call, const json_t *body)
 	else if (view == NULL || !view->is_loaded || !host_store_is_reachable(end->host))
 	{
 		/* the leader to copy from may be gone by now */
-		call_end_text(call, 503, "the store cannot be reached");
+		call_end_text(call, 503, "the DCS is unreachable");
 		return;
 	}
 	else
@@ -462,7 +463,7 @@ start_command(SupervisorEnd *end, Call *call, const json_t *body)
 		call_end(call, &result);
 		return;
 	}
-	baton_say(end->host, 1, NULL, "REST asks this member for: %s%s",
+	baton_say(end->host, 1, NULL, "received a REST API request: %s%s",
 			  command_kind(call->restart.command.kind),
 			  call->restart.command.is_scheduled ? " (scheduled)" : "");
 	call->state = CALL_QUEUED;
@@ -497,7 +498,8 @@ rest_call_seconds(const Settings *settings, RestCall call, const json_t *body)
 void
 calls_request(Calls *calls, RestCall kind, const json_t *body, RestCallDone done, void *arg)
 {
-	RestResult busy = { .status = 503, .text = "too many calls are under way, try again later" };
+	RestResult busy = { .status = 503,
+						.text = "too many requests are in progress, try again later" };
 	RestResult reloading = { .status = 202, .text = "reload scheduled" };
 	RestResult shutting = { .status = 202, .text = "shutdown scheduled" };
 	RestResult heard = { .status = 200, .text = "OK" };

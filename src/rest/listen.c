@@ -79,7 +79,7 @@ listen_open(const char *host, int port, Error *error)
 		families[1] = AF_INET;
 	}
 	snprintf(service, sizeof(service), "%d", port);
-	error_set(error, "cannot resolve the address");
+	error_set(error, "could not resolve the address");
 	for (int i = 0; i < 2 && fd < 0; i++)
 	{
 		struct addrinfo *list = NULL;
@@ -95,7 +95,7 @@ listen_open(const char *host, int port, Error *error)
 		freeaddrinfo(list);
 	}
 	if (fd < 0)
-		error_wrap(error, "could not listen at \"%s\" port %d", host, port);
+		error_wrap(error, "could not listen on \"%s\" port %d", host, port);
 	return fd;
 }
 

@@ -745,14 +745,14 @@ move(Rest *rest, const RestListen *listen, Error *error)
 		if (rest->server == NULL)
 		{
 			rest->server = listen_at(rest, &rest->listen, &ignored);
-			return error_wrap(error, "could not move the REST API");
+			return error_wrap(error, "could not change the address of the REST API");
 		}
 	}
 	else
 	{
 		server = listen_at(rest, listen, error);
 		if (server == NULL)
-			return error_wrap(error, "could not move the REST API");
+			return error_wrap(error, "could not change the address of the REST API");
 		server_stop(rest->server);
 		rest->server = server;
 	}

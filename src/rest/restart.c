@@ -216,7 +216,7 @@ restart_refused(RestRestart *restart, const char *sqlstate, const char *detail, 
 			snprintf(restart->text, sizeof(restart->text), "%s",
 			         words[0] != '\0' ? words
 			         : command->kind == HA_COMMAND_REINITIALIZE
-			             ? "nothing in this member took the request up in time"
+			             ? "the member did not start the request in time"
 			             : "restart failed");
 		refuse(result, 503, restart->text);
 	}

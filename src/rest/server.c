@@ -705,7 +705,7 @@ server_start(struct event_base *base, const ServerConfig *config, Error *error)
 	                       config->backlog, fd);
 	if (server->listener == NULL)
 	{
-		error_set(error, "could not listen at \"%s\" port %d: %s", config->host, config->port,
+		error_set(error, "could not listen on \"%s\" port %d: %s", config->host, config->port,
 		          strerror(errno));
 		close(fd);
 		free(server);

@@ -42,7 +42,9 @@ fail(Error *error, const char *what, const char *name)
 {
 	char reason[160] = "no reason given";
 
-	if (ERR_peek_last_error() != 0)
+	if (ERR_SYSTEM_ERROR(ERR_peek_error())) /* the later ones would only say "system lib" */
+		snprintf(reason, sizeof(reason), "%s", strerror(ERR_GET_REASON(ERR_peek_error())));
+	else if (ERR_peek_last_error() != 0)
 		ERR_error_string_n(ERR_peek_last_error(), reason, sizeof(reason));
 	ERR_clear_error();
 	return error_set(error, "could not %s \"%s\": %s", what, name, reason);

@@ -38,9 +38,9 @@ kept_config_note_file(const LocalConfig *local)
 	const json_t *initial = json_object_get(json_object_get(document, "bootstrap"), "dcs");
 
 	json_decref(file_part);
-	file_part = json_pack("{s:O?, s:O?, s:o?}", "scope", json_object_get(document, "scope"),
-						  "namespace", json_object_get(document, "namespace"), "bootstrap_dcs",
-						  json_deep_copy(initial));
+	file_part =
+		json_pack("{s:O?, s:O?, s:o?}", "scope", json_object_get(document, "scope"), "namespace",
+				  json_object_get(document, "namespace"), "bootstrap_dcs", json_deep_copy(initial));
 }
 
 /*

@@ -24,13 +24,14 @@ print_origin(const Settings *settings, const char *cache_path, bool is_cached, i
 	printf("# Settings of member \"%s\" of cluster \"%s\"; \"***\" stands for a secret.\n",
 		   settings->name, settings->scope);
 	if (is_cached)
-		printf("# Dynamic configuration: as the store last showed it, from \"%s\".\n", cache_path);
+		printf("# Dynamic configuration: as last read from the DCS, in \"%s\".\n", cache_path);
 	else if (error_number == ENOENT)
-		printf("# Dynamic configuration: that of a new cluster, as there is no copy of the store's "
+		printf("# Dynamic configuration: that of a new cluster, because there is no cached copy "
 			   "in \"%s\".\n",
 			   settings->data_dir);
 	else
-		printf("# Dynamic configuration: that of a new cluster, as \"%s\" could not be read: %s.\n",
+		printf("# Dynamic configuration: that of a new cluster, because \"%s\" could not be read: "
+			   "%s.\n",
 			   cache_path, strerror(error_number));
 }
 

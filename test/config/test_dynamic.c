@@ -45,11 +45,12 @@ test_one_bad_key_stops_no_other(void **state)
 	(void) state;
 	uses("{\"ttl\": 30, \"pause\": true}", NULL, "{\"ttl\": 30, \"pause\": true}", 0);
 	uses("{\"pause\": true, " STANDBY "}", NULL, "{\"pause\": true}", 1);
-	assert_non_null(find_problem(&problems, true, "dynamic configuration", "has no port in it"));
+	assert_non_null(
+		find_problem(&problems, true, "dynamic configuration", "cannot include a port"));
 	assert_string_equal(problems.items[0].key, "standby_cluster");
 	uses("{\"ttl\": \"abc\", \"pause\": true}", "{\"ttl\": 20, \"pause\": false}",
 		 "{\"ttl\": 20, \"pause\": true}", 1);
-	assert_non_null(find_problem(&problems, true, NULL, "the value before stays in force"));
+	assert_non_null(find_problem(&problems, true, NULL, "the previous value remains in effect"));
 	/* what was in force is no better */
 	uses("{\"ttl\": \"abc\", \"pause\": true}", "{\"ttl\": \"x\"}", "{\"pause\": true}", 1);
 	uses("{\"postgresql\": {\"use_pg_rewind\": true, \"database\": false, \"parameters\":"
@@ -128,7 +129,7 @@ test_all_that_is_empty_describes_a_physical_slot(void **state)
 	assert_int_equal(problems.count, 0);
 	/* the slot is there, so it must not go; but who writes this means something else */
 	assert_true(dynamic_validate("{\"slots\": {\"a\": \"logical\"}}", NULL, &problems));
-	assert_non_null(find_problem(&problems, false, NULL, "the slot is a physical one"));
+	assert_non_null(find_problem(&problems, false, NULL, "a physical slot is assumed"));
 }
 
 /* A section that another program has written refuses no pause. */

@@ -139,7 +139,7 @@ test_idle_keys_are_one_warning(void **state)
 		for (int i = 0; i < problems.count; i++)
 			n_warnings += !problems.items[i].is_error;
 		assert_int_equal(n_warnings, 1);
-		assert_non_null(find_problem(&problems, false, NULL, "has no effect in this release"));
+		assert_non_null(find_problem(&problems, false, NULL, "has no effect in this version"));
 		json_decref(document);
 		n_idle++;
 	}

@@ -37,14 +37,14 @@ typedef struct Limit
 	((int) sizeof("{'a':'','ttl':10,'loop_wait':5,'retry_timeout':3,'failsafe_mode':false}") - 1)
 
 static const Limit limits[] = {
-	{ "scope: s\n" RESTAPI STORE SERVER "name: ", "x", "", "", 127, "at most 127 bytes" },
-	{ "name: n\n" RESTAPI STORE SERVER "scope: ", "x", "", "", 127, "at most 127 bytes" },
-	{ IN_SERVER "namespace: ", "x", "", "", 127, "at most 127 bytes" },
-	{ IN_SERVER "site: ", "x", "", "", 63, "at most 63 bytes" },
-	{ IN_SERVER "      password: ", "x", "", "", 255, "at most 255 bytes" },
-	{ IN_SERVER "    rewind:\n      username: ", "x", "", "", 127, "at most 127 bytes" },
-	{ IN_SERVER "  bin_dir: /", "x", "", "", 1022, "at most 1023 bytes" },
-	{ IN_SERVER "  pre_promote: ", "x", "", "", 1023, "at most 1023 bytes" },
+	{ "scope: s\n" RESTAPI STORE SERVER "name: ", "x", "", "", 127, "limit is 127 bytes" },
+	{ "name: n\n" RESTAPI STORE SERVER "scope: ", "x", "", "", 127, "limit is 127 bytes" },
+	{ IN_SERVER "namespace: ", "x", "", "", 127, "limit is 127 bytes" },
+	{ IN_SERVER "site: ", "x", "", "", 63, "limit is 63 bytes" },
+	{ IN_SERVER "      password: ", "x", "", "", 255, "limit is 255 bytes" },
+	{ IN_SERVER "    rewind:\n      username: ", "x", "", "", 127, "limit is 127 bytes" },
+	{ IN_SERVER "  bin_dir: /", "x", "", "", 1022, "limit is 1023 bytes" },
+	{ IN_SERVER "  pre_promote: ", "x", "", "", 1023, "limit is 1023 bytes" },
 	{ IN_SERVER "  callbacks:\n    on_start: x", " 'a b'", "", "", 62, "64 words" },
 	{ IN_SERVER "  mine:\n    command: x", " a\\ b", "", "", 62, "64 words" },
 	{ IN_SERVER "bootstrap:\n  post_init: x", " a", "", "", 62, "64 words" },

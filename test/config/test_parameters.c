@@ -144,7 +144,7 @@ test_said_when_written(void **state)
 	                             "\"4G\" is not a number with the unit B, kB, MB, GB or TB"));
 	assert_non_null(find_problem(&found, false, NULL,
 	                             "with the unit us, ms, s, min, h or d"));
-	assert_non_null(find_problem(&found, false, NULL, "no known parameter"));
+	assert_non_null(find_problem(&found, false, NULL, "no PostgreSQL version has such a parameter"));
 	assert_non_null(find_problem(&found, false, NULL, "recovery_conf"));
 	assert_null(find_problem(&found, false, NULL, "work_mem"));
 	assert_null(find_problem(&found, false, NULL, "a.b"));

@@ -96,13 +96,15 @@ test_credential(void **state)
 	(void) state;
 	snprintf(variable, sizeof(variable), "CREDENTIALS_DIRECTORY=%s", test_directory);
 	write_text("secret", "loaded\n");
-	assert_true(load(SUPERUSER "      password_file: $CREDENTIALS_DIRECTORY/secret\n", environment));
+	assert_true(
+		load(SUPERUSER "      password_file: $CREDENTIALS_DIRECTORY/secret\n", environment));
 	assert_string_equal(settings.superuser.password, "loaded");
 	assert_true(
 		load(SUPERUSER "      password_file: ${CREDENTIALS_DIRECTORY}/secret\n", environment));
 	assert_int_equal(problems.count, 0);
 	assert_false(load(SUPERUSER "      password_file: $CREDENTIALS_DIRECTORY/not-loaded\n", NULL));
-	assert_non_null(find_problem(&problems, true, "patroni.yml:16:22", "LoadCredential=not-loaded"));
+	assert_non_null(
+		find_problem(&problems, true, "patroni.yml:16:22", "LoadCredential=not-loaded"));
 }
 
 static void

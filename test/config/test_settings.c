@@ -211,7 +211,7 @@ test_environment_wins(void **state)
 	assert_true(merge(MINIMAL, environment, NULL));
 	assert_int_equal(problems.count, 1);
 	assert_non_null(find_problem(&problems, false, "environment variable PATRONI_LOG_LOGGERS",
-	                             "\"loggers\" has no effect in this release"));
+	                             "\"loggers\" has no effect in this version"));
 	assert_string_equal(settings.name, "other");
 	assert_string_equal(settings.scope, "batman");
 	assert_string_equal(settings.dcs_hosts[0], "[::1]:2379");
@@ -472,7 +472,7 @@ test_timing(void **state)
 	times("{\"ttl\": 0, \"loop_wait\": 0, \"retry_timeout\": -4}", 2, 1, 1);
 	assert_true(merge(MINIMAL, NULL, "{\"ttl\": 19}"));
 	assert_non_null(find_problem(&problems, false, "dynamic configuration",
-	                             "Patroni members in the same cluster want a ttl of at least 20"));
+	                             "Patroni members in the same cluster need a ttl of at least 20"));
 }
 
 static void

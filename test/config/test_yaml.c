@@ -154,10 +154,10 @@ test_mistakes_are_explained(void **state)
 		{ "password: " SECRET ": x\n", "x.yml:1:20", "with \": \" in it has to be in quotes" },
 		{ "password: '" SECRET "'x'\n", "x.yml:1:22", "write it twice" },
 		{ "a: 1\npassword: \"" SECRET "\nb: 1\nc: 1\n", "x.yml:2:11", "closing quote (\") is missing" },
-		{ "a: 1\npassword:" SECRET "\nb: 1\n", "x.yml:2:1", "a blank is missing after \":\"" },
+		{ "a: 1\npassword:" SECRET "\nb: 1\n", "x.yml:2:1", "a space is missing after \":\"" },
 		{ "a:\n\tb: 1\n", "x.yml:2:1", "a tab cannot indent a line" },
 		{ "# x\na:\xc2\xa0x\n\n# y\nb: 1\n", "x.yml:2:1", "no-break space" },
-		{ "```yaml\na: 1\n```\n", "x.yml:1:1", "copied from" },
+		{ "```yaml\na: 1\n```\n", "x.yml:1:1", "Markdown code fence" },
 		{ "a:\r\n  b: 1\r\n\tc: 1\r\n", "x.yml:3:1", "a tab cannot indent a line" },
 		{ "a: 1\nb:\xc2\xa0x\nc: 1\n", "x.yml:2:1", "no-break space" },
 		{ "a:\n  b: 1\n c: 1\n", "x.yml:3:2", "in the same column" },
@@ -183,7 +183,7 @@ test_silent_mistakes_warn(void **state)
 		{ "scope: 007\n", "x.yml:1:8", "is read as a number" },
 		{ "a: \xe2\x80\x9c" SECRET "\xe2\x80\x9d\n", "x.yml:1:4", "typographic quote" },
 		{ "a: [host all\xc2\xa0" "all]\n", "x.yml:1:5", "no-break space" },
-		{ "a: 1\n\xc2\xa0 b: 1\n", "x.yml:2:1", "the key has a no-break space" },
+		{ "a: 1\n\xc2\xa0 b: 1\n", "x.yml:2:1", "the key contains a no-break space" },
 		{ "listen: '{{ ip }}:5432'\n", "x.yml:1:9", "template" },
 	};
 	static const char *const right[] = {

@@ -156,9 +156,9 @@ overruled_values_are_said(void **state)
 	assert_int_equal(problems.n_errors, 0);
 	assert_string_equal(problems.items[0].key, "postgresql.parameters.port");
 	assert_string_equal(problems.items[0].message,
-						"\"5433\" in the server's own files has no effect, postgresql.listen says \"5432\"");
-	assert_string_equal(problems.items[1].message, "\"300\" in the server's own files has no effect, "
-						"the cluster's configuration says \"100\"");
+						"\"5433\" in PostgreSQL's own files has no effect, postgresql.listen sets \"5432\"");
+	assert_string_equal(problems.items[1].message, "\"300\" in PostgreSQL's own files has no effect, "
+						"the dynamic configuration sets \"100\"");
 	config_problems_free(&problems);
 	config_problems_init(&problems);
 	put("postgresql.conf", "wal_keep_size = 1GB\n");

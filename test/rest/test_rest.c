@@ -1408,7 +1408,7 @@ test_failsafe(void **state)
 	} refusals[] = {
 		{ 500, "Running as a leader" },
 		{ 409, "\"node3\" leads, as far as this member knows" },
-		{ 503, "nobody controls this member at the moment" },
+		{ 503, "neither the worker nor the supervisor accepts commands at the moment" },
 	};
 	const char *body = "{\"name\":\"node2\",\"conn_url\":\"x\",\"api_url\":\"y\",\"slots\":{\"a\":1}}";
 	Node *node = *state;

@@ -180,7 +180,7 @@ test_engine_refusals(void **state)
 	restart.command.kind = HA_COMMAND_FLUSH_RESTART;
 	refused("42704", "", 404, "no restarts are scheduled");
 	restart.command.kind = HA_COMMAND_REINITIALIZE;
-	refused(NULL, NULL, 503, "nothing in this member took the request up in time");
+	refused(NULL, NULL, 503, "the member did not start the request in time");
 }
 
 int

@@ -38,6 +38,7 @@ static Settings settings;
 static LeasePage page;
 static HaPostgres postgres;
 static ClusterView view;
+static Error error; /* of the last configure() */
 static char answer[65536];
 static size_t body_length;
 static int n_before;
@@ -182,7 +183,6 @@ configure(const char *certificate, const char *key, json_t *more)
 					.want_overview = want_overview, .overview = give_overview };
 	RestListen listen = { .host = "127.0.0.1" };
 	json_t *restapi = json_pack("{}");
-	Error error;
 
 	if (more != NULL)
 		json_object_update(restapi, more);
@@ -495,6 +495,7 @@ test_wrong_start(void **state)
 	(void) state;
 	assert_false(configure("none.crt", "none.key", NULL));
 	assert_null(rest);
+	assert_non_null(strstr(error.message, "none.crt\": No such file"));
 	assert_false(configure("server.crt", "server.key",
 						   json_pack("{s:s}", "ciphers", "no such cipher")));
 	assert_false(configure("server.crt", "server.key",
