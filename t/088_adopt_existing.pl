@@ -135,7 +135,7 @@ my %own = map { $_->{name} => PatroniCluster::slurp(conf($_, 'postgresql.conf'))
 $cluster->start_etcd;
 my ($status, $out, $err) = $cluster->run_supervisor('--validate', $one->{yaml});
 is($status, 0, 'the file is valid');
-like($err, qr/warning: postgresql\.parameters\.max_worker_processes: "12" in the server's own files has no effect, the cluster's configuration says "8"/,
+like($err, qr/warning: postgresql\.parameters\.max_worker_processes: "12" in PostgreSQL's own files has no effect, the dynamic configuration sets "8"/,
 	'a value that will not be in force is a warning');
 unlike($err, qr/max_connections|wal_level|work_mem|shared_preload/, 'others are none');
 # A file for it can be had from the server itself.  What people have to add is named, and nothing is overwritten.
@@ -153,7 +153,7 @@ $text =~ s/"FIXME"/"filled in"/g;
 PatroniCluster::spew($generated, $text);
 ($status, $out, $err) = $cluster->run_supervisor('--validate', $generated);
 is($status, 0, 'it can be used as soon as that is done') or diag("$err$text");
-unlike($err, qr/in the server's own files has no effect/, 'and changes no setting');
+unlike($err, qr/in PostgreSQL's own files has no effect/, 'and changes no setting');
 
 for my $node ($one, $two)
 {

@@ -17,7 +17,7 @@ my $good = $cluster->key_json('config');
 my %offset = map { $_->{name} => $_->log_size } $one, $two;
 
 $cluster->edit_config({ ttl => 'abc' });
-$_->wait_for_log(qr/ignoring invalid setting "ttl" in the dynamic configuration\n.*ttl: "abc" is not an integer; the value before/, $offset{ $_->{name} })
+$_->wait_for_log(qr/ignoring invalid setting "ttl" in the dynamic configuration\n.*ttl: "abc" is not an integer; the previous value/, $offset{ $_->{name} })
   for $one, $two;
 ok(1, 'members say why they do not use it');
 

@@ -22,7 +22,7 @@ my $before = $cluster->key('config');
 
 # --- whoever writes is refused, with the key and the reason ---
 
-my $reason = 'standby_cluster: a host has no port in it, that belongs into "port"';
+my $reason = 'standby_cluster: a host cannot include a port; set "port"';
 
 for my $node ($one, $two)
 {

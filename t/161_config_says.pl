@@ -12,7 +12,7 @@ my $cluster = PatroniCluster->new('says', members => 1, dcs => { ttl => 20 }, co
 	$config->{log}{loggers} = { urllib3 => 'DEBUG' };
 });
 my ($node) = $cluster->nodes;
-my $no_effect = 'has no effect in this release';
+my $no_effect = 'has no effect in this version';
 
 sub count
 {
