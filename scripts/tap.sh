@@ -19,6 +19,9 @@ fi
 if grep -q "store => 'Consul'" "$@"; then
 	"$here/test-store.sh" consul consul
 fi
+if grep -q 'next-etcd' "$@"; then
+	"$here/next-etcd.sh" "${BUILD:-build}/stores/next-etcd"
+fi
 stage=$("$here/stage.sh") || exit 1
 if grep -q '^use StoreTests;' "$@" && [ -d "${BUILD:-build}/stores" ]; then
 	cp -r "${BUILD:-build}/stores/." "$stage/bin/"

@@ -28,7 +28,7 @@ sub file_with
 
 sub refusal { return (PatroniCluster::run_command([ 'patroni_store', file_with(@_) ]))[2]; }
 
-like(refusal(partner_addrs => [ '127.0.0.2:' . $store->port('peer') ]), qr/other.yml:\d+.*neither can outvote/, 'two machines are refused');
+like(refusal(partner_addrs => [ '127.0.0.2:' . $store->port('peer') ]), qr/other.yml:\d+.*cannot keep a quorum/, 'two machines are refused');
 like(refusal(password => undef), qr/raft.password.*required/, 'and so is a store without a password');
 
 $store->start_on($_) for $one, $two;
@@ -43,7 +43,7 @@ says(copy => qr/was this file copied/, 'a copied file takes nobody\'s place');
 $cluster->stop_beside('store-copy');
 
 PatroniCluster::remove_tree($store->data($one));
-says(node1 => qr/joining the store as a new server.*has a vote/s, 'the founder, whose disk is emptied, joins as a new server');
+says(node1 => qr/joining the etcd cluster as a new member.*has a vote/s, 'the founder, whose disk is emptied, joins as a new server');
 
 $cluster->stop_beside('store-node3', 'KILL');
 like(($store->ctl)[1], qr/127.0.0.3\S+ \| silent/, 'patroni_ctl shows who is missing');
@@ -88,9 +88,9 @@ for my $to ($outside, $store)
 	$cluster->run_beside('move', [ 'patroni_ctl', '-c', "$cluster->{base}/old.yml", qw(store move --force), $one->{yaml} ]);
 	$cluster->wait_for('the keys are copied', sub { PatroniCluster::slurp($log) =~ /reload it/ });
 	$_->reload for $cluster->standbys_of($leader);
-	$cluster->wait_for('the standby has moved', sub { PatroniCluster::slurp($log) =~ /Waiting for $leader->{name} to come/ });
+	$cluster->wait_for('the standby has moved', sub { PatroniCluster::slurp($log) =~ /Waiting for $leader->{name} to move/ });
 	$leader->reload;
-	$cluster->wait_for('the move ends', sub { PatroniCluster::slurp($log) =~ /Success: .* store$/m });
+	$cluster->wait_for('the move ends', sub { PatroniCluster::slurp($log) =~ /Success: .* DCS$/m });
 	$cluster->stop_beside('move');
 	$cluster->{store} = $to;
 	my (undef, $standby) = settle($cluster, 'a move');

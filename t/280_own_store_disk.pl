@@ -1,6 +1,7 @@
 # run as root
 # patroni_store keeps etcd's data and vote when the disk is full, when a file cannot be read, and when the
-# installed etcd does not run.  It moves etcd's leadership away from the host of a primary.
+# installed etcd does not run.  It moves etcd's leadership away from the host of a primary.  After a full disk on
+# one node, the cluster survives the loss of another.
 
 use strict;
 use warnings;
@@ -73,7 +74,7 @@ $store->start;
 	PatroniCluster::make_directory($programs);
 	PatroniCluster::spew("$programs/etcd", "#!/bin/sh\necho 'etcd Version: 3.2.0'\nexit 1\n");
 	chmod 0755, "$programs/etcd";
-	restart_with(sub { }, qr/version 3.2 is installed, but the other servers use 3/, 'and so is an etcd that is too old');
+	restart_with(sub { }, qr/version 3.2 is installed, but the other members use 3/, 'and so is an etcd that is too old');
 	$cluster->stop_beside('store-node3');
 }
 $store->start;
@@ -96,5 +97,28 @@ $store->put('members/b', qq({"conn_url":"postgres://$standby_host:5432/postgres"
 $store->put(leader => 'a');
 ok( $cluster->wait_for('the leadership moves', sub { leader_host() eq $standby_host }, every_ms => 500),
 	"etcd's leadership moves from the primary's host to a standby's");
+$store->put($_) for qw(members/a members/b leader);
+
+# The third node is a witness, and the cluster will need its vote.
+my ($primary, $standby) = start_writing($cluster);
+my $offset = -s $log;
+
+# The reserve would be created again while there is space, so it is moved into the filler.
+fill_disk();
+rename "$data/reserve", "$data/filler.2";
+$cluster->wait_for(
+	'etcd fails on the full disk',
+	sub {
+		# etcd has preallocated its log, so its database must grow
+		$store->put('ballast' . PatroniCluster::now_us(), 'x' x 300_000);
+		return substr(PatroniCluster::slurp($log), $offset) =~ /cannot start etcd: .*No space left on device/;
+	});
+$cluster->stop_beside("store-$primary->{name}", 'KILL');
+$primary->kill9;
+unlink "$data/filler", "$data/filler.2";
+is($cluster->wait_for_leader(not => $primary), $standby, 'after a full disk on one node, the loss of the primary leads to a failover');
+$cluster->{writers}[0]->wait_for_acks(5, after_us => PatroniCluster::now_us());
+is($cluster->lost_writes, 0, 'writes continue, and none is lost');
+is(voter_ids(), $ids, 'no etcd member was replaced');
 
 done_testing();

@@ -116,14 +116,13 @@ own_store_complete(json_t *document, const Reporter *reporter)
 		if (!json_is_string(member) ||
 			!split_address(json_string_value(member), host, sizeof(host), &port, PEER_PORT))
 			report(reporter, true, "members", false,
-				   "item %zu is not the address or name of a machine", i + 1);
+				   "item %zu is not the address or name of a node", i + 1);
 		else if (is_told || !is_this_machine(host))
 			continue;
 		else if (self != NULL)
-			report(
-				reporter, true, "members", false,
-				"\"%s\" and \"%s\" are both this machine; say which is meant by \"raft.self_addr\"",
-				json_string_value(self), json_string_value(member));
+			report(reporter, true, "members", false,
+				   "\"%s\" and \"%s\" are both this node; choose one with \"raft.self_addr\"",
+				   json_string_value(self), json_string_value(member));
 		else
 			self = member;
 	}
@@ -152,7 +151,7 @@ read_voter(const Merge *merge, const json_t *document, const char *dotted, const
 	if ((given != NULL && !value_to_int(given, NULL, &offset)) || offset < 1 - port ||
 		offset > 65535 - port)
 		return report(&merge->reporter, true, "raft.client_port_offset", false,
-					  "added to %d it is no port", port);
+					  "adding it to %d does not give a valid port", port);
 	join_address(voter->peer, sizeof(voter->peer), voter->host, port);
 	join_address(voter->client, sizeof(voter->client), voter->host, port + (int) offset);
 	return true;
@@ -199,16 +198,16 @@ take_voters(const Merge *merge, const json_t *document, OwnStore *store)
 			continue;
 		if (store->n_voters == OWN_STORE_VOTERS_MAX)
 			return report(&merge->reporter, true, list, false,
-						  "at most %d machines can run the store", OWN_STORE_VOTERS_MAX);
+						  "the built-in DCS can have at most %d members", OWN_STORE_VOTERS_MAX);
 		store->voters[store->n_voters++] = voter;
 	}
 	qsort(store->voters, (size_t) store->n_voters, sizeof(Voter), compare_voters);
 	store->self = find_voter(store, own.peer);
 	if (store->n_voters == 2 && store->self >= 0)
-		return report(&merge->reporter, true, list, false,
-					  "of two machines neither can outvote the other, so that the loss of either "
-					  "would stop all writes; "
-					  "name a third, which needs to run only patroni_store");
+		return report(
+			&merge->reporter, true, list, false,
+			"two nodes cannot keep a quorum, so the loss of either would stop all writes; "
+			"add a third node, which needs to run only patroni_store");
 	for (int i = 0; i < store->n_voters; i++)
 		if (find_voter(store, store->voters[i].client) >= 0)
 			return report(
@@ -225,12 +224,14 @@ take_password(const Merge *merge, const json_t *document, char *to, size_t size)
 		return false;
 	if (to[0] == '\0')
 		return report(&merge->reporter, true, "raft.password", true,
-					  "it is required, the same on all nodes: it keeps strangers out of the store; "
-					  "make one by \"openssl rand -hex 16\"");
+					  "it is required and must be the same on all nodes, because it controls "
+					  "access to the DCS; "
+					  "create one with \"openssl rand -hex 16\"");
 	if (strlen(to) < PASSWORD_MIN)
-		report(&merge->reporter, false, "raft.password", false,
-			   "one of less than %d characters can be guessed by anybody who reaches the store",
-			   PASSWORD_MIN);
+		report(
+			&merge->reporter, false, "raft.password", false,
+			"a password of fewer than %d characters can be guessed by anyone who reaches the DCS",
+			PASSWORD_MIN);
 	return true;
 }
 
@@ -272,7 +273,7 @@ own_store_settings(OwnStore *store, const LocalConfig *local, ConfigProblems *pr
 	memset(store, 0, sizeof(*store));
 	if (json_object_get(document, "raft") == NULL)
 		return report(&merge.reporter, true, "raft", true,
-					  "this configuration has no store of its own");
+					  "this configuration does not use the built-in DCS");
 	if (!local_config_has_secrets(local, "raft.", problems) ||
 		!take_voters(&merge, document, store) ||
 		!take_password(&merge, document, store->password, sizeof(store->password)))
@@ -283,7 +284,7 @@ own_store_settings(OwnStore *store, const LocalConfig *local, ConfigProblems *pr
 	if (store->heartbeat_ms < 1 || store->election_ms / 5 < store->heartbeat_ms ||
 		store->election_ms > 50000)
 		return report(&merge.reporter, true, "raft.min_timeout", false,
-					  "it has to be between five times \"append_entries_period\" and 50 seconds");
+					  "it must be between five times \"append_entries_period\" and 50 seconds");
 	if (store->self < 0)
 		return true;
 	self = &store->voters[store->self];

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * cmd_store.c
- *      patroni_ctl store: how the store is, and repairs of the cluster's own.
+ *      patroni_ctl store: the state of the DCS, and repairs of the built-in one.
  *-------------------------------------------------------------------------
  */
 #include "ctl/ctl.h"
@@ -26,20 +26,38 @@ is_configured(const OwnStore *store, const json_t *member)
 static void
 print_servers(const Ctl *ctl, json_t *rows)
 {
-	json_t *columns = json_pack("[s, s, s, s]", "Server", "State", "Size in MB", "Problem");
+	json_t *columns =
+		json_pack("[s, s, s, s, s]", "Server", "State", "Size in MB", "Problem", "Version");
 
 	ctl_print_rows(ctl->values[OPTION_FORMAT] != NULL ? ctl->values[OPTION_FORMAT] : "pretty", NULL,
-				   columns, "llrl", rows, "\t");
+				   columns, "llrll", rows, "\t");
 	json_decref(columns);
 	json_decref(rows);
 }
 
-/* "members": the store's own list; NULL: it has no majority. */
+/* The row of a configured node whose etcd does not respond.  "asked" has a quorum; -1 = none. */
+static json_t *
+absent_row(StoreAdmin *admin, int asked, const char *peer)
+{
+	json_t *row = json_pack("[s, s, s, s, s]", peer,
+							text_of(admin->answer, "founder")[0] != '\0' ? "empty" : "silent", "",
+							admin->error.message, text_of(admin->answer, "version"));
+	bool is_removed;
+
+	if (asked < 0 || !admin_is_removed(admin, asked, peer, &is_removed) || !is_removed)
+		return row;
+	json_decref(row);
+	return json_pack("[s, s, s, s, s]", peer, "removed", "",
+					 "it is still in \"members\"; \"store repair\" admits it again", "");
+}
+
+/* "members": etcd's own list, from "asked"; NULL: there is no quorum. */
 static int
-show_own(const Ctl *ctl, StoreAdmin *admin, const json_t *members)
+show_own(const Ctl *ctl, StoreAdmin *admin, int asked, const json_t *members)
 {
 	json_t *rows = json_array();
 	bool is_whole = true;
+	int n_with_data = 0;
 	const json_t *member;
 	VoterState state;
 	size_t i;
@@ -50,33 +68,62 @@ show_own(const Ctl *ctl, StoreAdmin *admin, const json_t *members)
 		bool answers = admin_look(admin, voter, &state);
 
 		is_whole &= answers && !state.is_learner && !state.is_full;
+		n_with_data += answers;
 		if (answers)
-			json_array_append_new(rows, json_pack("[s, s, I, s]", peer,
+			json_array_append_new(rows, json_pack("[s, s, I, s, s]", peer,
 												  state.leads		 ? "leader"
 												  : state.is_learner ? "joining"
 																	 : "voter",
 												  (json_int_t) (state.size_bytes >> 20),
-												  state.is_full ? "it is full" : ""));
+												  state.is_full ? "its database is full" : "",
+												  state.version));
 		else
-			json_array_append_new(
-				rows, json_pack("[s, s, s, s]", peer,
-								text_of(admin->answer, "founder")[0] != '\0' ? "empty" : "silent",
-								"", admin->error.message));
+			json_array_append_new(rows, absent_row(admin, asked, peer));
 	}
 	json_array_foreach(members, i, member)
 	{
 		if (is_configured(&admin->store, member))
 			continue;
 		is_whole = false;
-		json_array_append_new(rows,
-							  json_pack("[s, s, s, s]", admin_peer_of(member), "not configured", "",
-										"it still counts; \"store repair\" removes it"));
+		json_array_append_new(
+			rows, json_pack("[s, s, s, s, s]", admin_peer_of(member), "not configured", "",
+							"it still counts for the quorum; \"store repair\" removes it", ""));
 	}
 	print_servers(ctl, rows);
+	if (members == NULL && n_with_data == 0)
+		return ctl_fail(
+			"The DCS is not running. A new cluster starts when patroni_store runs on all "
+			"nodes; otherwise see the log of patroni_store");
 	if (members == NULL)
-		return ctl_fail("The store has no majority. Start patroni_store where it is silent; if the "
+		return ctl_fail("The DCS has no quorum. Start patroni_store on the silent nodes; if the "
 						"data is lost, see docs/recover.md");
-	return is_whole ? CTL_EXIT_OK : ctl_fail("The store works, but not all of its servers do");
+	return is_whole
+			   ? CTL_EXIT_OK
+			   : ctl_fail("The DCS has a quorum, but not all of its members are healthy voters");
+}
+
+/* Allow the configured nodes that were removed earlier to join again. */
+static int
+admit_configured(const Ctl *ctl, StoreAdmin *admin, int asked)
+{
+	for (int voter = 0; voter < admin->store.n_voters; voter++)
+	{
+		const char *peer = admin->store.voters[voter].peer;
+		bool is_removed;
+
+		if (!admin_is_removed(admin, asked, peer, &is_removed))
+			return ctl_fail("Could not read the list of removed nodes: %s", admin->error.message);
+		if (!is_removed)
+			continue;
+		if (!ctl->flags[OPTION_FORCE] &&
+			!ctl_confirm(
+				"%s was removed from the DCS, but is in this configuration. Admit it again?", peer))
+			return ctl_fail("Aborted repair");
+		if (!admin_set_removed(admin, asked, peer, false))
+			return ctl_fail("Could not admit %s: %s", peer, admin->error.message);
+		printf("Admitted %s\n", peer);
+	}
+	return CTL_EXIT_OK;
 }
 
 static int
@@ -85,16 +132,21 @@ repair_own(const Ctl *ctl, StoreAdmin *admin, int asked, const json_t *members)
 	const json_t *member;
 	VoterState state;
 	size_t i;
+	int status = admit_configured(ctl, admin, asked);
 
+	if (status != CTL_EXIT_OK)
+		return status;
 	json_array_foreach(members, i, member)
 	{
 		if (is_configured(&admin->store, member))
 			continue;
 		if (!ctl->flags[OPTION_FORCE] &&
-			!ctl_confirm("%s is not in this configuration. Remove it from the store?",
+			!ctl_confirm("%s is not in this configuration. Remove it from the DCS?",
 						 admin_peer_of(member)))
 			return ctl_fail("Aborted repair");
-		if (!admin_tell_of(admin, asked, "cluster/member/remove", member))
+		/* the record comes first, or the node could join again at once */
+		if (!admin_set_removed(admin, asked, admin_peer_of(member), true) ||
+			!admin_tell_of(admin, asked, "cluster/member/remove", member))
 			return ctl_fail("Could not remove %s: %s", admin_peer_of(member), admin->error.message);
 		printf("Removed %s\n", admin_peer_of(member));
 	}
@@ -103,9 +155,9 @@ repair_own(const Ctl *ctl, StoreAdmin *admin, int asked, const json_t *members)
 		if (!admin_look(admin, voter, &state) || state.is_learner)
 			continue;
 		if (!admin_make_room(admin, voter))
-			return ctl_fail("Could not make room on %s: %s", admin->store.voters[voter].peer,
+			return ctl_fail("Could not defragment %s: %s", admin->store.voters[voter].peer,
 							admin->error.message);
-		printf("Made room on %s\n", admin->store.voters[voter].peer);
+		printf("Defragmented %s\n", admin->store.voters[voter].peer);
 	}
 	return CTL_EXIT_OK;
 }
@@ -141,7 +193,7 @@ look_after_own(const Ctl *ctl, bool repairs)
 		json_t *members = asked >= 0 ? admin_members(&admin, asked) : NULL;
 
 		status = repairs && members != NULL ? repair_own(ctl, &admin, asked, members)
-											: show_own(ctl, &admin, members);
+											: show_own(ctl, &admin, asked, members);
 		json_decref(members);
 	}
 	admin_close(&admin);
@@ -156,8 +208,8 @@ show_other(Ctl *ctl)
 
 	if (cluster == NULL)
 		return CTL_EXIT_ERROR;
-	print_servers(ctl,
-				  json_pack("[[s, s, s, s]]", store_section(ctl->document), "answers", "", ""));
+	print_servers(
+		ctl, json_pack("[[s, s, s, s, s]]", store_section(ctl->document), "answers", "", "", ""));
 	cluster_unload(cluster);
 	return CTL_EXIT_OK;
 }

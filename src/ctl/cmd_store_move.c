@@ -80,7 +80,7 @@ copy_keys(const Move *move)
 				value = key.value;
 		if (store_write(move->new->store, value != NULL ? DCS_PUT : DCS_DELETE, *name, value, 0,
 						&error) != DCS_DONE)
-			return ctl_refuse("Could not write \"%s\" to the new store: %s", *name, error.message);
+			return ctl_refuse("Could not write \"%s\" to the new DCS: %s", *name, error.message);
 	}
 	return true;
 }
@@ -96,7 +96,8 @@ wait_for_members(Move *move, bool to_move)
 		char names[sizeof(move->said)] = "";
 
 		if (!group_is_paused(old))
-			return ctl_refuse("The cluster is not paused in the old store. Pause it there at once");
+			return ctl_refuse(
+				"The cluster is not paused in the old DCS. Pause it there immediately");
 		for (int i = 0; i < old->n_members; i++)
 			if (to_move ? group_find_member(new, old->members[i].known.name) == NULL
 						: !json_is_true(json_object_get(old->members[i].data, "pause")))
@@ -106,7 +107,7 @@ wait_for_members(Move *move, bool to_move)
 			return true;
 		if (strcmp(names, move->said) != 0)
 			printf("Waiting for%s to %s\n", names[0] != '\0' ? names : " the leader",
-				   to_move ? "come to the new store" : "pause");
+				   to_move ? "move to the new DCS" : "pause");
 		fflush(stdout);
 		memcpy(move->said, names, sizeof(names));
 		ctl_sleep(1);
@@ -120,9 +121,9 @@ begin(Move *move)
 	const CtlGroup *old = &move->old->groups[0];
 
 	if (old->leader[0] == '\0')
-		return ctl_refuse("The cluster has no leader in the store that it is to leave");
+		return ctl_refuse("The cluster has no leader in the old DCS");
 	if (!move->old_ctl->flags[OPTION_FORCE] &&
-		!ctl_confirm("There is no automatic failover until all members have moved. Go on?"))
+		!ctl_confirm("There is no automatic failover until all members have moved. Continue?"))
 		return ctl_refuse("Aborted move");
 	move->has_paused = !group_is_paused(old);
 	return (!move->has_paused || set_pause(move->old, true)) && wait_for_members(move, false) &&
@@ -139,17 +140,18 @@ run(Move *move)
 		return ctl_refuse("The two files do not have the same scope");
 	if (new->has_initialize &&
 		(!old->has_initialize || strcmp(old->initialize, new->initialize) != 0))
-		return ctl_refuse("The new store has another cluster of that name");
+		return ctl_refuse("The new DCS has another cluster with that name");
 	if (new->n_members > 0 && !group_is_paused(old))
-		return ctl_refuse("The cluster has members in that store already. If it has just left it, "
-						  "wait for a ttl");
+		return ctl_refuse("The cluster has members in that DCS already. If it has just left it, "
+						  "wait until ttl has passed");
 	if (new->n_members == 0 && !begin(move))
 		return false;
-	printf("Now name the new store in the file of each member, and reload it; the leader last.\n");
+	printf("Now set the new DCS in the configuration file of each member and reload it, the leader "
+		   "last.\n");
 	snprintf(move->said, sizeof(move->said), "?");
 	if (!wait_for_members(move, true) || (move->has_paused && !set_pause(move->new, false)))
 		return false;
-	printf("Success: the cluster is in the new store%s\n",
+	printf("Success: the cluster is in the new DCS%s\n",
 		   group_is_paused(&move->new->groups[0]) ? "; it is paused until \"patroni_ctl resume\""
 												  : "");
 	return true;

@@ -70,6 +70,7 @@ extern void host_close(Host *host);
 
 /* New local configuration; the host takes it over.  On false nothing changed. */
 extern bool host_configure(Host *host, LocalConfig *local, ConfigProblems *problems) MUST_CHECK;
+extern void host_withhold_bootstrap(Host *host, bool withholds);
 extern const Settings *host_settings(const Host *host); /* NULL before the first */
 /* Is the dynamic configuration of the view one that cannot be used? */
 extern bool host_refuses_dynamic(const Host *host);

@@ -115,6 +115,7 @@ struct Host
 	uint64_t refused_version; /* of a dynamic configuration that cannot be used */
 	ConfigProblems said;      /* warnings of the configuration that were given to somebody */
 	uint64_t partial_version; /* of one of which "dynamic" is what can be used */
+	bool withholds_bootstrap; /* see host_withhold_bootstrap() */
 	bool has_bad_source; /* "standby_cluster" is among what is left out */
 	HaSettings ha_settings;
 	json_t *failsafe_slots; /* owned; HaCommand.slots of the command with the id below */

@@ -82,7 +82,7 @@ settings_to_ha(Host *host)
 	ha->remove_data_directory_on_rewind_failure = settings->remove_data_directory_on_rewind_failure;
 	ha->remove_data_directory_on_diverged_timelines =
 		settings->remove_data_directory_on_diverged_timelines;
-	ha->may_bootstrap = settings->may_bootstrap;
+	ha->may_bootstrap = settings->may_bootstrap && !host->withholds_bootstrap;
 	ha->is_standby_cluster = settings->is_standby_cluster;
 	ha->remote = settings->remote;
 	ha->has_bad_source = host->has_bad_source && !settings->is_standby_cluster;
@@ -209,6 +209,18 @@ host_configure(Host *host, LocalConfig *local, ConfigProblems *problems)
 	if (dcs_view(host->dcs) != NULL)
 		queue_push_once(host, HA_INPUT_CLUSTER, &host->view_is_queued);
 	return true;
+}
+
+/* While this is on, the engine acts as if the configuration had no section "bootstrap". */
+void
+host_withhold_bootstrap(Host *host, bool withholds)
+{
+	if (host->withholds_bootstrap == withholds)
+		return;
+	host->withholds_bootstrap = withholds;
+	host->ha_settings.may_bootstrap = host->settings.may_bootstrap && !withholds;
+	if (host->is_driving)
+		queue_push(host, HA_INPUT_SETTINGS);
 }
 
 /* The settings in force; NULL before the first. */

@@ -16,17 +16,24 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "dcs/base64.h"
 #include "dcs/etcd3_internal.h"
 
 #define ANSWER_MS	 3000
 #define MAKE_ROOM_MS 120000
+
+/* Followed by a peer address.  The keys of database clusters begin with a slash. */
+#define REMOVED_PREFIX "patroni_store/removed/"
+
+#define LOCK_KEY	 "cGF0cm9uaV9zdG9yZS9sb2Nr" /* "patroni_store/lock" */
+#define LOCK_SECONDS 10
 
 /* Its "store" is filled in, the rest zeroed.  "names" as for own_keys_make(). */
 bool
 admin_open(StoreAdmin *admin, const char *names)
 {
 	if (!own_keys_make(&admin->keys, admin->store.password, names))
-		return error_set(&admin->error, "could not make a certificate for the store");
+		return error_set(&admin->error, "could not create a certificate for etcd");
 	return http_open(&admin->http, &admin->error);
 }
 
@@ -125,6 +132,7 @@ admin_look(StoreAdmin *admin, int voter, VoterState *state)
 	state->size_bytes = etcd3_number(json_object_get(admin->answer, "dbSize"));
 	state->used_bytes = etcd3_number(json_object_get(admin->answer, "dbSizeInUse"));
 	state->raft_index = etcd3_number(json_object_get(admin->answer, "raftIndex"));
+	snprintf(state->version, sizeof(state->version), "%s", text_of(admin->answer, "version"));
 	json_array_foreach(json_object_get(admin->answer, "errors"), i, error)
 	{
 		state->is_full |=
@@ -146,13 +154,14 @@ etcd_version_parse(const char *text, EtcdVersion *version)
 	return true;
 }
 
-/* The version that etcd's servers have agreed on: the lowest among them. */
+/* The version that etcd's members have agreed on: the lowest among them.  3.0 stands for none. */
 bool
 admin_cluster_version(StoreAdmin *admin, int voter, EtcdVersion *version)
 {
 	return admin_ask(admin, voter, "/version", NULL) &&
-		   (etcd_version_parse(text_of(admin->answer, "etcdcluster"), version) ||
-			error_set(&admin->error, "the servers have not agreed on a version yet"));
+		   ((etcd_version_parse(text_of(admin->answer, "etcdcluster"), version) &&
+			 (version->major > 3 || version->minor > 0)) ||
+			error_set(&admin->error, "they have not agreed on a version yet"));
 }
 
 /* A voter, but "except", that has a majority with it right now; -1: none. */
@@ -184,6 +193,91 @@ admin_peer_of(const json_t *member)
 	return peer != NULL ? peer : "";
 }
 
+/* The entry with that peer address in a list of members; borrowed.  NULL: there is none. */
+const json_t *
+admin_find_member(const json_t *members, const char *peer)
+{
+	for (size_t i = 0; i < json_array_size(members); i++)
+		if (strcmp(admin_peer_of(json_array_get(members, i)), peer) == 0)
+			return json_array_get(members, i);
+	return NULL;
+}
+
+/* For an entry of a list of members; NULL is none. */
+bool
+admin_is_learner(const json_t *member)
+{
+	return json_is_true(json_object_get(member, "isLearner"));
+}
+
+/*
+ * Take the lock for a change of membership; it expires after LOCK_SECONDS.  Returns a value for
+ * admin_unlock_membership(), or NULL.  Afterwards "voter" knows all earlier changes.
+ */
+json_t *
+admin_lock_membership(StoreAdmin *admin, int voter)
+{
+	json_t *lease;
+	Error why;
+
+	if (!admin_ask(admin, voter, "lease/grant", json_pack("{s:i}", "TTL", LOCK_SECONDS)))
+		return NULL;
+	lease = json_incref(json_object_get(admin->answer, "ID"));
+	if (admin_ask(admin, voter, "kv/txn",
+				  json_pack("{s:[{s:s, s:s, s:i}], s:[{s:{s:s, s:O}}]}", "compare", "key", LOCK_KEY,
+							"target", "CREATE", "create_revision", 0, "success", "request_put",
+							"key", LOCK_KEY, "lease", lease)))
+	{
+		if (json_is_true(json_object_get(admin->answer, "succeeded")))
+			return lease;
+		error_set(&admin->error, "another node is joining");
+	}
+	why = admin->error;
+	admin_unlock_membership(admin, voter, lease);
+	admin->error = why;
+	return NULL;
+}
+
+/* Release and free that lock.  NULL is fine. */
+void
+admin_unlock_membership(StoreAdmin *admin, int voter, json_t *lock)
+{
+	if (lock != NULL)
+		(void) admin_ask(admin, voter, "lease/revoke", json_pack("{s:o}", "ID", lock));
+}
+
+static bool
+ask_about_removal(StoreAdmin *admin, int voter, const char *path, const char *peer)
+{
+	char name[sizeof(REMOVED_PREFIX) + sizeof(admin->store.voters[0].peer)];
+	char *key;
+	bool ok;
+
+	snprintf(name, sizeof(name), REMOVED_PREFIX "%s", peer);
+	key = base64_encode(name, strlen(name));
+	ok = key != NULL ? admin_ask(admin, voter, path, json_pack("{s:s}", "key", key))
+					 : error_set(&admin->error, "out of memory");
+	free(key);
+	return ok;
+}
+
+/* Is "peer" recorded as removed by the operator?  This read needs a quorum. */
+bool
+admin_is_removed(StoreAdmin *admin, int voter, const char *peer, bool *is_removed)
+{
+	bool ok = ask_about_removal(admin, voter, "kv/range", peer);
+
+	*is_removed = ok && json_array_size(json_object_get(admin->answer, "kvs")) > 0;
+	return ok;
+}
+
+/* Write or delete that record.  etcd's own membership does not change. */
+bool
+admin_set_removed(StoreAdmin *admin, int voter, const char *peer, bool is_removed)
+{
+	return ask_about_removal(admin, voter, is_removed ? "kv/put" : "kv/deleterange", peer);
+}
+
 /* "cluster/member/remove" or "cluster/member/promote". */
 bool
 admin_tell_of(StoreAdmin *admin, int voter, const char *path, const json_t *member)
@@ -191,24 +285,54 @@ admin_tell_of(StoreAdmin *admin, int voter, const char *path, const json_t *memb
 	return admin_ask(admin, voter, path, json_pack("{s:s}", "ID", text_of(member, "ID")));
 }
 
-/* Forget old versions, shrink that server's file, and let it take writes again (etcd's "Maintenance"). */
+static bool
+has_member_id(const json_t *members, const json_t *id)
+{
+	for (size_t i = 0; i < json_array_size(members); i++)
+		if (json_equal(json_object_get(json_array_get(members, i), "ID"), id))
+			return true;
+	return false;
+}
+
+/* Clear the NOSPACE alarm of that member, and those of members that no longer exist. */
+static bool
+clear_alarms(StoreAdmin *admin, int voter, const json_t *own_id)
+{
+	json_t *members = admin_members(admin, voter);
+	bool ok = members != NULL && admin_ask(admin, voter, "maintenance/alarm", json_object());
+	json_t *alarms = ok ? json_incref(json_object_get(admin->answer, "alarms")) : NULL;
+
+	for (size_t i = 0; ok && i < json_array_size(alarms); i++)
+	{
+		json_t *id = json_object_get(json_array_get(alarms, i), "memberID");
+
+		if (json_equal(id, own_id) || (id != NULL && !has_member_id(members, id)))
+			ok = admin_ask(admin, voter, "maintenance/alarm",
+						   json_pack("{s:s, s:s, s:O}", "action", "DEACTIVATE", "alarm", "NOSPACE",
+									 "memberID", id));
+	}
+	json_decref(alarms);
+	json_decref(members);
+	return ok;
+}
+
+/* Compact and defragment that member's database, and clear its alarm (etcd's "Maintenance"). */
 bool
 admin_make_room(StoreAdmin *admin, int voter)
 {
-	json_t *alarm;
+	json_t *id;
 	bool ok;
 
 	if (!admin_ask(admin, voter, "maintenance/status", json_object()))
 		return false;
-	alarm = json_pack("{s:s, s:s, s:O}", "action", "DEACTIVATE", "alarm", "NOSPACE", "memberID",
-					  header_of(admin, "member_id"));
+	id = json_incref(header_of(admin, "member_id"));
 	/* refused if another has just done it */
 	(void) ask_within(
 		admin, voter, "kv/compaction",
 		json_pack("{s:O, s:b}", "revision", header_of(admin, "revision"), "physical", true),
 		MAKE_ROOM_MS);
 	ok = ask_within(admin, voter, "maintenance/defragment", json_object(), MAKE_ROOM_MS) &&
-		 admin_ask(admin, voter, "maintenance/alarm", json_incref(alarm));
-	json_decref(alarm);
+		 clear_alarms(admin, voter, id);
+	json_decref(id);
 	return ok;
 }

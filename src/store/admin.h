@@ -28,6 +28,7 @@ typedef struct VoterState
 	uint64_t size_bytes;
 	uint64_t used_bytes;
 	uint64_t raft_index;
+	char version[32]; /* of its etcd */
 } VoterState;
 
 typedef struct EtcdVersion
@@ -45,6 +46,14 @@ extern bool admin_cluster_version(StoreAdmin *admin, int voter, EtcdVersion *ver
 extern int admin_find_majority(StoreAdmin *admin, int except);
 extern json_t *admin_members(StoreAdmin *admin, int voter);
 extern const char *admin_peer_of(const json_t *member);
+extern const json_t *admin_find_member(const json_t *members, const char *peer);
+extern bool admin_is_removed(StoreAdmin *admin, int voter, const char *peer,
+							 bool *is_removed) MUST_CHECK;
+extern bool admin_set_removed(StoreAdmin *admin, int voter, const char *peer,
+							  bool is_removed) MUST_CHECK;
+extern bool admin_is_learner(const json_t *member);
+extern json_t *admin_lock_membership(StoreAdmin *admin, int voter);
+extern void admin_unlock_membership(StoreAdmin *admin, int voter, json_t *lock);
 extern bool admin_tell_of(StoreAdmin *admin, int voter, const char *path, const json_t *member);
 extern bool admin_make_room(StoreAdmin *admin, int voter);
 

@@ -9,6 +9,7 @@
  */
 #include "store/keeper.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -17,9 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -34,6 +33,7 @@
 
 #define STOP_WAIT_MS  10000
 #define ARGUMENTS_MAX 32
+#define INSTALL_HINT  "Install it: apt install etcd-server"
 
 static bool
 write_file(const char *name, const char *text, Error *error)
@@ -45,32 +45,11 @@ write_file(const char *name, const char *text, Error *error)
 		errno = ENOSPC; /* a short write does not set it */
 	ok = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t) strlen(text);
 	if (!ok)
-		error_set(error, "could not write file \"%s\" in the store's directory: %s", name,
+		error_set(error, "could not write file \"%s\" in \"raft.data_dir\": %s", name,
 				  strerror(errno));
 	if (fd >= 0)
 		close(fd);
 	return ok;
-}
-
-/* Make the data directory ours, and the working directory.  Before each child: it may have been removed. */
-bool
-child_prepare(Keeper *keeper, Error *error)
-{
-	static int lock = -1;
-	const char *directory = keeper->admin.store.data_dir;
-
-	if (lock >= 0)
-		close(lock);
-	if ((mkdir(directory, 0700) != 0 && errno != EEXIST) || chdir(directory) != 0 ||
-		(lock = open(".", O_RDONLY | O_CLOEXEC)) < 0)
-	{
-		error_set(error, "could not use directory \"%s\": %s", directory, strerror(errno));
-		error_hint(error, "Create it for this user, or name another as \"raft.data_dir\".");
-		return false;
-	}
-	if (flock(lock, LOCK_EX | LOCK_NB) != 0)
-		return error_set(error, "another patroni_store runs in \"%s\"", directory);
-	return true;
 }
 
 /* Write the certificates and the key that a child needs into the working directory. */
@@ -115,16 +94,17 @@ listen_at(const char *host, const char *address, Error *error)
 	int on = 1;
 	int fd;
 
-	error_set(error, "\"%s\" is no address to listen at", address);
+	error_set(error, "\"%s\" is not a valid listen address", address);
 	if (getaddrinfo(host, strrchr(address, ':') + 1, &hints, &found) != 0)
 		return -1;
 	fd = socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||
 		bind(fd, found->ai_addr, found->ai_addrlen) != 0 || listen(fd, SOMAXCONN) != 0)
 	{
-		error_set(error, "could not listen at \"%s\": %s", address, strerror(errno));
-		error_hint(error,
-				   "Is that an address of this machine, and does no other program use the port?");
+		error_set(error, "could not listen on \"%s\": %s", address, strerror(errno));
+		error_hint(
+			error,
+			"Check that this node has that address, and that no other program uses the port.");
 		if (fd >= 0)
 			close(fd);
 		fd = -1;
@@ -143,12 +123,16 @@ accept_tls(struct event_base *base, void *tls)
 static void
 answer_in_lobby(struct evhttp_request *request, void *context)
 {
-	const Keeper *keeper = context;
+	Keeper *keeper = context;
+	bool had_data = marker_exists(&keeper->marker);
 
-	evbuffer_add_printf(evhttp_request_get_output_buffer(request),
-						"{\"message\":\"this server of the store has no data yet; its log says "
-						"whom it waits for\",\"founder\":\"%s\",\"token\":\"%s\"}",
-						keeper->admin.store.voters[0].peer, keeper->token);
+	evbuffer_add_printf(
+		evhttp_request_get_output_buffer(request),
+		"{\"message\":\"%s; see the log of patroni_store on that node\","
+		"\"founder\":\"%s\",\"token\":\"%s\",\"version\":\"%ld.%ld\",\"had_data\":%s}",
+		had_data ? "its etcd data is missing" : "it has no etcd data yet",
+		keeper->admin.store.voters[0].peer, keeper->token, keeper->version.major,
+		keeper->version.minor, had_data ? "true" : "false");
 	evhttp_send_reply(request, HTTP_SERVUNAVAIL, NULL, NULL);
 }
 
@@ -196,6 +180,19 @@ child_start_lobby(Keeper *keeper, Error *error)
 
 /* ---------------------------------------------------------------- etcd */
 
+/* etcd exits if an option such as "--data-dir=." is also set as ETCD_DATA_DIR. */
+static void
+unset_variable_of(const char *option)
+{
+	char name[64] = "ETCD_";
+	size_t length = strlen(name);
+
+	for (option += strlen("--"); *option != '\0' && *option != '=' && length < sizeof(name) - 1;
+		 option++)
+		name[length++] = (char) (*option == '-' ? '_' : toupper((unsigned char) *option));
+	unsetenv(name);
+}
+
 /* Returns only if it cannot be run. */
 static void
 run_etcd(const Keeper *keeper, const json_t *members)
@@ -232,6 +229,8 @@ run_etcd(const Keeper *keeper, const json_t *members)
 			 keeper->token, store->heartbeat_ms, store->election_ms);
 	for (i = 0; i < ARGUMENTS_MAX - 1; i++)
 		arguments[i] = strsep(&rest, " ");
+	for (i = 1; arguments[i] != NULL; i++)
+		unset_variable_of(arguments[i]);
 	/* its own servers are not behind a proxy */
 	setenv("NO_PROXY", "*", 1);
 	local_config_scrub_environment();
@@ -257,15 +256,15 @@ child_start_etcd(Keeper *keeper, const json_t *members, Error *error)
 	if (read(report[0], &why, sizeof(why)) > 0)
 	{
 		error_set(error, "could not run \"etcd\": %s", strerror(why));
-		error_hint(error, "Install it: apt install etcd-server");
+		error_hint(error, INSTALL_HINT);
 	}
 	close(report[0]);
 	return keeper->child != 0 && why == 0;
 }
 
-/* The version of the installed etcd, from "etcd --version".  No other child may be running. */
+/* Set "version" of the Keeper from "etcd --version".  No other child may be running. */
 bool
-child_etcd_version(Keeper *keeper, EtcdVersion *version, Error *error)
+child_etcd_version(Keeper *keeper, Error *error)
 {
 	struct pollfd readable = { .events = POLLIN };
 	char output[256] = "";
@@ -288,8 +287,11 @@ child_etcd_version(Keeper *keeper, EtcdVersion *version, Error *error)
 	close(ends[0]);
 	child_stop(keeper, SIGKILL);
 	number = text_after(output, "etcd Version: ");
-	return (number != NULL && etcd_version_parse(number, version)) ||
-		   error_set(error, "\"etcd --version\" does not print a version");
+	if (number != NULL && etcd_version_parse(number, &keeper->version))
+		return true;
+	error_set(error, "could not run \"etcd --version\"");
+	error_hint(error, INSTALL_HINT);
+	return false;
 }
 
 /* Collects one that has ended. */

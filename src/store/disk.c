@@ -13,6 +13,7 @@
  */
 #include "store/disk.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
@@ -40,6 +41,24 @@ free_mb(void)
 	if (statvfs(".", &status) != 0)
 		return -1;
 	return (int64_t) (status.f_bavail * status.f_frsize / MEGABYTE);
+}
+
+/* Is there a log file, as etcd's wal.Exist() requires?  True also if that is unknown. */
+bool
+disk_has_data(void)
+{
+	DIR *directory = opendir("member/wal");
+	const struct dirent *entry;
+	bool has_data;
+
+	if (directory == NULL)
+		return errno != ENOENT;
+	errno = 0;
+	while ((entry = readdir(directory)) != NULL && strstr(entry->d_name, ".wal") == NULL)
+		;
+	has_data = entry != NULL || errno != 0;
+	closedir(directory);
+	return has_data;
 }
 
 /* Write, flush and remove a small file.  On false, errno has the cause as well. */

@@ -11,6 +11,7 @@
 
 #include "base/error.h"
 
+extern bool disk_has_data(void);
 extern bool disk_takes_writes(Error *error) MUST_CHECK;
 extern bool disk_has_room(Error *error) MUST_CHECK;
 extern bool disk_can_read(const char *directory, Error *error) MUST_CHECK;

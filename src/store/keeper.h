@@ -1,17 +1,19 @@
 /*-------------------------------------------------------------------------
  *
  * keeper.h
- *      patroni_store: runs this node's server of the cluster's own store, an etcd.
+ *      patroni_store: runs this node's member of the built-in etcd cluster.
  *
  * Invariants:
- *  (1) A server without data never takes the place that it had: it has forgotten whom it
- *      voted for and what it confirmed.  It is removed, and joins as a new one.
- *  (2) A store is founded only by the first of the voters, when all others say themselves
- *      that they have no data.  They join it in the same way.
- *  (3) Who joins has no vote until it has all data.
- *  (4) Data is put aside only while the others have a majority without it, and only when
+ *  (1) A member without data never resumes its old identity, because it has forgotten its
+ *      votes and what it has acknowledged.  It is removed, and joins as a new member.
+ *  (2) One node creates the etcd cluster, and only when all nodes report that they have no
+ *      data and never had any.  The others join it.
+ *  (3) A joining member has no vote until it has all data.
+ *  (4) Data is set aside only while the others have a quorum without it, and only when
  *      neither the disk nor the installed etcd explains why it does not start.
- *  (5) The data of a server that never had a vote does not replace data that was put aside.
+ *  (5) The data of a member that never had a vote does not replace data that was set aside.
+ *  (6) A node that "patroni_ctl store repair" has removed does not join until that command
+ *      admits it again.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_STORE_KEEPER_H
@@ -20,28 +22,66 @@
 #include <sys/types.h>
 
 #include "store/admin.h"
+#include "supervisor/log.h"
+#include "supervisor/marker.h"
 
-/* In the data directory, beside etcd's "member". */
+/* In the data directory. */
 #define AUTHORITY_FILE	 "ca.crt"
 #define CERTIFICATE_FILE "node.crt"
 #define KEY_FILE		 "node.key"
+#define DATA			 "member"
+#define BROKEN_DATA		 "member.broken"
+#define JOINING_FILE	 "joining" /* exists until the member that owns DATA has had a vote */
+
+#define SOON_MS 300
+#define LOOK_MS 2000
 
 typedef struct Keeper
 {
 	StoreAdmin admin;
-	char token[32]; /* of this run: nobody else has it */
-	pid_t child;	/* etcd, or who answers in its place; 0 = none */
+	const char *config_path;		/* NULL: the environment is the configuration */
+	char start_directory[PATH_MAX]; /* relative paths start here */
+	char token[32];					/* identifies this process */
+	Marker marker;					/* exists once this node has been a voter */
+	EtcdVersion version;			/* of the installed etcd, when it was last checked */
+	pid_t child;					/* etcd or the lobby; 0 = none */
+	bool is_supervised;				/* a child of patroni_supervisor */
+	bool is_not_needed;				/* supervised, and a separate patroni_store runs */
 	bool is_stopping;
+	bool is_forming;	 /* not all voters of a new cluster have joined */
+	bool lobby_is_stale; /* what the lobby reports may have changed */
 	char said[ERROR_TEXT_MAX];
 } Keeper;
 
 /* keeper.c */
 extern bool keeper_run(Keeper *keeper, Error *error) MUST_CHECK;
+extern void keeper_block_signals(void);
+extern bool keeper_rest(Keeper *keeper, int wait_ms);
+extern void keeper_say(Keeper *keeper, LogLevel level, const char *detail, const char *hint,
+					   const char *format, ...) PRINTF_LIKE(5, 6);
+
+/* join.c */
+extern bool join_start_etcd(Keeper *keeper, Error *error) MUST_CHECK;
+extern bool join_is_barred(Keeper *keeper, int voter);
+extern bool join_version_fits(Keeper *keeper, int voter, Error *error) MUST_CHECK;
+extern void join_ask_for_vote(Keeper *keeper);
+
+/* readiness.c */
+extern void readiness_begin(Keeper *keeper);
+extern void readiness_check(Keeper *keeper, int voter);
+
+/* lock.c */
+extern bool lock_directory(Keeper *keeper, Error *error) MUST_CHECK;
+extern void lock_give_way(Keeper *keeper);
+
+/* reload.c */
+extern bool reload_read_settings(OwnStore *store, const char *path, LogLevel error_level,
+								 bool logs_warnings) MUST_CHECK;
+extern void reload_members(Keeper *keeper);
 
 /* child.c */
-extern bool child_prepare(Keeper *keeper, Error *error) MUST_CHECK;
 extern bool child_write_keys(Keeper *keeper, Error *error) MUST_CHECK;
-extern bool child_etcd_version(Keeper *keeper, EtcdVersion *version, Error *error) MUST_CHECK;
+extern bool child_etcd_version(Keeper *keeper, Error *error) MUST_CHECK;
 extern bool child_start_lobby(Keeper *keeper, Error *error) MUST_CHECK;
 extern bool child_start_etcd(Keeper *keeper, const json_t *members, Error *error) MUST_CHECK;
 extern bool child_is_alive(Keeper *keeper);

@@ -16,7 +16,8 @@
 #include "base/version.h"
 #include "dcs/errand.h"
 #include "store/keeper.h"
-#include "supervisor/log.h"
+#include "supervisor/built_in_dcs.h"
+#include "supervisor/notify.h"
 
 enum
 {
@@ -28,24 +29,29 @@ enum
 static void
 print_help(void)
 {
-	printf("patroni_store runs this machine's server of a cluster's own consensus store.\n"
-		   "\n"
-		   "Usage:\n"
-		   "  patroni_store CONFIG              run in the foreground\n"
-		   "  patroni_store --validate CONFIG   check what it needs of a configuration\n"
-		   "  patroni_store --help\n"
-		   "  patroni_store --version\n"
-		   "\n"
-		   "CONFIG is the file of patroni_supervisor; only \"members\" and \"raft\" are needed.\n"
-		   "The server is an etcd, which is set up, watched, and replaced if it loses its data.\n"
-		   "\n"
-		   "Signals:\n"
-		   "  TERM, INT   stop the server, end\n"
-		   "\n"
-		   "Exit codes:\n"
-		   "  0  it was told to end\n"
-		   "  1  it cannot go on (trying again may help)\n"
-		   "  2  the command line, the configuration or the user is wrong\n");
+	printf(
+		"patroni_store runs this node's member of the built-in DCS, an etcd cluster.\n"
+		"\n"
+		"Usage:\n"
+		"  patroni_store CONFIG                run in the foreground\n"
+		"  patroni_store --supervised CONFIG   the same, until a separate patroni_store starts;\n"
+		"                                      used by patroni_supervisor\n"
+		"  patroni_store --validate CONFIG     check the settings that it uses\n"
+		"  patroni_store --help\n"
+		"  patroni_store --version\n"
+		"\n"
+		"CONFIG is the file of patroni_supervisor; only \"members\" and \"raft\" are needed.\n"
+		"The etcd member is created, monitored, and rebuilt if it loses its data.\n"
+		"\n"
+		"Signals:\n"
+		"  TERM, INT   stop etcd and exit\n"
+		"  HUP         reload the list of members\n"
+		"\n"
+		"Exit codes:\n"
+		"  0  it was stopped by a signal\n"
+		"  1  it cannot continue (trying again may help)\n"
+		"  2  the command line, the configuration or the user is wrong\n"
+		"  3  with --supervised: a separate patroni_store is running\n");
 }
 
 /* Its name and all of its addresses: etcd compares a certificate with where a server calls from. */
@@ -80,49 +86,43 @@ list_names(const char *host, char *names)
 	freeifaddrs(list);
 }
 
-/* False: it was said why not. */
-static bool
-read_settings(OwnStore *store, const char *path)
-{
-	LocalConfig *local = NULL;
-	ConfigProblems problems;
-	bool ok;
-
-	config_problems_init(&problems);
-	ok = local_config_read(&local, path, environ, &problems) &&
-		 own_store_settings(store, local, &problems);
-	for (int i = 0; i < problems.count; i++)
-		log_problem(problems.items[i].is_error ? LOG_LEVEL_FATAL : LOG_LEVEL_WARNING,
-					&problems.items[i]);
-	config_problems_free(&problems);
-	local_config_free(local);
-	if (ok && store->self < 0)
-		log_write(LOG_LEVEL_FATAL, "this machine is none of the store's servers",
-				  "None of \"members\" is its host name or one of its addresses.",
-				  "Say which one it is by \"raft.self_addr\".");
-	return ok && store->self >= 0;
-}
-
 static int
 run(Keeper *keeper)
 {
 	const OwnStore *store = &keeper->admin.store;
 	char names[ERRAND_PATH_MAX] = "";
 	uint64_t token = 0;
+	Error error = { .message = "" };
 	bool ok = getrandom(&token, sizeof(token), 0) == sizeof(token) ||
-			  error_set(&keeper->admin.error, "could not get a random number");
+			  error_set(&error, "could not get a random number");
 
 	snprintf(keeper->token, sizeof(keeper->token), "%016" PRIx64, token);
 	list_names(store->voters[store->self].host, names);
 	signal(SIGPIPE, SIG_IGN);
-	log_format(LOG_LEVEL_LOG, "starting patroni_store %s as \"%s\", one of %d, in \"%s\"",
-			   PATRONI_BGW_VERSION, store->voters[store->self].peer, store->n_voters,
-			   store->data_dir);
-	ok = ok && admin_open(&keeper->admin, names) && keeper_run(keeper, &keeper->admin.error);
+	if (getcwd(keeper->start_directory, sizeof(keeper->start_directory)) == NULL)
+		strcpy(keeper->start_directory, "/");
+	marker_init(&keeper->marker, keeper->config_path, STORE_MARKER_KIND,
+				store->voters[store->self].peer);
+	/* a supervised one must not speak for the supervisor's unit */
+	if (keeper->is_supervised)
+		unsetenv("NOTIFY_SOCKET");
+	notify_init();
+	ok = ok && lock_directory(keeper, &error);
+	if (ok && !keeper->is_stopping)
+	{
+		log_format(LOG_LEVEL_LOG, "starting patroni_store %s as \"%s\", one of %d, in \"%s\"",
+				   PATRONI_BGW_VERSION, store->voters[store->self].peer, store->n_voters,
+				   store->data_dir);
+		ok = admin_open(&keeper->admin, names)
+				 ? keeper_run(keeper, &error)
+				 : error_set(&error, "%s", keeper->admin.error.message);
+	}
 	if (!ok)
-		log_error(LOG_LEVEL_FATAL, &keeper->admin.error);
+		log_error(LOG_LEVEL_FATAL, &error);
 	admin_close(&keeper->admin);
-	return ok ? STORE_EXIT_OK : STORE_EXIT_TROUBLE;
+	if (!ok)
+		return STORE_EXIT_TROUBLE;
+	return keeper->is_not_needed ? STORE_EXIT_NOT_NEEDED : STORE_EXIT_OK;
 }
 
 int
@@ -130,19 +130,25 @@ main(int argc, char **argv)
 {
 	static Keeper keeper;
 	bool validates = argc > 1 && strcmp(argv[1], "--validate") == 0;
-	const char *word = argv[1 + validates];
+	bool is_supervised = argc > 1 && strcmp(argv[1], STORE_OPTION_SUPERVISED) == 0;
+	int n_options = validates || is_supervised;
+	const char *word = argv[1 + n_options];
 
+	if (!validates)
+		keeper_block_signals();
+	keeper.config_path = word;
+	keeper.is_supervised = is_supervised;
 	if (word != NULL && strcmp(word, "--help") == 0)
 		print_help();
 	else if (word != NULL && strcmp(word, "--version") == 0)
 		printf("patroni_store %s\n", PATRONI_BGW_VERSION);
-	else if (word != NULL && (word[0] == '-' || argc > 2 + validates))
+	else if (word != NULL && (word[0] == '-' || argc > 2 + n_options))
 	{
 		fprintf(stderr, "patroni_store: unknown argument \"%s\"\nTry \"patroni_store --help\".\n",
 				word[0] == '-' ? word : argv[argc - 1]);
 		return STORE_EXIT_USAGE;
 	}
-	else if (!read_settings(&keeper.admin.store, word))
+	else if (!reload_read_settings(&keeper.admin.store, word, LOG_LEVEL_FATAL, !is_supervised))
 		return STORE_EXIT_USAGE;
 	else if (!validates && geteuid() == 0)
 	{

@@ -21,19 +21,20 @@ print_help(void)
 	printf("patroni_supervisor runs one member of a PostgreSQL high availability cluster.\n"
 		   "\n"
 		   "Usage:\n"
-		   "  patroni_supervisor [--trace FILE] CONFIG   run in the foreground\n"
-		   "  patroni_supervisor --validate CONFIG       check a configuration, show its problems;\n"
-		   "                                             exit code 0: it can be used, 1: it cannot\n"
-		   "                                             -p, --print: then show the settings, too\n"
+		   "  patroni_supervisor [--trace FILE] [--no-store] CONFIG\n"
+		   "                                             run in the foreground\n"
+		   "  patroni_supervisor --validate CONFIG       check a configuration and show its problems;\n"
+		   "                                             exit code 0: it is valid, 1: it is not\n"
+		   "                                             -p, --print: also show the settings\n"
 		   "                                             -i, --ignore-listen-port: accepted, as in\n"
 		   "                                             Patroni; ports in use are never an error\n"
-		   "  patroni_supervisor --print CONFIG          show the settings in force, and where each\n"
-		   "                                             comes from, without secrets\n"
+		   "  patroni_supervisor --print CONFIG          show the effective settings and their\n"
+		   "                                             sources, without secrets\n"
 		   "  patroni_supervisor --generate-config [--dsn DSN] [FILE]\n"
-		   "                                             write a configuration for a server that\n"
-		   "                                             runs already, to take it over\n"
+		   "                                             write a configuration for a running\n"
+		   "                                             standalone server, to convert it\n"
 		   "  patroni_supervisor --generate-sample-config [FILE]\n"
-		   "                                             write one for a new cluster\n"
+		   "                                             write a configuration for a new cluster\n"
 		   "  patroni_supervisor --help\n"
 		   "  patroni_supervisor --version\n"
 		   "\n"
@@ -41,13 +42,17 @@ print_help(void)
 		   "PATRONI_CONFIGURATION or the PATRONI_* variables are the configuration.\n"
 		   "Run it as the user that owns the data directory.\n"
 		   "\n"
-		   "With --trace, what it and the worker inside the server decide from is recorded\n"
-		   "in FILE, at most %d MB, readable by this user only, without passwords.\n"
+		   "With the built-in DCS it also runs patroni_store, unless one is running\n"
+		   "already or --no-store is given.\n"
+		   "\n"
+		   "With --trace, the inputs of all decisions are recorded in FILE: at most %d MB,\n"
+		   "readable by this user only, without passwords.\n"
 		   "\n"
 		   "Signals:\n"
-		   "  TERM, INT   hand over leadership, stop the server, end; twice: stop it at once\n"
-		   "  HUP         read the configuration again\n"
-		   "  QUIT        end, and leave the server running\n"
+		   "  TERM, INT   release the leader lock, stop PostgreSQL and exit;\n"
+		   "              twice: stop PostgreSQL immediately\n"
+		   "  HUP         reload the configuration\n"
+		   "  QUIT        exit, and leave PostgreSQL running\n"
 		   "\n"
 		   "Exit codes:\n",
 		   (int) (TRACE_LIMIT / (1024 * 1024)));
@@ -74,6 +79,7 @@ main(int argc, char **argv)
 	bool print = false;
 	bool generate = false;
 	bool sample = false;
+	bool runs_store = true;
 	const char *ignores_port = NULL;
 	const char *dsn = NULL;
 	const char *config_path = NULL;
@@ -104,6 +110,8 @@ main(int argc, char **argv)
 			print = true;
 			ignores_port = "-i";
 		}
+		else if (strcmp(word, "--no-store") == 0)
+			runs_store = false;
 		else if (strcmp(word, "--generate-config") == 0)
 			generate = true;
 		else if (strcmp(word, "--generate-sample-config") == 0)
@@ -144,9 +152,9 @@ main(int argc, char **argv)
 	if (geteuid() == 0)
 	{
 		log_write(LOG_LEVEL_FATAL, "patroni_supervisor cannot be run as root",
-				  "The server refuses to run as root, and so does what starts it.",
+				  "PostgreSQL refuses to run as root.",
 				  "Run it as the user that owns the data directory, for example \"postgres\".");
 		return SUPERVISOR_EXIT_WRONG_USER;
 	}
-	return supervisor_run(config_path, trace_path);
+	return supervisor_run(config_path, trace_path, runs_store);
 }

@@ -321,6 +321,7 @@ supervisor_reload(Supervisor *supervisor)
 					  NULL, NULL);
 			supervisor->must_write_files = true;
 			configure_rest(supervisor);
+			built_in_dcs_configure(supervisor->built_in_dcs, local);
 			supervisor_end_send_config(&supervisor->end);
 		}
 		json_decref(old);
@@ -563,6 +564,7 @@ turn(Supervisor *supervisor)
 {
 	int64_t now_ms = clock_now_ms();
 
+	built_in_dcs_turn(supervisor->built_in_dcs);
 	host_process(supervisor->host, now_ms);
 	namesake_turn(supervisor);
 	if (supervisor->is_over)
@@ -724,7 +726,8 @@ make_parts(Supervisor *supervisor, Error *error)
 							 ? NULL
 							 : probes_create(supervisor->processes, supervisor->page);
 	supervisor->bouncers = supervisor->probes == NULL ? NULL : bouncers_create(supervisor);
-	if (supervisor->bouncers == NULL)
+	supervisor->built_in_dcs = built_in_dcs_create(supervisor);
+	if (supervisor->bouncers == NULL || supervisor->built_in_dcs == NULL)
 		return error_set(error, "out of memory");
 	if (!host_open(&supervisor->host, HA_HOME_SUPERVISOR, supervisor->page, &host_ops, error))
 		return false;
@@ -785,6 +788,7 @@ close_parts(Supervisor *supervisor)
 	if (supervisor->tasks != NULL)
 		task_runner_free(supervisor->tasks);
 	host_close(supervisor->host);
+	built_in_dcs_free(supervisor->built_in_dcs);
 	if (supervisor->postmaster != NULL)
 		postmaster_free(supervisor->postmaster);
 	process_table_free(supervisor->processes);
@@ -880,6 +884,7 @@ start_and_run(Supervisor *supervisor, LocalConfig *local, const Settings *settin
 		log_error(LOG_LEVEL_FATAL, &error);
 		return SUPERVISOR_EXIT_TROUBLE;
 	}
+	built_in_dcs_configure(supervisor->built_in_dcs, local);
 	notify_ready();
 	return run_loop(supervisor);
 }
@@ -933,7 +938,7 @@ keep_trace_path(Supervisor *supervisor, const char *path)
 
 /* Run until told to stop.  Returns an exit code. */
 int
-supervisor_run(const char *config_path, const char *trace_path)
+supervisor_run(const char *config_path, const char *trace_path, bool runs_store)
 {
 	Supervisor *supervisor = calloc(1, sizeof(Supervisor));
 	char **environment = copy_environment();
@@ -950,6 +955,7 @@ supervisor_run(const char *config_path, const char *trace_path)
 	}
 	supervisor->config_path = config_path;
 	supervisor->environment = environment;
+	supervisor->runs_store = runs_store;
 	supervisor->page_fd = supervisor->listen_fd = -1;
 	keep_trace_path(supervisor, trace_path);
 	notify_init();

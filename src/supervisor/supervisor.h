@@ -29,9 +29,10 @@ typedef enum SupervisorExit
 
 /*
  * Run until told to stop.  "trace_path": where to record the engine's inputs,
- * or NULL.  Returns an exit code: one of the above, or that of the engine.
+ * or NULL.  "runs_store": start patroni_store if it is needed and does not run.
+ * Returns an exit code: one of the above, or that of the engine.
  */
-extern int supervisor_run(const char *config_path, const char *trace_path);
+extern int supervisor_run(const char *config_path, const char *trace_path, bool runs_store);
 /* Print the problems of a configuration, one a line.  Returns an exit code. */
 extern int supervisor_print(const char *config_path);
 /* Write a configuration for the server that "dsn" (NULL: as psql does) leads to; "path" NULL: to stdout. */

@@ -25,6 +25,7 @@
 #include "node/supervisor_end.h"
 #include "rest/calls.h"
 #include "rest/rest.h"
+#include "supervisor/built_in_dcs.h"
 #include "supervisor/callback.h"
 #include "supervisor/leader_log.h"
 #include "supervisor/pgbouncer.h"
@@ -89,6 +90,8 @@ typedef struct Supervisor
 	Watchdog watchdog;
 	Bouncers *bouncers;
 	Survey *survey;
+	BuiltInDcs *built_in_dcs;
+	bool runs_store; /* patroni_store is started unless a separate one runs */
 	Rest *rest;
 
 	struct event *host_event;

@@ -512,7 +512,7 @@ test_stores(void **state)
 	store_refused("zookeeper: {hosts: x, set_acls: {me: [RAED]}}\n", "permissions are a list of");
 	store_refused("kubernetes: {labels: {a: b}}\n", "outside of a pod");
 	store_refused("raft: {self_addr: 'a:2', partner_addrs: ['a:3', 'a:4'], password: x}\n", "client_port_offset");
-	store_refused("members: [127.0.0.1, 127.0.0.1:2390, b]\nraft: {self_addr: b, password: x}\n", "neither can outvote");
+	store_refused("members: [127.0.0.1, 127.0.0.1:2390, b]\nraft: {self_addr: b, password: x}\n", "cannot keep a quorum");
 	assert_true(merge(MINIMAL "consul: {port: 8501}\n", NULL, NULL));
 	assert_string_equal(settings.dcs_driver, "consul");
 	assert_string_equal(settings.dcs_hosts[0], "127.0.0.1:8501");

@@ -13,6 +13,14 @@ use constant PASSWORD => 'a secret of the store';
 sub front { return 'store-node1'; }
 sub data { my ($self, $node) = @_; return "$self->{directory}/$node->{name}"; }
 
+# The file that records that this node has had etcd data.
+sub marker
+{
+	my ($self, $node) = @_;
+
+	return "$node->{directory}/etcd-" . $self->peer($node->{number}) . '.initialized';
+}
+
 sub host
 {
 	my ($self, $number) = @_;
@@ -20,24 +28,39 @@ sub host
 	return $self->{cluster}{is_namespaced} ? "$self->{cluster}{subnet}.$number.2" : "127.0.0.$number";
 }
 
+sub peer { my ($self, $number) = @_; return $self->host($number) . ':' . $self->port('peer'); }
+
+# The numbers of the nodes that run patroni_store; a test can set {voters}.
+sub voters { my ($self) = @_; return @{ $self->{voters} // [ 1 .. 3 ] }; }
+
 sub section
 {
 	my ($self, $node) = @_;
-	my @peers = map { $self->host($_) . ':' . $self->port('peer') } 1 .. 3;
+	my @peers = map { $self->peer($_) } $self->voters;
+	my $own = $self->peer($node->{number});
 	my %raft = (password => $self->{password} // PASSWORD, data_dir => $self->data($node), client_port_offset => $self->port('client') - $self->port('peer'));
 
 	return members => \@peers, raft => \%raft if $self->{cluster}{is_namespaced};
-	return raft => { %raft, self_addr => splice(@peers, $node->{number} - 1, 1), partner_addrs => \@peers };
+	return raft => { %raft, (map { (self_addr => $_) } grep { $_ eq $own } @peers), partner_addrs => [ grep { $_ ne $own } @peers ] };
 }
 
-sub start_on
+sub write_file
 {
 	my ($self, $node) = @_;
 	my $file = "$node->{directory}/store.yml";
 
-	return if $self->{cluster}{beside}{"store-$node->{name}"};
 	PatroniCluster::spew($file, PatroniCluster::yaml({ $self->section($node) }));
-	$self->{cluster}->run_beside("store-$node->{name}", [ $node->{clock} ? $node->{clock}->words : (), 'patroni_store', $file ], in => $node->{name});
+	return $file;
+}
+
+# @environment: words like "PATH=...".
+sub start_on
+{
+	my ($self, $node, @environment) = @_;
+
+	return if $self->{cluster}{beside}{"store-$node->{name}"};
+	return $self->{cluster}->run_beside("store-$node->{name}",
+		[ $node->{clock} ? $node->{clock}->words : (), 'env', @environment, 'patroni_store', $self->write_file($node) ], in => $node->{name});
 }
 
 # Exit status and output of "patroni_ctl store".
@@ -53,7 +76,7 @@ sub start
 {
 	my ($self) = @_;
 
-	$self->start_on($_) for ($self->{cluster}->nodes)[ 0 .. 2 ];
+	$self->start_on($_) for ($self->{cluster}->nodes)[ map { $_ - 1 } $self->voters ];
 	$self->{cluster}->wait_for('all servers of the store vote', sub { ($self->ctl)[0] == 0 }, every_ms => 500);
 }
 
@@ -73,6 +96,15 @@ sub call
 		push @{ $self->{order} }, shift @{ $self->{order} };
 	}
 	return;
+}
+
+# etcd's members as "peer address=ID", sorted; a learner has a "?" after its ID.
+sub members
+{
+	my ($self) = @_;
+	my $list = $self->{cluster}->wait_for('etcd lists its members', sub { $self->call('cluster/member/list', {}) });
+
+	return join ' ', sort map { ($_->{peerURLs}[0] =~ s{^https://}{}r) . "=$_->{ID}" . ($_->{isLearner} ? '?' : '') } @{ $list->{members} };
 }
 
 sub get

@@ -1,0 +1,283 @@
+/*-------------------------------------------------------------------------
+ *
+ * built_in_dcs.c
+ *      The supervisor's duties towards the built-in DCS.
+ *
+ * It runs patroni_store as a child unless a separate one runs.  The child itself finds out
+ * which is the case (store/lock.c), and is not started again once it was not needed.
+ *
+ * It also withholds the bootstrap of PostgreSQL while the etcd cluster is incomplete, and on
+ * a node that has had data.  An external DCS prevents the latter by its key "initialize";
+ * the built-in one can disappear together with the data.
+ *-------------------------------------------------------------------------
+ */
+#include "supervisor/built_in_dcs.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "config/own_store.h"
+#include "supervisor/log.h"
+#include "supervisor/marker.h"
+#include "supervisor/supervisor_internal.h"
+#include "supervisor/task_work.h"
+
+#define PROGRAM			"patroni_store"
+#define RESTART_SECONDS 2
+
+struct BuiltInDcs
+{
+	Supervisor *supervisor;
+	bool is_used;  /* the configuration has "raft" */
+	bool is_voter; /* and this node is one of its members */
+	char data_dir[SETTINGS_PATH_MAX];
+
+	pid_t child; /* 0 = none */
+	bool is_not_needed;
+	struct event *restart_timer;
+
+	Marker etcd_marker;
+	Marker postgres_marker;
+	bool has_had_data; /* postgres_marker exists */
+	bool has_warned;
+};
+
+/* ---------------------------------------------------------------- patroni_store */
+
+/* In the child.  Prefers the program that is installed beside this one. */
+static void
+run_store(const Supervisor *supervisor, pid_t parent)
+{
+	const char *arguments[] = { PROGRAM, STORE_OPTION_SUPERVISED, supervisor->config_path, NULL };
+	char own[PATH_MAX] = "";
+	char path[PATH_MAX + sizeof(PROGRAM)];
+
+	process_child_init(-1);
+	/* Ctrl-C must not stop it before the leader lock is released */
+	(void) setsid();
+	if (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || getppid() != parent)
+		_exit(1);
+	if (readlink("/proc/self/exe", own, sizeof(own) - 1) > 0)
+	{
+		snprintf(path, sizeof(path), "%s/" PROGRAM, dirname(own));
+		execve(path, (char *const *) arguments, supervisor->environment);
+	}
+	execvpe(PROGRAM, (char *const *) arguments, supervisor->environment);
+	fprintf(stderr, "could not run \"" PROGRAM "\": %s\n", strerror(errno));
+	_exit(127);
+}
+
+static void
+start_later(BuiltInDcs *dcs, const char *why)
+{
+	struct timeval wait = { .tv_sec = RESTART_SECONDS };
+
+	log_format(LOG_LEVEL_WARNING, "starting " PROGRAM " again in %d seconds: it %s",
+			   RESTART_SECONDS, why);
+	event_add(dcs->restart_timer, &wait);
+}
+
+static void
+store_exited(void *context, pid_t pid, int wait_status)
+{
+	BuiltInDcs *dcs = context;
+	char how[128];
+
+	(void) pid;
+	dcs->child = 0;
+	dcs->is_not_needed =
+		WIFEXITED(wait_status) && WEXITSTATUS(wait_status) == STORE_EXIT_NOT_NEEDED;
+	if (dcs->is_not_needed)
+		return;
+	process_status_text(wait_status, how, sizeof(how));
+	start_later(dcs, how);
+}
+
+static void
+start_store(BuiltInDcs *dcs)
+{
+	pid_t parent = getpid();
+	pid_t pid;
+
+	if (dcs->child != 0 || dcs->is_not_needed || !dcs->is_voter || !dcs->supervisor->runs_store)
+		return;
+	pid = process_fork();
+	if (pid == 0)
+		run_store(dcs->supervisor, parent);
+	if (pid > 0 && process_watch(dcs->supervisor->processes, pid, store_exited, dcs))
+	{
+		dcs->child = pid;
+		return;
+	}
+	if (pid > 0)
+		kill(pid, SIGKILL);
+	start_later(dcs, "could not be started");
+}
+
+static void
+restart_due(evutil_socket_t fd, short what, void *context)
+{
+	(void) fd;
+	(void) what;
+	start_store(context);
+}
+
+/* ---------------------------------------------------------------- the bootstrap */
+
+static bool
+has_file(const char *directory, const char *name)
+{
+	char path[SETTINGS_PATH_MAX + 32];
+
+	snprintf(path, sizeof(path), "%s/%s", directory, name);
+	return access(path, F_OK) == 0;
+}
+
+/* Would the bootstrap create an empty cluster, rather than restore or copy one? */
+static bool
+bootstraps_by_initdb(const Settings *settings)
+{
+	return settings->may_bootstrap && !settings->is_standby_cluster &&
+		   task_restore_method(settings) == NULL;
+}
+
+/* The marker for etcd is written here too, because an upgrade restarts only the supervisor. */
+static void
+write_markers(BuiltInDcs *dcs, const Settings *settings)
+{
+	if (!dcs->postgres_marker.is_written && has_file(settings->data_dir, "PG_VERSION"))
+	{
+		marker_write(&dcs->postgres_marker);
+		dcs->has_had_data = true;
+		dcs->has_warned = false;
+	}
+	if (dcs->is_voter && !dcs->etcd_marker.is_written && has_file(dcs->data_dir, "member/wal"))
+		marker_write(&dcs->etcd_marker);
+}
+
+static void
+warn_of_missing_data(BuiltInDcs *dcs, const Settings *settings)
+{
+	Error error;
+
+	error_clear(&error);
+	error_set(&error, "not running initdb: \"%s\" is empty, but this node has had data",
+			  settings->data_dir);
+	error_detail(&error, "The member waits for a leader to clone.");
+	error_hint(&error,
+			   "Check that the volume is mounted.  To create a new, empty cluster, run: rm '%s'",
+			   dcs->postgres_marker.path);
+	log_error(LOG_LEVEL_WARNING, &error);
+	dcs->has_warned = true;
+}
+
+/*
+ * Call this before the engine decides anything.  Once the cluster exists and the markers are
+ * written, it touches no file.
+ */
+void
+built_in_dcs_turn(BuiltInDcs *dcs)
+{
+	Host *host = dcs->supervisor->host;
+	const Settings *settings = host_settings(host);
+	const ClusterView *view = host_view(host);
+	bool exists = view != NULL && view->has_initialize;
+	bool is_forming = false;
+	bool is_refused;
+
+	if (!dcs->is_used)
+	{
+		host_withhold_bootstrap(host, false);
+		return;
+	}
+	if (!exists)
+	{
+		dcs->has_had_data = marker_exists(&dcs->postgres_marker);
+		is_forming = dcs->is_voter && has_file(dcs->data_dir, STORE_FORMING_FILE);
+	}
+	else if (view->system_identifier[0] != '\0')
+		write_markers(dcs, settings);
+	is_refused = dcs->has_had_data && bootstraps_by_initdb(settings);
+	if (is_refused && !exists && view != NULL && !dcs->has_warned &&
+		!has_file(settings->data_dir, "PG_VERSION"))
+		warn_of_missing_data(dcs, settings);
+	host_withhold_bootstrap(host, is_refused || is_forming);
+}
+
+/* ---------------------------------------------------------------- start and end */
+
+/* The caller frees the result with built_in_dcs_free().  NULL: out of memory. */
+BuiltInDcs *
+built_in_dcs_create(Supervisor *supervisor)
+{
+	BuiltInDcs *dcs = calloc(1, sizeof(*dcs));
+
+	if (dcs == NULL)
+		return NULL;
+	dcs->supervisor = supervisor;
+	dcs->restart_timer = evtimer_new(supervisor->base, restart_due, dcs);
+	if (dcs->restart_timer != NULL)
+		return dcs;
+	free(dcs);
+	return NULL;
+}
+
+/* After the host has accepted "local": start patroni_store, or make it reload as well. */
+void
+built_in_dcs_configure(BuiltInDcs *dcs, const LocalConfig *local)
+{
+	const Settings *settings = host_settings(dcs->supervisor->host);
+	const char *config_path = dcs->supervisor->config_path;
+	char name[2 * CLUSTER_NAME_MAX];
+	ConfigProblems problems;
+	OwnStore store;
+
+	dcs->is_used = strcmp(settings->dcs_driver, "raft") == 0;
+	dcs->is_voter = false;
+	if (!dcs->is_used)
+		return;
+	snprintf(name, sizeof(name), "%s-%s", settings->scope, settings->name);
+	marker_init(&dcs->postgres_marker, config_path, "postgresql", name);
+	config_problems_init(&problems);
+	if (!own_store_settings(&store, local, &problems))
+	{
+		for (int i = 0; i < problems.count; i++)
+			log_problem(LOG_LEVEL_WARNING, &problems.items[i]);
+	}
+	else if (store.self >= 0)
+	{
+		dcs->is_voter = true;
+		memcpy(dcs->data_dir, store.data_dir, sizeof(dcs->data_dir));
+		marker_init(&dcs->etcd_marker, config_path, STORE_MARKER_KIND,
+					store.voters[store.self].peer);
+	}
+	config_problems_free(&problems);
+	explicit_bzero(store.password, sizeof(store.password));
+	if (dcs->child != 0)
+		kill(dcs->child, SIGHUP);
+	start_store(dcs);
+}
+
+/* Stop patroni_store and wait for it.  Call this after the loop has ended.  NULL is fine. */
+void
+built_in_dcs_free(BuiltInDcs *dcs)
+{
+	if (dcs == NULL)
+		return;
+	if (dcs->child != 0)
+	{
+		process_unwatch(dcs->supervisor->processes, dcs->child);
+		kill(dcs->child, SIGTERM);
+		while (waitpid(dcs->child, NULL, 0) < 0 && errno == EINTR)
+			;
+	}
+	event_free(dcs->restart_timer);
+	free(dcs);
+}
