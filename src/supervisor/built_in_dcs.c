@@ -19,18 +19,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "config/own_store.h"
 #include "supervisor/log.h"
 #include "supervisor/marker.h"
 #include "supervisor/supervisor_internal.h"
 #include "supervisor/task_work.h"
 
-#define PROGRAM			"patroni_store"
-#define RESTART_SECONDS 2
+#define PROGRAM				"patroni_store"
+#define RESTART_MIN_SECONDS 2
+#define RESTART_MAX_SECONDS 60 /* also the run time after which the delay starts over */
 
 struct BuiltInDcs
 {
@@ -42,6 +45,8 @@ struct BuiltInDcs
 	pid_t child; /* 0 = none */
 	bool is_not_needed;
 	struct event *restart_timer;
+	int restart_seconds; /* the last delay; it doubles */
+	int64_t started_ms;
 
 	Marker etcd_marker;
 	Marker postgres_marker;
@@ -77,10 +82,14 @@ run_store(const Supervisor *supervisor, pid_t parent)
 static void
 start_later(BuiltInDcs *dcs, const char *why)
 {
-	struct timeval wait = { .tv_sec = RESTART_SECONDS };
+	struct timeval wait = { .tv_sec = RESTART_MIN_SECONDS };
 
+	if (dcs->restart_seconds > 0 &&
+		clock_now_ms() < dcs->started_ms + RESTART_MAX_SECONDS * INT64_C(1000))
+		wait.tv_sec = MIN(dcs->restart_seconds * 2, RESTART_MAX_SECONDS);
+	dcs->restart_seconds = (int) wait.tv_sec;
 	log_format(LOG_LEVEL_WARNING, "starting " PROGRAM " again in %d seconds: it %s",
-			   RESTART_SECONDS, why);
+			   dcs->restart_seconds, why);
 	event_add(dcs->restart_timer, &wait);
 }
 
@@ -108,6 +117,7 @@ start_store(BuiltInDcs *dcs)
 
 	if (dcs->child != 0 || dcs->is_not_needed || !dcs->is_voter || !dcs->supervisor->runs_store)
 		return;
+	dcs->started_ms = clock_now_ms();
 	pid = process_fork();
 	if (pid == 0)
 		run_store(dcs->supervisor, parent);

@@ -99,7 +99,8 @@ marker_write(Marker *marker)
 		log_write(
 			LOG_LEVEL_WARNING, error.message,
 			"Without it, a volume that is missing on all nodes leads to a new, empty cluster.",
-			"Set STATE_DIRECTORY to a writable directory outside the data volume.");
+			"Create that directory for this user, or set STATE_DIRECTORY to a writable directory "
+			"outside the data volume.");
 		return;
 	}
 	memcpy(directory, marker->path, sizeof(directory));
