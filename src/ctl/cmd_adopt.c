@@ -84,8 +84,8 @@ load_new_control(const char *directory, ControlFile *control)
 		access(path, F_OK) != 0)
 		return ctl_refuse("%s", error.message);
 	return ctl_refuse(
-		"\"%s\" was upgraded by pg_upgrade --link, which has put its pg_control aside. "
-		"If the new cluster was never started, rename %s to pg_control; else take the old "
+		"\"%s\" was upgraded by pg_upgrade --link, which has renamed its pg_control. "
+		"If the new cluster was never started, rename %s to pg_control; otherwise use the old "
 		"data directory of another member",
 		directory, path);
 }
@@ -96,13 +96,14 @@ is_usable(const char *directory, const ControlFile *control)
 {
 	if (control->state != HA_CONTROL_SHUTDOWNED &&
 		control->state != HA_CONTROL_SHUTDOWNED_IN_RECOVERY)
-		return ctl_refuse("the server in \"%s\" runs or was not shut down: stop it first",
-						  directory);
+		return ctl_refuse(
+			"the server in \"%s\" is running or was not shut down cleanly: stop it first",
+			directory);
 	if (is_half_upgraded(directory))
 		return ctl_refuse(
-			"pg_upgrade has not finished \"%s\": look at its logs in "
-			"%s/pg_upgrade_output.d. Make the data directory anew and run it again; if a "
-			"later run did end well, remove those logs",
+			"pg_upgrade has not finished \"%s\": see its logs in "
+			"%s/pg_upgrade_output.d. Create the data directory again and repeat the upgrade; if a "
+			"later run succeeded, remove those logs",
 			directory, directory);
 	return true;
 }
@@ -130,11 +131,12 @@ was_last_leader(const CtlGroup *group, const char *directory)
 		const char *next = json_string_value(json_array_get(entry, 4));
 
 		if (ended >= control.checkpoint_timeline)
-			return ctl_refuse("\"%s\" is not the last leader's: it ends on timeline %u, and %s led "
-							  "after timeline %" JSON_INTEGER_FORMAT
-							  ". Upgrade the data directory of the last leader",
-							  directory, control.checkpoint_timeline,
-							  next != NULL ? next : "another member", ended);
+			return ctl_refuse(
+				"\"%s\" is not the last leader's: it ends on timeline %u, and %s was the leader "
+				"after timeline %" JSON_INTEGER_FORMAT
+				". Upgrade the data directory of the last leader",
+				directory, control.checkpoint_timeline, next != NULL ? next : "another member",
+				ended);
 	}
 	return true;
 }
@@ -185,14 +187,16 @@ wait_until_stopped(Ctl *ctl, CtlCluster **cluster)
 		const char *running = find_running(ctl, group);
 
 		if (running != NULL)
-			return ctl_refuse("member %s runs: stop the supervisors of all members first", running);
+			return ctl_refuse("member %s is running: stop the supervisors of all members first",
+							  running);
 		if (name[0] == '\0')
 			return true;
 		if (clock_now_ms() >= until_ms)
-			return ctl_refuse(
-				"member %s does not answer, but its key is still renewed: stop its server", name);
+			return ctl_refuse("member %s does not respond, but its DCS key is still being renewed: "
+							  "stop PostgreSQL there",
+							  name);
 		if (!is_told)
-			printf("Waiting until the store has forgotten member %s\n", name);
+			printf("Waiting for the DCS key of member %s to expire\n", name);
 		is_told = true;
 		ctl_sleep(1);
 	}
@@ -209,16 +213,15 @@ replace_identifier(const CtlCluster *cluster, const char *identifier)
 
 	for (size_t i = 0; i < sizeof(keys_of_wal) / sizeof(keys_of_wal[0]); i++)
 		if (store_write(cluster->store, DCS_DELETE, keys_of_wal[i], NULL, 0, &error) != DCS_DONE)
-			return ctl_refuse("could not remove the key \"%s\", give the command again: %s",
+			return ctl_refuse("could not remove the key \"%s\", run the command again: %s",
 							  keys_of_wal[i], error.message);
 	for (int i = 0; store_key(cluster->store, i, &key); i++)
 		if (key.value != NULL && strcmp(key.name, "initialize") == 0)
 			version = key.version;
 	if (store_write(cluster->store, version == 0 ? DCS_CREATE : DCS_PUT, "initialize", identifier,
 					version, &error) != DCS_DONE)
-		return ctl_refuse("could not write the key \"initialize\", give the command again: %s",
-						  error.message[0] != '\0' ? error.message
-												   : "somebody else has changed it");
+		return ctl_refuse("could not write the key \"initialize\", run the command again: %s",
+						  error.message[0] != '\0' ? error.message : "it was changed concurrently");
 	return true;
 }
 
@@ -235,16 +238,15 @@ adopt(Ctl *ctl, CtlCluster **cluster, const char *directory)
 	snprintf(identifier, sizeof(identifier), "%" PRIu64, control.system_identifier);
 	if (group->has_initialize && strcmp(group->initialize, identifier) == 0)
 	{
-		printf("\"%s\" is the cluster's already: start its member\n", directory);
+		printf("\"%s\" already belongs to the cluster: start its member\n", directory);
 		return CTL_EXIT_OK;
 	}
 	if (!is_usable(directory, &control))
 		return CTL_EXIT_ERROR;
-	printf("Cluster %s goes on with \"%s\", system identifier %s, instead of %s.\n", ctl->scope,
+	printf("Cluster %s will use \"%s\", system identifier %s, instead of %s.\n", ctl->scope,
 		   directory, identifier, group->has_initialize ? group->initialize : "none");
 	if (upgraded_from == NULL)
-		printf("What was written to the other one and is not in this data directory will be "
-			   "missing.\n");
+		printf("Transactions that are not in this data directory will be lost.\n");
 	if (!ctl->flags[OPTION_FORCE] && !ctl_confirm("Are you sure?"))
 		return ctl_fail("Aborted, nothing was changed");
 	/* an answer may take long, so what matters is looked at after it */
@@ -255,8 +257,8 @@ adopt(Ctl *ctl, CtlCluster **cluster, const char *directory)
 		return CTL_EXIT_ERROR;
 	if (!replace_identifier(*cluster, identifier))
 		return CTL_EXIT_ERROR;
-	printf("Done. Start this member first; members with other data are refused from now on, those "
-		   "without data copy it\n");
+	printf("Done. Start this member first; members with other data are refused from now on, and "
+		   "those without data clone it\n");
 	return CTL_EXIT_OK;
 }
 
@@ -269,8 +271,8 @@ command_adopt(Ctl *ctl)
 	int status;
 
 	if (directory == NULL)
-		return ctl_fail("name the configuration file of the member with -c: it says which data "
-						"directory is meant");
+		return ctl_fail("give the member's configuration file with -c: it determines the data "
+						"directory");
 	cluster = cluster_load(ctl, ctl->scope);
 	if (cluster == NULL)
 		return CTL_EXIT_ERROR;
