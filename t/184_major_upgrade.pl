@@ -139,7 +139,7 @@ like((run_as_postgres($leader, @upgrade, '--check'))[1], qr/contains prepared tr
 $leader->sql("COMMIT PREPARED 'open'", database => 'app');
 is_done('pg_upgrade finds nothing else against it', $leader, @upgrade, '--check');
 use_release($leader, $new_bin, 'new');
-is_refused('the old cluster cannot be left while it runs', qr/member node\d runs: stop the supervisors/, $leader, '--upgraded-from', $old_data);
+is_refused('the old cluster cannot be left while it runs', qr/member node\d is running: stop the supervisors/, $leader, '--upgraded-from', $old_data);
 use_release($leader, $old_bin, 'data');
 $before->wait_for_more;
 

@@ -35,9 +35,9 @@ my ($status, undef, $err) = PatroniCluster::run_command([ PatroniCluster::as_use
 	timeout => $PatroniCluster::default_timeout * 4);
 is($status, 0, 'there is a new data directory') or diag($err);
 
-adopt('nothing to do for a member that has the data of the cluster', 0, qr/is the cluster's already/, '--force');
+adopt('nothing to do for a member that has the data of the cluster', 0, qr/already belongs to the cluster/, '--force');
 use_data($node2, $new);
-adopt('not while members run', 1, qr/member node1 runs: stop the supervisors of all members first/, '--force');
+adopt('not while members run', 1, qr/member node1 is running: stop the supervisors of all members first/, '--force');
 use_data($node2, "$node2->{directory}/data");
 
 # node2 leads last, node1 lacks what was written then
@@ -46,7 +46,7 @@ $cluster->wait_for_leader(is => $node2)->sql('CREATE TABLE late AS SELECT 1 AS a
 $cluster->wait_for('that is in the history', sub { ($cluster->key('history') // '') =~ /node2/ });
 is($node2->stop, 0, 'the other one as well');
 use_data($node2, $new);
-adopt('the first leader must not be upgraded', 1, qr/is not the last leader's: it ends on timeline 1, and node2 led after timeline 1/,
+adopt('the first leader must not be upgraded', 1, qr/is not the last leader's: it ends on timeline 1, and node2 was the leader after timeline 1/,
 	'--force', '--upgraded-from', "$node1->{directory}/data");
 adopt('nor another cluster', 1, qr/is not a data directory of this cluster/, '--force', '--upgraded-from', $new);
 my $offset = $node2->log_size;
@@ -55,7 +55,7 @@ is($node2->wait_for_exit, 6, 'without adopt the new data is refused');
 like($node2->log_text($offset), qr/HINT:  .*"patroni_ctl adopt"/, '... with what helps');
 adopt('it asks', 1, qr/Aborted, nothing was changed/);
 adopt('adopted', 0, qr/Done\./, '--force', '--upgraded-from', "$node2->{directory}/data");
-adopt('once more: nothing to do', 0, qr/is the cluster's already/, '--force', '--upgraded-from', "$node2->{directory}/data");
+adopt('once more: nothing to do', 0, qr/already belongs to the cluster/, '--force', '--upgraded-from', "$node2->{directory}/data");
 
 $node1->start;
 is($node1->wait_for_exit, 6, 'who has old data is refused');

@@ -600,7 +600,7 @@ probe_done(Call *call, const CallResult *result)
 		 * told before tells: an answer may come later than newer events.
 		 */
 		link->needs_load = link->load_linearizable = true;
-		watch_failed(link, now_ms, "the store went back in time");
+		watch_failed(link, now_ms, "the revision of the DCS has decreased");
 		return;
 	}
 	if (watch_has_told(link, result->answer))
@@ -612,7 +612,7 @@ probe_done(Call *call, const CallResult *result)
 	if (link->is_suspect &&
 		(link->watch_revision == link->suspect_revision || link->suspect_until_ms <= now_ms))
 	{
-		watch_failed(link, now_ms, "it does not tell of changes");
+		watch_failed(link, now_ms, "it does not report changes");
 		return;
 	}
 	if (!link->is_suspect)

@@ -347,7 +347,7 @@ write_nodes(Errand *errand)
 		errand_fail(errand, WIRE_REFUSED, "value of key \"%s\" is too long for ZooKeeper",
 					write->key);
 	else if (write->session != NULL && !find_session(errand, write->session, &session))
-		errand_fail(errand, WIRE_UNLEASED, "the session has ended");
+		errand_fail(errand, WIRE_UNLEASED, "the session has expired");
 	else if (node_of(errand, "members") == NULL)
 		make_directory(errand, "members", directory_made);
 	else if (write->session == NULL || only_sets(errand, write) ||
@@ -448,7 +448,7 @@ nodes_read(Errand *errand)
 	if (code != 0)
 		zk_refused(errand, code);
 	else if (zk->reply.is_broken)
-		errand_fail(errand, WIRE_NOT_SENT, "its answer cannot be read");
+		errand_fail(errand, WIRE_NOT_SENT, "its response cannot be read");
 	else if (!json_equal(zk->names, NOTE(errand, "names")))
 		read_nodes(errand);
 	else if (errand->request->kind == WIRE_EXTEND)

@@ -187,7 +187,7 @@ zk_refused(Errand *errand, int code)
 	else if (code == ZK_UNIMPLEMENTED)
 		errand_fail(errand, WIRE_REFUSED, "this ZooKeeper is older than version 3.6");
 	else
-		errand_fail(errand, WIRE_NOT_SENT, "it answered with error %d", code);
+		errand_fail(errand, WIRE_NOT_SENT, "it responded with error %d", code);
 }
 
 /* ---------------------------------------------------------------- questions */
@@ -313,10 +313,10 @@ greeting_answered(ZkConnection *connection, ZkBytes *reply)
 	connection->session.id = zk_get_number(reply, 8);
 	password = zk_get_buffer(reply, &length);
 	if (length != ZK_PASSWORD_SIZE)
-		disconnect(connection, WIRE_NOT_SENT, "what answers there is no ZooKeeper");
+		disconnect(connection, WIRE_NOT_SENT, "the server is not ZooKeeper");
 	else if (granted_ms <= 0)
 		disconnect(connection, connection->is_nodes ? WIRE_UNLEASED : WIRE_NOT_SENT,
-				   "the session has ended");
+				   "the session has expired");
 	else
 	{
 		memcpy(connection->session.password, password, length);
@@ -370,7 +370,7 @@ take_frames(ZkConnection *connection)
 		if (length < 0 || length > FRAME_MAX)
 		{
 			disconnect(connection, WIRE_NOT_SENT,
-					   "what answers there is no ZooKeeper, or wants \"use_ssl\"");
+					   "the server is not ZooKeeper, or requires \"use_ssl\"");
 			return;
 		}
 		frame.length = (size_t) length + 4;
