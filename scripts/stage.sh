@@ -70,7 +70,7 @@ if [ -n "$SANITIZER_LIBRARIES" ]; then
 	cp "$build/sanitizer_first.so" "$stage/bin/"
 	SANITIZER_LIBRARIES="$SANITIZER_LIBRARIES $stage/bin/sanitizer_first.so"
 fi
-for folder in make sql expected t test src docs examples; do
+for folder in make systemd sql expected t test src docs examples; do
 	[ ! -d $folder ] || cp -r $folder "$stage/src/"
 done
 cp Makefile ./*.md LICENSE patroni_bgw.c "$stage/src/"

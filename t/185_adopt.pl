@@ -68,7 +68,7 @@ is($cluster->key_json('config')->{maximum_lag_on_failover}, 7654321, 'with the c
 
 is($node2->stop, 0, 'the new one is stopped');
 use_data($node2, "$node2->{directory}/data");
-adopt('the old one', 0, qr/will be missing/, '--force');
+adopt('the old one', 0, qr/will be lost/, '--force');
 $node2->start;
 $cluster->wait_for_leader(is => $node2);
 $node1->start;
