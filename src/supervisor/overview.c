@@ -96,6 +96,19 @@ free_bytes(const char *data_dir, const char *below)
 			   : json_null();
 }
 
+/* Sample lag and lease time for the charts of the web UI; called on every turn. */
+void
+overview_sample(Supervisor *supervisor)
+{
+	const ClusterView *view = host_view(supervisor->host);
+	int64_t deadline_us = lease_page_deadline_us(supervisor->page);
+	bool has_lease = view != NULL && deadline_us != LEASE_NEVER_US &&
+					 cluster_is_leader(view, host_settings(supervisor->host)->name);
+
+	samples_take(&supervisor->samples, host_store_is_reachable(supervisor->host) ? view : NULL,
+				 has_lease ? deadline_us / 1000 : SAMPLE_UNKNOWN, clock_now_ms());
+}
+
 /* RestOps.overview */
 json_t *
 overview_document(void *context)
@@ -122,6 +135,10 @@ overview_document(void *context)
 	json_object_set_new(overview, "dcs_shares_wal_device",
 						json_boolean(dcs_shares_wal_device(supervisor->local_document,
 														   host_settings(supervisor->host))));
+	samples_add_lease(&supervisor->samples,
+					  json_object_get(json_object_get(overview, "health"), "lease_ms"),
+					  clock_now_ms());
+	json_object_set_new(overview, "samples", samples_to_json(&supervisor->samples, clock_now_ms()));
 	add_takeover(takeovers, "switchover", &supervisor->takeovers.last_switchover);
 	add_takeover(takeovers, "failover", &supervisor->takeovers.last_failover);
 	json_object_update_new(

@@ -576,6 +576,7 @@ turn(Supervisor *supervisor)
 	takeovers_look(&supervisor->takeovers, host_view(supervisor->host), clock_now_ms(),
 				   clock_wall_ms());
 	leader_log_turn(supervisor);
+	overview_sample(supervisor);
 	calls_turn(supervisor->calls);
 	survey_turn(supervisor->survey);
 	arm_check(supervisor, false);

@@ -25,6 +25,7 @@
 #include "node/supervisor_end.h"
 #include "rest/calls.h"
 #include "rest/rest.h"
+#include "rest/samples.h"
 #include "supervisor/built_in_dcs.h"
 #include "supervisor/callback.h"
 #include "supervisor/leader_log.h"
@@ -117,6 +118,7 @@ typedef struct Supervisor
 	Calls *calls;		 /* what REST is asked to change */
 	Takeovers takeovers; /* changes of the leader, as seen here */
 	LeaderLog leader_log;
+	Samples samples;
 
 	/* reload */
 	json_t *written_part; /* owned; "postgresql" as last written to the files */
@@ -177,6 +179,7 @@ extern bool cache_write(const char *data_directory, const char *config_json,
 /* --- overview.c --- */
 extern void overview_want(void *context);
 extern void overview_got_snapshot(Supervisor *supervisor, const json_t *message);
+extern void overview_sample(Supervisor *supervisor);
 extern json_t *overview_document(void *context);
 
 #endif /* PATRONI_SUPERVISOR_SUPERVISOR_INTERNAL_H */
