@@ -77,7 +77,7 @@ function showOverview() {
 	showCounts(health);
 	showTopology(members);
 	showDcs(overview);
-	showCharts(overview, members);
+	showCharts(overview);
 	showMembers(overview, members);
 	showLeaderChanges(overview);
 	showConnection(members);

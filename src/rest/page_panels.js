@@ -26,6 +26,7 @@ const CONNECTION_FORMATS = {
 const address = ({ host, port }) => `${host.includes(':') ? `[${host}]` : host}:${port}`;
 const detail = (...content) => element('span', { class: 'note' }, content);
 const amount = text => element('span', { class: 'amount' }, text);
+const breakable = text => text.split(/(?<=[,?&])/).map(part => [part, element('wbr', {})]);
 const unknown = () => detail('unknown');
 const pageLink = (member, label) => member.pageUrl && element('a', { href: member.pageUrl, 'aria-label': `${label}: ${member.name}` }, label);
 
@@ -59,7 +60,7 @@ function candidacy(member) {
 
 export function showMembers({ health, synchronous }, members) {
 	show('#members', table(members, {
-		'Member': member => [member.name, member.host && detail(address(member))],
+		'Member': member => [member.name, member.host && member.host !== member.name && detail(address(member))],
 		'Site': member => member.key.site,
 		'Role': member => member.role,
 		'State': member => [
@@ -100,7 +101,7 @@ export function showConnection(members) {
 
 	$('#copy').disabled = known.length === 0;
 	show('#connection',
-		known.length > 0 && [element('code', {}, CONNECTION_FORMATS[$('#format').value](known)),
+		known.length > 0 && [element('code', {}, breakable(CONNECTION_FORMATS[$('#format').value](known))),
 			note('Connects to the current primary. Add your database and user.')],
 		missing.length > 0 && element('p', {}, state('warn', 'Incomplete: '), `the address of ${missing.join(', ')} is not known.`));
 }
