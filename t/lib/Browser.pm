@@ -20,8 +20,9 @@ sub new
 	$self->{pid} = $cluster->run_beside('browser', [ 'env', '-C', $home, "HOME=$home", 'chromedriver', "--port=$port" ]);
 	push @browsers, $self;
 	$cluster->wait_for('the driver answers', sub { HTTP::Tiny->new->get("$self->{url}/status")->{success} });
-	$self->{url} .= '/session/' . $self->call(session => { capabilities => { alwaysMatch => { 'goog:chromeOptions' => { args => [
-		qw(--headless --disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update --disable-sync --no-proxy-server),
+	$self->{url} .= '/session/' . $self->call(session => { capabilities => { alwaysMatch => {
+		acceptInsecureCerts => \1, 'goog:loggingPrefs' => { browser => 'SEVERE' }, 'goog:chromeOptions' => { args => [
+		qw(--headless --hide-scrollbars --disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update --disable-sync --no-proxy-server),
 		join(', EXCLUDE ', '--host-resolver-rules=MAP * ~NOTFOUND', '127.0.0.1', map { $_->{host} } $cluster->nodes),
 		'--window-size=1200,1000', "--user-data-dir=$home/profile" ] } } } })->{sessionId};
 	return $self;
@@ -50,12 +51,44 @@ sub click
 	$self->{cluster}->wait_for("$selector is there", sub { $self->evaluate('(found => found && !found.click())(document.querySelector(arguments[0]))', $selector) });
 }
 
-# For people to look at, among the logs: PATRONI_TEST_KEEP_LOGS=1.
+# A command of the Chrome DevTools Protocol.
+sub devtools { my ($self, $command, %parameters) = @_; return $self->call('goog/cdp/execute', { cmd => $command, params => \%parameters }); }
+
+# Press and release keys on the keyboard; "\t" is Tab, "\n" Enter and "\e" Escape.
+sub press
+{
+	my ($self, $keys) = @_;
+	my @keys = split //, $keys =~ tr/\t\n\e/\x{E004}\x{E007}\x{E00C}/r;
+
+	$self->call(actions => { actions => [ { type => 'key', id => 'keyboard', actions => [ map { ({ type => 'keyDown', value => $_ }, { type => 'keyUp', value => $_ }) } @keys ] } ] });
+}
+
+# The width of the window in CSS pixels.
+sub resize
+{
+	my ($self, $width) = @_;
+
+	$self->devtools('Emulation.setDeviceMetricsOverride', width => $width, height => 800, deviceScaleFactor => 1, mobile => $width < 600 ? \1 : \0);
+}
+
+# Exceptions and violations of the Content-Security-Policy since the last call; failed requests are left out.
+sub errors
+{
+	my ($self) = @_;
+
+	return map { $_->{message} } grep { $_->{source} ne 'network' } @{ $self->call('se/log', { type => 'browser' }) };
+}
+
+# A screenshot of the whole page, among the logs: PATRONI_TEST_KEEP_LOGS=1.
 sub picture
 {
 	my ($self, $name) = @_;
 
-	PatroniCluster::spew("$self->{cluster}{log_directory}/$name.png", decode_base64($self->call('screenshot'))) if $ENV{PATRONI_TEST_KEEP_LOGS};
+	return unless $ENV{PATRONI_TEST_KEEP_LOGS};
+	my $size = $self->devtools('Page.getLayoutMetrics')->{cssContentSize};
+	my $shot = $self->devtools('Page.captureScreenshot', captureBeyondViewport => \1, clip => { %$size, scale => 1 });
+
+	PatroniCluster::spew("$self->{cluster}{log_directory}/$name.png", decode_base64($shot->{data}));
 }
 
 1;
