@@ -15,6 +15,7 @@ import { showDcs, showTopology } from './page_topology.js';
 
 const POLL_MS = 1000;
 const TIMEOUT_MS = 3000;
+const REASONS_SHOWN = 6;	// the others are folded
 
 const VERDICTS = {
 	healthy: { tone: 'good', color: '#1a9648' },
@@ -29,6 +30,13 @@ let overview;	// the last response
 let members = [];
 let receivedAt = 0;	// by Date.now(), which also advances while the computer sleeps
 
+/* A reason of the verdict.  Its hint may end with a command. */
+function reasonItem({ severity, message, hint }) {
+	const [, advice, command] = /^(.*?)((?<=: )patroni_ctl .*)?$/s.exec(hint ?? '');
+
+	return element('li', {}, state(SEVERITIES[severity], `${capitalized(message)}.`), ' ', advice, command && element('code', {}, command));
+}
+
 function showVerdict(verdict, summary, reasons) {
 	const { tone, color } = VERDICTS[verdict];
 	const icon = `data:image/svg+xml,${encodeURIComponent(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 2 2"><circle cx="1" cy="1" r="1" fill="${color}"/></svg>`)}`;
@@ -37,8 +45,10 @@ function showVerdict(verdict, summary, reasons) {
 	$('#verdict').dataset.verdict = verdict;
 	show('#verdict', capitalized(verdict));
 	show('#summary', summary);
-	show('#reasons', reasons.map(reason => element('li', {},
-		state(SEVERITIES[reason.severity], `${capitalized(reason.message)}.`), ' ', reason.hint)));
+	show('#reasons', reasons.slice(0, REASONS_SHOWN).map(reasonItem));
+	show('#more-reasons summary', `${reasons.length - REASONS_SHOWN} more`);
+	show('#more-reasons ul', reasons.slice(REASONS_SHOWN).map(reasonItem));
+	$('#more-reasons').hidden = reasons.length <= REASONS_SHOWN;
 	document.title = `${capitalized(verdict)}: ${overview?.node.scope ?? 'patroni_bgw'}`;
 	if ($('#icon').href !== icon)
 		$('#icon').href = icon;
@@ -66,6 +76,7 @@ function setStale(isStale) {
 
 function showOverview() {
 	const { health, node, cluster } = overview;
+	const startsWithName = health.members.some(member => health.summary.startsWith(`${member.name} `));
 
 	members = listMembers(overview);
 	setStale(false);
@@ -73,7 +84,7 @@ function showOverview() {
 	show('#source', `Served by ${node.name}, version ${node.version}. Updated `, time(overview.clock_ms), '.');
 	show('#cluster-actions', overview.restricted && overview.login.asks_for_password && actionButton('login', 'Log in'),
 		cluster && (cluster.pause ? actionButton('resume', 'Resume') : actionButton('pause', 'Pause')));
-	showVerdict(health.verdict, `${health.summary}.`, [...health.reasons, ...health.notes]);
+	showVerdict(health.verdict, `${startsWithName ? health.summary : capitalized(health.summary)}.`, [...health.reasons, ...health.notes]);
 	showCounts(health);
 	showTopology(members);
 	showDcs(overview);

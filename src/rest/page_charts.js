@@ -3,7 +3,7 @@
  *      Charts of replay lag and of the leader lease, from the samples of samples.c.
  */
 
-import { element, formatBytes, formatDuration, note, show } from './page_dom.js';
+import { byName, element, formatBytes, formatDuration, note, show } from './page_dom.js';
 
 const MINUTE_MS = 60000;
 const GAP_MS = 3500;	// values further apart are not connected
@@ -42,7 +42,7 @@ function chart(title, series, { minutes, top, format }) {
 }
 
 function lagChart(samples, minutes) {
-	const all = samples.lag.map(({ member, bytes }) => seriesOf(member, samples.age_ms, bytes));
+	const all = samples.lag.map(({ member, bytes }) => seriesOf(member, samples.age_ms, bytes)).sort(byName);
 	const worst = [...all].sort((a, b) => b.peak - a.peak).slice(0, SERIES_MAX);
 
 	if (all.length === 0)

@@ -65,6 +65,8 @@ export function table(rows, columns, { empty, rowClass }) {
 			titles.map(title => element('td', { 'data-title': title }, columns[title](row)))))));
 }
 
+export const byName = (a, b) => a.name.localeCompare(b.name, 'en', { numeric: true });
+
 export const capitalized = text => text.charAt(0).toUpperCase() + text.slice(1);
 
 export function formatBytes(bytes) {

@@ -4,6 +4,8 @@
  *      and why it is or is not a failover candidate.
  */
 
+import { byName } from './page_dom.js';
+
 const ROLES = {
 	leader: 'Primary',
 	standby_leader: 'Standby leader',
@@ -58,5 +60,5 @@ export function listMembers(overview) {
 			objections: explain.filter(row => row.member === member.name && !row.is_for).map(row => row.reason),
 			pageUrl: /^https?:\/\/[^/]+/.exec(key?.api_url ?? '')?.[0].concat('/'),
 		};
-	}).sort((a, b) => b.isLeader - a.isLeader || a.name.localeCompare(b.name, 'en', { numeric: true }));
+	}).sort((a, b) => b.isLeader - a.isLeader || byName(a, b));
 }

@@ -4,7 +4,7 @@
  */
 
 import { actionButton } from './page_actions.js';
-import { $, element, formatBytes, formatDuration, note, show, state, table, time } from './page_dom.js';
+import { $, byName, element, formatBytes, formatDuration, note, show, state, table, time } from './page_dom.js';
 
 const CAUSES = {
 	switchover: 'Switchover',
@@ -96,14 +96,14 @@ export function showLeaderChanges(overview) {
 }
 
 export function showConnection(members) {
-	const known = members.filter(member => member.host).sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+	const known = members.filter(member => member.host).sort(byName);
 	const missing = members.filter(member => !member.host).map(member => member.name);
 
 	$('#copy').disabled = known.length === 0;
 	show('#connection',
 		known.length > 0 && [element('code', {}, breakable(CONNECTION_FORMATS[$('#format').value](known))),
 			note('Connects to the current primary. Add your database and user.')],
-		missing.length > 0 && element('p', {}, state('warn', 'Incomplete: '), `the address of ${missing.join(', ')} is not known.`));
+		missing.length > 0 && element('p', {}, state('warn', 'Incomplete: '), missing.length > 1 ? `the addresses of ${missing.length} members are not known.` : `the address of ${missing[0]} is not known.`));
 }
 
 /* Copy the connection string.  Over plain HTTP, browsers offer only execCommand() for that. */

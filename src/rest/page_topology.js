@@ -17,7 +17,7 @@ function box(classes, name, status, detail) {
 
 function edge(member) {
 	if (!member.isStreaming && member.isUp !== null)
-		return element('div', { class: `edge broken ${member.tone}` }, element('span', {}, 'not streaming'));
+		return element('div', { class: `edge broken ${member.tone === 'good' ? 'muted' : member.tone}` }, element('span', {}, 'not streaming'));
 	if (member.lag === undefined)
 		return element('div', { class: 'edge broken muted' }, element('span', {}, 'lag unknown'));
 	return element('div', { class: member.isSynchronous ? 'edge sync' : 'edge' }, element('span', {}, `lag ${formatBytes(member.lag)}`));
