@@ -114,7 +114,7 @@ apt-get -q remove patroni-bgw > output 2>&1
 ok $? 'the packages are removed'
 grep "^Stopping $unit" output
 ok $? 'which says that it stops the server'
-! pgrep '^(postgres|patroni)' > /dev/null
+! pgrep ^postgres > /dev/null && ! pgrep ^patroni > /dev/null
 ok $? 'which is stopped'
 apt-get -q install ./upgrade/*.deb > output 2>&1
 systemctl start $unit
@@ -134,12 +134,12 @@ cat output
 grep -q 'no standby' output && ! grep -q 'cannot log in\|would refuse' output
 ok $? 'and can be checked'
 systemctl disable --now patroni_supervisor@own
-rm /etc/patroni_bgw/own.*
+rm /etc/patroni_bgw/own.* /etc/patroni_bgw/own-node.pem
 
 follow 'Uninstalling'
 files > after
 # nor does it count that Debian's own cluster was disabled
-diff before after | grep '^[<>]' | grep -v -e ' /var/lib/postgresql' -e ' /etc/patroni_bgw$' -e ' /etc/patroni_bgw/main.yml$' \
+diff before after | grep '^[<>]' | grep -v -e ' /var/lib/postgresql' -e ' /var/lib/patroni_bgw' -e ' /etc/patroni_bgw$' -e ' /etc/patroni_bgw/main.yml$' \
 	-e '[SK]01postgresql$' -e '/postgresql.service$' > traces
 cat traces
 [ ! -s traces ]

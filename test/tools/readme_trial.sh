@@ -62,6 +62,36 @@ done
 soon patroni_ctl check
 echo 'ok - the certificates are renewed'
 
+# On this host, a systemd credential as in docs/configuration.md, and a callback that uses sudo.
+unit=patroni_supervisor@main
+install -d -m 700 /etc/credstore
+(umask 077 && sed -n '/superuser:/,/password/s/.*password: "\(.*\)"/\1/p' /etc/patroni_bgw/main.yml > /etc/credstore/superuser)
+mkdir -p "/etc/systemd/system/$unit.d"
+printf '[Service]\nLoadCredential=superuser:/etc/credstore/superuser\n' > "/etc/systemd/system/$unit.d/override.conf"
+printf '#!/bin/sh\nsudo ip address replace 10.0.0.100/24 dev eth0\n' > /usr/local/bin/add-address
+chmod 755 /usr/local/bin/add-address
+echo 'postgres ALL = NOPASSWD: /usr/sbin/ip' > /etc/sudoers.d/postgres
+sed -i -e '/superuser:/,/password/s,password: .*,password_file: $CREDENTIALS_DIRECTORY/superuser,' \
+	-e 's,^postgresql:,&\n  callbacks: {on_start: /usr/local/bin/add-address},' /etc/patroni_bgw/main.yml
+systemctl daemon-reload
+systemctl restart "$unit"
+has_address() { ip address show eth0 | grep 10.0.0.100; }
+soon has_address
+soon patroni_ctl check
+patroni_ctl query -c 'SELECT 1' > output
+echo 'ok - the unit reads a credential and runs a callback with sudo'
+
+postmaster() { pgrep -o -x postgres; }
+has_new_supervisor() { [ "$(systemctl show -P MainPID "$unit")" != "$supervisor" ] && systemctl is-active "$unit"; }
+old=$(postmaster)
+supervisor=$(systemctl show -P MainPID "$unit")
+kill -KILL "$supervisor"
+soon has_new_supervisor
+systemctl reload "$unit"
+soon patroni_ctl check
+[ "$(postmaster)" = "$old" ]
+echo 'ok - a new supervisor takes over the running server'
+
 curl -sf http://10.0.0.2:8008/primary -o output || patroni_ctl switchover --candidate 10.0.0.2 --force
 soon has_two_standbys
 [ "$(on_leader "runuser -u postgres -- psql -XAtc 'SELECT count(*) FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) WHERE ssl'")" = 2 ]
