@@ -12,7 +12,7 @@ set -u
 cd "$(dirname "$0")/.." || exit 1
 as_user=$PWD/scripts/as-user.sh
 # first: the packages bring the user along
-[ "${1:-start}" = stop ] || scripts/install-deps.sh test || exit 1
+[ "${1:-start}" = stop ] || scripts/install-deps.sh demo || exit 1
 user=$("$as_user" id -un) || exit 1
 demo=${DEMO_DIR:-/tmp/patroni_bgw-demo-$user}
 members="node1 node2 node3"
@@ -94,7 +94,7 @@ stop() {
 	[ -z "$primary" ] || stop_member "$primary"
 	for member in $members; do signal_all TERM "$demo/$member-store"; done
 	wait_gone "$demo" 5 || signal_all KILL "$demo"
-	wait_gone "$demo" 5 || give_up "could not end all processes"
+	wait_gone "$demo" 5 || give_up "could not stop all processes"
 	# the lease page and the socket of a member that was killed
 	for member in $members; do
 		sed -n 's,.*patroni\.lease_page=\(/patroni\.[0-9a-f.]*\).*,\1,p' \
@@ -110,7 +110,8 @@ ports_taken=
 free_port() {
 	local port=$1
 
-	while ss -Htln | grep -q "[:.]$port " || [[ " $ports_taken " == *" $port "* ]]; do
+	while grep -qs "^ *[0-9]*: [0-9A-F]*:$(printf %04X "$port") " /proc/net/tcp /proc/net/tcp6 ||
+		[[ " $ports_taken " == *" $port "* ]]; do
 		port=$((port + 1))
 	done
 	ports_taken="$ports_taken $port"
@@ -197,7 +198,7 @@ wait_for() {
 
 	shift 2
 	until "$@"; do
-		[ $((tries -= 1)) -gt 0 ] || give_up "$what takes too long"
+		[ $((tries -= 1)) -gt 0 ] || give_up "timed out waiting for $what"
 		sleep 0.1
 	done
 }
@@ -253,7 +254,7 @@ now_us() {
 }
 
 report_writes() {
-	say "    no write was taken for $bold$gap_ms ms$plain; of $acks acknowledged writes $lost are lost"
+	say "    writes were interrupted for $bold$gap_ms ms$plain; $lost of $acks acknowledged writes were lost"
 }
 
 # ---------------------------------------------------------------------------
@@ -262,14 +263,14 @@ start() {
 	local member stage output old standby first
 
 	trap 'echo; exit 130' INT TERM
-	if stop; then say 'ended the demo that was running'; fi
+	if stop; then say 'stopped the previous demo'; fi
 	say 'building'
 	output=$(make -s -j"$(nproc)" all 2>&1) || {
 		printf '%s\n' "$output" >&2
 		exit 1
 	}
 
-	title 'Starting three members and their store'
+	title 'Starting three members, each with the built-in etcd'
 	"$as_user" mkdir -m 700 "$demo" || exit 1
 	"$as_user" touch "$demo/is-a-demo"
 	"$as_user" mkdir "$demo/writer" "$demo/sockets"
@@ -292,6 +293,7 @@ start() {
 		echo "$free" > "$demo/$member/port"
 		hosts=$hosts${hosts:+,}127.0.0.1:$free
 		free_port 18008
+		echo "$free" > "$demo/$member/rest-port"
 		(umask 077 && configure "$member" "$(port_of "$member")" "$free" > "$demo/$member/patroni.yml")
 	done
 	[ "$(id -u)" -ne 0 ] || chown -R "$user" "$demo"/node? "$demo/writer"
@@ -301,13 +303,13 @@ start() {
 	done
 	wait_for 60 'the first start of the cluster' all_stream
 	all_vote() { "$stage/bin/patroni_ctl" -c "$demo/node1/patroni.yml" store > /dev/null 2>&1; }
-	wait_for 60 'the start of the store' all_vote
+	wait_for 60 'the start of etcd' all_vote
 	wait_for 10 'CREATE EXTENSION' sql "$leader" 'SELECT FROM patroni.lease'
 	sql "$leader" 'CREATE TABLE writes (id bigint PRIMARY KEY, sent_us bigint)' || give_up "$(cat "$demo/sql-errors")"
 	next_id=1
 	show_members "$leader"
 
-	title "Planned: a switchover away from $leader, asked for on a standby, while a client writes"
+	title "Switchover from $leader, requested on a standby while a client writes"
 	old=$leader
 	for standby in $members; do [ "$standby" = "$old" ] || break; done
 	start_writer
@@ -321,7 +323,7 @@ start() {
 	report_writes
 	show_members "$leader"
 
-	title "Unplanned: SIGKILL for every process of $leader, while a client writes"
+	title "Failover: every process of $leader is killed while a client writes"
 	old=$leader
 	start_writer
 	sleep 1
@@ -329,23 +331,27 @@ start() {
 	signal_all KILL "$demo/$old"
 	signal_all KILL "$demo/$old"
 	signal_all KILL "$demo/$old-store"
-	say '    the lease of the dead node runs out (ttl is 10 s), then a standby is promoted'
+	say '    a standby is promoted when the leader lock has expired (ttl is 10 s)'
 	wait_for 40 'the failover' leads_now
 	wait_for 20 'the first write after the failover' acked $((first + 1000000))
 	end_writer
 	report_writes
-	[ "$lost" -eq 0 ] || say '    (replication is asynchronous: what no standby had received is lost)'
+	[ "$lost" -eq 0 ] || say '    (replication is asynchronous: commits that no standby had received are lost)'
 	run "$old-store" "$stage/bin/patroni_store" "$demo/$old/patroni.yml"
 	run "$old" "$stage/bin/patroni_supervisor" "$demo/$old/patroni.yml"
 	wait_for 60 "the return of $old" all_stream
 	say "    $old was started again and streams from $leader"
 	show_members "$leader"
 
-	title 'The cluster goes on running.  To connect to its members:'
-	for member in $members; do
-		say "    psql -h $demo/sockets -p $(port_of "$member") -U postgres postgres   # $member"
-	done
-	say "Configuration and logs: $demo/node*/.  To end it: make demo-stop"
+	is_healthy() { [ "$(sql "$leader" "SELECT patroni.status() -> 'health' ->> 'verdict'")" = healthy ]; }
+	wait_for 60 'a healthy cluster' is_healthy
+	title 'SELECT patroni.status();'
+	sql "$leader" 'SELECT jsonb_pretty(patroni.status())' | sed 's/^/    /'
+
+	title 'The cluster is still running; "make demo-stop" removes it'
+	say "    Web UI:  http://127.0.0.1:$(cat "$demo/$leader/rest-port")/ (user demo; the password is in $demo/$leader/patroni.yml)"
+	say "    SQL:     psql -h $demo/sockets -p $(port_of "$leader") -U postgres postgres"
+	say "    Logs:    $demo/node*/log"
 }
 
 CC=${CC:-gcc}
@@ -353,6 +359,6 @@ PG_CONFIG=${PG_CONFIG:-pg_config}
 umask 022
 case ${1:-start} in
 	start) start ;;
-	stop) if stop; then say 'the demo is ended'; else say 'there is no demo'; fi ;;
+	stop) if stop; then say 'the demo is stopped'; else say 'no demo is running'; fi ;;
 	*) echo 'usage: demo.sh [start|stop]' >&2; exit 2 ;;
 esac

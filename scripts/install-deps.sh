@@ -1,13 +1,13 @@
 #!/bin/sh
-# install-deps.sh [build|deb|test|soak]: install the Debian packages that building needs,
-# or "make deb", the demo and the tests, or "make soak"; only what is missing.  Does
-# nothing, and needs no rights, when all are there.  "test" brings etcd, Patroni,
-# HAProxy and others along: not for a server that has work to do.  Packages of
-# servers would start them; a policy-rc.d prevents that while they are installed.
+# install-deps.sh [build|deb|demo|test|soak]: install the missing Debian packages that
+# building needs, or "make deb", "make demo", the tests or "make soak".  Does nothing, and
+# needs no privileges, when all are installed.  "test" includes etcd, Patroni, HAProxy and
+# others: do not use it on a production server.  A policy-rc.d keeps the packages from
+# starting their services during the installation.
 case ${1:-build} in
-	build | deb | test | soak) ;;
+	build | deb | demo | test | soak) ;;
 	*)
-		echo "usage: $0 [build|deb|test|soak]" >&2
+		echo "usage: $0 [build|deb|demo|test|soak]" >&2
 		exit 2
 		;;
 esac
@@ -38,6 +38,8 @@ if [ "$1" = deb ]; then
 	packages="$packages build-essential debhelper lintian postgresql-common"
 	# since 260 pg_buildext has a package of its own
 	[ -z "$(apt-cache show postgresql-common-dev 2> /dev/null)" ] || packages="$packages postgresql-common-dev"
+elif [ "$1" = demo ]; then
+	packages="$packages etcd-server"
 elif [ "$1" = test ]; then
 	packages="$packages clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev libcmocka-dev
 		etcd-server etcd-client patroni libipc-run-perl iproute2 procps openssl e2fsprogs"
