@@ -496,7 +496,7 @@ command_explain(Ctl *ctl)
 	return show_view(ctl, is_data
 							  ? "SELECT member, is_eligible, verdict, reason FROM patroni.explain()"
 							  : "SELECT member AS \"Member\", "
-								"CASE WHEN is_eligible THEN 'yes' ELSE 'no' END AS \"Eligible\", "
+								"CASE WHEN is_eligible THEN 'yes' ELSE 'no' END AS \"Could lead\", "
 								"verdict AS \"Verdict\", reason AS \"Reason\" "
 								"FROM patroni.explain()");
 }
