@@ -1,7 +1,7 @@
 # The simulator: docs/internals/simulator.md.
 #
 #   make sim        simulated clusters under faults: SEEDS=n SEED=x NODES=n PROFILE=p TRACE=yes
-#   make sim-check sim-regressions sim-digests sim-patches   the parts of "make check"
+#   make sim-check sim-regressions sim-digests sim-patches   the parts of "make check-all"
 #   make sim-mutants            check that the planted mistakes are found
 #   make sim-replay TRACE=file  repeat the decisions of a real member from its trace
 

@@ -1,9 +1,11 @@
 # The tests.  With TALLY=file, each target appends "passed failed name" to that file,
 # and one line for each skipped test to file.skips.
 #
-#   make check      build and run the tests; the last line is "N passed, N failed, N skipped"
+#   make check      build, and test every feature; the last line is "N passed, N failed, N skipped"
+#   make check-all  also the long tests, sanitizers, linters, other versions of PostgreSQL,
+#                   other DCSs and third-party tools
 #   make unit sanitize pure layering released headers lint symbols store regress tap
-#   other-servers   its parts
+#   other-servers   their parts
 #   make tap-sanitized  the TAP tests with a sanitized supervisor, worker and extension
 #   make fuzz       100,000 malformed requests to the sanitized HTTP server
 #   make fuzz-node  the same against a running member with a sanitized supervisor
@@ -20,12 +22,15 @@
 # does not need root.  Under root, servers run as an unprivileged user (scripts/as-user.sh),
 # who may not be able to read the work tree, so the tests are copied there as well.
 
-.PHONY: check unit-programs test-programs sanitized-programs unit sanitize fuzz fuzz-node \
+.PHONY: check check-all unit-programs test-programs sanitized-programs unit sanitize fuzz fuzz-node \
 	compatibility pure layering headers lint symbols store regress tap soak kubernetes \
 	other-servers experimental major-upgrades mixed-releases tap-sanitized clang released
 
 check:
 	@+scripts/check.sh
+
+check-all:
+	@+scripts/check.sh all
 
 $(BUILD)/test/%: test/%.c $(BUILD)/libpatroni.a
 	@mkdir -p '$(@D)'
@@ -34,7 +39,7 @@ $(BUILD)/test/%: test/%.c $(BUILD)/libpatroni.a
 
 unit-programs: $(UNIT_PROGRAMS)
 
-# All that later parts of "make check" run, and the benchmark, which nothing else would keep building.
+# All that later parts of "make check-all" run, and the benchmark, which nothing else would keep building.
 test-programs: unit-programs sanitized-programs $(BUILD)/many_clusters
 
 sanitized-programs:

@@ -1,13 +1,17 @@
 #!/bin/sh
-# check.sh: install what is missing, build, run every test, sum up.  The last
-# line is "N passed, N failed, N skipped".  A part that dies without a result of
-# its own counts as one failed test.
+# check.sh [all]: install what is missing, build, run the tests of "make check", and
+# with "all" the remaining ones.  The last line is "N passed, N failed, N skipped".
+# A part that dies without a result of its own counts as one failed test.  If $CI is
+# set, so does each skipped test that t/expected-skips.txt does not list.
 #
-# The tests on real servers wait most of their time.  What only computes runs
-# beside them, while a processor is free, and is printed when both are over.
+# The tests on real servers wait most of their time.  The parts that only compute run
+# beside them at idle priority, and are printed at the end.
 here=$(dirname "$0")
 make=${MAKE:-make}
-"$here/install-deps.sh" test || exit 1
+build=${BUILD:-build}
+all=${1:-}
+"$here/install-deps.sh" "test${all:+-all}" || exit 1
+quick=$("$here/tap-list.sh" quick | xargs) && long=$("$here/tap-list.sh" long | xargs) && [ -n "$quick" ] || exit 1
 results=$(mktemp -d) || exit 1
 tally=$results/tally
 beside='' idle=''
@@ -51,33 +55,46 @@ part() {
 : > "$tally"
 : > "$tally.skips"
 title build
-run "$here/tally.sh" build "$make" --no-print-directory -s -j"$(nproc)" all "${BUILD:-build}/patroni_sim"
+run "$here/tally.sh" build "$make" --no-print-directory -s -j"$(nproc)" all "$build/patroni_replay" "$build/store_contract"
 (
 	trap stop INT TERM HUP
 	tally=$tally.beside idle=$here/idle.sh
 	: > "$tally"
-	part test-programs -s -j"$(nproc)"
-	touch "$results/built"
-	part clang -j"$(nproc)"
+	part unit-programs -s -j"$(nproc)"
+	touch "$results/unit-programs"
 	part headers
-	part lint
 	part sim-patches
+	part sim-regressions -s -j"$(nproc)"
+	[ -n "$all" ] || exit 0
+	part test-programs -s -j"$(nproc)"
+	touch "$results/test-programs"
+	part clang -j"$(nproc)"
+	part lint
 	part sim-digests -j"$(nproc)"
-	part sim-regressions -j"$(nproc)"
 	part sim-check -j"$(nproc)"
 ) > "$results/beside" &
 beside=$!
+
+# wait_for_part NAME: until that part has run beside the others
+wait_for_part() {
+	while [ ! -e "$results/$1" ] && kill -0 "$beside"; do sleep 1; done
+}
+
 part layering
 part released
 part pure
 part symbols
-part store
 part regress
-part tap
-while [ ! -e "$results/built" ] && kill -0 "$beside"; do sleep 1; done
-part unit -j"$(nproc)"
-part sanitize -j"$(nproc)"
-part other-servers -k
+part tap PROVE_TESTS="$quick"
+wait_for_part unit-programs
+part unit
+if [ -n "$all" ]; then
+	part store
+	part tap PROVE_TESTS="$long"
+	wait_for_part test-programs
+	part sanitize
+	part other-servers -k
+fi
 
 title 'beside these'
 wait "$beside" || echo '0 1 beside' >> "$tally"
@@ -85,6 +102,10 @@ beside=''
 cat "$results/beside"
 cat "$tally.beside" >> "$tally"
 cat "$tally.beside.skips" >> "$tally.skips" 2> /dev/null
+
+if [ -n "${CI:-}" ]; then
+	echo "0 $(grep -cvxF -f t/expected-skips.txt "$tally.skips") unexpected skips" >> "$tally"
+fi
 
 title summary
 # where somebody looks who has only the end of the output

@@ -1,13 +1,13 @@
 #!/bin/sh
-# install-deps.sh [build|deb|demo|test|soak]: install the missing Debian packages that
-# building needs, or "make deb", "make demo", the tests or "make soak".  Does nothing, and
-# needs no privileges, when all are installed.  "test" includes etcd, Patroni, HAProxy and
-# others: do not use it on a production server.  A policy-rc.d keeps the packages from
-# starting their services during the installation.
+# install-deps.sh [build|deb|demo|test|test-all|soak]: install the missing Debian packages
+# that building needs, or "make deb", "make demo", "make check", "make check-all" or "make
+# soak".  Does nothing, and needs no privileges, when all are installed.  "test-all" includes
+# Patroni, HAProxy and others: do not use it on a production server.  A policy-rc.d keeps
+# the packages from starting their services during the installation.
 case ${1:-build} in
-	build | deb | demo | test | soak) ;;
+	build | deb | demo | test | test-all | soak) ;;
 	*)
-		echo "usage: $0 [build|deb|demo|test|soak]" >&2
+		echo "usage: $0 [build|deb|demo|test|test-all|soak]" >&2
 		exit 2
 		;;
 esac
@@ -33,6 +33,7 @@ major=${major:-15}
 packages="gcc make pkg-config
 	postgresql-$major postgresql-server-dev-$major libpq-dev
 	libcurl4-openssl-dev libjansson-dev libyaml-dev libc-ares-dev libevent-dev libssl-dev"
+for_tests="libcmocka-dev etcd-server etcd-client libipc-run-perl iproute2 procps openssl e2fsprogs curl patch"
 optional=
 if [ "$1" = deb ]; then
 	packages="$packages build-essential debhelper lintian postgresql-common"
@@ -41,10 +42,11 @@ if [ "$1" = deb ]; then
 elif [ "$1" = demo ]; then
 	packages="$packages etcd-server"
 elif [ "$1" = test ]; then
-	packages="$packages clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev libcmocka-dev
-		etcd-server etcd-client patroni libipc-run-perl iproute2 procps openssl e2fsprogs"
+	packages="$packages $for_tests"
+elif [ "$1" = test-all ]; then
+	packages="$packages $for_tests clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev patroni"
 	# Programs of others that some tests use; without them those tests are skipped.
-	optional="barman curl haproxy nftables pgbackrest pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk
+	optional="barman haproxy nftables pgbackrest pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk
 		chromium-driver default-jre-headless dnsmasq-base libzookeeper-java python3-consul python3-kazoo
 		postgresql-$major-pglogical"
 elif [ "$1" = soak ]; then

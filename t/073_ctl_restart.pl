@@ -21,7 +21,7 @@ my ($status, $out, $err);
 my $answer = HTTP::Tiny->new(timeout => 5)->post("http://operator:secret\@$first->{host}:$first->{rest_port}/restart",
 	{ content => '{"role": "nobody"}' });
 
-plan skip_all => 'members do not restart over HTTP' if $answer->{status} != 400;
+die "unexpected response to POST /restart: $answer->{status}" if $answer->{status} != 400;
 
 sub ctl
 {

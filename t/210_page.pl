@@ -17,7 +17,7 @@ my $cluster = PatroniCluster->new('page', members => 3, dcs => { LONG_LEASE },
 		$config->{tags} = { replicatefrom => 'node1', nofailover => JSON::PP::true } if $node->{name} eq 'node3';
 	});
 my ($one, $two, $three) = $cluster->nodes;
-my $browser = eval { Browser->new($cluster) } or plan skip_all => 'Chromium does not start here: ' . substr($@ =~ s/\s+/ /gr, 0, 300);
+my $browser = Browser->new($cluster);
 
 sub url { my ($node) = @_; return "http://127.0.0.1:$node->{rest_port}"; }
 

@@ -16,7 +16,7 @@ plan skip_all => 'prometheus and chromedriver are needed' if grep { !PatroniClus
 
 my $states = HealthStates->new('verdict');
 my $cluster = $states->cluster;
-my $browser = eval { Browser->new($cluster) } or plan skip_all => 'Chromium does not start here';
+my $browser = Browser->new($cluster);
 my $prometheus_port = PatroniCluster::free_port();
 
 # The rules of the example, without their waiting times.
