@@ -47,14 +47,6 @@ sub copy_files
 	return edit($to, sub { s/\Q$one->{directory}\E/$to->{directory}/g });
 }
 
-sub start
-{
-	my ($node) = @_;
-
-	$cluster->run_beside("store-$node->{name}", [ 'patroni_store', $node->{yaml} ], in => $node->{name});
-	return $node->start;
-}
-
 sub psql
 {
 	my ($node, $conninfo, $password, $sql) = @_;
@@ -97,7 +89,8 @@ is(join(' ', run_on($one, qw(unshare --mount sh -c), "mount --bind $cluster->{ba
 			  . "patroni_ctl setup --secure --force --members $one->{host},db2,db3 $cluster->{base}/names.yml") =~ /member "(\w+)" resolves back to "(.*?)"/g),
 	'db2 db2.example.com', 'setup warns about a host name that pg_hba.conf would not admit');
 
-start($_) for @three;
+# without systemd, the supervisor runs patroni_store
+$_->start for @three;
 
 my $superuser = $printed =~ s/=app/=postgres/gr;
 
@@ -192,7 +185,7 @@ like(ctl($four, qw(setup --force)), qr/^1 .*Hint: /s, 'a host that is not in mem
 edit($_, sub { s/^(members:.*)/$1\n  - $four->{host}/m }) for $cluster->nodes;
 $_->reload for @three;
 like(ctl($four, qw(setup --force)), qr/^0 /, 'and is accepted after one edit');
-start($four);
+$four->start;
 standbys_stream(3);
 
 my $switched = qr/Successfully switched over/;

@@ -212,9 +212,9 @@ refuse_non_member(const Setup *setup)
 			  setup->path);
 	error_hint(&error,
 			   "To add this host, or to replace a node with it, put its address into \"members\" "
-			   "on every node, run \"systemctl reload patroni_supervisor@main\" on the others, and "
-			   "run setup here again. docs/operations.md has the full procedures, also for a "
-			   "standby that does not vote in the DCS.");
+			   "on every node, run \"systemctl reload patroni_store@main patroni_supervisor@main\" "
+			   "on the others, and run setup here again. docs/operations.md has the full "
+			   "procedures, also for a standby that does not vote in the DCS.");
 	return ctl_report(&error);
 }
 
