@@ -540,12 +540,12 @@ set_pem(CURL *easy, CURLoption of_file, CURLoption of_text, const char *given)
 
 	if (!is_given(given))
 		return true;
-	if (strstr(given, "-----BEGIN ") == NULL)
-		return (curl_easy_setopt) (easy, of_file, given) == CURLE_OK;
-	blob.len = strlen(given);
 	/* else the authorities of the system would count beside it */
 	if (of_file == CURLOPT_CAINFO)
 		MUST_SET(easy, CURLOPT_CAPATH, NULL);
+	if (strstr(given, "-----BEGIN ") == NULL)
+		return (curl_easy_setopt) (easy, of_file, given) == CURLE_OK;
+	blob.len = strlen(given);
 	return (curl_easy_setopt) (easy, of_text, &blob) == CURLE_OK;
 }
 
