@@ -12,6 +12,12 @@
 
 #define SAFETY_MARGIN_S 5
 
+/*
+ * The supervisor pings between calls of fsync(), which can take seconds.  The fence, not the
+ * watchdog, prevents split-brain, so the timeout may exceed a short ttl.
+ */
+#define TIMEOUT_MIN_S 10
+
 static WatchdogMode
 take_mode(const Merge *merge, const json_t *value)
 {
@@ -39,7 +45,7 @@ take_mode(const Merge *merge, const json_t *value)
 			return words[i].mode;
 	value_show("mode", value, shown, sizeof(shown));
 	report(&merge->reporter, false, "watchdog.mode", false,
-		   "%s is not \"off\", \"automatic\" or \"required\", no watchdog is used", shown);
+		   "%s is not \"off\", \"automatic\" or \"required\"; the watchdog is disabled", shown);
 	return WATCHDOG_OFF;
 }
 
@@ -58,8 +64,9 @@ merge_watchdog(Merge *merge, const json_t *document)
 		return true;
 	if (margin == NULL || !value_to_int(margin, NULL, &margin_s))
 		margin_s = SAFETY_MARGIN_S;
-	/* a ttl that is made short must not leave a cluster without anybody who may lead */
 	to->timeout_s = (int) (margin_s < 0 || margin_s >= ttl_s ? ttl_s / 2 : ttl_s - margin_s);
+	if (to->timeout_s < TIMEOUT_MIN_S)
+		to->timeout_s = TIMEOUT_MIN_S;
 	to->is_stand_in = driver != NULL && ascii_is_same(driver, "testing");
 	to->mode = take_mode(merge, json_object_get(section, "mode"));
 	return take_path(merge, document, "watchdog.device", to->device, "/dev/watchdog");

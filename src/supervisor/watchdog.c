@@ -26,12 +26,29 @@
 
 #define PINGS_IN_TIMEOUT 4
 
-/* Stop it, if it runs. */
-void
-watchdog_close(Watchdog *watchdog)
+/*
+ * Stop it, if it runs.  False: its driver has the option "nowayout", which ignores the magic
+ * character silently but refuses WDIOS_DISABLECARD.  It then stays open, and has to be pinged.
+ */
+static bool
+stop(Watchdog *watchdog)
 {
+	int options = WDIOS_DISABLECARD;
+
 	if (!watchdog->is_open)
-		return;
+		return true;
+	if (watchdog->cannot_stop)
+		return false;
+	if (!watchdog->opened.is_stand_in && ioctl(watchdog->fd, WDIOC_SETOPTIONS, &options) != 0 &&
+		errno == EBUSY)
+	{
+		watchdog->cannot_stop = true;
+		log_format(LOG_LEVEL_WARNING,
+				   "could not stop watchdog \"%s\": its driver has the option \"nowayout\"; the "
+				   "supervisor keeps pinging it",
+				   watchdog->opened.device);
+		return false;
+	}
 	if (write(watchdog->fd, "V", 1) == 1)
 		log_format(LOG_LEVEL_LOG, "stopped watchdog \"%s\"", watchdog->opened.device);
 	else
@@ -39,6 +56,21 @@ watchdog_close(Watchdog *watchdog)
 				   strerror(errno));
 	close(watchdog->fd);
 	watchdog->is_open = false;
+	return true;
+}
+
+/* Stop and close it, before the supervisor exits.  False: it keeps running, which was logged. */
+bool
+watchdog_close(Watchdog *watchdog)
+{
+	if (stop(watchdog))
+		return true;
+	log_format(LOG_LEVEL_WARNING,
+			   "watchdog \"%s\" will reset this node in %d s unless the supervisor is started again",
+			   watchdog->opened.device, watchdog->timeout_s);
+	close(watchdog->fd);
+	watchdog->is_open = false;
+	return false;
 }
 
 /* As far as can be told without opening it.  A mistyped name must not get a file written to. */
@@ -49,28 +81,37 @@ looks_usable(const WatchdogSettings *wanted, Error *error)
 
 	if (stat(wanted->device, &st) != 0 || access(wanted->device, W_OK) != 0)
 		return error_set(error, "%s", strerror(errno));
-	return wanted->is_stand_in || S_ISCHR(st.st_mode) || error_set(error, "it is no device");
+	return wanted->is_stand_in || S_ISCHR(st.st_mode) || error_set(error, "it is not a character device");
 }
 
+/* Open it, unless it could not be stopped, and set its timeout. */
 static bool
 start(Watchdog *watchdog, const Settings *settings, Error *error)
 {
 	const WatchdogSettings *wanted = &settings->watchdog;
 	int timeout_s = wanted->timeout_s;
-	int fd = open(wanted->device, O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC | O_NOCTTY);
 
-	if (fd < 0)
-		return error_set(error, "%s", strerror(errno));
-	watchdog->is_open = true;
-	watchdog->fd = fd;
+	if (!watchdog->is_open)
+	{
+		watchdog->fd =
+			open(wanted->device, O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC | O_NOCTTY);
+		if (watchdog->fd < 0)
+			return error_set(error, "%s", strerror(errno));
+		watchdog->is_open = true;
+		watchdog->timeout_s = timeout_s;
+	}
 	watchdog->opened = *wanted;
 	watchdog->pinged_ms = 0;
-	/* a device answers with the time that it has taken */
-	if (wanted->is_stand_in ? dprintf(fd, "Ctimeout=%d\n", timeout_s) < 0
-							: ioctl(fd, WDIOC_SETTIMEOUT, &timeout_s) != 0)
+	/* a device returns the timeout that it uses; one with a fixed timeout can only be asked */
+	if (wanted->is_stand_in ? dprintf(watchdog->fd, "Ctimeout=%d\n", timeout_s) < 0
+							: ioctl(watchdog->fd, WDIOC_SETTIMEOUT, &timeout_s) != 0 &&
+								  ioctl(watchdog->fd, WDIOC_GETTIMEOUT, &timeout_s) != 0)
 		return error_set(error, "could not set its timeout: %s", strerror(errno));
-	if (timeout_s < wanted->timeout_s / 2 || timeout_s > settings->ttl_ms / 1000)
-		return error_set(error, "it has taken a timeout of %d s instead of %d s", timeout_s,
+	if (timeout_s > 0)
+		watchdog->timeout_s = timeout_s;
+	if (timeout_s < wanted->timeout_s / 2 ||
+		(timeout_s > wanted->timeout_s && timeout_s > settings->ttl_ms / 1000))
+		return error_set(error, "its timeout is %d s instead of %d s", timeout_s,
 						 wanted->timeout_s);
 	log_format(LOG_LEVEL_LOG, "started watchdog \"%s\" with a timeout of %d s", wanted->device,
 			   timeout_s);
@@ -90,10 +131,10 @@ ping(Watchdog *watchdog, int64_t now_ms, Error *error)
 static void
 fail(Watchdog *watchdog, const Settings *settings, Error *error, int64_t now_ms)
 {
-	watchdog_close(watchdog);
+	(void) stop(watchdog);
 	error_wrap(error, "could not use watchdog \"%s\"", settings->watchdog.device);
-	error_hint(error, "The device must be there (\"modprobe softdog\") and belong to the server's "
-					  "user; \"watchdog: {mode: off}\" does without it.");
+	error_hint(error, "Create the device with \"modprobe softdog\" and make the server's user its "
+					  "owner, or set watchdog.mode to \"off\".");
 	if (strcmp(error->message, watchdog->problem.message) != 0)
 		log_error(LOG_LEVEL_WARNING, error);
 	watchdog->problem = *error;
@@ -108,23 +149,24 @@ void
 watchdog_keep(Watchdog *watchdog, const Settings *settings, bool is_wanted, int64_t now_ms)
 {
 	const WatchdogSettings *wanted = &settings->watchdog;
+	bool is_same_device = strcmp(wanted->device, watchdog->opened.device) == 0;
 	Error error;
 
-	if (!is_wanted || wanted->mode == WATCHDOG_OFF ||
-		wanted->timeout_s != watchdog->opened.timeout_s ||
-		strcmp(wanted->device, watchdog->opened.device) != 0)
-		watchdog_close(watchdog);
+	if (!is_wanted || wanted->mode == WATCHDOG_OFF || !is_same_device ||
+		wanted->timeout_s != watchdog->opened.timeout_s)
+		(void) stop(watchdog);
+	if (watchdog_has_failed(watchdog) && watchdog->is_open && now_ms >= watchdog->retry_ms)
+		watchdog->opened.timeout_s = 0; /* set it again */
 	if (wanted->mode == WATCHDOG_OFF || now_ms >= watchdog->retry_ms)
 		watchdog->retry_ms = 0;
-	if (wanted->mode == WATCHDOG_OFF || watchdog_has_failed(watchdog))
-		return;
 	error_clear(&error);
-	if (!watchdog->is_open &&
+	if (wanted->mode != WATCHDOG_OFF && !watchdog_has_failed(watchdog) &&
+		(!watchdog->is_open || (is_same_device && wanted->timeout_s != watchdog->opened.timeout_s)) &&
 		(!looks_usable(wanted, &error) || (is_wanted && !start(watchdog, settings, &error))))
 		fail(watchdog, settings, &error, now_ms);
 	if (watchdog->is_open && !ping(watchdog, now_ms, &error))
 		fail(watchdog, settings, &error, now_ms);
-	if (watchdog->is_open)
+	if (watchdog->is_open && !watchdog_has_failed(watchdog))
 		error_clear(&watchdog->problem);
 }
 
@@ -132,7 +174,7 @@ watchdog_keep(Watchdog *watchdog, const Settings *settings, bool is_wanted, int6
 int64_t
 watchdog_interval_ms(const Watchdog *watchdog)
 {
-	return watchdog->is_open ? (int64_t) watchdog->opened.timeout_s * 1000 / PINGS_IN_TIMEOUT
+	return watchdog->is_open ? (int64_t) watchdog->timeout_s * 1000 / PINGS_IN_TIMEOUT
 							 : INT64_MAX;
 }
 

@@ -13,7 +13,9 @@
 typedef struct Watchdog
 {
 	bool is_open;
+	bool cannot_stop; /* the driver has the option "nowayout" */
 	int fd;
+	int timeout_s;			 /* that the device uses */
 	WatchdogSettings opened; /* what it was opened with */
 	int64_t pinged_ms;
 	int64_t retry_ms; /* it has failed, and is not tried before; 0 = it has not */
@@ -24,6 +26,6 @@ extern void watchdog_keep(Watchdog *watchdog, const Settings *settings, bool is_
 						  int64_t now_ms);
 extern int64_t watchdog_interval_ms(const Watchdog *watchdog);
 extern bool watchdog_has_failed(const Watchdog *watchdog);
-extern void watchdog_close(Watchdog *watchdog);
+extern bool watchdog_close(Watchdog *watchdog);
 
 #endif /* PATRONI_SUPERVISOR_WATCHDOG_H */
