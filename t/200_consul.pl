@@ -40,7 +40,8 @@ $cluster->is_soon(sub { join ' ', grep { /node/ } keys %{ $store->call(GET => 'a
 $standby->write_config;
 $standby->start;
 $cluster->edit_config({ ttl => 16 });
-$leader->wait_for_sql('SELECT remaining_ms > 4000 FROM patroni.lease');
+$leader->wait_for_sql('SELECT remaining_ms > 8000 FROM patroni.lease');
+pass('the lease is longer than the lock delay');
 test_one_writer($cluster, 'an agent is stopped', sub { $store->signal('TERM') });
 $cluster->edit_config({ ttl => 6 });
 $cluster->stop_beside('agent');

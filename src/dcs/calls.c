@@ -529,6 +529,9 @@ call_refused(Call *call, const WireAnswer *answer, int64_t now_ms)
 		case WIRE_BUSY:
 			call_pause(call, now_ms);
 			return;
+		case WIRE_FULL:
+			dcs_set_problem(link->dcs, DCS_PROBLEM_OF_SPACE, answer->problem);
+			break;
 		case WIRE_STRANGE:
 			/* Another version answers here; ask which. */
 			link->knows_version = false;

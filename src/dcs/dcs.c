@@ -653,6 +653,8 @@ dcs_cache_apply(Dcs *dcs, const char *name, const char *value, const char *sessi
 	key->seen_ms = clock_now_ms();
 	snprintf(key->session, sizeof(key->session), "%s",
 			 value != NULL && session != NULL ? session : "");
+	if (version > dcs->revision && value != NULL)
+		dcs_set_problem(dcs, DCS_PROBLEM_OF_SPACE, "");
 	if (version > dcs->revision)
 		dcs->revision = version;
 	cache_show(dcs, key);

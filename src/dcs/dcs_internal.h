@@ -15,8 +15,9 @@
 #include "dcs/wire.h"
 
 #define DCS_PENDING_MAX		64
-#define DCS_PROBLEMS_MAX	9
+#define DCS_PROBLEMS_MAX	10
 #define DCS_PROBLEM_OF_MEMBERS 8	/* the parts before it are the store's servers */
+#define DCS_PROBLEM_OF_SPACE 9		/* a write was refused, and no key has been written since */
 #define RENEWAL_KEY			"renewal"
 #define DCS_OWN_SESSIONS	8		/* of a node that are remembered */
 #define DCS_KEYS_MAX		8192	/* further keys are ignored, and said so */

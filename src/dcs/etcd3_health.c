@@ -15,6 +15,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "dcs/etcd3_internal.h"
+
+#define DEFAULT_QUOTA (UINT64_C(2) << 30) /* bytes; etcd's --quota-backend-bytes */
+
 /*
  * The version in an answer to /maintenance/status, borrowed, if it can revoke leases early
  * (fixed in 3.4.31 and 3.5.13) or answer a linearizable read with old data (fixed in 3.4.42,
@@ -36,6 +40,21 @@ etcd3_defective_version(const json_t *status)
 }
 
 /*
+ * Is the database within a fifth of its quota?  Only 3.6 and later report the quota; the
+ * default is assumed for the others, until the database is larger than that.
+ */
+static bool
+is_nearly_full(const json_t *status)
+{
+	uint64_t size = etcd3_number(json_object_get(status, "dbSize"));
+	uint64_t quota = etcd3_number(json_object_get(status, "dbSizeQuota"));
+
+	if (quota == 0)
+		quota = DEFAULT_QUOTA;
+	return size >= quota / 5 * 4 && size <= quota;
+}
+
+/*
  * What is wrong with a server or with its cluster, as its answer to
  * /maintenance/status tells: the worst of it, "" if nothing is.
  */
@@ -53,17 +72,20 @@ etcd3_health_read(const json_t *status, char *problem, size_t size)
 			continue;
 		if (strstr(text, "NOSPACE") != NULL)
 		{
-			snprintf(problem, size,
-					 "etcd is out of space: it keeps the leader's lease, but nobody can take over; "
-					 "compact and defragment it, then \"etcdctl alarm disarm\"");
+			snprintf(problem, size, "%s", ETCD3_OUT_OF_SPACE);
 			return;
 		}
 		if (strstr(text, "CORRUPT") != NULL)
 		{
 			snprintf(
 				problem, size,
-				"etcd has found that its servers hold different data; see \"etcdctl alarm list\"");
+				"etcd has detected that its servers hold different data; run \"etcdctl alarm list\"");
 			return;
 		}
 	}
+	if (is_nearly_full(status))
+		snprintf(problem, size,
+				 "the database of etcd has reached 80%% of its quota (2 GB unless configured), and no "
+				 "failover is possible once it is full; start etcd with "
+				 "--auto-compaction-retention=1h, then run \"etcdctl defrag\"");
 }

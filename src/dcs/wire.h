@@ -135,7 +135,7 @@ typedef struct WireAnswer
 	const char *urls[WIRE_URLS_MAX]; /* WIRE_MEMBERS */
 	int64_t retry_after_ms; /* the store asks for no request before that much time has passed */
 	const char *defective_version; /* WIRE_HEALTH: the server's, if it needs renewal.c; or NULL */
-	char problem[DCS_PROBLEM_MAX]; /* WIRE_HEALTH; "" = none */
+	char problem[DCS_PROBLEM_MAX]; /* WIRE_HEALTH, and with WIRE_FULL; "" = none */
 	Error error;				   /* why, if it is not WIRE_ANSWERED */
 } WireAnswer;
 

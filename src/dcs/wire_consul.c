@@ -26,6 +26,7 @@
 
 #define SESSION_NAME	  "patroni_bgw, ttl "
 #define LOCK_DELAY_MAX_MS 60000 /* a longer one is accepted, and not kept: structs.MaxLockDelay */
+#define ELECTION_MS		  20000 /* measured with the default raft_multiplier of 5 */
 #define WATCH_WAIT_MS	  60000
 #define WATCH_PAUSE_MS	  200
 
@@ -34,6 +35,7 @@ typedef struct Consul
 	Line line;
 	char authorization[SETTINGS_PATH_MAX + 8];
 	int64_t shortest_ttl_ms; /* session_ttl_min of the servers; 0 = they have not told */
+	int64_t session_ttl_ms;	 /* of the session that was extended last; 0 = none */
 	ConsulService service;
 	/* of the last read */
 	uint64_t revision;
@@ -155,6 +157,7 @@ session_extended(Errand *errand, const HttpAnswer *http, json_t *json)
 	}
 	if (session != NULL)
 	{
+		((Consul *) errand->line)->session_ttl_ms = duration_ms(text_of(session, "TTL"));
 		errand->answer.lease_ms = number_of(session, "LockDelay") / 1000000;
 		errand->answer.ttl_s =
 			ttl != NULL && errand->answer.lease_ms > 0 ? strtoll(ttl, NULL, 10) : WIRE_TTL_FOREIGN;
@@ -352,8 +355,18 @@ read_keys(Errand *errand)
 static void
 leader_told(Errand *errand, const HttpAnswer *http, json_t *json)
 {
-	snprintf(errand->answer.problem, DCS_PROBLEM_MAX, "%s",
-			 ((Consul *) errand->line)->service.problem);
+	const Consul *consul = (Consul *) errand->line;
+	int64_t ttl_ms = errand->line->config->ttl_ms;
+
+	/* such a ttl gains nothing, as the session outlasts it */
+	if (ttl_ms < ELECTION_MS && ttl_ms < 2 * consul->session_ttl_ms)
+		snprintf(errand->answer.problem, DCS_PROBLEM_MAX,
+				 "ttl is too short for Consul: an election among its servers can stop writes, and "
+				 "its session_ttl_min delays a failover for %" PRId64 " s anyway; run \"patroni_ctl "
+				 "edit-config --set ttl=30\"",
+				 2 * consul->session_ttl_ms / 1000);
+	else
+		snprintf(errand->answer.problem, DCS_PROBLEM_MAX, "%s", consul->service.problem);
 	if (http->status != 200)
 		errand_refused(errand, http, json);
 	else

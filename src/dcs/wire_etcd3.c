@@ -360,6 +360,9 @@ refusal_read(int status, const json_t *json, WireAnswer *answer)
 
 	answer->outcome = etcd3_classify(status, json, message, sizeof(message));
 	error_set(&answer->error, "%s", message);
+	/* some versions answer WIRE_HEALTH only to root (etcd issue 21663) */
+	if (answer->outcome == WIRE_FULL)
+		snprintf(answer->problem, sizeof(answer->problem), "%s", ETCD3_OUT_OF_SPACE);
 }
 
 static void

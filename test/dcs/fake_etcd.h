@@ -96,6 +96,7 @@ typedef struct FakeEtcd
 	int lease_ttl_s[FAKE_LEASES];
 	bool always_starts; /* http_start() never fails */
 	bool has_users;
+	bool is_full; /* refuses every transaction with a put */
 	int token; /* the one that is good */
 	int n_requests;
 	int n_watches;
@@ -451,6 +452,8 @@ fake_act(HttpRequest *request)
 		answer = fake_refusal(16, "etcdserver: invalid auth token");
 	else if (strcmp(path, "/kv/range") == 0)
 		answer = fake_range(body);
+	else if (fake.is_full && strstr(request->body, "request_put") != NULL)
+		answer = fake_refusal(8, "etcdserver: mvcc: database space exceeded");
 	else if (strcmp(path, "/kv/txn") == 0)
 		answer = fake_txn(body);
 	else if (strcmp(path, "/lease/grant") == 0)

@@ -37,6 +37,11 @@ problems(void **state)
 	expect("{\"version\":\"3.5.21\",\"errors\":[\"etcdserver: no leader\",\"memberID:8 "
 		   "alarm:CORRUPT \"]}",
 		   "different data");
+	expect("{\"dbSize\":\"1700000000\"}", NULL);
+	expect("{\"dbSize\":\"1800000000\"}", "80% of its quota");
+	expect("{\"dbSize\":\"3000000000\"}", NULL); /* the quota must be larger than the default */
+	expect("{\"dbSize\":\"1800000000\",\"dbSizeQuota\":\"8000000000\"}", NULL);
+	expect("{\"dbSize\":\"7000000000\",\"dbSizeQuota\":\"8000000000\"}", "80% of its quota");
 	expect("{\"version\":\"3.5.21\",\"errors\":[\"etcdserver: no leader\"]}", NULL);
 }
 

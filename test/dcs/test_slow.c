@@ -171,6 +171,21 @@ watch_leaves_a_member_without_majority(void **state)
 	assert_true(dcs_is_reachable(dcs));
 }
 
+/* The fake refuses /maintenance/status, as some versions do for other users than root. */
+static void
+full_etcd_is_reported_and_keeps_the_leader(void **state)
+{
+	(void) state;
+	fake.is_full = true;
+	assert_int_equal(ask(DCS_RENEW), DCS_DONE);
+	assert_non_null(dcs_problem(dcs, 0));
+	assert_non_null(strstr(dcs_problem(dcs, 0), "out of space"));
+	fake.is_full = false;
+	assert_int_equal(ask(DCS_RENEW), DCS_DONE);
+	run_for(SLACK_MS);
+	assert_null(dcs_problem(dcs, 0));
+}
+
 static void
 minority_is_not_reachable(void **state)
 {
@@ -236,6 +251,7 @@ main(void)
 		AS_LEADER(lease_counts_from_the_answered_request),
 		AS_LEADER(one_late_answer_keeps_the_watch),
 		AS_LEADER(watch_leaves_a_member_without_majority),
+		AS_LEADER(full_etcd_is_reported_and_keeps_the_leader),
 		AS_LEADER(minority_is_not_reachable),
 		cmocka_unit_test_teardown(minority_is_not_reachable_at_the_start, close_store),
 		cmocka_unit_test_teardown(slow_store_is_read_at_the_start, close_store),
