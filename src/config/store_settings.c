@@ -54,7 +54,7 @@ add_hosts(const Merge *merge, const char *dotted, const json_t *value, int defau
 			text = json_string_value(item);
 			if (text == NULL)
 				return report(&merge->reporter, true, dotted, false,
-							  "item %zu of the list is not a text like \"10.0.0.1:%d\"",
+							  "item %zu of the list is not a string like \"10.0.0.1:%d\"",
 							  item_index + 1, default_port);
 			if (!add_host(merge, dotted, text, strlen(text), default_port))
 				return false;
@@ -104,7 +104,7 @@ take_url(const Merge *merge, const char *dotted, const char *url, int default_po
 										  to->dcs_password, sizeof(to->dcs_password))))
 			return report(&merge->reporter, true, dotted, false,
 						  "the user name can have at most %zu bytes, the password at most %zu, and "
-						  "neither a NUL",
+						  "neither can contain a NUL",
 						  sizeof(to->dcs_username) - 1, sizeof(to->dcs_password) - 1);
 		n -= (size_t) (at + 1 - p);
 		p = at + 1;
@@ -196,7 +196,7 @@ option_texts(Section *section, const char *key)
 	{
 		if (!value_to_text(value, text, sizeof(text)))
 			return report(&section->merge->reporter, true, dotted(section, key), false,
-						  "the value of \"%s\" is not a short text", name);
+						  "the value of \"%s\" is not a short string", name);
 		json_object_set_new(json_object_get(section->options, key), name,
 							json_string(!json_is_boolean(value) ? text
 										: json_is_true(value)	? "true"
@@ -406,7 +406,7 @@ merge_kubernetes(Section *section)
 	/* it is a part of the names of objects (RFC 1123) */
 	if (to->scope[strspn(to->scope, "abcdefghijklmnopqrstuvwxyz0123456789-.")] != '\0')
 		return report(&section->merge->reporter, true, "scope", false,
-					  "on Kubernetes it can have only small letters, digits, \"-\" and \".\"");
+					  "on Kubernetes it can have only lowercase letters, digits, \"-\" and \".\"");
 	to->dcs_use_proxies = !option_bool(section, "bypass_api_service", false) || to->name[0] == '\0';
 	option_bool(section, "use_endpoints", false);
 	option_as_it_is(section, "ports");
@@ -474,8 +474,8 @@ merge_store(Merge *merge, const json_t *document)
 
 	if (section.name == NULL)
 		return report(&merge->reporter, true, "members", true,
-					  "there is no section for a consensus store, as \"etcd3\", nor a list of "
-					  "\"members\" that run their own");
+					  "no DCS is configured: add a section such as \"etcd3\", or a list of "
+					  "\"members\" for the built-in DCS");
 	while (stores[i].name != section.name)
 		i++;
 	snprintf(to->dcs_driver, sizeof(to->dcs_driver), "%s", section.name);

@@ -183,7 +183,7 @@ endpoints_reconfigure(Link *link, Error *error)
 	{
 		/* Only the count was changed: the first entry is overwritten by none. */
 		link->n_endpoints = n_before;
-		return error_set(error, "no usable host of %s is given", link->wire->title);
+		return error_set(error, "no usable %s host is configured", link->wire->title);
 	}
 	endpoints_were_replaced(link, current, watched);
 	link->members_are_due = true;
@@ -222,7 +222,7 @@ store_learn(Link *link, uint64_t store_id)
 		return;
 	if (link->store_id != 0)
 	{
-		dcs_log(link->dcs, 2, "id of the %s cluster changed from %" PRIu64 " to %" PRIu64,
+		dcs_log(link->dcs, 2, "ID of the %s cluster changed from %" PRIu64 " to %" PRIu64,
 				link->wire->title, link->store_id, store_id);
 		link->needs_load = link->load_linearizable = true;
 	}
@@ -362,7 +362,7 @@ call_explain_timeout(const Call *call, Error *error)
 	if (call->last_error.message[0] != '\0')
 		error_set(error, "%s: %s", before.message, call->last_error.message);
 	else if (call->last != NULL && call->last->generation == link->generation)
-		error_set(error, "%s: no answer to %d request(s), the last to \"%s\"", before.message,
+		error_set(error, "%s: no response to %d request(s), the last to \"%s\"", before.message,
 				  call->n_sent, endpoint_name(link, call->last->endpoint));
 }
 
@@ -426,9 +426,9 @@ call_give_up(Call *call)
 	if (call->last_error.message[0] == '\0')
 	{
 		if (link->knows_version)
-			error_set(&result.error, "%s did not answer in time", link->wire->title);
+			error_set(&result.error, "%s did not respond in time", link->wire->title);
 		else
-			error_set(&result.error, "no endpoint of %s has answered yet", link->wire->title);
+			error_set(&result.error, "no endpoint of %s has responded yet", link->wire->title);
 		call_explain_timeout(call, &result.error);
 	}
 	call_end(call, &result);
@@ -587,7 +587,7 @@ attempt_has_won(const Attempt *attempt, int64_t now_ms)
 	if (is_urgent(call) && now_ms - attempt->sent_at_ms > slow_ms(link))
 	{
 		link->slow_until_ms = now_ms + link->dcs->config.ttl_ms;
-		dcs_log(link->dcs, 0, "%s answered %s after %" PRId64 " ms", link->wire->title,
+		dcs_log(link->dcs, 0, "%s responded to %s after %" PRId64 " ms", link->wire->title,
 				call->kind == WIRE_EXTEND ? "a keepalive" : "a read", now_ms - attempt->sent_at_ms);
 	}
 	for (int i = 0; i < ATTEMPTS_MAX; i++)
@@ -626,7 +626,7 @@ call_attempt_done(WireAttempt *wire, WireAnswer *answer)
 		call_refused(call, answer, now_ms);
 	else if (!is_good)
 	{
-		error_set(&call->last_error, "member of %s is behind the others", link->wire->title);
+		error_set(&call->last_error, "the %s server is behind the other servers", link->wire->title);
 		call_attempt_failed(call, true, now_ms);
 	}
 	else

@@ -117,7 +117,7 @@ agent_answered(void *context, const HttpAnswer *http)
 	if (http->outcome == HTTP_ANSWERED && (http->status == 200 || json_is_null(service->told)))
 		return;
 	snprintf(service->problem, sizeof(service->problem),
-			 "could not register this member as a service of Consul: %.200s",
+			 "could not register this member as a Consul service: %.200s",
 			 http->outcome == HTTP_ANSWERED ? http->body : http->error->message);
 	service->problem[strcspn(service->problem, "\r\n")] = '\0';
 	service->told_ms = 0;

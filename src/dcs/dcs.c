@@ -54,9 +54,9 @@ static bool
 config_check(const DcsConfig *config, Error *error)
 {
 	if (config->base[0] != '/' || config->base[1] == '\0')
-		return error_set(error, "base path \"%s\" of the store is not absolute", config->base);
+		return error_set(error, "DCS base path \"%s\" is not absolute", config->base);
 	if (config->n_hosts < 0 || (config->n_hosts == 0 && config->proxy[0] == '\0' && !config->finds_hosts))
-		return error_set(error, "no host of the store \"%s\" is given", config->driver);
+		return error_set(error, "no host is configured for DCS \"%s\"", config->driver);
 	if (config->ttl_ms <= 0 || config->retry_timeout_ms <= 0 || config->loop_wait_ms <= 0)
 		return error_set(error, "ttl, loop_wait and retry_timeout must be greater than zero");
 	return true;
@@ -80,7 +80,7 @@ dcs_open(Dcs **dcs, const DcsConfig *config, const DcsCallbacks *callbacks, Erro
 	if (new->wire == NULL)
 	{
 		free(new);
-		return error_set(error, "store \"%s\" is not supported", config->driver);
+		return error_set(error, "DCS \"%s\" is not supported", config->driver);
 	}
 	new->config = *config;
 	if (callbacks != NULL)
@@ -91,7 +91,7 @@ dcs_open(Dcs **dcs, const DcsConfig *config, const DcsCallbacks *callbacks, Erro
 		cluster_view_free(&new->view);
 		explicit_bzero(&new->config, sizeof(new->config));
 		free(new);
-		return error_wrap(error, "could not open store \"%s\"", config->driver);
+		return error_wrap(error, "could not open DCS \"%s\"", config->driver);
 	}
 	*dcs = new;
 	return true;
@@ -159,7 +159,7 @@ dcs_reconfigure(Dcs *dcs, const DcsConfig *config, Error *error)
 		return false;
 	if (strcmp(config->driver, old.driver) != 0 || strcmp(config->base, old.base) != 0 ||
 		config->finds_hosts != old.finds_hosts)
-		return error_set(error, "store and base path cannot be changed while it is open");
+		return error_set(error, "the kind of DCS and the base path cannot be changed without a restart");
 	dcs->config = *config;
 	ok = link_reconfigure(dcs, error);
 	if (!ok)
@@ -187,7 +187,7 @@ dcs_move(Dcs *dcs, const DcsConfig *config, Error *error)
 		dcs_cache_forget(dcs);
 		memset(dcs->problems, 0, sizeof(dcs->problems));
 		dcs->is_reachable = false;
-		error_set(&dcs->reachable_error, "it is another one now, which has not been read yet");
+		error_set(&dcs->reachable_error, "the member has moved to another DCS, which it has not read yet");
 	}
 	else
 		dcs->config = old;
@@ -203,7 +203,7 @@ request_check(const DcsRequest *request, Error *error)
 	bool		wants_value = false;
 
 	if (request->id == 0)
-		return error_set(error, "request of the store has no id");
+		return error_set(error, "DCS request has no ID");
 	switch (request->operation)
 	{
 		case DCS_RENEW:
@@ -230,13 +230,13 @@ request_check(const DcsRequest *request, Error *error)
 		case DCS_DELETE_MEMBER:
 			break;
 		default:
-			return error_set(error, "request of the store has unknown operation %d",
+			return error_set(error, "DCS request has unknown operation %d",
 							 (int) request->operation);
 	}
 	if (request->key == NULL || request->key[0] == '\0' || request->key[0] == '/')
-		return error_set(error, "request of the store has no relative key");
+		return error_set(error, "DCS request has no relative key");
 	if (strlen(request->key) > 512)
-		return error_set(error, "key of the store is too long");
+		return error_set(error, "DCS key is too long");
 	if (request->operation == DCS_RENEW)
 	{
 		if (strcmp(request->key, "leader") != 0 || request->value == NULL ||
@@ -267,7 +267,7 @@ dcs_submit(Dcs *dcs, const DcsRequest *request, Error *error)
 		if (!dcs->pending[i].is_used)
 			pending = &dcs->pending[i];
 	if (pending == NULL)
-		return error_set(error, "too many requests of the store are under way");
+		return error_set(error, "too many DCS requests are in progress");
 
 	memset(pending, 0, sizeof(*pending));
 	pending->request = *request;
@@ -365,7 +365,7 @@ expire_pending(Dcs *dcs, int64_t now_ms)
 		left--;
 		if (pending->is_complete || pending->deadline_ms > now_ms)
 			continue;
-		error_set(&error, "store did not answer in time");
+		error_set(&error, "the DCS did not respond in time");
 		if (pending->is_submitted)
 			link_abandon(dcs, pending, &error);
 		dcs_complete(dcs, pending, pending->may_be_done ? DCS_UNKNOWN : DCS_NOT_SENT, 0, &error);
@@ -594,7 +594,7 @@ dcs_cache_apply(Dcs *dcs, const char *name, const char *value, const char *sessi
 		copy = strdup(value);
 		if (copy == NULL)
 		{
-			dcs_log(dcs, 2, "out of memory for key \"%s\" of the store", name);
+			dcs_log(dcs, 2, "out of memory for DCS key \"%s\"", name);
 			return;
 		}
 	}
@@ -612,7 +612,7 @@ dcs_cache_apply(Dcs *dcs, const char *name, const char *value, const char *sessi
 		if (dcs->n_keys >= DCS_KEYS_MAX)
 		{
 			if (!dcs->is_overfull)
-				dcs_log(dcs, 2, "store holds more than %d keys of this cluster, ignoring \"%s\" and others",
+				dcs_log(dcs, 2, "the DCS holds more than %d keys of this cluster, ignoring \"%s\" and others",
 						DCS_KEYS_MAX, name);
 			dcs->is_overfull = true;
 			free(copy);
@@ -830,7 +830,7 @@ dcs_set_problem(Dcs *dcs, int part, const char *problem)
 		return;
 	memcpy(old, dcs->problems[part], sizeof(old));
 	if (old[0] != '\0' && !is_told_elsewhere(dcs, part, DCS_PROBLEMS_MAX))
-		dcs_log(dcs, 1, "no longer so: %s", old);
+		dcs_log(dcs, 1, "resolved: %s", old);
 	snprintf(dcs->problems[part], DCS_PROBLEM_MAX, "%s", problem);
 	if (problem[0] != '\0' && !is_told_elsewhere(dcs, part, DCS_PROBLEMS_MAX))
 		dcs_log(dcs, 2, "%s", problem);

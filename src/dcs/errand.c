@@ -139,7 +139,7 @@ line_process(void *line, int64_t now_ms)
 		if (errand->attempt == NULL)
 			continue;
 		if (errand->deadline_ms != 0 && errand->deadline_ms <= now_ms)
-			errand_fail(errand, WIRE_NOT_SENT, "it did not answer in time");
+			errand_fail(errand, WIRE_NOT_SENT, "it did not respond in time");
 		else if (step != NULL && errand->wake_ms <= now_ms)
 		{
 			errand->on_wake = NULL;
@@ -280,7 +280,7 @@ errand_refused(Errand *errand, const HttpAnswer *http, const json_t *json)
 		outcome = WIRE_BUSY;
 	else if (http->status / 100 == 4)
 		outcome = WIRE_REFUSED;
-	errand_fail(errand, outcome, "%s answered with status %d: %.300s", errand->line->title,
+	errand_fail(errand, outcome, "%s responded with status %d: %.300s", errand->line->title,
 				http->status,
 				text_of(json, "message")[0] != '\0' ? text_of(json, "message") : http->body);
 }
@@ -291,7 +291,7 @@ errand_tell(Errand *errand)
 {
 	errand->answer.is_whole = true;
 	if (!errand->attempt->news(errand->attempt, &errand->answer))
-		errand_fail(errand, WIRE_UNKNOWN, "it is of no more use");
+		errand_fail(errand, WIRE_UNKNOWN, "the watch was canceled");
 	return errand->attempt != NULL;
 }
 
@@ -310,7 +310,7 @@ void
 errand_again(Errand *errand)
 {
 	if (++errand->n_rounds >= ROUNDS_MAX)
-		errand_fail(errand, WIRE_BUSY, "the keys in %s change faster than they are read",
+		errand_fail(errand, WIRE_BUSY, "the keys in %s change faster than they can be read",
 					errand->line->title);
 	else
 		errand->line->begin(errand);

@@ -101,8 +101,8 @@ server_answered(void *context, const HttpAnswer *http)
 			 json_array_size(json_object_get(errand->notes, "urls")) > 0)
 		ask_server(errand);
 	else
-		errand_fail(errand, WIRE_REFUSED, "could not get the list of the store's servers: %s",
-					http->outcome != HTTP_ANSWERED ? http->error->message : "the answer has none");
+		errand_fail(errand, WIRE_REFUSED, "could not get the list of DCS servers: %s",
+					http->outcome != HTTP_ANSWERED ? http->error->message : "the response lists none");
 	json_decref(urls);
 	json_decref(json);
 }
@@ -225,7 +225,7 @@ begin(Errand *errand)
 			 ares_init_options(&finder->resolver, &options,
 							   ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_SOCK_STATE_CB) !=
 				 ARES_SUCCESS)
-		errand_fail(errand, WIRE_REFUSED, "could not begin a lookup in DNS");
+		errand_fail(errand, WIRE_REFUSED, "could not start a DNS lookup");
 	else
 	{
 		finder->lookup = errand;

@@ -389,7 +389,7 @@ deliver_streams(Http *http)
 			Error		error;
 			HttpAnswer	answer = {.outcome = HTTP_UNKNOWN,.body = "",.error = &error};
 
-			error_set(&error, "stream was ended by its reader");
+			error_set(&error, "stream was closed by its reader");
 			request->is_over = true;
 			if (request->done != NULL)
 				request->done(request->context, &answer);
@@ -430,7 +430,7 @@ finish(HttpRequest *request, CURLcode code)
 		answer.outcome = request->n_sent == 0 && request_size == 0 ?
 			HTTP_NOT_SENT : HTTP_UNKNOWN;
 		if (request->is_too_long)
-			error_set(&error, "answer is longer than %zu bytes", request->limit);
+			error_set(&error, "response is longer than %zu bytes", request->limit);
 		else
 			error_set(&error, "%s", request->curl_error[0] != '\0' ?
 					  request->curl_error : curl_easy_strerror(code));

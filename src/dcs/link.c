@@ -139,7 +139,7 @@ link_open(Dcs *dcs, Error *error)
 	link->dcs = dcs;
 	link->wire = dcs->wire;
 	if (!endpoints_open(link))
-		error_set(error, "no usable host of %s is given", link->wire->title);
+		error_set(error, "no usable %s host is configured", link->wire->title);
 	else if (link->wire->open(&link->line, &dcs->config, &link->features, error))
 	{
 		follower_open(link, clock_now_ms());
@@ -162,12 +162,12 @@ link_replace(Dcs *dcs, Error *error)
 	if (dcs->wire == NULL || !link_open(dcs, error))
 	{
 		dcs->wire = old->wire;
-		return error_wrap(error, "could not open store \"%s\"", dcs->config.driver);
+		return error_wrap(error, "could not open DCS \"%s\"", dcs->config.driver);
 	}
 	new = dcs->link;
 	dcs->link = old;
 	old->granting = NULL;
-	error_set(&why, "the store was changed for another");
+	error_set(&why, "the member has moved to another DCS");
 	for (int i = 0; i < DCS_PENDING_MAX; i++)
 	{
 		if (dcs->pending[i].operation == NULL)

@@ -369,7 +369,7 @@ extend_done(DcsPending *pending, const CallResult *result)
 		(result->outcome == WIRE_ANSWERED && answer->session[0] != '\0' &&
 		 strcmp(answer->session, operation->session) != 0))
 	{
-		operation_end_because(pending, DCS_UNKNOWN, "session was changed while it was renewed");
+		operation_end_because(pending, DCS_UNKNOWN, "the session was replaced during its renewal");
 		return;
 	}
 	pending->may_be_done = operation->may_be_written;
@@ -419,7 +419,7 @@ operation_extend(DcsPending *pending)
 
 	if (operation->n_extensions++ >= EXTENSIONS_MAX)
 	{
-		operation_end_because(pending, DCS_UNKNOWN, "%s changes its leader again and again",
+		operation_end_because(pending, DCS_UNKNOWN, "the leader of %s keeps changing",
 							  link->wire->title);
 		return;
 	}
@@ -461,7 +461,7 @@ operation_may_write(DcsPending *pending)
 
 	if (operation->link->dcs->is_session_kept)
 		return true;
-	operation_end_because(pending, DCS_NOT_SENT, "this process does not control the node any more");
+	operation_end_because(pending, DCS_NOT_SENT, "this process no longer controls the node");
 	return false;
 }
 
@@ -743,7 +743,7 @@ acquire_check_done(DcsPending *pending, const CallResult *result)
 	else if (operation->was_refused && leader == NULL && owner[0] == '\0')
 	{
 		pending->may_be_done = false;
-		operation_end_because(pending, DCS_NOT_SENT, "the key of this member is not written yet");
+		operation_end_because(pending, DCS_NOT_SENT, "the member key has not been written yet");
 	}
 	else if (operation->was_refused)
 		operation_end(pending, DCS_LOST_RACE, 0, NULL);
@@ -815,7 +815,7 @@ claim_won(DcsPending *pending)
 	dcs_session_granted(link->dcs, operation->session);
 	if (!link->dcs->is_session_kept)
 	{
-		claim_drop(pending, DCS_NOT_SENT, "this process does not control the node any more");
+		claim_drop(pending, DCS_NOT_SENT, "this process no longer controls the node");
 		return;
 	}
 	link->session_ttl_s = link_ttl_s(link);
@@ -868,7 +868,7 @@ claim_compared(DcsPending *pending, const CallResult *result)
 	snprintf(name, sizeof(name), "members/%s", request->value);
 	member = key_was_read(pending->operation->link, answer, name);
 	if (member == NULL)
-		claim_drop(pending, DCS_NOT_SENT, "the key of this member is not written yet");
+		claim_drop(pending, DCS_NOT_SENT, "the member key has not been written yet");
 	else if (!dcs_is_own_session(pending->operation->link->dcs, member->session) ||
 			 !has_version(answer, "promotions", request->version) ||
 			 !has_version(answer, "history", request->history_version) ||
@@ -1031,7 +1031,7 @@ write_refused(DcsPending *pending, const CallResult *result)
 		default:
 			if (result->was_repeated)
 				operation_end_because(pending, DCS_UNKNOWN,
-									  "request to %s was sent twice, the first may have been done",
+									  "request to %s was sent twice, and the first may have succeeded",
 									  operation->link->wire->title);
 			else
 				operation_end(pending, DCS_LOST_RACE, 0, NULL);

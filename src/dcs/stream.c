@@ -113,7 +113,7 @@ json_stream_feed(JsonStream *stream, const char *data, size_t length,
 			if (data[i] != '{')
 			{
 				json_stream_reset(stream);
-				return error_set(error, "stream holds something that is no JSON object");
+				return error_set(error, "stream contains a value that is not a JSON object");
 			}
 			start = i;
 		}
@@ -129,7 +129,7 @@ json_stream_feed(JsonStream *stream, const char *data, size_t length,
 		document = json_loadb(stream->buffer, stream->used, 0, &json_error);
 		json_stream_reset(stream);
 		if (document == NULL)
-			return error_set(error, "stream holds invalid JSON: %s", json_error.text);
+			return error_set(error, "stream contains invalid JSON: %s", json_error.text);
 		go_on = reader(context, document);
 		json_decref(document);
 		if (!go_on)

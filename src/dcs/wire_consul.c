@@ -192,7 +192,7 @@ written(Errand *errand, const HttpAnswer *http, json_t *json)
 		errand_refused(errand, http, json);
 	else if (strstr(why, "lock delay") != NULL)
 		errand_fail(errand, WIRE_BUSY,
-					"Consul keeps key \"%s\" locked for as long as its last holder may rely on it",
+					"Consul's lock delay for key \"%s\" has not expired yet",
 					write->key);
 	else if (strstr(why, "invalid session") != NULL)
 		errand_fail(errand, WIRE_UNLEASED, "%s", why);
@@ -200,7 +200,7 @@ written(Errand *errand, const HttpAnswer *http, json_t *json)
 			 strstr(why, "ermission denied") == NULL)
 		errand_again(errand);
 	else
-		errand_fail(errand, WIRE_REFUSED, "Consul refuses to write key \"%s\": %s", write->key,
+		errand_fail(errand, WIRE_REFUSED, "Consul refused to write key \"%s\": %s", write->key,
 					why);
 }
 

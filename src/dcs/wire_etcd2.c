@@ -199,13 +199,13 @@ write_key(Errand *errand)
 
 	if (write->session != NULL && node_of(errand, session_key(write->session, name)) == NULL)
 	{
-		errand_fail(errand, WIRE_UNLEASED, "the session has ended");
+		errand_fail(errand, WIRE_UNLEASED, "the session has expired");
 		return;
 	}
 	if (is_leader && old == NULL && write->value != NULL && leader_may_be_relied_on(errand))
 	{
 		errand_fail(errand, WIRE_BUSY,
-					"the leader key is gone, but its last holder may still rely on it");
+					"the last leader's lease may still be valid");
 		return;
 	}
 	if (is_leader && old != NULL)
@@ -359,7 +359,7 @@ keys_read(Errand *errand, const HttpAnswer *http, json_t *json)
 	if (http->status == 404 && json == NULL)
 	{
 		errand_fail(errand, WIRE_REFUSED,
-					"this etcd does not serve version 2 of its API; name the section \"etcd3\"");
+					"this etcd does not serve version 2 of its API; use the section \"etcd3\"");
 		return;
 	}
 	if (json_object_get(json, "node") == NULL && number_of(json, "errorCode") != KEY_NOT_FOUND)

@@ -270,9 +270,9 @@ version_read(Etcd3 *etcd, const json_t *json, WireAnswer *answer)
 		return true;
 	answer->outcome = WIRE_REFUSED;
 	if (version == NULL)
-		return error_set(&answer->error, "etcd does not tell its version");
+		return error_set(&answer->error, "etcd did not report its version");
 	error_set(&answer->error, "etcd version \"%.40s\" is not supported", version);
-	error_hint(&answer->error, "Version 3.3 or later is needed.");
+	error_hint(&answer->error, "Version 3.3 or later is required.");
 	return false;
 }
 
@@ -306,7 +306,7 @@ answer_read(Etcd3 *etcd, const Letter *letter, const json_t *json, WireAnswer *a
 	if (!json_is_object(json) || (letter->kind == WIRE_EXTEND && !json_is_object(extended)))
 	{
 		answer->outcome = WIRE_UNAVAILABLE;
-		return error_set(&answer->error, "answer of etcd is no JSON object");
+		return error_set(&answer->error, "the response of etcd is not a JSON object");
 	}
 	header_read(letter->kind == WIRE_EXTEND ? extended : json, answer);
 	answer->is_agreed = letter->kind != WIRE_HELLO && letter->kind != WIRE_MEMBERS &&

@@ -180,7 +180,7 @@ void
 ha_lease_lost(HaNode *node, const char *because)
 {
 	if (node->has_lease)
-		ha_log(node, 2, "lease-lost", "lost the leader lease: %s", because);
+		ha_log(node, 2, "lease-lost", "lost the leader lock: %s", because);
 	node->has_lease = false;
 	node->lease_version = 0;
 	if (node->view.is_loaded && node->view.has_leader &&
@@ -202,7 +202,7 @@ ha_lease_from_view(HaNode *node)
 	if (node->has_lease && view->revision >= node->lease_version &&
 		!cluster_is_leader(view, node->settings.name))
 		ha_lease_lost(node, view->has_leader ? "another member owns the leader key"
-					  : "the leader key is gone");
+					  : "the leader key has expired or was deleted");
 	if (view->has_leader || view->has_foreign_renewal || node->has_lease)
 		node->leaderless_since_ms = 0;
 	else if (node->leaderless_since_ms == 0)
@@ -231,14 +231,14 @@ ha_name_refused(HaNode *node)
 
 	if (!node->has_namesake)
 	{
-		action = ha_add(node, HA_LOG, "name-taken", "another node runs under the name \"%.100s\"",
+		action = ha_add(node, HA_LOG, "name-taken", "another node uses the member name \"%.100s\"",
 						node->settings.name);
 		action->level = 2;
 		snprintf(action->detail, sizeof(action->detail),
-				 "It is at %.200s.  This one neither leads nor starts its server beside it.",
+				 "The other node is at %.200s.  This node will not become the leader or start PostgreSQL.",
 				 other == NULL || other->api_url[0] == '\0' ? "an unknown address" : other->api_url);
 		snprintf(action->hint, sizeof(action->hint),
-				 "Give one of them a \"name\" of its own, and start its supervisor again.");
+				 "Change \"name\" on one of the nodes, and restart its supervisor.");
 	}
 	node->has_namesake = true;
 	ha_hide_namesake(node);
@@ -249,7 +249,7 @@ void
 ha_name_accepted(HaNode *node)
 {
 	if (node->has_namesake)
-		ha_log(node, 1, "name-free", "the other node of this member's name is gone");
+		ha_log(node, 1, "name-free", "no other node uses this member's name any more");
 	node->has_namesake = false;
 }
 
@@ -487,7 +487,7 @@ pause_fence(HaNode *node)
 			 cluster_is_leader(view, node->settings.name))
 		return;					/* not known yet */
 	if (node->is_overruled)
-		ha_set_fence(node, 0, "another member leads since before the cluster was paused");
+		ha_set_fence(node, 0, "another member became the leader before the cluster was paused");
 	else
 		ha_set_fence(node, HA_DEADLINE_NEVER, "the cluster is paused");
 }
@@ -517,8 +517,8 @@ ha_keep_lease(HaNode *node)
 		if (may_renew(node) && ha_is_ready(node, FOR_RENEW))
 		{
 			HaAction   *action = ha_request(node, FOR_RENEW, HA_RENEW, "renew",
-											node->has_lease ? "renewing the leader lease" :
-											is_unsure ? "confirming the leader lease" : "renewing the session");
+											node->has_lease ? "renewing the leader lock" :
+											is_unsure ? "confirming the leader lock" : "renewing the session");
 
 			node->is_renewing_lease = node->has_lease || is_unsure;
 			if (node->is_renewing_lease)
@@ -536,7 +536,7 @@ ha_keep_lease(HaNode *node)
 	if (node->has_postgres && node->postgres.server == HA_SERVER_STOPPED)
 	{
 		node->was_down_paused = node->settings.is_paused;
-		ha_set_fence(node, 0, "the server is down: whatever is left of it must not acknowledge writes");
+		ha_set_fence(node, 0, "PostgreSQL is down, and surviving backends must not acknowledge writes");
 	}
 	else if (node->settings.is_paused && ha_pause_may_open_fence(node))
 		pause_fence(node);
@@ -544,15 +544,15 @@ ha_keep_lease(HaNode *node)
 		ha_set_fence(node, 0, "this is a standby cluster");
 	else if (node->has_postgres && node->postgres.server == HA_SERVER_STARTING &&
 			 node->settings.sync_mode != SYNC_PLAN_OFF)
-		ha_set_fence(node, 0, "the server is starting: synchronous replication is prepared first");
+		ha_set_fence(node, 0, "PostgreSQL is starting, and synchronous replication is not prepared yet");
 	else if (node->has_lease && ha_failsafe_bound_ms(node) != 0)
-		ha_set_fence(node, 0, "this member has promised not to lead");
+		ha_set_fence(node, 0, "this member " HA_HAS_PROMISED);
 	else if (node->has_lease && (!ha_sees_lease(node) || ha_is_outdated(node)) &&
 			 !(node->is_fence_set && node->fence_ms == HA_DEADLINE_NEVER))
 	{
 		/* it is opened, or prolonged, when the store has been read; a shorter lease counts at once */
 		if (node->is_fence_set && ha_deadline_ms(node) < node->fence_ms)
-			ha_set_fence(node, ha_deadline_ms(node), "the leader lease got shorter");
+			ha_set_fence(node, ha_deadline_ms(node), "the leader lease was shortened");
 	}
 	else if (node->has_lease && node->settings.sync_mode != SYNC_PLAN_OFF && !node->sync.is_open &&
 			 !ha_is_pending(node, FOR_RELEASE))
@@ -561,7 +561,7 @@ ha_keep_lease(HaNode *node)
 	{
 		ha_set_fence(node, ha_deadline_ms(node),
 					 ha_deadline_ms(node) > lease_deadline_ms(node) ?
-					 "all members agree that this one goes on leading" : "the leader lease was renewed");
+					 "all members have confirmed this primary in failsafe mode" : "the leader lock was renewed");
 		if (!ha_lease_is_over(node))
 			ha_wake(node, ha_deadline_ms(node));
 	}
@@ -570,13 +570,13 @@ ha_keep_lease(HaNode *node)
 		/* the store has lost the lease, which is taken anew; nobody else leads meanwhile */
 		if (ha_is_primary(node) && !ha_is_outdated(node) && !node->is_giving_away &&
 			(node->settings.sync_mode == SYNC_PLAN_OFF || node->sync.is_open))
-			ha_set_fence(node, ha_deadline_ms(node), "all members agree that this one goes on leading");
+			ha_set_fence(node, ha_deadline_ms(node), "all members have confirmed this primary in failsafe mode");
 		ha_wake(node, ha_deadline_ms(node));
 	}
 	else if (!node->has_lease &&
 			 ((!is_unsure && node->view.is_loaded) ||
 			  (node->is_fence_set && node->fence_ms == HA_DEADLINE_NEVER)))
-		ha_set_fence(node, 0, "this member does not hold the leader lease");
+		ha_set_fence(node, 0, "this member does not hold the leader lock");
 
 	/*
 	 * Else nothing is known yet: a deadline that the other home has left is still
@@ -607,7 +607,7 @@ ha_release(HaNode *node, Lsn lsn, const char *rule, const char *because)
 	{
 		ClusterStatus status = node->view.status;
 		HaAction   *action = ha_request(node, FOR_STATUS, ha_put_kind(node->view.status_seen), rule,
-										"the last WAL position before the lease is released");
+										"the last WAL position before the leader lock is released");
 
 		action->version = node->view.status_seen;
 		status.exists = true;

@@ -191,7 +191,7 @@ ha_race_look(HaNode *node)
 		{
 			race->again_ms[i] = 0;
 			send_question(node, race->asked[i], cluster_find_member(&node->view, race->asked[i])->api_url,
-						  "its member key says that it is running, but it has told no position");
+						  "its member key shows it as running, but it has not reported a WAL position");
 		}
 	}
 }
