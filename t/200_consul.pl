@@ -52,4 +52,9 @@ test_with_patroni($cluster, 'consul');
 unlike(join('', map { $_->log_text } $leader, $standby), qr/${\ $store->TOKEN}/, 'the token is in no log');
 like(($cluster->patroni_ctl({ environment => { PATRONI_CONSUL_TOKEN => 'wrong' } }, 'list'))[2], qr/403: .*ACL not found/, 'a wrong one is named as the reason');
 
+# Sessions last for 4 s here, whatever the ttl.
+$cluster->edit_config({ ttl => 3 });
+$cluster->wait_for('a member warns', sub { grep { $_->log_text =~ /ttl is too short for Consul.* for 4 s/ } $leader, $standby });
+pass('a ttl that is shorter than any session is reported');
+
 done_testing();
