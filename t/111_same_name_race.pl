@@ -13,7 +13,7 @@ $nodes[1]->write_config;
 $cluster->start_etcd;
 $_->start for @nodes;
 
-my $said = qr/there is already a member "node1"|another node runs under the name "node1"/;
+my $said = qr/there is already a member "node1"|another node uses the member name "node1"/;
 $cluster->wait_for('somebody leads', sub { ($cluster->key('leader') // '') eq 'node1' });
 $cluster->wait_for('one of them says what is wrong', sub { grep { $_->log_text =~ $said } @nodes });
 my @out = grep { $_->log_text =~ $said } @nodes;

@@ -772,8 +772,7 @@ close_parts(Supervisor *supervisor)
 	};
 
 	if (supervisor->watchdog.is_open)
-		atomic_store(&supervisor->page->watchdog_runs, 0);
-	watchdog_close(&supervisor->watchdog);
+		atomic_store(&supervisor->page->watchdog_runs, !watchdog_close(&supervisor->watchdog));
 	if (supervisor->host != NULL)
 		supervisor_end_disconnected(&supervisor->end);
 	calls_close(supervisor->calls);

@@ -73,7 +73,7 @@ test_places_of_errors(void **state)
 	assert_false(merge("scope: a\nname: b\nrestapi:\n  listen: nowhere\n", NULL, NULL));
 	assert_non_null(find_problem(&problems, true, "patroni.yml:4:11", "not an address"));
 	assert_non_null(find_problem(&problems, true, NULL, "\"postgresql.listen\" is required"));
-	assert_non_null(find_problem(&problems, true, NULL, "no section for a consensus store"));
+	assert_non_null(find_problem(&problems, true, NULL, "no DCS is configured"));
 	forget(NULL);
 	assert_false(merge(MINIMAL "tags:\n  nofailover: perhaps\n", NULL, NULL));
 	assert_non_null(
@@ -518,7 +518,7 @@ test_stores(void **state)
 	assert_string_equal(settings.dcs_hosts[0], "127.0.0.1:8501");
 	store_refused("etcd3: {}\n", "is required in \"etcd3\"");
 	store_refused("etcd3:\n  url: 10.0.0.1\n", "not a URL");
-	store_refused("", "no section for a consensus store");
+	store_refused("", "no DCS is configured");
 	assert_true(
 	    merge(MINIMAL "etcd3: {url: 'https://u:p%40@[::1]:77/x', cacert: ca.pem}\n", NULL, NULL));
 	assert_string_equal(settings.dcs_hosts[0], "[::1]:77");
