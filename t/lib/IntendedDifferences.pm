@@ -96,7 +96,7 @@ our @list = (
 		reason => 'Beside Patroni\'s fields: `patroni_bgw` with the state of the fence, `can_lead` (false) while this member could not take the lease.',
 	},
 	{
-		difference => qr/^series \+patroni_(bgw_info|fence_\w+|lease_remaining_seconds|last_(switchover|failover)_seconds|synchronous_\w+|slot_\w+|missing_slots|store_problems|failsafe_(key_members|remaining_seconds|promise_seconds))$/,
+		difference => qr/^series \+patroni_(bgw_info|fence_\w+|lease_remaining_seconds|last_(switchover|failover)_seconds|synchronous_\w+|slot_\w+|missing_slots|store_problems|cluster_(health|health_reason|member_up|failover_candidates)|dcs_spare_votes|failsafe_(key_members|remaining_seconds|promise_seconds))$/,
 		reason => 'Series of our own beside Patroni\'s.',
 	},
 	{
