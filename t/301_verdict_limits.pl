@@ -1,6 +1,6 @@
 # run as root
-# The health verdict when little is known: before the nodes have joined, with a stalled supervisor, and with an
-# external etcd of which only one server is configured.
+# The health verdict when little is known: before the nodes have joined, with a stalled supervisor or
+# standby, and with an external etcd of which only one server is configured.
 
 use strict;
 use warnings;
@@ -45,8 +45,20 @@ sub test_built_in_dcs
 	$cluster->is_soon(sub { verdict_of($two) }, 'degraded not_checked', 'the verdict of a stalled supervisor is not shown');
 	$two->thaw;
 	$cluster->is_soon(sub { verdict_of($two) }, 'healthy', 'until it continues');
+
+	$cluster->set_sync_mode('on-strict');
+	$cluster->wait_until_synchronous;
+	$one->freeze_senders;
+	$one->sql('SET synchronous_commit = local; CREATE TABLE unconfirmed ()');
+	$cluster->is_soon(sub { verdict_of($one) }, 'down commits_blocked', 'a connected standby that confirms nothing blocks commits');
+	$cluster->is_soon(sub { check_output($cluster) =~ /^ Health: (\w+)/m && $1 }, 'down', 'patroni_ctl sees that, too');
+	$one->thaw;
+
 	$one->kill9_part('supervisor');
 	$cluster->is_soon(sub { verdict_of($two) }, 'degraded leader_state_unknown', 'a primary without its supervisor is not down');
+	$cluster->delete_key('roster');
+	$cluster->is_soon(sub { join ' ', sort keys %{ $cluster->key_json('roster') // {} } }, 'node1 node2',
+		'a standby keeps the roster if the leader does not');
 	$_->kill9 for $one, $two;
 	return;
 }

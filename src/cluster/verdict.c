@@ -103,19 +103,50 @@ verdict_status_is_unknown(const json_t *status)
 
 /* --- are writes accepted? --- */
 
-static bool
-has_synchronous_standby(const json_t *status)
+/* How far a sender of the leader's status has flushed WAL; 0 if that is not reported. */
+static Lsn
+flushed_lsn(const json_t *status, const json_t *sender)
 {
+	return cluster_json_get_lsn(
+		json_object_get(json_object_get(status, "patroni_bgw"), "standby_lsns"),
+		text_of(sender, "application_name"));
+}
+
+/* Is a synchronous standby connected?  *confirmed: the highest position among them, or 0. */
+static bool
+find_synchronous(const json_t *status, Lsn *confirmed)
+{
+	bool is_found = false;
 	const json_t *sender;
 	size_t i;
 
+	*confirmed = 0;
 	json_array_foreach(json_object_get(status, "replication"), i, sender)
 	{
-		if (strcmp(text_of(sender, "sync_state"), "sync") == 0 ||
-			strcmp(text_of(sender, "sync_state"), "quorum") == 0)
-			return true;
+		if (strcmp(text_of(sender, "sync_state"), "sync") != 0 &&
+			strcmp(text_of(sender, "sync_state"), "quorum") != 0)
+			continue;
+		is_found = true;
+		if (flushed_lsn(status, sender) > *confirmed)
+			*confirmed = flushed_lsn(status, sender);
 	}
-	return false;
+	return is_found;
+}
+
+/*
+ * Did WAL wait for the synchronous standbys in one status of a primary, and have they
+ * confirmed nothing until a later one?  A standby whose host has failed stays connected
+ * until wal_sender_timeout.  Either status may be NULL.
+ */
+bool
+verdict_commits_are_stuck(const json_t *before, const json_t *now)
+{
+	Lsn confirmed_before;
+	Lsn confirmed_now;
+
+	return find_synchronous(before, &confirmed_before) && find_synchronous(now, &confirmed_now) &&
+		   confirmed_before != 0 && confirmed_now == confirmed_before &&
+		   confirmed_before < cluster_json_get_lsn(json_object_get(before, "xlog"), "location");
 }
 
 static bool
@@ -123,10 +154,11 @@ commits_are_blocked(const VerdictFacts *facts)
 {
 	const json_t *status = facts->leader->status;
 	const json_t *told = json_object_get(json_object_get(status, "patroni_bgw"), "commits_blocked");
+	Lsn confirmed;
 
 	if (told != NULL)
-		return json_is_true(told);
-	return facts->is_synchronous && facts->is_strict && !has_synchronous_standby(status);
+		return json_is_true(told) || facts->leader->is_stuck;
+	return facts->is_synchronous && facts->is_strict && !find_synchronous(status, &confirmed);
 }
 
 /* The leader has responded, and its server is running. */
@@ -151,7 +183,7 @@ judge_running_leader(Judgement *judgement)
 	else if (commits_are_blocked(facts))
 		add_reason(judgement, SEVERITY_DOWN, "commits_blocked", name,
 				   "Start or reconnect a standby. For details: TABLE patroni.synchronous",
-				   "commits on primary \"%s\" wait for a standby that is not connected", name);
+				   "commits on primary \"%s\" wait for a standby that does not respond", name);
 	else
 		return WRITES_ACCEPTED;
 	return WRITES_REFUSED;
@@ -321,10 +353,7 @@ is_replicating(const Judgement *judgement, const Member *member)
 static Lsn
 position_of(const VerdictFacts *facts, const Member *member)
 {
-	const json_t *positions =
-		json_object_get(json_object_get(facts->leader->status, "patroni_bgw"), "standby_lsns");
-	Lsn flushed =
-		cluster_json_get_lsn(positions, text_of(find_sender(facts, member), "application_name"));
+	Lsn flushed = flushed_lsn(facts->leader->status, find_sender(facts, member));
 
 	return flushed > member->xlog_location ? flushed : member->xlog_location;
 }

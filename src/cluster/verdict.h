@@ -60,6 +60,7 @@ typedef struct LeaderReport
 	LeaderContact contact;
 	json_t *status; /* LEADER_RESPONDED: its GET /patroni */
 	Lsn optime;		/* its published position before the request */
+	bool is_stuck;	/* verdict_commits_are_stuck() of this status and one a second or more older */
 } LeaderReport;
 
 typedef struct VerdictFacts VerdictFacts;
@@ -87,6 +88,7 @@ struct VerdictFacts
 
 extern const char *verdict_leader(const ClusterView *view, bool is_paused);
 extern bool verdict_status_is_unknown(const json_t *status);
+extern bool verdict_commits_are_stuck(const json_t *before, const json_t *now);
 extern json_t *verdict_of(const VerdictFacts *facts);
 
 #endif /* PATRONI_CLUSTER_VERDICT_H */

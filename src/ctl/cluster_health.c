@@ -21,6 +21,8 @@
 
 #define RESPONSE_MS			3000
 #define STATUS_ATTEMPTS		3
+#define STUCK_MS			1000
+#define STUCK_POLL_MS		100
 #define DEFAULT_MAXIMUM_LAG 1048576
 
 /* Find a key as it was read from the DCS; its texts are borrowed from the cluster. */
@@ -57,6 +59,24 @@ get_json(Ctl *ctl, const CtlMember *member, const char *endpoint)
 	return json;
 }
 
+/* On a busy primary some WAL always waits, but the first repetition shows progress. */
+static bool
+commits_are_stuck(Ctl *ctl, const CtlMember *leader, const json_t *status)
+{
+	bool is_stuck = verdict_commits_are_stuck(status, status);
+
+	for (int waited_ms = 0; is_stuck && waited_ms < STUCK_MS; waited_ms += STUCK_POLL_MS)
+	{
+		json_t *later;
+
+		(void) poll(NULL, 0, STUCK_POLL_MS);
+		later = get_json(ctl, leader, NULL);
+		is_stuck = verdict_commits_are_stuck(status, later);
+		json_decref(later);
+	}
+	return is_stuck;
+}
+
 static void
 ask_leader(Ctl *ctl, const CtlMember *leader, LeaderReport *report)
 {
@@ -70,6 +90,7 @@ ask_leader(Ctl *ctl, const CtlMember *leader, LeaderReport *report)
 			break;
 	}
 	report->contact = LEADER_RESPONDED;
+	report->is_stuck = commits_are_stuck(ctl, leader, report->status);
 	if (json_object_get(report->status, "state") != NULL)
 		return;
 	port_probe_start(&port, ctl->http, leader != NULL ? &leader->known : NULL, RESPONSE_MS);

@@ -129,6 +129,8 @@ hurry(Survey *survey, int64_t now_ms)
 static void
 take_report(Survey *survey, LeaderContact contact, json_t *status)
 {
+	survey->asked.is_stuck = strcmp(survey->asked.name, survey->report.name) == 0 &&
+							 verdict_commits_are_stuck(survey->report.status, status);
 	json_decref(survey->report.status);
 	survey->report = survey->asked;
 	survey->report.contact = contact;

@@ -163,6 +163,31 @@ test_strict_mode_under_patroni(void **state)
 	assert_judged("healthy accepted:");
 }
 
+static json_t *
+status_at(int location, int confirmed, const char *sync_state)
+{
+	return json_pack("{s:{s:i}, s:[{s:s, s:s}], s:{s:{s:i}}}", "xlog", "location", location,
+					 "replication", "application_name", "b", "sync_state", sync_state,
+					 "patroni_bgw", "standby_lsns", "b", confirmed);
+}
+
+static void
+test_stuck_commits(void **state)
+{
+	json_t *idle = status_at(10, 10, "sync");
+	json_t *waiting = status_at(20, 10, "sync");
+	json_t *busy = status_at(30, 15, "sync");
+	json_t *asynchronous = status_at(20, 10, "async");
+
+	(void) state;
+	assert_true(verdict_commits_are_stuck(waiting, waiting));
+	assert_false(verdict_commits_are_stuck(idle, waiting));
+	assert_false(verdict_commits_are_stuck(waiting, busy));
+	assert_false(verdict_commits_are_stuck(asynchronous, asynchronous));
+	assert_false(verdict_commits_are_stuck(waiting, NULL));
+	json_decref(json_pack("[o, o, o, o]", idle, waiting, busy, asynchronous));
+}
+
 static void
 test_without_dcs(void **state)
 {
@@ -297,6 +322,7 @@ main(void)
 		TEST(test_keys_alone_prove_nothing),
 		TEST(test_leader_refuses_writes),
 		TEST(test_strict_mode_under_patroni),
+		TEST(test_stuck_commits),
 		TEST(test_without_dcs),
 		TEST(test_dcs_servers),
 		TEST(test_members),
