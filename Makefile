@@ -3,7 +3,7 @@
 # PGXS builds patroni_bgw.so (scripts/pgxs.mk); rules of our own build
 # patroni_worker.so, patroni_supervisor and libpatroni.a, the library that the
 # unit tests link.  A new source file is built with the other files of its
-# folder; only STUB_OBJS and what the simulator borrows are listed by name.
+# folder; only what patroni_bgw.so and the simulator borrow is listed by name.
 #
 #   make [all]      build everything into $(BUILD)
 #   make demo       run a cluster of three members on this machine; demo-stop removes it
@@ -42,8 +42,8 @@ COMMON     ?= $(BUILD)
 WERROR     ?= -Werror
 SANITIZE   ?=
 
-# The objects of a folder of src, without the main function of its program.
-folder = $(sort $(filter-out %/main.o,$(patsubst %.c,%.o,$(wildcard src/$(1)/*.c))))
+# The objects of a folder of src and its subfolders, without the main function of its program.
+folder = $(sort $(filter-out %/main.o,$(patsubst %.c,%.o,$(wildcard src/$(1)/*.c src/$(1)/*/*.c))))
 
 BASE_OBJS       = $(call folder,base)
 CLUSTER_OBJS    = $(call folder,cluster)
@@ -52,6 +52,7 @@ CONFIG_OBJS     = $(call folder,config)
 POSTGRES_OBJS   = $(call folder,postgres)
 DCS_OBJS        = $(call folder,dcs)
 NODE_OBJS       = $(call folder,node)
+DAEMON_OBJS     = $(call folder,daemon)
 REST_OBJS       = $(call folder,rest)
 SUPERVISOR_OBJS = $(call folder,supervisor)
 CTL_OBJS        = $(call folder,ctl)
@@ -61,44 +62,20 @@ SUPERVISOR_MAIN = src/supervisor/main.o
 CTL_MAIN        = src/ctl/main.o
 STORE_MAIN      = src/store/main.o
 
-# In the server.  The stub is loaded by the postmaster, the rest only by the
-# worker process.
-STUB_OBJS = \
-	patroni_bgw.o \
+# In the server.  The postmaster loads patroni_bgw.so, so every backend has it.
+# Only the worker process loads patroni_worker.so.
+STUB_OBJS = patroni_bgw.o $(call folder,backend) \
 	src/base/error.o \
 	src/base/lease_page.o \
 	src/ha/rules.o \
 	src/node/commit_gate.o \
 	src/postgres/history_rules.o \
-	src/postgres/unused_history.o \
-	src/worker/apply.o \
-	src/worker/consumer_hold.o \
-	src/worker/exposure.o \
-	src/worker/fence.o \
-	src/worker/fence_shared.o \
-	src/worker/foreign.o \
-	src/worker/isolation.o \
-	src/worker/long_text.o \
-	src/worker/next_primary.o \
-	src/worker/origin_hold.o \
-	src/worker/recovery.o \
-	src/worker/refuse.o \
-	src/worker/server_layout.o \
-	src/worker/shared.o \
-	src/worker/slot_commands.o \
-	src/worker/slot_functions.o \
-	src/worker/sql.o \
-	src/worker/stop_patience.o \
-	src/worker/sync_report.o \
-	src/worker/synchronous.o \
-	src/worker/table_sync.o \
-	src/worker/wal_sent.o \
-	src/worker/walsender.o
+	src/postgres/unused_history.o
 
-WORKER_OBJS = $(filter-out $(STUB_OBJS),$(call folder,worker)) src/worker/server_layout.o
+WORKER_OBJS = $(call folder,worker) src/backend/server_layout.o
 
 # The simulator, and what it links of what ships; the rest it replaces.
-SIM_OBJS = $(filter-out src/sim/replay.o,$(call folder,sim)) src/sim/main.o
+SIM_OBJS = $(filter-out test/sim/replay.o,$(patsubst %.c,%.o,$(sort $(wildcard test/sim/*.c))))
 SIM_SHIPPED_OBJS = $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) $(CONFIG_OBJS) \
 	src/postgres/divergence.o \
 	src/postgres/history_rules.o \
@@ -117,13 +94,13 @@ SIM_SHIPPED_OBJS = $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) $(CONFIG_OBJS) \
 	src/rest/restart.o
 
 # The engine alone, fed from the record of a real node.
-REPLAY_OBJS = src/sim/replay.o $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) \
+REPLAY_OBJS = test/sim/replay.o $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) \
 	src/node/postgres_json.o \
 	src/node/trace_json.o
 
 PURE_OBJS   = $(CLUSTER_OBJS) $(HA_OBJS)
 SHARED_OBJS = $(BASE_OBJS) $(PURE_OBJS) $(CONFIG_OBJS) $(POSTGRES_OBJS) $(DCS_OBJS) $(NODE_OBJS)
-LIBRARY_OBJS = $(SHARED_OBJS) $(REST_OBJS) $(SUPERVISOR_OBJS) $(STORE_OBJS) $(CTL_OBJS)
+LIBRARY_OBJS = $(SHARED_OBJS) $(DAEMON_OBJS) $(REST_OBJS) $(SUPERVISOR_OBJS) $(STORE_OBJS) $(CTL_OBJS)
 MAIN_OBJS   = $(SUPERVISOR_MAIN) $(STORE_MAIN) $(CTL_MAIN)
 
 
@@ -131,7 +108,7 @@ MAIN_OBJS   = $(SUPERVISOR_MAIN) $(STORE_MAIN) $(CTL_MAIN)
 # Flags
 
 MODULES_USED = jansson yaml-0.1 libcurl libcares libevent libevent_openssl openssl libpq
-OUR_CPPFLAGS = -D_GNU_SOURCE -Isrc $(shell $(PKG_CONFIG) --cflags $(MODULES_USED) 2>/dev/null)
+OUR_CPPFLAGS = -D_GNU_SOURCE -Isrc -Itest $(shell $(PKG_CONFIG) --cflags $(MODULES_USED) 2>/dev/null)
 OUR_CFLAGS   = -std=gnu11 -O2 -g -Wall -Wextra $(WERROR) $(CFLAGS)
 # sim/memo.c stands before member_read(), sim/wire.c before link_submit(); calls into a shared
 # jansson would cost 5 %
@@ -179,7 +156,7 @@ $(BUILD)/server: FORCE
 	@$(PG_CONFIG) --version --includedir-server > $@.new
 	@if cmp -s $@.new $@; then rm $@.new; else mv $@.new $@; fi
 
-$(BUILD)/pic/src/worker/%.o: src/worker/%.c Makefile $(BUILD)/server
+$(BUILD)/pic/%.o: %.c Makefile $(BUILD)/server
 	@mkdir -p '$(@D)'
 	$(CC) $(OUR_CPPFLAGS) -I$(SERVER_INCLUDE) $(OUR_CFLAGS) $(SERVER_CFLAGS) -MMD -MP -c -o $@ $<
 
@@ -218,7 +195,7 @@ $(BUILD)/patroni_worker.so: $(worker_objects) src/worker/patroni_worker.map
 # The stub: PGXS in a directory of its own, sources found by a relative VPATH.
 $(BUILD)/patroni_bgw.so: $(BUILD)/server FORCE
 	@mkdir -p '$(BUILD)/pgxs/src/base' '$(BUILD)/pgxs/src/ha' '$(BUILD)/pgxs/src/node' \
-		'$(BUILD)/pgxs/src/postgres' '$(BUILD)/pgxs/src/worker'
+		'$(BUILD)/pgxs/src/postgres' '$(BUILD)/pgxs/src/backend'
 	@+$(MAKE) --no-print-directory -C '$(BUILD)/pgxs' -f '$(UP)/scripts/pgxs.mk' \
 		VPATH='$(UP)' STUB_OBJS='$(STUB_OBJS)' CC='$(CC)' $(if $(SANITIZE),COPT='$(SANITIZE_FLAGS)') patroni_bgw.so
 	@cmp -s '$(BUILD)/pgxs/patroni_bgw.so' $@ || cp '$(BUILD)/pgxs/patroni_bgw.so' $@
@@ -252,5 +229,5 @@ pictures:
 
 include make/install.mk make/test.mk make/sim.mk make/bench.mk
 
--include $(patsubst %.o,%.d,$(call objects,$(LIBRARY_OBJS) $(MAIN_OBJS) $(SIM_OBJS) src/sim/replay.o) \
+-include $(patsubst %.o,%.d,$(call objects,$(LIBRARY_OBJS) $(MAIN_OBJS) $(SIM_OBJS) test/sim/replay.o) \
 	$(worker_objects)) $(addsuffix .d,$(UNIT_PROGRAMS))

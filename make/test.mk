@@ -34,7 +34,7 @@ check-all:
 
 $(BUILD)/test/%: test/%.c $(BUILD)/libpatroni.a
 	@mkdir -p '$(@D)'
-	$(CC) $(OUR_CPPFLAGS) -Itest $(OUR_CFLAGS) -Wno-format-truncation $(OUR_LDFLAGS) -MMD -MP -MF $@.d -o $@ $< \
+	$(CC) $(OUR_CPPFLAGS) $(OUR_CFLAGS) -Wno-format-truncation $(OUR_LDFLAGS) -MMD -MP -MF $@.d -o $@ $< \
 		$(BUILD)/libpatroni.a -lcmocka $(PROGRAM_LIBS)
 
 unit-programs: $(UNIT_PROGRAMS)
@@ -77,7 +77,7 @@ pure: $(call objects,$(PURE_OBJS))
 
 # What only it can find: an include that points upwards, a file no list names.
 layering:
-	@scripts/layering.sh $(LIBRARY_OBJS) $(MAIN_OBJS) $(STUB_OBJS) $(WORKER_OBJS) $(SIM_OBJS) src/sim/replay.o
+	@scripts/layering.sh $(LIBRARY_OBJS) $(MAIN_OBJS) $(STUB_OBJS) $(WORKER_OBJS)
 
 # What only it can find: a change to an extension script that has been released.
 released:

@@ -2,12 +2,12 @@
 # headers.sh: each header compiles alone.
 passed=0 failed=0
 server=$("${PG_CONFIG:-pg_config}" --includedir-server)
-for header in src/*/*.h; do
+for header in src/*/*.h src/*/*/*.h test/sim/*.h; do
 	extra=
 	# worker headers may be for either side; those of the server need its include path
-	case $header in src/worker/*) extra="-I$server" ;; esac
+	case $header in src/backend/* | src/worker/*) extra="-I$server" ;; esac
 	if ${CC:-gcc} -std=gnu11 -D_GNU_SOURCE -Wall -Wextra -Wno-unused-parameter -Wno-unused-function \
-		-Wno-unused-const-variable -Wno-sign-compare -Isrc $extra -fsyntax-only -x c "$header"; then
+		-Wno-unused-const-variable -Wno-sign-compare -Isrc -Itest $extra -fsyntax-only -x c "$header"; then
 		passed=$((passed + 1))
 	else
 		echo "$header does not compile alone"

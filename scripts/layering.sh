@@ -13,12 +13,13 @@ allowed_for() {
 		postgres)   echo 'base cluster ha config postgres' ;;
 		dcs)        echo 'base cluster config dcs' ;;
 		node)       echo 'base cluster ha config postgres dcs node' ;;
-		worker)     echo 'base cluster ha config postgres dcs node worker' ;;
+		backend)    echo 'base cluster ha postgres node backend' ;;
+		daemon)     echo 'base cluster config node daemon' ;;
+		worker)     echo 'base cluster ha config postgres dcs node backend worker' ;;
 		rest)       echo 'base cluster ha config postgres dcs node rest' ;;
-		supervisor) echo 'base cluster ha config postgres dcs node rest supervisor' ;;
-		store)      echo 'base cluster config dcs supervisor store' ;;
+		supervisor) echo 'base cluster ha config postgres dcs node daemon rest supervisor' ;;
+		store)      echo 'base cluster config dcs daemon supervisor store' ;;
 		ctl)        echo 'base cluster ha config postgres dcs node rest store ctl' ;;
-		sim)        echo 'base cluster ha config postgres dcs node rest sim' ;;
 		*)          echo '' ;;
 	esac
 }
@@ -32,7 +33,7 @@ for folder in $folders; do
 		continue
 	fi
 	# our own includes name a folder of src: "ha/ha.h"
-	bad=$(grep -nE '^#[[:space:]]*include "[a-z0-9_]+/' src/"$folder"/*.[ch] 2>/dev/null |
+	bad=$(grep -nE '^#[[:space:]]*include "[a-z0-9_]+/' -r "src/$folder" --include="*.[ch]" |
 		awk -F '"' -v folders=" $folders " -v allowed=" $allowed " '{
 			split($2, part, "/")
 			if (index(folders, " " part[1] " ") && !index(allowed, " " part[1] " "))
@@ -47,8 +48,8 @@ for folder in $folders; do
 	fi
 done
 
-# only the worker knows the server
-bad=$(grep -lE '^#[[:space:]]*include "(postgres|fmgr|miscadmin|postgres_ext)\.h"' src/*/*.[ch] | grep -v '^src/worker/')
+# only the code inside the server includes its headers
+bad=$(grep -lE '^#[[:space:]]*include "(postgres|fmgr|miscadmin|postgres_ext)\.h"' -r src test/sim --include="*.[ch]" | grep -v '^src/\(backend\|worker\)/')
 if [ -n "$bad" ]; then
 	echo "these include headers of the server:" $bad
 	failed=$((failed + 1))
@@ -56,8 +57,16 @@ else
 	passed=$((passed + 1))
 fi
 
+# every backend loads src/backend, so it must not depend on these libraries
+if grep -nE '^#[[:space:]]*include <(jansson|yaml|curl/curl)\.h>' src/backend/*.[ch] patroni_bgw.c; then
+	echo "src/backend uses a library that only the worker links"
+	failed=$((failed + 1))
+else
+	passed=$((passed + 1))
+fi
+
 # inside the server the locale is not ours: cluster/ascii.h
-bad=$(grep -nE '[^a-z_](strn?casecmp|isalpha|isalnum|isspace|islower|isupper|tolower|toupper)(_l)? ?\(' src/*/*.[ch] |
+bad=$(grep -nE '[^a-z_](strn?casecmp|isalpha|isalnum|isspace|islower|isupper|tolower|toupper)(_l)? ?\(' -r src test/sim --include="*.[ch]" |
 	grep -v '^src/cluster/ascii\.h:')
 if [ -n "$bad" ]; then
 	echo "$bad"
@@ -68,7 +77,7 @@ else
 fi
 
 unlisted=
-for source in src/*/*.c; do
+for source in src/*/*.c src/*/*/*.c; do
 	case " $* " in
 		*" ${source%.c}.o "*) ;;
 		*) unlisted="$unlisted $source" ;;

@@ -16,7 +16,7 @@ check_c() {
 	# postgres.h comes first where it is used, and its own code is not ours to judge
 	extra=
 	if grep -q '^#include "postgres\.h"' "$1"; then extra="-isystem $server"; fi
-	case $1 in src/worker/*.h) extra="-isystem $server -include postgres.h" ;; esac
+	case $1 in src/backend/*.h | src/worker/*.h) extra="-isystem $server -include postgres.h" ;; esac
 	if ! ${CLANG_FORMAT:-clang-format} --dry-run -Werror "$1"; then
 		echo "HINT: Run \"clang-format -i $1\"."
 		return 1

@@ -10,7 +10,7 @@ PG_CFLAGS = -std=gnu11
 # no copy as bitcode: nothing here is worth inlining into queries
 with_llvm = no
 
-SHLIB_LINK = -Wl,--version-script=$(VPATH)/src/worker/patroni_bgw.map
+SHLIB_LINK = -Wl,--version-script=$(VPATH)/src/backend/patroni_bgw.map
 
 PGXS := $(shell $(PG_CONFIG) --pgxs)
 include $(PGXS)
@@ -18,4 +18,4 @@ override with_llvm = no
 # the server's own warnings are for the compiler that built it
 override CFLAGS := $(filter-out -W%,$(CFLAGS)) -Wall -Wextra -Wno-unused-parameter -Wno-sign-compare $(WERROR)
 
-$(OBJS): ../server $(wildcard $(VPATH)/src/base/*.h $(VPATH)/src/ha/*.h $(VPATH)/src/postgres/*.h $(VPATH)/src/worker/*.h)
+$(OBJS): ../server $(wildcard $(VPATH)/src/base/*.h $(VPATH)/src/ha/*.h $(VPATH)/src/postgres/*.h $(VPATH)/src/backend/*.h)

@@ -22,8 +22,9 @@ chomp(my $include = `pg_config --includedir-server`);
 sub build_for
 {
 	my ($name, $header, $change) = @_;
-	my ($list) = slurp_file("$root/Makefile") =~ /^STUB_OBJS = \\\n((?:\t.*\n)+)/m;
+	my ($list) = slurp_file("$root/Makefile") =~ /^STUB_OBJS = (.*\\\n(?:\t.*\n)+)/m;
 	my @sources = map { s/\.o$/.c/r } $list =~ /(\S+\.o)/g;
+	push @sources, map { s{^\Q$root\E/}{}r } glob "$root/src/backend/*.c";
 	local $_ = slurp_file("$include/$header");
 
 	$change->();

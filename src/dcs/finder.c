@@ -23,7 +23,7 @@
 
 #include "base/clock.h"
 #include "dcs/errand.h"
-#include "dcs/etcd3_internal.h"
+#include "dcs/etcd/etcd3_internal.h"
 #include "dcs/link.h"
 
 #define LOOKUP_MS 1000

@@ -16,7 +16,7 @@
 #include <string.h>
 
 #include "dcs/dcs.h"
-#include "dcs/etcd3_internal.h"
+#include "dcs/etcd/etcd3_internal.h"
 #include "dcs/own_keys.h"
 
 #define RESPONSE_MAX ((size_t) 64 * 1024)

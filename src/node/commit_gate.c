@@ -4,7 +4,7 @@
  *      What stands between a commit and its client: the judgement, without any
  *      of the means.
  *
- * Asked by the backends of the server (src/worker/fence.c and its neighbours)
+ * Asked by the backends of the server (src/backend/fence.c and its neighbours)
  * and by the simulator's clients.  Both supply what is so, and do what is said.
  *
  * Invariants:

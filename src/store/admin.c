@@ -17,7 +17,7 @@
 #include "base/clock.h"
 #include "cluster/text.h"
 #include "dcs/base64.h"
-#include "dcs/etcd3_internal.h"
+#include "dcs/etcd/etcd3_internal.h"
 
 #define ANSWER_MS	 3000
 #define MAKE_ROOM_MS 120000

@@ -16,7 +16,7 @@
 
 #include "base/clock.h"
 #include "store/disk.h"
-#include "supervisor/notify.h"
+#include "daemon/notify.h"
 
 #define SILENT_MS			30000 /* then it hangs, if the others do not */
 #define SHORT_RUN_MS		15000 /* a removed member's etcd exits sooner */

@@ -22,8 +22,8 @@
 #include <sys/types.h>
 
 #include "store/admin.h"
-#include "supervisor/log.h"
-#include "supervisor/marker.h"
+#include "daemon/log.h"
+#include "daemon/marker.h"
 
 /* In the data directory. */
 #define AUTHORITY_FILE	 "ca.crt"

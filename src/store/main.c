@@ -17,7 +17,7 @@
 #include "dcs/errand.h"
 #include "store/keeper.h"
 #include "supervisor/built_in_dcs.h"
-#include "supervisor/notify.h"
+#include "daemon/notify.h"
 
 enum
 {

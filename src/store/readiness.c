@@ -18,7 +18,7 @@
 #include "store/disk.h"
 #include "store/keeper.h"
 #include "supervisor/built_in_dcs.h"
-#include "supervisor/notify.h"
+#include "daemon/notify.h"
 
 /* Call this once, when the directory is locked. */
 void

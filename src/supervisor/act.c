@@ -21,7 +21,7 @@
 #include "postgres/manual_conf.h"
 #include "postgres/postgres_dir.h"
 #include "supervisor/archive_hold.h"
-#include "supervisor/log.h"
+#include "daemon/log.h"
 #include "supervisor/supervisor_internal.h"
 
 static void

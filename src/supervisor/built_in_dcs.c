@@ -26,10 +26,10 @@
 
 #include "base/clock.h"
 #include "config/own_store.h"
-#include "supervisor/log.h"
-#include "supervisor/marker.h"
+#include "daemon/log.h"
+#include "daemon/marker.h"
 #include "supervisor/supervisor_internal.h"
-#include "supervisor/task_work.h"
+#include "supervisor/task/task_work.h"
 
 #define PROGRAM				"patroni_store"
 #define RESTART_MIN_SECONDS 2

@@ -17,7 +17,7 @@
 
 #include "postgres/postgres_files.h"
 #include "supervisor/kept_config.h"
-#include "supervisor/log.h"
+#include "daemon/log.h"
 #include "supervisor/supervisor_internal.h"
 
 #define CACHE_FILE	   "patroni.dynamic.json"

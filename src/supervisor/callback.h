@@ -14,7 +14,7 @@
 #include <event2/event.h>
 
 #include "config/settings.h"
-#include "supervisor/process.h"
+#include "daemon/process.h"
 
 typedef void (*CallbackLog) (void *context, int level, const char *message,
 							 const char *detail, const char *hint);

@@ -24,7 +24,7 @@
 
 #include "config/sample.h"
 #include "postgres/postgres_dir.h"
-#include "supervisor/log.h"
+#include "daemon/log.h"
 #include "supervisor/supervisor.h"
 
 #define FIXME "FIXME"

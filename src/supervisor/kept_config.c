@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #include "postgres/postgres_files.h"
-#include "supervisor/log.h"
+#include "daemon/log.h"
 
 #define KEPT_SUFFIX	  ".patroni-config"
 #define KEPT_SIZE_MAX (4 * DYNAMIC_SIZE_MAX)

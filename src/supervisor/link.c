@@ -17,7 +17,7 @@
 
 #include "base/clock.h"
 #include "base/version.h"
-#include "supervisor/log.h"
+#include "daemon/log.h"
 #include "postgres/history_load.h"
 #include "supervisor/supervisor_internal.h"
 

@@ -12,7 +12,7 @@
 
 #include "base/version.h"
 #include "node/trace.h"
-#include "supervisor/log.h"
+#include "daemon/log.h"
 #include "supervisor/supervisor.h"
 
 static void

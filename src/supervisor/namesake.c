@@ -23,7 +23,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "supervisor/log.h"
+#include "daemon/log.h"
 #include "supervisor/supervisor_internal.h"
 
 static void

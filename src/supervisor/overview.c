@@ -16,7 +16,7 @@
 
 #include "base/clock.h"
 #include "cluster/fields.h"
-#include "supervisor/log.h"
+#include "daemon/log.h"
 #include "supervisor/shared_device.h"
 
 #define ASK_EVERY_MS 200

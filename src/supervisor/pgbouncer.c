@@ -38,7 +38,7 @@
 
 #include "base/clock.h"
 #include "supervisor/console.h"
-#include "supervisor/log.h"
+#include "daemon/log.h"
 #include "supervisor/supervisor_internal.h"
 
 #define MARK_KEY		"pgbouncer"

@@ -21,7 +21,7 @@
 #include "base/error.h"
 #include "config/settings.h"
 #include "ha/ha.h"
-#include "supervisor/process.h"
+#include "daemon/process.h"
 
 typedef enum PostmasterEvent
 {

@@ -14,7 +14,7 @@
 
 #include "base/lease_page.h"
 #include "config/settings.h"
-#include "supervisor/process.h"
+#include "daemon/process.h"
 
 typedef struct Probes Probes;
 

@@ -14,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "supervisor/log.h"
+#include "daemon/log.h"
 #include "supervisor/supervisor.h"
 #include "supervisor/supervisor_internal.h"
 

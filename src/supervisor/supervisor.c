@@ -31,10 +31,10 @@
 #include "postgres/describe.h"
 #include "postgres/node_id.h"
 #include "postgres/own_conf.h"
-#include "supervisor/log.h"
-#include "supervisor/notify.h"
+#include "daemon/log.h"
+#include "daemon/notify.h"
 #include "supervisor/supervisor_internal.h"
-#include "supervisor/task_work.h"
+#include "supervisor/task/task_work.h"
 
 extern char **environ;
 

@@ -32,10 +32,10 @@
 #include "supervisor/pgbouncer.h"
 #include "supervisor/postmaster.h"
 #include "supervisor/probe.h"
-#include "supervisor/process.h"
+#include "daemon/process.h"
 #include "supervisor/supervisor.h"
 #include "supervisor/survey.h"
-#include "supervisor/task.h"
+#include "supervisor/task/task.h"
 #include "supervisor/watchdog.h"
 
 #define LINKS_MAX		 4 /* connections at a time; one is the worker */

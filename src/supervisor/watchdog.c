@@ -22,7 +22,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "supervisor/log.h"
+#include "daemon/log.h"
 
 #define PINGS_IN_TIMEOUT 4
 

@@ -24,7 +24,7 @@
 #include "base/clock.h"
 #include "cluster/fields.h"
 #include "postgres/postgres_dir.h"
-#include "worker/compat.h"
+#include "backend/compat.h"
 
 /* HostOps.act */
 void

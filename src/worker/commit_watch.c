@@ -28,9 +28,9 @@
 
 #include "base/clock.h"
 #include "node/isolation_watch.h"
-#include "worker/compat.h"
-#include "worker/exposure.h"
-#include "worker/fence_shared.h"
+#include "backend/compat.h"
+#include "backend/exposure.h"
+#include "backend/fence_shared.h"
 
 struct CommitWatch
 {

@@ -17,7 +17,7 @@
 #include "pgstat.h"
 #include "storage/proc.h"
 
-#include "worker/compat.h"
+#include "backend/compat.h"
 
 #define HEALTH_LOOK_MS	100
 

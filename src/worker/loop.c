@@ -48,10 +48,10 @@
 #include "base/version.h"
 #include "node/snapshot.h"
 #include "postgres/postgres_dir.h"
-#include "worker/compat.h"
+#include "backend/compat.h"
 #include "worker/log_forward.h"
 #include "worker/replay_blockers.h"
-#include "worker/server_layout.h"
+#include "backend/server_layout.h"
 
 COMPAT_MODULE_MAGIC("patroni_worker", PATRONI_BGW_VERSION);
 

@@ -45,9 +45,9 @@
 #include "postgres/history_load.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
-#include "worker/compat.h"
+#include "backend/compat.h"
 #include "worker/replay_pause.h"
-#include "worker/slots.h"
+#include "backend/slots.h"
 
 /* utils/builtins.h declares SQL functions that have the names of jansson's. */
 extern bool parse_bool(const char *value, bool *result);

@@ -36,7 +36,7 @@
 
 #include "base/clock.h"
 #include "ha/replay.h"
-#include "worker/compat.h"
+#include "backend/compat.h"
 
 /* Between two checks; the first one is that late too, as most promotions need none. */
 #define CHECK_EVERY_MS 20

@@ -11,7 +11,7 @@
  */
 #include "postgres.h"
 
-#include "worker/shared.h"
+#include "backend/shared.h"
 
 #include "miscadmin.h"
 #include "storage/ipc.h"
@@ -19,8 +19,8 @@
 #include "storage/lwlock.h"
 
 #include "base/clock.h"
-#include "worker/compat.h"
-#include "worker/long_text.h"
+#include "backend/compat.h"
+#include "backend/long_text.h"
 
 #define LOST_COMMAND \
 	"{\"ok\": false, \"sqlstate\": \"55000\"," \

@@ -43,8 +43,8 @@
 #include "storage/lwlock.h"
 #include "utils/memutils.h"
 
-#include "worker/compat.h"
-#include "worker/shared.h"
+#include "backend/compat.h"
+#include "backend/shared.h"
 #include "worker/slot_lists.h"
 
 #define EVERY_MS			1000	/* between two looks at the leader's slots */

@@ -29,7 +29,7 @@
 #include "utils/builtins.h"
 
 #include "base/clock.h"
-#include "worker/compat.h"
+#include "backend/compat.h"
 
 #define REPLAY_WAIT_MS		1000	/* for this server to come as far as the consumer */
 #define SETTLE_MS			1500	/* feedback that was under way has arrived */

@@ -13,7 +13,7 @@
 
 #include "access/xlogdefs.h"
 
-#include "worker/slots.h"
+#include "backend/slots.h"
 
 /* The leader's slot, at one moment. */
 typedef struct Remote

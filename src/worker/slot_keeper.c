@@ -31,7 +31,7 @@
 #include "ha/fitness.h"
 #include "node/isolation_watch.h"
 #include "postgres/postgres_files.h"
-#include "worker/compat.h"
+#include "backend/compat.h"
 #include "worker/slot_lists.h"
 
 #define START_EVERY_MS		2000	/* a process that does not come up is not started without end */

@@ -16,7 +16,7 @@
 #include "storage/lwlock.h"
 #include "storage/shmem.h"
 
-#include "worker/shared.h"
+#include "backend/shared.h"
 
 #define ANCHOR_NAME "patroni slot lists"
 

@@ -12,7 +12,7 @@
 #ifndef PATRONI_WORKER_SLOT_LISTS_H
 #define PATRONI_WORKER_SLOT_LISTS_H
 
-#include "worker/slots.h"
+#include "backend/slots.h"
 
 /* Pointers into shared memory.  Report i is about wish i. */
 typedef struct SlotLists

@@ -10,7 +10,7 @@
  */
 #include "postgres.h"
 
-#include "worker/shared.h"
+#include "backend/shared.h"
 
 #include "access/xact.h"
 #include "executor/spi.h"
@@ -23,8 +23,8 @@
 #include "utils/snapmgr.h"
 #include "utils/timeout.h"
 
-#include "worker/compat.h"
-#include "worker/slots.h"
+#include "backend/compat.h"
+#include "backend/slots.h"
 
 #define MAKE_TIMEOUT_MS		60000
 

@@ -31,7 +31,7 @@
 #include "storage/spin.h"
 
 #include "base/clock.h"
-#include "worker/compat.h"
+#include "backend/compat.h"
 
 /* A consumer that was connected when the primary stopped is ahead of its copy: it comes back soon. */
 #define AHEAD_MAX_MS 10000

@@ -43,8 +43,8 @@
 #include "node/sync_settling.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
-#include "worker/compat.h"
-#include "worker/sync.h"
+#include "backend/compat.h"
+#include "backend/sync.h"
 
 #define EAGER_MS			300		/* so long a change is looked for each 2 ms */
 #define FILE_MS				1000	/* the file is read that often at most */

@@ -28,7 +28,7 @@
 #include "node/host.h"
 #include "node/records.h"
 #include "node/worker_end.h"
-#include "worker/shared.h"
+#include "backend/shared.h"
 
 #define WORKER_COMMANDS_MAX		COMMAND_SLOTS
 

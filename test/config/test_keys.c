@@ -31,7 +31,8 @@ read_sources(void **state)
 	(void) state;
 	sources = calloc(1, SOURCE_MAX);
 	if (sources == NULL || glob("src/[!s]*/*.c", 0, NULL, &found) != 0 ||
-		glob("src/supervisor/*.c", GLOB_APPEND, NULL, &found) != 0)
+		glob("src/supervisor/*.c", GLOB_APPEND, NULL, &found) != 0 ||
+		glob("src/*/*/*.c", GLOB_APPEND, NULL, &found) != 0)
 		return -1;
 	for (size_t i = 0; i < found.gl_pathc; i++)
 	{

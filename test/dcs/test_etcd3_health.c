@@ -1,4 +1,4 @@
-/* Tests of src/dcs/etcd3_health.c with answers of etcd 3.4 and 3.5. */
+/* Tests of src/dcs/etcd/etcd3_health.c with answers of etcd 3.4 and 3.5. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "dcs/etcd3_health.h"
+#include "dcs/etcd/etcd3_health.h"
 
 static void
 expect(const char *answer, const char *part)

@@ -1,4 +1,4 @@
-/* Tests of src/dcs/etcd3_shapes.c: bodies byte for byte those of patroni/dcs/etcd3.py, errors. */
+/* Tests of src/dcs/etcd/etcd3_shapes.c: bodies byte for byte those of patroni/dcs/etcd3.py, errors. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "dcs/etcd3_internal.h"
+#include "dcs/etcd/etcd3_internal.h"
 
 #define PREFIX	"/service/batman/"
 #define K		"\"L3NlcnZpY2UvYmF0bWFuL2xlYWRlcg==\""

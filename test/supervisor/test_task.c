@@ -28,7 +28,7 @@
 #include "postgres/control_files.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
-#include "supervisor/task.h"
+#include "supervisor/task/task.h"
 
 #define PATIENCE_MS 120000
 #define N_TASKS		((int) HA_TASK_MOVE_DATA_ASIDE)

@@ -23,7 +23,7 @@
 #include <cmocka.h>
 
 #include "base/clock.h"
-#include "supervisor/task_work.h"
+#include "supervisor/task/task_work.h"
 
 #define PATIENCE_MS 60000
 /* A task that reports nothing is killed after this time; SLEEP is longer. */

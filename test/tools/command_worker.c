@@ -23,8 +23,8 @@
 #include "storage/latch.h"
 #include "utils/guc.h"
 
-#include "worker/compat.h"
-#include "worker/shared.h"
+#include "backend/compat.h"
+#include "backend/shared.h"
 
 PG_MODULE_MAGIC;
 

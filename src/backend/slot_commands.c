@@ -1,0 +1,93 @@
+/*-------------------------------------------------------------------------
+ *
+ * slot_commands.c
+ *      Replication slots that are made or dropped over replication connections
+ *      of a primary without its leader lease.
+ *
+ * The commands of the replication protocol pass no hook before they act
+ * (exec_replication_command() in walsender.c).  So their answer is looked at:
+ *
+ *  - CREATE_REPLICATION_SLOT: the slot is dropped again, the client gets an error;
+ *  - DROP_REPLICATION_SLOT: the slot is gone, the client hears that it is gone
+ *    here only.
+ *
+ * Temporary slots end with their connection and are of no concern: a base
+ * backup makes one.
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "backend/slot_commands.h"
+
+#include "backend/compat.h"
+
+#include "access/xlog.h"
+#include "replication/slot.h"
+#include "tcop/tcopprot.h"
+
+#include "backend/fence.h"
+
+#define MESSAGE_ROW_DESCRIPTION 'T'
+#define MESSAGE_COMMAND_DONE	'C'
+#define CREATE_SLOT				"CREATE_REPLICATION_SLOT"
+#define DROP_SLOT				"DROP_REPLICATION_SLOT"
+
+static const PQcommMethods *next_methods;
+static PQcommMethods own_methods;
+
+/* Is this the answer to the command that has just made a slot to stay? */
+static bool
+tells_of_new_slot(char type)
+{
+	const char *command = debug_query_string;
+
+	if (type != MESSAGE_ROW_DESCRIPTION || MyReplicationSlot == NULL || command == NULL ||
+		MyReplicationSlot->data.persistency != RS_PERSISTENT)
+		return false;
+	command += strspn(command, " \t\n\r\f\v");
+	return strncmp(command, CREATE_SLOT, strlen(CREATE_SLOT)) == 0;
+}
+
+static void
+take_back_slot(void)
+{
+	char name[NAMEDATALEN];
+
+	strlcpy(name, NameStr(MyReplicationSlot->data.name), sizeof(name));
+	ReplicationSlotRelease();
+	ReplicationSlotDrop(name, true);
+	fence_refuse("create a replication slot");
+
+	/* the lease has just come back, but the slot is gone */
+	ereport(ERROR,
+			(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+			 errmsg("cannot create a replication slot: this server did not hold the leader lock"),
+			 errhint("Try again.")));
+}
+
+static int
+put_message(char type, const char *text, size_t length)
+{
+	if ((type == MESSAGE_ROW_DESCRIPTION || type == MESSAGE_COMMAND_DONE) && fence_is_closed() &&
+		!RecoveryInProgress())
+	{
+		if (tells_of_new_slot(type))
+			take_back_slot();
+		else if (type == MESSAGE_COMMAND_DONE && length == sizeof(DROP_SLOT) &&
+				 memcmp(text, DROP_SLOT, length) == 0)
+			fence_refuse("drop a replication slot of the cluster, only that of this server");
+	}
+	return next_methods->putmessage(type, text, length);
+}
+
+/* The session is a walsender: look at what it answers. */
+void
+slot_commands_begin(void)
+{
+	if (next_methods != NULL)
+		return;
+	next_methods = PqCommMethods;
+	own_methods = *PqCommMethods;
+	own_methods.putmessage = put_message;
+	PqCommMethods = &own_methods;
+}

@@ -1,0 +1,206 @@
+/*-------------------------------------------------------------------------
+ *
+ * slot_functions.c
+ *      SQL functions that read or move logical slots give nothing that the
+ *      next primary lacks.
+ *
+ * A consumer may poll with pg_logical_slot_get_changes() and its relatives
+ * instead of streaming.  It must not be ahead of the next primary either (see
+ * consumer_hold.c).  The functions have an argument for it: up to which
+ * position changes are wanted.  So a function of ours stands in front of them
+ * and lowers it to what the next primary has.  What is left comes with the
+ * next call.
+ *
+ * The server's functions cannot be replaced for good.  But it says when an
+ * expression is prepared that calls one (object_access_hook), and when the
+ * executor has prepared the query we find the call in its state.  These are
+ * functions that return sets, so there are two kinds of nodes that can call
+ * them: FunctionScan and ProjectSet.
+ *
+ * pg_replication_slot_advance() returns no set.  It waits before it is called
+ * until the next primary has everything.
+ *
+ * Invariant: a call that is not found in the state does not run as it is: it
+ * waits as pg_replication_slot_advance() does.
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "backend/slot_functions.h"
+
+#include "backend/compat.h"
+
+#include "access/xlog.h"
+#include "catalog/objectaccess.h"
+#include "catalog/pg_proc.h"
+#include "executor/executor.h"
+#include "nodes/execnodes.h"
+#include "nodes/nodeFuncs.h"
+#include "replication/slot.h"
+#include "storage/spin.h"
+#include "utils/fmgroids.h"
+#include "utils/fmgrprotos.h"
+#include "utils/pg_lsn.h"
+
+#include "backend/consumer_hold.h"
+#include "backend/next_primary.h"
+
+/* Of the functions that return changes: name of the slot, up to which position, ... */
+#define ARGUMENT_SLOT	   0
+#define ARGUMENT_UPTO	   1
+#define ARGUMENTS_AT_LEAST 2
+
+static object_access_hook_type previous_access_hook;
+static ExecutorStart_hook_type previous_executor_hook;
+
+/* Calls that are being prepared and were not found in a state yet. */
+static int n_calls;
+
+static PGFunction
+function_of(Oid function)
+{
+	switch (function)
+	{
+		case F_PG_LOGICAL_SLOT_GET_CHANGES:
+			return pg_logical_slot_get_changes;
+		case F_PG_LOGICAL_SLOT_GET_BINARY_CHANGES:
+			return pg_logical_slot_get_binary_changes;
+		case F_PG_LOGICAL_SLOT_PEEK_CHANGES:
+			return pg_logical_slot_peek_changes;
+		case F_PG_LOGICAL_SLOT_PEEK_BINARY_CHANGES:
+			return pg_logical_slot_peek_binary_changes;
+		default:
+			return NULL;
+	}
+}
+
+/* What the consumer of a slot has confirmed; invalid: there is no such slot. */
+static XLogRecPtr
+confirmed_lsn(const char *name)
+{
+	ReplicationSlot *slot = SearchNamedReplicationSlot(name, true);
+	XLogRecPtr lsn;
+
+	if (slot == NULL)
+		return InvalidXLogRecPtr;
+	SpinLockAcquire(&slot->mutex);
+	lsn = slot->data.confirmed_flush;
+	SpinLockRelease(&slot->mutex);
+	return lsn;
+}
+
+/*
+ * Up to where changes may be given.  The server goes on to the end of the
+ * record that reaches the limit, so it must be the end of one.  What a standby
+ * has ends with a record, or with a page in the middle of one (XLogWrite(),
+ * XLogSendPhysical()); then we leave out the last page.
+ */
+static XLogRecPtr
+limit_of(XLogRecPtr has, XLogRecPtr confirmed)
+{
+	if (has % XLOG_BLCKSZ == 0 && has > XLOG_BLCKSZ)
+		has -= XLOG_BLCKSZ;
+	/* there is nothing before that; and 0 would mean no limit */
+	return Max(Max(has, confirmed), 1);
+}
+
+/* In the place of the functions that return changes. */
+static Datum
+give_changes(FunctionCallInfo call)
+{
+	XLogRecPtr has = consumer_hold_is_enabled ? next_primary_lsn() : NEXT_PRIMARY_HAS_ALL;
+	NullableDatum *upto = &call->args[ARGUMENT_UPTO];
+	XLogRecPtr limit;
+
+	if (has != NEXT_PRIMARY_HAS_ALL && !call->args[ARGUMENT_SLOT].isnull)
+	{
+		limit =
+			limit_of(has, confirmed_lsn(NameStr(*DatumGetName(call->args[ARGUMENT_SLOT].value))));
+		if (upto->isnull || DatumGetLSN(upto->value) == InvalidXLogRecPtr ||
+			DatumGetLSN(upto->value) > limit)
+			*upto = (NullableDatum){ .value = LSNGetDatum(limit), .isnull = false };
+	}
+	return function_of(call->flinfo->fn_oid)(call);
+}
+
+/* --- finding the calls --- */
+
+static void
+replace_call(Node *node)
+{
+	SetExprState *state = (SetExprState *) node;
+
+	if (node == NULL || !IsA(node, SetExprState) || state->elidedFuncState != NULL ||
+		function_of(state->func.fn_oid) == NULL || list_length(state->args) < ARGUMENTS_AT_LEAST ||
+		state->func.fn_addr == give_changes)
+		return;
+	state->func.fn_addr = give_changes;
+	n_calls--;
+}
+
+static bool
+replace_calls(PlanState *state, void *context)
+{
+	if (IsA(state, FunctionScanState) && ((FunctionScanState *) state)->nfuncs == 1)
+		replace_call(COMPAT_FUNCTION_SCAN_CALL((FunctionScanState *) state));
+	else if (IsA(state, ProjectSetState))
+	{
+		for (int i = 0; i < ((ProjectSetState *) state)->nelems; i++)
+			replace_call(((ProjectSetState *) state)->elems[i]);
+	}
+	return planstate_tree_walker(state, replace_calls, context);
+}
+
+static void
+wait_for_next_primary(void)
+{
+	if (consumer_hold_is_enabled && !RecoveryInProgress() &&
+		!next_primary_wait(GetFlushRecPtr(NULL)))
+		ereport(
+			ERROR,
+			(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
+			 errmsg("cannot use a replication slot: the leader lease of this server has expired"),
+			 errhint("Connect to the current primary of the cluster.")));
+}
+
+static void
+start_executor(QueryDesc *query, int flags)
+{
+	int n_calls_outside = n_calls; /* preparing a query can run another one */
+
+	n_calls = 0;
+	if (previous_executor_hook)
+		previous_executor_hook(query, flags);
+	else
+		standard_ExecutorStart(query, flags);
+	if (n_calls > 0 && !(flags & EXEC_FLAG_EXPLAIN_ONLY))
+	{
+		(void) replace_calls(query->planstate, NULL);
+		if (n_calls > 0)
+			wait_for_next_primary();
+	}
+	n_calls = n_calls_outside;
+}
+
+static void
+access_object(ObjectAccessType access, Oid class, Oid object, int part, void *argument)
+{
+	if (previous_access_hook)
+		previous_access_hook(access, class, object, part, argument);
+	if (access != OAT_FUNCTION_EXECUTE)
+		return;
+	if (object == F_PG_REPLICATION_SLOT_ADVANCE)
+		wait_for_next_primary();
+	else if (function_of(object) != NULL)
+		n_calls++;
+}
+
+/* Watch for the functions; for walsender_init() in the postmaster. */
+void
+slot_functions_init(void)
+{
+	previous_access_hook = object_access_hook;
+	object_access_hook = access_object;
+	previous_executor_hook = ExecutorStart_hook;
+	ExecutorStart_hook = start_executor;
+}

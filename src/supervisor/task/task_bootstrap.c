@@ -1,0 +1,332 @@
+/*-------------------------------------------------------------------------
+ *
+ * task_bootstrap.c
+ *      A new cluster: initdb, then roles, the operator's script, the extension.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "supervisor/task/task_work.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <libpq-fe.h>
+
+#include "postgres/postgres_files.h"
+#include "supervisor/data_files.h"
+
+/* bootstrap.pg_hba, for those who do not manage the whole file. */
+static bool
+append_bootstrap_hba(TaskWork *work, Error *error)
+{
+	const json_t *lines = settings_value(work->settings, "bootstrap", "pg_hba", NULL);
+	char path[PATH_MAX];
+	char *old;
+	char *text = NULL;
+	size_t length = 0;
+	size_t index;
+	json_t *line;
+	FILE *file;
+	bool ok;
+
+	if (!json_is_array(lines) ||
+		settings_value(work->settings, "postgresql", "pg_hba", NULL) != NULL ||
+		settings_value(work->settings, "postgresql", "parameters", "hba_file") != NULL)
+		return true;
+	if (!path_join(path, sizeof(path), work->settings->data_dir, "pg_hba.conf"))
+		return error_set(error, "data directory name is too long");
+	old = file_read(path, 1024 * 1024, NULL);
+	file = open_memstream(&text, &length);
+	if (file == NULL)
+	{
+		free(old);
+		return error_set(error, "out of memory");
+	}
+	fputs(old != NULL ? old : "", file);
+	free(old);
+	fputc('\n', file);
+	json_array_foreach((json_t *) lines, index, line)
+	{
+		if (json_is_string(line))
+			fprintf(file, "%s\n", json_string_value(line));
+	}
+	ok =
+		fclose(file) == 0 &&
+		file_replace(path, text, length, data_directory_file_mode(work->settings->data_dir), error);
+	free(text);
+	return ok;
+}
+
+/*
+ * The locale of the system is that of the new databases, as it is with initdb
+ * by hand; lc_messages alone has to be said, as initdb itself speaks English.
+ */
+static void
+keep_locale(TaskWork *work, const json_t *options)
+{
+	static const char *const variables[] = { "LC_ALL", "LC_MESSAGES", "LANG" };
+
+	work->keeps_locale = true;
+	if (option_list_has(options, "locale") || option_list_has(options, "no-locale") ||
+		option_list_has(options, "lc-messages"))
+		return;
+	for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++)
+	{
+		const char *value = getenv(variables[i]);
+
+		if (value != NULL && value[0] != '\0')
+		{
+			tool_word(work, "--lc-messages=%s", value);
+			return;
+		}
+	}
+}
+
+void
+task_initdb(TaskWork *work)
+{
+	static const char *const forbidden[] = { "pgdata",	  "nosync",	 "pwfile",
+											 "sync-only", "version", NULL };
+	const Settings *settings = work->settings;
+	const char *method = task_restore_method(settings);
+	const json_t *options = settings_value(settings, "bootstrap", "initdb", NULL);
+	Error error;
+	TaskPlace place = { .purpose = DATA_MARK_INITDB, .must_be_empty = true };
+	int fd = -1;
+	bool ok;
+
+	error_clear(&error);
+	if (method != NULL)
+		task_restore(work, method);
+	tool_begin(work, "initdb");
+	tool_word(work, "--pgdata=%s", settings->data_dir);
+	if (settings->superuser.username[0] != '\0' && !option_list_has(options, "username"))
+		tool_word(work, "--username=%s", settings->superuser.username);
+	if (settings->superuser.password[0] != '\0')
+	{
+		fd = tool_secret_file(settings->superuser.password);
+		if (fd < 0)
+			task_leave(work, HA_TASK_FAILED, "could not create password file");
+		tool_word(work, "--pwfile=/proc/self/fd/%d", fd);
+	}
+	if (!option_list_words(options, forbidden, "initdb", work->words, &work->n_words, &error))
+		task_leave(work, HA_TASK_IMPOSSIBLE, error.message);
+	keep_locale(work, options);
+	if (!task_keep_wal_place(work, &place.outside, &error) ||
+		!task_place_begin(work, &place, &error))
+		task_leave(work, HA_TASK_FAILED, error.message);
+	ok = tool_run(work, &error) && append_bootstrap_hba(work, &error) &&
+		 task_write_configuration(work, false, &error);
+	if (!ok)
+	{
+		task_place_clean(work);
+		task_leave(work, HA_TASK_FAILED, error.message);
+	}
+	task_place_done(work);
+	data_mark_clear(settings->data_dir);
+	task_leave(work, HA_TASK_OK, NULL);
+}
+
+static bool
+make_role(PGconn *conn, const Credentials *user, const char *options, Error *error)
+{
+	char *name;
+	char *encrypted = NULL;
+	char *literal = NULL;
+	char *sql = NULL;
+	const char *values[1] = { user->username };
+	PGresult *result;
+	bool exists;
+	bool ok;
+
+	if (!user->exists || user->username[0] == '\0')
+		return true;
+	result = PQexecParams(conn, "SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = $1", 1, NULL,
+						  values, NULL, NULL, 0);
+	if (PQresultStatus(result) != PGRES_TUPLES_OK)
+	{
+		error_set(error, "%.900s", PQresultErrorMessage(result));
+		PQclear(result);
+		return false;
+	}
+	exists = PQntuples(result) > 0;
+	PQclear(result);
+	name = PQescapeIdentifier(conn, user->username, strlen(user->username));
+	if (user->password[0] != '\0')
+	{
+		encrypted = PQencryptPasswordConn(conn, user->password, user->username, NULL);
+		if (encrypted != NULL)
+			literal = PQescapeLiteral(conn, encrypted, strlen(encrypted));
+	}
+	if (name == NULL || (user->password[0] != '\0' && literal == NULL) ||
+		asprintf(&sql, "%s ROLE %s WITH %s%s%s", exists ? "ALTER" : "CREATE", name, options,
+				 literal != NULL ? " PASSWORD " : "", literal != NULL ? literal : "") < 0)
+		ok = error_set(error, "%.900s", PQerrorMessage(conn));
+	else
+		ok = task_sql(conn, sql, error);
+	if (!ok)
+		error_wrap(error, "could not set up role \"%s\"", user->username);
+	free(sql);
+	PQfreemem(literal);
+	PQfreemem(encrypted);
+	PQfreemem(name);
+	return ok;
+}
+
+static bool
+grant_rewind(PGconn *conn, const Credentials *user, Error *error)
+{
+	static const char *const functions[] = { "pg_ls_dir(text, boolean, boolean)",
+											 "pg_stat_file(text, boolean)",
+											 "pg_read_binary_file(text)",
+											 "pg_read_binary_file(text, bigint, bigint, boolean)" };
+	char *name = PQescapeIdentifier(conn, user->username, strlen(user->username));
+	bool ok = name != NULL;
+
+	for (size_t i = 0; ok && i < sizeof(functions) / sizeof(functions[0]); i++)
+	{
+		char sql[512];
+
+		snprintf(sql, sizeof(sql), "GRANT EXECUTE ON FUNCTION pg_catalog.%s TO %s", functions[i],
+				 name);
+		ok = task_sql(conn, sql, error);
+	}
+	PQfreemem(name);
+	return ok;
+}
+
+/* The operator's script gets a connection string; the password by a file. */
+static bool
+run_post_script(TaskWork *work, const char *conninfo, Error *error)
+{
+	const Settings *settings = work->settings;
+	const char *script = settings_text(settings, "bootstrap", "post_bootstrap", NULL);
+	char pgpass[] = "/tmp/patroni-pgpass-XXXXXX";
+	FILE *file;
+	int fd;
+	bool ok;
+
+	if (script == NULL)
+		script = settings_text(settings, "bootstrap", "post_init", NULL);
+	if (script == NULL)
+		return true;
+	tool_no_words(work);
+	if (!command_words(script, work->words, &work->n_words, error) || work->n_words == 0)
+		return error_wrap(error, "bootstrap.post_bootstrap cannot be used");
+	tool_word(work, "%s", conninfo);
+	fd = mkostemp(pgpass, O_CLOEXEC); /* mode 0600 */
+	file = fd < 0 ? NULL : fdopen(fd, "w");
+	if (file == NULL)
+		return error_set(error, "could not create password file: %s", strerror(errno));
+	fputs("*:*:*:*:", file);
+	for (const char *c = settings->superuser.password; *c != '\0'; c++)
+	{
+		if (*c == ':' || *c == '\\')
+			fputc('\\', file);
+		fputc(*c, file);
+	}
+	fputc('\n', file);
+	fclose(file);
+	task_report("L1 running post_bootstrap script \"%s\"", work->words[0]);
+	ok = tool_run_with(work, pgpass, "-c synchronous_commit=local -c statement_timeout=0", false, 1,
+					   error);
+	unlink(pgpass);
+	return ok;
+}
+
+/*
+ * The end of a bootstrap that did not go well.  A server that accepts clients
+ * would say the same again, and half of the script may have been run: only one
+ * that went away is worth another try.
+ */
+static void __attribute__((noreturn)) give_up(TaskWork *work, const char *conninfo, Error *error)
+{
+	bool answers = !task_is_cancelled() && conninfo[0] != '\0' && PQping(conninfo) == PQPING_OK;
+
+	task_redact(work->settings, error->message);
+	task_leave(work, answers ? HA_TASK_IMPOSSIBLE : HA_TASK_FAILED, error->message);
+}
+
+static bool
+make_roles(TaskWork *work, PGconn *conn, const char *conninfo, Error *error)
+{
+	const Settings *settings = work->settings;
+	const Credentials *rewind = &settings->rewind;
+
+	if (!make_role(conn, &settings->superuser, "SUPERUSER LOGIN", error) ||
+		!run_post_script(work, conninfo, error))
+		return false;
+	if (strcmp(settings->replication.username, settings->superuser.username) != 0 &&
+		!make_role(conn, &settings->replication, "REPLICATION LOGIN", error))
+		return false;
+	if (!rewind->exists || rewind->username[0] == '\0' ||
+		strcmp(rewind->username, settings->superuser.username) == 0)
+		return true;
+	return (strcmp(rewind->username, settings->replication.username) == 0 ||
+			make_role(conn, rewind, "LOGIN", error)) &&
+		   grant_rewind(conn, rewind, error);
+}
+
+void
+task_post_bootstrap(TaskWork *work)
+{
+	static const char *const quiet[] = {
+		"SET log_statement TO none",
+		"SET log_min_duration_statement TO -1",
+		"SET log_min_error_statement TO log",
+		"SET log_duration TO off",
+		"SET synchronous_commit TO local",
+		"SET statement_timeout TO 0",
+		"SET search_path TO pg_catalog",
+		"SET pg_stat_statements.track_utility TO off",
+		"SET pgaudit.log TO none",
+	};
+	const Settings *settings = work->settings;
+	char conninfo[CONNINFO_MAX];
+	char value[64];
+	Error error;
+	PGconn *conn;
+
+	error_clear(&error);
+	conn = task_connect_local(settings, &settings->superuser, "postgres", conninfo,
+							  sizeof(conninfo), &error);
+	if (conn == NULL)
+	{
+		error_wrap(&error, "could not connect to the new server");
+		give_up(work, conninfo, &error);
+	}
+	for (size_t i = 0; i < sizeof(quiet) / sizeof(quiet[0]); i++)
+		task_sql(conn, quiet[i], NULL); /* the last two may be unknown */
+	if (!make_roles(work, conn, conninfo, &error))
+		give_up(work, conninfo, &error);
+	if (settings->database[0] != '\0' && strcmp(settings->database, "postgres") != 0)
+	{
+		PQfinish(conn);
+		conn = task_connect_local(settings, &settings->superuser, settings->database, conninfo,
+								  sizeof(conninfo), &error);
+		if (conn == NULL)
+		{
+			error_wrap(&error, "could not connect to database \"%s\"", settings->database);
+			give_up(work, conninfo, &error);
+		}
+		task_sql(conn, "SET synchronous_commit TO local", NULL);
+	}
+	if (!task_query_value(conn,
+						  "SELECT name FROM pg_catalog.pg_available_extensions WHERE name = "
+						  "'patroni_bgw'",
+						  value, sizeof(value), &error))
+		task_report("L2 extension \"patroni_bgw\" is not available on this server: its SQL "
+					"functions are missing");
+	else if (!task_sql(conn, "CREATE EXTENSION IF NOT EXISTS patroni_bgw", &error))
+	{
+		error_wrap(&error, "could not create extension \"patroni_bgw\"");
+		give_up(work, conninfo, &error);
+	}
+	PQfinish(conn);
+	task_leave(work, HA_TASK_OK, NULL);
+}

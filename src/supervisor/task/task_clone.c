@@ -1,0 +1,311 @@
+/*-------------------------------------------------------------------------
+ *
+ * task_clone.c
+ *      A new standby: pg_basebackup, or a method of the operator's.
+ *
+ *-------------------------------------------------------------------------
+ */
+#include "supervisor/task/task_work.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <libpq-fe.h>
+
+#include "postgres/postgres_dir.h"
+#include "postgres/postgres_files.h"
+#include "supervisor/data_files.h"
+
+/* One part of OLD=NEW, in which a backslash stands before each other "=". */
+static const char *
+mapping_part(const char *from, char part[PATH_MAX])
+{
+	size_t used = 0;
+
+	for (; *from != '\0' && *from != '='; from++)
+	{
+		if (*from == '\\' && from[1] == '=')
+			from++;
+		if (used + 1 < PATH_MAX)
+			part[used++] = *from;
+	}
+	part[used] = '\0';
+	return *from == '=' ? from + 1 : from;
+}
+
+/* Where the options of pg_basebackup put a tablespace; false: they say nothing of it. */
+static bool
+mapped_by_options(const TaskWork *work, const char *location, char target[PATH_MAX])
+{
+	static const char name[] = "--tablespace-mapping=";
+
+	for (int i = 1; i < work->n_words; i++)
+	{
+		char old[PATH_MAX];
+
+		if (strncmp(work->words[i], name, sizeof(name) - 1) != 0)
+			continue;
+		mapping_part(mapping_part(work->words[i] + sizeof(name) - 1, old), target);
+		if (strcmp(old, location) == 0)
+			return true;
+	}
+	return false;
+}
+
+static bool
+add_mapping(TaskWork *work, const char *location, const char *target, Error *error)
+{
+	const char *parts[] = { location, target };
+	char *text = NULL;
+	size_t length = 0;
+	FILE *file = open_memstream(&text, &length);
+	bool ok;
+
+	if (file == NULL)
+		return error_set(error, "out of memory");
+	for (int i = 0; i < 2; i++)
+	{
+		fputs(i == 0 ? "" : "=", file);
+		for (const char *c = parts[i]; *c != '\0'; c++)
+			fprintf(file, "%s%c", *c == '=' ? "\\" : "", *c);
+	}
+	ok = fclose(file) == 0 && tool_word(work, "--tablespace-mapping=%s", text);
+	free(text);
+	return ok ||
+		   error_set(error, "too many tablespaces have different locations than on the source");
+}
+
+/*
+ * The tablespaces of the source, and where they go here: where the options say,
+ * else where they were in the data directory before, else where the source has
+ * them.  They are asked for with SQL; who may not do that finds out what is in
+ * the way from pg_basebackup.
+ */
+static bool
+find_tablespaces(TaskWork *work, DataLinks *wanted, bool can_map, Error *error)
+{
+	const Settings *settings = work->settings;
+	DataLinks known = { 0 };
+	PGresult *result;
+	Error ignored;
+	PGconn *conn = task_connect(work, task_rewind_user(settings), NULL, &ignored);
+	bool ok = true;
+
+	if (conn == NULL)
+	{
+		task_report("L0 the tablespaces of \"%s\" are not known: %s", work->request->member,
+					ignored.message);
+		return true;
+	}
+	work->major = PQserverVersion(conn) / 10000;
+	result = PQexec(conn, "SELECT oid, pg_catalog.pg_tablespace_location(oid)"
+						  " FROM pg_catalog.pg_tablespace"
+						  " WHERE pg_catalog.pg_tablespace_location(oid) LIKE '/%'");
+	ok = data_links_recall(settings->data_dir, &known, error);
+	for (int i = 0; ok && PQresultStatus(result) == PGRES_TUPLES_OK && i < PQntuples(result); i++)
+	{
+		const char *location = PQgetvalue(result, i, 1);
+		char name[DATA_LINK_NAME_MAX];
+		char target[PATH_MAX];
+		char real[PATH_MAX];
+		const DataLink *before;
+
+		snprintf(name, sizeof(name), DATA_LINK_TABLE "%.15s", PQgetvalue(result, i, 0));
+		before = data_links_find(&known, name);
+		if (!mapped_by_options(work, location, target))
+		{
+			snprintf(target, sizeof(target), "%s",
+					 before != NULL && can_map ? before->target : location);
+			if (strcmp(target, location) != 0 &&
+				(realpath(location, real) == NULL || strcmp(target, real) != 0))
+				ok = add_mapping(work, location, target, error);
+		}
+		ok = ok && data_links_set(wanted, name, target, false, error);
+	}
+	data_links_free(&known);
+	PQclear(result);
+	PQfinish(conn);
+	return ok;
+}
+
+static bool
+basebackup_once(TaskWork *work, Error *error)
+{
+	static const char *const forbidden[] = { "pgdata", "format",   "wal-method", "xlog-method",
+											 "gzip",   "version",  "dbname",	 "host",
+											 "port",   "username", "password",	 NULL };
+	const Settings *settings = work->settings;
+	const json_t *options = settings_value(settings, "postgresql", "basebackup", NULL);
+	char conninfo[CONNINFO_MAX];
+	TaskPlace place = { .purpose = DATA_MARK_CLONE, .must_be_empty = true };
+	DivergenceFacts facts;
+	bool ok;
+
+	ok = conninfo_for_tool(settings, &settings->replication, work->request->conn_url, NULL,
+						   conninfo, sizeof(conninfo), error);
+	if (ok)
+	{
+		tool_begin(work, "pg_basebackup");
+		tool_word(work, "--pgdata=%s", settings->data_dir);
+		tool_word(work, "--wal-method=stream");
+		tool_word(work, "--dbname=%s", conninfo);
+		tool_word(work, "--no-password");
+		tool_word(work, "--progress");
+		if (!option_list_has(options, "checkpoint"))
+			tool_word(work, "--checkpoint=fast");
+		memset(&facts, 0, sizeof(facts));
+		/* nothing is removed before the source has answered */
+		ok = option_list_words(options, forbidden, "basebackup", work->words, &work->n_words,
+							   error) &&
+			 task_ask_leader(work, &facts, error) &&
+			 task_keep_wal_place(work, &place.outside, error) &&
+			 find_tablespaces(work, &place.outside, true, error);
+		place.system_identifier = facts.leader_system_identifier;
+		ok = ok && task_place_begin(work, &place, error) &&
+			 tool_run_as(work, &settings->replication, error);
+		data_links_free(&place.outside);
+	}
+	return ok;
+}
+
+/* With no_params the method still gets the keys that are its own. */
+static bool
+add_arguments(TaskWork *work, const char *method, const json_t *section, const char *conninfo,
+			  Error *error)
+{
+	static const char *const command[] = { "command", NULL };
+	static const char *const flags[] = { "command",	  "keep_data", "no_params",
+										 "no_leader", "no_master", NULL };
+	const Settings *settings = work->settings;
+	json_t *options;
+	bool ok;
+
+	if (task_method_flag(settings, method, "no_params"))
+		return tool_options(work, section, flags, error);
+	options = json_is_object(section) ? json_deep_copy(section) : json_pack("{}");
+	if (json_object_set_new(options, "scope", json_string(settings->scope)) != 0 ||
+		json_object_set_new(options, "role", json_string("replica")) != 0 ||
+		json_object_set_new(options, "datadir", json_string_nocheck(settings->data_dir)) != 0 ||
+		json_object_set_new(options, "connstring", json_string_nocheck(conninfo)) != 0)
+		ok = error_set(error, "out of memory");
+	else
+		ok = tool_options(work, options, command, error);
+	json_decref(options);
+	return ok;
+}
+
+/* A command of the operator's: patroni/postgresql/bootstrap.py, create_replica(). */
+static bool
+replica_method(TaskWork *work, const char *method, const json_t *section, bool keep_data,
+			   Error *error)
+{
+	const Settings *settings = work->settings;
+	const char *command = json_string_value(json_object_get(section, "command"));
+	TaskPlace place = { .purpose = DATA_MARK_CLONE, .keeps_rest = keep_data };
+	char conninfo[CONNINFO_MAX] = "";
+	int major;
+	bool ok;
+
+	tool_no_words(work);
+	if (!command_words(command != NULL ? command : method, work->words, &work->n_words, error))
+		return false;
+	if (work->n_words == 0)
+		return error_set(error, "replica method \"%s\" has no command", method);
+	if (work->request->conn_url[0] != '\0' &&
+		(!conninfo_for_tool(settings, &settings->replication, work->request->conn_url, NULL,
+							conninfo, sizeof(conninfo), error) ||
+		 !pgpass_ensure(settings, work->request->conn_url, error)))
+		return false;
+	if (!add_arguments(work, method, section, conninfo, error))
+		return false;
+	ok = (work->request->conn_url[0] == '\0' ||
+		  find_tablespaces(work, &place.outside, false, error)) &&
+		 task_place_begin(work, &place, error);
+	data_links_free(&place.outside);
+	if (!ok)
+		return false;
+	if (!keep_data)
+		rmdir(settings->data_dir); /* as Patroni: the script may want to make it */
+	task_report("L1 creating replica with method \"%s\"", method);
+	task_report("Pcopying with method \"%s\"", method);
+	return tool_run_with(work, settings->pgpass[0] != '\0' ? settings->pgpass : NULL, NULL, false,
+						 1, error) &&
+		   (data_directory_version(settings->data_dir, &major, error) ||
+			error_wrap(error, "method \"%s\" did not create a data directory", method));
+}
+
+/* For a copy from the source of a standby cluster.  A new reference. */
+static json_t *
+remote_methods(const Settings *settings)
+{
+	const json_t *methods =
+		settings_value(settings, "standby_cluster", "create_replica_methods", NULL);
+
+	if (json_array_size(methods) > 0)
+		return json_deep_copy(methods);
+	return json_pack("[s]",
+					 json_string_length(methods) > 0 ? json_string_value(methods) : "basebackup");
+}
+
+void
+task_clone(TaskWork *work)
+{
+	const Settings *settings = work->settings;
+	bool is_remote = settings_is_remote(settings, work->request->conn_url);
+	json_t *methods = is_remote ? remote_methods(settings) : settings_replica_methods(settings);
+	Error error;
+	size_t index;
+	json_t *item;
+	bool ok = false;
+
+	error_clear(&error);
+	error_set(&error, "no replica method can be used%s",
+			  is_remote ? ": standby_cluster needs \"host\" or \"create_replica_methods\"" : "");
+	json_array_foreach(methods, index, item)
+	{
+		const char *method = json_string_value(item);
+		bool keep_data;
+		Error why;
+
+		if (method == NULL || task_is_cancelled())
+			continue;
+		keep_data = task_method_flag(settings, method, "keep_data");
+		if (work->request->conn_url[0] == '\0' &&
+			(is_remote ? strcmp(method, "basebackup") == 0
+					   : settings_method_needs_leader(settings, method)))
+			continue;
+		if (strcmp(method, "basebackup") == 0)
+		{
+			task_report("Pcopying from \"%s\"", work->request->member);
+			ok = basebackup_once(work, &error);
+		}
+		else
+		{
+			ok = replica_method(work, method, settings_value(settings, "postgresql", method, NULL),
+								keep_data, &error) &&
+				 task_backup_can_follow(work, &error);
+			if (ok)
+				task_put_wal_back(work);
+		}
+		if (ok)
+			break;
+		why = error;
+		error_wrap(&why, "could not create replica with method \"%s\"", method);
+		task_warn(&why);
+		error.hint[0] = '\0';
+		if (strcmp(method, "basebackup") == 0 || !keep_data)
+			task_place_clean(work);
+		work->is_filling = false;
+	}
+	ok = ok && conf_restore_backups(settings, &error) &&
+		 task_write_configuration(work, true, &error);
+	if (!ok)
+		task_leave(work, HA_TASK_FAILED, error.message);
+	task_place_done(work);
+	data_mark_clear(settings->data_dir);
+	task_leave(work, HA_TASK_OK, NULL);
+}

@@ -1,0 +1,222 @@
+/*-------------------------------------------------------------------------
+ *
+ * task_same_wal.c
+ *      Is the last WAL of this member the leader's, byte for byte, and is the
+ *      WAL that it needs next still available?
+ *
+ * Two promotions from one position that knew nothing of each other have the same
+ * timeline id and the same history file.  Their WAL tells them apart: the first
+ * record has the time, as every commit and checkpoint has.  It is fetched as a
+ * standby does it (PostgreSQL manual, "Streaming Replication Protocol").
+ *
+ * A standby that has tried to stream has the leader's bytes in the place of those it
+ * has replayed: its receiver begins at the start of a file (RequestXLogStreaming()).
+ * Then its replay stands still, most often in the middle of a record.  If it was
+ * started again after that, nothing is left to tell.
+ *-------------------------------------------------------------------------
+ */
+#include "supervisor/task/task_work.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <libpq-fe.h>
+
+#include "base/clock.h"
+#include "postgres/postgres_dir.h"
+#include "postgres/unused_history.h"
+
+#define SAMPLE_MAX	65536
+#define SAMPLE_MIN	8192 /* less may be records without a time, of two idle servers */
+#define DATA_HEADER 25	 /* of XLogData: 'w', start, end, time */
+#define PATIENCE_MS 5000
+
+/* What WalSndSegmentOpen() in walsender.c reports for a removed segment. */
+#define SQLSTATE_UNDEFINED_FILE "58P01"
+
+/* The first "size" bytes that are streamed.  False: the leader has them no more, or is slow. */
+static bool
+receive(PGconn *conn, unsigned char *bytes, size_t size)
+{
+	int64_t until_ms = clock_now_ms() + PATIENCE_MS;
+
+	while (size > 0 && clock_now_ms() < until_ms)
+	{
+		struct pollfd socket = { .fd = PQsocket(conn), .events = POLLIN };
+		char *message = NULL;
+		int length = PQgetCopyData(conn, &message, true);
+
+		if (length < 0 || (length == 0 && (poll(&socket, 1, 100) < 0 || !PQconsumeInput(conn))))
+			return false;
+		if (length > DATA_HEADER && message[0] == 'w')
+		{
+			size_t part = (size_t) length - DATA_HEADER;
+
+			part = part < size ? part : size;
+			bytes = mempcpy(bytes, message + DATA_HEADER, part);
+			size -= part;
+		}
+		PQfreemem(message);
+	}
+	return size == 0;
+}
+
+typedef enum Fetched
+{
+	FETCH_FAILED,
+	FETCH_DONE,
+	FETCH_REMOVED,
+} Fetched;
+
+static Fetched
+fetch(const TaskWork *work, uint32_t timeline, Lsn start, unsigned char *bytes, size_t size)
+{
+	Error error;
+	PGconn *conn = task_connect(work, &work->settings->replication, "true", &error);
+	char command[80];
+	PGresult *result;
+	Fetched fetched = FETCH_FAILED;
+	const char *sqlstate;
+
+	if (conn == NULL)
+		return FETCH_FAILED;
+	snprintf(command, sizeof(command), "START_REPLICATION %X/%X TIMELINE %u",
+			 (unsigned) (start >> 32), (unsigned) start, timeline);
+	result = PQexec(conn, command);
+	if (PQresultStatus(result) == PGRES_COPY_BOTH && receive(conn, bytes, size))
+		fetched = FETCH_DONE;
+	else if (PQresultStatus(result) == PGRES_COPY_BOTH && !PQisBusy(conn))
+	{
+		PQclear(result);
+		result = PQgetResult(conn);
+	}
+	sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+	if (sqlstate != NULL && strcmp(sqlstate, SQLSTATE_UNDEFINED_FILE) == 0)
+		fetched = FETCH_REMOVED;
+	PQclear(result);
+	PQfinish(conn);
+	return fetched;
+}
+
+/* The last timeline of a history that begins at or before "lsn". */
+static uint32_t
+timeline_at(const TimelineHistory *history, int n_history, uint32_t last, Lsn lsn)
+{
+	for (int i = 0; i < n_history; i++)
+		if (history[i].switch_lsn > lsn)
+			return history[i].timeline;
+	return last;
+}
+
+/* Compare at most SAMPLE_MAX bytes within one segment. */
+static WalSample
+compare(const TaskWork *work, const DivergenceFacts *facts, const ControlFile *control,
+		const WalRange *range)
+{
+	static unsigned char own[SAMPLE_MAX];
+	static unsigned char leaders[SAMPLE_MAX];
+	const char *dir = work->settings->data_dir;
+	size_t size = range->end - range->begin;
+	Error error;
+
+	/* of the segment where a timeline ends, only the next timeline's file need be complete */
+	uint32_t file = timeline_at(facts->local_history, facts->n_local_history, facts->local_timeline,
+								range->begin | (control->wal_segment_size - 1));
+
+	if (file == facts->local_timeline && history_newest_segment(dir) != file)
+		return WAL_SAMPLE_NONE;
+	if (!wal_read(dir, file, range->begin, control, own, size, &error) ||
+		fetch(work, range->timeline, range->begin, leaders, size) != FETCH_DONE)
+		return WAL_SAMPLE_NONE;
+	return memcmp(own, leaders, size) == 0 ? WAL_SAMPLE_EQUAL : WAL_SAMPLE_DIFFERS;
+}
+
+/* Are the equal bytes the ones that a standby has replayed?  See the head of this file. */
+static WalSample
+check_replayed(const TaskWork *work, const DivergenceFacts *facts, const ControlFile *control)
+{
+	Lsn end = facts->local_replayed;
+	Lsn whole;
+	Error error;
+
+	if (!wal_last_end(work->settings->data_dir, facts->local_timeline,
+					  end - end % control->wal_segment_size + control->wal_block_size, end, control,
+					  &whole, &error))
+		return WAL_SAMPLE_NONE;
+	/* before its first record, recovery reports the redo point, which may follow a page header */
+	if (whole != end)
+		return facts->is_starting && whole % control->wal_block_size == 0 ? WAL_SAMPLE_NONE
+																		  : WAL_SAMPLE_DIFFERS;
+	return facts->local_lsn == end ? WAL_SAMPLE_EQUAL : WAL_SAMPLE_NONE;
+}
+
+/*
+ * Compare the last bytes of "range" with the leader's.  Never fails: what cannot be
+ * fetched, or proves nothing, is WAL_SAMPLE_NONE.
+ */
+WalSample
+task_sample_wal(const TaskWork *work, const DivergenceFacts *facts, const WalRange *range)
+{
+	WalRange last = *range;
+	WalSample sample;
+	ControlFile control;
+	Error error;
+
+	/* after a switch of segments replay is at the end of one, the rest of which may not have come */
+	if (!control_file_load(work->settings->data_dir, &control, &error) ||
+		control.wal_segment_size == 0 || last.end % control.wal_segment_size == 0)
+		return WAL_SAMPLE_NONE;
+	if (last.begin < last.end - last.end % control.wal_segment_size)
+		last.begin = last.end - last.end % control.wal_segment_size;
+	if (last.end - last.begin > SAMPLE_MAX)
+		last.begin = last.end - SAMPLE_MAX;
+	sample = compare(work, facts, &control, &last);
+	if (sample == WAL_SAMPLE_EQUAL && facts->local_wal == LOCAL_WAL_IN_RECOVERY &&
+		last.timeline == facts->local_timeline && last.end == facts->local_replayed)
+		sample = check_replayed(work, facts, &control);
+	if (sample != WAL_SAMPLE_EQUAL)
+		return sample;
+	/* the first record of a timeline and a shutdown checkpoint have a time stamp */
+	if (last.begin != range->begin && last.end - last.begin < SAMPLE_MIN &&
+		(last.end != facts->local_checkpoint_end || last.begin > facts->local_lsn))
+		return WAL_SAMPLE_NONE;
+	task_report("L1 the last %d bytes of WAL before %X/%X match those of \"%s\"",
+				(int) (last.end - last.begin), (unsigned) (last.end >> 32), (unsigned) last.end,
+				work->request->member);
+	return WAL_SAMPLE_EQUAL;
+}
+
+/*
+ * Does the server in primary_conninfo say that it has removed the segment with
+ * facts->needed_lsn?  False also if there is no such server, or no answer.
+ */
+bool
+task_wal_is_gone(TaskWork *work, const DivergenceFacts *facts)
+{
+	const Settings *settings = work->settings;
+	const TaskRequest *request = work->request;
+	TaskRequest upstream = *request;
+	char url[CLUSTER_URL_MAX];
+	char host[256];
+	char slot[64];
+	int port = 0;
+	unsigned char byte;
+	ControlFile control;
+	Fetched fetched;
+
+	conf_read_upstream(settings, host, &port, slot);
+	if (host[0] == '\0' || !control_file_load(settings->data_dir, &control, NULL) ||
+		control.wal_segment_size == 0)
+		return false;
+	conf_upstream_url(settings, host, port, url);
+	upstream.conn_url = url;
+	work->request = &upstream;
+	/* a walreceiver begins at the start of a segment: RequestXLogStreaming() */
+	fetched = fetch(work,
+					timeline_at(facts->leader_history, facts->n_leader_history,
+								facts->leader_timeline, facts->needed_lsn),
+					facts->needed_lsn - facts->needed_lsn % control.wal_segment_size, &byte, 1);
+	work->request = request;
+	return fetched == FETCH_REMOVED;
+}
