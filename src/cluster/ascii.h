@@ -22,6 +22,12 @@ ascii_lower(char c)
 	return c >= 'A' && c <= 'Z' ? (char) (c - 'A' + 'a') : c;
 }
 
+static inline char
+ascii_upper(char c)
+{
+	return (char) (c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c);
+}
+
 static inline bool
 ascii_is_letter(char c)
 {

@@ -9,7 +9,6 @@
  */
 #include "store/keeper.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netdb.h>
@@ -28,6 +27,7 @@
 #include <event2/http.h>
 #include <openssl/ssl.h>
 
+#include "cluster/ascii.h"
 #include "cluster/text.h"
 #include "dcs/errand.h"
 
@@ -189,7 +189,7 @@ unset_variable_of(const char *option)
 
 	for (option += strlen("--"); *option != '\0' && *option != '=' && length < sizeof(name) - 1;
 		 option++)
-		name[length++] = (char) (*option == '-' ? '_' : toupper((unsigned char) *option));
+		name[length++] = (char) (*option == '-' ? '_' : ascii_upper(*option));
 	unsetenv(name);
 }
 
