@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "dcs/etcd3_internal.h"
+#include "dcs/etcd/etcd3_internal.h"
 
 #define DEFAULT_QUOTA (UINT64_C(2) << 30) /* bytes; etcd's --quota-backend-bytes */
 
@@ -77,15 +77,16 @@ etcd3_health_read(const json_t *status, char *problem, size_t size)
 		}
 		if (strstr(text, "CORRUPT") != NULL)
 		{
-			snprintf(
-				problem, size,
-				"etcd has detected that its servers hold different data; run \"etcdctl alarm list\"");
+			snprintf(problem, size,
+					 "etcd has detected that its servers hold different data; run \"etcdctl alarm "
+					 "list\"");
 			return;
 		}
 	}
 	if (is_nearly_full(status))
-		snprintf(problem, size,
-				 "the database of etcd has reached 80%% of its quota (2 GB unless configured), and no "
-				 "failover is possible once it is full; start etcd with "
-				 "--auto-compaction-retention=1h, then run \"etcdctl defrag\"");
+		snprintf(
+			problem, size,
+			"the database of etcd has reached 80%% of its quota (2 GB unless configured), and no "
+			"failover is possible once it is full; start etcd with "
+			"--auto-compaction-retention=1h, then run \"etcdctl defrag\"");
 }
