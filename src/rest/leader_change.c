@@ -82,26 +82,35 @@ follows_outage(const LeaderWatch *watch, int64_t ttl_ms)
 		   watch->change.noticed_ms - watch->outage_ended_ms < 2 * ttl_ms;
 }
 
-/* "leader" is in service; only a request that is due announces a change. */
+/* The cause that a request to replace the last leader gives, if it is due. */
+static LeaderChangeCause
+requested_cause(const LeaderWatch *watch, const LeaderObservation *observation)
+{
+	const FailoverRequest *request = &observation->view->failover;
+
+	if (!request->exists || request->schedule_is_bad ||
+		(request->is_scheduled && observation->wall_ms < request->scheduled_at_ms) ||
+		strcmp(request->candidate, watch->change.from) == 0)
+		return CHANGE_NONE;
+	if (request->leader[0] == '\0')
+		return CHANGE_MANUAL_FAILOVER;
+	return strcmp(request->leader, watch->change.from) == 0 ? CHANGE_SWITCHOVER : CHANGE_NONE;
+}
+
+/* "leader" is in service; only a request announces a change. */
 static void
 observe_service(LeaderWatch *watch, const Member *leader, const LeaderObservation *observation)
 {
-	const FailoverRequest *request = &observation->view->failover;
-	bool is_due = request->exists && !request->schedule_is_bad &&
-				  (!request->is_scheduled || observation->wall_ms >= request->scheduled_at_ms) &&
-				  strcmp(request->candidate, leader->name) != 0 &&
-				  (request->leader[0] == '\0' || strcmp(request->leader, leader->name) == 0);
+	LeaderChangeCause cause;
 
 	memcpy(watch->change.from, leader->name, sizeof(watch->change.from));
 	memcpy(watch->session, leader->session, sizeof(watch->session));
 	watch->change.from_timeline = leader->timeline;
 	watch->vacant_ms = 0;
 	watch->has_stepped_down = false;
-	if (!is_due)
-		set_cause(watch, CHANGE_NONE, 0);
-	else if (!is_requested(watch->change.cause))
-		set_cause(watch, request->leader[0] != '\0' ? CHANGE_SWITCHOVER : CHANGE_MANUAL_FAILOVER,
-				  observation->wall_ms);
+	cause = requested_cause(watch, observation);
+	if (cause != watch->change.cause)
+		set_cause(watch, cause, observation->wall_ms);
 }
 
 /* The last leader is out of service.  The first cause counts. */
@@ -118,6 +127,8 @@ observe_interruption(LeaderWatch *watch, const LeaderObservation *observation)
 		watch->vacant_ms = observation->wall_ms;
 	if (view->status.is_final || (old != NULL && !runs_as_leader(old)))
 		watch->has_stepped_down = true;
+	if (watch->change.cause == CHANGE_NONE)
+		set_cause(watch, requested_cause(watch, observation), observation->wall_ms);
 	if (watch->change.cause == CHANGE_NONE)
 		set_cause(watch,
 				  old != NULL && old->hang[0] != '\0' ? CHANGE_PRIMARY_STALLED

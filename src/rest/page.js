@@ -30,9 +30,9 @@ let overview;	// the last response
 let members = [];
 let receivedAt = 0;	// by Date.now(), which also advances while the computer sleeps
 
-/* A reason of the verdict.  Its hint may end with a command. */
-function reasonItem({ severity, message, hint }) {
-	const [, advice, command] = /^(.*?)((?<=: )patroni_ctl .*)?$/s.exec(hint ?? '');
+/* A reason of the verdict.  Its hint, which may end with a command, is left out if the previous reason has the same. */
+function reasonItem({ severity, message, hint }, i, reasons) {
+	const [, advice, command] = /^(.*?)((?<=: )patroni_ctl .*)?$/s.exec(hint && hint !== reasons[i - 1]?.hint ? hint : '');
 
 	return element('li', {}, state(SEVERITIES[severity], `${capitalized(message)}.`), ' ', advice, command && element('code', {}, command));
 }
@@ -172,9 +172,6 @@ document.addEventListener('click', event => {
 });
 document.addEventListener('visibilitychange', expire);
 $('#copy').onclick = copyConnection;
-$('#format').onchange = () => {
-	show('#copied');
-	showConnection(members);
-};
+$('#format').onchange = () => showConnection(members);
 setUpTheme();
 poll();

@@ -65,7 +65,7 @@ export function showMembers({ health, synchronous }, members) {
 		'Role': member => member.role,
 		'State': member => [
 			state(member.tone, member.state),
-			member.downSince && detail('since ', time(member.downSince)),
+			member.downSince && detail(member.isUp === null ? 'down since ' : 'since ', time(member.downSince)),
 			member.key.progress && detail(member.key.progress),
 			member.key.pending_restart && detail('pending restart')],
 		'Replay lag': member => member.lag !== undefined && amount(formatBytes(member.lag)),
@@ -92,7 +92,7 @@ export function showLeaderChanges(overview) {
 		'Cause': change => CAUSES[change.cause] ?? change.cause ?? unknown(),
 		'Without writes': withoutWrites,
 	}, { empty: 'No leader change is recorded.' }),
-	overview.leader_changes.length > 0 && note('Without writes: from the last commit to the promotion. "About": the cluster was idle, so it is derived from the DCS.'));
+	overview.leader_changes.length > 0 && note('Without writes: from the last commit to the promotion, or "about" that long if the cluster was idle.'));
 }
 
 export function showConnection(members) {
@@ -117,6 +117,7 @@ export async function copyConnection() {
 		isCopied = document.execCommand('copy');
 	}
 	show('#copied', isCopied ? 'Copied.' : 'Selected. Press Ctrl+C to copy.');
+	$('#copy').onblur = () => show('#copied');
 }
 
 export function showScheduled({ cluster }, members) {

@@ -199,6 +199,18 @@ test_switchover(void **state)
 	assert_int_equal(watch.change.cause, CHANGE_NONE);
 }
 
+/* The request and the release of the lock arrive together. */
+static void
+test_quick_switchover(void **state)
+{
+	(void) state;
+	put_key("failover", "{\"leader\":\"a\"}", "");
+	put_key("leader", NULL, "");
+	assert_false(observe(100000));
+	promote("b", 100200);
+	expect("switchover", IDLE, 200, false);
+}
+
 static void
 test_manual_failover(void **state)
 {
@@ -371,6 +383,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_quick_shutdown, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_stalled_primary, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_switchover, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_quick_switchover, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_manual_failover, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_request_to_dead_leader, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_leader_returns, setup, teardown),
