@@ -134,7 +134,7 @@ export function confirmAction(button, members, overview) {
 	show('#consequences', action.consequences.filter(Boolean).map(line => element('li', {}, line)));
 	show('#login-help', 'The user and password are under ', element('code', {}, 'restapi.authentication'),
 		` in the configuration file of ${overview.node.name}. After `, element('code', {}, 'patroni_ctl setup'), ', the user is ',
-		element('code', {}, 'admin'), ' and the file is ', element('code', {}, `/etc/patroni_bgw/${overview.node.scope}.yml`), '.');
+		element('code', {}, 'admin'), ' and the default file is ', element('code', {}, '/etc/patroni_bgw/main.yml'), '.');
 	show('#do', action.verb);
 	showResult('', '');
 	$('#login').hidden = !overview.login.asks_for_password;

@@ -27,7 +27,7 @@ const address = ({ host, port }) => `${host.includes(':') ? `[${host}]` : host}:
 const detail = (...content) => element('span', { class: 'note' }, content);
 const amount = text => element('span', { class: 'amount' }, text);
 const breakable = text => text.split(/(?<=[,?&])/).map(part => [part, element('wbr', {})]);
-const unknown = () => detail('unknown');
+const unknown = () => element('span', { class: 'unknown' }, 'unknown');
 const pageLink = (member, label) => member.pageUrl && element('a', { href: member.pageUrl, 'aria-label': `${label}: ${member.name}` }, label);
 
 /* libpq takes one port for all hosts, or one for each. */
