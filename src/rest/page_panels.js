@@ -102,7 +102,7 @@ export function showConnection(members) {
 	$('#copy').disabled = known.length === 0;
 	show('#connection',
 		known.length > 0 && [element('code', {}, breakable(CONNECTION_FORMATS[$('#format').value](known))),
-			note('Connects to the current primary. Add your database and user.')],
+			note('Connects to the current primary. Add your database, user and TLS options.')],
 		missing.length > 0 && element('p', {}, state('warn', 'Incomplete: '), missing.length > 1 ? `the addresses of ${missing.length} members are not known.` : `the address of ${missing[0]} is not known.`));
 }
 
