@@ -237,7 +237,7 @@ $browser->press("operator\twrong\n");
 shows('#result', qr/wrong user or password/, 'a wrong password is reported');
 $browser->type('#password', 'rest');
 confirm('a login');
-shows('#events', qr/switchover/, 'shows the events');
+shows('#events tbody', qr/^[\d :-]+ UTC\s+\S/, 'shows the events');
 $browser->click('#events-title');
 
 # --- down ---
