@@ -1,6 +1,7 @@
 # The manual: its links are valid, the commands, options and SQL objects that it names exist, and every setting is
 # documented.  The commands of docs/operations.md and docs/backup-restore.md that need neither systemd nor another host,
-# and the TLS procedure of docs/security.md, are run on a cluster as they are written.
+# and the TLS procedure of docs/security.md, are run on a cluster as they are written.  This needs no privileges;
+# t/331_manual_procedures.pl runs all commands of those two pages and of the quick start, on hosts with systemd.
 
 use strict;
 use warnings;

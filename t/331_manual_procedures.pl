@@ -1,0 +1,408 @@
+# Every command of the quick start and of the pages on operations and backups works, taken from the pages and run on
+# hosts with systemd and our units.  A command that is added to a page must be added here.
+# run as root
+#
+# Differences from the pages: the packages' files are copied instead of installed by apt, which "make deb-check" does.
+# The hosts have neither sshd nor sudo, so Hosts.pm stands in for ssh and scp, and runuser for sudo.
+
+use strict;
+use warnings;
+
+use Hosts;
+use JSON::PP ();
+use ManualPage;
+use PatroniCluster;
+use Test::More;
+
+my $obstacle = Hosts::obstacle();
+
+plan skip_all => "the procedures of the manual need hosts with systemd: $obstacle" if $obstacle;
+plan skip_all => "$_ is not installed" for grep { !PatroniCluster::program($_) } qw(pgbackrest curl);
+
+my %pages = map { $_ => ManualPage->new("docs/$_.md", Hosts::major()) } qw(quickstart operations backup-restore);
+my $hosts = Hosts->new;
+my $yaml = '/etc/patroni_bgw/main.yml';
+my $data = '/var/lib/postgresql/' . Hosts::major() . '/demo';
+my $client = 100;
+my @nodes = (1, 2, 3);
+my ($page, $heading);
+
+sub section
+{
+	($page, $heading) = ($pages{ $_[0] }, $_[1]);    ## no critic (RequireArgUnpacking)
+	return;
+}
+
+sub fetch { my ($start) = @_; return $page->fetch($heading, $start); }
+
+# Run the section's command that begins with $start, which must succeed.  Returns its output.  Options: add (more
+# arguments), replace ([old, new]), input, environment, and prints, a text that both output and section must contain.
+sub follow
+{
+	my ($host, $start, %option) = @_;
+	my $written = fetch($start);
+	my $command = $written =~ s/\bsudo -u postgres /runuser -u postgres -- /gr;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;    ## no critic (ProhibitPackageVars)
+
+	$command =~ s/\Q$option{replace}[0]/$option{replace}[1]/ if $option{replace};
+	$host = $1 if $command =~ s/^ssh 10\.0\.0\.(\d+) //;
+	my $out = $hosts->on($host, join(' ', $option{environment} // (), $command, $option{add} // ()), input => $option{input});
+	my $text = $option{prints};
+
+	ok(!defined $text || (index($out, $text) >= 0 && $page->quotes($heading, $text)), "host $host: " . $written =~ s/\s*\\\n.*//sr)
+	  or diag("the output and the page should both contain: $text\n$out");
+	return $out;
+}
+
+sub sql
+{
+	my ($host, $statement) = @_;
+
+	return $hosts->on($host, 'cd /; runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1', input => $statement);
+}
+
+sub members
+{
+	my ($status, $out) = $hosts->try_on($nodes[0], 'patroni_ctl list --format json');
+
+	return $status == 0 ? @{ JSON::PP::decode_json($out) } : ();
+}
+
+sub leader
+{
+	return $hosts->wait_for('there is a leader', sub {
+		(map { $_->{Member} =~ /(\d+)$/ } grep { $_->{Role} eq 'Leader' && $_->{State} eq 'running' } members())[0];
+	});
+}
+
+sub standbys { my $leader = leader(); return grep { $_ != $leader } @nodes; }
+
+# Wait until the members are @nodes, all standbys are synchronous and on the leader's timeline, and the quick start's check passes.
+sub settle
+{
+	return $hosts->wait_for('the cluster is healthy', sub {
+		my ($seen) = @_;
+		my @members = members();
+		my %timelines = map { ($_->{TL} // '') => 1 } @members;
+
+		$$seen = JSON::PP::encode_json(\@members);
+		return 0 if @members != @nodes || keys %timelines != 1;
+		return 0 if grep { $_->{Role} !~ /Leader|Sync|Quorum/ || $_->{State} !~ /running|streaming/ } @members;
+		(my $status, $$seen) = $hosts->try_on($nodes[0], $pages{quickstart}->fetch('Check the cluster', 'patroni_ctl check'));
+		return $status == 0;
+	});
+}
+
+# The pages name their candidates, so another member has to be the leader first.
+sub move_leader_off
+{
+	my ($host) = @_;
+
+	return if leader() != $host;
+	$hosts->on($nodes[0], 'patroni_ctl switchover --force --candidate 10.0.0.' . (standbys())[0]);
+	return settle();
+}
+
+sub restart_pending
+{
+	my (%option) = @_;
+
+	$hosts->wait_for('all members show a pending restart', sub { @nodes == grep { $_->{'Pending restart'} } members() });
+	follow(1, 'patroni_ctl restart demo --role replica', add => '--force', %option);
+	$hosts->wait_for('only the primary shows one', sub { 1 == grep { $_->{'Pending restart'} } members() });
+	follow(1, 'patroni_ctl restart demo --role primary', add => '--force', %option);
+	return settle();
+}
+
+sub quick_start
+{
+	section('quickstart', 'Install the packages');
+	note('not run here, but by "make deb-check": ' . fetch('apt install'));
+	$hosts->boot($_) for @nodes, $client;
+	follow($_, 'systemctl disable') for @nodes;
+
+	section('quickstart', 'Set up the first node');
+	follow(1, 'patroni_ctl setup --secure', prints => 'Started. A new cluster is initialized once all of its nodes are up.');
+	follow(1, 'patroni_ctl setup', input => "y\n");
+
+	section('quickstart', 'Set up the other nodes');
+	for my $host (2, 3)
+	{
+		my ($files, $directory) = fetch('scp') =~ /^scp (\S+) 10\.0\.0\.2:(\S+)$/ or die 'unexpected scp command';
+
+		$hosts->copy(1, $files, $host, $directory);
+		follow(1, 'ssh', replace => [ '10.0.0.2', "10.0.0.$host" ], prints => 'Started.');
+	}
+
+	section('quickstart', 'Check the cluster');
+	settle();
+	follow(1, 'patroni_ctl list', prints => 'Sync Standby');
+
+	section('quickstart', 'Connect');
+	follow(leader(), 'runuser -u postgres -- createuser', input => "secret\nsecret\n");
+	follow(leader(), 'runuser -u postgres -- createdb');
+	$hosts->copy(1, fetch('/etc/patroni_bgw/main.ca.crt'), $client, '/etc/patroni_bgw');
+	my $psql = 'PGPASSWORD=secret ' . fetch('psql');
+	my $leader = leader();
+
+	like($hosts->on($client, $psql), qr/^ 10\.0\.0\.$leader$/m, 'the client reaches the primary');
+
+	section('quickstart', 'Try a switchover and a failover');
+	move_leader_off(3);
+	follow(1, 'patroni_ctl switchover', prints => 'Successfully switched over to "10.0.0.3"');
+	settle();
+	$hosts->power_off(3);
+	ok($hosts->wait_for('a failover', sub { ($hosts->try_on($client, $psql))[1] =~ /^ 10\.0\.0\.[12]$/m }), 'the client reaches the new primary');
+	$hosts->boot(3);
+	ok(settle(), 'the node rejoins after a power failure');
+	return;
+}
+
+sub daily_operations
+{
+	section('operations', 'Switchover');
+	move_leader_off(2);
+	follow(1, 'patroni_ctl switchover --candidate 10.0.0.2', add => '--force', prints => 'Successfully switched over to "10.0.0.2"');
+	settle();
+	like(follow(1, 'patroni_ctl switchover --candidate 10.0.0.1', add => '--force'), qr/Switchover scheduled/, 'it is scheduled');
+	like(follow(1, 'patroni_ctl flush', add => '--force'), qr/scheduled switchover deleted/, 'it is canceled');
+
+	section('operations', 'Manual failover');
+	follow(1, 'patroni_ctl failover', add => '--force');
+	settle();
+	is(leader(), 1, 'the candidate is the leader');
+
+	section('operations', 'Maintenance mode');
+	follow(1, "patroni_ctl $_", prints => "Success: cluster management is ${_}d") for qw(pause resume);
+
+	section('operations', 'Changing settings');
+	follow(1, 'patroni_ctl edit-config', add => '--force');
+	restart_pending(prints => 'Success: restart on member');
+	is(sql($_, 'SHOW max_connections'), 200, "host $_ has the new value") for @nodes;
+	follow(2, 'systemctl reload');
+	follow(1, 'patroni_ctl reload', add => '--force');
+
+	section('operations', 'Stopping a node');
+	move_leader_off(2);
+	follow(2, 'systemctl stop');
+	is(($hosts->try_on(2, 'pg_isready'))[0], 2, 'PostgreSQL is stopped');
+	follow(2, 'systemctl start');
+	settle();
+
+	section('operations', 'Reinitializing a standby');
+	follow(1, 'patroni_ctl reinit', add => '--force', prints => 'Reinitialize is completed on: 10.0.0.2');
+	return settle();
+}
+
+sub configure_pgbackrest
+{
+	my ($host) = @_;
+
+	return $hosts->on($host, 'cat > /etc/pgbackrest.conf', input => $pages{'backup-restore'}->fetch('Setting up WAL archiving', '[global]'));
+}
+
+sub take_full_backup
+{
+	section('backup-restore', 'Taking backups');
+	return follow(leader(), 'sudo -u postgres pgbackrest --stanza=demo --type=full');
+}
+
+sub backups
+{
+	section('backup-restore', 'Setting up WAL archiving');
+	configure_pgbackrest($_) for @nodes;
+	follow(leader(), 'sudo -u postgres pgbackrest --stanza=demo stanza-create');
+	follow(1, 'patroni_ctl edit-config', add => '--force');
+	restart_pending();
+	follow(leader(), 'sudo -u postgres pgbackrest --stanza=demo check');
+
+	take_full_backup();
+	follow(leader(), 'curl');
+	isnt(($hosts->try_on((standbys())[0], fetch('curl') =~ s/&&.*//r))[0], 0, 'a standby takes no backup');
+	like(follow(leader(), 'sudo -u postgres pgbackrest --stanza=demo info', prints => 'status: ok'), qr/full backup.*incr backup/s, 'there are two backups');
+
+	section('backup-restore', 'Cloning standbys from a backup');
+	my ($standby) = standbys();
+
+	$hosts->on(1, 'patroni_ctl edit-config --force --apply -', input => fetch('postgresql:'));
+	$hosts->wait_for('the standby knows the method', sub { ($hosts->try_on($standby, "grep -q keep_data $data/patroni.dynamic.json"))[0] == 0 });
+	$hosts->on(1, "patroni_ctl reinit demo 10.0.0.$standby --wait --force");
+	settle();
+	like($hosts->on($standby, 'cat /var/log/pgbackrest/demo-restore.log'), qr/restore command end: completed successfully/, 'the standby was cloned from the backup');
+	return;
+}
+
+# Commit a row before and a row after a moment that follows the last backup, and archive both.  Returns the moment.
+sub write_around_target
+{
+	my ($table) = @_;
+	my $leader = leader();
+
+	# pgBackRest chooses a backup that ended in an earlier second
+	sql($leader, "CREATE TABLE $table AS SELECT 'before' AS word FROM pg_sleep(1.1)");
+	my $target = sql($leader, 'SELECT now()');
+
+	sql($leader, "INSERT INTO $table VALUES ('after')");
+	$hosts->on($leader, 'runuser -u postgres -- pgbackrest --stanza=demo check');
+	return $target;
+}
+
+sub remove_cluster
+{
+	section('backup-restore', 'Point-in-time recovery');
+	follow($_, 'systemctl stop') for standbys(), leader();
+	follow(1, 'patroni_ctl remove', input => "demo\nYes I am aware\n", prints => 'Success: the cluster is removed, and its dynamic configuration is kept');
+	$hosts->on($_, "rm -rf $data.old"), follow($_, 'mv') for @nodes;
+	return;
+}
+
+sub start_restored_cluster
+{
+	my ($table) = @_;
+
+	section('backup-restore', 'Point-in-time recovery');
+	follow(1, 'systemctl start');
+	$hosts->wait_for('the restored server is the primary', sub { ($hosts->try_on(1, 'curl -sf http://localhost:8008/primary'))[0] == 0 });
+	is(sql(1, "TABLE $table"), 'before', 'the data is that of the target');
+	is(sql(1, 'SHOW archive_mode'), 'on', 'WAL is still archived');
+	take_full_backup();
+	$hosts->on($_, 'systemctl start patroni_supervisor@main') for 2, 3;
+	return ok(settle(), 'the other nodes have cloned it');
+}
+
+sub point_in_time_recovery
+{
+	my $target = write_around_target('recovered');
+
+	remove_cluster();
+	my $settings = fetch('bootstrap:') =~ s/\A.*\n//r =~ s/--target=[^']*/--target=$target/r;
+
+	$hosts->edit(1, $yaml, sub { s/^bootstrap:.*\n\K/$settings/m });
+	start_restored_cluster('recovered');
+	$hosts->edit(1, $yaml, sub { s/\Q$settings// });
+	return;
+}
+
+sub restore_by_hand
+{
+	my $target = write_around_target('inspected');
+	my %as_postgres = (environment => 'cd /; PATH=$PATH:/usr/lib/postgresql/' . Hosts::major() . '/bin runuser -u postgres --', replace => [ DATA_DIR => $data ]);
+
+	remove_cluster();
+	section('backup-restore', 'Restoring a backup by hand');
+	$hosts->on(1, "install -d -o postgres -g postgres $data; runuser -u postgres -- pgbackrest --stanza=demo --type=time '--target=$target' restore");
+	follow(1, 'pg_ctl start', %as_postgres, add => '> /tmp/server.log 2>&1');
+	$hosts->wait_for('the recovery pauses', sub { sql(1, 'SELECT pg_get_wal_replay_pause_state()') eq 'paused' });
+	sql(1, fetch('SELECT pg_wal_replay_resume'));
+	$hosts->wait_for('the recovery ends', sub { sql(1, 'SELECT pg_is_in_recovery()') eq 'f' });
+	follow(1, 'pg_ctl stop', %as_postgres);
+	return start_restored_cluster('inspected');
+}
+
+sub new_node
+{
+	my ($host) = @_;
+
+	$hosts->boot($host);
+	configure_pgbackrest($host);
+	$hosts->copy(1, fetch('/etc/patroni_bgw/main.*'), $host, '/etc/patroni_bgw');
+	return;
+}
+
+sub forget_host_3
+{
+	$hosts->wait_for('the member key expires', sub {
+		my @names = map { $_->{Member} } members();
+
+		return @names && !grep { $_ eq '10.0.0.3' } @names;
+	});
+	return follow(1, 'patroni_ctl forget');
+}
+
+sub discard_host_3
+{
+	move_leader_off(3);
+	$hosts->on(3, 'systemctl stop patroni_supervisor@main');
+	return $hosts->discard(3);
+}
+
+# Change "members" on all of @nodes, and reload them.
+sub change_members
+{
+	my ($change) = @_;
+
+	$hosts->edit($_, $yaml, $change) for @nodes;
+	follow($_, 'systemctl reload') for @nodes;
+	return;
+}
+
+sub replace_node
+{
+	section('operations', 'Replacing a node');
+	discard_host_3();
+	new_node(3);
+	follow(3, 'patroni_ctl setup', input => "y\n");
+	ok(settle(), 'the node is replaced by one with the same address');
+
+	discard_host_3();
+	@nodes = (1, 2);
+	change_members(sub { s/"10\.0\.0\.3"/"10.0.0.5"/ });
+	follow(1, 'patroni_ctl store repair', add => '--force', prints => 'Removed 10.0.0.3:2390');
+	new_node(5);
+	follow(5, 'patroni_ctl setup --force');
+	push @nodes, 5;
+	forget_host_3();
+	return ok(settle(), 'the node is replaced by one with another address');
+}
+
+sub add_and_remove_voter
+{
+	section('operations', 'Replacing a node');
+	change_members(sub { s/^  - "10\.0\.0\.5"\n\K/  - "10.0.0.3"\n/m });
+	follow(1, 'patroni_ctl store repair', add => '--force', prints => 'Admitted 10.0.0.3:2390');
+	new_node(3);
+	follow(3, 'patroni_ctl setup --force');
+	push @nodes, 3;
+	ok(settle(), 'a fourth voter is added, at the address that was removed');
+
+	section('operations', 'Removing a node');
+	move_leader_off(3);
+	follow(3, 'systemctl disable --now patroni_supervisor');
+	pop @nodes;
+	change_members(sub { s/^  - "10\.0\.0\.3"\n//m });
+	follow(3, 'systemctl disable --now patroni_store');
+	like(follow(1, 'patroni_ctl store repair', add => '--force'), qr/Removed 10\.0\.0\.3/, 'its vote is removed');
+	forget_host_3();
+	return ok(settle(), 'the node is removed');
+}
+
+sub add_standby
+{
+	section('operations', 'Adding a node');
+	my $line = fetch('- hostssl');
+
+	$hosts->edit($_, $yaml, sub { s/^( +)- .*\{members\}.*\n\K/$1$line/m }) for @nodes;
+	follow(1, 'patroni_ctl reload', add => '--force');
+	new_node(4);
+	my ($name, %settings) = split /^(\w+:)\n/m, fetch('name:');
+
+	$hosts->edit(4, $yaml, sub {
+		for my $key (keys %settings) { s/^$key\n\K/$settings{$key}/m; }
+		$_ .= $name;
+	});
+	follow(4, 'patroni_ctl setup --force');
+	push @nodes, 4;
+	return ok(settle(), 'a standby without a vote is added');
+}
+
+quick_start();
+daily_operations();
+backups();
+point_in_time_recovery();
+restore_by_hand();
+replace_node();
+add_and_remove_voter();
+add_standby();
+is($pages{$_}->left_out, '', "no command of docs/$_.md is left out") for sort keys %pages;
+
+done_testing();

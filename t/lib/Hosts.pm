@@ -1,0 +1,180 @@
+# Hosts: Debian hosts with systemd on which the staged patroni_bgw is installed; see test/tools/hosts.sh.
+# Host N has the address 10.0.0.N.  All are gone when the test ends.
+
+package Hosts;
+
+use strict;
+use warnings;
+
+use Carp qw(croak);
+use File::Temp ();
+use IPC::Run ();
+use PatroniCluster;
+use Test::More;
+use Time::HiRes qw(sleep);
+
+my $tool = 'test/tools/hosts.sh';
+my @all;
+
+# The major version of the staged server, if that is Debian's.
+sub major { return ($ENV{PG_BINDIR} // '') =~ m{/usr/lib/postgresql/(\d+)/bin$} ? $1 : undef; }
+
+# Why there can be no hosts on this machine; '' if there can.
+sub obstacle
+{
+	return 'the server is not a Debian package' unless major();
+	return 'the libraries are built with sanitizers' if $ENV{SANITIZER_LIBRARIES};
+	my ($status, $why) = PatroniCluster::run_command([ $tool, 'usable' ]);
+
+	return $status == 0 ? '' : $why;
+}
+
+# The files of the packages that the programs need, below $image.
+sub install
+{
+	my ($image) = @_;
+	my $major = major();
+	my ($staged) = $ENV{PG_BINDIR} =~ m{(.*)/usr/lib/};
+	my $programs = $ENV{PATRONI_CTL} =~ s{/[^/]*$}{}r;
+	my ($status, undef, $err) = PatroniCluster::run_command([ 'sh', '-ec', <<"END_OF_TEXT" ]);
+install -d $image/etc/patroni_bgw $image/usr/lib/systemd/system
+install -D -t $image/usr/bin $programs/patroni_supervisor $programs/patroni_store $programs/patroni_ctl
+install -D -t $image/usr/lib/postgresql/$major/lib $staged/usr/lib/postgresql/$major/lib/patroni_*.so
+install -D -m 644 -t $image/usr/share/postgresql/$major/extension $staged/usr/share/postgresql/$major/extension/patroni_bgw*
+for unit in systemd/*.service; do
+	sed 's,\@BINDIR\@,/usr/bin,g; s,\@SYSCONFDIR\@,/etc/patroni_bgw,g; s,\@DOCDIR\@,/usr/share/doc/patroni-bgw,g' \$unit > $image/usr/lib/systemd/system/\${unit#*/}
+done
+END_OF_TEXT
+
+	croak "could not install: $err" if $status != 0;
+	return;
+}
+
+sub new
+{
+	my ($class) = @_;
+	my $self = bless { directory => File::Temp::tempdir('hosts.XXXXXX', TMPDIR => 1), booted => {} }, $class;
+
+	umask 022;
+	install("$self->{directory}/image");
+	$self->{input} = \*NETWORK;
+	$self->{network} = IPC::Run::start([ $tool, 'serve', $self->{directory} ], '<pipe', $self->{input});
+	push @all, $self;
+	$self->wait_for('the network of the hosts exists', sub { -e "$self->{directory}/ready" });
+	return $self;
+}
+
+sub tool
+{
+	my ($self, $verb, $host, $arguments, %option) = @_;
+
+	return PatroniCluster::run_command([ $tool, $verb, $self->{directory}, "10.0.0.$host", @$arguments ], timeout => 300, %option);
+}
+
+sub boot
+{
+	my ($self, $host) = @_;
+	my ($status, undef, $err) = $self->tool('boot', $host, []);
+
+	croak "could not boot host $host: $err" if $status != 0;
+	$self->{booted}{$host} = 1;
+	return;
+}
+
+sub power_off
+{
+	my ($self, $host) = @_;
+
+	$self->tool('power-off', $host, []);
+	delete $self->{booted}{$host};
+	return;
+}
+
+# Power a host off for good.  The next one with its address is new.
+sub discard
+{
+	my ($self, $host) = @_;
+
+	$self->power_off($host);
+	my ($status, undef, $err) = $self->tool('erase', $host, []);
+
+	croak "could not erase host $host: $err" if $status != 0;
+	return;
+}
+
+# Run a shell command as root; (exit status, stdout, stderr).  Option: input.
+sub try_on
+{
+	my ($self, $host, $command, %option) = @_;
+
+	return $self->tool('run', $host, [$command], %option);
+}
+
+# The same for a command that must succeed; its standard output.
+sub on
+{
+	my ($self, $host, $command, %option) = @_;
+	my ($status, $out, $err) = $self->try_on($host, $command, %option);
+
+	$self->give_up("exit code $status of \"$command\" on host $host:\n$out\n$err") if $status != 0;
+	return $out;
+}
+
+# As scp by root does: the copies keep their modes, and belong to root.
+sub copy
+{
+	my ($self, $from, $files, $to, $directory) = @_;
+	my ($parent, $names) = $files =~ m{(.*)/(.*)};
+
+	$self->on($to, "base64 -d | tar -x --no-same-owner -C $directory", input => $self->on($from, "cd $parent && tar -c $names | base64"));
+	return;
+}
+
+# Change a file.  $change edits $_, and must change something.
+sub edit
+{
+	my ($self, $host, $file, $change) = @_;
+	my $before = $self->on($host, "cat $file") . "\n";
+	local $_ = $before;
+
+	$change->();
+	croak "nothing was changed in $file" if $_ eq $before;
+	$self->on($host, "cat > $file", input => "$_");
+	return;
+}
+
+# Poll until $check returns true, and return that.  It may put what it has seen into its argument, for the error.
+sub wait_for
+{
+	my ($self, $what, $check) = @_;
+	my $end = time + $PatroniCluster::default_timeout;    ## no critic (ProhibitPackageVars)
+	my ($seen, $result) = ('');
+
+	until ($result = $check->(\$seen))
+	{
+		$self->give_up("not in time: $what\n$seen") if time > $end;
+		sleep 0.2;
+	}
+	return $result;
+}
+
+# Show the end of each journal, and die.
+sub give_up
+{
+	my ($self, $why) = @_;
+
+	diag("--- host $_\n" . ($self->try_on($_, 'journalctl -n 40 -o cat'))[1]) for sort keys %{ $self->{booted} };
+	croak $why;
+}
+
+END
+{
+	local $? = 0;
+	for my $self (@all)
+	{
+		close $self->{input};
+		$self->{network}->finish;
+	}
+}
+
+1;
