@@ -96,6 +96,26 @@ for my $node (@nodes)
 	ok($node->wait_for_log(qr/not creating a new etcd cluster.*HINT: .*is mounted.*rm '\Q${\ $store->marker($node)}\E'/s, $offset{$node}),
 		"$node->{name} refuses to create a new etcd cluster");
 }
+
+# The volumes appear while patroni_store is waiting.
+for my $node (@nodes[ 0, 1 ])
+{
+	my $directory = $store->data($node);
+	my $pid = child_store($node);
+
+	kill 'STOP', $pid or die 'no patroni_store is running';    # a mount is atomic
+	rename $directory, "$directory.covered" and rename "$directory.unmounted", $directory or die "could not rename $directory: $!";
+	kill 'CONT', $pid;
+}
+all_vote();
+like($cluster->wait_for('the old keys are back', sub { $store->get('initialize') }), qr/^\d+$/,
+	'etcd continues with the data of volumes that are mounted late, and rebuilds the third member');
+
+# The data is lost for good.
+power_off();
+PatroniCluster::remove_tree($store->data($_)) for @nodes;
+$offset{$_} = $_->log_size for @nodes;
+$_->start for @nodes;
 unlink $store->marker($_) for @nodes[ 0, 1 ];
 ok($nodes[0]->wait_for_log(qr/not creating a new etcd cluster: "127.0.0.3/, $offset{ $nodes[0] }), 'one marker is enough');
 unlink $store->marker($nodes[2]);

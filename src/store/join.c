@@ -269,7 +269,9 @@ ask_applicant(Keeper *keeper, int voter, Applicant *applicant, int64_t *no_quoru
 		wait_for_quorum(keeper, peer, no_quorum_ms);
 	else if (text_of(admin->answer, "founder")[0] == '\0')
 		keeper_say(keeper, LOG_LEVEL_LOG, admin->error.message, NULL,
-				   "waiting for patroni_store at \"%s\": a new etcd cluster needs all nodes", peer);
+				   "waiting for patroni_store at \"%s\": %s", peer,
+				   keeper->is_forming ? "a new etcd cluster needs all nodes"
+									  : "this node has no etcd data, and no quorum is reachable");
 	else if (strcmp(text_of(admin->answer, "founder"), admin->store.voters[0].peer) != 0)
 		keeper_say(keeper, LOG_LEVEL_WARNING, NULL, "Use the same list on all nodes.",
 				   "not creating the etcd cluster: \"%s\" has a different list of members", peer);
@@ -413,7 +415,8 @@ find_place(Keeper *keeper, int64_t *no_quorum_ms, int64_t *unreachable_ms)
 
 /*
  * Set aside whatever data there is, wait for a place in the cluster and start etcd.  Returns
- * with etcd running unless "is_stopping" is set.  False: patroni_store cannot continue.
+ * without a child if "is_stopping" is set or the directory has changed.  False: patroni_store
+ * cannot continue.
  */
 bool
 join_start_etcd(Keeper *keeper, Error *error)
@@ -432,10 +435,12 @@ join_start_etcd(Keeper *keeper, Error *error)
 		/* without the file, invariant (5) is lost but the member can still join */
 		(void) mknod(JOINING_FILE, S_IFREG | 0600, 0);
 		while ((members = find_place(keeper, &no_quorum_ms, &unreachable_ms)) == NULL &&
-			   keeper_rest(keeper, SOON_MS) && child_is_alive(keeper) && !keeper->lobby_is_stale)
+			   keeper_rest(keeper, SOON_MS) && child_is_alive(keeper) && !keeper->lobby_is_stale &&
+			   !lock_is_stale(keeper))
 			;
 		child_stop(keeper, SIGKILL);
-	} while (members == NULL && !keeper->is_stopping && access(KEY_FILE, F_OK) == 0);
+	} while (members == NULL && !keeper->is_stopping && !lock_is_stale(keeper) &&
+			 access(KEY_FILE, F_OK) == 0);
 	ok = members == NULL || child_start_etcd(keeper, members, error);
 	json_decref(members);
 	return ok;

@@ -265,6 +265,8 @@ run_etcd_once(Keeper *keeper, int *n_failures, Error *error)
 			"rebuilding this etcd member from the others: etcd does not start with its data");
 	ok = disk_has_data() && !is_broken ? child_start_etcd(keeper, NULL, error)
 									   : join_start_etcd(keeper, error);
+	if (ok && keeper->child == 0)
+		return true;
 	started_ms = clock_now_ms();
 	has_answered = ok && watch_etcd(keeper);
 	child_stop(keeper, keeper->is_stopping ? SIGTERM : SIGKILL);

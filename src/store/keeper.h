@@ -72,6 +72,7 @@ extern void readiness_check(Keeper *keeper, int voter);
 
 /* lock.c */
 extern bool lock_directory(Keeper *keeper, Error *error) MUST_CHECK;
+extern bool lock_is_stale(const Keeper *keeper);
 extern void lock_give_way(Keeper *keeper);
 
 /* reload.c */

@@ -57,6 +57,17 @@ lock_give_way(Keeper *keeper)
 		stop_as_not_needed(keeper);
 }
 
+/* Has the locked directory been removed, or a volume been mounted over it? */
+bool
+lock_is_stale(const Keeper *keeper)
+{
+	struct stat locked;
+	struct stat named;
+
+	return fstat(directory_fd, &locked) != 0 || stat(keeper->admin.store.data_dir, &named) != 0 ||
+		   locked.st_dev != named.st_dev || locked.st_ino != named.st_ino;
+}
+
 /*
  * Create the data directory if necessary, lock it and make it the working directory.  Call
  * this before each child, because the directory may have been removed.  If "is_stopping" is
