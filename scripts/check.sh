@@ -108,6 +108,7 @@ if [ -n "${CI:-}" ]; then
 fi
 
 title summary
+sed 's/^/   retried: /' "$tally.retries" 2> /dev/null
 # where somebody looks who has only the end of the output
 cat "$tally.failures" 2> /dev/null
 sort "$tally.skips" | uniq -c | sed 's/^ *\([0-9]*\) /   \1 skipped: /'

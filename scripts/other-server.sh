@@ -25,7 +25,7 @@ esac
 BUILD=$programs/$version
 export PG_CONFIG BUILD
 results=$(mktemp) || exit 1
-trap 'rm -f "$results" "$results.failures" "$results.skips"' EXIT
+trap 'rm -f "$results" "$results".*' EXIT
 
 sum=$TALLY TALLY=$results
 export TALLY
@@ -40,6 +40,7 @@ fi
 if [ -n "$sum" ]; then
 	sed "s/\$/ on PostgreSQL $version/" "$results" >> "$sum"
 	sed "s/\$/ (on PostgreSQL $version)/" "$results.skips" >> "$sum.skips"
+	[ ! -e "$results.retries" ] || cat "$results.retries" >> "$sum.retries"
 	[ ! -e "$results.failures" ] || sed "1s/^/on PostgreSQL $version: /" "$results.failures" >> "$sum.failures"
 fi
 exit $status

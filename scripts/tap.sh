@@ -80,7 +80,8 @@ run() {
 				fi
 			} > "$stage/$name.failure"
 		fi
-		grep -a '^# measured: ' "$output"
+		grep -a '^# \(measured\|retried\): ' "$output"
+		[ -z "$TALLY" ] || sed -n "s,^# retried: ,$test: ,p" "$output" >> "$TALLY.retries"
 		uniq "$output.skips" | sed 's/^/# skipped: /'
 		echo "$test: $good passed, $bad failed, $skipped skipped ($(($(date +%s) - began)) s)"
 	} > "$stage/$name.report"

@@ -593,18 +593,19 @@ sub wait_for_leader
 	}, %option);
 }
 
-# A switchover, for tests that are about something else: one that is given up as the candidate's answers come late, on a
-# busy machine, is asked for again.
+# A switchover, for tests that are about something else.  The leader refuses it while the candidate is not
+# ready, and it is then requested again.  Each different refusal appears in the summary of "make check".
 sub switch_to
 {
 	my ($self, $to) = @_;
+	my %seen;
 
 	return $self->wait_for("a switchover to $to->{name}", sub {
 		my $leader = $self->wait_for_leader;
 
 		return $leader if $leader == $to;
 		my ($status, $out, $err) = $leader->try_sql("SELECT patroni.switchover('$to->{name}')", timeout => 60);
-		note("switchover to $to->{name}: $err") if $status != 0;
+		note("retried: switchover to $to->{name}: " . ($err =~ s/\s+/ /gr)) if $status != 0 && !$seen{$err}++;
 		return;
 	}, timeout => 300);
 }
