@@ -48,7 +48,7 @@ elif [ "$1" = test-all ]; then
 	# Programs of others that some tests use; without them those tests are skipped.
 	optional="barman haproxy nftables pgbackrest pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk
 		chromium-driver default-jre-headless dnsmasq-base libzookeeper-java python3-consul python3-kazoo
-		postgresql-$major-pglogical"
+		postgresql-$major-pglogical systemd"
 elif [ "$1" = soak ]; then
 	packages="$packages etcd-server iproute2 procps openssl e2fsprogs nftables vde-switch vde-wirefilter libdbd-pg-perl"
 fi
