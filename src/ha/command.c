@@ -135,7 +135,7 @@ send_to_member(HaNode *node, const HaCommand *command)
 			   "SELECT name FROM patroni.member lists the members.");
 		return;
 	}
-	if (node->store_silent || !ha_is_ready(node, FOR_MEMBER_REQUEST))
+	if (node->dcs.is_silent || !ha_is_ready(node, FOR_MEMBER_REQUEST))
 	{
 		refuse(node, command->id, SQLSTATE_NOT_NOW, message, "The DCS is unreachable or busy.",
 			   "Try again.");
@@ -172,7 +172,7 @@ reinitialize_here(HaNode *node, const HaCommand *command, HaProblem *problem)
 	problem->sqlstate = SQLSTATE_NOT_NOW;
 	if (!node->view.has_leader)
 		text = "the cluster has no leader to clone";
-	else if (cluster_is_leader(&node->view, node->settings.name) || node->has_lease)
+	else if (cluster_is_leader(&node->view, node->settings.name) || node->lease.is_held)
 		text = "the member is the leader";
 	if (text != NULL)
 	{
@@ -336,8 +336,8 @@ ha_finish_member_request(HaNode *node, bool ok, const char *result)
 	MemberRequest done;
 	HaAction   *action;
 
-	node->is_request_running = false;
-	ha_name_copy(node->request_problem, sizeof(node->request_problem), ok ? "" : result);
+	node->request.is_running = false;
+	ha_name_copy(node->request.problem, sizeof(node->request.problem), ok ? "" : result);
 	if (request == NULL || request->id[0] == '\0' || request->is_done ||
 		!ha_is_ready(node, FOR_MEMBER_REQUEST))
 		return;
@@ -385,31 +385,31 @@ ha_member_requests_look(HaNode *node)
 	bool		is_begun;
 
 	/* what is asked of a namesake is not for us */
-	if (request == NULL || request->is_done || request->id[0] == '\0' || node->store_silent ||
+	if (request == NULL || request->is_done || request->id[0] == '\0' || node->dcs.is_silent ||
 		node->has_namesake || name_shows_other_node(node) ||
 		!ha_is_ready(node, FOR_MEMBER_REQUEST))
 		return;
 	/* a start is over soon; to refuse because of it would help nobody */
-	if (strcmp(request->id, node->handled_request) != 0 &&
+	if (strcmp(request->id, node->request.id) != 0 &&
 		(node->task == HA_TASK_START_PRIMARY || node->task == HA_TASK_START_STANDBY))
 		return;
-	if (strcmp(request->id, node->handled_request) == 0)
+	if (strcmp(request->id, node->request.id) == 0)
 	{
 		/* its end is noticed where it ends; the baton may have moved meanwhile */
-		if (!node->is_request_running &&
-			(node->request_problem[0] != '\0' ||
+		if (!node->request.is_running &&
+			(node->request.problem[0] != '\0' ||
 			 (node->goal == HA_GOAL_NONE && node->task == HA_TASK_NONE && ha_is_running(node))))
 		{
 			char		problem[HA_REASON_MAX];
 
-			ha_name_copy(problem, sizeof(problem), node->request_problem);
+			ha_name_copy(problem, sizeof(problem), node->request.problem);
 			ha_finish_member_request(node, problem[0] == '\0', problem[0] ? problem : "done");
 		}
 		return;
 	}
-	ha_name_copy(node->handled_request, sizeof(node->handled_request), request->id);
-	node->is_request_running = true;
-	node->request_problem[0] = '\0';
+	ha_name_copy(node->request.id, sizeof(node->request.id), request->id);
+	node->request.is_running = true;
+	node->request.problem[0] = '\0';
 	memset(&command, 0, sizeof(command));
 	read_arguments(request->arguments_json, &command);
 	if (strcmp(request->command, "restart") == 0)

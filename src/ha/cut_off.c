@@ -47,7 +47,7 @@ commits_wait(HaNode *node)
 	const HaPostgres *postgres = &node->postgres;
 	int64_t until_ms;
 
-	if (!ha_is_primary(node) || !node->has_lease || !ha_sync_is_active(node) ||
+	if (!ha_is_primary(node) || !node->lease.is_held || !ha_sync_is_active(node) ||
 		postgres->sync_names[0] == '\0')
 	{
 		cut_off->waiting_lsn = 0;
@@ -99,7 +99,7 @@ ha_cut_off_look(HaNode *node)
 {
 	HaCutOff *cut_off = &node->cut_off;
 	HaRace *race = &node->race;
-	bool must_look = node->has_postgres && !node->settings.is_paused && !node->store_silent &&
+	bool must_look = node->has_postgres && !node->settings.is_paused && !node->dcs.is_silent &&
 					 node->goal == HA_GOAL_NONE && node->task == HA_TASK_NONE;
 
 	if (!must_look || !(ha_is_primary(node) ? commits_wait(node) : leader_is_cut_off(node)))

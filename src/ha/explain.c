@@ -153,10 +153,10 @@ explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *r
 	if (cluster_is_leader(view, member->name))
 	{
 		say(rows, true, "holds the leader lock");
-		if (is_self && node->has_lease && !node->settings.is_paused && now_ms >= ha_deadline_ms(node))
+		if (is_self && node->lease.is_held && !node->settings.is_paused && now_ms >= ha_deadline_ms(node))
 			say(rows, false, "has not renewed its lease in time: it has rejected writes for %lld ms",
 				(long long) (now_ms - ha_deadline_ms(node)));
-		else if (is_self && node->has_lease && !node->settings.is_paused)
+		else if (is_self && node->lease.is_held && !node->settings.is_paused)
 			say(rows, true, "its lease expires in %lld ms",
 				(long long) (ha_deadline_ms(node) - now_ms));
 	}
@@ -186,7 +186,7 @@ explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *r
 			say(rows, true, "lacks %d logical slots: others with the same WAL are preferred",
 				missing);
 	}
-	if (is_self && node->store_silent)
+	if (is_self && node->dcs.is_silent)
 		say(rows, ha_failsafe_holds(node), "cannot reach the DCS");
 	explain_failsafe(node, member, now_ms, rows);
 }

@@ -144,7 +144,7 @@ is_armed(const HaNode *node)
 	return node->settings.failsafe_mode && !node->settings.is_paused && failsafe->has_read &&
 		failsafe->n_listed > 0 && !is_left_out(node) &&
 		failsafe->trusted_version != 0 && failsafe->trusted_version == failsafe->read_version &&
-		failsafe->trusted_version > node->lease_version;
+		failsafe->trusted_version > node->lease.version;
 }
 
 /* --- the leader's rounds --- */
@@ -174,8 +174,8 @@ ha_failsafe_end(HaNode *node)
 static bool
 may_ask(const HaNode *node)
 {
-	return is_armed(node) && ha_is_primary(node) && !node->is_giving_away &&
-		(node->has_lease || ha_failsafe_holds(node)) && !ha_lease_is_over(node);
+	return is_armed(node) && ha_is_primary(node) && !node->lease.is_giving_away &&
+		(node->lease.is_held || ha_failsafe_holds(node)) && !ha_lease_is_over(node);
 }
 
 static char *
@@ -335,12 +335,12 @@ static int64_t
 round_due_ms(const HaNode *node)
 {
 	const HaFailsafe *failsafe = &node->failsafe;
-	bool		is_troubled = node->store_silent || !node->has_lease ||
+	bool		is_troubled = node->dcs.is_silent || !node->lease.is_held ||
 		node->pending[FOR_RENEW].failures > 0;
 	int64_t		last_ms = failsafe->agreed_ms;
 
-	if (node->has_lease && node->lease_sent_ms > last_ms)
-		last_ms = node->lease_sent_ms;
+	if (node->lease.is_held && node->lease.sent_ms > last_ms)
+		last_ms = node->lease.sent_ms;
 	if (failsafe->must_ask)
 		return failsafe->next_ms;
 	last_ms += is_troubled ? node->settings.ttl_ms / 3 : node->settings.ttl_ms / 2;
@@ -370,7 +370,7 @@ ha_failsafe_look(HaNode *node)
 				round_failed(node, failsafe->asked[i], "");
 		failsafe->is_asking = false;
 	}
-	if (node->has_lease && !node->store_silent && node->pending[FOR_RENEW].failures == 0)
+	if (node->lease.is_held && !node->dcs.is_silent && node->pending[FOR_RENEW].failures == 0)
 		failsafe->refusal[0] = '\0';
 	if (!may_ask(node))
 	{
@@ -518,7 +518,7 @@ ha_failsafe_lead(HaNode *node)
 	int			n_wanted;
 	char	   *text;
 
-	if (node->store_silent || node->is_giving_away || !failsafe->has_read ||
+	if (node->dcs.is_silent || node->lease.is_giving_away || !failsafe->has_read ||
 		failsafe->trusted_version > view->complete_revision ||
 		failsafe->base_version > view->complete_revision)
 		return;					/* the view is older than what we know of the key */
@@ -530,7 +530,7 @@ ha_failsafe_lead(HaNode *node)
 	}
 	n_wanted = find_wanted(node, wanted);
 	if (failsafe->trusted_version == failsafe->read_version &&
-		failsafe->trusted_version > node->lease_version && is_wanted(failsafe, wanted, n_wanted))
+		failsafe->trusted_version > node->lease.version && is_wanted(failsafe, wanted, n_wanted))
 		return;
 	if (ha_fence_outlasts_lease(node) && adds_somebody(failsafe, wanted, n_wanted))
 		return;					/* invariant (7); a renewal ends that */
@@ -640,7 +640,7 @@ ha_failsafe_asked(HaNode *node, const HaCommand *command)
 		refuse(node, command->id, "57P03", "this member has not checked its server yet");
 	else if (ha_is_primary(node))
 		refuse(node, command->id, "55000", "Running as a leader");
-	else if (node->has_lease || node->is_promoting || ha_is_pending(node, FOR_ACQUIRE) ||
+	else if (node->lease.is_held || node->promotion.is_running || ha_is_pending(node, FOR_ACQUIRE) ||
 			 ha_failsafe_holds(node))
 		refuse(node, command->id, "55000", "this member is about to become the leader");
 	else if (command->member[0] != '\0' && strcmp(command->member, node->settings.name) != 0)
@@ -728,8 +728,8 @@ ha_failsafe_until_ms(const HaNode *node)
 	const HaFailsafe *failsafe = &node->failsafe;
 
 	/* on the leader it ends when the store answers again */
-	if (ha_failsafe_holds(node) && (node->store_silent || !node->has_lease ||
-									failsafe->agreed_ms > node->lease_sent_ms))
+	if (ha_failsafe_holds(node) && (node->dcs.is_silent || !node->lease.is_held ||
+									failsafe->agreed_ms > node->lease.sent_ms))
 		return failsafe->until_ms;
 	return node->now_ms < failsafe->promise_ms ? failsafe->promise_ms : 0;
 }

@@ -21,7 +21,7 @@ ha_hang_look(HaNode *node)
 	HaRace	   *race = &node->race;
 
 	if (!node->has_postgres || node->postgres.hang[0] == '\0' || node->settings.is_paused ||
-		!node->has_lease || !ha_is_primary(node) || node->goal != HA_GOAL_NONE)
+		!node->lease.is_held || !ha_is_primary(node) || node->goal != HA_GOAL_NONE)
 	{
 		node->is_successor_asked = false;
 		if (race->purpose == RACE_HANG)

@@ -286,78 +286,196 @@ typedef struct HaRepair
 	bool		holds_archive;	/* for the next start */
 	bool		has_looked;		/* at the server, since this process began */
 	bool		may_be_restored;	/* see note_restore() */
+	int64_t		next_ms;		/* no comparison with the leader before */
+	int			n_failures;		/* such comparisons since it last streamed */
 } HaRepair;
 
+/* The leader lease, the session under it, and the fence: changed in lease.c only. */
+typedef struct HaLease
+{
+	bool		is_held;
+	int64_t		sent_ms;		/* before the renewal that succeeded was sent */
+	int64_t		ttl_ms;			/* the ttl under which it was granted or renewed */
+	uint64_t	version;		/* store version at which we got the key */
+	uint64_t	acquired_id;	/* of the request: a renewal that was sent before may have been refused before */
+	uint64_t	released_id;	/* the newest request when it was released: they speak of before */
+	bool		is_giving_away;	/* a release was decided and its end is not known */
+	int64_t		free_since_ms;	/* 0 = there is a leader */
+
+	bool		has_renewed;	/* the session was renewed since we drive */
+	int64_t		renewed_ms;
+	bool		is_renewing;	/* the renewal under way is for the leader key too */
+	int64_t		renewals_fail_ms;	/* since then those of the leader key are late or fail; 0 = not */
+	uint64_t	earlier_ids[3];	/* of renewals still open beside pending[FOR_RENEW]; 0 = none */
+	int64_t		earlier_ttl_ms;	/* the ttl that they were sent under */
+
+	bool		is_fence_set;	/* we have set the fence since we drive */
+	int64_t		fence_ms;		/* what we set */
+	int64_t		left_fence_ms;	/* the open fence that a home which died has left; 0 = none */
+	bool		was_down_paused;	/* the server was down in this pause: who starts it means it */
+	bool		is_overruled;	/* another member led when this pause met a primary with a closed fence */
+} HaLease;
+
+/* Is the cluster paused, or a standby cluster?  Changed in mode.c only. */
+typedef struct HaMode
+{
+	bool		has_pause;		/* in the configuration as this process has read it */
+	bool		has_standby_section;	/* likewise */
+	int64_t		resumed_ms;		/* when this process last saw a pause end; 0 = never */
+	struct
+	{
+		uint64_t	version;	/* of the configuration that it had read; 0 = unknown */
+		bool		is_paused;
+		bool		is_promoted;	/* not a standby cluster */
+		bool		is_fence_open;	/* it saved nothing but left the fence open: likewise */
+	}			inherited;		/* from the process that had control before */
+} HaMode;
+
+/*
+ * The members are grouped by what happens to them when control passes between
+ * the worker and the supervisor.  The table in save.c carries that out.
+ */
 struct HaNode
 {
+	/* --- Kept: each process has its own. --- */
 	HaHome		home;
 	int64_t		now_ms;			/* of the current step */
 	int64_t		wall_ms;
 	HaActions  *out;			/* of the current step */
 	int64_t		wake_ms;		/* earliest wish of the current step */
-
 	bool		has_settings;
 	HaSettings	settings;
-	ClusterView view;
+	HaMode		mode;
 	HaKnownPeer peers[CLUSTER_MEMBERS_MAX];	/* of the last view with a leader, and the current */
 	int			n_peers;
+	bool		has_namesake;	/* the store refused our member key: it is another node's */
+	bool		is_successor_asked;	/* a round about a server that hangs has ended; hang.c */
+	Member		remote;			/* made from remote_url in each step */
+	HaCutOff	cut_off;
+	HaSlots		slots;
+	HaWaiting	waiting[HA_COMMANDS_MAX];
+	struct
+	{
+		bool		is_silent;
+		int64_t		silent_since_ms;
+		int64_t		heard_again_ms; /* when the last silence ended; 0 = there was none */
+	}			dcs;
+	struct
+	{
+		uint64_t	id;
+		int64_t		started_ms;
+		char		member[CLUSTER_NAME_MAX];
+		bool		is_cancelled;
+		char		error[HA_REASON_MAX];
+		char		unclear[HA_REASON_MAX];	/* why the last comparison told nothing, and with whom; "" = it did */
+		int			n_unclear;	/* so many in a row for that reason */
+		int64_t		unclear_ms;	/* the last of them */
+	}			run;			/* of the current or last task */
+	struct
+	{
+		uint32_t	first;		/* of the timeline ids that were last to be marked as taken */
+		int64_t		next_ms;	/* not again before, unless some have been seen */
+		int64_t		since_ms;	/* this one since then; 0 = none has been tried */
+	}			mark;
+	struct
+	{
+		char	   *member_text;	/* owned: under way */
+		int64_t		member_ms;
+		bool		has_said_too_many;	/* the warning about members that are ignored */
+		char	   *status_text;	/* owned: as written or being written last; NULL = none */
+		Lsn			status_lsn;
+		Lsn			confirmed_lsn;	/* the last status_lsn that the DCS confirmed */
+		int64_t		status_ms;
+		int64_t		status_look_ms;
+	}			sent;			/* the last writes of the member key and of "status" */
+
+	/* --- Kept, and updated where the saved state tells more. --- */
+	uint64_t	next_id;
+	struct
+	{
+		int			lacks;		/* per mille of ttl that the store did not grant */
+		int64_t		session_ms;	/* of the session, if it was shorter than the lease; else 0 */
+	}			grant;			/* the last one; changed in lease.c only */
+	struct
+	{
+		uint32_t	timeline;	/* the newest of any member that was in the store; its key may be gone */
+		int64_t		wal_came_ms;	/* when this standby last got more of it */
+		int64_t		upstream_set_ms;	/* when we last re-pointed the server */
+		int64_t		patience_since_ms;	/* of seen.patience_version */
+	}			noted;
+	struct
+	{
+		MemberRole	role;
+		MemberState state;
+		HaDecision	decision;
+		char		round_end[HA_REASON_MAX];	/* why the last election ended without a lease; "" = none did */
+		MemberRole	announced_role;	/* to callbacks */
+		bool		has_led_down;	/* the lease was given away while the server was down; not told yet */
+	}			report;
+
+	/* --- Reset: observed anew. --- */
+	ClusterView view;
 	bool		has_postgres;
 	HaPostgres	postgres;
-
-	bool		store_silent;
-	int64_t		silent_since_ms;
-	int64_t		born_ms;		/* first step */
-
-	/* The lease.  Changed in lease.c only. */
-	bool		has_lease;
-	int64_t		lease_sent_ms;	/* before the renewal that succeeded was sent */
-	int64_t		lease_ttl_ms;	/* the ttl under which it was granted or renewed */
-	int			lease_lacks;	/* per mille of ttl that the store did not grant last */
-	int64_t		session_ms;		/* of the session, if it was shorter than the lease; else 0 */
-	uint64_t	lease_version;	/* store version at which we got the key */
-	uint64_t	acquired_id;	/* of the request: a renewal that was sent before may have been refused before */
-	uint64_t	released_id;	/* the newest request when it was released: they speak of before */
-	int64_t		left_fence_ms;	/* the open fence that a home which died has left; 0 = none */
-	bool		is_giving_away;	/* a release was decided and its end is not known */
-	bool		is_fence_set;	/* we have set the fence since we drive */
-	bool		was_down_paused;	/* the server was down in this pause: who starts it means it */
-	int64_t		resumed_ms;		/* when this home last saw a pause end; 0 = never */
-	bool		has_pause;		/* our own settings say that the cluster is paused */
-	int64_t		heard_again_ms; /* when the last silence of the store ended; 0 = there was none */
-	bool		has_standby_section;	/* in the configuration as this home has it */
-	bool		was_promoted;	/* no standby cluster, as of was_paused_version */
-	bool		found_fence_open;	/* and no word from the home before: no standby cluster to that one */
-	bool		was_paused;		/* so it was for the home that drove before, as of... */
-	uint64_t	was_paused_version;	/* ... this version of the configuration; 0 = unknown */
-	bool		is_overruled;	/* another member led when this pause met a primary with a closed fence */
-	int64_t		fence_ms;		/* what we set */
-	int64_t		leaderless_since_ms;	/* 0 = there is a leader */
-	int64_t		leader_since_ms;	/* when this leader was first seen in place of another; 0 = it always led */
-	uint64_t	patience_version;	/* of the request that names another member, see step.c; 0 = none waits */
-	int64_t		patience_since_ms;
-	bool		has_renewed;	/* the session was renewed since we drive */
-	int64_t		renewed_ms;
-	bool		is_renewing_lease;	/* the renewal under way is for the leader key too */
-	int64_t		renewals_fail_ms;	/* since then those of the leader key are late or fail; 0 = not */
-	uint64_t	earlier_renewals[3];	/* ids of those still open beside pending[FOR_RENEW]; 0 = none */
-	int64_t		earlier_renewals_ttl_ms;	/* the ttl that they were sent under */
-
 	HaPending	pending[FOR_COUNT];
-	uint64_t	next_id;
-
+	HaRace		race;
 	HaTask		task;
-	uint64_t	task_id;
-	int64_t		task_started_ms;
-	char		task_member[CLUSTER_NAME_MAX];
-	bool		is_task_cancelled;
-	HaTask		failed_task;
-	int			task_failures;
-	int64_t		task_retry_ms;
-	char		task_error[HA_REASON_MAX];
-	char		unclear[HA_REASON_MAX];	/* why the last comparison told nothing, and with whom; "" = it did */
-	int			n_unclear;		/* so many in a row for that reason */
-	int64_t		unclear_ms;		/* the last of them */
+	struct
+	{
+		HaTask		task;
+		int			count;
+		int64_t		retry_ms;
+	}			failure;		/* of the last tasks */
+	struct
+	{
+		int64_t		born_ms;	/* when this process got control */
+		int64_t		down_since_ms;	/* 0 = the server runs */
+		int64_t		stream_lost_ms;	/* 0 = streams */
+		int64_t		leader_since_ms;	/* when this leader was first seen in place of another; 0 = it always led */
+		uint64_t	patience_version;	/* of the request that names another member, see step.c; 0 = none waits */
+		uint32_t	claimed_timeline;
+		bool		is_wal_end_known;
+	}			seen;
 
+	/* --- Saved; reset if the other process saved nothing. --- */
+	HaLease		lease;
+	HaFailsafe	failsafe;
+	HaSync		sync;
+	HaOrigin	origin;
+	struct
+	{
+		bool		is_prepared;	/* under this lease: prepare.c */
+		bool		is_running;
+		int64_t		asked_ms;
+	}			promotion;
+	struct
+	{
+		char	   *member_text;	/* owned */
+		uint64_t	member_version;	/* revision of the store with it; 0 = the other home wrote it */
+		int64_t		moved_ms;	/* since when positions differ from the member key; 0 = they do not */
+		int64_t		differs_ms; /* likewise, more than positions */
+		int64_t		status_moved_ms;	/* likewise, the position from the key "status" */
+	}			published;
+	struct
+	{
+		HaCommand	command;
+		char		text[HA_TEXT_MAX];	/* the same, for the member key; "" = none */
+		bool		must_recall;	/* our member key may show one */
+	}			scheduled;		/* restart: restart.c */
+
+	/* --- Saved; kept if the other process saved nothing. --- */
+	HaRepair	repair;
+	char		remote_url[CLUSTER_URL_MAX];	/* of a standby cluster's source: standby_cluster.c */
+	int64_t		unready_until_ms;	/* the preparation for a promotion has failed */
+	bool		needs_checkpoint;	/* after a promotion */
+	struct
+	{
+		char		id[40];		/* of the one under way or done */
+		char		problem[HA_REASON_MAX];	/* why it was refused; "" = it was not */
+		bool		is_running;
+	}			request;		/* in the key requests/<this member> */
+
+	/* --- The goal and the bootstrap. --- */
 	HaGoal		goal;
 	int64_t		goal_since_ms;
 	char		goal_candidate[CLUSTER_NAME_MAX];	/* named by the operator, or "" */
@@ -382,71 +500,6 @@ struct HaNode
 	bool		is_bootstrap_void;	/* the new cluster could not be set up: it ends here */
 	bool		has_bootstrap_failed;	/* our claim is still to be deleted */
 	bool		is_deleting_claim;		/* the request FOR_INITIALIZE deletes it */
-
-	HaRace		race;
-
-	bool		is_prepared;	/* for a promotion under this lease: prepare.c */
-	int64_t		unready_until_ms;	/* that has failed */
-	int64_t		wal_came_ms;	/* when this standby last got more of it */
-	bool		is_promoting;
-	int64_t		promote_ms;
-	uint32_t	claimed_timeline;
-	uint32_t	mark_first;			/* of the ids that were last to be marked as taken */
-	int64_t		mark_next_ms;		/* not again before, unless some have been seen */
-	int64_t		mark_since_ms;		/* this one since then; 0 = none has been tried */
-	int64_t		upstream_set_ms;	/* when we last re-pointed the server */
-
-	/* of a standby cluster's source: standby_cluster.c */
-	char		remote_url[CLUSTER_URL_MAX];
-	Member		remote;
-
-	HaOrigin	origin;
-	HaRepair	repair;
-	uint32_t	seen_timeline;	/* the newest of any member that was in the store; its key may be gone */
-	bool		is_wal_end_known;
-	int64_t		down_since_ms;	/* 0 = the server runs */
-	int64_t		stream_lost_ms;	/* 0 = streams */
-	int64_t		repair_next_ms;
-	int			repair_failures;
-	bool		needs_checkpoint;	/* after a promotion */
-
-	HaSync		sync;
-	HaFailsafe	failsafe;
-	HaCutOff	cut_off;
-	bool		is_successor_asked;	/* a round about a server that hangs has ended; hang.c */
-
-	/* what was published */
-	bool		has_said_too_many;	/* the warning about members that are ignored */
-	bool		has_namesake;	/* the store refused our member key: it is another node's */
-	char	   *member_text;	/* owned */
-	uint64_t	member_version;	/* revision of the store with it; 0 = the other home wrote it */
-	int64_t		member_put_ms;
-	int64_t		moved_ms;		/* since when positions differ from the key; 0 = they do not */
-	int64_t		unpublished_ms; /* since when more than positions differs from the key; 0 = it does not */
-	char	   *member_sent;	/* owned: under way */
-	Lsn			status_lsn;
-	int64_t		status_put_ms;
-	int64_t		status_moved_ms;	/* since when the position differs from it; 0 = it does not */
-	int64_t		status_look_ms;
-	Lsn			status_sent;
-	char	   *status_text;	/* owned: as written or being written last; NULL = none */
-	MemberRole	announced_role;	/* to callbacks */
-	bool		has_led_down;	/* the lease was given away while the server was down; not told yet */
-	HaSlots		slots;
-	char		handled_request[40];	/* id of the requests/<me> under way or done */
-	char		request_problem[HA_REASON_MAX];	/* why it was refused; "" = it was not */
-	bool		is_request_running;
-
-	HaCommand	restart;		/* scheduled, if it is so; restart.c */
-	char		restart_text[HA_TEXT_MAX];	/* the same, for the member key; "" = none */
-	bool		must_recall_restart;	/* our member key may show one */
-
-	MemberRole	role;
-	MemberState state;
-	HaDecision	decision;
-	char		round_end[HA_REASON_MAX];	/* why the last round of questions ended without a
-									 * lease; "" = there was none, see step.c */
-	HaWaiting	waiting[HA_COMMANDS_MAX];
 };
 
 /* actions.c */
@@ -485,6 +538,8 @@ extern bool ha_is_in_site(const Member *member, const char *site);
 extern const Member *ha_clone_source(const HaNode *node);
 extern bool ha_request_is_due(const HaNode *node);
 extern bool ha_is_decimal(const char *text, uint64_t number);
+extern bool ha_has_caught_up(const HaNode *node);
+extern const Member *ha_remote(const HaNode *node);
 
 /* origin.c */
 extern const char *ha_other_claimant(const ClusterView *view, const char *name, uint32_t timeline);
@@ -618,8 +673,6 @@ extern HaFacts ha_prepare_facts(HaNode *node);
 /* standby_cluster.c */
 extern void ha_standby_cluster_look(HaNode *node);
 extern bool ha_is_set_to_source(const HaNode *node);
-extern const Member *ha_remote(const HaNode *node);
-extern bool ha_has_caught_up(const HaNode *node);
 extern bool ha_is_remote_name(const char *name);
 extern const Member *ha_reference(const HaNode *node);
 extern bool ha_is_standby_leader(const HaNode *node);

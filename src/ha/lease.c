@@ -53,16 +53,16 @@ ha_margin_ms(int64_t ttl_ms)
 static int64_t
 kept_ms(const HaNode *node)
 {
-	return node->settings.ttl_ms - node->settings.ttl_ms * node->lease_lacks / 1000;
+	return node->settings.ttl_ms - node->settings.ttl_ms * node->grant.lacks / 1000;
 }
 
 /* Until when the lease in the store certainly runs; 0 without one. */
 static int64_t
 lease_deadline_ms(const HaNode *node)
 {
-	if (!node->has_lease)
+	if (!node->lease.is_held)
 		return 0;
-	return node->lease_sent_ms + node->lease_ttl_ms - ha_margin_ms(node->lease_ttl_ms);
+	return node->lease.sent_ms + node->lease.ttl_ms - ha_margin_ms(node->lease.ttl_ms);
 }
 
 /*
@@ -84,7 +84,7 @@ ha_fence_outlasts_lease(const HaNode *node)
 {
 	int64_t		lease_ms = lease_deadline_ms(node);
 
-	return ha_failsafe_deadline_ms(node) > lease_ms || node->left_fence_ms > lease_ms;
+	return ha_failsafe_deadline_ms(node) > lease_ms || node->lease.left_fence_ms > lease_ms;
 }
 
 /*
@@ -109,11 +109,11 @@ ha_lease_is_over(const HaNode *node)
 static void
 ha_set_fence(HaNode *node, int64_t deadline_ms, const char *because)
 {
-	if (node->is_fence_set && node->fence_ms == deadline_ms)
+	if (node->lease.is_fence_set && node->lease.fence_ms == deadline_ms)
 		return;
-	node->is_fence_set = true;
-	node->fence_ms = deadline_ms;
-	node->left_fence_ms = 0;
+	node->lease.is_fence_set = true;
+	node->lease.fence_ms = deadline_ms;
+	node->lease.left_fence_ms = 0;
 	ha_add(node, HA_FENCE, "fence", "%s", because)->deadline_ms = deadline_ms;
 }
 
@@ -131,12 +131,12 @@ ha_lease_granted(HaNode *node, HaPurpose purpose, int64_t lease_ms, int64_t sess
 
 	if (lease_ms <= 0)
 		return;
-	node->session_ms = session_ms;
-	node->lease_lacks = 0;
+	node->grant.session_ms = session_ms;
+	node->grant.lacks = 0;
 	if (lease_ms >= asked_ms)
 		return;
 	pending->ttl_ms = lease_ms;
-	node->lease_lacks = (int) (((asked_ms - lease_ms) * 1000 + asked_ms - 1) / asked_ms);
+	node->grant.lacks = (int) (((asked_ms - lease_ms) * 1000 + asked_ms - 1) / asked_ms);
 }
 
 /*
@@ -150,39 +150,39 @@ void
 ha_lease_got(HaNode *node, HaPurpose purpose, int64_t sent_ms, uint64_t version)
 {
 	int64_t		ttl_ms = node->pending[purpose].ttl_ms;
-	bool		is_news = purpose == FOR_ACQUIRE || !node->has_lease || ha_lease_is_over(node);
+	bool		is_news = purpose == FOR_ACQUIRE || !node->lease.is_held || ha_lease_is_over(node);
 
-	if (node->is_giving_away)
+	if (node->lease.is_giving_away)
 		return;					/* it speaks of the time before the release */
 	if (ttl_ms == 0 || ttl_ms > kept_ms(node))
 		ttl_ms = kept_ms(node);
-	if (!node->has_lease || sent_ms > node->lease_sent_ms)
+	if (!node->lease.is_held || sent_ms > node->lease.sent_ms)
 	{
-		node->lease_sent_ms = sent_ms;
-		node->lease_ttl_ms = ttl_ms;
+		node->lease.sent_ms = sent_ms;
+		node->lease.ttl_ms = ttl_ms;
 	}
-	if (!node->has_lease || purpose == FOR_ACQUIRE)
+	if (!node->lease.is_held || purpose == FOR_ACQUIRE)
 		ha_failsafe_lease_acquired(node, purpose == FOR_ACQUIRE);
-	node->has_lease = true;
+	node->lease.is_held = true;
 	/*
 	 * A renewal confirms the key that we hold, which may have moved to another
 	 * session since it was acquired; after the deadline it is like a new one.
 	 * An older version than that of the acquisition says that the store was
 	 * restored and counts anew.
 	 */
-	if (version != 0 && (is_news || version < node->lease_version))
-		node->lease_version = version;
-	node->leaderless_since_ms = 0;
+	if (version != 0 && (is_news || version < node->lease.version))
+		node->lease.version = version;
+	node->lease.free_since_ms = 0;
 }
 
 /* The store says in so many words that it is not. */
 void
 ha_lease_lost(HaNode *node, const char *because)
 {
-	if (node->has_lease)
+	if (node->lease.is_held)
 		ha_log(node, 2, "lease-lost", "lost the leader lock: %s", because);
-	node->has_lease = false;
-	node->lease_version = 0;
+	node->lease.is_held = false;
+	node->lease.version = 0;
 	if (node->view.is_loaded && node->view.has_leader &&
 		!cluster_is_leader(&node->view, node->settings.name))
 		ha_failsafe_end(node);
@@ -199,14 +199,14 @@ ha_lease_from_view(HaNode *node)
 {
 	const ClusterView *view = &node->view;
 
-	if (node->has_lease && view->revision >= node->lease_version &&
+	if (node->lease.is_held && view->revision >= node->lease.version &&
 		!cluster_is_leader(view, node->settings.name))
 		ha_lease_lost(node, view->has_leader ? "another member owns the leader key"
 					  : "the leader key has expired or was deleted");
-	if (view->has_leader || view->has_foreign_renewal || node->has_lease)
-		node->leaderless_since_ms = 0;
-	else if (node->leaderless_since_ms == 0)
-		node->leaderless_since_ms = node->now_ms;
+	if (view->has_leader || view->has_foreign_renewal || node->lease.is_held)
+		node->lease.free_since_ms = 0;
+	else if (node->lease.free_since_ms == 0)
+		node->lease.free_since_ms = node->now_ms;
 }
 
 /*
@@ -217,7 +217,7 @@ ha_lease_from_view(HaNode *node)
 void
 ha_hide_namesake(HaNode *node)
 {
-	if (node->has_namesake && !node->has_lease && cluster_is_leader(&node->view, node->settings.name))
+	if (node->has_namesake && !node->lease.is_held && cluster_is_leader(&node->view, node->settings.name))
 		snprintf(node->view.leader, sizeof(node->view.leader), "another node named %.90s",
 				 node->settings.name);
 }
@@ -261,7 +261,7 @@ ha_name_accepted(HaNode *node)
 bool
 ha_sees_lease(const HaNode *node)
 {
-	return node->lease_version == 0 || node->view.complete_revision >= node->lease_version;
+	return node->lease.version == 0 || node->view.complete_revision >= node->lease.version;
 }
 
 /*
@@ -273,8 +273,8 @@ is_at_rest(const HaNode *node)
 {
 	const ClusterView *view = &node->view;
 
-	return view->has_leader && !cluster_is_leader(view, node->settings.name) && !node->has_lease &&
-		!node->is_giving_away && !node->store_silent && !view->failover.exists;
+	return view->has_leader && !cluster_is_leader(view, node->settings.name) && !node->lease.is_held &&
+		!node->lease.is_giving_away && !node->dcs.is_silent && !view->failover.exists;
 }
 
 /*
@@ -287,7 +287,7 @@ is_at_rest(const HaNode *node)
 static int64_t
 renew_interval_ms(const HaNode *node)
 {
-	int64_t		ttl_ms = node->session_ms > 0 && node->session_ms < kept_ms(node) ? node->session_ms : kept_ms(node);
+	int64_t		ttl_ms = node->grant.session_ms > 0 && node->grant.session_ms < kept_ms(node) ? node->grant.session_ms : kept_ms(node);
 	int64_t		interval_ms = ttl_ms / 3;
 	int64_t		rest_ms;
 
@@ -307,7 +307,7 @@ ha_renew_timeout_ms(const HaNode *node)
 	int64_t		timeout_ms = kept_ms(node) - renew_interval_ms(node);
 
 	/* those of the leader lease overlap, and a later answer still opens the fence for a while */
-	if (node->has_lease && timeout_ms < kept_ms(node) * 4 / 5)
+	if (node->lease.is_held && timeout_ms < kept_ms(node) * 4 / 5)
 		timeout_ms = kept_ms(node) * 4 / 5;
 	return timeout_ms > 200 ? timeout_ms : 200;
 }
@@ -331,11 +331,11 @@ watch_renewals(HaNode *node)
 		else if (node->settings.failsafe_mode)
 			ha_wake(node, pending->sent_ms + late_ms);
 	}
-	if (pending->failures == 0 || !node->is_renewing_lease || node->settings.is_paused ||
-		(!node->has_lease && !cluster_is_leader(&node->view, node->settings.name)))
-		node->renewals_fail_ms = 0;
-	else if (node->renewals_fail_ms < node->heard_again_ms || node->renewals_fail_ms == 0)
-		node->renewals_fail_ms = node->now_ms;
+	if (pending->failures == 0 || !node->lease.is_renewing || node->settings.is_paused ||
+		(!node->lease.is_held && !cluster_is_leader(&node->view, node->settings.name)))
+		node->lease.renewals_fail_ms = 0;
+	else if (node->lease.renewals_fail_ms < node->dcs.heard_again_ms || node->lease.renewals_fail_ms == 0)
+		node->lease.renewals_fail_ms = node->now_ms;
 }
 
 /*
@@ -349,12 +349,12 @@ static void
 overlap_renewals(HaNode *node)
 {
 	HaPending  *pending = &node->pending[FOR_RENEW];
-	size_t		n = sizeof(node->earlier_renewals) / sizeof(node->earlier_renewals[0]);
+	size_t		n = sizeof(node->lease.earlier_ids) / sizeof(node->lease.earlier_ids[0]);
 	int64_t		due_ms = pending->sent_ms + kept_ms(node) / 4;
 
-	if (!node->has_lease || node->earlier_renewals_ttl_ms != node->settings.ttl_ms)
-		memset(node->earlier_renewals, 0, sizeof(node->earlier_renewals));
-	if (pending->id == 0 || !node->is_renewing_lease || !node->has_lease || node->store_silent ||
+	if (!node->lease.is_held || node->lease.earlier_ttl_ms != node->settings.ttl_ms)
+		memset(node->lease.earlier_ids, 0, sizeof(node->lease.earlier_ids));
+	if (pending->id == 0 || !node->lease.is_renewing || !node->lease.is_held || node->dcs.is_silent ||
 		pending->ttl_ms != node->settings.ttl_ms || ha_lease_is_abandoned(node))
 		return;
 	if (node->now_ms < due_ms)
@@ -362,9 +362,9 @@ overlap_renewals(HaNode *node)
 		ha_wake(node, due_ms);
 		return;
 	}
-	memmove(&node->earlier_renewals[1], &node->earlier_renewals[0], (n - 1) * sizeof(uint64_t));
-	node->earlier_renewals[0] = pending->id;
-	node->earlier_renewals_ttl_ms = pending->ttl_ms;
+	memmove(&node->lease.earlier_ids[1], &node->lease.earlier_ids[0], (n - 1) * sizeof(uint64_t));
+	node->lease.earlier_ids[0] = pending->id;
+	node->lease.earlier_ttl_ms = pending->ttl_ms;
 	pending->id = 0;
 }
 
@@ -372,14 +372,14 @@ overlap_renewals(HaNode *node)
 static int64_t
 abandon_at_ms(const HaNode *node)
 {
-	int64_t		from_ms = node->renewals_fail_ms;
+	int64_t		from_ms = node->lease.renewals_fail_ms;
 
 	if (from_ms == 0)
 		return INT64_MAX;
 	if (ha_deadline_ms(node) > from_ms)
 		from_ms = ha_deadline_ms(node);
-	if (node->left_fence_ms > from_ms)
-		from_ms = node->left_fence_ms;
+	if (node->lease.left_fence_ms > from_ms)
+		from_ms = node->lease.left_fence_ms;
 	return from_ms + node->settings.retry_timeout_ms;
 }
 
@@ -392,7 +392,7 @@ abandon_at_ms(const HaNode *node)
 bool
 ha_lease_is_abandoned(const HaNode *node)
 {
-	if (node->has_lease && !node->settings.is_paused && !ha_is_primary(node) &&
+	if (node->lease.is_held && !node->settings.is_paused && !ha_is_primary(node) &&
 		node->now_ms >= ha_deadline_ms(node) + node->settings.retry_timeout_ms)
 		return true;
 	return node->now_ms >= abandon_at_ms(node);
@@ -430,13 +430,13 @@ may_renew(HaNode *node)
 static void
 keep_giving_away(HaNode *node)
 {
-	if (!node->is_giving_away || !node->view.is_loaded || ha_is_pending(node, FOR_RELEASE))
+	if (!node->lease.is_giving_away || !node->view.is_loaded || ha_is_pending(node, FOR_RELEASE))
 		return;
 	if (!cluster_is_leader(&node->view, node->settings.name) &&
-		node->view.revision >= node->lease_version)
+		node->view.revision >= node->lease.version)
 	{
-		node->is_giving_away = false;
-		node->released_id = node->next_id;
+		node->lease.is_giving_away = false;
+		node->lease.released_id = node->next_id;
 	}
 	else if (ha_is_ready(node, FOR_RELEASE))
 		ha_name_copy(ha_request(node, FOR_RELEASE, HA_RELEASE, "release-again",
@@ -455,13 +455,13 @@ shorten_lease(HaNode *node)
 	int64_t		old_ms = lease_deadline_ms(node);
 	int64_t		ttl_ms = kept_ms(node);
 
-	if (!node->has_lease || ttl_ms >= node->lease_ttl_ms ||
-		node->now_ms + ttl_ms >= node->lease_sent_ms + node->lease_ttl_ms)
+	if (!node->lease.is_held || ttl_ms >= node->lease.ttl_ms ||
+		node->now_ms + ttl_ms >= node->lease.sent_ms + node->lease.ttl_ms)
 		return;
-	node->lease_sent_ms = node->now_ms;
-	node->lease_ttl_ms = ttl_ms;
+	node->lease.sent_ms = node->now_ms;
+	node->lease.ttl_ms = ttl_ms;
 	if (lease_deadline_ms(node) > old_ms)
-		node->lease_sent_ms -= lease_deadline_ms(node) - old_ms;
+		node->lease.sent_ms -= lease_deadline_ms(node) - old_ms;
 }
 
 /*
@@ -477,16 +477,16 @@ pause_fence(HaNode *node)
 	const ClusterView *view = &node->view;
 	bool		is_standby = ha_is_running(node) && node->postgres.is_in_recovery;
 
-	if (node->has_lease || is_standby || node->was_down_paused)
-		node->is_overruled = false;
-	else if (node->is_fence_set && node->fence_ms == HA_DEADLINE_NEVER)
+	if (node->lease.is_held || is_standby || node->lease.was_down_paused)
+		node->lease.is_overruled = false;
+	else if (node->lease.is_fence_set && node->lease.fence_ms == HA_DEADLINE_NEVER)
 		return;
 	else if (view->is_loaded && view->has_leader && !cluster_is_leader(view, node->settings.name))
-		node->is_overruled = true;
-	else if (!node->has_postgres || (!view->is_loaded && !node->store_silent) ||
+		node->lease.is_overruled = true;
+	else if (!node->has_postgres || (!view->is_loaded && !node->dcs.is_silent) ||
 			 cluster_is_leader(view, node->settings.name))
 		return;					/* not known yet */
-	if (node->is_overruled)
+	if (node->lease.is_overruled)
 		ha_set_fence(node, 0, "another member became the leader before the cluster was paused");
 	else
 		ha_set_fence(node, HA_DEADLINE_NEVER, "the cluster is paused");
@@ -500,14 +500,14 @@ void
 ha_keep_lease(HaNode *node)
 {
 	bool		is_unsure;
-	int64_t		due_ms = node->has_renewed ? node->renewed_ms + renew_interval_ms(node) : 0;
+	int64_t		due_ms = node->lease.has_renewed ? node->lease.renewed_ms + renew_interval_ms(node) : 0;
 
 	keep_giving_away(node);
 	shorten_lease(node);
-	is_unsure = node->view.is_loaded && !node->has_lease && !node->is_giving_away &&
+	is_unsure = node->view.is_loaded && !node->lease.is_held && !node->lease.is_giving_away &&
 		cluster_is_leader(&node->view, node->settings.name);
-	if (node->has_lease && node->lease_sent_ms + renew_interval_ms(node) < due_ms)
-		due_ms = node->lease_sent_ms + renew_interval_ms(node);
+	if (node->lease.is_held && node->lease.sent_ms + renew_interval_ms(node) < due_ms)
+		due_ms = node->lease.sent_ms + renew_interval_ms(node);
 	if (is_unsure)
 		due_ms = 0;
 	watch_renewals(node);
@@ -517,11 +517,11 @@ ha_keep_lease(HaNode *node)
 		if (may_renew(node) && ha_is_ready(node, FOR_RENEW))
 		{
 			HaAction   *action = ha_request(node, FOR_RENEW, HA_RENEW, "renew",
-											node->has_lease ? "renewing the leader lock" :
+											node->lease.is_held ? "renewing the leader lock" :
 											is_unsure ? "confirming the leader lock" : "renewing the session");
 
-			node->is_renewing_lease = node->has_lease || is_unsure;
-			if (node->is_renewing_lease)
+			node->lease.is_renewing = node->lease.is_held || is_unsure;
+			if (node->lease.is_renewing)
 				ha_name_copy(action->value, sizeof(action->value), node->settings.name);
 			action->timeout_ms = (int) ha_renew_timeout_ms(node);
 			watch_renewals(node);
@@ -532,10 +532,10 @@ ha_keep_lease(HaNode *node)
 		ha_wake(node, due_ms);
 
 	if (!node->settings.is_paused)
-		node->was_down_paused = node->is_overruled = false;
+		node->lease.was_down_paused = node->lease.is_overruled = false;
 	if (node->has_postgres && node->postgres.server == HA_SERVER_STOPPED)
 	{
-		node->was_down_paused = node->settings.is_paused;
+		node->lease.was_down_paused = node->settings.is_paused;
 		ha_set_fence(node, 0, "PostgreSQL is down, and surviving backends must not acknowledge writes");
 	}
 	else if (node->settings.is_paused && ha_pause_may_open_fence(node))
@@ -545,19 +545,19 @@ ha_keep_lease(HaNode *node)
 	else if (node->has_postgres && node->postgres.server == HA_SERVER_STARTING &&
 			 node->settings.sync_mode != SYNC_PLAN_OFF)
 		ha_set_fence(node, 0, "PostgreSQL is starting, and synchronous replication is not prepared yet");
-	else if (node->has_lease && ha_failsafe_bound_ms(node) != 0)
+	else if (node->lease.is_held && ha_failsafe_bound_ms(node) != 0)
 		ha_set_fence(node, 0, "this member " HA_HAS_PROMISED);
-	else if (node->has_lease && (!ha_sees_lease(node) || ha_is_outdated(node)) &&
-			 !(node->is_fence_set && node->fence_ms == HA_DEADLINE_NEVER))
+	else if (node->lease.is_held && (!ha_sees_lease(node) || ha_is_outdated(node)) &&
+			 !(node->lease.is_fence_set && node->lease.fence_ms == HA_DEADLINE_NEVER))
 	{
 		/* it is opened, or prolonged, when the store has been read; a shorter lease counts at once */
-		if (node->is_fence_set && ha_deadline_ms(node) < node->fence_ms)
+		if (node->lease.is_fence_set && ha_deadline_ms(node) < node->lease.fence_ms)
 			ha_set_fence(node, ha_deadline_ms(node), "the leader lease was shortened");
 	}
-	else if (node->has_lease && node->settings.sync_mode != SYNC_PLAN_OFF && !node->sync.is_open &&
+	else if (node->lease.is_held && node->settings.sync_mode != SYNC_PLAN_OFF && !node->sync.is_open &&
 			 !ha_is_pending(node, FOR_RELEASE))
 		ha_set_fence(node, 0, "synchronous replication is not prepared yet");
-	else if (node->has_lease && !ha_is_pending(node, FOR_RELEASE))
+	else if (node->lease.is_held && !ha_is_pending(node, FOR_RELEASE))
 	{
 		ha_set_fence(node, ha_deadline_ms(node),
 					 ha_deadline_ms(node) > lease_deadline_ms(node) ?
@@ -565,17 +565,17 @@ ha_keep_lease(HaNode *node)
 		if (!ha_lease_is_over(node))
 			ha_wake(node, ha_deadline_ms(node));
 	}
-	else if (!node->has_lease && ha_failsafe_holds(node))
+	else if (!node->lease.is_held && ha_failsafe_holds(node))
 	{
 		/* the store has lost the lease, which is taken anew; nobody else leads meanwhile */
-		if (ha_is_primary(node) && !ha_is_outdated(node) && !node->is_giving_away &&
+		if (ha_is_primary(node) && !ha_is_outdated(node) && !node->lease.is_giving_away &&
 			(node->settings.sync_mode == SYNC_PLAN_OFF || node->sync.is_open))
 			ha_set_fence(node, ha_deadline_ms(node), "all members have confirmed this primary in failsafe mode");
 		ha_wake(node, ha_deadline_ms(node));
 	}
-	else if (!node->has_lease &&
+	else if (!node->lease.is_held &&
 			 ((!is_unsure && node->view.is_loaded) ||
-			  (node->is_fence_set && node->fence_ms == HA_DEADLINE_NEVER)))
+			  (node->lease.is_fence_set && node->lease.fence_ms == HA_DEADLINE_NEVER)))
 		ha_set_fence(node, 0, "this member does not hold the leader lock");
 
 	/*
@@ -598,8 +598,8 @@ ha_release(HaNode *node, Lsn lsn, const char *rule, const char *because)
 	 * From here on the key may be gone at any moment, whatever the reply says:
 	 * the lease is ours again only if the store confirms it anew.
 	 */
-	node->has_lease = false;
-	node->is_giving_away = true;
+	node->lease.is_held = false;
+	node->lease.is_giving_away = true;
 	ha_failsafe_end(node);
 	if (!ha_is_ready(node, FOR_RELEASE))
 		return;
@@ -616,7 +616,7 @@ ha_release(HaNode *node, Lsn lsn, const char *rule, const char *because)
 		ha_pause_describe(node, &status);
 		ha_name_copy(action->key, sizeof(action->key), "status");
 		ha_set_text(node, action, status_to_text(&status));
-		node->status_sent = lsn;
+		node->sent.status_lsn = lsn;
 	}
 	ha_name_copy(ha_request(node, FOR_RELEASE, HA_RELEASE, rule, because)->value,
 				 CLUSTER_NAME_MAX, node->settings.name);

@@ -136,7 +136,7 @@ is_on_unheard_timeline(const HaNode *node)
 	const ClusterView *view = &node->view;
 	const Member *leader = ha_leader_member(node);
 
-	return node->store_silent && view->is_loaded && ha_is_running(node) && node->postgres.is_in_recovery &&
+	return node->dcs.is_silent && view->is_loaded && ha_is_running(node) && node->postgres.is_in_recovery &&
 		!node->postgres.is_streaming && ha_own_timeline(node) > ha_recorded_timeline(view) &&
 		!cluster_is_leader(view, node->settings.name) &&
 		(leader == NULL || !is_set_to_follow(node, leader));
@@ -324,7 +324,7 @@ bool
 ha_is_leader_newer(const HaNode *node, Lsn end, const char **other)
 {
 	const ClusterView *view = &node->view;
-	const Member *leader = cluster_find_member(view, node->task_member);
+	const Member *leader = cluster_find_member(view, node->run.member);
 	uint32_t	own = was_primary_on(node);
 
 	if (ha_source_differs(node))
@@ -333,7 +333,7 @@ ha_is_leader_newer(const HaNode *node, Lsn end, const char **other)
 		return true;
 	}
 	if (node->origin.has_followed_source && !node->settings.is_standby_cluster &&
-		(node->store_silent || leader == NULL || leader->role != ROLE_PRIMARY))
+		(node->dcs.is_silent || leader == NULL || leader->role != ROLE_PRIMARY))
 		return false;
 	if (own == 0)
 		return !source_may_differ(node);
@@ -546,7 +546,7 @@ ha_origin_cluster_promoted(HaNode *node)
 
 	/* what is down may have been rewound to the source, or is being so */
 	node->origin.has_missed_promotion |= node->has_postgres && node->postgres.data == HA_DATA_PRESENT &&
-		node->postgres.server == HA_SERVER_STOPPED && ha_is_remote_name(node->task_member);
+		node->postgres.server == HA_SERVER_STOPPED && ha_is_remote_name(node->run.member);
 	node->origin.has_missed_promotion |= ha_is_running(node) && !ha_is_primary(node) && upstream != NULL &&
 		(node->postgres.upstream_host[0] != '\0' || node->origin.was_set_to_source) &&
 		!is_set_to_follow(node, upstream);
@@ -582,7 +582,7 @@ ha_origin_look(HaNode *node)
 		if (node->task == HA_TASK_NONE && node->goal != HA_GOAL_REPAIR)
 			forget_check(origin);
 		origin->primary_timeline = ha_own_timeline(node);
-		if (node->has_lease && has_claimed(node, origin->primary_timeline))
+		if (node->lease.is_held && has_claimed(node, origin->primary_timeline))
 			origin->claimed_timeline = origin->primary_timeline;
 		/* by hand, a member is promoted again before it was compared with anybody */
 		if (origin->primary_from == 0 || origin->primary_from > origin->primary_timeline)
@@ -616,8 +616,8 @@ ha_origin_begin_standby(HaNode *node)
 		return;
 	if (!origin->is_uncompared)
 	{
-		node->repair_failures = 0;
-		node->repair_next_ms = 0;
+		node->repair.n_failures = 0;
+		node->repair.next_ms = 0;
 	}
 	origin->is_uncompared = true;
 	origin->is_source_unsure = false;
@@ -633,7 +633,7 @@ ha_origin_compared(HaNode *node, const RejoinVerdict *verdict)
 
 	origin->is_checked = true;
 	origin->is_checked_running = ha_is_running(node);
-	ha_name_copy(origin->checked_with, sizeof(origin->checked_with), node->task_member);
+	ha_name_copy(origin->checked_with, sizeof(origin->checked_with), node->run.member);
 	origin->is_diverged = verdict->has_own_wal;
 	origin->is_fork_proven = verdict->action == REJOIN_REWIND && !verdict->is_inferred;
 	if (verdict->has_own_wal && verdict->action == REJOIN_CLONE)
@@ -646,7 +646,7 @@ ha_origin_agrees(HaNode *node)
 {
 	node->origin.is_uncompared = false;
 	/* a home that has not heard of the promotion has compared it with the source */
-	node->origin.has_missed_promotion &= ha_is_remote_name(node->task_member);
+	node->origin.has_missed_promotion &= ha_is_remote_name(node->run.member);
 }
 
 void
@@ -673,7 +673,7 @@ ha_origin_task_done(HaNode *node, HaTask task)
 	if (task == HA_TASK_START_PRIMARY || task == HA_TASK_START_STANDBY)
 		return;
 	origin->is_uncompared = false;
-	origin->has_missed_promotion &= ha_is_remote_name(node->task_member);
+	origin->has_missed_promotion &= ha_is_remote_name(node->run.member);
 	origin->claimed_timeline = 0;
 	if (task != HA_TASK_REWIND)
 		origin->primary_timeline = origin->primary_from = 0;
@@ -681,7 +681,7 @@ ha_origin_task_done(HaNode *node, HaTask task)
 	{
 		origin->is_checked = true;
 		origin->is_checked_running = false;
-		ha_name_copy(origin->checked_with, sizeof(origin->checked_with), node->task_member);
+		ha_name_copy(origin->checked_with, sizeof(origin->checked_with), node->run.member);
 	}
 }
 

@@ -31,7 +31,7 @@
 static bool
 has_no_deadline(const HaNode *node)
 {
-	return node->is_fence_set && node->fence_ms == HA_DEADLINE_NEVER;
+	return node->lease.is_fence_set && node->lease.fence_ms == HA_DEADLINE_NEVER;
 }
 
 static bool
@@ -71,7 +71,7 @@ names_self(const HaNode *node)
 static bool
 leads_writable_cluster(const HaNode *node)
 {
-	return node->has_lease && (!node->settings.is_standby_cluster || ha_is_primary(node));
+	return node->lease.is_held && (!node->settings.is_standby_cluster || ha_is_primary(node));
 }
 
 /*
@@ -81,14 +81,14 @@ leads_writable_cluster(const HaNode *node)
 bool
 ha_pause_may_open_fence(const HaNode *node)
 {
-	if (node->has_lease && !ha_lease_is_over(node) && names_self(node) &&
+	if (node->lease.is_held && !ha_lease_is_over(node) && names_self(node) &&
 		node->view.status.paused_version == ha_pause_version(node))
 		return true;
 	if (is_standby(node))
-		return !leads_writable_cluster(node) && !node->is_promoting;
+		return !leads_writable_cluster(node) && !node->promotion.is_running;
 	/* lease.c keeps the fence closed if another member leads */
-	return has_no_deadline(node) || node->was_down_paused ||
-		   (!node->has_lease && node->view.has_leader &&
+	return has_no_deadline(node) || node->lease.was_down_paused ||
+		   (!node->lease.is_held && node->view.has_leader &&
 			!cluster_is_leader(&node->view, node->settings.name));
 }
 
@@ -99,11 +99,11 @@ may_remove_record(const HaNode *node)
 	if (node->has_namesake)
 		return false;
 	if (node->settings.is_paused)
-		return node->is_handed_over || (is_standby(node) && !node->is_promoting);
+		return node->is_handed_over || (is_standby(node) && !node->promotion.is_running);
 	/* a primary acquires the lease first: it may have commits that no standby has */
-	if (!node->has_postgres || (ha_is_primary(node) && !node->has_lease))
+	if (!node->has_postgres || (ha_is_primary(node) && !node->lease.is_held))
 		return false;
-	return node->is_fence_set && !has_no_deadline(node);
+	return node->lease.is_fence_set && !has_no_deadline(node);
 }
 
 /*
@@ -127,7 +127,7 @@ ha_pause_describe(const HaNode *node, ClusterStatus *status)
 			data_id = node->postgres.data_id;
 		version = ha_pause_version(node);
 	}
-	else if (names_self(node) ? may_remove_record(node) : node->has_lease)
+	else if (names_self(node) ? may_remove_record(node) : node->lease.is_held)
 	{
 		name = data_id = "";
 		version = 0;
@@ -148,7 +148,7 @@ add_last_position(const HaNode *node, ClusterStatus *status)
 	const Lsn positions[] = { node->postgres.checkpoint_lsn, node->postgres.flush_lsn,
 							  ha_own_position(node) };
 
-	if (node->has_lease || node->view.has_leader || node->postgres.data != HA_DATA_PRESENT ||
+	if (node->lease.is_held || node->view.has_leader || node->postgres.data != HA_DATA_PRESENT ||
 		!ha_is_decimal(node->view.system_identifier, node->postgres.system_identifier))
 		return;
 	for (size_t i = 0; i < sizeof(positions) / sizeof(positions[0]); i++)
@@ -165,7 +165,7 @@ ha_pause_record(HaNode *node)
 	HaAction *action;
 
 	if (!view->is_loaded || (!node->settings.is_paused && view->status.paused_leader[0] == '\0') ||
-		(node->has_lease && (ha_lease_is_over(node) || !ha_sees_lease(node))))
+		(node->lease.is_held && (ha_lease_is_over(node) || !ha_sees_lease(node))))
 		return;
 	status = view->status;
 	ha_pause_describe(node, &status);
@@ -183,7 +183,7 @@ ha_pause_record(HaNode *node)
 	ha_name_copy(action->key, sizeof(action->key), "status");
 	action->version = view->status_seen;
 	ha_set_text(node, action, status_to_text(&status));
-	node->status_sent = status.optime;
+	node->sent.status_lsn = status.optime;
 }
 
 /* Does the record name another member, which may still accept writes? */

@@ -35,7 +35,7 @@ ha_unready(const HaNode *node)
 bool
 ha_may_prepare(const HaNode *node)
 {
-	return node->has_lease && !ha_lease_is_over(node) && ha_is_running(node) &&
+	return node->lease.is_held && !ha_lease_is_over(node) && ha_is_running(node) &&
 		   !ha_is_primary(node) && !node->settings.is_standby_cluster;
 }
 
@@ -46,7 +46,7 @@ ha_prepare_look(HaNode *node)
 	/* a home that has just taken over has not seen the server yet */
 	if (!node->has_postgres || ha_may_prepare(node))
 		return;
-	node->is_prepared = false;
+	node->promotion.is_prepared = false;
 	if (node->goal == HA_GOAL_PREPARE && node->task == HA_TASK_NONE)
 		ha_clear_goal(node);
 }
@@ -55,8 +55,8 @@ ha_prepare_look(HaNode *node)
 void
 ha_prepare_ended(HaNode *node, HaTaskOutcome outcome)
 {
-	node->is_prepared = outcome == HA_TASK_OK && !node->is_task_cancelled;
-	node->task_retry_ms = 0;
+	node->promotion.is_prepared = outcome == HA_TASK_OK && !node->run.is_cancelled;
+	node->failure.retry_ms = 0;
 	if (outcome == HA_TASK_FAILED || outcome == HA_TASK_IMPOSSIBLE)
 		node->unready_until_ms = node->now_ms + node->settings.ttl_ms;
 	if (node->goal == HA_GOAL_PREPARE)
@@ -73,7 +73,7 @@ ha_prepare_facts(HaNode *node)
 	ha_wake(node, node->unready_until_ms);
 	if (ha_unready(node)[0] != '\0')
 		facts |= HA_FACT(UNREADY);
-	if (!node->is_prepared &&
+	if (!node->promotion.is_prepared &&
 		(settings->has_pre_promote || settings->needs_watchdog || ha_remote(node) != NULL))
 		facts |= HA_FACT(UNPREPARED);
 	return facts;

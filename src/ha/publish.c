@@ -33,10 +33,10 @@ ha_describe_self(HaNode *node, Member *member)
 	ha_name_copy(member->node_id, sizeof(member->node_id), settings->node_id);
 	ha_name_copy(member->data_id, sizeof(member->data_id), postgres->data_id);
 	member->respects_renewal = true;
-	member->state = node->state;
-	member->role = node->role;
+	member->state = node->report.state;
+	member->role = node->report.role;
 	/* "pause --wait" returns only when the leader no longer depends on the DCS */
-	member->is_paused = settings->is_paused && (!node->has_lease || ha_pause_may_open_fence(node));
+	member->is_paused = settings->is_paused && (!node->lease.is_held || ha_pause_may_open_fence(node));
 	member->tags = settings->tags;
 	member->tags_json = (char *) settings->tags_json;
 	member->has_pending_restart = postgres->has_pending_restart;
@@ -49,15 +49,15 @@ ha_describe_self(HaNode *node, Member *member)
 				 postgres->progress[0] != '\0' ? postgres->progress : ha_waiting_for(node, waiting));
 	member->is_cut_off = ha_is_cut_off(node);
 	member->misses_leader = ha_misses_leader(node);
-	if (node->restart_text[0] != '\0')
-		member->scheduled_restart_json = node->restart_text;
+	if (node->scheduled.text[0] != '\0')
+		member->scheduled_restart_json = node->scheduled.text;
 	if (!node->has_postgres || !ha_is_running(node))
 		return;
 	member->timeline = postgres->timeline;
 	if (ha_is_primary(node))
 	{
 		member->xlog_location = postgres->write_lsn ? postgres->write_lsn : postgres->flush_lsn;
-		member->has_checkpoint_pending = node->has_lease && postgres->timeline > 1 &&
+		member->has_checkpoint_pending = node->lease.is_held && postgres->timeline > 1 &&
 			postgres->checkpoint_timeline != 0 &&
 			postgres->checkpoint_timeline < postgres->timeline;
 	}
@@ -130,23 +130,23 @@ settled_ms(const HaNode *node, int64_t *moved_ms)
 static int64_t
 publish_due_ms(HaNode *node, const Member *then, Difference difference)
 {
-	if (then == NULL || node->member_text == NULL)
+	if (then == NULL || node->published.member_text == NULL)
 		return 0;
 	if (difference <= DIFFERS_IN_WAL)
 	{
-		int64_t		due_ms = node->member_put_ms + node->settings.loop_wait_ms;
+		int64_t		due_ms = node->sent.member_ms + node->settings.loop_wait_ms;
 
-		node->unpublished_ms = 0;
+		node->published.differs_ms = 0;
 		if (difference == DIFFERS_NOT)
-			node->moved_ms = 0;
-		else if (settled_ms(node, &node->moved_ms) > due_ms)
-			due_ms = settled_ms(node, &node->moved_ms);
+			node->published.moved_ms = 0;
+		else if (settled_ms(node, &node->published.moved_ms) > due_ms)
+			due_ms = settled_ms(node, &node->published.moved_ms);
 		return due_ms;
 	}
-	if (node->unpublished_ms == 0)
-		node->unpublished_ms = node->now_ms;
-	if (node->is_promoting || node->goal == HA_GOAL_SWITCHOVER || difference == DIFFERS_IN_STREAM)
-		return node->unpublished_ms + HA_PUBLISH_PAUSE_MS;
+	if (node->published.differs_ms == 0)
+		node->published.differs_ms = node->now_ms;
+	if (node->promotion.is_running || node->goal == HA_GOAL_SWITCHOVER || difference == DIFFERS_IN_STREAM)
+		return node->published.differs_ms + HA_PUBLISH_PAUSE_MS;
 	return 0;
 }
 
@@ -169,12 +169,12 @@ rewrite_due_ms(const HaNode *node, const Member *then, const Member *now, Differ
 {
 	if (node->has_namesake)
 		return 0;
-	if (node->view.revision < node->member_version)
+	if (node->view.revision < node->published.member_version)
 		return INT64_MAX;
 	if (then->state != now->state || then->role != now->role)
-		return node->member_put_ms + HA_PUBLISH_PAUSE_MS;
+		return node->sent.member_ms + HA_PUBLISH_PAUSE_MS;
 	if (difference > DIFFERS_IN_WAL || then->xlog_location != now->xlog_location)
-		return node->member_put_ms + node->settings.loop_wait_ms;
+		return node->sent.member_ms + node->settings.loop_wait_ms;
 	return INT64_MAX;
 }
 
@@ -184,9 +184,9 @@ report_ignored_members(HaNode *node)
 {
 	bool		has_too_many = node->view.ignored_member[0] != '\0';
 
-	if (has_too_many == node->has_said_too_many)
+	if (has_too_many == node->sent.has_said_too_many)
 		return;
-	node->has_said_too_many = has_too_many;
+	node->sent.has_said_too_many = has_too_many;
 	if (has_too_many)
 		ha_log(node, 2, "publish",
 			   "the cluster has more than %d members: \"%.64s\" and any others beyond that number are ignored "
@@ -211,10 +211,10 @@ ha_publish(HaNode *node)
 		return;
 	report_ignored_members(node);
 	/* the store refuses it as long as the other one is there; a full view does not show it */
-	if ((shown != NULL ? node->has_namesake : node->has_said_too_many && node->member_put_ms != 0) &&
-		node->now_ms < node->member_put_ms + node->settings.loop_wait_ms)
+	if ((shown != NULL ? node->has_namesake : node->sent.has_said_too_many && node->sent.member_ms != 0) &&
+		node->now_ms < node->sent.member_ms + node->settings.loop_wait_ms)
 	{
-		ha_wake(node, node->member_put_ms + node->settings.loop_wait_ms);
+		ha_wake(node, node->sent.member_ms + node->settings.loop_wait_ms);
 		return;
 	}
 	ha_describe_self(node, &self);
@@ -232,7 +232,7 @@ ha_publish(HaNode *node)
 	 * The answer to a renewal shows that nobody has written since the watch told
 	 * that the leader key is ours.  If we do meanwhile, that has to be asked for.
 	 */
-	if (difference == DIFFERS_IN_WAL && node->is_renewing_lease && ha_is_pending(node, FOR_RENEW))
+	if (difference == DIFFERS_IN_WAL && node->lease.is_renewing && ha_is_pending(node, FOR_RENEW))
 		return;
 	text = member_to_text(&self);
 	if (text == NULL)
@@ -240,13 +240,13 @@ ha_publish(HaNode *node)
 		node->out->is_incomplete = true;
 		return;
 	}
-	if (shown != NULL && node->member_text != NULL && strcmp(text, node->member_text) == 0)
+	if (shown != NULL && node->published.member_text != NULL && strcmp(text, node->published.member_text) == 0)
 		due_ms = rewrite_due_ms(node, shown, &self, difference);
 	if (node->now_ms < due_ms)
 	{
 		if (difference <= DIFFERS_IN_WAL)
-			node->member_put_ms = node->now_ms;
-		node->unpublished_ms = 0;
+			node->sent.member_ms = node->now_ms;
+		node->published.differs_ms = 0;
 		ha_wake(node, node->now_ms + node->settings.loop_wait_ms);
 		if (difference == DIFFERS_IN_MORE && due_ms != INT64_MAX)
 			ha_wake(node, due_ms);
@@ -258,10 +258,10 @@ ha_publish(HaNode *node)
 		free(text);
 		return;
 	}
-	free(node->member_sent);
-	node->member_sent = strdup(text);
-	node->member_put_ms = node->now_ms;
-	node->unpublished_ms = node->moved_ms = 0;
+	free(node->sent.member_text);
+	node->sent.member_text = strdup(text);
+	node->sent.member_ms = node->now_ms;
+	node->published.differs_ms = node->published.moved_ms = 0;
 	action = ha_request(node, FOR_MEMBER, HA_PUT_MEMBER, "publish", "the state of this member");
 	ha_name_copy(action->key, sizeof(action->key), node->settings.name);
 	ha_set_text(node, action, text);
@@ -356,27 +356,27 @@ static void
 put_status(HaNode *node)
 {
 	ClusterStatus status = {.exists = true, .optime = ha_own_position(node)};
-	int64_t		due_ms = node->status_put_ms + node->settings.loop_wait_ms;
+	int64_t		due_ms = node->sent.status_ms + node->settings.loop_wait_ms;
 	char	   *text;
 
 	if (status.optime == 0)
 		return;
-	if (status.optime == node->status_lsn)
-		node->status_moved_ms = 0;
-	else if (node->status_lsn != 0 && settled_ms(node, &node->status_moved_ms) > due_ms)
-		due_ms = settled_ms(node, &node->status_moved_ms);
+	if (status.optime == node->sent.confirmed_lsn)
+		node->published.status_moved_ms = 0;
+	else if (node->sent.confirmed_lsn != 0 && settled_ms(node, &node->published.status_moved_ms) > due_ms)
+		due_ms = settled_ms(node, &node->published.status_moved_ms);
 	if (node->now_ms < due_ms)
 	{
 		ha_wake(node, due_ms);
 		return;
 	}
 	/* without progress of the WAL there may still be some of a slot */
-	if (status.optime == node->status_lsn &&
-		node->now_ms < node->status_look_ms + node->settings.loop_wait_ms)
+	if (status.optime == node->sent.confirmed_lsn &&
+		node->now_ms < node->sent.status_look_ms + node->settings.loop_wait_ms)
 		return;
 	if (!ha_is_ready(node, FOR_STATUS))
 		return;
-	node->status_look_ms = node->now_ms;
+	node->sent.status_look_ms = node->now_ms;
 	ha_name_copy(status.current_site, sizeof(status.current_site), node->settings.site);
 	ha_pause_describe(node, &status);
 	text = ha_slots_status(node, &status) ? status_to_text(&status) : NULL;
@@ -387,19 +387,19 @@ put_status(HaNode *node)
 		node->out->is_incomplete = true;
 		return;
 	}
-	if (node->status_text != NULL && strcmp(text, node->status_text) == 0 &&
-		status.optime == node->status_lsn)
+	if (node->sent.status_text != NULL && strcmp(text, node->sent.status_text) == 0 &&
+		status.optime == node->sent.confirmed_lsn)
 	{
 		free(text);
 		return;
 	}
-	free(node->status_text);
-	node->status_text = strdup(text);
+	free(node->sent.status_text);
+	node->sent.status_text = strdup(text);
 	put_key(node, FOR_STATUS, ha_put_kind(node->view.status_seen), "status", text,
 			node->view.status_seen, "the leader's WAL position");
-	node->status_sent = status.optime;
-	node->status_put_ms = node->now_ms;
-	node->status_moved_ms = 0;
+	node->sent.status_lsn = status.optime;
+	node->sent.status_ms = node->now_ms;
+	node->published.status_moved_ms = 0;
 }
 
 /* What the leader owes the cluster, each step. */
@@ -410,7 +410,7 @@ ha_lead(HaNode *node)
 	const ClusterView *view = &node->view;
 
 	/* one on an older timeline would tell an older position and history */
-	if (!node->has_lease || !ha_feeds_others(node) || ha_lease_is_over(node) || !view->is_loaded ||
+	if (!node->lease.is_held || !ha_feeds_others(node) || ha_lease_is_over(node) || !view->is_loaded ||
 		!ha_sees_lease(node) || ha_is_outdated(node))
 		return;
 	if (node->is_bootstrapping && !node->is_post_bootstrapped)

@@ -43,7 +43,7 @@ stalled_ms(const HaNode *node)
 static bool
 follows_upstream(const HaNode *node)
 {
-	return ha_is_set_to_upstream(node) && node->upstream_set_ms <= node->task_started_ms;
+	return ha_is_set_to_upstream(node) && node->noted.upstream_set_ms <= node->run.started_ms;
 }
 
 static void
@@ -70,7 +70,7 @@ note_restore(HaNode *node)
 		repair->may_be_restored |=
 			node->home == HA_HOME_SUPERVISOR && node->postgres.server == HA_SERVER_STOPPED;
 	}
-	if (ha_is_primary(node) || (node->view.is_loaded && !node->has_lease &&
+	if (ha_is_primary(node) || (node->view.is_loaded && !node->lease.is_held &&
 								!cluster_is_leader(&node->view, node->settings.name)))
 		repair->may_be_restored = false;
 }
@@ -88,13 +88,13 @@ ha_repair_look(HaNode *node)
 	if (!node->has_postgres)
 		return;
 	note_restore(node);
-	if (ha_is_primary(node) || node->leader_since_ms == node->now_ms)
+	if (ha_is_primary(node) || node->seen.leader_since_ms == node->now_ms)
 		repair->n_rewinds = 0;
-	if (is_running || node->leader_since_ms == node->now_ms)
+	if (is_running || node->seen.leader_since_ms == node->now_ms)
 		repair->has_restarted = false;
 	if (!is_starting_standby(node))
 		repair->compare_ms = repair->n_compared = 0;
-	else if (repair->compare_ms == 0 || node->leader_since_ms == node->now_ms)
+	else if (repair->compare_ms == 0 || node->seen.leader_since_ms == node->now_ms)
 	{
 		repair->compare_ms = node->now_ms + STALL_MS;
 		repair->n_compared = 0;
@@ -132,7 +132,7 @@ restored_facts(const HaNode *node)
 	const HaPostgres *postgres = &node->postgres;
 	Lsn known = node->view.status.optime;
 
-	if (!node->repair.may_be_restored || !node->has_lease || node->settings.is_standby_cluster)
+	if (!node->repair.may_be_restored || !node->lease.is_held || node->settings.is_standby_cluster)
 		return 0;
 	for (int i = 0; i < node->view.n_members; i++)
 		if (node->view.members[i].timeline >= postgres->checkpoint_timeline &&
@@ -147,7 +147,7 @@ restored_facts(const HaNode *node)
 	if (!ha_was_primary(node) || known <= postgres->checkpoint_lsn + CHECKPOINT_RECORD_MAX)
 		return 0;
 	if (postgres->control_state == HA_CONTROL_SHUTDOWNED ||
-		(node->is_wal_end_known && node->handover_lsn < known))
+		(node->seen.is_wal_end_known && node->handover_lsn < known))
 		return HA_FACT(MAYBE_RESTORED) | HA_FACT(RESTORED);
 	return HA_FACT(MAYBE_RESTORED);
 }
@@ -226,7 +226,7 @@ begin_repair(HaNode *node, HaGoal goal, const char *rule, const char *because)
 	if (node->goal == HA_GOAL_SHUTDOWN || node->goal == HA_GOAL_REFUSE ||
 		node->goal == HA_GOAL_REINIT)
 		return;
-	if (node->goal == HA_GOAL_RESTART && node->is_request_running)
+	if (node->goal == HA_GOAL_RESTART && node->request.is_running)
 		ha_finish_member_request(node, false,
 								 "PostgreSQL does not finish starting and is being repaired");
 	ha_set_goal(node, goal, rule, because);
@@ -241,7 +241,7 @@ begin_repair(HaNode *node, HaGoal goal, const char *rule, const char *because)
 static bool
 may_have_wrong_target(const HaNode *node)
 {
-	const Member *leader = cluster_find_member(&node->view, node->task_member);
+	const Member *leader = cluster_find_member(&node->view, node->run.member);
 	uint32_t own = ha_own_timeline(node);
 
 	if (own == 0)
@@ -281,7 +281,7 @@ follow(HaNode *node)
 	/* Not after each comparison: the leader may be about to create a slot. */
 	bool needs_restart = node->goal == HA_GOAL_REPAIR && !node->origin.is_uncompared &&
 						 ha_is_running(node) && node->postgres.is_in_recovery &&
-						 node->repair_failures % HA_OFF_COURSE_REPAIRS == 0 &&
+						 node->repair.n_failures % HA_OFF_COURSE_REPAIRS == 0 &&
 						 may_have_wrong_target(node);
 
 	ha_origin_agrees(node);
@@ -302,7 +302,7 @@ report_divergence(HaNode *node, const RejoinVerdict *verdict, const char *other,
 		ha_tell_same_timeline(node, other);
 	else
 		ha_log(node, 2, "diverged", "this member has WAL that \"%s\" does not have%s%s",
-			   node->task_member, detail != NULL ? ": " : "", detail != NULL ? detail : "");
+			   node->run.member, detail != NULL ? ": " : "", detail != NULL ? detail : "");
 }
 
 /* "other" is set to who else may have written on this member's timeline, borrowed from the view. */
@@ -311,7 +311,7 @@ gather_evidence(const HaNode *node, const HaInput *input, const char **other)
 {
 	const HaPostgres *postgres = &node->postgres;
 	bool failed_in_recovery =
-		node->failed_task == HA_TASK_START_STANDBY && !postgres->has_backup_label;
+		node->failure.task == HA_TASK_START_STANDBY && !postgres->has_backup_label;
 	RejoinEvidence evidence = {
 		.found = input->task.divergence,
 		.is_unfinished_copy = postgres->is_unfinished_copy && !ha_is_running(node),
@@ -320,7 +320,7 @@ gather_evidence(const HaNode *node, const HaInput *input, const char **other)
 		.has_archive = postgres->has_restore_command || !postgres->is_observed,
 		.stalled_ms = stalled_ms(node),
 		.follows_upstream = follows_upstream(node),
-		.is_standby_leader = node->has_lease,
+		.is_standby_leader = node->lease.is_held,
 	};
 
 	if (evidence.found == HA_DIVERGENCE_NONE)
@@ -385,9 +385,10 @@ stopped_waits_for(const HaNode *node, char text[CLUSTER_PROGRESS_MAX])
 		return "diverged; waiting for a leader";
 	if (node->origin.is_diverged && !can_rewind && !ha_may_remove_diverged(node))
 		return "diverged and cannot be rewound; run patroni_ctl reinit";
-	if (node->failed_task == HA_TASK_NONE || node->task_error[0] == '\0')
+	if (node->failure.task == HA_TASK_NONE || node->run.error[0] == '\0')
 		return "";
-	snprintf(text, CLUSTER_PROGRESS_MAX, "%s failed; see the log", ha_task_name(node->failed_task));
+	snprintf(text, CLUSTER_PROGRESS_MAX, "%s failed; see the log",
+			 ha_task_name(node->failure.task));
 	return text;
 }
 

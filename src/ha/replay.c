@@ -72,7 +72,7 @@ ha_must_replay(const HaNode *node)
 {
 	if (!ha_is_running(node) || !node->postgres.is_in_recovery)
 		return false;
-	if (node->is_promoting)
+	if (node->promotion.is_running)
 		return true;
 	return ha_may_win_request(node) &&
 		   strcmp(node->view.failover.candidate, node->settings.name) == 0 &&
@@ -85,7 +85,7 @@ ha_replay_warn_of_promotion(HaNode *node)
 {
 	HaAction *action;
 
-	if (!node->is_promoting || !node->postgres.is_replay_held)
+	if (!node->promotion.is_running || !node->postgres.is_replay_held)
 		return;
 	action = ha_add(node, HA_LOG, "promote",
 					"the promotion resumes the paused WAL replay on this member");

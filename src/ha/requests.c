@@ -69,17 +69,17 @@ ha_request(HaNode *node, HaPurpose purpose, HaActionKind kind, const char *rule,
 static bool
 settle_renewals(HaNode *node, uint64_t id, HaOutcome outcome)
 {
-	size_t		n = sizeof(node->earlier_renewals) / sizeof(node->earlier_renewals[0]);
+	size_t		n = sizeof(node->lease.earlier_ids) / sizeof(node->lease.earlier_ids[0]);
 	bool		is_earlier = false;
 
 	for (size_t i = 0; i < n; i++)
-		is_earlier |= node->earlier_renewals[i] == id;
+		is_earlier |= node->lease.earlier_ids[i] == id;
 	if (id == 0 || (!is_earlier && node->pending[FOR_RENEW].id != id))
 		return false;
 	for (size_t i = 0; i < n; i++)
-		if (node->earlier_renewals[i] == id || outcome == HA_OUTCOME_LOST_RACE ||
-			(outcome == HA_OUTCOME_DONE && node->earlier_renewals[i] < id))
-			node->earlier_renewals[i] = 0;
+		if (node->lease.earlier_ids[i] == id || outcome == HA_OUTCOME_LOST_RACE ||
+			(outcome == HA_OUTCOME_DONE && node->lease.earlier_ids[i] < id))
+			node->lease.earlier_ids[i] = 0;
 	if (is_earlier && outcome == HA_OUTCOME_LOST_RACE)
 		node->pending[FOR_RENEW].id = 0;
 	return is_earlier && (outcome == HA_OUTCOME_DONE || outcome == HA_OUTCOME_LOST_RACE);

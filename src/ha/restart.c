@@ -56,7 +56,7 @@ static bool
 conditions_hold(const HaNode *node, const HaCommand *command, HaProblem *problem)
 {
 	if (command->role[0] != '\0' && strcmp(command->role, "any") != 0 &&
-		strcmp(command->role, member_role_name(node->role)) != 0)
+		strcmp(command->role, member_role_name(node->report.role)) != 0)
 		return refuse(problem, SQLSTATE_NOT_NOW, "the member has a different role");
 	if (command->only_pending && !node->postgres.has_pending_restart)
 		return refuse(problem, SQLSTATE_NOT_NOW, "no restart is pending");
@@ -78,7 +78,7 @@ is_observed(const HaNode *node)
 static bool
 describe(HaNode *node)
 {
-	const HaCommand *command = &node->restart;
+	const HaCommand *command = &node->scheduled.command;
 	json_t	   *json;
 	char	   *text;
 	char		schedule[40];
@@ -99,8 +99,8 @@ describe(HaNode *node)
 		json_object_set_new(json, "timeout", json_integer(command->timeout_ms / 1000));
 	text = json == NULL ? NULL : json_dumps(json, JSON_COMPACT);
 	json_decref(json);
-	fits = text != NULL && strlen(text) < sizeof(node->restart_text);
-	ha_name_copy(node->restart_text, sizeof(node->restart_text), fits ? text : "");
+	fits = text != NULL && strlen(text) < sizeof(node->scheduled.text);
+	ha_name_copy(node->scheduled.text, sizeof(node->scheduled.text), fits ? text : "");
 	free(text);
 	return fits;
 }
@@ -108,8 +108,8 @@ describe(HaNode *node)
 static void
 forget(HaNode *node)
 {
-	memset(&node->restart, 0, sizeof(node->restart));
-	node->restart_text[0] = '\0';
+	memset(&node->scheduled.command, 0, sizeof(node->scheduled.command));
+	node->scheduled.text[0] = '\0';
 }
 
 static void
@@ -127,11 +127,11 @@ ha_restart_recall(HaNode *node, const char *text)
 	const char *schedule = json_string_value(json_object_get(json, "schedule"));
 	const char *role = json_string_value(json_object_get(json, "role"));
 	const char *version = json_string_value(json_object_get(json, "postgres_version"));
-	HaCommand  *command = &node->restart;
+	HaCommand  *command = &node->scheduled.command;
 	bool		has_zone = false;
 
 	forget(node);
-	if (schedule != NULL && strlen(text) < sizeof(node->restart_text) &&
+	if (schedule != NULL && strlen(text) < sizeof(node->scheduled.text) &&
 		timestamp_from_text(schedule, &command->scheduled_at_ms, &has_zone))
 	{
 		command->kind = HA_COMMAND_RESTART;
@@ -141,7 +141,7 @@ ha_restart_recall(HaNode *node, const char *text)
 		command->version_below = ha_version_number(command->postgres_version);
 		command->only_pending = json_object_get(json, "restart_pending") != NULL;
 		command->timeout_ms = json_integer_value(json_object_get(json, "timeout")) * 1000;
-		ha_name_copy(node->restart_text, sizeof(node->restart_text), text);
+		ha_name_copy(node->scheduled.text, sizeof(node->scheduled.text), text);
 	}
 	json_decref(json);
 }
@@ -177,17 +177,17 @@ ha_version_number(const char *text)
 static bool
 schedule_restart(HaNode *node, const HaCommand *command, HaProblem *problem)
 {
-	if (node->restart.is_scheduled)
+	if (node->scheduled.command.is_scheduled)
 		return refuse(problem, SQLSTATE_IN_USE, "another restart is already scheduled");
 	if (!is_observed(node))
 		return refuse(problem, SQLSTATE_STARTING, "PostgreSQL is not running");
-	node->restart = *command;
+	node->scheduled.command = *command;
 	if (!describe(node))
 	{
 		forget(node);
 		return refuse(problem, "53000", "the schedule cannot be stored");
 	}
-	ha_log(node, 1, "scheduled-restart", "scheduled a restart: %s", node->restart_text);
+	ha_log(node, 1, "scheduled-restart", "scheduled a restart: %s", node->scheduled.text);
 	return true;
 }
 
@@ -195,7 +195,7 @@ schedule_restart(HaNode *node, const HaCommand *command, HaProblem *problem)
 static bool
 is_same_server(const HaNode *node)
 {
-	json_t	   *json = json_loads(node->restart_text, 0, NULL);
+	json_t	   *json = json_loads(node->scheduled.text, 0, NULL);
 	const char *then = json_string_value(json_object_get(json, "postmaster_start_time"));
 	char		now[40];
 	bool		is_same;
@@ -214,24 +214,24 @@ ha_restart_look(HaNode *node)
 	int64_t		due_ms;
 	HaProblem	problem;
 
-	if (node->must_recall_restart && node->view.is_loaded)
+	if (node->scheduled.must_recall && node->view.is_loaded)
 	{
 		const Member *self = cluster_find_member(&node->view, node->settings.name);
 
-		node->must_recall_restart = false;
-		if (!node->restart.is_scheduled && self != NULL)
+		node->scheduled.must_recall = false;
+		if (!node->scheduled.command.is_scheduled && self != NULL)
 			ha_restart_recall(node, self->scheduled_restart_json);
 	}
-	if (!node->restart.is_scheduled || node->settings.is_paused || !is_observed(node))
+	if (!node->scheduled.command.is_scheduled || node->settings.is_paused || !is_observed(node))
 		return;
-	due_ms = node->restart.scheduled_at_ms;
+	due_ms = node->scheduled.command.scheduled_at_ms;
 	if (!is_same_server(node))
 		drop(node, "PostgreSQL has been restarted in the meantime");
 	else if (node->wall_ms < due_ms)
 		ha_wake(node, node->now_ms + (due_ms - node->wall_ms));
 	else if (node->wall_ms > due_ms + HA_SCHEDULE_STALE_MS)
 		drop(node, "the scheduled time is too far in the past");
-	else if (!conditions_hold(node, &node->restart, &problem))
+	else if (!conditions_hold(node, &node->scheduled.command, &problem))
 		drop(node, problem.text);
 	else if (ha_is_free(node, &problem))
 	{
@@ -262,7 +262,7 @@ ha_restart_here(HaNode *node, const HaCommand *command, HaProblem *problem)
 bool
 ha_restart_forget(HaNode *node)
 {
-	if (!node->restart.is_scheduled)
+	if (!node->scheduled.command.is_scheduled)
 		return false;
 	drop(node, "requested by an operator");
 	return true;

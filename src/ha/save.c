@@ -17,14 +17,14 @@
 
 /* Read back as they were written, but for a value that cannot be: ha_node_load(). */
 static const Field plain_fields[] = {
-	FIELD(HaNode, has_lease),
-	FIELD(HaNode, lease_sent_ms),
-	FIELD(HaNode, lease_ttl_ms),
-	FIELD(HaNode, lease_version),
-	FIELD(HaNode, left_fence_ms),
-	FIELD(HaNode, is_giving_away),
-	FIELD(HaNode, was_down_paused),
-	FIELD(HaNode, is_overruled),
+	FIELD_NAMED(HaNode, lease.is_held, "has_lease"),
+	FIELD_NAMED(HaNode, lease.sent_ms, "lease_sent_ms"),
+	FIELD_NAMED(HaNode, lease.ttl_ms, "lease_ttl_ms"),
+	FIELD_NAMED(HaNode, lease.version, "lease_version"),
+	FIELD_NAMED(HaNode, lease.left_fence_ms, "left_fence_ms"),
+	FIELD_NAMED(HaNode, lease.is_giving_away, "is_giving_away"),
+	FIELD_NAMED(HaNode, lease.was_down_paused, "was_down_paused"),
+	FIELD_NAMED(HaNode, lease.is_overruled, "is_overruled"),
 	FIELD(HaNode, goal),
 	FIELD(HaNode, goal_since_ms),
 	FIELD(HaNode, goal_candidate),
@@ -32,21 +32,21 @@ static const Field plain_fields[] = {
 	FIELD(HaNode, goal_from_leader),
 	FIELD(HaNode, successor),
 	FIELD(HaNode, handover_lsn),
-	FIELD(HaNode, is_prepared),
+	FIELD_NAMED(HaNode, promotion.is_prepared, "is_prepared"),
 	FIELD(HaNode, remote_url),
 	FIELD(HaNode, unready_until_ms),
-	FIELD(HaNode, is_promoting),
-	FIELD(HaNode, promote_ms),
+	FIELD_NAMED(HaNode, promotion.is_running, "is_promoting"),
+	FIELD_NAMED(HaNode, promotion.asked_ms, "promote_ms"),
 	FIELD(HaNode, is_bootstrapping),
 	FIELD(HaNode, is_post_bootstrapped),
 	FIELD(HaNode, is_bootstrap_void),
 	FIELD(HaNode, has_bootstrap_failed),
 	FIELD(HaNode, needs_checkpoint),
-	FIELD(HaNode, is_request_running),
-	FIELD(HaNode, handled_request),
-	FIELD(HaNode, request_problem),
-	FIELD(HaNode, repair_next_ms),
-	FIELD(HaNode, repair_failures),
+	FIELD_NAMED(HaNode, request.is_running, "is_request_running"),
+	FIELD_NAMED(HaNode, request.id, "handled_request"),
+	FIELD_NAMED(HaNode, request.problem, "request_problem"),
+	FIELD_NAMED(HaNode, repair.next_ms, "repair_next_ms"),
+	FIELD_NAMED(HaNode, repair.n_failures, "repair_failures"),
 	FIELD(HaNode, repair.replayed_lsn),
 	FIELD(HaNode, repair.advanced_ms),
 	FIELD(HaNode, repair.had_caught_up),
@@ -57,10 +57,10 @@ static const Field plain_fields[] = {
 
 /* These take the place of what this home knows only if they tell more. */
 static const Field compared_fields[] = {
-	FIELD(HaNode, lease_lacks),
-	FIELD(HaNode, session_ms),
-	FIELD(HaNode, announced_role),
-	FIELD(HaNode, seen_timeline),
+	FIELD_NAMED(HaNode, grant.lacks, "lease_lacks"),
+	FIELD_NAMED(HaNode, grant.session_ms, "session_ms"),
+	FIELD_NAMED(HaNode, report.announced_role, "announced_role"),
+	FIELD_NAMED(HaNode, noted.timeline, "seen_timeline"),
 	FIELD(HaNode, next_id),
 };
 
@@ -91,13 +91,13 @@ ha_node_save(const HaNode *node)
 
 	saved = json_pack("{s:i, s:s, s:I, s:b, s:b, s:b, s:I, s:s, s:o, s:o}",
 					  "protocol", HA_PROTOCOL,
-					  "member_text", node->member_text ? node->member_text : "",
-					  "renewed_ms", (json_int_t) (node->has_renewed ? node->renewed_ms : 0),
-					  "fence_is_never", node->is_fence_set && node->fence_ms == HA_DEADLINE_NEVER,
+					  "member_text", node->published.member_text ? node->published.member_text : "",
+					  "renewed_ms", (json_int_t) (node->lease.has_renewed ? node->lease.renewed_ms : 0),
+					  "fence_is_never", node->lease.is_fence_set && node->lease.fence_ms == HA_DEADLINE_NEVER,
 					  "is_paused", node->settings.is_paused,
 					  "is_standby_cluster", node->settings.is_standby_cluster,
 					  "config_version", (json_int_t) ha_pause_version(node),
-					  "scheduled_restart", node->restart_text,
+					  "scheduled_restart", node->scheduled.text,
 					  "sync", sync,
 					  "failsafe", ha_failsafe_save(node));
 	if (ok && fields_to_json(saved, node, plain_fields, N_FIELDS(plain_fields)) &&
@@ -172,95 +172,95 @@ ha_node_load(HaNode *node, const char *saved_text, int64_t now_ms)
 	node->has_postgres = false;
 	cluster_view_free(&node->view);
 	cluster_view_init(&node->view);
-	node->born_ms = now_ms;
-	node->down_since_ms = node->stream_lost_ms = node->leaderless_since_ms = 0;
-	node->leader_since_ms = 0;
-	node->patience_version = 0;
+	node->seen.born_ms = now_ms;
+	node->seen.down_since_ms = node->seen.stream_lost_ms = node->lease.free_since_ms = 0;
+	node->seen.leader_since_ms = 0;
+	node->seen.patience_version = 0;
 	memset(node->pending, 0, sizeof(node->pending));
 	memset(&node->race, 0, sizeof(node->race));
-	node->has_lease = false;
-	node->lease_version = 0;
-	node->is_giving_away = false;
-	node->acquired_id = node->released_id = 0;
-	node->left_fence_ms = 0;
-	node->was_down_paused = node->is_overruled = false;
-	node->was_paused = node->found_fence_open = false;
-	node->was_paused_version = 0;
-	node->is_fence_set = false;
-	node->has_renewed = false;
+	node->lease.is_held = false;
+	node->lease.version = 0;
+	node->lease.is_giving_away = false;
+	node->lease.acquired_id = node->lease.released_id = 0;
+	node->lease.left_fence_ms = 0;
+	node->lease.was_down_paused = node->lease.is_overruled = false;
+	node->mode.inherited.is_paused = node->mode.inherited.is_fence_open = false;
+	node->mode.inherited.version = 0;
+	node->lease.is_fence_set = false;
+	node->lease.has_renewed = false;
 	node->task = HA_TASK_NONE;
-	node->task_retry_ms = 0;
-	node->task_failures = 0;
-	node->failed_task = HA_TASK_NONE;
-	node->is_promoting = node->is_prepared = false;
-	node->claimed_timeline = 0;
+	node->failure.retry_ms = 0;
+	node->failure.count = 0;
+	node->failure.task = HA_TASK_NONE;
+	node->promotion.is_running = node->promotion.is_prepared = false;
+	node->seen.claimed_timeline = 0;
 	node->checkpoint_asked_ms = 0;
 	node->goal_from_leader = false;
 	ha_restart_recall(node, json_string_value(json_object_get(saved, "scheduled_restart")));
-	node->must_recall_restart = json_object_get(saved, "scheduled_restart") == NULL;
+	node->scheduled.must_recall = json_object_get(saved, "scheduled_restart") == NULL;
 	node->successor[0] = '\0';
 	ha_origin_load(node, saved);
-	node->is_wal_end_known = false;
-	free(node->member_text);
-	node->member_text = NULL;
-	node->member_version = 0;
-	node->unpublished_ms = node->moved_ms = node->status_moved_ms = 0;
+	node->seen.is_wal_end_known = false;
+	free(node->published.member_text);
+	node->published.member_text = NULL;
+	node->published.member_version = 0;
+	node->published.differs_ms = node->published.moved_ms = node->published.status_moved_ms = 0;
 	ha_clear_goal(node);
 	load_sync(node, json_object_get(saved, "sync"), now_ms);
 	ha_failsafe_load(node, json_object_get(saved, "failsafe"), now_ms);
-	node->decision.rule = "taking-over";
+	node->report.decision.rule = "taking-over";
 	if (!json_is_object(saved))
 	{
 		json_decref(saved);
 		return saved_text == NULL;
 	}
 	fields_from_json(node, plain_fields, N_FIELDS(plain_fields), saved);
-	if (node->lease_sent_ms <= 0 || node->lease_sent_ms > now_ms || node->lease_ttl_ms <= 0 ||
-		node->lease_ttl_ms > HA_TTL_MAX_MS || node->is_giving_away)
-		node->has_lease = false;
-	if ((int64_t) node->lease_version < 0)
-		node->lease_version = 0;
+	if (node->lease.sent_ms <= 0 || node->lease.sent_ms > now_ms || node->lease.ttl_ms <= 0 ||
+		node->lease.ttl_ms > HA_TTL_MAX_MS || node->lease.is_giving_away)
+		node->lease.is_held = false;
+	if ((int64_t) node->lease.version < 0)
+		node->lease.version = 0;
 	if (json_is_true(json_object_get(saved, "fence_is_never")))
 	{
-		node->is_fence_set = true;
-		node->fence_ms = HA_DEADLINE_NEVER;
+		node->lease.is_fence_set = true;
+		node->lease.fence_ms = HA_DEADLINE_NEVER;
 	}
 	/* a fence that is open has been opened for good reason */
 	if (!json_is_object(json_object_get(saved, "sync")))
-		node->sync.is_open = node->left_fence_ms > now_ms || node->is_fence_set;
-	node->found_fence_open = node->left_fence_ms > now_ms && json_object_get(saved, "is_standby_cluster") == NULL;
-	node->was_promoted = json_is_false(json_object_get(saved, "is_standby_cluster"));
-	node->was_paused = json_is_true(json_object_get(saved, "is_paused"));
+		node->sync.is_open = node->lease.left_fence_ms > now_ms || node->lease.is_fence_set;
+	node->mode.inherited.is_fence_open = node->lease.left_fence_ms > now_ms && json_object_get(saved, "is_standby_cluster") == NULL;
+	node->mode.inherited.is_promoted = json_is_false(json_object_get(saved, "is_standby_cluster"));
+	node->mode.inherited.is_paused = json_is_true(json_object_get(saved, "is_paused"));
 	number = get_int(saved, "config_version");
 	if (number > 0)
-		node->was_paused_version = (uint64_t) number;
+		node->mode.inherited.version = (uint64_t) number;
 	if (node->goal >= HA_GOAL_COUNT)
 		node->goal = HA_GOAL_NONE;
 	bound_past(&node->goal_since_ms, now_ms);
-	bound_past(&node->promote_ms, now_ms);
-	if (node->repair_next_ms > now_ms + HA_REPAIR_MAX_MS)
-		node->repair_next_ms = now_ms + HA_REPAIR_MAX_MS;
-	node->repair_failures &= 15;
+	bound_past(&node->promotion.asked_ms, now_ms);
+	if (node->repair.next_ms > now_ms + HA_REPAIR_MAX_MS)
+		node->repair.next_ms = now_ms + HA_REPAIR_MAX_MS;
+	node->repair.n_failures &= 15;
 	number = get_int(saved, "lease_lacks");
 	if (number > 0 && number < 1000)
-		node->lease_lacks = (int) number;
+		node->grant.lacks = (int) number;
 	number = get_int(saved, "session_ms");
 	if (number > 0)
-		node->session_ms = number;
+		node->grant.session_ms = number;
 	number = get_int(saved, "announced_role");
 	if (number >= ROLE_UNINITIALIZED && number <= ROLE_UNKNOWN)
-		node->announced_role = (MemberRole) number;
+		node->report.announced_role = (MemberRole) number;
 	number = get_int(saved, "seen_timeline");
-	if (number > node->seen_timeline && number <= UINT32_MAX)
-		node->seen_timeline = (uint32_t) number;
+	if (number > node->noted.timeline && number <= UINT32_MAX)
+		node->noted.timeline = (uint32_t) number;
 	number = get_int(saved, "next_id");
 	if (number > 0 && (uint64_t) number > node->next_id)
 		node->next_id = (uint64_t) number;
 	member_text = json_string_value(json_object_get(saved, "member_text"));
 	if (member_text != NULL && member_text[0] != '\0')
-		node->member_text = strdup(member_text);
-	node->renewed_ms = get_int(saved, "renewed_ms");
-	node->has_renewed = node->renewed_ms > 0 && node->renewed_ms <= now_ms;
+		node->published.member_text = strdup(member_text);
+	node->lease.renewed_ms = get_int(saved, "renewed_ms");
+	node->lease.has_renewed = node->lease.renewed_ms > 0 && node->lease.renewed_ms <= now_ms;
 	json_decref(saved);
 	return true;
 }

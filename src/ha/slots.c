@@ -133,9 +133,9 @@ take_over_retained(HaNode *node)
 	json_t	   *name;
 	size_t		i;
 
-	if (!node->has_lease)
+	if (!node->lease.is_held)
 		node->slots.is_leading = false;
-	if (node->slots.is_leading || !node->has_lease || !ha_feeds_others(node))
+	if (node->slots.is_leading || !node->lease.is_held || !ha_feeds_others(node))
 		return;
 	node->slots.is_leading = true;
 	for (int k = 0; k < node->slots.n_seen; k++)
@@ -234,7 +234,7 @@ create(HaNode *node, const WantedSlot *wanted)
 		return;
 	}
 	/* elsewhere the worker copies it */
-	if (!node->has_lease || !ha_is_primary(node) || entry == NULL)
+	if (!node->lease.is_held || !ha_is_primary(node) || entry == NULL)
 		return;
 	if (is_gone(node, wanted))
 	{
@@ -303,7 +303,7 @@ keep(HaNode *node, const WantedSlot *wanted, bool is_primary)
 		entry->is_member = wanted->reason != SLOT_PERMANENT;
 		if (slot != NULL)
 			entry->n_asked = 0;
-		if (slot != NULL && !slot->is_copying && is_primary && node->has_lease)
+		if (slot != NULL && !slot->is_copying && is_primary && node->lease.is_held)
 			entry->was_here = true;
 	}
 	if (entry != NULL && slot != NULL && is_primary && slot->is_logical &&
@@ -509,7 +509,7 @@ ha_keep_slots(HaNode *node)
 	bool		is_primary = ha_feeds_others(node);
 
 	if (node->home != HA_HOME_WORKER || !postgres->is_observed || !ha_is_running(node) ||
-		!node->settings.use_slots || !node->view.is_loaded || node->is_promoting)
+		!node->settings.use_slots || !node->view.is_loaded || node->promotion.is_running)
 		return;
 	if (slots->asked_ms != 0 && node->now_ms < slots->asked_ms + HA_SLOTS_PAUSE_MS)
 	{

@@ -48,13 +48,6 @@ ha_is_set_to_source(const HaNode *node)
 		   source->port == node->postgres.upstream_port;
 }
 
-/* The source, or what was that until now; NULL: none, or an archive alone.  Borrowed. */
-const Member *
-ha_remote(const HaNode *node)
-{
-	return node->remote_url[0] != '\0' ? &node->remote : NULL;
-}
-
 /* Is this the name of a source? */
 bool
 ha_is_remote_name(const char *name)
@@ -73,8 +66,8 @@ ha_reference(const HaNode *node)
 bool
 ha_is_standby_leader(const HaNode *node)
 {
-	return node->settings.is_standby_cluster && node->has_lease && ha_is_running(node) &&
-		   !ha_is_primary(node) && !node->is_promoting;
+	return node->settings.is_standby_cluster && node->lease.is_held && ha_is_running(node) &&
+		   !ha_is_primary(node) && !node->promotion.is_running;
 }
 
 /* Do the others get their WAL from this server? */
@@ -82,13 +75,6 @@ bool
 ha_feeds_others(const HaNode *node)
 {
 	return ha_is_primary(node) || ha_is_standby_leader(node);
-}
-
-/* Has the view all that was written before this home's member key?  That key itself shows sooner. */
-bool
-ha_has_caught_up(const HaNode *node)
-{
-	return node->member_version != 0 && node->view.complete_revision >= node->member_version;
 }
 
 /* What the tables ask about it. */
@@ -101,7 +87,7 @@ ha_standby_cluster_facts(const HaNode *node)
 	if (!node->settings.is_standby_cluster)
 		return 0;
 	/* invariant (3) */
-	if (ha_remote(node) != NULL && !node->store_silent && ha_has_caught_up(node))
+	if (ha_remote(node) != NULL && !node->dcs.is_silent && ha_has_caught_up(node))
 		facts |= HA_FACT(SOURCE_SURE);
 	leader = ha_leader_member(node);
 	if (leader != NULL && leader->role == ROLE_STANDBY_LEADER &&

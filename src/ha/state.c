@@ -75,7 +75,7 @@ ha_leader_member(const HaNode *node)
 bool
 ha_streams_from_nobody(const HaNode *node)
 {
-	if (node->settings.is_standby_cluster && node->has_lease)
+	if (node->settings.is_standby_cluster && node->lease.is_held)
 		return ha_remote(node) == NULL;
 	return node->settings.tags.nostream;
 }
@@ -89,7 +89,7 @@ ha_upstream(const HaNode *node)
 
 	if (ha_streams_from_nobody(node))
 		return NULL;
-	if (node->settings.is_standby_cluster && node->has_lease)
+	if (node->settings.is_standby_cluster && node->lease.is_held)
 		return ha_remote(node);
 	if (wanted[0] != '\0' && strcmp(wanted, node->settings.name) != 0)
 		member = cluster_find_member(&node->view, wanted);
@@ -107,7 +107,7 @@ ha_slot_at(const HaNode *node, const Member *upstream, char slot[64])
 {
 	slot[0] = '\0';
 	if (upstream == &node->remote)
-		ha_name_copy(slot, 64, node->has_lease ? node->settings.remote.slot : "");
+		ha_name_copy(slot, 64, node->lease.is_held ? node->settings.remote.slot : "");
 	else if (node->settings.use_slots)
 		member_slot_name(node->settings.name, slot);
 }
@@ -134,7 +134,7 @@ ha_clone_source(const HaNode *node)
 
 		if (member->tags.clonefrom && member != leader && member->state == MEMBER_RUNNING &&
 			member->conn_url[0] != '\0' && strcmp(member->name, node->settings.name) != 0 &&
-			node->task_failures % 2 == 0)	/* every second try goes to the leader */
+			node->failure.count % 2 == 0)	/* every second try goes to the leader */
 		{
 			if (ha_is_in_site(member, node->settings.site))
 				return member;
@@ -179,8 +179,8 @@ is_beyond_leader(HaNode *node)
 	left = cluster_left_at(view, own);
 	if (left == 0 || ha_own_position(node) <= left)
 		return false;
-	ha_wake(node, node->repair_next_ms);
-	return node->now_ms >= node->repair_next_ms;
+	ha_wake(node, node->repair.next_ms);
+	return node->now_ms >= node->repair.next_ms;
 }
 
 /* Does the configured upstream match the wanted one? */
@@ -252,20 +252,20 @@ leader_is_unpromoted(HaNode *node)
 		/* that one has nothing for this member yet, and may be promoted to the source's id */
 		if (upstream != NULL && upstream->timeline != 0 && upstream->timeline < ha_own_timeline(node))
 			return true;
-		if (node->heard_again_ms == 0 || node->now_ms >= node->heard_again_ms + HA_CATCH_UP_MS)
+		if (node->dcs.heard_again_ms == 0 || node->now_ms >= node->dcs.heard_again_ms + HA_CATCH_UP_MS)
 			return false;
-		ha_wake(node, node->heard_again_ms + HA_CATCH_UP_MS);
+		ha_wake(node, node->dcs.heard_again_ms + HA_CATCH_UP_MS);
 		return true;
 	}
 	return ha_upstream(node) == ha_leader_member(node) &&
-		promotion_is_awaited(node, node->leader_since_ms);
+		promotion_is_awaited(node, node->seen.leader_since_ms);
 }
 
 /* Has a standby that should stream not done so for a while, or can it not? */
 static bool
 stream_is_lost(HaNode *node)
 {
-	int64_t		since_ms = node->stream_lost_ms;
+	int64_t		since_ms = node->seen.stream_lost_ms;
 
 	if (is_beyond_leader(node))
 		return true;
@@ -275,12 +275,12 @@ stream_is_lost(HaNode *node)
 		return false;			/* there is nobody to compare with */
 	if (ha_stream_keeps_breaking(node))
 		since_ms = node->repair.advanced_ms;
-	if (node->upstream_set_ms > since_ms)
-		since_ms = node->upstream_set_ms;
-	if (node->now_ms < since_ms + HA_STREAM_LOST_MS || node->now_ms < node->repair_next_ms)
+	if (node->noted.upstream_set_ms > since_ms)
+		since_ms = node->noted.upstream_set_ms;
+	if (node->now_ms < since_ms + HA_STREAM_LOST_MS || node->now_ms < node->repair.next_ms)
 	{
 		ha_wake(node, since_ms + HA_STREAM_LOST_MS);
-		ha_wake(node, node->repair_next_ms);
+		ha_wake(node, node->repair.next_ms);
 		return false;
 	}
 	return true;
@@ -370,24 +370,24 @@ store_facts(HaNode *node)
 		facts |= HA_FACT(NAME_MINE);
 	if (settings->may_bootstrap)
 		facts |= HA_FACT(MAY_BOOTSTRAP);
-	if (node->store_silent || !view->is_loaded || ha_lease_is_abandoned(node))
+	if (node->dcs.is_silent || !view->is_loaded || ha_lease_is_abandoned(node))
 	{
-		int64_t		grace_from_ms = node->silent_since_ms;
+		int64_t		grace_from_ms = node->dcs.silent_since_ms;
 
 		facts |= HA_FACT(STORE_SILENT);
 		if (ha_deadline_ms(node) > grace_from_ms)
 			grace_from_ms = ha_deadline_ms(node);
-		if (node->left_fence_ms > grace_from_ms)
-			grace_from_ms = node->left_fence_ms;
+		if (node->lease.left_fence_ms > grace_from_ms)
+			grace_from_ms = node->lease.left_fence_ms;
 		/* the resume is read a moment before the DCS is reported as reachable again */
-		if (node->resumed_ms > grace_from_ms)
-			grace_from_ms = node->resumed_ms;
+		if (node->mode.resumed_ms > grace_from_ms)
+			grace_from_ms = node->mode.resumed_ms;
 		if (node->now_ms >= grace_from_ms + settings->retry_timeout_ms)
 			facts |= HA_FACT(GRACE_OVER);
 		else
 			ha_wake(node, grace_from_ms + settings->retry_timeout_ms);
 	}
-	if (node->has_lease)
+	if (node->lease.is_held)
 		facts |= HA_FACT(LEASE_MINE);
 	else if (view->is_loaded && cluster_is_leader(view, settings->name))
 		facts |= HA_FACT(LEASE_UNSURE);
@@ -396,8 +396,8 @@ store_facts(HaNode *node)
 	else if (view->is_loaded)
 		facts |= HA_FACT(LEASE_FREE) | (view->has_foreign_renewal ? HA_FACT(FORMER_LEASE) : 0);
 	/* a primary whose last home died in an outage writes on until the fence ends that it left */
-	if (ha_is_primary(node) && node->now_ms < node->left_fence_ms)
-		ha_wake(node, node->left_fence_ms);
+	if (ha_is_primary(node) && node->now_ms < node->lease.left_fence_ms)
+		ha_wake(node, node->lease.left_fence_ms);
 	else if (ha_lease_is_over(node))
 		facts |= HA_FACT(LEASE_OVER);
 	if (view->system_identifier[0] != '\0')
@@ -467,14 +467,14 @@ server_facts(HaNode *node)
 	if (postgres->control_state == HA_CONTROL_SHUTDOWNED ||
 		postgres->control_state == HA_CONTROL_SHUTDOWNED_IN_RECOVERY)
 		facts |= HA_FACT(CLEAN);
-	if (node->is_promoting)
+	if (node->promotion.is_running)
 		facts |= HA_FACT(PROMOTING);
-	if (node->claimed_timeline != 0 && node->claimed_timeline > postgres->newest_timeline &&
-		node->claimed_timeline > ha_own_timeline(node))
+	if (node->seen.claimed_timeline != 0 && node->seen.claimed_timeline > postgres->newest_timeline &&
+		node->seen.claimed_timeline > ha_own_timeline(node))
 	{
 		facts |= HA_FACT(TIMELINE_CLAIMED);
 		/* it chooses the first id after its own that has no history file */
-		if (node->claimed_timeline > postgres->newest_timeline + 1)
+		if (node->seen.claimed_timeline > postgres->newest_timeline + 1)
 			facts |= HA_FACT(TIMELINES_UNMARKED);
 	}
 	if (ha_cannot_mark(node))
@@ -512,17 +512,17 @@ task_facts(HaNode *node)
 	/* a start is judged by the server it brings up, once there is one */
 	if (node->task != HA_TASK_NONE && !(is_start && node->postgres.server == HA_SERVER_STARTING))
 		facts |= HA_FACT(TASK);
-	if (node->now_ms < node->task_retry_ms)
+	if (node->now_ms < node->failure.retry_ms)
 	{
 		facts |= HA_FACT(TASK_PAUSE);
-		ha_wake(node, node->task_retry_ms);
+		ha_wake(node, node->failure.retry_ms);
 	}
 	/* between two comparisons of a running server; the pause goes with the baton */
-	if (node->goal == HA_GOAL_NONE && ha_is_running(node) && node->now_ms < node->repair_next_ms &&
+	if (node->goal == HA_GOAL_NONE && ha_is_running(node) && node->now_ms < node->repair.next_ms &&
 		ha_may_differ(node))
 	{
 		facts |= HA_FACT(TASK_PAUSE);
-		ha_wake(node, node->repair_next_ms);
+		ha_wake(node, node->repair.next_ms);
 	}
 	if (node->origin.is_checked)
 		facts |= HA_FACT(CHECKED);
@@ -532,20 +532,20 @@ task_facts(HaNode *node)
 		facts |= HA_FACT(REWIND_FAILED);
 	if (ha_may_remove_diverged(node))
 		facts |= HA_FACT(MAY_REMOVE);
-	if (node->is_wal_end_known)
+	if (node->seen.is_wal_end_known)
 		facts |= HA_FACT(WAL_END_KNOWN);
 	/* of a primary: a standby that was begun late would be given up at once, again and again */
-	if (node->down_since_ms != 0 &&
+	if (node->seen.down_since_ms != 0 &&
 		!(node->postgres.server == HA_SERVER_STARTING && node->postgres.is_standby_configured))
 	{
-		int64_t		over_ms = node->down_since_ms + settings->primary_start_timeout_ms;
+		int64_t		over_ms = node->seen.down_since_ms + settings->primary_start_timeout_ms;
 
 		if (node->now_ms >= over_ms)
 			facts |= HA_FACT(START_TIMEOUT);
 		else
 			ha_wake(node, over_ms);
 	}
-	if (node->failed_task == HA_TASK_START_PRIMARY || node->failed_task == HA_TASK_START_STANDBY)
+	if (node->failure.task == HA_TASK_START_PRIMARY || node->failure.task == HA_TASK_START_STANDBY)
 		facts |= HA_FACT(START_FAILED);
 	if (ha_has_candidate(node))
 		facts |= HA_FACT(CANDIDATE);
@@ -565,8 +565,8 @@ missed_writes(HaNode *node)
 
 	/* the position of a leader that was lost right after its promotion is from before that */
 	if ((view->status.optime <= ha_own_position(node) && !ha_lacks_timeline(node)) ||
-		node->leaderless_since_ms == 0 || node->settings.is_standby_cluster ||
-		node->now_ms >= node->leaderless_since_ms + node->settings.ttl_ms)
+		node->lease.free_since_ms == 0 || node->settings.is_standby_cluster ||
+		node->now_ms >= node->lease.free_since_ms + node->settings.ttl_ms)
 		return false;
 	for (int i = 0; i < view->n_members; i++)
 	{
@@ -583,7 +583,7 @@ missed_writes(HaNode *node)
 			continue;			/* it will not tell a position */
 		if (peer == NULL || !peer->is_reachable || peer->position == 0)
 		{
-			ha_wake(node, node->leaderless_since_ms + node->settings.ttl_ms);
+			ha_wake(node, node->lease.free_since_ms + node->settings.ttl_ms);
 			return true;
 		}
 	}
@@ -613,8 +613,8 @@ primary_gave_up(const HaNode *node)
 static bool
 backs_off(HaNode *node)
 {
-	int64_t		since_ms = node->leaderless_since_ms;
-	int64_t		until_ms = (node->wal_came_ms > since_ms ? node->wal_came_ms : since_ms) +
+	int64_t		since_ms = node->lease.free_since_ms;
+	int64_t		until_ms = (node->noted.wal_came_ms > since_ms ? node->noted.wal_came_ms : since_ms) +
 		node->settings.loop_wait_ms;
 
 	if (since_ms == 0 || !node->postgres.is_streaming || node->settings.is_standby_cluster ||
@@ -644,7 +644,7 @@ race_facts(HaNode *node)
 	};
 
 	if (!ha_is_running(node) && (node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_SHUTDOWN ||
-								 node->has_lease))
+								 node->lease.is_held))
 		purpose = RACE_HANDOVER;
 	if (ha_unfit(&candidate, HA_WHY(HA_UNFIT_TAGGED)) != HA_FIT)
 		facts |= HA_FACT(NO_FAILOVER);
@@ -656,7 +656,7 @@ race_facts(HaNode *node)
 		if (ha_request_is_due(node))
 		{
 			const HaPeer *peer = ha_race_willing(node, request->candidate);
-			int64_t		until_ms = node->patience_since_ms + settings->ttl_ms +
+			int64_t		until_ms = node->noted.patience_since_ms + settings->ttl_ms +
 				settings->loop_wait_ms;
 
 			facts |= HA_FACT(REQUEST_DUE);
@@ -689,24 +689,24 @@ race_facts(HaNode *node)
 	}
 	/* one answer is enough: nobody waits for others, who may be silent */
 	if (purpose == RACE_HANDOVER && (facts & (HA_FACT(ASKED) | HA_FACT(ASKING))) && node->handover_lsn != 0 &&
-		(node->goal != HA_GOAL_NONE || node->is_wal_end_known) &&
+		(node->goal != HA_GOAL_NONE || node->seen.is_wal_end_known) &&
 		ha_race_holder_of(node, node->handover_lsn,
 						  node->goal == HA_GOAL_SWITCHOVER ? node->goal_candidate : NULL) != NULL)
 		facts |= node->goal == HA_GOAL_NONE ? HA_FACT(LOSSLESS) : HA_FACT(HANDED_OVER);
 	/* what a killed server had sent may not have been there yet when they answered */
 	if (purpose == RACE_HANDOVER && node->goal == HA_GOAL_NONE &&
-		node->race.ended_ms < node->down_since_ms + HA_LAST_WAL_MS)
+		node->race.ended_ms < node->seen.down_since_ms + HA_LAST_WAL_MS)
 		facts &= ~HA_FACT(ASKED);
 	if (node->is_handed_over)
 		facts |= HA_FACT(HANDED_OVER);
 	if (node->crash_gave_lead_ms != 0)
 		facts |= HA_FACT(CRASH_GAVE_LEAD);
-	if (promotion_is_awaited(node, node->is_handed_over ? node->down_since_ms : node->crash_gave_lead_ms))
+	if (promotion_is_awaited(node, node->is_handed_over ? node->seen.down_since_ms : node->crash_gave_lead_ms))
 		facts |= HA_FACT(TAKER_UNPROMOTED);
 	/* nobody takes writes meanwhile: not for longer than a failover would take */
 	if ((node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_SHUTDOWN) &&
-		node->down_since_ms != 0 &&
-		node->now_ms >= node->down_since_ms +
+		node->seen.down_since_ms != 0 &&
+		node->now_ms >= node->seen.down_since_ms +
 		(settings->ttl_ms < HA_HANDOVER_WAIT_MS ? settings->ttl_ms : HA_HANDOVER_WAIT_MS))
 		facts |= HA_FACT(HANDOVER_LATE);
 	return facts;
@@ -719,4 +719,18 @@ ha_gather_facts(HaNode *node)
 	return store_facts(node) | server_facts(node) | task_facts(node) | race_facts(node) | ha_repair_facts(node) |
 		ha_sync_facts(node) | ha_failsafe_facts(node) | ha_hang_facts(node) |
 		ha_pause_facts(node) | ha_cut_off_facts(node) | ha_prepare_facts(node) | ha_standby_cluster_facts(node);
+}
+
+/* The source of a standby cluster, or what was that until now; NULL: none, or an archive alone. */
+const Member *
+ha_remote(const HaNode *node)
+{
+	return node->remote_url[0] != '\0' ? &node->remote : NULL;
+}
+
+/* Has the view all that was written before this home's member key?  That key itself shows sooner. */
+bool
+ha_has_caught_up(const HaNode *node)
+{
+	return node->published.member_version != 0 && node->view.complete_revision >= node->published.member_version;
 }

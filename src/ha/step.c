@@ -24,11 +24,11 @@ ha_node_create(HaHome home)
 		return NULL;
 	node->home = home;
 	cluster_view_init(&node->view);
-	node->role = ROLE_UNINITIALIZED;
-	node->announced_role = ROLE_UNINITIALIZED;
-	node->state = MEMBER_STOPPED;
-	node->decision.rule = "starting-up";
-	snprintf(node->decision.because, sizeof(node->decision.because), "starting up");
+	node->report.role = ROLE_UNINITIALIZED;
+	node->report.announced_role = ROLE_UNINITIALIZED;
+	node->report.state = MEMBER_STOPPED;
+	node->report.decision.rule = "starting-up";
+	snprintf(node->report.decision.because, sizeof(node->report.decision.because), "starting up");
 	return node;
 }
 
@@ -40,9 +40,9 @@ ha_node_free(HaNode *node)
 		return;
 	cluster_view_free(&node->view);
 	ha_sync_forget(node);
-	free(node->member_text);
-	free(node->member_sent);
-	free(node->status_text);
+	free(node->published.member_text);
+	free(node->sent.member_text);
+	free(node->sent.status_text);
 	ha_slots_free(node);
 	ha_postgres_free(&node->postgres);
 	ha_settings_free(&node->settings);
@@ -91,11 +91,11 @@ look_for_claim(HaNode *node)
 	for (int i = 0; i < view->n_taken; i++)
 		if (newest == NULL || view->taken[i].timeline > newest->timeline)
 			newest = &view->taken[i];
-	node->claimed_timeline = 0;
+	node->seen.claimed_timeline = 0;
 	if (newest != NULL && strcmp(newest->name, node->settings.name) == 0 &&
 		newest->timeline > cluster_timeline(view) &&
 		newest->parent == node->postgres.timeline)
-		node->claimed_timeline = newest->timeline;
+		node->seen.claimed_timeline = newest->timeline;
 }
 
 /*
@@ -110,12 +110,12 @@ note_timelines(HaNode *node)
 	const Member *leader = node->has_settings ? ha_leader_member(node) : NULL;
 
 	for (int i = 0; i < view->n_members; i++)
-		if (view->members[i].timeline > node->seen_timeline)
-			node->seen_timeline = view->members[i].timeline;
+		if (view->members[i].timeline > node->noted.timeline)
+			node->noted.timeline = view->members[i].timeline;
 	if (leader != NULL && leader->state == MEMBER_RUNNING && leader->role == ROLE_REPLICA &&
-		leader->timeline != 0 && leader->timeline == node->seen_timeline &&
+		leader->timeline != 0 && leader->timeline == node->noted.timeline &&
 		leader->timeline < UINT32_MAX && !node->settings.is_standby_cluster)
-		node->seen_timeline++;
+		node->noted.timeline++;
 }
 
 static void
@@ -131,11 +131,11 @@ take_view(HaNode *node, const ClusterView *view)
 	}
 	is_changed = copy.has_leader != node->view.has_leader || strcmp(copy.leader, node->view.leader) != 0;
 	if (is_changed)
-		node->leader_since_ms = node->view.is_loaded && copy.has_leader ? node->now_ms : 0;
+		node->seen.leader_since_ms = node->view.is_loaded && copy.has_leader ? node->now_ms : 0;
 	/* what failed with one leader need not wait with the next, or with none */
-	if (is_changed && (node->failed_task == HA_TASK_CHECK_DIVERGENCE ||
-					   node->failed_task == HA_TASK_REWIND || node->failed_task == HA_TASK_BASEBACKUP))
-		node->task_retry_ms = 0;
+	if (is_changed && (node->failure.task == HA_TASK_CHECK_DIVERGENCE ||
+					   node->failure.task == HA_TASK_REWIND || node->failure.task == HA_TASK_BASEBACKUP))
+		node->failure.retry_ms = 0;
 	cluster_view_free(&node->view);
 	node->view = copy;
 	remember_peers(node);
@@ -158,24 +158,24 @@ take_postgres(HaNode *node, const HaPostgres *postgres)
 	bool		is_first = !node->has_postgres;
 
 	if (postgres->received_lsn > node->postgres.received_lsn)
-		node->wal_came_ms = node->now_ms;
+		node->noted.wal_came_ms = node->now_ms;
 	ha_postgres_copy(&node->postgres, postgres);
 	node->has_postgres = true;
 	ha_origin_seen(node);
 	if (ha_is_primary(node))
 	{
-		if (node->is_promoting)
+		if (node->promotion.is_running)
 		{
 			ha_log(node, 1, "promoted", "promoted to primary on timeline %u after %lld ms",
-				   postgres->timeline, (long long) (node->now_ms - node->promote_ms));
-			if (node->claimed_timeline != 0 && postgres->timeline != 0 &&
-				postgres->timeline != node->claimed_timeline)
+				   postgres->timeline, (long long) (node->now_ms - node->promotion.asked_ms));
+			if (node->seen.claimed_timeline != 0 && postgres->timeline != 0 &&
+				postgres->timeline != node->seen.claimed_timeline)
 				ha_log(node, 2, "timeline-differs", "PostgreSQL chose timeline %u instead of %u",
-					   postgres->timeline, node->claimed_timeline);
-			node->claimed_timeline = 0;
+					   postgres->timeline, node->seen.claimed_timeline);
+			node->seen.claimed_timeline = 0;
 			node->sync.promoted_ms = node->now_ms;
 		}
-		node->is_promoting = false;
+		node->promotion.is_running = false;
 		if (!was_primary || is_first)
 			node->needs_checkpoint = postgres->checkpoint_timeline != 0 &&
 				postgres->checkpoint_timeline < postgres->timeline;
@@ -183,35 +183,35 @@ take_postgres(HaNode *node, const HaPostgres *postgres)
 	if (postgres->server == HA_SERVER_STOPPED || postgres->server == HA_SERVER_STARTING)
 	{
 		/* also after a restart of its processes: the signal went to a startup process that is gone */
-		node->is_promoting = false;
-		if (node->down_since_ms == 0)
-			node->down_since_ms = node->now_ms;
+		node->promotion.is_running = false;
+		if (node->seen.down_since_ms == 0)
+			node->seen.down_since_ms = node->now_ms;
 	}
 	else
 	{
 		/* a start that is stopped for taking too long stays timed out */
 		if (postgres->server != HA_SERVER_STOPPING)
-			node->down_since_ms = 0;
+			node->seen.down_since_ms = 0;
 		node->crash_gave_lead_ms = 0;
-		node->is_wal_end_known = false;
+		node->seen.is_wal_end_known = false;
 	}
 	if (ha_is_running(node) && postgres->is_in_recovery && !postgres->is_streaming)
 	{
-		if (node->stream_lost_ms == 0)
-			node->stream_lost_ms = node->now_ms;
+		if (node->seen.stream_lost_ms == 0)
+			node->seen.stream_lost_ms = node->now_ms;
 	}
 	else
 	{
-		node->stream_lost_ms = 0;
+		node->seen.stream_lost_ms = 0;
 		if (postgres->is_streaming)
-			node->repair_failures = 0;
+			node->repair.n_failures = 0;
 	}
 	/* goals that the observed server has reached */
 	if (node->home == HA_HOME_SUPERVISOR && node->task == HA_TASK_NONE)
 	{
 		if (node->goal == HA_GOAL_DEMOTE &&
 			(postgres->server == HA_SERVER_STOPPED ||
-			 (ha_is_running(node) && postgres->is_in_recovery && !node->is_promoting)))
+			 (ha_is_running(node) && postgres->is_in_recovery && !node->promotion.is_running)))
 			ha_clear_goal(node);
 		if (node->goal == HA_GOAL_REPAIR &&
 			(postgres->server == HA_SERVER_STOPPED || postgres->is_streaming ||
@@ -256,29 +256,29 @@ take_reply(HaNode *node, const HaInput *input)
 		case FOR_RENEW:
 			if (is_done)
 			{
-				node->has_renewed = true;
-				node->renewed_ms = input->reply.sent_at_ms;
+				node->lease.has_renewed = true;
+				node->lease.renewed_ms = input->reply.sent_at_ms;
 				/* a view that shows another leader is newer than the renewal */
-				if (node->is_renewing_lease && input->reply.id > node->released_id &&
-					(node->has_lease || cluster_is_leader(&node->view, node->settings.name)))
+				if (node->lease.is_renewing && input->reply.id > node->lease.released_id &&
+					(node->lease.is_held || cluster_is_leader(&node->view, node->settings.name)))
 					ha_lease_got(node, FOR_RENEW, input->reply.sent_at_ms, input->reply.version);
 			}
-			else if (is_refused && input->reply.id > node->acquired_id)
+			else if (is_refused && input->reply.id > node->lease.acquired_id)
 			{
 				/*
 				 * One sent before the lease was acquired may be about the session
 				 * before; if not, the next one says so, and the fence ends as ever.
 				 */
-				if (node->is_renewing_lease)
+				if (node->lease.is_renewing)
 					ha_lease_lost(node, input->reply.session_lost ? "the lease has expired in the DCS"
 								  : "another member owns the leader key");
 				if (input->reply.session_lost)
 				{
 					/* the key went with the lease, even if the view lags */
 					forget_own_leader_key(node);
-					node->has_renewed = false;
-					free(node->member_text);
-					node->member_text = NULL;
+					node->lease.has_renewed = false;
+					free(node->published.member_text);
+					node->published.member_text = NULL;
 					node->pending[FOR_RENEW].next_try_ms = 0;
 				}
 			}
@@ -291,7 +291,7 @@ take_reply(HaNode *node, const HaInput *input)
 			else if (is_done)
 			{
 				ha_lease_got(node, FOR_ACQUIRE, input->reply.sent_at_ms, input->reply.version);
-				node->acquired_id = input->reply.id;
+				node->lease.acquired_id = input->reply.id;
 				ha_log(node, 1, "lease-acquired", "acquired the leader lock");
 			}
 			node->race.purpose = RACE_NONE;
@@ -300,11 +300,11 @@ take_reply(HaNode *node, const HaInput *input)
 			if (is_done || is_refused)
 			{
 				forget_own_leader_key(node);
-				node->lease_version = 0;
-				node->has_lease = false;
-				node->is_giving_away = false;
-				node->released_id = node->next_id;
-				node->has_led_down = is_primary_down(node);
+				node->lease.version = 0;
+				node->lease.is_held = false;
+				node->lease.is_giving_away = false;
+				node->lease.released_id = node->next_id;
+				node->report.has_led_down = is_primary_down(node);
 				ha_log(node, 1, "lease-released", "released the leader lock");
 				/* else it is what starts the server again: "follow-successor", "follow-taker" */
 				if (node->goal == HA_GOAL_SWITCHOVER && !node->settings.is_paused && !node->is_handed_over)
@@ -314,10 +314,10 @@ take_reply(HaNode *node, const HaInput *input)
 		case FOR_MEMBER:
 			if (is_done)
 			{
-				free(node->member_text);
-				node->member_text = node->member_sent;
-				node->member_sent = NULL;
-				node->member_version = input->reply.version;
+				free(node->published.member_text);
+				node->published.member_text = node->sent.member_text;
+				node->sent.member_text = NULL;
+				node->published.member_version = input->reply.version;
 				ha_name_accepted(node);
 			}
 			else if (is_refused && !input->reply.session_lost)
@@ -325,11 +325,11 @@ take_reply(HaNode *node, const HaInput *input)
 			break;
 		case FOR_STATUS:
 			if (is_done)
-				node->status_lsn = node->status_sent;
+				node->sent.confirmed_lsn = node->sent.status_lsn;
 			else
 			{
-				free(node->status_text);
-				node->status_text = NULL;
+				free(node->sent.status_text);
+				node->sent.status_text = NULL;
 			}
 			break;
 		case FOR_INITIALIZE:
@@ -367,22 +367,22 @@ take_reply(HaNode *node, const HaInput *input)
 static bool
 was_paused_later(const HaNode *node)
 {
-	return node->was_paused_version > node->view.config_version &&
-		node->now_ms < node->born_ms + HA_WAS_PAUSED_MS;
+	return node->mode.inherited.version > node->view.config_version &&
+		node->now_ms < node->seen.born_ms + HA_WAS_PAUSED_MS;
 }
 
 /* The home before us said nothing but left the fence open, and what we have read may be older. */
 static bool
 was_left_open(const HaNode *node)
 {
-	return node->found_fence_open && node->now_ms < node->born_ms + HA_WAS_PAUSED_MS && !ha_has_caught_up(node);
+	return node->mode.inherited.is_fence_open && node->now_ms < node->seen.born_ms + HA_WAS_PAUSED_MS && !ha_has_caught_up(node);
 }
 
 /* The version of the configuration that says whether the cluster is paused; 0 = unknown. */
 uint64_t
 ha_pause_version(const HaNode *node)
 {
-	return was_paused_later(node) ? node->was_paused_version : node->view.config_version;
+	return was_paused_later(node) ? node->mode.inherited.version : node->view.config_version;
 }
 
 /*
@@ -394,11 +394,11 @@ ha_pause_version(const HaNode *node)
 static void
 settle_pause(HaNode *node)
 {
-	node->settings.is_paused = was_paused_later(node) ? node->was_paused : node->has_pause;
-	node->found_fence_open = was_left_open(node);
+	node->settings.is_paused = was_paused_later(node) ? node->mode.inherited.is_paused : node->mode.has_pause;
+	node->mode.inherited.is_fence_open = was_left_open(node);
 	/* likewise of a promotion of the cluster: it would demote the new primary */
-	node->settings.is_standby_cluster = node->has_standby_section &&
-		!(was_paused_later(node) && node->was_promoted) && !node->found_fence_open;
+	node->settings.is_standby_cluster = node->mode.has_standby_section &&
+		!(was_paused_later(node) && node->mode.inherited.is_promoted) && !node->mode.inherited.is_fence_open;
 }
 
 static void
@@ -412,10 +412,10 @@ take_input(HaNode *node, const HaInput *input)
 			if (!ha_settings_copy(&node->settings, input->settings))
 				ha_log(node, 2, "settings", "out of memory: changes to slots and tags are not applied");
 			node->has_settings = true;
-			if (node->has_pause && !node->settings.is_paused)
-				node->resumed_ms = node->now_ms;
-			node->has_pause = node->settings.is_paused;
-			node->has_standby_section = node->settings.is_standby_cluster;
+			if (node->mode.has_pause && !node->settings.is_paused)
+				node->mode.resumed_ms = node->now_ms;
+			node->mode.has_pause = node->settings.is_paused;
+			node->mode.has_standby_section = node->settings.is_standby_cluster;
 			settle_pause(node);
 			ha_slots_settings(node);
 			if (node->view.is_loaded)
@@ -425,11 +425,11 @@ take_input(HaNode *node, const HaInput *input)
 			take_view(node, input->view);
 			break;
 		case HA_INPUT_REACHABLE:
-			if (!input->reachable.is_reachable && !node->store_silent)
-				node->silent_since_ms = node->now_ms;
-			if (input->reachable.is_reachable && node->store_silent)
-				node->heard_again_ms = node->now_ms;
-			node->store_silent = !input->reachable.is_reachable;
+			if (!input->reachable.is_reachable && !node->dcs.is_silent)
+				node->dcs.silent_since_ms = node->now_ms;
+			if (input->reachable.is_reachable && node->dcs.is_silent)
+				node->dcs.heard_again_ms = node->now_ms;
+			node->dcs.is_silent = !input->reachable.is_reachable;
 			break;
 		case HA_INPUT_REPLY:
 			take_reply(node, input);
@@ -483,7 +483,7 @@ take_back_claim(HaNode *node)
 static void
 drop_goal(HaNode *node)
 {
-	bool		is_leaderless = node->view.is_loaded && !node->store_silent &&
+	bool		is_leaderless = node->view.is_loaded && !node->dcs.is_silent &&
 		!node->view.has_leader;
 
 	if (node->home != HA_HOME_SUPERVISOR || node->task != HA_TASK_NONE)
@@ -494,14 +494,14 @@ drop_goal(HaNode *node)
 		ha_log(node, 1, "repair-off", "%s", node->settings.is_paused ?
 			   "canceling the timeline check: the cluster is paused" : "canceling the timeline check: there is no leader to compare with");
 		/* this home's view may lag behind the one that asked for it: soon again, not at once */
-		node->repair_failures = 0;
-		node->repair_next_ms = node->now_ms + HA_TASK_RETRY_MIN_MS;
+		node->repair.n_failures = 0;
+		node->repair.next_ms = node->now_ms + HA_TASK_RETRY_MIN_MS;
 		ha_clear_goal(node);
 	}
-	if (node->goal == HA_GOAL_REINIT && is_leaderless && node->leaderless_since_ms != 0 &&
+	if (node->goal == HA_GOAL_REINIT && is_leaderless && node->lease.free_since_ms != 0 &&
 		node->postgres.server == HA_SERVER_STOPPED && node->postgres.data != HA_DATA_EMPTY)
 	{
-		int64_t		until_ms = node->leaderless_since_ms + node->settings.ttl_ms;
+		int64_t		until_ms = node->lease.free_since_ms + node->settings.ttl_ms;
 
 		if (node->now_ms < until_ms)
 			ha_wake(node, until_ms);
@@ -523,12 +523,12 @@ note_patience(HaNode *node)
 	const Member *leader = ha_leader_member(node);
 
 	if (!view->failover.exists || (leader != NULL && (leader->role == ROLE_PRIMARY || leader->role == ROLE_STANDBY_LEADER)))
-		node->patience_version = 0;
-	else if (node->leaderless_since_ms != 0 && node->patience_version != view->failover.version &&
+		node->seen.patience_version = 0;
+	else if (node->lease.free_since_ms != 0 && node->seen.patience_version != view->failover.version &&
 			 ha_request_is_due(node))
 	{
-		node->patience_version = view->failover.version;
-		node->patience_since_ms = node->now_ms;
+		node->seen.patience_version = view->failover.version;
+		node->noted.patience_since_ms = node->now_ms;
 	}
 }
 
@@ -562,7 +562,7 @@ state_of(const HaNode *node)
 		default:
 			break;
 	}
-	if (node->failed_task == HA_TASK_START_PRIMARY || node->failed_task == HA_TASK_START_STANDBY)
+	if (node->failure.task == HA_TASK_START_PRIMARY || node->failure.task == HA_TASK_START_STANDBY)
 		return MEMBER_START_FAILED;
 	if (node->postgres.data == HA_DATA_PRESENT && !node->postgres.is_standby_configured &&
 		!node->postgres.has_backup_label && node->postgres.control_state == HA_CONTROL_IN_PRODUCTION)
@@ -578,13 +578,13 @@ role_of(const HaNode *node)
 		return ROLE_UNINITIALIZED;
 	if (ha_is_primary(node))
 		return ROLE_PRIMARY;
-	if (node->is_promoting)
+	if (node->promotion.is_running)
 		return ROLE_PROMOTED;
 	if (node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_DEMOTE)
 		return ROLE_DEMOTED;
-	if (node->settings.is_standby_cluster && node->has_lease)
+	if (node->settings.is_standby_cluster && node->lease.is_held)
 		return ROLE_STANDBY_LEADER;
-	if (node->postgres.server == HA_SERVER_STOPPED && node->has_lease &&
+	if (node->postgres.server == HA_SERVER_STOPPED && node->lease.is_held &&
 		!node->postgres.is_standby_configured)
 		return ROLE_PRIMARY;
 	return ROLE_REPLICA;
@@ -600,32 +600,32 @@ announce_lost_lead(HaNode *node)
 {
 	HaAction   *action;
 
-	if (!node->has_led_down)
+	if (!node->report.has_led_down)
 		return;
-	node->has_led_down = false;
+	node->report.has_led_down = false;
 	action = ha_add(node, HA_CALLBACK, "callback", "this member lost the leader lock while PostgreSQL is down");
 	ha_name_copy(action->key, sizeof(action->key), "on_role_change");
 	action->role = ROLE_DEMOTED;
-	if (node->announced_role != ROLE_UNINITIALIZED)
-		node->announced_role = ROLE_DEMOTED;
+	if (node->report.announced_role != ROLE_UNINITIALIZED)
+		node->report.announced_role = ROLE_DEMOTED;
 }
 
 /* Patroni's callbacks: on_start first, on_role_change when the role changed. */
 static void
 announce(HaNode *node)
 {
-	MemberRole	role = node->role;
+	MemberRole	role = node->report.role;
 	HaAction   *action;
 
 	announce_lost_lead(node);
 	if (!ha_is_running(node) || (role != ROLE_PRIMARY && role != ROLE_REPLICA && role != ROLE_STANDBY_LEADER) ||
-		node->is_bootstrapping || role == node->announced_role)
+		node->is_bootstrapping || role == node->report.announced_role)
 		return;
 	action = ha_add(node, HA_CALLBACK, "callback", "the server is now a %s", member_role_name(role));
 	ha_name_copy(action->key, sizeof(action->key),
-				 node->announced_role == ROLE_UNINITIALIZED ? "on_start" : "on_role_change");
+				 node->report.announced_role == ROLE_UNINITIALIZED ? "on_start" : "on_role_change");
 	action->role = role;
-	node->announced_role = role;
+	node->report.announced_role = role;
 }
 
 /* --- the decision --- */
@@ -641,13 +641,13 @@ static const HaRule *
 decide(HaNode *node, HaFacts facts)
 {
 	if (!node->view.is_loaded &&
-		(!node->store_silent ||
-		 node->now_ms < node->silent_since_ms + node->settings.retry_timeout_ms) &&
+		(!node->dcs.is_silent ||
+		 node->now_ms < node->dcs.silent_since_ms + node->settings.retry_timeout_ms) &&
 		node->task == HA_TASK_NONE)
 	{
-		ha_wake(node, node->born_ms + node->settings.retry_timeout_ms);
-		if (node->store_silent)
-			ha_wake(node, node->silent_since_ms + node->settings.retry_timeout_ms);
+		ha_wake(node, node->seen.born_ms + node->settings.retry_timeout_ms);
+		if (node->dcs.is_silent)
+			ha_wake(node, node->dcs.silent_since_ms + node->settings.retry_timeout_ms);
 		if (node->goal != HA_GOAL_SHUTDOWN)
 			return &first_load;
 	}
@@ -683,9 +683,9 @@ is_same_round(HaNode *node, const HaRule *rule, HaFacts facts, const char *becau
 	bool		is_same;
 
 	if (is_race && rule->says == HA_SAYS_ROUND)
-		return node->round_end[0] != '\0';
-	is_same = strcmp(node->round_end, because) == 0;
-	ha_name_copy(node->round_end, sizeof(node->round_end),
+		return node->report.round_end[0] != '\0';
+	is_same = strcmp(node->report.round_end, because) == 0;
+	ha_name_copy(node->report.round_end, sizeof(node->report.round_end),
 				 is_race && rule->then == HA_DO_WAIT ? because : "");
 	return is_same;
 }
@@ -697,8 +697,8 @@ is_same_comparison(const HaNode *node, const HaRule *rule)
 	if (rule->says == HA_SAYS_TASK)
 		return ha_is_unclear_again(node, node->task);
 	if (rule->says == HA_SAYS_FAILED_TASK)
-		return ha_is_unclear_again(node, node->failed_task);
-	return (rule->then == HA_DO_CHECK_DIVERGENCE || rule->then == HA_DO_CHECK_START) && node->n_unclear > 1;
+		return ha_is_unclear_again(node, node->failure.task);
+	return (rule->then == HA_DO_CHECK_DIVERGENCE || rule->then == HA_DO_CHECK_START) && node->run.n_unclear > 1;
 }
 
 /* Are these the same words, but for what was measured? */
@@ -713,7 +713,7 @@ is_same_sentence(const char *one, const char *other)
 static void
 note_decision(HaNode *node, const HaRule *rule, HaFacts facts)
 {
-	HaDecision *decision = &node->decision;
+	HaDecision *decision = &node->report.decision;
 	bool		is_same_rule = decision->rule != NULL && strcmp(decision->rule, rule->name) == 0;
 	char		because[HA_REASON_MAX];
 	int			level;
@@ -741,21 +741,21 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 {
 	HaFacts		facts;
 	const HaRule *rule;
-	bool		had_lease = node->has_lease;
+	bool		had_lease = node->lease.is_held;
 
 	ha_actions_reset(actions);
 	node->out = actions;
 	if (now_ms > node->now_ms)
 		node->now_ms = now_ms;
-	if (node->born_ms == 0)
-		node->born_ms = node->now_ms;
+	if (node->seen.born_ms == 0)
+		node->seen.born_ms = node->now_ms;
 	node->wall_ms = input->wall_ms;
 	node->wake_ms = INT64_MAX;
 
 	take_input(node, input);
 	/* it has expired; a lease that is released is announced with the reply */
-	if (had_lease && !node->has_lease && !node->is_giving_away && is_primary_down(node))
-		node->has_led_down = true;
+	if (had_lease && !node->lease.is_held && !node->lease.is_giving_away && is_primary_down(node))
+		node->report.has_led_down = true;
 	settle_pause(node);
 	/* the promise comes first when a home takes over: its settings are still those of its last time */
 	if (!node->has_settings || input->kind == HA_INPUT_PROMISE)
@@ -764,8 +764,8 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 		return;
 	}
 	node->wake_ms = node->now_ms + node->settings.loop_wait_ms;
-	if (node->now_ms >= node->promote_ms + HA_PROMOTE_TIMEOUT_MS)
-		node->is_promoting = false;
+	if (node->now_ms >= node->promotion.asked_ms + HA_PROMOTE_TIMEOUT_MS)
+		node->promotion.is_running = false;
 	ha_standby_cluster_look(node);
 	look_for_claim(node);
 	ha_member_requests_look(node);
@@ -780,7 +780,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 
 	/* a newer configuration, which the home before us knew, may have made this a standby cluster */
 	if (node->goal == HA_GOAL_DEMOTE && node->task == HA_TASK_NONE && ha_is_primary(node) && !was_paused_later(node) &&
-		!ha_lease_is_over(node) && !node->store_silent && !node->settings.is_standby_cluster)
+		!ha_lease_is_over(node) && !node->dcs.is_silent && !node->settings.is_standby_cluster)
 	{
 		ha_log(node, 1, "demotion-off", "canceling the demotion: the DCS confirmed the leader lock before PostgreSQL was stopped");
 		ha_clear_goal(node);
@@ -792,13 +792,13 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	note_patience(node);
 	facts = ha_gather_facts(node);
 	rule = decide(node, facts);
-	node->role = role_of(node);
-	node->state = state_of(node);
+	node->report.role = role_of(node);
+	node->report.state = state_of(node);
 	note_decision(node, rule, facts);
 	ha_carry_out(node, rule);
 
-	node->role = role_of(node);
-	node->state = state_of(node);
+	node->report.role = role_of(node);
+	node->report.state = state_of(node);
 	ha_lead(node);
 	ha_pause_record(node);
 	ha_prepare_candidate(node);
@@ -818,28 +818,28 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 const HaDecision *
 ha_decision(const HaNode *node)
 {
-	return &node->decision;
+	return &node->report.decision;
 }
 
 /* The role as Patroni's in-memory role. */
 MemberRole
 ha_role(const HaNode *node)
 {
-	return node->role;
+	return node->report.role;
 }
 
 /* The state as published in the member key. */
 MemberState
 ha_state(const HaNode *node)
 {
-	return node->state;
+	return node->report.state;
 }
 
 /* Does the store say that the lease is ours? */
 bool
 ha_has_lease(const HaNode *node)
 {
-	return node->has_lease;
+	return node->lease.is_held;
 }
 
 /* Until when; 0 none, HA_DEADLINE_NEVER while paused. */

@@ -327,7 +327,7 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 		refused = "the scheduled time is too far in the past";
 	else if (request->leader[0] != '\0' && strcmp(request->leader, self) != 0)
 	{
-		if (request->version < node->lease_version || strcmp(request->candidate, self) == 0)
+		if (request->version < node->lease.version || strcmp(request->candidate, self) == 0)
 		{
 			ha_clear_request(node, NULL, "switchover-done", "the requested switchover is complete");
 			return;
@@ -338,12 +338,12 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 	}
 	else if (strcmp(request->candidate, self) == 0)
 	{
-		ha_clear_request(node, request->version < node->lease_version ? NULL :
+		ha_clear_request(node, request->version < node->lease.version ? NULL :
 						 "the candidate is already the leader", "switchover-done",
 						 "this member is already the leader");
 		return;
 	}
-	else if (request->leader[0] == '\0' && request->version < node->lease_version)
+	else if (request->leader[0] == '\0' && request->version < node->lease.version)
 	{
 		ha_clear_request(node, NULL, "failover-done", "the requested failover is complete");
 		return;

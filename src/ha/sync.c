@@ -208,7 +208,7 @@ ha_sync_facts(HaNode *node)
 		facts |= HA_FACT(SYNC_UNREADY);
 	if (!ha_sync_is_active(node))
 		return facts;
-	if (node->has_lease)
+	if (node->lease.is_held)
 	{
 		/* until the store has been read SYNC_UNREADY keeps it from promoting */
 		if (ha_sees_lease(node) && !is_own_key(node) && !sync->is_forced &&
@@ -315,8 +315,8 @@ ha_sync_replied(HaNode *node, HaOutcome outcome)
 static bool
 can_plan(const HaNode *node)
 {
-	return node->home == HA_HOME_WORKER && node->has_lease && (node->settings.is_paused || !ha_lease_is_over(node)) &&
-		!node->is_giving_away && !node->is_bootstrapping && node->view.is_loaded &&
+	return node->home == HA_HOME_WORKER && node->lease.is_held && (node->settings.is_paused || !ha_lease_is_over(node)) &&
+		!node->lease.is_giving_away && !node->is_bootstrapping && node->view.is_loaded &&
 		ha_sees_lease(node) && !ha_is_outdated(node) && ha_is_running(node) &&
 		node->postgres.is_observed && node->postgres.has_sync;
 }
@@ -509,13 +509,13 @@ ha_sync_look(HaNode *node)
 		sync->replaced_lsn = 0;
 	}
 	/* unless a home that died has left it open, and the lease is being confirmed */
-	if (!node->has_lease && node->now_ms >= node->left_fence_ms && !ha_failsafe_holds(node))
+	if (!node->lease.is_held && node->now_ms >= node->lease.left_fence_ms && !ha_failsafe_holds(node))
 		sync->is_open = false;
 	settle_key(node);
 	settle_names(node);
 	if (node->view.is_loaded && (!is_own_key(node) || node->view.sync.sync_standby == NULL))
 		sync->is_stale = false;
-	if (!node->has_lease)
+	if (!node->lease.is_held)
 		return;
 	if (node->is_bootstrapping && ha_is_primary(node))
 		sync->is_open = true;	/* a cluster that is being made has promised nothing */
@@ -644,7 +644,7 @@ ha_sync_act(HaNode *node)
 	const SyncStep *step = &sync->step;
 	SyncState	state;
 
-	if (!sync->has_plan || !node->has_lease || node->is_giving_away || node->store_silent)
+	if (!sync->has_plan || !node->lease.is_held || node->lease.is_giving_away || node->dcs.is_silent)
 		return;
 	if (sync->is_writing)
 	{
@@ -711,7 +711,7 @@ ha_sync_report(const HaNode *node, HaSyncReport *report)
 	{
 		if (report->mode == SYNC_PLAN_OFF)
 			ha_name_copy(report->because, sizeof(report->because), "synchronous mode is off");
-		else if (!node->has_lease)
+		else if (!node->lease.is_held)
 			ha_name_copy(report->because, sizeof(report->because), "this member is not the leader");
 		else if (node->postgres.is_observed && !node->postgres.has_sync)
 			ha_name_copy(report->because, sizeof(report->because),

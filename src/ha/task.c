@@ -58,20 +58,20 @@ ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 		return;
 	if (node->task != HA_TASK_NONE)
 	{
-		if (!node->is_task_cancelled)
-			ha_add(node, HA_CANCEL_TASK, rule, "%s", because)->task_id = node->task_id;
-		node->is_task_cancelled = true;
+		if (!node->run.is_cancelled)
+			ha_add(node, HA_CANCEL_TASK, rule, "%s", because)->task_id = node->run.id;
+		node->run.is_cancelled = true;
 		return;
 	}
 	node->task = task;
-	node->task_id = ++node->next_id;
-	node->task_started_ms = node->now_ms;
+	node->run.id = ++node->next_id;
+	node->run.started_ms = node->now_ms;
 	node->crash_gave_lead_ms = 0;
-	node->is_task_cancelled = false;
-	ha_name_copy(node->task_member, sizeof(node->task_member), member ? member->name : "");
+	node->run.is_cancelled = false;
+	ha_name_copy(node->run.member, sizeof(node->run.member), member ? member->name : "");
 	action = ha_add(node, HA_START_TASK, rule, "%s", because);
 	action->task = task;
-	action->task_id = node->task_id;
+	action->task_id = node->run.id;
 	action->stop_mode = mode;
 	action->from_leader = node->goal_from_leader;
 	action->lsn = task == HA_TASK_CHECK_DIVERGENCE ? 0 : node->postgres.flush_lsn;
@@ -122,19 +122,19 @@ note_unclear(HaNode *node, const char *why)
 	char		unclear[HA_REASON_MAX] = "";
 
 	if (why != NULL)
-		snprintf(unclear, sizeof(unclear), "%.100s: %.150s", node->task_member, why);
-	if (strcmp(node->unclear, unclear) != 0 || node->now_ms >= node->unclear_ms + HA_UNCLEAR_SAID_MS)
-		node->n_unclear = 0;
-	node->n_unclear += why != NULL;
-	node->unclear_ms = node->now_ms;
-	memcpy(node->unclear, unclear, sizeof(unclear));
+		snprintf(unclear, sizeof(unclear), "%.100s: %.150s", node->run.member, why);
+	if (strcmp(node->run.unclear, unclear) != 0 || node->now_ms >= node->run.unclear_ms + HA_UNCLEAR_SAID_MS)
+		node->run.n_unclear = 0;
+	node->run.n_unclear += why != NULL;
+	node->run.unclear_ms = node->now_ms;
+	memcpy(node->run.unclear, unclear, sizeof(unclear));
 }
 
 /* Is this task a comparison that told the same nothing at least twice? */
 bool
 ha_is_unclear_again(const HaNode *node, HaTask task)
 {
-	return task == HA_TASK_CHECK_DIVERGENCE && node->n_unclear > 1;
+	return task == HA_TASK_CHECK_DIVERGENCE && node->run.n_unclear > 1;
 }
 
 /*
@@ -151,10 +151,10 @@ ha_reinit_off(HaNode *node, const char *why)
 	ha_log(node, 2, "reinit-off", "%s", result);
 	ha_clear_goal(node);
 	node->goal_from_leader = false;
-	node->task_retry_ms = 0;
+	node->failure.retry_ms = 0;
 	if (node->settings.is_paused)
 		ha_set_goal(node, HA_GOAL_RESTART, "reinit-off", "its data directory is unchanged");
-	if (node->is_request_running)
+	if (node->request.is_running)
 		ha_finish_member_request(node, false, result);
 }
 
@@ -165,7 +165,7 @@ removal_refused(HaNode *node, HaTaskOutcome outcome)
 	if (node->goal == HA_GOAL_REINIT && node->postgres.data != HA_DATA_EMPTY &&
 		outcome != HA_TASK_CANCELLED &&
 		(outcome == HA_TASK_IMPOSSIBLE || node->now_ms >= node->goal_since_ms + HA_REINIT_PATIENCE_MS))
-		ha_reinit_off(node, node->task_error);
+		ha_reinit_off(node, node->run.error);
 }
 
 /* What to do when a task failed. */
@@ -174,9 +174,9 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 {
 	int64_t		pause_ms = HA_TASK_RETRY_MIN_MS;
 
-	node->task_failures = is_same_series(node->failed_task, task) ? node->task_failures + 1 : 1;
-	node->failed_task = task;
-	for (int i = 1; i < node->task_failures && pause_ms < HA_TASK_RETRY_MAX_MS; i++)
+	node->failure.count = is_same_series(node->failure.task, task) ? node->failure.count + 1 : 1;
+	node->failure.task = task;
+	for (int i = 1; i < node->failure.count && pause_ms < HA_TASK_RETRY_MAX_MS; i++)
 		pause_ms *= 2;
 	if (pause_ms > HA_TASK_RETRY_MAX_MS)
 		pause_ms = HA_TASK_RETRY_MAX_MS;
@@ -191,16 +191,16 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 		pause_ms = HA_TASK_RETRY_MIN_MS;
 	if (outcome != HA_TASK_CANCELLED)
 	{
-		node->task_retry_ms = node->now_ms + pause_ms;
-		ha_name_copy(node->task_error, sizeof(node->task_error), message ? message : "no reason given");
+		node->failure.retry_ms = node->now_ms + pause_ms;
+		ha_name_copy(node->run.error, sizeof(node->run.error), message ? message : "no reason given");
 		if (task == HA_TASK_PREPARE ||
 			((task == HA_TASK_POST_BOOTSTRAP || task == HA_TASK_INITDB) && outcome == HA_TASK_IMPOSSIBLE))
-			ha_log(node, 2, "task-failed", "%s failed: %s", ha_task_name(task), node->task_error);
+			ha_log(node, 2, "task-failed", "%s failed: %s", ha_task_name(task), node->run.error);
 		else
 			ha_log(node, ha_is_unclear_again(node, task) ? 0 : 2, "task-failed",
 				   "%s failed, retrying in %d s: %s", ha_task_name(task),
-				   (int) (pause_ms / 1000), node->task_error)->pace =
-				node->task_failures > FAILURES_ALWAYS_LOGGED ? HA_LOG_ONCE_A_MINUTE : HA_LOG_ALWAYS;
+				   (int) (pause_ms / 1000), node->run.error)->pace =
+				node->failure.count > FAILURES_ALWAYS_LOGGED ? HA_LOG_ONCE_A_MINUTE : HA_LOG_ALWAYS;
 	}
 	switch (task)
 	{
@@ -210,7 +210,7 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 			if (outcome == HA_TASK_IMPOSSIBLE)
 			{
 				node->is_bootstrap_void = true;
-				node->task_retry_ms = 0;
+				node->failure.retry_ms = 0;
 				node->goal_since_ms = node->now_ms;
 			}
 			break;
@@ -227,7 +227,7 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 			if (outcome == HA_TASK_IMPOSSIBLE)
 			{
 				node->is_bootstrap_void = true;
-				node->task_retry_ms = 0;
+				node->failure.retry_ms = 0;
 			}
 			break;
 		case HA_TASK_START_PRIMARY:
@@ -245,9 +245,9 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 			{
 				char		result[HA_REASON_MAX];
 
-				snprintf(result, sizeof(result), "PostgreSQL does not start: %.200s", node->task_error);
+				snprintf(result, sizeof(result), "PostgreSQL does not start: %.200s", node->run.error);
 				ha_clear_goal(node);
-				if (node->is_request_running)
+				if (node->request.is_running)
 					ha_finish_member_request(node, false, result);
 			}
 			break;
@@ -257,9 +257,9 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 				ha_origin_cannot_rewind(node);
 			break;
 		case HA_TASK_WAL_END:
-			node->is_wal_end_known = true;	/* as far as it can be */
+			node->seen.is_wal_end_known = true;	/* as far as it can be */
 			node->handover_lsn = 0;
-			node->task_retry_ms = 0;
+			node->failure.retry_ms = 0;
 			break;
 		case HA_TASK_CHECK_DIVERGENCE:
 			if (node->goal == HA_GOAL_REPAIR && !node->repair.holds_archive)
@@ -282,7 +282,7 @@ timelines_compared(HaNode *node, const HaInput *input)
 	if (unclear == NULL && ha_is_unclear_again(node, HA_TASK_CHECK_DIVERGENCE))
 		ha_log(node, 1, "compared",
 			   "compared the timelines with \"%s\" after %d inconclusive attempts",
-			   node->task_member, node->n_unclear);
+			   node->run.member, node->run.n_unclear);
 	note_unclear(node, unclear);
 	if (unclear != NULL)
 		task_failed(node, HA_TASK_CHECK_DIVERGENCE, HA_TASK_FAILED, unclear);
@@ -298,13 +298,13 @@ task_succeeded(HaNode *node, const HaInput *input)
 	 * well; and a check in between does not make the next start a first one.
 	 */
 	if (task != HA_TASK_STOP &&
-		(task != HA_TASK_CHECK_DIVERGENCE || node->failed_task != HA_TASK_START_STANDBY))
+		(task != HA_TASK_CHECK_DIVERGENCE || node->failure.task != HA_TASK_START_STANDBY))
 	{
-		node->task_failures = 0;
-		node->failed_task = HA_TASK_NONE;
-		node->task_error[0] = '\0';
+		node->failure.count = 0;
+		node->failure.task = HA_TASK_NONE;
+		node->run.error[0] = '\0';
 	}
-	node->task_retry_ms = 0;
+	node->failure.retry_ms = 0;
 	if (task != HA_TASK_CHECK_DIVERGENCE && task != HA_TASK_STOP)
 	{
 		node->repair.n_failed_starts = 0;
@@ -338,8 +338,8 @@ task_succeeded(HaNode *node, const HaInput *input)
 				ha_clear_goal(node);
 			node->handover_lsn = 0;
 			ha_origin_task_done(node, task);
-			node->is_wal_end_known = false;
-			node->upstream_set_ms = node->now_ms;
+			node->seen.is_wal_end_known = false;
+			node->noted.upstream_set_ms = node->now_ms;
 			break;
 		case HA_TASK_STOP:
 			if (node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_SHUTDOWN)
@@ -361,7 +361,7 @@ task_succeeded(HaNode *node, const HaInput *input)
 			node->goal_since_ms = node->now_ms;
 			break;
 		case HA_TASK_WAL_END:
-			node->is_wal_end_known = true;
+			node->seen.is_wal_end_known = true;
 			node->handover_lsn = input->task.lsn;
 			/* who was asked at the beginning may have had some of it before it */
 			if (node->race.n_answered > 0 && ha_race_holder_of(node, node->handover_lsn, NULL) == NULL)
@@ -381,7 +381,7 @@ ha_task_ended(HaNode *node, const HaInput *input)
 {
 	bool		is_start = input->task.task == HA_TASK_START_STANDBY;
 
-	if (node->task == HA_TASK_NONE || input->task.id != node->task_id ||
+	if (node->task == HA_TASK_NONE || input->task.id != node->run.id ||
 		input->task.task != node->task)
 		return;
 	node->task = HA_TASK_NONE;
@@ -391,7 +391,7 @@ ha_task_ended(HaNode *node, const HaInput *input)
 	{
 		ha_log(node, ha_is_unclear_again(node, input->task.task) ? 0 : 1, "task-done",
 			   "%s completed in %lld ms", ha_task_name(input->task.task),
-			   (long long) (node->now_ms - node->task_started_ms))->pace =
+			   (long long) (node->now_ms - node->run.started_ms))->pace =
 			input->task.task == HA_TASK_CHECK_DIVERGENCE ? HA_LOG_ONCE_A_MINUTE : HA_LOG_ALWAYS;
 		task_succeeded(node, input);
 	}
@@ -403,7 +403,7 @@ ha_task_ended(HaNode *node, const HaInput *input)
 	}
 	if (input->task.task == HA_TASK_PREPARE)
 		ha_prepare_ended(node, input->task.outcome);
-	node->is_task_cancelled = false;
+	node->run.is_cancelled = false;
 	if (node->repair.is_start_suspended && !ha_repair_continue(node, is_start))
 		task_failed(node, HA_TASK_START_STANDBY, HA_TASK_FAILED, "server exited while it was starting");
 }

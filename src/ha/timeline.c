@@ -61,8 +61,8 @@ highest_timeline(const HaNode *node)
 	 * A promotion by hand is recorded a little later than it is seen, one of a
 	 * Patroni member with its first history; and it may never get that far.
 	 */
-	if (node->seen_timeline > highest)
-		highest = node->seen_timeline;
+	if (node->noted.timeline > highest)
+		highest = node->noted.timeline;
 	for (int i = 0; i < race->n_asked; i++)
 		if (race->has_answered[i] && race->answers[i].is_reachable &&
 			race->answers[i].timeline > highest)
@@ -128,7 +128,7 @@ ha_record_timeline(HaNode *node)
 	TakenTimeline item;
 	uint32_t	timeline = 0;
 
-	if (!node->has_postgres || !view->is_loaded || node->store_silent || node->is_promoting ||
+	if (!node->has_postgres || !view->is_loaded || node->dcs.is_silent || node->promotion.is_running ||
 		postgres->data != HA_DATA_PRESENT ||
 		!ha_is_decimal(view->system_identifier, postgres->system_identifier))
 		return;					/* another cluster's timelines are no matter of ours */
@@ -202,7 +202,7 @@ ha_claim_timeline(HaNode *node, const HaRule *rule)
 	if (!next_timeline(node, rule->name, &item))
 		return;
 	put_taken(node, &item, rule->name, rule->because);
-	node->claimed_timeline = 0;
+	node->seen.claimed_timeline = 0;
 }
 
 /*
@@ -230,15 +230,15 @@ ha_claim_with(HaNode *node, HaAction *action)
 static int64_t
 gives_way_until(const HaNode *node)
 {
-	return node->mark_since_ms + node->settings.retry_timeout_ms + node->settings.ttl_ms;
+	return node->mark.since_ms + node->settings.retry_timeout_ms + node->settings.ttl_ms;
 }
 
 /* Has this member tried in vain, for retry_timeout and not too long ago? */
 bool
 ha_cannot_mark(const HaNode *node)
 {
-	return node->mark_since_ms != 0 && node->mark_first == node->postgres.newest_timeline + 1 &&
-		node->now_ms >= node->mark_since_ms + node->settings.retry_timeout_ms &&
+	return node->mark.since_ms != 0 && node->mark.first == node->postgres.newest_timeline + 1 &&
+		node->now_ms >= node->mark.since_ms + node->settings.retry_timeout_ms &&
 		node->now_ms < gives_way_until(node);
 }
 
@@ -256,12 +256,12 @@ ha_mark_timelines(HaNode *node, const HaRule *rule)
 	if (ha_lease_is_over(node))
 		return;
 	/* those before have been seen: on with the rest at once */
-	if (node->now_ms < node->mark_next_ms && first == node->mark_first)
+	if (node->now_ms < node->mark.next_ms && first == node->mark.first)
 	{
-		ha_wake(node, node->mark_next_ms);
+		ha_wake(node, node->mark.next_ms);
 		return;
 	}
-	for (uint32_t id = first; id < node->claimed_timeline && id - first < HA_PLACE_MAX; id++)
+	for (uint32_t id = first; id < node->seen.claimed_timeline && id - first < HA_PLACE_MAX; id++)
 	{
 		HaAction   *action = ha_add(node, HA_PLACE_HISTORY, rule->name,
 									"timeline %u is used by another promotion", id);
@@ -272,11 +272,11 @@ ha_mark_timelines(HaNode *node, const HaRule *rule)
 			if (view->taken[i].timeline == id)
 				ha_name_copy(action->member, sizeof(action->member), view->taken[i].name);
 	}
-	if (first != node->mark_first || node->mark_since_ms == 0 || node->now_ms >= gives_way_until(node))
-		node->mark_since_ms = node->now_ms;
-	node->mark_first = first;
-	node->mark_next_ms = node->now_ms + HA_RETRY_MAX_MS;
-	ha_wake(node, node->mark_next_ms);
+	if (first != node->mark.first || node->mark.since_ms == 0 || node->now_ms >= gives_way_until(node))
+		node->mark.since_ms = node->now_ms;
+	node->mark.first = first;
+	node->mark.next_ms = node->now_ms + HA_RETRY_MAX_MS;
+	ha_wake(node, node->mark.next_ms);
 }
 
 /* Have the server promoted, under the id that was claimed. */
@@ -285,8 +285,8 @@ ha_promote(HaNode *node, const HaRule *rule)
 {
 	if (ha_lease_is_over(node))
 		return;
-	ha_add(node, HA_PROMOTE, rule->name, "%s", rule->because)->timeline = node->claimed_timeline;
-	node->is_promoting = true;
-	node->promote_ms = node->now_ms;
+	ha_add(node, HA_PROMOTE, rule->name, "%s", rule->because)->timeline = node->seen.claimed_timeline;
+	node->promotion.is_running = true;
+	node->promotion.asked_ms = node->now_ms;
 	ha_wake(node, node->now_ms + HA_PROMOTE_TIMEOUT_MS);
 }

@@ -62,7 +62,7 @@ ha_set_goal(HaNode *node, HaGoal goal, const char *rule, const char *because)
 {
 	if (node->goal != goal)
 	{
-		bool		is_logged_as_decision = strcmp(node->decision.because, because) == 0;
+		bool		is_logged_as_decision = strcmp(node->report.decision.because, because) == 0;
 
 		ha_log(node, is_logged_as_decision ? 0 : 1, rule, "%s: %s", goal_actions[goal], because);
 		node->goal = goal;
@@ -71,7 +71,7 @@ ha_set_goal(HaNode *node, HaGoal goal, const char *rule, const char *because)
 		node->goal_candidate[0] = '\0';
 		node->is_handed_over = false;
 		node->handover_lsn = 0;
-		node->task_retry_ms = 0;
+		node->failure.retry_ms = 0;
 	}
 	ha_yield(node, rule, because);
 }
@@ -94,7 +94,7 @@ supervise_task(HaNode *node, const HaRule *rule)
 	const char *why = NULL;
 
 	if (node->task == HA_TASK_START_PRIMARY && !node->settings.is_paused &&
-		!node->has_lease && node->view.has_leader &&
+		!node->lease.is_held && node->view.has_leader &&
 		!cluster_is_leader(&node->view, node->settings.name))
 		why = "another member became the leader";
 	else if (node->task == HA_TASK_PREPARE && !ha_may_prepare(node))
@@ -102,10 +102,10 @@ supervise_task(HaNode *node, const HaRule *rule)
 	else if (node->goal == HA_GOAL_SHUTDOWN && node->task != HA_TASK_STOP &&
 			 node->task != HA_TASK_REMOVE_DATA)
 		why = "the supervisor received a shutdown request";
-	if (why == NULL || node->is_task_cancelled)
+	if (why == NULL || node->run.is_cancelled)
 		return;
-	node->is_task_cancelled = true;
-	ha_add(node, HA_CANCEL_TASK, rule->name, "%s", why)->task_id = node->task_id;
+	node->run.is_cancelled = true;
+	ha_add(node, HA_CANCEL_TASK, rule->name, "%s", why)->task_id = node->run.id;
 }
 
 static void
@@ -113,7 +113,7 @@ acquire(HaNode *node, const HaRule *rule)
 {
 	HaAction   *action;
 
-	if (node->is_giving_away || ha_failsafe_bound_ms(node) != 0 || !ha_is_ready(node, FOR_ACQUIRE))
+	if (node->lease.is_giving_away || ha_failsafe_bound_ms(node) != 0 || !ha_is_ready(node, FOR_ACQUIRE))
 		return;
 	ha_sync_race_won(node, rule->name);
 	action = ha_request(node, FOR_ACQUIRE, HA_ACQUIRE, rule->name, rule->because);
@@ -123,7 +123,7 @@ acquire(HaNode *node, const HaRule *rule)
 	action->history_version = node->view.history_seen;
 	action->failsafe_version = node->view.failsafe_seen;
 	action->timeout_ms = (int) node->settings.retry_timeout_ms;
-	if (!ha_is_primary(node) && !node->is_promoting && !node->settings.is_standby_cluster)
+	if (!ha_is_primary(node) && !node->promotion.is_running && !node->settings.is_standby_cluster)
 		ha_claim_with(node, action);
 }
 
@@ -133,22 +133,22 @@ follow(HaNode *node, const HaRule *rule)
 	const Member *upstream = ha_upstream(node);
 	HaAction   *action;
 
-	if (node->now_ms < node->upstream_set_ms + FOLLOW_PAUSE_MS)
+	if (node->now_ms < node->noted.upstream_set_ms + FOLLOW_PAUSE_MS)
 	{
-		ha_wake(node, node->upstream_set_ms + FOLLOW_PAUSE_MS);
+		ha_wake(node, node->noted.upstream_set_ms + FOLLOW_PAUSE_MS);
 		return;
 	}
 	if (upstream == NULL)
 	{
 		ha_add(node, HA_FOLLOW, rule->name, "this member gets its WAL only from the archive");
-		node->upstream_set_ms = node->now_ms;
+		node->noted.upstream_set_ms = node->now_ms;
 		return;
 	}
 	/* until it is gone the source may bring a timeline that the upstream is not on: rule "follow-later" */
 	if (upstream != ha_remote(node) && ha_is_set_to_source(node))
 	{
 		ha_add(node, HA_FOLLOW, rule->name, "disconnecting from the source before following \"%s\"", upstream->name);
-		node->upstream_set_ms = node->now_ms;
+		node->noted.upstream_set_ms = node->now_ms;
 		ha_wake(node, node->now_ms + FOLLOW_PAUSE_MS);
 		return;
 	}
@@ -156,9 +156,9 @@ follow(HaNode *node, const HaRule *rule)
 	ha_name_copy(action->member, sizeof(action->member), upstream->name);
 	ha_name_copy(action->url, sizeof(action->url), upstream->conn_url);
 	ha_slot_at(node, upstream, action->slot);
-	node->upstream_set_ms = node->now_ms;
-	node->repair_failures = 0;
-	node->repair_next_ms = node->now_ms;	/* what did not work was about another */
+	node->noted.upstream_set_ms = node->now_ms;
+	node->repair.n_failures = 0;
+	node->repair.next_ms = node->now_ms;	/* what did not work was about another */
 }
 
 /* Of a server that is down: who has all of its WAL?  Else: who is best placed? */
@@ -188,9 +188,9 @@ ha_start_standby(HaNode *node, const char *rule, const char *because)
 	const Member *upstream = NULL;
 
 	ha_origin_begin_standby(node);
-	if ((!node->has_lease || node->settings.is_standby_cluster) && !ha_may_differ(node))
+	if ((!node->lease.is_held || node->settings.is_standby_cluster) && !ha_may_differ(node))
 		upstream = ha_upstream(node);
-	if (!node->origin.is_uncompared && upstream == NULL && node->successor[0] != '\0' && !node->has_lease)
+	if (!node->origin.is_uncompared && upstream == NULL && node->successor[0] != '\0' && !node->lease.is_held)
 		upstream = cluster_find_member(&node->view, node->successor);
 	ha_start_task(node, HA_TASK_START_STANDBY, upstream, HA_STOP_FAST, rule, because);
 }
@@ -221,9 +221,9 @@ exit_stopped(HaNode *node, const HaRule *rule)
 	bool		is_late = node->now_ms >= node->goal_since_ms + node->settings.retry_timeout_ms +
 		HA_HANDOVER_WAIT_MS + HA_COMMAND_TIMEOUT_MS;
 
-	if (node->is_giving_away && !node->store_silent && !is_late)
+	if (node->lease.is_giving_away && !node->dcs.is_silent && !is_late)
 		return;					/* until the store has answered */
-	if (node->has_lease && is_stopped && !node->store_silent && !is_late &&
+	if (node->lease.is_held && is_stopped && !node->dcs.is_silent && !is_late &&
 		(node->postgres.control_state == HA_CONTROL_SHUTDOWNED || node->settings.is_standby_cluster))
 	{
 		ha_release(node, node->postgres.checkpoint_lsn, rule->name,
@@ -252,11 +252,11 @@ give_up_bootstrap(HaNode *node, const HaRule *rule)
 {
 	int64_t		until_ms = node->goal_since_ms + node->settings.ttl_ms;
 
-	if (node->now_ms < until_ms && (node->has_lease || node->has_bootstrap_failed ||
-									node->is_deleting_claim || node->is_giving_away))
+	if (node->now_ms < until_ms && (node->lease.is_held || node->has_bootstrap_failed ||
+									node->is_deleting_claim || node->lease.is_giving_away))
 	{
 		ha_wake(node, until_ms);
-		if (node->has_lease && !node->store_silent)
+		if (node->lease.is_held && !node->dcs.is_silent)
 			ha_release(node, 0, rule->name, rule->because);
 		return;
 	}
@@ -275,13 +275,13 @@ follow_nobody(HaNode *node, const HaRule *rule)
 	if (!ha_is_running(node) || !(ha_history_differs(node) || node->has_namesake) || node->settings.is_paused ||
 		node->postgres.upstream_host[0] == '\0')
 		return;
-	if (node->now_ms < node->upstream_set_ms + FOLLOW_PAUSE_MS)
+	if (node->now_ms < node->noted.upstream_set_ms + FOLLOW_PAUSE_MS)
 	{
-		ha_wake(node, node->upstream_set_ms + FOLLOW_PAUSE_MS);
+		ha_wake(node, node->noted.upstream_set_ms + FOLLOW_PAUSE_MS);
 		return;
 	}
 	ha_add(node, HA_FOLLOW, rule->name, "%s", rule->because);
-	node->upstream_set_ms = node->now_ms;
+	node->noted.upstream_set_ms = node->now_ms;
 }
 
 static void
@@ -291,12 +291,12 @@ repair(HaNode *node, const HaRule *rule)
 	int64_t		pause_ms = is_alone ? HA_TASK_RETRY_MIN_MS : HA_STREAM_LOST_MS;
 	int64_t		max_ms = is_alone ? HA_STREAM_LOST_MS : HA_REPAIR_MAX_MS;
 
-	for (int i = 0; i < node->repair_failures && pause_ms < max_ms; i++)
+	for (int i = 0; i < node->repair.n_failures && pause_ms < max_ms; i++)
 		pause_ms *= 2;
 	if (pause_ms > max_ms)
 		pause_ms = max_ms;
-	node->repair_failures++;
-	node->repair_next_ms = node->now_ms + pause_ms;
+	node->repair.n_failures++;
+	node->repair.next_ms = node->now_ms + pause_ms;
 	follow_nobody(node, rule);
 	ha_set_goal(node, HA_GOAL_REPAIR, rule->name, rule->because);
 }
@@ -346,7 +346,7 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 	const Member *leader = ha_leader_member(node);
 	/* what was measured belongs to the reason */
 	const char *because = rule->says == HA_SAYS_HANG || rule->says == HA_SAYS_UNREADY ?
-		node->decision.because : rule->because;
+		node->report.decision.because : rule->because;
 
 	switch (rule->then)
 	{
@@ -388,7 +388,7 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			follow(node, rule);
 			break;
 		case HA_DO_RESUME_REPLAY:
-			if (leader != NULL || node->has_lease)
+			if (leader != NULL || node->lease.is_held)
 				ha_add(node, HA_RESUME_REPLAY, rule->name, "%s", rule->because);
 			break;
 		case HA_DO_DEMOTE:

@@ -72,8 +72,8 @@ ha_say_decision(const HaNode *node, const HaRule *rule, char because[HA_REASON_M
 			snprintf(because, HA_REASON_MAX, "%s is in progress", ha_task_name(node->task));
 			break;
 		case HA_SAYS_FAILED_TASK:
-			snprintf(because, HA_REASON_MAX, "%s failed: %.180s", ha_task_name(node->failed_task),
-					 node->task_error);
+			snprintf(because, HA_REASON_MAX, "%s failed: %.180s", ha_task_name(node->failure.task),
+					 node->run.error);
 			break;
 		case HA_SAYS_REFUSAL:
 			if (ha_failsafe_refusal(node)[0] != '\0')

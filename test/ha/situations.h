@@ -264,7 +264,7 @@ end_stop(void)
 
 	now += 100;
 	input.task.task = HA_TASK_STOP;
-	input.task.id = node->task_id; /* the action was forgotten */
+	input.task.id = node->run.id; /* the action was forgotten */
 	input.task.lsn = END_OF_WAL;
 	step(&input);
 }
@@ -673,7 +673,7 @@ standby_lead(void)
 	snprintf(postgres.upstream_slot, sizeof(postgres.upstream_slot), "site_b");
 	tell_postgres();
 	assert_int_equal(ha_role(node), ROLE_STANDBY_LEADER);
-	assert_true(node->fence_ms == 0);
+	assert_true(node->lease.fence_ms == 0);
 }
 
 static inline void

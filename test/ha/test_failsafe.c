@@ -106,7 +106,7 @@ answers_advance_slots_of_cascades(void **state)
 static int64_t
 fence(void)
 {
-	return node->fence_ms;
+	return node->lease.fence_ms;
 }
 
 static void

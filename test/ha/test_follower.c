@@ -50,7 +50,7 @@ compare_in_vain(int times)
 	{
 		assert_int_equal(node->task, HA_TASK_CHECK_DIVERGENCE);
 		end_task(HA_TASK_OK, HA_DIVERGENCE_UNKNOWN, 0);
-		assert_int_equal(node->task_retry_ms, now + HA_TASK_RETRY_MIN_MS);
+		assert_int_equal(node->failure.retry_ms, now + HA_TASK_RETRY_MIN_MS);
 		tick(HA_TASK_RETRY_MIN_MS);
 	}
 }
@@ -70,13 +70,13 @@ comparison_in_vain_is_said_once(void **state)
 	compare_in_vain(20);
 	assert_int_equal(count_warnings(), 1);
 	assert_int_equal(count_said(), n_said);
-	assert_int_equal(node->task_failures, 1);
+	assert_int_equal(node->failure.count, 1);
 
 	/* another reason */
 	postgres.timeline = postgres.checkpoint_timeline = postgres.newest_timeline = 2;
 	tell_postgres();
 	end_task(HA_TASK_OK, HA_DIVERGENCE_REWIND, 0);
-	assert_non_null(strstr(node->task_error, "not in the DCS yet"));
+	assert_non_null(strstr(node->run.error, "not in the DCS yet"));
 	assert_int_equal(count_warnings(), 2);
 	tick(HA_TASK_RETRY_MIN_MS);
 
@@ -95,7 +95,7 @@ comparison_in_vain_is_said_once(void **state)
 	end_task(HA_TASK_OK, HA_DIVERGENCE_CLONE, 0);
 	assert_true(node->origin.is_diverged);
 	assert_true(count_said() > n_said);
-	assert_int_equal(node->n_unclear, 0);
+	assert_int_equal(node->run.n_unclear, 0);
 }
 
 static void
@@ -296,12 +296,12 @@ static void
 follow(void)
 {
 	start_follower(HA_HOME_WORKER);
-	node->repair_next_ms = now + HA_REPAIR_MAX_MS;
+	node->repair.next_ms = now + HA_REPAIR_MAX_MS;
 	set_member("node3", ",\"role\":\"primary\"");
 	set_key("leader", "node3");
 	tell_view();
 	/* the pause between repairs was about the old leader */
-	assert_int_equal(node->repair_next_ms, now);
+	assert_int_equal(node->repair.next_ms, now);
 	assert_string_equal(last(HA_FOLLOW)->member, "node3");
 	assert_string_equal(last(HA_FOLLOW)->url, "postgres://10.0.0.3:5432/postgres");
 }

@@ -353,7 +353,7 @@ unready_leader(void)
 	tell_view();
 	assert_int_equal(count(HA_CANCEL_TASK), 1);
 	end_task(HA_TASK_OK, HA_DIVERGENCE_UNKNOWN, 0);
-	assert_false(node->is_prepared);
+	assert_false(node->promotion.is_prepared);
 
 	preparing();
 	end_task(HA_TASK_OK, HA_DIVERGENCE_UNKNOWN, 0);

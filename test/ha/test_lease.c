@@ -437,7 +437,7 @@ release_without_an_answer_is_repeated(void **state)
 		assert_true(seen[i].kind != HA_RENEW || seen[i].value[0] == '\0');
 	set_key("leader", NULL);
 	tell_view();
-	assert_false(node->is_giving_away && !ha_is_pending(node, FOR_RELEASE));
+	assert_false(node->lease.is_giving_away && !ha_is_pending(node, FOR_RELEASE));
 }
 
 static void
@@ -459,12 +459,12 @@ late_answers_do_not_bring_the_lease_back(void **state)
 	{
 		HaAction renewal = *last(HA_RENEW);
 
-		node->is_giving_away = true; /* as ha_release() does */
-		node->has_lease = false;
+		node->lease.is_giving_away = true; /* as ha_release() does */
+		node->lease.is_held = false;
 		node->pending[FOR_RELEASE].id = ++node->next_id;
 		reply_to(&(HaAction){ .request_id = node->pending[FOR_RELEASE].id }, HA_OUTCOME_DONE, false,
 				 now, 0);
-		assert_false(node->is_giving_away);
+		assert_false(node->lease.is_giving_away);
 		tell_view(); /* it is older, too */
 		reply_to(&renewal, HA_OUTCOME_DONE, false, now - 10, 0);
 		assert_false(ha_has_lease(node));

@@ -1433,7 +1433,7 @@ nothing_to_do(void)
 	lose_stream();
 	/* inside: a goal and a pause after a failure exclude each other from outside */
 	node->task = HA_TASK_NONE;
-	node->task_retry_ms = now + 1000;
+	node->failure.retry_ms = now + 1000;
 	forget();
 	tick(1);
 	assert_int_equal(count(HA_START_TASK), 0);
@@ -1599,7 +1599,7 @@ switchover_ends_when_the_lease_ran_out(void **state)
 	set_key("leader", NULL);
 	tell_view();
 	input.task.task = HA_TASK_STOP;
-	input.task.id = node->task_id;
+	input.task.id = node->run.id;
 	input.task.lsn = END_OF_WAL;
 	step(&input);
 	expect_task(HA_TASK_START_STANDBY);
@@ -1647,7 +1647,7 @@ failed_bootstrap_lets_others_try(void **state)
 		HaInput input = { .kind = HA_INPUT_TASK };
 
 		input.task.task = HA_TASK_INITDB;
-		input.task.id = node->task_id;
+		input.task.id = node->run.id;
 		input.task.outcome = HA_TASK_FAILED;
 		step(&input);
 	}

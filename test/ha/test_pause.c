@@ -208,7 +208,7 @@ pause_rules(void **state)
 	tell_view();
 	last(HA_PROMOTE);
 	/* the new primary depends on its lease until the DCS has its record */
-	assert_true(node->fence_ms != HA_DEADLINE_NEVER);
+	assert_true(node->lease.fence_ms != HA_DEADLINE_NEVER);
 	status_is_written();
 	assert_int_equal(last(HA_FENCE)->deadline_ms, HA_DEADLINE_NEVER);
 
@@ -255,11 +255,11 @@ leader_records_pause_first(void **state)
 	settings.is_paused = true;
 	tell_settings();
 	assert_non_null(strstr(last_key(HA_CREATE_KEY, "status")->text, "\"paused_leader\":\"node1\""));
-	assert_true(node->fence_ms != HA_DEADLINE_NEVER);
+	assert_true(node->lease.fence_ms != HA_DEADLINE_NEVER);
 	/* the record never arrives, so the fence closes with the lease */
 	tell_reachable(false);
 	tick(settings.ttl_ms);
-	assert_true(node->fence_ms <= now);
+	assert_true(node->lease.fence_ms <= now);
 
 	/* a later position keeps the record, and the resume removes it after the fence is limited */
 	start_leader(HA_HOME_WORKER);
@@ -282,7 +282,7 @@ leader_records_pause_first(void **state)
 	tell_view();
 	settings.is_paused = true;
 	tell_settings();
-	assert_true(node->fence_ms != HA_DEADLINE_NEVER);
+	assert_true(node->lease.fence_ms != HA_DEADLINE_NEVER);
 }
 
 /* No standby is elected in place of a primary that only has to acquire the lease again. */

@@ -27,7 +27,7 @@ saves_and_loads(void **state)
 	assert_true(ha_node_load(node, saved, now + 5));
 	free(saved);
 	assert_true(ha_has_lease(node));
-	assert_int_equal(node->lease_sent_ms + 28500, deadline);
+	assert_int_equal(node->lease.sent_ms + 28500, deadline);
 	assert_string_equal(ha_goal_name(node), "switchover");
 	assert_string_equal(node->goal_candidate, "node2");
 	forget();
@@ -119,14 +119,14 @@ hostile_batons(void **state)
 static void
 fill(HaNode *filled)
 {
-	filled->has_lease = true;
-	filled->lease_sent_ms = now - 1;
-	filled->lease_ttl_ms = 30000;
-	filled->lease_version = 12;
-	filled->lease_lacks = 13;
-	filled->session_ms = 10000;
-	filled->left_fence_ms = 14;
-	filled->was_down_paused = filled->is_overruled = true;
+	filled->lease.is_held = true;
+	filled->lease.sent_ms = now - 1;
+	filled->lease.ttl_ms = 30000;
+	filled->lease.version = 12;
+	filled->grant.lacks = 13;
+	filled->grant.session_ms = 10000;
+	filled->lease.left_fence_ms = 14;
+	filled->lease.was_down_paused = filled->lease.is_overruled = true;
 	filled->goal = HA_GOAL_DEMOTE;
 	filled->goal_since_ms = now - 15;
 	strcpy(filled->goal_candidate, "node\xc3\xa4");
@@ -134,21 +134,21 @@ fill(HaNode *filled)
 	filled->goal_from_leader = true;
 	strcpy(filled->successor, "node3");
 	filled->handover_lsn = 16;
-	filled->is_promoting = true;
-	filled->promote_ms = now - 17;
+	filled->promotion.is_running = true;
+	filled->promotion.asked_ms = now - 17;
 	filled->is_bootstrapping = filled->is_post_bootstrapped = true;
 	filled->is_bootstrap_void = filled->has_bootstrap_failed = true;
-	filled->needs_checkpoint = filled->is_request_running = true;
-	strcpy(filled->handled_request, "18");
-	strcpy(filled->request_problem, "problem");
-	filled->repair_next_ms = now + 19;
-	filled->repair_failures = 5;
-	filled->announced_role = ROLE_REPLICA;
-	filled->seen_timeline = 21;
+	filled->needs_checkpoint = filled->request.is_running = true;
+	strcpy(filled->request.id, "18");
+	strcpy(filled->request.problem, "problem");
+	filled->repair.next_ms = now + 19;
+	filled->repair.n_failures = 5;
+	filled->report.announced_role = ROLE_REPLICA;
+	filled->noted.timeline = 21;
 	filled->next_id = 22;
-	filled->has_renewed = true;
-	filled->renewed_ms = now - 23;
-	filled->member_text = strdup("{}");
+	filled->lease.has_renewed = true;
+	filled->lease.renewed_ms = now - 23;
+	filled->published.member_text = strdup("{}");
 	strcpy(filled->origin.checked_with, "node4");
 	filled->origin.is_checked = filled->origin.is_checked_running = true;
 	filled->origin.is_diverged = filled->origin.has_rewind_failed = true;
@@ -169,7 +169,7 @@ fill(HaNode *filled)
 	filled->sync.may_lead = filled->sync.is_forced = filled->sync.must_touch = true;
 	filled->sync.is_stale = true;
 	filled->sync.raced_version = 30;
-	filled->is_prepared = true;
+	filled->promotion.is_prepared = true;
 	filled->unready_until_ms = now + 31;
 	strcpy(filled->remote_url, "postgres://a/b");
 }

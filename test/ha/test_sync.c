@@ -36,7 +36,7 @@ synchronous_standby_comes_and_goes(void **state)
 	reply(HA_DELETE_KEY, HA_OUTCOME_DONE);
 	tell_view();
 	assert_null(last(HA_SET_SYNC_NAMES)->text);
-	assert_true(node->fence_ms > now);
+	assert_true(node->lease.fence_ms > now);
 	names_are_in_force();
 	forget();
 	tick(10);
@@ -130,12 +130,12 @@ new_process_makes_old_writes_void(void **state)
 	node = ha_node_create(HA_HOME_WORKER);
 	assert_true(ha_node_load(node, NULL, now));
 	tell_all();
-	assert_int_equal(node->fence_ms, 0);
+	assert_int_equal(node->lease.fence_ms, 0);
 	confirm_lease();
 	expect_sync(HA_PUT_KEY, "node1", 0, "node2");
-	assert_int_equal(node->fence_ms, 0);
+	assert_int_equal(node->lease.fence_ms, 0);
 	sync_is_written(HA_PUT_KEY);
-	assert_true(node->fence_ms > now);
+	assert_true(node->lease.fence_ms > now);
 	forget();
 	tick(10);
 	assert_null(last_key(HA_PUT_KEY, "sync"));
@@ -160,7 +160,7 @@ fence_waits_for_the_sync_key(void **state)
 	assert_string_equal(last(HA_SET_SYNC_NAMES)->text, "");
 	names_are_in_force();
 	expect_sync(HA_PUT_KEY, "node1", 0, NULL);
-	assert_int_equal(node->fence_ms, 0);
+	assert_int_equal(node->lease.fence_ms, 0);
 	set_key("promotions", last_key(HA_CREATE_KEY, "promotions")->text);
 	reply_to(last_key(HA_CREATE_KEY, "promotions"), HA_OUTCOME_DONE, false, now, 0);
 	tell_view();
@@ -168,15 +168,15 @@ fence_waits_for_the_sync_key(void **state)
 	assert_int_equal(count(HA_PROMOTE), 0);
 	sync_is_written(HA_PUT_KEY);
 	assert_int_equal(last(HA_PROMOTE)->timeline, 2);
-	assert_true(node->fence_ms > now);
+	assert_true(node->lease.fence_ms > now);
 	/* it is what it was when the server is up; after a restart it is looked at anew */
 	be_primary();
 	postgres.timeline = 2;
 	tell_postgres();
-	assert_true(node->fence_ms > now);
+	assert_true(node->lease.fence_ms > now);
 	be_stopped(HA_CONTROL_IN_PRODUCTION);
 	tell_postgres();
-	assert_int_equal(node->fence_ms, 0);
+	assert_int_equal(node->lease.fence_ms, 0);
 }
 
 /* One round of questions about a lease that is free. */

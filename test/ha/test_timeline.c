@@ -26,9 +26,9 @@ claims_no_id_that_was_seen(void **state)
 		if (i == 2)
 			set_member("node2", ",\"role\":\"primary\",\"timeline\":2");
 		tell_view();
-		assert_int_equal(node->seen_timeline, i == 0 ? 4 : 2);
+		assert_int_equal(node->noted.timeline, i == 0 ? 4 : 2);
 		saved = ha_node_save(node);
-		node->seen_timeline = 0;
+		node->noted.timeline = 0;
 		assert_true(ha_node_load(node, saved, now));
 		free(saved);
 		tell_all();
