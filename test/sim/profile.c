@@ -328,7 +328,9 @@ sim_profile_draw(const char *name, int n_nodes)
 		profile->early_part = 4 << sim.seed / 20 % 3;
 	profile->lacks_transactions = is_named("lease") && sim.seed % 2 == 1;
 	profile->lacks_expiry = is_named("lease") && sim.seed % 7 < 2;
-	profile->records_renewals = !is_named("lease") || (sim.seed % 4 == 0 && !profile->lacks_expiry);
+	/* other drivers do without the key "renewal", which would also hide mistakes in the lease itself */
+	profile->records_renewals = is_named("lease") ? sim.seed % 4 == 0 && !profile->lacks_expiry :
+		is_named("deposed") || sim.seed % 7 >= 2;
 	profile->late_answer = is_named("lease") && sim.seed % 2 == 0 ? 20 : 0;
 	profile->has_faults = !is_named("quiet") && !profile->is_distant;
 	profile->duration_us = sim_chance(800) ? SIM_MS(sim_between(10000, 35000))
