@@ -276,6 +276,7 @@ typedef struct HaRepair
 	bool		was_streaming;
 	int			n_breaks;		/* of the stream, since "advanced_ms" */
 	bool		lacks_wal;		/* its upstream has removed the WAL after that */
+	char		clone_leader[CLUSTER_NAME_MAX];	/* that lacked it when a clone was decided; "" = none */
 	int64_t		compare_ms;		/* of a standby that is starting: the next comparison */
 	int			n_compared;
 	bool		is_start_suspended;	/* the task that waits for the start gave way to a comparison */

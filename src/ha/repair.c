@@ -75,6 +75,25 @@ note_restore(HaNode *node)
 		repair->may_be_restored = false;
 }
 
+/*
+ * A clone because of removed WAL is justified only by the leader that was compared with.  Its
+ * successor may still have that WAL, or lack some that this member has.
+ */
+static void
+reconsider_clone(HaNode *node)
+{
+	char *leader = node->repair.clone_leader;
+
+	if (node->goal != HA_GOAL_REINIT || node->postgres.data != HA_DATA_PRESENT)
+		leader[0] = '\0';
+	else if (leader[0] != '\0' && node->task == HA_TASK_NONE && node->view.has_leader &&
+			 !cluster_is_leader(&node->view, leader))
+	{
+		leader[0] = '\0';
+		ha_reinit_off(node, "the leader has changed since the comparison");
+	}
+}
+
 /* Note whether replay advances.  Called in each step. */
 void
 ha_repair_look(HaNode *node)
@@ -88,6 +107,7 @@ ha_repair_look(HaNode *node)
 	if (!node->has_postgres)
 		return;
 	note_restore(node);
+	reconsider_clone(node);
 	if (ha_is_primary(node) || node->seen.leader_since_ms == node->now_ms)
 		repair->n_rewinds = 0;
 	if (is_running || node->seen.leader_since_ms == node->now_ms)
@@ -368,6 +388,8 @@ ha_repair_compared(HaNode *node, const HaInput *input)
 	{
 		ha_log(node, 2, "clone-again", "cloning this member again: %s%s%s", verdict.because,
 			   detail != NULL ? ": " : "", detail != NULL ? detail : "");
+		if (evidence.found == HA_DIVERGENCE_WAL_GONE && node->goal != HA_GOAL_REINIT)
+			ha_name_copy(node->repair.clone_leader, CLUSTER_NAME_MAX, node->view.leader);
 		begin_repair(node, HA_GOAL_REINIT, "clone-again", verdict.because);
 	}
 	return NULL;
