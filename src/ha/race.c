@@ -560,6 +560,17 @@ ha_race_successor(const HaNode *node)
 	return peer;
 }
 
+/* Does a switchover that is due name another member, which would take a free lock without an election? */
+static bool
+is_passed_over(const HaNode *node, const char *name)
+{
+	const FailoverRequest *request = &node->view.failover;
+
+	return request->exists && request->leader[0] != '\0' && request->candidate[0] != '\0' &&
+		strcmp(request->candidate, name) != 0 && strcmp(request->candidate, node->settings.name) != 0 &&
+		ha_request_is_due(node);
+}
+
 /*
  * The best placed member that can lead and has all WAL up to "lsn"; or NULL.
  * The same position on another timeline is other WAL.  In synchronous mode it
@@ -584,7 +595,8 @@ ha_race_holder_of(const HaNode *node, Lsn lsn, const char *only)
 			continue;
 		if (only != NULL && only[0] != '\0' && strcmp(only, race->asked[i]) != 0)
 			continue;
-		if ((only == NULL || only[0] == '\0') && is_asynchronous(node, race->asked[i]))
+		if ((only == NULL || only[0] == '\0') &&
+			(is_asynchronous(node, race->asked[i]) || is_passed_over(node, race->asked[i])))
 			continue;
 		if (ha_race_is_better(node, peer, best))
 			best = peer;
