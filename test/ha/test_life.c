@@ -1067,6 +1067,19 @@ start_failed(void)
 	last(HA_RELEASE);
 }
 
+/* The candidate of a pending switchover takes a free lock at once, so only its WAL counts. */
+static void
+crash_with_switchover_pending(void)
+{
+	crash();
+	set_key("failover", "{\"leader\":\"node1\",\"member\":\"node3\"}");
+	tell_view();
+	answer_from("node2", (Answer){ .position = END_OF_WAL + 8 });
+	assert_int_equal(count(HA_RELEASE), 0);
+	answer_from("node3", (Answer){ .position = END_OF_WAL + 8 });
+	assert_int_equal(count(HA_RELEASE), 1);
+}
+
 static void
 crashed_lossless(void)
 {
@@ -1876,6 +1889,7 @@ static const RuleCase cases[] = {
 	{ "start-outage", start_outage },
 	{ "start-failed", start_failed },
 	{ "crashed-lossless", crashed_lossless },
+	{ "crashed-lossless", crash_with_switchover_pending },
 	{ "crashed-no-restart", crashed_no_restart },
 	{ "crashed-find-end", crashed_find_end },
 	{ "crashed-ask", crashed_ask },
