@@ -626,7 +626,8 @@ call_attempt_done(WireAttempt *wire, WireAnswer *answer)
 		call_refused(call, answer, now_ms);
 	else if (!is_good)
 	{
-		error_set(&call->last_error, "the %s server is behind the other servers", link->wire->title);
+		error_set(&call->last_error, "the %s server is behind the other servers",
+				  link->wire->title);
 		call_attempt_failed(call, true, now_ms);
 	}
 	else

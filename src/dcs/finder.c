@@ -102,7 +102,8 @@ server_answered(void *context, const HttpAnswer *http)
 		ask_server(errand);
 	else
 		errand_fail(errand, WIRE_REFUSED, "could not get the list of DCS servers: %s",
-					http->outcome != HTTP_ANSWERED ? http->error->message : "the response lists none");
+					http->outcome != HTTP_ANSWERED ? http->error->message
+												   : "the response lists none");
 	json_decref(urls);
 	json_decref(json);
 }

@@ -211,7 +211,7 @@ struct Link
 
 	/* renewal.c */
 	Call *renewal_call;
-	int64_t renewal_after_ms; /* no deletion is sent before this time */
+	int64_t renewal_after_ms;					/* no deletion is sent before this time */
 	char defective_versions[ENDPOINTS_MAX][24]; /* as in WireAnswer; "" = none */
 
 	/* expiry.c */

@@ -1030,9 +1030,10 @@ write_refused(DcsPending *pending, const CallResult *result)
 			break;
 		default:
 			if (result->was_repeated)
-				operation_end_because(pending, DCS_UNKNOWN,
-									  "request to %s was sent twice, and the first may have succeeded",
-									  operation->link->wire->title);
+				operation_end_because(
+					pending, DCS_UNKNOWN,
+					"request to %s was sent twice, and the first may have succeeded",
+					operation->link->wire->title);
 			else
 				operation_end(pending, DCS_LOST_RACE, 0, NULL);
 			break;

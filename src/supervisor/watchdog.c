@@ -65,9 +65,10 @@ watchdog_close(Watchdog *watchdog)
 {
 	if (stop(watchdog))
 		return true;
-	log_format(LOG_LEVEL_WARNING,
-			   "watchdog \"%s\" will reset this node in %d s unless the supervisor is started again",
-			   watchdog->opened.device, watchdog->timeout_s);
+	log_format(
+		LOG_LEVEL_WARNING,
+		"watchdog \"%s\" will reset this node in %d s unless the supervisor is started again",
+		watchdog->opened.device, watchdog->timeout_s);
 	close(watchdog->fd);
 	watchdog->is_open = false;
 	return false;
@@ -81,7 +82,8 @@ looks_usable(const WatchdogSettings *wanted, Error *error)
 
 	if (stat(wanted->device, &st) != 0 || access(wanted->device, W_OK) != 0)
 		return error_set(error, "%s", strerror(errno));
-	return wanted->is_stand_in || S_ISCHR(st.st_mode) || error_set(error, "it is not a character device");
+	return wanted->is_stand_in || S_ISCHR(st.st_mode) ||
+		   error_set(error, "it is not a character device");
 }
 
 /* Open it, unless it could not be stopped, and set its timeout. */
@@ -161,7 +163,8 @@ watchdog_keep(Watchdog *watchdog, const Settings *settings, bool is_wanted, int6
 		watchdog->retry_ms = 0;
 	error_clear(&error);
 	if (wanted->mode != WATCHDOG_OFF && !watchdog_has_failed(watchdog) &&
-		(!watchdog->is_open || (is_same_device && wanted->timeout_s != watchdog->opened.timeout_s)) &&
+		(!watchdog->is_open ||
+		 (is_same_device && wanted->timeout_s != watchdog->opened.timeout_s)) &&
 		(!looks_usable(wanted, &error) || (is_wanted && !start(watchdog, settings, &error))))
 		fail(watchdog, settings, &error, now_ms);
 	if (watchdog->is_open && !ping(watchdog, now_ms, &error))
@@ -174,8 +177,7 @@ watchdog_keep(Watchdog *watchdog, const Settings *settings, bool is_wanted, int6
 int64_t
 watchdog_interval_ms(const Watchdog *watchdog)
 {
-	return watchdog->is_open ? (int64_t) watchdog->timeout_s * 1000 / PINGS_IN_TIMEOUT
-							 : INT64_MAX;
+	return watchdog->is_open ? (int64_t) watchdog->timeout_s * 1000 / PINGS_IN_TIMEOUT : INT64_MAX;
 }
 
 /* Is it configured and of no use?  watchdog->problem says why. */

@@ -97,7 +97,7 @@ typedef struct FakeEtcd
 	bool always_starts; /* http_start() never fails */
 	bool has_users;
 	bool is_full; /* refuses every transaction with a put */
-	int token; /* the one that is good */
+	int token;	  /* the one that is good */
 	int n_requests;
 	int n_watches;
 	int n_cancels;			  /* each closes a connection */

@@ -191,8 +191,7 @@ written(Errand *errand, const HttpAnswer *http, json_t *json)
 	else if (http->status != 409)
 		errand_refused(errand, http, json);
 	else if (strstr(why, "lock delay") != NULL)
-		errand_fail(errand, WIRE_BUSY,
-					"Consul's lock delay for key \"%s\" has not expired yet",
+		errand_fail(errand, WIRE_BUSY, "Consul's lock delay for key \"%s\" has not expired yet",
 					write->key);
 	else if (strstr(why, "invalid session") != NULL)
 		errand_fail(errand, WIRE_UNLEASED, "%s", why);
@@ -362,7 +361,8 @@ leader_told(Errand *errand, const HttpAnswer *http, json_t *json)
 	if (ttl_ms < ELECTION_MS && ttl_ms < 2 * consul->session_ttl_ms)
 		snprintf(errand->answer.problem, DCS_PROBLEM_MAX,
 				 "ttl is too short for Consul: an election among its servers can stop writes, and "
-				 "its session_ttl_min delays a failover for %" PRId64 " s anyway; run \"patroni_ctl "
+				 "its session_ttl_min delays a failover for %" PRId64
+				 " s anyway; run \"patroni_ctl "
 				 "edit-config --set ttl=30\"",
 				 2 * consul->session_ttl_ms / 1000);
 	else

@@ -204,8 +204,7 @@ write_key(Errand *errand)
 	}
 	if (is_leader && old == NULL && write->value != NULL && leader_may_be_relied_on(errand))
 	{
-		errand_fail(errand, WIRE_BUSY,
-					"the last leader's lease may still be valid");
+		errand_fail(errand, WIRE_BUSY, "the last leader's lease may still be valid");
 		return;
 	}
 	if (is_leader && old != NULL)
