@@ -95,9 +95,15 @@ my ($standby_host) = reverse grep { $_ ne $primary_host } map { $store->host($_)
 $store->put('members/a', qq({"conn_url":"postgres://$primary_host:5432/postgres"}));
 $store->put('members/b', qq({"conn_url":"postgres://$standby_host:5432/postgres"}));
 $store->put(leader => 'a');
-ok( $cluster->wait_for('the leadership moves', sub { leader_host() eq $standby_host }, every_ms => 500),
+$store->put(renewal => 'the last one');
+
+# Longer than patroni_store needs to see a primary and move the leadership.
+sleep 23;
+unlike(join('', map { PatroniCluster::slurp($cluster->log_beside("store-node$_")) } 1 .. 3),
+	qr/moved etcd's leadership/, "etcd's leadership stays while the primary does not renew its lease");
+ok( $cluster->wait_for('the leadership moves', sub { $store->put(renewal => 'a new one'); leader_host() eq $standby_host }, every_ms => 500),
 	"etcd's leadership moves from the primary's host to a standby's");
-$store->put($_) for qw(members/a members/b leader);
+$store->put($_) for qw(members/a members/b leader renewal);
 
 # The third node is a witness, and the cluster will need its vote.
 my ($primary, $standby) = start_writing($cluster);

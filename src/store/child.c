@@ -193,6 +193,45 @@ unset_variable_of(const char *option)
 	unsetenv(name);
 }
 
+static void
+copy_log(void)
+{
+	char *line = NULL;
+	size_t size = 0;
+
+	while (getline(&line, &size, stdin) > 0)
+		if (strstr(line, "grpc: Server.processUnaryRPC failed to write status") == NULL)
+			fputs(line, stderr);
+}
+
+/*
+ * Send this process's standard error through a child that drops one message.  gRPC prints it
+ * as a warning, regardless of --log-level, when a client has cancelled a request.  The child
+ * exits when etcd does.  If it cannot be created, nothing is dropped.
+ */
+static void
+filter_log(void)
+{
+	int ends[2];
+	pid_t pid;
+
+	if (pipe2(ends, O_CLOEXEC) != 0)
+		return;
+	pid = fork();
+	if (pid == 0)
+	{
+		signal(SIGINT, SIG_IGN);
+		signal(SIGTERM, SIG_IGN);
+		signal(SIGHUP, SIG_IGN);
+		(void) dup2(ends[0], STDIN_FILENO);
+		closefrom(STDERR_FILENO + 1);
+		copy_log();
+		_exit(0);
+	}
+	if (pid > 0)
+		(void) dup2(ends[1], STDERR_FILENO);
+}
+
 /* Returns only if it cannot be run. */
 static void
 run_etcd(const Keeper *keeper, const json_t *members)
@@ -234,6 +273,7 @@ run_etcd(const Keeper *keeper, const json_t *members)
 	/* its own servers are not behind a proxy */
 	setenv("NO_PROXY", "*", 1);
 	local_config_scrub_environment();
+	filter_log();
 	execvp("etcd", arguments);
 }
 

@@ -85,25 +85,40 @@ keeper_rest(Keeper *keeper, int wait_ms)
 
 /* ---------------------------------------------------------------- while etcd runs */
 
+/* What etcd's leader knows of a primary on its own host. */
+typedef struct PrimaryWatch
+{
+	int64_t due_ms;	  /* of the next check */
+	int64_t since_ms; /* when it was first seen; 0 = there is none */
+	uint64_t renewal; /* at the last check */
+} PrimaryWatch;
+
 /*
- * Move etcd's leadership away if this host runs a primary.  That must be seen twice in a
- * row, so that the transfer does not fall into a failover.  Returns whether it was seen.
+ * Move etcd's leadership away if this host has run a primary for a while, and that has just
+ * renewed its lease.  The transfer restarts all leases, so it would delay the failover from a
+ * primary that is dead.
  */
-static bool
-keep_leadership_away(Keeper *keeper, bool was_seen)
+static void
+keep_leadership_away(Keeper *keeper, PrimaryWatch *watch)
 {
 	StoreAdmin *admin = &keeper->admin;
-	int target = leadership_find_target(admin);
+	uint64_t before = watch->renewal;
+	int target = leadership_find_target(admin, &watch->renewal);
 
-	if (target < 0 || !was_seen)
-		return target >= 0;
+	if (target >= 0 && watch->since_ms == 0)
+		watch->since_ms = clock_now_ms();
+	if (target >= 0 &&
+		(clock_now_ms() < watch->since_ms + LEADERSHIP_EVERY_MS || watch->renewal <= before))
+		return;
+	*watch = (PrimaryWatch){ .due_ms = clock_now_ms() + LEADERSHIP_EVERY_MS };
+	if (target < 0)
+		return;
 	if (leadership_transfer(admin, target))
 		log_format(LOG_LEVEL_LOG, "moved etcd's leadership to \"%s\": this host runs a primary",
 				   admin->store.voters[target].peer);
 	else
 		keeper_say(keeper, LOG_LEVEL_LOG, admin->error.message, NULL,
 				   "could not move etcd's leadership");
-	return false;
 }
 
 /* Until etcd has exited or must be stopped.  Returns whether it ever responded. */
@@ -113,8 +128,7 @@ watch_etcd(Keeper *keeper)
 	StoreAdmin *admin = &keeper->admin;
 	int64_t silent_ms = 0; /* since then only the other servers answer; 0 = not so */
 	int64_t room_ms = 0;
-	int64_t leadership_ms = 0;
-	bool leads_beside_primary = false;
+	PrimaryWatch primary = { 0 };
 	bool has_answered = false;
 	bool votes = false;
 	VoterState state;
@@ -156,12 +170,9 @@ watch_etcd(Keeper *keeper)
 			marker_write(&keeper->marker);
 		disk_fill_reserve();
 		if (!state.leads)
-			leads_beside_primary = false;
-		else if (clock_now_ms() >= leadership_ms)
-		{
-			leads_beside_primary = keep_leadership_away(keeper, leads_beside_primary);
-			leadership_ms = clock_now_ms() + LEADERSHIP_EVERY_MS;
-		}
+			primary.since_ms = 0;
+		else if (clock_now_ms() >= primary.due_ms)
+			keep_leadership_away(keeper, &primary);
 		if ((state.is_full || state.size_bytes > state.used_bytes + WASTE_BYTES) &&
 			clock_now_ms() >= room_ms)
 		{

@@ -89,7 +89,7 @@ extern bool child_is_alive(Keeper *keeper);
 extern void child_stop(Keeper *keeper, int signal_number);
 
 /* leadership.c */
-extern int leadership_find_target(StoreAdmin *admin);
+extern int leadership_find_target(StoreAdmin *admin, uint64_t *renewal);
 extern bool leadership_transfer(StoreAdmin *admin, int voter) MUST_CHECK;
 
 #endif /* PATRONI_STORE_KEEPER_H */

@@ -28,7 +28,10 @@ typedef enum HostUse
 	HOST_HAS_STANDBY,
 } HostUse;
 
-/* All keys of all clusters as an object of texts; the caller's.  NULL: no answer. */
+/*
+ * All keys of all clusters as an object of texts; the caller's.  A key "renewal" has its
+ * revision in place of its value.  NULL: no answer.
+ */
 static json_t *
 read_keys(StoreAdmin *admin)
 {
@@ -45,8 +48,11 @@ read_keys(StoreAdmin *admin)
 	{
 		char *name = base64_decode(text_of(item, "key"), NULL);
 		char *value = base64_decode(text_of(item, "value"), NULL);
+		const char *last = name != NULL ? strrchr(name, '/') : NULL;
 
-		if (name != NULL && value != NULL)
+		if (last != NULL && strcmp(last, "/renewal") == 0)
+			(void) json_object_set_new(keys, name, json_string(text_of(item, "mod_revision")));
+		else if (name != NULL && value != NULL)
 			(void) json_object_set_new(keys, name, json_string(value));
 		free(name);
 		free(value);
@@ -69,8 +75,9 @@ member_is_on(const char *member_text, const Voter *voter)
 	return is_on;
 }
 
+/* For a primary, "*renewal" is the revision of its last renewal; 0 = it records none. */
 static HostUse
-host_use(json_t *keys, const Voter *voter)
+host_use(json_t *keys, const Voter *voter, uint64_t *renewal)
 {
 	HostUse use = HOST_IS_WITNESS;
 	const char *name;
@@ -79,13 +86,17 @@ host_use(json_t *keys, const Voter *voter)
 	json_object_foreach(keys, name, value)
 	{
 		const char *members = strstr(name, "/members/");
-		char leader_key[1024];
+		char key[1024];
 
 		if (members == NULL || !member_is_on(json_string_value(value), voter))
 			continue;
-		snprintf(leader_key, sizeof(leader_key), "%.*s/leader", (int) (members - name), name);
-		if (strcmp(text_of(keys, leader_key), members + strlen("/members/")) == 0)
+		snprintf(key, sizeof(key), "%.*s/leader", (int) (members - name), name);
+		if (strcmp(text_of(keys, key), members + strlen("/members/")) == 0)
+		{
+			snprintf(key, sizeof(key), "%.*s/renewal", (int) (members - name), name);
+			*renewal = strtoull(text_of(keys, key), NULL, 10);
 			return HOST_HAS_PRIMARY;
+		}
 		use = HOST_HAS_STANDBY;
 	}
 	return use;
@@ -93,23 +104,25 @@ host_use(json_t *keys, const Voter *voter)
 
 /*
  * For the host of etcd's leader: the voter that should lead instead, as an index into the
- * settings.  -1: no primary runs here, or no other voter is suitable.
+ * settings.  -1: no primary runs here, or no other voter is suitable.  Otherwise "*renewal"
+ * is set to a number that grows whenever that primary renews its lease.
  */
 int
-leadership_find_target(StoreAdmin *admin)
+leadership_find_target(StoreAdmin *admin, uint64_t *renewal)
 {
 	const OwnStore *store = &admin->store;
 	json_t *keys = read_keys(admin);
 	HostUse best_use = HOST_HAS_PRIMARY;
 	VoterState self;
 	VoterState other;
+	uint64_t unused;
 	int best = -1;
 
-	if (keys != NULL && host_use(keys, &store->voters[store->self]) == HOST_HAS_PRIMARY &&
+	if (keys != NULL && host_use(keys, &store->voters[store->self], renewal) == HOST_HAS_PRIMARY &&
 		admin_look(admin, store->self, &self))
 		for (int i = 0; i < store->n_voters; i++)
 		{
-			HostUse use = host_use(keys, &store->voters[i]);
+			HostUse use = host_use(keys, &store->voters[i], &unused);
 
 			if (use > best_use && admin_look(admin, i, &other) && !other.is_learner &&
 				other.raft_index + LAG_MAX >= self.raft_index)
