@@ -13,7 +13,6 @@
 #include "daemon/marker.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +20,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "daemon/log.h"
 
 #define DEFAULT_DIRECTORY "/var/lib/patroni_bgw"
@@ -86,7 +86,6 @@ marker_write(Marker *marker)
 {
 	char directory[PATH_MAX];
 	Error error;
-	int fd;
 
 	if (marker->is_written)
 		return;
@@ -104,9 +103,5 @@ marker_write(Marker *marker)
 		return;
 	}
 	memcpy(directory, marker->path, sizeof(directory));
-	fd = open(dirname(directory), O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return;
-	(void) fsync(fd);
-	close(fd);
+	(void) !directory_sync(dirname(directory), NULL);
 }

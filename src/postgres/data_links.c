@@ -204,17 +204,15 @@ static bool
 is_server(const char *pid)
 {
 	char path[64];
-	char name[32] = "";
-	FILE *file;
+	char *name;
+	bool is_server;
 
 	snprintf(path, sizeof(path), "/proc/%.20s/comm", pid);
-	file = fopen(path, "re");
-	if (file == NULL)
-		return false;
-	if (fgets(name, sizeof(name), file) == NULL)
-		name[0] = '\0';
-	fclose(file);
-	return strcmp(name, "postgres\n") == 0 || strcmp(name, "postmaster\n") == 0;
+	name = file_read(path, 64, NULL);
+	is_server =
+		name != NULL && (strcmp(name, "postgres\n") == 0 || strcmp(name, "postmaster\n") == 0);
+	free(name);
+	return is_server;
 }
 
 /* Does the server in that data directory use the target, or a part or the whole of it? */

@@ -281,15 +281,6 @@ data_mark_is_unfinished(DataMark mark)
 	return mark != DATA_MARK_NONE;
 }
 
-/* The source's timeline in the mark of a rewind; 0 = there is none, or it is not known. */
-uint32_t
-data_mark_timeline(const char *data_directory)
-{
-	Mark mark;
-
-	return valid_mark(data_directory, &mark) == DATA_MARK_REWIND ? mark.timeline : 0;
-}
-
 /*
  * Show that pg_rewind is running, until the returned descriptor is closed or the process ends.
  * Returns -1 if the directory cannot be locked; it then counts as empty already meanwhile.

@@ -1,21 +1,16 @@
 /*-------------------------------------------------------------------------
  *
  * files.c
- *      Reading and replacing whole files, option lists, and pieces of the
- *      settings document.
+ *      Paths, option lists, and pieces of the settings document.
  *
  *-------------------------------------------------------------------------
  */
 #include "postgres/postgres_files.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 /* "<directory>/<name>"; false when it does not fit. */
 bool
@@ -37,69 +32,6 @@ path_beside(char path[PATH_MAX], const char *data_directory, const char *suffix)
 	return snprintf(path, PATH_MAX, "%.*s%s", (int) length, data_directory, suffix) < PATH_MAX;
 }
 
-/* A whole file as text; NULL and errno (EFBIG when larger than "max"). */
-char *
-file_read(const char *path, size_t max, size_t *length)
-{
-	int			fd = open(path, O_RDONLY | O_CLOEXEC);
-	struct stat st;
-	char	   *text = NULL;
-	size_t		used = 0;
-	size_t		room = 0;
-	int			saved;
-
-	if (fd < 0)
-		return NULL;
-	if (fstat(fd, &st) != 0)
-		goto failed;
-	if (S_ISDIR(st.st_mode))
-	{
-		errno = EISDIR;
-		goto failed;
-	}
-	room = (st.st_size > 0 && (size_t) st.st_size < max) ? (size_t) st.st_size + 1 : 4096;
-	for (;;)
-	{
-		ssize_t		got;
-		char	   *larger;
-
-		if (text == NULL || used == room)
-		{
-			if (text != NULL)
-				room *= 2;
-			larger = realloc(text, room + 1);
-			if (larger == NULL)
-				goto failed;
-			text = larger;
-		}
-		got = read(fd, text + used, room - used);
-		if (got < 0 && errno == EINTR)
-			continue;
-		if (got < 0)
-			goto failed;
-		if (got == 0)
-			break;
-		used += (size_t) got;
-		if (used > max)
-		{
-			errno = EFBIG;
-			goto failed;
-		}
-	}
-	close(fd);
-	text[used] = '\0';
-	if (length != NULL)
-		*length = used;
-	return text;
-
-failed:
-	saved = errno;
-	free(text);
-	close(fd);
-	errno = saved;
-	return NULL;
-}
-
 /* The state of a process as /proc shows it, and its parent unless NULL; both 0: there is none. */
 char
 process_look(pid_t pid, pid_t *parent)
@@ -119,100 +51,6 @@ process_look(pid_t pid, pid_t *parent)
 		*parent = state == 0 ? 0 : parent_pid;
 	free(text);
 	return state;
-}
-
-/* Make the names in a directory durable. */
-bool
-directory_sync(const char *path, Error *error)
-{
-	int			fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-	if (fd < 0)
-		return error_set(error, "could not open directory \"%s\": %s", path, strerror(errno));
-	if (fsync(fd) != 0 && errno != EINVAL && errno != EBADF)
-	{
-		error_set(error, "could not sync directory \"%s\": %s", path, strerror(errno));
-		close(fd);
-		return false;
-	}
-	close(fd);
-	return true;
-}
-
-static bool
-write_all(int fd, const char *content, size_t length)
-{
-	while (length > 0)
-	{
-		ssize_t		put = write(fd, content, length);
-
-		if (put < 0 && errno == EINTR)
-			continue;
-		if (put <= 0)
-			return false;
-		content += put;
-		length -= (size_t) put;
-	}
-	return true;
-}
-
-/*
- * Replace a file so that a reader and a crash see the old or the new content,
- * nothing between.  A symbolic link stays and what it points to is replaced.
- * The same content and mode are left as they are.
- */
-bool
-file_replace(const char *path, const char *content, size_t length, mode_t mode, Error *error)
-{
-	char		target[PATH_MAX];
-	char		temporary[PATH_MAX + 16];
-	char	   *slash;
-	size_t		old_length = 0;
-	char	   *old;
-	struct stat st;
-	int			fd;
-
-	if (realpath(path, target) == NULL)
-	{
-		if (errno != ENOENT || strlen(path) >= sizeof(target))
-			return error_set(error, "could not resolve \"%s\": %s", path, strerror(errno));
-		memcpy(target, path, strlen(path) + 1);
-	}
-	old = file_read(target, 16 * 1024 * 1024, &old_length);
-	if (old != NULL && old_length == length && memcmp(old, content, length) == 0 &&
-		stat(target, &st) == 0 && (st.st_mode & 07777) == mode)
-	{
-		free(old);
-		return true;
-	}
-	free(old);
-
-	snprintf(temporary, sizeof(temporary), "%s.patroni-new", target);
-	if (unlink(temporary) != 0 && errno != ENOENT)
-		return error_set(error, "could not remove file \"%s\": %s", temporary, strerror(errno));
-	fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-	if (fd < 0)
-		return error_set(error, "could not create file \"%s\": %s", temporary, strerror(errno));
-	if (!write_all(fd, content, length) || fchmod(fd, mode) != 0 || fsync(fd) != 0)
-	{
-		error_set(error, "could not write file \"%s\": %s", temporary, strerror(errno));
-		close(fd);
-		unlink(temporary);
-		return false;
-	}
-	close(fd);
-	if (rename(temporary, target) != 0)
-	{
-		error_set(error, "could not rename file \"%s\" to \"%s\": %s",
-				  temporary, target, strerror(errno));
-		unlink(temporary);
-		return false;
-	}
-	slash = strrchr(target, '/');
-	if (slash == NULL)
-		return directory_sync(".", error);
-	slash[slash == target ? 1 : 0] = '\0';
-	return directory_sync(target, error);
 }
 
 /* A value of the settings document; the path ends at the first NULL. */

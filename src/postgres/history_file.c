@@ -202,41 +202,25 @@ write_file(const char *data_directory, uint32_t timeline, const char *text, size
 {
 	char		path[PATH_MAX];
 	char		temporary[PATH_MAX + 40];
-	char		directory[PATH_MAX];
-	FILE	   *file;
-	int			fd;
+	NewFile		file = {.path = path, .temporary = temporary, .is_exclusive = true};
+	char	   *content;
 	bool		ok;
 
-	if (!history_path(data_directory, timeline, path) ||
-		!path_join(directory, sizeof(directory), data_directory, "pg_wal"))
+	if (!history_path(data_directory, timeline, path))
 		return error_set(error, "data directory name is too long");
 	if (access(path, F_OK) == 0)
 		return true;
-	snprintf(temporary, sizeof(temporary), "%s/patroni.%08X.tmp", directory, timeline);
-	unlink(temporary);
-	fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW,
-			  data_directory_file_mode(data_directory));
-	file = fd < 0 ? NULL : fdopen(fd, "w");
-	if (file == NULL)
-	{
-		error_set(error, "could not create file \"%s\": %s", temporary, strerror(errno));
-		if (fd >= 0)
-			close(fd);
-		return false;
-	}
-	fwrite(text, 1, length, file);
-	if (length > 0 && text[length - 1] != '\n')
-		fputc('\n', file);
-	fputs(last_line, file);
-	ok = fflush(file) == 0 && !ferror(file) && fsync(fd) == 0;
-	ok = fclose(file) == 0 && ok;
-	if (!ok)
-		error_set(error, "could not write file \"%s\": %s", temporary, strerror(errno));
-	/* link(), not rename(): a real file that came in between is kept */
-	else if (link(temporary, path) != 0 && errno != EEXIST)
-		ok = error_set(error, "could not create file \"%s\": %s", path, strerror(errno));
-	unlink(temporary);
-	return ok && directory_sync(directory, error);
+	snprintf(temporary, sizeof(temporary), "%s/pg_wal/patroni.%08X.tmp", data_directory, timeline);
+	if (asprintf(&content, "%.*s%s%s", (int) length, text,
+				 length > 0 && text[length - 1] != '\n' ? "\n" : "", last_line) < 0)
+		return error_set(error, "out of memory");
+	file.content = content;
+	file.length = strlen(content);
+	file.mode = data_directory_file_mode(data_directory);
+	/* a real file that came in between is kept */
+	ok = file_write(&file, error) || (errno == EEXIST && access(path, F_OK) == 0);
+	free(content);
+	return ok;
 }
 
 /*

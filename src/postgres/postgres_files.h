@@ -3,7 +3,7 @@
  * postgres_files.h
  *      Parts of src/postgres that the supervisor's tasks need beyond
  *      postgres_dir.h: details of pg_control, conninfo pieces, option lists,
- *      whole-file reading and replacing, the end of a WAL record.
+ *      paths, the end of a WAL record.
  *
  *-------------------------------------------------------------------------
  */
@@ -16,7 +16,7 @@
 
 #include <jansson.h>
 
-#include "base/error.h"
+#include "base/file.h"
 #include "config/settings.h"
 #include "ha/ha.h"
 
@@ -72,13 +72,7 @@ extern Lsn	wal_end_after_switch(const char *data_directory, uint32_t timeline, L
 
 /* --- files --- */
 
-/* Whole text file, at most "max" bytes; malloc'ed, NUL-terminated.  NULL and errno. */
-extern char *file_read(const char *path, size_t max, size_t *length);
 extern char process_look(pid_t pid, pid_t *parent);
-/* Replace durably and atomically; nothing is written when the content is the same. */
-extern bool file_replace(const char *path, const char *content, size_t length, mode_t mode,
-						 Error *error) MUST_CHECK;
-extern bool directory_sync(const char *path, Error *error) MUST_CHECK;
 /* "<directory>/<name>"; false: too long. */
 extern bool path_join(char *path, size_t size, const char *directory, const char *name) MUST_CHECK;
 extern bool path_beside(char path[PATH_MAX], const char *data_directory, const char *suffix) MUST_CHECK;
@@ -99,7 +93,6 @@ typedef enum DataMark
 
 extern bool data_mark_set(const char *data_directory, DataMark purpose, uint32_t timeline);
 extern DataMark data_mark_get(const char *data_directory);
-extern uint32_t data_mark_timeline(const char *data_directory);
 extern void data_mark_touch(const char *data_directory);
 extern bool data_mark_covers(const char *data_directory, const char *path);
 extern bool data_mark_is_unfinished(DataMark mark);

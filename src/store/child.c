@@ -27,6 +27,7 @@
 #include <event2/http.h>
 #include <openssl/ssl.h>
 
+#include "base/file.h"
 #include "cluster/ascii.h"
 #include "cluster/text.h"
 #include "dcs/errand.h"
@@ -38,18 +39,9 @@
 static bool
 write_file(const char *name, const char *text, Error *error)
 {
-	int fd = open(name, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
-	bool ok;
-
-	if (fd >= 0)
-		errno = ENOSPC; /* a short write does not set it */
-	ok = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t) strlen(text);
-	if (!ok)
-		error_set(error, "could not write file \"%s\" in \"raft.data_dir\": %s", name,
-				  strerror(errno));
-	if (fd >= 0)
-		close(fd);
-	return ok;
+	return file_replace(name, text, strlen(text), 0600, NULL) ||
+		   error_set(error, "could not write file \"%s\" in \"raft.data_dir\": %s", name,
+					 strerror(errno));
 }
 
 /* Write the certificates and the key that a child needs into the working directory. */

@@ -118,7 +118,7 @@ an_interrupted_rewind_counts_as_empty(void **state)
 	(void) state;
 	put("data/postmaster.opts", "", 100); /* the clock was set back since */
 	assert_true(data_mark_set(data, DATA_MARK_REWIND, 29));
-	assert_int_equal(data_mark_timeline(data), 29);
+	assert_int_equal(data_mark_get(data), DATA_MARK_REWIND);
 	assert_false(counts_as_empty());
 	close(lock);
 	assert_true(counts_as_empty());
@@ -193,7 +193,7 @@ without_a_file_the_mark_is_an_attribute(void **state)
 		return;
 	}
 	assert_true(data_mark_set(data, DATA_MARK_REWIND, 3));
-	assert_int_equal(data_mark_timeline(data), 3);
+	assert_int_equal(data_mark_get(data), DATA_MARK_REWIND);
 	assert_true(data_mark_set(data, DATA_MARK_CLONE, 0));
 	data_mark_touch(data);
 	assert_int_equal(data_mark_get(data), DATA_MARK_CLONE);
