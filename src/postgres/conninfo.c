@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/address.h"
 #include "cluster/application_name.h"
 #include "cluster/ascii.h"
 #include "postgres/postgres_files.h"
@@ -29,32 +30,16 @@ static bool
 parse_host(const char *text, size_t length, ConnTarget *target)
 {
 	const char *end = text + length;
-	const char *colon;
-	const char *host_end = end;
+	HostPort	address;
 
 	memset(target, 0, sizeof(*target));
-	if (length > 0 && text[0] == '[')
-	{
-		const char *bracket = memchr(text, ']', length);
-
-		if (bracket == NULL || (bracket + 1 < end && bracket[1] != ':'))
-			return false;
-		if (!url_decode(text + 1, (size_t) (bracket - text - 1), false, target->host, sizeof(target->host)))
-			return false;
-		colon = bracket + 1 < end ? bracket + 1 : NULL;
-	}
-	else
-	{
-		colon = memrchr(text, ':', length);
-		if (colon != NULL)
-			host_end = colon;
-		if (!url_decode(text, (size_t) (host_end - text), false, target->host, sizeof(target->host)))
-			return false;
-	}
-	if (colon != NULL && colon + 1 < end)
+	if (!address_split(text, length, &address) ||
+		!url_decode(address.host, address.host_length, false, target->host, sizeof(target->host)))
+		return false;
+	if (address.port_text != NULL && address.port_text < end)
 	{
 		char	   *after;
-		long		port = strtol(colon + 1, &after, 10);
+		long		port = strtol(address.port_text, &after, 10);
 
 		if (after != end || port < 1 || port > 65535)
 			return false;

@@ -23,6 +23,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/address.h"
+
 #define ENTRIES_MAX	   SETTINGS_ALLOWLIST_MAX
 #define NAMES_MAX	   (SETTINGS_ALLOWLIST_MAX + CLUSTER_MEMBERS_MAX)
 #define NAME_ADDRESSES 8
@@ -240,21 +242,10 @@ lookup_end(Name *name, int64_t now_ms)
 static bool
 url_host(const char *url, char *host, size_t size)
 {
-	const char *start = strstr(url, "://");
-	size_t length;
+	HostPort address;
 
-	if (start == NULL)
-		return false;
-	start += 3;
-	if (*start == '[')
-		length = strcspn(++start, "]");
-	else
-		length = strcspn(start, ":/");
-	if (length == 0 || length >= size)
-		return false;
-	memcpy(host, start, length);
-	host[length] = '\0';
-	return true;
+	return address_of_url(url, &address) &&
+		   (size_t) snprintf(host, size, "%.*s", (int) address.host_length, address.host) < size;
 }
 
 /* ------------------------------------------------------------------------

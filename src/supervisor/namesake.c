@@ -23,6 +23,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "daemon/log.h"
 #include "supervisor/supervisor_internal.h"
 
@@ -57,15 +58,13 @@ is_local(const char *url)
 {
 	struct addrinfo wanted = { .ai_family = AF_UNSPEC, .ai_socktype = SOCK_DGRAM };
 	struct addrinfo *found = NULL;
-	const char *begin = strstr(url, "://");
+	HostPort address;
 	char host[256];
 	bool is_own = false;
 
-	begin = begin == NULL ? url : begin + 3;
-	if (*begin == '[')
-		snprintf(host, sizeof(host), "%.*s", (int) strcspn(begin + 1, "]"), begin + 1);
-	else
-		snprintf(host, sizeof(host), "%.*s", (int) strcspn(begin, ":/?#"), begin);
+	if (!address_of_url(url, &address))
+		return false;
+	snprintf(host, sizeof(host), "%.*s", (int) address.host_length, address.host);
 	if (getaddrinfo(host, NULL, &wanted, &found) != 0)
 		return false;
 	for (const struct addrinfo *at = found; at != NULL && !is_own; at = at->ai_next)
