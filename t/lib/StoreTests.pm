@@ -84,8 +84,11 @@ sub test_faults
 	$cluster->switch_to($cluster->wait_until_synchronous->[0]);
 	my ($leader) = settle($cluster, 'a switchover');
 
+	$cluster->wait_for('the roster has both', sub { keys %{ $cluster->key_json('roster') // {} } >= 2 });
 	$leader->kill9;
-	$cluster->wait_for_leader(not => $leader);
+	my $next = $cluster->wait_for_leader(not => $leader);
+	$cluster->is_soon(sub { join ' ', map { $_->{name} } grep { $_->{since} } @{ $next->rest('/overview')->{json}{health}{members} // [] } },
+		$leader->{name}, 'the dead member is reported as down');
 	$leader->start;
 	settle($cluster, 'a killed leader');
 
