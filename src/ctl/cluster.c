@@ -3,8 +3,9 @@
  * cluster.c
  *      A cluster as the keys of the store show it.
  *
- * The members' keys are kept as they were written besides what we understand
- * of them: tables show values that only their writer knows.
+ * Each group has the ClusterView that the members use.  Members, configuration and
+ * history are also kept as they were written, because the tables show values that
+ * only their writer knows, and any number of members.
  *-------------------------------------------------------------------------
  */
 #include "ctl/ctl.h"
@@ -62,42 +63,17 @@ take_member(CtlGroup *group, const char *name, const char *value)
 }
 
 static bool
-take_key(CtlGroup *group, const char *name, const ClusterKey *key)
+take_key(CtlGroup *group, const ClusterKey *key)
 {
-	if (strncmp(name, "members/", 8) == 0)
-		return strchr(name + 8, '/') != NULL || take_member(group, name + 8, key->value);
-	if (strcmp(name, "initialize") == 0)
-	{
-		group->has_initialize = true;
-		free(group->initialize);
-		group->initialize = strdup(key->value);
-		return group->initialize != NULL;
-	}
-	if (strcmp(name, "leader") == 0)
-		snprintf(group->leader, sizeof(group->leader), "%s", key->value);
-	else if (strcmp(name, "config") == 0)
-	{
+	cluster_view_apply(&group->view, key);
+	if (strncmp(key->name, "members/", 8) == 0)
+		return strchr(key->name + 8, '/') != NULL || take_member(group, key->name + 8, key->value);
+	if (strcmp(key->name, "initialize") == 0)
+		return (group->initialize = strdup(key->value)) != NULL;
+	if (strcmp(key->name, "config") == 0)
 		group->config = load_json(key->value, JSON_OBJECT);
-		group->config_version = key->version;
-	}
-	else if (strcmp(name, "history") == 0)
+	else if (strcmp(key->name, "history") == 0)
 		group->history = load_json(key->value, JSON_ARRAY);
-	else if (strcmp(name, "sync") == 0)
-		group->sync = load_json(key->value, JSON_OBJECT);
-	else if (strcmp(name, "failover") == 0)
-	{
-		failover_from_text(&group->failover, key->value);
-		group->failover.version = key->version;
-	}
-	else if (strcmp(name, "status") == 0)
-	{
-		json_t *status = load_json(key->value, JSON_OBJECT);
-
-		group->optime = (Lsn) json_integer_value(json_object_get(status, "optime"));
-		json_decref(status);
-	}
-	else if (strcmp(name, "optime/leader") == 0)
-		group->legacy_optime = (Lsn) strtoull(key->value, NULL, 10);
 	return true;
 }
 
@@ -114,6 +90,7 @@ find_group(CtlCluster *cluster, int number)
 		return NULL;
 	cluster->groups = groups;
 	memset(&groups[cluster->n_groups], 0, sizeof(CtlGroup));
+	cluster_view_init(&groups[cluster->n_groups].view);
 	groups[cluster->n_groups].number = number;
 	return &groups[cluster->n_groups++];
 }
@@ -134,18 +111,16 @@ compare_members(const void *a, const void *b)
 static void
 group_finish(CtlGroup *group)
 {
-	if (group->optime == 0)
-		group->optime = group->legacy_optime;
 	if (group->n_members > 0)
 		qsort(group->members, (size_t) group->n_members, sizeof(CtlMember), compare_members);
-	if (group->leader[0] == '\0')
+	if (group->view.leader[0] == '\0')
 		return;
-	group->leader_member = group_find_member(group, group->leader);
+	group->leader_member = group_find_member(group, group->view.leader);
 	if (group->leader_member == NULL)
 	{
 		member_init(&group->bare_leader.known);
 		snprintf(group->bare_leader.known.name, sizeof(group->bare_leader.known.name), "%s",
-				 group->leader);
+				 group->view.leader);
 		group->bare_leader.data = json_pack("{}");
 		group->leader_member = &group->bare_leader;
 	}
@@ -161,7 +136,6 @@ take_all_keys(Ctl *ctl, CtlCluster *cluster)
 		return false;
 	for (int i = 0; store_key(cluster->store, i, &key); i++)
 	{
-		const char *name = key.name;
 		CtlGroup *group = &cluster->groups[0];
 
 		if (key.value == NULL)
@@ -169,14 +143,14 @@ take_all_keys(Ctl *ctl, CtlCluster *cluster)
 		if (all_groups)
 		{
 			char *rest;
-			long number = strtol(name, &rest, 10);
+			long number = strtol(key.name, &rest, 10);
 
-			if (!isdigit((unsigned char) name[0]) || *rest != '/' || number > 1000000)
+			if (!isdigit((unsigned char) key.name[0]) || *rest != '/' || number > 1000000)
 				continue;
 			group = find_group(cluster, (int) number);
-			name = rest + 1;
+			key.name = rest + 1;
 		}
-		if (group == NULL || !take_key(group, name, &key))
+		if (group == NULL || !take_key(group, &key))
 			return false;
 	}
 	qsort(cluster->groups, (size_t) cluster->n_groups, sizeof(CtlGroup), compare_groups);
@@ -252,7 +226,7 @@ cluster_unload(CtlCluster *cluster)
 		free(group->initialize);
 		json_decref(group->config);
 		json_decref(group->history);
-		json_decref(group->sync);
+		cluster_view_free(&group->view);
 	}
 	free(cluster->groups);
 	store_close(cluster->store);
@@ -291,25 +265,6 @@ group_is_standby_cluster(const CtlGroup *group)
 
 		if (value != NULL && !json_is_null(value) && !format_is_empty(value))
 			return true;
-	}
-	return false;
-}
-
-/* Is the member one of the synchronous standbys? */
-bool
-group_sync_names(const CtlGroup *group, const char *name)
-{
-	const char *p = json_string_value(json_object_get(group->sync, "sync_standby"));
-
-	while (p != NULL && *p != '\0')
-	{
-		size_t length;
-
-		p += strspn(p, ", ");
-		length = strcspn(p, ", ");
-		if (length == strlen(name) && strncmp(p, name, length) == 0)
-			return true;
-		p += length;
 	}
 	return false;
 }
@@ -369,7 +324,7 @@ members_of_role(const CtlCluster *cluster, const char *role, CtlMembers *members
 			continue;
 		}
 		for (int j = 0; j < group->n_members; j++)
-			if (is_any || strcmp(group->members[j].known.name, group->leader) != 0)
+			if (is_any || strcmp(group->members[j].known.name, group->view.leader) != 0)
 				members_add(members, &group->members[j]);
 	}
 }

@@ -126,13 +126,11 @@ read_dynamic_settings(VerdictFacts *facts, const CtlGroup *group)
 
 /* Fill in what the DCS and the leader say. */
 static void
-read_cluster(Ctl *ctl, const CtlCluster *cluster, VerdictFacts *facts, ClusterView *view,
-			 LeaderReport *leader)
+read_cluster(Ctl *ctl, const CtlCluster *cluster, VerdictFacts *facts, LeaderReport *leader)
 {
+	const ClusterView *view = &cluster->groups[0].view;
 	ClusterKey key;
 
-	for (int i = 0; store_key(cluster->store, i, &key); i++)
-		cluster_view_apply(view, &key);
 	facts->view = view;
 	facts->is_dcs_reachable = true;
 	facts->roster = cluster_find_key(cluster, ROSTER_KEY, &key) ? key.value : NULL;
@@ -150,7 +148,6 @@ judge(Ctl *ctl, const char *scope, const CtlCluster *cluster)
 	LeaderReport leader = { .contact = LEADER_NOT_ASKED };
 	VerdictFacts facts = { .scope = scope, .leader = &leader, .can_take_over = ha_can_take_over };
 	ServerSurvey *survey;
-	ClusterView view;
 	Settings settings;
 	Error error;
 	json_t *health;
@@ -165,15 +162,13 @@ judge(Ctl *ctl, const char *scope, const CtlCluster *cluster)
 	settings_free(&settings);
 	if (survey == NULL)
 		return NULL;
-	cluster_view_init(&view);
 	if (cluster != NULL)
-		read_cluster(ctl, cluster, &facts, &view, &leader);
+		read_cluster(ctl, cluster, &facts, &leader);
 	while (server_survey_is_running(survey))
 		wait_for_http(ctl->http);
 	facts.servers = server_survey_result(survey);
 	health = verdict_of(&facts);
 	json_decref(leader.status);
-	cluster_view_free(&view);
 	server_survey_free(survey);
 	return health;
 }

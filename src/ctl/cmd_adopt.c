@@ -183,7 +183,8 @@ wait_until_stopped(Ctl *ctl, CtlCluster **cluster)
 	while (read_again(ctl, cluster))
 	{
 		const CtlGroup *group = &(*cluster)->groups[0];
-		const char *name = group->members != NULL ? group->members[0].known.name : group->leader;
+		const char *name =
+			group->members != NULL ? group->members[0].known.name : group->view.leader;
 		const char *running = find_running(ctl, group);
 
 		if (running != NULL)
@@ -236,7 +237,7 @@ adopt(Ctl *ctl, CtlCluster **cluster, const char *directory)
 	if (!load_new_control(directory, &control))
 		return CTL_EXIT_ERROR;
 	snprintf(identifier, sizeof(identifier), "%" PRIu64, control.system_identifier);
-	if (group->has_initialize && strcmp(group->initialize, identifier) == 0)
+	if (group->view.has_initialize && strcmp(group->initialize, identifier) == 0)
 	{
 		printf("\"%s\" already belongs to the cluster: start its member\n", directory);
 		return CTL_EXIT_OK;
@@ -244,7 +245,7 @@ adopt(Ctl *ctl, CtlCluster **cluster, const char *directory)
 	if (!is_usable(directory, &control))
 		return CTL_EXIT_ERROR;
 	printf("Cluster %s will use \"%s\", system identifier %s, instead of %s.\n", ctl->scope,
-		   directory, identifier, group->has_initialize ? group->initialize : "none");
+		   directory, identifier, group->view.has_initialize ? group->initialize : "none");
 	if (upgraded_from == NULL)
 		printf("Transactions that are not in this data directory will be lost.\n");
 	if (!ctl->flags[OPTION_FORCE] && !ctl_confirm("Are you sure?"))
@@ -253,7 +254,8 @@ adopt(Ctl *ctl, CtlCluster **cluster, const char *directory)
 	if (!wait_until_stopped(ctl, cluster))
 		return CTL_EXIT_ERROR;
 	group = &(*cluster)->groups[0];
-	if (group->has_initialize && upgraded_from != NULL && !was_last_leader(group, upgraded_from))
+	if (group->view.has_initialize && upgraded_from != NULL &&
+		!was_last_leader(group, upgraded_from))
 		return CTL_EXIT_ERROR;
 	if (!replace_identifier(*cluster, identifier))
 		return CTL_EXIT_ERROR;

@@ -216,8 +216,8 @@ check_reasons(Check *check)
 	const Member *member = &check->member->known;
 	bool may_follow_on = check->member != check->group->leader_member && !member->tags.nofailover;
 	/* that one is not synchronous now is no fault */
-	bool is_spare = text_of(check->group->sync, "sync_standby")[0] != '\0' &&
-					!group_sync_names(check->group, member->name);
+	bool is_spare = check->group->view.sync.sync_standby != NULL &&
+					!sync_names_standby(&check->group->view.sync, member->name);
 	const json_t *row;
 	size_t i;
 

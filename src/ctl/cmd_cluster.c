@@ -151,12 +151,12 @@ confirm_removal(const CtlCluster *cluster, bool keeps_config)
 	free(answer);
 	if (!ok)
 		return ctl_refuse("You did not exactly type \"%s\"", aware);
-	if (cluster->groups[0].leader[0] == '\0')
+	if (cluster->groups[0].view.leader[0] == '\0')
 		return true;
 	answer = ctl_prompt("This cluster currently is healthy. "
 						"Please specify the leader name to continue",
 						NULL);
-	ok = strcmp(answer, cluster->groups[0].leader) == 0;
+	ok = strcmp(answer, cluster->groups[0].view.leader) == 0;
 	free(answer);
 	if (!ok)
 		ctl_fail("You did not specify the current leader of the cluster");
@@ -205,8 +205,8 @@ remove_keys(CtlCluster *cluster, bool keeps_config)
 				return false;
 			}
 		} while (n > 0);
-		if (cluster->groups[0].leader[0] != '\0' &&
-			store_write(cluster->store, DCS_RELEASE_LEADER, "leader", cluster->groups[0].leader, 0,
+		if (cluster->groups[0].view.leader[0] != '\0' &&
+			store_write(cluster->store, DCS_RELEASE_LEADER, "leader", cluster->groups[0].view.leader, 0,
 						&error) == DCS_UNKNOWN)
 			return ctl_refuse("could not remove the leader key: %s", error.message);
 		for (int i = 0; store_key(cluster->store, i, &key); i++)
@@ -238,7 +238,7 @@ prepare_config_for_restore(const CtlCluster *cluster)
 		text = json_dumps(group->config, JSON_COMPACT);
 		error_set(&error, "out of memory");
 		if (text != NULL)
-			outcome = store_write(cluster->store, DCS_PUT, "config", text, group->config_version, &error);
+			outcome = store_write(cluster->store, DCS_PUT, "config", text, group->view.config_seen, &error);
 		free(text);
 		if (outcome != DCS_DONE)
 			return ctl_refuse("could not remove \"pause\" and \"standby_cluster\" from the dynamic "

@@ -80,7 +80,7 @@ wait_for_role(Ctl *ctl, const char *name, const char *wanted)
 		state = json_string_value(json_object_get(status, "state"));
 		ctl_timestamp(now, true);
 		printf("%s cluster is unlocked: %s, leader role: %s, leader state: %s\n", now,
-			   cluster->groups[0].leader[0] == '\0' ? "True" : "False", role ? role : "None",
+			   cluster->groups[0].view.leader[0] == '\0' ? "True" : "False", role ? role : "None",
 			   state ? state : "None");
 		is_done = role != NULL && state != NULL && strcmp(state, "running") == 0 &&
 				  (strcmp(role, wanted) == 0 || (!is_demotion && strcmp(role, "master") == 0));
@@ -150,7 +150,7 @@ other_site_follows(Ctl *ctl, const CtlGroup *group, const json_t *status, RoleCh
 		return true;
 	}
 	if (change->own.lsn == 0)
-		return error_set(why, "leader %s does not report its WAL position", group->leader);
+		return error_set(why, "leader %s does not report its WAL position", group->view.leader);
 	return other_site_await(ctl, change->section, change->own.lsn, site) ||
 		   error_set(why, "its WAL stays at %X/%X, this cluster is at %X/%X", LSN_ARGS(site->lsn),
 					 LSN_ARGS(change->own.lsn));
@@ -235,7 +235,7 @@ report_demotion(Ctl *ctl, const CtlCluster *cluster, RoleChange *change)
 	end = standby_leader_position(ctl, cluster);
 	if (end.lsn == 0)
 	{
-		warn("Leader %s does not report where its WAL ends.", cluster->groups[0].leader);
+		warn("Leader %s does not report where its WAL ends.", cluster->groups[0].view.leader);
 		return;
 	}
 	printf("The WAL of cluster %s ends at %X/%X on timeline %u\n", cluster->name, LSN_ARGS(end.lsn),
@@ -345,8 +345,9 @@ may_change(Ctl *ctl, const CtlCluster *cluster, const json_t *body, bool is_demo
 		return ctl_refuse("Cluster is already in the required state");
 	is_ours = client_program(ctl, cluster) == CTL_PROGRAM_OURS;
 	if (is_ours && group_is_paused(group))
-		return ctl_refuse("Cluster is paused and would not change its role; run \"%s resume\" first",
-						  ctl->program);
+		return ctl_refuse(
+			"Cluster is paused and would not change its role; run \"%s resume\" first",
+			ctl->program);
 	change->section = json_object_get(is_demotion ? body : group->config, "standby_cluster");
 	if (is_ours && is_valid(body) && !check_other_site(ctl, cluster, is_demotion, change))
 		return false;

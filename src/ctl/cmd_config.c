@@ -354,7 +354,7 @@ apply_change(Ctl *ctl, CtlCluster *cluster, const json_t *config, const char *be
 		return CTL_EXIT_OK;
 	}
 	outcome = store_write(cluster->store, DCS_PUT, "config", text,
-						  cluster->groups[0].config_version, &error);
+						  cluster->groups[0].view.config_seen, &error);
 	free(text);
 	if (outcome == DCS_LOST_RACE)
 		return ctl_fail("Config modification aborted due to concurrent changes");

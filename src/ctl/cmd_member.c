@@ -515,7 +515,7 @@ flush_switchover(Ctl *ctl, CtlCluster *cluster)
 	char now[40];
 	Error error;
 
-	if (!cluster->groups[0].failover.is_scheduled)
+	if (!cluster->groups[0].view.failover.is_scheduled)
 	{
 		puts("No pending scheduled switchover");
 		return CTL_EXIT_OK;
@@ -525,7 +525,7 @@ flush_switchover(Ctl *ctl, CtlCluster *cluster)
 	ctl_warn("Failing over to DCS");
 	ctl_timestamp(now, true);
 	printf("%s Could not find any accessible member of cluster %s\n", now, cluster->name);
-	if (store_write(cluster->store, DCS_PUT, "failover", "{}", cluster->groups[0].failover.version,
+	if (store_write(cluster->store, DCS_PUT, "failover", "{}", cluster->groups[0].view.failover.version,
 					&error) != DCS_DONE)
 		return ctl_fail("could not clear the scheduled switchover in the DCS: %s",
 						error.message[0] != '\0' ? error.message : "it was changed concurrently");

@@ -58,7 +58,7 @@ set_pause(const CtlCluster *cluster, bool is_paused)
 	else
 		json_object_del(group->config, "pause");
 	text = json_dumps(group->config, JSON_COMPACT);
-	outcome = store_write(cluster->store, DCS_PUT, "config", text, group->config_version, &error);
+	outcome = store_write(cluster->store, DCS_PUT, "config", text, group->view.config_seen, &error);
 	free(text);
 	return outcome == DCS_DONE ||
 		   ctl_refuse("Could not %s the cluster: %s", is_paused ? "pause" : "resume",
@@ -103,7 +103,7 @@ wait_for_members(Move *move, bool to_move)
 						: !json_is_true(json_object_get(old->members[i].data, "pause")))
 				snprintf(names + strlen(names), sizeof(names) - strlen(names), " %s",
 						 old->members[i].known.name);
-		if (names[0] == '\0' && (!to_move || new->leader[0] != '\0'))
+		if (names[0] == '\0' && (!to_move || new->view.leader[0] != '\0'))
 			return true;
 		if (strcmp(names, move->said) != 0)
 			printf("Waiting for%s to %s\n", names[0] != '\0' ? names : " the leader",
@@ -120,7 +120,7 @@ begin(Move *move)
 {
 	const CtlGroup *old = &move->old->groups[0];
 
-	if (old->leader[0] == '\0')
+	if (old->view.leader[0] == '\0')
 		return ctl_refuse("The cluster has no leader in the old DCS");
 	if (!move->old_ctl->flags[OPTION_FORCE] &&
 		!ctl_confirm("There is no automatic failover until all members have moved. Continue?"))
@@ -138,8 +138,8 @@ run(Move *move)
 
 	if (move->new_ctl.scope == NULL || strcmp(move->new_ctl.scope, move->old_ctl->scope) != 0)
 		return ctl_refuse("The two files do not have the same scope");
-	if (new->has_initialize &&
-		(!old->has_initialize || strcmp(old->initialize, new->initialize) != 0))
+	if (new->view.has_initialize &&
+		(!old->view.has_initialize || strcmp(old->initialize, new->initialize) != 0))
 		return ctl_refuse("The new DCS has another cluster with that name");
 	if (new->n_members > 0 && !group_is_paused(old))
 		return ctl_refuse("The cluster has members in that DCS already. If it has just left it, "

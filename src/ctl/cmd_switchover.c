@@ -66,17 +66,17 @@ choose_leader(Change *change)
 	const char *given = change->ctl->values[OPTION_LEADER];
 	bool is_switchover = strcmp(change->action, "switchover") == 0;
 
-	if (is_switchover && group->leader[0] == '\0')
+	if (is_switchover && group->view.leader[0] == '\0')
 		return ctl_refuse("This cluster has no leader");
 	if (given != NULL)
 		change->leader = strdup(given);
-	else if (group->leader[0] != '\0' && (change->ctl->flags[OPTION_FORCE] || !is_switchover))
-		change->leader = strdup(group->leader);
+	else if (group->view.leader[0] != '\0' && (change->ctl->flags[OPTION_FORCE] || !is_switchover))
+		change->leader = strdup(group->view.leader);
 	else if (is_switchover)
 		change->leader = ctl_prompt(group_is_standby_cluster(group) ? "Standby Leader" : "Primary",
-									group->leader);
-	if (change->leader != NULL && group->leader[0] != '\0' &&
-		strcmp(change->leader, group->leader) != 0)
+									group->view.leader);
+	if (change->leader != NULL && group->view.leader[0] != '\0' &&
+		strcmp(change->leader, group->view.leader) != 0)
 		return ctl_refuse("Member %s is not the leader of cluster %s", change->leader,
 						  change->cluster->name);
 	return true;
@@ -154,7 +154,7 @@ confirm_asynchronous(const Change *change)
 	if (mode != NULL && !value_to_bool(mode, &is_on))
 		is_on = text != NULL && strcmp(text, "quorum") == 0;
 	if (!is_on || strcmp(change->action, "failover") != 0 || change->ctl->flags[OPTION_FORCE] ||
-		group_sync_names(change->group, change->candidate))
+		sync_names_standby(&change->group->view.sync, change->candidate))
 		return true;
 	if (ctl_confirm("Are you sure you want to failover to the asynchronous node %s?",
 					change->candidate))
@@ -259,7 +259,7 @@ print_unfit_candidates(const Change *change)
 		HaUnfit why = ha_unfit(&candidate, HA_WHY_BY_KEY);
 		char text[HA_REASON_MAX];
 
-		if (why != HA_FIT && strcmp(member->name, change->group->leader) != 0 &&
+		if (why != HA_FIT && strcmp(member->name, change->group->view.leader) != 0 &&
 			(change->candidate[0] == '\0' || strcmp(change->candidate, member->name) == 0))
 			ctl_warn("Member %s", ha_unfit_say(&candidate, why, member->name, text));
 	}

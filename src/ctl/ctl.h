@@ -202,17 +202,11 @@ typedef struct CtlMember
 typedef struct CtlGroup
 {
 	int number;
-	bool has_initialize;
-	char *initialize; /* owned */
-	json_t *config;	  /* owned; NULL = no such key, or it is broken */
-	uint64_t config_version;
-	char leader[CLUSTER_NAME_MAX]; /* "" = none */
-	CtlMember *leader_member;	   /* NULL = none; maybe without a key */
-	json_t *history;			   /* owned; an array */
-	FailoverRequest failover;
-	json_t *sync; /* owned; NULL = none */
-	Lsn optime;
-	Lsn legacy_optime;
+	ClusterView view;		  /* owned */
+	char *initialize;		  /* owned; NULL = no such key */
+	json_t *config;			  /* owned; NULL = no such key, or it is broken */
+	json_t *history;		  /* owned; an array */
+	CtlMember *leader_member; /* NULL = none; maybe without a key */
 	CtlMember *members; /* owned; sorted by name */
 	int n_members;
 	CtlMember bare_leader; /* for leader_member */
@@ -232,7 +226,6 @@ extern CtlCluster *cluster_read(Ctl *ctl, const char *scope, bool *is_unreadable
 extern void cluster_unload(CtlCluster *cluster); /* NULL is fine */
 extern bool group_is_paused(const CtlGroup *group);
 extern bool group_is_standby_cluster(const CtlGroup *group);
-extern bool group_sync_names(const CtlGroup *group, const char *name);
 extern CtlMember *group_find_member(const CtlGroup *group, const char *name);
 
 typedef struct CtlMembers

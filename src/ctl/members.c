@@ -45,9 +45,9 @@ member_role_text(const Ctl *ctl, const CtlGroup *group, const CtlMember *member)
 	bool is_quorum = mode_text != NULL && ascii_is_same(mode_text, "quorum");
 	bool is_on = false;
 
-	if (group->leader[0] != '\0' && strcmp(name, group->leader) == 0)
+	if (group->view.leader[0] != '\0' && strcmp(name, group->view.leader) == 0)
 		return group_is_standby_cluster(group) ? "Standby Leader" : "Leader";
-	if (!group_sync_names(group, name))
+	if (!sync_names_standby(&group->view.sync, name))
 		return "Replica";
 	if (ctl->layout == CTL_LAYOUT_3_0)
 		return "Sync Standby";
@@ -90,7 +90,7 @@ megabytes(Lsn optime, Lsn lsn)
 static json_int_t
 replay_lag_megabytes(const CtlGroup *group, const Member *member)
 {
-	return lag_megabytes(group->optime > member->xlog_location ? group->optime : member->xlog_location,
+	return lag_megabytes(group->view.status.optime > member->xlog_location ? group->view.status.optime : member->xlog_location,
 						 member->replay_lsn);
 }
 
@@ -121,7 +121,7 @@ add_lag_cells(const Listing *listing, json_t *row, const CtlGroup *group, const 
 		else if (!json_is_integer(location))
 			json_array_append_new(row, json_string("unknown"));
 		else
-			json_array_append_new(row, megabytes(group->optime, lsn));
+			json_array_append_new(row, megabytes(group->view.status.optime, lsn));
 		if (listing->has_replay_lag)
 			json_array_append_new(row, is_leader || member->known.replay_lsn == 0
 										   ? json_string("")
@@ -137,7 +137,7 @@ add_lag_cells(const Listing *listing, json_t *row, const CtlGroup *group, const 
 		if (is_leader || lsns[i] == 0)
 			json_array_append_new(row, json_string(""));
 		else
-			json_array_append_new(row, megabytes(group->optime, lsns[i]));
+			json_array_append_new(row, megabytes(group->view.status.optime, lsns[i]));
 	}
 }
 
@@ -237,7 +237,7 @@ host_cell(const Listing *listing, const CtlMember *member)
 static void
 add_row(Listing *listing, const CtlGroup *group, const CtlMember *member, int depth)
 {
-	bool is_leader = group->leader[0] != '\0' && strcmp(member->known.name, group->leader) == 0;
+	bool is_leader = group->view.leader[0] != '\0' && strcmp(member->known.name, group->view.leader) == 0;
 	json_t *row = json_array();
 	bool is_primary = is_leader && !group_is_standby_cluster(group);
 	const json_t *timeline = json_object_get(member->data, "timeline");
@@ -278,13 +278,13 @@ is_below(const CtlGroup *group, const CtlMember *member, const char *parent)
 	const char *from =
 		json_string_value(json_object_get(json_object_get(member->data, "tags"), "replicatefrom"));
 
-	if (strcmp(member->known.name, group->leader) == 0 && group->leader[0] != '\0')
+	if (strcmp(member->known.name, group->view.leader) == 0 && group->view.leader[0] != '\0')
 		return false;
 	if (from != NULL &&
 		(from[0] == '\0' || strcmp(from, member->known.name) == 0 ||
-		 strcmp(from, group->leader) == 0 || group_find_member(group, from) == NULL))
+		 strcmp(from, group->view.leader) == 0 || group_find_member(group, from) == NULL))
 		from = NULL;
-	return strcmp(from != NULL ? from : group->leader, parent) == 0;
+	return strcmp(from != NULL ? from : group->view.leader, parent) == 0;
 }
 
 static void
@@ -383,7 +383,7 @@ look_at_members(Listing *listing)
 			listing->has_replay_lag |= may_add_replay_lag && member->known.node_id[0] != '\0' &&
 				member->known.replay_lsn != 0 &&
 				replay_lag_megabytes(&cluster->groups[i], &member->known) >
-				lag_megabytes(cluster->groups[i].optime, member->known.xlog_location);
+				lag_megabytes(cluster->groups[i].view.status.optime, member->known.xlog_location);
 			listing->has_sites |= member->known.site[0] != '\0';
 			listing->has_ports |= member->port != 0 && member->port != 5432;
 			for (int k = 0; k <= i; k++)
@@ -412,7 +412,7 @@ static void
 make_title(const Ctl *ctl, const CtlCluster *cluster, char *title, size_t size)
 {
 	const CtlGroup *group = &cluster->groups[0];
-	const char *initialize = !group->has_initialize			? "uninitialized"
+	const char *initialize = !group->view.has_initialize			? "uninitialized"
 							 : group->initialize[0] == '\0' ? "initializing"
 															: group->initialize;
 	const char *word = ctl->is_citus ? "Citus cluster" : "Cluster";
@@ -430,7 +430,7 @@ make_title(const Ctl *ctl, const CtlCluster *cluster, char *title, size_t size)
 static void
 print_service_info(const Ctl *ctl, const CtlGroup *group)
 {
-	const FailoverRequest *failover = &group->failover;
+	const FailoverRequest *failover = &group->view.failover;
 	bool is_paused = group_is_paused(group);
 	char at[64];
 	When when;
@@ -478,7 +478,7 @@ members_print_site(const Ctl *ctl, const CtlCluster *cluster, const char *format
 	{
 		const CtlGroup *group = &cluster->groups[i];
 		const CtlMember *leader =
-			group->leader[0] != '\0' ? group_find_member(group, group->leader) : NULL;
+			group->view.leader[0] != '\0' ? group_find_member(group, group->view.leader) : NULL;
 
 		if (!is_tree)
 			for (int j = 0; j < group->n_members; j++)
@@ -490,7 +490,7 @@ members_print_site(const Ctl *ctl, const CtlCluster *cluster, const char *format
 		{
 			if (leader != NULL)
 				add_row(&listing, group, leader, 0);
-			add_tree(&listing, group, group->leader, 1);
+			add_tree(&listing, group, group->view.leader, 1);
 		}
 	}
 	make_title(ctl, cluster, title, sizeof(title));
