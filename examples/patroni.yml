@@ -51,6 +51,8 @@ bootstrap:                            # used once, by the node that creates the 
   initdb:                             # options of initdb
     - encoding: UTF8
     - data-checksums                  # pg_rewind needs checksums or wal_log_hints
+    - auth-local: peer
+    - auth-host: scram-sha-256
 
 postgresql:
   listen: 0.0.0.0:5432                # listen_addresses and port of the server

@@ -143,6 +143,8 @@ sample_write(FILE *out, const Sample *sample)
 			"    - encoding: UTF8\n"
 			"    - locale: C.UTF-8\n"
 			"    - data-checksums\n"
+			"    - auth-local: peer\n"
+			"    - auth-host: scram-sha-256\n"
 			"\npostgresql:\n"
 			"  bin_dir: /usr/lib/postgresql/%d/bin\n"
 			"  data_dir: \"/var/lib/postgresql/%d/%s\"\n"
