@@ -27,7 +27,6 @@
 #define WRONG_PASSWORD_MS 5000 /* each try costs etcd some 100 ms of a core */
 #define FIRST_ATTEMPTS	  3	   /* of a renewal, that follow each other quickly */
 #define LINGER_MS		  3000
-#define SLOW_MIN_MS		  250
 #define CONNECT_MAX_MS	  4000 /* Linux sends a SYN after 0, 1 and 3 s */
 
 /* ---------------------------------------------------------------- endpoints */
@@ -343,15 +342,6 @@ call_abandon(Call *call)
 		call_drop(call);
 }
 
-/* An urgent call that takes longer than this is slow. */
-static int64_t
-slow_ms(const Link *link)
-{
-	int64_t ms = link->dcs->config.ttl_ms / 20;
-
-	return ms < SLOW_MIN_MS ? SLOW_MIN_MS : ms > TRY_MIN_MS ? TRY_MIN_MS : ms;
-}
-
 /* Append to "error" what the call is waiting for. */
 void
 call_explain_timeout(const Call *call, Error *error)
@@ -375,8 +365,8 @@ calls_hold(Link *link, const WireAnswer *answer, int64_t now_ms)
 {
 	int64_t wait_ms = answer->retry_after_ms;
 
-	if (wait_ms > link_dead_peer_ms(link))
-		wait_ms = link_dead_peer_ms(link);
+	if (wait_ms > link_timing(link).dead_peer_ms)
+		wait_ms = link_timing(link).dead_peer_ms;
 	if (wait_ms > 0 && now_ms + wait_ms > link->busy_until_ms)
 		link->busy_until_ms = now_ms + wait_ms;
 }
@@ -584,7 +574,7 @@ attempt_has_won(const Attempt *attempt, int64_t now_ms)
 	const Call *call = attempt->call;
 	Link *link = call->link;
 
-	if (is_urgent(call) && now_ms - attempt->sent_at_ms > slow_ms(link))
+	if (is_urgent(call) && now_ms - attempt->sent_at_ms > link_timing(link).slow_ms)
 	{
 		link->slow_until_ms = now_ms + link->dcs->config.ttl_ms;
 		dcs_log(link->dcs, 0, "%s responded to %s after %" PRId64 " ms", link->wire->title,
@@ -666,15 +656,12 @@ static int64_t
 next_attempt_wait_ms(const Call *call, int64_t remaining_ms)
 {
 	const Link *link = call->link;
-	int64_t later_ms = link->dcs->config.ttl_ms / 6;
 
 	if (!is_urgent(call))
 		return try_timeout_ms(call, remaining_ms);
 	if (call->n_sent + 1 < FIRST_ATTEMPTS && call->n_sent + 1 < link->n_endpoints)
-		return link_is_slow(link) ? 0 : slow_ms(link);
-	if (later_ms > link->dcs->config.retry_timeout_ms)
-		later_ms = link->dcs->config.retry_timeout_ms;
-	return later_ms > TRY_MIN_MS ? later_ms : TRY_MIN_MS;
+		return link_is_slow(link) ? 0 : link_timing(link).slow_ms;
+	return link_timing(link).repeat_ms;
 }
 
 /* Set the times of an attempt, and when the next one is due. */
@@ -698,7 +685,7 @@ attempt_set_times(Call *call, WireAttempt *wire, int64_t now_ms)
 			wire->timeout_ms > 2 * link_try_ms(link) ? wire->timeout_ms / 2 : link_try_ms(link);
 	}
 	/* two lost packets must not end an idle connection that is kept for later */
-	wire->dead_peer_ms = link_dead_peer_ms(link) * 3;
+	wire->dead_peer_ms = link_timing(link).dead_peer_ms * 3;
 	if (call->n_sent == 0 && is_urgent(call))
 		call->late_ms = now_ms + link_try_ms(link);
 }
@@ -793,7 +780,7 @@ call_try(Call *call, int64_t now_ms)
 		/* what is under way may still be answered; if not, all endpoints are tried again */
 		call->state = CALL_RUNNING;
 		if (!call->is_single_pass)
-			call->next_attempt_ms = now_ms + TRY_MIN_MS;
+			call->next_attempt_ms = now_ms + link_timing(call->link).try_ms;
 		return;
 	}
 	link->members_are_due = true;

@@ -102,7 +102,7 @@ extern bool errand_checks_hold(const Errand *errand);
 extern bool errand_judge(Errand *errand);
 extern void errand_written(Errand *errand, uint64_t version);
 extern bool errand_invent_session(Errand *errand) MUST_CHECK;
-extern int64_t invented_session_ttl_s(const char *session);
+extern int64_t invented_session_ttl_ms(const char *session);
 extern void path_add(char *path, const char *format, ...) PRINTF_LIKE(2, 3);
 extern void path_add_escaped(char *path, size_t size, const char *text);
 

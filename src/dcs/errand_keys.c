@@ -135,21 +135,20 @@ errand_invent_session(Errand *errand)
 		errand_fail(errand, WIRE_BUSY, "could not get a random number");
 		return false;
 	}
-	answer->ttl_s = errand->request->ttl_s;
-	answer->lease_ms = answer->ttl_s * 1000;
-	snprintf(answer->session, sizeof(answer->session), "%" PRId64 "s-%016" PRIx64, answer->ttl_s,
-			 number);
+	answer->ttl_ms = answer->lease_ms = errand->request->ttl_ms;
+	snprintf(answer->session, sizeof(answer->session), "%" PRId64 "s-%016" PRIx64,
+			 answer->ttl_ms / 1000, number);
 	return true;
 }
 
 /* The ttl that it was invented for; WIRE_TTL_FOREIGN if it is no such session. */
 int64_t
-invented_session_ttl_s(const char *session)
+invented_session_ttl_ms(const char *session)
 {
 	char *end;
 	int64_t ttl_s = strtoll(session, &end, 10);
 
-	return ttl_s > 0 && ttl_s <= INT32_MAX && *end == 's' ? ttl_s : WIRE_TTL_FOREIGN;
+	return ttl_s > 0 && ttl_s <= INT32_MAX && *end == 's' ? ttl_s * 1000 : WIRE_TTL_FOREIGN;
 }
 
 /* Append to a path of ERRAND_PATH_MAX bytes; errand_ask() refuses one that was cut. */

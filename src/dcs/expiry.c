@@ -122,8 +122,8 @@ deletion_done(Call *call, const CallResult *result)
 	queue->has_failed = result->outcome != WIRE_ANSWERED;
 	if (queue->has_failed)
 	{
-		queue->after_ms =
-			clock_now_ms() + (kind == EXPIRY_LEADER ? BACKOFF_MAX_MS : link_dead_peer_ms(link));
+		queue->after_ms = clock_now_ms() +
+						  (kind == EXPIRY_LEADER ? BACKOFF_MAX_MS : link_timing(link).dead_peer_ms);
 		if (!had_failed)
 			dcs_log(link->dcs, 2, "could not delete expired key \"%s\": %s", queue->key,
 					result->error.message);
@@ -145,7 +145,8 @@ deletion_start(Link *link, ExpiryKind kind, const DcsKey *key, int64_t now_ms)
 		(WireCheck){ .test = WIRE_HAS_VERSION, .key = key->name, .version = key->version };
 	request.writes[0] = (WireWrite){ .key = key->name };
 	request.reads[0] = key->name;
-	queue->call = call_start(link, &request, now_ms + link_dead_peer_ms(link), deletion_done, NULL);
+	queue->call =
+		call_start(link, &request, now_ms + link_timing(link).dead_peer_ms, deletion_done, NULL);
 	if (queue->call == NULL)
 	{
 		queue->after_ms = now_ms + BACKOFF_MAX_MS;

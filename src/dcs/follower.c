@@ -25,7 +25,7 @@
 static int
 probe_interval_ms(const Link *link)
 {
-	return link_dead_peer_ms(link) * 7 / 4;
+	return link_timing(link).dead_peer_ms * 7 / 4;
 }
 
 static void
@@ -195,7 +195,7 @@ watch_endpoint_answered(Link *link, const Attempt *attempt, int64_t now_ms)
 static int
 watch_patience_ms(const Link *link)
 {
-	return link_dead_peer_ms(link) * (link_is_slow(link) ? 3 : 1);
+	return link_timing(link).dead_peer_ms * (link_is_slow(link) ? 3 : 1);
 }
 
 /* When the watch is moved: its endpoint owes an answer, and another one answers.  -1 = never. */
@@ -616,7 +616,7 @@ probe_done(Call *call, const CallResult *result)
 		return;
 	}
 	if (!link->is_suspect)
-		link->suspect_until_ms = now_ms + link_dead_peer_ms(link) + STALE_CHECK_MS;
+		link->suspect_until_ms = now_ms + link_timing(link).dead_peer_ms + STALE_CHECK_MS;
 	/* The event may be on its way: look again soon. */
 	link->is_suspect = true;
 	link->suspect_revision = link->watch_revision;
@@ -632,7 +632,7 @@ static bool
 probe_is_spared(Link *link, int64_t now_ms)
 {
 	const DcsSighting *others = &link->dcs->others_sighting;
-	int64_t until_ms = others->at_ms + link_dead_peer_ms(link) * 2;
+	int64_t until_ms = others->at_ms + link_timing(link).dead_peer_ms * 2;
 
 	if (others->at_ms == 0 || until_ms <= now_ms || others->revision > link->watch_revision ||
 		link->is_suspect || link->lacks_majority)
@@ -645,10 +645,8 @@ static void
 probe_start(Link *link, int64_t now_ms)
 {
 	WireRequest request = { .kind = WIRE_LOOK };
-	int64_t wait_ms = link_dead_peer_ms(link) / 2;
+	int64_t wait_ms = link_timing(link).probe_ms;
 
-	if (wait_ms < TRY_MIN_MS)
-		wait_ms = TRY_MIN_MS;
 	if (link_is_slow(link))
 		wait_ms *= 2;
 	link->probe_at_ms = now_ms + wait_ms + probe_interval_ms(link);

@@ -94,7 +94,7 @@ link_session_was_set(Dcs *dcs)
 	if (link->wire->names_session != NULL && !link->wire->names_session(link->line, dcs->session))
 		dcs->session[0] = '\0';
 	link->extension.sent_at_ms = 0;
-	link->session_ttl_s = 0;
+	link->session_ttl_ms = 0;
 }
 
 /* Hosts, times and passwords may have changed. */

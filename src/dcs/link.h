@@ -39,13 +39,13 @@
 
 #include "base/clock.h"
 #include "dcs/dcs_internal.h"
+#include "dcs/timing.h"
 #include "dcs/wire.h"
 
 #define ENDPOINTS_MAX	 32
 #define ENDPOINT_URL_MAX 320
 #define BACKOFF_MIN_MS	 100
 #define BACKOFF_MAX_MS	 500
-#define TRY_MIN_MS		 1000
 #define ATTEMPTS_MAX	 8 /* of one call that are under way at once */
 #define RENEWAL_TEXT_MAX (CLUSTER_SESSION_MAX + 64)
 
@@ -173,10 +173,10 @@ struct Link
 	int64_t login_after_ms; /* not before this time again */
 
 	/* operation.c */
-	Operation *ended;	   /* operations that are over, for link_sweep() */
-	Extension extension;   /* the last one of the session */
-	int64_t session_ttl_s; /* that was asked for; 0 = somebody else's */
-	DcsPending *granting;  /* the one that is getting a session for all */
+	Operation *ended;		/* operations that are over, for link_sweep() */
+	Extension extension;	/* the last one of the session */
+	int64_t session_ttl_ms; /* that was asked for; 0 = somebody else's */
+	DcsPending *granting;	/* the one that is getting a session for all */
 
 	/* follower.c */
 	Call *sync_call;
@@ -219,18 +219,10 @@ struct Link
 	int64_t restart_ms; /* no session's time counts from before this; 0 = no outage yet */
 };
 
-static inline int64_t
-link_ttl_s(const Link *link)
+static inline DcsTiming
+link_timing(const Link *link)
 {
-	return (link->dcs->config.ttl_ms + 999) / 1000;
-}
-
-static inline int
-link_dead_peer_ms(const Link *link)
-{
-	int64_t third = link->dcs->config.ttl_ms / 3;
-
-	return third < 1000 ? 1000 : (int) third;
+	return dcs_timing(link->dcs->config.ttl_ms, link->dcs->config.retry_timeout_ms);
 }
 
 static inline bool
@@ -250,7 +242,7 @@ link_is_slow(const Link *link)
 static inline int
 link_try_ms(const Link *link)
 {
-	return link_is_slow(link) ? 3 * TRY_MIN_MS : TRY_MIN_MS;
+	return link_timing(link).try_ms * (link_is_slow(link) ? 3 : 1);
 }
 
 /* calls.c */

@@ -210,7 +210,7 @@ session_forget(Link *link, const char *session)
 		return;
 	link->dcs->session[0] = '\0';
 	link->extension.sent_at_ms = 0;
-	link->session_ttl_s = 0;
+	link->session_ttl_ms = 0;
 }
 
 /* Is it to keep what we hold, or to take it? */
@@ -249,7 +249,8 @@ grant_resume(Link *link, const Error *error)
 		operation->waits = false;
 		if (error != NULL)
 			operation_end(pending, DCS_NOT_SENT, 0, error);
-		else if (link->session_ttl_s == link_ttl_s(link) && link->dcs->session[0] != '\0')
+		else if (link->session_ttl_ms == link_timing(link).session_ms &&
+				 link->dcs->session[0] != '\0')
 		{
 			operation->extension = link->extension;
 			pending->sent_at_ms = link->extension.sent_at_ms;
@@ -268,10 +269,10 @@ session_was_extended(DcsPending *pending, const CallResult *result, uint64_t ter
 	Operation *operation = pending->operation;
 	Link *link = operation->link;
 
-	link->session_ttl_s = link_ttl_s(link);
+	link->session_ttl_ms = link_timing(link).session_ms;
 	link->extension = (Extension){ .sent_at_ms = result->sent_at_ms,
 								   .lease_ms = result->answer->lease_ms,
-								   .record_ms = result->answer->ttl_s * 1000,
+								   .record_ms = result->answer->ttl_ms,
 								   .term = term };
 	if (link->extension.record_ms < link->extension.lease_ms)
 		link->extension.record_ms = link->extension.lease_ms;
@@ -307,7 +308,7 @@ operation_grant(DcsPending *pending)
 {
 	Operation *operation = pending->operation;
 	Link *link = operation->link;
-	WireRequest request = { .kind = WIRE_GRANT, .ttl_s = link_ttl_s(link) };
+	WireRequest request = { .kind = WIRE_GRANT, .ttl_ms = link_timing(link).session_ms };
 
 	request.is_for_leader = pending->request.operation == DCS_RENEW && pending->request.key != NULL;
 	if (link->granting != NULL)
@@ -352,7 +353,7 @@ extend_done(DcsPending *pending, const CallResult *result)
 	Operation *operation = pending->operation;
 	Link *link = operation->link;
 	const WireAnswer *answer = result->answer;
-	int64_t granted_s = result->outcome == WIRE_ANSWERED ? answer->ttl_s : 0;
+	int64_t granted_ms = result->outcome == WIRE_ANSWERED ? answer->ttl_ms : 0;
 
 	if (result->outcome != WIRE_ANSWERED && result->outcome != WIRE_UNLEASED)
 	{
@@ -373,14 +374,14 @@ extend_done(DcsPending *pending, const CallResult *result)
 		return;
 	}
 	pending->may_be_done = operation->may_be_written;
-	if (granted_s == 0 && operation_keeps(pending) && pending->request.key != NULL)
+	if (granted_ms == 0 && operation_keeps(pending) && pending->request.key != NULL)
 	{
 		/* one that was left behind does not know a newer session: ask a majority for the key */
 		operation->is_doubted = true;
 		operation_leader_step(pending);
 		return;
 	}
-	if (granted_s == 0)
+	if (granted_ms == 0)
 	{
 		session_forget(link, operation->session);
 		operation_grant(pending);
@@ -391,7 +392,8 @@ extend_done(DcsPending *pending, const CallResult *result)
 	 * replaced for the member key: the leader key would stay under it until the next
 	 * renewal, and the node's other home is told of a few sessions only.
 	 */
-	if (link->session_ttl_s != link_ttl_s(link) && granted_s != link_ttl_s(link))
+	if (link->session_ttl_ms != link_timing(link).session_ms &&
+		granted_ms != link_timing(link).session_ms)
 	{
 		if (pending->request.operation == DCS_PUT_MEMBER)
 			operation_write(pending);
@@ -694,7 +696,7 @@ early_look_start(DcsPending *pending)
 		(link->features & WIRE_HAS_EXPIRY) == 0)
 		return;
 	/* the length of a session from the other home is known only after the extension */
-	if (operation->must_record && link->session_ttl_s == 0)
+	if (operation->must_record && link->session_ttl_ms == 0)
 		return;
 	look_add_record(&request, operation);
 	operation->early.call =
@@ -818,7 +820,7 @@ claim_won(DcsPending *pending)
 		claim_drop(pending, DCS_NOT_SENT, "this process no longer controls the node");
 		return;
 	}
-	link->session_ttl_s = link_ttl_s(link);
+	link->session_ttl_ms = link_timing(link).session_ms;
 	link->extension = operation->extension;
 	dcs_cache_apply(link->dcs, "leader", pending->request.value, operation->session,
 					operation->claim_version);
@@ -945,7 +947,8 @@ claim_session_done(DcsPending *pending, const CallResult *result)
 static void
 claim_start(DcsPending *pending)
 {
-	WireRequest request = { .kind = WIRE_GRANT, .ttl_s = link_ttl_s(pending->operation->link) };
+	WireRequest request = { .kind = WIRE_GRANT,
+							.ttl_ms = link_timing(pending->operation->link).session_ms };
 
 	request.is_for_leader = true;
 	operation_call(pending, &request, true, claim_session_done);
@@ -1284,7 +1287,7 @@ operation_start(Link *link, DcsPending *pending)
 	is_fresh = link->extension.sent_at_ms > 0 && age_ms < dcs->config.loop_wait_ms &&
 			   age_ms < dcs->config.ttl_ms / 3;
 	if (dcs->session[0] == '\0' ||
-		(link->session_ttl_s != 0 && link->session_ttl_s != link_ttl_s(link)))
+		(link->session_ttl_ms != 0 && link->session_ttl_ms != link_timing(link).session_ms))
 	{
 		if (kind == DCS_PUT_MEMBER && dcs->session[0] != '\0')
 			operation_write(pending); /* the next renewal will move it */

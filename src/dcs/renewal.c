@@ -163,7 +163,7 @@ renewal_turn(Link *link, int64_t now_ms)
 	request.writes[0] = (WireWrite){ .key = RENEWAL_KEY };
 	request.reads[0] = RENEWAL_KEY;
 	link->renewal_call =
-		call_start(link, &request, now_ms + link_dead_peer_ms(link), deletion_done, NULL);
+		call_start(link, &request, now_ms + link_timing(link).dead_peer_ms, deletion_done, NULL);
 	if (link->renewal_call == NULL)
 	{
 		link->renewal_after_ms = now_ms + BACKOFF_MAX_MS;

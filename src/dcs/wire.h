@@ -89,7 +89,7 @@ typedef struct WireRequest
 	WireWrite writes[WIRE_WRITES_MAX];
 	const char *reads[WIRE_READS_MAX]; /* WIRE_WRITE: the keys to answer with if a check fails */
 	const char *session;			   /* WIRE_EXTEND */
-	int64_t ttl_s;					   /* WIRE_GRANT */
+	int64_t ttl_ms;					   /* WIRE_GRANT */
 	uint64_t revision;				   /* WIRE_WATCH */
 } WireRequest;
 
@@ -127,7 +127,7 @@ typedef struct WireAnswer
 	int n_keys;
 	/* What was read, or has changed.  The wire's; who takes them sets "keys" to NULL. */
 	DcsKey *keys;
-	int64_t ttl_s;	  /* of the session, as the store has it; 0 = there is no such */
+	int64_t ttl_ms;	  /* of the session, as the store has it; 0 = there is no such */
 	int64_t lease_ms; /* for how long it surely keeps it, from when this was sent */
 	char session[CLUSTER_SESSION_MAX]; /* WIRE_GRANT, WIRE_EXTEND; "" = not told */
 	const char *token;				   /* WIRE_LOGIN */

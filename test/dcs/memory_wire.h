@@ -161,9 +161,9 @@ memory_change(const WireRequest *request, WireAnswer *answer)
 		answer->versions[0] = memory_write(write->key, write->value, write->session);
 }
 
-/* Write the key that a session is.  "ttl_s" is 0 to extend it, if it is there. */
+/* Write the key that a session is.  "ttl_ms" is 0 to extend it, if it is there. */
 static void
-memory_extend(const char *session, int64_t ttl_s, WireAnswer *answer)
+memory_extend(const char *session, int64_t ttl_ms, WireAnswer *answer)
 {
 	char name[sizeof(WIRE_SESSIONS) + CLUSTER_SESSION_MAX];
 	char value[32];
@@ -171,13 +171,13 @@ memory_extend(const char *session, int64_t ttl_s, WireAnswer *answer)
 
 	snprintf(name, sizeof(name), "%s%s", WIRE_SESSIONS, session);
 	key = memory_find(name);
-	if (ttl_s == 0 && key != NULL)
-		ttl_s = strtoll(key->last->value, NULL, 10) / 1000;
+	if (ttl_ms == 0 && key != NULL)
+		ttl_ms = strtoll(key->last->value, NULL, 10);
 	snprintf(answer->session, sizeof(answer->session), "%s", session);
-	answer->ttl_s = ttl_s;
-	answer->lease_ms = ttl_s * 1000;
+	answer->ttl_ms = ttl_ms;
+	answer->lease_ms = ttl_ms;
 	snprintf(value, sizeof(value), "%lld", (long long) answer->lease_ms);
-	if (ttl_s != 0)
+	if (ttl_ms != 0)
 		(void) memory_write(name, value, NULL);
 }
 
@@ -198,7 +198,7 @@ memory_execute(const WireRequest *request, WireAnswer *answer)
 			break;
 		case WIRE_GRANT:
 			snprintf(session, sizeof(session), "m%d", ++memory.n_sessions);
-			memory_extend(session, request->ttl_s, answer);
+			memory_extend(session, request->ttl_ms, answer);
 			break;
 		case WIRE_EXTEND:
 			memory_extend(request->session, 0, answer);

@@ -762,7 +762,7 @@ static SimReply *
 grant(const SimRequest *request)
 {
 	SimReply   *reply = reply_new(request, 0);
-	int64_t		ttl_us = request->wire.ttl_s * 10000 * sim.profile.granted_percent;
+	int64_t		ttl_us = request->wire.ttl_ms * 10 * sim.profile.granted_percent;
 
 	snprintf(reply->session, sizeof(reply->session), "s%llu", (unsigned long long) ++n_sessions);
 	sim_store_grant(reply->session, ttl_us);

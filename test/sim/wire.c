@@ -285,7 +285,7 @@ trip_answered(Line *line, Trip *trip, const SimReply *reply)
 		.revision = reply->revision,
 		.versions = { reply->versions[0], reply->versions[1] },
 		.newest = reply->newest,
-		.ttl_s = reply->ttl_us / 1000000,
+		.ttl_ms = reply->ttl_us / 1000000 * 1000,
 		.lease_ms = reply->lease_us / 1000,
 	};
 

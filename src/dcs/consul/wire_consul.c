@@ -117,7 +117,7 @@ grant_session(Errand *errand)
 	const Consul *consul = (Consul *) errand->line;
 	const json_t *options = errand->line->options;
 	json_t *checks = json_array();
-	int64_t ttl_ms = errand->request->ttl_s * 1000;
+	int64_t ttl_ms = errand->request->ttl_ms;
 	int64_t session_ms =
 		ttl_ms / 4 > consul->shortest_ttl_ms ? ttl_ms / 4 : consul->shortest_ttl_ms;
 	int64_t delay_ms = ttl_ms - 2 * session_ms > ttl_ms / 3 ? ttl_ms - 2 * session_ms : ttl_ms / 3;
@@ -129,19 +129,19 @@ grant_session(Errand *errand)
 		if (session_ms < (ttl_ms - delay_ms) / 2)
 			session_ms = (ttl_ms - delay_ms) / 2;
 	}
-	errand->answer.ttl_s = errand->request->ttl_s;
+	errand->answer.ttl_ms = ttl_ms;
 	errand->answer.lease_ms = delay_ms;
 	/* without a list it would hang on the agent's serfHealth */
 	json_array_extend(checks, json_object_get(options, "checks"));
 	add_datacenter(errand, path);
-	errand_ask_json(
-		errand, "PUT", path,
-		json_pack("{s:o, s:o, s:o, s:o, s:s}", "Name",
-				  json_sprintf(SESSION_NAME "%" PRId64 ": %s-%s", errand->request->ttl_s,
-							   text_of(options, "scope"), text_of(options, "name")),
-				  "TTL", json_sprintf("%" PRId64 "ms", session_ms), "LockDelay",
-				  json_sprintf("%" PRId64 "ms", delay_ms), "Checks", checks, "Behavior", "delete"),
-		session_granted);
+	errand_ask_json(errand, "PUT", path,
+					json_pack("{s:o, s:o, s:o, s:o, s:s}", "Name",
+							  json_sprintf(SESSION_NAME "%" PRId64 ": %s-%s", ttl_ms / 1000,
+										   text_of(options, "scope"), text_of(options, "name")),
+							  "TTL", json_sprintf("%" PRId64 "ms", session_ms), "LockDelay",
+							  json_sprintf("%" PRId64 "ms", delay_ms), "Checks", checks, "Behavior",
+							  "delete"),
+					session_granted);
 }
 
 static void
@@ -159,8 +159,9 @@ session_extended(Errand *errand, const HttpAnswer *http, json_t *json)
 	{
 		((Consul *) errand->line)->session_ttl_ms = duration_ms(text_of(session, "TTL"));
 		errand->answer.lease_ms = number_of(session, "LockDelay") / 1000000;
-		errand->answer.ttl_s =
-			ttl != NULL && errand->answer.lease_ms > 0 ? strtoll(ttl, NULL, 10) : WIRE_TTL_FOREIGN;
+		errand->answer.ttl_ms = ttl != NULL && errand->answer.lease_ms > 0
+									? (int64_t) (int32_t) strtol(ttl, NULL, 10) * 1000
+									: WIRE_TTL_FOREIGN;
 		consul_service_keep(&((Consul *) errand->line)->service, errand);
 	}
 	errand_end(errand);

@@ -78,11 +78,11 @@ node_of(const Errand *errand, const char *key)
 
 /* One more write, if the key is as it was read.  Takes "value" over; null deletes it. */
 static void
-plan(Errand *errand, const char *key, json_t *value, int64_t ttl_s)
+plan(Errand *errand, const char *key, json_t *value, int64_t ttl_ms)
 {
 	if (json_array_append_new(NOTE(errand, "plan"),
 							  json_pack("{s:s, s:o, s:I}", "key", key, "value", value, "ttl",
-										(json_int_t) ttl_s)) != 0)
+										(json_int_t) (ttl_ms / 1000))) != 0)
 		json_object_del(errand->notes, "plan");
 }
 
@@ -184,7 +184,7 @@ leader_may_be_relied_on(const Errand *errand)
 
 	return json_is_false(json_object_get(NOTE(errand, OWNER), "released")) &&
 		   strcmp(session, etcd->extended) != 0 &&
-		   clock_now_ms() < etcd->owner_ms + invented_session_ttl_s(session) * 1000;
+		   clock_now_ms() < etcd->owner_ms + invented_session_ttl_ms(session);
 }
 
 /* Its checks hold. */
@@ -194,7 +194,7 @@ write_key(Errand *errand)
 	const WireWrite *write = &errand->request->writes[0];
 	const DcsKey *old = errand_key(errand, write->key);
 	bool is_leader = strcmp(write->key, "leader") == 0;
-	int64_t ttl_s = write->session != NULL ? invented_session_ttl_s(write->session) : 0;
+	int64_t ttl_ms = write->session != NULL ? invented_session_ttl_ms(write->session) : 0;
 	char name[ERRAND_PATH_MAX];
 
 	if (write->session != NULL && node_of(errand, session_key(write->session, name)) == NULL)
@@ -219,9 +219,9 @@ write_key(Errand *errand)
 		plan(errand, write->key,
 			 json_sprintf(SESSION_FIELD "%s\"%s%s", write->session,
 						  write->value[1] == '}' ? "" : ",", write->value + 1),
-			 ttl_s);
+			 ttl_ms);
 	else
-		plan(errand, write->key, json_string(write->value), ttl_s);
+		plan(errand, write->key, json_string(write->value), ttl_ms);
 	write_next(errand);
 }
 
@@ -229,18 +229,18 @@ static void
 extend_session(Errand *errand)
 {
 	const char *session = errand->request->session;
-	int64_t ttl_s = invented_session_ttl_s(session);
+	int64_t ttl_ms = invented_session_ttl_ms(session);
 	char name[ERRAND_PATH_MAX];
 
 	snprintf(((Etcd2 *) errand->line)->extended, CLUSTER_SESSION_MAX, "%s", session);
 	if (node_of(errand, session_key(session, name)) == NULL)
 	{
-		errand->answer.ttl_s = ttl_s == WIRE_TTL_FOREIGN ? ttl_s : 0;
+		errand->answer.ttl_ms = ttl_ms == WIRE_TTL_FOREIGN ? ttl_ms : 0;
 		errand_end(errand);
 		return;
 	}
-	errand->answer.ttl_s = ttl_s;
-	errand->answer.lease_ms = ttl_s * 1000;
+	errand->answer.ttl_ms = ttl_ms;
+	errand->answer.lease_ms = ttl_ms;
 	for (int i = 0; i < errand->answer.n_keys; i++)
 	{
 		const DcsKey *key = &errand->answer.keys[i];
@@ -249,9 +249,9 @@ extend_session(Errand *errand)
 			continue;
 		if (strcmp(key->name, "leader") == 0)
 			plan_owner(errand, session, key->version, false);
-		plan(errand, key->name, json_string(text_of(node_of(errand, key->name), "value")), ttl_s);
+		plan(errand, key->name, json_string(text_of(node_of(errand, key->name), "value")), ttl_ms);
 	}
-	plan(errand, name, json_string(""), ttl_s);
+	plan(errand, name, json_string(""), ttl_ms);
 	write_next(errand);
 }
 
@@ -424,7 +424,7 @@ begin(Errand *errand)
 				break;
 			json_object_set_new(errand->notes, "nodes", json_pack("{}"));
 			plan(errand, session_key(errand->answer.session, name), json_string(""),
-				 errand->request->ttl_s);
+				 errand->request->ttl_ms);
 			write_next(errand);
 			break;
 		default:

@@ -89,7 +89,7 @@ body_of(const Etcd3 *etcd, const WireRequest *request)
 		case WIRE_READ:
 			return etcd3_body_read(etcd->prefix, request);
 		case WIRE_GRANT:
-			return etcd3_body_grant(request->ttl_s);
+			return etcd3_body_grant(request->ttl_ms / 1000);
 		case WIRE_EXTEND:
 			return etcd3_body_keepalive(request->session);
 		case WIRE_WRITE:
@@ -293,8 +293,7 @@ session_read(const json_t *json, WireAnswer *answer)
 
 	if (id != NULL && strlen(id) < sizeof(answer->session))
 		snprintf(answer->session, sizeof(answer->session), "%s", id);
-	answer->ttl_s = (int64_t) etcd3_number(json_object_get(json, "TTL"));
-	answer->lease_ms = answer->ttl_s * 1000;
+	answer->ttl_ms = answer->lease_ms = (int64_t) etcd3_number(json_object_get(json, "TTL")) * 1000;
 }
 
 /* An answer with status 200, in our words.  False: it is none, as "answer" says. */

@@ -337,7 +337,7 @@ make_pod_keys(Making *making, const char *pod, json_t *annotations)
 		if (id == NULL || !json_is_string(beat) ||
 			json_object_get(making->keys, joined(name, WIRE_SESSIONS, id)) != NULL)
 			continue;
-		make_key(making, name, json_sprintf("%" PRId64 "000", invented_session_ttl_s(id)), "",
+		make_key(making, name, json_sprintf("%" PRId64, invented_session_ttl_ms(id)), "",
 				 json_string_value(beat), NULL);
 		json_object_set_new(json_object_get(making->keys, name), "pod", json_string(pod));
 	}
@@ -487,7 +487,7 @@ leader_annotations(const json_t *old, const WireWrite *write)
 	if (write->session == NULL)
 		return json_pack("{s:o}", "renewTime", now);
 	return json_pack("{s:s, s:o, s:O, s:o, s:o, s:o}", "leader", write->value, "ttl",
-					 json_sprintf("%" PRId64, invented_session_ttl_s(write->session)),
+					 json_sprintf("%" PRId64, invented_session_ttl_ms(write->session) / 1000),
 					 "acquireTime", now, "renewTime", now, "transitions",
 					 json_sprintf("%lu", strtoul(text_of(old, "transitions"), NULL, 10) +
 											 (text_of(old, "transitions")[0] != '\0' &&

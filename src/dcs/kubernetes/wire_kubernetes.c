@@ -269,12 +269,12 @@ go_on(Errand *errand)
 		return;
 	if (request->kind == WIRE_EXTEND)
 	{
-		errand->answer.ttl_s = errand_key(errand, write_of(errand, key).key) != NULL
-								   ? invented_session_ttl_s(request->session)
-								   : 0;
-		errand->answer.lease_ms = errand->answer.ttl_s * 1000;
+		errand->answer.ttl_ms = errand_key(errand, write_of(errand, key).key) != NULL
+									? invented_session_ttl_ms(request->session)
+									: 0;
+		errand->answer.lease_ms = errand->answer.ttl_ms;
 		errand->answer.revision = 0; /* it does not show whether the watch is right */
-		if (errand->answer.ttl_s > 0)
+		if (errand->answer.ttl_ms > 0)
 			write_object(errand);
 		else
 			errand_end(errand);

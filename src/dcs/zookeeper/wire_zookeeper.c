@@ -200,7 +200,7 @@ session_stands(Errand *errand)
 {
 	const ZkConnection *connection = errand->connection;
 
-	errand->answer.ttl_s = connection->session.timeout_ms / 1000;
+	errand->answer.ttl_ms = connection->session.timeout_ms;
 	errand->answer.lease_ms = connection->granted_ms;
 	if (connection->zk->code != 0)
 		zk_refused(errand, connection->zk->code);
@@ -231,7 +231,7 @@ session_entered(Errand *errand)
 static void
 grant_session(Errand *errand)
 {
-	ZkSession session = { .timeout_ms = (int) errand->request->ttl_s * 1000 };
+	ZkSession session = { .timeout_ms = (int) errand->request->ttl_ms };
 
 	if (zk_connect(errand, &session, grant_session))
 		make_directory(errand, "sessions", session_entered);
@@ -251,7 +251,7 @@ extend_session(Errand *errand)
 	}
 	for (int i = 0; i < errand->answer.n_keys; i++)
 		if (strcmp(errand->answer.keys[i].session, errand->request->session) == 0)
-			errand->answer.ttl_s = WIRE_TTL_FOREIGN;
+			errand->answer.ttl_ms = WIRE_TTL_FOREIGN;
 	errand_end(errand);
 }
 
