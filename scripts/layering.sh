@@ -65,6 +65,24 @@ else
 	passed=$((passed + 1))
 fi
 
+# only_in FILE MEMBER...: no other file assigns to these parts of HaNode, or takes their address
+only_in() {
+	owner=$1
+	shift
+	for part in "$@"; do
+		field="node->$part([.][][a-z0-9_.]+)?"
+		if grep -nE "$field *([-+*/|&]?=([^=]|\$)|[+][+]|--)|([^&]&|[+][+]|--|mem(set|cpy|move)[(])$field([^a-z_]|\$)" src/ha/*.c |
+			grep -v "^$owner:"; then
+			echo "only $owner may change node->$part"
+			failed=$((failed + 1))
+		else
+			passed=$((passed + 1))
+		fi
+	done
+}
+only_in src/ha/lease.c lease grant
+only_in src/ha/mode.c mode
+
 # inside the server the locale is not ours: cluster/ascii.h
 bad=$(grep -nE '[^a-z_](strn?casecmp|isalpha|isalnum|isspace|islower|isupper|tolower|toupper)(_l)? ?\(' -r src test/sim --include="*.[ch]" |
 	grep -v '^src/cluster/ascii\.h:')

@@ -259,7 +259,7 @@ ha_command(HaNode *node, const HaCommand *command)
 
 /* The end of a request to the store that a command had made. */
 void
-ha_command_reply(HaNode *node, HaOutcome outcome)
+ha_command_reply(HaNode *node, const HaReply *reply)
 {
 	for (int i = 0; i < HA_COMMANDS_MAX; i++)
 	{
@@ -269,12 +269,12 @@ ha_command_reply(HaNode *node, HaOutcome outcome)
 			continue;
 		waiting->is_submitted = false;
 		waiting->is_accepted = true;
-		if (outcome == HA_OUTCOME_DONE)
+		if (reply->outcome == HA_OUTCOME_DONE)
 			continue;
 		refuse(node, waiting->command.id, SQLSTATE_NOT_NOW,
-			   outcome == HA_OUTCOME_UNKNOWN ? "the request may or may not have been written to the DCS"
+			   reply->outcome == HA_OUTCOME_UNKNOWN ? "the request may or may not have been written to the DCS"
 			   : "could not write the request to the DCS",
-			   outcome == HA_OUTCOME_LOST_RACE ? "Another client wrote it concurrently." :
+			   reply->outcome == HA_OUTCOME_LOST_RACE ? "Another client wrote it concurrently." :
 			   "The DCS did not respond.", "SELECT * FROM patroni.event shows what happened.");
 		waiting->command.id = 0;
 	}

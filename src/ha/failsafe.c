@@ -65,8 +65,6 @@
 #include "ha/internal.h"
 
 #define RETRY_MS			250		/* after a round that was refused */
-#define TIMEOUT_MIN_MS		300
-#define TIMEOUT_MAX_MS		2000
 
 /* --- the key --- */
 
@@ -242,13 +240,9 @@ begin_round(HaNode *node)
 	HaFailsafe *failsafe = &node->failsafe;
 	const FailsafeMember *voters[2 * CLUSTER_MEMBERS_MAX];
 	int			n_voters = find_voters(node, voters);
-	int64_t		timeout_ms = node->settings.ttl_ms / 6;
+	int64_t		timeout_ms = ha_timing(node).vote_timeout_ms;
 	json_t	   *slots = ha_slots_positions(node);
 
-	if (timeout_ms < TIMEOUT_MIN_MS)
-		timeout_ms = TIMEOUT_MIN_MS;
-	if (timeout_ms > TIMEOUT_MAX_MS)
-		timeout_ms = TIMEOUT_MAX_MS;
 	failsafe->is_asking = true;
 	failsafe->must_ask = false;
 	failsafe->round++;
@@ -343,7 +337,7 @@ round_due_ms(const HaNode *node)
 		last_ms = node->lease.sent_ms;
 	if (failsafe->must_ask)
 		return failsafe->next_ms;
-	last_ms += is_troubled ? node->settings.ttl_ms / 3 : node->settings.ttl_ms / 2;
+	last_ms += is_troubled ? ha_timing(node).urgent_vote_ms : ha_timing(node).vote_ms;
 	return last_ms > failsafe->next_ms ? last_ms : failsafe->next_ms;
 }
 
@@ -358,7 +352,7 @@ ha_failsafe_look(HaNode *node)
 	read_key(node);
 	if (!node->settings.failsafe_mode || node->settings.is_paused ||
 		(ha_is_running(node) && node->postgres.is_in_recovery) ||
-		(view->is_loaded && view->has_leader && !cluster_is_leader(view, node->settings.name)))
+		(view->is_loaded && view->has_leader && !ha_is_named_leader(node)))
 		ha_failsafe_end(node);
 	if (ha_lease_is_over(node))
 		failsafe->until_ms = 0;
@@ -558,10 +552,10 @@ ha_failsafe_lead(HaNode *node)
 
 /* The end of a write of the key. */
 void
-ha_failsafe_replied(HaNode *node, HaOutcome outcome, uint64_t version)
+ha_failsafe_replied(HaNode *node, const HaReply *reply)
 {
-	if (outcome == HA_OUTCOME_DONE && !node->failsafe.is_deleting)
-		node->failsafe.trusted_version = version;
+	if (reply->outcome == HA_OUTCOME_DONE && !node->failsafe.is_deleting)
+		node->failsafe.trusted_version = reply->version;
 }
 
 /*
@@ -743,9 +737,9 @@ ha_failsafe_agreed_ms(const HaNode *node)
 
 /* --- the hand-over --- */
 
-/* What another home must know; a new reference, NULL without memory. */
-json_t *
-ha_failsafe_save(const HaNode *node)
+/* Add what another home must know to the saved state.  False: no memory. */
+bool
+ha_failsafe_save(const HaNode *node, json_t *all)
 {
 	const HaFailsafe *failsafe = &node->failsafe;
 	char	   *maybe = failsafe_to_text(failsafe->maybe, failsafe->n_maybe);
@@ -760,7 +754,7 @@ ha_failsafe_save(const HaNode *node)
 								  "promised_to", failsafe->promised_to);
 
 	free(maybe);
-	return saved;
+	return json_object_set_new(all, "failsafe", saved) == 0;
 }
 
 /*
@@ -768,8 +762,9 @@ ha_failsafe_save(const HaNode *node)
  * forgotten; of the rest only what was saved is known.
  */
 void
-ha_failsafe_load(HaNode *node, const json_t *saved, int64_t now_ms)
+ha_failsafe_load(HaNode *node, const json_t *all)
 {
+	const json_t *saved = json_object_get(all, "failsafe");
 	HaFailsafe *failsafe = &node->failsafe;
 	int64_t		promise_ms = failsafe->promise_ms;
 	char		promised_to[CLUSTER_NAME_MAX];
@@ -783,7 +778,7 @@ ha_failsafe_load(HaNode *node, const json_t *saved, int64_t now_ms)
 	failsafe->round = round;
 	if (!json_is_object(saved))
 		return;
-	number = json_integer_value(json_object_get(saved, "promise_ms"));
+	number = ha_saved_int(saved, "promise_ms");
 	if (number > failsafe->promise_ms)
 	{
 		const char *name = json_string_value(json_object_get(saved, "promised_to"));
@@ -791,20 +786,20 @@ ha_failsafe_load(HaNode *node, const json_t *saved, int64_t now_ms)
 		ha_failsafe_remember(node, number, 0);
 		ha_name_copy(failsafe->promised_to, sizeof(failsafe->promised_to), name ? name : "");
 	}
-	number = json_integer_value(json_object_get(saved, "round"));
+	number = ha_saved_int(saved, "round");
 	if (number > 0 && (uint64_t) number > failsafe->round)
 		failsafe->round = (uint64_t) number;
 	failsafe->n_maybe = failsafe_from_text(failsafe->maybe,
 										   json_string_value(json_object_get(saved, "maybe")));
-	number = json_integer_value(json_object_get(saved, "agreed_ms"));
-	if (failsafe->n_maybe < 0 || number < 0 || number > now_ms ||
-		json_integer_value(json_object_get(saved, "until_ms")) > number + HA_TTL_MAX_MS)
+	number = ha_saved_int(saved, "agreed_ms");
+	if (failsafe->n_maybe < 0 || number < 0 || number > node->seen.born_ms ||
+		ha_saved_int(saved, "until_ms") > number + HA_TTL_MAX_MS)
 	{
 		failsafe->n_maybe = 0;
 		return;
 	}
 	failsafe->agreed_ms = number;
-	failsafe->until_ms = json_integer_value(json_object_get(saved, "until_ms"));
-	failsafe->trusted_version = (uint64_t) json_integer_value(json_object_get(saved, "trusted_version"));
-	failsafe->base_version = (uint64_t) json_integer_value(json_object_get(saved, "base_version"));
+	failsafe->until_ms = ha_saved_int(saved, "until_ms");
+	failsafe->trusted_version = (uint64_t) ha_saved_int(saved, "trusted_version");
+	failsafe->base_version = (uint64_t) ha_saved_int(saved, "base_version");
 }

@@ -399,6 +399,19 @@ typedef enum HaOutcome
 	HA_OUTCOME_UNKNOWN,
 } HaOutcome;
 
+/* The end of a request to the DCS. */
+typedef struct HaReply
+{
+	uint64_t	id;
+	HaOutcome	outcome;
+	bool		session_lost;
+	int64_t		sent_at_ms;
+	int64_t		lease_ms;		/* the store keeps the lease for so long since; 0 = not told */
+	int64_t		session_ms;		/* and the session, if that is shorter; else 0 */
+	uint64_t	version;
+	const char *error;		/* or NULL */
+} HaReply;
+
 typedef struct HaInput
 {
 	HaInputKind kind;
@@ -415,17 +428,7 @@ typedef struct HaInput
 			bool		is_reachable;
 			const char *reason;
 		}			reachable;
-		struct
-		{
-			uint64_t	id;
-			HaOutcome	outcome;
-			bool		session_lost;
-			int64_t		sent_at_ms;
-			int64_t		lease_ms;		/* the store keeps the lease for so long since; 0 = not told */
-			int64_t		session_ms;		/* and the session, if that is shorter; else 0 */
-			uint64_t	version;
-			const char *error;		/* or NULL */
-		}			reply;
+		HaReply		reply;
 		struct
 		{
 			HaTask		task;

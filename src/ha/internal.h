@@ -20,10 +20,6 @@
 #include "ha/slots.h"
 #include "ha/sync_plan.h"
 
-/* How much earlier than the store's own expiry the fence closes: ha_margin_ms(). */
-#define HA_MARGIN_MIN_MS		100
-#define HA_MARGIN_DIVISOR		20		/* or ttl / 20, if that is more */
-
 #define HA_RETRY_MIN_MS			100		/* first pause after a failed request */
 #define HA_RETRY_MAX_MS			1000
 #define HA_LAST_WAL_MS			100		/* so long a standby may still write what a killed primary has sent */
@@ -43,10 +39,8 @@
 #define HA_REPLAY_BACKLOG_MAX	(16 * 1024 * 1024)	/* bytes; a promotion replays that much quickly */
 #define HA_REPLAY_WAIT_MS		15000	/* before a switchover, for the candidate to replay the rest */
 #define HA_TAKER_WAIT_MS		300		/* at most, for a new leader to be a primary before it is followed */
-#define HA_WAS_PAUSED_MS		5000	/* so long the home before is believed about a pause */
 #define HA_CATCH_UP_MS		1000	/* by then a new watch has told what it had missed */
 #define HA_SETTLE_MS			1000	/* positions that begin to move are told so much later */
-#define HA_REST_LEFT_MS			5000	/* of its lease, when a member at rest renews it; at least */
 #define HA_PUBLISH_PAUSE_MS		300		/* what a member is doing in a switchover may wait that long */
 #define HA_HANDOVER_WAIT_MS		5000	/* at most, for a candidate to confirm the shutdown checkpoint */
 #define HA_STREAM_LOST_MS		5000
@@ -59,6 +53,20 @@
 #define HA_HANG_ASK_MS			1000	/* a primary that hangs asks so often who can take over */
 #define HA_SCHEDULE_STALE_MS	30000
 #define HA_TTL_MAX_MS			86400000	/* no lease is longer */
+
+/* The times that depend on ttl, in ms: ha_timing(). */
+typedef struct HaTiming
+{
+	int64_t		lease_ms;		/* that the DCS surely grants: the same part of ttl as last time */
+	int64_t		renew_ms;		/* between two renewals */
+	int64_t		renew_timeout_ms;
+	int64_t		late_ms;		/* then a renewal that is still open counts as failed */
+	int64_t		overlap_ms;		/* then another is sent beside it */
+	int64_t		vote_ms;		/* failsafe mode: from the last renewal or round to the next round */
+	int64_t		urgent_vote_ms;	/* likewise, while renewals fail */
+	int64_t		vote_timeout_ms;
+	int64_t		handover_ms;	/* for a candidate to confirm the shutdown checkpoint */
+} HaTiming;
 
 /* What a request to the store is for; at most one of each is under way. */
 typedef enum HaPurpose
@@ -334,7 +342,7 @@ typedef struct HaMode
 
 /*
  * The members are grouped by what happens to them when control passes between
- * the worker and the supervisor.  The table in save.c carries that out.
+ * the worker and the supervisor.  The tables in save.c carry that out.
  */
 struct HaNode
 {
@@ -503,6 +511,21 @@ struct HaNode
 	bool		is_deleting_claim;		/* the request FOR_INITIALIZE deletes it */
 };
 
+static inline int64_t
+ha_min(int64_t a, int64_t b)
+{
+	return a < b ? a : b;
+}
+
+static inline int64_t
+ha_max(int64_t a, int64_t b)
+{
+	return a > b ? a : b;
+}
+
+/* An integer of the saved state; 0 if it is missing. */
+#define ha_saved_int(saved, key) json_integer_value(json_object_get(saved, key))
+
 /* actions.c */
 extern HaAction *ha_add(HaNode *node, HaActionKind kind, const char *rule,
 						const char *because,...) PRINTF_LIKE(4, 5);
@@ -512,23 +535,43 @@ extern void ha_wake(HaNode *node, int64_t at_ms);
 extern void ha_name_copy(char *to, size_t size, const char *from);
 
 /* requests.c */
+extern HaActionKind ha_put_kind(uint64_t version);
 extern bool ha_is_ready(HaNode *node, HaPurpose purpose);
 extern HaAction *ha_request(HaNode *node, HaPurpose purpose, HaActionKind kind,
 							const char *rule, const char *because);
 extern bool ha_is_pending(const HaNode *node, HaPurpose purpose);
 extern HaPurpose ha_reply_purpose(HaNode *node, uint64_t id, HaOutcome outcome);
 
-/* step.c */
-extern uint64_t ha_pause_version(const HaNode *node);
+/* input.c */
+extern void ha_take_input(HaNode *node, const HaInput *input);
 
-/* state.c */
+/* facts.c */
 extern HaFacts ha_gather_facts(HaNode *node);
+
+/* report.c */
+extern void ha_report_state(HaNode *node);
+extern void ha_note_decision(HaNode *node, const HaRule *rule, HaFacts facts, bool is_quiet);
+extern void ha_announce(HaNode *node);
+
+/* mode.c */
+extern bool ha_mode_is_inherited(const HaNode *node);
+extern uint64_t ha_pause_version(const HaNode *node);
+extern void ha_mode_settle(HaNode *node);
+extern void ha_mode_configured(HaNode *node);
+extern bool ha_mode_save(const HaNode *node, json_t *saved);
+extern void ha_mode_load(HaNode *node, const json_t *saved);
+
+/* lease_timing.c */
+extern int64_t ha_margin_ms(int64_t ttl_ms);
+extern HaTiming ha_timing(const HaNode *node);
+
+/* questions.c */
+extern bool ha_is_named_leader(const HaNode *node);
 extern bool ha_is_primary(const HaNode *node);
 extern bool ha_was_primary(const HaNode *node);
 extern bool ha_may_remove_diverged(const HaNode *node);
 extern bool ha_is_running(const HaNode *node);
 extern bool ha_is_outdated(const HaNode *node);
-extern bool ha_lacks_timeline(const HaNode *node);
 extern Lsn	ha_own_position(const HaNode *node);
 extern uint32_t ha_own_timeline(const HaNode *node);
 extern const Member *ha_leader_member(const HaNode *node);
@@ -576,22 +619,21 @@ extern const char *ha_repair_compared(HaNode *node, const HaInput *input);
 extern const char *ha_waiting_for(const HaNode *node, char text[CLUSTER_PROGRESS_MAX]);
 
 /* lease.c */
-extern int64_t ha_margin_ms(int64_t ttl_ms);
 extern int64_t ha_deadline_ms(const HaNode *node);
 extern bool ha_fence_outlasts_lease(const HaNode *node);
 extern bool ha_lease_is_over(const HaNode *node);
 extern bool ha_sees_lease(const HaNode *node);
 extern void ha_keep_lease(HaNode *node);
 extern bool ha_lease_is_abandoned(const HaNode *node);
-extern int64_t ha_renew_timeout_ms(const HaNode *node);
-extern void ha_lease_granted(HaNode *node, HaPurpose purpose, int64_t lease_ms, int64_t session_ms);
-extern void ha_lease_got(HaNode *node, HaPurpose purpose, int64_t sent_ms, uint64_t version);
-extern void ha_lease_lost(HaNode *node, const char *because);
 extern void ha_lease_from_view(HaNode *node);
-extern void ha_name_refused(HaNode *node);
-extern void ha_name_accepted(HaNode *node);
-extern void ha_hide_namesake(HaNode *node);
 extern void ha_release(HaNode *node, Lsn lsn, const char *rule, const char *because);
+extern bool ha_fence_is_unlimited(const HaNode *node);
+extern bool ha_lease_settle_renewals(HaNode *node, uint64_t id, HaOutcome outcome);
+extern bool ha_lease_renewal_replied(HaNode *node, const HaReply *reply);
+extern void ha_lease_acquire_replied(HaNode *node, const HaReply *reply);
+extern void ha_lease_released(HaNode *node);
+extern bool ha_lease_save(const HaNode *node, json_t *saved);
+extern void ha_lease_load(HaNode *node, const json_t *saved);
 
 /* race.c */
 extern void ha_ask_peers(HaNode *node, HaRacePurpose purpose, const char *only, const char *because);
@@ -618,7 +660,7 @@ extern const HaPeer *ha_race_holder_of(const HaNode *node, Lsn lsn, const char *
 /* sync.c */
 extern void ha_sync_look(HaNode *node);
 extern void ha_sync_act(HaNode *node);
-extern void ha_sync_replied(HaNode *node, HaOutcome outcome);
+extern void ha_sync_replied(HaNode *node, const HaReply *reply);
 extern void ha_sync_race_won(HaNode *node, const char *rule);
 extern bool ha_sync_is_active(const HaNode *node);
 extern bool ha_sync_names_member(const HaNode *node, const char *name);
@@ -639,7 +681,7 @@ extern void ha_failsafe_voted(HaNode *node, const HaPeer *vote);
 extern void ha_failsafe_wanted(HaNode *node);
 extern void ha_failsafe_look(HaNode *node);
 extern void ha_failsafe_lead(HaNode *node);
-extern void ha_failsafe_replied(HaNode *node, HaOutcome outcome, uint64_t version);
+extern void ha_failsafe_replied(HaNode *node, const HaReply *reply);
 extern void ha_failsafe_lease_acquired(HaNode *node, bool by_request);
 extern void ha_failsafe_remember(HaNode *node, int64_t until_ms, int64_t page_made_ms);
 extern void ha_failsafe_asked(HaNode *node, const HaCommand *command);
@@ -647,8 +689,8 @@ extern HaFacts ha_failsafe_facts(HaNode *node);
 extern const FailsafeMember *ha_failsafe_listed(const HaNode *node, int index);
 extern const char *ha_failsafe_refusal(const HaNode *node);
 extern const char *ha_failsafe_promised_to(const HaNode *node);
-extern json_t *ha_failsafe_save(const HaNode *node);
-extern void ha_failsafe_load(HaNode *node, const json_t *saved, int64_t now_ms);
+extern bool ha_failsafe_save(const HaNode *node, json_t *all);
+extern void ha_failsafe_load(HaNode *node, const json_t *all);
 
 /* pause.c */
 extern bool ha_pause_may_open_fence(const HaNode *node);
@@ -693,7 +735,6 @@ extern HaFacts ha_cut_off_facts(HaNode *node);
 
 /* switchover.c */
 extern void ha_do_switchover(HaNode *node, const HaRule *rule);
-extern bool ha_may_win_request(const HaNode *node);
 extern void ha_prepare_candidate(HaNode *node);
 extern void ha_clear_request(HaNode *node, const char *refused, const char *rule, const char *because);
 
@@ -733,9 +774,11 @@ extern void ha_restart_recall(HaNode *node, const char *text);
 extern void ha_restart_look(HaNode *node);
 
 /* publish.c */
+extern void ha_hide_namesake(HaNode *node);
 extern void ha_publish(HaNode *node);
 extern void ha_lead(HaNode *node);
-extern HaActionKind ha_put_kind(uint64_t version);
+extern void ha_member_replied(HaNode *node, const HaReply *reply);
+extern void ha_status_replied(HaNode *node, const HaReply *reply);
 
 /* slots.c */
 extern void ha_slots_settings(HaNode *node);
@@ -748,7 +791,7 @@ extern void ha_slots_free(HaNode *node);
 /* command.c */
 extern void ha_command(HaNode *node, const HaCommand *command);
 extern void ha_commands_look(HaNode *node);
-extern void ha_command_reply(HaNode *node, HaOutcome outcome);
+extern void ha_command_reply(HaNode *node, const HaReply *reply);
 extern void ha_member_requests_look(HaNode *node);
 extern void ha_finish_member_request(HaNode *node, bool ok, const char *result);
 

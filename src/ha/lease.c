@@ -3,8 +3,10 @@
  * lease.c
  *      The leader lease and the fence that hangs on it.
  *
+ * No other file changes HaLease; scripts/layering.sh checks that.
+ *
  * Invariants:
- *  (1) has_lease is set only by an answer of the store, never by a guess.
+ *  (1) is_held is set only by an answer of the store, never by a guess.
  *  (2) The deadline is counted from before the request that succeeded was
  *      sent, less a margin for the rates of two clocks.
  *  (3) Only a definite answer (or the deadline) ends the lease: silence
@@ -37,23 +39,11 @@
 
 #include "ha/internal.h"
 
-/* By how much less than "ttl_ms" a promise of that length is kept: the clocks of two hosts differ. */
-int64_t
-ha_margin_ms(int64_t ttl_ms)
+/* Does the store say that the lease is ours? */
+bool
+ha_has_lease(const HaNode *node)
 {
-	int64_t		margin = ttl_ms / HA_MARGIN_DIVISOR;
-
-	return margin > HA_MARGIN_MIN_MS ? margin : HA_MARGIN_MIN_MS;
-}
-
-/*
- * For how long the store surely keeps a lease that is asked for under the current
- * ttl: as a rule all of it, else the same part as it granted last.
- */
-static int64_t
-kept_ms(const HaNode *node)
-{
-	return node->settings.ttl_ms - node->settings.ttl_ms * node->grant.lacks / 1000;
+	return node->lease.is_held;
 }
 
 /* Until when the lease in the store certainly runs; 0 without one. */
@@ -72,10 +62,14 @@ lease_deadline_ms(const HaNode *node)
 int64_t
 ha_deadline_ms(const HaNode *node)
 {
-	int64_t		lease_ms = lease_deadline_ms(node);
-	int64_t		failsafe_ms = ha_failsafe_deadline_ms(node);
+	return ha_max(lease_deadline_ms(node), ha_failsafe_deadline_ms(node));
+}
 
-	return failsafe_ms > lease_ms ? failsafe_ms : lease_ms;
+/* The same for display: 0 none, HA_DEADLINE_NEVER while paused. */
+int64_t
+ha_lease_deadline_ms(const HaNode *node)
+{
+	return node->settings.is_paused ? HA_DEADLINE_NEVER : ha_deadline_ms(node);
 }
 
 /* May the fence be open when the lease has run out in the store?  A home that died may have left it so. */
@@ -105,6 +99,13 @@ ha_lease_is_over(const HaNode *node)
 	return node->now_ms >= ha_deadline_ms(node);
 }
 
+/* Is the fence open without a deadline, as in a pause? */
+bool
+ha_fence_is_unlimited(const HaNode *node)
+{
+	return node->lease.is_fence_set && node->lease.fence_ms == HA_DEADLINE_NEVER;
+}
+
 /* Move the fence, if it is not there already. */
 static void
 ha_set_fence(HaNode *node, int64_t deadline_ms, const char *because)
@@ -123,8 +124,8 @@ ha_set_fence(HaNode *node, int64_t deadline_ms, const char *because)
  * a lease before its time.  0: it did not say.  "session_ms" is not 0 if the session
  * under it is shorter than the lease.
  */
-void
-ha_lease_granted(HaNode *node, HaPurpose purpose, int64_t lease_ms, int64_t session_ms)
+static void
+lease_granted(HaNode *node, HaPurpose purpose, int64_t lease_ms, int64_t session_ms)
 {
 	HaPending  *pending = &node->pending[purpose];
 	int64_t		asked_ms = pending->ttl_ms > 0 ? pending->ttl_ms : node->settings.ttl_ms;
@@ -146,16 +147,17 @@ ha_lease_granted(HaNode *node, HaPurpose purpose, int64_t lease_ms, int64_t sess
  * that was sent under the new one succeeds; the smaller of what was in force
  * when it was sent and what is in force now is certain.
  */
-void
-ha_lease_got(HaNode *node, HaPurpose purpose, int64_t sent_ms, uint64_t version)
+static void
+lease_got(HaNode *node, HaPurpose purpose, int64_t sent_ms, uint64_t version)
 {
 	int64_t		ttl_ms = node->pending[purpose].ttl_ms;
+	int64_t		kept_ms = ha_timing(node).lease_ms;
 	bool		is_news = purpose == FOR_ACQUIRE || !node->lease.is_held || ha_lease_is_over(node);
 
 	if (node->lease.is_giving_away)
 		return;					/* it speaks of the time before the release */
-	if (ttl_ms == 0 || ttl_ms > kept_ms(node))
-		ttl_ms = kept_ms(node);
+	if (ttl_ms == 0 || ttl_ms > kept_ms)
+		ttl_ms = kept_ms;
 	if (!node->lease.is_held || sent_ms > node->lease.sent_ms)
 	{
 		node->lease.sent_ms = sent_ms;
@@ -176,15 +178,15 @@ ha_lease_got(HaNode *node, HaPurpose purpose, int64_t sent_ms, uint64_t version)
 }
 
 /* The store says in so many words that it is not. */
-void
-ha_lease_lost(HaNode *node, const char *because)
+static void
+lease_lost(HaNode *node, const char *because)
 {
 	if (node->lease.is_held)
 		ha_log(node, 2, "lease-lost", "lost the leader lock: %s", because);
 	node->lease.is_held = false;
 	node->lease.version = 0;
 	if (node->view.is_loaded && node->view.has_leader &&
-		!cluster_is_leader(&node->view, node->settings.name))
+		!ha_is_named_leader(node))
 		ha_failsafe_end(node);
 	if (!node->settings.is_paused && !ha_failsafe_holds(node))
 		ha_set_fence(node, 0, because);
@@ -200,57 +202,13 @@ ha_lease_from_view(HaNode *node)
 	const ClusterView *view = &node->view;
 
 	if (node->lease.is_held && view->revision >= node->lease.version &&
-		!cluster_is_leader(view, node->settings.name))
-		ha_lease_lost(node, view->has_leader ? "another member owns the leader key"
+		!ha_is_named_leader(node))
+		lease_lost(node, view->has_leader ? "another member owns the leader key"
 					  : "the leader key has expired or was deleted");
 	if (view->has_leader || view->has_foreign_renewal || node->lease.is_held)
 		node->lease.free_since_ms = 0;
 	else if (node->lease.free_since_ms == 0)
 		node->lease.free_since_ms = node->now_ms;
-}
-
-/*
- * A leader key that names us, while the member key of our name is another
- * node's, is that one's as well: to us it is like any other member that leads.
- * But for a leader whose member key was taken: its lease is its own.
- */
-void
-ha_hide_namesake(HaNode *node)
-{
-	if (node->has_namesake && !node->lease.is_held && cluster_is_leader(&node->view, node->settings.name))
-		snprintf(node->view.leader, sizeof(node->view.leader), "another node named %.90s",
-				 node->settings.name);
-}
-
-/* The store says that the member key of our name is under a session that is not ours. */
-void
-ha_name_refused(HaNode *node)
-{
-	const Member *other = cluster_find_member(&node->view, node->settings.name);
-	HaAction   *action;
-
-	if (!node->has_namesake)
-	{
-		action = ha_add(node, HA_LOG, "name-taken", "another node uses the member name \"%.100s\"",
-						node->settings.name);
-		action->level = 2;
-		snprintf(action->detail, sizeof(action->detail),
-				 "The other node is at %.200s.  This node will not become the leader or start PostgreSQL.",
-				 other == NULL || other->api_url[0] == '\0' ? "an unknown address" : other->api_url);
-		snprintf(action->hint, sizeof(action->hint),
-				 "Change \"name\" on one of the nodes, and restart its supervisor.");
-	}
-	node->has_namesake = true;
-	ha_hide_namesake(node);
-}
-
-/* It is ours again. */
-void
-ha_name_accepted(HaNode *node)
-{
-	if (node->has_namesake)
-		ha_log(node, 1, "name-free", "no other node uses this member's name any more");
-	node->has_namesake = false;
 }
 
 /*
@@ -265,54 +223,6 @@ ha_sees_lease(const HaNode *node)
 }
 
 /*
- * Is nothing to be expected of this member?  Another leads, and nobody is asked
- * to take over: its lease carries the member key, and only that.
- */
-static bool
-is_at_rest(const HaNode *node)
-{
-	const ClusterView *view = &node->view;
-
-	return view->has_leader && !cluster_is_leader(view, node->settings.name) && !node->lease.is_held &&
-		!node->lease.is_giving_away && !node->dcs.is_silent && !view->failover.exists;
-}
-
-/*
- * How often the lease is renewed: twice can fail before it is over.  A member at
- * rest spares the store every third renewal, but not where host and store would
- * have little time left.  It is behind with one as soon as the leader key goes:
- * that is made up for while the others are asked, and a lease for a new leader
- * is not an old one.
- */
-static int64_t
-renew_interval_ms(const HaNode *node)
-{
-	int64_t		ttl_ms = node->grant.session_ms > 0 && node->grant.session_ms < kept_ms(node) ? node->grant.session_ms : kept_ms(node);
-	int64_t		interval_ms = ttl_ms / 3;
-	int64_t		rest_ms;
-
-	if (interval_ms > node->settings.loop_wait_ms)
-		interval_ms = node->settings.loop_wait_ms;
-	rest_ms = interval_ms * 3 / 2;
-	return is_at_rest(node) && ttl_ms - rest_ms >= HA_REST_LEFT_MS ? rest_ms : interval_ms;
-}
-
-/*
- * How long a renewal stays open, in ms: until the previous one expires.  Meanwhile
- * src/dcs repeats its requests on other connections.
- */
-int64_t
-ha_renew_timeout_ms(const HaNode *node)
-{
-	int64_t		timeout_ms = kept_ms(node) - renew_interval_ms(node);
-
-	/* those of the leader lease overlap, and a later answer still opens the fence for a while */
-	if (node->lease.is_held && timeout_ms < kept_ms(node) * 4 / 5)
-		timeout_ms = kept_ms(node) * 4 / 5;
-	return timeout_ms > 200 ? timeout_ms : 200;
-}
-
-/*
  * Note since when the leader key cannot be renewed.  A renewal that is late
  * counts as failed, also for failsafe.c, although it may still succeed.
  */
@@ -320,10 +230,8 @@ static void
 watch_renewals(HaNode *node)
 {
 	HaPending  *pending = &node->pending[FOR_RENEW];
-	int64_t		late_ms = node->settings.ttl_ms / 6;
+	int64_t		late_ms = ha_timing(node).late_ms;
 
-	if (late_ms > node->settings.retry_timeout_ms)
-		late_ms = node->settings.retry_timeout_ms;
 	if (pending->id != 0 && pending->failures == 0)
 	{
 		if (node->now_ms >= pending->sent_ms + late_ms)
@@ -332,7 +240,7 @@ watch_renewals(HaNode *node)
 			ha_wake(node, pending->sent_ms + late_ms);
 	}
 	if (pending->failures == 0 || !node->lease.is_renewing || node->settings.is_paused ||
-		(!node->lease.is_held && !cluster_is_leader(&node->view, node->settings.name)))
+		(!node->lease.is_held && !ha_is_named_leader(node)))
 		node->lease.renewals_fail_ms = 0;
 	else if (node->lease.renewals_fail_ms < node->dcs.heard_again_ms || node->lease.renewals_fail_ms == 0)
 		node->lease.renewals_fail_ms = node->now_ms;
@@ -350,7 +258,7 @@ overlap_renewals(HaNode *node)
 {
 	HaPending  *pending = &node->pending[FOR_RENEW];
 	size_t		n = sizeof(node->lease.earlier_ids) / sizeof(node->lease.earlier_ids[0]);
-	int64_t		due_ms = pending->sent_ms + kept_ms(node) / 4;
+	int64_t		due_ms = pending->sent_ms + ha_timing(node).overlap_ms;
 
 	if (!node->lease.is_held || node->lease.earlier_ttl_ms != node->settings.ttl_ms)
 		memset(node->lease.earlier_ids, 0, sizeof(node->lease.earlier_ids));
@@ -372,15 +280,11 @@ overlap_renewals(HaNode *node)
 static int64_t
 abandon_at_ms(const HaNode *node)
 {
-	int64_t		from_ms = node->lease.renewals_fail_ms;
+	int64_t		open_ms = ha_max(ha_deadline_ms(node), node->lease.left_fence_ms);
 
-	if (from_ms == 0)
+	if (node->lease.renewals_fail_ms == 0)
 		return INT64_MAX;
-	if (ha_deadline_ms(node) > from_ms)
-		from_ms = ha_deadline_ms(node);
-	if (node->lease.left_fence_ms > from_ms)
-		from_ms = node->lease.left_fence_ms;
-	return from_ms + node->settings.retry_timeout_ms;
+	return ha_max(node->lease.renewals_fail_ms, open_ms) + node->settings.retry_timeout_ms;
 }
 
 /*
@@ -432,7 +336,7 @@ keep_giving_away(HaNode *node)
 {
 	if (!node->lease.is_giving_away || !node->view.is_loaded || ha_is_pending(node, FOR_RELEASE))
 		return;
-	if (!cluster_is_leader(&node->view, node->settings.name) &&
+	if (!ha_is_named_leader(node) &&
 		node->view.revision >= node->lease.version)
 	{
 		node->lease.is_giving_away = false;
@@ -453,7 +357,7 @@ static void
 shorten_lease(HaNode *node)
 {
 	int64_t		old_ms = lease_deadline_ms(node);
-	int64_t		ttl_ms = kept_ms(node);
+	int64_t		ttl_ms = ha_timing(node).lease_ms;
 
 	if (!node->lease.is_held || ttl_ms >= node->lease.ttl_ms ||
 		node->now_ms + ttl_ms >= node->lease.sent_ms + node->lease.ttl_ms)
@@ -479,12 +383,12 @@ pause_fence(HaNode *node)
 
 	if (node->lease.is_held || is_standby || node->lease.was_down_paused)
 		node->lease.is_overruled = false;
-	else if (node->lease.is_fence_set && node->lease.fence_ms == HA_DEADLINE_NEVER)
+	else if (ha_fence_is_unlimited(node))
 		return;
-	else if (view->is_loaded && view->has_leader && !cluster_is_leader(view, node->settings.name))
+	else if (view->is_loaded && view->has_leader && !ha_is_named_leader(node))
 		node->lease.is_overruled = true;
 	else if (!node->has_postgres || (!view->is_loaded && !node->dcs.is_silent) ||
-			 cluster_is_leader(view, node->settings.name))
+			 ha_is_named_leader(node))
 		return;					/* not known yet */
 	if (node->lease.is_overruled)
 		ha_set_fence(node, 0, "another member became the leader before the cluster was paused");
@@ -492,45 +396,10 @@ pause_fence(HaNode *node)
 		ha_set_fence(node, HA_DEADLINE_NEVER, "the cluster is paused");
 }
 
-/*
- * Renew the session (it carries the member key, and the leader key when that
- * is ours), confirm a leader key that names us, and keep the fence.
- */
-void
-ha_keep_lease(HaNode *node)
+/* Put the fence where the lease allows.  "is_unsure": the leader key names us, and is not confirmed yet. */
+static void
+keep_fence(HaNode *node, bool is_unsure)
 {
-	bool		is_unsure;
-	int64_t		due_ms = node->lease.has_renewed ? node->lease.renewed_ms + renew_interval_ms(node) : 0;
-
-	keep_giving_away(node);
-	shorten_lease(node);
-	is_unsure = node->view.is_loaded && !node->lease.is_held && !node->lease.is_giving_away &&
-		cluster_is_leader(&node->view, node->settings.name);
-	if (node->lease.is_held && node->lease.sent_ms + renew_interval_ms(node) < due_ms)
-		due_ms = node->lease.sent_ms + renew_interval_ms(node);
-	if (is_unsure)
-		due_ms = 0;
-	watch_renewals(node);
-	overlap_renewals(node);
-	if (node->view.is_loaded && node->now_ms >= due_ms && !ha_is_pending(node, FOR_ACQUIRE))
-	{
-		if (may_renew(node) && ha_is_ready(node, FOR_RENEW))
-		{
-			HaAction   *action = ha_request(node, FOR_RENEW, HA_RENEW, "renew",
-											node->lease.is_held ? "renewing the leader lock" :
-											is_unsure ? "confirming the leader lock" : "renewing the session");
-
-			node->lease.is_renewing = node->lease.is_held || is_unsure;
-			if (node->lease.is_renewing)
-				ha_name_copy(action->value, sizeof(action->value), node->settings.name);
-			action->timeout_ms = (int) ha_renew_timeout_ms(node);
-			watch_renewals(node);
-			overlap_renewals(node);		/* these two ask for their ticks */
-		}
-	}
-	else
-		ha_wake(node, due_ms);
-
 	if (!node->settings.is_paused)
 		node->lease.was_down_paused = node->lease.is_overruled = false;
 	if (node->has_postgres && node->postgres.server == HA_SERVER_STOPPED)
@@ -548,7 +417,7 @@ ha_keep_lease(HaNode *node)
 	else if (node->lease.is_held && ha_failsafe_bound_ms(node) != 0)
 		ha_set_fence(node, 0, "this member " HA_HAS_PROMISED);
 	else if (node->lease.is_held && (!ha_sees_lease(node) || ha_is_outdated(node)) &&
-			 !(node->lease.is_fence_set && node->lease.fence_ms == HA_DEADLINE_NEVER))
+			 !ha_fence_is_unlimited(node))
 	{
 		/* it is opened, or prolonged, when the store has been read; a shorter lease counts at once */
 		if (node->lease.is_fence_set && ha_deadline_ms(node) < node->lease.fence_ms)
@@ -574,14 +443,54 @@ ha_keep_lease(HaNode *node)
 		ha_wake(node, ha_deadline_ms(node));
 	}
 	else if (!node->lease.is_held &&
-			 ((!is_unsure && node->view.is_loaded) ||
-			  (node->lease.is_fence_set && node->lease.fence_ms == HA_DEADLINE_NEVER)))
+			 ((!is_unsure && node->view.is_loaded) || ha_fence_is_unlimited(node)))
 		ha_set_fence(node, 0, "this member does not hold the leader lock");
 
 	/*
 	 * Else nothing is known yet: a deadline that the other home has left is still
 	 * right, and ends by itself.
 	 */
+}
+
+/*
+ * Renew the session (it carries the member key, and the leader key when that
+ * is ours), confirm a leader key that names us, and keep the fence.
+ */
+void
+ha_keep_lease(HaNode *node)
+{
+	bool		is_unsure;
+	int64_t		due_ms = node->lease.has_renewed ? node->lease.renewed_ms + ha_timing(node).renew_ms : 0;
+
+	keep_giving_away(node);
+	shorten_lease(node);
+	is_unsure = node->view.is_loaded && !node->lease.is_held && !node->lease.is_giving_away &&
+		ha_is_named_leader(node);
+	if (node->lease.is_held)
+		due_ms = ha_min(due_ms, node->lease.sent_ms + ha_timing(node).renew_ms);
+	if (is_unsure)
+		due_ms = 0;
+	watch_renewals(node);
+	overlap_renewals(node);
+	if (node->view.is_loaded && node->now_ms >= due_ms && !ha_is_pending(node, FOR_ACQUIRE))
+	{
+		if (may_renew(node) && ha_is_ready(node, FOR_RENEW))
+		{
+			HaAction   *action = ha_request(node, FOR_RENEW, HA_RENEW, "renew",
+											node->lease.is_held ? "renewing the leader lock" :
+											is_unsure ? "confirming the leader lock" : "renewing the session");
+
+			node->lease.is_renewing = node->lease.is_held || is_unsure;
+			if (node->lease.is_renewing)
+				ha_name_copy(action->value, sizeof(action->value), node->settings.name);
+			action->timeout_ms = (int) ha_timing(node).renew_timeout_ms;
+			watch_renewals(node);
+			overlap_renewals(node);		/* these two ask for their ticks */
+		}
+	}
+	else
+		ha_wake(node, due_ms);
+	keep_fence(node, is_unsure);
 }
 
 /*
@@ -620,4 +529,150 @@ ha_release(HaNode *node, Lsn lsn, const char *rule, const char *because)
 	}
 	ha_name_copy(ha_request(node, FOR_RELEASE, HA_RELEASE, rule, because)->value,
 				 CLUSTER_NAME_MAX, node->settings.name);
+}
+
+/* The view may still show our leader key for a moment after it has gone. */
+static void
+forget_own_leader_key(HaNode *node)
+{
+	if (!ha_is_named_leader(node))
+		return;
+	node->view.has_leader = false;
+	node->view.leader[0] = '\0';
+}
+
+/*
+ * A renewal has ended: forget those whose answers are of no more use.  After a
+ * success these are the older ones, after a refusal all.  Returns whether it is
+ * one of the earlier renewals, and has a definite outcome.
+ */
+bool
+ha_lease_settle_renewals(HaNode *node, uint64_t id, HaOutcome outcome)
+{
+	size_t		n = sizeof(node->lease.earlier_ids) / sizeof(node->lease.earlier_ids[0]);
+	bool		is_earlier = false;
+
+	for (size_t i = 0; i < n; i++)
+		is_earlier |= node->lease.earlier_ids[i] == id;
+	if (id == 0 || (!is_earlier && node->pending[FOR_RENEW].id != id))
+		return false;
+	for (size_t i = 0; i < n; i++)
+		if (node->lease.earlier_ids[i] == id || outcome == HA_OUTCOME_LOST_RACE ||
+			(outcome == HA_OUTCOME_DONE && node->lease.earlier_ids[i] < id))
+			node->lease.earlier_ids[i] = 0;
+	if (is_earlier && outcome == HA_OUTCOME_LOST_RACE)
+		node->pending[FOR_RENEW].id = 0;
+	return is_earlier && (outcome == HA_OUTCOME_DONE || outcome == HA_OUTCOME_LOST_RACE);
+}
+
+/* Take the reply to a renewal.  Returns false if the session is gone, and the member key with it. */
+bool
+ha_lease_renewal_replied(HaNode *node, const HaReply *reply)
+{
+	HaLease    *lease = &node->lease;
+
+	if (reply->outcome == HA_OUTCOME_DONE)
+	{
+		lease_granted(node, FOR_RENEW, reply->lease_ms, reply->session_ms);
+		lease->has_renewed = true;
+		lease->renewed_ms = reply->sent_at_ms;
+		/* a view that shows another leader is newer than the renewal */
+		if (lease->is_renewing && reply->id > lease->released_id && (lease->is_held || ha_is_named_leader(node)))
+			lease_got(node, FOR_RENEW, reply->sent_at_ms, reply->version);
+	}
+
+	/*
+	 * A refusal of one that was sent before the lease was acquired may be about the
+	 * session before; if not, the next one says so, and the fence ends as ever.
+	 */
+	if (reply->outcome != HA_OUTCOME_LOST_RACE || reply->id <= lease->acquired_id)
+		return true;
+	if (lease->is_renewing)
+		lease_lost(node, reply->session_lost ? "the lease has expired in the DCS"
+				   : "another member owns the leader key");
+	if (!reply->session_lost)
+		return true;
+	forget_own_leader_key(node);	/* it went with the lease, even if the view lags */
+	lease->has_renewed = false;
+	node->pending[FOR_RENEW].next_try_ms = 0;
+	return false;
+}
+
+/* Take the reply to an acquisition. */
+void
+ha_lease_acquire_replied(HaNode *node, const HaReply *reply)
+{
+	if (reply->outcome != HA_OUTCOME_DONE)
+		return;
+	lease_granted(node, FOR_ACQUIRE, reply->lease_ms, reply->session_ms);
+	if (node->view.is_loaded && reply->version != 0 && node->view.revision >= reply->version &&
+		!ha_is_named_leader(node))
+	{
+		ha_log(node, 2, "lease-gone", "lost the leader lock: the leader key was removed before the DCS confirmed it");
+		return;
+	}
+	lease_got(node, FOR_ACQUIRE, reply->sent_at_ms, reply->version);
+	node->lease.acquired_id = reply->id;
+	ha_log(node, 1, "lease-acquired", "acquired the leader lock");
+}
+
+/* The DCS has answered a release: the leader key is not ours.  Invariant (4). */
+void
+ha_lease_released(HaNode *node)
+{
+	forget_own_leader_key(node);
+	node->lease.version = 0;
+	node->lease.is_held = node->lease.is_giving_away = false;
+	node->lease.released_id = node->next_id;
+	ha_log(node, 1, "lease-released", "released the leader lock");
+}
+
+static const Field lease_fields[] = {
+	FIELD_NAMED(HaLease, is_held, "has_lease"),
+	FIELD_NAMED(HaLease, sent_ms, "lease_sent_ms"),
+	FIELD_NAMED(HaLease, ttl_ms, "lease_ttl_ms"),
+	FIELD_NAMED(HaLease, version, "lease_version"),
+	FIELD(HaLease, left_fence_ms),
+	FIELD(HaLease, is_giving_away),
+	FIELD(HaLease, was_down_paused),
+	FIELD(HaLease, is_overruled),
+};
+
+/* Add the lease to the saved state.  False: no memory. */
+bool
+ha_lease_save(const HaNode *node, json_t *saved)
+{
+	const HaLease *lease = &node->lease;
+
+	return fields_to_json(saved, lease, lease_fields, N_FIELDS(lease_fields)) &&
+		json_object_update_new(saved, json_pack("{s:I, s:b, s:i, s:I}",
+							   "renewed_ms", (json_int_t) (lease->has_renewed ? lease->renewed_ms : 0),
+							   "fence_is_never", ha_fence_is_unlimited(node),
+							   "lease_lacks", node->grant.lacks,
+							   "session_ms", (json_int_t) node->grant.session_ms)) == 0;
+}
+
+/* Take the lease over from "saved", which may be NULL.  One with impossible times is not held. */
+void
+ha_lease_load(HaNode *node, const json_t *saved)
+{
+	HaLease    *lease = &node->lease;
+	int64_t		now_ms = node->seen.born_ms;
+	int64_t		lacks = ha_saved_int(saved, "lease_lacks");
+
+	memset(lease, 0, sizeof(*lease));
+	fields_from_json(lease, lease_fields, N_FIELDS(lease_fields), saved);
+	if (lease->sent_ms <= 0 || lease->sent_ms > now_ms || lease->ttl_ms <= 0 ||
+		lease->ttl_ms > HA_TTL_MAX_MS || lease->is_giving_away)
+		lease->is_held = false;
+	if ((int64_t) lease->version < 0)
+		lease->version = 0;
+	lease->is_fence_set = json_is_true(json_object_get(saved, "fence_is_never"));
+	lease->fence_ms = lease->is_fence_set ? HA_DEADLINE_NEVER : 0;
+	lease->renewed_ms = ha_saved_int(saved, "renewed_ms");
+	lease->has_renewed = lease->renewed_ms > 0 && lease->renewed_ms <= now_ms;
+	if (lacks > 0 && lacks < 1000)
+		node->grant.lacks = (int) lacks;
+	if (ha_saved_int(saved, "session_ms") > 0)
+		node->grant.session_ms = ha_saved_int(saved, "session_ms");
 }

@@ -29,12 +29,6 @@
 #include "ha/internal.h"
 
 static bool
-has_no_deadline(const HaNode *node)
-{
-	return node->lease.is_fence_set && node->lease.fence_ms == HA_DEADLINE_NEVER;
-}
-
-static bool
 is_standby(const HaNode *node)
 {
 	return ha_is_running(node) && node->postgres.is_in_recovery;
@@ -87,9 +81,8 @@ ha_pause_may_open_fence(const HaNode *node)
 	if (is_standby(node))
 		return !leads_writable_cluster(node) && !node->promotion.is_running;
 	/* lease.c keeps the fence closed if another member leads */
-	return has_no_deadline(node) || node->lease.was_down_paused ||
-		   (!node->lease.is_held && node->view.has_leader &&
-			!cluster_is_leader(&node->view, node->settings.name));
+	return ha_fence_is_unlimited(node) || node->lease.was_down_paused ||
+		   (!node->lease.is_held && node->view.has_leader && !ha_is_named_leader(node));
 }
 
 /* Invariant (2). */
@@ -103,7 +96,7 @@ may_remove_record(const HaNode *node)
 	/* a primary acquires the lease first: it may have commits that no standby has */
 	if (!node->has_postgres || (ha_is_primary(node) && !node->lease.is_held))
 		return false;
-	return node->lease.is_fence_set && !has_no_deadline(node);
+	return node->lease.is_fence_set && !ha_fence_is_unlimited(node);
 }
 
 /*

@@ -268,14 +268,68 @@ ha_publish(HaNode *node)
 }
 
 /*
- * A write may be carried out seconds after we gave up waiting for it.  So that
- * it does not take the place of what we, or another leader, have written since,
- * it goes by the version of the key that we know.
+ * A leader key that names us, while the member key of our name is another
+ * node's, is that one's as well: to us it is like any other member that leads.
+ * But for a leader whose member key was taken: its lease is its own.
  */
-HaActionKind
-ha_put_kind(uint64_t version)
+void
+ha_hide_namesake(HaNode *node)
 {
-	return version != 0 ? HA_PUT_KEY : HA_CREATE_KEY;
+	if (node->has_namesake && !node->lease.is_held && ha_is_named_leader(node))
+		snprintf(node->view.leader, sizeof(node->view.leader), "another node named %.90s",
+				 node->settings.name);
+}
+
+/* The store says that the member key of our name is under a session that is not ours. */
+static void
+name_refused(HaNode *node)
+{
+	const Member *other = cluster_find_member(&node->view, node->settings.name);
+	HaAction   *action;
+
+	if (!node->has_namesake)
+	{
+		action = ha_add(node, HA_LOG, "name-taken", "another node uses the member name \"%.100s\"",
+						node->settings.name);
+		action->level = 2;
+		snprintf(action->detail, sizeof(action->detail),
+				 "The other node is at %.200s.  This node will not become the leader or start PostgreSQL.",
+				 other == NULL || other->api_url[0] == '\0' ? "an unknown address" : other->api_url);
+		snprintf(action->hint, sizeof(action->hint),
+				 "Change \"name\" on one of the nodes, and restart its supervisor.");
+	}
+	node->has_namesake = true;
+	ha_hide_namesake(node);
+}
+
+/* Take the reply to a write of the member key. */
+void
+ha_member_replied(HaNode *node, const HaReply *reply)
+{
+	if (reply->outcome == HA_OUTCOME_LOST_RACE && !reply->session_lost)
+		name_refused(node);
+	if (reply->outcome != HA_OUTCOME_DONE)
+		return;
+	free(node->published.member_text);
+	node->published.member_text = node->sent.member_text;
+	node->sent.member_text = NULL;
+	node->published.member_version = reply->version;
+	if (node->has_namesake)
+		ha_log(node, 1, "name-free", "no other node uses this member's name any more");
+	node->has_namesake = false;
+}
+
+/* Take the reply to a write of the key "status". */
+void
+ha_status_replied(HaNode *node, const HaReply *reply)
+{
+	if (reply->outcome == HA_OUTCOME_DONE)
+		node->sent.confirmed_lsn = node->sent.status_lsn;
+	else
+	{
+		free(node->sent.status_text);
+		node->sent.status_text = NULL;
+	}
 }
 
 static HaAction *

@@ -66,19 +66,6 @@ ha_replay_is_comparable(const HaNode *node)
 	return true;
 }
 
-/* Should sessions that block replay on this server be terminated now? */
-bool
-ha_must_replay(const HaNode *node)
-{
-	if (!ha_is_running(node) || !node->postgres.is_in_recovery)
-		return false;
-	if (node->promotion.is_running)
-		return true;
-	return ha_may_win_request(node) &&
-		   strcmp(node->view.failover.candidate, node->settings.name) == 0 &&
-		   !node->postgres.is_replay_held && !node->settings.is_standby_cluster;
-}
-
 /* Warn that the promotion which has just been requested ends an operator's pause of replay. */
 void
 ha_replay_warn_of_promotion(HaNode *node)

@@ -15,9 +15,7 @@ patience_ms(const HaNode *node, HaPurpose purpose)
 {
 	int64_t		usual_ms = 2 * node->settings.retry_timeout_ms;
 
-	if (purpose == FOR_RENEW && ha_renew_timeout_ms(node) > usual_ms)
-		return ha_renew_timeout_ms(node) + 1000;
-	return usual_ms + 1000;
+	return ha_max(usual_ms, purpose == FOR_RENEW ? ha_timing(node).renew_timeout_ms : 0) + 1000;
 }
 
 /* Is a request of this purpose under way? */
@@ -61,36 +59,10 @@ ha_request(HaNode *node, HaPurpose purpose, HaActionKind kind, const char *rule,
 	return action;
 }
 
-/*
- * A renewal has ended: forget those whose answers are of no more use.  After a
- * success these are the older ones, after a refusal all.  Returns whether it is
- * one of the earlier renewals, and has a definite outcome.
- */
-static bool
-settle_renewals(HaNode *node, uint64_t id, HaOutcome outcome)
-{
-	size_t		n = sizeof(node->lease.earlier_ids) / sizeof(node->lease.earlier_ids[0]);
-	bool		is_earlier = false;
-
-	for (size_t i = 0; i < n; i++)
-		is_earlier |= node->lease.earlier_ids[i] == id;
-	if (id == 0 || (!is_earlier && node->pending[FOR_RENEW].id != id))
-		return false;
-	for (size_t i = 0; i < n; i++)
-		if (node->lease.earlier_ids[i] == id || outcome == HA_OUTCOME_LOST_RACE ||
-			(outcome == HA_OUTCOME_DONE && node->lease.earlier_ids[i] < id))
-			node->lease.earlier_ids[i] = 0;
-	if (is_earlier && outcome == HA_OUTCOME_LOST_RACE)
-		node->pending[FOR_RENEW].id = 0;
-	return is_earlier && (outcome == HA_OUTCOME_DONE || outcome == HA_OUTCOME_LOST_RACE);
-}
-
 /* What was the request for?  FOR_COUNT: not (any more) one of ours. */
 HaPurpose
 ha_reply_purpose(HaNode *node, uint64_t id, HaOutcome outcome)
 {
-	if (settle_renewals(node, id, outcome))
-		return FOR_RENEW;
 	for (int i = 0; i < FOR_COUNT; i++)
 	{
 		HaPending  *pending = &node->pending[i];
@@ -118,4 +90,15 @@ ha_reply_purpose(HaNode *node, uint64_t id, HaOutcome outcome)
 		return (HaPurpose) i;
 	}
 	return FOR_COUNT;
+}
+
+/*
+ * A write may be carried out seconds after we gave up waiting for it.  So that
+ * it does not take the place of what we, or another leader, have written since,
+ * it goes by the version of the key that we know.
+ */
+HaActionKind
+ha_put_kind(uint64_t version)
+{
+	return version != 0 ? HA_PUT_KEY : HA_CREATE_KEY;
 }

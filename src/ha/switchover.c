@@ -255,8 +255,8 @@ is_candidate_ready(HaNode *node, const HaRule *rule)
 }
 
 /* Is a request due that could make this standby the leader? */
-bool
-ha_may_win_request(const HaNode *node)
+static bool
+may_win_request(const HaNode *node)
 {
 	const FailoverRequest *request = &node->view.failover;
 	const char *self = node->settings.name;
@@ -282,7 +282,7 @@ ha_prepare_candidate(HaNode *node)
 	const HaPostgres *postgres = &node->postgres;
 
 	if (node->home != HA_HOME_WORKER || !ha_is_running(node) || !postgres->is_observed ||
-		!postgres->is_in_recovery || !ha_may_win_request(node))
+		!postgres->is_in_recovery || !may_win_request(node))
 		return;
 	if (node->restartpoint_version != request->version)
 	{
@@ -394,4 +394,17 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 			 request->candidate[0] ? "\"" : "");
 	ha_set_goal(node, HA_GOAL_SWITCHOVER, rule->name, because);
 	ha_name_copy(node->goal_candidate, sizeof(node->goal_candidate), request->candidate);
+}
+
+/* Should sessions that block replay on this server be terminated now? */
+bool
+ha_must_replay(const HaNode *node)
+{
+	if (!ha_is_running(node) || !node->postgres.is_in_recovery)
+		return false;
+	if (node->promotion.is_running)
+		return true;
+	return may_win_request(node) &&
+		   strcmp(node->view.failover.candidate, node->settings.name) == 0 &&
+		   !node->postgres.is_replay_held && !node->settings.is_standby_cluster;
 }

@@ -278,13 +278,13 @@ settle_names(HaNode *node)
 
 /* The answer to a write of the key; what it became is read from the view. */
 void
-ha_sync_replied(HaNode *node, HaOutcome outcome)
+ha_sync_replied(HaNode *node, const HaReply *reply)
 {
 	HaSync	   *sync = &node->sync;
 
 	if (!sync->is_writing)
 		return;
-	switch (outcome)
+	switch (reply->outcome)
 	{
 		case HA_OUTCOME_DONE:
 			sync->is_done = true;

@@ -235,14 +235,34 @@ the_text_stays(void **state)
 	json_decref(wanted);
 }
 
+/* Without a saved state nothing of the lease remains, but what the DCS granted last is still known. */
+static void
+parts_are_reset_or_kept(void **state)
+{
+	static const HaLease no_lease;
+
+	(void) state;
+	create(HA_HOME_WORKER);
+	fill(node);
+	node->lease.earlier_ids[0] = 7;
+	node->failure.count = 2;
+	assert_true(ha_node_load(node, NULL, now));
+	assert_memory_equal(&node->lease, &no_lease, sizeof(no_lease));
+	assert_false(node->promotion.is_running);
+	assert_int_equal(node->failure.count, 0);
+	assert_null(node->published.member_text);
+	assert_int_equal(node->grant.lacks, 13);
+	assert_int_equal(node->next_id, 22);
+	assert_int_equal(node->report.announced_role, ROLE_REPLICA);
+	assert_string_equal(node->request.id, "18");
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(saves_and_loads),
-		TEST(settings_may_come_last),
-		TEST(hostile_batons),
-		TEST(the_text_stays),
+		TEST(saves_and_loads), TEST(settings_may_come_last),  TEST(hostile_batons),
+		TEST(the_text_stays),  TEST(parts_are_reset_or_kept),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,162 +1,14 @@
 /*-------------------------------------------------------------------------
  *
- * state.c
+ * facts.c
  *      Gathers the facts that the tables decide by, from what was observed.
  *
- * Nothing here acts; asking for a wake-up is all it may do.
+ * Nothing here acts; asking for a wake-up is all it may do.  Only step.c calls it.
  *-------------------------------------------------------------------------
  */
 #include <string.h>
 
 #include "ha/internal.h"
-
-/* Is there a server that takes connections? */
-bool
-ha_is_running(const HaNode *node)
-{
-	return node->has_postgres && node->postgres.server == HA_SERVER_RUNNING;
-}
-
-/* Is it a primary, as far as it says itself? */
-bool
-ha_is_primary(const HaNode *node)
-{
-	return ha_is_running(node) && !node->postgres.is_in_recovery;
-}
-
-/* Is the data directory that of a primary? */
-bool
-ha_was_primary(const HaNode *node)
-{
-	const HaPostgres *postgres = &node->postgres;
-
-	return postgres->data == HA_DATA_PRESENT && !postgres->is_standby_configured &&
-		!postgres->has_backup_label && postgres->control_state != HA_CONTROL_SHUTDOWNED_IN_RECOVERY &&
-		postgres->control_state != HA_CONTROL_IN_ARCHIVE_RECOVERY;
-}
-
-/* Does the configuration allow the removal of this data directory if it has diverged? */
-bool
-ha_may_remove_diverged(const HaNode *node)
-{
-	return node->settings.remove_data_directory_on_diverged_timelines ||
-		(node->origin.has_rewind_failed && node->settings.remove_data_directory_on_rewind_failure);
-}
-
-/* Our WAL position: what a standby has safely received or replayed. */
-Lsn
-ha_own_position(const HaNode *node)
-{
-	const HaPostgres *postgres = &node->postgres;
-
-	if (ha_is_primary(node))
-		return postgres->flush_lsn;
-	return postgres->received_lsn > postgres->replayed_lsn ?
-		postgres->received_lsn : postgres->replayed_lsn;
-}
-
-/* Our timeline; 0 = unknown. */
-uint32_t
-ha_own_timeline(const HaNode *node)
-{
-	return node->postgres.timeline;
-}
-
-/* The member that leads, when it is not us and its key is there; or NULL. */
-const Member *
-ha_leader_member(const HaNode *node)
-{
-	if (!node->view.has_leader || strcmp(node->view.leader, node->settings.name) == 0)
-		return NULL;
-	return cluster_find_member(&node->view, node->view.leader);
-}
-
-/* Is this standby to have its WAL from the archive alone? */
-bool
-ha_streams_from_nobody(const HaNode *node)
-{
-	if (node->settings.is_standby_cluster && node->lease.is_held)
-		return ha_remote(node) == NULL;
-	return node->settings.tags.nostream;
-}
-
-/* Whom a standby streams from: replicatefrom if it is there, else the leader. */
-const Member *
-ha_upstream(const HaNode *node)
-{
-	const char *wanted = node->settings.tags.replicatefrom;
-	const Member *member = NULL;
-
-	if (ha_streams_from_nobody(node))
-		return NULL;
-	if (node->settings.is_standby_cluster && node->lease.is_held)
-		return ha_remote(node);
-	if (wanted[0] != '\0' && strcmp(wanted, node->settings.name) != 0)
-		member = cluster_find_member(&node->view, wanted);
-	if (member == NULL || member->conn_url[0] == '\0' || member->state != MEMBER_RUNNING)
-		member = ha_leader_member(node);
-	/* after a rewind it may need more WAL to come up at all, and nobody may be able to lead before */
-	if (member == NULL && node->settings.is_standby_cluster && !ha_is_running(node) && node->view.is_loaded)
-		return ha_remote(node);
-	return member != NULL && member->conn_url[0] != '\0' ? member : NULL;
-}
-
-/* The slot that this member streams from there; "" = none. */
-void
-ha_slot_at(const HaNode *node, const Member *upstream, char slot[64])
-{
-	slot[0] = '\0';
-	if (upstream == &node->remote)
-		ha_name_copy(slot, 64, node->lease.is_held ? node->settings.remote.slot : "");
-	else if (node->settings.use_slots)
-		member_slot_name(node->settings.name, slot);
-}
-
-/* Is that member, which may be NULL, in this site?  Nobody is in the site "". */
-bool
-ha_is_in_site(const Member *member, const char *site)
-{
-	return member != NULL && site[0] != '\0' && strcmp(member->site, site) == 0;
-}
-
-/* Whom to clone: a running member tagged clonefrom, else the leader; in the own site first. */
-const Member *
-ha_clone_source(const HaNode *node)
-{
-	const Member *leader = ha_leader_member(node);
-	const Member *elsewhere = NULL;
-
-	if (node->settings.is_standby_cluster && !node->view.has_leader)
-		return ha_remote(node);
-	for (int i = 0; i < node->view.n_members && !node->goal_from_leader; i++)
-	{
-		const Member *member = &node->view.members[i];
-
-		if (member->tags.clonefrom && member != leader && member->state == MEMBER_RUNNING &&
-			member->conn_url[0] != '\0' && strcmp(member->name, node->settings.name) != 0 &&
-			node->failure.count % 2 == 0)	/* every second try goes to the leader */
-		{
-			if (ha_is_in_site(member, node->settings.site))
-				return member;
-			if (elsewhere == NULL)
-				elsewhere = member;
-		}
-	}
-	if (elsewhere != NULL && !ha_is_in_site(leader, node->settings.site))
-		return elsewhere;
-	return leader != NULL && leader->conn_url[0] != '\0' ? leader : NULL;
-}
-
-/* Has the time of a scheduled request come? */
-bool
-ha_request_is_due(const HaNode *node)
-{
-	const FailoverRequest *request = &node->view.failover;
-
-	if (!request->is_scheduled || request->schedule_is_bad)
-		return true;
-	return !node->settings.is_paused && node->wall_ms >= request->scheduled_at_ms;
-}
 
 /*
  * Does the history of the cluster say that the leader's timeline left ours
@@ -293,8 +145,8 @@ stream_is_lost(HaNode *node)
  * asynchronous standby does, within maximum_lag_on_failover.  Who has other WAL
  * than the cluster, or may have, would take more away than that.
  */
-bool
-ha_lacks_timeline(const HaNode *node)
+static bool
+lacks_timeline(const HaNode *node)
 {
 	return !node->settings.check_timeline && ha_is_running(node) && node->postgres.is_in_recovery &&
 		ha_own_timeline(node) < cluster_timeline(&node->view) && !node->settings.is_standby_cluster &&
@@ -306,12 +158,6 @@ ha_lacks_timeline(const HaNode *node)
  * Is the cluster on a newer timeline?  Then it has had a leader whose writes
  * this member does not have, whatever its position is.
  *
- * The history alone does not tell when ids were skipped.  For a primary, the
- * promotion of another member to a higher id is reason enough, even if it was
- * claimed only; and so is one to the same id, as this primary is a person's
- * promotion then that nobody had heard of.  An id in nobody's name is none: a
- * person made it.
- *
  * What was a primary on an id that another member had claimed differs from the
  * cluster on the same id; as a standby, too, until it has been compared.
  */
@@ -321,38 +167,12 @@ timeline_is_old(const HaNode *node)
 	const ClusterView *view = &node->view;
 	uint32_t	own = ha_own_timeline(node);
 
-	if (own == 0 || node->settings.is_standby_cluster)
-		return false;
+	if (ha_is_primary(node) || own == 0 || node->settings.is_standby_cluster)
+		return ha_is_outdated(node);
 	if (cluster_timeline(view) > own)
-		return !ha_lacks_timeline(node);
-	for (int i = 0; i < view->n_taken && ha_is_primary(node); i++)
-		if (view->taken[i].timeline >= own && view->taken[i].name[0] != '\0' &&
-			strcmp(view->taken[i].name, node->settings.name) != 0)
-			return true;
+		return !lacks_timeline(node);
 	return node->origin.is_uncompared && !node->origin.is_source_unsure && ha_is_running(node) &&
-		!ha_is_primary(node) && ha_other_claimant(view, node->settings.name, own) != NULL;
-}
-
-/* Is the text this number, as printf() writes it?  Asked in each step. */
-bool
-ha_is_decimal(const char *text, uint64_t number)
-{
-	size_t		at = strlen(text);
-
-	do
-	{
-		if (at == 0 || text[--at] != (char) ('0' + number % 10))
-			return false;
-		number /= 10;
-	} while (number != 0);
-	return at == 0;
-}
-
-/* Does a primary run here that must not write, because the cluster went on without it? */
-bool
-ha_is_outdated(const HaNode *node)
-{
-	return ha_is_primary(node) && timeline_is_old(node);
+		ha_other_claimant(view, node->settings.name, own) != NULL;
 }
 
 static HaFacts
@@ -372,16 +192,11 @@ store_facts(HaNode *node)
 		facts |= HA_FACT(MAY_BOOTSTRAP);
 	if (node->dcs.is_silent || !view->is_loaded || ha_lease_is_abandoned(node))
 	{
-		int64_t		grace_from_ms = node->dcs.silent_since_ms;
+		/* the resume is read a moment before the DCS is reported as reachable again */
+		int64_t		grace_from_ms = ha_max(ha_max(node->dcs.silent_since_ms, node->mode.resumed_ms),
+										   ha_max(ha_deadline_ms(node), node->lease.left_fence_ms));
 
 		facts |= HA_FACT(STORE_SILENT);
-		if (ha_deadline_ms(node) > grace_from_ms)
-			grace_from_ms = ha_deadline_ms(node);
-		if (node->lease.left_fence_ms > grace_from_ms)
-			grace_from_ms = node->lease.left_fence_ms;
-		/* the resume is read a moment before the DCS is reported as reachable again */
-		if (node->mode.resumed_ms > grace_from_ms)
-			grace_from_ms = node->mode.resumed_ms;
 		if (node->now_ms >= grace_from_ms + settings->retry_timeout_ms)
 			facts |= HA_FACT(GRACE_OVER);
 		else
@@ -389,7 +204,7 @@ store_facts(HaNode *node)
 	}
 	if (node->lease.is_held)
 		facts |= HA_FACT(LEASE_MINE);
-	else if (view->is_loaded && cluster_is_leader(view, settings->name))
+	else if (view->is_loaded && ha_is_named_leader(node))
 		facts |= HA_FACT(LEASE_UNSURE);
 	else if (view->is_loaded && view->has_leader)
 		facts |= HA_FACT(LEASE_OTHER);
@@ -418,7 +233,7 @@ store_facts(HaNode *node)
 		facts |= HA_FACT(BOOTSTRAP_VOID);
 	if (timeline_is_old(node))
 		facts |= HA_FACT(TIMELINE_OLD);
-	else if (ha_lacks_timeline(node))
+	else if (lacks_timeline(node))
 		facts |= HA_FACT(TIMELINE_LACKED);
 	if (ha_clone_source(node) != NULL)
 		facts |= HA_FACT(CLONE_SOURCE);
@@ -564,7 +379,7 @@ missed_writes(HaNode *node)
 	const ClusterView *view = &node->view;
 
 	/* the position of a leader that was lost right after its promotion is from before that */
-	if ((view->status.optime <= ha_own_position(node) && !ha_lacks_timeline(node)) ||
+	if ((view->status.optime <= ha_own_position(node) && !lacks_timeline(node)) ||
 		node->lease.free_since_ms == 0 || node->settings.is_standby_cluster ||
 		node->now_ms >= node->lease.free_since_ms + node->settings.ttl_ms)
 		return false;
@@ -706,8 +521,7 @@ race_facts(HaNode *node)
 	/* nobody takes writes meanwhile: not for longer than a failover would take */
 	if ((node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_SHUTDOWN) &&
 		node->seen.down_since_ms != 0 &&
-		node->now_ms >= node->seen.down_since_ms +
-		(settings->ttl_ms < HA_HANDOVER_WAIT_MS ? settings->ttl_ms : HA_HANDOVER_WAIT_MS))
+		node->now_ms >= node->seen.down_since_ms + ha_timing(node).handover_ms)
 		facts |= HA_FACT(HANDOVER_LATE);
 	return facts;
 }
@@ -719,18 +533,4 @@ ha_gather_facts(HaNode *node)
 	return store_facts(node) | server_facts(node) | task_facts(node) | race_facts(node) | ha_repair_facts(node) |
 		ha_sync_facts(node) | ha_failsafe_facts(node) | ha_hang_facts(node) |
 		ha_pause_facts(node) | ha_cut_off_facts(node) | ha_prepare_facts(node) | ha_standby_cluster_facts(node);
-}
-
-/* The source of a standby cluster, or what was that until now; NULL: none, or an archive alone. */
-const Member *
-ha_remote(const HaNode *node)
-{
-	return node->remote_url[0] != '\0' ? &node->remote : NULL;
-}
-
-/* Has the view all that was written before this home's member key?  That key itself shows sooner. */
-bool
-ha_has_caught_up(const HaNode *node)
-{
-	return node->published.member_version != 0 && node->view.complete_revision >= node->published.member_version;
 }
