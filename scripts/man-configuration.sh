@@ -6,6 +6,7 @@ printf '.TH PATRONI.YML 5 "" "patroni_bgw"\n.ad l\n.nh\n.SH NAME\n'
 printf 'patroni.yml \\- configuration of patroni_supervisor, patroni_store and patroni_ctl\n'
 # shellcheck disable=SC2016 # the backquotes are Markdown
 sed -E '
+	/^<!--.*-->$/d
 	s/\\/\\e/g
 	s/-/\\-/g
 	s/\[([^]]*)\]\(#[^)]*\)/\1/g

@@ -1,5 +1,5 @@
-# The manual: its links are valid, the commands, options and SQL objects that it names exist, and every setting is
-# documented.  The commands of docs/operations.md and docs/backup-restore.md that need neither systemd nor another host,
+# The manual: its links are valid, the commands, options and SQL objects that it names exist.
+# The commands of docs/operations.md and docs/backup-restore.md that need neither systemd nor another host,
 # and the TLS procedure of docs/security.md, are run on a cluster as they are written.  This needs no privileges;
 # t/331_manual_procedures.pl runs all commands of those two pages and of the quick start, on hosts with systemd.
 
@@ -22,14 +22,6 @@ for my $page (glob '*.md docs/*.md docs/internals/*.md')
 {
 	is(join(' ', grep { !has_target($page, $_) } PatroniCluster::slurp($page) =~ /\]\(([^):]+)\)/g), '', "links of $page");
 }
-
-my $reference = PatroniCluster::slurp('docs/configuration.md');
-# Old spellings, and settings whose name has a role in it, which the page writes as ROLE.
-my $is_alias = qr/^(?:create_replica_method|permanent_\w+|discovery_srv|srv_domain|\w+_(?:primary|replica|standby_leader))$/;
-my @settings = PatroniCluster::slurp('src/config/schema.c') =~ /^\t\{ "[\w.]*", "(\w+)", KEY_\w+,/mg;
-
-cmp_ok(scalar @settings, '>', 200, 'the settings that have an effect were found in the source');
-is(join(' ', grep { !/$is_alias/ && $reference !~ /[`.]$_[`.]/ } @settings), '', 'every setting is in the reference');
 
 my $cluster = PatroniCluster->new('tls', members => 2, dcs => { LONG_LEASE },
 	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });

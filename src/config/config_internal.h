@@ -11,6 +11,7 @@
 #ifndef PATRONI_CONFIG_INTERNAL_H
 #define PATRONI_CONFIG_INTERNAL_H
 
+#include "config/setting_table.h"
 #include "config/settings.h"
 
 #define CONFIG_SEP				'\x1f'
@@ -74,6 +75,7 @@ extern void places_describe(const Places *places, const char *path, bool of_key,
 extern bool path_append(char *path, size_t size, const char *key);
 extern void path_show(const char *path, char *shown, size_t size);
 extern const json_t *document_get(const json_t *document, const char *dotted);
+extern bool document_put(json_t *document, const char *dotted, json_t *value);
 extern bool document_patch(json_t *document, const json_t *patch, int depth);
 extern bool text_is_secret(const char *key);
 extern void value_show(const char *key, const json_t *value, char *shown, size_t size);
@@ -107,17 +109,32 @@ typedef struct Merge
 	const json_t *dynamic;			/* an object, maybe empty */
 	Reporter	reporter;			/* places of the local configuration */
 	Reporter	dynamic_reporter;
+	json_t	   *dcs_options;		/* while merge_store() runs */
 } Merge;
 
-extern bool take_text(const Merge *merge, const json_t *document, const char *dotted, char *to,
-					  size_t size, const char *otherwise);
-extern bool take_path(const Merge *merge, const json_t *document, const char *dotted, char *to,
-					  const char *otherwise);
-extern void take_bool(const Merge *merge, const Reporter *reporter, const json_t *document,
-					  const char *dotted, bool *to, bool otherwise);
 extern bool split_address(const char *text, char *host, size_t size, int *port, int otherwise);
-extern const char *sync_sites_name(SyncSites sites);
 extern void join_address(char *to, size_t size, const char *host, int port);
+
+/* --- setting_read.c --- */
+extern const Setting *setting_find(const char *section, const char *name);
+extern const char *section_rows(const char *path);
+extern const char *setting_section_path(const Setting *row);
+extern const json_t *setting_given(const Setting *row, const json_t *map, const char **name);
+extern bool read_text_value(const Merge *merge, const json_t *value, const char *path, char *to,
+							size_t size, const char *otherwise);
+extern bool read_path_value(const Merge *merge, const json_t *value, const char *path, char *to,
+							const char *otherwise);
+extern bool setting_read(const Merge *merge, const Setting *row, const json_t *map,
+						 const char *section, void *object);
+extern bool section_read(const Merge *merge, const char *rows, const json_t *map,
+						 const char *section, void *object);
+extern json_t *setting_value(const Setting *row, const Settings *settings);
+
+/* read_text_value() and read_path_value() for the value at a dotted path of a document. */
+#define take_text(merge, document, dotted, ...) \
+	read_text_value(merge, document_get(document, dotted), dotted, __VA_ARGS__)
+#define take_path(merge, document, dotted, ...) \
+	read_path_value(merge, document_get(document, dotted), dotted, __VA_ARGS__)
 
 /* --- store_settings.c --- */
 extern bool merge_store(Merge *merge, const json_t *document);
@@ -153,8 +170,6 @@ extern const char *environment_value(char **environment, const char *name);
 
 /* --- schema.c --- */
 extern void schema_check_local(const json_t *document, const Reporter *reporter);
-/* Row "row" of the table; false behind the last one. */
-extern bool schema_row(size_t row, const char **section, const char **name, bool *is_idle);
 extern void schema_check_dynamic(const json_t *document, const char *root,
 								 const Reporter *reporter);
 
@@ -175,7 +190,7 @@ extern void pitfalls_of_text(const char *name, const json_t *value, const char *
 extern void pitfalls_of_addresses(const Merge *merge, const json_t *document);
 
 /* --- idle.c --- */
-extern void idle_warn(const char *section, const char *name, const json_t *map, const char *path,
+extern void idle_warn(const Setting *row, const json_t *value, const char *path,
 					  const Reporter *reporter);
 
 /* --- role.c, and what it needs of settings.c --- */
@@ -196,13 +211,14 @@ extern bool merge_standby_cluster(Merge *merge, const json_t *document);
 extern bool merge_watchdog(Merge *merge, const json_t *document);
 
 /* --- pgbouncer.c --- */
-extern bool pgbouncer_settings(Settings *settings, const json_t *document,
-							   const Reporter *reporter);
+extern bool merge_pgbouncers(Merge *merge, const json_t *document);
 
 /* --- values.c --- */
 extern bool text_to_int(const char *text, const char *base_unit, int64_t *result);
 extern bool text_to_real(const char *text, const char *base_unit, double *result);
 extern bool text_to_bool(const char *text, bool *result);
+extern bool value_to_real(const json_t *value, const char *base_unit, double *result);
+extern int	choice_index(const char *choices, const char *text);
 
 /* --- guc_rules.c --- */
 typedef enum GucKind

@@ -308,6 +308,36 @@ document_get(const json_t *document, const char *dotted)
 	return document;
 }
 
+/* Put a value, which is taken over, at a dotted path, creating maps on the way. */
+bool
+document_put(json_t *document, const char *dotted, json_t *value)
+{
+	char copy[CONFIG_PATH_MAX];
+	char *step = copy;
+	char *dot;
+
+	snprintf(copy, sizeof(copy), "%s", dotted);
+	while ((dot = strchr(step, '.')) != NULL)
+	{
+		json_t *next;
+
+		*dot = '\0';
+		next = json_object_get(document, step);
+		if (!json_is_object(next))
+		{
+			next = json_pack("{}");
+			if (next == NULL || json_object_set_new(document, step, next) != 0)
+			{
+				json_decref(value);
+				return false;
+			}
+		}
+		document = next;
+		step = dot + 1;
+	}
+	return json_object_set_new(document, step, value) == 0;
+}
+
 /*
  * Merge "patch" over "document" as Patroni's patch_config does: null removes
  * a key, maps that are in both are merged, everything else is replaced.

@@ -11,71 +11,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CONNECT_TIMEOUT_MS 250
-#define PAUSE_TIMEOUT_MS   2000
-#define RESUME_TIMEOUT_MS  10000
-#define CHECK_INTERVAL_MS  100
-#define PORT			   6432
-
-/* A key of the section, or of one instance in it. */
+/* The path of an instance, or of one of its keys. */
 static void
 key_path(char path[CONFIG_PATH_MAX], const char *instance, const char *key)
 {
-	snprintf(path, CONFIG_PATH_MAX, "pgbouncer");
-	if (instance != NULL)
-	{
-		(void) path_append(path, CONFIG_PATH_MAX, "instances");
-		(void) path_append(path, CONFIG_PATH_MAX, instance);
-	}
+	snprintf(path, CONFIG_PATH_MAX, "pgbouncer" CONFIG_SEP_TEXT "instances");
+	(void) path_append(path, CONFIG_PATH_MAX, instance);
 	if (key != NULL)
 		(void) path_append(path, CONFIG_PATH_MAX, key);
-}
-
-static bool
-take(const json_t *map, const char *instance, const char *key, char *to, size_t size,
-	 const Reporter *reporter)
-{
-	const json_t *value = json_object_get(map, key);
-	char path[CONFIG_PATH_MAX];
-	char text[1024];
-
-	if (value == NULL || json_is_null(value))
-		return true;
-	if (value_to_text(value, text, sizeof(text)) && !json_is_boolean(value) && strlen(text) < size)
-	{
-		strcpy(to, text);
-		explicit_bzero(text, sizeof(text));
-		return true;
-	}
-	explicit_bzero(text, sizeof(text));
-	key_path(path, instance, key);
-	if (json_is_boolean(value))
-		report(reporter, true, path, false, "the value is not a string (put it in quotes)");
-	else
-		report(reporter, true, path, false, "the value is not a string of at most %zu bytes",
-			   size - 1);
-	return false;
-}
-
-/* The schema has checked it: what cannot be read has been said. */
-static bool
-take_time(const json_t *section, const char *key, int64_t *to, int64_t otherwise)
-{
-	const json_t *value = json_object_get(section, key);
-	char text[64];
-	double seconds;
-
-	*to = otherwise;
-	if (value == NULL || json_is_null(value))
-		return true;
-	if (json_is_number(value))
-		seconds = json_number_value(value);
-	else if (!value_to_text(value, text, sizeof(text)) || !text_to_real(text, "s", &seconds))
-		return false;
-	if (seconds < 0 || seconds > 3600)
-		return false;
-	*to = (int64_t) (seconds * 1000 + 0.5);
-	return true;
 }
 
 static bool
@@ -91,30 +34,19 @@ required(const char *value, const char *instance, const char *key, const Reporte
 }
 
 static bool
-take_instance(PgBouncer *to, const char *name, const json_t *map, const Reporter *reporter)
+take_instance(const Merge *merge, PgBouncer *to, const char *name, const json_t *map)
 {
-	const json_t *port = json_object_get(map, "port");
+	const Reporter *reporter = &merge->reporter;
 	char path[CONFIG_PATH_MAX];
-	int64_t number = PORT;
-	bool ok = true;
+	bool ok;
 
 	key_path(path, name, NULL);
 	if (strlen(name) >= sizeof(to->name))
 		return report(reporter, true, path, true, "the name is too long, the limit is %zu bytes",
 		              sizeof(to->name) - 1);
 	strcpy(to->name, name);
-	ok = take(map, name, "host", to->host, sizeof(to->host), reporter);
-	ok = take(map, name, "database", to->database, sizeof(to->database), reporter) && ok;
-	ok = take(map, name, "probe_database", to->probe_database, sizeof(to->probe_database),
-			  reporter) &&
-		 ok;
-	ok = take(map, name, "username", to->username, sizeof(to->username), reporter) && ok;
-	ok = take(map, name, "password", to->password, sizeof(to->password), reporter) && ok;
-	if (port != NULL && !json_is_null(port) && !value_to_int(port, NULL, &number))
+	if (!section_read(merge, "pgbouncer.instances", map, path, to))
 		return false;
-	if (!ok || number < 1 || number > 65535)
-		return false;
-	to->port = (int) number;
 	ok = required(to->host, name, "host", reporter);
 	ok = required(to->database, name, "database", reporter) && ok;
 	ok = required(to->username, name, "username", reporter) && ok;
@@ -148,32 +80,21 @@ is_new(const Settings *settings, const PgBouncer *one, const Reporter *reporter)
 	return true;
 }
 
-/* Fill in what the section says.  False: an error has been listed. */
+/* Read the instances, after the section's times.  False: an error has been listed. */
 bool
-pgbouncer_settings(Settings *settings, const json_t *document, const Reporter *reporter)
+merge_pgbouncers(Merge *merge, const json_t *document)
 {
+	Settings *settings = merge->to;
+	const Reporter *reporter = &merge->reporter;
 	const json_t *section = json_object_get(document, "pgbouncer");
 	const json_t *instances = json_object_get(section, "instances");
 	PgBouncer common;
 	const char *name;
 	json_t *map;
-	bool ok = true;
+	bool ok;
 
 	memset(&common, 0, sizeof(common));
-	ok = take(section, NULL, "username", common.username, sizeof(common.username), reporter);
-	ok = take(section, NULL, "password", common.password, sizeof(common.password), reporter) && ok;
-	ok = take_time(section, "connect_timeout", &settings->pgbouncer_connect_timeout_ms,
-				   CONNECT_TIMEOUT_MS) &&
-		 ok;
-	ok = take_time(section, "check_interval", &settings->pgbouncer_check_interval_ms,
-				   CHECK_INTERVAL_MS) &&
-		 ok;
-	ok = take_time(section, "pause_timeout", &settings->pgbouncer_pause_timeout_ms,
-				   PAUSE_TIMEOUT_MS) &&
-		 ok;
-	ok = take_time(section, "resume_timeout", &settings->pgbouncer_resume_timeout_ms,
-				   RESUME_TIMEOUT_MS) &&
-		 ok;
+	ok = section_read(merge, "pgbouncer", section, "pgbouncer", &common);
 	if (!json_is_object(instances) || json_object_size(instances) == 0 || !ok)
 		return ok;
 	if (settings->pgbouncer_resume_timeout_ms < settings->pgbouncer_pause_timeout_ms + 1000)
@@ -193,7 +114,7 @@ pgbouncer_settings(Settings *settings, const json_t *document, const Reporter *r
 		if (json_is_null(map))
 			continue;
 		*to = common;
-		if (json_is_object(map) && take_instance(to, name, map, reporter) &&
+		if (json_is_object(map) && take_instance(merge, to, name, map) &&
 			is_new(settings, to, reporter))
 			settings->n_pgbouncers++;
 		else

@@ -26,82 +26,31 @@ static void print_map(const Print *print, const json_t *map, const char *path, i
 
 /* --- what is in force, also where nothing was set --- */
 
-/* Set "a.b" to the value, which is taken over; maps on the way are there or made. */
 static void
-put(json_t *document, const char *dotted, json_t *value)
+put_effective(json_t *document, const Settings *settings)
 {
-	const char *dot = strchr(dotted, '.');
-	char section[64];
+	char text[CONFIG_PATH_MAX];
 
-	if (dot == NULL)
+	for (const Setting *row = setting_table; row->name != NULL; row++)
 	{
-		json_object_set_new(document, dotted, value);
-		return;
+		const char *section = setting_section_path(row);
+		json_t *value;
+
+		/* an optional section of the file is shown only if it is there */
+		if (row->target != TARGET_SETTINGS ||
+			(section == row->section && document_get(document, section) == NULL))
+			continue;
+		value = setting_value(row, settings);
+		snprintf(text, sizeof(text), "%s%s%s", section, section[0] != '\0' ? "." : "", row->name);
+		if (json_is_string(value) && json_string_length(value) == 0)
+			json_decref(value);
+		else
+			document_put(document, text, value);
 	}
-	snprintf(section, sizeof(section), "%.*s", (int) (dot - dotted), dotted);
-	if (!json_is_object(json_object_get(document, section)))
-		json_object_set_new(document, section, json_pack("{}"));
-	put(json_object_get(document, section), dot + 1, value);
-}
-
-static void
-put_dynamic(json_t *document, const Settings *settings)
-{
-	static const char *const modes[] = { "off", "on", "quorum" };
-	const struct
-	{
-		const char *key;
-		int64_t value;
-	} numbers[] = {
-		{ "ttl", settings->ttl_ms / 1000 },
-		{ "loop_wait", settings->loop_wait_ms / 1000 },
-		{ "retry_timeout", settings->retry_timeout_ms / 1000 },
-		{ "maximum_lag_on_failover", settings->maximum_lag_on_failover },
-		{ "maximum_lag_on_syncnode", settings->maximum_lag_on_syncnode },
-		{ "max_timelines_history", settings->max_timelines_history },
-		{ "primary_start_timeout", settings->primary_start_timeout_ms / 1000 },
-		{ "primary_stop_timeout", settings->primary_stop_timeout_ms / 1000 },
-		{ "primary_race_backoff", settings->primary_race_backoff_ms / 1000 },
-		{ "member_slots_ttl", settings->member_slots_ttl_ms / 1000 },
-		{ "synchronous_node_count", settings->synchronous_node_count },
-		{ "health.connect_timeout", settings->health_connect_timeout_ms / 1000 },
-		{ "health.disk_timeout", settings->health_disk_timeout_ms / 1000 },
-	};
-
-	put(document, "pause", json_boolean(settings->is_paused));
-	put(document, "failsafe_mode", json_boolean(settings->failsafe_mode));
-	put(document, "check_timeline", json_boolean(settings->check_timeline));
-	put(document, "synchronous_cross_site",
-		json_string(sync_sites_name(settings->synchronous_cross_site)));
-	put(document, "synchronous_mode", json_string(modes[settings->synchronous_mode]));
-	put(document, "synchronous_mode_strict", json_boolean(settings->synchronous_mode_strict));
-	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
-		put(document, numbers[i].key, json_integer(numbers[i].value));
-}
-
-static void
-put_local(json_t *document, const Settings *settings)
-{
-	const struct
-	{
-		const char *key;
-		const char *value;
-	} texts[] = {
-		{ "namespace", settings->namespace_ },
-		{ "restapi.connect_address", settings->restapi_connect_address },
-		{ "postgresql.data_dir", settings->data_dir },
-		{ "postgresql.config_dir", settings->config_dir },
-		{ "postgresql.database", settings->database },
-		{ "postgresql.pgpass", settings->pgpass },
-	};
-
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-		put(document, texts[i].key, json_string(texts[i].value));
-	put(document, "postgresql.connect_address",
-		json_sprintf(strchr(settings->connect_host, ':') != NULL ? "[%s]:%d" : "%s:%d",
-					 settings->connect_host, settings->connect_port));
-	put(document, "postgresql.use_pg_rewind", json_boolean(settings->use_pg_rewind));
-	put(document, "postgresql.pg_ctl_timeout", json_integer(settings->pg_ctl_timeout_ms / 1000));
+	document_put(document, "restapi.connect_address",
+				 json_string(settings->restapi_connect_address));
+	join_address(text, sizeof(text), settings->connect_host, settings->connect_port);
+	document_put(document, "postgresql.connect_address", json_string(text));
 }
 
 /* --- where it comes from --- */
@@ -133,20 +82,17 @@ static bool
 is_dynamic_only(const char *path)
 {
 	static const char parameters[] = "postgresql" CONFIG_SEP_TEXT "parameters" CONFIG_SEP_TEXT;
-	size_t length = strcspn(path, CONFIG_SEP_TEXT);
-	const char *section;
-	const char *name;
-	bool is_idle;
+	const char *below = strchr(path, CONFIG_SEP);
+	char top[CONFIG_PATH_MAX];
+	const Setting *row;
 
 	if (strncmp(path, parameters, sizeof(parameters) - 1) == 0)
 		return parameter_is_controlled(path + sizeof(parameters) - 1);
-	if (strncmp(path, "postgresql", length) == 0)
-		return strcmp(path, "postgresql" CONFIG_SEP_TEXT "use_slots") == 0;
-	for (size_t row = 0; schema_row(row, &section, &name, &is_idle); row++)
-		if (strcmp(section, "dcs") == 0 && strlen(name) == length &&
-			strncmp(name, path, length) == 0)
-			return true;
-	return false;
+	snprintf(top, sizeof(top), "%.*s", (int) strcspn(path, CONFIG_SEP_TEXT), path);
+	if (setting_find("", top) == NULL)
+		return setting_find("dcs", top) != NULL;
+	row = below != NULL ? setting_find(top, below + 1) : NULL;
+	return row != NULL && row->scope == SCOPE_DCS;
 }
 
 /* "file:line:column", "environment variable X", "dynamic configuration" or "default". */
@@ -155,17 +101,16 @@ source_of(const Print *print, const char *path, char *source, size_t size)
 {
 	const LocalConfig *local = print->what->local;
 	char below[CONFIG_PATH_MAX + 32];
-	char alias[CONFIG_PATH_MAX];
+	const Setting *row = setting_find("dcs", path);
 
 	if (!is_dynamic_only(path) && find(local->document, path) != NULL)
 	{
 		places_describe(&local->places, path, false, source, size);
 		return;
 	}
-	/* the old spelling */
-	snprintf(alias, sizeof(alias), "master%s",
-			 strncmp(path, "primary_", 8) == 0 ? path + 7 : CONFIG_SEP_TEXT);
-	if (find(print->dynamic, path) == NULL && find(print->dynamic, alias) == NULL)
+	if (row != NULL)
+		setting_given(row, print->dynamic, &path); /* perhaps by an old name */
+	if (find(print->dynamic, path) == NULL)
 		snprintf(source, size, "default");
 	else if (print->what->is_dynamic_from_store)
 		snprintf(source, size, "dynamic configuration");
@@ -311,8 +256,7 @@ settings_print(const Settings *settings, const SettingsPrint *what, FILE *out)
 	json_t *document = json_deep_copy(settings->document);
 	json_t *shown;
 
-	put_dynamic(document, settings);
-	put_local(document, settings);
+	put_effective(document, settings);
 	json_object_del(document, "bootstrap");
 	if (!settings->is_standby_cluster)
 		json_object_del(document, "standby_cluster");

@@ -10,9 +10,8 @@
  *  (2) Timing, controlled parameters and use_slots never come from the local
  *      configuration; addresses, directories and credentials always do.
  *
- * A number or boolean that is wrong in the dynamic configuration gets its
- * default and a warning, as every Patroni node does it, except for ttl,
- * loop_wait and retry_timeout, which make the whole document be rejected.
+ * Plain settings are read by their rows (setting_read.c).  The functions here
+ * apply the rules that involve several of them.
  *-------------------------------------------------------------------------
  */
 #include "config/config_internal.h"
@@ -21,9 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TTL_MIN          2
 #define TTL_OF_PATRONI   20
-#define SECONDS_MAX      2147483
 
 /*
  * The health timeouts default to ttl (disk) and half of it (connections), but
@@ -66,12 +63,7 @@ default_document(void)
 
 	if (parameters == NULL)
 		return NULL;
-	return json_pack("{s:i, s:i, s:i, s:{s:s, s:s, s:s, s:s, s:s, s:s, s:s}, s:{s:b, s:o}}", "ttl",
-	                 30, "loop_wait", 10, "retry_timeout", 10, "standby_cluster",
-	                 "create_replica_methods", "", "host", "", "port", "", "primary_slot_name", "",
-	                 "restore_command", "", "archive_cleanup_command", "",
-	                 "recovery_min_apply_delay", "", "postgresql", "use_slots", 1, "parameters",
-	                 parameters);
+	return json_pack("{s:{}, s:{s:o}}", "standby_cluster", "postgresql", "parameters", parameters);
 }
 
 /* The name in lower case, malloc'ed; NULL without memory. */
@@ -152,13 +144,18 @@ merge_dynamic_parameters(Merge *merge, json_t *parameters, const json_t *given)
 	json_decref(index);
 }
 
+/* Is this key of the section "postgresql" restricted to the given scope? */
+static bool
+has_scope(const char *name, int scope)
+{
+	const Setting *row = setting_find("postgresql", name);
+
+	return row != NULL && row->scope == scope;
+}
+
 static void
 merge_dynamic_postgresql(Merge *merge, json_t *postgresql)
 {
-	static const char *const local_only[] = {
-		"connect_address", "proxy_address", "listen",         "config_dir",
-		"data_dir",        "pgpass",        "authentication", NULL,
-	};
 	const char *name;
 	json_t *value;
 
@@ -166,7 +163,7 @@ merge_dynamic_postgresql(Merge *merge, json_t *postgresql)
 	{
 		if (strcmp(name, "parameters") == 0)
 			merge_dynamic_parameters(merge, json_object_get(postgresql, "parameters"), value);
-		else if (word_index(local_only, name) < 0 && !json_is_null(value))
+		else if (!has_scope(name, SCOPE_FILE) && !json_is_null(value))
 			json_object_set_new(postgresql, name, json_deep_copy(value));
 	}
 }
@@ -193,7 +190,7 @@ merge_local_postgresql(const json_t *given, json_t *postgresql)
 			}
 			json_decref(index);
 		}
-		else if (strcmp(name, "use_slots") != 0 && !json_is_null(value))
+		else if (!has_scope(name, SCOPE_DCS) && !json_is_null(value))
 			json_object_set_new(postgresql, name, json_deep_copy(value));
 	}
 }
@@ -202,20 +199,11 @@ merge_local_postgresql(const json_t *given, json_t *postgresql)
 static json_t *
 filter_credentials(const json_t *given)
 {
-	static const char *const allowed[] = {
-		"username",        "password",       "sslmode", "sslcert",   "sslkey",
-		"sslpassword",     "sslrootcert",    "sslcrl",  "sslcrldir", "gssencmode",
-		"channel_binding", "sslnegotiation", NULL,
-	};
 	json_t *kept = json_pack("{}");
 
-	for (int i = 0; kept != NULL && allowed[i] != NULL; i++)
-	{
-		json_t *value = json_object_get(given, allowed[i]);
-
-		if (value != NULL)
-			json_object_set(kept, allowed[i], value);
-	}
+	for (const Setting *row = setting_table; row->name != NULL; row++)
+		if (strcmp(row->section, "credentials") == 0 && json_object_get(given, row->name) != NULL)
+			json_object_set(kept, row->name, json_object_get(given, row->name));
 	return kept;
 }
 
@@ -258,9 +246,6 @@ effective_document(Merge *merge)
 		"permanent_slots",
 		"permanent_replication_slots",
 	};
-	static const char *const never_local[] = {
-		"ttl", "loop_wait", "retry_timeout", "standby_cluster", "slots", "ignore_slots", NULL,
-	};
 	json_t *document = default_document();
 	json_t *postgresql = json_object_get(document, "postgresql");
 	const char *name;
@@ -268,12 +253,15 @@ effective_document(Merge *merge)
 
 	if (document == NULL)
 		return NULL;
-	json_object_foreach(
-	    json_object_get(merge->dynamic, "standby_cluster"), name,
-	    value) if (json_object_get(json_object_get(document, "standby_cluster"), name) != NULL &&
-	               !json_is_null(value))
-	    json_object_set_new(json_object_get(document, "standby_cluster"), name,
-	                        json_deep_copy(value));
+	for (const Setting *row = setting_table; row->name != NULL; row++)
+		if (strcmp(row->section, "dcs.standby_cluster") == 0)
+		{
+			const json_t *given =
+			    setting_given(row, json_object_get(merge->dynamic, "standby_cluster"), &name);
+
+			json_object_set_new(json_object_get(document, "standby_cluster"), row->name,
+			                    given != NULL ? json_deep_copy(given) : json_string(""));
+		}
 	merge_dynamic_postgresql(merge, postgresql);
 	/* Lists and maps of the dynamic configuration that others need. */
 	for (size_t i = 0; i < sizeof(slot_names) / sizeof(slot_names[0]); i++)
@@ -288,7 +276,7 @@ effective_document(Merge *merge)
 	{
 		if (strcmp(name, "postgresql") == 0)
 			merge_local_postgresql(value, postgresql);
-		else if (word_index(never_local, name) < 0)
+		else if (setting_find("dcs", name) == NULL)
 			json_object_set_new(document, name,
 			                    json_is_null(value) ? json_pack("{}") : json_deep_copy(value));
 	}
@@ -300,112 +288,25 @@ effective_document(Merge *merge)
 
 /* --- reading values out of it --- */
 
-/* A text of the effective document; false after an error has been listed. */
-bool
-take_text(const Merge *merge, const json_t *document, const char *dotted, char *to, size_t size,
-          const char *otherwise)
+/* Read the rows that fill Settings: those at the top of the dynamic configuration, or the others. */
+static bool
+read_rows(const Merge *merge, const json_t *document, bool is_dynamic_top)
 {
-	const json_t *value = document_get(document, dotted);
-	char shown[80];
-	const char *leaf = strrchr(dotted, '.');
+	bool ok = true;
 
-	if (value == NULL || json_is_null(value) ||
-	    (json_is_string(value) && json_string_value(value)[0] == '\0') ||
-	    (json_is_object(value) && json_object_size(value) == 0))
+	for (const Setting *row = setting_table; row->name != NULL; row++)
 	{
-		snprintf(to, size, "%s", otherwise);
-		return true;
+		const char *section;
+
+		if (row->target != TARGET_SETTINGS || (strcmp(row->section, "dcs") == 0) != is_dynamic_top)
+			continue;
+		section = setting_section_path(row);
+		ok = setting_read(merge, row,
+		                  document_get(section != row->section ? merge->dynamic : document, section),
+		                  section, merge->to) &&
+		     ok;
 	}
-	/* A boolean here was a word like "on" in the file. */
-	if (value_to_text(value, to, size) && !json_is_boolean(value))
-		return true;
-	to[0] = '\0';
-	value_show(leaf ? leaf + 1 : dotted, value, shown, sizeof(shown));
-	if (json_is_string(value))
-		report(&merge->reporter, true, dotted, false, "the value is too long, the limit is %zu bytes",
-		       size - 1);
-	else
-		report(&merge->reporter, true, dotted, false, "%s is not a string%s", shown,
-		       json_is_boolean(value) ? " (put it in quotes)" : "");
-	return false;
-}
-
-/* A path, made absolute. */
-bool
-take_path(const Merge *merge, const json_t *document, const char *dotted, char *to,
-          const char *otherwise)
-{
-	char given[SETTINGS_PATH_MAX];
-	int n;
-
-	if (!take_text(merge, document, dotted, given, sizeof(given), otherwise))
-		return false;
-	if (given[0] == '\0' || given[0] == '/')
-		n = snprintf(to, SETTINGS_PATH_MAX, "%s", given);
-	else
-		n = snprintf(to, SETTINGS_PATH_MAX, "%s%s%s", merge->local->directory,
-		             strcmp(merge->local->directory, "/") == 0 ? "" : "/", given);
-	if (n >= SETTINGS_PATH_MAX)
-	{
-		to[0] = '\0';
-		report(&merge->reporter, true, dotted, false, "the absolute path is longer than %d bytes",
-		       SETTINGS_PATH_MAX - 1);
-		return false;
-	}
-	/* "/" alone stays, other directories end without one. */
-	while (n > 1 && to[n - 1] == '/')
-		to[--n] = '\0';
-	return true;
-}
-
-/* A switch; a wrong value is told to the reporter and counts as "otherwise". */
-void
-take_bool(const Merge *merge, const Reporter *reporter, const json_t *document, const char *dotted,
-          bool *to, bool otherwise)
-{
-	const json_t *value = document_get(document, dotted);
-	char shown[80];
-
-	(void) merge;
-	*to = otherwise;
-	if (value == NULL || json_is_null(value) || value_to_bool(value, to))
-		return;
-	*to = otherwise;
-	value_show(dotted, value, shown, sizeof(shown));
-	report(reporter, false, dotted, false, "%s is not a boolean, %s is used", shown,
-	       otherwise ? "on" : "off");
-}
-
-/* An integer of the dynamic configuration; wrong ones get the default. */
-static int64_t
-dynamic_int(const Merge *merge, const char *name, const char *alias, const char *unit,
-            int64_t otherwise, int64_t minimum, int64_t maximum)
-{
-	const json_t *value = json_object_get(merge->dynamic, name);
-	int64_t result;
-	char shown[80];
-
-	if (value == NULL && alias != NULL)
-	{
-		name = alias;
-		value = json_object_get(merge->dynamic, alias);
-	}
-	if (value == NULL || json_is_null(value))
-		return otherwise;
-	value_show(name, value, shown, sizeof(shown));
-	if (!value_to_int(value, unit, &result))
-	{
-		report(&merge->dynamic_reporter, false, name, false, "%s is not an integer, %lld is used",
-		       shown, (long long) otherwise);
-		return otherwise;
-	}
-	if (result < minimum || result > maximum)
-	{
-		result = result < minimum ? minimum : maximum;
-		report(&merge->dynamic_reporter, false, name, false, "%s is out of range, %lld is used",
-		       shown, (long long) result);
-	}
-	return result;
+	return ok;
 }
 
 static int64_t
@@ -414,71 +315,18 @@ at_least(int64_t value, int64_t minimum)
 	return value < minimum ? minimum : value;
 }
 
-/* A budget of the dynamic section "health", in ms. */
-static int64_t
-health_timeout_ms(const Merge *merge, const char *dotted, int64_t otherwise_s)
-{
-	const json_t *value = document_get(merge->dynamic, dotted);
-	int64_t seconds;
-	char shown[80];
-
-	if (value == NULL || json_is_null(value))
-		return otherwise_s * 1000;
-	value_show(dotted, value, shown, sizeof(shown));
-	if (!value_to_int(value, "s", &seconds) || seconds < 0 || seconds > SECONDS_MAX)
-	{
-		report(&merge->dynamic_reporter, false, dotted, false,
-		       "%s is not a number of seconds, %lld is used", shown, (long long) otherwise_s);
-		seconds = otherwise_s;
-	}
-	return seconds * 1000;
-}
-
 /* --- the parts --- */
 
-/* ttl, loop_wait or retry_timeout: not an integer is an error. */
-static bool
-timing_int(const Merge *merge, const char *name, int64_t otherwise, int64_t minimum,
-           int64_t *result)
+/* Fit loop_wait and retry_timeout into ttl, and set the defaults that depend on it. */
+static void
+adjust_timing(Merge *merge)
 {
-	const json_t *value = json_object_get(merge->dynamic, name);
-	char shown[80];
+	const int64_t ttl = merge->to->ttl_ms / 1000;
+	const int64_t given_loop_wait = merge->to->loop_wait_ms / 1000;
+	const int64_t given_retry_timeout = merge->to->retry_timeout_ms / 1000;
+	int64_t loop_wait = given_loop_wait;
+	int64_t retry_timeout = given_retry_timeout;
 
-	*result = otherwise;
-	if (value == NULL || json_is_null(value))
-		return true;
-	value_show(name, value, shown, sizeof(shown));
-	if (!value_to_int(value, NULL, result))
-		return report(&merge->dynamic_reporter, true, name, false, "%s is not an integer", shown);
-	if (*result > SECONDS_MAX)
-		return report(&merge->dynamic_reporter, true, name, false, "%s is too large, the maximum is %d",
-		              shown, SECONDS_MAX);
-	if (*result < minimum)
-	{
-		report(&merge->dynamic_reporter, false, name, false, "%s is too small, %lld is used", shown,
-		       (long long) minimum);
-		*result = minimum;
-	}
-	return true;
-}
-
-static bool
-merge_timing(Merge *merge, json_t *document)
-{
-	int64_t ttl;
-	int64_t loop_wait;
-	int64_t retry_timeout;
-	int64_t given_loop_wait;
-	int64_t given_retry_timeout;
-	bool ok;
-
-	ok = timing_int(merge, "ttl", 30, TTL_MIN, &ttl);
-	ok = timing_int(merge, "loop_wait", 10, 1, &loop_wait) && ok;
-	ok = timing_int(merge, "retry_timeout", 10, 1, &retry_timeout) && ok;
-	if (!ok)
-		return false;
-	given_loop_wait = loop_wait;
-	given_retry_timeout = retry_timeout;
 	if (ttl < TTL_OF_PATRONI)
 	{
 		report(&merge->dynamic_reporter, false, "ttl", false, WARNING_OF_PATRONI_TTL);
@@ -504,87 +352,10 @@ merge_timing(Merge *merge, json_t *document)
 		report(&merge->dynamic_reporter, false, "retry_timeout", false,
 		       "%lld does not fit a ttl of %lld, %lld is used", (long long) given_retry_timeout,
 		       (long long) ttl, (long long) retry_timeout);
-	merge->to->ttl_ms = ttl * 1000;
 	merge->to->loop_wait_ms = loop_wait * 1000;
 	merge->to->retry_timeout_ms = retry_timeout * 1000;
-	json_object_set_new(document, "ttl", json_integer(ttl));
-	json_object_set_new(document, "loop_wait", json_integer(loop_wait));
-	json_object_set_new(document, "retry_timeout", json_integer(retry_timeout));
-	return true;
-}
-
-/* The value of synchronous_cross_site that means "sites"; static, NULL past the last. */
-const char *
-sync_sites_name(SyncSites sites)
-{
-	static const char *const names[] = {
-		[SYNC_SITES_ANY] = "any",
-		[SYNC_SITES_LOCAL_ONLY] = "local_only",
-		[SYNC_SITES_REMOTE_ONLY] = "remote_only",
-		[SYNC_SITES_PREFER_LOCAL] = "prefer_local",
-		[SYNC_SITES_PREFER_REMOTE] = "prefer_remote",
-		[SYNC_SITES_BALANCED] = "balanced",
-	};
-
-	return (size_t) sites < sizeof(names) / sizeof(names[0]) ? names[sites] : NULL;
-}
-
-/* What is none of these has been reported by the schema. */
-static SyncSites
-read_sync_sites(const char *text)
-{
-	for (SyncSites sites = 0; text != NULL && sync_sites_name(sites) != NULL; sites++)
-		if (ascii_is_same(text, sync_sites_name(sites)))
-			return sites;
-	return SYNC_SITES_ANY;
-}
-
-static void
-merge_dynamic(Merge *merge, const json_t *document)
-{
-	Settings *to = merge->to;
-	const json_t *mode = json_object_get(merge->dynamic, "synchronous_mode");
-	const Reporter *reporter = &merge->dynamic_reporter;
-	int64_t ttl = to->ttl_ms / 1000;
-	bool is_on = false;
-
-	take_bool(merge, reporter, merge->dynamic, "pause", &to->is_paused, false);
-	take_bool(merge, reporter, merge->dynamic, "check_timeline", &to->check_timeline, false);
-	take_bool(merge, reporter, merge->dynamic, "failsafe_mode", &to->failsafe_mode, false);
-	take_bool(merge, reporter, merge->dynamic, "synchronous_mode_strict",
-	          &to->synchronous_mode_strict, false);
-	take_bool(merge, reporter, document, "postgresql.use_slots", &to->use_slots, true);
-	if (json_is_string(mode) && ascii_is_same(json_string_value(mode), "quorum"))
-		to->synchronous_mode = SYNC_MODE_QUORUM;
-	else
-	{
-		take_bool(merge, reporter, merge->dynamic, "synchronous_mode", &is_on, false);
-		to->synchronous_mode = is_on ? SYNC_MODE_ON : SYNC_MODE_OFF;
-	}
-	to->synchronous_cross_site =
-	    read_sync_sites(json_string_value(json_object_get(merge->dynamic, "synchronous_cross_site")));
-	to->synchronous_node_count = (int) dynamic_int(merge, "synchronous_node_count", NULL, NULL, 1,
-	                                               to->synchronous_mode_strict ? 1 : 0, 1000);
-	to->maximum_lag_on_failover =
-	    dynamic_int(merge, "maximum_lag_on_failover", NULL, NULL, 1048576, 0, INT64_MAX);
-	to->maximum_lag_on_syncnode =
-	    dynamic_int(merge, "maximum_lag_on_syncnode", NULL, NULL, -1, -1, INT64_MAX);
-	to->max_timelines_history =
-	    (int) dynamic_int(merge, "max_timelines_history", NULL, NULL, 0, 0, INT32_MAX);
-	to->primary_start_timeout_ms =
-	    1000 * dynamic_int(merge, "primary_start_timeout", "master_start_timeout", NULL, 300, 0,
-	                       SECONDS_MAX);
-	to->primary_stop_timeout_ms =
-	    1000 *
-	    dynamic_int(merge, "primary_stop_timeout", "master_stop_timeout", NULL, 0, 0, SECONDS_MAX);
-	to->primary_race_backoff_ms =
-	    1000 * dynamic_int(merge, "primary_race_backoff", NULL, NULL, 0, 0, SECONDS_MAX);
-	to->member_slots_ttl_ms =
-	    1000 * dynamic_int(merge, "member_slots_ttl", NULL, "s", 1800, 0, SECONDS_MAX);
-	to->health_connect_timeout_ms = health_timeout_ms(merge, "health.connect_timeout",
-	                                                  at_least(ttl / 2, CONNECT_TIMEOUT_FLOOR));
-	to->health_disk_timeout_ms =
-	    health_timeout_ms(merge, "health.disk_timeout", at_least(ttl, DISK_TIMEOUT_FLOOR));
+	merge->to->health_connect_timeout_ms = 1000 * at_least(ttl / 2, CONNECT_TIMEOUT_FLOOR);
+	merge->to->health_disk_timeout_ms = 1000 * at_least(ttl, DISK_TIMEOUT_FLOOR);
 }
 
 static bool
@@ -599,27 +370,18 @@ required_text(const Merge *merge, const json_t *document, const char *dotted, ch
 }
 
 static bool
-merge_identity(Merge *merge, const json_t *document, bool with_name)
+merge_identity(Merge *merge, const json_t *document)
 {
 	Settings *to = merge->to;
 	char raw[512];
 	size_t n = 0;
 	bool ok = true;
 
-	if (with_name)
-	{
-		ok = required_text(merge, document, "name", to->name, sizeof(to->name));
-		if (strchr(to->name, '/') != NULL || ascii_is_same(to->name, CLUSTER_RESERVED_NAME))
-			ok = report(&merge->reporter, true, "name", false, "\"%s\" cannot be the name of a member",
-			            to->name);
-	}
-	ok = take_text(merge, document, "site", to->site, sizeof(to->site), "") && ok;
-	ok = required_text(merge, document, "scope", to->scope, sizeof(to->scope)) && ok;
+	if (strchr(to->name, '/') != NULL || ascii_is_same(to->name, CLUSTER_RESERVED_NAME))
+		ok = report(&merge->reporter, true, "name", false, "\"%s\" cannot be the name of a member",
+		            to->name);
 	if (strchr(to->scope, '/') != NULL)
 		ok = report(&merge->reporter, true, "scope", false, "\"%s\" cannot contain a slash", to->scope);
-	ok = take_text(merge, document, "namespace", to->namespace_, sizeof(to->namespace_),
-	               "service") &&
-	     ok;
 	snprintf(raw, sizeof(raw), "/%s/%s", to->namespace_, to->scope);
 	for (const char *p = raw; *p != '\0' && n + 1 < sizeof(to->base); p++)
 		if (*p != '/' || n == 0 || to->base[n - 1] != '/')
@@ -770,8 +532,6 @@ merge_addresses(Merge *merge, const json_t *document)
 	int proxy_port = 0;
 
 	if (!required_text(merge, document, "postgresql.listen", text, sizeof(text)) ||
-	    !take_text(merge, document, "postgresql.database", to->database, sizeof(to->database),
-	               "postgres") ||
 	    !take_address(merge, document, "postgresql.listen", to->listen_addresses,
 	                  sizeof(to->listen_addresses), &to->port, 5432) ||
 	    !take_address(merge, document, "postgresql.connect_address", to->connect_host,
@@ -796,7 +556,8 @@ merge_addresses(Merge *merge, const json_t *document)
 	if (proxy[0] != '\0')
 	{
 		join_address(text, sizeof(text), proxy, proxy_port);
-		snprintf(to->proxy_url, sizeof(to->proxy_url), "postgres://%.300s/%s", text, to->database);
+		snprintf(to->ha.proxy_url, sizeof(to->ha.proxy_url), "postgres://%.300s/%s", text,
+		         to->database);
 	}
 	return true;
 }
@@ -813,10 +574,7 @@ merge_credentials(const Merge *merge, const json_t *document, const char *user, 
 	to->exists = json_is_object(given) && json_object_size(given) > 0;
 	if (!to->exists)
 		return true;
-	snprintf(path, sizeof(path), "postgresql.authentication.%s.username", user);
-	ok = take_text(merge, document, path, to->username, sizeof(to->username), "");
-	snprintf(path, sizeof(path), "postgresql.authentication.%s.password", user);
-	ok = take_text(merge, document, path, to->password, sizeof(to->password), "") && ok;
+	ok = section_read(merge, "credentials", given, path, to);
 	to->options = json_deep_copy(given);
 	json_object_del(to->options, "username");
 	json_object_del(to->options, "password");
@@ -833,50 +591,19 @@ merge_postgresql(Merge *merge, const json_t *document)
 {
 	Settings *to = merge->to;
 	char pgpass[SETTINGS_PATH_MAX];
-	const json_t *timeout = document_get(document, "postgresql.pg_ctl_timeout");
-	const Reporter *reporter = &merge->reporter;
-	int64_t seconds = 60;
 	bool ok = merge_addresses(merge, document);
 
 	snprintf(pgpass, sizeof(pgpass), "%.900s/pgpass", merge->local->home);
-	if (required_text(merge, document, "postgresql.data_dir", to->data_dir, sizeof(to->data_dir)))
-		ok = take_path(merge, document, "postgresql.data_dir", to->data_dir, "") && ok;
-	else
-		ok = false;
-	ok = take_path(merge, document, "postgresql.config_dir", to->config_dir, to->data_dir) && ok;
-	ok = take_text(merge, document, "postgresql.config_base_name", to->config_base_name,
-	               sizeof(to->config_base_name), "postgresql") &&
-	     ok;
-	ok = take_path(merge, document, "postgresql.bin_dir", to->bin_dir, "") && ok;
-	ok = take_path(merge, document, "postgresql.pgpass", to->pgpass, pgpass) && ok;
-	ok = take_text(merge, document, "postgresql.pre_promote", to->pre_promote,
-	               sizeof(to->pre_promote), "") &&
-	     ok;
-	ok = take_text(merge, document, "postgresql.before_stop", to->before_stop,
-	               sizeof(to->before_stop), "") &&
-	     ok;
+	if (to->pgpass[0] == '\0')
+		ok = read_path_value(merge, NULL, "postgresql.pgpass", to->pgpass, pgpass) && ok;
+	if (to->config_dir[0] == '\0')
+		memcpy(to->config_dir, to->data_dir, sizeof(to->config_dir));
 	ok = merge_credentials(merge, document, "superuser", &to->superuser) && ok;
 	ok = merge_credentials(merge, document, "replication", &to->replication) && ok;
 	ok = merge_credentials(merge, document, "rewind", &to->rewind) && ok;
 	if (!to->replication.exists)
-		ok = report(reporter, true, "postgresql.authentication.replication", true,
+		ok = report(&merge->reporter, true, "postgresql.authentication.replication", true,
 		            "\"postgresql.authentication.replication\" is required: standbys connect with this role");
-	take_bool(merge, reporter, document, "postgresql.use_unix_socket", &to->use_unix_socket, false);
-	take_bool(merge, reporter, document, "postgresql.use_unix_socket_repl",
-	          &to->use_unix_socket_repl, false);
-	take_bool(merge, reporter, document, "postgresql.use_pg_rewind", &to->use_pg_rewind, false);
-	take_bool(merge, reporter, document, "postgresql.remove_data_directory_on_rewind_failure",
-	          &to->remove_data_directory_on_rewind_failure, false);
-	take_bool(merge, reporter, document, "postgresql.remove_data_directory_on_diverged_timelines",
-	          &to->remove_data_directory_on_diverged_timelines, false);
-	if (timeout != NULL && !json_is_null(timeout) &&
-	    (!value_to_int(timeout, NULL, &seconds) || seconds < 0 || seconds > SECONDS_MAX))
-	{
-		report(reporter, false, "postgresql.pg_ctl_timeout", false,
-		       "the value is not a number of seconds, 60 is used");
-		seconds = 60;
-	}
-	to->pg_ctl_timeout_ms = seconds * 1000;
 	to->may_bootstrap = json_object_get(merge->local->document, "bootstrap") != NULL;
 	return ok;
 }
@@ -969,6 +696,27 @@ merge_tags(Merge *merge, const json_t *document)
 
 /* --- all of it --- */
 
+/* Complete settings->ha with the fields that it shares with Settings, and with derived ones. */
+static void
+complete_ha(Settings *settings)
+{
+	HaSettings *ha = &settings->ha;
+
+	for (const Setting *row = setting_table; row->name != NULL; row++)
+		if (row->ha_field != NULL)
+			memmove((char *) ha + row->ha_field->offset, (char *) settings + row->field->offset,
+			        row->ha_field->size);
+	memcpy(ha->conn_url, settings->conn_url, sizeof(ha->conn_url));
+	memcpy(ha->api_url, settings->api_url, sizeof(ha->api_url));
+	ha->tags = settings->tags;
+	ha->may_bootstrap = settings->may_bootstrap;
+	ha->is_standby_cluster = settings->is_standby_cluster;
+	ha->remote = settings->remote;
+	ha->can_clone_alone = has_leaderless_method(settings);
+	ha->has_pre_promote = settings->pre_promote[0] != '\0';
+	ha->needs_watchdog = settings->watchdog.mode == WATCHDOG_REQUIRED;
+}
+
 static const json_t *
 load_dynamic(const char *dynamic_json, ConfigProblems *problems)
 {
@@ -1024,9 +772,11 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 		return false;
 	}
 	next.document = document;
-	ok = merge_timing(&merge, document);
-	merge_dynamic(&merge, document);
-	ok = merge_identity(&merge, document, true) && ok;
+	ok = read_rows(&merge, document, true);
+	if (ok)
+		adjust_timing(&merge);
+	ok = read_rows(&merge, document, false) && ok;
+	ok = merge_identity(&merge, document) && ok;
 	ok = merge_store(&merge, document) && ok;
 	ok = merge_restapi(&merge, document) && ok;
 	ok = merge_postgresql(&merge, document) && ok;
@@ -1035,9 +785,9 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	ok = merge_watchdog(&merge, document) && ok;
 	check_roles(&merge, document);
 	pitfalls_of_addresses(&merge, document);
-	next.can_clone_alone = has_leaderless_method(&next);
-	ok = pgbouncer_settings(&next, document, &merge.reporter) && ok;
+	ok = merge_pgbouncers(&merge, document) && ok;
 	ok = merge_standby_cluster(&merge, document) && ok;
+	complete_ha(&next);
 	json_decref((json_t *) merge.dynamic);
 	if (!ok)
 	{
@@ -1064,7 +814,9 @@ settings_for_client(Settings *settings, const LocalConfig *local, ConfigProblems
 	next.ttl_ms = 30000;
 	next.loop_wait_ms = next.retry_timeout_ms = 10000;
 	next.document = json_deep_copy(local->document);
-	ok = next.document != NULL && merge_identity(&merge, next.document, false);
+	ok = setting_read(&merge, setting_find("", "scope"), next.document, "", &next);
+	ok = setting_read(&merge, setting_find("", "namespace"), next.document, "", &next) && ok;
+	ok = merge_identity(&merge, next.document) && ok;
 	ok = merge_store(&merge, next.document) && ok;
 	if (!ok)
 	{

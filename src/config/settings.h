@@ -20,6 +20,7 @@
 
 #include "base/error.h"
 #include "cluster/cluster.h"
+#include "ha/ha.h"
 
 /* --- the local configuration: file or directory, and environment --- */
 
@@ -99,9 +100,9 @@ extern json_t *kubeconfig_read(const char *path, const char *context_name, Confi
 
 typedef enum SyncMode
 {
-	SYNC_MODE_OFF,
-	SYNC_MODE_ON,
-	SYNC_MODE_QUORUM,
+	SYNC_MODE_OFF = SYNC_PLAN_OFF,
+	SYNC_MODE_ON = SYNC_PLAN_ON,
+	SYNC_MODE_QUORUM = SYNC_PLAN_QUORUM,
 } SyncMode;
 
 /* postgresql.authentication.{superuser,replication,rewind} */
@@ -136,6 +137,7 @@ typedef struct WatchdogSettings
 {
 	WatchdogMode mode;
 	char		device[SETTINGS_PATH_MAX];
+	int64_t		safety_margin_ms;
 	int			timeout_s;
 	bool		is_stand_in;		/* driver: testing */
 } WatchdogSettings;
@@ -146,8 +148,12 @@ typedef struct Address
 	int			port;
 } Address;
 
+/* Most fields are filled by a row of setting_table.c. */
 typedef struct Settings
 {
+	/* What the engine needs, except for its JSON texts and what only the host knows. */
+	HaSettings	ha;
+
 	/* who */
 	char		name[CLUSTER_NAME_MAX];
 	char		scope[CLUSTER_NAME_MAX];
@@ -163,18 +169,12 @@ typedef struct Settings
 	/* dynamic only */
 	bool		is_paused;
 	int64_t		maximum_lag_on_failover;	/* bytes */
-	int64_t		maximum_lag_on_syncnode;	/* bytes, -1 off */
 	bool		check_timeline;
 	int64_t		primary_start_timeout_ms;
 	int64_t		primary_stop_timeout_ms;
-	int64_t		primary_race_backoff_ms;
-	int			max_timelines_history;
 	SyncMode	synchronous_mode;
-	SyncSites	synchronous_cross_site;
 	bool		synchronous_mode_strict;
-	int			synchronous_node_count;
 	bool		failsafe_mode;
-	int64_t		member_slots_ttl_ms;
 	bool		use_slots;
 	bool		is_standby_cluster;
 	RemoteSource remote;
@@ -213,8 +213,6 @@ typedef struct Settings
 	char		connect_host[256];
 	int			connect_port;
 	char		conn_url[CLUSTER_URL_MAX];
-	char		proxy_url[CLUSTER_URL_MAX];		/* "" = none */
-	char		site[CLUSTER_SITE_MAX];			/* "" = none */
 	char		data_dir[SETTINGS_PATH_MAX];
 	char		config_dir[SETTINGS_PATH_MAX];	/* = data_dir unless set */
 	char		config_base_name[128];
@@ -223,15 +221,11 @@ typedef struct Settings
 	char		pgpass[SETTINGS_PATH_MAX];
 	Credentials superuser, replication, rewind;
 	bool		use_unix_socket;
-	bool		use_unix_socket_repl;
 	bool		use_pg_rewind;
-	bool		remove_data_directory_on_rewind_failure;
-	bool		remove_data_directory_on_diverged_timelines;
 	int64_t		pg_ctl_timeout_ms;
 	char		pre_promote[SETTINGS_PATH_MAX];
 	char		before_stop[SETTINGS_PATH_MAX];
 	bool		may_bootstrap;		/* there is a bootstrap section */
-	bool		can_clone_alone;	/* a replica method needs no leader */
 
 	WatchdogSettings watchdog;
 

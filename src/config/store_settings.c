@@ -120,7 +120,6 @@ typedef struct Section
 	Merge *merge;
 	const json_t *document;
 	const char *name;
-	json_t *options; /* becomes Settings.dcs_options */
 	char dotted[64];
 } Section;
 
@@ -141,80 +140,10 @@ given(Section *section, const char *key)
 	return value_is_true(value) ? value : NULL;
 }
 
-#define TEXT(section, key, field, otherwise) \
-	take_text((section)->merge, (section)->document, dotted(section, key), \
-			  (section)->merge->to->field, sizeof((section)->merge->to->field), otherwise)
-
 static bool
-option_text(Section *section, const char *key, const char *otherwise)
+option_is_on(const Section *section, const char *key)
 {
-	char text[SETTINGS_PATH_MAX];
-
-	return take_text(section->merge, section->document, dotted(section, key), text, sizeof(text),
-					 otherwise) &&
-		   (text[0] == '\0' || json_object_set_new(section->options, key, json_string(text)) == 0);
-}
-
-static bool
-option_path(Section *section, const char *key, const char *otherwise)
-{
-	char path[SETTINGS_PATH_MAX];
-
-	return take_path(section->merge, section->document, dotted(section, key), path, otherwise) &&
-		   (path[0] == '\0' || json_object_set_new(section->options, key, json_string(path)) == 0);
-}
-
-/* Returns its value. */
-static bool
-option_bool(Section *section, const char *key, bool otherwise)
-{
-	bool value;
-
-	take_bool(section->merge, &section->merge->reporter, section->document, dotted(section, key),
-			  &value, otherwise);
-	json_object_set_new(section->options, key, json_boolean(value));
-	return value;
-}
-
-static void
-option_as_it_is(Section *section, const char *key)
-{
-	if (given(section, key) != NULL)
-		json_object_set_new(section->options, key, json_deep_copy(given(section, key)));
-}
-
-/* A map whose values are texts, whatever YAML has made of them. */
-static bool
-option_texts(Section *section, const char *key)
-{
-	const char *name;
-	json_t *value;
-	char text[256];
-
-	json_object_set_new(section->options, key, json_pack("{}"));
-	json_object_foreach((json_t *) given(section, key), name, value)
-	{
-		if (!value_to_text(value, text, sizeof(text)))
-			return report(&section->merge->reporter, true, dotted(section, key), false,
-						  "the value of \"%s\" is not a short string", name);
-		json_object_set_new(json_object_get(section->options, key), name,
-							json_string(!json_is_boolean(value) ? text
-										: json_is_true(value)	? "true"
-																: "false"));
-	}
-	return true;
-}
-
-static bool
-take_certificates(Section *section, const char *cacert)
-{
-	Settings *to = section->merge->to;
-
-	return take_path(section->merge, section->document, dotted(section, "cacert"), to->dcs_cacert,
-					 cacert) &&
-		   take_path(section->merge, section->document, dotted(section, "cert"), to->dcs_cert,
-					 "") &&
-		   take_path(section->merge, section->document, dotted(section, "key"), to->dcs_key, "");
+	return json_is_true(json_object_get(section->merge->dcs_options, key));
 }
 
 /* "url", else "hosts" or "host" with "port". */
@@ -244,12 +173,6 @@ merge_etcd(Section *section)
 	Merge *merge = section->merge;
 	const char *proxy = json_string_value(given(section, "proxy"));
 
-	take_bool(merge, &merge->reporter, section->document, dotted(section, "use_proxies"),
-			  &merge->to->dcs_use_proxies, false);
-	if (!TEXT(section, "protocol", dcs_protocol, "http") ||
-		!TEXT(section, "username", dcs_username, "") ||
-		!TEXT(section, "password", dcs_password, "") || !take_certificates(section, ""))
-		return false;
 	if (proxy != NULL)
 	{
 		/* A proxy that speaks etcd: the only endpoint, taken as it is. */
@@ -263,8 +186,8 @@ merge_etcd(Section *section)
 		if (domain == NULL)
 			continue;
 		merge->to->dcs_finds_hosts = true;
-		json_object_set_new(section->options, "srv", json_string(domain));
-		return option_text(section, "srv_suffix", "") && take_hosts(section, 2379);
+		json_object_set_new(merge->dcs_options, "srv", json_string(domain));
+		break;
 	}
 	return take_hosts(section, 2379);
 }
@@ -275,15 +198,7 @@ merge_consul(Section *section)
 	char own[32];
 	int64_t port = 8500;
 
-	option_bool(section, "verify", true);
-	option_bool(section, "register_service", false);
-	option_as_it_is(section, "checks");
-	option_as_it_is(section, "service_tags");
-	if (!TEXT(section, "scheme", dcs_protocol, "http") || !take_certificates(section, "") ||
-		!option_text(section, "token", "") || !option_text(section, "dc", "") ||
-		!option_text(section, "consistency", "default") ||
-		!option_text(section, "service_check_interval", "5s") ||
-		!option_text(section, "service_check_tls_server_name", "") || !take_hosts(section, 8500))
+	if (!take_hosts(section, 8500))
 		return false;
 	if (given(section, "port") != NULL)
 		(void) value_to_int(given(section, "port"), NULL, &port);
@@ -300,7 +215,7 @@ option_acls(Section *section)
 	const char *principal;
 	json_t *list;
 
-	json_object_set_new(section->options, "set_acls", json_pack("{}"));
+	json_object_set_new(section->merge->dcs_options, "set_acls", json_pack("{}"));
 	json_object_foreach((json_t *) given(section, "set_acls"), principal, list)
 	{
 		int all = 0;
@@ -319,7 +234,7 @@ option_acls(Section *section)
 					"permissions are a list of CREATE, READ, WRITE, DELETE, ADMIN and ALL");
 			all |= bits;
 		}
-		json_object_set_new(json_object_get(section->options, "set_acls"), principal,
+		json_object_set_new(json_object_get(section->merge->dcs_options, "set_acls"), principal,
 							json_integer(all));
 	}
 	return true;
@@ -382,12 +297,9 @@ merge_zookeeper(Section *section)
 		return report(&section->merge->reporter, true, dotted(section, "auth_data"), false,
 					  "SASL authentication is not supported; use the scheme \"digest\" or a client "
 					  "certificate, and grant that identity access to the cluster's znodes");
-	if (option_bool(section, "use_ssl", false))
+	if (option_is_on(section, "use_ssl"))
 		snprintf(to->dcs_protocol, sizeof(to->dcs_protocol), "https");
-	option_bool(section, "verify", true);
-	return take_certificates(section, "") && option_text(section, "key_password", "") &&
-		   option_acls(section) && option_texts(section, "auth_data") &&
-		   take_zookeeper_hosts(section);
+	return option_acls(section) && take_zookeeper_hosts(section);
 }
 
 static bool
@@ -401,30 +313,20 @@ static bool
 merge_kubernetes(Section *section)
 {
 	Settings *to = section->merge->to;
+	json_t *options = section->merge->dcs_options;
 	bool is_in_pod = given(section, "kubeconfig") == NULL;
 
 	/* it is a part of the names of objects (RFC 1123) */
 	if (to->scope[strspn(to->scope, "abcdefghijklmnopqrstuvwxyz0123456789-.")] != '\0')
 		return report(&section->merge->reporter, true, "scope", false,
 					  "on Kubernetes it can have only lowercase letters, digits, \"-\" and \".\"");
-	to->dcs_use_proxies = !option_bool(section, "bypass_api_service", false) || to->name[0] == '\0';
-	option_bool(section, "use_endpoints", false);
-	option_as_it_is(section, "ports");
-	option_as_it_is(section, "retriable_http_codes");
-	return take_certificates(section, is_in_pod ? SERVICE_ACCOUNT "/ca.crt" : "") &&
-		   option_path(section, "token_file",
-					   is_in_pod && given(section, "cert") == NULL ? SERVICE_ACCOUNT "/token"
-																   : "") &&
-		   option_path(section, "kubeconfig", "") && option_text(section, "context", "") &&
-		   option_text(section, "namespace", "default") && option_texts(section, "labels") &&
-		   option_texts(section, "bootstrap_labels") &&
-		   option_text(section, "scope_label", "cluster-name") &&
-		   option_text(section, "role_label", "role") &&
-		   option_text(section, "tmp_role_label", "") &&
-		   option_text(section, "leader_label_value", "primary") &&
-		   option_text(section, "standby_leader_label_value", "primary") &&
-		   option_text(section, "follower_label_value", "replica") &&
-		   option_text(section, "pod_ip", "") && take_hosts(section, 443);
+	to->dcs_use_proxies = !option_is_on(section, "bypass_api_service") || to->name[0] == '\0';
+	if (is_in_pod && to->dcs_cacert[0] == '\0')
+		snprintf(to->dcs_cacert, sizeof(to->dcs_cacert), SERVICE_ACCOUNT "/ca.crt");
+	if (is_in_pod && given(section, "cert") == NULL &&
+		json_object_get(options, "token_file") == NULL)
+		json_object_set_new(options, "token_file", json_string(SERVICE_ACCOUNT "/token"));
+	return take_hosts(section, 443);
 }
 
 static bool
@@ -480,19 +382,21 @@ merge_store(Merge *merge, const json_t *document)
 		i++;
 	snprintf(to->dcs_driver, sizeof(to->dcs_driver), "%s", section.name);
 	snprintf(to->dcs_protocol, sizeof(to->dcs_protocol), "http");
-	section.options = json_pack("{s:s, s:s}", "scope", to->scope, "name", to->name);
-	ok = stores[i].merge(&section);
+	merge->dcs_options = json_pack("{s:s, s:s}", "scope", to->scope, "name", to->name);
+	ok = section_read(merge, section_rows(section.name), json_object_get(document, section.name),
+					  section.name, to) &&
+		 stores[i].merge(&section);
 	for (char *p = to->dcs_protocol; *p != '\0'; p++)
 		if (*p >= 'A' && *p <= 'Z')
 			*p = (char) (*p + 'a' - 'A');
-	if (ok && to->n_dcs_hosts == 0 && json_object_get(section.options, "srv") == NULL)
+	if (ok && to->n_dcs_hosts == 0 && json_object_get(merge->dcs_options, "srv") == NULL)
 		ok = report(&merge->reporter, true, section.name, true, "%s is required in \"%s\"",
 					stores[i].where, section.name);
 	memset(to->dcs_options, 0, sizeof(to->dcs_options));
-	if (ok && json_dumpb(section.options, to->dcs_options, sizeof(to->dcs_options), JSON_COMPACT) >=
-				  sizeof(to->dcs_options))
+	if (ok && json_dumpb(merge->dcs_options, to->dcs_options, sizeof(to->dcs_options),
+						 JSON_COMPACT) >= sizeof(to->dcs_options))
 		ok = report(&merge->reporter, true, section.name, true,
 					"the section is longer than %zu bytes", sizeof(to->dcs_options) - 1);
-	json_decref(section.options);
+	json_decref(merge->dcs_options);
 	return ok;
 }

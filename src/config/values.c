@@ -220,3 +220,30 @@ value_to_int(const json_t *value, const char *base_unit, int64_t *result)
 	}
 	return json_is_string(value) && text_to_int(json_string_value(value), base_unit, result);
 }
+
+/* A number out of a document, perhaps with a fraction. */
+bool
+value_to_real(const json_t *value, const char *base_unit, double *result)
+{
+	char text[128];
+
+	if (!json_is_number(value))
+		return value_to_text(value, text, sizeof(text)) && text_to_real(text, base_unit, result);
+	*result = json_number_value(value);
+	return true;
+}
+
+/* The position of "text", in any case, among choices like "a|b"; else -1, also for NULL. */
+int
+choice_index(const char *choices, const char *text)
+{
+	for (int i = 0; choices != NULL && text != NULL && *choices != '\0'; i++)
+	{
+		size_t length = strcspn(choices, "|");
+
+		if (strlen(text) == length && ascii_is_same_part(text, choices, length))
+			return i;
+		choices += length + (choices[length] == '|');
+	}
+	return -1;
+}

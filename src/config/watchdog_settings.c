@@ -10,8 +10,6 @@
 #include "cluster/ascii.h"
 #include "config/config_internal.h"
 
-#define SAFETY_MARGIN_S 5
-
 /*
  * The supervisor pings between calls of fsync(), which can take seconds.  The fence, not the
  * watchdog, prevents split-brain, so the timeout may exceed a short ttl.
@@ -55,19 +53,19 @@ merge_watchdog(Merge *merge, const json_t *document)
 {
 	WatchdogSettings *to = &merge->to->watchdog;
 	const json_t *section = json_object_get(document, "watchdog");
-	const json_t *margin = json_object_get(section, "safety_margin");
 	const char *driver = json_string_value(json_object_get(section, "driver"));
 	int64_t ttl_s = merge->to->ttl_ms / 1000;
 	int64_t margin_s;
 
 	if (json_object_size(section) == 0)
 		return true;
-	if (margin == NULL || !value_to_int(margin, NULL, &margin_s))
-		margin_s = SAFETY_MARGIN_S;
+	if (!section_read(merge, "watchdog", section, "watchdog", to))
+		return false;
+	margin_s = to->safety_margin_ms / 1000;
 	to->timeout_s = (int) (margin_s < 0 || margin_s >= ttl_s ? ttl_s / 2 : ttl_s - margin_s);
 	if (to->timeout_s < TIMEOUT_MIN_S)
 		to->timeout_s = TIMEOUT_MIN_S;
 	to->is_stand_in = driver != NULL && ascii_is_same(driver, "testing");
 	to->mode = take_mode(merge, json_object_get(section, "mode"));
-	return take_path(merge, document, "watchdog.device", to->device, "/dev/watchdog");
+	return true;
 }

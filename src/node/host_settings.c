@@ -51,46 +51,12 @@ settings_to_ha(Host *host)
 	HaSettings *ha = &host->ha_settings;
 
 	ha_settings_free(ha);
-	host_copy_text(ha->name, sizeof(ha->name), settings->name);
-	host_copy_text(ha->scope, sizeof(ha->scope), settings->scope);
-	host_copy_text(ha->conn_url, sizeof(ha->conn_url), settings->conn_url);
-	host_copy_text(ha->api_url, sizeof(ha->api_url), settings->api_url);
-	host_copy_text(ha->proxy_url, sizeof(ha->proxy_url), settings->proxy_url);
-	host_copy_text(ha->site, sizeof(ha->site), settings->site);
+	*ha = settings->ha;
 	host_copy_text(ha->agent_version, sizeof(ha->agent_version), PATRONI_PROTOCOL_VERSION);
 	host_copy_text(ha->node_id, sizeof(ha->node_id), host->page->node_id);
-	ha->ttl_ms = settings->ttl_ms;
-	ha->loop_wait_ms = settings->loop_wait_ms;
-	ha->retry_timeout_ms = settings->retry_timeout_ms;
 	ha->peer_timeout_ms = HOST_PEER_TIMEOUT;
-	ha->is_paused = settings->is_paused;
-	ha->failsafe_mode = settings->failsafe_mode;
-	ha->maximum_lag_on_failover = settings->maximum_lag_on_failover;
-	ha->check_timeline = settings->check_timeline;
-	ha->primary_start_timeout_ms = settings->primary_start_timeout_ms;
-	ha->primary_stop_timeout_ms = settings->primary_stop_timeout_ms;
-	ha->max_timelines_history = settings->max_timelines_history;
-	ha->sync_mode = settings->synchronous_mode == SYNC_MODE_QUORUM ? SYNC_PLAN_QUORUM
-					: settings->synchronous_mode == SYNC_MODE_ON   ? SYNC_PLAN_ON
-																   : SYNC_PLAN_OFF;
-	ha->sync_is_strict = settings->synchronous_mode_strict;
-	ha->sync_node_count = settings->synchronous_node_count;
-	ha->maximum_lag_on_syncnode = settings->maximum_lag_on_syncnode;
-	ha->sync_sites = settings->synchronous_cross_site;
-	ha->member_slots_ttl_ms = settings->member_slots_ttl_ms;
-	ha->use_pg_rewind = settings->use_pg_rewind;
-	ha->remove_data_directory_on_rewind_failure = settings->remove_data_directory_on_rewind_failure;
-	ha->remove_data_directory_on_diverged_timelines =
-		settings->remove_data_directory_on_diverged_timelines;
 	ha->may_bootstrap = settings->may_bootstrap && !host->withholds_bootstrap;
-	ha->is_standby_cluster = settings->is_standby_cluster;
-	ha->remote = settings->remote;
 	ha->has_bad_source = host->has_bad_source && !settings->is_standby_cluster;
-	ha->can_clone_alone = settings->can_clone_alone;
-	ha->has_pre_promote = settings->pre_promote[0] != '\0';
-	ha->needs_watchdog = settings->watchdog.mode == WATCHDOG_REQUIRED;
-	ha->primary_race_backoff_ms = settings->primary_race_backoff_ms;
-	ha->tags = settings->tags;
 	texts_to_ha(host, ha);
 }
 

@@ -21,6 +21,7 @@ static int
 read_sources(void **state)
 {
 	static const char *const others[] = {
+		"src/config/setting_table.c",
 		"src/config/schema.c",
 		"src/config/idle.c",
 		"src/config/environment.c",
@@ -32,7 +33,7 @@ read_sources(void **state)
 	sources = calloc(1, SOURCE_MAX);
 	if (sources == NULL || glob("src/[!s]*/*.c", 0, NULL, &found) != 0 ||
 		glob("src/supervisor/*.c", GLOB_APPEND, NULL, &found) != 0 ||
-		glob("src/*/*/*.c", GLOB_APPEND, NULL, &found) != 0)
+		glob("src/*/*/*.[ch]", GLOB_APPEND, NULL, &found) != 0)
 		return -1;
 	for (size_t i = 0; i < found.gl_pathc; i++)
 	{
@@ -74,23 +75,21 @@ is_read(const char *name)
 static void
 test_every_key_is_read_or_warned_of(void **state)
 {
-	const char *section;
-	const char *name;
-	bool is_idle;
 	int n_read = 0;
 
 	(void) state;
-	for (size_t row = 0; schema_row(row, &section, &name, &is_idle); row++)
+	for (const Setting *row = setting_table; row->name != NULL; row++)
 	{
-		/* sections are read by way of their keys */
-		if (is_idle || strcmp(name, "users") == 0)
+		const char *name = row->name;
+
+		if (row->idle != NULL || strcmp(name, "users") == 0)
 			continue;
 		/* role.c puts these names together */
 		if (strncmp(name, "parameters_", 11) == 0 || strncmp(name, "pg_hba_", 7) == 0 ||
 			strncmp(name, "pg_ident_", 9) == 0)
 			continue;
-		if (!is_read(name))
-			fail_msg("\"%s.%s\" is read nowhere: its row needs KEY_IDLE", section, name);
+		if (row->field == NULL && !is_read(name))
+			fail_msg("\"%s.%s\" is read nowhere: its row needs IDLE", row->section, name);
 		n_read++;
 	}
 	assert_true(n_read > 100);
@@ -121,20 +120,17 @@ static void
 test_idle_keys_are_one_warning(void **state)
 {
 	const Reporter reporter = { &problems, NULL, "x.yml" };
-	const char *section;
-	const char *name;
-	bool is_idle;
 	int n_idle = 0;
 
 	(void) state;
-	for (size_t row = 0; schema_row(row, &section, &name, &is_idle); row++)
+	for (const Setting *row = setting_table; row->name != NULL; row++)
 	{
 		json_t *document;
 		int n_warnings = 0;
 
-		if (!is_idle)
+		if (row->idle == NULL)
 			continue;
-		document = document_with(section, name);
+		document = document_with(row->section, row->name);
 		config_problems_free(&problems);
 		schema_check_local(document, &reporter);
 		for (int i = 0; i < problems.count; i++)

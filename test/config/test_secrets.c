@@ -48,15 +48,15 @@ clean_up(void **state)
 static void
 test_every_password_has_a_file_form(void **state)
 {
-	const char *section;
-	const char *name;
 	char dotted[200];
-	bool is_idle;
 	int n = 0;
 
 	(void) state;
-	for (size_t row = 0; schema_row(row, &section, &name, &is_idle); row++)
+	for (const Setting *row = setting_table; row->name != NULL; row++)
 	{
+		const char *section = row->section;
+		const char *name = row->name;
+
 		if (strstr(name, "password") == NULL && strcmp(name, "token") != 0)
 			continue;
 		snprintf(dotted, sizeof(dotted), "%s.%s",

@@ -45,7 +45,7 @@ test_minimal(void **state)
 	assert_int_equal(settings.loop_wait_ms, 10000);
 	assert_int_equal(settings.retry_timeout_ms, 10000);
 	assert_int_equal(settings.maximum_lag_on_failover, 1048576);
-	assert_int_equal(settings.maximum_lag_on_syncnode, -1);
+	assert_int_equal(settings.ha.maximum_lag_on_syncnode, -1);
 	assert_int_equal(settings.primary_start_timeout_ms, 300000);
 	assert_int_equal(settings.n_dcs_hosts, 2);
 	assert_string_equal(settings.dcs_hosts[0], "10.0.0.1:2379");
