@@ -7,7 +7,7 @@
 #
 #   make [all]      build everything into $(BUILD)
 #   make demo       run a cluster of three members on this machine; demo-stop removes it
-#   make docs       write docs/internals/decisions.md from the decision tables
+#   make docs       write docs/internals/decisions.md and the tables of docs/configuration.md
 #
 # The other targets are listed at the top of the included files:
 #
@@ -95,6 +95,7 @@ SIM_SHIPPED_OBJS = $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) $(CONFIG_OBJS) \
 
 # The engine alone, fed from the record of a real node.
 REPLAY_OBJS = test/sim/replay.o $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) \
+	src/config/setting_table.o \
 	src/node/postgres_json.o \
 	src/node/trace_json.o
 
@@ -218,8 +219,10 @@ demo:
 demo-stop:
 	@scripts/demo.sh stop
 
-docs: $(BUILD)/test/docs/test_decisions
+docs: $(BUILD)/test/docs/test_decisions $(BUILD)/test/docs/test_configuration
 	$< --print > docs/internals/decisions.md
+	$(BUILD)/test/docs/test_configuration --print > $(BUILD)/configuration.md
+	cp $(BUILD)/configuration.md docs/configuration.md
 
 # After a change of docs/*.dot; wants Graphviz.
 pictures:
