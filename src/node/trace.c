@@ -174,8 +174,8 @@ trace_begin(Trace *trace, int64_t now_ms, int64_t wall_ms, Error *error)
 	json_t *line = new_line(trace, "begin", now_ms, wall_ms);
 
 	trace->has_begun = true;
-	if (line != NULL)
-		json_object_set_new(line, "version", json_string(PATRONI_BGW_VERSION));
+	json_object_set_new(line, "version", json_string(PATRONI_BGW_VERSION));
+	json_object_set_new(line, "rules", json_integer(trace_rules_checksum()));
 	return write_line(trace, line, error);
 }
 

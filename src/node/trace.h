@@ -81,6 +81,8 @@ extern void trace_input_free(TraceInput *input);
 extern json_t *trace_change(const json_t *before, const json_t *now);
 extern bool trace_apply_change(json_t *document, const json_t *change);
 
+/* A checksum of the decision tables; it distinguishes builds with the same version number. */
+extern uint32_t trace_rules_checksum(void);
 extern json_t *trace_actions_to_json(const HaActions *actions);
 extern json_t *trace_node_to_json(const HaNode *node);
 /* A text without what looks like a password; malloc'ed, NULL without memory. */

@@ -16,6 +16,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
+#include "config/setting_table.h"
+#include "ha/rules.h"
 #include "node/host_internal.h"
 
 /* ------------------------------------------------------------------------
@@ -120,36 +123,14 @@ text_to_json(const char *text)
 /* A field of one of the nameless structs in HaInput. */
 #define PART(part, name)    FIELD_NAMED(HaInput, part.name, #name)
 
+/* The fields that no row of setting_table.c names. */
 static const Field settings_fields[] = {
-	FIELD(HaSettings, name),
-	FIELD(HaSettings, scope),
 	FIELD(HaSettings, conn_url),
 	FIELD(HaSettings, api_url),
 	FIELD(HaSettings, proxy_url),
-	FIELD(HaSettings, site),
 	FIELD(HaSettings, agent_version),
 	FIELD(HaSettings, node_id),
-	FIELD(HaSettings, ttl_ms),
-	FIELD(HaSettings, loop_wait_ms),
-	FIELD(HaSettings, retry_timeout_ms),
 	FIELD(HaSettings, peer_timeout_ms),
-	FIELD(HaSettings, is_paused),
-	FIELD(HaSettings, failsafe_mode),
-	FIELD(HaSettings, maximum_lag_on_failover),
-	FIELD(HaSettings, check_timeline),
-	FIELD(HaSettings, primary_start_timeout_ms),
-	FIELD(HaSettings, primary_stop_timeout_ms),
-	FIELD(HaSettings, max_timelines_history),
-	FIELD(HaSettings, sync_mode),
-	FIELD(HaSettings, sync_is_strict),
-	FIELD(HaSettings, sync_node_count),
-	FIELD(HaSettings, maximum_lag_on_syncnode),
-	FIELD(HaSettings, sync_sites),
-	FIELD(HaSettings, use_slots),
-	FIELD(HaSettings, member_slots_ttl_ms),
-	FIELD(HaSettings, use_pg_rewind),
-	FIELD(HaSettings, remove_data_directory_on_rewind_failure),
-	FIELD(HaSettings, remove_data_directory_on_diverged_timelines),
 	FIELD(HaSettings, may_bootstrap),
 	FIELD(HaSettings, is_standby_cluster),
 	FIELD(HaSettings, remote.url),
@@ -160,7 +141,6 @@ static const Field settings_fields[] = {
 	FIELD(HaSettings, can_clone_alone),
 	FIELD(HaSettings, has_pre_promote),
 	FIELD(HaSettings, needs_watchdog),
-	FIELD(HaSettings, primary_race_backoff_ms),
 	FIELD(HaSettings, tags.nofailover),
 	FIELD(HaSettings, tags.noloadbalance),
 	FIELD(HaSettings, tags.clonefrom),
@@ -462,8 +442,11 @@ add_text(json_t *json, const char *key, const char *text)
 }
 
 static void
-add_settings_texts(json_t *json, const HaSettings *settings)
+add_settings(json_t *json, const HaSettings *settings)
 {
+	for (const Setting *row = setting_table; row->name != NULL; row++)
+		if (row->ha_field != NULL)
+			json_object_update_new(json, struct_to_json(settings, row->ha_field, 1));
 	add_text(json, "permanent_slots", settings->permanent_slots);
 	add_text(json, "ignore_slots", settings->ignore_slots);
 	add_text(json, "tags_json", settings->tags_json);
@@ -472,7 +455,7 @@ add_settings_texts(json_t *json, const HaSettings *settings)
 }
 
 static bool
-settings_texts_from_json(HaSettings *settings, const json_t *json)
+settings_from_json(HaSettings *settings, const json_t *json)
 {
 	HaSettings borrowed = {
 		.permanent_slots = json_string_value(json_object_get(json, "permanent_slots")),
@@ -481,6 +464,9 @@ settings_texts_from_json(HaSettings *settings, const json_t *json)
 		.initial_config = json_string_value(json_object_get(json, "initial_config")),
 	};
 
+	for (const Setting *row = setting_table; row->name != NULL; row++)
+		if (row->ha_field != NULL)
+			fields_from_json(&borrowed, row->ha_field, 1, json);
 	return ha_settings_copy(settings, &borrowed);
 }
 
@@ -518,7 +504,7 @@ trace_input_to_json(const HaInput *input)
 	json = struct_to_json(input_object(input), inputs[input->kind].fields,
 	                      inputs[input->kind].n_fields);
 	if (input->kind == HA_INPUT_SETTINGS)
-		add_settings_texts(json, input->settings);
+		add_settings(json, input->settings);
 	if (input->kind == HA_INPUT_COMMAND && input->command->slots != NULL)
 		json_object_set(json, "slots", (json_t *) input->command->slots);
 	if (inputs[input->kind].text != 0)
@@ -544,7 +530,7 @@ trace_input_from_json(TraceInput *result, const char *name, const json_t *docume
 	{
 		case HA_INPUT_SETTINGS:
 			input->settings = &result->settings;
-			if (!settings_texts_from_json(&result->settings, document))
+			if (!settings_from_json(&result->settings, document))
 				return false;
 			break;
 		case HA_INPUT_CLUSTER:
@@ -655,6 +641,19 @@ action_to_json(const HaAction *action)
 	add_text(json, "sqlstate", action->sqlstate);
 	add_text(json, "text", is_config ? "{}" : action->text);
 	return json;
+}
+
+/* See trace.h. */
+uint32_t
+trace_rules_checksum(void)
+{
+	uint64_t sum = 0;
+	HaRuleRow row;
+
+	for (int i = 0; ha_rule_row(i, &row); i++)
+		sum = sum * 31 + hash_text(row.name) + 3 * hash_text(row.when) + 5 * hash_text(row.unless) +
+		      7 * hash_text(row.because);
+	return (uint32_t) sum;
 }
 
 /* What a step wants done, in order. */

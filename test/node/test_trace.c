@@ -464,6 +464,37 @@ changed(const char *text, const char *from, const char *to)
 	return result;
 }
 
+/* The first lines are those that the two releases wrote. */
+static void
+test_replay_of_another_version(void **state)
+{
+	static const char *const versions[][2] = {
+		{ "1.0.0", "recorded by version 1.0.0, and this is version " PATRONI_BGW_VERSION },
+		{ "1.1.0", "version 1.1.0, and this is version " PATRONI_BGW_VERSION },
+	};
+
+	(void) state;
+	unlink(path);
+	record(TRACE_LIMIT);
+	for (size_t i = 0; i < sizeof(versions) / sizeof(versions[0]); i++)
+	{
+		char *steps = changed(strchr(contents(), '\n'), "\"do\":\"wake at\"", "\"do\":\"promote\"");
+		char *text;
+
+		assert_true(asprintf(&text,
+		                     "{\"trace\":\"begin\",\"home\":\"supervisor\",\"pid\":%d,\"n\":0,"
+		                     "\"now\":1000,\"wall\":5000,\"version\":\"%s\"}%s%s",
+		                     (int) getpid(), versions[i][0], steps, contents()) > 0);
+		assert_int_equal(replay_text(text), REPLAY_UNUSABLE);
+		assert_non_null(strstr(said, versions[i][1]));
+		/* what was appended after an upgrade is still replayed */
+		assert_non_null(strstr(said, "written by another version; 5 steps of this version"));
+		assert_null(strstr(said, "differs"));
+		free(text);
+		free(steps);
+	}
+}
+
 static void
 test_replay(void **state)
 {
@@ -610,7 +641,8 @@ main(void)
 		cmocka_unit_test(test_command),  cmocka_unit_test(test_postgres),
 		cmocka_unit_test(test_small_inputs), cmocka_unit_test(test_view),
 		cmocka_unit_test(test_change),   cmocka_unit_test(test_scrub),
-		cmocka_unit_test(test_replay),   cmocka_unit_test(test_limit),
+		cmocka_unit_test(test_replay),
+		cmocka_unit_test(test_replay_of_another_version),   cmocka_unit_test(test_limit),
 		cmocka_unit_test(test_file),
 	};
 

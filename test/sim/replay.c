@@ -11,6 +11,7 @@
  *
  * A last line that is cut short is left out.  Where other lines are missing,
  * the engine they belong to cannot be followed any further, and it is said so.
+ * An engine that another version recorded is not replayed at all.
  *-------------------------------------------------------------------------
  */
 #include <errno.h>
@@ -20,6 +21,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/version.h"
 #include "cluster/text.h"
 #include "node/trace.h"
 
@@ -51,6 +53,7 @@ typedef struct Replay
 	long n_steps;
 	long n_skipped;
 	long n_damaged;
+	bool has_other_version;
 	TraceInput input;
 } Replay;
 
@@ -236,6 +239,23 @@ lose(Replay *replay, Engine *engine, const json_t *line, const char *why)
 	engine->is_lost = true;
 }
 
+/* Another version may decide differently, which would look like a bug. */
+static void
+check_version(Replay *replay, Engine *engine, const json_t *line)
+{
+	const char *version = text_of(line, "version");
+	bool is_same_number = strcmp(version, PATRONI_BGW_VERSION) == 0;
+	char why[160];
+
+	if (is_same_number &&
+	    json_integer_value(json_object_get(line, "rules")) == trace_rules_checksum())
+		return;
+	snprintf(why, sizeof(why), "it was recorded by %s %.40s, and this is version %s",
+	         is_same_number ? "another build of version" : "version", version, PATRONI_BGW_VERSION);
+	lose(replay, engine, line, why);
+	replay->has_other_version = true;
+}
+
 static json_t **
 document_of(Engine *engine, const char *name)
 {
@@ -344,6 +364,7 @@ replay_line(Replay *replay, const json_t *line)
 			print_start(replay->out, line);
 			fprintf(replay->out, " begins, version %s\n", text_of(line, "version"));
 		}
+		check_version(replay, engine, line);
 		engine->next_n = 1;
 		return true;
 	}
@@ -374,6 +395,14 @@ conclude(const Replay *replay, bool is_same)
 	{
 		fprintf(replay->out, "%ld steps with the same decisions before that\n", replay->n_steps);
 		return REPLAY_DIFFERENT;
+	}
+	if (replay->has_other_version)
+	{
+		fprintf(replay->out,
+		        "the trace was written by another version; %ld steps of this version were replayed\n"
+		        "HINT: Use patroni_replay from the source tree of the version that wrote it.\n",
+		        replay->n_steps);
+		return REPLAY_UNUSABLE;
 	}
 	if (replay->n_damaged > 0 || replay->n_skipped > 0)
 	{
@@ -456,7 +485,7 @@ print_help(FILE *out)
 	             "Exit codes:\n"
 	             "  0  all decisions are the same\n"
 	             "  1  a step came out differently; it is shown\n"
-	             "  2  the trace, or a part of it, cannot be replayed\n");
+	             "  2  the trace, or a part of it, cannot be replayed or is of another version\n");
 }
 
 int
