@@ -80,9 +80,8 @@ $promotions->{3} = { name => '', from => 2, lsn => 0 };
 $cluster->put_key('promotions', JSON::PP->new->encode($promotions));
 $offset = $old->log_size;
 my $new_offset = $new->log_size;
-# asked for again if the candidate's answer comes late, on a busy machine
-$cluster->wait_for('the leader takes the request',
-	sub { ($new->try_sql("SELECT patroni.switchover('$old->{name}')"))[2] !~ /did not respond to a REST API request/ });
+unlike(($new->try_sql("SELECT patroni.switchover('$old->{name}')"))[2],
+	qr/did not respond to a REST API request/, 'the leader waits for the response of the candidate');
 $old->wait_for_log(qr/could not reserve a timeline.*"cannot-mark"/s, $offset);
 like($old->log_text($offset), qr/"mark-timelines"/, 'ids of others are marked as taken before a promotion');
 is($old->sql('SELECT pg_is_in_recovery()'), 't', 'and it waits for that');
