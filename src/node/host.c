@@ -395,12 +395,12 @@ host_process(Host *host, int64_t now_ms)
 		host_tell_sighting(host);
 	}
 	peers_process(host->peers, now_ms);
-	edit_process(host, now_ms);
 	if (tick_due_ms(host) <= now_ms)
 		queue_push_once(host, HA_INPUT_TICK, &host->tick_is_queued);
 	for (int steps = 0; steps < HOST_STEPS_MAX && queue_pop(host, &input); steps++)
 		if (host_take_input(host, &input))
 			host_step(host, &input.input);
+	edit_process(host, now_ms);
 	move_process(host, now_ms);
 }
 

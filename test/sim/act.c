@@ -209,8 +209,9 @@ carry_out(SimHome *home, const HaAction *action)
 {
 	int			node = home->node;
 
-	sim_note(node, action->rule == NULL ? "" : action->rule, (uint64_t) action->kind,
-			 ((uint64_t) action->task << 32) | action->timeline);
+	if (action->kind != HA_ANSWER)
+		sim_note(node, action->rule == NULL ? "" : action->rule, (uint64_t) action->kind,
+				 ((uint64_t) action->task << 32) | action->timeline);
 	sim_trace(node, "%s: action %d%s%s %s (%s)%s%s", home_name(home->home), (int) action->kind,
 			  action->kind == HA_START_TASK ? " task " : "",
 			  action->kind == HA_START_TASK ? ha_task_name(action->task) : "",
@@ -220,7 +221,10 @@ carry_out(SimHome *home, const HaAction *action)
 	{
 		if (home->home == HA_HOME_SUPERVISOR ? !calls_answer(home->calls, action) :
 			(action->command_id & CHANNEL_CALL_BIT) == 0)
+		{
+			sim_note(node, "answer", action->ok, 0);
 			sim_check_command(node, action->command_id, true);
+		}
 		else if (home->home == HA_HOME_WORKER)
 			worker_end_answer(&home->inside, action);
 		return;
