@@ -51,6 +51,7 @@ HA_OBJS         = $(call folder,ha)
 CONFIG_OBJS     = $(call folder,config)
 POSTGRES_OBJS   = $(call folder,postgres)
 DCS_OBJS        = $(call folder,dcs)
+COMMAND_OBJS    = $(call folder,command)
 NODE_OBJS       = $(call folder,node)
 DAEMON_OBJS     = $(call folder,daemon)
 REST_OBJS       = $(call folder,rest)
@@ -87,6 +88,7 @@ SIM_SHIPPED_OBJS = $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) $(CONFIG_OBJS) \
 	src/dcs/operation.o \
 	src/dcs/renewal.o \
 	src/dcs/session.o \
+	$(COMMAND_OBJS) \
 	$(filter-out src/node/channel.o src/node/health_watch.o,$(NODE_OBJS)) \
 	src/rest/calls.o \
 	src/rest/documents.o \
@@ -100,7 +102,7 @@ REPLAY_OBJS = test/sim/replay.o $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) \
 	src/node/trace_json.o
 
 PURE_OBJS   = $(CLUSTER_OBJS) $(HA_OBJS)
-SHARED_OBJS = $(BASE_OBJS) $(PURE_OBJS) $(CONFIG_OBJS) $(POSTGRES_OBJS) $(DCS_OBJS) $(NODE_OBJS)
+SHARED_OBJS = $(BASE_OBJS) $(PURE_OBJS) $(CONFIG_OBJS) $(POSTGRES_OBJS) $(DCS_OBJS) $(COMMAND_OBJS) $(NODE_OBJS)
 LIBRARY_OBJS = $(SHARED_OBJS) $(DAEMON_OBJS) $(REST_OBJS) $(SUPERVISOR_OBJS) $(STORE_OBJS) $(CTL_OBJS)
 MAIN_OBJS   = $(SUPERVISOR_MAIN) $(STORE_MAIN) $(CTL_MAIN)
 

@@ -12,14 +12,15 @@ allowed_for() {
 		config)     echo 'base cluster ha config' ;;
 		postgres)   echo 'base cluster ha config postgres' ;;
 		dcs)        echo 'base cluster config dcs' ;;
-		node)       echo 'base cluster ha config postgres dcs node' ;;
+		command)    echo 'base cluster ha config dcs command' ;;
+		node)       echo 'base cluster ha config postgres dcs command node' ;;
 		backend)    echo 'base cluster ha postgres node backend' ;;
 		daemon)     echo 'base cluster config node daemon' ;;
-		worker)     echo 'base cluster ha config postgres dcs node backend worker' ;;
-		rest)       echo 'base cluster ha config postgres dcs node rest' ;;
-		supervisor) echo 'base cluster ha config postgres dcs node daemon rest supervisor' ;;
+		worker)     echo 'base cluster ha config postgres dcs command node backend worker' ;;
+		rest)       echo 'base cluster ha config postgres dcs command node rest' ;;
+		supervisor) echo 'base cluster ha config postgres dcs command node daemon rest supervisor' ;;
 		store)      echo 'base cluster config dcs daemon supervisor store' ;;
-		ctl)        echo 'base cluster ha config postgres dcs node rest store ctl' ;;
+		ctl)        echo 'base cluster ha config postgres dcs command node rest store ctl' ;;
 		*)          echo '' ;;
 	esac
 }

@@ -6,7 +6,7 @@
  *
  * A command for another member travels through the store as our own key
  * "requests/<member>"; that member answers in place.  Moving the leader is asked
- * of the cluster, in the key "failover": node/move.c.
+ * of the cluster, in the key "failover": command/move.c.
  *-------------------------------------------------------------------------
  */
 #include <stdarg.h>

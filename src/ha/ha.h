@@ -335,7 +335,7 @@ typedef enum HaDivergence
 
 typedef enum HaCommandKind
 {
-	/* The host carries these two out (node/move.c), and HA_COMMAND_FLUSH_SWITCHOVER. */
+	/* The host carries these two out (command/move.c), and HA_COMMAND_FLUSH_SWITCHOVER. */
 	HA_COMMAND_SWITCHOVER,		/* .leader "" = the current one, .candidate "" = the best */
 	HA_COMMAND_FAILOVER,		/* .candidate */
 	HA_COMMAND_RESTART,			/* .member "" = this one; .role, .only_pending, .version_below;

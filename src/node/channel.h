@@ -27,8 +27,7 @@
  *    ask     {id}                    what does the server look like right now?
  *    snapshot {}                     what does the engine think?
  *    failsafe {id, name, member, ttl_ms}   POST /failsafe: HA_COMMAND_FAILSAFE
- *    command {id, kind, arguments}   a command for the engine, as SQL has them; the id has
- *                                    CHANNEL_CALL_BIT, so that nobody else answers it
+ *    command {id, kind, arguments}   a command for the engine, as SQL has them
  *
  * Unknown types and fields are ignored, so that neighbouring releases can talk.
  * The socket's file is 0600 and the peer's uid is checked with SO_PEERCRED.
@@ -46,8 +45,8 @@
 #define CHANNEL_PROTOCOL    1
 #define CHANNEL_MESSAGE_MAX (16 * 1024 * 1024)
 
-/* In the id of a command of the supervisor's: the answer goes back there. */
-#define CHANNEL_CALL_BIT (UINT64_C(1) << 62)
+/* Added to the id of "command" and "failsafe": older workers ignore those below it. */
+#define CHANNEL_ID_BASE (UINT64_C(1) << 62)
 
 typedef struct Channel Channel;
 

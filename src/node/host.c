@@ -8,7 +8,7 @@
  *  (1) Nothing is carried out while the lease page shows another generation.
  *  (2) Every request of the engine to the store ends in one reply, if only
  *      "not sent": the engine never waits for ever.
- *  (3) Every command given to host_command() is answered once.
+ *  (3) Every command given to host_submit() is answered once.
  *  (4) The engine hears of settings before it sees the cluster they belong to.
  *  (5) Inputs wait in a queue of bounded length and are handled in the order
  *      in which they came; the newest view and server state stand for all
@@ -54,28 +54,6 @@ host_event(Host *host, const char *kind, const char *rule, const char *reason)
 	if (host->ops.event != NULL && host->is_driving)
 		host->ops.event(host->ops.context, rule == NULL ? "" : rule, reason);
 	host->snapshot_number++;
-}
-
-/* Answer a command that the host itself decides on.  Id 0: nobody waits. */
-void
-host_answer(Host *host, uint64_t command_id, bool ok, const char *text, const char *detail,
-            const char *sqlstate)
-{
-	HaAction action;
-
-	if (command_id == 0)
-		return;
-	memset(&action, 0, sizeof(action));
-	action.kind = HA_ANSWER;
-	action.rule = "host";
-	action.command_id = command_id;
-	action.ok = ok;
-	action.sqlstate = sqlstate;
-	host_copy_text(action.because, sizeof(action.because), text);
-	host_copy_text(action.detail, sizeof(action.detail), detail);
-	action.text = strdup(text);
-	host->ops.act(host->ops.context, &action);
-	free(action.text);
 }
 
 /* ------------------------------------------------------------------------
@@ -171,6 +149,11 @@ host_adopt_session(Host *host, const char *session)
 static bool
 host_take_input(Host *host, HostInput *waiting)
 {
+	static const Answer not_here = {
+		.outcome = ANSWER_NOT_READY,
+		.message = "this process is not running the HA loop at the moment",
+		.detail = "Try again in a moment.",
+	};
 	HaInput *input = &waiting->input;
 	const char *text = waiting->has_text ? waiting->text : NULL;
 
@@ -209,10 +192,7 @@ host_take_input(Host *host, HostInput *waiting)
 				waiting->command.slots = host->failsafe_slots;
 			if (host_holds_baton(host))
 				break;
-			command_forget(host, waiting->command.id);
-			host_answer(host, waiting->command.id, false,
-			            "this process is not running the HA loop at the moment",
-			            "Try again in a moment.", "57P03");
+			host_command_answered(host, waiting->command.id, &not_here);
 			return false;
 		case HA_INPUT_PROMISE:
 			input->promise.until_ms = atomic_load(&host->page->promised_until_ms);
@@ -290,23 +270,15 @@ host_task_done(Host *host, HaTask task, uint64_t task_id, HaTaskOutcome outcome,
 	queue_set_text(input, message);
 }
 
-/* A command of a person.  False: too many wait already, it will not be answered. */
+/* Queue a command for the engine.  False: too many inputs wait already. */
 bool
 host_command(Host *host, const HaCommand *command)
 {
 	HostInput *input;
 
-	if (command->kind == HA_COMMAND_SWITCHOVER || command->kind == HA_COMMAND_FAILOVER ||
-	    command->kind == HA_COMMAND_FLUSH_SWITCHOVER)
-		return move_take(host, command);
-	if (host->queue_count > HOST_QUEUE / 2 || !command_remember(host, command->id))
+	if (host->queue_count > HOST_QUEUE / 2)
 		return false;
 	input = queue_push(host, HA_INPUT_COMMAND);
-	if (input == NULL)
-	{
-		command_forget(host, command->id);
-		return false;
-	}
 	input->command = *command;
 	input->command.slots = NULL;
 	if (command->slots != NULL)
@@ -373,8 +345,7 @@ host_timeout_ms(const Host *host, int64_t now_ms)
 	if (host->dcs != NULL)
 		timeout_ms = sooner_ms(timeout_ms, dcs_timeout_ms(host->dcs, now_ms));
 	timeout_ms = sooner_ms(timeout_ms, peers_timeout_ms(host->peers, now_ms));
-	timeout_ms = sooner_ms(timeout_ms, until_ms(now_ms, edit_deadline_ms(host)));
-	timeout_ms = sooner_ms(timeout_ms, until_ms(now_ms, move_deadline_ms(host)));
+	timeout_ms = sooner_ms(timeout_ms, until_ms(now_ms, host_commands_due_ms(host)));
 	return sooner_ms(timeout_ms, until_ms(now_ms, tick_due_ms(host)));
 }
 
@@ -400,8 +371,7 @@ host_process(Host *host, int64_t now_ms)
 	for (int steps = 0; steps < HOST_STEPS_MAX && queue_pop(host, &input); steps++)
 		if (host_take_input(host, &input))
 			host_step(host, &input.input);
-	edit_process(host, now_ms);
-	move_process(host, now_ms);
+	host_commands_process(host, now_ms);
 }
 
 /* Let the loop wake up for this descriptor as well. */
@@ -461,11 +431,7 @@ host_close(Host *host)
 		return;
 	dcs_close(host->dcs);
 	peers_close(host->peers);
-	for (int i = 0; i < HOST_EDITS; i++)
-	{
-		free(host->edits[i].patch);
-		free(host->edits[i].written);
-	}
+	host_commands_end(host, NULL, NULL);
 	if (host->epoll_fd >= 0)
 		close(host->epoll_fd);
 	ha_actions_free(&host->actions);

@@ -21,10 +21,10 @@
 
 #include "base/error.h"
 #include "base/lease_page.h"
+#include "command/command.h"
 #include "config/settings.h"
 #include "dcs/dcs.h"
 #include "ha/ha.h"
-#include "node/move.h"
 
 #define HOST_EVENTS 256 /* patroni.event shows that many */
 
@@ -47,7 +47,7 @@ typedef struct HostOps
 	 * HA_FENCE is done by the host itself; this gets HA_YIELD, HA_PROMOTE,
 	 * HA_PLACE_HISTORY, HA_FOLLOW, HA_CHECKPOINT, HA_CREATE_SLOT,
 	 * HA_DROP_SLOT, HA_ADVANCE_SLOT, HA_COPY_SLOTS, HA_RELOAD, HA_RESUME_REPLAY, HA_SET_SYNC_NAMES,
-	 * HA_START_TASK, HA_CANCEL_TASK, HA_CALLBACK, HA_EXIT and HA_ANSWER.  Must not block.
+	 * HA_START_TASK, HA_CANCEL_TASK, HA_CALLBACK and HA_EXIT.  Must not block.
 	 * May call host_postgres(), host_task_done() etc.: those are queued.
 	 */
 	void (*act)(void *context, const HaAction *action);
@@ -56,8 +56,8 @@ typedef struct HostOps
 	            const char *hint);
 	/* Effective settings changed (file or dynamic configuration). Borrowed. */
 	void (*settings)(void *context, const Settings *settings);
-	/* What host_move() was asked for is over, or cannot be.  NULL where nobody calls that. */
-	void (*moved)(void *context, uint64_t id, const MoveAnswer *answer);
+	/* Keep an answer and call its recipient later.  NULL: the host calls it at once. */
+	void (*defer)(void *context, const Recipient *recipient, const Answer *answer);
 	/* The cycle counter (cycles.h); NULL where it is of no use. */
 	uint64_t (*cycles)(void);
 	/* An event for people was remembered; may be NULL. */
@@ -114,35 +114,17 @@ extern void host_postgres(Host *host, const HaPostgres *postgres);
 extern void host_postgres_again(Host *host, const HaPostgres *postgres, int64_t every_ms);
 extern void host_task_done(Host *host, HaTask task, uint64_t task_id, HaTaskOutcome outcome,
                            HaDivergence divergence, Lsn lsn, const char *message);
-extern bool host_command(Host *host, const HaCommand *command); /* false: queue is full */
-/*
- * A change of the dynamic configuration (pause, resume, edit_config): patch
- * is JSON as for PATCH /config.  Checked, written by compare-and-swap, and
- * answered through an HA_ANSWER action with this id: at once when written or
- * refused, or with wait when all members show the new pause state.
- */
-extern bool host_edit_config(Host *host, uint64_t command_id, const char *patch_json, bool wait,
-                             int64_t timeout_ms);
+/* Queue a command for the engine without waiting for an answer.  False: the queue is full. */
+extern bool host_command(Host *host, const HaCommand *command);
 
-/*
- * The same for PATCH /config (is_patch) and PUT /config: a change that
- * changes nothing is no mistake, and nobody is waited for.
- */
-extern bool host_put_config(Host *host, uint64_t command_id, const char *config_json,
-                            bool is_patch);
-/*
- * REST asks for a switchover or failover, or for the end of a scheduled one.
- * Needs no baton.  HostOps.moved() tells the end, from a later host_process(), after
- * so many seconds at the latest.  False: too many are under way, no answer comes.
- */
-extern bool host_move(Host *host, uint64_t id, const Move *asked, int seconds);
+/* Commands that are answered: host_command.c. */
+extern uint64_t host_submit(Host *host, const Command *given);
+extern void host_command_answered(Host *host, uint64_t id, const Answer *given);
+extern bool host_has_commands(const Host *host);
+extern void host_commands_end(Host *host, void (*done)(void *, uint64_t, const Answer *),
+                              const Answer *answer);
 
-/*
- * Write a key that the engine does not know, if it still has that version.
- * Needs no baton.  Answered through an HA_ANSWER action with this id:
- * action->version is that of the written key; refused with sqlstate 40001
- * somebody else was faster.  False: too many are under way, no answer comes.
- */
+/* A key that the engine does not know, to be written if it still has that version. */
 typedef struct HostPutKey
 {
 	const char *key;
@@ -150,9 +132,10 @@ typedef struct HostPutKey
 	uint64_t version; /* as it was seen; 0: absent */
 	const char *rule; /* for patroni.event; static */
 	int timeout_ms;   /* 0 = retry_timeout */
+	Recipient recipient;
 } HostPutKey;
 
-extern bool host_put_key(Host *host, uint64_t command_id, const HostPutKey *put);
+extern bool host_put_key(Host *host, const HostPutKey *put);
 extern bool host_key(const Host *host, const char *name, ClusterKey *key);
 
 extern const ClusterView *host_view(const Host *host); /* NULL: never loaded */

@@ -205,6 +205,16 @@ act_on_server(Host *host, const HaAction *action)
 	host->ops.act(host->ops.context, action);
 }
 
+/* Pass an HA_ANSWER action on to the command that waits for it. */
+void
+host_deliver_answer(Host *host, const HaAction *action)
+{
+	Answer answer;
+
+	answer_from_action(&answer, action);
+	host_command_answered(host, action->command_id, &answer);
+}
+
 static void
 answer_command(Host *host, const HaAction *action)
 {
@@ -213,8 +223,7 @@ answer_command(Host *host, const HaAction *action)
 	snprintf(text, sizeof(text), "%s: %.200s", action->ok ? "done" : "refused",
 			 action->text != NULL ? action->text : action->because);
 	host_event(host, "command", action->rule, text);
-	command_forget(host, action->command_id);
-	host->ops.act(host->ops.context, action);
+	host_deliver_answer(host, action);
 }
 
 /* Do what one action says. */

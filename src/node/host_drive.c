@@ -31,7 +31,8 @@ stop_driving(Host *host, const char *reason)
 	host->ask_id = 0;
 	peers_forget_all(host->peers);
 	queue_clear(host);
-	commands_give_up(host, reason);
+	queue_drop_commands(host);
+	host_commands_interrupt(host, reason);
 }
 
 /*
@@ -58,12 +59,8 @@ host_lose_baton(Host *host)
 	ha_actions_init(&actions);
 	host_step_engine(host, &input, &actions);
 	for (int i = 0; i < actions.count; i++)
-	{
-		if (actions.items[i].kind != HA_ANSWER)
-			continue;
-		command_forget(host, actions.items[i].command_id);
-		host->ops.act(host->ops.context, &actions.items[i]);
-	}
+		if (actions.items[i].kind == HA_ANSWER)
+			host_deliver_answer(host, &actions.items[i]);
 	ha_actions_free(&actions);
 	stop_driving(host, "the HA loop moved to another process before the command finished");
 	host->has_lost_baton = true;

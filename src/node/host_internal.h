@@ -12,16 +12,11 @@
 #include "node/decision_log.h"
 #include "node/events.h"
 #include "node/host.h"
-#include "node/move.h"
 #include "node/peers.h"
 #include "node/trace.h"
 
 #define HOST_QUEUE         512 /* inputs that wait */
 #define HOST_STEPS_MAX     256 /* inputs handled in one host_process() */
-#define HOST_EDITS         8   /* changes of the configuration under way */
-#define HOST_MOVES         (2 * HA_COMMANDS_MAX) /* of SQL and of REST */
-#define HOST_PUTS          (HOST_MOVES + 8)
-#define HOST_EDIT_ATTEMPTS 4   /* the first one and three more */
 #define HOST_PEER_TIMEOUT  300
 #define HOST_ASK_TIMEOUT   1500 /* a second member of the store is asked after 1000 */
 
@@ -40,64 +35,6 @@ typedef struct HostInput
 		HaCommand command;
 	};
 } HostInput;
-
-/* A change of the dynamic configuration under way; edit_config.c. */
-typedef enum HostEditState
-{
-	HOST_EDIT_FREE,
-	HOST_EDIT_NEW,     /* not looked at yet */
-	HOST_EDIT_WRITING, /* request_id is with the store */
-	HOST_EDIT_RACING,  /* lost the race: wait for a view newer than seen_version */
-	HOST_EDIT_WAITING, /* written; members have to show the pause state */
-} HostEditState;
-
-typedef struct HostEdit
-{
-	HostEditState state;
-	uint64_t command_id;
-	uint64_t request_id;
-	uint64_t seen_version; /* of the configuration it was based on */
-	int attempts;
-	bool wait;
-	bool is_about_pause;
-	bool is_only_pause; /* the patch has no other key, and must change something */
-	bool is_whole;      /* "patch" is the whole configuration */
-	bool pause_wanted;
-	int64_t deadline_ms;
-	char *patch;   /* owned */
-	char *written; /* owned; what was, or is being, written */
-} HostEdit;
-
-/* A key being written; put_key.c. */
-typedef struct HostPut
-{
-	uint64_t request_id; /* 0 = free */
-	uint64_t command_id;
-	const char *rule; /* for patroni.event; static */
-	uint64_t move_id; /* not 0: a HostMove waits for it, and answers */
-} HostPut;
-
-/* A switchover or failover that was asked for, or the end of a scheduled one; host_move.c. */
-typedef enum HostMoveState
-{
-	HOST_MOVE_FREE,
-	HOST_MOVE_NEW,      /* not looked at yet */
-	HOST_MOVE_WRITING,  /* the request is with the store */
-	HOST_MOVE_WATCHING, /* written; the view shows how it ends */
-} HostMoveState;
-
-typedef struct HostMove
-{
-	HostMoveState state;
-	uint64_t id; /* whom to answer; 0 = nobody */
-	Move move;
-	bool waits;                 /* SQL: for the end, not for the request alone */
-	char reason[HA_REASON_MAX]; /* SQL: of the operator, for the log */
-	int seconds;                /* REST is told how long it has waited */
-	uint64_t put_id;
-	int64_t deadline_ms;
-	char warning[HA_REASON_MAX]; /* added to the answer */
-} HostMove;
 
 struct Host
 {
@@ -145,13 +82,9 @@ struct Host
 	HostInput *queue; /* HOST_QUEUE of them, a ring */
 	int queue_first;
 	int queue_count;
-	uint64_t commands[HA_COMMANDS_MAX * 2]; /* given to the engine, not answered yet */
-	int n_commands;
 
-	HostEdit edits[HOST_EDITS];
-	HostPut puts[HOST_PUTS];
-	HostMove moves[HOST_MOVES];
-	int n_moves;
+	Command *commands; /* in progress, oldest first; host_command.c */
+	uint64_t last_command_id;
 	uint64_t next_request_id;
 	uint64_t ask_id;     /* of host_ask_store(); 0 = none under way */
 	uint64_t release_id; /* of the last HA_RELEASE; 0 = it can do nothing any more */
@@ -184,8 +117,6 @@ host_copy_text(char *to, size_t size, const char *from)
 /* host.c */
 extern void host_log(const Host *host, int level, const char *message, const char *detail);
 extern void host_event(Host *host, const char *kind, const char *rule, const char *reason);
-extern void host_answer(Host *host, uint64_t command_id, bool ok, const char *text,
-                        const char *detail, const char *sqlstate);
 extern bool host_watch_fd(Host *host, int fd, Error *error) MUST_CHECK;
 
 /* queue.c */
@@ -196,9 +127,7 @@ extern void queue_push_once(Host *host, HaInputKind kind, bool *is_queued);
 extern void queue_push_reachable(Host *host, const char *reason);
 extern void queue_push_not_sent(Host *host, uint64_t request_id, const char *reason);
 extern void queue_clear(Host *host);
-extern bool command_remember(Host *host, uint64_t id);
-extern void command_forget(Host *host, uint64_t id);
-extern void commands_give_up(Host *host, const char *reason);
+extern void queue_drop_commands(Host *host);
 
 /* host_trace.c */
 extern void host_step_engine(Host *host, const HaInput *input, HaActions *actions);
@@ -219,24 +148,13 @@ extern void host_hear_sighting(Host *host);
 
 /* host_act.c */
 extern void host_log_held_decision(Host *host);
+extern void host_deliver_answer(Host *host, const HaAction *action);
 extern void host_carry_out(Host *host, const HaAction *action);
 
-/* edit_config.c */
-extern void edit_reply(Host *host, const DcsReply *reply);
-extern void edit_process(Host *host, int64_t now_ms);
-extern int64_t edit_deadline_ms(const Host *host); /* INT64_MAX = none */
-extern void edit_give_up(Host *host, const char *reason);
-
-/* host_move.c */
-extern bool move_take(Host *host, const HaCommand *command);
-extern void move_replied(Host *host, uint64_t put_id, const DcsReply *reply);
-extern void move_process(Host *host, int64_t now_ms);
-extern int64_t move_deadline_ms(const Host *host); /* INT64_MAX = none */
-extern void move_give_up(Host *host, const char *reason);
-
-/* put_key.c */
-extern bool put_for_move(Host *host, uint64_t move_id, const FailoverRequest *request);
-extern void put_reply(Host *host, const DcsReply *reply);
-extern void put_give_up(Host *host, const char *reason);
+/* host_command.c */
+extern void host_commands_reply(Host *host, const DcsReply *reply);
+extern void host_commands_process(Host *host, int64_t now_ms);
+extern int64_t host_commands_due_ms(const Host *host);
+extern void host_commands_interrupt(Host *host, const char *reason);
 
 #endif /* PATRONI_NODE_HOST_INTERNAL_H */

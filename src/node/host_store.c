@@ -125,8 +125,7 @@ reply_came(void *context, const DcsReply *reply)
 	{
 		if (reply->id == host->ask_id)
 			host->ask_id = 0;
-		edit_reply(host, reply);
-		put_reply(host, reply);
+		host_commands_reply(host, reply);
 		return;
 	}
 	if (!host_holds_baton(host))

@@ -1,8 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * queue.c
- *      What waits for the engine: inputs in the order in which they came, and the
- *      ids of commands that somebody wants to be answered.
+ *      What waits for the engine: inputs in the order in which they came.
  *-------------------------------------------------------------------------
  */
 #include <stddef.h>
@@ -137,46 +136,9 @@ queue_clear(Host *host)
 	host->ask_members_is_queued = false;
 }
 
-/* This command has to be answered; false: too many wait. */
-bool
-command_remember(Host *host, uint64_t id)
-{
-	if (id == 0)
-		return true;
-	if (host->n_commands == (int) (sizeof(host->commands) / sizeof(host->commands[0])))
-		return false;
-	host->commands[host->n_commands++] = id;
-	return true;
-}
-
-/* It has been answered. */
+/* Forget the commands that the engine has not seen yet. */
 void
-command_forget(Host *host, uint64_t id)
+queue_drop_commands(Host *host)
 {
-	for (int i = 0; i < host->n_commands; i++)
-	{
-		if (host->commands[i] == id)
-		{
-			host->commands[i] = host->commands[--host->n_commands];
-			return;
-		}
-	}
-}
-
-/* Answer all that wait, because this home stops driving. */
-void
-commands_give_up(Host *host, const char *reason)
-{
-	/* Those that the engine has not seen leave the queue as well. */
 	queue_filter(host, true);
-	while (host->n_commands > 0)
-	{
-		uint64_t id = host->commands[--host->n_commands];
-
-		host_answer(host, id, false, reason,
-					"The command may still be executed; check the state of the cluster.", "57P03");
-	}
-	edit_give_up(host, reason);
-	move_give_up(host, reason);
-	put_give_up(host, reason);
 }

@@ -31,6 +31,9 @@ record_free(Record *record)
 	if (record->action != NULL)
 		free(record->action->text);
 	free(record->action);
+	if (record->answer != NULL)
+		free((char *) record->answer->result);
+	free(record->answer);
 	free(record->message);
 	free(record->detail);
 	free(record->hint);
@@ -93,6 +96,23 @@ copy(const char *text)
 	return text == NULL || text[0] == '\0' ? NULL : strdup(text);
 }
 
+/* HostOps.defer: remember the answer for the turn. */
+void
+records_answer(Records *records, const Recipient *recipient, const Answer *answer)
+{
+	Record *record = records->count < RECORDS_MAX ? calloc(1, sizeof(Record)) : NULL;
+
+	if (record != NULL)
+		record->answer = malloc(sizeof(Answer));
+	if (record != NULL && record->answer != NULL)
+	{
+		*record->answer = *answer;
+		record->answer->result = copy(answer->result);
+		record->recipient = *recipient;
+	}
+	append(records, record, record != NULL && record->answer != NULL);
+}
+
 /* HostOps.log: remember the message for the turn. */
 void
 records_say(Records *records, int level, const char *message, const char *detail, const char *hint)
@@ -125,16 +145,15 @@ run_answers(Records *records, const RecordOps *ops, void *context)
 	while (all.first != NULL)
 	{
 		Record *record = take(&all);
-		bool is_answer = record->action != NULL && record->action->kind == HA_ANSWER;
 
 		record->next = NULL;
-		append(is_answer ? &answers : records, record, true);
+		append(record->answer != NULL ? &answers : records, record, true);
 	}
 	while (answers.first != NULL)
 	{
 		Record *record = take(&answers);
 
-		ops->act(context, record->action);
+		ops->answer(context, record);
 		record_free(record);
 	}
 }
@@ -153,9 +172,14 @@ records_run(Records *records, const Host *host, const RecordOps *ops, void *cont
 		Record *record = take(records);
 		const HaAction *action = record->action;
 
-		if (action == NULL)
+		if (record->answer != NULL)
+		{
+			did_act = true;
+			ops->answer(context, record);
+		}
+		else if (action == NULL)
 			ops->say(context, record);
-		else if (action->kind == HA_ANSWER || action->kind == HA_CALLBACK || baton_is_held(host))
+		else if (action->kind == HA_CALLBACK || baton_is_held(host))
 		{
 			did_act = true;
 			if (action->kind == HA_YIELD)

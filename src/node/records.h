@@ -9,11 +9,13 @@
 
 #include "node/host.h"
 
-/* One callback of the host: an action, or else a message. */
+/* One callback of the host: an action, an answer or a message. */
 typedef struct Record
 {
 	struct Record *next;
-	HaAction *action; /* own copy, .text too; NULL: a message */
+	HaAction *action; /* own copy, .text too */
+	Answer *answer;	  /* own copy, .result too */
+	Recipient recipient;
 	int level;
 	char *message;
 	char *detail; /* or NULL */
@@ -33,10 +35,12 @@ typedef struct Records
 typedef struct RecordOps
 {
 	void (*act)(void *context, const HaAction *action);
+	void (*answer)(void *context, const Record *answer);
 	void (*say)(void *context, const Record *message);
 } RecordOps;
 
 extern void records_add(Records *records, const HaAction *action);
+extern void records_answer(Records *records, const Recipient *recipient, const Answer *answer);
 extern void records_say(Records *records, int level, const char *message, const char *detail,
 						const char *hint);
 extern bool records_run(Records *records, const Host *host, const RecordOps *ops, void *context);

@@ -25,6 +25,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "node/channel.h"
 #include "node/combine.h"
 #include "node/host_internal.h"
 
@@ -257,22 +258,32 @@ got_baton(SupervisorEnd *end, const json_t *message)
 }
 
 /*
- * POST /failsafe: the engine decides, in whichever home it is, and answers under
- * this id.  False: nobody was asked.
+ * Give a command in progress to the engine in the worker, whose answer goes to
+ * host_command_answered().  False: it was not sent.
  */
 bool
-supervisor_end_ask_consent(SupervisorEnd *end, uint64_t id, const json_t *body)
+supervisor_end_forward(SupervisorEnd *end, const HaCommand *command)
 {
-	HaCommand command;
+	json_int_t id = (json_int_t) (CHANNEL_ID_BASE + command->id);
 
-	baton_failsafe_command(&command, body);
-	command.id = id;
-	if (host_is_driving(end->host))
-		return host_command(end->host, &command);
+	if (command->kind != HA_COMMAND_FAILSAFE)
+		return supervisor_end_send(end, json_pack("{s:s, s:I, s:s, s:o}", "type", "command", "id",
+												  id, "kind", command_kind_of(command->kind)->name,
+												  "arguments", command_arguments_to_json(command)));
 	return supervisor_end_send(
-		end, json_pack("{s:s, s:I, s:s, s:s, s:I, s:O?}", "type", "failsafe", "id", (json_int_t) id,
-					   "name", command.leader, "member", command.member, "ttl_ms",
-					   (json_int_t) command.timeout_ms, "slots", json_object_get(body, "slots")));
+		end, json_pack("{s:s, s:I, s:s, s:s, s:I, s:O?}", "type", "failsafe", "id", id, "name",
+					   command->leader, "member", command->member, "ttl_ms",
+					   (json_int_t) command->timeout_ms, "slots", command->slots));
+}
+
+static void
+got_result(SupervisorEnd *end, const json_t *message)
+{
+	uint64_t id = (uint64_t) json_integer_value(json_object_get(message, "id"));
+	Answer result;
+
+	answer_from_json(&result, message, "text");
+	host_command_answered(end->host, id - CHANNEL_ID_BASE, &result);
 }
 
 /* What to do about the store's key of our name. */
@@ -556,6 +567,8 @@ supervisor_end_got(SupervisorEnd *end, const json_t *message, const HaPostgres *
 		got_hello(end, message);
 	else if (strcmp(type, "baton") == 0)
 		got_baton(end, message);
+	else if (strcmp(type, "result") == 0)
+		got_result(end, message);
 	else if (strcmp(type, "state") == 0)
 		supervisor_end_saw(end, postgres);
 	else

@@ -105,7 +105,7 @@ extern void supervisor_end_got(SupervisorEnd *end, const json_t *message,
 extern void supervisor_end_disconnected(SupervisorEnd *end);
 extern bool supervisor_end_send(SupervisorEnd *end, json_t *message);
 extern void supervisor_end_send_config(SupervisorEnd *end);
-extern bool supervisor_end_ask_consent(SupervisorEnd *end, uint64_t id, const json_t *body);
+extern bool supervisor_end_forward(SupervisorEnd *end, const HaCommand *command);
 
 /* May it take part under its name?  "is_local": is that address one of this host?  NULL = no. */
 extern void supervisor_end_doubt_name(SupervisorEnd *end);

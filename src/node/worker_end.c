@@ -249,31 +249,42 @@ got_give(WorkerEnd *end, const json_t *message)
  * ------------------------------------------------------------------------
  */
 
-/* The engine's answer to what the supervisor was asked over REST. */
-void
-worker_end_answer(WorkerEnd *end, const HaAction *answer)
+/* Recipient.done for a command of the supervisor, whose ID is the tag. */
+static void
+send_result(void *context, uint64_t id, const Answer *answer)
 {
-	const char *sqlstate = answer->sqlstate != NULL ? answer->sqlstate : "55000";
+	json_t *message = answer_to_json(answer, "text");
 
-	worker_end_send(end,
-					json_pack("{s:s, s:I, s:b, s:s, s:s, s:s, s:I}", "type", "result", "id",
-							  (json_int_t) answer->command_id, "ok", answer->ok, "text",
-							  answer->text != NULL ? answer->text : answer->because, "detail",
-							  answer->detail, "sqlstate", answer->ok ? "00000" : sqlstate, "lsn",
-							  (json_int_t) answer->lsn),
-					NULL);
+	json_object_set_new(message, "type", json_string("result"));
+	json_object_set_new(message, "id", json_integer((json_int_t) id));
+	worker_end_send(context, message, NULL);
 }
 
-/* POST /failsafe came to the supervisor: the engine decides, here if it is here. */
+/* The supervisor passes on a REST request.  It repeats one that is answered "not ready". */
 static void
-got_failsafe(WorkerEnd *end, const json_t *message)
+got_command(WorkerEnd *end, const json_t *message, bool is_failsafe)
 {
-	HaCommand command;
+	const char *kind = json_string_value(json_object_get(message, "kind"));
+	uint64_t id = (uint64_t) json_integer_value(json_object_get(message, "id"));
+	Command command = { .ops = &ha_command_ops };
+	Answer answer;
+	Error error;
 
-	baton_failsafe_command(&command, message);
-	/* a silence is an answer, too */
-	if ((command.id & CHANNEL_CALL_BIT) != 0)
-		(void) host_command(end->host, &command);
+	if (is_failsafe)
+		baton_failsafe_command(&command.request, message);
+	if (!is_failsafe && !baton_is_held(end->host))
+		answer_set(&answer, ANSWER_NOT_READY, "the worker is not running the HA loop", NULL, NULL);
+	else if (!is_failsafe && !command_from_json(&command, kind != NULL ? kind : "",
+												json_object_get(message, "arguments"), &error))
+		answer_set(&answer, ANSWER_INVALID, error.message, NULL, NULL);
+	else
+	{
+		command.recipient = (Recipient){ send_result, end, id };
+		if (host_submit(end->host, &command) != 0)
+			return;
+		answer_set(&answer, ANSWER_NO_RESOURCES, "too many commands are in progress", NULL, NULL);
+	}
+	send_result(end, id, &answer);
 }
 
 static void
@@ -286,8 +297,8 @@ got_message(WorkerEnd *end, const json_t *message)
 		got_baton(end, message);
 	else if (strcmp(type, "give") == 0)
 		got_give(end, message);
-	else if (strcmp(type, "failsafe") == 0)
-		got_failsafe(end, message);
+	else if (strcmp(type, "command") == 0 || strcmp(type, "failsafe") == 0)
+		got_command(end, message, strcmp(type, "failsafe") == 0);
 	else if (strcmp(type, "ask") != 0)
 		end->ops->got(end->context, type, message);
 	else if (id != NULL && worker_end_look(end))

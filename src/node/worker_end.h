@@ -60,7 +60,6 @@ extern int worker_end_timeout_ms(const WorkerEnd *end, int64_t now_ms);
 extern LookFacts worker_end_facts(const WorkerEnd *end, int64_t now_ms);
 extern bool worker_end_look(WorkerEnd *end);
 extern void worker_end_send(WorkerEnd *end, json_t *message, const HaPostgres *postgres);
-extern void worker_end_answer(WorkerEnd *end, const HaAction *answer);
 extern bool worker_end_yield(WorkerEnd *end, const char *why);
 extern void worker_end_leave(WorkerEnd *end);
 extern void worker_end_disconnect(WorkerEnd *end);

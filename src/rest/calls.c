@@ -1,22 +1,14 @@
 /*-------------------------------------------------------------------------
  *
  * calls.c
- *      What REST is asked to change: the dynamic configuration, the leader,
- *      our own configuration, our own server.
+ *      Turns the REST requests that change something into commands, and their
+ *      answers into Patroni's responses (patroni/api.py).
  *
- * What belongs to the cluster needs no baton: it is written to the store, and
- * who leads acts on it.  So this works as well while the worker drives, and on
- * the old leader through a whole switchover, of which this program is the part
- * that stays.  A restart, a reinitialization or POST /failsafe is decided by the
- * engine, in whichever home it is: ours, or the worker's over the channel.  When
- * control of the node is just changing hands, the first two are given again.
- *
- * Invariants:
- *  (1) Every call is answered once, and ends by time alone.
- *  (2) Ids of these calls have CHANNEL_CALL_BIT, so that nobody else answers
- *      them.
- *  (3) A command is given again only when the engine certainly did not see it,
- *      or refused it because there was no server to restart yet.
+ * A change of the cluster is written to the DCS, whichever process runs the HA
+ * loop.  A restart, a reinitialization or POST /failsafe is decided by the state
+ * machine, here or in the worker.  The first two are given to it again if control
+ * is just changing, but only when it certainly did not see the command or refused
+ * it because there was no server to restart yet.
  *-------------------------------------------------------------------------
  */
 #include "rest/calls.h"
@@ -28,447 +20,333 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "node/channel.h"
+#include "command/move.h"
 #include "rest/restart.h"
 
-#define CALLS_MAX	   16
-#define COMMAND_MS	   5000 /* to find an engine that takes the command */
+#define CONFIG_MS	   15000
+#define COMMAND_MS	   5000 /* to find a state machine that takes the command */
 #define COMMAND_GAP_MS 50
 #define FAILSAFE_MS	   2000 /* as long as Patroni's leader waits */
 
-typedef enum CallState
-{
-	CALL_FREE,
-	CALL_WRITING,	 /* the host has it, under "id" */
-	CALL_QUEUED,	 /* a command to be given to the engine */
-	CALL_GIVEN,		 /* an engine has it, under "id" */
-	CALL_RESTARTING, /* accepted; the postmaster shows how it ends */
-} CallState;
+#define TOO_MANY "too many requests are in progress, try again later"
 
-typedef struct Call
+/* The context of a command's recipient, whose tag is the RestCall. */
+typedef struct Client
 {
-	CallState state;
-	RestCall kind;
 	RestCallDone done;
 	void *arg;
-	uint64_t id;
-	int seconds;
-	int64_t deadline_ms;
+} Client;
 
-	/* commands for the engine */
-	RestRestart restart;
-	int64_t give_at_ms;				 /* CALL_QUEUED: not before */
-	int64_t give_up_ms;				 /* nor after */
-	int64_t old_server;				 /* CALL_RESTARTING */
-	bool has_seen_goal;				 /* likewise: our engine was at it */
-	char refused[2 * HA_REASON_MAX]; /* the last refusal that may pass */
-} Call;
+/* ------------------------------------------------------------------------
+ * Responses
+ * ------------------------------------------------------------------------
+ */
 
-struct Calls
+#define CALL(name)	(1U << (name))
+#define CONFIG		(CALL(REST_PATCH_CONFIG) | CALL(REST_PUT_CONFIG))
+#define ANY_OUTCOME ANSWER_OUTCOMES
+
+static const char its_message[] = "";
+
+/* The first row that matches gives the response, unless the answer has its own. */
+static const struct
 {
-	SupervisorEnd *end;
-	Call items[CALLS_MAX];
-	uint64_t next_id;
+	unsigned calls;
+	AnswerOutcome outcome;
+	int status;
+	const char *text; /* NULL: an error page */
+} responses[] = {
+	{ CONFIG, ANSWER_OK, 200, NULL }, /* the body is the new configuration */
+	{ CONFIG, ANSWER_CONFLICT, 409, NULL },
+	{ CONFIG, ANSWER_INVALID, 400, its_message },
+	{ CONFIG, ANY_OUTCOME, 503, its_message },
+	{ CALL(REST_FAILSAFE), ANSWER_OK, 200, its_message },
+	{ CALL(REST_FAILSAFE), ANSWER_WRONG_STATE, 500, its_message },
+	{ CALL(REST_FAILSAFE), ANSWER_DISABLED, 502, NULL },
+	{ CALL(REST_FAILSAFE), ANSWER_NOT_READY, 503, its_message },
+	{ CALL(REST_FAILSAFE), ANSWER_TIMED_OUT, 503, NULL },
+	{ CALL(REST_FAILSAFE), ANY_OUTCOME, 409, its_message },
+	{ CALL(REST_DELETE_RESTART), ANSWER_OK, 200, "scheduled restart deleted" },
+	{ CALL(REST_REINITIALIZE), ANSWER_OK, 200, "reinitialize started" },
+	{ CALL(REST_RESTART), ANSWER_OK, 202, "Restart scheduled" },
+	{ ~0U, ANY_OUTCOME, 503, NULL },
 };
 
-/* For the supervisor's end of a node; NULL: no memory. */
-Calls *
-calls_create(SupervisorEnd *end)
-{
-	Calls *calls = calloc(1, sizeof(Calls));
-
-	if (calls != NULL)
-		calls->end = end;
-	return calls;
-}
-
-/* "result" may point into the call. */
+/* Recipient.done */
 static void
-call_end(Call *call, const RestResult *result)
+respond(void *context, uint64_t call, const Answer *answer)
 {
-	call->state = CALL_FREE;
-	call->done(call->arg, result);
-}
+	Client *client = context;
+	json_t *document = answer->result != NULL ? json_loads(answer->result, 0, NULL) : NULL;
+	char *body = json_dumps(document, JSON_ENSURE_ASCII);
+	RestResult result = { .status = answer->status, .lsn = answer->lsn };
 
-static void
-call_end_text(Call *call, int status, const char *text)
-{
-	RestResult result = { .status = status, .text = text };
-
-	call_end(call, &result);
-}
-
-static void
-call_end_move(Call *call, const MoveAnswer *answer)
-{
-	call_end_text(call, answer->status, answer->text[0] != '\0' ? answer->text : NULL);
-}
-
-/* The end of a switchover or failover: HostOps.moved. */
-void
-calls_moved(Calls *calls, uint64_t id, const MoveAnswer *answer)
-{
-	for (int i = 0; calls != NULL && i < CALLS_MAX; i++)
+	result.text = answer->text[0] != '\0' ? answer->text : NULL;
+	for (int i = 0; result.status == 0; i++)
 	{
-		Call *call = &calls->items[i];
-
-		if (call->state == CALL_WRITING && call->id == id)
-		{
-			call_end_move(call, answer);
-			break;
-		}
+		if ((responses[i].calls & CALL(call)) == 0 ||
+			(responses[i].outcome != ANY_OUTCOME && responses[i].outcome != answer->outcome))
+			continue;
+		result.status = responses[i].status;
+		result.text = responses[i].text == its_message ? answer->message : responses[i].text;
 	}
+	if (body != NULL)
+		result = (RestResult){ .status = result.status, .is_json = true, .text = body };
+	client->done(client->arg, &result);
+	json_decref(document);
+	free(body);
+	free(client);
 }
 
-/* The host is done with a configuration. */
-static void
-config_answered(Call *call, const HaAction *answer)
+/* An answer that only REST gets; NULL is an error page. */
+static CommandStep
+set_response(Answer *answer, int status, const char *text)
 {
-	json_t *config = answer->ok && answer->text != NULL ? json_loads(answer->text, 0, NULL) : NULL;
-	char *text = config == NULL ? NULL : json_dumps(config, JSON_ENSURE_ASCII);
-	const char *sqlstate = answer->sqlstate == NULL ? "" : answer->sqlstate;
-	RestResult result = { .status = 200, .is_json = true, .text = text };
-
-	json_decref(config);
-	if (!answer->ok)
-	{
-		result.is_json = false;
-		result.text = answer->text != NULL ? answer->text : answer->because;
-		/* 40001: others were faster each time; 22023: the new configuration is wrong */
-		result.status = strcmp(sqlstate, "40001") == 0	 ? 409
-						: strcmp(sqlstate, "22023") == 0 ? 400
-														 : 503;
-		if (result.status == 409)
-			result.text = NULL;
-	}
-	call_end(call, &result);
-	free(text);
+	answer_set(answer, status < 300 ? ANSWER_OK : ANSWER_WRONG_STATE, text, NULL, NULL);
+	answer->status = status;
+	snprintf(answer->text, sizeof(answer->text), "%s", text != NULL ? text : "");
+	return COMMAND_END;
 }
 
-/* The engine has promised, or not (patroni/api.py, do_POST_failsafe()). */
-static void
-failsafe_answered(Call *call, bool ok, const char *sqlstate, const char *text, Lsn lsn)
+static bool
+respond_now(Answer *answer, int status, const char *text)
 {
-	RestResult result = { .status = 200, .text = text, .lsn = lsn };
-
-	if (sqlstate == NULL)
-		sqlstate = "";
-	if (!ok)
-	{
-		result.lsn = 0;
-		result.status = strcmp(sqlstate, "55000") == 0	 ? 500
-						: strcmp(sqlstate, "0A000") == 0 ? 502
-						: strcmp(sqlstate, "57P03") == 0 ? 503
-														 : 409;
-	}
-	if (result.status == 502)
-		result.text = NULL;
-	call_end(call, &result);
+	(void) set_response(answer, status, text);
+	return false;
 }
 
 /* ------------------------------------------------------------------------
- * Commands for the engine
+ * Restart and reinitialization
  * ------------------------------------------------------------------------
  */
 
-static const char *
-command_kind(HaCommandKind kind)
+typedef enum RelayPhase
 {
-	return kind == HA_COMMAND_RESTART		 ? "restart"
-		   : kind == HA_COMMAND_REINITIALIZE ? "reinitialize"
-											 : "flush_restart";
+	RELAY_QUEUED,	  /* to be given to the state machine */
+	RELAY_GIVEN,	  /* it has the command, here or in the worker */
+	RELAY_RESTARTING, /* accepted; the postmaster shows how it ends */
+} RelayPhase;
+
+typedef struct Relay
+{
+	SupervisorEnd *end;
+	RestRestart restart;
+	RelayPhase phase;
+	int64_t give_at_ms;			  /* RELAY_QUEUED: not before */
+	int64_t give_up_ms;			  /* nor after */
+	int64_t old_server;			  /* RELAY_RESTARTING */
+	bool has_seen_goal;			  /* likewise: the state machine here was restarting */
+	char refused[ERROR_TEXT_MAX]; /* the detail of the last transient refusal */
+} Relay;
+
+static CommandStep
+relay_refuse(Relay *relay, AnswerOutcome outcome, const char *detail, Answer *answer)
+{
+	RestResult result;
+
+	restart_refused(&relay->restart, outcome, detail, &result);
+	return set_response(answer, result.status, result.text);
 }
 
-/* To the engine in the worker; false: there is none. */
-static bool
-give_to_worker(SupervisorEnd *end, const Call *call)
+static CommandStep
+relay_give(Command *command, Answer *answer)
 {
-	const HaCommand *command = &call->restart.command;
-	char schedule[40] = "";
-	json_t *arguments;
-
-	if (!end->is_connected || end->watch.give_deadline_ms != 0)
-		return false;
-	if (command->is_scheduled)
-		timestamp_to_text(command->scheduled_at_ms, schedule);
-	arguments = json_pack("{s:s, s:s, s:s, s:b, s:b, s:b, s:I}", "role", command->role,
-						  "postgres_version", command->postgres_version, "scheduled_at", schedule,
-						  "pending", command->only_pending, "force", command->force, "from_leader",
-						  command->from_leader, "timeout_ms", (json_int_t) command->timeout_ms);
-	return arguments != NULL &&
-		   supervisor_end_send(end, json_pack("{s:s, s:I, s:s, s:o}", "type", "command", "id",
-											  (json_int_t) call->id, "kind",
-											  command_kind(command->kind), "arguments", arguments));
-}
-
-static void
-call_give(SupervisorEnd *end, Call *call)
-{
+	Relay *relay = command->state;
+	SupervisorEnd *end = relay->end;
 	int64_t now_ms = clock_now_ms();
-	RestResult result;
 
-	if (call->state != CALL_QUEUED || now_ms < call->give_at_ms)
-		return;
-	if (now_ms >= call->give_up_ms)
-	{
-		restart_refused(&call->restart, "57P03", call->refused, &result);
-		call_end(call, &result);
-		return;
-	}
-	call->give_at_ms = now_ms + COMMAND_GAP_MS;
-	call->restart.command.id = call->id;
-	call->old_server = end->ops->server(end->context);
-	/* before it is given: the answer may come at once */
-	call->state = CALL_GIVEN;
-	if (!(host_is_driving(end->host) ? host_command(end->host, &call->restart.command)
-									 : give_to_worker(end, call)))
-		call->state = CALL_QUEUED;
+	if (now_ms < relay->give_at_ms)
+		return COMMAND_WAIT;
+	if (now_ms >= relay->give_up_ms)
+		return relay_refuse(relay, ANSWER_NOT_READY, relay->refused, answer);
+	relay->give_at_ms = now_ms + COMMAND_GAP_MS;
+	relay->old_server = end->ops->server(end->context);
+	relay->phase = RELAY_GIVEN;
+	if (host_is_driving(end->host))
+		return COMMAND_ASK;
+	if (end->watch.give_deadline_ms != 0 || !supervisor_end_forward(end, &command->request))
+		relay->phase = RELAY_QUEUED;
+	return COMMAND_WAIT;
 }
 
-static void
-command_answered(Call *call, bool ok, const char *sqlstate, const char *detail)
+static CommandStep
+relay_poll(Command *command, const CommandNode *node, Answer *answer)
 {
-	RestResult result;
-
-	if (!ok && strcmp(sqlstate, "57P03") == 0)
-	{
-		snprintf(call->refused, sizeof(call->refused), "%s", detail);
-		call->state = CALL_QUEUED;
-	}
-	else if (!ok)
-	{
-		restart_refused(&call->restart, sqlstate, detail, &result);
-		call_end(call, &result);
-	}
-	else if (call->kind == REST_DELETE_RESTART)
-		call_end_text(call, 200, "scheduled restart deleted");
-	else if (call->kind == REST_REINITIALIZE)
-		call_end_text(call, 200, "reinitialize started");
-	else if (call->restart.command.is_scheduled)
-		call_end_text(call, 202, "Restart scheduled");
-	else
-		call->state = CALL_RESTARTING;
-}
-
-/* Has the restart come to its end? */
-static void
-restart_watch(SupervisorEnd *end, Call *call)
-{
+	Relay *relay = command->state;
+	SupervisorEnd *end = relay->end;
 	int64_t server = end->ops->server(end->context);
 
-	if (call->state != CALL_RESTARTING)
-		return;
-	if (server != 0 && server != call->old_server && end->ops->accepts(end->context))
-		call_end_text(call, 200, "restarted successfully");
-	else if (!host_is_driving(end->host))
-		return;
-	else if (strcmp(ha_goal_name(host_node(end->host)), "restart") == 0)
-		call->has_seen_goal = true;
-	else if (call->has_seen_goal && !end->ops->is_busy(end->context))
-		call_end_text(call, 503, "restart failed");
+	(void) node;
+	/* the worker has exited without an answer */
+	if (relay->phase == RELAY_GIVEN && !end->is_connected && !host_is_driving(end->host))
+		relay->phase = RELAY_QUEUED;
+	if (relay->phase != RELAY_RESTARTING)
+		return relay->phase == RELAY_QUEUED ? relay_give(command, answer) : COMMAND_WAIT;
+	if (server != 0 && server != relay->old_server && end->ops->accepts(end->context))
+		return set_response(answer, 200, "restarted successfully");
+	if (!host_is_driving(end->host))
+		return COMMAND_WAIT;
+	if (strcmp(ha_goal_name(host_node(end->host)), "restart") == 0)
+		relay->has_seen_goal = true;
+	else if (relay->has_seen_goal && !end->ops->is_busy(end->context))
+		return set_response(answer, 503, "restart failed");
+	return COMMAND_WAIT;
 }
 
-static const char *
-message_text(const json_t *message, const char *key)
+static CommandStep
+relay_answered(Command *command, Answer *answer)
 {
-	const char *text = json_string_value(json_object_get(message, key));
+	Relay *relay = command->state;
 
-	return text == NULL ? "" : text;
-}
-
-/* A message "result" of the worker. */
-void
-calls_result(Calls *calls, const json_t *message)
-{
-	uint64_t id = (uint64_t) json_integer_value(json_object_get(message, "id"));
-	bool is_ok = json_is_true(json_object_get(message, "ok"));
-	const char *sqlstate = message_text(message, "sqlstate");
-	const char *detail = message_text(message, "detail");
-	const char *text = message_text(message, "text");
-
-	for (int i = 0; calls != NULL && i < CALLS_MAX; i++)
+	if (relay->phase != RELAY_GIVEN)
+		return COMMAND_WAIT;
+	if (answer->outcome == ANSWER_NOT_READY)
 	{
-		Call *call = &calls->items[i];
-
-		if (call->id != id)
-			continue;
-		if (call->state == CALL_GIVEN)
-			command_answered(call, is_ok, sqlstate, detail);
-		else if (call->state == CALL_WRITING && call->kind == REST_FAILSAFE)
-			failsafe_answered(call, is_ok, sqlstate, text,
-							  (Lsn) json_integer_value(json_object_get(message, "lsn")));
-		break;
+		memcpy(relay->refused, answer->detail, sizeof(relay->refused));
+		relay->phase = RELAY_QUEUED;
+		return COMMAND_WAIT;
 	}
+	if (answer->outcome != ANSWER_OK)
+		return relay_refuse(relay, answer->outcome, answer->detail, answer);
+	if (command->request.kind != HA_COMMAND_RESTART || command->request.is_scheduled)
+		return COMMAND_END;
+	relay->phase = RELAY_RESTARTING;
+	return COMMAND_WAIT;
 }
 
-/* The worker is gone, and with it what it was given and did not answer. */
 static void
-call_look_for_worker(const SupervisorEnd *end, Call *call)
+relay_time_out(Command *command, const CommandNode *node, Answer *answer)
 {
-	if (call->state == CALL_GIVEN && !end->is_connected && !host_is_driving(end->host))
-		call->state = CALL_QUEUED;
+	(void) node;
+	if (((Relay *) command->state)->phase == RELAY_RESTARTING)
+		(void) set_response(answer, 503, "postgres is still starting");
 }
+
+static const CommandOps relay_ops = {
+	.first = COMMAND_CHECK,
+	.state_size = sizeof(Relay),
+	.check = relay_poll,
+	.poll = relay_poll,
+	.answered = relay_answered,
+	.time_out = relay_time_out,
+};
 
 /* ------------------------------------------------------------------------
- * Answers
+ * Requests.  These functions submit the command, or return false and the answer.
  * ------------------------------------------------------------------------
  */
 
-/* HA_ANSWER: is it ours?  False: it belongs to somebody else. */
-bool
-calls_answer(Calls *calls, const HaAction *answer)
+static bool
+start_config(SupervisorEnd *end, Command *command, const json_t *body, Answer *answer)
 {
-	if ((answer->command_id & CHANNEL_CALL_BIT) == 0)
-		return false;
-	for (int i = 0; calls != NULL && i < CALLS_MAX; i++)
-	{
-		Call *call = &calls->items[i];
+	bool is_patch = command->recipient.tag == REST_PATCH_CONFIG;
+	const ClusterView *view = host_view(end->host);
 
-		if (call->state == CALL_GIVEN && call->id == answer->command_id)
-		{
-			command_answered(call, answer->ok, answer->sqlstate == NULL ? "" : answer->sqlstate,
-							 answer->detail);
-			break;
-		}
-		if (call->state != CALL_WRITING || call->id != answer->command_id)
-			continue;
-		if (call->kind == REST_PATCH_CONFIG || call->kind == REST_PUT_CONFIG)
-			config_answered(call, answer);
-		else if (call->kind == REST_FAILSAFE)
-			failsafe_answered(call, answer->ok, answer->sqlstate,
-							  answer->text != NULL ? answer->text : answer->because, answer->lsn);
-		break;
+	/* also for a change that changes nothing here: the view may be outdated */
+	if (!host_store_is_reachable(end->host))
+		return respond_now(answer, 503, "the DCS is unreachable");
+	/* do_PATCH_config(): an error page when there is nothing to patch */
+	if (view == NULL || !view->is_loaded || (is_patch && view->config_json == NULL))
+		return respond_now(answer, 503, NULL);
+	command->ops = &edit_config_ops;
+	command->timeout_ms = CONFIG_MS;
+	command->arguments = json_pack("{s:O, s:b}", "patch", body, "replace", !is_patch);
+	return host_submit(end->host, command) != 0 || respond_now(answer, 503, TOO_MANY);
+}
+
+static bool
+start_move(SupervisorEnd *end, Command command, const json_t *body, Answer *answer)
+{
+	Move move = { .is_flush = command.recipient.tag == REST_DELETE_SWITCHOVER,
+				  .is_patronis = true };
+
+	if (!move.is_flush && !move_read(&move, command.recipient.tag == REST_SWITCHOVER, body, answer))
+		return false;
+	command.ops = &switchover_ops;
+	command.state = &move;
+	return host_submit(end->host, &command) != 0 || respond_now(answer, 503, TOO_MANY);
+}
+
+static bool
+start_failsafe(SupervisorEnd *end, Command *command, const json_t *body, Answer *answer)
+{
+	static const CommandOps in_worker_ops = { .first = COMMAND_WAIT };
+
+	baton_failsafe_command(&command->request, body);
+	if (command->request.leader[0] == '\0')
+		return respond_now(answer, 400, NULL);
+	command->ops = host_is_driving(end->host) ? &ha_command_ops : &in_worker_ops;
+	command->timeout_ms = FAILSAFE_MS;
+	command->request.id = host_submit(end->host, command);
+	if (command->request.id == 0)
+		return respond_now(answer, 503, TOO_MANY);
+	if (command->ops == &in_worker_ops && !supervisor_end_forward(end, &command->request))
+	{
+		(void) set_response(answer, 503,
+							"neither the worker nor the supervisor accepts commands at the moment");
+		host_command_answered(end->host, command->request.id, answer);
 	}
 	return true;
 }
 
-/* Does anybody wait for an answer of ours that comes by itself? */
-bool
-calls_are_under_way(const Calls *calls)
-{
-	for (int i = 0; calls != NULL && i < CALLS_MAX; i++)
-		if (calls->items[i].state != CALL_FREE)
-			return true;
-	return false;
-}
-
-/* Look at the calls under way; after each event, and at least each BATON_CHECK_MS. */
-void
-calls_turn(Calls *calls)
-{
-	int64_t now_ms = clock_now_ms();
-
-	for (int i = 0; calls != NULL && i < CALLS_MAX; i++)
-	{
-		Call *call = &calls->items[i];
-
-		call_look_for_worker(calls->end, call);
-		call_give(calls->end, call);
-		restart_watch(calls->end, call);
-		if (call->state == CALL_FREE || now_ms < call->deadline_ms)
-			continue;
-		call_end_text(call, 503,
-					  call->state == CALL_RESTARTING ? "postgres is still starting" : NULL);
-	}
-}
-
-/* The end of this program: nobody will look at the calls any more. */
-void
-calls_close(Calls *calls)
-{
-	for (int i = 0; calls != NULL && i < CALLS_MAX; i++)
-	{
-		if (calls->items[i].state != CALL_FREE)
-			call_end_text(&calls->items[i], 503,
-						  "the member is shutting down; the operation may still be in progress");
-	}
-	free(calls);
-}
-
-static void
-start_config(SupervisorEnd *end, Call *call, const json_t *body)
-{
-	char *text;
-	bool is_patch = call->kind == REST_PATCH_CONFIG;
-	const ClusterView *view = host_view(end->host);
-	bool is_sent;
-
-	/* also of a change that changes nothing here: elsewhere it may be otherwise by now */
-	if (!host_store_is_reachable(end->host))
-	{
-		call_end_text(call, 503, "the DCS is unreachable");
-		return;
-	}
-	/* patroni/api.py, do_PATCH_config(): an error page when there is nothing to patch */
-	text = json_dumps(body, JSON_COMPACT | JSON_ENSURE_ASCII);
-	is_sent = text != NULL && view != NULL && view->is_loaded &&
-			  (!is_patch || view->config_json != NULL) &&
-			  host_put_config(end->host, call->id, text, is_patch);
-	free(text);
-	if (!is_sent)
-		call_end_text(call, 503, NULL);
-}
-
-/* A switchover or failover, or the end of a scheduled one; calls_moved() hears how it ends. */
-static void
-start_move(SupervisorEnd *end, Call *call, const json_t *body)
-{
-	Move move = { .is_flush = call->kind == REST_DELETE_SWITCHOVER };
-	MoveAnswer answer;
-
-	call->deadline_ms = INT64_MAX; /* the host looks at the time */
-	if (!move.is_flush && !move_read(&move, call->kind == REST_SWITCHOVER, body, &answer))
-		call_end_move(call, &answer);
-	else if (!host_move(end->host, call->id, &move, call->seconds))
-		call_end_text(call, 503, "too many requests are in progress, try again later");
-}
-
-static void
-start_failsafe(SupervisorEnd *end, Call *call, const json_t *body)
-{
-	const char *leader = json_string_value(json_object_get(body, "name"));
-
-	call->deadline_ms = clock_now_ms() + FAILSAFE_MS;
-	if (leader == NULL || leader[0] == '\0')
-		call_end_text(call, 400, NULL);
-	else if (!supervisor_end_ask_consent(end, call->id, body))
-		call_end_text(call, 503,
-					  host_is_driving(end->host)
-						  ? "too many commands are in progress"
-						  : "neither the worker nor the supervisor accepts commands at the moment");
-}
-
-static void
-start_command(SupervisorEnd *end, Call *call, const json_t *body)
+static bool
+start_relay(SupervisorEnd *end, Command command, const json_t *body, Answer *answer)
 {
 	const Settings *settings = host_settings(end->host);
 	const ClusterView *view = host_view(end->host);
+	Relay relay = { .end = end, .give_up_ms = clock_now_ms() + COMMAND_MS };
 	RestResult result;
-	bool is_right = true;
+	bool is_valid = true;
 
-	if (call->kind == REST_RESTART)
-		is_right = restart_check(&call->restart, body, settings, clock_wall_ms(), &result);
-	else if (call->kind == REST_DELETE_RESTART)
-		call->restart.command.kind = HA_COMMAND_FLUSH_RESTART;
+	if (command.recipient.tag == REST_RESTART)
+		is_valid = restart_check(&relay.restart, body, settings, clock_wall_ms(), &result);
+	else if (command.recipient.tag == REST_DELETE_RESTART)
+		relay.restart.command.kind = HA_COMMAND_FLUSH_RESTART;
+	/* the leader to copy from may be gone by now */
 	else if (view == NULL || !view->is_loaded || !host_store_is_reachable(end->host))
-	{
-		/* the leader to copy from may be gone by now */
-		call_end_text(call, 503, "the DCS is unreachable");
-		return;
-	}
+		return respond_now(answer, 503, "the DCS is unreachable");
 	else
-		is_right = reinitialize_check(&call->restart, body, settings, view, &result);
-	if (!is_right)
-	{
-		call_end(call, &result);
-		return;
-	}
+		is_valid = reinitialize_check(&relay.restart, body, settings, view, &result);
+	if (!is_valid)
+		return respond_now(answer, result.status, result.text);
+	command.ops = &relay_ops;
+	command.request = relay.restart.command;
+	command.state = &relay;
+	if (host_submit(end->host, &command) == 0)
+		return respond_now(answer, 503, TOO_MANY);
 	baton_say(end->host, 1, NULL, "received a REST API request: %s%s",
-			  command_kind(call->restart.command.kind),
-			  call->restart.command.is_scheduled ? " (scheduled)" : "");
-	call->state = CALL_QUEUED;
-	call->give_up_ms = clock_now_ms() + COMMAND_MS;
-	call_give(end, call);
+			  command_kind_of(command.request.kind)->name,
+			  command.request.is_scheduled ? " (scheduled)" : "");
+	return true;
+}
+
+static bool
+start(SupervisorEnd *end, Command *command, const json_t *body, Answer *answer)
+{
+	switch ((RestCall) command->recipient.tag)
+	{
+		case REST_PATCH_CONFIG:
+		case REST_PUT_CONFIG:
+			return start_config(end, command, body, answer);
+		case REST_SWITCHOVER:
+		case REST_FAILOVER:
+		case REST_DELETE_SWITCHOVER:
+			return start_move(end, *command, body, answer);
+		case REST_FAILSAFE:
+			return start_failsafe(end, command, body, answer);
+		case REST_RESTART:
+		case REST_DELETE_RESTART:
+		case REST_REINITIALIZE:
+			return start_relay(end, *command, body, answer);
+		case REST_RELOAD:
+			kill(getpid(), SIGHUP);
+			return respond_now(answer, 202, "reload scheduled");
+		case REST_SIGTERM:
+			return respond_now(answer, 202, "shutdown scheduled");
+		case REST_MPP:
+			break;
+	}
+	return respond_now(answer, 200, "OK");
 }
 
 /*
@@ -494,48 +372,35 @@ rest_call_seconds(const Settings *settings, RestCall call, const json_t *body)
 	return (int) seconds;
 }
 
-/* RestOps.call: start what was asked for. */
+/* RestOps.call: execute a request.  "done" is called exactly once, now or later. */
 void
-calls_request(Calls *calls, RestCall kind, const json_t *body, RestCallDone done, void *arg)
+calls_request(SupervisorEnd *end, RestCall call, const json_t *body, RestCallDone done, void *arg)
 {
-	RestResult busy = { .status = 503,
-						.text = "too many requests are in progress, try again later" };
-	RestResult reloading = { .status = 202, .text = "reload scheduled" };
-	RestResult shutting = { .status = 202, .text = "shutdown scheduled" };
-	RestResult heard = { .status = 200, .text = "OK" };
-	Call *call = NULL;
+	Client *client = malloc(sizeof(Client));
+	Command command = {
+		.recipient = { respond, client, call },
+		.timeout_ms = rest_call_seconds(host_settings(end->host), call, body) * INT64_C(1000),
+	};
+	Answer answer;
 
-	if (kind == REST_RELOAD)
-		kill(getpid(), SIGHUP);
-	if (kind == REST_RELOAD || kind == REST_SIGTERM || kind == REST_MPP)
+	if (client == NULL)
 	{
-		done(arg, kind == REST_RELOAD ? &reloading : kind == REST_SIGTERM ? &shutting : &heard);
+		done(arg, &(RestResult){ .status = 503 });
 		return;
 	}
-	for (int i = 0; call == NULL && i < CALLS_MAX; i++)
-	{
-		if (calls->items[i].state == CALL_FREE)
-			call = &calls->items[i];
-	}
-	if (call == NULL)
-	{
-		done(arg, &busy);
-		return;
-	}
-	memset(call, 0, sizeof(*call));
-	call->state = CALL_WRITING;
-	call->kind = kind;
-	call->done = done;
-	call->arg = arg;
-	call->id = CHANNEL_CALL_BIT | ++calls->next_id;
-	call->seconds = rest_call_seconds(host_settings(calls->end->host), kind, body);
-	call->deadline_ms = clock_now_ms() + call->seconds * INT64_C(1000);
-	if (kind == REST_PATCH_CONFIG || kind == REST_PUT_CONFIG)
-		start_config(calls->end, call, body);
-	else if (kind == REST_FAILSAFE)
-		start_failsafe(calls->end, call, body);
-	else if (kind == REST_RESTART || kind == REST_DELETE_RESTART || kind == REST_REINITIALIZE)
-		start_command(calls->end, call, body);
-	else
-		start_move(calls->end, call, body);
+	*client = (Client){ done, arg };
+	if (!start(end, &command, body, &answer))
+		respond(client, call, &answer);
+}
+
+/* The supervisor exits: respond to all requests that wait, and drop the other commands. */
+void
+calls_close(SupervisorEnd *end)
+{
+	Answer answer;
+
+	(void) set_response(&answer, 503,
+						"the member is shutting down; the operation may still be in progress");
+	if (end->host != NULL)
+		host_commands_end(end->host, respond, &answer);
 }

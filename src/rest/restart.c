@@ -192,23 +192,21 @@ to_words(const char *detail, char *words, size_t size)
 
 /* What to answer when the engine refused. */
 void
-restart_refused(RestRestart *restart, const char *sqlstate, const char *detail, RestResult *result)
+restart_refused(RestRestart *restart, AnswerOutcome outcome, const char *detail, RestResult *result)
 {
 	const HaCommand *command = &restart->command;
 	char words[HA_REASON_MAX];
 
 	to_words(detail == NULL ? "" : detail, words, sizeof(words));
-	if (sqlstate == NULL)
-		sqlstate = "";
 	if (command->kind == HA_COMMAND_FLUSH_RESTART)
 		refuse(result, 404, "no restarts are scheduled");
-	else if (strcmp(sqlstate, "55006") == 0 && command->is_scheduled)
+	else if (outcome == ANSWER_IN_USE && command->is_scheduled)
 		refuse(result, 409, "Another restart is already scheduled");
 	else
 	{
-		if (strcmp(sqlstate, "57P03") == 0 && command->kind == HA_COMMAND_RESTART)
+		if (outcome == ANSWER_NOT_READY && command->kind == HA_COMMAND_RESTART)
 			snprintf(restart->text, sizeof(restart->text), "postgres is still starting");
-		else if (strcmp(sqlstate, "55000") == 0 && command->kind == HA_COMMAND_RESTART)
+		else if (outcome == ANSWER_WRONG_STATE && command->kind == HA_COMMAND_RESTART)
 			snprintf(restart->text, sizeof(restart->text),
 			         "restart conditions are not satisfied%s%s", words[0] != '\0' ? ": " : "",
 			         words);

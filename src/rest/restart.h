@@ -10,6 +10,7 @@
 #ifndef PATRONI_REST_RESTART_H
 #define PATRONI_REST_RESTART_H
 
+#include "command/answer.h"
 #include "rest/rest.h"
 
 /* A restart or reinitialization that was asked for. */
@@ -25,7 +26,7 @@ extern bool restart_check(RestRestart *restart, const json_t *body, const Settin
 extern bool reinitialize_check(RestRestart *restart, const json_t *body, const Settings *settings,
                                const ClusterView *view, RestResult *result);
 /* The engine refused it, with this detail in its own words. */
-extern void restart_refused(RestRestart *restart, const char *sqlstate, const char *detail,
+extern void restart_refused(RestRestart *restart, AnswerOutcome outcome, const char *detail,
                             RestResult *result);
 
 #endif /* PATRONI_REST_RESTART_H */

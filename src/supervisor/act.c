@@ -411,14 +411,6 @@ act_carry_out(void *context, const HaAction *action)
 							"address.");
 			supervisor_end(supervisor, action->exit_code);
 			break;
-		case HA_ANSWER:
-			if (calls_answer(supervisor->calls, action) ||
-				bouncers_answer(supervisor->bouncers, action))
-				break;
-			log_format(LOG_LEVEL_DEBUG, "command %llu is %s: %s",
-					   (unsigned long long) action->command_id, action->ok ? "done" : "refused",
-					   action->text != NULL ? action->text : action->because);
-			break;
 		case HA_YIELD:
 		case HA_CHECKPOINT:
 		case HA_CREATE_SLOT:

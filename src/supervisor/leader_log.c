@@ -18,8 +18,6 @@
 
 #define ATTEMPTS 5
 #define RETRY_MS 2000
-/* No one waits for the outcome of the write: the key shows it. */
-#define COMMAND_ID (UINT64_C(1) << 60)
 
 /* The key as it was last seen, borrowed; without value and version if it is absent. */
 static ClusterKey
@@ -54,7 +52,7 @@ write_record(Supervisor *supervisor)
 		log->attempts_left--;
 		log->retry_at_ms = clock_now_ms() + RETRY_MS;
 		if (text != NULL)
-			(void) host_put_key(supervisor->host, COMMAND_ID, &put);
+			(void) host_put_key(supervisor->host, &put);
 		free(text);
 	}
 	json_decref(record);

@@ -117,8 +117,6 @@ got_home_message(void *context, const char *type, const json_t *message)
 		json_decref(supervisor->senders);
 		supervisor->senders = json_incref(json_object_get(message, "senders"));
 	}
-	else if (strcmp(type, "result") == 0)
-		calls_result(supervisor->calls, message);
 	else if (strcmp(type, "snapshot") == 0)
 		overview_got_snapshot(supervisor, message);
 	else if (strcmp(type, "event") == 0 && json_is_string(json_object_get(message, "reason")))

@@ -43,7 +43,6 @@
 
 #define MARK_KEY		"pgbouncer"
 #define MARK_TIMEOUT_MS 500 /* for the store to write it */
-#define MARK_BIT		(UINT64_C(1) << 61)
 #define ANSWER_MS		1000 /* for a login, and for what PgBouncer does at once */
 #define PROBE_ANSWER_MS 100	 /* it waits for its own next attempt otherwise */
 #define PROBE_LOGIN_MS	500	 /* likewise */
@@ -558,6 +557,27 @@ end_pausing(Bouncers *bouncers)
 	go_on(bouncers);
 }
 
+/* Recipient.done: the key was written, or not. */
+static void
+mark_answered(void *context, uint64_t mark_id, const Answer *answer)
+{
+	Bouncers *bouncers = context;
+	bool ok = answer->outcome == ANSWER_OK;
+
+	if (bouncers->phase != PHASE_MARKING || mark_id != bouncers->mark_id)
+		return;
+	if (ok && clock_now_ms() < bouncers->deadline_ms)
+	{
+		look_at_mark(bouncers);
+		begin_pausing(bouncers);
+		return;
+	}
+	log_format(LOG_LEVEL_WARNING, "not pausing PgBouncer: %s%s%s",
+			   ok ? "the DCS did not respond in time" : answer->message,
+			   answer->detail[0] != '\0' ? ": " : "", answer->detail);
+	go_on(bouncers);
+}
+
 /* All have been looked at: write down what will be paused. */
 static void
 begin_marking(Bouncers *bouncers)
@@ -581,37 +601,15 @@ begin_marking(Bouncers *bouncers)
 	bouncers->phase = PHASE_MARKING;
 	bouncers->deadline_ms = clock_now_ms() + MARK_TIMEOUT_MS;
 	bouncers->marked_ms = clock_now_ms();
-	bouncers->mark_id = MARK_BIT | ++bouncers->last_id;
-	if (text == NULL || !host_put_key(bouncers->supervisor->host, bouncers->mark_id, &put))
+	bouncers->mark_id = ++bouncers->last_id;
+	put.recipient = (Recipient){ mark_answered, bouncers, bouncers->mark_id };
+	if (text == NULL || !host_put_key(bouncers->supervisor->host, &put))
 	{
 		log_write(LOG_LEVEL_WARNING, "not pausing PgBouncer",
 				  "The list of databases to resume cannot be written to the DCS.", NULL);
 		go_on(bouncers);
 	}
 	free(text);
-}
-
-/* The store has, or has not, the key. */
-bool
-bouncers_answer(Bouncers *bouncers, const HaAction *answer)
-{
-	if ((answer->command_id & CHANNEL_CALL_BIT) != 0 || (answer->command_id & MARK_BIT) == 0)
-		return false;
-	if (bouncers == NULL || bouncers->phase != PHASE_MARKING ||
-		answer->command_id != bouncers->mark_id)
-		return true;
-	if (answer->ok && clock_now_ms() < bouncers->deadline_ms)
-	{
-		look_at_mark(bouncers);
-		begin_pausing(bouncers);
-		return true;
-	}
-	log_format(LOG_LEVEL_WARNING, "not pausing PgBouncer: %s%s%s",
-			   answer->ok ? "the DCS did not respond in time" : answer->because,
-			   !answer->ok && answer->detail[0] != '\0' ? ": " : "",
-			   answer->ok ? "" : answer->detail);
-	go_on(bouncers);
-	return true;
 }
 
 /* --- looking --- */
@@ -918,7 +916,7 @@ delete_mark(Bouncers *bouncers, int64_t now_ms)
 	if (now_ms < bouncers->delete_retry_ms)
 		return;
 	bouncers->delete_retry_ms = now_ms + RETRY_MAX_MS;
-	(void) host_put_key(bouncers->supervisor->host, MARK_BIT | ++bouncers->last_id, &put);
+	(void) host_put_key(bouncers->supervisor->host, &put);
 }
 
 static void

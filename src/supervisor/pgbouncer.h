@@ -25,6 +25,5 @@ extern bool bouncers_pause_first(Bouncers *bouncers, const HaAction *action);
 /* True: the task had not begun, and will not. */
 extern bool bouncers_cancel(Bouncers *bouncers);
 /* True: it was the answer to a request of ours. */
-extern bool bouncers_answer(Bouncers *bouncers, const HaAction *answer);
 
 #endif /* PATRONI_SUPERVISOR_PGBOUNCER_H */

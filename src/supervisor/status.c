@@ -41,7 +41,7 @@ request_status(void *context, RestDone done, void *arg)
 static void
 request_call(void *context, RestCall kind, const json_t *body, RestCallDone done, void *arg)
 {
-	calls_request(((Supervisor *) context)->calls, kind, body, done, arg);
+	calls_request(&((Supervisor *) context)->end, kind, body, done, arg);
 }
 
 static const Settings *

@@ -404,7 +404,7 @@ static bool
 is_calm(const Supervisor *supervisor)
 {
 	return supervisor->stop == STOP_NOT && health_watch_is_calm(&supervisor->health) &&
-		   observe_hang(supervisor)[0] == '\0' && !calls_are_under_way(supervisor->calls);
+		   observe_hang(supervisor)[0] == '\0' && !host_has_commands(supervisor->host);
 }
 
 /* Look again when it is time; what begins after an idle check may not wait for the next. */
@@ -577,7 +577,6 @@ turn(Supervisor *supervisor)
 				   clock_wall_ms());
 	leader_log_turn(supervisor);
 	overview_sample(supervisor);
-	calls_turn(supervisor->calls);
 	survey_turn(supervisor->survey);
 	arm_check(supervisor, false);
 	if (host_is_driving(supervisor->host) && !evtimer_pending(supervisor->observe_timer, NULL))
@@ -672,12 +671,6 @@ watch_events(Supervisor *supervisor, Error *error)
 	return true;
 }
 
-static void
-moved(void *context, uint64_t id, const MoveAnswer *answer)
-{
-	calls_moved(((Supervisor *) context)->calls, id, answer);
-}
-
 static bool
 make_parts(Supervisor *supervisor, Error *error)
 {
@@ -686,7 +679,6 @@ make_parts(Supervisor *supervisor, Error *error)
 		.act = act_carry_out,
 		.log = host_log,
 		.settings = settings_changed,
-		.moved = moved,
 		.cycles = cycles_are_steady() ? cycles_now : NULL,
 	};
 	PostmasterOps postmaster_ops = {
@@ -736,8 +728,7 @@ make_parts(Supervisor *supervisor, Error *error)
 	supervisor->end.context = supervisor;
 	supervisor->end.host = supervisor->host;
 	supervisor->end.look_every_ms = OBSERVE_IDLE_MS;
-	supervisor->calls = calls_create(&supervisor->end);
-	supervisor->survey = supervisor->calls == NULL ? NULL : survey_create(supervisor);
+	supervisor->survey = survey_create(supervisor);
 	return supervisor->survey != NULL || error_set(error, "out of memory");
 }
 
@@ -775,8 +766,7 @@ close_parts(Supervisor *supervisor)
 		atomic_store(&supervisor->page->watchdog_runs, !watchdog_close(&supervisor->watchdog));
 	if (supervisor->host != NULL)
 		supervisor_end_disconnected(&supervisor->end);
-	calls_close(supervisor->calls);
-	supervisor->calls = NULL;
+	calls_close(&supervisor->end);
 	rest_stop(supervisor->rest);
 	link_close_all(supervisor);
 	if (supervisor->socket_path[0] != '\0')

@@ -115,7 +115,6 @@ typedef struct Supervisor
 
 	HealthWatch health; /* does the server hang?  Looked at all the time, whoever drives */
 
-	Calls *calls;		 /* what REST is asked to change */
 	Takeovers takeovers; /* changes of the leader, as seen here */
 	LeaderLog leader_log;
 	Samples samples;

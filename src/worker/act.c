@@ -33,6 +33,13 @@ act_record(void *context, const HaAction *action)
 	records_add(&((Worker *) context)->records, action);
 }
 
+/* HostOps.defer */
+void
+act_answer_record(void *context, const Recipient *recipient, const Answer *answer)
+{
+	records_answer(&((Worker *) context)->records, recipient, answer);
+}
+
 /* HostOps.log */
 void
 act_log_record(void *context, int level, const char *message,
@@ -202,9 +209,6 @@ act_run(Worker *worker, void *argument)
 													"name", action->key,
 													"role", member_role_name(action->role)), NULL);
 			break;
-		case HA_ANSWER:
-			commands_answer(worker, action->command_id, action);
-			break;
 		default:
 			ereport(WARNING,
 					(errmsg("cannot execute action %d inside the server", action->kind),
@@ -235,6 +239,20 @@ act_guarded(void *context, const HaAction *action)
 	(void) worker_guard(context, act_run, unconstify(HaAction *, action));
 }
 
+static void
+answer_run(Worker *worker, void *argument)
+{
+	const Record *record = argument;
+
+	record->recipient.done(record->recipient.context, record->recipient.tag, record->answer);
+}
+
+static void
+answer_guarded(void *context, const Record *record)
+{
+	(void) worker_guard(context, answer_run, unconstify(Record *, record));
+}
+
 /*
  * Carry out all that was recorded so far.  Returns whether there was anything
  * but messages: the engine may then have more to say at once.
@@ -242,7 +260,7 @@ act_guarded(void *context, const HaAction *action)
 bool
 act_run_records(void *context)
 {
-	static const RecordOps ops = {.act = act_guarded, .say = log_run};
+	static const RecordOps ops = {.act = act_guarded, .answer = answer_guarded, .say = log_run};
 	Worker	   *worker = context;
 	int			n_lost = worker->records.n_lost;
 	bool		did_act;

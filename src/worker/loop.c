@@ -310,8 +310,6 @@ got_message(void *context, const char *type, const json_t *message)
 {
 	if (strcmp(type, "config") == 0)
 		(void) worker_guard(context, got_config, (void *) message);
-	else if (strcmp(type, "command") == 0)
-		(void) worker_guard(context, commands_from_supervisor, (void *) message);
 	else if (strcmp(type, "snapshot") == 0)
 		send_snapshot(context);
 	else if (strcmp(type, "health") == 0)
@@ -552,6 +550,7 @@ worker_create(LeasePage *page)
 	HostOps		ops = {
 		.context = worker,
 		.act = act_record,
+		.defer = act_answer_record,
 		.log = act_log_record,
 		.event = act_event_record,
 		.settings = settings_changed,

@@ -136,6 +136,7 @@ extern void slot_keeper_copy(Worker *worker, const HaAction *action);
 
 /* act.c */
 extern void act_record(void *context, const HaAction *action);
+extern void act_answer_record(void *context, const Recipient *recipient, const Answer *answer);
 extern void act_event_record(void *context, const char *rule, const char *reason);
 extern void act_log_record(void *context, int level, const char *message,
 						   const char *detail, const char *hint);
@@ -143,7 +144,5 @@ extern bool act_run_records(void *context);	/* true: did something */
 
 /* commands.c */
 extern void commands_take(Worker *worker, int64_t now_ms);
-extern void commands_answer(Worker *worker, uint64_t id, const HaAction *answer);
-extern void commands_from_supervisor(Worker *worker, void *argument);
 
 #endif							/* PATRONI_WORKER_WORKER_H */

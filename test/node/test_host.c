@@ -7,6 +7,8 @@
  */
 #include "node/host.h"
 
+#include "command/move.h"
+
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -28,21 +30,22 @@
 #define ETCD        "/usr/bin/etcd"
 #define PATIENCE_MS 60000 /* a busy machine: etcd has to elect itself first */
 
-typedef struct Answer
+typedef struct Received
 {
 	uint64_t id;
 	bool ok;
 	char text[4096];
-	char detail[HA_TEXT_MAX];
+	char detail[ERROR_TEXT_MAX];
 	char sqlstate[8];
-	uint64_t version;
-} Answer;
+	int status;
+	char rest_text[HA_TEXT_MAX];
+} Received;
 
 typedef struct Node
 {
 	LeasePage page;
 	Host *host;
-	Answer answers[16];
+	Received answers[16];
 	int n_answers;
 	int n_settings;
 	int n_warnings;
@@ -57,33 +60,68 @@ static int next_scope;
 static void
 act(void *context, const HaAction *action)
 {
-	Node *node = context;
-	Answer *answer = &node->answers[node->n_answers % 16];
-
-	if (action->kind != HA_ANSWER)
-		return;
-	answer->id = action->command_id;
-	answer->ok = action->ok;
-	answer->version = action->version;
-	snprintf(answer->text, sizeof(answer->text), "%s", action->text == NULL ? "" : action->text);
-	snprintf(answer->detail, sizeof(answer->detail), "%s", action->detail);
-	snprintf(answer->sqlstate, sizeof(answer->sqlstate), "%s",
-	         action->sqlstate == NULL ? "" : action->sqlstate);
-	node->n_answers++;
+	(void) context;
+	assert_int_not_equal(action->kind, HA_ANSWER);
 }
 
-/* What REST is told: its status stands where others have a version. */
 static void
-moved(void *context, uint64_t id, const MoveAnswer *answer)
+receive(void *context, uint64_t id, const Answer *answer)
 {
 	Node *node = context;
-	Answer *to = &node->answers[node->n_answers % 16];
+	Received *to = &node->answers[node->n_answers++ % 16];
 
-	memset(to, 0, sizeof(*to));
 	to->id = id;
-	to->version = (uint64_t) answer->status;
-	snprintf(to->text, sizeof(to->text), "%s", answer->text);
-	node->n_answers++;
+	to->ok = answer->outcome == ANSWER_OK;
+	to->status = answer->status;
+	snprintf(to->text, sizeof(to->text), "%s", answer->result != NULL ? answer->result : answer->message);
+	snprintf(to->rest_text, sizeof(to->rest_text), "%s", answer->text);
+	snprintf(to->detail, sizeof(to->detail), "%s", answer->detail);
+	snprintf(to->sqlstate, sizeof(to->sqlstate), "%s", answer_sqlstate(answer));
+}
+
+/* Submit a command in its JSON form; the arguments are taken over. */
+static bool
+submit(Node *node, uint64_t id, const char *name, json_t *arguments)
+{
+	Command command;
+	Error error;
+
+	assert_true(command_from_json(&command, name, arguments, &error));
+	json_decref(arguments);
+	command.recipient = (Recipient) { receive, node, id };
+	return host_submit(node->host, &command) != 0;
+}
+
+static bool
+submit_request(Node *node, const HaCommand *request)
+{
+	const Command command = { .ops = command_kind_of(request->kind)->ops,
+	                          .recipient = { receive, node, request->id },
+	                          .request = *request };
+
+	return host_submit(node->host, &command) != 0;
+}
+
+static bool
+edit_config(Node *node, uint64_t id, const char *patch, bool wait, int64_t timeout_ms)
+{
+	return submit(node, id, "edit_config",
+	              json_pack("{s:o?, s:b, s:I}", "patch", json_loads(patch, 0, NULL), "wait", wait,
+	                        "timeout_ms", (json_int_t) timeout_ms));
+}
+
+static bool
+rest_config(Node *node, uint64_t id, const char *patch, bool is_patch)
+{
+	return submit(node, id, "edit_config",
+	              json_pack("{s:o, s:b}", "patch", json_loads(patch, 0, NULL), "replace", !is_patch));
+}
+
+static bool
+put_key(Node *node, uint64_t id, HostPutKey put)
+{
+	put.recipient = (Recipient) { receive, node, id };
+	return host_put_key(node->host, &put);
 }
 
 static void
@@ -178,8 +216,7 @@ setup(void **state)
 	HostOps ops = { .context = node,
 		            .act = act,
 		            .log = log_message,
-		            .settings = settings_changed,
-		            .moved = moved };
+		            .settings = settings_changed };
 	Error error;
 	ConfigProblems problems;
 
@@ -218,12 +255,12 @@ teardown(void **state)
 			skip(); \
 	} while (0)
 
-static const Answer *
+static const Received *
 edit(Node *node, const char *patch, bool wait, int64_t timeout_ms)
 {
 	int before = node->n_answers;
 
-	assert_true(host_edit_config(node->host, (uint64_t) before + 100, patch, wait, timeout_ms));
+	assert_true(edit_config(node, (uint64_t) before + 100, patch, wait, timeout_ms));
 	assert_int_equal(node->n_answers, before);
 	run_until(node, node->n_answers > before);
 	assert_int_equal(node->answers[before].id, before + 100);
@@ -265,7 +302,7 @@ static void
 test_edit_config(void **state)
 {
 	Node *node = *state;
-	const Answer *answer;
+	const Received *answer;
 
 	need_etcd();
 	answer = edit(node, "{\"ttl\":30}", false, 0);
@@ -298,9 +335,9 @@ test_lost_race(void **state)
 
 	need_etcd();
 	put_config(node, "{\"ttl\":20,\"loop_wait\":5,\"retry_timeout\":5}");
-	assert_true(host_edit_config(node->host, 1, "{\"loop_wait\":6}", false, 0));
-	assert_true(host_edit_config(node->host, 2, "{\"retry_timeout\":6}", false, 0));
-	assert_true(host_edit_config(node->host, 3, "{\"ttl\":30}", false, 0));
+	assert_true(edit_config(node, 1, "{\"loop_wait\":6}", false, 0));
+	assert_true(edit_config(node, 2, "{\"retry_timeout\":6}", false, 0));
+	assert_true(edit_config(node, 3, "{\"ttl\":30}", false, 0));
 	run_until(node, node->n_answers == 3);
 	for (int i = 0; i < 3; i++)
 		assert_true(node->answers[i].ok);
@@ -316,19 +353,19 @@ test_put_config(void **state)
 	Node *node = *state;
 
 	need_etcd();
-	assert_true(host_put_config(node->host, 1, "{\"ttl\":20}", true));
+	assert_true(rest_config(node, 1, "{\"ttl\":20}", true));
 	run_until(node, node->n_answers == 1);
 	assert_false(node->answers[0].ok);
-	assert_true(host_put_config(node->host, 2, "{\"ttl\":20,\"loop_wait\":5}", false));
+	assert_true(rest_config(node, 2, "{\"ttl\":20,\"loop_wait\":5}", false));
 	run_until(node, node->n_answers == 2);
 	assert_true(node->answers[1].ok);
 	run_until(node, host_settings(node->host)->ttl_ms == 20000);
-	assert_true(host_put_config(node->host, 3, "{\"pause\":null}", true));
-	assert_true(host_put_config(node->host, 4, "{\"ttl\":\"soup\"}", false));
+	assert_true(rest_config(node, 3, "{\"pause\":null}", true));
+	assert_true(rest_config(node, 4, "{\"ttl\":\"soup\"}", false));
 	run_until(node, node->n_answers == 4);
 	assert_true(node->answers[2].ok);
 	assert_string_equal(node->answers[3].sqlstate, "22023");
-	assert_true(host_put_config(node->host, 5, "{\"loop_wait\":4}", false));
+	assert_true(rest_config(node, 5, "{\"loop_wait\":4}", false));
 	run_until(node, node->n_answers == 5);
 	run_until(node, json_text_equal(host_view(node->host)->config_json, "{\"loop_wait\":4}"));
 }
@@ -342,25 +379,23 @@ test_put_key(void **state)
 
 	need_etcd();
 	put.text = "{\"leader\":\"node1\",\"member\":\"node2\"}";
-	assert_true(host_put_key(node->host, 9, &put));
+	assert_true(put_key(node, 9, put));
 	assert_int_equal(node->n_answers, 0);
 	run_until(node, node->n_answers == 1);
 	assert_int_equal(node->answers[0].id, 9);
 	assert_true(node->answers[0].ok);
 	run_until(node, host_view(node->host)->failover.exists);
 	assert_string_equal(host_view(node->host)->failover.candidate, "node2");
-	assert_int_equal(host_view(node->host)->failover.version, node->answers[0].version);
-	assert_true(host_view(node->host)->revision >= node->answers[0].version);
 
 	/* Somebody else wrote it since we looked. */
-	assert_true(host_put_key(node->host, 10, &put));
+	assert_true(put_key(node, 10, put));
 	run_until(node, node->n_answers == 2);
 	assert_false(node->answers[1].ok);
 	assert_string_equal(node->answers[1].sqlstate, "40001");
 
-	put.version = node->answers[0].version;
+	put.version = host_view(node->host)->failover.version;
 	put.text = "{}";
-	assert_true(host_put_key(node->host, 11, &put));
+	assert_true(put_key(node, 11, put));
 	run_until(node, node->n_answers == 3);
 	assert_true(node->answers[2].ok);
 	run_until(node, !host_view(node->host)->failover.exists);
@@ -368,8 +403,8 @@ test_put_key(void **state)
 	/* The end of one whose answer nobody will hear is said to be unknown. */
 	put_config(node, "{\"ttl\":20,\"loop_wait\":5,\"retry_timeout\":5}");
 	assert_true(host_drive(node->host, 5, NULL, &error));
-	put.version = node->answers[2].version;
-	assert_true(host_put_key(node->host, 12, &put));
+	put.version = host_view(node->host)->failover.version;
+	assert_true(put_key(node, 12, put));
 	free(host_rest(node->host));
 	assert_int_equal(node->n_answers, 4);
 	assert_string_equal(node->answers[3].sqlstate, "08007");
@@ -389,10 +424,10 @@ give(Node *node, HaCommandKind kind, const char *candidate, bool wait)
 	command.kind = kind;
 	command.wait = wait;
 	snprintf(command.candidate, sizeof(command.candidate), "%s", candidate);
-	assert_true(host_command(node->host, &command));
+	assert_true(submit_request(node, &command));
 }
 
-static const Answer *
+static const Received *
 answer_of(Node *node)
 {
 	int before = node->n_answers;
@@ -417,7 +452,7 @@ static void
 test_moves(void **state)
 {
 	Node *node = *state;
-	const Answer *answer;
+	const Received *answer;
 	HaCommand scheduled;
 
 	need_etcd();
@@ -458,7 +493,7 @@ test_moves(void **state)
 	scheduled.kind = HA_COMMAND_SWITCHOVER;
 	scheduled.is_scheduled = scheduled.wait = true;
 	scheduled.scheduled_at_ms = clock_wall_ms() + 3600000;
-	assert_true(host_command(node->host, &scheduled));
+	assert_true(submit_request(node, &scheduled));
 	assert_string_equal(answer_of(node)->text, "switchover scheduled");
 	run_until(node, host_view(node->host)->failover.is_scheduled);
 	give(node, HA_COMMAND_SWITCHOVER, "node2", false);
@@ -487,15 +522,19 @@ static void
 expect_rest(Node *node, Move *move, uint64_t status, const char *text)
 {
 	const HostPutKey other = { .key = "other", .text = "{}", .rule = "test" };
-	const Answer *answer;
+	const Received *answer;
 	bool is_long = status == 200 && !move->is_flush;
+	const Command command = { .ops = &switchover_ops,
+	                          .recipient = { receive, node, (uint64_t) node->n_answers + is_long + 200 },
+	                          .state = move };
 
-	assert_true(host_move(node->host, (uint64_t) node->n_answers + is_long + 200, move, 60));
+	move->is_patronis = true;
+	assert_true(host_submit(node->host, &command) != 0);
 	if (is_long)
 	{
 		run_until(node, host_view(node->host)->failover.exists);
 		/* the store has answered when it answers what was asked later */
-		assert_true(host_put_key(node->host, 1, &other));
+		assert_true(put_key(node, 1, other));
 		run_until(node, node->n_answers == 1);
 		/* who drives does not matter */
 		free(host_rest(node->host));
@@ -504,8 +543,8 @@ expect_rest(Node *node, Move *move, uint64_t status, const char *text)
 		store_put(current_scope, "leader", "node3");
 	}
 	answer = answer_of(node);
-	assert_int_equal(answer->version, status);
-	assert_string_equal(answer->text, text);
+	assert_int_equal(answer->status, status);
+	assert_string_equal(answer->rest_text, text);
 }
 
 /* The same for REST, which waits through the whole switchover. */
@@ -583,7 +622,7 @@ static void
 test_pause(void **state)
 {
 	Node *node = *state;
-	const Answer *answer;
+	const Received *answer;
 
 	need_etcd();
 	put_config(node, "{\"ttl\":20,\"loop_wait\":5,\"retry_timeout\":5}");
@@ -611,6 +650,40 @@ test_pause(void **state)
 	answer = edit(node, "{\"pause\":null}", true, 5000);
 	assert_true(answer->ok);
 	assert_null(strstr(answer->text, "pause"));
+}
+
+/* One list holds all kinds, with a limit for each kind of recipient. */
+static void
+test_command_list(void **state)
+{
+	Node *node = *state;
+	const HostPutKey unheard = { .key = "other", .text = "{}", .rule = "test" };
+	Error error;
+
+	need_etcd();
+	put_config(node, "{\"ttl\":20,\"loop_wait\":5,\"retry_timeout\":5}");
+	assert_true(host_drive(node->host, 5, NULL, &error));
+	for (int i = 0; i < 16; i++)
+		assert_true(submit(node, i, i % 3 == 0 ? "pause" : i % 3 == 1 ? "reload" : "switchover", json_pack("{}")));
+	assert_false(submit(node, 16, "resume", json_pack("{}")));
+	assert_true(host_put_key(node->host, &unheard));
+
+	/* each is answered once and in order, with the SQLSTATE of its kind */
+	free(host_rest(node->host));
+	assert_false(host_has_commands(node->host));
+	for (int i = 0; i < 10; i++)
+		run_once(node);
+	assert_int_equal(node->n_answers, 16);
+	for (int i = 0; i < 16; i++)
+	{
+		assert_int_equal(node->answers[i].id, i);
+		assert_string_equal(node->answers[i].sqlstate, i % 3 == 0 ? "55000" : "57P03");
+	}
+
+	/* a name may stand for arguments, which the caller cannot override */
+	assert_true(submit(node, 17, "resume", json_pack("{s:{s:b}}", "patch", "pause", true)));
+	run_until(node, node->n_answers == 17);
+	assert_string_equal(node->answers[0].text, "cluster is not paused");
 }
 
 static void
@@ -642,7 +715,7 @@ test_baton(void **state)
 	memset(&command, 0, sizeof(command));
 	command.id = 77;
 	command.kind = HA_COMMAND_SWITCHOVER;
-	assert_true(host_command(node->host, &command));
+	assert_true(submit_request(node, &command));
 	saved = host_rest(node->host);
 	assert_non_null(saved);
 	assert_false(host_is_driving(node->host));
@@ -667,7 +740,7 @@ test_baton(void **state)
 
 	/* Commands are refused then, not swallowed. */
 	command.id = 78;
-	assert_true(host_command(node->host, &command));
+	assert_true(submit_request(node, &command));
 	run_until(node, node->n_answers == 2);
 	assert_int_equal(node->answers[1].id, 78);
 	assert_false(node->answers[1].ok);
@@ -803,6 +876,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_moves_of_rest, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_ask_store, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_pause, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_command_list, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_baton, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_snapshot, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_identity_is_fixed, setup, teardown),

@@ -21,7 +21,7 @@
 #include <cmocka.h>
 
 #include "node/baton.h"
-#include "node/move.h"
+#include "command/move.h"
 #include "rest/rest.h"
 #include "rest/restart.h"
 
@@ -98,7 +98,7 @@ take_call(void *context, RestCall call, const json_t *body, RestCallDone done, v
 {
 	static const RestResult fine = { .status = 200, .text = "fine" };
 	static Move move;
-	static MoveAnswer answer;
+	static Answer answer;
 	static RestRestart restart;
 	RestResult result = fine;
 	HaCommand command;

@@ -157,9 +157,9 @@ test_reinitialize(void **state)
 }
 
 static void
-refused(const char *sqlstate, const char *detail, int status, const char *text)
+refused(AnswerOutcome outcome, const char *detail, int status, const char *text)
 {
-	restart_refused(&restart, sqlstate, detail, &result);
+	restart_refused(&restart, outcome, detail, &result);
 	assert_int_equal(result.status, status);
 	assert_string_equal(result.text, text);
 }
@@ -169,18 +169,18 @@ test_engine_refusals(void **state)
 {
 	(void) state;
 	assert_true(check("{}"));
-	refused("55000", "No restart is pending.", 503,
+	refused(ANSWER_WRONG_STATE, "No restart is pending.", 503,
 	        "restart conditions are not satisfied: no restart is pending");
-	refused("55006", "Restart already in progress.", 503, "restart already in progress");
-	refused("57P03", "The server is not running.", 503, "postgres is still starting");
-	refused(NULL, NULL, 503, "restart failed");
+	refused(ANSWER_IN_USE, "Restart already in progress.", 503, "restart already in progress");
+	refused(ANSWER_NOT_READY, "The server is not running.", 503, "postgres is still starting");
+	refused(ANSWER_INVALID, NULL, 503, "restart failed");
 	assert_true(check("{\"schedule\":\"2027-01-01T00:00:00+00:00\"}"));
-	refused("55006", "Another restart is already scheduled.", 409,
+	refused(ANSWER_IN_USE, "Another restart is already scheduled.", 409,
 	        "Another restart is already scheduled");
 	restart.command.kind = HA_COMMAND_FLUSH_RESTART;
-	refused("42704", "", 404, "no restarts are scheduled");
+	refused(ANSWER_NOT_FOUND, "", 404, "no restarts are scheduled");
 	restart.command.kind = HA_COMMAND_REINITIALIZE;
-	refused(NULL, NULL, 503, "the member did not start the request in time");
+	refused(ANSWER_INVALID, NULL, 503, "the member did not start the request in time");
 }
 
 int

@@ -209,26 +209,13 @@ carry_out(SimHome *home, const HaAction *action)
 {
 	int			node = home->node;
 
-	if (action->kind != HA_ANSWER)
-		sim_note(node, action->rule == NULL ? "" : action->rule, (uint64_t) action->kind,
-				 ((uint64_t) action->task << 32) | action->timeline);
+	sim_note(node, action->rule == NULL ? "" : action->rule, (uint64_t) action->kind,
+			 ((uint64_t) action->task << 32) | action->timeline);
 	sim_trace(node, "%s: action %d%s%s %s (%s)%s%s", home_name(home->home), (int) action->kind,
 			  action->kind == HA_START_TASK ? " task " : "",
 			  action->kind == HA_START_TASK ? ha_task_name(action->task) : "",
 			  action->because, action->rule == NULL ? "" : action->rule,
 			  action->member[0] != '\0' ? " member " : "", action->member);
-	if (action->kind == HA_ANSWER)
-	{
-		if (home->home == HA_HOME_SUPERVISOR ? !calls_answer(home->calls, action) :
-			(action->command_id & CHANNEL_CALL_BIT) == 0)
-		{
-			sim_note(node, "answer", action->ok, 0);
-			sim_check_command(node, action->command_id, true);
-		}
-		else if (home->home == HA_HOME_WORKER)
-			worker_end_answer(&home->inside, action);
-		return;
-	}
 	/* the worker tells of what it did also when it has lost the baton since */
 	if (action->kind == HA_CALLBACK && home->home == HA_HOME_WORKER)
 		return;
@@ -278,11 +265,25 @@ carry_out_recorded(void *context, const HaAction *action)
 		carry_out(context, action);
 }
 
+/* HostOps.defer */
+void
+act_defer(void *context, const Recipient *recipient, const Answer *answer)
+{
+	records_answer(&((SimHome *) context)->records, recipient, answer);
+}
+
+static void
+answer_recorded(void *context, const Record *record)
+{
+	if (!((const SimHome *) context)->must_close)
+		record->recipient.done(record->recipient.context, record->recipient.tag, record->answer);
+}
+
 /* The worker's turn: carry out what was recorded.  True: there was something. */
 bool
 act_run_records(void *context)
 {
-	static const RecordOps ops = {.act = carry_out_recorded};
+	static const RecordOps ops = {.act = carry_out_recorded, .answer = answer_recorded};
 	SimHome    *worker = context;
 
 	sim.n_steps++;

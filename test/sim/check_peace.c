@@ -21,14 +21,14 @@
 #define WAIT_US				SIM_MS(2000)	/* L1: a commit, for standbys */
 #define ANSWER_US			SIM_MS(60000)	/* L2: after peace, or after it was given */
 
-typedef struct Command
+typedef struct Awaited
 {
 	uint64_t	id;				/* 0: free */
 	int			node;
 	int64_t		given_us;
 	SimProcessKind home;		/* who drove when it was given */
 	uint32_t	incarnation;
-} Command;
+} Awaited;
 
 typedef struct Peace
 {
@@ -41,7 +41,7 @@ typedef struct Peace
 	int64_t		writable_us;	/* there last was a primary, or nobody who may lead */
 	int64_t		hopeless_us;	/* nobody may lead for so long */
 
-	Command		commands[COMMANDS_MAX];
+	Awaited		commands[COMMANDS_MAX];
 	int			n_commands;		/* slots in use, including free ones below */
 	int			n_open;
 } Peace;
@@ -67,7 +67,7 @@ void
 sim_check_command(int number, uint64_t id, bool is_answered)
 {
 	const SimNode *node = &sim.node[number];
-	Command    *command = NULL;
+	Awaited    *command = NULL;
 
 	if (id == 0)
 		return;
@@ -115,7 +115,7 @@ look_at_commands(void)
 {
 	for (int i = 0; i < peace.n_commands && peace.n_open > 0; i++)
 	{
-		Command    *command = &peace.commands[i];
+		Awaited    *command = &peace.commands[i];
 		const SimNode *node = &sim.node[command->node];
 		const SimProcess *process = &node->process[command->home];
 		int64_t		since_us = command->given_us;

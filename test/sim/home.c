@@ -459,7 +459,7 @@ home_close(int node, HaHome which)
 	records_free(&home->records);
 	sim.current_node = node;
 	sim.current_home = (int) which;
-	calls_close(home->calls);
+	calls_close(&home->outside);
 	host_close(home->host);
 	sim.current_node = before.node;
 	sim.current_home = before.home;
@@ -502,6 +502,17 @@ driving_home(int node)
 	return NULL;
 }
 
+/* Recipient.done */
+static void
+operator_answered(void *context, uint64_t id, const Answer *answer)
+{
+	const SimHome *home = context;
+
+	sim_note(home->node, "answer", answer->outcome == ANSWER_OK, 0);
+	sim_trace(home->node, "OPERATOR command %llu: %s", (unsigned long long) id, answer->message);
+	sim_check_command(home->node, id, true);
+}
+
 /* A command to whichever home drives; false: could not be given. */
 bool
 sim_command(int node, const HaCommand *command)
@@ -513,7 +524,11 @@ sim_command(int node, const HaCommand *command)
 	if (home == NULL)
 		return false;
 	before = home_enter(home);
-	ok = host_command(home->host, command);
+	ok = host_submit(home->host, &(Command) {
+		.ops = command->kind == HA_COMMAND_SHUTDOWN ? &ha_command_ops : command_kind_of(command->kind)->ops,
+		.recipient = {operator_answered, home, command->id},
+		.request = *command,
+	}) != 0;
 	home_leave(home, before);
 	sim_host_wake(node, home->home);
 	return ok;
@@ -530,7 +545,11 @@ sim_edit_config(int node, const char *patch_json)
 	if (home == NULL)
 		return false;
 	before = home_enter(home);
-	ok = host_edit_config(home->host, 0, patch_json, false, 10000);
+	ok = host_submit(home->host, &(Command) {
+		.ops = &edit_config_ops,
+		.arguments = json_pack("{s:o}", "patch", json_loads(patch_json, 0, NULL)),
+		.timeout_ms = 10000,
+	}) != 0;
 	home_leave(home, before);
 	sim_host_wake(node, home->home);
 	return ok;

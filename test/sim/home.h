@@ -82,7 +82,6 @@ typedef struct SimHome
 	bool		is_over;
 	int			exit_code;
 	uint64_t	cached_version;
-	Calls	   *calls;
 } SimHome;
 
 typedef struct SimContext
@@ -137,6 +136,7 @@ extern void observe_forget_node(int node);
 
 /* act.c */
 extern bool act_run_records(void *context);
+extern void act_defer(void *context, const Recipient *recipient, const Answer *answer);
 
 /* commits.c */
 extern void sim_commits_worker_begins(SimHome *worker);

@@ -127,7 +127,7 @@ supervisor_asked(SimHome *supervisor, SimLetter *request)
 		return;
 	}
 	body = json_loads(request->text, 0, NULL);
-	calls_request(supervisor->calls, REST_FAILSAFE, body, call_done, request);
+	calls_request(&supervisor->outside, REST_FAILSAFE, body, call_done, request);
 	json_decref(body);
 	sim_host_wake(supervisor->node, supervisor->home);
 }
@@ -253,9 +253,8 @@ got_home_message(void *context, const char *type, const json_t *message)
 {
 	SimHome    *supervisor = context;
 
-	if (strcmp(type, "result") == 0)
-		calls_result(supervisor->calls, message);
-	else if (strcmp(type, "command") == 0 && home_configure(supervisor))
+	(void) message;
+	if (strcmp(type, "command") == 0 && home_configure(supervisor))
 		supervisor_end_send_config(&supervisor->outside);
 }
 
@@ -407,7 +406,6 @@ supervisor_turn(SimHome *supervisor)
 	}
 	supervisor_end_turn(&supervisor->outside, false);
 	files_turn(supervisor);
-	calls_turn(supervisor->calls);
 	arm(supervisor);
 }
 
@@ -433,9 +431,6 @@ supervisor_open(SimHome *supervisor)
 	supervisor->outside.context = supervisor;
 	supervisor->outside.host = supervisor->host;
 	supervisor->outside.look_every_ms = OBSERVE_IDLE_MS;
-	supervisor->calls = calls_create(&supervisor->outside);
-	if (supervisor->calls == NULL)
-		abort();
 	sim_trace(supervisor->node, "supervisor: begins");
 	if (!home_configure(supervisor))
 	{

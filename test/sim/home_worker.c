@@ -215,6 +215,7 @@ worker_open(SimHome *worker)
 	HostOps		ops = {
 		.context = worker,
 		.act = sim_act,
+		.defer = act_defer,
 		.log = home_log,
 	};
 	Error		error;

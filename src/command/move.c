@@ -8,7 +8,7 @@
  * here but by the leader, who refuses a request with a reason.
  *-------------------------------------------------------------------------
  */
-#include "node/move.h"
+#include "command/move.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -21,6 +21,7 @@
 #define UNFIT (HA_WHY(HA_UNFIT_TAGGED) | HA_WHY(HA_UNFIT_DOWN) | HA_WHY(HA_UNFIT_UNASKABLE))
 
 #define HINT_EXPLAIN "SELECT * FROM patroni.explain() shows which members can be promoted."
+#define HINT_EVENT	 "SELECT * FROM patroni.event shows what happened."
 
 typedef enum Problem
 {
@@ -53,60 +54,63 @@ static const struct
 {
 	int status;
 	const char *text; /* over HTTP */
-	const char *sqlstate;
+	AnswerOutcome outcome;
 	const char *detail; /* NULL: what speaks against the candidates */
 	const char *hint;
 } problems[PROBLEMS] = {
-	[STORE_SILENT] = { 503, "the DCS is unreachable", "55000", "The DCS is unreachable.",
+	[STORE_SILENT] = { 503, "the DCS is unreachable", ANSWER_WRONG_STATE, "The DCS is unreachable.",
 					   "SELECT patroni.status() shows since when." },
-	[NOT_SCHEDULED] = { 404, "no switchover is scheduled", "55000", "", "" },
-	[NO_CANDIDATE] = { 400, "Failover could be performed only to a specific candidate", "22023",
-					   "A failover needs a candidate.", HINT_EXPLAIN },
-	[NO_LEADER] = { 400, "Switchover could be performed only from a specific leader", "55000",
-					"The cluster has no leader.",
+	[NOT_SCHEDULED] = { 404, "no switchover is scheduled", ANSWER_WRONG_STATE, "", "" },
+	[NO_CANDIDATE] = { 400, "Failover could be performed only to a specific candidate",
+					   ANSWER_INVALID, "A failover needs a candidate.", HINT_EXPLAIN },
+	[NO_LEADER] = { 400, "Switchover could be performed only from a specific leader",
+					ANSWER_WRONG_STATE, "The cluster has no leader.",
 					"Use patroni.failover() to name the member to promote." },
-	[FAILOVER_LATER] = { 400, "Failover can't be scheduled", "22023",
+	[FAILOVER_LATER] = { 400, "Failover can't be scheduled", ANSWER_INVALID,
 						 "A failover cannot be scheduled.", "" },
-	[PAUSED_LATER] = { 400, "Can't schedule switchover in the paused state", "55000",
+	[PAUSED_LATER] = { 400, "Can't schedule switchover in the paused state", ANSWER_WRONG_STATE,
 					   "Nothing can be scheduled while the cluster is paused.",
 					   "Name a candidate, or SELECT patroni.resume() first." },
 	[TIME_UNREADABLE] = { 422,
 						  "Unable to parse scheduled timestamp. It should be in an unambiguous "
 						  "format, e.g. ISO 8601",
-						  "22023", "The scheduled time is invalid.", "" },
+						  ANSWER_INVALID, "The scheduled time is invalid.", "" },
 	[TIME_WITHOUT_ZONE] = { 400, "Timezone information is mandatory for the scheduled switchover",
-							"22023", "The scheduled time has no time zone.", "" },
-	[TIME_IS_PAST] = { 422, "Cannot schedule switchover in the past", "22023",
+							ANSWER_INVALID, "The scheduled time has no time zone.", "" },
+	[TIME_IS_PAST] = { 422, "Cannot schedule switchover in the past", ANSWER_INVALID,
 					   "The scheduled time is in the past.", "" },
 	[PAUSED] = { 400, "Switchover is possible only to a specific candidate in a paused state",
-				 "55000", "A candidate must be named while the cluster is paused.",
+				 ANSWER_WRONG_STATE, "A candidate must be named while the cluster is paused.",
 				 "Name a candidate, or SELECT patroni.resume() first." },
-	[TO_ITSELF] = { 400, "Switchover target and source are the same", "22023",
+	[TO_ITSELF] = { 400, "Switchover target and source are the same", ANSWER_INVALID,
 					"The candidate is already the leader.", "" },
-	[OTHER_LEADER] = { 412, "leader name does not match", "22023",
+	[OTHER_LEADER] = { 412, "leader name does not match", ANSWER_INVALID,
 					   "The named member is not the leader.",
 					   "SELECT name FROM patroni.member WHERE role = 'leader' shows the leader." },
-	[LEADS_ALREADY] = { 503, "Failover failed: the candidate is already the leader", "22023",
+	[LEADS_ALREADY] = { 503, "Failover failed: the candidate is already the leader", ANSWER_INVALID,
 						"The candidate is already the leader.", "" },
-	[IS_REQUESTED] = { 503, "another switchover or failover is already requested", "55000",
-					   "Another switchover or failover is already requested.",
+	[IS_REQUESTED] = { 503, "another switchover or failover is already requested",
+					   ANSWER_WRONG_STATE, "Another switchover or failover is already requested.",
 					   "patroni_ctl flush CLUSTER switchover cancels a scheduled one." },
-	[IS_ASYNCHRONOUS] = { 412, "candidate name does not match with sync_standby", "55000", NULL,
-						  HINT_EXPLAIN },
-	[IS_ABSENT] = { 412, "candidate does not exists", "42704", NULL,
+	[IS_ASYNCHRONOUS] = { 412, "candidate name does not match with sync_standby",
+						  ANSWER_WRONG_STATE, NULL, HINT_EXPLAIN },
+	[IS_ABSENT] = { 412, "candidate does not exists", ANSWER_NOT_FOUND, NULL,
 					"SELECT name FROM patroni.member lists the members." },
 	[NO_OTHER] = { 412, "switchover is not possible: cluster does not have members except leader",
-				   "55000", "There is no other member to switch over to.", "" },
-	[NO_SYNCHRONOUS] = { 412, "switchover is not possible: can not find sync_standby", "55000",
-						 "There is no synchronous standby to switch over to.", HINT_EXPLAIN },
+				   ANSWER_WRONG_STATE, "There is no other member to switch over to.", "" },
+	[NO_SYNCHRONOUS] = { 412, "switchover is not possible: can not find sync_standby",
+						 ANSWER_WRONG_STATE, "There is no synchronous standby to switch over to.",
+						 HINT_EXPLAIN },
 	[NOT_IN_SITE] = { 412,
 					  "switchover is not possible: that site has no standby, or no synchronous one",
-					  "55000", "That site has no standby, or no synchronous one.", HINT_EXPLAIN },
+					  ANSWER_WRONG_STATE, "That site has no standby, or no synchronous one.",
+					  HINT_EXPLAIN },
 	[LEADER_WITHOUT_SITE] = { 412,
 							  "switchover is not possible: the leader has no site, name a "
 							  "candidate",
-							  "55000", "The leader has no site.", "Name a candidate." },
-	[NONE_IS_FIT] = { 412, "is not possible: no good candidates have been found", "55000", NULL,
+							  ANSWER_WRONG_STATE, "The leader has no site.", "Name a candidate." },
+	[NONE_IS_FIT] = { 412, "is not possible: no good candidates have been found",
+					  ANSWER_WRONG_STATE, NULL,
 					  "Name another candidate; SELECT * FROM patroni.explain() shows which "
 					  "members can be promoted." },
 };
@@ -146,7 +150,7 @@ read_text(const json_t *body, const char *key, char *text, size_t size)
 
 /* What REST is asked for; older clients call the candidate "member". */
 bool
-move_read(Move *move, bool is_switchover, const json_t *body, MoveAnswer *answer)
+move_read(Move *move, bool is_switchover, const json_t *body, Answer *answer)
 {
 	const json_t *candidate = json_object_get(body, "candidate");
 	const char *candidate_key =
@@ -161,7 +165,7 @@ move_read(Move *move, bool is_switchover, const json_t *body, MoveAnswer *answer
 		!read_text(body, "site", request->site, sizeof(request->site)) ||
 		!read_text(body, "scheduled_at", request->scheduled_at, sizeof(request->scheduled_at)))
 	{
-		memset(answer, 0, sizeof(*answer));
+		answer_set(answer, ANSWER_INVALID, NULL, NULL, NULL);
 		answer->status = 400;
 		return false;
 	}
@@ -182,22 +186,18 @@ to_sentence(char *sentence, size_t size, const char *reason)
 }
 
 static bool
-refuse(const Move *move, Problem problem, const char *why, MoveAnswer *answer)
+refuse(const Move *move, Problem problem, const char *why, Answer *answer)
 {
 	const char *text = problems[problem].text;
 
-	memset(answer, 0, sizeof(*answer));
+	answer_set(answer, problems[problem].outcome, refusal(move, problem), problems[problem].detail,
+			   problems[problem].hint);
 	answer->status = problems[problem].status;
-	answer->sqlstate = problems[problem].sqlstate;
-	answer->hint = problems[problem].hint;
-	snprintf(answer->message, sizeof(answer->message), "%s", refusal(move, problem));
 	if (problem != NONE_IS_FIT)
 		snprintf(answer->text, sizeof(answer->text), "%s", text);
 	else
 		snprintf(answer->text, sizeof(answer->text), "%s %s", move_name(move), text);
-	if (problems[problem].detail != NULL)
-		snprintf(answer->detail, sizeof(answer->detail), "%s", problems[problem].detail);
-	else
+	if (problems[problem].detail == NULL)
 		to_sentence(answer->detail, sizeof(answer->detail), why);
 	return false;
 }
@@ -329,7 +329,7 @@ find_problem(Move *move, const Settings *settings, const ClusterView *view, int6
  */
 bool
 move_check(Move *move, const Settings *settings, const ClusterView *view, int64_t wall_ms,
-		   MoveAnswer *answer)
+		   Answer *answer)
 {
 	char why[HA_TEXT_MAX] = "";
 	Problem problem = view == NULL || !view->is_loaded
@@ -345,22 +345,20 @@ move_check(Move *move, const Settings *settings, const ClusterView *view, int64_
 	return true;
 }
 
-static void end_well(MoveAnswer *answer, int status, const char *format, ...) PRINTF_LIKE(3, 4);
+static void end_well(const Move *move, Answer *answer, int status, const char *format, ...)
+	PRINTF_LIKE(4, 5);
 
 /* It is done, or begun. */
 static void
-end_well(MoveAnswer *answer, int status, const char *format, ...)
+end_well(const Move *move, Answer *answer, int status, const char *format, ...)
 {
 	va_list args;
 
-	memset(answer, 0, sizeof(*answer));
-	answer->status = status;
-	answer->sqlstate = "00000";
-	answer->hint = "";
+	*answer = (Answer){ .outcome = ANSWER_OK, .status = status };
 	va_start(args, format);
 	vsnprintf(answer->text, sizeof(answer->text), format, args);
 	va_end(args);
-	memcpy(answer->message, answer->text, sizeof(answer->message));
+	snprintf(answer->message, sizeof(answer->message), "%s%s", answer->text, move->warning);
 }
 
 /* Patroni's members say that they are a primary up to loop_wait later: nobody waits for that. */
@@ -373,7 +371,7 @@ is_promoted(const Member *leader)
 
 /* The key is written, move->version says under which version.  True: it is over. */
 bool
-move_look(const Move *move, const ClusterView *view, MoveAnswer *answer)
+move_look(const Move *move, const ClusterView *view, Answer *answer)
 {
 	const char *wanted = move->request.candidate;
 	const char *done = move->is_switchover ? "switched" : "failed";
@@ -381,12 +379,12 @@ move_look(const Move *move, const ClusterView *view, MoveAnswer *answer)
 
 	if (move->is_flush)
 	{
-		end_well(answer, 200, "scheduled switchover deleted");
+		end_well(move, answer, 200, "scheduled switchover deleted");
 		return true;
 	}
 	if (move->request.is_scheduled)
 	{
-		end_well(answer, 202, "Switchover scheduled");
+		end_well(move, answer, 202, "Switchover scheduled");
 		snprintf(answer->message, sizeof(answer->message), "switchover scheduled");
 		return true;
 	}
@@ -397,18 +395,16 @@ move_look(const Move *move, const ClusterView *view, MoveAnswer *answer)
 		if (!is_promoted(cluster_find_member(view, view->leader)))
 			return false;
 		if (wanted[0] == '\0' || strcmp(wanted, view->leader) == 0)
-			end_well(answer, 200, "Successfully %s over to \"%s\"", done, view->leader);
+			end_well(move, answer, 200, "Successfully %s over to \"%s\"", done, view->leader);
 		else
-			end_well(answer, 200, "%s over to \"%s\" instead of \"%s\"",
+			end_well(move, answer, 200, "%s over to \"%s\" instead of \"%s\"",
 					 move->is_switchover ? "Switched" : "Failed", view->leader, wanted);
 		return true;
 	}
 	if (view->failover.exists)
 		return false;
-	memset(answer, 0, sizeof(*answer));
+	answer_set(answer, ANSWER_WRONG_STATE, NULL, NULL, HINT_EXPLAIN);
 	answer->status = 503;
-	answer->sqlstate = "55000";
-	answer->hint = HINT_EXPLAIN;
 	snprintf(answer->text, sizeof(answer->text), "%s failed%s%s",
 			 move->is_switchover ? "Switchover" : "Failover", refused[0] != '\0' ? ": " : "",
 			 refused);
@@ -420,43 +416,37 @@ move_look(const Move *move, const ClusterView *view, MoveAnswer *answer)
 
 /* The key is there, and nobody waits for more. */
 void
-move_accept(const Move *move, MoveAnswer *answer)
+move_accept(const Move *move, Answer *answer)
 {
 	const char *candidate = move->request.candidate;
 
-	end_well(answer, 202, "%s to %s accepted", move_name(move),
+	end_well(move, answer, 202, "%s to %s accepted", move_name(move),
 			 candidate[0] != '\0' ? candidate : "the best candidate");
 }
 
 /* The key was not written, as far as is known. */
 void
-move_fail(const Move *move, DcsOutcome outcome, MoveAnswer *answer)
+move_fail(const Move *move, DcsOutcome outcome, Answer *answer)
 {
-	memset(answer, 0, sizeof(*answer));
+	answer_set(answer, ANSWER_WRONG_STATE,
+			   outcome == DCS_UNKNOWN ? "the request may or may not have been written to the DCS"
+									  : "could not write the request to the DCS",
+			   outcome == DCS_LOST_RACE ? "Another client wrote it concurrently."
+										: "The DCS did not respond.",
+			   HINT_EVENT);
 	answer->status = move->is_flush && outcome == DCS_LOST_RACE ? 409 : 503;
-	answer->sqlstate = "55000";
-	answer->hint = "SELECT * FROM patroni.event shows what happened.";
 	if (!move->is_flush)
 		snprintf(answer->text, sizeof(answer->text), "failed to write failover key into DCS");
-	snprintf(answer->message, sizeof(answer->message), "%s",
-			 outcome == DCS_UNKNOWN ? "the request may or may not have been written to the DCS"
-									: "could not write the request to the DCS");
-	snprintf(answer->detail, sizeof(answer->detail), "%s",
-			 outcome == DCS_LOST_RACE ? "Another client wrote it concurrently."
-									  : "The DCS did not respond.");
 }
 
 /* It is not over after so long. */
 void
-move_time_out(const Move *move, int seconds, MoveAnswer *answer)
+move_time_out(const Move *move, int seconds, Answer *answer)
 {
-	memset(answer, 0, sizeof(*answer));
+	answer_set(answer, ANSWER_TIMED_OUT, "the command timed out", "It may still be executed.",
+			   HINT_EVENT);
 	answer->status = 503;
-	answer->sqlstate = "57014";
-	answer->hint = "SELECT * FROM patroni.event shows what happened.";
 	snprintf(answer->text, sizeof(answer->text),
 			 "%s status unknown after %d seconds; operation may still be in progress",
 			 move->is_switchover ? "Switchover" : "Failover", seconds);
-	snprintf(answer->message, sizeof(answer->message), "the command timed out");
-	snprintf(answer->detail, sizeof(answer->detail), "It may still be executed.");
 }

@@ -6,7 +6,7 @@
  *      over REST, and that SQL says the same.
  *-------------------------------------------------------------------------
  */
-#include "node/move.h"
+#include "command/move.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -25,7 +25,7 @@ typedef struct Scene
 	ClusterView view;
 	uint64_t version;
 	Move move;
-	MoveAnswer answer;
+	Answer answer;
 } Scene;
 
 static void
@@ -300,7 +300,7 @@ expect_sql(Scene *scene, bool is_switchover, const char *candidate, const char *
 	assert_false(move_check(&scene->move, &scene->settings, &scene->view, NOW_MS, &scene->answer));
 	assert_string_equal(scene->answer.message,
 						is_switchover ? "cannot switch over" : "cannot fail over");
-	assert_string_equal(scene->answer.sqlstate, sqlstate);
+	assert_string_equal(answer_sqlstate(&scene->answer), sqlstate);
 	assert_string_equal(scene->answer.detail, detail);
 }
 

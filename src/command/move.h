@@ -9,14 +9,14 @@
  * cluster to a request for the key "failover", and to what the person is told.
  *-------------------------------------------------------------------------
  */
-#ifndef PATRONI_NODE_MOVE_H
-#define PATRONI_NODE_MOVE_H
+#ifndef PATRONI_COMMAND_MOVE_H
+#define PATRONI_COMMAND_MOVE_H
 
 #include <jansson.h>
 
+#include "command/answer.h"
 #include "config/settings.h"
 #include "dcs/dcs.h"
-#include "ha/ha.h"
 
 typedef struct Move
 {
@@ -30,29 +30,19 @@ typedef struct Move
 	FailoverRequest request;		   /* with the version of the key it replaces */
 	char old_leader[CLUSTER_NAME_MAX]; /* "" = there was none */
 	uint64_t version;				   /* of the key as written; 0 = not yet */
+	char warning[HA_REASON_MAX];	   /* appended to the message of a success */
 } Move;
 
-/* What a person is told, over HTTP in Patroni's words and in SQL as the server says things. */
-typedef struct MoveAnswer
-{
-	int status;				/* of HTTP */
-	char text[HA_TEXT_MAX]; /* "" = none */
-	const char *sqlstate;	/* "00000": it is done, or begun */
-	char message[HA_TEXT_MAX];
-	char detail[HA_TEXT_MAX]; /* "" = none */
-	const char *hint;		  /* "" = none; static */
-} MoveAnswer;
-
 /* The body of POST /switchover and /failover.  False: it is none, *answer says so. */
-extern bool move_read(Move *move, bool is_switchover, const json_t *body, MoveAnswer *answer);
+extern bool move_read(Move *move, bool is_switchover, const json_t *body, Answer *answer);
 /* False: it cannot be, *answer says why.  view NULL: the store does not answer. */
 extern bool move_check(Move *move, const Settings *settings, const ClusterView *view,
-					   int64_t wall_ms, MoveAnswer *answer);
+					   int64_t wall_ms, Answer *answer);
 /* The key was written.  True: that is the end, *answer says which. */
-extern bool move_look(const Move *move, const ClusterView *view, MoveAnswer *answer);
-extern void move_accept(const Move *move, MoveAnswer *answer);
-extern void move_fail(const Move *move, DcsOutcome outcome, MoveAnswer *answer);
-extern void move_time_out(const Move *move, int seconds, MoveAnswer *answer);
+extern bool move_look(const Move *move, const ClusterView *view, Answer *answer);
+extern void move_accept(const Move *move, Answer *answer);
+extern void move_fail(const Move *move, DcsOutcome outcome, Answer *answer);
+extern void move_time_out(const Move *move, int seconds, Answer *answer);
 extern const char *move_name(const Move *move); /* "switchover" or "failover" */
 
-#endif /* PATRONI_NODE_MOVE_H */
+#endif /* PATRONI_COMMAND_MOVE_H */

@@ -1,0 +1,141 @@
+/*-------------------------------------------------------------------------
+ *
+ * command.c
+ *      The table of commands, and their JSON form: a name and an object of arguments.
+ *
+ * Backends and the supervisor send this form to the worker, which may be of
+ * another release.  backend/shared.h lists the arguments.
+ *-------------------------------------------------------------------------
+ */
+#include "command/command.h"
+
+#include <string.h>
+
+#include "cluster/fields.h"
+
+#define TIMEOUT_MAX_MS INT64_C(86400000)
+
+/* The state machine checks the command, executes it and answers: ha/command.c. */
+const CommandOps ha_command_ops = { .first = COMMAND_ASK };
+
+static const CommandKind kinds[] = {
+	{ "switchover", &switchover_ops, true, HA_COMMAND_SWITCHOVER, NULL },
+	{ "failover", &switchover_ops, true, HA_COMMAND_FAILOVER, NULL },
+	{ "flush_switchover", &switchover_ops, true, HA_COMMAND_FLUSH_SWITCHOVER, NULL },
+	{ "restart", &ha_command_ops, true, HA_COMMAND_RESTART, NULL },
+	{ "flush_restart", &ha_command_ops, true, HA_COMMAND_FLUSH_RESTART, NULL },
+	{ "reload", &ha_command_ops, true, HA_COMMAND_RELOAD, NULL },
+	{ "reinitialize", &ha_command_ops, true, HA_COMMAND_REINITIALIZE, NULL },
+	{ "edit_config", &edit_config_ops, .needs_ha_loop = false },
+	{ "pause", &edit_config_ops, .implied = "{\"patch\": {\"pause\": true}}" },
+	{ "resume", &edit_config_ops, .implied = "{\"patch\": {\"pause\": null}}" },
+	{ .name = NULL },
+};
+
+static const Field text_arguments[] = {
+	FIELD(HaCommand, member), FIELD(HaCommand, leader), FIELD(HaCommand, candidate),
+	FIELD(HaCommand, role),	  FIELD(HaCommand, reason), FIELD(HaCommand, postgres_version),
+};
+
+/* The row of this name; NULL if there is none. */
+const CommandKind *
+command_kind_named(const char *name)
+{
+	for (const CommandKind *kind = kinds; kind->name != NULL; kind++)
+		if (strcmp(kind->name, name) == 0)
+			return kind;
+	return NULL;
+}
+
+/* The row for a kind of HaCommand; NULL if it has no name. */
+const CommandKind *
+command_kind_of(HaCommandKind request)
+{
+	for (const CommandKind *kind = kinds; kind->name != NULL; kind++)
+		if (kind->needs_ha_loop && kind->request == request)
+			return kind;
+	return NULL;
+}
+
+/* Copy a text argument; absent and null are "". */
+static bool
+read_text(const json_t *arguments, const char *name, char *text, size_t size, Error *error)
+{
+	const json_t *value = json_object_get(arguments, name);
+
+	text[0] = '\0';
+	if (value == NULL || json_is_null(value))
+		return true;
+	if (!json_is_string(value))
+		return error_set(error, "argument \"%s\" is not a string", name);
+	if (json_string_length(value) >= size ||
+		strlen(json_string_value(value)) != json_string_length(value))
+		return error_set(error, "argument \"%s\" is too long", name);
+	memcpy(text, json_string_value(value), json_string_length(value) + 1);
+	return true;
+}
+
+static bool
+read_request(HaCommand *request, const json_t *arguments, Error *error)
+{
+	json_int_t timeout_ms = json_integer_value(json_object_get(arguments, "timeout_ms"));
+	char time[64];
+	bool has_zone = false;
+
+	for (int i = 0; i < N_FIELDS(text_arguments); i++)
+		if (!read_text(arguments, text_arguments[i].name,
+					   (char *) request + text_arguments[i].offset, text_arguments[i].size, error))
+			return false;
+	if (!read_text(arguments, "scheduled_at", time, sizeof(time), error))
+		return false;
+	request->is_scheduled = time[0] != '\0';
+	if (request->is_scheduled && !timestamp_from_text(time, &request->scheduled_at_ms, &has_zone))
+		return error_set(error, "argument \"scheduled_at\" is not a time: \"%s\"", time);
+	if (request->is_scheduled && !has_zone)
+		return error_set(error, "argument \"scheduled_at\" has no time zone: \"%s\"", time);
+	request->version_below = ha_version_number(request->postgres_version);
+	request->only_pending = json_is_true(json_object_get(arguments, "pending"));
+	request->force = json_is_true(json_object_get(arguments, "force"));
+	request->from_leader = json_is_true(json_object_get(arguments, "from_leader"));
+	request->wait = json_is_true(json_object_get(arguments, "wait"));
+	if (timeout_ms > 0)
+		request->timeout_ms = timeout_ms < TIMEOUT_MAX_MS ? timeout_ms : TIMEOUT_MAX_MS;
+	return true;
+}
+
+/*
+ * Read the JSON form into *command, whose recipient is left empty.  The arguments
+ * are borrowed.  On success the command owns a copy, so it has to be submitted.
+ */
+bool
+command_from_json(Command *command, const char *name, const json_t *arguments, Error *error)
+{
+	const CommandKind *kind = command_kind_named(name);
+
+	if (!json_is_object(arguments))
+		return error_set(error, "the arguments of the command are not a JSON object");
+	if (kind == NULL)
+		return error_set(error, "unknown command \"%s\"", name);
+	*command = (Command){ .ops = kind->ops, .request.kind = kind->request };
+	if (!read_request(&command->request, arguments, error))
+		return false;
+	command->arguments = json_loads(kind->implied != NULL ? kind->implied : "{}", 0, NULL);
+	if (json_object_update_missing(command->arguments, (json_t *) arguments) == 0)
+		return true;
+	json_decref(command->arguments);
+	return error_set(error, "out of memory");
+}
+
+/* The arguments of a restart or reinitialization.  A new reference; NULL: out of memory. */
+json_t *
+command_arguments_to_json(const HaCommand *request)
+{
+	char time[64] = "";
+
+	if (request->is_scheduled)
+		timestamp_to_text(request->scheduled_at_ms, time);
+	return json_pack("{s:s, s:s, s:s, s:b, s:b, s:b, s:I}", "role", request->role,
+					 "postgres_version", request->postgres_version, "scheduled_at", time, "pending",
+					 request->only_pending, "force", request->force, "from_leader",
+					 request->from_leader, "timeout_ms", (json_int_t) request->timeout_ms);
+}

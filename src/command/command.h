@@ -1,0 +1,108 @@
+/*-------------------------------------------------------------------------
+ *
+ * command.h
+ *      A command from SQL, REST or the supervisor, and the steps that it takes.
+ *
+ * The files of this directory do no I/O.  Their functions return the next step,
+ * and node/host_command.c, which keeps the commands in progress, executes it.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_COMMAND_COMMAND_H
+#define PATRONI_COMMAND_COMMAND_H
+
+#include "command/answer.h"
+#include "config/settings.h"
+#include "dcs/dcs.h"
+
+typedef enum CommandStep
+{
+	COMMAND_CHECK, /* call check() in the next iteration of the loop */
+	COMMAND_WRITE, /* send Command.write to the DCS, then call replied() */
+	COMMAND_ASK,   /* give Command.request to the state machine, then call answered() */
+	COMMAND_WAIT,  /* call poll() in each iteration */
+	COMMAND_END,   /* the answer is filled in */
+} CommandStep;
+
+/* What a command knows of its node; valid during one call. */
+typedef struct CommandNode
+{
+	const Settings *settings;
+	const ClusterView *view; /* NULL: never loaded */
+	bool is_dcs_reachable;
+	bool is_stepping_down; /* it leads, and its server is about to stop for a switchover */
+	Lsn primary_lsn;	   /* the flush position of the local server, if it is a primary; else 0 */
+	int64_t wall_ms;
+	void *context;
+	void (*log)(void *context, int level, const char *message, const char *detail);
+	/* Add a row to patroni.event. */
+	void (*event)(void *context, const char *rule, const char *prefix, const char *text);
+} CommandNode;
+
+typedef struct Command Command;
+
+/* How a command is executed.  Functions for steps that it never takes are NULL. */
+typedef struct CommandOps
+{
+	CommandStep first;
+	size_t state_size;	/* of Command.state */
+	int64_t timeout_ms; /* unless the caller gives one; 0 = the step ends by itself */
+	CommandStep (*check)(Command *command, const CommandNode *node, Answer *answer);
+	CommandStep (*replied)(Command *command, const CommandNode *node, const DcsReply *reply,
+						   Answer *answer);
+	CommandStep (*poll)(Command *command, const CommandNode *node, Answer *answer);
+
+	/* The others are optional.  Without answered(), the state machine's answer is final. */
+	CommandStep (*answered)(Command *command, Answer *answer);
+	/* Replace the general answer to a timeout. */
+	void (*time_out)(Command *command, const CommandNode *node, Answer *answer);
+	/*
+	 * This process no longer runs the HA loop, and pending writes get no reply.  *answer
+	 * says so.  Returns whether the command ends with it; without this function it goes on.
+	 */
+	bool (*interrupt)(Command *command, const CommandNode *node, Answer *answer);
+	/* Report the answer in the log and in patroni.event. */
+	void (*report)(const Command *command, const CommandNode *node, const Answer *answer);
+} CommandOps;
+
+/* A command that has a name, and so a JSON form: a row of the table in command.c. */
+typedef struct CommandKind
+{
+	const char *name;
+	const CommandOps *ops;
+	bool needs_ha_loop; /* only the process that runs the HA loop accepts it */
+	HaCommandKind request;
+	const char *implied; /* arguments that the name stands for, as JSON; or NULL */
+} CommandKind;
+
+struct Command
+{
+	/* Set by the caller of host_submit(). */
+	const CommandOps *ops;
+	Recipient recipient;
+	HaCommand request;	/* the arguments that are common to commands */
+	json_t *arguments;	/* all of them, for the rest; owned, may be NULL */
+	void *state;		/* private to ops; host_submit() copies it, and takes NULL for zeros */
+	int64_t timeout_ms; /* 0 = as ops say */
+
+	DcsRequest write; /* for COMMAND_WRITE */
+	char *value;	  /* owned; what "write" and an answer's result may point to */
+
+	/* Set by node/host_command.c. */
+	uint64_t id;
+	CommandStep step;
+	int64_t deadline_ms;
+	Command *next;
+};
+
+extern const CommandOps ha_command_ops;	 /* command.c */
+extern const CommandOps switchover_ops;	 /* switchover.c */
+extern const CommandOps edit_config_ops; /* edit_config.c */
+extern const CommandOps put_key_ops;	 /* put_key.c */
+
+extern const CommandKind *command_kind_named(const char *name);
+extern const CommandKind *command_kind_of(HaCommandKind request);
+extern bool command_from_json(Command *command, const char *name, const json_t *arguments,
+							  Error *error) MUST_CHECK;
+extern json_t *command_arguments_to_json(const HaCommand *request);
+
+#endif /* PATRONI_COMMAND_COMMAND_H */

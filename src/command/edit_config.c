@@ -1,0 +1,240 @@
+/*-------------------------------------------------------------------------
+ *
+ * edit_config.c
+ *      Changes the dynamic configuration: pause, resume, edit_config, PATCH and
+ *      PUT /config.
+ *
+ * The argument "patch" is applied to the configuration in the DCS, and the result
+ * is validated and written by compare-and-swap.  After a conflict this is repeated
+ * on the new configuration.  The answer's result is the configuration as written.
+ *
+ * REST adds the argument "replace", which says whether the patch is a whole
+ * configuration.  With it, pausing a paused cluster is no error, as in Patroni.
+ *-------------------------------------------------------------------------
+ */
+#include "command/command.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define ATTEMPTS  4
+#define NAMES_MAX 400
+
+typedef struct Edit
+{
+	int attempts;
+	bool is_written; /* so the command waits for the members, not for a newer configuration */
+} Edit;
+
+static CommandStep
+refuse(Answer *answer, AnswerOutcome outcome, const char *message, const char *detail)
+{
+	answer_set(answer, outcome, message, detail, NULL);
+	return COMMAND_END;
+}
+
+static const json_t *
+patch_of(const Command *command)
+{
+	return json_object_get(command->arguments, "patch");
+}
+
+static bool
+says_pause(const json_t *config)
+{
+	const json_t *value = json_object_get(config, "pause");
+	bool is_paused = false;
+
+	return value != NULL && !json_is_null(value) && value_to_bool(value, &is_paused) && is_paused;
+}
+
+/* Does the patch only ask for the pause state that the cluster already has? */
+static bool
+repeats_pause(const json_t *patch, const char *config_json)
+{
+	json_t *config = json_loads(config_json, 0, NULL);
+	bool is_paused = says_pause(config);
+
+	json_decref(config);
+	return json_object_size(patch) == 1 && json_object_get(patch, "pause") != NULL &&
+		   says_pause(patch) == is_paused;
+}
+
+/* Count and list the members that do not publish the wanted pause state yet. */
+static int
+members_without(const ClusterView *view, bool wants_pause, char names[NAMES_MAX])
+{
+	int count = 0;
+	size_t used = 0;
+
+	names[0] = '\0';
+	for (int i = 0; view != NULL && i < view->n_members; i++)
+	{
+		const Member *member = &view->members[i];
+
+		if (member->is_paused == wants_pause ||
+			(member->role == ROLE_UNKNOWN && member->state == MEMBER_STATE_UNKNOWN))
+			continue;
+		if (used + strlen(member->name) + 5 < NAMES_MAX)
+			used += (size_t) snprintf(names + used, NAMES_MAX - used, "%s\"%s\"",
+									  count == 0 ? "" : ", ", member->name);
+		count++;
+	}
+	return count;
+}
+
+/* The configuration is in the DCS.  A caller may wait until all members are paused or resumed. */
+static CommandStep
+written(Command *command, const CommandNode *node, Answer *answer)
+{
+	const json_t *patch = patch_of(command);
+	char names[NAMES_MAX];
+
+	((Edit *) command->state)->is_written = true;
+	if (command->request.wait && json_object_get(patch, "pause") != NULL &&
+		(node->view == NULL || members_without(node->view, says_pause(patch), names) > 0))
+		return COMMAND_WAIT;
+	answer_set(answer, ANSWER_OK, "the configuration was written", NULL, NULL);
+	answer->result = command->value;
+	return COMMAND_END;
+}
+
+/* Refuse what no member could use; the first error is the message. */
+static bool
+validate(const char *config_json, const char *old_json, Answer *answer)
+{
+	ConfigProblems problems;
+	bool ok;
+
+	config_problems_init(&problems);
+	ok = dynamic_validate(config_json, old_json, &problems);
+	answer_set(answer, ANSWER_INVALID, "the configuration is not valid", NULL, NULL);
+	for (int i = problems.count - 1; i >= 0; i--)
+		if (problems.items[i].is_error)
+			snprintf(answer->message, sizeof(answer->message), "%.300s: %.700s",
+					 problems.items[i].key, problems.items[i].message);
+	config_problems_free(&problems);
+	return ok;
+}
+
+static CommandStep
+check(Command *command, const CommandNode *node, Answer *answer)
+{
+	const ClusterView *view = node->view;
+	const json_t *patch = patch_of(command);
+	const json_t *replace = json_object_get(command->arguments, "replace");
+	char *text;
+	Error error;
+
+	if (!json_is_object(patch))
+		return refuse(answer, ANSWER_INVALID, "argument \"patch\" is not a JSON object", NULL);
+	if (view == NULL || !view->is_loaded)
+		return refuse(answer, ANSWER_WRONG_STATE, "waiting for the first response from the DCS",
+					  NULL);
+	if (view->config_json == NULL && !json_is_true(replace))
+		return refuse(answer, ANSWER_WRONG_STATE, "the cluster has no configuration in the DCS yet",
+					  NULL);
+	if (replace == NULL && repeats_pause(patch, view->config_json))
+		return refuse(answer, ANSWER_WRONG_STATE,
+					  says_pause(patch) ? "cluster is already paused" : "cluster is not paused",
+					  NULL);
+	text = json_dumps(patch, JSON_COMPACT);
+	if (text == NULL)
+		return refuse(answer, ANSWER_NO_RESOURCES, "out of memory", NULL);
+	error_clear(&error);
+	free(command->value);
+	command->value = dynamic_patch(json_is_true(replace) ? NULL : view->config_json, text, &error);
+	free(text);
+	if (command->value == NULL ||
+		!dynamic_size_fits(command->value, view->config_json, node->settings->dcs_driver, &error))
+		return refuse(answer, ANSWER_INVALID, error.message, error.detail);
+	if (!validate(command->value, view->config_json, answer))
+		return COMMAND_END;
+	if (view->config_json != NULL && json_text_equal(view->config_json, command->value))
+		return written(command, node, answer);
+	((Edit *) command->state)->attempts++;
+	command->write = (DcsRequest){
+		.operation = DCS_PUT,
+		.key = "config",
+		.value = command->value,
+		.version = view->config_version,
+	};
+	return COMMAND_WRITE;
+}
+
+static CommandStep
+replied(Command *command, const CommandNode *node, const DcsReply *reply, Answer *answer)
+{
+	if (reply->outcome == DCS_DONE)
+		return written(command, node, answer);
+	if (reply->outcome == DCS_NOT_SENT)
+		return refuse(answer, ANSWER_WRONG_STATE, "could not write the configuration to the DCS",
+					  reply->error.message);
+	if (reply->outcome == DCS_UNKNOWN)
+		return refuse(answer, ANSWER_UNCERTAIN,
+					  "it is not known whether the configuration was changed",
+					  reply->error.message);
+	if (((Edit *) command->state)->attempts < ATTEMPTS)
+		return COMMAND_WAIT;
+	return refuse(answer, ANSWER_CONFLICT, "the configuration is being changed concurrently",
+				  "Another client changed it during each attempt.");
+}
+
+static CommandStep
+poll_view(Command *command, const CommandNode *node, Answer *answer)
+{
+	if (((Edit *) command->state)->is_written)
+		return written(command, node, answer);
+	if (node->view != NULL && node->view->config_version != command->write.version)
+		return check(command, node, answer);
+	return COMMAND_WAIT;
+}
+
+static void
+time_out(Command *command, const CommandNode *node, Answer *answer)
+{
+	bool wants_pause = says_pause(patch_of(command));
+	char names[NAMES_MAX];
+
+	answer_set(answer, ANSWER_WRONG_STATE, "could not change the configuration in time", NULL,
+			   NULL);
+	if (!((Edit *) command->state)->is_written)
+		return;
+	(void) members_without(node->view, wants_pause, names);
+	snprintf(answer->message, sizeof(answer->message), "members have not confirmed the %s yet: %s",
+			 wants_pause ? "pause" : "resumption", names);
+	snprintf(answer->detail, sizeof(answer->detail),
+			 "The configuration was changed; they may still apply it.");
+}
+
+static bool
+interrupt(Command *command, const CommandNode *node, Answer *answer)
+{
+	(void) command;
+	(void) node;
+	answer->outcome = ANSWER_WRONG_STATE;
+	snprintf(answer->detail, sizeof(answer->detail), "The configuration may have been changed.");
+	return true;
+}
+
+static void
+report(const Command *command, const CommandNode *node, const Answer *answer)
+{
+	if (answer->outcome == ANSWER_OK)
+		node->event(node->context, "edit-config", "configuration: ", command->value);
+	else
+		node->event(node->context, "edit-config", "refused: ", answer->message);
+}
+
+const CommandOps edit_config_ops = {
+	.first = COMMAND_CHECK,
+	.state_size = sizeof(Edit),
+	.timeout_ms = 60000,
+	.check = check,
+	.replied = replied,
+	.poll = poll_view,
+	.time_out = time_out,
+	.interrupt = interrupt,
+	.report = report,
+};
