@@ -44,6 +44,8 @@ for patch in test/sim/mutants/*.patch; do
 	mkdir -p "$dir"
 	profile=$(sed -n 's/^# profile /--profile /p' "$patch")
 	files=$(sed -n 's,^+++ b/\([^	]*\).*,\1,p' "$patch")
+	# rules.c includes the rows of the goals
+	case $files in *src/ha/goal/*) files="$files src/ha/rules.c" ;; esac
 	why= objects=
 	for file in $files; do
 		mkdir -p "$dir/$(dirname "$file")"
@@ -63,7 +65,7 @@ for patch in test/sim/mutants/*.patch; do
 		case " $(echo $files) " in
 			*" $source "*)
 				# $FLAGS is a list of words
-				[ -n "$why" ] || ${CC:-cc} $FLAGS -c -o "$dir/$object" "$dir/$source" >> "$dir/log" 2>&1 ||
+				[ -n "$why" ] || ${CC:-cc} -I"$dir/src" $FLAGS -c -o "$dir/$object" "$dir/$source" >> "$dir/log" 2>&1 ||
 					why="it does not compile"
 				set -- "$@" "$dir/$object" ;;
 			*)

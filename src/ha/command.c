@@ -182,8 +182,8 @@ reinitialize_here(HaNode *node, const HaCommand *command, HaProblem *problem)
 	/* who told the supervisor to stop waits for its end */
 	if ((!command->force || node->goal == HA_GOAL_SHUTDOWN) && !ha_is_free(node, problem))
 		return false;
-	node->goal_from_leader = command->from_leader;
 	ha_set_goal(node, HA_GOAL_REINIT, "command", "requested by an operator");
+	node->goal_data.from_leader = command->from_leader;
 	return true;
 }
 

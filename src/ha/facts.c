@@ -223,14 +223,10 @@ store_facts(HaNode *node)
 			!ha_is_decimal(view->system_identifier, node->postgres.system_identifier))
 			facts |= HA_FACT(FOREIGN);
 	}
-	else if (view->has_initialize && !node->is_bootstrapping)
+	else if (view->has_initialize && !ha_is_bootstrapping(node))
 		facts |= HA_FACT(INITIALIZE_TAKEN);
 	if (node->has_namesake)
 		facts |= HA_FACT(NAME_TAKEN);
-	if (node->is_bootstrapping)
-		facts |= HA_FACT(BOOTSTRAPPING);
-	if (node->is_bootstrap_void)
-		facts |= HA_FACT(BOOTSTRAP_VOID);
 	if (timeline_is_old(node))
 		facts |= HA_FACT(TIMELINE_OLD);
 	else if (lacks_timeline(node))
@@ -310,19 +306,9 @@ server_facts(HaNode *node)
 static HaFacts
 task_facts(HaNode *node)
 {
-	static const HaFacts goal_facts[HA_GOAL_COUNT] = {
-		[HA_GOAL_SWITCHOVER] = HA_FACT(GOAL_SWITCHOVER),
-		[HA_GOAL_RESTART] = HA_FACT(GOAL_RESTART),
-		[HA_GOAL_DEMOTE] = HA_FACT(GOAL_DEMOTE),
-		[HA_GOAL_REINIT] = HA_FACT(GOAL_REINIT),
-		[HA_GOAL_REPAIR] = HA_FACT(GOAL_REPAIR),
-		[HA_GOAL_SHUTDOWN] = HA_FACT(GOAL_SHUTDOWN),
-		[HA_GOAL_REFUSE] = HA_FACT(GOAL_REFUSE),
-		[HA_GOAL_PREPARE] = HA_FACT(GOAL_PREPARE),
-	};
 	const HaSettings *settings = &node->settings;
 	bool		is_start = node->task == HA_TASK_START_PRIMARY || node->task == HA_TASK_START_STANDBY;
-	HaFacts		facts = goal_facts[node->goal];
+	HaFacts		facts = ha_goal_facts(node);
 
 	/* a start is judged by the server it brings up, once there is one */
 	if (node->task != HA_TASK_NONE && !(is_start && node->postgres.server == HA_SERVER_STARTING))
@@ -458,8 +444,7 @@ race_facts(HaNode *node)
 		.maximum_lag = settings->maximum_lag_on_failover,
 	};
 
-	if (!ha_is_running(node) && (node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_SHUTDOWN ||
-								 node->lease.is_held))
+	if (!ha_is_running(node) && (ha_is_handing_over(node) || node->lease.is_held))
 		purpose = RACE_HANDOVER;
 	if (ha_unfit(&candidate, HA_WHY(HA_UNFIT_TAGGED)) != HA_FIT)
 		facts |= HA_FACT(NO_FAILOVER);
@@ -506,21 +491,20 @@ race_facts(HaNode *node)
 	if (purpose == RACE_HANDOVER && (facts & (HA_FACT(ASKED) | HA_FACT(ASKING))) && node->handover_lsn != 0 &&
 		(node->goal != HA_GOAL_NONE || node->seen.is_wal_end_known) &&
 		ha_race_holder_of(node, node->handover_lsn,
-						  node->goal == HA_GOAL_SWITCHOVER ? node->goal_candidate : NULL) != NULL)
+						  node->goal == HA_GOAL_SWITCHOVER ? node->goal_data.candidate : NULL) != NULL)
 		facts |= node->goal == HA_GOAL_NONE ? HA_FACT(LOSSLESS) : HA_FACT(HANDED_OVER);
 	/* what a killed server had sent may not have been there yet when they answered */
 	if (purpose == RACE_HANDOVER && node->goal == HA_GOAL_NONE &&
 		node->race.ended_ms < node->seen.down_since_ms + HA_LAST_WAL_MS)
 		facts &= ~HA_FACT(ASKED);
-	if (node->is_handed_over)
+	if (node->goal_data.is_handed_over)
 		facts |= HA_FACT(HANDED_OVER);
 	if (node->crash_gave_lead_ms != 0)
 		facts |= HA_FACT(CRASH_GAVE_LEAD);
-	if (promotion_is_awaited(node, node->is_handed_over ? node->seen.down_since_ms : node->crash_gave_lead_ms))
+	if (promotion_is_awaited(node, node->goal_data.is_handed_over ? node->seen.down_since_ms : node->crash_gave_lead_ms))
 		facts |= HA_FACT(TAKER_UNPROMOTED);
 	/* nobody takes writes meanwhile: not for longer than a failover would take */
-	if ((node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_SHUTDOWN) &&
-		node->seen.down_since_ms != 0 &&
+	if (ha_is_handing_over(node) && node->seen.down_since_ms != 0 &&
 		node->now_ms >= node->seen.down_since_ms + ha_timing(node).handover_ms)
 		facts |= HA_FACT(HANDOVER_LATE);
 	return facts;

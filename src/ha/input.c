@@ -149,19 +149,7 @@ take_postgres(HaNode *node, const HaPostgres *postgres)
 		if (postgres->is_streaming)
 			node->repair.n_failures = 0;
 	}
-	/* goals that the observed server has reached */
-	if (node->home == HA_HOME_SUPERVISOR && node->task == HA_TASK_NONE)
-	{
-		if (node->goal == HA_GOAL_DEMOTE &&
-			(postgres->server == HA_SERVER_STOPPED ||
-			 (ha_is_running(node) && postgres->is_in_recovery && !node->promotion.is_running)))
-			ha_clear_goal(node);
-		if (node->goal == HA_GOAL_REPAIR && (postgres->server == HA_SERVER_STOPPED ||
-											 postgres->is_streaming || ha_is_primary(node)))
-			ha_clear_goal(node);
-		if (node->goal == HA_GOAL_SWITCHOVER && ha_is_running(node) && postgres->is_in_recovery)
-			ha_clear_goal(node);
-	}
+	ha_goal_observed(node);
 }
 
 /* Is the server down without a stop of ours, and was it a primary, or is there no telling? */
@@ -171,7 +159,7 @@ is_primary_down(const HaNode *node)
 	return node->postgres.server == HA_SERVER_STOPPED && node->goal == HA_GOAL_NONE &&
 		   (ha_was_primary(node) || node->postgres.data == HA_DATA_UNREADABLE ||
 			node->postgres.data == HA_DATA_EMPTY) &&
-		   !node->is_bootstrapping;
+		   !ha_is_bootstrapping(node);
 }
 
 static void
@@ -198,33 +186,16 @@ release_replied(HaNode *node, const HaReply *reply)
 	ha_lease_released(node);
 	node->report.has_led_down = is_primary_down(node);
 	/* else it is what starts the server again: "follow-successor", "follow-taker" */
-	if (node->goal == HA_GOAL_SWITCHOVER && !node->settings.is_paused && !node->is_handed_over)
+	if (node->goal == HA_GOAL_SWITCHOVER && !node->settings.is_paused &&
+		!node->goal_data.is_handed_over)
 		ha_clear_goal(node);
-}
-
-static void
-initialize_replied(HaNode *node, const HaReply *reply)
-{
-	bool is_done = reply->outcome == HA_OUTCOME_DONE;
-
-	if (node->is_deleting_claim)
-	{
-		node->is_deleting_claim = false;
-		node->has_bootstrap_failed = !is_done && reply->outcome != HA_OUTCOME_LOST_RACE;
-	}
-	else if (is_done && node->postgres.data == HA_DATA_EMPTY && !node->is_bootstrapping &&
-			 node->view.system_identifier[0] == '\0')
-	{
-		node->is_bootstrapping = true;
-		node->is_post_bootstrapped = false;
-	}
 }
 
 /* The outcome of a request that is not listed here is read from the next view. */
 static void (*const replied[FOR_COUNT])(HaNode *node, const HaReply *reply) = {
 	[FOR_RENEW] = renewal_replied,			 [FOR_ACQUIRE] = acquire_replied,
 	[FOR_RELEASE] = release_replied,		 [FOR_MEMBER] = ha_member_replied,
-	[FOR_STATUS] = ha_status_replied,		 [FOR_INITIALIZE] = initialize_replied,
+	[FOR_STATUS] = ha_status_replied,		 [FOR_INITIALIZE] = ha_bootstrap_replied,
 	[FOR_MEMBER_REQUEST] = ha_command_reply, [FOR_SYNC] = ha_sync_replied,
 	[FOR_FAILSAFE] = ha_failsafe_replied,
 };

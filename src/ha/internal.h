@@ -111,6 +111,29 @@ typedef enum HaGoal
 	HA_GOAL_COUNT,
 } HaGoal;
 
+/* What differs between goals.  The functions may be NULL; goal/goal.c calls them. */
+typedef struct HaGoalKind
+{
+	const char *name;			/* for ha_goal_name() */
+	const char *action;			/* for the log */
+	HaFacts		fact;
+	bool		(*is_reached) (const HaNode *node);
+	void		(*look) (HaNode *node);
+	void		(*task_ended) (HaNode *node, HaTask task, HaTaskOutcome outcome);
+} HaGoalKind;
+
+/* This member's bootstrap of a new cluster.  A void one is not tried again. */
+typedef enum HaBootstrap
+{
+	HA_BOOTSTRAP_NONE,
+	HA_BOOTSTRAP_RUNNING,		/* the claim is ours */
+	HA_BOOTSTRAP_SET_UP,		/* the roles exist; the cluster's keys are still to be written */
+	HA_BOOTSTRAP_FAILED,		/* the claim is still to be deleted */
+	HA_BOOTSTRAP_VOID_RUNNING,	/* the server is still to be stopped, and its data moved aside */
+	HA_BOOTSTRAP_VOID_CLAIMED,	/* the claim is still to be deleted */
+	HA_BOOTSTRAP_VOID,
+} HaBootstrap;
+
 /* Why peers are asked. */
 typedef enum HaRacePurpose
 {
@@ -275,7 +298,7 @@ typedef struct HaOrigin
 	bool		was_set_to_source;	/* and has been set to follow no member since */
 } HaOrigin;
 
-/* A standby that makes no progress: changed in repair.c, and in task.c where tasks end. */
+/* A standby that makes no progress: changed in goal/repair.c, and in task.c where tasks end. */
 typedef struct HaRepair
 {
 	Lsn			replayed_lsn;
@@ -487,28 +510,30 @@ struct HaNode
 	/* --- The goal and the bootstrap. --- */
 	HaGoal		goal;
 	int64_t		goal_since_ms;
-	char		goal_candidate[CLUSTER_NAME_MAX];	/* named by the operator, or "" */
 	char		successor[CLUSTER_NAME_MAX];		/* who confirmed, for following at once */
 	char		goal_because[HA_REASON_MAX];
-	bool		goal_from_leader;
+	struct
+	{
+		char		candidate[CLUSTER_NAME_MAX];	/* switchover: named by the operator, or "" */
+		bool		is_handed_over;	/* switchover: a candidate has all WAL */
+		bool		from_leader;	/* reinitialize: clone no other member */
+	}			goal_data;		/* zeroed whenever the goal changes */
 	Lsn			handover_lsn;	/* shutdown checkpoint or end of WAL; 0 = unknown */
-	bool		is_handed_over;
 	int64_t		crash_gave_lead_ms;	/* until the next task; 0 = it has not */
-	int64_t		checkpoint_asked_ms;
-	Lsn			checkpoint_from;
-	uint64_t	checkpoint_version;	/* of the request it was asked for */
-	int64_t		checkpointed_ms;	/* when it was done; 0 = not yet */
-	uint64_t	replay_wait_version;	/* of the request whose candidate has WAL to replay */
-	int64_t		replay_wait_since_ms;
-	uint64_t	restartpoint_version;	/* of the request that this member gets ready for */
-	int64_t		restartpoint_since_ms;
-	int64_t		restartpoint_asked_ms;
-	Lsn			restartpoint_replayed;	/* what was replayed then */
-	bool		is_bootstrapping;
-	bool		is_post_bootstrapped;
-	bool		is_bootstrap_void;	/* the new cluster could not be set up: it ends here */
-	bool		has_bootstrap_failed;	/* our claim is still to be deleted */
-	bool		is_deleting_claim;		/* the request FOR_INITIALIZE deletes it */
+	struct
+	{
+		int64_t		checkpoint_asked_ms;
+		Lsn			checkpoint_from;
+		uint64_t	checkpoint_version;	/* of the request it was asked for */
+		int64_t		checkpointed_ms;	/* when it was done; 0 = not yet */
+		uint64_t	replay_wait_version;	/* of the request whose candidate has WAL to replay */
+		int64_t		replay_wait_since_ms;
+		uint64_t	restartpoint_version;	/* of the request that this member gets ready for */
+		int64_t		restartpoint_since_ms;
+		int64_t		restartpoint_asked_ms;
+		Lsn			restartpoint_replayed;	/* what was replayed then */
+	}			switchover;		/* the steps before that goal is set */
+	HaBootstrap bootstrap;
 };
 
 static inline int64_t
@@ -525,6 +550,26 @@ ha_max(int64_t a, int64_t b)
 
 /* An integer of the saved state; 0 if it is missing. */
 #define ha_saved_int(saved, key) json_integer_value(json_object_get(saved, key))
+
+static inline bool
+ha_is_bootstrapping(const HaNode *node)
+{
+	return node->bootstrap == HA_BOOTSTRAP_RUNNING || node->bootstrap == HA_BOOTSTRAP_SET_UP ||
+		node->bootstrap == HA_BOOTSTRAP_VOID_RUNNING;
+}
+
+static inline bool
+ha_is_bootstrap_void(const HaNode *node)
+{
+	return node->bootstrap >= HA_BOOTSTRAP_VOID_RUNNING;
+}
+
+/* Is the server stopped so that another member can take over with all WAL? */
+static inline bool
+ha_is_handing_over(const HaNode *node)
+{
+	return node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_SHUTDOWN;
+}
 
 /* actions.c */
 extern HaAction *ha_add(HaNode *node, HaActionKind kind, const char *rule,
@@ -609,7 +654,7 @@ extern void ha_origin_task_done(HaNode *node, HaTask task);
 extern bool ha_origin_save(const HaNode *node, json_t *saved);
 extern void ha_origin_load(HaNode *node, const json_t *saved);
 
-/* repair.c */
+/* goal/repair.c */
 extern void ha_repair_look(HaNode *node);
 extern bool ha_stream_keeps_breaking(const HaNode *node);
 extern HaFacts ha_repair_facts(HaNode *node);
@@ -706,7 +751,8 @@ extern int	ha_replay_compare(const HaPeer *a, const HaPeer *b);
 extern bool ha_replay_is_comparable(const HaNode *node);
 extern void ha_replay_warn_of_promotion(HaNode *node);
 
-/* prepare.c */
+/* goal/prepare.c */
+extern void ha_do_prepare(HaNode *node, const HaRule *rule);
 extern const char *ha_unready(const HaNode *node);
 extern bool ha_may_prepare(const HaNode *node);
 extern void ha_prepare_look(HaNode *node);
@@ -733,7 +779,35 @@ extern bool ha_is_cut_off(const HaNode *node);
 extern bool ha_misses_leader(const HaNode *node);
 extern HaFacts ha_cut_off_facts(HaNode *node);
 
-/* switchover.c */
+/* goal/goal.c, and the goals */
+extern const HaGoalKind ha_switchover_goal, ha_restart_goal, ha_demote_goal, ha_reinit_goal,
+			ha_repair_goal, ha_shutdown_goal, ha_refuse_goal, ha_prepare_goal;
+extern void ha_yield(HaNode *node, const char *rule, const char *because);
+extern void ha_set_goal(HaNode *node, HaGoal goal, const char *rule, const char *because);
+extern void ha_clear_goal(HaNode *node);
+extern void ha_goal_observed(HaNode *node);
+extern void ha_goal_look(HaNode *node);
+extern void ha_goal_task_ended(HaNode *node, HaTask task, HaTaskOutcome outcome);
+extern HaFacts ha_goal_facts(const HaNode *node);
+
+/* goal/bootstrap.c */
+extern void ha_claim_bootstrap(HaNode *node, const HaRule *rule);
+extern void ha_bootstrap_look(HaNode *node);
+extern void ha_bootstrap_replied(HaNode *node, const HaReply *reply);
+extern void ha_bootstrap_task_ended(HaNode *node, HaTask task, HaTaskOutcome outcome);
+extern void ha_give_up_bootstrap(HaNode *node, const HaRule *rule);
+extern bool ha_bootstrap_save(const HaNode *node, json_t *saved);
+extern void ha_bootstrap_load(HaNode *node, const json_t *saved);
+
+/* goal/reinit.c */
+extern void ha_reinit_off(HaNode *node, const char *why);
+
+/* goal/shutdown.c */
+extern void ha_exit_stopped(HaNode *node, const HaRule *rule);
+
+/* goal/switchover.c */
+extern void ha_finish_handover(HaNode *node, const HaRule *rule);
+extern void ha_abort_handover(HaNode *node, const HaRule *rule);
 extern void ha_do_switchover(HaNode *node, const HaRule *rule);
 extern void ha_prepare_candidate(HaNode *node);
 extern void ha_clear_request(HaNode *node, const char *refused, const char *rule, const char *because);
@@ -747,12 +821,8 @@ extern void ha_log_decision(HaNode *node, int level, const HaRule *rule, const c
 /* verbs.c */
 extern void ha_carry_out(HaNode *node, const HaRule *rule);
 extern void ha_start_standby(HaNode *node, const char *rule, const char *because);
-extern void ha_yield(HaNode *node, const char *rule, const char *because);
-extern void ha_set_goal(HaNode *node, HaGoal goal, const char *rule, const char *because);
-extern void ha_clear_goal(HaNode *node);
 
 /* task.c */
-extern void ha_reinit_off(HaNode *node, const char *why);
 extern bool ha_is_unclear_again(const HaNode *node, HaTask task);
 extern void ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 						  const char *rule, const char *because);

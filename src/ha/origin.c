@@ -612,7 +612,7 @@ ha_origin_begin_standby(HaNode *node)
 	const HaPostgres *postgres = &node->postgres;
 
 	if (postgres->data != HA_DATA_PRESENT || !ha_was_primary(node) || origin->is_checked ||
-		node->is_handed_over)
+		node->goal_data.is_handed_over)
 		return;
 	if (!origin->is_uncompared)
 	{

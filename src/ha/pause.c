@@ -92,7 +92,7 @@ may_remove_record(const HaNode *node)
 	if (node->has_namesake)
 		return false;
 	if (node->settings.is_paused)
-		return node->is_handed_over || (is_standby(node) && !node->promotion.is_running);
+		return node->goal_data.is_handed_over || (is_standby(node) && !node->promotion.is_running);
 	/* a primary acquires the lease first: it may have commits that no standby has */
 	if (!node->has_postgres || (ha_is_primary(node) && !node->lease.is_held))
 		return false;

@@ -467,7 +467,7 @@ ha_lead(HaNode *node)
 	if (!node->lease.is_held || !ha_feeds_others(node) || ha_lease_is_over(node) || !view->is_loaded ||
 		!ha_sees_lease(node) || ha_is_outdated(node))
 		return;
-	if (node->is_bootstrapping && !node->is_post_bootstrapped)
+	if (ha_is_bootstrapping(node) && node->bootstrap != HA_BOOTSTRAP_SET_UP)
 		return;
 	if (view->system_identifier[0] == '\0' && postgres->system_identifier != 0 &&
 		ha_is_ready(node, FOR_INITIALIZE))
@@ -484,9 +484,9 @@ ha_lead(HaNode *node)
 				strdup(node->settings.initial_config), view->config_seen,
 				view->config_seen == 0 ? "the cluster's dynamic configuration is missing" :
 				"the cluster's dynamic configuration cannot be read");
-	if (node->is_bootstrapping && view->system_identifier[0] != '\0' && view->config_version != 0)
+	if (ha_is_bootstrapping(node) && view->system_identifier[0] != '\0' && view->config_version != 0)
 	{
-		node->is_bootstrapping = node->is_post_bootstrapped = false;
+		node->bootstrap = HA_BOOTSTRAP_NONE;
 		ha_log(node, 1, "bootstrapped", "initialized a new cluster");
 	}
 	put_history(node);

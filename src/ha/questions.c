@@ -153,7 +153,7 @@ ha_clone_source(const HaNode *node)
 
 	if (node->settings.is_standby_cluster && !node->view.has_leader)
 		return ha_remote(node);
-	for (int i = 0; i < node->view.n_members && !node->goal_from_leader; i++)
+	for (int i = 0; i < node->view.n_members && !node->goal_data.from_leader; i++)
 	{
 		const Member *member = &node->view.members[i];
 

@@ -105,7 +105,7 @@ ha_announce(HaNode *node)
 	announce_lost_lead(node);
 	if (!ha_is_running(node) ||
 		(role != ROLE_PRIMARY && role != ROLE_REPLICA && role != ROLE_STANDBY_LEADER) ||
-		node->is_bootstrapping || role == node->report.announced_role)
+		ha_is_bootstrapping(node) || role == node->report.announced_role)
 		return;
 	action =
 		ha_add(node, HA_CALLBACK, "callback", "the server is now a %s", member_role_name(role));

@@ -58,15 +58,11 @@ static const Field compared_fields[] = {
 static const Field goal_fields[] = {
 	FIELD(HaNode, goal),
 	FIELD(HaNode, goal_since_ms),
-	FIELD(HaNode, goal_candidate),
+	FIELD_NAMED(HaNode, goal_data.candidate, "goal_candidate"),
 	FIELD(HaNode, goal_because),
-	FIELD(HaNode, goal_from_leader),
+	FIELD_NAMED(HaNode, goal_data.from_leader, "goal_from_leader"),
 	FIELD(HaNode, successor),
 	FIELD(HaNode, handover_lsn),
-	FIELD(HaNode, is_bootstrapping),
-	FIELD(HaNode, is_post_bootstrapped),
-	FIELD(HaNode, is_bootstrap_void),
-	FIELD(HaNode, has_bootstrap_failed),
 };
 
 static const Field sync_fields[] = {
@@ -151,7 +147,6 @@ static void
 load_goal(HaNode *node, const json_t *saved)
 {
 	ha_clear_goal(node);
-	node->goal_from_leader = false;
 	node->successor[0] = '\0';
 	if (saved == NULL)
 		return;
@@ -214,6 +209,7 @@ static const struct
 	{ha_origin_save, ha_origin_load},
 	{save_sync, load_sync},
 	{save_goal, load_goal},
+	{ha_bootstrap_save, ha_bootstrap_load},
 	{save_texts, load_texts},
 	{save_plain, load_plain},
 };

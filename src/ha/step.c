@@ -66,56 +66,6 @@ look_for_claim(HaNode *node)
 		node->seen.claimed_timeline = newest->timeline;
 }
 
-/* --- what is in nobody's interest any more --- */
-
-/* A bootstrap that failed leaves its claim behind: others wait for it to go. */
-static void
-take_back_claim(HaNode *node)
-{
-	if (!node->has_bootstrap_failed || !node->view.is_loaded)
-		return;
-	if (node->view.system_identifier[0] != '\0')
-		node->has_bootstrap_failed = false;
-	else if (ha_is_ready(node, FOR_INITIALIZE))
-	{
-		ha_name_copy(ha_request(node, FOR_INITIALIZE, HA_DELETE_KEY, "bootstrap-failed",
-								"the bootstrap failed: another member can try")->key,
-					 CLUSTER_NAME_MAX, "initialize");
-		node->is_deleting_claim = true;
-	}
-}
-
-/* Goals that need a leader end when there is none, or this member could not become one. */
-static void
-drop_goal(HaNode *node)
-{
-	bool		is_leaderless = node->view.is_loaded && !node->dcs.is_silent &&
-		!node->view.has_leader;
-
-	if (node->home != HA_HOME_SUPERVISOR || node->task != HA_TASK_NONE)
-		return;
-	if (node->goal == HA_GOAL_REPAIR &&
-		(node->settings.is_paused || (node->view.is_loaded && ha_reference(node) == NULL)))
-	{
-		ha_log(node, 1, "repair-off", "%s", node->settings.is_paused ?
-			   "canceling the timeline check: the cluster is paused" : "canceling the timeline check: there is no leader to compare with");
-		/* this home's view may lag behind the one that asked for it: soon again, not at once */
-		node->repair.n_failures = 0;
-		node->repair.next_ms = node->now_ms + HA_TASK_RETRY_MIN_MS;
-		ha_clear_goal(node);
-	}
-	if (node->goal == HA_GOAL_REINIT && is_leaderless && node->lease.free_since_ms != 0 &&
-		node->postgres.server == HA_SERVER_STOPPED && node->postgres.data != HA_DATA_EMPTY)
-	{
-		int64_t		until_ms = node->lease.free_since_ms + node->settings.ttl_ms;
-
-		if (node->now_ms < until_ms)
-			ha_wake(node, until_ms);
-		else
-			ha_reinit_off(node, "there is no leader to clone");
-	}
-}
-
 /*
  * How long others wait for the candidate of a request counts from when nobody
  * led first, not from each time that nobody does: a candidate may get the
@@ -167,7 +117,7 @@ decide(HaNode *node, HaFacts facts)
 		return &yielded;
 	}
 	if (!ha_is_running(node) || node->goal != HA_GOAL_NONE || node->task != HA_TASK_NONE ||
-		node->is_bootstrapping)
+		ha_is_bootstrapping(node))
 		return ha_match(ha_life_rules, facts);
 	if ((facts & HA_FACT(STORE_SILENT)) != 0 &&
 		(facts & (HA_FACT(PRIMARY) | HA_FACT(LEASE_OTHER))) !=
@@ -225,16 +175,8 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	ha_hang_look(node);
 	ha_cut_off_look(node);
 	ha_prepare_look(node);
-
-	/* a newer configuration, which the home before us knew, may have made this a standby cluster */
-	if (node->goal == HA_GOAL_DEMOTE && node->task == HA_TASK_NONE && ha_is_primary(node) && !ha_mode_is_inherited(node) &&
-		!ha_lease_is_over(node) && !node->dcs.is_silent && !node->settings.is_standby_cluster)
-	{
-		ha_log(node, 1, "demotion-off", "canceling the demotion: the DCS confirmed the leader lock before PostgreSQL was stopped");
-		ha_clear_goal(node);
-	}
-	take_back_claim(node);
-	drop_goal(node);
+	ha_bootstrap_look(node);
+	ha_goal_look(node);
 	ha_origin_look(node);
 	ha_repair_look(node);
 	note_patience(node);
@@ -263,5 +205,5 @@ bool
 ha_wants_supervisor(const HaNode *node)
 {
 	return node->goal != HA_GOAL_NONE || node->task != HA_TASK_NONE ||
-		node->is_bootstrapping || !ha_is_running(node);
+		ha_is_bootstrapping(node) || !ha_is_running(node);
 }

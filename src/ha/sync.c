@@ -316,7 +316,7 @@ static bool
 can_plan(const HaNode *node)
 {
 	return node->home == HA_HOME_WORKER && node->lease.is_held && (node->settings.is_paused || !ha_lease_is_over(node)) &&
-		!node->lease.is_giving_away && !node->is_bootstrapping && node->view.is_loaded &&
+		!node->lease.is_giving_away && !ha_is_bootstrapping(node) && node->view.is_loaded &&
 		ha_sees_lease(node) && !ha_is_outdated(node) && ha_is_running(node) &&
 		node->postgres.is_observed && node->postgres.has_sync;
 }
@@ -517,7 +517,7 @@ ha_sync_look(HaNode *node)
 		sync->is_stale = false;
 	if (!node->lease.is_held)
 		return;
-	if (node->is_bootstrapping && ha_is_primary(node))
+	if (ha_is_bootstrapping(node) && ha_is_primary(node))
 		sync->is_open = true;	/* a cluster that is being made has promised nothing */
 	if (node->settings.sync_mode == SYNC_PLAN_OFF)
 	{

@@ -73,7 +73,7 @@ ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 	action->task = task;
 	action->task_id = node->run.id;
 	action->stop_mode = mode;
-	action->from_leader = node->goal_from_leader;
+	action->from_leader = node->goal_data.from_leader;
 	action->lsn = task == HA_TASK_CHECK_DIVERGENCE ? 0 : node->postgres.flush_lsn;
 	action->is_former_primary = node->origin.is_uncompared &&
 		(task == HA_TASK_START_STANDBY ||
@@ -137,37 +137,6 @@ ha_is_unclear_again(const HaNode *node, HaTask task)
 	return task == HA_TASK_CHECK_DIVERGENCE && node->run.n_unclear > 1;
 }
 
-/*
- * This member is not reinitialized, "why" says the reason: the old data serves
- * on, at once, whatever was to be waited for before the next attempt.  A
- * standby that is down until somebody reads its log is the worse one.
- */
-void
-ha_reinit_off(HaNode *node, const char *why)
-{
-	char		result[HA_REASON_MAX];
-
-	snprintf(result, sizeof(result), "not reinitialized: %.200s", why);
-	ha_log(node, 2, "reinit-off", "%s", result);
-	ha_clear_goal(node);
-	node->goal_from_leader = false;
-	node->failure.retry_ms = 0;
-	if (node->settings.is_paused)
-		ha_set_goal(node, HA_GOAL_RESTART, "reinit-off", "its data directory is unchanged");
-	if (node->request.is_running)
-		ha_finish_member_request(node, false, result);
-}
-
-/* Nothing was removed, as there is nothing to copy from.  If that lasts, it is given up. */
-static void
-removal_refused(HaNode *node, HaTaskOutcome outcome)
-{
-	if (node->goal == HA_GOAL_REINIT && node->postgres.data != HA_DATA_EMPTY &&
-		outcome != HA_TASK_CANCELLED &&
-		(outcome == HA_TASK_IMPOSSIBLE || node->now_ms >= node->goal_since_ms + HA_REINIT_PATIENCE_MS))
-		ha_reinit_off(node, node->run.error);
-}
-
 /* What to do when a task failed. */
 static void
 task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *message)
@@ -202,53 +171,15 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 				   (int) (pause_ms / 1000), node->run.error)->pace =
 				node->failure.count > FAILURES_ALWAYS_LOGGED ? HA_LOG_ONCE_A_MINUTE : HA_LOG_ALWAYS;
 	}
+	ha_goal_task_ended(node, task, outcome);
+	ha_bootstrap_task_ended(node, task, outcome);
 	switch (task)
 	{
-		case HA_TASK_INITDB:
-			node->is_bootstrapping = false;
-			node->has_bootstrap_failed = true;
-			if (outcome == HA_TASK_IMPOSSIBLE)
-			{
-				node->is_bootstrap_void = true;
-				node->failure.retry_ms = 0;
-				node->goal_since_ms = node->now_ms;
-			}
-			break;
-		case HA_TASK_BASEBACKUP:
-			/* of a standby cluster's source: another member may have more luck */
-			node->has_bootstrap_failed = node->has_bootstrap_failed || node->is_bootstrapping;
-			node->is_bootstrapping = false;
-			break;
-		case HA_TASK_REMOVE_DATA:
-			removal_refused(node, outcome);
-			break;
-		case HA_TASK_POST_BOOTSTRAP:
-			/* the server is well, so what it was told is wrong, and half of it may be done */
-			if (outcome == HA_TASK_IMPOSSIBLE)
-			{
-				node->is_bootstrap_void = true;
-				node->failure.retry_ms = 0;
-			}
-			break;
-		case HA_TASK_START_PRIMARY:
 		case HA_TASK_START_STANDBY:
-			if (task == HA_TASK_START_STANDBY && outcome != HA_TASK_CANCELLED)
+			if (outcome != HA_TASK_CANCELLED)
 			{
 				node->repair.n_failed_starts++;
 				ha_origin_start_failed(node);
-			}
-			/* as after any other failure from now on */
-			if (task == HA_TASK_START_STANDBY && node->goal == HA_GOAL_SWITCHOVER && node->is_handed_over)
-				ha_clear_goal(node);
-			/* the command is over; that the server is down is a matter of its own */
-			if (node->goal == HA_GOAL_RESTART && outcome != HA_TASK_CANCELLED)
-			{
-				char		result[HA_REASON_MAX];
-
-				snprintf(result, sizeof(result), "PostgreSQL does not start: %.200s", node->run.error);
-				ha_clear_goal(node);
-				if (node->request.is_running)
-					ha_finish_member_request(node, false, result);
 			}
 			break;
 		case HA_TASK_REWIND:
@@ -260,10 +191,6 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 			node->seen.is_wal_end_known = true;	/* as far as it can be */
 			node->handover_lsn = 0;
 			node->failure.retry_ms = 0;
-			break;
-		case HA_TASK_CHECK_DIVERGENCE:
-			if (node->goal == HA_GOAL_REPAIR && !node->repair.holds_archive)
-				ha_clear_goal(node);
 			break;
 		default:
 			break;
@@ -310,42 +237,24 @@ task_succeeded(HaNode *node, const HaInput *input)
 		node->repair.n_failed_starts = 0;
 		note_unclear(node, NULL);
 	}
+	ha_goal_task_ended(node, task, HA_TASK_OK);
+	ha_bootstrap_task_ended(node, task, HA_TASK_OK);
 	switch (task)
 	{
 		case HA_TASK_BASEBACKUP:
 			ha_origin_task_done(node, task);
-			node->is_bootstrapping = false;	/* a copy has its roles; who leads writes the keys */
-			node->goal_from_leader = false;
-			if (node->goal == HA_GOAL_REINIT)
-			{
-				ha_clear_goal(node);
-				if (node->settings.is_paused)
-					ha_set_goal(node, HA_GOAL_RESTART, "reinitialized",
-								"the clone is complete, and is started although the cluster is paused");
-			}
 			ha_finish_member_request(node, true, "reinitialized");
 			break;
 		case HA_TASK_START_PRIMARY:
 		case HA_TASK_START_STANDBY:
-			if (node->goal == HA_GOAL_RESTART)
-			{
-				ha_clear_goal(node);
-				ha_finish_member_request(node, true, "restarted");
-			}
-			/* it has come back, by whatever way */
-			if (task == HA_TASK_START_STANDBY &&
-				(node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_DEMOTE))
-				ha_clear_goal(node);
 			node->handover_lsn = 0;
 			ha_origin_task_done(node, task);
 			node->seen.is_wal_end_known = false;
 			node->noted.upstream_set_ms = node->now_ms;
 			break;
 		case HA_TASK_STOP:
-			if (node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_SHUTDOWN)
+			if (ha_is_handing_over(node))
 				node->handover_lsn = input->task.lsn;
-			if (node->goal == HA_GOAL_DEMOTE || node->goal == HA_GOAL_REPAIR)
-				ha_clear_goal(node);
 			break;
 		case HA_TASK_CHECK_DIVERGENCE:
 			timelines_compared(node, input);
@@ -355,20 +264,12 @@ task_succeeded(HaNode *node, const HaInput *input)
 			node->repair.n_rewinds = task == HA_TASK_REWIND ? node->repair.n_rewinds + 1 : 0;
 			ha_origin_task_done(node, task);
 			break;				/* a goal to reinitialize is reached with the copy */
-		case HA_TASK_MOVE_DATA_ASIDE:
-			node->is_bootstrapping = node->is_post_bootstrapped = false;
-			node->has_bootstrap_failed = true;
-			node->goal_since_ms = node->now_ms;
-			break;
 		case HA_TASK_WAL_END:
 			node->seen.is_wal_end_known = true;
 			node->handover_lsn = input->task.lsn;
 			/* who was asked at the beginning may have had some of it before it */
 			if (node->race.n_answered > 0 && ha_race_holder_of(node, node->handover_lsn, NULL) == NULL)
 				node->race.purpose = RACE_NONE;
-			break;
-		case HA_TASK_POST_BOOTSTRAP:
-			node->is_post_bootstrapped = true;
 			break;
 		default:
 			break;

@@ -18,75 +18,6 @@
 
 #define FOLLOW_PAUSE_MS		200		/* for the server to show its new upstream */
 
-static const char *const goal_names[HA_GOAL_COUNT] = {
-	[HA_GOAL_NONE] = "",
-	[HA_GOAL_SWITCHOVER] = "switchover",
-	[HA_GOAL_RESTART] = "restart",
-	[HA_GOAL_DEMOTE] = "demote",
-	[HA_GOAL_REINIT] = "reinitialize",
-	[HA_GOAL_REPAIR] = "repair",
-	[HA_GOAL_SHUTDOWN] = "shutdown",
-	[HA_GOAL_REFUSE] = "refuse",
-	[HA_GOAL_PREPARE] = "prepare",
-};
-
-static const char *const goal_actions[HA_GOAL_COUNT] = {
-	[HA_GOAL_SWITCHOVER] = "switching over",
-	[HA_GOAL_RESTART] = "restarting PostgreSQL",
-	[HA_GOAL_DEMOTE] = "demoting",
-	[HA_GOAL_REINIT] = "reinitializing",
-	[HA_GOAL_REPAIR] = "checking replication",
-	[HA_GOAL_SHUTDOWN] = "shutting down",
-	[HA_GOAL_REFUSE] = "exiting",
-	[HA_GOAL_PREPARE] = "preparing the promotion",
-};
-
-/* The goal's name in messages and in the saved state; "" = none. */
-const char *
-ha_goal_name(const HaNode *node)
-{
-	return goal_names[node->goal];
-}
-
-/* Give the baton away: the supervisor has to act. */
-void
-ha_yield(HaNode *node, const char *rule, const char *because)
-{
-	if (node->home == HA_HOME_WORKER)
-		ha_add(node, HA_YIELD, rule, "%s", because);
-}
-
-/* Take up a goal; in the worker's home that means to give the baton away. */
-void
-ha_set_goal(HaNode *node, HaGoal goal, const char *rule, const char *because)
-{
-	if (node->goal != goal)
-	{
-		bool		is_logged_as_decision = strcmp(node->report.decision.because, because) == 0;
-
-		ha_log(node, is_logged_as_decision ? 0 : 1, rule, "%s: %s", goal_actions[goal], because);
-		node->goal = goal;
-		node->goal_since_ms = node->now_ms;
-		ha_name_copy(node->goal_because, sizeof(node->goal_because), because);
-		node->goal_candidate[0] = '\0';
-		node->is_handed_over = false;
-		node->handover_lsn = 0;
-		node->failure.retry_ms = 0;
-	}
-	ha_yield(node, rule, because);
-}
-
-/* The goal is reached, or given up. */
-void
-ha_clear_goal(HaNode *node)
-{
-	node->goal = HA_GOAL_NONE;
-	node->goal_candidate[0] = '\0';
-	node->goal_because[0] = '\0';
-	node->is_handed_over = false;
-	node->checkpoint_asked_ms = 0;
-}
-
 /* A task that makes no sense any more is cancelled. */
 static void
 supervise_task(HaNode *node, const HaRule *rule)
@@ -169,16 +100,15 @@ ask_peers(HaNode *node, const HaRule *rule)
 	HaRacePurpose purpose = is_handover ? RACE_HANDOVER : RACE_LEADER;
 
 	/* more than its beginning: who has just that does not have the record */
-	if (is_handover && node->handover_lsn == 0 &&
-		(node->goal == HA_GOAL_SHUTDOWN || node->goal == HA_GOAL_SWITCHOVER))
+	if (is_handover && node->handover_lsn == 0 && ha_is_handing_over(node))
 		node->handover_lsn = node->postgres.checkpoint_lsn + 1;
 	if (ha_race_is_asking(node, purpose) ||
 		(is_handover && node->now_ms < node->race.started_ms + HANDOVER_ASK_MS))
 		ha_wake(node, node->race.started_ms + HANDOVER_ASK_MS);
-	else if (is_handover && node->goal_candidate[0] != '\0' && ha_race_was_hasty(node, purpose))
-		ha_ask_patiently(node, purpose, node->goal_candidate, rule->because);
+	else if (is_handover && node->goal_data.candidate[0] != '\0' && ha_race_was_hasty(node, purpose))
+		ha_ask_patiently(node, purpose, node->goal_data.candidate, rule->because);
 	else
-		ha_ask_peers(node, purpose, is_handover ? node->goal_candidate : NULL, rule->because);
+		ha_ask_peers(node, purpose, is_handover ? node->goal_data.candidate : NULL, rule->because);
 }
 
 /* Start the server as a standby, or wait for the one that is starting. */
@@ -193,74 +123,6 @@ ha_start_standby(HaNode *node, const char *rule, const char *because)
 	if (!node->origin.is_uncompared && upstream == NULL && node->successor[0] != '\0' && !node->lease.is_held)
 		upstream = cluster_find_member(&node->view, node->successor);
 	ha_start_task(node, HA_TASK_START_STANDBY, upstream, HA_STOP_FAST, rule, because);
-}
-
-static void
-finish_handover(HaNode *node, const HaRule *rule)
-{
-	const HaPeer *holder = ha_race_holder_of(node, node->handover_lsn, node->goal_candidate);
-
-	if (holder != NULL)
-		ha_name_copy(node->successor, sizeof(node->successor), holder->name);
-	node->is_handed_over = true;
-	ha_release(node, node->handover_lsn, rule->name, rule->because);
-}
-
-static void
-abort_handover(HaNode *node, const HaRule *rule)
-{
-	ha_clear_request(node, rule->because, rule->name, rule->because);
-	ha_clear_goal(node);
-	ha_wake(node, node->now_ms + 1);	/* it is down: do not wait for the reply */
-}
-
-static void
-exit_stopped(HaNode *node, const HaRule *rule)
-{
-	bool		is_stopped = node->postgres.server == HA_SERVER_STOPPED;
-	bool		is_late = node->now_ms >= node->goal_since_ms + node->settings.retry_timeout_ms +
-		HA_HANDOVER_WAIT_MS + HA_COMMAND_TIMEOUT_MS;
-
-	if (node->lease.is_giving_away && !node->dcs.is_silent && !is_late)
-		return;					/* until the store has answered */
-	if (node->lease.is_held && is_stopped && !node->dcs.is_silent && !is_late &&
-		(node->postgres.control_state == HA_CONTROL_SHUTDOWNED || node->settings.is_standby_cluster))
-	{
-		ha_release(node, node->postgres.checkpoint_lsn, rule->name,
-				   "PostgreSQL was shut down cleanly");
-		return;
-	}
-	if (!ha_is_pending(node, FOR_RELEASE))
-		ha_add(node, HA_EXIT, rule->name, "%s", rule->because)->exit_code = 0;
-}
-
-static void
-claim_initialize(HaNode *node, const HaRule *rule)
-{
-	HaAction   *action;
-
-	if (!ha_is_ready(node, FOR_INITIALIZE))
-		return;
-	action = ha_request(node, FOR_INITIALIZE, HA_CREATE_KEY, rule->name, rule->because);
-	ha_name_copy(action->key, sizeof(action->key), "initialize");
-	ha_set_text(node, action, strdup(""));
-}
-
-/* First what others wait for: the lease, and the claim (take_back_claim()). */
-static void
-give_up_bootstrap(HaNode *node, const HaRule *rule)
-{
-	int64_t		until_ms = node->goal_since_ms + node->settings.ttl_ms;
-
-	if (node->now_ms < until_ms && (node->lease.is_held || node->has_bootstrap_failed ||
-									node->is_deleting_claim || node->lease.is_giving_away))
-	{
-		ha_wake(node, until_ms);
-		if (node->lease.is_held && !node->dcs.is_silent)
-			ha_release(node, 0, rule->name, rule->because);
-		return;
-	}
-	ha_add(node, HA_EXIT, rule->name, "%s", rule->because)->exit_code = HA_EXIT_BOOTSTRAP;
 }
 
 /*
@@ -299,16 +161,6 @@ repair(HaNode *node, const HaRule *rule)
 	node->repair.next_ms = node->now_ms + pause_ms;
 	follow_nobody(node, rule);
 	ha_set_goal(node, HA_GOAL_REPAIR, rule->name, rule->because);
-}
-
-static void
-prepare(HaNode *node, const HaRule *rule)
-{
-	if (!ha_may_prepare(node))
-		return;
-	ha_set_goal(node, HA_GOAL_PREPARE, rule->name, rule->because);
-	if (node->home == HA_HOME_SUPERVISOR)
-		ha_start_task(node, HA_TASK_PREPARE, ha_remote(node), HA_STOP_FAST, rule->name, rule->because);
 }
 
 static void
@@ -376,7 +228,7 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			ha_mark_timelines(node, rule);
 			break;
 		case HA_DO_PREPARE:
-			prepare(node, rule);
+			ha_do_prepare(node, rule);
 			break;
 		case HA_DO_PROMOTE:
 			ha_promote(node, rule);
@@ -411,27 +263,27 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			follow_nobody(node, rule);
 			break;
 		case HA_DO_FINISH_HANDOVER:
-			finish_handover(node, rule);
+			ha_finish_handover(node, rule);
 			break;
 		case HA_DO_ABORT_HANDOVER:
-			abort_handover(node, rule);
+			ha_abort_handover(node, rule);
 			break;
 		case HA_DO_CLAIM_INITIALIZE:
-			claim_initialize(node, rule);
+			ha_claim_bootstrap(node, rule);
 			break;
 		case HA_DO_INITDB:
 			ha_start_task(node, HA_TASK_INITDB, NULL, HA_STOP_FAST, rule->name, rule->because);
 			break;
 		case HA_DO_POST_BOOTSTRAP:
 			/* its commits would be refused: the fence opens when the watch has told of the lease */
-			if (!node->is_post_bootstrapped && ha_sees_lease(node))
+			if (node->bootstrap == HA_BOOTSTRAP_RUNNING && ha_sees_lease(node))
 				ha_start_task(node, HA_TASK_POST_BOOTSTRAP, NULL, HA_STOP_FAST, rule->name, rule->because);
 			break;
 		case HA_DO_MOVE_ASIDE:
 			ha_start_task(node, HA_TASK_MOVE_DATA_ASIDE, NULL, HA_STOP_FAST, rule->name, rule->because);
 			break;
 		case HA_DO_GIVE_UP_BOOTSTRAP:
-			give_up_bootstrap(node, rule);
+			ha_give_up_bootstrap(node, rule);
 			break;
 		case HA_DO_CLONE:
 			ha_start_task(node, HA_TASK_BASEBACKUP, ha_clone_source(node), HA_STOP_FAST,
@@ -467,7 +319,7 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			ha_release(node, node->handover_lsn, rule->name, because);
 			break;
 		case HA_DO_EXIT_STOPPED:
-			exit_stopped(node, rule);
+			ha_exit_stopped(node, rule);
 			break;
 		case HA_DO_REFUSE:
 			refuse(node, rule);

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_rejoin.c
- *      Tests src/ha/rejoin.c and src/ha/repair.c: how a member that makes no
+ *      Tests src/ha/rejoin.c and src/ha/goal/repair.c: how a member that makes no
  *      progress is compared with the leader, and what follows from that.
  *
  *-------------------------------------------------------------------------

@@ -29,7 +29,7 @@ saves_and_loads(void **state)
 	assert_true(ha_has_lease(node));
 	assert_int_equal(node->lease.sent_ms + 28500, deadline);
 	assert_string_equal(ha_goal_name(node), "switchover");
-	assert_string_equal(node->goal_candidate, "node2");
+	assert_string_equal(node->goal_data.candidate, "node2");
 	forget();
 	now += 5;
 	tell_all();
@@ -129,15 +129,14 @@ fill(HaNode *filled)
 	filled->lease.was_down_paused = filled->lease.is_overruled = true;
 	filled->goal = HA_GOAL_DEMOTE;
 	filled->goal_since_ms = now - 15;
-	strcpy(filled->goal_candidate, "node\xc3\xa4");
+	strcpy(filled->goal_data.candidate, "node\xc3\xa4");
 	strcpy(filled->goal_because, "a \"reason\"");
-	filled->goal_from_leader = true;
+	filled->goal_data.from_leader = true;
 	strcpy(filled->successor, "node3");
 	filled->handover_lsn = 16;
 	filled->promotion.is_running = true;
 	filled->promotion.asked_ms = now - 17;
-	filled->is_bootstrapping = filled->is_post_bootstrapped = true;
-	filled->is_bootstrap_void = filled->has_bootstrap_failed = true;
+	filled->bootstrap = HA_BOOTSTRAP_VOID_RUNNING;
 	filled->needs_checkpoint = filled->request.is_running = true;
 	strcpy(filled->request.id, "18");
 	strcpy(filled->request.problem, "problem");
@@ -184,13 +183,13 @@ the_text_stays(void **state)
 		"\"goal_since_ms\": 999985, \"goal_candidate\": \"node\\u00e4\", "
 		"\"goal_because\": \"a \\\"reason\\\"\", \"successor\": \"node3\", "
 		"\"goal_from_leader\": true, \"handover_lsn\": 16, \"is_promoting\": true, "
-		"\"promote_ms\": 999983, \"is_bootstrapping\": true, \"is_post_bootstrapped\": true, "
+		"\"promote_ms\": 999983, \"is_bootstrapping\": true, \"is_post_bootstrapped\": false, "
 		"\"is_checked\": true, \"is_diverged\": true, \"has_rewind_failed\": true, "
 		"\"needs_checkpoint\": true, \"is_request_running\": true, "
 		"\"repair_next_ms\": 1000019, \"repair_failures\": 5, \"announced_role\": 1, "
 		"\"handled_request\": \"18\", \"member_text\": \"{}\", \"renewed_ms\": 999977, "
 		"\"next_id\": 22, \"is_giving_away\": false, \"request_problem\": \"problem\", "
-		"\"has_bootstrap_failed\": true, \"fence_is_never\": false, "
+		"\"has_bootstrap_failed\": false, \"fence_is_never\": false, "
 		"\"checked_with\": \"node4\", \"primary_timeline\": 4294967295, \"primary_from\": 25, "
 		"\"claimed_timeline\": 32, "
 		"\"is_uncompared\": true, \"knows_past\": true, \"has_missed_promotion\": true, "
@@ -257,12 +256,47 @@ parts_are_reset_or_kept(void **state)
 	assert_string_equal(node->request.id, "18");
 }
 
+/* Every release saves the bootstrap as four booleans, of which these are true. */
+static void
+bootstrap_is_saved_as_booleans(void **state)
+{
+	static const char *const names[] = { "is_bootstrapping", "is_post_bootstrapped",
+										 "has_bootstrap_failed", "is_bootstrap_void" };
+	static const bool flags[][4] = {
+		[HA_BOOTSTRAP_NONE] = { 0, 0, 0, 0 },		  [HA_BOOTSTRAP_RUNNING] = { 1, 0, 0, 0 },
+		[HA_BOOTSTRAP_SET_UP] = { 1, 1, 0, 0 },		  [HA_BOOTSTRAP_FAILED] = { 0, 0, 1, 0 },
+		[HA_BOOTSTRAP_VOID_RUNNING] = { 1, 0, 0, 1 }, [HA_BOOTSTRAP_VOID_CLAIMED] = { 0, 0, 1, 1 },
+		[HA_BOOTSTRAP_VOID] = { 0, 0, 0, 1 },
+	};
+
+	(void) state;
+	create(HA_HOME_SUPERVISOR);
+	for (HaBootstrap each = HA_BOOTSTRAP_NONE; each <= HA_BOOTSTRAP_VOID; each++)
+	{
+		char *saved;
+		json_t *json;
+
+		node->bootstrap = each;
+		saved = ha_node_save(node);
+		json = json_loads(saved, 0, NULL);
+		for (int i = 0; i < 4; i++)
+			assert_ptr_equal(json_object_get(json, names[i]), json_boolean(flags[each][i]));
+		assert_true(ha_node_load(node, NULL, now));
+		assert_int_equal(node->bootstrap, each);
+		node->bootstrap = each == HA_BOOTSTRAP_NONE ? HA_BOOTSTRAP_VOID : HA_BOOTSTRAP_NONE;
+		assert_true(ha_node_load(node, saved, now));
+		assert_int_equal(node->bootstrap, each);
+		json_decref(json);
+		free(saved);
+	}
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(saves_and_loads), TEST(settings_may_come_last),  TEST(hostile_batons),
-		TEST(the_text_stays),  TEST(parts_are_reset_or_kept),
+		TEST(the_text_stays),  TEST(parts_are_reset_or_kept), TEST(bootstrap_is_saved_as_booleans),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

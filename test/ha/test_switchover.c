@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_switchover.c
- *      Tests src/ha/switchover.c: what the leader, and a candidate, do with a
+ *      Tests src/ha/goal/switchover.c: what the leader, and a candidate, do with a
  *      requested switchover.
  *
  *-------------------------------------------------------------------------

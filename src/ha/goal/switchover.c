@@ -1,13 +1,39 @@
 /*-------------------------------------------------------------------------
  *
  * switchover.c
- *      What the leader does with a requested switchover or failover.
+ *      The goal of handing the leader lock over, and the requests that lead to it.
  *
  * Every request ends: it is carried out, or the key is cleared with the
  * reason in it.  Protocol: patroni/ha.py,
  * process_manual_failover_from_leader().
  *-------------------------------------------------------------------------
  */
+#ifdef HA_RULES_ONLY
+/* clang-format off */
+#define SWITCHOVER_WHILE_STOPPING \
+	{"handover-confirm-early", F(GOAL_SWITCHOVER) | F(STOPPING) | F(LEASE_MINE) | F(CLEAN), F(HANDED_OVER), HA_DO_ASK_PEERS, \
+	"the shutdown checkpoint is written, and the candidate must have all WAL"}, \
+	{"hand-over-early", F(GOAL_SWITCHOVER) | F(STOPPING) | F(LEASE_MINE) | F(CLEAN) | F(HANDED_OVER), 0, HA_DO_FINISH_HANDOVER, \
+	"the candidate has all WAL, including the shutdown checkpoint"}
+#define SWITCHOVER_WHILE_RUNNING \
+	{"stop-for-switchover", F(GOAL_SWITCHOVER) | F(RUNNING), 0, HA_DO_STOP_FAST, \
+	"a switchover is in progress"}
+#define SWITCHOVER_WHEN_STOPPED \
+	{"handover-confirm", F(GOAL_SWITCHOVER) | F(STOPPED) | F(LEASE_MINE) | F(CLEAN), F(HANDED_OVER) | F(HANDOVER_LATE), HA_DO_ASK_PEERS, \
+	"PostgreSQL is shut down, and the candidate must have all of its WAL"}, \
+	{"hand-over", F(GOAL_SWITCHOVER) | F(STOPPED) | F(LEASE_MINE) | F(CLEAN) | F(HANDED_OVER), 0, HA_DO_FINISH_HANDOVER, \
+	"the candidate has all WAL"}, \
+	{"handover-failed", F(GOAL_SWITCHOVER) | F(STOPPED) | F(LEASE_MINE), 0, HA_DO_ABORT_HANDOVER, \
+	"no candidate has all WAL, so a switchover would lose writes"}, \
+	{"follow-successor", F(GOAL_SWITCHOVER) | F(STOPPED) | F(PAUSED), F(LEASE_MINE) | F(DIVERGED), HA_DO_START_STANDBY, \
+	"the switchover is complete, although the cluster is paused"}, \
+	{"wait-for-taker", F(GOAL_SWITCHOVER) | F(STOPPED) | F(HANDED_OVER) | F(TAKER_UNPROMOTED), F(LEASE_MINE) | F(PAUSED), HA_DO_WAIT, \
+	"waiting for the new leader to be promoted: the switchover has released the leader lock"}, \
+	{"follow-taker", F(GOAL_SWITCHOVER) | F(STOPPED) | F(HANDED_OVER), F(LEASE_MINE) | F(DIVERGED), HA_DO_START_STANDBY, \
+	"the switchover is complete"}
+/* clang-format on */
+#else
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -165,14 +191,14 @@ has_candidate_replayed(HaNode *node, const HaRule *rule)
 		name_candidate(node, rule);
 		return false;
 	}
-	if (node->replay_wait_version != request->version)
+	if (node->switchover.replay_wait_version != request->version)
 	{
-		node->replay_wait_version = request->version;
-		node->replay_wait_since_ms = node->now_ms;
+		node->switchover.replay_wait_version = request->version;
+		node->switchover.replay_wait_since_ms = node->now_ms;
 		ha_log(node, 1, rule->name, "waiting for \"%.100s\" to replay %llu MB of WAL before the primary is stopped",
 			   request->candidate, (unsigned long long) (backlog >> 20));
 	}
-	if (node->now_ms < node->replay_wait_since_ms + HA_REPLAY_WAIT_MS)
+	if (node->now_ms < node->switchover.replay_wait_since_ms + HA_REPLAY_WAIT_MS)
 	{
 		if (node->now_ms >= node->race.ended_ms + HA_ASK_AGAIN_MS)
 			ha_ask_peers(node, RACE_SWITCHOVER, request->candidate, rule->because);
@@ -199,18 +225,18 @@ is_checkpointed(HaNode *node, const HaRule *rule)
 {
 	if (node->home != HA_HOME_WORKER || !node->postgres.is_observed)
 		return true;
-	if (node->checkpoint_asked_ms == 0)
+	if (node->switchover.checkpoint_asked_ms == 0)
 	{
-		node->checkpoint_asked_ms = node->now_ms;
-		node->checkpointed_ms = 0;
-		node->checkpoint_version = node->view.failover.version;
-		node->checkpoint_from = node->postgres.flush_lsn;
+		node->switchover.checkpoint_asked_ms = node->now_ms;
+		node->switchover.checkpointed_ms = 0;
+		node->switchover.checkpoint_version = node->view.failover.version;
+		node->switchover.checkpoint_from = node->postgres.flush_lsn;
 		ha_add(node, HA_CHECKPOINT, rule->name, "a checkpoint shortens the switchover");
 	}
-	if (node->postgres.checkpoint_redo >= node->checkpoint_from ||
-		node->now_ms >= node->checkpoint_asked_ms + HA_CHECKPOINT_WAIT_MS)
+	if (node->postgres.checkpoint_redo >= node->switchover.checkpoint_from ||
+		node->now_ms >= node->switchover.checkpoint_asked_ms + HA_CHECKPOINT_WAIT_MS)
 		return true;
-	ha_wake(node, node->checkpoint_asked_ms + HA_CHECKPOINT_WAIT_MS);
+	ha_wake(node, node->switchover.checkpoint_asked_ms + HA_CHECKPOINT_WAIT_MS);
 	return false;
 }
 
@@ -229,19 +255,19 @@ is_candidate_ready(HaNode *node, const HaRule *rule)
 	const HaPeer *behind = NULL;
 	char		text[HA_REASON_MAX];
 
-	if (node->checkpoint_asked_ms == 0 || node->postgres.checkpoint_redo < node->checkpoint_from)
+	if (node->switchover.checkpoint_asked_ms == 0 || node->postgres.checkpoint_redo < node->switchover.checkpoint_from)
 		return true;
-	if (node->checkpointed_ms == 0)
-		node->checkpointed_ms = node->now_ms;
+	if (node->switchover.checkpointed_ms == 0)
+		node->switchover.checkpointed_ms = node->now_ms;
 	for (int i = 0; i < race->n_asked; i++)
 		if ((wanted[0] == '\0' || strcmp(wanted, race->asked[i]) == 0) &&
 			candidate_problem(node, race->asked[i], text) == NULL &&
 			race->answers[i].checkpoint_redo != 0 &&
-			race->answers[i].checkpoint_redo < node->checkpoint_from)
+			race->answers[i].checkpoint_redo < node->switchover.checkpoint_from)
 			behind = &race->answers[i];
 	if (behind == NULL)
 		return true;
-	if (node->now_ms >= node->checkpointed_ms + HA_RESTARTPOINT_WAIT_MS)
+	if (node->now_ms >= node->switchover.checkpointed_ms + HA_RESTARTPOINT_WAIT_MS)
 	{
 		ha_log(node, 1, rule->name, "continuing the switchover without waiting for the restartpoint of \"%.100s\"",
 			   behind->name);
@@ -284,23 +310,23 @@ ha_prepare_candidate(HaNode *node)
 	if (node->home != HA_HOME_WORKER || !ha_is_running(node) || !postgres->is_observed ||
 		!postgres->is_in_recovery || !may_win_request(node))
 		return;
-	if (node->restartpoint_version != request->version)
+	if (node->switchover.restartpoint_version != request->version)
 	{
-		node->restartpoint_version = request->version;
-		node->restartpoint_since_ms = node->now_ms;
-		node->restartpoint_asked_ms = 0;
-		node->restartpoint_replayed = 0;
+		node->switchover.restartpoint_version = request->version;
+		node->switchover.restartpoint_since_ms = node->now_ms;
+		node->switchover.restartpoint_asked_ms = 0;
+		node->switchover.restartpoint_replayed = 0;
 	}
-	if (postgres->replayed_lsn == node->restartpoint_replayed ||
-		node->now_ms >= node->restartpoint_since_ms + HA_CHECKPOINT_WAIT_MS)
+	if (postgres->replayed_lsn == node->switchover.restartpoint_replayed ||
+		node->now_ms >= node->switchover.restartpoint_since_ms + HA_CHECKPOINT_WAIT_MS)
 		return;
-	if (node->now_ms < node->restartpoint_asked_ms + HA_RESTARTPOINT_RETRY_MS)
+	if (node->now_ms < node->switchover.restartpoint_asked_ms + HA_RESTARTPOINT_RETRY_MS)
 	{
-		ha_wake(node, node->restartpoint_asked_ms + HA_RESTARTPOINT_RETRY_MS);
+		ha_wake(node, node->switchover.restartpoint_asked_ms + HA_RESTARTPOINT_RETRY_MS);
 		return;
 	}
-	node->restartpoint_asked_ms = node->now_ms;
-	node->restartpoint_replayed = postgres->replayed_lsn;
+	node->switchover.restartpoint_asked_ms = node->now_ms;
+	node->switchover.restartpoint_replayed = postgres->replayed_lsn;
 	ha_add(node, HA_CHECKPOINT, "prepare",
 		   "a restartpoint shortens the promotion");
 }
@@ -317,8 +343,8 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 
 	if (ha_lease_is_over(node) || ha_is_pending(node, FOR_FAILOVER))
 		return;
-	if (node->checkpoint_version != request->version)
-		node->checkpoint_asked_ms = 0;
+	if (node->switchover.checkpoint_version != request->version)
+		node->switchover.checkpoint_asked_ms = 0;
 	if (request->schedule_is_bad)
 		refused = "scheduled_at is invalid or has no time zone";
 	else if (request->is_scheduled &&
@@ -358,7 +384,7 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 		/* again after the checkpoint: it can take longer than an answer is good for */
 		if (!ha_race_is_asked(node, RACE_SWITCHOVER))
 		{
-			if (node->checkpoint_asked_ms == 0 || is_checkpointed(node, rule))
+			if (node->switchover.checkpoint_asked_ms == 0 || is_checkpointed(node, rule))
 				ha_ask_peers(node, RACE_SWITCHOVER, request->candidate, rule->because);
 			return;
 		}
@@ -372,7 +398,7 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 	if (refused != NULL)
 	{
 		ha_clear_request(node, refused, rule->name, "the request was rejected");
-		node->checkpoint_asked_ms = 0;
+		node->switchover.checkpoint_asked_ms = 0;
 		return;
 	}
 	if ((node->settings.is_standby_cluster || request->site[0] != '\0') && request->candidate[0] == '\0')
@@ -387,13 +413,13 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 	}
 	if (!has_candidate_replayed(node, rule) || !is_checkpointed(node, rule) || !is_candidate_ready(node, rule))
 		return;
-	node->checkpoint_asked_ms = 0;
+	node->switchover.checkpoint_asked_ms = 0;
 	snprintf(because, sizeof(because), "%s to %s%.100s%s was requested",
 			 request->leader[0] ? "switchover" : "failover",
 			 request->candidate[0] ? "\"" : "", request->candidate[0] ? request->candidate : "the best candidate",
 			 request->candidate[0] ? "\"" : "");
 	ha_set_goal(node, HA_GOAL_SWITCHOVER, rule->name, because);
-	ha_name_copy(node->goal_candidate, sizeof(node->goal_candidate), request->candidate);
+	ha_name_copy(node->goal_data.candidate, sizeof(node->goal_data.candidate), request->candidate);
 }
 
 /* Should sessions that block replay on this server be terminated now? */
@@ -408,3 +434,47 @@ ha_must_replay(const HaNode *node)
 		   strcmp(node->view.failover.candidate, node->settings.name) == 0 &&
 		   !node->postgres.is_replay_held && !node->settings.is_standby_cluster;
 }
+
+/* A candidate has all WAL: release the leader lock, and follow that member. */
+void
+ha_finish_handover(HaNode *node, const HaRule *rule)
+{
+	const HaPeer *holder = ha_race_holder_of(node, node->handover_lsn, node->goal_data.candidate);
+
+	if (holder != NULL)
+		ha_name_copy(node->successor, sizeof(node->successor), holder->name);
+	node->goal_data.is_handed_over = true;
+	ha_release(node, node->handover_lsn, rule->name, rule->because);
+}
+
+/* No candidate has all WAL: reject the request, so that the primary is started again. */
+void
+ha_abort_handover(HaNode *node, const HaRule *rule)
+{
+	ha_clear_request(node, rule->because, rule->name, rule->because);
+	ha_clear_goal(node);
+	ha_wake(node, node->now_ms + 1);	/* it is down: do not wait for the reply */
+}
+
+static bool
+is_reached(const HaNode *node)
+{
+	return ha_is_running(node) && node->postgres.is_in_recovery;
+}
+
+/* A start that fails after the handover is treated as any other failed start. */
+static void
+task_ended(HaNode *node, HaTask task, HaTaskOutcome outcome)
+{
+	if (task == HA_TASK_START_STANDBY && (outcome == HA_TASK_OK || node->goal_data.is_handed_over))
+		ha_clear_goal(node);
+}
+
+const HaGoalKind ha_switchover_goal = {
+	.name = "switchover",
+	.action = "switching over",
+	.fact = HA_FACT(GOAL_SWITCHOVER),
+	.is_reached = is_reached,
+	.task_ended = task_ended,
+};
+#endif

@@ -13,6 +13,19 @@
  *  (3) While a member waits, ha_waiting_for() says for what.
  *-------------------------------------------------------------------------
  */
+#ifdef HA_RULES_ONLY
+/* clang-format off */
+#define REPAIR_WHILE_RUNNING \
+	{"stop-for-rewind", F(GOAL_REPAIR) | F(RUNNING) | F(DIVERGED), F(PAUSED), HA_DO_STOP_FAST, \
+	"this member has WAL that the leader does not have"}, \
+	{"check-stream", F(GOAL_REPAIR) | F(RUNNING), F(TASK_PAUSE), HA_DO_CHECK_DIVERGENCE, \
+	"this standby is not streaming"}
+#define REPAIR_WHILE_STARTING \
+	{"stop-starting-for-repair", F(GOAL_REPAIR) | F(STARTING), F(PAUSED), HA_DO_STOP_FAST, \
+	"its recovery cannot reach the leader's timeline"}
+/* clang-format on */
+#else
+
 #include <stdio.h>
 #include <string.h>
 
@@ -452,3 +465,43 @@ ha_waiting_for(const HaNode *node, char text[CLUSTER_PROGRESS_MAX])
 		return node->task == HA_TASK_NONE ? stopped_waits_for(node, text) : "";
 	return stalled_ms(node) >= STALL_MS ? stalled_waits_for(node, text) : "";
 }
+
+static bool
+is_reached(const HaNode *node)
+{
+	return node->postgres.server == HA_SERVER_STOPPED || node->postgres.is_streaming ||
+		   ha_is_primary(node);
+}
+
+static void
+look(HaNode *node)
+{
+	if (node->home != HA_HOME_SUPERVISOR ||
+		!(node->settings.is_paused || (node->view.is_loaded && ha_reference(node) == NULL)))
+		return;
+	ha_log(node, 1, "repair-off", "canceling the timeline check: %s",
+		   node->settings.is_paused ? "the cluster is paused"
+									: "there is no leader to compare with");
+	/* the worker's view may be newer than this one, so it may ask again soon */
+	node->repair.n_failures = 0;
+	node->repair.next_ms = node->now_ms + HA_TASK_RETRY_MIN_MS;
+	ha_clear_goal(node);
+}
+
+static void
+task_ended(HaNode *node, HaTask task, HaTaskOutcome outcome)
+{
+	if (outcome == HA_TASK_OK ? task == HA_TASK_STOP
+							  : task == HA_TASK_CHECK_DIVERGENCE && !node->repair.holds_archive)
+		ha_clear_goal(node);
+}
+
+const HaGoalKind ha_repair_goal = {
+	.name = "repair",
+	.action = "checking replication",
+	.fact = HA_FACT(GOAL_REPAIR),
+	.is_reached = is_reached,
+	.look = look,
+	.task_ended = task_ended,
+};
+#endif

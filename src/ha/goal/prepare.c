@@ -14,6 +14,14 @@
  *      for a ttl (patroni/ha.py, is_healthiest_node()).
  *-------------------------------------------------------------------------
  */
+#ifdef HA_RULES_ONLY
+/* clang-format off */
+#define PREPARE_WHILE_RUNNING \
+	{"preparing", F(GOAL_PREPARE) | F(RUNNING) | F(LEASE_MINE), 0, HA_DO_PREPARE, \
+	"this member holds the leader lock"}
+/* clang-format on */
+#else
+
 #include "ha/internal.h"
 
 /* Why this member lets others go first; "": it does not.  Static. */
@@ -78,3 +86,22 @@ ha_prepare_facts(HaNode *node)
 		facts |= HA_FACT(UNPREPARED);
 	return facts;
 }
+
+/* Begin the preparation, if the promotion is still to come. */
+void
+ha_do_prepare(HaNode *node, const HaRule *rule)
+{
+	if (!ha_may_prepare(node))
+		return;
+	ha_set_goal(node, HA_GOAL_PREPARE, rule->name, rule->because);
+	if (node->home == HA_HOME_SUPERVISOR)
+		ha_start_task(node, HA_TASK_PREPARE, ha_remote(node), HA_STOP_FAST, rule->name,
+					  rule->because);
+}
+
+const HaGoalKind ha_prepare_goal = {
+	.name = "prepare",
+	.action = "preparing the promotion",
+	.fact = HA_FACT(GOAL_PREPARE),
+};
+#endif

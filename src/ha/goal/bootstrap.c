@@ -1,0 +1,177 @@
+/*-------------------------------------------------------------------------
+ *
+ * bootstrap.c
+ *      Creates a new cluster, under a claim in the key "initialize".
+ *
+ * Its state is not an HaGoal, because a goal can be set while it is in progress.
+ *-------------------------------------------------------------------------
+ */
+#ifdef HA_RULES_ONLY
+/* clang-format off */
+#define BOOTSTRAP_WHEN_VOID \
+	{"bootstrap-void-stop", F(BOOTSTRAP_VOID) | F(RUNNING), 0, HA_DO_STOP_IMMEDIATE, \
+	"the bootstrap of the cluster failed"}, \
+	{"bootstrap-void-keep", F(BOOTSTRAP_VOID) | F(STOPPED), F(DATA_EMPTY) | F(TASK_PAUSE), HA_DO_MOVE_ASIDE, \
+	"the bootstrap failed, and its data is kept with the suffix .failed"}, \
+	{"bootstrap-void", F(BOOTSTRAP_VOID) | F(STOPPED) | F(DATA_EMPTY), 0, HA_DO_GIVE_UP_BOOTSTRAP, \
+	"the bootstrap failed and would fail again; fix the error logged above, then start the supervisor again"}
+#define BOOTSTRAP_WHILE_RUNNING \
+	{"post-bootstrap", F(BOOTSTRAPPING) | F(RUNNING) | F(PRIMARY) | F(LEASE_MINE), F(TASK_PAUSE), HA_DO_POST_BOOTSTRAP, \
+	"the new cluster is running"}, \
+	{"bootstrap-lease", F(BOOTSTRAPPING) | F(RUNNING) | F(PRIMARY) | F(LEASE_FREE), 0, HA_DO_ACQUIRE, \
+	"the new cluster is running"}, \
+	{"bootstrap-wait", F(BOOTSTRAPPING) | F(RUNNING), 0, HA_DO_WAIT, \
+	"waiting for the new cluster to accept writes"}
+#define BOOTSTRAP_WHEN_EMPTY \
+	{"clone-source", F(DATA_EMPTY) | F(BOOTSTRAPPING) | F(STANDBY_CLUSTER), 0, HA_DO_CLONE, \
+	"this member bootstraps the standby cluster"}, \
+	{"initdb", F(DATA_EMPTY) | F(BOOTSTRAPPING), 0, HA_DO_INITDB, \
+	"this member bootstraps the cluster"}
+#define BOOTSTRAP_WHEN_UNCLAIMED \
+	{"name-first", F(DATA_EMPTY) | F(LEASE_FREE) | F(MAY_BOOTSTRAP), F(INITIALIZED) | F(INITIALIZE_TAKEN) | F(NO_FAILOVER) | F(NAME_MINE), HA_DO_WAIT, \
+	"checking that the member name is unique: the cluster is not initialized"}, \
+	{"claim-bootstrap", F(DATA_EMPTY) | F(LEASE_FREE) | F(MAY_BOOTSTRAP), F(INITIALIZED) | F(INITIALIZE_TAKEN) | F(NO_FAILOVER), HA_DO_CLAIM_INITIALIZE, \
+	"the cluster is not initialized"}
+#define BOOTSTRAP_WHEN_STOPPED \
+	{"start-bootstrapped", F(BOOTSTRAPPING) | F(STOPPED), 0, HA_DO_START_PRIMARY, \
+	"the new cluster has been initialized"}
+/* clang-format on */
+#else
+
+#include <string.h>
+
+#include "ha/internal.h"
+
+static bool
+must_unclaim(const HaNode *node)
+{
+	return node->bootstrap == HA_BOOTSTRAP_FAILED || node->bootstrap == HA_BOOTSTRAP_VOID_CLAIMED;
+}
+
+static void
+unclaimed(HaNode *node)
+{
+	node->bootstrap = ha_is_bootstrap_void(node) ? HA_BOOTSTRAP_VOID : HA_BOOTSTRAP_NONE;
+}
+
+/* Create the key "initialize", unless another member has. */
+void
+ha_claim_bootstrap(HaNode *node, const HaRule *rule)
+{
+	HaAction *action;
+
+	if (!ha_is_ready(node, FOR_INITIALIZE))
+		return;
+	action = ha_request(node, FOR_INITIALIZE, HA_CREATE_KEY, rule->name, rule->because);
+	ha_name_copy(action->key, sizeof(action->key), "initialize");
+	ha_set_text(node, action, strdup(""));
+}
+
+/* In each step: delete the claim of a failed bootstrap, as other members wait for that. */
+void
+ha_bootstrap_look(HaNode *node)
+{
+	bool is_initialized = node->view.system_identifier[0] != '\0';
+
+	if (!must_unclaim(node) || !node->view.is_loaded)
+		return;
+	/* the state must last until the reply to a deletion, which would be taken for a claim */
+	if (is_initialized && !ha_is_pending(node, FOR_INITIALIZE))
+		unclaimed(node);
+	else if (ha_is_ready(node, FOR_INITIALIZE) && !is_initialized)
+	{
+		HaAction *action = ha_request(node, FOR_INITIALIZE, HA_DELETE_KEY, "bootstrap-failed",
+									  "the bootstrap failed: another member can try");
+
+		ha_name_copy(action->key, sizeof(action->key), "initialize");
+	}
+}
+
+/* The DCS has replied to a request for the key "initialize". */
+void
+ha_bootstrap_replied(HaNode *node, const HaReply *reply)
+{
+	HaOutcome outcome = reply->outcome;
+
+	if (must_unclaim(node) && (outcome == HA_OUTCOME_DONE || outcome == HA_OUTCOME_LOST_RACE))
+		unclaimed(node);
+	else if (node->bootstrap == HA_BOOTSTRAP_NONE && outcome == HA_OUTCOME_DONE &&
+			 node->postgres.data == HA_DATA_EMPTY && node->view.system_identifier[0] == '\0')
+		node->bootstrap = HA_BOOTSTRAP_RUNNING;
+}
+
+/* A task has ended.  One that is impossible would fail again, so the bootstrap is void. */
+void
+ha_bootstrap_task_ended(HaNode *node, HaTask task, HaTaskOutcome outcome)
+{
+	bool is_ok = outcome == HA_TASK_OK;
+
+	/* the base backup of a standby cluster's source needs no further setup */
+	if (task == HA_TASK_BASEBACKUP && ha_is_bootstrapping(node))
+		node->bootstrap = is_ok ? HA_BOOTSTRAP_NONE : HA_BOOTSTRAP_FAILED;
+	else if (task == HA_TASK_POST_BOOTSTRAP && is_ok)
+		node->bootstrap = HA_BOOTSTRAP_SET_UP;
+	else if (task == HA_TASK_POST_BOOTSTRAP && outcome == HA_TASK_IMPOSSIBLE)
+	{
+		node->bootstrap = HA_BOOTSTRAP_VOID_RUNNING;
+		node->failure.retry_ms = 0;
+	}
+	else if ((task == HA_TASK_INITDB && outcome == HA_TASK_IMPOSSIBLE) ||
+			 (task == HA_TASK_MOVE_DATA_ASIDE && is_ok))
+	{
+		node->bootstrap = HA_BOOTSTRAP_VOID_CLAIMED;
+		node->failure.retry_ms = 0;
+		node->goal_since_ms = node->now_ms;
+	}
+	else if (task == HA_TASK_INITDB && !is_ok)
+		node->bootstrap = HA_BOOTSTRAP_FAILED;
+}
+
+/* Exit when the lease and the claim are released, or after one ttl. */
+void
+ha_give_up_bootstrap(HaNode *node, const HaRule *rule)
+{
+	int64_t until_ms = node->goal_since_ms + node->settings.ttl_ms;
+
+	if (node->now_ms < until_ms &&
+		(node->lease.is_held || must_unclaim(node) || node->lease.is_giving_away))
+	{
+		ha_wake(node, until_ms);
+		if (node->lease.is_held && !node->dcs.is_silent)
+			ha_release(node, 0, rule->name, rule->because);
+		return;
+	}
+	ha_add(node, HA_EXIT, rule->name, "%s", rule->because)->exit_code = HA_EXIT_BOOTSTRAP;
+}
+
+/* Add the state to "saved", as the booleans that every release reads.  False: out of memory. */
+bool
+ha_bootstrap_save(const HaNode *node, json_t *saved)
+{
+	json_t *flags = json_pack("{s:b, s:b, s:b, s:b}", "is_bootstrapping", ha_is_bootstrapping(node),
+							  "is_post_bootstrapped", node->bootstrap == HA_BOOTSTRAP_SET_UP,
+							  "is_bootstrap_void", ha_is_bootstrap_void(node),
+							  "has_bootstrap_failed", must_unclaim(node));
+
+	return json_object_update_new(saved, flags) == 0;
+}
+
+/* The reverse of ha_bootstrap_save(); NULL leaves the state as it is. */
+void
+ha_bootstrap_load(HaNode *node, const json_t *saved)
+{
+	bool is_void = json_is_true(json_object_get(saved, "is_bootstrap_void"));
+	bool is_set_up = json_is_true(json_object_get(saved, "is_post_bootstrapped"));
+
+	if (saved == NULL)
+		return;
+	if (json_is_true(json_object_get(saved, "is_bootstrapping")))
+		node->bootstrap = is_void	  ? HA_BOOTSTRAP_VOID_RUNNING
+						  : is_set_up ? HA_BOOTSTRAP_SET_UP
+									  : HA_BOOTSTRAP_RUNNING;
+	else if (json_is_true(json_object_get(saved, "has_bootstrap_failed")))
+		node->bootstrap = is_void ? HA_BOOTSTRAP_VOID_CLAIMED : HA_BOOTSTRAP_FAILED;
+	else
+		node->bootstrap = is_void ? HA_BOOTSTRAP_VOID : HA_BOOTSTRAP_NONE;
+}
+#endif

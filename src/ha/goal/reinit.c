@@ -1,0 +1,89 @@
+/*-------------------------------------------------------------------------
+ *
+ * reinit.c
+ *      The goal of replacing the data directory with a new base backup.
+ *-------------------------------------------------------------------------
+ */
+#ifdef HA_RULES_ONLY
+/* clang-format off */
+#define REINIT_WHILE_RUNNING \
+	{"stop-for-reinit", F(GOAL_REINIT) | F(RUNNING), 0, HA_DO_STOP_IMMEDIATE, \
+	"this member is being reinitialized"}
+#define REINIT_WHILE_STARTING \
+	{"stop-starting-for-reinit", F(GOAL_REINIT) | F(STARTING), 0, HA_DO_STOP_IMMEDIATE, \
+	"this member is being reinitialized"}
+#define REINIT_WHEN_EMPTY \
+	{"clone-for-reinit", F(GOAL_REINIT) | F(DATA_EMPTY) | F(PAUSED) | F(LEASE_OTHER) | F(INITIALIZED) | F(CLONE_SOURCE), F(TASK_PAUSE) | F(STORE_SILENT), HA_DO_CLONE, \
+	"this member is being reinitialized, which continues while the cluster is paused"}
+#define REINIT_WHEN_STOPPED \
+	{"release-for-reinit", F(GOAL_REINIT) | F(STOPPED) | F(LEASE_MINE), 0, HA_DO_RELEASE, \
+	"this member is being reinitialized from another leader"}, \
+	{"remove-for-reinit", F(GOAL_REINIT) | F(STOPPED) | F(LEASE_OTHER), F(LEADER_CHECKPOINT_PENDING) | F(STORE_SILENT), HA_DO_REMOVE_DATA, \
+	"this member is being reinitialized"}, \
+	{"reinit-wait", F(GOAL_REINIT) | F(STOPPED), 0, HA_DO_WAIT, \
+	"waiting for a primary to clone: this member is being reinitialized"}
+/* clang-format on */
+#else
+
+#include <stdio.h>
+
+#include "ha/internal.h"
+
+/* Nothing was removed, so PostgreSQL is started again at once on the old data. */
+void
+ha_reinit_off(HaNode *node, const char *why)
+{
+	char result[HA_REASON_MAX];
+
+	snprintf(result, sizeof(result), "not reinitialized: %.200s", why);
+	ha_log(node, 2, "reinit-off", "%s", result);
+	ha_clear_goal(node);
+	node->failure.retry_ms = 0;
+	if (node->settings.is_paused)
+		ha_set_goal(node, HA_GOAL_RESTART, "reinit-off", "its data directory is unchanged");
+	if (node->request.is_running)
+		ha_finish_member_request(node, false, result);
+}
+
+/* Wait for a leader for one ttl. */
+static void
+look(HaNode *node)
+{
+	int64_t until_ms = node->lease.free_since_ms + node->settings.ttl_ms;
+
+	if (node->home != HA_HOME_SUPERVISOR || !node->view.is_loaded || node->dcs.is_silent ||
+		node->view.has_leader || node->lease.free_since_ms == 0 ||
+		node->postgres.server != HA_SERVER_STOPPED || node->postgres.data == HA_DATA_EMPTY)
+		return;
+	if (node->now_ms < until_ms)
+		ha_wake(node, until_ms);
+	else
+		ha_reinit_off(node, "there is no leader to clone");
+}
+
+/* The removal fails while there is no server to clone; it is retried for a limited time. */
+static void
+task_ended(HaNode *node, HaTask task, HaTaskOutcome outcome)
+{
+	bool is_late = node->now_ms >= node->goal_since_ms + HA_REINIT_PATIENCE_MS;
+
+	if (task == HA_TASK_BASEBACKUP && outcome == HA_TASK_OK)
+	{
+		ha_clear_goal(node);
+		if (node->settings.is_paused)
+			ha_set_goal(node, HA_GOAL_RESTART, "reinitialized",
+						"the clone is complete, and is started although the cluster is paused");
+	}
+	else if (task == HA_TASK_REMOVE_DATA && node->postgres.data != HA_DATA_EMPTY &&
+			 (outcome == HA_TASK_IMPOSSIBLE || (outcome == HA_TASK_FAILED && is_late)))
+		ha_reinit_off(node, node->run.error);
+}
+
+const HaGoalKind ha_reinit_goal = {
+	.name = "reinitialize",
+	.action = "reinitializing",
+	.fact = HA_FACT(GOAL_REINIT),
+	.look = look,
+	.task_ended = task_ended,
+};
+#endif
