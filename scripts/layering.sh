@@ -72,7 +72,7 @@ only_in() {
 	shift
 	for part in "$@"; do
 		field="node->$part([.][][a-z0-9_.]+)?"
-		if grep -nE "$field *([-+*/|&]?=([^=]|\$)|[+][+]|--)|([^&]&|[+][+]|--|mem(set|cpy|move)[(])$field([^a-z_]|\$)" src/ha/*.c |
+		if grep -nE "$field *([-+*/|&]?=([^=]|\$)|[+][+]|--)|([^&]&|[+][+]|--|mem(set|cpy|move)[(])$field([^a-z_]|\$)" src/ha/*.c src/ha/goal/*.c |
 			grep -v "^$owner:"; then
 			echo "only $owner may change node->$part"
 			failed=$((failed + 1))

@@ -389,11 +389,10 @@ act_carry_out(void *context, const HaAction *action)
 				warn("reload the server", &error);
 			break;
 		case HA_START_TASK:
-			if (!bouncers_pause_first(supervisor->bouncers, action))
-				act_start_task(supervisor, action);
+			participants_start_task(supervisor, action);
 			break;
 		case HA_CANCEL_TASK:
-			if (!bouncers_cancel(supervisor->bouncers))
+			if (!participants_cancel(supervisor))
 				task_cancel(supervisor->tasks);
 			break;
 		case HA_CALLBACK:

@@ -114,7 +114,6 @@ struct Bouncers
 	int64_t deadline_ms; /* of the phase */
 	uint64_t mark_id;	 /* of the request that writes the key */
 	uint64_t last_id;
-	HaAction put_off; /* the stop that waits, in all phases but the first two */
 
 	/* the key as it was seen last */
 	uint64_t mark_version;	/* 0: there is none */
@@ -502,12 +501,8 @@ is_overdue(const Bouncers *bouncers)
 static void
 go_on(Bouncers *bouncers)
 {
-	Supervisor *supervisor = bouncers->supervisor;
-
-	bouncers->phase = PHASE_NONE;
-	bouncers->mark_id = 0;
-	if (host_is_driving(supervisor->host))
-		act_start_task(supervisor, &bouncers->put_off);
+	bouncers_cancel(bouncers->supervisor);
+	participants_continue(bouncers->supervisor);
 }
 
 static void
@@ -690,30 +685,25 @@ end_looking(Bouncers *bouncers)
 
 /* See pgbouncer.h. */
 bool
-bouncers_pause_first(Bouncers *bouncers, const HaAction *action)
+bouncers_pause_first(Supervisor *supervisor)
 {
-	if (bouncers == NULL || bouncers->n_targets == 0 || action->task != HA_TASK_STOP ||
-		strcmp(ha_goal_name(host_node(bouncers->supervisor->host)), "switchover") != 0 ||
-		postmaster_pid(bouncers->supervisor->postmaster) == 0)
+	Bouncers *bouncers = supervisor->bouncers;
+
+	if (bouncers == NULL || bouncers->n_targets == 0 ||
+		strcmp(ha_goal_name(host_node(supervisor->host)), "switchover") != 0 ||
+		postmaster_pid(supervisor->postmaster) == 0)
 		return false;
 	look_at_mark(bouncers);
-	bouncers->put_off = *action;
-	bouncers->put_off.text = NULL;
 	begin_looking(bouncers, PHASE_LOOKING);
 	return true;
 }
 
 /* See pgbouncer.h; what is paused already is resumed as always. */
-bool
-bouncers_cancel(Bouncers *bouncers)
+void
+bouncers_cancel(Supervisor *supervisor)
 {
-	if (bouncers == NULL || bouncers->phase <= PHASE_CHECKING)
-		return false;
-	bouncers->phase = PHASE_NONE;
-	bouncers->mark_id = 0;
-	host_task_done(bouncers->supervisor->host, bouncers->put_off.task, bouncers->put_off.task_id,
-				   HA_TASK_CANCELLED, HA_DIVERGENCE_UNKNOWN, 0, NULL);
-	return true;
+	supervisor->bouncers->phase = PHASE_NONE;
+	supervisor->bouncers->mark_id = 0;
 }
 
 static void
@@ -1112,9 +1102,10 @@ look_at_leader(Bouncers *bouncers, const Settings *settings)
 }
 
 void
-bouncers_turn(Bouncers *bouncers)
+bouncers_turn(Supervisor *supervisor)
 {
-	const Settings *settings = host_settings(bouncers->supervisor->host);
+	Bouncers *bouncers = supervisor->bouncers;
+	const Settings *settings = host_settings(supervisor->host);
 
 	if (bouncers->is_outdated && bouncers->phase <= PHASE_CHECKING && settings != NULL)
 		configure(bouncers, settings);

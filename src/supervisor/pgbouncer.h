@@ -8,7 +8,7 @@
 #ifndef PATRONI_SUPERVISOR_PGBOUNCER_H
 #define PATRONI_SUPERVISOR_PGBOUNCER_H
 
-#include "ha/ha.h"
+#include <stdbool.h>
 
 typedef struct Bouncers Bouncers;
 
@@ -18,12 +18,10 @@ extern Bouncers *bouncers_create(struct Supervisor *supervisor); /* NULL: no mem
 extern void bouncers_free(Bouncers *bouncers);					 /* NULL is fine */
 /* The settings may have changed. */
 extern void bouncers_configure(Bouncers *bouncers);
-/* After each event. */
-extern void bouncers_turn(Bouncers *bouncers);
-/* True: the task is started when the PgBouncers are paused; false: start it now. */
-extern bool bouncers_pause_first(Bouncers *bouncers, const HaAction *action);
-/* True: the task had not begun, and will not. */
-extern bool bouncers_cancel(Bouncers *bouncers);
-/* True: it was the answer to a request of ours. */
+
+/* The functions of a Participant (participants.c). */
+extern bool bouncers_pause_first(struct Supervisor *supervisor);
+extern void bouncers_cancel(struct Supervisor *supervisor);
+extern void bouncers_turn(struct Supervisor *supervisor);
 
 #endif /* PATRONI_SUPERVISOR_PGBOUNCER_H */

@@ -572,10 +572,9 @@ turn(Supervisor *supervisor)
 	supervisor_end_turn(&supervisor->end, supervisor->stop != STOP_NOT);
 	(void) act_keep_watchdog(supervisor);
 	files_turn(supervisor);
-	bouncers_turn(supervisor->bouncers);
 	takeovers_look(&supervisor->takeovers, host_view(supervisor->host), clock_now_ms(),
 				   clock_wall_ms());
-	leader_log_turn(supervisor);
+	participants_turn(supervisor);
 	overview_sample(supervisor);
 	survey_turn(supervisor->survey);
 	arm_check(supervisor, false);

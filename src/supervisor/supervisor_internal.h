@@ -29,6 +29,7 @@
 #include "supervisor/built_in_dcs.h"
 #include "supervisor/callback.h"
 #include "supervisor/leader_log.h"
+#include "supervisor/participants.h"
 #include "supervisor/pgbouncer.h"
 #include "supervisor/postmaster.h"
 #include "supervisor/probe.h"
@@ -117,6 +118,7 @@ typedef struct Supervisor
 
 	Takeovers takeovers; /* changes of the leader, as seen here */
 	LeaderLog leader_log;
+	DelayedStop delayed_stop;
 	Samples samples;
 
 	/* reload */
