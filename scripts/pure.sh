@@ -9,7 +9,7 @@ shift
 failed=0 passed=0
 
 # memory, text (but not as a locale has it), sorting, jansson's JSON (no file functions), each other
-allowed='^(malloc|calloc|realloc|reallocarray|free|mem[a-z]+|__mem[a-z]+_chk|str[a-z]+|strtok_r|__str[a-z]+_chk|stp[n]?cpy|__isoc[0-9]+_[a-z]+|sn?printf|vsn?printf|__v?snprintf_chk|sscanf|qsort|bsearch|abs|labs|llabs|__errno_location|__stack_chk_fail|__assert_fail|abort|timegm|gmtime_r|json_[a-z0-9_]+|_GLOBAL_OFFSET_TABLE_|inet_[pn]to[pn]|error_[a-z]+)$'
+allowed='^(malloc|calloc|realloc|reallocarray|free|mem[a-z]+|__mem[a-z]+_chk|str[a-z]+|strtok_r|__str[a-z]+_chk|stp[n]?cpy|__isoc[0-9]+_[a-z]+|sn?printf|vsn?printf|__v?snprintf_chk|sscanf|qsort|bsearch|abs|labs|llabs|__errno_location|__stack_chk_fail|__assert_fail|abort|timegm|gmtime_r|json_[a-z0-9_]+|_GLOBAL_OFFSET_TABLE_|inet_[pn]to[pn]|error_[a-z]+|address_[a-z_]+)$'
 forbidden='^json_(load_file|loadf|loadfd|dump_file|dumpf|dumpfd|load_callback)$|^strerror|^strftime_l$|^str(n?casecmp|coll|xfrm|tod)(_l)?$'
 
 defined=$(mktemp) && undefined=$(mktemp) || exit 1
@@ -33,8 +33,8 @@ alone=$(mktemp -d) || exit 1
 trap 'rm -rf "$alone" "$defined" "$undefined"' EXIT
 mkdir -p "$alone/src"
 cp -r src/ha src/cluster "$alone/src"
-# the way to report errors, and a hash; neither allocates or calls anything
-mkdir "$alone/src/base" && cp src/base/error.h src/base/hash.h "$alone/src/base"
+# error reports, a hash and the parser of addresses; none allocates or makes a system call
+mkdir "$alone/src/base" && cp src/base/address.h src/base/error.h src/base/hash.h "$alone/src/base"
 for source in "$@"; do
 	if (cd "$alone" && ${CC:-gcc} -std=gnu11 -D_GNU_SOURCE -Wall -Wextra -Isrc -fsyntax-only -H "$source") \
 		2> "$alone/headers"; then

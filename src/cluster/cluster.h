@@ -43,6 +43,9 @@
 
 typedef uint64_t Lsn;				/* WAL position in bytes; 0 = unknown */
 
+/* The arguments for the format "%X/%X". */
+#define LSN_ARGS(lsn) (unsigned) ((lsn) >> 32), (unsigned) (lsn)
+
 /* What a member says it is doing.  Texts: member_state_name(). */
 typedef enum MemberState
 {

@@ -15,6 +15,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/address.h"
+
 #define lengthof(array) (sizeof(array) / sizeof((array)[0]))
 
 /* Patroni 4.1, patroni/postgresql/misc.py, PostgresqlState; in the order of MemberState. */
@@ -166,50 +168,16 @@ member_slot_name(const char *member_name, char slot_name[64])
 bool
 member_host_port(const Member *member, char host[256], int *port)
 {
-	const char *start = strstr(member->conn_url, "://");
-	const char *end;
-	const char *host_end;
-	const char *digits = NULL;
-	int			number = 0;
+	HostPort	address;
 
 	host[0] = '\0';
 	*port = 0;
-	if (start == NULL)
+	if (!address_of_url(member->conn_url, &address) || address.host_length > 255 || address.port < 0)
 		return false;
-	start += 3;
-	end = start + strcspn(start, "/?#");
-	for (const char *at = end; at > start; at--)
-		if (at[-1] == '@')
-		{
-			start = at;
-			break;
-		}
-	if (start < end && *start == '[')
-	{
-		start++;
-		host_end = memchr(start, ']', (size_t) (end - start));
-		if (host_end == NULL || (host_end + 1 < end && host_end[1] != ':'))
-			return false;
-		digits = host_end + 1 < end ? host_end + 2 : NULL;
-	}
-	else
-	{
-		host_end = memchr(start, ':', (size_t) (end - start));
-		digits = host_end == NULL ? NULL : host_end + 1;
-		if (host_end == NULL)
-			host_end = end;
-	}
-	if (host_end == start || host_end - start > 255)
-		return false;
-	for (; digits != NULL && digits < end; digits++)
-	{
-		if (*digits < '0' || *digits > '9' || (number = number * 10 + (*digits - '0')) > 65535)
-			return false;
-	}
-	for (; start < host_end; start++)
-		*host++ = *start >= 'A' && *start <= 'Z' ? (char) (*start + 32) : *start;
-	*host = '\0';
-	*port = number == 0 ? 5432 : number;
+	for (size_t i = 0; i < address.host_length; i++)
+		host[i] = ascii_lower(address.host[i]);
+	host[address.host_length] = '\0';
+	*port = address.port == 0 ? 5432 : address.port;
 	return true;
 }
 

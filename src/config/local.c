@@ -17,6 +17,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file.h"
+
 /* The whole of a regular file, malloc'ed and NUL-terminated; bounded. */
 char *
 config_read_file(const char *path, size_t *length, ConfigProblems *problems)
@@ -24,43 +26,19 @@ config_read_file(const char *path, size_t *length, ConfigProblems *problems)
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	struct stat status;
 	char *text = NULL;
-	size_t used = 0;
 
+	*length = 0;
 	if (fd < 0 || fstat(fd, &status) != 0)
-	{
 		problem_at(problems, true, path, "", "could not open the file: %s", strerror(errno));
-		if (fd >= 0)
-			close(fd);
-		return NULL;
-	}
-	if (!S_ISREG(status.st_mode))
+	else if (!S_ISREG(status.st_mode))
 		problem_at(problems, true, path, "", "it is not a regular file");
 	else if (status.st_size > CONFIG_FILE_SIZE_MAX)
 		problem_at(problems, true, path, "", "the file is longer than %d bytes",
 		           CONFIG_FILE_SIZE_MAX);
-	else
-		text = malloc(CONFIG_FILE_SIZE_MAX + 1);
-	while (text != NULL)
-	{
-		ssize_t n = read(fd, text + used, CONFIG_FILE_SIZE_MAX - used);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n < 0)
-		{
-			problem_at(problems, true, path, "", "could not read the file: %s", strerror(errno));
-			free(text);
-			text = NULL;
-			break;
-		}
-		if (n == 0)
-			break;
-		used += (size_t) n;
-	}
-	close(fd);
-	if (text != NULL)
-		text[used] = '\0';
-	*length = used;
+	else if ((text = file_read_fd(fd, CONFIG_FILE_SIZE_MAX, length)) == NULL)
+		problem_at(problems, true, path, "", "could not read the file: %s", strerror(errno));
+	if (fd >= 0)
+		close(fd);
 	return text;
 }
 

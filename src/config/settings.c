@@ -20,6 +20,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/address.h"
+
 #define TTL_OF_PATRONI   20
 
 /*
@@ -401,28 +403,21 @@ merge_identity(Merge *merge, const json_t *document)
 bool
 split_address(const char *text, char *host, size_t size, int *port, int otherwise)
 {
-	const char *colon = strrchr(text, ':');
-	const char *bracket = strrchr(text, ']');
-	size_t n = strlen(text);
+	HostPort address;
 	size_t used = 0;
-	int64_t number = otherwise;
+	int number = otherwise;
 
-	if (colon != NULL && bracket != NULL && colon < bracket)
-		colon = NULL; /* inside the brackets */
+	/* A list may have several pairs of brackets; all are removed below. */
+	(void) address_split(text, strlen(text), &address);
 	/* More than one colon, no brackets, no list: a bare IPv6 address. */
-	if (colon != NULL && bracket == NULL && strchr(text, ',') == NULL &&
-	    memchr(text, ':', (size_t) (colon - text)) != NULL)
-		colon = NULL;
-	if (colon != NULL)
-	{
-		if (strspn(colon + 1, "0123456789") != strlen(colon + 1) ||
-		    !text_to_int(colon + 1, NULL, &number) || colon[1] == '0')
-			return false;
-		n = (size_t) (colon - text);
-	}
+	if (strpbrk(text, "],") == NULL && strchr(text, ':') != strrchr(text, ':'))
+		address.host_length = strlen(text);
+	else if (address.port_text != NULL)
+		number = address.port_text[0] == '0' ? 0 : address.port;
 	if (number < 1 || number > 65535)
 		return false;
-	for (size_t i = 0; i < n; i++)
+	text = address.host;
+	for (size_t i = 0; i < address.host_length; i++)
 		if (text[i] != '[' && text[i] != ']' && text[i] != ' ')
 		{
 			if (used + 1 >= size)
@@ -430,7 +425,7 @@ split_address(const char *text, char *host, size_t size, int *port, int otherwis
 			host[used++] = text[i];
 		}
 	host[used] = '\0';
-	*port = (int) number;
+	*port = number;
 	return used > 0;
 }
 

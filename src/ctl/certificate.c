@@ -20,7 +20,6 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <libgen.h>
 #include <netdb.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -138,31 +137,17 @@ static bool
 write_pem(const char *path, X509 *certificate, EVP_PKEY *key, const struct passwd *owner,
 		  Error *error)
 {
-	char temporary[PATH_MAX + 32];
-	FILE *file;
-	int fd;
-	bool ok;
+	NewFile file = { .path = path, .mode = key != NULL ? 0600 : 0644, .owner = owner };
+	BIO *pem = BIO_new(BIO_s_secmem());
+	bool ok = (pem != NULL && (certificate == NULL || PEM_write_bio_X509(pem, certificate)) &&
+			   (key == NULL || PEM_write_bio_PrivateKey(pem, key, NULL, NULL, 0, NULL, NULL))) ||
+			  error_set(error, "could not write file \"%s\": out of memory", path);
 
-	snprintf(temporary, sizeof(temporary), "%s.XXXXXX", path);
-	fd = mkstemp(temporary);
-	if (fd < 0)
-		return error_set(error, "could not create file \"%s\": %s", path, strerror(errno));
-	file = fdopen(fd, "w");
-	ok = file != NULL && (certificate == NULL || PEM_write_X509(file, certificate)) &&
-		 (key == NULL || PEM_write_PrivateKey(file, key, NULL, NULL, 0, NULL, NULL)) &&
-		 fflush(file) == 0 && fchmod(fd, key != NULL ? 0600 : 0644) == 0 &&
-		 (owner == NULL || fchown(fd, owner->pw_uid, owner->pw_gid) == 0) && fsync(fd) == 0 &&
-		 rename(temporary, path) == 0;
-	if (!ok)
-	{
-		error_set(error, "could not write file \"%s\": %s", path, strerror(errno));
-		unlink(temporary);
-	}
-	if (file != NULL)
-		fclose(file);
-	else
-		close(fd);
-	return ok && directory_sync(dirname(temporary), error);
+	if (ok)
+		file.length = (size_t) BIO_get_mem_data(pem, &file.content);
+	ok = ok && file_write(&file, error);
+	BIO_free(pem);
+	return ok;
 }
 
 /* ---------------------------------------------------------------- names */

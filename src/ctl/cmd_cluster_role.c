@@ -19,8 +19,6 @@
 #define POLL_S		  1
 #define PUBLISH_POLLS 15 /* for what the leader publishes soon after the change */
 
-#define LSN_ARGS(lsn) (unsigned) ((lsn) >> 32), (unsigned) (lsn)
-
 /* The leader's WAL. */
 typedef struct Position
 {

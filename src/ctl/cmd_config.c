@@ -17,6 +17,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/file.h"
+
 #define TEXT_SIZE_MAX (1024 * 1024)
 
 int
@@ -44,17 +46,10 @@ read_whole(const char *path, size_t *length, Error *error)
 		error_set(error, "could not open the file \"%s\": %s", path, strerror(errno));
 		return NULL;
 	}
-	text = malloc(TEXT_SIZE_MAX + 2);
-	*length = text == NULL ? 0 : fread(text, 1, TEXT_SIZE_MAX + 1, file);
-	if (text == NULL || ferror(file) || *length > TEXT_SIZE_MAX)
-	{
+	text = file_read_fd(fileno(file), TEXT_SIZE_MAX, length);
+	if (text == NULL)
 		error_set(error, "could not read the file \"%s\", or it is longer than %d bytes", path,
 				  TEXT_SIZE_MAX);
-		free(text);
-		text = NULL;
-	}
-	else
-		text[*length] = '\0';
 	if (file != stdin)
 		fclose(file);
 	return text;

@@ -27,6 +27,7 @@
 #include <sys/timex.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "cluster/ascii.h"
 #include "cluster/text.h"
 #include "config/own_store.h"
@@ -128,28 +129,21 @@ create_shared_certificate(const Setup *setup)
 					  setup->shared_certificate);
 }
 
-/* link() does not replace a file that has appeared in the meantime. */
+/* A file that has appeared in the meantime is not replaced. */
 static bool
 write_file(const char *path, const Sample *sample)
 {
-	char temporary[PATH_MAX + 16];
-	FILE *out;
-	int fd;
-	bool ok;
+	NewFile file = { .path = path, .mode = 0600, .is_exclusive = true };
+	char *text = NULL;
+	FILE *out = open_memstream(&text, &file.length);
+	bool ok = out != NULL && sample_write(out, sample);
+	Error error;
 
-	snprintf(temporary, sizeof(temporary), "%s.XXXXXX", path);
-	fd = mkstemp(temporary);
-	if (fd < 0)
-		return ctl_refuse("could not create file \"%s\": %s", path, strerror(errno));
-	out = fdopen(fd, "w");
-	ok = (out != NULL && sample_write(out, sample) && fsync(fd) == 0 &&
-		  link(temporary, path) == 0) ||
-		 ctl_refuse("could not write file \"%s\": %s", path, strerror(errno));
-	if (out != NULL)
-		fclose(out);
-	else
-		close(fd);
-	unlink(temporary);
+	if (out == NULL || fclose(out) != 0 || !ok)
+		ok = error_set(&error, "could not write file \"%s\": %s", path, strerror(errno));
+	file.content = text;
+	ok = (ok && file_write(&file, &error)) || ctl_refuse("%s", error.message);
+	free(text);
 	return ok;
 }
 

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "ctl/node_file.h"
 
 extern char **environ;
@@ -71,7 +72,8 @@ take_dcs_url(Ctl *ctl, const char *url)
 	char address[300];
 	const char *p = url;
 	size_t length;
-	int port = 0;
+	HostPort given;
+	int port;
 	size_t store_index = N_STORES;
 
 	if (separator != NULL)
@@ -82,24 +84,13 @@ take_dcs_url(Ctl *ctl, const char *url)
 		snprintf(scheme, sizeof(scheme), "%.*s", (int) length, url);
 		p = separator + 2;
 	}
-	if (*p == '[')
-	{
-		length = strcspn(++p, "]");
-		snprintf(host, sizeof(host), "%.*s", (int) length, p);
-		p += length + (p[length] == ']');
-	}
-	else
-	{
-		length = strcspn(p, ":/");
-		snprintf(host, sizeof(host), "%.*s", (int) length, p);
-		p += length;
-	}
-	if (*p == ':')
-	{
-		port = (int) strtol(p + 1, (char **) &p, 10);
-		if (port <= 0 || port > 65535)
-			return ctl_fail("Invalid port in the dcs url: %s", url);
-	}
+	length = strcspn(p, ",/");
+	if (!address_split(p, length, &given) || (given.port_text != NULL && given.port <= 0) ||
+		(*p != '[' && memchr(p, ':', given.host_length) != NULL))
+		return ctl_fail("Invalid port in the dcs url: %s", url);
+	snprintf(host, sizeof(host), "%.*s", (int) given.host_length, given.host);
+	port = given.port;
+	p += length;
 	for (size_t i = 0; i < N_STORES && store_index == N_STORES; i++)
 		if (scheme[0] != '\0' ? strcmp(scheme, stores[i].section) == 0 : stores[i].port == port)
 			store_index = i;

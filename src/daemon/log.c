@@ -11,7 +11,7 @@
  *
  * Nothing here waits: what nobody reads is lost, and counted.
  *
- * Everything passes through log_redact() first: no message of
+ * Everything passes through redact_text() first: no message of
  * any part of the program shows a password or a token, also if that part
  * forgot that its text holds one.
  *-------------------------------------------------------------------------
@@ -29,13 +29,12 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/redact.h"
 #include "cluster/ascii.h"
 #include "cluster/text.h"
 #include "node/log_relay.h"
 #include "daemon/log_file.h"
 #include "daemon/log_style.h"
-
-#define HIDDEN "***"
 
 #define RESTART_MS 10000 /* the process that writes the file is begun that often at most */
 
@@ -131,126 +130,6 @@ log_configure(const json_t *section)
 		open_file();
 }
 
-/*
- * Is there a word at "text" whose value is a secret?  Returns the length of
- * the word, else 0.  "password" also stands for sslpassword, PGPASSWORD, ...:
- * the scan comes by at every character.
- */
-static size_t
-secret_word(const char *text)
-{
-	static const char *const words[] = {
-		"password", "passwd", "token", "authorization", "secret", "auth_data",
-	};
-
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-	{
-		size_t length = strlen(words[i]);
-
-		if (ascii_is_same_part(text, words[i], length))
-			return length;
-	}
-	return 0;
-}
-
-/*
- * The value that follows a secret word: "=", ":" or both with blanks and
- * quotes around.  Sets *start to where it begins and returns its length; 0
- * when the word is just a word of a sentence.
- */
-static size_t
-secret_value(const char *text, size_t *start)
-{
-	size_t at = 0;
-	size_t end;
-	char quote = '\0';
-
-	if (text[at] == '"' || text[at] == '\'')
-		at++;
-	while (text[at] == ' ')
-		at++;
-	if (text[at] != '=' && text[at] != ':')
-		return 0;
-	at++;
-	while (text[at] == ' ')
-		at++;
-	if (text[at] == '"' || text[at] == '\'')
-		quote = text[at++];
-	end = at;
-	if (ascii_is_same_part(text + at, "Bearer ", 7) || ascii_is_same_part(text + at, "Basic ", 6))
-		end = at + strcspn(text + at, " ") + 1;
-	while (text[end] != '\0')
-	{
-		if (text[end] == '\\' && text[end + 1] != '\0')
-			end++;
-		else if (quote != '\0' ? text[end] == quote : strchr(" ,;&})\n", text[end]) != NULL)
-			break;
-		end++;
-	}
-	*start = at;
-	return end - at;
-}
-
-/* In "//user:secret@host": where the secret begins, and its length; else 0. */
-static size_t
-url_secret(const char *text, size_t *start)
-{
-	size_t colon = 0;
-	size_t last_at = 0;
-
-	if (strncmp(text, "//", 2) != 0)
-		return 0;
-	for (size_t i = 2; text[i] != '\0' && strchr(" /?#\"'\n", text[i]) == NULL; i++)
-	{
-		if (text[i] == ':' && colon == 0)
-			colon = i;
-		if (text[i] == '@')
-			last_at = i;
-	}
-	if (colon == 0 || last_at <= colon + 1)
-		return 0;
-	*start = colon + 1;
-	return last_at - colon - 1;
-}
-
-static void
-append(char *clean, size_t size, size_t *used, const char *text, size_t length)
-{
-	if (*used + length >= size)
-		length = size - 1 - *used;
-	memcpy(clean + *used, text, length);
-	*used += length;
-	clean[*used] = '\0';
-}
-
-/*
- * Copy a text without the secrets in it: values of password, token and the
- * like, in conninfo, JSON, YAML or HTTP spelling, and the password of a URL.
- */
-void
-log_redact(const char *text, char *clean, size_t size)
-{
-	size_t used = 0;
-
-	clean[0] = '\0';
-	while (*text != '\0' && used + 1 < size)
-	{
-		size_t word = secret_word(text);
-		size_t start = 0;
-		size_t length = word > 0 ? secret_value(text + word, &start) : url_secret(text, &start);
-
-		if (length > 0)
-		{
-			append(clean, size, &used, text, word + start);
-			append(clean, size, &used, HIDDEN, sizeof(HIDDEN) - 1);
-			text += word + start + length;
-			continue;
-		}
-		append(clean, size, &used, text, 1);
-		text++;
-	}
-}
-
 /* Make a text fit for one line of the log. */
 static void
 flatten(char *text)
@@ -269,7 +148,7 @@ clean_line(char *clean, size_t size, const char *text, bool is_clean)
 	if (text == NULL || is_clean)
 		snprintf(clean, size, "%s", text == NULL ? "" : text);
 	else
-		log_redact(text, clean, size);
+		redact_text(text, clean, size);
 	flatten(clean);
 }
 
@@ -422,13 +301,13 @@ log_problem_line(const ConfigProblem *problem, const char *kind, char *line, siz
 	snprintf(text, sizeof(text), "%s%s%s", problem->key, problem->key[0] != '\0' ? ": " : "",
 			 message);
 	if (begins_with_value)
-		log_redact(text, clean, sizeof(clean));
+		redact_text(text, clean, sizeof(clean));
 	else
 	{
 		size_t length = strlen(text) - strlen(message);
 
 		memcpy(clean, text, length);
-		log_redact(message, clean + length, sizeof(clean) - length);
+		redact_text(message, clean + length, sizeof(clean) - length);
 	}
 	snprintf(line, size, "%s%s%s%s%s", problem->place, problem->place[0] != '\0' ? ": " : "",
 			 kind != NULL ? kind : "", kind != NULL ? ": " : "", clean);

@@ -27,7 +27,7 @@ typedef enum LogLevel
 
 #define LOG_LINE_MAX 4096
 
-/* Detail and hint may be NULL or "".  Every text passes through log_redact(). */
+/* Detail and hint may be NULL or "".  Every text passes through redact_text(). */
 extern void log_write(LogLevel level, const char *message, const char *detail, const char *hint);
 /* The same for a part that "log.loggers" can name; level: 0 debug, 1 log, 2 warning, more: error. */
 extern void log_as(const char *logger, int level, const char *message, const char *detail, const char *hint);
@@ -47,8 +47,5 @@ extern void log_error(LogLevel level, const Error *error);
  * is said in the log, which goes on as it was.
  */
 extern void log_configure(const json_t *section);
-
-/* Copy a text without the secrets in it; cuts it at "size". */
-extern void log_redact(const char *text, char *clean, size_t size);
 
 #endif /* PATRONI_SUPERVISOR_LOG_H */

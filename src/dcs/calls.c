@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/address.h"
 #include "base/clock.h"
 #include "dcs/link.h"
 
@@ -59,15 +60,15 @@ endpoint_add_host(Link *link, const char *host)
 	char port[16] = "";
 	const char *protocol =
 		link->dcs->config.protocol[0] != '\0' ? link->dcs->config.protocol : "http";
-	const char *bracket = strrchr(host, ']');
-	const char *colon = strrchr(host, ':');
+	HostPort address;
 
 	if (strstr(host, "://") != NULL)
 	{
 		(void) endpoint_add(link, host);
 		return;
 	}
-	if (colon == NULL || (bracket != NULL && colon < bracket))
+	(void) address_split(host, strlen(host), &address);
+	if (address.port_text == NULL)
 		snprintf(port, sizeof(port), ":%d", link->wire->default_port);
 	if (snprintf(url, sizeof(url), "%s://%s%s", protocol, host, port) < (int) sizeof(url))
 		(void) endpoint_add(link, url);

@@ -245,6 +245,14 @@ typedef struct HaPostgres
 } HaPostgres;
 
 /*
+ * The newest timeline in pg_control, from an HaPostgres or a ControlFile.  Until the first
+ * checkpoint after a promotion, only the minimum recovery point is on the new one
+ * (CreateEndOfRecoveryRecord() in xlog.c).
+ */
+#define CONTROL_TIMELINE(c) ((c)->minimum_recovery_timeline > (c)->checkpoint_timeline ? \
+							 (c)->minimum_recovery_timeline : (c)->checkpoint_timeline)
+
+/*
  * A HaPostgres is zeroed once.  From then on it is copied, reset and freed
  * with these functions, never by assignment or memset().
  */

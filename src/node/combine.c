@@ -11,15 +11,6 @@
 
 #include <string.h>
 
-/* The newest timeline that pg_control names. */
-uint32_t
-combine_file_timeline(const HaPostgres *postgres)
-{
-	return postgres->minimum_recovery_timeline > postgres->checkpoint_timeline
-			   ? postgres->minimum_recovery_timeline
-			   : postgres->checkpoint_timeline;
-}
-
 /*
  * Role and timeline of a server that is seen from outside.  Known are what
  * pg_control and the signal files say, as .server what postmaster.pid says, and
@@ -50,7 +41,7 @@ combine_files(HaPostgres *postgres)
 	 * which took the id after the newest one there was and wrote its history
 	 * file.
 	 */
-	postgres->timeline = is_primary ? postgres->newest_timeline : combine_file_timeline(postgres);
+	postgres->timeline = is_primary ? postgres->newest_timeline : CONTROL_TIMELINE(postgres);
 }
 
 /*

@@ -12,7 +12,6 @@
 
 #include "ha/ha.h"
 
-extern uint32_t combine_file_timeline(const HaPostgres *postgres);
 extern void combine_files(HaPostgres *postgres);
 
 /*

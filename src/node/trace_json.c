@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/redact.h"
 #include "config/setting_table.h"
 #include "ha/rules.h"
 #include "node/host_internal.h"
@@ -26,83 +27,34 @@
  * ------------------------------------------------------------------------
  */
 
-/* The end of a text's part that a URL's user name and password could be in. */
-static size_t
-user_length(const char *text)
-{
-	return strcspn(text, "@/ \t\n\"'");
-}
-
-/* "scheme://user:secret@" -> "scheme://user:***@"; moves both on. */
-static bool
-scrub_url(const char **from, char **to)
-{
-	const char *user = *from + 3;
-	size_t length;
-	const char *colon;
-
-	if (strncmp(*from, "://", 3) != 0)
-		return false;
-	length = user_length(user);
-	if (user[length] != '@')
-		return false;
-	colon = memchr(user, ':', length);
-	if (colon == NULL)
-		return false;
-	memcpy(*to, *from, (size_t) (colon + 1 - *from));
-	*to += colon + 1 - *from;
-	memcpy(*to, "***", 3);
-	*to += 3;
-	*from = user + length;
-	return true;
-}
-
-/* "password=secret", "password='sec ret'" -> "password=***". */
-static bool
-scrub_word(const char **from, char **to)
-{
-	static const char word[] = "password=";
-	const char *value;
-
-	if (strncmp(*from, word, strlen(word)) != 0)
-		return false;
-	value = *from + strlen(word);
-	memcpy(*to, word, strlen(word));
-	memcpy(*to + strlen(word), "***", 3);
-	*to += strlen(word) + 3;
-	if (*value == '\'')
-	{
-		value++;
-		while (*value != '\0' && *value != '\'')
-			value += value[0] == '\\' && value[1] != '\0' ? 2 : 1;
-		value += *value == '\'';
-	}
-	else
-		value += strcspn(value, " \t\n\"'&\\");
-	*from = value;
-	return true;
-}
-
-/* The text without what looks like a password.  Twice is the same as once. */
+/*
+ * The text without its secrets; twice is the same as once.  In a JSON document, such as the
+ * value of a DCS key, each string is redacted separately, so that the document stays valid.
+ */
 char *
 trace_scrub(const char *text)
 {
-	size_t n_found = 0;
-	char *copy;
-	char *to;
+	json_t *document = json_loads(text, JSON_ALLOW_NUL, NULL);
+	char *copy = strdup(text);
+	char *clean = copy == NULL ? NULL : calloc(strlen(text) + 1, 2);
+	char *to = clean;
 
-	for (const char *at = text; *at != '\0'; at++)
-		n_found += *at == ':' || *at == '=';
-	copy = malloc(strlen(text) + 3 * n_found + 1);
-	to = copy;
-	while (copy != NULL && *text != '\0')
+	for (char *part = copy; clean != NULL && *part != '\0';)
 	{
-		if (!scrub_url(&text, &to) && !scrub_word(&text, &to))
-			*to++ = *text++;
+		size_t n = 0;
+		bool has_quote;
+
+		while (part[n] != '\0' && (document == NULL || part[n] != '"'))
+			n += document != NULL && part[n] == '\\' ? 2 : 1;
+		has_quote = part[n] == '"';
+		part[n] = '\0';
+		redact_text(part, to, 2 * n + 1);
+		to = stpcpy(to + strlen(to), has_quote ? "\"" : "");
+		part += n + has_quote;
 	}
-	if (copy != NULL)
-		*to = '\0';
-	return copy;
+	json_decref(document);
+	free(copy);
+	return clean;
 }
 
 static json_t *

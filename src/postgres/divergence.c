@@ -19,18 +19,6 @@
 #include <string.h>
 
 /*
- * The timeline of a crashed primary, as far as pg_control has it.  Until the first
- * checkpoint after a promotion, only the minimum recovery point is on the new one
- * (CreateEndOfRecoveryRecord() in xlog.c).
- */
-uint32_t
-divergence_crash_timeline(const ControlFile *control)
-{
-	return control->minimum_recovery_timeline > control->checkpoint_timeline ?
-		control->minimum_recovery_timeline : control->checkpoint_timeline;
-}
-
-/*
  * What pg_control says of the local WAL.  While a standby runs it lags behind: the
  * timeline there may be one that was left.  "running_timeline" is what the
  * server is on, 0 = it does not run.
@@ -65,7 +53,7 @@ divergence_look(DivergenceFacts *facts, const ControlFile *control, bool is_fres
 			facts->local_wal = LOCAL_WAL_UNKNOWN;
 	}
 	if (facts->local_wal == LOCAL_WAL_CRASHED)
-		facts->local_timeline = divergence_crash_timeline(control);
+		facts->local_timeline = CONTROL_TIMELINE(control);
 	if (facts->local_wal != LOCAL_WAL_IN_RECOVERY)
 		return;
 	facts->local_lsn = control->minimum_recovery_lsn;
@@ -91,8 +79,6 @@ divergence_look_starting(DivergenceFacts *facts, uint32_t timeline, Lsn replayed
 	if (timeline > facts->local_timeline)
 		facts->local_timeline = timeline;
 }
-
-#define LSN_ARGS(lsn)	(unsigned) ((lsn) >> 32), (unsigned) (lsn)
 
 /*
  * Do both histories tell the same up to (not including) "timeline"?  On false

@@ -249,7 +249,6 @@ typedef struct DivergenceResult
 	char		reason[256];
 } DivergenceResult;
 
-extern uint32_t divergence_crash_timeline(const ControlFile *control);
 extern void divergence_look(DivergenceFacts *facts, const ControlFile *control, bool is_fresh_copy,
 							uint32_t running_timeline);
 extern void divergence_look_starting(DivergenceFacts *facts, uint32_t timeline, Lsn replayed);

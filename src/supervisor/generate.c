@@ -22,6 +22,7 @@
 
 #include <libpq-fe.h>
 
+#include "base/redact.h"
 #include "config/sample.h"
 #include "postgres/postgres_dir.h"
 #include "daemon/log.h"
@@ -251,7 +252,7 @@ supervisor_generate(const char *dsn, const char *path)
 	{
 		char clean[1024];
 
-		log_redact(PQerrorMessage(conn), clean, sizeof(clean));
+		redact_text(PQerrorMessage(conn), clean, sizeof(clean));
 		fprintf(stderr,
 				"patroni_supervisor: %s"
 				"Specify the connection with --dsn, for example --dsn "

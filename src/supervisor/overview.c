@@ -15,6 +15,7 @@
 #include <sys/statvfs.h>
 
 #include "base/clock.h"
+#include "base/redact.h"
 #include "cluster/fields.h"
 #include "daemon/log.h"
 #include "supervisor/shared_device.h"
@@ -69,7 +70,7 @@ redact(json_t *object, const char *key)
 	const char *text = json_string_value(json_object_get(object, key));
 	char clean[ERROR_TEXT_MAX];
 
-	log_redact(text != NULL ? text : "", clean, sizeof(clean));
+	redact_text(text != NULL ? text : "", clean, sizeof(clean));
 	json_object_set_new(object, key, cluster_json_text(clean));
 }
 

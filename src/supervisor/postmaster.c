@@ -394,7 +394,7 @@ postmaster_observe(Postmaster *postmaster, HaPostgres *postgres)
 	if (has_file)
 		postgres->start_time_ms = file.start_time_s * 1000;
 	if (postgres->data == HA_DATA_PRESENT)
-		postgres->newest_timeline = history_newest_timeline(data_dir, combine_file_timeline(postgres));
+		postgres->newest_timeline = history_newest_timeline(data_dir, CONTROL_TIMELINE(postgres));
 	combine_files(postgres);
 	if (postgres->data != HA_DATA_PRESENT)
 		return;

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/redact.h"
 #include "daemon/log.h"
 #include "supervisor/supervisor.h"
 #include "supervisor/supervisor_internal.h"
@@ -68,7 +69,7 @@ supervisor_print(const char *config_path)
 			.local = local,
 			.dynamic_json = dynamic,
 			.is_dynamic_from_store = is_cached,
-			.redact = log_redact,
+			.redact = redact_text,
 		};
 
 		print_origin(&settings, cache_path, is_cached, error_number);

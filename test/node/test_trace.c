@@ -341,8 +341,9 @@ test_scrub(void **state)
 		{ "postgres://user@host:5432/db", "postgres://user@host:5432/db" },
 		{ "postgres://host:5432/db and http://a:b@c", "postgres://host:5432/db and http://a:***@c" },
 		{ "host=a password=secret user=b", "host=a password=*** user=b" },
-		{ "password='se cr\\'et' user=b", "password=*** user=b" },
-		{ "://:@", "://:***@" },
+		{ "password='se cr\\'et' user=b", "password='***' user=b" },
+		{ "a token: abc", "a token: ***" },
+		{ "{\"a\":\"password=x\\\"y\",\"secret\":true}", "{\"a\":\"password=***\",\"secret\":true}" },
 		{ "", "" },
 	};
 

@@ -240,7 +240,7 @@ observe_outside(int node, HaPostgres *postgres)
 		postgres->start_time_ms = server->start_wall_ms / 1000 * 1000;
 	}
 	if (data->state == HA_DATA_PRESENT)
-		postgres->newest_timeline = sim_newest_after(data, combine_file_timeline(postgres));
+		postgres->newest_timeline = sim_newest_after(data, CONTROL_TIMELINE(postgres));
 	combine_files(postgres);
 	if (data->state != HA_DATA_PRESENT)
 		return;

@@ -285,6 +285,24 @@ read_input(Replay *replay, Engine *engine, const json_t *line)
 	return ok;
 }
 
+/* An older release hid fewer secrets in the answers that it recorded. */
+static void
+scrub_again(json_t *value)
+{
+	char *clean = json_is_string(value) ? trace_scrub(json_string_value(value)) : NULL;
+	const char *key;
+	json_t *item;
+	size_t i;
+
+	if (clean != NULL)
+		json_string_set(value, clean);
+	free(clean);
+	json_array_foreach(value, i, item)
+		scrub_again(item);
+	json_object_foreach(value, key, item)
+		scrub_again(item);
+}
+
 /* Take a step again; false: it came out differently. */
 static bool
 replay_step(Replay *replay, Engine *engine, const json_t *line)
@@ -303,6 +321,8 @@ replay_step(Replay *replay, Engine *engine, const json_t *line)
 	        &engine->actions);
 	actions = trace_actions_to_json(&engine->actions);
 	node = trace_node_to_json(engine->node);
+	scrub_again(json_object_get(line, "actions"));
+	scrub_again(json_object_get(line, "node"));
 	is_same = json_equal(actions, json_object_get(line, "actions")) &&
 	          json_equal(node, json_object_get(line, "node"));
 	if (!is_same)

@@ -37,8 +37,6 @@
 
 #define CHECKPOINT_RECORD_MAX 200 /* bytes, with a page header in the middle */
 
-#define LSN_ARGS(lsn) (unsigned) ((lsn) >> 32), (unsigned) (lsn)
-
 static bool
 is_starting_standby(const HaNode *node)
 {

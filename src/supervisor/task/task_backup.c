@@ -17,8 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LABEL_MAX	  65536
-#define LSN_ARGS(lsn) (unsigned) ((lsn) >> 32), (unsigned) (lsn)
+#define LABEL_MAX 65536
 
 /* The checkpoint at which the backup begins, and its timeline; false: there is no label. */
 static bool

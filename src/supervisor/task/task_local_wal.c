@@ -23,8 +23,6 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 
-#define LSN_ARGS(lsn) (unsigned) ((lsn) >> 32), (unsigned) (lsn)
-
 #define LABEL_MAX 65536
 
 /* A WAL position as SQL shows it; 0 if "text" is none. */

@@ -17,7 +17,6 @@
 #include "supervisor/task/task_discard.h"
 
 #define HISTORY_BYTES_MAX ((size_t) 64 * 1024 * 1024)
-#define LSN_ARGS(lsn)	  (unsigned) ((lsn) >> 32), (unsigned) (lsn)
 
 static bool
 may_go_on(void)

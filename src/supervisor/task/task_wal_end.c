@@ -120,7 +120,7 @@ task_find_wal_end(TaskWork *work, const ControlFile *control, Lsn from, Lsn *end
 	static HaPostgres files;
 	Lsn starts[2] = { from, control->checkpoint_lsn };
 
-	files.timeline = history_newest_timeline(dir, divergence_crash_timeline(control));
+	files.timeline = history_newest_timeline(dir, CONTROL_TIMELINE(control));
 	if (files.timeline != control->checkpoint_timeline && history_file_load(dir, &files, NULL) &&
 		files.n_history > 0 && files.history[files.n_history - 1].switch_lsn > starts[1])
 		starts[1] = files.history[files.n_history - 1].switch_lsn;
