@@ -141,6 +141,8 @@ boot() (
 		ln -s /proc/self/fd "$root/dev/fd"
 		mount -t tmpfs -o mode=1777 tmpfs "$root/dev/shm"
 		mount -t tmpfs -o mode=755 tmpfs "$root/run"
+		# systemd mounts credentials in a child namespace and relies on propagation
+		mount --make-rshared "$root"
 		exec setpriv --bounding-set=-sys_module,-sys_rawio,-sys_time,-mknod \
 			chroot "$root" env -i container=trial PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd --log-target=null'
 ) > "$build/deb-check-$suite-$1.log" 2>&1 < /dev/null
