@@ -1395,6 +1395,32 @@ restored_primary(void)
 	last(HA_RELEASE);
 }
 
+/* The primary's host returns from a snapshot into a paused cluster, and an operator restarts it. */
+static void
+restart_find_end(void)
+{
+	create(HA_HOME_SUPERVISOR);
+	be_stopped(HA_CONTROL_IN_PRODUCTION);
+	settings.is_paused = true;
+	set_key("leader", NULL);
+	set_key("status", "{\"optime\":93886080}");
+	tell_all();
+	give((HaCommand){ .id = 1, .kind = HA_COMMAND_RESTART });
+	expect_task(HA_TASK_WAL_END);
+}
+
+static void
+restart_restored(void)
+{
+	restart_find_end();
+	end_task(HA_TASK_OK, 0, 93886080);
+	expect_task(HA_TASK_START_PRIMARY);
+
+	restart_find_end();
+	end_task(HA_TASK_OK, 0, END_OF_WAL);
+	expect_task(HA_TASK_START_STANDBY);
+}
+
 static void
 check_former_primary(void)
 {
@@ -1878,6 +1904,8 @@ static const RuleCase cases[] = {
 	{ "release-for-reinit", release_for_reinit },
 	{ "remove-for-reinit", remove_for_reinit },
 	{ "reinit-wait", reinit_wait },
+	{ "restart-find-end", restart_find_end },
+	{ "restart-restored", restart_restored },
 	{ "restart-leader", restart_leader },
 	{ "restart-paused-primary", restart_paused_primary },
 	{ "restart-standby", restart_standby },

@@ -68,7 +68,8 @@ set_advanced(HaNode *node, int64_t at_ms)
 
 /*
  * A supervisor that finds its server stopped cannot know what has happened to the
- * data directory.  That matters as long as the leader key is one from before.
+ * data directory.  That matters as long as the leader key is one from before, and
+ * in a paused cluster without a leader, where a restart would start a primary.
  */
 static void
 note_restore(HaNode *node)
@@ -81,6 +82,9 @@ note_restore(HaNode *node)
 		repair->may_be_restored |=
 			node->home == HA_HOME_SUPERVISOR && node->postgres.server == HA_SERVER_STOPPED;
 	}
+	if (node->settings.is_paused && !node->view.has_leader &&
+		node->postgres.server == HA_SERVER_STOPPED)
+		return;
 	if (ha_is_primary(node) || (node->view.is_loaded && !node->lease.is_held &&
 								!cluster_is_leader(&node->view, node->settings.name)))
 		repair->may_be_restored = false;
@@ -163,7 +167,8 @@ restored_facts(const HaNode *node)
 	const HaPostgres *postgres = &node->postgres;
 	Lsn known = node->view.status.optime;
 
-	if (!node->repair.may_be_restored || !node->lease.is_held || node->settings.is_standby_cluster)
+	if (!node->repair.may_be_restored || node->settings.is_standby_cluster ||
+		(!node->lease.is_held && node->goal != HA_GOAL_RESTART))
 		return 0;
 	for (int i = 0; i < node->view.n_members; i++)
 		if (node->view.members[i].timeline >= postgres->checkpoint_timeline &&

@@ -10,6 +10,10 @@
 	{"stop-for-restart", F(GOAL_RESTART) | F(RUNNING), 0, HA_DO_STOP_FAST, \
 	"a restart was requested"}
 #define RESTART_WHEN_STOPPED \
+	{"restart-find-end", F(GOAL_RESTART) | F(STOPPED) | F(MAYBE_RESTORED), F(CLEAN) | F(WAL_END_KNOWN), HA_DO_FIND_WAL_END, \
+	"a restart was requested, and the data directory may lack WAL that this member wrote"}, \
+	{"restart-restored", F(GOAL_RESTART) | F(STOPPED) | F(RESTORED), 0, HA_DO_START_STANDBY, \
+	"a restart was requested, but the data directory is older than what this member wrote, and may have been restored"}, \
 	{"restart-leader", F(GOAL_RESTART) | F(STOPPED) | F(LEASE_MINE) | F(WAS_PRIMARY), F(START_FAILED), HA_DO_START_PRIMARY, \
 	"a restart was requested, and this member keeps the leader lock"}, \
 	{"restart-paused-primary", F(GOAL_RESTART) | F(STOPPED) | F(PAUSED) | F(WAS_PRIMARY), 0, HA_DO_START_PRIMARY, \
