@@ -43,6 +43,9 @@ echo 'ok - the web UI answers HTTPS, health checks answer HTTP, and the configur
 
 printf 'secret\nsecret\n' | on_leader "$(grep -m 1 createuser printed)" > output 2>&1
 on_leader "$(grep -m 1 createdb printed)"
+# libpq does not try the next host if a standby has not replayed CREATE DATABASE yet
+has_database() { ssh "10.0.0.$n" 'cd / && runuser -u postgres -- psql -XAtl' | grep '^app|'; }
+for n in 1 2 3; do soon has_database; done
 psql=$(grep -m 1 '^ *psql .*sslmode=verify-full' printed)
 sql 'CREATE TABLE t AS SELECT 1'
 echo 'ok - psql connects with the printed string and sslmode=verify-full'
