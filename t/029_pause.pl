@@ -29,6 +29,8 @@ $writer->wait_for_acks(50, after_us => $begin_us + 6e6);
 is(scalar(grep { $_->{us} > $begin_us } $writer->errors), 0, 'paused, a primary writes on without a store for two ttl');
 $cluster->start_etcd;
 $cluster->wait_for('the leader key is there again', sub { ($cluster->leader // 0) == $leader });
+# etcd still has the keys from before, so they do not show that the members have reconnected
+$_->wait_for_sql("SELECT (patroni.status() -> 'node' -> 'store' ->> 'is_reachable')::boolean") for $cluster->nodes;
 $writer->stop;
 $cluster->wait_until_published;
 
