@@ -66,7 +66,7 @@ soon patroni_ctl check
 echo 'ok - the certificates are renewed'
 
 # On this host, a systemd credential as in docs/configuration.md, and a callback that uses sudo.
-unit=patroni_supervisor@main
+unit=patroni_supervisor@main.service
 install -d -m 700 /etc/credstore
 (umask 077 && sed -n '/superuser:/,/password/s/.*password: "\(.*\)"/\1/p' /etc/patroni_bgw/main.yml > /etc/credstore/superuser)
 mkdir -p "/etc/systemd/system/$unit.d"
