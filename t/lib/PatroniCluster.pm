@@ -120,6 +120,7 @@ sub free_network
 
 		open(my $lock, '>', "$directory/net.$number") or next;
 		next unless flock($lock, LOCK_EX | LOCK_NB);
+		next if -e "/run/netns/10.$number-hub";	# left by a test that was killed
 		push @port_locks, $lock;
 		return $number;
 	}
