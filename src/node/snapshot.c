@@ -510,17 +510,6 @@ snapshot_complete(const Host *host, int64_t now_ms, SnapshotCache *cache)
 	return length < 0 ? NULL : text;
 }
 
-/* Free what a cache holds; it can be used again. */
-void
-snapshot_cache_free(SnapshotCache *cache)
-{
-	free(cache->config);
-	free(cache->roles);
-	free(cache->history);
-	free(cache->cluster_history);
-	memset(cache, 0, sizeof(*cache));
-}
-
 /* The text of host_snapshot_document(), malloc'ed and shortened to less than SNAPSHOT_MAX. */
 char *
 host_snapshot(const Host *host, int64_t now_ms)

@@ -26,6 +26,5 @@ typedef struct SnapshotCache
 
 extern void snapshot_take_health(Host *host, const json_t *message);
 extern char *snapshot_complete(const Host *host, int64_t now_ms, SnapshotCache *cache);
-extern void snapshot_cache_free(SnapshotCache *cache);
 
 #endif /* PATRONI_NODE_SNAPSHOT_H */

@@ -87,32 +87,6 @@ history_parse(const char *text, TimelineHistory *entries, int max)
 	return count;
 }
 
-/* The local history file of a timeline.  Timeline 1 has none: no entries. */
-bool
-history_file_read(const char *data_directory, uint32_t timeline, TimelineHistory *entries,
-				  int max, int *count, Error *error)
-{
-	char		path[PATH_MAX];
-	char	   *text;
-
-	*count = 0;
-	if (timeline <= 1)
-		return true;
-	if (!history_path(data_directory, timeline, path))
-		return error_set(error, "data directory name is too long");
-	text = file_read(path, HISTORY_FILE_MAX, NULL);
-	if (text == NULL)
-		return error_set(error, "could not read file \"%s\": %s", path, strerror(errno));
-	*count = history_parse(text, entries, max);
-	free(text);
-	if (*count < 0)
-	{
-		*count = 0;
-		return error_set(error, "file \"%s\" is not a history file of at most %d lines", path, max);
-	}
-	return true;
-}
-
 /* An upper bound of the number of entries in the text of a history file. */
 int
 history_count_lines(const char *text)

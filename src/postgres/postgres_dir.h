@@ -31,9 +31,6 @@ extern void data_directory_look(const char *data_directory, HaPostgres *postgres
 extern bool data_directory_version(const char *data_directory, int *major, Error *error) MUST_CHECK;
 
 /* History files in pg_wal. */
-extern bool history_file_read(const char *data_directory, uint32_t timeline,
-							  TimelineHistory *entries, int max, int *count,
-							  Error *error) MUST_CHECK;
 extern uint32_t history_newest_timeline(const char *data_directory, uint32_t from);
 /* Mark "timeline" as taken: place a history file that forks from "parent" at "lsn",
  * which must be before any position this server may be at; never overwrites one. */
