@@ -452,7 +452,7 @@ fake_act(HttpRequest *request)
 		answer = fake_refusal(16, "etcdserver: invalid auth token");
 	else if (strcmp(path, "/kv/range") == 0)
 		answer = fake_range(body);
-	else if (fake.is_full && strstr(request->body, "request_put") != NULL)
+	else if (fake.is_full && request->body != NULL && strstr(request->body, "request_put") != NULL)
 		answer = fake_refusal(8, "etcdserver: mvcc: database space exceeded");
 	else if (strcmp(path, "/kv/txn") == 0)
 		answer = fake_txn(body);
