@@ -6,11 +6,10 @@
 #   Perl    perlcritic at its default severity, unless scripts/unlinted.txt lists the file
 #
 # The listed files are older than these rules.  Do not add to the lists.
-passed=0 failed=0
 server=$("${PG_CONFIG:-pg_config}" --includedir-server)
 flags="-std=gnu11 -D_GNU_SOURCE -Isrc -Itest $(${PKG_CONFIG:-pkg-config} --cflags jansson yaml-0.1 libcurl libevent openssl libpq)"
-output=$(mktemp) || exit 1
-trap 'rm -f "$output"' EXIT
+results=$(mktemp -d) || exit 1
+trap 'rm -rf "$results"' EXIT
 
 check_c() {
 	# postgres.h comes first where it is used, and its own code is not ours to judge
@@ -43,28 +42,36 @@ language_of() {
 	esac
 }
 
+# check_file FILE: print "passed", or what is wrong followed by "failed", or nothing if it is exempt.
+check_file() {
+	if [ ! -f "$1" ]; then
+		printf '%s: no such file\nfailed\n' "$1"
+		return
+	fi
+	language=$(language_of "$1")
+	if [ -z "$language" ] || grep -qxF "$1" scripts/unformatted.txt scripts/unlinted.txt; then
+		return
+	elif problems=$("check_$language" "$1" 2>&1); then
+		echo passed
+	else
+		printf '%s\n%s: does not pass the style checks\nfailed\n' "$problems" "$1"
+	fi
+}
+
 # shellcheck disable=SC2046 # no file name in the tree has a space
 [ $# -gt 0 ] || set -- $(find .ci bench examples scripts src t test ./*.c -type f | LC_ALL=C sort)
 
-for file in "$@"; do
-	file=${file#./}
-	if [ ! -f "$file" ]; then
-		echo "$file: no such file"
-		failed=$((failed + 1))
-		continue
-	fi
-	language=$(language_of "$file")
-	if [ -z "$language" ] || grep -qxF "$file" scripts/unformatted.txt scripts/unlinted.txt; then
-		continue
-	fi
-	if "check_$language" "$file" > "$output" 2>&1; then
-		passed=$((passed + 1))
-	else
-		cat "$output"
-		echo "$file: does not pass the style checks"
-		failed=$((failed + 1))
-	fi
+# One job for each processor checks every Nth file.
+jobs=$(nproc)
+for job in $(seq "$jobs"); do
+	printf '%s\n' "$@" | sed -n "s,^\./,,; $job~${jobs}p" | while read -r file; do
+		check_file "$file" < /dev/null
+	done > "$results/$job" &
 done
+wait
+grep -hvx 'passed\|failed' "$results"/*
+passed=$(cat "$results"/* | grep -cx passed)
+failed=$(cat "$results"/* | grep -cx failed)
 [ -z "$TALLY" ] || echo "$passed $failed lint" >> "$TALLY"
 echo "lint: $passed passed, $failed failed"
-[ $failed -eq 0 ]
+[ "$failed" -eq 0 ]
