@@ -260,7 +260,7 @@ report_writes() {
 # ---------------------------------------------------------------------------
 
 start() {
-	local member stage output old standby first
+	local member stage output old standby first query
 
 	trap 'echo; exit 130' INT TERM
 	if stop; then say 'stopped the previous demo'; fi
@@ -345,8 +345,9 @@ start() {
 
 	is_healthy() { [ "$(sql "$leader" "SELECT patroni.status() -> 'health' ->> 'verdict'")" = healthy ]; }
 	wait_for 60 'a healthy cluster' is_healthy
-	title 'SELECT patroni.status();'
-	sql "$leader" 'SELECT jsonb_pretty(patroni.status())' | sed 's/^/    /'
+	query="SELECT jsonb_pretty((patroni.status() -> 'health') - '{members,dcs}'::text[]);"
+	title "$query"
+	sql "$leader" "$query" | sed 's/^/    /'
 
 	title 'The cluster is still running; "make demo-stop" removes it'
 	say "    Web UI:  http://127.0.0.1:$(cat "$demo/$leader/rest-port")/ (user demo; the password is in $demo/$leader/patroni.yml)"
