@@ -606,7 +606,9 @@ sub switch_to
 
 		return $leader if $leader == $to;
 		my ($status, $out, $err) = $leader->try_sql("SELECT patroni.switchover('$to->{name}')", timeout => 60);
-		note("retried: switchover to $to->{name}: " . ($err =~ s/\s+/ /gr)) if $status != 0 && !$seen{$err}++;
+		# 57P01 is no refusal: the switchover has stopped the server of this session
+		note("retried: switchover to $to->{name}: " . ($err =~ s/\s+/ /gr))
+		  if $status != 0 && $err !~ /57P01/ && !$seen{$err}++;
 		return;
 	}, timeout => 300);
 }
