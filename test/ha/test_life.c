@@ -914,6 +914,20 @@ restart_paused_primary(void)
 	expect_task(HA_TASK_START_PRIMARY);
 }
 
+/* A former primary that has been replaced would be a second primary without a fence. */
+static void
+restart_outdated(void)
+{
+	create(HA_HOME_SUPERVISOR);
+	be_stopped(HA_CONTROL_SHUTDOWNED);
+	settings.is_paused = true;
+	set_key("leader", "node2");
+	set_key("history", "[[1,50331648,\"no recovery target specified\"]]");
+	tell_all();
+	give((HaCommand){ .id = 1, .kind = HA_COMMAND_RESTART });
+	expect_task(HA_TASK_START_STANDBY);
+}
+
 static void
 restart_standby(void)
 {
@@ -1907,6 +1921,7 @@ static const RuleCase cases[] = {
 	{ "restart-find-end", restart_find_end },
 	{ "restart-restored", restart_restored },
 	{ "restart-leader", restart_leader },
+	{ "restart-outdated", restart_outdated },
 	{ "restart-paused-primary", restart_paused_primary },
 	{ "restart-standby", restart_standby },
 	{ "paused-leader-stopped", paused_leader_stopped },

@@ -16,6 +16,8 @@
 	"a restart was requested, but the data directory is older than what this member wrote, and may have been restored"}, \
 	{"restart-leader", F(GOAL_RESTART) | F(STOPPED) | F(LEASE_MINE) | F(WAS_PRIMARY), F(START_FAILED), HA_DO_START_PRIMARY, \
 	"a restart was requested, and this member keeps the leader lock"}, \
+	{"restart-outdated", F(GOAL_RESTART) | F(STOPPED) | F(PAUSED) | F(WAS_PRIMARY) | F(TIMELINE_OLD), 0, HA_DO_START_STANDBY, \
+	"a restart was requested, but another member was promoted after this one"}, \
 	{"restart-paused-primary", F(GOAL_RESTART) | F(STOPPED) | F(PAUSED) | F(WAS_PRIMARY), 0, HA_DO_START_PRIMARY, \
 	"a restart was requested"}, \
 	{"restart-standby", F(GOAL_RESTART) | F(STOPPED), F(WAS_PRIMARY) | F(START_FAILED), HA_DO_START_STANDBY, \
