@@ -1,11 +1,9 @@
 --
 -- What CREATE EXTENSION brings: objects, their attributes, their comments.
 --
-CREATE EXTENSION patroni_bgw;
-SELECT extname, extversion, extrelocatable, extnamespace::regnamespace
-  FROM pg_extension WHERE extname = 'patroni_bgw';
+CREATE EXTENSION patroni_bgw VERSION '1.1';
 
--- every function with its attributes
+-- every released function with its attributes
 SELECT p.oid::regprocedure AS function,
        pg_get_function_result(p.oid) AS result,
        l.lanname AS language, p.provolatile AS volatility,
@@ -14,11 +12,27 @@ SELECT p.oid::regprocedure AS function,
  WHERE p.pronamespace = 'patroni'::regnamespace
  ORDER BY p.oid::regprocedure::text COLLATE "C";
 
--- every view with its columns
+-- every released view with its columns
 SELECT a.attrelid::regclass AS view, a.attname AS "column", format_type(a.atttypid, a.atttypmod) AS type
   FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid
  WHERE c.relnamespace = 'patroni'::regnamespace AND a.attnum > 0
  ORDER BY a.attrelid::regclass::text COLLATE "C", a.attnum;
+
+DROP EXTENSION patroni_bgw;
+CREATE EXTENSION patroni_bgw;
+SELECT extname, extversion, extrelocatable, extnamespace::regnamespace
+  FROM pg_extension WHERE extname = 'patroni_bgw';
+
+-- commands that the planner may skip or run in a parallel worker: none
+SELECT p.oid::regprocedure AS function
+  FROM pg_proc p
+ WHERE p.prosrc = 'patroni_command' AND (p.provolatile <> 'v' OR p.proparallel <> 'u');
+
+-- functions that depend on the caller's search_path or have the owner's privileges: none
+SELECT p.oid::regprocedure AS function
+  FROM pg_proc p JOIN pg_language l ON l.oid = p.prolang
+ WHERE p.pronamespace = 'patroni'::regnamespace
+   AND (p.prosecdef OR (l.lanname <> 'c' AND p.proconfig IS NULL));
 
 -- objects without a comment: none
 SELECT pg_describe_object(o.classid, o.objid, o.objsubid) AS object

@@ -11,16 +11,17 @@ SELECT count(*) AS open_to_public
    AND has_table_privilege('public', c.oid, 'SELECT');
 SELECT has_schema_privilege('public', 'patroni', 'USAGE') AS open_to_public;
 
--- what monitoring may call and read
-SELECT p.oid::regprocedure AS function
+-- Monitoring may read everything and execute no command; commands are parallel unsafe.
+-- The exceptions:
+SELECT p.oid::regprocedure AS function, has_function_privilege('pg_monitor', p.oid, 'EXECUTE') AS monitor
   FROM pg_proc p
  WHERE p.pronamespace = 'patroni'::regnamespace
-   AND has_function_privilege('pg_monitor', p.oid, 'EXECUTE')
+   AND has_function_privilege('pg_monitor', p.oid, 'EXECUTE') = (p.proparallel = 'u')
  ORDER BY p.oid::regprocedure::text COLLATE "C";
 SELECT c.oid::regclass AS view
   FROM pg_class c
  WHERE c.relnamespace = 'patroni'::regnamespace
-   AND has_table_privilege('pg_monitor', c.oid, 'SELECT')
+   AND NOT has_table_privilege('pg_monitor', c.oid, 'SELECT')
  ORDER BY c.oid::regclass::text COLLATE "C";
 
 CREATE ROLE regress_patroni_nobody NOLOGIN;

@@ -36,8 +36,8 @@
 #include "backend/fence_shared.h"
 #include "backend/isolation.h"
 #include "backend/shared.h"
+#include "backend/sql.h"
 
-#define DEFAULT_TIMEOUT_MS		INT64CONST(60000)
 #define RULES_COLUMNS			6
 
 PG_FUNCTION_INFO_V1(patroni_snapshot);
@@ -64,14 +64,14 @@ require_preload(void)
 
 /* --- JSON, in both directions --- */
 
-static Datum
+Datum
 jsonb_from_text(const char *text)
 {
 	return DirectFunctionCall1(jsonb_in, CStringGetDatum(text));
 }
 
 /* A member of a JSON object as text, or NULL when it is absent or null. */
-static char *
+char *
 json_member(Jsonb *object, const char *name)
 {
 	JsonbValue	key;
@@ -98,7 +98,7 @@ json_member_is_true(Jsonb *object, const char *name)
 	return text != NULL && strcmp(text, "true") == 0;
 }
 
-static void
+void
 add_name(StringInfo json, const char *name)
 {
 	appendStringInfoString(json, json->len == 0 ? "{" : ", ");
@@ -346,7 +346,7 @@ text_list(const char *joined)
 }
 
 /* An empty tuplestore as the result of the calling set-returning function. */
-static Tuplestorestate *
+Tuplestorestate *
 begin_rows(FunctionCallInfo fcinfo, TupleDesc *description)
 {
 	ReturnSetInfo *result = (ReturnSetInfo *) fcinfo->resultinfo;
@@ -397,7 +397,7 @@ patroni_rules(PG_FUNCTION_ARGS)
 /* --- commands --- */
 
 /* The arguments every command has; the caller adds its own. */
-static void
+void
 begin_arguments(StringInfo json)
 {
 	require_preload();
@@ -405,7 +405,7 @@ begin_arguments(StringInfo json)
 	add_text(json, "user", GetUserNameFromId(GetUserId(), false));
 }
 
-static void
+void
 add_text_argument(StringInfo json, const char *name, FunctionCallInfo fcinfo, int index)
 {
 	add_text(json, name, PG_ARGISNULL(index) ? NULL : text_to_cstring(PG_GETARG_TEXT_PP(index)));
@@ -416,6 +416,19 @@ add_boolean_argument(StringInfo json, const char *name, FunctionCallInfo fcinfo,
 					 bool value_for_null)
 {
 	add_boolean(json, name, PG_ARGISNULL(index) ? value_for_null : PG_GETARG_BOOL(index));
+}
+
+void
+add_time_argument(StringInfo json, const char *name, FunctionCallInfo fcinfo, int index)
+{
+	if (PG_ARGISNULL(index))
+		add_text(json, name, NULL);
+	else if (TIMESTAMP_NOT_FINITE(PG_GETARG_TIMESTAMPTZ(index)))
+		ereport(ERROR,
+				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+				 errmsg("\"%s\" must be finite", name)));
+	else
+		add_time(json, name, PG_GETARG_TIMESTAMPTZ(index));
 }
 
 /* A member that must be named. */
@@ -430,7 +443,7 @@ require_argument(const char *name, FunctionCallInfo fcinfo, int index)
 }
 
 /* A time limit in milliseconds; the default for NULL. */
-static int64
+int64
 timeout_argument(FunctionCallInfo fcinfo, int index)
 {
 	Interval   *interval;
@@ -465,7 +478,7 @@ result_sqlstate(Jsonb *answer)
  * Give the command to the worker and wait.  Returns its "result" as text
  * (JSON when it is not a string), or NULL; its refusal is raised as an error.
  */
-static char *
+char *
 run_command(const char *kind, StringInfo json, int64 timeout_ms)
 {
 	Jsonb	   *answer;
@@ -493,7 +506,7 @@ run_command(const char *kind, StringInfo json, int64 timeout_ms)
 	return NULL;				/* not reached */
 }
 
-static Datum
+Datum
 return_text(FunctionCallInfo fcinfo, const char *text)
 {
 	PG_RETURN_TEXT_P(cstring_to_text(text != NULL && text[0] != '\0' ? text : "done"));
@@ -508,14 +521,7 @@ patroni_switchover(PG_FUNCTION_ARGS)
 
 	begin_arguments(&json);
 	add_text_argument(&json, "candidate", fcinfo, 0);
-	if (PG_ARGISNULL(1))
-		add_text(&json, "scheduled_at", NULL);
-	else if (TIMESTAMP_NOT_FINITE(PG_GETARG_TIMESTAMPTZ(1)))
-		ereport(ERROR,
-				(errcode(ERRCODE_INVALID_PARAMETER_VALUE),
-				 errmsg("\"scheduled_at\" must be finite")));
-	else
-		add_time(&json, "scheduled_at", PG_GETARG_TIMESTAMPTZ(1));
+	add_time_argument(&json, "scheduled_at", fcinfo, 1);
 	add_boolean_argument(&json, "wait", fcinfo, 2, true);
 	add_text_argument(&json, "reason", fcinfo, 4);
 	return return_text(fcinfo, run_command("switchover", &json, timeout_ms));
