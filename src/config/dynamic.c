@@ -44,6 +44,11 @@ settings_initial_dynamic(const LocalConfig *local)
 	if (json_object_get(config, "failsafe_mode") == NULL ||
 	    json_is_null(json_object_get(config, "failsafe_mode")))
 		json_object_set_new(config, "failsafe_mode", json_false());
+	/* without it, a failover can lose one half of a distributed transaction */
+	if (citus_is_configured(local->document) &&
+	    (json_object_get(config, "synchronous_mode") == NULL ||
+	     json_is_null(json_object_get(config, "synchronous_mode"))))
+		json_object_set_new(config, "synchronous_mode", json_string("quorum"));
 	text = json_dumps(config, JSON_COMPACT | JSON_ENSURE_ASCII);
 	json_decref(config);
 	return text;

@@ -372,7 +372,7 @@ required_text(const Merge *merge, const json_t *document, const char *dotted, ch
 }
 
 static bool
-merge_identity(Merge *merge, const json_t *document)
+merge_identity(Merge *merge)
 {
 	Settings *to = merge->to;
 	char raw[512];
@@ -385,14 +385,10 @@ merge_identity(Merge *merge, const json_t *document)
 	if (strchr(to->scope, '/') != NULL)
 		ok = report(&merge->reporter, true, "scope", false, "\"%s\" cannot contain a slash", to->scope);
 	snprintf(raw, sizeof(raw), "/%s/%s", to->namespace_, to->scope);
-	for (const char *p = raw; *p != '\0' && n + 1 < sizeof(to->base); p++)
-		if (*p != '/' || n == 0 || to->base[n - 1] != '/')
-			to->base[n++] = *p;
-	to->base[n] = '\0';
-	if (json_is_integer(document_get(document, "citus.group")) &&
-	    json_is_string(document_get(document, "citus.database")))
-		ok = report(&merge->reporter, true, "citus", true,
-		            "Citus clusters are not supported");
+	for (const char *p = raw; *p != '\0' && n + 1 < sizeof(to->scope_base); p++)
+		if (*p != '/' || n == 0 || to->scope_base[n - 1] != '/')
+			to->scope_base[n++] = *p;
+	to->scope_base[n] = '\0';
 	return ok;
 }
 
@@ -771,7 +767,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	if (ok)
 		adjust_timing(&merge);
 	ok = read_rows(&merge, document, false) && ok;
-	ok = merge_identity(&merge, document) && ok;
+	ok = merge_identity(&merge) && ok;
 	ok = merge_store(&merge, document) && ok;
 	ok = merge_restapi(&merge, document) && ok;
 	ok = merge_postgresql(&merge, document) && ok;
@@ -782,6 +778,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	pitfalls_of_addresses(&merge, document);
 	ok = merge_pgbouncers(&merge, document) && ok;
 	ok = merge_standby_cluster(&merge, document) && ok;
+	ok = merge_citus(&merge, document) && ok;
 	complete_ha(&next);
 	json_decref((json_t *) merge.dynamic);
 	if (!ok)
@@ -796,7 +793,8 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 
 /*
  * Only what a program needs that talks to the store and to members: scope,
- * namespace and store.  For the command line, whose file may have no more.
+ * namespace and store.  For the command line, whose file may have no more.  The
+ * section "citus" is not read: see settings_choose_group().
  */
 bool
 settings_for_client(Settings *settings, const LocalConfig *local, ConfigProblems *problems)
@@ -811,7 +809,7 @@ settings_for_client(Settings *settings, const LocalConfig *local, ConfigProblems
 	next.document = json_deep_copy(local->document);
 	ok = setting_read(&merge, setting_find("", "scope"), next.document, "", &next);
 	ok = setting_read(&merge, setting_find("", "namespace"), next.document, "", &next) && ok;
-	ok = merge_identity(&merge, next.document) && ok;
+	ok = merge_identity(&merge) && ok;
 	ok = merge_store(&merge, next.document) && ok;
 	if (!ok)
 	{

@@ -142,6 +142,20 @@ typedef struct WatchdogSettings
 	bool		is_stand_in;		/* driver: testing */
 } WatchdogSettings;
 
+#define CITUS_DATABASES_MAX	32
+#define CITUS_ALL_GROUPS	(-1)
+#define CITUS_NO_STANDBY_CLUSTER \
+	"a Citus cluster cannot be a standby cluster, because its groups would be promoted one by one"
+
+/* The section "citus". */
+typedef struct CitusSettings
+{
+	bool		is_enabled;
+	int			group;				/* 0 is the coordinator; CITUS_ALL_GROUPS only in patroni_ctl */
+	int			n_databases;		/* at least 1 for a member */
+	char		databases[CITUS_DATABASES_MAX][64];	/* "database", then "databases"; distinct */
+} CitusSettings;
+
 typedef struct Address
 {
 	char		host[256];			/* "" or "*" = all */
@@ -158,7 +172,9 @@ typedef struct Settings
 	char		name[CLUSTER_NAME_MAX];
 	char		scope[CLUSTER_NAME_MAX];
 	char		namespace_[CLUSTER_NAME_MAX];
-	char		base[384];			/* "/service/batman" */
+	char		scope_base[372];	/* "/service/batman" */
+	char		base[384];			/* the same, with Citus followed by the group: "/1" */
+	CitusSettings citus;
 
 	/* timing, adjusted as by Patroni 4.x, patroni/config.py, _validate_and_adjust_timeouts()
 	 * (but ttl >= 2 s is ours) */
@@ -256,6 +272,10 @@ extern bool settings_merge(Settings *settings, const LocalConfig *local,
 
 extern bool settings_is_remote(const Settings *settings, const char *conn_url);
 
+/* citus_settings.c */
+extern bool citus_is_configured(const json_t *document);
+extern void settings_choose_group(Settings *settings, int group);
+
 /* Settings for one role: role.c. */
 extern bool settings_have_roles(const Settings *settings);
 extern json_t *settings_for_role(const Settings *settings, MemberRole role);
@@ -285,7 +305,8 @@ extern LocalConfig *local_config_from_json(const char *json_text);
 extern char *local_config_to_json(const LocalConfig *config);	/* malloc'ed; holds secrets */
 
 /* bootstrap.dcs with our defaults for a new cluster (ttl 10, loop_wait 5,
- * retry_timeout 3, failsafe_mode off where unset): the first "config" key.  malloc'ed. */
+ * retry_timeout 3, failsafe_mode off, and with Citus synchronous_mode quorum, where unset): the
+ * first "config" key.  malloc'ed. */
 extern char *settings_initial_dynamic(const LocalConfig *local);
 
 /* Merge a patch as PATCH /config does: null removes, objects recurse.

@@ -245,7 +245,7 @@ static bool
 take_chroot(Section *section, const char *chroot)
 {
 	Settings *to = section->merge->to;
-	char base[sizeof(to->base)];
+	char base[sizeof(to->scope_base)];
 	size_t length = strlen(chroot);
 
 	while (length > 0 && (chroot[length - 1] == '/' || chroot[length - 1] == ' '))
@@ -253,12 +253,12 @@ take_chroot(Section *section, const char *chroot)
 	if (strchr(chroot, ',') != NULL || strstr(chroot, "//") != NULL)
 		return report(&section->merge->reporter, true, dotted(section, "hosts"), false,
 					  "a chroot is one path after the last host, as in \"a:2181,b:2181/patroni\"");
-	if ((size_t) snprintf(base, sizeof(base), "%.*s%s", (int) length, chroot, to->base) >=
+	if ((size_t) snprintf(base, sizeof(base), "%.*s%s", (int) length, chroot, to->scope_base) >=
 		sizeof(base))
 		return report(&section->merge->reporter, true, dotted(section, "hosts"), false,
 					  "chroot, namespace and scope together are longer than %zu bytes",
 					  sizeof(base) - 1);
-	memcpy(to->base, base, strlen(base) + 1);
+	memcpy(to->scope_base, base, strlen(base) + 1);
 	return true;
 }
 
@@ -386,6 +386,7 @@ merge_store(Merge *merge, const json_t *document)
 	ok = section_read(merge, section_rows(section.name), json_object_get(document, section.name),
 					  section.name, to) &&
 		 stores[i].merge(&section);
+	snprintf(to->base, sizeof(to->base), "%s", to->scope_base);
 	for (char *p = to->dcs_protocol; *p != '\0'; p++)
 		if (*p >= 'A' && *p <= 'Z')
 			*p = (char) (*p + 'a' - 'A');

@@ -10,9 +10,10 @@
  */
 #include "ctl/ctl.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "cluster/citus_groups.h"
 
 static json_t *
 load_json(const char *text, json_type type)
@@ -142,13 +143,12 @@ take_all_keys(Ctl *ctl, CtlCluster *cluster)
 			continue;
 		if (all_groups)
 		{
-			char *rest;
-			long number = strtol(key.name, &rest, 10);
+			int number;
 
-			if (!isdigit((unsigned char) key.name[0]) || *rest != '/' || number > 1000000)
+			key.name = citus_key_split(key.name, &number);
+			if (key.name == NULL)
 				continue;
-			group = find_group(cluster, (int) number);
-			key.name = rest + 1;
+			group = find_group(cluster, number);
 		}
 		if (group == NULL || !take_key(group, &key))
 			return false;
@@ -187,8 +187,7 @@ cluster_read(Ctl *ctl, const char *scope, bool *is_unreadable)
 		return NULL;
 	cluster = calloc(1, sizeof(*cluster));
 	error_clear(&error);
-	ok = cluster != NULL &&
-		 store_open(&cluster->store, &settings, ctl->has_group ? ctl->group : -1, &error);
+	ok = cluster != NULL && store_open(&cluster->store, &settings, &error);
 	settings_free(&settings);
 	*is_unreadable = !ok;
 	if (ok)

@@ -300,8 +300,6 @@ ctl_settings(const Ctl *ctl, const char *scope, Settings *settings)
 	if (document != NULL)
 	{
 		json_object_set_new(document, "scope", json_string(scope));
-		/* which groups are read is our own business */
-		json_object_del(document, "citus");
 		text = json_dumps(document, JSON_COMPACT);
 	}
 	if (text != NULL)
@@ -310,6 +308,8 @@ ctl_settings(const Ctl *ctl, const char *scope, Settings *settings)
 		ok = settings_for_client(settings, local, &problems);
 	if (!ok)
 		ctl_fail_with_problems(&problems);
+	else if (ctl->is_citus)
+		settings_choose_group(settings, ctl->has_group ? ctl->group : CITUS_ALL_GROUPS);
 	free(text);
 	json_decref(document);
 	local_config_free(local);

@@ -32,6 +32,9 @@ dcs_config_from_settings(DcsConfig *config, const Settings *settings)
 	memset(config, 0, sizeof(*config));
 	snprintf(config->driver, sizeof(config->driver), "%s", settings->dcs_driver);
 	snprintf(config->base, sizeof(config->base), "%s", settings->base);
+	config->is_whole_scope = settings->citus.is_enabled && settings->citus.group == CITUS_ALL_GROUPS;
+	if (settings->citus.is_enabled && !config->is_whole_scope)
+		snprintf(config->group, sizeof(config->group), "%d", settings->citus.group);
 	for (int i = 0; i < settings->n_dcs_hosts; i++)
 		snprintf(config->hosts[i], sizeof(config->hosts[i]), "%s", settings->dcs_hosts[i]);
 	config->n_hosts = settings->n_dcs_hosts;
@@ -48,6 +51,16 @@ dcs_config_from_settings(DcsConfig *config, const Settings *settings)
 	config->ttl_ms = settings->ttl_ms;
 	config->loop_wait_ms = settings->loop_wait_ms;
 	config->retry_timeout_ms = settings->retry_timeout_ms;
+}
+
+/* See dcs.h. */
+void
+dcs_config_for_scope(DcsConfig *config, const Settings *settings)
+{
+	dcs_config_from_settings(config, settings);
+	snprintf(config->base, sizeof(config->base), "%s", settings->scope_base);
+	config->group[0] = '\0';
+	config->is_whole_scope = true;
 }
 
 static bool
@@ -261,6 +274,8 @@ dcs_submit(Dcs *dcs, const DcsRequest *request, Error *error)
 	int			timeout_ms;
 	int			i;
 
+	if (dcs->config.is_whole_scope)
+		return error_set(error, "cannot write to the DCS of a Citus cluster without a group");
 	if (!request_check(request, error))
 		return false;
 	for (i = 0; i < DCS_PENDING_MAX && pending == NULL; i++)

@@ -121,7 +121,9 @@ typedef struct DcsSighting
 typedef struct DcsConfig
 {
 	char		driver[16];		/* "etcd3" */
-	char		base[384];		/* "/service/batman" */
+	char		base[384];		/* "/service/batman", or "/service/batman/1" */
+	char		group[12];		/* of a Citus cluster, as at the end of "base"; "" = none */
+	bool		is_whole_scope;	/* all groups, with keys such as "1/leader"; read-only */
 	char		hosts[SETTINGS_HOSTS_MAX][300]; /* "host:port", IPv6 bracketed */
 	int			n_hosts;
 	char		protocol[8];	/* "http" or "https" */
@@ -142,6 +144,8 @@ typedef struct DcsConfig
 
 /* All of it, so that two can be compared byte by byte. */
 extern void dcs_config_from_settings(DcsConfig *config, const Settings *settings);
+/* The same for reading all groups of a Citus cluster. */
+extern void dcs_config_for_scope(DcsConfig *config, const Settings *settings);
 
 typedef struct Dcs Dcs;
 

@@ -257,7 +257,7 @@ extend_session(Errand *errand)
 
 /* ---------------------------------------------------------------- reads */
 
-/* The keys in a directory.  False: no memory. */
+/* The keys in a directory and below it.  False: no memory. */
 static bool
 note_nodes(Errand *errand, const json_t *directory)
 {
@@ -268,8 +268,11 @@ note_nodes(Errand *errand, const json_t *directory)
 	{
 		const char *name = text_after(text_of(node, "key"), errand->line->config->base);
 
-		if (name != NULL && name[0] == '/' && !json_is_true(json_object_get(node, "dir")) &&
-			json_object_set(NOTE(errand, "nodes"), name + 1, node) != 0)
+		if (name == NULL || name[0] != '/')
+			continue;
+		if (json_is_true(json_object_get(node, "dir"))
+				? !note_nodes(errand, node)
+				: json_object_set(NOTE(errand, "nodes"), name + 1, node) != 0)
 			return false;
 	}
 	return true;
@@ -311,12 +314,7 @@ take_keys(Errand *errand, const json_t *base)
 			  note_nodes(errand, base);
 	const char *name;
 	json_t *node;
-	size_t i;
 
-	json_array_foreach(json_object_get(base, "nodes"), i, node)
-	{
-		ok = ok && note_nodes(errand, node);
-	}
 	if (!ok)
 	{
 		errand_fail(errand, WIRE_BUSY, "out of memory");

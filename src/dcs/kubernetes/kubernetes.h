@@ -7,6 +7,9 @@
  * (patroni/dcs/kubernetes.py).  A handle keeps a copy of these objects, which every answer
  * of the API server feeds, and answers all questions from the keys of that copy.
  *
+ * The objects of a Citus cluster have the group in their names and as a label.  A handle for the
+ * whole scope has the keys of all groups, without their sessions.
+ *
  * Kubernetes has no versions of single annotations, and none that two kinds of objects
  * share.  So the handle counts for itself, as near to the resourceVersions as it can.
  *
@@ -23,7 +26,8 @@
 #include "dcs/errand.h"
 #include "dcs/stream.h"
 
-#define KUBE_NAME_MAX 320
+#define KUBE_NAME_MAX	 320
+#define KUBE_GROUP_LABEL "citus-group"
 
 typedef enum KubeKind
 {

@@ -100,12 +100,23 @@ kube_learn(Kube *kube, KubeKind kind, json_t *object, bool is_gone)
 								: json_incref(object));
 }
 
+/* One of the objects in "records", of a Citus group or with "" of a plain cluster. */
+static KubePlace
+record_place(const Kube *kube, const char *group, const char *object)
+{
+	KubePlace place = { .kind = KUBE_RECORDS };
+	bool is_bare = kube_uses_endpoints(kube) && strcmp(object, "leader") == 0;
+
+	snprintf(place.name, sizeof(place.name), "%s%s%s%s%s", text_of(kube->line.options, "scope"),
+			 group[0] != '\0' ? "-" : "", group, is_bare ? "" : "-", is_bare ? "" : object);
+	return place;
+}
+
 /* The object that has a key.  A session: the leader's if it is there, else its pod, else the own. */
 KubePlace
 kube_place(const Kube *kube, const char *key)
 {
 	KubePlace place = { .kind = KUBE_PODS };
-	const char *object = record_of(key)->object;
 	const char *session = text_after(key, WIRE_SESSIONS);
 	const char *pod = text_after(key, "members/");
 
@@ -116,26 +127,10 @@ kube_place(const Kube *kube, const char *key)
 		if (pod[0] == '\0')
 			pod = text_of(kube->line.options, "name");
 	}
-	if (pod != NULL)
-	{
-		joined(place.name, "", pod);
-		return place;
-	}
-	place.kind = KUBE_RECORDS;
-	if (kube_uses_endpoints(kube) && strcmp(object, "leader") == 0)
-		joined(place.name, "", text_of(kube->line.options, "scope"));
-	else
-		snprintf(place.name, sizeof(place.name), "%s-%s", text_of(kube->line.options, "scope"),
-				 object);
+	if (pod == NULL)
+		return record_place(kube, kube->line.config->group, record_of(key)->object);
+	joined(place.name, "", pod);
 	return place;
-}
-
-static json_t *
-object_of(const Kube *kube, const char *key)
-{
-	KubePlace place = kube_place(kube, key);
-
-	return kube_object(kube, &place);
 }
 
 static json_t *
@@ -151,7 +146,11 @@ kube_labels(const Kube *kube)
 	const json_t *options = kube->line.options;
 	json_t *labels = json_pack("{s:s}", text_of(options, "scope_label"), text_of(options, "scope"));
 
+	if (kube->line.config->group[0] != '\0')
+		json_object_set_new(labels, KUBE_GROUP_LABEL, json_string(kube->line.config->group));
 	json_object_update_missing(labels, json_object_get(options, "labels"));
+	if (kube->line.config->is_whole_scope)
+		json_object_del(labels, KUBE_GROUP_LABEL);
 	return labels;
 }
 
@@ -247,10 +246,19 @@ session_of(const json_t *annotations, const char *with, char session[CLUSTER_SES
 typedef struct Making
 {
 	const Kube *kube;
+	const char *group; /* whose keys are made next; "" = that of a plain cluster */
 	json_t *keys;
 	uint64_t revision;
 	bool has_failed;
 } Making;
+
+static json_t *
+object_of(const Making *making, const char *key)
+{
+	KubePlace place = record_place(making->kube, making->group, record_of(key)->object);
+
+	return kube_object(making->kube, &place);
+}
 
 /*
  * It gets a new version unless value, session and "stamp" are as before: that of "record", or
@@ -260,11 +268,25 @@ static void
 make_key(Making *making, const char *name, json_t *value, const char *session, const char *stamp,
 		 const json_t *record)
 {
-	const json_t *old = json_object_get(making->kube->keys, name);
 	uint64_t version = kube_version(record);
+	char in_scope[KUBE_NAME_MAX + 16];
+	const json_t *old;
 
 	if (json_is_null(value))
 		return;
+	if (making->kube->line.config->is_whole_scope)
+	{
+		/* only the members of a group expire its sessions */
+		if (text_after(name, WIRE_SESSIONS) != NULL)
+		{
+			json_decref(value);
+			return;
+		}
+		snprintf(in_scope, sizeof(in_scope), "%s/%s", making->group, name);
+		name = in_scope;
+		session = "";
+	}
+	old = json_object_get(making->kube->keys, name);
 	if (version < SMALL_VERSION)
 		version <<= ROOM_BITS;
 	if (version <= making->kube->revision)
@@ -283,7 +305,7 @@ make_key(Making *making, const char *name, json_t *value, const char *session, c
 static void
 make_record_key(Making *making, const Record *record)
 {
-	const json_t *object = object_of(making->kube, record->key);
+	const json_t *object = object_of(making, record->key);
 	const json_t *annotations = kube_meta(object, "annotations");
 	json_t *value = json_object_get(annotations, record->key);
 	char name[KUBE_NAME_MAX];
@@ -301,7 +323,7 @@ make_record_key(Making *making, const Record *record)
 static void
 make_leader_keys(Making *making)
 {
-	const json_t *object = object_of(making->kube, "leader");
+	const json_t *object = object_of(making, "leader");
 	const json_t *annotations = kube_meta(object, "annotations");
 	const char *leader = text_of(annotations, "leader");
 	char session[CLUSTER_SESSION_MAX];
@@ -343,20 +365,39 @@ make_pod_keys(Making *making, const char *pod, json_t *annotations)
 	}
 }
 
+/* The group that an object of the copy belongs to. */
+static const char *
+group_of(const Kube *kube, const json_t *object)
+{
+	if (!kube->line.config->is_whole_scope)
+		return kube->line.config->group;
+	return text_of(kube_meta(object, "labels"), KUBE_GROUP_LABEL);
+}
+
 /* The copy has changed. */
 void
 kube_make_keys(Kube *kube)
 {
 	Making making = { .kube = kube, .keys = json_pack("{}"), .revision = kube->revision };
+	json_t *groups = json_pack("{}");
 	const char *name;
-	const json_t *pod;
+	const json_t *object;
 
-	make_leader_keys(&making);
-	for (const Record *record = records; record->key != NULL; record++)
-		make_record_key(&making, record);
-	json_object_foreach(kube->lists[KUBE_PODS].objects, name, pod)
+	json_object_foreach(kube->lists[KUBE_RECORDS].objects, name, object)
 	{
-		make_pod_keys(&making, name, kube_meta(pod, "annotations"));
+		making.has_failed |= json_object_set_new(groups, group_of(kube, object), json_null()) != 0;
+	}
+	json_object_foreach(groups, making.group, object)
+	{
+		make_leader_keys(&making);
+		for (const Record *record = records; record->key != NULL; record++)
+			make_record_key(&making, record);
+	}
+	json_decref(groups);
+	json_object_foreach(kube->lists[KUBE_PODS].objects, name, object)
+	{
+		making.group = group_of(kube, object);
+		make_pod_keys(&making, name, kube_meta(object, "annotations"));
 	}
 	if (making.revision == kube->revision && !json_equal(making.keys, kube->keys))
 		making.revision++;

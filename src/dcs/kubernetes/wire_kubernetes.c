@@ -198,9 +198,11 @@ write_object(Errand *errand)
 	if (place.kind == KUBE_PODS && !has_labels(kube, object))
 		errand_fail(
 			errand, WIRE_REFUSED,
-			"there is no pod \"%s\" with the label %s=%s and those of \"kubernetes.labels\"",
+			"there is no pod \"%s\" with the label %s=%s%s%s and those of \"kubernetes.labels\"",
 			place.name, text_of(kube->line.options, "scope_label"),
-			text_of(kube->line.options, "scope"));
+			text_of(kube->line.options, "scope"),
+			kube->line.config->group[0] != '\0' ? ", the label " KUBE_GROUP_LABEL "=" : "",
+			kube->line.config->group);
 	else if (object == NULL)
 		create_object(errand, &place, kube_patch(kube, &place, &write));
 	else

@@ -24,6 +24,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/citus_groups.h"
 #include "dcs/base64.h"
 
 #define ANY_VERSION		  (-1)
@@ -37,8 +38,8 @@
 static const char *const directories[] = { "", "members", "optime", "sessions", NULL };
 
 /*
- * The notes of an errand: "names" of the nodes that it has asked for; "nodes", by name,
- * with "value" and ZooKeeper's own "version".
+ * The notes of an errand: the "directories" that it has listed; "names" of the nodes that it
+ * has asked for; "nodes", by name, with "value" and ZooKeeper's own "version".
  */
 #define NOTE(errand, name) json_object_get((errand)->notes, name)
 
@@ -366,14 +367,41 @@ write_nodes(Errand *errand)
 
 /* ---------------------------------------------------------------- reads */
 
+/* What has to be listed, as a new array.  Of a whole scope, that includes the groups seen so far. */
+static json_t *
+directories_to_list(const Errand *errand)
+{
+	json_t *list = json_array();
+	const char *name;
+	const json_t *unused;
+
+	for (int i = 0; directories[i] != NULL; i++)
+		json_array_append_new(list, json_string(directories[i]));
+	json_object_foreach(NOTE(errand, "names"), name, unused)
+	{
+		char members[ERRAND_PATH_MAX] = "";
+		int group;
+
+		path_add(members, "%s/members", name);
+		if (errand->line->config->is_whole_scope && strchr(name, '/') == NULL &&
+			citus_key_split(members, &group) != NULL)
+		{
+			json_array_append_new(list, json_string(name));
+			json_array_append_new(list, json_string(members));
+		}
+	}
+	return list;
+}
+
 /* The names of all nodes as the keys of an object, which is the caller's. */
 static json_t *
-get_names(ZkBytes *reply, int *code)
+get_names(ZkBytes *reply, const json_t *listed, int *code)
 {
 	json_t *names = json_pack("{s:n}", "");
 
-	for (int i = 0; directories[i] != NULL; i++)
+	for (size_t i = 0; i < json_array_size(listed); i++)
 	{
+		const char *directory = json_string_value(json_array_get(listed, i));
 		int error = get_result(reply);
 
 		if (error != 0 && error != ZK_NO_NODE)
@@ -384,7 +412,7 @@ get_names(ZkBytes *reply, int *code)
 			size_t length;
 			const char *child = zk_get_buffer(reply, &length);
 
-			path_add(name, "%s%s%.*s", directories[i], i > 0 ? "/" : "", (int) length, child);
+			path_add(name, "%s%s%.*s", directory, i > 0 ? "/" : "", (int) length, child);
 			reply->is_broken |=
 				n > NODES_MAX || json_object_set_new_nocheck(names, name, json_null()) != 0;
 		}
@@ -432,7 +460,7 @@ nodes_read(Errand *errand)
 	const json_t *unused;
 
 	json_decref(zk->names);
-	zk->names = get_names(&zk->reply, &code);
+	zk->names = get_names(&zk->reply, NOTE(errand, "directories"), &code);
 	errand_forget_keys(errand);
 	errand->answer.revision = (uint64_t) zk->zxid;
 	json_object_set_new(errand->notes, "nodes", json_pack("{}"));
@@ -466,9 +494,11 @@ read_nodes(Errand *errand)
 	const json_t *unused;
 
 	json_object_set(errand->notes, "names", ((Zookeeper *) errand->line)->names);
-	for (int i = 0; directories[i] != NULL; i++)
+	json_object_set_new(errand->notes, "directories", directories_to_list(errand));
+	for (size_t i = 0; i < json_array_size(NOTE(errand, "directories")); i++)
 	{
-		put_operation(&body, ZK_GET_CHILDREN, errand, directories[i]);
+		put_operation(&body, ZK_GET_CHILDREN, errand,
+					  json_string_value(json_array_get(NOTE(errand, "directories"), i)));
 		zk_put_number(&body, false, 1);
 	}
 	json_object_foreach(NOTE(errand, "names"), name, unused)
