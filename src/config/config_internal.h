@@ -207,6 +207,9 @@ extern int	value_depth(const json_t *value);
 /* --- standby_settings.c --- */
 extern bool merge_standby_cluster(Merge *merge, const json_t *document);
 
+/* --- citus_settings.c --- */
+extern bool merge_citus(Merge *merge, const json_t *document);
+
 /* --- watchdog_settings.c --- */
 extern bool merge_watchdog(Merge *merge, const json_t *document);
 

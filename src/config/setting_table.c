@@ -513,8 +513,10 @@ const Setting setting_table[] = {
 	  DOC("The timeout is `ttl` minus this value, or half of `ttl` for -1, and at least 10 seconds. A device with a fixed timeout is used if that is between half of this and `ttl`.") },
 
 	/* Citus */
-	{ "citus", "group", INTEGER(0, NO_LIMIT), ENV, IDLE(NULL, NULL) },
-	{ "citus", "database", IS(TEXT), ENV, IDLE(NULL, NULL) },
+	{ "citus", "group", INTEGER(0, NO_LIMIT), ENV, NEEDS(RESTART),
+	  DOC("The group of this member: 0 for the coordinator, and a number of its own for each worker. Its DCS keys are below `/NAMESPACE/SCOPE/GROUP/`.") },
+	{ "citus", "database", IS(TEXT), ENV, DOC("The database that has the extension `citus`. It must be the same in all groups.") },
+	{ "citus", "databases", IS(LIST), ENV, DOC("More such databases, at most 32 in all. With this list, `database` can be omitted unless Patroni reads the file too.") },
 
 	{ .name = NULL }
 };

@@ -245,7 +245,7 @@ extern char *members_names(const CtlMembers *members);
 
 typedef struct Store Store;
 
-extern bool store_open(Store **store, const Settings *settings, int group, Error *error) MUST_CHECK;
+extern bool store_open(Store **store, const Settings *settings, Error *error) MUST_CHECK;
 extern void store_close(Store *store);
 extern bool store_key(const Store *store, int key_index, ClusterKey *key);
 extern DcsOutcome store_write(Store *store, DcsOperation operation, const char *key,

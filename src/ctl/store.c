@@ -70,9 +70,9 @@ store_turn(Store *store, int64_t until_ms)
 	dcs_process(store->dcs, clock_now_ms());
 }
 
-/* Connect and read all keys of the cluster, or of its group if that is not -1. */
+/* Connect and read all keys of the cluster that the settings name. */
 bool
-store_open(Store **opened, const Settings *settings, int group, Error *error)
+store_open(Store **opened, const Settings *settings, Error *error)
 {
 	Store *store = calloc(1, sizeof(*store));
 	DcsConfig config;
@@ -89,8 +89,6 @@ store_open(Store **opened, const Settings *settings, int group, Error *error)
 		return error_set(error, "out of memory");
 	dcs_config_from_settings(&config, settings);
 	config.needs_majority = true;
-	if (group >= 0)
-		snprintf(config.base, sizeof(config.base), "%.370s/%d", settings->base, group);
 	if (!dcs_open(&store->dcs, &config, &callbacks, error))
 	{
 		free(store);

@@ -111,8 +111,8 @@ check_identity(const Host *host, const Settings *fresh, ConfigProblems *problems
 		add_problem(
 			problems, "scope",
 			host->home == HA_HOME_WORKER
-				? "scope and namespace cannot be changed without a restart of the server"
-				: "scope and namespace cannot be changed without a restart of the supervisor");
+				? "citus.group, scope and namespace cannot be changed without a restart of the server"
+				: "citus.group, scope and namespace cannot be changed without a restart of the supervisor");
 		return false;
 	}
 	if (host->home != HA_HOME_WORKER && strcmp(host->settings.data_dir, fresh->data_dir) != 0)

@@ -574,6 +574,7 @@ turn(Supervisor *supervisor)
 	files_turn(supervisor);
 	takeovers_look(&supervisor->takeovers, host_view(supervisor->host), clock_now_ms(),
 				   clock_wall_ms());
+	citus_watch_turn(supervisor);
 	participants_turn(supervisor);
 	overview_sample(supervisor);
 	survey_turn(supervisor->survey);
@@ -771,6 +772,7 @@ close_parts(Supervisor *supervisor)
 	if (supervisor->socket_path[0] != '\0')
 		unlink(supervisor->socket_path);
 	survey_free(supervisor->survey);
+	citus_watch_free(supervisor->citus_watch);
 	probes_free(supervisor->probes);
 	bouncers_free(supervisor->bouncers);
 	callback_runner_free(supervisor->callbacks);

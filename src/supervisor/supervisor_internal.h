@@ -28,6 +28,7 @@
 #include "rest/samples.h"
 #include "supervisor/built_in_dcs.h"
 #include "supervisor/callback.h"
+#include "supervisor/citus_watch.h"
 #include "supervisor/leader_log.h"
 #include "supervisor/participants.h"
 #include "supervisor/pgbouncer.h"
@@ -92,6 +93,7 @@ typedef struct Supervisor
 	Watchdog watchdog;
 	Bouncers *bouncers;
 	Survey *survey;
+	CitusWatch *citus_watch; /* NULL without Citus */
 	BuiltInDcs *built_in_dcs;
 	bool runs_store; /* patroni_store is started unless a separate one runs */
 	Rest *rest;

@@ -46,6 +46,7 @@ static const Table tables[] = {
 	{ "### ZooKeeper\n", "zookeeper", "exhibitor", true, false },
 	{ "### Kubernetes\n", "kubernetes", NULL, true, false },
 	{ "## PgBouncer\n", "pgbouncer", NULL, true, false },
+	{ "## Citus\n", "citus", NULL, false, true },
 	{ "## Logging\n", "log", NULL, false, true },
 	{ "## Watchdog\n", "watchdog", NULL, false, true },
 };
