@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * task_bootstrap.c
- *      A new cluster: initdb, then roles, the operator's script, the extension.
+ *      A new cluster: initdb, then roles, the operator's script, the extensions.
  *
  *-------------------------------------------------------------------------
  */
@@ -19,6 +19,7 @@
 
 #include "postgres/postgres_files.h"
 #include "supervisor/data_files.h"
+#include "supervisor/task/task_citus.h"
 
 /* bootstrap.pg_hba, for those who do not manage the whole file. */
 static bool
@@ -327,6 +328,9 @@ task_post_bootstrap(TaskWork *work)
 		error_wrap(&error, "could not create extension \"patroni_bgw\"");
 		give_up(work, conninfo, &error);
 	}
+	/* last, because Citus would send an extension that is created after it to the workers */
+	if (!task_citus_bootstrap(settings, conn, &error))
+		give_up(work, conninfo, &error);
 	PQfinish(conn);
 	task_leave(work, HA_TASK_OK, NULL);
 }
