@@ -112,7 +112,8 @@ $primary->sql('INSERT INTO t VALUES (2)');
 $cluster->wait_until_synchronous;
 $cluster->switch_to($standby);
 is(count_slots($standby, 'true'), $n_slots, 'the new primary has all slots');
-is($standby->sql("SELECT data FROM pg_logical_slot_get_changes('feed_$n_logical', NULL, NULL) WHERE data ~ 'INSERT'"),
+# Changes are held back from when the former primary connects until it has confirmed them.
+$cluster->is_soon(sub { $standby->sql("SELECT data FROM pg_logical_slot_peek_changes('feed_$n_logical', NULL, NULL) WHERE data ~ 'INSERT'") },
 	'table public.t: INSERT: i[integer]:2', 'and a consumer continues where it was');
 unlike(join('', map { $_->log_text } $cluster->nodes), qr/dropped \w+ replication slot "(feed|keep)_/, 'no configured slot was dropped');
 
