@@ -110,6 +110,7 @@ extern void dcs_cache_apply(Dcs *dcs, const char *name, const char *value,
 extern void dcs_cache_settle(Dcs *dcs, uint64_t revision);
 extern const DcsKey *dcs_cache_find(const Dcs *dcs, const char *name);	/* NULL = absent */
 extern void dcs_session_granted(Dcs *dcs, const char *session);
+extern bool dcs_must_move_member(const Dcs *dcs);
 extern const char *dcs_own_session_of(const Dcs *dcs, const char *name);
 extern void dcs_set_reachable(Dcs *dcs, bool is_reachable, const Error *error);
 /* What is wrong with one part of the store; a change of it is logged.  "" = nothing. */

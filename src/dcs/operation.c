@@ -99,6 +99,8 @@ operation_end(DcsPending *pending, DcsOutcome outcome, uint64_t version, const E
 {
 	Operation *operation = pending->operation;
 
+	if (outcome == DCS_DONE && pending->request.operation == DCS_RENEW)
+		pending->reply.must_move_member = dcs_must_move_member(operation->link->dcs);
 	operation_drop(pending);
 	dcs_complete(operation->link->dcs, pending, outcome, version, error);
 }

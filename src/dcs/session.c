@@ -43,6 +43,21 @@ dcs_is_own_session(const Dcs *dcs, const char *session)
 	return false;
 }
 
+/* Is this node's member key under one of its earlier sessions, which nobody renews? */
+bool
+dcs_must_move_member(const Dcs *dcs)
+{
+	for (int i = 0; i < dcs->n_keys; i++)
+	{
+		const DcsKey *key = &dcs->keys[i];
+
+		if (key->value != NULL && strncmp(key->name, "members/", strlen("members/")) == 0 &&
+			strcmp(key->session, dcs->session) != 0 && dcs_is_own_session(dcs, key->session))
+			return true;
+	}
+	return false;
+}
+
 /* For the link: the store has granted a session. */
 void
 dcs_session_granted(Dcs *dcs, const char *session)

@@ -413,6 +413,7 @@ typedef struct HaReply
 	uint64_t	id;
 	HaOutcome	outcome;
 	bool		session_lost;
+	bool		must_move_member;	/* the member key is under a session that was replaced */
 	int64_t		sent_at_ms;
 	int64_t		lease_ms;		/* the store keeps the lease for so long since; 0 = not told */
 	int64_t		session_ms;		/* and the session, if that is shorter; else 0 */

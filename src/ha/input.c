@@ -165,7 +165,7 @@ is_primary_down(const HaNode *node)
 static void
 renewal_replied(HaNode *node, const HaReply *reply)
 {
-	if (ha_lease_renewal_replied(node, reply))
+	if (ha_lease_renewal_replied(node, reply) && !reply->must_move_member)
 		return;
 	free(node->published.member_text);
 	node->published.member_text = NULL;

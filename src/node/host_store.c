@@ -145,6 +145,7 @@ reply_came(void *context, const DcsReply *reply)
 	input->input.reply.id = reply->id;
 	input->input.reply.outcome = outcome_from_dcs(reply->outcome);
 	input->input.reply.session_lost = reply->session_lost;
+	input->input.reply.must_move_member = reply->must_move_member;
 	input->input.reply.sent_at_ms = reply->sent_at_ms;
 	input->input.reply.lease_ms = reply->lease_ms;
 	input->input.reply.session_ms = reply->session_ms;

@@ -150,6 +150,7 @@ static const Field reply_fields[] = {
 	PART(reply, id),
 	PART(reply, outcome),
 	PART(reply, session_lost),
+	PART(reply, must_move_member),
 	PART(reply, sent_at_ms),
 	PART(reply, lease_ms),
 	PART(reply, session_ms),

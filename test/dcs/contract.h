@@ -423,8 +423,11 @@ test_contract(DcsConfig *config, bool has_transactions)
 		   strcmp(session, dcs_session(a->dcs)) != 0 &&
 		   strcmp(view_of(a)->leader_session, dcs_session(a->dcs)) == 0,
 	   "renewal moves the leader key to a new session");
-	lease_end_ms = a->reply.sent_at_ms + a->reply.lease_ms;
+	ok(a->reply.must_move_member, "and says that the member key is under the old one");
 	(void) request(a, DCS_PUT_MEMBER, "a", "{}", 0, 0);
+	ok(request(a, DCS_RENEW, "leader", "a", 0, 0) == DCS_DONE && !a->reply.must_move_member,
+	   "until it is written");
+	lease_end_ms = a->reply.sent_at_ms + a->reply.lease_ms;
 
 	/* several requests without a session share one */
 	dcs_set_session(b->dcs, "");

@@ -272,6 +272,27 @@ wakes_for_the_member_key_when_wal_moves(void **state)
 	assert_int_equal(count(HA_PUT_MEMBER), 1);
 }
 
+/* After a change of ttl the key would otherwise expire with the session that was replaced. */
+static void
+member_key_moves_to_a_new_session(void **state)
+{
+	(void) state;
+	for (int must_move = 0; must_move <= 1; must_move++)
+	{
+		HaInput input = { .kind = HA_INPUT_REPLY };
+
+		start_published_follower();
+		tick(settings.ttl_ms);
+		input.reply = (HaReply){ .id = last(HA_RENEW)->request_id,
+								 .outcome = HA_OUTCOME_DONE,
+								 .must_move_member = must_move,
+								 .sent_at_ms = now };
+		forget();
+		step(&input);
+		assert_int_equal(count(HA_PUT_MEMBER), must_move);
+	}
+}
+
 int
 main(void)
 {
@@ -281,6 +302,7 @@ main(void)
 		TEST(publishes_positions_after_a_renewal),
 		TEST(new_primary_asks_for_a_checkpoint),
 		TEST(member_key_is_written_again),
+		TEST(member_key_moves_to_a_new_session),
 		TEST(overtaken_state_is_written_again_soon),
 		TEST(refused_key_is_written_though_it_is_right),
 		TEST(wakes_for_the_member_key_when_wal_moves),
