@@ -311,6 +311,25 @@ restart_stalled_start(HaNode *node, bool has_agreed)
 				 "recovery does not advance: restarting it on the leader's timeline");
 }
 
+/*
+ * A running standby with the wrong target does not restore the WAL that it waits
+ * for, although the archive has it.  Restart it once at this position.
+ */
+static void
+restart_for_archive(HaNode *node)
+{
+	HaRepair *repair = &node->repair;
+
+	if (!repair->lacks_wal || node->goal != HA_GOAL_REPAIR || !ha_is_running(node) ||
+		stalled_ms(node) < STALL_MS || repair->restarted_lsn == repair->replayed_lsn ||
+		!may_have_wrong_target(node))
+		return;
+	repair->restarted_lsn = repair->replayed_lsn;
+	ha_set_goal(node, HA_GOAL_RESTART, "off-course",
+				"this member needs WAL from the archive, but recovery does not reach the leader's "
+				"timeline");
+}
+
 static void
 follow(HaNode *node)
 {
@@ -389,6 +408,7 @@ ha_repair_compared(HaNode *node, const HaInput *input)
 	if (verdict.action == REJOIN_UNKNOWN)
 	{
 		restart_stalled_start(node, false);
+		restart_for_archive(node);
 		return evidence.found == HA_DIVERGENCE_UNKNOWN && detail != NULL ? detail : verdict.because;
 	}
 	ha_origin_compared(node, &verdict);
