@@ -406,6 +406,29 @@ begins_alike(const HaNode *node, const TakenTimeline *taken)
 }
 
 /*
+ * The newest timeline that only this member was promoted to and that the leader's history
+ * enters at the same position; 0 if there is none.  All WAL before it is common.
+ */
+static uint32_t
+newest_shared_timeline(const HaNode *node)
+{
+	const HaPostgres *postgres = &node->postgres;
+	const ClusterView *view = &node->view;
+
+	for (int i = view->n_taken - 1; i >= 0; i--)
+	{
+		const TakenTimeline *taken = &view->taken[i];
+		const TimelineHistory *parent = history_list_find(postgres->history, postgres->n_history, taken->parent);
+
+		if (has_claimed(node, taken->timeline) && taken->also[0] == '\0' && has_made(node, taken->timeline) &&
+			cluster_left_at(view, taken->timeline) != 0 && parent != NULL &&
+			parent->switch_lsn == cluster_left_at(view, taken->parent))
+			return taken->timeline;
+	}
+	return 0;
+}
+
+/*
  * pg_rewind, too, goes by ids and positions.  Of WAL that was found to be
  * different it finds no difference, or one too late, where another member was
  * promoted to a timeline that this former primary made, and from the same
@@ -418,6 +441,7 @@ bool
 ha_fools_rewind(const HaNode *node, Lsn end, const char **other)
 {
 	const ClusterView *view = &node->view;
+	uint32_t	shared = newest_shared_timeline(node);
 
 	if (ha_source_differs(node))
 		*other = view->leader;
@@ -425,7 +449,7 @@ ha_fools_rewind(const HaNode *node, Lsn end, const char **other)
 	{
 		const TakenTimeline *taken = &view->taken[i];
 
-		if (!has_made(node, taken->timeline) || !begins_alike(node, taken))
+		if (taken->timeline < shared || !has_made(node, taken->timeline) || !begins_alike(node, taken))
 			continue;
 		*other = other_promoted(node, taken);
 		if (*other == NULL && taken->name[0] == '\0' && leader_was_on(view, taken->timeline) &&
