@@ -585,7 +585,7 @@ sim_check_act(int number, HaHome home, const HaAction *action)
 		sim_fail("S8 a %s %s of %s acts: %s", process->is_alive ? "frozen" : "dead",
 				 home == HA_HOME_WORKER ? "worker" : "supervisor", check_name(number),
 				 action->rule ? action->rule : "");
-	if (action->kind == HA_ANSWER || action->kind == HA_LOG || action->kind == HA_WAKE_AT ||
+	if (action->kind == HA_LOG || action->kind == HA_WAKE_AT ||
 		node->page == NULL || node->host[home] == NULL)
 		return;
 	if (host_generation(node->host[home]) != lease_page_generation(node->page))

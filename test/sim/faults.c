@@ -782,7 +782,7 @@ repair_data(int node)
 {
 	SimData    *data = &sim.node[node].data;
 
-	if (!data->is_broken && data->state != HA_DATA_UNREADABLE)
+	if ((!data->is_broken || data->is_damaged_copy) && data->state != HA_DATA_UNREADABLE)
 		return;
 	if (sim_has_copy(node) && sim.node[node].server.state == HA_SERVER_STOPPED)
 	{

@@ -46,6 +46,8 @@ static const struct
 							  "a member takes up to 1.5 s to answer over REST" },
 	[SIM_WITH_MINORITY] = { "minority", 150, true, true,
 							"a member reaches only a DCS server without a majority" },
+	[SIM_WITH_DAMAGED_BACKUP] = { "damaged-backup", 40, true, true,
+								  "the recovery of a base backup fails each time" },
 };
 
 uint32_t sim_hardships_allowed;

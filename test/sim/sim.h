@@ -184,6 +184,7 @@ typedef struct SimData
 	SimSyncNames sync_file;		/* patroni.sync.conf */
 	bool		is_restored;	/* from a snapshot, and it has not streamed since */
 	bool		is_broken;		/* server does not start from it, or it cannot be read */
+	bool		is_damaged_copy;	/* is_broken since its base backup; only a new one helps */
 } SimData;
 
 /* What runs. */

@@ -237,6 +237,12 @@ end_basebackup(int node)
 	data->oldest_lsn = data->checkpoint_redo;
 	data->is_standby_configured = true;
 	data->is_fresh_copy = true;
+	if (sim_has(SIM_WITH_DAMAGED_BACKUP) && sim.is_faulty && sim_chance(500))
+	{
+		data->is_damaged_copy = data->is_broken = true;
+		if (data->consistent_at.lsn == 0)
+			data->consistent_at = data->end;
+	}
 	file = sim_history_find(from, sim_timeline_of(from->end));
 	if (file != NULL)
 		sim_history_add(data, file->timeline, file->parent, file->lsn, file->is_placed);
@@ -420,7 +426,9 @@ find_divergence(int node, DivergenceFacts *facts, DivergenceResult *result)
 
 	memset(facts, 0, sizeof(*facts));
 	facts->is_standby_cluster = self->task.source == SIM_SOURCE && sim.profile.has_source;
-	if (data->consistent_at.lsn != 0 && data->minimum_recovery.lsn < data->consistent_at.lsn)
+	if (data->consistent_at.lsn != 0 &&
+		(data->minimum_recovery.lsn < data->consistent_at.lsn ||
+		 !sim_wal_contains(data->minimum_recovery, data->consistent_at)))
 		control.backup_start_lsn = data->checkpoint_redo;
 	divergence_look(facts, &control, data->is_fresh_copy, runs ? sim_timeline_of(data->end) : 0);
 	if (facts->local_wal == LOCAL_WAL_IN_RECOVERY && runs)
