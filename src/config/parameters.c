@@ -8,6 +8,9 @@
  * from the dynamic configuration only and go to the command line of the
  * postmaster, where ALTER SYSTEM cannot override them.  wal_keep_size is the
  * exception: it is controlled, but belongs to the file.
+ *
+ * The section "citus" forces the same parameters as in Patroni
+ * (patroni/postgresql/mpp/citus.py, adjust_postgres_gucs).
  *-------------------------------------------------------------------------
  */
 #include "config/config_internal.h"
@@ -18,6 +21,7 @@
 #include <string.h>
 
 #define OWN_LIBRARY        "patroni_bgw"
+#define CITUS_LIBRARY      "citus"
 #define OWN_PRELOAD "shared_preload_libraries"
 #define WAL_SEGMENT_MB     16
 #define PRELOAD_TEXT_MAX   16384
@@ -455,10 +459,50 @@ same_library(const char *entry, const char *library)
 	return strncmp(name, library, n) == 0 && (name[n] == '\0' || strcmp(name + n, ".so") == 0);
 }
 
+/* Does an entry name Citus, in any directory? */
+static bool
+is_citus(const char *entry)
+{
+	const char *slash = strrchr(entry, '/');
+
+	return same_library(slash != NULL ? slash + 1 : entry, CITUS_LIBRARY);
+}
+
+/* Citus refuses to start unless it is loaded first.  Reorders a valid list in place. */
+static void
+move_citus_first(char *list)
+{
+	const char *next = list;
+	char item[1024];
+	char entry[2 * sizeof(item)];
+	size_t begin;
+	size_t length;
+
+	do
+	{
+		begin = (size_t) (next - list);
+		if (!preload_next(&next, item, sizeof(item)) || item[0] == '\0')
+			return;
+	} while (!is_citus(item));
+	length = (size_t) (next - list) - begin - (next[-1] == ',');
+	if (begin == 0 || length >= sizeof(entry))
+		return;
+
+	/* "a, b, citus, c" becomes "citus, a, b, c": the blanks move behind the comma */
+	memcpy(entry, list + begin, length);
+	entry[length] = '\0';
+	memmove(list + length + 1, list, begin - 1);
+	memset(list, ' ', length + 1);
+	begin = strspn(entry, " \t\r\n");
+	memcpy(list, entry + begin, length - begin);
+	list[length - begin] = ',';
+}
+
 /*
  * Add a library to a list as shared_preload_libraries has, at the end, unless
- * it is there.  The list is otherwise kept letter by letter.  False when the
- * list cannot be read or the result does not fit.
+ * it is there.  Citus becomes the first entry if it is one.  The list is
+ * otherwise kept letter by letter.  False when the list cannot be read or the
+ * result does not fit.
  */
 bool
 preload_add(const char *list, const char *library, char *result, size_t size)
@@ -476,14 +520,29 @@ preload_add(const char *list, const char *library, char *result, size_t size)
 		if (item[0] == '\0')
 			break;
 		is_empty = false;
-		if (same_library(item, library))
+		if (strcmp(library, CITUS_LIBRARY) == 0 ? is_citus(item) : same_library(item, library))
 			is_there = true;
 	}
 	if (is_there)
 		n = snprintf(result, size, "%s", list);
 	else
 		n = snprintf(result, size, "%s%s%s", is_empty ? "" : list, is_empty ? "" : ", ", library);
-	return n >= 0 && (size_t) n < size;
+	if (n < 0 || (size_t) n >= size)
+		return false;
+	move_citus_first(result);
+	return true;
+}
+
+/* preload_add() for all libraries that a member with these settings needs. */
+bool
+settings_preload(const Settings *settings, const char *list, char *result, size_t size)
+{
+	char with_citus[PRELOAD_TEXT_MAX];
+
+	if (!settings->citus.is_enabled)
+		return preload_add(list, OWN_LIBRARY, result, size);
+	return preload_add(list, CITUS_LIBRARY, with_citus, sizeof(with_citus)) &&
+	       preload_add(with_citus, OWN_LIBRARY, result, size);
 }
 
 /* A warning: the operator has set it where it does not count. */
@@ -512,13 +571,13 @@ parameter_key(const json_t *map, const char *name)
 }
 
 static bool
-set_preload(json_t *file, ConfigProblems *problems)
+set_preload(const Settings *settings, json_t *file, ConfigProblems *problems)
 {
 	const char *key = parameter_key(file, OWN_PRELOAD);
 	const char *list = json_string_value(json_object_get(file, key));
 	char result[PRELOAD_TEXT_MAX];
 
-	if (!preload_add(list != NULL ? list : "", OWN_LIBRARY, result, sizeof(result)))
+	if (!settings_preload(settings, list != NULL ? list : "", result, sizeof(result)))
 	{
 		parameter_problem(problems, true, key,
 		                  "\"%s\" is not a list of libraries, so \"%s\" cannot be added to it",
@@ -579,6 +638,41 @@ set_command_line(const Settings *settings, const json_t *parameters, json_t *com
 			snprintf(text, sizeof(text), "replica");
 		json_object_set_new(command_line, controlled[i].name, json_string(text));
 	}
+}
+
+/* Where the server reaches itself: as task_connect_local() tries first.  A new string. */
+static json_t *
+local_host(const Settings *settings, const json_t *file)
+{
+	const char *sockets =
+	    json_string_value(json_object_get(file, parameter_key(file, "unix_socket_directories")));
+	const char *list = settings->use_unix_socket && sockets != NULL && sockets[0] == '/'
+	                       ? sockets : settings->listen_addresses;
+	static const char *const wildcards[] = { "", "*", "0.0.0.0", "::", NULL };
+	json_t *host = json_stringn(list, strcspn(list, list == sockets ? "," : ", "));
+
+	if (host != NULL && word_index(wildcards, json_string_value(host)) >= 0)
+		json_string_set(host, "localhost");
+	return host;
+}
+
+/*
+ * What Citus needs.  A canceled commit leaves a distributed transaction prepared,
+ * with its locks, until the next recovery, so patroni.defer_cancel is on by default.
+ */
+static void
+set_citus(const Settings *settings, json_t *command_line, json_t *file)
+{
+	const char *prepared = json_string_value(json_object_get(command_line, "max_prepared_transactions"));
+	const char *connections = json_string_value(json_object_get(command_line, "max_connections"));
+
+	json_object_set_new(command_line, "wal_level", json_string("logical"));
+	if (prepared != NULL && connections != NULL && strcmp(prepared, "0") == 0)
+		json_object_set_new(command_line, "max_prepared_transactions",
+		                    json_sprintf("%lld", 2 * atoll(connections)));
+	json_object_set_new(file, parameter_key(file, "citus.local_hostname"), local_host(settings, file));
+	if (json_object_get(file, parameter_key(file, "patroni.defer_cancel")) == NULL)
+		json_object_set_new(file, "patroni.defer_cancel", json_string("on"));
 }
 
 /* Copies of logical slots need that the primary keeps rows for them. */
@@ -643,7 +737,9 @@ settings_server_parameters(const Settings *settings, int server_version_num, jso
 		json_object_del(file, parameter_key(file, "hot_standby_feedback"));
 		json_object_set_new(file, "hot_standby_feedback", json_string("on"));
 	}
-	if (!set_preload(file, problems))
+	if (settings->citus.is_enabled)
+		set_citus(settings, options, file);
+	if (!set_preload(settings, file, problems))
 		goto failed;
 	/* on the command line as well: ALTER SYSTEM must not take the fence away */
 	json_object_set(options, OWN_PRELOAD, json_object_get(file, parameter_key(file, OWN_PRELOAD)));

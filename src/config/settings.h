@@ -344,6 +344,8 @@ extern bool settings_server_parameters(const Settings *settings, int server_vers
 /* Add a library at the end of a list as shared_preload_libraries has. */
 extern bool preload_add(const char *list, const char *library, char *result,
 						size_t size) MUST_CHECK;
+extern bool settings_preload(const Settings *settings, const char *list, char *result,
+							 size_t size) MUST_CHECK;
 /* Say that a value in the server's own files is not the one in force. */
 extern bool parameter_has_rule(const char *name);
 extern void parameter_overruled(ConfigProblems *problems, const char *name, const char *own,

@@ -350,7 +350,7 @@ keep_preload(const Settings *settings, json_t *command_line, json_t *config_file
 			return true;
 	if (!own_conf_value(settings, name, own, sizeof(own)) || own[0] == '\0')
 		return true;
-	if (!preload_add(own, "patroni_bgw", all, sizeof(all)))
+	if (!settings_preload(settings, own, all, sizeof(all)))
 		return error_set(error, "\"%s\" is not a list of libraries, so \"patroni_bgw\" cannot be "
 						 "added to %s", own, name);
 	json_object_set_new(command_line, name, json_string(all));

@@ -248,6 +248,10 @@ test_preload(void **state)
 	preload("  ", "patroni_bgw");
 	preload("pg_stat_statements", "pg_stat_statements, patroni_bgw");
 	preload("citus,pg_cron", "citus,pg_cron, patroni_bgw");
+	preload("a, b, citus, c", "citus, a, b, c, patroni_bgw");
+	preload("patroni_bgw,citus", "citus,patroni_bgw");
+	preload("a, \"/opt/x,y/citus.so\"", "\"/opt/x,y/citus.so\", a, patroni_bgw");
+	preload("a, citus_columnar", "a, citus_columnar, patroni_bgw");
 	preload("a, patroni_bgw ,b", "a, patroni_bgw ,b");
 	preload("\"patroni_bgw\"", "\"patroni_bgw\"");
 	preload("$libdir/patroni_bgw.so", "$libdir/patroni_bgw.so");
@@ -264,6 +268,34 @@ test_preload(void **state)
 	assert_null(json_object_get(config_file, "shared_preload_libraries"));
 	assert_false(parameters("{shared_preload_libraries: 'a,,b'}", NULL, 150000));
 	assert_null(config_file);
+}
+
+#define CITUS "\ncitus: {group: 1, database: app}"
+
+static void
+test_citus(void **state)
+{
+	(void) state;
+	assert_true(parameters("{}" CITUS, NULL, 150020));
+	OPTION_IS("shared_preload_libraries", "citus, patroni_bgw");
+	OPTION_IS("wal_level", "logical");
+	OPTION_IS("max_prepared_transactions", "200");
+	FILE_IS("citus.local_hostname", "10.0.0.1");
+	FILE_IS("patroni.defer_cancel", "on");
+
+	assert_true(parameters("{shared_preload_libraries: 'patroni_bgw, pg_cron', patroni.defer_cancel: 'off', "
+	                       "unix_socket_directories: '/run/pg,/tmp'}\n  use_unix_socket: true" CITUS,
+	                       "{\"postgresql\": {\"parameters\": {\"max_prepared_transactions\": 7, "
+	                       "\"wal_level\": \"replica\"}}}", 150020));
+	OPTION_IS("shared_preload_libraries", "citus, patroni_bgw, pg_cron");
+	OPTION_IS("wal_level", "logical");
+	OPTION_IS("max_prepared_transactions", "7");
+	FILE_IS("citus.local_hostname", "/run/pg");
+	FILE_IS("patroni.defer_cancel", "off");
+
+	assert_true(parameters("{shared_preload_libraries: 'a, /opt/citus'}" CITUS, NULL, 150020));
+	OPTION_IS("shared_preload_libraries", "/opt/citus, a, patroni_bgw");
+	assert_false(parameters("{shared_preload_libraries: 'a,,b'}" CITUS, NULL, 150020));
 }
 
 static void
@@ -333,6 +365,7 @@ main(void)
 		cmocka_unit_test(test_said_when_written),
 		cmocka_unit_test(test_installed_server),
 		cmocka_unit_test(test_preload),
+		cmocka_unit_test(test_citus),
 		cmocka_unit_test(test_values),
 	};
 
