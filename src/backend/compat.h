@@ -89,6 +89,23 @@ compat_next_target(const PlannedStmt *plan, int *position)
 #endif
 }
 
+/* 16: the privileges that a plan needs on its tables are in a list of their own. */
+static inline AclMode
+compat_required_privileges(const PlannedStmt *plan)
+{
+	AclMode		privileges = 0;
+	ListCell   *cell;
+
+#if PG_VERSION_NUM >= 160000
+	foreach(cell, plan->permInfos)
+		privileges |= lfirst_node(RTEPermissionInfo, cell)->requiredPerms;
+#else
+	foreach(cell, plan->rtable)
+		privileges |= lfirst_node(RangeTblEntry, cell)->requiredPerms;
+#endif
+	return privileges;
+}
+
 /* 19: the replication origin of this session is a field of a struct; needs replication/origin.h. */
 #if PG_VERSION_NUM >= 190000
 #define COMPAT_SESSION_ORIGIN			(replorigin_xact_state.origin)

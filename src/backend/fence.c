@@ -26,7 +26,9 @@
  *    (wal_sent.c);
  *  - after a crash, clients wait outside (exposure.c);
  *  - when the postmaster is killed, what is still committed is told to nobody:
- *    no standby will get it.
+ *    no standby will get it;
+ *  - with Citus, a withheld commit does not reach the other nodes either, and
+ *    their part of a transaction is fenced too (citus_fence.c).
  *
  * What all of that means for a commit and its client is judged by
  * commit_gate.c; here are the means.
@@ -84,10 +86,13 @@
 #include "base/lease_page.h"
 #include "node/commit_gate.h"
 #include "backend/apply.h"
+#include "backend/citus_fence.h"
+#include "backend/citus_signal.h"
 #include "backend/exposure.h"
 #include "backend/fence_shared.h"
 #include "backend/foreign.h"
 #include "backend/isolation.h"
+#include "backend/outgoing.h"
 #include "backend/refuse.h"
 #include "backend/shared.h"
 #include "backend/slot_commands.h"
@@ -711,6 +716,21 @@ fence_before_remote_commit(void)
 	fence_let_commit();
 }
 
+/*
+ * Another server may have committed this transaction already, so an error would
+ * be wrong.  Without the lease, end the session: the outcome is not known.
+ */
+void
+fence_after_remote_commit(void)
+{
+	fence_let_commit();
+	fence_promise();
+	if (!fence_is_closed())
+		return;
+	withhold(true);
+	CHECK_FOR_INTERRUPTS();
+}
+
 /* The end of a transaction that only promised. */
 static void
 tell_promise(void)
@@ -780,10 +800,36 @@ acknowledge(XLogRecPtr end_lsn, bool is_replicated)
 		AtAbort_Notify();		/* forget its notifications: nobody is signalled */
 }
 
+/*
+ * The callback of Citus runs next and sends COMMIT PREPARED, and no error can stop
+ * it.  If the next primary lacks this commit, it rolls back the parts that this
+ * one did not reach.  So all parts stay prepared, for recovery.
+ */
+static void
+withhold_from_citus(bool is_replicated)
+{
+	outgoing_shut_down(NULL);
+	if (!is_replicated && synchronous_wrote_in_callback())
+		citus_signal_unconfirmed_decision();
+}
+
+/* A transaction with an id has committed. */
+static void
+after_commit(void)
+{
+	bool		is_replicated = synchronous_has_commit(XactLastCommitEnd);
+
+	acknowledge(XactLastCommitEnd, is_replicated);
+	if (is_withheld && citus_is_loaded)
+		withhold_from_citus(is_replicated);
+}
+
 /* A transaction has ended, one way or the other. */
 static void
 forget_transaction(bool is_committed)
 {
+	if (citus_is_loaded)
+		citus_end_transaction();
 	is_promise_pending = is_committing_anyway = false;
 	refuse_transaction_is_over(is_committed);
 	synchronous_end();
@@ -797,6 +843,8 @@ fence_transaction(XactEvent event, void *argument)
 		case XACT_EVENT_PRE_COMMIT:
 			if (MyBackendType == B_BG_WORKER)
 				apply_before_commit();
+			if (citus_is_loaded)
+				citus_before_commit();
 			if (TransactionIdIsValid(GetTopTransactionIdIfAny()))
 				before_durable("commit");
 			else if (is_promise_pending)
@@ -809,7 +857,7 @@ fence_transaction(XactEvent event, void *argument)
 			break;
 		case XACT_EVENT_COMMIT:
 			if (TransactionIdIsValid(GetTopTransactionIdIfAny()))
-				acknowledge(XactLastCommitEnd, synchronous_has_commit(XactLastCommitEnd));
+				after_commit();
 			else if (is_promise_pending)
 				tell_promise();
 			forget_transaction(true);
@@ -896,6 +944,8 @@ fence_utility(PlannedStmt *statement, const char *query, bool read_only_tree,
 		has_told_all = !is_ack_pending;
 	refuse_statement(node, context);
 	foreign_refuse_statement(node);
+	if (citus_is_loaded)
+		citus_start_statement(node);
 	synchronous_refuse_statement(node);
 
 	if (previous_utility_hook)
@@ -925,6 +975,8 @@ fence_executor_start(QueryDesc *query, int flags)
 	refuse_to_go_on();
 	synchronous_refuse_plan(query, flags);
 	foreign_refuse_plan(query, flags);
+	if (citus_is_loaded)
+		citus_start_query(query, flags);
 	refuse_start_query(query, flags,
 					   previous_executor_hook ? previous_executor_hook : standard_ExecutorStart);
 }
@@ -934,6 +986,8 @@ static void
 fence_executor_finish(QueryDesc *query)
 {
 	foreign_note_query(query);
+	if (citus_is_loaded)
+		citus_finish_query();
 	if (previous_finish_hook)
 		previous_finish_hook(query);
 	else
@@ -969,6 +1023,7 @@ fence_init(void)
 {
 	fence_shared_init(begin_server);
 	walsender_init();
+	citus_init();
 	RegisterXactCallback(fence_transaction, NULL);
 	previous_executor_hook = ExecutorStart_hook;
 	ExecutorStart_hook = fence_executor_start;

@@ -21,5 +21,6 @@ extern void fence_refuse(const char *what);
 extern void fence_promise(void);
 extern void fence_let_commit(void);
 extern void fence_before_remote_commit(void);
+extern void fence_after_remote_commit(void);
 
 #endif							/* PATRONI_WORKER_FENCE_H */

@@ -42,6 +42,7 @@
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
+#include "backend/citus_fence.h"
 #include "backend/fence.h"
 
 /*
@@ -210,6 +211,8 @@ access_object(ObjectAccessType access, Oid class_id, Oid object_id, int sub_id, 
 		previous_access_hook(access, class_id, object_id, sub_id, argument);
 	if (access != OAT_FUNCTION_EXECUTE || is_explaining || IsParallelWorker())
 		return;
+	if (citus_is_loaded)
+		citus_start_function(object_id);
 	if (object_id < FirstGenbkiObjectId)
 	{
 		if (!is_promising[object_id] || RecoveryInProgress())

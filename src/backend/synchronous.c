@@ -39,6 +39,7 @@
 #include "access/xlog.h"
 #include "catalog/pg_class.h"
 #include "executor/executor.h"
+#include "executor/instrument.h"
 #include "parser/parsetree.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
@@ -52,6 +53,7 @@
 
 #include "base/clock.h"
 #include "node/commit_gate.h"
+#include "backend/citus_fence.h"
 #include "backend/fence_shared.h"
 
 bool		synchronous_defers_cancel = false;
@@ -60,6 +62,7 @@ int			commit_wait_timeout_ms = 0;
 /* Of this session: what was so before its transaction became durable. */
 static bool had_standby_names;	/* standbys were named, so the server waits */
 static bool has_written_wal;	/* else the server does not wait */
+static int64 n_wal_records;		/* that the session had written */
 
 /* Cancel and terminate are kept back while is_deferring. */
 static volatile sig_atomic_t is_deferring;
@@ -122,11 +125,47 @@ has_lsn(XLogRecPtr lsn, bool is_commit)
 	return !replicated_lsn(mode, &replicated) || replicated >= lsn;
 }
 
+/*
+ * After a commit: did the transaction write WAL after synchronous_begin(), apart
+ * from its commit record?  A library that was loaded before this one can do so in
+ * its callback, as Citus does.  The server then waits for the standbys.
+ */
+bool
+synchronous_wrote_in_callback(void)
+{
+	return pgWalUsage.wal_records - n_wal_records > 1;
+}
+
 /* After a commit that ended at "end_lsn": may its client be told? */
 bool
 synchronous_has_commit(XLogRecPtr end_lsn)
 {
-	return !has_written_wal || has_lsn(end_lsn, true);
+	return !(has_written_wal || synchronous_wrote_in_callback()) || has_lsn(end_lsn, true);
+}
+
+/*
+ * Have the synchronous standbys flushed the WAL up to "lsn", whatever this session
+ * asks for?  True if none are named.  Does not wait.
+ */
+bool
+synchronous_standbys_have(XLogRecPtr lsn)
+{
+	SyncRepStandbyData *candidates;
+	XLogRecPtr	replicated;
+	int			n_candidates;
+	int			n_have = 0;
+
+	if (!replicated_lsn(SYNC_REP_WAIT_FLUSH, &replicated) || replicated >= lsn)
+		return true;
+	if (SyncRepConfig == NULL)
+		return false;
+
+	/* After the names have changed, "replicated" is set only by the next reply. */
+	n_candidates = SyncRepGetCandidateStandbys(&candidates);
+	for (int i = 0; i < n_candidates; i++)
+		n_have += candidates[i].flush >= lsn;
+	pfree(candidates);
+	return n_have >= SyncRepConfig->num_sync;
 }
 
 /*
@@ -207,15 +246,19 @@ call_handler(const struct sigaction *handler, int signal_number, siginfo_t *info
 /*
  * Only what the postmaster sends is a shutdown.  Where it sent while another
  * one's signal was pending, the kernel shows us the other one's alone.
+ *
+ * Citus waits for other nodes before the commit proper, which holds interrupts.
+ * That wait must remain cancelable: it can be part of a distributed deadlock.
  */
 static void
 keep_back_signal(int signal_number, siginfo_t *info, void *context)
 {
 	int			saved_errno = errno;
+	bool		defers = is_deferring && (!citus_is_loaded || InterruptHoldoffCount > 0);
 
-	if (is_deferring && signal_number == SIGINT)
+	if (defers && signal_number == SIGINT)
 		has_deferred_cancel = true;
-	else if (is_deferring && info->si_pid != PostmasterPid && !synchronous_server_is_stopping())
+	else if (defers && info->si_pid != PostmasterPid && !synchronous_server_is_stopping())
 		has_deferred_terminate = true;
 	else
 		call_handler(signal_number == SIGINT ? &server_cancel : &server_terminate, signal_number, info, context);
@@ -252,6 +295,7 @@ void
 synchronous_begin(void)
 {
 	has_written_wal = XactLastRecEnd != InvalidXLogRecPtr;
+	n_wal_records = pgWalUsage.wal_records;
 	had_standby_names = SyncRepRequested() && COMPAT_SYNC_STANDBYS_DEFINED();
 	if (synchronous_defers_cancel && had_standby_names && MyProcPort != NULL)
 	{

@@ -23,6 +23,8 @@ extern int	commit_wait_timeout_ms;
 extern void synchronous_begin(void);
 extern void synchronous_end(void);
 extern bool synchronous_has_commit(XLogRecPtr end_lsn);
+extern bool synchronous_wrote_in_callback(void);
+extern bool synchronous_standbys_have(XLogRecPtr lsn);
 extern bool synchronous_has_prepare(void);
 extern bool synchronous_has_prepared_end(bool is_commit);
 
