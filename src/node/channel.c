@@ -76,7 +76,8 @@ check_peer(int fd, Error *error)
 	return true;
 }
 
-static Channel *
+/* Take over a connected, non-blocking socket.  NULL and *error: it was closed. */
+Channel *
 channel_create(int fd, Error *error)
 {
 	Channel *channel = calloc(1, sizeof(Channel));

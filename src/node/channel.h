@@ -56,6 +56,7 @@ extern bool channel_listen(const char *path, int *fd, Error *error) MUST_CHECK;
 extern Channel *channel_accept(int listen_fd, Error *error);
 /* Worker: NULL when nobody listens. */
 extern Channel *channel_connect(const char *path, Error *error);
+extern Channel *channel_create(int fd, Error *error);
 extern void channel_close(Channel *channel); /* NULL is fine */
 extern int channel_fd(const Channel *channel);
 extern bool channel_wants_write(const Channel *channel);

@@ -24,6 +24,8 @@ typedef struct Participant
 } Participant;
 
 static const Participant participants[] = {
+	/* before PgBouncer: a writer that waits there has the locks that the coordinator needs */
+	{ citus_before_stop, citus_cancel_stop, citus_turn },
 	{ bouncers_pause_first, bouncers_cancel, bouncers_turn },
 	{ NULL, NULL, leader_log_turn },
 };

@@ -28,6 +28,7 @@
 #include "rest/samples.h"
 #include "supervisor/built_in_dcs.h"
 #include "supervisor/callback.h"
+#include "supervisor/citus/citus.h"
 #include "supervisor/citus_watch.h"
 #include "supervisor/leader_log.h"
 #include "supervisor/participants.h"
@@ -92,6 +93,7 @@ typedef struct Supervisor
 	Probes *probes;
 	Watchdog watchdog;
 	Bouncers *bouncers;
+	Citus *citus;
 	Survey *survey;
 	CitusWatch *citus_watch; /* NULL without Citus */
 	BuiltInDcs *built_in_dcs;
