@@ -14,6 +14,7 @@
 #include <openssl/ssl.h>
 
 #include "cluster/text.h"
+#include "ctl/check_citus.h"
 
 #define OPTIONS_MAX 24
 #define RELOAD		"patroni_ctl reload $"
@@ -279,5 +280,6 @@ check_server(Check *check)
 	check_certificate(check, conn);
 	ask_questions(check, conn);
 	find_remarks(check, conn);
+	check_citus(check, conn);
 	PQfinish(conn);
 }

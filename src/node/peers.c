@@ -329,6 +329,26 @@ peers_get(Peers *peers, const char *url, int timeout_ms,
 	return url[0] != '\0' && http_start(peers->http, &options) != NULL;
 }
 
+/* Like peers_get(), but POST a JSON body to "path" at the host of the member's URL. */
+bool
+peers_post(Peers *peers, const char *url, const char *path, const char *body, int timeout_ms,
+           void (*done)(void *context, const HttpAnswer *answer), void *context)
+{
+	const char *host = strstr(url, "://");
+	char address[2 * CLUSTER_URL_MAX];
+	HttpOptions options = {
+		.method = "POST", .url = address, .body = body, .done = done, .context = context
+	};
+
+	if (host == NULL || body == NULL)
+		return false;
+	host += 3;
+	snprintf(address, sizeof(address), "%.*s%s", (int) (host - url) + (int) strcspn(host, "/?#"), url,
+	         path);
+	set_credentials(peers, &options, timeout_ms);
+	return http_start(peers->http, &options) != NULL;
+}
+
 /* POST /failsafe; of the member's api_url only scheme, host and port count (patroni/request.py). */
 bool
 peers_ask_consent(Peers *peers, const char *name, const char *url, const char *body,

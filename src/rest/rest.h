@@ -82,7 +82,7 @@ typedef enum RestCall
 	REST_DELETE_RESTART,
 	REST_REINITIALIZE,
 	REST_SIGTERM, /* nothing happens, as in Patroni */
-	REST_MPP,     /* an event of a Citus cluster; heard, and ignored */
+	REST_MPP,     /* an event of a Citus cluster: supervisor/citus/holds.c */
 } RestCall;
 
 /* What became of a call. */

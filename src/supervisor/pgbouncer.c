@@ -917,7 +917,8 @@ resume_turn(Bouncers *bouncers)
 	bool is_late = now_ms >= latest_ms;
 	bool is_done = bouncers->n_strangers == 0;
 
-	if (bouncers->mark_version == 0 || (!is_late && !takes_writes(bouncers)))
+	if (bouncers->mark_version == 0 ||
+		(!is_late && !(takes_writes(bouncers) && citus_is_routed(bouncers->supervisor))))
 		return;
 	for (int i = 0; i < bouncers->n_targets; i++)
 	{

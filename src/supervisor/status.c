@@ -41,7 +41,10 @@ request_status(void *context, RestDone done, void *arg)
 static void
 request_call(void *context, RestCall kind, const json_t *body, RestCallDone done, void *arg)
 {
-	calls_request(&((Supervisor *) context)->end, kind, body, done, arg);
+	if (kind == REST_MPP)
+		citus_call_received(context, body, done, arg);
+	else
+		calls_request(&((Supervisor *) context)->end, kind, body, done, arg);
 }
 
 static const Settings *

@@ -767,6 +767,7 @@ close_parts(Supervisor *supervisor)
 	if (supervisor->host != NULL)
 		supervisor_end_disconnected(&supervisor->end);
 	calls_close(&supervisor->end);
+	citus_free(supervisor);
 	rest_stop(supervisor->rest);
 	link_close_all(supervisor);
 	if (supervisor->socket_path[0] != '\0')
