@@ -186,11 +186,11 @@ may_displace(const CitusState *state, const CitusNode *node, int group)
 
 /* An address that no other row has, and that never resolves (RFC 2606). */
 static CitusAddress
-unused_address(const CitusNode *node)
+unused_address(const CitusNode *node, const char *word)
 {
 	CitusAddress address = { .port = node->address.port };
 
-	snprintf(address.host, sizeof(address.host), "demoted-%d.invalid", node->id);
+	snprintf(address.host, sizeof(address.host), "%s-%d.invalid", word, node->id);
 	return address;
 }
 
@@ -236,7 +236,7 @@ plan_primary(const CitusState *state, const CitusWanted *wanted, const CitusNode
 	if (other != NULL && !may_displace(state, other, wanted->group))
 		plan->waits = "a row of another group has that address";
 	else if (row == NULL && other != NULL)
-		add_step(plan, CITUS_UPDATE, other->id, unused_address(other));
+		add_step(plan, CITUS_UPDATE, other->id, unused_address(other, "demoted"));
 	else if (row == NULL)
 		add_distributed_step(state, plan,
 							 wanted->group == CITUS_COORDINATOR ? CITUS_SET_COORDINATOR
@@ -247,11 +247,11 @@ plan_primary(const CitusState *state, const CitusWanted *wanted, const CitusNode
 		/* The primary row is first: only its update ends the sessions that block it. */
 		if (other != NULL)
 		{
-			add_step(plan, CITUS_UPDATE, row->id, unused_address(row));
+			add_step(plan, CITUS_UPDATE, row->id, unused_address(row, "moving"));
 			add_step(plan, CITUS_UPDATE, other->id,
 					 other->group == row->group && wants_secondary(wanted, &row->address)
 						 ? row->address
-						 : unused_address(other));
+						 : unused_address(other, "demoted"));
 		}
 		add_step(plan, CITUS_UPDATE, row->id, wanted->primary);
 		plan->moves_primary = true;
