@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/ascii.h"
+#include "cluster/cluster_internal.h"
 #include "cluster/text.h"
 
 /*
@@ -142,4 +144,52 @@ citus_group_primary(const CitusGroup *group)
 	if (leader == NULL || leader->role != ROLE_PRIMARY || leader->state != MEMBER_RUNNING)
 		return NULL;
 	return leader;
+}
+
+/* A boolean of the dynamic configuration, which can also be a number or a word. */
+static bool
+is_on(const json_t *value)
+{
+	static const char *const words[] = { "on", "true", "yes", "1" };
+
+	for (size_t i = 0; json_is_string(value) && i < sizeof(words) / sizeof(words[0]); i++)
+		if (ascii_is_same(json_string_value(value), words[i]))
+			return true;
+	return json_is_true(value) || json_integer_value(value) == 1;
+}
+
+static json_t *
+group_to_json(const CitusGroup *group)
+{
+	const ClusterView *view = &group->view;
+	json_t *object = cluster_members_to_object(view);
+	json_t *config = NULL;
+	bool ok = cluster_json_read(view->config_json, &config) != JSON_READ_NO_MEMORY;
+	const char *mode = is_on(json_object_get(config, "synchronous_mode")) ? "on" : "off";
+
+	if (ascii_is_same(text_of(config, "synchronous_mode"), "quorum"))
+		mode = "quorum";
+	ok = ok && object != NULL && cluster_json_put(object, "group", json_integer(group->number)) &&
+		 cluster_json_put(object, "leader",
+						  view->has_leader ? cluster_json_text(view->leader) : json_null()) &&
+		 cluster_json_put(object, "synchronous_mode", json_string(mode)) &&
+		 cluster_json_put(object, "pause", json_boolean(is_on(json_object_get(config, "pause"))));
+	json_decref(config);
+	return cluster_json_end(object, ok);
+}
+
+/*
+ * An array with an object for each group: what GET /cluster shows of it, with "group",
+ * "leader", "synchronous_mode" and "pause".  "groups" may be NULL.  Returns a new
+ * reference, or NULL when out of memory.
+ */
+json_t *
+citus_groups_to_json(const CitusGroups *groups)
+{
+	json_t *list = json_array();
+	bool ok = list != NULL;
+
+	for (int i = 0; ok && groups != NULL && i < groups->count; i++)
+		ok = json_array_append_new(list, group_to_json(&groups->items[i])) == 0;
+	return cluster_json_end(list, ok);
 }

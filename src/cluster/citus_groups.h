@@ -37,4 +37,6 @@ extern const CitusGroup *citus_groups_find(const CitusGroups *groups, int number
 extern const Member *citus_group_leader(const CitusGroup *group);
 extern const Member *citus_group_primary(const CitusGroup *group);
 
+extern struct json_t *citus_groups_to_json(const CitusGroups *groups);
+
 #endif /* PATRONI_CLUSTER_CITUS_GROUPS_H */

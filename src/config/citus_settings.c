@@ -37,6 +37,19 @@ settings_choose_group(Settings *settings, int group)
 		snprintf(settings->base, sizeof(settings->base), "%s/%d", settings->scope_base, group);
 }
 
+/* Would this dynamic configuration make a standby cluster, which Citus cannot be? */
+bool
+dynamic_has_standby_cluster(const char *config_json)
+{
+	json_t *config = json_loads(config_json, 0, NULL);
+	bool has_it = value_is_true(document_get(config, "standby_cluster.host")) ||
+				  value_is_true(document_get(config, "standby_cluster.port")) ||
+				  value_is_true(document_get(config, "standby_cluster.restore_command"));
+
+	json_decref(config);
+	return has_it;
+}
+
 static bool
 add_database(const Merge *merge, const char *path, const json_t *value)
 {

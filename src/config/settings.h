@@ -274,6 +274,7 @@ extern bool settings_is_remote(const Settings *settings, const char *conn_url);
 
 /* citus_settings.c */
 extern bool citus_is_configured(const json_t *document);
+extern bool dynamic_has_standby_cluster(const char *config_json);
 extern void settings_choose_group(Settings *settings, int group);
 
 /* Settings for one role: role.c. */

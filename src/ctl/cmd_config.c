@@ -281,7 +281,10 @@ refuse_mistakes(Ctl *ctl, const CtlCluster *cluster, const json_t *config, const
 	bool is_refused;
 
 	error_clear(&error);
-	if (!dynamic_size_fits(config_json, before, store_section(ctl->document), &error) &&
+	if (ctl->is_citus && dynamic_has_standby_cluster(config_json))
+		error_set(&error, CITUS_NO_STANDBY_CLUSTER);
+	if ((error.message[0] != '\0' ||
+		 !dynamic_size_fits(config_json, before, store_section(ctl->document), &error)) &&
 		client_program(ctl, cluster) != CTL_PROGRAM_PATRONI)
 	{
 		free(before);

@@ -39,19 +39,48 @@ has_own_members(const CtlCluster *cluster)
 	return cluster_find_key(cluster, ROSTER_KEY, &key);
 }
 
+/* The verdict of each group, if any of them has members of patroni_bgw. */
+static void
+show_groups_health(Ctl *ctl, const CtlCluster *cluster)
+{
+	CtlCluster one = *cluster;
+	bool is_shown = false;
+
+	one.n_groups = 1;
+	for (int i = 0; i < cluster->n_groups; i++)
+	{
+		one.groups = &cluster->groups[i];
+		is_shown = is_shown || has_own_members(&one);
+	}
+	for (int i = 0; is_shown && i < cluster->n_groups; i++)
+	{
+		json_t *health;
+
+		one.groups = &cluster->groups[i];
+		health = cluster_health(ctl, &one);
+		if (health != NULL && ctl->is_citus && !ctl->has_group)
+			printf(" Group %d:", one.groups->number);
+		cluster_health_print(stdout, health);
+		json_decref(health);
+	}
+}
+
 /* The verdict below a drawn table, or below the error if "cluster" is NULL. */
 static void
 show_health(Ctl *ctl, const char *scope, const CtlCluster *cluster, const char *format)
 {
-	json_t *health;
-
-	if ((strcmp(format, "pretty") != 0 && strcmp(format, "topology") != 0) || ctl->is_citus ||
-		imitates_patronictl(ctl) || (cluster != NULL && !has_own_members(cluster)))
+	if ((strcmp(format, "pretty") != 0 && strcmp(format, "topology") != 0) || imitates_patronictl(ctl))
 		return;
 	fflush(stdout);
-	health = cluster != NULL ? cluster_health(ctl, cluster) : cluster_health_without_dcs(ctl, scope);
-	cluster_health_print(cluster != NULL ? stdout : stderr, health);
-	json_decref(health);
+	if (cluster != NULL)
+		show_groups_health(ctl, cluster);
+	else if (!ctl->is_citus)
+	{
+		json_t *health = cluster_health_without_dcs(ctl, scope);
+
+		cluster_health_print(stderr, health);
+		json_decref(health);
+	}
 }
 
 static int

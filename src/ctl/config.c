@@ -145,29 +145,50 @@ take_layout(Ctl *ctl)
 	return ctl_fail("The table layout must be 3.0, 4.0 or 4.1");
 }
 
+static bool
+accepts_group(const CtlCommand *command)
+{
+	for (const CtlOption *option = command->options; option->id != OPTION_NONE; option++)
+		if (option->id == OPTION_GROUP)
+			return true;
+	return false;
+}
+
+/*
+ * Which group of a Citus cluster is meant: that of --group or PATRONICTL_GROUP, else the
+ * file's or all, as in patronictl.  A command without the option works on the file's group.
+ */
 static int
 take_group(Ctl *ctl)
 {
-	const json_t *citus = json_object_get(ctl->document, "citus");
+	const char *given = ctl->values[OPTION_GROUP];
+	bool takes_option = accepts_group(ctl->command);
+	int64_t group = 0;
 
-	ctl->is_citus = json_is_object(citus) && json_object_size(citus) > 0;
-	if (ctl->values[OPTION_GROUP] != NULL)
+	if (given == NULL && takes_option)
+		given = getenv("PATRONICTL_GROUP");
+	ctl->is_citus = citus_is_configured(ctl->document);
+	if (given != NULL && given[0] != '\0')
 	{
-		ctl->group = atoi(ctl->values[OPTION_GROUP]);
+		char *end;
+
+		group = strtoll(given, &end, 10);
+		if (*end != '\0')
+			group = -1;
+		ctl->is_citus = ctl->has_group = true;
+	}
+	else if (ctl->is_citus && (ctl->command->has_default_group || !takes_option))
+	{
+		group = json_integer_value(json_object_get(json_object_get(ctl->document, "citus"), "group"));
 		ctl->has_group = true;
-		ctl->is_citus = true;
 	}
-	else if (ctl->is_citus && ctl->command->has_default_group)
-	{
-		const json_t *group = json_object_get(citus, "group");
-
-		if (json_is_integer(group))
-		{
-			ctl->group = (int) json_integer_value(group);
-			ctl->has_group = true;
-		}
-	}
-	return ctl->group < 0 ? ctl_fail("Invalid Citus group") : CTL_EXIT_OK;
+	if (group < 0 || group > INT32_MAX)
+		return ctl_fail("Invalid Citus group");
+	ctl->group = (int) group;
+	if (ctl->is_citus &&
+		(ctl->command->run == command_demote_cluster || ctl->command->run == command_promote_cluster))
+		return ctl_fail(CITUS_NO_STANDBY_CLUSTER);
+	return CTL_EXIT_OK;
 }
 
 static bool

@@ -8,6 +8,7 @@
 
 import { actionButton, confirmAction, getOverview } from './page_actions.js';
 import { showCharts } from './page_charts.js';
+import { showCitus } from './page_citus.js';
 import { $, capitalized, element, show, state, time } from './page_dom.js';
 import { listMembers } from './page_members.js';
 import { copyConnection, showConnection, showEvents, showLeaderChanges, showMembers, showScheduled, showSlots } from './page_panels.js';
@@ -80,12 +81,13 @@ function showOverview() {
 
 	members = listMembers(overview);
 	setStale(false);
-	show('#scope', node.scope);
+	show('#scope', node.scope, overview.citus && `, group ${overview.citus.group}`);
 	show('#source', `Served by ${node.name}, version ${node.version}. Updated `, time(overview.clock_ms), '.');
 	show('#cluster-actions', overview.restricted && overview.login.asks_for_password && actionButton('login', 'Log in'),
 		cluster && (cluster.pause ? actionButton('resume', 'Resume') : actionButton('pause', 'Pause')));
 	showVerdict(health.verdict, `${startsWithName ? health.summary : capitalized(health.summary)}.`, [...health.reasons, ...health.notes]);
 	showCounts(health);
+	showCitus(overview);
 	showTopology(members);
 	showDcs(overview);
 	showCharts(overview);

@@ -6,13 +6,16 @@
 
 import { byName } from './page_dom.js';
 
-const ROLES = {
+export const ROLES = {
 	leader: 'Primary',
 	standby_leader: 'Standby leader',
 	sync_standby: 'Synchronous standby',
 	quorum_standby: 'Quorum standby',
 	replica: 'Standby',
 };
+
+/* The address of a member's web UI, from its key in the DCS. */
+export const pageUrlOf = key => /^https?:\/\/[^/]+/.exec(key?.api_url ?? '')?.[0].concat('/');
 
 /* The color of a member follows the server's findings.  Without the DCS, is_up is null. */
 function toneOf(member, health) {
@@ -58,7 +61,7 @@ export function listMembers(overview) {
 			upstream: member.is_leader ? undefined : upstreamOf(key, keys, health.leader),
 			lag: member.is_up ? [key?.replay_lag, key?.lag].find(Number.isFinite) : undefined,
 			objections: explain.filter(row => row.member === member.name && !row.is_for).map(row => row.reason),
-			pageUrl: /^https?:\/\/[^/]+/.exec(key?.api_url ?? '')?.[0].concat('/'),
+			pageUrl: pageUrlOf(key),
 		};
 	}).sort((a, b) => b.isLeader - a.isLeader || byName(a, b));
 }

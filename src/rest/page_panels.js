@@ -23,8 +23,8 @@ const CONNECTION_FORMATS = {
 	jdbc: members => `jdbc:postgresql://${members.map(address)}/postgres?targetServerType=primary&connectTimeout=3`,
 };
 
-const address = ({ host, port }) => `${host.includes(':') ? `[${host}]` : host}:${port}`;
-const detail = (...content) => element('span', { class: 'note' }, content);
+export const address = ({ host, port }) => `${host.includes(':') ? `[${host}]` : host}:${port}`;
+export const detail = (...content) => element('span', { class: 'note' }, content);
 const amount = text => element('span', { class: 'amount' }, text);
 const breakable = text => text.split(/(?<=[,?&])/).map(part => [part, element('wbr', {})]);
 const unknown = () => element('span', { class: 'unknown' }, 'unknown');

@@ -11,6 +11,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/hash.h"
@@ -30,6 +31,12 @@ struct CitusWatch
 	uint64_t keys_hash; /* of the keys that "groups" was built from */
 	CitusGroups groups;
 	uint64_t generation; /* 0 until the keys have been read */
+	ClusterView all;	 /* only "members" is set, to an owned array of shallow copies */
+
+	/* what the worker has been sent, for patroni.citus_group */
+	pid_t told_pid;
+	uint64_t told_generation;
+	bool told_is_current;
 };
 
 /* The supervisor's turn follows each event. */
@@ -103,6 +110,26 @@ hash_kept_keys(const Dcs *dcs)
 	return hash;
 }
 
+/* On false, there is no memory and "all" is unchanged. */
+static bool
+collect_members(ClusterView *all, const CitusGroups *groups)
+{
+	size_t count = 0;
+	Member *members;
+
+	for (int i = 0; i < groups->count; i++)
+		count += (size_t) groups->items[i].view.n_members;
+	members = calloc(count + 1, sizeof(Member));
+	if (members == NULL)
+		return false;
+	free(all->members);
+	*all = (ClusterView){ .members = members };
+	for (int i = 0; i < groups->count; i++)
+		for (int j = 0; j < groups->items[i].view.n_members; j++)
+			members[all->n_members++] = groups->items[i].view.members[j];
+	return true;
+}
+
 /* When out of memory, the previous groups stay and "is_changed" remains set. */
 static void
 build_groups(CitusWatch *watch)
@@ -110,22 +137,43 @@ build_groups(CitusWatch *watch)
 	uint64_t hash = hash_kept_keys(watch->dcs);
 	CitusGroups groups;
 	ClusterKey key;
+	bool ok = true;
 
 	if (hash != watch->keys_hash)
 	{
 		citus_groups_init(&groups);
-		for (int i = 0; dcs_key(watch->dcs, i, &key); i++)
-			if (!citus_groups_apply(&groups, &key))
-			{
-				citus_groups_free(&groups);
-				return;
-			}
+		for (int i = 0; ok && dcs_key(watch->dcs, i, &key); i++)
+			ok = citus_groups_apply(&groups, &key);
+		if (!ok || !collect_members(&watch->all, &groups))
+		{
+			citus_groups_free(&groups);
+			return;
+		}
 		citus_groups_free(&watch->groups);
 		watch->groups = groups;
 		watch->keys_hash = hash;
 		watch->generation++;
 	}
 	watch->is_changed = false;
+}
+
+static void
+tell_worker(Supervisor *supervisor, CitusWatch *watch)
+{
+	pid_t pid = supervisor->worker != NULL ? supervisor->worker->pid : 0;
+	bool is_current = citus_watch_is_current(supervisor);
+
+	if (pid == watch->told_pid && watch->generation == watch->told_generation &&
+		is_current == watch->told_is_current)
+		return;
+	watch->told_pid = pid;
+	watch->told_generation = watch->generation;
+	watch->told_is_current = is_current;
+	if (pid != 0 &&
+		!supervisor_end_send(&supervisor->end,
+							 json_pack("{s:s, s:i, s:o}", "type", "citus", "pid", (int) getpid(),
+									   "citus", citus_watch_document(supervisor))))
+		watch->told_pid = 0;
 }
 
 static CitusWatch *
@@ -171,6 +219,7 @@ citus_watch_turn(Supervisor *supervisor)
 	}
 	if (watch->is_changed)
 		build_groups(watch);
+	tell_worker(supervisor, watch);
 	if (wait_ms >= 0)
 		event_add(watch->timer, &(struct timeval){ wait_ms / 1000, wait_ms % 1000 * 1000L });
 }
@@ -184,6 +233,7 @@ citus_watch_free(CitusWatch *watch)
 	close_handle(watch);
 	event_free(watch->timer);
 	citus_groups_free(&watch->groups);
+	free(watch->all.members);
 	explicit_bzero(&watch->config, sizeof(watch->config));
 	free(watch);
 }
@@ -213,4 +263,30 @@ uint64_t
 citus_watch_generation(const Supervisor *supervisor)
 {
 	return supervisor->citus_watch != NULL ? supervisor->citus_watch->generation : 0;
+}
+
+/*
+ * For restapi.allowlist_include_members: a view that has nothing but the members of all
+ * groups, unsorted.  Borrowed and NULL as with citus_watch_groups().
+ */
+const ClusterView *
+citus_watch_members(const Supervisor *supervisor)
+{
+	return citus_watch_generation(supervisor) != 0 ? &supervisor->citus_watch->all : NULL;
+}
+
+/*
+ * The object "citus" of GET /overview and patroni.snapshot(), as a new reference.  NULL
+ * without Citus, or when out of memory.
+ */
+json_t *
+citus_watch_document(const Supervisor *supervisor)
+{
+	const CitusSettings *citus = &host_settings(supervisor->host)->citus;
+
+	if (!citus->is_enabled)
+		return NULL;
+	return json_pack("{s:i, s:b, s:o}", "group", citus->group, "is_current",
+					 citus_watch_is_current(supervisor), "groups",
+					 citus_groups_to_json(citus_watch_groups(supervisor)));
 }

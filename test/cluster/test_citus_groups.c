@@ -10,8 +10,10 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <jansson.h>
 
 #include "cluster/citus_groups.h"
+#include "cluster/text.h"
 
 static void
 put(CitusGroups *groups, const char *name, const char *value)
@@ -74,12 +76,44 @@ test_groups_are_sorted_and_separate(void **state)
 	citus_groups_free(&groups);
 }
 
+static void
+test_json(void **state)
+{
+	CitusGroups groups;
+	const json_t *group;
+	json_t *list;
+
+	(void) state;
+	citus_groups_init(&groups);
+	put(&groups, "0/config", "{\"synchronous_mode\":\"Quorum\",\"pause\":\"off\"}");
+	put(&groups, "0/leader", "a");
+	put(&groups, "0/sync", "{\"leader\":\"a\",\"sync_standby\":\"b\"}");
+	put(&groups, "0/members/b", "{}");
+	put(&groups, "1/config", "{\"synchronous_mode\":true,\"pause\":\"on\"}");
+	put(&groups, "2/config", "broken");
+	list = citus_groups_to_json(&groups);
+	group = json_array_get(list, 0);
+	assert_string_equal(text_of(group, "leader"), "a");
+	assert_string_equal(text_of(group, "synchronous_mode"), "quorum");
+	assert_true(json_is_false(json_object_get(group, "pause")));
+	assert_string_equal(text_of(json_array_get(json_object_get(group, "members"), 0), "role"),
+						"quorum_standby");
+	group = json_array_get(list, 1);
+	assert_true(json_is_null(json_object_get(group, "leader")));
+	assert_string_equal(text_of(group, "synchronous_mode"), "on");
+	assert_true(json_is_true(json_object_get(group, "pause")));
+	assert_string_equal(text_of(json_array_get(list, 2), "synchronous_mode"), "off");
+	json_decref(list);
+	citus_groups_free(&groups);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_numbers_are_as_in_patroni),
 		cmocka_unit_test(test_groups_are_sorted_and_separate),
+		cmocka_unit_test(test_json),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
