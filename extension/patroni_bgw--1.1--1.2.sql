@@ -70,3 +70,44 @@ REVOKE ALL ON FUNCTION patroni.flush_switchover FROM PUBLIC;
 -- Citus -----------------------------------------------------------------------
 --
 -- Clusters that are groups of one Citus cluster.
+
+CREATE VIEW patroni.citus_group
+(group_id, is_local, leader, host, port, state, timeline, standbys, synchronous_standbys,
+ synchronous_mode, is_paused, is_current)
+AS SELECT (g.value ->> 'group')::pg_catalog.int4,
+          (g.value -> 'group') = (c.citus -> 'group'),
+          g.value ->> 'leader',
+          l.value ->> 'host',
+          (l.value ->> 'port')::pg_catalog.int4,
+          l.value ->> 'state',
+          (l.value ->> 'timeline')::pg_catalog.int8,
+          ARRAY(SELECT m.value ->> 'name'
+                  FROM pg_catalog.jsonb_array_elements(g.value -> 'members') AS m (value)
+                 WHERE m.value ->> 'role' <> 'leader'
+                 ORDER BY 1),
+          ARRAY(SELECT m.value ->> 'name'
+                  FROM pg_catalog.jsonb_array_elements(g.value -> 'members') AS m (value)
+                 WHERE m.value ->> 'role' IN ('sync_standby', 'quorum_standby')
+                 ORDER BY 1),
+          g.value ->> 'synchronous_mode',
+          (g.value ->> 'pause')::pg_catalog.bool,
+          (c.citus ->> 'is_current')::pg_catalog.bool
+     FROM (SELECT patroni.snapshot() -> 'citus') AS c (citus)
+          CROSS JOIN pg_catalog.jsonb_array_elements(c.citus -> 'groups') AS g (value)
+          LEFT JOIN pg_catalog.jsonb_array_elements(g.value -> 'members') AS l (value)
+                 ON l.value ->> 'role' = 'leader'
+    ORDER BY 1;
+COMMENT ON VIEW patroni.citus_group IS 'the groups of a Citus cluster as the DCS shows them, one a row; empty without Citus';
+COMMENT ON COLUMN patroni.citus_group.group_id IS 'number of the group, as groupid in pg_dist_node; 0 is the coordinator';
+COMMENT ON COLUMN patroni.citus_group.is_local IS 'whether this server belongs to the group';
+COMMENT ON COLUMN patroni.citus_group.leader IS 'member that holds the leader lock; null if none does';
+COMMENT ON COLUMN patroni.citus_group.host IS 'host of the leader''s PostgreSQL';
+COMMENT ON COLUMN patroni.citus_group.port IS 'port of the leader''s PostgreSQL';
+COMMENT ON COLUMN patroni.citus_group.state IS 'state of the leader: running, stopping, ...';
+COMMENT ON COLUMN patroni.citus_group.timeline IS 'timeline of the leader';
+COMMENT ON COLUMN patroni.citus_group.standbys IS 'the other members that are up';
+COMMENT ON COLUMN patroni.citus_group.synchronous_standbys IS 'those of them that are synchronous or in the quorum';
+COMMENT ON COLUMN patroni.citus_group.synchronous_mode IS 'off, on or quorum';
+COMMENT ON COLUMN patroni.citus_group.is_paused IS 'whether the group is in maintenance mode';
+COMMENT ON COLUMN patroni.citus_group.is_current IS 'false if the row may be outdated, because the DCS cannot be read or the supervisor is not running';
+GRANT SELECT ON patroni.citus_group TO pg_monitor;

@@ -149,6 +149,8 @@ check(Command *command, const CommandNode *node, Answer *answer)
 	if (command->value == NULL ||
 		!dynamic_size_fits(command->value, view->config_json, node->settings->dcs_driver, &error))
 		return refuse(answer, ANSWER_INVALID, error.message, error.detail);
+	if (node->settings->citus.is_enabled && dynamic_has_standby_cluster(command->value))
+		return refuse(answer, ANSWER_INVALID, CITUS_NO_STANDBY_CLUSTER, NULL);
 	if (!validate(command->value, view->config_json, answer))
 		return COMMAND_END;
 	if (view->config_json != NULL && json_text_equal(view->config_json, command->value))

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "cluster/citus_groups.h"
 #include "cluster/roster.h"
 #include "cluster/text.h"
 #include "dcs/port_probe.h"
@@ -25,13 +26,19 @@
 #define STUCK_POLL_MS		100
 #define DEFAULT_MAXIMUM_LAG 1048576
 
-/* Find a key as it was read from the DCS; its texts are borrowed from the cluster. */
+/* Find a key of the first group as it was read from the DCS; its texts are borrowed from the cluster. */
 bool
 cluster_find_key(const CtlCluster *cluster, const char *name, ClusterKey *key)
 {
 	for (int i = 0; store_key(cluster->store, i, key); i++)
-		if (key->value != NULL && strcmp(key->name, name) == 0)
+	{
+		int group = cluster->groups[0].number;
+		const char *in_group = citus_key_split(key->name, &group);
+
+		if (key->value != NULL && group == cluster->groups[0].number &&
+			strcmp(in_group != NULL ? in_group : key->name, name) == 0)
 			return true;
+	}
 	return false;
 }
 

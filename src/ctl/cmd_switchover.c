@@ -265,6 +265,22 @@ print_unfit_candidates(const Change *change)
 	}
 }
 
+/* For --quiet: print the leader's answer, free it, and return the exit code. */
+static int
+report_briefly(const Change *change, RestAnswer *answer)
+{
+	bool ok = answer->status == 200 || answer->status == 202;
+
+	if (ok)
+		puts(answer->text);
+	else
+		ctl_fail("%s", answer->text);
+	if (strstr(answer->text, "no good candidates") != NULL)
+		print_unfit_candidates(change);
+	client_answer_free(answer);
+	return ok ? CTL_EXIT_OK : CTL_EXIT_ERROR;
+}
+
 /* Give the order; what comes of it is shown, and is no error of ours. */
 static int
 carry_out(Change *change)
@@ -289,6 +305,8 @@ carry_out(Change *change)
 		is_answered = client_call(ctl, member, "POST", "failover", body, 0, &answer, &error);
 	}
 	json_decref(body);
+	if (ctl->flags[OPTION_QUIET])
+		return is_answered ? report_briefly(change, &answer) : ctl_fail("%s", error.message);
 	if (!is_answered)
 	{
 		ctl_warn("%s", error.message);
@@ -356,8 +374,11 @@ change_leader(Ctl *ctl, const char *action)
 	change.cluster = cluster_load(ctl, ctl->scope);
 	if (change.cluster == NULL)
 		return CTL_EXIT_ERROR;
-	puts("Current cluster topology");
-	members_print(ctl, change.cluster, "pretty", false);
+	if (!ctl->flags[OPTION_QUIET])
+	{
+		puts("Current cluster topology");
+		members_print(ctl, change.cluster, "pretty", false);
+	}
 	if (choose_group(&change))
 	{
 		change.group = &change.cluster->groups[0];

@@ -27,7 +27,7 @@ static const char *const layouts[] = { "3.0", "4.0", "4.1", NULL };
 	}
 #define GROUP \
 	{ \
-		OPTION_GROUP, "--group", "INTEGER", "Citus group", NULL, false \
+		OPTION_GROUP, "--group", "INTEGER", "Citus group; also PATRONICTL_GROUP", NULL, false \
 	}
 #define FORCE \
 	{ \
@@ -166,6 +166,7 @@ static const CtlOption switchover_options[] = {
 	{ OPTION_SITE, "--site", "TEXT", "Choose the best member of this site as the candidate", NULL, false },
 	{ OPTION_SCHEDULED, "--scheduled", "TEXT",
 	  "Timestamp of a scheduled switchover in unambiguous format (e.g. ISO 8601)", NULL, false },
+	{ OPTION_QUIET, "-q, --quiet", NULL, "Print only the result, and exit with 1 unless the leader confirms it", NULL, false },
 	FORCE,
 	HELP,
 	END,
@@ -288,13 +289,13 @@ const CtlCommand ctl_commands[] = {
 	  "Show a member's recent decisions and their reasons.\nReads patroni.event of the member "
 	  "(the leader by default); the role needs pg_monitor. The user is that of -U, else "
 	  "postgresql.authentication.superuser of the configuration file, else as for psql.",
-	  CLUSTER, 0, 1, true, false, events_options, command_events },
+	  CLUSTER, 0, 1, true, true, events_options, command_events },
 	{ "explain",
 	  "Show which members can be promoted, and why the others cannot.\nReads patroni.explain() of a "
 	  "member (the leader, or any other if there is none); the role needs pg_monitor. "
 	  "The user is that of -U, else postgresql.authentication.superuser of the configuration "
 	  "file, else as for psql.",
-	  CLUSTER, 0, 1, true, false, explain_options, command_explain },
+	  CLUSTER, 0, 1, true, true, explain_options, command_explain },
 	{ "failover", "Failover to a replica.\nWhat the replica has not received is lost.", CLUSTER, 0,
 	  1, true, false, failover_options, command_failover },
 	{ "flush", "Discard scheduled events", "CLUSTER_NAME [MEMBER_NAMES]... {restart|switchover}", 2,
@@ -302,7 +303,7 @@ const CtlCommand ctl_commands[] = {
 	{ "forget",
 	  "Remove dead members from the list of expected members.\nA member that is down makes the cluster "
 	  "degraded until it returns or is forgotten. If it starts again, it is expected again.",
-	  "CLUSTER_NAME MEMBER_NAME...", 2, -1, true, false, check_options, command_forget_members },
+	  "CLUSTER_NAME MEMBER_NAME...", 2, -1, true, true, group_options, command_forget_members },
 	{ "history", "Show the history of failovers/switchovers", CLUSTER, 0, 1, true, true,
 	  history_options, command_history },
 	{ "list", "List the Patroni members for a given Patroni", "[CLUSTER_NAMES]...", 0, -1, false,

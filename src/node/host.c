@@ -440,6 +440,7 @@ host_close(Host *host)
 	ha_postgres_free(&host->postgres);
 	json_decref(host->failsafe_slots);
 	json_decref(host->health);
+	json_decref(host->citus);
 	ha_settings_free(&host->ha_settings);
 	settings_free(&host->settings);
 	local_config_free(host->local);

@@ -96,6 +96,8 @@ struct Host
 	uint64_t snapshot_number;
 	json_t *health;     /* owned; in the worker: the supervisor's last verdict, or NULL */
 	int32_t health_pid; /* of that supervisor */
+	json_t *citus;      /* owned; likewise its last view of the Citus groups, or NULL */
+	int32_t citus_pid;
 
 	Trace *trace;     /* NULL: nothing is recorded */
 	bool has_stepped; /* the engine's node is not as ha_node_create() made it */

@@ -372,14 +372,40 @@ snapshot_take_health(Host *host, const json_t *message)
 	host->snapshot_number++;
 }
 
-/* The supervisor sends only changes, so its last verdict holds while it runs.  Borrowed. */
+/* Keep the groups of the supervisor's message "citus" for the snapshot. */
+void
+snapshot_take_citus(Host *host, const json_t *message)
+{
+	json_decref(host->citus);
+	host->citus = json_incref(json_object_get(message, "citus"));
+	host->citus_pid = (int32_t) json_integer_value(json_object_get(message, "pid"));
+	host->snapshot_number++;
+}
+
+/* The supervisor sends only changes, so what it sent last holds while it runs. */
+static bool
+supervisor_runs(const Host *host, int32_t pid, int64_t now_ms)
+{
+	return pid == atomic_load(&host->page->supervisor_pid) &&
+	       now_ms - atomic_load(&host->page->supervisor_heartbeat_ms) <= VERDICT_HEARTBEAT_MS;
+}
+
+/* Borrowed; NULL if there is no verdict. */
 static json_t *
 current_health(const Host *host, int64_t now_ms)
 {
-	if (host->health == NULL || host->health_pid != atomic_load(&host->page->supervisor_pid) ||
-	    now_ms - atomic_load(&host->page->supervisor_heartbeat_ms) > VERDICT_HEARTBEAT_MS)
-		return NULL;
-	return host->health;
+	return host->health != NULL && supervisor_runs(host, host->health_pid, now_ms) ? host->health : NULL;
+}
+
+/* A new reference; NULL without Citus. */
+static json_t *
+citus_to_json(const Host *host, int64_t now_ms)
+{
+	json_t *citus = json_copy(host->citus);
+
+	if (citus != NULL && !supervisor_runs(host, host->citus_pid, now_ms))
+		json_object_set_new(citus, "is_current", json_false());
+	return citus;
 }
 
 /* The document without configuration and history; NULL when there is no memory. */
@@ -388,12 +414,12 @@ changing_parts(const Host *host, int64_t now_ms, const char *roles_json)
 {
 	const ClusterView *view = host_view(host);
 
-	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:O*, s:I}", "node", node_to_json(host, now_ms),
+	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:O*, s:o*, s:I}", "node", node_to_json(host, now_ms),
 	                 "cluster", cluster_to_json(host, view, roles_json), "events",
 	                 events_to_json(&host->events), "explain", explain_to_json(host, now_ms),
 	                 "synchronous", synchronous_to_json(host, view), "slots",
 	                 slots_to_json(host->node), "health", current_health(host, now_ms),
-	                 "taken_ms", (json_int_t) now_ms);
+	                 "citus", citus_to_json(host, now_ms), "taken_ms", (json_int_t) now_ms);
 }
 
 /* The dynamic configuration, or null; a new reference. */

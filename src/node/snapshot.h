@@ -25,6 +25,7 @@ typedef struct SnapshotCache
 } SnapshotCache;
 
 extern void snapshot_take_health(Host *host, const json_t *message);
+extern void snapshot_take_citus(Host *host, const json_t *message);
 extern char *snapshot_complete(const Host *host, int64_t now_ms, SnapshotCache *cache);
 
 #endif /* PATRONI_NODE_SNAPSHOT_H */

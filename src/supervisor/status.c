@@ -56,7 +56,9 @@ settings(void *context)
 static const ClusterView *
 view(void *context)
 {
-	return host_view(((Supervisor *) context)->host);
+	const ClusterView *all_groups = citus_watch_members(context);
+
+	return all_groups != NULL ? all_groups : host_view(((Supervisor *) context)->host);
 }
 
 const RestOps status_ops = {

@@ -314,6 +314,8 @@ got_message(void *context, const char *type, const json_t *message)
 		send_snapshot(context);
 	else if (strcmp(type, "health") == 0)
 		snapshot_take_health(((Worker *) context)->host, message);
+	else if (strcmp(type, "citus") == 0)
+		snapshot_take_citus(((Worker *) context)->host, message);
 }
 
 static const WorkerOps worker_ops = {
