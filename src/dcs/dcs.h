@@ -188,6 +188,7 @@ extern void dcs_forget_all(Dcs *dcs);
 extern const ClusterView *dcs_view(const Dcs *dcs);				/* NULL before the first load */
 /* The keys that the view was made of, borrowed; index from 0, false past the end. */
 extern bool dcs_key(const Dcs *dcs, int index, ClusterKey *key);
+extern bool dcs_key_has_expired(const Dcs *dcs, const ClusterKey *key, int64_t now_ms);
 extern bool dcs_is_reachable(const Dcs *dcs);
 /* What will hurt though the store works; index from 0, NULL past the end. */
 extern const char *dcs_problem(const Dcs *dcs, int index);

@@ -57,6 +57,24 @@ is_left_behind(const Dcs *dcs, const DcsKey *key)
 	return dcs_cache_find(dcs, session) == NULL;
 }
 
+/*
+ * Is this key under a session that has expired, although nobody has deleted it?  A handle
+ * for a whole scope deletes nothing, and a group whose members are all down has nobody who
+ * would.  Always false for a DCS that ends sessions itself.
+ */
+bool
+dcs_key_has_expired(const Dcs *dcs, const ClusterKey *key, int64_t now_ms)
+{
+	char name[sizeof(WIRE_SESSIONS) + CLUSTER_SESSION_MAX];
+	const DcsKey *session;
+
+	if ((dcs->link->features & WIRE_HAS_EXPIRY) != 0 || key->session[0] == '\0')
+		return false;
+	snprintf(name, sizeof(name), "%s%s", WIRE_SESSIONS, key->session);
+	session = dcs_cache_find(dcs, name);
+	return session == NULL || session_ends_ms(dcs->link, session) <= now_ms;
+}
+
 static ExpiryKind
 kind_of(const Dcs *dcs, const DcsKey *key)
 {
@@ -83,7 +101,7 @@ next_to_delete(const Link *link, ExpiryKind kind, int64_t now_ms, int64_t *at_ms
 	const DcsKey *next = NULL;
 
 	if ((link->features & WIRE_HAS_EXPIRY) != 0 || link->watch_state != WATCH_HEALTHY ||
-		queue->call != NULL)
+		queue->call != NULL || dcs->config.is_whole_scope)
 		return NULL;
 	for (int i = 0; i < dcs->n_keys; i++)
 	{

@@ -18,7 +18,8 @@
 #include "daemon/log.h"
 #include "supervisor/supervisor_internal.h"
 
-#define RETRY_MS 5000
+#define RETRY_MS  5000
+#define EXPIRY_MS 1000 /* how often the keys are checked for expired sessions */
 
 struct CitusWatch
 {
@@ -27,7 +28,8 @@ struct CitusWatch
 	int64_t open_after_ms;
 	struct event *readable;
 	struct event *timer;
-	bool is_changed;	/* "groups" may differ from the keys of "dcs" */
+	bool is_changed; /* "groups" may differ from the keys of "dcs" */
+	int64_t built_ms;
 	uint64_t keys_hash; /* of the keys that "groups" was built from */
 	CitusGroups groups;
 	uint64_t generation; /* 0 until the keys have been read */
@@ -97,15 +99,22 @@ open_handle(CitusWatch *watch, struct event_base *base)
 	watch->open_after_ms = clock_now_ms() + RETRY_MS;
 }
 
+static bool
+is_shown(const Dcs *dcs, const ClusterKey *key, int64_t now_ms)
+{
+	return key->value != NULL && citus_key_is_kept(key->name) &&
+		   !dcs_key_has_expired(dcs, key, now_ms);
+}
+
 /* Most changes are renewals of leases, which do not concern the groups. */
 static uint64_t
-hash_kept_keys(const Dcs *dcs)
+hash_shown_keys(const Dcs *dcs, int64_t now_ms)
 {
 	uint64_t hash = 1;
 	ClusterKey key;
 
 	for (int i = 0; dcs_key(dcs, i, &key); i++)
-		if (key.value != NULL && citus_key_is_kept(key.name))
+		if (is_shown(dcs, &key, now_ms))
 			hash = (hash * 31 + hash_text(key.name)) * 31 + hash_text(key.value);
 	return hash;
 }
@@ -132,9 +141,9 @@ collect_members(ClusterView *all, const CitusGroups *groups)
 
 /* When out of memory, the previous groups stay and "is_changed" remains set. */
 static void
-build_groups(CitusWatch *watch)
+build_groups(CitusWatch *watch, int64_t now_ms)
 {
-	uint64_t hash = hash_kept_keys(watch->dcs);
+	uint64_t hash = hash_shown_keys(watch->dcs, now_ms);
 	CitusGroups groups;
 	ClusterKey key;
 	bool ok = true;
@@ -143,7 +152,7 @@ build_groups(CitusWatch *watch)
 	{
 		citus_groups_init(&groups);
 		for (int i = 0; ok && dcs_key(watch->dcs, i, &key); i++)
-			ok = citus_groups_apply(&groups, &key);
+			ok = !is_shown(watch->dcs, &key, now_ms) || citus_groups_apply(&groups, &key);
 		if (!ok || !collect_members(&watch->all, &groups))
 		{
 			citus_groups_free(&groups);
@@ -155,6 +164,7 @@ build_groups(CitusWatch *watch)
 		watch->generation++;
 	}
 	watch->is_changed = false;
+	watch->built_ms = now_ms;
 }
 
 static void
@@ -195,7 +205,7 @@ citus_watch_turn(Supervisor *supervisor)
 {
 	const Settings *settings = host_settings(supervisor->host);
 	CitusWatch *watch = supervisor->citus_watch;
-	int wait_ms = RETRY_MS;
+	int wait_ms = -1;
 	DcsConfig config;
 
 	if (!settings->citus.is_enabled ||
@@ -217,11 +227,13 @@ citus_watch_turn(Supervisor *supervisor)
 		dcs_process(watch->dcs, clock_now_ms());
 		wait_ms = dcs_timeout_ms(watch->dcs, clock_now_ms());
 	}
-	if (watch->is_changed)
-		build_groups(watch);
+	if (watch->is_changed ||
+		(citus_watch_is_current(supervisor) && clock_now_ms() >= watch->built_ms + EXPIRY_MS))
+		build_groups(watch, clock_now_ms());
 	tell_worker(supervisor, watch);
-	if (wait_ms >= 0)
-		event_add(watch->timer, &(struct timeval){ wait_ms / 1000, wait_ms % 1000 * 1000L });
+	if (wait_ms < 0 || wait_ms > EXPIRY_MS)
+		wait_ms = EXPIRY_MS;
+	event_add(watch->timer, &(struct timeval){ wait_ms / 1000, wait_ms % 1000 * 1000L });
 }
 
 /* NULL is accepted. */

@@ -8,7 +8,7 @@
  * of the API server feeds, and answers all questions from the keys of that copy.
  *
  * The objects of a Citus cluster have the group in their names and as a label.  A handle for the
- * whole scope has the keys of all groups, without their sessions.
+ * whole scope has the keys of all groups; only the names of sessions do not begin with a group.
  *
  * Kubernetes has no versions of single annotations, and none that two kinds of objects
  * share.  So the handle counts for itself, as near to the resourceVersions as it can.

@@ -274,17 +274,10 @@ make_key(Making *making, const char *name, json_t *value, const char *session, c
 
 	if (json_is_null(value))
 		return;
-	if (making->kube->line.config->is_whole_scope)
+	if (making->kube->line.config->is_whole_scope && text_after(name, WIRE_SESSIONS) == NULL)
 	{
-		/* only the members of a group expire its sessions */
-		if (text_after(name, WIRE_SESSIONS) != NULL)
-		{
-			json_decref(value);
-			return;
-		}
 		snprintf(in_scope, sizeof(in_scope), "%s/%s", making->group, name);
 		name = in_scope;
-		session = "";
 	}
 	old = json_object_get(making->kube->keys, name);
 	if (version < SMALL_VERSION)
