@@ -39,7 +39,7 @@ is left out, and it says which packages it needs.
   --products A,B,...    only these: ours, ours-30, patroni, patroni-20, auto_failover,
                         auto_failover-fast, repmgr, repmgr-fast
   --scenarios A,B,...   only these: switchover, postmaster, postmaster-alone, node, cut,
-                        agent, host, store, failsafe, idle, rest, fence
+                        agent, host, store, failsafe, idle, rest, fence, warmup
   --only PATTERN        only what matches as PRODUCT.SCENARIO
   --quick               short: 1 run, the fast settings of each product, five scenarios;
                         what is frozen is so for 12 s instead of 60, and so on
@@ -72,6 +72,7 @@ use BenchReport;
 use BenchStatistics;
 use BenchStore;
 use BenchTools;
+use BenchWarmUp;
 use File::Temp ();
 use Getopt::Long;
 use JSON::PP ();
@@ -98,7 +99,7 @@ my @products = (
 		settings => 'its defaults: monitor_interval_secs 2, reconnect_attempts 6, reconnect_interval 10' },
 );
 my @scenarios = (@BenchFailures::scenarios, @BenchFrozen::scenarios, @BenchStore::scenarios,
-	@BenchCost::scenarios, @BenchTools::scenarios);
+	@BenchCost::scenarios, @BenchTools::scenarios, BenchWarmUp::scenarios());
 my %option = (rounds => 1, load => 'full', fsync => 1, namespaces => 1, paths => 1,
 	results => "$FindBin::RealBin/results/last.json");
 my (@only_products, @only_scenarios);
@@ -261,6 +262,8 @@ sub run_product
 				{
 					push @{ $slot->{values}{$metric} }, $metrics->{$metric} + 0;
 				}
+				# a scenario that repeats its measurement returns lists
+				push @{ $slot->{values}{$_} }, @{ $metrics->{$_} } for grep { ref $metrics->{$_} eq 'ARRAY' } keys %$metrics;
 			}
 			else
 			{
@@ -279,7 +282,14 @@ sub run_product
 	$cluster->clean_up if $cluster;
 }
 
-BenchReport::describe_machine($results, \%option);
+if ($results->{machine} && !grep { !$scenario{$_}{alone} } @scenario_names)
+{
+	BenchReport::describe_addition($results, \%option, @scenario_names);
+}
+else
+{
+	BenchReport::describe_machine($results, \%option);
+}
 $results->{scenarios}{$_} = $scenario{$_}{title} for @scenario_names;
 $results->{order} = [ grep { !ref } @scenarios ];
 $results->{product_order} = [ grep { !ref } @products ];

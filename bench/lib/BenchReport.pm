@@ -105,6 +105,17 @@ sub describe_machine
 	$results->{conditions} = { map { $_ => $option->{$_} } qw(runs rounds load fsync disk namespaces freeze_s outage_s idle_s) };
 }
 
+# Scenarios with clusters of their own are added to older results, whose machine and conditions remain.
+sub describe_addition
+{
+	my ($results, $option, @scenarios) = @_;
+	my %new;
+
+	describe_machine(\%new, $option);
+	$results->{measured_on}{$_} = sprintf('Measured on %d processors (%s), with PostgreSQL %s.', @{ $new{machine} }{qw(processors model postgresql)})
+	  for @scenarios;
+}
+
 # --- tables ---
 
 my %metric_title = (
@@ -138,11 +149,16 @@ my %metric_title = (
 	tps_without => '… with neither',
 	ratio => 'ratio of the fence alone to neither',
 	ratio_send => 'ratio of both to the fence alone',
+	reads_warm => 'transactions/s with the warm-up',
+	reads_cold => '… without',
+	switchover_warm_ms => 'from the request to the new primary, with the warm-up',
+	switchover_cold_ms => '… without',
 );
 my @metric_order = qw(gap_ms gap_haproxy_ms gap_pgbouncer_ms phase_handover_ms phase_election_ms phase_promotion_ms
   refused_after_ms back_after_ms lost lost_pinned lost_haproxy
   lost_pgbouncer errors errors_haproxy errors_pgbouncer agent_cpu_percent node_cpu_percent agent_pss_mb requests_per_minute
-  rate rate_of_patroni p99_ms p99_of_patroni_ms cpu_per_request cpu_per_request_of_patroni tps_both tps_with tps_without ratio ratio_send);
+  rate rate_of_patroni p99_ms p99_of_patroni_ms cpu_per_request cpu_per_request_of_patroni tps_both tps_with tps_without ratio ratio_send
+  reads_warm reads_cold switchover_warm_ms switchover_cold_ms);
 
 sub number
 {
@@ -207,6 +223,7 @@ sub tables
 		next unless @lines;
 		$text .= "\n" . ($heading // '#') . " $scenario: $results->{scenarios}{$scenario}\n\n"
 		  . "| product | | min | median | p99 | max | runs |\n|---|---|--:|--:|--:|--:|--:|\n" . join("\n", @lines) . "\n";
+		$text .= "\n$results->{measured_on}{$scenario}\n" if $results->{measured_on} && $results->{measured_on}{$scenario};
 	}
 	return $text;
 }
@@ -354,6 +371,7 @@ ${\tables($results, '###')}${\many_clusters($many_clusters)}
     make bench-quick      # a few minutes, prints tables, changes no file but bench/results/quick.json
     make bench            # hours; writes this page
     make bench-many       # half an hour; many idle clusters on one etcd, writes this page
+    bench/bench.pl --products ours --scenarios warmup     # 3 minutes; only the warm-up before a switchover
 
 Both need what `make` needs and, for products that are not left out, Debian's packages `patroni`, `etcd-server`,
 `pg-auto-failover-cli postgresql-15-auto-failover` and `postgresql-15-repmgr`; as root also for the scenario `cut`.
