@@ -404,6 +404,41 @@ handover_needs_our_timeline(void **state)
 	assert_int_equal(count(HA_RELEASE), 1);
 }
 
+static void
+start_leader_with_warm_up(const char *request)
+{
+	start_leader(HA_HOME_WORKER);
+	settings.switchover_warmup_timeout_ms = 10000;
+	tell_settings();
+	request_failover(request);
+}
+
+static void
+switchover_waits_for_the_warm_up(void **state)
+{
+	(void) state;
+	start_leader_with_warm_up("{\"leader\":\"node1\",\"member\":\"node2\"}");
+	answer_from("node2", (Answer){ 0 });
+	postgres.warmed_version = node->view.failover.version - 1;
+	tell_postgres();
+	assert_int_equal(count(HA_CHECKPOINT), 0);
+	assert_string_equal(ha_goal_name(node), "");
+	postgres.warmed_version = node->view.failover.version;
+	tell_postgres();
+	assert_string_equal(ha_goal_name(node), "switchover");
+
+	/* a failover does not */
+	start_leader_with_warm_up("{\"member\":\"node2\"}");
+	answer_from("node2", (Answer){ 0 });
+	assert_string_equal(ha_goal_name(node), "switchover");
+
+	/* the candidate is named first, by its priority although it is a little behind */
+	start_leader_with_warm_up("{\"leader\":\"node1\"}");
+	answer_from("node2", (Answer){ 0 });
+	answer_from("node3", (Answer){ .position = END_OF_WAL - 8, .priority = 2 });
+	assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, "node3"));
+}
+
 int
 main(void)
 {
@@ -411,6 +446,7 @@ main(void)
 		TEST(refused_switchovers),
 		TEST(switchover_waits_for_the_restartpoint),
 		TEST(candidate_makes_a_restartpoint),
+		TEST(switchover_waits_for_the_warm_up),
 		TEST(done_switchovers_are_forgotten),
 		TEST(each_request_is_checked_anew),
 		TEST(slow_candidate_is_asked_again),

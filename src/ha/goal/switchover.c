@@ -126,6 +126,34 @@ find_candidate_problem(const HaNode *node, char text[HA_REASON_MAX])
 	return problem;
 }
 
+/* Does the candidate load the primary's shared buffers first?  See worker/warm_up.h. */
+static bool
+wants_warm_up(const HaNode *node)
+{
+	return node->settings.switchover_warmup_timeout_ms > 0 && !node->settings.is_standby_cluster &&
+		node->view.failover.leader[0] != '\0' && node->home == HA_HOME_WORKER && node->postgres.is_observed;
+}
+
+/*
+ * In the race that follows an unnamed switchover, all standbys have the same WAL, so the
+ * site and failover_priority decide.  Naming the candidate for a warm-up must not change that.
+ */
+static bool
+is_better_candidate(const HaNode *node, const HaPeer *peer, const HaPeer *than)
+{
+	HaPeer		equal = *peer;
+
+	if (than != NULL && wants_warm_up(node) && ha_replay_backlog(peer) <= HA_REPLAY_BACKLOG_MAX &&
+		ha_replay_backlog(than) <= HA_REPLAY_BACKLOG_MAX)
+	{
+		equal.position = than->position;
+		equal.replayed_lsn = than->replayed_lsn;
+		if (ha_race_is_better(node, &equal, than) || ha_race_is_better(node, than, &equal))
+			return ha_race_is_better(node, &equal, than);
+	}
+	return ha_race_is_better(node, peer, than);
+}
+
 /*
  * Write the best of those who can take over into the request, where a race would
  * not do: a standby leader has most WAL, and would win it again; a race stays in the site.
@@ -140,7 +168,7 @@ name_candidate(HaNode *node, const HaRule *rule)
 	for (int i = 0; i < node->race.n_asked; i++)
 		if (candidate_problem(node, node->race.asked[i], text) == NULL &&
 			is_in_wanted_site(node, node->race.asked[i]) &&
-			ha_race_is_better(node, &node->race.answers[i], best))
+			is_better_candidate(node, &node->race.answers[i], best))
 			best = &node->race.answers[i];
 	if (best == NULL || !ha_is_ready(node, FOR_FAILOVER))
 		return;
@@ -218,26 +246,33 @@ has_candidate_replayed(HaNode *node, const HaRule *rule)
 
 /*
  * A checkpoint now makes the shutdown checkpoint short.  True when it is
- * done, cannot be asked for, or has been waited for long enough.
+ * done, cannot be asked for, or has been waited for long enough.  There is one
+ * for each version of the key that requests the stop.
  */
-static bool
-is_checkpointed(HaNode *node, const HaRule *rule)
+bool
+ha_is_checkpointed(HaNode *node, uint64_t version, const char *rule, const char *because)
 {
 	if (node->home != HA_HOME_WORKER || !node->postgres.is_observed)
 		return true;
-	if (node->switchover.checkpoint_asked_ms == 0)
+	if (node->switchover.checkpoint_asked_ms == 0 || node->switchover.checkpoint_version != version)
 	{
 		node->switchover.checkpoint_asked_ms = node->now_ms;
 		node->switchover.checkpointed_ms = 0;
-		node->switchover.checkpoint_version = node->view.failover.version;
+		node->switchover.checkpoint_version = version;
 		node->switchover.checkpoint_from = node->postgres.flush_lsn;
-		ha_add(node, HA_CHECKPOINT, rule->name, "a checkpoint shortens the switchover");
+		ha_add(node, HA_CHECKPOINT, rule, "%s", because);
 	}
 	if (node->postgres.checkpoint_redo >= node->switchover.checkpoint_from ||
 		node->now_ms >= node->switchover.checkpoint_asked_ms + HA_CHECKPOINT_WAIT_MS)
 		return true;
 	ha_wake(node, node->switchover.checkpoint_asked_ms + HA_CHECKPOINT_WAIT_MS);
 	return false;
+}
+
+static bool
+is_checkpointed(HaNode *node, const HaRule *rule)
+{
+	return ha_is_checkpointed(node, node->view.failover.version, rule->name, "a checkpoint shortens the switchover");
 }
 
 /*
@@ -349,7 +384,7 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 		refused = "scheduled_at is invalid or has no time zone";
 	else if (request->is_scheduled &&
 			 node->wall_ms > request->scheduled_at_ms + HA_SCHEDULE_STALE_MS +
-			 3 * node->settings.loop_wait_ms / 2)
+			 node->settings.switchover_warmup_timeout_ms + 3 * node->settings.loop_wait_ms / 2)
 		refused = "the scheduled time is too far in the past";
 	else if (request->leader[0] != '\0' && strcmp(request->leader, self) != 0)
 	{
@@ -401,7 +436,8 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 		node->switchover.checkpoint_asked_ms = 0;
 		return;
 	}
-	if ((node->settings.is_standby_cluster || request->site[0] != '\0') && request->candidate[0] == '\0')
+	if ((node->settings.is_standby_cluster || request->site[0] != '\0' || wants_warm_up(node)) &&
+		request->candidate[0] == '\0')
 	{
 		name_candidate(node, rule);
 		return;
@@ -411,6 +447,9 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 		ha_release(node, 0, rule->name, "another member will follow the source");
 		return;
 	}
+	/* the worker's next observation reports the end, at the latest when the time is up */
+	if (wants_warm_up(node) && node->postgres.warmed_version != request->version)
+		return;
 	if (!has_candidate_replayed(node, rule) || !is_checkpointed(node, rule) || !is_candidate_ready(node, rule))
 		return;
 	node->switchover.checkpoint_asked_ms = 0;
