@@ -263,6 +263,8 @@ restart_members(Ctl *ctl, CtlCluster *cluster, CtlMembers *members)
 int
 command_restart(Ctl *ctl)
 {
+	if (ctl->flags[OPTION_ROLLING] || ctl->flags[OPTION_CANCEL])
+		return command_rolling_restart(ctl);
 	return on_members(ctl, chosen_role(ctl), "restart", restart_members);
 }
 

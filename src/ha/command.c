@@ -364,6 +364,18 @@ read_arguments(const char *text, HaCommand *command)
 	json_decref(arguments);
 }
 
+/* A rolling restart asks for a checkpoint first, which shortens the primary's shutdown. */
+static bool
+waits_for_checkpoint(HaNode *node, const MemberRequest *request)
+{
+	json_t	   *arguments = json_loads(request->arguments_json ? request->arguments_json : "{}", 0, NULL);
+	bool		is_wanted = json_is_true(json_object_get(arguments, "checkpoint"));
+
+	json_decref(arguments);
+	return is_wanted && ha_is_primary(node) && !node->view.failover.exists &&
+		!ha_is_checkpointed(node, request->version, "command", "a checkpoint shortens the restart");
+}
+
 /* Is the member key of this name another node's?  The store says so only when it is written. */
 static bool
 name_shows_other_node(const HaNode *node)
@@ -407,6 +419,8 @@ ha_member_requests_look(HaNode *node)
 		}
 		return;
 	}
+	if (waits_for_checkpoint(node, request))
+		return;
 	ha_name_copy(node->request.id, sizeof(node->request.id), request->id);
 	node->request.is_running = true;
 	node->request.problem[0] = '\0';

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * pgbouncer.c
- *      PAUSE before a switchover's gap, RESUME after it, whatever happens.
+ *      PAUSE before a switchover or a restart of the primary, RESUME after it, whatever happens.
  *
  * The old leader pauses, between the engine's decision to stop the server and
  * the stop: it looks which databases are paused already (those are somebody
@@ -42,7 +42,7 @@
 #include "supervisor/supervisor_internal.h"
 
 #define MARK_KEY		"pgbouncer"
-#define MARK_TIMEOUT_MS 500 /* for the store to write it */
+#define MARK_TIMEOUT_MS 500 /* for the DCS to write it; connect_timeout if that is longer */
 #define ANSWER_MS		1000 /* for a login, and for what PgBouncer does at once */
 #define PROBE_ANSWER_MS 100	 /* it waits for its own next attempt otherwise */
 #define PROBE_LOGIN_MS	500	 /* likewise */
@@ -581,7 +581,8 @@ begin_marking(Bouncers *bouncers)
 		.key = MARK_KEY,
 		.version = bouncers->mark_version,
 		.rule = "pgbouncer-mark",
-		.timeout_ms = MARK_TIMEOUT_MS,
+		.timeout_ms = bouncers->connect_timeout_ms > MARK_TIMEOUT_MS ? (int) bouncers->connect_timeout_ms
+																	 : MARK_TIMEOUT_MS,
 	};
 	char *text;
 
@@ -594,7 +595,7 @@ begin_marking(Bouncers *bouncers)
 	text = mark_text(bouncers);
 	put.text = text;
 	bouncers->phase = PHASE_MARKING;
-	bouncers->deadline_ms = clock_now_ms() + MARK_TIMEOUT_MS;
+	bouncers->deadline_ms = clock_now_ms() + put.timeout_ms;
 	bouncers->marked_ms = clock_now_ms();
 	bouncers->mark_id = ++bouncers->last_id;
 	put.recipient = (Recipient){ mark_answered, bouncers, bouncers->mark_id };
@@ -683,6 +684,19 @@ end_looking(Bouncers *bouncers)
 		bouncers->phase = PHASE_NONE;
 }
 
+/* Is the primary stopped for a switchover, or for a restart in place? */
+static bool
+is_planned_gap(const Supervisor *supervisor)
+{
+	const char *goal = ha_goal_name(host_node(supervisor->host));
+	const ClusterView *view = host_view(supervisor->host);
+	const Settings *settings = host_settings(supervisor->host);
+
+	return strcmp(goal, "switchover") == 0 ||
+		   (strcmp(goal, "restart") == 0 && view != NULL && !settings->is_standby_cluster &&
+			cluster_is_leader(view, settings->name));
+}
+
 /* See pgbouncer.h. */
 bool
 bouncers_pause_first(Supervisor *supervisor)
@@ -690,8 +704,7 @@ bouncers_pause_first(Supervisor *supervisor)
 	Bouncers *bouncers = supervisor->bouncers;
 
 	if (bouncers == NULL || bouncers->n_targets == 0 ||
-		strcmp(ha_goal_name(host_node(supervisor->host)), "switchover") != 0 ||
-		postmaster_pid(supervisor->postmaster) == 0)
+		!is_planned_gap(supervisor) || postmaster_pid(supervisor->postmaster) == 0)
 		return false;
 	look_at_mark(bouncers);
 	begin_looking(bouncers, PHASE_LOOKING);

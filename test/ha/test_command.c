@@ -249,12 +249,31 @@ force_spares_shutdown(void **state)
 	assert_string_equal(ha_goal_name(node), "reinitialize");
 }
 
+static void
+rolling_restart_of_a_primary_begins_with_a_checkpoint(void **state)
+{
+	(void) state;
+	start_leader(HA_HOME_WORKER);
+	postgres.flush_lsn = postgres.write_lsn = END_OF_WAL + 4096;
+	tell_postgres();
+	set_key("requests/node1",
+			"{\"id\":\"a-1\",\"command\":\"restart\",\"arguments\":{\"checkpoint\":true}}");
+	tell_view();
+	tick(100);
+	assert_int_equal(count(HA_CHECKPOINT), 1);
+	assert_string_equal(ha_goal_name(node), "");
+	postgres.checkpoint_redo = postgres.flush_lsn;
+	tell_postgres();
+	assert_string_equal(ha_goal_name(node), "restart");
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(seventeenth_command_is_refused),
 		TEST(unreadable_request_is_replaced),
+		TEST(rolling_restart_of_a_primary_begins_with_a_checkpoint),
 		TEST(refused_commands),
 		TEST(request_of_a_namesake_is_left),
 		TEST(member_requests),

@@ -1,0 +1,346 @@
+/*-------------------------------------------------------------------------
+ *
+ * rolling.c
+ *      The record of an operation on all members, and the commands that begin and
+ *      cancel one.
+ *
+ * The commands only write the record.  The supervisors execute it.
+ *-------------------------------------------------------------------------
+ */
+#include "command/rolling.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/text.h"
+
+#define COMMAND_MS 15000
+
+/* The record in the view, as a new object; NULL if there is none. */
+json_t *
+rolling_read(const ClusterView *view)
+{
+	json_t *record =
+		view != NULL && view->rolling_json != NULL ? json_loads(view->rolling_json, 0, NULL) : NULL;
+
+	if (json_is_array(json_object_get(record, "steps")))
+		return record;
+	json_decref(record);
+	return NULL;
+}
+
+/* The record may be NULL. */
+bool
+rolling_is_running(const json_t *record)
+{
+	return strcmp(text_of(record, "state"), "running") == 0;
+}
+
+/* What an operation is called in messages. */
+const char *
+rolling_name(const char *operation)
+{
+	if (strcmp(operation, "restart") == 0)
+		return "rolling restart";
+	return strcmp(operation, "stop") == 0 ? "cluster stop" : "cluster start";
+}
+
+/* The step that has begun and is not done, borrowed; NULL if there is none. */
+json_t *
+rolling_current_step(const json_t *record)
+{
+	const json_t *steps = json_object_get(record, "steps");
+	json_t *step = json_array_get(steps, json_array_size(steps) - 1);
+
+	return strcmp(text_of(step, "state"), "done") != 0 ? step : NULL;
+}
+
+/* A number that grows when a step begins or ends. */
+int64_t
+rolling_progress(const json_t *record)
+{
+	return 2 * (int64_t) json_array_size(json_object_get(record, "steps")) +
+		   (rolling_current_step(record) == NULL);
+}
+
+/* Store a time in ISO 8601. */
+void
+rolling_set_time(json_t *object, const char *key, int64_t wall_ms)
+{
+	char text[40];
+
+	timestamp_to_text(wall_ms, text);
+	json_object_set_new(object, key, json_string(text));
+}
+
+/* Give the operation and its current step a final state. */
+void
+rolling_end(json_t *record, const char *state, const char *message, int64_t wall_ms)
+{
+	json_t *step = rolling_current_step(record);
+
+	json_object_update_new(record, json_pack("{s:s, s:s}", "state", state, "message", message));
+	rolling_set_time(record, "finished_at", wall_ms);
+	json_object_set_new(step, "state", json_string(state));
+	rolling_set_time(step, "finished_at", wall_ms);
+}
+
+/* The member that has to be started first; "" if it is unknown. */
+static const char *
+last_leader(const ClusterView *view, const json_t *last)
+{
+	if (view->has_leader)
+		return view->leader;
+	if (view->status.paused_leader[0] != '\0')
+		return view->status.paused_leader;
+	return strcmp(text_of(last, "operation"), "restart") != 0 ? text_of(last, "leader") : "";
+}
+
+/* A member that ignores the keys "requests/" and "rolling"; NULL if there is none. */
+static const Member *
+find_patroni_member(const ClusterView *view)
+{
+	for (int i = 0; i < view->n_members; i++)
+		if (view->members[i].node_id[0] == '\0')
+			return &view->members[i];
+	return NULL;
+}
+
+static bool
+refuse(Answer *answer, const RollingRequest *request, AnswerOutcome outcome, const char *detail,
+	   const char *hint)
+{
+	char message[64];
+
+	snprintf(message, sizeof(message), "cannot begin a %s", rolling_name(request->operation));
+	answer_set(answer, outcome, message, detail, hint);
+	return false;
+}
+
+static bool
+may_begin(const RollingRequest *request, const ClusterView *view, const json_t *last,
+		  Answer *answer)
+{
+	bool is_restart = strcmp(request->operation, "restart") == 0;
+	bool is_start = strcmp(request->operation, "start") == 0;
+	const Member *foreign = find_patroni_member(view);
+	char detail[HA_TEXT_MAX];
+
+	if (request->step_timeout_ms < 1000 || request->step_timeout_ms > ROLLING_STEP_TIMEOUT_MAX_MS)
+		return refuse(answer, request, ANSWER_INVALID,
+					  "The timeout of a step must be between 1 second and 24 hours.", NULL);
+	if (rolling_is_running(last))
+	{
+		snprintf(detail, sizeof(detail), "A %s is in progress.",
+				 rolling_name(text_of(last, "operation")));
+		return refuse(answer, request, ANSWER_IN_USE, detail,
+					  "Wait for it, or run \"patroni_ctl restart CLUSTER --rolling --cancel\".");
+	}
+	if (foreign != NULL)
+	{
+		snprintf(detail, sizeof(detail), "Member \"%s\" runs Patroni.", foreign->name);
+		return refuse(answer, request, ANSWER_WRONG_STATE, detail,
+					  "Handle the members one by one, or migrate that member first.");
+	}
+	if (is_restart && request->is_paused)
+		return refuse(answer, request, ANSWER_WRONG_STATE, "The cluster is paused.",
+					  "Run \"patroni_ctl resume\" first.");
+	if (is_start && !request->is_paused)
+		return refuse(answer, request, ANSWER_WRONG_STATE,
+					  "The cluster is not stopped: its members start PostgreSQL by themselves.",
+					  "\"patroni_ctl list\" shows their state.");
+	if (!request->is_paused ? !view->has_leader : last_leader(view, last)[0] == '\0')
+		return refuse(answer, request, ANSWER_WRONG_STATE, "The cluster has no leader.",
+					  request->is_paused ? "Run \"patroni_ctl resume\" to elect one."
+										 : "\"patroni_ctl explain\" shows why.");
+	if (!is_start && view->failover.exists)
+		return refuse(answer, request, ANSWER_IN_USE, "A switchover is requested or scheduled.",
+					  "Wait for it, or run \"patroni_ctl flush CLUSTER switchover\".");
+	return true;
+}
+
+static int
+count_sync_standbys(const ClusterView *view)
+{
+	int count = 0;
+
+	for (int i = 0; i < view->n_members; i++)
+		count += sync_names_standby(&view->sync, view->members[i].name);
+	return count;
+}
+
+/* Takes the record over. */
+static char *
+record_to_text(json_t *record, Answer *answer)
+{
+	char *text = json_dumps(record, JSON_COMPACT);
+
+	json_decref(record);
+	if (text == NULL)
+		answer_set(answer, ANSWER_NO_RESOURCES, "out of memory", NULL, NULL);
+	return text;
+}
+
+/*
+ * The record that begins an operation, malloc'ed, to replace the one in the view.
+ * NULL: it cannot begin, and *answer says why.
+ */
+char *
+rolling_begin(const RollingRequest *request, const ClusterView *view, Answer *answer)
+{
+	json_t *last = rolling_read(view);
+	json_t *record;
+	char id[20];
+
+	if (!may_begin(request, view, last, answer))
+	{
+		json_decref(last);
+		return NULL;
+	}
+	snprintf(id, sizeof(id), "%llx", (unsigned long long) request->wall_ms);
+	record = json_pack("{s:s, s:s, s:s, s:s, s:b, s:I, s:s, s:i, s:[], s:[]}", "id", id,
+					   "operation", request->operation, "state", "running", "message", "",
+					   "pending", request->only_pending, "step_timeout_ms",
+					   (json_int_t) request->step_timeout_ms, "leader", last_leader(view, last),
+					   "sync_standbys", count_sync_standbys(view), "members", "steps");
+	for (int i = 0; i < view->n_members; i++)
+		json_array_append_new(json_object_get(record, "members"),
+							  json_string(view->members[i].name));
+	rolling_set_time(record, "started_at", request->wall_ms);
+	json_decref(last);
+	return record_to_text(record, answer);
+}
+
+/* Likewise the record that cancels the current operation.  What a member has begun is finished. */
+char *
+rolling_cancel(const ClusterView *view, int64_t wall_ms, Answer *answer)
+{
+	json_t *record = rolling_read(view);
+
+	if (!rolling_is_running(record))
+	{
+		json_decref(record);
+		answer_set(answer, ANSWER_NOT_FOUND, "no rolling restart is in progress", NULL, NULL);
+		return NULL;
+	}
+	rolling_end(record, "canceled", "canceled by an operator", wall_ms);
+	return record_to_text(record, answer);
+}
+
+/* ------------------------------------------------------------------------
+ * The commands of SQL and REST
+ * ------------------------------------------------------------------------
+ */
+
+/* Add the HTTP response to the answer. */
+static CommandStep
+finish(Answer *answer)
+{
+	static const int statuses[ANSWER_OUTCOMES] = {
+		[ANSWER_OK] = 202,	   [ANSWER_INVALID] = 400,	   [ANSWER_NOT_FOUND] = 404,
+		[ANSWER_IN_USE] = 409, [ANSWER_WRONG_STATE] = 412,
+	};
+
+	answer->status = statuses[answer->outcome] != 0 ? statuses[answer->outcome] : 503;
+	snprintf(answer->text, sizeof(answer->text), "%.100s%s%.300s", answer->message,
+			 answer->detail[0] != '\0' ? ": " : "", answer->detail);
+	return COMMAND_END;
+}
+
+static bool
+read_request(const json_t *arguments, RollingRequest *request, Answer *answer)
+{
+	const json_t *pending = json_object_get(arguments, "pending");
+	const json_t *timeout = json_object_get(arguments, "step_timeout_ms");
+
+	request->operation = text_of(arguments, "operation");
+	request->only_pending = json_is_true(pending);
+	request->step_timeout_ms = timeout == NULL || json_is_null(timeout)
+								   ? ROLLING_STEP_TIMEOUT_MS
+								   : json_integer_value(timeout);
+	return pending == NULL || json_is_null(pending) || json_is_boolean(pending) ||
+		   refuse(answer, request, ANSWER_INVALID, "Argument \"pending\" is not a Boolean.", NULL);
+}
+
+static CommandStep
+check(Command *command, const CommandNode *node, Answer *answer)
+{
+	RollingRequest request = { .wall_ms = node->wall_ms };
+
+	if (node->view == NULL || !node->is_dcs_reachable)
+	{
+		answer_set(answer, ANSWER_NOT_READY, "the DCS is unreachable", NULL, NULL);
+		return finish(answer);
+	}
+	request.is_paused = node->settings->is_paused;
+	free(command->value);
+	command->value = NULL;
+	if (command->ops == &rolling_cancel_ops)
+		command->value = rolling_cancel(node->view, node->wall_ms, answer);
+	else if (read_request(command->arguments, &request, answer))
+		command->value = rolling_begin(&request, node->view, answer);
+	command->write = (DcsRequest){
+		.operation = node->view->rolling_version != 0 ? DCS_PUT : DCS_CREATE,
+		.key = ROLLING_KEY,
+		.value = command->value,
+		.version = node->view->rolling_version,
+	};
+	return command->value != NULL ? COMMAND_WRITE : finish(answer);
+}
+
+/* After a lost race, the command is checked again when the view shows the other write. */
+static CommandStep
+poll_view(Command *command, const CommandNode *node, Answer *answer)
+{
+	if (node->view != NULL && node->view->rolling_version == command->write.version)
+		return COMMAND_WAIT;
+	return check(command, node, answer);
+}
+
+static CommandStep
+replied(Command *command, const CommandNode *node, const DcsReply *reply, Answer *answer)
+{
+	char message[64] = "canceled";
+
+	if (reply->outcome == DCS_LOST_RACE)
+		return poll_view(command, node, answer);
+	if (command->ops != &rolling_cancel_ops)
+		snprintf(message, sizeof(message), "%s accepted",
+				 rolling_name(text_of(command->arguments, "operation")));
+	if (reply->outcome == DCS_DONE)
+		answer_set(answer, ANSWER_OK, message, NULL, NULL);
+	else if (reply->outcome == DCS_NOT_SENT)
+		answer_set(answer, ANSWER_NOT_READY, "could not write the request to the DCS",
+				   reply->error.message, NULL);
+	else
+		answer_set(answer, ANSWER_UNCERTAIN,
+				   "the request may or may not have been written to the DCS", reply->error.message,
+				   NULL);
+	return finish(answer);
+}
+
+static bool
+interrupt(Command *command, const CommandNode *node, Answer *answer)
+{
+	(void) node;
+	(void) finish(answer);
+	return command->step == COMMAND_WRITE;
+}
+
+static void
+report(const Command *command, const CommandNode *node, const Answer *answer)
+{
+	(void) command;
+	node->event(node->context, "rolling",
+				answer->outcome == ANSWER_OK ? "" : "refused: ", answer->message);
+}
+
+#define ROLLING_OPS \
+	{ \
+		.first = COMMAND_CHECK, .timeout_ms = COMMAND_MS, .check = check, .replied = replied, \
+		.poll = poll_view, .interrupt = interrupt, .report = report, \
+	}
+
+const CommandOps rolling_begin_ops = ROLLING_OPS;
+const CommandOps rolling_cancel_ops = ROLLING_OPS;

@@ -1,0 +1,86 @@
+/*-------------------------------------------------------------------------
+ *
+ * rolling.h
+ *      Operations on all members, one after the other: a rolling restart, and the
+ *      stop and the start of the whole cluster.
+ *
+ * The DCS key "rolling" holds the record of the current or the last operation, so that
+ * it outlives the client and any member:
+ *
+ *   {"id": "19b5b0c2a31", "operation": "restart", "state": "running",
+ *    "message": "restarting \"b\"", "pending": false, "step_timeout_ms": 600000,
+ *    "leader": "a", "sync_standbys": 1, "members": ["a", "b", "c"], "started_at": "...",
+ *    "steps": [{"member": "b", "action": "restart", "role": "replica",
+ *               "state": "running", "version": 0, "started_at": "..."}]}
+ *
+ * "state" is running, done, failed or canceled; a step may also be "catching up", to its
+ * "lsn".  "version" is that of the key which the step writes.  "message" is empty until a
+ * supervisor has seen the record.  Patroni ignores the key.
+ *
+ * rolling.c begins and cancels an operation, and rolling_plan.c decides how it continues.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_COMMAND_ROLLING_H
+#define PATRONI_COMMAND_ROLLING_H
+
+#include "command/command.h"
+
+#define ROLLING_KEY "rolling"
+
+#define ROLLING_STEP_TIMEOUT_MS		INT64_C(600000)
+#define ROLLING_STEP_TIMEOUT_MAX_MS INT64_C(86400000)
+
+/* Before the first step, the members get this long to notice a change of the configuration. */
+#define ROLLING_SETTLE_MS 2000
+
+/* What an operator asks for. */
+typedef struct RollingRequest
+{
+	const char *operation; /* "restart", "stop" or "start" */
+	bool only_pending;
+	int64_t step_timeout_ms;
+	bool is_paused; /* the cluster is */
+	int64_t wall_ms;
+} RollingRequest;
+
+typedef struct RollingFacts
+{
+	const Settings *settings;
+	const ClusterView *view;
+	/*
+	 * GET /patroni of each member that responded, by name.  The requests were sent after
+	 * the view first showed this version of the record.
+	 */
+	const json_t *statuses;
+	int64_t waited_ms; /* since rolling_progress() last changed */
+	int64_t wall_ms;
+} RollingFacts;
+
+/* A compare-and-swap. */
+typedef struct RollingWrite
+{
+	char key[CLUSTER_NAME_MAX + 16];
+	char *value;	  /* malloc'ed; NULL = delete the key */
+	uint64_t version; /* 0 = it is absent */
+} RollingWrite;
+
+/* rolling.c */
+extern const CommandOps rolling_begin_ops;
+extern const CommandOps rolling_cancel_ops;
+
+extern json_t *rolling_read(const ClusterView *view);
+extern bool rolling_is_running(const json_t *record);
+extern const char *rolling_name(const char *operation);
+extern json_t *rolling_current_step(const json_t *record);
+extern int64_t rolling_progress(const json_t *record);
+extern void rolling_set_time(json_t *object, const char *key, int64_t wall_ms);
+extern void rolling_end(json_t *record, const char *state, const char *message, int64_t wall_ms);
+extern char *rolling_begin(const RollingRequest *request, const ClusterView *view, Answer *answer);
+extern char *rolling_cancel(const ClusterView *view, int64_t wall_ms, Answer *answer);
+
+/* rolling_plan.c */
+extern bool rolling_plan(const RollingFacts *facts, RollingWrite *write);
+extern bool rolling_withdraw(const json_t *record, const ClusterView *view, RollingWrite *write);
+extern bool rolling_stops_member(const json_t *record, const char *name);
+
+#endif /* PATRONI_COMMAND_ROLLING_H */

@@ -1,0 +1,783 @@
+/*-------------------------------------------------------------------------
+ *
+ * rolling_plan.c
+ *      Decides how a rolling restart, or the stop or start of the cluster, continues.
+ *
+ * The result is one compare-and-swap: of the record, or of the key through which a step
+ * acts ("requests/<member>", "failover" or "config").
+ *
+ * Invariants:
+ *  (1) A step is in the record before it acts, with the version of the key that it will
+ *      replace.  So it acts at most once, however many supervisors execute the record.
+ *  (2) A restart or switchover begins only while all members run and replicate.
+ *  (3) There is at most one switchover.  Any other change of the leader ends a restart.
+ *  (4) Each step, and each wait between two steps, ends within step_timeout_ms.
+ *
+ * The order follows from the PostgreSQL manual, "Hot Standby", "Administrator's Overview":
+ * a standby needs at least the primary's values of the parameters in limits[].  A standby
+ * is therefore always started with at least the values in its pg_control, and a promotion
+ * keeps them.  Only a restart of the primary in place lowers them.
+ *-------------------------------------------------------------------------
+ */
+#include "command/rolling.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/text.h"
+#include "command/move.h"
+
+/* A shorter wait is not worth a write of the record. */
+#define REPORT_WAIT_MS 1000
+
+static const char *const limits[] = {
+	"max_connections",		"max_prepared_transactions", "max_locks_per_transaction",
+	"max_worker_processes", "max_wal_senders",			 NULL,
+};
+
+typedef struct Plan
+{
+	const RollingFacts *facts;
+	const ClusterView *view;
+	json_t *record;
+	json_t *step; /* the current one, or NULL */
+	RollingWrite *write;
+	bool has_write;
+	char waits_for[HA_TEXT_MAX]; /* "" = nothing */
+} Plan;
+
+static bool wait_for(Plan *plan, const char *format, ...) PRINTF_LIKE(2, 3);
+static bool fail(Plan *plan, const char *format, ...) PRINTF_LIKE(2, 3);
+
+/* These two return false. */
+static bool
+wait_for(Plan *plan, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(plan->waits_for, sizeof(plan->waits_for), format, args);
+	va_end(args);
+	return false;
+}
+
+static bool
+fail(Plan *plan, const char *format, ...)
+{
+	char message[2 * HA_TEXT_MAX];
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(message, sizeof(message), format, args);
+	va_end(args);
+	rolling_end(plan->record, "failed", message, plan->facts->wall_ms);
+	return false;
+}
+
+/* Takes "value" over; NULL means that memory ran out. */
+static void
+put(Plan *plan, const char *key, char *value, uint64_t version)
+{
+	*plan->write = (RollingWrite){ .value = value, .version = version };
+	snprintf(plan->write->key, sizeof(plan->write->key), "%s", key);
+	plan->has_write = value != NULL;
+}
+
+static bool
+has_text(const json_t *object, const char *key, const char *text)
+{
+	return strcmp(text_of(object, key), text) == 0;
+}
+
+/* ------------------------------------------------------------------------
+ * The members
+ * ------------------------------------------------------------------------
+ */
+
+/* The members at the beginning of the operation; NULL after the last. */
+static const char *
+member_at(const Plan *plan, size_t index)
+{
+	return json_string_value(json_array_get(json_object_get(plan->record, "members"), index));
+}
+
+static const char *
+leader_of(const Plan *plan)
+{
+	return text_of(plan->record, "leader");
+}
+
+static const json_t *
+status_of(const Plan *plan, const char *name)
+{
+	return json_object_get(plan->facts->statuses, name);
+}
+
+static bool
+is_pending(const Plan *plan, const char *name)
+{
+	return json_is_true(json_object_get(status_of(plan, name), "pending_restart"));
+}
+
+/* Would a restart raise (sign 1) or lower (-1) one of limits[] on this member? */
+static bool
+changes_limit(const Plan *plan, const char *name, int sign)
+{
+	const json_t *reasons = json_object_get(status_of(plan, name), "pending_restart_reason");
+
+	for (int i = 0; limits[i] != NULL; i++)
+	{
+		const json_t *reason = json_object_get(reasons, limits[i]);
+		int64_t before;
+		int64_t after;
+
+		if (value_to_int(json_object_get(reason, "old_value"), NULL, &before) &&
+			value_to_int(json_object_get(reason, "new_value"), NULL, &after) &&
+			(after - before) * sign > 0)
+			return true;
+	}
+	return false;
+}
+
+static bool
+is_in_state(Plan *plan, const char *name, const char *state)
+{
+	const json_t *status = status_of(plan, name);
+
+	if (status == NULL)
+		return wait_for(plan, "\"%s\" to respond", name);
+	return has_text(status, "state", state) ||
+		   wait_for(plan, "\"%s\" to be %s; its state is \"%.40s\"", name, state,
+					text_of(status, "state"));
+}
+
+/* A standby's replay position.  One that is never promoted may delay replay on purpose. */
+static Lsn
+position_of(const Plan *plan, const char *name)
+{
+	const json_t *xlog = json_object_get(status_of(plan, name), "xlog");
+	const Member *member = cluster_find_member(plan->view, name);
+	int64_t replayed = number_of(xlog, "replayed_location");
+	int64_t received = number_of(xlog, "received_location");
+
+	if (json_object_get(xlog, "location") != NULL)
+		return (Lsn) number_of(xlog, "location");
+	return (Lsn) (member != NULL && member->tags.nofailover && received > replayed ? received
+																				   : replayed);
+}
+
+static bool
+is_leader_ready(Plan *plan)
+{
+	const char *leader = leader_of(plan);
+	const json_t *status = status_of(plan, leader);
+
+	if (!is_in_state(plan, leader, "running"))
+		return false;
+	return (cluster_is_leader(plan->view, leader) && position_of(plan, leader) != 0 &&
+			(has_text(status, "role", "primary") || has_text(status, "role", "standby_leader"))) ||
+		   wait_for(plan, "\"%s\" to run as the leader", leader);
+}
+
+static bool
+has_standby_reached(Plan *plan, const char *name, Lsn lsn)
+{
+	const Member *member = cluster_find_member(plan->view, name);
+
+	if (!is_in_state(plan, name, "running"))
+		return false;
+	if (member == NULL)
+		return wait_for(plan, "\"%s\" to register in the DCS", name);
+	if (member->tags.nostream) /* it gets WAL only when a segment is archived */
+		return true;
+	if (!has_text(status_of(plan, name), "replication_state", "streaming"))
+		return wait_for(plan, "\"%s\" to stream WAL", name);
+	return position_of(plan, name) >= lsn ||
+		   wait_for(plan, "\"%s\" to catch up to %X/%X", name, LSN_ARGS(lsn));
+}
+
+/* Both the key "sync" and the primary must have as many as at the beginning. */
+static bool
+has_sync_standbys(Plan *plan)
+{
+	const json_t *senders = json_object_get(status_of(plan, leader_of(plan)), "replication");
+	int64_t wanted = number_of(plan->record, "sync_standbys");
+	int n_named = 0;
+	int n_connected = 0;
+	const json_t *sender;
+	size_t index;
+
+	if (plan->facts->settings->synchronous_mode == SYNC_MODE_OFF ||
+		plan->facts->settings->is_standby_cluster)
+		return true;
+	for (int i = 0; i < plan->view->n_members; i++)
+		n_named += sync_names_standby(&plan->view->sync, plan->view->members[i].name);
+	json_array_foreach(senders, index, sender)
+	{
+		n_connected +=
+			has_text(sender, "sync_state", "sync") || has_text(sender, "sync_state", "quorum");
+	}
+	return (n_named >= wanted && n_connected >= wanted) ||
+		   wait_for(plan, "the primary to have %d synchronous standbys again", (int) wanted);
+}
+
+/* Invariant (2); the standbys must also have reached "lsn". */
+static bool
+is_healthy(Plan *plan, Lsn lsn)
+{
+	const char *name;
+
+	if (!is_leader_ready(plan))
+		return false;
+	for (size_t i = 0; (name = member_at(plan, i)) != NULL; i++)
+		if (strcmp(name, leader_of(plan)) != 0 && !has_standby_reached(plan, name, lsn))
+			return false;
+	return has_sync_standbys(plan);
+}
+
+/* ------------------------------------------------------------------------
+ * Steps
+ * ------------------------------------------------------------------------
+ */
+
+/* The number of the last step with this action, from 1; 0 if there is none.  NULL: any member. */
+static int
+last_step(const Plan *plan, const char *action, const char *member)
+{
+	const json_t *steps = json_object_get(plan->record, "steps");
+	int number = (int) json_array_size(steps);
+
+	for (; number > 0; number--)
+	{
+		const json_t *step = json_array_get(steps, (size_t) number - 1);
+
+		if (has_text(step, "action", action) &&
+			(member == NULL || has_text(step, "member", member)))
+			break;
+	}
+	return number;
+}
+
+/* The member may be NULL. */
+static void
+begin_step(Plan *plan, const char *action, const char *member, uint64_t version, json_t *message)
+{
+	json_t *step =
+		json_pack("{s:s?, s:s, s:s?, s:s, s:I}", "member", member, "action", action, "role",
+				  member != NULL && strcmp(action, "start") != 0
+					  ? json_string_value(json_object_get(status_of(plan, member), "role"))
+					  : NULL,
+				  "state", "running", "version", (json_int_t) version);
+
+	rolling_set_time(step, "started_at", plan->facts->wall_ms);
+	json_array_append_new(json_object_get(plan->record, "steps"), step);
+	json_object_set_new(plan->record, "message", message);
+}
+
+static void
+end_step(Plan *plan)
+{
+	json_object_set_new(plan->step, "state", json_string("done"));
+	rolling_set_time(plan->step, "finished_at", plan->facts->wall_ms);
+}
+
+/* Has the key not been written since the step began?  Invariant (1). */
+static bool
+is_unwritten(const Plan *plan, uint64_t version)
+{
+	return version == (uint64_t) number_of(plan->step, "version");
+}
+
+/* The ID in "requests/<member>" for the last step. */
+static void
+make_request_id(const json_t *record, char *id, size_t size)
+{
+	snprintf(id, size, "rolling-%.16s-%d", text_of(record, "id"),
+			 (int) json_array_size(json_object_get(record, "steps")));
+}
+
+/* Begin a restart or start, unless the member is busy with another request. */
+static void
+begin_request(Plan *plan, const char *action, const char *name)
+{
+	const MemberRequest *request = cluster_find_request(plan->view, name);
+
+	if (request != NULL && request->id[0] != '\0' && !request->is_done)
+		(void) wait_for(plan, "\"%s\" to finish the command \"%s\"", name, request->command);
+	else
+		begin_step(plan, action, name, request != NULL ? request->version : 0,
+				   json_sprintf("%sing \"%s\"", action, name));
+}
+
+/* The request names the role, so a standby that is promoted meanwhile refuses it. */
+static void
+put_request(Plan *plan, const char *name, uint64_t version)
+{
+	json_t *arguments =
+		json_pack("{s:s, s:b}", "role", text_of(plan->step, "role"), "checkpoint", 1);
+	MemberRequest request = {
+		.command = "restart",
+		.arguments_json = json_dumps(arguments, JSON_COMPACT),
+	};
+	char key[sizeof(plan->write->key)];
+
+	make_request_id(plan->record, request.id, sizeof(request.id));
+	snprintf(key, sizeof(key), "requests/%s", name);
+	if (request.arguments_json != NULL)
+		put(plan, key, request_to_text(&request), version);
+	free(request.arguments_json);
+	json_decref(arguments);
+}
+
+/* These functions act for the current step, and return whether its action is complete. */
+static bool
+do_restart(Plan *plan)
+{
+	const char *name = text_of(plan->step, "member");
+	const char *action = text_of(plan->step, "action");
+	const MemberRequest *request = cluster_find_request(plan->view, name);
+	uint64_t version = request != NULL ? request->version : 0;
+	char id[sizeof(request->id)];
+
+	make_request_id(plan->record, id, sizeof(id));
+	if (is_unwritten(plan, version))
+		put_request(plan, name, version);
+	else if (request == NULL || strcmp(request->id, id) != 0)
+		return fail(plan, "another command was sent to \"%s\"", name);
+	else if (request->is_refused)
+		return fail(plan, "could not %s \"%s\": %s", action, name, request->result);
+	else if (request->is_done)
+		return true;
+	return wait_for(plan, "\"%s\" to %s", name, action);
+}
+
+/* To the best candidate, but not to another site. */
+static Move
+make_move(const Plan *plan)
+{
+	const Member *leader = cluster_find_member(plan->view, leader_of(plan));
+	Move move = { .is_switchover = true, .request.exists = true };
+
+	snprintf(move.request.leader, sizeof(move.request.leader), "%s", leader_of(plan));
+	if (leader != NULL)
+		memcpy(move.request.site, leader->site, sizeof(move.request.site));
+	return move;
+}
+
+static bool
+do_switchover(Plan *plan)
+{
+	const ClusterView *view = plan->view;
+	const Move move = make_move(plan);
+
+	if (view->has_leader && !cluster_is_leader(view, leader_of(plan)))
+	{
+		json_object_set_new(plan->record, "leader", json_string(view->leader));
+		json_object_set_new(plan->step, "new_leader", json_string(view->leader));
+		return true;
+	}
+	if (view->has_leader && is_unwritten(plan, view->failover.version))
+		put(plan, "failover", failover_to_text(&move.request), view->failover.version);
+	else if (view->has_leader && !view->failover.exists)
+		return fail(plan, "the switchover failed: %s",
+					view->failover.refused[0] != '\0' ? view->failover.refused
+													  : "the request was deleted");
+	return wait_for(plan, "the switchover from \"%s\"", leader_of(plan));
+}
+
+static bool
+set_pause(Plan *plan, bool is_paused)
+{
+	const ClusterView *view = plan->view;
+	json_t *config;
+
+	if (plan->facts->settings->is_paused == is_paused)
+		return true;
+	if (!is_unwritten(plan, view->config_version) || view->config_json == NULL)
+		return fail(plan, "the dynamic configuration was changed concurrently, or is invalid");
+	config = json_loads(view->config_json, 0, NULL);
+	if (is_paused)
+		json_object_set_new(config, "pause", json_true());
+	else
+		json_object_del(config, "pause");
+	put(plan, "config", json_dumps(config, JSON_COMPACT), view->config_version);
+	json_decref(config);
+	return wait_for(plan, "the DCS to store the configuration");
+}
+
+/* A member that has not seen the pause would start its server again, or be promoted. */
+static bool
+do_pause(Plan *plan)
+{
+	const ClusterView *view = plan->view;
+
+	if (!set_pause(plan, true))
+		return false;
+	for (int i = 0; i < view->n_members; i++)
+		if (!view->members[i].is_paused)
+			return wait_for(plan, "\"%s\" to see the pause", view->members[i].name);
+	return !view->has_leader || plan->facts->settings->is_standby_cluster ||
+		   strcmp(view->status.paused_leader, view->leader) == 0 ||
+		   wait_for(plan, "\"%s\" to record that it is the primary", view->leader);
+}
+
+static bool
+do_resume(Plan *plan)
+{
+	return set_pause(plan, false);
+}
+
+/* The member's own supervisor stops the server: see rolling_stops_member(). */
+static bool
+do_stop(Plan *plan)
+{
+	return is_in_state(plan, text_of(plan->step, "member"), "stopped");
+}
+
+/* The target is a position that the leader reported after the action. */
+static void
+catch_up(Plan *plan)
+{
+	Lsn lsn = (Lsn) number_of(plan->step, "lsn");
+
+	if (lsn == 0 && is_leader_ready(plan))
+		json_object_set_new(plan->step, "lsn",
+							json_integer((json_int_t) position_of(plan, leader_of(plan))));
+	else if (lsn != 0 && is_healthy(plan, lsn))
+		end_step(plan);
+}
+
+static void
+continue_step(Plan *plan)
+{
+	static const struct
+	{
+		const char *action;
+		bool (*act)(Plan *plan);
+		bool catches_up;
+	} actions[] = {
+		{ "restart", do_restart, true }, { "switchover", do_switchover, true },
+		{ "pause", do_pause, false },	 { "stop", do_stop, false },
+		{ "start", do_restart, false },	 { "resume", do_resume, true },
+	};
+
+	for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
+	{
+		if (!has_text(plan->step, "action", actions[i].action))
+			continue;
+		if (!has_text(plan->step, "state", "running"))
+			catch_up(plan);
+		else if (!actions[i].act(plan))
+			return;
+		else if (actions[i].catches_up)
+			json_object_set_new(plan->step, "state", json_string("catching up"));
+		else
+			end_step(plan);
+	}
+}
+
+/* ------------------------------------------------------------------------
+ * The next step of a rolling restart
+ * ------------------------------------------------------------------------
+ */
+
+/* A switchover restarts the old primary. */
+static int
+last_restart(const Plan *plan, const char *name)
+{
+	int restart = last_step(plan, "restart", name);
+	int switchover = last_step(plan, "switchover", name);
+
+	return restart > switchover ? restart : switchover;
+}
+
+static bool
+needs_first_restart(const Plan *plan, const char *name)
+{
+	return last_restart(plan, name) == 0 &&
+		   (is_pending(plan, name) || !json_is_true(json_object_get(plan->record, "pending")));
+}
+
+/* Was the current leader restarted while it was the leader?  If so, in which step; else 0. */
+static int
+restart_in_place(const Plan *plan)
+{
+	int number = last_step(plan, "restart", leader_of(plan));
+
+	return number > last_step(plan, "switchover", NULL) ? number : 0;
+}
+
+/* A standby that was restarted before the primary has kept the primary's higher limits. */
+static bool
+needs_second_restart(const Plan *plan, const char *name)
+{
+	return is_pending(plan, name) && last_restart(plan, name) < restart_in_place(plan);
+}
+
+static bool
+raises_limit(const Plan *plan, const char *name)
+{
+	return changes_limit(plan, name, 1);
+}
+
+/* The first standby for which the test holds, synchronous ones last; NULL if there is none. */
+static const char *
+find_standby(const Plan *plan, bool (*test)(const Plan *plan, const char *name))
+{
+	const char *found = NULL;
+	const char *name;
+
+	for (size_t i = 0; (name = member_at(plan, i)) != NULL; i++)
+	{
+		if (strcmp(name, leader_of(plan)) == 0 || !test(plan, name))
+			continue;
+		if (!sync_names_standby(&plan->view->sync, name))
+			return name;
+		if (found == NULL)
+			found = name;
+	}
+	return found;
+}
+
+/* The switchover of a standby cluster restarts no server. */
+static bool
+can_switch_over(const Plan *plan)
+{
+	Move move = make_move(plan);
+	Answer answer;
+
+	return !plan->facts->settings->is_standby_cluster && last_step(plan, "switchover", NULL) == 0 &&
+		   !changes_limit(plan, leader_of(plan), -1) &&
+		   move_check(&move, plan->facts->settings, plan->view, plan->facts->wall_ms, &answer);
+}
+
+static void
+begin_leader_step(Plan *plan)
+{
+	const char *leader = leader_of(plan);
+	const char *too_low = raises_limit(plan, leader) ? find_standby(plan, raises_limit) : NULL;
+
+	if (can_switch_over(plan))
+		begin_step(plan, "switchover", leader, plan->view->failover.version,
+				   json_sprintf("switching over from \"%s\", which restarts it", leader));
+	else if (too_low != NULL)
+		(void) fail(plan, "the settings were changed after \"%s\" was restarted", too_low);
+	else
+		begin_request(plan, "restart", leader);
+}
+
+static void
+end_restart(Plan *plan)
+{
+	const char *pending =
+		is_pending(plan, leader_of(plan)) ? leader_of(plan) : find_standby(plan, is_pending);
+
+	if (pending != NULL)
+		(void) fail(plan, "\"%s\" still has a pending restart", pending);
+	else
+		rolling_end(plan->record, "done",
+					json_array_size(json_object_get(plan->record, "steps")) > 0
+						? "the members are restarted and have caught up"
+						: "no member has a pending restart",
+					plan->facts->wall_ms);
+}
+
+static void
+next_of_restart(Plan *plan)
+{
+	const char *leader = leader_of(plan);
+	const char *standby = find_standby(plan, needs_first_restart);
+	bool is_leader_due = needs_first_restart(plan, leader) ||
+						 (is_pending(plan, leader) && restart_in_place(plan) == 0);
+	bool is_leader_first =
+		is_leader_due && changes_limit(plan, leader, -1) && !raises_limit(plan, leader);
+
+	if (rolling_progress(plan->record) == 1 && plan->facts->waited_ms < ROLLING_SETTLE_MS)
+	{
+		(void) wait_for(plan, "the members to apply recent changes of the configuration");
+		return;
+	}
+	if (!is_healthy(plan, 0))
+		return;
+	if (standby == NULL && !is_leader_due)
+		standby = find_standby(plan, needs_second_restart);
+	if (standby == NULL && !is_leader_due)
+		end_restart(plan);
+	else if (plan->view->failover.exists)
+		(void) wait_for(plan, "a switchover that is requested or scheduled");
+	else if (standby != NULL && !is_leader_first)
+		begin_request(plan, "restart", standby);
+	else
+		begin_leader_step(plan);
+}
+
+/* ------------------------------------------------------------------------
+ * The next step of a stop or a start
+ * ------------------------------------------------------------------------
+ */
+
+/* The leader, or else a member that is not in this state and had no such step; NULL if none. */
+static const char *
+find_member_not(const Plan *plan, const char *state, const char *action)
+{
+	const char *name = leader_of(plan);
+
+	for (size_t i = 0; name != NULL; name = member_at(plan, i++))
+		if (!has_text(status_of(plan, name), "state", state) && last_step(plan, action, name) == 0)
+			break;
+	return name;
+}
+
+/* The primary stops first, so that the standbys receive its shutdown checkpoint. */
+static void
+next_of_stop(Plan *plan)
+{
+	const char *name = find_member_not(plan, "stopped", "stop");
+
+	if (last_step(plan, "pause", NULL) == 0)
+		begin_step(plan, "pause", NULL, plan->view->config_version,
+				   json_string("pausing the cluster, so that no member is promoted or started"));
+	else if (name == NULL)
+		rolling_end(plan->record, "done", "PostgreSQL is stopped on all members",
+					plan->facts->wall_ms);
+	else
+		begin_step(plan, "stop", name, 0, json_sprintf("stopping \"%s\"", name));
+}
+
+/* The cluster is resumed when the primary has the leader lock again, so there is no election. */
+static void
+next_of_start(Plan *plan)
+{
+	const char *name = find_member_not(plan, "running", "start");
+	bool is_leader_next = name != NULL && strcmp(name, leader_of(plan)) == 0;
+
+	if (last_step(plan, "resume", NULL) != 0)
+		rolling_end(plan->record, "done", "the members are running and have caught up",
+					plan->facts->wall_ms);
+	else if (!is_leader_next && !plan->facts->settings->is_standby_cluster &&
+			 !is_leader_ready(plan))
+		return;
+	else if (name == NULL)
+		begin_step(plan, "resume", NULL, plan->view->config_version,
+				   json_string("resuming the cluster"));
+	else if (is_in_state(plan, name, "stopped"))
+		begin_request(plan, "start", name);
+}
+
+/* ------------------------------------------------------------------------
+ * The operation
+ * ------------------------------------------------------------------------
+ */
+
+/* Is the cluster still paused or not, and led by the same member, as the operation needs? */
+static bool
+is_on_course(Plan *plan)
+{
+	const ClusterView *view = plan->view;
+	bool is_paused = plan->facts->settings->is_paused;
+	bool has_other_leader = view->has_leader && !cluster_is_leader(view, leader_of(plan));
+
+	if (has_text(plan->record, "operation", "restart"))
+	{
+		if (is_paused)
+			return fail(plan, "the cluster was paused");
+		if (has_other_leader && !(has_text(plan->step, "action", "switchover") &&
+								  has_text(plan->step, "state", "running")))
+			return fail(plan, "the leader has changed from \"%s\" to \"%s\"", leader_of(plan),
+						view->leader);
+		return true;
+	}
+	if (has_other_leader)
+		json_object_set_new(plan->record, "leader", json_string(view->leader));
+	if (is_paused || last_step(plan, "resume", NULL) != 0 ||
+		(has_text(plan->record, "operation", "stop") &&
+		 (last_step(plan, "pause", NULL) == 0 || has_text(plan->step, "action", "pause"))))
+		return true;
+	return fail(plan, "the cluster was resumed");
+}
+
+static void
+advance(Plan *plan)
+{
+	int64_t timeout_ms = number_of(plan->record, "step_timeout_ms");
+	int64_t settle_ms = rolling_progress(plan->record) == 1 ? ROLLING_SETTLE_MS : 0;
+
+	if (!is_on_course(plan))
+		return;
+	if (plan->step != NULL)
+		continue_step(plan);
+	else if (has_text(plan->record, "operation", "restart"))
+		next_of_restart(plan);
+	else if (has_text(plan->record, "operation", "stop"))
+		next_of_stop(plan);
+	else if (has_text(plan->record, "operation", "start"))
+		next_of_start(plan);
+	if (plan->waits_for[0] == '\0')
+		return;
+	if (plan->facts->waited_ms >= timeout_ms + settle_ms)
+		(void) fail(plan, "timed out after %d s waiting for %s", (int) (timeout_ms / 1000),
+					plan->waits_for);
+	else if (plan->facts->waited_ms >= REPORT_WAIT_MS && !plan->has_write)
+		json_object_set_new(plan->record, "message",
+							json_sprintf("waiting for %s", plan->waits_for));
+}
+
+/* Fill in the next write of the operation in the view.  False: there is none at the moment. */
+bool
+rolling_plan(const RollingFacts *facts, RollingWrite *write)
+{
+	json_t *before = rolling_read(facts->view);
+	Plan plan = {
+		.facts = facts,
+		.view = facts->view,
+		.record = json_deep_copy(before),
+		.write = write,
+	};
+
+	if (rolling_is_running(plan.record))
+	{
+		plan.step = rolling_current_step(plan.record);
+		advance(&plan);
+		if (!json_equal(before, plan.record))
+		{
+			if (plan.has_write)
+				free(write->value);
+			put(&plan, ROLLING_KEY, json_dumps(plan.record, JSON_COMPACT),
+				facts->view->rolling_version);
+		}
+	}
+	json_decref(plan.record);
+	json_decref(before);
+	return plan.has_write;
+}
+
+/*
+ * If an operation has ended and its last request is unanswered, fill in the deletion of
+ * that request.  A member that is down would otherwise execute it whenever it returns.
+ */
+bool
+rolling_withdraw(const json_t *record, const ClusterView *view, RollingWrite *write)
+{
+	const char *name = text_of(rolling_current_step(record), "member");
+	const MemberRequest *request = cluster_find_request(view, name);
+	char id[sizeof(request->id)];
+
+	if (request == NULL || request->is_done || rolling_is_running(record))
+		return false;
+	make_request_id(record, id, sizeof(id));
+	*write = (RollingWrite){ .version = request->version };
+	snprintf(write->key, sizeof(write->key), "requests/%s", request->member);
+	return strcmp(request->id, id) == 0;
+}
+
+/* Does the operation wait for this member to stop its server?  The record may be NULL. */
+bool
+rolling_stops_member(const json_t *record, const char *name)
+{
+	const json_t *step = rolling_current_step(record);
+
+	return rolling_is_running(record) && has_text(step, "action", "stop") &&
+		   has_text(step, "member", name);
+}

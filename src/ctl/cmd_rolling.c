@@ -1,0 +1,273 @@
+/*-------------------------------------------------------------------------
+ *
+ * cmd_rolling.c
+ *      patroni_ctl restart --rolling, stop-cluster and start-cluster.
+ *
+ * These commands write the record of the operation to the DCS and print its progress.
+ * The supervisors execute it, so interrupting the command does not affect it.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/ctl.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cluster/text.h"
+#include "command/rolling.h"
+
+#define POLL_US		 250000
+#define WRITE_TRIES	 10	   /* the supervisors write the same key */
+#define UNSEEN_MS	 60000 /* for some supervisor to begin */
+#define UNREADABLE_S 60
+
+/* What has been printed. */
+typedef struct Printed
+{
+	size_t n_steps;
+	char message[2 * HA_TEXT_MAX];
+} Printed;
+
+static int
+report_refusal(const Answer *answer)
+{
+	Error error;
+
+	error_clear(&error);
+	error_set(&error, "%s", answer->message);
+	if (answer->detail[0] != '\0')
+		error_detail(&error, "%s", answer->detail);
+	if (answer->hint[0] != '\0')
+		error_hint(&error, "%s", answer->hint);
+	(void) ctl_report(&error);
+	return CTL_EXIT_ERROR;
+}
+
+/* Begin an operation, or cancel the current one if "request" is NULL.  Returns the exit code. */
+static int
+write_record(Ctl *ctl, RollingRequest *request)
+{
+	DcsOutcome outcome = DCS_LOST_RACE;
+	Error error;
+
+	for (int i = 0; i < WRITE_TRIES && outcome == DCS_LOST_RACE; i++)
+	{
+		CtlCluster *cluster = cluster_load(ctl, ctl->scope);
+		const ClusterView *view;
+		Answer answer;
+		char *text;
+
+		if (cluster == NULL)
+			return CTL_EXIT_ERROR;
+		view = &cluster->groups[0].view;
+		if (request != NULL)
+		{
+			request->is_paused = group_is_paused(&cluster->groups[0]);
+			request->wall_ms = clock_wall_ms();
+			text = rolling_begin(request, view, &answer);
+		}
+		else
+			text = rolling_cancel(view, clock_wall_ms(), &answer);
+		if (text == NULL)
+		{
+			cluster_unload(cluster);
+			return report_refusal(&answer);
+		}
+		outcome = store_write(cluster->store, view->rolling_version != 0 ? DCS_PUT : DCS_CREATE,
+							  ROLLING_KEY, text, view->rolling_version, &error);
+		free(text);
+		cluster_unload(cluster);
+	}
+	if (outcome == DCS_LOST_RACE)
+		return ctl_fail("Other clients keep changing the operation. Try again");
+	if (outcome != DCS_DONE)
+		return ctl_fail("The request %s written to the DCS: %s",
+						outcome == DCS_UNKNOWN ? "may or may not have been" : "was not",
+						error.message);
+	return CTL_EXIT_OK;
+}
+
+static void
+print_progress(const json_t *record, Printed *printed)
+{
+	const json_t *steps = json_object_get(record, "steps");
+	const char *message = text_of(record, "message");
+	const json_t *step;
+
+	for (; (step = json_array_get(steps, printed->n_steps)) != NULL &&
+		   strcmp(text_of(step, "state"), "done") == 0;
+		 printed->n_steps++)
+		printf("Step %d done: %s%s%s%s%s\n", (int) printed->n_steps + 1, text_of(step, "action"),
+			   text_of(step, "member")[0] != '\0' ? " " : "", text_of(step, "member"),
+			   text_of(step, "new_leader")[0] != '\0' ? " to " : "", text_of(step, "new_leader"));
+	if (rolling_is_running(record) && message[0] != '\0' && strcmp(message, printed->message) != 0)
+		printf("  %s\n", message);
+	snprintf(printed->message, sizeof(printed->message), "%s", message);
+	fflush(stdout);
+}
+
+/* The record as a new object.  NULL, with a message, if there is none or the DCS stays down. */
+static json_t *
+read_record(Ctl *ctl)
+{
+	int64_t until_ms = clock_now_ms() + UNREADABLE_S * INT64_C(1000);
+	CtlCluster *cluster;
+	json_t *record;
+
+	while ((cluster = cluster_load(ctl, ctl->scope)) == NULL)
+	{
+		if (clock_now_ms() >= until_ms)
+		{
+			ctl_fail("The operation continues when the DCS is back. Repeat this command to see it");
+			return NULL;
+		}
+		ctl_sleep(1);
+	}
+	record = rolling_read(&cluster->groups[0].view);
+	cluster_unload(cluster);
+	if (record == NULL)
+		ctl_fail("The record of the operation was deleted from the DCS");
+	return record;
+}
+
+static int
+report_end(const json_t *record)
+{
+	const char *name = rolling_name(text_of(record, "operation"));
+
+	if (strcmp(text_of(record, "state"), "done") == 0)
+	{
+		printf("Success: %s\n", text_of(record, "message"));
+		return CTL_EXIT_OK;
+	}
+	if (strcmp(text_of(record, "state"), "canceled") == 0)
+		return ctl_fail("The %s was canceled", name);
+	return ctl_fail("The %s failed: %s", name, text_of(record, "message"));
+}
+
+/* Print the progress until the operation ends.  Returns the exit code. */
+static int
+follow(Ctl *ctl)
+{
+	int64_t unseen_ms = clock_now_ms() + UNSEEN_MS;
+	json_t *first = read_record(ctl);
+	json_t *record = json_incref(first);
+	Printed printed = { 0 };
+	int status = CTL_EXIT_ERROR;
+
+	for (; record != NULL; record = read_record(ctl))
+	{
+		if (strcmp(text_of(record, "id"), text_of(first, "id")) != 0)
+		{
+			ctl_fail("The operation has ended, and another client has begun a new one");
+			break;
+		}
+		print_progress(record, &printed);
+		if (!rolling_is_running(record))
+		{
+			status = report_end(record);
+			break;
+		}
+		if (text_of(record, "message")[0] == '\0' && clock_now_ms() >= unseen_ms)
+		{
+			(void) write_record(ctl, NULL);
+			ctl_fail("No member has begun the operation. It needs a running supervisor of "
+					 "patroni_bgw 1.2 or later");
+			break;
+		}
+		json_decref(record);
+		usleep(POLL_US);
+	}
+	json_decref(record);
+	json_decref(first);
+	return status;
+}
+
+static bool
+read_timeout(const Ctl *ctl, int64_t *timeout_ms)
+{
+	json_t *value = json_string(ctl->values[OPTION_TIMEOUT]);
+	int64_t seconds = ROLLING_STEP_TIMEOUT_MS / 1000;
+	bool ok =
+		ctl->values[OPTION_TIMEOUT] == NULL || (value_to_int(value, "s", &seconds) && seconds > 0 &&
+												seconds <= ROLLING_STEP_TIMEOUT_MAX_MS / 1000);
+
+	json_decref(value);
+	*timeout_ms = ok ? seconds * 1000 : 0;
+	return ok;
+}
+
+/* Begin the operation, unless it is in progress already, and follow it.  "verb" may be NULL. */
+static int
+run_operation(Ctl *ctl, const char *operation, const char *verb)
+{
+	RollingRequest request = { .operation = operation, .only_pending = ctl->flags[OPTION_PENDING] };
+	CtlCluster *cluster;
+	json_t *record;
+	bool is_in_progress;
+
+	if (!read_timeout(ctl, &request.step_timeout_ms))
+		return ctl_usage_error(ctl,
+							   "Invalid value for '--timeout': '%s' is not a time between "
+							   "1 second and 24 hours.",
+							   ctl->values[OPTION_TIMEOUT]);
+	if (ctl->is_citus && !ctl->has_group)
+		return ctl_usage_error(ctl, "A Citus cluster needs '--group'.");
+	cluster = cluster_load(ctl, ctl->scope);
+	if (cluster == NULL)
+		return CTL_EXIT_ERROR;
+	record = rolling_read(&cluster->groups[0].view);
+	is_in_progress =
+		rolling_is_running(record) && strcmp(text_of(record, "operation"), operation) == 0;
+	json_decref(record);
+	members_print(ctl, cluster, "pretty", false);
+	cluster_unload(cluster);
+
+	if (is_in_progress)
+		printf("A %s is already in progress.\n", rolling_name(operation));
+	else if (verb != NULL && !ctl->flags[OPTION_FORCE] &&
+			 !ctl_confirm("Are you sure you want to %s of cluster %s?", verb, ctl->scope))
+		return ctl_fail("Aborted %s", rolling_name(operation));
+	else if (write_record(ctl, &request) != CTL_EXIT_OK)
+		return CTL_EXIT_ERROR;
+	printf("The %s continues if this command is interrupted.\n", rolling_name(operation));
+	return follow(ctl);
+}
+
+/* restart --rolling; returns the exit code, as do the next two. */
+int
+command_rolling_restart(Ctl *ctl)
+{
+	int status;
+
+	if (!ctl->flags[OPTION_ROLLING])
+		return ctl_usage_error(ctl, "'--cancel' needs '--rolling'.");
+	if (ctl->n_words > 1 || ctl->values[OPTION_ROLE] != NULL || ctl->flags[OPTION_ANY] ||
+		ctl->values[OPTION_SCHEDULED] != NULL || ctl->values[OPTION_PG_VERSION] != NULL)
+		return ctl_usage_error(ctl, "'--rolling' cannot be used with member names, '--role', "
+									"'--any', '--scheduled' or '--pg-version'.");
+	if (!ctl->flags[OPTION_CANCEL])
+		return run_operation(ctl, "restart",
+							 ctl->flags[OPTION_PENDING]
+								 ? "restart the members with a pending restart"
+								 : "restart all members");
+	if (ctl->is_citus && !ctl->has_group)
+		return ctl_usage_error(ctl, "A Citus cluster needs '--group'.");
+	status = write_record(ctl, NULL);
+	if (status == CTL_EXIT_OK)
+		puts("Success: canceled. A restart or switchover that has begun is completed");
+	return status;
+}
+
+int
+command_stop_cluster(Ctl *ctl)
+{
+	return run_operation(ctl, "stop", "stop PostgreSQL on all members");
+}
+
+int
+command_start_cluster(Ctl *ctl)
+{
+	return run_operation(ctl, "start", NULL);
+}

@@ -1,0 +1,140 @@
+# A rolling restart stops at the first failure and can be canceled; a stopped cluster starts with the
+# same primary; the candidate of a switchover loads the primary's shared buffers first.
+
+use strict;
+use warnings;
+
+use PatroniCluster;
+use Test::More;
+
+my $cluster = PatroniCluster->new('operations',
+	dcs => { ttl => 60, loop_wait => 1, retry_timeout => 15, switchover_warmup_timeout => 120 },
+	parameters => { autovacuum => 'off', shared_buffers => '32MB' },
+	config => sub { $_[1]{restapi}{authentication} = { username => 'admin', password => 'secret' } });
+my $scope = $cluster->{scope};
+
+$cluster->start;
+$cluster->create_writes_table;
+$cluster->wait_until_published;
+my $leader = $cluster->wait_for_leader;
+my ($one, $two) = sort { $a->{name} cmp $b->{name} } $cluster->standbys;
+
+$leader->sql('CREATE EXTENSION IF NOT EXISTS patroni_bgw; CREATE DATABASE app');
+$leader->sql(<<'END', database => 'app');
+CREATE EXTENSION pg_buffercache;
+CREATE TABLE hot AS SELECT n, repeat('x', 500) AS filler FROM generate_series(1, 10000) AS n;
+CREATE TABLE cold AS TABLE hot;
+CREATE UNLOGGED TABLE unlogged AS SELECT 1 AS n;
+VACUUM FREEZE hot, cold;
+END
+$cluster->wait_until_replayed;
+
+sub ctl
+{
+	my (@words) = @_;
+	my ($status, $out, $err) = $cluster->patroni_ctl({ timeout => 300 }, @words);
+
+	return "$out\n$err\nexit $status";
+}
+
+sub call
+{
+	my ($method, $path, $body) = @_;
+	my $answer = $one->rest($path, method => $method, body => $body, auth => 'admin:secret', timeout => 60);
+
+	return "$answer->{status} $answer->{content}";
+}
+
+sub record { return $cluster->key_json('rolling') // {}; }
+sub start_times { my (@nodes) = @_; return join ' ', map { $_->sql('SELECT pg_postmaster_start_time()') } @nodes; }
+
+# --- requests that change nothing ---
+
+like(ctl('restart', $scope, 'node1', '--rolling'), qr/cannot be used with member names.*exit 2$/s, 'a rolling restart is of all members');
+like(ctl('restart', $scope, '--rolling', '--timeout', 'soon'), qr/Invalid value for '--timeout'.*exit 2$/s, 'a timeout is a time');
+like(ctl('restart', $scope, '--rolling', '--cancel'), qr/no rolling restart is in progress.*exit 1$/s, 'there is nothing to cancel');
+like(ctl('start-cluster'), qr/The cluster is not stopped.*exit 1$/s, 'a cluster that runs is not started');
+like(call('POST', '/rolling_restart', { pending => 'yes' }), qr/^400 .*not a Boolean/, 'REST checks the arguments');
+like(ctl('restart', $scope, '--rolling', '--pending', '--force'), qr/Success: no member has a pending restart.*exit 0$/s,
+	'--pending restarts only members that need it');
+
+# --- a member that does not start again ---
+
+my $before = start_times($leader, $two);
+my $auto_conf = "$one->{data_directory}/postgresql.auto.conf";
+my $good_conf = PatroniCluster::slurp($auto_conf);
+
+PatroniCluster::spew($auto_conf, "$good_conf\nwork_mem = 'plenty'\n");
+like(ctl('restart', $scope, '--rolling', '--force'),
+	qr/The rolling restart failed: could not restart "$one->{name}": PostgreSQL does not start.*exit 1$/s,
+	'a member that does not start ends the rolling restart, with the reason');
+PatroniCluster::spew($auto_conf, $good_conf);
+$cluster->wait_until_streaming;
+
+# --- the leader's supervisor is away: another one takes over, and restarts nothing ---
+
+kill 'QUIT', $leader->{supervisor_pid};
+$leader->wait_for_exit;
+is(call('POST', '/rolling_restart'), '202 rolling restart accepted', 'REST begins a rolling restart');
+$cluster->is_soon(sub { record()->{message} }, qq(waiting for "$leader->{name}" to respond), 'it says what it waits for');
+like(call('POST', '/stop_cluster'), qr/^409 .*A rolling restart is in progress/, 'a second operation is refused');
+is($two->sql('SELECT patroni.cancel_rolling_restart()'), 'canceled', 'SQL cancels it');
+$cluster->is_soon(sub { $one->rest('/rolling_restart')->{json}{state} }, 'canceled', 'REST shows that');
+$leader->start;
+is(start_times($leader, $two), $before, 'neither operation has restarted the other members');
+
+# --- stop and start, with new supervisors in between ---
+
+my $timeline = $leader->sql('SELECT timeline_id FROM pg_control_checkpoint()');
+my $writer = $cluster->writer(interval_ms => 20);
+my %offset = map { $_ => $_->log_size } $cluster->nodes;
+
+like(ctl('stop-cluster', '--force'), qr/Step 2 done: stop $leader->{name}\n.*Success: PostgreSQL is stopped on all members.*exit 0$/s,
+	'stop-cluster stops the primary first');
+my %control = map { $_ => (PatroniCluster::run_command([ 'pg_controldata', $_->{data_directory} ]))[1] } $cluster->nodes;
+like($control{$leader}, qr/cluster state: +shut down$/m, 'the primary is shut down cleanly');
+like($control{$_}, qr/cluster state: +shut down in recovery$/m, "so is $_->{name}") for $one, $two;
+like(ctl('stop-cluster', '--force'), qr/exit 0$/, 'the command can be repeated');
+like(ctl('restart', $scope, '--rolling', '--force'), qr/The cluster is paused.*exit 1$/s, 'a stopped cluster is not restarted');
+
+$_->stop for $cluster->nodes;
+$_->start for $one, $two, $leader;
+$cluster->wait_for("$_->{name} is back", sub { ($_->rest('/patroni')->{json}{state} // '') eq 'stopped' && $cluster->key("members/$_->{name}") })
+  for $cluster->nodes;
+like(ctl('start-cluster'), qr/Step 1 done: start $leader->{name}\n.*Step 4 done: resume\nSuccess.*exit 0$/s,
+	'start-cluster starts the primary first, and resumes the cluster');
+is($cluster->wait_for_leader, $leader, 'the same member is the primary');
+is($leader->sql('SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)::int'), $timeline, 'on the same timeline');
+unlike(join('', map { $_->log_text($offset{$_}) } $cluster->nodes), qr/pg_rewind|received promote request/, 'nothing was promoted or rewound');
+$writer->wait_for_more(5);
+$writer->stop;
+is($cluster->lost_writes, 0, 'no acknowledged write is lost');
+
+# --- the warm-up; all servers have just been started ---
+
+sub cached_blocks
+{
+	my ($node, $table) = @_;
+
+	return $node->sql("SELECT count(*) FROM pg_buffercache WHERE relfilenode = pg_relation_filenode('$table') AND relforknumber = 0",
+		database => 'app');
+}
+
+$leader->sql('SELECT count(*) FROM hot; TABLE unlogged', database => 'app');
+my $n_blocks = $leader->sql("SELECT pg_relation_size('hot') / 8192", database => 'app');
+is(cached_blocks($leader, 'hot'), $n_blocks, 'the primary has a table in its shared buffers');
+is(cached_blocks($one, 'hot'), 0, 'the candidate has not');
+$cluster->switch_to($one);
+is(cached_blocks($one, 'hot'), $n_blocks, 'after the switchover it has');
+is(cached_blocks($one, 'cold'), 0, 'but not a table that the primary had not read');
+is(cached_blocks($two, 'hot'), 0, 'the other standby has loaded nothing');
+unlike($one->log_text($offset{$one}), qr/skipping the warm-up|"patroni warm-up reader".*exit code/, 'no process of the warm-up has failed');
+$cluster->wait_until_streaming;
+
+$cluster->edit_config({ switchover_warmup_timeout => 2 });
+$one->sql('ALTER ROLE rewinder CONNECTION LIMIT 0');
+$one->wait_for_sql("SELECT patroni.config() ->> 'switchover_warmup_timeout' = '2'");
+$cluster->switch_to($two);
+is(cached_blocks($two, 'hot'), 0, 'a switchover goes on if the warm-up fails');
+
+done_testing();
