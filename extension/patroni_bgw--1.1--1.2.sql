@@ -67,6 +67,75 @@ REVOKE ALL ON FUNCTION patroni.flush_switchover FROM PUBLIC;
 --
 -- Restarting, stopping and starting all members.
 
+CREATE FUNCTION patroni.rolling_restart(pending pg_catalog.bool DEFAULT false,
+                                        step_timeout pg_catalog.interval DEFAULT '10min')
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.rolling_restart IS
+'begin to restart all members, or those with a pending restart, one at a time; see patroni.rolling';
+REVOKE ALL ON FUNCTION patroni.rolling_restart FROM PUBLIC;
+
+CREATE FUNCTION patroni.cancel_rolling_restart()
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.cancel_rolling_restart IS
+'cancel the rolling restart, or the stop or start of the cluster; the current step is completed';
+REVOKE ALL ON FUNCTION patroni.cancel_rolling_restart FROM PUBLIC;
+
+CREATE FUNCTION patroni.stop_cluster(step_timeout pg_catalog.interval DEFAULT '10min')
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.stop_cluster IS
+'begin to stop PostgreSQL on all members without a failover; patroni_ctl start-cluster starts them';
+REVOKE ALL ON FUNCTION patroni.stop_cluster FROM PUBLIC;
+
+CREATE FUNCTION patroni.start_cluster(step_timeout pg_catalog.interval DEFAULT '10min')
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.start_cluster IS
+'begin to start the stopped members of a paused cluster, the primary first, and resume it';
+REVOKE ALL ON FUNCTION patroni.start_cluster FROM PUBLIC;
+
+CREATE VIEW patroni.rolling (operation, state, message, steps_done, started_at, finished_at)
+AS SELECT r.record ->> 'operation',
+          r.record ->> 'state',
+          r.record ->> 'message',
+          (SELECT pg_catalog.count(*) FROM pg_catalog.jsonb_array_elements(r.record -> 'steps') AS s (step)
+            WHERE s.step ->> 'state' = 'done')::pg_catalog.int4,
+          (r.record ->> 'started_at')::pg_catalog.timestamptz,
+          (r.record ->> 'finished_at')::pg_catalog.timestamptz
+     FROM (SELECT patroni.snapshot() -> 'cluster' -> 'rolling') AS r (record)
+    WHERE r.record IS NOT NULL;
+COMMENT ON VIEW patroni.rolling IS 'the current or last rolling restart, cluster stop or cluster start';
+COMMENT ON COLUMN patroni.rolling.operation IS 'restart, stop or start';
+COMMENT ON COLUMN patroni.rolling.state IS 'running, done, failed or canceled';
+COMMENT ON COLUMN patroni.rolling.message IS 'what it is doing or waiting for, or why it has ended';
+COMMENT ON COLUMN patroni.rolling.steps_done IS 'number of completed steps';
+COMMENT ON COLUMN patroni.rolling.started_at IS 'when it was requested';
+COMMENT ON COLUMN patroni.rolling.finished_at IS 'when it ended; null while it is running';
+
+CREATE VIEW patroni.rolling_step (step, action, member, state, started_at, finished_at)
+AS SELECT s.number::pg_catalog.int4,
+          s.step ->> 'action',
+          s.step ->> 'member',
+          s.step ->> 'state',
+          (s.step ->> 'started_at')::pg_catalog.timestamptz,
+          (s.step ->> 'finished_at')::pg_catalog.timestamptz
+     FROM pg_catalog.jsonb_array_elements(patroni.snapshot() -> 'cluster' -> 'rolling' -> 'steps')
+          WITH ORDINALITY AS s (step, number);
+COMMENT ON VIEW patroni.rolling_step IS 'the steps of patroni.rolling that have begun';
+COMMENT ON COLUMN patroni.rolling_step.step IS 'its number, from 1';
+COMMENT ON COLUMN patroni.rolling_step.action IS 'restart, switchover, pause, stop, start or resume';
+COMMENT ON COLUMN patroni.rolling_step.member IS 'the member that is restarted, stopped or started; null for pause and resume';
+COMMENT ON COLUMN patroni.rolling_step.state IS 'running, catching up, done, failed or canceled';
+COMMENT ON COLUMN patroni.rolling_step.started_at IS 'when it began';
+COMMENT ON COLUMN patroni.rolling_step.finished_at IS 'when it ended; null while it is in progress';
+GRANT SELECT ON patroni.rolling, patroni.rolling_step TO pg_monitor;
+
 -- Citus -----------------------------------------------------------------------
 --
 -- Clusters that are groups of one Citus cluster.

@@ -197,6 +197,21 @@ compat_shutdown_timeout(void)
 #define COMPAT_BACKEND_ENTRY(i)			pgstat_fetch_stat_local_beentry(i)
 #endif
 
+/* 16: a relation's file is named by a RelFileLocator, and a buffer tag has its parts. */
+#if PG_VERSION_NUM >= 160000
+#include "utils/relfilenumbermap.h"
+#define COMPAT_RELATION_BY_FILE			RelidByRelfilenumber
+#define COMPAT_TAG_DATABASE(tag)		((tag).dbOid)
+#define COMPAT_TAG_TABLESPACE(tag)		((tag).spcOid)
+#define COMPAT_TAG_FILE(tag)			((tag).relNumber)
+#else
+#include "utils/relfilenodemap.h"
+#define COMPAT_RELATION_BY_FILE			RelidByRelfilenode
+#define COMPAT_TAG_DATABASE(tag)		((tag).rnode.dbNode)
+#define COMPAT_TAG_TABLESPACE(tag)		((tag).rnode.spcNode)
+#define COMPAT_TAG_FILE(tag)			((tag).rnode.relNode)
+#endif
+
 /* 16: the number of settings comes with them. */
 #if PG_VERSION_NUM >= 160000
 #define COMPAT_GUC_VARIABLES(n)			get_guc_variables(n)

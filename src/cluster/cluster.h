@@ -268,6 +268,8 @@ typedef struct ClusterView
 	ClusterStatus status;			/* without the key, optime is that of "optime/leader" */
 	Lsn			legacy_optime;		/* key "optime/leader"; 0 = absent */
 	char	   *failsafe_json;		/* owned; NULL = absent, or not an object */
+	char	   *rolling_json;		/* likewise; see command/rolling.h */
+	uint64_t	rolling_version;	/* 0 = absent */
 
 	bool		has_history;		/* the key exists and parses */
 	TimelineHistory *history;		/* shared, see history_list.h */

@@ -35,6 +35,7 @@ cluster_view_free(ClusterView *view)
 	free(view->status.slots);
 	free(view->status.retain_slots_json);
 	free(view->failsafe_json);
+	free(view->rolling_json);
 	history_list_release(view->history);
 	free(view->taken);
 	for (int i = 0; i < view->n_requests; i++)
@@ -103,7 +104,7 @@ cluster_view_copy(ClusterView *to, const ClusterView *from)
 		return true;
 	*to = *from;
 	to->config_json = to->sync.sync_standby = to->status.retain_slots_json = to->failsafe_json = NULL;
-	to->sync.data_ids = NULL;
+	to->sync.data_ids = to->rolling_json = NULL;
 	to->status.slots = NULL;
 	to->history = history_list_retain(from->history);
 	to->taken = NULL;
@@ -115,6 +116,7 @@ cluster_view_copy(ClusterView *to, const ClusterView *from)
 		cluster_text_dup(&to->sync.data_ids, from->sync.data_ids) &&
 		cluster_text_dup(&to->status.retain_slots_json, from->status.retain_slots_json) &&
 		cluster_text_dup(&to->failsafe_json, from->failsafe_json) &&
+		cluster_text_dup(&to->rolling_json, from->rolling_json) &&
 		array_dup((void **) &to->status.slots, from->status.slots, from->status.n_slots, sizeof(ClusterSlot)) &&
 		array_dup((void **) &to->taken, from->taken, from->n_taken, sizeof(TakenTimeline)) &&
 		copy_requests(to, from) && copy_members(to, from))
@@ -187,6 +189,15 @@ apply_failsafe(ClusterView *view, const ClusterKey *key)
 {
 	view->failsafe_seen = key->value == NULL ? 0 : key->version;
 	return replace_object(&view->failsafe_json, key->value);
+}
+
+static bool
+apply_rolling(ClusterView *view, const ClusterKey *key)
+{
+	if (!replace_object(&view->rolling_json, key->value))
+		return false;
+	view->rolling_version = key->value == NULL ? 0 : key->version;
+	return true;
 }
 
 static bool
@@ -264,6 +275,7 @@ static const struct
 	{"history", apply_history},
 	{"failsafe", apply_failsafe},
 	{"promotions", apply_promotions},
+	{"rolling", apply_rolling},
 };
 
 /*
@@ -625,6 +637,7 @@ cluster_view_to_object(const ClusterView *view)
 		cluster_json_put(document, "failover", failover_to_json(&view->failover)) &&
 		cluster_json_put(document, "history", history_to_json(view->history, view->n_history)) &&
 		cluster_json_put(document, "sync", sync_to_json(&view->sync)) &&
+		(view->rolling_json == NULL || cluster_json_put_raw(document, "rolling", view->rolling_json)) &&
 		cluster_json_put(document, "config", config == NULL ? json_null() : json_incref(config)) &&
 		cluster_json_put(document, "revision", cluster_json_lsn(view->revision));
 	json_decref(config);

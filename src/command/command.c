@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "cluster/fields.h"
+#include "command/rolling.h"
 
 #define TIMEOUT_MAX_MS INT64_C(86400000)
 
@@ -29,6 +30,10 @@ static const CommandKind kinds[] = {
 	{ "edit_config", &edit_config_ops, .needs_ha_loop = false },
 	{ "pause", &edit_config_ops, .implied = "{\"patch\": {\"pause\": true}}" },
 	{ "resume", &edit_config_ops, .implied = "{\"patch\": {\"pause\": null}}" },
+	{ "rolling_restart", &rolling_begin_ops, .implied = "{\"operation\": \"restart\"}" },
+	{ "cancel_rolling_restart", &rolling_cancel_ops, .needs_ha_loop = false },
+	{ "stop_cluster", &rolling_begin_ops, .implied = "{\"operation\": \"stop\"}" },
+	{ "start_cluster", &rolling_begin_ops, .implied = "{\"operation\": \"start\"}" },
 	{ .name = NULL },
 };
 

@@ -188,6 +188,7 @@ typedef struct Settings
 	bool		check_timeline;
 	int64_t		primary_start_timeout_ms;
 	int64_t		primary_stop_timeout_ms;
+	int64_t		switchover_warmup_timeout_ms;
 	SyncMode	synchronous_mode;
 	bool		synchronous_mode_strict;
 	bool		failsafe_mode;

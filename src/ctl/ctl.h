@@ -58,6 +58,8 @@ typedef enum OptionId
 	OPTION_SCHEDULED,
 	OPTION_PG_VERSION,
 	OPTION_PENDING,
+	OPTION_ROLLING,
+	OPTION_CANCEL,
 	OPTION_TIMEOUT,
 	OPTION_WAIT,
 	OPTION_FROM_LEADER,
@@ -301,6 +303,9 @@ extern int command_switchover(Ctl *ctl);
 extern int command_failover(Ctl *ctl);
 extern int command_reload(Ctl *ctl);
 extern int command_restart(Ctl *ctl);
+extern int command_rolling_restart(Ctl *ctl);
+extern int command_stop_cluster(Ctl *ctl);
+extern int command_start_cluster(Ctl *ctl);
 extern int command_reinit(Ctl *ctl);
 extern int command_flush(Ctl *ctl);
 extern int command_pause(Ctl *ctl);

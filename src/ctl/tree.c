@@ -188,8 +188,18 @@ static const CtlOption restart_options[] = {
 	  "Restart if the PostgreSQL version is less than provided (e.g. 9.5.2)", NULL, false },
 	{ OPTION_PENDING, "--pending", NULL, "Restart if pending", NULL, false },
 	{ OPTION_TIMEOUT, "--timeout", "TEXT",
-	  "Return error and fail over if necessary when restarting takes longer than this.", NULL,
-	  false },
+	  "Return error and fail over if necessary when restarting takes longer than this. "
+	  "With --rolling: stop if a step takes longer (600 seconds).", NULL, false },
+	{ OPTION_ROLLING, "--rolling", NULL,
+	  "Restart the members one at a time, with at most one switchover", NULL, false },
+	{ OPTION_CANCEL, "--cancel", NULL, "With --rolling: cancel the one in progress", NULL, false },
+	FORCE,
+	HELP,
+	END,
+};
+static const CtlOption stop_start_options[] = {
+	GROUP,
+	{ OPTION_TIMEOUT, "--timeout", "TEXT", "Give up if a step takes longer (600 seconds)", NULL, false },
 	FORCE,
 	HELP,
 	END,
@@ -334,6 +344,12 @@ const CtlCommand ctl_commands[] = {
 	  "[FILE]", 0, 1, false, false, setup_options, command_setup },
 	{ "show-config", "Show cluster configuration", CLUSTER, 0, 1, true, true, group_options,
 	  command_show_config },
+	{ "start-cluster",
+	  "Start a cluster that was stopped with stop-cluster.\nThe same member becomes the primary, and the cluster is resumed.",
+	  CLUSTER, 0, 1, true, false, stop_start_options, command_start_cluster },
+	{ "stop-cluster",
+	  "Stop PostgreSQL on all members, without a failover.\nThe cluster stays paused until start-cluster, also if the hosts are rebooted.",
+	  CLUSTER, 0, 1, true, false, stop_start_options, command_stop_cluster },
 	{ "store",
 	  "Show or repair the DCS, or move to another.\nrepair removes servers of the built-in DCS "
 	  "that are no longer configured, and frees space. move migrates the running cluster to the "

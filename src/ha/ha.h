@@ -81,6 +81,7 @@ typedef struct HaSettings
 	bool		check_timeline;		/* false: a standby may lead without the last leader's timeline */
 	int64_t		primary_start_timeout_ms;
 	int64_t		primary_stop_timeout_ms;
+	int64_t		switchover_warmup_timeout_ms;	/* 0 = no warm-up */
 	int			max_timelines_history;	/* 0 = all */
 	SyncPlanMode sync_mode;
 	bool		sync_is_strict;
@@ -184,6 +185,7 @@ typedef struct HaPostgres
 	HaControlState control_state;
 	Lsn			checkpoint_lsn;
 	Lsn			checkpoint_redo;
+	uint64_t	warmed_version;		/* of the key "failover" whose warm-up is over; 0 = none */
 	uint32_t	checkpoint_timeline;
 	Lsn			minimum_recovery_lsn;
 	uint32_t	minimum_recovery_timeline;

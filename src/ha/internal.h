@@ -810,6 +810,7 @@ extern void ha_finish_handover(HaNode *node, const HaRule *rule);
 extern void ha_abort_handover(HaNode *node, const HaRule *rule);
 extern void ha_do_switchover(HaNode *node, const HaRule *rule);
 extern void ha_prepare_candidate(HaNode *node);
+extern bool ha_is_checkpointed(HaNode *node, uint64_t version, const char *rule, const char *because);
 extern void ha_clear_request(HaNode *node, const char *refused, const char *rule, const char *because);
 
 /* words.c */

@@ -37,6 +37,7 @@ static const Field fields[] = {
 	FIELD(HaPostgres, data_id),
 	FIELD(HaPostgres, checkpoint_lsn),
 	FIELD(HaPostgres, checkpoint_redo),
+	FIELD(HaPostgres, warmed_version),
 	FIELD(HaPostgres, checkpoint_timeline),
 	FIELD(HaPostgres, minimum_recovery_lsn),
 	FIELD(HaPostgres, minimum_recovery_timeline),

@@ -320,6 +320,24 @@ start_relay(SupervisorEnd *end, Command command, const json_t *body, Answer *ans
 	return true;
 }
 
+/* A row of the table of commands; the body, if any, has its arguments. */
+static bool
+start_named(SupervisorEnd *end, const Command *given, const char *name, const json_t *body,
+			Answer *answer)
+{
+	json_t *none = json_pack("{}");
+	Command command;
+	Error error;
+	bool is_valid = command_from_json(&command, name, body != NULL ? body : none, &error);
+
+	json_decref(none);
+	if (!is_valid)
+		return respond_now(answer, 400, error.message);
+	command.recipient = given->recipient;
+	command.timeout_ms = given->timeout_ms;
+	return host_submit(end->host, &command) != 0 || respond_now(answer, 503, TOO_MANY);
+}
+
 static bool
 start(SupervisorEnd *end, Command *command, const json_t *body, Answer *answer)
 {
@@ -338,6 +356,14 @@ start(SupervisorEnd *end, Command *command, const json_t *body, Answer *answer)
 		case REST_DELETE_RESTART:
 		case REST_REINITIALIZE:
 			return start_relay(end, *command, body, answer);
+		case REST_ROLLING_RESTART:
+			return start_named(end, command, "rolling_restart", body, answer);
+		case REST_DELETE_ROLLING_RESTART:
+			return start_named(end, command, "cancel_rolling_restart", body, answer);
+		case REST_STOP_CLUSTER:
+			return start_named(end, command, "stop_cluster", body, answer);
+		case REST_START_CLUSTER:
+			return start_named(end, command, "start_cluster", body, answer);
 		case REST_RELOAD:
 			kill(getpid(), SIGHUP);
 			return respond_now(answer, 202, "reload scheduled");
@@ -361,6 +387,8 @@ rest_call_seconds(const Settings *settings, RestCall call, const json_t *body)
 	if (seconds > 3600)
 		seconds = 3600;
 	seconds = 2 * (seconds > 10 ? seconds : 10);
+	if ((call == REST_SWITCHOVER || call == REST_FAILOVER) && settings != NULL)
+		seconds += settings->switchover_warmup_timeout_ms / 1000;
 	if (call == REST_RESTART && settings != NULL)
 	{
 		int64_t wanted;

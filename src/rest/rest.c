@@ -57,6 +57,7 @@ typedef enum Route
 	ROUTE_HISTORY,
 	ROUTE_FAILSAFE,
 	ROUTE_CONFIG,
+	ROUTE_ROLLING,
 	ROUTE_OVERVIEW,
 	ROUTE_PAGE,
 	ROUTE_PAGE_FILE,
@@ -72,6 +73,7 @@ static const struct
 	{ "/cluster", ROUTE_CLUSTER },
 	{ "/history", ROUTE_HISTORY },
 	{ "/config", ROUTE_CONFIG },
+	{ "/rolling_restart", ROUTE_ROLLING },
 	{ "/failsafe", ROUTE_FAILSAFE },
 	{ "/metrics", ROUTE_METRICS },
 	{ "/liveness", ROUTE_LIVENESS },
@@ -108,6 +110,10 @@ static const struct
 	{ "POST", "/restart", REST_RESTART, BODY_OPTIONAL },
 	{ "DELETE", "/restart", REST_DELETE_RESTART, BODY_NONE },
 	{ "POST", "/reinitialize", REST_REINITIALIZE, BODY_OPTIONAL },
+	{ "POST", "/rolling_restart", REST_ROLLING_RESTART, BODY_OPTIONAL },
+	{ "DELETE", "/rolling_restart", REST_DELETE_ROLLING_RESTART, BODY_NONE },
+	{ "POST", "/stop_cluster", REST_STOP_CLUSTER, BODY_OPTIONAL },
+	{ "POST", "/start_cluster", REST_START_CLUSTER, BODY_OPTIONAL },
 	{ "POST", "/sigterm", REST_SIGTERM, BODY_NONE },
 	{ "POST", "/citus", REST_MPP, BODY_NEEDED },
 	{ "POST", "/mpp", REST_MPP, BODY_NEEDED },
@@ -313,6 +319,10 @@ route_get(const Pending *pending, const RestFacts *facts, const RestQuery *query
 			break;
 		case ROUTE_CONFIG:
 			answer_key(connection, status, facts->view == NULL ? NULL : facts->view->config_json);
+			break;
+		case ROUTE_ROLLING:
+			answer_key(connection, status,
+			           facts->view == NULL ? NULL : facts->view->rolling_json != NULL ? facts->view->rolling_json : "{}");
 			break;
 		case ROUTE_OVERVIEW:
 			answer_json(connection, status, 200, overview_text(pending->rest, pending->hides_config));
@@ -538,7 +548,8 @@ handle_question(Rest *rest, Connection *connection, const ServerRequest *request
 		code = request->lacks_tls
 		           ? 403
 		           : access_code(settings, rest->allowlist, rest_view(rest), request, false, &text);
-	if (code != 0 && (route == ROUTE_CONFIG || (route == ROUTE_OVERVIEW && request->has_authorization)))
+	if (code != 0 && (route == ROUTE_CONFIG || route == ROUTE_ROLLING ||
+	                  (route == ROUTE_OVERVIEW && request->has_authorization)))
 	{
 		refuse_access(connection, settings, code, text);
 		return;

@@ -81,6 +81,10 @@ typedef enum RestCall
 	REST_RESTART,
 	REST_DELETE_RESTART,
 	REST_REINITIALIZE,
+	REST_ROLLING_RESTART,
+	REST_DELETE_ROLLING_RESTART,
+	REST_STOP_CLUSTER,
+	REST_START_CLUSTER,
 	REST_SIGTERM, /* nothing happens, as in Patroni */
 	REST_MPP,     /* an event of a Citus cluster: supervisor/citus/holds.c */
 } RestCall;

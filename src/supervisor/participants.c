@@ -9,6 +9,7 @@
  */
 #include "supervisor/participants.h"
 
+#include "supervisor/rolling_driver.h"
 #include "supervisor/supervisor_internal.h"
 
 typedef struct Participant
@@ -28,6 +29,7 @@ static const Participant participants[] = {
 	{ citus_before_stop, citus_cancel_stop, citus_turn },
 	{ bouncers_pause_first, bouncers_cancel, bouncers_turn },
 	{ NULL, NULL, leader_log_turn },
+	{ .turn = rolling_driver_turn },
 };
 
 #define N_PARTICIPANTS ((int) (sizeof(participants) / sizeof(participants[0])))

@@ -47,6 +47,7 @@
 #include "postgres/postgres_files.h"
 #include "backend/compat.h"
 #include "worker/replay_pause.h"
+#include "worker/warm_up.h"
 #include "backend/slots.h"
 
 /* utils/builtins.h declares SQL functions that have the names of jansson's. */
@@ -720,6 +721,7 @@ look_at_server(Worker *worker, void *argument)
 	health_look(worker, now_ms, now);
 	slot_keeper_native(worker, now, now_ms);
 	slot_keeper_make_next(now_ms);
+	warm_up_look(worker, now, now_ms);
 }
 
 /* WorkerOps.see */
