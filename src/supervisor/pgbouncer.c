@@ -42,7 +42,7 @@
 #include "supervisor/supervisor_internal.h"
 
 #define MARK_KEY		"pgbouncer"
-#define MARK_TIMEOUT_MS 500 /* for the DCS to write it; connect_timeout if that is longer */
+#define MARK_TIMEOUT_MS 500 /* for the DCS to write it */
 #define ANSWER_MS		1000 /* for a login, and for what PgBouncer does at once */
 #define PROBE_ANSWER_MS 100	 /* it waits for its own next attempt otherwise */
 #define PROBE_LOGIN_MS	500	 /* likewise */
@@ -222,6 +222,13 @@ hang_up_all(Bouncers *bouncers)
 	}
 }
 
+/* A short limit, unless connect_timeout says that the network or the hosts are slow. */
+static int
+short_limit_ms(const Bouncers *bouncers, int limit_ms)
+{
+	return bouncers->connect_timeout_ms > ANSWER_MS ? (int) bouncers->connect_timeout_ms : limit_ms;
+}
+
 /* How long a console may take: as long as a switchover waits for it, if that is longer. */
 static int
 answer_ms(const Bouncers *bouncers)
@@ -327,7 +334,7 @@ open_console(Target *target, const char *database, ConsoleDone done)
 		.database = database,
 		.application = application,
 		.names = bouncers->names,
-		.timeout_ms = done == console_told ? answer_ms(bouncers) : PROBE_LOGIN_MS,
+		.timeout_ms = done == console_told ? answer_ms(bouncers) : short_limit_ms(bouncers, PROBE_LOGIN_MS),
 	};
 
 	snprintf(application, sizeof(application), "patroni_bgw %s",
@@ -581,8 +588,7 @@ begin_marking(Bouncers *bouncers)
 		.key = MARK_KEY,
 		.version = bouncers->mark_version,
 		.rule = "pgbouncer-mark",
-		.timeout_ms = bouncers->connect_timeout_ms > MARK_TIMEOUT_MS ? (int) bouncers->connect_timeout_ms
-																	 : MARK_TIMEOUT_MS,
+		.timeout_ms = short_limit_ms(bouncers, MARK_TIMEOUT_MS),
 	};
 	char *text;
 
@@ -833,7 +839,8 @@ ask_probe(Target *target)
 	if (target->is_probe_ready)
 	{
 		target->is_probe_ready = target->is_probe_fresh = false;
-		console_send(target->probe, "SELECT pg_catalog.pg_is_in_recovery()", PROBE_ANSWER_MS);
+		console_send(target->probe, "SELECT pg_catalog.pg_is_in_recovery()",
+					 short_limit_ms(target->all, PROBE_ANSWER_MS));
 	}
 	else if (target->probe != NULL)
 		wake_up(target);
