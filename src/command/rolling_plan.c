@@ -630,12 +630,26 @@ find_member_not(const Plan *plan, const char *state, const char *action)
 	return name;
 }
 
+static bool
+do_all_respond(Plan *plan)
+{
+	const char *name;
+
+	for (size_t i = 0; (name = member_at(plan, i)) != NULL; i++)
+		if (status_of(plan, name) == NULL)
+			return wait_for(plan, "\"%s\" to respond", name);
+	return true;
+}
+
 /* The primary stops first, so that the standbys receive its shutdown checkpoint. */
 static void
 next_of_stop(Plan *plan)
 {
 	const char *name = find_member_not(plan, "stopped", "stop");
 
+	/* the outage must not begin if it is known that the stop cannot be completed */
+	if (!do_all_respond(plan))
+		return;
 	if (last_step(plan, "pause", NULL) == 0)
 		begin_step(plan, "pause", NULL, plan->view->config_version,
 				   json_string("pausing the cluster, so that no member is promoted or started"));

@@ -569,6 +569,17 @@ test_start_after_canceled_stop(void **state)
 }
 
 static void
+test_stop_needs_all_members(void **state)
+{
+	(void) state;
+	create_world(3, 0, 0, false);
+	assert_string_equal(text_of(run("stop", false, DEATH, 0), "message"),
+						"timed out after 20 s waiting for \"b\" to respond");
+	assert_string_equal(world.order, "");
+	assert_false(world.settings.is_paused);
+}
+
+static void
 test_start_without_the_primary(void **state)
 {
 	(void) state;
@@ -624,6 +635,7 @@ main(void)
 		cmocka_unit_test(test_every_fault_at_every_moment),
 		cmocka_unit_test(test_stop_and_start),
 		cmocka_unit_test(test_start_after_canceled_stop),
+		cmocka_unit_test(test_stop_needs_all_members),
 		cmocka_unit_test(test_start_without_the_primary),
 		cmocka_unit_test(test_refusals),
 	};
