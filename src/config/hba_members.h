@@ -1,12 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * hba_members.h
- *      Lines of pg_hba.conf that follow the setting "members".
+ *      Lines of pg_hba.conf that follow the nodes of the cluster.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_CONFIG_HBA_MEMBERS_H
 #define PATRONI_CONFIG_HBA_MEMBERS_H
 
+#include <stdbool.h>
 #include <stdio.h>
 
 #include <jansson.h>
@@ -14,6 +15,7 @@
 /* In place of an address.  No host has this name, so no working line contains it by accident. */
 #define HBA_MEMBERS "{members}"
 
+extern bool hba_follows_nodes(const json_t *document);
 extern void hba_write_line(FILE *out, const char *line, const json_t *document);
 
 #endif /* PATRONI_CONFIG_HBA_MEMBERS_H */

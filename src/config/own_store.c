@@ -16,7 +16,9 @@
 #include <unistd.h>
 
 #include "cluster/ascii.h"
+#include "cluster/text.h"
 #include "config/config_internal.h"
+#include "config/node_list.h"
 
 /* Not etcd's own: its package starts a server there. */
 #define PEER_PORT	 2390
@@ -32,8 +34,8 @@ read_address(const char *host, struct in6_addr *address)
 }
 
 /* Is it an address of this machine, or its name with or without a domain? */
-static bool
-is_this_machine(const char *host)
+bool
+own_store_is_this_host(const char *host)
 {
 	struct in6_addr address;
 	int family = read_address(host, &address);
@@ -91,6 +93,37 @@ default_address(json_t *section, const char *host, int port)
 	set_default(section, "listen", json_string(address));
 }
 
+static void
+complete_member(json_t *document, const char *name, const char *host)
+{
+	set_default(document, "name", json_string(name));
+	set_default(document, "restapi", json_pack("{}"));
+	default_address(json_object_get(document, "restapi"), host, 8008);
+	default_address(json_object_get(document, "postgresql"), host, 5432);
+}
+
+/* False: that part of the list of nodes has no entry for this node. */
+static bool
+complete_from_list(json_t *document, const char *part)
+{
+	const char *name = text_of(document, "name");
+	char peer[NODE_PEER_MAX];
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(json_object_get(json_object_get(document, NODE_LIST_KEY), part), i, node)
+	{
+		if ((name[0] != '\0' && strcmp(name, text_of(node, "name")) != 0) ||
+			!own_store_is_this_host(text_of(node, "host")))
+			continue;
+		if (node_peer(node, peer))
+			set_default(json_object_get(document, "raft"), "self_addr", json_string(peer));
+		complete_member(document, text_of(node, "name"), text_of(node, "host"));
+		return true;
+	}
+	return false;
+}
+
 /*
  * With "members" all nodes can have the same file: put in what differs, where it is not
  * given.  A machine that is none of them, as that of an operator, gets nothing.
@@ -109,6 +142,9 @@ own_store_complete(json_t *document, const Reporter *reporter)
 	if (store_section(document) == NULL)
 		set_default(document, "raft", json_pack("{}"));
 	set_default(json_object_get(document, "raft"), "partner_addrs", json_deep_copy(members));
+	if (!is_told &&
+		(complete_from_list(document, "nodes") || complete_from_list(document, "removed")))
+		return;
 	for (size_t i = 0; i < json_array_size(members); i++)
 	{
 		const json_t *member = json_array_get(members, i);
@@ -117,7 +153,7 @@ own_store_complete(json_t *document, const Reporter *reporter)
 			!split_address(json_string_value(member), host, sizeof(host), &port, PEER_PORT))
 			report(reporter, true, "members", false,
 				   "item %zu is not the address or name of a node", i + 1);
-		else if (is_told || !is_this_machine(host))
+		else if (is_told || !own_store_is_this_host(host))
 			continue;
 		else if (self != NULL)
 			report(reporter, true, "members", false,
@@ -130,10 +166,7 @@ own_store_complete(json_t *document, const Reporter *reporter)
 		!split_address(json_string_value(self), host, sizeof(host), &port, PEER_PORT))
 		return;
 	set_default(json_object_get(document, "raft"), "self_addr", json_deep_copy(self));
-	set_default(document, "name", json_string(host));
-	set_default(document, "restapi", json_pack("{}"));
-	default_address(json_object_get(document, "restapi"), host, 8008);
-	default_address(json_object_get(document, "postgresql"), host, 5432);
+	complete_member(document, host, host);
 }
 
 static bool
@@ -172,37 +205,73 @@ compare_voters(const void *a, const void *b)
 	return strcmp(((const Voter *) a)->peer, ((const Voter *) b)->peer);
 }
 
+/* The addresses of the voters in the list of nodes, or else in the file; a new reference. */
+static json_t *
+voter_addresses(const json_t *document)
+{
+	const json_t *list = json_object_get(document, NODE_LIST_KEY);
+	const json_t *self = document_get(document, "raft.self_addr");
+	json_t *addresses = json_pack("[]");
+	char peer[NODE_PEER_MAX];
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(json_object_get(list, "nodes"), i, node)
+	{
+		if (node_votes(node) && node_peer(node, peer))
+			json_array_append_new(addresses, json_string(peer));
+	}
+	if (json_array_size(addresses) > 0)
+		return addresses;
+	if (value_is_true(self))
+		json_array_append(addresses, (json_t *) self);
+	json_array_extend(addresses, (json_t *) document_get(document, "raft.partner_addrs"));
+	return addresses;
+}
+
+static bool
+add_voter(const Merge *merge, const json_t *document, const char *list, const json_t *address,
+		  OwnStore *store)
+{
+	Voter voter = { .peer = "" };
+
+	if (!read_voter(merge, document, list, json_string_value(address), &voter))
+		return false;
+	if (find_voter(store, voter.peer) >= 0)
+		return true;
+	if (store->n_voters == OWN_STORE_VOTERS_MAX)
+		return report(&merge->reporter, true, list, false,
+					  "the built-in DCS can have at most %d members", OWN_STORE_VOTERS_MAX);
+	store->voters[store->n_voters++] = voter;
+	return true;
+}
+
 static bool
 take_voters(const Merge *merge, const json_t *document, OwnStore *store)
 {
 	const char *list =
 		json_object_get(document, "members") != NULL ? "members" : "raft.partner_addrs";
-	const json_t *partners = document_get(document, "raft.partner_addrs");
 	const json_t *self = document_get(document, "raft.self_addr");
 	Voter own = { .peer = "" };
+	json_t *addresses;
+	bool ok = true;
 
-	if (value_is_true(self))
-	{
-		if (!read_voter(merge, document, "raft.self_addr", json_string_value(self), &own))
-			return false;
-		store->voters[store->n_voters++] = own;
-	}
-	for (size_t i = 0; i < json_array_size(partners); i++)
-	{
-		Voter voter = { .peer = "" };
-
-		if (!read_voter(merge, document, list, json_string_value(json_array_get(partners, i)),
-						&voter))
-			return false;
-		if (find_voter(store, voter.peer) >= 0)
-			continue;
-		if (store->n_voters == OWN_STORE_VOTERS_MAX)
-			return report(&merge->reporter, true, list, false,
-						  "the built-in DCS can have at most %d members", OWN_STORE_VOTERS_MAX);
-		store->voters[store->n_voters++] = voter;
-	}
+	if (value_is_true(self) &&
+		!read_voter(merge, document, "raft.self_addr", json_string_value(self), &own))
+		return false;
+	addresses = voter_addresses(document);
+	for (size_t i = 0; ok && i < json_array_size(addresses); i++)
+		ok = add_voter(merge, document, list, json_array_get(addresses, i), store);
+	json_decref(addresses);
+	if (!ok)
+		return false;
 	qsort(store->voters, (size_t) store->n_voters, sizeof(Voter), compare_voters);
 	store->self = find_voter(store, own.peer);
+	if (store->self < 0 && own.peer[0] != '\0')
+	{
+		store->self = store->n_voters;
+		store->voters[store->self] = own;
+	}
 	if (store->n_voters == 2 && store->self >= 0)
 		return report(
 			&merge->reporter, true, list, false,

@@ -22,15 +22,28 @@ typedef struct Voter
 typedef struct OwnStore
 {
 	int n_voters;
-	Voter voters[OWN_STORE_VOTERS_MAX]; /* in the same order on all nodes */
-	int self;							/* -1: this node is none of them */
-	Voter bound;						/* where it listens */
+	Voter voters[OWN_STORE_VOTERS_MAX + 1]; /* in the same order on all nodes */
+
+	/*
+	 * -1: this node runs no patroni_store.  n_voters: it runs one, but the list of nodes gives it
+	 * no vote; its entry follows those of the voters.
+	 */
+	int self;
+	Voter bound; /* where it listens */
 	char data_dir[SETTINGS_PATH_MAX];
 	char password[256];
 	int heartbeat_ms;
 	int election_ms;
 } OwnStore;
 
+/* Is this node meant to vote? */
+static inline bool
+own_store_votes(const OwnStore *store)
+{
+	return store->self >= 0 && store->self < store->n_voters;
+}
+
+extern bool own_store_is_this_host(const char *host);
 extern bool own_store_settings(OwnStore *store, const LocalConfig *local,
 							   ConfigProblems *problems) MUST_CHECK;
 

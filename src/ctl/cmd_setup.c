@@ -30,15 +30,19 @@
 #include "base/file.h"
 #include "cluster/ascii.h"
 #include "cluster/text.h"
+#include "config/node_list.h"
 #include "config/own_store.h"
 #include "config/sample.h"
 #include "ctl/certificate.h"
+#include "ctl/node_transfer.h"
 #include "ctl/services.h"
 #include "ctl/setup_questions.h"
 
 #define DEFAULT_FILE SERVICES_DIRECTORY "main.yml"
 #define MARKERS		 "/var/lib/patroni_bgw/*.initialized" /* of the units; see marker.c */
-#define FREE_BYTES	 (UINT64_C(2) << 30)				  /* twice the default of max_wal_size */
+#define NODE_LISTS \
+	"/var/lib/patroni_bgw/*" NODE_LIST_SUFFIX " " SERVICES_DIRECTORY "*" NODE_LIST_SUFFIX
+#define FREE_BYTES (UINT64_C(2) << 30) /* twice the default of max_wal_size */
 
 typedef struct Setup
 {
@@ -49,6 +53,8 @@ typedef struct Setup
 	char shared_key[PATH_MAX + 8];
 	bool is_witness;
 	bool is_secure;
+	bool is_added;			/* to a cluster that exists, by "node join" */
+	bool may_have_data;		/* it has had this configuration before */
 	CertificateFiles files; /* if is_secure */
 	Services services;
 	json_t *document; /* owned; the local configuration */
@@ -187,11 +193,14 @@ create_files(const Setup *setup)
 	}
 	else if (!create_shared_certificate(setup))
 		return false;
-	return write_file(setup->path, &sample);
+	if (!write_file(setup->path, &sample))
+		return false;
+	node_list_remove_copies(setup->path);
+	return true;
 }
 
 static bool
-is_voter(const Setup *setup)
+runs_store(const Setup *setup)
 {
 	return setup->store.self >= 0;
 }
@@ -204,12 +213,19 @@ refuse_non_member(const Setup *setup)
 	error_clear(&error);
 	error_set(&error, "none of the members in %s is this host's name or one of its addresses",
 			  setup->path);
-	error_hint(&error,
-			   "To add this host, or to replace a node with it, put its address into \"members\" "
-			   "on every node, run \"systemctl reload patroni_store@main patroni_supervisor@main\" "
-			   "on the others, and run setup here again. docs/operations.md has the full "
-			   "procedures, also for a standby that does not vote in the DCS.");
+	error_hint(
+		&error,
+		"To add this host, run \"patroni_ctl node add ADDRESS\" on a node of the cluster; to "
+		"replace a node with it, \"patroni_ctl node replace NODE ADDRESS\".");
 	return ctl_report(&error);
+}
+
+static bool
+uses_built_in_dcs(const LocalConfig *local)
+{
+	const char *section = store_section(local_config_document(local));
+
+	return section == NULL || strcmp(section, "raft") == 0;
 }
 
 /* A host outside "members" is a standby without a vote if the file gives it a name. */
@@ -222,13 +238,14 @@ read_file(Setup *setup)
 	bool ok;
 
 	config_problems_init(&problems);
+	setup->store.self = -1;
 	ok = local_config_read(&local, setup->path, environ, &problems) &&
-		 own_store_settings(&setup->store, local, &problems);
+		 (!uses_built_in_dcs(local) || own_store_settings(&setup->store, local, &problems));
 	if (ok)
 	{
 		setup->document = json_deep_copy(local_config_document(local));
 		setup->is_secure = certificate_files_of(&setup->files, setup->document);
-		is_node = is_voter(setup) ||
+		is_node = runs_store(setup) ||
 				  (!setup->is_witness && json_object_get(setup->document, "name") != NULL);
 		ok = !is_node || setup->is_witness ||
 			 settings_merge(&setup->settings, local, NULL, &problems);
@@ -400,7 +417,7 @@ server_can_run(const Setup *setup)
 	if (service_is_running(setup->services.supervisor))
 		return ok;
 	snprintf(path, sizeof(path), "%s/PG_VERSION", settings->data_dir);
-	if (access(path, F_OK) == 0)
+	if (!setup->may_have_data && access(path, F_OK) == 0)
 		ok = ctl_refuse(
 			"%s already contains data. Set another data_dir, or see docs/adopt-existing.md",
 			settings->data_dir);
@@ -429,7 +446,7 @@ require_mounts(const Setup *setup, const char *store, const char *supervisor)
 static bool
 start(const Setup *setup)
 {
-	const char *store = is_voter(setup) ? setup->services.store : NULL;
+	const char *store = runs_store(setup) ? setup->services.store : NULL;
 	const char *supervisor = setup->is_witness ? NULL : setup->services.supervisor;
 
 	if (setup->services.store[0] == '\0')
@@ -449,7 +466,8 @@ start(const Setup *setup)
 	if (!RUN("systemctl", "enable", "--now", "--no-block", store != NULL ? store : supervisor,
 			 store != NULL ? supervisor : NULL))
 		return ctl_refuse("could not start the services; see \"journalctl -u 'patroni_*'\"");
-	puts("Started. A new cluster is initialized once all of its nodes are up.");
+	puts(setup->is_added ? "Started. Wait until \"patroni_ctl check\" reports no problem."
+						 : "Started. A new cluster is initialized once all of its nodes are up.");
 	return true;
 }
 
@@ -460,8 +478,8 @@ print_connection_string(const Setup *setup)
 	fputs("    psql 'host=", stdout);
 	for (int i = 0; i < setup->store.n_voters; i++)
 		printf("%s%s", i > 0 ? "," : "", setup->store.voters[i].host);
-	if (!is_voter(setup))
-		printf(",%s", setup->settings.connect_host);
+	if (!own_store_votes(&setup->store))
+		printf("%s%s", setup->store.n_voters > 0 ? "," : "", setup->settings.connect_host);
 	printf(" port=%d dbname=app user=app target_session_attrs=read-write connect_timeout=3",
 		   setup->settings.connect_port);
 	if (setup->is_secure)
@@ -523,7 +541,8 @@ warn_of_markers(void)
 		return;
 	globfree(&found);
 	warn("this host has been part of a cluster, which can prevent a new one from being "
-		 "initialized. If that cluster is gone for good, run on every node: rm " MARKERS);
+		 "initialized. If that cluster is gone for good, run on every node: "
+		 "rm -f " MARKERS " " NODE_LISTS);
 }
 
 static bool
@@ -554,17 +573,35 @@ set_up(Setup *setup)
 		print_new_files(setup);
 	if (is_new && setup->services.store[0] != '\0')
 		warn_of_markers();
-	if (is_voter(setup) && setup->store.n_voters % 2 == 0)
+	if (runs_store(setup) && setup->store.n_voters % 2 == 0)
 		warn("a DCS of %d nodes tolerates no more failures than one of %d", setup->store.n_voters,
 			 setup->store.n_voters - 1);
 	ok = protect(setup->path, 0600, "postgres") && prepare_certificate(setup);
-	ok &= !is_voter(setup) || store_can_run(setup);
+	ok &= !runs_store(setup) || store_can_run(setup);
 	ok &= setup->is_witness || server_can_run(setup);
 	if (!ok || !start(setup))
 		return false;
-	if (!setup->is_witness)
+	if (!setup->is_witness && !setup->is_added)
 		print_next_steps(setup);
 	return true;
+}
+
+/*
+ * Check and start a node whose files "node join" has written.  "is_repeated": the configuration
+ * file was there before.  False: the reason was reported.
+ */
+bool
+setup_added_node(const Ctl *ctl, const char *path, bool is_witness, bool is_repeated)
+{
+	static Setup setup;
+
+	setup.ctl = ctl;
+	setup.path = path;
+	setup.is_witness = is_witness;
+	setup.is_added = true;
+	setup.may_have_data = is_repeated;
+	settings_init(&setup.settings);
+	return set_up(&setup);
 }
 
 /* Returns the exit code.  ctl->document is not loaded. */

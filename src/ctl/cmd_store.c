@@ -4,7 +4,7 @@
  *      patroni_ctl store: the state of the DCS, and repairs of the built-in one.
  *-------------------------------------------------------------------------
  */
-#include "ctl/ctl.h"
+#include "ctl/cmd_store.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -162,23 +162,23 @@ repair_own(const Ctl *ctl, StoreAdmin *admin, int asked, const json_t *members)
 	return CTL_EXIT_OK;
 }
 
-/* False: it was said why not. */
-static bool
-open_own(const Ctl *ctl, StoreAdmin *admin)
+/* The settings of the built-in DCS in a local configuration.  False: the reason was reported. */
+bool
+store_read_built_in(const json_t *document, OwnStore *store)
 {
-	char *text = json_dumps(ctl->document, JSON_COMPACT);
+	char *text = json_dumps(document, JSON_COMPACT);
 	LocalConfig *local = text != NULL ? local_config_from_json(text) : NULL;
 	ConfigProblems problems;
 	bool ok;
 
 	config_problems_init(&problems);
-	ok = local != NULL && own_store_settings(&admin->store, local, &problems);
+	ok = local != NULL && own_store_settings(store, local, &problems);
 	if (!ok)
 		ctl_fail_with_problems(&problems);
 	config_problems_free(&problems);
 	local_config_free(local);
 	free(text);
-	return ok && (admin_open(admin, NULL) || ctl_refuse("%s", admin->error.message));
+	return ok;
 }
 
 static int
@@ -187,7 +187,8 @@ look_after_own(const Ctl *ctl, bool repairs)
 	static StoreAdmin admin;
 	int status = CTL_EXIT_ERROR;
 
-	if (open_own(ctl, &admin))
+	if (store_read_built_in(ctl->document, &admin.store) &&
+		(admin_open(&admin, NULL) || ctl_refuse("%s", admin.error.message)))
 	{
 		int asked = admin_find_majority(&admin, -1);
 		json_t *members = asked >= 0 ? admin_members(&admin, asked) : NULL;

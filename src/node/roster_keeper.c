@@ -6,7 +6,7 @@
  * The leader writes the key.  The other members do so only if it stays outdated,
  * which happens when the leader runs Patroni or an older version.  Every write is a
  * compare-and-swap, so none can undo "patroni_ctl forget".  No HA decision depends
- * on the key.
+ * on the key.  A member that "patroni_ctl node" has removed leaves it with its member key.
  *-------------------------------------------------------------------------
  */
 #include "node/roster_keeper.h"
@@ -15,6 +15,8 @@
 
 #include "base/clock.h"
 #include "cluster/roster.h"
+#include "cluster/text.h"
+#include "config/node_list.h"
 #include "node/host_internal.h"
 
 /* The write must not compete with those of a promotion. */
@@ -22,13 +24,13 @@
 
 /* The response is ignored: if the write has failed, the key is still outdated. */
 static void
-write_roster(Host *host, const json_t *roster, uint64_t version)
+write_key(Host *host, const char *name, const json_t *value, uint64_t version)
 {
-	char *text = json_dumps(roster, JSON_COMPACT | JSON_SORT_KEYS);
+	char *text = json_dumps(value, JSON_COMPACT | JSON_SORT_KEYS);
 	const DcsRequest request = {
 		.id = HOST_REQUEST_BIT | host->next_request_id++,
 		.operation = version != 0 ? DCS_PUT : DCS_CREATE,
-		.key = ROSTER_KEY,
+		.key = name,
 		.value = text,
 		.version = version,
 	};
@@ -36,8 +38,22 @@ write_roster(Host *host, const json_t *roster, uint64_t version)
 
 	error_clear(&error);
 	if (text != NULL && !dcs_submit(host->dcs, &request, &error))
-		host_log(host, 0, "could not write the list of expected members", error.message);
+		host_log(host, 0, "could not write a list of members or nodes", error.message);
 	free(text);
+}
+
+static void
+drop_removed(json_t *roster, const Host *host, const ClusterView *view)
+{
+	const json_t *list = json_object_get(host->settings.document, NODE_LIST_KEY);
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(json_object_get(list, "removed"), i, node)
+	{
+		if (cluster_find_member(view, text_of(node, "name")) == NULL)
+			json_object_del(roster, text_of(node, "name"));
+	}
 }
 
 /* Write the key if that is due.  To be called about once a second, or more often. */
@@ -63,15 +79,32 @@ roster_keep(RosterKeeper *keeper, Host *host, int64_t now_ms)
 		wait_ms += 2 * host->settings.loop_wait_ms;
 	stored = roster_read(key.value);
 	wanted = roster_merge(key.value, view, wall_ms);
+	drop_removed(wanted, host, view);
 	if (wanted == NULL || json_equal(stored, wanted))
 		keeper->outdated_wall_ms = 0;
 	else if (keeper->outdated_wall_ms == 0)
 		*keeper = (RosterKeeper){ .outdated_wall_ms = wall_ms, .wait_from_ms = now_ms };
 	else if (view->has_leader && now_ms >= keeper->wait_from_ms + wait_ms)
 	{
-		write_roster(host, wanted, key.version);
+		write_key(host, ROSTER_KEY, wanted, key.version);
 		keeper->wait_from_ms = now_ms + host->settings.retry_timeout_ms;
 	}
 	json_decref(stored);
 	json_decref(wanted);
+}
+
+/*
+ * On the leader, write its copy of the list of nodes (may be NULL) if the DCS has lost the key or
+ * has an older list.  "key" is zeroed if it is absent.
+ */
+void
+roster_restore_node_list(Host *host, const ClusterKey *key, const json_t *copy)
+{
+	const ClusterView *view = host_view(host);
+	json_t *stored = node_list_parse(key->value);
+
+	if (view != NULL && cluster_is_leader(view, host->settings.name) &&
+		number_of(copy, "serial") > number_of(stored, "serial"))
+		write_key(host, NODE_LIST_KEY, copy, key->version);
+	json_decref(stored);
 }

@@ -17,5 +17,6 @@ typedef struct RosterKeeper
 } RosterKeeper;
 
 extern void roster_keep(RosterKeeper *keeper, Host *host, int64_t now_ms);
+extern void roster_restore_node_list(Host *host, const ClusterKey *key, const json_t *copy);
 
 #endif /* PATRONI_NODE_ROSTER_KEEPER_H */

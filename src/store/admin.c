@@ -72,18 +72,17 @@ answered(void *context, const HttpAnswer *http)
 }
 
 static bool
-ask_within(StoreAdmin *admin, int voter, const char *path, json_t *body, int timeout_ms)
+ask_at(StoreAdmin *admin, const char *client, const char *path, json_t *body, int timeout_ms)
 {
 	Question question = { .admin = admin };
 	char url[400];
-	char text[600] = "";
+	char text[2000] = "";
 	HttpOptions options = {
 		.url = url, .body = text, .timeout_ms = timeout_ms, .done = answered, .context = &question
 	};
 
 	/* a path from the root is outside of the v3 API, and is read with GET */
-	snprintf(url, sizeof(url), "https://%s%s%s", admin->store.voters[voter].client,
-			 path[0] == '/' ? "" : "/v3/", path);
+	snprintf(url, sizeof(url), "https://%s%s%s", client, path[0] == '/' ? "" : "/v3/", path);
 	if (path[0] == '/')
 		options.body = NULL;
 	(void) json_dumpb(body, text, sizeof(text) - 1, JSON_COMPACT);
@@ -101,6 +100,25 @@ ask_within(StoreAdmin *admin, int voter, const char *path, json_t *body, int tim
 		http_process(admin->http, clock_now_ms());
 	}
 	return question.is_done;
+}
+
+static bool
+ask_within(StoreAdmin *admin, int voter, const char *path, json_t *body, int timeout_ms)
+{
+	return ask_at(admin, admin->store.voters[voter].client, path, body, timeout_ms);
+}
+
+/* As admin_ask(), for an entry of admin_members(), which need not be in the settings. */
+bool
+admin_ask_member(StoreAdmin *admin, const json_t *member, const char *path, json_t *body)
+{
+	const char *url = json_string_value(json_array_get(json_object_get(member, "clientURLs"), 0));
+	const char *client = url != NULL ? text_after(url, "https://") : NULL;
+
+	if (client != NULL)
+		return ask_at(admin, client, path, body, ANSWER_MS);
+	json_decref(body);
+	return error_set(&admin->error, "it has not started");
 }
 
 /* One request, as "kv/range".  Takes "body" over. */

@@ -41,6 +41,8 @@ extern bool etcd_version_parse(const char *text, EtcdVersion *version);
 extern bool admin_open(StoreAdmin *admin, const char *names) MUST_CHECK;
 extern void admin_close(StoreAdmin *admin);
 extern bool admin_ask(StoreAdmin *admin, int voter, const char *path, json_t *body);
+extern bool admin_ask_member(StoreAdmin *admin, const json_t *member, const char *path,
+							 json_t *body);
 extern bool admin_look(StoreAdmin *admin, int voter, VoterState *state);
 extern bool admin_cluster_version(StoreAdmin *admin, int voter, EtcdVersion *version);
 extern int admin_find_majority(StoreAdmin *admin, int except);

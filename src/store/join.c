@@ -42,8 +42,8 @@ remove_one(const char *path, const struct stat *status, int kind, struct FTW *pl
 }
 
 /* Whatever etcd has left replaces what was set aside before, except for invariant (5). */
-static bool
-put_data_aside(Error *error)
+bool
+join_put_data_aside(Error *error)
 {
 	if (access(DATA, F_OK) != 0)
 		return true;
@@ -106,13 +106,15 @@ join_version_fits(Keeper *keeper, int voter, Error *error)
 
 /*
  * Invariant (6): does "voter" report that this node was removed?  That is logged.  No answer
- * counts as a removal, so that the caller tries again.
+ * counts as a removal, so that the caller tries again.  A list of nodes overrides that record.
  */
 bool
 join_is_barred(Keeper *keeper, int voter)
 {
 	bool is_removed;
 
+	if (voters_are_listed(keeper))
+		return false;
 	if (!admin_is_removed(&keeper->admin, voter, own_peer(keeper), &is_removed))
 		return true;
 	if (is_removed)
@@ -133,7 +135,7 @@ join_ask_for_vote(Keeper *keeper)
 		voter >= 0 && !join_is_barred(keeper, voter) ? admin_members(admin, voter) : NULL;
 	const json_t *self = admin_find_member(members, own_peer(keeper));
 
-	if (admin_is_learner(self))
+	if (admin_is_learner(self) && own_store_votes(&admin->store))
 		(void) admin_tell_of(admin, voter, "cluster/member/promote", self);
 	json_decref(members);
 }
@@ -400,7 +402,7 @@ find_place(Keeper *keeper, int64_t *no_quorum_ms, int64_t *unreachable_ms)
 	{
 		*no_quorum_ms = 0;
 		readiness_check(keeper, voter);
-		return join(keeper, voter);
+		return voters_refresh(keeper, voter) ? NULL : join(keeper, voter);
 	}
 	if (!may_create(keeper, no_quorum_ms))
 		return NULL;
@@ -415,8 +417,8 @@ find_place(Keeper *keeper, int64_t *no_quorum_ms, int64_t *unreachable_ms)
 
 /*
  * Set aside whatever data there is, wait for a place in the cluster and start etcd.  Returns
- * without a child if "is_stopping" is set or the directory has changed.  False: patroni_store
- * cannot continue.
+ * without a child if "is_stopping" is set, the directory has changed, or this node is no longer
+ * meant to vote.  False: patroni_store cannot continue.
  */
 bool
 join_start_etcd(Keeper *keeper, Error *error)
@@ -430,7 +432,7 @@ join_start_etcd(Keeper *keeper, Error *error)
 	{
 		keeper->lobby_is_stale = false;
 		if (!child_etcd_version(keeper, error) || !child_start_lobby(keeper, error) ||
-			!put_data_aside(error))
+			!join_put_data_aside(error))
 			return false;
 		/* without the file, invariant (5) is lost but the member can still join */
 		(void) mknod(JOINING_FILE, S_IFREG | 0600, 0);
@@ -440,7 +442,7 @@ join_start_etcd(Keeper *keeper, Error *error)
 			;
 		child_stop(keeper, SIGKILL);
 	} while (members == NULL && !keeper->is_stopping && !lock_is_stale(keeper) &&
-			 access(KEY_FILE, F_OK) == 0);
+			 access(KEY_FILE, F_OK) == 0 && own_store_votes(&keeper->admin.store));
 	ok = members == NULL || child_start_etcd(keeper, members, error);
 	json_decref(members);
 	return ok;

@@ -156,6 +156,7 @@ watch_etcd(Keeper *keeper)
 		}
 		silent_ms = 0;
 		has_answered = true;
+		(void) voters_refresh(keeper, admin->store.self);
 		if (state.is_learner)
 			join_ask_for_vote(keeper);
 		else if (!votes)
@@ -168,6 +169,8 @@ watch_etcd(Keeper *keeper)
 			readiness_check(keeper, admin->store.self);
 		if (votes && !keeper->is_forming)
 			marker_write(&keeper->marker);
+		if (votes)
+			voters_remove_unlisted(keeper);
 		disk_fill_reserve();
 		if (!state.leads)
 			primary.since_ms = 0;
@@ -284,7 +287,9 @@ run_etcd_once(Keeper *keeper, int *n_failures, Error *error)
 	if (!ok || keeper->is_stopping)
 		return ok;
 	/* after a long run, the restart must not wait for nodes that may be down */
-	if ((clock_now_ms() < started_ms + SHORT_RUN_MS && wait_while_removed(keeper)) ||
+	keeper->has_run_briefly = clock_now_ms() < started_ms + SHORT_RUN_MS;
+	if (!own_store_votes(&admin->store) ||
+		(keeper->has_run_briefly && wait_while_removed(keeper)) ||
 		(!has_answered && !only_data_explains(keeper, -1)))
 	{
 		*n_failures = 0;
@@ -311,6 +316,11 @@ keeper_run(Keeper *keeper, Error *error)
 		{
 			n_failures = 0;
 			(void) keeper_rest(keeper, SOON_MS);
+		}
+		else if (!voters_need_this_node(keeper))
+		{
+			n_failures = 0;
+			(void) keeper_rest(keeper, LOOK_MS);
 		}
 		else if (!run_etcd_once(keeper, &n_failures, error))
 			return false;

@@ -13,7 +13,9 @@
  *      neither the disk nor the installed etcd explains why it does not start.
  *  (5) The data of a member that never had a vote does not replace data that was set aside.
  *  (6) A node that "patroni_ctl store repair" has removed does not join until that command
- *      admits it again.
+ *      admits it again.  Once there is a list of nodes, only the voters in that list join.
+ *  (7) A vote is taken only from a node that the list of nodes names as removed or without a
+ *      vote, and only if the other voters then have a quorum.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_STORE_KEEPER_H
@@ -39,6 +41,9 @@
 typedef struct Keeper
 {
 	StoreAdmin admin;
+	LocalConfig *local;	 /* owned; the configuration, with the list of nodes */
+	char list_key[1024]; /* the DCS key of that list; "" = not known yet */
+	bool list_is_unsaved;
 	const char *config_path;		/* NULL: the environment is the configuration */
 	char start_directory[PATH_MAX]; /* relative paths start here */
 	char token[32];					/* identifies this process */
@@ -48,8 +53,9 @@ typedef struct Keeper
 	bool is_supervised;				/* a child of patroni_supervisor */
 	bool is_not_needed;				/* supervised, and a separate patroni_store runs */
 	bool is_stopping;
-	bool is_forming;	 /* not all voters of a new cluster have joined */
-	bool lobby_is_stale; /* what the lobby reports may have changed */
+	bool is_forming;	  /* not all voters of a new cluster have joined */
+	bool lobby_is_stale;  /* what the lobby reports may have changed */
+	bool has_run_briefly; /* etcd has exited soon after its last start */
 	char said[ERROR_TEXT_MAX];
 } Keeper;
 
@@ -62,9 +68,16 @@ extern void keeper_say(Keeper *keeper, LogLevel level, const char *detail, const
 
 /* join.c */
 extern bool join_start_etcd(Keeper *keeper, Error *error) MUST_CHECK;
+extern bool join_put_data_aside(Error *error) MUST_CHECK;
 extern bool join_is_barred(Keeper *keeper, int voter);
 extern bool join_version_fits(Keeper *keeper, int voter, Error *error) MUST_CHECK;
 extern void join_ask_for_vote(Keeper *keeper);
+
+/* voters.c */
+extern bool voters_are_listed(const Keeper *keeper);
+extern bool voters_refresh(Keeper *keeper, int voter);
+extern bool voters_need_this_node(Keeper *keeper);
+extern void voters_remove_unlisted(Keeper *keeper);
 
 /* readiness.c */
 extern void readiness_begin(Keeper *keeper);
@@ -76,8 +89,9 @@ extern bool lock_is_stale(const Keeper *keeper);
 extern void lock_give_way(Keeper *keeper);
 
 /* reload.c */
-extern bool reload_read_settings(OwnStore *store, const char *path, LogLevel error_level,
-								 bool logs_warnings) MUST_CHECK;
+extern LocalConfig *reload_read_settings(OwnStore *store, const char *path, LogLevel error_level,
+										 bool logs_warnings);
+extern void reload_take_voters(Keeper *keeper, const OwnStore *fresh);
 extern void reload_members(Keeper *keeper);
 
 /* child.c */

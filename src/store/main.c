@@ -148,7 +148,8 @@ main(int argc, char **argv)
 				word[0] == '-' ? word : argv[argc - 1]);
 		return STORE_EXIT_USAGE;
 	}
-	else if (!reload_read_settings(&keeper.admin.store, word, LOG_LEVEL_FATAL, !is_supervised))
+	else if ((keeper.local = reload_read_settings(&keeper.admin.store, word, LOG_LEVEL_FATAL,
+												  !is_supervised)) == NULL)
 		return STORE_EXIT_USAGE;
 	else if (!validates && geteuid() == 0)
 	{

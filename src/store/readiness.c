@@ -24,7 +24,7 @@
 void
 readiness_begin(Keeper *keeper)
 {
-	keeper->is_forming = !marker_exists(&keeper->marker) &&
+	keeper->is_forming = own_store_votes(&keeper->admin.store) && !marker_exists(&keeper->marker) &&
 						 (!disk_has_data() || access(STORE_FORMING_FILE, F_OK) == 0);
 	if (keeper->is_forming)
 	{
