@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "config/node_list.h"
 
 /* The whole of a regular file, malloc'ed and NUL-terminated; bounded. */
 char *
@@ -223,6 +224,7 @@ local_config_read(LocalConfig **config, const char *path, char **environment,
 		reporter.fallback = read->source;
 		secrets_resolve(read, environment, problems);
 		schema_check_local(read->document, &reporter);
+		node_list_load(read->document, path, problems);
 		own_store_complete(read->document, &reporter);
 		kubernetes_complete(read->document, environment, problems);
 		if (json_is_object(document_get(read->document, "bootstrap.dcs")))

@@ -274,14 +274,14 @@ int
 ctl_configure(Ctl *ctl)
 {
 	const char *url = ctl->values[OPTION_DCS_URL];
-	char path[PATH_MAX];
+	char *path = ctl->path;
 	ConfigProblems problems;
 	LocalConfig *local = NULL;
 	int status = CTL_EXIT_OK;
 
 	if (!is_given(url))
 		url = getenv("DCS_URL");
-	if (!choose_file(ctl, url, path, sizeof(path)))
+	if (!choose_file(ctl, url, path, sizeof(ctl->path)))
 		return CTL_EXIT_ERROR;
 	config_problems_init(&problems);
 	if (local_config_read(&local, path, environ, &problems))

@@ -13,6 +13,7 @@
 #ifndef PATRONI_CTL_CTL_H
 #define PATRONI_CTL_CTL_H
 
+#include <limits.h>
 #include <stdio.h>
 
 #include <jansson.h>
@@ -134,6 +135,7 @@ struct Ctl
 	char **words; /* the arguments, in order */
 	int n_words;
 
+	char path[PATH_MAX]; /* of the configuration file; "" = none */
 	json_t *document;  /* owned; the local configuration */
 	const char *scope; /* which cluster; NULL = none */
 	bool is_citus;
@@ -320,6 +322,8 @@ extern int command_promote_cluster(Ctl *ctl);
 extern int command_adopt(Ctl *ctl);
 extern int command_check(Ctl *ctl);
 extern int command_forget_members(Ctl *ctl);
+extern int command_node(Ctl *ctl);
+extern bool command_node_joins(const Ctl *ctl);
 extern int command_setup(Ctl *ctl);
 extern int command_renew_certificate(Ctl *ctl);
 extern int command_store(Ctl *ctl);

@@ -60,9 +60,9 @@ main(int argc, char **argv)
 	else
 	{
 		status = ctl_parse(&ctl, argc, argv);
-		/* setup reads the configuration itself, after creating it if necessary */
-		if (status < 0 && ctl.command->run == command_setup)
-			status = command_setup(&ctl);
+		/* these read the configuration themselves, after creating it if necessary */
+		if (status < 0 && (ctl.command->run == command_setup || command_node_joins(&ctl)))
+			status = ctl.command->run(&ctl);
 		else if (status < 0)
 			status = ctl_configure(&ctl);
 		if (status == CTL_EXIT_OK && ctl.document != NULL)

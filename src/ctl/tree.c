@@ -250,6 +250,16 @@ static const CtlOption demote_options[] = {
 	END,
 };
 static const CtlOption store_options[] = { FORMAT("pretty"), FORCE, HELP, END };
+static const CtlOption node_options[] = {
+	{ OPTION_MEMBER, "--name", "TEXT", "Member name of the new node, by default its address", NULL, false },
+	{ OPTION_WITNESS, "--witness", NULL, "The new node only votes in the DCS and runs no PostgreSQL", NULL, false },
+	{ OPTION_SITE, "--site", "TEXT", "With join: the site of the new node", NULL, false },
+	{ OPTION_TIMEOUT, "--timeout", "INTEGER", "Seconds to wait for the change to take effect, 300 by default", NULL, false },
+	FORMAT("pretty"),
+	FORCE,
+	HELP,
+	END,
+};
 static const CtlOption check_options[] = { HELP, END };
 static const char *const yes_no[] = { "yes", "no", NULL };
 static const CtlOption setup_options[] = {
@@ -318,6 +328,11 @@ const CtlCommand ctl_commands[] = {
 	  history_options, command_history },
 	{ "list", "List the Patroni members for a given Patroni", "[CLUSTER_NAMES]...", 0, -1, false,
 	  false, list_options, command_list },
+	{ "node",
+	  "Show, add, remove or replace nodes.\nThe forms are: list; add ADDRESS; remove NODE; replace NODE "
+	  "ADDRESS. Votes in the DCS, pg_hba.conf, slots and synchronous standbys follow. To set up a node "
+	  "that was added: patroni_ctl node export NODE | ssh ADDRESS patroni_ctl node join",
+	  "[list|add|remove|replace|export|join] [NODE] [ADDRESS]", 0, 3, false, true, node_options, command_node },
 	{ "pause", "Disable auto failover", CLUSTER, 0, 1, true, true, pause_options, command_pause },
 	{ "promote-cluster", "Promote cluster, make it run standalone", CLUSTER, 0, 1, true, false,
 	  promote_options, command_promote_cluster },

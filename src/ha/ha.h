@@ -106,6 +106,7 @@ typedef struct HaSettings
 	/* JSON texts of any length; NULL = none.  Owned after ha_settings_copy(). */
 	const char *permanent_slots;
 	const char *ignore_slots;
+	const char *node_list;		/* see config/node_list.h */
 	const char *tags_json;		/* effective tags */
 	const char *initial_config;	/* text for a missing "config" key */
 } HaSettings;

@@ -162,6 +162,7 @@ ha_settings_free(HaSettings *settings)
 {
 	free((char *) settings->permanent_slots);
 	free((char *) settings->ignore_slots);
+	free((char *) settings->node_list);
 	free((char *) settings->tags_json);
 	free((char *) settings->initial_config);
 	memset(settings, 0, sizeof(*settings));
@@ -189,6 +190,7 @@ ha_settings_copy(HaSettings *to, const HaSettings *from)
 	bool		ok = own_text(&copy.permanent_slots);
 
 	ok = own_text(&copy.ignore_slots) && ok;
+	ok = own_text(&copy.node_list) && ok;
 	ok = own_text(&copy.tags_json) && ok;
 	ok = own_text(&copy.initial_config) && ok;
 	if (ok)
@@ -199,6 +201,7 @@ ha_settings_copy(HaSettings *to, const HaSettings *from)
 		copy = *from;
 		copy.permanent_slots = to->permanent_slots;
 		copy.ignore_slots = to->ignore_slots;
+		copy.node_list = to->node_list;
 		copy.tags_json = to->tags_json;
 		copy.initial_config = to->initial_config;
 		/* the lists are out of date, and must not cause a slot to be dropped */

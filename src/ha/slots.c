@@ -66,6 +66,30 @@ find_here(HaNode *node, const char *name)
 	return find_observed(&node->slots.here_index, &node->postgres, name);
 }
 
+/* A member that "patroni_ctl node" has removed does not return, so its slot is not retained. */
+static void
+release_removed(HaNode *node)
+{
+	HaSlots    *slots = &node->slots;
+	const char *text = node->settings.node_list;
+	json_t	   *list = text == NULL ? NULL : json_loads(text, 0, NULL);
+	json_t	   *removed;
+	size_t		i;
+
+	json_array_foreach(json_object_get(list, "removed"), i, removed)
+	{
+		const char *member = json_string_value(json_object_get(removed, "name"));
+		HaSeenSlot *entry;
+		char		name[64];
+
+		member_slot_name(member != NULL ? member : "", name);
+		entry = name_index_find(&slots->seen_index, slots->seen, slots->n_seen, sizeof(HaSeenSlot), name);
+		if (entry != NULL && slot_plan_find(&slots->plan, name) == NULL)
+			entry->is_member = false;
+	}
+	json_decref(list);
+}
+
 static void
 make_plan(HaNode *node, bool is_primary)
 {
@@ -73,6 +97,7 @@ make_plan(HaNode *node, bool is_primary)
 
 	name_index_clear(&slots->here_index);
 	slot_plan_make(&slots->plan, &node->settings, &slots->configs, &node->view, is_primary);
+	release_removed(node);
 }
 
 /*

@@ -35,6 +35,7 @@ texts_to_ha(Host *host, HaSettings *ha)
 
 	ha->permanent_slots = key_to_text(settings, "slots", &ok);
 	ha->ignore_slots = key_to_text(settings, "ignore_slots", &ok);
+	ha->node_list = key_to_text(settings, "node_list", &ok);
 	ha->use_slots = settings->use_slots && ok;
 	ha->tags_json = settings->tags_json == NULL ? NULL : strdup(settings->tags_json);
 	/* what is in force, if the key should be lost later */

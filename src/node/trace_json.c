@@ -402,6 +402,7 @@ add_settings(json_t *json, const HaSettings *settings)
 			json_object_update_new(json, struct_to_json(settings, row->ha_field, 1));
 	add_text(json, "permanent_slots", settings->permanent_slots);
 	add_text(json, "ignore_slots", settings->ignore_slots);
+	add_text(json, "node_list", settings->node_list);
 	add_text(json, "tags_json", settings->tags_json);
 	/* what matters of it is that there is one */
 	add_text(json, "initial_config", settings->initial_config == NULL ? NULL : "{}");
@@ -413,6 +414,7 @@ settings_from_json(HaSettings *settings, const json_t *json)
 	HaSettings borrowed = {
 		.permanent_slots = json_string_value(json_object_get(json, "permanent_slots")),
 		.ignore_slots = json_string_value(json_object_get(json, "ignore_slots")),
+		.node_list = json_string_value(json_object_get(json, "node_list")),
 		.tags_json = json_string_value(json_object_get(json, "tags_json")),
 		.initial_config = json_string_value(json_object_get(json, "initial_config")),
 	};

@@ -566,6 +566,7 @@ turn(Supervisor *supervisor)
 
 	built_in_dcs_turn(supervisor->built_in_dcs);
 	host_process(supervisor->host, now_ms);
+	node_list_watch_turn(supervisor);
 	namesake_turn(supervisor);
 	if (supervisor->is_over)
 		return;

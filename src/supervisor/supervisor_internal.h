@@ -32,6 +32,7 @@
 #include "supervisor/citus_watch.h"
 #include "supervisor/leader_log.h"
 #include "supervisor/participants.h"
+#include "supervisor/node_list_watch.h"
 #include "supervisor/pgbouncer.h"
 #include "supervisor/postmaster.h"
 #include "supervisor/probe.h"
@@ -97,6 +98,7 @@ typedef struct Supervisor
 	Survey *survey;
 	CitusWatch *citus_watch; /* NULL without Citus */
 	BuiltInDcs *built_in_dcs;
+	NodeListWatch node_list;
 	bool runs_store; /* patroni_store is started unless a separate one runs */
 	Rest *rest;
 

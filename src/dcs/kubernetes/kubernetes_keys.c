@@ -40,6 +40,7 @@ static const Record records[] = {
 	{ "history", "config", { NULL } },
 	{ "initialize", "config", { NULL } },
 	{ "leader_changes", "config", { NULL } },
+	{ "node_list", "config", { NULL } },
 	{ "promotions", "leader", { NULL } },
 	{ "roster", "leader", { NULL } },
 	{ "status", "leader", { "optime", "slots", "retain_slots", "current_site" } },
