@@ -299,24 +299,16 @@ sub restore_by_hand
 	return start_restored_cluster('inspected');
 }
 
-sub new_node
+# The pages pipe into ssh, which the hosts do not have.  $written is the address in the page.
+sub export_and_join
 {
-	my ($host) = @_;
+	my ($host, $written) = @_;
+	my ($export, $join) = fetch('patroni_ctl node export') =~ /^(.*) \| ssh \Q$written\E (.*)$/ or die 'unexpected export command';
 
 	$hosts->boot($host);
 	configure_pgbackrest($host);
-	$hosts->copy(1, fetch('/etc/patroni_bgw/main.*'), $host, '/etc/patroni_bgw');
+	like($hosts->on($host, $join, input => $hosts->on(1, $export =~ s/\Q$written/10.0.0.$host/r)), qr/^Started\./m, "host $host joins");
 	return;
-}
-
-sub forget_host_3
-{
-	$hosts->wait_for('the member key expires', sub {
-		my @names = map { $_->{Member} } members();
-
-		return @names && !grep { $_ eq '10.0.0.3' } @names;
-	});
-	return follow(1, 'patroni_ctl forget');
 }
 
 sub discard_host_3
@@ -326,73 +318,35 @@ sub discard_host_3
 	return $hosts->discard(3);
 }
 
-# Change "members" on all of @nodes, and reload them.
-sub change_members
-{
-	my ($change) = @_;
-
-	$hosts->edit($_, $yaml, $change) for @nodes;
-	follow($_, 'systemctl reload') for @nodes;
-	return;
-}
-
 sub replace_node
 {
 	section('operations', 'Replacing a node');
 	discard_host_3();
-	new_node(3);
-	follow(3, 'patroni_ctl setup', input => "y\n");
+	export_and_join(3, '10.0.0.5');
 	ok(settle(), 'the node is replaced by one with the same address');
 
 	discard_host_3();
-	@nodes = (1, 2);
-	change_members(sub { s/"10\.0\.0\.3"/"10.0.0.5"/ });
-	follow(1, 'patroni_ctl store repair', add => '--force', prints => 'Removed 10.0.0.3:2390');
-	new_node(5);
-	follow(5, 'patroni_ctl setup --force');
-	push @nodes, 5;
-	forget_host_3();
+	follow(1, 'patroni_ctl node replace', add => '--force', prints => 'Removed node "10.0.0.3"');
+	export_and_join(5, '10.0.0.5');
+	@nodes = (1, 2, 5);
 	return ok(settle(), 'the node is replaced by one with another address');
 }
 
-sub add_and_remove_voter
-{
-	section('operations', 'Replacing a node');
-	change_members(sub { s/^  - "10\.0\.0\.5"\n\K/  - "10.0.0.3"\n/m });
-	follow(1, 'patroni_ctl store repair', add => '--force', prints => 'Admitted 10.0.0.3:2390');
-	new_node(3);
-	follow(3, 'patroni_ctl setup --force');
-	push @nodes, 3;
-	ok(settle(), 'a fourth voter is added, at the address that was removed');
-
-	section('operations', 'Removing a node');
-	move_leader_off(3);
-	follow(3, 'systemctl disable --now patroni_supervisor');
-	pop @nodes;
-	change_members(sub { s/^  - "10\.0\.0\.3"\n//m });
-	follow(3, 'systemctl disable --now patroni_store');
-	like(follow(1, 'patroni_ctl store repair', add => '--force'), qr/Removed 10\.0\.0\.3/, 'its vote is removed');
-	forget_host_3();
-	return ok(settle(), 'the node is removed');
-}
-
-sub add_standby
+sub add_and_remove_node
 {
 	section('operations', 'Adding a node');
-	my $line = fetch('- hostssl');
-
-	$hosts->edit($_, $yaml, sub { s/^( +)- .*\{members\}.*\n\K/$1$line/m }) for @nodes;
-	follow(1, 'patroni_ctl reload', add => '--force');
-	new_node(4);
-	my ($name, %settings) = split /^(\w+:)\n/m, fetch('name:');
-
-	$hosts->edit(4, $yaml, sub {
-		for my $key (keys %settings) { s/^$key\n\K/$settings{$key}/m; }
-		$_ .= $name;
-	});
-	follow(4, 'patroni_ctl setup --force');
+	follow(1, 'patroni_ctl node add', prints => 'Added node "10.0.0.4", without a vote in the DCS');
+	export_and_join(4, '10.0.0.4');
 	push @nodes, 4;
-	return ok(settle(), 'a standby without a vote is added');
+	is(fetch('patroni_ctl check'), 'patroni_ctl check', 'the page checks as the quick start does');
+	ok(settle(), 'a fourth node is added');
+
+	section('operations', 'Removing a node');
+	move_leader_off(4);
+	follow(1, 'patroni_ctl node remove', add => '--force', prints => 'Removed node "10.0.0.4"');
+	follow(4, 'systemctl disable');
+	pop @nodes;
+	return ok(settle(), 'the node is removed');
 }
 
 quick_start();
@@ -401,8 +355,7 @@ backups();
 point_in_time_recovery();
 restore_by_hand();
 replace_node();
-add_and_remove_voter();
-add_standby();
+add_and_remove_node();
 is($pages{$_}->left_out, '', "no command of docs/$_.md is left out") for sort keys %pages;
 
 done_testing();
