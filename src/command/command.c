@@ -20,13 +20,13 @@
 const CommandOps ha_command_ops = { .first = COMMAND_ASK };
 
 static const CommandKind kinds[] = {
-	{ "switchover", &switchover_ops, true, HA_COMMAND_SWITCHOVER, NULL },
-	{ "failover", &switchover_ops, true, HA_COMMAND_FAILOVER, NULL },
-	{ "flush_switchover", &switchover_ops, true, HA_COMMAND_FLUSH_SWITCHOVER, NULL },
-	{ "restart", &ha_command_ops, true, HA_COMMAND_RESTART, NULL },
-	{ "flush_restart", &ha_command_ops, true, HA_COMMAND_FLUSH_RESTART, NULL },
-	{ "reload", &ha_command_ops, true, HA_COMMAND_RELOAD, NULL },
-	{ "reinitialize", &ha_command_ops, true, HA_COMMAND_REINITIALIZE, NULL },
+	{ "switchover", &switchover_ops, true, .request = HA_COMMAND_SWITCHOVER },
+	{ "failover", &switchover_ops, true, .request = HA_COMMAND_FAILOVER },
+	{ "flush_switchover", &switchover_ops, true, .request = HA_COMMAND_FLUSH_SWITCHOVER },
+	{ "restart", &ha_command_ops, true, .request = HA_COMMAND_RESTART },
+	{ "flush_restart", &ha_command_ops, true, .request = HA_COMMAND_FLUSH_RESTART },
+	{ "reload", &ha_command_ops, true, .request = HA_COMMAND_RELOAD },
+	{ "reinitialize", &ha_command_ops, true, .request = HA_COMMAND_REINITIALIZE },
 	{ "edit_config", &edit_config_ops, .needs_ha_loop = false },
 	{ "pause", &edit_config_ops, .implied = "{\"patch\": {\"pause\": true}}" },
 	{ "resume", &edit_config_ops, .implied = "{\"patch\": {\"pause\": null}}" },

@@ -72,6 +72,7 @@ typedef struct CommandKind
 	bool needs_ha_loop; /* only the process that runs the HA loop accepts it */
 	HaCommandKind request;
 	const char *implied; /* arguments that the name stands for, as JSON; or NULL */
+	const char *ctl;	 /* instead of ops, arguments for patroni_ctl: see command/ctl_words.h */
 } CommandKind;
 
 struct Command
