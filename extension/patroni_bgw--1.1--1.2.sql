@@ -46,14 +46,253 @@ COMMENT ON COLUMN patroni.lease.refused_no_sync_standby IS 'writes refused becau
 
 -- Views of the cluster --------------------------------------------------------
 
+CREATE OR REPLACE VIEW patroni.member
+(name, role, state, host, port, timeline, lag, tags, pending_restart, api_url, conn_url, version,
+ site, replay_lag, product_version)
+AS SELECT m.value ->> 'name',
+          m.value ->> 'role',
+          m.value ->> 'state',
+          m.value ->> 'host',
+          (m.value ->> 'port')::pg_catalog.int4,
+          (m.value ->> 'timeline')::pg_catalog.int8,
+          CASE pg_catalog.jsonb_typeof(m.value -> 'lag')
+              WHEN 'number' THEN (m.value ->> 'lag')::pg_catalog.int8
+          END,
+          m.value -> 'tags',
+          COALESCE((m.value ->> 'pending_restart')::pg_catalog.bool, false),
+          m.value ->> 'api_url',
+          m.value ->> 'conn_url',
+          m.value ->> 'version',
+          m.value ->> 'site',
+          CASE pg_catalog.jsonb_typeof(m.value -> 'replay_lag')
+              WHEN 'number' THEN (m.value ->> 'replay_lag')::pg_catalog.int8
+          END,
+          m.value ->> 'product_version'
+     FROM pg_catalog.jsonb_array_elements(patroni.snapshot() -> 'cluster' -> 'members') AS m (value);
+COMMENT ON COLUMN patroni.member.version IS 'the Patroni version whose protocol it implements';
+COMMENT ON COLUMN patroni.member.site IS 'its site; null if it has none';
+COMMENT ON COLUMN patroni.member.replay_lag IS 'bytes of the leader''s WAL that it has not replayed; null if that is not known';
+COMMENT ON COLUMN patroni.member.product_version IS 'its version of patroni_bgw; null for Patroni and for older releases';
+
+CREATE VIEW patroni.health
+(verdict, summary, writes, leader, members_expected, members_up, dcs_is_reachable, dcs_spare_votes)
+AS SELECT COALESCE(s.status -> 'health' ->> 'verdict', s.status ->> 'state'),
+          COALESCE(s.status -> 'health' ->> 'summary', s.status ->> 'hint'),
+          s.status -> 'health' ->> 'writes',
+          s.status -> 'health' ->> 'leader',
+          (s.status -> 'health' ->> 'members_expected')::pg_catalog.int4,
+          (s.status -> 'health' ->> 'members_up')::pg_catalog.int4,
+          (s.status -> 'health' -> 'dcs' ->> 'is_reachable')::pg_catalog.bool,
+          (s.status -> 'health' -> 'dcs' ->> 'spare_votes')::pg_catalog.int4
+     FROM patroni.status() AS s (status);
+COMMENT ON VIEW patroni.health IS 'the health of the cluster as this member sees it; patroni.health_reason says why';
+COMMENT ON COLUMN patroni.health.verdict IS 'healthy, degraded or down; standalone on a server without a supervisor';
+COMMENT ON COLUMN patroni.health.summary IS 'one line of text';
+COMMENT ON COLUMN patroni.health.writes IS 'accepted, refused or unknown; read_only in a standby cluster';
+COMMENT ON COLUMN patroni.health.leader IS 'name of the leader; null if none is known';
+COMMENT ON COLUMN patroni.health.members_expected IS 'number of members that should be up';
+COMMENT ON COLUMN patroni.health.members_up IS 'number of members that are up; null without the DCS';
+COMMENT ON COLUMN patroni.health.dcs_is_reachable IS 'whether this member can read the DCS';
+COMMENT ON COLUMN patroni.health.dcs_spare_votes IS 'how many more servers of the DCS may fail; null if that is not known';
+
+CREATE VIEW patroni.health_reason (code, severity, member, message, hint)
+AS SELECT r.value ->> 'code',
+          r.value ->> 'severity',
+          r.value ->> 'member',
+          r.value ->> 'message',
+          r.value ->> 'hint'
+     FROM patroni.status() AS s (status),
+          pg_catalog.jsonb_array_elements((s.status -> 'health' -> 'reasons') || (s.status -> 'health' -> 'notes'))
+          WITH ORDINALITY AS r (value, number)
+    ORDER BY r.number;
+COMMENT ON VIEW patroni.health_reason IS 'the reasons for the verdict in patroni.health, worst first';
+COMMENT ON COLUMN patroni.health_reason.code IS 'name of the reason, for programs';
+COMMENT ON COLUMN patroni.health_reason.severity IS 'down, degraded, or note, which does not lower the verdict';
+COMMENT ON COLUMN patroni.health_reason.member IS 'the member that it concerns; null for the whole cluster';
+COMMENT ON COLUMN patroni.health_reason.message IS 'what is wrong';
+COMMENT ON COLUMN patroni.health_reason.hint IS 'what to do about it';
+
+CREATE VIEW patroni.dcs_member (name, state)
+AS SELECT d.value ->> 'name',
+          d.value ->> 'state'
+     FROM pg_catalog.jsonb_array_elements(patroni.status() -> 'health' -> 'dcs' -> 'servers') AS d (value);
+COMMENT ON VIEW patroni.dcs_member IS 'the servers of the DCS; empty if they cannot be checked from here';
+COMMENT ON COLUMN patroni.dcs_member.name IS 'host and port';
+COMMENT ON COLUMN patroni.dcs_member.state IS 'leader, follower, learner, up (its role is not known), no_leader (it belongs to no majority) or down';
+
+CREATE VIEW patroni.scheduled_action (action, scheduled_at, member, options)
+AS SELECT a.action, a.scheduled_at::pg_catalog.timestamptz, a.member, a.options
+     FROM patroni.snapshot() AS s (snapshot),
+          LATERAL (SELECT 'switchover',
+                          s.snapshot -> 'cluster' -> 'scheduled_switchover' ->> 'at',
+                          s.snapshot -> 'cluster' -> 'scheduled_switchover' ->> 'from',
+                          pg_catalog.jsonb_strip_nulls(pg_catalog.jsonb_build_object(
+                              'candidate', s.snapshot -> 'cluster' -> 'failover' -> 'member',
+                              'site', s.snapshot -> 'cluster' -> 'failover' -> 'site'))
+                    UNION ALL
+                   SELECT 'restart',
+                          m.value -> 'scheduled_restart' ->> 'schedule',
+                          m.value ->> 'name',
+                          (m.value -> 'scheduled_restart') - '{schedule,postmaster_start_time}'::pg_catalog._text
+                     FROM pg_catalog.jsonb_array_elements(s.snapshot -> 'cluster' -> 'members') AS m (value))
+          AS a (action, scheduled_at, member, options)
+    WHERE a.scheduled_at IS NOT NULL
+    ORDER BY 2, 3;
+COMMENT ON VIEW patroni.scheduled_action IS 'the scheduled switchover and restarts, earliest first';
+COMMENT ON COLUMN patroni.scheduled_action.action IS 'switchover or restart';
+COMMENT ON COLUMN patroni.scheduled_action.scheduled_at IS 'when it is due';
+COMMENT ON COLUMN patroni.scheduled_action.member IS 'the member to restart, or the leader that is to step down';
+COMMENT ON COLUMN patroni.scheduled_action.options IS 'the candidate or site of a switchover; the conditions and timeout of a restart';
+
+CREATE FUNCTION patroni.settings(OUT name pg_catalog.text,
+                                 OUT setting pg_catalog.text,
+                                 OUT source pg_catalog.text)
+RETURNS SETOF pg_catalog.record
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL RESTRICTED SECURITY INVOKER NOT LEAKPROOF COST 100 ROWS 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.settings IS
+'the rows of the view patroni.setting';
+REVOKE ALL ON FUNCTION patroni.settings FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION patroni.settings TO pg_monitor;
+
+CREATE VIEW patroni.setting (name, setting, source)
+AS SELECT s.name, s.setting, s.source FROM patroni.settings() AS s;
+COMMENT ON VIEW patroni.setting IS 'the settings in force on this member, without secrets';
+COMMENT ON COLUMN patroni.setting.name IS 'path of the setting, joined by dots';
+COMMENT ON COLUMN patroni.setting.setting IS 'its value; a list is JSON, and *** stands for a secret';
+COMMENT ON COLUMN patroni.setting.source IS 'file, line and column; an environment variable; dynamic configuration; or default';
+
+CREATE FUNCTION patroni.leader_changes(OUT "time" pg_catalog.timestamptz,
+                                       OUT "from" pg_catalog.text,
+                                       OUT "to" pg_catalog.text,
+                                       OUT cause pg_catalog.text,
+                                       OUT without_writes_ms pg_catalog.int8,
+                                       OUT is_measured pg_catalog.bool)
+RETURNS SETOF pg_catalog.record
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL RESTRICTED SECURITY INVOKER NOT LEAKPROOF COST 100 ROWS 32
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.leader_changes IS
+'the rows of the view patroni.leader_change';
+REVOKE ALL ON FUNCTION patroni.leader_changes FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION patroni.leader_changes TO pg_monitor;
+
+CREATE VIEW patroni.leader_change (changed_at, old_leader, new_leader, cause, duration, is_measured)
+AS SELECT c."time", c."from", c."to", c.cause,
+          pg_catalog.make_interval(secs => c.without_writes_ms::pg_catalog.float8 / 1000),
+          c.is_measured
+     FROM patroni.leader_changes() AS c;
+COMMENT ON VIEW patroni.leader_change IS 'the last 32 changes of the leader, oldest first';
+COMMENT ON COLUMN patroni.leader_change.changed_at IS 'when the new leader took over';
+COMMENT ON COLUMN patroni.leader_change.old_leader IS 'null if that is not known';
+COMMENT ON COLUMN patroni.leader_change.new_leader IS 'the member that took over';
+COMMENT ON COLUMN patroni.leader_change.cause IS 'switchover, manual_failover, lease_expired, primary_stopped, primary_stalled or dcs_outage; null if that is not known';
+COMMENT ON COLUMN patroni.leader_change.duration IS 'how long the cluster accepted no writes; null if that is not known';
+COMMENT ON COLUMN patroni.leader_change.is_measured IS 'whether duration is counted from the last commit of the old leader, and not estimated';
+
+CREATE FUNCTION patroni.check(timeout pg_catalog.interval DEFAULT '2min',
+                              OUT status pg_catalog.text,
+                              OUT member pg_catalog.text,
+                              OUT message pg_catalog.text,
+                              OUT hint pg_catalog.text)
+RETURNS SETOF pg_catalog.record
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL RESTRICTED SECURITY INVOKER NOT LEAKPROOF COST 100 ROWS 10
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.check IS
+'what would make a failover fail, each with the command that fixes it; changes nothing';
+REVOKE ALL ON FUNCTION patroni.check FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION patroni.check TO pg_monitor;
+
+REVOKE ALL ON patroni.health, patroni.health_reason, patroni.dcs_member, patroni.scheduled_action,
+              patroni.setting, patroni.leader_change FROM PUBLIC;
+GRANT SELECT ON patroni.health, patroni.health_reason, patroni.dcs_member, patroni.scheduled_action,
+                patroni.setting, patroni.leader_change TO pg_monitor;
+
 -- Commands --------------------------------------------------------------------
+
+CREATE FUNCTION patroni.switchover_to_site(site pg_catalog.text,
+                                           scheduled_at pg_catalog.timestamptz DEFAULT NULL,
+                                           wait pg_catalog.bool DEFAULT true,
+                                           timeout pg_catalog.interval DEFAULT '60s',
+                                           reason pg_catalog.text DEFAULT NULL)
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.switchover_to_site IS
+'switch over to the best member of a site, now or at a given time';
+REVOKE ALL ON FUNCTION patroni.switchover_to_site FROM PUBLIC;
 
 CREATE FUNCTION patroni.flush_switchover()
 RETURNS pg_catalog.text
 LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
 AS 'MODULE_PATHNAME', 'patroni_command';
-COMMENT ON FUNCTION patroni.flush_switchover IS 'cancel the scheduled switchover';
+COMMENT ON FUNCTION patroni.flush_switchover IS
+'cancel the scheduled switchover';
 REVOKE ALL ON FUNCTION patroni.flush_switchover FROM PUBLIC;
+
+CREATE FUNCTION patroni.schedule_restart(scheduled_at pg_catalog.timestamptz,
+                                         member pg_catalog.text DEFAULT NULL,
+                                         pending pg_catalog.bool DEFAULT false,
+                                         postgres_version pg_catalog.text DEFAULT NULL,
+                                         start_timeout pg_catalog.interval DEFAULT NULL)
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.schedule_restart IS
+'restart PostgreSQL on a member, by default this one, at a given time; replaces the member''s scheduled restart';
+REVOKE ALL ON FUNCTION patroni.schedule_restart FROM PUBLIC;
+
+CREATE FUNCTION patroni.flush_restart(member pg_catalog.text DEFAULT NULL)
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.flush_restart IS
+'cancel the scheduled restart of a member, by default this one';
+REVOKE ALL ON FUNCTION patroni.flush_restart FROM PUBLIC;
+
+CREATE FUNCTION patroni.replace_config(config pg_catalog.jsonb)
+RETURNS pg_catalog.jsonb
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.replace_config IS
+'replace the whole dynamic configuration of the cluster';
+REVOKE ALL ON FUNCTION patroni.replace_config FROM PUBLIC;
+
+CREATE FUNCTION patroni.demote_cluster(host pg_catalog.text DEFAULT NULL,
+                                       port pg_catalog.int4 DEFAULT NULL,
+                                       restore_command pg_catalog.text DEFAULT NULL,
+                                       primary_slot_name pg_catalog.text DEFAULT NULL,
+                                       skip_stream_check pg_catalog.bool DEFAULT false,
+                                       timeout pg_catalog.interval DEFAULT '10min')
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.demote_cluster IS
+'make this cluster a standby cluster of another site';
+REVOKE ALL ON FUNCTION patroni.demote_cluster FROM PUBLIC;
+
+CREATE FUNCTION patroni.promote_cluster(timeout pg_catalog.interval DEFAULT '10min')
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.promote_cluster IS
+'make this standby cluster accept writes; WAL that it has not received is lost';
+REVOKE ALL ON FUNCTION patroni.promote_cluster FROM PUBLIC;
+
+CREATE FUNCTION patroni.forget(member pg_catalog.text)
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.forget IS
+'remove a dead member from the list of expected members';
+REVOKE ALL ON FUNCTION patroni.forget FROM PUBLIC;
+
+CREATE FUNCTION patroni.repair_dcs(timeout pg_catalog.interval DEFAULT '5min')
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.repair_dcs IS
+'remove servers of the built-in DCS that are no longer configured, and free space in it';
+REVOKE ALL ON FUNCTION patroni.repair_dcs FROM PUBLIC;
 
 -- Standalone servers ----------------------------------------------------------
 --

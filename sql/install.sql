@@ -26,7 +26,7 @@ SELECT extname, extversion, extrelocatable, extnamespace::regnamespace
 -- commands that the planner may skip or run in a parallel worker: none
 SELECT p.oid::regprocedure AS function
   FROM pg_proc p
- WHERE p.prosrc = 'patroni_command' AND (p.provolatile <> 'v' OR p.proparallel <> 'u');
+ WHERE p.prosrc = 'patroni_command' AND (p.provolatile <> 'v' OR p.proparallel = 's');
 
 -- functions that depend on the caller's search_path or have the owner's privileges: none
 SELECT p.oid::regprocedure AS function

@@ -148,7 +148,8 @@ give_command(const char *kind, const char *arguments)
 {
 	CommandSlot *slot = NULL;
 	char		reference[LONG_TEXT_REFERENCE_SIZE] = "";
-	int			limit = strcmp(kind, "edit_config") == 0 ? COMMAND_PATCH_MAX : COMMAND_ARGUMENTS_MAX;
+	int			limit = strcmp(kind, "edit_config") == 0 || strcmp(kind, "replace_config") == 0 ?
+		COMMAND_PATCH_MAX : COMMAND_ARGUMENTS_MAX;
 
 	if (strlen(kind) >= COMMAND_KIND_MAX || strlen(arguments) >= (size_t) limit)
 		ereport(ERROR,

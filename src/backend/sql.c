@@ -493,7 +493,10 @@ run_command(const char *kind, StringInfo json, int64 timeout_ms)
 	if (json_member_is_true(answer, "ok"))
 	{
 		char	   *result = json_member(answer, "result");
+		char	   *warning = json_member(answer, "warning");
 
+		if (warning != NULL)
+			ereport(WARNING, (errmsg("%s", warning)));
 		return result != NULL ? result : message;
 	}
 	detail = json_member(answer, "detail");

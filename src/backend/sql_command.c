@@ -5,6 +5,7 @@
  *
  * The declaration in the extension script says everything: the function's name is the
  * name of a row in command/command.c, and its named arguments are the command's.
+ * An argument without a default must not be null or empty.
  * Privileges are therefore granted for each command, and a new command needs no new
  * symbol in this library, which only a restart of the server replaces.
  *-------------------------------------------------------------------------
@@ -57,15 +58,21 @@ add_arguments(StringInfo json, FunctionCallInfo fcinfo)
 	Oid *types;
 	char **names;
 	char *modes;
+	int n_required;
 
 	if (!HeapTupleIsValid(function))
 		elog(ERROR, "cache lookup failed for function %u", fcinfo->flinfo->fn_oid);
 	(void) get_func_arg_info(function, &types, &names, &modes);
+	n_required = PG_NARGS() - ((Form_pg_proc) GETSTRUCT(function))->pronargdefaults;
 	ReleaseSysCache(function);
 	for (int i = 0; i < PG_NARGS(); i++)
 	{
 		if (names == NULL || (modes != NULL && modes[i] != PROARGMODE_IN))
 			elog(ERROR, "the arguments of a command must have names and precede its columns");
+		if (i < n_required && (PG_ARGISNULL(i) || (types[i] == TEXTOID &&
+												   VARSIZE_ANY_EXHDR(PG_GETARG_TEXT_PP(i)) == 0)))
+			ereport(ERROR, (errcode(ERRCODE_INVALID_PARAMETER_VALUE),
+							errmsg("\"%s\" must be given", names[i])));
 		if (types[i] == INTERVALOID && strcmp(names[i], "timeout") == 0)
 			timeout_ms = timeout_argument(fcinfo, i);
 		else if (types[i] == TEXTOID)

@@ -103,6 +103,7 @@ typedef struct Member
 	MemberState state;
 	MemberRole	role;
 	char		agent_version[CLUSTER_VERSION_MAX];	/* "version" */
+	char		product_version[CLUSTER_VERSION_MAX];	/* ours: of patroni_bgw; "" = not published */
 	char		node_id[CLUSTER_NODE_ID_MAX];	/* ours: which node wrote it, whatever its name; "" = not said */
 	char		data_id[CLUSTER_DATA_ID_MAX];	/* ours: of its directory, see sync_data.c; "" = not said */
 	char		replication_state[32];			/* "streaming", "in archive recovery", "" */

@@ -157,6 +157,7 @@ read_fields(Member *member, json_t *object)
 	cluster_json_get_text(object, "unready", member->unready, sizeof(member->unready));
 	member->is_cut_off = cluster_json_truth(json_object_get(object, "cut_off"));
 	member->misses_leader = cluster_json_truth(json_object_get(object, "misses_leader"));
+	cluster_json_get_text(object, "product_version", member->product_version, sizeof(member->product_version));
 	member->respects_renewal = cluster_json_truth(json_object_get(object, "respects_renewal"));
 	read_tags(&member->tags, tags);
 	if (member->conn_url[0] == '\0')
@@ -243,6 +244,7 @@ member_to_text(const Member *member)
 	PUT(member->unready[0] != '\0', "unready", cluster_json_text(member->unready));
 	PUT(member->is_cut_off, "cut_off", json_true());
 	PUT(member->misses_leader, "misses_leader", json_true());
+	PUT(member->product_version[0] != '\0', "product_version", cluster_json_text(member->product_version));
 	PUT(member->respects_renewal, "respects_renewal", json_true());
 	PUT(member->node_id[0] != '\0', "node_id", cluster_json_text(member->node_id));
 	PUT(member->data_id[0] != '\0', "data_id", cluster_json_text(member->data_id));

@@ -527,6 +527,7 @@ put_member_details(json_t *object, const Member *member)
 {
 	return cluster_json_put(object, "conn_url", cluster_json_text_or_null(member->conn_url)) &&
 		cluster_json_put(object, "version", cluster_json_text_or_null(member->agent_version)) &&
+		cluster_json_put(object, "product_version", cluster_json_text_or_null(member->product_version)) &&
 		cluster_json_put(object, "xlog_location", member->xlog_location == 0 ? json_null() :
 						 cluster_json_lsn(member->xlog_location)) &&
 		cluster_json_put(object, "member_role", json_string(member_role_name(member->role))) &&

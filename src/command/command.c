@@ -21,19 +21,35 @@ const CommandOps ha_command_ops = { .first = COMMAND_ASK };
 
 static const CommandKind kinds[] = {
 	{ "switchover", &switchover_ops, true, .request = HA_COMMAND_SWITCHOVER },
+	{ "switchover_to_site", &switchover_ops, true, .request = HA_COMMAND_SWITCHOVER },
 	{ "failover", &switchover_ops, true, .request = HA_COMMAND_FAILOVER },
 	{ "flush_switchover", &switchover_ops, true, .request = HA_COMMAND_FLUSH_SWITCHOVER },
 	{ "restart", &ha_command_ops, true, .request = HA_COMMAND_RESTART },
-	{ "flush_restart", &ha_command_ops, true, .request = HA_COMMAND_FLUSH_RESTART },
+	{ "flush_restart", &ha_command_ops, true, .request = HA_COMMAND_FLUSH_RESTART,
+	  .ctl = "flush --force -- {scope} {member|self} restart" },
+	{ "schedule_restart", .ctl = "restart --force --scheduled={scheduled_at} --pending{pending} "
+								 "--pg-version={postgres_version} --timeout={start_timeout_ms}ms "
+								 "-- {scope} {member|self}" },
 	{ "reload", &ha_command_ops, true, .request = HA_COMMAND_RELOAD },
 	{ "reinitialize", &ha_command_ops, true, .request = HA_COMMAND_REINITIALIZE },
 	{ "edit_config", &edit_config_ops, .needs_ha_loop = false },
+	{ "replace_config", &edit_config_ops, .implied = "{\"replace\": true}" },
 	{ "pause", &edit_config_ops, .implied = "{\"patch\": {\"pause\": true}}" },
 	{ "resume", &edit_config_ops, .implied = "{\"patch\": {\"pause\": null}}" },
 	{ "rolling_restart", &rolling_begin_ops, .implied = "{\"operation\": \"restart\"}" },
 	{ "cancel_rolling_restart", &rolling_cancel_ops, .needs_ha_loop = false },
 	{ "stop_cluster", &rolling_begin_ops, .implied = "{\"operation\": \"stop\"}" },
 	{ "start_cluster", &rolling_begin_ops, .implied = "{\"operation\": \"start\"}" },
+	{ "demote_cluster",
+	  .ctl = "demote-cluster --force --host={host} --port={port} "
+			 "--restore-command={restore_command} --primary-slot-name={primary_slot_name} "
+			 "--skip-stream-check{skip_stream_check}" },
+	{ "promote_cluster", .ctl = "promote-cluster --force" },
+	{ "forget", .ctl = "forget -- {scope} {member}" },
+	{ "repair_dcs", .ctl = "store repair --force" },
+	{ "check", .ctl = "check --format=json" },
+	{ "settings", .ops = NULL },
+	{ "leader_changes", .ops = NULL },
 	{ .name = NULL },
 };
 
@@ -119,7 +135,7 @@ command_from_json(Command *command, const char *name, const json_t *arguments, E
 
 	if (!json_is_object(arguments))
 		return error_set(error, "the arguments of the command are not a JSON object");
-	if (kind == NULL)
+	if (kind == NULL || kind->ops == NULL)
 		return error_set(error, "unknown command \"%s\"", name);
 	*command = (Command){ .ops = kind->ops, .request.kind = kind->request };
 	if (!read_request(&command->request, arguments, error))

@@ -68,11 +68,11 @@ typedef struct CommandOps
 typedef struct CommandKind
 {
 	const char *name;
-	const CommandOps *ops;
+	const CommandOps *ops; /* NULL: only supervisor/sql_commands.c executes it */
 	bool needs_ha_loop; /* only the process that runs the HA loop accepts it */
 	HaCommandKind request;
 	const char *implied; /* arguments that the name stands for, as JSON; or NULL */
-	const char *ctl;	 /* instead of ops, arguments for patroni_ctl: see command/ctl_words.h */
+	const char *ctl;	 /* SQL runs patroni_ctl with this template (ctl_words.h); or NULL */
 } CommandKind;
 
 struct Command

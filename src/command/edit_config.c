@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * edit_config.c
- *      Changes the dynamic configuration: pause, resume, edit_config, PATCH and
- *      PUT /config.
+ *      Changes the dynamic configuration: pause, resume, edit_config, replace_config,
+ *      PATCH and PUT /config.
  *
  * The argument "patch" is applied to the configuration in the DCS, and the result
  * is validated and written by compare-and-swap.  After a conflict this is repeated
@@ -10,6 +10,7 @@
  *
  * REST adds the argument "replace", which says whether the patch is a whole
  * configuration.  With it, pausing a paused cluster is no error, as in Patroni.
+ * replace_config implies "replace", and calls the argument "config".
  *-------------------------------------------------------------------------
  */
 #include "command/command.h"
@@ -37,7 +38,9 @@ refuse(Answer *answer, AnswerOutcome outcome, const char *message, const char *d
 static const json_t *
 patch_of(const Command *command)
 {
-	return json_object_get(command->arguments, "patch");
+	const json_t *whole = json_object_get(command->arguments, "config");
+
+	return whole != NULL ? whole : json_object_get(command->arguments, "patch");
 }
 
 static bool
@@ -128,7 +131,10 @@ check(Command *command, const CommandNode *node, Answer *answer)
 	Error error;
 
 	if (!json_is_object(patch))
-		return refuse(answer, ANSWER_INVALID, "argument \"patch\" is not a JSON object", NULL);
+		return refuse(answer, ANSWER_INVALID,
+					  json_is_true(replace) ? "argument \"config\" is not a JSON object"
+											: "argument \"patch\" is not a JSON object",
+					  NULL);
 	if (view == NULL || !view->is_loaded)
 		return refuse(answer, ANSWER_WRONG_STATE, "waiting for the first response from the DCS",
 					  NULL);

@@ -91,7 +91,7 @@ static const struct
 						"The candidate is already the leader.", "" },
 	[IS_REQUESTED] = { 503, "another switchover or failover is already requested",
 					   ANSWER_WRONG_STATE, "Another switchover or failover is already requested.",
-					   "patroni_ctl flush CLUSTER switchover cancels a scheduled one." },
+					   "SELECT patroni.flush_switchover() cancels a scheduled one." },
 	[IS_ASYNCHRONOUS] = { 412, "candidate name does not match with sync_standby",
 						  ANSWER_WRONG_STATE, NULL, HINT_EXPLAIN },
 	[IS_ABSENT] = { 412, "candidate does not exists", ANSWER_NOT_FOUND, NULL,

@@ -29,6 +29,19 @@ read_arguments(Move *move, const HaCommand *arguments)
 		timestamp_to_text(arguments->scheduled_at_ms, request->scheduled_at);
 }
 
+/* The argument of switchover_to_site.  False: no member can have this site. */
+static bool
+read_site(FailoverRequest *request, const json_t *arguments, Answer *answer)
+{
+	const char *site = json_string_value(json_object_get(arguments, "site"));
+
+	if (site == NULL ||
+		snprintf(request->site, sizeof(request->site), "%s", site) < (int) sizeof(request->site))
+		return true;
+	answer_set(answer, ANSWER_INVALID, "argument \"site\" is too long", NULL, NULL);
+	return false;
+}
+
 /* A failover to a member that the sync key does not name may lose commits. */
 static void
 warn_of_loss(Move *move, const CommandNode *node)
@@ -75,6 +88,8 @@ check(Command *command, const CommandNode *node, Answer *answer)
 
 	if (!move->is_patronis)
 		read_arguments(move, &command->request);
+	if (!read_site(&move->request, command->arguments, answer))
+		return COMMAND_END;
 	if (!move_check(move, node->settings, node->is_dcs_reachable ? node->view : NULL, node->wall_ms,
 					answer))
 		return COMMAND_END;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * print.c
- *      The settings in force as YAML, each with the place that it comes from.
+ *      The settings in force as YAML or as rows, each with the place that it comes from.
  *
  * Invariant: no secret is printed.  Values of keys that hold one are "***", and
  * every other text passes through the caller's redacting function.
@@ -9,6 +9,7 @@
  */
 #include "config/config_internal.h"
 #include "cluster/ascii.h"
+#include "cluster/fields.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -244,15 +245,12 @@ print_map(const Print *print, const json_t *map, const char *path, int depth)
 }
 
 /*
- * Print the settings; see settings.h.  What is only read when a cluster is made
- * (bootstrap) is left out.
+ * The settings in force without secrets, as a new document.  What is only read when a
+ * cluster is made (bootstrap) is left out.
  */
-void
-settings_print(const Settings *settings, const SettingsPrint *what, FILE *out)
+static json_t *
+shown_document(const Print *print, const Settings *settings)
 {
-	static const char *const first[] = { "name", "scope", "namespace" };
-	json_t *dynamic = json_loads(what->dynamic_json, 0, NULL);
-	Print print = { what, dynamic, out };
 	json_t *document = json_deep_copy(settings->document);
 	json_t *shown;
 
@@ -260,7 +258,20 @@ settings_print(const Settings *settings, const SettingsPrint *what, FILE *out)
 	json_object_del(document, "bootstrap");
 	if (!settings->is_standby_cluster)
 		json_object_del(document, "standby_cluster");
-	shown = without_secrets(&print, "", document);
+	shown = without_secrets(print, "", document);
+	json_decref(document);
+	return shown;
+}
+
+/* Print the settings; see settings.h. */
+void
+settings_print(const Settings *settings, const SettingsPrint *what, FILE *out)
+{
+	static const char *const first[] = { "name", "scope", "namespace" };
+	json_t *dynamic = json_loads(what->dynamic_json, 0, NULL);
+	Print print = { what, dynamic, out };
+	json_t *shown = shown_document(&print, settings);
+
 	for (size_t i = 0; i < sizeof(first) / sizeof(first[0]); i++)
 	{
 		if (json_object_get(shown, first[i]) != NULL)
@@ -269,6 +280,52 @@ settings_print(const Settings *settings, const SettingsPrint *what, FILE *out)
 	}
 	print_map(&print, shown, "", 0);
 	json_decref(shown);
-	json_decref(document);
 	json_decref(dynamic);
+}
+
+/* --- rows --- */
+
+static void
+add_rows(const Print *print, const json_t *map, const char *path, json_t *rows)
+{
+	const char *key;
+	json_t *value;
+
+	json_object_foreach((json_t *) map, key, value)
+	{
+		char below[CONFIG_PATH_MAX];
+		char source[SETTINGS_PATH_MAX + 64];
+
+		snprintf(below, sizeof(below), "%s", path);
+		if (!path_append(below, sizeof(below), key))
+			continue;
+		if (json_object_size(value) > 0)
+		{
+			add_rows(print, value, below, rows);
+			continue;
+		}
+		source_of(print, below, source, sizeof(source));
+		for (char *separator = below; (separator = strchr(separator, CONFIG_SEP)) != NULL;)
+			*separator = '.';
+		json_array_append_new(rows, json_pack("{s:s, s:O, s:o}", "name", below, "setting", value,
+											  "source", cluster_json_text(source)));
+	}
+}
+
+/*
+ * What settings_print() prints, as a new JSON array of objects with "name" (the path,
+ * joined by dots), "setting" and "source".  NULL when out of memory.
+ */
+json_t *
+settings_to_rows(const Settings *settings, const SettingsPrint *what)
+{
+	json_t *dynamic = json_loads(what->dynamic_json, 0, NULL);
+	Print print = { what, dynamic, NULL };
+	json_t *shown = shown_document(&print, settings);
+	json_t *rows = json_array();
+
+	add_rows(&print, shown, "", rows);
+	json_decref(shown);
+	json_decref(dynamic);
+	return rows;
 }

@@ -297,6 +297,7 @@ typedef struct SettingsPrint
 
 /* As YAML, with the place that each value comes from, and without secrets. */
 extern void settings_print(const Settings *settings, const SettingsPrint *what, FILE *out);
+extern json_t *settings_to_rows(const Settings *settings, const SettingsPrint *what);
 
 /* Scope, namespace and store only, for the command line. */
 extern bool settings_for_client(Settings *settings, const LocalConfig *local,

@@ -23,6 +23,7 @@ typedef struct Check
 	json_t *overview;		 /* of that member; NULL: it has given none */
 	json_t *alike;			 /* what all should have alike: by its name, who had it first and how */
 	json_t *remarks;		 /* by text: its remedy and the members that it applies to */
+	json_t *rows;			 /* the findings, for a format other than pretty; else NULL */
 	int n_problems;
 } Check;
 

@@ -10,32 +10,59 @@
 #include "ctl/check.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
+#include "cluster/fields.h"
 #include "cluster/text.h"
 #include "ctl/cluster_health.h"
 
 #define ANSWER_MS		10000
 #define CLOCKS_APART_MS 5000
 
+static void
+add_row(Check *check, const char *status, const char *member, const char *message, const char *hint)
+{
+	json_array_append_new(check->rows,
+						  json_pack("[s, o, o, o]", status, cluster_json_text_or_null(member),
+									cluster_json_text(message), cluster_json_text_or_null(hint)));
+}
+
+/* "member" is NULL or empty for a problem of the cluster; "subject" begins its line. */
+static void
+report_problem(Check *check, const char *subject, const char *member, const char *message,
+			   const char *hint)
+{
+	check->n_problems++;
+	if (check->rows != NULL)
+		add_row(check, "problem", member, message, hint);
+	else
+		printf("%s: %s\n    %s\n", subject, message, hint);
+}
+
 /* One problem, and what to do about it; there "$" stands for cluster and member. */
 void
 check_found(Check *check, const char *remedy, const char *format, ...)
 {
-	const char *name = check->member != NULL ? check->member->known.name : check->ctl->scope;
-	size_t before = strcspn(remedy, "$");
+	const char *member = check->member != NULL ? check->member->known.name : NULL;
+	const char *name = member != NULL ? member : check->ctl->scope;
+	int before = (int) strcspn(remedy, "$");
+	char *message = NULL;
+	char *hint = NULL;
 	va_list args;
 
-	check->n_problems++;
-	printf("%s: ", name);
 	va_start(args, format);
-	vprintf(format, args);
+	if (vasprintf(&message, format, args) < 0)
+		message = NULL;
 	va_end(args);
-	printf("\n    %.*s", (int) before, remedy);
-	if (remedy[before] == '$')
-		printf("%s %s%s", check->ctl->scope, name, remedy + before + 1);
-	putchar('\n');
+	if (remedy[before] == '$' && asprintf(&hint, "%.*s%s %s%s", before, remedy, check->ctl->scope,
+										  name, remedy + before + 1) < 0)
+		hint = NULL;
+	report_problem(check, name, member, message != NULL ? message : "out of memory",
+				   hint != NULL ? hint : remedy);
+	free(message);
+	free(hint);
 }
 
 /*
@@ -72,6 +99,33 @@ print_remarks(const Check *check)
 		}
 		printf("%s\n    %s\n", json_array_size(names) > 0 ? ")" : "", text_of(remark, "remedy"));
 	}
+}
+
+/* Add a row for each member that a remark applies to, and print all rows. */
+static void
+print_rows(Check *check, int n_members)
+{
+	json_t *columns = json_pack("[s, s, s, s]", "status", "member", "message", "hint");
+	const char *text;
+	const json_t *remark;
+	char summary[80];
+
+	snprintf(summary, sizeof(summary), "no problem was found; members checked: %d", n_members);
+	if (check->n_problems == 0)
+		add_row(check, "ok", NULL, summary, NULL);
+	json_object_foreach(check->remarks, text, remark)
+	{
+		const json_t *names = json_object_get(remark, "members");
+		const char *warning = text_after(text, "Warning: ");
+		const char *message = warning != NULL ? warning : text_after(text, "Note: ");
+
+		for (size_t i = 0; i == 0 || i < json_array_size(names); i++)
+			add_row(check, warning != NULL ? "warning" : "note",
+					json_string_value(json_array_get(names, i)), message != NULL ? message : text,
+					text_of(remark, "remedy"));
+	}
+	ctl_print_rows(check->ctl->values[OPTION_FORMAT], NULL, columns, NULL, check->rows, "\t");
+	json_decref(columns);
 }
 
 /* It is one if a member before this one had another value. */
@@ -113,12 +167,12 @@ check_health(Check *check, const json_t *health)
 	const json_t *reason;
 	size_t i;
 
-	printf(" Health: %s (%s)\n", text_of(health, "verdict"), text_of(health, "summary"));
+	if (check->rows == NULL)
+		printf(" Health: %s (%s)\n", text_of(health, "verdict"), text_of(health, "summary"));
 	json_array_foreach(json_object_get(health, "reasons"), i, reason)
 	{
-		check->n_problems++;
-		printf("%s: %s\n    %s\n", check->ctl->scope, text_of(reason, "message"),
-			   text_of(reason, "hint"));
+		report_problem(check, check->ctl->scope, text_of(reason, "member"),
+					   text_of(reason, "message"), text_of(reason, "hint"));
 	}
 	json_array_foreach(json_object_get(health, "notes"), i, reason)
 	{
@@ -345,7 +399,9 @@ command_check(Ctl *ctl)
 	bool is_unreadable;
 	CtlCluster *cluster = cluster_read(ctl, ctl->scope, &is_unreadable);
 	Check check = { .ctl = ctl, .group = cluster != NULL ? &cluster->groups[0] : NULL };
+	const char *format = ctl->values[OPTION_FORMAT];
 	json_t *health = NULL;
+	int n_members = 0;
 
 	if (cluster != NULL && (health = cluster_health(ctl, cluster)) == NULL)
 		ctl_fail("out of memory");
@@ -358,17 +414,23 @@ command_check(Ctl *ctl)
 	}
 	check.alike = json_object();
 	check.remarks = json_object();
+	if (format != NULL && strcmp(format, "pretty") != 0)
+		check.rows = json_array();
 	check_health(&check, health);
 	check_awaited_nodes(&check, health);
 	if (cluster != NULL)
 	{
-		int n_members;
-
 		check_cluster(&check);
 		n_members = check_members(&check, cluster);
+	}
+	if (check.rows != NULL)
+		print_rows(&check, n_members);
+	else if (cluster != NULL)
+	{
 		print_remarks(&check);
 		printf("Members: %d, problems: %d\n", n_members, check.n_problems);
 	}
+	json_decref(check.rows);
 	json_decref(check.alike);
 	json_decref(check.remarks);
 	json_decref(health);

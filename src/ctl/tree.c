@@ -260,7 +260,8 @@ static const CtlOption node_options[] = {
 	HELP,
 	END,
 };
-static const CtlOption check_options[] = { HELP, END };
+static const CtlOption check_options[] = { FORMAT("pretty"), HELP, END };
+static const CtlOption no_options[] = { HELP, END };
 static const char *const yes_no[] = { "yes", "no", NULL };
 static const CtlOption setup_options[] = {
 	{ OPTION_SCOPE, "--scope", "TEXT", "Name of the cluster", NULL, false },
@@ -348,7 +349,7 @@ const CtlCommand ctl_commands[] = {
 	  "Renew the certificate of this node.\nRun it as root on each node of a cluster from \"setup "
 	  "--secure\". It creates a new key, signs it with the cluster's CA and reloads the member. No "
 	  "connection is interrupted.",
-	  "", 0, 0, false, false, check_options, command_renew_certificate },
+	  "", 0, 0, false, false, no_options, command_renew_certificate },
 	{ "restart", "Restart cluster member", CLUSTER_MEMBERS, 1, -1, true, false, restart_options,
 	  command_restart },
 	{ "resume", "Resume auto failover", CLUSTER, 0, 1, true, true, resume_options, command_resume },

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/version.h"
 #include "cluster/history_list.h"
 #include "ha/internal.h"
 
@@ -32,6 +33,7 @@ ha_describe_self(HaNode *node, Member *member)
 	ha_name_copy(member->agent_version, sizeof(member->agent_version), settings->agent_version);
 	ha_name_copy(member->node_id, sizeof(member->node_id), settings->node_id);
 	ha_name_copy(member->data_id, sizeof(member->data_id), postgres->data_id);
+	ha_name_copy(member->product_version, sizeof(member->product_version), PATRONI_BGW_VERSION);
 	member->respects_renewal = true;
 	member->state = node->report.state;
 	member->role = node->report.role;
@@ -96,6 +98,7 @@ compare_members(const Member *then, const Member *now)
 		strcmp(then->conn_url, now->conn_url) != 0 ||
 		strcmp(then->api_url, now->api_url) != 0 ||
 		strcmp(then->agent_version, now->agent_version) != 0 ||
+		(then->product_version[0] != '\0' && strcmp(then->product_version, now->product_version) != 0) ||
 		strcmp(then->node_id, now->node_id) != 0 || strcmp(then->data_id, now->data_id) != 0 ||
 		!json_text_equal(then->tags_json ? then->tags_json : "{}",
 						 now->tags_json ? now->tags_json : "{}"))

@@ -18,6 +18,7 @@
  *    command {id, kind, arguments}   a SQL command that the supervisor must do: "reload"
  *    result  {id, ok, text, detail, sqlstate, lsn}   the engine's answer to "command" or
  *                                    "failsafe"
+ *    sql_command {id, kind, arguments}   for supervisor/sql_commands.c
  *
  *  supervisor -> worker
  *    config  {local: {...}}          local configuration, after hello and on each reload
@@ -28,6 +29,7 @@
  *    snapshot {}                     what does the engine think?
  *    failsafe {id, name, member, ttl_ms}   POST /failsafe: HA_COMMAND_FAILSAFE
  *    command {id, kind, arguments}   a command for the engine, as SQL has them
+ *    sql_answer {id, answer}         reply to "sql_command"; the session gets "answer" as it is
  *
  * Unknown types and fields are ignored, so that neighbouring releases can talk.
  * The socket's file is 0600 and the peer's uid is checked with SO_PEERCRED.

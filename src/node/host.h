@@ -76,6 +76,7 @@ extern const Settings *host_settings(const Host *host); /* NULL before the first
 extern bool host_refuses_dynamic(const Host *host);
 /* What is in force of the dynamic configuration, as JSON; NULL before the store has shown one. */
 extern const char *host_dynamic(const Host *host);
+extern const LocalConfig *host_local_config(const Host *host);
 
 /*
  * The baton.  host_drive: this home has it now, under "generation" (the

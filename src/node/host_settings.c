@@ -338,3 +338,10 @@ host_apply_dynamic(Host *host, const ClusterView *view)
 	config_problems_free(&others);
 	return is_adopted;
 }
+
+/* The local configuration in force, borrowed until the next host_configure(); NULL = none yet. */
+const LocalConfig *
+host_local_config(const Host *host)
+{
+	return host->local;
+}

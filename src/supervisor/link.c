@@ -19,6 +19,7 @@
 #include "base/version.h"
 #include "daemon/log.h"
 #include "postgres/history_load.h"
+#include "supervisor/sql_commands.h"
 #include "supervisor/supervisor_internal.h"
 
 static void link_close(Link *link);
@@ -128,6 +129,8 @@ got_home_message(void *context, const char *type, const json_t *message)
 		got_callback(supervisor, message);
 	else if (strcmp(type, "command") == 0 && kind != NULL && strcmp(kind, "reload") == 0)
 		supervisor_reload(supervisor);
+	else if (strcmp(type, "sql_command") == 0)
+		sql_commands_got(supervisor, message);
 	else
 		log_format(LOG_LEVEL_DEBUG, "ignoring unknown message \"%.30s\" from the worker", type);
 }

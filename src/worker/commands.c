@@ -14,6 +14,8 @@
 
 #include <stdlib.h>
 
+#include "worker/delegate.h"
+
 /* How long a command waits for the baton. */
 #define BATON_PATIENCE_MS	2000
 
@@ -54,7 +56,7 @@ runs_anywhere(const char *name)
 {
 	const CommandKind *kind = command_kind_named(name);
 
-	return kind != NULL && !kind->needs_ha_loop;
+	return kind != NULL && (!kind->needs_ha_loop || delegate_is_needed(name));
 }
 
 static void
@@ -90,10 +92,13 @@ commands_take(Worker *worker, int64_t now_ms)
 
 	if (!worker->has_shared)
 		return;
+	delegate_expire(worker, now_ms);
 	for (int i = 0; i < WORKER_COMMANDS_MAX &&
 		 shared_next_command(&request, is_patient ? runs_anywhere : NULL); i++)
 	{
-		if (has_baton || runs_anywhere(request.kind))
+		if (delegate_is_needed(request.kind))
+			delegate_begin(worker, &request);
+		else if (has_baton || runs_anywhere(request.kind))
 			command_begin(worker, &request);
 		else
 			refuse(request.id, ANSWER_WRONG_STATE,

@@ -47,6 +47,7 @@
 #include "base/clock.h"
 #include "base/version.h"
 #include "node/snapshot.h"
+#include "worker/delegate.h"
 #include "postgres/postgres_dir.h"
 #include "backend/compat.h"
 #include "worker/log_forward.h"
@@ -316,6 +317,8 @@ got_message(void *context, const char *type, const json_t *message)
 		snapshot_take_health(((Worker *) context)->host, message);
 	else if (strcmp(type, "citus") == 0)
 		snapshot_take_citus(((Worker *) context)->host, message);
+	else if (strcmp(type, "sql_answer") == 0)
+		(void) worker_guard(context, delegate_got_answer, (void *) message);
 }
 
 static const WorkerOps worker_ops = {

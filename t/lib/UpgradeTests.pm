@@ -99,6 +99,8 @@ sub upgrade_supervisors
 			switch_to($cluster, $first, 'and back');
 		}
 	}
+	like(($first->try_sql('ALTER EXTENSION patroni_bgw UPDATE'))[2], qr/55000: .* needs a newer library .*HINT: +Restart/s,
+		'a server that has the old library loaded refuses to update the extension');
 	return;
 }
 

@@ -240,7 +240,7 @@ test_view(void **state)
 	text = cluster_json_write(cluster_view_to_object(&copy));
 	assert_non_null(strstr(text, "{\"name\":\"b\",\"role\":\"sync_standby\",\"state\":\"streaming\",\"api_url\":null,\"host\":\"b\",\"port\":5433,"
 						   "\"receive_lag\":\"unknown\",\"receive_lsn\":\"unknown\",\"replay_lag\":\"unknown\",\"replay_lsn\":\"unknown\","
-						   "\"lag\":10,\"lsn\":\"0/5A\",\"conn_url\":\"postgres://b:5433/p\",\"version\":null,\"xlog_location\":90,"
+						   "\"lag\":10,\"lsn\":\"0/5A\",\"conn_url\":\"postgres://b:5433/p\",\"version\":null,\"product_version\":null,\"xlog_location\":90,"
 						   "\"member_role\":\"replica\",\"member_state\":\"running\"}"));
 	assert_non_null(strstr(text, "\"role\":\"leader\""));
 	assert_non_null(strstr(text, "\"system_identifier\":\"7123456789012345678\""));

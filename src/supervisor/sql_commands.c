@@ -1,0 +1,395 @@
+/*-------------------------------------------------------------------------
+ *
+ * sql_commands.c
+ *      The SQL commands that the worker passes on to the supervisor.
+ *
+ * A few only read what the supervisor knows.  The others run patroni_ctl with this
+ * member's configuration file, so that SQL and the command line share one implementation,
+ * and neither the worker nor the supervisor blocks.
+ *
+ * Invariants:
+ *  (1) Only a row of command/command.c decides which command of patroni_ctl runs.
+ *  (2) The child does not depend on the session, the server or the supervisor.  It ends
+ *      by itself, at the latest when the command's timeout expires.
+ *  (3) The answer goes only to the worker that asked: the IDs of commands begin again
+ *      when the server restarts.
+ *-------------------------------------------------------------------------
+ */
+#include "supervisor/sql_commands.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/redact.h"
+#include "cluster/fields.h"
+#include "cluster/text.h"
+#include "command/ctl_words.h"
+#include "daemon/log.h"
+#include "supervisor/supervisor_internal.h"
+
+#define PROGRAM		 "patroni_ctl"
+#define EXIT_USAGE	 2 /* of patroni_ctl */
+#define RUNS_MAX	 4
+#define RUNS_OF_KIND 2 /* so that monitoring cannot displace an operator's command */
+
+/* A patroni_ctl in progress. */
+typedef struct Run
+{
+	const CommandKind *kind; /* NULL = free */
+	Supervisor *supervisor;
+	pid_t worker_pid;
+	json_int_t id;
+	int output_fd; /* anonymous files for its standard output and standard error */
+	int errors_fd;
+} Run;
+
+static Run runs[RUNS_MAX];
+
+/* --- answers --- */
+
+/* Send the JSON form of an answer, whose reference is stolen. */
+static void
+reply(const Run *run, json_t *answer)
+{
+	Supervisor *supervisor = run->supervisor;
+
+	if (supervisor->worker == NULL || supervisor->worker->pid != run->worker_pid)
+		json_decref(answer);
+	else
+		(void) supervisor_end_send(
+			&supervisor->end,
+			json_pack("{s:s, s:I, s:o}", "type", "sql_answer", "id", run->id, "answer", answer));
+}
+
+/* Unlike an Answer, this does not limit the length of the texts.  They may be NULL. */
+static json_t *
+refusal(AnswerOutcome outcome, const char *message, const char *detail, const char *hint)
+{
+	return json_pack("{s:b, s:s, s:o, s:o, s:o}", "ok", false, "sqlstate",
+					 answer_sqlstate(&(Answer){ .outcome = outcome }), "message",
+					 cluster_json_text_or_null(message), "detail",
+					 cluster_json_text_or_null(detail), "hint", cluster_json_text_or_null(hint));
+}
+
+/* Steals the reference to the result. */
+static json_t *
+success(json_t *result, const char *warning)
+{
+	return json_pack("{s:b, s:o?, s:o}", "ok", true, "result", result, "warning",
+					 cluster_json_text_or_null(warning));
+}
+
+/* --- the output of patroni_ctl --- */
+
+/* The contents without the last newline, malloc'ed; NULL if they cannot be read. */
+static char *
+read_output(int fd)
+{
+	struct stat status;
+	char *text = fstat(fd, &status) == 0 ? calloc(1, (size_t) status.st_size + 1) : NULL;
+
+	if (text == NULL || pread(fd, text, (size_t) status.st_size, 0) != status.st_size)
+	{
+		free(text);
+		return NULL;
+	}
+	if (status.st_size > 0 && text[status.st_size - 1] == '\n')
+		text[status.st_size - 1] = '\0';
+	return text;
+}
+
+/* Remove the first line with this prefix.  Returns its rest, malloc'ed; NULL if there is none. */
+static char *
+take_line(char *text, const char *prefix)
+{
+	for (char *line = text; *line != '\0';)
+	{
+		size_t length = strcspn(line, "\n");
+		char *next = line + length + (line[length] == '\n');
+		char *rest;
+
+		if (text_after(line, prefix) == NULL)
+		{
+			line = next;
+			continue;
+		}
+		rest = strndup(line + strlen(prefix), length - strlen(prefix));
+		if (*next == '\0' && line > text)
+			line--; /* the newline before the last line */
+		memmove(line, next, strlen(next) + 1);
+		return rest;
+	}
+	return NULL;
+}
+
+/* The answer for a patroni_ctl that has exited; the texts are modified. */
+static json_t *
+answer_of_exit(int code, char *output, char *errors)
+{
+	json_t *rows = json_loads(output, 0, NULL);
+	char *message;
+	char *detail;
+	char *hint;
+	json_t *answer;
+
+	/* "check" prints its rows and exits with 1 if one of them is a problem */
+	if (json_is_array(rows))
+		return success(rows, errors);
+	json_decref(rows);
+	/* like patronictl, it may report a member's refusal in its output and exit with 0 */
+	message = code != 0 ? take_line(errors, "Error: ") : NULL;
+	if (message == NULL)
+		message = take_line(output, "Failed: ");
+	if (message == NULL && code == 0)
+		return success(cluster_json_text(output), errors);
+	detail = take_line(errors, "Detail: ");
+	hint = take_line(errors, "Hint: ");
+	if (code == EXIT_USAGE)
+		answer = refusal(ANSWER_INVALID, message, detail, hint);
+	else
+		answer = refusal(ANSWER_WRONG_STATE, message != NULL ? message : PROGRAM " failed",
+						 detail != NULL ? detail : errors, hint);
+	free(message);
+	free(detail);
+	free(hint);
+	return answer;
+}
+
+static json_t *
+answer_of(int wait_status, char *output, char *errors)
+{
+	static const char hint[] = "It may have taken effect in part; SELECT * FROM patroni.check() "
+							   "shows the state of the cluster.";
+	char status[100];
+
+	if (output == NULL || errors == NULL)
+		return refusal(ANSWER_NO_RESOURCES, "could not read the output of " PROGRAM, NULL, hint);
+	if (WIFEXITED(wait_status))
+		return answer_of_exit(WEXITSTATUS(wait_status), output, errors);
+	if (WTERMSIG(wait_status) == SIGALRM)
+		return refusal(ANSWER_TIMED_OUT, "the command timed out", errors, hint);
+	process_status_text(wait_status, status, sizeof(status));
+	return refusal(ANSWER_WRONG_STATE, PROGRAM " was interrupted", status, hint);
+}
+
+/* --- running patroni_ctl --- */
+
+static void
+release(Run *run)
+{
+	if (run->output_fd >= 0)
+		close(run->output_fd);
+	if (run->errors_fd >= 0)
+		close(run->errors_fd);
+	run->kind = NULL;
+}
+
+static const char *
+text_in(const json_t *answer, const char *key)
+{
+	return json_string_value(json_object_get(answer, key));
+}
+
+/* ProcessExited.  The session may have ended, so failures and warnings are also logged. */
+static void
+exited(void *context, pid_t pid, int wait_status)
+{
+	Run *run = context;
+	char *output = read_output(run->output_fd);
+	char *errors = read_output(run->errors_fd);
+	json_t *answer = answer_of(wait_status, output, errors);
+	bool ok = json_is_true(json_object_get(answer, "ok"));
+	const char *detail = text_in(answer, ok ? "warning" : "message");
+	char message[100];
+
+	(void) pid;
+	snprintf(message, sizeof(message), "patroni.%s() %s", run->kind->name,
+			 ok ? "has finished" : "failed");
+	log_write(detail != NULL ? LOG_LEVEL_LOG : LOG_LEVEL_DEBUG, message, detail, NULL);
+	reply(run, answer);
+	free(output);
+	free(errors);
+	release(run);
+}
+
+/* In the child: the supervisor's original environment, limited to this member's cluster. */
+static bool
+set_environment(const Supervisor *supervisor)
+{
+	const CitusSettings *citus = &host_settings(supervisor->host)->citus;
+	char group[16];
+
+	environ = supervisor->environment;
+	snprintf(group, sizeof(group), "%d", citus->group);
+	return unsetenv("DCS_URL") == 0 &&
+		   (!citus->is_enabled || setenv("PATRONICTL_GROUP", group, 1) == 0);
+}
+
+/* In the child.  Prefers the program that is installed beside this one. */
+static void
+execute(const Run *run, const json_t *words, json_int_t timeout_ms)
+{
+	const char **arguments = calloc(json_array_size(words) + 4, sizeof(char *));
+	const char *config_path = run->supervisor->config_path;
+	char own[PATH_MAX] = "";
+	char path[PATH_MAX + sizeof(PROGRAM)];
+	int n = 0;
+
+	if (arguments == NULL || dup2(run->output_fd, STDOUT_FILENO) < 0 ||
+		dup2(run->errors_fd, STDERR_FILENO) < 0 || !set_environment(run->supervisor))
+		_exit(127);
+	process_child_init(-1);
+	arguments[n++] = PROGRAM;
+	if (config_path != NULL && config_path[0] != '\0')
+	{
+		arguments[n++] = "-c";
+		arguments[n++] = config_path;
+	}
+	for (size_t i = 0; i < json_array_size(words); i++)
+		arguments[n++] = json_string_value(json_array_get(words, i));
+	/* a pending alarm survives execv(), and its default action terminates the process */
+	(void) alarm((unsigned) ((timeout_ms + 999) / 1000));
+	if (readlink("/proc/self/exe", own, sizeof(own) - 1) > 0)
+	{
+		snprintf(path, sizeof(path), "%s/" PROGRAM, dirname(own));
+		execv(path, (char *const *) arguments);
+	}
+	execvp(PROGRAM, (char *const *) arguments);
+	fprintf(stderr, "Error: could not run \"" PROGRAM "\": %s\n", strerror(errno));
+	_exit(127);
+}
+
+/* False, with errno set: there is no child. */
+static bool
+spawn(Run *run, const json_t *words, json_int_t timeout_ms)
+{
+	pid_t pid;
+
+	run->output_fd = memfd_create("output", MFD_CLOEXEC);
+	run->errors_fd = memfd_create("errors", MFD_CLOEXEC);
+	pid = run->output_fd >= 0 && run->errors_fd >= 0 ? process_fork() : -1;
+	if (pid == 0)
+		execute(run, words, timeout_ms);
+	if (pid < 0)
+		return false;
+	if (process_watch(run->supervisor->processes, pid, exited, run))
+		return true;
+	kill(pid, SIGKILL);
+	errno = EAGAIN;
+	return false;
+}
+
+/* NULL if too many commands, or too many of this kind, are in progress. */
+static Run *
+free_run(const CommandKind *kind)
+{
+	Run *run = NULL;
+	int n_of_kind = 0;
+
+	for (int i = 0; i < RUNS_MAX; i++)
+	{
+		n_of_kind += runs[i].kind == kind;
+		if (runs[i].kind == NULL)
+			run = &runs[i];
+	}
+	return n_of_kind < RUNS_OF_KIND ? run : NULL;
+}
+
+/* The words for patroni_ctl.  Templates may also use "scope" and "self", this member's name. */
+static json_t *
+words_of(const Run *request, const json_t *given, Error *error)
+{
+	const Settings *settings = host_settings(request->supervisor->host);
+	json_t *arguments = json_pack("{s:o, s:o}", "scope", cluster_json_text(settings->scope), "self",
+								  cluster_json_text(settings->name));
+	json_t *words = NULL;
+
+	error_set(error, "out of memory");
+	if (json_object_update_missing(arguments, (json_t *) given) == 0)
+		words = ctl_words(request->kind->ctl, arguments, error);
+	json_decref(arguments);
+	return words;
+}
+
+/* Start patroni_ctl.  Returns NULL if it runs, otherwise the answer. */
+static json_t *
+start(const Run *request, const json_t *arguments)
+{
+	Run *run = free_run(request->kind);
+	json_t *answer = NULL;
+	json_t *words;
+	Error error;
+
+	if (run == NULL)
+		return refusal(ANSWER_TOO_MANY, "too many commands are in progress", NULL,
+					   "Try again later.");
+	words = words_of(request, arguments, &error);
+	if (words == NULL)
+		return refusal(ANSWER_INVALID, error.message, NULL, NULL);
+	*run = *request;
+	if (spawn(run, words, json_integer_value(json_object_get(arguments, "timeout_ms"))))
+		log_format(LOG_LEVEL_LOG, "role \"%s\" called patroni.%s()", text_of(arguments, "user"),
+				   run->kind->name);
+	else
+	{
+		answer = refusal(ANSWER_NO_RESOURCES, "could not start " PROGRAM, strerror(errno), NULL);
+		release(run);
+	}
+	json_decref(words);
+	return answer;
+}
+
+/* --- commands --- */
+
+static json_t *
+settings_in_force(const Supervisor *supervisor)
+{
+	const LocalConfig *local = host_local_config(supervisor->host);
+	const char *dynamic = host_dynamic(supervisor->host);
+	char *initial = dynamic == NULL ? settings_initial_dynamic(local) : NULL;
+	const SettingsPrint what = {
+		.local = local,
+		.dynamic_json = dynamic != NULL ? dynamic : initial,
+		.is_dynamic_from_store = dynamic != NULL,
+		.redact = redact_text,
+	};
+	json_t *rows = settings_to_rows(host_settings(supervisor->host), &what);
+
+	free(initial);
+	return rows;
+}
+
+/* The worker's message "sql_command".  It is answered with "sql_answer", now or later. */
+void
+sql_commands_got(Supervisor *supervisor, const json_t *message)
+{
+	const char *name = text_of(message, "kind");
+	const Run request = {
+		.kind = command_kind_named(name),
+		.supervisor = supervisor,
+		.worker_pid = supervisor->worker->pid,
+		.id = json_integer_value(json_object_get(message, "id")),
+	};
+	json_t *answer;
+
+	if (request.kind != NULL && request.kind->ctl != NULL)
+		answer = start(&request, json_object_get(message, "arguments"));
+	else if (strcmp(name, "settings") == 0)
+		answer = success(settings_in_force(supervisor), NULL);
+	else if (strcmp(name, "leader_changes") == 0)
+		answer = success(leader_log_to_json(supervisor), NULL);
+	else
+		answer = refusal(ANSWER_DISABLED, "the supervisor does not support this command", NULL,
+						 "Replace it with the installed version; see docs/upgrade.md.");
+	if (answer != NULL)
+		reply(&request, answer);
+}

@@ -1,0 +1,16 @@
+/*-------------------------------------------------------------------------
+ *
+ * sql_commands.h
+ *      The SQL commands that the worker passes on to the supervisor.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_SUPERVISOR_SQL_COMMANDS_H
+#define PATRONI_SUPERVISOR_SQL_COMMANDS_H
+
+#include <jansson.h>
+
+struct Supervisor;
+
+extern void sql_commands_got(struct Supervisor *supervisor, const json_t *message);
+
+#endif /* PATRONI_SUPERVISOR_SQL_COMMANDS_H */

@@ -1,0 +1,153 @@
+# The command table, SQL, the REST API and patroni_ctl offer the same commands, apart from the exceptions explained here.
+
+use strict;
+use warnings;
+
+use PatroniCluster;
+use PostgreSQL::Test::Cluster;
+use Test::More;
+
+# Each row of src/command/command.c, which is also the name of its SQL function: [REST call, patroni_ctl command].
+# A reference to a text says why an interface lacks the command.
+my %command = (
+	cancel_rolling_restart => [ 'DELETE /rolling_restart', 'restart --rolling --cancel' ],
+	check => [ \'it logs in to all members; GET /overview has the health verdict', 'check' ],
+	demote_cluster => [ 'PATCH /config', 'demote-cluster' ],
+	edit_config => [ 'PATCH /config', 'edit-config --set' ],
+	failover => [ 'POST /failover', 'failover' ],
+	flush_restart => [ 'DELETE /restart', 'flush' ],
+	flush_switchover => [ 'DELETE /switchover', 'flush' ],
+	forget => [ \'it changes only the health verdict, in the DCS', 'forget' ],
+	leader_changes => [ 'GET /overview', 'history' ],
+	pause => [ 'PATCH /config', 'pause' ],
+	promote_cluster => [ 'PATCH /config', 'promote-cluster' ],
+	reinitialize => [ 'POST /reinitialize', 'reinit' ],
+	reload => [ 'POST /reload', 'reload' ],
+	repair_dcs => [ \'the REST password does not authorize changes of the DCS itself', 'store' ],
+	replace_config => [ 'PUT /config', 'edit-config --replace' ],
+	restart => [ 'POST /restart', 'restart' ],
+	resume => [ 'PATCH /config', 'resume' ],
+	rolling_restart => [ 'POST /rolling_restart', 'restart --rolling' ],
+	schedule_restart => [ 'POST /restart', 'restart --scheduled' ],
+	settings => [ \'it shows paths and the environment of the node', \'patroni_supervisor --print shows them' ],
+	start_cluster => [ 'POST /start_cluster', 'start-cluster' ],
+	stop_cluster => [ 'POST /stop_cluster', 'stop-cluster' ],
+	switchover => [ 'POST /switchover', 'switchover' ],
+	switchover_to_site => [ 'POST /switchover', 'switchover --site' ],
+);
+
+# The other commands of patroni_ctl: the view or function that shows the same, or why SQL has none.
+my %other_ctl = (
+	adopt => \'it runs while the cluster is stopped',
+	detach => \'it stops the services of one host, as root',
+	dsn => 'member',
+	events => 'event',
+	explain => 'explain',
+	list => 'member',
+	query => \'it runs SQL',
+	remove => \'it deletes a stopped cluster from the DCS',
+	'renew-certificate' => \'it needs root and the key of the CA',
+	setup => \'it installs the services of one host, as root',
+	'show-config' => 'config',
+	topology => 'member',
+	version => 'member',
+);
+
+# The other REST calls that are not GET.
+my %other_rest = (
+	'POST /citus' => 'members send it to each other',
+	'POST /failsafe' => 'members send it to each other',
+	'POST /mpp' => 'members send it to each other',
+	'POST /sigterm' => 'it does nothing; Patroni needs it on Windows',
+);
+
+# The initializer of an array in a source file.
+sub table_in
+{
+	my ($file, $name) = @_;
+	my ($table) = PatroniCluster::slurp($file) =~ /\b$name\[\] = \{(.*?)^\};/ms or die "$file has no table $name\n";
+
+	return $table;
+}
+
+sub help_of
+{
+	my (@words) = @_;
+	my ($status, $help) = PatroniCluster::run_command([ 'patroni_ctl', @words, '--help' ]);
+
+	return $status == 0 ? $help : '';
+}
+
+# Does patroni_ctl have this command, with these options?
+sub ctl_has
+{
+	my ($line) = @_;
+	my $help = help_of($line =~ /^([a-z-]+)/);
+
+	return $help ne '' && !grep { $help !~ /\Q$_\E\b/ } $line =~ / (--[a-z][a-z-]*)/g;
+}
+
+sub none
+{
+	my ($what, @found) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	return is(join(', ', sort @found), '', "there is no $what");
+}
+
+my $node = PostgreSQL::Test::Cluster->new('interfaces');
+$node->init;
+$node->start;
+$node->safe_psql('postgres', 'CREATE EXTENSION patroni_bgw');
+
+sub sql_lines { my ($sql) = @_; return split /\n/, $node->safe_psql('postgres', $sql); }
+
+my $functions = "FROM pg_proc WHERE pronamespace = 'patroni'::regnamespace";
+my %arguments = map { split /\|/, $_, 2 } sql_lines(
+	"SELECT proname, (SELECT string_agg(proargnames[i + 1] || CASE proargtypes[i] WHEN 'interval'::regtype THEN '_ms' ELSE '' END, ' ')"
+	  . " FROM generate_series(0, pronargs - 1) AS i) $functions");
+my %is_view = map { $_ => 1 } sql_lines("SELECT relname FROM pg_class WHERE relnamespace = 'patroni'::regnamespace");
+
+# name => its template for patroni_ctl, or ''
+my %template;
+for my $row (split /^\t\{ /m, table_in('src/command/command.c', 'kinds'))
+{
+	my ($name) = $row =~ /^"(\w+)"/ or next;
+
+	$template{$name} = join '', ($row =~ /\.ctl =((?:\s*"[^"]*")+)/ ? $1 : '') =~ /"([^"]*)"/g;
+}
+my %is_call = map { s/", "/ /r => 1 } table_in('src/rest/rest.c', 'calls') =~ m{"([A-Z]+", "/[^"]+)"}g;
+my @ctl_commands = (help_of() =~ s/.*^Commands:\n//msr) =~ /^  ([a-z][a-z-]*)/mg;
+my @rest_used = grep { !ref } map { $_->[0] } values %command;
+my @ctl_used = grep { !ref } map { $_->[1] } values %command;
+my %is_rest_used = map { $_ => 1 } @rest_used;
+my %is_ctl_used = map { /^(\S+)/ => 1 } @ctl_used;
+
+ok($template{switchover} eq '' && $template{forget} && $is_call{'POST /restart'} && (grep { $_ eq 'list' } @ctl_commands),
+	'the tables and the help were read');
+
+none('row of the command table that this test does not list', grep { !$command{$_} } keys %template);
+none('listed command without a row', grep { !exists $template{$_} } keys %command);
+none('command without a SQL function', grep { !exists $arguments{$_} } keys %template);
+none('command without its REST call',
+	grep { m{^GET (/.*)} ? index(PatroniCluster::slurp('src/rest/rest.c'), "\"$1\"") < 0 : !$is_call{$_} } @rest_used);
+none('command that patroni_ctl lacks', grep { !ctl_has($_) } @ctl_used);
+
+none('SQL function that executes a command without a row',
+	grep { !exists $template{$_} } sql_lines("SELECT proname $functions AND (proparallel = 'u' OR prosrc = 'patroni_command')"));
+none('REST call without a command', grep { !$is_rest_used{$_} && !$other_rest{$_} } keys %is_call);
+none('command of patroni_ctl that SQL lacks', grep { !$is_ctl_used{$_} && !$other_ctl{$_} } @ctl_commands);
+none('missing view or function for a command of patroni_ctl', grep { !ref && !$is_view{$_} && !exists $arguments{$_} } values %other_ctl);
+
+# An argument that a template does not use would be ignored, and one that it misspells would be null.
+for my $name (grep { $template{$_} ne '' } sort keys %template)
+{
+	my %used = map { $_ => 1 } map { split /\|/ } $template{$name} =~ /\{([^}]*)\}/g;
+
+	delete @used{qw(scope self user timeout_ms)};
+	ok(ctl_has($template{$name}), "$name: patroni_ctl has the options of its template");
+	is(join(' ', sort keys %used), join(' ', sort grep { $_ ne 'timeout_ms' } split ' ', $arguments{$name} // ''),
+		"$name: its template uses the arguments of its SQL function");
+}
+
+done_testing();
