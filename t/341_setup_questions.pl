@@ -84,7 +84,7 @@ PatroniCluster::spew("$base/half.ca.key", text('asked.ca.key'));
 like(setup('half', '', qw(--force --secure --members 127.0.0.1)), qr/^0 /, 'setup continues after an interruption that left only the key of the CA');
 
 PatroniCluster::spew("$base/other.yml", text('asked.yml') =~ s/"127.0.0.1"/"127.0.0.4"/r);
-like(setup('other', ''), qr/^1 .*none of the members.*Hint: .*"members"/s, 'a host that is not a member is told the next step');
+like(setup('other', ''), qr/^1 .*none of the members.*Hint: .*patroni_ctl node add/s, 'a host that is not a member is told the next step');
 PatroniCluster::spew("$base/other.yml", text('other.yml') . "name: db4\n");
 {
 	local @ENV{qw(PATRONI_POSTGRESQL_CONNECT_ADDRESS PATRONI_RESTAPI_CONNECT_ADDRESS)} = ('127.0.0.1:5432', '127.0.0.1:8008');

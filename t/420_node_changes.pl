@@ -54,7 +54,7 @@ sub voters
 {
 	my ($json) = ctl(qw(node list --format json)) =~ /^0 (\[.*\])/s or return '';
 
-	return join ' ', sort map { $_->{Host} . ($_->{Vote} eq 'yes' ? '' : "=$_->{Vote}") } grep { $_->{Vote} ne 'no' } @{ JSON::PP::decode_json($json) };
+	return join ' ', sort map { $_->{host} . ($_->{vote} eq 'yes' ? '' : "=$_->{vote}") } grep { $_->{vote} ne 'no' } @{ JSON::PP::decode_json($json) };
 }
 
 # The nodes have different directories here.
@@ -85,16 +85,28 @@ sub set_up
 	return;
 }
 
+# A removal is rightly refused while another voter does not respond, as can happen on a busy machine.
+sub once_voters_respond
+{
+	my ($attempt) = @_;
+
+	return $cluster->wait_for('the other voters respond', sub { my $said = $attempt->(); $said !~ /would lose its quorum/ && $said }, every_ms => 1000);
+}
+
 # Kill the command as soon as it has printed anything, which it does after the change is recorded.
 sub interrupt
 {
 	my (@words) = @_;
-	my ($out, $err) = ('', '');
-	my $harness = IPC::Run::start(ctl_command($nodes[0], @words), '<', \undef, '>', \$out, '2>', \$err, IPC::Run::timeout(400));
+	my $said = once_voters_respond(sub {
+		my ($out, $err) = ('', '');
+		my $harness = IPC::Run::start(ctl_command($nodes[0], @words), '<', \undef, '>', \$out, '2>', \$err, IPC::Run::timeout(400));
 
-	$harness->pump while $out eq '' && $harness->pumpable;
-	$harness->kill_kill(grace => 0);
-	return like("$out$err", qr/^(?:Waiting|Removed)/, "$words[0] $words[1] is interrupted");
+		$harness->pump while $out eq '' && $harness->pumpable;
+		$harness->kill_kill(grace => 0);
+		return "$out$err";
+	});
+
+	return like($said, qr/^(?:Waiting|Removed)/, "$words[0] $words[1] is interrupted");
 }
 
 my $writer;
@@ -200,7 +212,7 @@ pop @nodes;
 $cluster->is_soon(sub { ctl('check') =~ /^0 .*Members: 4, problems: 0/s }, 1, 'check passes: four nodes', every_ms => 1000, timeout => 300);
 
 make_leader($four);
-like(ctl(qw(node remove --force), $one->{host}), qr/^0 .*Voters in the DCS: 3 of 3/s, 'the last of the first nodes is removed');
+like(once_voters_respond(sub { ctl(qw(node remove --force), $one->{host}) }), qr/^0 .*Voters in the DCS: 3 of 3/s, 'the last of the first nodes is removed');
 $one->wait_for_exit;
 pop @nodes;
 is_healthy('three new nodes', @nodes);

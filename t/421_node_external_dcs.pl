@@ -26,6 +26,7 @@ sub ctl
 sub is_checked { my ($what) = @_; return $cluster->is_soon(sub { ctl('list') =~ /^0 .*Health: healthy \(2 of 2/s }, 1, $what, every_ms => 500); }
 
 is_checked('two members');
+$two->wait_for_sql(q{SELECT count(*) = 1 FROM pg_extension WHERE extname = 'patroni_bgw'});
 like(ctl(qw(node remove --force node1)), qr/^1 .*it is the leader.*switchover/s, 'the leader is not removed');
 like(ctl(qw(node remove --force node2)), qr/^1 .*last synchronous standby.*synchronous_mode_strict=false/s, 'nor the last synchronous standby');
 like(ctl(qw(node remove --force 127.0.0.1)), qr/^1 .*several nodes/s, 'an ambiguous host is refused');
@@ -39,7 +40,9 @@ my $three = $cluster->add_node('node3');
 
 unlink $three->{yaml};
 $three->{host} = '127.0.0.3';
-like(ctl(qw(node add 127.0.0.3 --name node3)), qr/^0 Added node "node3"/, 'a node is added');
+like($two->sql(q{SELECT patroni.node_add('127.0.0.3', 'node3')}, timeout => 400), qr/^Added node "node3".*node join/s, 'SQL on a standby adds a node');
+is($one->sql(q{SELECT node, host, vote FROM patroni.node_list() WHERE member = 'none'}, timeout => 400), 'node3|127.0.0.3|no', 'and lists it');
+like(($one->try_sql(q{SELECT patroni.node_replace('node1', '127.0.0.4')}, timeout => 400))[2], qr/ERROR: .*it is the leader.*HINT: .*switchover/s, 'a refusal is an error');
 $one->wait_for_sql(q{SELECT count(*) > 0 FROM pg_hba_file_rules WHERE address = '127.0.0.3' AND database = '{replication}'});
 
 my (undef, $export) = PatroniCluster::run_command([ 'patroni_ctl', '-c', $one->{yaml}, qw(node export node3) ]);
@@ -56,7 +59,7 @@ like($cluster->key('members/node3'), qr/127\.0\.0\.3:$three->{port}/, 'with its 
 
 # --- the synchronous standby is removed ---
 
-like(ctl(qw(node remove --force node2)), qr/^0 .*Removed node "node2"/s, 'now the other standby can be removed');
+like($one->sql(q{SELECT patroni.node_remove('node2')}, timeout => 400), qr/Removed node "node2"/, 'now the other standby can be removed');
 is($two->wait_for_exit, 0, 'its supervisor has shut down');
 $one->wait_for_sql(q{SELECT string_agg(application_name, ' ') = 'node3' FROM pg_stat_replication WHERE sync_state = 'sync'});
 $one->wait_for_sql(q{SELECT string_agg(slot_name, ' ') = 'node3' FROM pg_replication_slots});

@@ -150,7 +150,10 @@ static bool
 show_nodes(Nodes *nodes)
 {
 	const char *format = nodes->ctl->values[OPTION_FORMAT];
-	json_t *columns = json_pack("[s, s, s, s]", "Node", "Host", "Member", "Vote");
+	/* patroni.node_list() has the columns of the JSON form */
+	json_t *columns = format != NULL && strcmp(format, "json") == 0
+						  ? json_pack("[s, s, s, s]", "node", "host", "member", "vote")
+						  : json_pack("[s, s, s, s]", "Node", "Host", "Member", "Vote");
 	json_t *rows = json_array();
 	const json_t *node;
 	size_t i;
@@ -336,6 +339,21 @@ wait_for_nodes(Nodes *nodes)
 	return false;
 }
 
+/* The lines are those of the file, or else of the dynamic configuration. */
+static bool
+hba_admits_new_nodes(const Nodes *nodes)
+{
+	const json_t *source = document_get(nodes->ctl->document, "postgresql.pg_hba") != NULL
+							   ? nodes->ctl->document
+							   : nodes->cluster->groups[0].config;
+	json_t *document = json_pack("{s:O?, s:O}", "postgresql", json_object_get(source, "postgresql"),
+								 NODE_LIST_KEY, nodes->list);
+	bool admits = hba_follows_nodes(document);
+
+	json_decref(document);
+	return admits;
+}
+
 static void
 print_added(const Nodes *nodes, const NodeChange *change)
 {
@@ -355,7 +373,7 @@ print_added(const Nodes *nodes, const NodeChange *change)
 	printf(". To set it up, run as root:\n"
 		   "    patroni_ctl node export %s | ssh %s patroni_ctl node join\n",
 		   text_of(node, "name"), host);
-	if (!change->is_witness && !hba_follows_nodes(nodes->ctl->document))
+	if (!change->is_witness && !hba_admits_new_nodes(nodes))
 		printf("No line of postgresql.pg_hba has " HBA_MEMBERS ", so an existing line must "
 			   "admit %s.\n",
 			   host);
