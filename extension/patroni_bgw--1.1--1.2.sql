@@ -302,6 +302,51 @@ REVOKE ALL ON FUNCTION patroni.repair_dcs FROM PUBLIC;
 --
 -- Adding, removing and replacing nodes.
 
+CREATE FUNCTION patroni.node_list(timeout pg_catalog.interval DEFAULT '1min',
+                                  OUT node pg_catalog.text,
+                                  OUT host pg_catalog.text,
+                                  OUT member pg_catalog.text,
+                                  OUT vote pg_catalog.text)
+RETURNS SETOF pg_catalog.record
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL RESTRICTED SECURITY INVOKER NOT LEAKPROOF COST 100 ROWS 5
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.node_list IS
+'the nodes of the cluster, the state of their members, and whether they vote in the DCS';
+REVOKE ALL ON FUNCTION patroni.node_list FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION patroni.node_list TO pg_monitor;
+
+CREATE FUNCTION patroni.node_add(address pg_catalog.text,
+                                 name pg_catalog.text DEFAULT NULL,
+                                 witness pg_catalog.bool DEFAULT false,
+                                 timeout pg_catalog.interval DEFAULT '6min')
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.node_add IS
+'admit a new node; returns the command that sets it up';
+REVOKE ALL ON FUNCTION patroni.node_add FROM PUBLIC;
+
+CREATE FUNCTION patroni.node_remove(node pg_catalog.text,
+                                    timeout pg_catalog.interval DEFAULT '6min')
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.node_remove IS
+'stop a member, and remove its vote, its slots and its lines in pg_hba.conf';
+REVOKE ALL ON FUNCTION patroni.node_remove FROM PUBLIC;
+
+CREATE FUNCTION patroni.node_replace(node pg_catalog.text,
+                                     address pg_catalog.text,
+                                     name pg_catalog.text DEFAULT NULL,
+                                     witness pg_catalog.bool DEFAULT false,
+                                     timeout pg_catalog.interval DEFAULT '6min')
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.node_replace IS
+'remove a node and admit a new one in its place; returns the command that sets it up';
+REVOKE ALL ON FUNCTION patroni.node_replace FROM PUBLIC;
+
 -- Rolling restart -------------------------------------------------------------
 --
 -- Restarting, stopping and starting all members.

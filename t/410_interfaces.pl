@@ -7,6 +7,8 @@ use PatroniCluster;
 use PostgreSQL::Test::Cluster;
 use Test::More;
 
+my $of_dcs = 'the REST password does not authorize changes of the DCS itself';
+
 # Each row of src/command/command.c, which is also the name of its SQL function: [REST call, patroni_ctl command].
 # A reference to a text says why an interface lacks the command.
 my %command = (
@@ -19,11 +21,15 @@ my %command = (
 	flush_switchover => [ 'DELETE /switchover', 'flush' ],
 	forget => [ \'it changes only the health verdict, in the DCS', 'forget' ],
 	leader_changes => [ 'GET /overview', 'history' ],
+	node_add => [ \$of_dcs, 'node --name' ],
+	node_list => [ 'GET /overview', 'node' ],
+	node_remove => [ \$of_dcs, 'node' ],
+	node_replace => [ \$of_dcs, 'node --name' ],
 	pause => [ 'PATCH /config', 'pause' ],
 	promote_cluster => [ 'PATCH /config', 'promote-cluster' ],
 	reinitialize => [ 'POST /reinitialize', 'reinit' ],
 	reload => [ 'POST /reload', 'reload' ],
-	repair_dcs => [ \'the REST password does not authorize changes of the DCS itself', 'store' ],
+	repair_dcs => [ \$of_dcs, 'store' ],
 	replace_config => [ 'PUT /config', 'edit-config --replace' ],
 	restart => [ 'POST /restart', 'restart' ],
 	resume => [ 'PATCH /config', 'resume' ],
@@ -37,6 +43,7 @@ my %command = (
 );
 
 # The other commands of patroni_ctl: the view or function that shows the same, or why SQL has none.
+# "node export" prints private keys, and "node join" runs on a host without a server, so SQL has neither.
 my %other_ctl = (
 	adopt => \'it runs while the cluster is stopped',
 	detach => \'it stops the services of one host, as root',
