@@ -210,7 +210,7 @@ list_is_usable(const Nodes *nodes)
 static DcsOutcome
 write_list(Nodes *nodes)
 {
-	char *text = json_dumps(nodes->list, JSON_COMPACT);
+	char *text = json_dumps(nodes->list, JSON_COMPACT | JSON_SORT_KEYS);
 	DcsOutcome outcome = DCS_NOT_SENT;
 	Error error;
 
