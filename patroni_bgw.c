@@ -17,6 +17,7 @@
 #include "fmgr.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
+#include "storage/ipc.h"
 #include "utils/guc.h"
 
 #include "base/lease_page.h"
@@ -28,6 +29,7 @@
 #include "backend/origin_hold.h"
 #include "backend/recovery.h"
 #include "backend/shared.h"
+#include "backend/standalone.h"
 #include "backend/sync.h"
 #include "backend/synchronous.h"
 #include "backend/wal_sent.h"
@@ -43,26 +45,56 @@ static char *lease_page_name = "";
 static char *socket_path = "";
 static char *trace_file = "";
 
-/* Mapped by the postmaster, inherited by every child; NULL = not managed. */
+/* "patroni.lease_page" is set, if only to an empty string. */
+static bool is_lease_page_set;
+
+/* Mapped by the postmaster, inherited by every child; NULL = no supervisor can attach. */
 static LeasePage *lease_page;
 
-/* The lease page; NULL on a server nobody manages. */
+/* What stands for the two settings if the server was started without them. */
+static char standalone_page_name[LEASE_PAGE_NAME_MAX];
+static char standalone_socket[LEASE_PAGE_NAME_MAX + 16];
+
+/* The lease page, which a standalone server has too; NULL if no supervisor can attach. */
 LeasePage *
 patroni_lease_page(void)
 {
 	return lease_page;
 }
 
+/* Is this server a member of a cluster?  The answer can change at any time. */
+bool
+patroni_is_attached(void)
+{
+	return lease_page != NULL && !lease_page_is_standalone(lease_page);
+}
+
 /* The supervisor's socket; "" on a server nobody manages. */
 const char *
 patroni_socket_path(void)
 {
-	return socket_path != NULL ? socket_path : "";
+	if (lease_page != NULL && !patroni_is_attached())
+		return "";
+	return socket_path != NULL && socket_path[0] != '\0' ? socket_path : standalone_socket;
+}
+
+/*
+ * A supervisor that attaches writes the name that is in use already into postgresql.conf.
+ * Treat it as unchanged, or the server would report that it needs a restart.
+ */
+static void
+ignore_name_in_use(char *value, const char *name_in_use)
+{
+	if (strcmp(value, name_in_use) == 0)
+		value[0] = '\0';
 }
 
 static bool
 check_lease_page(char **value, void **extra, GucSource source)
 {
+	is_lease_page_set |= source != PGC_S_DEFAULT;
+	if (source == PGC_S_FILE)
+		ignore_name_in_use(*value, standalone_page_name);
 	if ((*value)[0] == '\0')
 		return true;
 	if ((*value)[0] != '/' || (*value)[1] == '\0' || strchr(*value + 1, '/') != NULL)
@@ -81,6 +113,8 @@ check_lease_page(char **value, void **extra, GucSource source)
 static bool
 check_socket(char **value, void **extra, GucSource source)
 {
+	if (source == PGC_S_FILE)
+		ignore_name_in_use(*value, standalone_socket);
 	if ((*value)[0] == '\0')
 		return true;
 	if ((*value)[0] != '/')
@@ -189,14 +223,34 @@ define_settings(void)
 	MarkGUCPrefixReserved("patroni");
 }
 
+static void
+remove_lease_page(int code, Datum argument)
+{
+	if (lease_page_is_standalone(lease_page))
+		lease_page_remove_standalone(standalone_page_name[0] != '\0' ? standalone_page_name : lease_page_name);
+}
+
+/* A standalone server runs without the page too. */
+static void
+map_standalone_page(void)
+{
+	Error		error;
+
+	error_clear(&error);
+	if (lease_page_names(DataDir, standalone_page_name, standalone_socket, &error) &&
+		lease_page_open_standalone(standalone_page_name, &lease_page, &error))
+		return;
+	standalone_page_name[0] = standalone_socket[0] = '\0';
+	ereport(LOG,
+			(errmsg("patroni_supervisor cannot attach to this server: %s", error.message)));
+}
+
 /* A server that should be fenced and cannot be must not start. */
 static void
 map_lease_page(void)
 {
 	Error		error;
 
-	if (lease_page_name == NULL || lease_page_name[0] == '\0')
-		return;
 	error_clear(&error);
 	if (!lease_page_open(lease_page_name, &lease_page, &error))
 		ereport(FATAL,
@@ -204,6 +258,10 @@ map_lease_page(void)
 				 errmsg("%s", error.message),
 				 errdetail("Without it, this server could accept writes after its leader lease has expired."),
 				 errhint("Start the server with patroni_supervisor, or unset \"patroni.lease_page\" to run it without high availability.")));
+	/* the files of a member were written, and the attach did not get further */
+	if (lease_page_is_standalone(lease_page))
+		lease_page_attach(lease_page, LEASE_CLOSED_US);
+	atomic_store(&lease_page->attachment, LEASE_MEMBER);
 }
 
 static void
@@ -217,8 +275,8 @@ register_worker(void)
 	worker.bgw_flags = BGWORKER_SHMEM_ACCESS;
 	worker.bgw_start_time = BgWorkerStart_PostmasterStart;
 	worker.bgw_restart_time = WORKER_RESTART_SECONDS;
-	strlcpy(worker.bgw_library_name, WORKER_LIBRARY, sizeof(worker.bgw_library_name));
-	strlcpy(worker.bgw_function_name, WORKER_FUNCTION, sizeof(worker.bgw_function_name));
+	strlcpy(worker.bgw_library_name, STANDALONE_LIBRARY, sizeof(worker.bgw_library_name));
+	strlcpy(worker.bgw_function_name, STANDALONE_FUNCTION, sizeof(worker.bgw_function_name));
 	RegisterBackgroundWorker(&worker);
 }
 
@@ -226,7 +284,8 @@ register_worker(void)
  * Loaded.  Only in shared_preload_libraries does anything take effect: loaded
  * later, by CREATE EXTENSION say, the SQL functions are there to tell so.  In
  * single-user mode and during pg_upgrade nobody but the operator is there who
- * could be told a lie, so there is no fence and no worker.
+ * could be told a lie, so there is no fence and no worker.  The same holds if
+ * "patroni.lease_page" is set to an empty string, as for repairs.
  */
 void
 _PG_init(void)
@@ -238,13 +297,20 @@ _PG_init(void)
 	long_text_init();
 	if (!IsPostmasterEnvironment || IsBinaryUpgrade)
 		return;
-	map_lease_page();
+	if (lease_page_name[0] != '\0')
+		map_lease_page();
+	else if (!is_lease_page_set)
+		map_standalone_page();
 	if (lease_page != NULL)
 	{
+		atomic_store(&lease_page->attachment_pid, (int32_t) MyProcPid);
+		if (!patroni_is_attached())
+			atomic_store(&lease_page->worker_pid, 0);
+		on_proc_exit(remove_lease_page, (Datum) 0);
 		fence_init();
 		origin_hold_init();
 		recovery_init();
 	}
-	if (patroni_socket_path()[0] != '\0')
+	if (socket_path[0] != '\0' || standalone_socket[0] != '\0')
 		register_worker();
 }

@@ -87,7 +87,7 @@ shows_unconfirmed(const LeasePage *page)
 void
 exposure_begin(FenceShared *shared)
 {
-	if (!standbys_are_named() || !shows_unconfirmed(patroni_lease_page()))
+	if (!patroni_is_attached() || !standbys_are_named() || !shows_unconfirmed(patroni_lease_page()))
 		return;
 	pg_atomic_write_u32(&shared->exposure, EXPOSURE_HELD);
 	ereport(LOG,

@@ -24,7 +24,7 @@ static void (*begin_memory) (FenceShared *shared);
 static shmem_request_hook_type previous_request_hook;
 static shmem_startup_hook_type previous_startup_hook;
 
-/* The memory; NULL on a server that is not managed. */
+/* The memory; NULL on a server without a lease page. */
 FenceShared *
 patroni_fence_shared(void)
 {

@@ -6,7 +6,7 @@
  *      must clients wait after a crash, how much WAL has a standby been sent.
  *
  * Lives in the server's main shared memory, made by patroni_bgw.so when the
- * server is managed; the worker finds it through patroni_fence_shared(),
+ * server has a lease page; the worker finds it through patroni_fence_shared(),
  * which patroni_bgw.so exports.  It begins anew with each start of the server
  * and with each restart after a crash of one of its processes.
  *
@@ -83,7 +83,7 @@ typedef struct FenceShared
 	pg_atomic_uint32 is_orphaned;
 } FenceShared;
 
-/* Exported by patroni_bgw.so; NULL on a server that is not managed. */
+/* Exported by patroni_bgw.so; NULL on a server without a lease page. */
 extern PGDLLEXPORT FenceShared *patroni_fence_shared(void);
 
 /* Setting patroni.isolation_hold_after, for the worker. */

@@ -111,7 +111,7 @@ next_primary_lsn(void)
 	Standbys standbys;
 	XLogRecPtr lsn;
 
-	if (shared == NULL || patroni_shared_memory() == NULL || RecoveryInProgress())
+	if (!patroni_is_attached() || RecoveryInProgress())
 		return NEXT_PRIMARY_HAS_ALL;
 	standbys = look_at_standbys();
 	if (COMPAT_SYNC_STANDBYS_DEFINED() && standbys.n_listed > 0)

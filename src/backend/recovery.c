@@ -23,6 +23,7 @@
 #include "utils/pidfile.h"
 
 #include "postgres/unused_history.h"
+#include "backend/shared.h"
 
 static shmem_startup_hook_type previous_startup_hook;
 
@@ -38,7 +39,7 @@ report_restart(void)
 {
 	static bool has_started;
 
-	if (has_started && !IsUnderPostmaster)
+	if (has_started && !IsUnderPostmaster && patroni_is_attached())
 		AddToDataDirLockFile(LOCK_FILE_LINE_PM_STATUS, PM_STATUS_STARTING);
 	has_started = true;
 }
@@ -59,7 +60,7 @@ before_recovery(void)
 	if (previous_startup_hook)
 		previous_startup_hook();
 	report_restart();
-	if (IsUnderPostmaster || access(STANDBY_SIGNAL_FILE, F_OK) != 0)
+	if (IsUnderPostmaster || !patroni_is_attached() || access(STANDBY_SIGNAL_FILE, F_OK) != 0)
 		return;
 	control = get_controlfile(DataDir, &is_intact);
 	timeline = Max(control->checkPointCopy.ThisTimeLineID, control->minRecoveryPointTLI);
@@ -75,7 +76,7 @@ before_recovery(void)
 				 errdetail("Recovery would read the WAL of an older timeline instead, even beyond the fork.")));
 }
 
-/* For _PG_init() in the postmaster of a managed server. */
+/* For _PG_init() in the postmaster of a server with a lease page. */
 void
 recovery_init(void)
 {

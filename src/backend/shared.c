@@ -118,7 +118,7 @@ shared_snapshot(uint64 *number, int64 *taken_ms)
 	char	   *text = NULL;
 
 	LWLockAcquire(shared->lock, LW_SHARED);
-	*number = shared->snapshot_number;
+	*number = patroni_is_attached() ? shared->snapshot_number : 0;
 	*taken_ms = shared->snapshot_taken_ms;
 	if (*number != 0 && shared->snapshot[0] == '{')
 		text = pnstrdup(shared->snapshot, Min(shared->snapshot_length, SNAPSHOT_MAX));
@@ -135,10 +135,10 @@ raise_no_worker(void)
 			(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 			 errmsg("the patroni worker is not running"),
 			 patroni_socket_path()[0] == '\0' ?
-			 errdetail("This server was not started by patroni_supervisor: \"patroni.socket\" is not set.") :
+			 errdetail("This server is standalone: no supervisor is attached.") :
 			 errdetail("It is restarted one second after it exits."),
 			 patroni_socket_path()[0] == '\0' ?
-			 errhint("Start the server with patroni_supervisor.") :
+			 errhint("SELECT * FROM patroni.check() lists what it needs.") :
 			 errhint("Check the server log for the reason, then try again.")));
 }
 

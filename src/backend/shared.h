@@ -103,12 +103,13 @@ typedef struct PatroniShared
 
 /* Exported by patroni_bgw.so (PGDLLEXPORT), used by patroni_worker.so. */
 extern PGDLLEXPORT PatroniShared *patroni_shared_memory(void);	/* NULL: not preloaded */
-extern PGDLLEXPORT LeasePage *patroni_lease_page(void);			/* NULL: not managed */
+extern PGDLLEXPORT LeasePage *patroni_lease_page(void);			/* NULL: cannot be managed */
 extern PGDLLEXPORT const char *patroni_socket_path(void);		/* GUC patroni.socket, "" = none */
 
 /*
  * Backend side, shared.c in patroni_bgw.so.  shared_init() is for _PG_init().
  */
+extern bool patroni_is_attached(void);	/* in patroni_bgw.c; older releases lack it */
 extern void shared_init(void);
 extern char *shared_snapshot(uint64 *number, int64 *taken_ms);	/* palloc'ed; NULL: none yet */
 extern pid_t shared_worker_pid(void);							/* 0: not running */

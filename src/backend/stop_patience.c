@@ -30,6 +30,7 @@
 #include "utils/timeout.h"
 
 #include "base/clock.h"
+#include "backend/shared.h"
 #include "backend/synchronous.h"
 
 /* A standby that owes an answer and has not moved for so long hangs. */
@@ -83,7 +84,7 @@ stop_patience_look(bool is_send_pending)
 	XLogRecPtr was_confirmed = confirmed;
 	bool hangs;
 
-	if (MyWalSnd == NULL ||
+	if (MyWalSnd == NULL || !patroni_is_attached() ||
 		(timeout_ms != NULL && *timeout_ms != limit_ms && *timeout_ms != NO_LIMIT))
 		return;
 	sent = MyWalSnd->sentPtr;

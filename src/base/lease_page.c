@@ -215,6 +215,75 @@ lease_page_unlink(const char *page_name)
 	shm_unlink(page_name);
 }
 
+/* Begin a new generation, which no process holds, with this deadline.  The page is locked. */
+static void
+reset_lease(LeasePage *page, int64_t deadline_us)
+{
+	uint32_t	generation = 0;
+
+	while (generation == 0)
+		generation = lease_page_take(page, lease_page_generation(page), LEASE_HOLDER_NONE);
+	atomic_store(&page->deadline_cycles, 0);
+	atomic_store(&page->lease, (uint64_t) generation << LEASE_DEADLINE_BITS | (uint64_t) deadline_us);
+}
+
+/*
+ * Fence a standalone server from "deadline_us" (CLOCK_BOOTTIME) on; LEASE_CLOSED_US
+ * for one that is not a running primary.  The caller has locked the page.
+ */
+void
+lease_page_attach(LeasePage *page, int64_t deadline_us)
+{
+	atomic_store(&page->attachment, LEASE_ATTACHING);
+	reset_lease(page, deadline_us);
+	if (deadline_us == LEASE_CLOSED_US)
+		atomic_store(&page->attachment, LEASE_MEMBER);
+}
+
+/* Stop the HA loop and open the fence for good.  The caller has locked the page. */
+void
+lease_page_detach(LeasePage *page)
+{
+	reset_lease(page, LEASE_NEVER_US);
+	atomic_store(&page->supervisor_heartbeat_ms, 0);
+	atomic_store(&page->attachment, LEASE_STANDALONE);
+}
+
+/*
+ * Postmaster of a standalone server: map the page of a supervisor that is waiting to
+ * attach, or else create one.  False also if a supervisor manages the data directory.
+ */
+bool
+lease_page_open_standalone(const char *page_name, LeasePage **page, Error *error)
+{
+	int			fd;
+
+	if (lease_page_create(page_name, page, &fd, error))
+	{
+		lease_page_detach(*page);
+		close(fd);
+		return true;
+	}
+	if (lease_page_open(page_name, page, NULL) && lease_page_is_standalone(*page))
+		return true;
+	lease_page_close(*page);
+	*page = NULL;
+	return false;
+}
+
+/* A standalone postmaster exits: remove its page, unless a supervisor has locked it. */
+void
+lease_page_remove_standalone(const char *page_name)
+{
+	int			fd = shm_open(page_name, O_RDWR, 0);
+
+	if (fd < 0)
+		return;
+	if (flock(fd, LOCK_EX | LOCK_NB) == 0)
+		lease_page_unlink(page_name);
+	close(fd);
+}
+
 /*
  * Take the baton if the generation is still "expected".  The deadline stays
  * what it is.  Returns the new generation, or 0 if somebody else took it.
@@ -247,6 +316,9 @@ lease_page_take(LeasePage *page, uint32_t expected, LeaseHolder holder)
  * Move the fence.  Returns false, and leaves the fence, if "generation" is not
  * the page's: the caller has lost the baton and must stop acting at once.  (One
  * who loses it right here may leave its cycles behind; the clock counts still.)
+ *
+ * The HA loop closes the fence until it holds the lease.  A primary that is being
+ * attached keeps its deadline instead, until the fence is opened for the first time.
  */
 bool
 lease_page_set_deadline(LeasePage *page, uint32_t generation, int64_t deadline_us,
@@ -258,6 +330,12 @@ lease_page_set_deadline(LeasePage *page, uint32_t generation, int64_t deadline_u
 	if (deadline_us < 0)
 		deadline_us = LEASE_CLOSED_US;
 	deadline = deadline_us > LEASE_NEVER_US ? LEASE_DEADLINE_MASK : (uint64_t) deadline_us;
+	if (lease_word_generation(word) == generation && atomic_load(&page->attachment) == LEASE_ATTACHING)
+	{
+		if (deadline_us == LEASE_CLOSED_US)
+			return true;
+		atomic_store(&page->attachment, LEASE_MEMBER);
+	}
 	if (lease_word_generation(word) == generation)
 		atomic_store_explicit(&page->deadline_cycles, deadline_cycles, memory_order_release);
 	for (;;)

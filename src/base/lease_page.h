@@ -7,7 +7,8 @@
  * The page is a POSIX shared memory object named after the data directory.
  * The supervisor creates it and holds a lock on it for as long as it lives,
  * so that two supervisors never run one data directory.  The postmaster maps
- * it before it forks, so every backend has it.
+ * it before it forks, so every backend has it.  A standalone postmaster creates
+ * the page itself, so that a supervisor can attach later (LeaseAttachment).
  *
  * Invariants:
  *  (1) The word "lease" holds the baton's generation and the fence deadline
@@ -15,7 +16,7 @@
  *      baton therefore cannot move the deadline, however long it was frozen
  *      between computing it and storing it.
  *  (2) Whoever takes the baton adds one to the generation.
- *  (3) A new page is closed: deadline 0.
+ *  (3) A new page is closed: deadline 0.  That of a standalone server never is.
  *  (4) Where the processor's cycle counter is of use, the lease is over when
  *      either the clock or the counter says so: cycles.h.
  *-------------------------------------------------------------------------
@@ -51,6 +52,14 @@ typedef enum LeaseHolder
 	LEASE_HOLDER_SUPERVISOR = 1,
 	LEASE_HOLDER_WORKER = 2,
 } LeaseHolder;
+
+/* Is the server a member of a cluster?  See supervisor/attach.c. */
+typedef enum LeaseAttachment
+{
+	LEASE_MEMBER = 0,			/* also in a page of an earlier release */
+	LEASE_STANDALONE = 1,		/* the fence is open, and the HA loop does not run */
+	LEASE_ATTACHING = 2,		/* a primary has until the deadline to get its first lease */
+} LeaseAttachment;
 
 /* What a probe tries again and again; docs/internals/gray-failures.md. */
 typedef enum LeaseProbeKind
@@ -201,8 +210,17 @@ typedef struct LeasePage
 	 */
 	char		node_id[LEASE_NODE_ID_MAX];
 
+	/*
+	 * A LeaseAttachment.  Written by the postmaster when it starts, by the process that
+	 * has locked the page, and by lease_page_set_deadline(); read by backends.
+	 */
+	_Atomic uint32_t attachment;
+
+	/* The postmaster that obeys "attachment"; it writes this when it starts. */
+	_Atomic int32_t attachment_pid;
+
 	/* So that commits, which write "told_lsn", do not slow down who reads the above. */
-	char		unused[52];
+	char		unused[44];
 
 	/*
 	 * The end of the newest commit that clients of the server may know of.  Who
@@ -277,6 +295,16 @@ lease_page_generation(const LeasePage *page)
 												 __ATOMIC_ACQUIRE));
 }
 
+static inline bool
+lease_page_is_standalone(const LeasePage *page)
+{
+	uint32_t	attachment = __atomic_load_n((const uint32_t *) &page->attachment, __ATOMIC_ACQUIRE);
+
+	/* lease_page_attach() may have been interrupted */
+	return attachment == LEASE_STANDALONE ||
+		(attachment == LEASE_ATTACHING && lease_page_deadline_us(page) == LEASE_NEVER_US);
+}
+
 /* Raise a position of the page that many write: it never falls.  One load if it is there. */
 static inline void
 lease_page_raise(_Atomic uint64_t *position, uint64_t lsn)
@@ -302,6 +330,13 @@ extern bool lease_page_open(const char *page_name, LeasePage **page,
 							Error *error) MUST_CHECK;
 extern void lease_page_close(LeasePage *page);
 extern void lease_page_unlink(const char *page_name);
+
+/* Standalone servers; lease_page.c describes these. */
+extern bool lease_page_open_standalone(const char *page_name, LeasePage **page,
+									   Error *error) MUST_CHECK;
+extern void lease_page_remove_standalone(const char *page_name);
+extern void lease_page_attach(LeasePage *page, int64_t deadline_us);
+extern void lease_page_detach(LeasePage *page);
 
 /*
  * Take the baton if the generation is still "expected".  The deadline stays

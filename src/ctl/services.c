@@ -20,6 +20,8 @@
 #include "postgres/postgres_files.h"
 
 #define DROP_IN_DIRECTORY "/etc/systemd/system/%s.service.d"
+#define DEBIAN_DIRECTORY  "/etc/postgresql/"
+#define DEBIAN_DROP_IN	  "patroni_bgw.conf"
 
 /* Name the units that read the file STEM.yml. */
 void
@@ -86,6 +88,13 @@ service_is_running(const char *unit)
 	return ok && first_digit != '0';
 }
 
+static bool
+make_directory(const char *path, Error *error)
+{
+	return (mkdir(path, 0755) == 0 ? chmod(path, 0755) == 0 : errno == EEXIST) ||
+		   error_set(error, "could not create directory \"%s\": %s", path, strerror(errno));
+}
+
 /*
  * Write a drop-in that keeps the unit from starting unless the file systems of "directory" are
  * mounted (systemd.unit(5), RequiresMountsFor).  The caller reloads systemd.  False: see "error".
@@ -102,8 +111,65 @@ service_require_mounts(const char *unit, const char *directory, Error *error)
 				 directory) >= (int) sizeof(text))
 		return error_set(error, "the path \"%s\" cannot be used in a systemd unit", directory);
 	snprintf(path, sizeof(path), DROP_IN_DIRECTORY, unit);
-	if (mkdir(path, 0755) == 0 ? chmod(path, 0755) != 0 : errno != EEXIST)
-		return error_set(error, "could not create directory \"%s\": %s", path, strerror(errno));
+	if (!make_directory(path, error))
+		return false;
 	snprintf(path, sizeof(path), DROP_IN_DIRECTORY "/setup-mounts.conf", unit);
 	return file_replace(path, text, strlen(text), 0644, error);
+}
+
+/* The drop-in directory of the unit of a Debian cluster.  False: systemd runs no such cluster. */
+static bool
+debian_unit_directory(const Services *services, const char *config_directory, char path[PATH_MAX])
+{
+	const char *version = text_after(config_directory, DEBIAN_DIRECTORY);
+	const char *name = version != NULL ? strchr(version, '/') : NULL;
+	char unit[NAME_MAX];
+
+	return services->supervisor[0] != '\0' && name != NULL && strchr(name + 1, '/') == NULL &&
+		   snprintf(unit, sizeof(unit), "postgresql@%.*s-%s", (int) (name - version), version,
+					name + 1) < (int) sizeof(unit) &&
+		   snprintf(path, PATH_MAX, DROP_IN_DIRECTORY, unit) < PATH_MAX;
+}
+
+/*
+ * An attached server stays in Debian's unit until it first stops.  systemd then runs that unit's
+ * ExecStop (systemd.service(5)), which would stop the server that the supervisor has started
+ * since.  Write a drop-in against that; the caller reloads systemd.  False: see "error".
+ */
+bool
+service_yield_debian_unit(const Services *services, const char *config_directory, Error *error)
+{
+	char directory[PATH_MAX];
+	char path[PATH_MAX];
+	char text[1024];
+
+	if (!debian_unit_directory(services, config_directory, directory) ||
+		!path_join(path, sizeof(path), directory, DEBIAN_DROP_IN))
+		return true;
+	snprintf(text, sizeof(text),
+			 "# Written by patroni_ctl setup --existing\n"
+			 "[Unit]\nBefore=%s.service\n"
+			 "[Service]\nExecStop=\nKillMode=mixed\nKillSignal=SIGINT\n",
+			 services->supervisor);
+	return make_directory(directory, error) && file_replace(path, text, strlen(text), 0644, error);
+}
+
+/* Disable the supervisor's unit, and undo service_yield_debian_unit().  False: see "error". */
+bool
+service_restore_debian_unit(const Services *services, const char *config_directory, Error *error)
+{
+	char directory[PATH_MAX];
+	char path[PATH_MAX];
+
+	if (debian_unit_directory(services, config_directory, directory) &&
+		path_join(path, sizeof(path), directory, DEBIAN_DROP_IN))
+	{
+		if (unlink(path) != 0 && errno != ENOENT)
+			return error_set(error, "could not remove file \"%s\": %s", path, strerror(errno));
+		(void) rmdir(directory);
+	}
+	/* this also reloads systemd */
+	return services->supervisor[0] == '\0' ||
+		   RUN("systemctl", "disable", "--now", "--quiet", services->supervisor) ||
+		   error_set(error, "could not disable %s", services->supervisor);
 }

@@ -26,6 +26,10 @@ extern void services_init(Services *services, const char *stem);
 extern bool service_is_running(const char *unit);
 extern bool service_require_mounts(const char *unit, const char *directory,
 								   Error *error) MUST_CHECK;
+extern bool service_yield_debian_unit(const Services *services, const char *config_directory,
+									  Error *error) MUST_CHECK;
+extern bool service_restore_debian_unit(const Services *services, const char *config_directory,
+										Error *error) MUST_CHECK;
 extern bool run_quietly(const char *const *words);
 
 #define RUN(...) run_quietly((const char *const[]){ __VA_ARGS__, NULL })

@@ -210,7 +210,8 @@ ask(const Ctl *ctl, const Question *question, char *answer)
 bool
 setup_ask(const Ctl *ctl, SetupAnswers *answers)
 {
-	bool is_secure = ctl->flags[OPTION_SECURE] || !ctl->flags[OPTION_FORCE];
+	bool is_existing = ctl->flags[OPTION_EXISTING];
+	bool is_secure = ctl->flags[OPTION_SECURE] || is_existing || !ctl->flags[OPTION_FORCE];
 	const Question scope = { OPTION_SCOPE, "--scope", "Name of the cluster",
 							 is_secure ? "cluster1" : "batman", check_scope };
 	const Question members = { OPTION_MEMBERS, "--members",
@@ -224,8 +225,10 @@ setup_ask(const Ctl *ctl, SetupAnswers *answers)
 								   "yes", check_yes_or_no };
 	char yes_or_no[SETUP_ANSWER_MAX] = "";
 
+	answers->clients[0] = '\0'; /* an existing server has its pg_hba.conf */
 	if (!ask(ctl, &scope, answers->scope) || !ask(ctl, &members, answers->members) ||
-		!ask(ctl, &clients, answers->clients) || !ask(ctl, &synchronous, yes_or_no))
+		(!is_existing && !ask(ctl, &clients, answers->clients)) ||
+		!ask(ctl, &synchronous, yes_or_no))
 		return false;
 	answers->is_synchronous = is_yes(yes_or_no);
 	answers->is_secure = is_secure;

@@ -475,7 +475,8 @@ keep_base_file(const Settings *settings, const char *conf, char *include, size_t
 	if (text != NULL && !is_ours(text))
 	{
 		free(text);
-		if (rename(conf, base) != 0)
+		/* a link leaves the server its file if the new one cannot be written */
+		if (link(conf, base) != 0 && rename(conf, base) != 0)
 			return error_set(error, "could not rename file \"%s\" to \"%s\": %s",
 							 conf, base, strerror(errno));
 		return true;
@@ -731,10 +732,28 @@ save_backups(const Settings *settings, Error *error)
 	return true;
 }
 
+static void
+make_directories(const char *directory)
+{
+	char		path[PATH_MAX];
+
+	if (access(directory, F_OK) == 0 || !path_join(path, sizeof(path), directory, ""))
+		return;
+	for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/'))
+	{
+		*slash = '\0';
+		(void) mkdir(path, 0755);
+		*slash = '/';
+	}
+}
+
 /* Put the copies back where the originals are missing (a cloned symlink). */
 bool
 conf_restore_backups(const Settings *settings, Error *error)
 {
+	/* a new node lacks it if the first one was Debian's; a failure is reported below */
+	if (settings->config_dir[0] != '\0' && strcmp(settings->config_dir, settings->data_dir) != 0)
+		make_directories(settings->config_dir);
 	for (int i = 0; i < BACKUP_COUNT; i++)
 	{
 		char		path[PATH_MAX];

@@ -126,7 +126,8 @@ put_cluster(FILE *out, PGconn *conn)
 	PGresult *slots =
 		PQexec(conn, "SELECT slot_name FROM pg_catalog.pg_replication_slots ORDER BY 1");
 
-	fputs("\nbootstrap:\n  dcs:\n    postgresql:\n      use_pg_rewind: true\n      parameters:\n",
+	fputs("\nbootstrap:\n  attach_only: true\n"
+		  "  dcs:\n    postgresql:\n      use_pg_rewind: true\n      parameters:\n",
 		  out);
 	for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++)
 	{

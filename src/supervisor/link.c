@@ -306,16 +306,17 @@ link_start(Supervisor *supervisor, Error *error)
 			error_set(error, "the running server was not started by this supervisor");
 			error_detail(
 				error,
-				"It was started without patroni_supervisor, or its file in /dev/shm was removed, "
+				"It has not loaded this version of patroni_bgw, or its file in /dev/shm was removed, "
 				"so the write fence cannot prevent split-brain.");
 			error_hint(
 				error,
-				"Stop the server (pg_ctl stop -D \"%s\"), then start patroni_supervisor again.",
+				"Restart it with patroni_bgw in shared_preload_libraries, or stop it (pg_ctl stop "
+				"-D \"%s\"). Then start patroni_supervisor again.",
 				host_settings(supervisor->host)->data_dir);
 			return false;
 		}
 	}
-	if (!supervisor_end_start(&supervisor->end))
+	if (!attach_begin(supervisor) && !supervisor_end_start(&supervisor->end))
 		return error_set(error, "could not take over the HA loop");
 	return true;
 }

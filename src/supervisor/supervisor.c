@@ -346,9 +346,10 @@ ask_for_stop(Supervisor *supervisor)
 		supervisor->stop = STOP_ASKED;
 		notify_stopping();
 		log_write(LOG_LEVEL_LOG, "received a shutdown request",
+				  supervisor->attach.is_waiting ? "PostgreSQL is not attached, and keeps running." :
 				  "PostgreSQL will be stopped, and the leader lock released if this member holds it.", NULL);
 	}
-	else if (supervisor->stop == STOP_ASKED)
+	else if (supervisor->stop == STOP_ASKED && !supervisor->attach.is_waiting)
 	{
 		supervisor->stop = STOP_FASTER;
 		log_write(LOG_LEVEL_LOG, "received a second shutdown request",
@@ -438,8 +439,11 @@ check_due(evutil_socket_t fd, short what, void *arg)
 	(void) fd;
 	(void) what;
 	show_turn(arg);
-	observe_health(arg);
-	(void) supervisor_end_check(&supervisor->end);
+	if (!supervisor->attach.is_waiting)
+	{
+		observe_health(arg);
+		(void) supervisor_end_check(&supervisor->end);
+	}
 	arm_check(arg, true);
 }
 
@@ -568,7 +572,9 @@ turn(Supervisor *supervisor)
 	host_process(supervisor->host, now_ms);
 	node_list_watch_turn(supervisor);
 	namesake_turn(supervisor);
-	if (supervisor->is_over)
+	if (supervisor->attach.is_waiting && !supervisor->is_over)
+		attach_turn(supervisor);
+	if (supervisor->is_over || supervisor->attach.is_waiting)
 		return;
 	supervisor_end_turn(&supervisor->end, supervisor->stop != STOP_NOT);
 	(void) act_keep_watchdog(supervisor);

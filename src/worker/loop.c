@@ -462,6 +462,11 @@ worker_turn(Worker *worker)
 
 	if (must_leave)
 		leave(worker);
+	if (lease_page_is_standalone(worker->page))
+	{
+		ereport(LOG, (errmsg("this server was detached from its cluster")));
+		proc_exit(1);			/* the next worker waits for a supervisor */
+	}
 	MemoryContextSwitchTo(worker->turn_context);
 	(void) worker_guard(worker, turn_inputs, NULL);
 	(void) worker_guard(worker, turn_engine, NULL);

@@ -1,0 +1,100 @@
+# run as root
+# Every command of docs/adopt-existing.md works on Debian's packaged clusters, on hosts with systemd.
+
+use strict;
+use warnings;
+
+use Hosts;
+use ManualPage;
+use PatroniCluster;
+use Test::More;
+
+plan skip_all => 'run with PATRONI_TEST_LONG=1' unless $ENV{PATRONI_TEST_LONG};
+
+my $obstacle = Hosts::obstacle();
+
+plan skip_all => "hosts with systemd are needed: $obstacle" if $obstacle;
+
+my $major = Hosts::major();
+my $page = ManualPage->new('docs/adopt-existing.md', $major);
+my $hosts = Hosts->new;
+my $unit = "postgresql\@$major-main";
+
+# Run a command of the page.  Both its output and the page must contain $text.
+sub follow
+{
+	my ($host, $heading, $start, $text) = @_;
+	my $written = $page->fetch($heading, $start);
+	my $out = $hosts->on($host, 'cd /; ' . $written =~ s/^sudo -u postgres /runuser -u postgres -- /r =~ s/^sudo //r =~ s/\b15\b/$major/r);
+
+	return ok(!defined $text || (index($out, $text) >= 0 && $page->quotes($heading, $text)), "host $host: $written") || diag($out);
+}
+
+sub sql { my ($host, $sql) = @_; return ($hosts->try_on($host, 'cd /; runuser -u postgres -- psql -XAtq', input => $sql))[1]; }
+sub start_times { return join ' ', map { sql($_, 'SELECT pg_postmaster_start_time()') } 1, 2; }
+
+sub wait_for_standbys
+{
+	my ($host, $count) = @_;
+
+	return $hosts->wait_for("$count standbys", sub { sql($host, q{SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'}) eq $count });
+}
+
+# --- a primary, a standby and an empty cluster, as Debian's users have them ---
+
+for my $host (1 .. 3)
+{
+	$hosts->boot($host);
+	$hosts->on($host, "cd /; pg_createcluster $major main -o fsync=off -- --no-sync");
+}
+$hosts->on(1, "echo 'host replication postgres 10.0.0.2/32 trust' >> /etc/postgresql/$major/main/pg_hba.conf; systemctl start $unit");
+follow(1, 'Loading the library', $_) for 'sudo -u postgres psql', 'sudo systemctl restart';
+$hosts->on(2, "cd /; rm -r /var/lib/postgresql/$major/main; runuser -u postgres -- pg_basebackup --no-sync -c fast -R -C -S old -h 10.0.0.1 -D /var/lib/postgresql/$major/main; "
+	  . "systemctl start $unit");
+follow(1, 'Checking the primary', 'sudo -u postgres psql -c "CREATE');
+follow(1, 'Checking the primary', 'sudo -u postgres psql -c "SELECT patroni.status', 'standalone');
+follow(1, 'Checking the primary', 'sudo -u postgres psql -c "SELECT * FROM', 'no supervisor is attached');
+
+# --- attaching ---
+
+my $started = start_times();
+
+follow(1, 'Attaching', 'sudo patroni_ctl setup --existing --force --scope', 'Created role patroni_admin');
+$page->fetch('Attaching', 'scp');
+$hosts->copy(1, '/etc/patroni_bgw/main.*', $_, '/etc/patroni_bgw') for 2, 3;
+follow(2, 'Attaching', 'sudo patroni_ctl setup --existing --force', 'The server keeps running');
+follow(3, 'Attaching', 'sudo pg_dropcluster');
+follow(3, 'Attaching', 'sudo patroni_ctl setup --force', 'Started');
+wait_for_standbys(1, 2);
+follow(1, 'Attaching', 'sudo patroni_ctl list', 'Leader');
+follow(1, 'Attaching', 'sudo patroni_ctl edit-config');
+$hosts->wait_for('the old slot is dropped', sub { sql(1, q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'old'}) eq '0' });
+is(start_times(), $started, 'no server was restarted');
+like($hosts->on(1, "cat /etc/postgresql/$major/main/start.conf"), qr/^disabled$/m, "Debian's tools do not start the server");
+note(join "\n", $hosts->try_on(1, 'patroni_ctl check'));
+
+# --- the server leaves Debian's unit ---
+
+$hosts->on(1, 'patroni_ctl switchover --force --candidate 10.0.0.2');
+wait_for_standbys(2, 2);
+$hosts->wait_for("Debian's unit has stopped", sub { ($hosts->try_on(1, "systemctl is-active $unit"))[1] =~ /^(?:inactive|failed)$/ });
+is($hosts->on(1, q{journalctl -o cat -u patroni_supervisor@main | grep -c 'LOG: *starting PostgreSQL [0-9]'}), 1, 'without stopping the new server');
+
+# --- detaching ---
+
+$started = start_times();
+follow($_, 'Detaching', 'sudo patroni_ctl detach', 'is a plain standby now') for 3, 1;
+follow(2, 'Detaching', 'sudo patroni_ctl detach', 'is a plain primary now');
+follow($_, 'Detaching', 'sudo systemctl disable') for 1 .. 3;
+is(start_times(), $started, 'no server was restarted');
+for my $host (2, 1)
+{
+	$hosts->power_off($host);
+	$hosts->boot($host);
+	$hosts->on($host, 'systemctl start postgresql');
+}
+$hosts->wait_for('the primary accepts writes', sub { sql(2, 'CREATE TABLE IF NOT EXISTS t (); SELECT count(*) FROM t') eq '0' });
+$hosts->wait_for('the standby follows', sub { sql(1, 'SELECT count(*) FROM t') eq '0' });
+is(sql(2, q{SELECT patroni.status() ->> 'state'}), 'standalone', "after a reboot Debian's units run plain servers");
+
+done_testing();
