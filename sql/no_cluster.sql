@@ -2,7 +2,7 @@
 -- On a server that nobody manages each function says so.
 --
 \set SHOW_CONTEXT never
-SELECT jsonb_pretty(patroni.status());
+SELECT jsonb_pretty(patroni.status() - 'hint');
 SELECT * FROM patroni.lease;
 
 SELECT patroni.snapshot();

@@ -56,6 +56,7 @@
 #include "base/clock.h"
 #include "backend/fence.h"
 #include "backend/next_primary.h"
+#include "backend/shared.h"
 #include "backend/table_sync.h"
 #include "backend/wal_sent.h"
 
@@ -304,7 +305,7 @@ apply_before_commit(void)
 {
 	if (!IsLogicalWorker())
 		return;
-	if (server == NULL && WalReceiverFunctions != NULL)
+	if (server == NULL && WalReceiverFunctions != NULL && patroni_is_attached())
 		replace_functions();
 	if (TransactionIdIsValid(GetTopTransactionIdIfAny()))
 		end_when_closed();

@@ -48,6 +48,7 @@
 #include "base/clock.h"
 #include "backend/citus_signal.h"
 #include "backend/fence.h"
+#include "backend/shared.h"
 #include "backend/synchronous.h"
 
 /* Names in Citus. */
@@ -155,6 +156,8 @@ citus_start_function(Oid function)
 {
 	const struct GuardedFunction *guarded;
 
+	if (!patroni_is_attached())
+		return;
 	if (function == F_PG_PREPARED_XACT && application_name != NULL &&
 		strncmp(application_name, CITUS_APPLICATION_NAME, strlen(CITUS_APPLICATION_NAME)) == 0)
 	{
@@ -192,7 +195,7 @@ guard_worker(void)
 {
 	bool recovers = strcmp(MyBgworkerEntry->bgw_function_name, CITUS_DAEMON_FUNCTION) == 0;
 
-	if (is_guarded_worker || RecoveryInProgress())
+	if (is_guarded_worker || RecoveryInProgress() || !patroni_is_attached())
 		return;
 	begin_guard(recovers ? CITUS_GUARD_RECOVERY : CITUS_GUARD_LEASE, "start Citus maintenance");
 	is_guarded_worker = true;

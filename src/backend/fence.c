@@ -173,7 +173,7 @@ fence_is_closed(void)
 static bool
 is_server_dying(void)
 {
-	return !PostmasterIsAlive() || wal_sent_is_over();
+	return (!PostmasterIsAlive() || wal_sent_is_over()) && patroni_is_attached();
 }
 
 /* What commit_gate.c has to know.  Costs three loads more than the fence. */
@@ -766,6 +766,7 @@ acknowledge(XLogRecPtr end_lsn, bool is_replicated)
 
 	if (page == NULL)
 		return;
+	is_replicated = is_replicated || !patroni_is_attached();
 	facts = gate_facts(!is_replicated);
 	if (synchronous_commit == SYNCHRONOUS_COMMIT_OFF)
 		commit_gate_unflushed(page, end_lsn);

@@ -36,6 +36,7 @@
 #include "backend/fence_shared.h"
 #include "backend/isolation.h"
 #include "backend/shared.h"
+#include "backend/standalone.h"
 #include "backend/sql.h"
 
 #define RULES_COLUMNS			6
@@ -156,10 +157,10 @@ require_snapshot(void)
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("nothing is known of the cluster yet"),
 				 patroni_socket_path()[0] == '\0' ?
-				 errdetail("This server is not run by patroni_supervisor: \"patroni.socket\" is not set.") :
+				 errdetail("This server is standalone: no supervisor is attached.") :
 				 errdetail("The patroni worker has not read the cluster's state since the server was started."),
 				 patroni_socket_path()[0] == '\0' ?
-				 errhint("Start the server with patroni_supervisor.") :
+				 errhint("SELECT * FROM patroni.check() lists what it needs.") :
 				 errhint("Try again in a moment; if that does not help, check the server log.")));
 	return text;
 }
@@ -206,7 +207,7 @@ add_deadline(StringInfo json, int64 deadline_us)
 static char *
 fence_json(void)
 {
-	LeasePage  *page = patroni_lease_page();
+	LeasePage  *page = patroni_is_attached() ? patroni_lease_page() : NULL;
 	FenceShared *shared = patroni_fence_shared();
 	const char *holder = holder_name(page ? atomic_load_explicit(&page->holder, memory_order_acquire) :
 									 LEASE_HOLDER_NONE);
@@ -275,7 +276,8 @@ local_health_json(bool is_down, const char *code, const char *message)
 /*
  * The verdict in a snapshot is only as recent as the supervisor that computed it and
  * the worker that passed it on, and the fence may have closed since.  Returns an object
- * to merge into the status: a replacement for the verdict, or an empty one.
+ * to merge into the status: a replacement for the verdict, or an empty one.  A
+ * standalone server has a state and a hint instead.
  */
 static char *
 health_correction_json(Jsonb *status)
@@ -286,8 +288,8 @@ health_correction_json(Jsonb *status)
 	int64		oldest_ms = clock_now_ms() - VERDICT_HEARTBEAT_MS;
 	bool		is_current;
 
-	if (page == NULL)
-		return "{}";
+	if (!patroni_is_attached())
+		return standalone_status_json();
 	is_current = verdict != NULL && atomic_load(&page->worker_heartbeat_ms) >= oldest_ms &&
 		atomic_load(&page->supervisor_heartbeat_ms) >= oldest_ms;
 	if (is_current && strcmp(verdict, "down") == 0)

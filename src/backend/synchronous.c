@@ -55,6 +55,7 @@
 #include "node/commit_gate.h"
 #include "backend/citus_fence.h"
 #include "backend/fence_shared.h"
+#include "backend/shared.h"
 
 bool		synchronous_defers_cancel = false;
 int			commit_wait_timeout_ms = 0;
@@ -297,7 +298,7 @@ synchronous_begin(void)
 	has_written_wal = XactLastRecEnd != InvalidXLogRecPtr;
 	n_wal_records = pgWalUsage.wal_records;
 	had_standby_names = SyncRepRequested() && COMPAT_SYNC_STANDBYS_DEFINED();
-	if (synchronous_defers_cancel && had_standby_names && MyProcPort != NULL)
+	if (synchronous_defers_cancel && had_standby_names && MyProcPort != NULL && patroni_is_attached())
 	{
 		install_handlers();
 		is_deferring = true;

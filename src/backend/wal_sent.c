@@ -57,6 +57,7 @@
 
 #include "base/clock.h"
 #include "backend/fence_shared.h"
+#include "backend/shared.h"
 #include "backend/stop_patience.h"
 
 /* An XLogData message: kind, start of the data, end of the WAL, time; then the data. */
@@ -272,7 +273,8 @@ wal_sent_begin(const PQcommMethods *server, PQcommMethods *own)
 bool
 wal_sent_is_wanted(void)
 {
-	return wal_send_wait_ms > 0 && synchronous_commit > SYNCHRONOUS_COMMIT_LOCAL_FLUSH;
+	return wal_send_wait_ms > 0 && synchronous_commit > SYNCHRONOUS_COMMIT_LOCAL_FLUSH &&
+		patroni_is_attached();
 }
 
 /*

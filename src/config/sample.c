@@ -31,9 +31,9 @@ sample_newest_major(void)
 	return OLDEST_MAJOR;
 }
 
-/* Two lines, or with NULL the second alone. */
-static bool
-write_login(FILE *out, int indent, const char *user)
+/* "username" unless "user" is NULL, and a new "password".  False: errno says why not. */
+bool
+sample_write_login(FILE *out, int indent, const char *user)
 {
 	uint64_t secret[2];
 
@@ -122,11 +122,13 @@ sample_write(FILE *out, const Sample *sample)
 			sample->scope);
 	write_members(out, sample->members, "  - \"", false, "\"");
 	fputs("\nraft:  # the built-in DCS\n", out);
-	ok = write_login(out, 2, NULL);
+	ok = sample_write_login(out, 2, NULL);
 	fputs("\nrestapi:\n  authentication:\n", out);
-	ok &= write_login(out, 4, "admin");
+	ok &= sample_write_login(out, 4, "admin");
 	if (sample->ca != NULL)
 		write_https(out, sample);
+	if (sample->server_part != NULL)
+		return ok && fputs(sample->server_part, out) >= 0 && fflush(out) == 0;
 	fprintf(out,
 			"\nbootstrap:  # used once; later: patroni_ctl edit-config\n"
 			"  dcs:\n"
@@ -154,10 +156,10 @@ sample_write(FILE *out, const Sample *sample)
 			"    superuser:\n",
 			sample->is_synchronous ? "quorum" : "off", sample->major, sample->major, sample->scope,
 			sample->scope);
-	ok &= write_login(out, 6, "postgres");
+	ok &= sample_write_login(out, 6, "postgres");
 	write_verification(out, sample);
 	fputs("    replication:\n", out);
-	ok &= write_login(out, 6, "replicator");
+	ok &= sample_write_login(out, 6, "replicator");
 	write_verification(out, sample);
 	fputs("  parameters:\n", out);
 	if (sample->certificate != NULL)

@@ -19,11 +19,13 @@ typedef struct Sample
 	const char *certificate; /* paths; NULL: no TLS */
 	const char *key;
 	const char *ca; /* not NULL selects the secure profile; NULL: all nodes share the certificate */
+	const char *server_part; /* not NULL replaces the sections "bootstrap" and "postgresql" */
 	bool is_synchronous;
 	int major; /* of PostgreSQL */
 } Sample;
 
 extern int sample_newest_major(void);
+extern bool sample_write_login(FILE *out, int indent, const char *user);
 extern bool sample_write(FILE *out, const Sample *sample);
 
 #endif /* PATRONI_CONFIG_SAMPLE_H */

@@ -583,6 +583,7 @@ merge_postgresql(Merge *merge, const json_t *document)
 	Settings *to = merge->to;
 	char pgpass[SETTINGS_PATH_MAX];
 	bool ok = merge_addresses(merge, document);
+	bool is_attach_only;
 
 	snprintf(pgpass, sizeof(pgpass), "%.900s/pgpass", merge->local->home);
 	if (to->pgpass[0] == '\0')
@@ -596,6 +597,8 @@ merge_postgresql(Merge *merge, const json_t *document)
 		ok = report(&merge->reporter, true, "postgresql.authentication.replication", true,
 		            "\"postgresql.authentication.replication\" is required: standbys connect with this role");
 	to->may_bootstrap = json_object_get(merge->local->document, "bootstrap") != NULL;
+	if (value_to_bool(document_get(merge->local->document, "bootstrap.attach_only"), &is_attach_only))
+		to->may_bootstrap = !is_attach_only;
 	return ok;
 }
 

@@ -10,6 +10,7 @@
 #include "ctl/ctl.h"
 
 #include <signal.h>
+#include <string.h>
 #include <stdio.h>
 
 #include "base/clock.h"
@@ -79,14 +80,19 @@ await_certificate(const CertificateFiles *files, const char *address, bool is_po
 static bool
 activate(Ctl *ctl, const CertificateFiles *files, Error *error)
 {
+	const json_t *parameters =
+		json_object_get(json_object_get(ctl->document, "postgresql"), "parameters");
+
 	signal(SIGPIPE, SIG_IGN);
 	if (!reload_supervisor(ctl, files, error))
 	{
 		error_hint(error, "Send SIGHUP to patroni_supervisor to load the new certificate.");
 		return error_wrap(error, "could not reload the member");
 	}
+	/* a server that was attached keeps its own certificate */
 	return await_certificate(files, address_of(ctl, "restapi"), false, error) &&
-		   await_certificate(files, address_of(ctl, "postgresql"), true, error);
+		   (strcmp(text_of(parameters, "ssl_cert_file"), files->node) != 0 ||
+			await_certificate(files, address_of(ctl, "postgresql"), true, error));
 }
 
 static bool

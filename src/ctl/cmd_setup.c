@@ -34,9 +34,11 @@
 #include "config/own_store.h"
 #include "config/sample.h"
 #include "ctl/certificate.h"
+#include "ctl/existing.h"
 #include "ctl/node_transfer.h"
 #include "ctl/services.h"
 #include "ctl/setup_questions.h"
+#include "postgres/postgres_files.h"
 
 #define DEFAULT_FILE SERVICES_DIRECTORY "main.yml"
 #define MARKERS		 "/var/lib/patroni_bgw/*.initialized" /* of the units; see marker.c */
@@ -176,9 +178,12 @@ create_files(const Setup *setup)
 					  .certificate = setup->shared_certificate,
 					  .key = setup->shared_key,
 					  .major = sample_newest_major() };
+	bool is_existing = setup->ctl->flags[OPTION_EXISTING];
 	Error error;
 
-	if (!directory_is_writable(setup) || !setup_ask(setup->ctl, &answers))
+	if (!directory_is_writable(setup) || (is_existing && !existing_can_be_first(setup->ctl)) ||
+		!setup_ask(setup->ctl, &answers) ||
+		(is_existing && (sample.server_part = existing_describe(setup->ctl, &answers)) == NULL))
 		return false;
 	error_clear(&error);
 	umask(077);
@@ -416,10 +421,13 @@ server_can_run(const Setup *setup)
 			 settings->data_dir);
 	if (service_is_running(setup->services.supervisor))
 		return ok;
+	if (setup->ctl->flags[OPTION_EXISTING])
+		return ok && port_is_free(settings->restapi_listen.port, "") &&
+			   existing_prepare(settings, &setup->services);
 	snprintf(path, sizeof(path), "%s/PG_VERSION", settings->data_dir);
 	if (!setup->may_have_data && access(path, F_OK) == 0)
 		ok = ctl_refuse(
-			"%s already contains data. Set another data_dir, or see docs/adopt-existing.md",
+			"%s already contains data. Set another data_dir, or attach to its server with --existing",
 			settings->data_dir);
 	ok &= port_is_free(settings->port,
 					   ". If it is Debian's own cluster: systemctl disable --now postgresql");
@@ -471,6 +479,14 @@ start(const Setup *setup)
 	return true;
 }
 
+/* An existing server keeps its own certificate. */
+static bool
+serves_node_certificate(const Setup *setup)
+{
+	return setup->is_secure &&
+		   settings_value(&setup->settings, "postgresql", "parameters", "ssl_cert_file") != NULL;
+}
+
 /* For the example role and database; libpq tries the hosts until it finds the primary. */
 static void
 print_connection_string(const Setup *setup)
@@ -482,7 +498,7 @@ print_connection_string(const Setup *setup)
 		printf("%s%s", setup->store.n_voters > 0 ? "," : "", setup->settings.connect_host);
 	printf(" port=%d dbname=app user=app target_session_attrs=read-write connect_timeout=3",
 		   setup->settings.connect_port);
-	if (setup->is_secure)
+	if (serves_node_certificate(setup))
 		printf(strchr(setup->files.ca, ' ') == NULL
 				   ? " sslmode=verify-full sslrootcert=%s"
 				   : " sslmode=verify-full sslrootcert='\\''%s'\\''",
@@ -506,7 +522,7 @@ print_next_steps(const Setup *setup)
 		   "    runuser -u postgres -- createuser%s --pwprompt app\n"
 		   "    runuser -u postgres -- createdb%s --owner app app\n",
 		   setup->path, setup->path, port, port);
-	if (setup->is_secure)
+	if (serves_node_certificate(setup))
 		printf("Connect to the primary (other hosts need a copy of %s):\n", setup->files.ca);
 	else
 		puts("Connect to the primary:");
@@ -557,7 +573,7 @@ set_up(Setup *setup)
 			return ctl_refuse("%s already exists. To continue with it, omit --scope, --members, "
 							  "--clients and --synchronous",
 							  setup->path);
-	if (!name_files(setup) || (is_new && !create_files(setup)))
+	if (!existing_options_fit(ctl) || !name_files(setup) || (is_new && !create_files(setup)))
 		return false;
 	if (!read_file(setup))
 	{
@@ -569,6 +585,8 @@ set_up(Setup *setup)
 		return ctl_refuse("%s was not created with --secure, and setup does not change it. To "
 						  "secure an existing cluster, see docs/security.md",
 						  setup->path);
+	if (ctl->flags[OPTION_EXISTING] && existing_is_member(&setup->settings))
+		return puts("The running server is a member already.") >= 0;
 	if (is_new)
 		print_new_files(setup);
 	if (is_new && setup->services.store[0] != '\0')
@@ -581,7 +599,9 @@ set_up(Setup *setup)
 	ok &= setup->is_witness || server_can_run(setup);
 	if (!ok || !start(setup))
 		return false;
-	if (!setup->is_witness && !setup->is_added)
+	if (ctl->flags[OPTION_EXISTING])
+		existing_print_next_steps(setup->path);
+	else if (!setup->is_witness && !setup->is_added)
 		print_next_steps(setup);
 	return true;
 }

@@ -84,6 +84,7 @@ typedef enum OptionId
 	OPTION_CLIENTS,
 	OPTION_SYNCHRONOUS,
 	OPTION_SECURE,
+	OPTION_EXISTING,
 	OPTION_WITNESS,
 	OPTION_COUNT
 } OptionId;
@@ -320,6 +321,7 @@ extern int command_format_steps(void);
 extern int command_demote_cluster(Ctl *ctl);
 extern int command_promote_cluster(Ctl *ctl);
 extern int command_adopt(Ctl *ctl);
+extern int command_detach(Ctl *ctl);
 extern int command_check(Ctl *ctl);
 extern int command_forget_members(Ctl *ctl);
 extern int command_node(Ctl *ctl);

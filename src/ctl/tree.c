@@ -271,6 +271,9 @@ static const CtlOption setup_options[] = {
 	{ OPTION_SECURE, "--secure", NULL,
 	  "Create a CA and node certificates, require TLS, and admit the superuser from members only. "
 	  "This is the default without --force", NULL, false },
+	{ OPTION_EXISTING, "--existing", NULL,
+	  "Attach to the server that is running on this host, without a restart", NULL, false },
+	{ OPTION_PORT, "--port", "INTEGER", "With --existing: the port of that server", NULL, false },
 	{ OPTION_WITNESS, "--witness", NULL, "This node only votes in the DCS and runs no PostgreSQL", NULL, false },
 	FORCE,
 	HELP,
@@ -300,6 +303,10 @@ const CtlCommand ctl_commands[] = {
 	  CLUSTER, 0, 1, true, false, check_options, command_check },
 	{ "demote-cluster", "Demote cluster to a standby cluster", CLUSTER, 0, 1, true, false,
 	  demote_options, command_demote_cluster },
+	{ "detach",
+	  "Make the member on this host a plain server, without a restart.\nIts supervisor exits. "
+	  "Detach the standbys first, then the primary.",
+	  "", 0, 0, false, true, promote_options, command_detach },
 	{ "dsn", "Generate a dsn for the provided member, defaults to a dsn of the leader", CLUSTER, 0,
 	  1, true, false, dsn_options, command_dsn },
 	{ "edit-config",

@@ -26,6 +26,7 @@
 #include "rest/calls.h"
 #include "rest/rest.h"
 #include "rest/samples.h"
+#include "supervisor/attach.h"
 #include "supervisor/built_in_dcs.h"
 #include "supervisor/callback.h"
 #include "supervisor/citus/citus.h"
@@ -91,6 +92,7 @@ typedef struct Supervisor
 	CallbackRunner *callbacks;
 	bool is_restarting; /* the server was stopped to be started again */
 	bool holds_archive; /* the last task starts a standby that is to stream before it restores */
+	Attach attach;
 	Probes *probes;
 	Watchdog watchdog;
 	Bouncers *bouncers;
