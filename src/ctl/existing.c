@@ -42,6 +42,7 @@ typedef enum Fact
 	FACT_LISTEN,
 	FACT_SYNC_NAMES,
 	FACT_IS_PRELOADED,
+	FACT_IS_MEMBER,
 } Fact;
 
 #define FACTS_QUERY \
@@ -49,7 +50,8 @@ typedef enum Fact
 	"current_setting('config_file'), current_setting('hba_file'), current_setting('ident_file'), " \
 	"current_setting('port'), current_setting('listen_addresses'), " \
 	"current_setting('synchronous_standby_names'), " \
-	"EXISTS (SELECT FROM pg_settings WHERE name = 'patroni.lease_page')"
+	"EXISTS (SELECT FROM pg_settings WHERE name = 'patroni.lease_page'), " \
+	"EXISTS (SELECT FROM pg_file_settings WHERE name = 'patroni.lease_page')"
 
 /* Those that all members share, unless they are below the minimum of config/parameters.c. */
 #define PARAMETERS_QUERY \
@@ -188,6 +190,8 @@ open_first(const Ctl *ctl, Server *server, Error *error)
 {
 	if (!server_open(server, local_server_find(ctl->values[OPTION_PORT], error), error))
 		return false;
+	if (is_true(server, FACT_IS_MEMBER))
+		return error_set(error, "the running server is a member of a cluster already");
 	if (!is_true(server, FACT_IS_STANDBY))
 		return is_in_place(server, FACT_CONFIG_FILE, "postgresql.conf", error) &&
 			   is_in_place(server, FACT_HBA_FILE, "pg_hba.conf", error) &&
