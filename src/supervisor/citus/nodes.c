@@ -27,11 +27,15 @@
 /* A new worker receives the definitions of all distributed objects. */
 #define ADD_PRIMARY_MS 600000
 
-/* Waiting for the lock on pg_dist_node blocks those who ask for it later. */
-#define MEMBERSHIP_LOCK_MS 2000
-
 #define UPDATE_DOING "update pg_dist_node"
 #define HOLD_DOING	 "hold the writers of a group"
+
+/*
+ * Citus raises its lock on pg_dist_node step by step, and would deadlock with
+ * its own process that sends the rows to the workers.  So the strongest lock is
+ * taken first.  Waiting for it blocks later requests, hence the short limit.
+ */
+static const char membership_sql[] = "SET lock_timeout = '2s'; LOCK pg_dist_node IN EXCLUSIVE MODE; ";
 
 static void
 write_step(FILE *sql, const CitusStep *step, const char *host, int group, int64_t cooldown_ms)
@@ -54,8 +58,8 @@ write_step(FILE *sql, const CitusStep *step, const char *host, int group, int64_
 		case CITUS_REMOVE:
 			/* by now the address may be that of a primary row */
 			fprintf(sql,
-					"LOCK pg_dist_node IN EXCLUSIVE MODE; SELECT citus_remove_node(nodename, "
-					"nodeport) FROM pg_dist_node WHERE nodeid = %d; ",
+					"SELECT citus_remove_node(nodename, nodeport) FROM pg_dist_node WHERE nodeid "
+					"= %d; ",
 					step->node_id);
 			break;
 	}
@@ -105,11 +109,9 @@ start_plan(CitusDatabase *database, CitusSession *session, const CitusPlan *plan
 	}
 	if (session->n_failures == 0)
 		citus_database_log(database, "updating pg_dist_node: %s", plan->because);
-	citus_session_send(session, limit_ms,
-					   "%sSET citus.metadata_sync_mode = transactional; SET lock_timeout = %d; "
-					   "%sCOMMIT",
+	citus_session_send(session, limit_ms, "%sSET citus.metadata_sync_mode = transactional; %s%sCOMMIT",
 					   PQtransactionStatus(session->conn) == PQTRANS_IDLE ? "BEGIN; " : "",
-					   plan->moves_primary ? 0 : MEMBERSHIP_LOCK_MS, sql);
+					   plan->moves_primary ? "" : membership_sql, sql);
 	free(sql);
 }
 
@@ -311,6 +313,6 @@ citus_nodes_turn(CitusDatabase *database)
 			stop_lane(database, &database->lanes[i]);
 		is_quiet = is_quiet && database->lanes[i].session.conn == NULL;
 	}
-	if (is_quiet && database->has_nodes && order->is_current)
+	if (is_quiet && database->has_nodes && order->is_current && !database->authinfo.is_busy)
 		start_membership(database);
 }
