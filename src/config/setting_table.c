@@ -160,6 +160,8 @@ const Setting setting_table[] = {
 	{ "tags", "noloadbalance", IS(BOOL), DOC("Return 503 for `/replica`, so that load balancers send no reads.") },
 	{ "tags", "clonefrom", IS(BOOL), DOC("Take base backups from this member instead of the leader.") },
 	{ "tags", "replicatefrom", IS(TEXT), DOC("Stream from the named member (cascading replication).") },
+	{ "tags", "citus_pooler", IS(TEXT),
+	  DOC("The [PgBouncer](citus.md#switchovers-without-errors) through which the other Citus groups reach this member as a primary.", .type = "`host:port`") },
 	{ "tags", "nostream", IS(BOOL), DOC("Do not stream; get WAL only through `restore_command`.") },
 
 	/* PostgreSQL */
