@@ -69,11 +69,16 @@ citus_pooler_read(const char *tags_json, CitusAddress *pooler)
 	return ok;
 }
 
-/* Fill *wanted.  The secondaries are the running standbys without the tag noloadbalance. */
+/*
+ * Fill *wanted.  A group has no primary until its bootstrap has created the
+ * databases.  The secondaries are the running standbys without noloadbalance.
+ */
 void
 citus_wanted_read(CitusWanted *wanted, const CitusGroup *group)
 {
-	const Member *primary = citus_group_primary(group);
+	const Member *primary = group->view.has_initialize && group->view.system_identifier[0] == '\0'
+								? NULL
+								: citus_group_primary(group);
 
 	memset(wanted, 0, sizeof(*wanted));
 	wanted->group = group->number;

@@ -422,6 +422,12 @@ test_groups_of_the_dcs(void **unused)
 	assert_string_equal(groups[1].pooler.host, "pool");
 	assert_int_equal(groups[1].n_secondaries, 1);
 	assert_string_equal(groups[1].secondaries[0].host, "reader");
+
+	/* the key is empty during the bootstrap */
+	assert_true(citus_groups_apply(
+		&all, &(ClusterKey){ .name = "1/initialize", .value = "", .session = "1", .version = 1 }));
+	citus_wanted_read(&groups[1], &all.items[0]);
+	assert_int_equal(groups[1].primary.port, 0);
 	citus_groups_free(&all);
 }
 

@@ -35,7 +35,8 @@
  * its own process that sends the rows to the workers.  So the strongest lock is
  * taken first.  Waiting for it blocks later requests, hence the short limit.
  */
-static const char membership_sql[] = "SET lock_timeout = '2s'; LOCK pg_dist_node IN EXCLUSIVE MODE; ";
+static const char membership_sql[] =
+	"SET lock_timeout = '2s'; LOCK pg_dist_node IN EXCLUSIVE MODE; ";
 
 static void
 write_step(FILE *sql, const CitusStep *step, const char *host, int group, int64_t cooldown_ms)
@@ -109,7 +110,8 @@ start_plan(CitusDatabase *database, CitusSession *session, const CitusPlan *plan
 	}
 	if (session->n_failures == 0)
 		citus_database_log(database, "updating pg_dist_node: %s", plan->because);
-	citus_session_send(session, limit_ms, "%sSET citus.metadata_sync_mode = transactional; %s%sCOMMIT",
+	citus_session_send(session, limit_ms,
+					   "%sSET citus.metadata_sync_mode = transactional; %s%sCOMMIT",
 					   PQtransactionStatus(session->conn) == PQTRANS_IDLE ? "BEGIN; " : "",
 					   plan->moves_primary ? "" : membership_sql, sql);
 	free(sql);
@@ -213,6 +215,8 @@ lane_turn(CitusDatabase *database, CitusLane *lane, const CitusWanted *wanted,
 		return;
 	}
 	citus_plan_group(&state, wanted, &plan);
+	if (plan.n_steps > 0 && !plan.moves_primary && !database->order.is_current)
+		plan.waits = "the DCS cannot be read";
 	if (plan.waits != NULL && plan.waits != lane->waits)
 		citus_database_log(database, "%s; waiting because %s", plan.because, plan.waits);
 	lane->waits = plan.waits;
