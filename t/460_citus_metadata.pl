@@ -56,10 +56,11 @@ sub reconfigure
 
 sub check_says
 {
-	my ($pattern, $what) = @_;
+	my ($number, $pattern, $what) = @_;
+	my %of_group = (config => leader_of($number)->{yaml});
 	my $out;
 
-	$citus->wait_for($what, sub { ($out = ($citus->patroni_ctl('check'))[1]) =~ $pattern }, or_undef => 1);
+	$citus->wait_for($what, sub { ($out = ($citus->patroni_ctl(\%of_group, 'check'))[1]) =~ $pattern }, or_undef => 1);
 	return like($out, $pattern, $what);
 }
 
@@ -165,15 +166,15 @@ is_registered('a new coordinator, second database', $quoted_other);
 # --- check ---
 
 my $CITUS_PROBLEM = qr/metadata in database|prepared transactions|Citus|a query failed/;
-check_says(qr/\A(?!.*$CITUS_PROBLEM).*^Members: \d+/ms, 'check finds no problem with Citus');
+check_says(0, qr/\A(?!.*$CITUS_PROBLEM).*^Members: \d+/ms, 'check finds no problem with Citus');
 
 leader_of(1)->sql("UPDATE pg_dist_node SET nodeport = 1 WHERE groupid = 2 AND noderole = 'primary'", @in);
-check_says(qr/stale metadata in database "citus": the primary of group 2 is .*, but pg_dist_node has \S+:1$/m, 'check reports a stale row');
-check_says(qr/Citus cannot connect to group 2 at \S+:1 /, 'and a node that Citus cannot connect to');
+check_says(1, qr/stale metadata in database "citus": the primary of group 2 is .*, but pg_dist_node has \S+:1$/m, 'check reports a stale row');
+check_says(1, qr/Citus cannot connect to group 2 at \S+:1 /, 'and a node that Citus cannot connect to');
 leader_of(1)->sql("UPDATE pg_dist_node SET nodeport = $next->{port} WHERE nodeport = 1", @in);
 
 $citus->group(2)->edit_config({ synchronous_mode => JSON::PP::false });
-check_says(qr/synchronous_mode is off in Citus group 2/, 'check reports that synchronous mode is off');
+check_says(2, qr/synchronous_mode is off in Citus group 2/, 'check reports that synchronous mode is off');
 
 # --- a frozen worker, with a session that waits for it and an orphaned prepared transaction ---
 
