@@ -714,6 +714,7 @@ extern char *ha_sync_key_text(const HaNode *node, const SyncState *state);
 extern bool ha_sync_is_own_stream(const HaNode *node, const Member *member, bool is_new_leader);
 extern void ha_sync_mend_ids(HaNode *node, SyncStep *step);
 extern void ha_sync_say_denied(const HaNode *node, char because[HA_REASON_MAX]);
+extern bool ha_sync_needs_vote_of(const HaNode *node, const char *name);
 extern bool ha_sync_may_let_lead(const HaNode *node, const HaPeer *candidate);
 extern HaFacts ha_sync_facts(HaNode *node);
 extern void ha_sync_forget(HaNode *node);

@@ -129,6 +129,14 @@ key_lets_lead(const HaNode *node, char because[HA_REASON_MAX])
 	return lets_lead;
 }
 
+/* In quorum mode: is that member in the key, and are the answers so far too few to be promoted? */
+bool
+ha_sync_needs_vote_of(const HaNode *node, const char *name)
+{
+	return node->settings.sync_mode == SYNC_PLAN_QUORUM && ha_sync_names_member(node, name) &&
+		!key_lets_lead(node, NULL);
+}
+
 /*
  * May that member get the votes, as far as the answers of the last round tell?
  * Who is silent may give it its own, and so may who is on another timeline.

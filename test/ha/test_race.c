@@ -804,6 +804,27 @@ wait_for_slow_standby_ends(void **state)
 	expect_rule("race-for-lease");
 }
 
+/* In quorum mode the final position does not replace the votes, so their requests get time. */
+static void
+needed_vote_is_waited_for(void **state)
+{
+	(void) state;
+	start_follower(HA_HOME_WORKER);
+	be_synchronous(SYNC_PLAN_QUORUM,
+				   "{\"leader\":\"node2\",\"quorum\":1,\"sync_standby\":\"node1,node3\"}");
+	set_member("node3", "");
+	set_key("status", "{\"optime\":83886080,\"final\":true}");
+	set_key("leader", NULL);
+	request_failover("{\"leader\":\"node2\",\"member\":\"node1\"}");
+	assert_string_equal(last(HA_ASK_PEER)->member, "node3");
+	assert_int_equal(last(HA_ASK_PEER)->timeout_ms, HA_PATIENT_ASK_MS);
+	answer_from("node2", (Answer){ .is_silent = true });
+	tick(HA_PATIENT_ASK_MS - 1);
+	expect_rule("named-asking");
+	answer_from("node3", (Answer){ .position = END_OF_WAL });
+	expect_rule("named");
+}
+
 static void
 nobody_waits_for_a_leader_that_gave_up(void **state)
 {
@@ -1060,6 +1081,7 @@ main(void)
 		TEST(replay_decides_between_equal_wal),
 		TEST(slow_standby_is_awaited),
 		TEST(wait_for_slow_standby_ends),
+		TEST(needed_vote_is_waited_for),
 		TEST(nobody_waits_for_a_leader_that_gave_up),
 		TEST(primary_without_deadline_stops_election),
 		TEST(paused_leader_is_replaced_on_request_only),
