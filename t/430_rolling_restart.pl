@@ -107,7 +107,8 @@ my $second = $cluster->wait_for_leader;
 
 $since_us = PatroniCluster::now_us();
 set_max_connections(60);
-is($async->sql('SELECT patroni.rolling_restart()'), 'rolling restart accepted', 'SQL begins one on any member');
+$first->wait_for_sql(q{SELECT state <> 'running' FROM patroni.rolling});
+is($first->sql('SELECT patroni.rolling_restart()'), 'rolling restart accepted', 'SQL begins one on any member');
 $record = wait_for_end();
 is($record->{state}, 'done', 'it is completed') or diag($record->{message});
 like(steps_of($record), qr/^restart $second->{name}, restart node\d, restart node\d$/, 'lowering: the primary goes first');

@@ -73,11 +73,13 @@ $cluster->wait_until_streaming;
 
 # --- the leader's supervisor is away: another one takes over, and restarts nothing ---
 
+$cluster->wait_for('the member has seen the failure', sub { ($one->rest('/rolling_restart')->{json}{state} // '') eq 'failed' });
 kill 'QUIT', $leader->{supervisor_pid};
 $leader->wait_for_exit;
 is(call('POST', '/rolling_restart'), '202 rolling restart accepted', 'REST begins a rolling restart');
 $cluster->is_soon(sub { record()->{message} }, qq(waiting for "$leader->{name}" to respond), 'it says what it waits for');
 like(call('POST', '/stop_cluster'), qr/^409 .*A rolling restart is in progress/, 'a second operation is refused');
+$two->wait_for_sql(q{SELECT state = 'running' AND message LIKE '%to respond' FROM patroni.rolling});
 is($two->sql('SELECT patroni.cancel_rolling_restart()'), 'canceled', 'SQL cancels it');
 $cluster->is_soon(sub { $one->rest('/rolling_restart')->{json}{state} }, 'canceled', 'REST shows that');
 $leader->start;
@@ -85,6 +87,9 @@ is(start_times($leader, $two), $before, 'neither operation has restarted the oth
 
 # --- stop and start, with new supervisors in between ---
 
+# the standbys' next start then replays nothing of the tables
+$leader->sql('CHECKPOINT');
+$cluster->wait_until_replayed;
 my $timeline = $leader->sql('SELECT timeline_id FROM pg_control_checkpoint()');
 my $writer = $cluster->writer(interval_ms => 20);
 my %offset = map { $_ => $_->log_size } $cluster->nodes;

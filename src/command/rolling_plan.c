@@ -188,8 +188,9 @@ has_standby_reached(Plan *plan, const char *name, Lsn lsn)
 
 	if (!is_in_state(plan, name, "running"))
 		return false;
-	if (member == NULL)
-		return wait_for(plan, "\"%s\" to register in the DCS", name);
+	/* its key decides whether it is a candidate for the switchover */
+	if (member == NULL || member->state != MEMBER_RUNNING)
+		return wait_for(plan, "\"%s\" to publish its state in the DCS", name);
 	if (member->tags.nostream) /* it gets WAL only when a segment is archived */
 		return true;
 	if (!has_text(status_of(plan, name), "replication_state", "streaming"))

@@ -101,7 +101,9 @@ print_progress(const json_t *record, Printed *printed)
 		printf("Step %d done: %s%s%s%s%s\n", (int) printed->n_steps + 1, text_of(step, "action"),
 			   text_of(step, "member")[0] != '\0' ? " " : "", text_of(step, "member"),
 			   text_of(step, "new_leader")[0] != '\0' ? " to " : "", text_of(step, "new_leader"));
-	if (rolling_is_running(record) && message[0] != '\0' && strcmp(message, printed->message) != 0)
+	/* between two steps, only the message of a wait is not about the previous one */
+	if (rolling_is_running(record) && strcmp(message, printed->message) != 0 &&
+		(step != NULL || text_after(message, "waiting") != NULL))
 		printf("  %s\n", message);
 	snprintf(printed->message, sizeof(printed->message), "%s", message);
 	fflush(stdout);
