@@ -464,3 +464,13 @@ COMMENT ON COLUMN patroni.citus_group.synchronous_mode IS 'off, on or quorum';
 COMMENT ON COLUMN patroni.citus_group.is_paused IS 'whether the group is in maintenance mode';
 COMMENT ON COLUMN patroni.citus_group.is_current IS 'false if the row may be outdated, because the DCS cannot be read or the supervisor is not running';
 GRANT SELECT ON patroni.citus_group TO pg_monitor;
+
+CREATE FUNCTION patroni.citus_switchover(group_id pg_catalog.int4,
+                                         candidate pg_catalog.text DEFAULT NULL,
+                                         scheduled_at pg_catalog.timestamptz DEFAULT NULL,
+                                         timeout pg_catalog.interval DEFAULT '60s')
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.citus_switchover IS 'change the primary of any group of a Citus cluster without data loss';
+REVOKE ALL ON FUNCTION patroni.citus_switchover FROM PUBLIC;

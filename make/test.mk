@@ -116,7 +116,8 @@ soak:
 # What only it can find: an API server of Kubernetes that answers otherwise than we think.
 kubernetes: all $(BUILD)/store_contract
 	@scripts/test-store.sh kube-apiserver kubernetes-server
-	@test -e '$(BUILD)/stores/kube-apiserver' && scripts/tap.sh t/203_kubernetes.pl t/208_kubernetes_bypass.pl t/330_kubernetes_faults.pl
+	@test -e '$(BUILD)/stores/kube-apiserver' && scripts/tap.sh t/203_kubernetes.pl t/208_kubernetes_bypass.pl t/330_kubernetes_faults.pl \
+		t/451_citus_kubernetes.pl
 
 # What only it can find: a server of another major version that differs where we build on it.
 # OTHER_TESTS: what has to do with the server itself.

@@ -14,6 +14,7 @@ my $of_dcs = 'the REST password does not authorize changes of the DCS itself';
 my %command = (
 	cancel_rolling_restart => [ 'DELETE /rolling_restart', 'restart --rolling --cancel' ],
 	check => [ \'it logs in to all members; GET /overview has the health verdict', 'check' ],
+	citus_switchover => [ 'POST /switchover', 'switchover --group' ],
 	demote_cluster => [ 'PATCH /config', 'demote-cluster' ],
 	edit_config => [ 'PATCH /config', 'edit-config --set' ],
 	failover => [ 'POST /failover', 'failover' ],

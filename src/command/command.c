@@ -45,6 +45,9 @@ static const CommandKind kinds[] = {
 			 "--restore-command={restore_command} --primary-slot-name={primary_slot_name} "
 			 "--skip-stream-check{skip_stream_check}" },
 	{ "promote_cluster", .ctl = "promote-cluster --force" },
+	{ "citus_switchover",
+	  .ctl = "switchover --force --quiet --group={group_id} --candidate={candidate} "
+			 "--scheduled={scheduled_at} -- {scope}" },
 	{ "forget", .ctl = "forget -- {scope} {member}" },
 	{ "node_list", .ctl = "node --format=json list" },
 	{ "node_add", .ctl = "node --name={name} --witness{witness} -- add {address}" },
