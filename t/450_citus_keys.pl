@@ -45,13 +45,17 @@ $cluster->is_soon(sub { my $citus = $coordinator->rest('/overview')->{json}{citu
 	0, 'without the DCS the groups are kept, and marked as outdated');
 $coordinator->kill9;
 
-for my $kind ([ Own => undef, 1 ], [ Etcd2 => 'etcd', 1 ], [ ZooKeeper => 'kazoo', -e Store::ZooKeeper::JAR ], [ Consul => 'consul', scalar PatroniCluster::program('consul') ])
+for my $kind (
+	{ store => 'Own' },
+	{ store => 'Etcd2', module => 'etcd' },
+	{ store => 'ZooKeeper', module => 'kazoo', is_missing => !(-e Store::ZooKeeper::JAR && PatroniCluster::program('java')) },
+	{ store => 'Consul', module => 'consul', is_missing => !PatroniCluster::program('consul') })
 {
-	my ($store, $module, $is_installed) = @$kind;
+	my ($store, $module) = @$kind{qw(store module)};
 
   SKIP:
 	{
-		skip "$store is not installed", 1 unless $is_installed;
+		skip "$store is not installed", 1 if $kind->{is_missing};
 		$cluster = keys_cluster(lc $store, store => $store);
 		$cluster->{store}->start;
 		test_keys($cluster, $store, $module);
