@@ -159,7 +159,7 @@ like(error_of($list), qr/25006: cannot list prepared transactions for Citus: $ex
 is(error_of("SELECT * FROM pg_prepared_xacts, distributed; EXPLAIN $one_shard;"), '', 'reads are not rejected');
 $offset = -s $node->logfile;
 $node->safe_psql('postgres', 'SELECT start_daemon()');
-$node->wait_for_log(qr/cannot start Citus maintenance: $expired/, $offset);
+$node->wait_for_log(qr/cannot start Citus maintenance: $expired.*exited with exit code 1/s, $offset);
 ok(!IO::Select->new($listener)->can_read(0), 'the daemon does not start, and nothing has reached the other node');
 
 # --- the lease ends during a transaction ---
