@@ -252,6 +252,15 @@ typedef struct LeasePage
 	 * slow store may not have moved a key while control changed hands several times.
 	 */
 	char		earlier_sessions[LEASE_EARLIER_SESSIONS][LEASE_SESSION_MAX];
+
+	/*
+	 * heartbeat_timeout, CLOCK_BOOTTIME ms.  When this node last accepted or sent a
+	 * heartbeat, or its supervisor started; both processes raise it, and it is 0 with a
+	 * supervisor of an earlier release.  And the serial of an active key "voters" that
+	 * this node may have written, 0 = none: see QuorumLease.bound_ms.
+	 */
+	_Atomic uint64_t heard_ms;
+	_Atomic uint64_t voters_bound_ms;
 } LeasePage;
 
 /* Is a deadline over?  The only test that backends make. */

@@ -121,6 +121,7 @@ typedef struct Member
 	bool		is_cut_off;						/* ours: a primary whose commits wait, and nobody answers it */
 	bool		misses_leader;					/* ours: others answer this standby, and such a leader does not */
 	bool		respects_renewal;				/* ours: it writes and respects the key "renewal" */
+	bool		answers_heartbeats;				/* ours: heartbeat_timeout is set there, and supported */
 	MemberTags	tags;
 	char	   *tags_json;						/* owned; NULL = no tags */
 	char	   *pending_restart_reason_json;	/* owned; NULL = absent */
@@ -271,6 +272,7 @@ typedef struct ClusterView
 	char	   *failsafe_json;		/* owned; NULL = absent, or not an object */
 	char	   *rolling_json;		/* likewise; see command/rolling.h */
 	uint64_t	rolling_version;	/* 0 = absent */
+	char	   *voters_json;		/* owned; likewise; see voters.h */
 
 	bool		has_history;		/* the key exists and parses */
 	TimelineHistory *history;		/* shared, see history_list.h */
@@ -287,6 +289,7 @@ typedef struct ClusterView
 	uint64_t	history_seen;
 	uint64_t	status_seen;
 	uint64_t	failsafe_seen;
+	uint64_t	voters_seen;
 
 	MemberRequest *requests;		/* owned */
 	int			n_requests;

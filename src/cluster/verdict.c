@@ -20,6 +20,7 @@
 #include "cluster/cluster_internal.h"
 #include "cluster/roster.h"
 #include "cluster/text.h"
+#include "cluster/voters.h"
 
 #define TEXT_MAX 1024
 
@@ -516,6 +517,19 @@ summary_of(const Judgement *judgement, size_t n_expected)
 	return cluster_json_text(text);
 }
 
+/* Only a note: the cluster then works as it does without the setting. */
+static void
+judge_heartbeats(Judgement *judgement)
+{
+	char why[CLUSTER_REASON_MAX];
+
+	if (judgement->facts->is_dcs_reachable && judgement->facts->view != NULL &&
+		voters_why_unused(judgement->facts->view, why, sizeof(why)))
+		add_reason(judgement, SEVERITY_NOTE, "heartbeats_unused", NULL,
+				   "Until that changes, a failover after the loss of a host waits for ttl.",
+				   "heartbeat_timeout is not in effect: %s", why);
+}
+
 /* The verdict with its reasons, worst first.  Returns a new object, or NULL when out of memory. */
 json_t *
 verdict_of(const VerdictFacts *facts)
@@ -534,6 +548,7 @@ verdict_of(const VerdictFacts *facts)
 	dcs = judge_dcs(&judgement);
 	members = judge_members(&judgement);
 	judge_failover(&judgement);
+	judge_heartbeats(&judgement);
 	verdict = json_array_size(reasons) > 0	  ? "down"
 			  : json_array_size(degraded) > 0 ? "degraded"
 											  : "healthy";

@@ -36,6 +36,7 @@ cluster_view_free(ClusterView *view)
 	free(view->status.retain_slots_json);
 	free(view->failsafe_json);
 	free(view->rolling_json);
+	free(view->voters_json);
 	history_list_release(view->history);
 	free(view->taken);
 	for (int i = 0; i < view->n_requests; i++)
@@ -104,7 +105,7 @@ cluster_view_copy(ClusterView *to, const ClusterView *from)
 		return true;
 	*to = *from;
 	to->config_json = to->sync.sync_standby = to->status.retain_slots_json = to->failsafe_json = NULL;
-	to->sync.data_ids = to->rolling_json = NULL;
+	to->sync.data_ids = to->rolling_json = to->voters_json = NULL;
 	to->status.slots = NULL;
 	to->history = history_list_retain(from->history);
 	to->taken = NULL;
@@ -117,6 +118,7 @@ cluster_view_copy(ClusterView *to, const ClusterView *from)
 		cluster_text_dup(&to->status.retain_slots_json, from->status.retain_slots_json) &&
 		cluster_text_dup(&to->failsafe_json, from->failsafe_json) &&
 		cluster_text_dup(&to->rolling_json, from->rolling_json) &&
+		cluster_text_dup(&to->voters_json, from->voters_json) &&
 		array_dup((void **) &to->status.slots, from->status.slots, from->status.n_slots, sizeof(ClusterSlot)) &&
 		array_dup((void **) &to->taken, from->taken, from->n_taken, sizeof(TakenTimeline)) &&
 		copy_requests(to, from) && copy_members(to, from))
@@ -201,6 +203,15 @@ apply_rolling(ClusterView *view, const ClusterKey *key)
 }
 
 static bool
+apply_voters(ClusterView *view, const ClusterKey *key)
+{
+	if (!replace_object(&view->voters_json, key->value))
+		return false;
+	view->voters_seen = key->value == NULL ? 0 : key->version;
+	return true;
+}
+
+static bool
 apply_failover(ClusterView *view, const ClusterKey *key)
 {
 	failover_from_text(&view->failover, key->value);
@@ -276,6 +287,7 @@ static const struct
 	{"failsafe", apply_failsafe},
 	{"promotions", apply_promotions},
 	{"rolling", apply_rolling},
+	{"voters", apply_voters},
 };
 
 /*

@@ -876,6 +876,7 @@ claim_compared(DcsPending *pending, const CallResult *result)
 	else if (!dcs_is_own_session(pending->operation->link->dcs, member->session) ||
 			 !has_version(answer, "promotions", request->version) ||
 			 !has_version(answer, "history", request->history_version) ||
+			 !has_version(answer, "voters", request->voters_version) ||
 			 !has_version(answer, "failsafe", request->failsafe_version))
 		claim_drop(pending, DCS_LOST_RACE, "");
 	else if (request->promotions == NULL)
@@ -910,8 +911,8 @@ claim_made(DcsPending *pending, const CallResult *result)
 	Operation *operation = pending->operation;
 	char member[CLUSTER_NAME_MAX + 16];
 	WireRequest request = { .kind = WIRE_READ,
-							.n_reads = 4,
-							.reads = { "promotions", "history", "failsafe", member } };
+							.n_reads = 5,
+							.reads = { "promotions", "history", "failsafe", "voters", member } };
 
 	if (result->outcome != WIRE_ANSWERED)
 		claim_drop(pending, DCS_NOT_SENT, result->error.message);
@@ -1066,7 +1067,7 @@ write_succeeded(DcsPending *pending, const WireAnswer *answer)
 	operation_key(request, name, sizeof(name));
 	dcs_cache_apply(dcs, name, deletes ? NULL : request->value,
 					has_session(request) ? operation->session : "", answer->versions[0]);
-	if (request->operation == DCS_RELEASE_LEADER && link_records_renewals(operation->link))
+	if (deletes && strcmp(name, "leader") == 0 && link_records_renewals(operation->link))
 		dcs_cache_apply(dcs, RENEWAL_KEY, NULL, "", answer->versions[0]);
 	if (request->operation != DCS_ACQUIRE_LEADER)
 	{
@@ -1110,7 +1111,8 @@ write_done(DcsPending *pending, const CallResult *result)
  * the store: then another member has led that we have not heard of, on a newer
  * timeline.  Who held the key without knowing would be taken for right by the
  * others.  And only while the key "failsafe" is the one that we read: a leader
- * who has written another since need not ask us (src/ha/failsafe.c).  "member" is
+ * who has written another since need not ask us (src/ha/failsafe.c).  The same
+ * holds for "voters", under which a primary may outlive its session.  "member" is
  * our own member key, which has to be under the session "owner": two nodes of one
  * name never share the two keys.
  */
@@ -1122,6 +1124,7 @@ acquire_compose(WireRequest *wire, const DcsRequest *request, Operation *operati
 	add_check(wire, WIRE_HAS_VERSION, "promotions", NULL, request->version);
 	add_check(wire, WIRE_HAS_VERSION, "history", NULL, request->history_version);
 	add_check(wire, WIRE_HAS_VERSION, "failsafe", NULL, request->failsafe_version);
+	add_check(wire, WIRE_HAS_VERSION, "voters", NULL, request->voters_version);
 	add_check(wire, WIRE_IS_UNDER, member, operation->owner, 0);
 	add_write(wire, "leader", request->value, operation->session);
 	if (request->promotions != NULL)
@@ -1185,6 +1188,8 @@ write_compose(WireRequest *wire, const DcsPending *pending, const char *name, co
 			if (request->version != 0)
 				add_check(wire, WIRE_HAS_VERSION, name, NULL, request->version);
 			add_write(wire, name, NULL, NULL);
+			if (strcmp(name, "leader") == 0 && link_records_renewals(operation->link))
+				add_write(wire, RENEWAL_KEY, NULL, NULL);
 			break;
 		case DCS_RENEW:
 			break;

@@ -16,7 +16,8 @@
  *      from before that request was sent.
  *  (2) The holder deletes the key together with the leader key, after it has closed its
  *      fence.  Any process deletes it after it has seen one version of it for the length
- *      of the lease, by its own clock, and only if the key still has that version.
+ *      of the lease, by its own clock, and only if the key still has that version.  A
+ *      member that knows the fence to be closed deletes both keys too: ha/voters_survey.c.
  *  (3) The leader key is created only if this key is absent or names a session of the
  *      same node, which has only one fence.
  *

@@ -20,9 +20,9 @@
 
 #include "dcs/dcs.h"
 
-#define WIRE_CHECKS_MAX	 6
+#define WIRE_CHECKS_MAX	 7
 #define WIRE_WRITES_MAX	 3
-#define WIRE_READS_MAX	 4
+#define WIRE_READS_MAX	 5
 #define WIRE_URLS_MAX	 32
 #define WIRE_TTL_FOREIGN (-1)		 /* of a session that we cannot rely on, as one of Patroni */
 #define WIRE_SESSIONS	 "sessions/" /* see WIRE_HAS_EXPIRY */

@@ -382,6 +382,8 @@ missed_writes(HaNode *node)
 			continue;			/* what it has more is of a branch that was left behind */
 		if (member->state == MEMBER_START_FAILED)
 			continue;			/* it will not tell a position */
+		if (ha_survey_has_lost(node, member->name))
+			continue;
 		if (peer == NULL || !peer->is_reachable || peer->position == 0)
 		{
 			ha_wake(node, node->lease.free_since_ms + node->settings.ttl_ms);
@@ -515,6 +517,6 @@ HaFacts
 ha_gather_facts(HaNode *node)
 {
 	return store_facts(node) | server_facts(node) | task_facts(node) | race_facts(node) | ha_repair_facts(node) |
-		ha_sync_facts(node) | ha_failsafe_facts(node) | ha_hang_facts(node) |
+		ha_sync_facts(node) | ha_failsafe_facts(node) | ha_quorum_facts(node) | ha_hang_facts(node) |
 		ha_pause_facts(node) | ha_cut_off_facts(node) | ha_prepare_facts(node) | ha_standby_cluster_facts(node);
 }

@@ -120,6 +120,8 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(FAILSAFE,			"all members have confirmed this primary in failsafe mode") \
 	X(PROMISED,			"this member " HA_HAS_PROMISED) \
 	X(FORMER_LEASE,		"the last leader's lease may still be valid") \
+	X(HEARTBEATS,		"a majority of the members responds to the heartbeats of this primary") \
+	X(VOTERS_BLOCK,		"the last primary's quorum lease has not been ended") \
 	X(NOT_LISTED,		"this member is not in the /failsafe key") \
 	X(HANGS,			"this server " HA_HANGS) \
 	X(SUCCESSOR,		"another member has confirmed that it can be promoted") \

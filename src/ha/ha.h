@@ -77,6 +77,7 @@ typedef struct HaSettings
 	int64_t		peer_timeout_ms;	/* a silent peer costs this much; 300 */
 	bool		is_paused;
 	bool		failsafe_mode;
+	int64_t		heartbeat_timeout_ms;	/* 0 = off */
 	int64_t		maximum_lag_on_failover;	/* bytes */
 	bool		check_timeline;		/* false: a standby may lead without the last leader's timeline */
 	int64_t		primary_start_timeout_ms;
@@ -294,7 +295,15 @@ typedef struct HaPeer
 	bool		is_vote;
 	bool		has_accepted;
 	char		refusal[128];		/* why it has not; "" = it did not answer */
+
+	/* the response to HA_HEARTBEAT or HA_ASK_SILENCE: of the above, only name and round are set */
+	bool		is_heartbeat;
+	bool		is_silence;
+	uint64_t	address;			/* ha_address_of() the URL that was asked */
+	int64_t		silent_ms;			/* it had accepted no heartbeat for so long */
 } HaPeer;
+
+extern uint64_t ha_address_of(const char *api_url);
 
 /* --- long work that only the supervisor does; at most one at a time --- */
 
@@ -457,6 +466,8 @@ typedef struct HaInput
 		{
 			int64_t		until_ms;	/* this node may not lead until then; 0 = it has promised nothing */
 			int64_t		page_made_ms;	/* what it promised before that is not known; 0 = long ago */
+			int64_t		bound_ms;	/* of the last HA_BIND that was not undone; 0 = none */
+			bool		is_voter;	/* the supervisor answers heartbeats */
 		}			promise;
 	};
 } HaInput;
@@ -469,8 +480,8 @@ typedef enum HaActionKind
 	HA_RENEW,					/* .value = own name when the leader key is ours, else "" */
 	HA_ACQUIRE,					/* .value = own name; .text = the key "promotions" from then on, or
 								 * NULL; .timeline that it claims; .version of the key "promotions",
-								 * .history_version of "history" and .failsafe_version of
-								 * "failsafe" as decided by, 0 = absent */
+								 * .history_version of "history", .failsafe_version of
+								 * "failsafe" and .voters_version of "voters" as decided by, 0 = absent */
 	HA_RELEASE,					/* .value = own name */
 	HA_PUT_MEMBER,				/* .text */
 	HA_DELETE_MEMBER,
@@ -510,6 +521,11 @@ typedef enum HaActionKind
 	/* words */
 	HA_LOG,						/* a decision that is new: .rule .because; level in .level */
 	HA_WAKE_AT,					/* .deadline_ms: a tick is wanted then, at the latest */
+	/* the quorum lease; only a success is reported, as HA_INPUT_PEER */
+	HA_HEARTBEAT,				/* .member .url .round .timeout_ms; .version = number of the key "voters" */
+	HA_ASK_SILENCE,				/* .member .url ("" = this node) .round .timeout_ms */
+	HA_BIND,					/* .deadline_ms: keep it in the page, before what follows is done */
+	HA_UNBIND,					/* .deadline_ms: remove it from there */
 } HaActionKind;
 
 /* How often a message may appear in the log; see node/decision_log.h. */
@@ -532,6 +548,7 @@ typedef struct HaAction
 	uint64_t	version;
 	uint64_t	history_version;
 	uint64_t	failsafe_version;
+	uint64_t	voters_version;
 	uint64_t	leader_version;
 	uint64_t	command_id;
 	uint64_t	round;

@@ -197,7 +197,7 @@ static void (*const replied[FOR_COUNT])(HaNode *node, const HaReply *reply) = {
 	[FOR_RELEASE] = release_replied,		 [FOR_MEMBER] = ha_member_replied,
 	[FOR_STATUS] = ha_status_replied,		 [FOR_INITIALIZE] = ha_bootstrap_replied,
 	[FOR_MEMBER_REQUEST] = ha_command_reply, [FOR_SYNC] = ha_sync_replied,
-	[FOR_FAILSAFE] = ha_failsafe_replied,
+	[FOR_FAILSAFE] = ha_failsafe_replied,	 [FOR_VOTERS] = ha_voters_replied,
 };
 
 static void
@@ -250,6 +250,10 @@ ha_take_input(HaNode *node, const HaInput *input)
 		case HA_INPUT_PEER:
 			if (input->peer->is_vote)
 				ha_failsafe_voted(node, input->peer);
+			else if (input->peer->is_heartbeat)
+				ha_heartbeat_answered(node, input->peer);
+			else if (input->peer->is_silence)
+				ha_survey_answered(node, input->peer);
 			else
 				ha_peer_answered(node, input->peer);
 			break;
@@ -261,6 +265,8 @@ ha_take_input(HaNode *node, const HaInput *input)
 			break;
 		case HA_INPUT_PROMISE:
 			ha_failsafe_remember(node, input->promise.until_ms, input->promise.page_made_ms);
+			quorum_inherit(&node->quorum.lease, input->promise.bound_ms);
+			node->quorum.is_voter = input->promise.is_voter;
 			break;
 		case HA_INPUT_ASK_MEMBERS:
 			ha_failsafe_wanted(node);

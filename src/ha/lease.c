@@ -28,6 +28,8 @@
  *      force suit each other: sync.c.
  *  (9) A member that cannot use its lease does not keep it from the others: see
  *      ha_lease_is_abandoned().
+ * (10) With heartbeat_timeout the responses of a majority both prolong and limit
+ *      the deadline: quorum_lease.c.
  *
  * Sources: etcd "lease keepalive" (the TTL restarts when the leader of the
  * store handles the request, so later than it was sent).
@@ -38,6 +40,9 @@
 #include <string.h>
 
 #include "ha/internal.h"
+
+#define BY_HEARTBEATS		"a majority of the members responds to heartbeats"
+#define HEARTBEATS_ENDED	"the heartbeats were interrupted, and the DCS has not confirmed the leader lock since"
 
 /* Does the store say that the lease is ours? */
 bool
@@ -55,21 +60,44 @@ lease_deadline_ms(const HaNode *node)
 	return node->lease.sent_ms + node->lease.ttl_ms - ha_margin_ms(node->lease.ttl_ms);
 }
 
+/* The same, for the quorum lease. */
+int64_t
+ha_dcs_lease_deadline_ms(const HaNode *node)
+{
+	return lease_deadline_ms(node);
+}
+
 /*
- * Until when writes may be acknowledged, under the lease or because all members
- * agree; 0 without either.
+ * Until when this member leads: under the lease, because all members agree, or by
+ * heartbeats; 0 without any of these.  The fence may close earlier: fence_limit_ms().
  */
 int64_t
 ha_deadline_ms(const HaNode *node)
 {
-	return ha_max(lease_deadline_ms(node), ha_failsafe_deadline_ms(node));
+	return ha_max(ha_max(lease_deadline_ms(node), ha_failsafe_deadline_ms(node)), ha_heartbeats_deadline_ms(node));
+}
+
+/* Can no other member lead, even if the store has lost the lease? */
+bool
+ha_outlives_dcs_lease(const HaNode *node)
+{
+	return ha_failsafe_holds(node) || ha_heartbeats_deadline_ms(node) != 0;
+}
+
+/* The latest deadline that the quorum lease allows.  Invariant (10). */
+static int64_t
+fence_limit_ms(const HaNode *node)
+{
+	if (!ha_heartbeats_limit_fence(node))
+		return HA_DEADLINE_NEVER;
+	return quorum_fence_ms(&node->quorum.lease, lease_deadline_ms(node));
 }
 
 /* The same for display: 0 none, HA_DEADLINE_NEVER while paused. */
 int64_t
 ha_lease_deadline_ms(const HaNode *node)
 {
-	return node->settings.is_paused ? HA_DEADLINE_NEVER : ha_deadline_ms(node);
+	return node->settings.is_paused ? HA_DEADLINE_NEVER : ha_min(ha_deadline_ms(node), fence_limit_ms(node));
 }
 
 /* May the fence be open when the lease has run out in the store?  A home that died may have left it so. */
@@ -89,6 +117,8 @@ ha_fence_outlasts_lease(const HaNode *node)
 int64_t
 ha_deadline_asked_ms(const HaNode *node, int64_t deadline_ms)
 {
+	if (quorum_needs_heartbeats(&node->quorum.lease) && deadline_ms == node->quorum.lease.until_ms)
+		return deadline_ms - ha_max(node->quorum.lease.key.timeout_ms, node->quorum.lease.next.timeout_ms);
 	return deadline_ms - (node->settings.ttl_ms - ha_margin_ms(node->settings.ttl_ms));
 }
 
@@ -110,12 +140,32 @@ ha_fence_is_unlimited(const HaNode *node)
 static void
 ha_set_fence(HaNode *node, int64_t deadline_ms, const char *because)
 {
+	if (deadline_ms != HA_DEADLINE_NEVER && deadline_ms > fence_limit_ms(node))
+	{
+		deadline_ms = fence_limit_ms(node);
+		because = deadline_ms != 0 ? BY_HEARTBEATS : HEARTBEATS_ENDED;
+	}
 	if (node->lease.is_fence_set && node->lease.fence_ms == deadline_ms)
 		return;
 	node->lease.is_fence_set = true;
 	node->lease.fence_ms = deadline_ms;
 	node->lease.left_fence_ms = 0;
 	ha_add(node, HA_FENCE, "fence", "%s", because)->deadline_ms = deadline_ms;
+}
+
+/*
+ * Bring the fence within what the quorum lease allows.  One that another process has left
+ * is within the heartbeats of that process, and is only ever closed.
+ */
+void
+ha_limit_fence(HaNode *node)
+{
+	if (ha_fence_is_unlimited(node) || !ha_heartbeats_limit_fence(node))
+		return;
+	if (node->lease.is_fence_set)
+		ha_set_fence(node, node->lease.fence_ms, BY_HEARTBEATS);
+	else if (node->view.is_loaded && fence_limit_ms(node) == 0)
+		ha_set_fence(node, 0, HEARTBEATS_ENDED);
 }
 
 /*
@@ -188,7 +238,7 @@ lease_lost(HaNode *node, const char *because)
 	if (node->view.is_loaded && node->view.has_leader &&
 		!ha_is_named_leader(node))
 		ha_failsafe_end(node);
-	if (!node->settings.is_paused && !ha_failsafe_holds(node))
+	if (!node->settings.is_paused && !ha_outlives_dcs_lease(node))
 		ha_set_fence(node, 0, because);
 }
 
@@ -429,17 +479,19 @@ keep_fence(HaNode *node, bool is_unsure)
 	else if (node->lease.is_held && !ha_is_pending(node, FOR_RELEASE))
 	{
 		ha_set_fence(node, ha_deadline_ms(node),
+					 ha_heartbeats_deadline_ms(node) != 0 ? BY_HEARTBEATS :
 					 ha_deadline_ms(node) > lease_deadline_ms(node) ?
 					 "all members have confirmed this primary in failsafe mode" : "the leader lock was renewed");
 		if (!ha_lease_is_over(node))
 			ha_wake(node, ha_deadline_ms(node));
 	}
-	else if (!node->lease.is_held && ha_failsafe_holds(node))
+	else if (!node->lease.is_held && ha_outlives_dcs_lease(node))
 	{
 		/* the store has lost the lease, which is taken anew; nobody else leads meanwhile */
 		if (ha_is_primary(node) && !ha_is_outdated(node) && !node->lease.is_giving_away &&
 			(node->settings.sync_mode == SYNC_PLAN_OFF || node->sync.is_open))
-			ha_set_fence(node, ha_deadline_ms(node), "all members have confirmed this primary in failsafe mode");
+			ha_set_fence(node, ha_deadline_ms(node), ha_heartbeats_deadline_ms(node) != 0 ? BY_HEARTBEATS :
+						 "all members have confirmed this primary in failsafe mode");
 		ha_wake(node, ha_deadline_ms(node));
 	}
 	else if (!node->lease.is_held &&
@@ -491,6 +543,7 @@ ha_keep_lease(HaNode *node)
 	else
 		ha_wake(node, due_ms);
 	keep_fence(node, is_unsure);
+	ha_limit_fence(node);
 }
 
 /*
@@ -510,6 +563,8 @@ ha_release(HaNode *node, Lsn lsn, const char *rule, const char *because)
 	node->lease.is_held = false;
 	node->lease.is_giving_away = true;
 	ha_failsafe_end(node);
+	quorum_lapse(&node->quorum.lease);
+	ha_limit_fence(node);
 	if (!ha_is_ready(node, FOR_RELEASE))
 		return;
 	if (lsn != 0 && ha_is_ready(node, FOR_STATUS))

@@ -76,6 +76,7 @@ bool
 ha_pause_may_open_fence(const HaNode *node)
 {
 	if (node->lease.is_held && !ha_lease_is_over(node) && names_self(node) &&
+		!ha_heartbeats_limit_fence(node) &&
 		node->view.status.paused_version == ha_pause_version(node))
 		return true;
 	if (is_standby(node))

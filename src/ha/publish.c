@@ -35,6 +35,7 @@ ha_describe_self(HaNode *node, Member *member)
 	ha_name_copy(member->data_id, sizeof(member->data_id), postgres->data_id);
 	ha_name_copy(member->product_version, sizeof(member->product_version), PATRONI_BGW_VERSION);
 	member->respects_renewal = true;
+	member->answers_heartbeats = settings->heartbeat_timeout_ms != 0 && node->quorum.is_voter;
 	member->state = node->report.state;
 	member->role = node->report.role;
 	/* "pause --wait" returns only when the leader no longer depends on the DCS */
@@ -95,6 +96,7 @@ compare_members(const Member *then, const Member *now)
 		!json_text_equal(then->scheduled_restart_json ? then->scheduled_restart_json : "{}",
 						 now->scheduled_restart_json ? now->scheduled_restart_json : "{}") ||
 		strcmp(then->unready, now->unready) != 0 || then->respects_renewal != now->respects_renewal ||
+		then->answers_heartbeats != now->answers_heartbeats ||
 		strcmp(then->conn_url, now->conn_url) != 0 ||
 		strcmp(then->api_url, now->api_url) != 0 ||
 		strcmp(then->agent_version, now->agent_version) != 0 ||

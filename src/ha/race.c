@@ -101,6 +101,8 @@ ask_peer(HaNode *node, const char *name, const char *api_url, const char *only, 
 	if (strcmp(name, node->settings.name) == 0 || api_url[0] == '\0' ||
 		(only != NULL && only[0] != '\0' && strcmp(only, name) != 0))
 		return;
+	if (race->purpose == RACE_LEADER && ha_survey_has_just_lost(node, name))
+		return;
 	ha_name_copy(race->asked[race->n_asked], CLUSTER_NAME_MAX, name);
 	race->n_asked++;
 	send_question(node, name, api_url, because);

@@ -207,6 +207,7 @@ static const struct
 	{ha_lease_save, ha_lease_load},
 	{ha_mode_save, ha_mode_load},
 	{ha_failsafe_save, ha_failsafe_load},
+	{ha_heartbeats_save, ha_heartbeats_load},
 	{ha_origin_save, ha_origin_load},
 	{save_sync, load_sync},
 	{save_goal, load_goal},

@@ -167,6 +167,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	ha_standby_cluster_look(node);
 	look_for_claim(node);
 	ha_member_requests_look(node);
+	ha_heartbeats_look(node);
 	ha_failsafe_look(node);
 	ha_restart_look(node);
 	ha_sync_look(node);
@@ -187,6 +188,8 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	ha_carry_out(node, rule);
 
 	ha_report_state(node);
+	ha_heartbeats_act(node);
+	ha_survey_act(node);
 	ha_lead(node);
 	ha_pause_record(node);
 	ha_prepare_candidate(node);

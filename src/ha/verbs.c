@@ -44,6 +44,8 @@ acquire(HaNode *node, const HaRule *rule)
 {
 	HaAction   *action;
 
+	if (ha_voters_block(node))
+		return;
 	if (node->lease.is_giving_away || ha_failsafe_bound_ms(node) != 0 || !ha_is_ready(node, FOR_ACQUIRE))
 		return;
 	ha_sync_race_won(node, rule->name);
@@ -53,6 +55,7 @@ acquire(HaNode *node, const HaRule *rule)
 	action->version = node->view.promotions_seen;
 	action->history_version = node->view.history_seen;
 	action->failsafe_version = node->view.failsafe_seen;
+	action->voters_version = node->view.voters_seen;
 	action->timeout_ms = (int) node->settings.retry_timeout_ms;
 	if (!ha_is_primary(node) && !node->promotion.is_running && !node->settings.is_standby_cluster)
 		ha_claim_with(node, action);

@@ -27,6 +27,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "node/heartbeat_link.h"
 #include "node/host_internal.h"
 
 /* See host_idle_interval_ms(). */
@@ -197,6 +198,8 @@ host_take_input(Host *host, HostInput *waiting)
 		case HA_INPUT_PROMISE:
 			input->promise.until_ms = atomic_load(&host->page->promised_until_ms);
 			input->promise.page_made_ms = atomic_load(&host->page->made_ms);
+			input->promise.bound_ms = (int64_t) atomic_load(&host->page->voters_bound_ms);
+			input->promise.is_voter = atomic_load(&host->page->heard_ms) != 0;
 			break;
 		case HA_INPUT_ASK_MEMBERS:
 			host->ask_members_is_queued = false;
@@ -419,6 +422,8 @@ host_open(Host **result, HaHome home, LeasePage *page, const HostOps *ops, Error
 		host_close(host);
 		return false;
 	}
+	if (home == HA_HOME_SUPERVISOR)
+		heartbeat_begin_voting(page);
 	*result = host;
 	return true;
 }
@@ -431,6 +436,7 @@ host_close(Host *host)
 		return;
 	dcs_close(host->dcs);
 	peers_close(host->peers);
+	heartbeat_free_requests(host);
 	host_commands_end(host, NULL, NULL);
 	if (host->epoll_fd >= 0)
 		close(host->epoll_fd);

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "node/heartbeat_link.h"
 #include "node/host_internal.h"
 
 /* A member that could not be asked is silent. */
@@ -45,6 +46,23 @@ keep_promise(Host *host, const HaAction *action)
 		atomic_store(&host->page->made_ms, 0);
 	else if (!lease_page_promise(host->page, host->generation, action->deadline_ms))
 		host_lose_baton(host);
+}
+
+/* Whoever takes over either sees this, or host_step() stops before the key is written. */
+static void
+bind_node(Host *host, const HaAction *action)
+{
+	lease_page_raise(&host->page->voters_bound_ms, (uint64_t) action->deadline_ms);
+	atomic_thread_fence(memory_order_seq_cst);
+}
+
+/* A process that was frozen here must not undo a later HA_BIND. */
+static void
+unbind_node(Host *host, const HaAction *action)
+{
+	uint64_t bound_ms = (uint64_t) action->deadline_ms;
+
+	(void) atomic_compare_exchange_strong(&host->page->voters_bound_ms, &bound_ms, 0);
 }
 
 static void
@@ -256,6 +274,16 @@ host_carry_out(Host *host, const HaAction *action)
 			break;
 		case HA_PROMISE:
 			keep_promise(host, action);
+			break;
+		case HA_HEARTBEAT:
+		case HA_ASK_SILENCE:
+			heartbeat_send(host, action);
+			break;
+		case HA_BIND:
+			bind_node(host, action);
+			break;
+		case HA_UNBIND:
+			unbind_node(host, action);
 			break;
 		case HA_FENCE:
 			set_fence(host, action);

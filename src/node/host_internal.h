@@ -36,6 +36,8 @@ typedef struct HostInput
 	};
 } HostInput;
 
+typedef struct HeartbeatRequest HeartbeatRequest;
+
 struct Host
 {
 	HaHome home;
@@ -63,6 +65,7 @@ struct Host
 	bool is_reachable;
 	bool has_been_told; /* the store has answered, or failed to, since it was opened */
 	Peers *peers;
+	HeartbeatRequest *heartbeat_requests; /* that are open; heartbeat_link.c */
 
 	bool is_driving;
 	uint32_t generation;

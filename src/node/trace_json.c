@@ -125,6 +125,10 @@ static const Field peer_fields[] = {
 	FIELD(HaPeer, is_vote),
 	FIELD(HaPeer, has_accepted),
 	FIELD(HaPeer, refusal),
+	FIELD(HaPeer, is_heartbeat),
+	FIELD(HaPeer, is_silence),
+	FIELD(HaPeer, address),
+	FIELD(HaPeer, silent_ms),
 };
 
 static const Field command_fields[] = {
@@ -168,6 +172,8 @@ static const Field task_fields[] = {
 static const Field promise_fields[] = {
 	PART(promise, until_ms),
 	PART(promise, page_made_ms),
+	PART(promise, bound_ms),
+	PART(promise, is_voter),
 };
 
 static const Field reachable_fields[] = {
@@ -189,6 +195,7 @@ static const Field action_fields[] = {
 	FIELD(HaAction, version),
 	FIELD(HaAction, history_version),
 	FIELD(HaAction, failsafe_version),
+	FIELD(HaAction, voters_version),
 	FIELD(HaAction, leader_version),
 	FIELD(HaAction, command_id),
 	FIELD(HaAction, round),
@@ -274,6 +281,10 @@ static const char *const action_names[] = {
 	[HA_ANSWER] = "answer",
 	[HA_LOG] = "log",
 	[HA_WAKE_AT] = "wake at",
+	[HA_HEARTBEAT] = "heartbeat",
+	[HA_ASK_SILENCE] = "ask silence",
+	[HA_BIND] = "bind",
+	[HA_UNBIND] = "unbind",
 };
 
 /* A struct as JSON, without what looks like a password. */
@@ -328,7 +339,7 @@ view_shows(const char *name)
 {
 	static const char *const names[] = { "leader", "initialize", "config",  "failover",
 		                                 "sync",   "status",     "history", "optime/leader",
-		                                 "failsafe", "promotions", NULL };
+		                                 "failsafe", "promotions", "voters", NULL };
 
 	return word_index(names, name) >= 0 || strncmp(name, "members/", 8) == 0 ||
 	       strncmp(name, "requests/", 9) == 0;

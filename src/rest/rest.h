@@ -128,6 +128,8 @@ typedef struct RestOps
 	 */
 	void (*want_overview)(void *context);
 	json_t *(*overview)(void *context);
+	/* GET /heartbeat, as heartbeat_answer(); may be NULL */
+	int (*heartbeat)(void *context, const char *query, char *text);
 	/* level: 0 debug, 1 log, 2 warning; may be NULL */
 	void (*log)(void *context, int level, const char *message);
 } RestOps;

@@ -163,6 +163,9 @@ gives_away(int number, const Host *host)
 	/* it has promised not to lead, perhaps before a reboot: failsafe.c */
 	if (ha_failsafe_bound_ms(node) != 0)
 		return true;
+	/* a process that takes over knows nothing of the heartbeats, and confirms the lock in the key "voters" first */
+	if (atomic_load(&sim.node[number].page->voters_bound_ms) != 0)
+		return true;
 	/* hang.c; the rule may be another one by the end of the turn, and the server hang no more */
 	if (has_hung[number] || is_hanging(host))
 		return true;

@@ -451,7 +451,7 @@ check_is_eligible(int n)
 	Lsn			optime = check_old_optime(0);
 
 	return node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 && check_sync_lets_lead(n) &&
-		node->data.consistent_at.lsn == 0 && !is_paused_leader_gone() &&
+		node->data.consistent_at.lsn == 0 && !is_paused_leader_gone() && !sim_voters_are_lost() &&
 		failsafe_lets_lead(n) && sim.profile.nofailover != n && !waits_as_patroni(n) && !yields_to_waiting(n) &&
 		!has_doubled_claim(node) &&
 		(sim_timeline_of(node->data.end) >= timeline || may_lead_behind(node, timeline)) &&

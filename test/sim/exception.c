@@ -84,6 +84,7 @@ static const struct
 	{ "operators", SIM_EXCEPT_UNFENCED_WRITE, 40 }, { "quorum", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },
 	{ "sites", SIM_EXCEPT_CUT_OFF_COMMIT, 25 },		{ "standby", SIM_EXCEPT_NO_CANDIDATE, 25 },
 	{ "standby", SIM_EXCEPT_REPAIR_FORBIDDEN, 25 }, { "sync", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },
+	{ "heartbeats", SIM_EXCEPT_LEASE_GIVEN_UP, 200 },
 };
 
 /* This run passes only because of that exception. */

@@ -362,6 +362,8 @@ draw_duration(SimFault fault)
 	/* long enough for leases to run out */
 	if (fault == SIM_FAULT_STORE_DEPOSED || fault == SIM_FAULT_STORE_MINORITY || fault == SIM_FAULT_SLOW_PEER)
 		return sim_between(ttl_us, 5 * ttl_us);
+	if (sim.profile.heartbeat_timeout_ms != 0 && sim_chance(400))
+		return sim_between(SIM_MS(sim.profile.heartbeat_timeout_ms) / 2, 2 * SIM_MS(sim.profile.heartbeat_timeout_ms));
 	/* what failsafe mode is for: longer than a ttl */
 	if (sim.profile.failsafe_mode && sim_chance(500))
 		return sim_between(ttl_us, 5 * ttl_us);
@@ -666,6 +668,8 @@ strike(SimFault fault, int node)
 		return sim_strike_promote_cluster();
 	if (fault == SIM_FAULT_MOMENT)
 		return sim_strike_moment();
+	if (fault == SIM_FAULT_HEARTBEATS)
+		return sim_strike_heartbeats(node);
 	if (fault >= SIM_FAULT_SNAPSHOT)
 		return strike_hardship(fault, node);
 	sim_operators_strike(fault);

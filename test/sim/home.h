@@ -46,6 +46,7 @@ typedef struct SimLetter
 	uint32_t	incarnation;	/* of the asking process */
 	uint64_t	number;
 	bool		is_post;		/* POST /failsafe, else GET /patroni */
+	bool		is_heartbeat;	/* GET /heartbeat instead; the text is its query */
 	int			status;			/* of the answer; 0 = nobody listens */
 	char		text[];			/* the body */
 } SimLetter;

@@ -22,6 +22,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "node/heartbeat_link.h"
 #include "rest/rest_internal.h"
 
 static LeasePage *
@@ -113,13 +114,22 @@ call_done(void *arg, const RestResult *result)
 	free(request);
 }
 
-/* As rest.c does with the two requests that members make; takes the letter over. */
+/* As rest.c does with the requests that members make; takes the letter over. */
 void
 supervisor_asked(SimHome *supervisor, SimLetter *request)
 {
 	Asker		asker = {.arg = request};
 	json_t	   *body;
 
+	if (request->is_heartbeat)
+	{
+		char		text[HEARTBEAT_ANSWER_MAX];
+		int			status = heartbeat_answer(supervisor->host, request->text, text);
+
+		sim_http_answer(request, status, text);
+		free(request);
+		return;
+	}
 	if (!request->is_post)
 	{
 		supervisor_end_ask(&supervisor->outside, &asker);

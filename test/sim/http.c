@@ -4,7 +4,7 @@
  *      HTTP between members: the functions of src/dcs/http.h, a network between,
  *      and whoever listens at the other end.
  *
- * What is simplified: there are two requests, GET of an address and POST to it.
+ * What is simplified: there are three requests: GET of an address, POST to it, and a heartbeat.
  * One that the network loses is a silence until its time is over, as is its
  * answer, and a host without power; a supervisor that is dead on a living host
  * refuses.
@@ -17,8 +17,9 @@
 
 #include "base/clock.h"
 #include "dcs/http.h"
+#include "node/heartbeat_link.h"
 
-#define REQUESTS_MAX (2 * SIM_NODES_MAX)
+#define REQUESTS_MAX (12 * SIM_NODES_MAX)
 #define HTTP_FD		 0x7ffffff0 /* never opened, never read */
 
 struct HttpRequest
@@ -28,6 +29,7 @@ struct HttpRequest
 	SimLetter *answer; /* NULL: none has come */
 	void (*done)(void *context, const HttpAnswer *answer);
 	void *context;
+	bool is_traced; /* heartbeats are too many */
 	int target; /* -1: nobody has that address */
 };
 
@@ -36,6 +38,7 @@ struct Http
 	Http *next;
 	int node;
 	int home;
+	int n_used; /* requests from there on have never been used */
 	HttpRequest requests[REQUESTS_MAX];
 };
 
@@ -68,7 +71,7 @@ http_close(Http *http)
 	while (*at != http)
 		at = &(*at)->next;
 	*at = http->next;
-	for (int i = 0; i < REQUESTS_MAX; i++)
+	for (int i = 0; i < http->n_used; i++)
 		free(http->requests[i].answer);
 	free(http);
 }
@@ -87,7 +90,7 @@ http_timeout_ms(const Http *http, int64_t now_ms)
 {
 	int64_t wait_ms = -1;
 
-	for (int i = 0; i < REQUESTS_MAX; i++)
+	for (int i = 0; i < http->n_used; i++)
 	{
 		const HttpRequest *request = &http->requests[i];
 		int64_t left_ms = request->answer != NULL ? 0 : request->deadline_ms - now_ms;
@@ -124,7 +127,7 @@ http_cancel(HttpRequest *request)
 void
 http_process(Http *http, int64_t now_ms)
 {
-	for (int i = 0; i < REQUESTS_MAX; i++)
+	for (int i = 0; i < http->n_used; i++)
 	{
 		HttpRequest request;
 		HttpAnswer answer = { .outcome = HTTP_UNKNOWN };
@@ -142,11 +145,12 @@ http_process(Http *http, int64_t now_ms)
 								   .status = request.answer->status,
 								   .body = request.answer->text,
 								   .length = strlen(request.answer->text) };
-		sim_trace(http->node, "%s: %s %s", home_name((HaHome) http->home),
-				  request.target < 0 ? "nobody" : sim.node[request.target].name,
-				  answer.outcome == HTTP_ANSWERED	? "answers"
-				  : answer.outcome == HTTP_NOT_SENT ? "refuses"
-													: "is silent");
+		if (request.is_traced)
+			sim_trace(http->node, "%s: %s %s", home_name((HaHome) http->home),
+					  request.target < 0 ? "nobody" : sim.node[request.target].name,
+					  answer.outcome == HTTP_ANSWERED	? "answers"
+					  : answer.outcome == HTTP_NOT_SENT ? "refuses"
+														: "is silent");
 		request.done(request.context, &answer);
 		free(request.answer);
 	}
@@ -254,9 +258,12 @@ http_start(Http *http, const HttpOptions *options)
 {
 	static uint64_t next_number;
 	const char *host = strstr(options->url, "://");
+	const char *query = strstr(options->url, HEARTBEAT_ROUTE "?");
+	const char *text = query != NULL ? query : options->body != NULL ? options->body : "";
 	SimLetter letter = { .asker = http->node,
 						 .home = http->home,
-						 .is_post = options->body != NULL };
+						 .is_post = options->body != NULL,
+						 .is_heartbeat = query != NULL };
 	const SimLink *link;
 	HttpRequest *request;
 	int64_t delay_us;
@@ -265,7 +272,10 @@ http_start(Http *http, const HttpOptions *options)
 		letter.slot++;
 	if (letter.slot == REQUESTS_MAX)
 		return NULL;
+	if (letter.slot == http->n_used)
+		http->n_used++;
 	request = &http->requests[letter.slot];
+	request->is_traced = query == NULL;
 	request->number = letter.number = ++next_number;
 	request->deadline_ms = clock_now_ms() + options->timeout_ms;
 	request->done = options->done;
@@ -278,8 +288,7 @@ http_start(Http *http, const HttpOptions *options)
 	delay_us = sim_send_delay(http->node, letter.target);
 	link = &sim.link[http->node][letter.target];
 	if (delay_us >= 0)
-		sim_later(delay_us, request_arrives, letter.target, 0,
-				  letter_copy(&letter, options->body == NULL ? "" : options->body));
+		sim_later(delay_us, request_arrives, letter.target, 0, letter_copy(&letter, text));
 	else if (link->is_cut && link->is_refusing)
 		request->answer = letter_copy(&letter, "");
 	return request;

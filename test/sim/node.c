@@ -501,6 +501,9 @@ make_configuration(const SimNode *self)
 	if (profile->failsafe_mode)
 		json_object_set_new(json_object_get(json_object_get(json, "bootstrap"), "dcs"),
 							"failsafe_mode", json_true());
+	if (profile->heartbeat_timeout_ms != 0)
+		json_object_set_new(json_object_get(json_object_get(json, "bootstrap"), "dcs"),
+							"heartbeat_timeout", json_integer(profile->heartbeat_timeout_ms));
 	text = json_dumps(json, JSON_COMPACT);
 	json_decref(json);
 	return text;
@@ -511,6 +514,8 @@ draw_rate(void)
 {
 	int			kind = sim_pick(10);
 
+	if (sim.profile.heartbeat_timeout_ms != 0 && kind < 6)
+		return kind < 3 ? -20000 : 20000;
 	if (kind < 6)
 		return (int) sim_between(-100, 100);
 	return kind < 9 ? (int) sim_between(-5000, 5000) : (int) sim_between(-20000, 20000);

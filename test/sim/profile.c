@@ -113,6 +113,12 @@ static const Weight standby_faults[] = {
 	W(PAUSE_CLUSTER, 2), W(ADD_NODE, 2), W(SUPERVISOR_STOP, 4), {SIM_FAULT_COUNT, 0}
 };
 
+/* Changes of heartbeat_timeout, and losses of the primary together with others. */
+static const Weight heartbeat_faults[] = {
+	W(HEARTBEATS, 24), W(SWITCHOVER, 4), W(FAILOVER, 2), W(PAUSE_CLUSTER, 2), W(ADD_NODE, 3), W(REMOVE_NODE, 2),
+	W(RESTART, 3), W(CONFIG_CHANGE, 3), W(KEY_DELETED, 1), W(STORE_REVOKES, 2), {SIM_FAULT_COUNT, 0}
+};
+
 static const Weight quiet_faults[] = {{SIM_FAULT_COUNT, 0}};
 
 #define GROUPS_MAX	6
@@ -154,10 +160,11 @@ static const Kind kinds[] = {
 	{"moments", {moment_faults, process_faults, network_faults, operator_faults}, {8, 3, 2, 2}},
 	{"standby", {standby_faults, process_faults, freeze_faults, network_faults, store_faults}, {10, 4, 2, 3, 2}},
 	{"sites", {process_faults, freeze_faults, network_faults, store_faults, operator_faults}, {5, 2, 5, 1, 5}},
+	{"heartbeats", {heartbeat_faults, member_faults, network_faults, store_faults, outage_faults}, {10, 4, 5, 3, 2}},
 };
 
 #define N_KINDS ((int) (sizeof(kinds) / sizeof(kinds[0])))
-#define N_KINDS_NAMED	8		/* the last ones */
+#define N_KINDS_NAMED	9		/* the last ones */
 
 static const Kind *kind = &kinds[0];
 
@@ -364,6 +371,8 @@ sim_profile_draw(const char *name, int n_nodes)
 	if (is_named("sites") && sim.seed % 5 != 0)
 		profile->sync_mode = sim.seed % 2 == 0 ? SIM_SYNC_PRIORITY : SIM_SYNC_QUORUM;
 	profile->has_namesake = is_named("default") && sim.seed % 4 == 1;
+	if (is_named("heartbeats"))
+		sim_heartbeats_draw();
 	sim_hardships_draw();
 	profile->engine_keeps_sync = profile->sync_mode != SIM_ASYNC;
 	/* from the seed, so that all other draws are what they were */

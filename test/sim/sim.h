@@ -476,6 +476,7 @@ typedef struct SimProfile
 	int			isolation_hold_after_ms;	/* patroni.isolation_hold_after; -1 = off */
 	bool		is_mixed_release;	/* saved states cross a release boundary */
 	bool		failsafe_mode;
+	int64_t		heartbeat_timeout_ms;	/* at the start; 0 = off for the whole run */
 	bool		has_namesake;	/* somebody forgets to change a name */
 	bool		has_source;		/* it begins as a standby cluster */
 	uint32_t	hardships;		/* a bit for each SimHardship */
@@ -608,7 +609,7 @@ extern void sim_fail(const char *format,...) PRINTF_LIKE(1, 2);
 	X(PAUSE_CLUSTER) X(CONFIG_CHANGE) X(ADD_NODE) X(REMOVE_NODE) X(SUPERVISOR_STOP) \
 	X(KEY_DELETED) X(DISK_HANGS) X(STORE_DEPOSED) X(STORE_REVOKES) \
 	X(NAMESAKE) X(MOMENT) X(SOURCE) X(PROMOTE_CLUSTER) \
-	X(SNAPSHOT) X(SLOW_REPLAY) X(BLOCKED_REPLAY) X(SLOW_PEER) X(STORE_MINORITY)
+	X(SNAPSHOT) X(SLOW_REPLAY) X(BLOCKED_REPLAY) X(SLOW_PEER) X(STORE_MINORITY) X(HEARTBEATS)
 
 typedef enum SimFault
 {
@@ -628,6 +629,12 @@ extern void sim_faults_start(void);				/* plans them; each is counted when it st
 extern void sim_faults_heal(void);				/* peace: everything is repaired and started */
 extern void sim_operators_strike(SimFault fault);
 extern void sim_moment(int leader);				/* it changes who is synchronous */
+
+/* heartbeats.c */
+extern void sim_heartbeats_draw(void);
+extern bool sim_strike_heartbeats(int node);
+extern bool sim_leader_key_is_ended(void);		/* the key "voters" allows its deletion */
+extern bool sim_voters_are_lost(void);			/* too many of them are gone for good */
 
 /* source.c */
 extern void sim_source_start(void);

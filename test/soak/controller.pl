@@ -15,7 +15,7 @@ use Soak::System qw(now read_file run);
 use Soak::Verdict;
 use Time::HiRes qw(sleep);
 
-my ($logs, $seed, $minutes, $mode, $patience, @kinds) = @ARGV;
+my ($logs, $seed, $minutes, $mode, $heartbeat_ms, $patience, @kinds) = @ARGV;
 my ($passed, $failed) = (0, 0);
 my $cluster;
 
@@ -51,6 +51,7 @@ sub start_cluster
 		$primary = first { Soak::Cluster::rest_says($_, 'primary') } $cluster->hosts;
 	}
 	$cluster->note('loaded ' . $cluster->load_data($primary) . " on $primary->{name}");
+	$cluster->set_heartbeats($primary, $heartbeat_ms) if $heartbeat_ms;
 	$cluster->start_clients;
 	for my $host ($cluster->hosts, undef)
 	{

@@ -24,12 +24,13 @@ usage: $0 [OPTION...]
   --seed N        chooses the faults; default: a random one
   --minutes N     how long faults are injected; default: 20
   --mode MODE     synchronous (default) or asynchronous
+  --heartbeat MS  sets heartbeat_timeout; default: 0, which is off
   --faults LIST   the kinds of faults; default: ${\ join ',', Soak::Faults::kinds() }
   --patience N    seconds that the cluster may take to become healthy; default: 480
   --keep          keep the logs of a successful run too
 END
 
-my %option = (seed => 1 + int rand 999_999, minutes => 20, mode => 'synchronous', faults => join(',', Soak::Faults::kinds()), patience => 480);
+my %option = (seed => 1 + int rand 999_999, minutes => 20, mode => 'synchronous', heartbeat => 0, faults => join(',', Soak::Faults::kinds()), patience => 480);
 
 sub refuse
 {
@@ -39,7 +40,7 @@ sub refuse
 	exit 2;
 }
 
-GetOptions(\%option, qw(seed=i minutes=i mode=s faults=s patience=i keep help)) && !@ARGV or refuse($USAGE);
+GetOptions(\%option, qw(seed=i minutes=i mode=s heartbeat=i faults=s patience=i keep help)) && !@ARGV or refuse($USAGE);
 if ($option{help})
 {
 	print $USAGE;
@@ -81,7 +82,7 @@ sub run_controller
 		# No PG* or PATRONI_* variable and no proxy setting reaches the hosts.
 		local %ENV = (PATH => '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', LANG => 'C.UTF-8', TZ => 'UTC', PG_BINDIR => $bindir);
 		exec(qw(setsid setpriv --pdeathsig KILL unshare --net --mount --ipc --pid --fork --kill-child --mount-proc), $^X,
-			"$FindBin::RealBin/controller.pl", $logs, @option{qw(seed minutes mode patience)}, @kinds)
+			"$FindBin::RealBin/controller.pl", $logs, @option{qw(seed minutes mode heartbeat patience)}, @kinds)
 			or _exit(127);
 	}
 	alarm($stopped_by ? 1 : 60 * $option{minutes} + 6 * $option{patience} + 900);

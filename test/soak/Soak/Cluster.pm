@@ -99,6 +99,16 @@ sub load_data
 	return ($primary->sql('SELECT pg_size_pretty(pg_database_size(current_database()))', 60))[1];
 }
 
+sub set_heartbeats
+{
+	my ($self, $primary, $timeout_ms) = @_;
+	my ($ok, $output) = $primary->sql(qq{SELECT patroni.edit_config('{"heartbeat_timeout": $timeout_ms}')}, 60);
+
+	die "could not set heartbeat_timeout: $output\n" unless $ok;
+	$self->note("set heartbeat_timeout to $timeout_ms ms");
+	return;
+}
+
 sub start_clients
 {
 	my ($self) = @_;

@@ -1,0 +1,148 @@
+/*-------------------------------------------------------------------------
+ *
+ * voters.c
+ *      Reads and writes the key "voters", and answers questions about it.
+ *
+ *      {"state": "active", "number": 7, "serial": 81234, "timeout_ms": 2000,
+ *       "session": "7587", "voters": [{"name": "node1", "api_url": "..."}, ...]}
+ *-------------------------------------------------------------------------
+ */
+#include "cluster/voters.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "cluster/cluster_internal.h"
+#include "cluster/fields.h"
+
+static const char *const state_names[] = { "idle", "active", "ended", NULL };
+
+static const Field key_fields[] = {
+	FIELD(Voters, number),
+	FIELD(Voters, serial),
+	FIELD(Voters, timeout_ms),
+	FIELD(Voters, session),
+};
+
+static const Field voter_fields[] = {
+	FIELD(Voter, name),
+	FIELD(Voter, api_url),
+};
+
+/* Read the key.  NULL, and a text that no member can have written, are an idle key. */
+void
+voters_from_text(Voters *voters, const char *text)
+{
+	json_t *object = text != NULL ? json_loads(text, 0, NULL) : NULL;
+	const json_t *list = json_object_get(object, "voters");
+	int state = word_index(state_names, json_string_value(json_object_get(object, "state")));
+
+	memset(voters, 0, sizeof(*voters));
+	fields_from_json(voters, key_fields, N_FIELDS(key_fields), object);
+	if (voters->number < 0 || voters->number > INT64_MAX / 2)
+		voters->number = 0;
+	if (json_array_size(list) <= VOTERS_MAX)
+		voters->count = (int) json_array_size(list);
+	for (int i = 0; i < voters->count; i++)
+		fields_from_json(&voters->items[i], voter_fields, N_FIELDS(voter_fields),
+						 json_array_get(list, (size_t) i));
+	if (state >= 0 && voters->count >= 2 && voters->timeout_ms >= VOTERS_TIMEOUT_MIN_MS &&
+		voters->timeout_ms <= VOTERS_TIMEOUT_MAX_MS)
+		voters->state = (VotersState) state;
+	json_decref(object);
+}
+
+/* The key's text; malloc'ed, NULL without memory. */
+char *
+voters_to_text(const Voters *voters)
+{
+	json_t *object = json_pack("{s:s, s:[]}", "state", state_names[voters->state], "voters");
+	bool ok = object != NULL && fields_to_json(object, voters, key_fields, N_FIELDS(key_fields));
+	char *text;
+
+	for (int i = 0; ok && i < voters->count; i++)
+	{
+		json_t *voter = json_pack("{}");
+
+		ok = json_array_append_new(json_object_get(object, "voters"), voter) == 0 &&
+			 fields_to_json(voter, &voters->items[i], voter_fields, N_FIELDS(voter_fields));
+	}
+	text = ok ? json_dumps(object, JSON_COMPACT) : NULL;
+	json_decref(object);
+	return text;
+}
+
+/* The name of a member that does not know heartbeats or has them off, borrowed; or NULL. */
+const char *
+voters_unsupported_by(const ClusterView *view)
+{
+	for (int i = 0; i < view->n_members; i++)
+		if (!view->members[i].answers_heartbeats)
+			return view->members[i].name;
+	return view->ignored_member[0] != '\0' ? view->ignored_member : NULL;
+}
+
+/*
+ * Should a member with this view accept a heartbeat?  The sender's name has "leader_hash",
+ * and it has seen the key with "number".  A refusal is always safe.
+ *
+ * A replaced primary is refused, because its clock may have stopped with its virtual machine.
+ * So is one that has lost the DCS while an operator waits for a failover.
+ */
+bool
+voters_accept(const ClusterView *view, uint64_t leader_hash, int64_t number)
+{
+	Voters voters;
+
+	if (view == NULL)
+		return true;
+	if (!view->has_leader && view->failover.exists && !view->failover.is_scheduled)
+		return false;
+	voters_from_text(&voters, view->voters_json);
+	return voters.number <= number ||
+		   (voters.state == VOTERS_ACTIVE && hash_text(voters.items[0].name) == leader_hash);
+}
+
+/* Is heartbeat_timeout set in this configuration?  Any unit leaves a zero a zero. */
+static bool
+is_configured(const json_t *config)
+{
+	const json_t *value = json_object_get(config, "heartbeat_timeout");
+
+	if (json_is_string(value))
+		return strpbrk(json_string_value(value), "123456789") != NULL;
+	return json_number_value(value) > 0;
+}
+
+/* True if heartbeat_timeout is set but not in effect for the leader; "text" then says why. */
+bool
+voters_why_unused(const ClusterView *view, char *text, size_t size)
+{
+	json_t *config = view->config_json != NULL ? json_loads(view->config_json, 0, NULL) : NULL;
+	const Member *leader = cluster_find_member(view, view->leader);
+	const char *unsupported = voters_unsupported_by(view);
+	Voters voters;
+
+	text[0] = '\0';
+	voters_from_text(&voters, view->voters_json);
+	if (!is_configured(config) || leader == NULL || voters.state == VOTERS_ACTIVE)
+	{
+		json_decref(config);
+		return false;
+	}
+	if (leader->is_paused)
+		snprintf(text, size, "the cluster is paused");
+	else if (view->failsafe_json != NULL)
+		snprintf(text, size, "failsafe_mode is on");
+	else if (leader->role != ROLE_PRIMARY || leader->state != MEMBER_RUNNING)
+		snprintf(text, size, "the leader is not running as a primary");
+	else if (unsupported != NULL)
+		snprintf(text, size, "member \"%s\" does not support it", unsupported);
+	else if (view->n_members < 2)
+		snprintf(text, size, "the cluster has only one member");
+	else
+		snprintf(text, size, "no other member responds to the primary's heartbeats in time");
+	json_decref(config);
+	return true;
+}

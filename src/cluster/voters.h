@@ -1,0 +1,47 @@
+/*-------------------------------------------------------------------------
+ *
+ * voters.h
+ *      The key "voters", which says whether the primary's fence follows heartbeats,
+ *      and whose.  See docs/internals/quorum-lease.md.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CLUSTER_VOTERS_H
+#define PATRONI_CLUSTER_VOTERS_H
+
+#include "cluster/cluster.h"
+
+#define VOTERS_MAX			  9 /* including the primary */
+#define VOTERS_TIMEOUT_MIN_MS 300
+#define VOTERS_TIMEOUT_MAX_MS 30000
+
+typedef enum VotersState
+{
+	VOTERS_IDLE,   /* only the DCS lease counts; also if the key is absent */
+	VOTERS_ACTIVE, /* the primary accepts writes while a majority responds */
+	VOTERS_ENDED,  /* a majority has not heard it, and its leader key is to be deleted */
+} VotersState;
+
+typedef struct Voter
+{
+	char name[CLUSTER_NAME_MAX];
+	char api_url[CLUSTER_URL_MAX];
+} Voter;
+
+typedef struct Voters
+{
+	VotersState state;
+	int64_t number; /* grows with each write; DCS versions differ between readers on Kubernetes */
+	int64_t serial; /* identifies a write of the primary, by its clock; 0 = another member's */
+	int64_t timeout_ms;
+	char session[CLUSTER_SESSION_MAX]; /* of the primary's leader key */
+	int count;
+	Voter items[VOTERS_MAX]; /* the first is the primary */
+} Voters;
+
+extern void voters_from_text(Voters *voters, const char *text);
+extern char *voters_to_text(const Voters *voters);
+extern const char *voters_unsupported_by(const ClusterView *view);
+extern bool voters_accept(const ClusterView *view, uint64_t leader_hash, int64_t number);
+extern bool voters_why_unused(const ClusterView *view, char *text, size_t size);
+
+#endif /* PATRONI_CLUSTER_VOTERS_H */

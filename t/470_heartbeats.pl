@@ -1,0 +1,94 @@
+# heartbeat_timeout: it is switched on and off, the primary stays writable while the DCS and one
+# standby are down, a switchover waits for no timeout, and a frozen or dead primary is replaced
+# although ttl is longer than any wait of this test.
+
+use strict;
+use warnings;
+
+use Heartbeats qw(voters wait_until_active lose_primary);
+use PatroniCluster;
+use Test::More;
+
+my $ttl = 14;
+my $cluster = PatroniCluster->new('heartbeats',
+	dcs => { ttl => $ttl, loop_wait => 2, retry_timeout => 3, synchronous_mode => 'quorum' },
+	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });
+$cluster->start;
+$cluster->create_writes_table;
+
+sub notes
+{
+	my ($node) = @_;
+	my ($status, $out) = $node->try_sql('SELECT patroni.status()');
+
+	return $status == 0 ? $out =~ /heartbeat_timeout is not in effect: ([\w ]+)/ ? $1 : 'none' : '';
+}
+
+is(voters($cluster)->{state}, 'absent', 'by default there is no key "voters"');
+ok(!exists $cluster->key_json('members/node1')->{heartbeats}, 'and the member key is as before');
+
+$cluster->edit_config({ heartbeat_timeout => '20s' });
+my $primary = wait_until_active($cluster, 3, 20_000);
+is($primary->rest('/heartbeat?member=0')->{status}, 401, 'a heartbeat needs the password of the REST API');
+is($primary->rest('/heartbeat?member=0', auth => 'operator:rest')->{status}, 400, 'and the name of the member');
+
+# --- the DCS and one standby are down ---
+
+$cluster->wait_until_synchronous;
+my $writer = $cluster->writer(nodes => [$primary], patience_ms => BUSY_MS);
+my ($down, $other) = $cluster->standbys_of($primary);
+my $begin_us = PatroniCluster::now_us();
+$cluster->stop_etcd;
+$down->kill9;
+$writer->wait_for_acks(20, after_us => PatroniCluster::now_us() + $ttl * 1e6);
+ok($primary->wait_for_log(qr/outage-heartbeats/), 'without the DCS and one standby, the primary accepts writes beyond ttl');
+is(scalar(grep { $_->{us} > $begin_us } $writer->errors), 0, 'and rejects none');
+$cluster->start_etcd;
+$down->start;
+$writer->stop;
+$cluster->wait_until_published;
+$cluster->set_ttl(900);
+
+# --- a switchover ---
+
+$writer = $cluster->writer(patience_ms => BUSY_MS);
+wait_until_active($cluster, 3, 20_000);
+$cluster->switch_to($other);
+$cluster->wait_until_published;
+is(wait_until_active($cluster, 3, 20_000), $other, 'after a switchover the new primary sends the heartbeats');
+unlike(join('', map { $_->log_text } $cluster->nodes), qr/heartbeats-missed/, 'and no member has waited for the timeout');
+
+$cluster->edit_config({ pause => JSON::PP::true });
+$cluster->is_soon(sub { notes($other) }, 'the cluster is paused', 'status() says why the setting is not in effect');
+$cluster->edit_config({ pause => undef, heartbeat_timeout => 3000 });
+
+# --- a frozen primary ---
+
+my $frozen = lose_primary($cluster, 3, 3000);
+$cluster->wait_for_leader(not => $frozen);
+$cluster->edit_config({ heartbeat_timeout => '20s' });
+$frozen->thaw;
+$writer->wait_for_more;
+$cluster->wait_until_published;
+pass('a frozen primary is replaced before ttl, and rejoins');
+is($cluster->lost_writes, 0, 'no acknowledged write is lost');
+
+# --- a dead host ---
+
+$cluster->edit_config({ heartbeat_timeout => 3000 });
+my $dead = lose_primary($cluster, 3, 3000);
+$dead->kill9;
+$cluster->wait_for_leader(not => $dead);
+$cluster->edit_config({ heartbeat_timeout => '20s' });
+$primary = wait_until_active($cluster, 2, 20_000);
+$writer->wait_for_more;
+is($cluster->lost_writes, 0, 'after the loss of a host, the other two are the voters and have every write');
+
+# --- off ---
+
+$cluster->edit_config({ heartbeat_timeout => undef });
+$cluster->is_soon(sub { voters($cluster)->{state} }, 'idle', 'the setting is switched off');
+ok($primary->wait_for_sql('SELECT remaining_ms > 60000 FROM patroni.lease'), 'and the fence follows ttl again');
+$cluster->is_soon(sub { notes($primary) }, 'none', 'status() has no note about it');
+
+done_testing();
