@@ -26,6 +26,7 @@ sim-check: $(BUILD)/patroni_sim
 	@scripts/tally.sh 'simulator, standby clusters' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile standby
 	@scripts/tally.sh 'simulator, sites' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile sites
 	@scripts/tally.sh 'simulator, a slow network' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile distance
+	@scripts/tally.sh 'simulator, heartbeats' $(BUILD)/patroni_sim --seeds 400 --seed 1 --profile heartbeats
 
 # Every seed that has found a mistake.
 sim-regressions: $(BUILD)/patroni_sim

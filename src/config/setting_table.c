@@ -100,6 +100,8 @@ const Setting setting_table[] = {
 	{ "dcs", "pause", IS(BOOL), BOTH(is_paused), DOC("Maintenance mode: no automatic failover.") },
 	{ "dcs", "failsafe_mode", IS(BOOL), BOTH(failsafe_mode),
 	  DOC("Keep the primary writable during a DCS outage while it can reach all members. See [Failsafe mode](dcs.md#failsafe-mode).") },
+	{ "dcs", "heartbeat_timeout", INTEGER(0, 30000), .unit = "ms", .accepts_unit = true, DEFAULT("0"), HA(heartbeat_timeout_ms),
+	  DOC("Fail over when a majority of the members has not heard the primary for this long, without waiting for `ttl`. 0 is off, and a value below 300 ms counts as 300 ms. See [Faster failover](heartbeats.md).", .type = "milliseconds or a time with a unit, 0 to 30 s") },
 	{ "dcs", "synchronous_mode", BOOL_OR_ENUM("off|on|quorum"), FILLS(synchronous_mode), COPIED_TO(sync_mode),
 	  DOC("The [replication mode](replication.md#replication-modes). `patroni_ctl setup` chooses `quorum`.") },
 	{ "dcs", "synchronous_mode_strict", IS(BOOL), FILLS(synchronous_mode_strict), COPIED_TO(sync_is_strict),

@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "base/address.h"
+#include "cluster/voters.h"
 
 #define TTL_OF_PATRONI   20
 
@@ -690,6 +691,19 @@ merge_tags(Merge *merge, const json_t *document)
 
 /* --- all of it --- */
 
+/* 0 is off, so the row's minimum cannot express this. */
+static void
+adjust_heartbeats(Merge *merge)
+{
+	int64_t *timeout_ms = &merge->to->ha.heartbeat_timeout_ms;
+
+	if (*timeout_ms == 0 || *timeout_ms >= VOTERS_TIMEOUT_MIN_MS)
+		return;
+	report(&merge->dynamic_reporter, false, "heartbeat_timeout", false,
+	       "%lld ms is too small, %d ms is used", (long long) *timeout_ms, VOTERS_TIMEOUT_MIN_MS);
+	*timeout_ms = VOTERS_TIMEOUT_MIN_MS;
+}
+
 /* Complete settings->ha with the fields that it shares with Settings, and with derived ones. */
 static void
 complete_ha(Settings *settings)
@@ -770,6 +784,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	if (ok)
 		adjust_timing(&merge);
 	ok = read_rows(&merge, document, false) && ok;
+	adjust_heartbeats(&merge);
 	ok = merge_identity(&merge) && ok;
 	ok = merge_store(&merge, document) && ok;
 	ok = merge_restapi(&merge, document) && ok;

@@ -56,7 +56,7 @@ typedef enum DcsOperation
 	DCS_RENEW,
 	/*
 	 * Create "leader" = value under the session if it is absent, and
-	 * "promotions", "history" and "failsafe" have these versions still: those that the
+	 * "promotions", "history", "failsafe" and "voters" have these versions still: those that the
 	 * caller has decided by, which may be older than the cache when the request
 	 * is carried out.  LOST_RACE also if they have not, or if the member key of
 	 * that name is another node's; NOT_SENT if there is none yet.  With "promotions" that
@@ -72,7 +72,8 @@ typedef enum DcsOperation
 	DCS_PUT,					/* permanent key; with version != 0 only if it still has it.
 								 * "leader" is refused: it is never put unconditionally.  With
 								 * leader_version != 0 only while "leader" has that one */
-	DCS_DELETE,					/* permanent key; version as in DCS_PUT */
+	DCS_DELETE,					/* permanent key; version as in DCS_PUT.  Also "leader", with
+								 * "renewal", but only with a version: ha/voters_survey.c */
 } DcsOperation;
 
 typedef struct DcsRequest
@@ -86,6 +87,7 @@ typedef struct DcsRequest
 								 * 0 = absent */
 	uint64_t	history_version;	/* of DCS_ACQUIRE_LEADER; 0 = absent */
 	uint64_t	failsafe_version;	/* likewise */
+	uint64_t	voters_version;	/* likewise */
 	uint64_t	leader_version; /* of DCS_CREATE and DCS_PUT; 0 = whoever leads */
 	int			timeout_ms;		/* bound of the wait; 0 = retry_timeout */
 	bool		is_probe;		/* of DCS_RENEW: no fence relies on it, so it is not recorded */

@@ -517,7 +517,7 @@ ha_sync_look(HaNode *node)
 		sync->replaced_lsn = 0;
 	}
 	/* unless a home that died has left it open, and the lease is being confirmed */
-	if (!node->lease.is_held && node->now_ms >= node->lease.left_fence_ms && !ha_failsafe_holds(node))
+	if (!node->lease.is_held && node->now_ms >= node->lease.left_fence_ms && !ha_outlives_dcs_lease(node))
 		sync->is_open = false;
 	settle_key(node);
 	settle_names(node);

@@ -26,6 +26,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "node/heartbeat_link.h"
 #include "rest/page.h"
 #include "rest/rest_internal.h"
 #include "rest/server.h"
@@ -56,6 +57,7 @@ typedef enum Route
 	ROUTE_CLUSTER,
 	ROUTE_HISTORY,
 	ROUTE_FAILSAFE,
+	ROUTE_HEARTBEAT,
 	ROUTE_CONFIG,
 	ROUTE_ROLLING,
 	ROUTE_OVERVIEW,
@@ -75,6 +77,7 @@ static const struct
 	{ "/config", ROUTE_CONFIG },
 	{ "/rolling_restart", ROUTE_ROLLING },
 	{ "/failsafe", ROUTE_FAILSAFE },
+	{ HEARTBEAT_ROUTE, ROUTE_HEARTBEAT },
 	{ "/metrics", ROUTE_METRICS },
 	{ "/liveness", ROUTE_LIVENESS },
 	{ "/readiness", ROUTE_READINESS },
@@ -316,6 +319,9 @@ route_get(const Pending *pending, const RestFacts *facts, const RestQuery *query
 		case ROUTE_FAILSAFE:
 			/* the last one known: it is asked for when the DCS is unreachable */
 			answer_key(connection, status, status->view == NULL ? NULL : status->view->failsafe_json);
+			break;
+		case ROUTE_HEARTBEAT: /* only without RestOps.heartbeat */
+			connection_error_page(connection, 501, NULL);
 			break;
 		case ROUTE_CONFIG:
 			answer_key(connection, status, facts->view == NULL ? NULL : facts->view->config_json);
@@ -564,6 +570,24 @@ handle_question(Rest *rest, Connection *connection, const ServerRequest *request
 	rest->ops.status(rest->ops.context, status_found, pending);
 }
 
+/* Members send it to each other.  It is answered at once, without a look at the server. */
+static void
+handle_heartbeat(Rest *rest, Connection *connection, const ServerRequest *request)
+{
+	const Settings *settings = rest->ops.settings(rest->ops.context);
+	char body[HEARTBEAT_ANSWER_MAX];
+	const char *text;
+	int code = access_code(settings, rest->allowlist, rest_view(rest), request, true, &text);
+
+	if (code != 0)
+	{
+		refuse_access(connection, settings, code, text);
+		return;
+	}
+	code = rest->ops.heartbeat(rest->ops.context, request->query, body);
+	answer_text(connection, settings, code, "application/json", "", body);
+}
+
 static void
 handle_request(void *context, Connection *connection, const ServerRequest *request)
 {
@@ -591,7 +615,10 @@ handle_request(void *context, Connection *connection, const ServerRequest *reque
 		connection_error_page(connection, 501, reason);
 		return;
 	}
-	handle_question(rest, connection, request, route);
+	if (route == ROUTE_HEARTBEAT && rest->ops.heartbeat != NULL)
+		handle_heartbeat(rest, connection, request);
+	else
+		handle_question(rest, connection, request, route);
 }
 
 /* ------------------------------------------------------------------------

@@ -10,6 +10,8 @@
  */
 #include "supervisor/supervisor_internal.h"
 
+#include "node/heartbeat_link.h"
+
 /* SupervisorOps.answer */
 void
 status_answer(void *context, const Asker *asker, bool is_fresh)
@@ -61,11 +63,18 @@ view(void *context)
 	return all_groups != NULL ? all_groups : host_view(((Supervisor *) context)->host);
 }
 
+static int
+heartbeat(void *context, const char *query, char *text)
+{
+	return heartbeat_answer(((Supervisor *) context)->host, query, text);
+}
+
 const RestOps status_ops = {
 	.status = request_status,
 	.settings = settings,
 	.view = view,
 	.call = request_call,
+	.heartbeat = heartbeat,
 	.want_overview = overview_want,
 	.overview = overview_document,
 };

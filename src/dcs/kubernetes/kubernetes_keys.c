@@ -45,6 +45,7 @@ static const Record records[] = {
 	{ "roster", "leader", { NULL } },
 	{ "status", "leader", { "optime", "slots", "retain_slots", "current_site" } },
 	{ "sync", "sync", { "leader", "quorum", "sync_standby", "data_ids" } },
+	{ "voters", "leader", { NULL } },
 	{ NULL, "leader", { NULL } },
 };
 
