@@ -47,7 +47,7 @@ $cluster->start_etcd;
 $down->start;
 $writer->stop;
 $cluster->wait_until_published;
-$cluster->set_ttl(900);
+$cluster->edit_config({ ttl => 900 });
 
 # --- a switchover ---
 

@@ -117,6 +117,25 @@ quorum_inherit(QuorumLease *lease, int64_t bound_ms)
 	*lease = (QuorumLease){ .mode = QUORUM_LAPSED, .bound_ms = bound_ms };
 }
 
+/* The active key that the fence obeys; while the voters change, "next" counts as well. */
+static const QuorumKey *
+active_key(const QuorumLease *lease)
+{
+	return lease->mode == QUORUM_HEARTBEATS ? &lease->key : &lease->next;
+}
+
+/* Continue the series of heartbeats as far as the responses allow. */
+static void
+extend(QuorumLease *lease)
+{
+	int64_t until_ms = quorum_deadline_ms(lease, active_key(lease));
+
+	if (is_writing(lease, VOTERS_ACTIVE))
+		until_ms = earlier(until_ms, quorum_deadline_ms(lease, &lease->next));
+	if (quorum_needs_heartbeats(lease) && until_ms > lease->until_ms)
+		lease->until_ms = until_ms;
+}
+
 /*
  * A voter has accepted the heartbeat that was sent at "sent_ms", after "silent_ms" without one.
  *
@@ -126,22 +145,13 @@ quorum_inherit(QuorumLease *lease, int64_t bound_ms)
 void
 quorum_answered(QuorumLease *lease, int other, int64_t sent_ms, int64_t silent_ms, int64_t now_ms)
 {
-	const QuorumKey *key = lease->mode == QUORUM_HEARTBEATS ? &lease->key : &lease->next;
-	int64_t until_ms;
-
 	quorum_advance(lease, now_ms);
-	if (quorum_needs_heartbeats(lease) && silent_ms >= key->timeout_ms)
-		lease->counts_from_ms[other] = now_ms + key->timeout_ms;
+	if (quorum_needs_heartbeats(lease) && silent_ms >= active_key(lease)->timeout_ms)
+		lease->counts_from_ms[other] = now_ms + active_key(lease)->timeout_ms;
 	if (sent_ms < lease->counts_from_ms[other] || sent_ms <= lease->answered_ms[other])
 		return;
 	lease->answered_ms[other] = sent_ms;
-	if (!quorum_needs_heartbeats(lease))
-		return;
-	until_ms = quorum_deadline_ms(lease, key);
-	if (is_writing(lease, VOTERS_ACTIVE))
-		until_ms = earlier(until_ms, quorum_deadline_ms(lease, &lease->next));
-	if (until_ms > lease->until_ms)
-		lease->until_ms = until_ms;
+	extend(lease);
 }
 
 /*
@@ -204,6 +214,7 @@ quorum_key_seen(QuorumLease *lease, const QuorumKey *key, int64_t dcs_ms, int64_
 	}
 	else if (lease->mode == QUORUM_DCS)
 		lease->mode = now_ms < dcs_ms ? QUORUM_HEARTBEATS : QUORUM_LAPSED;
+	extend(lease);
 }
 
 /*

@@ -240,10 +240,12 @@ ha_survey_has_just_lost(const HaNode *node, const char *name)
 	return node->now_ms < node->quorum.lost_ms + LOST_MS && ha_survey_has_lost(node, name);
 }
 
-/* What the tables ask about the quorum lease. */
+/* What the tables ask.  Once the lease is ended, the election may query the members. */
 HaFacts
 ha_quorum_facts(const HaNode *node)
 {
-	return (ha_voters_block(node) ? HA_FACT(VOTERS_BLOCK) : 0) |
+	bool is_active = node->quorum.shown.state == VOTERS_ACTIVE;
+
+	return (is_active && ha_voters_block(node) ? HA_FACT(VOTERS_BLOCK) : 0) |
 		   (ha_heartbeats_deadline_ms(node) != 0 ? HA_FACT(HEARTBEATS) : 0);
 }

@@ -137,8 +137,8 @@ has_room(const Host *host, const HaPeer *peer)
 	int n_open = 0;
 
 	for (const HeartbeatRequest *open = host->heartbeat_requests; open != NULL; open = open->next)
-		n_open += open->peer.address == peer->address &&
-				  open->peer.is_heartbeat == peer->is_heartbeat;
+		n_open +=
+			open->peer.address == peer->address && open->peer.is_heartbeat == peer->is_heartbeat;
 	return n_open < OPEN_PER_MEMBER;
 }
 

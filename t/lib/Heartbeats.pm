@@ -44,7 +44,7 @@ sub lose_primary
 		my $key = voters($cluster);
 
 		return 1 if $leader != $frozen;
-		return if $key->{state} ne 'idle';
+		return if $key->{state} ne 'idle' || !$key->{serial};
 		$frozen->thaw;
 		undef $frozen;
 		return;

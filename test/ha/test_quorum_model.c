@@ -58,8 +58,8 @@ typedef struct World
 	int8_t dcs_lease; /* as the primary counts it */
 	int8_t expiry;	  /* of the leader key; 0 once it is deleted */
 	bool has_view;
-	int8_t heard[3]; /* 0 is the primary's node */
-	int8_t sent[3];	 /* the heartbeat in flight to a voter, or its response; 0 = none */
+	int8_t heard[3];  /* 0 is the primary's node */
+	int8_t sent[3];	  /* the heartbeat in flight to a voter, or its response; 0 = none */
 	int8_t silent[3]; /* in the response; -1 = it is still the heartbeat */
 	int8_t n_keys;
 	Key keys[KEYS_MAX]; /* all values so far */
@@ -435,6 +435,25 @@ stopped_clock_ends_the_lease(void **state)
 	assert_int_equal(lease.until_ms, 5900);
 }
 
+/* Else the short deadline would look like a majority that is late for the long timeout. */
+static void
+longer_timeout_counts_when_it_is_seen(void **state)
+{
+	QuorumLease lease = { .mode = QUORUM_HEARTBEATS,
+						  .key = { .state = VOTERS_ACTIVE, .timeout_ms = 1000, .others = 1 },
+						  .is_own = true,
+						  .until_ms = 5900,
+						  .answered_ms = { 5000 } };
+	QuorumKey next = { .state = VOTERS_ACTIVE, .timeout_ms = 10000, .others = 1 };
+
+	(void) state;
+	assert_true(quorum_write(&lease, next, 5010));
+	assert_int_equal(quorum_fence_ms(&lease, 0), 5900);
+	next = lease.next;
+	quorum_key_seen(&lease, &next, 0, 5020);
+	assert_int_equal(quorum_fence_ms(&lease, 0), 14000);
+}
+
 int
 main(void)
 {
@@ -445,6 +464,7 @@ main(void)
 		cmocka_unit_test(majorities_overlap),
 		cmocka_unit_test(questions_may_be_slow),
 		cmocka_unit_test(stopped_clock_ends_the_lease),
+		cmocka_unit_test(longer_timeout_counts_when_it_is_seen),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

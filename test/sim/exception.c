@@ -77,13 +77,20 @@ static const struct
 	SimException exception;
 	int per_mille;
 } shares[] = {
-	{ "gray", SIM_EXCEPT_CUT_OFF_COMMIT, 25 },		{ "gray", SIM_EXCEPT_HANGING_STOP, 10 },
-	{ "gray", SIM_EXCEPT_LEASE_GIVEN_UP, 850 },		{ "mixed", SIM_EXCEPT_PATRONI_STUCK, 30 },
-	{ "mixed", SIM_EXCEPT_PATRONI_WRITE, 10 },		{ "mixed", SIM_EXCEPT_TWIN_OF_PATRONI, 5 },
-	{ "moments", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },	{ "moments", SIM_EXCEPT_OPERATOR_PROMOTED, 30 },
-	{ "operators", SIM_EXCEPT_UNFENCED_WRITE, 40 }, { "quorum", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },
-	{ "sites", SIM_EXCEPT_CUT_OFF_COMMIT, 25 },		{ "standby", SIM_EXCEPT_NO_CANDIDATE, 25 },
-	{ "standby", SIM_EXCEPT_REPAIR_FORBIDDEN, 25 }, { "sync", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },
+	{ "gray", SIM_EXCEPT_CUT_OFF_COMMIT, 25 },
+	{ "gray", SIM_EXCEPT_HANGING_STOP, 10 },
+	{ "gray", SIM_EXCEPT_LEASE_GIVEN_UP, 850 },
+	{ "mixed", SIM_EXCEPT_PATRONI_STUCK, 30 },
+	{ "mixed", SIM_EXCEPT_PATRONI_WRITE, 10 },
+	{ "mixed", SIM_EXCEPT_TWIN_OF_PATRONI, 5 },
+	{ "moments", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },
+	{ "moments", SIM_EXCEPT_OPERATOR_PROMOTED, 30 },
+	{ "operators", SIM_EXCEPT_UNFENCED_WRITE, 40 },
+	{ "quorum", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },
+	{ "sites", SIM_EXCEPT_CUT_OFF_COMMIT, 25 },
+	{ "standby", SIM_EXCEPT_NO_CANDIDATE, 25 },
+	{ "standby", SIM_EXCEPT_REPAIR_FORBIDDEN, 25 },
+	{ "sync", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },
 	{ "heartbeats", SIM_EXCEPT_LEASE_GIVEN_UP, 200 },
 };
 

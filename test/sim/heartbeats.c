@@ -56,7 +56,8 @@ change_timeout(int node)
 {
 	char patch[64];
 
-	snprintf(patch, sizeof(patch), "{\"heartbeat_timeout\": %d}", timeouts_ms[sim_pick(N_TIMEOUTS)]);
+	snprintf(patch, sizeof(patch), "{\"heartbeat_timeout\": %d}",
+			 timeouts_ms[sim_pick(N_TIMEOUTS)]);
 	sim_trace(node, "OPERATOR changes the configuration: %s", patch);
 	sim_edit_config(node, patch);
 }

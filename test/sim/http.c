@@ -30,7 +30,7 @@ struct HttpRequest
 	void (*done)(void *context, const HttpAnswer *answer);
 	void *context;
 	bool is_traced; /* heartbeats are too many */
-	int target; /* -1: nobody has that address */
+	int target;		/* -1: nobody has that address */
 };
 
 struct Http
