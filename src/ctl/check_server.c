@@ -179,6 +179,17 @@ log_in(Check *check, const char *kind)
 	return NULL;
 }
 
+/* CREATE EXTENSION citus makes one that is expired from the start (its utils/enable_ssl.c). */
+static bool
+is_made_by_citus(const X509 *certificate)
+{
+	char name[64] = "";
+
+	X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, name,
+							  sizeof(name));
+	return strcmp(name, "citus-auto-ssl") == 0;
+}
+
 static void
 check_certificate(Check *check, PGconn *conn)
 {
@@ -187,7 +198,7 @@ check_certificate(Check *check, PGconn *conn)
 	int days;
 	int seconds;
 
-	if (certificate != NULL &&
+	if (certificate != NULL && !is_made_by_citus(certificate) &&
 		ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)) && days < CHECK_DAYS)
 		check_found(check, CHECK_RENEW, "the certificate of ssl_cert_file has %d days left", days);
 }
