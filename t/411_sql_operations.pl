@@ -156,15 +156,19 @@ like($two->sql("SELECT patroni.$demote)"), qr/successfully demoted/, 'demote_clu
 like($four->sql('SELECT patroni.promote_cluster()'), qr/successfully promoted/, 'promote_cluster()');
 $other->wait_for_leader->sql('CREATE TABLE first_write ()');
 shows($two, "SELECT to_regclass('first_write')", 'first_write', 'the demoted cluster follows the promoted one');
+$four->stop;
+like(($two->try_sql('SELECT patroni.promote_cluster()', timeout => 300))[2], qr/WARNING:  01000: Cannot reach the source.*may be lost/s,
+	'a promotion without the source warns of a loss');
+is($cluster->wait_for_leader->sql('SELECT pg_is_in_recovery()'), 'f', 'and takes place');
 
 # --- a command that does not end, and a supervisor that does ---
 
 kill 'STOP', $three->{supervisor_pid};
 refuses($two, "check('1s')", qr/57014/, 'a command that hangs ends with its timeout');
 kill 'CONT', $three->{supervisor_pid};
-kill 'QUIT', $four->{supervisor_pid};
-$four->wait_for_exit;
-refuses($four, 'check()', qr/(57P03|08007): the (connection to the )?supervisor/, 'without its supervisor a member says so');
-shows($four, 'SELECT code FROM patroni.health_reason', 'not_checked', 'and does not claim to be healthy');
+kill 'QUIT', $two->{supervisor_pid};
+$two->wait_for_exit;
+refuses($two, 'check()', qr/(57P03|08007): the (connection to the )?supervisor/, 'without its supervisor a member says so');
+shows($two, 'SELECT code FROM patroni.health_reason', 'not_checked', 'and does not claim to be healthy');
 
 done_testing();

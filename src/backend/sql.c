@@ -476,6 +476,21 @@ result_sqlstate(Jsonb *answer)
 	return MAKE_SQLSTATE(text[0], text[1], text[2], text[3], text[4]);
 }
 
+/* One warning for each line that patroni_ctl wrote to its standard error. */
+static void
+report_warnings(char *text)
+{
+	static const char prefix[] = "WARNING: ";
+	char	   *rest = NULL;
+
+	for (char *line = strtok_r(text, "\n", &rest); line != NULL; line = strtok_r(NULL, "\n", &rest))
+	{
+		if (strncmp(line, prefix, strlen(prefix)) == 0)
+			line += strlen(prefix);
+		ereport(WARNING, (errmsg("%s", line)));
+	}
+}
+
 /*
  * Give the command to the worker and wait.  Returns its "result" as text
  * (JSON when it is not a string), or NULL; its refusal is raised as an error.
@@ -498,7 +513,7 @@ run_command(const char *kind, StringInfo json, int64 timeout_ms)
 		char	   *warning = json_member(answer, "warning");
 
 		if (warning != NULL)
-			ereport(WARNING, (errmsg("%s", warning)));
+			report_warnings(warning);
 		return result != NULL ? result : message;
 	}
 	detail = json_member(answer, "detail");

@@ -38,8 +38,8 @@
 
 #define PROGRAM		 "patroni_ctl"
 #define EXIT_USAGE	 2 /* of patroni_ctl */
-#define RUNS_MAX	 4
-#define RUNS_OF_KIND 2 /* so that monitoring cannot displace an operator's command */
+#define RUNS_MAX	 6
+#define RUNS_OF_KIND 2 /* so that check and node_list, which pg_monitor may call, leave room */
 
 /* A patroni_ctl in progress. */
 typedef struct Run
