@@ -20,8 +20,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "libpq/libpq-be.h"
-#include "miscadmin.h"
+#include "backend/compat.h"
 
 /* Descriptors that are tried one by one if /proc cannot be read. */
 #define DESCRIPTORS_MAX 65536
