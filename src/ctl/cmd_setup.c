@@ -426,9 +426,9 @@ server_can_run(const Setup *setup)
 			   existing_prepare(settings, &setup->services);
 	snprintf(path, sizeof(path), "%s/PG_VERSION", settings->data_dir);
 	if (!setup->may_have_data && access(path, F_OK) == 0)
-		ok = ctl_refuse(
-			"%s already contains data. Set another data_dir, or attach to its server with --existing",
-			settings->data_dir);
+		ok = ctl_refuse("%s already contains data. Set another data_dir, or attach to its server "
+						"with --existing",
+						settings->data_dir);
 	ok &= port_is_free(settings->port,
 					   ". If it is Debian's own cluster: systemctl disable --now postgresql");
 	ok &= port_is_free(settings->restapi_listen.port, "");
