@@ -415,7 +415,10 @@ static const Field saved_fields[] = {
 	FIELD(HaQuorum, session),
 };
 
-/* Add the lease to the saved state, if this node may have written an active key.  False: no memory. */
+/*
+ * Add the lease to the saved state, if there is a key or this node may have written one.  An idle
+ * key counts, because the other process may still see the active one.  False: no memory.
+ */
 bool
 ha_heartbeats_save(const HaNode *node, json_t *all)
 {
@@ -424,7 +427,7 @@ ha_heartbeats_save(const HaNode *node, json_t *all)
 	json_t *saved;
 	char *text;
 
-	if (quorum->lease.bound_ms == 0)
+	if (quorum->lease.bound_ms == 0 && quorum->lease.key.number == 0)
 		return true;
 	memcpy(others.items, quorum->others, sizeof(quorum->others));
 	text = voters_to_text(&others);

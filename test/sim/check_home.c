@@ -10,6 +10,7 @@
  */
 #include <string.h>
 
+#include "cluster/voters.h"
 #include "sim/sim.h"
 
 #define IS_OF_THE_HOST(id)	((id) >> 63 != 0)	/* not the engine's: needs no baton */
@@ -146,6 +147,16 @@ is_superseded(int number)
 	return false;
 }
 
+/* After the death of the other process, its watch may still show the key from before the idle one. */
+static bool
+sees_quorum_lease(const Host *host)
+{
+	Voters		voters;
+
+	voters_from_text(&voters, host_view(host)->voters_json);
+	return voters.state != VOTERS_IDLE;
+}
+
 /* Has it a reason to release the lease while its server runs? */
 static bool
 gives_away(int number, const Host *host)
@@ -164,7 +175,7 @@ gives_away(int number, const Host *host)
 	if (ha_failsafe_bound_ms(node) != 0)
 		return true;
 	/* a process that takes over knows nothing of the heartbeats, and confirms the lock in the key "voters" first */
-	if (atomic_load(&sim.node[number].page->voters_bound_ms) != 0)
+	if (atomic_load(&sim.node[number].page->voters_bound_ms) != 0 || sees_quorum_lease(host))
 		return true;
 	/* hang.c; the rule may be another one by the end of the turn, and the server hang no more */
 	if (has_hung[number] || is_hanging(host))
