@@ -23,6 +23,9 @@
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
+#include "backend/shared.h"
+#include "backend/standalone.h"
+
 PG_FUNCTION_INFO_V1(patroni_command);
 
 /* An argument that is not null, as JSON. */
@@ -120,13 +123,17 @@ Datum
 patroni_command(PG_FUNCTION_ARGS)
 {
 	Oid function = fcinfo->flinfo->fn_oid;
+	const char *name = get_func_name(function);
 	StringInfoData json;
 	int64 timeout_ms;
-	char *result;
+	char *result = NULL;
 
 	begin_arguments(&json);
 	timeout_ms = add_arguments(&json, fcinfo);
-	result = run_command(get_func_name(function), &json, timeout_ms);
+	if (strcmp(name, "check") == 0 && patroni_shared_memory() != NULL)
+		result = standalone_check_json();
+	if (result == NULL)
+		result = run_command(name, &json, timeout_ms);
 	if (fcinfo->flinfo->fn_retset)
 		return return_rows(fcinfo, result);
 	if (get_func_rettype(function) == TEXTOID)
