@@ -106,8 +106,8 @@ $writer->stop;
 is_deeply([ map { start_time($_) } $one, $two ], \@start_times, 'no server was restarted');
 is(scalar $writer->errors, 0, 'the client saw no error');
 is($one->sql('SELECT is_managed, refused_commits + withheld_acks FROM patroni.lease'), 't|0', 'and the fence refused nothing');
-$cluster->is_soon(sub { $one->sql('SELECT string_agg(name, \' \' ORDER BY name) FROM pg_settings WHERE pending_restart') }, 'cluster_name wal_log_hints',
-	'two parameters wait for a restart');
+$cluster->is_soon(sub { $one->sql(q{SELECT string_agg(name, ' ') FROM pg_settings WHERE pending_restart AND name ~ '^(wal_log_hints|patroni)'}) },
+	'wal_log_hints', 'a parameter waits for a restart, and those of the fence do not');
 $cluster->is_soon(sub { $one->sql("SELECT pending_restart FROM patroni.member WHERE name = '$one->{host}'") }, 't', 'which the member shows');
 is($one->sql(q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'by_hand'}), 1, 'the existing slot is kept');
 like(ctl($one, qw(setup --existing --force)), qr/^0 .*member already/, 'setup on a member does nothing');
@@ -127,7 +127,11 @@ like($printed, qr/25006: cannot commit: the leader lease/, 'a session from befor
 $session->finish;
 kill 'CONT', @frozen;
 has_two_standbys($promoted, 'the first server rejoins');
-$cluster->wait_for('it is a candidate', sub { answer($promoted, "SELECT bool_and(is_eligible) FROM patroni.explain() WHERE member = '$one->{host}'") eq 't' }, every_ms => 300);
+for my $node ($two, $three)
+{
+	$cluster->wait_for('it is a candidate',
+		sub { answer($node, "SELECT bool_and(is_eligible) FROM patroni.explain() WHERE member = '$one->{host}'") eq 't' }, every_ms => 300);
+}
 
 my $other = $promoted == $two ? $three : $two;
 

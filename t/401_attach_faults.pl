@@ -33,6 +33,9 @@ my $own_conf = PatroniCluster::slurp($conf);
 
 # --- standalone ---
 
+is($one->sql(q{SELECT string_agg(split_part(message, ',', 1), '; ') FROM patroni.check() WHERE status = 'problem' AND hint <> ''}),
+	'other nodes cannot connect: check "listen_addresses"; no supervisor is attached; there is no standby', 'check() lists what is missing');
+
 # A member ends such a session with SQLSTATE 08007.
 set_standby_names('nobody');
 $cluster->wait_for('a commit waits, and is canceled', sub {

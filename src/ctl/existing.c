@@ -151,9 +151,8 @@ is_in_place(const Server *server, Fact file, const char *name, Error *error)
 static bool
 read_hba(Server *server, Error *error)
 {
-	PGresult *result =
-		local_server_query(server->conn, "SELECT pg_read_file($1)",
-						   fact(server, FACT_HBA_FILE), error);
+	PGresult *result = local_server_query(server->conn, "SELECT pg_read_file($1)",
+										  fact(server, FACT_HBA_FILE), error);
 
 	if (result == NULL)
 		return error_wrap(error, "could not read file \"%s\"", fact(server, FACT_HBA_FILE));
@@ -170,7 +169,8 @@ server_open(Server *server, PGconn *conn, Error *error)
 	char copy[PATH_MAX];
 
 	*server = (Server){ .conn = conn };
-	if (conn == NULL || (server->facts = local_server_query(conn, FACTS_QUERY, NULL, error)) == NULL)
+	if (conn == NULL ||
+		(server->facts = local_server_query(conn, FACTS_QUERY, NULL, error)) == NULL)
 		return false;
 	if (!is_true(server, FACT_IS_PRELOADED))
 	{
@@ -271,9 +271,9 @@ write_bootstrap(FILE *out, const Server *server, bool is_synchronous, Error *err
 static PGresult *
 find_programs(const Server *server, Error *error)
 {
-	return local_server_query(
-		server->conn, "SELECT substring(pg_read_file('postmaster.opts') FROM '^([^\"]*)/')", NULL,
-		error);
+	return local_server_query(server->conn,
+							  "SELECT substring(pg_read_file('postmaster.opts') FROM '^([^\"]*)/')",
+							  NULL, error);
 }
 
 static bool
@@ -379,7 +379,8 @@ matches_server(const Settings *settings, const Server *server, Error *error)
 		error_set(error, "the server uses port %s, but \"postgresql.listen\" has %d",
 				  fact(server, FACT_PORT), settings->port);
 	else if (strcmp(directory, server->config_directory) != 0)
-		error_set(error, "the server's files are in \"%s\", but \"postgresql.config_dir\" is \"%s\"",
+		error_set(error,
+				  "the server's files are in \"%s\", but \"postgresql.config_dir\" is \"%s\"",
 				  server->config_directory, directory);
 	else
 		return true;
@@ -479,11 +480,11 @@ existing_prepare(const Settings *settings, const Services *services)
 {
 	Server server;
 	Error error;
-	bool ok = server_open(&server, local_server_connect(settings, &error), &error) &&
-			  matches_server(settings, &server, &error) &&
-			  keeps_clients(settings, &server, &error) &&
-			  (is_true(&server, FACT_IS_STANDBY) || prepare_primary(settings, server.conn, &error)) &&
-			  service_yield_debian_unit(services, settings->config_dir, &error);
+	bool ok =
+		server_open(&server, local_server_connect(settings, &error), &error) &&
+		matches_server(settings, &server, &error) && keeps_clients(settings, &server, &error) &&
+		(is_true(&server, FACT_IS_STANDBY) || prepare_primary(settings, server.conn, &error)) &&
+		service_yield_debian_unit(services, settings->config_dir, &error);
 
 	if (ok && strcmp(fact(&server, FACT_LISTEN), "localhost") == 0)
 		fputs("Warning: the server listens only on localhost, so other nodes cannot connect until "

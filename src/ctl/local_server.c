@@ -58,8 +58,8 @@ local_server_become_self(void)
 static PGconn *
 connect_to(const char *host, const char *port, const Credentials *user, Error *error)
 {
-	const char *keys[] = { "host",	 "port",			"user",	   "password",
-						   "dbname", "client_encoding", "options", NULL };
+	const char *keys[] = { "host",	  "port", "user", "password", "dbname", "client_encoding",
+						   "options", NULL };
 	const char *values[] = { host,
 							 port,
 							 user != NULL ? user->username : NULL,

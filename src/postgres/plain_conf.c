@@ -88,8 +88,8 @@ is_kept(const Settings *settings, const char *name, const char *value)
 		strcmp(name, "include_if_exists") == 0)
 		return false;
 	/* a copy of this server must not use the files of this one */
-	if (in_directory != NULL && (strcmp(in_directory, "/pg_hba.conf") == 0 ||
-								 strcmp(in_directory, "/pg_ident.conf") == 0))
+	if (in_directory != NULL &&
+		(strcmp(in_directory, "/pg_hba.conf") == 0 || strcmp(in_directory, "/pg_ident.conf") == 0))
 		return own_conf_value(settings, name, own, sizeof(own)) && strcmp(own, value) != 0;
 	return value[0] != '\0' || own_conf_value(settings, name, own, sizeof(own));
 }
