@@ -310,8 +310,8 @@ link_start(Supervisor *supervisor, Error *error)
 				"so the write fence cannot prevent split-brain.");
 			error_hint(
 				error,
-				"Restart it with patroni_bgw in shared_preload_libraries, or stop it (pg_ctl stop "
-				"-D \"%s\"). Then start patroni_supervisor again.",
+				"Stop the server (pg_ctl stop -D \"%s\"), or restart it with patroni_bgw in "
+				"shared_preload_libraries. Then start patroni_supervisor again.",
 				host_settings(supervisor->host)->data_dir);
 			return false;
 		}
