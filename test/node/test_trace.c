@@ -91,7 +91,7 @@ test_settings(void **state)
 	end_text(settings.node_id);
 	end_text(settings.tags.replicatefrom);
 	settings.tags_json = settings.permanent_slots = settings.ignore_slots = NULL;
-	settings.initial_config = NULL;
+	settings.initial_config = settings.node_list = NULL;
 	clear_padding(&settings);
 	result = round_trip(&input);
 	assert_memory_equal(&result->settings, &settings, sizeof(settings));
