@@ -13,7 +13,7 @@ plan skip_all => 'curl is not installed' unless PatroniCluster::program('curl');
 
 my $cluster = keys_cluster('etcd3');
 my ($coordinator, $worker) = $cluster->nodes;
-my ($status, $out, $err);
+my ($status, $err);
 
 $cluster->start_etcd;
 test_keys($cluster, 'etcd3', 'etcd');

@@ -69,7 +69,7 @@ sub test_keys
 	my ($coordinator, $worker, $theirs) = $cluster->nodes;
 	my $option = { environment => $cluster->{store} ? $cluster->{store}->environment : {} };
 	my $has_patroni = $module && (PatroniCluster::run_command([ '/usr/bin/python3', '-c', "import patroni, $module" ]))[0] == 0;
-	my ($status, $out, $err);
+	my ($status, $err);
 
 	$_->start for $coordinator, $worker;
 	$cluster->is_soon(sub { groups_of($_) }, '0:node1 1:node2', "$what: $_->{name} sees both groups") for $coordinator, $worker;
@@ -84,7 +84,10 @@ sub test_keys
 	}
 	else
 	{
-		$cluster->group(2)->put_key(@$_) for [ config => '{"synchronous_mode":true}' ], [ 'members/node3' => '{"state":"running"}' ], [ leader => 'node3' ];
+		for my $key ([ config => '{"synchronous_mode":true}' ], [ 'members/node3' => '{"state":"running"}' ], [ leader => 'node3' ])
+		{
+			$cluster->wait_for("the key $key->[0] is written", sub { $cluster->group(2)->put_key(@$key) });
+		}
 	}
 	$cluster->is_soon(sub { groups_of($_) }, '0:node1 1:node2 2:*node3:on', "$what: $_->{name} sees a new group") for $coordinator, $worker;
 	for my $program ('patroni_ctl', $module ? 'patronictl' : ())
@@ -98,8 +101,8 @@ sub test_keys
 	$cluster->is_soon(sub { groups_of($coordinator) }, '0:node1 1:node2 2:*node3:quorum', "$what: it changes that group only");
 	if ($module)
 	{
-		(undef, $out) = $cluster->patronictl($option, qw(show-config --group 2));
-		like($out, qr/^synchronous_mode: quorum$/m, "$what: Patroni finds what it wrote");
+		$cluster->is_soon(sub { (($cluster->patronictl($option, qw(show-config --group 2)))[1] =~ /^synchronous_mode: (\w+)/m)[0] }, 'quorum',
+			"$what: Patroni finds what it wrote");
 	}
 
 	# on Kubernetes, no member of its group is left to remove the key
