@@ -40,7 +40,7 @@ typedef struct Answer
 	Lsn lsn;					 /* of POST /failsafe: this member's WAL position */
 	/* Patroni's HTTP response where it does not follow from the outcome; status 0 = it does. */
 	int status;
-	char text[ERROR_TEXT_MAX]; /* "" = an error page */
+	char text[HA_TEXT_MAX]; /* "" = an error page */
 } Answer;
 
 /* Who waits for an answer.  "done" gets the other two fields, and borrows the answer. */

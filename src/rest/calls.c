@@ -45,6 +45,9 @@ typedef struct Client
 #define CALL(name)	(1U << (name))
 #define CONFIG		(CALL(REST_PATCH_CONFIG) | CALL(REST_PUT_CONFIG))
 #define ANY_OUTCOME ANSWER_OUTCOMES
+#define NAMED \
+	(CALL(REST_ROLLING_RESTART) | CALL(REST_DELETE_ROLLING_RESTART) | CALL(REST_STOP_CLUSTER) | \
+	 CALL(REST_START_CLUSTER))
 
 static const char its_message[] = "";
 
@@ -69,6 +72,7 @@ static const struct
 	{ CALL(REST_DELETE_RESTART), ANSWER_OK, 200, "scheduled restart deleted" },
 	{ CALL(REST_REINITIALIZE), ANSWER_OK, 200, "reinitialize started" },
 	{ CALL(REST_RESTART), ANSWER_OK, 202, "Restart scheduled" },
+	{ NAMED, ANSWER_INVALID, 400, its_message },
 	{ ~0U, ANY_OUTCOME, 503, NULL },
 };
 
@@ -332,7 +336,10 @@ start_named(SupervisorEnd *end, const Command *given, const char *name, const js
 
 	json_decref(none);
 	if (!is_valid)
-		return respond_now(answer, 400, error.message);
+	{
+		answer_set(answer, ANSWER_INVALID, error.message, NULL, NULL);
+		return false;
+	}
 	command.recipient = given->recipient;
 	command.timeout_ms = given->timeout_ms;
 	return host_submit(end->host, &command) != 0 || respond_now(answer, 503, TOO_MANY);
