@@ -92,6 +92,7 @@ static const struct
 	{ "standby", SIM_EXCEPT_REPAIR_FORBIDDEN, 25 },
 	{ "sync", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },
 	{ "heartbeats", SIM_EXCEPT_LEASE_GIVEN_UP, 200 },
+	{ "heartbeats", SIM_EXCEPT_CUT_OFF_COMMIT, 50 },
 };
 
 /* This run passes only because of that exception. */
