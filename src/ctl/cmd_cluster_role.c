@@ -108,6 +108,21 @@ position_in(const json_t *status)
 	return position;
 }
 
+/* Like leader_status(), but wait for the position, which is missing while the worker is slow. */
+static json_t *
+status_with_position(Ctl *ctl, const CtlMember *member)
+{
+	json_t *status = leader_status(ctl, member);
+
+	for (int i = 1; i < PUBLISH_POLLS && member != NULL && position_in(status).lsn == 0; i++)
+	{
+		json_decref(status);
+		ctl_sleep(POLL_S);
+		status = leader_status(ctl, member);
+	}
+	return status;
+}
+
 /* Does the leader stream to a standby that is not a member of this cluster? */
 static bool
 streams_outside(const CtlGroup *group, const json_t *status)
@@ -186,7 +201,7 @@ check_other_site(Ctl *ctl, const CtlCluster *cluster, bool is_demotion, RoleChan
 
 	change->is_checked = true;
 	other_site_ask(ctl, change->section, &change->site);
-	status = leader_status(ctl, group->leader_member);
+	status = status_with_position(ctl, group->leader_member);
 	change->own = position_in(status);
 	if (is_demotion && site->n_hosts > 0 && !ctl->flags[OPTION_SKIP_STREAM_CHECK] &&
 		!other_site_follows(ctl, group, status, change, &why))
@@ -208,17 +223,10 @@ check_other_site(Ctl *ctl, const CtlCluster *cluster, bool is_demotion, RoleChan
 static Position
 standby_leader_position(Ctl *ctl, const CtlCluster *cluster)
 {
-	Position position = { 0 };
+	json_t *status = status_with_position(ctl, cluster->groups[0].leader_member);
+	Position position = position_in(status);
 
-	for (int i = 0; i < PUBLISH_POLLS && position.lsn == 0; i++)
-	{
-		json_t *status;
-
-		ctl_sleep(i == 0 ? 0 : POLL_S);
-		status = leader_status(ctl, cluster->groups[0].leader_member);
-		position = position_in(status);
-		json_decref(status);
-	}
+	json_decref(status);
 	return position;
 }
 
