@@ -298,7 +298,9 @@ watch_news(WireAttempt *watch, const WireAnswer *news)
 	/* a member without a majority opens a watch as well, but has no changes to tell */
 	if (link->watch_revision > told_revision)
 	{
-		link->probe_at_ms = now_ms + probe_interval_ms(link);
+		/* only the probe can make the store reachable for a handle that sends no requests */
+		if (!link->lacks_majority)
+			link->probe_at_ms = now_ms + probe_interval_ms(link);
 		link->watch_late_ms = 0;
 		dcs_was_heard(link->dcs);
 	}

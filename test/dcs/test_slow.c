@@ -68,7 +68,7 @@ set_all(FakeMood mood, int lag_ms)
 }
 
 static void
-open_store(FakeMood mood, bool needs_majority)
+begin_open(FakeMood mood, bool needs_majority)
 {
 	DcsConfig config = { .driver = "etcd3",
 						 .base = "/service/batman",
@@ -87,6 +87,12 @@ open_store(FakeMood mood, bool needs_majority)
 	set_all(mood, 0);
 	n_reachable = 0;
 	assert_true(dcs_open(&dcs, &config, &callbacks, &error));
+}
+
+static void
+open_store(FakeMood mood, bool needs_majority)
+{
+	begin_open(mood, needs_majority);
 	run_for(200);
 }
 
@@ -230,6 +236,26 @@ first_read_can_need_a_majority(void **state)
 	assert_non_null(dcs_view(dcs));
 }
 
+/* A handle that sends no request of its own hears of a majority only through its probe. */
+static void
+busy_store_is_reachable_for_a_reader(void **state)
+{
+	/* "/service/batman/status" and "{}" */
+	json_t *put =
+		json_pack("{s:s,s:s}", "key", "L3NlcnZpY2UvYmF0bWFuL3N0YXR1cw==", "value", "e30=");
+
+	(void) state;
+	begin_open(FAKE_GOOD, false);
+	for (int i = 0; i < TTL_MS; i++)
+	{
+		fake.revision++;
+		fake_put(put);
+		run_for(1);
+	}
+	json_decref(put);
+	assert_true(dcs_is_reachable(dcs));
+}
+
 /* Each answer takes longer than retry_timeout. */
 static void
 slow_store_is_read_at_the_start(void **state)
@@ -254,6 +280,7 @@ main(void)
 		AS_LEADER(full_etcd_is_reported_and_keeps_the_leader),
 		AS_LEADER(minority_is_not_reachable),
 		cmocka_unit_test_teardown(minority_is_not_reachable_at_the_start, close_store),
+		cmocka_unit_test_teardown(busy_store_is_reachable_for_a_reader, close_store),
 		cmocka_unit_test_teardown(slow_store_is_read_at_the_start, close_store),
 		cmocka_unit_test_teardown(first_read_can_need_a_majority, close_store),
 	};
