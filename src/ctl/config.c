@@ -155,6 +155,18 @@ accepts_group(const CtlCommand *command)
 }
 
 /*
+ * A client needs no database, so any section "citus" will do.  But a member ignores an
+ * incomplete one, and its file must lead to the keys that it writes.
+ */
+static bool
+names_citus_cluster(const json_t *document)
+{
+	if (json_object_get(json_object_get(document, "postgresql"), "data_dir") != NULL)
+		return citus_is_configured(document);
+	return json_object_size(json_object_get(document, "citus")) > 0;
+}
+
+/*
  * Which group of a Citus cluster is meant: that of --group or PATRONICTL_GROUP, else the
  * file's or all, as in patronictl.  A command without the option works on the file's group.
  */
@@ -163,11 +175,12 @@ take_group(Ctl *ctl)
 {
 	const char *given = ctl->values[OPTION_GROUP];
 	bool takes_option = accepts_group(ctl->command);
+	const json_t *own = json_object_get(json_object_get(ctl->document, "citus"), "group");
 	int64_t group = 0;
 
 	if (given == NULL && takes_option)
 		given = getenv("PATRONICTL_GROUP");
-	ctl->is_citus = citus_is_configured(ctl->document);
+	ctl->is_citus = names_citus_cluster(ctl->document);
 	if (given != NULL && given[0] != '\0')
 	{
 		char *end;
@@ -177,9 +190,10 @@ take_group(Ctl *ctl)
 			group = -1;
 		ctl->is_citus = ctl->has_group = true;
 	}
-	else if (ctl->is_citus && (ctl->command->has_default_group || !takes_option))
+	else if (ctl->is_citus && json_is_integer(own) &&
+			 (ctl->command->has_default_group || !takes_option))
 	{
-		group = json_integer_value(json_object_get(json_object_get(ctl->document, "citus"), "group"));
+		group = json_integer_value(own);
 		ctl->has_group = true;
 	}
 	if (group < 0 || group > INT32_MAX)
