@@ -67,9 +67,12 @@ citus_is_primary(const Supervisor *supervisor)
 		   task_running(supervisor->tasks) != HA_TASK_STOP;
 }
 
-/* The library can be listed in files that we do not read, so the process is asked (proc(5)). */
+/*
+ * The library can be listed in files that we do not read, so the process is asked (proc(5)).
+ * If it may not be, the answer is "otherwise".
+ */
 static bool
-has_library(pid_t postmaster)
+has_library(pid_t postmaster, bool otherwise)
 {
 	char path[64];
 	char *line = NULL;
@@ -79,24 +82,34 @@ has_library(pid_t postmaster)
 
 	snprintf(path, sizeof(path), "/proc/%d/maps", (int) postmaster);
 	maps = fopen(path, "re");
-	while (maps != NULL && !found && getline(&line, &size, maps) > 0)
+	if (maps == NULL)
+		return otherwise;
+	while (!found && getline(&line, &size, maps) > 0)
 		found = strstr(line, "/citus.so") != NULL;
 	free(line);
-	if (maps != NULL)
-		fclose(maps);
+	fclose(maps);
 	return found;
 }
 
 static bool
-runs_citus(Citus *citus)
+runs_citus(Citus *citus, const Settings *settings)
 {
 	pid_t postmaster = postmaster_pid(citus->supervisor->postmaster);
 
 	if (!citus_is_primary(citus->supervisor))
 		return false;
-	if (citus->postmaster != postmaster)
-		citus->is_loaded = has_library(postmaster);
+	if (citus->postmaster == postmaster)
+		return citus->is_loaded;
+
+	/* a postmaster writes its PID file before it loads the libraries */
+	if (!postmaster_accepts(citus->supervisor->postmaster))
+		return false;
 	citus->postmaster = postmaster;
+	citus->is_loaded = has_library(postmaster, settings->citus.is_enabled);
+	if (!citus->is_loaded && settings->citus.is_enabled)
+		log_write(LOG_LEVEL_WARNING, "the Citus metadata is not maintained on this server",
+				  "PostgreSQL was started without \"citus\" in shared_preload_libraries.",
+				  "Restart it with \"patroni_ctl restart\".");
 	return citus->is_loaded;
 }
 
@@ -413,7 +426,7 @@ citus_turn(Supervisor *supervisor)
 	if (citus == NULL || settings == NULL)
 		return;
 	citus->wake_ms = 0;
-	if (runs_citus(citus))
+	if (runs_citus(citus, settings))
 		children_turn(citus, settings);
 	else
 		stop_children(citus);

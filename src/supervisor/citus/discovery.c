@@ -76,8 +76,9 @@ warn(const CitusProcess *process, const char *doing, const char *name, const Err
 	error_clear(&message);
 	error_set(&message, "could not %s \"%s\"", doing, name);
 	error_detail(&message, "%s", cause->message);
-	error_hint(&message, "Allow the superuser to connect to it locally.  Otherwise prepared "
-						 "transactions can remain for a minute after a failover.");
+	if (!citus_is_listed(process->settings, name))
+		error_hint(&message, "Allow the superuser to connect to it locally.  Otherwise prepared "
+							 "transactions can remain for a minute after a failover.");
 	citus_send_log(process->channel, LOG_LEVEL_WARNING, &message);
 }
 
