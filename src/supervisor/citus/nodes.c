@@ -222,11 +222,12 @@ lane_turn(CitusDatabase *database, CitusLane *lane, const CitusWanted *wanted,
 	lane->waits = plan.waits;
 	if (plan.moves_primary)
 	{
-		cancel_membership(database);
 		lane->target = wanted->primary;
 		start_plan(database, session, &plan, wanted->group);
 	}
-	if (!session->is_busy)
+	if (session->is_busy)
+		cancel_membership(database);
+	else
 		citus_session_close(session);
 }
 
