@@ -24,6 +24,17 @@ like(($cluster->patroni_ctl({ environment => { PATRONICTL_GROUP => 1 } }, 'show-
 like(($cluster->patroni_ctl({ environment => { PATRONICTL_GROUP => 1 } }, qw(show-config --group 0)))[1], qr/^ttl: 100$/m, 'which --group overrides');
 like(($cluster->patroni_ctl({ environment => { PATRONICTL_GROUP => '1x' } }, 'list'))[2], qr/Invalid Citus group/, 'it must be a number');
 
+my %client = (scope => $cluster->{scope}, etcd3 => $worker->{config}{etcd3}, citus => { group => 1 });
+for my $case ([ {}, 1, "a client's file needs no database" ], [ { postgresql => { data_dir => '/nowhere' } }, 0, "a member's file does" ])
+{
+	my ($more, $is_citus, $what) = @$case;
+	my $file = "$cluster->{base}/client.yml";
+
+	PatroniCluster::spew($file, JSON::PP::encode_json({ %client, %$more }));
+	($status, my $out, $err) = $cluster->patroni_ctl({ config => $file }, 'show-config');
+	is("$status " . ($out =~ /^ttl: 101$/m ? 1 : 0), "0 $is_citus", $what) or diag($err);
+}
+
 for my $words ([qw(demote-cluster --force --host elsewhere)], [qw(promote-cluster --force)], [qw(edit-config --force -s standby_cluster.host=elsewhere)])
 {
 	($status, undef, $err) = $cluster->patroni_ctl(@$words);

@@ -77,6 +77,9 @@ END_OF_SQL
 my %id = map { $_ => $citus->coordinator_sql(
 	"SELECT min(id) FROM generate_series(1, 20) id JOIN pg_dist_placement ON shardid = get_shard_id_for_distribution_column('account', id) WHERE groupid = $_") } 1, 2;
 
+# No recovery ends this one, because there is no group 9.  It grows old for the last test.
+leader_of(2)->sql(q{BEGIN; PREPARE TRANSACTION 'citus_9_1_1_0'});
+
 # --- secondaries ---
 
 my ($standby) = $citus->group(1)->standbys;
@@ -204,5 +207,7 @@ is(write_to(1), 'written', 'and the group accepts writes');
 $old->thaw;
 $group->wait_until_published;
 is_registered('the former primary is back');
+
+check_says(2, qr/database "postgres" has 1 prepared transactions of Citus group 9 /, 'check reports an old prepared transaction');
 
 done_testing();
