@@ -31,6 +31,7 @@
 #include "ctl/services.h"
 #include "postgres/plain_conf.h"
 #include "postgres/postgres_dir.h"
+#include "postgres/postgres_files.h"
 
 #define WAIT_MS	 60000
 #define POLL_US	 20000
@@ -277,6 +278,21 @@ make_plain(Detach *detach, Error *error)
 	return postmaster_reload(detach->postmaster, error);
 }
 
+/*
+ * The worker exits when it notices the detach.  Until then it can complete a write that
+ * it has begun, and so restore a key or a slot that this command removes.
+ */
+static void
+wait_for_worker(pid_t worker)
+{
+	int64_t until_ms = clock_now_ms() + WAIT_MS;
+
+	while (process_look(worker, NULL) != '\0' && clock_now_ms() < until_ms)
+		usleep(POLL_US);
+	if (process_look(worker, NULL) != '\0')
+		fprintf(stderr, "Warning: the patroni worker (PID %d) has not exited\n", (int) worker);
+}
+
 static bool
 delete_key(const Detach *detach, DcsOperation operation, const char *key, const char *value,
 		   Error *error)
@@ -387,6 +403,8 @@ find_services(const Ctl *ctl, Services *services)
 static bool
 detach_server(Detach *detach, Error *error)
 {
+	pid_t worker;
+
 	if (lease_page_is_standalone(detach->page))
 	{
 		if (!stop_supervisor(detach, error))
@@ -402,10 +420,15 @@ detach_server(Detach *detach, Error *error)
 	if (!detach->ctl->flags[OPTION_FORCE] &&
 		!ctl_confirm("Make member %s a plain server, without failover?", detach->settings.name))
 		return error_set(error, "nothing was changed");
-	return read_cluster(detach, error) && is_safe(detach, error) &&
-		   (!detach->is_primary || pause_cluster(detach, error)) &&
-		   stop_supervisor(detach, error) && stop_ha_loop(detach, error) &&
-		   make_plain(detach, error);
+	if (!read_cluster(detach, error) || !is_safe(detach, error) ||
+		(detach->is_primary && !pause_cluster(detach, error)) || !stop_supervisor(detach, error) ||
+		!stop_ha_loop(detach, error))
+		return false;
+	worker = atomic_load(&detach->page->worker_pid);
+	if (!make_plain(detach, error))
+		return false;
+	wait_for_worker(worker);
+	return true;
 }
 
 static int
