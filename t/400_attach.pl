@@ -114,6 +114,9 @@ like(ctl($one, qw(setup --existing --force)), qr/^0 .*member already/, 'setup on
 
 # --- a failover, and a switchover ---
 
+# the DCS can name the quorum later than the server does, and a failover needs it
+$one->wait_for_sql(q{SELECT count(*) = 2 FROM patroni.member WHERE role = 'quorum_standby' AND state = 'streaming'});
+
 my @frozen = ($one->{supervisor_pid}, $one->sql(q{SELECT patroni.status() #>> '{worker,pid}'}));
 
 $writer = $cluster->writer(interval_ms => 20);
@@ -134,14 +137,24 @@ for my $node ($two, $three)
 }
 
 my $other = $promoted == $two ? $three : $two;
+my ($status, $error);
 
-is(($other->try_sql("SELECT patroni.switchover('$one->{host}', timeout => '3 min')", timeout => 240))[0], 0, 'a switchover by SQL');
+# as PatroniCluster::switch_to: the leader refuses while the candidate does not respond
+$cluster->wait_for('the switchover is not refused', sub {
+	($status, undef, $error) = $other->try_sql("SELECT patroni.switchover('$one->{host}', timeout => '3 min')", timeout => 240, connect_timeout => 60);
+	return 1 if $error !~ /ERROR: +55000/ || answer($promoted, 'SELECT pg_is_in_recovery()') ne 'f';
+	note('retried: switchover to the first server: ' . ($error =~ s/\s+/ /gr));
+	return 0;
+}, every_ms => 300);
+is($status, 0, 'a switchover by SQL') or diag($error);
 has_two_standbys($one, 'makes it the primary again');
 $writer->wait_for_more(20, from => $one);
 $writer->stop;
 
 # --- detach ---
 
+# the former primary can stream before it accepts connections
+$_->wait_for_sql('SELECT true') for @nodes;
 @start_times = map { start_time($_) } @nodes;
 $writer = $cluster->writer(nodes => [$one], %patient);
 like(ctl($one, qw(detach --force)), qr/^1 .*could be promoted beside this server/s, 'the primary cannot be detached first');

@@ -33,7 +33,8 @@ my $own_conf = PatroniCluster::slurp($conf);
 
 # --- standalone ---
 
-is($one->sql(q{SELECT string_agg(split_part(message, ',', 1), '; ') FROM patroni.check() WHERE status = 'problem' AND hint <> ''}),
+# it also lists a worker that has not started yet
+$cluster->is_soon(sub { $one->sql(q{SELECT string_agg(split_part(message, ',', 1), '; ') FROM patroni.check() WHERE status = 'problem' AND hint <> ''}) },
 	'other nodes cannot connect: check "listen_addresses"; no supervisor is attached; there is no standby', 'check() lists what is missing');
 
 # A member ends such a session with SQLSTATE 08007.
@@ -92,12 +93,19 @@ is(state_of($one), 'standalone', 'a server whose files could not be written is n
 rmdir "$one->{data_directory}/postgresql.conf.backup" or die $!;
 $one->start;
 $cluster->is_soon(sub { scalar $cluster->key('leader') }, 'node1', 'the next supervisor completes the attach');
-$one->wait_for_sql(q{SELECT baton = 'worker' FROM patroni.lease});
 $cluster->wait_for('the cluster is initialized', sub { $cluster->key('config') && $cluster->key('initialize') });
 
 # --- there and back again ---
 
-$one->kill9_part('supervisor');
+# The supervisor can take the HA loop back until it dies, and then no process would confirm the pause.
+$cluster->wait_for('the worker runs the HA loop without a supervisor', sub {
+	$one->wait_for_sql(q{SELECT baton = 'worker' FROM patroni.lease});
+	$one->kill9_part('supervisor');
+	$cluster->wait_for('the worker notices it', sub { ($one->try_sql('TABLE patroni.setting'))[2] =~ /supervisor of this member is not responding/ });
+	return 1 if $one->sql('SELECT baton FROM patroni.lease') eq 'worker';
+	$one->start;
+	return 0;
+});
 like(detach($one), qr/^0 .*plain primary/s, 'a member without its supervisor is detached');
 ok(!$cluster->key('leader'), 'and releases the leader lock');
 is(index(PatroniCluster::slurp($conf), $own_conf), 0, "postgresql.conf is the operator's file again");

@@ -87,7 +87,7 @@ shows($three, $schedule,
 	  . qq(restart|node3|2099-01-01 02:00:00|{"timeout": 120, "restart_pending": true, "postgres_version": "99.1"}\n)
 	  . qq(switchover|node1|2099-01-01 03:00:00|{"site": "south"}),
 	'scheduled actions are listed on any member');
-like($two->log_text, qr/role "oncall" called patroni\.schedule_restart\(\)/, 'the log names the role');
+$cluster->is_soon(sub { scalar($two->log_text =~ /role "oncall" called patroni\.schedule_restart\(\)/) }, 1, 'the log names the role');
 like(($two->try_sql('SELECT patroni.flush_restart()', user => 'oncall'))[2], qr/permission denied/, 'a grant covers one function');
 refuses($two, "schedule_restart('2001-01-01', 'node1')", qr/55000: .*in the past/, "a member's refusal is an error");
 refuses($two, 'schedule_restart(NULL)', qr/22023: "scheduled_at" must be given/, 'a null time restarts nothing');
@@ -103,7 +103,7 @@ shows($two, $schedule, '', 'by default on this member');
 is($two->sql("SELECT patroni.replace_config((patroni.config() - 'maximum_lag_on_failover') || jsonb_build_object('note', repeat('x', 9000))) ? 'maximum_lag_on_failover'"),
 	'f', 'replace_config() removes what it is not given');
 refuses($two, qq{replace_config('{"ttl": "soon"}')}, qr/22023: ttl/, 'and refuses an invalid configuration');
-is(($two->try_sql('SELECT patroni.repair_dcs()'))[0], 0, 'repair_dcs() runs on a sound DCS');
+shows($two, 'SELECT patroni.repair_dcs() IS NOT NULL', 't', 'repair_dcs() runs on a sound DCS');
 
 # --- a switchover to a site ---
 
@@ -136,7 +136,7 @@ $cluster->is_soon(sub {
 refuses($two, "forget('node1')", qr/55000: Member "node1" is still registered/, 'a running member is not forgotten');
 $one->stop;
 shows($two, "SELECT severity, member FROM patroni.health_reason WHERE code = 'member_down'", 'degraded|node1', 'a dead member is a reason');
-is($two->sql("SELECT patroni.forget('node1')"), 'Member "node1" is no longer expected', 'it is forgotten');
+shows($two, "SELECT patroni.forget('node1')", 'Member "node1" is no longer expected', 'it is forgotten');
 shows($two, 'SELECT verdict, members_expected FROM patroni.health', 'healthy|2', 'and the cluster is healthy again');
 
 # --- two sites change their roles ---
@@ -152,12 +152,20 @@ $four->start;
 $three->sql('CREATE TABLE last_write ()');
 $four->wait_for_sql("SELECT to_regclass('last_write') IS NOT NULL");
 $other->wait_until_published;
-like($two->sql("SELECT patroni.$demote)"), qr/successfully demoted/, 'demote_cluster()');
+my ($demoted, $why_not);
+# it is also refused, and changes nothing, if the other site takes 3 s to accept a connection
+$cluster->wait_for('the other site is known to stream', sub {
+	(undef, $demoted, $why_not) = $two->try_sql("SELECT patroni.$demote)", timeout => 300, connect_timeout => 60);
+	return 1 if $why_not !~ /not known to stream/;
+	note('retried: demotion: ' . ($why_not =~ s/\s+/ /gr));
+	return 0;
+});
+like($demoted, qr/successfully demoted/, 'demote_cluster()') or diag($why_not);
 like($four->sql('SELECT patroni.promote_cluster()'), qr/successfully promoted/, 'promote_cluster()');
 $other->wait_for_leader->sql('CREATE TABLE first_write ()');
 shows($two, "SELECT to_regclass('first_write')", 'first_write', 'the demoted cluster follows the promoted one');
 $four->stop;
-like(($two->try_sql('SELECT patroni.promote_cluster()', timeout => 300))[2], qr/WARNING:  01000: Cannot reach the source.*may be lost/s,
+like(($two->try_sql('SELECT patroni.promote_cluster()', timeout => 300, connect_timeout => 60))[2], qr/WARNING:  01000: Cannot reach the source.*may be lost/s,
 	'a promotion without the source warns of a loss');
 is($cluster->wait_for_leader->sql('SELECT pg_is_in_recovery()'), 'f', 'and takes place');
 
