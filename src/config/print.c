@@ -312,6 +312,22 @@ add_rows(const Print *print, const json_t *map, const char *path, json_t *rows)
 	}
 }
 
+/* Options of pg_hba entries can be secrets (radiussecrets), and pg_monitor reads the rows. */
+static void
+hide_hba_options(json_t *document)
+{
+	json_t *entries = json_object_get(json_object_get(document, "postgresql"), "pg_hba");
+
+	for (size_t i = 0; i < json_array_size(entries); i++)
+	{
+		const char *entry = json_string_value(json_array_get(entries, i));
+
+		if (entry != NULL && strchr(entry, '=') != NULL)
+			json_array_set_new(entries, i,
+							   json_sprintf("%.*s=***", (int) strcspn(entry, "="), entry));
+	}
+}
+
 /*
  * What settings_print() prints, as a new JSON array of objects with "name" (the path,
  * joined by dots), "setting" and "source".  NULL when out of memory.
@@ -324,6 +340,7 @@ settings_to_rows(const Settings *settings, const SettingsPrint *what)
 	json_t *shown = shown_document(&print, settings);
 	json_t *rows = json_array();
 
+	hide_hba_options(shown);
 	add_rows(&print, shown, "", rows);
 	json_decref(shown);
 	json_decref(dynamic);
