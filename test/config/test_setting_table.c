@@ -99,6 +99,8 @@ other_value(const Setting *row)
 		case KEY_BOOL:
 			return json_boolean(row->initial == NULL);
 		case KEY_INT:
+			if (strcmp(row->name, "heartbeat_timeout") == 0)
+				return json_integer(777); /* less than 300 is raised */
 			return json_integer(strcmp(row->name, "ttl") == 0 ? 77 : 7);
 		case KEY_REAL:
 			return json_real(1.5);
