@@ -2,8 +2,9 @@
 # headers.sh: each header compiles alone.
 passed=0 failed=0
 server=$("${PG_CONFIG:-pg_config}" --includedir-server)
+libpq=$(${PKG_CONFIG:-pkg-config} --cflags libpq)
 for header in src/*/*.h src/*/*/*.h test/sim/*.h; do
-	extra=
+	extra=$libpq
 	# worker headers may be for either side; those of the server need its include path
 	case $header in src/backend/* | src/worker/*) extra="-I$server" ;; esac
 	if ${CC:-gcc} -std=gnu11 -D_GNU_SOURCE -Wall -Wextra -Wno-unused-parameter -Wno-unused-function \
