@@ -88,7 +88,8 @@ voters_unsupported_by(const ClusterView *view)
  * and it has seen the key with "number".  A refusal is always safe.
  *
  * A replaced primary is refused, because its clock may have stopped with its virtual machine.
- * So is one that has lost the DCS while an operator waits for a failover.
+ * So is one that has lost the DCS while an operator waits for a failover, and one whose key was
+ * deleted or lost: its heartbeats would keep a second fence open indefinitely.
  */
 bool
 voters_accept(const ClusterView *view, uint64_t leader_hash, int64_t number)
@@ -97,6 +98,10 @@ voters_accept(const ClusterView *view, uint64_t leader_hash, int64_t number)
 
 	if (view == NULL)
 		return true;
+	if (view->has_leader && hash_text(view->leader) != leader_hash)
+		return false;
+	if (view->voters_json == NULL && number != 0)
+		return false;
 	if (!view->has_leader && view->failover.exists && !view->failover.is_scheduled)
 		return false;
 	voters_from_text(&voters, view->voters_json);
