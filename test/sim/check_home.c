@@ -19,6 +19,7 @@ static uint64_t handed_over[SIM_NODES_MAX]; /* version of the leader key when it
 static bool has_hung[SIM_NODES_MAX];	/* a home saw its server hang when its turn before this one was over */
 
 static bool has_restarted[SIM_NODES_MAX];	/* in a pause, since the fence was last moved */
+static uint32_t fence_generation[SIM_NODES_MAX];	/* of the process that last moved the fence */
 static int	in_vain[SIM_NODES_MAX]; /* looks of a supervisor in a row that left the baton to a worker that stands still */
 
 /* Nothing was asked yet. */
@@ -29,6 +30,7 @@ sim_check_home_reset(void)
 	memset(handed_over, 0, sizeof(handed_over));
 	memset(has_hung, 0, sizeof(has_hung));
 	memset(has_restarted, 0, sizeof(has_restarted));
+	memset(fence_generation, 0, sizeof(fence_generation));
 }
 
 static const char *
@@ -147,14 +149,17 @@ is_superseded(int number)
 	return false;
 }
 
-/* After the death of the other process, its watch may still show the key from before the idle one. */
+/*
+ * A process that takes over without a saved state knows nothing of the heartbeats, and closes
+ * the fence until it has written an idle key.  Its watch may also still show an older active key.
+ */
 static bool
-sees_quorum_lease(const Host *host)
+finds_quorum_lease(int number, const Host *host)
 {
 	Voters		voters;
 
 	voters_from_text(&voters, host_view(host)->voters_json);
-	return voters.state != VOTERS_IDLE;
+	return atomic_load(&sim.node[number].page->voters_bound_ms) != 0 || voters.state != VOTERS_IDLE;
 }
 
 /* Has it a reason to release the lease while its server runs? */
@@ -173,9 +178,6 @@ gives_away(int number, const Host *host)
 			return true;
 	/* it has promised not to lead, perhaps before a reboot: failsafe.c */
 	if (ha_failsafe_bound_ms(node) != 0)
-		return true;
-	/* a process that takes over knows nothing of the heartbeats, and confirms the lock in the key "voters" first */
-	if (atomic_load(&sim.node[number].page->voters_bound_ms) != 0 || sees_quorum_lease(host))
 		return true;
 	/* hang.c; the rule may be another one by the end of the turn, and the server hang no more */
 	if (has_hung[number] || is_hanging(host))
@@ -207,6 +209,7 @@ check_fence(int number, HaHome home, int64_t before_us)
 	const ClusterView *view;
 	const SimKey *key;
 	bool		was_restarted = has_restarted[number];
+	bool		is_first_move;
 
 	if (now_us != before_us)
 		has_restarted[number] = false;
@@ -214,6 +217,8 @@ check_fence(int number, HaHome home, int64_t before_us)
 		has_restarted[number] = true;
 	if (now_us == before_us || host == NULL)
 		return;
+	is_first_move = fence_generation[number] != lease_page_generation(node->page);
+	fence_generation[number] = lease_page_generation(node->page);
 	if (host_is_driving(host) && host_generation(host) != lease_page_generation(node->page))
 		sim_fail("S8 the %s of %s moves the fence without the baton", home_name(home), node->name);
 	if (now_us != LEASE_CLOSED_US || before_us == LEASE_NEVER_US ||
@@ -231,6 +236,8 @@ check_fence(int number, HaHome home, int64_t before_us)
 	{
 		if (gives_away(number, host))
 			sim_except(SIM_EXCEPT_LEASE_GIVEN_UP);
+		else if (is_first_move && finds_quorum_lease(number, host))
+			sim_except(SIM_EXCEPT_QUORUM_INHERITED);
 		else
 			sim_fail("L4 the %s of %s gives up a lease that is its own (rule %s, goal \"%s\")", home_name(home),
 					 node->name, ha_decision(host_node(host))->rule, ha_goal_name(host_node(host)));

@@ -68,6 +68,10 @@ static const struct
 								   "L1: boots, starts and tasks delay the primary past its bound" },
 	[SIM_EXCEPT_LEASE_GIVEN_UP] = { "lease-given-up", 3,
 									"L4: a running primary gives up a valid lease for a reason" },
+	[SIM_EXCEPT_QUORUM_ENDED] = { "quorum-ended", 0,
+								  "S3: the leader key of an ended quorum lease is deleted early" },
+	[SIM_EXCEPT_QUORUM_INHERITED] = { "quorum-inherited", 0,
+									  "L4: a process that takes over ends the quorum lease" },
 };
 
 /* Where a profile aims at an exception. */
@@ -91,7 +95,8 @@ static const struct
 	{ "standby", SIM_EXCEPT_NO_CANDIDATE, 25 },
 	{ "standby", SIM_EXCEPT_REPAIR_FORBIDDEN, 25 },
 	{ "sync", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },
-	{ "heartbeats", SIM_EXCEPT_LEASE_GIVEN_UP, 200 },
+	{ "heartbeats", SIM_EXCEPT_QUORUM_ENDED, 50 },
+	{ "heartbeats", SIM_EXCEPT_QUORUM_INHERITED, 130 },
 	{ "heartbeats", SIM_EXCEPT_CUT_OFF_COMMIT, 50 },
 };
 

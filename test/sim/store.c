@@ -690,8 +690,11 @@ check_deletion(const char *name, int node)
 		return;
 	owner = strcmp(name, "leader") == 0 ? key->value :
 		strncmp(name, "members/", strlen("members/")) == 0 ? name + strlen("members/") : NULL;
-	if (owner != NULL && strcmp(owner, sim.node[node].name) != 0 &&
-		!(owner == key->value && sim_leader_key_is_ended()))
+	if (owner == NULL || strcmp(owner, sim.node[node].name) == 0)
+		return;
+	if (owner == key->value && sim_leader_key_is_ended())
+		sim_except(SIM_EXCEPT_QUORUM_ENDED);
+	else
 		sim_fail("S3 %s deleted the key \"%s\" of %s while its session ran", sim.node[node].name, name, owner);
 }
 
