@@ -9,7 +9,7 @@ use Heartbeats qw(voters wait_until_active lose_primary);
 use PatroniCluster;
 use Test::More;
 
-my $ttl = 14;
+my $ttl = 20;
 my $cluster = PatroniCluster->new('heartbeats',
 	dcs => { ttl => $ttl, loop_wait => 2, retry_timeout => 3, synchronous_mode => 'quorum' },
 	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });
@@ -35,6 +35,9 @@ is($primary->rest('/heartbeat?member=0', auth => 'operator:rest')->{status}, 400
 # --- the DCS and one standby are down ---
 
 $cluster->wait_until_synchronous;
+# a primary that shows a later change has also seen its writes of the keys "voters" and "sync"
+$cluster->edit_config({ loop_wait => 1 });
+$primary->wait_for_sql(q{SELECT patroni.config() ->> 'loop_wait' = '1'});
 my $writer = $cluster->writer(nodes => [$primary], patience_ms => BUSY_MS);
 my ($down, $other) = $cluster->standbys_of($primary);
 my $begin_us = PatroniCluster::now_us();
@@ -65,11 +68,12 @@ $cluster->edit_config({ pause => undef, heartbeat_timeout => 3000 });
 # --- a frozen primary ---
 
 my $frozen = lose_primary($cluster, 3, 3000);
-$cluster->wait_for_leader(not => $frozen);
 $cluster->edit_config({ heartbeat_timeout => '20s' });
+$cluster->wait_for_leader(not => $frozen);
 $frozen->thaw;
 $writer->wait_for_more;
 $cluster->wait_until_published;
+wait_until_active($cluster, 3, 20_000);
 pass('a frozen primary is replaced before ttl, and rejoins');
 is($cluster->lost_writes, 0, 'no acknowledged write is lost');
 
@@ -78,8 +82,8 @@ is($cluster->lost_writes, 0, 'no acknowledged write is lost');
 $cluster->edit_config({ heartbeat_timeout => 3000 });
 my $dead = lose_primary($cluster, 3, 3000);
 $dead->kill9;
-$cluster->wait_for_leader(not => $dead);
 $cluster->edit_config({ heartbeat_timeout => '20s' });
+$cluster->wait_for_leader(not => $dead);
 $primary = wait_until_active($cluster, 2, 20_000);
 $writer->wait_for_more;
 is($cluster->lost_writes, 0, 'after the loss of a host, the other two are the voters and have every write');

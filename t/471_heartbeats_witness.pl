@@ -17,8 +17,8 @@ $cluster->create_writes_table;
 my $writer = $cluster->writer(nodes => [ ($cluster->nodes)[ 0, 1 ] ], patience_ms => BUSY_MS);
 
 my $frozen = lose_primary($cluster, 2, 3000);
-$cluster->wait_for_leader(not => $frozen);
 $cluster->edit_config({ heartbeat_timeout => '20s' });
+$cluster->wait_for_leader(not => $frozen);
 is($cluster->lost_writes, 0, 'one standby replaces the primary before ttl, and has every acknowledged write');
 $frozen->thaw;
 $cluster->wait_until_published;

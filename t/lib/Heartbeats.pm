@@ -25,6 +25,25 @@ sub wait_until_active
 	});
 }
 
+# Wait until the lease is active and a standby could replace its primary.  Returns the primary.
+# A delay longer than the timeout causes a failover, so the key must be the same before and after.
+sub wait_until_replaceable
+{
+	my ($cluster, $count, $timeout_ms) = @_;
+
+	return $cluster->wait_for('a standby could replace the primary', sub {
+		my $number = voters($cluster)->{number} // 0;
+		my $primary = wait_until_active($cluster, $count, $timeout_ms);
+
+		$cluster->wait_until_published;
+		$cluster->wait_until_synchronous;
+		my $status = $cluster->key_json('status');
+
+		return if !$status || $status->{paused_leader};
+		return (voters($cluster)->{number} // -1) == $number ? $primary : undef;
+	});
+}
+
 # Freeze the primary while its lease depends on heartbeats, and wait until another member leads.
 # Returns the frozen member.  On a busy machine the primary may return to the DCS lease just
 # before it is frozen; it is then thawed, because only ttl would replace it.
@@ -36,8 +55,7 @@ sub lose_primary
 	$cluster->wait_for('another member replaces a frozen primary', sub {
 		if (!$frozen)
 		{
-			$cluster->wait_until_synchronous;
-			$frozen = wait_until_active($cluster, $count, $timeout_ms);
+			$frozen = wait_until_replaceable($cluster, $count, $timeout_ms);
 			$frozen->freeze('all');
 		}
 		my $leader = $cluster->leader or return;
