@@ -106,7 +106,15 @@ $_->stop for $cluster->nodes;
 $_->start for $one, $two, $leader;
 $cluster->wait_for("$_->{name} is back", sub { ($_->rest('/patroni')->{json}{state} // '') eq 'stopped' && $cluster->key("members/$_->{name}") })
   for $cluster->nodes;
-like(ctl('start-cluster'), qr/Step 1 done: start $leader->{name}\n.*Step 4 done: resume\nSuccess.*exit 0$/s,
+
+my $leader_conf = "$leader->{data_directory}/postgresql.auto.conf";
+
+$good_conf = PatroniCluster::slurp($leader_conf);
+PatroniCluster::spew($leader_conf, "$good_conf\nwork_mem = 'plenty'\n");
+like(ctl('start-cluster'), qr/could not start "$leader->{name}": PostgreSQL does not start.*exit 1$/s,
+	'start-cluster fails if the primary does not start, and can then be repeated');
+PatroniCluster::spew($leader_conf, $good_conf);
+like(ctl('start-cluster'), qr/Step 1 done: start $leader->{name}\n.*Step 4 done: resume\n(?:  waiting [^\n]*\n)?Success.*exit 0$/s,
 	'start-cluster starts the primary first, and resumes the cluster');
 is($cluster->wait_for_leader, $leader, 'the same member is the primary');
 is($leader->sql('SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)::int'), $timeline, 'on the same timeline');
@@ -133,7 +141,11 @@ $cluster->switch_to($one);
 is(cached_blocks($one, 'hot'), $n_blocks, 'after the switchover it has');
 is(cached_blocks($one, 'cold'), 0, 'but not a table that the primary had not read');
 is(cached_blocks($two, 'hot'), 0, 'the other standby has loaded nothing');
-unlike($one->log_text($offset{$one}), qr/skipping the warm-up|"patroni warm-up reader".*exit code/, 'no process of the warm-up has failed');
+
+# a reader is terminated if the leader refuses the first request for the switchover
+my $log = $one->log_text($offset{$one});
+is(scalar(() = $log =~ /skipping the warm-up|"patroni warm-up reader".*exit code/g),
+	scalar(() = $log =~ /terminating background worker "patroni warm-up reader"/g), 'no process of the warm-up has failed');
 $cluster->wait_until_streaming;
 
 $cluster->edit_config({ switchover_warmup_timeout => 2 });

@@ -153,6 +153,20 @@ is_in_state(Plan *plan, const char *name, const char *state)
 					text_of(status, "state"));
 }
 
+/* Is its server down after a failure?  In a pause, that state never changes to "stopped". */
+static bool
+has_failed(const Plan *plan, const char *name)
+{
+	return has_text(status_of(plan, name), "state", "start failed") ||
+		   has_text(status_of(plan, name), "state", "crashed");
+}
+
+static bool
+is_down(Plan *plan, const char *name)
+{
+	return has_failed(plan, name) || is_in_state(plan, name, "stopped");
+}
+
 /* A standby's replay position.  One that is never promoted may delay replay on purpose. */
 static Lsn
 position_of(const Plan *plan, const char *name)
@@ -434,7 +448,7 @@ do_resume(Plan *plan)
 static bool
 do_stop(Plan *plan)
 {
-	return is_in_state(plan, text_of(plan->step, "member"), "stopped");
+	return is_down(plan, text_of(plan->step, "member"));
 }
 
 /* The target is a position that the leader reported after the action. */
@@ -619,14 +633,19 @@ next_of_restart(Plan *plan)
  * ------------------------------------------------------------------------
  */
 
-/* The leader, or else a member that is not in this state and had no such step; NULL if none. */
+/*
+ * The leader, or else a member that is not in this state and had no such step; NULL if none.
+ * A standby that has failed may need a repair, so its HA loop starts it after the resume.
+ */
 static const char *
 find_member_not(const Plan *plan, const char *state, const char *action)
 {
 	const char *name = leader_of(plan);
 
 	for (size_t i = 0; name != NULL; name = member_at(plan, i++))
-		if (!has_text(status_of(plan, name), "state", state) && last_step(plan, action, name) == 0)
+		if (!has_text(status_of(plan, name), "state", state) &&
+			last_step(plan, action, name) == 0 &&
+			(strcmp(name, leader_of(plan)) == 0 || !has_failed(plan, name)))
 			break;
 	return name;
 }
@@ -677,7 +696,7 @@ next_of_start(Plan *plan)
 	else if (name == NULL)
 		begin_step(plan, "resume", NULL, plan->view->config_version,
 				   json_string("resuming the cluster"));
-	else if (is_in_state(plan, name, "stopped"))
+	else if (is_down(plan, name))
 		begin_request(plan, "start", name);
 }
 

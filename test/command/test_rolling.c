@@ -65,6 +65,7 @@ typedef struct Server
 	bool is_dead;
 	bool is_requested; /* it executes the request in its key */
 	int n_starts;
+	const char *failure; /* its state until the next start; NULL = none */
 } Server;
 
 typedef struct World
@@ -173,6 +174,8 @@ status_of(int index)
 							   "role", index == world.primary ? "primary" : "replica");
 	json_t *reasons = json_pack("{}");
 
+	if (server->failure != NULL)
+		json_object_set_new(status, "state", json_string(server->failure));
 	for (int k = 0; k < N_LIMITS; k++)
 		if (server->limits[k] != world.wanted[k])
 			json_object_set_new(reasons, limit_names[k],
@@ -228,6 +231,7 @@ start_server(int index)
 	Server *server = &world.servers[index];
 
 	server->n_starts++;
+	server->failure = NULL;
 	for (int k = 0; k < N_LIMITS; k++)
 	{
 		server->limits[k] = index != world.primary && server->control[k] > world.wanted[k]
@@ -261,6 +265,8 @@ run_server(int index)
 		stop_for_restart(index);
 		add_to_order('a' + index);
 	}
+	if (server->failure != NULL && server->ticks == 0 && !world.settings.is_paused)
+		server->ticks = PHASE_TICKS;
 	if (server->ticks == 0 || --server->ticks > 0)
 		return;
 	if (server->phase == DOWN && world.fault == BAD_START)
@@ -569,6 +575,24 @@ test_start_after_canceled_stop(void **state)
 }
 
 static void
+test_stop_and_start_with_failed_servers(void **state)
+{
+	static const char *const failures[] = { "start failed", "crashed" };
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(failures) / sizeof(failures[0]); i++)
+	{
+		create_world(3, 1, 0, false);
+		(void) run("stop", false, NO_FAULT, NONE);
+		world.servers[0].failure = world.servers[1].failure = failures[i];
+		assert_string_equal(text_of(run("stop", false, NO_FAULT, NONE), "state"), "done");
+		assert_string_equal(text_of(run("start", false, NO_FAULT, NONE), "state"), "done");
+		assert_string_equal(world.order, "bc"); /* "a" starts by itself after the resume */
+		assert_int_equal(world.servers[0].phase, CAUGHT_UP);
+	}
+}
+
+static void
 test_stop_needs_all_members(void **state)
 {
 	(void) state;
@@ -635,6 +659,7 @@ main(void)
 		cmocka_unit_test(test_every_fault_at_every_moment),
 		cmocka_unit_test(test_stop_and_start),
 		cmocka_unit_test(test_start_after_canceled_stop),
+		cmocka_unit_test(test_stop_and_start_with_failed_servers),
 		cmocka_unit_test(test_stop_needs_all_members),
 		cmocka_unit_test(test_start_without_the_primary),
 		cmocka_unit_test(test_refusals),
