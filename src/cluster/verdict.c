@@ -470,14 +470,29 @@ judge_members(Judgement *judgement)
 	return list;
 }
 
+/* After "stop-cluster", a resume would cause an election.  See command/rolling.h for the record. */
+static const char *
+hint_for_pause(const Judgement *judgement)
+{
+	const VerdictFacts *facts = judgement->facts;
+	const char *text = facts->view != NULL ? facts->view->rolling_json : NULL;
+	json_t *record = text != NULL ? json_loads(text, 0, NULL) : NULL;
+	const char *operation = text_of(record, "operation");
+	bool is_stopped = facts->is_dcs_reachable && judgement->n_up == 0 &&
+					  (strcmp(operation, "stop") == 0 || strcmp(operation, "start") == 0);
+
+	json_decref(record);
+	return is_stopped ? "The cluster was stopped. Start it: patroni_ctl start-cluster"
+					  : "End maintenance mode: patroni_ctl resume";
+}
+
 static void
 judge_failover(Judgement *judgement)
 {
 	const VerdictFacts *facts = judgement->facts;
 
 	if (facts->is_paused)
-		add_reason(judgement, SEVERITY_DEGRADED, "paused", NULL,
-				   "End maintenance mode: patroni_ctl resume",
+		add_reason(judgement, SEVERITY_DEGRADED, "paused", NULL, hint_for_pause(judgement),
 				   "the cluster is paused: there is no automatic failover");
 	if (!facts->is_dcs_reachable || facts->view == NULL)
 		return;

@@ -270,6 +270,36 @@ test_pause(void **state)
 	assert_string_equal(verdict_leader(&view, false), "");
 }
 
+static const char *
+hint_of_pause(void)
+{
+	const json_t *reason;
+	size_t i;
+
+	(void) judged();
+	json_array_foreach(json_object_get(health, "reasons"), i, reason)
+	{
+		if (strcmp(text_of(reason, "code"), "paused") == 0)
+			return text_of(reason, "hint");
+	}
+	return "";
+}
+
+static void
+test_stopped_cluster(void **state)
+{
+	(void) state;
+	facts.is_paused = true;
+	put("rolling", "{\"operation\":\"stop\"}");
+	assert_non_null(strstr(hint_of_pause(), "patroni_ctl resume"));
+	put("members/a", "{\"state\":\"stopped\"}");
+	put("members/b", "{\"state\":\"stopped\"}");
+	put("members/c", NULL);
+	assert_non_null(strstr(hint_of_pause(), "patroni_ctl start-cluster"));
+	put("rolling", NULL);
+	assert_non_null(strstr(hint_of_pause(), "patroni_ctl resume"));
+}
+
 static void
 test_standby_cluster(void **state)
 {
@@ -328,6 +358,7 @@ main(void)
 		TEST(test_members),
 		TEST(test_lag_is_measured_by_the_leader),
 		TEST(test_pause),
+		TEST(test_stopped_cluster),
 		TEST(test_standby_cluster),
 		TEST(test_roster),
 	};
