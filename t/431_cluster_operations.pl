@@ -134,8 +134,12 @@ sub cached_blocks
 }
 
 $leader->sql('SELECT count(*) FROM hot; TABLE unlogged', database => 'app');
-my $n_blocks = $leader->sql("SELECT pg_relation_size('hot') / 8192", database => 'app');
-is(cached_blocks($leader, 'hot'), $n_blocks, 'the primary has a table in its shared buffers');
+
+# since PostgreSQL 16, a bulk insert can leave empty blocks at the end of a table, which no standby has
+my $n_blocks = $one->sql("SELECT pg_relation_size('hot') / 8192", database => 'app');
+cmp_ok($n_blocks, '>', 600, 'the candidate has replayed the table');
+is(cached_blocks($leader, 'hot'), $leader->sql("SELECT pg_relation_size('hot') / 8192", database => 'app'),
+	'the primary has a table in its shared buffers');
 is(cached_blocks($one, 'hot'), 0, 'the candidate has not');
 $cluster->switch_to($one);
 is(cached_blocks($one, 'hot'), $n_blocks, 'after the switchover it has');
