@@ -299,7 +299,7 @@ _PG_init(void)
 		return;
 	if (lease_page_name[0] != '\0')
 		map_lease_page();
-	else if (!is_lease_page_set)
+	else if (!is_lease_page_set && socket_path[0] == '\0')
 		map_standalone_page();
 	if (lease_page != NULL)
 	{

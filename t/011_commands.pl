@@ -58,9 +58,9 @@ wait_for_worker();
 # --- what was published ---
 
 is($node->safe_psql('postgres', 'TABLE patroni.member'),
-	"node1|leader|running|10.0.0.1|5432|3|||f|http://10.0.0.1:8008/patroni|postgres://10.0.0.1:5432/postgres|4.1.4\n"
-	  . "node2|replica|streaming|10.0.0.2|5433|3|4096|{\"nofailover\": true}|t|||\n"
-	  . "node3|replica|stopped||||||f|||",
+	"node1|leader|running|10.0.0.1|5432|3|||f|http://10.0.0.1:8008/patroni|postgres://10.0.0.1:5432/postgres|4.1.4|||\n"
+	  . "node2|replica|streaming|10.0.0.2|5433|3|4096|{\"nofailover\": true}|t||||||\n"
+	  . "node3|replica|stopped||||||f||||||",
 	'patroni.member');
 # from 19 on a position has leading zeros
 is($node->safe_psql('postgres', 'TABLE patroni.history') =~ s{/0+}{/}gr,

@@ -118,7 +118,7 @@ shared_snapshot(uint64 *number, int64 *taken_ms)
 	char	   *text = NULL;
 
 	LWLockAcquire(shared->lock, LW_SHARED);
-	*number = patroni_is_attached() ? shared->snapshot_number : 0;
+	*number = patroni_socket_path()[0] != '\0' ? shared->snapshot_number : 0;
 	*taken_ms = shared->snapshot_taken_ms;
 	if (*number != 0 && shared->snapshot[0] == '{')
 		text = pnstrdup(shared->snapshot, Min(shared->snapshot_length, SNAPSHOT_MAX));
