@@ -294,10 +294,6 @@ COMMENT ON FUNCTION patroni.repair_dcs IS
 'remove servers of the built-in DCS that are no longer configured, and free space in it';
 REVOKE ALL ON FUNCTION patroni.repair_dcs FROM PUBLIC;
 
--- Standalone servers ----------------------------------------------------------
---
--- A server that preloads the library and has no supervisor.
-
 -- Nodes -----------------------------------------------------------------------
 --
 -- Adding, removing and replacing nodes.
