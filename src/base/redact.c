@@ -31,7 +31,7 @@ static size_t
 keyword_secret(const char *text, const char **secret)
 {
 	static const char *const words[] = {
-		"password", "passwd", "token", "authorization", "secret", "auth_data",
+		"password", "passwd", "token", "authorization", "secret", "radiussecrets", "auth_data",
 	};
 	char quote[2] = "";
 	const char *stops;

@@ -36,6 +36,7 @@ values_of_keywords_are_hidden(void **state)
 	check("password='open\\", "password='***");
 	check("{\"password\": \"x\\\"y\", \"a\": 1}", "{\"password\": \"***\", \"a\": 1}");
 	check("sslpassword=x PGPASSWORD=y", "sslpassword=*** PGPASSWORD=***");
+	check("radius radiussecrets=\"a,b\" x=1", "radius radiussecrets=\"***\" x=1");
 	check("Authorization: Bearer abc", "Authorization: ***");
 	check("{token: abc, a: 1}", "{token: ***, a: 1}");
 }
