@@ -172,8 +172,8 @@ typedef struct Settings
 	char		name[CLUSTER_NAME_MAX];
 	char		scope[CLUSTER_NAME_MAX];
 	char		namespace_[CLUSTER_NAME_MAX];
-	char		scope_base[372];	/* "/service/batman" */
-	char		base[384];			/* the same, with Citus followed by the group: "/1" */
+	char		scope_base[384];	/* "/service/batman" */
+	char		base[396];			/* the same, with Citus followed by the group: "/1" */
 	CitusSettings citus;
 
 	/* timing, adjusted as by Patroni 4.x, patroni/config.py, _validate_and_adjust_timeouts()

@@ -125,7 +125,7 @@ typedef struct DcsSighting
 typedef struct DcsConfig
 {
 	char		driver[16];		/* "etcd3" */
-	char		base[384];		/* "/service/batman", or "/service/batman/1" */
+	char		base[396];		/* "/service/batman", or "/service/batman/1" */
 	char		group[12];		/* of a Citus cluster, as at the end of "base"; "" = none */
 	bool		is_whole_scope;	/* all groups, with keys such as "1/leader"; read-only */
 	char		hosts[SETTINGS_HOSTS_MAX][300]; /* "host:port", IPv6 bracketed */
