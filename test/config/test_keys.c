@@ -32,6 +32,7 @@ read_sources(void **state)
 	(void) state;
 	sources = calloc(1, SOURCE_MAX);
 	if (sources == NULL || glob("src/[!s]*/*.c", 0, NULL, &found) != 0 ||
+		glob("src/ha/*.h", GLOB_APPEND, NULL, &found) != 0 ||
 		glob("src/supervisor/*.c", GLOB_APPEND, NULL, &found) != 0 ||
 		glob("src/*/*/*.[ch]", GLOB_APPEND, NULL, &found) != 0)
 		return -1;

@@ -61,6 +61,39 @@ outage_failsafe(void)
 	assert_int_equal(count(HA_ASK_CONSENT), 4);
 }
 
+/* node2 accepts the last heartbeat, and the next one is due. */
+static void
+accept_heartbeat(void)
+{
+	HaPeer peer = { .name = "node2",
+					.is_heartbeat = true,
+					.round = last(HA_HEARTBEAT)->round,
+					.address = ha_address_of("http://10.0.0.2:8008/patroni") };
+
+	step(&(HaInput){ .kind = HA_INPUT_PEER, .peer = &peer });
+	tick(settings.heartbeat_timeout_ms / 4);
+}
+
+static void
+outage_heartbeats(void)
+{
+	start_leader(HA_HOME_WORKER);
+	set_member("node1", ",\"heartbeats\":true");
+	set_member("node2", ",\"heartbeats\":true");
+	set_member("node3", ",\"heartbeats\":true");
+	tell_view();
+	step(&(HaInput){ .kind = HA_INPUT_PROMISE, .promise.is_voter = true });
+	settings.heartbeat_timeout_ms = 2000;
+	tell_settings();
+	accept_heartbeat();
+	set_key("voters", last_key(HA_CREATE_KEY, "voters")->text);
+	tell_view();
+	tell_reachable(false);
+	for (int64_t until_ms = now + 2 * settings.ttl_ms; now < until_ms;)
+		accept_heartbeat();
+	assert_true(last(HA_FENCE)->deadline_ms > now);
+}
+
 static void
 outage_paused(void)
 {
@@ -219,9 +252,9 @@ outage_alone(void)
 
 static const RuleCase cases[] = {
 	{ "outage-paused", outage_paused },			{ "outage-failsafe", outage_failsafe },
-	{ "outage-alone", outage_alone },			{ "outage-standby", outage_standby },
-	{ "outage-lease-runs", outage_lease_runs }, { "outage-fenced", outage_fenced },
-	{ "demote-offline", demote_offline },
+	{ "outage-heartbeats", outage_heartbeats }, { "outage-alone", outage_alone },
+	{ "outage-standby", outage_standby },		{ "outage-lease-runs", outage_lease_runs },
+	{ "outage-fenced", outage_fenced },			{ "demote-offline", demote_offline },
 };
 
 static void

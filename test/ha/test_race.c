@@ -544,6 +544,21 @@ former_lease_valid(void)
 	assert_int_equal(count(HA_ASK_PEER) + count(HA_ACQUIRE), 0);
 }
 
+/* The leader key has expired, but its owner may still get responses to its heartbeats. */
+static void
+quorum_lease_valid(void)
+{
+	start_follower(HA_HOME_WORKER);
+	set_key("voters",
+			"{\"state\":\"active\",\"number\":1,\"serial\":1,\"timeout_ms\":2000,\"voters\":["
+			"{\"name\":\"node2\",\"api_url\":\"http://10.0.0.2:8008/patroni\"},"
+			"{\"name\":\"node3\",\"api_url\":\"http://10.0.0.3:8008/patroni\"}]}");
+	set_key("leader", NULL);
+	tell_view();
+	tick(2 * settings.ttl_ms);
+	assert_int_equal(count(HA_ASK_PEER) + count(HA_ACQUIRE), 0);
+}
+
 static void
 hangs_in_race(void)
 {
@@ -1040,6 +1055,7 @@ static const RuleCase cases[] = {
 	{ "outdated-paused", outdated_paused },
 	{ "promised", promised },
 	{ "not-listed", not_listed },
+	{ "quorum-lease-valid", quorum_lease_valid },
 	{ "former-lease-valid", former_lease_valid },
 	{ "retake-lease", retake_lease },
 	{ "promoting-without-lease", promoting_without_lease },

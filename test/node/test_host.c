@@ -759,6 +759,8 @@ test_snapshot(void **state)
 	number = host_snapshot_number(node->host);
 	put_config(node, "{\"ttl\":20,\"loop_wait\":5,\"retry_timeout\":5}");
 	assert_true(host_snapshot_number(node->host) > number);
+	/* the watch can deliver the key before a majority has answered */
+	run_until(node, host_store_is_reachable(node->host));
 	text = host_snapshot(node->host, clock_now_ms());
 	assert_non_null(text);
 	assert_null(strstr(text, "secret"));
