@@ -69,7 +69,7 @@ typedef struct CommandKind
 {
 	const char *name;
 	const CommandOps *ops; /* NULL: only supervisor/sql_commands.c executes it */
-	bool needs_ha_loop; /* only the process that runs the HA loop accepts it */
+	bool needs_ha_loop;	   /* only the process that runs the HA loop accepts it */
 	HaCommandKind request;
 	const char *implied; /* arguments that the name stands for, as JSON; or NULL */
 	const char *ctl;	 /* SQL runs patroni_ctl with this template (ctl_words.h); or NULL */

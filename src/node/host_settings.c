@@ -109,11 +109,11 @@ check_identity(const Host *host, const Settings *fresh, ConfigProblems *problems
 	}
 	if (strcmp(host->settings.base, fresh->base) != 0)
 	{
-		add_problem(
-			problems, "scope",
-			host->home == HA_HOME_WORKER
-				? "citus.group, scope and namespace cannot be changed without a restart of the server"
-				: "citus.group, scope and namespace cannot be changed without a restart of the supervisor");
+		add_problem(problems, "scope",
+					host->home == HA_HOME_WORKER ? "citus.group, scope and namespace cannot be "
+												   "changed without a restart of the server"
+												 : "citus.group, scope and namespace cannot be "
+												   "changed without a restart of the supervisor");
 		return false;
 	}
 	if (host->home != HA_HOME_WORKER && strcmp(host->settings.data_dir, fresh->data_dir) != 0)

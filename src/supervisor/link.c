@@ -304,15 +304,13 @@ link_start(Supervisor *supervisor, Error *error)
 								 supervisor->page_name))
 		{
 			error_set(error, "the running server was not started by this supervisor");
-			error_detail(
-				error,
-				"It has not loaded this version of patroni_bgw, or its file in /dev/shm was removed, "
-				"so the write fence cannot prevent split-brain.");
-			error_hint(
-				error,
-				"Stop the server (pg_ctl stop -D \"%s\"), or restart it with patroni_bgw in "
-				"shared_preload_libraries. Then start patroni_supervisor again.",
-				host_settings(supervisor->host)->data_dir);
+			error_detail(error, "It has not loaded this version of patroni_bgw, or its file in "
+								"/dev/shm was removed, "
+								"so the write fence cannot prevent split-brain.");
+			error_hint(error,
+					   "Stop the server (pg_ctl stop -D \"%s\"), or restart it with patroni_bgw in "
+					   "shared_preload_libraries. Then start patroni_supervisor again.",
+					   host_settings(supervisor->host)->data_dir);
 			return false;
 		}
 	}
