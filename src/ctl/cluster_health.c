@@ -106,8 +106,9 @@ ask_leader(Ctl *ctl, const CtlMember *leader, LeaderReport *report)
 	report->contact = port.is_open ? LEADER_PORT_ONLY : LEADER_UNREACHABLE;
 }
 
-static bool
-is_on(const json_t *config, const char *key)
+/* Is this boolean setting of the dynamic configuration on?  "config" may be NULL.  Never fails. */
+bool
+ctl_setting_is_on(const json_t *config, const char *key)
 {
 	const json_t *value = json_object_get(config, key);
 	bool result;
@@ -123,8 +124,9 @@ read_dynamic_settings(VerdictFacts *facts, const CtlGroup *group)
 
 	facts->is_paused = group_is_paused(group);
 	facts->is_standby_cluster = group_is_standby_cluster(group);
-	facts->is_synchronous = !facts->is_standby_cluster && is_on(group->config, "synchronous_mode");
-	facts->is_strict = is_on(group->config, "synchronous_mode_strict");
+	facts->is_synchronous =
+		!facts->is_standby_cluster && ctl_setting_is_on(group->config, "synchronous_mode");
+	facts->is_strict = ctl_setting_is_on(group->config, "synchronous_mode_strict");
 	if (facts->is_standby_cluster)
 		facts->maximum_lag = INT64_MAX;
 	else if (lag == NULL || !value_to_int(lag, NULL, &facts->maximum_lag))

@@ -59,16 +59,6 @@ adopt_list(Ctl *ctl, json_t *list)
 		(void) !node_list_save(list, ctl->document, ctl->path, &ignored);
 }
 
-static bool
-is_on(const json_t *config, const char *key)
-{
-	const json_t *value = json_object_get(config, key);
-	bool result;
-
-	/* the only other value that is valid is synchronous_mode's "quorum" */
-	return value_is_true(value) && (!value_to_bool(value, &result) || result);
-}
-
 static void
 free_nodes(Nodes *nodes)
 {
@@ -106,8 +96,8 @@ read_nodes(Nodes *nodes)
 		.health = nodes->health,
 		.store = uses_built_in_dcs(ctl) ? &nodes->store : NULL,
 		.is_paused = group_is_paused(group),
-		.is_strict = is_on(group->config, "synchronous_mode") &&
-					 is_on(group->config, "synchronous_mode_strict") &&
+		.is_strict = ctl_setting_is_on(group->config, "synchronous_mode") &&
+					 ctl_setting_is_on(group->config, "synchronous_mode_strict") &&
 					 !group_is_standby_cluster(group),
 	};
 	nodes->list = node_plan_current(json_object_get(ctl->document, NODE_LIST_KEY), &nodes->facts);

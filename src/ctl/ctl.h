@@ -331,4 +331,7 @@ extern int command_renew_certificate(Ctl *ctl);
 extern int command_store(Ctl *ctl);
 extern int command_store_move(Ctl *ctl, const char *path);
 
+/* --- cluster_health.c --- */
+extern bool ctl_setting_is_on(const json_t *config, const char *key);
+
 #endif /* PATRONI_CTL_CTL_H */
