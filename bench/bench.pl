@@ -29,17 +29,21 @@ usage: bench/bench.pl [OPTION...]
 Runs each scenario with each product, one product at a time, and prints a table.
 Needs a build (make).  As root the servers run as an unprivileged user
 ($TEST_USER, postgres unless told), in network name spaces; otherwise the
-scenario "cut" is left out.  Installs nothing; a product that is not installed
+scenarios "dead" and "cut" are left out.  Installs nothing; a product that is not installed
 is left out, and it says which packages it needs.
 
-  --runs N              each scenario N times (10); what takes minutes each a quarter of
-                        that: products with their defaults, frozen ones, store outages
+  --runs N              runs of patroni_bgw in the main scenarios: switchover,
+                        postmaster, dead (10)
+  --peer-runs N         runs of the other products in those (a quarter of --runs);
+                        also of ours-30, where it waits for its ttl
+  --other-runs N        runs in the other scenarios (as --peer-runs); of the failures
+                        among them, only with each product's fastest settings
   --rounds N            in so many rounds, each with fresh clusters, so that the
                         moods of the machine hit all products (1)
-  --products A,B,...    only these: ours, ours-30, patroni, patroni-20, auto_failover,
-                        auto_failover-fast, repmgr, repmgr-fast
-  --scenarios A,B,...   only these: switchover, postmaster, postmaster-alone, node, cut,
-                        agent, host, store, failsafe, idle, rest, fence, warmup
+  --products A,B,...    only these: ours, ours-setup, ours-30, patroni, patroni-20,
+                        auto_failover, auto_failover-fast, repmgr, repmgr-fast
+  --scenarios A,B,...   only these: switchover, postmaster, dead, postmaster-alone, node,
+                        cut, agent, host, store, failsafe, idle, rest, fence, warmup
   --only PATTERN        only what matches as PRODUCT.SCENARIO
   --quick               short: 1 run, the fast settings of each product, five scenarios;
                         what is frozen is so for 12 s instead of 60, and so on
@@ -48,7 +52,7 @@ is left out, and it says which packages it needs.
                         cluster is watched (60)
   --load full|RATE|none pgbench -N -c 4 beside the client: as fast as it can, so
                         many transactions/s, or not at all (full)
-  --disk                data directories in $TMPDIR, not in memory (/dev/shm)
+  --disk                data of PostgreSQL and etcd in $TMPDIR, not in memory (/dev/shm)
   --no-fsync            all servers with fsync = off
   --no-namespaces       also as root
   --no-paths            no clients through HAProxy and PgBouncer
@@ -76,14 +80,18 @@ use BenchWarmUp;
 use File::Temp ();
 use Getopt::Long;
 use JSON::PP ();
+use List::Util ();
 use PatroniCluster;
 use POSIX ();
 
 # A driver and its settings.  "Fast" is as short as the product lets its times
-# be; one that is slow, with its defaults, gets a quarter of the runs.
+# be; "slow" are its defaults.
+my %setup = (ttl => 10, loop_wait => 5, retry_timeout => 3);
 my @products = (
-	ours => { driver => 'BenchOurs', dcs => { ttl => 2, loop_wait => 1, retry_timeout => 1 },
-		settings => 'ttl 2, loop_wait 1, retry_timeout 1' },
+	ours => { driver => 'BenchOurs', dcs => { %setup, heartbeat_timeout => 500 },
+		settings => 'heartbeat_timeout 500 ms, ttl 10, loop_wait 5, retry_timeout 3' },
+	'ours-setup' => { driver => 'BenchOurs', dcs => { %setup, heartbeat_timeout => 2000 }, store => 'Own', is_slow => 1,
+		settings => 'heartbeat_timeout 2 s, ttl 10, loop_wait 5, retry_timeout 3, and the built-in etcd on all three hosts, as `setup` chooses' },
 	'ours-30' => { driver => 'BenchOurs', dcs => { ttl => 30, loop_wait => 10, retry_timeout => 10 },
 		is_slow => 1, settings => 'ttl 30, loop_wait 10, retry_timeout 10: its and Patroni\'s defaults' },
 	'patroni-20' => { driver => 'BenchPatroni', dcs => { ttl => 20, loop_wait => 1, retry_timeout => 3 },
@@ -104,7 +112,8 @@ my %option = (rounds => 1, load => 'full', fsync => 1, namespaces => 1, paths =>
 	results => "$FindBin::RealBin/results/last.json");
 my (@only_products, @only_scenarios);
 
-GetOptions('runs=i' => \$option{runs}, 'rounds=i' => \$option{rounds}, 'products=s' => \@only_products,
+GetOptions('runs=i' => \$option{runs}, 'peer-runs=i' => \$option{peer_runs}, 'other-runs=i' => \$option{other_runs},
+	'rounds=i' => \$option{rounds}, 'products=s' => \@only_products,
 	'scenarios=s' => \@only_scenarios, 'only=s' => \$option{only}, 'quick' => \$option{quick},
 	'freeze=i' => \$option{freeze_s}, 'outage=i' => \$option{outage_s}, 'idle=i' => \$option{idle_s},
 	'load=s' => \$option{load}, 'fsync!' => \$option{fsync}, 'disk' => \$option{disk}, 'paths!' => \$option{paths}, 'namespaces!' => \$option{namespaces},
@@ -119,9 +128,11 @@ if ($option{quick})
 	$option{freeze_s} //= 12;
 	$option{$_} //= 8 for qw(outage_s idle_s);
 	@only_products = qw(ours patroni-20 auto_failover-fast repmgr-fast) unless @only_products;
-	@only_scenarios = qw(switchover postmaster node store idle) unless @only_scenarios;
+	@only_scenarios = qw(switchover postmaster dead store idle) unless @only_scenarios;
 }
 $option{runs} //= 10;
+$option{peer_runs} //= POSIX::ceil($option{runs} / 4);
+$option{other_runs} //= $option{peer_runs};
 $option{freeze_s} //= 60;
 $option{outage_s} //= 45;
 $option{idle_s} //= 60;
@@ -176,9 +187,9 @@ my $n_clusters = 0;
 # A cluster of a product that runs and has its tables; undef and the reason.
 sub make_cluster
 {
-	my ($name, $is_loaded) = @_;
+	my ($name, $is_idle) = @_;
 	my $product = $product{$name};
-	my $cluster = $product->{driver}->new(%option, %$product, load => $is_loaded ? $option{load} : '',
+	my $cluster = $product->{driver}->new(%option, %$product, $is_idle ? (load => '', paths => 0) : (),
 		label => "$name-" . ++$n_clusters);
 
 	eval { BenchPaths::start($cluster); $cluster->up; $cluster->create_tables; 1 } or do {
@@ -206,32 +217,39 @@ sub is_wanted
 	return !defined $option{only} || "$product.$scenario" =~ /$option{only}/;
 }
 
-# A quarter of the runs, at least one, for what takes minutes each.
+# How often a product runs a scenario in all rounds together.
 sub runs_of
 {
-	my ($name, $scenario_name, $runs) = @_;
-	my $scenario = $scenario{$scenario_name};
-	my $is_slow = ($product{$name}{is_slow} && !$scenario->{is_short}) || ($scenario->{is_slow} && $name ne 'ours');
-	my $n = $is_slow ? POSIX::ceil($runs / 4) : $runs;
+	my ($name, $scenario_name) = @_;
+	my ($product, $scenario) = ($product{$name}, $scenario{$scenario_name});
+	my $waits_for_ttl = $scenario->{is_host_lost} && !$product->{dcs}{heartbeat_timeout};
 
-	return $scenario->{runs} && $scenario->{runs} < $n ? $scenario->{runs} : $n;
+	return 0 if $scenario->{products} ? !$scenario->{products}{$name} : $product->{is_slow} && !$scenario->{is_main};
+	return List::Util::min($option{other_runs}, $scenario->{runs} // ()) unless $scenario->{is_main};
+	return $product->{driver} eq 'BenchOurs' && !$waits_for_ttl ? $option{runs} : $option{peer_runs};
 }
 
 # All runs of one product in one round.
 sub run_product
 {
-	my ($name, $runs) = @_;
+	my ($name, $round) = @_;
 	my $entry = $results->{products}{$name} //= {};
 	my $cluster;
 
 	for my $scenario_name (grep { is_wanted($name, $_) } @scenario_names)
 	{
 		my $scenario = $scenario{$scenario_name};
+		my $share = runs_of($name, $scenario_name) / $option{rounds};
+		my $n = int($share * $round + 1e-9) - int($share * ($round - 1) + 1e-9) or next;
 		my $slot = $entry->{scenarios}{$scenario_name} //= {};
-		my $n = runs_of($name, $scenario_name, $runs);
 		my $n_failed = 0;
 
-		next if $scenario->{products} && !$scenario->{products}{$name};
+		# these must not share the processors with the cluster of the failures
+		if ($cluster && ($scenario->{alone} || $scenario->{is_idle}))
+		{
+			$cluster->clean_up;
+			undef $cluster;
+		}
 		for my $run (1 .. $n)
 		{
 			last if $n_failed >= 3;
@@ -239,7 +257,7 @@ sub run_product
 			my $metrics = eval {
 				if (!$scenario->{alone} && !$cluster)
 				{
-					$cluster = make_cluster($name, 1);
+					$cluster = make_cluster($name, $scenario->{is_idle});
 					$entry->{version} = $cluster->version;
 					$entry->{settings} = $product{$name}{settings};
 				}
@@ -309,7 +327,7 @@ for my $name (@product_names)
 	}
 	push @present, $name;
 }
-print "without network name spaces, which need root: no scenario \"cut\"\n" unless $option{namespaces};
+print "without network name spaces, which need root: no scenarios \"dead\" and \"cut\"\n" unless $option{namespaces};
 
 if (my @missing = $option{paths} ? BenchPaths::missing() : ())
 {
@@ -318,13 +336,9 @@ if (my @missing = $option{paths} ? BenchPaths::missing() : ())
 
 for my $round (1 .. $option{rounds})
 {
-	my $runs = int($option{runs} * $round / $option{rounds}) - int($option{runs} * ($round - 1) / $option{rounds});
-
-	run_product($_, $runs) for @present;
+	run_product($_, $round) for @present;
 }
 BenchReport::save($results, $option{results});
 BenchReport::write_report($results, $option{report}, $many_clusters) if $option{report};
 print "\n", BenchReport::tables($results), "\nresults are in $option{results}\n";
-printf "--runs 20 of these products and scenarios would take about %.1f hours\n", BenchReport::seconds($results, sub { runs_of(@_, 20) }) / 3600
-  unless $option{quick};
 exit 0;

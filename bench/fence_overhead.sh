@@ -3,9 +3,9 @@
 # walsender, cost?
 #
 # pgbench -N on one private server under a lease page, with a standby beside it:
-# with both, with patroni.wal_send_wait = 0, and with patroni.fence = off as well,
+# with both, with patroni.wal_send_wait = 0, and without the library at all,
 # in turns, so that the noise of the machine hits all.  Prints each round, then the
-# medians and their ratios.  Needs a build (make) and nothing else; run it on a
+# medians, and those of each round's ratios to plain replication.  Needs a build (make) and nothing else; run it on a
 # machine that does nothing else.
 set -e
 cd "$(dirname "$0")/.."
@@ -35,31 +35,32 @@ pg_ctl -D data -l log -w start > /dev/null
 ./lease_tool "/$page" open_for 86400000 > /dev/null
 export PGHOST="$stage/tmp" PGDATABASE=postgres
 pg_basebackup -D standby -R -X stream -c fast
-pg_ctl -D standby -l standby.log -o "-p 5433 -c patroni.lease_page=" -w start > /dev/null
+pg_ctl -D standby -l standby.log -o "-p 5433 -c shared_preload_libraries=" -w start > /dev/null
 pgbench -i -q -s 10 > /dev/null 2>&1
 pgbench -N -c 4 -T "$seconds" > /dev/null 2>&1		# warm up
-# The fence, and how long to wait for the walsender.
+# The library to load, how long to wait for the walsender, and the file for the result.
 measure() {
-	sed -i '/^patroni.fence/d; /^patroni.wal_send_wait/d' data/postgresql.conf
-	printf 'patroni.fence = %s\npatroni.wal_send_wait = %s\n' "$1" "$2" >> data/postgresql.conf
-	psql -XAtqc 'SELECT pg_reload_conf()' > /dev/null
-	until [ "$(psql -XAtc "SELECT current_setting('patroni.fence') || (SELECT setting FROM pg_settings WHERE name = 'patroni.wal_send_wait')")" = "$1$2" ]
-	do sleep 0.1; done
-	psql -XAtqc CHECKPOINT
+	pg_ctl -D data -l log -w -o "-c shared_preload_libraries=$1 -c patroni.wal_send_wait=$2" restart > /dev/null
+	pg_ctl -D standby -l standby.log -w restart > /dev/null
+	until [ "$(psql -XAtc 'SELECT state FROM pg_stat_replication')" = streaming ]
+	do sleep 0.05; done
 	pgbench -N -c 4 -T "$seconds" 2> /dev/null | awk '/^tps/ {print $3}' >> "$3"
 }
-: > both; : > fence; : > neither
+both() { measure patroni_bgw 100 both; }
+fence() { measure patroni_bgw 0 fence; }
+plain() { measure '' 0 plain; }
+: > both; : > fence; : > plain
 for run in $(seq "$runs"); do
 	# who goes first changes, too
 	case $((run % 3)) in
-		0) measure on 100 both; measure on 0 fence; measure off 0 neither ;;
-		1) measure on 0 fence; measure off 0 neither; measure on 100 both ;;
-		2) measure off 0 neither; measure on 100 both; measure on 0 fence ;;
+		0) both; fence; plain ;;
+		1) fence; plain; both ;;
+		2) plain; both; fence ;;
 	esac
-	echo "run $run: both $(tail -n 1 both), fence $(tail -n 1 fence), neither $(tail -n 1 neither)"
+	echo "run $run: both $(tail -n 1 both), fence $(tail -n 1 fence), plain $(tail -n 1 plain)"
 done
-median() { sort -n "$1" | awk '{v[NR] = $1} END {print NR % 2 ? v[(NR + 1) / 2] : (v[NR / 2] + v[NR / 2 + 1]) / 2}'; }
-a=$(median both) b=$(median fence) c=$(median neither)
-echo "median tps: both $a, fence $b, neither $c, ratios $(awk "BEGIN {printf \"%.4f %.4f\", $b / $c, $a / $b}")"
+median() { sort -n "$@" | awk '{v[NR] = $1} END {print NR % 2 ? v[(NR + 1) / 2] : (v[NR / 2] + v[NR / 2 + 1]) / 2}'; }
+ratio() { paste "$1" plain | awk '{printf "%.4f\n", $1 / $2}' | median; }
+echo "median tps: both $(median both), fence $(median fence), plain $(median plain), ratios $(ratio fence) $(ratio both)"
 END
 scripts/as-user.sh sh "$stage/run.sh" "$stage" "$runs" "$seconds" "patroni.bench.$$"

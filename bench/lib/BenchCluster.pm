@@ -13,6 +13,8 @@
 # and may have others than the ones here of
 #
 #   heal                after whatever happened: all members stream again
+#   wait_until_prepared until it has also recovered its means of a fast failover
+#   store_pids(NODE)    the processes of the DCS on a member's host
 #   has_store, stop_store, start_store, store_requests
 #   health_path         for a load balancer; undef: there is none
 #   phases(NODE, KIND)  where the time of the last "switchover" or "failover" went
@@ -51,11 +53,12 @@ sub parameters
 		log_line_prefix => '%m [%p] ');
 }
 
-# Options: label, namespaces, fsync, dcs, load, paths.
+# Options: label, namespaces, fsync, disk, store, dcs, load, paths.
 sub new
 {
 	my ($class, %option) = @_;
 	my $self = PatroniCluster::new($class, $option{label}, members => 3, namespaces => $option{namespaces},
+		store => $option{store}, store_on_disk => $option{disk},
 		dcs => $option{dcs} // {}, parameters => { parameters(%option), %{ $option{parameters} // {} } });
 
 	$self->{bench} = \%option;
@@ -69,15 +72,20 @@ sub has_store { return 1; }
 sub health_path { return; }
 sub set_failsafe { return; }
 sub phases { return; }
+sub store_pids { return; }
+sub wait_until_prepared { return; }
 sub show_logs { }
 
 sub stop_store { $_[0]->stop_etcd; }
 sub start_store { $_[0]->start_etcd; }
 
 # How many requests the store has had; a message on a stream is one, too.
+# undef for the built-in etcd.
 sub store_requests
 {
 	my ($self) = @_;
+
+	return if $self->{store};
 	my $answer = HTTP::Tiny->new(timeout => 3)->get($self->etcd_url . '/metrics');
 	my $sum = 0;
 
@@ -196,6 +204,20 @@ sub cut_off
 	$self->cut(@$_) for @{ $self->{cuts} };
 }
 
+# The host dies at once: its processes are stopped first, and killed only when
+# no packet can leave it.
+sub kill_host
+{
+	my ($self, $node) = @_;
+	my @store = $self->store_pids($node);
+
+	kill 'STOP', $node->pids('all'), @store;
+	$self->cut_off($node);
+	kill 'KILL', @store;
+	$self->stop_beside("store-$node->{name}", 'KILL');
+	$node->kill9;
+}
+
 sub join_all
 {
 	my ($self) = @_;
@@ -213,6 +235,7 @@ sub heal
 	$self->join_all;
 	$self->start_store if $self->has_store && $self->{store_is_down};
 	$self->{store_is_down} = 0;
+	$self->{store}->start if $self->{store};
 	for my $node ($self->nodes)
 	{
 		$self->start_node($node) unless $node->supervisor_is_alive;

@@ -12,6 +12,8 @@ our @scenarios = (
 	idle => {
 		title => 'nothing to do: processor, memory, requests',
 		runs => 3,
+		is_idle => 1,
+		products => { map { $_ => 1 } qw(ours-setup ours-30 patroni) },
 		run => \&idle,
 	},
 );
@@ -77,7 +79,7 @@ sub idle
 		$agent{$node} = [ $cluster->agent_pids($node), sessions($cluster, $node) ];
 		$all{$node} = [ $node->pids('all') ];
 	}
-	my $requests = $cluster->has_store ? $cluster->store_requests : 0;
+	my $requests = $cluster->has_store ? $cluster->store_requests : undef;
 	my $begin_us = now_us();
 	for my $node (@nodes)
 	{
@@ -97,7 +99,7 @@ sub idle
 	}
 	# the question itself is no request: it is asked over another door, or counted out
 	$result{requests_per_minute} = ($cluster->store_requests - $requests) / @nodes / (($end_us - $begin_us) / 60e6)
-	  if $cluster->has_store;
+	  if defined $requests;
 	return \%result;
 }
 

@@ -12,18 +12,25 @@ use PatroniCluster;
 our @scenarios = (
 	switchover => {
 		title => 'planned switchover',
+		is_main => 1,
 		run => \&switchover,
 	},
 	postmaster => {
 		title => 'postmaster of the primary killed (SIGKILL)',
-		is_short => 1,
+		is_main => 1,
 		run => sub {
 			return episode($_[0], paths => 1, do => sub { kill 'KILL', $_[0]->pids('postmaster') });
 		},
 	},
+	dead => {
+		title => 'the primary\'s host dies, packets dropped',
+		is_main => 1,
+		is_host_lost => 1,
+		if => sub { $_[0]{is_namespaced} ? undef : 'needs root and network namespaces' },
+		run => \&dead,
+	},
 	'postmaster-alone' => {
-		title => 'the same while a single client writes, and nobody else',
-		is_short => 1,
+		title => 'postmaster killed while only one client writes',
 		run => sub {
 			return episode($_[0], alone => 1, do => sub { kill 'KILL', $_[0]->pids('postmaster') });
 		},
@@ -61,6 +68,16 @@ sub switchover
 
 	die "the leader is $result->{new}{name} again\n" if $result->{new} == $result->{old};
 	return { %$result, $cluster->phases($result->{new}, 'switchover') };
+}
+
+# A dead host sends no reset, so only the client's own timeouts move it to another
+# member.  They must be shorter than the outage that is to be measured.
+sub dead
+{
+	my ($cluster) = @_;
+
+	return episode($cluster, paths => 1, client => { patience_ms => 300, connect_ms => 100 },
+		do => sub { $cluster->kill_host($_[0]) });
 }
 
 # One client has all the members and is not cut off, another one sits beside the

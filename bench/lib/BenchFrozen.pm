@@ -11,7 +11,6 @@ use BenchScenario;
 our @scenarios = (
 	agent => {
 		title => 'the primary\'s agent frozen (SIGSTOP), its server not',
-		is_slow => 1,
 		run => sub {
 			my ($cluster, $option) = @_;
 
@@ -20,7 +19,6 @@ our @scenarios = (
 	},
 	host => {
 		title => 'every process of the primary\'s node frozen (SIGSTOP)',
-		is_slow => 1,
 		run => sub {
 			my ($cluster, $option) = @_;
 

@@ -57,7 +57,7 @@ sub up
 	my ($self) = @_;
 	my ($first, @others) = $self->nodes;
 
-	$self->start_etcd;
+	$self->{store} ? $self->{store}->start : $self->start_etcd;
 	$self->start_node($first);
 	$self->wait_for_leader;
 	$self->start_node($_) for @others;
@@ -93,6 +93,7 @@ sub set_failsafe
 	my ($self, $on) = @_;
 
 	$self->edit_config({ failsafe_mode => $on ? JSON::PP::true : JSON::PP::false });
+	$self->{has_failsafe} = $on;
 	# the key is there once the leader has seen it
 	$self->wait_for('failsafe mode is ' . ($on ? 'on' : 'off'), sub {
 		my $members = $self->key_json('failsafe') // {};
@@ -105,6 +106,8 @@ package BenchOurs;
 
 use strict;
 use warnings;
+
+use Heartbeats ();
 
 our @ISA = ('BenchPatroni');
 
@@ -139,6 +142,23 @@ sub phases
 	$phases{"phase_$1_ms"} = $2 * 1000
 	  while $answer->{content} =~ /^patroni_last_${kind}_seconds\{[^}]*phase="(\w+)"[^}]*\} ([\d.e+-]+)$/mg;
 	return %phases;
+}
+
+sub store_pids
+{
+	my ($self, $node) = @_;
+
+	return PatroniCluster::process_tree($self->{beside}{"store-$node->{name}"} // ());
+}
+
+# Heartbeats are in effect with all members, as in a cluster that has been running for a while.
+sub wait_until_prepared
+{
+	my ($self) = @_;
+	my $timeout_ms = $self->{bench}{dcs}{heartbeat_timeout};
+
+	return if !$timeout_ms || $self->{has_failsafe};
+	Heartbeats::wait_until_active($self, scalar $self->nodes, $timeout_ms);
 }
 
 # The supervisor, and the worker in the server.

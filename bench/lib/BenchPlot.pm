@@ -6,7 +6,7 @@ package BenchPlot;
 use strict;
 use warnings;
 
-my @colours = map { "#$_" } qw(1b7837 7fbf7b 2166ac 92c5de b2182b f4a582 762a83 c2a5cf);
+my @colours = map { "#$_" } qw(1b7837 5aae61 a6dba0 2166ac 92c5de b2182b f4a582 762a83 c2a5cf);
 my ($left, $right, $top, $line, $between) = (250, 780, 46, 17, 14);
 my ($from_ms, $to_ms) = (10, 200_000);
 

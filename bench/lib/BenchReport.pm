@@ -102,7 +102,7 @@ sub describe_machine
 		date => POSIX::strftime('%Y-%m-%d', gmtime),
 		busy_percent => $busy > ($results->{machine}{busy_percent} // 0) ? $busy : $results->{machine}{busy_percent},
 	};
-	$results->{conditions} = { map { $_ => $option->{$_} } qw(runs rounds load fsync disk namespaces freeze_s outage_s idle_s) };
+	$results->{conditions} = { map { $_ => $option->{$_} } qw(runs peer_runs other_runs rounds load fsync disk namespaces freeze_s outage_s idle_s) };
 }
 
 # Scenarios with clusters of their own are added to older results, whose machine and conditions remain.
@@ -146,9 +146,9 @@ my %metric_title = (
 	cpu_per_request_of_patroni => '… Patroni',
 	tps_both => 'transactions/s with the fence and patroni.wal_send_wait',
 	tps_with => '… with the fence alone',
-	tps_without => '… with neither',
-	ratio => 'ratio of the fence alone to neither',
-	ratio_send => 'ratio of both to the fence alone',
+	tps_without => '… of plain streaming replication',
+	ratio => 'ratio of the fence alone to plain replication',
+	ratio_both => 'ratio of both to plain replication',
 	reads_warm => 'transactions/s with the warm-up',
 	reads_cold => '… without',
 	switchover_warm_ms => 'from the request to the new primary, with the warm-up',
@@ -157,7 +157,7 @@ my %metric_title = (
 my @metric_order = qw(gap_ms gap_haproxy_ms gap_pgbouncer_ms phase_handover_ms phase_election_ms phase_promotion_ms
   refused_after_ms back_after_ms lost lost_pinned lost_haproxy
   lost_pgbouncer errors errors_haproxy errors_pgbouncer agent_cpu_percent node_cpu_percent agent_pss_mb requests_per_minute
-  rate rate_of_patroni p99_ms p99_of_patroni_ms cpu_per_request cpu_per_request_of_patroni tps_both tps_with tps_without ratio ratio_send
+  rate rate_of_patroni p99_ms p99_of_patroni_ms cpu_per_request cpu_per_request_of_patroni tps_both tps_with tps_without ratio ratio_both
   reads_warm reads_cold switchover_warm_ms switchover_cold_ms);
 
 sub number
@@ -171,24 +171,6 @@ sub number
 	}
 	return sprintf('%.4f', $value) if $metric =~ /^ratio/;
 	return $value == int($value) || $value >= 100 ? sprintf('%.0f', $value) : sprintf('%.2f', $value);
-}
-
-# How long as many runs as a function says would take, by those that were.
-sub seconds
-{
-	my ($results, $runs_of) = @_;
-	my $sum = 0;
-
-	for my $product (keys %{ $results->{products} })
-	{
-		my $scenarios = $results->{products}{$product}{scenarios} // {};
-
-		for my $scenario (grep { $scenarios->{$_}{seconds} } keys %$scenarios)
-		{
-			$sum += BenchStatistics::summary(@{ $scenarios->{$scenario}{seconds} })->{median} * $runs_of->($product, $scenario);
-		}
-	}
-	return $sum;
 }
 
 # One table for each scenario: a line for each product and metric.
@@ -246,6 +228,32 @@ sub overview
 		} @products;
 
 		next unless grep { $_ ne '–' } @cells;
+		$text .= "| $results->{scenarios}{$scenario} | " . join(' | ', @cells) . " |\n";
+	}
+	return $text;
+}
+
+# The other products' medians as multiples of ours: defaults against setup's, fastest against fastest.
+sub ratios
+{
+	my ($results) = @_;
+	my @pairs = ((map { [ $_, 'ours-setup' ] } qw(patroni auto_failover repmgr)),
+		map { [ $_, 'ours' ] } qw(patroni-20 auto_failover-fast repmgr-fast));
+	my $median = sub {
+		my ($product, $scenario) = @_;
+		my $slot = (($results->{products}{$product} // {})->{scenarios} // {})->{$scenario} // {};
+
+		return (($slot->{summary} // {})->{gap_ms} // {})->{median};
+	};
+	my $text = '| | ' . join(' | ', map { "$_->[0] / $_->[1]" } @pairs) . " |\n|---|" . ('--:|' x @pairs) . "\n";
+
+	for my $scenario (grep { $results->{scenarios}{$_} } qw(switchover postmaster dead))
+	{
+		my @cells = map {
+			my ($theirs, $ours) = map { $median->($_, $scenario) } @$_;
+			$theirs && $ours ? sprintf('%.1f', $theirs / $ours) : '–';
+		} @pairs;
+
 		$text .= "| $results->{scenarios}{$scenario} | " . join(' | ', @cells) . " |\n";
 	}
 	return $text;
@@ -337,11 +345,11 @@ This page is written by `make bench` from bench/results/benchmarks.json; nothing
 
 ${note}Three members of each product on one machine ($machine->{processors} processors, $machine->{model}, $machine->{memory_gb} GB,
 Linux $machine->{kernel}), one product at a time. PostgreSQL $machine->{postgresql} with the same settings
-for all (asynchronous replication, `fsync` ${\($conditions->{fsync} ? 'on' : 'off')}, data directories ${\($conditions->{disk}
-	? 'on a disk' : 'in memory')}), etcd $machine->{etcd} with one member, in memory. ${\($conditions->{namespaces}
+for all (asynchronous replication, `fsync` ${\($conditions->{fsync} ? 'on' : 'off')}, all data ${\($conditions->{disk}
+	? 'on one disk' : 'in memory')}), etcd $machine->{etcd} with one member unless the table says otherwise. ${\($conditions->{namespaces}
 	? 'Every member has a network name space of its own.' : 'Without network name spaces.')}
-A client (libpq, all members in its connection string, `target_session_attrs=read-write`) writes a row every 5 ms, gives an
-answer up after 1 s, and connects again at once; beside it $load. "No write acknowledged for" is the longest time
+A client (libpq, all members in its connection string, `target_session_attrs=read-write`) writes a row every 5 ms. It waits
+1 s for a response and 400 ms for a connection (300 and 100 ms where the host dies), and reconnects at once. The load beside it is $load. "No write acknowledged for" is the longest time
 between two acknowledgements; "lost" are acknowledged writes that are not in the table when all members run again.
 
 | name | product | settings |
@@ -360,6 +368,9 @@ No product had a watchdog device. repmgr's commands reach another member by a st
 Median of the time without an acknowledged write, and the most that a run lost.
 
 ${\overview($results)}
+The same medians as ratios: each product's defaults against those of `setup`, and its fastest settings against ours.
+
+${\ratios($results)}
 ![the time without an acknowledged write](benchmarks.svg)
 
 A line goes from the shortest to the longest run, the dot is the median; the scale is logarithmic.
@@ -374,7 +385,7 @@ ${\tables($results, '###')}${\many_clusters($many_clusters)}
     bench/bench.pl --products ours --scenarios warmup     # 3 minutes; only the warm-up before a switchover
 
 Both need what `make` needs and, for products that are not left out, Debian's packages `patroni`, `etcd-server`,
-`pg-auto-failover-cli postgresql-15-auto-failover` and `postgresql-15-repmgr`; as root also for the scenario `cut`.
+`pg-auto-failover-cli postgresql-15-auto-failover` and `postgresql-15-repmgr`; the scenarios `dead` and `cut` also need root.
 `bench/bench.pl --help` lists products, scenarios and options, `bench/many_clusters.sh --help` those of many clusters.
 END_OF_TEXT
 

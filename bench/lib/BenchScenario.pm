@@ -5,8 +5,9 @@
 #       title => what happens, in words,
 #       run => sub ($cluster, $option) { ... return { metric => number, ... } },
 #       runs => how often at most,
-#       is_slow => it takes a minute or more,
-#       is_short => it takes seconds, also with a product's defaults,
+#       is_main => every product runs it, with each of its settings,
+#       is_host_lost => without heartbeats it takes as long as ttl,
+#       is_idle => it gets a new cluster without load and load balancers,
 #       if => sub ($cluster) { why it cannot be run with this product, or nothing },
 #   }
 #
@@ -59,6 +60,7 @@ sub count_lost
 #   pinned  also a client that knows the old leader only: 1, or 'inside' for
 #           one that stays on its side of the network
 #   paths   also clients by way of load balancers
+#   client  options of the first client
 #   alone   no load beside the client
 #   bound   after so many seconds nobody waits any longer
 #
@@ -67,7 +69,8 @@ sub episode
 {
 	my ($cluster, %option) = @_;
 	my $old = $cluster->wait_for_leader;
-	my $client = $cluster->client;
+	$cluster->wait_until_prepared;
+	my $client = $cluster->client(%{ $option{client} // {} });
 	my $pinned = $option{pinned}
 	  && $cluster->client(hosts => [ [ $old->{host}, $old->{port} ] ], any => 1, patience_ms => 0,
 		namespace => $option{pinned} eq 'inside' ? $old->{name} : undef);

@@ -32,12 +32,12 @@ our @scenarios = (
 		products => { ours => 1 },
 		run => sub {
 			my ($cluster, $option) = @_;
-			my $text = run_tool('fence_overhead.sh', $option->{quick} ? (2, 2) : (10, 8));
-			my ($both, $fence, $neither, $ratio, $ratio_send) =
-			  $text =~ /^median tps: both ([\d.]+), fence ([\d.]+), neither ([\d.]+), ratios ([\d.]+) ([\d.]+)/m
+			my $text = run_tool('fence_overhead.sh', $option->{quick} ? (2, 2) : (21, 2));
+			my ($both, $fence, $plain, $ratio, $ratio_both) =
+			  $text =~ /^median tps: both ([\d.]+), fence ([\d.]+), plain ([\d.]+), ratios ([\d.]+) ([\d.]+)/m
 			  or die "fence_overhead.sh says nothing\n";
 
-			return { tps_both => $both, tps_with => $fence, tps_without => $neither, ratio => $ratio, ratio_send => $ratio_send };
+			return { tps_both => $both, tps_with => $fence, tps_without => $plain, ratio => $ratio, ratio_both => $ratio_both };
 		},
 	},
 );

@@ -329,7 +329,7 @@ sub new
 	chown $user_id, $group_id, $self->{base} if $< == 0;
 	$self->{sockets} = make_directory("$self->{base}/s");
 	$self->{log_directory} = make_directory("$log_root/$script.$name");
-	$self->{store_directory} = -w '/dev/shm'
+	$self->{store_directory} = -w '/dev/shm' && !$option{store_on_disk}
 	  ? File::Temp::tempdir('patroni_test_etcd.XXXXXX', DIR => '/dev/shm') : "$self->{base}/etcd";
 	make_directory($self->{store_directory});
 	chown $user_id, $group_id, $self->{store_directory} if $< == 0;
