@@ -206,6 +206,11 @@ extern int	value_depth(const json_t *value);
 
 /* --- standby_settings.c --- */
 extern bool merge_standby_cluster(Merge *merge, const json_t *document);
+extern bool remote_source_read(const Reporter *reporter, const char *section, char *host_list,
+							   char *port_list, RemoteSource *to);
+
+/* --- multisite_settings.c --- */
+extern bool merge_multisite(Merge *merge, const json_t *document, bool is_client);
 
 /* --- citus_settings.c --- */
 extern bool merge_citus(Merge *merge, const json_t *document);

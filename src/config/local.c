@@ -227,6 +227,7 @@ local_config_read(LocalConfig **config, const char *path, char **environment,
 		node_list_load(read->document, path, problems);
 		own_store_complete(read->document, &reporter);
 		kubernetes_complete(read->document, environment, problems);
+		kubernetes_complete(json_object_get(read->document, "multisite"), environment, problems);
 		if (json_is_object(document_get(read->document, "bootstrap.dcs")))
 			check_initial(read, &reporter);
 	}

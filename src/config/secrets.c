@@ -55,6 +55,8 @@ typedef struct Resolver
 bool
 secret_has_file_form(const char *dotted)
 {
+	if (strncmp(dotted, "multisite.", 10) == 0)
+		dotted += strlen("multisite.");
 	for (size_t i = 0; i < sizeof(secrets) / sizeof(secrets[0]); i++)
 		if (fnmatch(secrets[i], dotted, 0) == 0)
 			return true;

@@ -32,6 +32,9 @@ setting_find(const char *section, const char *name)
 const char *
 section_rows(const char *path)
 {
+	/* the witness is described like the member's own DCS */
+	if (strncmp(path, "multisite.", 10) == 0)
+		path += strlen("multisite.");
 	if (strcmp(path, "etcd3") == 0)
 		return "etcd";
 	if (strncmp(path, "postgresql.authentication.", 26) == 0)

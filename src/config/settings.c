@@ -51,6 +51,8 @@ settings_free(Settings *settings)
 	json_decref(settings->rewind.options);
 	json_decref(settings->document);
 	free(settings->tags_json);
+	settings_free(settings->multisite.witness);
+	free(settings->multisite.witness);
 	if (settings->pgbouncers != NULL)
 		explicit_bzero(settings->pgbouncers, (size_t) settings->n_pgbouncers * sizeof(PgBouncer));
 	free(settings->pgbouncers);
@@ -797,6 +799,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	ok = merge_pgbouncers(&merge, document) && ok;
 	ok = merge_standby_cluster(&merge, document) && ok;
 	ok = merge_citus(&merge, document) && ok;
+	ok = ok && merge_multisite(&merge, document, false);
 	complete_ha(&next);
 	json_decref((json_t *) merge.dynamic);
 	if (!ok)
@@ -811,7 +814,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 
 /*
  * Only what a program needs that talks to the store and to members: scope,
- * namespace and store.  For the command line, whose file may have no more.  The
+ * namespace, store and witness.  For the command line, whose file may have no more.  The
  * section "citus" is not read: see settings_choose_group().
  */
 bool
@@ -829,6 +832,8 @@ settings_for_client(Settings *settings, const LocalConfig *local, ConfigProblems
 	ok = setting_read(&merge, setting_find("", "namespace"), next.document, "", &next) && ok;
 	ok = merge_identity(&merge) && ok;
 	ok = merge_store(&merge, next.document) && ok;
+	ok = ok && setting_read(&merge, setting_find("", "site"), next.document, "", &next) &&
+	     merge_multisite(&merge, next.document, true);
 	if (!ok)
 	{
 		settings_free(&next);

@@ -156,6 +156,30 @@ typedef struct CitusSettings
 	char		databases[CITUS_DATABASES_MAX][64];	/* "database", then "databases"; distinct */
 } CitusSettings;
 
+/* In the order of the values of multisite.mode. */
+typedef enum MultisiteMode
+{
+	MULTISITE_AUTOMATIC,
+	MULTISITE_MANUAL,
+	MULTISITE_OBSERVE,
+} MultisiteMode;
+
+/* The section "multisite". */
+typedef struct MultisiteSettings
+{
+	bool		is_enabled;
+	char		name[CLUSTER_SITE_MAX];	/* letters, digits, "_" and "-" */
+	MultisiteMode mode;
+	int64_t		ttl_ms;
+	int64_t		retry_timeout_ms;
+	int64_t		maximum_lag_on_failover;	/* bytes */
+	char		hosts[CLUSTER_URL_MAX];	/* how the other site reaches this one: comma-separated */
+	char		ports[128];			/* one for all hosts, or one for each */
+	RemoteSource source;			/* the same, parsed; without a slot */
+	char		restore_command[SETTINGS_PATH_MAX];	/* while this is the standby site; "" = none */
+	struct Settings *witness;		/* owned; for dcs_config_from_settings() */
+} MultisiteSettings;
+
 typedef struct Address
 {
 	char		host[256];			/* "" or "*" = all */
@@ -175,6 +199,7 @@ typedef struct Settings
 	char		scope_base[384];	/* "/service/batman" */
 	char		base[396];			/* the same, with Citus followed by the group: "/1" */
 	CitusSettings citus;
+	MultisiteSettings multisite;
 
 	/* timing, adjusted as by Patroni 4.x, patroni/config.py, _validate_and_adjust_timeouts()
 	 * (but ttl >= 2 s is ours) */
@@ -278,6 +303,11 @@ extern bool citus_is_configured(const json_t *document);
 extern bool dynamic_has_standby_cluster(const char *config_json);
 extern void settings_choose_group(Settings *settings, int group);
 
+/* multisite_settings.c */
+/* Could a member with these settings use this change?  old_json may be NULL.  False with the reason. */
+extern bool multisite_allows_dynamic(const Settings *settings, const char *config_json,
+									 const char *old_json, Error *error) MUST_CHECK;
+
 /* Settings for one role: role.c. */
 extern bool settings_have_roles(const Settings *settings);
 extern json_t *settings_for_role(const Settings *settings, MemberRole role);
@@ -299,7 +329,7 @@ typedef struct SettingsPrint
 extern void settings_print(const Settings *settings, const SettingsPrint *what, FILE *out);
 extern json_t *settings_to_rows(const Settings *settings, const SettingsPrint *what);
 
-/* Scope, namespace and store only, for the command line. */
+/* Scope, namespace, store and witness only, for the command line. */
 extern bool settings_for_client(Settings *settings, const LocalConfig *local,
 								ConfigProblems *problems) MUST_CHECK;
 

@@ -59,17 +59,18 @@ add_address(char url[CLUSTER_URL_MAX], const char *host, int port)
 			   CLUSTER_URL_MAX;
 }
 
-static bool
-take_addresses(const Merge *merge, char *host_list, char *port_list, RemoteSource *to)
+/* Parse "host" and "port" of a section, destroying the lists.  False after an error was listed. */
+bool
+remote_source_read(const Reporter *reporter, const char *section, char *host_list, char *port_list,
+				   RemoteSource *to)
 {
-	const Reporter *reporter = &merge->dynamic_reporter;
 	const char *hosts[HOSTS_MAX] = { "localhost" };
 	const char *ports[HOSTS_MAX] = { "5432" };
 	int n_hosts = split_list(host_list, hosts);
 	int n_ports = split_list(port_list, ports);
 
 	if (n_hosts < 0 || n_ports < 0 || (n_ports > 1 && n_ports != n_hosts))
-		return report(reporter, true, "standby_cluster", true,
+		return report(reporter, true, section, true,
 					  "specify at most %d hosts, and one port for all or one for each", HOSTS_MAX);
 	for (int i = 0; i == 0 || i < n_hosts; i++)
 	{
@@ -77,12 +78,12 @@ take_addresses(const Merge *merge, char *host_list, char *port_list, RemoteSourc
 		const char *colon = strchr(hosts[i], ':');
 
 		if (port_of(port) == 0)
-			return report(reporter, true, "standby_cluster", true, "\"%.40s\" is not a port", port);
+			return report(reporter, true, section, true, "\"%.40s\" is not a port", port);
 		if (colon != NULL && strchr(colon + 1, ':') == NULL)
-			return report(reporter, true, "standby_cluster", true,
+			return report(reporter, true, section, true,
 						  "a host cannot include a port; set \"port\"");
 		if (!add_address(to->url, hosts[i], port_of(port)))
-			return report(reporter, true, "standby_cluster", true, "the list of hosts is too long");
+			return report(reporter, true, section, true, "the list of hosts is too long");
 	}
 	snprintf(to->host, sizeof(to->host), "%s", hosts[0]);
 	to->port = port_of(ports[0]);
@@ -105,7 +106,8 @@ merge_standby_cluster(Merge *merge, const json_t *document)
 	if (to->remote.slot[strspn(to->remote.slot, "abcdefghijklmnopqrstuvwxyz0123456789_")] != '\0')
 		return report(&merge->dynamic_reporter, true, "standby_cluster", true,
 					  "primary_slot_name can contain only a to z, 0 to 9 and _");
-	if ((hosts[0] != '\0' || ports[0] != '\0') && !take_addresses(merge, hosts, ports, &to->remote))
+	if ((hosts[0] != '\0' || ports[0] != '\0') &&
+		!remote_source_read(&merge->dynamic_reporter, "standby_cluster", hosts, ports, &to->remote))
 		return false;
 	to->is_standby_cluster =
 		to->remote.url[0] != '\0' ||

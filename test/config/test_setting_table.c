@@ -159,6 +159,12 @@ check_printed(const Setting *row, const char *name)
 		if (strcmp(name, "url") == 0)
 			json_string_set(value, "http://other");
 	}
+	else if (strcmp(section, "multisite") == 0)
+	{
+		document_put(
+			file, section,
+			json_pack("{s:s, s:s, s:{s:s}}", "name", "north", "host", "h", "etcd3", "host", "w"));
+	}
 	else if (strcmp(name, "set_acls") == 0)
 		json_object_set_new(value, "work_mem", json_pack("[s]", "ALL"));
 	snprintf(path, sizeof(path), "%s%s%s", section, section[0] != '\0' ? "." : "", name);

@@ -47,6 +47,7 @@ static const Table tables[] = {
 	{ "### Kubernetes\n", "kubernetes", NULL, true, false },
 	{ "## PgBouncer\n", "pgbouncer", NULL, true, false },
 	{ "## Citus\n", "citus", NULL, false, true },
+	{ "## Two sites\n", "multisite", NULL, false, true },
 	{ "## Logging\n", "log", NULL, false, true },
 	{ "## Watchdog\n", "watchdog", NULL, false, true },
 };
