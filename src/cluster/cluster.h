@@ -122,6 +122,7 @@ typedef struct Member
 	bool		misses_leader;					/* ours: others answer this standby, and such a leader does not */
 	bool		respects_renewal;				/* ours: it writes and respects the key "renewal" */
 	bool		answers_heartbeats;				/* ours: heartbeat_timeout is set there, and supported */
+	bool		obeys_site_lease;				/* ours: it has a multisite section, and does not only observe */
 	MemberTags	tags;
 	char	   *tags_json;						/* owned; NULL = no tags */
 	char	   *pending_restart_reason_json;	/* owned; NULL = absent */
@@ -245,6 +246,16 @@ typedef struct FailsafeMember
 	char		api_url[CLUSTER_URL_MAX];
 } FailsafeMember;
 
+/* The keys of a witness DCS; see sites.h. */
+typedef enum SiteKey
+{
+	SITE_KEY_LEASE,
+	SITE_KEY_REPORT_1,
+	SITE_KEY_REPORT_2,
+	SITE_KEY_REQUEST,
+	SITE_KEY_COUNT,
+} SiteKey;
+
 typedef struct ClusterView
 {
 	bool		is_loaded;			/* false: nothing is known of the store */
@@ -273,6 +284,8 @@ typedef struct ClusterView
 	char	   *rolling_json;		/* likewise; see command/rolling.h */
 	uint64_t	rolling_version;	/* 0 = absent */
 	char	   *voters_json;		/* owned; likewise; see voters.h */
+	char	   *site_json;			/* owned; likewise; see sites.h */
+	char	   *sites_json[SITE_KEY_COUNT];	/* owned; likewise; only in a witness */
 
 	bool		has_history;		/* the key exists and parses */
 	TimelineHistory *history;		/* shared, see history_list.h */
@@ -290,6 +303,8 @@ typedef struct ClusterView
 	uint64_t	status_seen;
 	uint64_t	failsafe_seen;
 	uint64_t	voters_seen;
+	uint64_t	site_seen;
+	uint64_t	sites_seen[SITE_KEY_COUNT];
 
 	MemberRequest *requests;		/* owned */
 	int			n_requests;

@@ -160,6 +160,7 @@ read_fields(Member *member, json_t *object)
 	cluster_json_get_text(object, "product_version", member->product_version, sizeof(member->product_version));
 	member->respects_renewal = cluster_json_truth(json_object_get(object, "respects_renewal"));
 	member->answers_heartbeats = cluster_json_truth(json_object_get(object, "heartbeats"));
+	member->obeys_site_lease = cluster_json_truth(json_object_get(object, "site_lease"));
 	read_tags(&member->tags, tags);
 	if (member->conn_url[0] == '\0')
 		member->tags.clonefrom = false;
@@ -248,6 +249,7 @@ member_to_text(const Member *member)
 	PUT(member->product_version[0] != '\0', "product_version", cluster_json_text(member->product_version));
 	PUT(member->respects_renewal, "respects_renewal", json_true());
 	PUT(member->answers_heartbeats, "heartbeats", json_true());
+	PUT(member->obeys_site_lease, "site_lease", json_true());
 	PUT(member->node_id[0] != '\0', "node_id", cluster_json_text(member->node_id));
 	PUT(member->data_id[0] != '\0', "data_id", cluster_json_text(member->data_id));
 #undef PUT

@@ -12,6 +12,7 @@
 #include "cluster/cluster_internal.h"
 #include "cluster/ascii.h"
 #include "cluster/history_list.h"
+#include "cluster/sites.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -37,6 +38,9 @@ cluster_view_free(ClusterView *view)
 	free(view->failsafe_json);
 	free(view->rolling_json);
 	free(view->voters_json);
+	free(view->site_json);
+	for (int i = 0; i < SITE_KEY_COUNT; i++)
+		free(view->sites_json[i]);
 	history_list_release(view->history);
 	free(view->taken);
 	for (int i = 0; i < view->n_requests; i++)
@@ -97,6 +101,16 @@ copy_members(ClusterView *to, const ClusterView *from)
 	return true;
 }
 
+static bool
+copy_sites(ClusterView *to, const ClusterView *from)
+{
+	bool		ok = cluster_text_dup(&to->site_json, from->site_json);
+
+	for (int i = 0; ok && i < SITE_KEY_COUNT; i++)
+		ok = cluster_text_dup(&to->sites_json[i], from->sites_json[i]);
+	return ok;
+}
+
 /* Copy into *to, which owns nothing yet.  False: no memory, *to is empty. */
 bool
 cluster_view_copy(ClusterView *to, const ClusterView *from)
@@ -105,7 +119,8 @@ cluster_view_copy(ClusterView *to, const ClusterView *from)
 		return true;
 	*to = *from;
 	to->config_json = to->sync.sync_standby = to->status.retain_slots_json = to->failsafe_json = NULL;
-	to->sync.data_ids = to->rolling_json = to->voters_json = NULL;
+	to->sync.data_ids = to->rolling_json = to->voters_json = to->site_json = NULL;
+	memset(to->sites_json, 0, sizeof(to->sites_json));
 	to->status.slots = NULL;
 	to->history = history_list_retain(from->history);
 	to->taken = NULL;
@@ -121,7 +136,7 @@ cluster_view_copy(ClusterView *to, const ClusterView *from)
 		cluster_text_dup(&to->voters_json, from->voters_json) &&
 		array_dup((void **) &to->status.slots, from->status.slots, from->status.n_slots, sizeof(ClusterSlot)) &&
 		array_dup((void **) &to->taken, from->taken, from->n_taken, sizeof(TakenTimeline)) &&
-		copy_requests(to, from) && copy_members(to, from))
+		copy_sites(to, from) && copy_requests(to, from) && copy_members(to, from))
 		return true;
 	cluster_view_free(to);
 	return false;
@@ -212,6 +227,28 @@ apply_voters(ClusterView *view, const ClusterKey *key)
 }
 
 static bool
+apply_site(ClusterView *view, const ClusterKey *key)
+{
+	if (!replace_object(&view->site_json, key->value))
+		return false;
+	view->site_seen = key->value == NULL ? 0 : key->version;
+	return true;
+}
+
+static bool
+apply_witness_key(ClusterView *view, const ClusterKey *key)
+{
+	int			at = 0;
+
+	while (at < SITE_KEY_COUNT - 1 && strcmp(site_key_names[at], key->name) != 0)
+		at++;
+	if (!replace_object(&view->sites_json[at], key->value))
+		return false;
+	view->sites_seen[at] = key->value == NULL ? 0 : key->version;
+	return true;
+}
+
+static bool
 apply_failover(ClusterView *view, const ClusterKey *key)
 {
 	failover_from_text(&view->failover, key->value);
@@ -288,6 +325,11 @@ static const struct
 	{"promotions", apply_promotions},
 	{"rolling", apply_rolling},
 	{"voters", apply_voters},
+	{SITE_MIRROR_KEY, apply_site},
+	{"sites", apply_witness_key},
+	{"sites_1", apply_witness_key},
+	{"sites_2", apply_witness_key},
+	{"sites_request", apply_witness_key},
 };
 
 /*

@@ -25,6 +25,7 @@
 #include <stdint.h>
 
 #include "cluster/cluster.h"
+#include "cluster/sites.h"
 
 #define HA_REASON_MAX		256
 #define HA_TEXT_MAX			512
@@ -103,6 +104,7 @@ typedef struct HaSettings
 	bool		needs_watchdog;		/* mode: required */
 	int64_t		primary_race_backoff_ms;
 	MemberTags	tags;
+	SiteSettings multisite;
 
 	/* JSON texts of any length; NULL = none.  Owned after ha_settings_copy(). */
 	const char *permanent_slots;
@@ -408,6 +410,8 @@ typedef enum HaInputKind
 	HA_INPUT_FENCE_LOST,		/* the page has a newer generation: stop acting */
 	HA_INPUT_PROMISE,			/* .promise: what the page keeps of failsafe mode; first of all inputs */
 	HA_INPUT_ASK_MEMBERS,		/* may this node go on? asked because store and standbys are silent */
+	HA_INPUT_WITNESS,			/* .view: the witness DCS as it is now */
+	HA_INPUT_WITNESS_REACHABLE,	/* .reachable: as HA_INPUT_REACHABLE */
 } HaInputKind;
 
 /* Same meaning as DcsOutcome in dcs/dcs.h, which src/ha does not know. */
@@ -526,6 +530,8 @@ typedef enum HaActionKind
 	HA_ASK_SILENCE,				/* .member .url ("" = this node) .round .timeout_ms */
 	HA_BIND,					/* .deadline_ms: keep it in the page, before what follows is done */
 	HA_UNBIND,					/* .deadline_ms: remove it from there */
+	/* the witness DCS; .request_id comes back in HA_INPUT_REPLY */
+	HA_PUT_WITNESS,				/* .key .text .timeout_ms; only if it has .version, 0 = is absent */
 } HaActionKind;
 
 /* How often a message may appear in the log; see node/decision_log.h. */
@@ -682,6 +688,24 @@ extern int	ha_slot_report(const HaNode *node, HaSlotReport *rows, int max);
 extern int64_t ha_failsafe_until_ms(const HaNode *node);
 extern int64_t ha_failsafe_agreed_ms(const HaNode *node);
 extern int64_t ha_failsafe_bound_ms(const HaNode *node);	/* it may not lead before; 0 = it may */
+
+/* Failover between two sites, as this member sees it. */
+typedef struct HaSiteStatus
+{
+	const SitesView *witness;		/* borrowed until the next step; NULL = no multisite section */
+	bool		is_reachable;		/* the witness */
+	bool		is_primary_site;	/* by the lease, or by the local copy while that is unknown */
+	int64_t		deadline_ms;		/* of this member's site lease; 0 = none */
+	int64_t		unchanged_ms;		/* for so long this member has seen no renewal */
+	bool		has_problem;		/* writes are blocked, or a site failover would not be possible */
+	const char *rule;				/* static */
+	char		because[HA_REASON_MAX];
+} HaSiteStatus;
+
+extern void ha_site_status(const HaNode *node, int64_t now_ms, HaSiteStatus *status);
+
+/* Does this member hold the site lease for a limited time, while another site could take over? */
+extern bool ha_site_has_rival(const HaNode *node);
 
 /* One row a member and reason: could it become primary now, and why (not)? */
 typedef struct HaExplanation

@@ -271,6 +271,8 @@ ha_take_input(HaNode *node, const HaInput *input)
 		case HA_INPUT_ASK_MEMBERS:
 			ha_failsafe_wanted(node);
 			break;
+		case HA_INPUT_WITNESS:
+		case HA_INPUT_WITNESS_REACHABLE:
 		case HA_INPUT_FENCE_LOST:
 			break;
 	}

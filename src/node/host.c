@@ -204,6 +204,9 @@ host_take_input(Host *host, HostInput *waiting)
 		case HA_INPUT_ASK_MEMBERS:
 			host->ask_members_is_queued = false;
 			break;
+		case HA_INPUT_WITNESS:
+		case HA_INPUT_WITNESS_REACHABLE:
+			break;
 		case HA_INPUT_TICK:
 			host->tick_is_queued = false;
 			host->wake_at_ms = INT64_MAX;

@@ -101,6 +101,15 @@ static const Field settings_fields[] = {
 	FIELD(HaSettings, tags.failover_priority),
 	FIELD(HaSettings, tags.sync_priority),
 	FIELD(HaSettings, tags.replicatefrom),
+	FIELD(HaSettings, multisite.is_enabled),
+	FIELD(HaSettings, multisite.name),
+	FIELD(HaSettings, multisite.host),
+	FIELD(HaSettings, multisite.port),
+	FIELD(HaSettings, multisite.ttl_ms),
+	FIELD(HaSettings, multisite.retry_timeout_ms),
+	FIELD(HaSettings, multisite.maximum_lag),
+	FIELD(HaSettings, multisite.mode),
+	FIELD(HaSettings, multisite.compared),
 };
 
 static const Field peer_fields[] = {
@@ -247,6 +256,9 @@ static const struct
 	[HA_INPUT_FENCE_LOST] = { .name = "fence lost" },
 	[HA_INPUT_PROMISE] = { .name = "promise", FIELDS(promise_fields) },
 	[HA_INPUT_ASK_MEMBERS] = { .name = "ask members" },
+	[HA_INPUT_WITNESS] = { .name = "witness" },
+	[HA_INPUT_WITNESS_REACHABLE] = { .name = "witness reachable", FIELDS(reachable_fields),
+	                                 .text = offsetof(HaInput, reachable.reason) },
 };
 
 static const char *const action_names[] = {
@@ -285,6 +297,7 @@ static const char *const action_names[] = {
 	[HA_ASK_SILENCE] = "ask silence",
 	[HA_BIND] = "bind",
 	[HA_UNBIND] = "unbind",
+	[HA_PUT_WITNESS] = "put witness",
 };
 
 /* A struct as JSON, without what looks like a password. */

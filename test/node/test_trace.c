@@ -90,6 +90,10 @@ test_settings(void **state)
 	end_text(settings.agent_version);
 	end_text(settings.node_id);
 	end_text(settings.tags.replicatefrom);
+	end_text(settings.multisite.name);
+	end_text(settings.multisite.host);
+	end_text(settings.multisite.port);
+	end_text(settings.multisite.compared);
 	settings.tags_json = settings.permanent_slots = settings.ignore_slots = NULL;
 	settings.initial_config = settings.node_list = NULL;
 	clear_padding(&settings);

@@ -1,0 +1,230 @@
+/*-------------------------------------------------------------------------
+ *
+ * sites.h
+ *      The keys of failover between two sites: four in the witness DCS, and one
+ *      in the DCS of each site.  See docs/internals/multisite.md.
+ *
+ * All of them are permanent, and are written only by compare-and-swap.  The
+ * structs own no memory.  Returned texts are malloc'ed; NULL = out of memory.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CLUSTER_SITES_H
+#define PATRONI_CLUSTER_SITES_H
+
+#include "cluster/cluster.h"
+
+/* the physical slot and the application_name with which the standby site streams */
+#define SITE_LINK_NAME "patroni_other_site"
+
+#define SITE_MIRROR_KEY	  "site" /* in the local DCS */
+#define SITE_HOSTS_MAX	  400
+#define SITE_PORTS_MAX	  96
+#define SITE_ID_MAX		  40
+#define SITE_COMPARED_MAX 2048
+#define SITE_CHANGES_MAX  10
+#define SITE_MEMBERS_MAX  16	 /* listed in a report */
+#define SITE_REQUEST_MS	  300000 /* an older request is ignored */
+
+/* The names of the keys in the witness, by SiteKey. */
+extern const char *const site_key_names[SITE_KEY_COUNT];
+
+typedef enum SiteMode
+{
+	SITE_MODE_AUTOMATIC,
+	SITE_MODE_MANUAL,  /* the primary is fenced, but a takeover needs a request */
+	SITE_MODE_OBSERVE, /* neither; only reports what it would do */
+} SiteMode;
+
+/* The section "multisite", without the address of the witness. */
+typedef struct SiteSettings
+{
+	bool is_enabled;
+	char name[CLUSTER_SITE_MAX];
+	char host[SITE_HOSTS_MAX]; /* comma separated; "" = those of the members */
+	char port[SITE_PORTS_MAX]; /* one, or one for each host; "" = this member's */
+	int64_t ttl_ms;
+	int64_t retry_timeout_ms;
+	int64_t maximum_lag; /* bytes */
+	SiteMode mode;
+	char compared[SITE_COMPARED_MAX]; /* text for "patroni_ctl check", without secrets */
+} SiteSettings;
+
+typedef enum SiteChangeKind
+{
+	SITE_CHANGE_AUTOMATIC,
+	SITE_CHANGE_SWITCHOVER,
+	SITE_CHANGE_MANUAL,
+	SITE_CHANGE_FORCED,
+} SiteChangeKind;
+
+typedef struct SiteChange
+{
+	char from[CLUSTER_SITE_MAX];
+	char to[CLUSTER_SITE_MAX];
+	SiteChangeKind kind;
+	uint32_t timeline; /* the position of the new site */
+	Lsn lsn;
+	Lsn behind;	   /* bytes before the last published position of the old site */
+	int64_t at_ms; /* wall clock */
+} SiteChange;
+
+/* The key "sites": the site lease. */
+typedef struct SiteLease
+{
+	bool exists;	 /* the key is there and can be read */
+	uint64_t number; /* counts the writes */
+	uint64_t term;	 /* 1 + the number of changes of the primary site */
+	char site[CLUSTER_SITE_MAX];
+	char member[CLUSTER_NAME_MAX];
+	int64_t ttl_ms;
+	char host[SITE_HOSTS_MAX]; /* how the other site reaches the primary */
+	char port[SITE_PORTS_MAX];
+	bool has_slot;				/* SITE_LINK_NAME is kept there */
+	uint64_t system_identifier; /* 0 = the cluster is being created */
+
+	bool is_promoted;  /* the site has had a primary in this term */
+	uint32_t timeline; /* of that primary; until then, of the previous site's */
+	Lsn lsn;
+	Lsn needed_lsn;			   /* until then, a member needs this much WAL to be promoted */
+	uint32_t claimed_timeline; /* the highest ID that a promotion in either site has reserved */
+
+	bool is_paused;					 /* the primary may write without a deadline */
+	char unfenced[CLUSTER_NAME_MAX]; /* a member that ignores the lease; "" = none */
+
+	char offered_to[CLUSTER_SITE_MAX]; /* may take over at once if it has "lsn"; "" = nobody */
+	char refused_id[SITE_ID_MAX];	   /* the last switchover request that failed */
+	char refusal[CLUSTER_REASON_MAX];
+
+	int n_changes;
+	SiteChange changes[SITE_CHANGES_MAX]; /* the newest last */
+} SiteLease;
+
+typedef struct SiteMember
+{
+	char name[CLUSTER_NAME_MAX];
+	char host[256];
+	int port;
+	char role[24];	/* member_role_name() */
+	char state[40]; /* the replication state if there is one, else member_state_name() */
+	uint32_t timeline;
+	Lsn lsn;
+} SiteMember;
+
+/* The keys "sites_1" and "sites_2": what the leader of each site says about it. */
+typedef struct SiteReport
+{
+	bool exists;
+	uint64_t number; /* counts the writes */
+	int64_t at_ms;	 /* wall clock of the writer */
+	char site[CLUSTER_SITE_MAX];
+	char member[CLUSTER_NAME_MAX];
+	char conn_url[CLUSTER_URL_MAX];
+	char api_url[CLUSTER_URL_MAX];
+	char host[SITE_HOSTS_MAX];
+	char port[SITE_PORTS_MAX];
+	uint64_t term; /* the newest that this site knows of, and its primary site */
+	char primary_site[CLUSTER_SITE_MAX];
+
+	uint64_t system_identifier;
+	bool is_primary; /* its leader accepts writes */
+	bool is_streaming;
+	uint32_t timeline;
+	Lsn lsn;
+	Lsn replayed_lsn;
+	bool can_be_promoted;			  /* its leader is a standby that is fit, apart from its lag */
+	bool can_take_over;				  /* and is within the lag limit */
+	char because[CLUSTER_REASON_MAX]; /* what the site does, and why */
+
+	SiteMode mode;
+	bool is_paused;
+	int64_t ttl_ms;
+	int64_t local_ttl_ms;
+	int64_t primary_start_timeout_ms;
+	int64_t maximum_lag;
+	char compared[SITE_COMPARED_MAX];
+
+	int n_members; /* in "members" */
+	int n_all_members;
+	SiteMember members[SITE_MEMBERS_MAX];
+} SiteReport;
+
+/* The key "sites_request", which only commands write.  See site_request_make(). */
+typedef struct SiteRequest
+{
+	bool exists;
+	char id[SITE_ID_MAX];
+	bool is_failover; /* else a planned switchover */
+	bool is_forced;	  /* the operator confirms that the other site is off, and accepts any loss */
+	char target[CLUSTER_SITE_MAX];
+	uint64_t term;	 /* of the lease; the request is void in another */
+	uint64_t number; /* of the lease; a failover is void when the lease is written again */
+	int64_t at_ms;	 /* wall clock */
+} SiteRequest;
+
+/* All keys of the witness.  About 25 kB. */
+typedef struct SitesView
+{
+	bool is_loaded;
+	bool has_foreign_leader;		   /* a key "leader": another program uses this path */
+	uint64_t versions[SITE_KEY_COUNT]; /* 0 = absent; valid only for the connection that read them */
+	SiteLease lease;
+	SiteReport reports[2];
+	SiteRequest request;
+} SitesView;
+
+/* The key "site" in the local DCS: the role of this site, copied from the lease. */
+typedef struct SiteMirror
+{
+	bool exists;
+	uint64_t term;
+	bool is_primary;
+	char primary_site[CLUSTER_SITE_MAX];
+	char host[SITE_HOSTS_MAX]; /* of the primary site; "" in that site */
+	char port[SITE_PORTS_MAX];
+	bool has_slot;	  /* the primary site keeps SITE_LINK_NAME, and the standby site uses it */
+	bool is_unfenced; /* the lease says that not every member of this site obeys it */
+} SiteMirror;
+
+/* Parse the keys in a view of the witness, or the mirror in a view of the local DCS. */
+extern void sites_view_read(SitesView *sites, const ClusterView *witness);
+extern void site_mirror_read(SiteMirror *mirror, const ClusterView *local);
+
+/* One key each way.  A text that is NULL or invalid gives exists = false. */
+extern void site_lease_from_text(SiteLease *lease, const char *text);
+extern char *site_lease_to_text(const SiteLease *lease);
+extern void site_report_from_text(SiteReport *report, const char *text);
+extern char *site_report_to_text(const SiteReport *report);
+extern void site_request_from_text(SiteRequest *request, const char *text);
+extern char *site_request_to_text(const SiteRequest *request);
+extern void site_mirror_from_text(SiteMirror *mirror, const char *text);
+extern char *site_mirror_to_text(const SiteMirror *mirror);
+
+/* The report of that site, or of a site with another name; NULL if there is none. */
+extern const SiteReport *sites_report_of(const SitesView *sites, const char *site);
+extern const SiteReport *sites_other_report(const SitesView *sites, const char *site);
+
+extern const char *site_mode_name(SiteMode mode);
+extern const char *site_change_name(SiteChangeKind kind);
+
+/* --- site_request.c: the commands --- */
+
+typedef enum SiteOutcome
+{
+	SITE_REQUEST_PENDING,
+	SITE_REQUEST_DONE, /* the target site has a primary */
+	SITE_REQUEST_REFUSED,
+} SiteOutcome;
+
+/*
+ * Complete a request whose id, is_failover, is_forced, target and at_ms are set;
+ * an empty target means the standby site.  The caller then writes it to the key
+ * SITE_KEY_REQUEST.  False: it is not possible, and "why" has the reason.
+ */
+extern bool site_request_make(SiteRequest *request, const SitesView *sites,
+							  char why[CLUSTER_REASON_MAX]);
+
+/* What has become of a request that was written.  "why" says what it waits for, or why it failed. */
+extern SiteOutcome site_request_outcome(const SiteRequest *request, const SitesView *sites,
+										char why[CLUSTER_REASON_MAX]);
+
+#endif /* PATRONI_CLUSTER_SITES_H */
