@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * child.c
- *      The one child of patroni_store, and the files that it needs.
+ *      The main child of patroni_store, and the files that it needs.
  *
  * That is etcd, or while there is no data for it the lobby, which says so at etcd's port.
  * No child outlives its parent.
@@ -11,7 +11,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <netdb.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -22,19 +21,17 @@
 #include <unistd.h>
 
 #include <event2/buffer.h>
-#include <event2/bufferevent_ssl.h>
-#include <event2/event.h>
-#include <event2/http.h>
-#include <openssl/ssl.h>
 
 #include "base/file.h"
 #include "cluster/ascii.h"
 #include "cluster/text.h"
 #include "dcs/errand.h"
+#include "store/https.h"
 
-#define STOP_WAIT_MS  10000
-#define ARGUMENTS_MAX 32
-#define INSTALL_HINT  "Install it: apt install etcd-server"
+#define STOP_WAIT_MS	   10000
+#define LOBBY_IDLE_SECONDS 10
+#define ARGUMENTS_MAX	   32
+#define INSTALL_HINT	   "Install it: apt install etcd-server"
 
 static bool
 write_file(const char *name, const char *text, Error *error)
@@ -55,15 +52,14 @@ child_write_keys(Keeper *keeper, Error *error)
 		   write_file(KEY_FILE, keys->key, error);
 }
 
-/* As fork(). */
-static pid_t
-fork_child(Keeper *keeper, Error *error)
+/* As fork(), for a process that does not outlive its parent. */
+pid_t
+child_fork(Error *error)
 {
 	pid_t parent = getpid();
 	pid_t pid = fork();
 	sigset_t none;
 
-	keeper->child = pid > 0 ? pid : 0;
 	if (pid < 0)
 		error_set(error, "could not fork: %s", strerror(errno));
 	if (pid != 0)
@@ -75,42 +71,16 @@ fork_child(Keeper *keeper, Error *error)
 	return 0;
 }
 
+static pid_t
+fork_child(Keeper *keeper, Error *error)
+{
+	pid_t pid = child_fork(error);
+
+	keeper->child = pid > 0 ? pid : 0;
+	return pid;
+}
+
 /* ---------------------------------------------------------------- the lobby */
-
-/* A socket that listens at "host:port"; -1: see "error". */
-static int
-listen_at(const char *host, const char *address, Error *error)
-{
-	struct addrinfo hints = { .ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM };
-	struct addrinfo *found;
-	int on = 1;
-	int fd;
-
-	error_set(error, "\"%s\" is not a valid listen address", address);
-	if (getaddrinfo(host, strrchr(address, ':') + 1, &hints, &found) != 0)
-		return -1;
-	fd = socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 ||
-		bind(fd, found->ai_addr, found->ai_addrlen) != 0 || listen(fd, SOMAXCONN) != 0)
-	{
-		error_set(error, "could not listen on \"%s\": %s", address, strerror(errno));
-		error_hint(
-			error,
-			"Check that this node has that address, and that no other program uses the port.");
-		if (fd >= 0)
-			close(fd);
-		fd = -1;
-	}
-	freeaddrinfo(found);
-	return fd;
-}
-
-static struct bufferevent *
-accept_tls(struct event_base *base, void *tls)
-{
-	return bufferevent_openssl_socket_new(base, -1, SSL_new(tls), BUFFEREVENT_SSL_ACCEPTING,
-										  BEV_OPT_CLOSE_ON_FREE);
-}
 
 static void
 answer_in_lobby(struct evhttp_request *request, void *context)
@@ -128,42 +98,23 @@ answer_in_lobby(struct evhttp_request *request, void *context)
 	evhttp_send_reply(request, HTTP_SERVUNAVAIL, NULL, NULL);
 }
 
-static void
-run_lobby(Keeper *keeper, int fd)
-{
-	SSL_CTX *tls = SSL_CTX_new(TLS_server_method());
-	struct event_base *base = event_base_new();
-	struct evhttp *server = base != NULL ? evhttp_new(base) : NULL;
-
-	if (tls == NULL || server == NULL || !SSL_CTX_load_verify_file(tls, AUTHORITY_FILE) ||
-		!SSL_CTX_use_certificate_file(tls, CERTIFICATE_FILE, SSL_FILETYPE_PEM) ||
-		!SSL_CTX_use_PrivateKey_file(tls, KEY_FILE, SSL_FILETYPE_PEM))
-		return;
-	SSL_CTX_set_verify(tls, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
-	SSL_CTX_set_num_tickets(tls, 0);
-	evhttp_set_bevcb(server, accept_tls, tls);
-	evhttp_set_gencb(server, answer_in_lobby, keeper);
-	evhttp_set_timeout(server, 10);
-	if (evhttp_accept_socket(server, fd) == 0)
-		event_base_dispatch(base);
-}
-
 /* False also if etcd could not listen. */
 bool
 child_start_lobby(Keeper *keeper, Error *error)
 {
 	const Voter *bound = &keeper->admin.store.bound;
-	int fd = listen_at(bound->host, bound->peer, error);
+	int fd = https_listen(bound->host, bound->peer, error);
 
 	if (fd < 0)
 		return false;
 	close(fd);
-	fd = listen_at(bound->host, bound->client, error);
+	fd = https_listen(bound->host, bound->client, error);
 	if (fd < 0)
 		return false;
 	if (fork_child(keeper, error) == 0)
 	{
-		run_lobby(keeper, fd);
+		https_serve(event_base_new(), &keeper->admin.keys, fd, LOBBY_IDLE_SECONDS, answer_in_lobby,
+					keeper);
 		_exit(1);
 	}
 	close(fd);

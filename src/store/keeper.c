@@ -24,6 +24,8 @@
 #define WASTE_BYTES			(UINT64_C(128) * 1024 * 1024)
 #define MAKE_ROOM_EVERY_MS	10000
 #define LEADERSHIP_EVERY_MS 10000
+#define KEYS_EVERY_MS		10000
+#define FEW_KEYS			100
 
 /* Log a message unless it was the last one, and show it in "systemctl status". */
 void
@@ -88,37 +90,63 @@ keeper_rest(Keeper *keeper, int wait_ms)
 /* What etcd's leader knows of a primary on its own host. */
 typedef struct PrimaryWatch
 {
-	int64_t due_ms;	  /* of the next check */
+	int64_t due_ms;	  /* of the next transfer, at the earliest */
 	int64_t since_ms; /* when it was first seen; 0 = there is none */
 	uint64_t renewal; /* at the last check */
 } PrimaryWatch;
 
 /*
- * Move etcd's leadership away if this host has run a primary for a while, and that has just
- * renewed its lease.  The transfer restarts all leases, so it would delay the failover from a
- * primary that is dead.
+ * Move etcd's leadership away if this host runs a primary.  The transfer restarts all leases, so
+ * it would delay the failover from a primary that is dead.  Unless heartbeats detect that, the
+ * primary must have run here for a while, and must just have renewed its lease.
  */
 static void
-keep_leadership_away(Keeper *keeper, PrimaryWatch *watch)
+keep_leadership_away(Keeper *keeper, json_t *keys, PrimaryWatch *watch)
 {
 	StoreAdmin *admin = &keeper->admin;
 	uint64_t before = watch->renewal;
-	int target = leadership_find_target(admin, &watch->renewal);
+	HostPrimaries primaries;
+	int target = leadership_find_target(admin, keys, &primaries);
 
-	if (target >= 0 && watch->since_ms == 0)
+	watch->renewal = primaries.renewal;
+	if (target < 0)
+	{
+		watch->since_ms = 0;
+		return;
+	}
+	if (watch->since_ms == 0)
 		watch->since_ms = clock_now_ms();
-	if (target >= 0 &&
+	if (primaries.depend_on_lease &&
 		(clock_now_ms() < watch->since_ms + LEADERSHIP_EVERY_MS || watch->renewal <= before))
 		return;
 	*watch = (PrimaryWatch){ .due_ms = clock_now_ms() + LEADERSHIP_EVERY_MS };
-	if (target < 0)
-		return;
 	if (leadership_transfer(admin, target))
 		log_format(LOG_LEVEL_LOG, "moved etcd's leadership to \"%s\": this host runs a primary",
 				   admin->store.voters[target].peer);
 	else
 		keeper_say(keeper, LOG_LEVEL_LOG, admin->error.message, NULL,
 				   "could not move etcd's leadership");
+}
+
+/*
+ * Read the keys of the database clusters, and act on them.  Returns when to do so again: at the
+ * next check of etcd if this node acts on them and they are few.
+ */
+static int64_t
+watch_clusters(Keeper *keeper, bool leads, PrimaryWatch *primary)
+{
+	json_t *keys = keys_read(&keeper->admin);
+	bool is_urgent;
+
+	if (keys == NULL)
+		return 0;
+	witness_update(keeper, keys);
+	if (leads && clock_now_ms() >= primary->due_ms)
+		keep_leadership_away(keeper, keys, primary);
+	is_urgent = keeper->witness.responder != 0 || primary->since_ms != 0 ||
+				(leads && json_object_size(keys) <= FEW_KEYS);
+	json_decref(keys);
+	return is_urgent ? 0 : clock_now_ms() + KEYS_EVERY_MS;
 }
 
 /* Until etcd has exited or must be stopped.  Returns whether it ever responded. */
@@ -128,8 +156,10 @@ watch_etcd(Keeper *keeper)
 	StoreAdmin *admin = &keeper->admin;
 	int64_t silent_ms = 0; /* since then only the other servers answer; 0 = not so */
 	int64_t room_ms = 0;
+	int64_t keys_ms = 0;
 	PrimaryWatch primary = { 0 };
 	bool has_answered = false;
+	bool has_led = false;
 	bool votes = false;
 	VoterState state;
 
@@ -174,8 +204,9 @@ watch_etcd(Keeper *keeper)
 		disk_fill_reserve();
 		if (!state.leads)
 			primary.since_ms = 0;
-		else if (clock_now_ms() >= primary.due_ms)
-			keep_leadership_away(keeper, &primary);
+		if (votes && (clock_now_ms() >= keys_ms || (state.leads && !has_led)))
+			keys_ms = watch_clusters(keeper, state.leads, &primary);
+		has_led = state.leads;
 		if ((state.is_full || state.size_bytes > state.used_bytes + WASTE_BYTES) &&
 			clock_now_ms() >= room_ms)
 		{

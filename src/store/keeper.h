@@ -38,6 +38,23 @@
 #define SOON_MS 300
 #define LOOK_MS 2000
 
+#define KEY_NAME_MAX 1024
+
+/* The primaries on one host. */
+typedef struct HostPrimaries
+{
+	bool depend_on_lease; /* one of them is not monitored by heartbeats */
+	uint64_t renewal;	  /* grows whenever that one renews its lease */
+} HostPrimaries;
+
+/* This node as a voter of the quorum lease. */
+typedef struct Witness
+{
+	pid_t responder; /* 0 = none */
+	int news_fd;	 /* leads to the responder */
+	json_t *sent;	 /* owned; its last message for each cluster; NULL without a responder */
+} Witness;
+
 typedef struct Keeper
 {
 	StoreAdmin admin;
@@ -50,8 +67,9 @@ typedef struct Keeper
 	Marker marker;					/* exists once this node has been a voter */
 	EtcdVersion version;			/* of the installed etcd, when it was last checked */
 	pid_t child;					/* etcd or the lobby; 0 = none */
-	bool is_supervised;				/* a child of patroni_supervisor */
-	bool is_not_needed;				/* supervised, and a separate patroni_store runs */
+	Witness witness;
+	bool is_supervised; /* a child of patroni_supervisor */
+	bool is_not_needed; /* supervised, and a separate patroni_store runs */
 	bool is_stopping;
 	bool is_forming;	  /* not all voters of a new cluster have joined */
 	bool lobby_is_stale;  /* what the lobby reports may have changed */
@@ -95,6 +113,7 @@ extern void reload_take_voters(Keeper *keeper, const OwnStore *fresh);
 extern void reload_members(Keeper *keeper);
 
 /* child.c */
+extern pid_t child_fork(Error *error);
 extern bool child_write_keys(Keeper *keeper, Error *error) MUST_CHECK;
 extern bool child_etcd_version(Keeper *keeper, Error *error) MUST_CHECK;
 extern bool child_start_lobby(Keeper *keeper, Error *error) MUST_CHECK;
@@ -102,8 +121,17 @@ extern bool child_start_etcd(Keeper *keeper, const json_t *members, Error *error
 extern bool child_is_alive(Keeper *keeper);
 extern void child_stop(Keeper *keeper, int signal_number);
 
+/* keys.c */
+extern json_t *keys_read(StoreAdmin *admin);
+extern const char *keys_text(const json_t *keys, const char *base, const char *name);
+extern bool keys_member_is_on(const char *member_text, const Voter *voter);
+
+/* witness.c */
+extern void witness_update(Keeper *keeper, json_t *keys);
+extern void witness_stop(Keeper *keeper);
+
 /* leadership.c */
-extern int leadership_find_target(StoreAdmin *admin, uint64_t *renewal);
+extern int leadership_find_target(StoreAdmin *admin, json_t *keys, HostPrimaries *primaries);
 extern bool leadership_transfer(StoreAdmin *admin, int voter) MUST_CHECK;
 
 #endif /* PATRONI_STORE_KEEPER_H */

@@ -119,6 +119,7 @@ run(Keeper *keeper)
 	}
 	if (!ok)
 		log_error(LOG_LEVEL_FATAL, &error);
+	witness_stop(keeper);
 	admin_close(&keeper->admin);
 	if (!ok)
 		return STORE_EXIT_TROUBLE;
