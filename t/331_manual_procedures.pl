@@ -136,6 +136,9 @@ sub quick_start
 
 	section('quickstart', 'Check the cluster');
 	settle();
+
+	# On a busy machine, a pause of the primary must not cause a failover.
+	$hosts->on(1, 'patroni_ctl edit-config --force --set ttl=15 --set heartbeat_timeout=7s');
 	follow(1, 'patroni_ctl list', prints => 'Sync Standby');
 
 	section('quickstart', 'Connect');

@@ -51,7 +51,7 @@ sub start_cluster
 		$primary = first { Soak::Cluster::rest_says($_, 'primary') } $cluster->hosts;
 	}
 	$cluster->note('loaded ' . $cluster->load_data($primary) . " on $primary->{name}");
-	$cluster->set_heartbeats($primary, $heartbeat_ms) if $heartbeat_ms;
+	$cluster->set_heartbeats($primary, $heartbeat_ms);
 	$cluster->start_clients;
 	for my $host ($cluster->hosts, undef)
 	{

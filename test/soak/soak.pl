@@ -24,13 +24,13 @@ usage: $0 [OPTION...]
   --seed N        chooses the faults; default: a random one
   --minutes N     how long faults are injected; default: 20
   --mode MODE     synchronous (default) or asynchronous
-  --heartbeat MS  sets heartbeat_timeout; default: 0, which is off
+  --heartbeat MS  sets heartbeat_timeout; default: 2000, as setup does; 0 is off
   --faults LIST   the kinds of faults; default: ${\ join ',', Soak::Faults::kinds() }
   --patience N    seconds that the cluster may take to become healthy; default: 480
   --keep          keep the logs of a successful run too
 END
 
-my %option = (seed => 1 + int rand 999_999, minutes => 20, mode => 'synchronous', heartbeat => 0, faults => join(',', Soak::Faults::kinds()), patience => 480);
+my %option = (seed => 1 + int rand 999_999, minutes => 20, mode => 'synchronous', heartbeat => 2000, faults => join(',', Soak::Faults::kinds()), patience => 480);
 
 sub refuse
 {
