@@ -16,6 +16,7 @@
 
 #define STALE_CHECK_MS	500
 #define HEALTH_FIRST_MS 3000 /* from one server to the next, until all were asked */
+#define OWN_SERVER_MS	3000 /* between tries to return to it */
 #define TOKEN_NEW_MS	5000 /* one that is younger was not forgotten */
 
 /*
@@ -696,6 +697,50 @@ health_start(Link *link, int64_t now_ms)
 	call_try(link->health_call, now_ms);
 }
 
+/* ---------------------------------------------------------------- the node's own server */
+
+/*
+ * When to try the first endpoint again; -1 = never.  With the built-in DCS, that is the node's own
+ * server.  Any other may be on the primary's host, and a failover would wait for its timeout.
+ */
+static int64_t
+own_server_at_ms(const Link *link)
+{
+	if (link->watch_state != WATCH_HEALTHY || (link->current == 0 && link->watch_endpoint == 0) ||
+		link->own_server_call != NULL || strcmp(link->dcs->config.driver, "raft") != 0)
+		return -1;
+	return link->own_server_after_ms;
+}
+
+static void
+own_server_done(Call *call, const CallResult *result)
+{
+	Link *link = call->link;
+
+	link->own_server_call = NULL;
+	if (result->outcome != WIRE_ANSWERED || call->last->generation != link->generation)
+		return;
+	link->current = 0;
+	if (link->watch_state == WATCH_HEALTHY && link->watch_endpoint != 0)
+		watch_failed(link, clock_now_ms(), "returning to the preferred server");
+}
+
+/* The read is linearizable, so only a server that is part of a majority responds. */
+static void
+own_server_start(Link *link, int64_t now_ms)
+{
+	WireRequest request = { .kind = WIRE_LOOK };
+	Call *call = call_start(link, &request, now_ms + link_try_ms(link), own_server_done, NULL);
+
+	link->own_server_after_ms = now_ms + OWN_SERVER_MS;
+	link->own_server_call = call;
+	if (call == NULL)
+		return;
+	call->is_idempotent = call->is_single_pass = call->is_pinned = true;
+	call->tried = ~UINT32_C(1);
+	call_try(call, now_ms);
+}
+
 /* ---------------------------------------------------------------- turns */
 
 /* The follower of a new link: it begins at once. */
@@ -732,6 +777,7 @@ follower_timer_at_ms(const Link *link)
 		link_earlier(&at_ms, link->probe_at_ms);
 		link_earlier(&at_ms, link->health_at_ms);
 		link_earlier(&at_ms, watch_move_at_ms(link));
+		link_earlier(&at_ms, own_server_at_ms(link));
 	}
 	return at_ms;
 }
@@ -764,6 +810,8 @@ follower_turn(Link *link, int64_t now_ms)
 	if (link->watch_state == WATCH_HEALTHY && link->health_at_ms >= 0 &&
 		link->health_at_ms <= now_ms)
 		health_start(link, now_ms);
+	if (own_server_at_ms(link) >= 0 && own_server_at_ms(link) <= now_ms)
+		own_server_start(link, now_ms);
 	if (link->sync_at_ms >= 0 && link->sync_at_ms <= now_ms)
 		sync_step(link, now_ms);
 }

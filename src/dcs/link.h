@@ -208,6 +208,8 @@ struct Link
 	Call *health_call;
 	int64_t health_at_ms;
 	int health_endpoint; /* the next one to be asked */
+	Call *own_server_call;
+	int64_t own_server_after_ms; /* not before this time again */
 
 	/* renewal.c */
 	Call *renewal_call;
