@@ -135,6 +135,7 @@ sample_write(FILE *out, const Sample *sample)
 			"    ttl: 10\n"
 			"    loop_wait: 5\n"
 			"    retry_timeout: 3\n"
+			"    heartbeat_timeout: 2s\n"
 			"    switchover_warmup_timeout: 10\n"
 			"    synchronous_mode: %s\n"
 			"    postgresql:\n"

@@ -249,6 +249,7 @@ write_bootstrap(FILE *out, const Server *server, bool is_synchronous, Error *err
 			"    ttl: 10\n"
 			"    loop_wait: 5\n"
 			"    retry_timeout: 3\n"
+			"    heartbeat_timeout: 2s\n"
 			"    synchronous_mode: %s\n"
 			"    switchover_warmup_timeout: 10\n"
 			"    postgresql:\n"
