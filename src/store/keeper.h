@@ -52,7 +52,7 @@ typedef struct Witness
 {
 	pid_t responder; /* 0 = none */
 	int news_fd;	 /* leads to the responder */
-	json_t *sent;	 /* owned; its last message for each cluster; NULL without a responder */
+	json_t *sent;	 /* owned; its last message, by each cluster's path; NULL without a responder */
 } Witness;
 
 typedef struct Keeper

@@ -175,12 +175,12 @@ inform_responder(Witness *witness, json_t *keys, const char *base, const char *n
 		ok = value[0] == '\0' ||
 			 json_object_set_new(json_object_get(news, "keys"), needed[i], json_string(value)) == 0;
 	}
-	if (ok && !json_equal(news, json_object_get(witness->sent, name)))
+	if (ok && !json_equal(news, json_object_get(witness->sent, base)))
 	{
 		text = json_dumps(news, JSON_COMPACT);
 		ok = text != NULL && strlen(text) <= RESPONDER_NEWS_MAX &&
 			 send(witness->news_fd, text, strlen(text), 0) > 0 &&
-			 json_object_set(witness->sent, name, news) == 0;
+			 json_object_set(witness->sent, base, news) == 0;
 	}
 	free(text);
 	json_decref(news);
@@ -312,7 +312,7 @@ update_cluster(Keeper *keeper, json_t *keys, const char *base)
 
 	/* a request names the voter that it is for, and thereby the cluster */
 	snprintf(name, sizeof(name), "witness/%" PRIx64, hash_text(base));
-	if (is_voter || json_object_get(keeper->witness.sent, name) != NULL ||
+	if (is_voter || json_object_get(keeper->witness.sent, base) != NULL ||
 		names_node(keys_text(keys, base, "voters"), self))
 	{
 		bool is_ready = start_responder(keeper) &&
@@ -331,17 +331,23 @@ witness_update(Keeper *keeper, json_t *keys)
 {
 	const char *name;
 	json_t *value;
+	json_t *bases;
 
 	if (keeper->witness.responder != 0 && has_exited(keeper->witness.responder))
 		witness_stop(keeper);
+	/* the responder must also learn that a cluster's keys are gone */
+	bases = keeper->witness.sent != NULL ? json_copy(keeper->witness.sent) : json_object();
 	json_object_foreach(keys, name, value)
 	{
 		const char *last = strrchr(name, '/');
-		char base[KEY_NAME_MAX];
 
 		/* a primary with heartbeat_timeout has written this key */
-		if (last != NULL && strcmp(last, "/voters") == 0 &&
-			snprintf(base, sizeof(base), "%.*s", (int) (last - name), name) < (int) sizeof(base))
-			update_cluster(keeper, keys, base);
+		if (last != NULL && strcmp(last, "/voters") == 0 && strlen(name) < KEY_NAME_MAX)
+			(void) json_object_setn(bases, name, (size_t) (last - name), json_null());
 	}
+	json_object_foreach(bases, name, value)
+	{
+		update_cluster(keeper, keys, name);
+	}
+	json_decref(bases);
 }
