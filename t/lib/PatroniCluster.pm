@@ -975,7 +975,7 @@ sub make_namespaces
 	my ($self) = @_;
 	my $net = $self->{subnet};
 	my $hub = "$net-hub";
-	my $tag = "p$$";
+	my $tag = "p$$" . ($net =~ s/^10//r);
 	my %number = map { $_ => $self->{etcd_hosts}{$_} =~ /\.(\d+)\.2$/ } $self->etcd_names;
 
 	$number{ $_->{name} } = $_->{number} for $self->nodes;
