@@ -21,7 +21,7 @@
 static const char *const lasting_keys[] = { "config",	  "initialize", "history",
 											"promotions", "status",		"sync",
 											"failsafe",	  "failover",	"leader_changes",
-											"roster",	  NULL };
+											"roster",	  "site",		NULL };
 
 /* The cluster as both stores have it. */
 typedef struct Move

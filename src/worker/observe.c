@@ -637,6 +637,27 @@ observer_confirmed_lsn(const Worker *worker)
 	return confirmed;
 }
 
+/* The same for the standby leader of the other site. */
+Lsn
+observer_site_confirmed_lsn(const Worker *worker)
+{
+	Lsn			confirmed = 0;
+
+	for (int i = 0; i < max_wal_senders; i++)
+	{
+		WalSnd	   *sender = &WalSndCtl->walsnds[i];
+		const SenderName *name = &worker->observer->sender_names[i];
+
+		if (strcmp(name->name, SITE_LINK_NAME) != 0)
+			continue;
+		SpinLockAcquire(&sender->mutex);
+		if (sender->pid == name->pid)
+			confirmed = Max(confirmed, sender->flush);
+		SpinLockRelease(&sender->mutex);
+	}
+	return confirmed;
+}
+
 /* Milliseconds since 1970. */
 static int64_t
 wall_ms(TimestampTz timestamp)

@@ -100,6 +100,7 @@ extern void observer_add_facts(void *context, LookFacts *facts);
 extern int64_t observer_replayed_at_ms(void);
 extern json_t *observer_senders(const Worker *worker);	/* a new reference */
 extern Lsn	observer_confirmed_lsn(const Worker *worker);
+extern Lsn	observer_site_confirmed_lsn(const Worker *worker);
 
 /* commit_watch.c */
 extern CommitWatch *commit_watch_create(void);	/* NULL: no memory */
