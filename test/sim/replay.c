@@ -40,7 +40,7 @@ typedef struct Engine
 	HaActions actions;
 	json_int_t next_n;
 	bool is_lost; /* lines are missing: it cannot be followed */
-	json_t *documents[3];
+	json_t *documents[4];
 } Engine;
 
 typedef struct Replay
@@ -187,7 +187,7 @@ engine_clear(Engine *engine)
 {
 	ha_node_free(engine->node);
 	ha_actions_free(&engine->actions);
-	for (int i = 0; i < 3; i++)
+	for (int i = 0; i < 4; i++)
 	{
 		json_decref(engine->documents[i]);
 		engine->documents[i] = NULL;
@@ -224,7 +224,7 @@ begin(Engine *engine)
 	engine->node = ha_node_create(engine->home);
 	engine->next_n = 0;
 	engine->is_lost = false;
-	for (int i = 0; i < 3; i++)
+	for (int i = 0; i < 4; i++)
 		engine->documents[i] = json_pack("{}");
 	return engine->node != NULL;
 }
@@ -262,6 +262,7 @@ document_of(Engine *engine, const char *name)
 	return strcmp(name, "settings") == 0   ? &engine->documents[0]
 	       : strcmp(name, "cluster") == 0  ? &engine->documents[1]
 	       : strcmp(name, "postgres") == 0 ? &engine->documents[2]
+	       : strcmp(name, "witness") == 0  ? &engine->documents[3]
 	                                       : NULL;
 }
 
