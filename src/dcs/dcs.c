@@ -241,6 +241,7 @@ request_check(const DcsRequest *request, Error *error)
 		case DCS_DELETE:
 			break;
 		case DCS_DELETE_MEMBER:
+		case DCS_READ:
 			break;
 		default:
 			return error_set(error, "DCS request has unknown operation %d",
@@ -257,6 +258,7 @@ request_check(const DcsRequest *request, Error *error)
 			return error_set(error, "only the leader key can be renewed, and with a member name");
 	}
 	else if (request->operation != DCS_PUT_MEMBER && request->operation != DCS_DELETE_MEMBER &&
+			 request->operation != DCS_READ &&
 			 (request->operation != DCS_DELETE || request->version == 0) &&
 			 strcmp(request->key, "leader") == 0)
 		return error_set(error, "the leader key is never written or deleted unconditionally");

@@ -74,6 +74,8 @@ typedef enum DcsOperation
 								 * leader_version != 0 only while "leader" has that one */
 	DCS_DELETE,					/* permanent key; version as in DCS_PUT.  Also "leader", with
 								 * "renewal", but only with a version: ha/voters_survey.c */
+	DCS_READ,					/* linearizable read of a key into the cache; needs no session.
+								 * DONE shows that a majority has answered since sent_at_ms */
 } DcsOperation;
 
 typedef struct DcsRequest

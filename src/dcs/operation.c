@@ -1192,6 +1192,7 @@ write_compose(WireRequest *wire, const DcsPending *pending, const char *name, co
 				add_write(wire, RENEWAL_KEY, NULL, NULL);
 			break;
 		case DCS_RENEW:
+		case DCS_READ:
 			break;
 	}
 	/* what only a leader may write, carried out late, must not tell of one whose lease is over */
@@ -1251,6 +1252,31 @@ operation_write(DcsPending *pending)
 	operation_call(pending, &wire, false, write_done);
 }
 
+/* ---------------------------------------------------------------- reads */
+
+static void
+read_done(DcsPending *pending, const CallResult *result)
+{
+	const DcsKey *key;
+
+	if (result->outcome != WIRE_ANSWERED)
+	{
+		operation_end(pending, DCS_NOT_SENT, 0, &result->error);
+		return;
+	}
+	key = key_was_read(pending->operation->link, result->answer, pending->request.key);
+	pending->sent_at_ms = result->sent_at_ms;
+	operation_end(pending, DCS_DONE, key != NULL ? key->version : 0, NULL);
+}
+
+static void
+operation_read(DcsPending *pending)
+{
+	WireRequest request = { .kind = WIRE_READ, .n_reads = 1, .reads = { pending->request.key } };
+
+	operation_call(pending, &request, true, read_done);
+}
+
 /* ---------------------------------------------------------------- the front's side */
 
 /* Begin what the front asks for. */
@@ -1276,6 +1302,11 @@ operation_start(Link *link, DcsPending *pending)
 	operation->extension = link->extension;
 	operation->must_record = link_records_renewals(link) && !pending->request.is_probe;
 	pending->operation = operation;
+	if (kind == DCS_READ)
+	{
+		operation_read(pending);
+		return;
+	}
 	if (kind == DCS_ACQUIRE_LEADER && (link->features & WIRE_HAS_TRANSACTIONS) == 0)
 	{
 		claim_start(pending);

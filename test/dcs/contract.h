@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "cluster/sites.h"
 #include "dcs/dcs.h"
 
 /* A key of the store itself, named as in wire.h: write it, delete it, does it have this value? */
@@ -262,6 +263,37 @@ configure(DcsConfig *config, const char *const *hosts, int n_hosts)
 }
 
 /* Without transactions what is written with the leader key has a version of its own. */
+/* The keys of a witness, and "site": each has a version of its own, and none needs a session. */
+static void
+test_site_keys(Node *a, Node *b)
+{
+	uint64_t version;
+	int64_t start_ms;
+
+	ok(request(b, DCS_READ, "sites", NULL, 0, 0) == DCS_DONE && b->reply.version == 0,
+	   "read of an absent key");
+	ok(request(a, DCS_CREATE, "sites", "{\"number\":1}", 0, 0) == DCS_DONE, "create a site lease");
+	version = a->reply.version;
+	for (int i = SITE_KEY_LEASE + 1; i < SITE_KEY_COUNT; i++)
+		ok(request(b, DCS_CREATE, site_key_names[i], "{}", 0, 0) == DCS_DONE &&
+			   UNTIL(view_of(a)->sites_json[i] != NULL, PATIENCE_MS),
+		   "watch delivers another key of a witness");
+	ok(request(b, DCS_CREATE, SITE_MIRROR_KEY, "{}", 0, 0) == DCS_DONE &&
+		   UNTIL(view_of(a)->site_json != NULL, PATIENCE_MS),
+	   "watch delivers the role of the site");
+	ok(request(a, DCS_PUT, "sites", "{\"number\":2}", version, 0) == DCS_DONE,
+	   "the other keys leave the version of the site lease alone");
+	start_ms = clock_now_ms();
+	ok(request(b, DCS_READ, "sites", NULL, 0, 0) == DCS_DONE && b->reply.sent_at_ms >= start_ms &&
+		   b->reply.version == view_of(b)->sites_seen[SITE_KEY_LEASE] &&
+		   strchr(view_of(b)->sites_json[SITE_KEY_LEASE], '2') != NULL,
+	   "a read shows the newest value");
+	version = b->reply.version;
+	ok(request(a, DCS_PUT, "sites", "{\"number\":3}", a->reply.version, 0) == DCS_DONE &&
+		   request(b, DCS_PUT, "sites", "{\"number\":4}", version, 0) == DCS_LOST_RACE,
+	   "a takeover loses against a renewal");
+}
+
 static void
 test_contract(DcsConfig *config, bool has_transactions)
 {
@@ -471,6 +503,7 @@ test_contract(DcsConfig *config, bool has_transactions)
 	ok(request(a, DCS_PUT_MEMBER, "a", "{}", 0, 0) == DCS_DONE &&
 		   strcmp(session, dcs_session(a->dcs)) != 0,
 	   "member put gets a new session");
+	test_site_keys(a, b);
 }
 
 #endif /* PATRONI_TEST_CONTRACT_H */
