@@ -29,6 +29,7 @@
 #include "base/clock.h"
 #include "node/heartbeat_link.h"
 #include "node/host_internal.h"
+#include "node/host_witness.h"
 
 /* See host_idle_interval_ms(). */
 #define IDLE_INTERVAL_MAX_MS 1000
@@ -172,6 +173,7 @@ host_take_input(Host *host, HostInput *waiting)
 				step_settings(host);
 			break;
 		case HA_INPUT_REACHABLE:
+		case HA_INPUT_WITNESS_REACHABLE:
 			input->reachable.reason = text;
 			break;
 		case HA_INPUT_REPLY:
@@ -205,7 +207,10 @@ host_take_input(Host *host, HostInput *waiting)
 			host->ask_members_is_queued = false;
 			break;
 		case HA_INPUT_WITNESS:
-		case HA_INPUT_WITNESS_REACHABLE:
+			host->witness.view_is_queued = false;
+			input->view = host_witness_view(host);
+			if (input->view == NULL)
+				return false;
 			break;
 		case HA_INPUT_TICK:
 			host->tick_is_queued = false;
@@ -350,6 +355,8 @@ host_timeout_ms(const Host *host, int64_t now_ms)
 		return 0;
 	if (host->dcs != NULL)
 		timeout_ms = sooner_ms(timeout_ms, dcs_timeout_ms(host->dcs, now_ms));
+	if (host->witness.dcs != NULL)
+		timeout_ms = sooner_ms(timeout_ms, dcs_timeout_ms(host->witness.dcs, now_ms));
 	timeout_ms = sooner_ms(timeout_ms, peers_timeout_ms(host->peers, now_ms));
 	timeout_ms = sooner_ms(timeout_ms, until_ms(now_ms, host_commands_due_ms(host)));
 	return sooner_ms(timeout_ms, until_ms(now_ms, tick_due_ms(host)));
@@ -371,6 +378,7 @@ host_process(Host *host, int64_t now_ms)
 		dcs_process(host->dcs, now_ms);
 		host_tell_sighting(host);
 	}
+	host_witness_process(host, now_ms);
 	peers_process(host->peers, now_ms);
 	if (tick_due_ms(host) <= now_ms)
 		queue_push_once(host, HA_INPUT_TICK, &host->tick_is_queued);
@@ -438,6 +446,7 @@ host_close(Host *host)
 	if (host == NULL)
 		return;
 	dcs_close(host->dcs);
+	dcs_close(host->witness.dcs);
 	peers_close(host->peers);
 	heartbeat_free_requests(host);
 	host_commands_end(host, NULL, NULL);

@@ -266,6 +266,9 @@ host_carry_out(Host *host, const HaAction *action)
 		case HA_DELETE_KEY:
 			host_act_on_store(host, action);
 			break;
+		case HA_PUT_WITNESS:
+			host_witness_put(host, action);
+			break;
 		case HA_ASK_PEER:
 			ask_peer(host, action);
 			break;

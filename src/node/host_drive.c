@@ -29,6 +29,7 @@ stop_driving(Host *host, const char *reason)
 	if (host->dcs != NULL)
 		dcs_forget_all(host->dcs);
 	host->ask_id = 0;
+	host_witness_stop_driving(host);
 	peers_forget_all(host->peers);
 	queue_clear(host);
 	queue_drop_commands(host);
@@ -135,6 +136,7 @@ host_drive(Host *host, uint32_t generation, const char *saved, Error *error)
 	queue_push(host, HA_INPUT_SETTINGS);
 	if (has_fresh_postgres)
 		queue_push_once(host, HA_INPUT_POSTGRES, &host->postgres_is_queued);
+	host_witness_begin_driving(host);
 	if (dcs_view(host->dcs) != NULL)
 		queue_push_once(host, HA_INPUT_CLUSTER, &host->view_is_queued);
 	if (host->has_been_told)

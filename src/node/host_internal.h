@@ -38,6 +38,21 @@ typedef struct HostInput
 
 typedef struct HeartbeatRequest HeartbeatRequest;
 
+/* The connection to the witness; all zero without one. */
+typedef struct HostWitness
+{
+	Dcs *dcs;
+	DcsConfig config;
+	bool is_reachable;
+	bool has_been_told; /* it has answered, or failed to, since it was opened */
+	char problem[HA_TEXT_MAX];
+	bool view_is_queued;
+	int n_writes;        /* of the engine that are under way */
+	bool writes_fail;    /* that was logged */
+	bool is_asking;      /* host_ask_witness() is under way */
+	int64_t answered_ms; /* host_witness_answered_ms() */
+} HostWitness;
+
 struct Host
 {
 	HaHome home;
@@ -56,6 +71,8 @@ struct Host
 	uint64_t partial_version; /* of one of which "dynamic" is what can be used */
 	bool withholds_bootstrap; /* see host_withhold_bootstrap() */
 	bool has_bad_source; /* "standby_cluster" is among what is left out */
+	SiteMirror site_role;  /* in force, from the key "site" */
+	uint64_t site_version; /* of that key as last seen; 0 = absent */
 	HaSettings ha_settings;
 	json_t *failsafe_slots; /* owned; HaCommand.slots of the command with the id below */
 	uint64_t failsafe_slots_id;
@@ -64,6 +81,7 @@ struct Host
 	DcsConfig dcs_config;
 	bool is_reachable;
 	bool has_been_told; /* the store has answered, or failed to, since it was opened */
+	HostWitness witness;
 	Peers *peers;
 	HeartbeatRequest *heartbeat_requests; /* that are open; heartbeat_link.c */
 
@@ -91,7 +109,7 @@ struct Host
 	uint64_t next_request_id;
 	uint64_t ask_id;     /* of host_ask_store(); 0 = none under way */
 	uint64_t release_id; /* of the last HA_RELEASE; 0 = it can do nothing any more */
-	uint64_t refusals[DCS_DELETE + 1]; /* by operation: hash of what was said of its last failure */
+	uint64_t refusals[DCS_READ + 1]; /* by operation: hash of what was said of its last failure */
 	int64_t answered_ms; /* host_store_answered_ms() */
 
 	HostEvents events;
@@ -130,6 +148,7 @@ extern void queue_set_text(HostInput *input, const char *text);
 extern bool queue_pop(Host *host, HostInput *input);
 extern void queue_push_once(Host *host, HaInputKind kind, bool *is_queued);
 extern void queue_push_reachable(Host *host, const char *reason);
+extern void queue_push_reply(Host *host, const DcsReply *reply);
 extern void queue_push_not_sent(Host *host, uint64_t request_id, const char *reason);
 extern void queue_clear(Host *host);
 extern void queue_drop_commands(Host *host);
@@ -150,6 +169,13 @@ extern bool host_configure_dcs(Host *host, const Settings *settings, Error *erro
 extern void host_act_on_store(Host *host, const HaAction *action);
 extern void host_tell_sighting(Host *host);
 extern void host_hear_sighting(Host *host);
+
+/* host_witness.c */
+extern bool host_witness_configure(Host *host, const Settings *settings, Error *error) MUST_CHECK;
+extern void host_witness_process(Host *host, int64_t now_ms);
+extern void host_witness_begin_driving(Host *host);
+extern void host_witness_stop_driving(Host *host);
+extern void host_witness_put(Host *host, const HaAction *action);
 
 /* host_act.c */
 extern void host_log_held_decision(Host *host);

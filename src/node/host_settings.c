@@ -10,6 +10,7 @@
 
 #include "base/version.h"
 #include "node/host_internal.h"
+#include "node/site_role.h"
 
 /* Of a configuration in which nothing is right, not everything is said. */
 #define LEFT_OUT_SHOWN 10
@@ -116,6 +117,12 @@ check_identity(const Host *host, const Settings *fresh, ConfigProblems *problems
 												   "changed without a restart of the supervisor");
 		return false;
 	}
+	if (host->settings.multisite.is_enabled && fresh->multisite.is_enabled &&
+		strcmp(host->settings.multisite.name, fresh->multisite.name) != 0)
+	{
+		add_problem(problems, "multisite.name", "the site's name cannot be changed by a reload");
+		return false;
+	}
 	if (host->home != HA_HOME_WORKER && strcmp(host->settings.data_dir, fresh->data_dir) != 0)
 	{
 		add_problem(problems, "postgresql.data_dir",
@@ -135,8 +142,8 @@ static bool
 merge_local(const Host *host, const LocalConfig *local, Settings *fresh, ConfigProblems *problems)
 {
 	char *initial = host->dynamic == NULL ? settings_initial_dynamic(local) : NULL;
-	bool ok =
-		settings_merge(fresh, local, host->dynamic == NULL ? initial : host->dynamic, problems);
+	bool ok = site_role_merge(fresh, local, host->dynamic == NULL ? initial : host->dynamic,
+							  &host->site_role, problems);
 
 	free(initial);
 	return ok;
@@ -159,6 +166,12 @@ host_configure(Host *host, LocalConfig *local, ConfigProblems *problems)
 		settings_free(&fresh);
 		return false;
 	}
+	if (!host_witness_configure(host, &fresh, &error))
+	{
+		add_problem(problems, "multisite", error.message);
+		settings_free(&fresh);
+		return false;
+	}
 	if (!host_configure_dcs(host, &fresh, &error))
 	{
 		add_problem(problems, fresh.dcs_driver, error.message);
@@ -169,6 +182,8 @@ host_configure(Host *host, LocalConfig *local, ConfigProblems *problems)
 		local_config_free(host->local);
 	host->local = local;
 	host->refused_version = 0; /* may fit now */
+	if (host->site_role.exists)
+		host->site_version = UINT64_MAX; /* without "multisite", its absence counts now */
 	config_problems_append(&host->said, problems);
 	adopt_settings(host, &fresh);
 	if (host->is_driving)
@@ -281,8 +296,8 @@ say_warnings(Host *host, const ConfigProblems *problems)
  * key changes nothing, as in Patroni; a part that cannot be used stops no other.
  * Returns true when there are new settings.
  */
-bool
-host_apply_dynamic(Host *host, const ClusterView *view)
+static bool
+apply_config(Host *host, const ClusterView *view)
 {
 	ConfigProblems problems; /* of the dynamic configuration */
 	ConfigProblems others;	 /* of all together */
@@ -309,7 +324,7 @@ host_apply_dynamic(Host *host, const ClusterView *view)
 	usable = dynamic_usable(view->config_json, host->dynamic != NULL ? host->dynamic : initial,
 							&problems);
 	free(initial);
-	if (usable == NULL || !settings_merge(&fresh, host->local, usable, &others))
+	if (usable == NULL || !site_role_merge(&fresh, host->local, usable, &host->site_role, &others))
 	{
 		refuse_dynamic(host, view, usable == NULL ? &problems : &others);
 		settings_free(&fresh);
@@ -319,6 +334,8 @@ host_apply_dynamic(Host *host, const ClusterView *view)
 	{
 		say_left_out(host, &problems);
 		if (!host_configure_dcs(host, &fresh, &error))
+			host_log(host, 2, error.message, error.detail);
+		if (!host_witness_configure(host, &fresh, &error))
 			host_log(host, 2, error.message, error.detail);
 		free(host->dynamic);
 		host->dynamic = usable;
@@ -337,6 +354,54 @@ host_apply_dynamic(Host *host, const ClusterView *view)
 	config_problems_free(&problems);
 	config_problems_free(&others);
 	return is_adopted;
+}
+
+/*
+ * Has the key "site" changed?  Then adopt the settings that follow from it, and return true.
+ * While "multisite" is configured, a missing key changes nothing, like a missing configuration.
+ */
+static bool
+apply_site_role(Host *host, const ClusterView *view)
+{
+	SiteMirror before = host->site_role;
+	ConfigProblems problems;
+	Settings fresh;
+	bool ok;
+
+	if (host->local == NULL || view->site_seen == host->site_version)
+		return false;
+	host->site_version = view->site_seen;
+	site_mirror_read(&host->site_role, view);
+	if (!host->site_role.exists && host->settings.multisite.is_enabled)
+	{
+		host->site_role = before;
+		return false;
+	}
+	config_problems_init(&problems);
+	settings_init(&fresh);
+	ok = merge_local(host, host->local, &fresh, &problems);
+	if (ok)
+		adopt_settings(host, &fresh);
+	else
+	{
+		const ConfigProblem *first = config_problems_first_error(&problems);
+
+		host_log(host, 2, "the DCS key \"site\" cannot be used, keeping the previous role",
+				 first != NULL ? first->message : NULL);
+		host->site_role = before;
+		settings_free(&fresh);
+	}
+	config_problems_free(&problems);
+	return ok;
+}
+
+/* Adopt what the view changes in the settings.  Returns true when there are new ones. */
+bool
+host_apply_dynamic(Host *host, const ClusterView *view)
+{
+	bool has_new_config = apply_config(host, view);
+
+	return apply_site_role(host, view) || has_new_config;
 }
 
 /* The local configuration in force, borrowed until the next host_configure(); NULL = none yet. */

@@ -56,23 +56,6 @@ view_changed(void *context, const ClusterView *view)
 	host->snapshot_number++;
 }
 
-static HaOutcome
-outcome_from_dcs(DcsOutcome outcome)
-{
-	switch (outcome)
-	{
-		case DCS_DONE:
-			return HA_OUTCOME_DONE;
-		case DCS_LOST_RACE:
-			return HA_OUTCOME_LOST_RACE;
-		case DCS_NOT_SENT:
-			return HA_OUTCOME_NOT_SENT;
-		case DCS_UNKNOWN:
-			break;
-	}
-	return HA_OUTCOME_UNKNOWN;
-}
-
 /* The engine just tries again.  Why a store that can be read does not take a request is said once. */
 static void
 say_refusal(Host *host, const DcsReply *reply)
@@ -116,7 +99,6 @@ static void
 reply_came(void *context, const DcsReply *reply)
 {
 	Host *host = context;
-	HostInput *input;
 
 	if ((reply->outcome == DCS_DONE || reply->outcome == DCS_LOST_RACE) &&
 		reply->sent_at_ms > host->answered_ms)
@@ -139,19 +121,7 @@ reply_came(void *context, const DcsReply *reply)
 		host->release_id = 0;
 	if (reply->outcome == DCS_DONE || reply->session_lost)
 		save_session(host);
-	input = queue_push(host, HA_INPUT_REPLY);
-	if (input == NULL)
-		return;
-	input->input.reply.id = reply->id;
-	input->input.reply.outcome = outcome_from_dcs(reply->outcome);
-	input->input.reply.session_lost = reply->session_lost;
-	input->input.reply.must_move_member = reply->must_move_member;
-	input->input.reply.sent_at_ms = reply->sent_at_ms;
-	input->input.reply.lease_ms = reply->lease_ms;
-	input->input.reply.session_ms = reply->session_ms;
-	input->input.reply.version = reply->version;
-	if (reply->outcome == DCS_NOT_SENT || reply->outcome == DCS_UNKNOWN)
-		queue_set_text(input, reply->error.message);
+	queue_push_reply(host, reply);
 }
 
 static void

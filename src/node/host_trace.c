@@ -48,7 +48,9 @@ host_step_engine(Host *host, const HaInput *input, HaActions *actions)
 	if (host->trace == NULL || !trace_has_begun(host->trace))
 		return;
 	error_clear(&error);
-	if (!trace_step(host->trace, now_ms, input, host->dcs, host->node, actions, &error))
+	if (!trace_step(host->trace, now_ms, input,
+					input->kind == HA_INPUT_WITNESS ? host->witness.dcs : host->dcs, host->node,
+					actions, &error))
 		trace_failed(host, &error);
 }
 

@@ -10,6 +10,10 @@
  * sent after the WAL was seen, or the lease is prolonged by other means (all
  * members agree: failsafe_mode).
  *
+ * With two sites a second watch does the same for the other site's standby
+ * leader and the witness, since a site that is cut off still has its own
+ * standbys and store.  Commits are held while either watch says so.
+ *
  * Invariants:
  *  (1) Commits are held only while another member could take over, and both a
  *      standby and the store have been silent for the time that is set.
@@ -25,6 +29,7 @@
 
 #include "base/clock.h"
 #include "ha/fitness.h"
+#include "node/host_witness.h"
 
 /* How soon the store is asked again that has not answered. */
 #define ASK_AGAIN_MS		100
@@ -72,6 +77,25 @@ isolation_facts(const Host *host, const LeasePage *page, int hold_after_ms, bool
 	return facts;
 }
 
+/*
+ * The same for the second watch.  It leaves deadline_us at 0, because a renewal of the
+ * local lease says nothing about the other site.
+ */
+IsolationFacts
+isolation_site_facts(const Host *host, const LeasePage *page, int hold_after_ms, bool could_lose)
+{
+	int64_t		deadline_us = lease_page_deadline_us(page);
+
+	return (IsolationFacts) {
+		.now_ms = clock_now_ms(),
+		.hold_after_ms = hold_after_ms,
+		.is_at_risk = could_lose && hold_after_ms >= 0 && deadline_us != LEASE_NEVER_US &&
+			clock_now_us() < deadline_us && ha_site_has_rival(host_node(host)),
+		.store_answered_ms = host_witness_answered_ms(host),
+		.is_between_sites = true,
+	};
+}
+
 /* Nothing is waited for any more. */
 static void
 forget_wal(IsolationWatch *watch)
@@ -103,7 +127,8 @@ look_for_answers(IsolationWatch *watch, const IsolationFacts *facts, IsolationVe
 	}
 	else if (store_answers || facts->deadline_us > watch->seen_deadline_us)
 	{
-		release(watch, facts->now_ms, store_answers ? "the DCS has responded" :
+		release(watch, facts->now_ms, facts->is_between_sites ? "the witness has responded" :
+				store_answers ? "the DCS has responded" :
 				"the leader lock was renewed", verdict);
 		forget_wal(watch);
 		watch->proven_lsn = facts->flushed_lsn;

@@ -42,6 +42,7 @@ typedef struct IsolationFacts
 	Lsn			confirmed_lsn;	/* by a standby that may lead; 0 = none */
 	int64_t		store_answered_ms;	/* host_store_answered_ms() */
 	int64_t		deadline_us;	/* of the lease */
+	bool		is_between_sites;	/* the standby is the other site, the store the witness */
 } IsolationFacts;
 
 /* What to do about it, in this order. */
@@ -55,6 +56,8 @@ typedef struct IsolationVerdict
 
 extern IsolationFacts isolation_facts(const Host *host, const LeasePage *page, int hold_after_ms,
 									  bool could_lose);
+extern IsolationFacts isolation_site_facts(const Host *host, const LeasePage *page,
+										   int hold_after_ms, bool could_lose);
 extern IsolationVerdict isolation_watch_look(IsolationWatch *watch, const IsolationFacts *facts);
 extern int64_t isolation_watch_due_ms(const IsolationWatch *watch, int hold_after_ms);
 extern bool isolation_has_rival(const ClusterView *view, const char *own_name);

@@ -21,6 +21,7 @@ input_size(HaInputKind kind)
 		case HA_INPUT_COMMAND:
 			return offsetof(HostInput, command) + sizeof(HaCommand);
 		case HA_INPUT_REACHABLE:
+		case HA_INPUT_WITNESS_REACHABLE:
 		case HA_INPUT_REPLY:
 		case HA_INPUT_TASK:
 			return sizeof(HostInput);
@@ -89,6 +90,43 @@ queue_push_reachable(Host *host, const char *reason)
 	queue_set_text(input, reason);
 }
 
+static HaOutcome
+outcome_from_dcs(DcsOutcome outcome)
+{
+	switch (outcome)
+	{
+		case DCS_DONE:
+			return HA_OUTCOME_DONE;
+		case DCS_LOST_RACE:
+			return HA_OUTCOME_LOST_RACE;
+		case DCS_NOT_SENT:
+			return HA_OUTCOME_NOT_SENT;
+		case DCS_UNKNOWN:
+			break;
+	}
+	return HA_OUTCOME_UNKNOWN;
+}
+
+/* The end of a request to the DCS or to the witness. */
+void
+queue_push_reply(Host *host, const DcsReply *reply)
+{
+	HostInput *input = queue_push(host, HA_INPUT_REPLY);
+
+	if (input == NULL)
+		return;
+	input->input.reply.id = reply->id;
+	input->input.reply.outcome = outcome_from_dcs(reply->outcome);
+	input->input.reply.session_lost = reply->session_lost;
+	input->input.reply.must_move_member = reply->must_move_member;
+	input->input.reply.sent_at_ms = reply->sent_at_ms;
+	input->input.reply.lease_ms = reply->lease_ms;
+	input->input.reply.session_ms = reply->session_ms;
+	input->input.reply.version = reply->version;
+	if (reply->outcome == DCS_NOT_SENT || reply->outcome == DCS_UNKNOWN)
+		queue_set_text(input, reply->error.message);
+}
+
 /* The end of a request that was never sent. */
 void
 queue_push_not_sent(Host *host, uint64_t request_id, const char *reason)
@@ -133,6 +171,7 @@ queue_clear(Host *host)
 	queue_filter(host, false);
 	host->postgres_is_queued = false;
 	host->tick_is_queued = false;
+	host->witness.view_is_queued = false;
 	host->ask_members_is_queued = false;
 }
 

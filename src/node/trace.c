@@ -39,6 +39,7 @@ struct Trace
 	char path[1024];
 	json_t *settings; /* owned; as last written, NULL never */
 	json_t *view;
+	json_t *witness;
 	json_t *postgres;
 };
 
@@ -98,6 +99,7 @@ trace_close(Trace *trace)
 		close(trace->fd);
 	json_decref(trace->settings);
 	json_decref(trace->view);
+	json_decref(trace->witness);
 	json_decref(trace->postgres);
 	free(trace);
 }
@@ -213,14 +215,15 @@ last_written(Trace *trace, HaInputKind kind)
 {
 	return kind == HA_INPUT_SETTINGS  ? &trace->settings
 	       : kind == HA_INPUT_CLUSTER ? &trace->view
+	       : kind == HA_INPUT_WITNESS ? &trace->witness
 	                                  : &trace->postgres;
 }
 
 static void
 add_input(Trace *trace, json_t *line, const HaInput *input, const Dcs *dcs)
 {
-	json_t *document = input->kind == HA_INPUT_CLUSTER ? view_to_json(input->view, dcs)
-	                                                   : trace_input_to_json(input);
+	bool is_view = input->kind == HA_INPUT_CLUSTER || input->kind == HA_INPUT_WITNESS;
+	json_t *document = is_view ? view_to_json(input->view, dcs) : trace_input_to_json(input);
 	json_t **last;
 	json_t *change;
 

@@ -337,7 +337,8 @@ trace_input_name(HaInputKind kind)
 bool
 trace_input_is_long(HaInputKind kind)
 {
-	return kind == HA_INPUT_SETTINGS || kind == HA_INPUT_CLUSTER || kind == HA_INPUT_POSTGRES;
+	return kind == HA_INPUT_SETTINGS || kind == HA_INPUT_CLUSTER || kind == HA_INPUT_POSTGRES ||
+	       kind == HA_INPUT_WITNESS;
 }
 
 /* What a view says of itself; its keys come with trace_view_add_key(). */
@@ -352,8 +353,11 @@ view_shows(const char *name)
 {
 	static const char *const names[] = { "leader", "initialize", "config",  "failover",
 		                                 "sync",   "status",     "history", "optime/leader",
-		                                 "failsafe", "promotions", "voters", NULL };
+		                                 "failsafe", "promotions", "voters", SITE_MIRROR_KEY, NULL };
 
+	for (int i = 0; i < SITE_KEY_COUNT; i++)
+		if (strcmp(name, site_key_names[i]) == 0)
+			return true;
 	return word_index(names, name) >= 0 || strncmp(name, "members/", 8) == 0 ||
 	       strncmp(name, "requests/", 9) == 0;
 }
@@ -513,6 +517,7 @@ trace_input_from_json(TraceInput *result, const char *name, const json_t *docume
 				return false;
 			break;
 		case HA_INPUT_CLUSTER:
+		case HA_INPUT_WITNESS:
 			input->view = &result->view;
 			return view_from_json(&result->view, document);
 		case HA_INPUT_POSTGRES:

@@ -235,7 +235,9 @@ conninfo_for_replication(const Settings *settings, const char *conn_url,
 		return false;
 	if (!data_directory_version(settings->data_dir, &major, NULL))
 		major = 13;
-	application_name_of(settings->name, name);
+	/* the other site may have a member of this name, perhaps its synchronous standby */
+	application_name_of(settings->multisite.is_enabled && settings_is_remote(settings, conn_url) ?
+						SITE_LINK_NAME : settings->name, name);
 	if (!conninfo_append(conninfo, size, "dbname",
 						 url.database[0] != '\0' ? url.database : settings->database) ||
 		!conninfo_append(conninfo, size, "user", user->username) ||

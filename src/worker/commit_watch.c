@@ -27,6 +27,7 @@
 #include "replication/walsender_private.h"
 
 #include "base/clock.h"
+#include "node/host_witness.h"
 #include "node/isolation_watch.h"
 #include "backend/compat.h"
 #include "backend/exposure.h"
@@ -36,6 +37,7 @@ struct CommitWatch
 {
 	FenceShared *shared;		/* NULL: of another release, or not managed */
 	IsolationWatch isolation;
+	IsolationWatch site_isolation;	/* from the other site and the witness */
 };
 
 /* A new watch; lives until the process ends. */
@@ -51,7 +53,7 @@ commit_watch_create(void)
 		watch->shared = NULL;
 	/* what an earlier worker has begun is ended, or confirmed, by this one */
 	if (commit_watch_is_isolated(watch))
-		watch->isolation.held_since_ms = clock_now_ms();
+		watch->isolation.held_since_ms = watch->site_isolation.held_since_ms = clock_now_ms();
 	return watch;
 }
 
@@ -83,11 +85,30 @@ hold(Worker *worker, int64_t now_ms)
 }
 
 static void
+hold_for_site(Worker *worker, int64_t now_ms)
+{
+	CommitWatch *watch = worker->commit_watch;
+
+	pg_atomic_write_u32(&watch->shared->is_isolated, 1);
+	host_tell_event(worker->host, "isolation-hold",
+					"commits are held: neither the other site nor the witness responds");
+	ereport(WARNING,
+			(errmsg("holding commits: neither the other site nor the witness responds"),
+			 errdetail("The other site has not confirmed the WAL up to %X/%X for %lld ms.",
+					   LSN_FORMAT_ARGS(watch->site_isolation.unconfirmed_lsn),
+					   (long long) (now_ms - watch->site_isolation.unconfirmed_ms)),
+			 errhint("Commits continue when either responds, and are rejected if the site lease expires first.")));
+}
+
+/* One watch has stopped holding commits.  They continue unless the other still does. */
+static void
 release(Worker *worker, const IsolationVerdict *verdict)
 {
 	CommitWatch *watch = worker->commit_watch;
 	char		text[HA_REASON_MAX];
 
+	if (watch->isolation.held_since_ms != 0 || watch->site_isolation.held_since_ms != 0)
+		return;
 	pg_atomic_write_u32(&watch->shared->is_isolated, 0);
 	ConditionVariableBroadcast(&watch->shared->isolation_ended);
 	snprintf(text, sizeof(text), "commits are no longer held: %s", verdict->release_because);
@@ -117,6 +138,27 @@ watch_isolation(Worker *worker)
 		host_ask_store(worker->host);
 	if (verdict.must_hold)
 		hold(worker, facts.now_ms);
+}
+
+static void
+watch_site_isolation(Worker *worker)
+{
+	IsolationFacts facts = isolation_site_facts(worker->host, worker->page, patroni_isolation_hold_after(),
+												!RecoveryInProgress() && baton_is_held(worker->host));
+	IsolationVerdict verdict;
+
+	if (facts.is_at_risk)
+	{
+		facts.flushed_lsn = GetFlushRecPtr(NULL);
+		facts.confirmed_lsn = observer_site_confirmed_lsn(worker);
+	}
+	verdict = isolation_watch_look(&worker->commit_watch->site_isolation, &facts);
+	if (verdict.release_because != NULL)
+		release(worker, &verdict);
+	if (verdict.must_ask)
+		host_ask_witness(worker->host);
+	if (verdict.must_hold)
+		hold_for_site(worker, facts.now_ms);
 }
 
 /* --- synchronous standbys --- */
@@ -151,6 +193,7 @@ commit_watch_turn(Worker *worker, void *argument)
 	(void) argument;
 	if (watch->shared == NULL)
 		return;
+	watch_site_isolation(worker);
 	watch_isolation(worker);
 	watch_standbys(watch);
 	(void) patroni_exposure_lasts(&wanted, &replicated);	/* says when it is over */
@@ -161,8 +204,10 @@ commit_watch_turn(Worker *worker, void *argument)
 int
 commit_watch_timeout_ms(const Worker *worker, int64_t now_ms)
 {
-	int64_t		due_ms = isolation_watch_due_ms(&worker->commit_watch->isolation,
-												patroni_isolation_hold_after());
+	const CommitWatch *watch = worker->commit_watch;
+	int			hold_after_ms = patroni_isolation_hold_after();
+	int64_t		due_ms = Min(isolation_watch_due_ms(&watch->isolation, hold_after_ms),
+							 isolation_watch_due_ms(&watch->site_isolation, hold_after_ms));
 
 	return (int) Max(0, Min(due_ms - now_ms, INT_MAX));
 }

@@ -8,6 +8,7 @@
 #include "node/host.h"
 
 #include "command/move.h"
+#include "node/host_witness.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -169,20 +170,26 @@ run_once(Node *node)
 }
 
 static LocalConfig *
-local_config(const char *scope, const char *name)
+local_config_with(const char *scope, const char *name, const char *more)
 {
 	char text[2048];
 
 	snprintf(
 	    text, sizeof(text),
-	    "{\"scope\":\"%s\",\"name\":\"%s\",\"etcd3\":{\"hosts\":[\"127.0.0.1:%d\"]},"
+	    "{%s\"scope\":\"%s\",\"name\":\"%s\",\"etcd3\":{\"hosts\":[\"127.0.0.1:%d\"]},"
 	    "\"restapi\":{\"listen\":\"127.0.0.1:18999\",\"connect_address\":\"127.0.0.1:18999\"},"
 	    "\"postgresql\":{\"listen\":\"127.0.0.1:15999\",\"connect_address\":\"127.0.0.1:15999\","
 	    "\"data_dir\":\"/tmp/test_host_no_data\",\"authentication\":{"
 	    "\"superuser\":{\"username\":\"postgres\",\"password\":\"secret-one\"},"
 	    "\"replication\":{\"username\":\"replicator\",\"password\":\"secret-two\"}}}}",
-	    scope, name, etcd_port);
+	    more, scope, name, etcd_port);
 	return local_config_from_json(text);
+}
+
+static LocalConfig *
+local_config(const char *scope, const char *name)
+{
+	return local_config_with(scope, name, "");
 }
 
 /* Write a key with the store's own tool's protocol: another process would. */
@@ -618,6 +625,114 @@ test_ask_store(void **state)
 	run_until(node, host_store_answered_ms(node->host) >= before_ms);
 }
 
+/* Reload with the section "multisite" of this site, or with NULL without one. */
+static bool
+configure_site(Node *node, const char *site)
+{
+	char section[256] = "";
+	ConfigProblems problems;
+	LocalConfig *local;
+	bool ok;
+
+	if (site != NULL)
+		snprintf(section, sizeof(section),
+		         "\"multisite\":{\"name\":\"%s\",\"host\":\"here\",\"scope\":\"witness\","
+		         "\"etcd3\":{\"hosts\":\"127.0.0.1:%d\"}},",
+		         site, etcd_port);
+	local = local_config_with(current_scope, "node1", section);
+	config_problems_init(&problems);
+	ok = host_configure(node->host, local, &problems);
+	if (!ok)
+		local_config_free(local);
+	config_problems_free(&problems);
+	return ok;
+}
+
+/* A reload opens and closes the witness. */
+static void
+test_witness(void **state)
+{
+	Node *node = *state;
+	int64_t before_ms;
+
+	need_etcd();
+	host_ask_witness(node->host);
+	assert_null(host_witness_view(node->host));
+	assert_true(configure_site(node, "north"));
+	run_until(node, host_witness_is_reachable(node->host));
+	store_put("witness", "sites", "{}");
+	run_until(node, host_witness_view(node->host)->sites_json[SITE_KEY_LEASE] != NULL);
+	assert_null(host_view(node->host)->sites_json[SITE_KEY_LEASE]);
+
+	assert_int_equal(host_witness_answered_ms(node->host), 0);
+	before_ms = clock_now_ms();
+	run_until(node, (host_ask_witness(node->host), host_witness_answered_ms(node->host) >= before_ms));
+	assert_true(host_store_answered_ms(node->host) < before_ms);
+
+	assert_false(configure_site(node, "south"));
+	assert_true(configure_site(node, NULL));
+	run_until(node, host_witness_view(node->host) == NULL);
+	assert_false(host_witness_is_reachable(node->host));
+}
+
+static void
+put_site_role(const SiteMirror *role)
+{
+	char *text = site_mirror_to_text(role);
+
+	store_put(current_scope, SITE_MIRROR_KEY, text);
+	free(text);
+}
+
+static const json_t *
+site_slot(const Node *node)
+{
+	return json_object_get(json_object_get(host_settings(node->host)->document, "slots"), SITE_LINK_NAME);
+}
+
+/* The key "site" decides whether this is a standby cluster, whatever the configuration says. */
+static void
+test_site_role(void **state)
+{
+	static const char config[] = "{\"loop_wait\":3,\"standby_cluster\":{\"host\":\"by-hand\"},"
+	                             "\"slots\":{\"own\":{\"type\":\"physical\"}}}";
+	const SiteMirror standby = { .exists = true, .term = 1, .primary_site = "south",
+		                         .host = "s1,s2", .port = "5433", .has_slot = true };
+	const SiteMirror primary = { .exists = true, .term = 2, .is_primary = true,
+		                         .primary_site = "north", .has_slot = true };
+	Node *node = *state;
+	const Settings *settings;
+
+	need_etcd();
+	assert_true(configure_site(node, "north"));
+	settings = host_settings(node->host);
+	store_put(current_scope, "config", config);
+	run_until(node, node->loop_wait_ms == 3000);
+	assert_string_equal(settings->remote.host, "by-hand");
+
+	put_site_role(&primary);
+	run_until(node, !settings->is_standby_cluster);
+	assert_non_null(site_slot(node));
+	assert_non_null(json_object_get(json_object_get(settings->document, "slots"), "own"));
+	assert_null(strstr(host_dynamic(node->host), SITE_LINK_NAME));
+
+	put_site_role(&standby);
+	run_until(node, settings->is_standby_cluster);
+	assert_string_equal(settings->remote.url, "postgres://s1:5433,s2:5433");
+	assert_string_equal(settings->remote.slot, SITE_LINK_NAME);
+	assert_null(site_slot(node));
+
+	/* Neither a new configuration nor the loss of the section makes it a primary site. */
+	store_put(current_scope, "config", "{\"loop_wait\":4}");
+	run_until(node, node->loop_wait_ms == 4000);
+	assert_string_equal(settings->remote.host, "s1");
+	assert_true(configure_site(node, NULL));
+	assert_string_equal(settings->remote.host, "s1");
+	assert_string_equal(settings->remote.slot, "");
+	store_put(current_scope, SITE_MIRROR_KEY, "");
+	run_until(node, !settings->is_standby_cluster);
+}
+
 static void
 test_pause(void **state)
 {
@@ -877,6 +992,8 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_moves, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_moves_of_rest, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_ask_store, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_witness, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_site_role, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_pause, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_command_list, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_baton, setup, teardown),
