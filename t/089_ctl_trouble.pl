@@ -86,6 +86,14 @@ complains('no map', "$cluster->{base}/text.yml", qr/^Error: .*text\.yml: the fil
 PatroniCluster::spew("$cluster->{base}/none_there.yml", '');
 complains('an empty file', "$cluster->{base}/none_there.yml", qr/^Error: .*the configuration is empty/);
 
+# --- a member of ours that does not answer ---
+
+$cluster->put_key('config', '{"ttl": 30, "pause": true}');
+$cluster->put_key('members/node1', '{"conn_url": "postgres://127.0.0.1:5432/postgres", "api_url": "http://127.0.0.1:1/patroni",'
+	  . ' "state": "running", "role": "master", "timeline": 1, "node_id": "0123456789abcdef"}');
+like(($cluster->patroni_ctl(qw(demote-cluster --force --restore-command false)))[2], qr/is paused and would not change its role/,
+	'demote-cluster does not skip its checks');
+
 # --- no store ---
 
 my $watching = in_background('list', '-w', '0.2');

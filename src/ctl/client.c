@@ -166,6 +166,10 @@ client_program(Ctl *ctl, const CtlCluster *cluster)
 	CtlMembers members;
 
 	members_leader_first(cluster, &members);
+	/* only our members publish a node ID, which also identifies one that does not answer */
+	for (int i = 0; i < members.count; i++)
+		if (members.items[i]->known.node_id[0] != '\0')
+			program = CTL_PROGRAM_OURS;
 	for (int i = 0; i < members.count && program != CTL_PROGRAM_OURS; i++)
 	{
 		RestAnswer answer;
