@@ -159,7 +159,8 @@ check(Command *command, const CommandNode *node, Answer *answer)
 		return refuse(answer, ANSWER_INVALID, CITUS_NO_STANDBY_CLUSTER, NULL);
 	if (!validate(command->value, view->config_json, answer))
 		return COMMAND_END;
-	if (!multisite_allows_dynamic(node->settings, command->value, view->config_json, &error))
+	if (!multisite_allows_dynamic(node->settings->document, command->value, view->config_json,
+								  &error))
 		return refuse(answer, ANSWER_INVALID, error.message, NULL);
 	if (view->config_json != NULL && json_text_equal(view->config_json, command->value))
 		return written(command, node, answer);

@@ -22,8 +22,8 @@
 #define BLANKS " \t"
 
 /* What makes a single host of an address; a host name needs nothing. */
-static const char *
-mask_of(const char *host)
+const char *
+hba_host_mask(const char *host)
 {
 	struct in6_addr address;
 
@@ -55,7 +55,7 @@ template_for_host(Template *template, const char *line, const char *host)
 	const char *address = skip_field(skip_field(skip_field(type)));
 	const char *after = text_after(address, host);
 
-	after = after != NULL ? text_after(after, mask_of(host)) : NULL;
+	after = after != NULL ? text_after(after, hba_host_mask(host)) : NULL;
 	*template = (Template){ line, (size_t) (address - line), after };
 	return text_after(type, "host") != NULL && after != NULL && strspn(after, BLANKS) > 0;
 }
@@ -157,7 +157,7 @@ hba_write_line(FILE *out, const char *line, const json_t *document)
 
 		if (split_address(json_is_string(node) ? json_string_value(node) : text_of(node, "host"),
 						  host, sizeof(host), &port, 1))
-			fprintf(out, "%.*s%s%s%s\n", (int) template.before, line, host, mask_of(host),
+			fprintf(out, "%.*s%s%s%s\n", (int) template.before, line, host, hba_host_mask(host),
 					template.after);
 	}
 }

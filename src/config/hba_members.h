@@ -15,6 +15,7 @@
 /* In place of an address.  No host has this name, so no working line contains it by accident. */
 #define HBA_MEMBERS "{members}"
 
+extern const char *hba_host_mask(const char *host);
 extern bool hba_follows_nodes(const json_t *document);
 extern void hba_write_line(FILE *out, const char *line, const json_t *document);
 

@@ -120,6 +120,96 @@ merge_name(const Merge *merge)
 }
 
 /*
+ * A conflict within the file is an error.  One with the DCS is not, because the member would
+ * then ignore the whole dynamic configuration.
+ */
+static bool
+check_ttl(const Merge *merge, const json_t *document)
+{
+	MultisiteSettings *site = &merge->to->multisite;
+	long long site_ttl_s = site->ttl_ms / 1000;
+	int64_t ttl_s;
+
+	if (value_is_true(document_get(document, "multisite.ttl")) &&
+		value_to_int(document_get(document, "bootstrap.dcs.ttl"), NULL, &ttl_s) &&
+		site_ttl_s / TTL_FACTOR_MIN < ttl_s)
+		return report(&merge->reporter, true, "multisite.ttl", false, TTL_TOO_SHORT, site_ttl_s,
+					  (long long) ttl_s);
+	if (site->ttl_ms >= TTL_FACTOR_MIN * merge->to->ttl_ms)
+		return true;
+	site->ttl_ms = site->witness->ttl_ms = TTL_FACTOR_MIN * merge->to->ttl_ms;
+	/* an empty dynamic configuration is one that has not been read yet */
+	if (json_object_size(merge->dynamic) > 0)
+		report(&merge->reporter, false, "multisite.ttl", false, TTL_TOO_SHORT "; %lld s is used",
+			   site_ttl_s, (long long) (merge->to->ttl_ms / 1000),
+			   (long long) (site->ttl_ms / 1000));
+	return true;
+}
+
+/* The other site will read them as the host and port of a standby cluster. */
+static bool
+check_addresses(const Merge *merge)
+{
+	MultisiteSettings copy = merge->to->multisite;
+	RemoteSource source = { .port = 0 };
+
+	return remote_source_read(&merge->reporter, "multisite", copy.hosts, copy.ports, &source);
+}
+
+/*
+ * The settings that should be alike in both sites, as a JSON object of texts; a new reference.
+ * A standby does not start if one of the limits is lower than on its primary (the PostgreSQL
+ * manual, "Hot Standby").
+ */
+static json_t *
+compared_settings(const Merge *merge, const json_t *document)
+{
+	static const char *const parameters[] = {
+		"max_connections",			 "max_locks_per_transaction",
+		"max_prepared_transactions", "max_wal_senders",
+		"max_worker_processes",		 "shared_preload_libraries",
+		"track_commit_timestamp",	 "wal_level",
+	};
+	const Settings *settings = merge->to;
+	json_t *compared = json_pack(
+		"{s:s, s:s, s:s}", "postgresql.use_pg_rewind", settings->use_pg_rewind ? "on" : "off",
+		"postgresql.authentication.replication.username", settings->replication.username,
+		"postgresql.authentication.superuser.username", settings->superuser.username);
+
+	for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++)
+	{
+		const json_t *value =
+			json_object_get(document_get(document, "postgresql.parameters"), parameters[i]);
+		char text[SITE_COMPARED_MAX / 2] = "";
+
+		if (value == NULL || value_to_text(value, text, sizeof(text)))
+			json_object_set_new(compared, parameters[i], json_string(text));
+	}
+	return compared;
+}
+
+static void
+fill_ha(const Merge *merge, const json_t *document)
+{
+	const MultisiteSettings *site = &merge->to->multisite;
+	SiteSettings *ha = &merge->to->ha.multisite;
+	json_t *compared = compared_settings(merge, document);
+
+	*ha = (SiteSettings){ .is_enabled = true,
+						  .ttl_ms = site->ttl_ms,
+						  .retry_timeout_ms = site->retry_timeout_ms,
+						  .maximum_lag = site->maximum_lag_on_failover,
+						  .mode = site->mode };
+	memcpy(ha->name, site->name, sizeof(ha->name));
+	memcpy(ha->host, site->hosts, sizeof(ha->host));
+	memcpy(ha->port, site->ports, sizeof(ha->port));
+	if (json_dumpb(compared, ha->compared, sizeof(ha->compared), JSON_COMPACT) >=
+		sizeof(ha->compared))
+		ha->compared[0] = '\0';
+	json_decref(compared);
+}
+
+/*
  * Read the section, after "citus".  A client knows neither that nor the
  * local ttl, and needs only the witness.  False after an error was reported.
  */
@@ -128,8 +218,6 @@ merge_multisite(Merge *merge, const json_t *document, bool is_client)
 {
 	Settings *to = merge->to;
 	MultisiteSettings *site = &to->multisite;
-	char hosts[sizeof(site->hosts)];
-	char ports[sizeof(site->ports)];
 
 	if (json_object_size(json_object_get(document, "multisite")) == 0)
 		return true;
@@ -143,38 +231,27 @@ merge_multisite(Merge *merge, const json_t *document, bool is_client)
 	if (is_client)
 		return true;
 	if (to->citus.is_enabled)
-		return report(&merge->reporter, true, "multisite", true,
-					  "a Citus cluster cannot fail over between sites, because its groups would "
-					  "be promoted one by one, each at a different point in time; stretch each "
-					  "group across the sites instead");
+		return report(&merge->reporter, true, "multisite", true, MULTISITE_NO_CITUS);
 	/* only the file is checked: the host adds the other site to the dynamic configuration */
 	if (names_source(document_get(document, "bootstrap.dcs")))
 		return report(&merge->reporter, true, "bootstrap.dcs.standby_cluster", true,
 					  NO_STANDBY_CLUSTER);
-	/* an empty dynamic configuration is one that has not been read yet */
-	if (json_object_size(merge->dynamic) > 0 && site->ttl_ms < TTL_FACTOR_MIN * to->ttl_ms)
-		return report(&merge->reporter, true, "multisite.ttl", false, TTL_TOO_SHORT,
-					  (long long) (site->ttl_ms / 1000), (long long) (to->ttl_ms / 1000));
-	if (site->hosts[0] == '\0')
-		return report(&merge->reporter, true, "multisite", true,
-					  "\"multisite.host\" is required: the addresses at which the other site "
-					  "reaches PostgreSQL on this site's members");
-	memcpy(hosts, site->hosts, sizeof(hosts));
-	memcpy(ports, site->ports, sizeof(ports));
-	return remote_source_read(&merge->reporter, "multisite", hosts, ports, &site->source);
+	if (!check_ttl(merge, document) || !check_addresses(merge))
+		return false;
+	fill_ha(merge, document);
+	return true;
 }
 
 /* See settings.h. */
 bool
-multisite_allows_dynamic(const Settings *settings, const char *config_json, const char *old_json,
+multisite_allows_dynamic(const json_t *document, const char *config_json, const char *old_json,
 						 Error *error)
 {
-	const json_t *site_ttl = document_get(settings->document, "multisite.ttl");
-	int64_t site_ttl_s = settings->multisite.ttl_ms / 1000;
+	int64_t site_ttl_s;
 	json_t *config;
 	int64_t ttl_s;
 
-	if (!settings->multisite.is_enabled)
+	if (json_object_size(json_object_get(document, "multisite")) == 0)
 		return true;
 	if (dynamic_has_standby_cluster(config_json) &&
 		(old_json == NULL || !dynamic_has_standby_cluster(old_json)))
@@ -184,6 +261,7 @@ multisite_allows_dynamic(const Settings *settings, const char *config_json, cons
 		text_to_int(setting_find("dcs", "ttl")->initial, NULL, &ttl_s);
 	json_decref(config);
 	/* the default follows the cluster's ttl */
-	return !value_is_true(site_ttl) || site_ttl_s / TTL_FACTOR_MIN >= ttl_s ||
+	return !value_to_int(document_get(document, "multisite.ttl"), NULL, &site_ttl_s) ||
+		   site_ttl_s / TTL_FACTOR_MIN >= ttl_s ||
 		   error_set(error, TTL_TOO_SHORT, (long long) site_ttl_s, (long long) ttl_s);
 }

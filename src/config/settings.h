@@ -156,26 +156,20 @@ typedef struct CitusSettings
 	char		databases[CITUS_DATABASES_MAX][64];	/* "database", then "databases"; distinct */
 } CitusSettings;
 
-/* In the order of the values of multisite.mode. */
-typedef enum MultisiteMode
-{
-	MULTISITE_AUTOMATIC,
-	MULTISITE_MANUAL,
-	MULTISITE_OBSERVE,
-} MultisiteMode;
+#define MULTISITE_NO_CITUS \
+	"a Citus cluster cannot fail over between sites, because its groups would be promoted one by one, each at a different point in time; stretch each group across the sites instead"
 
 /* The section "multisite". */
 typedef struct MultisiteSettings
 {
 	bool		is_enabled;
 	char		name[CLUSTER_SITE_MAX];	/* letters, digits, "_" and "-" */
-	MultisiteMode mode;
+	SiteMode	mode;
 	int64_t		ttl_ms;
 	int64_t		retry_timeout_ms;
 	int64_t		maximum_lag_on_failover;	/* bytes */
-	char		hosts[CLUSTER_URL_MAX];	/* how the other site reaches this one: comma-separated */
-	char		ports[128];			/* one for all hosts, or one for each */
-	RemoteSource source;			/* the same, parsed; without a slot */
+	char		hosts[SITE_HOSTS_MAX];	/* how the other site reaches this one; "" = its members */
+	char		ports[SITE_PORTS_MAX];	/* one for all hosts, or one for each; "" = theirs */
 	char		restore_command[SETTINGS_PATH_MAX];	/* while this is the standby site; "" = none */
 	struct Settings *witness;		/* owned; for dcs_config_from_settings() */
 } MultisiteSettings;
@@ -304,8 +298,8 @@ extern bool dynamic_has_standby_cluster(const char *config_json);
 extern void settings_choose_group(Settings *settings, int group);
 
 /* multisite_settings.c */
-/* Could a member with these settings use this change?  old_json may be NULL.  False with the reason. */
-extern bool multisite_allows_dynamic(const Settings *settings, const char *config_json,
+/* Could a member with this configuration use this change?  old_json may be NULL.  False with the reason. */
+extern bool multisite_allows_dynamic(const json_t *document, const char *config_json,
 									 const char *old_json, Error *error) MUST_CHECK;
 
 /* Settings for one role: role.c. */

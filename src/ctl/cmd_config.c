@@ -283,6 +283,12 @@ refuse_mistakes(Ctl *ctl, const CtlCluster *cluster, const json_t *config, const
 	error_clear(&error);
 	if (ctl->is_citus && dynamic_has_standby_cluster(config_json))
 		error_set(&error, CITUS_NO_STANDBY_CLUSTER);
+	if (!multisite_allows_dynamic(ctl->document, config_json, before, &error))
+	{
+		free(before);
+		ctl_fail("%s", error.message);
+		return true;
+	}
 	if ((error.message[0] != '\0' ||
 		 !dynamic_size_fits(config_json, before, store_section(ctl->document), &error)) &&
 		client_program(ctl, cluster) != CTL_PROGRAM_PATRONI)

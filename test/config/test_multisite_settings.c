@@ -52,7 +52,9 @@ test_defaults(void **state)
 	assert_string_equal(site->name, "north");
 	assert_int_equal(site->ttl_ms, 30000);
 	assert_int_equal(site->maximum_lag_on_failover, 16 * 1024 * 1024);
-	assert_string_equal(site->source.url, "postgres://10.0.1.1:5432,10.0.1.2:5432");
+	assert_string_equal(settings.ha.multisite.host, "10.0.1.1,10.0.1.2");
+	assert_non_null(strstr(settings.ha.multisite.compared, "\"max_connections\":\"100\""));
+	assert_null(strstr(settings.ha.multisite.compared, "secret"));
 	assert_string_equal(site->witness->dcs_driver, "etcd3");
 	assert_string_equal(site->witness->dcs_hosts[1], "w2:2400");
 	assert_string_equal(site->witness->base, "/service/batman");
@@ -87,15 +89,17 @@ test_refusals(void **state)
 	assert_refused(SITE, TTL_10, "patroni.yml:14:1", "no witness");
 	assert_refused(SITE "  etcd3: {hosts: \"a b\"}\n", TTL_10, "patroni.yml:17:18", "address");
 	assert_refused(SITE "  etcd3: {hosts: 10.0.0.2}\n", TTL_10, NULL, "own DCS");
-	assert_refused(WITNESS "  ttl: 19\n", TTL_10, "patroni.yml:18:8", "less than twice");
+	assert_refused(WITNESS "  ttl: 19\nbootstrap: {dcs: {ttl: 10}}\n", TTL_10, "patroni.yml:18:8",
+				   "less than twice");
+	assert_true(load(WITNESS "  ttl: 19\n", TTL_10));
+	assert_non_null(find_problem(&problems, false, "patroni.yml:18:8", "20 s is used"));
+	assert_int_equal(settings.ha.multisite.ttl_ms, 20000);
 	assert_true(load(WITNESS "  ttl: 20\n", TTL_10));
 	assert_refused(WITNESS "  mode: sometimes\n", TTL_10, NULL, "automatic|manual|observe");
 	assert_refused(WITNESS "  port: 1,2,3\n", TTL_10, NULL, "one port for all");
 	assert_refused(WITNESS "citus: {group: 0, database: d}\n", TTL_10, NULL, "Citus");
 	assert_refused(WITNESS "bootstrap: {dcs: {standby_cluster: {host: h}}}\n", NULL, NULL,
 				   "witness decides");
-	assert_refused(MINIMAL "multisite: {name: n, etcd3: {host: w}}\n", NULL, NULL,
-				   "\"multisite.host\" is required");
 	assert_refused(MINIMAL "multisite: {name: a/b, host: h, etcd3: {host: w}}\n", NULL, NULL,
 				   "only letters");
 }
@@ -107,13 +111,13 @@ test_change_of_dynamic_configuration(void **state)
 
 	(void) state;
 	assert_true(load(WITNESS "  ttl: 20\n", TTL_10));
-	assert_true(multisite_allows_dynamic(&settings, TTL_10, NULL, &error));
-	assert_false(multisite_allows_dynamic(&settings, "{\"ttl\": 11}", NULL, &error));
-	assert_false(multisite_allows_dynamic(&settings, "{}", NULL, &error));
+	assert_true(multisite_allows_dynamic(settings.document, TTL_10, NULL, &error));
+	assert_false(multisite_allows_dynamic(settings.document, "{\"ttl\": 11}", NULL, &error));
+	assert_false(multisite_allows_dynamic(settings.document, "{}", NULL, &error));
 	assert_true(load(WITNESS, TTL_10));
-	assert_true(multisite_allows_dynamic(&settings, "{\"ttl\": 100}", NULL, &error));
-	assert_false(
-		multisite_allows_dynamic(&settings, "{\"standby_cluster\": {\"port\": 1}}", NULL, &error));
+	assert_true(multisite_allows_dynamic(settings.document, "{\"ttl\": 100}", NULL, &error));
+	assert_false(multisite_allows_dynamic(settings.document, "{\"standby_cluster\": {\"port\": 1}}",
+										  NULL, &error));
 }
 
 int
