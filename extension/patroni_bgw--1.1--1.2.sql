@@ -470,3 +470,67 @@ LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LE
 AS 'MODULE_PATHNAME', 'patroni_command';
 COMMENT ON FUNCTION patroni.citus_switchover IS 'change the primary of any group of a Citus cluster without data loss';
 REVOKE ALL ON FUNCTION patroni.citus_switchover FROM PUBLIC;
+
+-- Two sites -------------------------------------------------------------------
+--
+-- Clusters that fail over to each other through a witness.
+
+CREATE VIEW patroni.site
+(name, is_local, role, state, leader, members, timeline, lsn, lag, mode, can_take_over, reason, reported_at)
+AS SELECT s.value ->> 'name',
+          (s.value ->> 'is_local')::pg_catalog.bool,
+          s.value ->> 'role',
+          s.value ->> 'state',
+          s.value ->> 'leader',
+          (s.value ->> 'member_count')::pg_catalog.int4,
+          (s.value ->> 'timeline')::pg_catalog.int8,
+          (s.value ->> 'lsn')::pg_catalog.pg_lsn,
+          (s.value ->> 'lag')::pg_catalog.int8,
+          s.value ->> 'mode',
+          (s.value ->> 'can_take_over')::pg_catalog.bool,
+          s.value ->> 'reason',
+          (s.value ->> 'reported_at')::pg_catalog.timestamptz
+     FROM pg_catalog.jsonb_array_elements(patroni.status() -> 'health' -> 'multisite' -> 'sites') AS s (value);
+COMMENT ON VIEW patroni.site IS 'both sites as the witness shows them, the primary site first; empty without the section multisite';
+COMMENT ON COLUMN patroni.site.name IS 'its multisite.name';
+COMMENT ON COLUMN patroni.site.is_local IS 'whether this server belongs to the site';
+COMMENT ON COLUMN patroni.site.role IS 'primary or standby';
+COMMENT ON COLUMN patroni.site.state IS 'accepts writes, no primary, streaming or not streaming; unknown if the row is outdated';
+COMMENT ON COLUMN patroni.site.leader IS 'its primary or standby leader';
+COMMENT ON COLUMN patroni.site.members IS 'number of its members';
+COMMENT ON COLUMN patroni.site.timeline IS 'timeline of its leader';
+COMMENT ON COLUMN patroni.site.lsn IS 'WAL position of its leader';
+COMMENT ON COLUMN patroni.site.lag IS 'bytes of WAL that the standby site lacks';
+COMMENT ON COLUMN patroni.site.mode IS 'automatic, manual or observe';
+COMMENT ON COLUMN patroni.site.can_take_over IS 'whether the standby site could replace the primary site';
+COMMENT ON COLUMN patroni.site.reason IS 'what the site does, and why';
+COMMENT ON COLUMN patroni.site.reported_at IS 'when its leader wrote these values, by that host''s clock';
+GRANT SELECT ON patroni.site TO pg_monitor;
+
+CREATE FUNCTION patroni.site_switchover(target_site pg_catalog.text DEFAULT NULL,
+                                        timeout pg_catalog.interval DEFAULT '10min')
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.site_switchover IS
+'exchange the roles of two sites without data loss; on the primary it does not wait for the result';
+REVOKE ALL ON FUNCTION patroni.site_switchover FROM PUBLIC;
+
+CREATE FUNCTION patroni.site_failover(target_site pg_catalog.text DEFAULT NULL,
+                                      accept_data_loss pg_catalog.bool DEFAULT false,
+                                      other_site_is_off pg_catalog.bool DEFAULT false,
+                                      timeout pg_catalog.interval DEFAULT '10min')
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.site_failover IS
+'make a site, by default this one, the primary site after the other has failed; WAL that it has not received is lost';
+REVOKE ALL ON FUNCTION patroni.site_failover FROM PUBLIC;
+
+CREATE FUNCTION patroni.site_leave(other_site_is_off pg_catalog.bool DEFAULT false)
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.site_leave IS
+'make this site an ordinary cluster again, after the section multisite was removed on all its members';
+REVOKE ALL ON FUNCTION patroni.site_leave FROM PUBLIC;

@@ -37,6 +37,9 @@ my %command = (
 	rolling_restart => [ 'POST /rolling_restart', 'restart --rolling' ],
 	schedule_restart => [ 'POST /restart', 'restart --scheduled' ],
 	settings => [ \'it shows paths and the environment of the node', \'patroni_supervisor --print shows them' ],
+	site_failover => [ 'POST /site_failover', 'site-failover' ],
+	site_leave => [ \$of_dcs, 'site-leave' ],
+	site_switchover => [ 'POST /site_switchover', 'site-switchover' ],
 	start_cluster => [ 'POST /start_cluster', 'start-cluster' ],
 	stop_cluster => [ 'POST /stop_cluster', 'stop-cluster' ],
 	switchover => [ 'POST /switchover', 'switchover' ],
@@ -152,7 +155,7 @@ for my $name (grep { $template{$_} ne '' } sort keys %template)
 {
 	my %used = map { $_ => 1 } map { split /\|/ } $template{$name} =~ /\{([^}]*)\}/g;
 
-	delete @used{qw(scope self user timeout_ms)};
+	delete @used{qw(scope self on_primary user timeout_ms)};
 	ok(ctl_has($template{$name}), "$name: patroni_ctl has the options of its template");
 	is(join(' ', sort keys %used), join(' ', sort grep { $_ ne 'timeout_ms' } split ' ', $arguments{$name} // ''),
 		"$name: its template uses the arguments of its SQL function");

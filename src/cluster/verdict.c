@@ -20,6 +20,7 @@
 #include "cluster/cluster_internal.h"
 #include "cluster/roster.h"
 #include "cluster/text.h"
+#include "cluster/verdict_sites.h"
 #include "cluster/voters.h"
 
 #define TEXT_MAX 1024
@@ -564,6 +565,10 @@ verdict_of(const VerdictFacts *facts)
 	members = judge_members(&judgement);
 	judge_failover(&judgement);
 	judge_heartbeats(&judgement);
+	if (facts->sites != NULL)
+		judgement.is_incomplete |= !verdict_judge_sites(
+			facts->sites, judgement.writes == WRITES_ACCEPTED ? facts->leader->status : NULL,
+			degraded, judgement.reasons[SEVERITY_NOTE]);
 	verdict = json_array_size(reasons) > 0	  ? "down"
 			  : json_array_size(degraded) > 0 ? "degraded"
 											  : "healthy";
@@ -576,5 +581,8 @@ verdict_of(const VerdictFacts *facts)
 		judgement.reasons[SEVERITY_NOTE], "members_expected", (json_int_t) json_array_size(members),
 		"members_up", facts->is_dcs_reachable ? json_integer(judgement.n_up) : json_null(),
 		"members", members, "dcs", dcs);
+	if (facts->sites != NULL)
+		judgement.is_incomplete |=
+			json_object_set_new(document, "multisite", verdict_sites_document(facts->sites)) != 0;
 	return cluster_json_end(document, !judgement.is_incomplete);
 }

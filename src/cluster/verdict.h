@@ -63,6 +63,7 @@ typedef struct LeaderReport
 	bool is_stuck;	/* verdict_commits_are_stuck() of this status and one a second or more older */
 } LeaderReport;
 
+typedef struct SitesFacts SitesFacts; /* verdict_sites.h */
 typedef struct VerdictFacts VerdictFacts;
 
 /* All pointers are borrowed. */
@@ -74,7 +75,8 @@ struct VerdictFacts
 	bool is_dcs_reachable;
 	const DcsServers *servers;
 	const LeaderReport *leader;
-	bool is_leader_fenced; /* the observer is the leader, and its fence is closed now */
+	bool is_leader_fenced;	 /* the observer is the leader, and its fence is closed now */
+	const SitesFacts *sites; /* NULL = no section "multisite" */
 
 	bool is_paused;
 	bool is_standby_cluster;

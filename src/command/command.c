@@ -45,6 +45,12 @@ static const CommandKind kinds[] = {
 			 "--restore-command={restore_command} --primary-slot-name={primary_slot_name} "
 			 "--skip-stream-check{skip_stream_check}" },
 	{ "promote_cluster", .ctl = "promote-cluster --force" },
+	{ "site_switchover",
+	  .ctl = "site-switchover --force --target-site={target_site} --no-wait{on_primary}" },
+	{ "site_failover",
+	  .ctl = "site-failover --force --target-site={target_site} "
+			 "--accept-data-loss{accept_data_loss} --other-site-is-off{other_site_is_off}" },
+	{ "site_leave", .ctl = "site-leave --force --other-site-is-off{other_site_is_off}" },
 	{ "citus_switchover",
 	  .ctl = "switchover --force --quiet --group={group_id} --candidate={candidate} "
 			 "--scheduled={scheduled_at} -- {scope}" },

@@ -257,7 +257,11 @@ group_is_standby_cluster(const CtlGroup *group)
 {
 	static const char *const keys[] = { "host", "port", "restore_command" };
 	const json_t *section = json_object_get(group->config, "standby_cluster");
+	SiteMirror mirror;
 
+	site_mirror_read(&mirror, &group->view);
+	if (mirror.exists)
+		return !mirror.is_primary;
 	for (int i = 0; i < 3; i++)
 	{
 		const json_t *value = json_object_get(section, keys[i]);

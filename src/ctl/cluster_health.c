@@ -16,6 +16,8 @@
 #include "cluster/citus_groups.h"
 #include "cluster/roster.h"
 #include "cluster/text.h"
+#include "cluster/verdict_sites.h"
+#include "ctl/witness.h"
 #include "dcs/port_probe.h"
 #include "dcs/server_survey.h"
 #include "ha/takeover_fitness.h"
@@ -150,6 +152,44 @@ read_cluster(Ctl *ctl, const CtlCluster *cluster, VerdictFacts *facts, LeaderRep
 		ask_leader(ctl, group_find_member(&cluster->groups[0], leader->name), leader);
 }
 
+/* Ask each server of a DCS for its state.  False: out of memory. */
+static bool
+survey_servers(Ctl *ctl, const Settings *settings, DcsServers *servers)
+{
+	ServerSurvey *survey = server_survey_create(ctl->http);
+
+	if (survey == NULL)
+		return false;
+	server_survey_start(survey, settings, RESPONSE_MS);
+	while (server_survey_is_running(survey))
+		wait_for_http(ctl->http);
+	*servers = *server_survey_result(survey);
+	server_survey_free(survey);
+	return true;
+}
+
+/* The verdict on these facts and on the witness; NULL when out of memory. */
+static json_t *
+judge_with_witness(Ctl *ctl, const Settings *settings, VerdictFacts facts)
+{
+	DcsServers servers;
+	Witness *witness =
+		survey_servers(ctl, settings->multisite.witness, &servers) ? witness_open(settings) : NULL;
+	SitesFacts sites = { .name = settings->multisite.name,
+						 .servers = &servers,
+						 .wall_ms = clock_wall_ms() };
+	json_t *health;
+
+	if (witness == NULL)
+		return NULL;
+	sites.view = &witness->view;
+	sites.problem = witness->store == NULL ? witness->problem.message : NULL;
+	facts.sites = &sites;
+	health = verdict_of(&facts);
+	witness_close(witness);
+	return health;
+}
+
 /* "cluster" is NULL if the DCS could not be read. */
 static json_t *
 judge(Ctl *ctl, const char *scope, const CtlCluster *cluster)
@@ -166,17 +206,20 @@ judge(Ctl *ctl, const char *scope, const CtlCluster *cluster)
 	if (!ctl_settings(ctl, scope, &settings))
 		return NULL;
 	survey = server_survey_create(ctl->http);
-	if (survey != NULL)
-		server_survey_start(survey, &settings, RESPONSE_MS);
-	settings_free(&settings);
 	if (survey == NULL)
+	{
+		settings_free(&settings);
 		return NULL;
+	}
+	server_survey_start(survey, &settings, RESPONSE_MS);
 	if (cluster != NULL)
 		read_cluster(ctl, cluster, &facts, &leader);
 	while (server_survey_is_running(survey))
 		wait_for_http(ctl->http);
 	facts.servers = server_survey_result(survey);
-	health = verdict_of(&facts);
+	health = settings.multisite.is_enabled ? judge_with_witness(ctl, &settings, facts)
+										   : verdict_of(&facts);
+	settings_free(&settings);
 	json_decref(leader.status);
 	server_survey_free(survey);
 	return health;

@@ -17,6 +17,7 @@
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "ctl/cluster_health.h"
+#include "ctl/witness.h"
 
 #define ANSWER_MS		10000
 #define CLOCKS_APART_MS 5000
@@ -421,6 +422,7 @@ command_check(Ctl *ctl)
 	if (cluster != NULL)
 	{
 		check_cluster(&check);
+		check_sites(&check);
 		n_members = check_members(&check, cluster);
 	}
 	if (check.rows != NULL)

@@ -6,6 +6,7 @@
  *-------------------------------------------------------------------------
  */
 #include "ctl/ctl.h"
+#include "ctl/witness.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -265,7 +266,8 @@ command_remove(Ctl *ctl)
 	{
 		members_print(ctl, cluster, format != NULL ? format : "pretty", false);
 		if (confirm_removal(cluster, keeps_config) && remove_keys(cluster, keeps_config) &&
-			(!keeps_config || prepare_config_for_restore(cluster)))
+			(!keeps_config || prepare_config_for_restore(cluster)) &&
+			(!witness_is_configured(ctl) || witness_remove_site(ctl)))
 			status = CTL_EXIT_OK;
 	}
 	cluster_unload(cluster);

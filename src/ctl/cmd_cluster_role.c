@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "ctl/other_site.h"
+#include "ctl/witness.h"
 
 #define POLL_S		  1
 #define PUBLISH_POLLS 15 /* for what the leader publishes soon after the change */
@@ -345,6 +346,10 @@ may_change(Ctl *ctl, const CtlCluster *cluster, const json_t *body, bool is_demo
 	const char *noun = is_demotion ? "demotion" : "promotion";
 	bool is_ours;
 
+	if (witness_is_configured(ctl) || group->view.site_json != NULL)
+		return ctl_refuse("Cluster is one of two sites, and the witness decides its role; run \"%s "
+						  "site-%s\" with a member's configuration file",
+						  ctl->program, is_demotion ? "switchover" : "failover");
 	if (group->leader_member == NULL)
 		return ctl_refuse("Cluster has no leader, %s is not possible", noun);
 	if (group_is_standby_cluster(group) == is_demotion)
@@ -443,5 +448,6 @@ command_demote_cluster(Ctl *ctl)
 int
 command_promote_cluster(Ctl *ctl)
 {
-	return change_cluster_role(ctl, json_null());
+	return witness_is_configured(ctl) ? command_site_failover(ctl)
+									  : change_cluster_role(ctl, json_null());
 }

@@ -8,6 +8,7 @@
 #include "ctl/ctl.h"
 #include "ctl/cluster_health.h"
 #include "ctl/members.h"
+#include "ctl/witness.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -58,6 +59,7 @@ show_groups_health(Ctl *ctl, const CtlCluster *cluster)
 
 		one.groups = &cluster->groups[i];
 		health = cluster_health(ctl, &one);
+		witness_print_sites(health);
 		if (health != NULL && ctl->is_citus && !ctl->has_group)
 			printf(" Group %d:", one.groups->number);
 		cluster_health_print(stdout, health);

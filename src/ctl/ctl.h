@@ -86,6 +86,11 @@ typedef enum OptionId
 	OPTION_SECURE,
 	OPTION_EXISTING,
 	OPTION_WITNESS,
+	OPTION_SECOND_SITE,
+	OPTION_WITNESSES,
+	OPTION_OTHER_SITE_IS_OFF,
+	OPTION_ACCEPT_DATA_LOSS,
+	OPTION_NO_WAIT,
 	OPTION_COUNT
 } OptionId;
 
@@ -252,6 +257,8 @@ typedef struct Store Store;
 
 extern bool store_open(Store **store, const Settings *settings, Error *error) MUST_CHECK;
 extern void store_close(Store *store);
+extern const ClusterView *store_view(const Store *store);
+extern void store_wait(Store *store, int timeout_ms);
 extern bool store_key(const Store *store, int key_index, ClusterKey *key);
 extern DcsOutcome store_write(Store *store, DcsOperation operation, const char *key,
 							  const char *value, uint64_t version, Error *error);
@@ -277,7 +284,7 @@ typedef enum CtlProgram
 	CTL_PROGRAM_OURS,	 /* at least one is ours */
 } CtlProgram;
 
-/* Which program do the members run?  Asks them one by one. */
+/* Which program do the members run?  Asks them one by one, unless their keys tell. */
 extern CtlProgram client_program(Ctl *ctl, const CtlCluster *cluster);
 
 /* --- the table of members: members.c --- */
@@ -320,6 +327,9 @@ extern int command_events(Ctl *ctl);
 extern int command_format_steps(void);
 extern int command_demote_cluster(Ctl *ctl);
 extern int command_promote_cluster(Ctl *ctl);
+extern int command_site_switchover(Ctl *ctl);
+extern int command_site_failover(Ctl *ctl);
+extern int command_site_leave(Ctl *ctl);
 extern int command_adopt(Ctl *ctl);
 extern int command_detach(Ctl *ctl);
 extern int command_check(Ctl *ctl);

@@ -129,6 +129,20 @@ store_key(const Store *store, int key_index, ClusterKey *key)
 	return dcs_key(store->dcs, key_index, key);
 }
 
+/* The keys as last seen, borrowed until the next store_wait() or store_write(). */
+const ClusterView *
+store_view(const Store *store)
+{
+	return dcs_view(store->dcs);
+}
+
+/* Take in what has changed in the DCS, waiting at most so long for it. */
+void
+store_wait(Store *store, int timeout_ms)
+{
+	store_turn(store, clock_now_ms() + timeout_ms);
+}
+
 /* Write one key and wait for the end of it. */
 DcsOutcome
 store_write(Store *store, DcsOperation operation, const char *key, const char *value,

@@ -275,11 +275,41 @@ static const CtlOption setup_options[] = {
 	  "Attach to the server that is running on this host, without a restart", NULL, false },
 	{ OPTION_PORT, "--port", "INTEGER", "With --existing: the port of that server", NULL, false },
 	{ OPTION_WITNESS, "--witness", NULL, "This node only votes in the DCS and runs no PostgreSQL", NULL, false },
+	{ OPTION_SECOND_SITE, "--second-site", "TEXT",
+	  "Write the files for a second site of this name, whose nodes are --members, and change nothing", NULL, false },
+	{ OPTION_SITE, "--site", "TEXT", "With --second-site: the name of this cluster's site", NULL, false },
+	{ OPTION_WITNESSES, "--witnesses", "TEXT",
+	  "With --second-site: the hosts of the witness, one in each site and one in a third place", NULL, false },
 	FORCE,
 	HELP,
 	END,
 };
 static const CtlOption promote_options[] = { FORCE, HELP, END };
+static const CtlOption site_switchover_options[] = {
+	{ OPTION_SITE, "--target-site, --candidate", "TEXT", "The new primary site, by default the standby site", NULL, false },
+	{ OPTION_NO_WAIT, "--no-wait", NULL, "Return as soon as the switchover is requested", NULL, false },
+	{ OPTION_TIMEOUT, "--timeout", "INTEGER", "Seconds to wait, by default 120 plus multisite.ttl", NULL, false },
+	FORCE,
+	HELP,
+	END,
+};
+static const CtlOption site_failover_options[] = {
+	{ OPTION_SITE, "--target-site, --candidate", "TEXT", "The new primary site, by default this one", NULL, false },
+	{ OPTION_ACCEPT_DATA_LOSS, "--accept-data-loss", NULL, "Take over however much WAL the site lacks", NULL, false },
+	{ OPTION_OTHER_SITE_IS_OFF, "--other-site-is-off", NULL,
+	  "Likewise, and also if the other site is not fenced. If it still runs, both sites can accept writes", NULL, false },
+	{ OPTION_TIMEOUT, "--timeout", "INTEGER", "Seconds to wait, by default 120 plus multisite.ttl", NULL, false },
+	FORCE,
+	HELP,
+	END,
+};
+static const CtlOption site_leave_options[] = {
+	{ OPTION_OTHER_SITE_IS_OFF, "--other-site-is-off", NULL,
+	  "Skip the checks. If the other site still runs, both sites can accept writes", NULL, false },
+	FORCE,
+	HELP,
+	END,
+};
 static const CtlOption adopt_options[] = {
 	{ OPTION_UPGRADED_FROM, "--upgraded-from", "DIRECTORY",
 	  "The old data directory given to pg_upgrade; it must be the last leader's", NULL,
@@ -367,6 +397,15 @@ const CtlCommand ctl_commands[] = {
 	  "[FILE]", 0, 1, false, false, setup_options, command_setup },
 	{ "show-config", "Show cluster configuration", CLUSTER, 0, 1, true, true, group_options,
 	  command_show_config },
+	{ "site-failover",
+	  "Make the standby site the primary site after the other one has failed.\nIt waits until the "
+	  "site lease has expired. What the site has not received is lost.",
+	  CLUSTER, 0, 1, true, false, site_failover_options, command_site_failover },
+	{ "site-leave",
+	  "Make one of two sites an ordinary cluster again.\nFirst remove the section multisite on all its members.",
+	  CLUSTER, 0, 1, true, false, site_leave_options, command_site_leave },
+	{ "site-switchover", "Exchange the roles of two sites, without data loss.", CLUSTER, 0, 1, true,
+	  false, site_switchover_options, command_site_switchover },
 	{ "start-cluster",
 	  "Start a cluster that was stopped with stop-cluster.\nThe same member becomes the primary, and the cluster is resumed.",
 	  CLUSTER, 0, 1, true, false, stop_start_options, command_start_cluster },

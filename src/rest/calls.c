@@ -28,6 +28,8 @@
 #define COMMAND_GAP_MS 50
 #define FAILSAFE_MS	   2000 /* as long as Patroni's leader waits */
 
+#define SITE_CHANGE_SECONDS 150
+
 #define TOO_MANY "too many requests are in progress, try again later"
 
 /* The context of a command's recipient, whose tag is the RestCall. */
@@ -376,6 +378,9 @@ start(SupervisorEnd *end, Command *command, const json_t *body, Answer *answer)
 			return respond_now(answer, 202, "reload scheduled");
 		case REST_SIGTERM:
 			return respond_now(answer, 202, "shutdown scheduled");
+		case REST_SITE_SWITCHOVER:
+		case REST_SITE_FAILOVER:
+			return respond_now(answer, 501, NULL);
 		case REST_MPP:
 			break;
 	}
@@ -396,6 +401,9 @@ rest_call_seconds(const Settings *settings, RestCall call, const json_t *body)
 	seconds = 2 * (seconds > 10 ? seconds : 10);
 	if ((call == REST_SWITCHOVER || call == REST_FAILOVER) && settings != NULL)
 		seconds += settings->switchover_warmup_timeout_ms / 1000;
+	/* longer than patroni_ctl waits, so that its reason is the response */
+	if ((call == REST_SITE_SWITCHOVER || call == REST_SITE_FAILOVER) && settings != NULL)
+		seconds = SITE_CHANGE_SECONDS + settings->multisite.ttl_ms / 1000;
 	if (call == REST_RESTART && settings != NULL)
 	{
 		int64_t wanted;

@@ -434,6 +434,32 @@ add_members(const Page *page, const json_t *health)
 	    "%d", n_candidates);
 }
 
+/* Two sites, from the verdict's "multisite".  The witness has the values for both. */
+static void
+add_sites(const Page *page, const json_t *multisite)
+{
+	const json_t *sites = json_object_get(multisite, "sites");
+	const json_t *site = json_array_get(sites, json_array_size(sites) - 1);	/* the standby site */
+
+	add_flag(page, "patroni_multisite_witness_reachable",
+	         "Value is 1 if this node can read the witness, 0 otherwise.",
+	         json_is_true(json_object_get(multisite, "witness_is_reachable")));
+	if (!json_is_integer(json_object_get(multisite, "switches")))
+		return;
+	add(page, "patroni_multisite_switches", "counter", "Number of changes of the primary site.",
+	    "%" PRId64, number_of(multisite, "switches"));
+	add_flag(page, "patroni_multisite_primary_site",
+	         "Value is 1 if this node is in the primary site, 0 otherwise.",
+	         strcmp(text_of(multisite, "name"), text_of(multisite, "primary_site")) == 0);
+	add_flag(page, "patroni_multisite_can_take_over",
+	         "Value is 1 if the standby site could take over, 0 otherwise.",
+	         json_is_true(json_object_get(site, "can_take_over")));
+	if (json_is_integer(json_object_get(site, "lag")))
+		add(page, "patroni_multisite_lag_bytes", "gauge",
+		    "WAL that the standby site lacks, by the positions in the witness.", "%" PRId64,
+		    number_of(site, "lag"));
+}
+
 /* The health verdict, as this member sees the cluster. */
 static void
 add_health(const Page *page, const json_t *health)
@@ -446,6 +472,8 @@ add_health(const Page *page, const json_t *health)
 	    word_index(verdicts, text_of(health, "verdict")));
 	add_reasons(page, json_object_get(health, "reasons"));
 	add_members(page, health);
+	if (json_object_get(health, "multisite") != NULL)
+		add_sites(page, json_object_get(health, "multisite"));
 	if (json_is_integer(spare_votes))
 		add(page, "patroni_dcs_spare_votes", "gauge",
 		    "How many more DCS servers may fail before the quorum is lost.", "%d",

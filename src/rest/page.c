@@ -29,6 +29,7 @@ EMBED(page_js, "page.js");
 EMBED(page_actions_js, "page_actions.js");
 EMBED(page_charts_js, "page_charts.js");
 EMBED(page_citus_js, "page_citus.js");
+EMBED(page_sites_js, "page_sites.js");
 EMBED(page_dom_js, "page_dom.js");
 EMBED(page_members_js, "page_members.js");
 EMBED(page_panels_js, "page_panels.js");
@@ -48,6 +49,7 @@ static const struct
 	{ PAGE_FILE_ROUTE "/page_actions.js", SCRIPT, page_actions_js },
 	{ PAGE_FILE_ROUTE "/page_charts.js", SCRIPT, page_charts_js },
 	{ PAGE_FILE_ROUTE "/page_citus.js", SCRIPT, page_citus_js },
+	{ PAGE_FILE_ROUTE "/page_sites.js", SCRIPT, page_sites_js },
 	{ PAGE_FILE_ROUTE "/page_dom.js", SCRIPT, page_dom_js },
 	{ PAGE_FILE_ROUTE "/page_members.js", SCRIPT, page_members_js },
 	{ PAGE_FILE_ROUTE "/page_panels.js", SCRIPT, page_panels_js },

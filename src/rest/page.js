@@ -9,6 +9,7 @@
 import { actionButton, confirmAction, getOverview } from './page_actions.js';
 import { showCharts } from './page_charts.js';
 import { showCitus } from './page_citus.js';
+import { showSites } from './page_sites.js';
 import { $, capitalized, element, show, state, time } from './page_dom.js';
 import { listMembers } from './page_members.js';
 import { copyConnection, showConnection, showEvents, showLeaderChanges, showMembers, showScheduled, showSlots } from './page_panels.js';
@@ -88,6 +89,7 @@ function showOverview() {
 	showVerdict(health.verdict, `${startsWithName ? health.summary : capitalized(health.summary)}.`, [...health.reasons, ...health.notes]);
 	showCounts(health);
 	showCitus(overview);
+	showSites(overview);
 	showTopology(members);
 	showDcs(overview);
 	showCharts(overview);

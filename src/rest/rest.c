@@ -60,6 +60,7 @@ typedef enum Route
 	ROUTE_HEARTBEAT,
 	ROUTE_CONFIG,
 	ROUTE_ROLLING,
+	ROUTE_MULTISITE,
 	ROUTE_OVERVIEW,
 	ROUTE_PAGE,
 	ROUTE_PAGE_FILE,
@@ -76,6 +77,7 @@ static const struct
 	{ "/history", ROUTE_HISTORY },
 	{ "/config", ROUTE_CONFIG },
 	{ "/rolling_restart", ROUTE_ROLLING },
+	{ "/multisite", ROUTE_MULTISITE },
 	{ "/failsafe", ROUTE_FAILSAFE },
 	{ HEARTBEAT_ROUTE, ROUTE_HEARTBEAT },
 	{ "/metrics", ROUTE_METRICS },
@@ -117,6 +119,8 @@ static const struct
 	{ "DELETE", "/rolling_restart", REST_DELETE_ROLLING_RESTART, BODY_NONE },
 	{ "POST", "/stop_cluster", REST_STOP_CLUSTER, BODY_OPTIONAL },
 	{ "POST", "/start_cluster", REST_START_CLUSTER, BODY_OPTIONAL },
+	{ "POST", "/site_switchover", REST_SITE_SWITCHOVER, BODY_OPTIONAL },
+	{ "POST", "/site_failover", REST_SITE_FAILOVER, BODY_OPTIONAL },
 	{ "POST", "/sigterm", REST_SIGTERM, BODY_NONE },
 	{ "POST", "/citus", REST_MPP, BODY_NEEDED },
 	{ "POST", "/mpp", REST_MPP, BODY_NEEDED },
@@ -329,6 +333,13 @@ route_get(const Pending *pending, const RestFacts *facts, const RestQuery *query
 		case ROUTE_ROLLING:
 			answer_key(connection, status,
 			           facts->view == NULL ? NULL : facts->view->rolling_json != NULL ? facts->view->rolling_json : "{}");
+			break;
+		case ROUTE_MULTISITE:
+			if (status->settings != NULL && !status->settings->multisite.is_enabled)
+				connection_error_page(connection, 404, NULL);
+			else
+				answer_json(connection, status, 200,
+				            json_dumps(json_object_get(status->health, "multisite"), JSON_ENSURE_ASCII));
 			break;
 		case ROUTE_OVERVIEW:
 			answer_json(connection, status, 200, overview_text(pending->rest, pending->hides_config));

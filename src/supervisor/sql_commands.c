@@ -5,7 +5,8 @@
  *
  * A few only read what the supervisor knows.  The others run patroni_ctl with this
  * member's configuration file, so that SQL and the command line share one implementation,
- * and neither the worker nor the supervisor blocks.
+ * and neither the worker nor the supervisor blocks.  The REST calls that change the primary
+ * site take the same way.
  *
  * Invariants:
  *  (1) Only a row of command/command.c decides which command of patroni_ctl runs.
@@ -48,6 +49,8 @@ typedef struct Run
 	Supervisor *supervisor;
 	pid_t worker_pid;
 	json_int_t id;
+	RestCallDone done; /* NULL: the worker has asked */
+	void *arg;
 	int output_fd; /* anonymous files for its standard output and standard error */
 	int errors_fd;
 } Run;
@@ -56,13 +59,32 @@ static Run runs[RUNS_MAX];
 
 /* --- answers --- */
 
+static void
+respond(const Run *run, const json_t *answer)
+{
+	RestResult result = { .status = 200, .text = text_of(answer, "result") };
+	const char *sqlstate = text_of(answer, "sqlstate");
+
+	if (!json_is_true(json_object_get(answer, "ok")))
+	{
+		result.text = text_of(answer, "message");
+		result.status =
+			strcmp(sqlstate, answer_sqlstate(&(Answer){ .outcome = ANSWER_INVALID })) == 0 ? 400
+																						   : 503;
+	}
+	run->done(run->arg, &result);
+}
+
 /* Send the JSON form of an answer, whose reference is stolen. */
 static void
 reply(const Run *run, json_t *answer)
 {
 	Supervisor *supervisor = run->supervisor;
 
-	if (supervisor->worker == NULL || supervisor->worker->pid != run->worker_pid)
+	if (run->done != NULL)
+		respond(run, answer);
+	if (run->done != NULL || supervisor->worker == NULL ||
+		supervisor->worker->pid != run->worker_pid)
 		json_decref(answer);
 	else
 		(void) supervisor_end_send(
@@ -212,8 +234,8 @@ exited(void *context, pid_t pid, int wait_status)
 	char message[100];
 
 	(void) pid;
-	snprintf(message, sizeof(message), "patroni.%s() %s", run->kind->name,
-			 ok ? "has finished" : "failed");
+	snprintf(message, sizeof(message), run->done != NULL ? "POST /%s %s" : "patroni.%s() %s",
+			 run->kind->name, ok ? "has finished" : "failed");
 	log_write(detail != NULL ? LOG_LEVEL_LOG : LOG_LEVEL_DEBUG, message, detail, NULL);
 	reply(run, answer);
 	free(output);
@@ -304,13 +326,18 @@ free_run(const CommandKind *kind)
 	return n_of_kind < RUNS_OF_KIND ? run : NULL;
 }
 
-/* The words for patroni_ctl.  Templates may also use "scope" and "self", this member's name. */
+/*
+ * The words for patroni_ctl.  Templates may also use "scope"; "self", this member's name; and
+ * "on_primary", which is true for a SQL session on a primary.
+ */
 static json_t *
 words_of(const Run *request, const json_t *given, Error *error)
 {
 	const Settings *settings = host_settings(request->supervisor->host);
-	json_t *arguments = json_pack("{s:o, s:o}", "scope", cluster_json_text(settings->scope), "self",
-								  cluster_json_text(settings->name));
+	json_t *arguments = json_pack("{s:o, s:o, s:b}", "scope", cluster_json_text(settings->scope),
+								  "self", cluster_json_text(settings->name), "on_primary",
+								  request->done == NULL &&
+									  atomic_load(&request->supervisor->page->is_primary) != 0);
 	json_t *words = NULL;
 
 	error_set(error, "out of memory");
@@ -336,14 +363,16 @@ start(const Run *request, const json_t *arguments)
 	if (words == NULL)
 		return refusal(ANSWER_INVALID, error.message, NULL, NULL);
 	*run = *request;
-	if (spawn(run, words, json_integer_value(json_object_get(arguments, "timeout_ms"))))
-		log_format(LOG_LEVEL_LOG, "role \"%s\" called patroni.%s()", text_of(arguments, "user"),
-				   run->kind->name);
-	else
+	if (!spawn(run, words, json_integer_value(json_object_get(arguments, "timeout_ms"))))
 	{
 		answer = refusal(ANSWER_NO_RESOURCES, "could not start " PROGRAM, strerror(errno), NULL);
 		release(run);
 	}
+	else if (run->done != NULL)
+		log_format(LOG_LEVEL_LOG, "received a REST API request: %s", run->kind->name);
+	else
+		log_format(LOG_LEVEL_LOG, "role \"%s\" called patroni.%s()", text_of(arguments, "user"),
+				   run->kind->name);
 	json_decref(words);
 	return answer;
 }
@@ -390,6 +419,48 @@ sql_commands_got(Supervisor *supervisor, const json_t *message)
 	else
 		answer = refusal(ANSWER_DISABLED, "the supervisor does not support this command", NULL,
 						 "Replace it with the installed version; see docs/upgrade.md.");
+	if (answer != NULL)
+		reply(&request, answer);
+}
+
+/* Is the body one that the call understands?  An unknown key could be a condition, such as a time. */
+static bool
+is_site_body(RestCall call, const json_t *body)
+{
+	size_t n_known = json_is_string(json_object_get(body, "target_site"));
+
+	if (call == REST_SITE_FAILOVER)
+		n_known += json_is_boolean(json_object_get(body, "accept_data_loss")) +
+				   json_is_boolean(json_object_get(body, "other_site_is_off"));
+	return json_object_size(body) == n_known;
+}
+
+/* RestOps.call for POST /site_switchover and /site_failover.  "done" is called once, now or later. */
+void
+sql_commands_call(Supervisor *supervisor, RestCall call, const json_t *body, RestCallDone done,
+				  void *arg)
+{
+	const Run request = {
+		.kind =
+			command_kind_named(call == REST_SITE_FAILOVER ? "site_failover" : "site_switchover"),
+		.supervisor = supervisor,
+		.done = done,
+		.arg = arg,
+	};
+	json_int_t seconds = rest_call_seconds(host_settings(supervisor->host), call, body);
+	json_t *arguments = json_pack("{s:I}", "timeout_ms", seconds * 1000);
+	json_t *answer;
+
+	if (!is_site_body(call, body))
+		answer = refusal(ANSWER_INVALID,
+						 "the body can have only the string \"target_site\" and, for a failover, "
+						 "the booleans \"accept_data_loss\" and \"other_site_is_off\"",
+						 NULL, NULL);
+	else if (json_object_update(arguments, (json_t *) body) != 0)
+		answer = refusal(ANSWER_NO_RESOURCES, "out of memory", NULL, NULL);
+	else
+		answer = start(&request, arguments);
+	json_decref(arguments);
 	if (answer != NULL)
 		reply(&request, answer);
 }

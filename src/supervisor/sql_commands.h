@@ -9,8 +9,12 @@
 
 #include <jansson.h>
 
+#include "rest/rest.h"
+
 struct Supervisor;
 
 extern void sql_commands_got(struct Supervisor *supervisor, const json_t *message);
+extern void sql_commands_call(struct Supervisor *supervisor, RestCall call, const json_t *body,
+							  RestCallDone done, void *arg);
 
 #endif /* PATRONI_SUPERVISOR_SQL_COMMANDS_H */

@@ -11,6 +11,7 @@
 #include "supervisor/supervisor_internal.h"
 
 #include "node/heartbeat_link.h"
+#include "supervisor/sql_commands.h"
 
 /* SupervisorOps.answer */
 void
@@ -45,6 +46,8 @@ request_call(void *context, RestCall kind, const json_t *body, RestCallDone done
 {
 	if (kind == REST_MPP)
 		citus_call_received(context, body, done, arg);
+	else if (kind == REST_SITE_SWITCHOVER || kind == REST_SITE_FAILOVER)
+		sql_commands_call(context, kind, body, done, arg);
 	else
 		calls_request(&((Supervisor *) context)->end, kind, body, done, arg);
 }

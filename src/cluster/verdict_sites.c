@@ -1,0 +1,299 @@
+/*-------------------------------------------------------------------------
+ *
+ * verdict_sites.c
+ *      The part of the health verdict that concerns two sites and their witness.
+ *
+ * The keys of the witness are permanent, so the report of a site that has failed still says
+ * that it streams.  A report therefore counts only while it is younger than the site ttl, and
+ * the primary's own list of WAL senders is preferred to it.  The age is measured with wall
+ * clocks, which is acceptable because no HA decision depends on the verdict.
+ *-------------------------------------------------------------------------
+ */
+#include "cluster/verdict_sites.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/error.h"
+#include "cluster/cluster_internal.h"
+#include "cluster/text.h"
+
+#define SEE_WITNESS "Check the servers of the witness and the network to them."
+#define SEE_SITE	"Run on a node of that site: patroni_ctl check"
+
+typedef struct Findings
+{
+	const SitesFacts *facts;
+	json_t *reasons;
+	json_t *notes;
+	bool is_complete; /* false: out of memory */
+} Findings;
+
+static void add(Findings *findings, json_t *list, const char *code, const char *hint,
+				const char *format, ...) PRINTF_LIKE(5, 6);
+
+static void
+add(Findings *findings, json_t *list, const char *code, const char *hint, const char *format, ...)
+{
+	char message[ERROR_TEXT_MAX];
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(message, sizeof(message), format, args);
+	va_end(args);
+	findings->is_complete &=
+		json_array_append_new(list,
+							  json_pack("{s:s, s:s, s:n, s:o, s:s}", "code", code, "severity",
+										list == findings->notes ? "note" : "degraded", "member",
+										"message", cluster_json_text(message), "hint", hint)) == 0;
+}
+
+static bool
+is_current(const SitesFacts *facts, const SiteReport *report)
+{
+	return facts->problem == NULL && facts->wall_ms - report->at_ms <= report->ttl_ms;
+}
+
+static bool
+streams_to_other_site(const json_t *status)
+{
+	const json_t *sender;
+	size_t i;
+
+	json_array_foreach(json_object_get(status, "replication"), i, sender)
+	{
+		if (strcmp(text_of(sender, "application_name"), SITE_LINK_NAME) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Returns whether the witness has a site lease to go by. */
+static bool
+judge_witness(Findings *findings)
+{
+	const SitesFacts *facts = findings->facts;
+
+	for (int i = 0; facts->problem == NULL && i < facts->servers->count; i++)
+		if (facts->servers->items[i].state < DCS_SERVER_UP || facts->servers->items[i].has_alarm)
+			add(findings, findings->reasons, "witness_server_down", SEE_WITNESS,
+				"witness server %s %s", facts->servers->items[i].name,
+				facts->servers->items[i].has_alarm ? "is out of space or corrupt"
+												   : "does not vote");
+	if (facts->problem != NULL)
+		add(findings, findings->reasons, "witness_unreachable",
+			SEE_WITNESS " The primary site stops writes unless it reaches the witness.",
+			"the witness is unreachable from here, or has no quorum%s%s",
+			facts->problem[0] != '\0' ? ": " : "", facts->problem);
+	else if (facts->view->has_foreign_leader)
+		add(findings, findings->reasons, "no_site_lease",
+			"Set multisite.namespace to a path that nothing else uses.",
+			"the witness has a key \"leader\" at this path, so another program uses it");
+	else if (!facts->view->lease.exists)
+		add(findings, findings->reasons, "no_site_lease",
+			"The leader of the primary site creates it. Read the log on that node.",
+			"the witness has no site lease");
+	else
+		return true;
+	return false;
+}
+
+/* Returns whether the report is there and current. */
+static bool
+judge_report(Findings *findings, const SiteReport *report, const char *role)
+{
+	char since[40];
+
+	if (report == NULL)
+	{
+		add(findings, findings->reasons, "site_missing",
+			"Start that site. Both sites need the same witness, namespace and scope, and "
+			"different values of multisite.name.",
+			"the witness has no report of a %s site", role);
+		return false;
+	}
+	if (is_current(findings->facts, report))
+		return true;
+	timestamp_to_text(report->at_ms, since);
+	add(findings, findings->reasons, "site_silent",
+		"Check the members of that site, their clocks, and their network to the witness.",
+		"%s site \"%s\" has not reported since %s", role, report->site, since);
+	return false;
+}
+
+static void
+judge_standby_site(Findings *findings, const SiteReport *standby, const json_t *primary_status)
+{
+	const SiteLease *lease = &findings->facts->view->lease;
+
+	if (!standby->is_streaming ||
+		(primary_status != NULL && !streams_to_other_site(primary_status)))
+		add(findings, findings->reasons, "site_not_following", SEE_SITE,
+			"site \"%s\" does not stream WAL from site \"%s\"", standby->site, lease->site);
+	if (!standby->can_take_over)
+		add(findings, findings->reasons, "site_cannot_take_over", SEE_SITE,
+			"site \"%s\" could not take over: %s", standby->site, standby->because);
+	else if (lease->is_paused || standby->is_paused)
+		add(findings, findings->reasons, "site_cannot_take_over",
+			"Run on a node of that site: patroni_ctl resume",
+			"site \"%s\" is paused: there is no site failover",
+			lease->is_paused ? lease->site : standby->site);
+	else if (lease->unfenced[0] != '\0' && standby->mode != SITE_MODE_OBSERVE)
+		add(findings, findings->reasons, "site_cannot_take_over",
+			"Give all members the section \"multisite\", with the same mode.",
+			"site \"%s\" could not take over: member \"%s\" of site \"%s\" ignores the site lease",
+			standby->site, lease->unfenced, lease->site);
+	if (standby->mode != SITE_MODE_AUTOMATIC)
+		add(findings, findings->notes, "site_not_automatic", "See docs/multisite.md.",
+			"site \"%s\" has multisite.mode \"%s\", and does not take over by itself",
+			standby->site, site_mode_name(standby->mode));
+}
+
+/*
+ * Append to the verdict's lists of reasons and notes.  "primary_status" is GET /patroni of a
+ * primary in the observer's site that accepts writes, or NULL.  False: out of memory.
+ */
+bool
+verdict_judge_sites(const SitesFacts *facts, const json_t *primary_status, json_t *reasons,
+					json_t *notes)
+{
+	Findings findings = { facts, reasons, notes, true };
+	const SiteLease *lease = &facts->view->lease;
+	const SiteReport *primary = sites_report_of(facts->view, lease->site);
+	const SiteReport *standby = sites_other_report(facts->view, lease->site);
+
+	if (!judge_witness(&findings))
+		return findings.is_complete;
+	if (strcmp(lease->site, facts->name) != 0)
+	{
+		/* a third site has no report of its own, and must not be judged by another's */
+		standby = sites_report_of(facts->view, facts->name);
+		if (judge_report(&findings, primary, "primary") && !primary->is_primary)
+			add(&findings, reasons, "site_no_primary", SEE_SITE,
+				"primary site \"%s\" does not accept writes: %s", primary->site, primary->because);
+	}
+	if (judge_report(&findings, standby, "standby"))
+		judge_standby_site(&findings, standby, primary_status);
+	return findings.is_complete;
+}
+
+/* --- the document --- */
+
+static json_t *
+time_to_json(int64_t wall_ms)
+{
+	char text[40];
+
+	timestamp_to_text(wall_ms, text);
+	return json_string(text);
+}
+
+static json_t *
+position_to_json(Lsn lsn)
+{
+	char text[24];
+
+	lsn_to_text(lsn, text);
+	return lsn != 0 ? json_string(text) : json_null();
+}
+
+static json_t *
+members_to_json(const SiteReport *report)
+{
+	json_t *list = json_array();
+
+	for (int i = 0; i < report->n_members; i++)
+	{
+		const SiteMember *member = &report->members[i];
+
+		json_array_append_new(list, json_pack("{s:o, s:o, s:i, s:o, s:o}", "name",
+											  cluster_json_text(member->name), "host",
+											  cluster_json_text(member->host), "port", member->port,
+											  "role", cluster_json_text(member->role), "state",
+											  cluster_json_text(member->state)));
+	}
+	return list;
+}
+
+static const char *
+state_of(const SitesFacts *facts, const SiteReport *report, bool is_primary_site)
+{
+	if (!is_current(facts, report))
+		return "unknown";
+	if (is_primary_site)
+		return report->is_primary ? "accepts writes" : "no primary";
+	return report->is_streaming ? "streaming" : "not streaming";
+}
+
+static json_t *
+site_to_json(const SitesFacts *facts, const SiteReport *report)
+{
+	const SiteLease *lease = &facts->view->lease;
+	bool is_primary_site = strcmp(report->site, lease->site) == 0;
+	json_t *lag =
+		is_primary_site || !lease->exists || report->lsn == 0
+			? json_null()
+			: json_integer(lease->lsn > report->lsn ? (json_int_t) (lease->lsn - report->lsn) : 0);
+
+	return json_pack(
+		"{s:o, s:b, s:s, s:s, s:o, s:o, s:I, s:o, s:o, s:s, s:o, s:o, s:o, s:i, s:o}", "name",
+		cluster_json_text(report->site), "is_local", strcmp(report->site, facts->name) == 0, "role",
+		is_primary_site ? "primary" : "standby", "state", state_of(facts, report, is_primary_site),
+		"leader", cluster_json_text(report->member), "api_url", cluster_json_text(report->api_url),
+		"timeline", (json_int_t) report->timeline, "lsn", position_to_json(report->lsn), "lag", lag,
+		"mode", site_mode_name(report->mode), "can_take_over",
+		is_primary_site
+			? json_null()
+			: json_boolean(is_current(facts, report) && report->can_take_over &&
+						   !report->is_paused && !lease->is_paused && lease->unfenced[0] == '\0'),
+		"reason", cluster_json_text(report->because), "reported_at", time_to_json(report->at_ms),
+		"member_count", report->n_all_members, "members", members_to_json(report));
+}
+
+static json_t *
+changes_to_json(const SiteLease *lease)
+{
+	json_t *list = json_array();
+
+	for (int i = 0; i < lease->n_changes; i++)
+	{
+		const SiteChange *change = &lease->changes[i];
+
+		json_array_append_new(
+			list,
+			json_pack("{s:o, s:o, s:o, s:s, s:o, s:I}", "time", time_to_json(change->at_ms), "from",
+					  cluster_json_text(change->from), "to", cluster_json_text(change->to), "cause",
+					  site_change_name(change->kind), "lsn", position_to_json(change->lsn),
+					  "behind", (json_int_t) change->behind));
+	}
+	return list;
+}
+
+/*
+ * Both sites as the witness last showed them, the primary site first; docs/multisite.md describes
+ * the fields.  Returns a new object, or NULL when out of memory.
+ */
+json_t *
+verdict_sites_document(const SitesFacts *facts)
+{
+	const SiteLease *lease = &facts->view->lease;
+	json_t *sites = json_array();
+
+	for (int i = 0; i < 2; i++)
+	{
+		const SiteReport *report = &facts->view->reports[i];
+
+		if (report->exists)
+			json_array_insert_new(
+				sites, strcmp(report->site, lease->site) == 0 ? 0 : json_array_size(sites),
+				site_to_json(facts, report));
+	}
+	/* "status" has the values of the multisite fork's GET /multisite */
+	return json_pack("{s:o, s:s, s:o, s:b, s:o, s:o, s:o}", "name", cluster_json_text(facts->name),
+					 "status", strcmp(lease->site, facts->name) == 0 ? "Leader" : "Standby",
+					 "primary_site", cluster_json_text_or_null(lease->site), "witness_is_reachable",
+					 facts->problem == NULL, "switches",
+					 lease->exists ? json_integer((json_int_t) lease->term - 1) : json_null(),
+					 "sites", sites, "changes", changes_to_json(lease));
+}

@@ -1,0 +1,27 @@
+/*-------------------------------------------------------------------------
+ *
+ * verdict_sites.h
+ *      The part of the health verdict that concerns two sites and their witness.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CLUSTER_VERDICT_SITES_H
+#define PATRONI_CLUSTER_VERDICT_SITES_H
+
+#include "cluster/sites.h"
+#include "cluster/verdict.h"
+
+/* All pointers are borrowed. */
+struct SitesFacts
+{
+	const char *name;		   /* of the observer's site */
+	const SitesView *view;	   /* the last one read */
+	const char *problem;	   /* why the witness is unreachable; NULL = it is reachable */
+	const DcsServers *servers; /* of the witness */
+	int64_t wall_ms;
+};
+
+extern bool verdict_judge_sites(const SitesFacts *facts, const json_t *primary_status,
+								json_t *reasons, json_t *notes);
+extern json_t *verdict_sites_document(const SitesFacts *facts);
+
+#endif /* PATRONI_CLUSTER_VERDICT_SITES_H */
