@@ -38,6 +38,7 @@
 #include "ctl/node_transfer.h"
 #include "ctl/services.h"
 #include "ctl/setup_questions.h"
+#include "ctl/setup_sites.h"
 #include "postgres/postgres_files.h"
 
 #define DEFAULT_FILE SERVICES_DIRECTORY "main.yml"
@@ -632,6 +633,8 @@ command_setup(Ctl *ctl)
 
 	setup.ctl = ctl;
 	setup.path = choose_path(ctl);
+	if (setup_sites_is_wanted(ctl))
+		return setup_sites(ctl, setup.path);
 	setup.is_witness = ctl->flags[OPTION_WITNESS];
 	settings_init(&setup.settings);
 	return set_up(&setup) ? CTL_EXIT_OK : CTL_EXIT_ERROR;

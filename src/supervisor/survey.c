@@ -20,9 +20,11 @@
 
 #include "base/clock.h"
 #include "cluster/roster.h"
+#include "cluster/verdict_sites.h"
 #include "dcs/port_probe.h"
 #include "dcs/server_survey.h"
 #include "ha/takeover_fitness.h"
+#include "node/host_witness.h"
 #include "node/peers.h"
 #include "node/roster_keeper.h"
 #include "rest/rest_internal.h"
@@ -55,6 +57,8 @@ struct Survey
 
 	ServerSurvey *servers;
 	int64_t servers_asked_ms;
+	ServerSurvey *witness_servers;
+	int64_t witness_asked_ms;
 
 	LeaderStep step;
 	LeaderReport asked;	 /* the request that is running */
@@ -217,11 +221,29 @@ due_ms(const Survey *survey, int64_t asked_ms, int64_t calm_ms, int64_t hurried_
 																			: asked_ms + calm_ms;
 }
 
+/* "dcs" names the DCS; the intervals are those of the cluster. */
+static void
+ask_servers(Survey *survey, ServerSurvey *servers, int64_t *asked_ms, const Settings *dcs,
+			int64_t now_ms)
+{
+	const Settings *settings = host_settings(survey->supervisor->host);
+	bool is_built_in = strcmp(dcs->dcs_driver, "raft") == 0;
+
+	if (server_survey_is_running(servers) ||
+		now_ms < due_ms(survey, *asked_ms,
+						is_built_in ? settings->loop_wait_ms : EXTERNAL_TTLS * settings->ttl_ms,
+						is_built_in ? HURRIED_EVERY_MS : settings->loop_wait_ms))
+		return;
+	*asked_ms = now_ms;
+	server_survey_start(servers, dcs,
+						dcs->retry_timeout_ms > RESPONSE_MS ? (int) dcs->retry_timeout_ms
+															: RESPONSE_MS);
+}
+
 static void
 start_requests(Survey *survey, int64_t now_ms)
 {
 	const Settings *settings = host_settings(survey->supervisor->host);
-	bool is_built_in = strcmp(settings->dcs_driver, "raft") == 0;
 
 	if (survey->step == STEP_IDLE &&
 		now_ms >= due_ms(survey, survey->leader_asked_ms, settings->loop_wait_ms, HURRIED_EVERY_MS))
@@ -229,20 +251,39 @@ start_requests(Survey *survey, int64_t now_ms)
 		survey->leader_asked_ms = now_ms;
 		ask_leader(survey);
 	}
-	if (!server_survey_is_running(survey->servers) &&
-		now_ms >= due_ms(survey, survey->servers_asked_ms,
-						 is_built_in ? settings->loop_wait_ms : EXTERNAL_TTLS * settings->ttl_ms,
-						 is_built_in ? HURRIED_EVERY_MS : settings->loop_wait_ms))
-	{
-		survey->servers_asked_ms = now_ms;
-		server_survey_start(survey->servers, settings,
-							settings->retry_timeout_ms > RESPONSE_MS
-								? (int) settings->retry_timeout_ms
-								: RESPONSE_MS);
-	}
+	ask_servers(survey, survey->servers, &survey->servers_asked_ms, settings, now_ms);
+	if (settings->multisite.is_enabled)
+		ask_servers(survey, survey->witness_servers, &survey->witness_asked_ms,
+					settings->multisite.witness, now_ms);
 }
 
 /* --- the verdict --- */
+
+/* NULL without a section "multisite"; valid until the next call. */
+static const SitesFacts *
+sites_facts(const Survey *survey)
+{
+	static SitesView view;
+	static SitesFacts facts;
+	const Host *host = survey->supervisor->host;
+	const ClusterView *keys = host_witness_view(host);
+
+	if (!host_settings(host)->multisite.is_enabled)
+		return NULL;
+	if (keys != NULL)
+		sites_view_read(&view, keys);
+	else
+		memset(&view, 0, sizeof(view));
+	facts = (SitesFacts){
+		.name = host_settings(host)->multisite.name,
+		.view = &view,
+		.problem =
+			keys != NULL && host_witness_is_reachable(host) ? NULL : host_witness_problem(host),
+		.servers = server_survey_result(survey->witness_servers),
+		.wall_ms = clock_wall_ms(),
+	};
+	return &facts;
+}
 
 static json_t *
 compute_verdict(const Survey *survey)
@@ -261,6 +302,7 @@ compute_verdict(const Survey *survey)
 					  ? &survey->report
 					  : &unasked,
 		.is_leader_fenced = is_self(survey, unasked.name) && !lease_page_is_open(supervisor->page),
+		.sites = sites_facts(survey),
 		.is_paused = settings->is_paused,
 		.is_standby_cluster = settings->is_standby_cluster,
 		.is_synchronous = settings->synchronous_mode != SYNC_MODE_OFF,
@@ -270,6 +312,20 @@ compute_verdict(const Survey *survey)
 	};
 
 	return verdict_of(&facts);
+}
+
+/* The sites' positions change with each report, which is no reason to ask more often. */
+static bool
+differs_beyond_sites(json_t *verdict, json_t *before)
+{
+	json_t *copy = json_copy(verdict);
+	bool differs;
+
+	if (json_object_get(before, "multisite") != NULL)
+		json_object_set(copy, "multisite", json_object_get(before, "multisite"));
+	differs = !json_equal(copy, before);
+	json_decref(copy);
+	return differs;
 }
 
 static void
@@ -284,13 +340,10 @@ judge(Survey *survey, int64_t now_ms)
 	if (strcmp(survey->report.name, leader_name(survey)) != 0)
 		survey->report.name[0] = '\0';
 	/* a broken replication connection is the first sign that another member has died */
-	if (n_streams != survey->n_streams)
+	if (n_streams != survey->n_streams || differs_beyond_sites(verdict, survey->verdict))
 		hurry(survey, now_ms);
 	if (!json_equal(verdict, survey->verdict))
-	{
-		hurry(survey, now_ms);
 		survey->told_pid = 0;
-	}
 	json_decref(survey->verdict);
 	survey->verdict = verdict;
 	survey->n_streams = n_streams;
@@ -436,9 +489,10 @@ survey_create(Supervisor *supervisor)
 	if (http_open(&survey->http, &error) && peers_open(&survey->peers, NULL, NULL, &error))
 	{
 		survey->servers = server_survey_create(survey->http);
+		survey->witness_servers = server_survey_create(survey->http);
 		survey->timer = evtimer_new(supervisor->base, run_requests, survey);
 	}
-	if (survey->servers != NULL && survey->timer != NULL &&
+	if (survey->servers != NULL && survey->witness_servers != NULL && survey->timer != NULL &&
 		watch_descriptor(survey, 0, http_fd(survey->http)) &&
 		watch_descriptor(survey, 1, peers_fd(survey->peers)))
 		return survey;
@@ -460,6 +514,7 @@ survey_free(Survey *survey)
 	peers_close(survey->peers);
 	http_close(survey->http);
 	server_survey_free(survey->servers);
+	server_survey_free(survey->witness_servers);
 	json_decref(survey->report.status);
 	json_decref(survey->verdict);
 	free(survey);
