@@ -328,6 +328,9 @@ postmaster_has_page(const Postmaster *postmaster, int page_fd, const char *page_
 bool
 postmaster_adopt(Postmaster *postmaster, pid_t child, Error *error)
 {
+	/* on a busy host, postmaster_attach() may have found it first */
+	if (postmaster->pid == child && !postmaster->is_child)
+		detach(postmaster);
 	if (postmaster->pid > 0)
 		return error_set(error, "a postmaster is already running");
 	if (!hold(postmaster, child, true, error))

@@ -49,7 +49,7 @@ write_status(pid_t pid, const char *status)
 
 /* Start a process, let it say "status" before or after it is adopted, and wait for the news. */
 static void
-check_is_noticed(const char *before, const char *after)
+check_is_noticed(const char *before, const char *after, bool is_found_first)
 {
 	const PostmasterOps ops = { .changed = on_change };
 	struct event_base *base = event_base_new();
@@ -64,11 +64,17 @@ check_is_noticed(const char *before, const char *after)
 	child = process_fork();
 	if (child == 0)
 	{
-		pause();
-		_exit(0);
+		if (chdir(directory) == 0)
+			execl("./postgres", "sleep", "600", (char *) NULL);
+		_exit(1);
 	}
 	assert_true(child > 0);
 	write_status(child, before);
+	while (is_found_first && !postmaster_attach(postmaster))
+	{
+		assert_true(clock_now_ms() < end_ms);
+		usleep(1000);
+	}
 	assert_true(postmaster_adopt(postmaster, child, &error));
 	assert_true(was_told[POSTMASTER_ATTACHED]);
 	write_status(child, after);
@@ -91,7 +97,7 @@ static void
 test_server_is_noticed_when_it_accepts(void **state)
 {
 	(void) state;
-	check_is_noticed("starting", "ready");
+	check_is_noticed("starting", "ready", false);
 }
 
 /* The supervisor had no processor time while the server started. */
@@ -99,16 +105,28 @@ static void
 test_server_was_faster(void **state)
 {
 	(void) state;
-	check_is_noticed("ready", "ready");
-	check_is_noticed("standby", "standby");
+	check_is_noticed("ready", "ready", false);
+	check_is_noticed("standby", "standby", false);
 }
 
+/* The supervisor has found postmaster.pid before it learns that its child is the server. */
+static void
+test_server_was_found_first(void **state)
+{
+	(void) state;
+	check_is_noticed("starting", "ready", true);
+}
+
+/* A server is recognized by its working directory and the name of its program. */
 static int
 make_directory(void **state)
 {
+	char command[200];
+
 	(void) state;
 	snprintf(settings.data_dir, sizeof(settings.data_dir), "%s", mkdtemp(directory));
-	return 0;
+	snprintf(command, sizeof(command), "cp /bin/sleep %s/postgres", directory);
+	return system(command);
 }
 
 static int
@@ -119,6 +137,8 @@ remove_directory(void **state)
 	(void) state;
 	snprintf(path, sizeof(path), "%s/postmaster.pid", directory);
 	unlink(path);
+	snprintf(path, sizeof(path), "%s/postgres", directory);
+	unlink(path);
 	return rmdir(directory);
 }
 
@@ -128,6 +148,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_server_is_noticed_when_it_accepts),
 		cmocka_unit_test(test_server_was_faster),
+		cmocka_unit_test(test_server_was_found_first),
 	};
 
 	return cmocka_run_group_tests(tests, make_directory, remove_directory);
