@@ -73,6 +73,28 @@ voters_to_text(const Voters *voters)
 	return text;
 }
 
+/* Is this the name of a witness, and not of a member? */
+bool
+voters_is_witness(const char *name)
+{
+	return strncmp(name, VOTERS_WITNESS_PREFIX, strlen(VOTERS_WITNESS_PREFIX)) == 0;
+}
+
+/* Read the key "witness" into the view.  NULL, and a text that names no witness, clear it. */
+void
+voters_read_witness(ClusterView *view, const char *text)
+{
+	json_t *object = text != NULL ? json_loads(text, 0, NULL) : NULL;
+	Voter witness = { .name = "" };
+
+	fields_from_json(&witness, voter_fields, N_FIELDS(voter_fields), object);
+	json_decref(object);
+	if (!voters_is_witness(witness.name) || witness.api_url[0] == '\0')
+		memset(&witness, 0, sizeof(witness));
+	memcpy(view->witness_name, witness.name, sizeof(view->witness_name));
+	memcpy(view->witness_url, witness.api_url, sizeof(view->witness_url));
+}
+
 /* The name of a member that does not know heartbeats or has them off, borrowed; or NULL. */
 const char *
 voters_unsupported_by(const ClusterView *view)
@@ -89,7 +111,8 @@ voters_unsupported_by(const ClusterView *view)
  *
  * A replaced primary is refused, because its clock may have stopped with its virtual machine.
  * So is one that has lost the DCS while an operator waits for a failover, and one whose key was
- * deleted or lost: its heartbeats would keep a second fence open indefinitely.
+ * deleted or lost: its heartbeats would keep a second fence open indefinitely.  The same holds
+ * once a member has appeared that ignores the key, and so would acquire an expired leader key.
  */
 bool
 voters_accept(const ClusterView *view, uint64_t leader_hash, int64_t number)
@@ -100,7 +123,7 @@ voters_accept(const ClusterView *view, uint64_t leader_hash, int64_t number)
 		return true;
 	if (view->has_leader && hash_text(view->leader) != leader_hash)
 		return false;
-	if (view->voters_json == NULL && number != 0)
+	if ((view->voters_json == NULL && number != 0) || voters_unsupported_by(view) != NULL)
 		return false;
 	if (!view->has_leader && view->failover.exists && !view->failover.is_scheduled)
 		return false;
@@ -110,8 +133,8 @@ voters_accept(const ClusterView *view, uint64_t leader_hash, int64_t number)
 }
 
 /* Is heartbeat_timeout set in this configuration?  Any unit leaves a zero a zero. */
-static bool
-is_configured(const json_t *config)
+bool
+voters_is_configured(const json_t *config)
 {
 	const json_t *value = json_object_get(config, "heartbeat_timeout");
 
@@ -120,34 +143,53 @@ is_configured(const json_t *config)
 	return json_number_value(value) > 0;
 }
 
-/* True if heartbeat_timeout is set but not in effect for the leader; "text" then says why. */
+/*
+ * True if heartbeat_timeout is set but not in effect for the leader; "text" then says why.  States
+ * in which no failover could take place, or which end by themselves, are not reported.
+ */
 bool
 voters_why_unused(const ClusterView *view, char *text, size_t size)
 {
 	json_t *config = view->config_json != NULL ? json_loads(view->config_json, 0, NULL) : NULL;
+	bool is_configured = voters_is_configured(config);
 	const Member *leader = cluster_find_member(view, view->leader);
 	const char *unsupported = voters_unsupported_by(view);
 	Voters voters;
 
+	json_decref(config);
 	text[0] = '\0';
 	voters_from_text(&voters, view->voters_json);
-	if (!is_configured(config) || leader == NULL || voters.state == VOTERS_ACTIVE)
-	{
-		json_decref(config);
+	if (!is_configured || voters.state == VOTERS_ACTIVE || view->n_members < 2 || leader == NULL ||
+		leader->is_paused || leader->role != ROLE_PRIMARY || leader->state != MEMBER_RUNNING)
 		return false;
-	}
-	if (leader->is_paused)
-		snprintf(text, size, "the cluster is paused");
-	else if (view->failsafe_json != NULL)
+	if (view->failsafe_json != NULL)
 		snprintf(text, size, "failsafe_mode is on");
-	else if (leader->role != ROLE_PRIMARY || leader->state != MEMBER_RUNNING)
-		snprintf(text, size, "the leader is not running as a primary");
 	else if (unsupported != NULL)
 		snprintf(text, size, "member \"%s\" does not support it", unsupported);
-	else if (view->n_members < 2)
-		snprintf(text, size, "the cluster has only one member");
 	else
 		snprintf(text, size, "no other member responds to the primary's heartbeats in time");
-	json_decref(config);
 	return true;
+}
+
+/* What an active key makes an election wait for.  200 bytes are enough. */
+void
+voters_say_awaited(const Voters *voters, char *text, size_t size)
+{
+	snprintf(text, size,
+			 "\"%.64s\" may still accept writes: a failover waits until it, or %d of the %d other "
+			 "voters, report that its heartbeats have stopped",
+			 voters->items[0].name, voters->count - voters->count / 2, voters->count - 1);
+}
+
+/* Is the key active although nobody leads?  "text" then says what is awaited.  NULL is fine. */
+bool
+voters_are_awaited(const ClusterView *view, char *text, size_t size)
+{
+	Voters voters;
+
+	if (view == NULL || view->has_leader)
+		return false;
+	voters_from_text(&voters, view->voters_json);
+	voters_say_awaited(&voters, text, size);
+	return voters.state == VOTERS_ACTIVE;
 }

@@ -8,11 +8,22 @@
 #ifndef PATRONI_CLUSTER_VOTERS_H
 #define PATRONI_CLUSTER_VOTERS_H
 
+#include <jansson.h>
+
 #include "cluster/cluster.h"
 
 #define VOTERS_MAX			  9 /* including the primary */
 #define VOTERS_TIMEOUT_MIN_MS 300
 #define VOTERS_TIMEOUT_MAX_MS 30000
+
+/* {"name": "witness/...", "api_url": "..."}, written by the patroni_store of a witness */
+#define VOTERS_WITNESS_KEY	  "witness"
+#define VOTERS_WITNESS_PREFIX "witness/"
+
+/* What an operator can do while voters_are_awaited(). */
+#define VOTERS_HINT \
+	"Start the lost members, or make sure that the last primary is stopped and run " \
+	"\"patroni_ctl failover --primary-is-down\"."
 
 typedef enum VotersState
 {
@@ -30,7 +41,7 @@ typedef struct Voter
 typedef struct Voters
 {
 	VotersState state;
-	int64_t number; /* grows with each write; DCS versions differ between readers on Kubernetes */
+	int64_t number; /* grows with each write, also after the DCS has lost the key */
 	int64_t serial; /* identifies a write of the primary, by its clock; 0 = another member's */
 	int64_t timeout_ms;
 	char session[CLUSTER_SESSION_MAX]; /* of the primary's leader key */
@@ -40,6 +51,11 @@ typedef struct Voters
 
 extern void voters_from_text(Voters *voters, const char *text);
 extern char *voters_to_text(const Voters *voters);
+extern void voters_read_witness(ClusterView *view, const char *text);
+extern bool voters_is_witness(const char *name);
+extern void voters_say_awaited(const Voters *voters, char *text, size_t size);
+extern bool voters_are_awaited(const ClusterView *view, char *text, size_t size);
+extern bool voters_is_configured(const json_t *config);
 extern const char *voters_unsupported_by(const ClusterView *view);
 extern bool voters_accept(const ClusterView *view, uint64_t leader_hash, int64_t number);
 extern bool voters_why_unused(const ClusterView *view, char *text, size_t size);

@@ -20,10 +20,9 @@
 #define OLD_VIEW_MS		  5000 /* a process that has taken over waits so long for its watch */
 
 static bool
-is_same_voter(const Voter *voter, const Member *member)
+is_same_voter(const Voter *voter, const char *name, const char *api_url)
 {
-	return member != NULL && strcmp(voter->name, member->name) == 0 &&
-		   strcmp(voter->api_url, member->api_url) == 0;
+	return strcmp(voter->name, name) == 0 && strcmp(voter->api_url, api_url) == 0;
 }
 
 /* The other voters of the key, and of a write in progress. */
@@ -34,38 +33,38 @@ listed_others(const QuorumLease *lease)
 		   (lease->is_writing ? lease->next.others : 0);
 }
 
+/* Is it still a member or the witness, at the same address? */
 static bool
-is_member(const HaNode *node, int other)
+is_known(const HaNode *node, int other)
 {
 	const Voter *voter = &node->quorum.others[other];
+	const Member *member = cluster_find_member(&node->view, voter->name);
 
-	return is_same_voter(voter, cluster_find_member(&node->view, voter->name));
+	if (voters_is_witness(voter->name))
+		return is_same_voter(voter, node->view.witness_name, node->view.witness_url);
+	return member != NULL && is_same_voter(voter, member->name, member->api_url);
 }
 
-/* Give each member a place among those that get heartbeats, as far as there is room. */
+/* Give it a place among those that get heartbeats, if there is room. */
 static void
-place_members(HaNode *node)
+place_voter(HaNode *node, const char *name, const char *api_url)
 {
 	HaQuorum *quorum = &node->quorum;
 
-	for (int m = 0; m < node->view.n_members; m++)
+	if (api_url[0] == '\0' || strcmp(name, node->settings.name) == 0)
+		return;
+	for (int i = 0; i < QUORUM_OTHERS_MAX; i++)
+		if (is_same_voter(&quorum->others[i], name, api_url))
+			return;
+	for (int i = 0; i < QUORUM_OTHERS_MAX; i++)
 	{
-		const Member *member = &node->view.members[m];
-		bool is_placed =
-			member->api_url[0] == '\0' || strcmp(member->name, node->settings.name) == 0;
-
-		for (int i = 0; i < QUORUM_OTHERS_MAX; i++)
-			is_placed = is_placed || is_same_voter(&quorum->others[i], member);
-		for (int i = 0; i < QUORUM_OTHERS_MAX && !is_placed; i++)
-		{
-			if ((listed_others(&quorum->lease) >> i & 1) != 0 || is_member(node, i))
-				continue;
-			ha_name_copy(quorum->others[i].name, CLUSTER_NAME_MAX, member->name);
-			ha_name_copy(quorum->others[i].api_url, CLUSTER_URL_MAX, member->api_url);
-			quorum->lease.answered_ms[i] = 0;
-			quorum->lease.counts_from_ms[i] = node->now_ms;
-			is_placed = true;
-		}
+		if ((listed_others(&quorum->lease) >> i & 1) != 0 || is_known(node, i))
+			continue;
+		ha_name_copy(quorum->others[i].name, CLUSTER_NAME_MAX, name);
+		ha_name_copy(quorum->others[i].api_url, CLUSTER_URL_MAX, api_url);
+		quorum->lease.answered_ms[i] = 0;
+		quorum->lease.counts_from_ms[i] = node->now_ms;
+		return;
 	}
 }
 
@@ -73,7 +72,23 @@ place_members(HaNode *node)
 static bool
 is_key_current(const HaNode *node)
 {
-	return node->view.is_loaded && node->quorum.shown.number == node->quorum.lease.key.number;
+	return node->view.is_loaded && !node->quorum.is_missing &&
+		   node->quorum.shown.number == node->quorum.lease.key.number;
+}
+
+/* The process that was in control may have died under the key that the view shows. */
+static void
+resume_lease(HaNode *node)
+{
+	HaQuorum *quorum = &node->quorum;
+	int n_others = quorum->shown.count - 1;
+
+	if (quorum->shown.state != VOTERS_ACTIVE)
+		return;
+	quorum_resume(&quorum->lease, (UINT32_C(1) << n_others) - 1, node->lease.left_fence_ms,
+				  node->now_ms);
+	if (quorum->lease.mode == QUORUM_HEARTBEATS)
+		memcpy(quorum->others, &quorum->shown.items[1], (size_t) n_others * sizeof(Voter));
 }
 
 static void
@@ -81,16 +96,14 @@ read_key(HaNode *node)
 {
 	HaQuorum *quorum = &node->quorum;
 	const Voters *shown = &quorum->shown;
+	bool is_first = !quorum->has_read_key && quorum->lease.key.number == 0;
 	QuorumKey key;
 
 	if (!node->view.is_loaded)
 		return;
-	if (quorum->shown_version != node->view.voters_seen)
-	{
-		quorum->shown_version = node->view.voters_seen;
-		ha_survey_key_changes(node);
-	}
-	/* the other process may have known more; but a key that was deleted starts again at 1 */
+	quorum->has_read_key = true;
+	ha_survey_look(node);
+	/* the other process may have known a later idle key; but that may also have been deleted */
 	if (shown->number < quorum->lease.key.number &&
 		(node->dcs.is_silent || node->now_ms < node->seen.born_ms + OLD_VIEW_MS))
 		return;
@@ -100,6 +113,8 @@ read_key(HaNode *node)
 	if (strcmp(shown->items[0].name, node->settings.name) == 0)
 		key.serial = shown->serial;
 	quorum_key_seen(&quorum->lease, &key, ha_dcs_lease_deadline_ms(node), node->now_ms);
+	if (is_first)
+		resume_lease(node);
 }
 
 static void
@@ -227,12 +242,14 @@ send_heartbeats(HaNode *node)
 		quorum->change_after_ms = node->now_ms + ha_min(timeout_ms / BEATS_PER_TIMEOUT, GATHER_MS);
 	quorum->sent_ms = node->now_ms;
 	ha_wake(node, node->now_ms + timeout_ms / BEATS_PER_TIMEOUT);
-	place_members(node);
+	for (int i = 0; i < node->view.n_members; i++)
+		place_voter(node, node->view.members[i].name, node->view.members[i].api_url);
+	place_voter(node, node->view.witness_name, node->view.witness_url);
 	for (int i = 0; i < QUORUM_OTHERS_MAX; i++)
 	{
 		HaAction *action;
 
-		if ((listed_others(lease) >> i & 1) == 0 && !is_member(node, i))
+		if ((listed_others(lease) >> i & 1) == 0 && !is_known(node, i))
 			continue;
 		action = ha_add(node, HA_HEARTBEAT, "heartbeats", "this member is the primary");
 		ha_name_copy(action->member, sizeof(action->member), quorum->others[i].name);
@@ -256,13 +273,24 @@ ha_heartbeat_answered(HaNode *node, const HaPeer *peer)
 							node->now_ms);
 }
 
+/*
+ * The next key.  Its number is at least the time of day, so that it also exceeds the numbers of
+ * keys that the DCS has lost, and no member writes one of those back over it.
+ */
+static QuorumKey
+new_key(const HaNode *node, VotersState state)
+{
+	return (QuorumKey){ .state = state, .number = node->wall_ms };
+}
+
 /* The active key for the members that respond. */
 static QuorumKey
 wanted_key(const HaNode *node)
 {
 	const QuorumLease *lease = &node->quorum.lease;
-	QuorumKey key = { .state = VOTERS_ACTIVE, .timeout_ms = node->settings.heartbeat_timeout_ms };
+	QuorumKey key = new_key(node, VOTERS_ACTIVE);
 
+	key.timeout_ms = node->settings.heartbeat_timeout_ms;
 	for (int i = 0; i < QUORUM_OTHERS_MAX; i++)
 	{
 		int64_t answered_ms = lease->answered_ms[i];
@@ -286,7 +314,7 @@ fall_back_at_ms(const QuorumKey *key, int64_t deadline_ms)
 static bool
 write_idle(HaNode *node, const char *because)
 {
-	if (!quorum_write(&node->quorum.lease, (QuorumKey){ .state = VOTERS_IDLE }, node->now_ms))
+	if (!quorum_write(&node->quorum.lease, new_key(node, VOTERS_IDLE), node->now_ms))
 		return false;
 	node->quorum.idle_because = because;
 	return true;
@@ -306,6 +334,9 @@ begin_write(HaNode *node)
 			   write_idle(node, "the heartbeats were interrupted");
 	if (!has_dcs_lease(node) || node->pending[FOR_RENEW].failures > 0)
 		return false;
+	/* so that a missing key is a lost one, and the election need not query the members for it */
+	if (node->view.voters_seen == 0)
+		return write_idle(node, NULL);
 	if (lease->mode == QUORUM_HEARTBEATS)
 	{
 		if (unwanted != NULL)
@@ -348,9 +379,9 @@ send_key(HaNode *node)
 	for (int i = 0; i < QUORUM_OTHERS_MAX; i++)
 		if ((next->others >> i & 1) != 0)
 			voters.items[voters.count++] = quorum->others[i];
-	if (next->state == VOTERS_ACTIVE)
-		ha_add(node, HA_BIND, "heartbeats", "the key \"voters\" may become active")->deadline_ms =
-			next->serial;
+	if (quorum->lease.bound_ms != 0)
+		ha_add(node, HA_BIND, "heartbeats", "the key \"voters\" may change")->deadline_ms =
+			quorum->lease.bound_ms;
 	ha_put_voters(node, &voters, "heartbeats",
 				  next->state == VOTERS_ACTIVE ? "the members that respond to heartbeats"
 											   : "the fence follows the DCS lease");
@@ -426,13 +457,16 @@ ha_heartbeats_save(const HaNode *node, json_t *all)
 	Voters others = { .count = QUORUM_OTHERS_MAX };
 	json_t *saved;
 	char *text;
+	char *shown;
 
 	if (quorum->lease.bound_ms == 0 && quorum->lease.key.number == 0)
 		return true;
 	memcpy(others.items, quorum->others, sizeof(quorum->others));
 	text = voters_to_text(&others);
-	saved = json_pack("{s:s}", "others", text);
+	shown = voters_to_text(&quorum->shown);
+	saved = json_pack("{s:s, s:s}", "others", text, "shown", shown);
 	free(text);
+	free(shown);
 	return json_object_set_new(all, "quorum", saved) == 0 &&
 		   fields_to_json(saved, quorum, saved_fields, N_FIELDS(saved_fields));
 }
@@ -453,4 +487,6 @@ ha_heartbeats_load(HaNode *node, const json_t *all)
 		quorum->lease.next.state > VOTERS_ACTIVE ||
 		quorum->lease.until_ms > node->seen.born_ms + VOTERS_TIMEOUT_MAX_MS)
 		memset(quorum, 0, sizeof(*quorum));
+	voters_from_text(&quorum->shown, json_string_value(json_object_get(saved, "shown")));
+	quorum->shown_version = UINT64_MAX; /* any view is read */
 }

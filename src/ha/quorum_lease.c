@@ -117,6 +117,25 @@ quorum_inherit(QuorumLease *lease, int64_t bound_ms)
 	*lease = (QuorumLease){ .mode = QUORUM_LAPSED, .bound_ms = bound_ms };
 }
 
+/*
+ * Continue the series of a process that has died, whose fence is at "fence_ms".  To be called
+ * only for the first key that is seen after quorum_inherit(); "others" are its voters.
+ *
+ * If bound_ms is that key's serial, no later write was sent.  If the fence is still open, the
+ * series was not interrupted, and lasts at least as long.  Invariant (4) holds too: either it held
+ * before, or the fence is within the DCS lease.
+ */
+void
+quorum_resume(QuorumLease *lease, uint32_t others, int64_t fence_ms, int64_t now_ms)
+{
+	if (lease->mode != QUORUM_LAPSED || !lease->is_own || lease->key.serial != lease->bound_ms ||
+		fence_ms <= now_ms || fence_ms > now_ms + lease->key.timeout_ms)
+		return;
+	lease->mode = QUORUM_HEARTBEATS;
+	lease->key.others = others;
+	lease->until_ms = fence_ms;
+}
+
 /* The active key that the fence obeys; while the voters change, "next" counts as well. */
 static const QuorumKey *
 active_key(const QuorumLease *lease)
@@ -155,9 +174,9 @@ quorum_answered(QuorumLease *lease, int other, int64_t sent_ms, int64_t silent_m
 }
 
 /*
- * Begin to replace the key with "next", which is active or idle; its number and serial are
- * filled in.  False: that is not allowed now.  On true the caller moves the fence and stores
- * bound_ms in the lease page, and only then sends lease->next.
+ * Begin to replace the key with "next", which is active or idle; its serial is filled in,
+ * and its number is raised above the key's.  False: that is not allowed now.  On true the caller
+ * moves the fence and stores bound_ms in the lease page, and only then sends lease->next.
  */
 bool
 quorum_write(QuorumLease *lease, QuorumKey next, int64_t now_ms)
@@ -166,7 +185,8 @@ quorum_write(QuorumLease *lease, QuorumKey next, int64_t now_ms)
 	if (lease->is_writing || now_ms <= lease->bound_ms ||
 		(lease->key.state != VOTERS_IDLE && !lease->is_own))
 		return false;
-	next.number = lease->key.number + 1;
+	if (next.number <= lease->key.number)
+		next.number = lease->key.number + 1;
 	next.serial = now_ms;
 	if (next.state == VOTERS_ACTIVE)
 	{
@@ -177,6 +197,8 @@ quorum_write(QuorumLease *lease, QuorumKey next, int64_t now_ms)
 		lease->until_ms = lease->mode == QUORUM_DCS ? until_ms : earlier(until_ms, lease->until_ms);
 		lease->bound_ms = next.serial;
 	}
+	else if (lease->bound_ms != 0 && lease->bound_ms == lease->key.serial)
+		lease->bound_ms++;
 	lease->next = next;
 	lease->is_writing = true;
 	return true;
@@ -199,8 +221,8 @@ quorum_key_seen(QuorumLease *lease, const QuorumKey *key, int64_t dcs_ms, int64_
 	{
 		quorum_lapse(lease);
 		lease->key = *key;
-		lease->is_own =
-			key->state == VOTERS_ACTIVE && key->serial != 0 && key->serial == lease->bound_ms;
+		lease->is_own = key->state == VOTERS_ACTIVE && key->serial != 0 &&
+						(key->serial == lease->bound_ms || key->serial + 1 == lease->bound_ms);
 		lease->is_writing = false;
 		return;
 	}

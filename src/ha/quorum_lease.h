@@ -41,7 +41,8 @@ typedef struct QuorumLease
 	QuorumKey next;
 	bool is_writing;  /* "next" may replace "key" at any time */
 	int64_t until_ms; /* the end of the uninterrupted series of heartbeats */
-	int64_t bound_ms; /* serial of the last active key since the last idle one; 0 = none */
+	int64_t bound_ms; /* serial of the last active key since the last idle one; 0 = none.
+					   * One more from the time at which an idle key may replace it. */
 	int64_t answered_ms[QUORUM_OTHERS_MAX]; /* when the newest accepted heartbeat was sent */
 	int64_t counts_from_ms[QUORUM_OTHERS_MAX];
 } QuorumLease;
@@ -59,6 +60,7 @@ extern int64_t quorum_fence_ms(const QuorumLease *lease, int64_t dcs_ms);
 extern void quorum_lapse(QuorumLease *lease);
 extern void quorum_advance(QuorumLease *lease, int64_t now_ms);
 extern void quorum_inherit(QuorumLease *lease, int64_t bound_ms);
+extern void quorum_resume(QuorumLease *lease, uint32_t others, int64_t fence_ms, int64_t now_ms);
 extern void quorum_answered(QuorumLease *lease, int other, int64_t sent_ms, int64_t silent_ms,
 							int64_t now_ms);
 extern bool quorum_write(QuorumLease *lease, QuorumKey next, int64_t now_ms);

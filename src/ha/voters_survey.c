@@ -8,11 +8,14 @@
  *      active         the survey proves a lapse            writes "ended"
  *      ended          the leader key is under its session  deletes the leader key
  *      ended          it is not                            writes "idle"
+ *      older, absent  this member has seen it active       writes that value back
+ *      absent         it has not, and nobody leads         waits until nobody hears heartbeats
  *
  * Each step is a compare-and-swap on one key, so it works with every DCS.  The usual election
  * follows, when the old primary's fence is already closed.
  *-------------------------------------------------------------------------
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/hash.h"
@@ -21,6 +24,12 @@
 #define ASKS_PER_TIMEOUT 8
 #define ASK_TIMEOUT_MS	 5000
 #define LOST_MS			 1000 /* for so long an election does not query the silent primary */
+
+/*
+ * The session in a key that was written back.  Its primary may have returned to the DCS lease
+ * unseen, so that key must not allow the deletion of a leader key.
+ */
+#define RESTORED "restored"
 
 /* HaPeer.address for a member's URL. */
 uint64_t
@@ -41,23 +50,69 @@ ha_put_voters(HaNode *node, const Voters *voters, const char *rule, const char *
 	ha_set_text(node, action, voters_to_text(voters));
 }
 
+/* Has another member ended the lease, and no primary written the key since? */
+static bool
+is_ended(const Voters *voters)
+{
+	return voters->state == VOTERS_ENDED || (voters->count > 0 && voters->serial == 0);
+}
+
 /* The view has another version of the key.  Responses about the previous one do not count. */
-void
-ha_survey_key_changes(HaNode *node)
+static void
+key_changes(HaNode *node)
 {
 	HaQuorum *quorum = &node->quorum;
-	const Voters *shown = &quorum->shown;
-	bool was_active = shown->state == VOTERS_ACTIVE;
-	bool has_responded = quorum->has_primary_responded;
+	Voters found;
 
-	voters_from_text(&quorum->shown, node->view.voters_json);
+	voters_from_text(&found, node->view.voters_json);
+	node->pending[FOR_VOTERS].next_try_ms = 0;
+	quorum->is_missing =
+		quorum->shown.state == VOTERS_ACTIVE && found.number < quorum->shown.number;
+	if (quorum->is_missing)
+		return;
+	if (found.state == VOTERS_ACTIVE && strcmp(found.session, RESTORED) == 0)
+		ha_log(node, 2, "voters-restored",
+			   "the DCS lost the key \"voters\", and a member has written it back: \"%.100s\" may "
+			   "still accept writes",
+			   found.items[0].name);
+	/* a member that has not watched the lease end still queries the primary in the election */
+	if (is_ended(&found) && !is_ended(&quorum->shown))
+		quorum->lost_ms = quorum->has_primary_responded			 ? 0
+						  : quorum->shown.state == VOTERS_ACTIVE ? node->now_ms
+																 : node->now_ms - LOST_MS;
+	quorum->shown = found;
 	memset(&quorum->survey, 0, sizeof(quorum->survey));
 	quorum->survey_since_ms = node->now_ms;
 	quorum->ask_at_ms = node->now_ms + 1;
 	quorum->has_primary_responded = false;
-	node->pending[FOR_VOTERS].next_try_ms = 0;
-	if (was_active && (shown->state == VOTERS_ENDED || shown->serial == 0) && !has_responded)
-		quorum->lost_ms = node->now_ms;
+}
+
+/* Could a primary accept writes under a key that was lost before this member saw it? */
+static bool
+may_have_missed_key(const HaNode *node)
+{
+	const HaLease *lease = &node->lease;
+
+	return node->settings.heartbeat_timeout_ms != 0 && node->view.voters_seen == 0 &&
+		   !node->quorum.is_missing && !node->view.has_leader && !ha_is_bootstrapping(node) &&
+		   (lease->sent_ms == 0 || node->now_ms >= lease->sent_ms + lease->ttl_ms);
+}
+
+/* Read the key from the view, which is loaded.  Each step, before the decision. */
+void
+ha_survey_look(HaNode *node)
+{
+	HaQuorum *quorum = &node->quorum;
+
+	if (quorum->shown_version != node->view.voters_seen)
+	{
+		quorum->shown_version = node->view.voters_seen;
+		key_changes(node);
+	}
+	if (!may_have_missed_key(node) || node->dcs.is_silent)
+		quorum->quiet_ms = 0;
+	else if (quorum->quiet_ms == 0)
+		quorum->quiet_ms = node->now_ms + node->settings.heartbeat_timeout_ms;
 }
 
 static bool
@@ -67,17 +122,23 @@ is_self(const HaNode *node, const Voter *voter)
 		   strcmp(voter->api_url, node->settings.api_url) == 0;
 }
 
-/* Ask a voter for how long it has accepted no heartbeat; NULL asks this node's lease page. */
+/* Ask a voter for how long it has accepted no heartbeat. */
 static void
-ask(HaNode *node, const Voter *voter)
+ask(HaNode *node, const char *name, const char *api_url)
 {
 	HaAction *action = ha_add(node, HA_ASK_SILENCE, "survey", "the primary may be lost");
 
-	ha_name_copy(action->member, sizeof(action->member),
-				 voter != NULL ? voter->name : node->settings.name);
-	ha_name_copy(action->url, sizeof(action->url), voter != NULL ? voter->api_url : "");
+	ha_name_copy(action->member, sizeof(action->member), name);
+	ha_name_copy(action->url, sizeof(action->url), api_url);
 	action->round = (uint64_t) node->now_ms;
 	action->timeout_ms = ASK_TIMEOUT_MS;
+}
+
+/* The lease page answers that. */
+static void
+ask_self(HaNode *node)
+{
+	ask(node, node->settings.name, "");
 }
 
 /* This node has accepted no heartbeat for "silent_ms".  If that is too long, ask the others. */
@@ -106,8 +167,8 @@ own_silence_known(HaNode *node, int64_t silent_ms)
 	}
 	for (int i = 0; i < shown->count; i++)
 		if (!is_self(node, &shown->items[i]))
-			ask(node, &shown->items[i]);
-	ask(node, NULL);
+			ask(node, shown->items[i].name, shown->items[i].api_url);
+	ask_self(node);
 	quorum->last_round_ms = node->now_ms;
 }
 
@@ -120,6 +181,9 @@ ha_survey_answered(HaNode *node, const HaPeer *peer)
 	int64_t sent_ms = (int64_t) peer->round;
 	bool is_own = peer->address == ha_address_of("");
 
+	if (quorum->quiet_ms != 0 && peer->silent_ms < node->settings.heartbeat_timeout_ms)
+		quorum->quiet_ms = ha_max(
+			quorum->quiet_ms, node->now_ms + node->settings.heartbeat_timeout_ms - peer->silent_ms);
 	if (shown->state != VOTERS_ACTIVE || sent_ms <= quorum->survey_since_ms)
 		return;
 	for (int i = 0; i < shown->count; i++)
@@ -149,7 +213,7 @@ survey(HaNode *node)
 		if (node->now_ms >= quorum->ask_at_ms)
 		{
 			quorum->ask_at_ms = node->now_ms + quorum->shown.timeout_ms / ASKS_PER_TIMEOUT;
-			ask(node, NULL);
+			ask_self(node);
 		}
 		ha_wake(node, quorum->ask_at_ms);
 		return;
@@ -193,6 +257,41 @@ free_lock(HaNode *node)
 	}
 }
 
+/*
+ * Writing the key back makes all members obey it, also those that start later.  If the view is
+ * only out of date, the comparison fails.
+ */
+static void
+restore_key(HaNode *node)
+{
+	Voters restored = node->quorum.shown;
+
+	if (!ha_is_ready(node, FOR_VOTERS))
+		return;
+	ha_name_copy(restored.session, sizeof(restored.session), RESTORED);
+	ha_put_voters(node, &restored, "voters-restored", "the DCS has lost the active key");
+}
+
+/* The voters are not known, so every node that can be found is asked.  Any of them can object. */
+static void
+ask_everybody(HaNode *node)
+{
+	HaQuorum *quorum = &node->quorum;
+
+	if (node->now_ms >= quorum->ask_at_ms)
+	{
+		quorum->ask_at_ms = node->now_ms + node->settings.heartbeat_timeout_ms / ASKS_PER_TIMEOUT;
+		for (int i = 0; i < node->n_peers; i++)
+			if (strcmp(node->peers[i].name, node->settings.name) != 0 &&
+				node->peers[i].api_url[0] != '\0')
+				ask(node, node->peers[i].name, node->peers[i].api_url);
+		if (node->view.witness_name[0] != '\0')
+			ask(node, node->view.witness_name, node->view.witness_url);
+		ask_self(node);
+	}
+	ha_wake(node, ha_min(quorum->ask_at_ms, quorum->quiet_ms));
+}
+
 /* Take the next step of the table above.  Each step. */
 void
 ha_survey_act(HaNode *node)
@@ -202,7 +301,11 @@ ha_survey_act(HaNode *node)
 	if (!node->view.is_loaded || node->dcs.is_silent ||
 		quorum->shown.number != quorum->lease.key.number)
 		return;
-	if (quorum->shown.state == VOTERS_ENDED)
+	if (quorum->is_missing)
+		restore_key(node);
+	else if (node->now_ms < quorum->quiet_ms)
+		ask_everybody(node);
+	else if (quorum->shown.state == VOTERS_ENDED)
 		free_lock(node);
 	else if (quorum->shown.state == VOTERS_ACTIVE && !quorum->lease.is_own)
 		survey(node);
@@ -214,8 +317,25 @@ ha_voters_block(const HaNode *node)
 {
 	const HaQuorum *quorum = &node->quorum;
 
+	if (node->now_ms < quorum->quiet_ms)
+		return true;
 	return quorum->shown.state != VOTERS_IDLE && (quorum->lease.mode != QUORUM_HEARTBEATS ||
 												  quorum->shown.number != quorum->lease.key.number);
+}
+
+/* If nobody leads and the election waits for the voters, say what for in "text"; else NULL. */
+const char *
+ha_voters_awaited(const HaNode *node, char text[HA_REASON_MAX])
+{
+	if (node->view.has_leader || (ha_quorum_facts(node) & HA_FACT(VOTERS_BLOCK)) == 0)
+		return NULL;
+	if (node->quorum.shown.state == VOTERS_ACTIVE)
+		voters_say_awaited(&node->quorum.shown, text, HA_REASON_MAX);
+	else
+		snprintf(text, HA_REASON_MAX,
+				 "the /voters key is missing: a failover waits until no member has heard a "
+				 "primary for heartbeat_timeout");
+	return text;
 }
 
 /*
@@ -244,8 +364,8 @@ ha_survey_has_just_lost(const HaNode *node, const char *name)
 HaFacts
 ha_quorum_facts(const HaNode *node)
 {
-	bool is_active = node->quorum.shown.state == VOTERS_ACTIVE;
+	bool is_ending = node->quorum.shown.state == VOTERS_ENDED;
 
-	return (is_active && ha_voters_block(node) ? HA_FACT(VOTERS_BLOCK) : 0) |
+	return (!is_ending && ha_voters_block(node) ? HA_FACT(VOTERS_BLOCK) : 0) |
 		   (ha_heartbeats_deadline_ms(node) != 0 ? HA_FACT(HEARTBEATS) : 0);
 }

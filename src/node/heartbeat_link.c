@@ -87,6 +87,9 @@ heartbeat_answer(Host *host, const char *query, char text[HEARTBEAT_ANSWER_MAX])
 	if (is_heartbeat && (!parameter(query, "number=", &number) ||
 						 !voters_accept(host_view(host), leader, (int64_t) number)))
 	{
+		/* without the key, this is all that shows a candidate that a primary is running */
+		if (host_view(host) != NULL && host_view(host)->voters_json == NULL)
+			note_heartbeat(host->page);
 		snprintf(text, HEARTBEAT_ANSWER_MAX, "{\"error\":\"the sender is not the leader\"}");
 		return 409;
 	}
@@ -150,11 +153,15 @@ heartbeat_send(Host *host, const HaAction *action)
 					.is_heartbeat = action->kind == HA_HEARTBEAT,
 					.is_silence = action->kind == HA_ASK_SILENCE,
 					.address = ha_address_of(action->url) };
+	const ClusterView *view = host_view(host);
 	const char *authority = strstr(action->url, "://");
 	char url[CLUSTER_URL_MAX + 128];
 	char sender[64] = "";
 	HeartbeatRequest *request;
 
+	/* that takes tens of milliseconds, which a standby should not spend during a failover */
+	if (view != NULL && view->witness_name[0] != '\0')
+		(void) peers_prepare_witness(host->peers, host->settings.dcs_password);
 	host_copy_text(peer.name, sizeof(peer.name), action->member);
 	if (peer.is_heartbeat)
 	{
@@ -174,7 +181,10 @@ heartbeat_send(Host *host, const HaAction *action)
 	if (request == NULL)
 		return;
 	*request = (HeartbeatRequest){ host->heartbeat_requests, host, host->generation, peer };
-	if (peers_get(host->peers, url, action->timeout_ms, answered, request))
+	if (voters_is_witness(action->member)
+			? peers_prepare_witness(host->peers, host->settings.dcs_password) &&
+				  peers_get_witness(host->peers, url, action->timeout_ms, answered, request)
+			: peers_get(host->peers, url, action->timeout_ms, answered, request))
 		host->heartbeat_requests = request;
 	else
 		free(request);

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "dcs/http.h"
+#include "dcs/own_keys.h"
 
 #define ACCEPTED          "Accepted"
 #define PEER_BODY_MAX     (256 * 1024)
@@ -45,6 +46,7 @@ struct Peers
 	char cert[SETTINGS_PATH_MAX];
 	char key[SETTINGS_PATH_MAX];
 	char key_password[256];
+	OwnKeys witness_keys; /* its password is "" until they are made */
 	PeerRequest requests[PEER_REQUESTS_MAX];
 };
 
@@ -77,6 +79,7 @@ peers_close(Peers *peers)
 	http_close(peers->http);
 	explicit_bzero(peers->password, sizeof(peers->password));
 	explicit_bzero(peers->key_password, sizeof(peers->key_password));
+	explicit_bzero(&peers->witness_keys, sizeof(peers->witness_keys));
 	free(peers);
 }
 
@@ -327,6 +330,31 @@ peers_get(Peers *peers, const char *url, int timeout_ms,
 	options.done = done;
 	options.context = context;
 	return url[0] != '\0' && http_start(peers->http, &options) != NULL;
+}
+
+/*
+ * Make the certificate for peers_get_witness() from the password of the built-in DCS, unless that
+ * is done.  False: there is no password, or OpenSSL has failed.
+ */
+bool
+peers_prepare_witness(Peers *peers, const char *password)
+{
+	return password[0] != '\0' && (strcmp(peers->witness_keys.password, password) == 0 ||
+	                               own_keys_make(&peers->witness_keys, password, NULL));
+}
+
+/* Like peers_get(), but to a witness, which must not get the credentials of the REST API. */
+bool
+peers_get_witness(Peers *peers, const char *url, int timeout_ms,
+                  void (*done)(void *context, const HttpAnswer *answer), void *context)
+{
+	HttpOptions options = {
+		.method = "GET", .url = url, .connect_timeout_ms = timeout_ms, .timeout_ms = timeout_ms,
+		.body_max = PEER_BODY_MAX, .done = done, .context = context
+	};
+
+	own_keys_use(&peers->witness_keys, &options);
+	return http_start(peers->http, &options) != NULL;
 }
 
 /* Like peers_get(), but POST a JSON body to "path" at the host of the member's URL. */

@@ -8,14 +8,32 @@
  *-------------------------------------------------------------------------
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/voters.h"
+#include "dcs/own_keys.h"
 #include "sim/trouble.h"
 
 static const int timeouts_ms[] = { 300, 500, 1000, 2000, 2000, 4000, 0, 0 };
 
 #define N_TIMEOUTS ((int) (sizeof(timeouts_ms) / sizeof(timeouts_ms[0])))
+
+/* In place of src/dcs/own_keys.c: the simulator has no TLS. */
+bool
+own_keys_make(OwnKeys *keys, const char *password, const char *names)
+{
+	(void) names;
+	snprintf(keys->password, sizeof(keys->password), "%s", password);
+	return true;
+}
+
+void
+own_keys_use(const OwnKeys *keys, HttpOptions *options)
+{
+	(void) keys;
+	(void) options;
+}
 
 /* Complete sim.profile.  From the seed, with each kind of DCS and of replication. */
 void
@@ -62,6 +80,46 @@ change_timeout(int node)
 	sim_edit_config(node, patch);
 }
 
+static void
+read_voters(Voters *voters)
+{
+	const SimKey *key = sim_store_find("voters");
+
+	voters_from_text(voters, key != NULL ? key->value : NULL);
+}
+
+/*
+ * The DCS loses the active key.  With "owned", an older value is restored in its place.  The
+ * primary may have been cut off from the DCS, and then does not notice.
+ */
+static void
+lose_key(int node, int64_t number, void *owned)
+{
+	Voters voters;
+
+	(void) number;
+	read_voters(&voters);
+	if (!sim.is_faulty || voters.state != VOTERS_ACTIVE)
+		return;
+	sim_trace(node, "FAULT the key \"voters\" is %s", owned != NULL ? "restored" : "deleted");
+	sim_store_put("voters", owned, "");
+}
+
+/* While the primary's leader key is still there, or after it has expired. */
+static void
+plan_loss_of_key(int leader)
+{
+	Voters older;
+
+	read_voters(&older);
+	older.number--;
+	older.state = VOTERS_IDLE;
+	if (sim_chance(700))
+		plan(SIM_FAULT_CUT_STORE, leader, -1, 0);
+	sim_later(sim_between(0, 2 * SIM_MS(sim.profile.ttl_ms)), lose_key, leader, 0,
+			  sim_chance(300) ? voters_to_text(&older) : NULL);
+}
+
 /* One series of faults.  False: there is no leader to aim at. */
 bool
 sim_strike_heartbeats(int node)
@@ -78,6 +136,8 @@ sim_strike_heartbeats(int node)
 
 	if (leader < 0 || !sim.node[leader].is_member)
 		return false;
+	if (sim_chance(200))
+		plan_loss_of_key(leader);
 	if (sim_chance(350))
 		change_timeout(node);
 	if (sim_chance(400))
@@ -94,14 +154,6 @@ sim_strike_heartbeats(int node)
 			plan(sim_chance(500) ? SIM_FAULT_HOST_CRASH : SIM_FAULT_SUPERVISOR_KILL, n, -1, 2);
 	}
 	return true;
-}
-
-static void
-read_voters(Voters *voters)
-{
-	const SimKey *key = sim_store_find("voters");
-
-	voters_from_text(voters, key != NULL ? key->value : NULL);
 }
 
 /* Does the key "voters" allow other members to delete the leader key? */

@@ -1,0 +1,119 @@
+/*-------------------------------------------------------------------------
+ *
+ * lost_primary.c
+ *      patroni_ctl failover --primary-is-down: ends the quorum lease on the operator's word.
+ *
+ * The members cannot prove that the lease is over when the primary and a majority of the voters
+ * are lost.  This makes the write that would follow the proof; see ha/voters_survey.c for the rest.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/lost_primary.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/voters.h"
+
+#define ASK_TIMEOUT_MS 2000
+#define WAIT_S		   60
+
+static bool
+responds(Ctl *ctl, const Voter *voter)
+{
+	CtlMember member = { .has_key = true };
+	RestAnswer answer;
+	Error error;
+
+	memcpy(member.known.name, voter->name, sizeof(member.known.name));
+	memcpy(member.known.api_url, voter->api_url, sizeof(member.known.api_url));
+	if (!client_call(ctl, &member, "GET", "liveness", NULL, ASK_TIMEOUT_MS, &answer, &error))
+		return false;
+	client_answer_free(&answer);
+	return true;
+}
+
+/* May the lease be ended?  Asks the operator, unless --force is given.  False has been reported. */
+bool
+lost_primary_confirm(Ctl *ctl, const CtlCluster *cluster)
+{
+	Voters voters;
+	const char *primary = voters.items[0].name;
+	char *typed;
+	bool is_confirmed;
+
+	voters_from_text(&voters, cluster->groups[0].view.voters_json);
+	if (voters.state != VOTERS_ACTIVE)
+		return ctl_refuse("No failover waits for heartbeats to stop. Run the command without "
+						  "--primary-is-down");
+	if (responds(ctl, &voters.items[0]))
+		return ctl_refuse("Member %s is not down: it responds at %s. Run the command without "
+						  "--primary-is-down",
+						  primary, voters.items[0].api_url);
+	if (ctl->flags[OPTION_FORCE])
+		return true;
+	printf("If %s is still running and reaches a majority of its voters, this causes split-brain.\n",
+		   primary);
+	typed = ctl_prompt("Type its name to confirm that it is stopped", "");
+	is_confirmed = typed != NULL && strcmp(typed, primary) == 0;
+	free(typed);
+	return is_confirmed || ctl_refuse("Aborting failover");
+}
+
+static bool
+end_lease(const CtlCluster *cluster)
+{
+	const ClusterView *view = &cluster->groups[0].view;
+	DcsOutcome outcome;
+	Voters voters;
+	Error error;
+	char *text;
+
+	voters_from_text(&voters, view->voters_json);
+	voters.state = VOTERS_ENDED;
+	voters.number++;
+	text = voters_to_text(&voters);
+	if (text == NULL)
+		return ctl_refuse("out of memory");
+	outcome = store_write(cluster->store, DCS_PUT, "voters", text, view->voters_seen, &error);
+	free(text);
+	if (outcome == DCS_LOST_RACE)
+		return ctl_refuse("The failover is requested, but was not forced: a member has just "
+						  "changed the /voters key. Check \"patroni_ctl list\"");
+	return outcome == DCS_DONE || ctl_refuse("Could not write to the DCS: %s", error.message);
+}
+
+/*
+ * End the lease that "cluster" shows, and wait until "candidate" is the primary.  The caller has
+ * requested that failover.  Returns the exit code.
+ */
+int
+lost_primary_replace(Ctl *ctl, const CtlCluster *cluster, const char *candidate)
+{
+	if (!end_lease(cluster))
+		return CTL_EXIT_ERROR;
+	for (int i = 0; i < WAIT_S; i++)
+	{
+		CtlCluster *after;
+		const CtlMember *leader;
+		bool is_done;
+
+		ctl_sleep(1);
+		after = cluster_load(ctl, cluster->name);
+		if (after == NULL)
+			return CTL_EXIT_ERROR;
+		leader = after->groups[0].leader_member;
+		is_done = leader != NULL && strcmp(leader->known.name, candidate) == 0 &&
+				  leader->known.role == ROLE_PRIMARY;
+		if (is_done)
+		{
+			printf("Successfully failed over to \"%s\"\n", candidate);
+			members_print(ctl, after, "pretty", false);
+		}
+		cluster_unload(after);
+		if (is_done)
+			return CTL_EXIT_OK;
+	}
+	return ctl_fail("The lease is ended, but %s is not the primary after %d seconds. Run "
+					"\"patroni_ctl explain\"",
+					candidate, WAIT_S);
+}
