@@ -286,6 +286,8 @@ typedef struct ClusterView
 	char	   *voters_json;		/* owned; likewise; see voters.h */
 	char	   *site_json;			/* owned; likewise; see sites.h */
 	char	   *sites_json[SITE_KEY_COUNT];	/* owned; likewise; only in a witness */
+	char		witness_name[CLUSTER_NAME_MAX];	/* key "witness": a voter that is no member; "" = none */
+	char		witness_url[CLUSTER_URL_MAX];
 
 	bool		has_history;		/* the key exists and parses */
 	TimelineHistory *history;		/* shared, see history_list.h */

@@ -197,6 +197,7 @@ judge_writes(Judgement *judgement)
 	const VerdictFacts *facts = judgement->facts;
 	const LeaderReport *leader = facts->leader;
 	const char *name = leader->name;
+	char awaited[CLUSTER_REASON_MAX];
 
 	/* without the DCS, the last known leader may have been replaced */
 	Writes failure = facts->is_dcs_reachable ? WRITES_REFUSED : WRITES_UNKNOWN;
@@ -206,7 +207,10 @@ judge_writes(Judgement *judgement)
 		add_reason(judgement, SEVERITY_DOWN, "no_leader", NULL,
 				   facts->is_dcs_reachable ? SEE_EXPLAIN : SEE_STORE,
 				   facts->is_dcs_reachable ? "the cluster has no leader" : "no leader is known");
-		return failure;
+		if (!facts->is_dcs_reachable || !voters_are_awaited(facts->view, awaited, sizeof(awaited)))
+			return failure;
+		add_reason(judgement, SEVERITY_DOWN, "voters_awaited", NULL, VOTERS_HINT, "%s", awaited);
+		return WRITES_UNKNOWN;
 	}
 	if (leader->contact == LEADER_NOT_ASKED)
 		add_reason(judgement, SEVERITY_DEGRADED, "not_checked", name, "Try again in a moment.",

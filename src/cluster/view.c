@@ -10,6 +10,7 @@
  *-------------------------------------------------------------------------
  */
 #include "cluster/cluster_internal.h"
+#include "cluster/voters.h"
 #include "cluster/ascii.h"
 #include "cluster/history_list.h"
 #include "cluster/sites.h"
@@ -249,6 +250,13 @@ apply_witness_key(ClusterView *view, const ClusterKey *key)
 }
 
 static bool
+apply_voting_witness(ClusterView *view, const ClusterKey *key)
+{
+	voters_read_witness(view, key->value);
+	return true;
+}
+
+static bool
 apply_failover(ClusterView *view, const ClusterKey *key)
 {
 	failover_from_text(&view->failover, key->value);
@@ -330,6 +338,7 @@ static const struct
 	{"sites_1", apply_witness_key},
 	{"sites_2", apply_witness_key},
 	{"sites_request", apply_witness_key},
+	{VOTERS_WITNESS_KEY, apply_voting_witness},
 };
 
 /*

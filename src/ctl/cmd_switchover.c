@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "ctl/lost_primary.h"
 #include "ha/fitness.h"
 
 typedef struct Change
@@ -365,6 +366,17 @@ choose_group(Change *change)
 	return change->cluster != NULL;
 }
 
+/* --primary-is-down.  The request comes first, so that no other member wins the election. */
+static int
+replace_lost_primary(const Change *change)
+{
+	if (strcmp(change->action, "failover") != 0)
+		return ctl_fail("--leader and --primary-is-down are mutually exclusive options");
+	if (!lost_primary_confirm(change->ctl, change->cluster) || !write_to_store(change))
+		return CTL_EXIT_ERROR;
+	return lost_primary_replace(change->ctl, change->cluster, change->candidate);
+}
+
 static int
 change_leader(Ctl *ctl, const char *action)
 {
@@ -383,8 +395,13 @@ change_leader(Ctl *ctl, const char *action)
 	{
 		change.group = &change.cluster->groups[0];
 		if (choose_leader(&change) && check_site(&change) && choose_candidate(&change) && confirm_asynchronous(&change) &&
-			choose_time(&change) && confirm_change(&change))
-			status = carry_out(&change);
+			choose_time(&change))
+		{
+			if (ctl->flags[OPTION_PRIMARY_IS_DOWN])
+				status = replace_lost_primary(&change);
+			else if (confirm_change(&change))
+				status = carry_out(&change);
+		}
 	}
 	free(change.leader);
 	free(change.candidate);

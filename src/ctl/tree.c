@@ -173,6 +173,10 @@ static const CtlOption switchover_options[] = {
 };
 static const CtlOption failover_options[] = {
 	GROUP, CANDIDATE, { OPTION_LEADER, "| --leader, --primary, --master", "TEXT", "", NULL, false },
+	{ OPTION_PRIMARY_IS_DOWN, "--primary-is-down", NULL,
+	  "With heartbeat_timeout: do not wait for the lost voters. Causes split-brain if the primary "
+	  "still runs.",
+	  NULL, false },
 	FORCE, HELP,	  END,
 };
 static const CtlOption reload_options[] = {

@@ -70,6 +70,19 @@ explain_failsafe(const HaNode *node, const Member *member, int64_t now_ms, Rows 
 			(long long) (bound_ms - now_ms));
 }
 
+/* heartbeat_timeout: what the election waits for. */
+static void
+explain_voters(const HaNode *node, Rows *rows)
+{
+	char		text[HA_REASON_MAX];
+
+	if (ha_voters_awaited(node, text) == NULL)
+		return;
+	say(rows, false, "%s", text);
+	if (node->quorum.shown.state == VOTERS_ACTIVE)
+		say(rows, false, "%s", VOTERS_HINT);
+}
+
 /* Does a standby only lack what was written on the newest timeline, and may it lead all the same? */
 static bool
 lacks_timeline(const HaNode *node, const Member *member)
@@ -172,7 +185,10 @@ explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *r
 		say(rows, false, "has no data, but the cluster is initialized: if no member has the data "
 			"any more, run \"patroni_ctl remove\" to allow a new bootstrap");
 	if (!cluster_is_leader(view, member->name))
+	{
 		explain_standby(node, member, rows);
+		explain_voters(node, rows);
+	}
 	if (member->is_cut_off)
 		say(rows, false, "its commits are waiting for standbys, and it cannot reach any other member");
 	if (member->misses_leader)

@@ -15,7 +15,7 @@
 #include "ha/facts.h"
 #include "ha/fitness.h"
 #include "ha/ha.h"
-#include "ha/quorum_lease.h"
+#include "ha/heartbeats.h"
 #include "ha/rejoin.h"
 #include "ha/replay.h"
 #include "ha/slots.h"
@@ -276,32 +276,6 @@ typedef struct HaFailsafe
 	char		promised_to[CLUSTER_NAME_MAX];
 	int64_t		page_made_ms;
 } HaFailsafe;
-
-/* heartbeat_timeout: changed in heartbeats.c and voters_survey.c. */
-typedef struct HaQuorum
-{
-	bool		is_voter;		/* the supervisor answers heartbeats */
-	Voters		shown;			/* the key, as the view shows it */
-	uint64_t	shown_version;
-
-	/* as the primary */
-	QuorumLease lease;
-	Voter		others[QUORUM_OTHERS_MAX];	/* whom the lease's bits and times stand for */
-	char		session[CLUSTER_SESSION_MAX];	/* for lease.next */
-	bool		is_first_try;	/* the request in progress is the first for lease.next */
-	int64_t		sent_ms;		/* the last heartbeat */
-	int64_t		change_after_ms;	/* no active key is written before */
-	QuorumMode	logged_mode;
-	const char *idle_because;	/* static; NULL = not known */
-
-	/* as another member */
-	QuorumSurvey survey;
-	int64_t		survey_since_ms;	/* when this version of the key was first seen */
-	int64_t		ask_at_ms;
-	int64_t		last_round_ms;	/* when the other voters were last asked */
-	bool		has_primary_responded;
-	int64_t		lost_ms;		/* when the lease of a silent primary was last seen to end; 0 = never */
-} HaQuorum;
 
 /* Where this member's WAL comes from, and whether a leader has it: changed in origin.c only. */
 typedef struct HaOrigin
@@ -769,26 +743,6 @@ extern const char *ha_failsafe_refusal(const HaNode *node);
 extern const char *ha_failsafe_promised_to(const HaNode *node);
 extern bool ha_failsafe_save(const HaNode *node, json_t *all);
 extern void ha_failsafe_load(HaNode *node, const json_t *all);
-
-/* heartbeats.c */
-extern void ha_heartbeats_look(HaNode *node);
-extern void ha_heartbeats_act(HaNode *node);
-extern int64_t ha_heartbeats_deadline_ms(const HaNode *node);
-extern bool ha_heartbeats_limit_fence(const HaNode *node);
-extern void ha_heartbeat_answered(HaNode *node, const HaPeer *peer);
-extern void ha_voters_replied(HaNode *node, const HaReply *reply);
-extern bool ha_heartbeats_save(const HaNode *node, json_t *all);
-extern void ha_heartbeats_load(HaNode *node, const json_t *all);
-
-/* voters_survey.c */
-extern void ha_put_voters(HaNode *node, const Voters *voters, const char *rule, const char *because);
-extern void ha_survey_key_changes(HaNode *node);
-extern void ha_survey_answered(HaNode *node, const HaPeer *peer);
-extern void ha_survey_act(HaNode *node);
-extern bool ha_voters_block(const HaNode *node);
-extern bool ha_survey_has_lost(const HaNode *node, const char *name);
-extern bool ha_survey_has_just_lost(const HaNode *node, const char *name);
-extern HaFacts ha_quorum_facts(const HaNode *node);
 
 /* pause.c */
 extern bool ha_pause_may_open_fence(const HaNode *node);

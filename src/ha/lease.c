@@ -466,7 +466,8 @@ keep_fence(HaNode *node, bool is_unsure)
 		ha_set_fence(node, 0, "PostgreSQL is starting, and synchronous replication is not prepared yet");
 	else if (node->lease.is_held && ha_failsafe_bound_ms(node) != 0)
 		ha_set_fence(node, 0, "this member " HA_HAS_PROMISED);
-	else if (node->lease.is_held && (!ha_sees_lease(node) || ha_is_outdated(node)) &&
+	else if (node->lease.is_held &&
+			 ((!ha_sees_lease(node) && ha_heartbeats_deadline_ms(node) == 0) || ha_is_outdated(node)) &&
 			 !ha_fence_is_unlimited(node))
 	{
 		/* it is opened, or prolonged, when the store has been read; a shorter lease counts at once */

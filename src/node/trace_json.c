@@ -353,7 +353,7 @@ view_shows(const char *name)
 {
 	static const char *const names[] = { "leader", "initialize", "config",  "failover",
 		                                 "sync",   "status",     "history", "optime/leader",
-		                                 "failsafe", "promotions", "voters", SITE_MIRROR_KEY, NULL };
+		                                 "failsafe", "promotions", "voters", "witness", SITE_MIRROR_KEY, NULL };
 
 	for (int i = 0; i < SITE_KEY_COUNT; i++)
 		if (strcmp(name, site_key_names[i]) == 0)
