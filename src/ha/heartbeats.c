@@ -424,6 +424,9 @@ ha_voters_replied(HaNode *node, const HaReply *reply)
 		lease->next.state == VOTERS_IDLE)
 		lease->is_writing = false;
 	node->quorum.is_first_try = false;
+	/* another member has taken the same step, and the next one need not wait */
+	if (reply->outcome == HA_OUTCOME_LOST_RACE && node->view.revision > node->quorum.sent_revision)
+		node->pending[FOR_VOTERS] = (HaPending){ 0 };
 }
 
 static const Field saved_fields[] = {

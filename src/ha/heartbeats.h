@@ -18,6 +18,7 @@ typedef struct HaQuorum
 	Voters shown;  /* the key, as the view shows it; but see is_missing */
 	uint64_t shown_version;
 	bool is_missing; /* "shown" is active, and the view has an older key or none */
+	uint64_t sent_revision; /* of the view, when the last request about the key was sent */
 
 	/* as the primary */
 	QuorumLease lease;

@@ -47,6 +47,7 @@ ha_put_voters(HaNode *node, const Voters *voters, const char *rule, const char *
 
 	ha_name_copy(action->key, sizeof(action->key), "voters");
 	action->version = node->view.voters_seen;
+	node->quorum.sent_revision = node->view.revision;
 	ha_set_text(node, action, voters_to_text(voters));
 }
 
@@ -254,6 +255,7 @@ free_lock(HaNode *node)
 
 		ha_name_copy(action->key, sizeof(action->key), "leader");
 		action->version = view->leader_version;
+		node->quorum.sent_revision = view->revision;
 	}
 }
 
@@ -348,7 +350,7 @@ ha_survey_has_lost(const HaNode *node, const char *name)
 	const HaQuorum *quorum = &node->quorum;
 	const Member *member = cluster_find_member(&node->view, name);
 
-	return quorum->lost_ms != 0 && quorum->shown.serial == 0 &&
+	return quorum->lost_ms != 0 && is_ended(&quorum->shown) &&
 		   strcmp(quorum->shown.items[0].name, name) == 0 && member != NULL &&
 		   member->role == ROLE_PRIMARY && strcmp(member->session, quorum->shown.session) == 0;
 }

@@ -54,10 +54,48 @@ test_former_primary(void **state)
 	(void) state;
 	assert_false(accepts(NULL, ACTIVE(10, "b"), 7));
 
-	/* the key was deleted, and the next primary counts from 1 again */
+	/* the key was deleted; the next primary's clock may be behind */
 	assert_false(accepts("a", NULL, 7));
 	assert_false(accepts(NULL, NULL, 7));
 	assert_false(accepts("b", ACTIVE(1, "b"), 7));
+}
+
+/* Patroni would acquire the leader key as soon as it expires. */
+static void
+test_member_that_ignores_the_key(void **state)
+{
+	ClusterKey voters = { .name = "voters", .value = ACTIVE(7, "a"), .session = "", .version = 1 };
+	ClusterKey member = { .name = "members/c", .value = "{\"heartbeats\":true}", .session = "s" };
+	ClusterView view;
+
+	(void) state;
+	cluster_view_init(&view);
+	cluster_view_apply(&view, &voters);
+	cluster_view_apply(&view, &member);
+	assert_true(voters_accept(&view, hash_text("a"), 7));
+	member.value = "{\"version\":\"4.0.4\"}";
+	cluster_view_apply(&view, &member);
+	assert_false(voters_accept(&view, hash_text("a"), 7));
+	cluster_view_free(&view);
+}
+
+static void
+test_witness_key(void **state)
+{
+	static const char *const unusable[] = { NULL, "[", "{\"name\":\"witness/1\"}",
+											"{\"name\":\"c\",\"api_url\":\"https://w\"}" };
+	ClusterView view;
+
+	(void) state;
+	cluster_view_init(&view);
+	for (size_t i = 0; i < sizeof(unusable) / sizeof(unusable[0]); i++)
+	{
+		voters_read_witness(&view, "{\"name\":\"witness/1\",\"api_url\":\"https://w\"}");
+		assert_string_equal(view.witness_url, "https://w");
+		voters_read_witness(&view, unusable[i]);
+		assert_string_equal(view.witness_name, "");
+		assert_string_equal(view.witness_url, "");
+	}
 }
 
 int
@@ -66,6 +104,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_primary),
 		cmocka_unit_test(test_former_primary),
+		cmocka_unit_test(test_member_that_ignores_the_key),
+		cmocka_unit_test(test_witness_key),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -73,6 +73,7 @@ static uint64_t *table;
 static long n_states;
 static long n_takeovers; /* before the DCS lease had expired */
 static long n_outlasting;
+static long n_resumed;
 
 static void explore(const World *world);
 
@@ -206,6 +207,11 @@ try_reads(const World *world)
 				next.dcs_lease = 0;
 		next.has_view = true;
 		quorum_key_seen(&next.lease, &key, next.dcs_lease, world->now);
+		if (!world->has_view)
+		{
+			quorum_resume(&next.lease, (uint32_t) world->keys[i].others, world->fence, world->now);
+			n_resumed += next.lease.mode == QUORUM_HEARTBEATS;
+		}
 		step(&next);
 	}
 }
@@ -341,11 +347,12 @@ check_model(Budget budget)
 	world.n_keys = 1;
 	table = calloc(TABLE_SIZE, sizeof(table[0]));
 	assert_non_null(table);
-	n_states = n_takeovers = n_outlasting = 0;
+	n_states = n_takeovers = n_outlasting = n_resumed = 0;
 	explore(&world);
 	free(table);
 	print_message("%ld states\n", n_states);
 	assert_true(n_takeovers > 0 && n_outlasting > 0);
+	assert_true(n_resumed > 0 || budget.crashes == 0);
 }
 
 static void
@@ -435,6 +442,30 @@ stopped_clock_ends_the_lease(void **state)
 	assert_int_equal(lease.until_ms, 5900);
 }
 
+/* The idle key may still be written, and the fence must then be within the DCS lease. */
+static void
+lease_is_not_resumed_after_an_idle_key_was_sent(void **state)
+{
+	const QuorumKey key = { .state = VOTERS_ACTIVE, .number = 3, .serial = 9, .timeout_ms = 1000 };
+
+	(void) state;
+	for (int is_sent = 0; is_sent <= 1; is_sent++)
+	{
+		QuorumLease dead = {
+			.mode = QUORUM_HEARTBEATS, .key = key, .is_own = true, .until_ms = 5900, .bound_ms = 9
+		};
+		QuorumLease next = { 0 };
+
+		if (is_sent)
+			assert_true(quorum_write(&dead, (QuorumKey){ .state = VOTERS_IDLE }, 5000));
+		quorum_inherit(&next, dead.bound_ms);
+		quorum_key_seen(&next, &key, 0, 5100);
+		quorum_resume(&next, 3, 5900, 5100);
+		assert_int_equal(quorum_fence_ms(&next, 0), is_sent ? 0 : 5900);
+		assert_true(next.is_own);
+	}
+}
+
 /* Else the short deadline would look like a majority that is late for the long timeout. */
 static void
 longer_timeout_counts_when_it_is_seen(void **state)
@@ -464,6 +495,7 @@ main(void)
 		cmocka_unit_test(majorities_overlap),
 		cmocka_unit_test(questions_may_be_slow),
 		cmocka_unit_test(stopped_clock_ends_the_lease),
+		cmocka_unit_test(lease_is_not_resumed_after_an_idle_key_was_sent),
 		cmocka_unit_test(longer_timeout_counts_when_it_is_seen),
 	};
 

@@ -1,0 +1,267 @@
+/*-------------------------------------------------------------------------
+ *
+ * test_heartbeats.c
+ *      The engine with heartbeat_timeout: a lost key, the witness, and a change of the process.
+ *-------------------------------------------------------------------------
+ */
+#include "situations.h"
+
+#define URL(n)	 "http://10.0.0." #n ":8008/patroni"
+#define VOTER(n) "{\"name\":\"node" #n "\",\"api_url\":\"" URL(n) "\"}"
+#define KEY(state, number, serial) \
+	"{\"state\":\"" state "\",\"number\":" #number ",\"serial\":" #serial \
+	",\"timeout_ms\":2000,\"session\":\"1\",\"voters\":[" VOTER(2) "," VOTER(1) "," VOTER(3) "]}"
+
+#define WITNESS		"witness/1"
+#define WITNESS_URL "https://10.0.0.9:2391"
+
+static void
+tell_promise(int64_t bound_ms)
+{
+	HaInput input = { .kind = HA_INPUT_PROMISE };
+
+	input.promise.is_voter = true;
+	input.promise.bound_ms = bound_ms;
+	step(&input);
+}
+
+/* That node responds to its newest request of this kind. */
+static void
+respond(HaActionKind kind, const char *name, int64_t silent_ms)
+{
+	HaPeer peer = { .is_heartbeat = kind == HA_HEARTBEAT,
+					.is_silence = kind == HA_ASK_SILENCE,
+					.silent_ms = silent_ms };
+	HaInput input = { .kind = HA_INPUT_PEER };
+	int at = n_seen - 1;
+
+	while (at >= 0 && (seen[at].kind != kind || strcmp(seen[at].member, name) != 0))
+		at--;
+	assert_true(at >= 0);
+	snprintf(peer.name, sizeof(peer.name), "%s", name);
+	peer.round = seen[at].round;
+	peer.address = ha_address_of(seen[at].url);
+	input.peer = &peer;
+	step(&input);
+}
+
+/* The DCS carries out the newest write of the key.  Returns its value. */
+static Voters
+apply_write(HaActionKind kind)
+{
+	const HaAction *action = last_key(kind, "voters");
+	Voters voters;
+
+	assert_non_null(action);
+	voters_from_text(&voters, action->text);
+	set_key("voters", action->text);
+	tell_view();
+	reply_to(action, HA_OUTCOME_DONE, false, now, revision);
+	return voters;
+}
+
+static void
+start_voter(const char *key)
+{
+	start_follower(HA_HOME_WORKER);
+	settings.heartbeat_timeout_ms = 2000;
+	tell_settings();
+	set_key("voters", key);
+	tell_view();
+}
+
+static void
+change_process(const char *saved, int64_t bound_ms)
+{
+	assert_true(ha_node_load(node, saved, now));
+	forget();
+	tell_promise(bound_ms);
+	tell_settings();
+	tell_postgres();
+}
+
+static void
+hand_over(void)
+{
+	char *saved = ha_node_save(node);
+
+	change_process(saved, node->quorum.lease.bound_ms);
+	free(saved);
+}
+
+static void
+lost_key_is_written_back(void **state)
+{
+	(void) state;
+	for (int i = 0; i < 4; i++)
+	{
+		bool is_deleted = i % 2 == 0;
+		Voters written;
+
+		start_voter(KEY("active", 7, 5));
+		if (i >= 2)
+			hand_over();
+		set_key("leader", NULL);
+		set_key("voters", is_deleted ? NULL : KEY("idle", 3, 1));
+		tell_view();
+		tick(5000);
+		expect_rule("quorum-lease-valid");
+		written = apply_write(is_deleted ? HA_CREATE_KEY : HA_PUT_KEY);
+		assert_int_equal(written.state, VOTERS_ACTIVE);
+		assert_int_equal(written.number, 7);
+		assert_string_not_equal(written.session, "1");
+		expect_rule("quorum-lease-valid");
+
+		/* the usual proof ends it */
+		tick(10);
+		respond(HA_ASK_SILENCE, "node1", 9000);
+		respond(HA_ASK_SILENCE, "node2", 9000);
+		assert_int_equal(apply_write(HA_PUT_KEY).state, VOTERS_ENDED);
+	}
+}
+
+static void
+without_the_key_any_heartbeat_delays_the_election(void **state)
+{
+	char text[HA_REASON_MAX];
+
+	(void) state;
+	start_voter(NULL);
+	set_key("leader", NULL);
+	tell_view();
+	for (int i = 0; i < 20; i++)
+	{
+		expect_rule("quorum-lease-valid");
+		respond(HA_ASK_SILENCE, i < 10 ? "node1" : "node3", 400);
+		tick(1000);
+	}
+	assert_non_null(strstr(ha_voters_awaited(node, text), "is missing"));
+	tick(600);
+	expect_rule("ask");
+}
+
+/* The dead primary's member key is still there, and it has published more WAL. */
+static void
+standby_that_missed_the_active_key_does_not_wait_for_ttl(void **state)
+{
+	(void) state;
+	start_voter(KEY("idle", 3, 1));
+	set_key("status", "{\"optime\":83886090}");
+	set_key("members/node3", NULL);
+	set_key("leader", NULL);
+	set_key("voters", KEY("idle", 6, 0));
+	tell_view();
+	tick(settings.peer_timeout_ms);
+	assert_true(count(HA_ASK_PEER) > 0);
+	expect_rule("race-for-lease");
+}
+
+/* Neither a question to the dead primary, nor a pause after another member was faster. */
+static void
+election_follows_the_proof_without_a_wait(void **state)
+{
+	const HaAction *ended;
+
+	(void) state;
+	start_voter(KEY("active", 7, 5));
+	tick(10);
+	respond(HA_ASK_SILENCE, "node1", 9000);
+	respond(HA_ASK_SILENCE, "node1", 9000);
+	respond(HA_ASK_SILENCE, "node3", 9000);
+	ended = last_key(HA_PUT_KEY, "voters");
+	assert_non_null(ended);
+	set_key("voters", ended->text);
+	tell_view();
+	reply_to(ended, HA_OUTCOME_LOST_RACE, false, now, 0);
+	assert_non_null(last_key(HA_DELETE_KEY, "leader"));
+
+	set_key("leader", NULL);
+	tell_view();
+	assert_int_equal(count(HA_ASK_PEER), 1);
+	assert_string_equal(last(HA_ASK_PEER)->member, "node3");
+}
+
+/* A primary with one standby and a witness, whose lease is active.  Returns the key. */
+static Voters
+start_primary_with_witness(void)
+{
+	start_leader(HA_HOME_WORKER);
+	tell_promise(0);
+	set_member("node1", ",\"heartbeats\":true");
+	set_member("node2", ",\"heartbeats\":true");
+	set_key("members/node3", NULL);
+	set_key("witness", "{\"name\":\"" WITNESS "\",\"api_url\":\"" WITNESS_URL "\"}");
+	tell_view();
+	settings.heartbeat_timeout_ms = 2000;
+	tell_settings();
+	assert_int_equal(apply_write(HA_CREATE_KEY).state, VOTERS_IDLE);
+	respond(HA_HEARTBEAT, "node2", 0);
+	respond(HA_HEARTBEAT, WITNESS, 0);
+	tick(500);
+	return apply_write(HA_PUT_KEY);
+}
+
+/* Only the witness responds, for twice ttl. */
+static void
+expect_open_fence_without_dcs(void)
+{
+	tell_reachable(false);
+	for (int64_t end_ms = now + 2 * settings.ttl_ms; now < end_ms;)
+	{
+		forget();
+		tick(500);
+		respond(HA_HEARTBEAT, WITNESS, 500);
+		assert_int_equal(last(HA_FENCE)->deadline_ms, now + 1800);
+	}
+	expect_rule("outage-heartbeats");
+}
+
+static void
+witness_makes_the_majority(void **state)
+{
+	Voters key = start_primary_with_witness();
+
+	(void) state;
+	assert_int_equal(key.count, 3);
+	assert_string_equal(key.items[2].api_url, WITNESS_URL);
+	expect_open_fence_without_dcs();
+}
+
+static void
+new_worker_without_a_view_keeps_the_lease(void **state)
+{
+	(void) state;
+	start_primary_with_witness();
+	hand_over();
+	expect_open_fence_without_dcs();
+}
+
+static void
+lease_of_a_dead_process_is_continued(void **state)
+{
+	Voters key = start_primary_with_witness();
+	char left[64];
+
+	(void) state;
+	snprintf(left, sizeof(left), "{\"protocol\":1,\"left_fence_ms\":%lld}",
+			 (long long) last(HA_FENCE)->deadline_ms);
+	change_process(left, key.serial);
+	tell_view();
+	expect_open_fence_without_dcs();
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(lost_key_is_written_back),
+		TEST(without_the_key_any_heartbeat_delays_the_election),
+		TEST(standby_that_missed_the_active_key_does_not_wait_for_ttl),
+		TEST(election_follows_the_proof_without_a_wait),
+		TEST(witness_makes_the_majority),
+		TEST(new_worker_without_a_view_keeps_the_lease),
+		TEST(lease_of_a_dead_process_is_continued),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
