@@ -212,6 +212,35 @@ endpoint_avoid(Link *link, int endpoint)
 		link->current = (endpoint + 1) % link->n_endpoints;
 }
 
+static bool
+endpoint_is_on(const Link *link, int endpoint, const HostPort *host)
+{
+	HostPort own;
+
+	return endpoint >= 0 && address_of_url(link->endpoints[endpoint], &own) &&
+		   own.host_length == host->host_length &&
+		   memcmp(own.host, host->host, own.host_length) == 0;
+}
+
+/*
+ * The host in this URL is probably lost.  If a DCS server on it gets the requests or the watch,
+ * move them to a server on another host without waiting for a timeout.  Hosts are compared as written.
+ */
+void
+dcs_avoid_host(Dcs *dcs, const char *url)
+{
+	Link *link = dcs->link;
+	HostPort host;
+
+	if (link == NULL || !address_of_url(url, &host))
+		return;
+	for (int n = 0; n < link->n_endpoints && endpoint_is_on(link, link->current, &host); n++)
+		endpoint_avoid(link, link->current);
+	if (!endpoint_is_on(link, link->current, &host) &&
+		endpoint_is_on(link, link->watch_endpoint, &host))
+		watch_failed(link, clock_now_ms(), "the primary on the same host sends no heartbeats");
+}
+
 /* ---------------------------------------------------------------- who answers */
 
 /* The store that answered; another one than before has to be read anew. */

@@ -194,6 +194,7 @@ extern const ClusterView *dcs_view(const Dcs *dcs);				/* NULL before the first 
 extern bool dcs_key(const Dcs *dcs, int index, ClusterKey *key);
 extern bool dcs_key_has_expired(const Dcs *dcs, const ClusterKey *key, int64_t now_ms);
 extern bool dcs_is_reachable(const Dcs *dcs);
+extern void dcs_avoid_host(Dcs *dcs, const char *url);
 /* What will hurt though the store works; index from 0, NULL past the end. */
 extern const char *dcs_problem(const Dcs *dcs, int index);
 extern bool dcs_is_refused(const Dcs *dcs);		/* waiting does not help: user or password is wrong */

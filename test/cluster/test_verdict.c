@@ -145,6 +145,9 @@ test_leader_refuses_writes(void **state)
 	assert_judged("down refused: commits_blocked");
 	leader.name[0] = '\0';
 	assert_judged("down refused: no_leader");
+	put("leader", NULL);
+	put("voters", "{\"state\":\"active\",\"timeout_ms\":500,\"voters\":[{},{},{}]}");
+	assert_judged("down unknown: no_leader voters_awaited");
 }
 
 static void

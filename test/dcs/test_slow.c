@@ -177,6 +177,22 @@ watch_leaves_a_member_without_majority(void **state)
 	assert_true(dcs_is_reachable(dcs));
 }
 
+static void
+lost_host_is_left_without_a_timeout(void **state)
+{
+	int64_t lost_ms = fake.now_ms;
+
+	(void) state;
+	dcs_avoid_host(dcs, "http://member1:8008/patroni");
+	run_for(SLACK_MS);
+	assert_int_equal(fake.n_watches, 0);
+	fake_set_mood(0, FAKE_DEAF);
+	dcs_avoid_host(dcs, "http://member0:8008/patroni");
+	assert_int_equal(ask(DCS_PUT_MEMBER), DCS_DONE);
+	assert_in_range(fake.now_ms, lost_ms, lost_ms + 3 * (int64_t) SLACK_MS);
+	assert_int_equal(fake.n_watches, 1);
+}
+
 /* The fake refuses /maintenance/status, as some versions do for other users than root. */
 static void
 full_etcd_is_reported_and_keeps_the_leader(void **state)
@@ -277,6 +293,7 @@ main(void)
 		AS_LEADER(lease_counts_from_the_answered_request),
 		AS_LEADER(one_late_answer_keeps_the_watch),
 		AS_LEADER(watch_leaves_a_member_without_majority),
+		AS_LEADER(lost_host_is_left_without_a_timeout),
 		AS_LEADER(full_etcd_is_reported_and_keeps_the_leader),
 		AS_LEADER(minority_is_not_reachable),
 		cmocka_unit_test_teardown(minority_is_not_reachable_at_the_start, close_store),
