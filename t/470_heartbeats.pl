@@ -1,6 +1,7 @@
 # heartbeat_timeout: it is switched on and off, the primary stays writable while the DCS and one
 # standby are down, a switchover waits for no timeout, and a frozen or dead primary is replaced
-# although ttl is longer than any wait of this test.
+# although ttl is longer than any wait of this test.  A deleted key "voters" is written back, and
+# an operator replaces a primary that is lost together with the majority.
 
 use strict;
 use warnings;
@@ -21,7 +22,7 @@ sub notes
 	my ($node) = @_;
 	my ($status, $out) = $node->try_sql('SELECT patroni.status()');
 
-	return $status == 0 ? $out =~ /heartbeat_timeout is not in effect: ([\w ]+)/ ? $1 : 'none' : '';
+	return $status == 0 ? $out =~ /heartbeat_timeout is not in effect: .*?(does not support it|no other member)/ ? $1 : 'none' : '';
 }
 
 is(voters($cluster)->{state}, 'absent', 'by default there is no key "voters"');
@@ -43,8 +44,11 @@ my ($down, $other) = $cluster->standbys_of($primary);
 my $begin_us = PatroniCluster::now_us();
 $cluster->stop_etcd;
 $down->kill9;
+my $worker = $cluster->wait_for('the worker', sub { $primary->worker_pid });
+kill 'TERM', $worker;
+$cluster->wait_for('a new worker', sub { ($primary->worker_pid || $worker) != $worker });
 $writer->wait_for_acks(20, after_us => PatroniCluster::now_us() + $ttl * 1e6);
-ok($primary->wait_for_log(qr/outage-heartbeats/), 'without the DCS and one standby, the primary accepts writes beyond ttl');
+ok($primary->wait_for_log(qr/outage-heartbeats/), 'without the DCS and one standby, a primary with a new worker accepts writes beyond ttl');
 is(scalar(grep { $_->{us} > $begin_us } $writer->errors), 0, 'and rejects none');
 $cluster->start_etcd;
 $down->start;
@@ -61,9 +65,15 @@ $cluster->wait_until_published;
 is(wait_until_active($cluster, 3, 20_000), $other, 'after a switchover the new primary sends the heartbeats');
 unlike(join('', map { $_->log_text } $cluster->nodes), qr/heartbeats-missed/, 'and no member has waited for the timeout');
 
-$cluster->edit_config({ pause => JSON::PP::true });
-$cluster->is_soon(sub { notes($other) }, 'the cluster is paused', 'status() says why the setting is not in effect');
-$cluster->edit_config({ pause => undef, heartbeat_timeout => 3000 });
+# --- the key is deleted, and a member ignores it ---
+
+$cluster->delete_key('voters');
+is(wait_until_active($cluster, 3, 20_000), $other, 'a deleted key "voters" is written again');
+
+$cluster->put_key('members/older', '{"state": "stopped", "role": "replica"}');
+$cluster->is_soon(sub { notes($other) }, 'does not support it', 'status() says why the setting is not in effect');
+$cluster->delete_key('members/older');
+$cluster->edit_config({ heartbeat_timeout => 3000 });
 
 # --- a frozen primary ---
 
@@ -94,5 +104,29 @@ $cluster->edit_config({ heartbeat_timeout => undef });
 $cluster->is_soon(sub { voters($cluster)->{state} }, 'idle', 'the setting is switched off');
 ok($primary->wait_for_sql('SELECT remaining_ms > 60000 FROM patroni.lease'), 'and the fence follows ttl again');
 $cluster->is_soon(sub { notes($primary) }, 'none', 'status() has no note about it');
+
+# --- the primary and the majority are lost ---
+
+sub force_failover
+{
+	my ($candidate, $typed) = @_;
+	my ($status, $out, $err) = $cluster->patroni_ctl({ input => "$typed\n" },
+		'failover', '--primary-is-down', '--candidate', $candidate->{name});
+
+	return "$status: $out$err";
+}
+
+my ($survivor) = grep { $_ != $primary && $_ != $dead } $cluster->nodes;
+like(force_failover($survivor, $primary->{name}), qr/^1: .*No failover waits/s, '--primary-is-down is refused without the setting');
+$writer->stop;
+$dead->start;
+$cluster->wait_until_published;
+$cluster->edit_config({ heartbeat_timeout => '30s' });
+wait_until_active($cluster, 3, 30_000);
+$cluster->wait_until_replayed;
+$_->kill9 for $primary, $dead;
+like(force_failover($survivor, 'y'), qr/^1: .*Aborting/s, 'it asks for the name of the primary');
+is(voters($cluster)->{state}, 'active', 'and changes nothing without it');
+like(force_failover($survivor, $primary->{name}), qr/^0: .*Successfully failed over/s, 'with it, the last member is promoted');
 
 done_testing();

@@ -216,6 +216,22 @@ should_send(const HaNode *node)
 			node->now_ms < node->lease.fence_ms);
 }
 
+/*
+ * The time from the last heartbeat to the next.  It is halved until a majority has responded, so
+ * that on a slow network several are in flight, and one lost packet does not end the lease.
+ */
+static int64_t
+interval_ms(const HaQuorum *quorum, int64_t timeout_ms)
+{
+	uint32_t listed = listed_others(&quorum->lease);
+	int n_missing = (__builtin_popcount(listed) + 1) / 2;
+
+	for (int i = 0; i < QUORUM_OTHERS_MAX; i++)
+		if ((listed >> i & 1) != 0)
+			n_missing -= quorum->lease.answered_ms[i] >= quorum->sent_ms;
+	return timeout_ms / BEATS_PER_TIMEOUT / (n_missing > 0 ? 2 : 1);
+}
+
 static void
 send_heartbeats(HaNode *node)
 {
@@ -231,7 +247,7 @@ send_heartbeats(HaNode *node)
 		timeout_ms = ha_min(timeout_ms, lease->key.timeout_ms);
 	if (lease->is_writing && lease->next.state == VOTERS_ACTIVE)
 		timeout_ms = ha_min(timeout_ms, lease->next.timeout_ms);
-	due_ms = quorum->sent_ms + timeout_ms / BEATS_PER_TIMEOUT;
+	due_ms = quorum->sent_ms + interval_ms(quorum, timeout_ms);
 	if (node->now_ms < due_ms)
 	{
 		ha_wake(node, due_ms);
@@ -241,7 +257,7 @@ send_heartbeats(HaNode *node)
 	if (node->now_ms - quorum->sent_ms > timeout_ms)
 		quorum->change_after_ms = node->now_ms + ha_min(timeout_ms / BEATS_PER_TIMEOUT, GATHER_MS);
 	quorum->sent_ms = node->now_ms;
-	ha_wake(node, node->now_ms + timeout_ms / BEATS_PER_TIMEOUT);
+	ha_wake(node, node->now_ms + interval_ms(quorum, timeout_ms));
 	for (int i = 0; i < node->view.n_members; i++)
 		place_voter(node, node->view.members[i].name, node->view.members[i].api_url);
 	place_voter(node, node->view.witness_name, node->view.witness_url);

@@ -26,7 +26,7 @@
 #include "node/host_internal.h"
 
 /* Requests overlap, so that a lost packet delays only one of them. */
-#define OPEN_PER_MEMBER 5
+#define OPEN_PER_MEMBER 9
 
 struct HeartbeatRequest
 {
@@ -171,6 +171,8 @@ heartbeat_send(Host *host, const HaAction *action)
 	}
 	else if (action->url[0] == '\0')
 		deliver(host, &peer, silence_ms(host->page));
+	else if (view != NULL && cluster_is_leader(view, action->member))
+		dcs_avoid_host(host->dcs, action->url); /* the election needs the DCS in a moment */
 	if (authority == NULL || !has_room(host, &peer))
 		return;
 	authority += strlen("://");

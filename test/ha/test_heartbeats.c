@@ -140,6 +140,23 @@ without_the_key_any_heartbeat_delays_the_election(void **state)
 	expect_rule("ask");
 }
 
+static void
+explain_names_the_voters_and_the_command(void **state)
+{
+	HaExplanation rows[32];
+	int n_found = 0;
+
+	(void) state;
+	start_voter(KEY("active", 7, 5));
+	set_key("leader", NULL);
+	tell_view();
+	for (int i = ha_explain(node, now, rows, 32) - 1; i >= 0; i--)
+		if (strcmp(rows[i].member, "node1") == 0 && !rows[i].is_eligible)
+			n_found += strstr(rows[i].reason, "or 2 of the 2 other voters") != NULL ||
+					   strstr(rows[i].reason, "failover --primary-is-down") != NULL;
+	assert_int_equal(n_found, 2);
+}
+
 /* The dead primary's member key is still there, and it has published more WAL. */
 static void
 standby_that_missed_the_active_key_does_not_wait_for_ttl(void **state)
@@ -228,6 +245,21 @@ witness_makes_the_majority(void **state)
 }
 
 static void
+heartbeats_are_more_frequent_until_a_majority_responds(void **state)
+{
+	(void) state;
+	start_primary_with_witness();
+	forget();
+	tick(250);
+	assert_int_equal(count(HA_HEARTBEAT), 2);
+	respond(HA_HEARTBEAT, "node2", 250);
+	tick(250);
+	assert_int_equal(count(HA_HEARTBEAT), 2);
+	tick(250);
+	assert_int_equal(count(HA_HEARTBEAT), 4);
+}
+
+static void
 new_worker_without_a_view_keeps_the_lease(void **state)
 {
 	(void) state;
@@ -256,9 +288,11 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(lost_key_is_written_back),
 		TEST(without_the_key_any_heartbeat_delays_the_election),
+		TEST(explain_names_the_voters_and_the_command),
 		TEST(standby_that_missed_the_active_key_does_not_wait_for_ttl),
 		TEST(election_follows_the_proof_without_a_wait),
 		TEST(witness_makes_the_majority),
+		TEST(heartbeats_are_more_frequent_until_a_majority_responds),
 		TEST(new_worker_without_a_view_keeps_the_lease),
 		TEST(lease_of_a_dead_process_is_continued),
 	};
