@@ -22,8 +22,9 @@ can_switch_over(const SiteLease *lease, const SiteReport *target, char why[CLUST
 	if (target->mode == SITE_MODE_OBSERVE)
 		return REFUSE("site \"%s\" has multisite.mode \"observe\"", target->site);
 	if (lease->unfenced[0] != '\0')
-		return REFUSE("member \"%.64s\" of site \"%s\" has no multisite section, or its mode is \"observe\"",
-					  lease->unfenced, lease->site);
+		return REFUSE(
+			"member \"%.64s\" of site \"%s\" has no multisite section, or its mode is \"observe\"",
+			lease->unfenced, lease->site);
 	if (!target->can_be_promoted)
 		return REFUSE("site \"%.40s\" cannot be promoted: %.180s", target->site, target->because);
 	return true;
@@ -34,16 +35,16 @@ bool
 site_request_make(SiteRequest *request, const SitesView *sites, char why[CLUSTER_REASON_MAX])
 {
 	const SiteLease *lease = &sites->lease;
-	const SiteReport *target = request->target[0] != '\0'
-								   ? sites_report_of(sites, request->target)
-								   : sites_other_report(sites, lease->site);
+	const SiteReport *target = request->target[0] != '\0' ? sites_report_of(sites, request->target)
+														  : sites_other_report(sites, lease->site);
 	bool is_forced = request->is_failover && request->is_forced;
 
 	why[0] = '\0';
 	if (!sites->is_loaded)
 		return REFUSE("the witness DCS is unreachable");
 	if (!lease->exists && (!is_forced || request->target[0] == '\0'))
-		return REFUSE("the witness DCS has no site lease; only a forced failover to a named site is possible");
+		return REFUSE("the witness DCS has no site lease; only a forced failover to a named site "
+					  "is possible");
 	if (target == NULL && request->target[0] == '\0')
 		return REFUSE("the witness DCS knows no standby site");
 	/* a site that has no data yet has no leader to write a report */
@@ -61,7 +62,19 @@ site_request_make(SiteRequest *request, const SitesView *sites, char why[CLUSTER
 		return REFUSE("site \"%s\" is already the primary site", lease->site);
 	if (!request->is_failover)
 		return can_switch_over(lease, target, why);
-	if (!target->can_take_over)
+	if (target->mode == SITE_MODE_OBSERVE)
+		return REFUSE(
+			"site \"%s\" has multisite.mode \"observe\"; only a forced failover is possible",
+			target->site);
+	if (lease->is_paused || lease->unfenced[0] != '\0')
+		return REFUSE("site \"%s\" %s, so it may accept writes without the site lease; only a "
+					  "forced failover is possible",
+					  lease->site,
+					  lease->is_paused
+						  ? "is paused"
+						  : "has a member that only observes or has no multisite section");
+	if (request->accepts_loss ? !target->can_be_promoted || target->is_paused
+							  : !target->can_take_over)
 		return REFUSE("site \"%.40s\" cannot take over: %.180s", target->site, target->because);
 	return true;
 }
@@ -95,15 +108,17 @@ site_request_outcome(const SiteRequest *request, const SitesView *sites,
 	}
 	else if (request->is_failover && lease->number != request->number)
 	{
-		snprintf(why, CLUSTER_REASON_MAX,
-				 "site \"%s\" still renews the site lease; use a site switchover, or stop that site",
-				 lease->site);
+		snprintf(
+			why, CLUSTER_REASON_MAX,
+			"site \"%s\" still renews the site lease; use a site switchover, or stop that site",
+			lease->site);
 		return SITE_REQUEST_REFUSED;
 	}
 	else if (request->is_failover && target != NULL)
 		snprintf(why, CLUSTER_REASON_MAX, "%s", target->because);
 	else
 		snprintf(why, CLUSTER_REASON_MAX, "waiting for site \"%s\"",
-				 request->is_failover || lease->offered_to[0] != '\0' ? request->target : lease->site);
+				 request->is_failover || lease->offered_to[0] != '\0' ? request->target
+																	  : lease->site);
 	return SITE_REQUEST_PENDING;
 }

@@ -32,6 +32,7 @@ static const Field lease_fields[] = {
 	FIELD(SiteLease, is_promoted),
 	FIELD(SiteLease, timeline),
 	FIELD(SiteLease, lsn),
+	FIELD(SiteLease, is_lsn_stale),
 	FIELD(SiteLease, needed_lsn),
 	FIELD(SiteLease, claimed_timeline),
 	FIELD(SiteLease, is_paused),
@@ -42,7 +43,7 @@ static const Field lease_fields[] = {
 };
 
 static const Field change_fields[] = {
-	FIELD(SiteChange, from), FIELD(SiteChange, to),		FIELD(SiteChange, kind),
+	FIELD(SiteChange, from),	 FIELD(SiteChange, to),	 FIELD(SiteChange, kind),
 	FIELD(SiteChange, timeline), FIELD(SiteChange, lsn), FIELD(SiteChange, behind),
 	FIELD(SiteChange, at_ms),
 };
@@ -66,6 +67,7 @@ static const Field report_fields[] = {
 	FIELD(SiteReport, replayed_lsn),
 	FIELD(SiteReport, can_be_promoted),
 	FIELD(SiteReport, can_take_over),
+	FIELD(SiteReport, has_problem),
 	FIELD(SiteReport, because),
 	FIELD(SiteReport, mode),
 	FIELD(SiteReport, is_paused),
@@ -84,15 +86,15 @@ static const Field member_fields[] = {
 };
 
 static const Field request_fields[] = {
-	FIELD(SiteRequest, id),		FIELD(SiteRequest, is_failover), FIELD(SiteRequest, is_forced),
-	FIELD(SiteRequest, target), FIELD(SiteRequest, term),		 FIELD(SiteRequest, number),
-	FIELD(SiteRequest, at_ms),
+	FIELD(SiteRequest, id),		FIELD(SiteRequest, is_failover),  FIELD(SiteRequest, is_forced),
+	FIELD(SiteRequest, target), FIELD(SiteRequest, term),		  FIELD(SiteRequest, number),
+	FIELD(SiteRequest, at_ms),	FIELD(SiteRequest, accepts_loss),
 };
 
 static const Field mirror_fields[] = {
 	FIELD(SiteMirror, term),		FIELD(SiteMirror, is_primary), FIELD(SiteMirror, primary_site),
 	FIELD(SiteMirror, host),		FIELD(SiteMirror, port),	   FIELD(SiteMirror, has_slot),
-	FIELD(SiteMirror, is_unfenced),
+	FIELD(SiteMirror, is_unfenced), FIELD(SiteMirror, site),
 };
 
 /* A list of structs in a member of the JSON object. */

@@ -85,6 +85,7 @@ typedef struct SiteLease
 	bool is_promoted;  /* the site has had a primary in this term */
 	uint32_t timeline; /* of that primary; until then, of the previous site's */
 	Lsn lsn;
+	bool is_lsn_stale;		   /* the primary may have written much more */
 	Lsn needed_lsn;			   /* until then, a member needs this much WAL to be promoted */
 	uint32_t claimed_timeline; /* the highest ID that a promotion in either site has reserved */
 
@@ -133,6 +134,7 @@ typedef struct SiteReport
 	Lsn replayed_lsn;
 	bool can_be_promoted;			  /* its leader is a standby that is fit, apart from its lag */
 	bool can_take_over;				  /* and is within the lag limit */
+	bool has_problem;				  /* as in HaSiteStatus */
 	char because[CLUSTER_REASON_MAX]; /* what the site does, and why */
 
 	SiteMode mode;
@@ -153,8 +155,9 @@ typedef struct SiteRequest
 {
 	bool exists;
 	char id[SITE_ID_MAX];
-	bool is_failover; /* else a planned switchover */
-	bool is_forced;	  /* the operator confirms that the other site is off, and accepts any loss */
+	bool is_failover;  /* else a planned switchover */
+	bool accepts_loss; /* a failover ignores the lag limit and the timeline */
+	bool is_forced;	   /* the operator confirms that the other site is off, and accepts any loss */
 	char target[CLUSTER_SITE_MAX];
 	uint64_t term;	 /* of the lease; the request is void in another */
 	uint64_t number; /* of the lease; a failover is void when the lease is written again */
@@ -165,8 +168,9 @@ typedef struct SiteRequest
 typedef struct SitesView
 {
 	bool is_loaded;
-	bool has_foreign_leader;		   /* a key "leader": another program uses this path */
-	uint64_t versions[SITE_KEY_COUNT]; /* 0 = absent; valid only for the connection that read them */
+	bool has_foreign_leader; /* a key "leader": another program uses this path */
+	uint64_t
+		versions[SITE_KEY_COUNT]; /* 0 = absent; valid only for the connection that read them */
 	SiteLease lease;
 	SiteReport reports[2];
 	SiteRequest request;
@@ -176,6 +180,7 @@ typedef struct SitesView
 typedef struct SiteMirror
 {
 	bool exists;
+	char site[CLUSTER_SITE_MAX]; /* the name of this one */
 	uint64_t term;
 	bool is_primary;
 	char primary_site[CLUSTER_SITE_MAX];
@@ -216,7 +221,7 @@ typedef enum SiteOutcome
 } SiteOutcome;
 
 /*
- * Complete a request whose id, is_failover, is_forced, target and at_ms are set;
+ * Complete a request whose id, is_failover, accepts_loss, is_forced, target and at_ms are set;
  * an empty target means the standby site.  The caller then writes it to the key
  * SITE_KEY_REQUEST.  False: it is not possible, and "why" has the reason.
  */

@@ -554,13 +554,16 @@ is_word(const json_t *value, const char *word)
 }
 
 static RoleWords
-role_words(const json_t *config)
+role_words(const ClusterView *view, const json_t *config)
 {
 	const json_t *standby = json_object_get(config, "standby_cluster");
 	const json_t *mode = json_object_get(config, "synchronous_mode");
 	RoleWords	words = {"leader", NULL};
+	SiteMirror	mirror;
 
-	if (cluster_json_truth(json_object_get(standby, "host")) ||
+	site_mirror_read(&mirror, view);
+	if (mirror.exists ? !mirror.is_primary :
+		cluster_json_truth(json_object_get(standby, "host")) ||
 		cluster_json_truth(json_object_get(standby, "port")) ||
 		cluster_json_truth(json_object_get(standby, "restore_command")))
 		words.leader = "standby_leader";
@@ -642,7 +645,7 @@ member_to_json(const ClusterView *view, const Member *member, const RoleWords *w
 static bool
 put_members(json_t *document, const ClusterView *view, const json_t *config, bool has_details)
 {
-	RoleWords	words = role_words(config);
+	RoleWords	words = role_words(view, config);
 	json_t	   *list = json_pack("[]");
 	bool		ok = cluster_json_put(document, "members", list);
 

@@ -28,6 +28,7 @@ static const char *const verb_actions[HA_VERB_COUNT] = {
 	[HA_DO_DEMOTE_OFFLINE] = "demoting",
 	[HA_DO_REPAIR] = "checking replication",
 	[HA_DO_SWITCHOVER] = "preparing a switchover",
+	[HA_DO_SITE_SWITCHOVER] = "preparing a site switchover",
 	[HA_DO_STOP_FAST] = "stopping PostgreSQL (fast)",
 	[HA_DO_STOP_IMMEDIATE] = "stopping PostgreSQL (immediate)",
 	[HA_DO_FOLLOW_NOBODY] = "not streaming",
@@ -98,7 +99,9 @@ static const char *const steps[] = {
 	"confirming-lease", "preparing",
 	"claim-timeline",	"sync-first",
 	"promoting",		"follow",
-	"follow-promoted",
+	"follow-promoted",	"site-first",
+	"site-lease-first", "site-switchover",
+	"site-handover",	"site-fenced",
 };
 
 static const char *

@@ -238,6 +238,26 @@ explain_missing(const HaNode *node, Rows *rows)
 	}
 }
 
+/* One row for the site: can it accept writes, or take over? */
+static void
+explain_site(const HaNode *node, int64_t now_ms, Rows *rows)
+{
+	HaSiteStatus status;
+	char		name[CLUSTER_NAME_MAX];
+
+	ha_site_status(node, now_ms, &status);
+	if (status.rule[0] == '\0')
+		return;
+	snprintf(name, sizeof(name), "site %s",
+			 status.witness != NULL ? node->settings.multisite.name : node->site.mirror.site);
+	rows->first = rows->count;
+	rows->member = name;
+	say(rows, !status.has_problem, "%s", status.because);
+	if (rows->count > rows->first)
+		rows->rows[rows->first].is_eligible = !status.has_problem;
+	rows->member = NULL;
+}
+
 /* Fills up to "max" rows, returns how many. */
 int
 ha_explain(const HaNode *node, int64_t now_ms, HaExplanation *explanations, int max)
@@ -261,5 +281,6 @@ ha_explain(const HaNode *node, int64_t now_ms, HaExplanation *explanations, int 
 	}
 	if (ha_sync_is_active(node))
 		explain_missing(node, &rows);
+	explain_site(node, now_ms, &rows);
 	return rows.count;
 }

@@ -125,6 +125,8 @@ stream_is_lost(HaNode *node)
 		return false;
 	if (node->settings.is_standby_cluster && ha_remote(node) == NULL)
 		return false;			/* there is nobody to compare with */
+	if (ha_site_expects_takeover(node))
+		return false;			/* a comparison with a lost site would delay the promotion */
 	if (ha_stream_keeps_breaking(node))
 		since_ms = node->repair.advanced_ms;
 	if (node->noted.upstream_set_ms > since_ms)
@@ -518,5 +520,6 @@ ha_gather_facts(HaNode *node)
 {
 	return store_facts(node) | server_facts(node) | task_facts(node) | race_facts(node) | ha_repair_facts(node) |
 		ha_sync_facts(node) | ha_failsafe_facts(node) | ha_quorum_facts(node) | ha_hang_facts(node) |
-		ha_pause_facts(node) | ha_cut_off_facts(node) | ha_prepare_facts(node) | ha_standby_cluster_facts(node);
+		ha_pause_facts(node) | ha_cut_off_facts(node) | ha_prepare_facts(node) | ha_standby_cluster_facts(node) |
+		ha_site_facts(node);
 }

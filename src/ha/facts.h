@@ -76,6 +76,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(GOAL_SHUTDOWN,	"the supervisor received a shutdown request") \
 	X(GOAL_REFUSE,		"this member cannot join the cluster") \
 	X(GOAL_PREPARE,		"the promotion of this member is being prepared") \
+	X(GOAL_SITE_SWITCHOVER,	"a switchover to the other site is in progress") \
 	X(UNPREPARED,		"the promotion needs preparation") \
 	X(UNREADY,			"this member " HA_IS_UNREADY) \
 	X(BACKS_OFF,		"WAL still arrives and primary_race_backoff has not elapsed") \
@@ -122,6 +123,10 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(FORMER_LEASE,		"the last leader's lease may still be valid") \
 	X(HEARTBEATS,		"a majority of the members responds to the heartbeats of this primary") \
 	X(VOTERS_BLOCK,		"the last primary's quorum lease has not been ended") \
+	X(SITE_BLOCKS,		"the site lease does not allow a primary on this member") \
+	X(SITE_UNDECIDED,	"the site lease does not say how this site gets its data") \
+	X(SITE_WAL_ELSEWHERE,	"only another member has the WAL with which this site took over") \
+	X(SITE_REQUEST,		"a site switchover is requested") \
 	X(NOT_LISTED,		"this member is not in the /failsafe key") \
 	X(HANGS,			"this server " HA_HANGS) \
 	X(SUCCESSOR,		"another member has confirmed that it can be promoted") \
@@ -160,6 +165,7 @@ enum
 	X(DEMOTE_OFFLINE,	"restart as a standby without an upstream server") \
 	X(REPAIR,			"check why it does not stream") \
 	X(SWITCHOVER,		"validate the request and switch over") \
+	X(SITE_SWITCHOVER,	"validate the request and switch sites") \
 	X(STOP_FAST,		"stop the server") \
 	X(STOP_IMMEDIATE,	"stop the server immediately") \
 	X(FOLLOW_NOBODY,	"stop following the upstream server") \
@@ -209,6 +215,7 @@ typedef enum HaSays
 	HA_SAYS_PAUSED_LEADER,		/* who may still accept writes, and what the operator can do */
 	HA_SAYS_SYNC,				/* what the sync key says */
 	HA_SAYS_UNREADY,			/* and what is in the way */
+	HA_SAYS_SITE,				/* what the site lease has to do with it */
 } HaSays;
 
 typedef struct HaRule

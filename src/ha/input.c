@@ -81,6 +81,7 @@ take_view(HaNode *node, const ClusterView *view)
 		node->failure.retry_ms = 0;
 	cluster_view_free(&node->view);
 	node->view = copy;
+	site_mirror_read(&node->site.mirror, &node->view);
 	remember_peers(node);
 	note_timelines(node);
 	if (node->has_settings) /* else it is not known who we are */
@@ -198,6 +199,7 @@ static void (*const replied[FOR_COUNT])(HaNode *node, const HaReply *reply) = {
 	[FOR_STATUS] = ha_status_replied,		 [FOR_INITIALIZE] = ha_bootstrap_replied,
 	[FOR_MEMBER_REQUEST] = ha_command_reply, [FOR_SYNC] = ha_sync_replied,
 	[FOR_FAILSAFE] = ha_failsafe_replied,	 [FOR_VOTERS] = ha_voters_replied,
+	[FOR_SITE_LEASE] = ha_site_replied,
 };
 
 static void
@@ -272,7 +274,11 @@ ha_take_input(HaNode *node, const HaInput *input)
 			ha_failsafe_wanted(node);
 			break;
 		case HA_INPUT_WITNESS:
+			ha_site_take_witness(node, input->view);
+			break;
 		case HA_INPUT_WITNESS_REACHABLE:
+			ha_site_take_reachable(node, input->reachable.is_reachable);
+			break;
 		case HA_INPUT_FENCE_LOST:
 			break;
 	}

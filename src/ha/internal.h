@@ -18,6 +18,7 @@
 #include "ha/heartbeats.h"
 #include "ha/rejoin.h"
 #include "ha/replay.h"
+#include "ha/site.h"
 #include "ha/slots.h"
 #include "ha/sync_plan.h"
 
@@ -86,6 +87,9 @@ typedef enum HaPurpose
 	FOR_SYNC,
 	FOR_FAILSAFE,
 	FOR_VOTERS,
+	FOR_SITE_LEASE,
+	FOR_SITE_REPORT,
+	FOR_SITE_MIRROR,
 	FOR_COUNT,
 } HaPurpose;
 
@@ -110,6 +114,7 @@ typedef enum HaGoal
 	HA_GOAL_SHUTDOWN,			/* stop, release, end */
 	HA_GOAL_REFUSE,				/* end, leaving the server alone */
 	HA_GOAL_PREPARE,			/* do what comes before a promotion */
+	HA_GOAL_SITE_SWITCHOVER,	/* stop, offer the site lease to the other site */
 	HA_GOAL_COUNT,
 } HaGoal;
 
@@ -359,6 +364,7 @@ typedef struct HaMode
 	struct
 	{
 		uint64_t	version;	/* of the configuration that it had read; 0 = unknown */
+		uint64_t	site_term;	/* of the key "site" that it had read; 0 = none */
 		bool		is_paused;
 		bool		is_promoted;	/* not a standby cluster */
 		bool		is_fence_open;	/* it saved nothing but left the fence open: likewise */
@@ -475,6 +481,7 @@ struct HaNode
 	HaLease		lease;
 	HaFailsafe	failsafe;
 	HaQuorum	quorum;
+	HaSite		site;
 	HaSync		sync;
 	HaOrigin	origin;
 	struct
@@ -788,7 +795,7 @@ extern HaFacts ha_cut_off_facts(HaNode *node);
 
 /* goal/goal.c, and the goals */
 extern const HaGoalKind ha_switchover_goal, ha_restart_goal, ha_demote_goal, ha_reinit_goal,
-			ha_repair_goal, ha_shutdown_goal, ha_refuse_goal, ha_prepare_goal;
+			ha_repair_goal, ha_shutdown_goal, ha_refuse_goal, ha_prepare_goal, ha_site_switchover_goal;
 extern void ha_yield(HaNode *node, const char *rule, const char *because);
 extern void ha_set_goal(HaNode *node, HaGoal goal, const char *rule, const char *because);
 extern void ha_clear_goal(HaNode *node);
@@ -837,6 +844,7 @@ extern void ha_start_task(HaNode *node, HaTask task, const Member *member, HaSto
 extern void ha_task_ended(HaNode *node, const HaInput *input);
 
 /* timeline.c */
+extern uint32_t ha_highest_timeline(const HaNode *node);
 extern void ha_record_timeline(HaNode *node);
 extern void ha_claim_timeline(HaNode *node, const HaRule *rule);
 extern void ha_claim_with(HaNode *node, HaAction *action);

@@ -30,6 +30,7 @@
  *      ha_lease_is_abandoned().
  * (10) With heartbeat_timeout the responses of a majority both prolong and limit
  *      the deadline: quorum_lease.c.
+ * (11) With two sites the site lease limits it, and nothing prolongs that: site_lease.c.
  *
  * Sources: etcd "lease keepalive" (the TTL restarts when the leader of the
  * store handles the request, so later than it was sent).
@@ -43,6 +44,8 @@
 
 #define BY_HEARTBEATS		"a majority of the members responds to heartbeats"
 #define HEARTBEATS_ENDED	"the heartbeats were interrupted, and the DCS has not confirmed the leader lock since"
+#define BY_SITE_LEASE		"the site lease is valid until then"
+#define NO_SITE_LEASE		"this member does not hold the site lease"
 
 /* Does the store say that the lease is ours? */
 bool
@@ -86,18 +89,36 @@ ha_outlives_dcs_lease(const HaNode *node)
 
 /* The latest deadline that the quorum lease allows.  Invariant (10). */
 static int64_t
-fence_limit_ms(const HaNode *node)
+quorum_limit_ms(const HaNode *node)
 {
 	if (!ha_heartbeats_limit_fence(node))
 		return HA_DEADLINE_NEVER;
 	return quorum_fence_ms(&node->quorum.lease, lease_deadline_ms(node));
 }
 
+/* The latest that the site lease allows as well.  Invariant (11). */
+static int64_t
+fence_limit_ms(const HaNode *node)
+{
+	return ha_min(quorum_limit_ms(node), ha_site_fence_limit_ms(node));
+}
+
+/* The reason for a fence at that limit. */
+static const char *
+limit_reason(const HaNode *node)
+{
+	if (ha_site_fence_limit_ms(node) < quorum_limit_ms(node))
+		return fence_limit_ms(node) != 0 ? BY_SITE_LEASE : NO_SITE_LEASE;
+	return fence_limit_ms(node) != 0 ? BY_HEARTBEATS : HEARTBEATS_ENDED;
+}
+
 /* The same for display: 0 none, HA_DEADLINE_NEVER while paused. */
 int64_t
 ha_lease_deadline_ms(const HaNode *node)
 {
-	return node->settings.is_paused ? HA_DEADLINE_NEVER : ha_min(ha_deadline_ms(node), fence_limit_ms(node));
+	if (node->settings.is_paused && ha_site_allows_pause(node))
+		return HA_DEADLINE_NEVER;
+	return ha_min(ha_deadline_ms(node), fence_limit_ms(node));
 }
 
 /* May the fence be open when the lease has run out in the store?  A home that died may have left it so. */
@@ -143,7 +164,7 @@ ha_set_fence(HaNode *node, int64_t deadline_ms, const char *because)
 	if (deadline_ms != HA_DEADLINE_NEVER && deadline_ms > fence_limit_ms(node))
 	{
 		deadline_ms = fence_limit_ms(node);
-		because = deadline_ms != 0 ? BY_HEARTBEATS : HEARTBEATS_ENDED;
+		because = limit_reason(node);
 	}
 	if (node->lease.is_fence_set && node->lease.fence_ms == deadline_ms)
 		return;
@@ -154,18 +175,20 @@ ha_set_fence(HaNode *node, int64_t deadline_ms, const char *because)
 }
 
 /*
- * Bring the fence within what the quorum lease allows.  One that another process has left
- * is within the heartbeats of that process, and is only ever closed.
+ * Bring the fence within what the quorum lease and the site lease allow.  One that another
+ * process has left is within the limits of that process, and is only ever closed.
  */
 void
 ha_limit_fence(HaNode *node)
 {
-	if (ha_fence_is_unlimited(node) || !ha_heartbeats_limit_fence(node))
+	if (ha_fence_is_unlimited(node) && !ha_site_allows_pause(node))
+		ha_set_fence(node, 0, NO_SITE_LEASE);
+	if (ha_fence_is_unlimited(node) || fence_limit_ms(node) == HA_DEADLINE_NEVER)
 		return;
 	if (node->lease.is_fence_set)
-		ha_set_fence(node, node->lease.fence_ms, BY_HEARTBEATS);
+		ha_set_fence(node, node->lease.fence_ms, limit_reason(node));
 	else if (node->view.is_loaded && fence_limit_ms(node) == 0)
-		ha_set_fence(node, 0, HEARTBEATS_ENDED);
+		ha_set_fence(node, 0, limit_reason(node));
 }
 
 /*

@@ -27,6 +27,14 @@ ha_pause_version(const HaNode *node)
 	return ha_mode_is_inherited(node) ? node->mode.inherited.version : node->view.config_version;
 }
 
+/* Likewise for the role of the site, which changes without the configuration. */
+static bool
+is_site_role_inherited(const HaNode *node)
+{
+	return node->mode.inherited.site_term > node->site.mirror.term &&
+		   node->now_ms < node->seen.born_ms + INHERIT_MS;
+}
+
 /* Put the mode that is in force into the settings.  Called in each step. */
 void
 ha_mode_settle(HaNode *node)
@@ -37,9 +45,10 @@ ha_mode_settle(HaNode *node)
 	if (node->now_ms >= node->seen.born_ms + INHERIT_MS || ha_has_caught_up(node))
 		mode->inherited.is_fence_open = false;
 	node->settings.is_paused = is_inherited ? mode->inherited.is_paused : mode->has_pause;
-	node->settings.is_standby_cluster = mode->has_standby_section &&
-										!(is_inherited && mode->inherited.is_promoted) &&
-										!mode->inherited.is_fence_open;
+	node->settings.is_standby_cluster =
+		mode->has_standby_section &&
+		!((is_inherited || is_site_role_inherited(node)) && mode->inherited.is_promoted) &&
+		!mode->inherited.is_fence_open;
 }
 
 /* Note the mode of the settings that have just been read. */
@@ -57,11 +66,15 @@ ha_mode_configured(HaNode *node)
 bool
 ha_mode_save(const HaNode *node, json_t *saved)
 {
+	uint64_t term =
+		is_site_role_inherited(node) ? node->mode.inherited.site_term : node->site.mirror.term;
 	json_t *mode = json_pack("{s:b, s:b, s:I}", "is_paused", node->settings.is_paused,
 							 "is_standby_cluster", node->settings.is_standby_cluster,
 							 "config_version", (json_int_t) ha_pause_version(node));
 
-	return json_object_update_new(saved, mode) == 0;
+	return json_object_update_new(saved, mode) == 0 &&
+		   (term == 0 ||
+			json_object_set_new(saved, "site_term", json_integer((json_int_t) term)) == 0);
 }
 
 /* Inherit the mode from "saved", which may be NULL.  The lease has been loaded. */
@@ -72,6 +85,7 @@ ha_mode_load(HaNode *node, const json_t *saved)
 	HaMode *mode = &node->mode;
 
 	mode->inherited.version = (uint64_t) ha_max(ha_saved_int(saved, "config_version"), 0);
+	mode->inherited.site_term = (uint64_t) ha_max(ha_saved_int(saved, "site_term"), 0);
 	mode->inherited.is_paused = json_is_true(json_object_get(saved, "is_paused"));
 	mode->inherited.is_promoted = json_is_false(is_standby);
 	mode->inherited.is_fence_open =

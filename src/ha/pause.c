@@ -75,6 +75,8 @@ leads_writable_cluster(const HaNode *node)
 bool
 ha_pause_may_open_fence(const HaNode *node)
 {
+	if (!ha_site_allows_pause(node))
+		return false;
 	if (node->lease.is_held && !ha_lease_is_over(node) && names_self(node) &&
 		!ha_heartbeats_limit_fence(node) &&
 		node->view.status.paused_version == ha_pause_version(node))

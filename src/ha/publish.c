@@ -36,10 +36,13 @@ ha_describe_self(HaNode *node, Member *member)
 	ha_name_copy(member->product_version, sizeof(member->product_version), PATRONI_BGW_VERSION);
 	member->respects_renewal = true;
 	member->answers_heartbeats = settings->heartbeat_timeout_ms != 0 && node->quorum.is_voter;
+	member->obeys_site_lease = ha_site_obeys(node);
 	member->state = node->report.state;
 	member->role = node->report.role;
 	/* "pause --wait" returns only when the leader no longer depends on the DCS */
-	member->is_paused = settings->is_paused && (!node->lease.is_held || ha_pause_may_open_fence(node));
+	member->is_paused = settings->is_paused &&
+		(!node->lease.is_held || ha_pause_may_open_fence(node) ||
+		 (node->site.is_bound && !ha_is_primary(node) && settings->is_standby_cluster));
 	member->tags = settings->tags;
 	member->tags_json = (char *) settings->tags_json;
 	member->has_pending_restart = postgres->has_pending_restart;
@@ -96,7 +99,7 @@ compare_members(const Member *then, const Member *now)
 		!json_text_equal(then->scheduled_restart_json ? then->scheduled_restart_json : "{}",
 						 now->scheduled_restart_json ? now->scheduled_restart_json : "{}") ||
 		strcmp(then->unready, now->unready) != 0 || then->respects_renewal != now->respects_renewal ||
-		then->answers_heartbeats != now->answers_heartbeats ||
+		then->answers_heartbeats != now->answers_heartbeats || then->obeys_site_lease != now->obeys_site_lease ||
 		strcmp(then->conn_url, now->conn_url) != 0 ||
 		strcmp(then->api_url, now->api_url) != 0 ||
 		strcmp(then->agent_version, now->agent_version) != 0 ||

@@ -56,7 +56,8 @@ role_of(const HaNode *node)
 		return ROLE_PRIMARY;
 	if (node->promotion.is_running)
 		return ROLE_PROMOTED;
-	if (node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_DEMOTE)
+	if (node->goal == HA_GOAL_SWITCHOVER || node->goal == HA_GOAL_DEMOTE ||
+		node->goal == HA_GOAL_SITE_SWITCHOVER)
 		return ROLE_DEMOTED;
 	if (node->settings.is_standby_cluster && node->lease.is_held)
 		return ROLE_STANDBY_LEADER;

@@ -15,6 +15,8 @@ patience_ms(const HaNode *node, HaPurpose purpose)
 {
 	int64_t		usual_ms = 2 * node->settings.retry_timeout_ms;
 
+	if (purpose == FOR_SITE_LEASE || purpose == FOR_SITE_REPORT)
+		return ha_site_timeout_ms(node) + 200;
 	return ha_max(usual_ms, purpose == FOR_RENEW ? ha_timing(node).renew_timeout_ms : 0) + 1000;
 }
 

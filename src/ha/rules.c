@@ -28,6 +28,7 @@
 #include "ha/goal/repair.c"
 #include "ha/goal/restart.c"
 #include "ha/goal/shutdown.c"
+#include "ha/goal/site_switchover.c"
 #include "ha/goal/switchover.c"
 
 /* a row without "says" is told in the words that it has */
@@ -57,6 +58,7 @@ const HaRule ha_life_rules[] = {
 	/* a running server that has to stop for a goal */
 	SHUTDOWN_WHILE_RUNNING,
 	SWITCHOVER_WHILE_RUNNING,
+	SITE_SWITCHOVER_WHILE_RUNNING,
 	RESTART_WHILE_RUNNING,
 	REINIT_WHILE_RUNNING,
 	DEMOTE_WHILE_RUNNING,
@@ -102,6 +104,8 @@ const HaRule ha_life_rules[] = {
 	"waiting for the DCS: it is unreachable, and the data directory is empty"},
 	{"task-pause", F(TASK_PAUSE) | F(STOPPED), 0, HA_DO_WAIT,
 	"the last task failed recently", HA_SAYS_FAILED_TASK},
+	{"site-first", F(DATA_EMPTY) | F(SITE_UNDECIDED), F(INITIALIZED) | F(LEASE_OTHER), HA_DO_WAIT,
+	"not initializing: the site lease decides which site creates the cluster", HA_SAYS_SITE},
 	BOOTSTRAP_WHEN_EMPTY,
 	{"clone", F(DATA_EMPTY) | F(LEASE_OTHER) | F(INITIALIZED) | F(CLONE_SOURCE), 0, HA_DO_CLONE,
 	"the data directory is empty and the cluster has a leader"},
@@ -120,6 +124,7 @@ const HaRule ha_life_rules[] = {
 	{"promise-binds-stopped", F(STOPPED) | F(LEASE_MINE) | F(PROMISED), 0, HA_DO_RELEASE,
 	"this member " HA_HAS_PROMISED},
 	SWITCHOVER_WHEN_STOPPED,
+	SITE_SWITCHOVER_WHEN_STOPPED,
 	REINIT_WHEN_STOPPED,
 	RESTART_WHEN_STOPPED,
 	{"paused-leader-stopped", F(PAUSED) | F(STOPPED) | F(LEASE_MINE), 0, HA_DO_RELEASE,
@@ -213,6 +218,10 @@ const HaRule ha_leader_rules[] = {
 	"commits are waiting for standbys that cannot reach this server, and one of them can be promoted"},
 	{"switchover", F(PRIMARY) | F(REQUEST) | F(REQUEST_DUE), 0, HA_DO_SWITCHOVER,
 	"a switchover or failover is requested"},
+	{"site-fenced", F(PRIMARY) | F(SITE_BLOCKS), 0, HA_DO_WAIT,
+	"rejecting writes: this member does not hold the site lease", HA_SAYS_SITE},
+	{"site-switchover", F(PRIMARY) | F(SITE_REQUEST), 0, HA_DO_SITE_SWITCHOVER,
+	"a site switchover is requested"},
 	{"cut-off-alone", F(PRIMARY) | F(CUT_OFF), F(PAUSED) | F(HANGS), HA_DO_LEAD,
 	"remaining the primary with blocked commits: no other member is reachable, and no synchronous standby reports that it can be promoted"},
 	{"lead", F(PRIMARY), 0, HA_DO_LEAD,
@@ -233,6 +242,10 @@ const HaRule ha_leader_rules[] = {
 	"this member " HA_IS_TAGGED " and is no longer a primary"},
 	{"sync-key-changed", F(SYNC_DENIES), 0, HA_DO_RELEASE,
 	"the /sync key changed after the election, so another member may have been the leader since"},
+	{"site-wal-elsewhere", F(SITE_WAL_ELSEWHERE), 0, HA_DO_RELEASE,
+	"only another member has the WAL with which this site took over"},
+	{"site-lease-first", F(SITE_BLOCKS), 0, HA_DO_WAIT,
+	"not promoting: this member needs the site lease and a timeline ID from the witness", HA_SAYS_SITE},
 	{"prepare-first", F(UNPREPARED), 0, HA_DO_PREPARE,
 	"this member holds the leader lock"},
 	{"claim-timeline", 0, F(TIMELINE_CLAIMED), HA_DO_CLAIM_TIMELINE,
@@ -253,6 +266,8 @@ const HaRule ha_standby_leader_rules[] = {
 	"this server has a different system identifier than the cluster"},
 	{"demote-cluster", F(PRIMARY), F(PAUSED), HA_DO_DEMOTE,
 	"the cluster is now a standby cluster"},
+	{"site-lost-paused", F(PRIMARY) | F(SITE_BLOCKS), 0, HA_DO_WAIT,
+	"rejecting writes: the other site has taken over, and this member is demoted when the cluster is resumed"},
 	{"demote-cluster-paused", F(PRIMARY), 0, HA_DO_WAIT,
 	"not demoting to a standby cluster: the cluster is paused, so the primary accepts writes until it is resumed"},
 	{"source-hangs", F(HANGS) | F(CANDIDATE), F(PAUSED), HA_DO_RELEASE,
@@ -385,6 +400,8 @@ const HaRule ha_follower_rules[] = {
 
 /* A running server, and the store does not answer. */
 const HaRule ha_outage_rules[] = {
+	{"outage-site-fenced", F(PRIMARY) | F(SITE_BLOCKS), F(LEASE_OVER), HA_DO_WAIT,
+	"rejecting writes: this member does not hold the site lease", HA_SAYS_SITE},
 	{"outage-paused", F(PAUSED), 0, HA_DO_WAIT,
 	"taking no action: the DCS is unreachable, and the cluster is paused"},
 	{"outage-alone", F(WAS_PRIMARY), F(PRIMARY), HA_DO_FOLLOW_NOBODY,

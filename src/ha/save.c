@@ -208,6 +208,7 @@ static const struct
 	{ha_mode_save, ha_mode_load},
 	{ha_failsafe_save, ha_failsafe_load},
 	{ha_heartbeats_save, ha_heartbeats_load},
+	{ha_site_save, ha_site_load},
 	{ha_origin_save, ha_origin_load},
 	{save_sync, load_sync},
 	{save_goal, load_goal},

@@ -166,6 +166,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 		node->promotion.is_running = false;
 	ha_standby_cluster_look(node);
 	look_for_claim(node);
+	ha_site_look(node);
 	ha_member_requests_look(node);
 	ha_heartbeats_look(node);
 	ha_failsafe_look(node);
@@ -192,6 +193,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	ha_survey_act(node);
 	ha_lead(node);
 	ha_pause_record(node);
+	ha_site_act(node);
 	ha_prepare_candidate(node);
 	ha_sync_act(node);
 	ha_record_timeline(node);

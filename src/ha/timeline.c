@@ -50,9 +50,9 @@ put_taken(HaNode *node, const TakenTimeline *item, const char *rule, const char 
 	ha_set_text(node, action, text_with(node, item));
 }
 
-/* The highest timeline id that anybody is known to have taken. */
-static uint32_t
-highest_timeline(const HaNode *node)
+/* The highest timeline id that anybody in this cluster is known to have taken. */
+uint32_t
+ha_highest_timeline(const HaNode *node)
 {
 	const HaRace *race = &node->race;
 	uint32_t	highest = ha_recorded_timeline(&node->view);
@@ -167,8 +167,12 @@ next_timeline(HaNode *node, const char *rule, TakenTimeline *item)
 		return false;			/* not observed yet */
 	if (node->postgres.timeline > next)
 		next = node->postgres.timeline;
-	if (highest_timeline(node) > next)
-		next = highest_timeline(node);
+	if (ha_highest_timeline(node) > next)
+		next = ha_highest_timeline(node);
+	if (ha_site_claimed_timeline(node) != 0)
+		next = ha_site_claimed_timeline(node) - 1;
+	else if (node->site.watch.highest_timeline > next)
+		next = node->site.watch.highest_timeline;
 	if (next >= UINT32_MAX - 1)
 	{
 		ha_log(node, 2, rule, "cannot reserve a timeline ID: timeline %u is in use, and no higher ID is left", next);

@@ -30,6 +30,9 @@ supervise_task(HaNode *node, const HaRule *rule)
 		why = "another member became the leader";
 	else if (node->task == HA_TASK_PREPARE && !ha_may_prepare(node))
 		why = "this member is no longer being promoted";
+	else if (node->task == HA_TASK_CHECK_DIVERGENCE && ha_is_remote_name(node->run.member) &&
+			 node->site.mirror.is_primary)
+		why = "this site has become the primary site";
 	else if (node->goal == HA_GOAL_SHUTDOWN && node->task != HA_TASK_STOP &&
 			 node->task != HA_TASK_REMOVE_DATA)
 		why = "the supervisor received a shutdown request";
@@ -57,7 +60,8 @@ acquire(HaNode *node, const HaRule *rule)
 	action->failsafe_version = node->view.failsafe_seen;
 	action->voters_version = node->view.voters_seen;
 	action->timeout_ms = (int) node->settings.retry_timeout_ms;
-	if (!ha_is_primary(node) && !node->promotion.is_running && !node->settings.is_standby_cluster)
+	if (!ha_is_primary(node) && !node->promotion.is_running && !node->settings.is_standby_cluster &&
+		!node->site.is_bound)
 		ha_claim_with(node, action);
 }
 
@@ -256,6 +260,9 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 		case HA_DO_SWITCHOVER:
 			ha_do_switchover(node, rule);
 			break;
+		case HA_DO_SITE_SWITCHOVER:
+			ha_do_site_switchover(node, rule);
+			break;
 		case HA_DO_STOP_FAST:
 			ha_start_task(node, HA_TASK_STOP, NULL, HA_STOP_FAST, rule->name, rule->because);
 			break;
@@ -279,7 +286,8 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			break;
 		case HA_DO_POST_BOOTSTRAP:
 			/* its commits would be refused: the fence opens when the watch has told of the lease */
-			if (node->bootstrap == HA_BOOTSTRAP_RUNNING && ha_sees_lease(node))
+			if (node->bootstrap == HA_BOOTSTRAP_RUNNING && ha_sees_lease(node) &&
+				node->now_ms < ha_site_fence_limit_ms(node))
 				ha_start_task(node, HA_TASK_POST_BOOTSTRAP, NULL, HA_STOP_FAST, rule->name, rule->because);
 			break;
 		case HA_DO_MOVE_ASIDE:

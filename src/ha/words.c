@@ -7,6 +7,7 @@
  *-------------------------------------------------------------------------
  */
 #include <stdio.h>
+#include <string.h>
 
 #include "ha/internal.h"
 
@@ -20,6 +21,17 @@ say_lead(const HaNode *node, char because[HA_REASON_MAX])
 				 ? "remaining the primary while stalled, as no other member can be promoted"
 				 : "looking for a failover candidate, because this server is stalled",
 			 node->postgres.hang);
+}
+
+/* Keep the action of the rule, which is before the colon, and give the precise reason. */
+static void
+say_site(const HaNode *node, const HaRule *rule, char because[HA_REASON_MAX])
+{
+	size_t length = strcspn(rule->because, ":") + 2;
+	SiteVerdict verdict;
+
+	ha_site_verdict(node, &verdict);
+	ha_name_copy(because + length, HA_REASON_MAX - length, verdict.because);
 }
 
 /* Why this decision was made, as people read it in the log, in SQL and over REST. */
@@ -90,6 +102,9 @@ ha_say_decision(const HaNode *node, const HaRule *rule, char because[HA_REASON_M
 			break;
 		case HA_SAYS_PAUSED_LEADER:
 			ha_pause_say_blocked(node, node->settings.name, because);
+			break;
+		case HA_SAYS_SITE:
+			say_site(node, rule, because);
 			break;
 		case HA_SAYS_SYNC:
 			ha_sync_say_denied(node, because);

@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "situations.h"
+#include "site_test.h"
 
 /* Was the key written? */
 static bool
@@ -367,6 +367,10 @@ unready_leader(void)
 }
 
 static const RuleCase cases[] = {
+	{ "site-fenced", site_fenced },
+	{ "site-switchover", site_switchover },
+	{ "site-wal-elsewhere", site_wal_elsewhere },
+	{ "site-lease-first", site_lease_first },
 	{ "prepare-first", prepare_first },
 	{ "unready-leader", unready_leader },
 	{ "cut-off-alone", cut_off_alone },

@@ -6,7 +6,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "situations.h"
+#include "site_test.h"
 
 /* Our server is down, we hold the lease. */
 static void
@@ -1847,6 +1847,9 @@ source_check(void)
 }
 
 static const RuleCase cases[] = {
+	{ "site-first", site_first },
+	{ "stop-for-site-switchover", site_stop_begins },
+	{ "site-handover", site_handover },
 	{ "stop-for-source", stop_for_source },
 	{ "clone-source", clone_source },
 	{ "clone-source-again", clone_source_again },

@@ -6,7 +6,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "situations.h"
+#include "site_test.h"
 
 /* All of the three, as the leader writes it. */
 static void
@@ -251,6 +251,7 @@ outage_alone(void)
 }
 
 static const RuleCase cases[] = {
+	{ "outage-site-fenced", outage_site_fenced },
 	{ "outage-paused", outage_paused },			{ "outage-failsafe", outage_failsafe },
 	{ "outage-heartbeats", outage_heartbeats }, { "outage-alone", outage_alone },
 	{ "outage-standby", outage_standby },		{ "outage-lease-runs", outage_lease_runs },

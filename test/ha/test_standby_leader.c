@@ -4,7 +4,7 @@
  *      The table "standby leader".
  *-------------------------------------------------------------------------
  */
-#include "situations.h"
+#include "site_test.h"
 
 static void
 source_foreign(void)
@@ -83,6 +83,7 @@ source_resume_replay(void)
 }
 
 static const RuleCase cases[] = {
+	{ "site-lost-paused", site_lost_paused },
 	{ "source-foreign", source_foreign },
 	{ "demote-cluster", demote_cluster },
 	{ "demote-cluster-paused", demote_cluster_paused },

@@ -23,6 +23,7 @@ static const HaGoalKind *const kinds[HA_GOAL_COUNT] = {
 	[HA_GOAL_SHUTDOWN] = &ha_shutdown_goal,
 	[HA_GOAL_REFUSE] = &ha_refuse_goal,
 	[HA_GOAL_PREPARE] = &ha_prepare_goal,
+	[HA_GOAL_SITE_SWITCHOVER] = &ha_site_switchover_goal,
 };
 
 /* The goal's name in messages and in the saved state; "" = none. */

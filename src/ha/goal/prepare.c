@@ -34,9 +34,18 @@ ha_unready(const HaNode *node)
 	/* to leave it out, as any other, might promote a standby cluster */
 	if (node->settings.has_bad_source && !ha_is_primary(node))
 		return "the standby_cluster section is invalid";
+	if (node->site.is_bound && node->site.mirror.is_primary && !node->settings.multisite.is_enabled)
+		return "it has no multisite section";
 	if (node->now_ms < node->unready_until_ms && !ha_is_primary(node))
 		return "pre_promote or the watchdog failed less than a ttl ago";
 	return "";
+}
+
+/* Whose last WAL is fetched; NULL = nobody's.  Between sites, the takeover has checked the position. */
+static const Member *
+source_to_drain(const HaNode *node)
+{
+	return node->site.mirror.exists ? NULL : ha_remote(node);
 }
 
 /* Is a promotion of this server to come, under a lease that still runs? */
@@ -82,7 +91,7 @@ ha_prepare_facts(HaNode *node)
 	if (ha_unready(node)[0] != '\0')
 		facts |= HA_FACT(UNREADY);
 	if (!node->promotion.is_prepared &&
-		(settings->has_pre_promote || settings->needs_watchdog || ha_remote(node) != NULL))
+		(settings->has_pre_promote || settings->needs_watchdog || source_to_drain(node) != NULL))
 		facts |= HA_FACT(UNPREPARED);
 	return facts;
 }
@@ -95,7 +104,7 @@ ha_do_prepare(HaNode *node, const HaRule *rule)
 		return;
 	ha_set_goal(node, HA_GOAL_PREPARE, rule->name, rule->because);
 	if (node->home == HA_HOME_SUPERVISOR)
-		ha_start_task(node, HA_TASK_PREPARE, ha_remote(node), HA_STOP_FAST, rule->name,
+		ha_start_task(node, HA_TASK_PREPARE, source_to_drain(node), HA_STOP_FAST, rule->name,
 					  rule->because);
 }
 
