@@ -1,0 +1,421 @@
+/*-------------------------------------------------------------------------
+ *
+ * test_site_takeover.c
+ *      The change of the primary site: failover, and planned switchover.
+ *-------------------------------------------------------------------------
+ */
+#include "site_test.h"
+
+static void
+expect_holder(const char *site, uint64_t term)
+{
+	serve();
+	assert_string_equal(site_lease().site, site);
+	assert_int_equal(site_lease().term, term);
+}
+
+static void
+expect_outcome(const SiteRequest *request, SiteOutcome outcome, const char *words)
+{
+	char why[CLUSTER_REASON_MAX];
+
+	serve();
+	assert_int_equal(site_request_outcome(request, sites(), why), outcome);
+	if (strstr(why, words) == NULL)
+		fail_msg("the reason is \"%s\"", why);
+}
+
+static void
+expect_refusal(SiteRequest request, const char *words)
+{
+	char why[CLUSTER_REASON_MAX];
+
+	assert_false(site_request_make(&request, sites(), why));
+	if (strstr(why, words) == NULL)
+		fail_msg("the reason is \"%s\"", why);
+}
+
+/* The other site writes this lease, and is lost. */
+static void
+expect_no_takeover(SiteLease lease, const char *rule)
+{
+	put_lease(lease);
+	pass(2 * SITE_TTL);
+	expect_holder("south", 1);
+	expect_site_rule(rule);
+}
+
+static void
+takes_over_after_the_ttl(void **state)
+{
+	SiteLease lease;
+
+	(void) state;
+	start_standby_site();
+	lease = south_lease(1);
+	lease.lsn += SITE_MAX_LAG;
+	put_lease(lease);
+	pass(SITE_TTL - 1);
+	expect_holder("south", 1);
+	assert_false(accepts_writes());
+	pass(1);
+	expect_holder("north", 2);
+	assert_true(site_lease().changes[0].behind == SITE_MAX_LAG && !site_lease().is_promoted);
+	assert_int_equal(last(HA_PROMOTE)->timeline, 2);
+	assert_int_equal(site_lease().claimed_timeline, 2);
+	assert_int_equal(count(HA_YIELD), 0); /* the lost site is not asked for its last WAL */
+	be_primary();
+	postgres.timeline = 2;
+	tell_postgres();
+	assert_true(accepts_writes());
+	assert_true(site_lease().is_promoted && site_lease().timeline == 2);
+}
+
+static void
+renewed_lease_is_left_alone(void **state)
+{
+	(void) state;
+	start_standby_site();
+	for (int i = 0; i < 4; i++)
+	{
+		pass(SITE_TTL - 2000);
+		put_lease(site_lease());
+	}
+	expect_holder("south", 1);
+
+	/* a renewal that this member has not seen yet */
+	pass(SITE_TTL - 1000);
+	witness.version[SITE_KEY_LEASE] = ++witness.revision;
+	pass(1000);
+	expect_holder("south", 1);
+}
+
+static void
+expiry_survives_a_change_of_process(void **state)
+{
+	(void) state;
+	start_standby_site();
+	put_lease(site_lease());
+	pass(SITE_TTL - 1000);
+	swap_site_home(HA_HOME_SUPERVISOR);
+	expect_holder("south", 1);
+	pass(1000);
+	expect_holder("north", 2);
+}
+
+static void
+outage_of_the_witness_causes_no_failover(void **state)
+{
+	(void) state;
+	start_standby_site();
+	tell_witness_reachable(false);
+	pass(2 * SITE_TTL);
+	tell_witness_reachable(true);
+	pass(SITE_TTL - 1000);
+	expect_holder("south", 1);
+}
+
+static void
+lagging_site_waits_and_explains(void **state)
+{
+	HaExplanation rows[32];
+	SiteRequest request;
+	SiteLease lease;
+	int n_rows;
+
+	(void) state;
+	start_standby_site();
+	lease = south_lease(1);
+	lease.lsn += SITE_MAX_LAG + 1;
+	expect_no_takeover(lease, "site-lagging");
+	n_rows = ha_explain(node, now, rows, 32);
+	assert_string_equal(rows[n_rows - 1].member, "site north");
+	assert_non_null(strstr(rows[n_rows - 1].reason, "1001 bytes behind"));
+	assert_false(rows[n_rows - 1].is_eligible);
+
+	expect_refusal((SiteRequest){ .is_failover = true }, "1001 bytes behind");
+	request = request_site((SiteRequest){ .is_failover = true, .accepts_loss = true });
+	expect_holder("north", 2);
+	expect_outcome(&request, SITE_REQUEST_PENDING, "promotion");
+}
+
+static void
+unknown_loss_prevents_a_takeover(void **state)
+{
+	SiteLease lease;
+
+	(void) state;
+	start_standby_site();
+	lease = south_lease(1);
+	lease.timeline = lease.claimed_timeline = 2;
+	expect_no_takeover(lease, "site-other-timeline");
+	lease = south_lease(1);
+	lease.is_lsn_stale = true;
+	expect_no_takeover(lease, "site-position-unknown");
+}
+
+static void
+restored_or_emptied_witness_prevents_a_takeover(void **state)
+{
+	SiteLease old;
+
+	(void) state;
+	start_standby_site();
+	old = site_lease();
+	put_lease(south_lease(1));
+	expect_no_takeover(old, "site-position-unknown");
+	set_witness(SITE_KEY_LEASE, NULL);
+	tell_witness();
+	pass(2 * SITE_TTL);
+	assert_false(site_lease().exists);
+	expect_site_rule("site-lease-lost");
+	request_site((SiteRequest){ .is_failover = true, .is_forced = true, .target = "north" });
+	expect_holder("north", 2);
+}
+
+static void
+site_that_may_write_without_the_lease_is_not_replaced(void **state)
+{
+	SiteLease lease;
+
+	(void) state;
+	start_standby_site();
+	lease = south_lease(1);
+	snprintf(lease.unfenced, sizeof(lease.unfenced), "far2");
+	expect_no_takeover(lease, "site-unfenced");
+	lease = south_lease(1);
+	lease.is_paused = true;
+	expect_no_takeover(lease, "site-paused");
+	expect_refusal((SiteRequest){ .is_failover = true, .accepts_loss = true }, "is paused");
+	request_site((SiteRequest){ .is_failover = true, .is_forced = true });
+	expect_holder("north", 2);
+}
+
+static void
+forced_failover_is_void_if_the_site_lives(void **state)
+{
+	SiteRequest request;
+
+	(void) state;
+	start_standby_site();
+	settings.multisite.mode = SITE_MODE_MANUAL;
+	tell_settings();
+	request = request_site((SiteRequest){ .is_failover = true, .is_forced = true });
+	expect_holder("south", 1);
+	expect_no_takeover(site_lease(), "site-would-take-over");
+	expect_outcome(&request, SITE_REQUEST_REFUSED, "still renews");
+	request_site((SiteRequest){ .is_failover = true });
+	expect_holder("north", 2);
+}
+
+static void
+observe_only_reports(void **state)
+{
+	(void) state;
+	start_standby_site();
+	settings.multisite.mode = SITE_MODE_OBSERVE;
+	tell_settings();
+	expect_no_takeover(site_lease(), "site-would-take-over");
+	expect_refusal((SiteRequest){ .is_failover = true }, "observe");
+}
+
+static void
+paused_standby_site_stays_fenced(void **state)
+{
+	(void) state;
+	start_standby_site();
+	settings.is_paused = true;
+	tell_settings();
+	expect_no_takeover(site_lease(), "site-paused");
+	be_primary();
+	tell_postgres();
+	assert_false(accepts_writes());
+}
+
+static void
+promotion_of_the_cluster_by_hand_has_no_effect(void **state)
+{
+	(void) state;
+	start_standby_site();
+	settings.is_standby_cluster = false;
+	tell_settings();
+	expect_rule("site-lease-first");
+	assert_false(accepts_writes());
+	assert_int_equal(count(HA_PROMOTE), 0);
+}
+
+static void
+existing_standby_cluster_does_not_become_primary(void **state)
+{
+	SiteLease lease;
+
+	(void) state;
+	create(HA_HOME_WORKER);
+	configure_site();
+	be_standby();
+	be_standby_cluster();
+	start_site_leader();
+	tell_witness();
+	pass(2 * SITE_TTL);
+	assert_false(site_lease().exists);
+
+	/* both sites have the same name */
+	lease = south_lease(1);
+	snprintf(lease.site, sizeof(lease.site), "north");
+	put_lease(lease);
+	pass(2 * SITE_TTL);
+	expect_site_rule("site-misnamed");
+	assert_true(settings.is_standby_cluster);
+}
+
+static void
+member_with_the_name_of_the_other_site_is_fenced(void **state)
+{
+	(void) state;
+	start_standby_site();
+	snprintf(settings.multisite.name, sizeof(settings.multisite.name), "south");
+	tell_settings();
+	expect_no_takeover(site_lease(), "site-misnamed");
+	assert_string_equal(site_lease().member, "far1");
+}
+
+static void
+member_that_lacks_the_wal_of_the_takeover_is_not_promoted(void **state)
+{
+	(void) state;
+	start_lacking_wal(101);
+	expect_rule("site-lease-first");
+	expect_site_rule("site-lacks-wal");
+	assert_string_equal(site_lease().member, "far1");
+	start_lacking_wal(0);
+	assert_int_equal(count(HA_PROMOTE), 1);
+}
+
+static void
+offer_is_taken_only_with_all_wal(void **state)
+{
+	SiteLease lease;
+
+	(void) state;
+	start_standby_site();
+	lease = south_lease(1);
+	lease.lsn++;
+	snprintf(lease.offered_to, sizeof(lease.offered_to), "north");
+	put_lease(lease);
+	pass(1000);
+	expect_holder("south", 1);
+	postgres.received_lsn++;
+	tell_postgres();
+	expect_holder("north", 2);
+	assert_true(site_lease().needed_lsn == lease.lsn && site_lease().offered_to[0] == '\0');
+	assert_int_equal(site_lease().changes[0].kind, SITE_CHANGE_SWITCHOVER);
+	assert_int_equal(count(HA_PROMOTE), 1);
+}
+
+static void
+old_site_follows_after_a_switchover(void **state)
+{
+	SiteLease lease;
+
+	(void) state;
+	site_handover();
+	lease = south_lease(2);
+	lease.is_promoted = false;
+	put_lease(lease);
+	expect_outcome(&switchover_request, SITE_REQUEST_PENDING, "promotion");
+	expect_rule("site-handover");
+	put_lease(south_lease(2));
+	expect_outcome(&switchover_request, SITE_REQUEST_DONE, "");
+	expect_task(HA_TASK_START_STANDBY);
+	assert_false(accepts_writes());
+}
+
+static void
+offer_that_is_not_taken_is_withdrawn(void **state)
+{
+	(void) state;
+	site_handover();
+	pass(HA_HANDOVER_WAIT_MS);
+	assert_string_equal(site_lease().offered_to, "");
+	expect_outcome(&switchover_request, SITE_REQUEST_REFUSED, "shutdown checkpoint");
+	expect_task(HA_TASK_START_PRIMARY);
+	be_primary();
+	tell_postgres();
+	end_task(HA_TASK_OK, HA_DIVERGENCE_UNKNOWN, 0);
+	assert_true(accepts_writes());
+	expect_rule("lead");
+}
+
+static void
+offer_that_cannot_be_withdrawn_keeps_the_fence_closed(void **state)
+{
+	(void) state;
+	site_handover();
+	tell_witness_reachable(false);
+	pass(7000);
+	expect_task(HA_TASK_START_PRIMARY);
+	be_primary();
+	tell_postgres();
+	assert_false(accepts_writes());
+}
+
+static void
+unclean_stop_is_not_offered(void **state)
+{
+	(void) state;
+	stop_for_site_switchover();
+	be_stopped(HA_CONTROL_IN_PRODUCTION);
+	tell_postgres();
+	end_task(HA_TASK_OK, HA_DIVERGENCE_UNKNOWN, 0);
+	expect_outcome(&switchover_request, SITE_REQUEST_REFUSED, "cleanly");
+	assert_string_equal(site_lease().offered_to, "");
+}
+
+static void
+hopeless_switchover_stops_nothing(void **state)
+{
+	SiteRequest request;
+
+	(void) state;
+	start_primary_site();
+	expect_refusal((SiteRequest){ .target = "north" }, "already the primary site");
+	expect_refusal((SiteRequest){ .target = "west" }, "knows no site");
+	request = request_site((SiteRequest){ 0 });
+	expect_outcome(&request, SITE_REQUEST_REFUSED, "does not stream");
+	be_connected(SITE_LINK_NAME, SYNC_WALSENDER_ASYNC, END_OF_WAL - HA_REPLAY_BACKLOG_MAX - 1);
+	tell_postgres();
+	request = request_site((SiteRequest){ 0 });
+	expect_outcome(&request, SITE_REQUEST_REFUSED, "has not received");
+	assert_int_equal(count(HA_YIELD), 0);
+	assert_true(accepts_writes());
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(takes_over_after_the_ttl),
+		TEST(renewed_lease_is_left_alone),
+		TEST(expiry_survives_a_change_of_process),
+		TEST(outage_of_the_witness_causes_no_failover),
+		TEST(lagging_site_waits_and_explains),
+		TEST(unknown_loss_prevents_a_takeover),
+		TEST(restored_or_emptied_witness_prevents_a_takeover),
+		TEST(site_that_may_write_without_the_lease_is_not_replaced),
+		TEST(forced_failover_is_void_if_the_site_lives),
+		TEST(observe_only_reports),
+		TEST(paused_standby_site_stays_fenced),
+		TEST(promotion_of_the_cluster_by_hand_has_no_effect),
+		TEST(existing_standby_cluster_does_not_become_primary),
+		TEST(member_with_the_name_of_the_other_site_is_fenced),
+		TEST(member_that_lacks_the_wal_of_the_takeover_is_not_promoted),
+		TEST(offer_is_taken_only_with_all_wal),
+		TEST(old_site_follows_after_a_switchover),
+		TEST(offer_that_is_not_taken_is_withdrawn),
+		TEST(offer_that_cannot_be_withdrawn_keeps_the_fence_closed),
+		TEST(unclean_stop_is_not_offered),
+		TEST(hopeless_switchover_stops_nothing),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
