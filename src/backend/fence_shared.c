@@ -60,7 +60,7 @@ make_memory(void)
 		ConditionVariableInit(&shared->isolation_ended);
 		pg_atomic_init_u64(&shared->wal_sent, 0);
 		pg_atomic_init_u32(&shared->wal_senders, 0);
-		ConditionVariableInit(&shared->wal_sent_more);
+		futex_init(&shared->wal_sent_more);
 		pg_atomic_init_u64(&shared->next_primary_lsn, 0);
 		pg_atomic_init_u32(&shared->is_orphaned, 0);
 	}

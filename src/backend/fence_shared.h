@@ -22,6 +22,8 @@
 #include "port/atomics.h"
 #include "storage/condition_variable.h"
 
+#include "backend/futex.h"
+
 #define FENCE_SHARED_VERSION	2
 
 /* Must clients wait until the synchronous standbys have what was recovered? */
@@ -71,11 +73,11 @@ typedef struct FenceShared
 	 * new round without any. */
 	pg_atomic_uint32 wal_senders;
 
-	/* Broadcast by walsenders when one of the two has changed. */
-	ConditionVariable wal_sent_more;
+	/* Signaled by walsenders when one of the two has changed.  The worker
+	 * uses nothing from here on, so the version does not cover it. */
+	Futex		wal_sent_more;
 
-	/* What the next primary had when somebody looked last: next_primary.c.
-	 * For backends alone, so the worker need not know that it is here. */
+	/* What the next primary had when somebody looked last: next_primary.c. */
 	pg_atomic_uint64 next_primary_lsn;
 
 	/* 1 = the postmaster is gone, and so are walsenders.  The first of them sets

@@ -49,7 +49,6 @@
 #include "port/pg_bswap.h"
 #include "replication/walsender.h"
 #include "replication/walsender_private.h"
-#include "storage/condition_variable.h"
 #include "storage/ipc.h"
 #include "storage/pmsignal.h"
 #include "storage/proc.h"
@@ -66,6 +65,9 @@
 #define XLOG_DATA_HEADER_BYTES	(1 + 3 * sizeof(uint64))
 
 int			wal_send_wait_ms = 100;
+
+/* A waiting session notices the postmaster's exit within this time, even without a signal. */
+#define POSTMASTER_CHECK_US		100000
 
 /* What a walsender sends at its end is little, or its standby is behind. */
 #define REST_MAX_BYTES			(128 * 1024)
@@ -115,7 +117,7 @@ static void
 fall_behind(void)
 {
 	if (set_keeping_up(false))
-		ConditionVariableBroadcast(&patroni_fence_shared()->wal_sent_more);
+		futex_wake_all(&patroni_fence_shared()->wal_sent_more);
 }
 
 /* Read WAL of this server's timeline from its files: all of it, or false.  Raises no error. */
@@ -208,7 +210,9 @@ publish(void)
 		;
 	if (!keeps_up_by(pg_atomic_read_u32(&shared->wal_senders)) && sent_lsn >= GetFlushRecPtr(NULL))
 		(void) set_keeping_up(true);
-	ConditionVariableBroadcast(&shared->wal_sent_more);
+	/* if another walsender was first, the remaining sessions wait for later WAL */
+	if (published < sent_lsn)
+		futex_wake_all(&shared->wal_sent_more);
 }
 
 /* Something was sent, or could not be. */
@@ -286,28 +290,29 @@ void
 wal_sent_wait(XLogRecPtr lsn)
 {
 	FenceShared *shared = patroni_fence_shared();
-	uint32		word = 0;
+	uint32		word;
 	int64		until_us;
-	int64		left_us = 1;
+	int64		left_us;
 
 	if (shared == NULL || pg_atomic_read_u64(&shared->wal_sent) >= lsn ||
 		WAL_SENDERS_COUNT(pg_atomic_read_u32(&shared->wal_senders)) == 0 ||
-		MyProc == NULL || proc_exit_inprogress)
+		proc_exit_inprogress)
 		return;
 	until_us = clock_now_us() + (int64) wal_send_wait_ms * 1000;
-	HOLD_INTERRUPTS();
-	ConditionVariablePrepareToSleep(&shared->wal_sent_more);
-	while (pg_atomic_read_u64(&shared->wal_sent) < lsn)
+	for (;;)
 	{
+		uint32		ticket = futex_prepare(&shared->wal_sent_more);
+
+		if (pg_atomic_read_u64(&shared->wal_sent) >= lsn)
+			return;
 		word = pg_atomic_read_u32(&shared->wal_senders);
 		left_us = until_us - clock_now_us();
-		if (WAL_SENDERS_COUNT(word) == 0 || left_us <= 0)
+		if (WAL_SENDERS_COUNT(word) == 0 || left_us <= 0 || !PostmasterIsAlive())
 			break;
-		(void) ConditionVariableTimedSleep(&shared->wal_sent_more, (long) (left_us / 1000 + 1),
-										   PG_WAIT_EXTENSION);
+		futex_sleep(&shared->wal_sent_more, ticket, Min(left_us, POSTMASTER_CHECK_US));
+		if (pg_atomic_read_u64(&shared->wal_sent) >= lsn)
+			return;				/* without asking for another wake-up */
 	}
-	ConditionVariableCancelSleep();
-	RESUME_INTERRUPTS();
 
 	/* invariant 1; of all who waited in vain, one */
 	if (left_us <= 0 && WAL_SENDERS_COUNT(word) > 0 &&
