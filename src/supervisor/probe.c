@@ -16,6 +16,7 @@
  *  (2) A probe changes nothing that others see: its file has no name, or one
  *      for a moment; its connection ends before it says who it is.
  *  (3) A probe ends when its supervisor has.
+ *  (4) The connection is left out only while no client can be waiting for a response.
  *
  * Sources: PostgreSQL's documentation, "Message Formats", SSLRequest; the
  * server's ProcessStartupPacket(), which answers it first of all.
@@ -39,6 +40,7 @@
 
 #include "base/clock.h"
 #include "postgres/postgres_dir.h"
+#include "supervisor/process_sleep.h"
 
 #define PROBE_BYTES			8192
 #define PROBE_FILE			"patroni.probe"
@@ -51,6 +53,7 @@
 #define BACKLOG_PAUSE_MS	100		/* when the socket's queue is full */
 #define LOOK_MS				200		/* how often a probe that waits for an answer looks for its supervisor */
 #define RESTART_AFTER_MS	1000
+#define REAP_MS				100		/* for the postmaster to reap the process that answered */
 
 /* What a probe works with; also what it was started with. */
 typedef struct ProbeOrder
@@ -361,6 +364,23 @@ done:
 }
 
 /*
+ * Wait for "every_ms", and longer while the postmaster sleeps.  A connection makes it fork,
+ * which costs more than all else that an idle node does.  Every client wakes the postmaster,
+ * and so does its own timer once a minute (DetermineSleepTime() in postmaster.c).
+ */
+static void
+pause_while_unused(const ProbeSelf *self, int64_t every_ms)
+{
+	uint64_t	sleep_id;
+
+	pause_ms(self, REAP_MS);
+	sleep_id = process_sleep_id(self->order->postmaster);
+	pause_ms(self, every_ms - REAP_MS);
+	while (sleep_id != 0 && process_sleep_id(self->order->postmaster) == sleep_id)
+		pause_ms(self, every_ms);
+}
+
+/*
  * One operation has as many tries as it takes to get an answer: a connection
  * may be lost for reasons of its own.
  */
@@ -394,7 +414,7 @@ probe_connection(const ProbeSelf *self)
 				atomic_fetch_add(&self->shown->n_tries, 1);
 		}
 		end(self, answer == ANSWER_CAME ? 0 : ENOTCONN);
-		pause_ms(self, every_ms);
+		pause_while_unused(self, every_ms);
 	}
 }
 

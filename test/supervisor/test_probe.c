@@ -6,6 +6,7 @@
  *-------------------------------------------------------------------------
  */
 #include <errno.h>
+#include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -24,6 +25,7 @@
 
 #include "base/clock.h"
 #include "supervisor/probe.h"
+#include "supervisor/process_sleep.h"
 
 #define PORT		5432
 #define PATIENCE_MS	20000
@@ -35,6 +37,7 @@ static struct event_base *base;
 static ProcessTable *processes;
 static Probes *probes;
 static int	listener = -1;
+static pid_t postmaster;		/* this process, or a child */
 
 static LeaseProbe *
 shown(LeaseProbeKind kind)
@@ -58,7 +61,7 @@ wait_until(bool (*is_so) (void))
 	{
 		if (clock_now_ms() >= end_ms)
 			fail_msg("not within %d ms", PATIENCE_MS);
-		probes_turn(probes, &settings, true, listener >= 0 ? getpid() : 0);
+		probes_turn(probes, &settings, true, listener >= 0 ? postmaster : 0);
 		event_base_loop(base, EVLOOP_NONBLOCK);
 		usleep(10000);
 	}
@@ -73,7 +76,7 @@ write_postmaster_file(void)
 	path_of("postmaster.pid", path);
 	file = fopen(path, "w");
 	assert_non_null(file);
-	fprintf(file, "%d\n%s\n1700000000\n%d\n%s\n\n123 456\nready   \n", (int) getpid(), directory,
+	fprintf(file, "%d\n%s\n1700000000\n%d\n%s\n\n123 456\nready   \n", (int) postmaster, directory,
 			PORT, directory);
 	fclose(file);
 }
@@ -101,6 +104,7 @@ set_up(void **state)
 	assert_non_null(mkdtemp(directory));
 	path_of("pg_wal", path);
 	assert_int_equal(mkdir(path, 0700), 0);
+	postmaster = getpid();
 	write_postmaster_file();
 	page = mmap(NULL, LEASE_PAGE_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	assert_true(page != MAP_FAILED);
@@ -119,6 +123,8 @@ tear_down(void **state)
 	char		command[300];
 
 	(void) state;
+	if (postmaster > 0 && postmaster != getpid())
+		kill(postmaster, SIGKILL);
 	probes_free(probes);
 	process_table_free(processes);
 	event_base_free(base);
@@ -219,6 +225,41 @@ silence(void **state)
 	}
 	assert_true(has_answer());
 	assert_int_equal(atomic_load(&shown(LEASE_PROBE_CONNECTION)->begun_ms), 0);
+}
+
+/* No new response for three times the probe's interval. */
+static bool
+is_left_alone(void)
+{
+	int64_t		done_ms = atomic_load(&shown(LEASE_PROBE_CONNECTION)->done_ms);
+
+	return done_ms != 0 && clock_now_ms() - done_ms > settings.health_connect_timeout_ms;
+}
+
+/* A postmaster without clients is not made to fork; one that is stopped is still noticed. */
+static void
+sleeping_postmaster(void **state)
+{
+	(void) state;
+	if (access("/proc/self/wchan", R_OK) != 0 || access("/proc/self/schedstat", R_OK) != 0)
+		skip();
+	listen_here();
+	postmaster = fork();
+	assert_true(postmaster >= 0);
+	while (postmaster == 0)
+	{
+		struct pollfd wait = {.fd = listener, .events = POLLIN};
+
+		if (poll(&wait, 1, 3 * PATIENCE_MS) == 0)
+			_exit(0);
+		close(accept(listener, NULL, NULL));
+	}
+	write_postmaster_file();
+	wait_until(is_left_alone);
+	assert_int_equal(process_sleep_id(getpid()), 0);
+	assert_int_equal(kill(postmaster, SIGSTOP), 0);
+	wait_until(has_tried_twice);
+	assert_int_equal(process_sleep_id(postmaster), 0);
 }
 
 /* Without a way to ask there is nothing to learn, and nothing hangs. */
@@ -336,6 +377,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(disk),
 		TEST(silence),
+		TEST(sleeping_postmaster),
 		TEST(nobody_listens),
 		TEST(switched_off),
 		TEST(come_and_go),
