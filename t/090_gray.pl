@@ -91,7 +91,8 @@ is_replaced('frozen postmaster', sub { $_[0]->freeze('postmaster') },
 is_replaced('WAL that is not flushed', sub { stop_disk($_[0], 'wal') },
 	qr/WAL has not been flushed beyond .* and processes are waiting/, \&start_disk);
 is_replaced('stopped disk', sub { stop_disk($_[0], 'disk') },
-	qr/(writing a probe file in "pg_wal" has been blocked|WAL has not been flushed beyond \S+) since/, \&start_disk, 1);
+	qr/(writing a probe file in ("pg_wal"|the data directory) has been blocked|WAL has not been flushed beyond \S+) since/,
+	\&start_disk, 1);
 
 # Too many clients are no reason, however long they stay.
 {
