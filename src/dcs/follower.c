@@ -676,6 +676,22 @@ health_done(Call *call, const CallResult *result)
 		dcs_set_problem(link->dcs, call->last->endpoint, result->answer->problem);
 }
 
+/*
+ * When to ask the next server how it is; -1 = never.  An alarm of etcd stops all writes, so
+ * the question is put off while the watch reports the leader's renewals.
+ */
+static int64_t
+health_due_ms(const Link *link)
+{
+	const DcsKey *renewal = dcs_cache_find(link->dcs, RENEWAL_KEY);
+	int64_t at_ms = link->health_by_ms;
+
+	if (at_ms == 0 || renewal == NULL || dcs_problem(link->dcs, 0) != NULL)
+		return link->health_at_ms;
+	link_earlier(&at_ms, renewal->seen_ms + link->dcs->config.ttl_ms / 2);
+	return at_ms > link->health_at_ms ? at_ms : link->health_at_ms;
+}
+
 /* Ask the next server how it is. */
 static void
 health_start(Link *link, int64_t now_ms)
@@ -686,6 +702,10 @@ health_start(Link *link, int64_t now_ms)
 	link->health_endpoint = (endpoint + 1) % link->n_endpoints;
 	link->health_at_ms =
 		now_ms + (link->health_endpoint != 0 ? HEALTH_FIRST_MS : 3 * link->dcs->config.ttl_ms);
+	link->health_by_ms = 0;
+	/* of the stores that are asked, only etcd lists its members */
+	if (link->health_endpoint == 0 && (link->features & WIRE_HAS_MEMBERS) != 0)
+		link->health_by_ms = now_ms + 10 * link->dcs->config.ttl_ms;
 	if (link->health_call != NULL)
 		return;
 	link->health_call = call_start(link, &request, now_ms + link_try_ms(link), health_done, NULL);
@@ -775,7 +795,7 @@ follower_timer_at_ms(const Link *link)
 	if (link->watch_state == WATCH_HEALTHY)
 	{
 		link_earlier(&at_ms, link->probe_at_ms);
-		link_earlier(&at_ms, link->health_at_ms);
+		link_earlier(&at_ms, health_due_ms(link));
 		link_earlier(&at_ms, watch_move_at_ms(link));
 		link_earlier(&at_ms, own_server_at_ms(link));
 	}
@@ -808,7 +828,7 @@ follower_turn(Link *link, int64_t now_ms)
 			link->sync_at_ms = now_ms;
 	}
 	if (link->watch_state == WATCH_HEALTHY && link->health_at_ms >= 0 &&
-		link->health_at_ms <= now_ms)
+		health_due_ms(link) <= now_ms)
 		health_start(link, now_ms);
 	if (own_server_at_ms(link) >= 0 && own_server_at_ms(link) <= now_ms)
 		own_server_start(link, now_ms);

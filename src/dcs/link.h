@@ -207,7 +207,8 @@ struct Link
 	int64_t suspect_until_ms;  /* by then it must be right again */
 	Call *health_call;
 	int64_t health_at_ms;
-	int health_endpoint; /* the next one to be asked */
+	int64_t health_by_ms; /* it may be put off until then; 0 = not at all */
+	int health_endpoint;  /* the next one to be asked */
 	Call *own_server_call;
 	int64_t own_server_after_ms; /* not before this time again */
 

@@ -100,6 +100,7 @@ typedef struct FakeEtcd
 	int token;	  /* the one that is good */
 	int n_requests;
 	int n_watches;
+	int n_status_requests;
 	int n_cancels;			  /* each closes a connection */
 	int lag_ms[FAKE_MEMBERS]; /* of the answers of a good one */
 } FakeEtcd;
@@ -561,6 +562,7 @@ http_start(Http *http, const HttpOptions *options)
 	request->act_ms = fake.now_ms + fake_random(5);
 	request->at_ms = request->act_ms + fake_random(5);
 	fake.n_watches += options->data != NULL;
+	fake.n_status_requests += strstr(options->url, "/maintenance/status") != NULL;
 	if (request->mood == FAKE_MINORITY)
 		request->mood = options->data != NULL || options->body == NULL ||
 								strstr(request->url, "/member/list") != NULL ||

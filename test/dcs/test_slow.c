@@ -209,6 +209,31 @@ full_etcd_is_reported_and_keeps_the_leader(void **state)
 }
 
 static void
+renew_for(int duration_ms)
+{
+	for (int64_t end_ms = fake.now_ms + duration_ms; fake.now_ms < end_ms;)
+	{
+		assert_int_equal(ask(DCS_RENEW), DCS_DONE);
+		run_for(1000);
+	}
+}
+
+/* Each server is asked at the start, then every ten ttl, or every three if renewals stop. */
+static void
+renewals_put_off_status_requests(void **state)
+{
+	(void) state;
+	renew_for(10 * TTL_MS);
+	assert_int_equal(fake.n_status_requests, 3);
+	renew_for(4 * TTL_MS);
+	assert_int_equal(fake.n_status_requests, 6);
+	renew_for(4 * TTL_MS);
+	assert_int_equal(fake.n_status_requests, 6);
+	run_for(TTL_MS / 2);
+	assert_int_equal(fake.n_status_requests, 7);
+}
+
+static void
 minority_is_not_reachable(void **state)
 {
 	int64_t seen_ms;
@@ -295,6 +320,7 @@ main(void)
 		AS_LEADER(watch_leaves_a_member_without_majority),
 		AS_LEADER(lost_host_is_left_without_a_timeout),
 		AS_LEADER(full_etcd_is_reported_and_keeps_the_leader),
+		AS_LEADER(renewals_put_off_status_requests),
 		AS_LEADER(minority_is_not_reachable),
 		cmocka_unit_test_teardown(minority_is_not_reachable_at_the_start, close_store),
 		cmocka_unit_test_teardown(busy_store_is_reachable_for_a_reader, close_store),
