@@ -722,7 +722,7 @@ run_clusters(int parent_fd, int seconds, int n_takeovers, int n_all_clusters)
 	start_clusters();
 	meet(parent_fd);
 
-	run_for((int64_t) ttl_s * 1000);
+	run_for((int64_t) ttl_s * 500);
 	meet(parent_fd);
 	used_ms = processor_ms();
 	run_for((int64_t) seconds * 1000);

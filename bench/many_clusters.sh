@@ -1,7 +1,7 @@
 #!/bin/sh
 # many_clusters.sh [CLUSTERS[@TTL][+WRITES]...]: what many idle clusters of three cost one etcd.
 #
-# For each (1, 100, 100@10, 1000 and 1000+1 unless told) a new etcd and
+# For each (1, 100 and 1000 unless told) a new etcd and
 # bench/many_clusters.c, which has the real engine, store driver and HTTP of all
 # members in a few processes, but no servers.  TTL is theirs (30).  With WRITES,
 # somebody else writes that many keys a second to the same etcd.
@@ -11,21 +11,21 @@
 # of them holds the lease.  etcd itself ends leases late: how late at most is measured
 # by keys that have nothing to do with us, before the clusters start and when they run.
 #
-#   SECONDS_IDLE=n   how long nothing happens (60)
+#   SECONDS_IDLE=n   how long nothing happens (30)
 #   TAKEOVERS=n      leaders that fall silent (as many as there are clusters,
-#                    but at least 10 and at most 100)
+#                    but at least 3 and at most 50)
 #   PROCESSES=n      that the clusters are shared out among (what the limit of
 #                    descriptors demands: 4 for 1000 clusters with "ulimit -n" 20000)
 #   DISK=yes         etcd's data in $TMPDIR, not in memory (/dev/shm)
 #   RESULTS=FILE     the results as JSON; what is there of other numbers is kept
 #
-# Needs etcd, curl and a build (make); 3 to 8 minutes for each number.  etcd has its
+# Needs etcd, curl and a build (make); about 2 minutes for each number.  etcd has its
 # own limit of descriptors: 1000 clusters open about 14000 connections.
 # "make bench-many" writes the results to docs/internals/benchmarks.md.
 set -e
 case $1 in -h|--help) sed -n '2,/^set -e/{/^set -e/d;s/^# \{0,1\}//;p}' "$0"; exit ;; esac
 cd "$(dirname "$0")/.."
-[ $# -gt 0 ] || set -- 1 100 100@10 1000 1000+1
+[ $# -gt 0 ] || set -- 1 100 1000
 for program in etcd python3; do
 	command -v $program > /dev/null || { echo "$program is not installed" >&2; exit 1; }
 done
@@ -34,7 +34,7 @@ PROGRAM=${BUILD:-build}/many_clusters exec python3 - "$@" <<'END'
 import base64, datetime, json, os, re, shutil, signal, socket, subprocess, sys, tempfile, threading, time
 import urllib.request
 
-idle = int(os.environ.get("SECONDS_IDLE") or 60)
+idle = int(os.environ.get("SECONDS_IDLE") or 30)
 results_file = os.environ.get("RESULTS")
 on_disk = os.environ.get("DISK") == "yes" or not os.access("/dev/shm", os.W_OK)
 # so that nothing is left behind, however we end
@@ -93,11 +93,11 @@ def encoded(text):
 
 def lateness(url):
     """
-    How late etcd ends a lease of 2 s that is not ours, in ms: the median of 7.  It
+    How late etcd ends a lease of 2 s that is not ours, in ms: the median of 5.  It
     looks every 500 ms, and each is granted just after it has looked: that is the worst.
     """
     late = []
-    for i in range(7):
+    for i in range(5):
         key = encoded(f"late{i}")
         lease = call(url, "/v3/lease/grant", {"TTL": 2})["ID"]
         call(url, "/v3/kv/put", {"key": key, "value": key, "lease": lease})
@@ -107,7 +107,7 @@ def lateness(url):
         while "kvs" in call(url, "/v3/kv/range", {"key": key}):
             time.sleep(0.005)
         late.append((time.monotonic() - begin - 2) * 1000)
-    return sorted(late)[3]
+    return sorted(late)[2]
 
 
 class Writer(threading.Thread):
@@ -153,15 +153,19 @@ def go_on(run):
     run.stdin.flush()
 
 
+alone = None  # the lateness of an etcd without clusters; measured once
+
+
 def measure(clusters, ttl, writes):
+    global alone
     directory = tempfile.mkdtemp(prefix="many_clusters.", dir=None if on_disk else "/dev/shm")
     client, peer = free_ports(2)
     url = f"http://127.0.0.1:{client}"
-    takeovers = int(os.environ.get("TAKEOVERS") or min(100, max(10, clusters)))
+    takeovers = int(os.environ.get("TAKEOVERS") or min(50, max(3, clusters)))
     etcd = run = None
     try:
         etcd = start_etcd(directory, client, peer)
-        alone = lateness(url)
+        alone = alone or lateness(url)
         began = time.monotonic()
         run = subprocess.Popen([os.environ["PROGRAM"], f"127.0.0.1:{client}", str(clusters), str(idle),
                                 str(takeovers), str(ttl), os.environ.get("PROCESSES") or "1"],
@@ -170,6 +174,7 @@ def measure(clusters, ttl, writes):
         expect(run, "settled")
         settled = time.monotonic() - began
         go_on(run)
+        loaded = lateness(url)
         expect(run, "idle begins")
         before, used, all_used, began = requests(url), cpu_ms(etcd.pid), all_cpu_ms(), time.monotonic()
         go_on(run)
@@ -178,7 +183,6 @@ def measure(clusters, ttl, writes):
                                        time.monotonic() - began)
         memory = int(re.search(r"VmRSS:\s+(\d+)", open(f"/proc/{etcd.pid}/status").read())[1]) // 1024
         sockets = sockets_of(etcd.pid)
-        loaded = lateness(url)
         go_on(run)
         result = json.loads(run.stdout.readline())
         if run.wait() != 0:
