@@ -76,6 +76,7 @@ struct Survey
 	json_t *verdict; /* owned; NULL = none yet */
 	int64_t judged_ms;
 	uint64_t judged_number; /* host_snapshot_number() at that time */
+	int judged_fence;		/* fence_state() at that time */
 	bool has_news;			/* a request has ended since */
 	pid_t told_pid;			/* of the worker that has this verdict; 0 = none */
 };
@@ -399,6 +400,32 @@ arm_timer(Survey *survey, int64_t now_ms)
 		event_del(survey->timer);
 }
 
+/* What the verdict uses of the lease page, which changes without an event. */
+static int
+fence_state(const Survey *survey)
+{
+	LeasePage *page = survey->supervisor->page;
+
+	return (lease_page_is_open(page) ? 1 : 0) + (atomic_load(&page->is_primary) != 0 ? 2 : 0);
+}
+
+/*
+ * Call judge() unless its facts are unchanged: it is the larger part of an idle supervisor's
+ * work.  An outdated roster and the state of two sites also depend on the time.
+ */
+static void
+judge_if_changed(Survey *survey, int64_t now_ms)
+{
+	const Host *host = survey->supervisor->host;
+	int fence = fence_state(survey);
+
+	if (survey->has_news || survey->verdict == NULL || now_ms < survey->hurry_until_ms ||
+		survey->judged_number != host_snapshot_number(host) || survey->judged_fence != fence ||
+		survey->roster.outdated_wall_ms != 0 || host_settings(host)->multisite.is_enabled)
+		judge(survey, now_ms);
+	survey->judged_fence = fence;
+}
+
 /* The survey's part of each turn of the supervisor's loop. */
 void
 survey_turn(Survey *survey)
@@ -412,7 +439,7 @@ survey_turn(Survey *survey)
 	}
 	if (survey->has_news || now_ms >= survey->judged_ms + JUDGE_EVERY_MS)
 	{
-		judge(survey, now_ms);
+		judge_if_changed(survey, now_ms);
 		start_requests(survey, now_ms);
 	}
 	tell_worker(survey);
