@@ -35,6 +35,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -181,11 +182,15 @@ open_nameless(const char *directory)
 	return fd;
 }
 
-/* Write a block there and flush it: 0 or errno. */
+/*
+ * Write a block there and flush it: 0 or errno.  A file system that "flushed" names has
+ * just been flushed, which is not repeated; else this one is noted there.
+ */
 static int
-try_directory(const char *directory)
+try_directory(const char *directory, dev_t *flushed)
 {
 	static char block[PROBE_BYTES];
+	struct stat file;
 	size_t		written = 0;
 	int			error = 0;
 	int			fd = open_nameless(directory);
@@ -204,8 +209,14 @@ try_directory(const char *directory)
 		else if (errno != EINTR)
 			error = errno;
 	}
-	if (error == 0 && fsync(fd) != 0)
+	if (error == 0 && fstat(fd, &file) != 0)
 		error = errno;
+	if (error == 0 && file.st_dev != *flushed)
+	{
+		*flushed = file.st_dev;
+		if (fsync(fd) != 0)
+			error = errno;
+	}
 	if (close(fd) != 0 && error == 0)
 		error = errno;
 	return error;
@@ -222,14 +233,15 @@ probe_disk(const ProbeSelf *self)
 	snprintf(wal_directory, sizeof(wal_directory), "%s/pg_wal", data_directory);
 	for (;;)
 	{
+		dev_t		flushed = 0;	/* no file system has this number */
 		int			error;
 
 		begin(self, LEASE_STEP_WAL);
-		error = try_directory(wal_directory);
+		error = try_directory(wal_directory, &flushed);
 		if (error == 0)
 		{
 			begin(self, LEASE_STEP_DATA);
-			error = try_directory(data_directory);
+			error = try_directory(data_directory, &flushed);
 		}
 		end(self, error);
 		/* a full disk is a verdict within a second: show soon if there is space again */
