@@ -19,6 +19,9 @@
 #define OWN_SERVER_MS	3000 /* between tries to return to it */
 #define TOKEN_NEW_MS	5000 /* one that is younger was not forgotten */
 
+/* A change of the leader sends so many requests at once. */
+#define SPARE_CONNECTIONS 3
+
 /*
  * How long a watch is believed that nobody has checked.  Longer than half of ttl:
  * each renewal of the session checks it, and that long a member at rest waits.
@@ -676,6 +679,38 @@ health_done(Call *call, const CallResult *result)
 		dcs_set_problem(link->dcs, call->last->endpoint, result->answer->problem);
 }
 
+static void
+spare_done(Call *call, const CallResult *result)
+{
+	(void) call;
+	(void) result;
+}
+
+/*
+ * Have idle connections to the current server of the built-in DCS, so that no TLS handshake
+ * delays a change of the leader.  Requests that are sent at once each take a connection.  An
+ * external DCS may serve many clusters, and is spared these sockets.
+ */
+static void
+open_spare_connections(Link *link, int64_t now_ms)
+{
+	const WireRequest request = { .kind = WIRE_HELLO };
+
+	if (strcmp(link->dcs->config.driver, "raft") != 0)
+		return;
+	for (int i = 0; i < SPARE_CONNECTIONS; i++)
+	{
+		Call *call = call_start(link, &request, now_ms + link->dcs->config.retry_timeout_ms,
+								spare_done, NULL);
+
+		if (call == NULL)
+			return;
+		call->is_idempotent = call->is_single_pass = call->is_pinned = true;
+		call->tried = ~(UINT32_C(1) << link->current);
+		call_try(call, now_ms);
+	}
+}
+
 /*
  * When to ask the next server how it is; -1 = never.  An alarm of etcd stops all writes, so
  * the question is put off while the watch reports the leader's renewals.
@@ -703,6 +738,8 @@ health_start(Link *link, int64_t now_ms)
 	link->health_at_ms =
 		now_ms + (link->health_endpoint != 0 ? HEALTH_FIRST_MS : 3 * link->dcs->config.ttl_ms);
 	link->health_by_ms = 0;
+	if (endpoint == 0)
+		open_spare_connections(link, now_ms);
 	/* of the stores that are asked, only etcd lists its members */
 	if (link->health_endpoint == 0 && (link->features & WIRE_HAS_MEMBERS) != 0)
 		link->health_by_ms = now_ms + 10 * link->dcs->config.ttl_ms;

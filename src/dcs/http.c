@@ -38,6 +38,7 @@
 #define HTTP_BODY_MAX		((size_t) 16 * 1024 * 1024)
 #define HTTP_EVENTS_MAX		32
 #define HTTP_KEPT_MAX		16	/* more idle connections are closed, the oldest first */
+#define HTTP_IDLE_MAX_S		3600L	/* of a connection that TCP keepalives watch */
 
 struct Http
 {
@@ -575,6 +576,9 @@ configure(HttpRequest *request, const HttpOptions *options)
 	MUST_SET(easy, CURLOPT_PROXY, is_given(options->proxy) ? options->proxy : "");
 	if (options->connect_timeout_ms > 0)
 		MUST_SET(easy, CURLOPT_CONNECTTIMEOUT_MS, (long) options->connect_timeout_ms);
+	/* by default libcurl discards a connection that was idle for two minutes */
+	if (options->dead_peer_ms > 0)
+		MUST_SET(easy, CURLOPT_MAXAGE_CONN, HTTP_IDLE_MAX_S);
 	if (options->timeout_ms > 0)
 		MUST_SET(easy, CURLOPT_TIMEOUT_MS, (long) options->timeout_ms);
 
