@@ -155,6 +155,18 @@ lacks_needed_wal(const HaNode *node)
 	return ha_own_timeline(node) < lease->timeline || ha_own_position(node) < lease->needed_lsn;
 }
 
+/* Is the primary stalled, with no candidate in its site but one in the other? */
+static bool
+is_stalled_alone(const HaNode *node)
+{
+	const HaSite *site = &node->site;
+	const SiteReport *other = sites_other_report(&site->witness, node->settings.multisite.name);
+
+	return node->postgres.hang[0] != '\0' && !node->settings.is_paused && !ha_has_candidate(node) &&
+		   site->standing == SITE_OURS && other != NULL && other->can_take_over &&
+		   other->mode == SITE_MODE_AUTOMATIC && other->at_ms > node->wall_ms - other->ttl_ms;
+}
+
 /* Must the leader of the primary site let the lease expire?  If so, *verdict says why. */
 bool
 ha_site_cannot_renew(const HaNode *node, SiteVerdict *verdict)
@@ -177,6 +189,10 @@ ha_site_cannot_renew(const HaNode *node, SiteVerdict *verdict)
 			"over; start a member that has it, or run: patroni_ctl site-failover "
 			"--other-site-is-off",
 			LSN_ARGS(lease->needed_lsn), lease->timeline);
+	if (!is_planned && is_stalled_alone(node))
+		return ha_site_say(verdict, true, "site-stalled",
+						   "not renewing the site lease, so that the other site takes over: %s",
+						   node->postgres.hang);
 	if (!ha_is_running(node) && node->seen.down_since_ms != 0 && !is_planned &&
 		!node->settings.is_paused &&
 		node->now_ms >= node->seen.down_since_ms + node->settings.primary_start_timeout_ms +
@@ -407,7 +423,7 @@ ha_site_facts(HaNode *node)
 		facts |= HA_FACT(SITE_BLOCKS);
 	if (!node->settings.multisite.is_enabled)
 		return facts;
-	if (lacks_needed_wal(node) && has_member_with_needed_wal(node))
+	if (node->postgres.is_observed && lacks_needed_wal(node) && has_member_with_needed_wal(node))
 		facts |= HA_FACT(SITE_WAL_ELSEWHERE);
 	if (ha_site_switchover_is_requested(node))
 		facts |= HA_FACT(SITE_REQUEST);

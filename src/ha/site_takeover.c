@@ -110,10 +110,17 @@ may_take_over_alone(const HaNode *node)
 		   !ha_site_cannot_take_over(node, false, &verdict);
 }
 
-/* Has the primary site missed a renewal, and will this member take over if that lasts? */
+/*
+ * Will this standby cluster stop following its source?  It has taken the lease,
+ * or the primary site has missed a renewal and will be replaced if that lasts.
+ */
 bool
 ha_site_expects_takeover(const HaNode *node)
 {
+	if (!node->settings.is_standby_cluster)
+		return false;
+	if (node->site.standing == SITE_OURS || node->now_ms < node->site.hold.deadline_ms)
+		return true;
 	return node->site.standing == SITE_OTHER && !node->site.is_silent && ha_site_leads(node) &&
 		   node->now_ms >= node->site.watch.since_ms + 2 * ha_site_interval_ms(node) &&
 		   may_take_over_alone(node);
@@ -250,8 +257,8 @@ accept_offer(HaNode *node)
 	const SiteLease *lease = &node->site.witness.lease;
 	SiteVerdict verdict;
 
-	if (node->settings.is_paused || ha_site_is_unfit(node, &verdict) ||
-		ha_own_timeline(node) != lease->timeline)
+	if (node->settings.is_paused || lease->is_paused || lease->unfenced[0] != '\0' ||
+		ha_site_is_unfit(node, &verdict) || ha_own_timeline(node) != lease->timeline)
 		return;
 	if (bytes_behind(node) == 0)
 		take(node, SITE_CHANGE_SWITCHOVER, lease->lsn);

@@ -230,6 +230,8 @@ south_reports(uint64_t term, const char *primary_site)
 	static SiteReport report;
 
 	report = (SiteReport){ .site = "south",
+						   .at_ms = 1700000000000 + now,
+						   .ttl_ms = SITE_TTL,
 						   .term = term,
 						   .system_identifier = SYSID,
 						   .can_be_promoted = true,

@@ -245,6 +245,27 @@ recovery_is_covered_up_to_primary_start_timeout(void **state)
 }
 
 static void
+stalled_primary_without_a_candidate_lets_the_lease_expire(void **state)
+{
+	uint64_t number;
+
+	(void) state;
+	start_primary_site();
+	set_key("members/node2", NULL);
+	set_key("members/node3", NULL);
+	tell_view();
+	hang("the disk");
+	number = site_lease().number;
+	pass(SITE_TTL - 10000);
+	expect_site_rule("site-stalled");
+	assert_true(site_lease().number == number);
+
+	/* the other site has stopped reporting */
+	pass(11000);
+	assert_true(accepts_writes());
+}
+
+static void
 pause_counts_only_in_the_witness(void **state)
 {
 	(void) state;
@@ -486,6 +507,7 @@ main(void)
 		TEST(deposed_leader_does_not_write),
 		TEST(local_failover_reserves_its_timeline_in_the_witness),
 		TEST(recovery_is_covered_up_to_primary_start_timeout),
+		TEST(stalled_primary_without_a_candidate_lets_the_lease_expire),
 		TEST(pause_counts_only_in_the_witness),
 		TEST(resume_limits_the_fence_first),
 		TEST(holder_restores_an_emptied_witness),

@@ -72,6 +72,21 @@ takes_over_after_the_ttl(void **state)
 }
 
 static void
+lost_source_is_not_compared_with(void **state)
+{
+	(void) state;
+	start_standby_site();
+	put_lease(site_lease());
+	pass(20000);
+	postgres.is_streaming = false;
+	tell_postgres();
+	pass(SITE_TTL - 20000);
+	expect_holder("north", 2);
+	assert_string_equal(ha_goal_name(node), "");
+	assert_int_equal(last(HA_PROMOTE)->timeline, 2);
+}
+
+static void
 renewed_lease_is_left_alone(void **state)
 {
 	(void) state;
@@ -304,8 +319,15 @@ offer_is_taken_only_with_all_wal(void **state)
 	put_lease(lease);
 	pass(1000);
 	expect_holder("south", 1);
+	lease = site_lease();
+	snprintf(lease.unfenced, sizeof(lease.unfenced), "far2");
+	put_lease(lease);
 	postgres.received_lsn++;
 	tell_postgres();
+	expect_holder("south", 1);
+	lease = site_lease();
+	lease.unfenced[0] = '\0';
+	put_lease(lease);
 	expect_holder("north", 2);
 	assert_true(site_lease().needed_lsn == lease.lsn && site_lease().offered_to[0] == '\0');
 	assert_int_equal(site_lease().changes[0].kind, SITE_CHANGE_SWITCHOVER);
@@ -395,6 +417,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(takes_over_after_the_ttl),
+		TEST(lost_source_is_not_compared_with),
 		TEST(renewed_lease_is_left_alone),
 		TEST(expiry_survives_a_change_of_process),
 		TEST(outage_of_the_witness_causes_no_failover),
