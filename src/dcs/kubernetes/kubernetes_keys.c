@@ -44,10 +44,10 @@ static const Record records[] = {
 	{ "promotions", "leader", { NULL } },
 	{ "roster", "leader", { NULL } },
 	{ "site", "leader", { NULL } },
-	{ "sites", "leader", { NULL } },
-	{ "sites_1", "leader", { NULL } },
-	{ "sites_2", "leader", { NULL } },
-	{ "sites_request", "leader", { NULL } },
+	{ "sites", "sites", { NULL } },
+	{ "sites_1", "sites", { NULL } },
+	{ "sites_2", "sites", { NULL } },
+	{ "sites_request", "sites", { NULL } },
 	{ "status", "leader", { "optime", "slots", "retain_slots", "current_site" } },
 	{ "sync", "sync", { "leader", "quorum", "sync_standby", "data_ids" } },
 	{ "voters", "leader", { NULL } },
@@ -309,8 +309,8 @@ make_record_key(Making *making, const Record *record)
 	const json_t *annotations = kube_meta(object, "annotations");
 	json_t *value = json_object_get(annotations, record->key);
 	char name[KUBE_NAME_MAX];
-	/* the leader's object changes with each renewal */
-	const char *stamp = strcmp(record->object, "leader") == 0
+	/* these objects change with each renewal */
+	const char *stamp = strcmp(record->object, "leader") == 0 || strcmp(record->object, "sites") == 0
 							? text_of(annotations, joined(name, OURS, record->key))
 							: text_of(json_object_get(object, "metadata"), "resourceVersion");
 
