@@ -47,9 +47,11 @@ typedef struct HostWitness
 	bool has_been_told; /* it has answered, or failed to, since it was opened */
 	char problem[HA_TEXT_MAX];
 	bool view_is_queued;
+	bool may_be_stale;   /* the view is kept from the engine until a read is answered */
 	int n_writes;        /* of the engine that are under way */
 	bool writes_fail;    /* that was logged */
 	bool is_asking;      /* host_ask_witness() is under way */
+	int64_t asked_ms;    /* when it was last sent */
 	int64_t answered_ms; /* host_witness_answered_ms() */
 } HostWitness;
 

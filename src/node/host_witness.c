@@ -4,8 +4,10 @@
  *      The host's connection to the witness, the DCS that two sites share.
  *
  * It is a second Dcs handle, which never has a session.  Like the first, it
- * is kept up to date while the other process has control, so that a change
- * of control needs no read.
+ * is kept up to date while the other process has control.  It may still be
+ * behind what that process has seen, and the engine would take an older site
+ * lease for a restored witness.  So after a change of control the engine gets
+ * no view until a linearizable read of the lease has been answered.
  *-------------------------------------------------------------------------
  */
 #include "node/host_witness.h"
@@ -14,7 +16,10 @@
 #include <string.h>
 #include <sys/epoll.h>
 
+#include "base/clock.h"
 #include "node/host_internal.h"
+
+#define READ_AGAIN_MS 100 /* the least time between two reads, if the witness refuses them */
 
 static void
 queue_reachable(Host *host)
@@ -33,7 +38,8 @@ view_changed(void *context, const ClusterView *view)
 	Host *host = context;
 
 	(void) view; /* read from dcs_view() when the input is handled */
-	queue_push_once(host, HA_INPUT_WITNESS, &host->witness.view_is_queued);
+	if (!host->witness.may_be_stale)
+		queue_push_once(host, HA_INPUT_WITNESS, &host->witness.view_is_queued);
 	host->snapshot_number++;
 }
 
@@ -80,6 +86,11 @@ reply_came(void *context, const DcsReply *reply)
 	if (reply->operation == DCS_READ)
 	{
 		witness->is_asking = false;
+		if (is_answer && witness->may_be_stale)
+		{
+			witness->may_be_stale = false;
+			view_changed(host, NULL);
+		}
 		return;
 	}
 	witness->n_writes--;
@@ -123,6 +134,7 @@ open_witness(Host *host, const DcsConfig *config, Error *error)
 		return false;
 	}
 	host->witness.dcs = dcs;
+	host->witness.may_be_stale = true;
 	return true;
 }
 
@@ -161,6 +173,9 @@ host_witness_process(Host *host, int64_t now_ms)
 	if (witness->dcs == NULL)
 		return;
 	dcs_process(witness->dcs, now_ms);
+	if (witness->may_be_stale && witness->is_reachable && host->is_driving &&
+		now_ms >= witness->asked_ms + READ_AGAIN_MS)
+		host_ask_witness(host);
 	/* not before the engine has got a reply to each of its writes */
 	if (host->settings.multisite.is_enabled || witness->n_writes > 0)
 		return;
@@ -173,8 +188,8 @@ host_witness_process(Host *host, int64_t now_ms)
 void
 host_witness_begin_driving(Host *host)
 {
-	if (host_witness_view(host) != NULL)
-		queue_push_once(host, HA_INPUT_WITNESS, &host->witness.view_is_queued);
+	host->witness.may_be_stale = true;
+	host->witness.asked_ms = 0;
 	if (host->witness.has_been_told)
 		queue_reachable(host);
 }
@@ -225,8 +240,11 @@ host_ask_witness(Host *host)
 	};
 	Error error;
 
-	if (host->witness.dcs != NULL && !host->witness.is_asking)
-		host->witness.is_asking = dcs_submit(host->witness.dcs, &request, &error);
+	/* before the first load, the answer would not reach the view */
+	if (host_witness_view(host) == NULL || host->witness.is_asking)
+		return;
+	host->witness.is_asking = dcs_submit(host->witness.dcs, &request, &error);
+	host->witness.asked_ms = clock_now_ms();
 }
 
 /* When the newest request that the witness has answered was sent; CLOCK_BOOTTIME, 0 = none. */
