@@ -153,6 +153,9 @@ ha_heartbeats_look(HaNode *node)
 	read_key(node);
 	if (node->view.has_leader && !ha_is_named_leader(node) && is_key_current(node))
 		quorum_lapse(lease);
+	/* the idle key, which a successor needs, is then written without waiting for a renewal */
+	if (node->has_postgres && node->postgres.server == HA_SERVER_STOPPED)
+		quorum_lapse(lease);
 	if (bound_ms != lease->bound_ms)
 		ha_add(node, HA_UNBIND, "heartbeats", "the key \"voters\" is idle")->deadline_ms = bound_ms;
 	log_mode(node);

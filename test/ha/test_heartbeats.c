@@ -269,17 +269,35 @@ new_worker_without_a_view_keeps_the_lease(void **state)
 }
 
 static void
-lease_of_a_dead_process_is_continued(void **state)
+lose_process(void)
 {
 	Voters key = start_primary_with_witness();
 	char left[64];
 
-	(void) state;
 	snprintf(left, sizeof(left), "{\"protocol\":1,\"left_fence_ms\":%lld}",
 			 (long long) last(HA_FENCE)->deadline_ms);
 	change_process(left, key.serial);
 	tell_view();
+}
+
+static void
+lease_of_a_dead_process_is_continued(void **state)
+{
+	(void) state;
+	lose_process();
 	expect_open_fence_without_dcs();
+}
+
+/* The successor waits for that key, so it must not follow a renewal of the DCS lease. */
+static void
+crashed_server_writes_the_idle_key_at_once(void **state)
+{
+	(void) state;
+	lose_process();
+	tick(10);
+	be_stopped(HA_CONTROL_IN_PRODUCTION);
+	tell_postgres();
+	assert_int_equal(apply_write(HA_PUT_KEY).state, VOTERS_IDLE);
 }
 
 int
@@ -295,6 +313,7 @@ main(void)
 		TEST(heartbeats_are_more_frequent_until_a_majority_responds),
 		TEST(new_worker_without_a_view_keeps_the_lease),
 		TEST(lease_of_a_dead_process_is_continued),
+		TEST(crashed_server_writes_the_idle_key_at_once),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
