@@ -51,8 +51,9 @@ lost_primary_confirm(Ctl *ctl, const CtlCluster *cluster)
 						  primary, voters.items[0].api_url);
 	if (ctl->flags[OPTION_FORCE])
 		return true;
-	printf("If %s is still running and reaches a majority of its voters, this causes split-brain.\n",
-		   primary);
+	printf(
+		"If %s is still running and reaches a majority of its voters, this causes split-brain.\n",
+		primary);
 	typed = ctl_prompt("Type its name to confirm that it is stopped", "");
 	is_confirmed = typed != NULL && strcmp(typed, primary) == 0;
 	free(typed);

@@ -17,7 +17,7 @@ typedef struct HaQuorum
 	bool is_voter; /* the supervisor answers heartbeats */
 	Voters shown;  /* the key, as the view shows it; but see is_missing */
 	uint64_t shown_version;
-	bool is_missing; /* "shown" is active, and the view has an older key or none */
+	bool is_missing;		/* "shown" is active, and the view has an older key or none */
 	uint64_t sent_revision; /* of the view, when the last request about the key was sent */
 
 	/* as the primary */
@@ -52,7 +52,8 @@ extern bool ha_heartbeats_save(const HaNode *node, json_t *all);
 extern void ha_heartbeats_load(HaNode *node, const json_t *all);
 
 /* voters_survey.c */
-extern void ha_put_voters(HaNode *node, const Voters *voters, const char *rule, const char *because);
+extern void ha_put_voters(HaNode *node, const Voters *voters, const char *rule,
+						  const char *because);
 extern void ha_survey_look(HaNode *node);
 extern void ha_survey_answered(HaNode *node, const HaPeer *peer);
 extern void ha_survey_act(HaNode *node);
