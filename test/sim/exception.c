@@ -96,7 +96,7 @@ static const struct
 	{ "standby", SIM_EXCEPT_REPAIR_FORBIDDEN, 25 },
 	{ "sync", SIM_EXCEPT_CUT_OFF_COMMIT, 60 },
 	{ "heartbeats", SIM_EXCEPT_QUORUM_ENDED, 50 },
-	{ "heartbeats", SIM_EXCEPT_QUORUM_INHERITED, 130 },
+	{ "heartbeats", SIM_EXCEPT_QUORUM_INHERITED, 25 },
 	{ "heartbeats", SIM_EXCEPT_CUT_OFF_COMMIT, 50 },
 };
 
