@@ -550,6 +550,22 @@ judge_heartbeats(Judgement *judgement)
 				   "heartbeat_timeout is not in effect: %s", why);
 }
 
+static void
+judge_sites(Judgement *judgement)
+{
+	const VerdictFacts *facts = judgement->facts;
+
+	if (facts->sites != NULL)
+		judgement->is_incomplete |= !verdict_judge_sites(
+			facts->sites, judgement->writes == WRITES_ACCEPTED ? facts->leader->status : NULL,
+			judgement->reasons[SEVERITY_DEGRADED], judgement->reasons[SEVERITY_NOTE]);
+	else if (facts->view != NULL && facts->view->site_json != NULL)
+		add_reason(
+			judgement, SEVERITY_DEGRADED, "site_not_configured", NULL,
+			"Add the section. To return to one site: patroni_ctl site-leave",
+			"the cluster is one of two sites, but this configuration has no section \"multisite\"");
+}
+
 /* The verdict with its reasons, worst first.  Returns a new object, or NULL when out of memory. */
 json_t *
 verdict_of(const VerdictFacts *facts)
@@ -569,10 +585,7 @@ verdict_of(const VerdictFacts *facts)
 	members = judge_members(&judgement);
 	judge_failover(&judgement);
 	judge_heartbeats(&judgement);
-	if (facts->sites != NULL)
-		judgement.is_incomplete |= !verdict_judge_sites(
-			facts->sites, judgement.writes == WRITES_ACCEPTED ? facts->leader->status : NULL,
-			degraded, judgement.reasons[SEVERITY_NOTE]);
+	judge_sites(&judgement);
 	verdict = json_array_size(reasons) > 0	  ? "down"
 			  : json_array_size(degraded) > 0 ? "degraded"
 											  : "healthy";

@@ -77,12 +77,12 @@ merge_witness(const Merge *merge)
 		return report(&merge->reporter, true, "multisite", true,
 					  "no witness is configured: add a section such as \"etcd3\" to "
 					  "\"multisite\", or \"raft\" for the built-in DCS");
-	config = witness_config(merge->local);
 	site->witness = calloc(1, sizeof(Settings));
+	config = site->witness != NULL ? witness_config(merge->local) : NULL;
+	if (config == NULL)
+		return report(&merge->reporter, true, "multisite", true, "out of memory");
 	config_problems_init(&problems);
-	ok = config != NULL && site->witness != NULL
-			 ? settings_for_client(site->witness, config, &problems)
-			 : report(&merge->reporter, true, "multisite", true, "out of memory");
+	ok = settings_for_client(site->witness, config, &problems);
 	for (int i = 0; i < problems.count; i++)
 	{
 		char path[CONFIG_PATH_MAX];

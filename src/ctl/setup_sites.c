@@ -32,7 +32,6 @@
 #include "ctl/services.h"
 #include "postgres/postgres_files.h"
 
-#define WITNESS_FILE "witness.yml"
 #define WITNESS_PORT 2392 /* beside the 2389 and 2390 of a site's own DCS */
 #define FILE_MAX	 ((size_t) 1024 * 1024)
 
@@ -371,7 +370,7 @@ write_document(const Plan *plan, int site, json_t *document)
 	if (text == NULL)
 		ok = ctl_refuse("out of memory");
 	else if (site < 0)
-		ok = write_draft(plan, ".", WITNESS_FILE, text);
+		ok = write_draft(plan, ".", SETUP_WITNESS_FILE, text);
 	else
 		ok = is_valid(text, json_string_value(json_array_get(plan->hosts[site], 0))) &&
 			 write_draft(plan, plan->names[site], file_name(plan->path), text);
@@ -465,9 +464,11 @@ print_steps(const Plan *plan, const char *home)
 	const char *name = file_name(plan->path);
 
 	printf("Wrote the files for both sites and the witness to %s. The cluster was not changed.\n"
-		   "1. Copy %s/" WITNESS_FILE " to %s on each host of the witness, and run there:\n"
-		   "    patroni_ctl setup --witness %s/" WITNESS_FILE "\n",
-		   plan->directory, plan->directory, home, home);
+		   "1. Copy %s/" SETUP_WITNESS_FILE " to %s on each host of the witness, and run there:\n"
+		   "    patroni_ctl setup --witness %s/" SETUP_WITNESS_FILE "\n"
+		   "   Continue only when this succeeds on one of them:\n"
+		   "    patroni_ctl -c %s/" SETUP_WITNESS_FILE " store\n",
+		   plan->directory, plan->directory, home, home, home);
 	printf("2. Copy %s/%s/%s over %s/%s on each node of this cluster. Then run on one:\n"
 		   "    patroni_ctl -c %s/%s reload --force %s\n",
 		   plan->directory, plan->names[0], name, home, name, home, name, plan->settings.scope);
