@@ -16,12 +16,28 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "ctl/setup_sites.h"
+
 #define NAMES_SHOWN 8
 
 static int
 is_node_file(const struct dirent *entry)
 {
 	return fnmatch("*.yml", entry->d_name, FNM_PERIOD) == 0;
+}
+
+/* The witness of two sites may run beside a member, which is then the one that is meant. */
+static int
+drop_witness(struct dirent **entries, int n)
+{
+	for (int i = 0; i < n; i++)
+		if (strcmp(entries[i]->d_name, SETUP_WITNESS_FILE) == 0)
+		{
+			free(entries[i]);
+			memmove(&entries[i], &entries[i + 1], (size_t) (n - i - 1) * sizeof(struct dirent *));
+			return n - 1;
+		}
+	return n;
 }
 
 static bool
@@ -59,6 +75,8 @@ node_file_find(const char *directory, char *path, size_t size, Error *error)
 	int n = scandir(directory, &entries, is_node_file, alphasort);
 	bool ok = true;
 
+	if (n > 1)
+		n = drop_witness(entries, n);
 	path[0] = '\0';
 	if (n < 0)
 		return errno == ENOENT || cannot_read(directory, error);
