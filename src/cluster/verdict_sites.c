@@ -162,6 +162,7 @@ verdict_judge_sites(const SitesFacts *facts, const json_t *primary_status, json_
 	const SiteLease *lease = &facts->view->lease;
 	const SiteReport *primary = sites_report_of(facts->view, lease->site);
 	const SiteReport *standby = sites_other_report(facts->view, lease->site);
+	size_t n_before = json_array_size(reasons);
 
 	if (!judge_witness(&findings))
 		return findings.is_complete;
@@ -175,6 +176,11 @@ verdict_judge_sites(const SitesFacts *facts, const json_t *primary_status, json_
 	}
 	if (judge_report(&findings, standby, "standby"))
 		judge_standby_site(&findings, standby, primary_status);
+	/* what only the leader of a site knows, unless it is a consequence of the above */
+	for (int i = 0; i < 2 && json_array_size(reasons) == n_before; i++)
+		if (facts->view->reports[i].has_problem)
+			add(&findings, reasons, "site_problem", SEE_SITE, "site \"%s\" reports: %s",
+				facts->view->reports[i].site, facts->view->reports[i].because);
 	return findings.is_complete;
 }
 

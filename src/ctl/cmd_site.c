@@ -60,39 +60,34 @@ refresh(Witness *witness, int wait_ms)
 	sites_view_read(&witness->view, store_view(witness->store));
 }
 
-/* Why the expiry of the lease would not prove that the primary site has stopped writing, or NULL. */
+/* The option that would make a refused failover possible, if there is one. */
 static const char *
-why_unfenced(const SiteLease *lease)
+hint_for(const Witness *witness, const SiteRequest *refused)
 {
-	if (!lease->exists)
-		return "the witness has no site lease";
-	if (lease->is_paused)
-		return "the primary site is paused, and so is not fenced";
-	return lease->unfenced[0] != '\0' ? "a member of the primary site ignores the site lease"
-									  : NULL;
+	SiteRequest request = *refused;
+	char why[CLUSTER_REASON_MAX];
+
+	request.accepts_loss = true;
+	if (request.is_failover && site_request_make(&request, &witness->view, why))
+		return "To take over although the site lacks WAL, add --accept-data-loss.";
+	request.is_forced = true;
+	if (request.is_failover && strcmp(request.target, witness->view.lease.site) != 0 &&
+		site_request_make(&request, &witness->view, why))
+		return "To take over anyway, make sure that no server of the other site runs, and add "
+			   "--other-site-is-off.";
+	return "\"patroni_ctl check\" shows the state of both sites.";
 }
 
 static bool
-make_request(const Ctl *ctl, const Witness *witness, SiteRequest *request)
+make_request(const Witness *witness, SiteRequest *request)
 {
-	const SiteLease *lease = &witness->view.lease;
 	char why[CLUSTER_REASON_MAX];
 
 	request->at_ms = clock_wall_ms();
 	snprintf(request->id, sizeof(request->id), "%lld-%d", (long long) request->at_ms,
 			 (int) getpid());
-	if (request->is_failover && why_unfenced(lease) != NULL &&
-		!ctl->flags[OPTION_OTHER_SITE_IS_OFF])
-		return refuse(
-			request, "is not possible", why_unfenced(lease),
-			"Make sure that no server of the other site runs, then add --other-site-is-off.");
-	if (site_request_make(request, &witness->view, why))
-		return true;
-	return refuse(request, "is not possible", why,
-				  request->is_failover && !request->is_forced &&
-						  strcmp(request->target, lease->site) != 0
-					  ? "To take over although the site lacks WAL, add --accept-data-loss."
-					  : "\"patroni_ctl check\" shows the state of both sites.");
+	return site_request_make(request, &witness->view, why) ||
+		   refuse(request, "is not possible", why, hint_for(witness, request));
 }
 
 static bool
@@ -146,11 +141,11 @@ change_site(const Ctl *ctl, Witness *witness, SiteRequest *request)
 	if (witness->store == NULL)
 		return refuse(request, "needs the witness", witness->problem.message,
 					  "Start a majority of its servers.");
-	if (!make_request(ctl, witness, request) || !confirm(ctl, witness, request))
+	if (!make_request(witness, request) || !confirm(ctl, witness, request))
 		return false;
 	/* the lease may have been renewed while the question was open */
 	refresh(witness, 0);
-	if (!make_request(ctl, witness, request) || !write_request(witness, request))
+	if (!make_request(witness, request) || !write_request(witness, request))
 		return false;
 	if (ctl->flags[OPTION_NO_WAIT])
 		return printf("The %s to site \"%s\" was requested\n", name_of(request), request->target) >
@@ -163,8 +158,8 @@ static int
 run(Ctl *ctl, bool is_failover)
 {
 	SiteRequest request = { .is_failover = is_failover,
-							.is_forced = ctl->flags[OPTION_ACCEPT_DATA_LOSS] ||
-										 ctl->flags[OPTION_OTHER_SITE_IS_OFF] };
+							.accepts_loss = ctl->flags[OPTION_ACCEPT_DATA_LOSS],
+							.is_forced = ctl->flags[OPTION_OTHER_SITE_IS_OFF] };
 	const char *target = ctl->values[OPTION_SITE];
 	Witness *witness;
 	Settings settings;

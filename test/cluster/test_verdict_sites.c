@@ -161,6 +161,8 @@ test_in_standby_site(void **state)
 {
 	(void) state;
 	facts.name = "south";
+	south->has_problem = true;
+	assert_string_equal(reasons(), "site_problem");
 	north->is_primary = false;
 	south->is_streaming = false;
 	assert_string_equal(reasons(), "site_no_primary site_not_following");
