@@ -61,12 +61,13 @@ wait_for_south('south could take over', sub { $_[0]{can_take_over} });
 
 SKIP:
 {
-	skip 'chromedriver is not installed', 2 unless PatroniCluster::program('chromedriver');
+	skip 'chromedriver is not installed', 3 unless PatroniCluster::program('chromedriver');
 	my $browser = Browser->new($south);
 
 	$browser->visit("http://127.0.0.1:$new->{rest_port}/");
 	$south->is_soon(sub { $browser->evaluate(q{[...document.querySelectorAll('#sites:not([hidden]) .state')].map(cell => cell.textContent).join()}) },
 		'accepts writes,streaming,manual', 'the web UI shows both sites');
+	like($browser->text('#connection'), qr/$old->{port}/, 'and has the other site in the connection string');
 	$browser->picture('sites');
 	is_deeply([ $browser->errors ], [], 'without an error');
 }

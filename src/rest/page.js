@@ -9,7 +9,7 @@
 import { actionButton, confirmAction, getOverview } from './page_actions.js';
 import { showCharts } from './page_charts.js';
 import { showCitus } from './page_citus.js';
-import { showSites } from './page_sites.js';
+import { otherSiteMembers, showSites } from './page_sites.js';
 import { $, capitalized, element, show, state, time } from './page_dom.js';
 import { listMembers } from './page_members.js';
 import { copyConnection, showConnection, showEvents, showLeaderChanges, showMembers, showScheduled, showSlots } from './page_panels.js';
@@ -95,7 +95,7 @@ function showOverview() {
 	showCharts(overview);
 	showMembers(overview, members);
 	showLeaderChanges(overview);
-	showConnection(members);
+	showConnection([...members, ...otherSiteMembers(overview)]);
 	showScheduled(overview, members);
 	showSlots(overview);
 	showEvents(overview);
@@ -176,6 +176,6 @@ document.addEventListener('click', event => {
 });
 document.addEventListener('visibilitychange', expire);
 $('#copy').onclick = copyConnection;
-$('#format').onchange = () => showConnection(members);
+$('#format').onchange = () => showConnection([...members, ...otherSiteMembers(overview)]);
 setUpTheme();
 poll();

@@ -21,6 +21,9 @@ function takeoverCell(site) {
 	return site.can_take_over ? state('good', site.mode) : [state('warn', 'not possible'), site.state !== 'unknown' && detail(site.reason)];
 }
 
+/* After a site change the primary is one of these, so they belong in the connection string. */
+export const otherSiteMembers = overview => overview?.health?.multisite?.sites.filter(site => !site.is_local).flatMap(site => site.members) ?? [];
+
 export function showSites({ health }) {
 	const multisite = health?.multisite;
 
