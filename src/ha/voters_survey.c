@@ -92,11 +92,9 @@ key_changes(HaNode *node)
 static bool
 may_have_missed_key(const HaNode *node)
 {
-	const HaLease *lease = &node->lease;
-
 	return node->settings.heartbeat_timeout_ms != 0 && node->view.voters_seen == 0 &&
 		   !node->quorum.is_missing && !node->view.has_leader && !ha_is_bootstrapping(node) &&
-		   (lease->sent_ms == 0 || node->now_ms >= lease->sent_ms + lease->ttl_ms);
+		   (node->lease.sent_ms == 0 || node->now_ms >= node->lease.sent_ms + node->lease.ttl_ms);
 }
 
 /* Read the key from the view, which is loaded.  Each step, before the decision. */
