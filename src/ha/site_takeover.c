@@ -221,12 +221,13 @@ create(HaNode *node)
 				 : !ha_site_is_own(node, site->known_site))
 		return;
 	/* the other site may have taken over unseen, and hold a deadline */
-	if (!is_first && node->now_ms >= site->hold.deadline_ms && !has_expired(node))
+	if ((!is_first || site->watch.highest_number != 0) && node->now_ms >= site->hold.deadline_ms &&
+		!has_expired(node))
 		return;
 	/* an empty site must not replace a cluster that the other site still has */
-	if (!ha_site_leads(node) && (site->witness.lease.system_identifier != 0 ||
-								 site->witness.reports[0].system_identifier != 0 ||
-								 site->witness.reports[1].system_identifier != 0))
+	if (ha_site_system_identifier(node) == 0 && (site->witness.lease.system_identifier != 0 ||
+												 site->witness.reports[0].system_identifier != 0 ||
+												 site->witness.reports[1].system_identifier != 0))
 		return;
 	ha_site_begin_lease(node, &next);
 	next.term = is_first ? 1 : site->known_term;

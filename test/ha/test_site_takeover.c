@@ -189,6 +189,21 @@ restored_or_emptied_witness_prevents_a_takeover(void **state)
 }
 
 static void
+standby_site_that_forgets_its_role_waits(void **state)
+{
+	(void) state;
+	start_standby_site();
+	memset(witness.version, 0, sizeof(witness.version));
+	tell_witness();
+	set_key(SITE_MIRROR_KEY, NULL);
+	settings.is_standby_cluster = false;
+	tell_role();
+	pass(SITE_TTL - 1000);
+	assert_int_equal(witness.version[SITE_KEY_LEASE], 0);
+	expect_rule("site-lease-first");
+}
+
+static void
 site_that_may_write_without_the_lease_is_not_replaced(void **state)
 {
 	SiteLease lease;
@@ -424,6 +439,7 @@ main(void)
 		TEST(lagging_site_waits_and_explains),
 		TEST(unknown_loss_prevents_a_takeover),
 		TEST(restored_or_emptied_witness_prevents_a_takeover),
+		TEST(standby_site_that_forgets_its_role_waits),
 		TEST(site_that_may_write_without_the_lease_is_not_replaced),
 		TEST(forced_failover_is_void_if_the_site_lives),
 		TEST(observe_only_reports),
