@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "sim/postgres_model.h"
 
 /* The node that a connection URL leads to: "postgres://node2:5432/..."; -1: nobody. */
 static int
@@ -119,7 +120,7 @@ drop_slot(int node, const char *name)
 
 		if (sim.node[k].name[0] == '\0' || (server->receivers & (1u << k)) == 0)
 			continue;
-		member_slot_name(sim.node[k].name, slot);
+		sim_slot_at(node, k, slot);
 		if (strcmp(slot, name) == 0)
 			return;				/* it is active */
 	}
@@ -230,7 +231,10 @@ carry_out(SimHome *home, const HaAction *action)
 			home->inside.look.files_are_stale = true;
 			break;
 		case HA_FOLLOW:
-			sim_server_follow(node, node_of_member(action), action->slot);
+			if (sim_remote_hosts(node, action->url) != 0)
+				sim_remote_follow(node, sim_remote_hosts(node, action->url));
+			else
+				sim_server_follow(node, node_of_member(action), action->slot);
 			home->inside.look.files_are_stale = true;
 			break;
 		default:

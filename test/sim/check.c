@@ -39,6 +39,7 @@ sim_check_reset(void)
 	memset(&check, 0, sizeof(check));
 	check_isolation_reset();
 	check_peace_reset();
+	check_sites_reset();
 	check_successor_reset();
 	sim_check_home_reset();
 }
@@ -49,7 +50,7 @@ sim_fail(const char *format,...)
 {
 	char		text[200];
 	const char *rest = text;
-	char		promise[4] = "";
+	char		promise[8] = "";
 	va_list		args;
 
 	if (sim.has_failed || sim.is_abandoned)
@@ -59,8 +60,10 @@ sim_fail(const char *format,...)
 	va_end(args);
 	if ((text[0] == 'S' || text[0] == 'L') && text[1] >= '1' && text[1] <= '9')
 	{
-		snprintf(promise, sizeof(promise), "%.2s ", text);
-		for (rest = text + 2; *rest == ' ' || *rest == ':'; rest++)
+		int			length = text[2] >= '0' && text[2] <= '9' ? 3 : 2;
+
+		snprintf(promise, sizeof(promise), "%.*s ", length, text);
+		for (rest = text + length; *rest == ' ' || *rest == ':'; rest++)
 			;
 	}
 	sim.has_failed = true;
@@ -142,7 +145,7 @@ void
 sim_check_overruled(void)
 {
 	for (int n = 0; n < sim.n_nodes; n++)
-		if (sim.node[n].kind == SIM_OURS && check_has_endless_fence(&sim.node[n]))
+		if (sim.node[n].kind == SIM_OURS && sim_is_local(n) && check_has_endless_fence(&sim.node[n]))
 			check.is_overruled[n] = true;
 }
 
@@ -166,30 +169,30 @@ look_at_status(void)
 	if (!sim.profile.has_faults && !check.is_formed)
 		check.is_formed = sim_check_is_healthy();
 	if (key == NULL || key->value == NULL)
-		check.n_optimes = 0;	/* somebody deleted it: nobody knows it any more */
-	if (key == NULL || key->version == check.status_version || key->value == NULL)
+		check.cluster[sim.site].n_optimes = 0;	/* somebody deleted it: nobody knows it any more */
+	if (key == NULL || key->version == check.cluster[sim.site].status_version || key->value == NULL)
 		return;
-	check.status_version = key->version;
+	check.cluster[sim.site].status_version = key->version;
 	memset(&status, 0, sizeof(status));
 	status_from_text(&status, key->value);
 	free(status.slots);
 	free(status.retain_slots_json);
-	slot = check.n_optimes % OPTIMES_MAX;
-	check.optimes[slot] = status.optime;
-	check.optimes_us[slot] = sim.now_us;
-	check.n_optimes++;
+	slot = check.cluster[sim.site].n_optimes % OPTIMES_MAX;
+	check.cluster[sim.site].optimes[slot] = status.optime;
+	check.cluster[sim.site].optimes_us[slot] = sim.now_us;
+	check.cluster[sim.site].n_optimes++;
 }
 
 /* The optime that was in the store "before_us" ago already; 0 unknown. */
 Lsn
 check_old_optime(int64_t before_us)
 {
-	for (int i = 1; i <= OPTIMES_MAX && i <= check.n_optimes; i++)
+	for (int i = 1; i <= OPTIMES_MAX && i <= check.cluster[sim.site].n_optimes; i++)
 	{
-		int			slot = (check.n_optimes - i) % OPTIMES_MAX;
+		int			slot = (check.cluster[sim.site].n_optimes - i) % OPTIMES_MAX;
 
-		if (check.optimes_us[slot] <= sim.now_us - before_us)
-			return check.optimes[slot];
+		if (check.cluster[sim.site].optimes_us[slot] <= sim.now_us - before_us)
+			return check.cluster[sim.site].optimes[slot];
 	}
 	return 0;
 }
@@ -234,8 +237,16 @@ sim_check_step(void)
 	else if (sim.now_us - check.writable_us > GAP_US)
 		sim_fail("L3 no member has accepted writes for %d s without any fault", (int) (GAP_US / 1000000));
 	check_successor_step();
+	if (sim.profile.is_multisite)
+		check_sites_step();
 	if (sim.now_us >= check.next_look_us)
-		look_at_status();
+	{
+		int			site = sim.site;
+
+		for (sim.site = 0; sim.site < sim_site_count(); sim.site++)
+			look_at_status();
+		sim.site = site;
+	}
 }
 
 /* Writes that "position" does not contain were left behind; nobody is asked for them again. */
@@ -266,6 +277,12 @@ leave_behind(SimPosition position)
 static void
 take_over(int number, SimPosition from)
 {
+	if (check_changes_site(number))
+	{
+		check_sites_take_over(number, from);
+		leave_behind(from);
+		return;
+	}
 	if (sim.profile.engine_keeps_sync && !check.is_forced[number])
 		check_sync_promotion(number, from);
 	check_successor(number, from);
@@ -313,7 +330,9 @@ sim_check_acknowledged(int number)
 	}
 	check_isolation_acknowledged(number);
 
-	if (check.is_late[branch] && !is_excused)
+	if (sim.profile.is_multisite)
+		check_sites_acknowledged(number);
+	if ((check.is_late[branch] && !is_excused) || check_changes_site(write->node))
 	{
 		check.is_late[branch] = false;
 		take_over(write->node, write->commit);
@@ -407,7 +426,7 @@ note_new_leader(int node)
 	check.is_forced[node] = check.is_named[node] && request.leader[0] == '\0';
 	sim_check_ttl(sim.profile.ttl_ms, sim.profile.loop_wait_ms);
 	if (sim_store_find("status") == NULL)
-		check.n_optimes = 0;	/* somebody deleted it, since the last look as well */
+		check.cluster[sim.site].n_optimes = 0;	/* somebody deleted it, since the last look as well */
 	check.optime[node] = check_old_optime(check.ttl_us / 2);
 	check.timeline[node] = check_history_timeline();
 	/* who leads a standby cluster is promoted because a person says so */
@@ -417,7 +436,7 @@ note_new_leader(int node)
 		sim_check_overruled();
 	check_successor_elected(node);
 	/* a primary that takes the key after hands were at work decides what is lost */
-	if (check.had_hands && sim.node[node].server.state == HA_SERVER_RUNNING &&
+	if (check.had_hands && !check_changes_site(node) && sim.node[node].server.state == HA_SERVER_RUNNING &&
 		!sim.node[node].server.is_in_recovery)
 		leave_behind(sim.node[node].server.insert);
 }
@@ -511,6 +530,17 @@ sim_check_promotion(int number, int branch)
 	sim_note(number, "promoted", made->timeline, made->fork_lsn);
 	if (!sim_may_have_primary())
 		sim_fail("S1 %s was promoted in a standby cluster", check_name(number));
+	if (sim.profile.is_multisite)
+		check_sites_promotion(number, branch);
+	/* between the sites the bounds of check_sites.c apply, and not those of one cluster */
+	if (sim.profile.is_multisite && (check_changes_site(number) || sim_holder_site() != node->site))
+	{
+		check.kind[branch] = BRANCH_LEASE;
+		check.is_late[branch] = !check_has_open_fence(node);
+		if (!check.is_late[branch])
+			take_over(number, fork);
+		return;
+	}
 	if (node->kind == SIM_PATRONI && !is_by_hand)
 	{
 		check.kind[branch] = BRANCH_PATRONI;
@@ -558,7 +588,7 @@ sim_check_promotion(int number, int branch)
 		if (!sim.profile.has_source &&
 			(sim.profile.nofailover == number || check.optime[number] > made->fork_lsn + (Lsn) sim.profile.maximum_lag))
 			sim_except(SIM_EXCEPT_NAMED_UNFIT);
-		check.n_optimes = 0;	/* what that person left behind is no measure for the next one */
+		check.cluster[sim.site].n_optimes = 0;	/* what that person left behind is no measure for the next one */
 	}
 
 	/* frozen in its promotion while its lease ended: what counts is whether it gets to write */

@@ -46,7 +46,7 @@ somebody_has_all_of(int node)
 	SimPosition end = sim.node[node].data.end;
 
 	for (int n = 0; n < sim.n_nodes; n++)
-		if (n != node && sim.node[n].is_member && sim.node[n].data.state == HA_DATA_PRESENT &&
+		if (n != node && sim_is_local(n) && sim.node[n].is_member && sim.node[n].data.state == HA_DATA_PRESENT &&
 			sim_wal_contains(sim.node[n].data.end, end))
 			return true;
 	return false;
@@ -58,7 +58,7 @@ somebody_has_all_told(int node)
 {
 	for (int n = 0; n < sim.n_nodes; n++)
 	{
-		bool		has_all = n != node && sim.node[n].data.state == HA_DATA_PRESENT;
+		bool		has_all = n != node && sim_is_local(n) && sim.node[n].data.state == HA_DATA_PRESENT;
 
 		for (int i = sim.n_writes - 1; i >= 0 && has_all; i--)
 			has_all = sim.write[i].acked_us < 0 || sim.write[i].is_lost ||

@@ -10,6 +10,7 @@
 #ifndef PATRONI_SIM_CHECK_INTERNAL_H
 #define PATRONI_SIM_CHECK_INTERNAL_H
 
+#include "sim/sites.h"
 #include "sim/trouble.h"
 
 #define OPTIMES_MAX			64
@@ -22,6 +23,18 @@ typedef enum BranchKind
 	BRANCH_BY_HAND,				/* by a person, or while the cluster was paused */
 } BranchKind;
 
+/* What is known of the store of one cluster. */
+typedef struct ClusterCheck
+{
+	bool		has_sync_key;	/* the leader has written it, and nobody deleted it since */
+
+	/* the key "status" a while ago: what every node has heard of by now */
+	Lsn			optimes[OPTIMES_MAX];
+	int64_t		optimes_us[OPTIMES_MAX];
+	int			n_optimes;
+	uint64_t	status_version;
+} ClusterCheck;
+
 typedef struct Check
 {
 	BranchKind	kind[SIM_BRANCHES_MAX];
@@ -33,17 +46,12 @@ typedef struct Check
 	bool		is_named[SIM_NODES_MAX];	/* by an operator, in the key "failover" */
 	bool		is_forced[SIM_NODES_MAX];	/* the same, for a failover: writes may be lost */
 	bool		is_overruled[SIM_NODES_MAX];	/* an operator chose another while its fence had no deadline */
-	bool		has_sync_key;	/* the leader has written it, and nobody deleted it since */
 	Lsn			optime[SIM_NODES_MAX];
 	uint32_t	timeline[SIM_NODES_MAX];
 	bool		is_writing_by_hand;
 	int64_t		robbed_until_us[SIM_NODES_MAX]; /* own clock: its key was deleted by hand */
 
-	/* the key "status" a while ago: what every node has heard of by now */
-	Lsn			optimes[OPTIMES_MAX];
-	int64_t		optimes_us[OPTIMES_MAX];
-	int			n_optimes;
-	uint64_t	status_version;
+	ClusterCheck cluster[SIM_SITES];
 	int64_t		next_look_us;
 
 	int64_t		ttl_us;			/* the longest that may be in force */
@@ -73,6 +81,15 @@ extern void check_isolation_acknowledged(int write);
 /* check_sync.c */
 extern void check_sync_promotion(int node, SimPosition fork);
 extern bool check_sync_lets_lead(int number);
+
+/* check_sites.c */
+extern void check_sites_reset(void);
+extern void check_sites_step(void);
+extern bool check_changes_site(int node);
+extern void check_sites_promotion(int node, int branch);
+extern void check_sites_take_over(int node, SimPosition from);
+extern void check_sites_acknowledged(int write);
+extern int64_t check_sites_wait_us(void);
 
 /* check_successor.c */
 extern void check_successor_reset(void);

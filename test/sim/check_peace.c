@@ -339,7 +339,7 @@ sim_check_is_healthy(void)
 			if (pause_outlives(&sim.node[n]))
 				return false;
 		look_at_commands();
-		if (peace.n_open > 0)
+		if (peace.n_open > 0 || (sim.profile.is_multisite && sim_site_request_is_pending()))
 			return false;
 	}
 	return true;
@@ -450,7 +450,7 @@ check_is_eligible(int n)
 	uint32_t	timeline = check_history_timeline();
 	Lsn			optime = check_old_optime(0);
 
-	return node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 && check_sync_lets_lead(n) &&
+	return sim_is_local(n) && node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 && check_sync_lets_lead(n) &&
 		node->data.consistent_at.lsn == 0 && !is_paused_leader_gone() && !sim_voters_are_lost() &&
 		failsafe_lets_lead(n) && sim.profile.nofailover != n && !waits_as_patroni(n) && !yields_to_waiting(n) &&
 		!has_doubled_claim(node) &&
@@ -486,7 +486,7 @@ sim_check_has_eligible(void)
 	{
 		const SimNode *node = &sim.node[n];
 
-		if (!node->is_member || node->data.state == HA_DATA_UNREADABLE || node->data.is_broken)
+		if (!node->is_member || !sim_is_local(n) || node->data.state == HA_DATA_UNREADABLE || node->data.is_broken)
 			continue;
 		if (sim.profile.has_source && (sim_is_standby_cluster() ? is_lost_to_source(node) : node->data.is_rewinding))
 			continue;
@@ -526,7 +526,7 @@ is_excused(void)
 	{
 		const SimNode *node = &sim.node[n];
 
-		if (!node->is_member)
+		if (!node->is_member || !sim_is_local(n))
 			continue;
 		if (!node->host_is_up || !node->process[SIM_SUPERVISOR].is_alive)
 			return true;
@@ -574,6 +574,8 @@ sim_check_peace(void)
 	bound_us = check.ttl_us + check.loop_wait_us + SIM_MS(2000);
 	if (sim.profile.n_patroni > 0)
 		bound_us += check.loop_wait_us + 2 * SIM_MS(sim.profile.retry_timeout_ms);
+	if (sim.profile.is_multisite)
+		bound_us += check_sites_wait_us();
 	if (!peace.has_peace)
 	{
 		peace.has_peace = true;
@@ -625,6 +627,8 @@ sim_check_peace(void)
 			if (n != primary && sim.node[n].is_member && !follows(n, primary) &&
 				!waits_for_person(&sim.node[n], primary))
 				sim_fail("L1 %s does not follow %s", check_name(n), check_name(primary));
+		if (sim.profile.is_multisite && sim_site_request_is_pending())
+			sim_fail("L2 the request to change the site is neither done nor refused");
 		if (primary >= 0 && what_clients_wait_for(primary) != NULL)
 			sim_fail("L1 %s %s", check_name(primary), what_clients_wait_for(primary));
 		for (int n = 0; n < sim.n_nodes; n++)

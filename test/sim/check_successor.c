@@ -30,16 +30,19 @@ typedef struct Observed
 } Observed;
 
 static Observed members[SIM_NODES_MAX];
-static int64_t vacancy_us;
-static int released_by; /* with a successor that has all its writes; -1 nobody */
+static int64_t vacancy_us[SIM_SITES];
+static int released_by[SIM_SITES]; /* with a successor that has all its writes; -1 nobody */
 
 /* A run begins. */
 void
 check_successor_reset(void)
 {
 	memset(members, 0, sizeof(members));
-	vacancy_us = 0;
-	released_by = -1;
+	for (int site = 0; site < SIM_SITES; site++)
+	{
+		vacancy_us[site] = 0;
+		released_by[site] = -1;
+	}
 }
 
 static bool
@@ -83,10 +86,11 @@ check_successor_step(void)
 		if (!is_well || !node->server.is_promoting || !node->server.is_replay_blocked ||
 			node->was_promoted_by_hand || !check_has_open_fence(node))
 			member->not_blocked_us = sim.now_us;
-		if (!is_well || (sim.store_faults.minority >> n & 1) == 0 || node->server.is_in_recovery ||
-			check_has_open_fence(node) || check_has_endless_fence(node))
+		if (!is_well || (sim.store_faults[node->site].minority >> n & 1) == 0 ||
+			node->server.is_in_recovery || check_has_open_fence(node) ||
+			check_has_endless_fence(node))
 			member->not_fenced_us = sim.now_us;
-		if ((sim.store_faults.minority >> n & 1) == 0)
+		if ((sim.store_faults[node->site].minority >> n & 1) == 0)
 			member->majority_us = sim.now_us;
 		/* a fence that was closed, as for synchronous replication, says nothing of the lease */
 		else if (is_well && lease_page_deadline_us(node->page) == LEASE_CLOSED_US &&
@@ -104,29 +108,30 @@ check_successor_step(void)
 void
 sim_check_handed_over(int node)
 {
-	released_by = node;
+	released_by[sim.site] = node;
 }
 
 /* The leader key is gone. */
 void
 check_successor_vacancy(void)
 {
-	vacancy_us = sim.now_us;
+	vacancy_us[sim.site] = sim.now_us;
 	for (int n = 0; n < sim.n_nodes; n++)
-		members[n].at_vacancy = sim.node[n].data.end;
+		if (sim_is_local(n))
+			members[n].at_vacancy = sim.node[n].data.end;
 }
 
 /* This member has acquired the leader key: remember whom it could have asked. */
 void
 check_successor_elected(int winner)
 {
-	int64_t since_us = vacancy_us - check.loop_wait_us - SETTLED_US;
+	int64_t since_us = vacancy_us[sim.site] - check.loop_wait_us - SETTLED_US;
 
 	members[winner].rivals = 0;
-	if (winner == released_by)
-		released_by = -1;
+	if (winner == released_by[sim.site])
+		released_by[sim.site] = -1;
 	if (!sim_link_is_calm(winner, SIM_STORE, since_us) ||
-		members[winner].disturbed_us >= vacancy_us)
+		members[winner].disturbed_us >= vacancy_us[sim.site])
 		return;
 	for (int n = 0; n < sim.n_nodes; n++)
 		if (n != winner && sim.node[n].is_member && !sim.node[n].is_namesake &&
@@ -148,9 +153,9 @@ check_successor_elected(int winner)
 void
 check_successor(int winner, SimPosition from)
 {
-	int releaser = released_by;
+	int releaser = released_by[sim.site];
 
-	released_by = -1;
+	released_by[sim.site] = -1;
 	for (int i = 0; i < sim.n_writes && !check.is_forced[winner]; i++)
 	{
 		const SimWrite *write = &sim.write[i];

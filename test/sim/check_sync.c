@@ -35,16 +35,17 @@ withdraw_promise(SimWrite *write)
 void
 sim_check_sync_key(bool exists)
 {
-	check.has_sync_key = exists;
+	check.cluster[sim.site].has_sync_key = exists;
 	for (int i = 0; i < sim.n_writes && !exists; i++)
-		withdraw_promise(&sim.write[i]);
+		if (sim_is_local(sim.write[i].node))
+			withdraw_promise(&sim.write[i]);
 }
 
 /* What a write is promised that is acknowledged, or shown, now. */
 SimSyncMode
 sim_check_sync_promise(void)
 {
-	return sim.profile.engine_keeps_sync && check.has_sync_key ? sim.profile.sync_mode : SIM_ASYNC;
+	return sim.profile.engine_keeps_sync && check.cluster[sim.site].has_sync_key ? sim.profile.sync_mode : SIM_ASYNC;
 }
 
 /*
@@ -193,7 +194,7 @@ can_have_votes(const SyncState *sync, int number)
 	{
 		const SimNode *node = &sim.node[n];
 
-		if (n == number || !node->is_member || !sim_data_is_usable(&node->data) || node->data.is_broken)
+		if (n == number || !node->is_member || !sim_is_local(n) || !sim_data_is_usable(&node->data) || node->data.is_broken)
 			continue;
 		if (!sim_wal_contains(end, node->data.end) &&
 			(check.had_hands || node->server.state == HA_SERVER_STOPPED ||

@@ -16,6 +16,7 @@
 #include "cluster/application_name.h"
 #include "ha/fitness.h"
 #include "node/commit_gate.h"
+#include "node/host_witness.h"
 #include "sim/home.h"
 #include "sim/postgres_model.h"
 
@@ -156,6 +157,44 @@ confirmed_lsn(const SimHome *worker)
 	return confirmed;
 }
 
+/* One watch has stopped holding commits.  They continue unless the other still does. */
+static void
+release(SimHome *worker, const char *because)
+{
+	if (worker->isolation.held_since_ms != 0 || worker->site_isolation.held_since_ms != 0)
+		return;
+	sim.node[worker->node].server.is_isolated = false;
+	sim_note(worker->node, "isolation end", 0, 0);
+	sim_trace(worker->node, "no longer holding commits: %s", because);
+}
+
+/* The same watch as below, for the other site and the witness. */
+static void
+watch_site_isolation(SimHome *worker)
+{
+	SimNode    *self = &sim.node[worker->node];
+	IsolationFacts facts = isolation_site_facts(worker->host, self->page, sim.profile.isolation_hold_after_ms,
+												!self->server.is_in_recovery && baton_is_held(worker->host));
+	IsolationVerdict verdict;
+
+	if (facts.is_at_risk)
+		facts.flushed_lsn = self->data.end.lsn;
+	for (int k = 0; k < sim.n_nodes && facts.is_at_risk; k++)
+		if (!sim_is_local(k) && self->server.receiver_flush[k] > facts.confirmed_lsn)
+			facts.confirmed_lsn = self->server.receiver_flush[k];
+	verdict = isolation_watch_look(&worker->site_isolation, &facts);
+	if (verdict.release_because != NULL)
+		release(worker, verdict.release_because);
+	if (verdict.must_ask)
+		host_ask_witness(worker->host);
+	if (verdict.must_hold)
+	{
+		self->server.is_isolated = true;
+		sim_note(worker->node, "site isolated", 0, 0);
+		sim_trace(worker->node, "holding commits: neither the other site nor the witness answers");
+	}
+}
+
 static void
 watch_isolation(SimHome *worker)
 {
@@ -172,11 +211,7 @@ watch_isolation(SimHome *worker)
 	}
 	verdict = isolation_watch_look(&worker->isolation, &facts);
 	if (verdict.release_because != NULL)
-	{
-		server->is_isolated = false;
-		sim_note(worker->node, "isolation end", 0, 0);
-		sim_trace(worker->node, "no longer holding commits: %s", verdict.release_because);
-	}
+		release(worker, verdict.release_because);
 	if (verdict.must_ask)
 		host_ask_store(worker->host);
 	if (verdict.must_hold)
@@ -193,7 +228,7 @@ void
 sim_commits_worker_begins(SimHome *worker)
 {
 	if (sim.node[worker->node].server.is_isolated)
-		worker->isolation.held_since_ms = clock_now_ms();
+		worker->isolation.held_since_ms = worker->site_isolation.held_since_ms = clock_now_ms();
 }
 
 /* The worker looks, when the engine and the store have had their turn. */
@@ -205,6 +240,7 @@ sim_commits_turn(SimHome *worker)
 
 	if (sim.profile.isolation_hold_after_ms >= 0)
 	{
+		watch_site_isolation(worker);
 		watch_isolation(worker);
 		sim_check_watched(node);
 	}

@@ -72,6 +72,9 @@ static const struct
 								  "S3: the leader key of an ended quorum lease is deleted early" },
 	[SIM_EXCEPT_QUORUM_INHERITED] = { "quorum-inherited", 0,
 									  "L4: a process that takes over ends the quorum lease" },
+	[SIM_EXCEPT_SITE_ORDERED] = { "site-ordered", 0,
+								  "S10: a site failover that an operator requested loses more than "
+								  "the bound" },
 };
 
 /* Where a profile aims at an exception. */
@@ -98,6 +101,7 @@ static const struct
 	{ "heartbeats", SIM_EXCEPT_QUORUM_ENDED, 50 },
 	{ "heartbeats", SIM_EXCEPT_QUORUM_INHERITED, 25 },
 	{ "heartbeats", SIM_EXCEPT_CUT_OFF_COMMIT, 50 },
+	{ "multisite", SIM_EXCEPT_SITE_ORDERED, 20 },
 };
 
 /* This run passes only because of that exception. */

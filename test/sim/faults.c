@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "sim/postgres_model.h"
+#include "sim/sites.h"
 #include "sim/trouble.h"
 
 #define LASTING_MAX		64
@@ -29,6 +30,7 @@ typedef struct Lasting
 {
 	bool		is_active;
 	SimFault	fault;
+	int			site;			/* sim.site when it struck */
 	int			node;			/* or endpoint; -1 none */
 	int			other;			/* endpoint; -1 all */
 	int64_t		amount;
@@ -40,6 +42,7 @@ typedef struct Lasting
 
 static Lasting lasting[LASTING_MAX];
 static uint32_t n_struck;
+static int64_t given_duration_us;	/* of the fault that strikes now; 0 = by chance */
 static SimLink calm_link[SIM_ENDPOINTS][SIM_ENDPOINTS];
 static int64_t troubled_us[SIM_ENDPOINTS][SIM_ENDPOINTS];	/* when a fault of that link last ended */
 
@@ -94,7 +97,7 @@ sim_some_node(void)
 	if (sim_chance(350) && leader >= 0 && sim.node[leader].is_member)
 		return leader;
 	for (int n = 0; n < sim.n_nodes; n++)
-		if (sim.node[n].is_member)
+		if (sim.node[n].is_member && sim_is_local(n))
 			nodes |= 1u << n;
 	return pick_of(nodes);
 }
@@ -107,7 +110,7 @@ sim_some_live_node(void)
 
 	for (int n = 0; n < sim.n_nodes; n++)
 		if (sim.node[n].is_member && sim.node[n].host_is_up && sim.node[n].kind == SIM_OURS &&
-			sim.node[n].process[SIM_SUPERVISOR].is_alive)
+			sim.node[n].process[SIM_SUPERVISOR].is_alive && sim_is_local(n))
 			nodes |= 1u << n;
 	return pick_of(nodes);
 }
@@ -172,6 +175,12 @@ apply_link(const Lasting *fault)
 				worsen(&sim.link[to][n], fault);
 			}
 			break;
+		case SIM_FAULT_SITE_CUT:
+		case SIM_FAULT_SITE_LINK_CUT:
+		case SIM_FAULT_WITNESS_CUT:
+		case SIM_FAULT_WITNESS_SLOW:
+			sim_sites_apply_link(fault->fault, fault->site, fault->amount, fault->is_refusing);
+			break;
 		default:
 			break;
 	}
@@ -182,6 +191,9 @@ apply_store(const Lasting *fault, SimStoreFaults *store)
 {
 	switch (fault->fault)
 	{
+		case SIM_FAULT_STORE_DOWN:
+			store->is_down = true;
+			break;
 		case SIM_FAULT_STORE_FROZEN:
 			store->is_frozen = true;
 			break;
@@ -237,11 +249,11 @@ static bool
 is_troubled(int from, int to)
 {
 	const SimLink *link = &sim.link[from][to];
-	const SimStoreFaults *store = &sim.store_faults;
+	const SimStoreFaults *store = &sim.store_faults[to >= SIM_NODES_MAX ? to - SIM_NODES_MAX : 0];
 
 	if (link->is_cut || link->loss > 0 || link->delay_us != calm_link[from][to].delay_us)
 		return true;
-	return to == SIM_STORE &&
+	return to >= SIM_NODES_MAX &&
 		(store->is_down || store->is_frozen || store->lost_reply > 0 || store->late_request > 0 ||
 		 store->stale_read > 0 || store->watch_lag_us > 0 || store->has_deposed || (store->minority >> from & 1) != 0);
 }
@@ -258,8 +270,8 @@ sim_link_is_calm(int a, int b, int64_t since_us)
 static void
 apply_all(void)
 {
-	SimStoreFaults store = {.is_down = sim.store_faults.is_down};
-	bool		is_down = false;
+	SimStoreFaults stores[SIM_STORES] = {{.is_down = false}};
+	int			site = sim.site;
 
 	for (int a = 0; a < SIM_ENDPOINTS; a++)
 		for (int b = 0; b < SIM_ENDPOINTS; b++)
@@ -282,14 +294,19 @@ apply_all(void)
 		if (!lasting[i].is_active)
 			continue;
 		apply_link(&lasting[i]);
-		apply_store(&lasting[i], &store);
+		apply_store(&lasting[i], &stores[lasting[i].site]);
 		apply_disk(&lasting[i]);
-		if (lasting[i].fault == SIM_FAULT_STORE_DOWN)
-			is_down = true;
 	}
-	sim.store_faults = store;
-	if (is_down != store.is_down)
-		sim_store_outage(is_down);
+	for (sim.site = 0; sim.site < SIM_STORES; sim.site++)
+	{
+		bool		is_down = stores[sim.site].is_down;
+
+		stores[sim.site].is_down = sim.store_faults[sim.site].is_down;
+		sim.store_faults[sim.site] = stores[sim.site];
+		if (is_down != stores[sim.site].is_down)
+			sim_store_outage(is_down);
+	}
+	sim.site = site;
 }
 
 static bool
@@ -359,6 +376,8 @@ draw_duration(SimFault fault)
 {
 	int64_t		ttl_us = SIM_MS(sim.profile.ttl_ms);
 
+	if (given_duration_us > 0)
+		return given_duration_us;
 	/* long enough for leases to run out */
 	if (fault == SIM_FAULT_STORE_DEPOSED || fault == SIM_FAULT_STORE_MINORITY || fault == SIM_FAULT_SLOW_PEER)
 		return sim_between(ttl_us, 5 * ttl_us);
@@ -382,6 +401,7 @@ begin_lasting(SimFault fault, int node, int other, int64_t amount)
 		memset(slot, 0, sizeof(*slot));
 		slot->is_active = true;
 		slot->fault = fault;
+		slot->site = sim.site;
 		slot->node = node;
 		slot->other = other;
 		slot->amount = amount;
@@ -486,7 +506,7 @@ strike_network(SimFault fault, int node)
 	}
 	if (fault == SIM_FAULT_LOSSY)
 		amount = sim_between(20, 500);
-	else if (fault == SIM_FAULT_SLOW_NETWORK)
+	else if (fault == SIM_FAULT_SLOW_NETWORK || fault == SIM_FAULT_WITNESS_SLOW)
 		amount = SIM_MS(sim_between(10, 600));
 	/* one way, seen from the other end */
 	if (fault == SIM_FAULT_CUT_ONE_WAY && sim_chance(500))
@@ -582,7 +602,7 @@ strike_hang(int node)
 static bool
 strike_deposed(void)
 {
-	if (sim.store_faults.has_deposed || begin_lasting(SIM_FAULT_STORE_DEPOSED, -1, -1, 0) == NULL)
+	if (sim.store_faults[sim.site].has_deposed || begin_lasting(SIM_FAULT_STORE_DEPOSED, -1, -1, 0) == NULL)
 		return false;
 	sim_store_depose();
 	apply_all();
@@ -599,7 +619,7 @@ strike_revocation(void)
 	static const SimFault blinding[] = {SIM_FAULT_CUT_STORE, SIM_FAULT_CUT_NODE, SIM_FAULT_PAUSE_WORKER};
 	int			leader = sim_store_leader();
 
-	if (!sim.profile.records_renewals || leader < 0 || sim.store_faults.is_down || sim.store_faults.is_frozen)
+	if (!sim.profile.records_renewals || leader < 0 || sim.store_faults[sim.site].is_down || sim.store_faults[sim.site].is_frozen)
 		return false;
 	if (sim_chance(700))
 		sim_faults_strike(blinding[sim_pick(3)], leader, -1);
@@ -670,6 +690,11 @@ strike(SimFault fault, int node)
 		return sim_strike_moment();
 	if (fault == SIM_FAULT_HEARTBEATS)
 		return sim_strike_heartbeats(node);
+	if (fault == SIM_FAULT_SITE_CUT || fault == SIM_FAULT_SITE_LINK_CUT || fault == SIM_FAULT_WITNESS_CUT ||
+		fault == SIM_FAULT_WITNESS_SLOW)
+		return strike_network(fault, node);
+	if (fault >= SIM_FAULT_SITE_LOST)
+		return sim_strike_sites(fault);
 	if (fault >= SIM_FAULT_SNAPSHOT)
 		return strike_hardship(fault, node);
 	sim_operators_strike(fault);
@@ -720,6 +745,17 @@ sim_faults_strike(SimFault fault, int node, int other)
 	sim_note(node, "fault", fault, 0);
 }
 
+/* One fault, now, that lasts for so long if it is of a kind that lasts. */
+void
+sim_faults_strike_for(SimFault fault, int node, int64_t duration_us)
+{
+	int64_t		before_us = given_duration_us;
+
+	given_duration_us = duration_us;
+	sim_faults_strike(fault, node, -1);
+	given_duration_us = before_us;
+}
+
 static void
 fault_is_due(int unused, int64_t number, void *owned)
 {
@@ -732,6 +768,11 @@ fault_is_due(int unused, int64_t number, void *owned)
 	if (!sim.is_faulty)
 		return;
 	fault = sim_profile_fault();
+	if (sim.profile.is_multisite)
+	{
+		sim_sites_strike_somewhere(fault);
+		return;
+	}
 	node = sim_some_node();
 	if (fault == SIM_FAULT_COUNT || node < 0)
 		return;
@@ -759,6 +800,8 @@ sim_faults_start(void)
 	memcpy(calm_link, sim.link, sizeof(calm_link));
 	sim_operators_reset();
 	sim_moments_reset();
+	if (sim.profile.is_multisite)
+		sim_sites_plan_faults();
 	if (sim.profile.has_namesake)
 		sim_later(sim_between(0, sim.profile.duration_us / 2), namesake_is_due, -1, 0, NULL);
 	for (int i = 0; i < sim.profile.n_faults; i++)
@@ -844,5 +887,7 @@ sim_faults_heal(void)
 	apply_all();
 	sim_namesakes_mend();
 	repair_again(-1, REPAIRS_MAX, NULL);
-	sim_operators_end_pause(200);
+	for (sim.site = 0; sim.site < sim_site_count(); sim.site++)
+		sim_operators_end_pause(200);
+	sim.site = 0;
 }

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "sim/postgres_model.h"
+#include "sim/sites.h"
 #include "sim/trouble.h"
 
 #define BIT(hardship) (UINT32_C(1) << (hardship))
@@ -157,6 +158,8 @@ sim_hardships_draw(void)
 			profile->hardships &= ~BIT(i);
 	if (profile->has_source)
 		profile->hardships &= ~BIT(SIM_WITH_ARCHIVE);
+	if (profile->is_multisite)
+		profile->hardships &= sim_sites_hardships();
 
 	profile->first_timeline = 1;
 	if (sim_has(SIM_WITH_TIMELINES))
@@ -175,6 +178,8 @@ static void
 fault_is_due(int node, int64_t fault, void *owned)
 {
 	(void) owned;
+	if (node < 0 && sim.profile.is_multisite)
+		sim.site = sim_pick(SIM_SITES);
 	if (node < 0)
 		node = sim_some_node();
 	if (sim.is_faulty && node >= 0 && sim.node[node].is_member)

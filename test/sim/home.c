@@ -52,10 +52,11 @@ home_name(HaHome home)
 SimContext
 home_enter(SimHome *home)
 {
-	SimContext	before = {.node = sim.current_node, .home = sim.current_home};
+	SimContext	before = {.node = sim.current_node, .home = sim.current_home, .site = sim.site};
 
 	sim.current_node = home->node;
 	sim.current_home = (int) home->home;
+	sim.site = sim.node[home->node].site;
 	home->depth++;
 	return before;
 }
@@ -69,6 +70,7 @@ home_leave(SimHome *home, SimContext before)
 		home_close(home->node, home->home);
 	sim.current_node = before.node;
 	sim.current_home = before.home;
+	sim.site = before.site;
 }
 
 /* ------------------------------------------------------------------------
@@ -434,7 +436,7 @@ void
 home_close(int node, HaHome which)
 {
 	SimHome    *home = &homes[node][which];
-	SimContext	before = {.node = sim.current_node, .home = sim.current_home};
+	SimContext	before = {.node = sim.current_node, .home = sim.current_home, .site = sim.site};
 
 	if (!home->is_open)
 		return;
@@ -459,10 +461,12 @@ home_close(int node, HaHome which)
 	records_free(&home->records);
 	sim.current_node = node;
 	sim.current_home = (int) which;
+	sim.site = sim.node[node].site;
 	calls_close(&home->outside);
 	host_close(home->host);
 	sim.current_node = before.node;
 	sim.current_home = before.home;
+	sim.site = before.site;
 	home->host = NULL;
 }
 

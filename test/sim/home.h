@@ -74,6 +74,7 @@ typedef struct SimHome
 	Records		records;
 	bool		must_look;		/* a walsender came or went, or has read its settings */
 	IsolationWatch isolation;
+	IsolationWatch site_isolation;	/* from the other site and the witness */
 
 	/* supervisor */
 	SupervisorEnd outside;
@@ -89,6 +90,7 @@ typedef struct SimContext
 {
 	int			node;
 	int			home;
+	int			site;
 } SimContext;
 
 /* node.c */

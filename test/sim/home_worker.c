@@ -205,6 +205,9 @@ worker_turn(SimHome *worker)
 	due_ms = isolation_watch_due_ms(&worker->isolation, sim.profile.isolation_hold_after_ms);
 	if (due_ms - now_ms < wait_ms)
 		wait_ms = due_ms - now_ms;
+	due_ms = isolation_watch_due_ms(&worker->site_isolation, sim.profile.isolation_hold_after_ms);
+	if (due_ms - now_ms < wait_ms)
+		wait_ms = due_ms - now_ms;
 	home_schedule_ms(worker, wait_ms > WAIT_MAX_MS ? WAIT_MAX_MS : wait_ms > 0 ? wait_ms : 0);
 }
 

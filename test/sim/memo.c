@@ -7,6 +7,7 @@
  * its own.  The linker puts __wrap_member_read() where view.c calls
  * member_read() (--wrap in the Makefile).  What a text means depends on
  * nothing but the text, so runs do not depend on what was read before.
+ * The same is done for the keys of the witness, in sites_view_read() (make/sim.mk).
  *-------------------------------------------------------------------------
  */
 #include <stdlib.h>
@@ -14,8 +15,11 @@
 
 #include "base/hash.h"
 #include "cluster/cluster_internal.h"
+#include "cluster/sites.h"
+#include "sim/sim.h"
 
 #define MEMO_SIZE	64
+#define SITES_MEMO_SIZE	4
 
 typedef struct Memo
 {
@@ -65,4 +69,31 @@ __wrap_member_read(Member *member, const char *text)
 	member_free(member);
 	*member = fresh;
 	return true;
+}
+
+extern void __real_sites_view_read(SitesView *sites, const ClusterView *witness);
+extern void __wrap_sites_view_read(SitesView *sites, const ClusterView *witness);
+
+/* As sites_view_read(), from memory if one of the last few calls had the same keys. */
+void
+__wrap_sites_view_read(SitesView *sites, const ClusterView *witness)
+{
+	static SitesView views[SITES_MEMO_SIZE];
+	static uint64_t hashes[SITES_MEMO_SIZE];
+	static int	newest;
+	uint64_t	hash = 8 | witness->is_loaded | witness->is_incomplete << 1 | witness->has_leader << 2;
+	int			at = 0;
+
+	for (int i = 0; i < SITE_KEY_COUNT; i++)
+		hash = sim_hash(sim_hash(hash + witness->sites_seen[i]) +
+						(witness->sites_json[i] != NULL ? hash_text(witness->sites_json[i]) : 0));
+	while (at < SITES_MEMO_SIZE && hashes[at] != hash)
+		at++;
+	if (at == SITES_MEMO_SIZE)
+	{
+		at = newest = (newest + 1) % SITES_MEMO_SIZE;
+		hashes[at] = hash;
+		__real_sites_view_read(&views[at], witness);
+	}
+	memcpy(sites, &views[at], sizeof(*sites));
 }

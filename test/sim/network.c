@@ -20,8 +20,8 @@
 static bool
 is_up(int endpoint)
 {
-	if (endpoint == SIM_STORE)
-		return !sim.store_faults.is_down;
+	if (endpoint >= SIM_NODES_MAX)
+		return !sim.store_faults[endpoint - SIM_NODES_MAX].is_down;
 	return sim.node[endpoint].host_is_up;
 }
 
@@ -60,7 +60,7 @@ sim_link_refuses(int a, int b)
 	if ((there->is_cut && there->is_refusing) || (back->is_cut && back->is_refusing))
 		return true;
 	/* The host of the store is up and says that nobody listens. */
-	return b == SIM_STORE && sim.store_faults.is_down && !there->is_cut && !back->is_cut;
+	return b >= SIM_NODES_MAX && !is_up(b) && !there->is_cut && !back->is_cut;
 }
 
 /* From now on every packet takes 200 ms +- 67, and one in twenty has to be sent again. */

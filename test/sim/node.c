@@ -17,6 +17,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sim/sites.h"
+
 #define WALL_START_MS		INT64_C(1767225600000)	/* 2026-01-01 */
 #define WORKER_RESTART_US	SIM_MS(1000)	/* bgw_restart_time of patroni_bgw.c */
 
@@ -504,6 +506,8 @@ make_configuration(const SimNode *self)
 	if (profile->heartbeat_timeout_ms != 0)
 		json_object_set_new(json_object_get(json_object_get(json, "bootstrap"), "dcs"),
 							"heartbeat_timeout", json_integer(profile->heartbeat_timeout_ms));
+	if (profile->is_multisite)
+		json_object_set_new(json, "multisite", sim_sites_section(self->site));
 	text = json_dumps(json, JSON_COMPACT);
 	json_decref(json);
 	return text;

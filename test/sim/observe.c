@@ -153,7 +153,7 @@ look_at_connections(int node, HaPostgres *postgres)
 
 			if (sim.node[k].name[0] == '\0')
 				continue;
-			member_slot_name(sim.node[k].name, slot);
+			sim_slot_at(node, k, slot);
 			if (strcmp(slot, server->slots[i]) != 0)
 				continue;
 			postgres->slots[i].is_active = (server->receivers & (1u << k)) != 0;
@@ -169,7 +169,8 @@ look_at_connections(int node, HaPostgres *postgres)
 		if ((server->receivers & (1u << k)) == 0)
 			continue;
 		snprintf(postgres->senders[n].application_name,
-				 sizeof(postgres->senders[n].application_name), "%s", sim.node[k].name);
+				 sizeof(postgres->senders[n].application_name), "%s",
+				 sim.node[k].site == sim.node[node].site ? sim.node[k].name : SITE_LINK_NAME);
 		postgres->senders[n].flush_lsn = postgres->senders[n].sync_lsn = server->receiver_flush[k];
 		postgres->senders[n].sync_state = sim_sync_state(node, k);
 		postgres->senders[n].is_streaming = true;

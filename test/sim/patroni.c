@@ -40,7 +40,7 @@ static Patroni patroni[SIM_NODES_MAX];
 static bool
 store_answers(int node)
 {
-	return !sim.store_faults.is_down && !sim.store_faults.is_frozen &&
+	return !sim.store_faults[sim.site].is_down && !sim.store_faults[sim.site].is_frozen &&
 		sim_is_connected(node, SIM_STORE);
 }
 

@@ -49,6 +49,13 @@ extern bool sim_redo_is_behind(int node);
 extern void sim_recycling_start(void);
 extern bool sim_needs_removed_wal(int node, int upstream);
 
+/* remote.c */
+extern uint32_t sim_remote_hosts(int node, const char *url);
+extern int	sim_remote_server(int node, uint32_t hosts);
+extern void sim_remote_follow(int node, uint32_t hosts);
+extern int	sim_upstream(int node);
+extern void sim_slot_at(int upstream, int node, char slot[64]);
+
 /* server.c */
 extern bool sim_server_recovers(int node);	/* a standby that looks for more WAL */
 extern void sim_server_replayed(int node);

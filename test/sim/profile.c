@@ -9,6 +9,7 @@
  */
 #include <string.h>
 
+#include "sim/sites.h"
 #include "sim/trouble.h"
 
 typedef struct Weight
@@ -119,9 +120,23 @@ static const Weight heartbeat_faults[] = {
 	W(RESTART, 3), W(CONFIG_CHANGE, 3), W(KEY_DELETED, 1), W(STORE_REVOKES, 2), {SIM_FAULT_COUNT, 0}
 };
 
+/* Two clusters and a witness. */
+static const Weight site_faults[] = {
+	W(SITE_LOST, 10), W(SITE_CUT, 10), W(SITE_LINK_CUT, 5), W(SITE_STALE, 6), W(SITE_LATE_WRITER, 4),
+	W(SITE_SWITCHOVER, 12), W(SITE_FAILOVER, 2), {SIM_FAULT_COUNT, 0}
+};
+static const Weight witness_faults[] = {
+	W(WITNESS_CUT, 10), W(WITNESS_SLOW, 3), W(WITNESS_FAILS, 10), W(WITNESS_EMPTIED, 3), W(WITNESS_RESTORED, 3),
+	{SIM_FAULT_COUNT, 0}
+};
+static const Weight site_operator_faults[] = {
+	W(SWITCHOVER, 6), W(FAILOVER, 2), W(RESTART, 3), W(REINITIALIZE, 1), W(PAUSE_CLUSTER, 8), W(SUPERVISOR_STOP, 3),
+	{SIM_FAULT_COUNT, 0}
+};
+
 static const Weight quiet_faults[] = {{SIM_FAULT_COUNT, 0}};
 
-#define GROUPS_MAX	6
+#define GROUPS_MAX	7
 
 typedef struct Kind
 {
@@ -161,10 +176,12 @@ static const Kind kinds[] = {
 	{"standby", {standby_faults, process_faults, freeze_faults, network_faults, store_faults}, {10, 4, 2, 3, 2}},
 	{"sites", {process_faults, freeze_faults, network_faults, store_faults, operator_faults}, {5, 2, 5, 1, 5}},
 	{"heartbeats", {heartbeat_faults, member_faults, network_faults, store_faults, outage_faults}, {10, 4, 5, 3, 2}},
+	{"multisite", {site_faults, witness_faults, process_faults, freeze_faults, network_faults, store_faults,
+	site_operator_faults}, {10, 5, 4, 3, 2, 1, 4}},
 };
 
 #define N_KINDS ((int) (sizeof(kinds) / sizeof(kinds[0])))
-#define N_KINDS_NAMED	9		/* the last ones */
+#define N_KINDS_NAMED	10		/* the last ones */
 
 static const Kind *kind = &kinds[0];
 
@@ -373,6 +390,8 @@ sim_profile_draw(const char *name, int n_nodes)
 	profile->has_namesake = is_named("default") && sim.seed % 4 == 1;
 	if (is_named("heartbeats"))
 		sim_heartbeats_draw();
+	if (is_named("multisite"))
+		sim_sites_draw(n_nodes);
 	sim_hardships_draw();
 	profile->engine_keeps_sync = profile->sync_mode != SIM_ASYNC;
 	/* from the seed, so that all other draws are what they were */
@@ -392,5 +411,7 @@ sim_profile_draw(const char *name, int n_nodes)
 	if (profile->n_nodes - profile->n_patroni < 2)
 		profile->nofailover = -1;
 	profile->is_mixed_release = is_named("upgrade") || (is_named("default") && sim_chance(50));
+	if (profile->is_multisite)
+		sim_sites_fit_profile();
 	return true;
 }

@@ -20,6 +20,7 @@ typedef struct Event
 	uint64_t	order;
 	SimEvent	event;
 	int			node;
+	int			site;			/* sim.site while it runs */
 	int			process;		/* SimProcessKind, -1 = the world's */
 	uint32_t	incarnation;
 	int64_t		number;
@@ -116,6 +117,7 @@ add(int64_t delay_us, SimEvent function, int node, int process, int64_t number, 
 		.order = next_order++,
 		.event = function,
 		.node = node,
+		.site = node >= 0 && node < SIM_NODES_MAX ? sim.node[node].site : sim.site,
 		.process = process,
 		.number = number,
 		.owned = owned,
@@ -177,6 +179,7 @@ sim_next(int64_t until_us)
 	while (heap.count > 0 && heap.items[0].at_us <= until_us)
 	{
 		Event		event = heap_pop();
+		int			site;
 
 		if (event.at_us > sim.now_us)
 			sim.now_us = event.at_us;
@@ -191,7 +194,9 @@ sim_next(int64_t until_us)
 			continue;
 		}
 		sim.n_events++;
+		site = sim_enter_site(event.site);
 		event.event(event.node, event.number, event.owned);
+		sim.site = site;
 		free(event.owned);
 		return true;
 	}

@@ -636,6 +636,7 @@ sim_server_follow(int node, int upstream, const char *slot)
 	if (data->upstream != upstream)
 		data->upstream_changed_us = sim.now_us;
 	data->upstream = upstream;
+	data->upstream_hosts = 0;
 	memset(data->upstream_slot, 0, sizeof(data->upstream_slot));
 	if (length > 0)
 		memcpy(data->upstream_slot, slot, length);

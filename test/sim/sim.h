@@ -17,6 +17,11 @@
  * Time is "true" time in microseconds from the start of the run.  Each host
  * has a clock of its own that runs a little fast or slow; what ships reads
  * that one, through clock_gettime().
+ *
+ * The profile "multisite" has two clusters and a witness, so three stores.
+ * sim.site says which one is meant by sim_store_*(), SIM_STORE and the checks of
+ * one cluster.  An event runs in the site of its node; one without a node runs
+ * in the site in which it was planned.  In all other profiles sim.site is 0.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_SIM_SIM_H
@@ -34,6 +39,9 @@
 
 #define SIM_NODES_MAX		9
 #define SIM_SOURCE			(SIM_NODES_MAX - 1)	/* of a standby cluster */
+#define SIM_SITES			2		/* clusters, each with its own store */
+#define SIM_WITNESS			SIM_SITES	/* as a value of sim.site */
+#define SIM_STORES			(SIM_SITES + 1)
 #define SIM_BRANCHES_MAX	512
 #define SIM_CHECKPOINTS_MAX	8
 #define SIM_HISTORY_MAX		512		/* history files in one data directory */
@@ -177,6 +185,7 @@ typedef struct SimData
 	bool		is_former_primary;	/* the mark data_former_primary_set() */
 	uint32_t	former_timeline;
 	int			upstream;		/* primary_conninfo: node, -1 none */
+	uint32_t	upstream_hosts;	/* all of them if it names several, a bit each; else 0 */
 	char		upstream_slot[64];
 	int64_t		upstream_changed_us;	/* when it was last told to follow another one */
 	SimHistoryFile history[SIM_HISTORY_MAX];
@@ -246,6 +255,7 @@ typedef struct SimTask
 	uint64_t	id;
 	uint32_t	serial;			/* events of earlier ones are void */
 	int			source;			/* node, -1 none */
+	uint32_t	remote_hosts;	/* the source is the other site: its hosts, a bit each; else 0 */
 	uint32_t	source_incarnation;
 	char		slot[64];
 	HaStopMode	stop_mode;
@@ -324,11 +334,12 @@ extern HaTask sim_task_running(int node);
 extern void sim_task_forget(int node);			/* its supervisor died */
 
 /* ------------------------------------------------------------------------
- * The network: network.c.  Endpoints are nodes 0..n-1 and SIM_STORE.
+ * The network: network.c.  Endpoints are nodes 0..n-1 and the stores.
  * ------------------------------------------------------------------------ */
 
-#define SIM_STORE			SIM_NODES_MAX
-#define SIM_ENDPOINTS		(SIM_NODES_MAX + 1)
+#define SIM_STORE_OF(site)	(SIM_NODES_MAX + (site))
+#define SIM_STORE			SIM_STORE_OF(sim.site)
+#define SIM_ENDPOINTS		(SIM_NODES_MAX + SIM_STORES)
 
 typedef struct SimLink
 {
@@ -375,7 +386,7 @@ typedef struct SimKey
 	uint64_t	created;		/* the version with which it appeared */
 } SimKey;
 
-extern void sim_store_reset(void);
+extern void sim_store_reset(void);			/* all stores */
 extern uint64_t sim_store_revision(void);
 extern const SimKey *sim_store_find(const char *name);		/* NULL: absent */
 extern int	sim_store_leader(void);			/* node, -1 none or unknown name */
@@ -391,6 +402,8 @@ extern void sim_store_new_leader(void);
 extern void sim_store_depose(void);			/* the same, and the old one has not heard of it */
 extern void sim_store_revoke(bool all);
 extern void sim_store_compact(void);		/* watches must load again */
+extern void sim_store_back_up(void);
+extern void sim_store_restore(bool is_empty);	/* the last backup, or nothing; revisions go back */
 extern void sim_store_outage(bool is_down);	/* leases stop while down, full time after */
 
 /* ------------------------------------------------------------------------
@@ -408,6 +421,7 @@ typedef struct SimNode
 	int			index;
 	char		name[32];		/* "node1" */
 	SimNodeKind kind;
+	int			site;			/* its cluster */
 	bool		is_namesake;	/* it was given the name of another one: namesake.c */
 	char		node_id[LEASE_NODE_ID_MAX];	/* node_id.c */
 	bool		is_member;		/* false: not added yet, or removed for good */
@@ -457,6 +471,7 @@ typedef struct SimProfile
 	bool		lacks_expiry;	/* a session is a key, and the members end it: expiry.c */
 	int			late_answer;	/* per mille of answers that come up to a ttl later */
 	int64_t		duration_us;	/* of the faults */
+	int64_t		tail_us;		/* those that have begun go on for so much longer */
 	int			n_faults;
 	bool		has_faults;		/* false: L3 is checked */
 	SimSyncMode sync_mode;		/* synchronous_mode of the cluster */
@@ -479,6 +494,7 @@ typedef struct SimProfile
 	int64_t		heartbeat_timeout_ms;	/* at the start; 0 = off for the whole run */
 	bool		has_namesake;	/* somebody forgets to change a name */
 	bool		has_source;		/* it begins as a standby cluster */
+	bool		is_multisite;	/* two clusters and a witness: sites.h */
 	uint32_t	hardships;		/* a bit for each SimHardship */
 	uint32_t	first_timeline;	/* of the new cluster; every directory has the history files up to it */
 	bool		engine_keeps_sync;	/* the cluster is in synchronous mode, S2 is checked */
@@ -492,7 +508,8 @@ typedef struct SimWorld
 	SimNode		node[SIM_NODES_MAX];
 	SimProfile	profile;
 	SimLink		link[SIM_ENDPOINTS][SIM_ENDPOINTS];
-	SimStoreFaults store_faults;
+	SimStoreFaults store_faults[SIM_STORES];
+	int			site;			/* whose store and cluster are meant, or SIM_WITNESS */
 	SimBranch	branch[SIM_BRANCHES_MAX];
 	int			n_branches;
 	SimWrite   *write;			/* SIM_WRITES_MAX of them */
@@ -516,6 +533,23 @@ typedef struct SimWorld
 } SimWorld;
 
 extern SimWorld sim;
+
+/* Is the node in the cluster that sim.site means? */
+static inline bool
+sim_is_local(int node)
+{
+	return sim.node[node].site == sim.site;
+}
+
+/* Set sim.site; returns the value to set it back to. */
+static inline int
+sim_enter_site(int site)
+{
+	int			before = sim.site;
+
+	sim.site = site;
+	return before;
+}
 
 extern int64_t sim_clock_us(int node);			/* its CLOCK_BOOTTIME now */
 extern int64_t sim_true_us(int node, int64_t clock_us);	/* when its clock shows that; at least now */
@@ -609,7 +643,9 @@ extern void sim_fail(const char *format,...) PRINTF_LIKE(1, 2);
 	X(PAUSE_CLUSTER) X(CONFIG_CHANGE) X(ADD_NODE) X(REMOVE_NODE) X(SUPERVISOR_STOP) \
 	X(KEY_DELETED) X(DISK_HANGS) X(STORE_DEPOSED) X(STORE_REVOKES) \
 	X(NAMESAKE) X(MOMENT) X(SOURCE) X(PROMOTE_CLUSTER) \
-	X(SNAPSHOT) X(SLOW_REPLAY) X(BLOCKED_REPLAY) X(SLOW_PEER) X(STORE_MINORITY) X(HEARTBEATS)
+	X(SNAPSHOT) X(SLOW_REPLAY) X(BLOCKED_REPLAY) X(SLOW_PEER) X(STORE_MINORITY) X(HEARTBEATS) \
+	X(SITE_LOST) X(SITE_CUT) X(SITE_LINK_CUT) X(SITE_STALE) X(SITE_LATE_WRITER) X(SITE_SWITCHOVER) \
+	X(SITE_FAILOVER) X(WITNESS_CUT) X(WITNESS_SLOW) X(WITNESS_FAILS) X(WITNESS_EMPTIED) X(WITNESS_RESTORED)
 
 typedef enum SimFault
 {

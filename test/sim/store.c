@@ -28,6 +28,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "sim/sites.h"
 
 #define KEYS_MAX		256
 #define LEASES_MAX		512
@@ -55,26 +56,47 @@ typedef struct Cause
 	bool		is_rightful;	/* the old holder itself, the end of its lease, or an operator */
 } Cause;
 
-static SimKey keys[KEYS_MAX];
-static int	n_keys;
-static Lease leases[LEASES_MAX];
-static int	n_leases;
-static SimChange changes[CHANGES_MAX];	/* at revision % CHANGES_MAX */
-static uint64_t revision;
-static uint64_t first_revision;		/* of what is in "changes" */
-static uint64_t compacted;			/* older changes are not to be had */
+typedef struct Store
+{
+	SimKey		keys[KEYS_MAX];
+	int			n_keys;
+	Lease		leases[LEASES_MAX];
+	int			n_leases;
+	SimChange	changes[CHANGES_MAX];	/* at revision % CHANGES_MAX */
+	uint64_t	revision;
+	uint64_t	first_revision;		/* of what is in "changes" */
+	uint64_t	compacted;			/* older changes are not to be had */
+	uint64_t	n_sessions;
+	uint64_t	raft_term;
+	uint64_t	deposed_revision;	/* the newest that the deposed member has */
+	int64_t		electing_until_us;
+	bool		was_stopped;
+	bool		is_looking;
+	SimRequest *held[HELD_MAX];
+	int			n_held;
+} Store;
+
+#define STORE	(stores[sim.site])
+
+static Store stores[SIM_STORES];
 static uint64_t next_id;
-static uint64_t n_sessions;
-static uint64_t raft_term;
-static uint64_t deposed_revision;	/* the newest that the deposed member has */
-static int64_t electing_until_us;
-static bool was_stopped;
-static bool is_looking;
-static SimRequest *held[HELD_MAX];
-static int	n_held;
+
+/* What sim_store_back_up() has saved. */
+static SimKey backup[KEYS_MAX];
+static int	n_backup;
+static uint64_t backup_revision;
 
 static void lease_event(int node, int64_t number, void *owned);
 static void look_again(int node, int64_t number, void *owned);
+
+/* For the trace. */
+static const char *
+title(void)
+{
+	static const char *const titles[SIM_STORES] = {"store of north", "store of south", "witness"};
+
+	return sim.profile.is_multisite ? titles[sim.site] : "store";
+}
 
 /* ---------------------------------------------------------------- texts */
 
@@ -124,9 +146,9 @@ copy(char *to, size_t size, const char *from)
 static SimKey *
 find(const char *name)
 {
-	for (int i = 0; i < n_keys; i++)
-		if (strcmp(keys[i].name, name) == 0)
-			return &keys[i];
+	for (int i = 0; i < STORE.n_keys; i++)
+		if (strcmp(STORE.keys[i].name, name) == 0)
+			return &STORE.keys[i];
 	return NULL;
 }
 
@@ -193,19 +215,19 @@ sim_store_next_id(void)
 
 /* What changed with that revision; NULL: not known any more. */
 const SimChange *
-sim_store_change(uint64_t wanted)
+sim_store_change(int site, uint64_t wanted)
 {
-	if (wanted < first_revision || wanted > revision)
+	if (wanted < stores[site].first_revision || wanted > stores[site].revision)
 		return NULL;
-	return &changes[wanted % CHANGES_MAX];
+	return &stores[site].changes[wanted % CHANGES_MAX];
 }
 
 static Lease *
 lease_find(const char *session)
 {
-	for (int i = 0; i < n_leases; i++)
-		if (strcmp(leases[i].session, session) == 0)
-			return &leases[i];
+	for (int i = 0; i < STORE.n_leases; i++)
+		if (strcmp(STORE.leases[i].session, session) == 0)
+			return &STORE.leases[i];
 	return NULL;
 }
 
@@ -261,7 +283,7 @@ session_was_deleted(const char *session)
 	if (sim.now_us < due_us(lease) - lease->ttl_us / 40)
 		sim_fail("S3 session %s was ended %lld ms before its time", session,
 				 (long long) (due_us(lease) - sim.now_us) / 1000);
-	*lease = leases[--n_leases];
+	*lease = STORE.leases[--STORE.n_leases];
 }
 
 /* A put, or a deletion when "value" is NULL.  True: something changed. */
@@ -283,14 +305,14 @@ change(const char *name, const char *value, const char *session, Cause cause)
 		sim_moment(sim_store_leader());
 	}
 
-	revision++;
-	entry = &changes[revision % CHANGES_MAX];
+	STORE.revision++;
+	entry = &STORE.changes[STORE.revision % CHANGES_MAX];
 	text_drop(entry->value);
 	text_drop(entry->old_value);
 	memset(entry, 0, sizeof(*entry));
-	if (revision - first_revision >= CHANGES_MAX)
-		first_revision = revision - CHANGES_MAX + 1;
-	entry->revision = revision;
+	if (STORE.revision - STORE.first_revision >= CHANGES_MAX)
+		STORE.first_revision = STORE.revision - CHANGES_MAX + 1;
+	entry->revision = STORE.revision;
 	copy(entry->name, sizeof(entry->name), name);
 	if (key != NULL)
 	{
@@ -300,34 +322,34 @@ change(const char *name, const char *value, const char *session, Cause cause)
 	}
 	if (value == NULL)
 	{
-		*key = keys[--n_keys];
-		sim_trace(-1, "store: %llu deletes %s", (unsigned long long) revision, name);
+		*key = STORE.keys[--STORE.n_keys];
+		sim_trace(-1, "%s: %llu deletes %s", title(), (unsigned long long) STORE.revision, name);
 	}
 	else
 	{
 		if (key == NULL)
 		{
-			if (n_keys == KEYS_MAX)
+			if (STORE.n_keys == KEYS_MAX)
 			{
 				sim_fail("bug in the simulator: too many keys");
 				return true;
 			}
-			key = &keys[n_keys++];
+			key = &STORE.keys[STORE.n_keys++];
 			memset(key, 0, sizeof(*key));
-			key->created = revision;
+			key->created = STORE.revision;
 			copy(key->name, sizeof(key->name), name);
 		}
 		entry->value = text_new(value);
 		entry->value->references++;
 		key->value = entry->value->text;
-		key->version = revision;
+		key->version = STORE.revision;
 		copy(key->session, sizeof(key->session), session != NULL ? session : "");
 		memcpy(entry->session, key->session, sizeof(entry->session));
-		sim_trace(-1, "store: %llu %s under %s: %.300s", (unsigned long long) revision, name,
+		sim_trace(-1, "%s: %llu %s under %s: %.600s", title(), (unsigned long long) STORE.revision, name,
 				  key->session[0] != '\0' ? key->session : "-", value);
 	}
 	sim_note(-1, "key", hash_text(name), value != NULL ? hash_text(value) : 0);
-	sim_watches_tell(revision);
+	sim_watches_tell(STORE.revision);
 	return true;
 }
 
@@ -349,17 +371,17 @@ is_holder(const char *name, int node, const char *session)
 static bool
 is_stopped(void)
 {
-	return sim.store_faults.is_down || sim.store_faults.is_frozen;
+	return sim.store_faults[sim.site].is_down || sim.store_faults[sim.site].is_frozen;
 }
 
 static void
 leases_refresh(int64_t from_us)
 {
-	for (int i = 0; i < n_leases && !sim.profile.lacks_expiry; i++)
+	for (int i = 0; i < STORE.n_leases && !sim.profile.lacks_expiry; i++)
 	{
-		if (from_us + leases[i].ttl_us > leases[i].deadline_us)
-			leases[i].deadline_us = from_us + leases[i].ttl_us;
-		leases[i].end_us = 0;
+		if (from_us + STORE.leases[i].ttl_us > STORE.leases[i].deadline_us)
+			STORE.leases[i].deadline_us = from_us + STORE.leases[i].ttl_us;
+		STORE.leases[i].end_us = 0;
 	}
 }
 
@@ -369,25 +391,25 @@ look(void)
 {
 	if (is_stopped())
 	{
-		was_stopped = true;
-		if (!is_looking)
+		STORE.was_stopped = true;
+		if (!STORE.is_looking)
 		{
-			is_looking = true;
+			STORE.is_looking = true;
 			sim_later(LOOK_US, look_again, -1, 0, NULL);
 		}
 		return;
 	}
-	if (!was_stopped)
+	if (!STORE.was_stopped)
 		return;
-	was_stopped = false;
+	STORE.was_stopped = false;
 	leases_refresh(sim.now_us);
-	for (int i = 0; i < n_held; i++)
+	for (int i = 0; i < STORE.n_held; i++)
 	{
 		/* Those sent to a store that went down afterwards are gone. */
-		sim_later(i, sim_store_arrive, held[i]->node, 0, held[i]);
+		sim_later(i, sim_store_arrive, STORE.held[i]->node, 0, STORE.held[i]);
 	}
-	n_held = 0;
-	sim_watches_tell(revision);
+	STORE.n_held = 0;
+	sim_watches_tell(STORE.revision);
 }
 
 static void
@@ -396,7 +418,7 @@ look_again(int node, int64_t number, void *owned)
 	(void) node;
 	(void) number;
 	(void) owned;
-	is_looking = false;
+	STORE.is_looking = false;
 	look();
 }
 
@@ -406,17 +428,17 @@ lease_end(Lease *lease)
 	char		session[SIM_SESSION_MAX];
 
 	memcpy(session, lease->session, sizeof(session));
-	*lease = leases[--n_leases];
-	sim_trace(-1, "store: lease %s is over", session);
-	for (int i = n_keys - 1; i >= 0; i--)
+	*lease = STORE.leases[--STORE.n_leases];
+	sim_trace(-1, "%s: lease %s is over", title(), session);
+	for (int i = STORE.n_keys - 1; i >= 0; i--)
 	{
 		Cause		cause = {.was_compared = true,.is_rightful = true};
 		char		name[SIM_KEY_MAX];
 
 		/* The last key took the place of a deleted one: it was looked at. */
-		if (strcmp(keys[i].session, session) != 0)
+		if (strcmp(STORE.keys[i].session, session) != 0)
 			continue;
-		memcpy(name, keys[i].name, sizeof(name));
+		memcpy(name, STORE.keys[i].name, sizeof(name));
 		change(name, NULL, NULL, cause);
 	}
 }
@@ -430,9 +452,9 @@ lease_event(int node, int64_t number, void *owned)
 	(void) node;
 	(void) owned;
 	look();
-	for (int i = 0; i < n_leases && lease == NULL; i++)
-		if (leases[i].id == (uint64_t) number)
-			lease = &leases[i];
+	for (int i = 0; i < STORE.n_leases && lease == NULL; i++)
+		if (STORE.leases[i].id == (uint64_t) number)
+			lease = &STORE.leases[i];
 	if (lease == NULL || sim.profile.lacks_expiry)
 		return;
 	if (is_stopped())
@@ -449,7 +471,7 @@ lease_event(int node, int64_t number, void *owned)
 	{
 		/* nobody promised that it is always late: in every third run it is not */
 		lease->end_us = sim.now_us + sim_between(0, sim.seed % 3 == 0 ? SIM_MS(2) : LATE_US);
-		if (sim.store_faults.lets_expire_late)
+		if (sim.store_faults[sim.site].lets_expire_late)
 			lease->end_us += sim_between(0, LATER_US);
 		sim_later(lease->end_us - sim.now_us, lease_event, -1, number, NULL);
 		return;
@@ -472,12 +494,12 @@ sim_store_grant(const char *session, int64_t ttl_us)
 			lease->deadline_us = sim.now_us + lease->ttl_us;
 		return;
 	}
-	if (n_leases == LEASES_MAX)
+	if (STORE.n_leases == LEASES_MAX)
 	{
 		sim_fail("bug in the simulator: too many leases");
 		return;
 	}
-	lease = &leases[n_leases++];
+	lease = &STORE.leases[STORE.n_leases++];
 	memset(lease, 0, sizeof(*lease));
 	copy(lease->session, sizeof(lease->session), session);
 	lease->id = sim_store_next_id();
@@ -500,9 +522,10 @@ reply_new(const SimRequest *request, size_t extra)
 	reply->line_id = request->line_id;
 	reply->call_id = request->call_id;
 	reply->home = request->home;
+	reply->site = request->site;
 	reply->answer = SIM_ANSWERED;
 	reply->has_succeeded = true;
-	reply->term = raft_term;
+	reply->term = STORE.raft_term;
 	return reply;
 }
 
@@ -573,14 +596,14 @@ static SimReply *
 read_behind(const SimRequest *request, uint64_t behind)
 {
 	static SimKey shown[KEYS_MAX];
-	int			n_shown = n_keys;
-	uint64_t	as_of = revision;
+	int			n_shown = STORE.n_keys;
+	uint64_t	as_of = STORE.revision;
 	SimReply   *reply;
 
-	memcpy(shown, keys, sizeof(SimKey) * (size_t) n_keys);
+	memcpy(shown, STORE.keys, sizeof(SimKey) * (size_t) STORE.n_keys);
 	/* Not before what the log knows to undo, and revisions begin with 1. */
-	while (behind-- > 0 && as_of > 1 && as_of >= first_revision)
-		undo(shown, &n_shown, &changes[as_of-- % CHANGES_MAX]);
+	while (behind-- > 0 && as_of > 1 && as_of >= STORE.first_revision)
+		undo(shown, &n_shown, &STORE.changes[as_of-- % CHANGES_MAX]);
 	reply = reply_with_keys(request, shown, n_shown);
 	reply->revision = as_of;
 	for (int i = 0; i < n_shown; i++)
@@ -595,8 +618,8 @@ load(const SimRequest *request)
 	uint64_t	behind = 0;
 
 	if (request->wire.may_be_old && sim_is_in_minority(request->node))
-		behind = revision - sim.store_faults.minority_revision;
-	else if (request->wire.may_be_old && sim_chance(sim.store_faults.stale_read))
+		behind = STORE.revision - sim.store_faults[sim.site].minority_revision;
+	else if (request->wire.may_be_old && sim_chance(sim.store_faults[sim.site].stale_read))
 		behind = (uint64_t) sim_between(1, STALE_MAX);
 	return read_behind(request, behind);
 }
@@ -608,10 +631,10 @@ look_up(const SimRequest *request)
 	const SimKey *leader = find("leader");
 	SimReply   *reply = reply_with_keys(request, leader, leader != NULL ? 1 : 0);
 
-	for (int i = 0; i < n_keys; i++)
-		if (keys[i].version > reply->newest)
-			reply->newest = keys[i].version;
-	reply->revision = revision;
+	for (int i = 0; i < STORE.n_keys; i++)
+		if (STORE.keys[i].version > reply->newest)
+			reply->newest = STORE.keys[i].version;
+	reply->revision = STORE.revision;
 	return reply;
 }
 
@@ -630,7 +653,7 @@ read_keys(const SimRequest *request)
 			found[n_found++] = *key;
 	}
 	reply = reply_with_keys(request, found, n_found);
-	reply->revision = revision;
+	reply->revision = STORE.revision;
 	return reply;
 }
 
@@ -728,10 +751,12 @@ write_keys(const SimRequest *request)
 
 			if (write->value == NULL)
 				check_deletion(write->key, request->node);
+			if (sim.site == SIM_WITNESS)
+				sim_check_witness_write(request->node, request->made_us, write->key, write->value);
 			(void) change(write->key, write->value, write->session, cause);
-			reply->versions[i] = revision;
+			reply->versions[i] = STORE.revision;
 		}
-	reply->revision = revision;
+	reply->revision = STORE.revision;
 	return reply;
 }
 
@@ -743,7 +768,7 @@ look_and_write(const SimRequest *request)
 
 	if (request->wire.n_writes > 0)
 		free(write_keys(request));
-	reply->revision = revision;
+	reply->revision = STORE.revision;
 	return reply;
 }
 
@@ -768,7 +793,7 @@ grant(const SimRequest *request)
 	SimReply   *reply = reply_new(request, 0);
 	int64_t		ttl_us = request->wire.ttl_ms * 10 * sim.profile.granted_percent;
 
-	snprintf(reply->session, sizeof(reply->session), "s%llu", (unsigned long long) ++n_sessions);
+	snprintf(reply->session, sizeof(reply->session), "s%llu", (unsigned long long) ++STORE.n_sessions);
 	sim_store_grant(reply->session, ttl_us);
 	reply->ttl_us = ttl_us < TTL_MIN_US ? TTL_MIN_US : ttl_us;
 	reply->lease_us = sure_us(reply->ttl_us);
@@ -790,7 +815,7 @@ keepalive(const SimRequest *request)
 		reply->lease_us = sure_us(lease->ttl_us);
 		session_write(request->wire.session, reply->lease_us);
 	}
-	reply->revision = revision;
+	reply->revision = STORE.revision;
 	return reply;
 }
 
@@ -813,7 +838,7 @@ execute(const SimRequest *request)
 		case WIRE_WRITE:
 			return write_keys(request);
 		case WIRE_WATCH:
-			sim_watch_open(request, revision, compacted);
+			sim_watch_open(request, STORE.revision, STORE.compacted);
 			return NULL;
 		default:
 			return reply_new(request, 0);
@@ -828,16 +853,16 @@ execute_deposed(const SimRequest *request)
 
 	if (sim_deposed_answers_read(&request->wire))
 	{
-		reply = read_behind(request, revision - deposed_revision);
-		reply->term = raft_term - 1;
+		reply = read_behind(request, STORE.revision - STORE.deposed_revision);
+		reply->term = STORE.raft_term - 1;
 		return reply;
 	}
 	if (request->wire.kind != WIRE_EXTEND)
 		return NULL;
 	reply = reply_new(request, 0);
 	copy(reply->session, sizeof(reply->session), request->wire.session);
-	reply->term = raft_term - 1;
-	reply->revision = deposed_revision;
+	reply->term = STORE.raft_term - 1;
+	reply->revision = STORE.deposed_revision;
 	reply->ttl_us = sim_deposed_extends_us(request->wire.session);
 	return reply;
 }
@@ -845,9 +870,9 @@ execute_deposed(const SimRequest *request)
 static void
 hold(const SimRequest *request)
 {
-	if (n_held == HELD_MAX)
+	if (STORE.n_held == HELD_MAX)
 		return;					/* as if its connection had been given up */
-	held[n_held++] = sim_request_copy(request);
+	STORE.held[STORE.n_held++] = sim_request_copy(request);
 }
 
 /* A request comes in. */
@@ -859,8 +884,9 @@ sim_store_arrive(int node, int64_t number, void *owned)
 	int64_t		delay_us;
 
 	(void) number;
+	sim.site = request->site;
 	look();
-	if (sim.store_faults.is_down)
+	if (sim.store_faults[sim.site].is_down)
 	{
 		/* Told if the network can: the connection is gone. */
 		reply = reply_new(request, 0);
@@ -873,7 +899,7 @@ sim_store_arrive(int node, int64_t number, void *owned)
 			sim_later_in(node, sim_process_of(request->home), delay_us, sim_wire_reply, 0, reply);
 		return;
 	}
-	if (sim.store_faults.is_frozen)
+	if (sim.store_faults[sim.site].is_frozen)
 	{
 		hold(request);
 		return;
@@ -903,7 +929,7 @@ sim_store_arrive(int node, int64_t number, void *owned)
 			return;
 		}
 	}
-	if (sim.now_us < electing_until_us && request->wire.kind != WIRE_WATCH &&
+	if (sim.now_us < STORE.electing_until_us && request->wire.kind != WIRE_WATCH &&
 		!(request->wire.kind == WIRE_LOAD && request->wire.may_be_old))
 	{
 		/* Proposed and lost with the old leader, or not. */
@@ -917,7 +943,7 @@ sim_store_arrive(int node, int64_t number, void *owned)
 		reply = execute(request);
 	if (reply == NULL)
 		return;
-	if (sim_chance(sim.store_faults.lost_reply))
+	if (sim_chance(sim.store_faults[sim.site].lost_reply))
 	{
 		/* The connection dies with it, or hangs. */
 		if (sim_chance(500))
@@ -952,7 +978,7 @@ sim_store_put(const char *name, const char *value, const char *session)
 	if (value != NULL && session != NULL && session[0] != '\0' && lease_find(session) == NULL)
 		return 0;
 	(void) change(name, value, session, cause);
-	return revision;
+	return STORE.revision;
 }
 
 /*
@@ -982,9 +1008,9 @@ void
 sim_store_new_leader(void)
 {
 	look();
-	raft_term++;
-	electing_until_us = sim.now_us + sim_between(SIM_MS(50), SIM_MS(1500));
-	leases_refresh(electing_until_us);
+	STORE.raft_term++;
+	STORE.electing_until_us = sim.now_us + sim_between(SIM_MS(50), SIM_MS(1500));
+	leases_refresh(STORE.electing_until_us);
 }
 
 /* The same, and the old one goes on without hearing of it: store_deposed.c. */
@@ -992,9 +1018,9 @@ void
 sim_store_depose(void)
 {
 	sim_deposed_begin();
-	deposed_revision = revision;
-	for (int i = 0; i < n_leases; i++)
-		sim_deposed_remember(leases[i].session, leases[i].ttl_us);
+	STORE.deposed_revision = STORE.revision;
+	for (int i = 0; i < STORE.n_leases; i++)
+		sim_deposed_remember(STORE.leases[i].session, STORE.leases[i].ttl_us);
 	sim_store_new_leader();
 }
 
@@ -1006,9 +1032,9 @@ sim_store_revoke(bool all)
 
 	look();
 	memcpy(session, find("leader")->session, sizeof(session));
-	for (int i = n_leases - 1; i >= 0; i--)
-		if (all || strcmp(leases[i].session, session) == 0)
-			lease_end(&leases[i]);
+	for (int i = STORE.n_leases - 1; i >= 0; i--)
+		if (all || strcmp(STORE.leases[i].session, session) == 0)
+			lease_end(&STORE.leases[i]);
 }
 
 /* Older changes cannot be had any more; who watches has to load again. */
@@ -1016,7 +1042,7 @@ void
 sim_store_compact(void)
 {
 	look();
-	compacted = revision;
+	STORE.compacted = STORE.revision;
 	sim_watches_end(SIM_WATCH_COMPACTED);
 }
 
@@ -1025,9 +1051,9 @@ void
 sim_store_outage(bool is_down)
 {
 	look();
-	if (is_down && !sim.store_faults.is_down)
+	if (is_down && !sim.store_faults[sim.site].is_down)
 		sim_watches_end(SIM_WATCH_ENDED);
-	sim.store_faults.is_down = is_down;
+	sim.store_faults[sim.site].is_down = is_down;
 	look();
 }
 
@@ -1035,30 +1061,79 @@ sim_store_outage(bool is_down)
 uint64_t
 sim_store_revision(void)
 {
-	return revision;
+	return STORE.revision;
 }
 
-/* An empty store, as a run begins. */
+static void
+drop_keys(SimKey *list, int *count)
+{
+	for (int i = 0; i < *count; i++)
+		text_drop(text_of(list[i].value));
+	*count = 0;
+}
+
+static void
+copy_keys(SimKey *to, int *n_to, const SimKey *from, int n_from)
+{
+	drop_keys(to, n_to);
+	for (; *n_to < n_from; ++*n_to)
+	{
+		to[*n_to] = from[*n_to];
+		text_of(to[*n_to].value)->references++;
+	}
+}
+
+/* The store has no keys, leases or waiting requests, and no changes up to this revision. */
+static void
+begin_at(uint64_t revision)
+{
+	drop_keys(STORE.keys, &STORE.n_keys);
+	for (int i = 0; i < CHANGES_MAX && STORE.revision > 1; i++)
+	{
+		text_drop(STORE.changes[i].value);
+		text_drop(STORE.changes[i].old_value);
+		STORE.changes[i].value = STORE.changes[i].old_value = NULL;
+	}
+	for (int i = 0; i < STORE.n_held; i++)
+		free(STORE.held[i]);
+	STORE.n_leases = STORE.n_held = 0;
+	STORE.revision = revision;
+	STORE.first_revision = revision + 1;
+	STORE.compacted = 0;
+	STORE.raft_term = 2;
+}
+
+/* Save the keys, as "etcdctl snapshot save" does.  There is one backup, without leases. */
+void
+sim_store_back_up(void)
+{
+	copy_keys(backup, &n_backup, STORE.keys, STORE.n_keys);
+	backup_revision = STORE.revision;
+}
+
+/* Replace the store, which is down, by a new one: empty, or with the keys and the revision of the backup. */
+void
+sim_store_restore(bool is_empty)
+{
+	begin_at(is_empty ? 1 : backup_revision);
+	if (!is_empty)
+		copy_keys(STORE.keys, &STORE.n_keys, backup, n_backup);
+	sim_trace(-1, "%s: begins again at revision %llu", title(), (unsigned long long) STORE.revision);
+}
+
+/* Empty stores, as a run begins. */
 void
 sim_store_reset(void)
 {
-	for (int i = 0; i < n_keys; i++)
-		text_drop(text_of(keys[i].value));
-	for (int i = 0; i < CHANGES_MAX; i++)
+	for (sim.site = 0; sim.site < SIM_STORES; sim.site++)
 	{
-		text_drop(changes[i].value);
-		text_drop(changes[i].old_value);
+		begin_at(1);
+		STORE.n_sessions = 0;
+		STORE.electing_until_us = 0;
+		STORE.was_stopped = STORE.is_looking = false;
 	}
-	for (int i = 0; i < n_held; i++)
-		free(held[i]);
-	memset(changes, 0, sizeof(changes));
-	n_keys = n_leases = n_held = 0;
-	revision = 1;
-	first_revision = 2;
-	compacted = 0;
-	next_id = n_sessions = 0;
-	electing_until_us = 0;
-	raft_term = 2;
-	was_stopped = is_looking = false;
+	sim.site = 0;
+	drop_keys(backup, &n_backup);
+	next_id = 0;
 	sim_watches_reset();
 }

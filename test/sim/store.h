@@ -20,6 +20,8 @@ typedef struct SimRequest
 {
 	int			node;
 	HaHome		home;
+	int			site;			/* of the store */
+	int64_t		made_us;
 	uint64_t	line_id;
 	uint64_t	call_id;
 	size_t		size;			/* of the whole block */
@@ -45,6 +47,7 @@ typedef struct SimReply
 	uint64_t	line_id;
 	uint64_t	call_id;
 	HaHome		home;
+	int			site;			/* of the store */
 	SimAnswer	answer;
 	bool		has_succeeded;	/* of a transaction */
 	uint64_t	revision;		/* of the store */
@@ -83,8 +86,8 @@ extern SimRequest *sim_request_copy(const SimRequest *request);
 
 /* store.c */
 extern void sim_store_arrive(int node, int64_t number, void *owned);	/* event: a SimRequest */
-extern const SimChange *sim_store_change(uint64_t revision);	/* NULL: too old, or not yet */
-extern bool sim_store_watches(int node, HaHome home, uint64_t call_id);
+extern const SimChange *sim_store_change(int site, uint64_t revision);	/* NULL: too old, or not yet */
+extern bool sim_store_watches(int site, int node, HaHome home, uint64_t call_id);
 extern uint64_t sim_store_next_id(void);
 
 /* store_watch.c */
@@ -110,7 +113,7 @@ extern bool sim_link_refuses(int a, int b);		/* and says so, at once */
 static inline bool
 sim_is_in_minority(int node)
 {
-	return (sim.store_faults.minority >> node & 1) != 0;
+	return (sim.store_faults[sim.site].minority >> node & 1) != 0;
 }
 
 static inline SimProcessKind

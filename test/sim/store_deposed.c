@@ -76,7 +76,7 @@ sim_deposed_answers_read(const WireRequest *wire)
 bool
 sim_deposed_is_asked(int node, HaHome home)
 {
-	return sim.store_faults.has_deposed && is_asked[node][home];
+	return sim.store_faults[sim.site].has_deposed && is_asked[node][home];
 }
 
 /* It does so no more: there was no answer. */

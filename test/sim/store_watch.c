@@ -33,7 +33,7 @@ typedef struct Watch
 	int64_t		resend_us;
 } Watch;
 
-static Watch watches[SIM_NODES_MAX][2];
+static Watch watches[SIM_STORES][SIM_NODES_MAX][2];
 
 static void watch_resend(int node, int64_t number, void *owned);
 
@@ -46,9 +46,9 @@ sim_watches_reset(void)
 
 /* Does the store still know this watch? */
 bool
-sim_store_watches(int node, HaHome home, uint64_t call_id)
+sim_store_watches(int site, int node, HaHome home, uint64_t call_id)
 {
-	const Watch *watch = &watches[node][home];
+	const Watch *watch = &watches[site][node][home];
 
 	return watch->is_open && watch->call_id == call_id;
 }
@@ -57,13 +57,13 @@ sim_store_watches(int node, HaHome home, uint64_t call_id)
 static bool
 watch_message(int node, HaHome home, SimAnswer answer, uint64_t revision)
 {
-	Watch	   *watch = &watches[node][home];
+	Watch	   *watch = &watches[sim.site][node][home];
 	SimReply   *reply;
 	int64_t		delay_us = sim_send_delay(SIM_STORE, node);
-	int64_t		lag_us = answer == SIM_WATCH_EVENTS ? sim.store_faults.watch_lag_us : 0;
+	int64_t		lag_us = answer == SIM_WATCH_EVENTS ? sim.store_faults[sim.site].watch_lag_us : 0;
 	int64_t		arrival_us;
 
-	if (delay_us < 0 || sim.store_faults.is_frozen || sim.link[node][SIM_STORE].is_cut ||
+	if (delay_us < 0 || sim.store_faults[sim.site].is_frozen || sim.link[node][SIM_STORE].is_cut ||
 		sim_deposed_is_asked(node, home) || (answer == SIM_WATCH_EVENTS && sim_is_in_minority(node)))
 		return false;
 	reply = calloc(1, sizeof(SimReply));
@@ -73,6 +73,7 @@ watch_message(int node, HaHome home, SimAnswer answer, uint64_t revision)
 	reply->line_id = watch->line_id;
 	reply->call_id = watch->call_id;
 	reply->home = home;
+	reply->site = sim.site;
 	reply->answer = answer;
 	reply->revision = revision;
 	arrival_us = sim.now_us + delay_us + lag_us;
@@ -87,7 +88,7 @@ watch_message(int node, HaHome home, SimAnswer answer, uint64_t revision)
 static void
 watch_tell(int node, HaHome home)
 {
-	Watch	   *watch = &watches[node][home];
+	Watch	   *watch = &watches[sim.site][node][home];
 
 	if (!watch->is_open || watch->is_stalled || watch->sent >= watch->newest)
 		return;
@@ -109,7 +110,7 @@ watch_tell(int node, HaHome home)
 		return;
 	}
 	watch->is_stalled = true;
-	sim_later(watch->resend_us, watch_resend, node, (int64_t) home, NULL);
+	sim_later(watch->resend_us, watch_resend, node, 2 * sim.site + (int) home, NULL);
 	watch->resend_us *= 2;
 	if (watch->resend_us > RESEND_MAX_US)
 		watch->resend_us = RESEND_MAX_US;
@@ -119,15 +120,16 @@ static void
 watch_resend(int node, int64_t number, void *owned)
 {
 	(void) owned;
-	watches[node][number].is_stalled = false;
-	watch_tell(node, (HaHome) number);
+	sim.site = (int) number / 2;
+	watches[sim.site][node][number % 2].is_stalled = false;
+	watch_tell(node, (HaHome) (number % 2));
 }
 
 /* A request for a watch came in; an older one of the same home ends. */
 void
 sim_watch_open(const SimRequest *request, uint64_t revision, uint64_t compacted)
 {
-	Watch	   *watch = &watches[request->node][request->home];
+	Watch	   *watch = &watches[sim.site][request->node][request->home];
 	bool		is_stalled = watch->is_stalled;
 
 	/* Requests may overtake each other. */
@@ -142,7 +144,7 @@ sim_watch_open(const SimRequest *request, uint64_t revision, uint64_t compacted)
 	watch->sent = request->wire.revision - 1;
 	watch->newest = revision;
 	watch->resend_us = RESEND_MIN_US;
-	if (request->wire.revision < compacted || (request->wire.revision <= revision && sim_store_change(request->wire.revision) == NULL))
+	if (request->wire.revision < compacted || (request->wire.revision <= revision && sim_store_change(sim.site, request->wire.revision) == NULL))
 	{
 		(void) watch_message(request->node, request->home, SIM_WATCH_COMPACTED, compacted);
 		watch->is_open = false;
@@ -165,9 +167,9 @@ sim_watches_tell(uint64_t revision)
 	{
 		for (int home = 0; home < 2; home++)
 		{
-			if (!watches[node][home].is_open)
+			if (!watches[sim.site][node][home].is_open)
 				continue;
-			watches[node][home].newest = revision;
+			watches[sim.site][node][home].newest = revision;
 			watch_tell(node, (HaHome) home);
 		}
 	}
@@ -181,10 +183,10 @@ sim_watches_end(SimAnswer answer)
 	{
 		for (int home = 0; home < 2; home++)
 		{
-			if (!watches[node][home].is_open)
+			if (!watches[sim.site][node][home].is_open)
 				continue;
 			(void) watch_message(node, (HaHome) home, answer, 0);
-			watches[node][home].is_open = false;
+			watches[sim.site][node][home].is_open = false;
 		}
 	}
 }

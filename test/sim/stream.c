@@ -211,7 +211,7 @@ connected(int node, int64_t generation, void *owned)
 {
 	SimNode    *self = &sim.node[node];
 	SimServer  *server = &self->server;
-	int			upstream = self->data.upstream;
+	int			upstream = sim_upstream(node);
 
 	(void) owned;
 	if (server->stream_generation != (uint32_t) generation || server->is_streaming)
@@ -237,6 +237,7 @@ connected(int node, int64_t generation, void *owned)
 	sim_server_changed(upstream);
 	sim_walsenders_changed(upstream);
 	stream_push(upstream, node);
+	sim.site = sim.node[upstream].site;
 	sim_client_progress(upstream, node);
 }
 
@@ -287,13 +288,13 @@ static void
 try_connect(int node, int64_t generation, void *owned)
 {
 	SimServer  *server = &sim.node[node].server;
-	int			upstream = sim.node[node].data.upstream;
+	int			upstream = sim_upstream(node);
 	int64_t		delay_us;
 	int64_t		back_us;
 
 	(void) owned;
 	if (server->stream_generation != (uint32_t) generation || server->is_streaming ||
-		!sim_server_recovers(node) || (upstream < 0 && !sim.has_archive))
+		!sim_server_recovers(node) || (sim.node[node].data.upstream < 0 && !sim.has_archive))
 		return;
 	if (sim.has_archive && server->replayed_lsn == sim.node[node].data.end.lsn)
 	{

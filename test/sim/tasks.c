@@ -132,6 +132,18 @@ work_later(int node, int64_t low_us, int64_t high_us, void (*step) (int))
 	step_in(node, delay_us, step);
 }
 
+/* The task writes primary_conninfo for its source. */
+static void
+follow_source(int node)
+{
+	const SimTask *task = &sim.node[node].task;
+
+	if (task->remote_hosts != 0)
+		sim_remote_follow(node, task->remote_hosts);
+	else
+		sim_server_follow(node, task->source, task->slot);
+}
+
 /* --- initdb, base backup --- */
 
 static void
@@ -246,7 +258,7 @@ end_basebackup(int node)
 	file = sim_history_find(from, sim_timeline_of(from->end));
 	if (file != NULL)
 		sim_history_add(data, file->timeline, file->parent, file->lsn, file->is_placed);
-	sim_server_follow(node, self->task.source, self->task.slot);
+	follow_source(node);
 	finish(node, HA_TASK_OK, NULL);
 }
 
@@ -303,7 +315,7 @@ begin_start(int node)
 			sim_history_bridge(&self->data);
 		}
 		if (is_standby)
-			sim_server_follow(node, task->source, task->slot);
+			follow_source(node);
 		self->server.is_archive_held = is_standby && (task->holds_archive || is_crashed_primary(&self->data));
 		self->server.archive_from_us = 0;
 		task->is_waiting = true;
@@ -425,7 +437,9 @@ find_divergence(int node, DivergenceFacts *facts, DivergenceResult *result)
 	};
 
 	memset(facts, 0, sizeof(*facts));
-	facts->is_standby_cluster = self->task.source == SIM_SOURCE && sim.profile.has_source;
+	facts->is_standby_cluster = sim.profile.is_multisite ?
+		host_settings(self->host[HA_HOME_SUPERVISOR])->is_standby_cluster :
+		self->task.source == SIM_SOURCE && sim.profile.has_source;
 	if (data->consistent_at.lsn != 0 &&
 		(data->minimum_recovery.lsn < data->consistent_at.lsn ||
 		 !sim_wal_contains(data->minimum_recovery, data->consistent_at)))
@@ -471,7 +485,7 @@ find_divergence(int node, DivergenceFacts *facts, DivergenceResult *result)
 bool
 sim_can_compare_wal(void)
 {
-	return sim.profile.has_source || sim.seed % 4 == 0 || sim.seed % 4 == 3;
+	return sim.profile.has_source || sim.profile.is_multisite || sim.seed % 4 == 0 || sim.seed % 4 == 3;
 }
 
 static void
@@ -520,7 +534,7 @@ finish_rewind(int node, Rewind *rewind)
 	}
 	self->data.is_rewinding = false;
 	self->data.is_standby_configured = true;
-	sim_server_follow(node, self->task.source, self->task.slot);
+	follow_source(node);
 	finish(node, HA_TASK_OK, NULL);
 }
 
@@ -788,7 +802,10 @@ sim_task_start(int node, const HaAction *action)
 	task->task = action->task;
 	task->id = action->task_id;
 	task->source = action->member[0] != '\0' ? sim_node_of(action->member) : -1;
-	if (strchr(action->member, '/') != NULL)
+	task->remote_hosts = sim_remote_hosts(node, action->member);
+	if (task->remote_hosts != 0)
+		task->source = sim_remote_server(node, task->remote_hosts);
+	else if (strchr(action->member, '/') != NULL)
 		task->source = SIM_SOURCE;
 	task->stop_mode = action->stop_mode;
 	task->timeline = action->timeline;

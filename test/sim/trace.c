@@ -47,5 +47,5 @@ sim_trace_line(int node, const char *format,...)
 	va_end(args);
 	printf("%5lld.%06lld %-7s %s\n", (long long) (sim.now_us / 1000000),
 		   (long long) (sim.now_us % 1000000),
-		   node == SIM_STORE ? "store" : node < 0 ? "" : sim.node[node].name, line);
+		   node >= SIM_NODES_MAX ? "store" : node < 0 ? "" : sim.node[node].name, line);
 }

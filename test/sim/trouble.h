@@ -18,6 +18,7 @@ extern int	sim_some_node(void);				/* a member by chance; -1 there is none */
 extern int	sim_some_live_node(void);			/* one of ours whose host is up; -1 none */
 extern void sim_strike_key_deleted(void);
 extern void sim_faults_strike(SimFault fault, int node, int other);	/* now; other -1: by chance */
+extern void sim_faults_strike_for(SimFault fault, int node, int64_t duration_us);
 extern bool sim_has_copy(int node);
 
 /* snapshot.c */

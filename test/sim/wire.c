@@ -23,6 +23,7 @@
 
 #include "base/clock.h"
 #include "dcs/dcs_internal.h"
+#include "sim/sites.h"
 #include "sim/store.h"
 
 #define CHANGES_MAX 1024
@@ -46,6 +47,8 @@ typedef struct Line
 {
 	int node;
 	HaHome home;
+	int site;	  /* of its store */
+	int endpoint; /* the same in the network */
 	uint64_t id;
 	SimReply *inbox; /* oldest first */
 	SimReply **inbox_end;
@@ -53,7 +56,7 @@ typedef struct Line
 	Trip *trips;	   /* newest first */
 } Line;
 
-static Line *lines[SIM_NODES_MAX][2];
+static Line *lines[SIM_STORES][SIM_NODES_MAX][2];
 
 /* ---------------------------------------------------------------- the way there */
 
@@ -69,9 +72,10 @@ answer_locally(const Line *line, uint64_t call_id, SimAnswer answer)
 	reply->line_id = line->id;
 	reply->call_id = call_id;
 	reply->home = line->home;
+	reply->site = line->site;
 	reply->answer = answer;
 	sim_later_in(line->node, sim_process_of(line->home),
-				 2 * sim.link[line->node][SIM_STORE].delay_us, sim_wire_reply, 0, reply);
+				 2 * sim.link[line->node][line->endpoint].delay_us, sim_wire_reply, 0, reply);
 }
 
 /* Does it write the key "renewal", and so restart the time that other members wait? */
@@ -94,7 +98,7 @@ transmit(Line *line, Trip *trip)
 	SimRequest *sent;
 
 	trip->used_kept = line->is_connected && !trip->is_watch;
-	if (sim_link_refuses(node, SIM_STORE))
+	if (sim_link_refuses(node, line->endpoint))
 	{
 		/* Bytes leave on a kept connection before it is known to be dead. */
 		if (trip->used_kept)
@@ -106,24 +110,25 @@ transmit(Line *line, Trip *trip)
 	}
 	if (!trip->used_kept)
 	{
-		int64_t there_us = sim_send_delay(node, SIM_STORE);
-		int64_t back_us = sim_send_delay(SIM_STORE, node);
+		int64_t there_us = sim_send_delay(node, line->endpoint);
+		int64_t back_us = sim_send_delay(line->endpoint, node);
 
 		if (there_us < 0 || back_us < 0)
 			return;
 		delay_us = there_us + back_us;
 	}
 	trip->n_sent++;
-	way_us = sim_send_delay(node, SIM_STORE);
+	way_us = sim_send_delay(node, line->endpoint);
 	if (way_us < 0)
 		return;
 	delay_us += way_us;
-	if (sim_chance(sim.store_faults.late_request))
+	if (sim_chance(sim.store_faults[line->site].late_request))
 	{
 		const SimRequest *late = trip->attempt->letter;
 
 		delay_us += sim_between(SIM_MS(200), SIM_MS(8000));
-		if ((late->wire.kind == WIRE_EXTEND || is_recorded(&late->wire)) &&
+		if ((line->site == SIM_WITNESS || late->wire.kind == WIRE_EXTEND ||
+			 is_recorded(&late->wire)) &&
 			sim.now_us + delay_us > sim.late_until_us)
 			sim.late_until_us = sim.now_us + delay_us;
 	}
@@ -196,7 +201,7 @@ void
 sim_wire_reply(int node, int64_t number, void *owned)
 {
 	const SimReply *reply = owned;
-	Line *line = lines[node][reply->home];
+	Line *line = lines[reply->site][node][reply->home];
 	SimReply *kept;
 
 	(void) number;
@@ -300,7 +305,7 @@ trip_answered(Line *line, Trip *trip, const SimReply *reply)
 		trip_end(line, trip, &answer, WIRE_UNLEASED, "etcdserver: requested lease not found");
 		return;
 	}
-	if (!sim_is_in_minority(line->node) || answer.is_agreed)
+	if (line->site != SIM_WITNESS && (!sim_is_in_minority(line->node) || answer.is_agreed))
 		sim_check_store_answered(line->node, line->home);
 	memcpy(answer.session, reply->session, sizeof(reply->session));
 	keys_unpack(reply, &answer);
@@ -310,14 +315,14 @@ trip_answered(Line *line, Trip *trip, const SimReply *reply)
 
 /* All changes up to "revision", borrowed from the store's log.  False: it begins later. */
 static bool
-changes_read(Trip *watch, uint64_t revision, WireAnswer *news)
+changes_read(const Line *line, Trip *watch, uint64_t revision, WireAnswer *news)
 {
 	static DcsKey changed[CHANGES_MAX];
 
 	news->keys = changed;
 	while (watch->revision < revision)
 	{
-		const SimChange *change = sim_store_change(watch->revision + 1);
+		const SimChange *change = sim_store_change(line->site, watch->revision + 1);
 		DcsKey *key = &changed[news->n_keys];
 
 		if (change == NULL || news->n_keys == CHANGES_MAX)
@@ -340,7 +345,7 @@ watch_told(Line *line, Trip *watch, const SimReply *reply)
 	WireAnswer end = { .n_keys = 0 };
 
 	if (reply->answer == SIM_WATCH_COMPACTED ||
-		(reply->answer == SIM_WATCH_EVENTS && !changes_read(watch, reply->revision, &news)))
+		(reply->answer == SIM_WATCH_EVENTS && !changes_read(line, watch, reply->revision, &news)))
 		trip_end(line, watch, &end, WIRE_LOST, "its revision was compacted");
 	else if (reply->answer != SIM_ANSWERED && reply->answer != SIM_WATCH_EVENTS)
 		trip_end(line, watch, &end, WIRE_UNKNOWN, "the connection was closed");
@@ -379,8 +384,8 @@ trip_is_late(Line *line, Trip *trip)
 	if (!trip->is_watch)
 		trip_disconnected(line, trip,
 						  trip->n_sent > 0 ? "etcd does not answer" : "could not connect to etcd");
-	else if (sim_is_connected(line->node, SIM_STORE) &&
-			 !sim_store_watches(line->node, line->home, trip->id))
+	else if (sim_is_connected(line->node, line->endpoint) &&
+			 !sim_store_watches(line->site, line->node, line->home, trip->id))
 		trip_end(line, trip, &end, WIRE_UNKNOWN, "the connection was reset");
 	else
 		trip->until_ms = clock_now_ms() + trip->attempt->dead_peer_ms;
@@ -452,6 +457,8 @@ wire_compose(void *opened, const WireRequest *request)
 
 	letter->node = line->node;
 	letter->home = line->home;
+	letter->site = line->site;
+	letter->made_us = sim.now_us;
 	letter->line_id = line->id;
 	return letter;
 }
@@ -461,8 +468,8 @@ wire_close(void *opened)
 {
 	Line *line = opened;
 
-	if (lines[line->node][line->home] == line)
-		lines[line->node][line->home] = NULL;
+	if (lines[line->site][line->node][line->home] == line)
+		lines[line->site][line->node][line->home] = NULL;
 	while (line->trips != NULL)
 		trip_free(line, line->trips);
 	while (line->inbox != NULL)
@@ -480,7 +487,6 @@ wire_open(void **opened, const DcsConfig *config, unsigned *features, Error *err
 {
 	Line *line;
 
-	(void) config;
 	if (sim.current_node < 0)
 	{
 		sim_fail("bug in the simulator: a store was opened outside of a node");
@@ -491,9 +497,11 @@ wire_open(void **opened, const DcsConfig *config, unsigned *features, Error *err
 		abort();
 	line->node = sim.current_node;
 	line->home = (HaHome) sim.current_home;
+	line->site = strcmp(config->hosts[0], SIM_WITNESS_ADDRESS) == 0 ? SIM_WITNESS : sim.site;
+	line->endpoint = SIM_STORE_OF(line->site);
 	line->id = sim_store_next_id();
 	line->inbox_end = &line->inbox;
-	lines[line->node][line->home] = line;
+	lines[line->site][line->node][line->home] = line;
 	*opened = line;
 	*features = (sim.profile.lacks_transactions ? 0 : WIRE_HAS_TRANSACTIONS) |
 				(sim.profile.lacks_expiry ? 0 : WIRE_HAS_EXPIRY) |

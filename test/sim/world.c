@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "sim/sim.h"
+#include "sim/sites.h"
 
 #define FORM_US			SIM_MS(120000)
 #define PEACE_US		SIM_MS(600000)	/* check.c has failed the run long before */
@@ -63,12 +63,17 @@ go_on(int64_t until_us)
 		if (sim.n_events > EVENTS_MAX)
 			sim_fail("bug in the simulator or a loop in the engine: too many events");
 	}
+	/* the phases look at the cluster that has, or should have, the primary */
+	if (sim.profile.is_multisite)
+		sim.site = sim_holder_site();
 	return !sim.has_failed;
 }
 
 static void
 form(void)
 {
+	if (sim.profile.is_multisite)
+		sim_sites_start();
 	for (int n = 0; n < sim.n_nodes; n++)
 	{
 		sim.node[n].index = n;
@@ -84,6 +89,8 @@ form(void)
 			sim_fail("L1: the cluster was not formed within %d s", (int) (FORM_US / 1000000));
 	}
 	sim_trace(-1, "the cluster is formed");
+	if (sim.profile.is_multisite)
+		sim_check_sites_formed();
 }
 
 static void
@@ -96,7 +103,7 @@ have_trouble(void)
 	if (sim.is_faulty)
 		sim_faults_start();
 	sim_hardships_start();
-	go_on(sim.now_us + sim.profile.duration_us);
+	go_on(sim.now_us + sim.profile.duration_us + sim.profile.tail_us);
 	sim.is_faulty = false;
 	sim_trace(-1, "peace");
 }
@@ -143,6 +150,8 @@ sim_run(uint64_t seed, const char *profile, int n_nodes, bool is_traced)
 		find_peace();
 	if (!is_over())
 		sim_check_end();
+	if (!is_over() && sim.profile.is_multisite)
+		sim_check_sites_end();
 	sim_clients_stop();
 	return !sim.has_failed;
 }

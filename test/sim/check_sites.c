@@ -1,0 +1,259 @@
+/*-------------------------------------------------------------------------
+ *
+ * check_sites.c
+ *      What two sites promise: one writer (S1), one use of each timeline ID (S6),
+ *      a bounded loss (S10), no change of site without a cause (S11), and the
+ *      outcome of each scenario (L9).
+ *
+ * The checks of one cluster apply within each site.  Their exceptions for a pause
+ * and for an operator's choice of member do not apply between the sites.
+ *
+ * Of the key "sites" only the holder and the offer are read.  Positions and times are the
+ * simulator's own, so that a wrong position in the key cannot hide a loss.
+ *-------------------------------------------------------------------------
+ */
+#include <string.h>
+
+#include "sim/check_internal.h"
+
+#define LOOK_AGE_US SIM_MS(1200) /* S10: the age of the position that a renewal may carry */
+#define TAKEOVER_US SIM_MS(3000) /* L9: writes resume so long after the site ttl */
+#define CUT_LOSS_US SIM_MS(2000) /* L9: a site that is cut off acknowledges for so long */
+#define GAP_US		SIM_MS(3000) /* L9: between two acknowledgements */
+
+typedef struct SitesCheck
+{
+	int holder;	 /* the last site that the witness has named; -1 = none yet */
+	int primary; /* the site of the last primary; -1 until the clusters are formed */
+	int64_t renewed_us[SIM_SITES]; /* when the last renewal that took effect was made */
+	bool is_given_away[SIM_SITES]; /* the site has lost the lease in a planned change */
+	bool is_ordered[SIM_SITES];	   /* or in a failover in which an operator accepted any loss */
+	int64_t written_us;			   /* when the key "sites" was last written */
+	bool is_offered;			   /* it offers the lease to the other site */
+	bool is_requested;			   /* an operator has requested a failover since */
+	bool accepts_loss;			   /* and accepts any loss */
+	int64_t restored_us;		   /* when the witness last lost writes; 0 = never */
+	int n_changes;
+	int64_t gone_us;  /* when a scenario took the primary site away; 0 = not yet */
+	int64_t acked_us; /* the last acknowledgement */
+} SitesCheck;
+
+static SitesCheck sites;
+
+/* A run begins. */
+void
+check_sites_reset(void)
+{
+	memset(&sites, 0, sizeof(sites));
+	sites.holder = sites.primary = -1;
+}
+
+/* The site that has the primary, or should get it. */
+int
+sim_holder_site(void)
+{
+	return sites.holder >= 0 ? sites.holder : 0;
+}
+
+/* Both clusters are formed, and clients begin to write. */
+void
+sim_check_sites_formed(void)
+{
+	sites.primary = sim_holder_site();
+	sites.acked_us = sim.now_us;
+}
+
+/* The witness has lost its keys, or has older ones again. */
+void
+sim_check_witness_restored(void)
+{
+	sites.restored_us = sim.now_us;
+}
+
+/* An operator has requested a site failover. */
+void
+sim_check_site_failover_requested(bool accepts_loss)
+{
+	sites.is_requested = true;
+	sites.accepts_loss |= accepts_loss;
+}
+
+/* The scenario takes the primary site away now. */
+void
+sim_check_site_is_gone(void)
+{
+	sites.gone_us = sim.now_us;
+}
+
+static bool
+is_automatic(void)
+{
+	return strcmp(sim_sites.mode, "automatic") == 0;
+}
+
+/* S11: the holder changes now, by a write of this node. */
+static void
+check_new_holder(int node, int holder)
+{
+	bool is_given = sites.is_offered && sim.now_us - sites.written_us < sim_sites.ttl_us * 9 / 10;
+
+	sim_trace(node, "SITE CHANGE to %s%s", sim_site_name(holder), is_given ? ", planned" : "");
+	sites.is_given_away[sites.holder] = is_given;
+	sites.is_ordered[sites.holder] = sites.accepts_loss;
+	sites.n_changes++;
+	if (!sites.is_offered && !sites.is_requested && !is_automatic() && holder != sites.primary)
+		sim_fail("S11 %s took the site lease in the mode %s", check_name(node), sim_sites.mode);
+	if (sim_sites.scenario == SIM_SCENARIO_HARMLESS || sim_sites.scenario == SIM_SCENARIO_LOCAL ||
+		(sim_sites.scenario == SIM_SCENARIO_PLANNED && !is_given))
+		sim_fail("S11 %s took the site lease although the primary site has not failed",
+				 check_name(node));
+}
+
+/* A write takes effect in the witness; value NULL deletes.  made_us: when the node made the request. */
+void
+sim_check_witness_write(int node, int64_t made_us, const char *key, const char *value)
+{
+	static SiteLease lease;
+	int holder;
+
+	if (value == NULL || strcmp(key, site_key_names[SITE_KEY_LEASE]) != 0)
+		return;
+	site_lease_from_text(&lease, value);
+	holder = strcmp(lease.site, sim_site_name(0)) == 0 ? 0 : 1;
+	if (holder != sites.holder && sites.primary >= 0)
+		check_new_holder(node, holder);
+	sites.holder = holder;
+	sites.written_us = sim.now_us;
+	sites.is_offered = lease.offered_to[0] != '\0';
+	sites.is_requested = sites.accepts_loss = false;
+	if (holder == sites.primary)
+		sites.renewed_us[holder] = made_us;
+}
+
+static bool
+can_acknowledge(const SimNode *node)
+{
+	return check_has_open_fence(node) ||
+		   (node->host_is_up && node->server.state == HA_SERVER_RUNNING &&
+			!node->server.is_in_recovery && check_has_endless_fence(node));
+}
+
+/* L9: do clients wait for longer than the scenario allows? */
+static void
+check_progress(void)
+{
+	if (sim_sites.scenario == SIM_SCENARIO_HARMLESS && sites.primary >= 0 &&
+		sim.now_us - sites.acked_us > GAP_US)
+		sim_fail("L9 writes have stopped although the primary site has not failed");
+	if (sites.gone_us != 0 && is_automatic() &&
+		sim.now_us > sites.gone_us + sim_sites.ttl_us + TAKEOVER_US &&
+		sites.acked_us < sites.gone_us + CUT_LOSS_US)
+		sim_fail("L9 writes have not resumed within the site ttl and %d s",
+				 (int) (TAKEOVER_US / 1000000));
+}
+
+/* After every event.  S1: only one site can acknowledge writes, also in a pause. */
+void
+check_sites_step(void)
+{
+	int writer[SIM_SITES] = { -1, -1 };
+
+	for (int n = 0; n < sim.profile.n_nodes; n++)
+		if (can_acknowledge(&sim.node[n]))
+			writer[sim.node[n].site] = n;
+	if (writer[0] >= 0 && writer[1] >= 0)
+		sim_fail("S1 %s and %s can both acknowledge writes, in different sites",
+				 check_name(writer[0]), check_name(writer[1]));
+	check_progress();
+}
+
+/* Would the primary move to the other site if this node became it? */
+bool
+check_changes_site(int node)
+{
+	return sites.primary >= 0 && sim.node[node].site != sites.primary;
+}
+
+/* S6: no promotion in the other site has made the timeline ID of this new branch. */
+void
+check_sites_promotion(int node, int branch)
+{
+	for (int b = 0; b < branch; b++)
+		if (sim.branch[b].timeline == sim.branch[branch].timeline &&
+			sim.node[sim.branch[b].node].site != sim.node[node].site)
+			sim_fail("S6 %s and %s both made timeline %u, in different sites",
+					 check_name(sim.branch[b].node), check_name(node), sim.branch[branch].timeline);
+}
+
+/*
+ * S10: the primary moves to the site of this node, which has the WAL up to "from".
+ * A planned change loses no acknowledged write.  In any other, the writes that were
+ * acknowledged before the last renewal end within the allowed lag of "from".
+ */
+void
+check_sites_take_over(int node, SimPosition from)
+{
+	int old = sites.primary;
+
+	for (int i = sim.n_writes - 1; i >= 0; i--)
+	{
+		const SimWrite *write = &sim.write[i];
+		int64_t lag;
+		bool is_beyond_bound;
+
+		if (write->acked_us < 0 || write->is_lost || sim_wal_contains(from, write->commit))
+			continue;
+		lag = (int64_t) (write->commit.lsn - sim_wal_common(from, write->commit).lsn);
+		is_beyond_bound =
+			write->acked_us < sites.renewed_us[old] - LOOK_AGE_US && lag > sim_sites.maximum_lag;
+		if (sites.is_given_away[old])
+			sim_fail("S10 %s lacks write %d after a planned change of site", check_name(node), i);
+		else if (is_beyond_bound && sites.is_ordered[old])
+			sim_except(SIM_EXCEPT_SITE_ORDERED);
+		else if (is_beyond_bound)
+			sim_fail("S10 %s lacks write %d, %lld bytes ahead and %lld ms older than the renewal",
+					 check_name(node), i, (long long) lag,
+					 (long long) (sites.renewed_us[old] - write->acked_us) / 1000);
+		else if (sites.gone_us != 0 && write->acked_us > sites.gone_us + CUT_LOSS_US)
+			sim_fail("L9 %s acknowledged write %d more than %d s after its site was cut off",
+					 check_name(write->node), i, (int) (CUT_LOSS_US / 1000000));
+	}
+	sites.primary = sim.node[node].site;
+	sites.is_given_away[sites.primary] = false;
+}
+
+/* S1: the other site has not acknowledged writes on a later branch that lacks this one. */
+void
+check_sites_acknowledged(int number)
+{
+	const SimWrite *write = &sim.write[number];
+
+	for (int b = write->commit.branch + 1; b < sim.n_branches; b++)
+		if (check.has_acknowledged[b] && !sim_is_local(sim.branch[b].node))
+			sim_fail("S1 %s acknowledged a write on timeline %u after the other site did on %u",
+					 check_name(write->node), sim_timeline_of(write->commit),
+					 sim.branch[b].timeline);
+	sites.acked_us = sim.now_us;
+}
+
+/* L1: how much longer than one cluster two sites may be without a primary. */
+int64_t
+check_sites_wait_us(void)
+{
+	return sim_sites.ttl_us;
+}
+
+/* L9: the run is over, and has had the outcome of its scenario. */
+void
+sim_check_sites_end(void)
+{
+	uint32_t stuck = UINT32_C(1) << SIM_EXCEPT_NO_CANDIDATE | UINT32_C(1)
+																  << SIM_EXCEPT_REPAIR_FORBIDDEN;
+
+	if (sim_sites.scenario != SIM_SCENARIO_RANDOM && (sim.exceptions & stuck) != 0)
+		sim_fail("L9 a member has not rejoined without a base backup");
+	if (sim_sites.scenario == SIM_SCENARIO_PLANNED && sites.n_changes != 2)
+		sim_fail("L9 two site switchovers have changed the site %d times", sites.n_changes);
+	if (sites.gone_us != 0 && sites.n_changes > 1)
+		sim_fail("L9 the primary has moved back to the site that failed");
+}
