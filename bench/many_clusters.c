@@ -9,7 +9,8 @@
  * Each member is what a node has: the engine, the store's driver and the HTTP
  * for its peers, twice: the home that drives, as in the worker, and the one
  * that only watches, as in the supervisor.  The server is missing: it is said
- * to run, to stream and to follow at once.
+ * to run, to stream and to follow at once.  The REST API only reports that state,
+ * which the other members ask for in an election.
  *
  * A home needs about ten descriptors, so that the limit of a process is soon
  * reached: the clusters are shared out among as many processes as that takes,
@@ -28,8 +29,10 @@
  * Prints one JSON object.  bench/many_clusters.sh starts etcd and adds its side.
  *-------------------------------------------------------------------------
  */
+#include <arpa/inet.h>
 #include <errno.h>
 #include <math.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -61,7 +64,6 @@
 #define PROCESSES_MAX		64
 #define TAKEOVERS_MAX		32	/* of a cluster */
 #define SERVER_PORT			5432
-#define REST_PORT			1
 
 typedef struct Machine Machine;
 
@@ -83,6 +85,9 @@ struct Machine
 	HaPostgres *postgres;
 	bool		postgres_changed;
 	Home		homes[HOMES];
+	Home		rest;				/* without a host; stands for rest_fd in epoll */
+	int			rest_fd;
+	int			rest_port;
 };
 
 /* The leader of that cluster falls silent: when do the others know, and when do they lead? */
@@ -307,6 +312,43 @@ start_server(Machine *machine)
 	}
 }
 
+/* A connection is accepted only when its request has arrived (TCP_DEFER_ACCEPT in tcp(7)). */
+static void
+start_rest(Machine *machine)
+{
+	struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = inet_addr(machine->address)};
+	socklen_t	length = sizeof(address);
+	struct epoll_event event = {.events = EPOLLIN, .data.ptr = &machine->rest};
+	int			defer_s = 10;
+	int			fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+	if (fd < 0 || setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &defer_s, sizeof(defer_s)) != 0 ||
+		bind(fd, (struct sockaddr *) &address, length) != 0 || listen(fd, MEMBERS) != 0 ||
+		getsockname(fd, (struct sockaddr *) &address, &length) != 0 ||
+		epoll_ctl(poll_fd, EPOLL_CTL_ADD, fd, &event) != 0)
+		give_up("could not start a member's REST API", strerror(errno));
+	machine->rest.machine = machine;
+	machine->rest_fd = fd;
+	machine->rest_port = ntohs(address.sin_port);
+}
+
+static void
+answer_rest(const Machine *machine)
+{
+	const HaPostgres *postgres = machine->postgres;
+	char		request[2048];
+	int			fd = accept4(machine->rest_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+
+	if (fd < 0)
+		return;
+	if (read(fd, request, sizeof(request)) > 0)
+		dprintf(fd, "HTTP/1.0 200 OK\r\n\r\n"
+				"{\"state\":\"running\",\"role\":\"%s\",\"timeline\":%u,\"xlog\":{\"%s\":%llu}}",
+				postgres->is_in_recovery ? "replica" : "primary", postgres->timeline,
+				postgres->is_in_recovery ? "replayed_location" : "location", (unsigned long long) END_OF_WAL);
+	close(fd);
+}
+
 static void
 start_home(Machine *machine, int which)
 {
@@ -329,7 +371,7 @@ start_home(Machine *machine, int which)
 			 "\"data_dir\":\"/nonexistent/many_clusters\",\"authentication\":{"
 			 "\"superuser\":{\"username\":\"postgres\"},\"replication\":{\"username\":\"replicator\"}}}}",
 			 first_cluster + machine->cluster, machine->number + 1, store_url,
-			 machine->address, REST_PORT, machine->address, REST_PORT,
+			 machine->address, machine->rest_port, machine->address, machine->rest_port,
 			 machine->address, SERVER_PORT, machine->address, SERVER_PORT);
 	config_problems_init(&problems);
 	if (!host_configure(home->host, local_config_from_json(text), &problems))
@@ -348,6 +390,7 @@ start_homes(Machine *machine)
 	atomic_store(&machine->page.lease, UINT64_C(1) << LEASE_DEADLINE_BITS);
 	atomic_store(&machine->page.holder, LEASE_HOLDER_WORKER);
 	machine->postgres_changed = false;
+	start_rest(machine);
 	for (int which = 0; which < HOMES; which++)
 		start_home(machine, which);
 	host_postgres(machine->homes[0].host, machine->postgres);
@@ -362,11 +405,12 @@ start_machine(Machine *machine)
 	start_homes(machine);
 }
 
-/* Its host lost power.  What it had open stays open, as nobody is there to close it. */
+/* Its host lost power.  Its connections stay open, as nobody is there to close them. */
 static void
 silence(Machine *machine)
 {
 	machine->is_silent = true;
+	close(machine->rest_fd);	/* an election does not wait for a timeout */
 	/* what comes for it would wake us again and again */
 	for (int which = 0; which < HOMES; which++)
 		(void) epoll_ctl(poll_fd, EPOLL_CTL_DEL, host_fd(machine->homes[which].host), NULL);
@@ -452,6 +496,8 @@ run_once(int64_t until_ms)
 
 		if (home == NULL)
 			is_wanted = true;
+		else if (home == &home->machine->rest)
+			answer_rest(home->machine);
 		else if (!home->machine->is_silent)
 			run_home(home);
 	}
@@ -713,7 +759,6 @@ run_clusters(int parent_fd, int seconds, int n_takeovers, int n_all_clusters)
 
 		machines[i].cluster = i / MEMBERS;
 		machines[i].number = i % MEMBERS;
-		/* nobody listens there: a question is refused at once, as by a host that is up */
 		snprintf(machines[i].address, sizeof(machines[i].address), "127.1.%d.%d",
 				 number / 250 % 250, number % 250 + 1);
 	}

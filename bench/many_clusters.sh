@@ -186,7 +186,7 @@ def measure(clusters, ttl, writes):
         go_on(run)
         result = json.loads(run.stdout.readline())
         if run.wait() != 0:
-            sys.exit("the clusters failed")
+            sys.exit(f"{result['takeovers_failed']} of {takeovers} clusters had no new leader 20 s after the lease expired")
     finally:
         for process in run, etcd:
             if process:
