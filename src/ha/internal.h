@@ -610,6 +610,7 @@ extern void ha_announce(HaNode *node);
 
 /* mode.c */
 extern bool ha_mode_is_inherited(const HaNode *node);
+extern bool ha_site_role_is_inherited(const HaNode *node);
 extern uint64_t ha_pause_version(const HaNode *node);
 extern void ha_mode_settle(HaNode *node);
 extern void ha_mode_configured(HaNode *node);

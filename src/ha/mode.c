@@ -28,8 +28,8 @@ ha_pause_version(const HaNode *node)
 }
 
 /* Likewise for the role of the site, which changes without the configuration. */
-static bool
-is_site_role_inherited(const HaNode *node)
+bool
+ha_site_role_is_inherited(const HaNode *node)
 {
 	return node->mode.inherited.site_term > node->site.mirror.term &&
 		   node->now_ms < node->seen.born_ms + INHERIT_MS;
@@ -47,7 +47,7 @@ ha_mode_settle(HaNode *node)
 	node->settings.is_paused = is_inherited ? mode->inherited.is_paused : mode->has_pause;
 	node->settings.is_standby_cluster =
 		mode->has_standby_section &&
-		!((is_inherited || is_site_role_inherited(node)) && mode->inherited.is_promoted) &&
+		!((is_inherited || ha_site_role_is_inherited(node)) && mode->inherited.is_promoted) &&
 		!mode->inherited.is_fence_open;
 }
 
@@ -67,7 +67,7 @@ bool
 ha_mode_save(const HaNode *node, json_t *saved)
 {
 	uint64_t term =
-		is_site_role_inherited(node) ? node->mode.inherited.site_term : node->site.mirror.term;
+		ha_site_role_is_inherited(node) ? node->mode.inherited.site_term : node->site.mirror.term;
 	json_t *mode = json_pack("{s:b, s:b, s:I}", "is_paused", node->settings.is_paused,
 							 "is_standby_cluster", node->settings.is_standby_cluster,
 							 "config_version", (json_int_t) ha_pause_version(node));

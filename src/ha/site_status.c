@@ -133,9 +133,12 @@ say_standby(const HaNode *node, SiteVerdict *verdict)
 	if (ha_site_leads(node) || lease->system_identifier == 0)
 	{
 		/* that the primary site only observes too is no reason to report */
-		if (ha_site_cannot_take_over(node, false, verdict) && verdict->has_problem)
-			return true;
-		return say_ready(node, verdict);
+		if (!ha_site_cannot_take_over(node, false, verdict) || !verdict->has_problem)
+			return say_ready(node, verdict);
+		/* the command that overrides the reason is bad advice while the other site is alive */
+		if (ha_site_expiry_ms(node) - node->now_ms > lease->ttl_ms / 2)
+			verdict->because[strcspn(verdict->because, ";")] = '\0';
+		return true;
 	}
 	if (report != NULL && report->term == lease->term &&
 		cluster_is_leader(&node->view, report->member))
@@ -183,6 +186,9 @@ ha_site_verdict(const HaNode *node, SiteVerdict *verdict)
 			"the site lease belongs to another cluster, with system identifier %llu; change "
 			"multisite.scope, or delete its keys in the witness",
 			(unsigned long long) site->witness.lease.system_identifier);
+	else if (node->goal == HA_GOAL_SITE_SWITCHOVER)
+		ha_site_say(verdict, false, "site-switching", "switching over to site \"%.64s\"",
+					node->goal_data.candidate);
 	else if (site->standing == SITE_MISSING)
 		say_missing(node, verdict);
 	else if (site->standing == SITE_OURS)
@@ -197,8 +203,10 @@ ha_site_log(HaNode *node)
 {
 	SiteVerdict verdict;
 
-	if (!ha_site_leads(node) || !node->has_postgres ||
-		(node->site.standing == SITE_UNKNOWN && !node->site.is_silent))
+	/* the host logs an outage of the witness, and the decision a server that does not run */
+	if (!ha_site_leads(node) || !node->has_postgres || node->site.standing == SITE_UNKNOWN ||
+		node->site.is_silent ||
+		(node->site.standing == SITE_OTHER && (!ha_is_running(node) || ha_is_primary(node))))
 		return;
 	ha_site_verdict(node, &verdict);
 	if (node->site.standing == SITE_OTHER)

@@ -142,10 +142,14 @@ lagging_site_waits_and_explains(void **state)
 	start_standby_site();
 	lease = south_lease(1);
 	lease.lsn += SITE_MAX_LAG + 1;
-	expect_no_takeover(lease, "site-lagging");
+	put_lease(lease);
+	n_rows = ha_explain(node, now, rows, 32);
+	assert_null(strstr(rows[n_rows - 1].reason, "--accept-data-loss"));
+	expect_no_takeover(site_lease(), "site-lagging");
 	n_rows = ha_explain(node, now, rows, 32);
 	assert_string_equal(rows[n_rows - 1].member, "site north");
 	assert_non_null(strstr(rows[n_rows - 1].reason, "1001 bytes behind"));
+	assert_non_null(strstr(rows[n_rows - 1].reason, "--accept-data-loss"));
 	assert_false(rows[n_rows - 1].is_eligible);
 
 	expect_refusal((SiteRequest){ .is_failover = true }, "1001 bytes behind");

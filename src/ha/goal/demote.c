@@ -31,8 +31,8 @@ is_reached(const HaNode *node)
 static void
 look(HaNode *node)
 {
-	if (!ha_is_primary(node) || ha_mode_is_inherited(node) || ha_lease_is_over(node) ||
-		node->dcs.is_silent || node->settings.is_standby_cluster)
+	if (!ha_is_primary(node) || ha_mode_is_inherited(node) || ha_site_role_is_inherited(node) ||
+		ha_lease_is_over(node) || node->dcs.is_silent || node->settings.is_standby_cluster)
 		return;
 	ha_log(
 		node, 1, "demotion-off",
