@@ -218,6 +218,9 @@ extern bool merge_citus(Merge *merge, const json_t *document);
 /* --- watchdog_settings.c --- */
 extern bool merge_watchdog(Merge *merge, const json_t *document);
 
+/* --- haproxy.c --- */
+extern bool merge_haproxies(Merge *merge, const json_t *document);
+
 /* --- pgbouncer.c --- */
 extern bool merge_pgbouncers(Merge *merge, const json_t *document);
 

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/address.h"
+
 /* The path of an instance, or of one of its keys. */
 static void
 key_path(char path[CONFIG_PATH_MAX], const char *instance, const char *key)
@@ -33,6 +35,36 @@ required(const char *value, const char *instance, const char *key, const Reporte
 	return false;
 }
 
+/* The settings with which the primary points PgBouncer at itself. */
+static bool
+check_direct(PgBouncer *to, const Reporter *reporter)
+{
+	char *directory = to->config_directory;
+	char path[CONFIG_PATH_MAX];
+	HostPort address;
+
+	key_path(path, to->name, "server_address");
+	if (to->server_address[0] != '\0' && directory[0] == '\0')
+		return report(reporter, true, path, true, "\"server_address\" requires \"config_directory\"");
+	if (to->server_address[0] != '\0' &&
+		(!address_split(to->server_address, strlen(to->server_address), &address) ||
+		 address.host_length == 0 || address.host_length > 255 || address.port <= 0))
+		return report(reporter, true, path, false, "the value must have the form host:port");
+	if (directory[0] == '\0')
+		return true;
+	key_path(path, to->name, "config_directory");
+	for (size_t n = strlen(directory); n > 1 && directory[n - 1] == '/'; n--)
+		directory[n - 1] = '\0';
+	/* "/./" has a meaning of its own; see supervisor/pgbouncer_route.c */
+	if (directory[0] != '/' || strstr(directory, "/./") != NULL || strcmp(strrchr(directory, '/'), "/.") == 0)
+		return report(reporter, true, path, false, "the path must be absolute and have no component \".\"");
+	key_path(path, to->name, "probe_database");
+	if (to->probe_database[0] != '\0')
+		return report(reporter, true, path, true,
+		              "\"probe_database\" cannot be used with \"config_directory\"; remove it");
+	return true;
+}
+
 static bool
 take_instance(const Merge *merge, PgBouncer *to, const char *name, const json_t *map)
 {
@@ -50,6 +82,7 @@ take_instance(const Merge *merge, PgBouncer *to, const char *name, const json_t 
 	ok = required(to->host, name, "host", reporter);
 	ok = required(to->database, name, "database", reporter) && ok;
 	ok = required(to->username, name, "username", reporter) && ok;
+	ok = check_direct(to, reporter) && ok;
 	if (ok && strcmp(to->database, to->probe_database) == 0)
 	{
 		key_path(path, name, "probe_database");
@@ -69,10 +102,15 @@ is_new(const Settings *settings, const PgBouncer *one, const Reporter *reporter)
 		const PgBouncer *other = &settings->pgbouncers[i];
 		char path[CONFIG_PATH_MAX];
 
-		if (strcmp(one->host, other->host) != 0 || one->port != other->port ||
-			strcmp(one->database, other->database) != 0)
+		if (strcmp(one->host, other->host) != 0 || one->port != other->port)
 			continue;
 		key_path(path, one->name, NULL);
+		if (strcmp(one->config_directory, other->config_directory) != 0)
+			return report(reporter, true, path, true,
+			              "this is the same PgBouncer as \"%s\", so it needs the same \"config_directory\"",
+			              other->name);
+		if (strcmp(one->database, other->database) != 0)
+			continue;
 		report(reporter, true, path, true, "this is the same PgBouncer and database as \"%s\"",
 			   other->name);
 		return false;

@@ -56,6 +56,7 @@ settings_free(Settings *settings)
 	if (settings->pgbouncers != NULL)
 		explicit_bzero(settings->pgbouncers, (size_t) settings->n_pgbouncers * sizeof(PgBouncer));
 	free(settings->pgbouncers);
+	free(settings->haproxies);
 	memset(settings, 0, sizeof(*settings));
 }
 
@@ -796,6 +797,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	ok = merge_watchdog(&merge, document) && ok;
 	check_roles(&merge, document);
 	pitfalls_of_addresses(&merge, document);
+	ok = merge_haproxies(&merge, document) && ok;
 	ok = merge_pgbouncers(&merge, document) && ok;
 	ok = merge_standby_cluster(&merge, document) && ok;
 	ok = merge_citus(&merge, document) && ok;

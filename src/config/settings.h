@@ -85,6 +85,7 @@ extern json_t *kubeconfig_read(const char *path, const char *context_name, Confi
 #define SETTINGS_OPTIONS_MAX	4096
 #define SETTINGS_HOSTS_MAX	16
 #define SETTINGS_PGBOUNCERS_MAX 256
+#define SETTINGS_HAPROXIES_MAX 64
 
 /* Checked by limits.c for the code that uses the values. */
 #define SETTINGS_COMMAND_WORDS_MAX	 63		/* less than OPTION_WORDS_MAX */
@@ -124,7 +125,24 @@ typedef struct PgBouncer
 	char		probe_database[64]; /* another name of it that is never paused; "" = none */
 	char		username[128];		/* one of admin_users */
 	char		password[256];		/* "" = none */
+	char		config_directory[256];	/* on PgBouncer's host; "" = a proxy finds the primary */
+	char		server_address[300];	/* host:port in this member's file there; "" = as in conn_url */
 } PgBouncer;
+
+/* What HAProxy accepts in the name of a backend or a server. */
+#define HAPROXY_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.:"
+
+/* haproxy.instances.<name>: a backend of an HAProxy that leads to the primary. */
+typedef struct HaProxy
+{
+	char		name[64];
+	char		host[256];			/* of the runtime API, or the path of its socket */
+	int			port;
+	char		backend[128];
+	char		cacert[SETTINGS_PATH_MAX];	/* "" = no TLS */
+	char		certfile[SETTINGS_PATH_MAX];	/* "" = none */
+	char		keyfile[SETTINGS_PATH_MAX]; /* "" = in certfile */
+} HaProxy;
 
 typedef enum WatchdogMode
 {
@@ -264,6 +282,10 @@ typedef struct Settings
 	bool		may_bootstrap;		/* there is a bootstrap section */
 
 	WatchdogSettings watchdog;
+
+	/* haproxy */
+	HaProxy    *haproxies;			/* owned */
+	int			n_haproxies;
 
 	/* pgbouncer */
 	PgBouncer  *pgbouncers;			/* owned */

@@ -61,6 +61,8 @@ static const Limit limits[] = {
 				 "{'scope':'batman','name':'node1','verify':true,'register_service':false,"
 				 "'service_tags':[''],'consistency':'default','service_check_interval':'5s'}"),
 	  "longer than 4095 bytes" },
+	{ IN_SERVER "haproxy:\n  instances:\n", "    p#: {host: h#}\n", "", "", 64,
+	  "more than 64 HAProxy instances" },
 	{ IN_SERVER "pgbouncer:\n  instances:\n", "    p#: {host: h, database: d#, username: u}\n", "",
 	  "", 256, "more than 256 PgBouncers" },
 	{ IN_SERVER "bootstrap:\n  dcs:\n    a: ", "x", "", "", 320 * 1024 - INITIAL_SIZE,

@@ -44,7 +44,7 @@ test_rows_are_consistent(void **state)
 		/* the default is a valid value */
 		snprintf(path, sizeof(path), "%s%s%s%s%s",
 				 strncmp(row->section, "dcs", 3) == 0 ? "bootstrap." : "", row->section,
-				 strcmp(row->section, "pgbouncer.instances") == 0 ? ".a" : "",
+				 strstr(row->section, ".instances") != NULL ? ".a" : "",
 				 row->section[0] != '\0' ? "." : "", row->name);
 		if (row->initial != NULL)
 			assert_true(document_put(document, path, json_string(row->initial)));
@@ -147,6 +147,18 @@ check_printed(const Setting *row, const char *name)
 		section = "pgbouncer.instances.a";
 		document_put(file, section,
 					 json_pack("{s:s, s:s, s:s}", "host", "h", "database", "d", "username", "u"));
+		if (strcmp(name, "probe_database") != 0)
+			document_put(file, "pgbouncer.instances.a.config_directory", json_string("/d"));
+		if (strcmp(name, "config_directory") == 0)
+			json_string_set(value, "/other");
+		else if (strcmp(name, "server_address") == 0)
+			json_string_set(value, "other:1");
+	}
+	else if (strcmp(section, "haproxy.instances") == 0)
+	{
+		section = "haproxy.instances.a";
+		document_put(file, section,
+					 json_pack("{s:s, s:s, s:s}", "host", "h", "cacert", "/a", "certfile", "/c"));
 	}
 	else if (strcmp(section, "standby_cluster") == 0)
 		document_put(dynamic, "standby_cluster.host", json_string("source"));

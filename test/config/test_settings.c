@@ -188,6 +188,43 @@ test_pgbouncers_wrong(void **state)
 		assert_null(strstr(problems.items[i].message, "secret"));
 }
 
+#define HAPROXY MINIMAL "haproxy:\n  instances:\n    a: "
+#define DIRECT	BOUNCERS "    a: {host: b, database: c, "
+
+static void
+test_proxies(void **state)
+{
+	static const char *const wrong[][2] = {
+		{ HAPROXY "{port: 1}\n", "\"host\" is required" },
+		{ HAPROXY "{host: h, backend: 'a; disable frontend b'}\n", "must consist of letters" },
+		{ HAPROXY "{host: h, backend: \"a\\nb\"}\n", "must consist of letters" },
+		{ HAPROXY "{host: /s, cacert: /a}\n", "with a Unix socket" },
+		{ HAPROXY "{host: h, certfile: /c}\n", "requires \"cacert\"" },
+		{ HAPROXY "{host: h, cacert: /a, keyfile: /k}\n", "requires \"certfile\"" },
+		{ DIRECT "config_directory: d}\n", "must be absolute" },
+		{ DIRECT "config_directory: /d/./}\n", "must be absolute" },
+		{ DIRECT "config_directory: /d, probe_database: p}\n", "cannot be used with" },
+		{ DIRECT "config_directory: /d, server_address: h}\n", "host:port" },
+		{ DIRECT "server_address: 'h:1'}\n", "requires \"config_directory\"" },
+		{ DIRECT "config_directory: /d}\n    e: {host: b, database: f}\n", "needs the same" },
+	};
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
+	{
+		assert_false(merge(wrong[i][0], NULL, NULL));
+		if (find_problem(&problems, true, NULL, wrong[i][1]) == NULL)
+			fail_msg("no error \"%s\"", wrong[i][1]);
+		forget(NULL);
+	}
+	assert_true(merge(DIRECT "config_directory: /d//}\nhaproxy: {instances: {a: {host: h}}}\n", NULL, NULL));
+	assert_int_equal(problems.count, 0);
+	assert_string_equal(settings.pgbouncers[0].config_directory, "/d");
+	assert_int_equal(settings.n_haproxies, 1);
+	assert_int_equal(settings.haproxies[0].port, 9999);
+	assert_string_equal(settings.haproxies[0].backend, "primary");
+}
+
 static void
 test_environment_wins(void **state)
 {
@@ -657,6 +694,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_unknown_keys_warn, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_pgbouncers, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_pgbouncers_wrong, NULL, forget),
+		cmocka_unit_test_setup_teardown(test_proxies, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_environment_wins, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_environment_alone, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_directory_merge, NULL, forget),

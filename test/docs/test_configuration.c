@@ -45,6 +45,7 @@ static const Table tables[] = {
 	{ "### Consul\n", "consul", NULL, true, false },
 	{ "### ZooKeeper\n", "zookeeper", "exhibitor", true, false },
 	{ "### Kubernetes\n", "kubernetes", NULL, true, false },
+	{ "## HAProxy\n", "haproxy", NULL, true, false },
 	{ "## PgBouncer\n", "pgbouncer", NULL, true, false },
 	{ "## Citus\n", "citus", NULL, false, true },
 	{ "## Two sites\n", "multisite", NULL, false, true },
