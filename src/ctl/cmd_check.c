@@ -305,6 +305,19 @@ check_reasons(Check *check)
 	}
 }
 
+/* An HAProxy or PgBouncer that the member could not tell of its promotion. */
+static void
+check_proxies(Check *check)
+{
+	const json_t *row;
+	size_t i;
+
+	json_array_foreach(json_object_get(check->overview, "proxy_problems"), i, row)
+	{
+		check_found(check, text_of(row, "hint"), "%s", text_of(row, "message"));
+	}
+}
+
 /* Of a member of ours. */
 static void
 check_overview(Check *check)
@@ -333,6 +346,7 @@ check_overview(Check *check)
 					 "raft.data_dir on a disk of its own.",
 					 "Warning: the built-in etcd shares a device with pg_wal");
 	check_reasons(check);
+	check_proxies(check);
 	/* the one call that needs the right to change something, and does nothing */
 	if (!client_call(check->ctl, check->member, "POST", "sigterm", NULL, ANSWER_MS, &answer,
 					 &error))

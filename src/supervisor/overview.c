@@ -133,6 +133,7 @@ overview_document(void *context)
 	json_object_del(json_object_get(overview, "node"), "postgres");
 	json_object_set_new(overview, "leader_changes", leader_log_to_json(supervisor));
 	json_object_set_new(overview, "citus", citus_watch_document(supervisor));
+	json_object_set_new(overview, "proxy_problems", participants_problems(supervisor));
 	json_object_set_new(overview, "health", survey_watch(supervisor->survey));
 	json_object_set_new(overview, "dcs_shares_wal_device",
 						json_boolean(dcs_shares_wal_device(supervisor->local_document,

@@ -253,7 +253,7 @@ settings_changed(void *context, const Settings *settings)
 
 	error_clear(&error);
 	log_configure(json_object_get(settings->document, "log"));
-	bouncers_configure(supervisor->bouncers);
+	participants_configure(supervisor);
 	if (supervisor->postmaster != NULL &&
 		!postmaster_configure(supervisor->postmaster, settings, &error))
 		log_error(LOG_LEVEL_WARNING, &error);
@@ -725,9 +725,9 @@ make_parts(Supervisor *supervisor, Error *error)
 	supervisor->probes = supervisor->callbacks == NULL
 							 ? NULL
 							 : probes_create(supervisor->processes, supervisor->page);
-	supervisor->bouncers = supervisor->probes == NULL ? NULL : bouncers_create(supervisor);
 	supervisor->built_in_dcs = built_in_dcs_create(supervisor);
-	if (supervisor->bouncers == NULL || supervisor->built_in_dcs == NULL)
+	if (supervisor->probes == NULL || !participants_create(supervisor) ||
+		supervisor->built_in_dcs == NULL)
 		return error_set(error, "out of memory");
 	if (!host_open(&supervisor->host, HA_HOME_SUPERVISOR, supervisor->page, &host_ops, error))
 		return false;
@@ -782,7 +782,7 @@ close_parts(Supervisor *supervisor)
 	survey_free(supervisor->survey);
 	citus_watch_free(supervisor->citus_watch);
 	probes_free(supervisor->probes);
-	bouncers_free(supervisor->bouncers);
+	participants_free(supervisor);
 	callback_runner_free(supervisor->callbacks);
 	if (supervisor->tasks != NULL)
 		task_runner_free(supervisor->tasks);
