@@ -450,3 +450,21 @@ console_close(Console *console)
 	explicit_bzero(&console->where, sizeof(console->where));
 	free(console);
 }
+
+/*
+ * Write a command with one argument: a name in double quotes, or a value in single quotes.  "size"
+ * must allow for the verb, twice the length of "text" and 5 more bytes.
+ */
+void
+console_quote(char *command, size_t size, const char *verb, const char *text, char quote)
+{
+	size_t used = (size_t) snprintf(command, size, "%s %c", verb, quote);
+
+	for (const char *p = text; *p != '\0' && used + 4 <= size; p++)
+	{
+		if (*p == quote)
+			command[used++] = quote;
+		command[used++] = *p;
+	}
+	snprintf(command + used, size - used, "%c", quote);
+}

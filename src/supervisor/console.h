@@ -49,5 +49,6 @@ extern Console *console_open(struct event_base *base, const ConsoleTarget *targe
 /* Once connected, and when the command before it has ended. */
 extern void console_send(Console *console, const char *command, int timeout_ms);
 extern void console_close(Console *console); /* NULL is fine; nothing is told any more */
+extern void console_quote(char *command, size_t size, const char *verb, const char *text, char quote);
 
 #endif /* PATRONI_SUPERVISOR_CONSOLE_H */

@@ -9,6 +9,10 @@
  */
 #include "supervisor/participants.h"
 
+#include <string.h>
+
+#include "base/clock.h"
+#include "cluster/fields.h"
 #include "supervisor/rolling_driver.h"
 #include "supervisor/supervisor_internal.h"
 
@@ -27,12 +31,44 @@ typedef struct Participant
 static const Participant participants[] = {
 	/* before PgBouncer: a writer that waits there has the locks that the coordinator needs */
 	{ citus_before_stop, citus_cancel_stop, citus_turn },
+	{ .turn = routes_turn },
 	{ bouncers_pause_first, bouncers_cancel, bouncers_turn },
+	/* after PgBouncer, which may need new connections through HAProxy until it is paused */
+	{ haproxies_before_stop, NULL, haproxies_turn },
 	{ NULL, NULL, leader_log_turn },
 	{ .turn = rolling_driver_turn },
 };
 
 #define N_PARTICIPANTS ((int) (sizeof(participants) / sizeof(participants[0])))
+
+/* Returns false if out of memory; participants_free() is needed in either case. */
+bool
+participants_create(Supervisor *supervisor)
+{
+	supervisor->bouncers = bouncers_create(supervisor);
+	supervisor->routes = routes_create(supervisor);
+	supervisor->haproxies = haproxies_create(supervisor);
+	return supervisor->bouncers != NULL && supervisor->routes != NULL &&
+		   supervisor->haproxies != NULL;
+}
+
+/* The settings may have changed. */
+void
+participants_configure(Supervisor *supervisor)
+{
+	bouncers_configure(supervisor->bouncers);
+	routes_configure(supervisor->routes);
+	haproxies_configure(supervisor->haproxies);
+}
+
+/* Close all connections to proxies. */
+void
+participants_free(Supervisor *supervisor)
+{
+	bouncers_free(supervisor->bouncers);
+	routes_free(supervisor->routes);
+	haproxies_free(supervisor->haproxies);
+}
 
 /* Start a task; a stop starts when all participants are ready, in the order of the table. */
 void
@@ -92,4 +128,80 @@ participants_turn(Supervisor *supervisor)
 {
 	for (int i = 0; i < N_PARTICIPANTS; i++)
 		participants[i].turn(supervisor);
+}
+
+/* The proxies that this member cannot use, as a new array of objects with "message" and "hint". */
+json_t *
+participants_problems(const Supervisor *supervisor)
+{
+	json_t *problems = json_array();
+
+	haproxies_add_problems(supervisor->haproxies, problems);
+	routes_add_problems(supervisor->routes, problems);
+	return problems;
+}
+
+/* Append an element for participants_problems(), unless the message is empty. */
+void
+participants_add_problem(json_t *problems, const Error *problem)
+{
+	if (problem->message[0] != '\0')
+		json_array_append_new(problems, json_pack("{s:o, s:o}", "message",
+												  cluster_json_text(problem->message), "hint",
+												  cluster_json_text(problem->hint)));
+}
+
+/* Is this member the leader, with a primary that accepts writes and is not about to be stopped? */
+bool
+participants_accepts_writes(const Supervisor *supervisor)
+{
+	const ClusterView *view = host_view(supervisor->host);
+	const HaPostgres *postgres = host_last_postgres(supervisor->host);
+
+	if (view == NULL || !cluster_is_leader(view, host_settings(supervisor->host)->name) ||
+		task_running(supervisor->tasks) != HA_TASK_NONE ||
+		(host_is_driving(supervisor->host) &&
+		 strcmp(ha_goal_name(host_node(supervisor->host)), "") != 0))
+		return false;
+	return postgres != NULL && postgres->server == HA_SERVER_RUNNING && !postgres->is_in_recovery &&
+		   lease_page_is_open(supervisor->page) &&
+		   atomic_load_explicit(&supervisor->page->is_primary, memory_order_acquire) != 0 &&
+		   postmaster_pid(supervisor->postmaster) != 0;
+}
+
+/* A resolver that does not block; the caller frees it.  NULL if it cannot be set up. */
+struct evdns_base *
+participants_create_resolver(Supervisor *supervisor)
+{
+	return evdns_base_new(supervisor->base,
+						  EVDNS_BASE_INITIALIZE_NAMESERVERS | EVDNS_BASE_DISABLE_WHEN_INACTIVE);
+}
+
+static void
+do_nothing(evutil_socket_t fd, short what, void *arg)
+{
+	(void) fd;
+	(void) what;
+	(void) arg;
+}
+
+/* A timer that only causes a turn; the caller frees it.  NULL if out of memory. */
+struct event *
+participants_create_timer(Supervisor *supervisor)
+{
+	return evtimer_new(supervisor->base, do_nothing, NULL);
+}
+
+/* Set such a timer to a time of clock_now_ms(); INT64_MAX stops it. */
+void
+participants_wake_at(struct event *timer, int64_t when_ms)
+{
+	int64_t now_ms = clock_now_ms();
+	int64_t wait_ms = when_ms > now_ms ? when_ms - now_ms : 0;
+	struct timeval wait = { .tv_sec = wait_ms / 1000, .tv_usec = (wait_ms % 1000) * 1000 };
+
+	if (when_ms == INT64_MAX)
+		event_del(timer);
+	else
+		event_add(timer, &wait);
 }

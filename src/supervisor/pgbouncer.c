@@ -25,6 +25,8 @@
  *  (3) What the key names is resumed, or tried again, until it is deleted; it
  *      is deleted when all is resumed or GIVE_UP_MS after the latest time.
  *
+ * With config_directory, pgbouncer_route.c first points PgBouncer at the new primary.
+ *
  * How to set up PgBouncer: docs/connecting.md.
  *-------------------------------------------------------------------------
  */
@@ -72,6 +74,7 @@ typedef enum Job
 	JOB_RECONNECT, /* of probe_database: what it was connected to before says nothing */
 	JOB_WAKE,	   /* see wake_up() */
 	JOB_RESUME,
+	JOB_WATCH, /* has pgbouncer_route.c, on this or another member, resumed it? */
 } Job;
 
 /* A configured PgBouncer and database. */
@@ -87,7 +90,9 @@ typedef struct Target
 	bool is_probe_fresh; /* it will be connected anew when it is asked */
 	bool is_probed;		 /* which leads to the new primary */
 	bool is_chosen;		 /* to be paused, or paused */
+	bool needs_flag;	 /* JOB_PAUSE has yet to set the flag of pgbouncer_route.c */
 	bool is_marked;		 /* named by the key as we know it */
+	bool is_watched;	 /* JOB_WATCH has ended since that key was seen */
 	bool is_resumed;	 /* so far as that key is meant */
 	int64_t retry_ms;	 /* the console is not to be opened again before */
 	int64_t probe_retry_ms;
@@ -174,23 +179,9 @@ tell(Bouncers *bouncers, const char *rule, const char *text)
 	host_tell_event(bouncers->supervisor->host, rule, text);
 }
 
-/* PgBouncer's commands take a quoted name. */
-static void
-command_text(char *to, size_t size, const char *verb, const char *database)
-{
-	size_t used = (size_t) snprintf(to, size, "%s \"", verb);
-
-	for (const char *p = database; *p != '\0' && used + 4 < size; p++)
-	{
-		if (*p == '"')
-			to[used++] = '"';
-		to[used++] = *p;
-	}
-	snprintf(to + used, size - used, "\"");
-}
-
 /* --- consoles --- */
 
+static bool is_paused(const PGresult *result, const char *database);
 static void look_answered(Target *target, const PGresult *result, const char *problem);
 static void pause_answered(Target *target, const PGresult *result, const char *problem);
 static void resume_answered(Target *target, const PGresult *result, const char *problem);
@@ -241,7 +232,7 @@ answer_ms(const Bouncers *bouncers)
 static void
 send_job(Target *target)
 {
-	char command[256];
+	char command[ROUTE_COMMAND_MAX];
 	int timeout_ms = answer_ms(target->all);
 
 	switch (target->job)
@@ -249,20 +240,27 @@ send_job(Target *target)
 		case JOB_NONE:
 			return;
 		case JOB_LOOK:
+		case JOB_WATCH:
 			snprintf(command, sizeof(command), "SHOW DATABASES");
 			break;
 		case JOB_PAUSE:
-			command_text(command, sizeof(command), "PAUSE", target->where.database);
+			if (target->needs_flag)
+			{
+				route_flag_command(command, &target->where,
+								   host_settings(target->all->supervisor->host)->name);
+				break;
+			}
+			console_quote(command, sizeof(command), "PAUSE", target->where.database, '"');
 			timeout_ms += (int) target->all->pause_timeout_ms;
 			break;
 		case JOB_RECONNECT:
-			command_text(command, sizeof(command), "RECONNECT", target->where.probe_database);
+			console_quote(command, sizeof(command), "RECONNECT", target->where.probe_database, '"');
 			break;
 		case JOB_WAKE:
 			snprintf(command, sizeof(command), "SHOW VERSION");
 			break;
 		case JOB_RESUME:
-			command_text(command, sizeof(command), "RESUME", target->where.database);
+			console_quote(command, sizeof(command), "RESUME", target->where.database, '"');
 			break;
 	}
 	target->is_ready = false;
@@ -281,6 +279,12 @@ console_told(void *context, const PGresult *result, const char *problem)
 		target->is_ready = true;
 		if (job != JOB_NONE)
 			send_job(target);
+		return;
+	}
+	if (result != NULL && job == JOB_PAUSE && target->needs_flag)
+	{
+		target->needs_flag = false;
+		send_job(target);
 		return;
 	}
 	if (result != NULL)
@@ -320,6 +324,10 @@ console_told(void *context, const PGresult *result, const char *problem)
 			break;
 		case JOB_RESUME:
 			resume_answered(target, result, problem);
+			break;
+		case JOB_WATCH:
+			target->is_resumed = problem == NULL && !is_paused(result, target->where.database);
+			target->is_watched = true;
 			break;
 	}
 }
@@ -446,7 +454,7 @@ look_at_mark(Bouncers *bouncers)
 	{
 		Target *target = &bouncers->targets[t];
 
-		target->is_marked = target->is_resumed = target->is_probed = false;
+		target->is_marked = target->is_resumed = target->is_probed = target->is_watched = false;
 		target->retry_ms = target->probe_retry_ms = target->n_attempts = 0;
 		json_array_foreach(json_object_get(mark, "paused"), i, entry)
 		{
@@ -522,6 +530,21 @@ pause_answered(Target *target, const PGresult *result, const char *problem)
 		target->is_chosen = false; /* else it may be paused */
 }
 
+/* Are all configured databases of this target's PgBouncer about to be paused? */
+static bool
+is_all_chosen(const Bouncers *bouncers, const Target *target)
+{
+	for (int i = 0; i < bouncers->n_targets; i++)
+	{
+		const Target *other = &bouncers->targets[i];
+
+		if (!other->is_chosen && other->where.port == target->where.port &&
+			strcmp(other->where.host, target->where.host) == 0)
+			return false;
+	}
+	return true;
+}
+
 static void
 begin_pausing(Bouncers *bouncers)
 {
@@ -529,8 +552,13 @@ begin_pausing(Bouncers *bouncers)
 	bouncers->deadline_ms = clock_now_ms() + bouncers->pause_timeout_ms;
 	for (int i = 0; i < bouncers->n_targets; i++)
 	{
-		if (bouncers->targets[i].is_chosen)
-			(void) ask(&bouncers->targets[i], JOB_PAUSE);
+		Target *target = &bouncers->targets[i];
+
+		if (!target->is_chosen)
+			continue;
+		target->needs_flag =
+			target->where.config_directory[0] != '\0' && is_all_chosen(bouncers, target);
+		(void) ask(target, JOB_PAUSE);
 	}
 }
 
@@ -690,7 +718,7 @@ end_looking(Bouncers *bouncers)
 		bouncers->phase = PHASE_NONE;
 }
 
-/* Is the primary stopped for a switchover, or for a restart in place? */
+/* Is the primary stopped for a switchover, for a restart in place, or for another site? */
 static bool
 is_planned_gap(const Supervisor *supervisor)
 {
@@ -698,7 +726,7 @@ is_planned_gap(const Supervisor *supervisor)
 	const ClusterView *view = host_view(supervisor->host);
 	const Settings *settings = host_settings(supervisor->host);
 
-	return strcmp(goal, "switchover") == 0 ||
+	return strcmp(goal, "switchover") == 0 || strcmp(goal, "site switchover") == 0 ||
 		   (strcmp(goal, "restart") == 0 && view != NULL && !settings->is_standby_cluster &&
 			cluster_is_leader(view, settings->name));
 }
@@ -858,32 +886,6 @@ wants_probe(const Target *target)
 		   target->where.probe_database[0] != '\0';
 }
 
-/* Is this member the leader, and not about to hand over? */
-static bool
-is_leader(const Bouncers *bouncers)
-{
-	const Supervisor *supervisor = bouncers->supervisor;
-	const ClusterView *view = host_view(supervisor->host);
-
-	return view != NULL && cluster_is_leader(view, host_settings(supervisor->host)->name) &&
-		   task_running(supervisor->tasks) == HA_TASK_NONE &&
-		   (!host_is_driving(supervisor->host) ||
-			strcmp(ha_goal_name(host_node(supervisor->host)), "") == 0);
-}
-
-/* And does its server take writes? */
-static bool
-takes_writes(const Bouncers *bouncers)
-{
-	const Supervisor *supervisor = bouncers->supervisor;
-	const HaPostgres *postgres = host_last_postgres(supervisor->host);
-
-	return is_leader(bouncers) && postgres != NULL && postgres->server == HA_SERVER_RUNNING &&
-		   !postgres->is_in_recovery && lease_page_is_open(supervisor->page) &&
-		   atomic_load_explicit(&supervisor->page->is_primary, memory_order_acquire) != 0 &&
-		   postmaster_pid(supervisor->postmaster) != 0;
-}
-
 /*
  * From when on does the proxy know that the old primary is none?  A probe tells
  * of one server, and the old primary may be back as a standby before the proxy
@@ -899,6 +901,7 @@ proxy_knows_ms(const Bouncers *bouncers)
 static void
 resume(Target *target, bool is_late)
 {
+	bool is_direct = target->where.config_directory[0] != '\0';
 	int64_t now_ms = clock_now_ms();
 
 	if (wants_probe(target) && !is_late)
@@ -907,10 +910,13 @@ resume(Target *target, bool is_late)
 		return;
 	}
 	end_probe(target);
+	if (is_direct && !is_late && !routes_lead_here(target->all->supervisor->routes, &target->where))
+		return;
 	if (target->where.probe_database[0] != '\0' && !is_late && now_ms < proxy_knows_ms(target->all))
 		return;
+	/* PgBouncer logs an error for a RESUME that is not needed */
 	if (target->job == JOB_NONE && now_ms >= target->retry_ms)
-		(void) ask(target, JOB_RESUME);
+		(void) ask(target, is_direct && !target->is_watched ? JOB_WATCH : JOB_RESUME);
 }
 
 /* All is resumed, or it has been tried for long enough. */
@@ -929,6 +935,17 @@ delete_mark(Bouncers *bouncers, int64_t now_ms)
 	(void) host_put_key(bouncers->supervisor->host, &put);
 }
 
+/*
+ * After a site switchover, the primary of the other site resumes PgBouncer but cannot delete the
+ * key.  If the key stayed until resume_timeout, the RESUME then could end that site's next pause.
+ */
+static bool
+leads_standby_cluster(const Bouncers *bouncers)
+{
+	return bouncers->leads_since_ms != 0 &&
+		   host_settings(bouncers->supervisor->host)->is_standby_cluster;
+}
+
 static void
 resume_turn(Bouncers *bouncers)
 {
@@ -936,9 +953,13 @@ resume_turn(Bouncers *bouncers)
 	int64_t latest_ms = bouncers->mark_seen_ms + bouncers->mark_timeout_ms;
 	bool is_late = now_ms >= latest_ms;
 	bool is_done = bouncers->n_strangers == 0;
+	bool may_resume;
 
-	if (bouncers->mark_version == 0 ||
-		(!is_late && !(takes_writes(bouncers) && citus_is_routed(bouncers->supervisor))))
+	if (bouncers->mark_version == 0)
+		return;
+	may_resume = is_late || (participants_accepts_writes(bouncers->supervisor) &&
+							 citus_is_routed(bouncers->supervisor));
+	if (!may_resume && !leads_standby_cluster(bouncers))
 		return;
 	for (int i = 0; i < bouncers->n_targets; i++)
 	{
@@ -954,7 +975,13 @@ resume_turn(Bouncers *bouncers)
 					   "resuming PgBouncer unconditionally, %lld ms after the pause",
 					   (long long) (now_ms - bouncers->mark_seen_ms));
 		}
-		resume(target, is_late);
+		if (may_resume)
+			resume(target, is_late);
+		else if (target->job == JOB_NONE && now_ms >= target->retry_ms)
+		{
+			target->retry_ms = now_ms + RETRY_MIN_MS;
+			(void) ask(target, JOB_WATCH);
+		}
 	}
 	if (!is_done && now_ms < latest_ms + GIVE_UP_MS)
 		return;
@@ -997,21 +1024,12 @@ prepare(Bouncers *bouncers)
 	}
 }
 
-static void
-nothing(evutil_socket_t fd, short what, void *arg)
-{
-	(void) fd; /* the turn after each event does it */
-	(void) what;
-	(void) arg;
-}
-
 /* When is a turn wanted that no other event brings? */
 static void
 arm_timer(Bouncers *bouncers)
 {
 	int64_t now_ms = clock_now_ms();
 	int64_t wake_ms = INT64_MAX;
-	struct timeval wait;
 
 	if (bouncers->phase != PHASE_NONE)
 		wake_ms = bouncers->deadline_ms;
@@ -1034,15 +1052,7 @@ arm_timer(Bouncers *bouncers)
 			proxy_knows_ms(bouncers) < wake_ms)
 			wake_ms = proxy_knows_ms(bouncers);
 	}
-	if (wake_ms == INT64_MAX)
-	{
-		event_del(bouncers->timer);
-		return;
-	}
-	wake_ms = wake_ms > now_ms ? wake_ms - now_ms : 0;
-	wait.tv_sec = wake_ms / 1000;
-	wait.tv_usec = (wake_ms % 1000) * 1000;
-	event_add(bouncers->timer, &wait);
+	participants_wake_at(bouncers->timer, wake_ms);
 }
 
 static bool
@@ -1092,9 +1102,7 @@ configure(Bouncers *bouncers, const Settings *settings)
 	if (bouncers->targets == NULL)
 		return;
 	bouncers->n_targets = settings->n_pgbouncers;
-	bouncers->names =
-		evdns_base_new(bouncers->supervisor->base,
-					   EVDNS_BASE_INITIALIZE_NAMESERVERS | EVDNS_BASE_DISABLE_WHEN_INACTIVE);
+	bouncers->names = participants_create_resolver(bouncers->supervisor);
 	for (int i = 0; i < bouncers->n_targets; i++)
 	{
 		bouncers->targets[i].all = bouncers;
@@ -1151,7 +1159,7 @@ bouncers_create(Supervisor *supervisor)
 	if (bouncers == NULL)
 		return NULL;
 	bouncers->supervisor = supervisor;
-	bouncers->timer = evtimer_new(supervisor->base, nothing, bouncers);
+	bouncers->timer = participants_create_timer(supervisor);
 	if (bouncers->timer != NULL)
 		return bouncers;
 	free(bouncers);

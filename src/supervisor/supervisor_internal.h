@@ -31,10 +31,12 @@
 #include "supervisor/callback.h"
 #include "supervisor/citus/citus.h"
 #include "supervisor/citus_watch.h"
+#include "supervisor/haproxy.h"
 #include "supervisor/leader_log.h"
 #include "supervisor/participants.h"
 #include "supervisor/node_list_watch.h"
 #include "supervisor/pgbouncer.h"
+#include "supervisor/pgbouncer_route.h"
 #include "supervisor/postmaster.h"
 #include "supervisor/probe.h"
 #include "daemon/process.h"
@@ -96,6 +98,8 @@ typedef struct Supervisor
 	Probes *probes;
 	Watchdog watchdog;
 	Bouncers *bouncers;
+	Routes *routes;
+	HaProxies *haproxies;
 	Citus *citus;
 	Survey *survey;
 	CitusWatch *citus_watch; /* NULL without Citus */

@@ -1,0 +1,27 @@
+/*-------------------------------------------------------------------------
+ *
+ * haproxy.h
+ *      Tells HAProxy of a stop of the primary and of a promotion.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_SUPERVISOR_HAPROXY_H
+#define PATRONI_SUPERVISOR_HAPROXY_H
+
+#include <stdbool.h>
+
+#include <jansson.h>
+
+typedef struct HaProxies HaProxies;
+
+struct Supervisor;
+
+extern HaProxies *haproxies_create(struct Supervisor *supervisor);
+extern void haproxies_free(HaProxies *all);
+extern void haproxies_configure(HaProxies *all);
+extern void haproxies_add_problems(const HaProxies *all, json_t *problems);
+
+/* The functions of a Participant (participants.c). */
+extern bool haproxies_before_stop(struct Supervisor *supervisor);
+extern void haproxies_turn(struct Supervisor *supervisor);
+
+#endif /* PATRONI_SUPERVISOR_HAPROXY_H */
