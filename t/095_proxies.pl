@@ -165,6 +165,7 @@ $one->wait_for_log(qr/does not have host=\S+ port=$one->{port} after RELOAD\n.*H
 pass('a missing file is reported');
 $proxies->write_member_file($one, @databases);
 $cluster->is_soon(sub { $proxies->route('app') }, "$one->{port} open", 'a restarted PgBouncer is pointed at the primary');
+$cluster->wait_for('the flag is cleared', sub { ($proxies->console('SHOW CONFIG') // '') =~ m{^conffile\|[^|]*files/node1\.ini}m });
 
 $proxies->start_haproxy(\@nodes, sub { s/level admin/level operator/ });
 $one->wait_for_log(qr/HAProxy "tls": its socket has level "operator"/, 0);
