@@ -77,7 +77,7 @@ sub node_words
 	return ('--pgdata', $node->{data_directory}, '--pgctl', "$ENV{PG_BINDIR}/pg_ctl", '--pgport', $node->{port},
 		'--hostname', $node->{host}, '--listen', $node->{host}, '--name', $node->{name}, '--dbname', 'postgres',
 		'--username', 'postgres', '--monitor',
-		"postgres://autoctl_node\@$self->{etcd_host}:$self->{etcd_port}/pg_auto_failover?sslmode=prefer",
+		"postgres://autoctl_node\@$self->{etcd_hosts}{etcd}:$self->{etcd_port}/pg_auto_failover?sslmode=prefer",
 		'--auth', 'trust', '--no-ssl', '--replication-quorum', 'false');
 }
 
@@ -88,7 +88,7 @@ sub up
 	my $monitor = $self->monitor_directory;
 
 	$self->autoctl_now('monitor', 'create', 'monitor', '--pgdata', $monitor, '--pgctl', "$ENV{PG_BINDIR}/pg_ctl",
-		'--pgport', $self->{etcd_port}, '--hostname', $self->{etcd_host}, '--auth', 'trust', '--no-ssl');
+		'--pgport', $self->{etcd_port}, '--hostname', $self->{etcd_hosts}{etcd}, '--auth', 'trust', '--no-ssl');
 	settings_file($monitor, dynamic_shared_memory_type => 'mmap', shared_buffers => '32MB',
 		$self->{bench}{is_fast} ? %fast : ());
 	$self->start_store;

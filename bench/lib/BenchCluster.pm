@@ -276,7 +276,7 @@ sub clean_up
 	# the link to it goes a little after the name space
 	for (1 .. 100)
 	{
-		last unless -e "/sys/class/net/p$$" . 'h';
+		last unless () = glob "/sys/class/net/p$$.*h";
 		usleep(20_000);
 	}
 }
