@@ -32,10 +32,10 @@ Needs a build (make).  As root the servers run as an unprivileged user
 scenarios "dead" and "cut" are left out.  Installs nothing; a product that is not installed
 is left out, and it says which packages it needs.
 
-  --runs N              runs of patroni_bgw in the main scenarios: switchover,
-                        postmaster, dead (10)
-  --peer-runs N         runs of the other products in those (a quarter of --runs);
-                        also of ours-30, where it waits for its ttl
+  --runs N              runs of "ours" in the main scenarios (switchover, postmaster,
+                        dead), and of "ours-setup" in dead (10)
+  --peer-runs N         runs of the others in those (a quarter of --runs); repmgr
+                        with its defaults, which waits a minute, gets a third of N
   --other-runs N        runs in the other scenarios (as --peer-runs); of the failures
                         among them, only with each product's fastest settings
   --rounds N            in so many rounds, each with fresh clusters, so that the
@@ -222,11 +222,11 @@ sub runs_of
 {
 	my ($name, $scenario_name) = @_;
 	my ($product, $scenario) = ($product{$name}, $scenario{$scenario_name});
-	my $waits_for_ttl = $scenario->{is_host_lost} && !$product->{dcs}{heartbeat_timeout};
 
 	return 0 if $scenario->{products} ? !$scenario->{products}{$name} : $product->{is_slow} && !$scenario->{is_main};
 	return List::Util::min($option{other_runs}, $scenario->{runs} // ()) unless $scenario->{is_main};
-	return $product->{driver} eq 'BenchOurs' && !$waits_for_ttl ? $option{runs} : $option{peer_runs};
+	return $option{runs} if $name eq 'ours' || "$name.$scenario_name" eq 'ours-setup.dead';
+	return $name eq 'repmgr' ? POSIX::ceil($option{peer_runs} / 3) : $option{peer_runs};
 }
 
 # All runs of one product in one round.

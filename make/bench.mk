@@ -1,15 +1,16 @@
 # The benchmarks: docs/internals/benchmarks.md.
 #
-#   make bench         patroni_bgw beside its peers; takes hours
+#   make bench         patroni_bgw beside its peers; takes about 45 minutes
 #   make bench-quick   the same in minutes
-#   make bench-many    1, 100 and 1000 idle clusters on one etcd; takes half an hour
+#   make bench-many    1, 100 and 1000 idle clusters on one etcd; takes 7 minutes
 #   make bench-stores  patroni_bgw beside Patroni on each DCS
 
 .PHONY: bench bench-quick bench-many bench-stores
 
 # BENCH_OPTIONS: bench/bench.pl --help
 bench: all
-	@bench/bench.pl --runs 20 --rounds 4 --results bench/results/benchmarks.json --report docs/internals $(BENCH_OPTIONS)
+	@bench/bench.pl --disk --runs 20 --peer-runs 3 --other-runs 1 --freeze 12 --outage 12 --idle 30 \
+		--results bench/results/benchmarks.json --report docs/internals $(BENCH_OPTIONS)
 
 bench-quick: all
 	@bench/bench.pl --quick --results bench/results/quick.json $(BENCH_OPTIONS)

@@ -17,6 +17,7 @@
 #   store_pids(NODE)    the processes of the DCS on a member's host
 #   has_store, stop_store, start_store, store_requests
 #   health_path         for a load balancer; undef: there is none
+#   tells_proxies       it tells HAProxy and PgBouncer of a new primary
 #   phases(NODE, KIND)  where the time of the last "switchover" or "failover" went
 #   set_failsafe(ON)    writes go on without the store; undef: it has no such thing
 
@@ -70,6 +71,7 @@ sub new
 
 sub has_store { return 1; }
 sub health_path { return; }
+sub tells_proxies { return 0; }
 sub set_failsafe { return; }
 sub phases { return; }
 sub store_pids { return; }

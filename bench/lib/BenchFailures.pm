@@ -25,7 +25,6 @@ our @scenarios = (
 	dead => {
 		title => 'the primary\'s host dies, packets dropped',
 		is_main => 1,
-		is_host_lost => 1,
 		if => sub { $_[0]{is_namespaced} ? undef : 'needs root and network namespaces' },
 		run => \&dead,
 	},

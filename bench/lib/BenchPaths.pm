@@ -1,8 +1,8 @@
 # BenchPaths: other ways to the leader than libpq's list of hosts: HAProxy, which
-# asks the product's health check, and PgBouncer with an HAProxy of its own.
+# asks the product's health check, and PgBouncer.
 #
-# PgBouncer is set up as docs/connecting.md says, the same for each product that
-# has a health check; only that it is told of a switchover is ours alone.
+# patroni_bgw tells both of a new primary, as docs/connecting.md describes.  For
+# another product with a health check, PgBouncer has a section of HAProxy behind it.
 
 package BenchPaths;
 
@@ -25,26 +25,31 @@ sub choose
 	my %missing = map { $_ => 1 } missing();
 
 	return if !defined $cluster->health_path || $missing{haproxy};
-	$cluster->{paths}{haproxy} = [ '127.0.0.1', PatroniCluster::free_port() ];
-	return if $missing{pgbouncer};
 	# we are the router of the members' networks, where 127.0.0.1 is their own
-	$cluster->{paths}{pgbouncer} =
-	  [ $cluster->{is_namespaced} ? "$cluster->{subnet}.0.1" : '127.0.0.1', PatroniCluster::free_port() ];
-	$cluster->{pgbouncer_server} = [ '127.0.0.1', PatroniCluster::free_port() ];
+	my $host = $cluster->{is_namespaced} ? "$cluster->{subnet}.0.1" : '127.0.0.1';
+
+	$cluster->{paths}{haproxy} = [ '127.0.0.1', PatroniCluster::free_port() ];
+	$cluster->{runtime_api} = [ $host, PatroniCluster::free_port() ];
+	return if $missing{pgbouncer};
+	$cluster->{paths}{pgbouncer} = [ $host, PatroniCluster::free_port() ];
+	$cluster->{pgbouncer_server} = [ '127.0.0.1', PatroniCluster::free_port() ] unless $cluster->tells_proxies;
 }
 
-# For a member's configuration: where to pause and resume; undef: nowhere.
-sub pgbouncer_section
+# The sections of a member's configuration that name the proxies.
+sub member_sections
 {
 	my ($cluster) = @_;
-	my $path = $cluster->{paths}{pgbouncer};
+	my ($api, $path) = ($cluster->{runtime_api}, $cluster->{paths}{pgbouncer});
+	my %sections;
 
-	return $path && {
+	$sections{haproxy} = { instances => { bench => { host => $api->[0], port => $api->[1], backend => 'clients' } } } if $api;
+	$sections{pgbouncer} = {
 		username => 'patroni',
 		password => $cluster->{password},
 		instances => { bench => { host => $path->[0], port => $path->[1], database => $cluster->{database},
-				probe_database => "$cluster->{database}_probe" } },
-	};
+				config_directory => "$cluster->{base}/pgbouncer" } },
+	} if $path;
+	return %sections;
 }
 
 # They may be there before the members are.
@@ -54,15 +59,6 @@ sub start
 
 	start_haproxy($cluster) if $cluster->{paths}{haproxy};
 	start_pgbouncer($cluster) if $cluster->{paths}{pgbouncer};
-}
-
-# For good.
-sub stop
-{
-	my ($cluster) = @_;
-
-	delete $cluster->{paths};
-	$cluster->stop_beside($_, 'KILL') for qw(pgbouncer haproxy);
 }
 
 # A way through HAProxy to the server whose health check says that it leads.
@@ -83,12 +79,11 @@ $servers
 END_OF_TEXT
 }
 
-# For clients the configuration of Patroni's documentation, but asking every
-# second; for PgBouncer that of docs/connecting.md.
+# Both sections are those of docs/connecting.md.
 sub start_haproxy
 {
 	my ($cluster) = @_;
-	my $sections = section($cluster, 'clients', $cluster->{paths}{haproxy}, 2,
+	my $sections = section($cluster, 'clients', $cluster->{paths}{haproxy}, 0,
 		'inter 1s fall 2 rise 1 on-marked-down shutdown-sessions');
 
 	$sections .= section($cluster, 'pgbouncer', $cluster->{pgbouncer_server}, 0, 'inter 100ms fall 1 rise 1')
@@ -96,6 +91,7 @@ sub start_haproxy
 	PatroniCluster::spew("$cluster->{base}/haproxy.cfg", <<"END_OF_TEXT");
 global
 	maxconn 200
+	stats socket ipv4\@$cluster->{runtime_api}[0]:$cluster->{runtime_api}[1] level admin
 defaults
 	mode tcp
 	timeout client 30m

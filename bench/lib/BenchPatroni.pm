@@ -122,14 +122,14 @@ sub version
 	return 'patroni_bgw ' . ($version // '');
 }
 
-# It has PgBouncer hold the clients back while the leader changes.
+sub tells_proxies { return 1; }
+
 sub configure
 {
 	my ($self, $node) = @_;
-	my $section = BenchPaths::pgbouncer_section($self);
 
 	$self->SUPER::configure($node);
-	$node->{config}{pgbouncer} = $section if $section;
+	%{ $node->{config} } = (%{ $node->{config} }, BenchPaths::member_sections($self));
 }
 
 # Where the time of the last change of leader went, as a member tells: {phase_..._ms => ms}.

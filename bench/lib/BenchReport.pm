@@ -293,19 +293,13 @@ Clusters of three members, with nothing to do, on one etcd $first->{etcd}{versio
 	? 'on a disk' : 'in memory')},
 all on the same $first->{processors} processors. Engine, driver and HTTP are ours, twice for each member as in a node (worker and
 supervisor); the servers are missing. `loop_wait` is 10 s with `ttl` 30 s, and half of `ttl` otherwise. Measured
-for $first->{idle_s} s, one `ttl` after all have started.$note
+for $first->{idle_s} s, half a `ttl` after all have started.$note
 
-| clusters | ttl | writes/s of others | requests/s | renewals | reads | a minute and member | etcd, % of a core | etcd's memory | sockets of etcd | all members, % of a core | all started within |
+| clusters | ttl | writes/s of others | requests/s | renewals | transactions | a minute and member | etcd, % of a core | etcd's memory | sockets of etcd | all members, % of a core | all started within |
 |--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|
 $costs
-Expected is that each leader renews its session every `loop_wait`, or third of `ttl` if that is less, each standby two times while
-a leader does so three times (with a `ttl` of 10 s or more). A leader also reads its key with each renewal, as proof that the
-renewal counts. A standby's renewal
-shows that nobody wrote to the store since the watch has last told something, so that no read is needed to check the watch, but for
-one every two `ttl`. Where somebody else writes to the same etcd, as one busy cluster among them does, it does not
-show that; then each standby looks every 7/12 of `ttl` whether its watch is right.
-The other requests ask how etcd is. Each of a node's two processes asks for etcd's members every ten `ttl`. etcd needs two to three
-sockets for each process: mind its limit of open files.
+Each leader renews its session every `loop_wait`, or a third of `ttl` if that is less, and writes the key `renewal` in a transaction. Standbys renew at two thirds of that rate.
+The other requests ask for etcd's status and members, every ten `ttl`. etcd needs two to three sockets for each process, so check its limit of open files.
 
 Then leaders fall silent, as when their hosts lose power. How long after the end of the lease, that is `ttl` after its last renewal was
 sent, do the watches of the others know that the key has gone, and when does another member hold the lease?
@@ -315,7 +309,7 @@ sent, do the watches of the others know that the key has gone, and when does ano
 $delays
 etcd looks every half second which leases have ended, so that a key goes up to as much late. The last column is how late that is
 at most without us: a key under a lease of 2 s, granted just after etcd has ended the one before, and asked for every 5 ms; the median
-of seven, before the clusters have started and when all run. What the watchers wait is that: our share is what is beyond it.
+of five, before the clusters have started and when all run. What the watchers wait is that: our share is what is beyond it.
 END_OF_TEXT
 }
 
@@ -356,11 +350,8 @@ between two acknowledgements; "lost" are acknowledged writes that are not in the
 |---|---|---|
 $products
 What is frozen stands still for $conditions->{freeze_s} s, the store is gone for $conditions->{outage_s} s, an idle cluster is
-watched for $conditions->{idle_s} s. "Through HAProxy": it asks `/primary` every second and cuts off whom a dead server had
-(`inter 1s fall 2 rise 1 on-marked-down shutdown-sessions`). "Through PgBouncer": the client is connected to PgBouncer in
-transaction mode (`server_login_retry = 0.02`), and that to the leader by a section of HAProxy of its own, which asks every 100 ms
-(`inter 100ms fall 1 rise 1`, `retries 0`) and cuts nobody off: for all products the settings of [connecting.md](../connecting.md#pgbouncer). Only patroni_bgw
-is told of PgBouncer, to pause it during a switchover; others have no such thing. Neither runs while an idle cluster is watched.
+watched for $conditions->{idle_s} s, without HAProxy and PgBouncer. Otherwise both are set up as in [connecting.md](../connecting.md): HAProxy checks `/primary` every second, and
+PgBouncer pools transactions. patroni_bgw tells both of a new primary. Patroni cannot, so its PgBouncer has an HAProxy behind it that checks every 100 ms.
 No product had a watchdog device. repmgr's commands reach another member by a stand-in for ssh that needs no time to log in.
 
 ## Overview
@@ -380,8 +371,8 @@ ${\tables($results, '###')}${\many_clusters($many_clusters)}
 ## Run it yourself
 
     make bench-quick      # a few minutes, prints tables, changes no file but bench/results/quick.json
-    make bench            # hours; writes this page
-    make bench-many       # half an hour; many idle clusters on one etcd, writes this page
+    make bench            # about 45 minutes; writes this page
+    make bench-many       # 7 minutes; many idle clusters on one etcd, writes this page
     bench/bench.pl --products ours --scenarios warmup     # 3 minutes; only the warm-up before a switchover
 
 Both need what `make` needs and, for products that are not left out, Debian's packages `patroni`, `etcd-server`,

@@ -6,7 +6,6 @@
 #       run => sub ($cluster, $option) { ... return { metric => number, ... } },
 #       runs => how often at most,
 #       is_main => every product runs it, with each of its settings,
-#       is_host_lost => without heartbeats it takes as long as ttl,
 #       is_idle => it gets a new cluster without load and load balancers,
 #       if => sub ($cluster) { why it cannot be run with this product, or nothing },
 #   }
