@@ -789,19 +789,22 @@ sub run_beside
 }
 
 # PgBouncer as docs/connecting.md sets it up.  Options: listen and server, [host, port] each; database of it, and
-# dbname of the server if that is another; users, name => secret.  The process id.
+# dbname of the server if that is another; users, name => secret.  Without server, its directory
+# gets a file for each member instead.  The process id.
 sub run_pgbouncer
 {
 	my ($self, $name, %option) = @_;
 	my ($database, $users) = @option{qw(database users)};
-	my $server = "host=$option{server}[0] port=$option{server}[1] dbname=" . ($option{dbname} // $database);
+	my $entry = sub { "host=$_[0] port=$_[1] dbname=" . ($option{dbname} // $database) };
+	my $server = $option{server} && $entry->(@{ $option{server} });
+	my $databases = $server ? "[databases]\n$database = $server\n${database}_probe = $server user=writer pool_size=1" : '';
 	my $directory = make_directory("$self->{base}/$name");
 
+	spew("$directory/$_->{name}.ini", "%include $directory/pgbouncer.ini\n[databases]\n$database = " . $entry->(@$_{qw(host port)}) . "\n")
+	  for $server ? () : $self->nodes;
 	spew("$directory/users.txt", join '', map { qq("$_" "$users->{$_}"\n) } sort keys %$users);
 	spew("$directory/pgbouncer.ini", <<"END_OF_TEXT");
-[databases]
-$database = $server
-${database}_probe = $server user=writer pool_size=1
+$databases
 [pgbouncer]
 listen_addr = $option{listen}[0]
 listen_port = $option{listen}[1]
