@@ -310,9 +310,10 @@ make_record_key(Making *making, const Record *record)
 	json_t *value = json_object_get(annotations, record->key);
 	char name[KUBE_NAME_MAX];
 	/* these objects change with each renewal */
-	const char *stamp = strcmp(record->object, "leader") == 0 || strcmp(record->object, "sites") == 0
-							? text_of(annotations, joined(name, OURS, record->key))
-							: text_of(json_object_get(object, "metadata"), "resourceVersion");
+	const char *stamp =
+		strcmp(record->object, "leader") == 0 || strcmp(record->object, "sites") == 0
+			? text_of(annotations, joined(name, OURS, record->key))
+			: text_of(json_object_get(object, "metadata"), "resourceVersion");
 
 	if (record->fields[0] != NULL)
 		make_key(making, record->key, gather(record, annotations), "", stamp, object);
