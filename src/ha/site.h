@@ -121,8 +121,6 @@ extern void ha_site_load(HaNode *node, const json_t *all);
 extern bool ha_site_is_unfit(const HaNode *node, SiteVerdict *verdict);
 extern bool ha_site_cannot_take_over(const HaNode *node, bool accepts_loss, SiteVerdict *verdict);
 extern bool ha_site_expects_takeover(const HaNode *node);
-extern bool ha_site_may_create_cluster(const HaNode *node);
-extern const SiteRequest *ha_site_failover_request(const HaNode *node);
 extern void ha_site_take_over(HaNode *node);
 
 /* site_publish.c */

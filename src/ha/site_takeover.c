@@ -127,8 +127,8 @@ ha_site_expects_takeover(const HaNode *node)
 }
 
 /* The operator's request for a failover to this site, if it is still valid; else NULL. */
-const SiteRequest *
-ha_site_failover_request(const HaNode *node)
+static const SiteRequest *
+failover_request(const HaNode *node)
 {
 	const SiteRequest *request = &node->site.witness.request;
 	const SiteLease *lease = &node->site.witness.lease;
@@ -141,8 +141,8 @@ ha_site_failover_request(const HaNode *node)
 }
 
 /* Is this a member of an empty site that could run initdb? */
-bool
-ha_site_may_create_cluster(const HaNode *node)
+static bool
+may_create_cluster(const HaNode *node)
 {
 	return node->postgres.data == HA_DATA_EMPTY && !node->view.has_leader && !node->dcs.is_silent &&
 		   node->view.system_identifier[0] == '\0' && node->settings.may_bootstrap &&
@@ -214,8 +214,7 @@ create(HaNode *node)
 	SiteVerdict verdict;
 	SiteLease next;
 
-	if (ha_site_leads(node) ? ha_site_cannot_renew(node, &verdict)
-							: !ha_site_may_create_cluster(node))
+	if (ha_site_leads(node) ? ha_site_cannot_renew(node, &verdict) : !may_create_cluster(node))
 		return;
 	if (is_first ? node->settings.is_standby_cluster || node->settings.has_bad_source
 				 : !ha_site_is_own(node, site->known_site))
@@ -247,7 +246,7 @@ may_be_forced(const HaNode *node)
 	bool is_new = site->witness.lease.exists && site->witness.lease.system_identifier == 0;
 
 	if (!ha_site_leads(node))
-		return is_new && ha_site_may_create_cluster(node);
+		return is_new && may_create_cluster(node);
 	return ha_is_running(node) && ha_own_timeline(node) != 0 && !ha_is_outdated(node) &&
 		   (site->standing != SITE_OTHER || is_new || !ha_is_primary(node));
 }
@@ -282,7 +281,7 @@ void
 ha_site_take_over(HaNode *node)
 {
 	const HaSite *site = &node->site;
-	const SiteRequest *request = ha_site_failover_request(node);
+	const SiteRequest *request = failover_request(node);
 	SiteVerdict verdict;
 
 	if (site->is_silent)

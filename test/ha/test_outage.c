@@ -252,10 +252,14 @@ outage_alone(void)
 
 static const RuleCase cases[] = {
 	{ "outage-site-fenced", outage_site_fenced },
-	{ "outage-paused", outage_paused },			{ "outage-failsafe", outage_failsafe },
-	{ "outage-heartbeats", outage_heartbeats }, { "outage-alone", outage_alone },
-	{ "outage-standby", outage_standby },		{ "outage-lease-runs", outage_lease_runs },
-	{ "outage-fenced", outage_fenced },			{ "demote-offline", demote_offline },
+	{ "outage-paused", outage_paused },
+	{ "outage-failsafe", outage_failsafe },
+	{ "outage-heartbeats", outage_heartbeats },
+	{ "outage-alone", outage_alone },
+	{ "outage-standby", outage_standby },
+	{ "outage-lease-runs", outage_lease_runs },
+	{ "outage-fenced", outage_fenced },
+	{ "demote-offline", demote_offline },
 };
 
 static void
