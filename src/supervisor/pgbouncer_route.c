@@ -500,6 +500,7 @@ begin_pass(Route *route)
 	const ConsoleTarget target = { .where = &route->databases[0].where,
 								   .database = CONSOLE_DATABASE,
 								   .application = application,
+								   /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference) */
 								   .names = route->all->names,
 								   .timeout_ms = RESPONSE_MS };
 

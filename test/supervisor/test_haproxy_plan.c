@@ -17,8 +17,7 @@
 
 #define HEAD "admin\n\n1\n# be_id be_name srv_id srv_name\n"
 #define SERVER(name, address, state, check, fqdn, port) \
-	"3 p 1 " name " " address " " state " 0 1 1 7 15 3 2 " check " 0 0 0 " fqdn " " port " - 0 " \
-																						 "0\n"
+	"3 p 1 " name " " address " " state " 0 1 1 7 6 3 2 " check " 0 0 0 " fqdn " " port " -\n"
 #define SERVERS \
 	HEAD SERVER("a", "10.0.0.1", "2", "6", "-", "5432") \
 		SERVER("b", "10.0.0.2", "0", "6", "-", "5432") \
