@@ -17,7 +17,7 @@ my $has_witness = !$ENV{PATRONI_TEST_STORE};
 plan skip_all => 'network namespaces cannot be made' if $has_witness && !PatroniCluster::can_cut_networks();
 
 my $cluster = PatroniCluster->new('witness', store => $ENV{PATRONI_TEST_STORE} || 'Own', namespaces => $has_witness,
-	dcs => { ttl => 900, loop_wait => 2, retry_timeout => 5, synchronous_mode => JSON::PP::true, heartbeat_timeout => '3s' });
+	dcs => { ttl => 900, loop_wait => 2, retry_timeout => 5, synchronous_mode => JSON::PP::true, heartbeat_timeout => '12s' });
 my ($one, $two, $witness) = $cluster->nodes;
 my $n_voters = $has_witness ? 3 : 2;
 
@@ -25,6 +25,7 @@ $cluster->start($one, $two);
 $cluster->create_writes_table;
 my $writer = $cluster->writer(nodes => [ $one, $two ], patience_ms => BUSY_MS);
 
+$cluster->edit_config({ heartbeat_timeout => '3s' });
 my $frozen = lose_primary($cluster, $n_voters, 3000);
 $cluster->edit_config({ heartbeat_timeout => '12s' });
 $cluster->wait_for_leader(not => $frozen);

@@ -120,6 +120,7 @@ soon('the first cluster accepts writes', qr/^0 /, sub { sql($north, 'SELECT patr
 
 # No lease shall end because the machine is busy.  The second site must inherit these values.
 $hosts->on($north, 'patroni_ctl edit-config --force --set ttl=40 --set loop_wait=1 --set retry_timeout=15 --set primary_start_timeout=77');
+soon('the longer ttl is in effect', qr/^0 t/, sub { sql($north, 'SELECT remaining_ms > 20000 FROM patroni.lease') });
 my $started = sql($north, 'SELECT pg_postmaster_start_time()');
 
 $heading = 'Setting up';

@@ -73,7 +73,7 @@ SKIP:
 }
 
 $new->stop;
-my $before = witness_key('sites')->{lsn};
+my $before = $old->sql(q{SELECT pg_current_wal_insert_lsn() - '0/0'});
 
 $north->wait_for('north has published more than the limit', sub {
 	$old->try_sql(q{SELECT pg_logical_emit_message(true, 'filler', repeat('x', 500000))});
