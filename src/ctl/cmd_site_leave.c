@@ -37,6 +37,9 @@ may_leave(const Ctl *ctl, const CtlGroup *group)
 	if (is_obeyed)
 		return refuse(
 			"the section \"multisite\" must first be removed on all members of this site");
+	if (mirror.is_primary && has_source)
+		return refuse("the section \"standby_cluster\" would demote the primary; first run: "
+					  "patroni_ctl edit-config --set standby_cluster=null");
 	if (!ctl->flags[OPTION_OTHER_SITE_IS_OFF] && mirror.is_primary && !mirror.is_unfenced)
 		return refuse("the other site could still take over, and both sites would accept writes");
 	if (!ctl->flags[OPTION_OTHER_SITE_IS_OFF] && !mirror.is_primary && !has_source)

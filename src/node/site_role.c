@@ -9,6 +9,7 @@
  *
  * A member of the standby site that lacks the section "multisite" still gets
  * "standby_cluster".  Otherwise it would be promoted beside the primary site.
+ * Likewise, one of the primary site is not demoted by an old "standby_cluster".
  *-------------------------------------------------------------------------
  */
 #include "node/site_role.h"
@@ -66,7 +67,7 @@ site_role_merge(Settings *settings, const LocalConfig *local, const char *dynami
 
 	if (!settings_merge(settings, local, dynamic_json, problems))
 		return false;
-	if (!role->exists || (role->is_primary && !settings->multisite.is_enabled))
+	if (!role->exists)
 		return true;
 	config_problems_init(&again);
 	text = apply_role(dynamic_json, &settings->multisite, role);
