@@ -11,20 +11,19 @@
 #include <string.h>
 
 #include "cluster/ascii.h"
+#include "cluster/remote_hosts.h"
 #include "config/config_internal.h"
-
-#define HOSTS_MAX 8
 
 /* Cut a list at its commas; how many, -1: too many. */
 static int
-split_list(char *list, const char *items[HOSTS_MAX])
+split_list(char *list, const char *items[REMOTE_HOSTS_MAX])
 {
 	char *rest = NULL;
 	int n = 0;
 
 	for (char *item = strtok_r(list, ", ", &rest); item != NULL; item = strtok_r(NULL, ", ", &rest))
 	{
-		if (n == HOSTS_MAX)
+		if (n == REMOTE_HOSTS_MAX)
 			return -1;
 		items[n++] = item;
 	}
@@ -64,14 +63,15 @@ bool
 remote_source_read(const Reporter *reporter, const char *section, char *host_list, char *port_list,
 				   RemoteSource *to)
 {
-	const char *hosts[HOSTS_MAX] = { "localhost" };
-	const char *ports[HOSTS_MAX] = { "5432" };
+	const char *hosts[REMOTE_HOSTS_MAX] = { "localhost" };
+	const char *ports[REMOTE_HOSTS_MAX] = { "5432" };
 	int n_hosts = split_list(host_list, hosts);
 	int n_ports = split_list(port_list, ports);
 
 	if (n_hosts < 0 || n_ports < 0 || (n_ports > 1 && n_ports != n_hosts))
 		return report(reporter, true, section, true,
-					  "specify at most %d hosts, and one port for all or one for each", HOSTS_MAX);
+					  "specify at most %d hosts, and one port for all or one for each",
+					  REMOTE_HOSTS_MAX);
 	for (int i = 0; i == 0 || i < n_hosts; i++)
 	{
 		const char *port = ports[n_ports > 1 ? i : 0];

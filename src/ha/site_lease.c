@@ -106,12 +106,25 @@ drop_hold(HaNode *node)
 	memset(&node->site.sent, 0, sizeof(node->site.sent));
 }
 
+/*
+ * Must a member that does not obey the lease depend on it anyway?  The other
+ * site relies on the fence until the lease has told it not to.  Without the key
+ * "site", a standby may belong to a standby site whose DCS has lost its data.
+ */
+static bool
+is_bound_by_role(const HaNode *node)
+{
+	if (node->site.mirror.exists)
+		return !node->site.mirror.is_unfenced;
+	return node->settings.multisite.is_enabled && node->has_postgres &&
+		   !(ha_is_running(node) ? ha_is_primary(node) : ha_was_primary(node));
+}
+
 /* Update the state from what is known now.  Called in each step, before the fence is set. */
 void
 ha_site_look(HaNode *node)
 {
 	HaSite *site = &node->site;
-	const SiteMirror *mirror = &site->mirror;
 	bool is_enabled = node->settings.multisite.is_enabled;
 
 	/* a fence that is open already keeps its deadline, which is not prolonged */
@@ -120,9 +133,8 @@ ha_site_look(HaNode *node)
 	site->was_enabled = is_enabled;
 	if (!is_enabled)
 		site->witness.is_loaded = false;
-	/* the other site relies on the fence until the lease has told it not to */
 	if (ha_site_obeys(node) || node->view.is_loaded)
-		site->is_bound = ha_site_obeys(node) || (mirror->exists && !mirror->is_unfenced);
+		site->is_bound = ha_site_obeys(node) || is_bound_by_role(node);
 	if (node->postgres.is_observed)
 		site->observed_ms = node->now_ms;
 	if (ha_lease_is_over(node) && node->now_ms >= node->lease.left_fence_ms)
@@ -232,6 +244,22 @@ describe_position(const HaNode *node, SiteLease *next)
 		next->is_lsn_stale = true;
 }
 
+/* The member that the lease must name as unfenced; "" = none.  Borrowed. */
+static const char *
+unfenced_name(const HaNode *node)
+{
+	const HaSite *site = &node->site;
+	const char *name = ha_site_unfenced_member(node);
+	const char *shown = site->standing == SITE_OURS ? site->witness.lease.unfenced : "";
+
+	if (name[0] != '\0')
+		return name;
+	/* a member that returns is not fenced while the key "site" says so, or may be about to */
+	if (site->mirror.is_unfenced)
+		return shown[0] != '\0' ? shown : node->settings.name;
+	return ha_is_pending(node, FOR_SITE_MIRROR) ? shown : "";
+}
+
 /* Fill *next with the lease as this member would write it now, within the current term. */
 void
 ha_site_begin_lease(const HaNode *node, SiteLease *next)
@@ -248,7 +276,7 @@ ha_site_begin_lease(const HaNode *node, SiteLease *next)
 		(site->mirror.has_slot || sites_other_report(&site->witness, next->site) != NULL);
 	next->is_paused = settings->is_paused || ha_fence_is_unlimited(node) ||
 					  node->view.status.paused_leader[0] != '\0';
-	ha_name_copy(next->unfenced, sizeof(next->unfenced), ha_site_unfenced_member(node));
+	ha_name_copy(next->unfenced, sizeof(next->unfenced), unfenced_name(node));
 	describe_position(node, next);
 	ha_site_describe_switchover(node, next);
 }

@@ -10,12 +10,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster/remote_hosts.h"
 #include "ha/internal.h"
 
 #define REPORT_PAUSE_MS 100 /* between two reports, whatever has changed */
 
-/* Append the member's host and port to the lists, if both fit. */
-static void
+/* Append the member's host and port to the lists, if both fit.  False: not added. */
+static bool
 add_address(const Member *member, char hosts[SITE_HOSTS_MAX], char ports[SITE_PORTS_MAX])
 {
 	size_t hosts_used = strlen(hosts);
@@ -25,12 +26,13 @@ add_address(const Member *member, char hosts[SITE_HOSTS_MAX], char ports[SITE_PO
 	int port;
 
 	if (!member_host_port(member, host, &port))
-		return;
+		return false;
 	if (snprintf(hosts + hosts_used, SITE_HOSTS_MAX - hosts_used, "%s%s", comma, host) >=
 			(int) (SITE_HOSTS_MAX - hosts_used) ||
 		snprintf(ports + ports_used, SITE_PORTS_MAX - ports_used, "%s%d", comma, port) >=
 			(int) (SITE_PORTS_MAX - ports_used))
 		hosts[hosts_used] = ports[ports_used] = '\0';
+	return hosts[hosts_used] != '\0';
 }
 
 /* How the other site reaches this one: as configured, or at the members, this one first. */
@@ -39,13 +41,16 @@ ha_site_addresses(const HaNode *node, char host[SITE_HOSTS_MAX], char port[SITE_
 {
 	const SiteSettings *settings = &node->settings.multisite;
 	Member self = { 0 };
+	int n_added;
 
 	host[0] = port[0] = '\0';
 	ha_name_copy(self.conn_url, sizeof(self.conn_url), node->settings.conn_url);
-	add_address(&self, host, port);
+	n_added = add_address(&self, host, port) ? 1 : 0;
 	for (int i = 0; i < node->view.n_members && settings->host[0] == '\0'; i++)
-		if (strcmp(node->view.members[i].name, node->settings.name) != 0)
-			add_address(&node->view.members[i], host, port);
+		if (n_added < REMOTE_HOSTS_MAX &&
+			strcmp(node->view.members[i].name, node->settings.name) != 0 &&
+			add_address(&node->view.members[i], host, port))
+			n_added++;
 	if (settings->host[0] != '\0')
 		ha_name_copy(host, SITE_HOSTS_MAX, settings->host);
 	if (settings->port[0] != '\0')
@@ -105,7 +110,9 @@ put_mirror(HaNode *node)
 	HaAction *action;
 
 	mirror.is_primary = node->site.standing == SITE_OURS;
-	mirror.is_unfenced = mirror.is_primary && lease->unfenced[0] != '\0';
+	/* set after the lease says so, and cleared before the lease stops saying so */
+	mirror.is_unfenced =
+		mirror.is_primary && lease->unfenced[0] != '\0' && ha_site_unfenced_member(node)[0] != '\0';
 	ha_name_copy(mirror.site, sizeof(mirror.site), node->settings.multisite.name);
 	ha_name_copy(mirror.primary_site, sizeof(mirror.primary_site), lease->site);
 	ha_name_copy(mirror.host, sizeof(mirror.host), mirror.is_primary ? "" : lease->host);
@@ -175,7 +182,8 @@ describe_role(const HaNode *node, SiteReport *report)
 	report->is_streaming = ha_is_running(node) && node->postgres.is_streaming;
 	report->is_paused = node->settings.is_paused;
 	report->timeline = ha_own_timeline(node);
-	report->can_be_promoted = is_standby && !ha_site_is_unfit(node, &verdict);
+	report->can_be_promoted =
+		is_standby && !node->site.watch.is_rolled_back && !ha_site_is_unfit(node, &verdict);
 	report->can_take_over = is_standby && !ha_site_cannot_take_over(node, false, &verdict);
 }
 

@@ -54,11 +54,11 @@ may_lose_too_much(const HaNode *node, SiteVerdict *verdict)
 	int64_t limit = node->settings.multisite.maximum_lag;
 
 #define ACCEPT "; to accept the loss, run: patroni_ctl site-failover --accept-data-loss"
-	if (node->site.watch.is_rolled_back || lease->is_lsn_stale)
+	if (lease->is_lsn_stale)
 		return ha_site_say(
 			verdict, true, "site-position-unknown",
-			"the WAL position of site \"%s\" is not known, because %s" ACCEPT, lease->site,
-			lease->is_lsn_stale ? "its worker does not run" : "the witness was restored");
+			"the WAL position of site \"%s\" is not known, because its worker does not run" ACCEPT,
+			lease->site);
 	if (own != lease->timeline && !is_ahead)
 		return ha_site_say(verdict, true, "site-other-timeline",
 						   "this site is on timeline %u, and site \"%s\" on timeline %u" ACCEPT,
@@ -90,6 +90,12 @@ ha_site_cannot_take_over(const HaNode *node, bool accepts_loss, SiteVerdict *ver
 	if (node->settings.is_paused)
 		return ha_site_say(verdict, true, "site-paused",
 						   "there is no site failover while this site is paused");
+	/* a restored lease may lack a later pause or unfenced member */
+	if (node->site.watch.is_rolled_back)
+		return ha_site_say(
+			verdict, true, "site-restored",
+			"the state of site \"%s\" is not known, because the witness was restored" FORCE,
+			lease->site);
 	if (!accepts_loss && may_lose_too_much(node, verdict))
 		return true;
 	if (lease->unfenced[0] != '\0')

@@ -53,7 +53,9 @@ ha_site_take_witness(HaNode *node, const ClusterView *view)
 	watch->hash = hash;
 	watch->since_ms = node->now_ms;
 	watch->is_rolled_back = lease->exists && lease->number <= watch->number;
-	watch->number = lease->number;
+	/* kept while the lease is absent, because a restore may follow */
+	if (lease->exists)
+		watch->number = lease->number;
 	if (lease->number > watch->highest_number)
 		watch->highest_number = lease->number;
 	if (lease->claimed_timeline > watch->highest_timeline &&

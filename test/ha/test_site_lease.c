@@ -420,6 +420,50 @@ member_without_support_is_published(void **state)
 }
 
 static void
+unfenced_member_is_cleared_in_the_local_key_first(void **state)
+{
+	(void) state;
+	start_primary_site();
+	set_member("node3", "");
+	tell_view();
+	serve();
+	assert_true(node->site.mirror.is_unfenced);
+	forget();
+	set_key("members/node3", NULL);
+	is_local_dcs_down = true;
+	tell_view();
+	serve();
+	assert_string_equal(site_lease().unfenced, "node3");
+	reply_to(last_key(HA_PUT_KEY, SITE_MIRROR_KEY), HA_OUTCOME_LOST_RACE, false, now, 0);
+	serve();
+	assert_true(node->site.mirror.is_unfenced);
+	assert_string_equal(site_lease().unfenced, "node3");
+	is_local_dcs_down = false;
+	pass(20000);
+	assert_false(node->site.mirror.is_unfenced);
+	assert_string_equal(site_lease().unfenced, "");
+}
+
+static void
+at_most_eight_addresses_are_published(void **state)
+{
+	char name[16];
+
+	(void) state;
+	start_primary_site();
+	for (int i = 4; i <= 9; i++)
+	{
+		snprintf(name, sizeof(name), "node%d", i);
+		set_member(name, ",\"site_lease\":true");
+	}
+	tell_view();
+	pass(11000);
+	assert_int_equal(node->view.n_members, 9);
+	assert_string_equal(site_lease().port, "5432,5432,5432,5432,5432,5432,5432,5432");
+	assert_memory_equal(site_lease().host, "10.0.0.1,", 9);
+}
+
+static void
 removing_the_section_does_not_lift_the_fence(void **state)
 {
 	(void) state;
@@ -516,6 +560,8 @@ main(void)
 		TEST(both_sites_start_empty),
 		TEST(emptied_site_does_not_run_initdb),
 		TEST(member_without_support_is_published),
+		TEST(unfenced_member_is_cleared_in_the_local_key_first),
+		TEST(at_most_eight_addresses_are_published),
 		TEST(removing_the_section_does_not_lift_the_fence),
 		TEST(observe_lifts_the_fence_once_the_witness_knows),
 		TEST(wrong_witness_is_refused),

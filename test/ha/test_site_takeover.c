@@ -182,7 +182,7 @@ restored_or_emptied_witness_prevents_a_takeover(void **state)
 	start_standby_site();
 	old = site_lease();
 	put_lease(south_lease(1));
-	expect_no_takeover(old, "site-position-unknown");
+	expect_no_takeover(old, "site-restored");
 	set_witness(SITE_KEY_LEASE, NULL);
 	tell_witness();
 	pass(2 * SITE_TTL);
@@ -190,6 +190,93 @@ restored_or_emptied_witness_prevents_a_takeover(void **state)
 	expect_site_rule("site-lease-lost");
 	request_site((SiteRequest){ .is_failover = true, .is_forced = true, .target = "north" });
 	expect_holder("north", 2);
+}
+
+static void
+restore_after_emptying_is_detected(void **state)
+{
+	SiteLease old;
+
+	(void) state;
+	start_standby_site();
+	old = site_lease();
+	put_lease(south_lease(1));
+	set_witness(SITE_KEY_LEASE, NULL);
+	tell_witness();
+	expect_no_takeover(old, "site-restored");
+
+	/* a lease that starts its count again is trusted from its first renewal */
+	old.number = 0;
+	put_lease(old);
+	put_lease(site_lease());
+	pass(SITE_TTL);
+	expect_holder("north", 2);
+}
+
+static void
+restored_lease_is_replaced_only_by_force(void **state)
+{
+	SiteRequest request = { .is_failover = true, .accepts_loss = true };
+	SiteLease old;
+
+	(void) state;
+	start_standby_site();
+	old = site_lease();
+	put_lease(south_lease(1));
+	put_lease(old);
+	pass(2 * SITE_TTL);
+	expect_refusal(request, "witness was restored");
+
+	/* the leader also ignores a request that a command has let through */
+	request.term = site_lease().term;
+	request.number = site_lease().number;
+	request.at_ms = node->wall_ms;
+	snprintf(request.id, sizeof(request.id), "early");
+	snprintf(request.target, sizeof(request.target), "north");
+	set_witness(SITE_KEY_REQUEST, site_request_to_text(&request));
+	tell_witness();
+	expect_holder("south", 1);
+	request_site((SiteRequest){ .is_failover = true, .is_forced = true });
+	expect_holder("north", 2);
+}
+
+static void
+observing_standby_without_a_role_is_not_promoted(void **state)
+{
+	SiteMirror role = { .exists = true,
+						.site = "north",
+						.term = 1,
+						.is_primary = true,
+						.primary_site = "north",
+						.is_unfenced = true };
+	char *text = site_mirror_to_text(&role);
+
+	(void) state;
+	create(HA_HOME_WORKER);
+	configure_site();
+	settings.multisite.mode = SITE_MODE_OBSERVE;
+	be_standby();
+	start_site_leader();
+	tell_witness_reachable(false);
+	expect_rule("site-lease-first");
+	assert_int_equal(count(HA_PROMOTE), 0);
+
+	/* a local failover in the primary site needs no witness */
+	set_key(SITE_MIRROR_KEY, text);
+	free(text);
+	tell_role();
+	serve();
+	assert_int_equal(count(HA_PROMOTE), 1);
+
+	/* nor does a primary that has just added the section */
+	create(HA_HOME_WORKER);
+	configure_site();
+	settings.multisite.mode = SITE_MODE_OBSERVE;
+	be_primary();
+	start_site_leader();
+	tell_witness_reachable(false);
+	pass(2 * SITE_TTL);
+	assert_true(accepts_writes());
 }
 
 static void
@@ -443,6 +530,9 @@ main(void)
 		TEST(lagging_site_waits_and_explains),
 		TEST(unknown_loss_prevents_a_takeover),
 		TEST(restored_or_emptied_witness_prevents_a_takeover),
+		TEST(restore_after_emptying_is_detected),
+		TEST(restored_lease_is_replaced_only_by_force),
+		TEST(observing_standby_without_a_role_is_not_promoted),
 		TEST(standby_site_that_forgets_its_role_waits),
 		TEST(site_that_may_write_without_the_lease_is_not_replaced),
 		TEST(forced_failover_is_void_if_the_site_lives),
