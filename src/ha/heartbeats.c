@@ -227,12 +227,17 @@ static int64_t
 interval_ms(const HaQuorum *quorum, int64_t timeout_ms)
 {
 	uint32_t listed = listed_others(&quorum->lease);
-	int n_missing = (__builtin_popcount(listed) + 1) / 2;
+	int n_listed = 0;
+	int n_answered = 0;
 
 	for (int i = 0; i < QUORUM_OTHERS_MAX; i++)
-		if ((listed >> i & 1) != 0)
-			n_missing -= quorum->lease.answered_ms[i] >= quorum->sent_ms;
-	return timeout_ms / BEATS_PER_TIMEOUT / (n_missing > 0 ? 2 : 1);
+	{
+		if ((listed >> i & 1) == 0)
+			continue;
+		n_listed++;
+		n_answered += quorum->lease.answered_ms[i] >= quorum->sent_ms;
+	}
+	return timeout_ms / BEATS_PER_TIMEOUT / (n_answered < (n_listed + 1) / 2 ? 2 : 1);
 }
 
 static void
