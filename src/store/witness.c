@@ -235,7 +235,10 @@ count_running(const OwnStore *store, json_t *keys, const char *base, Members *me
 	}
 }
 
-/* Should this node be the cluster's witness?  One that is remains so while members are down. */
+/*
+ * Should this node be the cluster's witness?  One that is remains so while members are down, but
+ * not once a member runs without heartbeats: that one could be promoted while the fence is open.
+ */
 static bool
 is_wanted(const OwnStore *store, json_t *keys, const char *base, bool is_witness)
 {
@@ -248,7 +251,7 @@ is_wanted(const OwnStore *store, json_t *keys, const char *base, bool is_witness
 	if (members.has_one_here || members.n_running > N_MEMBERS)
 		return false;
 	if (is_witness)
-		return members.n_heartbeats > 0 || members.n_running == 0;
+		return members.n_heartbeats == members.n_running;
 	return members.n_hosts == N_MEMBERS && members.n_heartbeats == N_MEMBERS;
 }
 
