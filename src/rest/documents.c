@@ -11,7 +11,7 @@
  * while consumers of so many logical slots could not go on here; and of a standby
  * "patroni_bgw.checkpoint_redo", which a primary waits for before a switchover,
  * and "patroni_bgw.replay_held": whether an operator has paused replay.  The
- * health verdict reads "patroni_bgw.commits_blocked" and "patroni_bgw.standby_lsns".
+ * health verdict reads "commits_blocked", "standby_lsns" and "route_problem" in "patroni_bgw".
  *-------------------------------------------------------------------------
  */
 #include <inttypes.h>
@@ -247,6 +247,8 @@ fence_to_json(const RestFacts *facts)
 	}
 	if (facts->is_primary)
 		set(json, "commits_blocked", json_boolean(commits_are_blocked(facts->status->postgres)));
+	if (facts->is_primary && facts->status->route_problem != NULL)
+		set_text(json, "route_problem", facts->status->route_problem);
 	if (facts->is_running && facts->status->postgres->n_senders > 0)
 		set(json, "standby_lsns", standby_lsns_to_json(facts->status->postgres));
 	return json;

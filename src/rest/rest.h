@@ -61,6 +61,7 @@ typedef struct RestStatus
 	const json_t *senders;      /* array of {client_addr, sync_priority}; NULL: not known */
 	const Takeovers *takeovers; /* NULL: not measured */
 	const json_t *health;       /* verdict_of(); NULL: none yet */
+	const char *route_problem;  /* why PgBouncer cannot be pointed at this primary; NULL: none */
 } RestStatus;
 
 typedef void (*RestDone)(void *arg, const RestStatus *status);
