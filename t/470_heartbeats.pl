@@ -121,12 +121,14 @@ like(force_failover($survivor, $primary->{name}), qr/^1: .*No failover waits/s, 
 $writer->stop;
 $dead->start;
 $cluster->wait_until_published;
-$cluster->edit_config({ heartbeat_timeout => '30s' });
-wait_until_active($cluster, 3, 30_000);
+$cluster->edit_config({ heartbeat_timeout => '20s' });
+wait_until_active($cluster, 3, 20_000);
 $cluster->wait_until_replayed;
 $_->kill9 for $primary, $dead;
 like(force_failover($survivor, 'y'), qr/^1: .*Aborting/s, 'it asks for the name of the primary');
 is(voters($cluster)->{state}, 'active', 'and changes nothing without it');
+my $asked_us = PatroniCluster::now_us();
 like(force_failover($survivor, $primary->{name}), qr/^0: .*Successfully failed over/s, 'with it, the last member is promoted');
+cmp_ok(PatroniCluster::now_us() - $asked_us, '>=', 20e6, 'but only after heartbeat_timeout');
 
 done_testing();

@@ -9,14 +9,37 @@
  */
 #include "ctl/lost_primary.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/text.h"
 #include "cluster/voters.h"
 
 #define ASK_TIMEOUT_MS 2000
 #define WAIT_S		   60
 
+/* Does the status at this member's address have another member's name? */
+static bool
+is_another_member(Ctl *ctl, const CtlMember *member)
+{
+	RestAnswer answer;
+	Error error;
+	json_t *status;
+	const char *name;
+	bool is_another;
+
+	if (!client_call(ctl, member, "GET", "patroni", NULL, ASK_TIMEOUT_MS, &answer, &error))
+		return false;
+	status = answer.text != NULL ? json_loads(answer.text, 0, NULL) : NULL;
+	name = text_of(json_object_get(status, "patroni"), "name");
+	is_another = name[0] != '\0' && strcmp(name, member->known.name) != 0;
+	json_decref(status);
+	client_answer_free(&answer);
+	return is_another;
+}
+
+/* Any response at the voter's address counts, unless it is known to come from another member. */
 static bool
 responds(Ctl *ctl, const Voter *voter)
 {
@@ -29,7 +52,17 @@ responds(Ctl *ctl, const Voter *voter)
 	if (!client_call(ctl, &member, "GET", "liveness", NULL, ASK_TIMEOUT_MS, &answer, &error))
 		return false;
 	client_answer_free(&answer);
-	return true;
+	return !is_another_member(ctl, &member);
+}
+
+/* False has been reported. */
+static bool
+check_is_down(Ctl *ctl, const Voter *primary)
+{
+	return !responds(ctl, primary) ||
+		   ctl_refuse("Member %s is not down: it responds at %s. Run the command without "
+					  "--primary-is-down",
+					  primary->name, primary->api_url);
 }
 
 /* May the lease be ended?  Asks the operator, unless --force is given.  False has been reported. */
@@ -45,10 +78,8 @@ lost_primary_confirm(Ctl *ctl, const CtlCluster *cluster)
 	if (voters.state != VOTERS_ACTIVE)
 		return ctl_refuse("No failover waits for heartbeats to stop. Run the command without "
 						  "--primary-is-down");
-	if (responds(ctl, &voters.items[0]))
-		return ctl_refuse("Member %s is not down: it responds at %s. Run the command without "
-						  "--primary-is-down",
-						  primary, voters.items[0].api_url);
+	if (!check_is_down(ctl, &voters.items[0]))
+		return false;
 	if (ctl->flags[OPTION_FORCE])
 		return true;
 	printf(
@@ -57,11 +88,30 @@ lost_primary_confirm(Ctl *ctl, const CtlCluster *cluster)
 	typed = ctl_prompt("Type its name to confirm that it is stopped", "");
 	is_confirmed = typed != NULL && strcmp(typed, primary) == 0;
 	free(typed);
-	return is_confirmed || ctl_refuse("Aborting failover");
+	return is_confirmed ? check_is_down(ctl, &voters.items[0]) : ctl_refuse("Aborting failover");
 }
 
+/*
+ * Without a leader key, voters that see the failover request refuse heartbeats.  Waiting for one
+ * timeout lets that close the fence of a primary that still runs.  False has been reported.
+ */
 static bool
-end_lease(const CtlCluster *cluster)
+wait_for_fence(Ctl *ctl, const Voters *voters)
+{
+	int seconds = (int) (voters->timeout_ms / 1000) + 1;
+
+	printf("Waiting %d s for the last heartbeats to expire\n", seconds);
+	fflush(stdout);
+	ctl_sleep(seconds);
+	return !responds(ctl, &voters->items[0]) ||
+		   ctl_refuse("The failover is requested, but was not forced: member %s responds again. "
+					  "Check \"patroni_ctl list\"",
+					  voters->items[0].name);
+}
+
+/* Also true if the members have changed the key first: they may have ended the lease. */
+static bool
+end_lease(Ctl *ctl, const CtlCluster *cluster)
 {
 	const ClusterView *view = &cluster->groups[0].view;
 	DcsOutcome outcome;
@@ -70,6 +120,8 @@ end_lease(const CtlCluster *cluster)
 	char *text;
 
 	voters_from_text(&voters, view->voters_json);
+	if (!wait_for_fence(ctl, &voters))
+		return false;
 	voters.state = VOTERS_ENDED;
 	voters.number++;
 	text = voters_to_text(&voters);
@@ -78,9 +130,9 @@ end_lease(const CtlCluster *cluster)
 	outcome = store_write(cluster->store, DCS_PUT, "voters", text, view->voters_seen, &error);
 	free(text);
 	if (outcome == DCS_LOST_RACE)
-		return ctl_refuse("The failover is requested, but was not forced: a member has just "
-						  "changed the /voters key. Check \"patroni_ctl list\"");
-	return outcome == DCS_DONE || ctl_refuse("Could not write to the DCS: %s", error.message);
+		puts("The failover is requested, but was not forced: a member has changed the /voters key");
+	return outcome == DCS_DONE || outcome == DCS_LOST_RACE ||
+		   ctl_refuse("Could not write to the DCS: %s", error.message);
 }
 
 /*
@@ -90,7 +142,7 @@ end_lease(const CtlCluster *cluster)
 int
 lost_primary_replace(Ctl *ctl, const CtlCluster *cluster, const char *candidate)
 {
-	if (!end_lease(cluster))
+	if (!end_lease(ctl, cluster))
 		return CTL_EXIT_ERROR;
 	for (int i = 0; i < WAIT_S; i++)
 	{
@@ -114,7 +166,7 @@ lost_primary_replace(Ctl *ctl, const CtlCluster *cluster, const char *candidate)
 		if (is_done)
 			return CTL_EXIT_OK;
 	}
-	return ctl_fail("The lease is ended, but %s is not the primary after %d seconds. Run "
+	return ctl_fail("The failover is requested, but %s is not the primary after %d seconds. Run "
 					"\"patroni_ctl explain\"",
 					candidate, WAIT_S);
 }
