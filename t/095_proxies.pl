@@ -57,6 +57,13 @@ sub complaints
 	return join "\n", grep { /^\S.*(?:HAProxy|PgBouncer)/ } split /\n/, ($cluster->patroni_ctl('check'))[1];
 }
 
+sub is_misrouted
+{
+	my ($node) = @_;
+
+	return ($node->try_sql(q{SELECT patroni.status() -> 'health' -> 'reasons' @> '[{"code": "pgbouncer_not_routed"}]'}))[1];
+}
+
 # --- sessions that stay open, each in a transaction ---
 
 sub ask
@@ -163,8 +170,10 @@ pass('check reports proxies that are down');
 $proxies->start_pgbouncer;
 $one->wait_for_log(qr/does not have host=\S+ port=$one->{port} after RELOAD\n.*HINT: .*node1\.ini/, 0);
 pass('a missing file is reported');
+$cluster->is_soon(sub { is_misrouted($two) }, 't', 'and degrades the verdict of another member');
 $proxies->write_member_file($one, @databases);
 $cluster->is_soon(sub { $proxies->route('app') }, "$one->{port} open", 'a restarted PgBouncer is pointed at the primary');
+$cluster->is_soon(sub { is_misrouted($two) }, 'f', 'and the verdict no longer reports it');
 $cluster->wait_for('the flag is cleared', sub { ($proxies->console('SHOW CONFIG') // '') =~ m{^conffile\|[^|]*files/node1\.ini}m });
 
 $proxies->start_haproxy(\@nodes, sub { s/level admin/level operator/ });

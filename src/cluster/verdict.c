@@ -209,7 +209,10 @@ judge_writes(Judgement *judgement)
 				   facts->is_dcs_reachable ? "the cluster has no leader" : "no leader is known");
 		if (!facts->is_dcs_reachable || !voters_are_awaited(facts->view, awaited, sizeof(awaited)))
 			return failure;
-		add_reason(judgement, SEVERITY_DOWN, "voters_awaited", NULL, VOTERS_HINT, "%s", awaited);
+		add_reason(judgement, SEVERITY_DOWN, "voters_awaited", NULL,
+				   VOTERS_HINT
+				   " That is also needed if the voters have returned with other REST addresses.",
+				   "%s", awaited);
 		return WRITES_UNKNOWN;
 	}
 	if (leader->contact == LEADER_NOT_ASKED)
@@ -550,6 +553,18 @@ judge_heartbeats(Judgement *judgement)
 				   "heartbeat_timeout is not in effect: %s", why);
 }
 
+/* The clients of such a PgBouncer may not reach the primary. */
+static void
+judge_route(Judgement *judgement)
+{
+	const LeaderReport *leader = judgement->facts->leader;
+	const char *problem = text_of(json_object_get(leader->status, "patroni_bgw"), "route_problem");
+
+	if (judgement->writes == WRITES_ACCEPTED && problem[0] != '\0')
+		add_reason(judgement, SEVERITY_DEGRADED, "pgbouncer_not_routed", leader->name, SEE_ITS_LOG,
+				   "primary \"%s\" %s", leader->name, problem);
+}
+
 static void
 judge_sites(Judgement *judgement)
 {
@@ -585,6 +600,7 @@ verdict_of(const VerdictFacts *facts)
 	members = judge_members(&judgement);
 	judge_failover(&judgement);
 	judge_heartbeats(&judgement);
+	judge_route(&judgement);
 	judge_sites(&judgement);
 	verdict = json_array_size(reasons) > 0	  ? "down"
 			  : json_array_size(degraded) > 0 ? "degraded"

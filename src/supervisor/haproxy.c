@@ -214,6 +214,8 @@ static void
 apply_settings(HaProxies *all, const Settings *settings)
 {
 	all->is_outdated = false;
+	if (settings->n_haproxies > 0)
+		participants_reload_resolver(all->supervisor, &all->names);
 	if (has_same_instances(all, settings))
 	{
 		/* check again, with certificates that may have been renewed */
@@ -239,8 +241,6 @@ apply_settings(HaProxies *all, const Settings *settings)
 		all->instances[i].all = all;
 		all->instances[i].where = settings->haproxies[i];
 	}
-	if (all->names == NULL)
-		all->names = participants_create_resolver(all->supervisor);
 }
 
 /* Tell HAProxy to send no new connections to the leader.  Never delays the stop. */

@@ -177,6 +177,24 @@ participants_create_resolver(Supervisor *supervisor)
 						  EVDNS_BASE_INITIALIZE_NAMESERVERS | EVDNS_BASE_DISABLE_WHEN_INACTIVE);
 }
 
+/*
+ * Read /etc/hosts and /etc/resolv.conf again, or create the resolver if *names is NULL.
+ * Lookups that are in progress continue.
+ */
+void
+participants_reload_resolver(Supervisor *supervisor, struct evdns_base **names)
+{
+	if (*names == NULL)
+	{
+		*names = participants_create_resolver(supervisor);
+		return;
+	}
+	evdns_base_clear_host_addresses(*names);
+	(void) evdns_base_clear_nameservers_and_suspend(*names);
+	(void) evdns_base_resolv_conf_parse(*names, DNS_OPTIONS_ALL, "/etc/resolv.conf");
+	(void) evdns_base_resume(*names);
+}
+
 static void
 do_nothing(evutil_socket_t fd, short what, void *arg)
 {

@@ -1091,6 +1091,8 @@ configure(Bouncers *bouncers, const Settings *settings)
 	bouncers->pause_timeout_ms = settings->pgbouncer_pause_timeout_ms;
 	bouncers->resume_timeout_ms = settings->pgbouncer_resume_timeout_ms;
 	bouncers->check_interval_ms = settings->pgbouncer_check_interval_ms;
+	if (bouncers->n_targets > 0)
+		participants_reload_resolver(bouncers->supervisor, &bouncers->names);
 	if (is_configured_so(bouncers, settings))
 		return;
 	free_targets(bouncers);

@@ -43,9 +43,10 @@
 #define RESPONSE_MS		 5000
 #define PRIMARY_CHECK_MS 1000
 #define STANDBY_CHECK_MS 5000
-#define RECONNECT_MS	 250  /* on the primary: a restarted PgBouncer has no server until then */
-#define REFUSED_MS		 2000 /* after an error that PgBouncer logs */
-#define GRACE_MS		 50	  /* for queries on the previous server to end by themselves */
+#define RECONNECT_MS	 250   /* on the primary: a restarted PgBouncer has no server until then */
+#define REFUSED_MS		 2000  /* after an error that PgBouncer logs */
+#define LASTING_MS		 10000 /* of failed passes, until the health verdict reports them */
+#define GRACE_MS		 50	   /* for queries on the previous server to end by themselves */
 
 /* The steps of a pass, in their order.  Each but the first waits for the console or the clock. */
 typedef enum Step
@@ -80,9 +81,10 @@ typedef struct Route
 	int n_databases;
 	Console *console; /* NULL: none is open */
 	Step step;
-	int64_t due_ms;	 /* the end of STEP_IDLE or STEP_GRACE */
-	bool leads_here; /* a pass has succeeded since this member began to accept writes */
-	Error problem;	 /* of the last pass; an empty message if there was none */
+	int64_t due_ms;			  /* the end of STEP_IDLE or STEP_GRACE */
+	bool leads_here;		  /* a pass has succeeded since this member began to accept writes */
+	Error problem;			  /* of the last pass; an empty message if there was none */
+	int64_t failing_since_ms; /* while this member accepts writes; 0 if its last pass succeeded */
 
 	/* the current pass */
 	bool may_change;   /* this member accepted writes when it began */
@@ -259,6 +261,7 @@ static void
 succeed(Route *route)
 {
 	error_clear(&route->problem);
+	route->failing_since_ms = 0;
 	route->leads_here = route->may_change;
 	end_pass(route, route->may_change ? PRIMARY_CHECK_MS : STANDBY_CHECK_MS);
 }
@@ -272,6 +275,8 @@ fail(Route *route, Error *error, int wait_ms)
 	if (strcmp(error->message, route->problem.message) != 0)
 		log_error(LOG_LEVEL_WARNING, error);
 	route->problem = *error;
+	if (route->may_change && route->failing_since_ms == 0)
+		route->failing_since_ms = clock_now_ms();
 	end_pass(route, wait_ms);
 }
 
@@ -356,6 +361,7 @@ databases_were_read(Route *route, const PGresult *result)
 {
 	bool is_any_paused = false;
 	bool is_any_killed = false;
+	bool is_unfinished;
 
 	route->needs_reload = read_databases(route, result) != NULL || !route->has_own_file;
 	for (int i = 0; i < route->n_databases; i++)
@@ -363,14 +369,18 @@ databases_were_read(Route *route, const PGresult *result)
 		is_any_paused = is_any_paused || route->databases[i].is_paused;
 		is_any_killed = is_any_killed || route->databases[i].was_killed;
 	}
-	if (!route->may_change || !(route->needs_reload || route->has_flag || is_any_killed))
+	/* during an administrator's pause, no flag shows that a pass was interrupted after RELOAD */
+	is_unfinished = route->has_flag || is_any_killed || (is_any_paused && !route->leads_here);
+	if (!route->may_change || !(route->needs_reload || is_unfinished))
 	{
 		succeed(route);
 		return;
 	}
-	route->has_flag = route->has_flag || !is_any_paused;
 	if (route->needs_reload)
+	{
+		route->has_flag = route->has_flag || !is_any_paused;
 		send_conffile(route, STEP_SET_CONFFILE);
+	}
 	else
 		send_step(route, STEP_READ_SERVERS, "SHOW SERVERS");
 }
@@ -572,6 +582,8 @@ static void
 apply_settings(Routes *all, const Settings *settings)
 {
 	all->is_outdated = false;
+	if (settings->n_pgbouncers > 0)
+		participants_reload_resolver(all->supervisor, &all->names);
 	if (has_same_databases(all, settings))
 		return;
 	free_routes(all);
@@ -595,8 +607,6 @@ apply_settings(Routes *all, const Settings *settings)
 		all->n_databases += route->n_databases;
 		all->n_routes++;
 	}
-	if (all->names == NULL)
-		all->names = participants_create_resolver(all->supervisor);
 }
 
 /* --- interface --- */
@@ -620,7 +630,10 @@ routes_turn(Supervisor *supervisor)
 		Route *route = &all->routes[i];
 
 		if (!all->accepts_writes)
+		{
 			route->leads_here = route->may_change = false;
+			route->failing_since_ms = 0;
+		}
 		else if (!accepted_writes)
 			route->due_ms = 0;
 		if (route->step == STEP_IDLE && clock_now_ms() >= route->due_ms)
@@ -648,6 +661,20 @@ routes_add_problems(const Routes *all, json_t *problems)
 {
 	for (int i = 0; i < all->n_routes; i++)
 		participants_add_problem(problems, &all->routes[i].problem);
+}
+
+/* Why this primary has failed for LASTING_MS to point a PgBouncer at itself, borrowed; or NULL. */
+const char *
+routes_lasting_problem(const Routes *all)
+{
+	for (int i = 0; all != NULL && i < all->n_routes; i++)
+	{
+		const Route *route = &all->routes[i];
+
+		if (route->failing_since_ms != 0 && clock_now_ms() - route->failing_since_ms >= LASTING_MS)
+			return route->problem.message;
+	}
+	return NULL;
 }
 
 /* The settings may have changed; the next turn applies them.  NULL is allowed. */

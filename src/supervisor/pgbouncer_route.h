@@ -25,6 +25,7 @@ extern Routes *routes_create(struct Supervisor *supervisor);
 extern void routes_free(Routes *all);
 extern void routes_configure(Routes *all);
 extern void routes_add_problems(const Routes *all, json_t *problems);
+extern const char *routes_lasting_problem(const Routes *all);
 extern bool routes_lead_here(const Routes *all, const PgBouncer *where);
 extern void route_flag_command(char command[ROUTE_COMMAND_MAX], const PgBouncer *where,
 							   const char *member);

@@ -27,6 +27,7 @@ status_answer(void *context, const Asker *asker, bool is_fresh)
 		.senders = is_of_worker ? supervisor->senders : NULL,
 		.takeovers = &supervisor->takeovers,
 		.health = survey_verdict(supervisor->survey),
+		.route_problem = routes_lasting_problem(supervisor->routes),
 	};
 
 	rest_status(&status, &supervisor->end, is_fresh);

@@ -143,6 +143,8 @@ test_leader_refuses_writes(void **state)
 	assert_judged("down refused: leader_stalled");
 	leader_says(PRIMARY(BOTH, ",\"patroni_bgw\":{\"commits_blocked\":true}"));
 	assert_judged("down refused: commits_blocked");
+	leader_says(PRIMARY(BOTH, ",\"patroni_bgw\":{\"route_problem\":\"could not query\"}"));
+	assert_judged("degraded accepted: pgbouncer_not_routed");
 	leader.name[0] = '\0';
 	assert_judged("down refused: no_leader");
 	put("leader", NULL);
