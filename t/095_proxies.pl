@@ -190,6 +190,8 @@ $cluster->is_soon(sub { $proxies->route('other') }, "$one->{port} open", 'an int
 
 # --- a failover from a host that no longer responds ---
 
+$cluster->set_sync_mode('quorum');
+$cluster->wait_until_synchronous;
 $cluster->wait_until_streaming;
 %sessions = open_sessions($two, $three);
 my $query = PatroniCluster::spawn([ 'psql', '-XAtq', '-c', 'SELECT pg_sleep(3600)',

@@ -116,6 +116,7 @@ sub force_failover
 	return "$status: $out$err";
 }
 
+$cluster->wait_until_synchronous;
 my ($survivor) = grep { $_ != $primary && $_ != $dead } $cluster->nodes;
 like(force_failover($survivor, $primary->{name}), qr/^1: .*No failover waits/s, '--primary-is-down is refused without the setting');
 $writer->stop;
