@@ -16,9 +16,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "base/address.h"
+#include "cluster/ascii.h"
 #include "config/settings.h"
 
 enum
@@ -110,7 +110,7 @@ static bool
 is_host(const char *host, const HostPort *address)
 {
 	return strlen(host) == address->host_length &&
-		   strncasecmp(host, address->host, address->host_length) == 0;
+		   ascii_is_same_part(host, address->host, address->host_length);
 }
 
 /* The address comes first, because members of two sites can have the same name. */

@@ -28,12 +28,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include <libpq-fe.h>
 
 #include "base/address.h"
 #include "base/clock.h"
+#include "cluster/ascii.h"
 #include "daemon/log.h"
 #include "supervisor/console.h"
 #include "supervisor/supervisor_internal.h"
@@ -182,7 +182,7 @@ static bool
 is_address(const HostPort *address, const char *host, const char *port)
 {
 	return strlen(host) == address->host_length &&
-		   strncasecmp(host, address->host, address->host_length) == 0 &&
+		   ascii_is_same_part(host, address->host, address->host_length) &&
 		   strtol(port, NULL, 10) == address->port;
 }
 
