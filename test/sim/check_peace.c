@@ -257,6 +257,17 @@ has_history_of_twin(const SimNode *node, int primary)
 		(own->parent != right->parent || own->lsn != right->lsn);
 }
 
+/* Has pg_rewind failed in the standby site, which has no leader to clone?  Rule "source-diverged". */
+static bool
+is_lost_to_other_site(const SimNode *node, int primary)
+{
+	int			site = sim_enter_site(node->site);
+	bool		has_leader = sim_store_leader() >= 0;
+
+	sim.site = site;
+	return node->site != sim.node[primary].site && node->data.rewind_failed_of != 0 && !has_leader;
+}
+
 /*
  * May this member stay out of the cluster?  What a Patroni member tries in vain is no
  * promise of ours.  Patroni would start one that has other WAL under the leader's timeline
@@ -272,6 +283,8 @@ waits_for_person(const SimNode *node, int primary)
 	if (node->kind == SIM_PATRONI &&
 		(node->server.state == HA_SERVER_STOPPED || has_history_of_twin(node, primary) ||
 		 (!sim_wal_contains(leader, node->data.end) && has_same_id(leader, node->data.end))))
+		return true;
+	if (sim.profile.is_multisite && is_lost_to_other_site(node, primary))
 		return true;
 	return is_repair_forbidden(node, sim_is_standby_cluster() ? SIM_SOURCE : primary);
 }

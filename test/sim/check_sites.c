@@ -28,11 +28,14 @@ typedef struct SitesCheck
 	int64_t renewed_us[SIM_SITES]; /* when the last renewal that took effect was made */
 	bool is_given_away[SIM_SITES]; /* the site has lost the lease in a planned change */
 	bool is_ordered[SIM_SITES];	   /* or in a failover in which an operator accepted any loss */
+	bool is_blind[SIM_SITES];	   /* or while the witness lacked its last writes */
 	int64_t written_us;			   /* when the key "sites" was last written */
 	bool is_offered;			   /* it offers the lease to the other site */
 	bool is_requested;			   /* an operator has requested a failover since */
 	bool accepts_loss;			   /* and accepts any loss */
-	int64_t restored_us;		   /* when the witness last lost writes; 0 = never */
+	bool
+		has_lost_writes; /* the witness has, and the site of the last primary has not written since */
+	bool was_restored;	 /* from a backup, and not emptied */
 	int n_changes;
 	int64_t gone_us;  /* when a scenario took the primary site away; 0 = not yet */
 	int64_t acked_us; /* the last acknowledgement */
@@ -65,9 +68,10 @@ sim_check_sites_formed(void)
 
 /* The witness has lost its keys, or has older ones again. */
 void
-sim_check_witness_restored(void)
+sim_check_witness_restored(bool is_empty)
 {
-	sites.restored_us = sim.now_us;
+	sites.was_restored = !is_empty;
+	sites.has_lost_writes = true;
 }
 
 /* An operator has requested a site failover. */
@@ -100,6 +104,8 @@ check_new_holder(int node, int holder)
 	sim_trace(node, "SITE CHANGE to %s%s", sim_site_name(holder), is_given ? ", planned" : "");
 	sites.is_given_away[sites.holder] = is_given;
 	sites.is_ordered[sites.holder] = sites.accepts_loss;
+	sites.is_blind[sites.holder] =
+		sites.has_lost_writes && (sites.was_restored || sites.accepts_loss);
 	sites.n_changes++;
 	if (!sites.is_offered && !sites.is_requested && !is_automatic() && holder != sites.primary)
 		sim_fail("S11 %s took the site lease in the mode %s", check_name(node), sim_sites.mode);
@@ -127,7 +133,10 @@ sim_check_witness_write(int node, int64_t made_us, const char *key, const char *
 	sites.is_offered = lease.offered_to[0] != '\0';
 	sites.is_requested = sites.accepts_loss = false;
 	if (holder == sites.primary)
+	{
 		sites.renewed_us[holder] = made_us;
+		sites.has_lost_writes = false;
+	}
 }
 
 static bool
@@ -174,15 +183,33 @@ check_changes_site(int node)
 	return sites.primary >= 0 && sim.node[node].site != sites.primary;
 }
 
+/*
+ * Has that site lost the lease while the witness lacked its last writes?  The other site
+ * cannot know of them.  That is a documented limit, after which nothing is promised.
+ */
+static bool
+ends_unknown_to_witness(int site)
+{
+	if (!sites.is_blind[site])
+		return false;
+	sim_except(SIM_EXCEPT_WITNESS_RESTORED);
+	sim.is_abandoned = true;
+	return true;
+}
+
 /* S6: no promotion in the other site has made the timeline ID of this new branch. */
 void
 check_sites_promotion(int node, int branch)
 {
 	for (int b = 0; b < branch; b++)
-		if (sim.branch[b].timeline == sim.branch[branch].timeline &&
-			sim.node[sim.branch[b].node].site != sim.node[node].site)
+	{
+		int other = sim.node[sim.branch[b].node].site;
+
+		if (sim.branch[b].timeline == sim.branch[branch].timeline && other != sim.node[node].site &&
+			!ends_unknown_to_witness(other))
 			sim_fail("S6 %s and %s both made timeline %u, in different sites",
 					 check_name(sim.branch[b].node), check_name(node), sim.branch[branch].timeline);
+	}
 }
 
 /*
@@ -210,6 +237,8 @@ check_sites_take_over(int node, SimPosition from)
 			sim_fail("S10 %s lacks write %d after a planned change of site", check_name(node), i);
 		else if (is_beyond_bound && sites.is_ordered[old])
 			sim_except(SIM_EXCEPT_SITE_ORDERED);
+		else if (is_beyond_bound && sites.is_blind[old])
+			sim_except(SIM_EXCEPT_WITNESS_RESTORED);
 		else if (is_beyond_bound)
 			sim_fail("S10 %s lacks write %d, %lld bytes ahead and %lld ms older than the renewal",
 					 check_name(node), i, (long long) lag,
@@ -229,7 +258,8 @@ check_sites_acknowledged(int number)
 	const SimWrite *write = &sim.write[number];
 
 	for (int b = write->commit.branch + 1; b < sim.n_branches; b++)
-		if (check.has_acknowledged[b] && !sim_is_local(sim.branch[b].node))
+		if (check.has_acknowledged[b] && !sim_is_local(sim.branch[b].node) &&
+			!ends_unknown_to_witness(1 - sim.site))
 			sim_fail("S1 %s acknowledged a write on timeline %u after the other site did on %u",
 					 check_name(write->node), sim_timeline_of(write->commit),
 					 sim.branch[b].timeline);

@@ -73,8 +73,10 @@ static const struct
 	[SIM_EXCEPT_QUORUM_INHERITED] = { "quorum-inherited", 0,
 									  "L4: a process that takes over ends the quorum lease" },
 	[SIM_EXCEPT_SITE_ORDERED] = { "site-ordered", 0,
-								  "S10: a site failover that an operator requested loses more than "
-								  "the bound" },
+								  "S10: an operator accepts any loss in a site failover" },
+	[SIM_EXCEPT_WITNESS_RESTORED] = { "witness-restored", 0,
+									  "S1, S6, S10: a site takes over with a witness that has lost "
+									  "writes" },
 };
 
 /* Where a profile aims at an exception. */
@@ -101,7 +103,8 @@ static const struct
 	{ "heartbeats", SIM_EXCEPT_QUORUM_ENDED, 50 },
 	{ "heartbeats", SIM_EXCEPT_QUORUM_INHERITED, 25 },
 	{ "heartbeats", SIM_EXCEPT_CUT_OFF_COMMIT, 50 },
-	{ "multisite", SIM_EXCEPT_SITE_ORDERED, 20 },
+	{ "multisite", SIM_EXCEPT_SITE_ORDERED, 10 },
+	{ "multisite", SIM_EXCEPT_WITNESS_RESTORED, 3 },
 };
 
 /* This run passes only because of that exception. */

@@ -123,7 +123,7 @@ static const Weight heartbeat_faults[] = {
 /* Two clusters and a witness. */
 static const Weight site_faults[] = {
 	W(SITE_LOST, 10), W(SITE_CUT, 10), W(SITE_LINK_CUT, 5), W(SITE_STALE, 6), W(SITE_LATE_WRITER, 4),
-	W(SITE_SWITCHOVER, 12), W(SITE_FAILOVER, 2), {SIM_FAULT_COUNT, 0}
+	W(SITE_SWITCHOVER, 12), W(SITE_FAILOVER, 2), W(SITE_FORKED, 4), W(SITE_PAUSED, 4), {SIM_FAULT_COUNT, 0}
 };
 static const Weight witness_faults[] = {
 	W(WITNESS_CUT, 10), W(WITNESS_SLOW, 3), W(WITNESS_FAILS, 10), W(WITNESS_EMPTIED, 3), W(WITNESS_RESTORED, 3),

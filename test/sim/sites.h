@@ -57,7 +57,7 @@ extern void sim_sites_apply_link(SimFault fault, int site, int64_t amount, bool 
 /* check_sites.c */
 extern int sim_holder_site(void);
 extern void sim_check_witness_write(int node, int64_t made_us, const char *key, const char *value);
-extern void sim_check_witness_restored(void);
+extern void sim_check_witness_restored(bool is_empty);
 extern void sim_check_site_failover_requested(bool accepts_loss);
 extern void sim_check_site_is_gone(void);
 extern void sim_check_sites_formed(void);

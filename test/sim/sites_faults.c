@@ -14,6 +14,7 @@
 #define DETECTION_US SIM_MS(4000) /* a little more than check_sites.c allows after the site ttl */
 
 static bool has_backup;
+static int64_t faults_end_us;
 
 static void
 cut_between(int place, int other, bool is_refusing)
@@ -93,6 +94,31 @@ lose_unreplicated_site(void)
 			  sim_chance(500) ? SIM_FAULT_SITE_LOST : SIM_FAULT_WITNESS_CUT, NULL);
 }
 
+/* The site gets a timeline that the other one does not see, and fails.  An operator steps in. */
+static void
+lose_forked_site(void)
+{
+	int64_t lost_us = sim_between(SIM_MS(300), SIM_MS(3000));
+
+	strike_site(sim.site, SIM_FAULT_SITE_LINK_CUT, lost_us + 2 * sim_sites.ttl_us);
+	strike_site(sim.site, SIM_FAULT_SWITCHOVER, 0);
+	sim_later(lost_us, site_fault_is_due, -1, SIM_FAULT_SITE_LOST, NULL);
+	sim_later(lost_us + SIM_MS(500), site_fault_is_due, -1, SIM_FAULT_SITE_FAILOVER, NULL);
+}
+
+/* The site is paused until the faults end, and loses the witness just before or after that. */
+static bool
+pause_and_cut_site(void)
+{
+	int node = sim_some_live_node();
+
+	if (node < 0 || !sim_edit_config(node, "{\"pause\": true}"))
+		return false;
+	sim_later(sim_chance(400) ? 0 : sim_between(0, SIM_MS(2000)), site_fault_is_due, -1,
+			  SIM_FAULT_WITNESS_CUT, NULL);
+	return true;
+}
+
 /* The local leader loses its own DCS, but its requests still reach the witness, many of them late. */
 static bool
 depose_leader(void)
@@ -148,19 +174,23 @@ fail_witness(void)
 	strike_site(SIM_WITNESS, fault, draw_duration());
 }
 
-/* The witness goes down, and comes back without its keys or with those of a backup. */
+/*
+ * The witness goes down, and comes back without its keys or with those of a backup.
+ * A restored one stays down for one site ttl, as the manual requires.
+ */
 static bool
 replace_witness(bool is_empty)
 {
 	int site;
 
-	if (!is_empty && !has_backup)
+	if (!is_empty && (!has_backup || sim.now_us + sim_sites.ttl_us > faults_end_us))
 		return false;
-	strike_site(SIM_WITNESS, SIM_FAULT_STORE_DOWN, sim_between(SIM_MS(200), sim_sites.ttl_us));
+	strike_site(SIM_WITNESS, SIM_FAULT_STORE_DOWN,
+				is_empty ? sim_between(SIM_MS(200), sim_sites.ttl_us) : sim_sites.ttl_us);
 	site = sim_enter_site(SIM_WITNESS);
 	sim_store_restore(is_empty);
 	sim.site = site;
-	sim_check_witness_restored();
+	sim_check_witness_restored(is_empty);
 	return true;
 }
 
@@ -177,6 +207,11 @@ sim_strike_sites(SimFault fault)
 		case SIM_FAULT_SITE_STALE:
 			lose_unreplicated_site();
 			return true;
+		case SIM_FAULT_SITE_FORKED:
+			lose_forked_site();
+			return true;
+		case SIM_FAULT_SITE_PAUSED:
+			return pause_and_cut_site();
 		case SIM_FAULT_SITE_LATE_WRITER:
 			return depose_leader();
 		case SIM_FAULT_SITE_SWITCHOVER:
@@ -294,6 +329,7 @@ sim_sites_plan_faults(void)
 	int64_t delay_us = sim_between(SIM_MS(2000), SIM_MS(4000));
 
 	has_backup = false;
+	faults_end_us = sim.now_us + sim.profile.duration_us + sim.profile.tail_us;
 	if (sim_sites.scenario == SIM_SCENARIO_RANDOM)
 		sim_later(sim_between(0, sim.profile.duration_us / 3), back_up_witness, -1, 0, NULL);
 	else
