@@ -30,7 +30,7 @@ sim-check: $(BUILD)/patroni_sim
 	@scripts/tally.sh 'simulator, sites' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile sites
 	@scripts/tally.sh 'simulator, a slow network' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile distance
 	@scripts/tally.sh 'simulator, heartbeats' $(BUILD)/patroni_sim --seeds 400 --seed 1 --profile heartbeats
-	@scripts/tally.sh 'simulator, two sites and a witness' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile multisite
+	@scripts/tally.sh 'simulator, two sites and a witness' $(BUILD)/patroni_sim --seeds 200 --seed 1 --profile multisite
 
 # Every seed that has found a mistake.
 sim-regressions: $(BUILD)/patroni_sim

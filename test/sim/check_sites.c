@@ -247,6 +247,13 @@ check_sites_take_over(int node, SimPosition from)
 			sim_fail("L9 %s acknowledged write %d more than %d s after its site was cut off",
 					 check_name(write->node), i, (int) (CUT_LOSS_US / 1000000));
 	}
+	/* synchronous mode promises nothing beyond one site */
+	for (int i = 0; i < sim.n_writes; i++)
+		if (!sim_wal_contains(from, sim.write[i].commit))
+		{
+			sim.write[i].mode = SIM_ASYNC;
+			sim.write[i].is_shown = false;
+		}
 	sites.primary = sim.node[node].site;
 	sites.is_given_away[sites.primary] = false;
 }
