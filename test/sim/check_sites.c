@@ -287,7 +287,8 @@ sim_check_sites_end(void)
 	uint32_t stuck = UINT32_C(1) << SIM_EXCEPT_NO_CANDIDATE | UINT32_C(1)
 																  << SIM_EXCEPT_REPAIR_FORBIDDEN;
 
-	if (sim_sites.scenario != SIM_SCENARIO_RANDOM && (sim.exceptions & stuck) != 0)
+	if (sim_sites.scenario != SIM_SCENARIO_RANDOM && sim_sites.scenario != SIM_SCENARIO_FORKED &&
+		(sim.exceptions & stuck) != 0)
 		sim_fail("L9 a member has not rejoined without a base backup");
 	if (sim_sites.scenario == SIM_SCENARIO_PLANNED && sites.n_changes != 2)
 		sim_fail("L9 two site switchovers have changed the site %d times", sites.n_changes);

@@ -40,7 +40,7 @@ draw_scenario(void)
 {
 	int number = sim_pick(20);
 
-	return number <= SIM_SCENARIO_PLANNED ? (SimScenario) number : SIM_SCENARIO_RANDOM;
+	return number <= SIM_SCENARIO_FORKED ? (SimScenario) number : SIM_SCENARIO_RANDOM;
 }
 
 static int
@@ -48,7 +48,8 @@ draw_site_nodes(void)
 {
 	int number = sim_pick(10);
 
-	if (number < 4 && sim_sites.scenario != SIM_SCENARIO_LOCAL)
+	if (number < 4 && sim_sites.scenario != SIM_SCENARIO_LOCAL &&
+		sim_sites.scenario != SIM_SCENARIO_FORKED)
 		return 1;
 	return number < 9 ? 2 : 3;
 }
@@ -89,6 +90,10 @@ sim_sites_draw(int n_nodes)
 	profile->duration_us = sim_sites.ttl_us + SIM_MS(8000);
 	profile->tail_us = 0;
 	profile->maximum_lag = sim_sites.maximum_lag = LARGE_LAG;
+	if (sim_sites.scenario != SIM_SCENARIO_STALE)
+		return;
+	sim_sites.maximum_lag = sim_between(500, 4000);
+	profile->duration_us += sim_sites.ttl_us / 2;
 }
 
 /* The hardships that this run may have, a bit each. */

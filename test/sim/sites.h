@@ -23,6 +23,8 @@ typedef enum SimScenario
 	SIM_SCENARIO_PRIMARY_LOST, /* the primary site loses its power */
 	SIM_SCENARIO_PRIMARY_CUT,  /* the primary site is cut off, with its clients */
 	SIM_SCENARIO_PLANNED,	   /* site switchovers */
+	SIM_SCENARIO_STALE,		   /* the link is cut, and later the primary site fails */
+	SIM_SCENARIO_FORKED,	   /* the same, with a local switchover in between */
 } SimScenario;
 
 typedef struct SimSites

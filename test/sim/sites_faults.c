@@ -306,6 +306,12 @@ scenario_is_due(int unused, int64_t number, void *owned)
 		case SIM_SCENARIO_PLANNED:
 			strike_site(sim_holder_site(), SIM_FAULT_SITE_SWITCHOVER, 0);
 			break;
+		case SIM_SCENARIO_STALE:
+			strike_site(sim_holder_site(), SIM_FAULT_SITE_STALE, 0);
+			break;
+		case SIM_SCENARIO_FORKED:
+			strike_site(sim_holder_site(), SIM_FAULT_SITE_FORKED, 0);
+			break;
 		case SIM_SCENARIO_RANDOM:
 			break;
 	}
