@@ -509,22 +509,6 @@ awaits_primary(const Supervisor *supervisor)
 	return leader == NULL || leader->role != ROLE_PRIMARY;
 }
 
-/*
- * Has this member just been promoted in a change of site?  Its files then only have to lose the
- * settings of a standby, and writing them would block the loop while PgBouncer is still paused.
- */
-static bool
-is_new_site_primary(const Supervisor *supervisor)
-{
-	const Settings *settings = host_settings(supervisor->host);
-	const ClusterView *view = host_view(supervisor->host);
-	const Member *self = view != NULL ? cluster_find_member(view, settings->name) : NULL;
-
-	return settings->multisite.is_enabled && !settings->is_standby_cluster &&
-		   !supervisor->must_write_files && !settings_have_roles(settings) && self != NULL &&
-		   self->role == ROLE_PRIMARY && self->has_checkpoint_pending;
-}
-
 /* Has the server or its cluster got another role since its files were written, which matters to them? */
 static bool
 has_other_role(Supervisor *supervisor)
@@ -554,7 +538,6 @@ files_turn(Supervisor *supervisor)
 	error_clear(&error);
 	/* a task writes the files itself; what changed meanwhile is written after it */
 	if (task_running(supervisor->tasks) == HA_TASK_NONE && !awaits_primary(supervisor) &&
-		!is_new_site_primary(supervisor) &&
 		(has_other_role(supervisor) || supervisor->must_write_files))
 	{
 		bool is_reload = supervisor->must_write_files;
