@@ -74,6 +74,17 @@ accept_heartbeat(void)
 	tick(settings.heartbeat_timeout_ms / 4);
 }
 
+/* The DCS carries out the last write of the key "voters". */
+static void
+apply_voters(HaActionKind kind)
+{
+	const HaAction *action = last_key(kind, "voters");
+
+	set_key("voters", action->text);
+	tell_view();
+	reply_to(action, HA_OUTCOME_DONE, false, now, revision);
+}
+
 static void
 outage_heartbeats(void)
 {
@@ -85,9 +96,9 @@ outage_heartbeats(void)
 	step(&(HaInput){ .kind = HA_INPUT_PROMISE, .promise.is_voter = true });
 	settings.heartbeat_timeout_ms = 2000;
 	tell_settings();
+	apply_voters(HA_CREATE_KEY); /* idle */
 	accept_heartbeat();
-	set_key("voters", last_key(HA_CREATE_KEY, "voters")->text);
-	tell_view();
+	apply_voters(HA_PUT_KEY); /* active */
 	tell_reachable(false);
 	for (int64_t until_ms = now + 2 * settings.ttl_ms; now < until_ms;)
 		accept_heartbeat();
