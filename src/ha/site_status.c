@@ -42,6 +42,12 @@ say_missing(const HaNode *node, SiteVerdict *verdict)
 			"the witness has lost the site lease of site \"%s\"; if that site is off, "
 			"run: patroni_ctl site-failover --other-site-is-off",
 			site->known_site);
+	if (ha_site_leads(node) && ha_is_running(node) && ha_site_lacks_resumed_wal(node))
+		return ha_site_say(verdict, true, "site-diverged",
+						   "site \"%.40s\" has writes that this site lacks, and the witness lost "
+						   "data; in the site to keep, run: patroni_ctl site-failover "
+						   "--other-site-is-off",
+						   lease->site);
 	if (lease->exists && !ha_site_is_own(node, lease->site))
 		return ha_site_say(
 			verdict, true, "site-lease-lost",

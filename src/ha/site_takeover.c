@@ -10,6 +10,7 @@
  */
 #include <string.h>
 
+#include "cluster/history_list.h"
 #include "ha/internal.h"
 
 #define OFFER_LOOK_MS 10 /* while no site accepts writes, for the last WAL */
@@ -211,6 +212,27 @@ take(HaNode *node, SiteChangeKind kind, Lsn needed_lsn)
 	ha_site_write_lease(node, &next, "site-takeover", "acquiring the site lease");
 }
 
+/*
+ * Does an outdated lease of the other site show more WAL than a failover may lose, which
+ * this site lacks?  That site then resumed while the witness had lost the takeover of
+ * this one.  Either site may have the writes that matter, so an operator has to choose.
+ */
+bool
+ha_site_lacks_resumed_wal(const HaNode *node)
+{
+	const SiteLease *lease = &node->site.witness.lease;
+	const TimelineHistory *ended =
+		history_list_find(node->postgres.history, node->postgres.n_history, lease->timeline);
+	Lsn limit = (Lsn) ha_max(node->settings.multisite.maximum_lag, 0);
+
+	if (!lease->exists || !lease->is_promoted || ha_site_is_own(node, lease->site) ||
+		node->now_ms < node->site.hold.deadline_ms)
+		return false;
+	if (lease->is_lsn_stale || (ended == NULL && lease->timeline != ha_own_timeline(node)))
+		return true;
+	return lease->lsn > (ended != NULL ? ended->switch_lsn : ha_own_position(node)) + limit;
+}
+
 /* Write the first lease, or one that the witness has lost. */
 static void
 create(HaNode *node)
@@ -223,7 +245,7 @@ create(HaNode *node)
 	if (ha_site_leads(node) ? ha_site_cannot_renew(node, &verdict) : !may_create_cluster(node))
 		return;
 	if (is_first ? node->settings.is_standby_cluster || node->settings.has_bad_source
-				 : !ha_site_is_own(node, site->known_site))
+				 : !ha_site_is_own(node, site->known_site) || ha_site_lacks_resumed_wal(node))
 		return;
 	/* the other site may have taken over unseen, and hold a deadline */
 	if ((!is_first || site->watch.highest_number != 0) && node->now_ms >= site->hold.deadline_ms &&

@@ -240,6 +240,53 @@ restored_lease_is_replaced_only_by_force(void **state)
 	expect_holder("north", 2);
 }
 
+/* This site takes over and is cut off.  The witness loses that, and then shows this lease. */
+static void
+return_to_outdated_lease(uint32_t timeline, Lsn lsn)
+{
+	SiteLease lease;
+
+	start_standby_site();
+	pass(SITE_TTL + 1000);
+	expect_holder("north", 2);
+	tell_witness_reachable(false);
+	pass(SITE_TTL);
+	lease = south_lease(1);
+	lease.timeline = timeline;
+	lease.lsn = lsn;
+	tell_witness_reachable(true);
+	put_lease(lease);
+	pass(2 * SITE_TTL);
+}
+
+static void
+operator_chooses_between_diverged_sites(void **state)
+{
+	SiteRequest request = { .is_failover = true, .is_forced = true, .target = "north" };
+
+	(void) state;
+	return_to_outdated_lease(1, END_OF_WAL + SITE_MAX_LAG);
+	expect_holder("north", 2);
+
+	return_to_outdated_lease(1, END_OF_WAL + SITE_MAX_LAG + 1);
+	expect_holder("south", 1);
+	expect_site_rule("site-diverged");
+
+	return_to_outdated_lease(3, END_OF_WAL);
+	expect_holder("south", 1);
+	expect_site_rule("site-diverged");
+	request_site(request);
+	expect_holder("north", 3);
+
+	/* the site that resumed can be chosen as well */
+	start_primary_site();
+	south_reports(2, "south");
+	pass(2 * SITE_TTL);
+	assert_false(accepts_writes());
+	request_site(request);
+	expect_holder("north", 3);
+}
+
 static void
 observing_standby_without_a_role_is_not_promoted(void **state)
 {
@@ -532,6 +579,7 @@ main(void)
 		TEST(restored_or_emptied_witness_prevents_a_takeover),
 		TEST(restore_after_emptying_is_detected),
 		TEST(restored_lease_is_replaced_only_by_force),
+		TEST(operator_chooses_between_diverged_sites),
 		TEST(observing_standby_without_a_role_is_not_promoted),
 		TEST(standby_site_that_forgets_its_role_waits),
 		TEST(site_that_may_write_without_the_lease_is_not_replaced),

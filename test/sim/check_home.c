@@ -12,6 +12,7 @@
 
 #include "cluster/voters.h"
 #include "sim/sim.h"
+#include "sim/sites.h"
 
 #define IS_OF_THE_HOST(id)	((id) >> 63 != 0)	/* not the engine's: needs no baton */
 
@@ -179,6 +180,9 @@ gives_away(int number, const Host *host)
 	/* it has promised not to lead, perhaps before a reboot: failsafe.c */
 	if (ha_failsafe_bound_ms(node) != 0)
 		return true;
+	/* a pause ends the agreement of failsafe mode, which was all that kept the fence open */
+	if (host_settings(host)->failsafe_mode && strcmp(ha_decision(node)->rule, "outage-paused") == 0)
+		return true;
 	/* hang.c; the rule may be another one by the end of the turn, and the server hang no more */
 	if (has_hung[number] || is_hanging(host))
 		return true;
@@ -238,6 +242,8 @@ check_fence(int number, HaHome home, int64_t before_us)
 			sim_except(SIM_EXCEPT_LEASE_GIVEN_UP);
 		else if (is_first_move && finds_quorum_lease(number, host))
 			sim_except(SIM_EXCEPT_QUORUM_INHERITED);
+		else if (sim_check_site_lease_is_disputed() && strcmp(ha_decision(host_node(host))->rule, "site-fenced") == 0)
+			sim_except(SIM_EXCEPT_WITNESS_RESTORED);
 		else
 			sim_fail("L4 the %s of %s gives up a lease that is its own (rule %s, goal \"%s\")", home_name(home),
 					 node->name, ha_decision(host_node(host))->rule, ha_goal_name(host_node(host)));

@@ -89,6 +89,7 @@ extern bool check_changes_site(int node);
 extern void check_sites_promotion(int node, int branch);
 extern void check_sites_take_over(int node, SimPosition from);
 extern void check_sites_acknowledged(int write);
+extern bool check_sites_need_choice(void);
 extern int64_t check_sites_wait_us(void);
 
 /* check_successor.c */

@@ -495,6 +495,8 @@ best_placed(void)
 bool
 sim_check_has_eligible(void)
 {
+	if (sim.profile.is_multisite && check_sites_need_choice())
+		return false;
 	for (int n = 0; n < sim.n_nodes; n++)
 	{
 		const SimNode *node = &sim.node[n];

@@ -29,6 +29,7 @@ typedef struct SitesCheck
 	bool is_given_away[SIM_SITES]; /* the site has lost the lease in a planned change */
 	bool is_ordered[SIM_SITES];	   /* or in a failover in which an operator accepted any loss */
 	bool is_blind[SIM_SITES];	   /* or while the witness lacked its last writes */
+	bool is_forgotten[SIM_SITES];  /* the witness had lost writes when the site lost the lease */
 	int64_t written_us;			   /* when the key "sites" was last written */
 	bool is_offered;			   /* it offers the lease to the other site */
 	bool is_requested;			   /* an operator has requested a failover since */
@@ -106,6 +107,7 @@ check_new_holder(int node, int holder)
 	sites.is_ordered[sites.holder] = sites.accepts_loss;
 	sites.is_blind[sites.holder] =
 		sites.has_lost_writes && (sites.was_restored || sites.accepts_loss);
+	sites.is_forgotten[sites.holder] = sites.has_lost_writes;
 	sites.n_changes++;
 	if (!sites.is_offered && !sites.is_requested && !is_automatic() && holder != sites.primary)
 		sim_fail("S11 %s took the site lease in the mode %s", check_name(node), sim_sites.mode);
@@ -137,6 +139,33 @@ sim_check_witness_write(int node, int64_t made_us, const char *key, const char *
 		sites.renewed_us[holder] = made_us;
 		sites.has_lost_writes = false;
 	}
+}
+
+/* L4: did the current site get the lease from a witness that had lost the other site's writes? */
+bool
+sim_check_site_lease_is_disputed(void)
+{
+	return sites.n_changes > 0 && sites.is_forgotten[1 - sim.site];
+}
+
+/* L1: have both sites accepted writes because of that, so that an operator must choose one? */
+bool
+check_sites_need_choice(void)
+{
+	if (sites.n_changes == 0 || !sites.is_forgotten[1 - sim_holder_site()])
+		return false;
+	for (int n = 0; n < sim.n_nodes; n++)
+	{
+		const Host *host = sim.node[n].host[HA_HOME_WORKER];
+		HaSiteStatus status;
+
+		if (host == NULL)
+			continue;
+		ha_site_status(host_node(host), sim_clock_us(n) / 1000, &status);
+		if (strcmp(status.rule, "site-diverged") == 0)
+			return true;
+	}
+	return false;
 }
 
 static bool

@@ -75,8 +75,8 @@ static const struct
 	[SIM_EXCEPT_SITE_ORDERED] = { "site-ordered", 0,
 								  "S10: an operator accepts any loss in a site failover" },
 	[SIM_EXCEPT_WITNESS_RESTORED] = { "witness-restored", 0,
-									  "S1, S6, S10: a site takes over with a witness that has lost "
-									  "writes" },
+									  "S1, S6, S10, L4: a site takes over with a witness that has "
+									  "lost writes" },
 };
 
 /* Where a profile aims at an exception. */

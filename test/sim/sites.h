@@ -62,6 +62,7 @@ extern void sim_check_witness_write(int node, int64_t made_us, const char *key, 
 extern void sim_check_witness_restored(bool is_empty);
 extern void sim_check_site_failover_requested(bool accepts_loss);
 extern void sim_check_site_is_gone(void);
+extern bool sim_check_site_lease_is_disputed(void);
 extern void sim_check_sites_formed(void);
 extern void sim_check_sites_end(void);
 
