@@ -744,6 +744,8 @@ ha_lease_load(HaNode *node, const json_t *saved)
 	if (lease->sent_ms <= 0 || lease->sent_ms > now_ms || lease->ttl_ms <= 0 ||
 		lease->ttl_ms > HA_TTL_MAX_MS || lease->is_giving_away)
 		lease->is_held = false;
+	/* timeouts are added to it; a fence without a deadline is "fence_is_never" */
+	lease->left_fence_ms = ha_min(lease->left_fence_ms, now_ms + HA_TTL_MAX_MS);
 	if ((int64_t) lease->version < 0)
 		lease->version = 0;
 	lease->is_fence_set = json_is_true(json_object_get(saved, "fence_is_never"));

@@ -19,7 +19,11 @@ lose_process(void)
 	char left[80];
 
 	serve();
-	snprintf(left, sizeof(left), "{\"protocol\":1,\"left_fence_ms\":%lld}", (long long) fence_ms);
+	if (fence_ms == HA_DEADLINE_NEVER)
+		snprintf(left, sizeof(left), "{\"protocol\":1,\"fence_is_never\":true}");
+	else
+		snprintf(left, sizeof(left), "{\"protocol\":1,\"left_fence_ms\":%lld}",
+				 (long long) fence_ms);
 	ha_node_free(node);
 	node = ha_node_create(HA_HOME_SUPERVISOR);
 	assert_true(ha_node_load(node, left, now));
