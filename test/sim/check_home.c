@@ -163,6 +163,21 @@ finds_quorum_lease(int number, const Host *host)
 	return atomic_load(&sim.node[number].page->voters_bound_ms) != 0 || voters.state != VOTERS_IDLE;
 }
 
+/*
+ * Was the key "voters" written for another session after this leader key was created?  A former
+ * leader's write may arrive late, and any member writes back a key that the DCS has lost.
+ */
+static bool
+sees_foreign_voters(const ClusterView *view, const SimKey *leader)
+{
+	const SimKey *key = sim_store_find("voters");
+	Voters		voters;
+
+	voters_from_text(&voters, view->voters_json);
+	return key != NULL && key->version > leader->created && voters.session[0] != '\0' &&
+		strcmp(voters.session, leader->session) != 0;
+}
+
 /* Has it a reason to release the lease while its server runs? */
 static bool
 gives_away(int number, const Host *host)
@@ -242,6 +257,8 @@ check_fence(int number, HaHome home, int64_t before_us)
 			sim_except(SIM_EXCEPT_LEASE_GIVEN_UP);
 		else if (is_first_move && finds_quorum_lease(number, host))
 			sim_except(SIM_EXCEPT_QUORUM_INHERITED);
+		else if (sees_foreign_voters(view, key))
+			sim_except(SIM_EXCEPT_VOTERS_REPLACED);
 		else if (sim_check_site_lease_is_disputed() && strcmp(ha_decision(host_node(host))->rule, "site-fenced") == 0)
 			sim_except(SIM_EXCEPT_WITNESS_RESTORED);
 		else
