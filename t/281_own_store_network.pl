@@ -17,6 +17,7 @@ my $cluster = store_cluster(
 	'network',
 	store => 'Own',
 	namespaces => 1,
+	election_ms => SlowNetwork::election_ms(),
 	dcs => { SlowNetwork::timeouts(), synchronous_mode => 'quorum' });
 
 $cluster->start;

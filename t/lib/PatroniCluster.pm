@@ -310,6 +310,7 @@ sub process_tree
 # --- the cluster ---
 
 # Option "etcds": how many etcd servers, where there are namespaces; one unless told.
+# Option "election_ms": the election timeout of etcd, also of the built-in one.
 # Option "store": one of t/lib/Store in the place of etcd, as "Consul"; it is {store}.
 # Option "panics": PostgreSQL itself will, for what the test does to its files.
 # Option "https": the names of members that answer over HTTPS, and only to those who have the certificate, which is
@@ -469,7 +470,8 @@ sub start_etcd
 				'--data-dir', $self->{store_directory} . ($name eq 'etcd' ? '/data' : "/$name"),
 				'--listen-client-urls', $self->etcd_url($name), '--advertise-client-urls', $self->etcd_url($name),
 				'--listen-peer-urls', $peer{$name}, '--initial-advertise-peer-urls', $peer{$name},
-				'--initial-cluster', join(',', map { "$_=$peer{$_}" } sort keys %peer), '--logger', 'zap', '--log-level', 'error' ],
+				'--initial-cluster', join(',', map { "$_=$peer{$_}" } sort keys %peer), '--logger', 'zap', '--log-level', 'error',
+				map { ('--election-timeout', $_) } $self->{option}{election_ms} // () ],
 			$self->{etcd_log});
 	}
 	$self->wait_for('etcd answers', sub { $self->etcd_call('kv/range', { key => 'Lw==' }) });

@@ -109,6 +109,10 @@ sub timeouts
 	return (ttl => $ttl, loop_wait => 2, retry_timeout => $ttl < 10 ? 2 : 3);
 }
 
+# etcd's election timeout for the network below: ten round trips, as its tuning guide requires
+# (https://etcd.io/docs/v3.4/tuning/).  With the default of 1 s, etcd itself can be without a leader for ttl.
+sub election_ms { return 4000; }
+
 # Slow the network down by 200 ms +- 100 with 5 % loss, and write for 2.5 times ttl, in which a lease that is not
 # renewed would go to another member.  SLOW_SECONDS=60 sets another duration.
 sub test_writes

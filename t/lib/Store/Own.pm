@@ -38,7 +38,8 @@ sub section
 	my ($self, $node) = @_;
 	my @peers = map { $self->peer($_) } $self->voters;
 	my $own = $self->peer($node->{number});
-	my %raft = (password => $self->{password} // PASSWORD, data_dir => $self->data($node), client_port_offset => $self->port('client') - $self->port('peer'));
+	my %raft = (password => $self->{password} // PASSWORD, data_dir => $self->data($node), client_port_offset => $self->port('client') - $self->port('peer'),
+		map { (min_timeout => $_ / 1000) } $self->{cluster}{option}{election_ms} // ());
 
 	return members => \@peers, raft => \%raft if $self->{cluster}{is_namespaced};
 	return raft => { %raft, (map { (self_addr => $_) } grep { $_ eq $own } @peers), partner_addrs => [ grep { $_ ne $own } @peers ] };
