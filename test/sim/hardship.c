@@ -49,6 +49,8 @@ static const struct
 							"a member reaches only a DCS server without a majority" },
 	[SIM_WITH_DAMAGED_BACKUP] = { "damaged-backup", 40, true, true,
 								  "the recovery of a base backup fails each time" },
+	[SIM_WITH_HEARTBEATS] = { "heartbeats", 400, true, true,
+							  "heartbeat_timeout is set in two sites" },
 };
 
 uint32_t sim_hardships_allowed;
@@ -160,6 +162,10 @@ sim_hardships_draw(void)
 		profile->hardships &= ~BIT(SIM_WITH_ARCHIVE);
 	if (profile->is_multisite)
 		profile->hardships &= sim_sites_hardships();
+	else
+		profile->hardships &= ~BIT(SIM_WITH_HEARTBEATS);
+	if (sim_has(SIM_WITH_HEARTBEATS))
+		profile->heartbeat_timeout_ms = 500 << sim_hardship_pick(SIM_WITH_HEARTBEATS, 3);
 
 	profile->first_timeline = 1;
 	if (sim_has(SIM_WITH_TIMELINES))

@@ -100,7 +100,8 @@ sim_sites_draw(int n_nodes)
 uint32_t
 sim_sites_hardships(void)
 {
-	uint32_t set = BIT(SIM_WITH_REWIND_END) | BIT(SIM_WITH_BACKUP_END) | BIT(SIM_WITH_TIMELINES);
+	uint32_t set = BIT(SIM_WITH_REWIND_END) | BIT(SIM_WITH_BACKUP_END) | BIT(SIM_WITH_TIMELINES) |
+				   BIT(SIM_WITH_HEARTBEATS);
 
 	if (sim_sites.scenario == SIM_SCENARIO_RANDOM)
 		set |= BIT(SIM_WITH_INTERRUPTIONS) | BIT(SIM_WITH_SYNC) | BIT(SIM_WITH_SLOW_REPLAY);
