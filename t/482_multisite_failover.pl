@@ -98,6 +98,16 @@ $south->wait_for('the witness knows of the pause', sub { witness_key('sites')->{
 like(ctl($north, qw(site-failover --force --accept-data-loss)), qr/^1 .*is paused.*add --other-site-is-off/s, 'a paused site needs the stronger words');
 $new->kill9;
 
+# The former primary site returns, and is told in SQL that the other one is off.
+$old->start;
+$old->wait_for_sql('SELECT pg_is_in_recovery()');
+$north->wait_for('north has reported that it is a standby site', sub { ($old->try_sql(q{SELECT count(*) FROM patroni.site WHERE is_local AND role = 'standby'}))[1] });
+like(($old->try_sql('SELECT patroni.site_failover(accept_data_loss => true)'))[2], qr/is paused/, 'SQL refuses as well');
+like(($old->try_sql('SELECT patroni.site_leave()'))[2], qr/"multisite" must first be removed/, 'a site with the section cannot leave');
+like(join(' ', $old->try_sql('SELECT patroni.site_failover(other_site_is_off => true)')), qr/^0 .*"north" is now the primary site/, 'unless the other site is off');
+$north->is_soon(sub { ($old->try_sql('CREATE TABLE IF NOT EXISTS back ()'))[0] }, 0, 'north accepts writes');
+$old->kill9;
+
 sub remove
 {
 	my ($site) = @_;
@@ -105,8 +115,8 @@ sub remove
 	return ctl($site, { input => "$site->{scope}\nYes I am aware\nnode1\n" }, 'remove', $site->{scope});
 }
 
-like(remove($north), qr/^0 .*keeps the site lease until site "south" is removed/s, 'the removal of one site keeps the lease');
-like(remove($south), qr/^0 /, 'the removal of the other');
+like(remove($south), qr/^0 .*keeps the site lease until site "north" is removed/s, 'the removal of one site keeps the lease');
+like(remove($north), qr/^0 /, 'the removal of the other');
 is(join(' ', grep { witness_key($_) } qw(sites sites_1 sites_2 sites_request)), '', 'leaves nothing in the witness');
 
 done_testing();
