@@ -33,8 +33,14 @@ for my $round (1 .. 2)
 	my ($old, $new) = diverge("lost $round");
 	my $offset = $old->log_size;
 
+	# after a reboot, another process of the same user may have the PID that the lock files name
+	for my $lock ($round == 2 ? ("$old->{data_directory}/postmaster.pid", "$cluster->{sockets}/.s.PGSQL.$old->{port}.lock") : ())
+	{
+		PatroniCluster::spew($lock, PatroniCluster::slurp($lock) =~ s/\A\d+/$$/r);
+	}
 	$old->start;
 	$cluster->wait_until_streaming;
+	unlike($old->log_text($offset), qr/lock file .* already exists/, "round $round: stale lock files are no obstacle");
 	like($old->log_text($offset), qr/rewind/, "round $round: the old primary was rewound");
 	$cluster->wait_until_replayed;
 	is($old->sql("SELECT string_agg(what, ', ' ORDER BY what) FROM t"), $new->sql("SELECT string_agg(what, ', ' ORDER BY what) FROM t"),

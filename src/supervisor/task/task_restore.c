@@ -335,6 +335,7 @@ run_server(TaskWork *work, const char *config_file, Error *error)
 	for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++)
 		tool_word(work, "--%s", fixed[i]);
 	tool_word(work, "template1");
+	tool_ignore_stale_lock(settings->data_dir);
 	if (!tool_run_with(work, NULL, NULL, true, 1, error) ||
 		!control_file_load(settings->data_dir, &control, error))
 		return false;

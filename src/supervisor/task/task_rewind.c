@@ -50,6 +50,7 @@ crash_recovery(TaskWork *work, Error *error)
 	tool_word(work, "-c");
 	tool_word(work, "wal_keep_size=%d", INT_MAX);
 	tool_word(work, "template1");
+	tool_ignore_stale_lock(settings->data_dir);
 	task_report("Prunning crash recovery in single-user mode");
 	if (!tool_run_with(work, NULL, NULL, true, 1, error))
 		return error_wrap(error, "crash recovery in single-user mode failed");

@@ -38,8 +38,10 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "cluster/ascii.h"
 #include "daemon/process.h"
+#include "postgres/postgres_dir.h"
 #include "supervisor/process_tree.h"
 
 /* What pg_rewind says with --progress before it changes anything (pg_rewind.c, main()). */
@@ -359,6 +361,43 @@ tool_leave_unreachable_directory(void)
 
 	if ((getcwd(path, sizeof(path)) == NULL || access(path, X_OK) != 0) && chdir("/") != 0)
 		task_report("L2 could not change to the root directory: %s", strerror(errno));
+}
+
+/* Is the second line of a lock file that directory? */
+static bool
+names_directory(const char *lock, const char *directory)
+{
+	const char *line = strchr(lock, '\n');
+
+	return line != NULL && strcspn(line + 1, "\n") == strlen(directory) &&
+		   strncmp(line + 1, directory, strlen(directory)) == 0;
+}
+
+/*
+ * Let the next server start although another process, or a zombie, has the PID in postmaster.pid.
+ * CreateLockFile() in miscinit.c ignores PG_GRANDPARENT_PID, and still checks the shared memory.
+ * The socket's lock file goes now, because a server in single-user mode would leave it behind.
+ */
+void
+tool_ignore_stale_lock(const char *data_dir)
+{
+	PostmasterFile file;
+	char path[PATH_MAX];
+	char pid[16];
+	char *lock;
+
+	if (!postmaster_file_read(data_dir, &file) || kill(file.pid, 0) != 0 ||
+		postmaster_is_alive(data_dir, file.pid))
+		return;
+	snprintf(pid, sizeof(pid), "%d", (int) file.pid);
+	setenv("PG_GRANDPARENT_PID", pid, 1);
+
+	/* another server may have got both the PID and the port */
+	snprintf(path, sizeof(path), "%s/.s.PGSQL.%d.lock", file.socket_directory, file.port);
+	lock = file.socket_directory[0] == '/' ? file_read(path, (size_t) 4 * PATH_MAX, NULL) : NULL;
+	if (lock != NULL && strtol(lock, NULL, 10) == file.pid && names_directory(lock, data_dir))
+		(void) unlink(path);
+	free(lock);
 }
 
 static void __attribute__((noreturn))

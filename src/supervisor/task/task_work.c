@@ -130,7 +130,6 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 	json_t *command_line = NULL;
 	json_t *config_file = NULL;
 	ConfigProblems problems;
-	PostmasterFile file;
 	Error error;
 	char path[PATH_MAX];
 	const char *key;
@@ -176,15 +175,7 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 	for (int i = 0; i < TASK_ARGUMENTS_MAX && arguments[i] != NULL; i++)
 		tool_word(work, "%s", arguments[i]);
 	task_place_done(work);
-	/* a stale postmaster.pid whose pid is a stranger's now must not stop us */
-	if (postmaster_file_read(settings->data_dir, &file) && kill(file.pid, 0) == 0 &&
-		!postmaster_is_alive(settings->data_dir, file.pid))
-	{
-		char pid[16];
-
-		snprintf(pid, sizeof(pid), "%d", (int) file.pid);
-		setenv("PG_GRANDPARENT_PID", pid, 1);
-	}
+	tool_ignore_stale_lock(settings->data_dir);
 	tool_leave_unreachable_directory();
 	signal(SIGTERM, SIG_DFL);
 	execvp(work->words[0], work->words);

@@ -94,6 +94,7 @@ extern void tool_begin(TaskWork *work, const char *name);
 extern void tool_no_words(TaskWork *work);
 extern bool tool_word(TaskWork *work, const char *format, ...) PRINTF_LIKE(2, 3);
 extern void tool_leave_unreachable_directory(void);
+extern void tool_ignore_stale_lock(const char *data_dir);
 extern int tool_secret_file(const char *text);
 extern bool tool_run(TaskWork *work, Error *error) MUST_CHECK;
 extern bool tool_run_in_time(TaskWork *work, Error *error) MUST_CHECK;
