@@ -556,6 +556,8 @@ hopeless_switchover_stops_nothing(void **state)
 	expect_refusal((SiteRequest){ .target = "north" }, "already the primary site");
 	expect_refusal((SiteRequest){ .target = "west" }, "knows no site");
 	request = request_site((SiteRequest){ 0 });
+	expect_outcome(&request, SITE_REQUEST_PENDING, "");
+	pass(2000);
 	expect_outcome(&request, SITE_REQUEST_REFUSED, "does not stream");
 	be_connected(SITE_LINK_NAME, SYNC_WALSENDER_ASYNC, END_OF_WAL - HA_REPLAY_BACKLOG_MAX - 1);
 	tell_postgres();

@@ -27,6 +27,7 @@
 
 #define WITHDRAW_WAIT_MS \
 	2000 /* then the primary starts, and stays fenced until the witness responds */
+#define STREAM_WAIT_MS 2000 /* for a walsender that has just started to be observed */
 
 /* Is there a request for a switchover away from this site that has not failed? */
 bool
@@ -102,10 +103,15 @@ ha_do_site_switchover(HaNode *node, const HaRule *rule)
 	if (!ha_site_leads(node) || !node->postgres.is_observed || site->is_silent)
 		return;
 	if (strcmp(site->request_id, request->id) != 0)
+	{
 		node->switchover.checkpoint_asked_ms = 0;
+		site->request_seen_ms = node->now_ms;
+	}
 	ha_name_copy(site->request_id, sizeof(site->request_id), request->id);
 	site->refusal[0] = '\0';
-	if (is_hopeless(node, text))
+	if (find_sender(node) == NULL && node->now_ms < site->request_seen_ms + STREAM_WAIT_MS)
+		ha_wake(node, site->request_seen_ms + STREAM_WAIT_MS);
+	else if (is_hopeless(node, text))
 		refuse(node, text);
 	else if (ha_is_checkpointed(node, site->witness.versions[SITE_KEY_REQUEST], rule->name,
 								"a checkpoint shortens the site switchover"))
