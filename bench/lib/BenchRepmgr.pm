@@ -147,16 +147,22 @@ sub start_agent
 			"$ENV{PG_BINDIR}/repmgrd", '-f', $node->{conf}, '--daemonize=false') ], $node->{log});
 }
 
+sub stop_agent
+{
+	my ($self, $node) = @_;
+	my $pid = delete $node->{supervisor_pid} or return;
+
+	kill 'KILL', $pid;
+	waitpid $pid, 0;
+	return;
+}
+
 # A standby, from nothing.
 sub copy
 {
 	my ($self, $node, $leader) = @_;
 
-	if ($node->{supervisor_pid})
-	{
-		kill 'KILL', $node->{supervisor_pid};
-		waitpid delete $node->{supervisor_pid}, 0;
-	}
+	$self->stop_agent($node);
 	if (my $postmaster = $node->postmaster_pid)
 	{
 		kill 'QUIT', $postmaster;
@@ -209,9 +215,11 @@ sub heal
 	{
 		$self->copy($node, $leader) unless $streams{ $node->{name} };
 	}
+	# one that still waits for the former primary, for up to reconnect_interval, would miss the next failure
 	for my $node ($self->nodes)
 	{
-		$self->start_agent($node) unless $node->supervisor_is_alive;
+		$self->stop_agent($node) if $node->supervisor_is_alive;
+		$self->start_agent($node);
 	}
 	$self->wait_until_streaming;
 	# repmgrd must know of it before the next blow
