@@ -1,6 +1,6 @@
 # The benchmarks: docs/internals/benchmarks.md.
 #
-#   make bench         patroni_bgw beside its peers; takes about 45 minutes
+#   make bench         patroni_bgw beside its peers; takes about 55 minutes
 #   make bench-quick   the same in minutes
 #   make bench-many    1, 100 and 1000 idle clusters on one etcd; takes 7 minutes
 #   make bench-stores  patroni_bgw beside Patroni on each DCS

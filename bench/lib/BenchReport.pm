@@ -371,7 +371,7 @@ ${\tables($results, '###')}${\many_clusters($many_clusters)}
 ## Run it yourself
 
     make bench-quick      # a few minutes, prints tables, changes no file but bench/results/quick.json
-    make bench            # about 45 minutes; writes this page
+    make bench            # about 55 minutes; writes this page
     make bench-many       # 7 minutes; many idle clusters on one etcd, writes this page
     bench/bench.pl --products ours --scenarios warmup     # 3 minutes; only the warm-up before a switchover
 
