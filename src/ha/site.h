@@ -78,7 +78,7 @@ typedef struct HaSite
 	bool is_bound;					  /* this member accepts writes only under the site lease */
 	bool is_offering;				  /* the other site may still accept an offer of the lease */
 	char request_id[SITE_ID_MAX];	  /* the switchover that this member handled last */
-	int64_t request_seen_ms;		  /* when it began to */
+	int64_t request_seen_ms;		  /* when it first saw that request */
 	char refusal[CLUSTER_REASON_MAX]; /* why that failed; "" = it has not */
 } HaSite;
 

@@ -375,7 +375,7 @@ names_directory(const char *lock, const char *directory)
 
 /*
  * Let the next server start although another process, or a zombie, has the PID in postmaster.pid.
- * CreateLockFile() in miscinit.c ignores PG_GRANDPARENT_PID, and still checks the shared memory.
+ * CreateLockFile() in miscinit.c excuses the PID in PG_GRANDPARENT_PID, but checks shared memory.
  * The socket's lock file goes now, because a server in single-user mode would leave it behind.
  */
 void
