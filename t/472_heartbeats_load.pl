@@ -129,10 +129,10 @@ sub disks
 	return;
 }
 
-# The load average follows with a time constant of one minute.
+# The load average follows with a time constant of one minute, so 24 processes raise it to 20 in two minutes.
 sub load
 {
-	my @burners = map { "burner$_" } 1 .. 20 - int load_average();
+	my @burners = map { "burner$_" } 1 .. 24;
 	my $highest = 0;
 
 	$cluster->run_beside($_, [ qw(sh -c), 'while :; do :; done' ]) for @burners;
@@ -142,7 +142,7 @@ sub load
 		$highest = max($highest, load_average());
 	}
 	$cluster->stop_beside($_) for @burners;
-	measured("the load average reached $highest, with " . @burners . ' added processes');
+	cmp_ok($highest, '>=', 20, 'the load average reached 20');
 	return;
 }
 
