@@ -46,6 +46,13 @@ bytes_behind(const HaNode *node)
 	return published > ha_own_position(node) ? published - ha_own_position(node) : 0;
 }
 
+/* The bytes of WAL that a site failover may lose. */
+static Lsn
+lag_limit(const HaNode *node)
+{
+	return (Lsn) ha_max(node->settings.multisite.maximum_lag, 0);
+}
+
 static bool
 may_lose_too_much(const HaNode *node, SiteVerdict *verdict)
 {
@@ -64,7 +71,7 @@ may_lose_too_much(const HaNode *node, SiteVerdict *verdict)
 		return ha_site_say(verdict, true, "site-other-timeline",
 						   "this site is on timeline %u, and site \"%s\" on timeline %u" ACCEPT,
 						   own, lease->site, lease->timeline);
-	if (bytes_behind(node) > (Lsn) ha_max(limit, 0))
+	if (bytes_behind(node) > lag_limit(node))
 		return ha_site_say(verdict, true, "site-lagging",
 						   "this site is %llu bytes behind site \"%.40s\", more than "
 						   "multisite.maximum_lag_on_failover (%lld)" ACCEPT,
@@ -223,7 +230,7 @@ ha_site_lacks_resumed_wal(const HaNode *node)
 	const SiteLease *lease = &node->site.witness.lease;
 	const TimelineHistory *ended =
 		history_list_find(node->postgres.history, node->postgres.n_history, lease->timeline);
-	Lsn limit = (Lsn) ha_max(node->settings.multisite.maximum_lag, 0);
+	Lsn limit = lag_limit(node);
 
 	if (!lease->exists || !lease->is_promoted || ha_site_is_own(node, lease->site) ||
 		node->now_ms < node->site.hold.deadline_ms)
@@ -299,7 +306,7 @@ static Lsn
 least_allowed_lsn(const HaNode *node)
 {
 	Lsn published = node->site.witness.lease.lsn;
-	Lsn limit = (Lsn) ha_max(node->settings.multisite.maximum_lag, 0);
+	Lsn limit = lag_limit(node);
 
 	return published > limit ? published - limit : 1;
 }
