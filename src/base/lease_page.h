@@ -35,6 +35,7 @@
 #define LEASE_PAGE_MAGIC		UINT32_C(0x50474857)
 #define LEASE_PAGE_VERSION		1
 #define LEASE_PAGE_SIZE			4096
+#define LEASE_INCOMPLETE_MAX	176
 #define LEASE_PAGE_NAME_MAX		64
 #define LEASE_SESSION_MAX		64
 #define LEASE_EARLIER_SESSIONS	4
@@ -261,6 +262,10 @@ typedef struct LeasePage
 	 */
 	_Atomic uint64_t heard_ms;
 	_Atomic uint64_t voters_bound_ms;
+
+	/* Which data of the running server is missing; see health_incomplete_read(). */
+	_Atomic uint32_t incomplete_sequence;
+	char incomplete[LEASE_INCOMPLETE_MAX];
 } LeasePage;
 
 /* Is a deadline over?  The only test that backends make. */

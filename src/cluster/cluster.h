@@ -19,6 +19,7 @@
 
 #define CLUSTER_NAME_MAX		128	/* member, scope; bytes with the final NUL */
 #define CLUSTER_HANG_MAX	176
+#define CLUSTER_INCOMPLETE_MAX 176
 #define CLUSTER_PROGRESS_MAX	80
 #define CLUSTER_RESERVED_NAME	"__patroni_strict_sync_replica_placeholder__"	/* of no member */
 #define CLUSTER_URL_MAX			512
@@ -91,6 +92,15 @@ typedef struct MemberTags
 	char		replicatefrom[CLUSTER_NAME_MAX];	/* "" = the leader */
 } MemberTags;
 
+/* What a member knows of the WAL archive; see postgres/archive_backlog.c. */
+typedef struct ArchiveState
+{
+	uint32_t timeline; /* 0 = it does not archive, or knows nothing */
+	Lsn lsn;		   /* the segments before it, in the history of that timeline, are archived */
+	Lsn gap_lsn;	   /* except that some before this position may be missing; 0 = none */
+	char failing[48];  /* the file that a primary cannot archive; "" = none */
+} ArchiveState;
+
 typedef struct Member
 {
 	char		name[CLUSTER_NAME_MAX];
@@ -123,6 +133,8 @@ typedef struct Member
 	bool		respects_renewal;				/* ours: it writes and respects the key "renewal" */
 	bool		answers_heartbeats;				/* ours: heartbeat_timeout is set there, and supported */
 	bool		obeys_site_lease;				/* ours: it has a multisite section, and does not only observe */
+	char incomplete[CLUSTER_INCOMPLETE_MAX]; /* ours: which data it lacks; "" = none */
+	ArchiveState archive;					 /* ours */
 	MemberTags	tags;
 	char	   *tags_json;						/* owned; NULL = no tags */
 	char	   *pending_restart_reason_json;	/* owned; NULL = absent */

@@ -125,6 +125,15 @@ read_legacy_url(Member *member, const char *text)
 	}
 }
 
+static void
+read_archive(ArchiveState *archive, json_t *object)
+{
+	archive->timeline = cluster_json_get_timeline(json_object_get(object, "archive_timeline"));
+	archive->lsn = cluster_json_get_lsn(object, "archive_lsn");
+	archive->gap_lsn = cluster_json_get_lsn(object, "archive_gap_lsn");
+	cluster_json_get_text(object, "archive_failing", archive->failing, sizeof(archive->failing));
+}
+
 static bool
 read_fields(Member *member, json_t *object)
 {
@@ -155,12 +164,14 @@ read_fields(Member *member, json_t *object)
 	cluster_json_get_text(object, "progress", member->progress, sizeof(member->progress));
 	member->gives_way = cluster_json_truth(json_object_get(object, "gives_way"));
 	cluster_json_get_text(object, "unready", member->unready, sizeof(member->unready));
+	cluster_json_get_text(object, "incomplete", member->incomplete, sizeof(member->incomplete));
 	member->is_cut_off = cluster_json_truth(json_object_get(object, "cut_off"));
 	member->misses_leader = cluster_json_truth(json_object_get(object, "misses_leader"));
 	cluster_json_get_text(object, "product_version", member->product_version, sizeof(member->product_version));
 	member->respects_renewal = cluster_json_truth(json_object_get(object, "respects_renewal"));
 	member->answers_heartbeats = cluster_json_truth(json_object_get(object, "heartbeats"));
 	member->obeys_site_lease = cluster_json_truth(json_object_get(object, "site_lease"));
+	read_archive(&member->archive, object);
 	read_tags(&member->tags, tags);
 	if (member->conn_url[0] == '\0')
 		member->tags.clonefrom = false;
@@ -244,6 +255,12 @@ member_to_text(const Member *member)
 	PUT(member->progress[0] != '\0', "progress", cluster_json_text(member->progress));
 	PUT(member->gives_way, "gives_way", json_true());
 	PUT(member->unready[0] != '\0', "unready", cluster_json_text(member->unready));
+	PUT(member->incomplete[0] != '\0', "incomplete", cluster_json_text(member->incomplete));
+	PUT(member->archive.timeline != 0, "archive_timeline", json_integer(member->archive.timeline));
+	PUT(member->archive.timeline != 0, "archive_lsn", cluster_json_lsn(member->archive.lsn));
+	PUT(member->archive.gap_lsn != 0, "archive_gap_lsn", cluster_json_lsn(member->archive.gap_lsn));
+	PUT(member->archive.failing[0] != '\0', "archive_failing",
+		cluster_json_text(member->archive.failing));
 	PUT(member->is_cut_off, "cut_off", json_true());
 	PUT(member->misses_leader, "misses_leader", json_true());
 	PUT(member->product_version[0] != '\0', "product_version", cluster_json_text(member->product_version));

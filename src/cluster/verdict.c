@@ -407,6 +407,24 @@ report_down(Judgement *judgement, const char *name)
 			   name);
 }
 
+static void
+report_incomplete(Judgement *judgement, const Member *member, bool is_leader)
+{
+	const char *scope = judgement->facts->scope;
+	char hint[TEXT_MAX];
+
+	if (is_leader && member->state == MEMBER_RUNNING)
+		snprintf(hint, sizeof(hint),
+				 "Restore the volume or file, or change the leader: patroni_ctl switchover %s",
+				 scope);
+	else
+		snprintf(hint, sizeof(hint),
+				 "Restore the volume or file, or clone the member again: patroni_ctl reinit %s %s",
+				 scope, member->name);
+	add_reason(judgement, SEVERITY_DEGRADED, "data_incomplete", member->name, hint,
+			   "member \"%s\" has incomplete data: %s", member->name, member->incomplete);
+}
+
 static json_t *
 judge_member(Judgement *judgement, const char *name, const json_t *entry)
 {
@@ -417,6 +435,8 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 	bool is_up = false;
 	bool is_candidate = false;
 
+	if (facts->is_dcs_reachable && member != NULL && member->incomplete[0] != '\0')
+		report_incomplete(judgement, member, is_leader);
 	if (!facts->is_dcs_reachable)
 		state = "unknown";
 	else if (member == NULL)
@@ -566,6 +586,25 @@ judge_route(Judgement *judgement)
 }
 
 static void
+judge_archive(Judgement *judgement)
+{
+	const VerdictFacts *facts = judgement->facts;
+	const Member *leader = facts->is_dcs_reachable && facts->view != NULL
+							   ? cluster_find_member(facts->view, facts->leader->name)
+							   : NULL;
+
+	if (leader != NULL && leader->archive.failing[0] != '\0')
+		add_reason(judgement, SEVERITY_DEGRADED, "archive_failing", leader->name,
+				   "Read PostgreSQL's log on that node. WAL accumulates on all members meanwhile.",
+				   "primary \"%s\" cannot archive %s", leader->name, leader->archive.failing);
+	if (leader != NULL && leader->archive.gap_lsn != 0)
+		add_reason(judgement, SEVERITY_DEGRADED, "archive_gap", leader->name,
+				   "Take a new base backup from the primary.",
+				   "the archive may lack WAL before %X/%X: older backups may not recover beyond it",
+				   (unsigned) (leader->archive.gap_lsn >> 32), (unsigned) leader->archive.gap_lsn);
+}
+
+static void
 judge_sites(Judgement *judgement)
 {
 	const VerdictFacts *facts = judgement->facts;
@@ -601,6 +640,7 @@ verdict_of(const VerdictFacts *facts)
 	judge_failover(&judgement);
 	judge_heartbeats(&judgement);
 	judge_route(&judgement);
+	judge_archive(&judgement);
 	judge_sites(&judgement);
 	verdict = json_array_size(reasons) > 0	  ? "down"
 			  : json_array_size(degraded) > 0 ? "degraded"

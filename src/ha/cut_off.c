@@ -75,7 +75,8 @@ leader_is_cut_off(const HaNode *node)
 	const Member *leader = ha_leader_member(node);
 
 	return leader != NULL && leader->is_cut_off && ha_is_running(node) && !ha_is_primary(node) &&
-		   !node->settings.tags.nofailover && node->postgres.hang[0] == '\0';
+		   !node->settings.tags.nofailover && node->postgres.hang[0] == '\0' &&
+		   ha_incomplete(node)[0] == '\0';
 }
 
 /* Is this what is to be seen again and again: the leader silent to a standby, or all to the leader? */

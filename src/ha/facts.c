@@ -521,5 +521,5 @@ ha_gather_facts(HaNode *node)
 	return store_facts(node) | server_facts(node) | task_facts(node) | race_facts(node) | ha_repair_facts(node) |
 		ha_sync_facts(node) | ha_failsafe_facts(node) | ha_quorum_facts(node) | ha_hang_facts(node) |
 		ha_pause_facts(node) | ha_cut_off_facts(node) | ha_prepare_facts(node) | ha_standby_cluster_facts(node) |
-		ha_site_facts(node);
+		ha_site_facts(node) | ha_incomplete_facts(node);
 }

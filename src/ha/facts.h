@@ -24,6 +24,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 #define HA_HANGS			"is stalled"
 #define HA_GIVES_WAY		"could not reserve timeline IDs in its data directory, and is not a candidate for one ttl"
 #define HA_IS_UNREADY		"is not ready for promotion"
+#define HA_IS_INCOMPLETE	"has incomplete data"
 #define HA_HAS_PROMISED		"has confirmed a primary in failsafe mode"
 #define HA_IS_OUTDATED		"is on an older timeline than the cluster"
 #define HA_HOLDS_REPLAY		"has WAL replay paused: run SELECT pg_wal_replay_resume() there before a switchover to it"
@@ -52,6 +53,8 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(DATA_UNKNOWN,		"the data directory has not been checked") \
 	X(DATA_EMPTY,		"the data directory is empty") \
 	X(DATA_UNREADABLE,	"the data directory cannot be used") \
+	X(INCOMPLETE,		"this member " HA_IS_INCOMPLETE) \
+	X(LEADER_INCOMPLETE,	"the leader " HA_IS_INCOMPLETE) \
 	X(STOPPED,			"PostgreSQL is not running") \
 	X(STARTING,			"PostgreSQL is starting") \
 	X(STOPPING,			"PostgreSQL is stopping") \
@@ -207,6 +210,7 @@ typedef enum HaSays
 	HA_SAYS_LEAD,				/* that it leads in spite of a hanging server, if so */
 	HA_SAYS_HANG,				/* and what was measured */
 	HA_SAYS_DATA,				/* what is wrong with the data directory */
+	HA_SAYS_INCOMPLETE,			/* and which data is missing */
 	HA_SAYS_WAITING,			/* and what the member is waiting for */
 	HA_SAYS_TASK,				/* which task runs */
 	HA_SAYS_FAILED_TASK,		/* which one failed, and why */

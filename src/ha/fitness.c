@@ -43,6 +43,18 @@ has_bad_watchdog(const HaCandidate *candidate)
 }
 
 static bool
+is_incomplete(const HaCandidate *candidate)
+{
+	return candidate->key != NULL && candidate->key->incomplete[0] != '\0';
+}
+
+static void
+add_incomplete(const HaCandidate *candidate, char *text, size_t size)
+{
+	snprintf(text, size, "%s", candidate->key->incomplete);
+}
+
+static bool
 is_down(const HaCandidate *candidate)
 {
 	return candidate->key != NULL && candidate->key->state != MEMBER_RUNNING;
@@ -85,7 +97,8 @@ add_hang(const HaCandidate *candidate, char *text, size_t size)
 static bool
 is_unready(const HaCandidate *candidate)
 {
-	return candidate->key != NULL && candidate->key->unready[0] != '\0';
+	return candidate->key != NULL && candidate->key->unready[0] != '\0' &&
+		   !is_incomplete(candidate);
 }
 
 static void
@@ -98,7 +111,8 @@ add_unready(const HaCandidate *candidate, char *text, size_t size)
 static bool
 gives_way(const HaCandidate *candidate)
 {
-	return candidate->key != NULL && candidate->key->gives_way && !is_unready(candidate);
+	return candidate->key != NULL && candidate->key->gives_way &&
+		   candidate->key->unready[0] == '\0';
 }
 
 static bool
@@ -190,6 +204,7 @@ static const struct
 	[HA_UNFIT_SILENT] = { is_silent, "did not respond to a REST API request", NULL },
 	[HA_UNFIT_TAGGED] = { is_tagged, HA_IS_TAGGED, NULL },
 	[HA_UNFIT_WATCHDOG] = { has_bad_watchdog, "has an unusable watchdog", NULL },
+	[HA_UNFIT_INCOMPLETE] = { is_incomplete, HA_IS_INCOMPLETE, add_incomplete },
 	[HA_UNFIT_DOWN] = { is_down, "is not running", add_state },
 	[HA_UNFIT_UNASKABLE] = { is_unaskable, "publishes no api_url, so it cannot be queried", NULL },
 	[HA_UNFIT_HANGS] = { hangs, HA_HANGS, add_hang },

@@ -182,6 +182,7 @@ typedef struct HaPostgres
 	HaServer	server;
 	char		problem[HA_REASON_MAX];	/* why data or server is not usable */
 	char		progress[CLUSTER_PROGRESS_MAX];	/* of the task that makes it so; "" = none */
+	char incomplete[CLUSTER_INCOMPLETE_MAX]; /* which of its data is missing; "" = none */
 
 	/* pg_control; valid when data is PRESENT */
 	uint64_t	system_identifier;
@@ -223,6 +224,7 @@ typedef struct HaPostgres
 	char		pending_restart_reason[HA_TEXT_MAX];	/* JSON or "" */
 	char		hang[HA_HANG_MAX];	/* it hangs: what was measured; "" = it does not, as far as known */
 	bool		has_bad_watchdog;	/* it is required and cannot be used */
+	ArchiveState archive;
 
 	/*
 	 * synchronous_standby_names.  Changes of ours are numbered; a change is in

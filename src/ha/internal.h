@@ -787,6 +787,11 @@ extern HaFacts ha_standby_cluster_facts(const HaNode *node);
 extern void ha_hang_look(HaNode *node);
 extern HaFacts ha_hang_facts(HaNode *node);
 
+/* incomplete.c */
+extern const char *ha_incomplete(const HaNode *node);
+extern void ha_incomplete_look(HaNode *node);
+extern HaFacts ha_incomplete_facts(const HaNode *node);
+
 /* cut_off.c */
 extern void ha_cut_off_look(HaNode *node);
 extern void ha_cut_off_gave(HaNode *node);

@@ -49,6 +49,7 @@ ha_describe_self(HaNode *node, Member *member)
 	if (postgres->has_pending_restart && postgres->pending_restart_reason[0])
 		member->pending_restart_reason_json = (char *) postgres->pending_restart_reason;
 	ha_name_copy(member->hang, sizeof(member->hang), node->has_postgres ? postgres->hang : "");
+	ha_name_copy(member->incomplete, sizeof(member->incomplete), ha_incomplete(node));
 	ha_name_copy(member->unready, sizeof(member->unready), ha_unready(node));
 	member->gives_way = member->unready[0] != '\0' || (node->has_postgres && ha_cannot_mark(node));
 	ha_name_copy(member->progress, sizeof(member->progress),
@@ -59,6 +60,7 @@ ha_describe_self(HaNode *node, Member *member)
 		member->scheduled_restart_json = node->scheduled.text;
 	if (!node->has_postgres || !ha_is_running(node))
 		return;
+	member->archive = postgres->archive;
 	member->timeline = postgres->timeline;
 	if (ha_is_primary(node))
 	{
@@ -100,6 +102,9 @@ compare_members(const Member *then, const Member *now)
 						 now->scheduled_restart_json ? now->scheduled_restart_json : "{}") ||
 		strcmp(then->unready, now->unready) != 0 || then->respects_renewal != now->respects_renewal ||
 		then->answers_heartbeats != now->answers_heartbeats || then->obeys_site_lease != now->obeys_site_lease ||
+		strcmp(then->incomplete, now->incomplete) != 0 ||
+		then->archive.gap_lsn != now->archive.gap_lsn ||
+		strcmp(then->archive.failing, now->archive.failing) != 0 ||
 		strcmp(then->conn_url, now->conn_url) != 0 ||
 		strcmp(then->api_url, now->api_url) != 0 ||
 		strcmp(then->agent_version, now->agent_version) != 0 ||
@@ -111,6 +116,7 @@ compare_members(const Member *then, const Member *now)
 	if (strcmp(then->replication_state, now->replication_state) != 0)
 		return DIFFERS_IN_STREAM;
 	if (then->xlog_location != now->xlog_location || then->receive_lsn != now->receive_lsn ||
+		then->archive.lsn != now->archive.lsn || then->archive.timeline != now->archive.timeline ||
 		then->replay_lsn != now->replay_lsn || strcmp(then->progress, now->progress) != 0)
 		return DIFFERS_IN_WAL;
 	return DIFFERS_NOT;

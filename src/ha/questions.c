@@ -157,6 +157,8 @@ ha_clone_source(const HaNode *node)
 	{
 		const Member *member = &node->view.members[i];
 
+		if (member->incomplete[0] != '\0')
+			continue;
 		if (member->tags.clonefrom && member != leader && member->state == MEMBER_RUNNING &&
 			member->conn_url[0] != '\0' && strcmp(member->name, node->settings.name) != 0 &&
 			node->failure.count % 2 == 0) /* every second try goes to the leader */
@@ -169,7 +171,9 @@ ha_clone_source(const HaNode *node)
 	}
 	if (elsewhere != NULL && !ha_is_in_site(leader, node->settings.site))
 		return elsewhere;
-	return leader != NULL && leader->conn_url[0] != '\0' ? leader : NULL;
+	if (leader == NULL || leader->conn_url[0] == '\0' || leader->incomplete[0] != '\0')
+		return NULL;
+	return leader;
 }
 
 /* Has the time of a scheduled request come? */

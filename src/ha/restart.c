@@ -250,6 +250,9 @@ ha_restart_here(HaNode *node, const HaCommand *command, HaProblem *problem)
 		return schedule_restart(node, command, problem);
 	if (!conditions_hold(node, command, problem) || !ha_is_free(node, problem))
 		return false;
+	if (ha_incomplete(node)[0] != '\0')
+		return refuse(problem, SQLSTATE_STARTING,
+					  "this member " HA_IS_INCOMPLETE ", and would not be started again");
 	/* one that was stopped in pause mode is started, as by Patroni */
 	if (!ha_is_running(node) && !(node->settings.is_paused && node->postgres.data == HA_DATA_PRESENT &&
 								  node->postgres.server == HA_SERVER_STOPPED))

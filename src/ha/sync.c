@@ -431,7 +431,7 @@ find_candidates(const HaNode *node, bool is_new_leader, SyncCandidate *candidate
 			candidate->is_streaming = false;
 		ha_name_copy(candidate->name, sizeof(candidate->name), member->name);
 		candidate->site = member->site[0] != '\0' ? member->site : NULL;
-		candidate->nosync = member->tags.nosync;
+		candidate->nosync = member->tags.nosync || member->incomplete[0] != '\0';
 		candidate->nofailover = member->tags.nofailover;
 		candidate->sync_priority = member->tags.sync_priority;
 		candidate->is_cascading = member->tags.replicatefrom[0] != '\0' &&

@@ -75,6 +75,9 @@ ha_say_decision(const HaNode *node, const HaRule *rule, char because[HA_REASON_M
 				snprintf(because, HA_REASON_MAX, "the data directory cannot be used: %.190s",
 						 node->postgres.problem);
 			break;
+		case HA_SAYS_INCOMPLETE:
+			snprintf(because, HA_REASON_MAX, "%.78s: %s", rule->because, ha_incomplete(node));
+			break;
 		case HA_SAYS_WAITING:
 			waiting = ha_waiting_for(node, text);
 			if (waiting[0] != '\0')

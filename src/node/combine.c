@@ -64,6 +64,7 @@ take_from_outside(HaPostgres *postgres, const HaPostgres *outside)
 	postgres->data = outside->data;
 	postgres->server = outside->server;
 	memcpy(postgres->problem, outside->problem, sizeof(postgres->problem));
+	memcpy(postgres->incomplete, outside->incomplete, sizeof(postgres->incomplete));
 	postgres->system_identifier = outside->system_identifier;
 	memcpy(postgres->data_id, outside->data_id, sizeof(postgres->data_id));
 	postgres->control_state = outside->control_state;

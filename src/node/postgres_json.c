@@ -34,6 +34,7 @@ static const char *const sync_names[] = { "async", "potential", "quorum", "sync"
 static const Field fields[] = {
 	FIELD(HaPostgres, problem),
 	FIELD(HaPostgres, progress),
+	FIELD(HaPostgres, incomplete),
 	FIELD(HaPostgres, data_id),
 	FIELD(HaPostgres, checkpoint_lsn),
 	FIELD(HaPostgres, checkpoint_redo),
@@ -69,6 +70,10 @@ static const Field fields[] = {
 	FIELD(HaPostgres, pending_restart_reason),
 	FIELD(HaPostgres, hang),
 	FIELD(HaPostgres, has_bad_watchdog),
+	FIELD(HaPostgres, archive.timeline),
+	FIELD(HaPostgres, archive.lsn),
+	FIELD(HaPostgres, archive.gap_lsn),
+	FIELD(HaPostgres, archive.failing),
 	FIELD(HaPostgres, has_sync),
 	FIELD(HaPostgres, is_sync_settled),
 	FIELD(HaPostgres, is_sync_overridden),

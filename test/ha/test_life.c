@@ -1554,6 +1554,94 @@ hangs_down(void)
 	last(HA_RELEASE);
 }
 
+#define LACKS	  "tablespace 16384 is empty"
+#define WHO_LACKS ",\"role\":\"primary\",\"incomplete\":\"" LACKS "\""
+
+static void
+incomplete_leader(void)
+{
+	create(HA_HOME_SUPERVISOR);
+	be_stopped(HA_CONTROL_SHUTDOWNED);
+	strcpy(postgres.incomplete, LACKS);
+	set_key("leader", "node1");
+	tell_all();
+	confirm_lease();
+	last(HA_RELEASE);
+	assert_int_equal(count(HA_START_TASK), 0);
+}
+
+/* The exits are the return of the volume and reinit. */
+static void
+incomplete(void)
+{
+	enum
+	{
+		MOUNTED,
+		REINITIALIZED,
+		WAITS
+	};
+
+	for (int end = MOUNTED; end <= WAITS; end++)
+	{
+		create(HA_HOME_SUPERVISOR);
+		be_stopped(HA_CONTROL_SHUTDOWNED_IN_RECOVERY);
+		strcpy(postgres.incomplete, LACKS);
+		set_key("leader", "node2");
+		set_member("node2", ",\"role\":\"primary\"");
+		tell_all();
+		tick(60000);
+		assert_int_equal(count(HA_START_TASK), 0);
+		assert_non_null(strstr(ha_decision(node)->because, LACKS));
+		assert_non_null(strstr(last(HA_PUT_MEMBER)->text, LACKS));
+		if (end == REINITIALIZED)
+		{
+			give((HaCommand){ .id = 1, .kind = HA_COMMAND_REINITIALIZE });
+			assert_int_not_equal(last(HA_START_TASK)->task, HA_TASK_START_STANDBY);
+		}
+		else if (end == MOUNTED)
+		{
+			postgres.incomplete[0] = '\0';
+			tell_postgres();
+			expect_task(HA_TASK_START_STANDBY);
+		}
+	}
+}
+
+static void
+leader_incomplete(void)
+{
+	create(HA_HOME_SUPERVISOR);
+	be_stopped(HA_CONTROL_SHUTDOWNED);
+	set_key("leader", "node2");
+	set_member("node2", WHO_LACKS);
+	tell_all();
+	end_task(HA_TASK_OK, HA_DIVERGENCE_REWIND, 0);
+	give((HaCommand){ .id = 1, .kind = HA_COMMAND_REINITIALIZE });
+	tick(60000);
+	expect_task(HA_TASK_CHECK_DIVERGENCE);
+}
+
+static void
+empty_leader_incomplete(void)
+{
+	create(HA_HOME_SUPERVISOR);
+	postgres.data = HA_DATA_EMPTY;
+	postgres.server = HA_SERVER_STOPPED;
+	set_key("leader", "node2");
+	set_member("node2", WHO_LACKS);
+	tell_all();
+	assert_int_equal(count(HA_START_TASK), 0);
+	expect_rule("empty-leader-incomplete");
+	set_member("node2", ",\"role\":\"primary\"");
+	set_member("node3", ",\"tags\":{\"clonefrom\":true},\"incomplete\":\"" LACKS "\"");
+	tell_view();
+	assert_string_equal(expect_task(HA_TASK_BASEBACKUP)->member, "node2");
+	set_member("node2", WHO_LACKS);
+	tell_view();
+	end_task(HA_TASK_FAILED, 0, 0);
+	tick(60000);
+}
+
 static void
 hangs_stopped(void)
 {
@@ -1885,6 +1973,10 @@ static const RuleCase cases[] = {
 	{ "hangs-down", hangs_down },
 	{ "stop-hanging", stop_hanging },
 	{ "hangs-starting", hangs_starting },
+	{ "incomplete-leader", incomplete_leader },
+	{ "incomplete", incomplete },
+	{ "leader-incomplete", leader_incomplete },
+	{ "empty-leader-incomplete", empty_leader_incomplete },
 	{ "hangs-stopped", hangs_stopped },
 	{ "stop-while-starting", stop_while_starting },
 	{ "demote-while-starting", demote_while_starting },

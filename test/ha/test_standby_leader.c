@@ -39,6 +39,15 @@ source_hangs(void)
 }
 
 static void
+source_incomplete(void)
+{
+	standby_lead();
+	strcpy(postgres.incomplete, "tablespace 16384 is empty");
+	tell_postgres();
+	last(HA_RELEASE);
+}
+
+static void
 source_switchover(void)
 {
 	standby_lead();
@@ -85,7 +94,8 @@ source_resume_replay(void)
 static const RuleCase cases[] = {
 	{ "site-lost-paused", site_lost_paused }, { "source-foreign", source_foreign },
 	{ "demote-cluster", demote_cluster },	  { "demote-cluster-paused", demote_cluster_paused },
-	{ "source-hangs", source_hangs },		  { "source-switchover", source_switchover },
+	{ "source-hangs", source_hangs },
+	{ "source-incomplete", source_incomplete },		  { "source-switchover", source_switchover },
 	{ "source-compare", source_compare },	  { "source-compare-later", source_compare_later },
 	{ "follow-source", follow_source },		  { "source-resume-replay", source_resume_replay },
 	{ "source-repair", source_repair },		  { "standby-lead", standby_lead },

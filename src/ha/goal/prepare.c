@@ -31,6 +31,8 @@ ha_unready(const HaNode *node)
 	if (node->settings.needs_watchdog && node->postgres.has_bad_watchdog &&
 		!node->settings.is_paused)
 		return "its watchdog is required and cannot be used";
+	if (ha_incomplete(node)[0] != '\0' && !ha_is_primary(node))
+		return "its data is incomplete";
 	/* to leave it out, as any other, might promote a standby cluster */
 	if (node->settings.has_bad_source && !ha_is_primary(node))
 		return "the standby_cluster section is invalid";
