@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <libpq-fe.h>
@@ -21,45 +22,71 @@
 #include "supervisor/data_files.h"
 #include "supervisor/task/task_citus.h"
 
-/* bootstrap.pg_hba, for those who do not manage the whole file. */
-static bool
-append_bootstrap_hba(TaskWork *work, Error *error)
+#define HBA_MAX ((size_t) 16 * 1024 * 1024)
+
+/* The pg_hba.conf of a directory, malloc'ed, and its path.  NULL: see errno. */
+static char *
+read_hba(const char *directory, char path[PATH_MAX])
 {
-	const json_t *lines = settings_value(work->settings, "bootstrap", "pg_hba", NULL);
-	char path[PATH_MAX];
-	char *old;
+	errno = ENAMETOOLONG;
+	return path_join(path, PATH_MAX, directory, "pg_hba.conf") ? file_read(path, HBA_MAX, NULL)
+															   : NULL;
+}
+
+/* Write "old" and "lines".  A file in config_dir may have them from an earlier bootstrap. */
+static bool
+write_hba(const char *path, const char *old, const json_t *lines, mode_t mode, Error *error)
+{
 	char *text = NULL;
 	size_t length = 0;
+	FILE *file = open_memstream(&text, &length);
+	const json_t *line;
 	size_t index;
-	json_t *line;
-	FILE *file;
 	bool ok;
 
-	if (!json_is_array(lines) ||
-		settings_value(work->settings, "postgresql", "pg_hba", NULL) != NULL ||
-		settings_value(work->settings, "postgresql", "parameters", "hba_file") != NULL)
-		return true;
-	if (!path_join(path, sizeof(path), work->settings->data_dir, "pg_hba.conf"))
-		return error_set(error, "data directory name is too long");
-	old = file_read(path, 1024 * 1024, NULL);
-	file = open_memstream(&text, &length);
 	if (file == NULL)
-	{
-		free(old);
 		return error_set(error, "out of memory");
-	}
-	fputs(old != NULL ? old : "", file);
-	free(old);
-	fputc('\n', file);
-	json_array_foreach((json_t *) lines, index, line)
+	fprintf(file, "%s\n", old);
+	json_array_foreach(lines, index, line)
 	{
 		if (json_is_string(line))
 			fprintf(file, "%s\n", json_string_value(line));
 	}
-	ok =
-		fclose(file) == 0 &&
-		file_replace(path, text, length, data_directory_file_mode(work->settings->data_dir), error);
+	ok = fclose(file) == 0 || error_set(error, "out of memory");
+	ok = ok &&
+		 (strstr(old, text + strlen(old)) != NULL || file_replace(path, text, length, mode, error));
 	free(text);
+	return ok;
+}
+
+/*
+ * bootstrap.pg_hba, for those who do not manage the whole file.  The server reads the file in
+ * config_dir; if there is none yet, it is based on the one that initdb has written.
+ */
+static bool
+append_bootstrap_hba(TaskWork *work, Error *error)
+{
+	const Settings *settings = work->settings;
+	const json_t *lines = settings_value(settings, "bootstrap", "pg_hba", NULL);
+	mode_t mode = data_directory_file_mode(settings->data_dir);
+	char path[PATH_MAX];
+	char from_initdb[PATH_MAX];
+	struct stat status;
+	char *old;
+	bool ok;
+
+	if (!json_is_array(lines) || settings_value(settings, "postgresql", "pg_hba", NULL) != NULL ||
+		settings_value(settings, "postgresql", "parameters", "hba_file") != NULL)
+		return true;
+	old = read_hba(settings->config_dir, path);
+	if (old == NULL && errno == ENOENT)
+		old = read_hba(settings->data_dir, from_initdb);
+	if (old == NULL && errno != ENOENT)
+		return error_set(error, "could not read file \"%s\": %s", path, strerror(errno));
+	if (stat(path, &status) == 0)
+		mode = status.st_mode & 0777;
+	ok = write_hba(path, old != NULL ? old : "", lines, mode, error);
+	free(old);
 	return ok;
 }
 
