@@ -277,6 +277,43 @@ find_programs(const Server *server, Error *error)
 							  NULL, error);
 }
 
+/* Does an entry of pg_hba.conf name another file, by an include directive or by "@file"? */
+static bool
+names_file(const char *entry)
+{
+	bool is_quoted = false;
+
+	if (text_after(entry, "include") != NULL)
+		return true;
+	/* after "=" come options, in which "@" is an ordinary character */
+	for (const char *c = entry; *c != '\0' && (is_quoted || *c != '='); c++)
+	{
+		is_quoted ^= *c == '"';
+		if (!is_quoted && (*c == ' ' || *c == ',') && c[1] == '@')
+			return true;
+	}
+	return false;
+}
+
+/* The entries are copied to the other nodes, but not the files that they name. */
+static void
+warn_of_named_files(const Server *server)
+{
+	const json_t *entry;
+	size_t i;
+
+	json_array_foreach(server->hba, i, entry)
+	{
+		const char *text = json_string_value(entry);
+
+		/* options can be secrets */
+		if (names_file(text))
+			ctl_warn("an entry of \"%s\" names a file, which every node needs at the same path "
+					 "before it starts: %.*s",
+					 fact(server, FACT_HBA_FILE), (int) strcspn(text, "="), text);
+	}
+}
+
 static bool
 write_server(FILE *out, const Server *server, const SetupAnswers *answers, Error *error)
 {
@@ -313,6 +350,7 @@ write_server(FILE *out, const Server *server, const SetupAnswers *answers, Error
 	{
 		ok &= write_text(out, "    - ", json_string_value(entry));
 	}
+	warn_of_named_files(server);
 	return ok || error_set(error, "could not write the configuration: %s", strerror(errno));
 }
 
