@@ -12,9 +12,11 @@
 #include "postgres/postgres_dir.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/address.h"
 #include "cluster/application_name.h"
@@ -182,21 +184,21 @@ append_options(char *conninfo, size_t size, const Settings *settings,
 		const char *key;
 		const char *otherwise;
 		int			since;
-	}			options[] = {
-		{"sslmode", "prefer", 0},
-		{"sslcompression", NULL, 0},
-		{"sslcert", NULL, 0},
-		{"sslkey", NULL, 0},
-		{"sslpassword", NULL, 13},
-		{"sslrootcert", NULL, 0},
-		{"sslcrl", NULL, 0},
-		{"sslcrldir", NULL, 14},
-		{"application_name", NULL, 0},
-		{"krbsrvname", NULL, 0},
-		{"gssencmode", "prefer", 12},
-		{"channel_binding", "prefer", 13},
-		{"target_session_attrs", NULL, 10},
-		{"sslnegotiation", "postgres", 17},
+	} options[] = {
+		{ "sslmode", "prefer", 0 },
+		{ "sslcompression", NULL, 0 },
+		{ "sslcert", NULL, 0 },
+		{ "sslkey", NULL, 0 },
+		{ "sslpassword", NULL, 0 },
+		{ "sslrootcert", NULL, 0 },
+		{ "sslcrl", NULL, 0 },
+		{ "sslcrldir", NULL, 0 },
+		{ "application_name", NULL, 0 },
+		{ "krbsrvname", NULL, 0 },
+		{ "gssencmode", "prefer", 0 },
+		{ "channel_binding", "prefer", 0 },
+		{ "target_session_attrs", NULL, 0 },
+		{ "sslnegotiation", "postgres", 17 },
 	};
 
 	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
@@ -234,7 +236,7 @@ conninfo_for_replication(const Settings *settings, const char *conn_url,
 	if (!conn_url_parse(conn_url, &url, error))
 		return false;
 	if (!data_directory_version(settings->data_dir, &major, NULL))
-		major = 13;
+		major = 0;
 	/* the other site may have a member of this name, perhaps its synchronous standby */
 	application_name_of(settings->multisite.is_enabled && settings_is_remote(settings, conn_url) ?
 						SITE_LINK_NAME : settings->name, name);
@@ -247,6 +249,27 @@ conninfo_for_replication(const Settings *settings, const char *conn_url,
 		!append_timeouts(conninfo, size, settings))
 		return error_set(error, "primary_conninfo is too long");
 	return true;
+}
+
+/*
+ * The version by which the options for a tool are chosen; 0 omits sslnegotiation.  That is done
+ * unless it is "direct", because our own programs may use a libpq that is older than the server.
+ * Before a clone there is no data directory, but pg_combinebackup exists since PostgreSQL 17.
+ */
+static int
+version_for_tool(const Settings *settings, const Credentials *credentials)
+{
+	char path[PATH_MAX];
+	int major;
+
+	if (strcmp(credential_option(credentials, "sslnegotiation", ""), "direct") != 0)
+		return 0;
+	if (data_directory_version(settings->data_dir, &major, NULL))
+		return major;
+	if (settings->bin_dir[0] == '\0' ||
+		!path_join(path, sizeof(path), settings->bin_dir, "pg_combinebackup"))
+		return 0;
+	return access(path, F_OK) == 0 ? 17 : 0;
 }
 
 /* For pg_basebackup, pg_rewind and our own connections to a member. */
@@ -263,12 +286,14 @@ conninfo_for_tool(const Settings *settings, const Credentials *credentials, cons
 		return conn_url == NULL ? error_set(error, "there is no member to connect to") : false;
 	snprintf(application_name, sizeof(application_name), "Patroni %.50s", settings->name);
 	ok = conninfo_append(conninfo, size, "dbname",
-						 database != NULL ? database :
-						 url.database[0] != '\0' ? url.database : settings->database) &&
-		conninfo_append(conninfo, size, "user", credentials->username) &&
-		append_hosts(conninfo, size, &url) &&
-		append_options(conninfo, size, settings, credentials, application_name, 13) &&
-		append_timeouts(conninfo, size, settings);
+						 database != NULL		   ? database
+						 : url.database[0] != '\0' ? url.database
+												   : settings->database) &&
+		 conninfo_append(conninfo, size, "user", credentials->username) &&
+		 append_hosts(conninfo, size, &url) &&
+		 append_options(conninfo, size, settings, credentials, application_name,
+						version_for_tool(settings, credentials)) &&
+		 append_timeouts(conninfo, size, settings);
 	return ok ? true : error_set(error, "connection string is too long");
 }
 

@@ -11,6 +11,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 #include <cmocka.h>
 
 #include "postgres/postgres_dir.h"
@@ -65,6 +66,41 @@ test_url(void **state)
 	assert_false(conn_url_parse("postgres://h:70000/", &url, NULL));
 }
 
+static bool
+tool_gets(const Settings *settings, const Credentials *user, const char *option)
+{
+	char conninfo[CONNINFO_MAX];
+
+	assert_true(conninfo_for_tool(settings, user, "postgres://h:1/db", NULL, conninfo,
+								  sizeof(conninfo), NULL));
+	return strstr(conninfo, option) != NULL;
+}
+
+static void
+test_tls_options_of_tools(void **state)
+{
+	static Settings settings = { .data_dir = "/tmp/test_conninfo-XXXXXX" };
+	json_t *options = json_pack("{s:s, s:s}", "sslcrldir", "/crl", "sslnegotiation", "direct");
+	Credentials user = { .exists = true, .username = "r", .options = options };
+
+	(void) state;
+	assert_int_equal(chdir(mkdtemp(settings.data_dir)), 0);
+	strcpy(settings.bin_dir, settings.data_dir);
+	assert_true(tool_gets(&settings, &user, "sslcrldir=/crl"));
+	assert_false(tool_gets(&settings, &user, "sslnegotiation"));
+	assert_true(file_replace("pg_combinebackup", "", 0, 0700, NULL));
+	assert_true(tool_gets(&settings, &user, "sslnegotiation=direct"));
+	assert_true(file_replace("PG_VERSION", "16\n", 3, 0600, NULL));
+	assert_false(tool_gets(&settings, &user, "sslnegotiation"));
+	assert_true(file_replace("PG_VERSION", "17\n", 3, 0600, NULL));
+	assert_true(tool_gets(&settings, &user, "sslnegotiation=direct"));
+	json_object_del(options, "sslnegotiation");
+	assert_false(tool_gets(&settings, &user, "sslnegotiation"));
+	assert_int_equal(unlink("PG_VERSION") + unlink("pg_combinebackup"), 0);
+	assert_int_equal(chdir("/") + rmdir(settings.data_dir), 0);
+	json_decref(options);
+}
+
 static void
 test_pgpass(void **state)
 {
@@ -81,9 +117,8 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_round_trip),
-		cmocka_unit_test(test_bounded),
-		cmocka_unit_test(test_url),
+		cmocka_unit_test(test_round_trip), cmocka_unit_test(test_bounded),
+		cmocka_unit_test(test_url),		   cmocka_unit_test(test_tls_options_of_tools),
 		cmocka_unit_test(test_pgpass),
 	};
 
