@@ -303,8 +303,12 @@ lease_page_take(LeasePage *page, uint32_t expected, LeaseHolder holder)
 		if (lease_word_generation(word) != expected)
 			return 0;
 		wanted = ((uint64_t) next << LEASE_DEADLINE_BITS) | (word & LEASE_DEADLINE_MASK);
-		if (atomic_compare_exchange_weak_explicit(&page->lease, &word, wanted,
-												  memory_order_acq_rel, memory_order_acquire))
+		/*
+		 * The new holder reads promised_until_ms next, and lease_page_promise() accesses the two
+		 * in the opposite order.  Only sequential consistency lets one of them see the other's
+		 * write (C11, 7.17.3).
+		 */
+		if (atomic_compare_exchange_weak(&page->lease, &word, wanted))
 		{
 			atomic_store_explicit(&page->holder, (uint32_t) holder, memory_order_release);
 			return next;
