@@ -22,6 +22,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/bom.h"
+
 #define CREDENTIALS_VARIABLE "CREDENTIALS_DIRECTORY"
 #define SECTION_DEPTH_MAX	 4
 
@@ -41,6 +43,16 @@ static const char *const secrets[] = {
 	"consul.token",
 	"zookeeper.key_password",
 	"zookeeper.auth_data.digest",
+};
+
+/*
+ * Secrets that the members only compare among themselves.  Version 1.2.0 took a byte order mark
+ * as a part of them, so removing it would separate the members during an upgrade.
+ */
+static const char *const shared_secrets[] = {
+	"restapi.authentication.password",
+	"ctl.authentication.password",
+	"*raft.password",
 };
 
 typedef struct Resolver
@@ -109,6 +121,44 @@ find_credential(const Resolver *resolver, const char *name)
 	return n < (int) sizeof(path) && access(path, R_OK) == 0 ? strdup(path) : NULL;
 }
 
+static bool
+is_shared_secret(const char *key)
+{
+	char dotted[CONFIG_PATH_MAX];
+
+	path_show(key, dotted, sizeof(dotted));
+	(void) text_cut_suffix(dotted, SECRET_FILE_SUFFIX);
+	for (size_t i = 0; i < sizeof(shared_secrets) / sizeof(shared_secrets[0]); i++)
+		if (fnmatch(shared_secrets[i], dotted, 0) == 0)
+			return true;
+	return false;
+}
+
+/* Like config_read_file(), but a byte order mark selects the encoding and is removed. */
+static char *
+read_decoded(const Resolver *resolver, const char *key, const char *path, size_t *size,
+			 ConfigProblems *problems)
+{
+	char *bytes = config_read_file(path, size, problems);
+	size_t n_bytes = *size;
+	char *text;
+
+	if (bytes == NULL)
+		return NULL;
+	if (text_after_bom(bytes) != bytes && is_shared_secret(key))
+	{
+		report(&resolver->reporter, false, key, false,
+			   "the byte order mark in \"%s\" is a part of the password; to remove it, change the "
+			   "password on all nodes",
+			   path);
+		return bytes;
+	}
+	text = text_to_utf8(bytes, n_bytes, size);
+	explicit_bzero(bytes, n_bytes);
+	free(bytes);
+	return text;
+}
+
 /* The only line of a file, as a new reference; NULL after the reason was listed for "key". */
 static json_t *
 read_line(const Resolver *resolver, const char *key, const char *path)
@@ -121,7 +171,7 @@ read_line(const Resolver *resolver, const char *key, const char *path)
 	char *text;
 
 	config_problems_init(&problems);
-	text = config_read_file(path, &size, &problems);
+	text = read_decoded(resolver, key, path, &size, &problems);
 	length = text != NULL ? strcspn(text, "\r\n") : 0;
 	if (text == NULL)
 		reason = problems.count > 0 ? problems.items[0].message : "out of memory";
@@ -134,6 +184,9 @@ read_line(const Resolver *resolver, const char *key, const char *path)
 	if (secret == NULL)
 		report(&resolver->unread, true, key, false, "cannot use \"%s\": %s", path,
 			   reason != NULL ? reason : "the file is not valid UTF-8");
+	else if (text[length - 1] == ' ' || text[length - 1] == '\t')
+		report(&resolver->reporter, false, key, false,
+			   "the white space at the end of \"%s\" is a part of the password", path);
 	if (text != NULL)
 		explicit_bzero(text, size);
 	free(text);

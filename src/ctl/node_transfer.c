@@ -21,6 +21,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/bom.h"
 #include "base/file.h"
 #include "cluster/text.h"
 #include "config/config_internal.h"
@@ -255,7 +256,7 @@ read_export(Join *join, Error *error)
 	char *text = isatty(STDIN_FILENO) ? NULL : file_read_fd(STDIN_FILENO, EXPORT_SIZE_MAX, NULL);
 	const json_t *list;
 
-	join->export = text != NULL ? json_loads(text, 0, NULL) : NULL;
+	join->export = text != NULL ? json_loads(text_after_bom(text), 0, NULL) : NULL;
 	free(text);
 	list = json_object_get(join->export, "list");
 	join->node = node_named(list, "nodes", text_of(join->export, "name"));

@@ -88,6 +88,44 @@ test_file(void **state)
 }
 
 static void
+test_byte_order_mark(void **state)
+{
+	FILE *file;
+
+	(void) state;
+	write_text("secret", "\xef\xbb\xbfword\r\n");
+	assert_true(load(SUPERUSER "      password_file: secret\n", NULL));
+	assert_int_equal(problems.count, 0);
+	assert_string_equal(settings.superuser.password, "word");
+
+	/* members of version 1.2.0 expect the mark in this one */
+	assert_true(
+		load(MINIMAL "ctl:\n  authentication: {username: u, password_file: secret}\n", NULL));
+	assert_string_equal(text_at("ctl.authentication.password"), "\xef\xbb\xbfword");
+	assert_non_null(find_problem(&problems, false, NULL, "byte order mark"));
+
+	file = fopen("secret", "w");
+	assert_int_equal(fwrite("\xff\xfew\0\xe4\0\r\0\n\0", 10, 1, file), 1);
+	fclose(file);
+	assert_true(load(SUPERUSER "      password_file: secret\n", NULL));
+	assert_string_equal(settings.superuser.password, "w\xc3\xa4");
+
+	write_text("secret", "\xef\xbb\xbf\n");
+	assert_false(load(SUPERUSER "      password_file: secret\n", NULL));
+	assert_non_null(find_problem(&problems, true, NULL, "the file is empty"));
+}
+
+static void
+test_trailing_space(void **state)
+{
+	(void) state;
+	write_text("secret", "word \n");
+	assert_true(load(SUPERUSER "      password_file: secret\n", NULL));
+	assert_string_equal(settings.superuser.password, "word ");
+	assert_non_null(find_problem(&problems, false, NULL, "white space at the end"));
+}
+
+static void
 test_credential(void **state)
 {
 	char variable[128];
@@ -176,6 +214,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_every_password_has_a_file_form),
 		cmocka_unit_test_teardown(test_file, clean_up),
+		cmocka_unit_test_teardown(test_byte_order_mark, clean_up),
+		cmocka_unit_test_teardown(test_trailing_space, clean_up),
 		cmocka_unit_test_teardown(test_credential, clean_up),
 		cmocka_unit_test_teardown(test_precedence, clean_up),
 		cmocka_unit_test_teardown(test_unusable_files, clean_up),

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bom.h"
 #include "base/clock.h"
 #include "dcs/base64.h"
 
@@ -79,8 +80,11 @@ read_credentials(const json_t *options)
 	if (file != NULL)
 		fclose(file);
 	if (token[0] != '\0')
+	{
+		token[strcspn(token, "\r\n")] = '\0';
 		json_object_set_new(credentials, "authorization",
-							json_sprintf("Bearer %.*s", (int) strcspn(token, "\r\n"), token));
+							json_sprintf("Bearer %s", text_after_bom(token)));
+	}
 	explicit_bzero(token, sizeof(token));
 	return credentials;
 }
