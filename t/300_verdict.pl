@@ -98,7 +98,7 @@ sub run_commands
 	{
 		$run{$command}->finish;
 		$result{$command}{status} = $run{$command}->full_result(0) >> 8;
-		$result{$command}{verdict} = "$result{$command}{out}$result{$command}{err}" =~ /^ Health: (\w+)/m ? $1 : 'nothing';
+		$result{$command}{verdict} = "$result{$command}{out}$result{$command}{err}" =~ /^\+? Health: (\w+)/m ? $1 : 'nothing';
 	}
 	return \%result;
 }
@@ -123,7 +123,7 @@ my %extra_checks = (
 
 		is(join(' ', sort map { $_->{state} } @{ $health->{dcs}{servers} }), 'follower follower leader', 'the DCS servers and their roles');
 		is($health->{dcs}{spare_votes}, 1, 'one of them may fail');
-		like($shown->{list}{out}, qr/^ Health: healthy \(3 of 3 members up\)$/m, 'list counts the members');
+		like($shown->{list}{out}, qr/^\+ Health: healthy \(3 of 3 members up\) [-+]+$/m, 'list counts the members');
 		is($shown->{list}{err}, '', 'and has no reasons');
 		like($shown->{check}{out}, qr/^ $_/m, "check: $_")
 		  for 'Note: WAL is not archived', 'Note: the REST API uses plain HTTP', 'Note: pg_hba.conf admits the superuser';

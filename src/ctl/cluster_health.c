@@ -54,8 +54,8 @@ wait_for_http(Http *http)
 }
 
 /* The JSON object that a member returns, or NULL; the caller frees it. */
-static json_t *
-get_json(Ctl *ctl, const CtlMember *member, const char *endpoint)
+json_t *
+member_get_json(Ctl *ctl, const CtlMember *member, const char *endpoint)
 {
 	RestAnswer answer;
 	Error error;
@@ -79,7 +79,7 @@ commits_are_stuck(Ctl *ctl, const CtlMember *leader, const json_t *status)
 		json_t *later;
 
 		(void) poll(NULL, 0, STUCK_POLL_MS);
-		later = get_json(ctl, leader, NULL);
+		later = member_get_json(ctl, leader, NULL);
 		is_stuck = verdict_commits_are_stuck(status, later);
 		json_decref(later);
 	}
@@ -94,7 +94,7 @@ ask_leader(Ctl *ctl, const CtlMember *leader, LeaderReport *report)
 	for (int i = 0; leader != NULL && i < STATUS_ATTEMPTS; i++)
 	{
 		json_decref(report->status);
-		report->status = get_json(ctl, leader, NULL);
+		report->status = member_get_json(ctl, leader, NULL);
 		if (report->status == NULL || !verdict_status_is_unknown(report->status))
 			break;
 	}
@@ -249,7 +249,7 @@ ask_own_member(Ctl *ctl, const char *scope)
 		return NULL;
 	snprintf(member.known.api_url, sizeof(member.known.api_url), "%s://%s/patroni",
 			 text_of(restapi, "certfile")[0] != '\0' ? "https" : "http", address);
-	overview = get_json(ctl, &member, "overview");
+	overview = member_get_json(ctl, &member, "overview");
 	health = json_incref(json_object_get(overview, "health"));
 	json_decref(overview);
 	return health;
@@ -274,26 +274,43 @@ cluster_health_without_dcs(Ctl *ctl, const char *scope)
 }
 
 /*
- * Print the verdict to "out", and its reasons to standard error.  Scripts search the
- * standard output of "list" for names and roles, so the first line contains neither.
- * Prints nothing if "health" is NULL.
+ * The verdict in one line.  Scripts search the standard output of "list" for names and roles,
+ * so it contains neither.
  */
 void
-cluster_health_print(FILE *out, const json_t *health)
+cluster_health_line(const json_t *health, char line[HEALTH_LINE_MAX])
+{
+	int length = snprintf(line, HEALTH_LINE_MAX, "Health: %.20s", text_of(health, "verdict"));
+
+	if (json_is_integer(json_object_get(health, "members_up")))
+		snprintf(line + length, HEALTH_LINE_MAX - length, " (%d of %d members up)",
+				 (int) number_of(health, "members_up"),
+				 (int) number_of(health, "members_expected"));
+}
+
+/* Print the reasons of the verdict, with their hints, to standard error.  NULL is fine. */
+void
+cluster_health_print_reasons(const json_t *health)
 {
 	const json_t *reason;
 	size_t i;
 
-	if (health == NULL)
-		return;
-	fprintf(out, " Health: %s", text_of(health, "verdict"));
-	if (json_is_integer(json_object_get(health, "members_up")))
-		fprintf(out, " (%d of %d members up)", (int) number_of(health, "members_up"),
-				(int) number_of(health, "members_expected"));
-	fputc('\n', out);
-	fflush(out);
+	fflush(stdout);
 	json_array_foreach(json_object_get(health, "reasons"), i, reason)
 	{
 		fprintf(stderr, "  - %s\n    %s\n", text_of(reason, "message"), text_of(reason, "hint"));
 	}
+}
+
+/* Print the verdict to "out", and its reasons to standard error; nothing if "health" is NULL. */
+void
+cluster_health_print(FILE *out, const json_t *health)
+{
+	char line[HEALTH_LINE_MAX];
+
+	if (health == NULL)
+		return;
+	cluster_health_line(health, line);
+	fprintf(out, " %s\n", line);
+	cluster_health_print_reasons(health);
 }

@@ -9,9 +9,14 @@
 
 #include "ctl/ctl.h"
 
+#define HEALTH_LINE_MAX 80
+
+extern json_t *member_get_json(Ctl *ctl, const CtlMember *member, const char *endpoint);
 extern bool cluster_find_key(const CtlCluster *cluster, const char *name, ClusterKey *key);
 extern json_t *cluster_health(Ctl *ctl, const CtlCluster *cluster);
 extern json_t *cluster_health_without_dcs(Ctl *ctl, const char *scope);
+extern void cluster_health_line(const json_t *health, char line[HEALTH_LINE_MAX]);
+extern void cluster_health_print_reasons(const json_t *health);
 extern void cluster_health_print(FILE *out, const json_t *health);
 
 #endif /* PATRONI_CTL_CLUSTER_HEALTH_H */

@@ -7,6 +7,7 @@
  */
 #include "ctl/ctl.h"
 #include "ctl/witness.h"
+#include "supervisor/built_in_dcs.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -250,6 +251,23 @@ prepare_config_for_restore(const CtlCluster *cluster)
 	return true;
 }
 
+/* Let the members of the built-in DCS create the cluster again, although they have had data. */
+static bool
+record_removal(const Ctl *ctl, const CtlCluster *cluster)
+{
+	Settings settings;
+	Error error;
+	bool is_built_in;
+
+	if (!ctl_settings(ctl, cluster->name, &settings))
+		return false;
+	is_built_in = strcmp(settings.dcs_driver, "raft") == 0;
+	settings_free(&settings);
+	return !is_built_in ||
+		   store_write(cluster->store, DCS_PUT, STORE_REMOVED_KEY, "{}", 0, &error) == DCS_DONE ||
+		   ctl_refuse("could not record the removal, run the command again: %s", error.message);
+}
+
 int
 command_remove(Ctl *ctl)
 {
@@ -266,7 +284,7 @@ command_remove(Ctl *ctl)
 	{
 		members_print(ctl, cluster, format != NULL ? format : "pretty", false);
 		if (confirm_removal(cluster, keeps_config) && remove_keys(cluster, keeps_config) &&
-			(!keeps_config || prepare_config_for_restore(cluster)) &&
+			(keeps_config ? prepare_config_for_restore(cluster) : record_removal(ctl, cluster)) &&
 			(!witness_is_configured(ctl) || witness_remove_site(ctl)))
 			status = CTL_EXIT_OK;
 	}

@@ -15,6 +15,9 @@
 
 #include <libpq-fe.h>
 
+#include "cluster/text.h"
+#include "ctl/cluster_health.h"
+
 /* Types whose values are not simply texts for Python; pg_type.dat. */
 enum
 {
@@ -39,7 +42,10 @@ typedef struct Query
 	const char *password; /* the same */
 	const char *database; /* the same */
 	const json_t *role_options; /* of the configuration file, if its role is used */
+	const struct Query *second_choice; /* the superuser, if the login above is refused */
 	PGconn *connection;
+	bool is_explain;
+	bool is_server_down; /* for explain: the connection failed, and not because of the login */
 	char error[ERROR_TEXT_MAX]; /* what the server or libpq said last */
 } Query;
 
@@ -171,6 +177,68 @@ connect_to(const Query *query, const CtlMember *member)
 	return PQconnectdbParams(keywords, values, 0);
 }
 
+/* Is there a role of that name that can log in?  True also if that cannot be determined. */
+static bool
+is_login_role(PGconn *connection, const char *name)
+{
+	PGresult *result = PQexecParams(
+		connection, "SELECT FROM pg_catalog.pg_roles WHERE rolname = $1 AND rolcanlogin", 1, NULL,
+		&name, NULL, NULL, 0);
+	bool is_found = PQresultStatus(result) != PGRES_TUPLES_OK || PQntuples(result) > 0;
+
+	PQclear(result);
+	return is_found;
+}
+
+/*
+ * After the login that libpq chose has failed, connect as the superuser of the configuration
+ * file; NULL if that is not permitted.  A caller who has a role of its own must not gain
+ * privileges because that login fails, for example at its connection limit.
+ */
+static PGconn *
+connect_as_second_choice(const Query *query, const CtlMember *member, PGconn *refused)
+{
+	const Query *superuser = query->second_choice;
+	const char *user = PQuser(refused) != NULL ? PQuser(refused) : "";
+	bool is_named = query->user != NULL || getenv("PGUSER") != NULL || getenv("PGSERVICE") != NULL;
+	bool lacks_password = PQconnectionNeedsPassword(refused);
+	bool is_superuser = superuser->user != NULL && strcmp(user, superuser->user) == 0;
+	PGconn *connection;
+
+	if (is_named && (!is_superuser || (PQconnectionUsedPassword(refused) && !lacks_password)))
+		return NULL;
+	connection = connect_to(superuser, member);
+	if (PQstatus(connection) != CONNECTION_OK || is_superuser || lacks_password ||
+		!is_login_role(connection, user))
+		return connection;
+	PQfinish(connection);
+	return NULL;
+}
+
+static PGconn *
+log_in(const Query *query, const CtlMember *member)
+{
+	PGconn *first = connect_to(query, member);
+	PGconn *second = PQstatus(first) != CONNECTION_OK && query->second_choice != NULL
+						 ? connect_as_second_choice(query, member, first)
+						 : NULL;
+
+	if (second == NULL)
+		return first;
+	PQfinish(first);
+	return second;
+}
+
+/* Does the server of a failed connection accept connections at all? */
+static bool
+accepts_connections(const PGconn *failed)
+{
+	const char *const keywords[] = { "host", "port", "user", "connect_timeout", NULL };
+	const char *const values[] = { PQhost(failed), PQport(failed), PQuser(failed), "2", NULL };
+
+	return PQpingParams(keywords, values, 0) == PQPING_OK;
+}
+
 /* Is the server what the role asks for?  The store may be behind. */
 static bool
 role_holds(PGconn *connection, const char *role)
@@ -205,11 +273,13 @@ open_connection(Query *query, json_t *rows)
 		if (members.items[i]->has_host &&
 			(query->member == NULL || strcmp(members.items[i]->known.name, query->member) == 0))
 			member = members.items[i];
+	query->is_server_down = query->is_explain && member == NULL;
 	if (member != NULL)
 	{
-		query->connection = connect_to(query, member);
+		query->connection = log_in(query, member);
 		if (PQstatus(query->connection) != CONNECTION_OK)
 		{
+			query->is_server_down = query->is_explain && !accepts_connections(query->connection);
 			take_error(query, rows, NULL);
 			goto done;
 		}
@@ -329,17 +399,14 @@ choose_database(Query *query, const Ctl *ctl)
 		query->database = "postgres";
 }
 
-/*
- * Connect as the superuser of the configuration file, with its password and TLS
- * settings.  False if the file has none, or another user is named.
- */
+/* Connect as the superuser of the file, with its password and TLS settings; false if it has none. */
 static bool
 choose_superuser(Query *query, const Ctl *ctl)
 {
 	const json_t *superuser = json_object_get(
 		json_object_get(json_object_get(ctl->document, "postgresql"), "authentication"), "superuser");
 
-	if (superuser == NULL || query->user != NULL || getenv("PGUSER") != NULL)
+	if (superuser == NULL)
 		return false;
 	query->user = json_string_value(json_object_get(superuser, "username"));
 	if (query->password == NULL)
@@ -390,6 +457,7 @@ command_query(Ctl *ctl)
 		ctl->values[OPTION_DELIMITER] != NULL ? ctl->values[OPTION_DELIMITER] : "\t";
 	const char *file = ctl->values[OPTION_FILE];
 	Query query = { .sql = ctl->values[OPTION_COMMAND] };
+	Query superuser;
 	char *text = NULL;
 	char *password = NULL;
 
@@ -401,8 +469,12 @@ command_query(Ctl *ctl)
 		return ctl_fail("You need to specify either --command or --file");
 	if (ctl->flags[OPTION_PASSWORD])
 		query.password = password = ctl_prompt_password();
-	if (choose_superuser(&query, ctl))
-		choose_database(&query, ctl);
+	superuser = query;
+	if (choose_superuser(&superuser, ctl))
+	{
+		choose_database(&superuser, ctl);
+		query.second_choice = &superuser;
+	}
 	if (file != NULL)
 	{
 		query.sql = text = read_sql(file);
@@ -437,12 +509,65 @@ blank_nulls(json_t *rows)
 		json_array_set_new(row, i, json_string(""));
 }
 
+/* The rows of patroni.explain() from the REST API of a member; NULL if it has none. */
+static json_t *
+explain_by_rest(Ctl *ctl, const CtlMember *member, bool is_data)
+{
+	json_t *overview = member_get_json(ctl, member, "overview");
+	const json_t *list = json_object_get(overview, "explain");
+	json_t *rows = json_array_size(list) > 0 ? json_array() : NULL;
+	const json_t *row;
+	size_t i;
+
+	json_array_foreach(list, i, row)
+	{
+		bool is_eligible = json_is_true(json_object_get(row, "is_eligible"));
+		json_t *eligible =
+			is_data ? json_boolean(is_eligible) : json_string(is_eligible ? "yes" : "no");
+		const char *verdict = json_is_true(json_object_get(row, "is_for")) ? "for" : "against";
+
+		json_array_append_new(rows, json_pack("[s, o, s, s]", text_of(row, "member"), eligible,
+											  verdict, text_of(row, "reason")));
+	}
+	json_decref(overview);
+	return rows;
+}
+
+/*
+ * The command "explain" is needed most when no server accepts connections.  Put the answer of
+ * the first supervisor that has one into "rows", and return the columns; NULL if none has.
+ */
+static json_t *
+explain_without_server(const Query *query, bool is_data, json_t *rows)
+{
+	Ctl *ctl = query->ctl;
+	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
+	json_t *found = NULL;
+	CtlMembers members;
+
+	if (cluster == NULL)
+		return NULL;
+	members_of_role(cluster, ctl->values[OPTION_ROLE] != NULL ? query->role : "any", &members);
+	for (int i = 0; i < members.count && found == NULL; i++)
+		if (query->member == NULL || strcmp(members.items[i]->known.name, query->member) == 0)
+			found = explain_by_rest(ctl, members.items[i], is_data);
+	members_free(&members);
+	cluster_unload(cluster);
+	if (found == NULL)
+		return NULL;
+	json_array_clear(rows);
+	json_array_extend(rows, found);
+	json_decref(found);
+	return is_data ? json_pack("[s, s, s, s]", "member", "is_eligible", "verdict", "reason")
+				   : json_pack("[s, s, s, s]", "Member", "Could lead", "Verdict", "Reason");
+}
+
 static int
-show_view(Ctl *ctl, const char *sql)
+show_view(Ctl *ctl, const char *sql, bool is_explain)
 {
 	const char *format = ctl->values[OPTION_FORMAT] != NULL ? ctl->values[OPTION_FORMAT] : "pretty";
 	bool is_data = strcmp(format, "json") == 0 || format[0] == 'y';
-	Query query = { .sql = sql };
+	Query query = { .sql = sql, .is_explain = is_explain };
 	char *password = NULL;
 	int status = CTL_EXIT_OK;
 
@@ -450,7 +575,8 @@ show_view(Ctl *ctl, const char *sql)
 		return CTL_EXIT_ERROR;
 	if (ctl->flags[OPTION_PASSWORD])
 		query.password = password = ctl_prompt_password();
-	choose_superuser(&query, ctl);
+	if (query.user == NULL && getenv("PGUSER") == NULL)
+		choose_superuser(&query, ctl);
 	choose_database(&query, ctl);
 	for (bool is_first = true; ctl_watch(ctl, is_first, true); is_first = false)
 	{
@@ -467,6 +593,8 @@ show_view(Ctl *ctl, const char *sql)
 			run_query(&query, &columns, rows);
 			query.role = "leader";
 		}
+		if (columns == NULL && query.is_server_down)
+			columns = explain_without_server(&query, is_data, rows);
 		if (columns != NULL)
 		{
 			if (!is_data)
@@ -493,12 +621,13 @@ command_explain(Ctl *ctl)
 	const char *format = ctl->values[OPTION_FORMAT];
 	bool is_data = format != NULL && (format[0] == 'j' || format[0] == 'y');
 
-	return show_view(ctl, is_data
-							  ? "SELECT member, is_eligible, verdict, reason FROM patroni.explain()"
-							  : "SELECT member AS \"Member\", "
-								"CASE WHEN is_eligible THEN 'yes' ELSE 'no' END AS \"Could lead\", "
-								"verdict AS \"Verdict\", reason AS \"Reason\" "
-								"FROM patroni.explain()");
+	return show_view(ctl,
+					 is_data ? "SELECT member, is_eligible, verdict, reason FROM patroni.explain()"
+							 : "SELECT member AS \"Member\", "
+							   "CASE WHEN is_eligible THEN 'yes' ELSE 'no' END AS \"Could lead\", "
+							   "verdict AS \"Verdict\", reason AS \"Reason\" "
+							   "FROM patroni.explain()",
+					 true);
 }
 
 /* The extension of 1.0 has no column of that name. */
@@ -524,5 +653,5 @@ command_events(Ctl *ctl)
 		is_data ? "\"time\"" : "\"Time\"", is_data ? "kind, " TOPIC " AS topic" : TOPIC " AS \"Kind\"",
 		is_data ? "rule" : "\"Rule\"", is_data ? "reason" : "\"Reason\"",
 		is_data ? "duration" : "\"Duration\"", limit);
-	return show_view(ctl, sql);
+	return show_view(ctl, sql, false);
 }

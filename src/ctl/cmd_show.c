@@ -67,22 +67,52 @@ show_groups_health(Ctl *ctl, const CtlCluster *cluster)
 	}
 }
 
-/* The verdict below a drawn table, or below the error if "cluster" is NULL. */
-static void
-show_health(Ctl *ctl, const char *scope, const CtlCluster *cluster, const char *format)
+/* Is the verdict shown in this format? */
+static bool
+shows_health(const Ctl *ctl, const char *format)
 {
-	if ((strcmp(format, "pretty") != 0 && strcmp(format, "topology") != 0) || imitates_patronictl(ctl))
-		return;
-	fflush(stdout);
-	if (cluster != NULL)
-		show_groups_health(ctl, cluster);
-	else if (!ctl->is_citus)
-	{
-		json_t *health = cluster_health_without_dcs(ctl, scope);
+	return (strcmp(format, "pretty") == 0 || strcmp(format, "topology") == 0) &&
+		   !imitates_patronictl(ctl);
+}
 
-		cluster_health_print(stderr, health);
-		json_decref(health);
-	}
+/*
+ * The table and the verdict.  Scripts count the lines of the table, so the verdict is in its
+ * bottom border.  The verdicts of Citus groups and of sites follow the table instead.
+ */
+static void
+show_cluster(Ctl *ctl, const CtlCluster *cluster, const char *format)
+{
+	bool is_in_border = shows_health(ctl, format) && !ctl->is_citus &&
+						!witness_is_configured(ctl) && has_own_members(cluster);
+	char line[HEALTH_LINE_MAX];
+	char *border = NULL;
+	json_t *health;
+
+	members_print_site(ctl, cluster, format, ctl->flags[OPTION_EXTENDED], ctl->values[OPTION_SITE],
+					   is_in_border ? &border : NULL);
+	/* the verdict can take seconds */
+	fflush(stdout);
+	if (!is_in_border && shows_health(ctl, format))
+		show_groups_health(ctl, cluster);
+	if (border == NULL)
+		return;
+	health = cluster_health(ctl, cluster);
+	cluster_health_line(health, line);
+	ctl_print(health != NULL ? format_labeled_border(border, line) : strdup(border));
+	members_print_notes(ctl, cluster);
+	cluster_health_print_reasons(health);
+	json_decref(health);
+	free(border);
+}
+
+/* The verdict below the error that the DCS could not be read. */
+static void
+show_health_without_dcs(Ctl *ctl, const char *scope)
+{
+	json_t *health = cluster_health_without_dcs(ctl, scope);
+
+	cluster_health_print(stderr, health);
+	json_decref(health);
 }
 
 static int
@@ -112,9 +142,9 @@ show_members(Ctl *ctl, const char *format)
 			CtlCluster *cluster = cluster_read(ctl, names[i], &is_unreadable);
 
 			if (cluster != NULL)
-				members_print_site(ctl, cluster, format, ctl->flags[OPTION_EXTENDED], ctl->values[OPTION_SITE]);
-			if (cluster != NULL || is_unreadable)
-				show_health(ctl, names[i], cluster, format);
+				show_cluster(ctl, cluster, format);
+			else if (is_unreadable && shows_health(ctl, format) && !ctl->is_citus)
+				show_health_without_dcs(ctl, names[i]);
 			/* who watches wants to see the end of an outage */
 			if (cluster == NULL && is_first)
 				return CTL_EXIT_ERROR;
@@ -215,7 +245,7 @@ server_version_text(json_int_t version, char text[32])
 
 /* A member of patroni_bgw is also added to "own_versions", a list of names by version. */
 static void
-show_version_of(Ctl *ctl, const CtlMember *member, json_t *own_versions)
+show_version_of(Ctl *ctl, FILE *out, const CtlMember *member, json_t *own_versions)
 {
 	const char *name = member->known.name;
 	RestAnswer answer;
@@ -228,7 +258,7 @@ show_version_of(Ctl *ctl, const CtlMember *member, json_t *own_versions)
 
 	if (!client_call(ctl, member, "GET", NULL, NULL, 0, &answer, &error))
 	{
-		printf("%s: failed to get version: %s\n", name, error.message);
+		fprintf(out, "%s: failed to get version: %s\n", name, error.message);
 		return;
 	}
 	status = json_loads(answer.text, 0, NULL);
@@ -240,15 +270,18 @@ show_version_of(Ctl *ctl, const CtlMember *member, json_t *own_versions)
 	server = json_integer_value(json_object_get(status, "server_version"));
 	server_version_text(server, text);
 	if (!json_is_object(status))
-		printf("%s: failed to get version: the response is not a JSON object\n", name);
+		fprintf(out, "%s: failed to get version: the response is not a JSON object\n", name);
 	else
-		printf("%s: Patroni %s%s%s\n", name, agent != NULL ? agent : "None",
-			   server != 0 ? " PostgreSQL " : "", server != 0 ? text : "");
+		fprintf(out, "%s: Patroni %s%s%s\n", name, agent != NULL ? agent : "None",
+				server != 0 ? " PostgreSQL " : "", server != 0 ? text : "");
 	json_decref(status);
 	client_answer_free(&answer);
 }
 
-/* Below patronictl's lines, which scripts parse: "patroni_bgw 1.1.0: node1, node2". */
+/*
+ * "patroni_bgw 1.1.0: node1, node2".  It takes the place of patronictl's empty line, so that
+ * the members are the last lines and, unless versions are mixed, begin at the third.
+ */
 static void
 show_own_versions(json_t *own_versions)
 {
@@ -257,7 +290,7 @@ show_own_versions(json_t *own_versions)
 	const json_t *name;
 	size_t i;
 
-	if (json_object_size(own_versions) > 0)
+	if (json_object_size(own_versions) == 0)
 		putchar('\n');
 	json_object_foreach(own_versions, version, names)
 	{
@@ -274,14 +307,25 @@ command_version(Ctl *ctl)
 	CtlCluster *cluster;
 	CtlMembers members;
 	json_t *own_versions;
+	char *lines = NULL;
+	size_t length;
+	FILE *out;
 
 	printf("%s version %s\n", ctl->program, PATRONI_BGW_VERSION);
 	if (ctl->n_words == 0)
 		return CTL_EXIT_OK;
-	putchar('\n');
 	cluster = cluster_load(ctl, ctl->words[0]);
 	if (cluster == NULL)
+	{
+		putchar('\n');
 		return CTL_EXIT_ERROR;
+	}
+	out = open_memstream(&lines, &length);
+	if (out == NULL)
+	{
+		cluster_unload(cluster);
+		return ctl_fail("out of memory");
+	}
 	own_versions = json_object();
 	members_of_role(cluster, "any", &members);
 	for (int i = 0; i < members.count; i++)
@@ -291,10 +335,13 @@ command_version(Ctl *ctl)
 		for (int j = 1; j < ctl->n_words; j++)
 			is_wanted |= strcmp(ctl->words[j], members.items[i]->known.name) == 0;
 		if (is_wanted && members.items[i]->known.api_url[0] != '\0')
-			show_version_of(ctl, members.items[i], own_versions);
+			show_version_of(ctl, out, members.items[i], own_versions);
 	}
-	if (!imitates_patronictl(ctl))
-		show_own_versions(own_versions);
+	if (imitates_patronictl(ctl))
+		json_object_clear(own_versions);
+	show_own_versions(own_versions);
+	fputs(fclose(out) == 0 ? lines : "out of memory\n", stdout);
+	free(lines);
 	json_decref(own_versions);
 	members_free(&members);
 	cluster_unload(cluster);

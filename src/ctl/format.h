@@ -43,6 +43,7 @@ extern char *format_yaml(const json_t *value, bool flow);
  */
 extern char *format_table(const char *title, const json_t *columns, const char *align,
 						  const json_t *rows);
+extern char *format_labeled_border(const char *border, const char *label);
 extern char *format_separated(const json_t *columns, const json_t *rows, const char *delimiter);
 /* Objects with the columns as keys; empty texts are left out if asked. */
 extern json_t *format_objects(const json_t *columns, const json_t *rows, bool leave_out_empty);

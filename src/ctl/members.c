@@ -122,10 +122,6 @@ add_lag_cells(const Listing *listing, json_t *row, const CtlGroup *group, const 
 			json_array_append_new(row, json_string("unknown"));
 		else
 			json_array_append_new(row, megabytes(group->view.status.optime, lsn));
-		if (listing->has_replay_lag)
-			json_array_append_new(row, is_leader || member->known.replay_lsn == 0
-										   ? json_string("")
-										   : json_integer(replay_lag_megabytes(group, &member->known)));
 		return;
 	}
 	/* a member older than 4.1 knows one position only */
@@ -268,6 +264,8 @@ add_row(Listing *listing, const CtlGroup *group, const CtlMember *member, int de
 		json_array_append_new(row, tags_cell(listing, member));
 	if (listing->has_progress)
 		json_array_append_new(row, json_string(member->known.progress));
+	if (listing->has_replay_lag && !is_leader && member->known.replay_lsn != 0)
+		json_array_append_new(row, json_integer(replay_lag_megabytes(group, &member->known)));
 	json_array_append_new(listing->rows, row);
 }
 
@@ -339,8 +337,6 @@ add_columns(Listing *listing)
 	}
 	else
 		add_column(listing, "Lag in MB", 'r');
-	if (listing->has_replay_lag)
-		add_column(listing, "Replay lag in MB", 'r');
 	if (listing->has_pending)
 		add_column(listing, "Pending restart", 'l');
 	if (listing->has_reason)
@@ -351,6 +347,9 @@ add_columns(Listing *listing)
 		add_column(listing, "Tags", 'l');
 	if (listing->has_progress)
 		add_column(listing, "Progress", 'l');
+	/* last, so that it does not move the columns that scripts read by position */
+	if (listing->has_replay_lag)
+		add_column(listing, "Replay lag in MB", 'r');
 }
 
 /* Which of the columns that are not always there, and do hosts need ports? */
@@ -455,10 +454,36 @@ print_service_info(const Ctl *ctl, const CtlGroup *group)
 		printf("%24s: %s\n", "to site", failover->site);
 }
 
-/* Like members_print(), but only the members in "site" unless that is NULL. */
+/* Print the lines that follow a drawn table: maintenance mode and scheduled switchovers. */
+void
+members_print_notes(const Ctl *ctl, const CtlCluster *cluster)
+{
+	for (int i = 0; i < cluster->n_groups; i++)
+		print_service_info(ctl, &cluster->groups[i]);
+}
+
+/* Print a table without its last line, and return that, malloc'ed; NULL when out of memory. */
+static char *
+print_without_border(const Listing *listing, const char *title)
+{
+	char *table = format_table(title, listing->columns, listing->align, listing->rows);
+	char *end = table != NULL ? strrchr(table, '\n') : NULL;
+	char *border = end != NULL ? strdup(end + 1) : NULL;
+
+	if (border != NULL)
+		*end = '\0';
+	ctl_print(table);
+	return border;
+}
+
+/*
+ * Like members_print(), but only the members in "site" unless that is NULL.  With
+ * "bottom_border", for a drawn format only, the last line of the table is returned there
+ * instead of printed (malloc'ed; NULL when out of memory), and the caller prints the notes.
+ */
 void
 members_print_site(const Ctl *ctl, const CtlCluster *cluster, const char *format, bool extended,
-				   const char *site)
+				   const char *site, char **bottom_border)
 {
 	Listing listing = {
 		.ctl = ctl,
@@ -496,18 +521,21 @@ members_print_site(const Ctl *ctl, const CtlCluster *cluster, const char *format
 	make_title(ctl, cluster, title, sizeof(title));
 	if (is_drawn)
 		drop_columns(&listing, ctl->is_citus && ctl->has_group ? 2 : 1);
-	ctl_print_rows(format, title, listing.columns, listing.align, listing.rows, "\t");
+	if (bottom_border != NULL)
+		*bottom_border = print_without_border(&listing, title);
+	else
+		ctl_print_rows(format, title, listing.columns, listing.align, listing.rows, "\t");
 	json_decref(listing.columns);
 	json_decref(listing.rows);
-	for (int i = 0; is_drawn && i < cluster->n_groups; i++)
-		print_service_info(ctl, &cluster->groups[i]);
+	if (is_drawn && bottom_border == NULL)
+		members_print_notes(ctl, cluster);
 }
 
 /* Print the members of a cluster, and what is going on in it. */
 void
 members_print(const Ctl *ctl, const CtlCluster *cluster, const char *format, bool extended)
 {
-	members_print_site(ctl, cluster, format, extended, NULL);
+	members_print_site(ctl, cluster, format, extended, NULL, NULL);
 }
 
 /* Ask whether they are to be restarted, reloaded, ... */

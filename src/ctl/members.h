@@ -10,6 +10,7 @@
 #include "ctl/ctl.h"
 
 extern void members_print_site(const Ctl *ctl, const CtlCluster *cluster, const char *format,
-							   bool extended, const char *site);
+							   bool extended, const char *site, char **bottom_border);
+extern void members_print_notes(const Ctl *ctl, const CtlCluster *cluster);
 
 #endif /* PATRONI_CTL_MEMBERS_H */

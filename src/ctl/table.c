@@ -262,6 +262,20 @@ format_table(const char *title, const json_t *columns, const char *align, const 
 	return text;
 }
 
+/*
+ * A border of a table with " label " drawn over it, after the corner.  A border that is too
+ * short is extended.  The label is ASCII.  malloc'ed; NULL when out of memory.
+ */
+char *
+format_labeled_border(const char *border, const char *label)
+{
+	size_t covered = strlen("+  ") + strlen(label);
+	const char *rest = covered < strlen(border) ? border + covered : "+";
+	char *text;
+
+	return asprintf(&text, "+ %s %s", label, rest) < 0 ? NULL : text;
+}
+
 /* A line of columns (NULL = none) and lines of rows, each with a line feed. */
 char *
 format_separated(const json_t *columns, const json_t *rows, const char *delimiter)

@@ -105,6 +105,7 @@ extern void readiness_check(Keeper *keeper, int voter);
 extern bool lock_directory(Keeper *keeper, Error *error) MUST_CHECK;
 extern bool lock_is_stale(const Keeper *keeper);
 extern void lock_give_way(Keeper *keeper);
+extern void lock_give_way_to_container(Keeper *keeper);
 
 /* reload.c */
 extern LocalConfig *reload_read_settings(OwnStore *store, const char *path, LogLevel error_level,

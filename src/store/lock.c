@@ -19,6 +19,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "store/disk.h"
 #include "store/keeper.h"
 
 #define RETRY_MS 100
@@ -108,4 +109,23 @@ lock_directory(Keeper *keeper, Error *error)
 			return error_set(error, "another patroni_store runs in \"%s\"", directory);
 	}
 	return true;
+}
+
+/*
+ * Set "is_stopping" if this patroni_store is supervised and has no data, but this node's etcd
+ * member is running.  Its patroni_store then is in another container, with its own directory.
+ */
+void
+lock_give_way_to_container(Keeper *keeper)
+{
+	const OwnStore *store = &keeper->admin.store;
+	VoterState state;
+
+	if (!keeper->is_supervised || disk_has_data() ||
+		!admin_look(&keeper->admin, store->self, &state))
+		return;
+	log_write(LOG_LEVEL_LOG, "leaving etcd to the separate patroni_store that has this address",
+			  NULL, "Start the supervisor with --no-store.");
+	keeper->is_not_needed = true;
+	keeper->is_stopping = true;
 }

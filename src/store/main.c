@@ -113,9 +113,11 @@ run(Keeper *keeper)
 		log_format(LOG_LEVEL_LOG, "starting patroni_store %s as \"%s\", one of %d, in \"%s\"",
 				   PATRONI_BGW_VERSION, store->voters[store->self].peer, store->n_voters,
 				   store->data_dir);
-		ok = admin_open(&keeper->admin, names)
-				 ? keeper_run(keeper, &error)
-				 : error_set(&error, "%s", keeper->admin.error.message);
+		ok = admin_open(&keeper->admin, names) ||
+			 error_set(&error, "%s", keeper->admin.error.message);
+		if (ok)
+			lock_give_way_to_container(keeper);
+		ok = ok && (keeper->is_stopping || keeper_run(keeper, &error));
 	}
 	if (!ok)
 		log_error(LOG_LEVEL_FATAL, &error);

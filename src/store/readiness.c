@@ -1,11 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * readiness.c
- *      Decides when the built-in DCS is ready, and tells systemd and the supervisor.
+ *      Decides when the built-in DCS is ready, and tells the supervisor.
  *
  * A new etcd cluster starts with one voter, so it would accept writes long before it
  * tolerates a failure.  It is ready when all configured voters have joined.  A node of an
  * existing cluster is ready at once, so that PostgreSQL can start without a quorum.
+ *
+ * systemd does not wait for that, because nodes are often started one after another.
  *-------------------------------------------------------------------------
  */
 #include <stdlib.h>
@@ -26,13 +28,12 @@ readiness_begin(Keeper *keeper)
 {
 	keeper->is_forming = own_store_votes(&keeper->admin.store) && !marker_exists(&keeper->marker) &&
 						 (!disk_has_data() || access(STORE_FORMING_FILE, F_OK) == 0);
+	/* if the disk takes no writes, etcd is not started either */
 	if (keeper->is_forming)
-	{
-		/* if the disk takes no writes, etcd is not started either */
 		(void) mknod(STORE_FORMING_FILE, S_IFREG | 0600, 0);
-		return;
-	}
-	(void) unlink(STORE_FORMING_FILE);
+	else
+		(void) unlink(STORE_FORMING_FILE);
+	/* the supervisor's unit starts after this, and finds the file */
 	notify_ready();
 }
 
@@ -90,5 +91,4 @@ readiness_check(Keeper *keeper, int voter)
 		return;
 	keeper->is_forming = false;
 	(void) unlink(STORE_FORMING_FILE);
-	notify_ready();
 }

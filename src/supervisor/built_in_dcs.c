@@ -8,7 +8,8 @@
  *
  * It also withholds the bootstrap of PostgreSQL while the etcd cluster is incomplete, and on
  * a node that has had data.  An external DCS prevents the latter by its key "initialize";
- * the built-in one can disappear together with the data.
+ * the built-in one can disappear together with the data.  A DCS that has the record of
+ * "patroni_ctl remove" has not disappeared, so the bootstrap is then permitted.
  *-------------------------------------------------------------------------
  */
 #include "supervisor/built_in_dcs.h"
@@ -32,6 +33,7 @@
 #include "supervisor/task/task_work.h"
 
 #define PROGRAM				"patroni_store"
+#define FORGET_RETRY_MS		10000
 #define RESTART_MIN_SECONDS 2
 #define RESTART_MAX_SECONDS 60 /* also the run time after which the delay starts over */
 
@@ -52,6 +54,7 @@ struct BuiltInDcs
 	Marker postgres_marker;
 	bool has_had_data; /* postgres_marker exists */
 	bool has_warned;
+	int64_t forget_removal_ms; /* not before then */
 };
 
 /* ---------------------------------------------------------------- patroni_store */
@@ -188,6 +191,20 @@ warn_of_missing_data(BuiltInDcs *dcs, const Settings *settings)
 	dcs->has_warned = true;
 }
 
+/* The record of a removal is valid until the next cluster has been created. */
+static void
+forget_removal(BuiltInDcs *dcs, const ClusterKey *record)
+{
+	const HostPutKey delete = { .key = STORE_REMOVED_KEY,
+								.version = record->version,
+								.rule = "forget-removal" };
+
+	if (clock_now_ms() < dcs->forget_removal_ms)
+		return;
+	dcs->forget_removal_ms = clock_now_ms() + FORGET_RETRY_MS;
+	(void) host_put_key(dcs->supervisor->host, &delete);
+}
+
 /*
  * Call this before the engine decides anything.  Once the cluster exists and the markers are
  * written, it touches no file.
@@ -201,20 +218,27 @@ built_in_dcs_turn(BuiltInDcs *dcs)
 	bool exists = view != NULL && view->has_initialize;
 	bool is_forming = false;
 	bool is_refused;
+	bool was_removed;
+	ClusterKey record;
 
 	if (!dcs->is_used)
 	{
 		host_withhold_bootstrap(host, false);
 		return;
 	}
+	was_removed = host_key(host, STORE_REMOVED_KEY, &record);
 	if (!exists)
 	{
 		dcs->has_had_data = marker_exists(&dcs->postgres_marker);
 		is_forming = dcs->is_voter && has_file(dcs->data_dir, STORE_FORMING_FILE);
 	}
 	else if (view->system_identifier[0] != '\0')
+	{
 		write_markers(dcs, settings);
-	is_refused = dcs->has_had_data && bootstraps_by_initdb(settings);
+		if (was_removed)
+			forget_removal(dcs, &record);
+	}
+	is_refused = dcs->has_had_data && !was_removed && bootstraps_by_initdb(settings);
 	if (is_refused && !exists && view != NULL && !dcs->has_warned &&
 		!has_file(settings->data_dir, "PG_VERSION"))
 		warn_of_missing_data(dcs, settings);

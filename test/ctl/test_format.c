@@ -85,6 +85,15 @@ test_table(void **state)
 }
 
 static void
+test_labeled_border(void **state)
+{
+	(void) state;
+	assert_text(format_labeled_border("+---+-----+", "ab"), "+ ab -----+");
+	assert_text(format_labeled_border("+---+", "ab"), "+ ab +");
+	assert_text(format_labeled_border("+---+", "a longer label"), "+ a longer label +");
+}
+
+static void
 test_table_of_high_cells(void **state)
 {
 	(void) state;
@@ -215,6 +224,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_table),
+		cmocka_unit_test(test_labeled_border),
 		cmocka_unit_test(test_table_of_high_cells),
 		cmocka_unit_test(test_table_of_other_scripts),
 		cmocka_unit_test(test_separated_and_objects),
