@@ -69,7 +69,7 @@ run_quietly(const char *const *words)
 
 /*
  * Does the unit have a process?  False also for "".  This is not "systemctl is-active": the DCS of
- * a new cluster is "activating" until all of its nodes are up.
+ * version 1.2.0 is "activating" until all nodes of a new cluster are up.
  */
 bool
 service_is_running(const char *unit)
