@@ -29,6 +29,7 @@
 #include "ctl/local_server.h"
 #include "ctl/node_file.h"
 #include "ctl/services.h"
+#include "postgres/archive_backlog.h"
 #include "postgres/plain_conf.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
@@ -370,7 +371,7 @@ review_slots(const Detach *detach)
 	{
 		const char *slot = PQgetvalue(slots, i, 0);
 
-		if (!is_member_slot(detach, slot) ||
+		if ((!is_member_slot(detach, slot) && strcmp(slot, ARCHIVE_SLOT) != 0) ||
 			!local_server_run(conn, "SELECT pg_drop_replication_slot($1)", slot, &error))
 			fprintf(stderr,
 					"Warning: slot \"%s\" is inactive and retains WAL. If it is not needed: "
