@@ -30,6 +30,8 @@
 #define LINGER_MS		  3000
 #define CONNECT_MAX_MS	  4000 /* Linux sends a SYN after 0, 1 and 3 s */
 
+static bool is_parallel(const Call *call);
+
 /* ---------------------------------------------------------------- endpoints */
 
 static bool
@@ -272,6 +274,23 @@ answer_is_current(Link *link, const WireAnswer *answer)
 	return answer->term == 0 || answer->term >= link->term;
 }
 
+/*
+ * After an outage, a majority has answered a request that was sent at "sent_at_ms".  An older
+ * load may never be answered, and the watch would wait for its timeout.  Send another attempt
+ * soon.  The first one continues, because a large load may just be slow.
+ */
+static void
+repeat_load(Link *link, int64_t sent_at_ms)
+{
+	Call *load = link->sync_call;
+
+	if (load == NULL || load->kind != WIRE_LOAD || load->state != CALL_RUNNING ||
+		!is_parallel(load) || load->last->sent_at_ms >= sent_at_ms)
+		return;
+	load->tried = 0;
+	link_earlier(&load->next_attempt_ms, load->last->sent_at_ms + link_timing(link).try_ms);
+}
+
 /* Learn from an answer, sent for at that time, that took a majority of the members. */
 static void
 majority_learn(Link *link, const WireAnswer *answer, int64_t sent_at_ms)
@@ -279,6 +298,8 @@ majority_learn(Link *link, const WireAnswer *answer, int64_t sent_at_ms)
 	store_learn(link, answer->store_id);
 	if (sent_at_ms > link->majority_ms)
 		link->majority_ms = sent_at_ms;
+	if (link->lacks_majority)
+		repeat_load(link, sent_at_ms);
 	link->lacks_majority = false;
 	if (answer->term == 0 || answer->term == link->term)
 		return;

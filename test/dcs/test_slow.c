@@ -308,6 +308,37 @@ slow_store_is_read_at_the_start(void **state)
 	assert_true(dcs_is_reachable(dcs));
 }
 
+/* With one endpoint, the load that follows an outage would wait for all of retry_timeout. */
+static void
+unanswered_load_is_repeated_after_an_outage(void **state)
+{
+	DcsConfig config = { .driver = "etcd3",
+						 .base = "/service/batman",
+						 .hosts = { "member0" },
+						 .n_hosts = 1,
+						 .use_proxies = true,
+						 .ttl_ms = 30000,
+						 .loop_wait_ms = 10000,
+						 .retry_timeout_ms = 10000 };
+	DcsCallbacks callbacks = { .reply = on_reply };
+	Error error;
+
+	(void) state;
+	fake_reset(1);
+	fake.always_starts = true;
+	assert_true(dcs_open(&dcs, &config, &callbacks, &error));
+	run_for(200);
+	set_all(FAKE_MINORITY, 0);
+	for (int i = 0; i < 2 * config.ttl_ms && dcs_is_reachable(dcs); i++)
+		run_for(1);
+	assert_false(dcs_is_reachable(dcs));
+	run_for(600);
+	set_all(FAKE_GOOD, 0);
+	assert_int_equal(ask(DCS_PUT_MEMBER), DCS_DONE);
+	run_for(1000 + SLACK_MS);
+	assert_true(dcs_is_reachable(dcs));
+}
+
 #define AS_LEADER(test) cmocka_unit_test_setup_teardown(test, open_as_leader, close_store)
 
 int
@@ -325,6 +356,7 @@ main(void)
 		cmocka_unit_test_teardown(minority_is_not_reachable_at_the_start, close_store),
 		cmocka_unit_test_teardown(busy_store_is_reachable_for_a_reader, close_store),
 		cmocka_unit_test_teardown(slow_store_is_read_at_the_start, close_store),
+		cmocka_unit_test_teardown(unanswered_load_is_repeated_after_an_outage, close_store),
 		cmocka_unit_test_teardown(first_read_can_need_a_majority, close_store),
 	};
 
