@@ -5,7 +5,8 @@
  *      that no node has.  Here S1, S3, S5, S6 for ids, S8, and L3.
  *
  * check_data.c has what becomes of WAL (S6, S7), check_home.c what one home
- * does (S4, S5, S8, L4), check_sync.c what synchronous mode promises (S2),
+ * does (S4, S5, S8), check_fence.c when a fence may close (S8, L4),
+ * check_sync.c what synchronous mode promises (S2),
  * check_isolation.c what an isolated primary does (S9, L5), check_peace.c what
  * must come about (L1, L2, L3).
  *
@@ -263,9 +264,7 @@ leave_behind(SimPosition position)
 		/* only an operator's choice gets here with a write that S2 protects */
 		if (write->is_shown || (write->acked_us >= 0 && !write->is_lost && write->mode != SIM_ASYNC))
 			sim_except(SIM_EXCEPT_OPERATOR_PROMOTED);
-		for (int e = 0; e < SIM_EXCEPTIONS; e++)
-			if ((write->exceptions >> e & 1) != 0)
-				sim_except((SimException) e);
+		sim_except_all(write->exceptions);
 		write->is_left = true;
 		write->is_shown = false;
 		if (write->acked_us >= 0)
@@ -299,10 +298,13 @@ check_is_excused(const SimNode *node, int branch)
 
 /* A primary that nothing could have fenced has acknowledged this write, and another one leads. */
 static void
-lose_unfenced(SimWrite *write)
+lose_unfenced(SimWrite *write, bool is_by_hand)
 {
 	write->is_lost = true;
-	sim_except(sim.node[write->node].kind == SIM_OURS ? SIM_EXCEPT_UNFENCED_WRITE : SIM_EXCEPT_PATRONI_WRITE);
+	if (sim.node[write->node].kind != SIM_OURS)
+		sim_except(SIM_EXCEPT_PATRONI_WRITE);
+	else
+		sim_except(is_by_hand ? SIM_EXCEPT_UNFENCED_BY_HAND : SIM_EXCEPT_UNFENCED_OVERRULED);
 }
 
 /*
@@ -345,7 +347,7 @@ sim_check_acknowledged(int number)
 			sim_wal_contains((SimPosition) {b, other->fork_lsn}, write->commit))
 			continue;
 		if (is_excused || check.kind[b] == BRANCH_BY_HAND)
-			lose_unfenced(write);
+			lose_unfenced(write, !is_excused || check.kind[branch] == BRANCH_BY_HAND);
 		else
 			sim_fail("S1 %s acknowledged a write on timeline %u after %s had done so on its successor %u",
 					 check_name(write->node), sim.branch[branch].timeline, check_name(other->node),
@@ -353,7 +355,7 @@ sim_check_acknowledged(int number)
 	}
 	/* two primaries by hand: whoever does not lead is on the losing side */
 	if (is_excused && write->node != sim_store_leader())
-		lose_unfenced(write);
+		lose_unfenced(write, check.kind[branch] == BRANCH_BY_HAND);
 	check.has_acknowledged[branch] = true;
 }
 

@@ -78,6 +78,9 @@ extern bool check_is_common(SimPosition position, uint32_t timeline);
 extern void check_isolation_reset(void);
 extern void check_isolation_acknowledged(int write);
 
+/* check_fence.c */
+extern void check_fence_reset(void);
+
 /* check_sync.c */
 extern void check_sync_promotion(int node, SimPosition fork);
 extern bool check_sync_lets_lead(int number);
@@ -101,6 +104,7 @@ extern void check_successor(int winner, SimPosition from);
 
 /* check_peace.c */
 extern bool check_is_eligible(int number);
+extern bool check_all_have_joined(void);
 extern void check_peace_reset(void);
 
 #endif							/* PATRONI_SIM_CHECK_INTERNAL_H */

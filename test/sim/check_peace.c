@@ -40,6 +40,7 @@ typedef struct Peace
 	int64_t		excused_us;
 	int64_t		writable_us;	/* there last was a primary, or nobody who may lead */
 	int64_t		hopeless_us;	/* nobody may lead for so long */
+	uint64_t delays;			/* the exceptions that have applied since writable_us */
 
 	Awaited		commands[COMMANDS_MAX];
 	int			n_commands;		/* slots in use, including free ones below */
@@ -224,25 +225,34 @@ is_claimed_twice(const SimNode *node)
 }
 
 /*
- * Does this member need a clone that its configuration forbids?  It really has WAL
+ * Why this member needs a clone that its configuration forbids, or SIM_EXCEPTIONS.
+ * It really has WAL
  * that the primary lacks, and pg_rewind is not allowed, cannot tell the two apart, or has
  * refused; or the primary has removed the WAL that it needs, and there is no archive; or it
  * was restored from a snapshot of a primary, and only the bytes could tell that from a
  * second promotion.
  */
-static bool
-is_repair_forbidden(const SimNode *node, int primary)
+static SimException
+why_repair_is_forbidden(const SimNode *node, int primary)
 {
 	SimPosition leader = sim.node[primary].server.insert;
 
 	if (sim.profile.may_remove_data || !sim_data_is_usable(&node->data))
-		return false;
+		return SIM_EXCEPTIONS;
 	if (sim_wal_contains(leader, node->data.end))
-		return (sim_needs_removed_wal(node->index, primary) && !sim.has_archive) ||
-			(node->data.is_restored && (!sim_can_compare_wal() || sim_needs_removed_wal(node->index, primary)) &&
-			 sim.branch[node->data.end.branch].node == node->index);
-	return !sim.profile.use_pg_rewind || node->data.rewind_failed_of == primary + 1 ||
-		has_same_id(leader, node->data.end) || (!sim_can_compare_wal() && is_claimed_twice(node));
+	{
+		if (sim_needs_removed_wal(node->index, primary) && !sim.has_archive)
+			return SIM_EXCEPT_STUCK_REMOVED_WAL;
+		if (node->data.is_restored && sim.branch[node->data.end.branch].node == node->index &&
+			(!sim_can_compare_wal() || sim_needs_removed_wal(node->index, primary)))
+			return SIM_EXCEPT_STUCK_RESTORED;
+		return SIM_EXCEPTIONS;
+	}
+	if (has_same_id(leader, node->data.end) || (!sim_can_compare_wal() && is_claimed_twice(node)))
+		return SIM_EXCEPT_STUCK_SAME_ID;
+	if (!sim.profile.use_pg_rewind || node->data.rewind_failed_of == primary + 1)
+		return SIM_EXCEPT_STUCK_REWIND;
+	return SIM_EXCEPTIONS;
 }
 
 /* Has it fetched the history of another promotion, whose id a Patroni leader took again? */
@@ -257,7 +267,7 @@ has_history_of_twin(const SimNode *node, int primary)
 		(own->parent != right->parent || own->lsn != right->lsn);
 }
 
-/* Has pg_rewind failed in the standby site, which has no leader to clone?  Rule "source-diverged". */
+/* Has pg_rewind failed in the standby site, which has no leader to clone? */
 static bool
 is_lost_to_other_site(const SimNode *node, int primary)
 {
@@ -269,24 +279,31 @@ is_lost_to_other_site(const SimNode *node, int primary)
 }
 
 /*
- * May this member stay out of the cluster?  What a Patroni member tries in vain is no
+ * Why this member may stay out of the cluster, or SIM_EXCEPTIONS.
+ * What a Patroni member tries in vain is no
  * promise of ours.  Patroni would start one that has other WAL under the leader's timeline
  * id; the model of it leaves that member alone, even when it might remove its data.
  */
-static bool
-waits_for_person(const SimNode *node, int primary)
+static SimException
+why_stays_out(const SimNode *node, int primary)
 {
 	SimPosition leader = sim.node[primary].server.insert;
 
 	if (node->data.state != HA_DATA_PRESENT)
-		return false;
+		return SIM_EXCEPTIONS;
 	if (node->kind == SIM_PATRONI &&
 		(node->server.state == HA_SERVER_STOPPED || has_history_of_twin(node, primary) ||
 		 (!sim_wal_contains(leader, node->data.end) && has_same_id(leader, node->data.end))))
-		return true;
+		return SIM_EXCEPT_PATRONI_STUCK;
 	if (sim.profile.is_multisite && is_lost_to_other_site(node, primary))
-		return true;
-	return is_repair_forbidden(node, sim_is_standby_cluster() ? SIM_SOURCE : primary);
+		return SIM_EXCEPT_STUCK_SITE;
+	return why_repair_is_forbidden(node, sim_is_standby_cluster() ? SIM_SOURCE : primary);
+}
+
+static bool
+waits_for_person(const SimNode *node, int primary)
+{
+	return why_stays_out(node, primary) != SIM_EXCEPTIONS;
 }
 
 /*
@@ -455,20 +472,42 @@ is_paused_leader_gone(void)
 	return node < 0 || !sim.node[node].is_member;
 }
 
+/* What keeps this member from leading, or SIM_EXCEPTIONS.  In the order of the enum. */
+static SimException
+why_ineligible(int n)
+{
+	const SimNode *node = &sim.node[n];
+	uint32_t timeline = check_history_timeline();
+	Lsn optime = check_old_optime(0);
+
+	if (!sim_is_local(n) || node->data.state != HA_DATA_PRESENT || node->data.end.lsn == 0 ||
+		node->data.consistent_at.lsn != 0)
+		return SIM_EXCEPT_LEADERLESS_NO_DATA;
+	if (sim.profile.nofailover == n)
+		return SIM_EXCEPT_LEADERLESS_TAG;
+	if (sim_timeline_of(node->data.end) < timeline && !may_lead_behind(node, timeline))
+		return SIM_EXCEPT_LEADERLESS_TIMELINE;
+	if (node->data.end.lsn < optime &&
+		(int64_t) (optime - node->data.end.lsn) > sim.profile.maximum_lag)
+		return SIM_EXCEPT_LEADERLESS_LAG;
+	if (has_doubled_claim(node))
+		return SIM_EXCEPT_LEADERLESS_CLAIM;
+	if (waits_as_patroni(n) || yields_to_waiting(n))
+		return SIM_EXCEPT_LEADERLESS_PATRONI;
+	if (!failsafe_lets_lead(n))
+		return SIM_EXCEPT_LEADERLESS_FAILSAFE;
+	if (!check_sync_lets_lead(n))
+		return SIM_EXCEPT_LEADERLESS_SYNC;
+	if (is_paused_leader_gone())
+		return SIM_EXCEPT_LEADERLESS_PAUSE;
+	return sim_voters_are_lost() ? SIM_EXCEPT_LEADERLESS_VOTERS : SIM_EXCEPTIONS;
+}
+
 /* Do its tags, lag and timeline let this member lead, and the keys "sync" and "failsafe"? */
 bool
 check_is_eligible(int n)
 {
-	const SimNode *node = &sim.node[n];
-	uint32_t	timeline = check_history_timeline();
-	Lsn			optime = check_old_optime(0);
-
-	return sim_is_local(n) && node->data.state == HA_DATA_PRESENT && node->data.end.lsn != 0 && check_sync_lets_lead(n) &&
-		node->data.consistent_at.lsn == 0 && !is_paused_leader_gone() && !sim_voters_are_lost() &&
-		failsafe_lets_lead(n) && sim.profile.nofailover != n && !waits_as_patroni(n) && !yields_to_waiting(n) &&
-		!has_doubled_claim(node) &&
-		(sim_timeline_of(node->data.end) >= timeline || may_lead_behind(node, timeline)) &&
-		(node->data.end.lsn >= optime || (int64_t) (optime - node->data.end.lsn) <= sim.profile.maximum_lag);
+	return why_ineligible(n) == SIM_EXCEPTIONS;
 }
 
 /* The best placed of those that may lead; NULL when there is none. */
@@ -491,29 +530,42 @@ best_placed(void)
 	return best;
 }
 
+/* Why no member may lead, as seen from the one that is nearest to it; SIM_EXCEPTIONS: one may. */
+static SimException
+why_leaderless(void)
+{
+	SimException nearest = SIM_EXCEPT_LEADERLESS_NO_DATA;
+
+	if (sim.profile.is_multisite && check_sites_need_choice())
+		return SIM_EXCEPT_LEADERLESS_SITES;
+	for (int n = 0; n < sim.n_nodes && nearest != SIM_EXCEPTIONS; n++)
+	{
+		const SimNode *node = &sim.node[n];
+		SimException cause;
+
+		if (!node->is_member || !sim_is_local(n) || node->data.state == HA_DATA_UNREADABLE ||
+			node->data.is_broken)
+			continue;
+		if (sim.profile.has_source &&
+			(sim_is_standby_cluster() ? is_lost_to_source(node) : node->data.is_rewinding))
+			cause = SIM_EXCEPT_LEADERLESS_SOURCE;
+		/* nofailover does not keep a primary from going on */
+		else if ((sim_is_standby_cluster() && sim.profile.nofailover != n) ||
+				 (node->server.state == HA_SERVER_RUNNING && !node->server.is_in_recovery))
+			cause = SIM_EXCEPTIONS;
+		else
+			cause = why_ineligible(n);
+		if (cause > nearest)
+			nearest = cause;
+	}
+	return nearest;
+}
+
 /* Is there a member that may lead? */
 bool
 sim_check_has_eligible(void)
 {
-	if (sim.profile.is_multisite && check_sites_need_choice())
-		return false;
-	for (int n = 0; n < sim.n_nodes; n++)
-	{
-		const SimNode *node = &sim.node[n];
-
-		if (!node->is_member || !sim_is_local(n) || node->data.state == HA_DATA_UNREADABLE || node->data.is_broken)
-			continue;
-		if (sim.profile.has_source && (sim_is_standby_cluster() ? is_lost_to_source(node) : node->data.is_rewinding))
-			continue;
-		if (sim_is_standby_cluster() && sim.profile.nofailover != n)
-			return true;
-		if (check_is_eligible(n))
-			return true;
-		/* nofailover does not keep a primary from going on */
-		if (node->server.state == HA_SERVER_RUNNING && !node->server.is_in_recovery)
-			return true;
-	}
-	return false;
+	return why_leaderless() == SIM_EXCEPTIONS;
 }
 
 /* Was it repaired by a person, and its supervisor does not know? */
@@ -531,9 +583,11 @@ is_tried_later(const SimNode *node)
  * waits for it: what it has may have been acknowledged.  It may also be down
  * because it could not start and is tried again only now and then: that a
  * person has repaired its data directory since, nobody tells it.
+ *
+ * Returns the cause, or SIM_EXCEPTIONS.
  */
-static bool
-is_excused(void)
+static SimException
+why_delayed(void)
 {
 	const SimNode *best = best_placed();
 
@@ -544,7 +598,7 @@ is_excused(void)
 		if (!node->is_member || !sim_is_local(n))
 			continue;
 		if (!node->host_is_up || !node->process[SIM_SUPERVISOR].is_alive)
-			return true;
+			return SIM_EXCEPT_SLOW_BOOT;
 		/*
 		 * The leader's own matters whoever has got further: its crash recovery is
 		 * waited for up to primary_start_timeout, its stop up to wal_sender_timeout,
@@ -554,19 +608,19 @@ is_excused(void)
 		if (n == sim_store_leader() &&
 			(is_tried_later(node) || node->server.state == HA_SERVER_STARTING ||
 			 node->server.state == HA_SERVER_STOPPING))
-			return true;
+			return is_tried_later(node) ? SIM_EXCEPT_SLOW_RETRY : SIM_EXCEPT_SLOW_SERVER;
 		/* who is rewound to the source has had to wait for it, whoever has got further */
 		if (sim_is_standby_cluster() && is_tried_later(node))
-			return true;
+			return SIM_EXCEPT_SLOW_RETRY;
 		if (best != NULL && (node->data.state != HA_DATA_PRESENT || is_further(&best->data, &node->data)))
 			continue;
 		if (node->server.state == HA_SERVER_STARTING || node->server.state == HA_SERVER_STOPPING ||
 			sim_task_running(n) != HA_TASK_NONE)
-			return true;
+			return SIM_EXCEPT_SLOW_SERVER;
 		if (is_tried_later(node))
-			return true;
+			return SIM_EXCEPT_SLOW_RETRY;
 	}
-	return !sim_check_has_eligible();
+	return SIM_EXCEPTIONS;
 }
 
 /*
@@ -574,7 +628,7 @@ is_excused(void)
  *
  * There is a writable primary (its fence open, the leader key its own) within
  * ttl + loop_wait + 2 s, counted from the last moment when there was one, or
- * when nobody could have been it (is_excused).  Patroni members go by their
+ * when nobody could have been it (why_delayed).  Patroni members go by their
  * own clockwork, a loop and two retries slower.  Every other member streams
  * from it within FOLLOW_US after the primary was there, a rewind or a clone
  * included.
@@ -604,24 +658,33 @@ sim_check_peace(void)
 	{
 		peace.primary_base_us = peace.writable_us = sim.now_us;
 		peace.hopeless_us = 0;
+		peace.delays = 0;
 	}
 	else
 	{
-		if (!sim_check_has_eligible())
+		bool is_hopeless = !sim_check_has_eligible();
+		SimException delay = why_delayed();
+
+		if (is_hopeless)
 		{
 			peace.hopeless_us += passed_us;
 			peace.primary_base_us = peace.writable_us = sim.now_us;
+			peace.delays = 0;
 		}
 		else
 			peace.hopeless_us = 0;
-		if (is_excused() && peace.excused_us < EXCUSE_MAX_US)
+		if ((is_hopeless || delay != SIM_EXCEPTIONS) && peace.excused_us < EXCUSE_MAX_US)
 		{
 			peace.excused_us += passed_us;
 			peace.primary_base_us = sim.now_us;
+			peace.delays |= is_hopeless ? 0 : SIM_EXCEPTION_BIT(delay);
 		}
 		/* it gives a lease that nobody has any more its full time again */
 		if (sim.now_us <= sim.late_until_us)
+		{
 			peace.primary_base_us = sim.now_us;
+			peace.delays |= SIM_EXCEPTION_BIT(SIM_EXCEPT_SLOW_RENEWAL);
+		}
 		peace.healthy_base_us = sim.now_us;
 	}
 	if (sim.now_us > peace.primary_base_us + bound_us)
@@ -631,7 +694,7 @@ sim_check_peace(void)
 		return;
 	}
 	if (sim.now_us > peace.writable_us + bound_us)
-		sim_except(SIM_EXCEPT_SLOW_RECOVERY);
+		sim_except_all(peace.delays);
 	if (sim_check_is_healthy())
 		peace.healthy_base_us = sim.now_us;
 	else if (sim.now_us > peace.healthy_base_us + FOLLOW_US)
@@ -652,6 +715,18 @@ sim_check_peace(void)
 	}
 }
 
+/* Is there a writable primary that every other member follows? */
+bool
+check_all_have_joined(void)
+{
+	int primary = writable_primary();
+
+	for (int n = 0; n < sim.n_nodes && primary >= 0; n++)
+		if (n != primary && sim.node[n].is_member && !follows(n, primary))
+			return false;
+	return primary >= 0;
+}
+
 /*
  * The run is over: L2 for all that is left, L3 as a whole.  S7: the primary has every
  * acknowledged write that no promotion was allowed to leave behind.
@@ -666,12 +741,12 @@ sim_check_end(void)
 		sim_fail("L3 the primary is gone without any fault");
 	if (primary < 0)
 	{
-		sim_except(SIM_EXCEPT_NO_CANDIDATE);
+		sim_except(why_leaderless());
 		return;
 	}
 	for (int n = 0; n < sim.n_nodes; n++)
 		if (n != primary && sim.node[n].is_member && !follows(n, primary))
-			sim_except(sim.node[n].kind == SIM_OURS ? SIM_EXCEPT_REPAIR_FORBIDDEN : SIM_EXCEPT_PATRONI_STUCK);
+			sim_except(why_stays_out(&sim.node[n], primary));
 	for (int i = 0; i < sim.n_writes; i++)
 		if (sim.write[i].acked_us >= 0 && !sim.write[i].is_lost &&
 			!sim_wal_contains(sim.node[primary].data.end, sim.write[i].commit))

@@ -148,11 +148,29 @@ sim_check_site_lease_is_disputed(void)
 	return sites.n_changes > 0 && sites.is_forgotten[1 - sim.site];
 }
 
-/* L1: have both sites accepted writes because of that, so that an operator must choose one? */
+/* Does each site have a member with WAL that a member of the other one lacks? */
+static bool
+have_sites_diverged(void)
+{
+	for (int a = 0; a < sim.n_nodes; a++)
+		for (int b = 0; b < a; b++)
+			if (sim.node[a].site != sim.node[b].site && sim.node[a].data.end.lsn != 0 &&
+				sim.node[b].data.end.lsn != 0 &&
+				!sim_wal_contains(sim.node[a].data.end, sim.node[b].data.end) &&
+				!sim_wal_contains(sim.node[b].data.end, sim.node[a].data.end))
+				return true;
+	return false;
+}
+
+/*
+ * L1: have both sites accepted writes because of that, so that an operator must choose one?
+ * The WAL decides.  In addition, a member has to report it, or nobody would make the choice.
+ */
 bool
 check_sites_need_choice(void)
 {
-	if (sites.n_changes == 0 || !sites.is_forgotten[1 - sim_holder_site()])
+	if (sites.n_changes == 0 || !sites.is_forgotten[1 - sim_holder_site()] ||
+		!have_sites_diverged())
 		return false;
 	for (int n = 0; n < sim.n_nodes; n++)
 	{
@@ -217,11 +235,11 @@ check_changes_site(int node)
  * cannot know of them.  That is a documented limit, after which nothing is promised.
  */
 static bool
-ends_unknown_to_witness(int site)
+ends_unknown_to_witness(int site, SimException exception)
 {
 	if (!sites.is_blind[site])
 		return false;
-	sim_except(SIM_EXCEPT_WITNESS_RESTORED);
+	sim_except(exception);
 	sim.is_abandoned = true;
 	return true;
 }
@@ -235,7 +253,7 @@ check_sites_promotion(int node, int branch)
 		int other = sim.node[sim.branch[b].node].site;
 
 		if (sim.branch[b].timeline == sim.branch[branch].timeline && other != sim.node[node].site &&
-			!ends_unknown_to_witness(other))
+			!ends_unknown_to_witness(other, SIM_EXCEPT_WITNESS_SAME_ID))
 			sim_fail("S6 %s and %s both made timeline %u, in different sites",
 					 check_name(sim.branch[b].node), check_name(node), sim.branch[branch].timeline);
 	}
@@ -267,7 +285,7 @@ check_sites_take_over(int node, SimPosition from)
 		else if (is_beyond_bound && sites.is_ordered[old])
 			sim_except(SIM_EXCEPT_SITE_ORDERED);
 		else if (is_beyond_bound && sites.is_blind[old])
-			sim_except(SIM_EXCEPT_WITNESS_RESTORED);
+			sim_except(SIM_EXCEPT_WITNESS_OLD_POSITION);
 		else if (is_beyond_bound)
 			sim_fail("S10 %s lacks write %d, %lld bytes ahead and %lld ms older than the renewal",
 					 check_name(node), i, (long long) lag,
@@ -295,7 +313,7 @@ check_sites_acknowledged(int number)
 
 	for (int b = write->commit.branch + 1; b < sim.n_branches; b++)
 		if (check.has_acknowledged[b] && !sim_is_local(sim.branch[b].node) &&
-			!ends_unknown_to_witness(1 - sim.site))
+			!ends_unknown_to_witness(1 - sim.site, SIM_EXCEPT_WITNESS_TWO_BRANCHES))
 			sim_fail("S1 %s acknowledged a write on timeline %u after the other site did on %u",
 					 check_name(write->node), sim_timeline_of(write->commit),
 					 sim.branch[b].timeline);
@@ -313,11 +331,8 @@ check_sites_wait_us(void)
 void
 sim_check_sites_end(void)
 {
-	uint32_t stuck = UINT32_C(1) << SIM_EXCEPT_NO_CANDIDATE | UINT32_C(1)
-																  << SIM_EXCEPT_REPAIR_FORBIDDEN;
-
 	if (sim_sites.scenario != SIM_SCENARIO_RANDOM && sim_sites.scenario != SIM_SCENARIO_FORKED &&
-		(sim.exceptions & stuck) != 0)
+		!check_all_have_joined())
 		sim_fail("L9 a member has not rejoined without a base backup");
 	if (sim_sites.scenario == SIM_SCENARIO_PLANNED && sites.n_changes != 2)
 		sim_fail("L9 two site switchovers have changed the site %d times", sites.n_changes);

@@ -20,10 +20,10 @@
 
 /* S2 holds for this write no more. */
 static void
-withdraw_promise(SimWrite *write)
+withdraw_promise(SimWrite *write, SimException cause)
 {
 	if (write->mode != SIM_ASYNC || write->is_shown)
-		write->exceptions |= UINT32_C(1) << SIM_EXCEPT_PROMISE_WITHDRAWN;
+		write->exceptions |= SIM_EXCEPTION_BIT(cause);
 	write->mode = SIM_ASYNC;
 	write->is_shown = false;
 }
@@ -38,7 +38,7 @@ sim_check_sync_key(bool exists)
 	check.cluster[sim.site].has_sync_key = exists;
 	for (int i = 0; i < sim.n_writes && !exists; i++)
 		if (sim_is_local(sim.write[i].node))
-			withdraw_promise(&sim.write[i]);
+			withdraw_promise(&sim.write[i], SIM_EXCEPT_SYNC_KEY_DELETED);
 }
 
 /* What a write is promised that is acknowledged, or shown, now. */
@@ -87,9 +87,9 @@ sim_check_shown(int number)
 	if (write->is_shown || write->is_left || sim_check_sync_promise() == SIM_ASYNC)
 		return;
 	if (write->is_cut_off)
-		write->exceptions |= UINT32_C(1) << SIM_EXCEPT_CUT_OFF_COMMIT;
+		write->exceptions |= SIM_EXCEPTION_BIT(SIM_EXCEPT_CUT_OFF_COMMIT);
 	else if (!is_trusted(&sim.node[node], write->commit.branch))
-		write->exceptions |= UINT32_C(1) << SIM_EXCEPT_FENCED_READER;
+		write->exceptions |= SIM_EXCEPTION_BIT(SIM_EXCEPT_FENCED_READER);
 	else if (check_is_excused(&sim.node[node], write->commit.branch) && node != sim_store_leader())
 		write->is_left = true;
 	else
@@ -117,7 +117,7 @@ sim_check_shows(int number)
 		if (!write->is_cut_off)
 			write->is_shown = true;
 		else if (write->is_cut_by_stop)
-			write->exceptions |= UINT32_C(1) << SIM_EXCEPT_CUT_OFF_FORGOTTEN;
+			write->exceptions |= SIM_EXCEPTION_BIT(SIM_EXCEPT_CUT_OFF_FORGOTTEN);
 	}
 }
 
@@ -165,7 +165,7 @@ sim_check_restored(int number, SimPosition end)
 
 		if (!sim_wal_contains(sim.node[number].data.end, write->commit) || sim_wal_contains(end, write->commit))
 			continue;
-		withdraw_promise(write);
+		withdraw_promise(write, SIM_EXCEPT_SNAPSHOT_RESTORED);
 		write->is_cut_off = true;
 	}
 }

@@ -18,6 +18,8 @@
 
 #define BIT(hardship) (UINT32_C(1) << (hardship))
 
+#define SETUP_TIMEOUT_MS 2000 /* heartbeat_timeout in the files that patroni_ctl setup writes */
+
 static const struct
 {
 	const char *name;
@@ -51,6 +53,10 @@ static const struct
 								  "the recovery of a base backup fails each time" },
 	[SIM_WITH_HEARTBEATS] = { "heartbeats", 400, true, true,
 							  "heartbeat_timeout is set in two sites" },
+	[SIM_WITH_SETUP] = { "setup", 580, true, true,
+						 "heartbeats and quorum commit, as patroni_ctl setup writes them" },
+	[SIM_WITH_STABLE_FAULTS] = { "stable-faults", 1000, true, false,
+								 "faults are drawn apart from delays, so that a seed keeps them" },
 };
 
 uint32_t sim_hardships_allowed;
@@ -136,6 +142,14 @@ sim_has(SimHardship hardship)
 	return (sim.profile.hardships & BIT(hardship)) != 0;
 }
 
+/* Does this run begin with heartbeats and quorum commit, whatever has chosen them? */
+bool
+sim_has_setup_settings(void)
+{
+	return sim.profile.heartbeat_timeout_ms != 0 && sim.profile.sync_mode == SIM_SYNC_QUORUM &&
+		   !sim.profile.failsafe_mode;
+}
+
 /* Those that a seed has if its profile and the command line allow them, a bit each. */
 uint32_t
 sim_hardships_of_seed(uint64_t seed)
@@ -143,7 +157,7 @@ sim_hardships_of_seed(uint64_t seed)
 	uint32_t set = 0;
 
 	for (int i = 0; i < SIM_HARDSHIPS; i++)
-		if (hash(seed, (SimHardship) i) % 1000 < (uint64_t) hardships[i].per_mille)
+		if (hash(seed % SIM_VARIANT, (SimHardship) i) % 1000 < (uint64_t) hardships[i].per_mille)
 			set |= BIT(i);
 	return set;
 }
@@ -166,6 +180,15 @@ sim_hardships_draw(void)
 		profile->hardships &= ~BIT(SIM_WITH_HEARTBEATS);
 	if (sim_has(SIM_WITH_HEARTBEATS))
 		profile->heartbeat_timeout_ms = 500 << sim_hardship_pick(SIM_WITH_HEARTBEATS, 3);
+	/* these two profiles test settings that exclude those of setup */
+	if (profile->failsafe_mode || strcmp(profile->name, "sync") == 0)
+		profile->hardships &= ~BIT(SIM_WITH_SETUP);
+	if (sim_has(SIM_WITH_SETUP))
+	{
+		profile->sync_mode = SIM_SYNC_QUORUM;
+		if (profile->heartbeat_timeout_ms == 0)
+			profile->heartbeat_timeout_ms = SETUP_TIMEOUT_MS;
+	}
 
 	profile->first_timeline = 1;
 	if (sim_has(SIM_WITH_TIMELINES))

@@ -30,6 +30,8 @@ typedef enum SimHardship
 	SIM_WITH_MINORITY,
 	SIM_WITH_DAMAGED_BACKUP,
 	SIM_WITH_HEARTBEATS,
+	SIM_WITH_SETUP,
+	SIM_WITH_STABLE_FAULTS,
 	SIM_HARDSHIPS,
 } SimHardship;
 
@@ -43,6 +45,7 @@ extern void sim_hardships_list(void);
 
 extern uint32_t sim_hardships_of_seed(uint64_t seed);
 extern void sim_hardships_draw(void);
+extern bool sim_has_setup_settings(void);
 extern bool sim_has(SimHardship hardship);
 extern int sim_hardship_pick(SimHardship hardship, int n);
 extern void sim_hardships_start(void);

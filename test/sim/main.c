@@ -32,6 +32,7 @@ typedef struct Options
 {
 	uint64_t	first;
 	uint64_t	count;
+	uint64_t step;				/* from one seed to the next */
 	int			n_nodes;		/* 0 = by chance */
 	const char *profile;		/* NULL = the mixture */
 	const char *list;			/* file of seeds */
@@ -61,6 +62,7 @@ typedef struct Job
 	int			n_nodes;
 	uint32_t	hardships;
 	uint64_t	n_runs;
+	uint64_t n_setup_runs; /* with heartbeats and quorum commit */
 	uint64_t	n_steps;
 	uint64_t	n_events;
 	uint64_t	n_writes;
@@ -81,34 +83,37 @@ typedef struct Board
 static Board *board;
 
 static const char usage[] =
-"patroni_sim runs the engine in simulated clusters under faults.\n"
-"\n"
-"Usage:\n"
-"  patroni_sim [OPTION]...\n"
-"\n"
-"Options:\n"
-"  --seeds N        how many seeds to run (default 1000)\n"
-"  --seed X         the first seed (default 1); alone: run just this one and show it\n"
-"  --nodes N        nodes in each cluster, 1 to 9 (default: by chance)\n"
-"  --profile NAME   the kind of trouble (default: a mixture); all: every profile in turn\n"
-"  --list FILE      run the seeds in FILE: lines of SEED PROFILE NODES [HARDSHIPS], # begins a comment\n"
-"  --with NAMES     allow these hardships, separated by commas, or all\n"
-"  --without NAMES  do not allow these; the options apply from left to right\n"
-"  --only NAMES     allow these hardships, and skip the seeds that have none of them\n"
-"  --show-exception NAME\n"
-"                   list the runs that use this exception\n"
-"  --jobs N         processes (default: one a core)\n"
-"  --trace          show what happens\n"
-"  --digests        show a digest of each run\n"
-"  --first          stop at the first failure\n"
-"  --quiet          only failures and the last line\n"
-"  --profiles       list the profiles\n"
-"  --help           show this help\n"
-"\n"
-"Exit status is 0 if all promises held and no exception was used too often, 1 if not,\n"
-"2 on a wrong option.\n"
-"\n"
-"Hardships:\n";
+	"patroni_sim runs the engine in simulated clusters under faults.\n"
+	"\n"
+	"Usage:\n"
+	"  patroni_sim [OPTION]...\n"
+	"\n"
+	"Options:\n"
+	"  --seeds N        how many seeds to run (default 1000)\n"
+	"  --seed X         the first seed (default 1); alone: run just this one and show it\n"
+	"  --variants       run N variants of the first seed: the same faults with other delays\n"
+	"  --nodes N        nodes in each cluster, 1 to 9 (default: by chance)\n"
+	"  --profile NAME   the kind of trouble (default: a mixture); all: every profile in turn\n"
+	"  --list FILE      run the seeds in FILE: lines of SEED PROFILE NODES [HARDSHIPS], # begins a "
+	"comment\n"
+	"  --with NAMES     allow these hardships, separated by commas, or all\n"
+	"  --without NAMES  do not allow these; the options apply from left to right\n"
+	"  --only NAMES     allow these hardships, and skip the seeds that have none of them\n"
+	"  --show-exception NAME\n"
+	"                   list the runs that use this exception\n"
+	"  --jobs N         processes (default: one a core)\n"
+	"  --trace          show what happens\n"
+	"  --digests        show a digest of each run\n"
+	"  --first          stop at the first failure\n"
+	"  --quiet          only failures and the last line\n"
+	"  --profiles       list the profiles\n"
+	"  --exceptions     list the exceptions and their recorded rates\n"
+	"  --help           show this help\n"
+	"\n"
+	"Exit status is 0 if all promises held and no exception was used too often, 1 if not,\n"
+	"2 on a wrong option.\n"
+	"\n"
+	"Hardships:\n";
 
 /* ------------------------------------------------------------------------
  * One seed
@@ -121,6 +126,7 @@ profile_of(const Options *options, uint64_t seed)
 	const char *const *names = sim_profile_names();
 	int			count = sim_profiles_in_turn();
 
+	seed %= SIM_VARIANT;
 	if (options->profile != NULL && strcmp(options->profile, "all") != 0)
 		return options->profile;
 	if (options->profile != NULL)
@@ -172,6 +178,7 @@ run_one(const Options *options, Job *job, uint64_t seed, const char *profile, in
 	is_ok = sim_run(seed, profile, n_nodes, options->is_traced);
 	limit_run(0);
 	job->n_runs++;
+	job->n_setup_runs += sim_has_setup_settings();
 	job->n_steps += sim.n_steps;
 	job->n_events += sim.n_events;
 	job->n_writes += (uint64_t) sim.n_writes;
@@ -179,7 +186,7 @@ run_one(const Options *options, Job *job, uint64_t seed, const char *profile, in
 	job->digest = job->digest * 31 + sim.digest;
 	memcpy(job->faults, sim_fault_count, sizeof(job->faults));
 	sim_exceptions_count(&job->exceptions);
-	if ((sim.exceptions >> options->shown & 1) != 0)
+	if (options->shown != SIM_EXCEPTIONS && sim_has_excepted(options->shown))
 		printf("%" PRIu64 " %s uses the exception\n", seed, profile);
 	if (options->shows_digests)
 		printf("%" PRIu64 " %s %016" PRIx64 "\n", seed, profile, sim.digest);
@@ -201,7 +208,7 @@ run_range(const Options *options, int number)
 	for (uint64_t i = (uint64_t) number; i < options->count && !atomic_load(&board->must_stop);
 		 i += (uint64_t) options->jobs)
 	{
-		uint64_t	seed = options->first + i;
+		uint64_t seed = options->first + i * options->step;
 
 		if (options->only == 0 || (sim_hardships_of_seed(seed) & options->only) != 0)
 			run_one(options, &board->jobs[number], seed, profile_of(options, seed), options->n_nodes);
@@ -355,6 +362,7 @@ show_summary(const Options *options, double seconds)
 		const Job  *job = &board->jobs[i];
 
 		all.n_runs += job->n_runs;
+		all.n_setup_runs += job->n_setup_runs;
 		all.n_steps += job->n_steps;
 		all.n_events += job->n_events;
 		all.n_writes += job->n_writes;
@@ -367,13 +375,18 @@ show_summary(const Options *options, double seconds)
 	for (int i = 0; i < n_failures && i < FAILURES_MAX; i++)
 		show_failure(&board->failures[i]);
 	/* the recorded shares are those of seeds that nobody has picked */
-	if (options->list == NULL && options->n_nodes == 0 && options->only == 0 && !options->stops_at_first)
+	if (options->list == NULL && options->n_nodes == 0 && options->only == 0 &&
+		!options->stops_at_first && options->step == 1 &&
+		options->hardships == sim_hardships_default())
 		n_exceeded = sim_exceptions_judge(&all.exceptions);
 	if (!options->is_quiet)
 	{
 		show_faults(all.faults);
 		if (!options->is_traced)
 			sim_exceptions_show(&all.exceptions);
+		printf("%" PRIu64 " of %" PRIu64 " runs (%.0f %%) have heartbeats and quorum commit\n",
+			   all.n_setup_runs, all.n_runs,
+			   all.n_runs > 0 ? 100 * (double) all.n_setup_runs / (double) all.n_runs : 0);
 		printf("%.1f simulated hours, %" PRIu64 " steps of the engine, %" PRIu64 " events, %"
 			   PRIu64 " commits, digest %016" PRIx64 "\n",
 			   (double) all.virtual_us / 3.6e9, all.n_steps, all.n_events, all.n_writes, all.digest);
@@ -426,7 +439,8 @@ exception_or_die(const char *name)
 
 	if (exception == SIM_EXCEPTIONS)
 	{
-		fprintf(stderr, "patroni_sim: there is no exception \"%s\"\nThe summary of a series lists them.\n", name);
+		fprintf(stderr, "patroni_sim: there is no exception \"%s\"\n", name);
+		fprintf(stderr, "Try \"patroni_sim --exceptions\".\n");
 		exit(2);
 	}
 	return exception;
@@ -443,15 +457,25 @@ static void
 read_options(Options *options, int argc, char **argv)
 {
 	static const struct option known[] = {
-		{"seeds", required_argument, NULL, 's'}, {"seed", required_argument, NULL, 'x'},
-		{"nodes", required_argument, NULL, 'n'}, {"profile", required_argument, NULL, 'p'},
-		{"list", required_argument, NULL, 'l'}, {"jobs", required_argument, NULL, 'j'},
-		{"trace", no_argument, NULL, 't'}, {"digests", no_argument, NULL, 'd'},
-		{"first", no_argument, NULL, 'f'}, {"quiet", no_argument, NULL, 'q'},
-		{"profiles", no_argument, NULL, 'P'}, {"help", no_argument, NULL, 'h'},
-		{"with", required_argument, NULL, 'w'}, {"without", required_argument, NULL, 'W'},
-		{"only", required_argument, NULL, 'o'}, {"show-exception", required_argument, NULL, 'e'},
-		{NULL, 0, NULL, 0},
+		{ "seeds", required_argument, NULL, 's' },
+		{ "seed", required_argument, NULL, 'x' },
+		{ "nodes", required_argument, NULL, 'n' },
+		{ "profile", required_argument, NULL, 'p' },
+		{ "list", required_argument, NULL, 'l' },
+		{ "jobs", required_argument, NULL, 'j' },
+		{ "trace", no_argument, NULL, 't' },
+		{ "digests", no_argument, NULL, 'd' },
+		{ "first", no_argument, NULL, 'f' },
+		{ "quiet", no_argument, NULL, 'q' },
+		{ "profiles", no_argument, NULL, 'P' },
+		{ "help", no_argument, NULL, 'h' },
+		{ "with", required_argument, NULL, 'w' },
+		{ "without", required_argument, NULL, 'W' },
+		{ "only", required_argument, NULL, 'o' },
+		{ "show-exception", required_argument, NULL, 'e' },
+		{ "variants", no_argument, NULL, 'v' },
+		{ "exceptions", no_argument, NULL, 'E' },
+		{ NULL, 0, NULL, 0 },
 	};
 	bool		has_seed = false;
 	bool		has_count = false;
@@ -461,6 +485,7 @@ read_options(Options *options, int argc, char **argv)
 	memset(options, 0, sizeof(*options));
 	options->first = 1;
 	options->count = 1000;
+	options->step = 1;
 	options->shown = SIM_EXCEPTIONS;
 	options->hardships = sim_hardships_default();
 	options->jobs = cores < 1 ? 1 : cores > JOBS_MAX ? JOBS_MAX : (int) cores;
@@ -469,7 +494,7 @@ read_options(Options *options, int argc, char **argv)
 		switch (option)
 		{
 			case 's':
-				options->count = number_or_die("seeds", optarg, 1, UINT64_C(1000000000000));
+				options->count = number_or_die("seeds", optarg, 1, SIM_VARIANT);
 				has_count = true;
 				break;
 			case 'x':
@@ -501,6 +526,12 @@ read_options(Options *options, int argc, char **argv)
 			case 'e':
 				options->shown = exception_or_die(optarg);
 				break;
+			case 'v':
+				options->step = SIM_VARIANT;
+				break;
+			case 'E':
+				sim_exceptions_list();
+				exit(0);
 			case 't':
 				options->is_traced = true;
 				break;

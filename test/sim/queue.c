@@ -23,6 +23,7 @@ typedef struct Event
 	int			site;			/* sim.site while it runs */
 	int			process;		/* SimProcessKind, -1 = the world's */
 	uint32_t	incarnation;
+	uint64_t stream; /* for sim_use_stream() */
 	int64_t		number;
 	void	   *owned;
 } Event;
@@ -112,13 +113,14 @@ heap_pop(void)
 static void
 add(int64_t delay_us, SimEvent function, int node, int process, int64_t number, void *owned)
 {
-	Event		event = {
+	Event event = {
 		.at_us = sim.now_us + (delay_us > 0 ? delay_us : 0),
 		.order = next_order++,
 		.event = function,
 		.node = node,
 		.site = node >= 0 && node < SIM_NODES_MAX ? sim.node[node].site : sim.site,
 		.process = process,
+		.stream = process < 0 ? sim_derive_stream() : 0,
 		.number = number,
 		.owned = owned,
 	};
@@ -195,7 +197,9 @@ sim_next(int64_t until_us)
 		}
 		sim.n_events++;
 		site = sim_enter_site(event.site);
+		sim_use_stream(event.stream);
 		event.event(event.node, event.number, event.owned);
+		sim_use_stream(0);
 		sim.site = site;
 		free(event.owned);
 		return true;

@@ -4,6 +4,10 @@
  *      The only source of chance: a generator, seeded once a run, and a second
  *      one for what came later and must not change what the first one gives.
  *
+ * An event that injects a fault has a stream of its own, derived from that of the event that
+ * planned it.  A change of the product adds or removes messages, and so shifts the general
+ * stream; the faults of a seed, their times and their durations stay the same.
+ *
  * xorshift64* of Vigna (2016); seeds are spread by splitmix64, so that
  * neighbouring ones have nothing in common.
  *-------------------------------------------------------------------------
@@ -14,6 +18,7 @@
 
 static uint64_t state;
 static uint64_t client_state;
+static uint64_t fault_state; /* of the current event; 0 = it uses the general stream */
 
 static uint64_t
 spread(uint64_t seed)
@@ -39,6 +44,7 @@ sim_seed(uint64_t seed)
 {
 	state = spread(seed);
 	client_state = spread(seed + SPREAD);
+	fault_state = 0;
 }
 
 static uint64_t
@@ -54,7 +60,21 @@ next(uint64_t *of)
 uint64_t
 sim_random(void)
 {
-	return next(&state);
+	return next(fault_state != 0 ? &fault_state : &state);
+}
+
+/* Draw from this stream from now on; 0 = from the general one. */
+void
+sim_use_stream(uint64_t stream)
+{
+	fault_state = stream;
+}
+
+/* The stream for an event that is planned now; 0 if the general one is in use. */
+uint64_t
+sim_derive_stream(void)
+{
+	return fault_state != 0 ? spread(next(&fault_state)) : 0;
 }
 
 /* One of 0 .. n - 1; n > 0. */

@@ -51,12 +51,17 @@
 #define SIM_MS(ms)			((int64_t) (ms) * 1000)
 #define SIM_NEVER			INT64_MAX
 
+/* A seed plus a multiple of this is a variant: the same settings and faults, and other delays. */
+#define SIM_VARIANT UINT64_C(1000000000)
+
 /* ------------------------------------------------------------------------
  * Chance and events: random.c, queue.c
  * ------------------------------------------------------------------------ */
 
 extern void sim_seed(uint64_t seed);
 extern uint64_t sim_random(void);
+extern void sim_use_stream(uint64_t stream);
+extern uint64_t sim_derive_stream(void);
 extern uint64_t sim_hash(uint64_t number);			/* no draw */
 extern int	sim_pick(int n);						/* 0 .. n - 1; n > 0 */
 extern bool sim_chance(int per_mille);
@@ -307,7 +312,7 @@ typedef struct SimWrite
 	bool		is_left;		/* a promotion left it behind, and was allowed to */
 	bool		is_cut_off;		/* its wait was cancelled: seen by all, and promised to nobody */
 	bool		is_cut_by_stop; /* a stop ended its wait, and the lease page remembers that */
-	uint32_t	exceptions;		/* that are used if it is left behind */
+	uint64_t exceptions;		/* that are used if it is left behind */
 	SimSyncMode mode;			/* promised when it was acknowledged; SIM_ASYNC: nothing */
 } SimWrite;
 
@@ -521,7 +526,7 @@ typedef struct SimWorld
 	int64_t		late_until_us;	/* when the last extension of a lease arrives that a fault has held up */
 	bool		is_traced;
 	uint64_t	digest;			/* of all that happened */
-	uint32_t	exceptions;		/* that it has used, a bit for each SimException */
+	uint64_t exceptions;		/* that it has used, a bit for each SimException */
 	bool		is_abandoned;	/* no promise holds from here on: the run ends, and passes */
 	bool		has_failed;
 	char		failure[256];	/* "S1 ...": the first thing that was wrong */

@@ -101,7 +101,7 @@ uint32_t
 sim_sites_hardships(void)
 {
 	uint32_t set = BIT(SIM_WITH_REWIND_END) | BIT(SIM_WITH_BACKUP_END) | BIT(SIM_WITH_TIMELINES) |
-				   BIT(SIM_WITH_HEARTBEATS);
+				   BIT(SIM_WITH_HEARTBEATS) | BIT(SIM_WITH_SETUP) | BIT(SIM_WITH_STABLE_FAULTS);
 
 	if (sim_sites.scenario == SIM_SCENARIO_RANDOM)
 		set |= BIT(SIM_WITH_INTERRUPTIONS) | BIT(SIM_WITH_SYNC) | BIT(SIM_WITH_SLOW_REPLAY);
@@ -118,6 +118,8 @@ sim_sites_fit_profile(void)
 	profile->nofailover = -1;
 	profile->write_every_us = SIM_MS(sim_between(80, 300));
 	profile->failsafe_mode = sim_sites.scenario == SIM_SCENARIO_RANDOM && sim_chance(150);
+	if (sim_has(SIM_WITH_SETUP))
+		profile->failsafe_mode = false;
 	if (sim_sites.scenario == SIM_SCENARIO_PRIMARY_CUT || sim_chance(300))
 		profile->isolation_hold_after_ms = 500;
 	if (sim_sites.scenario == SIM_SCENARIO_RANDOM)

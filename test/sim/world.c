@@ -94,15 +94,21 @@ form(void)
 }
 
 static void
-have_trouble(void)
+have_trouble(uint64_t variant)
 {
+	bool has_streams = sim_has(SIM_WITH_STABLE_FAULTS);
+
+	if (variant != 0)
+		sim_seed(sim.seed + variant * SIM_VARIANT);
 	sim_clients_start();
 	if (sim.profile.is_distant)
 		sim_network_distant();
 	sim.is_faulty = sim.profile.has_faults;
+	sim_use_stream(has_streams ? sim_hash(~sim.seed) : 0);
 	if (sim.is_faulty)
 		sim_faults_start();
 	sim_hardships_start();
+	sim_use_stream(0);
 	go_on(sim.now_us + sim.profile.duration_us + sim.profile.tail_us);
 	sim.is_faulty = false;
 	sim_trace(-1, "peace");
@@ -136,7 +142,7 @@ find_peace(void)
 bool
 sim_run(uint64_t seed, const char *profile, int n_nodes, bool is_traced)
 {
-	reset(seed, is_traced);
+	reset(seed % SIM_VARIANT, is_traced);
 	if (!sim_profile_draw(profile, n_nodes))
 	{
 		sim_fail("there is no profile \"%s\"", profile);
@@ -145,7 +151,7 @@ sim_run(uint64_t seed, const char *profile, int n_nodes, bool is_traced)
 	sim.n_nodes = SIM_NODES_MAX;	/* the rest may be added later */
 	form();
 	if (!sim.has_failed)
-		have_trouble();
+		have_trouble(seed / SIM_VARIANT);
 	if (!is_over())
 		find_peace();
 	if (!is_over())
