@@ -2,13 +2,18 @@
 #
 #   make sim        simulated clusters under faults: SEEDS=n SEED=x NODES=n PROFILE=p TRACE=yes
 #   make sim-check sim-regressions sim-digests sim-patches   the parts of "make check-all"
-#   make sim-mutants            check that the planted mistakes are found
+#   make sim-mutants            check that the injected bugs are found: MUTANTS="name ..."
+#   make sim-mutants-record     the same, and record new seeds for those that need one
 #   make sim-replay TRACE=file  repeat the decisions of a real member from its trace
 
-.PHONY: sim-replay sim sim-check sim-regressions sim-digests sim-mutants sim-patches
+.PHONY: sim-replay sim sim-check sim-regressions sim-digests sim-patches
+.PHONY: sim-mutants sim-mutants-changed sim-mutants-record
 
 # see test/sim/memo.c
 SIM_LIBS += -Wl,--wrap=sites_view_read
+
+# The simulator frees and allocates many small blocks; glibc keeps only 7 of each size by default.
+SIM_ENV = GLIBC_TUNABLES=glibc.malloc.tcache_count=4096:glibc.malloc.trim_threshold=268435456
 
 SIM_OPTIONS = $(if $(SEEDS),--seeds $(SEEDS)) $(if $(SEED),--seed $(SEED)) \
 	$(if $(NODES),--nodes $(NODES)) $(if $(PROFILE),--profile $(PROFILE)) $(if $(TRACE),--trace)
@@ -18,33 +23,29 @@ sim-replay: $(BUILD)/patroni_replay
 
 # SEED alone runs one seed and shows what happens in it
 sim: $(BUILD)/patroni_sim
-	@$(BUILD)/patroni_sim $(SIM_OPTIONS)
+	@$(SIM_ENV) $(BUILD)/patroni_sim $(SIM_OPTIONS)
 
 # What only it can find: a broken promise in what nobody thought of.
 sim-check: $(BUILD)/patroni_sim
-	@scripts/tally.sh simulator $(BUILD)/patroni_sim --seeds 5000 --seed 1
-	@scripts/tally.sh 'simulator, servers that hang' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile gray
-	@scripts/tally.sh 'simulator, former leaders of the store' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile deposed
-	@scripts/tally.sh 'simulator, a store that grants less' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile lease
-	@scripts/tally.sh 'simulator, standby clusters' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile standby
-	@scripts/tally.sh 'simulator, sites' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile sites
-	@scripts/tally.sh 'simulator, a slow network' $(BUILD)/patroni_sim --seeds 300 --seed 1 --profile distance
-	@scripts/tally.sh 'simulator, heartbeats' $(BUILD)/patroni_sim --seeds 400 --seed 1 --profile heartbeats
-	@scripts/tally.sh 'simulator, two sites and a witness' $(BUILD)/patroni_sim --seeds 200 --seed 1 --profile multisite
+	@$(SIM_ENV) scripts/sim-check.sh $(BUILD)/patroni_sim
 
 # Every seed that has found a mistake.
 sim-regressions: $(BUILD)/patroni_sim
-	@scripts/tally.sh 'old seeds' $(BUILD)/patroni_sim --list test/sim/regressions
+	@$(SIM_ENV) scripts/tally.sh 'old seeds' $(BUILD)/patroni_sim --list test/sim/regressions
 
 # The same runs on gcc and clang?
 sim-digests: $(BUILD)/patroni_sim
 	@+scripts/sim-digests.sh '$(MAKE)' '$(BUILD)' '$(CLANG)'
 
-# Are planted mistakes found?  MUTANTS="name ..." tries some of them only.
-sim-mutants: $(BUILD)/patroni_sim
-	@CC='$(CC)' FLAGS='$(OUR_CPPFLAGS) $(OUR_CFLAGS)' LIBRARIES='$(SIM_LIBS)' \
-		scripts/sim-mutants.sh '$(BUILD)' $(SIM_OBJS) $(SIM_SHIPPED_OBJS)
+# Are the injected bugs found?
+sim-mutants sim-mutants-record: $(BUILD)/patroni_sim
+	@$(SIM_ENV) CC='$(CC)' FLAGS='$(OUR_CPPFLAGS) $(OUR_CFLAGS)' LIBRARIES='$(SIM_LIBS)' \
+		scripts/sim-mutants.sh $(if $(findstring record,$@),record,check) '$(BUILD)' \
+		$(SIM_OBJS) $(SIM_SHIPPED_OBJS)
+
+# For CI.  A change of any file can hide a bug, and all recorded seeds take about a minute.
+sim-mutants-changed: sim-mutants
 
 # Do their patches still apply?
 sim-patches:
-	@SEEDS=0 scripts/sim-mutants.sh '$(BUILD)'
+	@scripts/sim-mutants.sh apply '$(BUILD)'

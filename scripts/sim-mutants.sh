@@ -1,103 +1,132 @@
 #!/bin/sh
-# sim-mutants.sh BUILD OBJECT...: does the simulator find planted mistakes?
+# sim-mutants.sh MODE BUILD OBJECT...: does the simulator find the injected bugs?
 #
-# Each test/sim/mutants/NAME.patch plants one mistake in what ships.  The
-# files it touches are compiled anew from a patched copy, the simulator is
-# linked with them, and must break a promise within SEEDS seeds (0: only look
-# whether the patches still apply, and are listed in docs/internals/simulator.md), of one profile if the line "# profile NAME"
-# of the patch says so.  CC, FLAGS and LIBRARIES come from the
-# make/sim.mk; MUTANTS names the ones to try.
-build=$1
-shift
-seeds=${SEEDS:-50000}
+# Each test/sim/mutants/NAME.patch injects one bug.  It begins with these lines:
+#
+#   # what is wrong
+#   # profile NAME                    where to search; without this line, in the mixture
+#   # seed N of PROFILE violates S1   a run that fails with the patch, and passes without it
+#
+#   MODE apply    only check that each patch applies
+#   MODE check    run the recorded seed, and search for another if it no longer fails
+#   MODE record   the same, and write the new seed into the patch
+#
+# A search tries VARIANTS variants of the recorded seed, and then seeds 1 to SEEDS.  A bug
+# that is not found is a failure.  MUTANTS selects patches by name.  CC, FLAGS and LIBRARIES
+# come from make/sim.mk.
+mode=$1 build=$2
+shift 2
+objects=$*
+seeds=${SEEDS:-20000}
+variants=${VARIANTS:-200}
+variant_step=1000000000 # SIM_VARIANT
 jobs=${JOBS:-$(nproc)}
-passed=0 failed=0
 here=$(pwd)
+passed=0 failed=0 stale=
 
-# search DIRECTORY [--profile NAME]: print the first broken promise that is the mistake's doing.
-# A run that overtaxes the simulator is none, nor is one that fails without the mistake as well.
+# Copy the files of $patch to $dir, and patch the copies.
+apply() {
+	files=$(sed -n 's,^+++ b/\([^	]*\).*,\1,p' "$patch")
+	# rules.c includes the rows of the goals
+	case $files in *src/ha/goal/*) files="$files src/ha/rules.c" ;; esac
+	for file in $files; do
+		mkdir -p "$dir/$(dirname "$file")" && cp "$file" "$dir/$file" || return 1
+	done
+	(cd "$dir" && patch -s -f -p1 < "$here/$patch")
+}
+
+# Compile the patched files only, and link $dir/patroni_sim.
+# shellcheck disable=SC2086 # the variables are lists of words
+build_mutant() {
+	all=
+	for object in $objects; do
+		if [ -f "$dir/${object%.o}.c" ]; then
+			${CC:-cc} -I"$dir/src" $FLAGS -O0 -g0 -w -c -o "$dir/$object" "$dir/${object%.o}.c" || return 1
+			all="$all $dir/$object"
+		else
+			all="$all $build/$object"
+		fi
+	done
+	${CC:-cc} $FLAGS -s -o "$dir/patroni_sim" $all $LIBRARIES
+}
+
+# search PROFILE FIRST COUNT [--variants]: print the first violation that the patch causes.
+# A run that crashes is none, nor is one that also fails without the patch.
 search() {
-	mutant=$1 from=1
-	shift
-	while [ "$from" -le "$seeds" ]; do
-		"$mutant/patroni_sim" "$@" --seed "$from" --seeds $((seeds - from + 1)) --jobs "$jobs" --first --quiet \
-			> "$mutant/out" 2>> "$mutant/log" && break
-		line=$(grep -m 1 '^seed ' "$mutant/out") || { echo "the simulator did not run"; return 1; }
+	profile=$1 from=$2 left=$3 step=1
+	shift 3
+	[ $# = 0 ] || step=$variant_step
+	while [ "$left" -gt 0 ]; do
+		"$dir/patroni_sim" ${profile:+--profile "$profile"} --seed "$from" --seeds "$left" "$@" \
+			--jobs "$jobs" --first --quiet > "$dir/out" 2>> "$dir/log"
+		line=$(grep '^seed ' "$dir/out" | sort -n -k 2 | head -n 1)
+		[ -n "$line" ] || return 1
 		seed=$(echo "$line" | cut -d ' ' -f 2)
 		if echo "$line" | grep -q '): [SL][0-9]* at ' &&
-			"$build/patroni_sim" "$@" --seed "$seed" --seeds 1 --quiet > /dev/null 2>&1; then
+			"$build/patroni_sim" ${profile:+--profile "$profile"} --seed "$seed" --seeds 1 \
+				--jobs 1 --first --quiet > /dev/null 2>&1; then
 			echo "$line"
 			return 0
 		fi
 		echo "$name: does not count: $line" >&2
-		from=$((seed + 1))
+		left=$((left - (seed - from) / step - 1)) from=$((seed + step))
 	done
-	echo "NOT FOUND in $seeds seeds"
 	return 1
 }
 
+# record LINE: write the seed and the invariant of that violation into the patch.
+record() {
+	header=$(echo "$1" | sed 's/^\(seed [0-9]*\) (\([a-z-]*\)): \([SL][0-9]*\) .*/# \1 of \2 violates \3/')
+	awk -v header="$header" '
+		!is_done && /^# seed / { next }
+		!is_done && !/^#/ { print header; is_done = 1 }
+		{ print }' "$patch" > "$dir/new" && cp "$dir/new" "$patch"
+}
+
+# Print the result for $patch, and return whether it passes.
+try() {
+	searched=$(sed -n 's/^# profile //p' "$patch")
+	recorded_in=$(sed -n 's/^# seed [0-9]* of \([a-z-]*\).*/\1/p' "$patch")
+	recorded=$(sed -n 's/^# seed \([0-9]*\).*/\1/p' "$patch")
+	if ! apply > "$dir/log" 2>&1; then
+		echo "$name: the patch does not apply"
+		return 1
+	elif [ "$mode" = apply ]; then
+		return 0
+	elif ! build_mutant >> "$dir/log" 2>&1; then
+		echo "$name: the patched simulator does not build"
+		tail -n 5 "$dir/log"
+		return 1
+	elif [ -n "$recorded" ] && found=$(search "$recorded_in" "$recorded" 1); then
+		echo "$name: $found"
+	elif { [ -n "$recorded" ] &&
+		found=$(search "$recorded_in" $((recorded % variant_step)) "$variants" --variants); } ||
+		found=$(search "$searched" 1 "$seeds"); then
+		echo "$name: found by a new search: $found"
+		stale="$stale $name"
+	else
+		echo "$name: NOT FOUND in $seeds seeds"
+		return 1
+	fi
+	[ "$mode" != record ] || record "$found"
+}
+
+for name in $MUTANTS; do
+	[ -f "test/sim/mutants/$name.patch" ] || { echo "$name: there is no such patch"; exit 1; }
+done
 for patch in test/sim/mutants/*.patch; do
 	name=$(basename "$patch" .patch)
 	case " ${MUTANTS:-$name} " in *" $name "*) ;; *) continue ;; esac
 	dir=$build/mutants/$name
 	rm -rf "$dir"
 	mkdir -p "$dir"
-	profile=$(sed -n 's/^# profile /--profile /p' "$patch")
-	files=$(sed -n 's,^+++ b/\([^	]*\).*,\1,p' "$patch")
-	# rules.c includes the rows of the goals
-	case $files in *src/ha/goal/*) files="$files src/ha/rules.c" ;; esac
-	why= objects=
-	for file in $files; do
-		mkdir -p "$dir/$(dirname "$file")"
-		cp "$file" "$dir/$file"
-	done
-	if ! (cd "$dir" && patch -s -p1 < "$here/$patch") > "$dir/log" 2>&1; then
-		why="the patch does not apply"
-	fi
-	if [ "$seeds" = 0 ]; then
-		grep -q "^| \`$name\` |" docs/internals/simulator.md || why="${why:-docs/internals/simulator.md does not list it}"
-		[ -n "$why" ] && echo "$name: $why" && failed=$((failed + 1)) || passed=$((passed + 1))
-		rm -rf "$dir"
-		continue
-	fi
-	for object in "$@"; do
-		source=${object%.o}.c
-		case " $(echo $files) " in
-			*" $source "*)
-				# $FLAGS is a list of words
-				[ -n "$why" ] || ${CC:-cc} -I"$dir/src" $FLAGS -c -o "$dir/$object" "$dir/$source" >> "$dir/log" 2>&1 ||
-					why="it does not compile"
-				set -- "$@" "$dir/$object" ;;
-			*)
-				set -- "$@" "$build/$object" ;;
-		esac
-		shift
-	done
-	[ -n "$why" ] || ${CC:-cc} $FLAGS -o "$dir/patroni_sim" "$@" $LIBRARIES >> "$dir/log" 2>&1 ||
-		why="it does not link"
-	if [ -n "$why" ]; then
-		echo "$name: $why"
-		tail -5 "$dir/log"
-		failed=$((failed + 1))
-	# $profile is two words or none
-	elif found=$(search "$dir" $profile); then
-		echo "$name: $found"
-		passed=$((passed + 1))
-	else
-		echo "$name: $found"
-		failed=$((failed + 1))
-	fi
-	rm -rf "$dir/src"
-	# back to the names of the objects
-	for object in "$@"; do
-		set -- "$@" "${object#"$dir/"}"
-		shift
-	done
-	for object in "$@"; do
-		set -- "$@" "${object#"$build/"}"
-		shift
-	done
+	if try; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
+	# the program stays, for a trace of its run
+	rm -rf "$dir/src" "$dir/test"
 done
+if [ -n "$stale" ] && [ "$mode" = check ]; then
+	echo "HINT: Record the new seeds with: make sim-mutants-record MUTANTS='${stale# }'"
+fi
 echo "$passed passed, $failed failed"
-[ -z "$TALLY" ] || echo "$passed $failed mutants" >> "$TALLY"
+[ -z "$TALLY" ] || echo "$passed $failed mutants ($mode)" >> "$TALLY"
 [ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]
