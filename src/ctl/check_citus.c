@@ -70,7 +70,10 @@ connect_to(Check *check, PGconn *conn, const char *database)
 	PQconninfoFree(options);
 	PQsetNoticeProcessor(other, ignore_notice, NULL);
 	if (PQstatus(other) == CONNECTION_OK)
+	{
+		check_set_timeouts(other);
 		return other;
+	}
 	check_found(check, "list the same citus.databases on all nodes, then: patroni_ctl reload $",
 				"could not connect to Citus database \"%s\": %.*s", database,
 				(int) strcspn(PQerrorMessage(other), "\n"), PQerrorMessage(other));

@@ -15,6 +15,7 @@
 
 #include "cluster/text.h"
 #include "ctl/check_citus.h"
+#include "postgres/session_timeouts.h"
 
 #define OPTIONS_MAX 24
 #define RELOAD		"patroni_ctl reload $"
@@ -102,6 +103,16 @@ static const struct
 			"FROM pg_available_extensions, given WHERE leads AND name = 'patroni_bgw' AND "
 			"installed_version <> default_version",
 	  "ALTER EXTENSION patroni_bgw UPDATE" },
+	{ GIVEN
+	  "SELECT format('background worker \"%s\" has no slot: max_worker_processes is only %s', "
+	  "worker, current_setting('max_worker_processes')) FROM "
+	  "current_setting('patroni.worker_without_slot', true) AS worker WHERE worker <> ''",
+	  "patroni_ctl edit-config -p max_worker_processes=NUMBER, then: patroni_ctl restart $" },
+	{ GIVEN "SELECT format('synchronized_standby_slots is \"%s\": logical consumers stop after a "
+			"switchover, or when a standby is lost', slots) FROM "
+			"current_setting('synchronized_standby_slots', true) AS slots WHERE slots <> ''",
+	  "patroni_ctl edit-config -p synchronized_standby_slots=null, or ALTER SYSTEM RESET; "
+	  "patroni.hold_consumers replaces it" },
 	{ NULL, NULL },
 };
 
@@ -128,6 +139,14 @@ static const struct
 	{ NULL, NULL, NULL },
 };
 
+/* The functions that pg_rewind calls on its source (its reference page, "Notes"), if not granted. */
+static const char rewind_grants_sql[] =
+	"SELECT current_user, format('in database %I: GRANT EXECUTE ON FUNCTION %s TO %I', "
+	"current_database(), string_agg(name, ', '), current_user), string_agg(name, ', ') "
+	"FROM unnest(ARRAY['pg_ls_dir(text, boolean, boolean)', 'pg_stat_file(text, boolean)', "
+	"'pg_read_binary_file(text)', 'pg_read_binary_file(text, bigint, bigint, boolean)']) AS name "
+	"WHERE NOT has_function_privilege(name, 'EXECUTE') HAVING count(*) > 0";
+
 /* What clients or the archive would miss after a failover. */
 static const char alike_sql[] =
 	"SELECT name, setting FROM pg_settings WHERE name IN ('server_version_num', 'archive_mode', "
@@ -140,6 +159,14 @@ role_of(const Check *check, const char *kind)
 	return json_object_get(
 		json_object_get(json_object_get(check->ctl->document, "postgresql"), "authentication"),
 		kind);
+}
+
+/* Replace the timeouts of the role and the database with one limit for each query. */
+void
+check_set_timeouts(PGconn *conn)
+{
+	PQclear(PQexec(conn, session_timeouts_sql(PQserverVersion(conn))));
+	PQclear(PQexec(conn, "SET statement_timeout = '10s'"));
 }
 
 /* As "superuser", "replication" or "rewind"; NULL: that was a problem. */
@@ -170,6 +197,8 @@ log_in(Check *check, const char *kind)
 		values[n++] = json_string_value(value);
 	}
 	conn = PQconnectdbParams(keys, values, 0);
+	if (PQstatus(conn) == CONNECTION_OK && strcmp(kind, "replication") != 0)
+		check_set_timeouts(conn);
 	if (PQstatus(conn) == CONNECTION_OK)
 		return conn;
 	check_found(check, "compare postgresql.authentication with the role, and with its pg_hba",
@@ -177,6 +206,26 @@ log_in(Check *check, const char *kind)
 				(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
 	PQfinish(conn);
 	return NULL;
+}
+
+/* Privileges are replicated, so they are reported for the leader only. */
+static void
+check_rewind_role(Check *check)
+{
+	PGconn *conn = log_in(check, "rewind");
+	PGresult *result = NULL;
+
+	if (conn != NULL && check->member == check->group->leader_member)
+		result = PQexec(conn, rewind_grants_sql);
+	if (PQntuples(result) == 1)
+		check_found(check, PQgetvalue(result, 0, 1),
+					"pg_rewind would fail: the rewind role \"%s\" may not execute %s",
+					PQgetvalue(result, 0, 0), PQgetvalue(result, 0, 2));
+	else if (result != NULL && PQresultStatus(result) != PGRES_TUPLES_OK)
+		check_found(check, "see its log", "a query of the rewind role failed: %.*s",
+					(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
+	PQclear(result);
+	PQfinish(conn);
 }
 
 /* CREATE EXTENSION citus makes one that is expired from the start (its utils/enable_ssl.c). */
@@ -283,7 +332,7 @@ check_server(Check *check)
 	if (role_of(check, "replication") != NULL)
 		PQfinish(log_in(check, "replication"));
 	if (role_of(check, "rewind") != NULL)
-		PQfinish(log_in(check, "rewind"));
+		check_rewind_role(check);
 	conn = log_in(check, "superuser");
 	if (conn == NULL)
 		return;
