@@ -87,6 +87,7 @@ typedef struct MemberTags
 	bool		clonefrom;
 	bool		nosync;
 	bool		nostream;
+	bool norepair;
 	int			failover_priority;	/* default 1; 0 when nofailover */
 	int			sync_priority;
 	char		replicatefrom[CLUSTER_NAME_MAX];	/* "" = the leader */
@@ -128,6 +129,7 @@ typedef struct Member
 	bool		gives_way;						/* ours: it could not be promoted, and lets others go first */
 	char		unready[64];					/* ours: why, unless for timeline ids; "" = not said */
 	char		progress[CLUSTER_PROGRESS_MAX]; /* ours: of a copy, a rewind or a recovery; "" = none */
+	bool needs_reinit; /* ours: it rejoins only after a command; "progress" says why */
 	bool		is_cut_off;						/* ours: a primary whose commits wait, and nobody answers it */
 	bool		misses_leader;					/* ours: others answer this standby, and such a leader does not */
 	bool		respects_renewal;				/* ours: it writes and respects the key "renewal" */

@@ -80,6 +80,7 @@ read_tags(MemberTags *tags, const json_t *object)
 	tags->noloadbalance = cluster_json_truth(json_object_get(object, "noloadbalance"));
 	tags->clonefrom = cluster_json_truth(json_object_get(object, "clonefrom"));
 	tags->nostream = cluster_json_truth(json_object_get(object, "nostream"));
+	tags->norepair = cluster_json_truth(json_object_get(object, "norepair"));
 	cluster_json_get_name(object, "replicatefrom", tags->replicatefrom);
 }
 
@@ -162,6 +163,7 @@ read_fields(Member *member, json_t *object)
 	member->has_pending_restart = cluster_json_truth(json_object_get(object, "pending_restart"));
 	cluster_json_get_text(object, "hang", member->hang, sizeof(member->hang));
 	cluster_json_get_text(object, "progress", member->progress, sizeof(member->progress));
+	member->needs_reinit = cluster_json_truth(json_object_get(object, "needs_reinit"));
 	member->gives_way = cluster_json_truth(json_object_get(object, "gives_way"));
 	cluster_json_get_text(object, "unready", member->unready, sizeof(member->unready));
 	cluster_json_get_text(object, "incomplete", member->incomplete, sizeof(member->incomplete));
@@ -253,6 +255,7 @@ member_to_text(const Member *member)
 	PUT(member->is_paused, "pause", json_true());
 	PUT(member->hang[0] != '\0', "hang", cluster_json_text(member->hang));
 	PUT(member->progress[0] != '\0', "progress", cluster_json_text(member->progress));
+	PUT(member->needs_reinit, "needs_reinit", json_true());
 	PUT(member->gives_way, "gives_way", json_true());
 	PUT(member->unready[0] != '\0', "unready", cluster_json_text(member->unready));
 	PUT(member->incomplete[0] != '\0', "incomplete", cluster_json_text(member->incomplete));

@@ -425,6 +425,17 @@ report_incomplete(Judgement *judgement, const Member *member, bool is_leader)
 			   "member \"%s\" has incomplete data: %s", member->name, member->incomplete);
 }
 
+static void
+report_reinit(Judgement *judgement, const Member *member)
+{
+	char hint[TEXT_MAX];
+
+	snprintf(hint, sizeof(hint), "Copy what you need from it, then: patroni_ctl reinit %s %s",
+			 judgement->facts->scope, member->name);
+	add_reason(judgement, SEVERITY_DEGRADED, "needs_reinit", member->name, hint,
+			   "member \"%s\" waits for a command: %s", member->name, member->progress);
+}
+
 static json_t *
 judge_member(Judgement *judgement, const char *name, const json_t *entry)
 {
@@ -437,6 +448,8 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 
 	if (facts->is_dcs_reachable && member != NULL && member->incomplete[0] != '\0')
 		report_incomplete(judgement, member, is_leader);
+	if (facts->is_dcs_reachable && member != NULL && member->needs_reinit)
+		report_reinit(judgement, member);
 	if (!facts->is_dcs_reachable)
 		state = "unknown";
 	else if (member == NULL)

@@ -166,6 +166,9 @@ const Setting setting_table[] = {
 	{ "tags", "replicatefrom", IS(TEXT), DOC("Stream from the named member (cascading replication).") },
 	{ "tags", "citus_pooler", IS(TEXT),
 	  DOC("The [PgBouncer](citus.md#switchovers-without-errors) through which the other Citus groups reach this member as a primary.", .type = "`host:port`") },
+	{ "tags", "norepair", IS(BOOL),
+	  DOC("Never rewind this member or replace its data [without a "
+		  "command](replication.md#members-that-are-not-repaired-automatically).") },
 	{ "tags", "nostream", IS(BOOL), DOC("Do not stream; get WAL only through `restore_command`.") },
 
 	/* PostgreSQL */

@@ -668,7 +668,7 @@ static bool
 merge_tags(Merge *merge, const json_t *document)
 {
 	static const char *const flags[] = {
-		"clonefrom", "nofailover", "noloadbalance", "nosync", "nostream", NULL,
+		"clonefrom", "nofailover", "noloadbalance", "norepair", "nosync", "nostream", NULL,
 	};
 	json_t *tags = json_object_get(document, "tags");
 	json_t *kept = json_pack("{}");
@@ -707,6 +707,28 @@ adjust_heartbeats(Merge *merge)
 	*timeout_ms = VOTERS_TIMEOUT_MIN_MS;
 }
 
+/* A value that cannot be parsed counts as a delay. */
+static bool
+sets_delay(const json_t *section)
+{
+	const json_t *value = json_object_get(section, "recovery_min_apply_delay");
+	int64_t delay_ms;
+
+	return value_is_true(value) && (!value_to_int(value, "ms", &delay_ms) || delay_ms > 0);
+}
+
+/* Does any of the three sections that can set recovery_min_apply_delay do so? */
+static bool
+has_delay(const Settings *settings)
+{
+	const json_t *postgresql = json_object_get(settings->document, "postgresql");
+
+	return sets_delay(json_object_get(postgresql, "recovery_conf")) ||
+		   sets_delay(json_object_get(postgresql, "parameters")) ||
+		   (settings->is_standby_cluster &&
+			sets_delay(json_object_get(settings->document, "standby_cluster")));
+}
+
 /* Complete settings->ha with the fields that it shares with Settings, and with derived ones. */
 static void
 complete_ha(Settings *settings)
@@ -720,6 +742,7 @@ complete_ha(Settings *settings)
 	memcpy(ha->conn_url, settings->conn_url, sizeof(ha->conn_url));
 	memcpy(ha->api_url, settings->api_url, sizeof(ha->api_url));
 	ha->tags = settings->tags;
+	ha->is_delayed = has_delay(settings);
 	ha->may_bootstrap = settings->may_bootstrap;
 	ha->is_standby_cluster = settings->is_standby_cluster;
 	ha->remote = settings->remote;

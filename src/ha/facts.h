@@ -115,6 +115,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(CAN_REWIND,		"pg_rewind can be used") \
 	X(REWIND_FAILED,	"pg_rewind has failed") \
 	X(MAY_REMOVE,		"the configuration allows the data directory to be removed") \
+	X(REPAIR_WITHHELD,	"this member is repaired only on command") \
 	X(LEADER_CHECKPOINT_PENDING,	"the leader is not promoted yet or has not finished its checkpoint after that") \
 	X(FOLLOWS,			"the server follows the correct member") \
 	X(STREAM_LOST,		"the server has not streamed for a while or cannot") \

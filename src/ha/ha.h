@@ -95,6 +95,7 @@ typedef struct HaSettings
 	bool		use_pg_rewind;
 	bool		remove_data_directory_on_rewind_failure;
 	bool		remove_data_directory_on_diverged_timelines;
+	bool		is_delayed;			/* the configuration sets recovery_min_apply_delay */
 	bool		may_bootstrap;		/* the file has a bootstrap section */
 	bool		is_standby_cluster;
 	RemoteSource remote;
@@ -149,6 +150,14 @@ typedef enum HaControlState
 	HA_CONTROL_UNKNOWN,
 } HaControlState;
 
+/* Why a standby is behind on purpose, so that a repair would discard what it is kept for. */
+typedef enum HaPreserved
+{
+	HA_PRESERVED_NOT,
+	HA_PRESERVED_DELAYED,
+	HA_PRESERVED_PAUSED,
+} HaPreserved;
+
 /* A replication slot. */
 typedef struct HaSlot
 {
@@ -200,6 +209,7 @@ typedef struct HaPostgres
 	bool		is_unfinished_copy;	/* that, or one whose recovery has not reached the backup's end */
 	bool		is_former_primary;	/* marked as one that was not compared with a leader */
 	uint32_t	former_timeline;	/* the first that it was on as one; 0 = unknown */
+	HaPreserved preserved; /* as the worker has recorded it; see ha_rejoin_preserved() */
 
 	/* valid when RUNNING (or STARTING, as far as known) */
 	bool		is_observed;		/* seen by the worker just now, not remembered */

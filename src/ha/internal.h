@@ -314,6 +314,7 @@ typedef struct HaRepair
 	bool		was_streaming;
 	int			n_breaks;		/* of the stream, since "advanced_ms" */
 	bool		lacks_wal;		/* its upstream has removed the WAL after that */
+	bool needs_clone; /* the last comparison found that, but the clone was withheld */
 	char		clone_leader[CLUSTER_NAME_MAX];	/* that lacked it when a clone was decided; "" = none */
 	int64_t		compare_ms;		/* of a standby that is starting: the next comparison */
 	int			n_compared;
@@ -527,6 +528,7 @@ struct HaNode
 		char		candidate[CLUSTER_NAME_MAX];	/* switchover: named by the operator, or "" */
 		bool		is_handed_over;	/* switchover: a candidate has all WAL */
 		bool		from_leader;	/* reinitialize: clone no other member */
+		bool is_automatic; /* reinitialize: no operator has asked for it */
 	}			goal_data;		/* zeroed whenever the goal changes */
 	Lsn			handover_lsn;	/* shutdown checkpoint or end of WAL; 0 = unknown */
 	int64_t		crash_gave_lead_ms;	/* until the next task; 0 = it has not */
@@ -672,6 +674,7 @@ extern HaFacts ha_repair_facts(HaNode *node);
 extern void ha_repair_check_start(HaNode *node, const HaRule *rule);
 extern bool ha_repair_continue(HaNode *node, bool was_start);
 extern const char *ha_repair_compared(HaNode *node, const HaInput *input);
+extern bool ha_needs_reinit(const HaNode *node);
 extern const char *ha_waiting_for(const HaNode *node, char text[CLUSTER_PROGRESS_MAX]);
 
 /* lease.c */

@@ -54,6 +54,7 @@ ha_describe_self(HaNode *node, Member *member)
 	member->gives_way = member->unready[0] != '\0' || (node->has_postgres && ha_cannot_mark(node));
 	ha_name_copy(member->progress, sizeof(member->progress),
 				 postgres->progress[0] != '\0' ? postgres->progress : ha_waiting_for(node, waiting));
+	member->needs_reinit = ha_needs_reinit(node);
 	member->is_cut_off = ha_is_cut_off(node);
 	member->misses_leader = ha_misses_leader(node);
 	if (node->scheduled.text[0] != '\0')
@@ -97,6 +98,7 @@ compare_members(const Member *then, const Member *now)
 		then->has_checkpoint_pending != now->has_checkpoint_pending ||
 		then->has_pending_restart != now->has_pending_restart ||
 		strcmp(then->hang, now->hang) != 0 || then->gives_way != now->gives_way ||
+		then->needs_reinit != now->needs_reinit ||
 		then->is_cut_off != now->is_cut_off || then->misses_leader != now->misses_leader ||
 		!json_text_equal(then->scheduled_restart_json ? then->scheduled_restart_json : "{}",
 						 now->scheduled_restart_json ? now->scheduled_restart_json : "{}") ||

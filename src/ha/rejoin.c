@@ -14,6 +14,9 @@
  *
  * postgres/divergence.c reads (1) and (2), origin.c reads (3), and repair.c
  * acts on the verdict.
+ *
+ * Older data can be what a standby is kept for.  ha_rejoin_withheld() says when
+ * a rewind or a clone therefore needs a command.
  *-------------------------------------------------------------------------
  */
 #include "ha/rejoin.h"
@@ -109,4 +112,44 @@ ha_rejoin_judge(const RejoinEvidence *evidence)
 	if (result.action == REJOIN_FOLLOW && evidence->n_failed_starts >= REJOIN_FAILED_STARTS)
 		return verdict(REJOIN_CLONE, "its data directory is a copy whose recovery keeps failing");
 	return result;
+}
+
+/*
+ * The next value of postgres->preserved for a running server; "is_delayed" is
+ * whether recovery_min_apply_delay is in force.
+ *
+ * The end of a pause or delay is not enough to reset it: a restart ends a pause,
+ * and a standby that gets no WAL still has the old data.  It has to stream.
+ * A former primary has nothing that is older than the leader's data.
+ */
+HaPreserved
+ha_rejoin_preserved(const HaPostgres *postgres, bool is_delayed)
+{
+	if (!postgres->is_in_recovery)
+		return HA_PRESERVED_NOT;
+	if (postgres->is_replay_held)
+		return HA_PRESERVED_PAUSED;
+	if (is_delayed && !postgres->is_former_primary)
+		return HA_PRESERVED_DELAYED;
+	return postgres->is_streaming ? HA_PRESERVED_NOT : postgres->preserved;
+}
+
+/*
+ * Why this member may be rewound or cloned only on command, as a static clause;
+ * NULL if it may be repaired automatically.  "was_primary": it was a primary, and
+ * has not followed a leader since.
+ */
+const char *
+ha_rejoin_withheld(const HaSettings *settings, const HaPostgres *postgres, bool was_primary)
+{
+	if (settings->tags.norepair)
+		return "it is tagged norepair";
+	/* nobody has been able to read such a copy */
+	if (postgres->is_unfinished_copy && postgres->server != HA_SERVER_RUNNING)
+		return NULL;
+	if (postgres->preserved == HA_PRESERVED_DELAYED || (settings->is_delayed && !was_primary))
+		return "it is a delayed standby";
+	if (postgres->preserved == HA_PRESERVED_PAUSED)
+		return "its replay was paused";
+	return NULL;
 }

@@ -142,6 +142,8 @@ const HaRule ha_life_rules[] = {
 	{"hangs-stopped", F(STOPPED) | F(HANGS), F(LEASE_MINE), HA_DO_WAIT,
 	"not starting PostgreSQL until its disk works", HA_SAYS_HANG},
 
+	REPAIR_WHEN_STOPPED,
+
 	/* in a standby cluster there is nothing to hand over, and the source tells whose WAL is right */
 	{"source-diverged-leader", F(STOPPED) | F(STANDBY_CLUSTER) | F(DIVERGED) | F(LEASE_MINE), 0, HA_DO_RELEASE,
 	"this member has diverged from the source"},

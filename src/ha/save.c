@@ -44,6 +44,7 @@ static const Field plain_fields[] = {
 	FIELD(HaNode, repair.advanced_ms),
 	FIELD(HaNode, repair.had_caught_up),
 	FIELD(HaNode, repair.lacks_wal),
+	FIELD(HaNode, repair.needs_clone),
 	FIELD(HaNode, repair.restarted_lsn),
 	FIELD(HaNode, repair.n_rewinds),
 	FIELD(HaNode, repair.may_be_restored),
@@ -62,6 +63,7 @@ static const Field goal_fields[] = {
 	FIELD_NAMED(HaNode, goal_data.candidate, "goal_candidate"),
 	FIELD(HaNode, goal_because),
 	FIELD_NAMED(HaNode, goal_data.from_leader, "goal_from_leader"),
+	FIELD_NAMED(HaNode, goal_data.is_automatic, "goal_is_automatic"),
 	FIELD(HaNode, successor),
 	FIELD(HaNode, handover_lsn),
 };

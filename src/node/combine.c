@@ -61,6 +61,8 @@ combine_standby_timeline(const HaPostgres *postgres, uint32_t received, uint32_t
 static void
 take_from_outside(HaPostgres *postgres, const HaPostgres *outside)
 {
+	bool is_same_directory = strcmp(postgres->data_id, outside->data_id) == 0;
+
 	postgres->data = outside->data;
 	postgres->server = outside->server;
 	memcpy(postgres->problem, outside->problem, sizeof(postgres->problem));
@@ -79,6 +81,9 @@ take_from_outside(HaPostgres *postgres, const HaPostgres *outside)
 	postgres->is_unfinished_copy = outside->is_unfinished_copy;
 	postgres->is_former_primary = outside->is_former_primary;
 	postgres->former_timeline = outside->former_timeline;
+	/* on a full disk the worker knows more than it could record */
+	if (outside->preserved != HA_PRESERVED_NOT || !is_same_directory)
+		postgres->preserved = outside->preserved;
 	if (outside->start_time_ms != 0)
 		postgres->start_time_ms = outside->start_time_ms;
 	if (outside->newest_timeline > postgres->newest_timeline)

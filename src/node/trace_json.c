@@ -98,6 +98,8 @@ static const Field settings_fields[] = {
 	FIELD(HaSettings, tags.clonefrom),
 	FIELD(HaSettings, tags.nosync),
 	FIELD(HaSettings, tags.nostream),
+	FIELD(HaSettings, tags.norepair),
+	FIELD(HaSettings, is_delayed),
 	FIELD(HaSettings, tags.failover_priority),
 	FIELD(HaSettings, tags.sync_priority),
 	FIELD(HaSettings, tags.replicatefrom),

@@ -22,6 +22,7 @@
 
 #include "base/clock.h"
 #include "node/combine.h"
+#include "postgres/data_preserved.h"
 #include "postgres/history_load.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
@@ -401,6 +402,7 @@ postmaster_observe(Postmaster *postmaster, HaPostgres *postgres)
 	combine_files(postgres);
 	if (postgres->data != HA_DATA_PRESENT)
 		return;
+	postgres->preserved = data_preserved_get(data_dir);
 	conf_read_upstream(&postmaster->paths, postgres->upstream_host, &postgres->upstream_port,
 					   postgres->upstream_slot);
 	(void) history_file_load(data_dir, postgres, &ignored);

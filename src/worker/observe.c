@@ -360,6 +360,7 @@ look_at_primary(HaPostgres *now)
 	now->replayed_lsn = 0;
 	now->is_streaming = false;
 	now->is_replay_paused = now->is_replay_held = false;
+	replay_pause_record(now);
 }
 
 /*
@@ -449,6 +450,7 @@ look_at_standby(Observer *observer, HaPostgres *now)
 	now->write_lsn = 0;
 	now->flush_lsn = 0;
 	replay_pause_look(now);
+	replay_pause_record(now);
 	now->timeline = combine_standby_timeline(now, received_timeline, replayed_timeline);
 }
 

@@ -23,6 +23,10 @@
 #include "replication/walsender.h"
 #include "storage/lock.h"
 
+#include "ha/rejoin.h"
+#include "postgres/data_preserved.h"
+#include "postgres/postgres_files.h"
+
 /* Does pg_control demand a larger value of a parameter than this server has? */
 static bool
 is_parameter_too_small(const ControlFileData *control)
@@ -61,4 +65,33 @@ replay_pause_look(HaPostgres *now)
 					  errhint("Execute pg_wal_replay_resume() to continue.")));
 	else if (was_held && !is_paused)
 		ereport(LOG, (errmsg("WAL replay on this member is no longer paused")));
+}
+
+void
+replay_pause_record(HaPostgres *now)
+{
+	static bool has_read = false;
+	static bool has_failed = false;
+	static HaPreserved recorded;
+	uint32 timeline;
+	Error error;
+
+	if (!has_read)
+	{
+		now->preserved = recorded = data_preserved_get(DataDir);
+		now->is_former_primary = data_former_primary_get(DataDir, &timeline);
+		has_read = true;
+	}
+	now->preserved = ha_rejoin_preserved(now, recovery_min_apply_delay > 0);
+	if (now->preserved == recorded)
+		return;
+	error_clear(&error);
+	if (data_preserved_set(DataDir, now->preserved, &error))
+		recorded = now->preserved;
+	else if (!has_failed)
+		ereport(WARNING, (errmsg("could not record whether WAL replay is paused or delayed"),
+						  errdetail("%s", error.message),
+						  errhint("Set the tag norepair to protect this standby's data after a "
+								  "restart.")));
+	has_failed = recorded != now->preserved;
 }

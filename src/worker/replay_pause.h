@@ -16,4 +16,10 @@
  */
 extern void replay_pause_look(HaPostgres *now);
 
+/*
+ * Set now->preserved from the rest of *now, and record it beside the data
+ * directory.  A failure to record it is logged once and retried at each call.
+ */
+extern void replay_pause_record(HaPostgres *now);
+
 #endif /* PATRONI_WORKER_REPLAY_PAUSE_H */

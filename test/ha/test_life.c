@@ -1284,6 +1284,16 @@ remove_diverged(void)
 }
 
 static void
+repair_withheld(void)
+{
+	start_stopped_follower(HA_CONTROL_SHUTDOWNED);
+	settings.tags.norepair = true;
+	tell_settings();
+	end_task(HA_TASK_OK, HA_DIVERGENCE_SAME_FORK, 0);
+	assert_non_null(strstr(ha_decision(node)->because, "norepair; run patroni_ctl reinit"));
+}
+
+static void
 diverged(void)
 {
 	diverge();
@@ -2039,6 +2049,7 @@ static const RuleCase cases[] = {
 	{ "rewind", pg_rewind },
 	{ "remove-diverged", remove_diverged },
 	{ "diverged", diverged },
+	{ "repair-withheld", repair_withheld },
 	{ "stop-starting-for-reinit", stop_starting_for_reinit },
 	{ "stop-starting-for-repair", stop_starting_for_repair },
 	{ "start-stalled", start_stalled },

@@ -242,6 +242,160 @@ former_primary_may_replay_the_archive(void **state)
 	}
 }
 
+typedef enum Protection
+{
+	BY_TAG,
+	BY_DELAY,
+	BY_RECORDED_DELAY,
+	BY_PAUSE,
+	PROTECTIONS,
+} Protection;
+
+static void
+protect(Protection protection)
+{
+	settings.tags.norepair = protection == BY_TAG;
+	settings.is_delayed = protection == BY_DELAY;
+	settings.use_pg_rewind = settings.remove_data_directory_on_diverged_timelines = true;
+	postgres.can_rewind = true;
+	postgres.preserved = protection == BY_RECORDED_DELAY ? HA_PRESERVED_DELAYED
+						 : protection == BY_PAUSE		 ? HA_PRESERVED_PAUSED
+														 : HA_PRESERVED_NOT;
+	tell_settings();
+	tell_postgres();
+}
+
+/* A standby that is set to follow node2 does not stream, and its comparison has begun. */
+static void
+compare_running_standby(void)
+{
+	postgres.is_streaming = false;
+	tell_postgres();
+	for (int i = 0; i < 70 && node->task == HA_TASK_NONE; i++)
+		tick(1000);
+	expect_task(HA_TASK_CHECK_DIVERGENCE);
+}
+
+static void
+protected_standby_keeps_running(void **state)
+{
+	static const HaDivergence found[] = { HA_DIVERGENCE_WAL_GONE, HA_DIVERGENCE_SAME_FORK,
+										  HA_DIVERGENCE_CLONE };
+	char text[CLUSTER_PROGRESS_MAX];
+
+	(void) state;
+	for (int i = 0; i < PROTECTIONS * 3; i++)
+	{
+		start_follower(HA_HOME_SUPERVISOR);
+		protect((Protection) (i / 3));
+		for (int round = 0; round < 3; round++)
+		{
+			compare_running_standby();
+			end_task(HA_TASK_OK, found[i % 3], 0);
+			assert_int_equal(node->task, HA_TASK_NONE);
+			assert_true(ha_needs_reinit(node));
+			assert_non_null(strstr(ha_waiting_for(node, text), "; run patroni_ctl reinit"));
+		}
+		give((HaCommand){ .kind = HA_COMMAND_REINITIALIZE });
+		expect_task(HA_TASK_STOP);
+		assert_false(ha_needs_reinit(node));
+		be_stopped(HA_CONTROL_SHUTDOWNED_IN_RECOVERY);
+		tell_postgres();
+		end_task(HA_TASK_OK, 0, 0);
+		expect_rule("remove-for-reinit");
+	}
+}
+
+static void
+protected_standby_is_kept_while_down(void **state)
+{
+	(void) state;
+	for (Protection protection = 0; protection < PROTECTIONS; protection++)
+	{
+		start_stopped_follower(HA_CONTROL_SHUTDOWNED_IN_RECOVERY);
+		protect(protection);
+		end_task(HA_TASK_FAILED, 0, 0);
+		tick(HA_TASK_RETRY_MIN_MS);
+		expect_task(HA_TASK_CHECK_DIVERGENCE);
+		end_task(HA_TASK_OK, HA_DIVERGENCE_SAME_FORK, 0);
+		expect_rule("repair-withheld");
+		assert_true(ha_needs_reinit(node));
+		protect(PROTECTIONS);
+		expect_task(HA_TASK_REWIND);
+	}
+}
+
+/* A delay in the configuration means nothing for a primary or for an unfinished copy. */
+static void
+only_the_tag_protects_what_preserves_nothing(void **state)
+{
+	(void) state;
+	for (Protection protection = BY_TAG; protection <= BY_DELAY; protection++)
+	{
+		start_stopped_follower(HA_CONTROL_SHUTDOWNED);
+		protect(protection);
+		end_task(HA_TASK_OK, HA_DIVERGENCE_SAME_FORK, 0);
+		assert_int_equal(node->task, protection == BY_TAG ? HA_TASK_NONE : HA_TASK_REWIND);
+
+		comparison_follows_suspended_start();
+		protect(protection);
+		end_task(HA_TASK_OK, HA_DIVERGENCE_REWIND, 0);
+		assert_int_equal(node->goal, protection == BY_TAG ? HA_GOAL_NONE : HA_GOAL_REINIT);
+	}
+}
+
+static void
+late_protection_ends_an_automatic_clone(void **state)
+{
+	(void) state;
+	start_follower(HA_HOME_SUPERVISOR);
+	compare_running_standby();
+	end_task(HA_TASK_OK, HA_DIVERGENCE_WAL_GONE, 0);
+	expect_task(HA_TASK_STOP);
+	be_stopped(HA_CONTROL_SHUTDOWNED_IN_RECOVERY);
+	protect(BY_PAUSE);
+	end_task(HA_TASK_OK, 0, 0);
+	expect_task(HA_TASK_START_STANDBY);
+}
+
+/* A standby on an older timeline is restarted now and then, which would end a pause. */
+static void
+paused_standby_is_not_restarted(void **state)
+{
+	(void) state;
+	for (int is_held = 0; is_held < 2; is_held++)
+	{
+		start_follower(HA_HOME_SUPERVISOR);
+		set_member("node2", ",\"role\":\"primary\",\"timeline\":5");
+		tell_view();
+		postgres.is_replay_paused = postgres.is_replay_held = is_held;
+		for (int i = 0; i < 2 * HA_OFF_COURSE_REPAIRS && node->task == HA_TASK_NONE; i++)
+		{
+			compare_running_standby();
+			end_task(HA_TASK_OK, HA_DIVERGENCE_SAME_WAL, 0);
+		}
+		assert_int_equal(node->task, is_held ? HA_TASK_NONE : HA_TASK_STOP);
+	}
+}
+
+static void
+pause_is_remembered_until_the_standby_streams(void **state)
+{
+	HaPostgres seen = { .is_in_recovery = true, .is_replay_held = true };
+
+	(void) state;
+	seen.preserved = ha_rejoin_preserved(&seen, false);
+	seen.is_replay_held = false;
+	assert_int_equal(ha_rejoin_preserved(&seen, false), HA_PRESERVED_PAUSED);
+	seen.is_streaming = true;
+	assert_int_equal(ha_rejoin_preserved(&seen, false), HA_PRESERVED_NOT);
+	assert_int_equal(ha_rejoin_preserved(&seen, true), HA_PRESERVED_DELAYED);
+	seen.is_former_primary = true;
+	assert_int_equal(ha_rejoin_preserved(&seen, true), HA_PRESERVED_NOT);
+	seen.is_former_primary = seen.is_streaming = seen.is_in_recovery = false;
+	assert_int_equal(ha_rejoin_preserved(&seen, true), HA_PRESERVED_NOT);
+}
+
 int
 main(void)
 {
@@ -258,6 +412,12 @@ main(void)
 		TEST(rewind_is_not_repeated_for_ever),
 		TEST(base_backup_is_not_a_crashed_primary),
 		TEST(former_primary_may_replay_the_archive),
+		TEST(protected_standby_keeps_running),
+		TEST(protected_standby_is_kept_while_down),
+		TEST(only_the_tag_protects_what_preserves_nothing),
+		TEST(late_protection_ends_an_automatic_clone),
+		TEST(paused_standby_is_not_restarted),
+		TEST(pause_is_remembered_until_the_standby_streams),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,18 +11,23 @@
  *  (2) Nothing is stopped or removed because time has passed.  Time only
  *      causes a comparison, and rejoin.c decides from what that finds.
  *  (3) While a member waits, ha_waiting_for() says for what.
+ *  (4) While withheld_because() gives a reason, only a command leads to a rewind
+ *      or a clone, and a running standby keeps running so that it can be read.
  *-------------------------------------------------------------------------
  */
 #ifdef HA_RULES_ONLY
 /* clang-format off */
 #define REPAIR_WHILE_RUNNING \
-	{"stop-for-rewind", F(GOAL_REPAIR) | F(RUNNING) | F(DIVERGED), F(PAUSED), HA_DO_STOP_FAST, \
+	{"stop-for-rewind", F(GOAL_REPAIR) | F(RUNNING) | F(DIVERGED), F(PAUSED) | F(REPAIR_WITHHELD), HA_DO_STOP_FAST, \
 	"this member has WAL that the leader does not have"}, \
 	{"check-stream", F(GOAL_REPAIR) | F(RUNNING), F(TASK_PAUSE), HA_DO_CHECK_DIVERGENCE, \
 	"this standby is not streaming"}
 #define REPAIR_WHILE_STARTING \
 	{"stop-starting-for-repair", F(GOAL_REPAIR) | F(STARTING), F(PAUSED), HA_DO_STOP_FAST, \
 	"its recovery cannot reach the leader's timeline"}
+#define REPAIR_WHEN_STOPPED \
+	{"repair-withheld", F(STOPPED) | F(DIVERGED) | F(REPAIR_WITHHELD), 0, HA_DO_WAIT, \
+	"neither starting nor repairing this member", HA_SAYS_WAITING}
 /* clang-format on */
 #else
 
@@ -48,6 +53,19 @@ static int64_t
 stalled_ms(const HaNode *node)
 {
 	return node->repair.advanced_ms == 0 ? 0 : node->now_ms - node->repair.advanced_ms;
+}
+
+/*
+ * Invariant (4); NULL if the member repairs itself.  A standby leader that has
+ * diverged is stopped all the same, so that it releases the leader lock.
+ */
+static const char *
+withheld_because(const HaNode *node)
+{
+	if (node->lease.is_held || node->postgres.data != HA_DATA_PRESENT)
+		return NULL;
+	return ha_rejoin_withheld(&node->settings, &node->postgres,
+							  ha_was_primary(node) || node->origin.is_uncompared);
 }
 
 /* Has this member been set to follow its upstream since before the last task began? */
@@ -92,15 +110,18 @@ note_restore(HaNode *node)
 
 /*
  * A clone because of removed WAL is justified only by the leader that was compared with.  Its
- * successor may still have that WAL, or lack some that this member has.
+ * successor may still have that WAL, or lack some that this member has.  No automatic clone
+ * goes on once the operator has asked to keep the data.
  */
 static void
 reconsider_clone(HaNode *node)
 {
 	char *leader = node->repair.clone_leader;
 
-	if (node->goal != HA_GOAL_REINIT || node->postgres.data != HA_DATA_PRESENT)
+	if (!node->goal_data.is_automatic || node->postgres.data != HA_DATA_PRESENT)
 		leader[0] = '\0';
+	else if (node->task == HA_TASK_NONE && withheld_because(node) != NULL)
+		ha_reinit_off(node, withheld_because(node));
 	else if (leader[0] != '\0' && node->task == HA_TASK_NONE && node->view.has_leader &&
 			 !cluster_is_leader(&node->view, leader))
 	{
@@ -123,6 +144,12 @@ ha_repair_look(HaNode *node)
 		return;
 	note_restore(node);
 	reconsider_clone(node);
+	if (repair->needs_clone && withheld_because(node) == NULL)
+		repair->next_ms = 0;
+	if (has_caught_up || withheld_because(node) == NULL ||
+		(is_running && postgres->is_observed && repair->advanced_ms != 0 &&
+		 postgres->replayed_lsn != repair->replayed_lsn))
+		repair->needs_clone = false;
 	if (ha_is_primary(node) || node->seen.leader_since_ms == node->now_ms)
 		repair->n_rewinds = 0;
 	if (is_running || node->seen.leader_since_ms == node->now_ms)
@@ -197,10 +224,10 @@ HaFacts
 ha_repair_facts(HaNode *node)
 {
 	const HaRepair *repair = &node->repair;
-	HaFacts facts = 0;
+	HaFacts facts = withheld_because(node) != NULL ? HA_FACT(REPAIR_WITHHELD) : 0;
 
 	if (!is_starting_standby(node))
-		return restored_facts(node);
+		return facts | restored_facts(node);
 	if (stalled_ms(node) < STALL_MS)
 		ha_wake(node, repair->advanced_ms + STALL_MS);
 	else if (stalled_ms(node) >= STALL_MS + node->settings.primary_start_timeout_ms)
@@ -266,6 +293,7 @@ begin_repair(HaNode *node, HaGoal goal, const char *rule, const char *because)
 		ha_finish_member_request(node, false,
 								 "PostgreSQL does not finish starting and is being repaired");
 	ha_set_goal(node, goal, rule, because);
+	node->goal_data.is_automatic = goal == HA_GOAL_REINIT;
 }
 
 /*
@@ -313,7 +341,8 @@ restart_stalled_start(HaNode *node, bool has_agreed)
 
 /*
  * A running standby with the wrong target does not restore the WAL that it waits
- * for, although the archive has it.  Restart it once at this position.
+ * for, although the archive has it.  Restart it once at this position, unless that
+ * would end a replay pause.
  */
 static void
 restart_for_archive(HaNode *node)
@@ -322,7 +351,7 @@ restart_for_archive(HaNode *node)
 
 	if (!repair->lacks_wal || node->goal != HA_GOAL_REPAIR || !ha_is_running(node) ||
 		stalled_ms(node) < STALL_MS || repair->restarted_lsn == repair->replayed_lsn ||
-		!may_have_wrong_target(node))
+		!may_have_wrong_target(node) || node->postgres.is_replay_held)
 		return;
 	repair->restarted_lsn = repair->replayed_lsn;
 	ha_set_goal(node, HA_GOAL_RESTART, "off-course",
@@ -337,7 +366,7 @@ follow(HaNode *node)
 	bool needs_restart = node->goal == HA_GOAL_REPAIR && !node->origin.is_uncompared &&
 						 ha_is_running(node) && node->postgres.is_in_recovery &&
 						 node->repair.n_failures % HA_OFF_COURSE_REPAIRS == 0 &&
-						 may_have_wrong_target(node);
+						 may_have_wrong_target(node) && !node->postgres.is_replay_held;
 
 	ha_origin_agrees(node);
 	if (node->goal == HA_GOAL_REPAIR)
@@ -358,6 +387,26 @@ report_divergence(HaNode *node, const RejoinVerdict *verdict, const char *other,
 	else
 		ha_log(node, 2, "diverged", "this member has WAL that \"%s\" does not have%s%s",
 			   node->run.member, detail != NULL ? ": " : "", detail != NULL ? detail : "");
+}
+
+/* Invariant (4).  The member is still compared now and then, as the WAL may turn up. */
+static void
+withhold(HaNode *node, const RejoinVerdict *verdict)
+{
+	HaAction *action =
+		ha_log(node, 2, "repair-withheld", "not repairing this member without a command: %s",
+			   withheld_because(node));
+
+	action->pace = HA_LOG_ONCE_A_MINUTE;
+	snprintf(action->detail, sizeof(action->detail), "It cannot follow the leader: %s.",
+			 verdict->because);
+	snprintf(action->hint, sizeof(action->hint),
+			 "Copy what you need from it, then run: patroni_ctl reinit %.95s %.95s",
+			 node->settings.scope, node->settings.name);
+	node->repair.needs_clone = true;
+	node->repair.next_ms = node->now_ms + HA_REPAIR_MAX_MS;
+	if (node->goal == HA_GOAL_REPAIR)
+		ha_clear_goal(node);
 }
 
 /* "other" is set to who else may have written on this member's timeline, borrowed from the view. */
@@ -412,8 +461,11 @@ ha_repair_compared(HaNode *node, const HaInput *input)
 		return evidence.found == HA_DIVERGENCE_UNKNOWN && detail != NULL ? detail : verdict.because;
 	}
 	ha_origin_compared(node, &verdict);
+	node->repair.needs_clone = false;
 	if (verdict.action == REJOIN_FOLLOW)
 		follow(node);
+	else if (withheld_because(node) != NULL)
+		withhold(node, &verdict);
 	else if (verdict.has_own_wal)
 	{
 		report_divergence(node, &verdict, other, detail);
@@ -429,6 +481,15 @@ ha_repair_compared(HaNode *node, const HaInput *input)
 		begin_repair(node, HA_GOAL_REINIT, "clone-again", verdict.because);
 	}
 	return NULL;
+}
+
+/* Does this member need a rewind or a clone that invariant (4) forbids? */
+bool
+ha_needs_reinit(const HaNode *node)
+{
+	if (!node->has_postgres || node->goal == HA_GOAL_REINIT || withheld_because(node) == NULL)
+		return false;
+	return node->repair.needs_clone || (node->origin.is_diverged && !ha_is_running(node));
 }
 
 static const char *
@@ -484,6 +545,13 @@ ha_waiting_for(const HaNode *node, char text[CLUSTER_PROGRESS_MAX])
 {
 	if (!node->has_postgres)
 		return "";
+	if (ha_needs_reinit(node))
+	{
+		snprintf(text, CLUSTER_PROGRESS_MAX, "%s, but %s; run patroni_ctl reinit",
+				 node->origin.is_diverged ? "diverged" : "needs a new clone",
+				 withheld_because(node));
+		return text;
+	}
 	if (node->postgres.server == HA_SERVER_STOPPED)
 		return node->task == HA_TASK_NONE ? stopped_waits_for(node, text) : "";
 	return stalled_ms(node) >= STALL_MS ? stalled_waits_for(node, text) : "";
