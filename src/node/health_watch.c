@@ -263,3 +263,32 @@ health_watch_verdict(const HealthWatch *watch)
 			return watch->signs[sign].text;
 	return "";
 }
+
+_Static_assert(LEASE_INCOMPLETE_MAX == CLUSTER_INCOMPLETE_MAX, "the page holds the whole cause");
+
+/* Publish HaPostgres.incomplete.  The sequence number is odd meanwhile, or if a writer died. */
+void
+health_incomplete_write(LeasePage *page, const char cause[CLUSTER_INCOMPLETE_MAX])
+{
+	uint32_t sequence = atomic_load(&page->incomplete_sequence);
+
+	if ((sequence & 1) == 0 && memcmp(page->incomplete, cause, LEASE_INCOMPLETE_MAX) == 0)
+		return;
+	atomic_store(&page->incomplete_sequence, sequence | 1);
+	memcpy(page->incomplete, cause, LEASE_INCOMPLETE_MAX);
+	atomic_store(&page->incomplete_sequence, (sequence | 1) + 1);
+}
+
+/* Read it without waiting.  While it is being written, "cause" is left as it is. */
+void
+health_incomplete_read(const LeasePage *page, char cause[CLUSTER_INCOMPLETE_MAX])
+{
+	uint32_t sequence = atomic_load(&page->incomplete_sequence);
+	char text[LEASE_INCOMPLETE_MAX];
+
+	memcpy(text, page->incomplete, sizeof(text));
+	text[sizeof(text) - 1] = '\0';
+	atomic_thread_fence(memory_order_seq_cst);
+	if ((sequence & 1) == 0 && sequence == atomic_load(&page->incomplete_sequence))
+		memcpy(cause, text, sizeof(text));
+}

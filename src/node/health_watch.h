@@ -78,6 +78,8 @@ typedef struct HealthWatch
 
 extern void health_probe_read(const LeasePage *page, LeaseProbeKind kind, HealthProbe *probe);
 extern int64_t health_supervisor_read(const LeasePage *page, int64_t now_ms, int64_t timeout_ms);
+extern void health_incomplete_write(LeasePage *page, const char cause[CLUSTER_INCOMPLETE_MAX]);
+extern void health_incomplete_read(const LeasePage *page, char cause[CLUSTER_INCOMPLETE_MAX]);
 extern void health_watch_look(HealthWatch *watch, const HealthFacts *facts);
 extern bool health_watch_is_calm(const HealthWatch *watch);
 extern bool health_watch_misses_supervisor(const HealthWatch *watch);

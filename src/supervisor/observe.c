@@ -31,8 +31,13 @@ observe_add_hang(void *context, HaPostgres *postgres)
 void
 observe_server(void *context, HaPostgres *postgres)
 {
-	postmaster_observe(((Supervisor *) context)->postmaster, postgres);
-	snprintf(postgres->progress, sizeof(postgres->progress), "%s", ((Supervisor *) context)->progress);
+	Supervisor *supervisor = context;
+	const Settings *settings = host_settings(supervisor->host);
+
+	postmaster_observe(supervisor->postmaster, postgres);
+	snprintf(postgres->progress, sizeof(postgres->progress), "%s", supervisor->progress);
+	if (settings != NULL)
+		data_watch_look(supervisor->data_watch, settings->data_dir, postgres);
 }
 
 /* SupervisorOps.server */
@@ -64,6 +69,10 @@ observe_health(Supervisor *supervisor)
 	facts.has_data = postgres != NULL && postgres->data == HA_DATA_PRESENT;
 	probes_turn(supervisor->probes, settings, facts.has_data,
 				facts.takes_connections ? postmaster_pid(supervisor->postmaster) : 0);
+	data_watch_turn(supervisor->data_watch, settings->data_dir,
+					postmaster_pid(supervisor->postmaster));
+	archive_fetch_turn(&supervisor->archive_fetch, supervisor->processes, settings, postgres,
+					   host_view(supervisor->host));
 	for (LeaseProbeKind kind = 0; kind < LEASE_PROBE_COUNT; kind++)
 		health_probe_read(supervisor->page, kind, &facts.probes[kind]);
 	health_watch_look(&supervisor->health, &facts);

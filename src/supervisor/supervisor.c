@@ -726,8 +726,9 @@ make_parts(Supervisor *supervisor, Error *error)
 							 ? NULL
 							 : probes_create(supervisor->processes, supervisor->page);
 	supervisor->built_in_dcs = built_in_dcs_create(supervisor);
+	supervisor->data_watch = data_watch_create(supervisor->processes, supervisor->page);
 	if (supervisor->probes == NULL || !participants_create(supervisor) ||
-		supervisor->built_in_dcs == NULL)
+		supervisor->built_in_dcs == NULL || supervisor->data_watch == NULL)
 		return error_set(error, "out of memory");
 	if (!host_open(&supervisor->host, HA_HOME_SUPERVISOR, supervisor->page, &host_ops, error))
 		return false;
@@ -782,6 +783,7 @@ close_parts(Supervisor *supervisor)
 	survey_free(supervisor->survey);
 	citus_watch_free(supervisor->citus_watch);
 	probes_free(supervisor->probes);
+	data_watch_free(supervisor->data_watch);
 	participants_free(supervisor);
 	callback_runner_free(supervisor->callbacks);
 	if (supervisor->tasks != NULL)

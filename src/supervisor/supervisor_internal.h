@@ -26,11 +26,13 @@
 #include "rest/calls.h"
 #include "rest/rest.h"
 #include "rest/samples.h"
+#include "supervisor/archive_fetch.h"
 #include "supervisor/attach.h"
 #include "supervisor/built_in_dcs.h"
 #include "supervisor/callback.h"
 #include "supervisor/citus/citus.h"
 #include "supervisor/citus_watch.h"
+#include "supervisor/data_watch.h"
 #include "supervisor/haproxy.h"
 #include "supervisor/leader_log.h"
 #include "supervisor/participants.h"
@@ -96,6 +98,8 @@ typedef struct Supervisor
 	bool holds_archive; /* the last task starts a standby that is to stream before it restores */
 	Attach attach;
 	Probes *probes;
+	DataWatch *data_watch;
+	ArchiveFetch archive_fetch;
 	Watchdog watchdog;
 	Bouncers *bouncers;
 	Routes *routes;

@@ -71,6 +71,7 @@ health_look(Worker *worker, int64_t now_ms, HaPostgres *postgres)
 	health_watch_look(&worker->health, &facts);
 	worker->end.misses_supervisor = health_watch_misses_supervisor(&worker->health);
 	postgres->has_bad_watchdog = atomic_load(&worker->page->watchdog_failed) != 0;
+	health_incomplete_read(worker->page, postgres->incomplete);
 	memset(postgres->hang, 0, sizeof(postgres->hang));
 	strlcpy(postgres->hang, health_watch_verdict(&worker->health), sizeof(postgres->hang));
 }
