@@ -15,6 +15,7 @@
 
 #include "cluster/text.h"
 #include "ctl/check_citus.h"
+#include "postgres/archive_backlog.h"
 #include "postgres/session_timeouts.h"
 
 #define OPTIONS_MAX 24
@@ -59,7 +60,8 @@ static const struct
 	  "see its log for the output of archive_command" },
 	{ GIVEN "SELECT format('slot \"%s\" %s', slot_name, CASE wal_status WHEN 'extended' THEN 'is "
 			"inactive, and retains more WAL than max_wal_size' ELSE 'loses its WAL' END) FROM "
-			"pg_replication_slots, given WHERE leads AND NOT active AND wal_status <> 'reserved'",
+			"pg_replication_slots, given WHERE leads AND NOT active AND wal_status <> 'reserved'"
+			" AND slot_name <> '" ARCHIVE_SLOT "'",
 	  "start its consumer, or: SELECT pg_drop_replication_slot(...)" },
 	{ GIVEN "SELECT format('%s is %s: too few for %s members and a base backup', name, setting, "
 			"n_members) FROM pg_settings, given WHERE name IN ('max_wal_senders', "

@@ -153,6 +153,21 @@ test_leader_refuses_writes(void **state)
 }
 
 static void
+test_incomplete_data_and_archive(void **state)
+{
+	(void) state;
+	put("members/b", STANDBY(",\"incomplete\":\"tablespace 1 is empty\""));
+	assert_judged("degraded accepted: data_incomplete");
+	put("members/c", STANDBY(",\"incomplete\":\"tablespace 1 is empty\""));
+	assert_judged("degraded accepted: data_incomplete data_incomplete no_candidate");
+	put("members/b", STANDBY(""));
+	put("members/c", STANDBY(""));
+	put("members/a", "{\"state\":\"running\",\"role\":\"primary\",\"archive_failing\":\"x\","
+					 "\"archive_gap_lsn\":5}");
+	assert_judged("degraded accepted: archive_failing archive_gap");
+}
+
+static void
 test_strict_mode_under_patroni(void **state)
 {
 	(void) state;
@@ -356,6 +371,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(test_keys_alone_prove_nothing),
 		TEST(test_leader_refuses_writes),
+		TEST(test_incomplete_data_and_archive),
 		TEST(test_strict_mode_under_patroni),
 		TEST(test_stuck_commits),
 		TEST(test_without_dcs),

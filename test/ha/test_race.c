@@ -1008,6 +1008,14 @@ unready(void)
 	answers((Answer){ 0 });
 	assert_int_equal(count(HA_ACQUIRE), 0);
 	assert_non_null(strstr(ha_decision(node)->because, "watchdog is required"));
+
+	start_race();
+	strcpy(postgres.incomplete, "tablespace 16384 is empty");
+	tell_postgres();
+	answers((Answer){ 0 });
+	request_failover("{\"member\":\"node1\"}");
+	assert_int_equal(count(HA_ACQUIRE), 0);
+	assert_non_null(strstr(ha_decision(node)->because, "its data is incomplete"));
 }
 
 static void

@@ -79,6 +79,16 @@ two_connections_of_one_name_are_not_relied_on(void **state)
 }
 
 static void
+standby_with_incomplete_data_is_not_relied_on(void **state)
+{
+	(void) state;
+	start_synchronous_leader();
+	set_member("node2", ",\"incomplete\":\"tablespace 16384 is empty\"");
+	tell_view();
+	expect_sync(HA_PUT_KEY, "node1", 0, NULL);
+}
+
+static void
 unknown_write_of_the_sync_key_is_repeated(void **state)
 {
 	const HaAction *first;
@@ -380,6 +390,7 @@ main(void)
 		TEST(synchronous_standby_comes_and_goes),
 		TEST(strict_mode_waits_for_anybody),
 		TEST(two_connections_of_one_name_are_not_relied_on),
+		TEST(standby_with_incomplete_data_is_not_relied_on),
 		TEST(unknown_write_of_the_sync_key_is_repeated),
 		TEST(new_process_makes_old_writes_void),
 		TEST(fence_waits_for_the_sync_key),
