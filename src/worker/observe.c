@@ -46,6 +46,7 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "backend/compat.h"
+#include "worker/archive_keeper.h"
 #include "worker/replay_pause.h"
 #include "worker/warm_up.h"
 #include "backend/slots.h"
@@ -711,6 +712,8 @@ observer_add_facts(void *context, LookFacts *facts)
 
 	facts->is_reconnecting = is_reconnecting(worker->observer, facts->now_ms);
 	facts->settling_ms = sync_watch_interval_ms(worker, facts->now_ms);
+	if (facts->settling_ms == 0)
+		facts->settling_ms = archive_keeper_interval_ms(facts->now_ms);
 	facts->is_wanted = worker->observer->settings_are_stale || sync_watch_is_due(worker) ||
 		slot_keeper_is_due(facts->now_ms);
 }
@@ -745,6 +748,8 @@ look_at_server(Worker *worker, void *argument)
 	slot_keeper_native(worker, now, now_ms);
 	slot_keeper_make_next(now_ms);
 	warm_up_look(worker, now, now_ms);
+	if (now->timeline == observer->files_timeline)
+		archive_keeper_look(worker, now, now_ms);
 }
 
 /* WorkerOps.see */

@@ -30,6 +30,7 @@
 #include "cluster/name_index.h"
 #include "ha/fitness.h"
 #include "node/isolation_watch.h"
+#include "postgres/archive_backlog.h"
 #include "postgres/postgres_files.h"
 #include "backend/compat.h"
 #include "worker/slot_lists.h"
@@ -119,7 +120,7 @@ slot_keeper_look(const Worker *worker, HaPostgres *now)
 		ReplicationSlot *slot = &ReplicationSlotCtl->replication_slots[i];
 		HaSlot	   *seen = &now->slots[now->n_slots];
 
-		if (!slot->in_use)
+		if (!slot->in_use || strcmp(NameStr(slot->data.name), ARCHIVE_SLOT) == 0)
 			continue;
 		SpinLockAcquire(&slot->mutex);
 		if (slot->data.persistency == RS_PERSISTENT ||

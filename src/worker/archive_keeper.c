@@ -1,0 +1,153 @@
+/*-------------------------------------------------------------------------
+ *
+ * archive_keeper.c
+ *      Keeps the WAL that is not archived yet, on every member that may be promoted.
+ *
+ * postgres/archive_backlog.c computes the position.  A standby removes WAL whatever
+ * its status files say (xlogarchive.c, XLogArchiveCheckDone()), so a physical slot
+ * retains it.  The engine does not see that slot.
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "worker/archive_keeper.h"
+
+#include "access/xlog.h"
+#include "miscadmin.h"
+#include "pgstat.h"
+#include "postmaster/pgarch.h"
+#include "replication/slot.h"
+#include "storage/lwlock.h"
+#include "storage/spin.h"
+
+#include "backend/compat.h"
+#include "postgres/archive_backlog.h"
+
+#define TURN_MS			500
+#define BUSY_TURN_MS	50
+#define CREATE_AGAIN_MS 10000 /* after an error, such as a full disk */
+
+static ArchiveBacklog backlog;
+static int64 turned_ms;
+static int64 create_ms;
+
+static void
+log_message(int level, const char *message, const char *detail)
+{
+	ereport(level > 1 ? WARNING : LOG, (errmsg_internal("%s", message),
+										detail != NULL ? errdetail_internal("%s", detail) : 0));
+}
+
+static int
+count_free_slots(void)
+{
+	int n_free = 0;
+
+	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
+	for (int i = 0; i < max_replication_slots; i++)
+		n_free += !ReplicationSlotCtl->replication_slots[i].in_use;
+	LWLockRelease(ReplicationSlotControlLock);
+	return n_free;
+}
+
+/* The position may be older than the WAL on disk; the slot then retains all that is there. */
+static void
+set_position(Lsn lsn)
+{
+	SpinLockAcquire(&MyReplicationSlot->mutex);
+	MyReplicationSlot->data.restart_lsn = lsn;
+	SpinLockRelease(&MyReplicationSlot->mutex);
+	ReplicationSlotMarkDirty();
+	ReplicationSlotsComputeRequiredLSN();
+}
+
+/*
+ * Retain the WAL from "lsn" on; 0 = none.  Members and base backups need their slots more, so
+ * this one never takes the last that is free.
+ */
+static void
+keep_slot(Lsn lsn, int64 now_ms)
+{
+	ReplicationSlot *slot =
+		max_replication_slots > 0 ? SearchNamedReplicationSlot(ARCHIVE_SLOT, true) : NULL;
+	bool is_usable;
+	bool is_active;
+	Lsn held;
+
+	if (slot == NULL)
+	{
+		if (lsn == 0 || now_ms < create_ms || count_free_slots() < 2)
+			return;
+		create_ms = now_ms + CREATE_AGAIN_MS;
+		COMPAT_SLOT_CREATE(ARCHIVE_SLOT, false, RS_EPHEMERAL, false);
+		set_position(lsn);
+		ReplicationSlotPersist();
+		ReplicationSlotRelease();
+		create_ms = 0;
+		return;
+	}
+	SpinLockAcquire(&slot->mutex);
+	is_active = COMPAT_SLOT_PID(slot) != 0;
+	is_usable = !COMPAT_SLOT_IS_LOST(slot) && !SlotIsLogical(slot);
+	held = slot->data.restart_lsn;
+	SpinLockRelease(&slot->mutex);
+	if (is_active)
+		return;
+	if (lsn == 0 || !is_usable || count_free_slots() == 0)
+		ReplicationSlotDrop(ARCHIVE_SLOT, true);
+	else if (held != lsn)
+	{
+		COMPAT_SLOT_ACQUIRE(ARCHIVE_SLOT);
+		set_position(lsn);
+		ReplicationSlotRelease();
+	}
+}
+
+/* How often the worker should look at the server for this module, in ms; 0 = as it likes. */
+int
+archive_keeper_interval_ms(int64 now_ms)
+{
+	return archive_backlog_is_busy(&backlog, now_ms) ? BUSY_TURN_MS : 0;
+}
+
+/* Set now->archive.  "now" must have the history of its timeline.  May raise an ERROR. */
+void
+archive_keeper_look(const Worker *worker, HaPostgres *now, int64 now_ms)
+{
+	const Settings *settings = host_settings(worker->host);
+	ArchiveFacts facts = { .now_ms = now_ms,
+						   .data_directory = DataDir,
+						   .segment_size = (uint32_t) wal_segment_size,
+						   .postgres = now,
+						   .view = host_view(worker->host),
+						   .last_failed = "",
+						   .log = log_message };
+	PgStat_ArchiverStats stats;
+	Lsn lsn;
+
+	if (settings == NULL || facts.view == NULL || !facts.view->is_loaded ||
+		now->server != HA_SERVER_RUNNING ||
+		now_ms < turned_ms + (archive_backlog_is_busy(&backlog, now_ms) ? BUSY_TURN_MS : TURN_MS))
+		return;
+	turned_ms = now_ms;
+	facts.patience_ms = settings->ttl_ms;
+	facts.is_shared = XLogArchiveMode == ARCHIVE_MODE_ON && !settings->is_standby_cluster;
+	if (XLogArchivingActive() && !now->is_in_recovery)
+	{
+		pgstat_clear_snapshot();
+		stats = *pgstat_fetch_stat_archiver();
+		facts.archived_count = stats.archived_count;
+		facts.failed_count = stats.failed_count;
+		facts.last_failed = stats.last_failed_wal;
+	}
+	if ((XLogArchivingActive() || !backlog.is_loaded) && archive_backlog_turn(&backlog, &facts))
+	{
+		PgArchForceDirScan();
+		PgArchWakeup();
+	}
+	now->archive = backlog.state;
+	lsn = now->is_in_recovery ? Min(backlog.state.lsn, now->replayed_lsn) : backlog.state.lsn;
+	if (!settings->use_slots || (now->is_in_recovery && settings->tags.nofailover))
+		lsn = 0;
+	keep_slot(lsn, now_ms);
+}
