@@ -162,6 +162,7 @@ typedef struct SiteRequest
 	uint64_t term;	 /* of the lease; the request is void in another */
 	uint64_t number; /* of the lease; a failover is void when the lease is written again */
 	int64_t at_ms;	 /* wall clock */
+	int64_t wait_ms; /* how long the primary waits for the other site to stream and catch up */
 } SiteRequest;
 
 /* All keys of the witness.  About 25 kB. */

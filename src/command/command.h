@@ -32,6 +32,7 @@ typedef struct CommandNode
 	bool is_stepping_down; /* it leads, and its server is about to stop for a switchover */
 	Lsn primary_lsn;	   /* the flush position of the local server, if it is a primary; else 0 */
 	int64_t wall_ms;
+	int64_t now_ms; /* the clock of Command.deadline_ms */
 	void *context;
 	void (*log)(void *context, int level, const char *message, const char *detail);
 	/* Add a row to patroni.event. */
@@ -87,6 +88,7 @@ struct Command
 
 	DcsRequest write; /* for COMMAND_WRITE */
 	char *value;	  /* owned; what "write" and an answer's result may point to */
+	int64_t poll_ms;  /* for COMMAND_WAIT: call poll() by then; 0 = no such time */
 
 	/* Set by node/host_command.c. */
 	uint64_t id;

@@ -287,6 +287,67 @@ check_members(const Move *move, const Settings *settings, const ClusterView *vie
 			   : IS_ABSENT;
 }
 
+/* The longest wait that any of the members that may be meant deserves. */
+static HaPatience
+patience_with_candidates(const Move *move, const Settings *settings, const ClusterView *view)
+{
+	const FailoverRequest *request = &move->request;
+	const HaPatienceRules rules = { .is_paused = settings->is_paused,
+									.sync_node_count = settings->ha.sync_node_count };
+	HaPatience most = HA_WAIT_NEVER;
+
+	for (int i = 0; i < view->n_members; i++)
+	{
+		const Member *member = &view->members[i];
+		const HaCandidate candidate = {
+			.key = member,
+			.is_asynchronous = settings->synchronous_mode == SYNC_MODE_ON &&
+							   !sync_names_standby(&view->sync, member->name),
+		};
+		HaPatience patience =
+			ha_patience(&candidate, UNFIT | HA_WHY(HA_UNFIT_ASYNCHRONOUS), view, rules);
+
+		if (strcmp(member->name, request->candidate) == 0)
+			return patience;
+		if (request->candidate[0] == '\0' && !cluster_is_leader(view, member->name) &&
+			(request->site[0] == '\0' || strcmp(member->site, request->site) == 0) &&
+			patience > most)
+			most = patience;
+	}
+	/* a member that has just started may not have published its key */
+	return most > HA_WAIT_BRIEFLY ? most : HA_WAIT_BRIEFLY;
+}
+
+/* Only a switchover that is to take place now waits. */
+static HaPatience
+patience_with_problem(const Move *move, Problem problem, const Settings *settings,
+					  const ClusterView *view)
+{
+	if (!move->is_switchover || move->request.is_scheduled)
+		return HA_WAIT_NEVER;
+	switch (problem)
+	{
+		case STORE_SILENT:
+			return HA_WAIT_BRIEFLY;
+		case NO_LEADER:
+			return move->is_patronis ? HA_WAIT_NEVER : HA_WAIT_BRIEFLY;
+		case IS_REQUESTED:
+			/* the new leader has yet to clear the request that promoted it */
+			if (view->failover.is_scheduled || cluster_is_leader(view, view->failover.leader))
+				return HA_WAIT_NEVER;
+			return HA_WAIT_FULLY;
+		case IS_ASYNCHRONOUS:
+		case IS_ABSENT:
+		case NO_OTHER:
+		case NO_SYNCHRONOUS:
+		case NOT_IN_SITE:
+		case NONE_IS_FIT:
+			return patience_with_candidates(move, settings, view);
+		default:
+			return HA_WAIT_NEVER;
+	}
+}
+
 static Problem
 find_problem(Move *move, const Settings *settings, const ClusterView *view, int64_t wall_ms,
 			 char why[HA_TEXT_MAX])
@@ -325,7 +386,8 @@ find_problem(Move *move, const Settings *settings, const ClusterView *view, int6
 
 /*
  * Check what is asked for against the cluster as it is.  True: the request can
- * be written, if the key "failover" still has its version.
+ * be written, if the key "failover" still has its version.  False: *answer has
+ * the refusal, and move->patience says whether its reason may end automatically.
  */
 bool
 move_check(Move *move, const Settings *settings, const ClusterView *view, int64_t wall_ms,
@@ -336,6 +398,7 @@ move_check(Move *move, const Settings *settings, const ClusterView *view, int64_
 						  ? STORE_SILENT
 						  : find_problem(move, settings, view, wall_ms, why);
 
+	move->patience = patience_with_problem(move, problem, settings, view);
 	if (problem != NO_PROBLEM)
 		return refuse(move, problem, why, answer);
 	move->request.exists = !move->is_flush;

@@ -17,6 +17,7 @@
 #include "command/answer.h"
 #include "config/settings.h"
 #include "dcs/dcs.h"
+#include "ha/patience.h"
 
 typedef struct Move
 {
@@ -31,6 +32,12 @@ typedef struct Move
 	char old_leader[CLUSTER_NAME_MAX]; /* "" = there was none */
 	uint64_t version;				   /* of the key as written; 0 = not yet */
 	char warning[HA_REASON_MAX];	   /* appended to the message of a success */
+	HaPatience patience;			   /* after a refusal: is another check worthwhile? */
+
+	/* The progress of the command, in switchover.c. */
+	bool may_wait; /* it was requested as a switchover, not as a failover that names the leader */
+	bool has_lost_race;
+	bool is_written;
 } Move;
 
 /* The body of POST /switchover and /failover.  False: it is none, *answer says so. */

@@ -376,6 +376,7 @@ make_move(const Plan *plan)
 	Move move = { .is_switchover = true, .request.exists = true };
 
 	snprintf(move.request.leader, sizeof(move.request.leader), "%s", leader_of(plan));
+	move.request.wait_ms = ha_patience_share_ms(number_of(plan->record, "step_timeout_ms"));
 	if (leader != NULL)
 		memcpy(move.request.site, leader->site, sizeof(move.request.site));
 	return move;
@@ -558,14 +559,13 @@ find_standby(const Plan *plan, bool (*test)(const Plan *plan, const char *name))
 
 /* The switchover of a standby cluster restarts no server. */
 static bool
-can_switch_over(const Plan *plan)
+can_switch_over(const Plan *plan, Move *move)
 {
-	Move move = make_move(plan);
 	Answer answer;
 
 	return !plan->facts->settings->is_standby_cluster && last_step(plan, "switchover", NULL) == 0 &&
 		   !changes_limit(plan, leader_of(plan), -1) &&
-		   move_check(&move, plan->facts->settings, plan->view, plan->facts->wall_ms, &answer);
+		   move_check(move, plan->facts->settings, plan->view, plan->facts->wall_ms, &answer);
 }
 
 static void
@@ -573,10 +573,13 @@ begin_leader_step(Plan *plan)
 {
 	const char *leader = leader_of(plan);
 	const char *too_low = raises_limit(plan, leader) ? find_standby(plan, raises_limit) : NULL;
+	Move move = make_move(plan);
 
-	if (can_switch_over(plan))
+	if (can_switch_over(plan, &move))
 		begin_step(plan, "switchover", leader, plan->view->failover.version,
 				   json_sprintf("switching over from \"%s\", which restarts it", leader));
+	else if (move.patience == HA_WAIT_FULLY && plan->facts->waited_ms < move.request.wait_ms)
+		(void) wait_for(plan, "a candidate for the switchover");
 	else if (too_low != NULL)
 		(void) fail(plan, "the settings were changed after \"%s\" was restarted", too_low);
 	else

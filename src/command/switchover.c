@@ -7,9 +7,14 @@
  * The checks and messages are in move.c.  The state is a Move, which REST fills
  * in; for SQL it is derived from the arguments.  REST waits in the supervisor,
  * through the whole switchover.  SQL is answered before the server stops.
+ *
+ * A switchover whose obstacle may end automatically (ha/patience.h) is checked
+ * again until it does.  The rest of the timeout goes into the request, for the
+ * obstacles that only the leader sees.
  *-------------------------------------------------------------------------
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "command/command.h"
@@ -81,23 +86,45 @@ log_request(const Move *move, const CommandNode *node, const char *reason)
 	node->log(node->context, 1, message, NULL);
 }
 
+static bool
+is_possible(Move *move, const CommandNode *node, Answer *answer)
+{
+	return move_check(move, node->settings, node->is_dcs_reachable ? node->view : NULL,
+					  node->wall_ms, answer);
+}
+
+/* The check has failed.  End with its answer, or wait for another one. */
 static CommandStep
-check(Command *command, const CommandNode *node, Answer *answer)
+wait_or_refuse(Command *command, const CommandNode *node)
+{
+	const Move *move = command->state;
+
+	if (move->patience != HA_WAIT_BRIEFLY)
+	{
+		command->poll_ms = 0;
+		return move->patience == HA_WAIT_FULLY ? COMMAND_WAIT : COMMAND_END;
+	}
+	if (command->poll_ms == 0)
+		command->poll_ms = node->now_ms + HA_BRIEF_WAIT_MS;
+	return node->now_ms < command->poll_ms ? COMMAND_WAIT : COMMAND_END;
+}
+
+static CommandStep
+write_request(Command *command, const CommandNode *node, Answer *answer)
 {
 	Move *move = command->state;
 
-	if (!move->is_patronis)
-		read_arguments(move, &command->request);
-	if (!read_site(&move->request, command->arguments, answer))
-		return COMMAND_END;
-	if (!move_check(move, node->settings, node->is_dcs_reachable ? node->view : NULL, node->wall_ms,
-					answer))
-		return COMMAND_END;
+	if (!is_possible(move, node, answer))
+		return wait_or_refuse(command, node);
+	command->poll_ms = 0;
+	if (move->may_wait)
+		move->request.wait_ms = ha_patience_share_ms(command->deadline_ms - node->now_ms);
 	if (!move->is_flush)
 	{
 		warn_of_loss(move, node);
 		log_request(move, node, command->request.reason);
 	}
+	free(command->value);
 	command->value = failover_to_text(&move->request);
 	command->write = (DcsRequest){
 		.operation = move->request.version != 0 ? DCS_PUT : DCS_CREATE,
@@ -112,10 +139,45 @@ check(Command *command, const CommandNode *node, Answer *answer)
 }
 
 static CommandStep
+check(Command *command, const CommandNode *node, Answer *answer)
+{
+	Move *move = command->state;
+
+	if (!move->is_patronis)
+		read_arguments(move, &command->request);
+	if (!read_site(&move->request, command->arguments, answer))
+		return COMMAND_END;
+	move->may_wait = move->is_switchover;
+	return write_request(command, node, answer);
+}
+
+/* The write has lost a race.  If the winner only cleared the key, write the request again. */
+static CommandStep
+write_again(Command *command, const CommandNode *node, Answer *answer)
+{
+	Move *move = command->state;
+	const FailoverRequest *current = &node->view->failover;
+
+	if (current->version == move->request.version)
+		return COMMAND_WAIT;
+	if (current->exists)
+	{
+		move_fail(move, DCS_LOST_RACE, answer);
+		return COMMAND_END;
+	}
+	move->has_lost_race = false;
+	return write_request(command, node, answer);
+}
+
+static CommandStep
 poll_view(Command *command, const CommandNode *node, Answer *answer)
 {
 	const Move *move = command->state;
 
+	if (move->has_lost_race)
+		return node->view != NULL ? write_again(command, node, answer) : COMMAND_WAIT;
+	if (!move->is_written)
+		return write_request(command, node, answer);
 	if (move_look(move, node->view, answer))
 		return COMMAND_END;
 	/* a session on the leader cannot wait for the end, because its server stops */
@@ -130,11 +192,15 @@ replied(Command *command, const CommandNode *node, const DcsReply *reply, Answer
 {
 	Move *move = command->state;
 
+	move->has_lost_race = reply->outcome == DCS_LOST_RACE && move->may_wait;
+	if (move->has_lost_race)
+		return COMMAND_WAIT;
 	if (reply->outcome != DCS_DONE)
 	{
 		move_fail(move, reply->outcome, answer);
 		return COMMAND_END;
 	}
+	move->is_written = true;
 	move->version = reply->version;
 	return poll_view(command, node, answer);
 }
@@ -142,8 +208,12 @@ replied(Command *command, const CommandNode *node, const DcsReply *reply, Answer
 static void
 time_out(Command *command, const CommandNode *node, Answer *answer)
 {
-	(void) node;
-	move_time_out(command->state, (int) (command->timeout_ms / 1000), answer);
+	Move *move = command->state;
+
+	if (move->has_lost_race)
+		move_fail(move, DCS_LOST_RACE, answer);
+	else if (move->is_written || command->step != COMMAND_WAIT || is_possible(move, node, answer))
+		move_time_out(move, (int) (command->timeout_ms / 1000), answer);
 }
 
 static bool
@@ -155,7 +225,7 @@ interrupt(Command *command, const CommandNode *node, Answer *answer)
 		return false;
 	if (move->is_patronis)
 		move_fail(move, DCS_UNKNOWN, answer);
-	else if (command->step == COMMAND_WAIT && node->is_stepping_down)
+	else if (move->is_written && node->is_stepping_down)
 		move_accept(move, answer);
 	return true;
 }

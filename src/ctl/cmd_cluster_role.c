@@ -151,6 +151,9 @@ other_site_follows(Ctl *ctl, const CtlGroup *group, const json_t *status, RoleCh
 	const char *own_id = json_string_value(json_object_get(status, "database_system_identifier"));
 	OtherSite *site = &change->site;
 
+	/* a site that streams is there, and may only be slow to accept a connection */
+	if (site->n_answered == 0 && site->n_refused == 0 && streams_outside(group, status))
+		(void) other_site_await(ctl, change->section, 1, site);
 	if (site->n_answered == 0)
 		return (site->n_refused > 0 && streams_outside(group, status)) ||
 			   error_set(why, "%s", site->problem.message);

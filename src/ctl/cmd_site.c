@@ -13,6 +13,8 @@
 
 #include "base/clock.h"
 #include "ctl/witness.h"
+#include "ha/facts.h"
+#include "ha/patience.h"
 
 #define TIMEOUT_S 120 /* in addition to the site ttl, for which a failover waits */
 #define POLL_MS	  20
@@ -78,16 +80,55 @@ hint_for(const Witness *witness, const SiteRequest *refused)
 	return "\"patroni_ctl check\" shows the state of both sites.";
 }
 
-static bool
-make_request(const Witness *witness, SiteRequest *request)
+/* How long the reason for which a request is refused may take to end automatically. */
+static HaPatience
+patience_with(const SitesView *sites, const SiteRequest *request)
 {
-	char why[CLUSTER_REASON_MAX];
+	const SiteLease *lease = &sites->lease;
+	const SiteReport *standby = sites_other_report(sites, lease->site);
 
+	if (request->is_failover)
+		return HA_WAIT_NEVER;
+	if (!sites->is_loaded)
+		return HA_WAIT_FULLY;
+	if (!lease->exists || strcmp(request->target, lease->site) == 0)
+		return HA_WAIT_NEVER;
+	if (standby == NULL)
+		return HA_WAIT_FULLY;
+	if ((request->target[0] != '\0' && strcmp(request->target, standby->site) != 0) ||
+		standby->mode == SITE_MODE_OBSERVE)
+		return HA_WAIT_NEVER;
+	/* the operator may just have changed these */
+	if (lease->is_paused || standby->is_paused || lease->unfenced[0] != '\0' ||
+		strstr(standby->because, HA_IS_TAGGED) != NULL)
+		return HA_WAIT_BRIEFLY;
+	return HA_WAIT_FULLY;
+}
+
+/* Complete the request, waiting until until_ms for an obstacle that ends automatically. */
+static bool
+make_request(Witness *witness, SiteRequest *request, int64_t until_ms)
+{
+	int64_t brief_until_ms = clock_now_ms() + HA_BRIEF_WAIT_MS;
+	char why[CLUSTER_REASON_MAX];
+	bool is_announced = false;
+
+	while (!site_request_make(request, &witness->view, why))
+	{
+		HaPatience patience = patience_with(&witness->view, request);
+
+		if (patience == HA_WAIT_NEVER || clock_now_ms() >= until_ms ||
+			(patience == HA_WAIT_BRIEFLY && clock_now_ms() >= brief_until_ms))
+			return refuse(request, "is not possible", why, hint_for(witness, request));
+		if (patience == HA_WAIT_FULLY && !is_announced && isatty(STDERR_FILENO))
+			is_announced = fprintf(stderr, "Waiting: %s\n", why) > 0;
+		refresh(witness, POLL_MS);
+	}
+	request->wait_ms = request->is_failover ? 0 : ha_patience_share_ms(until_ms - clock_now_ms());
 	request->at_ms = clock_wall_ms();
 	snprintf(request->id, sizeof(request->id), "%lld-%d", (long long) request->at_ms,
 			 (int) getpid());
-	return site_request_make(request, &witness->view, why) ||
-		   refuse(request, "is not possible", why, hint_for(witness, request));
+	return true;
 }
 
 static bool
@@ -113,12 +154,8 @@ write_request(Witness *witness, const SiteRequest *request)
 }
 
 static bool
-await_outcome(const Ctl *ctl, Witness *witness, const SiteRequest *request)
+await_outcome(Witness *witness, const SiteRequest *request, int64_t until_ms)
 {
-	const char *given = ctl->values[OPTION_TIMEOUT];
-	int64_t until_ms =
-		clock_now_ms() + (given != NULL ? strtol(given, NULL, 10) * INT64_C(1000)
-										: TIMEOUT_S * 1000 + witness->view.lease.ttl_ms);
 	char why[CLUSTER_REASON_MAX];
 	SiteOutcome outcome;
 
@@ -138,19 +175,29 @@ await_outcome(const Ctl *ctl, Witness *witness, const SiteRequest *request)
 static bool
 change_site(const Ctl *ctl, Witness *witness, SiteRequest *request)
 {
+	const char *given = ctl->values[OPTION_TIMEOUT];
+	int64_t timeout_ms = given != NULL ? strtol(given, NULL, 10) * INT64_C(1000)
+									   : TIMEOUT_S * INT64_C(1000) + witness->view.lease.ttl_ms;
+	int64_t until_ms = clock_now_ms() + timeout_ms;
+	int64_t asked_ms;
+
 	if (witness->store == NULL)
 		return refuse(request, "needs the witness", witness->problem.message,
 					  "Start a majority of its servers.");
-	if (!make_request(witness, request) || !confirm(ctl, witness, request))
+	if (!make_request(witness, request, until_ms))
 		return false;
+	asked_ms = clock_now_ms();
+	if (!confirm(ctl, witness, request))
+		return false;
+	until_ms += clock_now_ms() - asked_ms;
 	/* the lease may have been renewed while the question was open */
 	refresh(witness, 0);
-	if (!make_request(witness, request) || !write_request(witness, request))
+	if (!make_request(witness, request, until_ms) || !write_request(witness, request))
 		return false;
 	if (ctl->flags[OPTION_NO_WAIT])
 		return printf("The %s to site \"%s\" was requested\n", name_of(request), request->target) >
 			   0;
-	return await_outcome(ctl, witness, request);
+	return await_outcome(witness, request, until_ms);
 }
 
 /* Without --target-site a switchover goes to the standby site, and a failover to this one. */

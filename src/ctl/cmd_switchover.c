@@ -13,7 +13,7 @@
 
 #include "base/clock.h"
 #include "ctl/lost_primary.h"
-#include "ha/fitness.h"
+#include "ha/patience.h"
 
 typedef struct Change
 {
@@ -366,6 +366,37 @@ choose_group(Change *change)
 	return change->cluster != NULL;
 }
 
+/* Is the leader or the candidate missing from the DCS? */
+static bool
+lacks_member(const Change *change)
+{
+	const CtlGroup *group = &change->cluster->groups[0];
+	const char *candidate = change->ctl->values[OPTION_CANDIDATE];
+
+	return group->view.leader[0] == '\0' || group->n_members < 2 ||
+		   (candidate != NULL && candidate[0] != '\0' &&
+			group_find_member(group, candidate) == NULL);
+}
+
+/*
+ * A switchover waits briefly for the key of a member that has just started; the leader
+ * waits for everything else.  False: the DCS could not be read, and that was reported.
+ */
+static bool
+await_members(Change *change)
+{
+	int64_t until_ms = clock_now_ms() + HA_BRIEF_WAIT_MS;
+
+	while (change->cluster != NULL && strcmp(change->action, "switchover") == 0 &&
+		   lacks_member(change) && clock_now_ms() < until_ms)
+	{
+		store_wait(change->cluster->store, HA_BRIEF_WAIT_MS / 15);
+		cluster_unload(change->cluster);
+		change->cluster = cluster_load(change->ctl, change->ctl->scope);
+	}
+	return change->cluster != NULL;
+}
+
 /* --primary-is-down.  The request comes first, so that no other member wins the election. */
 static int
 replace_lost_primary(const Change *change)
@@ -391,7 +422,7 @@ change_leader(Ctl *ctl, const char *action)
 		puts("Current cluster topology");
 		members_print(ctl, change.cluster, "pretty", false);
 	}
-	if (choose_group(&change))
+	if (choose_group(&change) && await_members(&change))
 	{
 		change.group = &change.cluster->groups[0];
 		if (choose_leader(&change) && check_site(&change) && choose_candidate(&change) && confirm_asynchronous(&change) &&

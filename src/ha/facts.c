@@ -441,7 +441,9 @@ race_facts(HaNode *node)
 	HaRacePurpose purpose = RACE_LEADER;
 	char		better[CLUSTER_NAME_MAX];
 	/* this member as the others see it */
-	const HaPeer self = {.nofailover = settings->tags.nofailover, .position = position};
+	const HaPeer self = { .nofailover = settings->tags.nofailover,
+						  .timeline = ha_own_timeline(node),
+						  .position = position };
 	const HaCandidate candidate = {
 		.answer = &self,
 		.position = node->view.status.optime,
@@ -465,17 +467,19 @@ race_facts(HaNode *node)
 
 			facts |= HA_FACT(REQUEST_DUE);
 			if (strcmp(request->candidate, settings->name) == 0)
-				facts |= HA_FACT(REQUEST_FOR_ME);
-			else if (peer != NULL && node->now_ms < until_ms &&
+				facts |= ha_request_favors(node, &self) ? HA_FACT(REQUEST_FOR_ME) : 0;
+			else if (peer != NULL && node->now_ms < until_ms && ha_request_favors(node, peer) &&
 					 (request->leader[0] == '\0' || !ha_sync_is_active(node) ||
-					  (ha_sync_names_member(node, request->candidate) && ha_sync_may_let_lead(node, peer))))
+					  (ha_sync_names_member(node, request->candidate) &&
+					   ha_sync_may_let_lead(node, peer))))
 				facts |= HA_FACT(REQUEST_FOR_OTHER);
 		}
 		else if (request->is_scheduled && !settings->is_paused)
 			ha_wake(node, node->now_ms + (request->scheduled_at_ms - node->wall_ms));
 	}
 	/* a request for whoever can lead accepts its lag, one for another member not ours */
-	if (!((facts & HA_FACT(REQUEST_DUE)) && request->candidate[0] == '\0') &&
+	if (!((facts & HA_FACT(REQUEST_DUE)) && request->candidate[0] == '\0' &&
+		  ha_request_favors(node, &self)) &&
 		ha_unfit(&candidate, HA_WHY(HA_UNFIT_LAGS)) != HA_FIT)
 		facts |= HA_FACT(LAGS);
 	if (ha_race_is_asking(node, purpose))

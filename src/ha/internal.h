@@ -527,6 +527,7 @@ struct HaNode
 	{
 		char		candidate[CLUSTER_NAME_MAX];	/* switchover: named by the operator, or "" */
 		bool		is_handed_over;	/* switchover: a candidate has all WAL */
+		bool has_response;			/* switchover: one has responded since the shutdown */
 		bool		from_leader;	/* reinitialize: clone no other member */
 		bool is_automatic; /* reinitialize: no operator has asked for it */
 	}			goal_data;		/* zeroed whenever the goal changes */
@@ -534,6 +535,10 @@ struct HaNode
 	int64_t		crash_gave_lead_ms;	/* until the next task; 0 = it has not */
 	struct
 	{
+		uint64_t seen_version; /* of the request that the next three belong to */
+		int64_t seen_ms;
+		int64_t brief_until_ms; /* 0 = its obstacle is not one for HA_WAIT_BRIEFLY */
+		bool is_wait_logged;
 		int64_t		checkpoint_asked_ms;
 		Lsn			checkpoint_from;
 		uint64_t	checkpoint_version;	/* of the request it was asked for */
@@ -639,6 +644,7 @@ extern void ha_slot_at(const HaNode *node, const Member *upstream, char slot[64]
 extern bool ha_is_in_site(const Member *member, const char *site);
 extern const Member *ha_clone_source(const HaNode *node);
 extern bool ha_request_is_due(const HaNode *node);
+extern bool ha_request_favors(const HaNode *node, const HaPeer *peer);
 extern bool ha_is_decimal(const char *text, uint64_t number);
 extern bool ha_has_caught_up(const HaNode *node);
 extern const Member *ha_remote(const HaNode *node);

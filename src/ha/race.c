@@ -422,9 +422,10 @@ leaves_lease(const HaNode *node, const HaPeer *peer)
 	};
 
 	return ha_unfit(&candidate, HA_WHY(HA_UNFIT_LAGS)) != HA_FIT &&
-		!(node->view.failover.exists && ha_request_is_due(node) &&
-		  (node->view.failover.candidate[0] == '\0' ||
-		   strcmp(node->view.failover.candidate, peer->name) == 0));
+		   !(node->view.failover.exists && ha_request_is_due(node) &&
+			 ha_request_favors(node, peer) &&
+			 (node->view.failover.candidate[0] == '\0' ||
+			  strcmp(node->view.failover.candidate, peer->name) == 0));
 }
 
 /*

@@ -53,6 +53,7 @@ describe_node(Host *host)
 			(!host->is_driving || strcmp(ha_goal_name(host->node), "switchover") == 0),
 		.primary_lsn = is_primary ? host->postgres.flush_lsn : 0,
 		.wall_ms = clock_wall_ms(),
+		.now_ms = clock_now_ms(),
 		.context = host,
 		.log = log_message,
 		.event = add_event,
@@ -276,6 +277,8 @@ host_commands_due_ms(const Host *host)
 			return 0;
 		if (command->deadline_ms < due_ms)
 			due_ms = command->deadline_ms;
+		if (command->step == COMMAND_WAIT && command->poll_ms != 0 && command->poll_ms < due_ms)
+			due_ms = command->poll_ms;
 	}
 	return due_ms;
 }

@@ -184,6 +184,50 @@ test_synchronous(void **state)
 }
 
 static void
+expect_patience(Scene *scene, bool is_switchover, const char *candidate, HaPatience patience)
+{
+	char body[128];
+
+	snprintf(body, sizeof(body), "{\"leader\":%s,\"candidate\":\"%s\"}",
+			 is_switchover ? "\"node1\"" : "null", candidate);
+	assert_false(check(scene, is_switchover, body));
+	assert_int_equal(scene->move.patience, patience);
+}
+
+static void
+test_patience(void **state)
+{
+	Scene *scene = *state;
+
+	put_member(scene, "new", "\"state\":\"starting\"");
+	put_member(scene, "broken", "\"state\":\"start failed\"");
+	put_member(scene, "async", "\"state\":\"running\",\"tags\":{\"nosync\":true}");
+	expect_patience(scene, SWITCHOVER, "new", HA_WAIT_FULLY);
+	expect_patience(scene, SWITCHOVER, "dead", HA_WAIT_FULLY);
+	expect_patience(scene, SWITCHOVER, "broken", HA_WAIT_BRIEFLY);
+	expect_patience(scene, SWITCHOVER, "node9", HA_WAIT_BRIEFLY);
+	expect_patience(scene, SWITCHOVER, "shy", HA_WAIT_NEVER);
+	expect_patience(scene, SWITCHOVER, "node1", HA_WAIT_NEVER);
+	expect_patience(scene, FAILOVER, "new", HA_WAIT_NEVER);
+
+	/* nothing starts a server during a pause */
+	scene->settings.is_paused = true;
+	expect_patience(scene, SWITCHOVER, "dead", HA_WAIT_BRIEFLY);
+	scene->settings.is_paused = false;
+
+	/* a standby becomes synchronous only while there are too few */
+	scene->settings.synchronous_mode = SYNC_MODE_ON;
+	scene->settings.ha.sync_node_count = 1;
+	expect_patience(scene, SWITCHOVER, "node2", HA_WAIT_FULLY);
+	expect_patience(scene, SWITCHOVER, "", HA_WAIT_FULLY);
+	expect_patience(scene, SWITCHOVER, "async", HA_WAIT_NEVER);
+	put_key(scene, "sync", "{\"leader\":\"node1\",\"sync_standby\":\"node3\"}");
+	expect_patience(scene, SWITCHOVER, "node2", HA_WAIT_BRIEFLY);
+	scene->settings.ha.sync_node_count = 2;
+	expect_patience(scene, SWITCHOVER, "node2", HA_WAIT_FULLY);
+}
+
+static void
 test_schedule(void **state)
 {
 	Scene *scene = *state;
@@ -345,6 +389,7 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_refusals, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_paused, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_synchronous, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_patience, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_schedule, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_success, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_failover, setup, teardown),

@@ -567,6 +567,29 @@ hopeless_switchover_stops_nothing(void **state)
 	assert_true(accepts_writes());
 }
 
+static void
+switchover_waits_for_the_other_site(void **state)
+{
+	SiteRequest request;
+
+	(void) state;
+	start_primary_site();
+	request = request_site((SiteRequest){ .wait_ms = 5000 });
+	pass(4000);
+	expect_outcome(&request, SITE_REQUEST_PENDING, "");
+	pass(1100);
+	expect_outcome(&request, SITE_REQUEST_REFUSED, "does not stream");
+
+	be_connected(SITE_LINK_NAME, SYNC_WALSENDER_ASYNC, END_OF_WAL - HA_REPLAY_BACKLOG_MAX - 1);
+	tell_postgres();
+	request = request_site((SiteRequest){ .wait_ms = 5000 });
+	pass(4000);
+	assert_string_equal(ha_goal_name(node), "");
+	be_connected(SITE_LINK_NAME, SYNC_WALSENDER_ASYNC, END_OF_WAL);
+	tell_postgres();
+	assert_string_equal(ha_goal_name(node), "site switchover");
+}
+
 int
 main(void)
 {
@@ -598,6 +621,7 @@ main(void)
 		TEST(offer_that_cannot_be_withdrawn_keeps_the_fence_closed),
 		TEST(unclean_stop_is_not_offered),
 		TEST(hopeless_switchover_stops_nothing),
+		TEST(switchover_waits_for_the_other_site),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,6 +6,7 @@
  *
  *-------------------------------------------------------------------------
  */
+#include "ha/patience.h"
 #include "situations.h"
 
 /* It is asked for HA_PATIENT_ASK_MS before it counts as silent. */
@@ -439,11 +440,149 @@ switchover_waits_for_the_warm_up(void **state)
 	assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, "node3"));
 }
 
+#define WAIT_MS			30000
+#define WAITING_REQUEST "{\"leader\":\"node1\",\"member\":\"node2\",\"wait_ms\":30000}"
+
+static void
+request_waiting_switchover(bool is_streaming)
+{
+	start_leader(HA_HOME_WORKER);
+	if (is_streaming)
+		be_connected("node2", SYNC_WALSENDER_ASYNC, END_OF_WAL);
+	tell_postgres();
+	request_failover(WAITING_REQUEST);
+}
+
+/* node2 responds like this until the leader decides, at most for_ms.  Returns how long it took. */
+static int64_t
+keep_answering(Answer answer, int64_t for_ms)
+{
+	int64_t begin_ms = now;
+
+	while (now - begin_ms < for_ms)
+	{
+		if (count(HA_ASK_PEER) > 0)
+			answer_from("node2", answer);
+		if (last_key(HA_PUT_KEY, "failover") != NULL || ha_goal_name(node)[0] != '\0')
+			break;
+		if (count(HA_RENEW) > 0)
+			reply_to(last(HA_RENEW), HA_OUTCOME_DONE, true, now, node->lease.version);
+		if (count(HA_ASK_PEER) == 0 || node->race.n_answered == node->race.n_asked)
+			forget();
+		tick(HA_ASK_AGAIN_MS);
+	}
+	return now - begin_ms;
+}
+
+static void
+obstacles_that_end_are_waited_for(void **state)
+{
+	static const struct
+	{
+		Answer answer;
+		const char *refused;
+	} table[] = {
+		{ { .is_silent = true }, "did not respond" },
+		{ { .cannot_lead = true }, "cannot reach the DCS" },
+		{ { .is_primary = true }, "not a standby" },
+		{ { .position = END_OF_WAL - HA_REPLAY_BACKLOG_MAX - 1 }, "16 MB of WAL to replay" },
+	};
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+	{
+		request_waiting_switchover(true);
+		assert_int_equal(keep_answering(table[i].answer, WAIT_MS - 5000), WAIT_MS - 5000);
+		keep_answering((Answer){ 0 }, 2 * HA_PATIENT_ASK_MS);
+		assert_string_equal(ha_goal_name(node), "switchover");
+
+		request_waiting_switchover(true);
+		assert_in_range(keep_answering(table[i].answer, 2 * WAIT_MS), WAIT_MS,
+						WAIT_MS + 2 * HA_PATIENT_ASK_MS);
+		assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, table[i].refused));
+	}
+	request_waiting_switchover(false);
+	assert_int_equal(keep_answering((Answer){ 0 }, 2 * WAIT_MS), WAIT_MS);
+	assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, "is not streaming"));
+}
+
+static void
+permanent_obstacles_are_not_waited_for(void **state)
+{
+	(void) state;
+	request_waiting_switchover(true);
+	assert_int_equal(keep_answering((Answer){ .nofailover = true }, WAIT_MS), 0);
+	assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, "nofailover"));
+
+	start_leader(HA_HOME_WORKER);
+	request_failover("{\"leader\":\"node1\",\"member\":\"node9\",\"wait_ms\":30000}");
+	assert_in_range(keep_answering((Answer){ 0 }, WAIT_MS), HA_BRIEF_WAIT_MS,
+					HA_BRIEF_WAIT_MS + 2 * HA_ASK_AGAIN_MS);
+	assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, "no member"));
+}
+
+static void
+lag_limit_does_not_apply_to_a_streaming_candidate(void **state)
+{
+	(void) state;
+	request_waiting_switchover(true);
+	answer_from("node2", (Answer){ .position = END_OF_WAL - 10 * 1048576 });
+	assert_string_equal(ha_goal_name(node), "switchover");
+}
+
+/* The primary fails while its switchover waits for this member, which lacks so many bytes. */
+static void
+lose_leader_during_switchover(const char *request, Lsn lacking)
+{
+	char status[64];
+
+	start_candidate();
+	snprintf(status, sizeof(status), "{\"optime\":%llu}",
+			 (unsigned long long) (END_OF_WAL + lacking));
+	set_key("status", status);
+	request_failover(request);
+	set_key("leader", NULL);
+	tell_view();
+}
+
+static void
+waiting_switchover_does_not_become_a_failover(void **state)
+{
+	const char *named = "{\"leader\":\"node2\",\"member\":\"node1\",\"wait_ms\":30000}";
+
+	(void) state;
+	lose_leader_during_switchover(named, 1048577);
+	expect_rule("lagging");
+	lose_leader_during_switchover("{\"leader\":\"node2\",\"wait_ms\":30000}", 1048577);
+	expect_rule("lagging");
+	lose_leader_during_switchover(named, 0);
+	expect_rule("named");
+}
+
+static void
+canceled_handover_tells_silence_from_missing_wal(void **state)
+{
+	(void) state;
+	for (int is_silent = 0; is_silent < 2; is_silent++)
+	{
+		stop_for_handover(HA_CONTROL_SHUTDOWNED);
+		answer_from("node2", (Answer){ .is_silent = is_silent, .position = END_OF_WAL - 4096 });
+		tick(HA_HANDOVER_WAIT_MS);
+		assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text,
+							   is_silent ? "no candidate responded" : "was not received in time"));
+	}
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(refused_switchovers),
+		TEST(obstacles_that_end_are_waited_for),
+		TEST(permanent_obstacles_are_not_waited_for),
+		TEST(lag_limit_does_not_apply_to_a_streaming_candidate),
+		TEST(waiting_switchover_does_not_become_a_failover),
+		TEST(canceled_handover_tells_silence_from_missing_wal),
 		TEST(switchover_waits_for_the_restartpoint),
 		TEST(candidate_makes_a_restartpoint),
 		TEST(switchover_waits_for_the_warm_up),

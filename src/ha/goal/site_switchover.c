@@ -27,7 +27,8 @@
 
 #define WITHDRAW_WAIT_MS \
 	2000 /* then the primary starts, and stays fenced until the witness responds */
-#define STREAM_WAIT_MS 2000 /* for a walsender that has just started to be observed */
+#define LEAST_WAIT_MS 2000 /* for a walsender that has just started to be observed */
+#define LOOK_MS		  100  /* between checks of the other site's progress */
 
 /* Is there a request for a switchover away from this site that has not failed? */
 bool
@@ -91,6 +92,18 @@ is_hopeless(const HaNode *node, char why[HA_REASON_MAX])
 	return why[0] != '\0';
 }
 
+/* Until when an obstacle may end.  The command has refused those that need an operator. */
+static int64_t
+wait_deadline_ms(const HaNode *node)
+{
+	const HaSite *site = &node->site;
+	int64_t wait_ms = ha_min(site->witness.request.wait_ms, SITE_REQUEST_MS);
+
+	if (node->settings.is_paused || !ha_site_request_is_fresh(node))
+		return 0;
+	return site->request_seen_ms + ha_max(wait_ms, find_sender(node) == NULL ? LEAST_WAIT_MS : 0);
+}
+
 /* The primary's way with a request. */
 void
 ha_do_site_switchover(HaNode *node, const HaRule *rule)
@@ -109,10 +122,13 @@ ha_do_site_switchover(HaNode *node, const HaRule *rule)
 	}
 	ha_name_copy(site->request_id, sizeof(site->request_id), request->id);
 	site->refusal[0] = '\0';
-	if (find_sender(node) == NULL && node->now_ms < site->request_seen_ms + STREAM_WAIT_MS)
-		ha_wake(node, site->request_seen_ms + STREAM_WAIT_MS);
-	else if (is_hopeless(node, text))
-		refuse(node, text);
+	if (is_hopeless(node, text))
+	{
+		if (node->now_ms < wait_deadline_ms(node))
+			ha_wake(node, ha_min(node->now_ms + LOOK_MS, wait_deadline_ms(node)));
+		else
+			refuse(node, text);
+	}
 	else if (ha_is_checkpointed(node, site->witness.versions[SITE_KEY_REQUEST], rule->name,
 								"a checkpoint shortens the site switchover"))
 	{

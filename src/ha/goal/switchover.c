@@ -6,6 +6,11 @@
  * Every request ends: it is carried out, or the key is cleared with the
  * reason in it.  Protocol: patroni/ha.py,
  * process_manual_failover_from_leader().
+ *
+ * A switchover loses nothing, so maximum_lag_on_failover does not apply to a
+ * candidate that streams: the primary runs until it has nearly caught up.  The
+ * leader also waits, for the request's wait_ms, for obstacles that end
+ * automatically (patience.c).
  *-------------------------------------------------------------------------
  */
 #ifdef HA_RULES_ONLY
@@ -38,7 +43,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/application_name.h"
 #include "ha/internal.h"
+#include "ha/patience.h"
 
 /* Replace the failover key, unless it has changed since it was read. */
 static void
@@ -88,20 +95,143 @@ is_in_wanted_site(const HaNode *node, const char *name)
 	return site[0] == '\0' || ha_is_in_site(cluster_find_member(&node->view, name), site);
 }
 
+/* Does that member stream from this server, or by its own report from another one? */
+static bool
+is_streaming(const HaNode *node, const char *name)
+{
+	const Member *member = cluster_find_member(&node->view, name);
+
+	for (int i = 0; i < node->postgres.n_senders && member != NULL; i++)
+		if (application_name_member(&node->view, node->postgres.senders[i].application_name) ==
+			member)
+			return true;
+	return member != NULL && strcmp(member->replication_state, "streaming") == 0;
+}
+
+/* Fill in what is known of a candidate, and return the reasons that count for this request. */
+static unsigned
+describe_candidate(const HaNode *node, const char *name, HaCandidate *candidate)
+{
+	unsigned reasons = HA_WHY_NO_SUCCESSOR;
+
+	*candidate = ha_race_candidate(node, name);
+	candidate->is_asynchronous = lacks_synchrony(node, name);
+	/* only a failover overrides an operator's pause of replay */
+	if (node->view.failover.leader[0] == '\0')
+		return reasons;
+	if (is_streaming(node, name))
+		reasons &= ~HA_WHY(HA_UNFIT_LAGS);
+	return reasons | HA_WHY(HA_UNFIT_REPLAY_HELD);
+}
+
 /* Why a candidate cannot take over; NULL when it can. */
 static const char *
 candidate_problem(const HaNode *node, const char *name, char text[HA_REASON_MAX])
 {
-	HaCandidate candidate = ha_race_candidate(node, name);
-	unsigned	reasons = HA_WHY_NO_SUCCESSOR;
-	HaUnfit		why;
+	HaCandidate candidate;
+	HaUnfit why = ha_unfit(&candidate, describe_candidate(node, name, &candidate));
 
-	candidate.is_asynchronous = lacks_synchrony(node, name);
-	/* only a failover overrides an operator's pause of replay */
-	if (node->view.failover.leader[0] != '\0')
-		reasons |= HA_WHY(HA_UNFIT_REPLAY_HELD);
-	why = ha_unfit(&candidate, reasons);
-	return why == HA_FIT ? NULL : ha_unfit_say(&candidate, why, name, text);
+	if (why != HA_FIT)
+		return ha_unfit_say(&candidate, why, name, text);
+	/* it would not receive the shutdown checkpoint; a standby leader writes none */
+	if (node->view.failover.wait_ms == 0 || node->settings.is_standby_cluster ||
+		is_streaming(node, name))
+		return NULL;
+	snprintf(text, HA_REASON_MAX, "\"%.100s\" is not streaming WAL", name);
+	return text;
+}
+
+/* The longest wait that any of the members that may be meant deserves. */
+static HaPatience
+patience_with_candidates(const HaNode *node)
+{
+	const char *wanted = node->view.failover.candidate;
+	const HaPatienceRules rules = { .is_paused = node->settings.is_paused,
+									.is_quorum = node->settings.sync_mode == SYNC_PLAN_QUORUM,
+									.sync_node_count = node->settings.sync_node_count };
+	HaPatience most = HA_WAIT_BRIEFLY;
+
+	for (int i = 0; i < node->view.n_members; i++)
+	{
+		const Member *member = &node->view.members[i];
+		HaCandidate candidate;
+		unsigned reasons = describe_candidate(node, member->name, &candidate);
+		HaPatience patience;
+
+		/* the key tells the tags and the state of a member that does not respond */
+		if (candidate.answer != NULL && !candidate.answer->is_reachable)
+			candidate.answer = NULL;
+		patience = ha_patience(&candidate, reasons | HA_WHY_BY_KEY, &node->view, rules);
+		if (member->tags.nostream)
+			patience = HA_WAIT_NEVER;
+		if (strcmp(member->name, wanted) == 0)
+			return patience;
+		if (wanted[0] == '\0' && strcmp(member->name, node->settings.name) != 0 &&
+			is_in_wanted_site(node, member->name) && patience > most)
+			most = patience;
+	}
+	return most;
+}
+
+/* Has any member reported its state in the last round of queries? */
+static bool
+has_response(const HaNode *node)
+{
+	for (int i = 0; i < node->race.n_asked; i++)
+		if (node->race.has_answered[i] && node->race.answers[i].is_reachable)
+			return true;
+	return false;
+}
+
+/*
+ * Until when the leader may wait for a candidate.  It does not wait again for one that has
+ * had the leader lock for this request.  Nor does it wait while it may have to be replaced,
+ * because its queries would displace those of hang.c and cut_off.c.
+ */
+static int64_t
+wait_deadline_ms(const HaNode *node)
+{
+	const FailoverRequest *request = &node->view.failover;
+	bool is_blocked = node->cut_off.waiting_lsn != 0 &&
+					  node->now_ms >= node->cut_off.waiting_ms + node->settings.retry_timeout_ms &&
+					  ha_has_candidate(node) && !has_response(node);
+
+	if (request->version < node->lease.version || node->postgres.hang[0] != '\0' || is_blocked)
+		return 0;
+	return node->switchover.seen_ms + request->wait_ms;
+}
+
+/* Query the candidates again, interval_ms after their last responses. */
+static void
+ask_again(HaNode *node, const HaRule *rule, int64_t interval_ms)
+{
+	if (node->now_ms >= node->race.ended_ms + interval_ms)
+		ha_ask_peers(node, RACE_SWITCHOVER, node->view.failover.candidate, rule->because);
+	else
+		ha_wake(node, node->race.ended_ms + interval_ms);
+}
+
+/* No candidate can take over now, because of "problem".  True: the leader waits for one. */
+static bool
+waits_for_candidate(HaNode *node, const HaRule *rule, const char *problem)
+{
+	HaPatience patience = patience_with_candidates(node);
+	int64_t until_ms = wait_deadline_ms(node);
+
+	if (patience != HA_WAIT_BRIEFLY)
+		node->switchover.brief_until_ms = 0;
+	else if (node->switchover.brief_until_ms == 0)
+		node->switchover.brief_until_ms = node->now_ms + HA_BRIEF_WAIT_MS;
+	if (patience == HA_WAIT_BRIEFLY)
+		until_ms = ha_min(until_ms, node->switchover.brief_until_ms);
+	if (patience == HA_WAIT_NEVER || node->now_ms >= until_ms)
+		return false;
+	if (!node->switchover.is_wait_logged)
+		ha_log(node, 1, rule->name, "the switchover waits for up to %d s: %s",
+			   (int) ((until_ms - node->now_ms + 999) / 1000), problem);
+	node->switchover.is_wait_logged = true;
+	ask_again(node, rule, HA_ASK_AGAIN_MS);
+	return true;
 }
 
 static const char *
@@ -173,7 +303,18 @@ name_candidate(HaNode *node, const HaRule *rule)
 	if (best == NULL || !ha_is_ready(node, FOR_FAILOVER))
 		return;
 	ha_name_copy(request.candidate, sizeof(request.candidate), best->name);
+	if (request.wait_ms > 0)
+		request.wait_ms = ha_max(wait_deadline_ms(node) - node->now_ms, 1);
 	put_request(node, &request, rule->name, "the best candidate was chosen");
+}
+
+/* Bytes of WAL that a candidate must replay before its promotion, received or not. */
+static Lsn
+backlog_of(const HaNode *node, const HaPeer *peer)
+{
+	Lsn own = ha_own_position(node);
+
+	return ha_replay_backlog(peer) + (own > peer->position ? own - peer->position : 0);
 }
 
 /* If all possible candidates are far behind in replay, the least backlog in bytes; else 0. */
@@ -186,7 +327,7 @@ least_backlog(const HaNode *node)
 
 	for (int i = 0; i < race->n_asked; i++)
 	{
-		Lsn			backlog = ha_replay_backlog(&race->answers[i]);
+		Lsn backlog = backlog_of(node, &race->answers[i]);
 
 		if (candidate_problem(node, race->asked[i], text) != NULL || !is_in_wanted_site(node, race->asked[i]))
 			continue;
@@ -212,7 +353,11 @@ has_candidate_replayed(HaNode *node, const HaRule *rule)
 	char		text[HA_REASON_MAX];
 
 	if (backlog == 0)
+	{
+		/* the checkpoint may cause a new backlog, which gets its own time */
+		node->switchover.replay_wait_version = 0;
 		return true;
+	}
 	/* only a named candidate terminates the queries that block its replay */
 	if (request->candidate[0] == '\0')
 	{
@@ -226,12 +371,10 @@ has_candidate_replayed(HaNode *node, const HaRule *rule)
 		ha_log(node, 1, rule->name, "waiting for \"%.100s\" to replay %llu MB of WAL before the primary is stopped",
 			   request->candidate, (unsigned long long) (backlog >> 20));
 	}
-	if (node->now_ms < node->switchover.replay_wait_since_ms + HA_REPLAY_WAIT_MS)
+	if (node->now_ms <
+		ha_max(node->switchover.replay_wait_since_ms + HA_REPLAY_WAIT_MS, wait_deadline_ms(node)))
 	{
-		if (node->now_ms >= node->race.ended_ms + HA_ASK_AGAIN_MS)
-			ha_ask_peers(node, RACE_SWITCHOVER, request->candidate, rule->because);
-		else
-			ha_wake(node, node->race.ended_ms + HA_ASK_AGAIN_MS);
+		ask_again(node, rule, HA_ASK_AGAIN_MS);
 		return false;
 	}
 	if (request->leader[0] == '\0')
@@ -308,10 +451,7 @@ is_candidate_ready(HaNode *node, const HaRule *rule)
 			   behind->name);
 		return true;
 	}
-	if (node->now_ms >= race->ended_ms + HA_RESTARTPOINT_ASK_MS)
-		ha_ask_peers(node, RACE_SWITCHOVER, wanted, rule->because);
-	else
-		ha_wake(node, race->ended_ms + HA_RESTARTPOINT_ASK_MS);
+	ask_again(node, rule, HA_RESTARTPOINT_ASK_MS);
 	return false;
 }
 
@@ -366,6 +506,18 @@ ha_prepare_candidate(HaNode *node)
 		   "a restartpoint shortens the promotion");
 }
 
+/* Start the clocks of a request that this process sees for the first time. */
+static void
+note_request(HaNode *node)
+{
+	if (node->switchover.seen_version == node->view.failover.version)
+		return;
+	node->switchover.seen_version = node->view.failover.version;
+	node->switchover.seen_ms = node->now_ms;
+	node->switchover.brief_until_ms = 0;
+	node->switchover.is_wait_logged = false;
+}
+
 /* The leader's way with a request that is due. */
 void
 ha_do_switchover(HaNode *node, const HaRule *rule)
@@ -380,11 +532,13 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 		return;
 	if (node->switchover.checkpoint_version != request->version)
 		node->switchover.checkpoint_asked_ms = 0;
+	note_request(node);
 	if (request->schedule_is_bad)
 		refused = "scheduled_at is invalid or has no time zone";
 	else if (request->is_scheduled &&
-			 node->wall_ms > request->scheduled_at_ms + HA_SCHEDULE_STALE_MS +
-			 node->settings.switchover_warmup_timeout_ms + 3 * node->settings.loop_wait_ms / 2)
+			 node->wall_ms > request->scheduled_at_ms + HA_SCHEDULE_STALE_MS + request->wait_ms +
+								 node->settings.switchover_warmup_timeout_ms +
+								 3 * node->settings.loop_wait_ms / 2)
 		refused = "the scheduled time is too far in the past";
 	else if (request->leader[0] != '\0' && strcmp(request->leader, self) != 0)
 	{
@@ -429,6 +583,8 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 			ha_ask_patiently(node, RACE_SWITCHOVER, request->candidate, rule->because);
 			return;
 		}
+		if (refused != NULL && waits_for_candidate(node, rule, refused))
+			return;
 	}
 	if (refused != NULL)
 	{
@@ -490,9 +646,44 @@ ha_finish_handover(HaNode *node, const HaRule *rule)
 void
 ha_abort_handover(HaNode *node, const HaRule *rule)
 {
-	ha_clear_request(node, rule->because, rule->name, rule->because);
+	char text[HA_REASON_MAX];
+
+	snprintf(text, sizeof(text), "%s; %s", rule->because,
+			 !node->has_postgres || node->postgres.control_state != HA_CONTROL_SHUTDOWNED
+				 ? "PostgreSQL did not shut down cleanly"
+			 : node->goal_data.has_response
+				 ? "the shutdown checkpoint was not received in time"
+				 : "no candidate responded after the shutdown, so this is not certain");
+	ha_clear_request(node, text, rule->name, rule->because);
 	ha_clear_goal(node);
 	ha_wake(node, node->now_ms + 1);	/* it is down: do not wait for the reply */
+}
+
+/* Each round of queries replaces the responses, so remember that there was one. */
+static void
+look(HaNode *node)
+{
+	if (node->race.purpose == RACE_HANDOVER && has_response(node))
+		node->goal_data.has_response = true;
+}
+
+/*
+ * May the request promote this standby without the checks of an election?  A switchover
+ * that waits for its candidate must not turn into a failover to that member if the primary
+ * fails meanwhile.  After a handover the candidate has all WAL, and so is never affected.
+ */
+bool
+ha_request_favors(const HaNode *node, const HaPeer *peer)
+{
+	const HaCandidate candidate = {
+		.answer = peer,
+		.timeline = cluster_timeline(&node->view),
+		.position = node->view.status.optime,
+		.maximum_lag = node->settings.maximum_lag_on_failover,
+	};
+
+	return node->view.failover.wait_ms == 0 || node->settings.is_standby_cluster ||
+		   ha_unfit(&candidate, HA_WHY(HA_UNFIT_OUTDATED) | HA_WHY(HA_UNFIT_LAGS)) == HA_FIT;
 }
 
 static bool
@@ -514,6 +705,7 @@ const HaGoalKind ha_switchover_goal = {
 	.action = "switching over",
 	.fact = HA_FACT(GOAL_SWITCHOVER),
 	.is_reached = is_reached,
+	.look = look,
 	.task_ended = task_ended,
 };
 #endif
