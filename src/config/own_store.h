@@ -11,6 +11,9 @@
 
 #define OWN_STORE_VOTERS_MAX 9
 
+/* The key that "patroni_ctl remove" leaves.  It permits initdb on nodes that have had data. */
+#define STORE_REMOVED_KEY "removed"
+
 /* One server of the store. */
 typedef struct Voter
 {

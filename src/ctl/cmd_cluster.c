@@ -7,7 +7,7 @@
  */
 #include "ctl/ctl.h"
 #include "ctl/witness.h"
-#include "supervisor/built_in_dcs.h"
+#include "config/own_store.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -19,9 +19,6 @@
 /* The kind of the marker for etcd's data; its name is the peer address. */
 #define STORE_MARKER_KIND "etcd"
 
-/* The key that "patroni_ctl remove" leaves.  While it exists, a node that has had data may initdb. */
-#define STORE_REMOVED_KEY "removed"
-
 typedef struct BuiltInDcs BuiltInDcs;
 struct Supervisor;
 
