@@ -616,6 +616,12 @@ configure(HttpRequest *request, const HttpOptions *options)
 		MUST_SET(easy, CURLOPT_PASSWORD, options->password != NULL ? options->password : "");
 	}
 
+	/*
+	 * Each new connection reads the certificate files.  By default libcurl keeps the CAs for a
+	 * day, and resumes TLS sessions that were made with the previous certificates.
+	 */
+	(void) curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
+	(void) curl_easy_setopt(easy, CURLOPT_SSL_SESSIONID_CACHE, 0L);
 	if (options->insecure)
 		MUST_SET(easy, CURLOPT_SSL_VERIFYPEER, 0L);
 	if (options->insecure || options->any_host)

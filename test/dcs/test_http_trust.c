@@ -93,16 +93,13 @@ note_end(void *context, const HttpAnswer *answer)
 }
 
 static bool
-is_trusted(const char *url, const char *cacert)
+is_trusted(Http *http, const char *url, const char *cacert)
 {
 	int outcome = -1;
 	HttpOptions options = {
 		.method = "GET", .url = url, .cacert = cacert, .done = note_end, .context = &outcome
 	};
-	Http *http;
-	Error error;
 
-	assert_true(http_open(&http, &error));
 	assert_non_null(http_start(http, &options));
 	while (outcome < 0)
 	{
@@ -111,7 +108,6 @@ is_trusted(const char *url, const char *cacert)
 		(void) poll(&poll_fd, 1, 10);
 		http_process(http, clock_now_ms());
 	}
-	http_close(http);
 	return outcome == HTTP_ANSWERED;
 }
 
@@ -124,6 +120,8 @@ cacert_excludes_the_system_cas(void **state)
 	char url[64];
 	int listener;
 	pid_t pid;
+	Http *http;
+	Error error;
 
 	(void) state;
 	assert_true(own_keys_make(&server_keys, "one", "IP:127.0.0.1"));
@@ -146,10 +144,19 @@ cacert_excludes_the_system_cas(void **state)
 		serve(listener);
 	close(listener);
 
-	assert_true(is_trusted(url, NULL));
-	assert_true(is_trusted(url, SYSTEM_CAS "/right.crt"));
-	assert_false(is_trusted(url, SYSTEM_CAS "/other.crt"));
-	assert_false(is_trusted(url, other_keys.authority));
+	assert_true(http_open(&http, &error));
+	assert_true(is_trusted(http, url, NULL));
+	assert_true(is_trusted(http, url, SYSTEM_CAS "/right.crt"));
+	assert_false(is_trusted(http, url, SYSTEM_CAS "/other.crt"));
+	assert_false(is_trusted(http, url, other_keys.authority));
+
+	/* a file that has changed is read again, in both directions */
+	assert_false(is_trusted(http, url, SYSTEM_CAS "/other.crt"));
+	write_file(SYSTEM_CAS "/other.crt", server_keys.authority);
+	assert_true(is_trusted(http, url, SYSTEM_CAS "/other.crt"));
+	write_file(SYSTEM_CAS "/other.crt", other_keys.authority);
+	assert_false(is_trusted(http, url, SYSTEM_CAS "/other.crt"));
+	http_close(http);
 	kill(pid, SIGKILL);
 	assert_int_equal(waitpid(pid, NULL, 0), pid);
 }
