@@ -64,6 +64,11 @@ sub is_misrouted
 	return ($node->try_sql(q{SELECT patroni.status() -> 'health' -> 'reasons' @> '[{"code": "pgbouncer_not_routed"}]'}))[1];
 }
 
+sub is_flag_cleared
+{
+	return ($proxies->console('SHOW CONFIG') // '') =~ m{^conffile\|[^|]*files/node1\.ini}m;
+}
+
 # --- sessions that stay open, each in a transaction ---
 
 sub ask
@@ -76,11 +81,11 @@ sub ask
 
 sub open_session
 {
-	my ($port) = @_;
+	my ($port, $more) = @_;
 	my %session;
 
 	$session{pid} = open2($session{out}, $session{in}, 'psql', '-XAtq', '-v', 'ON_ERROR_STOP=1',
-		"host=127.0.0.1 port=$port user=writer dbname=postgres");
+		"host=127.0.0.1 port=$port user=writer " . ($more // 'dbname=postgres'));
 	$session{port} = ask(\%session, 'BEGIN; SELECT inet_server_port()');
 	return \%session;
 }
@@ -168,13 +173,13 @@ $cluster->wait_for('check reports the proxies', sub {
 pass('check reports proxies that are down');
 
 $proxies->start_pgbouncer;
-$one->wait_for_log(qr/does not have host=\S+ port=$one->{port} after RELOAD\n.*HINT: .*node1\.ini/, 0);
+$one->wait_for_log(qr/could not reconfigure PgBouncer .*\n.*HINT: +Create or correct .*node1\.ini/, 0);
 pass('a missing file is reported');
 $cluster->is_soon(sub { is_misrouted($two) }, 't', 'and degrades the verdict of another member');
 $proxies->write_member_file($one, @databases);
 $cluster->is_soon(sub { $proxies->route('app') }, "$one->{port} open", 'a restarted PgBouncer is pointed at the primary');
 $cluster->is_soon(sub { is_misrouted($two) }, 'f', 'and the verdict no longer reports it');
-$cluster->wait_for('the flag is cleared', sub { ($proxies->console('SHOW CONFIG') // '') =~ m{^conffile\|[^|]*files/node1\.ini}m });
+$cluster->wait_for('the flag is cleared', \&is_flag_cleared);
 
 $proxies->start_haproxy(\@nodes, sub { s/level admin/level operator/ });
 $one->wait_for_log(qr/HAProxy "tls": its socket has level "operator"/, 0);
@@ -187,6 +192,23 @@ $cluster->is_soon(sub { $proxies->servers_up('primary') }, 'node1', 'a restarted
 $proxies->console('PAUSE other');
 $proxies->console("SET conffile = '" . "$proxies->{members}/./elsewhere.ini" =~ s/'/''/gr . "'");
 $cluster->is_soon(sub { $proxies->route('other') }, "$one->{port} open", 'an interrupted change is completed');
+
+# SHOW SERVERS has only IP addresses.  RECONNECT marks connections as RELOAD does those to a previous server.
+$one->{config}{pgbouncer}{instances}{other}{server_address} = "localhost:$one->{port}";
+$one->write_config;
+$proxies->write_member_file($one, @databases);
+PatroniCluster::spew("$proxies->{members}/node1.ini",
+	PatroniCluster::slurp("$proxies->{members}/node1.ini") =~ s/^other = host=\S+/other = host=localhost/mr);
+$one->reload;
+$cluster->wait_for('PgBouncer has the host name', sub { ($proxies->console('SHOW DATABASES') // '') =~ /^other\|localhost\|/m });
+$cluster->wait_for('the flag is cleared', \&is_flag_cleared);
+my $by_name = open_session($proxies->{port}{pgbouncer}, 'password=write dbname=other');
+is($by_name->{port}, $one->{port}, 'PgBouncer reaches the primary by its host name');
+$proxies->console('RECONNECT other');
+$proxies->console("SET conffile = '" . "$proxies->{members}/./node1.ini" =~ s/'/''/gr . "'");
+$cluster->wait_for('the flag is cleared again', \&is_flag_cleared);
+is(ask($by_name, 'SELECT true'), 't', 'and its clients are not taken for those of a previous server');
+close $by_name->{in};
 
 # --- a failover from a host that no longer responds ---
 
@@ -209,4 +231,17 @@ $one->kill9;
 
 $_->stop for values %writers;
 is($cluster->lost_writes, 0, 'no acknowledged write is lost');
+
+# --- a port that several processes can share ---
+
+my ($standby) = grep { $_ != $new } $two, $three;
+$cluster->stop_beside('pgbouncer', 'KILL');
+$proxies->start_pgbouncer('so_reuseport = 1');
+$cluster->wait_for('PgBouncer is up', sub { $proxies->console('SHOW VERSION') });
+delete $_->{config_directory} for values %{ $standby->{config}{pgbouncer}{instances} };
+$standby->write_config;
+$standby->reload;
+$cluster->is_soon(sub { my $text = complaints(); scalar grep { $text =~ /^$_->{name}: PgBouncer .* has so_reuseport/m } $new, $standby },
+	2, 'check reports so_reuseport, with and without config_directory');
+
 done_testing();

@@ -137,6 +137,7 @@ participants_problems(const Supervisor *supervisor)
 	json_t *problems = json_array();
 
 	haproxies_add_problems(supervisor->haproxies, problems);
+	bouncers_add_problems(supervisor->bouncers, problems);
 	routes_add_problems(supervisor->routes, problems);
 	return problems;
 }

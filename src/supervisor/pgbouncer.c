@@ -70,6 +70,7 @@ typedef enum Job
 {
 	JOB_NONE,
 	JOB_LOOK,
+	JOB_CONFIG, /* follows JOB_LOOK in PHASE_CHECKING, unless pgbouncer_route.c reads it */
 	JOB_PAUSE,
 	JOB_RECONNECT, /* of probe_database: what it was connected to before says nothing */
 	JOB_WAKE,	   /* see wake_up() */
@@ -98,6 +99,7 @@ typedef struct Target
 	int64_t probe_retry_ms;
 	int n_attempts;	   /* that failed, in a row */
 	char problem[512]; /* the last one said, so that it is said once */
+	Error shared_port; /* see route_check_port() */
 } Target;
 
 struct Bouncers
@@ -243,6 +245,9 @@ send_job(Target *target)
 		case JOB_WATCH:
 			snprintf(command, sizeof(command), "SHOW DATABASES");
 			break;
+		case JOB_CONFIG:
+			snprintf(command, sizeof(command), "SHOW CONFIG");
+			break;
 		case JOB_PAUSE:
 			if (target->needs_flag)
 			{
@@ -308,6 +313,10 @@ console_told(void *context, const PGresult *result, const char *problem)
 			break;
 		case JOB_LOOK:
 			look_answered(target, result, problem);
+			break;
+		case JOB_CONFIG:
+			if (problem == NULL)
+				route_check_port(&target->where, result, &target->shared_port);
 			break;
 		case JOB_PAUSE:
 			pause_answered(target, result, problem);
@@ -674,6 +683,8 @@ look_answered(Target *target, const PGresult *result, const char *problem)
 	if (bouncers->phase == PHASE_CHECKING)
 	{
 		target->problem[0] = '\0';
+		if (target->where.config_directory[0] == '\0')
+			(void) ask(target, JOB_CONFIG);
 		return;
 	}
 	if (!is_paused(result, target->where.database))
@@ -770,7 +781,7 @@ phase_turn(Bouncers *bouncers)
 			break;
 		case PHASE_CHECKING:
 		case PHASE_LOOKING:
-			if (is_over || count_job(bouncers, JOB_LOOK) == 0)
+			if (is_over || count_job(bouncers, JOB_LOOK) + count_job(bouncers, JOB_CONFIG) == 0)
 				end_looking(bouncers);
 			break;
 		case PHASE_MARKING:
@@ -1094,7 +1105,12 @@ configure(Bouncers *bouncers, const Settings *settings)
 	if (bouncers->n_targets > 0)
 		participants_reload_resolver(bouncers->supervisor, &bouncers->names);
 	if (is_configured_so(bouncers, settings))
+	{
+		/* PgBouncer's own settings may have changed */
+		if (bouncers->n_targets > 0 && bouncers->mark_version == 0)
+			begin_looking(bouncers, PHASE_CHECKING);
 		return;
+	}
 	free_targets(bouncers);
 	bouncers->phase = PHASE_NONE;
 	bouncers->mark_version = bouncers->known_version = 0; /* look at it again */
@@ -1111,6 +1127,14 @@ configure(Bouncers *bouncers, const Settings *settings)
 		bouncers->targets[i].where = settings->pgbouncers[i];
 	}
 	begin_looking(bouncers, PHASE_CHECKING);
+}
+
+/* Append a message and a hint for each PgBouncer that shared its port at the last reload. */
+void
+bouncers_add_problems(const Bouncers *bouncers, json_t *problems)
+{
+	for (int i = 0; i < bouncers->n_targets; i++)
+		participants_add_problem(problems, &bouncers->targets[i].shared_port);
 }
 
 void

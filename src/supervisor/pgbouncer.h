@@ -10,6 +10,8 @@
 
 #include <stdbool.h>
 
+#include <jansson.h>
+
 typedef struct Bouncers Bouncers;
 
 struct Supervisor;
@@ -18,6 +20,7 @@ extern Bouncers *bouncers_create(struct Supervisor *supervisor); /* NULL: no mem
 extern void bouncers_free(Bouncers *bouncers);					 /* NULL is fine */
 /* The settings may have changed. */
 extern void bouncers_configure(Bouncers *bouncers);
+extern void bouncers_add_problems(const Bouncers *bouncers, json_t *problems);
 
 /* The functions of a Participant (participants.c). */
 extern bool bouncers_pause_first(struct Supervisor *supervisor);

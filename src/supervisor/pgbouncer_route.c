@@ -57,7 +57,8 @@ typedef enum Step
 	STEP_READ_DATABASES, /* the last step if nothing has to change */
 	STEP_SET_CONFFILE,
 	STEP_RELOAD,
-	STEP_VERIFY, /* RELOAD can report success for a file that it could not read */
+	STEP_VERIFY, /* before 1.25, RELOAD reports success for a file that it could not read */
+	STEP_READ_NAMES,
 	STEP_READ_SERVERS,
 	STEP_GRACE,
 	STEP_KILL,
@@ -71,6 +72,7 @@ typedef struct Database
 	bool is_paused;
 	bool is_stuck;	 /* a client waits for a connection to the previous server */
 	bool was_killed; /* KILL has paused it */
+	char *addresses; /* of this member's host name in PgBouncer's DNS cache; owned, or NULL */
 } Database;
 
 /* One PgBouncer. */
@@ -84,6 +86,7 @@ typedef struct Route
 	int64_t due_ms;			  /* the end of STEP_IDLE or STEP_GRACE */
 	bool leads_here;		  /* a pass has succeeded since this member began to accept writes */
 	Error problem;			  /* of the last pass; an empty message if there was none */
+	Error shared_port;		  /* see route_check_port() */
 	int64_t failing_since_ms; /* while this member accepts writes; 0 if its last pass succeeded */
 
 	/* the current pass */
@@ -162,6 +165,29 @@ find_row(const PGresult *result, const char *column, const char *value)
 	return -1;
 }
 
+/*
+ * Read SHOW CONFIG into *problem, and log a new one.  With so_reuseport several processes can
+ * listen on one TCP port, and a console reaches an arbitrary one of them.
+ */
+void
+route_check_port(const PgBouncer *where, const PGresult *config, Error *problem)
+{
+	const char *value = value_of(config, find_row(config, "key", "so_reuseport"), "value");
+	bool is_known = problem->message[0] != '\0';
+
+	error_clear(problem);
+	if (where->host[0] == '/' || strtol(value, NULL, 10) == 0)
+		return;
+	error_set(problem,
+			  "PgBouncer \"%s\" has so_reuseport, so only one of the processes on port %d can be "
+			  "controlled",
+			  where->name, where->port);
+	error_hint(problem, "Turn so_reuseport off, give each process its own port or address and its "
+						"own entry in pgbouncer.instances, and reload the members.");
+	if (!is_known)
+		log_error(LOG_LEVEL_WARNING, problem);
+}
+
 /* The address that this member's file must have for the database; borrowed from the settings. */
 static HostPort
 own_address(const Route *route, const Database *database)
@@ -179,11 +205,10 @@ own_address(const Route *route, const Database *database)
 }
 
 static bool
-is_address(const HostPort *address, const char *host, const char *port)
+is_host(const HostPort *address, const char *host)
 {
 	return strlen(host) == address->host_length &&
-		   ascii_is_same_part(host, address->host, address->host_length) &&
-		   strtol(port, NULL, 10) == address->port;
+		   ascii_is_same_part(host, address->host, address->host_length);
 }
 
 /* Read SHOW DATABASES.  Returns a database that does not lead to this member, or NULL. */
@@ -200,10 +225,57 @@ read_databases(Route *route, const PGresult *result)
 
 		database->is_paused = strcmp(value_of(result, row, "paused"), "1") == 0;
 		database->was_killed = database->was_killed && database->is_paused;
-		if (!is_address(&own, value_of(result, row, "host"), value_of(result, row, "port")))
+		if (!is_host(&own, value_of(result, row, "host")) ||
+			strtol(value_of(result, row, "port"), NULL, 10) != own.port)
 			wrong = database;
 	}
 	return wrong;
+}
+
+/* Read SHOW DNS_HOSTS.  SHOW SERVERS has IP addresses, also for a server that is given by name. */
+static void
+read_names(Route *route, const PGresult *result)
+{
+	for (int i = 0; i < route->n_databases; i++)
+	{
+		Database *database = &route->databases[i];
+		HostPort own = own_address(route, database);
+
+		free(database->addresses);
+		database->addresses = NULL;
+		for (int row = 0; row < PQntuples(result) && database->addresses == NULL; row++)
+		{
+			if (is_host(&own, value_of(result, row, "hostname")))
+				database->addresses = strdup(value_of(result, row, "addrs"));
+		}
+	}
+}
+
+/* The items of the list look like "10.0.0.1:0", and "[::1]:0" or "::1/0". */
+static bool
+has_address(const char *list, const char *address)
+{
+	size_t length = strlen(address);
+
+	for (const char *item = list; item != NULL && length > 0; item = strchr(item, ','))
+	{
+		item += strspn(item, ",[");
+		if (strncmp(item, address, length) == 0 &&
+			(item[length] == ']' || item[length] == '/' ||
+			 (item[length] == ':' && strchr(address, ':') == NULL)))
+			return true;
+	}
+	return false;
+}
+
+static bool
+leads_to_member(const Route *route, const Database *database, const PGresult *servers, int row)
+{
+	HostPort own = own_address(route, database);
+	const char *address = value_of(servers, row, "addr");
+
+	return strtol(value_of(servers, row, "port"), NULL, 10) == own.port &&
+		   (is_host(&own, address) || has_address(database->addresses, address));
 }
 
 /*
@@ -218,7 +290,6 @@ read_servers(Route *route, const PGresult *result)
 	for (int i = 0; i < route->n_databases; i++)
 	{
 		Database *database = &route->databases[i];
-		HostPort own = own_address(route, database);
 
 		database->is_stuck = false;
 		for (int row = 0; row < PQntuples(result); row++)
@@ -226,7 +297,7 @@ read_servers(Route *route, const PGresult *result)
 			if (strcmp(value_of(result, row, "database"), database->where.database) == 0 &&
 				strcmp(value_of(result, row, "state"), "active") == 0 &&
 				strcmp(value_of(result, row, "close_needed"), "1") == 0 &&
-				!is_address(&own, value_of(result, row, "addr"), value_of(result, row, "port")))
+				!leads_to_member(route, database, result, row))
 				database->is_stuck = is_any_stuck = true;
 		}
 	}
@@ -351,6 +422,7 @@ conffile_was_read(Route *route, const PGresult *result)
 
 	conffile_path(plain, &route->databases[0].where, settings_of(route)->name, false);
 	conffile_path(flagged, &route->databases[0].where, settings_of(route)->name, true);
+	route_check_port(&route->databases[0].where, result, &route->shared_port);
 	route->has_own_file = strcmp(conffile, plain) == 0 || strcmp(conffile, flagged) == 0;
 	route->has_flag = strcmp(conffile, plain) != 0 && strstr(conffile, FLAG) != NULL;
 	send_step(route, STEP_READ_DATABASES, "SHOW DATABASES");
@@ -382,14 +454,23 @@ databases_were_read(Route *route, const PGresult *result)
 		send_conffile(route, STEP_SET_CONFFILE);
 	}
 	else
-		send_step(route, STEP_READ_SERVERS, "SHOW SERVERS");
+		send_step(route, STEP_READ_NAMES, "SHOW DNS_HOSTS");
+}
+
+static void
+hint_at_file(const Route *route, Error *error)
+{
+	char path[CONFFILE_MAX];
+
+	conffile_path(path, &route->databases[0].where, settings_of(route)->name, false);
+	error_hint(error, "Create or correct \"%s\" on PgBouncer's host, and see PgBouncer's log.",
+			   path);
 }
 
 static void
 reload_was_verified(Route *route, const PGresult *result)
 {
 	const Database *wrong = read_databases(route, result);
-	char path[CONFFILE_MAX];
 	HostPort own;
 	Error error;
 
@@ -398,16 +479,14 @@ reload_was_verified(Route *route, const PGresult *result)
 		for (int i = 0; i < route->n_databases; i++)
 			report_action(route, &route->databases[i], "pgbouncer-route", "pointed",
 						  " at this member");
-		send_step(route, STEP_READ_SERVERS, "SHOW SERVERS");
+		send_step(route, STEP_READ_NAMES, "SHOW DNS_HOSTS");
 		return;
 	}
 	own = own_address(route, wrong);
-	conffile_path(path, &wrong->where, settings_of(route)->name, false);
 	error_clear(&error);
 	error_set(&error, "database \"%s\" does not have host=%.*s port=%d after RELOAD",
 			  wrong->where.database, (int) own.host_length, own.host, own.port);
-	error_hint(&error, "Create or correct \"%s\" on PgBouncer's host, and see PgBouncer's log.",
-			   path);
+	hint_at_file(route, &error);
 	fail(route, &error, REFUSED_MS);
 }
 
@@ -443,8 +522,12 @@ step_failed(Route *route, bool is_connected, const char *problem)
 	}
 	error_clear(&error);
 	error_set(&error, "%s", problem);
-	error_hint(&error, "Check that PgBouncer is running and reachable, and that pgbouncer.username "
-					   "is in its admin_users and auth_file.");
+	/* since PgBouncer 1.25, RELOAD fails for a file that it cannot read */
+	if (is_connected && route->step == STEP_RELOAD)
+		hint_at_file(route, &error);
+	else
+		error_hint(&error, "Check that PgBouncer is running and reachable, and that "
+						   "pgbouncer.username is in its admin_users and auth_file.");
 	fail(route, &error, route->may_change && !is_logged ? RECONNECT_MS : REFUSED_MS);
 }
 
@@ -482,6 +565,10 @@ step_ended(void *context, const PGresult *result, const char *problem)
 			break;
 		case STEP_VERIFY:
 			reload_was_verified(route, result);
+			break;
+		case STEP_READ_NAMES:
+			read_names(route, result);
+			send_step(route, STEP_READ_SERVERS, "SHOW SERVERS");
 			break;
 		case STEP_READ_SERVERS:
 			servers_were_read(route, result);
@@ -553,6 +640,8 @@ free_routes(Routes *all)
 {
 	for (int i = 0; i < all->n_routes; i++)
 		console_close(all->routes[i].console);
+	for (int i = 0; i < all->n_databases; i++)
+		free(all->databases[i].addresses);
 	if (all->databases != NULL)
 		explicit_bzero(all->databases, (size_t) all->n_databases * sizeof(Database));
 	free(all->databases);
@@ -655,12 +744,15 @@ routes_lead_here(const Routes *all, const PgBouncer *where)
 	return route != NULL && route->leads_here;
 }
 
-/* Append a message and a hint for each PgBouncer whose last pass failed. */
+/* Append a message and a hint for each PgBouncer whose last pass failed or whose port is shared. */
 void
 routes_add_problems(const Routes *all, json_t *problems)
 {
 	for (int i = 0; i < all->n_routes; i++)
+	{
 		participants_add_problem(problems, &all->routes[i].problem);
+		participants_add_problem(problems, &all->routes[i].shared_port);
+	}
 }
 
 /* Why this primary has failed for LASTING_MS to point a PgBouncer at itself, borrowed; or NULL. */

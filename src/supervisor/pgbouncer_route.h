@@ -20,6 +20,7 @@
 typedef struct Routes Routes;
 
 struct Supervisor;
+struct pg_result; /* libpq's PGresult */
 
 extern Routes *routes_create(struct Supervisor *supervisor);
 extern void routes_free(Routes *all);
@@ -27,6 +28,8 @@ extern void routes_configure(Routes *all);
 extern void routes_add_problems(const Routes *all, json_t *problems);
 extern const char *routes_lasting_problem(const Routes *all);
 extern bool routes_lead_here(const Routes *all, const PgBouncer *where);
+extern void route_check_port(const PgBouncer *where, const struct pg_result *config,
+							 Error *problem);
 extern void route_flag_command(char command[ROUTE_COMMAND_MAX], const PgBouncer *where,
 							   const char *member);
 

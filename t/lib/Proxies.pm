@@ -98,9 +98,11 @@ sub write_member_file
 	return;
 }
 
+# Further arguments are lines for the section [pgbouncer].
 sub start_pgbouncer
 {
-	my ($self) = @_;
+	my ($self, @lines) = @_;
+	my $more = join "\n", @lines;
 
 	PatroniCluster::spew("$self->{directory}/users.txt", qq("patroni" "$password"\n"writer" "write"\n));
 	PatroniCluster::spew("$self->{directory}/pgbouncer.ini", <<"END_OF_TEXT");
@@ -113,6 +115,7 @@ auth_file = $self->{directory}/users.txt
 admin_users = patroni
 pool_mode = transaction
 server_login_retry = 0.02
+$more
 END_OF_TEXT
 	return $self->{cluster}->run_beside('pgbouncer', [ PatroniCluster::program('pgbouncer'), "$self->{directory}/pgbouncer.ini" ]);
 }
