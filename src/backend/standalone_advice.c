@@ -143,6 +143,7 @@ static void
 add_parameters(StringInfo json)
 {
 	const LeasePage *page = patroni_lease_page();
+	const char *slots = GetConfigOption("synchronized_standby_slots", true, false);
 
 	if (!listens_on_network())
 		add_parameter(json, "problem", "listen_addresses", "'*'", "other nodes cannot connect");
@@ -157,6 +158,11 @@ add_parameters(StringInfo json)
 		add_parameter(json, "problem", "max_worker_processes",
 					  psprintf("%d", Max(max_worker_processes + 2, 8)),
 					  "the patroni worker has not started");
+	if (slots != NULL && slots[0] != '\0')
+		add_row(json, "problem",
+				"logical consumers would stop: standbys get new slots, which "
+				"\"synchronized_standby_slots\" does not name",
+				"ALTER SYSTEM SET synchronized_standby_slots = ''; SELECT pg_reload_conf()");
 	if (!XLogHintBitIsNeeded())
 		add_parameter(json, "note", "wal_log_hints", "on",
 					  "pg_rewind cannot repair this server after a failover");

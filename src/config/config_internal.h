@@ -187,6 +187,8 @@ extern void hba_check(const json_t *lines, const char *path, const Reporter *rep
 /* --- pitfalls.c --- */
 extern void pitfalls_of_text(const char *name, const json_t *value, const char *path,
 							 const Reporter *reporter);
+extern void pitfalls_of_parameter(const char *name, const json_t *value, const char *path,
+								  const Reporter *reporter);
 extern void pitfalls_of_addresses(const Merge *merge, const json_t *document);
 
 /* --- idle.c --- */

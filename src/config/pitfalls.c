@@ -45,6 +45,17 @@ pitfalls_of_text(const char *name, const json_t *value, const char *path, const 
 			   "the path is relative, because \"~\" is not expanded; write an absolute path");
 }
 
+/* Check the server parameter "name" at "path". */
+void
+pitfalls_of_parameter(const char *name, const json_t *value, const char *path,
+					  const Reporter *reporter)
+{
+	if (ascii_is_same(name, "synchronized_standby_slots") && json_string_length(value) > 0)
+		report(reporter, false, path, false,
+			   "logical consumers stop after a switchover, or when a standby is lost; leave it "
+			   "empty, as patroni.hold_consumers replaces it");
+}
+
 static bool
 is_loopback(const char *host)
 {

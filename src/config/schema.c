@@ -457,6 +457,7 @@ warn_without_effect(const json_t *document, const Reporter *reporter)
 		if (!path_append(path, sizeof(path), name))
 			continue;
 		check_preload(path, name, value, false, reporter);
+		pitfalls_of_parameter(name, value, path, reporter);
 		if (!parameter_is_controlled(name))
 			continue;
 		if (ascii_is_same(name, "listen_addresses") || ascii_is_same(name, "port"))
@@ -548,6 +549,7 @@ schema_check_dynamic(const json_t *document, const char *root, const Reporter *r
 		    !path_append(path, sizeof(path), name) || json_is_null(value))
 			continue;
 		check_preload(path, name, value, root[0] == '\0', reporter);
+		pitfalls_of_parameter(name, value, path, reporter);
 		if (!parameter_is_controlled(name) || parameter_controlled_valid(name, value, &allowed))
 			continue;
 		value_show(name, value, shown, sizeof(shown));

@@ -43,6 +43,7 @@ typedef enum Fact
 	FACT_SYNC_NAMES,
 	FACT_IS_PRELOADED,
 	FACT_IS_MEMBER,
+	FACT_STANDBY_SLOTS,
 } Fact;
 
 #define FACTS_QUERY \
@@ -51,7 +52,8 @@ typedef enum Fact
 	"current_setting('port'), current_setting('listen_addresses'), " \
 	"current_setting('synchronous_standby_names'), " \
 	"EXISTS (SELECT FROM pg_settings WHERE name = 'patroni.lease_page'), " \
-	"EXISTS (SELECT FROM pg_file_settings WHERE name = 'patroni.lease_page')"
+	"EXISTS (SELECT FROM pg_file_settings WHERE name = 'patroni.lease_page'), " \
+	"current_setting('synchronized_standby_slots', true)"
 
 /* Those that all members share, unless they are below the minimum of config/parameters.c. */
 #define PARAMETERS_QUERY \
@@ -528,6 +530,11 @@ existing_prepare(const Settings *settings, const Services *services)
 	if (ok && strcmp(fact(&server, FACT_LISTEN), "localhost") == 0)
 		fputs("Warning: the server listens only on localhost, so other nodes cannot connect until "
 			  "it is restarted\n",
+			  stderr);
+	if (ok && fact(&server, FACT_STANDBY_SLOTS)[0] != '\0')
+		fputs("Warning: synchronized_standby_slots is set, so logical consumers stop when the "
+			  "standbys move to slots with their member names.  Reset it: patroni.hold_consumers "
+			  "replaces it\n",
 			  stderr);
 	server_close(&server);
 	return ok || ctl_report(&error);

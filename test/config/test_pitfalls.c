@@ -36,6 +36,9 @@ test_warnings(void **state)
 		{ "  bin_dir: /opt/${VERSION}/bin\n", "patroni.yml:14:12", "not expanded" },
 		{ "  config_dir: ~/data\n", "patroni.yml:14:15", "\"~\" is not expanded" },
 		{ "  connect_address: localhost:5432\n", "patroni.yml:14:20", "cannot connect" },
+		{ "  parameters: {synchronized_standby_slots: b}\n", "patroni.yml:14:44", "consumers" },
+		{ "bootstrap: {dcs: {postgresql: {parameters: {synchronized_standby_slots: b}}}}\n",
+		  "patroni.yml:14:73", "consumers" },
 		{ "tags: {no_failover: true}\n", "patroni.yml:14:8", "did you mean \"nofailover\"" },
 	};
 
