@@ -233,6 +233,18 @@ compat_shutdown_timeout(void)
 #define COMPAT_LOG_MESSAGE(prefix, text, size)	LogLogicalMessage(prefix, text, size, false)
 #endif
 
+/* 17: there is a WAL summarizer; 18: the function that wakes it has a new name. */
+#if PG_VERSION_NUM >= 170000
+#include "postmaster/walsummarizer.h"
+#endif
+#if PG_VERSION_NUM >= 180000
+#define COMPAT_WAKE_SUMMARIZER() WakeupWalSummarizer()
+#elif PG_VERSION_NUM >= 170000
+#define COMPAT_WAKE_SUMMARIZER() SetWalSummarizerLatch()
+#else
+#define COMPAT_WAKE_SUMMARIZER() ((void) 0)
+#endif
+
 /* 18: the checkpointer's process is known by its number, not by its latch. */
 #if PG_VERSION_NUM >= 180000
 #define COMPAT_CHECKPOINTER() \

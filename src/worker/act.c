@@ -94,6 +94,19 @@ act_promote(Worker *worker)
 	look_expect_promotion(&worker->end.look, clock_now_ms());
 }
 
+/*
+ * With summarize_wal and archiving, a promotion waits until the old timeline is summarized
+ * (CleanupAfterArchiveRecovery() in xlog.c), but does not wake the summarizer, which sleeps for
+ * up to 30 s (summarizer_wait_for_wal() in walsummarizer.c).  Called in every turn, which is every
+ * OBSERVE_PROMOTING_MS during a promotion of ours.
+ */
+void
+act_wake_summarizer(void)
+{
+	if (RecoveryInProgress() && PromoteIsTriggered())
+		COMPAT_WAKE_SUMMARIZER();
+}
+
 static void
 act_follow(Worker *worker, const HaAction *action)
 {

@@ -441,6 +441,7 @@ turn_engine(Worker *worker, void *argument)
 {
 	(void) argument;
 	worker_end_decide(&worker->end);
+	act_wake_summarizer();
 	sync_watch_turn(worker, clock_now_ms());
 }
 

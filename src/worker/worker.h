@@ -141,6 +141,7 @@ extern void act_answer_record(void *context, const Recipient *recipient, const A
 extern void act_event_record(void *context, const char *rule, const char *reason);
 extern void act_log_record(void *context, int level, const char *message,
 						   const char *detail, const char *hint);
+extern void act_wake_summarizer(void);
 extern bool act_run_records(void *context);	/* true: did something */
 
 /* commands.c */
