@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "postgres/postgres_dir.h"
+#include "postgres/session_timeouts.h"
 
 #define DEFAULT_OWNER "postgres"
 
@@ -74,7 +75,10 @@ connect_to(const char *host, const char *port, const Credentials *user, Error *e
 	const char *message = PQerrorMessage(conn);
 
 	if (PQstatus(conn) == CONNECTION_OK)
+	{
+		PQclear(PQexec(conn, session_timeouts_sql(PQserverVersion(conn))));
 		return conn;
+	}
 	error_set(error, "could not connect to the running server as a superuser: %.*s",
 			  (int) strcspn(message, "\n"), message);
 	PQfinish(conn);

@@ -26,6 +26,7 @@
 #include "config/sample.h"
 #include "postgres/postgres_dir.h"
 #include "daemon/log.h"
+#include "postgres/session_timeouts.h"
 #include "supervisor/supervisor.h"
 
 #define FIXME "FIXME"
@@ -262,6 +263,7 @@ supervisor_generate(const char *dsn, const char *path)
 		PQfinish(conn);
 		return SUPERVISOR_EXIT_TROUBLE;
 	}
+	PQclear(PQexec(conn, session_timeouts_sql(PQserverVersion(conn))));
 	ask(conn, "SHOW is_superuser", "off", is_superuser, sizeof(is_superuser));
 	if (strcmp(is_superuser, "on") != 0)
 	{

@@ -20,6 +20,7 @@
 #include "storage/latch.h"
 
 #include "base/clock.h"
+#include "postgres/session_timeouts.h"
 
 #define QUERY_TIMEOUT_MS	10000
 #define SNAPSHOT_FILE_MAX	(16 * 1024 * 1024)
@@ -77,8 +78,10 @@ wait_for_socket(int events, int64 deadline_ms)
 static bool
 connect_to_leader(void)
 {
-	const char *keywords[] = {"dbname", leader.password[0] != '\0' ? "password" : NULL, NULL};
-	const char *values[] = {leader.conninfo, leader.password, NULL};
+	const char *keywords[] = { "dbname", "options", leader.password[0] != '\0' ? "password" : NULL,
+							   NULL };
+	const char *values[] = { leader.conninfo, session_timeouts_options(PG_VERSION_NUM),
+							 leader.password, NULL };
 	int64		deadline_ms = clock_now_ms() + QUERY_TIMEOUT_MS;
 	PostgresPollingStatusType status = PGRES_POLLING_WRITING;
 

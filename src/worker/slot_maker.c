@@ -25,6 +25,7 @@
 
 #include "backend/compat.h"
 #include "backend/slots.h"
+#include "worker/helper_session.h"
 
 #define MAKE_TIMEOUT_MS		60000
 
@@ -71,6 +72,7 @@ patroni_slot_maker_main(Datum argument)
 		proc_exit(0);
 
 	BackgroundWorkerInitializeConnection(wish.database, NULL, 0);
+	helper_session_turn_off_timeouts();
 	enable_timeout_after(STATEMENT_TIMEOUT, MAKE_TIMEOUT_MS);
 	StartTransactionCommand();
 	SPI_connect();

@@ -30,6 +30,8 @@
 
 #include "backend/compat.h"
 #include "base/clock.h"
+#include "postgres/session_timeouts.h"
+#include "worker/helper_session.h"
 
 #define CHUNK_BYTES	 (65536 * (int) sizeof(WarmRun))
 #define BATCH_BLOCKS 512
@@ -91,8 +93,9 @@ connect_to_primary(void)
 {
 	dsm_segment *segment = dsm_attach(loader.job.login);
 	const WarmLogin *login = segment != NULL ? dsm_segment_address(segment) : NULL;
-	const char *keywords[] = { "dbname", "password", "application_name", NULL };
-	const char *values[] = { NULL, NULL, WARM_APPLICATION, NULL };
+	const char *keywords[] = { "dbname", "password", "application_name", "options", NULL };
+	const char *values[] = { NULL, NULL, WARM_APPLICATION, session_timeouts_options(PG_VERSION_NUM),
+							 NULL };
 	PostgresPollingStatusType status = PGRES_POLLING_WRITING;
 
 	if (login == NULL) /* the request is gone */
@@ -284,6 +287,7 @@ patroni_warm_read_main(Datum argument)
 		ereport(ERROR, (errcode_for_file_access(),
 						errmsg("could not read file \"%s\": %m", WARM_COPY_FILE)));
 	BackgroundWorkerInitializeConnectionByOid(job.database, InvalidOid, BGWORKER_BYPASS_ALLOWCONN);
+	helper_session_turn_off_timeouts();
 	for (int64 i = 0; i < job.n_runs && fread(&run, sizeof(run), 1, file) == 1; i++)
 	{
 		CHECK_FOR_INTERRUPTS();

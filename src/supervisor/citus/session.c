@@ -26,8 +26,8 @@
 static const char setup_sql[] =
 	"SET application_name = 'patroni_bgw citus'; SET search_path = pg_catalog; "
 	"SET default_transaction_read_only = off; SET default_transaction_isolation = 'read "
-	"committed'; SET statement_timeout = '60s'; SET lock_timeout = 0; SET idle_session_timeout = "
-	"0; SET client_connection_check_interval = 200; SET client_min_messages = error";
+	"committed'; SET statement_timeout = '60s'; SET client_connection_check_interval = 200; "
+	"SET client_min_messages = error";
 
 static void
 ignore_notice(void *context, const char *message)

@@ -19,6 +19,7 @@
 #include <libpq-fe.h>
 
 #include "postgres/postgres_files.h"
+#include "postgres/session_timeouts.h"
 #include "supervisor/data_files.h"
 #include "supervisor/task/task_citus.h"
 
@@ -233,6 +234,7 @@ static bool
 run_post_script(TaskWork *work, const char *conninfo, Error *error)
 {
 	const Settings *settings = work->settings;
+	char options[512];
 	const char *script = settings_text(settings, "bootstrap", "post_bootstrap", NULL);
 	char pgpass[] = "/tmp/patroni-pgpass-XXXXXX";
 	FILE *file;
@@ -261,8 +263,9 @@ run_post_script(TaskWork *work, const char *conninfo, Error *error)
 	fputc('\n', file);
 	fclose(file);
 	task_report("L1 running post_bootstrap script \"%s\"", work->words[0]);
-	ok = tool_run_with(work, pgpass, "-c synchronous_commit=local -c statement_timeout=0", false, 1,
-					   error);
+	snprintf(options, sizeof(options), "-c synchronous_commit=local%s",
+			 session_timeouts_options(task_version_num(settings)));
+	ok = tool_run_with(work, pgpass, options, false, 1, error);
 	unlink(pgpass);
 	return ok;
 }
@@ -309,7 +312,6 @@ task_post_bootstrap(TaskWork *work)
 		"SET log_min_error_statement TO log",
 		"SET log_duration TO off",
 		"SET synchronous_commit TO local",
-		"SET statement_timeout TO 0",
 		"SET search_path TO pg_catalog",
 		"SET pg_stat_statements.track_utility TO off",
 		"SET pgaudit.log TO none",

@@ -77,9 +77,7 @@ create_extension(const Settings *settings, const char *database, Error *error)
 									  sizeof(conninfo), error);
 	bool ok =
 		conn != NULL &&
-		task_sql(conn,
-				 "SET synchronous_commit TO local; SET statement_timeout TO 0; "
-				 "SET client_min_messages TO error",
+		task_sql(conn, "SET synchronous_commit TO local; SET client_min_messages TO error",
 				 error) &&
 		task_sql(conn, "CREATE EXTENSION IF NOT EXISTS citus", error) &&
 		(settings->citus.group != CITUS_COORDINATOR || register_coordinator(conn, settings, error));

@@ -17,6 +17,7 @@
 #include "cluster/text.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
+#include "postgres/session_timeouts.h"
 
 const Credentials *
 task_rewind_user(const Settings *settings)
@@ -39,6 +40,9 @@ connect_as(const Credentials *user, const char *conninfo, const char *replicatio
 	const char *values[] = { conninfo, user->password, replication, "UTF8", NULL };
 	PGconn *conn = PQconnectdbParams(keys, values, 1);
 
+	/* replication commands are not subject to the timeouts */
+	if (PQstatus(conn) == CONNECTION_OK && replication == NULL)
+		PQclear(PQexec(conn, session_timeouts_sql(PQserverVersion(conn))));
 	if (PQstatus(conn) == CONNECTION_OK)
 		return conn;
 	set_server_error(error, PQerrorMessage(conn));

@@ -42,6 +42,7 @@
 #include "cluster/ascii.h"
 #include "daemon/process.h"
 #include "postgres/postgres_dir.h"
+#include "postgres/session_timeouts.h"
 #include "supervisor/process_tree.h"
 
 /* What pg_rewind says with --progress before it changes anything (pg_rewind.c, main()). */
@@ -695,13 +696,17 @@ tool_run_in_time(TaskWork *work, Error *error)
 	return ok;
 }
 
-#define TOOL_OPTIONS "-c statement_timeout=0"
+static const char *
+tool_session_options(const TaskWork *work)
+{
+	return session_timeouts_options(task_version_num(work->settings));
+}
 
 /* A server's tool. */
 bool
 tool_run(TaskWork *work, Error *error)
 {
-	return tool_run_with(work, NULL, TOOL_OPTIONS, true, 1, error);
+	return tool_run_with(work, NULL, tool_session_options(work), true, 1, error);
 }
 
 /* One that connects to the member that the request names, as this user. */
@@ -717,7 +722,7 @@ tool_run_as(TaskWork *work, const Credentials *user, Error *error)
 	if (fd < 0)
 		return error_set(error, "could not create password file: %s", strerror(errno));
 	snprintf(pgpass, sizeof(pgpass), "/proc/self/fd/%d", fd);
-	ok = tool_run_with(work, pgpass, TOOL_OPTIONS, true, 1, error);
+	ok = tool_run_with(work, pgpass, tool_session_options(work), true, 1, error);
 	close(fd);
 	return ok;
 }

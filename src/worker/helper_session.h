@@ -1,0 +1,26 @@
+/*-------------------------------------------------------------------------
+ *
+ * helper_session.h
+ *      The session of a background process of ours that has connected to a database.
+ *
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_WORKER_HELPER_SESSION_H
+#define PATRONI_WORKER_HELPER_SESSION_H
+
+#include "postgres.h"
+
+#include "utils/guc.h"
+
+#include "postgres/session_timeouts.h"
+
+/* Call this before the first transaction. */
+static inline void
+helper_session_turn_off_timeouts(void)
+{
+	for (const char *name = session_timeouts_names(PG_VERSION_NUM); *name != '\0';
+		 name += strlen(name) + 1)
+		SetConfigOption(name, "0", PGC_SUSET, PGC_S_OVERRIDE);
+}
+
+#endif /* PATRONI_WORKER_HELPER_SESSION_H */
