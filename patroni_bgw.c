@@ -17,6 +17,7 @@
 #include "fmgr.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
+#include "postmaster/bgworker_internals.h"
 #include "storage/ipc.h"
 #include "utils/guc.h"
 
@@ -44,6 +45,7 @@ extern PGDLLEXPORT void _PG_init(void);
 static char *lease_page_name = "";
 static char *socket_path = "";
 static char *trace_file = "";
+static char *worker_without_slot = "";
 
 /* "patroni.lease_page" is set, if only to an empty string. */
 static bool is_lease_page_set;
@@ -201,6 +203,11 @@ define_settings(void)
 							   PGC_POSTMASTER,
 							   GUC_SUPERUSER_ONLY,
 							   check_lease_page, NULL, NULL);
+	DefineCustomStringVariable(
+		"patroni.worker_without_slot",
+		"Shows a background worker for which max_worker_processes has no slot.", NULL,
+		&worker_without_slot, "", PGC_INTERNAL,
+		GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE | GUC_DISALLOW_IN_FILE, NULL, NULL, NULL);
 	DefineCustomStringVariable("patroni.socket",
 							   "Path of the socket of patroni_supervisor.",
 							   "Set by patroni_supervisor; empty on a server that it does not manage.",
@@ -264,9 +271,37 @@ map_lease_page(void)
 	atomic_store(&lease_page->attachment, LEASE_MEMBER);
 }
 
+/*
+ * The libraries before this one have used up max_worker_processes.  A member needs its worker, so
+ * it takes the slot of the one that was registered last, as if this library were loaded first.
+ * The list is private memory of the postmaster until BackgroundWorkerShmemInit() copies it.
+ */
+static void
+handle_missing_slot(const BackgroundWorker *worker)
+{
+	char *node = (char *) BackgroundWorkerList.head.next;
+	RegisteredBgWorker *last = NULL;
+
+	if (patroni_is_attached() && max_worker_processes > 0)
+		last = (RegisteredBgWorker *) (node - offsetof(RegisteredBgWorker, rw_lnode));
+	SetConfigOption("patroni.worker_without_slot",
+					last != NULL ? last->rw_worker.bgw_name : worker->bgw_name, PGC_INTERNAL,
+					PGC_S_OVERRIDE);
+	if (last != NULL)
+		last->rw_worker = *worker;
+	ereport(WARNING,
+			(errcode(ERRCODE_CONFIGURATION_LIMIT_EXCEEDED),
+			 errmsg("background worker \"%s\" has no slot: \"max_worker_processes\" is only %d",
+					worker_without_slot, max_worker_processes),
+			 last != NULL ? errdetail("The patroni worker has taken its slot.") : 0,
+			 errhint("Increase \"max_worker_processes\" and restart the server.")));
+}
+
 static void
 register_worker(void)
 {
+	/* RegisterBackgroundWorker() returns nothing, but adds to the head of this list */
+	const void *head = BackgroundWorkerList.head.next;
 	BackgroundWorker worker;
 
 	memset(&worker, 0, sizeof(worker));
@@ -278,6 +313,8 @@ register_worker(void)
 	strlcpy(worker.bgw_library_name, STANDALONE_LIBRARY, sizeof(worker.bgw_library_name));
 	strlcpy(worker.bgw_function_name, STANDALONE_FUNCTION, sizeof(worker.bgw_function_name));
 	RegisterBackgroundWorker(&worker);
+	if (BackgroundWorkerList.head.next == head)
+		handle_missing_slot(&worker);
 }
 
 /*
