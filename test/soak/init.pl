@@ -1,5 +1,5 @@
 #!/usr/bin/perl
-# init.pl DEVICE HOME READY_FILE LOG_PREFIX: the first process of a host of the soak test.
+# init.pl DEVICE HOME VOLUME_DEVICE VOLUME READY_FILE LOG_PREFIX: the first process of a host of the soak test.
 #
 # Mounts the host's file systems, creates READY_FILE and waits for a line on standard input.  Then it runs the
 # installed systemd units and restarts them as systemd.service(5) specifies for their Restart, RestartSec and
@@ -15,7 +15,7 @@ use POSIX qw(:signal_h :sys_wait_h);
 use Soak::System qw(now read_file run spawn timestamp write_file);
 use Time::HiRes qw(sleep);
 
-my ($device, $home, $ready, $log_prefix) = @ARGV;
+my ($device, $home, $volume_device, $volume, $ready, $log_prefix) = @ARGV;
 
 STDOUT->autoflush(1);
 
@@ -55,8 +55,10 @@ sub handle_exit
 }
 
 run('mount', '-t', 'ext4', '-o', 'discard', $device, $home);
+run('mkdir', '-p', $volume);
+run('mount', '-t', 'ext4', '-o', 'discard', $volume_device, $volume);
 run('mount', '-t', 'tmpfs', 'tmpfs', $_) for '/dev/shm', '/run';
-run('install', '-d', '-o', 'postgres', '-g', 'postgres', $home, '/run/postgresql');
+run('install', '-d', '-o', 'postgres', '-g', 'postgres', $home, "$volume/cold", '/run/postgresql');
 chdir '/' or die "could not change to /: $!\n";
 print timestamp(), " booted from $device\n";
 write_file($ready, '');

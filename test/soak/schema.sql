@@ -1,5 +1,5 @@
--- The tables of the soak test: about 115 MB of ballast, and one row for each write of a client.
-CREATE TABLE ballast (id int PRIMARY KEY, version bigint NOT NULL, payload text NOT NULL);
+-- The tables of the soak test: about 115 MB of ballast in a tablespace, and one row for each write of a client.
+CREATE TABLE ballast (id int PRIMARY KEY, version bigint NOT NULL, payload text NOT NULL) TABLESPACE cold;
 INSERT INTO ballast SELECT id, 0, repeat(md5(id::text), 32) FROM generate_series(0, 99999) AS id;
 CREATE TABLE writes (id bigint PRIMARY KEY);
 

@@ -74,7 +74,7 @@ sub start
 		run('cp', glob($first->path("$HOME/main.*")), $host->path($HOME));
 		run($host->enter, qw(patroni_ctl setup --force), $CONFIG);
 	}
-	run('sync', '-f', $_->path($HOME)) for $self->hosts;
+	run('sync', '-f', $_->path($HOME), $_->path($Soak::Host::VOLUME)) for $self->hosts;
 	$_->start_services for $self->hosts;
 	return;
 }
@@ -92,9 +92,11 @@ sub scram_secret
 sub load_data
 {
 	my ($self, $primary) = @_;
-	my ($ok, $output) = $primary->sql(read_file("$FindBin::RealBin/schema.sql")
-		. "CREATE ROLE soak LOGIN PASSWORD '" . scram_secret('soak') . "'", 300);
+	my ($ok, $output) = $primary->sql("CREATE TABLESPACE cold LOCATION '$Soak::Host::VOLUME/cold'", 60);
 
+	die "could not create the tablespace: $output\n" unless $ok;
+	($ok, $output) = $primary->sql(read_file("$FindBin::RealBin/schema.sql")
+		. "CREATE ROLE soak LOGIN PASSWORD '" . scram_secret('soak') . "'", 300);
 	die "could not load the data: $output\n" unless $ok;
 	return ($primary->sql('SELECT pg_size_pretty(pg_database_size(current_database()))', 60))[1];
 }
@@ -273,7 +275,7 @@ sub save_state
 		write_file("$self->{logs}/$host->{name}-state.txt", join "\n\n",
 			(map { ($host->patroni_ctl($_))[1] } qw(list store history)),
 			($host->sql('SELECT * FROM patroni.explain()'))[1],
-			(try_run($host->as_postgres(30), 'sh', '-c', "cd $HOME; ps -ef; df .; ls -lA . * */soak */soak/pg_wal; "
+			(try_run($host->as_postgres(30), 'sh', '-c', "cd $HOME; ps -ef; df . volume; ls -lA . * */soak */soak/pg_wal; "
 				. "$ENV{PG_BINDIR}/pg_controldata */soak; tail -n 100 */soak/pg_wal/*.history */soak/backup_label"))[1]);
 	}
 	return;

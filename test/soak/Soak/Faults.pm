@@ -143,7 +143,7 @@ sub power_loss
 	for my $next ($fault->{delay} < 0.5 ? @hosts : reverse @hosts)
 	{
 		sleep $fault->{seconds} / @hosts;
-		$next->{disk}->attach if $fault->{coin} < 0.5;
+		$_->attach for $fault->{coin} < 0.5 ? $next->disks : ();
 		boot($cluster, $next);
 	}
 	return;
@@ -185,7 +185,7 @@ sub restore
 	sleep 1 while !$cluster->{is_restored} && !($is_safe = $cluster->others_have_all_writes($host)) && now() < $deadline;
 	if ($is_safe)
 	{
-		$host->{disk}->restore_snapshot;
+		$_->restore_snapshot for $host->disks;
 		$cluster->{is_restored} = 1;
 		$cluster->{restores}++;
 	}

@@ -1,4 +1,4 @@
-# A host: network, mount, PID and IPC namespaces that last from one boot to the next power loss, and a disk.
+# A host: network, mount, PID and IPC namespaces that last from one boot to the next power loss, and two disks.
 # Its first process is init.pl.
 package Soak::Host;
 
@@ -14,6 +14,9 @@ use Soak::System qw(append_file children_of read_file run spawn timestamp try_ru
 our $HOME = '/var/lib/postgresql';
 our $CONFIG = "$HOME/main.yml";
 
+# Where the second disk is mounted.  Its directory "cold" is the tablespace of schema.sql.
+our $VOLUME = "$HOME/volume";
+
 # $directory is for disk images and sockets, $logs for logs.
 sub new
 {
@@ -24,6 +27,7 @@ sub new
 		name => "host$number",
 		address => Soak::Network::address_of($number),
 		disk => Soak::Disk->new("$directory/disk$number"),
+		volume => Soak::Disk->new("$directory/volume$number"),
 		directory => $directory,
 		logs => $logs,
 	}, $class;
@@ -38,6 +42,8 @@ sub as_postgres
 
 	return ($self->enter, qw(setpriv --reuid=postgres --regid=postgres --init-groups timeout -s KILL), $timeout);
 }
+
+sub disks { my ($self) = @_; return @{$self}{qw(disk volume)}; }
 
 # The path by which the test reaches a file of the host.
 sub path { my ($self, $path) = @_; return "/proc/$self->{init}/root$path"; }
@@ -74,7 +80,8 @@ sub power_on
 
 	unlink $ready;
 	@{$self}{qw(pid input)} = spawn($log, qw(unshare --net --mount --ipc --pid --fork --kill-child --mount-proc),
-		$^X, "$FindBin::RealBin/init.pl", $self->{disk}{device}, $HOME, $ready, "$self->{logs}/$self->{name}");
+		$^X, "$FindBin::RealBin/init.pl", $self->{disk}{device}, $HOME, $self->{volume}{device}, $VOLUME,
+		$ready, "$self->{logs}/$self->{name}");
 	wait_until("$self->{name} has booted (see $log)", sub { -e $ready });
 	($self->{init}) = children_of($self->{pid});
 	return Soak::Network::plug($self);
@@ -129,11 +136,13 @@ sub power_off
 
 	$self->freeze;
 	Soak::Network::unplug($self);
+	$self->{volume}->cut_power($self->path($VOLUME));
 	$self->{disk}->cut_power($self->path($HOME));
 	kill 'KILL', $self->{init};
 	waitpid $self->{pid}, 0;
 	delete @{$self}{qw(init pid input frozen)};
-	return $self->{disk}->wait_until_unmounted;
+	$_->wait_until_unmounted for $self->disks;
+	return;
 }
 
 # Like the snapshot of a virtual machine, this pauses the host while it is taken.
@@ -143,6 +152,7 @@ sub take_snapshot
 
 	$self->freeze;
 	$self->{disk}->take_snapshot($self->path($HOME));
+	$self->{volume}->take_snapshot($self->path($VOLUME));
 	$self->{snapshot_time} = timestamp();
 	return $self->thaw;
 }
