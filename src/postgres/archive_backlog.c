@@ -39,8 +39,6 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 
-#define STATE_FILE "patroni.archive"
-
 #define ARCHIVER_TRIES 3 /* NUM_ARCHIVE_RETRIES in pgarch.c */
 #define REFUSALS	   3
 #define STEPS_MAX	   1000 /* segments in one turn */
@@ -160,7 +158,7 @@ load(ArchiveBacklog *backlog, const ArchiveFacts *facts)
 	char *text;
 
 	backlog->is_loaded = true;
-	if (!path_join(path, sizeof(path), facts->data_directory, STATE_FILE) ||
+	if (!path_join(path, sizeof(path), facts->data_directory, ARCHIVE_STATE_FILE) ||
 		(text = file_read(path, sizeof(backlog->saved) - 1, NULL)) == NULL)
 		return;
 	snprintf(backlog->saved, sizeof(backlog->saved), "%s", text);
@@ -186,7 +184,7 @@ save(ArchiveBacklog *backlog, const ArchiveFacts *facts)
 				 facts->postgres->data_id, state->timeline, state->lsn, state->gap_lsn,
 				 backlog->primary_timeline);
 	if (strcmp(text, backlog->saved) == 0 ||
-		!path_join(path, sizeof(path), facts->data_directory, STATE_FILE))
+		!path_join(path, sizeof(path), facts->data_directory, ARCHIVE_STATE_FILE))
 		return;
 	if (text[0] == '\0')
 	{

@@ -10,8 +10,9 @@
 
 #include "ha/ha.h"
 
-#define ARCHIVE_SLOT	 "patroni_bgw_archive"
-#define ARCHIVE_NAME_MAX 48
+#define ARCHIVE_SLOT	   "patroni_bgw_archive"
+#define ARCHIVE_STATE_FILE "patroni.archive" /* in the data directory */
+#define ARCHIVE_NAME_MAX   48
 
 /* What the worker observes.  All pointers are borrowed. */
 typedef struct ArchiveFacts

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "cluster/text.h"
+#include "postgres/archive_backlog.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 
@@ -207,9 +208,10 @@ remove_file(const char *directory, const char *name, Error *error)
 bool
 plain_conf_restore(const Settings *settings, Error *error)
 {
-	static const char *const leftovers[] = { "postgresql.conf.backup",
-											 "postgresql.base.conf.backup", "pg_hba.conf.backup",
-											 "pg_ident.conf.backup", "patroni.dynamic.json" };
+	static const char *const leftovers[] = {
+		"postgresql.conf.backup", "postgresql.base.conf.backup", "pg_hba.conf.backup",
+		"pg_ident.conf.backup",	  "patroni.dynamic.json",		 ARCHIVE_STATE_FILE
+	};
 	const char *directory = config_directory(settings);
 	char path[PATH_MAX];
 	char kept[PATH_MAX];

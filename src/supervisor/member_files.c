@@ -32,6 +32,8 @@
 
 #include "base/file.h"
 #include "base/hash.h"
+#include "postgres/archive_backlog.h"
+#include "postgres/data_gaps.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 #include "supervisor/data_files.h"
@@ -61,7 +63,8 @@ static const char *const data_names[] = {
 	"cstore_fdw",		"orioledb_*",
 	"patroni.probe",	"patroni.dynamic.json*",
 	CONF_SYNC_FILE,		"*.conf.backup",
-	"*.patroni-new",	NULL,
+	"*.patroni-new",	ARCHIVE_STATE_FILE,
+	DATA_GAPS_MARK,		NULL,
 };
 
 /* These describe a cluster as much as a host, so they are not restored into another cluster. */

@@ -54,11 +54,11 @@ static void
 fill(const char *host, int cluster)
 {
 	static const char *const directories[] = { "global", "pg_tde", "log", "conf.d" };
-	static const char *const files[] = { "PG_VERSION",			 "server.key",
-										 "pg_hba.conf",			 "pg_tde/keys",
-										 "postgresql.base.conf", "log/today",
-										 "postgresql.auto.conf", "patroni.sync.conf",
-										 "postgresql.conf",		 "backup_label.old" };
+	static const char *const files[] = {
+		"PG_VERSION",			"server.key",		"pg_hba.conf",			"pg_tde/keys",
+		"postgresql.base.conf", "log/today",		"postgresql.auto.conf", "patroni.sync.conf",
+		"postgresql.conf",		"backup_label.old", "patroni.archive",		"patroni.incomplete"
+	};
 	char control[8192] = "";
 	char name[32];
 
@@ -142,6 +142,8 @@ restores_own_files_and_no_data(void **state)
 	assert_file("patroni.sync.conf", "b", 0600);
 	assert_file("postgresql.conf", "b", 0600);
 	assert_file("backup_label.old", "b", 0600);
+	assert_file("patroni.archive", "b", 0600);
+	assert_file("patroni.incomplete", "b", 0600);
 	assert_int_equal(access("space", F_OK), -1);
 
 	member_files_forget(&settings);

@@ -3,11 +3,10 @@
  * task_archive.c
  *      Archives the WAL that a former primary had not archived yet.
  *
- * Nobody else does: a standby takes what it has streamed for archived, also after
- * its promotion (walreceiver.c, XLogArchiveForceDone()), and as a standby this
- * server runs no archiver.  Without these files no recovery from an older backup
- * gets past the failover.  Placeholders and status files: PostgreSQL's manual,
- * "Setting Up WAL Archiving", and pgarch.c.
+ * The new primary archives what it has inherited (postgres/archive_backlog.c).  But
+ * it may lack some of these files, and a rewind or a clone is about to remove them.
+ * Placeholders and status files: PostgreSQL's manual, "Setting Up WAL Archiving",
+ * and pgarch.c.
  *-------------------------------------------------------------------------
  */
 #include "supervisor/task/task_work.h"
@@ -144,9 +143,9 @@ task_archive(TaskWork *work)
 	error_clear(&error);
 	n_entries = scandir(path, &entries, is_ready, alphasort);
 	if (n_entries > 0 && !archive_files(work, entries, n_entries, &error))
-		task_report(
-			"L2 the archive may lack WAL of this former primary, take a new base backup: %s",
-			error.message);
+		task_report("L2 could not archive the last WAL of this former primary, which is left to "
+					"the new one: %s",
+					error.message);
 	for (int i = 0; i < n_entries; i++)
 		free(entries[i]);
 	free(entries);
