@@ -17,6 +17,7 @@
 
 #include "base/error.h"
 #include "cluster/application_name.h"
+#include "cluster/apply_delay.h"
 #include "cluster/cluster_internal.h"
 #include "cluster/roster.h"
 #include "cluster/text.h"
@@ -377,6 +378,14 @@ judge_standby(Judgement *judgement, const Member *member)
 	if (member->hang[0] != '\0')
 		add_reason(judgement, SEVERITY_DEGRADED, "member_stalled", member->name, SEE_ITS_LOG,
 				   "PostgreSQL on member \"%s\" is stalled", member->name);
+	if (strcmp(member->progress, PROGRESS_APPLY_DELAY) == 0 && !is_replicating(judgement, member))
+	{
+		add_reason(judgement, SEVERITY_NOTE, "delayed_not_streaming", member->name,
+				   "No action is needed, unless the leader lacks the space to keep the WAL.",
+				   "member \"%s\" streams again when recovery_min_apply_delay has passed",
+				   member->name);
+		return false;
+	}
 	if (has_source && !is_replicating(judgement, member))
 	{
 		add_reason(judgement, SEVERITY_DEGRADED, "not_replicating", member->name, SEE_ITS_LOG,

@@ -12,6 +12,8 @@
  *  (2) A restart or switchover begins only while all members run and replicate.
  *  (3) There is at most one switchover.  Any other change of the leader ends a restart.
  *  (4) Each step, and each wait between two steps, ends within step_timeout_ms.
+ *  (5) A member that does not start with the new settings ends the operation.  It then
+ *      runs with the previous ones: see supervisor/restart_fallback.c.
  *
  * The order follows from the PostgreSQL manual, "Hot Standby", "Administrator's Overview":
  * a standby needs at least the primary's values of the parameters in limits[].  A standby
@@ -26,6 +28,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/apply_delay.h"
 #include "cluster/text.h"
 #include "command/move.h"
 
@@ -121,6 +124,26 @@ is_pending(const Plan *plan, const char *name)
 	return json_is_true(json_object_get(status_of(plan, name), "pending_restart"));
 }
 
+/* What a member adds to Patroni's status; NULL if it does not. */
+static const json_t *
+own_status_of(const Plan *plan, const char *name)
+{
+	return json_object_get(status_of(plan, name), "patroni_bgw");
+}
+
+static bool
+is_delayed(const Plan *plan, const char *name)
+{
+	return json_is_true(json_object_get(own_status_of(plan, name), "replay_delayed"));
+}
+
+/* Does it replay, with a delay, the WAL that it had before it lost its stream? */
+static bool
+awaits_delay(const Plan *plan, const char *name)
+{
+	return has_text(status_of(plan, name), "progress", PROGRESS_APPLY_DELAY);
+}
+
 /* Would a restart raise (sign 1) or lower (-1) one of limits[] on this member? */
 static bool
 changes_limit(const Plan *plan, const char *name, int sign)
@@ -167,7 +190,7 @@ is_down(Plan *plan, const char *name)
 	return has_failed(plan, name) || is_in_state(plan, name, "stopped");
 }
 
-/* A standby's replay position.  One that is never promoted may delay replay on purpose. */
+/* A standby's replay position.  One that is delayed or never promoted may be behind on purpose. */
 static Lsn
 position_of(const Plan *plan, const char *name)
 {
@@ -178,8 +201,9 @@ position_of(const Plan *plan, const char *name)
 
 	if (json_object_get(xlog, "location") != NULL)
 		return (Lsn) number_of(xlog, "location");
-	return (Lsn) (member != NULL && member->tags.nofailover && received > replayed ? received
-																				   : replayed);
+	if (is_delayed(plan, name) || (member != NULL && member->tags.nofailover))
+		return (Lsn) (received > replayed ? received : replayed);
+	return (Lsn) replayed;
 }
 
 static bool
@@ -207,6 +231,8 @@ has_standby_reached(Plan *plan, const char *name, Lsn lsn)
 		return wait_for(plan, "\"%s\" to publish its state in the DCS", name);
 	if (member->tags.nostream) /* it gets WAL only when a segment is archived */
 		return true;
+	if (awaits_delay(plan, name))
+		return true;
 	if (!has_text(status_of(plan, name), "replication_state", "streaming"))
 		return wait_for(plan, "\"%s\" to stream WAL", name);
 	return position_of(plan, name) >= lsn ||
@@ -228,7 +254,13 @@ has_sync_standbys(Plan *plan)
 		plan->facts->settings->is_standby_cluster)
 		return true;
 	for (int i = 0; i < plan->view->n_members; i++)
-		n_named += sync_names_standby(&plan->view->sync, plan->view->members[i].name);
+	{
+		const Member *member = &plan->view->members[i];
+
+		n_named += sync_names_standby(&plan->view->sync, member->name);
+		/* it may have been one of them, and cannot be again until its delay has passed */
+		wanted -= !member->tags.nosync && awaits_delay(plan, member->name);
+	}
 	json_array_foreach(senders, index, sender)
 	{
 		n_connected +=
@@ -457,8 +489,15 @@ static void
 catch_up(Plan *plan)
 {
 	Lsn lsn = (Lsn) number_of(plan->step, "lsn");
+	const char *name = text_of(plan->step, "member");
+	const char *rejected = text_of(own_status_of(plan, name), "previous_settings");
 
-	if (lsn == 0 && is_leader_ready(plan))
+	if (rejected[0] != '\0')
+		(void) fail(plan,
+					"\"%s\" does not start with the new settings (%s), and runs with the previous "
+					"ones; see its log",
+					name, rejected);
+	else if (lsn == 0 && is_leader_ready(plan))
 		json_object_set_new(plan->step, "lsn",
 							json_integer((json_int_t) position_of(plan, leader_of(plan))));
 	else if (lsn != 0 && is_healthy(plan, lsn))
@@ -557,6 +596,32 @@ find_standby(const Plan *plan, bool (*test)(const Plan *plan, const char *name))
 	return found;
 }
 
+static bool
+can_lead_now(const Plan *plan, const char *name)
+{
+	return !is_delayed(plan, name) && ha_could_lead(cluster_find_member(plan->view, name));
+}
+
+/* A delayed standby does not stream for a while after its restart.  Would commits wait for it? */
+static bool
+is_needed_for_commits(const Plan *plan, const char *name)
+{
+	const Settings *settings = plan->facts->settings;
+	int n_others = 0;
+
+	if (!is_delayed(plan, name) || !settings->synchronous_mode_strict ||
+		settings->synchronous_mode == SYNC_MODE_OFF || !sync_names_standby(&plan->view->sync, name))
+		return false;
+	for (int i = 0; i < plan->view->n_members; i++)
+	{
+		const Member *member = &plan->view->members[i];
+
+		n_others += !cluster_is_leader(plan->view, member->name) && !member->tags.nosync &&
+					!member->tags.nostream && !is_delayed(plan, member->name);
+	}
+	return n_others == 0;
+}
+
 /* The switchover of a standby cluster restarts no server. */
 static bool
 can_switch_over(const Plan *plan, Move *move)
@@ -564,7 +629,7 @@ can_switch_over(const Plan *plan, Move *move)
 	Answer answer;
 
 	return !plan->facts->settings->is_standby_cluster && last_step(plan, "switchover", NULL) == 0 &&
-		   !changes_limit(plan, leader_of(plan), -1) &&
+		   !changes_limit(plan, leader_of(plan), -1) && find_standby(plan, can_lead_now) != NULL &&
 		   move_check(move, plan->facts->settings, plan->view, plan->facts->wall_ms, &answer);
 }
 
@@ -625,6 +690,12 @@ next_of_restart(Plan *plan)
 		end_restart(plan);
 	else if (plan->view->failover.exists)
 		(void) wait_for(plan, "a switchover that is requested or scheduled");
+	else if (standby != NULL && is_needed_for_commits(plan, standby))
+		(void) fail(
+			plan,
+			"restarting \"%s\" would block commits for its recovery_min_apply_delay, because "
+			"no other standby can be synchronous",
+			standby);
 	else if (standby != NULL && !is_leader_first)
 		begin_request(plan, "restart", standby);
 	else

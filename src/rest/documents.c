@@ -244,9 +244,13 @@ fence_to_json(const RestFacts *facts)
 	{
 		set_lsn(json, "checkpoint_redo", facts->status->postgres->checkpoint_redo);
 		set(json, "replay_held", json_boolean(facts->status->postgres->is_replay_held));
+		if (facts->status->postgres->preserved == HA_PRESERVED_DELAYED)
+			set(json, "replay_delayed", json_true());
 	}
 	if (facts->is_primary)
 		set(json, "commits_blocked", json_boolean(commits_are_blocked(facts->status->postgres)));
+	if (facts->is_running && facts->status->previous_settings != NULL)
+		set_text(json, "previous_settings", facts->status->previous_settings);
 	if (facts->is_primary && facts->status->route_problem != NULL)
 		set_text(json, "route_problem", facts->status->route_problem);
 	if (facts->is_running && facts->status->postgres->n_senders > 0)

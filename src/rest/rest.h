@@ -61,6 +61,7 @@ typedef struct RestStatus
 	const json_t *senders;      /* array of {client_addr, sync_priority}; NULL: not known */
 	const Takeovers *takeovers; /* NULL: not measured */
 	const json_t *health;       /* verdict_of(); NULL: none yet */
+	const char *previous_settings; /* whose new values prevented the start; NULL: none */
 	const char *route_problem;  /* why PgBouncer cannot be pointed at this primary; NULL: none */
 } RestStatus;
 

@@ -22,6 +22,7 @@
 #include "postgres/postgres_dir.h"
 #include "supervisor/archive_hold.h"
 #include "daemon/log.h"
+#include "supervisor/restart_fallback.h"
 #include "supervisor/supervisor_internal.h"
 
 static void
@@ -225,6 +226,7 @@ act_start_task(Supervisor *supervisor, const HaAction *action)
 			atomic_load_explicit(&supervisor->page->flush_lsn, memory_order_acquire);
 	else if (action->task == HA_TASK_CHECK_DIVERGENCE)
 		request.start_lsn = action->lsn;
+	restart_fallback_remember(&request);
 	log_write(LOG_LEVEL_DEBUG, ha_task_name(action->task), action->because, NULL);
 	if (action->task == HA_TASK_PREPARE && !act_keep_watchdog(supervisor))
 		error = supervisor->watchdog.problem;
@@ -345,6 +347,8 @@ act_task_done(void *context, const TaskResult *result)
 	Supervisor *supervisor = context;
 	Lsn lsn = result->lsn;
 
+	if (restart_fallback_retry(supervisor, result))
+		return;
 	supervisor->progress[0] = '\0';
 	supervisor->progress_said_ms = 0;
 	if (result->task == HA_TASK_START_PRIMARY || result->task == HA_TASK_START_STANDBY)

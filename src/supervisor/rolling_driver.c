@@ -232,6 +232,15 @@ arm_timer(int64_t now_ms)
 		event_add(driver.timer, &wait);
 }
 
+/* Is a rolling restart in the step that restarts this member? */
+bool
+rolling_driver_restarts(const char *name)
+{
+	return rolling_is_running(driver.record) &&
+		   strcmp(text_of(driver.record, "operation"), "restart") == 0 &&
+		   strcmp(text_of(rolling_current_step(driver.record), "member"), name) == 0;
+}
+
 /* Call this after each event. */
 void
 rolling_driver_turn(Supervisor *supervisor)

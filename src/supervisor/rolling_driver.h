@@ -7,8 +7,11 @@
 #ifndef PATRONI_SUPERVISOR_ROLLING_DRIVER_H
 #define PATRONI_SUPERVISOR_ROLLING_DRIVER_H
 
+#include <stdbool.h>
+
 struct Supervisor;
 
 extern void rolling_driver_turn(struct Supervisor *supervisor);
+extern bool rolling_driver_restarts(const char *name);
 
 #endif /* PATRONI_SUPERVISOR_ROLLING_DRIVER_H */

@@ -11,6 +11,7 @@
 #include "supervisor/supervisor_internal.h"
 
 #include "node/heartbeat_link.h"
+#include "supervisor/restart_fallback.h"
 #include "supervisor/sql_commands.h"
 
 /* SupervisorOps.answer */
@@ -27,6 +28,7 @@ status_answer(void *context, const Asker *asker, bool is_fresh)
 		.senders = is_of_worker ? supervisor->senders : NULL,
 		.takeovers = &supervisor->takeovers,
 		.health = survey_verdict(supervisor->survey),
+		.previous_settings = restart_fallback_names(),
 		.route_problem = routes_lasting_problem(supervisor->routes),
 	};
 

@@ -38,6 +38,7 @@
 #include "utils/timestamp.h"
 
 #include "cluster/application_name.h"
+#include "cluster/apply_delay.h"
 #include "cluster/ascii.h"
 #include "config/known_server.h"
 #include "ha/fitness.h"
@@ -45,8 +46,10 @@
 #include "postgres/history_load.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
+#include "postgres/previous_settings.h"
 #include "backend/compat.h"
 #include "worker/archive_keeper.h"
+#include "worker/replay_blockers.h"
 #include "worker/replay_pause.h"
 #include "worker/warm_up.h"
 #include "backend/slots.h"
@@ -267,6 +270,7 @@ look_at_pending_restart(Worker *worker, HaPostgres *now)
 	json_t	   *command_line = NULL;
 	json_t	   *config_file = NULL;
 	json_t	   *reasons = json_pack("{}");
+	json_t *previous = json_pack("{}");
 	ConfigProblems problems;
 	Error		error;
 	struct config_generic **variables;
@@ -299,6 +303,9 @@ look_at_pending_restart(Worker *worker, HaPostgres *now)
 			  setting_differs(setting, json_string_value(wanted))))
 			continue;
 		now->has_pending_restart = true;
+		/* these may go on a command line, and a hidden one of an extension may be a secret */
+		if (!(setting->flags & GUC_SUPERUSER_ONLY) || strchr(setting->name, '.') == NULL)
+			json_object_set_new(previous, setting->name, json_string(option_text(setting->name)));
 		if (wanted == NULL)
 			wanted = json_object_get(config_file, setting->name);
 		value = (setting->flags & GUC_SUPERUSER_ONLY) ? "" :
@@ -319,6 +326,11 @@ look_at_pending_restart(Worker *worker, HaPostgres *now)
 			strcpy(now->pending_restart_reason, text);
 		free(text);
 	}
+	error_clear(&error);
+	if (!previous_settings_write(DataDir, previous, &error))
+		ereport(WARNING, (errmsg("could not record the settings that a restart would change"),
+						  errdetail("%s", error.message)));
+	json_decref(previous);
 	json_decref(reasons);
 	json_decref(command_line);
 	json_decref(config_file);
@@ -361,6 +373,7 @@ look_at_primary(HaPostgres *now)
 	now->replayed_lsn = 0;
 	now->is_streaming = false;
 	now->is_replay_paused = now->is_replay_held = false;
+	memset(now->progress, 0, sizeof(now->progress));
 	replay_pause_record(now);
 }
 
@@ -452,6 +465,9 @@ look_at_standby(Observer *observer, HaPostgres *now)
 	now->flush_lsn = 0;
 	replay_pause_look(now);
 	replay_pause_record(now);
+	memset(now->progress, 0, sizeof(now->progress));
+	if (!is_streaming && recovery_min_apply_delay > 0 && replay_waits_for_delay())
+		strlcpy(now->progress, PROGRESS_APPLY_DELAY, sizeof(now->progress));
 	now->timeline = combine_standby_timeline(now, received_timeline, replayed_timeline);
 }
 

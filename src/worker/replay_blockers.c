@@ -67,6 +67,15 @@ find_startup_process(void)
 	return AuxiliaryPidGetProc(startup_pid);
 }
 
+/* Is the startup process of this standby waiting for recovery_min_apply_delay? */
+bool
+replay_waits_for_delay(void)
+{
+	const volatile PGPROC *startup = find_startup_process();
+
+	return startup != NULL && startup->wait_event_info == WAIT_EVENT_RECOVERY_APPLY_DELAY;
+}
+
 /* Is this a wait for a recovery conflict other than a lock?  PostgreSQL 19 renames BufferPin. */
 static bool
 is_snapshot_conflict(uint32 wait_event)

@@ -255,6 +255,8 @@ test_members(void **state)
 	(void) state;
 	leader_says(PRIMARY(SENDER("b", "async"), ""));
 	assert_judged("degraded accepted: not_replicating");
+	put("members/c", STANDBY(",\"progress\":\"streams again after recovery_min_apply_delay\""));
+	assert_judged("healthy accepted: (delayed_not_streaming)");
 	put("members/c", STANDBY(",\"tags\":{\"replicatefrom\":\"b\"}"));
 	assert_judged("healthy accepted:");
 	put("members/c", "{\"state\":\"creating replica\"}");

@@ -19,6 +19,7 @@
 
 #include <cmocka.h>
 
+#include "cluster/apply_delay.h"
 #include "cluster/text.h"
 
 #define SERVERS_MAX 3
@@ -62,6 +63,8 @@ typedef struct Server
 	int limits[N_LIMITS];
 	int control[N_LIMITS]; /* the primary's, as far as it has replayed */
 	bool nofailover;
+	bool is_delayed;	   /* it does not stream after a start */
+	bool rejects_settings; /* it starts only with the previous ones */
 	bool is_dead;
 	bool is_requested; /* it executes the request in its key */
 	int n_starts;
@@ -184,7 +187,13 @@ status_of(int index)
 										  json_sprintf("%d", world.wanted[k])));
 	json_object_set_new(status, "pending_restart", json_boolean(json_object_size(reasons) > 0));
 	json_object_set_new(status, "pending_restart_reason", reasons);
-	if (index == world.primary)
+	json_object_set_new(
+		status, "patroni_bgw",
+		json_pack("{s:b, s:s*}", "replay_delayed", server->is_delayed, "previous_settings",
+				  server->rejects_settings && server->n_starts > 0 ? "huge_pages" : NULL));
+	if (server->is_delayed && server->n_starts > 0 && server->phase == CAUGHT_UP)
+		json_object_set_new(status, "progress", json_string(PROGRESS_APPLY_DELAY));
+	else if (index == world.primary)
 		json_object_update_new(status, json_pack("{s:{s:i}, s:[{s:s}]}", "xlog", "location", 1000,
 												 "replication", "sync_state",
 												 world.sync != NONE ? "sync" : "async"));
@@ -542,6 +551,50 @@ test_every_fault_at_every_moment(void **state)
 }
 
 static void
+expect_restart(const char *state, const char *message, const char *order)
+{
+	const json_t *record = run("restart", false, NO_FAULT, NONE);
+
+	assert_string_equal(text_of(record, "state"), state);
+	assert_non_null(strstr(text_of(record, "message"), message));
+	assert_string_equal(world.order, order);
+}
+
+static void
+test_rejected_settings(void **state)
+{
+	const char *const orders[SERVERS_MAX] = { "bcA", "b", "bc" };
+
+	(void) state;
+	for (int i = 0; i < SERVERS_MAX; i++)
+	{
+		create_world(SERVERS_MAX, 0, 0, false);
+		world.servers[i].rejects_settings = true;
+		expect_restart("failed", "new settings (huge_pages), and runs with the previous",
+					   orders[i]);
+	}
+}
+
+static void
+test_delayed_standby(void **state)
+{
+	(void) state;
+	create_world(3, 0, 1U << 1, false);
+	world.servers[1].is_delayed = true;
+	expect_restart("done", "", "bcA");
+
+	/* it is no candidate, even without the tag */
+	create_world(2, 0, 0, false);
+	world.servers[1].is_delayed = true;
+	expect_restart("done", "", "ba");
+
+	create_world(2, 0, 0, true);
+	world.servers[1].is_delayed = true;
+	world.settings.synchronous_mode_strict = true;
+	expect_restart("failed", "would block commits", "");
+}
+
+static void
 test_stop_and_start(void **state)
 {
 	(void) state;
@@ -656,6 +709,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_every_cluster_and_change),
 		cmocka_unit_test(test_order),
+		cmocka_unit_test(test_rejected_settings),
+		cmocka_unit_test(test_delayed_standby),
 		cmocka_unit_test(test_every_fault_at_every_moment),
 		cmocka_unit_test(test_stop_and_start),
 		cmocka_unit_test(test_start_after_canceled_stop),

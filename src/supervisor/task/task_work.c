@@ -32,6 +32,7 @@
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
+#include "postgres/previous_settings.h"
 #include "postgres/unused_history.h"
 #include "supervisor/archive_hold.h"
 #include "supervisor/data_files.h"
@@ -170,6 +171,13 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 	json_object_foreach(command_line, key, value)
 	{
 		if (json_is_string(value))
+			tool_word(work, "--%s=%s", key, json_string_value(value));
+	}
+	json_object_foreach(work->request->overrides, key, value)
+	{
+		if (json_is_string(value) &&
+			(!is_standby ||
+			 previous_setting_fits_standby(settings->data_dir, key, json_string_value(value))))
 			tool_word(work, "--%s=%s", key, json_string_value(value));
 	}
 	for (int i = 0; i < TASK_ARGUMENTS_MAX && arguments[i] != NULL; i++)
