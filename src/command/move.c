@@ -318,12 +318,12 @@ patience_with_candidates(const Move *move, const Settings *settings, const Clust
 	return most > HA_WAIT_BRIEFLY ? most : HA_WAIT_BRIEFLY;
 }
 
-/* Only a switchover that is to take place now waits. */
+/* Only a switchover waits. */
 static HaPatience
 patience_with_problem(const Move *move, Problem problem, const Settings *settings,
 					  const ClusterView *view)
 {
-	if (!move->is_switchover || move->request.is_scheduled)
+	if (!move->is_switchover)
 		return HA_WAIT_NEVER;
 	switch (problem)
 	{
