@@ -110,15 +110,15 @@ $cluster->wait_until_streaming;
 
 # --- reinitialize ---
 
-PatroniCluster::spew("$three->{data_directory}/old", 'old');
+PatroniCluster::spew("$three->{data_directory}/global/old", '');
 $leader->sql("SELECT patroni.reinitialize('$three->{name}')");
-$cluster->wait_for("the old data of $three->{name} is gone", sub { !-e "$three->{data_directory}/old" });
+$cluster->wait_for("the old data of $three->{name} is gone", sub { !-e "$three->{data_directory}/global/old" });
 $cluster->wait_until_streaming;
 $cluster->wait_until_replayed;
 ok(1, 'a standby is copied anew');
-PatroniCluster::spew("$three->{data_directory}/old", 'old');
+PatroniCluster::spew("$three->{data_directory}/global/old", '');
 $three->try_sql("SELECT patroni.reinitialize('$three->{name}')");
-$cluster->wait_for("the old data of $three->{name} is gone", sub { !-e "$three->{data_directory}/old" });
+$cluster->wait_for("the old data of $three->{name} is gone", sub { !-e "$three->{data_directory}/global/old" });
 $cluster->wait_until_streaming;
 ok(1, 'also when it asks for that itself');
 ($status, undef, $err) = $leader->try_sql("SELECT patroni.reinitialize('$leader->{name}')");

@@ -94,7 +94,7 @@ $cluster->wait_until_streaming;
 
 is(call($leader, 'POST', '/reinitialize'), '503 I am the leader, can not reinitialize', 'the leader is not reinitialized');
 $leader->sql('CREATE TABLE kept AS SELECT 1 AS x');
-my $left_behind = "$standby->{data_directory}/left_behind";
+my $left_behind = "$standby->{data_directory}/global/left_behind";
 PatroniCluster::spew($left_behind, '');
 is(call($standby, 'POST', '/reinitialize', { from_leader => JSON::PP::true }), '200 reinitialize started', 'a standby is reinitialized');
 $cluster->wait_for('it has a new data directory',

@@ -154,10 +154,10 @@ $cluster->wait_until_streaming;
 
 # --- a new copy ---
 
-PatroniCluster::spew("$standby->{data_directory}/left_behind", '');
+PatroniCluster::spew("$standby->{data_directory}/global/left_behind", '');
 ctl('waits', qr/^Success: reinitialize for member \Q$standby->{name}\E\nWaiting for reinitialize to complete on: \Q$standby->{name}\E\nReinitialize is completed on: \Q$standby->{name}\E$/m,
 	'reinit', $scope, $standby->{name}, '--force', '--wait');
-$cluster->wait_for('the data directory is a new one', sub { !-e "$standby->{data_directory}/left_behind" });
+$cluster->wait_for('the data directory is a new one', sub { !-e "$standby->{data_directory}/global/left_behind" });
 ok(1, 'reinit: the data directory is a new one');
 $cluster->wait_until_streaming;
 

@@ -32,10 +32,10 @@ sub is_reinitialized
 {
 	my ($what) = @_;
 
-	PatroniCluster::spew("$data/old", '');
+	PatroniCluster::spew("$data/global/old", '');
 	my ($status, $out, $err) = reinit();
 	like("$status $out $err", qr/^0 .*Reinitialize is completed/s, "$what: reinit reports success");
-	ok(!-e "$data/old", "$what: the old content is gone");
+	ok(!-e "$data/global/old", "$what: the old content is gone");
 	$standby->wait_for_sql('SELECT count(*) = 1 FROM t');
 	$cluster->wait_until_published;
 	return;

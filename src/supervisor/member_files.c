@@ -327,16 +327,19 @@ typedef struct Saving
 } Saving;
 
 /*
- * A directory that is called pg_* is the server's or an extension's; a file such as pg_hba.conf
- * is not.  The server's log is left out because its size has no bound.
+ * A directory that is called pg_* is the server's or an extension's, unless it has a suffix as in
+ * pg_hba.d.  The server's log is left out because its size has no bound.
  */
 static bool
 belongs_to_member(const Saving *saving, const char *path, const char *name)
 {
 	struct statx status;
+	struct stat target;
 
-	if (matches(data_names, name) || (strncmp(name, "pg_", 3) == 0 && strchr(name, '.') == NULL))
+	if (matches(data_names, name))
 		return false;
+	if (strncmp(name, "pg_", 3) == 0 && strchr(name, '.') == NULL)
+		return stat(path, &target) == 0 && S_ISREG(target.st_mode);
 	if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &status) != 0)
 		return true; /* copy_entry() reports it */
 	if ((status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0)

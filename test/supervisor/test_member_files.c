@@ -114,7 +114,7 @@ restores_own_files_and_no_data(void **state)
 	struct stat st;
 
 	(void) state;
-	put("archive.sh", "script", 0750);
+	put("pg_archive", "script", 0750);
 	assert_int_equal(symlink("/etc/a.crt", "server.crt"), 0);
 	assert_int_equal(mkdir("space", 0700) | mkdir("pg_tblspc", 0700), 0);
 	assert_int_equal(symlink("../space", "pg_tblspc/16384"), 0);
@@ -127,7 +127,7 @@ restores_own_files_and_no_data(void **state)
 	restore();
 
 	assert_file("server.key", "a", 0600);
-	assert_file("archive.sh", "script", 0750);
+	assert_file("pg_archive", "script", 0750);
 	assert_file("conf.d/a.conf", "a", 0640);
 	assert_int_equal(access("conf.d/b.conf", F_OK), -1);
 	assert_int_equal(readlink("server.crt", target, sizeof(target) - 1), 10);
