@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "postgres/data_note.h"
+#include "postgres/kept_data.h"
 #include "postgres/postgres_files.h"
 
 #define FORMER_SUFFIX		".patroni-former-primary"
@@ -123,7 +124,7 @@ is_unfinished(const char *data_directory)
 
 	if (mark == DATA_MARK_REWIND)
 		mark = data_mark_is_locked(data_directory) ? DATA_MARK_NONE : data_mark_get(data_directory);
-	return data_mark_is_unfinished(mark);
+	return data_mark_is_unfinished(mark) || data_swap_is_committed(data_directory);
 }
 
 /* Fill .data, .problem and, when present, the pg_control part. */

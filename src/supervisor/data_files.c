@@ -25,6 +25,15 @@
 
 static bool remove_content(int fd, const char *prefix, int depth, Error *error);
 
+static void (*on_progress)(void);
+
+/* Have a function called for each entry that is removed from now on; NULL = none. */
+void
+data_files_on_progress(void (*callback)(void))
+{
+	on_progress = callback;
+}
+
 /* Give this user full access to a directory of its own.  Any other is left as it is. */
 void
 data_files_allow_owner(int parent, const char *name)
@@ -43,6 +52,8 @@ remove_entry(int parent, const char *name, int depth, Error *error)
 	int			fd;
 	bool		ok;
 
+	if (on_progress != NULL)
+		on_progress();
 	if (unlinkat(parent, name, 0) == 0 || errno == ENOENT)
 		return true;
 	if (errno != EISDIR && errno != EPERM)

@@ -23,6 +23,8 @@ extern bool data_files_move_aside(const char *data_directory, Error *error) MUST
 /* What is in any directory: names that begin with prefix, or all (NULL). */
 extern bool data_files_empty(const char *path, const char *prefix, Error *error) MUST_CHECK;
 
+extern void data_files_on_progress(void (*callback)(void));
+
 /* For data_check.c: what data_files_remove() is going to do. */
 extern void data_files_allow_owner(int parent, const char *name);
 extern bool data_files_outside(const char *data_directory, DataLinks *outside, Error *error) MUST_CHECK;

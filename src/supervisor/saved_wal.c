@@ -32,9 +32,8 @@
 
 #include "supervisor/data_files.h"
 
-#define PARTIAL		 "partial"
-#define COPY_PATTERN "2???????T??????Z_timeline*_*-*[0-9A-F]"
-#define CHUNK_SIZE	 65536
+#define PARTIAL	   "partial"
+#define CHUNK_SIZE 65536
 
 static int
 open_in(const char *directory, const char *name, int flags)
@@ -191,7 +190,7 @@ remove_copy(const char *path)
 static int
 is_copy(const struct dirent *entry)
 {
-	return fnmatch(COPY_PATTERN, entry->d_name, 0) == 0;
+	return fnmatch(KEPT_WAL_PATTERN, entry->d_name, 0) == 0;
 }
 
 static bool

@@ -8,9 +8,10 @@
 #ifndef PATRONI_SUPERVISOR_SAVED_WAL_H
 #define PATRONI_SUPERVISOR_SAVED_WAL_H
 
+#include "postgres/kept_data.h"
 #include "postgres/wal_fork.h"
 
-#define SAVED_WAL_SUFFIX	".diverged-wal"
+#define SAVED_WAL_SUFFIX	KEPT_WAL_SUFFIX
 #define SAVED_WAL_COPIES	3
 #define SAVED_WAL_MAX_BYTES (UINT64_C(1) << 30) /* of each copy */
 
