@@ -51,6 +51,7 @@ my %command = (
 my %other_ctl = (
 	adopt => \'it runs while the cluster is stopped',
 	detach => \'it stops the services of one host, as root',
+	discard => \'it removes files of one host, whose server may be down',
 	dsn => 'member',
 	events => 'event',
 	explain => 'explain',

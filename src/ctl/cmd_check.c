@@ -318,6 +318,32 @@ check_proxies(Check *check)
 	}
 }
 
+/* A kept data directory is a problem, because the next repair cannot keep another one. */
+static void
+check_kept(Check *check)
+{
+	static const char remedy[] = "If it is no longer needed, run on that node: patroni_ctl discard";
+	const json_t *item;
+	size_t i;
+
+	json_array_foreach(json_object_get(check->overview, "kept"), i, item)
+	{
+		const char *kind = text_of(item, "kind");
+		char text[PATH_MAX + 64];
+
+		if (strcmp(kind, "diverged_data") == 0)
+		{
+			check_found(check, "recover what you need, then on that node: patroni_ctl discard",
+						"diverged data is kept in %s", text_of(item, "path"));
+			continue;
+		}
+		snprintf(text, sizeof(text), "Note: %s is kept in %s",
+				 strcmp(kind, "diverged_wal") == 0 ? "diverged WAL" : "data of a failed bootstrap",
+				 text_of(item, "path"));
+		check_remark(check, remedy, text);
+	}
+}
+
 /* Of a member of ours. */
 static void
 check_overview(Check *check)
@@ -345,6 +371,7 @@ check_overview(Check *check)
 					 "Heavy WAL traffic can delay etcd until the leader lease expires. Put "
 					 "raft.data_dir on a disk of its own.",
 					 "Warning: the built-in etcd shares a device with pg_wal");
+	check_kept(check);
 	check_reasons(check);
 	check_proxies(check);
 	/* the one call that needs the right to change something, and does nothing */

@@ -333,6 +333,7 @@ extern int command_site_failover(Ctl *ctl);
 extern int command_site_leave(Ctl *ctl);
 extern int command_adopt(Ctl *ctl);
 extern int command_detach(Ctl *ctl);
+extern int command_discard(Ctl *ctl);
 extern int command_check(Ctl *ctl);
 extern int command_forget_members(Ctl *ctl);
 extern int command_node(Ctl *ctl);

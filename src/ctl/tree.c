@@ -333,7 +333,8 @@ const CtlCommand ctl_commands[] = {
 	  CLUSTER, 0, 1, true, false, adopt_options, command_adopt },
 	{ "check",
 	  "Show the cluster's health and check that a failover would work.\nRun it on a member, with "
-	  "that member's configuration file. It changes nothing, and exits with 1 if it finds a problem.",
+	  "that member's configuration file. It changes nothing, and exits with 1 if it finds a "
+	  "problem.",
 	  CLUSTER, 0, 1, true, false, check_options, command_check },
 	{ "demote-cluster", "Demote cluster to a standby cluster", CLUSTER, 0, 1, true, false,
 	  demote_options, command_demote_cluster },
@@ -341,6 +342,10 @@ const CtlCommand ctl_commands[] = {
 	  "Make the member on this host a plain server, without a restart.\nIts supervisor exits. "
 	  "Detach the standbys first, then the primary.",
 	  "", 0, 0, false, true, promote_options, command_detach },
+	{ "discard",
+	  "Remove the old data that repairs have kept on this node.\nThat is diverged WAL, a diverged "
+	  "data directory, and the data of a failed bootstrap. \"check\" lists them.",
+	  "", 0, 0, false, false, promote_options, command_discard },
 	{ "dsn", "Generate a dsn for the provided member, defaults to a dsn of the leader", CLUSTER, 0,
 	  1, true, false, dsn_options, command_dsn },
 	{ "edit-config",
@@ -353,7 +358,8 @@ const CtlCommand ctl_commands[] = {
 	  "postgresql.authentication.superuser of the configuration file, else as for psql.",
 	  CLUSTER, 0, 1, true, true, events_options, command_events },
 	{ "explain",
-	  "Show which members can be promoted, and why the others cannot.\nReads patroni.explain() of a "
+	  "Show which members can be promoted, and why the others cannot.\nReads patroni.explain() of "
+	  "a "
 	  "member (the leader, or any other if there is none); the role needs pg_monitor. "
 	  "The user is that of -U, else postgresql.authentication.superuser of the configuration "
 	  "file, else as for psql.",
@@ -363,7 +369,8 @@ const CtlCommand ctl_commands[] = {
 	{ "flush", "Discard scheduled events", "CLUSTER_NAME [MEMBER_NAMES]... {restart|switchover}", 2,
 	  -1, true, false, flush_options, command_flush },
 	{ "forget",
-	  "Remove dead members from the list of expected members.\nA member that is down makes the cluster "
+	  "Remove dead members from the list of expected members.\nA member that is down makes the "
+	  "cluster "
 	  "degraded until it returns or is forgotten. If it starts again, it is expected again.",
 	  "CLUSTER_NAME MEMBER_NAME...", 2, -1, true, true, group_options, command_forget_members },
 	{ "history", "Show the history of failovers/switchovers", CLUSTER, 0, 1, true, true,
@@ -371,16 +378,19 @@ const CtlCommand ctl_commands[] = {
 	{ "list", "List the Patroni members for a given Patroni", "[CLUSTER_NAMES]...", 0, -1, false,
 	  false, list_options, command_list },
 	{ "node",
-	  "Show, add, remove or replace nodes.\nThe forms are: list; add ADDRESS; remove NODE; replace NODE "
-	  "ADDRESS. Votes in the DCS, pg_hba.conf, slots and synchronous standbys follow. To set up a node "
+	  "Show, add, remove or replace nodes.\nThe forms are: list; add ADDRESS; remove NODE; replace "
+	  "NODE "
+	  "ADDRESS. Votes in the DCS, pg_hba.conf, slots and synchronous standbys follow. To set up a "
+	  "node "
 	  "that was added: patroni_ctl node export NODE | ssh ADDRESS patroni_ctl node join",
-	  "[list|add|remove|replace|export|join] [NODE] [ADDRESS]", 0, 3, false, true, node_options, command_node },
+	  "[list|add|remove|replace|export|join] [NODE] [ADDRESS]", 0, 3, false, true, node_options,
+	  command_node },
 	{ "pause", "Disable auto failover", CLUSTER, 0, 1, true, true, pause_options, command_pause },
 	{ "promote-cluster", "Promote cluster, make it run standalone", CLUSTER, 0, 1, true, false,
 	  promote_options, command_promote_cluster },
 	{ "query", "Query a Patroni PostgreSQL member", CLUSTER, 0, 1, true, false, query_options,
 	  command_query },
-	{ "reinit", "Reinitialize cluster member.\nIts data directory is deleted and cloned again.",
+	{ "reinit", "Reinitialize cluster member.\nIts data directory is replaced by a new clone.",
 	  CLUSTER_MEMBERS, 1, -1, true, false, reinit_options, command_reinit },
 	{ "reload", "Reload cluster member configuration", CLUSTER_MEMBERS, 1, -1, true, false,
 	  reload_options, command_reload },
@@ -395,7 +405,8 @@ const CtlCommand ctl_commands[] = {
 	  command_restart },
 	{ "resume", "Resume auto failover", CLUSTER, 0, 1, true, true, resume_options, command_resume },
 	{ "setup",
-	  "Set up this host as a node of a cluster.\nIf FILE (/etc/patroni_bgw/main.yml) does not exist, "
+	  "Set up this host as a node of a cluster.\nIf FILE (/etc/patroni_bgw/main.yml) does not "
+	  "exist, "
 	  "it is created from the options or from your answers; copy it to the other nodes. Then the "
 	  "host is checked and its services are started.",
 	  "[FILE]", 0, 1, false, false, setup_options, command_setup },
@@ -406,15 +417,18 @@ const CtlCommand ctl_commands[] = {
 	  "site lease has expired. What the site has not received is lost.",
 	  CLUSTER, 0, 1, true, false, site_failover_options, command_site_failover },
 	{ "site-leave",
-	  "Make one of two sites an ordinary cluster again.\nFirst remove the section multisite on all its members.",
+	  "Make one of two sites an ordinary cluster again.\nFirst remove the section multisite on all "
+	  "its members.",
 	  CLUSTER, 0, 1, true, false, site_leave_options, command_site_leave },
 	{ "site-switchover", "Exchange the roles of two sites, without data loss.", CLUSTER, 0, 1, true,
 	  false, site_switchover_options, command_site_switchover },
 	{ "start-cluster",
-	  "Start a cluster that was stopped with stop-cluster.\nThe same member becomes the primary, and the cluster is resumed.",
+	  "Start a cluster that was stopped with stop-cluster.\nThe same member becomes the primary, "
+	  "and the cluster is resumed.",
 	  CLUSTER, 0, 1, true, false, stop_start_options, command_start_cluster },
 	{ "stop-cluster",
-	  "Stop PostgreSQL on all members, without a failover.\nThe cluster stays paused until start-cluster, also if the hosts are rebooted.",
+	  "Stop PostgreSQL on all members, without a failover.\nThe cluster stays paused until "
+	  "start-cluster, also if the hosts are rebooted.",
 	  CLUSTER, 0, 1, true, false, stop_start_options, command_stop_cluster },
 	{ "store",
 	  "Show or repair the DCS, or move to another.\nrepair removes servers of the built-in DCS "

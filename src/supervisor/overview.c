@@ -18,6 +18,7 @@
 #include "base/redact.h"
 #include "cluster/fields.h"
 #include "daemon/log.h"
+#include "postgres/kept_data.h"
 #include "supervisor/shared_device.h"
 
 #define ASK_EVERY_MS 200
@@ -150,5 +151,6 @@ overview_document(void *context)
 														  : json_integer(left_ms > 0 ? left_ms : 0),
 							"clock_ms", (json_int_t) clock_wall_ms(), "data_free",
 							free_bytes(data_dir, ""), "wal_free", free_bytes(data_dir, "pg_wal")));
+	json_object_set_new(overview, "kept", kept_data_list(data_dir));
 	return overview;
 }

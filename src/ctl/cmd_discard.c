@@ -1,0 +1,83 @@
+/*-------------------------------------------------------------------------
+ *
+ * cmd_discard.c
+ *      patroni_ctl discard: remove what repairs have kept on this node.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/ctl.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "cluster/text.h"
+#include "ctl/local_server.h"
+#include "postgres/kept_data.h"
+
+/* From this node's configuration file; false, with a message, if that is not a member's. */
+static bool
+read_settings(const Ctl *ctl, Settings *settings)
+{
+	char *text = json_dumps(ctl->document, JSON_COMPACT);
+	LocalConfig *local = text != NULL ? local_config_from_json(text) : NULL;
+	ConfigProblems problems;
+	bool ok;
+
+	config_problems_init(&problems);
+	ok = local != NULL && settings_merge(settings, local, NULL, &problems);
+	if (!ok)
+		ctl_fail_with_problems(&problems);
+	config_problems_free(&problems);
+	local_config_free(local);
+	free(text);
+	return ok;
+}
+
+static int
+discard(const Ctl *ctl, const json_t *kept)
+{
+	const json_t *item;
+	Error error;
+	size_t i;
+
+	if (json_array_size(kept) == 0)
+	{
+		puts("Nothing is kept on this node.");
+		return CTL_EXIT_OK;
+	}
+	if (!ctl->flags[OPTION_FORCE])
+	{
+		json_array_foreach(kept, i, item) puts(text_of(item, "path"));
+		if (!ctl_confirm("These directories may contain commits that no member has. Remove them?"))
+			return ctl_fail("Aborted");
+	}
+	error_clear(&error);
+	json_array_foreach(kept, i, item)
+	{
+		if (!kept_data_remove(text_of(item, "path"), &error))
+			return ctl_fail("%s", error.message);
+		printf("Removed %s\n", text_of(item, "path"));
+	}
+	return CTL_EXIT_OK;
+}
+
+/* Returns the exit code.  The files are removed as the owner of the data directory. */
+int
+command_discard(Ctl *ctl)
+{
+	static Settings settings;
+	json_t *kept;
+	Error error;
+	int status;
+
+	settings_init(&settings);
+	if (!read_settings(ctl, &settings))
+		return CTL_EXIT_ERROR;
+	error_clear(&error);
+	if (!local_server_become_owner(settings.data_dir, &error))
+		return ctl_fail("%s", error.message);
+	kept = kept_data_list(settings.data_dir);
+	status = kept != NULL ? discard(ctl, kept) : ctl_fail("out of memory");
+	json_decref(kept);
+	local_server_become_self();
+	return status;
+}
