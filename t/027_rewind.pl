@@ -124,7 +124,7 @@ sub lose
 	$offset = $old->log_size;
 	$old->start;
 	$cluster->wait_until_streaming;
-	like($old->log_text($offset), qr/removing the remains of an interrupted pg_rewind/, 'after an interrupted one the member is cloned');
+	like($old->log_text($offset), qr/replacing the remains of an interrupted pg_rewind/, 'after an interrupted one the member is cloned');
 	unlike($old->log_text($offset), qr/running pg_rewind/, 'without a second run');
 }
 {
@@ -134,7 +134,7 @@ sub lose
 	end_rewind();
 	$new->start;
 	$cluster->wait_until_streaming;
-	like($old->log_text($offset), qr/unusable, so it will be cloned again.*removing the remains of an interrupted pg_rewind/s,
+	like($old->log_text($offset), qr/unusable, so it will be cloned again.*replacing the remains of an interrupted pg_rewind/s,
 		'also after one that failed because its source was lost');
 }
 

@@ -59,7 +59,7 @@ reload();
 my $inode = (stat "$data/PG_VERSION")[1];
 my $offset = $standby->log_size;
 $leader->sql("SELECT patroni.reinitialize('$standby->{name}')");
-$standby->wait_for_log(qr/removal of the data directory (completed|failed)/, $offset);
+$standby->wait_for_log(qr/replacement of the data directory (completed|failed)/, $offset);
 like($standby->log_text($offset), qr/keeping the data directory until a base backup can start: program ".*" of method "gone" cannot be executed/,
 	'without a method that can be run nothing is removed, and the log says why');
 $cluster->wait_until_streaming;

@@ -100,7 +100,7 @@ $cluster->wait_until_replayed;
 $offset = $old->log_size;
 $old->start;
 $cluster->wait_until_streaming;
-like($old->log_text($offset), qr/removal of the data directory completed in/, 'without pg_rewind the directory is removed');
+like($old->log_text($offset), qr/the old data stays until that is complete.*base backup completed in/s, 'without pg_rewind the directory is replaced');
 check_saved($old, $offset, 'removal', @xids);
 ok(scalar(grep { -f "$_/00000002.history" } copies($old)), 'the history files are saved, too');
 

@@ -1,5 +1,5 @@
 # run as root
-# A full disk does not stop a repair, and reinit refuses a directory that only root could empty.
+# A rewind waits until there is room for the diverged WAL, and reinit refuses a directory that only root could empty.
 
 use strict;
 use warnings;
@@ -21,9 +21,11 @@ $old->sql('CREATE TABLE lost ()');
 $old->kill9;
 my $new = $cluster->wait_for_leader(not => $old);
 $old->start;
+$old->wait_for_log(qr/not rewinding, .* could not save the diverged WAL: the disk has only \d+ MB free/);
+unlike($old->log_text, qr/running pg_rewind/, 'commits that cannot be saved on a full disk are not discarded');
+system('mount', '-o', 'remount,size=200m', "$data.diverged-wal") == 0 or die 'could not enlarge the file system';
 $cluster->wait_until_published;
-like($old->log_text, qr/WARNING: +could not save the diverged WAL: the disk has only \d+ MB free/, 'a full disk is reported');
-is($old->sql(q{SELECT to_regclass('lost')}), '', 'and the member is rewound all the same');
+is($old->sql(q{SELECT to_regclass('lost')}), '', 'the member is rewound once there is room');
 $cluster->set_ttl(20);
 
 sub is_refused

@@ -347,7 +347,8 @@ reinit_state(const json_t *status, ReinitWatch *watch)
 	const char *state = text_of(status, "state");
 	const char *data_id = text_of(own, "data_id");
 
-	watch->has_copied |= strcmp(state, "creating replica") == 0;
+	/* the old data keeps its ID while a copy is made beside it, and that copy can still fail */
+	watch->has_copied |= strcmp(state, "creating replica") == 0 && data_id[0] == '\0';
 	if (state[0] == '\0' || strcmp(state, "creating replica") == 0 || json_is_true(is_going_on))
 		return REINIT_GOING_ON;
 	if (own == NULL || (data_id[0] != '\0' && (watch->has_copied || strcmp(data_id, watch->data_id) != 0)))

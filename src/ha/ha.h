@@ -334,7 +334,7 @@ typedef enum HaTask
 	HA_TASK_REWIND,				/* pg_rewind from .member; server stopped */
 	HA_TASK_CRASH_RECOVERY,		/* single user mode */
 	HA_TASK_WAL_END,			/* find the end of the WAL on disk of a crashed primary */
-	HA_TASK_REMOVE_DATA,		/* only what the operator allowed to be removed */
+	HA_TASK_REMOVE_DATA, /* replaces it with a new copy (the result has its LSN), or empties it */
 	HA_TASK_MOVE_DATA_ASIDE,	/* failed bootstrap: to <dir>.failed */
 	HA_TASK_PREPARE,			/* what comes before a promotion: watchdog, the last WAL of a
 								 * standby cluster's source (.url), pre_promote */
@@ -578,6 +578,7 @@ typedef struct HaAction
 	bool		from_leader;
 	bool		is_former_primary;
 	bool		holds_archive;	/* START_STANDBY: without restore_command at first */
+	bool is_commanded;			/* REMOVE_DATA, BASEBACKUP: an operator has asked for it */
 	bool		ok;
 	int			exit_code;
 	uint32_t	timeline;
@@ -588,6 +589,8 @@ typedef struct HaAction
 	char		key[CLUSTER_NAME_MAX + 16];
 	char		value[CLUSTER_NAME_MAX];
 	char		url[CLUSTER_URL_MAX];
+	char source[CLUSTER_NAME_MAX]; /* REMOVE_DATA: the member to copy; .member is the leader */
+	char source_url[CLUSTER_URL_MAX];
 	char		slot[64];
 	char		database[64];
 	char		plugin[64];

@@ -77,7 +77,7 @@ take_view(HaNode *node, const ClusterView *view)
 	/* what failed with one leader need not wait with the next, or with none */
 	if (is_changed &&
 		(node->failure.task == HA_TASK_CHECK_DIVERGENCE || node->failure.task == HA_TASK_REWIND ||
-		 node->failure.task == HA_TASK_BASEBACKUP))
+		 node->failure.task == HA_TASK_BASEBACKUP || node->failure.task == HA_TASK_REMOVE_DATA))
 		node->failure.retry_ms = 0;
 	cluster_view_free(&node->view);
 	node->view = copy;

@@ -316,6 +316,7 @@ typedef struct HaRepair
 	bool		lacks_wal;		/* its upstream has removed the WAL after that */
 	bool needs_clone; /* the last comparison found that, but the clone was withheld */
 	char		clone_leader[CLUSTER_NAME_MAX];	/* that lacked it when a clone was decided; "" = none */
+	char refused_leader[CLUSTER_NAME_MAX];		/* see ha_repair_refused(); "" = none */
 	int64_t		compare_ms;		/* of a standby that is starting: the next comparison */
 	int			n_compared;
 	bool		is_start_suspended;	/* the task that waits for the start gave way to a comparison */
@@ -680,6 +681,7 @@ extern HaFacts ha_repair_facts(HaNode *node);
 extern void ha_repair_check_start(HaNode *node, const HaRule *rule);
 extern bool ha_repair_continue(HaNode *node, bool was_start);
 extern const char *ha_repair_compared(HaNode *node, const HaInput *input);
+extern void ha_repair_refused(HaNode *node);
 extern bool ha_needs_reinit(const HaNode *node);
 extern const char *ha_waiting_for(const HaNode *node, char text[CLUSTER_PROGRESS_MAX]);
 
@@ -853,6 +855,7 @@ extern void ha_carry_out(HaNode *node, const HaRule *rule);
 extern void ha_start_standby(HaNode *node, const char *rule, const char *because);
 
 /* task.c */
+extern bool ha_is_reinit_commanded(const HaNode *node);
 extern bool ha_is_unclear_again(const HaNode *node, HaTask task);
 extern void ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 						  const char *rule, const char *because);

@@ -17,6 +17,7 @@ state_of(const HaNode *node)
 		case HA_TASK_INITDB:
 			return MEMBER_INITDB;
 		case HA_TASK_BASEBACKUP:
+		case HA_TASK_REMOVE_DATA:
 			return MEMBER_CREATING_REPLICA;
 		case HA_TASK_STOP:
 			return node->goal == HA_GOAL_RESTART ? MEMBER_RESTARTING : MEMBER_STOPPING;

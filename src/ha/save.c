@@ -45,6 +45,7 @@ static const Field plain_fields[] = {
 	FIELD(HaNode, repair.had_caught_up),
 	FIELD(HaNode, repair.lacks_wal),
 	FIELD(HaNode, repair.needs_clone),
+	FIELD(HaNode, repair.refused_leader),
 	FIELD(HaNode, repair.restarted_lsn),
 	FIELD(HaNode, repair.n_rewinds),
 	FIELD(HaNode, repair.may_be_restored),

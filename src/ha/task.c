@@ -27,7 +27,7 @@ static const char *const task_names[] = {
 	[HA_TASK_REWIND] = "pg_rewind",
 	[HA_TASK_CRASH_RECOVERY] = "crash recovery",
 	[HA_TASK_WAL_END] = "search for the end of WAL",
-	[HA_TASK_REMOVE_DATA] = "removal of the data directory",
+	[HA_TASK_REMOVE_DATA] = "replacement of the data directory",
 	[HA_TASK_MOVE_DATA_ASIDE] = "move of the data directory",
 	[HA_TASK_PREPARE] = "preparation of the promotion",
 };
@@ -39,6 +39,13 @@ ha_task_name(HaTask task)
 	return (unsigned) task < sizeof(task_names) / sizeof(task_names[0]) ? task_names[task] : "";
 }
 
+/* Has an operator asked for the clone that is in progress or about to begin? */
+bool
+ha_is_reinit_commanded(const HaNode *node)
+{
+	return node->goal == HA_GOAL_REINIT && !node->goal_data.is_automatic;
+}
+
 /*
  * Start a task, unless it runs already.  Another one that runs is cancelled
  * first; the same decision is then taken again when it has ended.
@@ -48,6 +55,7 @@ ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 			  const char *rule, const char *because)
 {
 	HaAction   *action;
+	const Member *source;
 
 	if (node->home == HA_HOME_WORKER)
 	{
@@ -74,6 +82,12 @@ ha_start_task(HaNode *node, HaTask task, const Member *member, HaStopMode mode,
 	action->task_id = node->run.id;
 	action->stop_mode = mode;
 	action->from_leader = node->goal_data.from_leader;
+	action->is_commanded = ha_is_reinit_commanded(node);
+	if (task == HA_TASK_REMOVE_DATA && (source = ha_clone_source(node)) != NULL)
+	{
+		ha_name_copy(action->source, sizeof(action->source), source->name);
+		ha_name_copy(action->source_url, sizeof(action->source_url), source->conn_url);
+	}
 	action->lsn = task == HA_TASK_CHECK_DIVERGENCE ? 0 : node->postgres.flush_lsn;
 	action->is_former_primary = node->origin.is_uncompared &&
 		(task == HA_TASK_START_STANDBY ||
@@ -163,7 +177,9 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 		node->failure.retry_ms = node->now_ms + pause_ms;
 		ha_name_copy(node->run.error, sizeof(node->run.error), message ? message : "no reason given");
 		if (task == HA_TASK_PREPARE ||
-			((task == HA_TASK_POST_BOOTSTRAP || task == HA_TASK_INITDB) && outcome == HA_TASK_IMPOSSIBLE))
+			(task == HA_TASK_REMOVE_DATA && outcome == HA_TASK_IMPOSSIBLE) ||
+			((task == HA_TASK_POST_BOOTSTRAP || task == HA_TASK_INITDB) &&
+			 outcome == HA_TASK_IMPOSSIBLE))
 			ha_log(node, 2, "task-failed", "%s failed: %s", ha_task_name(task), node->run.error);
 		else
 			ha_log(node, ha_is_unclear_again(node, task) ? 0 : 2, "task-failed",
@@ -171,6 +187,8 @@ task_failed(HaNode *node, HaTask task, HaTaskOutcome outcome, const char *messag
 				   (int) (pause_ms / 1000), node->run.error)->pace =
 				node->failure.count > FAILURES_ALWAYS_LOGGED ? HA_LOG_ONCE_A_MINUTE : HA_LOG_ALWAYS;
 	}
+	if (task == HA_TASK_REMOVE_DATA && outcome == HA_TASK_IMPOSSIBLE)
+		ha_repair_refused(node);
 	ha_goal_task_ended(node, task, outcome);
 	ha_bootstrap_task_ended(node, task, outcome);
 	switch (task)
@@ -215,10 +233,18 @@ timelines_compared(HaNode *node, const HaInput *input)
 		task_failed(node, HA_TASK_CHECK_DIVERGENCE, HA_TASK_FAILED, unclear);
 }
 
+/* A removal that has put a new copy in place of the data counts as that base backup. */
+static HaTask
+completed_task(const HaInput *input)
+{
+	return input->task.task == HA_TASK_REMOVE_DATA && input->task.lsn != 0 ? HA_TASK_BASEBACKUP
+																		   : input->task.task;
+}
+
 static void
 task_succeeded(HaNode *node, const HaInput *input)
 {
-	HaTask		task = input->task.task;
+	HaTask task = completed_task(input);
 
 	/*
 	 * A start that was given up has failed, even if the stop after it went
@@ -242,6 +268,8 @@ task_succeeded(HaNode *node, const HaInput *input)
 	switch (task)
 	{
 		case HA_TASK_BASEBACKUP:
+			node->repair.n_rewinds = 0;
+			node->repair.refused_leader[0] = '\0';
 			ha_origin_task_done(node, task);
 			ha_finish_member_request(node, true, "reinitialized");
 			break;
@@ -291,8 +319,9 @@ ha_task_ended(HaNode *node, const HaInput *input)
 	if (input->task.outcome == HA_TASK_OK)
 	{
 		ha_log(node, ha_is_unclear_again(node, input->task.task) ? 0 : 1, "task-done",
-			   "%s completed in %lld ms", ha_task_name(input->task.task),
-			   (long long) (node->now_ms - node->run.started_ms))->pace =
+			   "%s completed in %lld ms", ha_task_name(completed_task(input)),
+			   (long long) (node->now_ms - node->run.started_ms))
+			->pace =
 			input->task.task == HA_TASK_CHECK_DIVERGENCE ? HA_LOG_ONCE_A_MINUTE : HA_LOG_ALWAYS;
 		task_succeeded(node, input);
 	}

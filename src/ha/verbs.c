@@ -33,9 +33,11 @@ supervise_task(HaNode *node, const HaRule *rule)
 	else if (node->task == HA_TASK_CHECK_DIVERGENCE && ha_is_remote_name(node->run.member) &&
 			 node->site.mirror.is_primary)
 		why = "this site has become the primary site";
-	else if (node->goal == HA_GOAL_SHUTDOWN && node->task != HA_TASK_STOP &&
-			 node->task != HA_TASK_REMOVE_DATA)
+	else if (node->goal == HA_GOAL_SHUTDOWN && node->task != HA_TASK_STOP)
 		why = "the supervisor received a shutdown request";
+	else if (node->task == HA_TASK_REMOVE_DATA && node->settings.tags.norepair &&
+			 node->postgres.data == HA_DATA_PRESENT && !ha_is_reinit_commanded(node))
+		why = "this member has been tagged norepair";
 	if (why == NULL || node->run.is_cancelled)
 		return;
 	node->run.is_cancelled = true;

@@ -20,6 +20,7 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "node/discard.h"
 #include "store/keeper.h"
 
 #define PATIENCE_MS 30000 /* an election or a busy node explains no longer wait */
@@ -45,9 +46,13 @@ remove_one(const char *path, const struct stat *status, int kind, struct FTW *pl
 bool
 join_put_data_aside(Error *error)
 {
+	DiscardFacts facts = { .purpose = DISCARD_FOR_DCS_JOIN };
+
 	if (access(DATA, F_OK) != 0)
 		return true;
 	if (access(JOINING_FILE, F_OK) == 0 && access(BROKEN_DATA, F_OK) == 0)
+		facts.content = DISCARD_OWN_ATTEMPT;
+	if (discard_judge(&facts).action == DISCARD_NOW)
 		return nftw(DATA, remove_one, 8, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 ||
 			   error_set(error, "could not remove \"" DATA "\" in \"raft.data_dir\": %s",
 						 strerror(errno));

@@ -213,6 +213,9 @@ act_start_task(Supervisor *supervisor, const HaAction *action)
 	request.member = action->member;
 	request.conn_url = action->url;
 	request.slot = action->slot;
+	request.source = action->source;
+	request.source_url = action->source_url;
+	request.is_commanded = action->is_commanded;
 	request.stop_mode = action->stop_mode;
 	if (supervisor->stop == STOP_FASTER)
 		request.stop_mode = HA_STOP_IMMEDIATE;

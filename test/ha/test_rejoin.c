@@ -159,6 +159,18 @@ copy_beyond_the_fork_is_cloned(void **state)
 	expect_task(HA_TASK_REMOVE_DATA);
 }
 
+/* The removal has made the new copy itself, so no base backup follows. */
+static void
+replacement_ends_the_reinitialization(void **state)
+{
+	copy_beyond_the_fork_is_cloned(state);
+	assert_false(expect_task(HA_TASK_REMOVE_DATA)->is_commanded);
+	assert_string_equal(expect_task(HA_TASK_REMOVE_DATA)->source, "node2");
+	end_task(HA_TASK_OK, 0, 0x3000060);
+	assert_int_equal(node->goal, HA_GOAL_NONE);
+	expect_task(HA_TASK_START_STANDBY);
+}
+
 static void
 exit_during_comparison_is_a_failed_start(void **state)
 {
@@ -206,6 +218,37 @@ rewind_is_not_repeated_for_ever(void **state)
 	}
 	end_task(HA_TASK_OK, HA_DIVERGENCE_SAME_FORK, 0);
 	expect_task(HA_TASK_REMOVE_DATA);
+}
+
+static void
+refused_clone_waits_for_another_leader(void **state)
+{
+	rewind_is_not_repeated_for_ever(state);
+	end_task(HA_TASK_IMPOSSIBLE, 0, 0);
+	tick(HA_TASK_RETRY_MAX_MS);
+	assert_int_equal(node->task, HA_TASK_NONE);
+	assert_true(ha_needs_reinit(node));
+	set_key("leader", "node3");
+	set_member("node3", ",\"role\":\"primary\"");
+	tell_all();
+	assert_false(ha_needs_reinit(node));
+}
+
+/* A walreceiver that asks for removed WAL counts as streaming until it gets the error. */
+static void
+refusal_lasts_until_wal_arrives(void **state)
+{
+	(void) state;
+	start_follower(HA_HOME_WORKER);
+	strcpy(node->run.member, "node2");
+	ha_repair_refused(node);
+	postgres.is_streaming = true;
+	tell_postgres();
+	tell_postgres();
+	assert_true(ha_needs_reinit(node));
+	postgres.received_lsn = postgres.replayed_lsn += 1000;
+	tell_postgres();
+	assert_false(ha_needs_reinit(node));
 }
 
 static void
@@ -410,6 +453,9 @@ main(void)
 		TEST(exit_during_comparison_is_a_failed_start),
 		TEST(stream_that_keeps_breaking_is_compared),
 		TEST(rewind_is_not_repeated_for_ever),
+		TEST(replacement_ends_the_reinitialization),
+		TEST(refused_clone_waits_for_another_leader),
+		TEST(refusal_lasts_until_wal_arrives),
 		TEST(base_backup_is_not_a_crashed_primary),
 		TEST(former_primary_may_replay_the_archive),
 		TEST(protected_standby_keeps_running),

@@ -64,6 +64,8 @@ withheld_because(const HaNode *node)
 {
 	if (node->lease.is_held || node->postgres.data != HA_DATA_PRESENT)
 		return NULL;
+	if (node->repair.refused_leader[0] != '\0')
+		return "the clone was refused (see log)";
 	return ha_rejoin_withheld(&node->settings, &node->postgres,
 							  ha_was_primary(node) || node->origin.is_uncompared);
 }
@@ -142,6 +144,12 @@ ha_repair_look(HaNode *node)
 
 	if (!node->has_postgres)
 		return;
+
+	/* a standby that lacks WAL also streams for a moment, but replays nothing */
+	if ((has_caught_up && repair->had_caught_up && postgres->replayed_lsn > repair->replayed_lsn) ||
+		ha_is_primary(node) ||
+		(node->view.has_leader && !cluster_is_leader(&node->view, repair->refused_leader)))
+		repair->refused_leader[0] = '\0';
 	note_restore(node);
 	reconsider_clone(node);
 	if (repair->needs_clone && withheld_because(node) == NULL)
@@ -462,6 +470,8 @@ ha_repair_compared(HaNode *node, const HaInput *input)
 	}
 	ha_origin_compared(node, &verdict);
 	node->repair.needs_clone = false;
+	if (verdict.action == REJOIN_FOLLOW && evidence.found != HA_DIVERGENCE_WAL_GONE)
+		node->repair.refused_leader[0] = '\0';
 	if (verdict.action == REJOIN_FOLLOW)
 		follow(node);
 	else if (withheld_because(node) != NULL)
@@ -483,13 +493,25 @@ ha_repair_compared(HaNode *node, const HaInput *input)
 	return NULL;
 }
 
+/*
+ * The task that replaces the data directory has refused, as when the source is damaged.  Another
+ * attempt could mean another base backup, so none is made without a command or another leader.
+ */
+void
+ha_repair_refused(HaNode *node)
+{
+	if (!ha_is_reinit_commanded(node))
+		ha_name_copy(node->repair.refused_leader, CLUSTER_NAME_MAX, node->run.member);
+}
+
 /* Does this member need a rewind or a clone that invariant (4) forbids? */
 bool
 ha_needs_reinit(const HaNode *node)
 {
 	if (!node->has_postgres || node->goal == HA_GOAL_REINIT || withheld_because(node) == NULL)
 		return false;
-	return node->repair.needs_clone || (node->origin.is_diverged && !ha_is_running(node));
+	return node->repair.needs_clone || node->repair.refused_leader[0] != '\0' ||
+		   (node->origin.is_diverged && !ha_is_running(node));
 }
 
 static const char *

@@ -34,6 +34,8 @@
 #define CANCEL_KILL_MS			5000
 #define STOP_POLL_MS			200
 
+#define N_TEXTS 5 /* in a TaskRequest */
+
 typedef enum TaskPhase
 {
 	PHASE_IDLE,
@@ -77,7 +79,7 @@ struct TaskRunner
 	int64_t		last_progress_ms;
 	/* kept for START, whose process is made after the cleaning */
 	TaskRequest request;
-	char	   *texts[3];
+	char *texts[N_TEXTS];
 	Settings	settings;		/* shallow and owned document, see copy_settings() */
 
 	/* the result */
@@ -140,7 +142,7 @@ forget_child(TaskRunner *runner)
 static void
 forget_request(TaskRunner *runner)
 {
-	for (int i = 0; i < 3; i++)
+	for (int i = 0; i < N_TEXTS; i++)
 	{
 		free(runner->texts[i]);
 		runner->texts[i] = NULL;
@@ -711,15 +713,18 @@ progress_limit_ms(const TaskRunner *runner, HaTask task)
 static bool
 copy_request(TaskRunner *runner, const TaskRequest *request, const Settings *settings)
 {
-	const char *texts[3] = {request->member, request->conn_url, request->slot};
+	const char *texts[N_TEXTS] = { request->member, request->conn_url, request->slot,
+								   request->source, request->source_url };
 
 	runner->request = *request;
-	for (int i = 0; i < 3; i++)
+	for (int i = 0; i < N_TEXTS; i++)
 		if ((runner->texts[i] = strdup(texts[i] != NULL ? texts[i] : "")) == NULL)
 			return false;
 	runner->request.member = runner->texts[0];
 	runner->request.conn_url = runner->texts[1];
 	runner->request.slot = runner->texts[2];
+	runner->request.source = runner->texts[3];
+	runner->request.source_url = runner->texts[4];
 	runner->settings = *settings;
 	runner->settings.tags_json = NULL;
 	runner->settings.document = settings_for_role(settings, task_role(request->task));

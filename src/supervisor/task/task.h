@@ -71,6 +71,9 @@ typedef struct TaskRequest
 	const char *conn_url;		/* of .member; "" or NULL = nobody */
 	const char *slot;			/* START_STANDBY, BASEBACKUP, REWIND: primary_slot_name;
 								 * "" or NULL: own slot if settings->use_slots */
+	const char *source;			/* REMOVE_DATA: the member to copy; "" or NULL = .member */
+	const char *source_url;
+	bool is_commanded;			/* REMOVE_DATA, BASEBACKUP: an operator has asked for it */
 	HaStopMode	stop_mode;		/* STOP */
 	bool		from_leader;	/* BASEBACKUP: informational */
 	bool		is_former_primary;	/* START_STANDBY: of .timeline (0 = unknown), not compared */

@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "supervisor/task/task_work.h"
+#include "supervisor/task/task_discard.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -19,6 +19,8 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "supervisor/data_files.h"
+#include "supervisor/data_swap.h"
+#include "supervisor/member_files.h"
 
 /* One part of OLD=NEW, in which a backslash stands before each other "=". */
 static const char *
@@ -56,8 +58,9 @@ mapped_by_options(const TaskWork *work, const char *location, char target[PATH_M
 	return false;
 }
 
-static bool
-add_mapping(TaskWork *work, const char *location, const char *target, Error *error)
+/* Add the option of pg_basebackup that puts the tablespace at "location" into "target". */
+bool
+task_map_tablespace(TaskWork *work, const char *location, const char *target, Error *error)
 {
 	const char *parts[] = { location, target };
 	char *text = NULL;
@@ -79,61 +82,107 @@ add_mapping(TaskWork *work, const char *location, const char *target, Error *err
 		   error_set(error, "too many tablespaces have different locations than on the source");
 }
 
-/*
- * The tablespaces of the source, and where they go here: where the options say,
- * else where they were in the data directory before, else where the source has
- * them.  They are asked for with SQL; who may not do that finds out what is in
- * the way from pg_basebackup.
- */
-static bool
-find_tablespaces(TaskWork *work, DataLinks *wanted, bool can_map, Error *error)
-{
-	const Settings *settings = work->settings;
-	DataLinks known = { 0 };
-	PGresult *result;
-	Error ignored;
-	PGconn *conn = task_connect(work, task_rewind_user(settings), NULL, &ignored);
-	bool ok = true;
+/* pg_tablespace_size() has these conditions (calculate_tablespace_size() in dbsize.c). */
+static const char tablespaces_sql[] =
+	"SELECT t.oid, pg_catalog.pg_tablespace_location(t.oid),"
+	" CASE WHEN $1 AND (t.oid = d.dattablespace"
+	"  OR pg_catalog.pg_has_role('pg_read_all_stats', 'USAGE')"
+	"  OR pg_catalog.has_tablespace_privilege(t.oid, 'CREATE'))"
+	" THEN pg_catalog.pg_tablespace_size(t.oid) END"
+	" FROM pg_catalog.pg_tablespace t, pg_catalog.pg_database d"
+	" WHERE d.datname = pg_catalog.current_database()"
+	" AND (t.spcname = 'pg_default' OR pg_catalog.pg_tablespace_location(t.oid) LIKE '/%')";
 
-	if (conn == NULL)
+static bool
+take_tablespaces(const TaskWork *work, const PGresult *result, TaskTablespaces *list, Error *error)
+{
+	DataLinks known = { 0 };
+
+	list->items = calloc((size_t) PQntuples(result) + 1, sizeof(*list->items));
+	if (list->items == NULL)
+		return error_set(error, "out of memory");
+	list->is_known = data_links_recall(work->settings->data_dir, &known, error);
+	for (int i = 0; list->is_known && i < PQntuples(result); i++)
 	{
-		task_report("L0 the tablespaces of \"%s\" are not known: %s", work->request->member,
-					ignored.message);
-		return true;
-	}
-	work->major = PQserverVersion(conn) / 10000;
-	result = PQexec(conn, "SELECT oid, pg_catalog.pg_tablespace_location(oid)"
-						  " FROM pg_catalog.pg_tablespace"
-						  " WHERE pg_catalog.pg_tablespace_location(oid) LIKE '/%'");
-	ok = data_links_recall(settings->data_dir, &known, error);
-	for (int i = 0; ok && PQresultStatus(result) == PGRES_TUPLES_OK && i < PQntuples(result); i++)
-	{
+		TaskTablespace *item = &list->items[list->count];
 		const char *location = PQgetvalue(result, i, 1);
-		char name[DATA_LINK_NAME_MAX];
-		char target[PATH_MAX];
-		char real[PATH_MAX];
 		const DataLink *before;
 
-		snprintf(name, sizeof(name), DATA_LINK_TABLE "%.15s", PQgetvalue(result, i, 0));
-		before = data_links_find(&known, name);
-		if (!mapped_by_options(work, location, target))
+		item->bytes = PQgetisnull(result, i, 2) ? -1 : strtoll(PQgetvalue(result, i, 2), NULL, 10);
+		if (location[0] == '\0')
 		{
-			snprintf(target, sizeof(target), "%s",
-					 before != NULL && can_map ? before->target : location);
-			if (strcmp(target, location) != 0 &&
-				(realpath(location, real) == NULL || strcmp(target, real) != 0))
-				ok = add_mapping(work, location, target, error);
+			list->base_bytes = item->bytes;
+			continue;
 		}
-		ok = ok && data_links_set(wanted, name, target, false, error);
+		snprintf(item->name, sizeof(item->name), DATA_LINK_TABLE "%.15s", PQgetvalue(result, i, 0));
+		snprintf(item->location, sizeof(item->location), "%s", location);
+		before = data_links_find(&known, item->name);
+		item->is_mapped = mapped_by_options(work, location, item->target);
+		if (!item->is_mapped)
+			snprintf(item->target, sizeof(item->target), "%s",
+					 before != NULL ? before->target : location);
+		list->count++;
 	}
 	data_links_free(&known);
+	return list->is_known;
+}
+
+/*
+ * List the tablespaces of the source, and where they go here: where the options in work->words
+ * say, else where they were in the data directory before, else where the source has them.  If
+ * the source cannot be asked with SQL, the result is true, list->is_known is false and *error
+ * says why.  Sets work->major.
+ */
+bool
+task_list_tablespaces(TaskWork *work, bool with_sizes, TaskTablespaces *list, Error *error)
+{
+	PGconn *conn = task_connect(work, task_rewind_user(work->settings), NULL, error);
+	const char *parameter = with_sizes ? "true" : "false";
+	PGresult *result;
+	bool ok = true;
+
+	*list = (TaskTablespaces){ .base_bytes = -1 };
+	if (conn == NULL)
+		return true;
+	work->major = PQserverVersion(conn) / 10000;
+	result = PQexecParams(conn, tablespaces_sql, 1, NULL, &parameter, NULL, NULL, 0);
+	if (PQresultStatus(result) == PGRES_TUPLES_OK)
+		ok = take_tablespaces(work, result, list, error);
+	else
+		error_set(error, "%.*s", (int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
 	PQclear(result);
 	PQfinish(conn);
 	return ok;
 }
 
+/* If the tablespaces are not known, pg_basebackup reports what is in the way. */
 static bool
-basebackup_once(TaskWork *work, Error *error)
+find_tablespaces(TaskWork *work, DataLinks *wanted, bool can_map, Error *error)
+{
+	TaskTablespaces list;
+	bool ok = task_list_tablespaces(work, false, &list, error);
+
+	if (ok && !list.is_known)
+		task_report("L0 the tablespaces of \"%s\" are not known: %s", work->request->member,
+					error->message);
+	for (int i = 0; ok && i < list.count; i++)
+	{
+		const TaskTablespace *item = &list.items[i];
+		const char *target = item->is_mapped || can_map ? item->target : item->location;
+		char real[PATH_MAX];
+
+		if (!item->is_mapped && strcmp(target, item->location) != 0 &&
+			(realpath(item->location, real) == NULL || strcmp(target, real) != 0))
+			ok = task_map_tablespace(work, item->location, target, error);
+		ok = ok && data_links_set(wanted, item->name, target, false, error);
+	}
+	free(list.items);
+	return ok;
+}
+
+/* Begin a pg_basebackup command with the configured options, but without a destination. */
+bool
+task_basebackup_words(TaskWork *work, Error *error)
 {
 	static const char *const forbidden[] = { "pgdata", "format",   "wal-method", "xlog-method",
 											 "gzip",   "version",  "dbname",	 "host",
@@ -141,34 +190,41 @@ basebackup_once(TaskWork *work, Error *error)
 	const Settings *settings = work->settings;
 	const json_t *options = settings_value(settings, "postgresql", "basebackup", NULL);
 	char conninfo[CONNINFO_MAX];
+
+	if (!conninfo_for_tool(settings, &settings->replication, work->request->conn_url, NULL,
+						   conninfo, sizeof(conninfo), error))
+		return false;
+	tool_begin(work, "pg_basebackup");
+	tool_word(work, "--dbname=%s", conninfo);
+	tool_word(work, "--no-password");
+	tool_word(work, "--progress");
+	tool_word(work, "--label=patroni_bgw clone"); /* it does not count as the operator's backup */
+	if (!option_list_has(options, "checkpoint"))
+		tool_word(work, "--checkpoint=fast");
+	return option_list_words(options, forbidden, "basebackup", work->words, &work->n_words, error);
+}
+
+static bool
+basebackup_once(TaskWork *work, Error *error)
+{
+	const Settings *settings = work->settings;
 	TaskPlace place = { .purpose = DATA_MARK_CLONE, .must_be_empty = true };
-	DivergenceFacts facts;
+	DivergenceFacts facts = { 0 };
 	bool ok;
 
-	ok = conninfo_for_tool(settings, &settings->replication, work->request->conn_url, NULL,
-						   conninfo, sizeof(conninfo), error);
-	if (ok)
-	{
-		tool_begin(work, "pg_basebackup");
-		tool_word(work, "--pgdata=%s", settings->data_dir);
-		tool_word(work, "--wal-method=stream");
-		tool_word(work, "--dbname=%s", conninfo);
-		tool_word(work, "--no-password");
-		tool_word(work, "--progress");
-		if (!option_list_has(options, "checkpoint"))
-			tool_word(work, "--checkpoint=fast");
-		memset(&facts, 0, sizeof(facts));
-		/* nothing is removed before the source has answered */
-		ok = option_list_words(options, forbidden, "basebackup", work->words, &work->n_words,
-							   error) &&
-			 task_ask_leader(work, &facts, error) &&
-			 task_keep_wal_place(work, &place.outside, error) &&
-			 find_tablespaces(work, &place.outside, true, error);
-		place.system_identifier = facts.leader_system_identifier;
-		ok = ok && task_place_begin(work, &place, error) &&
-			 tool_run_as(work, &settings->replication, error);
-		data_links_free(&place.outside);
-	}
+	if (!task_basebackup_words(work, error))
+		return false;
+	if (!tool_word(work, "--pgdata=%s", settings->data_dir) ||
+		!tool_word(work, "--wal-method=stream"))
+		return error_set(error, "too many options");
+
+	/* nothing is removed before the source has answered */
+	ok = task_ask_leader(work, &facts, error) && task_keep_wal_place(work, &place.outside, error) &&
+		 find_tablespaces(work, &place.outside, true, error);
+	place.system_identifier = facts.leader_system_identifier;
+	ok = ok && task_place_begin(work, &place, error) &&
+		 tool_run_as(work, &settings->replication, error);
+	data_links_free(&place.outside);
 	return ok;
 }
 
@@ -251,6 +307,36 @@ remote_methods(const Settings *settings)
 					 json_string_length(methods) > 0 ? json_string_value(methods) : "basebackup");
 }
 
+/* Give a complete copy this member's files and configuration, and remove its mark. */
+bool
+task_finish_copy(TaskWork *work, Error *error)
+{
+	const Settings *settings = work->settings;
+
+	if (!member_files_restore(settings, settings->data_dir, error) ||
+		!conf_restore_backups(settings, error) || !task_write_configuration(work, true, error))
+		return false;
+	task_place_done(work);
+	data_mark_clear(settings->data_dir);
+	member_files_forget(settings);
+	return true;
+}
+
+/* End the task if an earlier one has left a complete copy, which needs no source. */
+static void
+continue_replacement(TaskWork *work)
+{
+	Error error;
+
+	if (!data_swap_is_committed(work->settings->data_dir))
+		return;
+	task_report("L1 putting the copy of an interrupted clone in place");
+	if (!task_replace_finish(work, &error))
+		task_leave(work, HA_TASK_FAILED, error.message);
+	task_leave(work, HA_TASK_OK, NULL);
+}
+
+/* HA_TASK_BASEBACKUP.  Ends the process. */
 void
 task_clone(TaskWork *work)
 {
@@ -262,6 +348,7 @@ task_clone(TaskWork *work)
 	json_t *item;
 	bool ok = false;
 
+	continue_replacement(work);
 	error_clear(&error);
 	error_set(&error, "no replica method can be used%s",
 			  is_remote ? ": standby_cluster needs \"host\" or \"create_replica_methods\"" : "");
@@ -278,6 +365,7 @@ task_clone(TaskWork *work)
 			(is_remote ? strcmp(method, "basebackup") == 0
 					   : settings_method_needs_leader(settings, method)))
 			continue;
+		task_protect_rewound(work, method);
 		if (strcmp(method, "basebackup") == 0)
 		{
 			task_report("Pcopying from \"%s\"", work->request->member);
@@ -301,11 +389,7 @@ task_clone(TaskWork *work)
 			task_place_clean(work);
 		work->is_filling = false;
 	}
-	ok = ok && conf_restore_backups(settings, &error) &&
-		 task_write_configuration(work, true, &error);
-	if (!ok)
+	if (!ok || !task_finish_copy(work, &error))
 		task_leave(work, HA_TASK_FAILED, error.message);
-	task_place_done(work);
-	data_mark_clear(settings->data_dir);
 	task_leave(work, HA_TASK_OK, NULL);
 }

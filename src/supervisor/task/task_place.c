@@ -14,7 +14,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "supervisor/task/task_work.h"
+#include "supervisor/task/task_discard.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -27,6 +27,7 @@
 #include "postgres/postgres_dir.h"
 #include "supervisor/data_check.h"
 #include "supervisor/data_files.h"
+#include "supervisor/data_swap.h"
 
 /* One that is not there is empty, too. */
 static bool
@@ -68,7 +69,8 @@ make_room(TaskWork *work, const DataLink *wanted, const DataLinks *known,
 	{
 		task_report("L1 removing files of the previous data directory from \"%s\"", wanted->target);
 		snprintf(prefix, sizeof(prefix), "PG_%d_", work->major);
-		if (!data_files_empty(wanted->target, is_wal ? NULL : prefix, error))
+		if (!data_files_empty(wanted->target, is_wal ? NULL : prefix, error) ||
+			!data_files_empty(wanted->target, DATA_SWAP_DIRECTORY, error))
 			return false;
 	}
 	if (!data_check_lost_and_found(wanted->target, error))
@@ -87,6 +89,7 @@ clear_rest(TaskWork *work, DataMark purpose, Error *error)
 {
 	const char *dir = work->settings->data_dir;
 	HaPostgres *look = calloc(1, sizeof(*look));
+	DiscardFacts facts = { 0 };
 	HaDataDirectory data;
 	DataMark mark;
 
@@ -98,20 +101,19 @@ clear_rest(TaskWork *work, DataMark purpose, Error *error)
 	if (data != HA_DATA_EMPTY)
 		return error_set(error, "data directory \"%s\" is not empty", dir);
 	mark = data_mark_get(dir);
-	if (purpose == DATA_MARK_INITDB && (mark == DATA_MARK_CLONE || mark == DATA_MARK_REWIND) &&
-		!is_empty(dir))
+	if (!data_mark_is_unfinished(mark))
+		return true;
+	facts.purpose = purpose == DATA_MARK_INITDB ? DISCARD_FOR_BOOTSTRAP : DISCARD_FOR_CLONE;
+	facts.content =
+		mark == DATA_MARK_INITDB || is_empty(dir) ? DISCARD_OWN_ATTEMPT : DISCARD_UNFINISHED_COPY;
+	if (discard_judge(&facts).action != DISCARD_NOW)
 	{
-		/* there is no member to copy it from any more */
 		task_report("L2 keeping the unfinished copy in \"%s\" as \"%s.failed\"", dir, dir);
 		return data_files_move_aside(dir, error);
 	}
-	if (data_mark_is_unfinished(mark))
-	{
-		task_report("L1 removing the remains of an %s from \"%s\"",
-					mark == DATA_MARK_REWIND ? "interrupted pg_rewind" : "unfinished copy", dir);
-		return data_files_remove(dir, error);
-	}
-	return true;
+	task_report("L1 removing the remains of an %s from \"%s\"",
+				mark == DATA_MARK_REWIND ? "interrupted pg_rewind" : "unfinished copy", dir);
+	return data_files_remove(dir, error);
 }
 
 /* For a method with keep_data: what an interrupted pg_rewind left becomes an unfinished copy. */
@@ -122,11 +124,12 @@ keep_rest(const char *dir, Error *error)
 }
 
 /*
+ * Create the data directory if it is missing, and give it a mode that the server accepts.
  * pg_basebackup takes an existing directory with the mode that it has, but the server accepts
  * only 0700 and 0750 (checkDataDir() in miscinit.c).  Mount points mostly have 0755.
  */
-static bool
-make_data_directory(const char *dir, const TaskPlace *place, Error *error)
+bool
+task_place_set_mode(const char *dir, Error *error)
 {
 	struct stat st;
 
@@ -135,6 +138,14 @@ make_data_directory(const char *dir, const TaskPlace *place, Error *error)
 	if ((st.st_mode & 0727) != 0700 && chmod(dir, 0700) != 0)
 		return error_set(error, "could not change permissions of data directory \"%s\": %s", dir,
 						 strerror(errno));
+	return true;
+}
+
+static bool
+make_data_directory(const char *dir, const TaskPlace *place, Error *error)
+{
+	if (!task_place_set_mode(dir, error))
+		return false;
 	if (!place->must_be_empty)
 		return true;
 	if (place->purpose == DATA_MARK_CLONE)
@@ -152,6 +163,7 @@ task_place_begin(TaskWork *work, const TaskPlace *place, Error *error)
 	const DataLinks *wanted = &place->outside;
 	DataLinks known = { 0 };
 	bool ok =
+		data_swap_clean(dir, error) &&
 		(place->keeps_rest ? keep_rest(dir, error) : clear_rest(work, place->purpose, error)) &&
 		data_links_recall(dir, &known, error);
 

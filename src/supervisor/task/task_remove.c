@@ -1,19 +1,34 @@
 /*-------------------------------------------------------------------------
  *
  * task_remove.c
- *      Removes the content of the data directory so that it can be cloned again.
+ *      Replaces the data directory with a new copy, or empties it for one.
  *
- * The leader key outlives a leader, so what is here may be all that is left.
- * Keeping it until the copy is complete would take twice the disk space.  Instead
- * everything that the removal and the copy need is checked right before.
+ * This file gathers the facts for discard_judge() and takes the steps that it
+ * decides.  The leader key outlives a leader, so the leader is asked again
+ * after each step that may have taken long.
  *
  *-------------------------------------------------------------------------
  */
+#include <errno.h>
 #include <string.h>
 
 #include "supervisor/data_check.h"
 #include "supervisor/data_files.h"
+#include "supervisor/data_swap.h"
+#include "supervisor/member_files.h"
 #include "supervisor/task/task_discard.h"
+
+typedef struct Removal
+{
+	TaskWork *work;
+	const TaskRequest *of_leader;
+	TaskRequest of_source; /* the same request, but it names the member to copy */
+	char method[TASK_METHOD_MAX];
+	DiscardFacts facts;
+	DataLinks links; /* of the new copy, once it is in place */
+	Error unsaved;	 /* why facts.commits is not SAFE */
+	Error obstacle;	 /* why there is no room, or why the source was not read */
+} Removal;
 
 static void __attribute__((noreturn)) fail(TaskWork *work, HaTaskOutcome outcome, Error *error)
 {
@@ -49,18 +64,16 @@ has_hidden_fork(TaskWork *work, const DivergenceFacts *facts, const DivergenceRe
 			facts->local_wal == LOCAL_WAL_SHUT_DOWN || facts->local_wal == LOCAL_WAL_CRASHED);
 }
 
-static void
-save_wal(TaskWork *work)
+static DiscardCommits
+save_wal(TaskWork *work, Error *unsaved)
 {
 	DivergenceFacts facts;
 	DivergenceResult result;
 	Error error;
 
 	if (task_find_divergence(work, &result, &facts, &error))
-	{
-		task_save_wal(work, &facts, has_hidden_fork(work, &facts, &result));
-		return;
-	}
+		return task_save_wal(work, &facts, has_hidden_fork(work, &facts, &result), unsaved);
+
 	/* pg_control may be damaged */
 	memset(&facts, 0, sizeof(facts));
 	if (!task_ask_leader(work, &facts, &error))
@@ -68,43 +81,269 @@ save_wal(TaskWork *work)
 		error_wrap(&error, "keeping the data directory until a base backup can start");
 		fail(work, HA_TASK_FAILED, &error);
 	}
-	task_save_wal(work, &facts, false);
+	return task_save_wal(work, &facts, false, unsaved);
 }
 
-/* HA_TASK_REMOVE_DATA.  Ends the process. */
-void
-task_remove_data(TaskWork *work)
+/* Ends the task unless the directory can be emptied and filled by this method. */
+static void
+require_removable(TaskWork *work, const char *method)
 {
 	const Settings *settings = work->settings;
 	const char *dir = settings->data_dir;
-	char method[TASK_METHOD_MAX];
-	bool keeps_data;
 	Error error;
 
 	error_clear(&error);
-	require_source(work, method);
-	keeps_data = task_method_flag(settings, method, "keep_data");
-	if (!data_check_is_data_directory(dir, &error) ||
-		(!keeps_data && !data_check_removal(dir, &error)) ||
-		(strcmp(method, "basebackup") == 0 &&
-		 !data_check_base_backup(dir, settings_value(settings, "postgresql", "basebackup", NULL),
-								 &error)))
+	if (data_check_is_data_directory(dir, &error) && data_swap_clean(dir, &error) &&
+		(task_method_flag(settings, method, "keep_data") || data_check_removal(dir, &error)) &&
+		(strcmp(method, "basebackup") != 0 ||
+		 data_check_base_backup(dir, settings_value(settings, "postgresql", "basebackup", NULL),
+								&error)))
+		return;
+	error_wrap(&error, "nothing was removed");
+	fail(work, HA_TASK_IMPOSSIBLE, &error);
+}
+
+static void __attribute__((noreturn)) give_up(Removal *removal, HaTaskOutcome outcome, Error *error)
+{
+	task_replace_clean(removal->work);
+	fail(removal->work, outcome, error);
+}
+
+static bool
+copies_leader(const Removal *removal)
+{
+	return strcmp(removal->of_source.member, removal->of_leader->member) == 0;
+}
+
+/* Ends the task unless the leader is still there, and saves the member's own files. */
+static void
+prepare_last_step(Removal *removal, bool needs_leader)
+{
+	TaskWork *work = removal->work;
+	char method[TASK_METHOD_MAX];
+	HaTaskOutcome outcome;
+	Error error;
+
+	error_clear(&error);
+	work->request = removal->of_leader;
+	if (needs_leader && !task_choose_method(work, method, &outcome, &error))
 	{
-		error_wrap(&error, "nothing was removed");
-		fail(work, HA_TASK_IMPOSSIBLE, &error);
-	}
-	if (data_mark_get(dir) == DATA_MARK_NONE)
-	{
-		(void) task_archive(work);
-		save_wal(work);
-		require_source(work, method); /* that may have taken long */
-		keeps_data = task_method_flag(settings, method, "keep_data");
+		error_wrap(&error, "keeping the data directory until a base backup can start");
+		give_up(removal, outcome, &error);
 	}
 	if (task_is_cancelled())
-		task_leave(work, HA_TASK_FAILED, "canceled");
+		error_set(&error, "canceled");
+	else if (member_files_save(work->settings, &error))
+		return;
+	give_up(removal, HA_TASK_FAILED, &error);
+}
+
+/* Find out whether a copy fits beside the old data, and prepare the command for it. */
+static void
+look_for_room(Removal *removal)
+{
+	TaskWork *work = removal->work;
+	DiscardFacts *facts = &removal->facts;
+
+	data_links_free(&removal->links);
+	error_clear(&removal->obstacle);
+	facts->has_room =
+		!facts->uses_script && task_replace_prepare(work, &removal->links, &removal->obstacle);
+	facts->can_keep = facts->has_room && facts->commits != DISCARD_COMMITS_SAFE &&
+					  data_swap_can_keep(work->settings->data_dir, &removal->obstacle);
+}
+
+/* Record why a copy or a test of the source has failed.  The leader is the second choice. */
+static void
+note_failure(Removal *removal)
+{
+	TaskWork *work = removal->work;
+
+	if (removal->facts.has_room && strstr(work->output, strerror(ENOSPC)) != NULL)
+		removal->facts.has_room = false;
+	else if (!copies_leader(removal) && !task_is_cancelled())
+	{
+		task_report("L2 could not read \"%s\", so the leader is tried: %s",
+					removal->of_source.member, removal->obstacle.message);
+		removal->of_source = *removal->of_leader;
+		look_for_room(removal);
+	}
+	else
+		removal->facts.source = task_source_failure(work);
+}
+
+/* Ends the task if the copy succeeds. */
+static void
+copy_first(Removal *removal, bool keeps_old)
+{
+	TaskWork *work = removal->work;
+	const char *dir = work->settings->data_dir;
+	Error error;
+
+	if (!task_replace_copy(work, &removal->obstacle))
+	{
+		note_failure(removal);
+		return;
+	}
+	error_clear(&error);
+
+	/* another member may lack WAL that only this one and the leader have */
+	prepare_last_step(removal, !copies_leader(removal));
+	if (!data_swap_commit(dir, &removal->links, keeps_old, &error))
+		give_up(removal, HA_TASK_FAILED, &error);
+	if (keeps_old)
+	{
+		task_report("NIt may contain commits that no other member has. When it is no longer "
+					"needed, run on this node: patroni_ctl discard");
+		task_report("L2 keeping the old data directory as \"%s" KEPT_DATA_SUFFIX "\": %s", dir,
+					removal->unsaved.message);
+	}
+	else if (removal->facts.commits != DISCARD_COMMITS_SAFE)
+		task_report("L2 discarding diverged data as requested: %s", removal->unsaved.message);
+	if (!task_replace_finish(work, &error))
+		fail(work, HA_TASK_FAILED, &error);
+	task_leave(work, HA_TASK_OK, NULL);
+}
+
+static void
+read_source(Removal *removal, const char *because)
+{
+	TaskWork *work = removal->work;
+
+	task_replace_clean(work);
+	task_report(
+		"L1 reading all data of \"%s\" before the data directory is removed, because %s%s%s",
+		work->request->member, because, removal->obstacle.message[0] != '\0' ? ": " : "",
+		removal->obstacle.message);
+	if (task_read_source(work, &removal->obstacle))
+		removal->facts.source = DISCARD_SOURCE_READABLE;
+	else
+		note_failure(removal);
+}
+
+static void __attribute__((noreturn)) remove_now(Removal *removal)
+{
+	TaskWork *work = removal->work;
+	const char *dir = work->settings->data_dir;
+	bool keeps_data = task_method_flag(work->settings, removal->method, "keep_data");
+	Error error;
+
+	error_clear(&error);
+	prepare_last_step(removal, true);
+	if (removal->facts.commits != DISCARD_COMMITS_SAFE)
+		task_report("L2 discarding diverged data as requested: %s", removal->unsaved.message);
 	if (keeps_data)
 		task_report("L1 keeping the contents of \"%s\" for the replica method (keep_data)", dir);
 	if (!(keeps_data ? data_files_give_up(dir, &error) : data_files_remove(dir, &error)))
 		fail(work, HA_TASK_FAILED, &error);
 	task_leave(work, HA_TASK_OK, NULL);
+}
+
+static void __attribute__((noreturn)) keep_in_place(Removal *removal, const DiscardVerdict *verdict)
+{
+	bool is_source = removal->facts.source != DISCARD_SOURCE_UNTESTED;
+	Error error = is_source ? removal->obstacle : removal->unsaved;
+
+	if (!is_source)
+	{
+		task_report("NCopy the data directory if its commits are needed. Then run: patroni_ctl "
+					"reinit %s %s",
+					removal->work->settings->scope, removal->work->settings->name);
+		task_report("L2 the old data cannot be kept beside a new copy: %s",
+					removal->facts.uses_script ? "the replica method writes into the data directory"
+											   : removal->obstacle.message);
+	}
+	error_wrap(&error, "nothing was removed, because %s", verdict->because);
+	give_up(removal, verdict->action == DISCARD_RETRY ? HA_TASK_FAILED : HA_TASK_IMPOSSIBLE,
+			&error);
+}
+
+/* Returns only if the data may be removed now.  Otherwise it is replaced, or the task fails. */
+static void
+replace_or_clear(Removal *removal)
+{
+	DiscardVerdict verdict;
+
+	removal->facts.is_commanded = removal->of_leader->is_commanded;
+	removal->facts.uses_script = strcmp(removal->method, "basebackup") != 0;
+	removal->work->request = &removal->of_source;
+	if (removal->facts.content == DISCARD_DATA)
+		look_for_room(removal);
+	while ((verdict = discard_judge(&removal->facts)).action != DISCARD_NOW)
+	{
+		if (verdict.action == DISCARD_READ_SOURCE)
+			read_source(removal, verdict.because);
+		else if (verdict.action == DISCARD_COPY_AND_KEEP ||
+				 verdict.action == DISCARD_COPY_AND_REMOVE)
+			copy_first(removal, verdict.action == DISCARD_COPY_AND_KEEP);
+		else
+			keep_in_place(removal, &verdict);
+	}
+	task_replace_clean(removal->work);
+	data_links_free(&removal->links);
+	removal->work->request = removal->of_leader;
+	removal->work->lsn = 0;
+}
+
+/*
+ * To be called before "method" clears the data directory.  What an interrupted pg_rewind has left
+ * cannot be started, but it has every page that was not changed after the fork.  It is therefore
+ * replaced like any other data, which ends the task.  Returns if the directory may be cleared.
+ */
+void
+task_protect_rewound(TaskWork *work, const char *method)
+{
+	Removal removal = { .work = work, .of_leader = work->request, .of_source = *work->request };
+
+	if (data_mark_get(work->settings->data_dir) != DATA_MARK_REWIND ||
+		work->request->conn_url[0] == '\0')
+		return;
+	task_report("L1 replacing the remains of an interrupted pg_rewind in \"%s\"",
+				work->settings->data_dir);
+	snprintf(removal.method, sizeof(removal.method), "%s", method);
+	require_removable(work, method);
+	replace_or_clear(&removal);
+}
+
+/* Save the diverged WAL.  That of a copy that has never been consistent is another member's. */
+static void
+look_at_commits(Removal *removal)
+{
+	const char *dir = removal->work->settings->data_dir;
+	ControlFile control;
+
+	(void) task_archive(removal->work);
+	removal->facts.commits = save_wal(removal->work, &removal->unsaved);
+	if (removal->facts.commits != DISCARD_COMMITS_SAFE && control_file_load(dir, &control, NULL) &&
+		task_is_inconsistent(dir, &control))
+	{
+		task_report("L2 %s", removal->unsaved.message);
+		removal->facts.commits = DISCARD_COMMITS_SAFE;
+	}
+}
+
+/*
+ * HA_TASK_REMOVE_DATA.  Ends the process.  After success the result's LSN is the checkpoint of
+ * the new copy, or 0 if the directory is empty and HA_TASK_BASEBACKUP has to follow.
+ */
+void
+task_remove_data(TaskWork *work)
+{
+	const TaskRequest *request = work->request;
+	Removal removal = { .work = work, .of_leader = request, .of_source = *request };
+	DataMark mark = data_mark_get(work->settings->data_dir);
+
+	require_source(work, removal.method);
+	require_removable(work, removal.method);
+	if (mark == DATA_MARK_NONE)
+		look_at_commits(&removal);
+	else if (mark != DATA_MARK_REWIND)
+		removal.facts.content = DISCARD_UNFINISHED_COPY;
+	if (request->source_url[0] != '\0')
+	{
+		removal.of_source.member = request->source;
+		removal.of_source.conn_url = request->source_url;
+	}
+	replace_or_clear(&removal);
+	remove_now(&removal);
 }

@@ -21,6 +21,7 @@
 #include "postgres/postgres_files.h"
 #include "postgres/wal_fork.h"
 #include "supervisor/data_files.h"
+#include "supervisor/member_files.h"
 #include "supervisor/task/task_discard.h"
 
 static bool
@@ -63,6 +64,38 @@ crash_recovery(TaskWork *work, Error *error)
 }
 
 /*
+ * Has the leader rejected the rewind role itself?  libpq gives no SQLSTATE for a failed login, so
+ * the messages of auth.c and postinit.c are matched; in another language the login is retried.
+ */
+static bool
+is_login_rejected(const Error *error)
+{
+	static const char *const messages[] = {
+		"authentication failed for user", "no pg_hba.conf entry",
+		"pg_hba.conf rejects connection", "\" does not exist",
+		"is not permitted to log in",	  "permission denied for database"
+	};
+
+	for (size_t i = 0; i < sizeof(messages) / sizeof(messages[0]); i++)
+		if (strstr(error->message, messages[i]) != NULL)
+			return true;
+	return false;
+}
+
+/*
+ * The outcome after an error that only an operator can correct.  It counts as a failed rewind if
+ * a clone may follow.  Otherwise the rewind is retried, and succeeds after the correction.
+ */
+static HaTaskOutcome
+outcome_of_rejection(const Settings *settings)
+{
+	return settings->ha.remove_data_directory_on_rewind_failure ||
+				   settings->ha.remove_data_directory_on_diverged_timelines
+			   ? HA_TASK_IMPOSSIBLE
+			   : HA_TASK_FAILED;
+}
+
+/*
  * pg_rewind looks at the leader's pg_control, which shows the new timeline
  * only after the first checkpoint; before that it would say "no rewind
  * required" and keep divergent data.
@@ -73,15 +106,21 @@ ask_for_checkpoint(TaskWork *work, Rewind *rewind, Error *error)
 	const Credentials *user = task_rewind_user(work->settings);
 	PGconn *conn = task_connect(work, user, NULL, error);
 	PGresult *result;
+	const char *sqlstate;
 	ControlFile control;
 	bool ok;
 
+	if (conn == NULL && is_login_rejected(error))
+		rewind->outcome = outcome_of_rejection(work->settings);
 	if (conn == NULL)
 		return error_wrap(error, "could not connect to leader \"%s\" as \"%s\"",
 						  work->request->member, user->username);
 	result = PQexecParams(conn, "SELECT pg_catalog.pg_read_binary_file('global/pg_control')", 0,
 						  NULL, NULL, NULL, NULL, 1);
 	ok = PQresultStatus(result) == PGRES_TUPLES_OK && PQntuples(result) == 1;
+	sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+	if (sqlstate != NULL && strncmp(sqlstate, "42", 2) == 0) /* access rule violation */
+		rewind->outcome = outcome_of_rejection(work->settings);
 	if (!ok)
 		error_set(error, "could not read the leader's control file: %.700s",
 				  PQresultErrorMessage(result));
@@ -139,9 +178,12 @@ run_pg_rewind(TaskWork *work, Error *error)
 	return tool_run_as(work, user, error);
 }
 
-/* The server renames backup_label when recovery begins; pg_control tells from then on. */
-static bool
-is_inconsistent(const char *dir, const ControlFile *control)
+/*
+ * Is this a base backup or a rewound directory whose recovery has not reached consistency?  The
+ * server renames backup_label when recovery begins; pg_control tells from then on.
+ */
+bool
+task_is_inconsistent(const char *dir, const ControlFile *control)
 {
 	char path[PATH_MAX];
 
@@ -182,15 +224,13 @@ begin_rewind(TaskWork *work, Rewind *rewind)
 		task_leave(work, HA_TASK_IMPOSSIBLE, rewind->why.message);
 	rewind->is_shut_down = control.state == HA_CONTROL_SHUTDOWNED ||
 						   control.state == HA_CONTROL_SHUTDOWNED_IN_RECOVERY;
-	rewind->is_inconsistent = is_inconsistent(dir, &control);
+	rewind->is_inconsistent = task_is_inconsistent(dir, &control);
 	if (rewind->is_inconsistent)
 		return rewind_next(rewind);
+	rewind->outcome = HA_TASK_FAILED;
 	if (!task_find_divergence(work, &rewind->result, &rewind->facts, &rewind->why) ||
 		!ask_for_checkpoint(work, rewind, &rewind->why))
-	{
-		rewind->outcome = HA_TASK_FAILED;
 		return REWIND_OVER;
-	}
 	rewind->ends_by_fork = !rewind->is_shut_down && ends_by_fork(dir, &rewind->facts);
 	return rewind_next(rewind);
 }
@@ -215,6 +255,29 @@ write_record_on_leader(TaskWork *work)
 	PQfinish(conn);
 }
 
+/* Save what pg_rewind overwrites.  Ends the task if that fails. */
+static void
+require_saved(TaskWork *work, const Rewind *rewind)
+{
+	DiscardFacts facts = { .purpose = DISCARD_FOR_REWIND };
+	DiscardVerdict verdict;
+	Error error;
+
+	error_clear(&error);
+	task_replace_clean(work);
+	task_archive(work);
+	facts.commits = task_save_wal(work, &rewind->facts, false, &error);
+	verdict = discard_judge(&facts);
+	if (verdict.action != DISCARD_NOW)
+	{
+		error_wrap(&error, "not rewinding, because %s", verdict.because);
+		task_leave(work, verdict.action == DISCARD_RETRY ? HA_TASK_FAILED : HA_TASK_IMPOSSIBLE,
+				   error.message);
+	}
+	if (!member_files_save(work->settings, &error))
+		task_leave(work, HA_TASK_FAILED, error.message);
+}
+
 static void
 run_rewind(TaskWork *work, Rewind *rewind)
 {
@@ -222,8 +285,7 @@ run_rewind(TaskWork *work, Rewind *rewind)
 	DivergenceFacts again = { 0 };
 	Error error;
 
-	task_archive(work);
-	task_save_wal(work, &rewind->facts, false);
+	require_saved(work, rewind);
 	task_report("L1 running pg_rewind from \"%s\": %s", rewind->leader, rewind->result.reason);
 	task_report("Prewinding from \"%s\"", rewind->leader);
 	(void) data_mark_lock(dir); /* until this process ends */
@@ -262,7 +324,10 @@ task_rewind(TaskWork *work)
 		run_rewind(work, &rewind);
 		step = rewind_next(&rewind);
 		if (rewind.is_untouched)
+		{
 			data_mark_clear(settings->data_dir);
+			member_files_forget(settings);
+		}
 	}
 	if (step == REWIND_OVER)
 	{
@@ -270,9 +335,12 @@ task_rewind(TaskWork *work)
 		task_leave(work, rewind.outcome, rewind.why.message);
 	}
 	if (!data_files_remove_logical_slots(settings->data_dir, &error) ||
+		(rewind.end == REWIND_DONE &&
+		 !member_files_restore(settings, settings->data_dir, &error)) ||
 		!conf_restore_backups(settings, &error) || !task_write_configuration(work, true, &error))
 		task_leave(work, HA_TASK_FAILED, error.message);
 	data_mark_clear(settings->data_dir);
+	member_files_forget(settings);
 	if (rewind.end == REWIND_DONE && !rewind.facts.leader_is_in_recovery)
 		write_record_on_leader(work);
 	task_leave(work, HA_TASK_OK, NULL);

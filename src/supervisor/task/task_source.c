@@ -33,9 +33,9 @@ task_method_flag(const Settings *settings, const char *method, const char *name)
 	return value != NULL && value_to_bool(value, &flag) && flag;
 }
 
-/* As execvp() looks for it. */
-static bool
-program_exists(const char *name)
+/* Would execvp() find an executable file for this name? */
+bool
+task_program_exists(const char *name)
 {
 	const char *at = getenv("PATH");
 	char path[PATH_MAX];
@@ -85,7 +85,7 @@ can_run(TaskWork *work, const char *method, Error *error)
 		if (!command_words(command != NULL ? command : method, work->words, &work->n_words, error))
 			return error_wrap(error, "method \"%s\" cannot be used", method);
 	}
-	ok = work->n_words > 0 && program_exists(work->words[0]);
+	ok = work->n_words > 0 && task_program_exists(work->words[0]);
 	if (!ok)
 		error_set(error, "program \"%s\" of method \"%s\" cannot be executed",
 				  work->n_words > 0 ? work->words[0] : "", method);

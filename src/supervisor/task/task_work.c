@@ -143,6 +143,7 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 				   "an interrupted pg_rewind left the data directory unusable");
 	if (data_mark_is_unfinished(mark))
 		task_leave(work, HA_TASK_IMPOSSIBLE, "the data directory contains an unfinished copy");
+	task_replace_clean(work);
 	if (is_standby && work->request->conn_url[0] == '\0' && !own_conf_may_lead(settings, &error))
 		task_leave(work, HA_TASK_FAILED, error.message);
 	if (is_standby && settings->is_standby_cluster && work->request->is_former_primary)
