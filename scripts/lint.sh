@@ -1,35 +1,86 @@
 #!/bin/sh
 # lint.sh [FILE...]: check the given files, or all of them.
 #
-#   C       clang-format and clang-tidy, unless scripts/unformatted.txt lists the file
-#   shell   shellcheck, unless scripts/unlinted.txt lists the file
-#   Perl    perlcritic at its default severity, unless scripts/unlinted.txt lists the file
+#   C       clang-format and clang-tidy
+#   shell   shellcheck
+#   Perl    perlcritic at its default severity
 #
-# The listed files are older than these rules.  Do not add to the lists.
+# The files in scripts/unformatted.txt and scripts/unlinted.txt are older than these rules.  In
+# them only added lines are checked (added-lines.sh).  Do not add to the lists.
+#
+# clang-tidy takes seconds for a file.  It is not run again for a text that has passed with the
+# same headers, configuration and version; $LINT_CACHE is the directory that records those.
+here=$(dirname "$0")
 server=$("${PG_CONFIG:-pg_config}" --includedir-server)
 flags="-std=gnu11 -D_GNU_SOURCE -Isrc -Itest $(${PKG_CONFIG:-pkg-config} --cflags jansson yaml-0.1 libcurl libevent openssl libpq)"
+format=${CLANG_FORMAT:-clang-format} tidy=${CLANG_TIDY:-clang-tidy}
+cache=${LINT_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/patroni_bgw/lint}
 results=$(mktemp -d) || exit 1
 trap 'rm -rf "$results"' EXIT
+mkdir -p "$cache" 2> /dev/null || cache=$results
+tidy_setup=$("$tidy" --version | head -n 1; cat .clang-tidy "$0")
 
-check_c() {
+# The check functions take a file.  $lines is empty, or has the numbers of the only lines that count.
+
+# Pass on the messages "FILE:LINE:..." about lines that count.  Fails if there is one.
+about_lines() {
+	! grep -E "^[^ :]*:($(echo "${lines:-[0-9]+}" | paste -s -d '|')):"
+}
+
+# A statement that also has old lines is left as it is.
+check_format() {
+	if [ -z "$lines" ]; then
+		"$format" --dry-run -Werror "$1" && return
+		echo "HINT: Run \"clang-format -i $1\"."
+		return 1
+	fi
+	# shellcheck disable=SC2046 # one option for each line
+	"$format" $(echo "$lines" | sed 's/.*/--lines=&:&/') "$1" | diff "$1" - | awk -v lines="$lines" -v file="$1" '
+		BEGIN { split(lines, list, "\n"); for (i in list) added[list[i]] = 1 }
+		/^[0-9]/ {
+			split($0, sides, /[acd]/)
+			n = split(sides[1], range, ",")
+			shown = 1
+			for (i = range[1]; i <= range[n]; i++) if (!(i in added)) shown = 0
+			if (shown) { failed = 1; print file ":" range[1] ": clang-format would write this as follows" }
+		}
+		shown && /^>/
+		END { exit failed }'
+}
+
+# shellcheck disable=SC2086 # both are lists of options
+check_tidy() {
 	# postgres.h comes first where it is used, and its own code is not ours to judge
 	extra=
 	if grep -q '^#include "postgres\.h"' "$1"; then extra="-isystem $server"; fi
 	case $1 in src/backend/*.h | src/worker/*.h) extra="-isystem $server -include postgres.h" ;; esac
-	if ! ${CLANG_FORMAT:-clang-format} --dry-run -Werror "$1"; then
-		echo "HINT: Run \"clang-format -i $1\"."
-		return 1
-	fi
-	# shellcheck disable=SC2086 # both are lists of options
-	${CLANG_TIDY:-clang-tidy} --quiet "$1" -- -xc $flags $extra
+	passed=$cache/$({ echo "$tidy_setup $lines"; cat "$1"; ${CC:-gcc} -E -P -xc $flags $extra "$1"; } | sha256sum | cut -c -64)
+	[ ! -e "$passed" ] || return 0
+	if [ -z "$lines" ]; then
+		"$tidy" --quiet "$1" -- -xc $flags $extra
+	else
+		"$tidy" --quiet "$1" -- -xc $flags $extra | grep -F "$1:" | grep -v ': note: ' | about_lines
+	fi && touch "$passed"
+}
+
+check_c() {
+	check_format "$1" && check_tidy "$1"
 }
 
 check_shell() {
-	${SHELLCHECK:-shellcheck} --norc --external-sources "$1"
+	if [ -z "$lines" ]; then
+		${SHELLCHECK:-shellcheck} --norc --external-sources "$1"
+	else
+		${SHELLCHECK:-shellcheck} --norc --external-sources --format=gcc "$1" | about_lines
+	fi
 }
 
 check_perl() {
-	${PERLCRITIC:-perlcritic} --noprofile --quiet --verbose 8 "$1"
+	if [ -z "$lines" ]; then
+		${PERLCRITIC:-perlcritic} --noprofile --quiet --verbose 8 "$1"
+	else
+		${PERLCRITIC:-perlcritic} --noprofile --quiet --verbose '%f:%l: %m [%p]\n' "$1" | about_lines
+	fi
 }
 
 # Print "c", "shell" or "perl", or nothing for any other file.
@@ -49,9 +100,13 @@ check_file() {
 		return
 	fi
 	language=$(language_of "$1")
-	if [ -z "$language" ] || grep -qxF "$1" scripts/unformatted.txt scripts/unlinted.txt; then
-		return
-	elif problems=$("check_$language" "$1" 2>&1); then
+	lines=
+	[ -n "$language" ] || return 0
+	if grep -qxF "$1" scripts/unformatted.txt scripts/unlinted.txt; then
+		lines=$("$here/added-lines.sh" "$1")
+		[ -n "$lines" ] || return 0
+	fi
+	if problems=$("check_$language" "$1" 2>&1); then
 		echo passed
 	else
 		printf '%s\n%s: does not pass the style checks\nfailed\n' "$problems" "$1"
@@ -66,12 +121,12 @@ jobs=$(nproc)
 for job in $(seq "$jobs"); do
 	printf '%s\n' "$@" | sed -n "s,^\./,,; $job~${jobs}p" | while read -r file; do
 		check_file "$file" < /dev/null
-	done > "$results/$job" &
+	done > "$results/$job.out" &
 done
 wait
-grep -hvx 'passed\|failed' "$results"/*
-passed=$(cat "$results"/* | grep -cx passed)
-failed=$(cat "$results"/* | grep -cx failed)
+grep -hvx 'passed\|failed' "$results"/*.out
+passed=$(cat "$results"/*.out | grep -cx passed)
+failed=$(cat "$results"/*.out | grep -cx failed)
 [ -z "$TALLY" ] || echo "$passed $failed lint" >> "$TALLY"
 echo "lint: $passed passed, $failed failed"
 [ "$failed" -eq 0 ]
