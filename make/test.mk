@@ -4,6 +4,9 @@
 #   make check      build, and test every feature; the last line is "N passed, N failed, N skipped"
 #   make check-all  also the long tests, sanitizers, linters, other versions of PostgreSQL,
 #                   other DCSs and third-party tools
+#   make check-release  what CI cannot afford; PARTS='citus soak' runs only those parts.
+#                   It ends with a list of what could not be run on this machine
+#   make record-times   copy the times of the last "make check-all" to t/times.txt
 #   make unit sanitize pure layering released headers lint symbols store regress tap
 #   other-servers   their parts
 #   make tap-sanitized  the TAP tests with a sanitized supervisor, worker and extension
@@ -22,7 +25,7 @@
 # does not need root.  Under root, servers run as an unprivileged user (scripts/as-user.sh),
 # who may not be able to read the work tree, so the tests are copied there as well.
 
-.PHONY: check check-all unit-programs test-programs sanitized-programs unit sanitize fuzz fuzz-node \
+.PHONY: check check-all check-release record-times test-build unit-programs test-programs sanitized-programs unit sanitize fuzz fuzz-node \
 	compatibility pure layering headers lint symbols store regress tap soak kubernetes \
 	other-servers experimental major-upgrades mixed-releases tap-sanitized clang released
 
@@ -32,9 +35,33 @@ check:
 check-all:
 	@+scripts/check.sh all
 
+PARTS = kubernetes citus upgrades packages long sanitized soak
+check-release:
+	@+scripts/check.sh release $(PARTS)
+
+release-kubernetes: kubernetes
+release-upgrades: major-upgrades mixed-releases
+release-sanitized: fuzz fuzz-node tap-sanitized
+release-citus: test-build
+	@PATRONI_TEST_LONG=1 TAP_TIMEOUT=3600 scripts/tap.sh $(wildcard t/*_citus_*.pl)
+release-long: test-build
+	@PATRONI_TEST_LONG=1 TAP_TIMEOUT=3600 scripts/tap.sh $$(grep -l PATRONI_TEST_LONG t/*.pl | grep -v _citus_)
+release-packages:
+	@+scripts/as-root-or-skip.sh packages sh -c 'scripts/install-deps.sh deb-check && $(MAKE) deb deb-check'
+release-soak:
+	@+scripts/as-root-or-skip.sh soak $(MAKE) soak
+
+record-times:
+	{ grep '^#' t/times.txt && sort -k 3 '$(BUILD)/times.txt'; } > '$(BUILD)/times.new'
+	mv '$(BUILD)/times.new' t/times.txt
+
+# What the TAP tests run.
+test-build: all $(BUILD)/patroni_replay $(BUILD)/store_contract
+
+# Optimizing a unit test takes longer than running it.
 $(BUILD)/test/%: test/%.c $(BUILD)/libpatroni.a
 	@mkdir -p '$(@D)'
-	$(CC) $(OUR_CPPFLAGS) $(OUR_CFLAGS) -Wno-format-truncation $(OUR_LDFLAGS) -MMD -MP -MF $@.d -o $@ $< \
+	$(CC) $(OUR_CPPFLAGS) $(OUR_CFLAGS) -O0 -g1 -Wno-format-truncation $(OUR_LDFLAGS) -MMD -MP -MF $@.d -o $@ $< \
 		$(BUILD)/libpatroni.a -lcmocka $(PROGRAM_LIBS)
 
 unit-programs: $(UNIT_PROGRAMS)
@@ -104,7 +131,7 @@ regress: all
 	@scripts/regress.sh
 
 # What only it can find: failover, restart and fencing on real servers and a real store.
-tap: all $(BUILD)/patroni_replay $(BUILD)/store_contract
+tap: test-build
 	@scripts/tap.sh $(PROVE_TESTS)
 
 # What only it can find: a member that does not recover from a real fault, or from two in a row.
@@ -116,18 +143,14 @@ soak:
 # What only it can find: an API server of Kubernetes that answers otherwise than we think.
 kubernetes: all $(BUILD)/store_contract
 	@scripts/test-store.sh kube-apiserver kubernetes-server
-	@test -e '$(BUILD)/stores/kube-apiserver' && scripts/tap.sh t/203_kubernetes.pl t/208_kubernetes_bypass.pl t/330_kubernetes_faults.pl \
+	@scripts/tap.sh t/203_kubernetes.pl t/208_kubernetes_bypass.pl t/330_kubernetes_faults.pl \
 		t/451_citus_kubernetes.pl
 
 # What only it can find: a server of another major version that differs where we build on it.
-# OTHER_TESTS: what has to do with the server itself.
-OTHER_TESTS = t/010_fence.pl t/021_switchover.pl t/022_crash.pl t/043_cancelled_commit.pl t/051_slots.pl \
-	t/098_wal_end.pl t/121_consumers.pl t/122_fenced_subscriber.pl t/123_table_sync.pl t/130_fence_functions.pl \
-	t/132_fence_elsewhere.pl t/190_failover_slots.pl t/191_frozen_standby.pl
+# The symbols, the settings and pg_regress.  t/plan.txt says which TAP tests run on which version.
 other-servers: other-server-15 other-server-16 other-server-17 other-server-18
-other-server-16: OTHER_TESTS =
 other-server-%: all $(BUILD)/patroni_replay $(BUILD)/test/config/test_parameters
-	@+scripts/other-server.sh $* $(OTHER_TESTS)
+	@+scripts/other-server.sh $*
 
 # The same on PostgreSQL 19, in a Debian of its own; wants root, and minutes more at the first time.
 experimental:
@@ -151,8 +174,8 @@ tap-sanitized:
 	@BUILD='$(BUILD)/sanitize' SANITIZER_LIBRARIES="$$($(CC) -print-file-name=libasan.so) $$($(CC) -print-file-name=libubsan.so)" \
 		ASAN_OPTIONS=detect_leaks=0:abort_on_error=1 UBSAN_OPTIONS=print_stacktrace=1 scripts/tap.sh $(PROVE_TESTS)
 
-# What only it can find: what clang warns of and gcc does not.
+# What only it can find: what clang warns of and gcc does not.  That needs no optimization.
 clang:
-	@+scripts/tally.sh clang $(MAKE) --no-print-directory -s BUILD='$(BUILD)/clang' CC='$(CLANG)' \
+	@+scripts/tally.sh clang $(MAKE) --no-print-directory -s BUILD='$(BUILD)/clang' CC='$(CLANG)' CFLAGS='-O0 -g0' \
 		'$(BUILD)/clang/patroni_worker.so' '$(BUILD)/clang/patroni_supervisor' \
 		'$(BUILD)/clang/patroni_store' '$(BUILD)/clang/patroni_ctl'

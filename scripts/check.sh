@@ -1,6 +1,7 @@
 #!/bin/sh
-# check.sh [all]: install what is missing, build, run the tests of "make check", and
-# with "all" the remaining ones.  The last line is "N passed, N failed, N skipped".
+# check.sh [all | release PART...]: install what is missing, build, and run the tests of "make check",
+# of "make check-all", or these parts of "make check-release".  The last line is
+# "N passed, N failed, N skipped".  The time of each part and TAP file is left in $BUILD/times.txt.
 # A part that dies without a result of its own counts as one failed test.  If $CI is
 # set, so does each skipped test that t/expected-skips.txt does not list.
 #
@@ -9,9 +10,14 @@
 here=$(dirname "$0")
 make=${MAKE:-make}
 build=${BUILD:-build}
-all=${1:-}
-"$here/install-deps.sh" "test${all:+-all}" || exit 1
-quick=$("$here/tap-list.sh" quick | xargs) && long=$("$here/tap-list.sh" long | xargs) && [ -n "$quick" ] || exit 1
+mode=${1:-quick}
+[ $# -eq 0 ] || shift
+if [ "$mode" = quick ]; then packages='test'; else packages='test-all'; fi
+"$here/install-deps.sh" "$packages" || exit 1
+mkdir -p "$build" || exit 1
+TIMES=$(realpath "$build")/times.txt
+export TIMES
+: > "$TIMES"
 results=$(mktemp -d) || exit 1
 tally=$results/tally
 beside='' idle=''
@@ -46,7 +52,7 @@ run() {
 part() {
 	before=$(wc -l < "$tally")
 	title "$1"
-	if ! run $idle "$make" --no-print-directory "$@" &&
+	if ! run $idle "$here/timed.pl" "make $1" "$make" --no-print-directory "$@" &&
 		! tail -n +$((before + 1)) "$tally" | awk '$2 > 0 { f = 1 } END { exit !f }'; then
 		echo "0 1 $1" >> "$tally"
 	fi
@@ -54,63 +60,87 @@ part() {
 
 : > "$tally"
 : > "$tally.skips"
-title build
-run "$here/tally.sh" build "$make" --no-print-directory -s -j"$(nproc)" all "$build/patroni_replay" "$build/store_contract"
-(
+
+# The parts that only compute.
+compute() {
 	trap stop INT TERM HUP
 	tally=$tally.beside idle=$here/idle.sh
 	: > "$tally"
 	part unit-programs -s -j"$(nproc)"
 	touch "$results/unit-programs"
 	part headers
-	part sim-patches
 	part sim-regressions -s -j"$(nproc)"
-	[ -n "$all" ] || exit 0
+	if [ "$mode" = quick ]; then
+		part sim-patches
+		return
+	fi
 	part test-programs -s -j"$(nproc)"
 	touch "$results/test-programs"
 	part clang -j"$(nproc)"
-	part lint
 	part sim-digests -j"$(nproc)"
 	part sim-check -j"$(nproc)"
-) > "$results/beside" &
-beside=$!
+	part sim-mutants -j"$(nproc)"
+	part lint
+}
 
 # wait_for_part NAME: until that part has run beside the others
 wait_for_part() {
 	while [ ! -e "$results/$1" ] && kill -0 "$beside"; do sleep 1; done
 }
 
-part layering
-part released
-part pure
-part symbols
-part regress
-part tap PROVE_TESTS="$quick"
-wait_for_part unit-programs
-part unit
-if [ -n "$all" ]; then
-	part store
-	part tap PROVE_TESTS="$long"
-	wait_for_part test-programs
-	part sanitize
-	part other-servers -k
+# Half of the clusters of the TAP tests must be configured as "patroni_ctl setup" does it.
+count_clusters() {
+	like_setup=$(grep -cx setup "$tally.clusters") clusters=$(wc -l < "$tally.clusters")
+	TALLY=$tally "$here/tally.sh" "$like_setup of $clusters clusters are configured as by setup" \
+		test $((2 * like_setup)) -ge "$clusters"
+}
+
+check() {
+	tests=$("$here/tap-list.sh" "$mode") || exit 1
+	compute > "$results/beside" &
+	beside=$!
+	part layering
+	part released
+	part pure
+	part symbols
+	part regress
+	[ "$mode" = quick ] || part store
+	part tap PROVE_TESTS="$(echo "$tests" | xargs)"
+	wait_for_part unit-programs
+	part unit
+	if [ "$mode" = all ]; then
+		count_clusters
+		part other-servers -k
+		wait_for_part test-programs
+		part sanitize
+	fi
+
+	title 'beside these'
+	wait "$beside" || echo '0 1 beside' >> "$tally"
+	beside=''
+	cat "$results/beside"
+	cat "$tally.beside" >> "$tally"
+	cat "$tally.beside.skips" >> "$tally.skips" 2> /dev/null
+}
+
+part test-build -s -j"$(nproc)"
+if [ "$mode" = release ]; then
+	for name in "$@"; do part "release-$name"; done
+else
+	check
 fi
 
-title 'beside these'
-wait "$beside" || echo '0 1 beside' >> "$tally"
-beside=''
-cat "$results/beside"
-cat "$tally.beside" >> "$tally"
-cat "$tally.beside.skips" >> "$tally.skips" 2> /dev/null
-
-if [ -n "${CI:-}" ]; then
+if [ -n "${CI:-}" ] && [ "$mode" != release ]; then
 	echo "0 $(grep -cvxF -f t/expected-skips.txt "$tally.skips") unexpected skips" >> "$tally"
 fi
 
 title summary
-sed 's/^/   retried: /' "$tally.retries" 2> /dev/null
+echo "   the slowest (seconds of wall and CPU time):"
+sort -rn "$TIMES" | head -n 10 | sed 's/^/      /'
+awk '$3 == "make" { cpu += $2 } END { printf "   CPU time in all: %.0f minutes\n", cpu / 60 }' "$TIMES"
 # where somebody looks who has only the end of the output
 cat "$tally.failures" 2> /dev/null
-sort "$tally.skips" | uniq -c | sed 's/^ *\([0-9]*\) /   \1 skipped: /'
+[ ! -s "$tally.skips" ] || echo "   could not be run:"
+sort "$tally.skips" | uniq -c | sed 's/^ *\([0-9]*\) /      \1 skipped: /'
 awk -v skipped="$(wc -l < "$tally.skips")" '{ p += $1; f += $2; n = $1 " passed, " $2 " failed"; $1 = $2 = ""; print " " $0 ": " n }
 	END { printf "%d passed, %d failed, %d skipped\n", p, f, skipped; exit (f > 0 || p == 0) }' "$tally"

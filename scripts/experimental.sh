@@ -1,5 +1,5 @@
 #!/bin/sh
-# experimental.sh [COMMAND...]: run a command, "make other-server-19" unless told,
+# experimental.sh [COMMAND...]: run a command, the tests that run on every version unless told,
 # in a copy of the work tree that stands in a Debian with PostgreSQL 19.
 #
 # Debian has that release in its suite "experimental" alone, for a newer C library
@@ -11,7 +11,8 @@
 set -eu
 cd "$(dirname "$0")/.."
 root=$PWD/${BUILD:-build}/experimental
-[ $# -gt 0 ] || set -- make --no-print-directory -s -j"$(nproc)" other-server-19
+[ $# -gt 0 ] || set -- make --no-print-directory -s other-server-19 tap \
+	PROVE_TESTS="$(awk '$2 == "15,16,17,18" { printf "t/%s.pl@19 ", $1 }' t/plan.txt)"
 if [ "$(id -u)" -ne 0 ] || ! command -v mmdebstrap > /dev/null; then
 	echo "this wants root and mmdebstrap" >&2
 	exit 1

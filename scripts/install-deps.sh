@@ -1,13 +1,13 @@
 #!/bin/sh
-# install-deps.sh [build|deb|demo|test|test-all|soak]: install the missing Debian packages
+# install-deps.sh [build|deb|deb-check|demo|test|test-all|soak]: install the missing Debian packages
 # that building needs, or "make deb", "make demo", "make check", "make check-all" or "make
-# soak".  Does nothing, and needs no privileges, when all are installed.  "test-all" includes
-# Patroni, HAProxy and others: do not use it on a production server.  A policy-rc.d keeps
+# soak".  Does nothing, and needs no privileges, when all are installed.  The tests need
+# Patroni, HAProxy and others: do not run them on a production server.  A policy-rc.d keeps
 # the packages from starting their services during the installation.
 case ${1:-build} in
-	build | deb | demo | test | test-all | soak) ;;
+	build | deb | deb-check | demo | test | test-all | soak) ;;
 	*)
-		echo "usage: $0 [build|deb|demo|test|test-all|soak]" >&2
+		echo "usage: $0 [build|deb|deb-check|demo|test|test-all|soak]" >&2
 		exit 2
 		;;
 esac
@@ -23,7 +23,7 @@ fi
 
 # The PostgreSQL that is built for, or the distribution's own.
 major=$(pg_config --version 2> /dev/null | sed -n 's/^PostgreSQL \([0-9]*\).*/\1/p')
-if [ -z "$major" ] || [ "$1" = deb ]; then
+if [ -z "$major" ] || [ "${1%-check}" = deb ]; then
 	# a new machine has no lists of packages
 	[ -n "$(apt-cache show postgresql 2> /dev/null)" ] || $root apt-get -q update > /dev/null 2>&1
 fi
@@ -33,16 +33,19 @@ major=${major:-15}
 packages="gcc make pkg-config
 	postgresql-$major postgresql-server-dev-$major libpq-dev
 	libcurl4-openssl-dev libjansson-dev libyaml-dev libc-ares-dev libevent-dev libssl-dev"
-for_tests="libcmocka-dev etcd-server etcd-client libipc-run-perl iproute2 procps openssl e2fsprogs curl patch"
+for_tests="libcmocka-dev etcd-server etcd-client libipc-run-perl libdbd-pg-perl libio-socket-ssl-perl
+	iproute2 procps openssl e2fsprogs curl patch"
 optional=
-if [ "$1" = deb ]; then
+if [ "${1%-check}" = deb ]; then
 	packages="$packages build-essential debhelper lintian postgresql-common"
+	[ "$1" = deb ] || packages="$packages mmdebstrap"
 	# since 260 pg_buildext has a package of its own
 	[ -z "$(apt-cache show postgresql-common-dev 2> /dev/null)" ] || packages="$packages postgresql-common-dev"
 elif [ "$1" = demo ]; then
 	packages="$packages etcd-server"
 elif [ "$1" = test ]; then
 	packages="$packages $for_tests"
+	optional="haproxy patroni pgbouncer"
 elif [ "$1" = test-all ]; then
 	packages="$packages $for_tests clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev patroni"
 	# Programs of others that some tests use; without them those tests are skipped.

@@ -12,6 +12,7 @@ for pair in "$@"; do
 		0) ;;
 		3)
 			echo "nothing is upgraded from PostgreSQL $from to $to"
+			[ -z "$TALLY" ] || echo "upgrade from PostgreSQL $from to $to: a server is not available" >> "$TALLY.skips"
 			continue
 			;;
 		*) exit 1 ;;

@@ -1,14 +1,13 @@
 #!/bin/sh
-# other-server.sh VERSION [TEST...]: build the modules for another major version of
-# PostgreSQL, and run pg_regress and these TAP tests on it, if any, with the
+# other-server.sh VERSION: build the modules for another major version of
+# PostgreSQL, check their symbols and settings, and run pg_regress on it, with the
 # programs that are built already: one supervisor serves all versions.  Where that
 # server cannot be had it says so and does nothing.
 here=$(dirname "$0")
 version=$1 programs=${BUILD:-build}
-shift
 case $("${PG_CONFIG:-pg_config}" --version) in
 	"PostgreSQL $version"*)
-		echo "PostgreSQL $version is the one that all tests run on"
+		echo "PostgreSQL $version is the default one"
 		exit 0
 		;;
 esac
@@ -33,14 +32,10 @@ status=0
 "$here/tally.sh" symbols test/check_symbols.sh "$BUILD/patroni_worker.so" "$BUILD/patroni_bgw.so" || status=1
 # are all of its settings accepted, and within its bounds?
 TESTS=settings "$here/unit.sh" "$programs/test/config/test_parameters" || status=1
-if [ $# -gt 0 ]; then
-	"$here/regress.sh" || status=1
-	"$here/tap.sh" "$@" || status=1
-fi
+"$here/regress.sh" || status=1
 if [ -n "$sum" ]; then
 	sed "s/\$/ on PostgreSQL $version/" "$results" >> "$sum"
 	sed "s/\$/ (on PostgreSQL $version)/" "$results.skips" >> "$sum.skips"
-	[ ! -e "$results.retries" ] || cat "$results.retries" >> "$sum.retries"
 	[ ! -e "$results.failures" ] || sed "1s/^/on PostgreSQL $version: /" "$results.failures" >> "$sum.failures"
 fi
 exit $status

@@ -2,7 +2,8 @@
 # server.sh VERSION DIR: a PostgreSQL server of that version (17, or 17.10) to
 # build for and to test with, and print its pg_config.  That is the
 # distribution's own (packages postgresql-17 and postgresql-server-dev-17), or
-# one that micromamba installs in DIR from conda-forge.
+# one that micromamba installs in DIR from conda-forge.  If $LIKE is such a
+# directory, its packages are installed again, which saves reading the index.
 version=$1 dir=$2
 if [ -z "$dir" ]; then
 	echo "usage: $0 VERSION DIR" >&2
@@ -26,7 +27,12 @@ if ! [ -e "$dir/installed" ]; then
 	fi
 	rm -rf "$dir"
 	# copies: what is shared with other installations is not ours to change
-	micromamba create -y -q --always-copy -p "$dir" -c conda-forge --override-channels "postgresql=$version" >&2 || exit 1
+	if [ -e "$LIKE/installed" ]; then
+		micromamba env export --explicit -p "$LIKE" > "$dir.packages" &&
+			micromamba create -y -q --always-copy -p "$dir" --file "$dir.packages" >&2
+	else
+		micromamba create -y -q --always-copy -p "$dir" -c conda-forge --override-channels "postgresql=$version" >&2
+	fi || exit 1
 	# built with an older C library, whose locale.h had a part of its own
 	[ -e /usr/include/xlocale.h ] || echo '#include <locale.h>' > "$dir/include/server/xlocale.h"
 	touch "$dir/installed"

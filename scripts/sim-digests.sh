@@ -1,7 +1,7 @@
 #!/bin/sh
 # sim-digests.sh MAKE BUILD CLANG: is a seed the same run on gcc and on clang?
 build=$2
-"$1" --no-print-directory -s BUILD="$build/clang" CC="$3" "$build/clang/patroni_sim" || exit 1
+"$1" --no-print-directory -s BUILD="$build/clang" CC="$3" CFLAGS='-O0 -g0' "$build/clang/patroni_sim" || exit 1
 first=$(mktemp) second=$(mktemp)
 trap 'rm -f "$first" "$second"' EXIT
 "$build/patroni_sim" --seeds 300 --jobs 1 --digests > "$first"

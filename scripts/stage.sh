@@ -37,7 +37,7 @@ if [ "$("$pg$bindir/pg_config" --pkglibdir)" != "$pkglibdir" ]; then
 else
 	# but these have their places built in, so it is installed once more
 	rm -r "$pg"
-	config=$("$here/server.sh" "$("$config" --version | sed 's/^PostgreSQL \([0-9.]*\).*/\1/')" "$pg")
+	config=$(LIKE=${bindir%/bin} "$here/server.sh" "$("$config" --version | sed 's/^PostgreSQL \([0-9.]*\).*/\1/')" "$pg")
 	find_places
 	pg=
 fi

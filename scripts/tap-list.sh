@@ -1,24 +1,32 @@
 #!/bin/sh
-# tap-list.sh quick|long: print the TAP tests of "make check", or those that
-# "make check-all" adds.  They are the two columns of the table in t/README.md.
-# Fails unless that table lists each file in t/ exactly once.
+# tap-list.sh quick|all: print the TAP tests of "make check", which the table in t/README.md names,
+# or those of "make check-all", as TEST@VERSION for each version of PostgreSQL in t/plan.txt.
+# Fails unless both files list each test exactly once.
 
 # column FIELDS: the files in those columns of the table
 column() {
 	grep '^|' t/README.md | cut -d '|' -f "$1" | grep -o '[0-9]\{3\}_[a-z0-9_]*' | sed 's,.*,t/&.pl,' | sort
 }
 
-listed=$(column 3,4)
-wrong=$({ printf '%s\n' "$listed" t/*.pl | sort | uniq -u; echo "$listed" | uniq -d; })
-if [ -n "$wrong" ]; then
-	printf 't/README.md must list each test exactly once:\n%s\n' "$wrong" >&2
-	exit 1
-fi
+# lists_all FILE TESTS
+lists_all() {
+	wrong=$({ printf '%s\n' "$2" t/*.pl | sort | uniq -u; echo "$2" | sort | uniq -d; })
+	[ -z "$wrong" ] || printf '%s must list each test exactly once:\n%s\n' "$1" "$wrong" >&2
+	[ -z "$wrong" ]
+}
+
+lists_all t/README.md "$(column 3,4)" || exit 1
+lists_all t/plan.txt "$(awk '/^[0-9]/ { print "t/" $1 ".pl" }' t/plan.txt)" || exit 1
 case $1 in
 	quick) column 3 ;;
-	long) column 4 ;;
+	all)
+		awk '/^[0-9]/ {
+			n = split($2, versions, ",")
+			for (i = 1; i <= n; i++) print "t/" $1 ".pl" (versions[i] == "default" ? "" : "@" versions[i])
+		}' t/plan.txt
+		;;
 	*)
-		echo "usage: $0 quick|long" >&2
+		echo "usage: $0 quick|all" >&2
 		exit 2
 		;;
 esac

@@ -7,6 +7,8 @@ use warnings;
 use PatroniCluster;
 use Test::More;
 
+delete $ENV{TEST_INITDB_ONCE};
+
 my $cluster = PatroniCluster->new('bootstrap', dcs => { LONG_LEASE });
 $cluster->start_etcd;
 $_->start for $cluster->nodes;

@@ -15,7 +15,7 @@ $old->sql("CREATE TABLE t (what text); INSERT INTO t VALUES ('everywhere')");
 $cluster->wait_until_replayed;
 
 $old->freeze_senders;
-$old->sql("CREATE TABLE precious AS SELECT generate_series(1, 1000) AS i; CHECKPOINT");
+$old->sql("SET synchronous_commit = local; CREATE TABLE precious AS SELECT generate_series(1, 1000) AS i; CHECKPOINT");
 my $precious = $old->sql("SELECT pg_relation_filepath('precious')");
 $old->kill9;
 $cluster->wait_for_leader(is => $new);

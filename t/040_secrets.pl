@@ -56,7 +56,7 @@ $cluster->switch_to($two);
 $cluster->wait_until_streaming;
 
 $two->freeze_senders;
-$two->sql('CREATE TABLE lost AS SELECT generate_series(1, 1000) AS i');
+$two->sql('SET synchronous_commit = local; CREATE TABLE lost AS SELECT generate_series(1, 1000) AS i');
 $two->kill9;
 $cluster->wait_for_leader(is => $one);
 $one->sql('CREATE TABLE t AS SELECT 1 AS i');

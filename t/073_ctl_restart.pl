@@ -18,8 +18,7 @@ my $scope = $cluster->{scope};
 my ($status, $out, $err);
 
 # a wrong role is refused by who knows the call
-my $answer = HTTP::Tiny->new(timeout => 5)->post("http://operator:secret\@$first->{host}:$first->{rest_port}/restart",
-	{ content => '{"role": "nobody"}' });
+my $answer = $first->rest('/restart', method => 'POST', auth => 'operator:secret', body => { role => 'nobody' });
 
 die "unexpected response to POST /restart: $answer->{status}" if $answer->{status} != 400;
 
@@ -63,11 +62,11 @@ isnt(started_at($first), $before, 'the leader has been restarted, and leads');
 is($first->sql('SHOW max_connections'), 120, 'with the new setting');
 
 $cluster->wait_until_streaming;
-PatroniCluster::spew("$second->{data_directory}/left_behind", '');
+PatroniCluster::spew("$second->{data_directory}/global/left_behind", '');
 ctl('waits', qr/^Success: reinitialize for member node2\nWaiting for reinitialize to complete on: node2\nReinitialize is completed on: node2$/m,
 	'reinit', $scope, 'node2', '--force', '--wait');
 $cluster->wait_until_streaming;
-ok(!-e "$second->{data_directory}/left_behind", 'the data directory is a new one');
+ok(!-e "$second->{data_directory}/global/left_behind", 'the data directory is a new one');
 ctl('what the other member answers', qr/^Reload request received for member node2 and will be processed within 1 seconds$/m,
 	'reload', $scope, 'node2', '--force');
 

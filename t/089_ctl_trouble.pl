@@ -101,7 +101,7 @@ wait_until_it_says($watching, qr/^\+ Cluster/m);
 $cluster->stop_etcd;
 my $once = in_background('list');
 my $explaining = in_background('explain');
-wait_until_it_says($_, qr/^Error: could not read the DCS within 10 seconds: could not reach etcd at "http:/m)
+wait_until_it_says($_, qr/^Error: could not read the DCS within 10 seconds: could not reach etcd at "$cluster->{scheme}:/m)
   for $watching, $once, $explaining;
 is(end_of($_), 1, 'without a store it ends after 10 seconds and says why') for $once, $explaining;
 my $shown = -s $watching->{file};

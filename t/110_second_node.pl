@@ -98,7 +98,7 @@ for my $case ('an empty directory', "a standby's directory", "a copy of the lead
 		is(store(), $before, 'the keys in the store are as they were');
 		is(scalar(grep { !$is_old{$_} } sessions()), 0, 'and no session was made');
 		my $log = $second->log_text($offset);
-		like($log, qr/FATAL:  there is already a member "$leader->{name}" in cluster "[^"]+", responding at http:\S+:$leader->{rest_port}\b/,
+		like($log, qr/FATAL:  there is already a member "$leader->{name}" in cluster "[^"]+", responding at $cluster->{scheme}:\S+:$leader->{rest_port}\b/,
 			'the message names the member and its address');
 		like($log, qr/HINT:  .*"name" in \Q$second->{yaml}\E/, 'and the setting');
 		unlike($log, qr/is in progress|completed in|starting PostgreSQL|Rule "(?:clone|initdb|check-|rewind|remove|crashed)/, 'its server was not started, nor its data touched');

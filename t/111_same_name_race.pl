@@ -21,7 +21,7 @@ is(scalar(@out), 1, 'one of them stays out');
 my ($in) = grep { $_ != $out[0] } @nodes;
 $cluster->wait_for('the other one takes writes', sub { $in->rest('/primary')->{status} == 200 });
 $cluster->wait_for('it has published itself', sub { $cluster->key_json('members/node1') });
-is($cluster->key_json('members/node1')->{api_url}, "http://$in->{host}:$in->{rest_port}/patroni", 'and has the member key');
+is($cluster->key_json('members/node1')->{api_url}, "$cluster->{scheme}://$in->{host}:$in->{rest_port}/patroni", 'and has the member key');
 my $leader = $cluster->etcd_call('kv/range', { key => MIME::Base64::encode_base64("/service/$cluster->{scope}/leader", '') });
 my $member = $cluster->etcd_call('kv/range', { key => MIME::Base64::encode_base64("/service/$cluster->{scope}/members/node1", '') });
 is($leader->{kvs}[0]{lease}, $member->{kvs}[0]{lease}, 'under the session of the leader key');

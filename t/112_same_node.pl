@@ -66,7 +66,7 @@ rename "$standby->{data_directory}.patroni-node", "$moved->{data_directory}.patr
 $moved->start;
 $moved->wait_for_log(qr/waiting for the previous member key of this name to expire/);
 $cluster->wait_for('it is a member again', sub { $moved->rest('/replica')->{status} == 200 }, timeout => 240);
-is($cluster->key_json("members/$standby->{name}")->{api_url}, "http://$moved->{host}:$moved->{rest_port}/patroni",
+is($cluster->key_json("members/$standby->{name}")->{api_url}, "$cluster->{scheme}://$moved->{host}:$moved->{rest_port}/patroni",
 	'at its new address');
 is($leader->rest('/primary')->{status}, 200, 'the leader leads');
 

@@ -7,6 +7,8 @@ use warnings;
 use PatroniCluster;
 use Test::More;
 
+delete $ENV{TEST_INITDB_ONCE};
+
 my $cluster = PatroniCluster->new('bootstrap', members => 1, dcs => { ttl => 20 });
 my ($node) = $cluster->nodes;
 my $script = "$cluster->{base}/set up.sh";

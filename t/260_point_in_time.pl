@@ -103,7 +103,7 @@ $_->stop for $two, $one;
 # --- by hand ---
 
 my $data = $source->{data_directory};
-$old->delete_key($_) for qw(initialize status history);
+$old->delete_key($_) for qw(initialize status history sync);
 remove_tree($data);
 run_tool('cp', '-a', $early, $data);
 run_tool('touch', "$data/recovery.signal");

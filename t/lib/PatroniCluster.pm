@@ -35,6 +35,7 @@ use List::Util ();
 use MIME::Base64 qw(encode_base64 decode_base64);
 use POSIX qw(:sys_wait_h);
 use Scalar::Util qw(blessed);
+use SetupProfile;
 use Test::More;
 use Time::HiRes qw(usleep clock_gettime);
 
@@ -51,6 +52,9 @@ use constant LONG_LEASE => (ttl => 20, loop_wait => 1, retry_timeout => 5);
 
 # What is waited for comes at some time, or never: only a test that fails waits as long as that.
 our $default_timeout = $ENV{PATRONI_TEST_TIMEOUT} // 120;
+
+# The PollSession of the wait that is in progress.
+our $poll_session;
 
 my @clusters;
 my @port_locks;
@@ -239,16 +243,29 @@ sub program
 }
 
 # A key and a certificate for 127.0.0.1, signed by itself: $base.key and $base.crt.
+# With { ca => BASE } as the last argument, that certificate signs it.
 sub make_certificate
 {
 	my ($base, @more_addresses) = @_;
+	my $ca = ref $more_addresses[-1] ? (pop @more_addresses)->{ca} : undef;
 	my ($status, undef, $err) = run_command([ 'openssl', 'req', '-x509', '-newkey', 'ec', '-pkeyopt',
-		'ec_paramgen_curve:P-256', '-nodes', '-keyout', "$base.key", '-out', "$base.crt", '-subj', '/CN=patroni',
-		'-addext', join(',IP:', 'subjectAltName=IP:127.0.0.1', @more_addresses), '-days', 2 ]);
+		'ec_paramgen_curve:P-256', '-nodes', '-keyout', "$base.key", '-out', "$base.crt", '-subj', $ca ? '/CN=member' : '/CN=patroni',
+		$ca ? ('-CA', "$ca.crt", '-CAkey', "$ca.key", '-addext', 'basicConstraints=CA:FALSE') : (),
+		'-addext', join(',IP:', 'subjectAltName=IP:127.0.0.1', @more_addresses), '-days', $ca ? 400 : 2 ]);
 
 	die "could not make a certificate: $err" if $status != 0;
 	spew($_, slurp($_)) for "$base.key", "$base.crt";		# for the user the servers run as
+	chmod 0600, "$base.key";
 	return $base;
+}
+
+# An HTTP client of the built-in DCS whose certificates are in this directory.
+sub store_client
+{
+	my ($directory, $timeout) = @_;
+
+	return HTTP::Tiny->new(timeout => $timeout, verify_SSL => 1, SSL_options => { SSL_ca_file => "$directory/ca.crt",
+			SSL_cert_file => "$directory/node.crt", SSL_key_file => "$directory/node.key" });
 }
 
 # Start a command in the background, its output appended to a file.
@@ -346,6 +363,9 @@ sub new
 	$self->{nodes} = [];
 	$self->{store} = $self->new_store($option{store}) if $option{store};
 	$self->{certificate} = make_certificate("$self->{base}/rest") if $option{https};
+	$self->{is_like_setup} = !$option{store} && SetupProfile::is_wanted();
+	$self->{ca} = $clusters[0]{ca} // make_certificate("$self->{base}/ca") if $self->{is_like_setup};
+	$self->{scheme} = $self->{is_like_setup} ? 'https' : 'http';
 	$self->add_node("node$_", %{ $option{node}{"node$_"} // {} }) for 1 .. $option{members} // 3;
 	$self->make_namespaces if $self->{is_namespaced};
 	return $self;
@@ -392,6 +412,7 @@ sub start
 	$self->wait_for('the extension is there', sub { ($first->try_sql('SELECT patroni.status()'))[0] == 0 });
 	$_->start for @others;
 	$self->wait_until_published;
+	$self->wait_until_synchronous if $self->{is_like_setup};
 }
 
 # Facts by polling, with a bound; what it was about and the logs when it fails.
@@ -402,13 +423,14 @@ sub wait_for
 	my $begin_us = now_us();
 	my $end_us = $begin_us + $timeout * 1e6;
 	my $result;
+	local $poll_session = $poll_session // do { require PollSession; PollSession->new };
 
 	for (;;)
 	{
 		$result = $check->();
 		return $result if $result;
 		last if now_us() > $end_us;
-		# most looks start a psql and a backend: who has waited long looks less often
+		# a long wait polls less often
 		usleep(1000 * ($option{every_ms} // 20 + List::Util::min(180, (now_us() - $begin_us) / 8000)));
 	}
 	$self->show_logs;
@@ -451,7 +473,7 @@ sub etcd_url
 {
 	my ($self, $name) = @_;
 
-	return "http://$self->{etcd_hosts}{ $name // 'etcd' }:$self->{etcd_port}";
+	return "$self->{scheme}://$self->{etcd_hosts}{ $name // 'etcd' }:$self->{etcd_port}";
 }
 
 sub etcd_names { return sort keys %{ $_[0]{etcd_hosts} }; }
@@ -466,12 +488,12 @@ sub start_etcd
 	for my $name (grep { !$self->{etcd_pids}{$_} } $self->etcd_names)
 	{
 		$self->{etcd_pids}{$name} = spawn(
-			[ $self->in_namespace($name), @as_user, 'etcd', '--name', $name,
+			[ $self->in_namespace($name), @as_user, $self->{is_like_setup} ? SetupProfile::store_command($self) : ('etcd', '--name', $name,
 				'--data-dir', $self->{store_directory} . ($name eq 'etcd' ? '/data' : "/$name"),
 				'--listen-client-urls', $self->etcd_url($name), '--advertise-client-urls', $self->etcd_url($name),
 				'--listen-peer-urls', $peer{$name}, '--initial-advertise-peer-urls', $peer{$name},
 				'--initial-cluster', join(',', map { "$_=$peer{$_}" } sort keys %peer), '--logger', 'zap', '--log-level', 'error',
-				map { ('--election-timeout', $_) } $self->{option}{election_ms} // () ],
+				map { ('--election-timeout', $_) } $self->{option}{election_ms} // ()) ],
 			$self->{etcd_log});
 	}
 	$self->wait_for('etcd answers', sub { $self->etcd_call('kv/range', { key => 'Lw==' }) });
@@ -484,8 +506,11 @@ sub stop_etcd
 
 	for my $pid (grep { $_ } map { delete $self->{etcd_pids}{$_} } @names ? @names : $self->etcd_names)
 	{
-		kill 'KILL', $pid;
+		my @pids = process_tree($pid);
+
+		kill 'KILL', @pids;
 		waitpid $pid, 0;
+		usleep(1000) while grep { is_alive($_) } @pids;
 	}
 }
 
@@ -493,7 +518,7 @@ sub signal_etcd
 {
 	my ($self, $signal, @names) = @_;
 
-	kill $signal, grep { $_ } map { $self->{etcd_pids}{$_} } @names ? @names : $self->etcd_names;
+	kill $signal, process_tree(map { $self->{etcd_pids}{$_} } @names ? @names : $self->etcd_names);
 }
 
 sub freeze_etcd { my ($self, @names) = @_; $self->signal_etcd('STOP', @names); }
@@ -507,7 +532,10 @@ sub etcd_call
 
 	for my $name (@names)
 	{
-		$response = HTTP::Tiny->new(timeout => @names > 1 ? 3 : 10)->post($self->etcd_url($name) . "/v3/$path",
+		my $client = $self->{is_like_setup} ? $self->{store_client} //= store_client("$self->{store_directory}/data", 10)
+		  : HTTP::Tiny->new(timeout => @names > 1 ? 3 : 10);
+
+		$response = $client->post($self->etcd_url($name) . "/v3/$path",
 			{ content => JSON::PP::encode_json($body) });
 		last if $response->{success};
 	}
@@ -596,23 +624,23 @@ sub wait_for_leader
 	}, %option);
 }
 
-# A switchover, for tests that are about something else.  The leader refuses it while the candidate is not
-# ready, and it is then requested again.  Each different refusal appears in the summary of "make check".
+# A switchover, for tests that are about something else.  It is requested once, and a refusal ends the test.
 sub switch_to
 {
 	my ($self, $to) = @_;
-	my %seen;
+	my $leader = $self->wait_for_leader;
 
-	return $self->wait_for("a switchover to $to->{name}", sub {
-		my $leader = $self->wait_for_leader;
+	return $leader if $leader == $to;
+	my ($status, undef, $err) = $leader->try_sql("SELECT patroni.switchover('$to->{name}', timeout => '$default_timeout s')",
+		timeout => 2 * $default_timeout, reconnect => 1);
 
-		return $leader if $leader == $to;
-		my ($status, $out, $err) = $leader->try_sql("SELECT patroni.switchover('$to->{name}')", timeout => 60);
-		# 57P01 is no refusal: the switchover has stopped the server of this session
-		note("retried: switchover to $to->{name}: " . ($err =~ s/\s+/ /gr))
-		  if $status != 0 && $err !~ /57P01/ && !$seen{$err}++;
-		return;
-	}, timeout => 300);
+	# the switchover stops the server of this session
+	if ($status != 0 && $err !~ /57P01|closed the connection/)
+	{
+		$self->show_logs;
+		die "no switchover to $to->{name}: $err\n";
+	}
+	return $self->wait_for_leader(is => $to);
 }
 
 # All started members but the leader stream from it, on its timeline.
@@ -1121,6 +1149,9 @@ END
 	Test::More->builder->is_passing(0) if $status != 0;
 	for my $cluster (@clusters)
 	{
+		# scripts/check.sh counts these lines; a cluster that only lends its ports and directories has no log
+		note('cluster: ' . (SetupProfile::is_complete($cluster) ? 'setup' : 'plain'))
+		  if Test::More->builder->current_test && grep { $_->log_size } $cluster->nodes;
 		if (my @crashes = $cluster->crashes)
 		{
 			diag("a process crashed: $_") for @crashes;
@@ -1173,10 +1204,11 @@ sub new
 		rest_port => PatroniCluster::free_port(),
 		yaml => "$directory/patroni.yml",
 		log => "$cluster->{log_directory}/$name.log",
-		passwords => { superuser => "super'secret\\$$", replication => "repl secret $$", rewind => "rewind:secret$$" },
+		passwords => { superuser => "super'secret\\4711", replication => "repl secret $$", rewind => "rewind:secret$$" },
 	}, $class;
 
 	$self->{config} = $self->default_config(%option);
+	SetupProfile::apply($self, $self->{config}) if $cluster->{is_like_setup};
 	$cluster->{option}{config}->($self, $self->{config}) if $cluster->{option}{config};
 	$option{config}->($self, $self->{config}) if $option{config};
 	$self->write_config;
@@ -1252,6 +1284,7 @@ sub write_config
 {
 	my ($self) = @_;
 
+	SetupProfile::secure_server($self) if $self->{cluster}{is_like_setup};
 	PatroniCluster::spew($self->{yaml}, PatroniCluster::yaml($self->{config}));
 	chmod 0600, $self->{yaml};
 }
@@ -1491,17 +1524,20 @@ sub page_name
 
 # --- asking it ---
 
-# (exit status or -1, stdout, stderr) of psql, through the Unix socket.
+# (exit status or -1, stdout, stderr) of psql, through the Unix socket.  Within a wait, a single query
+# uses that wait's connection, unless the option "reconnect" is given.
 sub try_sql
 {
 	my ($self, $sql, %option) = @_;
+	my $conninfo = 'host=' . ($self->{sockets} // $self->{cluster}{sockets}) . " port=$self->{port} user="
+	  . ($option{user} // 'postgres') . ' dbname=' . ($option{database} // 'postgres');
+	my %timeouts = (timeout => $option{timeout} // 90, connect_timeout => $option{connect_timeout} // ($option{timeout} ? 3 : 30));
 
-	local $ENV{PGCONNECT_TIMEOUT} = $option{connect_timeout} // ($option{timeout} ? 3 : 30);
+	return $poll_session->query($conninfo, $sql, %timeouts) if $poll_session && !$option{reconnect} && PollSession::accepts($sql);
+	local $ENV{PGCONNECT_TIMEOUT} = $timeouts{connect_timeout};
 	return PatroniCluster::run_command(
-		[ 'psql', '-XAtq', '-v', 'ON_ERROR_STOP=1', '-v', 'VERBOSITY=verbose', '-f', '-', '-d',
-			'host=' . ($self->{sockets} // $self->{cluster}{sockets}) . " port=$self->{port} user=" . ($option{user} // 'postgres')
-			  . ' dbname=' . ($option{database} // 'postgres') ],
-		input => $sql, timeout => $option{timeout} // 90);
+		[ 'psql', '-XAtq', '-v', 'ON_ERROR_STOP=1', '-v', 'VERBOSITY=verbose', '-f', '-', '-d', $conninfo ],
+		input => $sql, timeout => $timeouts{timeout});
 }
 
 # The output of psql; dies when it fails, so it has time.
@@ -1538,17 +1574,20 @@ sub rest
 {
 	my ($self, $path, %option) = @_;
 
-	return $self->rest_over_tls($path, %option) if $self->{config}{restapi}{certfile};
-	my $as = defined $option{auth} ? "$option{auth}\@" : '';
-	my $response = HTTP::Tiny->new(timeout => $option{timeout} // 10)
-	  ->request($option{method} // 'GET', "http://$as$self->{host}:$self->{rest_port}$path",
-		defined $option{body} ? { content => JSON::PP::encode_json($option{body}) } : {});
+	my $ca = $self->{cluster}{ca};
+
+	return $self->rest_over_tls($path, %option) if $self->{config}{restapi}{certfile} && !$ca;
+	my $login = $option{auth} // ($ca && SetupProfile::REST_USER . ':' . SetupProfile::REST_PASSWORD);
+	my $response = HTTP::Tiny->new(timeout => $option{timeout} // 10, $ca ? (verify_SSL => 1, SSL_options => { SSL_ca_file => "$ca.crt" }) : ())
+	  ->request($option{method} // 'GET', "$self->{cluster}{scheme}://$self->{host}:$self->{rest_port}$path", {
+		defined $login ? (headers => { authorization => 'Basic ' . MIME::Base64::encode_base64($login, '') }) : (),
+		defined $option{body} ? (content => JSON::PP::encode_json($option{body})) : () });
 
 	$response->{json} = eval { JSON::PP::decode_json($response->{content}) };
 	return $response;
 }
 
-# The same with curl: Perl's TLS is a package that need not be there.  Option
+# The same with curl, for a member that has a certificate of the test's choice.  Option
 # "certificate": begin of the names of a .crt and a .key to show.
 sub rest_over_tls
 {

@@ -37,6 +37,7 @@ sub setup_cluster
 	my $cluster = PatroniCluster->new($name, namespaces => 1);
 	my ($first) = my @nodes = $cluster->nodes;
 
+	$cluster->{is_from_setup} = 1;
 	for my $node (@nodes)
 	{
 		@{$node}{qw(yaml port sockets)} = ("$node->{directory}/main.yml", 5432, $node->{directory});

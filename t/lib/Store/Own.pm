@@ -89,11 +89,11 @@ sub call
 	for (1 .. 3)
 	{
 		my $node = $self->{order}[0];
-		my $data = $self->data($node);
-		my $answer = $self->http(POST => 'https://' . $self->host($node->{number}) . ':' . $self->port('client') . "/v3/$path", $body,
-			'--max-time', 2, '--cacert', "$data/ca.crt", '--cert', "$data/node.crt", '--key', "$data/node.key");
+		my $client = $self->{clients}{ $node->{name} } //= PatroniCluster::store_client($self->data($node), 2);
+		my $response = $client->post('https://' . $self->host($node->{number}) . ':' . $self->port('client') . "/v3/$path",
+			{ content => JSON::PP::encode_json($body) });
 
-		return $answer if $answer;
+		return JSON::PP::decode_json($response->{content}) if $response->{success};
 		push @{ $self->{order} }, shift @{ $self->{order} };
 	}
 	return;

@@ -1,0 +1,55 @@
+#!/bin/sh
+# tap-one.sh STAGE RESULTS TEST[@VERSION]: run one TAP file for tap.sh, print how it went in one
+# piece, and leave its results in the directory RESULTS.
+here=$(dirname "$0")
+stage=$1 label=$3
+test=${label%@*}
+name=$(basename "$test" .pl)
+result=$2/${label##*/}
+output=$stage/$name.output
+runner=$here/as-user.sh
+if grep -q '^# run as root$' "$test"; then runner=; fi
+
+# A test that is told to end cleans up after itself.
+trap 'kill $!; wait; exit 1' INT TERM
+began=$(date +%s)
+# shellcheck disable=SC2016 # the inner shell expands them
+$runner sh -c '
+	cd "$1/src" && . ../env && export TESTDIR="$1/tmp" TESTDATADIR="$1/tmp/data" TESTLOGDIR="$1/tmp/log" &&
+	export TEST_INITDB_ONCE="$1/tmp/initdb.$$" && mkdir -p -m 777 "$TESTDATADIR" "$TESTLOGDIR" &&
+	exec timeout "${TAP_TIMEOUT:-1200}" perl -I "$PGXS_PERL" -I t -I t/lib "$2"' \
+	sh "$stage" "$test" > "$output" 2>&1 &
+wait $!
+status=$?
+read -r good bad skipped <<- END
+	$("$here/count-tap.sh" "$test" "$output")
+END
+if [ $status -ne 0 ] && [ "$bad" -eq 0 ]; then bad=1; fi
+cp "$output.skips" "$result.skips"
+sed -n 's/^# cluster: //p' "$output" > "$result.clusters"
+echo "$good $bad" > "$result.count"
+
+if [ "$bad" -ne 0 ]; then
+	echo "$label: exit status $status, $bad failed"
+	grep -a -A 6 '^not ok ' "$output" | head -n 20
+	# of a test that died: how far it came, and its last message
+	if [ $status -gt "$bad" ]; then
+		grep -a '^ok ' "$output" | tail -n 1
+		grep -av '^ok \|^not ok \|^#' "$output" | tail -n 3
+	fi
+fi > "$result.failure"
+
+{
+	if [ "$bad" -ne 0 ]; then
+		echo "--- $label failed (exit status $status):"
+		grep -A 8 '^not ok ' "$output" | head -n 60
+		echo "---"
+		tail -n 80 "$output"
+		# what the server's own test modules said and ran
+		tail -n 40 "$stage/tmp/tmp_check/log/regress_log_$name" 2> /dev/null
+	fi
+	grep -a '^# measured: ' "$output"
+	uniq "$output.skips" | sed 's/^/# skipped: /'
+	echo "$label: $good passed, $bad failed, $skipped skipped ($(($(date +%s) - began)) s)"
+} > "$result.report"
+cat "$result.report"
