@@ -19,6 +19,10 @@ my @nodes = $cluster->nodes;
 my $proxies = Proxies->new($cluster);
 my $socket = "$proxies->{directory}/api.sock";
 
+# Depending on its resolver, PgBouncer takes "localhost" for either address.
+$one->{config}{postgresql}{listen} = "127.0.0.1,::1:$one->{port}";
+push @{ $one->{config}{postgresql}{pg_hba} }, 'host all writer ::1/128 trust';
+
 for my $node (@nodes)
 {
 	$node->{config}{haproxy}{instances} = { tls => $proxies->haproxy_instance, unix => { host => $socket, backend => 'second' } };
