@@ -36,10 +36,8 @@ sub switch_over
 {
 	my ($asked, $to) = @_;
 
-	$cluster->wait_for("a switchover to $to->{name}", sub {
-		$asked->try_sql("SELECT patroni.switchover('$to->{name}')");
-		return ($cluster->leader // 0) == $to;
-	});
+	$asked->try_sql("SELECT patroni.switchover('$to->{name}')", timeout => 120);
+	$cluster->wait_for("a switchover to $to->{name}", sub { ($cluster->leader // 0) == $to });
 }
 
 # One that was put aside may find a server again, and would sleep there.

@@ -95,11 +95,7 @@ $cluster->wait_for('the request is refused with the reason, or carried out', sub
 });
 $cluster->wait_until_streaming;
 rmdir $obstacle;
-$cluster->wait_for('a switchover to it', sub {
-	$new->try_sql("SELECT patroni.switchover('$old->{name}')");
-	return ($cluster->key('leader') // '') eq $old->{name};
-}, every_ms => 200);
-$cluster->wait_for_leader(is => $old);
+$cluster->switch_to($old) if $cluster->wait_for_leader != $old;
 # one more for each promotion that was given up for its slowness
 cmp_ok($old->sql('SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)'), 'ge', '00000006',
 	'then it gets an id of its own: the other two were taken by its first try and by the other one');

@@ -87,13 +87,8 @@ sub wait_until_led_by
 sub switch_to
 {
 	my ($to, $program) = @_;
-	my $from = $to == $ours ? $theirs : $ours;
 
-	# a leader of Patroni's gives a candidate two seconds to answer
-	$cluster->wait_for("the switchover to $to->{name} is not refused for a slow answer", sub {
-		$program->('switchover', $scope, '--candidate', $to->{name}, '--force');
-		return $from == $ours || "$out$err" !~ /no good candidates have been found/;
-	});
+	$program->('switchover', $scope, '--candidate', $to->{name}, '--force');
 	ok($status == 0 && $out =~ /Successfully (switched|failed) over to "$to->{name}"/, "switchover to $name{$to->{name}}") or seen;
 	wait_until_led_by($to);
 	$writer->wait_for_acks(20, after_us => PatroniCluster::now_us(), from => $to);

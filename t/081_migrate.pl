@@ -104,13 +104,8 @@ sub switch_to
 	my $old = $cluster->leader;
 
 	gap_of("switchover from $old->{name} to $node->{name}", sub {
-		my ($status, $out, $err);
+		my ($status, $out, $err) = $cluster->$program('switchover', $scope, '--candidate', $node->{name}, '--force');
 
-		# a leader of Patroni's gives a candidate two seconds to answer
-		$cluster->wait_for("the switchover to $node->{name} is not refused for a slow answer", sub {
-			($status, $out, $err) = $cluster->$program('switchover', $scope, '--candidate', $node->{name}, '--force');
-			return "$out$err" !~ /no good candidates have been found/;
-		});
 		is($status, 0, "switchover to $node->{name}") or diag("$out\n$err");
 		$cluster->wait_for_leader(is => $node);
 		wait_until_listed($program);

@@ -67,11 +67,7 @@ sub switch_to
 	my ($to, $program) = @_;
 
 	$cluster->wait_until_published;
-	# a leader of Patroni's gives a candidate two seconds to answer
-	$cluster->wait_for("the switchover to $to->{name} is not refused for a slow answer", sub {
-		$program->('switchover', $scope, '--candidate', $to->{name}, '--force');
-		return $to == $theirs || "$out$err" !~ /no good candidates have been found/;
-	});
+	$program->('switchover', $scope, '--candidate', $to->{name}, '--force');
 	ok($status == 0 && $out =~ /Successfully (switched|failed) over to "$to->{name}"/, "switchover to $kind{$to->{name}}") or seen;
 	$cluster->wait_for_leader(is => $to);
 	$writer->wait_for_acks(20, after_us => PatroniCluster::now_us(), from => $to);

@@ -53,10 +53,8 @@ $cluster->wait_until_published;
 
 my $offset = $one->log_size;
 put($one, 'pre_promote', 'echo "could not fence"; exit 1');
-$cluster->wait_for('pre_promote fails', sub {
-	$two->try_sql("SELECT patroni.switchover('node1')");
-	return $one->log_text($offset) =~ /pre_promote script failed: .*could not fence/;
-}, every_ms => 500);
+$two->try_sql("SELECT patroni.switchover('node1')", timeout => 120);
+$one->wait_for_log(qr/pre_promote script failed: .*could not fence/, $offset);
 $cluster->wait_for_leader(is => $two);
 unlike($one->log_text($offset), qr/received promote request/, 'who fails it is not promoted, and the other leads again');
 

@@ -73,7 +73,8 @@ is($leader->sql('SELECT slot_name FROM pg_replication_slots'), $other->{name}, '
 like(($second->patroni_ctl('promote-cluster', '--force'))[2], qr/still takes writes/, 'it is not promoted beside a primary');
 
 my $writer = $first->writer(nodes => \@all);
-$second->wait_for('a switchover', sub { $second->patroni_ctl('switchover', '--force'); ($second->leader // 0) == $other });
+$second->patroni_ctl('switchover', '--force');
+$second->wait_for('a switchover', sub { ($second->leader // 0) == $other });
 $second->is_soon(sub { PatroniCluster::slurp("$other->{directory}/role") }, "standby_leader\n", 'scripts hear of a switchover');
 $first->switch_to($first->wait_until_synchronous->[0]);
 all_follow($first, 'a switchover in each');

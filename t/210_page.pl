@@ -125,7 +125,8 @@ for my $action (qw(cancel-switchover cancel-restart))
 shows('#scheduled', qr/^No switchover or restart/, 'both are canceled');
 
 open_dialog('switchover', 'node2');
-$cluster->wait_for('a switchover', sub { $browser->click('#do'); ($cluster->leader // 0) == $two });
+$browser->click('#do');
+$cluster->wait_for('a switchover', sub { ($cluster->leader // 0) == $two });
 shows('#result', qr/^Done/, 'a switchover');
 $browser->click('#close');
 shows('#leader-changes tbody', qr/UTC\s+node1\s+node2\s+Switchover\s+\S/, 'is in the history');

@@ -111,14 +111,7 @@ refuses($two, "switchover_to_site('west')", qr/site has no standby/, 'no switcho
 refuses($two, "switchover_to_site('')", qr/"site" must be given/, 'or to none');
 shows($two, 'SELECT verdict FROM patroni.health', 'healthy', 'the cluster is ready for a switchover');
 $cluster->wait_until_replayed;
-# as PatroniCluster::switch_to: the leader refuses while the candidate does not respond
-$cluster->wait_for('a switchover to the site', sub {
-	return 1 if $cluster->wait_for_leader != $one;
-	my ($status, $out, $err) = $two->try_sql("SELECT patroni.switchover_to_site('south')");
-
-	note('retried: switchover to a site: ' . ($err =~ s/\s+/ /gr)) if $status != 0;
-	return $status == 0;
-});
+like($two->sql("SELECT patroni.switchover_to_site('south')", timeout => 120), qr/switched over to "node3"/, 'a switchover to a site');
 is($cluster->wait_for_leader(not => $one), $three, 'the member in that site leads');
 $cluster->wait_until_published;
 # a supervisor that was delayed does not observe the beginning, and records only the promotion
@@ -152,14 +145,7 @@ $four->start;
 $three->sql('CREATE TABLE last_write ()');
 $four->wait_for_sql("SELECT to_regclass('last_write') IS NOT NULL");
 $other->wait_until_published;
-my ($demoted, $why_not);
-# it is also refused, and changes nothing, if the other site takes 3 s to accept a connection
-$cluster->wait_for('the other site is known to stream', sub {
-	(undef, $demoted, $why_not) = $two->try_sql("SELECT patroni.$demote)", timeout => 300, connect_timeout => 60);
-	return 1 if $why_not !~ /not known to stream/;
-	note('retried: demotion: ' . ($why_not =~ s/\s+/ /gr));
-	return 0;
-});
+my (undef, $demoted, $why_not) = $two->try_sql("SELECT patroni.$demote)", timeout => 300, connect_timeout => 60);
 like($demoted, qr/successfully demoted/, 'demote_cluster()') or diag($why_not);
 like($four->sql('SELECT patroni.promote_cluster()'), qr/successfully promoted/, 'promote_cluster()');
 $other->wait_for_leader->sql('CREATE TABLE first_write ()');

@@ -97,18 +97,6 @@ $cluster->wait_for('the first step begins', sub { @{ ($cluster->key_json('rollin
 $cluster->stop_beside('ctl', 'KILL');
 my $record = wait_for_end();
 
-# The leader rightly refuses a switchover to a standby that does not respond for 2 s, as can happen on a busy machine.
-# The operator then repeats the command, which must do only what is left.
-for (1 .. 3)
-{
-	last if $record->{message} !~ /^the switchover failed: .* did not respond to a REST API request/;
-	note("retried: $record->{message}");
-	my @done = grep { $_->{state} eq 'done' } @{ $record->{steps} };
-
-	$cluster->patroni_ctl({ timeout => 300 }, 'restart', $scope, '--rolling', '--pending', '--force');
-	$record = wait_for_end();
-	unshift @{ $record->{steps} }, @done;
-}
 is($record->{state}, 'done', 'a rolling restart is completed without its client') or diag($record->{message});
 is(steps_of($record), "restart $async->{name}, restart $sync->{name}, switchover $first->{name}",
 	'raising: the synchronous standby is the last standby, and one switchover restarts the primary');

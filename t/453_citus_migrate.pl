@@ -79,12 +79,7 @@ sub switch_over
 	my ($old, $new) = ($group->leader, $group->standbys);
 	my $begin_us = PatroniCluster::now_us();
 
-	# a leader of Patroni gives the candidate only two seconds to answer
-	$citus->wait_for("$what: it is accepted", sub {
-		return 1 if ($group->leader // $old) == $new;
-		my (undef, $out, $err) = $citus->$program('switchover', $citus->{scope}, '--group', $group->{number}, '--candidate', $new->{name}, '--force');
-		return "$out$err" !~ /no good candidates have been found/;
-	});
+	$citus->$program('switchover', $citus->{scope}, '--group', $group->{number}, '--candidate', $new->{name}, '--force');
 	$group->wait_for_leader(is => $new);
 	$citus->wait_for_metadata;
 	settle($group);

@@ -119,14 +119,10 @@ sub switch_over
 	for (1 .. $count)
 	{
 		my $begin_us = now_us();
+		my ($status, undef, $err) =
+		  $primary->patroni_ctl({ timeout => 300 }, 'site-switchover', '--target-site', $standby->{name}, '--force');
 
-		# as in PatroniCluster::switch_to(): it is refused while the other site has not reported that it is ready
-		$sites->wait_for("a switchover to $standby->{name}", sub {
-			my ($status, undef, $err) = $primary->patroni_ctl('site-switchover', '--target-site', $standby->{name}, '--force');
-
-			note("retried: site switchover: " . ($err =~ s/\s+/ /gr)) if $status != 0;
-			return $status == 0;
-		});
+		die "the switchover to $standby->{name} failed: $err" if $status != 0;
 		($primary, $standby) = ($standby, $primary);
 		$writer->wait_for_more;
 		push @pauses_ms, $writer->longest_gap($begin_us);

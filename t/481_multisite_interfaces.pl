@@ -92,18 +92,6 @@ sub settle
 	return;
 }
 
-# If a process is delayed for 5 s, a switchover is canceled and the old primary starts again, as the page says.  Only
-# then is the request repeated.
-sub switch_from
-{
-	my ($primary, $request) = @_;
-	my $result = $request->();
-
-	return $result if $result !~ /did not confirm the shutdown checkpoint in time/;
-	settle($primary, 'the old primary is back');
-	return $request->();
-}
-
 sub reconfigure
 {
 	my ($host, $change) = @_;
@@ -192,11 +180,11 @@ $heading = 'Site switchover';
 like(sql($north, q{INSERT INTO marks VALUES ('before')}), qr/^0 /, 'a write before the switchovers');
 my $switchover = fetch('patroni_ctl site-switchover');
 
-like(switch_from('north', sub { join ' ', $hosts->try_on($north, $switchover, input => "y\n") }), qr/^0 .*Site "south" is now the primary site/s, $switchover);
+like(join(' ', $hosts->try_on($north, $switchover, input => "y\n")), qr/^0 .*Site "south" is now the primary site/s, $switchover);
 settle('south', 'the sites have changed their roles');
-like(switch_from('south', sub { rest($south, '/site_switchover', '{"target_site": "north"}') }), qr/Site "north" is now the primary site.* 200/, 'a switchover by REST');
+like(rest($south, '/site_switchover', '{"target_site": "north"}'), qr/Site "north" is now the primary site.* 200/, 'a switchover by REST');
 settle('north', 'the sites have changed back');
-like(switch_from('north', sub { sql($south, 'SELECT patroni.site_switchover()') }), qr/^0 Site "south" is now the primary site/, 'and by SQL');
+like(sql($south, 'SELECT patroni.site_switchover()'), qr/^0 Site "south" is now the primary site/, 'and by SQL');
 settle('south', 'the sites have changed again');
 soon('the changes are counted', qr/patroni_multisite_switches\S+ 3\n/, sub { rest($north, '/metrics') });
 soon('nothing was lost', qr/^0 before\s*$/, sub { sql($south, q{INSERT INTO marks VALUES ('after'); SELECT max(mark) FROM marks}) });

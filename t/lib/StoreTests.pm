@@ -117,10 +117,8 @@ sub test_with_patroni
 		$_->stop for $cluster->standbys_of($ours);
 		$theirs->start(program => 'patroni', %option);
 		settle($cluster, 'Patroni follows');
-		$cluster->wait_for('Patroni leads', sub {
-			$cluster->patronictl(\%option, 'switchover', '--force', '--candidate', $theirs->{name});
-			return $cluster->wait_for_leader == $theirs;
-		});
+		$cluster->patronictl(\%option, 'switchover', '--force', '--candidate', $theirs->{name});
+		$cluster->wait_for_leader(is => $theirs);
 		settle($cluster, 'a switchover to Patroni');
 		$cluster->is_soon(sub { ($cluster->patroni_ctl('list'))[1] =~ /(node\d) .* Leader/ && $1 }, $theirs->{name}, 'patroni_ctl sees it');
 		$theirs->kill9;
