@@ -230,10 +230,10 @@ sub reinitialize
 {
 	my ($node, $program) = @_;
 
-	PatroniCluster::spew("$node->{data_directory}/marker", '');
+	PatroniCluster::spew("$node->{data_directory}/global/marker", '');
 	$program->('reinit', $scope, $node->{name}, '--force', '--wait');
 	like($out, qr/Reinitialize is completed on: $node->{name}/, "reinitialize $name{$node->{name}}") or seen;
-	$cluster->wait_for('its data directory is another one', sub { !-e "$node->{data_directory}/marker" });
+	$cluster->wait_for('its data directory is another one', sub { !-e "$node->{data_directory}/global/marker" });
 	ok(1, 'its data directory is another one');
 	$cluster->wait_until_published;
 }

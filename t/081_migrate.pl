@@ -61,8 +61,8 @@ $cluster->create_writes_table;
 my $writer = $cluster->writer;
 
 # a copy would remove it, and so would pg_rewind
-PatroniCluster::spew("$_->{data_directory}/marker", '') for $cluster->nodes;
-sub is_same_data { my ($node) = @_; return -e "$node->{data_directory}/marker"; }
+PatroniCluster::spew("$_->{data_directory}/global/marker", '') for $cluster->nodes;
+sub is_same_data { my ($node) = @_; return -e "$node->{data_directory}/global/marker"; }
 
 # What happened to the client during a step.
 sub gap_of

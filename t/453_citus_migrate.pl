@@ -58,7 +58,7 @@ my @writers = map {
 } qw(simple explicit);
 
 # a base backup would remove it, and so would pg_rewind
-PatroniCluster::spew("$_->{data_directory}/marker", '') for $citus->nodes;
+PatroniCluster::spew("$_->{data_directory}/global/marker", '') for $citus->nodes;
 
 sub replace_patroni
 {
@@ -111,7 +111,7 @@ migrate($citus->group(2));
 $_->wait_for_leader->sql('CREATE EXTENSION patroni_bgw') for $citus->groups;
 $citus->is_soon(sub { $citus->group(0)->leader->sql('SELECT group_id, leader, state, standbys, synchronous_mode FROM patroni.citus_group') },
 	join("\n", map { "$_->{number}|" . $_->leader->{name} . '|running|{' . ($_->standbys)[0]{name} . '}|on' } $citus->groups), 'the view shows all groups');
-ok(-e "$_->{data_directory}/marker", "$_->{name}: its data directory was never copied") for $citus->nodes;
+ok(-e "$_->{data_directory}/global/marker", "$_->{name}: its data directory was never copied") for $citus->nodes;
 
 $_->stop for @writers;
 $citus->is_soon(sub { join ' ', map { $_->leader->sql('SELECT count(*) FROM pg_prepared_xacts') } $citus->groups }, '0 0 0', 'no transaction stays prepared');
