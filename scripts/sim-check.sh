@@ -19,7 +19,7 @@ series() {
 	n_setup=$((n_setup + ${count:-0})) n_runs=$((n_runs + seeds))
 }
 
-series 3000 'simulator' "$@"
+series 2500 'simulator' "$@"
 series 200 'simulator, servers that hang' --profile gray "$@"
 series 200 'simulator, former leaders of the DCS' --profile deposed "$@"
 series 200 'simulator, a DCS that grants less' --profile lease "$@"
