@@ -30,3 +30,4 @@ release() {
 
 release 1.0.0 03dd660 15
 release 1.1.0 1d1f93e 18
+release 1.2.0 3d3c102 18

@@ -6,13 +6,13 @@ use strict;
 use warnings;
 
 use Exporter qw(import);
-our @EXPORT_OK = qw(start_old_cluster check_cluster upgrade_supervisors upgrade_servers test_mixed_releases);
+our @EXPORT_OK = qw(start_old_cluster check_cluster upgrade_supervisors upgrade_stores upgrade_servers test_mixed_releases);
 
 use PatroniCluster;
 use Test::More;
 use TwoReleases;
 
-# Three members of release $version in synchronous mode, and a client that writes.  %option is for PatroniCluster.
+# Three members of release $version, by default in synchronous mode, and a client that writes.  %option is for PatroniCluster.
 sub start_old_cluster
 {
 	my ($version, %option) = @_;
@@ -20,7 +20,7 @@ sub start_old_cluster
 	plan skip_all => "release $version was not built" unless use_old_release($version);
 
 	my $cluster = PatroniCluster->new('upgrade', %option, config => \&use_own_server,
-		dcs => { %{ $option{dcs} // {} }, synchronous_mode => JSON::PP::true, synchronous_node_count => 2 });
+		dcs => { synchronous_mode => JSON::PP::true, synchronous_node_count => 2, %{ $option{dcs} // {} } });
 	{
 		local $ENV{PATH} = programs_of('old') . ":$ENV{PATH}";    # for patroni_store
 
@@ -35,6 +35,8 @@ sub start_old_cluster
 	$cluster->wait_until_synchronous;
 	$cluster->create_writes_table;
 	$cluster->writer;
+	$cluster->{old_version} = $version;
+	$cluster->{etcd_members} = $cluster->{store}->members if $cluster->{store};
 	$cluster->{system_identifier} = $cluster->leader->sql('SELECT system_identifier FROM pg_control_system()');
 	return $cluster;
 }
@@ -99,8 +101,30 @@ sub upgrade_supervisors
 			switch_to($cluster, $first, 'and back');
 		}
 	}
+	# the library of 1.2.0 has the function that later versions of the extension call
+	return if $cluster->{old_version} !~ /^1\.[01]\./;
 	like(($first->try_sql('ALTER EXTENSION patroni_bgw UPDATE'))[2], qr/55000: .* needs a newer library .*HINT: +Restart/s,
 		'a server that has the old library loaded refuses to update the extension');
+	return;
+}
+
+# An upgrade of the package leaves patroni_store running.  A server that lost its data would join again under another ID.
+sub upgrade_stores
+{
+	my ($cluster) = @_;
+
+	for my $node ($cluster->nodes)
+	{
+		my $name = "store-$node->{name}";
+		my $program = sub { readlink "/proc/$cluster->{beside}{$name}/exe" };
+
+		is($program->(), programs_of('old') . '/patroni_store', "$node->{name}: the old patroni_store is running");
+		$cluster->stop_beside($name);
+		$cluster->{store}->start;
+		is($program->(), programs_of('new') . '/patroni_store', "$node->{name}: the new one is running");
+		is($cluster->{store}->members, $cluster->{etcd_members}, "$node->{name}: etcd has kept its data");
+		check_cluster($cluster, "$node->{name}: new patroni_store");
+	}
 	return;
 }
 
