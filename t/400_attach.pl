@@ -52,7 +52,7 @@ sub has_two_standbys
 # --- a plain primary and a plain standby ---
 
 init_plain($one);
-append_to($one, 'pg_hba.conf', qq{host all,replication \\\n "writer",postgres  $cluster->{subnet}.0.0/16 trust # clients\n});
+append_to($one, 'pg_hba.conf', qq{host all,replication \\\n "writer",postgres  $cluster->{subnet}.0.0/16 trust # clients\nlocal \@/dev/null,none all reject\n});
 $one->sql('SELECT pg_reload_conf(); CREATE ROLE writer LOGIN; CREATE TABLE writes (id bigint PRIMARY KEY, sent_us bigint); GRANT ALL ON writes TO writer');
 is(state_of($one), 'standalone', 'the server is standalone');
 like($one->sql(q{SELECT patroni.status() ->> 'hint'}), qr/patroni_ctl setup --existing --port $one->{port}$/, 'and names the next step');
@@ -75,7 +75,8 @@ my @setup = (qw(setup --existing --force --scope demo --members), join ',', map 
 
 like(ctl($two, @setup, '--port', $two->{port}), qr/^1 .*is a standby.*on its primary first/s, 'a standby cannot be the first');
 ok(!-e $two->{yaml}, 'and gets no file');
-like(ctl($one, @setup, '--port', $one->{port}), qr/^0 .*Created role patroni_admin.*Created role patroni_replicator/s, 'setup on the primary');
+like(ctl($one, @setup, '--port', $one->{port}), qr{^0 (?=.*names a file[^\n]*: local \@/dev/null).*Created role patroni_admin.*Created role patroni_replicator}s,
+	'setup on the primary');
 like(ctl($one, qw(setup --existing --force)), qr/^0 (?!.*Created)/s, 'can be repeated');
 edit($one, sub { s/^(raft:.*)/$1\n  data_dir: $one->{directory}\/store/m && s/ttl: 10/ttl: 25/ && s/loop_wait: 5/loop_wait: 1/ && s/retry_timeout: 3/retry_timeout: 10/
 		&& s/heartbeat_timeout: 2s/heartbeat_timeout: 12s/ });
