@@ -18,6 +18,7 @@
  */
 #include <string.h>
 
+#include "sim/sites.h"
 #include "sim/trouble.h"
 
 #define MOMENTS_MAX		4		/* each run */
@@ -38,6 +39,9 @@ sim_moments_reset(void)
 
 	n_moments = 0;
 	chance = is_named ? 600 : 100;
+	/* the outcome of a scenario is checked, so it has no faults but its own */
+	if (sim.profile.is_multisite && sim_sites.scenario != SIM_SCENARIO_RANDOM)
+		chance = 0;
 	/* from the seed, so that all other runs are what they were */
 	is_failsafe = is_named && sim.seed % 16 == 4;
 	is_impatient = is_named && sim.seed % 16 == 12;

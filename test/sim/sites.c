@@ -127,6 +127,8 @@ sim_sites_fit_profile(void)
 	/* a former primary site has to rejoin without a base backup */
 	profile->may_remove_data = false;
 	profile->primary_start_timeout_ms = 300000;
+	/* and writes have to resume in a site with one member */
+	profile->sync_is_strict = false;
 }
 
 static int

@@ -64,6 +64,9 @@ sim_request_site_change(bool is_failover)
 	request.accepts_loss = is_failover && sim_chance(400);
 	request.is_forced =
 		request.accepts_loss && is_off(sim_holder_site()) && strcmp(sim_sites.mode, "observe") != 0;
+	/* the command of version 1.2.0 does not ask the primary to wait */
+	if (!is_failover && sim_has(SIM_WITH_STABLE_FAULTS) && sim.seed % 2 == 0)
+		request.wait_ms = 15000;
 	snprintf(request.id, sizeof(request.id), "%lld", (long long) sim.now_us);
 	if (!site_request_make(&request, read_witness(), why))
 	{
