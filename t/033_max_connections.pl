@@ -24,7 +24,7 @@ sub exhaust
 	};
 	$connect->() for 1 .. 25;
 	$cluster->wait_for("$node->{name} has no connection left", sub {
-		($status, undef, $err) = $node->try_sql('SELECT 1');
+		($status, undef, $err) = $node->try_sql('SELECT 1', reconnect => 1);
 		return 1 if $err =~ /too many clients already|remaining connection slots/;
 		$connect->();
 		return 0;

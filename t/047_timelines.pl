@@ -49,7 +49,7 @@ ok(!-e $history, 'and does not miss it');
 # Started by hand as a standby of nobody, a former primary looks like any other.
 my $old = $cluster->leader;
 $old->freeze_senders;
-$old->sql("INSERT INTO t VALUES ('lost'); CREATE TABLE lost AS SELECT generate_series(1, 10000)");
+$old->sql("SET synchronous_commit = local; INSERT INTO t VALUES ('lost'); CREATE TABLE lost AS SELECT generate_series(1, 10000)");
 $old->kill9;
 my $new = $cluster->wait_for_leader(not => $old);
 $new->sql("INSERT INTO t VALUES ('after'); CHECKPOINT");

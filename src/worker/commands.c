@@ -59,6 +59,15 @@ runs_anywhere(const char *name)
 	return kind != NULL && (!kind->needs_ha_loop || delegate_is_needed(name));
 }
 
+/* A switchover waits for the HA loop until its own timeout; the others may be refused earlier. */
+static bool
+may_be_refused(const char *name)
+{
+	const CommandKind *kind = command_kind_named(name);
+
+	return kind == NULL || !kind->needs_ha_loop || kind->request != HA_COMMAND_SWITCHOVER;
+}
+
 static void
 command_begin(Worker *worker, const SharedCommand *request)
 {
@@ -88,13 +97,14 @@ commands_take(Worker *worker, int64_t now_ms)
 	bool		has_baton = baton_is_held(worker->host);
 	bool		is_patient = !has_baton &&
 		(worker->commands_wait_ms == 0 || now_ms - worker->commands_wait_ms < BATON_PATIENCE_MS);
+	bool (*is_due)(const char *name) = is_patient ? runs_anywhere : may_be_refused;
 	SharedCommand request;
 
 	if (!worker->has_shared)
 		return;
 	delegate_expire(worker, now_ms);
-	for (int i = 0; i < WORKER_COMMANDS_MAX &&
-		 shared_next_command(&request, is_patient ? runs_anywhere : NULL); i++)
+	for (int i = 0;
+		 i < WORKER_COMMANDS_MAX && shared_next_command(&request, has_baton ? NULL : is_due); i++)
 	{
 		if (delegate_is_needed(request.kind))
 			delegate_begin(worker, &request);
