@@ -139,15 +139,9 @@ for my $node ($two, $three)
 }
 
 my $other = $promoted == $two ? $three : $two;
-my ($status, $error);
+my ($status, undef, $error) =
+  $other->try_sql("SELECT patroni.switchover('$one->{host}', timeout => '3 min')", timeout => 240, connect_timeout => 60);
 
-# as PatroniCluster::switch_to: the leader refuses while the candidate does not respond
-$cluster->wait_for('the switchover is not refused', sub {
-	($status, undef, $error) = $other->try_sql("SELECT patroni.switchover('$one->{host}', timeout => '3 min')", timeout => 240, connect_timeout => 60);
-	return 1 if $error !~ /ERROR: +55000/ || answer($promoted, 'SELECT pg_is_in_recovery()') ne 'f';
-	note('retried: switchover to the first server: ' . ($error =~ s/\s+/ /gr));
-	return 0;
-}, every_ms => 300);
 is($status, 0, 'a switchover by SQL') or diag($error);
 has_two_standbys($one, 'makes it the primary again');
 $writer->wait_for_more(20, from => $one);
