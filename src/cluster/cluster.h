@@ -19,7 +19,7 @@
 
 #define CLUSTER_NAME_MAX		128	/* member, scope; bytes with the final NUL */
 #define CLUSTER_HANG_MAX	176
-#define CLUSTER_INCOMPLETE_MAX 176
+#define CLUSTER_INCOMPLETE_MAX	176
 #define CLUSTER_PROGRESS_MAX	80
 #define CLUSTER_RESERVED_NAME	"__patroni_strict_sync_replica_placeholder__"	/* of no member */
 #define CLUSTER_URL_MAX			512
@@ -135,8 +135,8 @@ typedef struct Member
 	bool		respects_renewal;				/* ours: it writes and respects the key "renewal" */
 	bool		answers_heartbeats;				/* ours: heartbeat_timeout is set there, and supported */
 	bool		obeys_site_lease;				/* ours: it has a multisite section, and does not only observe */
-	char incomplete[CLUSTER_INCOMPLETE_MAX]; /* ours: which data it lacks; "" = none */
-	ArchiveState archive;					 /* ours */
+	char incomplete[CLUSTER_INCOMPLETE_MAX];	/* ours: which data it lacks; "" = none */
+	ArchiveState archive;						/* ours */
 	MemberTags	tags;
 	char	   *tags_json;						/* owned; NULL = no tags */
 	char	   *pending_restart_reason_json;	/* owned; NULL = absent */

@@ -92,13 +92,19 @@ source_resume_replay(void)
 }
 
 static const RuleCase cases[] = {
-	{ "site-lost-paused", site_lost_paused }, { "source-foreign", source_foreign },
-	{ "demote-cluster", demote_cluster },	  { "demote-cluster-paused", demote_cluster_paused },
+	{ "site-lost-paused", site_lost_paused },
+	{ "source-foreign", source_foreign },
+	{ "demote-cluster", demote_cluster },
+	{ "demote-cluster-paused", demote_cluster_paused },
 	{ "source-hangs", source_hangs },
-	{ "source-incomplete", source_incomplete },		  { "source-switchover", source_switchover },
-	{ "source-compare", source_compare },	  { "source-compare-later", source_compare_later },
-	{ "follow-source", follow_source },		  { "source-resume-replay", source_resume_replay },
-	{ "source-repair", source_repair },		  { "standby-lead", standby_lead },
+	{ "source-incomplete", source_incomplete },
+	{ "source-switchover", source_switchover },
+	{ "source-compare", source_compare },
+	{ "source-compare-later", source_compare_later },
+	{ "follow-source", follow_source },
+	{ "source-resume-replay", source_resume_replay },
+	{ "source-repair", source_repair },
+	{ "standby-lead", standby_lead },
 };
 
 static void
