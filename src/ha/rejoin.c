@@ -116,22 +116,28 @@ ha_rejoin_judge(const RejoinEvidence *evidence)
 
 /*
  * The next value of postgres->preserved for a running server; "is_delayed" is
- * whether recovery_min_apply_delay is in force.
+ * whether recovery_min_apply_delay is in force.  The caller keeps *streamed_lsn,
+ * which is 0 at first, from one call to the next.
  *
  * The end of a pause or delay is not enough to reset it: a restart ends a pause,
- * and a standby that gets no WAL still has the old data.  It has to stream.
+ * and a standby that gets no WAL still has the old data.  It has to replay
+ * streamed WAL: a walreceiver also "streams" until it is told that its WAL is gone.
  * A former primary has nothing that is older than the leader's data.
  */
 HaPreserved
-ha_rejoin_preserved(const HaPostgres *postgres, bool is_delayed)
+ha_rejoin_preserved(const HaPostgres *postgres, bool is_delayed, Lsn *streamed_lsn)
 {
+	bool has_advanced =
+		postgres->is_streaming && *streamed_lsn != 0 && postgres->replayed_lsn > *streamed_lsn;
+
+	*streamed_lsn = postgres->is_streaming ? postgres->replayed_lsn : 0;
 	if (!postgres->is_in_recovery)
 		return HA_PRESERVED_NOT;
 	if (postgres->is_replay_held)
 		return HA_PRESERVED_PAUSED;
 	if (is_delayed && !postgres->is_former_primary)
 		return HA_PRESERVED_DELAYED;
-	return postgres->is_streaming ? HA_PRESERVED_NOT : postgres->preserved;
+	return has_advanced ? HA_PRESERVED_NOT : postgres->preserved;
 }
 
 /*

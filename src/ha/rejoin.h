@@ -58,7 +58,8 @@ typedef struct RejoinVerdict
 } RejoinVerdict;
 
 extern RejoinVerdict ha_rejoin_judge(const RejoinEvidence *evidence);
-extern HaPreserved ha_rejoin_preserved(const HaPostgres *postgres, bool is_delayed);
+extern HaPreserved ha_rejoin_preserved(const HaPostgres *postgres, bool is_delayed,
+									   Lsn *streamed_lsn);
 extern const char *ha_rejoin_withheld(const HaSettings *settings, const HaPostgres *postgres,
 									  bool was_primary);
 

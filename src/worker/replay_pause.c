@@ -73,6 +73,7 @@ replay_pause_record(HaPostgres *now)
 	static bool has_read = false;
 	static bool has_failed = false;
 	static HaPreserved recorded;
+	static Lsn streamed_lsn = 0;
 	uint32 timeline;
 	Error error;
 
@@ -82,7 +83,7 @@ replay_pause_record(HaPostgres *now)
 		now->is_former_primary = data_former_primary_get(DataDir, &timeline);
 		has_read = true;
 	}
-	now->preserved = ha_rejoin_preserved(now, recovery_min_apply_delay > 0);
+	now->preserved = ha_rejoin_preserved(now, recovery_min_apply_delay > 0, &streamed_lsn);
 	if (now->preserved == recorded)
 		return;
 	error_clear(&error);

@@ -424,19 +424,25 @@ paused_standby_is_not_restarted(void **state)
 static void
 pause_is_remembered_until_the_standby_streams(void **state)
 {
-	HaPostgres seen = { .is_in_recovery = true, .is_replay_held = true };
+	HaPostgres seen = { .is_in_recovery = true, .is_replay_held = true, .replayed_lsn = 100 };
+	Lsn lsn = 0;
 
 	(void) state;
-	seen.preserved = ha_rejoin_preserved(&seen, false);
+	seen.preserved = ha_rejoin_preserved(&seen, false, &lsn);
 	seen.is_replay_held = false;
-	assert_int_equal(ha_rejoin_preserved(&seen, false), HA_PRESERVED_PAUSED);
+	assert_int_equal(ha_rejoin_preserved(&seen, false, &lsn), HA_PRESERVED_PAUSED);
 	seen.is_streaming = true;
-	assert_int_equal(ha_rejoin_preserved(&seen, false), HA_PRESERVED_NOT);
-	assert_int_equal(ha_rejoin_preserved(&seen, true), HA_PRESERVED_DELAYED);
+	for (int i = 0; i < 2; i++)
+		assert_int_equal(ha_rejoin_preserved(&seen, false, &lsn), HA_PRESERVED_PAUSED);
+	seen.replayed_lsn++;
+	assert_int_equal(ha_rejoin_preserved(&seen, false, &lsn), HA_PRESERVED_NOT);
+	assert_int_equal(ha_rejoin_preserved(&seen, true, &lsn), HA_PRESERVED_DELAYED);
 	seen.is_former_primary = true;
-	assert_int_equal(ha_rejoin_preserved(&seen, true), HA_PRESERVED_NOT);
+	seen.preserved = HA_PRESERVED_NOT;
+	assert_int_equal(ha_rejoin_preserved(&seen, true, &lsn), HA_PRESERVED_NOT);
+	seen.preserved = HA_PRESERVED_PAUSED;
 	seen.is_former_primary = seen.is_streaming = seen.is_in_recovery = false;
-	assert_int_equal(ha_rejoin_preserved(&seen, true), HA_PRESERVED_NOT);
+	assert_int_equal(ha_rejoin_preserved(&seen, true, &lsn), HA_PRESERVED_NOT);
 }
 
 int

@@ -154,7 +154,7 @@ ha_repair_look(HaNode *node)
 	reconsider_clone(node);
 	if (repair->needs_clone && withheld_because(node) == NULL)
 		repair->next_ms = 0;
-	if (has_caught_up || withheld_because(node) == NULL ||
+	if (withheld_because(node) == NULL ||
 		(is_running && postgres->is_observed && repair->advanced_ms != 0 &&
 		 postgres->replayed_lsn != repair->replayed_lsn))
 		repair->needs_clone = false;
@@ -511,7 +511,7 @@ ha_needs_reinit(const HaNode *node)
 	if (!node->has_postgres || node->goal == HA_GOAL_REINIT || withheld_because(node) == NULL)
 		return false;
 	return node->repair.needs_clone || node->repair.refused_leader[0] != '\0' ||
-		   (node->origin.is_diverged && !ha_is_running(node));
+		   (node->origin.is_diverged && !node->postgres.is_streaming);
 }
 
 static const char *
