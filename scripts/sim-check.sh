@@ -29,6 +29,7 @@ series 200 'simulator, a slow network' --profile distance "$@"
 series 400 'simulator, heartbeats' --profile heartbeats "$@"
 series 200 'simulator, two sites and a witness' --profile multisite "$@"
 series 200 'simulator, successive losses' --profile moments "$@"
+series 200 'simulator, damaged data' --profile damage "$@"
 series 100 'simulator, name conflicts' --profile namesake "$@"
 
 echo "in all, $n_setup of $n_runs runs ($((100 * n_setup / n_runs)) %) have heartbeats and quorum commit"

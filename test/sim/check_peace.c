@@ -237,7 +237,8 @@ why_repair_is_forbidden(const SimNode *node, int primary)
 {
 	SimPosition leader = sim.node[primary].server.insert;
 
-	if (sim.profile.may_remove_data || !sim_data_is_usable(&node->data))
+	/* in the profile "damage" an operator runs reinit where a member asks for it */
+	if (sim.profile.may_remove_data || sim.profile.has_damage || !sim_data_is_usable(&node->data))
 		return SIM_EXCEPTIONS;
 	if (sim_wal_contains(leader, node->data.end))
 	{
@@ -481,7 +482,7 @@ why_ineligible(int n)
 	Lsn optime = check_old_optime(0);
 
 	if (!sim_is_local(n) || node->data.state != HA_DATA_PRESENT || node->data.end.lsn == 0 ||
-		node->data.consistent_at.lsn != 0)
+		node->data.consistent_at.lsn != 0 || node->data.content.lacks_volume)
 		return SIM_EXCEPT_LEADERLESS_NO_DATA;
 	if (sim.profile.nofailover == n)
 		return SIM_EXCEPT_LEADERLESS_TAG;

@@ -10,11 +10,12 @@
  *
  * What is simplified: the store fails as a whole or for single nodes, and
  * never loses what it confirmed.  A broken data directory is broken from one
- * moment to the next; pages that rot unseen are not modelled.
+ * moment to the next; damage.c has pages that are damaged unnoticed.
  *-------------------------------------------------------------------------
  */
 #include <string.h>
 
+#include "sim/damage.h"
 #include "sim/postgres_model.h"
 #include "sim/sites.h"
 #include "sim/trouble.h"
@@ -561,7 +562,7 @@ sim_has_copy(int node)
 {
 	for (int n = 0; n < sim.n_nodes; n++)
 		if (n != node && n != sim.profile.nofailover && sim.node[n].is_member &&
-			!sim.node[n].is_namesake &&
+			!sim.node[n].is_namesake && (sim_intact_pages(node) & ~sim_intact_pages(n)) == 0 &&
 			!sim.node[n].data.is_broken && sim_data_is_usable(&sim.node[n].data) &&
 			sim_wal_contains(sim.node[n].data.end, sim.node[node].data.end))
 			return true;
@@ -693,6 +694,8 @@ strike(SimFault fault, int node)
 	if (fault == SIM_FAULT_SITE_CUT || fault == SIM_FAULT_SITE_LINK_CUT || fault == SIM_FAULT_WITNESS_CUT ||
 		fault == SIM_FAULT_WITNESS_SLOW)
 		return strike_network(fault, node);
+	if (fault >= SIM_FAULT_DAMAGED_PAGE)
+		return sim_strike_damage(fault, node);
 	if (fault >= SIM_FAULT_SITE_LOST)
 		return sim_strike_sites(fault);
 	if (fault >= SIM_FAULT_SNAPSHOT)
@@ -886,6 +889,7 @@ sim_faults_heal(void)
 		end_lasting(&lasting[i]);
 	apply_all();
 	sim_namesakes_mend();
+	sim_damage_heal();
 	repair_again(-1, REPAIRS_MAX, NULL);
 	for (sim.site = 0; sim.site < sim_site_count(); sim.site++)
 		sim_operators_end_pause(200);

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sim/damage.h"
 #include "sim/sites.h"
 
 #define WALL_START_MS		INT64_C(1767225600000)	/* 2026-01-01 */
@@ -508,6 +509,7 @@ make_configuration(const SimNode *self)
 							"heartbeat_timeout", json_integer(profile->heartbeat_timeout_ms));
 	if (profile->is_multisite)
 		json_object_set_new(json, "multisite", sim_sites_section(self->site));
+	sim_damage_configure(self->index, json);
 	text = json_dumps(json, JSON_COMPACT);
 	json_decref(json);
 	return text;

@@ -18,6 +18,7 @@
 
 #include "cluster/history_list.h"
 #include "node/combine.h"
+#include "sim/damage.h"
 #include "sim/postgres_model.h"
 
 /* When did this server stream last: its incarnation + 1.  Shared memory forgets. */
@@ -74,6 +75,7 @@ observe_files(int node, HaPostgres *postgres)
 	postgres->is_standby_configured = data->is_standby_configured;
 	postgres->is_former_primary = data->is_former_primary;
 	postgres->former_timeline = data->former_timeline;
+	sim_damage_observe_files(node, postgres);
 }
 
 /* The history file of postgres->timeline. */
@@ -221,6 +223,7 @@ observe_server(int node, HaPostgres *postgres)
 	postgres->has_pending_restart = false;
 	copy_upstream(data, postgres);
 	sim_sync_observe(node, postgres);
+	sim_damage_observe(node, postgres);
 	observe_health(node, postgres);
 }
 

@@ -96,5 +96,15 @@ extern Lsn	sim_commits_told(int node);	/* what its clients know of; 0 = not know
 /* tasks.c */
 extern void sim_task_server_changed(int node);
 extern bool sim_can_compare_wal(void);
+extern void sim_task_finish(int node, HaTaskOutcome outcome, const char *message);
+extern bool sim_task_source_stays(int node);
+extern void sim_task_begin_backup(int node, void (*step)(int));
+extern bool sim_task_awaits_checkpoint(int node, void (*step)(int));
+extern void sim_task_install_copy(int node);
+extern void sim_task_begin_clone(int node);
+
+/* replace.c */
+extern bool sim_may_rewind(int node);
+extern void sim_replace_data(int node);
 
 #endif							/* PATRONI_SIM_POSTGRES_MODEL_H */

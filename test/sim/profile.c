@@ -9,6 +9,7 @@
  */
 #include <string.h>
 
+#include "sim/damage.h"
 #include "sim/sites.h"
 #include "sim/trouble.h"
 
@@ -134,6 +135,12 @@ static const Weight site_operator_faults[] = {
 	{SIM_FAULT_COUNT, 0}
 };
 
+/* Faults after which a repair could destroy the last copy of something. */
+static const Weight damage_faults[] = { W(DAMAGED_PAGE, 10), W(MISSING_VOLUME, 10),
+										W(PAUSED_REPLAY, 8), W(STALE_PROMOTION, 10),
+										W(LONG_ABSENCE, 6),	 W(SWITCHOVER, 3),
+										W(REINITIALIZE, 1),	 { SIM_FAULT_COUNT, 0 } };
+
 static const Weight quiet_faults[] = {{SIM_FAULT_COUNT, 0}};
 
 #define GROUPS_MAX	7
@@ -176,12 +183,13 @@ static const Kind kinds[] = {
 	{"standby", {standby_faults, process_faults, freeze_faults, network_faults, store_faults}, {10, 4, 2, 3, 2}},
 	{"sites", {process_faults, freeze_faults, network_faults, store_faults, operator_faults}, {5, 2, 5, 1, 5}},
 	{"heartbeats", {heartbeat_faults, member_faults, network_faults, store_faults, outage_faults}, {10, 4, 5, 3, 2}},
+	{ "damage", { damage_faults, process_faults, network_faults, disk_faults }, { 12, 2, 1, 1 } },
 	{"multisite", {site_faults, witness_faults, process_faults, freeze_faults, network_faults, store_faults,
 	site_operator_faults}, {10, 5, 4, 3, 2, 1, 4}},
 };
 
 #define N_KINDS ((int) (sizeof(kinds) / sizeof(kinds[0])))
-#define N_KINDS_NAMED	10		/* the last ones */
+#define N_KINDS_NAMED	11		/* the last ones */
 
 static const Kind *kind = &kinds[0];
 
@@ -413,5 +421,7 @@ sim_profile_draw(const char *name, int n_nodes)
 	profile->is_mixed_release = is_named("upgrade") || (is_named("default") && sim_chance(50));
 	if (profile->is_multisite)
 		sim_sites_fit_profile();
+	if (is_named("damage"))
+		sim_damage_draw();
 	return true;
 }

@@ -8,8 +8,8 @@
  * is so small that the slot of an absent member retains nothing.
  *
  * Simplified: a slot is where the WAL of its member ends, and is not invalidated.
- * pg_rewind always finds the WAL that it needs.  Nothing is removed once the
- * faults have stopped.
+ * Outside the profile "damage", pg_rewind always finds the WAL that it needs.
+ * Nothing is removed once the faults have stopped.
  *-------------------------------------------------------------------------
  */
 #include <string.h>

@@ -32,6 +32,7 @@
 
 #include "base/lease_page.h"
 #include "ha/ha.h"
+#include "node/discard.h"
 #include "node/host.h"
 #include "node/sync_settling.h"
 #include "sim/exception.h"
@@ -49,6 +50,7 @@
 #define SIM_WRITES_MAX		65536	/* of clients, in one run */
 #define SIM_SYSTEM_ID		UINT64_C(7277694203142172922)
 #define SIM_MS(ms)			((int64_t) (ms) * 1000)
+#define SIM_APPLY_DELAY_MS	3000	/* of a delayed standby */
 #define SIM_NEVER			INT64_MAX
 
 /* A seed plus a multiple of this is a variant: the same settings and faults, and other delays. */
@@ -168,6 +170,17 @@ typedef struct SimSyncNames
 	uint32_t	generation;		/* number of the change */
 } SimSyncNames;
 
+/* What a repair can destroy besides WAL: damage.h.  Pages are a bit each. */
+typedef struct SimContent
+{
+	uint32_t damaged;
+	uint32_t remains;	 /* intact pages of an interrupted pg_rewind, which counts as empty */
+	bool lacks_volume;	 /* its tablespace is an empty directory */
+	bool is_volume_lost; /* and will stay one */
+	bool is_kept_behind; /* an operator relies on its delay or pause */
+	HaPreserved note; /* what the worker has recorded of that */
+} SimContent;
+
 /* What is on disk. */
 typedef struct SimData
 {
@@ -199,6 +212,7 @@ typedef struct SimData
 	bool		is_restored;	/* from a snapshot, and it has not streamed since */
 	bool		is_broken;		/* server does not start from it, or it cannot be read */
 	bool		is_damaged_copy;	/* is_broken since its base backup; only a new one helps */
+	SimContent content;
 } SimData;
 
 /* What runs. */
@@ -225,6 +239,7 @@ typedef struct SimServer
 	int64_t		lonely_since_us;	/* commits have too few standbys to wait for; 0 = enough */
 	bool		is_isolated;	/* neither a standby nor the store answers: commits are held */
 	bool		is_replay_paused;
+	Lsn streamed_lsn; /* the worker's, for ha_rejoin_preserved() */
 	bool		is_replay_blocked;	/* by a query: redo.c */
 	/* walsenders, a bit for each node that streams from here */
 	uint32_t	receivers;
@@ -270,6 +285,7 @@ typedef struct SimTask
 	int64_t		told_us;		/* the server was told to stop */
 	SimPosition source_end;		/* of a rewind or a base backup: the source's WAL when it began */
 	SimPosition source_checkpoint;
+	DiscardFacts discard; /* replace.c */
 	bool		holds_archive;
 	bool		must_fail;
 	bool		is_waiting;		/* for the server to start or stop */
@@ -308,6 +324,7 @@ typedef struct SimWrite
 	SimPosition commit;			/* end of its commit record */
 	int64_t		acked_us;		/* -1: never acknowledged */
 	bool		is_lost;		/* a promotion left it behind, allowed by the mode then */
+	bool is_saved; /* it is in saved WAL, or in a directory that was kept */
 	bool		is_shown;		/* a primary showed it to readers, who were promised that it stays */
 	bool		is_left;		/* a promotion left it behind, and was allowed to */
 	bool		is_cut_off;		/* its wait was cancelled: seen by all, and promised to nobody */
@@ -453,6 +470,8 @@ typedef struct SimNode
 	bool		may_be_cloned;	/* a person asked to reinitialize it */
 	bool		was_promoted_by_hand;	/* the last promotion that began */
 	int64_t		repaired_us;	/* its data directory was repaired, or its tasks last failed; 0 never */
+	bool has_kept_directory; /* a clone has renamed the old one */
+	uint32_t kept_pages; /* those that are intact there */
 	SimTask		task;
 } SimNode;
 
@@ -500,6 +519,10 @@ typedef struct SimProfile
 	bool		has_namesake;	/* somebody forgets to change a name */
 	bool		has_source;		/* it begins as a standby cluster */
 	bool		is_multisite;	/* two clusters and a witness: sites.h */
+	bool has_damage;   /* damage.c; the next three are a bit for each node */
+	uint32_t has_room; /* for a base backup beside the old data */
+	uint32_t delayed;
+	uint32_t norepair;
 	uint32_t	hardships;		/* a bit for each SimHardship */
 	uint32_t	first_timeline;	/* of the new cluster; every directory has the history files up to it */
 	bool		engine_keeps_sync;	/* the cluster is in synchronous mode, S2 is checked */
@@ -651,7 +674,8 @@ extern void sim_fail(const char *format,...) PRINTF_LIKE(1, 2);
 	X(SNAPSHOT) X(SLOW_REPLAY) X(BLOCKED_REPLAY) X(SLOW_PEER) X(STORE_MINORITY) X(HEARTBEATS) \
 	X(SITE_LOST) X(SITE_CUT) X(SITE_LINK_CUT) X(SITE_STALE) X(SITE_LATE_WRITER) X(SITE_SWITCHOVER) \
 	X(SITE_FAILOVER) X(SITE_FORKED) X(SITE_PAUSED) \
-	X(WITNESS_CUT) X(WITNESS_SLOW) X(WITNESS_FAILS) X(WITNESS_EMPTIED) X(WITNESS_RESTORED)
+	X(WITNESS_CUT) X(WITNESS_SLOW) X(WITNESS_FAILS) X(WITNESS_EMPTIED) X(WITNESS_RESTORED) \
+	X(DAMAGED_PAGE) X(MISSING_VOLUME) X(PAUSED_REPLAY) X(STALE_PROMOTION) X(LONG_ABSENCE)
 
 typedef enum SimFault
 {

@@ -22,6 +22,7 @@
 
 #include "node/commit_gate.h"
 #include "node/task_steps.h"
+#include "sim/damage.h"
 #include "sim/postgres_model.h"
 
 #define CONNECT_LIMIT_US	SIM_MS(3000)
@@ -54,10 +55,13 @@ deliver(int node, int64_t serial, void *owned)
 static void
 abandon_rewind(int node)
 {
+	uint32_t remains = sim.profile.has_damage ? sim_intact_pages(node) : 0;
+
 	if (!sim.node[node].data.is_rewinding || sim.node[node].kind != SIM_OURS)
 		return;
 	sim_trace(node, "pg_rewind was interrupted: the data directory counts as empty");
 	sim_data_clear(node);
+	sim.node[node].data.content.remains = remains;
 }
 
 /* The result; the supervisor hears of it when it runs. */
@@ -90,6 +94,13 @@ finish(int node, HaTaskOutcome outcome, const char *message)
 		sim_later(sim_between(50, 1000), deliver, node, task->serial, NULL);
 	else
 		sim_later_in(node, SIM_SUPERVISOR, sim_between(50, 1000), deliver, task->serial, NULL);
+}
+
+/* The same, for replace.c. */
+void
+sim_task_finish(int node, HaTaskOutcome outcome, const char *message)
+{
+	finish(node, outcome, message);
 }
 
 static bool
@@ -163,8 +174,8 @@ end_initdb(int node)
 }
 
 /* Is the source still the server it was at the beginning? */
-static bool
-source_stays(int node)
+bool
+sim_task_source_stays(int node)
 {
 	const SimTask *task = &sim.node[node].task;
 
@@ -215,34 +226,45 @@ drop_wal_since_beginning(int node)
 	data->checkpoint_redo = data->checkpoint.lsn;
 }
 
-static void
-end_basebackup(int node)
+/* A base backup begins to read the source; "step" is its end. */
+void
+sim_task_begin_backup(int node, void (*step)(int))
 {
-	SimNode    *self = &sim.node[node];
-	SimData    *data = &self->data;
-	const SimData *from;
+	SimTask *task = &sim.node[node].task;
+
+	task->source_incarnation = sim.node[task->source].process[SIM_SERVER].incarnation;
+	sim_server_checkpoint(task->source);
+	begin_copying(node, SIM_MS(100), SIM_MS(5000), step);
+}
+
+/* A copy of a primary begins with a checkpoint of its own.  True: "step" comes again later. */
+bool
+sim_task_awaits_checkpoint(int node, void (*step)(int))
+{
+	const SimNode *source = &sim.node[sim.node[node].task.source];
+
+	if (source->server.is_in_recovery ||
+		source->data.checkpoint_timeline == source->server.timeline)
+		return false;
+	sim_server_checkpoint(sim.node[node].task.source);
+	work_later(node, SIM_MS(50), SIM_MS(500), step);
+	return true;
+}
+
+/* The base backup is complete, and becomes the data directory. */
+void
+sim_task_install_copy(int node)
+{
+	SimData *data = &sim.node[node].data;
+	const SimData *from = &sim.node[sim.node[node].task.source].data;
 	const SimHistoryFile *file;
 
-	if (self->task.must_fail || self->disk_is_full || !source_stays(node) ||
-		data->state != HA_DATA_EMPTY)
-	{
-		finish(node, HA_TASK_FAILED, "pg_basebackup failed");
-		return;
-	}
-	from = &sim.node[self->task.source].data;
-	if (!sim.node[self->task.source].server.is_in_recovery &&
-		from->checkpoint_timeline != sim.node[self->task.source].server.timeline)
-	{
-		/* a copy of a primary begins with a checkpoint of its own */
-		sim_server_checkpoint(self->task.source);
-		work_later(node, SIM_MS(50), SIM_MS(500), end_basebackup);
-		return;
-	}
 	sim_data_clear(node);
 	sim_data_born(node);
 	data->system_identifier = from->system_identifier;
 	data->control_state = from->control_state;
 	copy_wal(data, from);
+	sim_damage_copied(node, sim.node[node].task.source);
 	if (sim_has(SIM_WITH_BACKUP_END))
 		drop_wal_since_beginning(node);
 	data->minimum_recovery = data->end;	/* pg_control does not say where a backup ends */
@@ -259,24 +281,35 @@ end_basebackup(int node)
 	if (file != NULL)
 		sim_history_add(data, file->timeline, file->parent, file->lsn, file->is_placed);
 	follow_source(node);
-	finish(node, HA_TASK_OK, NULL);
 }
 
 static void
-begin_basebackup(int node)
+end_basebackup(int node)
 {
-	SimTask    *task = &sim.node[node].task;
+	SimNode *self = &sim.node[node];
 
+	if (self->task.must_fail || self->disk_is_full || !sim_task_source_stays(node) ||
+		self->data.state != HA_DATA_EMPTY || sim.node[self->task.source].data.content.damaged != 0)
+		finish(node, HA_TASK_FAILED, "pg_basebackup failed");
+	else if (!sim_task_awaits_checkpoint(node, end_basebackup))
+	{
+		sim_task_install_copy(node);
+		finish(node, HA_TASK_OK, NULL);
+	}
+}
+
+/* The first step of HA_TASK_BASEBACKUP. */
+void
+sim_task_begin_clone(int node)
+{
 	if (sim.node[node].data.state != HA_DATA_EMPTY)
 		finish(node, HA_TASK_FAILED, "data directory is not empty");
-	else if (!sim_server_answers(node, task->source))
+	else if (!sim_server_answers(node, sim.node[node].task.source))
 		finish(node, HA_TASK_FAILED, "could not connect to the source of the copy");
+	else if (sim.node[node].data.content.remains != 0)
+		sim_replace_data(node);
 	else
-	{
-		task->source_incarnation = sim.node[task->source].process[SIM_SERVER].incarnation;
-		sim_server_checkpoint(task->source);
-		begin_copying(node, SIM_MS(100), SIM_MS(5000), end_basebackup);
-	}
+		sim_task_begin_backup(node, end_basebackup);
 }
 
 /* --- start and stop --- */
@@ -545,7 +578,7 @@ end_pg_rewind(int node)
 	SimData    *data = &self->data;
 	const SimData *from;
 
-	if (self->task.must_fail || self->disk_is_full || !source_stays(node))
+	if (self->task.must_fail || self->disk_is_full || !sim_task_source_stays(node))
 	{
 		finish_rewind(node, &(Rewind) {.end = REWIND_HALF_WAY, .why.message = "pg_rewind failed"});
 		return;
@@ -602,11 +635,14 @@ begin_pg_rewind(int node, Rewind *rewind)
 	SimNode    *self = &sim.node[node];
 	SimData    *data = &self->data;
 	const SimNode *leader = &sim.node[self->task.source];
+	SimPosition fork = sim_wal_common(data->end, leader->data.end);
 
 	if (data->system_identifier != leader->data.system_identifier)
 		rewind->end = REWIND_REFUSED;
 	else if (!data->is_rewinding && data->checkpoint_timeline == leader->data.checkpoint_timeline)
 		rewind->end = REWIND_NEEDLESS;	/* it looks at no more of pg_control, also when this one is behind */
+	else if (sim.profile.has_damage && data->oldest_lsn > fork.lsn)
+		rewind->end = REWIND_REFUSED; /* it reads all WAL after the fork */
 	else if (data->consistent_at.lsn != 0)
 		rewind->end = REWIND_REFUSED;	/* it cannot read the WAL up to the minimum recovery point */
 	else if (!data->is_rewinding && self->kind == SIM_OURS &&
@@ -623,7 +659,11 @@ begin_pg_rewind(int node, Rewind *rewind)
 		finish_rewind(node, rewind);
 		return;
 	}
-	sim_check_destroy(node, sim_wal_common(data->end, leader->data.end));
+	if (self->kind == SIM_OURS && !sim_may_rewind(node))
+		return;
+	sim_check_destroy(node, fork);
+	sim_check_copies(node, fork, leader->data.content.lacks_volume ? SIM_VOLUME_PAGES : 0);
+	sim_damage_copied(node, self->task.source);
 	if (!data->is_rewinding && self->kind == SIM_OURS)
 		check_ancestor(node, self->task.source);
 	data->is_rewinding = true;
@@ -748,11 +788,11 @@ end_files(int node)
 
 			outcome = source_judge(&facts, source->name, &error);
 		}
-		if (outcome != HA_TASK_OK)
-		{
+		if (outcome == HA_TASK_OK)
+			sim_replace_data(node);
+		else
 			finish(node, outcome, error.message);
-			return;
-		}
+		return;
 	}
 	if (self->task.task == HA_TASK_REMOVE_DATA && self->data.state != HA_DATA_EMPTY)
 		sim_check_destroy(node, nothing);
@@ -770,7 +810,7 @@ static const struct
 	int			high_ms;
 }			first[] = {
 	[HA_TASK_INITDB] = {end_initdb, 300, 2000},
-	[HA_TASK_BASEBACKUP] = {begin_basebackup, 20, 60},
+	[HA_TASK_BASEBACKUP] = {sim_task_begin_clone, 20, 60},
 	[HA_TASK_START_PRIMARY] = {begin_start, 2, 15},
 	[HA_TASK_START_STANDBY] = {begin_start, 2, 15},
 	[HA_TASK_POST_BOOTSTRAP] = {end_post_bootstrap, 50, 400},
@@ -811,6 +851,7 @@ sim_task_start(int node, const HaAction *action)
 	task->timeline = action->timeline;
 	task->holds_archive = action->holds_archive;
 	task->is_former_primary = action->is_former_primary;
+	task->discard.is_commanded = action->is_commanded;
 	task->must_fail = sim_chance(self->task_failure);
 	task->divergence = HA_DIVERGENCE_UNKNOWN;
 	if (task->source >= 0 && self->kind == SIM_OURS)
