@@ -34,6 +34,7 @@
 #include "base/hash.h"
 #include "postgres/archive_backlog.h"
 #include "postgres/data_gaps.h"
+#include "postgres/kept_data.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 #include "supervisor/data_files.h"
@@ -414,8 +415,8 @@ has_data(const char *dir)
 
 /*
  * Save the member's files.  Call this before the data directory is marked or changed.  If it is
- * marked as unfinished or has no data, what an earlier call saved stays.  After a failure the
- * data directory must not be changed.
+ * marked as unfinished, is being replaced or has no data, what an earlier call saved stays.  After
+ * a failure the data directory must not be changed.
  */
 bool
 member_files_save(const Settings *settings, Error *error)
@@ -424,7 +425,8 @@ member_files_save(const Settings *settings, Error *error)
 	char incomplete[PATH_MAX];
 	char complete[PATH_MAX];
 
-	if (data_mark_get(settings->data_dir) != DATA_MARK_NONE || !has_data(settings->data_dir))
+	if (data_mark_get(settings->data_dir) != DATA_MARK_NONE ||
+		data_swap_is_committed(settings->data_dir) || !has_data(settings->data_dir))
 		return true;
 	member_files_forget(settings);
 	if (make_place(settings, place, error) && join(incomplete, place, SET_INCOMPLETE, error) &&
