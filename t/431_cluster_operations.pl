@@ -73,7 +73,7 @@ $cluster->wait_until_streaming;
 
 # --- the leader's supervisor is away: another one takes over, and restarts nothing ---
 
-$cluster->wait_for('the member has seen the failure', sub { ($one->rest('/rolling_restart')->{json}{state} // '') eq 'failed' });
+$cluster->wait_for('the member has seen the failure', sub { ($one->rest('/rolling_restart', auth => 'admin:secret')->{json}{state} // '') eq 'failed' });
 kill 'QUIT', $leader->{supervisor_pid};
 $leader->wait_for_exit;
 is(call('POST', '/rolling_restart'), '202 rolling restart accepted', 'REST begins a rolling restart');
@@ -81,7 +81,7 @@ $cluster->is_soon(sub { record()->{message} }, qq(waiting for "$leader->{name}" 
 like(call('POST', '/stop_cluster'), qr/^409 .*A rolling restart is in progress/, 'a second operation is refused');
 $two->wait_for_sql(q{SELECT state = 'running' AND message LIKE '%to respond' FROM patroni.rolling});
 is($two->sql('SELECT patroni.cancel_rolling_restart()'), 'canceled', 'SQL cancels it');
-$cluster->is_soon(sub { $one->rest('/rolling_restart')->{json}{state} }, 'canceled', 'REST shows that');
+$cluster->is_soon(sub { $one->rest('/rolling_restart', auth => 'admin:secret')->{json}{state} }, 'canceled', 'REST shows that');
 $leader->start;
 is(start_times($leader, $two), $before, 'neither operation has restarted the other members');
 
