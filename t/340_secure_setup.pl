@@ -13,6 +13,7 @@ plan skip_all => 'setup gives its files to the user postgres' if ($ENV{TEST_USER
 plan skip_all => 'curl is not installed' unless PatroniCluster::program('curl');
 
 my $cluster = PatroniCluster->new('secure', namespaces => 1, members => 4);
+$cluster->{is_from_setup} = 1;
 my ($one, $two, $three, $four) = $cluster->nodes;
 my @three = ($one, $two, $three);
 my $ca = "$one->{directory}/main.ca.crt";

@@ -14,6 +14,7 @@ plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_
 plan skip_all => 'setup gives its files to the user postgres' if ($ENV{TEST_USER} // 'postgres') ne 'postgres';
 
 my $cluster = PatroniCluster->new('nodes', namespaces => 1, members => 6);
+$cluster->{is_from_setup} = 1;
 my ($one, $two, $three, $four, $five, $six) = $cluster->nodes;
 my @nodes = ($one, $two, $three);    # those of the cluster; commands run on the first
 
