@@ -19,7 +19,7 @@ sub diverge
 	my $old = $cluster->leader;
 
 	$old->freeze_senders;
-	$old->sql("INSERT INTO t VALUES ('$what'); CHECKPOINT;"
+	$old->sql("SET synchronous_commit = local; INSERT INTO t VALUES ('$what'); CHECKPOINT;"
 		  . " CREATE TABLE only_on_$old->{name} AS SELECT generate_series(1, 10000) AS i");
 	$old->kill9;
 	my $new = $cluster->wait_for_leader(not => $old);

@@ -25,7 +25,7 @@ sub diverge
 	$old->freeze_senders;
 	for my $i (1 .. $n_commits)
 	{
-		push @xids, $old->sql("INSERT INTO t VALUES ($i) RETURNING xmin");
+		push @xids, $old->sql("SET synchronous_commit = local; INSERT INTO t VALUES ($i) RETURNING xmin");
 		$old->sql('SELECT pg_switch_wal()');
 	}
 	$old->kill9;

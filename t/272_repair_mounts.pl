@@ -17,7 +17,7 @@ plan skip_all => 'cannot mount a file system' unless $cluster->mount_tmpfs("$dat
 
 $cluster->wait_until_replayed;
 $old->freeze_senders;
-$old->sql('CREATE TABLE lost ()');
+$old->sql('SET synchronous_commit = local; CREATE TABLE lost ()');
 $old->kill9;
 my $new = $cluster->wait_for_leader(not => $old);
 $old->start;
