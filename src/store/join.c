@@ -20,7 +20,7 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
-#include "node/discard.h"
+#include "cluster/discard.h"
 #include "store/keeper.h"
 
 #define PATIENCE_MS 30000 /* an election or a busy node explains no longer wait */

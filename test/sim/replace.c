@@ -2,7 +2,7 @@
  *
  * replace.c
  *      The steps that discard a member's data for a clone or a rewind, in the
- *      order that node/discard.c decides.  As supervisor/task/task_remove.c.
+ *      order that cluster/discard.c decides.  As supervisor/task/task_remove.c.
  *
  * Outside the profile "damage" there is no room for a second copy, and reading
  * the source takes no time.  There are no replica methods.

@@ -32,7 +32,7 @@
 
 #include "base/lease_page.h"
 #include "ha/ha.h"
-#include "node/discard.h"
+#include "cluster/discard.h"
 #include "node/host.h"
 #include "node/sync_settling.h"
 #include "sim/exception.h"

@@ -8,7 +8,7 @@
 #ifndef PATRONI_SUPERVISOR_TASK_DISCARD_H
 #define PATRONI_SUPERVISOR_TASK_DISCARD_H
 
-#include "node/discard.h"
+#include "cluster/discard.h"
 #include "supervisor/task/task_work.h"
 
 #define TASK_METHOD_MAX 256

@@ -16,7 +16,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "node/discard.h"
+#include "cluster/discard.h"
 
 static DiscardVerdict
 verdict(DiscardAction action, const char *because)

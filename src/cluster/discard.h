@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef PATRONI_NODE_DISCARD_H
-#define PATRONI_NODE_DISCARD_H
+#ifndef PATRONI_CLUSTER_DISCARD_H
+#define PATRONI_CLUSTER_DISCARD_H
 
 #include <stdbool.h>
 
@@ -76,4 +76,4 @@ typedef struct DiscardVerdict
 
 extern DiscardVerdict discard_judge(const DiscardFacts *facts);
 
-#endif /* PATRONI_NODE_DISCARD_H */
+#endif /* PATRONI_CLUSTER_DISCARD_H */

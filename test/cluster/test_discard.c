@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "node/discard.h"
+#include "cluster/discard.h"
 
 #define N_COMBINATIONS (4 * 3 * 3 * 4 * 16)
 
