@@ -3,11 +3,12 @@
 #   make sim        simulated clusters under faults: SEEDS=n SEED=x NODES=n PROFILE=p TRACE=yes
 #   make sim-check sim-regressions sim-digests sim-patches   the parts of "make check-all"
 #   make sim-mutants            check that the injected bugs are found: MUTANTS="name ..."
+#   make sim-mutants-recorded   the same for those that have a recorded seed; part of "make check-all"
 #   make sim-mutants-record     the same, and record new seeds for those that need one
 #   make sim-replay TRACE=file  repeat the decisions of a real member from its trace
 
 .PHONY: sim-replay sim sim-check sim-regressions sim-digests sim-patches
-.PHONY: sim-mutants sim-mutants-changed sim-mutants-record
+.PHONY: sim-mutants sim-mutants-recorded sim-mutants-record
 
 # see test/sim/memo.c
 SIM_LIBS += -Wl,--wrap=sites_view_read
@@ -38,13 +39,13 @@ sim-digests: $(BUILD)/patroni_sim
 	@+scripts/sim-digests.sh '$(MAKE)' '$(BUILD)' '$(CLANG)'
 
 # Are the injected bugs found?
-sim-mutants sim-mutants-record: $(BUILD)/patroni_sim
+sim-mutants: MUTANTS_MODE = check
+sim-mutants-recorded: MUTANTS_MODE = recorded
+sim-mutants-record: MUTANTS_MODE = record
+sim-mutants sim-mutants-recorded sim-mutants-record: $(BUILD)/patroni_sim
 	@$(SIM_ENV) CC='$(CC)' FLAGS='$(OUR_CPPFLAGS) $(OUR_CFLAGS)' LIBRARIES='$(SIM_LIBS)' \
-		scripts/sim-mutants.sh $(if $(findstring record,$@),record,check) '$(BUILD)' \
+		scripts/sim-mutants.sh $(MUTANTS_MODE) '$(BUILD)' \
 		$(SIM_OBJS) $(SIM_SHIPPED_OBJS)
-
-# For CI.  A change of any file can hide a bug, and all recorded seeds take about a minute.
-sim-mutants-changed: sim-mutants
 
 # Do their patches still apply?
 sim-patches:

@@ -35,12 +35,13 @@ check:
 check-all:
 	@+scripts/check.sh all
 
-PARTS = kubernetes citus upgrades packages long sanitized soak
+PARTS = kubernetes citus upgrades packages long mutants sanitized soak
 check-release:
 	@+scripts/check.sh release $(PARTS)
 
 release-kubernetes: kubernetes
 release-upgrades: major-upgrades mixed-releases
+release-mutants: sim-mutants
 release-sanitized: fuzz fuzz-node tap-sanitized
 release-citus: test-build
 	@PATRONI_TEST_LONG=1 TAP_TIMEOUT=3600 scripts/tap.sh $(wildcard t/*_citus_*.pl)

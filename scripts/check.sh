@@ -70,16 +70,14 @@ compute() {
 	touch "$results/unit-programs"
 	part headers
 	part sim-regressions -s -j"$(nproc)"
-	if [ "$mode" = quick ]; then
-		part sim-patches
-		return
-	fi
+	part sim-patches
+	[ "$mode" = all ] || return 0
 	part test-programs -s -j"$(nproc)"
 	touch "$results/test-programs"
 	part clang -j"$(nproc)"
 	part sim-digests -j"$(nproc)"
 	part sim-check -j"$(nproc)"
-	part sim-mutants -j"$(nproc)"
+	part sim-mutants-recorded -j"$(nproc)"
 	part lint
 }
 

@@ -8,6 +8,7 @@
 #   # seed N of PROFILE violates S1   a run that fails with the patch, and passes without it
 #
 #   MODE apply    only check that each patch applies
+#   MODE recorded as check, but a patch without a seed is skipped, because its search is long
 #   MODE check    run the recorded seed, and search for another if it no longer fails
 #   MODE record   the same, and write the new seed into the patch
 #
@@ -117,6 +118,10 @@ done
 for patch in test/sim/mutants/*.patch; do
 	name=$(basename "$patch" .patch)
 	case " ${MUTANTS:-$name} " in *" $name "*) ;; *) continue ;; esac
+	if [ "$mode" = recorded ] && ! grep -q '^# seed ' "$patch"; then
+		echo "$patch: no seed is recorded" | tee -a ${TALLY:+"$TALLY.skips"}
+		continue
+	fi
 	dir=$build/mutants/$name
 	rm -rf "$dir"
 	mkdir -p "$dir"
@@ -124,7 +129,7 @@ for patch in test/sim/mutants/*.patch; do
 	# the program stays, for a trace of its run
 	rm -rf "$dir/src" "$dir/test"
 done
-if [ -n "$stale" ] && [ "$mode" = check ]; then
+if [ -n "$stale" ] && [ "$mode" != record ]; then
 	echo "HINT: Record the new seeds with: make sim-mutants-record MUTANTS='${stale# }'"
 fi
 echo "$passed passed, $failed failed"
