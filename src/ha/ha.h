@@ -292,6 +292,7 @@ typedef struct HaPeer
 	bool		is_in_recovery;
 	bool		can_lead;			/* false: it says that it would not take the lease (ours) */
 	bool		is_hanging;			/* one reason for can_lead to be false (ours) */
+	bool is_promised; /* the only reason is a promise in failsafe mode, which will expire (ours) */
 	bool		nofailover;
 	bool		watchdog_failed;
 	int			failover_priority;

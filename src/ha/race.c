@@ -472,6 +472,19 @@ ha_race_is_ahead(const HaNode *node, const HaPeer *peer)
 }
 
 /*
+ * The answer of a standby that has more WAL and is only waiting for its promise in failsafe mode
+ * to expire; or NULL.  Promoting this member meanwhile would lose that WAL.
+ */
+static const HaPeer *
+promised_answer(const HaNode *node, int index)
+{
+	unsigned reasons = (HA_WHY_IDLE | HA_WHY(HA_UNFIT_PRIMARY)) & ~HA_WHY(HA_UNFIT_BOUND);
+	const HaPeer *peer = answer_of(node, node->race.asked[index], reasons);
+
+	return peer != NULL && peer->is_promised && ha_race_is_ahead(node, peer) ? peer : NULL;
+}
+
+/*
  * Is no reachable member better placed?  If one is, its name comes back.  In
  * synchronous mode one that the sync key does not name is nobody to wait for.
  */
@@ -486,6 +499,8 @@ ha_race_most_wal(const HaNode *node, char better[CLUSTER_NAME_MAX])
 	{
 		const HaPeer *peer = candidates_answer(node, i);
 
+		if (peer == NULL)
+			peer = promised_answer(node, i);
 		if (peer == NULL || peer->position == 0 || leaves_lease(node, peer) ||
 			is_asynchronous(node, race->asked[i]))
 			continue;

@@ -170,6 +170,8 @@ peer_from_status(HaPeer *peer, const char *body, size_t length)
 	peer->is_reachable = json_is_object(xlog);
 	peer->state = state == NULL ? MEMBER_STATE_UNKNOWN : member_state_from_name(state);
 	peer->can_lead = !json_is_false(json_object_get(status, "can_lead"));
+	peer->is_promised =
+		json_is_true(json_object_get(json_object_get(status, "patroni_bgw"), "promised"));
 	peer->is_fence_unlimited =
 	    json_is_null(json_object_get(json_object_get(status, "patroni_bgw"), "lease_remaining_ms"));
 	peer->is_hanging = json_string_length(json_object_get(status, "hang")) > 0;

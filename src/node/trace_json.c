@@ -121,6 +121,7 @@ static const Field peer_fields[] = {
 	FIELD(HaPeer, is_in_recovery),
 	FIELD(HaPeer, can_lead),
 	FIELD(HaPeer, is_hanging),
+	FIELD(HaPeer, is_promised),
 	FIELD(HaPeer, nofailover),
 	FIELD(HaPeer, watchdog_failed),
 	FIELD(HaPeer, failover_priority),

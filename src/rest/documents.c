@@ -236,6 +236,8 @@ fence_to_json(const RestFacts *facts)
 
 	snprintf(instance, sizeof(instance), "%016" PRIx64, page == NULL ? 0 : atomic_load(&page->instance));
 	set_text(json, "instance", instance);
+	if (facts->is_promised)
+		set(json, "promised", json_true());
 	if (facts->status->is_remembered)
 		set(json, "reinitializing", json_boolean(facts->status->is_reinitializing));
 	if (facts->status->postgres != NULL && facts->status->postgres->data_id[0] != '\0')

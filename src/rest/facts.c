@@ -46,6 +46,8 @@ rest_status(RestStatus *status, const SupervisorEnd *end, bool is_fresh)
 	status->store_is_reachable = host_store_is_reachable(host);
 	status->can_lead = status->store_is_reachable && status->hang[0] == '\0' &&
 	                   atomic_load(&status->page->bound_until_ms) <= now_ms;
+	status->is_promised =
+		!status->can_lead && status->store_is_reachable && status->hang[0] == '\0';
 	status->is_failsafe_active = atomic_load(&status->page->failsafe_until_ms) > now_ms;
 	status->missing_slots = host_missing_slots(host);
 	status->store_last_seen_ms = host_store_last_seen_ms(host);
@@ -172,6 +174,7 @@ rest_facts(RestFacts *facts, const RestStatus *status, int64_t now_ms, int64_t w
 	facts->is_primary = facts->is_running && !postgres->is_in_recovery && facts->is_fence_open;
 	outranked = is_outranked(facts);
 	facts->can_lead = status->can_lead && !outranked;
+	facts->is_promised = status->is_promised && !outranked;
 	/* its vote counts in a quorum, whoever leads */
 	facts->hides_wal = outranked &&
 		(status->settings == NULL || status->settings->synchronous_mode != SYNC_MODE_QUORUM);

@@ -49,6 +49,7 @@ typedef struct RestStatus
 	bool is_paused;
 	bool is_reinitializing; /* known only if is_remembered */
 	bool can_lead; /* false: cannot reach the store, hangs, or has promised not to */
+	bool is_promised; /* can_lead is false only because of that promise, which will expire */
 	const char *hang; /* it hangs: what was measured; NULL or "" = it does not */
 	int missing_slots; /* logical slots that could not be used here after a failover */
 	bool store_is_reachable;

@@ -253,6 +253,7 @@ typedef struct Answer
 	bool		is_silent;
 	bool		is_primary;
 	bool		cannot_lead;
+	bool is_promised;
 	bool		nofailover;
 	bool		watchdog_failed;
 	int			priority;		/* 0 = 1 */
@@ -275,6 +276,7 @@ answer_from(const char *name, Answer answer)
 	peer.is_reachable = !answer.is_silent;
 	peer.is_in_recovery = !answer.is_primary;
 	peer.can_lead = !answer.cannot_lead;
+	peer.is_promised = answer.is_promised;
 	peer.nofailover = answer.nofailover;
 	peer.watchdog_failed = answer.watchdog_failed;
 	peer.failover_priority = answer.priority ? answer.priority : 1;
