@@ -46,7 +46,7 @@ make_stage() {
 	fi
 	ln -s "$stage" "$work/stages/$1"
 	initdb=$(find "$stage/pg" -type f -name initdb)
-	mv "$initdb" "$initdb.real" && cp test/tools/initdb_once.sh "$initdb" || exit 1
+	cp -p "$initdb" "$initdb.real" && cat test/tools/initdb_once.sh > "$initdb" || exit 1
 	if grep -q '^use StoreTests;' $files && [ -d "$build/stores" ]; then
 		cp -r "$build/stores/." "$stage/bin/"
 	fi

@@ -78,14 +78,14 @@ sub console
 			"host=127.0.0.1 port=$port{$name} user=patroni dbname=pgbouncer connect_timeout=10" ]);
 }
 
-# 0 or 1; undef: it does not answer.
+# 0 or 1; undef: it does not answer. Newer versions have more columns before "paused".
 sub is_paused
 {
 	my ($name) = @_;
 	my ($status, $out) = console($name, 'SHOW DATABASES');
 	my ($line) = grep { /^app / } split /\n/, $out;
 
-	return $status == 0 && defined $line ? (split / /, $line)[11] : undef;
+	return $status == 0 && defined $line ? (split / /, $line)[-2] : undef;
 }
 
 # The same; it answers at some time.

@@ -224,6 +224,9 @@ sub backups
 	isnt(($hosts->try_on((standbys())[0], fetch('curl') =~ s/&&.*//r))[0], 0, 'a standby takes no backup');
 	like(follow(leader(), 'sudo -u postgres pgbackrest --stanza=demo info', prints => 'status: ok'), qr/full backup.*incr backup/s, 'there are two backups');
 
+	section('backup-restore', 'Archiving across a change of primary');
+	like(sql(leader(), fetch('SELECT pg_backup_start')), qr/START WAL LOCATION/, 'a backup can be announced to the primary');
+
 	section('backup-restore', 'Cloning standbys from a backup');
 	my ($standby) = standbys();
 
