@@ -2,7 +2,7 @@
 # tap.sh [TEST[@VERSION]...]: the TAP tests in t/, on the staged server of $PG_CONFIG, or on that
 # major version of PostgreSQL.  A file that dies counts as one failed test in addition to its results.
 #
-# All files share one pool (pool.pl) of at most $TAP_JOBS jobs, four for each processor by default.
+# All files share one pool (pool.pl) of at most $TAP_JOBS jobs, three for each processor by default.
 # These lines at the top of a test count:
 #   # run as root   stays root when we are: it makes network namespaces or mounts
 #                   file systems, and starts its servers as the other user itself
@@ -91,7 +91,7 @@ stop() {
 trap stop INT TERM
 "$here/pool.pl" 1 "$work/alone" &
 wait $!
-"$here/pool.pl" "${TAP_JOBS:-$((4 * $(nproc)))}" "$work/together" &
+"$here/pool.pl" "${TAP_JOBS:-$((3 * $(nproc)))}" "$work/together" &
 wait $!
 
 # A file without a result counts as failed.
