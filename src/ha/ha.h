@@ -95,7 +95,7 @@ typedef struct HaSettings
 	bool		use_pg_rewind;
 	bool		remove_data_directory_on_rewind_failure;
 	bool		remove_data_directory_on_diverged_timelines;
-	bool		is_delayed;			/* the configuration sets recovery_min_apply_delay */
+	bool is_delayed;				/* the configuration sets recovery_min_apply_delay */
 	bool		may_bootstrap;		/* the file has a bootstrap section */
 	bool		is_standby_cluster;
 	RemoteSource remote;
@@ -209,7 +209,7 @@ typedef struct HaPostgres
 	bool		is_unfinished_copy;	/* that, or one whose recovery has not reached the backup's end */
 	bool		is_former_primary;	/* marked as one that was not compared with a leader */
 	uint32_t	former_timeline;	/* the first that it was on as one; 0 = unknown */
-	HaPreserved preserved; /* as the worker has recorded it; see ha_rejoin_preserved() */
+	HaPreserved preserved;			/* as the worker has recorded it; see ha_rejoin_preserved() */
 
 	/* valid when RUNNING (or STARTING, as far as known) */
 	bool		is_observed;		/* seen by the worker just now, not remembered */

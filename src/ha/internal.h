@@ -314,7 +314,7 @@ typedef struct HaRepair
 	bool		was_streaming;
 	int			n_breaks;		/* of the stream, since "advanced_ms" */
 	bool		lacks_wal;		/* its upstream has removed the WAL after that */
-	bool needs_clone; /* the last comparison found that, but the clone was withheld */
+	bool needs_clone;			/* the last comparison found that, but the clone was withheld */
 	char		clone_leader[CLUSTER_NAME_MAX];	/* that lacked it when a clone was decided; "" = none */
 	char refused_leader[CLUSTER_NAME_MAX];		/* see ha_repair_refused(); "" = none */
 	int64_t		compare_ms;		/* of a standby that is starting: the next comparison */
@@ -530,7 +530,7 @@ struct HaNode
 		bool		is_handed_over;	/* switchover: a candidate has all WAL */
 		bool has_response;			/* switchover: one has responded since the shutdown */
 		bool		from_leader;	/* reinitialize: clone no other member */
-		bool is_automatic; /* reinitialize: no operator has asked for it */
+		bool is_automatic;			/* reinitialize: no operator has asked for it */
 	}			goal_data;		/* zeroed whenever the goal changes */
 	Lsn			handover_lsn;	/* shutdown checkpoint or end of WAL; 0 = unknown */
 	int64_t		crash_gave_lead_ms;	/* until the next task; 0 = it has not */

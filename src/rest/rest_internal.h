@@ -45,7 +45,7 @@ typedef struct RestFacts
 	bool is_replica; /* in recovery */
 	bool can_lead;  /* false: it would not take the leader lease, whatever its position */
 	bool is_promised; /* it would, once its promise in failsafe mode has expired */
-	bool hides_wal; /* cannot lead, and Patroni's members need not know its position to vote */
+	bool hides_wal;	  /* cannot lead, and Patroni's members need not know its position to vote */
 	bool is_sync_standby;
 	bool is_quorum_standby;
 	MemberRole role; /* as shown */

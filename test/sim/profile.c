@@ -189,7 +189,7 @@ static const Kind kinds[] = {
 };
 
 #define N_KINDS ((int) (sizeof(kinds) / sizeof(kinds[0])))
-#define N_KINDS_NAMED	11		/* the last ones */
+#define N_KINDS_NAMED 11 /* the last ones */
 
 static const Kind *kind = &kinds[0];
 

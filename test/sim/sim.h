@@ -50,7 +50,7 @@
 #define SIM_WRITES_MAX		65536	/* of clients, in one run */
 #define SIM_SYSTEM_ID		UINT64_C(7277694203142172922)
 #define SIM_MS(ms)			((int64_t) (ms) * 1000)
-#define SIM_APPLY_DELAY_MS	3000	/* of a delayed standby */
+#define SIM_APPLY_DELAY_MS	3000 /* of a delayed standby */
 #define SIM_NEVER			INT64_MAX
 
 /* A seed plus a multiple of this is a variant: the same settings and faults, and other delays. */
@@ -178,7 +178,7 @@ typedef struct SimContent
 	bool lacks_volume;	 /* its tablespace is an empty directory */
 	bool is_volume_lost; /* and will stay one */
 	bool is_kept_behind; /* an operator relies on its delay or pause */
-	HaPreserved note; /* what the worker has recorded of that */
+	HaPreserved note;	 /* what the worker has recorded of that */
 } SimContent;
 
 /* What is on disk. */
@@ -239,7 +239,7 @@ typedef struct SimServer
 	int64_t		lonely_since_us;	/* commits have too few standbys to wait for; 0 = enough */
 	bool		is_isolated;	/* neither a standby nor the store answers: commits are held */
 	bool		is_replay_paused;
-	Lsn streamed_lsn; /* the worker's, for ha_rejoin_preserved() */
+	Lsn streamed_lsn;				/* the worker's, for ha_rejoin_preserved() */
 	bool		is_replay_blocked;	/* by a query: redo.c */
 	/* walsenders, a bit for each node that streams from here */
 	uint32_t	receivers;
@@ -324,7 +324,7 @@ typedef struct SimWrite
 	SimPosition commit;			/* end of its commit record */
 	int64_t		acked_us;		/* -1: never acknowledged */
 	bool		is_lost;		/* a promotion left it behind, allowed by the mode then */
-	bool is_saved; /* it is in saved WAL, or in a directory that was kept */
+	bool is_saved;				/* it is in saved WAL, or in a directory that was kept */
 	bool		is_shown;		/* a primary showed it to readers, who were promised that it stays */
 	bool		is_left;		/* a promotion left it behind, and was allowed to */
 	bool		is_cut_off;		/* its wait was cancelled: seen by all, and promised to nobody */
@@ -470,8 +470,8 @@ typedef struct SimNode
 	bool		may_be_cloned;	/* a person asked to reinitialize it */
 	bool		was_promoted_by_hand;	/* the last promotion that began */
 	int64_t		repaired_us;	/* its data directory was repaired, or its tasks last failed; 0 never */
-	bool has_kept_directory; /* a clone has renamed the old one */
-	uint32_t kept_pages; /* those that are intact there */
+	bool has_kept_directory;	/* a clone has renamed the old one */
+	uint32_t kept_pages;		/* those that are intact there */
 	SimTask		task;
 } SimNode;
 
@@ -519,8 +519,8 @@ typedef struct SimProfile
 	bool		has_namesake;	/* somebody forgets to change a name */
 	bool		has_source;		/* it begins as a standby cluster */
 	bool		is_multisite;	/* two clusters and a witness: sites.h */
-	bool has_damage;   /* damage.c; the next three are a bit for each node */
-	uint32_t has_room; /* for a base backup beside the old data */
+	bool has_damage;			/* damage.c; the next three are a bit for each node */
+	uint32_t has_room;			/* for a base backup beside the old data */
 	uint32_t delayed;
 	uint32_t norepair;
 	uint32_t	hardships;		/* a bit for each SimHardship */
