@@ -87,6 +87,7 @@ sub wait_until_led_by
 sub switch_to
 {
 	my ($to, $program) = @_;
+	my $from = $to == $ours ? $theirs : $ours;
 
 	$program->('switchover', $scope, '--candidate', $to->{name}, '--force');
 	ok($status == 0 && $out =~ /Successfully (switched|failed) over to "$to->{name}"/, "switchover to $name{$to->{name}}") or seen;

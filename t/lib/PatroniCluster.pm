@@ -1577,7 +1577,8 @@ sub rest
 	my $ca = $self->{cluster}{ca};
 
 	return $self->rest_over_tls($path, %option) if $self->{config}{restapi}{certfile} && !$ca;
-	my $login = $option{auth} // ($ca && SetupProfile::REST_USER . ':' . SetupProfile::REST_PASSWORD);
+	my $login = defined $option{auth} ? $option{auth} =~ s/%([[:xdigit:]]{2})/chr hex $1/ger
+	  : $ca && SetupProfile::REST_USER . ':' . SetupProfile::REST_PASSWORD;
 	my $response = HTTP::Tiny->new(timeout => $option{timeout} // 10, $ca ? (verify_SSL => 1, SSL_options => { SSL_ca_file => "$ca.crt" }) : ())
 	  ->request($option{method} // 'GET', "$self->{cluster}{scheme}://$self->{host}:$self->{rest_port}$path", {
 		defined $login ? (headers => { authorization => 'Basic ' . MIME::Base64::encode_base64($login, '') }) : (),
