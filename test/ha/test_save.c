@@ -199,6 +199,8 @@ the_text_stays(void **state)
 		"\"repair.had_caught_up\": false, \"repair.lacks_wal\": false, "
 		"\"repair.may_be_restored\": false, \"repair.n_rewinds\": 0, "
 		"\"repair.restarted_lsn\": 0, "
+		"\"repair.needs_clone\": false, \"repair.refused_leader\": \"\", "
+		"\"goal_is_automatic\": false, "
 		"\"left_fence_ms\": 14, \"was_down_paused\": true, \"is_overruled\": true, "
 		"\"seen_timeline\": 21, \"is_source_unsure\": true, \"is_paused\": false, "
 		"\"is_standby_cluster\": false, "

@@ -27,7 +27,7 @@
 	"its recovery cannot reach the leader's timeline"}
 #define REPAIR_WHEN_STOPPED \
 	{"repair-withheld", F(STOPPED) | F(DIVERGED) | F(REPAIR_WITHHELD), 0, HA_DO_WAIT, \
-	"neither starting nor repairing this member", HA_SAYS_WAITING}
+	"not starting or repairing this member", HA_SAYS_WAITING}
 /* clang-format on */
 #else
 
