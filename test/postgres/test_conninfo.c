@@ -85,7 +85,7 @@ test_tls_options_of_tools(void **state)
 
 	(void) state;
 	assert_int_equal(chdir(mkdtemp(settings.data_dir)), 0);
-	strcpy(settings.bin_dir, settings.data_dir);
+	snprintf(settings.bin_dir, sizeof(settings.bin_dir), "%s", settings.data_dir);
 	assert_true(tool_gets(&settings, &user, "sslcrldir=/crl"));
 	assert_false(tool_gets(&settings, &user, "sslnegotiation"));
 	assert_true(file_replace("pg_combinebackup", "", 0, 0700, NULL));
