@@ -329,6 +329,7 @@ errand_options(Errand *errand)
 		.insecure = json_is_false(json_object_get(line->options, "verify")),
 		.connect_timeout_ms = errand->attempt->connect_timeout_ms,
 		.dead_peer_ms = errand->attempt->dead_peer_ms,
+		.limits_handshakes = true,
 	};
 
 	if (line->sign != NULL)

@@ -25,6 +25,7 @@
 #include <netinet/tcp.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -34,6 +35,8 @@
 #include <curl/curl.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
+#include "dcs/handshake_limit.h"
 
 #define HTTP_BODY_MAX		((size_t) 16 * 1024 * 1024)
 #define HTTP_EVENTS_MAX		32
@@ -48,6 +51,7 @@ struct Http
 	HttpRequest *requests;
 	bool		is_processing;		/* http_process() is up the stack */
 	bool		is_closing;			/* one of its callbacks has closed the client */
+	HandshakeLimit handshakes;
 };
 
 struct HttpRequest
@@ -63,6 +67,11 @@ struct HttpRequest
 	int			n_sent;				/* how often sending began */
 	bool		is_raw;
 	curl_socket_t raw_fd;			/* once that is connected; else -1 */
+
+	uint64_t server_id;	  /* for handshake_limit.c; 0 = it does not apply */
+	curl_socket_t new_fd; /* of a connection that is being made for it; else -1 */
+	bool is_in_handshake;
+	bool is_withheld; /* by that limit */
 
 	char	   *buffer;				/* owned; what was received */
 	size_t		used;
@@ -119,6 +128,15 @@ tune_stream(CURL *easy, curl_socket_t fd)
 		(void) sockopt_callback(private, fd, CURLSOCKTYPE_IPCXN);
 }
 
+/* libcurl waits to read from a new connection when it has sent the TLS client hello. */
+static void
+note_handshake(Http *http, CURL *easy, curl_socket_t fd, int what)
+{
+	for (HttpRequest *request = http->requests; request != NULL; request = request->next)
+		if (request->easy == easy && request->new_fd == fd && what == CURL_POLL_IN)
+			request->is_in_handshake = true;
+}
+
 /* libcurl wants to know of other events of a socket. */
 static int
 socket_callback(CURL *easy, curl_socket_t fd, int what, void *context, void *socket_context)
@@ -135,6 +153,7 @@ socket_callback(CURL *easy, curl_socket_t fd, int what, void *context, void *soc
 		return 0;
 	}
 	tune_stream(easy, fd);
+	note_handshake(http, easy, fd, what);
 	if (what & CURL_POLL_IN)
 		event.events |= EPOLLIN;
 	if (what & CURL_POLL_OUT)
@@ -183,6 +202,36 @@ sockopt_callback(void *context, curl_socket_t fd, curlsocktype purpose)
 	return CURL_SOCKOPT_OK;
 }
 
+/* libcurl is about to connect a new socket; for a host with several addresses, one of several. */
+static int
+new_socket_callback(void *context, curl_socket_t fd, curlsocktype purpose)
+{
+	HttpRequest *request = context;
+
+	if (request->server_id != 0)
+	{
+		request->is_withheld =
+			request->new_fd < 0 &&
+			!handshake_may_begin(&request->http->handshakes, request->server_id, clock_now_ms());
+		if (request->is_withheld)
+			return CURL_SOCKOPT_ERROR;
+		request->new_fd = fd;
+	}
+	return sockopt_callback(request, fd, purpose);
+}
+
+/* The attempt to make a new connection for this request, if there was one, has ended. */
+static void
+connect_ended(HttpRequest *request, bool has_timed_out)
+{
+	if (request->is_in_handshake && has_timed_out)
+		handshake_timed_out(&request->http->handshakes, request->server_id, clock_now_ms());
+	else if (request->new_fd >= 0 && !has_timed_out)
+		handshake_ended(&request->http->handshakes, request->server_id, clock_now_ms());
+	request->new_fd = -1;
+	request->is_in_handshake = false;
+}
+
 /* A connection stands and the request is about to be sent on it. */
 static int
 prereq_callback(void *context, char *peer_ip, char *own_ip, int peer_port, int own_port)
@@ -194,6 +243,7 @@ prereq_callback(void *context, char *peer_ip, char *own_ip, int peer_port, int o
 	(void) peer_port;
 	(void) own_port;
 	request->n_sent++;
+	connect_ended(request, false);
 	return CURL_PREREQFUNC_OK;
 }
 
@@ -302,6 +352,7 @@ request_free(HttpRequest *request)
 static void
 request_end(HttpRequest *request)
 {
+	connect_ended(request, true);
 	request->is_over = true;
 	if (!request->http->is_processing)
 		request_free(request);
@@ -408,6 +459,7 @@ finish(HttpRequest *request, CURLcode code)
 	long		request_size = 0;
 	long		verdict = 0;
 
+	connect_ended(request, code == CURLE_OPERATION_TIMEDOUT);
 	error_clear(&error);
 	memset(&answer, 0, sizeof(answer));
 	curl_easy_getinfo(request->easy, CURLINFO_RESPONSE_CODE, &status);
@@ -432,6 +484,8 @@ finish(HttpRequest *request, CURLcode code)
 			HTTP_NOT_SENT : HTTP_UNKNOWN;
 		if (request->is_too_long)
 			error_set(&error, "response is longer than %zu bytes", request->limit);
+		else if (request->is_withheld)
+			error_set(&error, "it did not respond in time to recent TLS handshakes");
 		else
 			error_set(&error, "%s", request->curl_error[0] != '\0' ?
 					  request->curl_error : curl_easy_strerror(code));
@@ -568,7 +622,7 @@ configure(HttpRequest *request, const HttpOptions *options)
 	MUST_SET(easy, CURLOPT_WRITEDATA, request);
 	MUST_SET(easy, CURLOPT_PREREQFUNCTION, prereq_callback);
 	MUST_SET(easy, CURLOPT_PREREQDATA, request);
-	MUST_SET(easy, CURLOPT_SOCKOPTFUNCTION, sockopt_callback);
+	MUST_SET(easy, CURLOPT_SOCKOPTFUNCTION, new_socket_callback);
 	MUST_SET(easy, CURLOPT_SOCKOPTDATA, request);
 	MUST_SET(easy, CURLOPT_HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
 	MUST_SET(easy, CURLOPT_USERAGENT, "patroni_bgw/1.0");
@@ -640,6 +694,15 @@ configure(HttpRequest *request, const HttpOptions *options)
 	return true;
 }
 
+/* A number for the host and port of an HTTPS URL; 0 for any other URL. */
+static uint64_t
+tls_server_id(const char *url)
+{
+	char address[300];
+
+	return sscanf(url, "https://%299[^/]", address) == 1 ? hash_text(address) | 1 : 0;
+}
+
 /*
  * Start a request.  Its "done" is called once, from http_process(), unless it
  * is cancelled.  NULL when there is no memory or an option is unusable.
@@ -656,6 +719,8 @@ http_start(Http *http, const HttpOptions *options)
 	request->http = http;
 	request->is_raw = options->is_raw;
 	request->raw_fd = -1;
+	request->new_fd = -1;
+	request->server_id = options->limits_handshakes ? tls_server_id(options->url) : 0;
 	request->done = options->done;
 	request->data = options->data;
 	request->context = options->context;

@@ -57,6 +57,7 @@ typedef struct HttpOptions
 								 * http_send() and http_receive(), until http_cancel() */
 	bool		insecure;		/* do not verify the server's certificate */
 	bool		any_host;		/* verify it, but not for whom it was made */
+	bool limits_handshakes;		/* it fails at once if handshake_limit.c allows no connection */
 	int			connect_timeout_ms;
 	int			timeout_ms;		/* of the whole request; 0 = none (streams) */
 	int			dead_peer_ms;	/* TCP keepalive and TCP_USER_TIMEOUT; 0 = off */

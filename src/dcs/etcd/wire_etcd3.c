@@ -520,6 +520,7 @@ etcd3_send(void *line, WireAttempt *attempt)
 		.connect_timeout_ms = attempt->connect_timeout_ms,
 		.timeout_ms = attempt->timeout_ms,
 		.dead_peer_ms = attempt->dead_peer_ms,
+		.limits_handshakes = true,
 		.done = is_watch ? watch_done : request_done,
 		.data = is_watch ? watch_data : NULL,
 		.context = attempt,
