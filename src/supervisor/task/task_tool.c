@@ -716,13 +716,16 @@ tool_run_as(TaskWork *work, const Credentials *user, Error *error)
 	char *lines = pgpass_lines(user, work->request->conn_url);
 	int fd = tool_secret_file(lines != NULL ? lines : ""); /* libpq warns about /dev/null */
 	char pgpass[64];
+	char options[256];
 	bool ok;
 
 	free(lines);
 	if (fd < 0)
 		return error_set(error, "could not create password file: %s", strerror(errno));
 	snprintf(pgpass, sizeof(pgpass), "/proc/self/fd/%d", fd);
-	ok = tool_run_with(work, pgpass, tool_session_options(work), true, 1, error);
+	/* the source would compile pg_rewind's recursive query, which takes longer than running it */
+	snprintf(options, sizeof(options), "%s -c jit=off", tool_session_options(work));
+	ok = tool_run_with(work, pgpass, options, true, 1, error);
 	close(fd);
 	return ok;
 }
