@@ -1665,7 +1665,7 @@ sub new
 	}, $class;
 	my @command = ($option{in} ? $cluster->in_namespace($option{in}) : (), build(), '-l', $self->{log}, '-f', $number * 10_000_000,
 		'-i', $option{interval_ms} // 5, '-m', $option{mode} // 'simple',
-		'-p', $option{patience_ms} // 1000, '-c', $option{connect_ms} // 400,
+		'-p', $option{patience_ms} // 1000, '-c', $option{connect_ms} // 400, '-b', 200,
 		$option{any} ? '-a' : (), 'dbname=postgres user=' . ($option{user} // 'writer'),
 		join(',', map { "$_->{host}:$_->{port}" } @nodes));
 

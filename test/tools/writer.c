@@ -14,6 +14,8 @@
  *                   given up, with its connection; 0 = never; 1000
  *      -c MS        as long may one attempt to connect take; 400
  *      -r MS        time between two attempts to connect; 2
+ *      -b MS        after a failure, also wait for a tenth of the time without an
+ *                   acknowledgement, up to this long; 0
  *      -a           take any server, not only one that takes writes
  *      -l FILE      the log
  *
@@ -62,6 +64,7 @@ static int64_t interval_us = 5000;
 static int64_t patience_us = 1000000;
 static int64_t connect_us = 400000;
 static int64_t retry_us = 2000;
+static int64_t backoff_us = 0;
 static bool any_server = false;
 static FILE *log_file;
 
@@ -275,6 +278,15 @@ wait_until(int64_t time_us)
 		ppoll(NULL, 0, &wait, &none);
 }
 
+/* Each attempt starts a backend on every host, so without a pause an outage occupies a processor. */
+static void
+back_off(void)
+{
+	int64_t pause_us = (clock_now_us() - last_ack_us) / 10;
+
+	wait_until(clock_now_us() + (pause_us < backoff_us ? pause_us : backoff_us));
+}
+
 static void
 parse_hosts(char *list)
 {
@@ -294,7 +306,7 @@ static int
 usage(void)
 {
 	fprintf(stderr, "usage: writer [-t TABLE] [-i MS] [-m simple|extended|explicit] [-f ID] [-p MS]\n"
-			"              [-c MS] [-r MS] [-a] [-l FILE] CONNINFO HOST:PORT[,HOST:PORT...]\n");
+			"              [-c MS] [-r MS] [-b MS] [-a] [-l FILE] CONNINFO HOST:PORT[,HOST:PORT...]\n");
 	return 1;
 }
 
@@ -308,7 +320,7 @@ main(int argc, char **argv)
 	int			option;
 
 	log_file = stderr;
-	while ((option = getopt(argc, argv, "t:i:m:f:p:c:r:al:")) != -1)
+	while ((option = getopt(argc, argv, "t:i:m:f:p:c:r:b:al:")) != -1)
 	{
 		switch (option)
 		{
@@ -332,6 +344,9 @@ main(int argc, char **argv)
 				break;
 			case 'r':
 				retry_us = strtoll(optarg, NULL, 10) * 1000;
+				break;
+			case 'b':
+				backoff_us = strtoll(optarg, NULL, 10) * 1000;
 				break;
 			case 'a':
 				any_server = true;
@@ -373,6 +388,7 @@ main(int argc, char **argv)
 		if (connection == NULL && !try_connect(argv[optind]))
 		{
 			wait_until(clock_now_us() + retry_us);
+			back_off();
 			continue;
 		}
 		wait_until(due_us);
@@ -387,6 +403,7 @@ main(int argc, char **argv)
 			n_errors++;
 			fprintf(log_file, "E %" PRId64 " %s %" PRId64 "\n", clock_now_us(), why, id);
 			disconnect();
+			back_off();
 		}
 		id++;
 		if (interval_us == 0)
