@@ -46,8 +46,10 @@ my ($standby) = $cluster->standbys;
 $leader->sql('SELECT patroni.pause(wait => true)');
 $leader->sql('SELECT patroni.resume(wait => true)');
 $cluster->stop_etcd;
-$cluster->wait_for('the leader is fenced without the store',
+$standby->freeze('all');
+$cluster->wait_for('the leader is fenced without the DCS and without heartbeats',
 	sub { my ($code, $out) = $leader->try_sql('SHOW transaction_read_only', timeout => 3); $code != 0 || $out eq 'on' });
+$standby->thaw;
 $cluster->start_etcd;
 $cluster->wait_for_leader;
 $cluster->wait_until_streaming;

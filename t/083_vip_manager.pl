@@ -112,13 +112,14 @@ check_writes('killed node', $begin_us);
 $second->start;
 $cluster->wait_until_streaming;
 
-# The member cannot reach the store: its lease ends.
+# The member reaches neither the DCS nor the members that respond to its heartbeats: its lease expires.
+my @unreachable = ('etcd', $cluster->standbys);
 $begin_us = PatroniCluster::now_us();
-$cluster->cut($third, 'etcd');
+$cluster->cut($third, $_) for @unreachable;
 my $fourth = $cluster->wait_for_leader(not => $third);
 check_address('cut off from the store', $fourth);
 check_writes('cut off from the store', $begin_us);
-$cluster->join_again($third, 'etcd');
+$cluster->join_again($third, $_) for @unreachable;
 $cluster->wait_until_streaming;
 
 # The member hangs, and its server with the connections; the machine does not.

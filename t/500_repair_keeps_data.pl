@@ -95,8 +95,7 @@ sub diverge
 	return $old->log_size;
 }
 
-$one->sql("SELECT patroni.switchover('$two->{name}')");
-$cluster->wait_for_leader(is => $two);
+$cluster->switch_to($two);
 $cluster->wait_until_published;
 diverge($two, $one, sub { $two->sql(q{INSERT INTO t VALUES ('only here')}); recycle_wal($two) });
 $two->start;
