@@ -157,6 +157,23 @@ explain_standby(const HaNode *node, const Member *member, Rows *rows)
 	}
 }
 
+/* Which bound of this primary's fence is in force. */
+static void
+explain_fence(const HaNode *node, int64_t now_ms, Rows *rows)
+{
+	const HaLease *lease = &node->lease;
+
+	if (!ha_is_primary(node) || lease->fence_because == NULL)
+		return;
+	if (lease->fence_ms == FENCE_NEVER)
+		say(rows, true, "accepts writes without a deadline: %s", lease->fence_because);
+	else if (lease->fence_ms > now_ms)
+		say(rows, true, "accepts writes for another %lld ms: %s",
+			(long long) (lease->fence_ms - now_ms), lease->fence_because);
+	else if (lease->fence_ms == FENCE_CLOSED)
+		say(rows, false, "rejects writes: %s", lease->fence_because);
+}
+
 static void
 explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *rows)
 {
@@ -173,6 +190,8 @@ explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *r
 			say(rows, true, "its lease expires in %lld ms",
 				(long long) (ha_deadline_ms(node) - now_ms));
 	}
+	if (is_self)
+		explain_fence(node, now_ms, rows);
 	if (is_self && node->has_namesake)
 		say(rows, false, "another node uses the same member name: rename one of them");
 	if (ha_sync_is_active(node) && sync_member_is_replaced(view, member->name))

@@ -427,7 +427,7 @@ ha_heartbeats_act(HaNode *node)
 		quorum->is_first_try = !lease->is_writing && begin_write(node);
 		if (quorum->is_first_try)
 			ha_name_copy(quorum->session, sizeof(quorum->session), node->view.leader_session);
-		ha_limit_fence(node);
+		ha_move_fence(node, FENCE_NARROWING);
 		if (lease->is_writing)
 			send_key(node);
 	}

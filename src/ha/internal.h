@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "cluster/fields.h"
 #include "ha/facts.h"
+#include "ha/fence_plan.h"
 #include "ha/fitness.h"
 #include "ha/ha.h"
 #include "ha/heartbeats.h"
@@ -352,9 +353,10 @@ typedef struct HaLease
 
 	bool		is_fence_set;	/* we have set the fence since we drive */
 	int64_t		fence_ms;		/* what we set */
+	const char *fence_because;	/* static; NULL = not set by this process */
 	int64_t		left_fence_ms;	/* the open fence that a home which died has left; 0 = none */
 	bool		was_down_paused;	/* the server was down in this pause: who starts it means it */
-	bool		is_overruled;	/* another member led when this pause met a primary with a closed fence */
+	bool is_overruled; /* the fence stays closed in this pause; saved for older releases */
 } HaLease;
 
 /* Is the cluster paused, or a standby cluster?  Changed in mode.c only. */
@@ -685,11 +687,15 @@ extern void ha_repair_refused(HaNode *node);
 extern bool ha_needs_reinit(const HaNode *node);
 extern const char *ha_waiting_for(const HaNode *node, char text[CLUSTER_PROGRESS_MAX]);
 
+/* fence_input.c */
+extern FenceInput ha_fence_input(const HaNode *node, unsigned occasion);
+
 /* lease.c */
 extern int64_t ha_dcs_lease_deadline_ms(const HaNode *node);
 extern int64_t ha_deadline_ms(const HaNode *node);
 extern bool ha_outlives_dcs_lease(const HaNode *node);
-extern void ha_limit_fence(HaNode *node);
+extern bool ha_lease_is_unconfirmed(const HaNode *node);
+extern void ha_move_fence(HaNode *node, unsigned occasion);
 extern bool ha_fence_outlasts_lease(const HaNode *node);
 extern bool ha_lease_is_over(const HaNode *node);
 extern bool ha_sees_lease(const HaNode *node);

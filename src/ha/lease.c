@@ -42,11 +42,6 @@
 
 #include "ha/internal.h"
 
-#define BY_HEARTBEATS		"a majority of the members responds to heartbeats"
-#define HEARTBEATS_ENDED	"the heartbeats were interrupted, and the DCS has not confirmed the leader lock since"
-#define BY_SITE_LEASE		"the site lease is valid until then"
-#define NO_SITE_LEASE		"this member does not hold the site lease"
-
 /* Does the store say that the lease is ours? */
 bool
 ha_has_lease(const HaNode *node)
@@ -55,29 +50,23 @@ ha_has_lease(const HaNode *node)
 }
 
 /* Until when the lease in the store certainly runs; 0 without one. */
-static int64_t
-lease_deadline_ms(const HaNode *node)
+int64_t
+ha_dcs_lease_deadline_ms(const HaNode *node)
 {
 	if (!node->lease.is_held)
 		return 0;
 	return node->lease.sent_ms + node->lease.ttl_ms - ha_margin_ms(node->lease.ttl_ms);
 }
 
-/* The same, for the quorum lease. */
-int64_t
-ha_dcs_lease_deadline_ms(const HaNode *node)
-{
-	return lease_deadline_ms(node);
-}
-
 /*
  * Until when this member leads: under the lease, because all members agree, or by
- * heartbeats; 0 without any of these.  The fence may close earlier: fence_limit_ms().
+ * heartbeats; 0 without any of these.  The fence may close earlier: fence_plan().
  */
 int64_t
 ha_deadline_ms(const HaNode *node)
 {
-	return ha_max(ha_max(lease_deadline_ms(node), ha_failsafe_deadline_ms(node)), ha_heartbeats_deadline_ms(node));
+	return ha_max(ha_max(ha_dcs_lease_deadline_ms(node), ha_failsafe_deadline_ms(node)),
+				  ha_heartbeats_deadline_ms(node));
 }
 
 /* Can no other member lead, even if the store has lost the lease? */
@@ -87,45 +76,11 @@ ha_outlives_dcs_lease(const HaNode *node)
 	return ha_failsafe_holds(node) || ha_heartbeats_deadline_ms(node) != 0;
 }
 
-/* The latest deadline that the quorum lease allows.  Invariant (10). */
-static int64_t
-quorum_limit_ms(const HaNode *node)
-{
-	if (!ha_heartbeats_limit_fence(node))
-		return HA_DEADLINE_NEVER;
-	return quorum_fence_ms(&node->quorum.lease, lease_deadline_ms(node));
-}
-
-/* The latest that the site lease allows as well.  Invariant (11). */
-static int64_t
-fence_limit_ms(const HaNode *node)
-{
-	return ha_min(quorum_limit_ms(node), ha_site_fence_limit_ms(node));
-}
-
-/* The reason for a fence at that limit. */
-static const char *
-limit_reason(const HaNode *node)
-{
-	if (ha_site_fence_limit_ms(node) < quorum_limit_ms(node))
-		return fence_limit_ms(node) != 0 ? BY_SITE_LEASE : NO_SITE_LEASE;
-	return fence_limit_ms(node) != 0 ? BY_HEARTBEATS : HEARTBEATS_ENDED;
-}
-
-/* The same for display: 0 none, HA_DEADLINE_NEVER while paused. */
-int64_t
-ha_lease_deadline_ms(const HaNode *node)
-{
-	if (node->settings.is_paused && ha_site_allows_pause(node))
-		return HA_DEADLINE_NEVER;
-	return ha_min(ha_deadline_ms(node), fence_limit_ms(node));
-}
-
 /* May the fence be open when the lease has run out in the store?  A home that died may have left it so. */
 bool
 ha_fence_outlasts_lease(const HaNode *node)
 {
-	int64_t		lease_ms = lease_deadline_ms(node);
+	int64_t lease_ms = ha_dcs_lease_deadline_ms(node);
 
 	return ha_failsafe_deadline_ms(node) > lease_ms || node->lease.left_fence_ms > lease_ms;
 }
@@ -157,38 +112,37 @@ ha_fence_is_unlimited(const HaNode *node)
 	return node->lease.is_fence_set && node->lease.fence_ms == HA_DEADLINE_NEVER;
 }
 
-/* Move the fence, if it is not there already. */
-static void
-ha_set_fence(HaNode *node, int64_t deadline_ms, const char *because)
+/* Does the leader key name this member, although the DCS has not confirmed its lease? */
+bool
+ha_lease_is_unconfirmed(const HaNode *node)
 {
-	if (deadline_ms != HA_DEADLINE_NEVER && deadline_ms > fence_limit_ms(node))
-	{
-		deadline_ms = fence_limit_ms(node);
-		because = limit_reason(node);
-	}
-	if (node->lease.is_fence_set && node->lease.fence_ms == deadline_ms)
-		return;
-	node->lease.is_fence_set = true;
-	node->lease.fence_ms = deadline_ms;
-	node->lease.left_fence_ms = 0;
-	ha_add(node, HA_FENCE, "fence", "%s", because)->deadline_ms = deadline_ms;
+	return node->view.is_loaded && !node->lease.is_held && !node->lease.is_giving_away &&
+		   ha_is_named_leader(node);
 }
 
 /*
- * Bring the fence within what the quorum lease and the site lease allow.  One that another
- * process has left is within the limits of that process, and is only ever closed.
+ * Put the fence where fence_plan() wants it; nothing else moves it.  This is called once in each
+ * step with occasion 0, and with FENCE_NARROWING before each write that gives a lease away.
  */
 void
-ha_limit_fence(HaNode *node)
+ha_move_fence(HaNode *node, unsigned occasion)
 {
-	if (ha_fence_is_unlimited(node) && !ha_site_allows_pause(node))
-		ha_set_fence(node, 0, NO_SITE_LEASE);
-	if (ha_fence_is_unlimited(node) || fence_limit_ms(node) == HA_DEADLINE_NEVER)
+	FenceInput input = ha_fence_input(node, occasion);
+	FencePlan plan = fence_plan(&input);
+
+	if (plan.needs_tick)
+		ha_wake(node, ha_deadline_ms(node));
+	if (plan.because != NULL)
+		node->lease.fence_because = plan.because;
+	if (occasion == 0 &&
+		(input.flags & (FENCE_PAUSE_APPLIES | FENCE_STOPPED)) == FENCE_PAUSE_APPLIES)
+		node->lease.is_overruled = plan.deadline_ms == FENCE_CLOSED;
+	if (plan.deadline_ms == input.current_ms)
 		return;
-	if (node->lease.is_fence_set)
-		ha_set_fence(node, node->lease.fence_ms, limit_reason(node));
-	else if (node->view.is_loaded && fence_limit_ms(node) == 0)
-		ha_set_fence(node, 0, limit_reason(node));
+	node->lease.is_fence_set = true;
+	node->lease.fence_ms = plan.deadline_ms;
+	node->lease.left_fence_ms = 0;
+	ha_add(node, HA_FENCE, "fence", "%s", plan.because)->deadline_ms = plan.deadline_ms;
 }
 
 /*
@@ -261,8 +215,7 @@ lease_lost(HaNode *node, const char *because)
 	if (node->view.is_loaded && node->view.has_leader &&
 		!ha_is_named_leader(node))
 		ha_failsafe_end(node);
-	if (!node->settings.is_paused && !ha_outlives_dcs_lease(node))
-		ha_set_fence(node, 0, because);
+	ha_move_fence(node, FENCE_NARROWING | FENCE_LOCK_LOST);
 }
 
 /*
@@ -429,7 +382,7 @@ keep_giving_away(HaNode *node)
 static void
 shorten_lease(HaNode *node)
 {
-	int64_t		old_ms = lease_deadline_ms(node);
+	int64_t old_ms = ha_dcs_lease_deadline_ms(node);
 	int64_t		ttl_ms = ha_timing(node).lease_ms;
 
 	if (!node->lease.is_held || ttl_ms >= node->lease.ttl_ms ||
@@ -437,95 +390,8 @@ shorten_lease(HaNode *node)
 		return;
 	node->lease.sent_ms = node->now_ms;
 	node->lease.ttl_ms = ttl_ms;
-	if (lease_deadline_ms(node) > old_ms)
-		node->lease.sent_ms -= lease_deadline_ms(node) - old_ms;
-}
-
-/*
- * While the cluster is paused the fence is open for ever: what is a primary when
- * the pause begins stays one without a lease.  But it opens no fence that it
- * finds closed: a primary that another member has replaced, and that was about
- * to be demoted, would write beside it.  A standby may open it, as a person may
- * promote it, and so may a server that a person starts.
- */
-static void
-pause_fence(HaNode *node)
-{
-	const ClusterView *view = &node->view;
-	bool		is_standby = ha_is_running(node) && node->postgres.is_in_recovery;
-
-	if (node->lease.is_held || is_standby || node->lease.was_down_paused)
-		node->lease.is_overruled = false;
-	else if (ha_fence_is_unlimited(node))
-		return;
-	else if (view->is_loaded && view->has_leader && !ha_is_named_leader(node))
-		node->lease.is_overruled = true;
-	else if (!node->has_postgres || (!view->is_loaded && !node->dcs.is_silent) ||
-			 ha_is_named_leader(node))
-		return;					/* not known yet */
-	if (node->lease.is_overruled)
-		ha_set_fence(node, 0, "another member became the leader before the cluster was paused");
-	else
-		ha_set_fence(node, HA_DEADLINE_NEVER, "the cluster is paused");
-}
-
-/* Put the fence where the lease allows.  "is_unsure": the leader key names us, and is not confirmed yet. */
-static void
-keep_fence(HaNode *node, bool is_unsure)
-{
-	if (!node->settings.is_paused)
-		node->lease.was_down_paused = node->lease.is_overruled = false;
-	if (node->has_postgres && node->postgres.server == HA_SERVER_STOPPED)
-	{
-		node->lease.was_down_paused = node->settings.is_paused;
-		ha_set_fence(node, 0, "PostgreSQL is down, and surviving backends must not acknowledge writes");
-	}
-	else if (node->settings.is_paused && ha_pause_may_open_fence(node))
-		pause_fence(node);
-	else if (node->settings.is_standby_cluster)
-		ha_set_fence(node, 0, "this is a standby cluster");
-	else if (node->has_postgres && node->postgres.server == HA_SERVER_STARTING &&
-			 node->settings.sync_mode != SYNC_PLAN_OFF)
-		ha_set_fence(node, 0, "PostgreSQL is starting, and synchronous replication is not prepared yet");
-	else if (node->lease.is_held && ha_failsafe_bound_ms(node) != 0)
-		ha_set_fence(node, 0, "this member " HA_HAS_PROMISED);
-	else if (node->lease.is_held &&
-			 ((!ha_sees_lease(node) && ha_heartbeats_deadline_ms(node) == 0) || ha_is_outdated(node)) &&
-			 !ha_fence_is_unlimited(node))
-	{
-		/* it is opened, or prolonged, when the store has been read; a shorter lease counts at once */
-		if (node->lease.is_fence_set && ha_deadline_ms(node) < node->lease.fence_ms)
-			ha_set_fence(node, ha_deadline_ms(node), "the leader lease was shortened");
-	}
-	else if (node->lease.is_held && node->settings.sync_mode != SYNC_PLAN_OFF && !node->sync.is_open &&
-			 !ha_is_pending(node, FOR_RELEASE))
-		ha_set_fence(node, 0, "synchronous replication is not prepared yet");
-	else if (node->lease.is_held && !ha_is_pending(node, FOR_RELEASE))
-	{
-		ha_set_fence(node, ha_deadline_ms(node),
-					 ha_heartbeats_deadline_ms(node) != 0 ? BY_HEARTBEATS :
-					 ha_deadline_ms(node) > lease_deadline_ms(node) ?
-					 "all members have confirmed this primary in failsafe mode" : "the leader lock was renewed");
-		if (!ha_lease_is_over(node))
-			ha_wake(node, ha_deadline_ms(node));
-	}
-	else if (!node->lease.is_held && ha_outlives_dcs_lease(node))
-	{
-		/* the store has lost the lease, which is taken anew; nobody else leads meanwhile */
-		if (ha_is_primary(node) && !ha_is_outdated(node) && !node->lease.is_giving_away &&
-			(node->settings.sync_mode == SYNC_PLAN_OFF || node->sync.is_open))
-			ha_set_fence(node, ha_deadline_ms(node), ha_heartbeats_deadline_ms(node) != 0 ? BY_HEARTBEATS :
-						 "all members have confirmed this primary in failsafe mode");
-		ha_wake(node, ha_deadline_ms(node));
-	}
-	else if (!node->lease.is_held &&
-			 ((!is_unsure && node->view.is_loaded) || ha_fence_is_unlimited(node)))
-		ha_set_fence(node, 0, "this member does not hold the leader lock");
-
-	/*
-	 * Else nothing is known yet: a deadline that the other home has left is still
-	 * right, and ends by itself.
-	 */
+	if (ha_dcs_lease_deadline_ms(node) > old_ms)
+		node->lease.sent_ms -= ha_dcs_lease_deadline_ms(node) - old_ms;
 }
 
 /*
@@ -540,8 +406,7 @@ ha_keep_lease(HaNode *node)
 
 	keep_giving_away(node);
 	shorten_lease(node);
-	is_unsure = node->view.is_loaded && !node->lease.is_held && !node->lease.is_giving_away &&
-		ha_is_named_leader(node);
+	is_unsure = ha_lease_is_unconfirmed(node);
 	if (node->lease.is_held)
 		due_ms = ha_min(due_ms, node->lease.sent_ms + ha_timing(node).renew_ms);
 	if (is_unsure)
@@ -566,8 +431,11 @@ ha_keep_lease(HaNode *node)
 	}
 	else
 		ha_wake(node, due_ms);
-	keep_fence(node, is_unsure);
-	ha_limit_fence(node);
+	if (!node->settings.is_paused)
+		node->lease.was_down_paused = node->lease.is_overruled = false;
+	else if (node->has_postgres && node->postgres.server == HA_SERVER_STOPPED)
+		node->lease.was_down_paused = true;
+	ha_move_fence(node, 0);
 }
 
 /*
@@ -577,9 +445,6 @@ ha_keep_lease(HaNode *node)
 void
 ha_release(HaNode *node, Lsn lsn, const char *rule, const char *because)
 {
-	if (!node->settings.is_paused)
-		ha_set_fence(node, 0, because);
-
 	/*
 	 * From here on the key may be gone at any moment, whatever the reply says:
 	 * the lease is ours again only if the store confirms it anew.
@@ -588,7 +453,7 @@ ha_release(HaNode *node, Lsn lsn, const char *rule, const char *because)
 	node->lease.is_giving_away = true;
 	ha_failsafe_end(node);
 	quorum_lapse(&node->quorum.lease);
-	ha_limit_fence(node);
+	ha_move_fence(node, FENCE_NARROWING | FENCE_LOCK_LOST);
 	if (!ha_is_ready(node, FOR_RELEASE))
 		return;
 	if (lsn != 0 && ha_is_ready(node, FOR_STATUS))

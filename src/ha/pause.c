@@ -19,7 +19,7 @@
  *      only if an operator has requested a failover to it.
  *
  * A server that an operator starts or promotes by hand during a pause is the
- * operator's responsibility.  The fence itself is set in lease.c.
+ * operator's responsibility.  fence_plan.c decides the fence.
  *-------------------------------------------------------------------------
  */
 #include <stdio.h>
@@ -83,7 +83,7 @@ ha_pause_may_open_fence(const HaNode *node)
 		return true;
 	if (is_standby(node))
 		return !leads_writable_cluster(node) && !node->promotion.is_running;
-	/* lease.c keeps the fence closed if another member leads */
+	/* fence_plan.c keeps the fence closed if another member leads */
 	return ha_fence_is_unlimited(node) || node->lease.was_down_paused ||
 		   (!node->lease.is_held && node->view.has_leader && !ha_is_named_leader(node));
 }

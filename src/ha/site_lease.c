@@ -15,7 +15,7 @@
  *  (5) The position in the lease is that of a primary.  Until a site that took
  *      over has one, it remains that of the previous site.
  *
- * The fence itself is set in lease.c.
+ * fence_plan.c decides the fence.
  *-------------------------------------------------------------------------
  */
 #include <string.h>
@@ -340,7 +340,7 @@ ha_site_write_lease(HaNode *node, SiteLease *next, const char *rule, const char 
 		site->is_offering = true;
 		drop_hold(node);
 		site->sent.renewed_ms = node->now_ms;
-		ha_limit_fence(node);
+		ha_move_fence(node, FENCE_NARROWING);
 	}
 	ha_site_put_witness(node, SITE_KEY_LEASE, site_lease_to_text(next), rule, because);
 }
