@@ -10,6 +10,7 @@ use warnings;
 
 use FindBin;
 use List::Util qw(first sum0);
+use POSIX qw(setsid);
 
 # Tests with a short lease fail if they wait for a processor too long.
 use constant USABLE_SHARE => 0.95;
@@ -38,6 +39,7 @@ sub start
 	my $pid = fork // die "could not fork: $!\n";
 
 	return $pid if $pid;
+	setsid();    # for a share of CPU time of its own
 	open(STDIN, '<', '/dev/null') or die "could not open /dev/null: $!\n";
 	exec "$FindBin::Bin/timed.pl", $job->{name}, @{ $job->{command} } or die "could not run timed.pl: $!\n";
 }

@@ -10,8 +10,8 @@ output=$stage/$name.output
 runner=$here/as-user.sh
 if grep -q '^# run as root$' "$test"; then runner=; fi
 
-# With one thread, etcd does not spend CPU time on looking for work.
-export GOMAXPROCS=1
+# With one thread, etcd does not spend CPU time on looking for work.  Memory is less scarce.
+export GOMAXPROCS=1 GOGC=800
 
 # A test that is told to end cleans up after itself.
 trap 'kill $!; wait; exit 1' INT TERM

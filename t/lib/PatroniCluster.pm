@@ -275,7 +275,8 @@ sub spawn
 	my $pid = fork // die "could not fork: $!";
 
 	return $pid if $pid;
-	setpgrp;
+	# Linux can divide CPU time among sessions first ("autogroup" in sched(7)), and each backend is a session.
+	POSIX::setsid();
 	$SIG{PIPE} = 'DEFAULT';
 	open(STDIN, '<', '/dev/null');
 	open(STDOUT, $option{truncate} ? '>' : '>>', $log) or POSIX::_exit(126);
