@@ -82,22 +82,39 @@ write_certificate(BIO *to, EVP_PKEY *key, EVP_PKEY *authority, const char *names
 }
 
 /*
+ * The authority's key, which the caller frees; NULL if OpenSSL fails.  scrypt is slow by design,
+ * and a process opens several clients with one password, so the last result is kept.
+ */
+static EVP_PKEY *
+authority_of(const char *password)
+{
+	static char last_password[sizeof(((OwnKeys *) NULL)->password)];
+	static unsigned char seed[32];
+
+	if (last_password[0] == '\0' || strcmp(password, last_password) != 0)
+	{
+		explicit_bzero(last_password, sizeof(last_password));
+		if (!EVP_PBE_scrypt(password, strlen(password), (const unsigned char *) AUTHORITY,
+							strlen(AUTHORITY), SCRYPT_N, SCRYPT_R, 1, 0, seed, sizeof(seed)))
+			return NULL;
+		if (strlen(password) < sizeof(last_password))
+			memcpy(last_password, password, strlen(password) + 1);
+	}
+	return EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, seed, sizeof(seed));
+}
+
+/*
  * A new key and its certificate; for a server with its "names": "DNS:db1,IP:10.0.0.1".
  * Takes 16 MB for a moment.  False: OpenSSL cannot.
  */
 bool
 own_keys_make(OwnKeys *keys, const char *password, const char *names)
 {
-	unsigned char seed[32];
-	EVP_PKEY *authority = NULL;
+	EVP_PKEY *authority = authority_of(password);
 	EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
 	BIO *text = BIO_new(BIO_s_secmem());
 	bool ok;
 
-	if (EVP_PBE_scrypt(password, strlen(password), (const unsigned char *) AUTHORITY,
-					   strlen(AUTHORITY), SCRYPT_N, SCRYPT_R, 1, 0, seed, sizeof(seed)))
-		authority = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, seed, sizeof(seed));
-	explicit_bzero(seed, sizeof(seed));
 	ok = authority != NULL && key != NULL && text != NULL &&
 		 write_certificate(text, authority, authority, NULL) &&
 		 take_text(text, keys->authority, sizeof(keys->authority)) &&
