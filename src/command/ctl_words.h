@@ -23,6 +23,10 @@
 
 #include "base/error.h"
 
+/* If this variable is set, patroni_ctl writes the outcome of a failure to that descriptor. */
+#define CTL_ANSWER_VARIABLE "PATRONICTL_WRITES_ANSWER"
+#define CTL_ANSWER_FD		3
+
 extern json_t *ctl_words(const char *template, const json_t *arguments, Error *error);
 
 #endif /* PATRONI_COMMAND_CTL_WORDS_H */

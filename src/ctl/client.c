@@ -22,6 +22,7 @@ typedef struct Call
 {
 	bool is_done;
 	bool is_answered;
+	bool is_unknown; /* it was sent, but not answered */
 	RestAnswer *answer;
 	Error error;
 } Call;
@@ -32,6 +33,7 @@ call_done(void *context, const HttpAnswer *answer)
 	Call *call = context;
 
 	call->is_done = true;
+	call->is_unknown = answer->outcome == HTTP_UNKNOWN;
 	if (answer->outcome != HTTP_ANSWERED)
 	{
 		if (answer->error != NULL)
@@ -146,6 +148,8 @@ client_call(Ctl *ctl, const CtlMember *member, const char *method, const char *e
 	}
 	if (call.is_answered)
 		return true;
+	if (call.is_unknown && strcmp(method, "GET") != 0)
+		ctl_set_outcome(ANSWER_UNCERTAIN, NULL);
 	*error = call.error;
 	if (error->message[0] == '\0')
 		error_set(error, "no response from \"%s\"", url);

@@ -318,9 +318,12 @@ wait_for_nodes(Nodes *nodes)
 		if (!find_unfinished(nodes, text, sizeof(text)))
 			return true;
 		if (clock_now_ms() >= deadline_ms)
+		{
+			ctl_set_outcome(ANSWER_TIMED_OUT, NULL);
 			return ctl_refuse("The change is recorded and continues, but is still waiting for %s. "
 							  "See \"patroni_ctl check\", or run this command again",
 							  text);
+		}
 		if (strcmp(text, said) != 0)
 			printf("Waiting for %s.\n", text);
 		memcpy(said, text, sizeof(said));

@@ -163,8 +163,11 @@ await_outcome(Witness *witness, const SiteRequest *request, int64_t until_ms)
 		   clock_now_ms() < until_ms)
 		refresh(witness, POLL_MS);
 	if (outcome == SITE_REQUEST_PENDING)
+	{
+		ctl_set_outcome(ANSWER_TIMED_OUT, NULL);
 		return refuse(request, "has not finished in time", why,
 					  "It may still take place. \"patroni_ctl list\" shows the primary site.");
+	}
 	if (outcome == SITE_REQUEST_REFUSED)
 		return refuse(request, "failed", why, "\"patroni_ctl list\" shows the primary site.");
 	printf("Site \"%s\" is now the primary site, with primary \"%s\"\n", request->target,

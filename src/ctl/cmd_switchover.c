@@ -322,6 +322,7 @@ carry_out(Change *change)
 	{
 		bool is_unknown = strstr(answer.text, "status unknown") != NULL;
 
+		ctl_set_outcome(is_unknown ? ANSWER_UNCERTAIN : ANSWER_WRONG_STATE, answer.text);
 		printf("%s %s, details: %d, %s\n", title_case(change->action),
 			   is_unknown ? "result unknown" : "failed", answer.status, answer.text);
 		if (strstr(answer.text, "no good candidates") != NULL)

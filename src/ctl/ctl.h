@@ -19,6 +19,7 @@
 #include <jansson.h>
 
 #include "cluster/cluster.h"
+#include "command/answer.h"
 #include "config/settings.h"
 #include "ctl/format.h"
 #include "dcs/dcs.h"
@@ -166,6 +167,7 @@ extern int ctl_complete(Ctl *ctl, int argc, char **argv);
 
 /* "Error: ...", returns CTL_EXIT_ERROR. */
 extern int ctl_fail(const char *format, ...) PRINTF_LIKE(1, 2);
+extern void ctl_set_outcome(AnswerOutcome outcome, const char *message);
 /* The same with the detail and the hint of an Error; returns false. */
 extern bool ctl_report(const Error *error);
 /* The same where false is the answer. */

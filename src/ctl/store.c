@@ -167,5 +167,7 @@ store_write(Store *store, DcsOperation operation, const char *key, const char *v
 	while (!store->has_reply)
 		store_turn(store, clock_now_ms() + STORE_WAIT_MS);
 	*error = store->reply.error;
+	if (store->reply.outcome == DCS_UNKNOWN && operation != DCS_READ)
+		ctl_set_outcome(ANSWER_UNCERTAIN, NULL);
 	return store->reply.outcome;
 }

@@ -19,6 +19,7 @@
 #include "supervisor/sql_commands.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
 #include <signal.h>
@@ -53,6 +54,7 @@ typedef struct Run
 	void *arg;
 	int output_fd; /* anonymous files for its standard output and standard error */
 	int errors_fd;
+	int answer_fd; /* and for ctl_set_outcome() */
 } Run;
 
 static Run runs[RUNS_MAX];
@@ -153,9 +155,21 @@ take_line(char *text, const char *prefix)
 	return NULL;
 }
 
+/* What the program has recorded about a failure; a plain refusal if it has recorded nothing. */
+static void
+read_failure(int fd, Answer *failure)
+{
+	char *text = read_output(fd);
+	json_t *json = text != NULL ? json_loads(text, 0, NULL) : NULL;
+
+	answer_from_json(failure, json, "message");
+	json_decref(json);
+	free(text);
+}
+
 /* The answer for a patroni_ctl that has exited; the texts are modified. */
 static json_t *
-answer_of_exit(int code, char *output, char *errors)
+answer_of_exit(int code, const Answer *failure, char *output, char *errors)
 {
 	json_t *rows = json_loads(output, 0, NULL);
 	char *message;
@@ -167,6 +181,8 @@ answer_of_exit(int code, char *output, char *errors)
 	if (json_is_array(rows))
 		return success(rows, errors);
 	json_decref(rows);
+	if (failure->message[0] != '\0')
+		return refusal(failure->outcome, failure->message, errors, NULL);
 	/* like patronictl, it may report a member's refusal in its output and exit with 0 */
 	message = code != 0 ? take_line(errors, "Error: ") : NULL;
 	if (message == NULL)
@@ -178,7 +194,7 @@ answer_of_exit(int code, char *output, char *errors)
 	if (code == EXIT_USAGE)
 		answer = refusal(ANSWER_INVALID, message, detail, hint);
 	else
-		answer = refusal(ANSWER_WRONG_STATE, message != NULL ? message : PROGRAM " failed",
+		answer = refusal(failure->outcome, message != NULL ? message : PROGRAM " failed",
 						 detail != NULL ? detail : errors, hint);
 	free(message);
 	free(detail);
@@ -187,20 +203,22 @@ answer_of_exit(int code, char *output, char *errors)
 }
 
 static json_t *
-answer_of(int wait_status, char *output, char *errors)
+answer_of(const Run *run, int wait_status, char *output, char *errors)
 {
 	static const char hint[] = "It may have taken effect in part; SELECT * FROM patroni.check() "
 							   "shows the state of the cluster.";
 	char status[100];
+	Answer failure;
 
+	read_failure(run->answer_fd, &failure);
 	if (output == NULL || errors == NULL)
 		return refusal(ANSWER_NO_RESOURCES, "could not read the output of " PROGRAM, NULL, hint);
 	if (WIFEXITED(wait_status))
-		return answer_of_exit(WEXITSTATUS(wait_status), output, errors);
+		return answer_of_exit(WEXITSTATUS(wait_status), &failure, output, errors);
 	if (WTERMSIG(wait_status) == SIGALRM)
 		return refusal(ANSWER_TIMED_OUT, "the command timed out", errors, hint);
 	process_status_text(wait_status, status, sizeof(status));
-	return refusal(ANSWER_WRONG_STATE, PROGRAM " was interrupted", status, hint);
+	return refusal(ANSWER_UNCERTAIN, PROGRAM " was interrupted", status, hint);
 }
 
 /* --- running patroni_ctl --- */
@@ -212,6 +230,8 @@ release(Run *run)
 		close(run->output_fd);
 	if (run->errors_fd >= 0)
 		close(run->errors_fd);
+	if (run->answer_fd >= 0)
+		close(run->answer_fd);
 	run->kind = NULL;
 }
 
@@ -228,7 +248,7 @@ exited(void *context, pid_t pid, int wait_status)
 	Run *run = context;
 	char *output = read_output(run->output_fd);
 	char *errors = read_output(run->errors_fd);
-	json_t *answer = answer_of(wait_status, output, errors);
+	json_t *answer = answer_of(run, wait_status, output, errors);
 	bool ok = json_is_true(json_object_get(answer, "ok"));
 	const char *detail = text_in(answer, ok ? "warning" : "message");
 	char message[100];
@@ -252,7 +272,7 @@ set_environment(const Supervisor *supervisor)
 
 	environ = supervisor->environment;
 	snprintf(group, sizeof(group), "%d", citus->group);
-	return unsetenv("DCS_URL") == 0 &&
+	return unsetenv("DCS_URL") == 0 && setenv(CTL_ANSWER_VARIABLE, "1", 1) == 0 &&
 		   (!citus->is_enabled || setenv("PATRONICTL_GROUP", group, 1) == 0);
 }
 
@@ -269,7 +289,8 @@ execute(const Run *run, const json_t *words, json_int_t timeout_ms)
 	if (arguments == NULL || dup2(run->output_fd, STDOUT_FILENO) < 0 ||
 		dup2(run->errors_fd, STDERR_FILENO) < 0 || !set_environment(run->supervisor))
 		_exit(127);
-	process_child_init(-1);
+	process_child_init(run->answer_fd); /* which becomes CTL_ANSWER_FD */
+	(void) fcntl(CTL_ANSWER_FD, F_SETFD, 0);
 	arguments[n++] = PROGRAM;
 	if (config_path != NULL && config_path[0] != '\0')
 	{
@@ -298,7 +319,8 @@ spawn(Run *run, const json_t *words, json_int_t timeout_ms)
 
 	run->output_fd = memfd_create("output", MFD_CLOEXEC);
 	run->errors_fd = memfd_create("errors", MFD_CLOEXEC);
-	pid = run->output_fd >= 0 && run->errors_fd >= 0 ? process_fork() : -1;
+	run->answer_fd = memfd_create("answer", MFD_CLOEXEC);
+	pid = run->output_fd >= 0 && run->errors_fd >= 0 && run->answer_fd >= 0 ? process_fork() : -1;
 	if (pid == 0)
 		execute(run, words, timeout_ms);
 	if (pid < 0)
