@@ -34,6 +34,15 @@ sub resume_without
 	return;
 }
 
+$primary->sql('SELECT patroni.pause()');
+$primary->stop;
+$standby->sql('SELECT patroni.resume(wait => false)');
+$cluster->is_soon(sub { $cluster->key_json('status')->{paused_leader} // 'none' }, 'none',
+	'a primary whose supervisor was stopped during the pause confirms the resume');
+is($cluster->wait_for_leader, $primary, 'and holds the leader lock again');
+$primary->start;
+$cluster->wait_until_published;
+
 resume_without('etcd');
 $cluster->join_again($primary, 'etcd');
 $cluster->wait_for_leader(is => $primary);

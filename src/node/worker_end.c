@@ -225,6 +225,34 @@ got_baton(WorkerEnd *end, const json_t *message)
 		worker_end_send(end, baton_message(generation, saved, true), NULL);
 }
 
+/*
+ * A supervisor that is stopped during a pause leaves a primary that nobody manages, so that
+ * another program can.  If none has when the pause ends, the standbys wait for this member to
+ * confirm that its fence has a deadline again (ha/pause.c).
+ */
+static void
+take_over_after_pause(WorkerEnd *end)
+{
+	Host *host = end->host;
+	const ClusterView *view = end->is_connected || host->is_driving ? NULL : host_view(host);
+	uint32_t generation;
+	json_t *message;
+
+	if (view == NULL || view->has_leader || host->settings.is_paused ||
+		lease_page_deadline_us(host->page) != LEASE_NEVER_US ||
+		strcmp(view->status.paused_leader, host->settings.name) != 0)
+		return;
+	generation =
+		lease_page_take(host->page, lease_page_generation(host->page), LEASE_HOLDER_WORKER);
+	if (generation == 0)
+		return;
+	host_log(host, 2, "the cluster was resumed while the supervisor of this primary is not running",
+			 "The worker runs the HA loop until the supervisor is back.");
+	message = baton_message(generation, NULL, false);
+	got_baton(end, message);
+	json_decref(message);
+}
+
 /* The supervisor wants the baton, maybe to shut down, which the engine must know. */
 static void
 got_give(WorkerEnd *end, const json_t *message)
@@ -341,6 +369,8 @@ worker_end_listen(WorkerEnd *end)
 				 baton_is_held(end->host) ? "The worker continues to run the HA loop." : NULL);
 		worker_end_disconnect(end);
 	}
+	else
+		take_over_after_pause(end);
 	look_and_tell(end);
 }
 
