@@ -123,6 +123,7 @@ extern bool ha_site_is_unfit(const HaNode *node, SiteVerdict *verdict);
 extern bool ha_site_cannot_take_over(const HaNode *node, bool accepts_loss, SiteVerdict *verdict);
 extern bool ha_site_expects_takeover(const HaNode *node);
 extern bool ha_site_lacks_resumed_wal(const HaNode *node);
+extern bool ha_site_awaits_other(const HaNode *node);
 extern void ha_site_take_over(HaNode *node);
 
 /* site_publish.c */

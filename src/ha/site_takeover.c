@@ -237,7 +237,22 @@ ha_site_lacks_resumed_wal(const HaNode *node)
 		return false;
 	if (lease->is_lsn_stale || (ended == NULL && lease->timeline != ha_own_timeline(node)))
 		return true;
+	/* both sites were promoted to this ID, so their positions cannot be compared */
+	if (ha_other_claimant(&node->view, "", lease->timeline) != NULL)
+		return true;
 	return lease->lsn > (ended != NULL ? ended->switch_lsn : ha_own_position(node)) + limit;
+}
+
+/*
+ * Does a lost lease have to wait for the other site?  Until that site has reported to this witness,
+ * it may use another one, or have taken over before this one lost its data.
+ */
+bool
+ha_site_awaits_other(const HaNode *node)
+{
+	return node->site.mirror.exists && !node->site.witness.lease.exists &&
+		   ha_site_system_identifier(node) != 0 &&
+		   sites_other_report(&node->site.witness, node->settings.multisite.name) == NULL;
 }
 
 /* Write the first lease, or one that the witness has lost. */
@@ -253,6 +268,8 @@ create(HaNode *node)
 		return;
 	if (is_first ? node->settings.is_standby_cluster || node->settings.has_bad_source
 				 : !ha_site_is_own(node, site->known_site) || ha_site_lacks_resumed_wal(node))
+		return;
+	if (ha_site_awaits_other(node))
 		return;
 	/* the other site may have taken over unseen, and hold a deadline */
 	if ((!is_first || site->watch.highest_number != 0) && node->now_ms >= site->hold.deadline_ms &&

@@ -321,7 +321,7 @@ holder_restores_an_emptied_witness(void **state)
 	(void) state;
 	start_primary_site();
 	memset(witness.version, 0, sizeof(witness.version));
-	tell_witness();
+	south_reports(1, "north");
 	assert_true(accepts_writes());
 	assert_true(site_lease().term == 1 && site_lease().lsn == END_OF_WAL);
 
@@ -330,11 +330,28 @@ holder_restores_an_emptied_witness(void **state)
 	pass(SITE_TTL);
 	memset(witness.version, 0, sizeof(witness.version));
 	tell_witness_reachable(true);
-	tell_witness();
+	south_reports(1, "north");
 	pass(SITE_TTL - 1000);
 	assert_false(accepts_writes());
 	expect_site_rule("site-lease-lost");
 	pass(1000);
+	assert_true(accepts_writes());
+}
+
+/* The other site may still use the previous witness, and take over there. */
+static void
+new_witness_needs_the_other_site_or_an_operator(void **state)
+{
+	(void) state;
+	start_primary_site();
+	memset(witness.version, 0, sizeof(witness.version));
+	tell_witness();
+	pass(SITE_TTL - SITE_MARGIN);
+	assert_false(accepts_writes());
+	pass(2 * (int64_t) SITE_TTL);
+	assert_false(accepts_writes());
+	expect_site_rule("site-other-unseen");
+	request_site((SiteRequest){ .is_failover = true, .is_forced = true, .target = "north" });
 	assert_true(accepts_writes());
 }
 
@@ -559,6 +576,7 @@ main(void)
 		TEST(pause_counts_only_in_the_witness),
 		TEST(resume_limits_the_fence_first),
 		TEST(holder_restores_an_emptied_witness),
+		TEST(new_witness_needs_the_other_site_or_an_operator),
 		TEST(replaced_site_does_not_trust_a_restored_witness),
 		TEST(old_site_comes_back_fenced_and_follows),
 		TEST(both_sites_start_empty),

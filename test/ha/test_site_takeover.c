@@ -249,6 +249,12 @@ return_to_outdated_lease(uint32_t timeline, Lsn lsn)
 	start_standby_site();
 	pass(SITE_TTL + 1000);
 	expect_holder("north", 2);
+	if (timeline == 2)
+	{
+		be_primary();
+		postgres.timeline = postgres.newest_timeline = 2;
+		tell_postgres();
+	}
 	tell_witness_reachable(false);
 	pass(SITE_TTL);
 	lease = south_lease(1);
@@ -270,6 +276,10 @@ operator_chooses_between_diverged_sites(void **state)
 
 	return_to_outdated_lease(1, END_OF_WAL + SITE_MAX_LAG + 1);
 	expect_holder("south", 1);
+	expect_site_rule("site-diverged");
+
+	/* both were promoted to timeline 2, where equal positions mean nothing */
+	return_to_outdated_lease(2, END_OF_WAL);
 	expect_site_rule("site-diverged");
 
 	return_to_outdated_lease(3, END_OF_WAL);
