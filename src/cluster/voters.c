@@ -4,7 +4,7 @@
  *      Reads and writes the key "voters", and answers questions about it.
  *
  *      {"state": "active", "number": 7, "serial": 81234, "timeout_ms": 2000,
- *       "session": "7587", "voters": [{"name": "node1", "api_url": "..."}, ...]}
+ *       "session": "7587", "conn_url": "...", "voters": [{"name": "node1", "api_url": "..."}, ...]}
  *-------------------------------------------------------------------------
  */
 #include "cluster/voters.h"
@@ -19,10 +19,8 @@
 static const char *const state_names[] = { "idle", "active", "ended", NULL };
 
 static const Field key_fields[] = {
-	FIELD(Voters, number),
-	FIELD(Voters, serial),
-	FIELD(Voters, timeout_ms),
-	FIELD(Voters, session),
+	FIELD(Voters, number),	FIELD(Voters, serial),	 FIELD(Voters, timeout_ms),
+	FIELD(Voters, session), FIELD(Voters, conn_url),
 };
 
 static const Field voter_fields[] = {
@@ -192,4 +190,25 @@ voters_are_awaited(const ClusterView *view, char *text, size_t size)
 	voters_from_text(&voters, view->voters_json);
 	voters_say_awaited(&voters, text, size);
 	return voters.state == VOTERS_ACTIVE;
+}
+
+/*
+ * The primary that may accept writes by heartbeats although the DCS has no leader key; NULL if
+ * there is none, or no view.  The result is *primary, which has only the name and the addresses.
+ */
+const Member *
+voters_primary(const ClusterView *view, Member *primary)
+{
+	Voters voters;
+
+	if (view == NULL || view->has_leader)
+		return NULL;
+	voters_from_text(&voters, view->voters_json);
+	if (voters.state != VOTERS_ACTIVE)
+		return NULL;
+	member_init(primary);
+	memcpy(primary->name, voters.items[0].name, sizeof(primary->name));
+	memcpy(primary->api_url, voters.items[0].api_url, sizeof(primary->api_url));
+	memcpy(primary->conn_url, voters.conn_url, sizeof(primary->conn_url));
+	return primary;
 }

@@ -45,6 +45,7 @@ typedef struct Voters
 	int64_t serial; /* identifies a write of the primary, by its clock; 0 = another member's */
 	int64_t timeout_ms;
 	char session[CLUSTER_SESSION_MAX]; /* of the primary's leader key */
+	char conn_url[CLUSTER_URL_MAX];	   /* of the primary; "" before version 1.3 */
 	int count;
 	Voter items[VOTERS_MAX]; /* the first is the primary */
 } Voters;
@@ -55,6 +56,7 @@ extern void voters_read_witness(ClusterView *view, const char *text);
 extern bool voters_is_witness(const char *name);
 extern void voters_say_awaited(const Voters *voters, char *text, size_t size);
 extern bool voters_are_awaited(const ClusterView *view, char *text, size_t size);
+extern const Member *voters_primary(const ClusterView *view, Member *primary);
 extern bool voters_is_configured(const json_t *config);
 extern const char *voters_unsupported_by(const ClusterView *view);
 extern bool voters_accept(const ClusterView *view, uint64_t leader_hash, int64_t number);

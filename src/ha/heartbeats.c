@@ -177,6 +177,19 @@ ha_heartbeats_limit_fence(const HaNode *node)
 	return quorum_fence_ms(&node->quorum.lease, INT64_MAX) != INT64_MAX;
 }
 
+/* Does that member get this primary's heartbeats, and has it accepted none for the timeout? */
+bool
+ha_heartbeats_miss(const HaNode *node, const char *name)
+{
+	const QuorumLease *lease = &node->quorum.lease;
+
+	for (int i = 0; i < QUORUM_OTHERS_MAX; i++)
+		if (strcmp(node->quorum.others[i].name, name) == 0 && is_known(node, i))
+			return node->now_ms >=
+				   ha_max(lease->answered_ms[i], node->seen.born_ms) + lease->key.timeout_ms;
+	return false;
+}
+
 /* Why this member should not use the lease now; NULL if it should. */
 static const char *
 why_unwanted(const HaNode *node)
@@ -205,6 +218,14 @@ has_dcs_lease(const HaNode *node)
 		   ha_is_named_leader(node);
 }
 
+/* Do commits wait for standbys that this primary cannot replace, because it lacks the DCS lease? */
+static bool
+gives_up(const HaNode *node)
+{
+	return node->now_ms >= ha_dcs_lease_deadline_ms(node) &&
+		   ha_commits_stall(node, node->settings.retry_timeout_ms);
+}
+
 /* Without the DCS lease, only a primary that accepts writes may keep others from taking over. */
 static bool
 should_send(const HaNode *node)
@@ -216,7 +237,7 @@ should_send(const HaNode *node)
 			   has_dcs_lease(node) && why_unwanted(node) == NULL;
 	return node->now_ms < ha_dcs_lease_deadline_ms(node) ||
 		   (ha_is_primary(node) && node->postgres.hang[0] == '\0' &&
-			node->now_ms < node->lease.fence_ms);
+			node->now_ms < node->lease.fence_ms && !gives_up(node));
 }
 
 /*
@@ -386,6 +407,10 @@ begin_write(HaNode *node)
 		   quorum_write(lease, key, node->now_ms);
 }
 
+/*
+ * An active key keeps other members from leading.  An idle one does not, so a write that replaces
+ * it depends on the leader key; if it arrived late, it would close the fence of the next leader.
+ */
 static void
 send_key(HaNode *node)
 {
@@ -396,7 +421,12 @@ send_key(HaNode *node)
 					  .serial = next->serial,
 					  .timeout_ms = next->timeout_ms,
 					  .count = 1 };
+	bool needs_lock = quorum->lease.key.state != VOTERS_ACTIVE;
+	HaAction *action;
 
+	if (needs_lock && !ha_is_named_leader(node))
+		return;
+	ha_name_copy(voters.conn_url, sizeof(voters.conn_url), node->settings.conn_url);
 	ha_name_copy(voters.session, sizeof(voters.session), quorum->session);
 	ha_name_copy(voters.items[0].name, CLUSTER_NAME_MAX, node->settings.name);
 	ha_name_copy(voters.items[0].api_url, CLUSTER_URL_MAX, node->settings.api_url);
@@ -406,9 +436,10 @@ send_key(HaNode *node)
 	if (quorum->lease.bound_ms != 0)
 		ha_add(node, HA_BIND, "heartbeats", "the key \"voters\" may change")->deadline_ms =
 			quorum->lease.bound_ms;
-	ha_put_voters(node, &voters, "heartbeats",
-				  next->state == VOTERS_ACTIVE ? "the members that respond to heartbeats"
-											   : "the fence follows the DCS lease");
+	action = ha_put_voters(node, &voters, "heartbeats",
+						   next->state == VOTERS_ACTIVE ? "the members that respond to heartbeats"
+														: "the fence follows the DCS lease");
+	action->leader_version = needs_lock ? node->view.leader_version : 0;
 }
 
 /* After the decision: write the key and send heartbeats, if that is due.  Each step. */
@@ -433,6 +464,11 @@ ha_heartbeats_act(HaNode *node)
 	}
 	if (should_send(node))
 		send_heartbeats(node);
+	else if (gives_up(node))
+		ha_log(node, 2, "heartbeats-given-up",
+			   "stopping the heartbeats, so that another member can be promoted: commits wait for "
+			   "synchronous standbys, and the leader lock in the DCS has expired")
+			->pace = HA_LOG_ONCE_A_MINUTE;
 	if (quorum_needs_heartbeats(lease))
 		ha_wake(node, lease->until_ms);
 }

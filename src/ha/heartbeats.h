@@ -46,14 +46,15 @@ extern void ha_heartbeats_look(HaNode *node);
 extern void ha_heartbeats_act(HaNode *node);
 extern int64_t ha_heartbeats_deadline_ms(const HaNode *node);
 extern bool ha_heartbeats_limit_fence(const HaNode *node);
+extern bool ha_heartbeats_miss(const HaNode *node, const char *name);
 extern void ha_heartbeat_answered(HaNode *node, const HaPeer *peer);
 extern void ha_voters_replied(HaNode *node, const HaReply *reply);
 extern bool ha_heartbeats_save(const HaNode *node, json_t *all);
 extern void ha_heartbeats_load(HaNode *node, const json_t *all);
 
 /* voters_survey.c */
-extern void ha_put_voters(HaNode *node, const Voters *voters, const char *rule,
-						  const char *because);
+extern HaAction *ha_put_voters(HaNode *node, const Voters *voters, const char *rule,
+							   const char *because);
 extern void ha_survey_look(HaNode *node);
 extern void ha_survey_answered(HaNode *node, const HaPeer *peer);
 extern void ha_survey_act(HaNode *node);

@@ -243,6 +243,14 @@ typedef struct HaCutOff
 	int64_t		gave_ms;		/* when the lease was given away for that; 0 = never */
 } HaCutOff;
 
+/* Commits that wait without progress: changed in commit_stall.c only. */
+typedef struct HaStall
+{
+	int64_t since_ms; /* 0 = none waits */
+	Lsn lsn;		  /* that the synchronous standbys have confirmed */
+	Lsn excluded_lsn; /* a standby needs more WAL than this to be synchronous */
+} HaStall;
+
 /* failsafe_mode: changed in failsafe.c only. */
 typedef struct HaFailsafe
 {
@@ -396,6 +404,15 @@ struct HaNode
 	bool		is_successor_asked;	/* a round about a server that hangs has ended; hang.c */
 	Member		remote;			/* made from remote_url in each step */
 	HaCutOff	cut_off;
+	HaStall stall;
+	struct
+	{
+		uint64_t version; /* of the claim that no member acts on; 0 = none */
+		int64_t since_ms;
+		bool is_deleting; /* the request in progress deletes it */
+		bool
+			is_superseded; /* this member's own claim expired, and another has created the cluster */
+	} claim;			   /* goal/bootstrap.c */
 	HaSlots		slots;
 	HaWaiting	waiting[HA_COMMANDS_MAX];
 	struct
@@ -808,6 +825,11 @@ extern HaFacts ha_hang_facts(HaNode *node);
 extern const char *ha_incomplete(const HaNode *node);
 extern void ha_incomplete_look(HaNode *node);
 extern HaFacts ha_incomplete_facts(const HaNode *node);
+
+/* commit_stall.c */
+extern void ha_stall_look(HaNode *node);
+extern bool ha_commits_stall(const HaNode *node, int64_t for_ms);
+extern bool ha_stall_excludes(const HaNode *node, const HaSender *sender);
 
 /* cut_off.c */
 extern void ha_cut_off_look(HaNode *node);

@@ -171,6 +171,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	ha_heartbeats_look(node);
 	ha_failsafe_look(node);
 	ha_restart_look(node);
+	ha_stall_look(node);
 	ha_sync_look(node);
 	ha_keep_lease(node);
 	ha_race_look(node);

@@ -423,7 +423,7 @@ find_candidates(const HaNode *node, bool is_new_leader, SyncCandidate *candidate
 		if (n_found == 0 || ascii_is_same(member->name, node->settings.name))
 			continue;
 		memset(candidate, 0, sizeof(*candidate));
-		candidate->is_streaming = senders[k]->is_streaming;
+		candidate->is_streaming = senders[k]->is_streaming && !ha_stall_excludes(node, senders[k]);
 		candidate->state = senders[k]->sync_state;
 		candidate->lsn = senders[k]->sync_lsn;
 		if (n_found > 1 || member->state != MEMBER_RUNNING ||

@@ -120,17 +120,30 @@ ask_peers(HaNode *node, const HaRule *rule)
 		ha_ask_peers(node, purpose, is_handover ? node->goal_data.candidate : NULL, rule->because);
 }
 
+/* The other member that is the primary by heartbeats alone, if this one may follow it; else NULL. */
+static const Member *
+primary_without_lock(const HaNode *node, Member *primary)
+{
+	if (node->lease.is_held || ha_streams_from_nobody(node) || ha_may_differ(node) ||
+		voters_primary(&node->view, primary) == NULL || primary->conn_url[0] == '\0')
+		return NULL;
+	return strcmp(primary->name, node->settings.name) != 0 ? primary : NULL;
+}
+
 /* Start the server as a standby, or wait for the one that is starting. */
 void
 ha_start_standby(HaNode *node, const char *rule, const char *because)
 {
 	const Member *upstream = NULL;
+	Member primary;
 
 	ha_origin_begin_standby(node);
 	if ((!node->lease.is_held || node->settings.is_standby_cluster) && !ha_may_differ(node))
 		upstream = ha_upstream(node);
 	if (!node->origin.is_uncompared && upstream == NULL && node->successor[0] != '\0' && !node->lease.is_held)
 		upstream = cluster_find_member(&node->view, node->successor);
+	if (upstream == NULL)
+		upstream = primary_without_lock(node, &primary);
 	ha_start_task(node, HA_TASK_START_STANDBY, upstream, HA_STOP_FAST, rule, because);
 }
 

@@ -38,8 +38,8 @@ ha_address_of(const char *api_url)
 	return hash_text(api_url);
 }
 
-/* Replace the key that the view shows.  The caller has asked ha_is_ready(). */
-void
+/* Replace the key that the view shows; returns the action.  The caller has asked ha_is_ready(). */
+HaAction *
 ha_put_voters(HaNode *node, const Voters *voters, const char *rule, const char *because)
 {
 	HaAction *action =
@@ -49,6 +49,7 @@ ha_put_voters(HaNode *node, const Voters *voters, const char *rule, const char *
 	action->version = node->view.voters_seen;
 	node->quorum.sent_revision = node->view.revision;
 	ha_set_text(node, action, voters_to_text(voters));
+	return action;
 }
 
 /* Has another member ended the lease, and no primary written the key since? */

@@ -300,6 +300,50 @@ crashed_server_writes_the_idle_key_at_once(void **state)
 	assert_int_equal(apply_write(HA_PUT_KEY).state, VOTERS_IDLE);
 }
 
+static void
+idle_key_is_replaced_only_under_the_leader_key(void **state)
+{
+	(void) state;
+	start_primary_with_witness();
+	assert_int_equal(last_key(HA_CREATE_KEY, "voters")->leader_version, node->view.leader_version);
+	assert_int_equal(last_key(HA_PUT_KEY, "voters")->leader_version, node->view.leader_version);
+}
+
+/* For how many ms commits wait before the standby leaves the key "sync"; at most twice ttl. */
+static int64_t
+wait_for_standby_ms(bool responds, Lsn progress)
+{
+	int64_t began_ms;
+
+	start_primary_with_witness();
+	snprintf(postgres.sync_names, sizeof(postgres.sync_names), "node2");
+	be_connected("node2", SYNC_WALSENDER_SYNC, END_OF_WAL);
+	be_synchronous(SYNC_PLAN_ON, "{\"leader\":\"node1\",\"sync_standby\":\"node2\"}");
+	postgres.flush_lsn += 1000;
+	tell_postgres();
+	for (began_ms = now; now < began_ms + 2 * settings.ttl_ms && !last_key(HA_PUT_KEY, "sync");)
+	{
+		forget();
+		tick(500);
+		respond(HA_HEARTBEAT, WITNESS, 500);
+		if (responds)
+			respond(HA_HEARTBEAT, "node2", 500);
+		if (count(HA_RENEW) > 0)
+			reply(HA_RENEW, HA_OUTCOME_DONE);
+		be_connected("node2", SYNC_WALSENDER_SYNC, postgres.senders[0].flush_lsn + progress);
+	}
+	return now - began_ms;
+}
+
+static void
+commits_do_not_wait_for_a_stalled_standby(void **state)
+{
+	(void) state;
+	assert_int_equal(wait_for_standby_ms(false, 0), 2000);
+	assert_int_equal(wait_for_standby_ms(true, 0), 30000);
+	assert_int_equal(wait_for_standby_ms(true, 1), 60000);
+}
+
 int
 main(void)
 {
@@ -310,6 +354,8 @@ main(void)
 		TEST(standby_that_missed_the_active_key_does_not_wait_for_ttl),
 		TEST(election_follows_the_proof_without_a_wait),
 		TEST(witness_makes_the_majority),
+		TEST(idle_key_is_replaced_only_under_the_leader_key),
+		TEST(commits_do_not_wait_for_a_stalled_standby),
 		TEST(heartbeats_are_more_frequent_until_a_majority_responds),
 		TEST(new_worker_without_a_view_keeps_the_lease),
 		TEST(lease_of_a_dead_process_is_continued),

@@ -62,18 +62,17 @@ finds_quorum_lease(int number, const Host *host)
 }
 
 /*
- * Was the key "voters" written for another session after this leader key was created?  A former
- * leader's write may arrive late, and any member writes back a key that the DCS has lost.
+ * Has a member written back an active key "voters" that the DCS had lost, after this leader key
+ * was created?  Its primary may still accept writes.
  */
 static bool
-sees_foreign_voters(const ClusterView *view, const SimKey *leader)
+sees_restored_voters(const ClusterView *view, const SimKey *leader)
 {
 	const SimKey *key = sim_store_find("voters");
 	Voters voters;
 
 	voters_from_text(&voters, view->voters_json);
-	return key != NULL && key->version > leader->created && voters.session[0] != '\0' &&
-		   strcmp(voters.session, leader->session) != 0;
+	return key != NULL && key->version > leader->created && strcmp(voters.session, "restored") == 0;
 }
 
 /* Has it promised another primary not to lead, or may a reboot have erased such a promise? */
@@ -137,8 +136,8 @@ why_closed(const SimNode *node, const Host *host, const SimKey *leader, bool is_
 		return SIM_EXCEPT_FENCED_CUT_OFF;
 	if (is_first_move && finds_quorum_lease(node->index, host))
 		return SIM_EXCEPT_QUORUM_INHERITED;
-	if (sees_foreign_voters(host_view(host), leader))
-		return SIM_EXCEPT_VOTERS_REPLACED;
+	if (sees_restored_voters(host_view(host), leader))
+		return SIM_EXCEPT_VOTERS_RESTORED;
 	if (sim_check_site_lease_is_disputed() && strcmp(rule, "site-fenced") == 0)
 		return SIM_EXCEPT_WITNESS_LATER_TERM;
 	return SIM_EXCEPTIONS;
