@@ -81,12 +81,14 @@ add_reason(Judgement *judgement, Severity severity, const char *code, const char
 
 /*
  * The member whose status tells whether writes are accepted; "" if there is none.
- * A paused cluster can have a primary without a leader key.  "view" may be NULL.
- * The name is borrowed from it.
+ * A paused cluster can have a primary without a leader key.  A primary that runs on heartbeats
+ * has no member key either, and is described in *unlisted.  "view" may be NULL.  The name is
+ * borrowed from one of the two.
  */
 const char *
-verdict_leader(const ClusterView *view, bool is_paused)
+verdict_leader(const ClusterView *view, bool is_paused, Member *unlisted)
 {
+	member_init(unlisted);
 	if (view == NULL)
 		return "";
 	if (view->has_leader)
@@ -94,7 +96,7 @@ verdict_leader(const ClusterView *view, bool is_paused)
 	for (int i = 0; is_paused && i < view->n_members; i++)
 		if (view->members[i].role == ROLE_PRIMARY)
 			return view->members[i].name;
-	return "";
+	return voters_primary(view, unlisted) != NULL ? unlisted->name : "";
 }
 
 /* Did the member respond without knowing its server's state?  Asking again may help. */
@@ -190,6 +192,28 @@ judge_running_leader(Judgement *judgement)
 	else
 		return WRITES_ACCEPTED;
 	return WRITES_REFUSED;
+}
+
+/* Is the member that was asked the primary only according to the key "voters"? */
+static bool
+is_leader_by_heartbeats(const VerdictFacts *facts)
+{
+	Member primary;
+
+	return facts->leader->name[0] != '\0' && voters_primary(facts->view, &primary) != NULL &&
+		   strcmp(primary.name, facts->leader->name) == 0;
+}
+
+/* Such a member counts as the leader only if it confirms that. */
+static VerdictFacts
+without_unconfirmed_leader(VerdictFacts facts)
+{
+	static const LeaderReport none = { .contact = LEADER_NOT_ASKED };
+
+	if (is_leader_by_heartbeats(&facts) &&
+		member_role_from_name(text_of(facts.leader->status, "role")) != ROLE_PRIMARY)
+		facts.leader = &none;
+	return facts;
 }
 
 static Writes
@@ -311,6 +335,11 @@ judge_dcs(Judgement *judgement)
 		add_reason(judgement, SEVERITY_DEGRADED, "failsafe_active", facts->leader->name, SEE_STORE,
 				   "primary \"%s\" runs in failsafe mode: writes stop if any member fails",
 				   facts->leader->name);
+	if (facts->is_dcs_reachable && is_leader_by_heartbeats(facts))
+		add_reason(
+			judgement, SEVERITY_DEGRADED, "primary_without_dcs", facts->leader->name,
+			"Check the network from that node to the DCS. Do not promote another member by hand.",
+			"primary \"%s\" cannot reach the DCS, and runs on heartbeats", facts->leader->name);
 	if (!servers->is_checked)
 		add_reason(judgement, SEVERITY_DEGRADED, "not_checked", NULL, "Try again in a moment.",
 				   "the DCS servers have not been checked yet");
@@ -461,6 +490,11 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 		report_reinit(judgement, member);
 	if (!facts->is_dcs_reachable)
 		state = "unknown";
+	else if (member == NULL && is_leader && is_leader_by_heartbeats(facts))
+	{
+		is_up = true;
+		state = member_state_name(MEMBER_RUNNING);
+	}
 	else if (member == NULL)
 		report_down(judgement, name);
 	else if (is_leader && facts->leader->contact == LEADER_UNREACHABLE)
@@ -634,7 +668,8 @@ judge_sites(Judgement *judgement)
 	if (facts->sites != NULL)
 		judgement->is_incomplete |= !verdict_judge_sites(
 			facts->sites, judgement->writes == WRITES_ACCEPTED ? facts->leader->status : NULL,
-			judgement->reasons[SEVERITY_DEGRADED], judgement->reasons[SEVERITY_NOTE]);
+			judgement->reasons[SEVERITY_DOWN], judgement->reasons[SEVERITY_DEGRADED],
+			judgement->reasons[SEVERITY_NOTE]);
 	else if (facts->view != NULL && facts->view->site_json != NULL)
 		add_reason(
 			judgement, SEVERITY_DEGRADED, "site_not_configured", NULL,
@@ -644,9 +679,11 @@ judge_sites(Judgement *judgement)
 
 /* The verdict with its reasons, worst first.  Returns a new object, or NULL when out of memory. */
 json_t *
-verdict_of(const VerdictFacts *facts)
+verdict_of(const VerdictFacts *observed)
 {
 	static const char *const writes[] = { "unknown", "refused", "accepted", "read_only" };
+	const VerdictFacts confirmed = without_unconfirmed_leader(*observed);
+	const VerdictFacts *facts = &confirmed;
 	Judgement judgement = { .facts = facts,
 							.reasons = { json_array(), json_array(), json_array() } };
 	json_t *reasons = judgement.reasons[SEVERITY_DOWN];

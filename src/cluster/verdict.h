@@ -88,9 +88,9 @@ struct VerdictFacts
 	bool (*can_take_over)(const VerdictFacts *facts, const Member *member, Lsn position);
 };
 
-extern const char *verdict_leader(const ClusterView *view, bool is_paused);
+extern const char *verdict_leader(const ClusterView *view, bool is_paused, Member *unlisted);
 extern bool verdict_status_is_unknown(const json_t *status);
 extern bool verdict_commits_are_stuck(const json_t *before, const json_t *now);
-extern json_t *verdict_of(const VerdictFacts *facts);
+extern json_t *verdict_of(const VerdictFacts *observed);
 
 #endif /* PATRONI_CLUSTER_VERDICT_H */

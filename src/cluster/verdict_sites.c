@@ -25,6 +25,7 @@
 typedef struct Findings
 {
 	const SitesFacts *facts;
+	json_t *outages;
 	json_t *reasons;
 	json_t *notes;
 	bool is_complete; /* false: out of memory */
@@ -36,6 +37,9 @@ static void add(Findings *findings, json_t *list, const char *code, const char *
 static void
 add(Findings *findings, json_t *list, const char *code, const char *hint, const char *format, ...)
 {
+	const char *severity = list == findings->outages ? "down"
+						   : list == findings->notes ? "note"
+													 : "degraded";
 	char message[ERROR_TEXT_MAX];
 	va_list args;
 
@@ -43,10 +47,9 @@ add(Findings *findings, json_t *list, const char *code, const char *hint, const 
 	vsnprintf(message, sizeof(message), format, args);
 	va_end(args);
 	findings->is_complete &=
-		json_array_append_new(list,
-							  json_pack("{s:s, s:s, s:n, s:o, s:s}", "code", code, "severity",
-										list == findings->notes ? "note" : "degraded", "member",
-										"message", cluster_json_text(message), "hint", hint)) == 0;
+		json_array_append_new(list, json_pack("{s:s, s:s, s:n, s:o, s:s}", "code", code, "severity",
+											  severity, "member", "message",
+											  cluster_json_text(message), "hint", hint)) == 0;
 }
 
 static bool
@@ -101,7 +104,7 @@ judge_witness(Findings *findings)
 
 /* Returns whether the report is there and current. */
 static bool
-judge_report(Findings *findings, const SiteReport *report, const char *role)
+judge_report(Findings *findings, const SiteReport *report, const char *role, json_t *if_silent)
 {
 	char since[40];
 
@@ -116,7 +119,7 @@ judge_report(Findings *findings, const SiteReport *report, const char *role)
 	if (is_current(findings->facts, report))
 		return true;
 	timestamp_to_text(report->at_ms, since);
-	add(findings, findings->reasons, "site_silent",
+	add(findings, if_silent, "site_silent",
 		"Check the members of that site, their clocks, and their network to the witness.",
 		"%s site \"%s\" has not reported since %s", role, report->site, since);
 	return false;
@@ -151,33 +154,37 @@ judge_standby_site(Findings *findings, const SiteReport *standby, const json_t *
 }
 
 /*
- * Append to the verdict's lists of reasons and notes.  "primary_status" is GET /patroni of a
- * primary in the observer's site that accepts writes, or NULL.  False: out of memory.
+ * Append to the verdict's lists for "down", "degraded" and notes.  "primary_status" is GET /patroni
+ * of a primary in the observer's site that accepts writes, or NULL.  False: out of memory.
  */
 bool
-verdict_judge_sites(const SitesFacts *facts, const json_t *primary_status, json_t *reasons,
-					json_t *notes)
+verdict_judge_sites(const SitesFacts *facts, const json_t *primary_status, json_t *outages,
+					json_t *reasons, json_t *notes)
 {
-	Findings findings = { facts, reasons, notes, true };
+	Findings findings = { facts, outages, reasons, notes, true };
 	const SiteLease *lease = &facts->view->lease;
 	const SiteReport *primary = sites_report_of(facts->view, lease->site);
 	const SiteReport *standby = sites_other_report(facts->view, lease->site);
-	size_t n_before = json_array_size(reasons);
+	size_t n_before = json_array_size(outages) + json_array_size(reasons);
 
 	if (!judge_witness(&findings))
 		return findings.is_complete;
 	if (strcmp(lease->site, facts->name) != 0)
 	{
+		/* the lease of a silent site has expired, so it accepts writes only if it needs none */
+		bool needs_lease = !lease->is_paused && lease->unfenced[0] == '\0';
+
 		/* a third site has no report of its own, and must not be judged by another's */
 		standby = sites_report_of(facts->view, facts->name);
-		if (judge_report(&findings, primary, "primary") && !primary->is_primary)
-			add(&findings, reasons, "site_no_primary", SEE_SITE,
+		if (judge_report(&findings, primary, "primary", needs_lease ? outages : reasons) &&
+			!primary->is_primary)
+			add(&findings, outages, "site_no_primary", SEE_SITE,
 				"primary site \"%s\" does not accept writes: %s", primary->site, primary->because);
 	}
-	if (judge_report(&findings, standby, "standby"))
+	if (judge_report(&findings, standby, "standby", reasons))
 		judge_standby_site(&findings, standby, primary_status);
 	/* what only the leader of a site knows, unless it is a consequence of the above */
-	for (int i = 0; i < 2 && json_array_size(reasons) == n_before; i++)
+	for (int i = 0; i < 2 && json_array_size(outages) + json_array_size(reasons) == n_before; i++)
 		if (facts->view->reports[i].has_problem)
 			add(&findings, reasons, "site_problem", SEE_SITE, "site \"%s\" reports: %s",
 				facts->view->reports[i].site, facts->view->reports[i].because);

@@ -21,7 +21,7 @@ struct SitesFacts
 };
 
 extern bool verdict_judge_sites(const SitesFacts *facts, const json_t *primary_status,
-								json_t *reasons, json_t *notes);
+								json_t *outages, json_t *reasons, json_t *notes);
 extern json_t *verdict_sites_document(const SitesFacts *facts);
 
 #endif /* PATRONI_CLUSTER_VERDICT_SITES_H */

@@ -140,6 +140,7 @@ static void
 read_cluster(Ctl *ctl, const CtlCluster *cluster, VerdictFacts *facts, LeaderReport *leader)
 {
 	const ClusterView *view = &cluster->groups[0].view;
+	CtlMember unlisted = { .has_key = false };
 	ClusterKey key;
 
 	facts->view = view;
@@ -147,9 +148,14 @@ read_cluster(Ctl *ctl, const CtlCluster *cluster, VerdictFacts *facts, LeaderRep
 	facts->roster = cluster_find_key(cluster, ROSTER_KEY, &key) ? key.value : NULL;
 	read_dynamic_settings(facts, &cluster->groups[0]);
 	leader->optime = view->status.optime;
-	snprintf(leader->name, sizeof(leader->name), "%s", verdict_leader(view, facts->is_paused));
+	snprintf(leader->name, sizeof(leader->name), "%s",
+			 verdict_leader(view, facts->is_paused, &unlisted.known));
 	if (leader->name[0] != '\0')
-		ask_leader(ctl, group_find_member(&cluster->groups[0], leader->name), leader);
+		ask_leader(ctl,
+				   unlisted.known.name[0] != '\0'
+					   ? &unlisted
+					   : group_find_member(&cluster->groups[0], leader->name),
+				   leader);
 }
 
 /* Ask each server of a DCS for its state.  False: out of memory. */

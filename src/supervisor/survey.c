@@ -81,6 +81,9 @@ struct Survey
 	pid_t told_pid;			/* of the worker that has this verdict; 0 = none */
 };
 
+/* As of the last leader_name(); see verdict_leader(). */
+static Member unlisted_leader;
+
 static bool
 is_self(const Survey *survey, const char *name)
 {
@@ -93,7 +96,8 @@ leader_name(const Survey *survey)
 {
 	const Supervisor *supervisor = survey->supervisor;
 	const Settings *settings = host_settings(supervisor->host);
-	const char *name = verdict_leader(host_view(supervisor->host), settings->is_paused);
+	const char *name =
+		verdict_leader(host_view(supervisor->host), settings->is_paused, &unlisted_leader);
 
 	if (name[0] == '\0' && atomic_load(&supervisor->page->is_primary) != 0 &&
 		lease_page_is_open(supervisor->page))
@@ -106,6 +110,8 @@ find_member(const Survey *survey, const char *name)
 {
 	const ClusterView *view = host_view(survey->supervisor->host);
 
+	if (strcmp(name, unlisted_leader.name) == 0)
+		return &unlisted_leader;
 	return view != NULL ? cluster_find_member(view, name) : NULL;
 }
 

@@ -153,6 +153,20 @@ test_leader_refuses_writes(void **state)
 }
 
 static void
+test_primary_on_heartbeats(void **state)
+{
+	(void) state;
+	put("leader", NULL);
+	put("members/a", NULL);
+	put("voters", "{\"state\":\"active\",\"timeout_ms\":500,\"voters\":[{\"name\":\"a\"},{},{}]}");
+	assert_string_equal(verdict_leader(&view, false, &(Member){ 0 }), "a");
+	assert_judged("degraded accepted: primary_without_dcs");
+	leader_says(NULL);
+	leader.contact = LEADER_UNREACHABLE;
+	assert_judged("down unknown: no_leader voters_awaited member_down");
+}
+
+static void
 test_incomplete_data_and_archive(void **state)
 {
 	(void) state;
@@ -288,8 +302,8 @@ test_pause(void **state)
 	facts.is_paused = true;
 	assert_judged("degraded accepted: paused");
 	put("leader", NULL);
-	assert_string_equal(verdict_leader(&view, true), "a");
-	assert_string_equal(verdict_leader(&view, false), "");
+	assert_string_equal(verdict_leader(&view, true, &(Member){ 0 }), "a");
+	assert_string_equal(verdict_leader(&view, false, &(Member){ 0 }), "");
 }
 
 static const char *
@@ -373,6 +387,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(test_keys_alone_prove_nothing),
 		TEST(test_leader_refuses_writes),
+		TEST(test_primary_on_heartbeats),
 		TEST(test_incomplete_data_and_archive),
 		TEST(test_strict_mode_under_patroni),
 		TEST(test_stuck_commits),

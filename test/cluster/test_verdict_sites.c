@@ -23,6 +23,7 @@ static SitesView view;
 static DcsServers servers;
 static SitesFacts facts;
 static json_t *status;
+static bool is_down; /* as of the last reasons() */
 static SiteReport *const south = &view.reports[0];
 static SiteReport *const north = &view.reports[1];
 
@@ -63,16 +64,20 @@ reasons(void)
 {
 	static char codes[256];
 	json_t *list = json_array();
+	json_t *lesser = json_array();
 	json_t *notes = json_array();
 	size_t used = 0;
 
 	codes[0] = '\0';
-	assert_true(
-		verdict_judge_sites(&facts, strcmp(facts.name, "north") == 0 ? status : NULL, list, notes));
+	assert_true(verdict_judge_sites(&facts, strcmp(facts.name, "north") == 0 ? status : NULL, list,
+									lesser, notes));
+	is_down = json_array_size(list) > 0;
+	json_array_extend(list, lesser);
 	for (size_t i = 0; i < json_array_size(list); i++)
 		used += (size_t) snprintf(codes + used, sizeof(codes) - used, "%s%s", i > 0 ? " " : "",
 								  text_of(json_array_get(list, i), "code"));
 	json_decref(list);
+	json_decref(lesser);
 	json_decref(notes);
 	return codes;
 }
@@ -130,6 +135,7 @@ test_outdated_report(void **state)
 	assert_string_equal(reasons(), "site_not_following");
 	south->at_ms = NOW_MS - 30001;
 	assert_string_equal(reasons(), "site_silent");
+	assert_false(is_down);
 	assert_false(shows_takeover());
 	south->exists = false;
 	assert_string_equal(reasons(), "site_missing");
@@ -166,9 +172,14 @@ test_in_standby_site(void **state)
 	north->is_primary = false;
 	south->is_streaming = false;
 	assert_string_equal(reasons(), "site_no_primary site_not_following");
+	assert_true(is_down);
 	facts.name = "third";
 	north->at_ms = 0;
 	assert_string_equal(reasons(), "site_silent site_missing");
+	assert_true(is_down);
+	view.lease.is_paused = true;
+	assert_string_equal(reasons(), "site_silent site_missing");
+	assert_false(is_down);
 }
 
 int
