@@ -286,6 +286,7 @@ typedef struct ClusterView
 										 * key; set by dcs/renewal.c */
 
 	bool		has_initialize;		/* the key exists, maybe empty */
+	uint64_t claim_version;			/* of that key while it is empty; else 0 */
 	char		system_identifier[32];	/* "" while bootstrapping or invalid (< 10 digits) */
 
 	char	   *config_json;		/* owned; NULL = missing or not an object */

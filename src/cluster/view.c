@@ -162,6 +162,7 @@ apply_initialize(ClusterView *view, const ClusterKey *key)
 	size_t		length = key->value == NULL ? 0 : strlen(key->value);
 
 	view->has_initialize = key->value != NULL;
+	view->claim_version = key->value != NULL && length == 0 ? key->version : 0;
 	view->system_identifier[0] = '\0';
 	if (length >= 10 && length <= 20 && strspn(key->value, "0123456789") == length)
 		strcpy(view->system_identifier, key->value);

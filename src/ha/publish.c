@@ -491,7 +491,7 @@ ha_lead(HaNode *node)
 		char		text[32];
 
 		snprintf(text, sizeof(text), "%llu", (unsigned long long) postgres->system_identifier);
-		put_key(node, FOR_INITIALIZE, HA_PUT_KEY, "initialize", strdup(text), 0,
+		put_key(node, FOR_INITIALIZE, HA_PUT_KEY, "initialize", strdup(text), view->claim_version,
 				"the cluster's system identifier");
 	}
 	if (view->config_version == 0 && node->settings.initial_config != NULL &&

@@ -255,6 +255,57 @@ bootstrap_void(void)
 	assert_int_equal(count(HA_CREATE_KEY), 1);
 }
 
+static void
+claim_without_an_owner_expires(void **state)
+{
+	static const char idle[] = ",\"role\":\"uninitialized\",\"state\":\"stopped\"";
+	uint64_t version;
+
+	(void) state;
+	start_empty(HA_HOME_SUPERVISOR);
+	set_member("node1", idle);
+	set_member("node2", idle);
+	set_member("node3", ",\"role\":\"uninitialized\",\"state\":\"initializing new cluster\"");
+	tell_all();
+	set_key("initialize", "");
+	version = revision;
+	tell_view();
+	reply(HA_CREATE_KEY, HA_OUTCOME_UNKNOWN);
+	tick(3 * settings.ttl_ms);
+	set_key("members/node3", NULL);
+	tell_view();
+	tick(settings.ttl_ms - 1);
+	assert_int_equal(count(HA_DELETE_KEY), 0);
+	tick(1);
+	assert_int_equal(last(HA_DELETE_KEY)->version, version);
+	reply(HA_DELETE_KEY, HA_OUTCOME_DONE);
+	assert_int_equal(count(HA_START_TASK), 0);
+	set_key("initialize", NULL);
+	tell_view();
+	reply(HA_CREATE_KEY, HA_OUTCOME_DONE);
+	expect_task(HA_TASK_INITDB);
+}
+
+static void
+owner_of_an_expired_claim_clones_the_other_cluster(void **state)
+{
+	(void) state;
+	bootstrap(false);
+	set_key("initialize", "7000000000000000001");
+	set_key("leader", "node2");
+	tell_view();
+	expect_task(HA_TASK_STOP);
+	be_stopped(HA_CONTROL_IN_PRODUCTION);
+	tell_postgres();
+	end_task(HA_TASK_OK, 0, 0);
+	expect_task(HA_TASK_MOVE_DATA_ASIDE);
+	postgres.data = HA_DATA_EMPTY;
+	tell_postgres();
+	end_task(HA_TASK_OK, 0, 0);
+	expect_task(HA_TASK_BASEBACKUP);
+	assert_int_equal(count(HA_EXIT) + count(HA_DELETE_KEY), 0);
+}
+
 /* A backup that cannot be restored, with and without data that is left of it. */
 static void
 failed_restore_is_not_repeated(void **state)
@@ -2076,6 +2127,8 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(every_rule_decides),
 		TEST(failed_restore_is_not_repeated),
+		TEST(claim_without_an_owner_expires),
+		TEST(owner_of_an_expired_claim_clones_the_other_cluster),
 		TEST(unreadable_configuration),
 		TEST(reinitialized_paused),
 		TEST(reinit_refused),

@@ -3,6 +3,11 @@
  * bootstrap.c
  *      Creates a new cluster, under a claim in the key "initialize".
  *
+ * The claim is empty and permanent, because Patroni takes any other value for a
+ * system identifier.  Its owner is the member whose key shows the bootstrap, and it
+ * expires one ttl after the last such key.  If that owner returns, the leader lock
+ * decides which of the two new clusters is used.
+ *
  * Its state is not an HaGoal, because a goal can be set while it is in progress.
  *-------------------------------------------------------------------------
  */
@@ -51,7 +56,9 @@ must_unclaim(const HaNode *node)
 static void
 unclaimed(HaNode *node)
 {
-	node->bootstrap = ha_is_bootstrap_void(node) ? HA_BOOTSTRAP_VOID : HA_BOOTSTRAP_NONE;
+	node->bootstrap = ha_is_bootstrap_void(node) && !node->claim.is_superseded ? HA_BOOTSTRAP_VOID
+																			   : HA_BOOTSTRAP_NONE;
+	node->claim.is_superseded = false;
 }
 
 /* Create the key "initialize", unless another member has. */
@@ -65,26 +72,82 @@ ha_claim_bootstrap(HaNode *node, const HaRule *rule)
 	action = ha_request(node, FOR_INITIALIZE, HA_CREATE_KEY, rule->name, rule->because);
 	ha_name_copy(action->key, sizeof(action->key), "initialize");
 	ha_set_text(node, action, strdup(""));
+	node->claim.is_deleting = false;
 }
 
-/* In each step: delete the claim of a failed bootstrap, as other members wait for that. */
+static void
+delete_claim(HaNode *node, const char *rule, const char *because)
+{
+	HaAction *action = ha_request(node, FOR_INITIALIZE, HA_DELETE_KEY, rule, because);
+
+	ha_name_copy(action->key, sizeof(action->key), "initialize");
+	action->version = node->view.claim_version;
+	node->claim.is_deleting = true;
+}
+
+/* Is there a claim, and no member that has data or is creating any? */
+static bool
+is_claim_ownerless(const HaNode *node)
+{
+	const ClusterView *view = &node->view;
+
+	if (view->claim_version == 0 || view->has_leader || node->dcs.is_silent ||
+		node->bootstrap != HA_BOOTSTRAP_NONE || node->postgres.data != HA_DATA_EMPTY)
+		return false;
+	for (int i = 0; i < view->n_members; i++)
+		if (view->members[i].role != ROLE_UNINITIALIZED || view->members[i].state != MEMBER_STOPPED)
+			return false;
+	return true;
+}
+
+static void
+expire_claim(HaNode *node)
+{
+	uint64_t version = is_claim_ownerless(node) ? node->view.claim_version : 0;
+
+	if (version != node->claim.version)
+		node->claim.since_ms = node->now_ms;
+	node->claim.version = version;
+	if (version == 0 || node->now_ms < node->claim.since_ms + node->settings.ttl_ms ||
+		!ha_is_ready(node, FOR_INITIALIZE))
+		return;
+	ha_log(node, 2, "claim-expired",
+		   "deleting the empty key \"initialize\": no member has worked on the bootstrap for ttl");
+	delete_claim(node, "claim-expired", "the claim has no owner");
+	node->claim.since_ms = node->now_ms;
+}
+
+/* If another member has initialized the cluster, this one moves its data aside and clones. */
+static void
+notice_other_cluster(HaNode *node)
+{
+	if (!ha_is_bootstrapping(node) || ha_is_bootstrap_void(node) || node->task != HA_TASK_NONE ||
+		node->postgres.data != HA_DATA_PRESENT || node->postgres.system_identifier == 0 ||
+		ha_is_decimal(node->view.system_identifier, node->postgres.system_identifier))
+		return;
+	ha_log(node, 2, "claim-lost",
+		   "giving up the bootstrap: another member has initialized the cluster meanwhile");
+	node->bootstrap = HA_BOOTSTRAP_VOID_RUNNING;
+	node->claim.is_superseded = true;
+}
+
+/* In each step: delete a claim that has failed or has no owner, as other members wait for that. */
 void
 ha_bootstrap_look(HaNode *node)
 {
 	bool is_initialized = node->view.system_identifier[0] != '\0';
 
-	if (!must_unclaim(node) || !node->view.is_loaded)
+	if (!node->view.is_loaded)
 		return;
-	/* the state must last until the reply to a deletion, which would be taken for a claim */
+	expire_claim(node);
+	if (is_initialized)
+		notice_other_cluster(node);
+	if (!must_unclaim(node))
+		return;
 	if (is_initialized && !ha_is_pending(node, FOR_INITIALIZE))
 		unclaimed(node);
 	else if (ha_is_ready(node, FOR_INITIALIZE) && !is_initialized)
-	{
-		HaAction *action = ha_request(node, FOR_INITIALIZE, HA_DELETE_KEY, "bootstrap-failed",
-									  "the bootstrap failed: another member can try");
-
-		ha_name_copy(action->key, sizeof(action->key), "initialize");
-	}
+		delete_claim(node, "bootstrap-failed", "the bootstrap failed: another member can try");
 }
 
 /* The DCS has replied to a request for the key "initialize". */
@@ -96,7 +159,8 @@ ha_bootstrap_replied(HaNode *node, const HaReply *reply)
 	if (must_unclaim(node) && (outcome == HA_OUTCOME_DONE || outcome == HA_OUTCOME_LOST_RACE))
 		unclaimed(node);
 	else if (node->bootstrap == HA_BOOTSTRAP_NONE && outcome == HA_OUTCOME_DONE &&
-			 node->postgres.data == HA_DATA_EMPTY && node->view.system_identifier[0] == '\0')
+			 !node->claim.is_deleting && node->postgres.data == HA_DATA_EMPTY &&
+			 node->view.system_identifier[0] == '\0')
 		node->bootstrap = HA_BOOTSTRAP_RUNNING;
 }
 
