@@ -211,6 +211,20 @@ ends_by_fork(const char *dir, const DivergenceFacts *facts)
 	return is_before;
 }
 
+/*
+ * Must crash recovery precede pg_rewind?  Before PostgreSQL 16, pg_rewind takes the target's
+ * timeline from its last checkpoint, and so cannot read the WAL of a standby that has followed a
+ * promotion since.  Crash recovery writes a checkpoint on the current timeline.
+ */
+static bool
+needs_recovery(const Settings *settings, const ControlFile *control)
+{
+	if (control->state != HA_CONTROL_SHUTDOWNED_IN_RECOVERY)
+		return control->state != HA_CONTROL_SHUTDOWNED;
+	return control->minimum_recovery_timeline > control->checkpoint_timeline &&
+		   task_version_num(settings) < 160000;
+}
+
 /* Look at both sides, again after crash recovery: it may take long, and another lead by then. */
 static RewindStep
 begin_rewind(TaskWork *work, Rewind *rewind)
@@ -222,8 +236,7 @@ begin_rewind(TaskWork *work, Rewind *rewind)
 		task_leave(work, HA_TASK_IMPOSSIBLE, REWIND_INTERRUPTED);
 	if (!control_file_load(dir, &control, &rewind->why))
 		task_leave(work, HA_TASK_IMPOSSIBLE, rewind->why.message);
-	rewind->is_shut_down = control.state == HA_CONTROL_SHUTDOWNED ||
-						   control.state == HA_CONTROL_SHUTDOWNED_IN_RECOVERY;
+	rewind->is_shut_down = !needs_recovery(work->settings, &control);
 	rewind->is_inconsistent = task_is_inconsistent(dir, &control);
 	if (rewind->is_inconsistent)
 		return rewind_next(rewind);
