@@ -7,7 +7,8 @@ use warnings;
 use PatroniCluster;
 use Test::More;
 
-my $cluster = PatroniCluster->new('rewind', dcs => { ttl => 5, retry_timeout => 2 });
+# ttl also limits how long the senders may be frozen: after it, a standby is no longer synchronous.
+my $cluster = PatroniCluster->new('rewind', dcs => { ttl => 10, retry_timeout => 2 });
 $cluster->start;
 $cluster->wait_for_leader->sql("CREATE TABLE t (what text); INSERT INTO t VALUES ('everywhere')");
 $cluster->wait_until_replayed;
@@ -39,7 +40,7 @@ for my $round (1 .. 2)
 		PatroniCluster::spew($lock, PatroniCluster::slurp($lock) =~ s/\A\d+/$$/r);
 	}
 	$old->start;
-	$cluster->wait_until_streaming;
+	$cluster->wait_until_failover_ready;
 	unlike($old->log_text($offset), qr/lock file .* already exists/, "round $round: stale lock files are no obstacle");
 	like($old->log_text($offset), qr/rewind/, "round $round: the old primary was rewound");
 	$cluster->wait_until_replayed;
@@ -83,6 +84,7 @@ sub begin_rewind
 	my $offset = $old->log_size;
 
 	PatroniCluster::spew($control, $when);
+	$cluster->wait_until_failover_ready;
 	$old->start;
 	$cluster->wait_for('pg_rewind waits', sub { -e "$control.waits" });
 	return ($old, $new, $offset);
@@ -109,7 +111,7 @@ sub lose
 	lose($old, $new);
 	end_rewind();
 	$new->start;
-	$cluster->wait_until_streaming;
+	$cluster->wait_until_failover_ready;
 	unlike($old->log_text($offset), qr/interrupted pg_rewind|pg_rewind was interrupted/, 'a pg_rewind that failed before it changed anything is not remembered');
 }
 {
@@ -123,7 +125,7 @@ sub lose
 	PatroniCluster::spew($mark, PatroniCluster::slurp($mark) =~ s/^rewind (\d+)/'rewind ' . ($1 + 1)/er);
 	$offset = $old->log_size;
 	$old->start;
-	$cluster->wait_until_streaming;
+	$cluster->wait_until_failover_ready;
 	like($old->log_text($offset), qr/replacing the remains of an interrupted pg_rewind/, 'after an interrupted one the member is cloned');
 	unlike($old->log_text($offset), qr/running pg_rewind/, 'without a second run');
 }
@@ -133,7 +135,7 @@ sub lose
 	lose($old, $new);
 	end_rewind();
 	$new->start;
-	$cluster->wait_until_streaming;
+	$cluster->wait_until_failover_ready;
 	like($old->log_text($offset), qr/unusable, so it will be cloned again.*replacing the remains of an interrupted pg_rewind/s,
 		'also after one that failed because its source was lost');
 }
@@ -142,6 +144,7 @@ sub lose
 my $old = $cluster->leader;
 $old->sql("INSERT INTO t VALUES ('before the switch')");
 $old->sql('SELECT pg_switch_wal()');
+$cluster->wait_until_failover_ready;
 $cluster->wait_until_replayed;
 my $offset = $old->log_size;
 $old->freeze('all');

@@ -55,7 +55,7 @@ my ($candidate) = $cluster->standbys;
 switch_over($candidate, $candidate);
 is($cluster->wait_for_leader(is => $candidate), $candidate, 'a switchover works');
 collect();
-$cluster->wait_until_streaming;
+$cluster->wait_until_failover_ready;
 
 $leader = $cluster->leader;
 exhaust($leader);

@@ -53,7 +53,7 @@ $cluster->wait_for_leader;
 $two->start(environment => \%environment);
 $cluster->wait_until_published;
 $cluster->switch_to($two);
-$cluster->wait_until_streaming;
+$cluster->wait_until_failover_ready;
 
 $two->freeze_senders;
 $two->sql('SET synchronous_commit = local; CREATE TABLE lost AS SELECT generate_series(1, 1000) AS i');

@@ -153,7 +153,7 @@ for my $round (1 .. @events)
 	is(slot($new, 'archive', "restart_lsn >= '$archive'"), 't', "round $round, $event: the physical slot has not moved back")
 	  if $archive ne '';
 	$leader->start if $event eq 'failover';
-	$cluster->wait_until_streaming;
+	$cluster->wait_until_failover_ready;
 	wait_until_safe();
 	wait_for_consumer($writer);
 	pass("round $round: the consumer goes on after a $event");

@@ -35,7 +35,7 @@ for my $node ($cluster->nodes)
 			STALL_DIRECTORY => $node->{data_directory} });
 	$cluster->wait_for_leader;
 }
-$cluster->wait_until_streaming;
+$cluster->wait_until_failover_ready;
 $cluster->create_writes_table;
 my $writer = $cluster->writer;
 my @pinned;
@@ -74,7 +74,7 @@ sub is_replaced
 		ok(1, "$what: the new leader knows why, too");
 	}
 	$release->($old);
-	$cluster->wait_until_streaming;
+	$cluster->wait_until_failover_ready;
 	$writer->wait_for_more;
 	$pinned->stop;
 	($last) = reverse $pinned->acks;

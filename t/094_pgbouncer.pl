@@ -206,13 +206,13 @@ $leader->thaw;
 $leader->wait_for_log(qr/PgBouncer was paused too late, resuming it/, $offset);
 ok(1, 'who comes too late finds out');
 $cluster->wait_for_leader(not => $leader);
-$cluster->wait_until_streaming;
+$cluster->wait_until_failover_ready;
 $_->wait_for_more(20) for values %writers;
 
 # Its node is back as a standby before long, and no client of PgBouncer is left there.
 kill 'KILL', $cluster->leader->pids('postmaster');
 $cluster->wait_for_leader;
-$cluster->wait_until_streaming;
+$cluster->wait_until_failover_ready;
 $_->wait_for_more(20) for values %writers;
 ok(1, 'after a crash all clients write again');
 

@@ -39,6 +39,7 @@ sub crash_in
 	# it writes WAL now and then; it holds no lock while it sleeps; its events are written otherwise since PostgreSQL 17
 	my $sleeping = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'background writer' AND wait_event ILIKE 'bgwriter%'";
 	kill 'STOP', $cluster->wait_for('the background writer sleeps', sub { $leader->sql($sleeping) });
+	$cluster->wait_until_failover_ready;
 	$cluster->wait_until_replayed;
 	$leader->freeze_senders;
 	# told before it is on the disk: so it is looked for where the WAL on the disk ends

@@ -11,6 +11,7 @@ my $runs = $ENV{RUNS} // 1;
 my $cluster = PatroniCluster->new('second', members => 2, dcs => { ttl => 20 });
 my ($leader, $standby) = $cluster->nodes;
 $cluster->start;
+$cluster->wait_for('the last key is created', sub { $cluster->key('voters') }) if $cluster->{is_like_setup};
 $cluster->create_writes_table;
 
 # What the copy of a configuration file makes: another host, another directory, the same name.

@@ -15,7 +15,8 @@ $publisher->init(allows_streaming => 'logical');
 $publisher->start;
 $publisher->safe_psql('postgres', 'CREATE TABLE t AS SELECT 1 AS i; CREATE PUBLICATION p FOR TABLE t WITH (publish = insert)');
 
-my $cluster = PatroniCluster->new('table-sync', members => 2, dcs => { ttl => 8 },
+# ttl also limits how long the senders may be frozen: after it, a standby is no longer synchronous.
+my $cluster = PatroniCluster->new('table-sync', members => 2, dcs => { ttl => 15 },
 	parameters => { wal_retrieve_retry_interval => '200ms' });
 $cluster->start;
 my $leader = $cluster->leader;

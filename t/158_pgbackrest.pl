@@ -99,6 +99,7 @@ for (1 .. $runs)
 	PatroniCluster::spew("$old->{directory}/no_archive", '');
 	push @times, $old->sql('INSERT INTO marks VALUES (1); SELECT clock_timestamp() FROM pg_switch_wal()') for 1 .. 3;
 	$old->sql('CREATE TEMP TABLE t ()');
+	$cluster->wait_until_failover_ready;
 	$cluster->wait_until_replayed;
 	$old->kill9;
 	$cluster->wait_for_leader(not => $old);

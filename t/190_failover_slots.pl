@@ -113,6 +113,7 @@ wait_until_synced($second, qw(feed away));
 
 # --- with a crash in between, WAL of the former primary may be taken back ---
 
+$cluster->wait_until_failover_ready;
 $first->kill9;
 $cluster->wait_for_leader(is => $second);
 $first->start;

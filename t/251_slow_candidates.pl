@@ -60,7 +60,7 @@ sub switch_over
 
 sub swap_roles
 {
-	$cluster->wait_until_published;
+	$cluster->wait_until_failover_ready;
 	($primary, $standby) = ($standby, $primary);
 	return;
 }

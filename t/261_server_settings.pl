@@ -26,6 +26,7 @@ $cluster->set_sync_mode('on-strict');
 ok($node->wait_for_log(qr/WARNING:  removed synchronous_standby_names = 'mine' .*\n.*HINT: /), 'also by synchronous mode');
 
 # A commit waits for a standby until the lease has expired and the server stops.
+$node->wait_for_log(qr/Rule "strict"/);
 $cluster->set_ttl(5, loop_wait => 1, retry_timeout => 1);
 $cluster->run_beside('commit', [ 'psql', '-Xc', 'CREATE TABLE t ()', "host=$cluster->{sockets} port=$node->{port} user=postgres" ]);
 $node->wait_for_sql("SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query LIKE 'CREATE%'");

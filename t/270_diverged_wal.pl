@@ -8,7 +8,8 @@ use File::Path qw(remove_tree);
 use PatroniCluster;
 use Test::More;
 
-my $cluster = PatroniCluster->new('diverged', members => 2, dcs => { ttl => 5, retry_timeout => 2, maximum_lag_on_failover => 1 << 30 },
+# ttl also limits how long the senders may be frozen: after it, a standby is no longer synchronous.
+my $cluster = PatroniCluster->new('diverged', members => 2, dcs => { ttl => 10, retry_timeout => 2, maximum_lag_on_failover => 1 << 30 },
 	parameters => { autovacuum => 'off' }, node => { node1 => { data_directory => q{da ta'1} } },
 	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });
 $cluster->start;
@@ -85,11 +86,11 @@ is(sprintf('%o %o', map { (stat)[2] & oct(777) } "$old->{data_directory}.diverge
 
 # --- reinit of a member that has not diverged ---
 
-$cluster->wait_until_published;
+$cluster->wait_until_failover_ready;
 $offset = $old->log_size;
 is(($cluster->patroni_ctl('reinit', $cluster->{scope}, $old->{name}, '--force', '--wait'))[0], 0, 'a healthy standby is reinitialized');
 unlike($old->log_text($offset), qr/diverged WAL/, 'and nothing is saved');
-$cluster->wait_until_streaming;
+$cluster->wait_until_failover_ready;
 
 # --- removal ---
 

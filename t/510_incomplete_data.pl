@@ -81,7 +81,7 @@ $cluster->wait_until_streaming;
 $cluster->wait_until_replayed;
 is($two->sql('SELECT count(*) FROM t'), 1000, 'a standby without its volume is not started, and reinit repairs it');
 remove_tree("$two->{volume}.unmounted");
-$cluster->wait_until_published;
+$cluster->wait_until_failover_ready;
 
 # The primary's host returns within ttl, with an empty WAL volume.
 $one->kill9;

@@ -112,7 +112,7 @@ fail_archive();
 $offset = $two->log_size;
 $one->sql("SELECT patroni.reinitialize('node2')");
 $two->wait_for_log(qr/base backup completed in/, $offset);
-$cluster->wait_until_published;
+$cluster->wait_until_failover_ready;
 my @streamed = write_segments($one, 2);
 recycle($one, $two);
 $one->kill9;

@@ -7,6 +7,7 @@ use warnings;
 
 use MIME::Base64;
 use PatroniCluster;
+use TestTools;
 
 my @browsers;
 
@@ -15,9 +16,10 @@ sub new
 	my ($class, $cluster) = @_;
 	my $port = PatroniCluster::free_port();
 	my $home = PatroniCluster::make_directory("$cluster->{base}/browser");
+	my $preload = TestTools::build_tool("$home/no_netlink.so", 'test/tools/no_netlink.c');
 	my $self = bless { cluster => $cluster, url => "http://127.0.0.1:$port" }, $class;
 
-	$self->{pid} = $cluster->run_beside('browser', [ 'env', '-C', $home, "HOME=$home", 'chromedriver', "--port=$port" ]);
+	$self->{pid} = $cluster->run_beside('browser', [ 'env', '-C', $home, "HOME=$home", "LD_PRELOAD=$preload", 'chromedriver', "--port=$port" ]);
 	push @browsers, $self;
 	$cluster->wait_for('the driver answers', sub { HTTP::Tiny->new->get("$self->{url}/status")->{success} });
 	$self->{url} .= '/session/' . $self->call(session => { capabilities => { alwaysMatch => {

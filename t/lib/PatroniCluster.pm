@@ -412,6 +412,15 @@ sub start
 	# the last that a new cluster gets
 	$self->wait_for('the extension is there', sub { ($first->try_sql('SELECT patroni.status()'))[0] == 0 });
 	$_->start for @others;
+	$self->wait_until_failover_ready;
+}
+
+# A standby would be promoted if the primary failed now.  With quorum commit, streaming is not enough: the /sync key
+# must list the members that run, and no others.
+sub wait_until_failover_ready
+{
+	my ($self) = @_;
+
 	$self->wait_until_published;
 	$self->wait_until_synchronous if $self->{is_like_setup};
 }
@@ -654,13 +663,19 @@ sub wait_until_streaming
 		my $leader = $self->leader or return;
 		my @standbys = @wanted ? grep { $_ != $leader } @wanted : $self->standbys;
 		my ($status, $out) = $leader->try_sql(
-			"SELECT application_name FROM pg_stat_replication WHERE state = 'streaming'", timeout => 3);
-		my %streams = map { $_ => 1 } split /\n/, $out;
+			"SELECT CASE WHEN pg_is_in_recovery() THEN '0' ELSE left(pg_walfile_name(pg_current_wal_lsn()), 8) END
+				|| ' ' || application_name FROM pg_stat_replication WHERE state = 'streaming'", timeout => 3);
+		my %timeline = map { /^([0-9A-F]+) (.*)/ ? ($2 => hex $1) : () } split /\n/, $out;
 
 		return if $status != 0;
-		return if grep { !$streams{ $_->{name} } } @standbys;
-		# after a pg_rewind a server streams before it is consistent, and refuses clients until then
-		return !grep { ($_->try_sql('SELECT', timeout => 3))[0] != 0 } @standbys;
+		return if grep { !defined $timeline{ $_->{name} } } @standbys;
+		# After pg_rewind a server streams before it is consistent, and refuses clients until then.
+		# A diverged standby is "streaming" for a moment whenever it requests the end of its old timeline.
+		return !grep {
+			my ($failure, $behind) = $_->try_sql(
+				"SELECT count(*) FROM pg_stat_wal_receiver WHERE received_tli < $timeline{ $_->{name} }", timeout => 3);
+			$failure || $behind;
+		} @standbys;
 	}, every_ms => 50, %option);
 }
 
