@@ -161,17 +161,18 @@ explain_standby(const HaNode *node, const Member *member, Rows *rows)
 static void
 explain_fence(const HaNode *node, int64_t now_ms, Rows *rows)
 {
-	const HaLease *lease = &node->lease;
+	int64_t fence_ms = node->lease.fence_ms;
+	const char *because = node->lease.fence_because;
 
-	if (!ha_is_primary(node) || lease->fence_because == NULL)
+	if (!ha_is_primary(node) || because == NULL)
 		return;
-	if (lease->fence_ms == FENCE_NEVER)
-		say(rows, true, "accepts writes without a deadline: %s", lease->fence_because);
-	else if (lease->fence_ms > now_ms)
-		say(rows, true, "accepts writes for another %lld ms: %s",
-			(long long) (lease->fence_ms - now_ms), lease->fence_because);
-	else if (lease->fence_ms == FENCE_CLOSED)
-		say(rows, false, "rejects writes: %s", lease->fence_because);
+	if (fence_ms == FENCE_NEVER)
+		say(rows, true, "accepts writes without a deadline: %s", because);
+	else if (fence_ms > now_ms)
+		say(rows, true, "accepts writes for another %lld ms: %s", (long long) (fence_ms - now_ms),
+			because);
+	else if (fence_ms == FENCE_CLOSED)
+		say(rows, false, "rejects writes: %s", because);
 }
 
 static void
