@@ -78,7 +78,7 @@ sub finish
 
 is($cluster->leader, $one, 'the member with the disk that will stand still leads');
 my $check = is_replaced('frozen disk', $one, $two, sub { $cluster->freeze_disk($disk) },
-	qr/(writing a probe file in "pg_wal" has been blocked|WAL has not been flushed beyond \S+) since/, 1);
+	qr/(writing a probe file in ("pg_wal"|the data directory) has been blocked|WAL has not been flushed beyond \S+) since/, 1);
 ok($one->postmaster_pid, 'frozen disk: its postmaster is still there');
 $cluster->thaw_disk($disk);
 $check->();

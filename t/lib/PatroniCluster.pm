@@ -766,7 +766,9 @@ sub wait_until_synchronous
 		return !defined $key && $names eq '' ? [] : undef if $mode eq 'off';
 		return unless $key && ($key->{leader} // '') eq $leader->{name};
 		$count = @able if $count > @able;
-		$n = $mode eq 'quorum' ? @able : $count;
+		# a member tagged nofailover is in the quorum only if it is needed
+		$n = $mode eq 'quorum' ? grep { !$_->{config}{tags}{nofailover} } @able : $count;
+		$n = $count if $n < $count;
 		@named = split /,/, $key->{sync_standby} // '';
 		return unless @named == $n && ($key->{quorum} // 0) == $n - $count;
 		return [ map { $self->node($_) } @named ]
