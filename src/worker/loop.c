@@ -616,6 +616,12 @@ patroni_worker_main(Datum argument)
 	pqsignal(SIGPIPE, PG_SIG_IGN);
 	BackgroundWorkerUnblockSignals();
 
+	/*
+	 * A SIGHUP that arrived just after the fork is lost: StartBackgroundWorker() in bgworker.c
+	 * sets it to SIG_IGN, which discards a pending signal.
+	 */
+	ConfigReloadPending = true;
+
 	page = patroni_lease_page();
 	if (page == NULL)
 	{
