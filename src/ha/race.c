@@ -119,6 +119,9 @@ ask_peers(HaNode *node, HaRacePurpose purpose, int64_t timeout_ms, const char *o
 	race->round = round;
 	race->started_ms = node->now_ms;
 	race->deadline_ms = node->now_ms + timeout_ms;
+	/* after a crash, the alternative to a slow candidate is crash recovery */
+	if (purpose == RACE_HANDOVER && node->goal == HA_GOAL_NONE)
+		race->patient_ms = node->now_ms + HA_PATIENT_ASK_MS;
 	if (purpose == RACE_LEADER || (purpose == RACE_SWITCHOVER && timeout_ms == HA_PATIENT_ASK_MS))
 		race->patient_ms = node->now_ms + HA_PATIENT_ASK_MS;
 	for (int i = 0; i < node->n_peers; i++)

@@ -1155,6 +1155,26 @@ crashed_lossless(void)
 	assert_true(last_key(HA_CREATE_KEY, "status") < last(HA_RELEASE));
 }
 
+/* The supervisor has no open connection to the candidates, and a TLS handshake takes time. */
+static void
+crash_with_slow_candidates(void)
+{
+	crash();
+	forget();
+	tick(2 * settings.peer_timeout_ms);
+	assert_int_equal(count(HA_START_TASK), 0);
+	answer_from("node2", (Answer){ .position = END_OF_WAL + 8 });
+	last(HA_RELEASE);
+}
+
+static void
+crash_with_silent_candidates(void)
+{
+	crash();
+	tick(HA_PATIENT_ASK_MS);
+	expect_task(HA_TASK_START_PRIMARY);
+}
+
 static void
 crashed_wait_for_taker(void)
 {
@@ -2089,6 +2109,8 @@ static const RuleCase cases[] = {
 	{ "start-failed", start_failed },
 	{ "crashed-lossless", crashed_lossless },
 	{ "crashed-lossless", crash_with_switchover_pending },
+	{ "crashed-lossless", crash_with_slow_candidates },
+	{ "restart-in-place", crash_with_silent_candidates },
 	{ "crashed-no-restart", crashed_no_restart },
 	{ "crashed-find-end", crashed_find_end },
 	{ "crashed-ask", crashed_ask },
