@@ -13,7 +13,7 @@ use List::Util qw(first sum0);
 use POSIX qw(setsid);
 
 # Tests with a short lease fail if they wait for a processor too long.
-use constant USABLE_SHARE => 0.95;
+use constant USABLE_SHARE => 0.85;
 use constant UNKNOWN_TIMES => { wall => 60, cpu => 20 };
 
 sub without_server { my ($name) = @_; return $name =~ s/@\d+$//r; }

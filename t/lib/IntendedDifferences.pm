@@ -166,7 +166,8 @@ our @list = (
 	{
 		request => qr{^POST /restart},
 		column => qr/^B$/,
-		difference => qr/^text "restarting after failure already in progress" -> "start as standby already in progress"$/,
+		# Patroni uses the second name if the server stopped in the middle of its HA cycle
+		difference => qr/^text "(?:restarting after failure|changing primary_conninfo and restarting) already in progress" -> "start as standby already in progress"$/,
 		reason => 'What is in progress already is called as in our log, `start as standby`; Patroni calls it `restarting after failure`.',
 	},
 	{

@@ -5,7 +5,7 @@
  *      baton.  Skipped where there is no etcd.
  *-------------------------------------------------------------------------
  */
-#include "node/host.h"
+#include "node/host_internal.h"
 
 #include "command/move.h"
 #include "node/host_witness.h"
@@ -528,11 +528,10 @@ test_moves(void **state)
 static void
 expect_rest(Node *node, Move *move, uint64_t status, const char *text)
 {
-	const HostPutKey other = { .key = "other", .text = "{}", .rule = "test" };
 	const Received *answer;
 	bool is_long = status == 200 && !move->is_flush;
 	const Command command = { .ops = &switchover_ops,
-	                          .recipient = { receive, node, (uint64_t) node->n_answers + is_long + 200 },
+	                          .recipient = { receive, node, (uint64_t) node->n_answers + 200 },
 	                          .state = move };
 
 	move->is_patronis = true;
@@ -540,13 +539,11 @@ expect_rest(Node *node, Move *move, uint64_t status, const char *text)
 	if (is_long)
 	{
 		run_until(node, host_view(node->host)->failover.exists);
-		/* the store has answered when it answers what was asked later */
-		assert_true(put_key(node, 1, other));
-		run_until(node, node->n_answers == 1);
+		/* the watch can report the write before its reply arrives */
+		run_until(node, node->host->commands->step == COMMAND_WAIT);
 		/* who drives does not matter */
 		free(host_rest(node->host));
-		assert_int_equal(node->n_answers, 1);
-		assert_int_equal(node->answers[0].id, 1);
+		assert_int_equal(node->n_answers, 0);
 		store_put(current_scope, "leader", "node3");
 	}
 	answer = answer_of(node);
