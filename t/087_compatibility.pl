@@ -295,8 +295,9 @@ my @documents = grep { $_->[0] =~ m{^GET /(patroni|cluster|config|metrics|histor
 $table->probe([ $rp, $rs ], \@documents);
 call($rp, 'DELETE /switchover', undef);
 call($_, 'DELETE /restart', undef) for $rp, $rs;
-call($rp, 'POST /restart', '{"restart_pending": true, "role": "master"}');
+# the standby first: it would restart by itself on seeing the primary's higher max_connections
 call($rs, 'POST /restart', undef);
+call($rp, 'POST /restart', '{"restart_pending": true, "role": "master"}');
 is_compatible($p, $s, $rp, $rs);
 wait_until_streaming();
 
