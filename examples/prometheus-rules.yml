@@ -3,9 +3,11 @@ groups:
   - name: patroni
     rules:
       # Each member reports the verdict as it sees the cluster.  One that is cut off reports "down" while the others work,
-      # so the cluster is down only if all members that respond say so, or none responds.
+      # so the cluster is down only if all members that respond say so, or none responds.  Of two sites, the primary one suffices.
       - alert: PatroniClusterDown
-        expr: max by (scope) (last_over_time(patroni_cluster_health[1d])) unless min by (scope) (patroni_cluster_health) < 2
+        expr: >-
+          (max by (scope) (last_over_time(patroni_cluster_health[1d])) unless min by (scope) (patroni_cluster_health) < 2)
+          or min by (scope) (patroni_cluster_health and patroni_multisite_primary_site == 1) == 2
         for: 30s
         labels: {severity: page}
         annotations: {summary: 'cluster {{ $labels.scope }} accepts no writes', first_command: 'patroni_ctl list'}

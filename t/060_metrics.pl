@@ -68,12 +68,14 @@ is_deeply($sender, { usename => undef, application_name => $standby->{name}, cli
 
 SKIP:
 {
-	skip 'promtool is not installed', 2 if system('promtool --version > /dev/null 2>&1') != 0;
+	skip 'promtool is not installed', 3 if system('promtool --version > /dev/null 2>&1') != 0;
 	# 3: only what promtool would name otherwise; our own names follow its rules
 	my ($status, $out, $err) = PatroniCluster::run_command([ 'promtool', 'check', 'metrics' ], input => $metrics->{text});
 
 	ok($status == 0 || $status == 3, 'promtool can read it') or diag("$status $out $err");
 	unlike("$out$err", qr/patroni_(?:fence|lease|last|bgw|synchronous|slot|missing|failsafe_(?:key|promise|remaining))/, 'and would name ours the same') or diag("$out $err");
+	($status, $out, $err) = PatroniCluster::run_command([qw(promtool test rules test/alerts.yml)]);
+	is($status, 0, 'the alerts fire in the outages of test/alerts.yml') or diag("$out $err");
 }
 
 # A switchover and a failover are measured by every member.

@@ -26,12 +26,13 @@ sub certificate
 {
 	my ($name, $serial, @key) = @_;
 	my $base = "$directory/$name";
+	my $days = $name eq 'expired' ? 0 : 2;
 
 	openssl('req', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', @key ? @key : '-nodes', '-keyout', "$base.key",
 		'-out', "$base.csr", '-subj', "/CN=$name");
 	PatroniCluster::spew("$base.ext", "subjectAltName=IP:127.0.0.1\n");
 	openssl('x509', '-req', '-in', "$base.csr", '-CA', "$directory/ca.crt", '-CAkey', "$directory/ca.key",
-		'-set_serial', $serial, '-days', 2, '-extfile', "$base.ext", '-out', "$base.crt");
+		'-set_serial', $serial, '-days', $days, '-extfile', "$base.ext", '-out', "$base.crt");
 	# as its owner they are written anew
 	PatroniCluster::spew($_, PatroniCluster::slurp($_)) for "$base.crt", "$base.key";
 }
@@ -107,5 +108,17 @@ $next->wait_for_log(qr/could not set up HTTPS.*server\.crt/, $offset);
 is(serial(), 'serial=65', 'one that cannot be used does not replace it');
 unlike(PatroniCluster::slurp($next->{log}), qr/key secret/, 'the password of the key is not in the log');
 $cluster->is_soon(sub { $next->rest('/primary')->{status} }, 200, 'and the leader goes on');
+
+certificate('expired', 102, '-passout', 'pass:key secret');
+my ($observer) = grep { $_ != $next } $cluster->nodes;
+
+like($observer->rest('/metrics')->{content}, qr/^patroni_certificate_expiry_timestamp_seconds\S+ \d{10}$/m, 'the expiry is a metric');
+PatroniCluster::spew("$directory/server.$_", PatroniCluster::slurp("$directory/expired.$_")) for qw(crt key);
+$next->reload;
+for my $node ($next, $observer)
+{
+	$cluster->is_soon(sub { $node->sql(q{SELECT member FROM patroni.health_reason WHERE code = 'certificate' AND message ~ 'has expired'}) },
+		$next->{name}, "$node->{name} reports that the certificate of the leader has expired");
+}
 
 done_testing();

@@ -61,6 +61,8 @@ my %other_ctl = (
 	'renew-certificate' => \'it needs root and the key of the CA',
 	setup => \'it installs the services of one host, as root',
 	'show-config' => 'config',
+	'site-move-witness' => \'it reads a file of one host, which has the password of the new witness',
+	'site-rebuild' => \'it stops every server of the site',
 	topology => 'member',
 	version => 'member',
 );

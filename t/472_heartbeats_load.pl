@@ -2,7 +2,7 @@
 # A cluster from "patroni_ctl setup" uses heartbeats, and trouble in the DCS or a heavy load causes neither a refused
 # commit nor a promotion.
 #
-# With PATRONI_TEST_LONG=1 all cases run at setup's timeouts, for about eight minutes; CASES='disks latency' selects some.
+# With PATRONI_TEST_LONG=1 all cases run at setup's timeouts, for about twelve minutes; CASES='disks latency' selects some.
 # Otherwise only the election runs, with timeouts for a busy machine.
 
 use strict;
@@ -146,6 +146,45 @@ sub load
 	return;
 }
 
+# Start pgbench on these nodes.
+sub pgbench
+{
+	my ($script, $nodes, @options) = @_;
+	local @ENV{qw(PGPASSWORD PGSSLMODE)} = qw(secret require);
+	my $file = "$cluster->{base}/script.sql";
+
+	PatroniCluster::spew($file, $script);
+	$cluster->run_beside("pgbench-$_->{name}", [ qw(pgbench -n -T 600 -U app -f), $file, '-h', $_->{host}, @options, 'postgres' ]) for @$nodes;
+	return;
+}
+
+sub backends
+{
+	# they begin together, when all are connected
+	pgbench(q{DO 'BEGIN WHILE clock_timestamp() < now() + ''120 s'' LOOP END LOOP; END'}, [$primary], qw(-c 300));
+	$cluster->wait_for('300 backends are busy', sub { sql($primary, q{SELECT count(*) FROM pg_stat_activity WHERE query ^@ 'DO'}) eq '300' },
+		every_ms => 1000, timeout => 300);
+	sleep 120;
+	cmp_ok(load_average(), '>=', 200, 'the load average reached 200');
+	$cluster->stop_beside("pgbench-$primary->{name}");
+	kill 'TERM', grep { PatroniCluster::slurp("/proc/$_/cmdline") =~ /\) DO/ } $primary->pids('all');
+	return;
+}
+
+# Clients that only connect, to PostgreSQL and to the REST API of every member.
+sub handshakes
+{
+	my $sessions = q{SELECT sum(sessions) FROM pg_stat_database};
+	my $before = sql($primary, $sessions);
+
+	pgbench('SELECT', \@nodes, qw(-C -c 20 -j 20));
+	$cluster->run_beside("wrk-$_->{name}", [ qw(wrk -t 2 -c 50 -d 600 -H), 'Connection: close', "https://$_->{host}:8008/liveness" ]) for @nodes;
+	sleep 60;
+	$cluster->stop_beside($_) for map { ("pgbench-$_->{name}", "wrk-$_->{name}") } @nodes;
+	cmp_ok(sql($primary, $sessions) - $before, '>=', 200, 'the clients have connected');
+	return;
+}
+
 sub latency
 {
   SKIP:
@@ -160,7 +199,8 @@ sub latency
 	return;
 }
 
-my %cases = (election => \&election, outage => \&outage, disks => \&disks, load => \&load, latency => \&latency);
+my %cases = (election => \&election, outage => \&outage, disks => \&disks, load => \&load, latency => \&latency,
+	backends => \&backends, handshakes => \&handshakes);
 
 sub timeline { return sql($primary, 'SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)'); }
 
@@ -184,6 +224,7 @@ sub run_case
 	return;
 }
 
+PatroniCluster::spew($_->{yaml}, PatroniCluster::slurp($_->{yaml}) =~ s/^( +)(use_pg_rewind:.*)/$1$2\n$1parameters: {max_connections: 350}/mr) for $is_long ? @nodes : ();
 $_->start for @nodes;
 ok(settle(2000), 'setup turns heartbeats on');
 
@@ -193,7 +234,7 @@ $cluster->wait_for('the timeouts are raised', sub { ctl_on($primary, qw(edit-con
   unless $is_long;
 settle($timeout_ms);
 sql($primary, q{CREATE ROLE app LOGIN PASSWORD 'secret'; CREATE TABLE writes (id bigint PRIMARY KEY, sent_us bigint); GRANT ALL ON writes TO app});
-run_case($_, $timeout_ms) for !$is_long ? 'election' : split ' ', $ENV{CASES} // 'election outage disks load latency';
+run_case($_, $timeout_ms) for !$is_long ? 'election' : split ' ', $ENV{CASES} // 'election outage disks load backends handshakes latency';
 
 done_testing();
 

@@ -136,6 +136,8 @@ follow($south, 'ssh 10.0.2.1', 'Started.');
 $hosts->on($north, fetch('rm'));
 settle('north', 'the second site follows');
 is(sql($north, 'SELECT pg_postmaster_start_time()'), $started, 'the first site was not restarted');
+is(sql($_, q{SELECT count(*) FROM pg_hba_file_rules WHERE address IN ('10.0.0.100', '10.0.20.0')}) =~ s/\s+$//r, '0 2', "host $_ admits the clients of both sites")
+  for $north, $south;
 like($hosts->on($south, 'patroni_ctl show-config'), qr/primary_start_timeout: 77/, 'the second site has its dynamic configuration');
 
 # --- what the interfaces show ---
@@ -208,6 +210,9 @@ soon('the cluster works without the witness', qr/^0 0\s*$/, sub { sql($south, q{
 $heading = 'Other configurations';
 $hosts->on($south, "cat $yaml - > /root/by-hand.yml", input => "\n" . fetch('multisite:'));
 like(run_on($south, 'patroni_supervisor --validate /root/by-hand.yml'), qr/^0 /, 'the section for another DCS is valid');
+# t/483_multisite_repair.pl runs these two.
+$page->fetch('Rebuilding the standby site', 'patroni_ctl site-rebuild');
+$page->fetch('Moving the witness', 'patroni_ctl site-move-witness');
 is($page->left_out, '', 'every command of the page was run');
 
 done_testing();

@@ -22,6 +22,8 @@ static const char *const change_names[] = { "automatic failover", "switchover", 
 static const Field lease_fields[] = {
 	FIELD(SiteLease, number),
 	FIELD(SiteLease, term),
+	FIELD(SiteLease, generation),
+	FIELD(SiteLease, witness_id),
 	FIELD(SiteLease, site),
 	FIELD(SiteLease, member),
 	FIELD(SiteLease, ttl_ms),
@@ -49,33 +51,20 @@ static const Field change_fields[] = {
 };
 
 static const Field report_fields[] = {
-	FIELD(SiteReport, number),
-	FIELD(SiteReport, at_ms),
-	FIELD(SiteReport, site),
-	FIELD(SiteReport, member),
-	FIELD(SiteReport, conn_url),
-	FIELD(SiteReport, api_url),
-	FIELD(SiteReport, host),
-	FIELD(SiteReport, port),
-	FIELD(SiteReport, term),
-	FIELD(SiteReport, primary_site),
-	FIELD(SiteReport, system_identifier),
-	FIELD(SiteReport, is_primary),
-	FIELD(SiteReport, is_streaming),
-	FIELD(SiteReport, timeline),
-	FIELD(SiteReport, lsn),
-	FIELD(SiteReport, replayed_lsn),
-	FIELD(SiteReport, can_be_promoted),
-	FIELD(SiteReport, can_take_over),
-	FIELD(SiteReport, has_problem),
-	FIELD(SiteReport, because),
-	FIELD(SiteReport, mode),
-	FIELD(SiteReport, is_paused),
-	FIELD(SiteReport, ttl_ms),
-	FIELD(SiteReport, local_ttl_ms),
-	FIELD(SiteReport, primary_start_timeout_ms),
-	FIELD(SiteReport, maximum_lag),
-	FIELD(SiteReport, compared),
+	FIELD(SiteReport, number),		  FIELD(SiteReport, at_ms),
+	FIELD(SiteReport, site),		  FIELD(SiteReport, member),
+	FIELD(SiteReport, conn_url),	  FIELD(SiteReport, api_url),
+	FIELD(SiteReport, host),		  FIELD(SiteReport, port),
+	FIELD(SiteReport, term),		  FIELD(SiteReport, generation),
+	FIELD(SiteReport, primary_site),  FIELD(SiteReport, system_identifier),
+	FIELD(SiteReport, is_primary),	  FIELD(SiteReport, is_streaming),
+	FIELD(SiteReport, timeline),	  FIELD(SiteReport, lsn),
+	FIELD(SiteReport, replayed_lsn),  FIELD(SiteReport, can_be_promoted),
+	FIELD(SiteReport, can_take_over), FIELD(SiteReport, has_problem),
+	FIELD(SiteReport, because),		  FIELD(SiteReport, mode),
+	FIELD(SiteReport, is_paused),	  FIELD(SiteReport, ttl_ms),
+	FIELD(SiteReport, local_ttl_ms),  FIELD(SiteReport, primary_start_timeout_ms),
+	FIELD(SiteReport, maximum_lag),	  FIELD(SiteReport, compared),
 	FIELD(SiteReport, n_all_members),
 };
 
@@ -94,7 +83,7 @@ static const Field request_fields[] = {
 static const Field mirror_fields[] = {
 	FIELD(SiteMirror, term),		FIELD(SiteMirror, is_primary), FIELD(SiteMirror, primary_site),
 	FIELD(SiteMirror, host),		FIELD(SiteMirror, port),	   FIELD(SiteMirror, has_slot),
-	FIELD(SiteMirror, is_unfenced), FIELD(SiteMirror, site),
+	FIELD(SiteMirror, is_unfenced), FIELD(SiteMirror, site),	   FIELD(SiteMirror, generation),
 };
 
 /* A list of structs in a member of the JSON object. */
@@ -237,6 +226,7 @@ void
 sites_view_read(SitesView *sites, const ClusterView *witness)
 {
 	sites->is_loaded = witness->is_loaded && !witness->is_incomplete;
+	sites->id = witness->dcs_id;
 	sites->has_foreign_leader = witness->has_leader;
 	memcpy(sites->versions, witness->sites_seen, sizeof(sites->versions));
 	site_lease_from_text(&sites->lease, witness->sites_json[SITE_KEY_LEASE]);
@@ -267,6 +257,16 @@ sites_other_report(const SitesView *sites, const char *site)
 		if (sites->reports[i].exists && strcmp(sites->reports[i].site, site) != 0)
 			return &sites->reports[i];
 	return NULL;
+}
+
+bool
+sites_lease_is_former(const SitesView *sites, const SiteMirror *mirror)
+{
+	const SiteLease *lease = &sites->lease;
+
+	if (lease->witness_id != 0 && sites->id != 0 && lease->witness_id != sites->id)
+		return true;
+	return lease->exists && lease->term <= mirror->term && lease->generation < mirror->generation;
 }
 
 const char *

@@ -71,9 +71,11 @@ typedef struct SiteChange
 /* The key "sites": the site lease. */
 typedef struct SiteLease
 {
-	bool exists;	 /* the key is there and can be read */
-	uint64_t number; /* counts the writes */
-	uint64_t term;	 /* 1 + the number of changes of the primary site */
+	bool exists;		 /* the key is there and can be read */
+	uint64_t number;	 /* counts the writes */
+	uint64_t term;		 /* 1 + the number of changes of the primary site */
+	uint64_t generation; /* how often it was written again because a witness lacked it */
+	uint64_t witness_id; /* SitesView.id of the witness that it was written to */
 	char site[CLUSTER_SITE_MAX];
 	char member[CLUSTER_NAME_MAX];
 	int64_t ttl_ms;
@@ -125,6 +127,7 @@ typedef struct SiteReport
 	char port[SITE_PORTS_MAX];
 	uint64_t term; /* the newest that this site knows of, and its primary site */
 	char primary_site[CLUSTER_SITE_MAX];
+	uint64_t generation; /* of the lease that this site saw last */
 
 	uint64_t system_identifier;
 	bool is_primary; /* its leader accepts writes */
@@ -169,6 +172,7 @@ typedef struct SiteRequest
 typedef struct SitesView
 {
 	bool is_loaded;
+	uint64_t id;			 /* of the witness; 0 = its DCS tells none */
 	bool has_foreign_leader; /* a key "leader": another program uses this path */
 	uint64_t
 		versions[SITE_KEY_COUNT]; /* 0 = absent; valid only for the connection that read them */
@@ -183,6 +187,7 @@ typedef struct SiteMirror
 	bool exists;
 	char site[CLUSTER_SITE_MAX]; /* the name of this one */
 	uint64_t term;
+	uint64_t generation;
 	bool is_primary;
 	char primary_site[CLUSTER_SITE_MAX];
 	char host[SITE_HOSTS_MAX]; /* of the primary site; "" in that site */
@@ -208,6 +213,9 @@ extern char *site_mirror_to_text(const SiteMirror *mirror);
 /* The report of that site, or of a site with another name; NULL if there is none. */
 extern const SiteReport *sites_report_of(const SitesView *sites, const char *site);
 extern const SiteReport *sites_other_report(const SitesView *sites, const char *site);
+
+/* Is the lease a copy from another witness, or was it left in one that the sites used earlier? */
+extern bool sites_lease_is_former(const SitesView *sites, const SiteMirror *mirror);
 
 extern const char *site_mode_name(SiteMode mode);
 extern const char *site_change_name(SiteChangeKind kind);

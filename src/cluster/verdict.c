@@ -49,6 +49,7 @@ typedef enum Writes
 typedef struct Judgement
 {
 	const VerdictFacts *facts;
+	char cluster[CLUSTER_NAME_MAX + 24]; /* the words that select it in a command */
 	json_t *reasons[SEVERITY_COUNT];
 	bool is_incomplete; /* out of memory */
 	Writes writes;
@@ -68,6 +69,9 @@ add_reason(Judgement *judgement, Severity severity, const char *code, const char
 	char message[TEXT_MAX];
 	va_list args;
 
+	/* a fault of the standby site stops no writes */
+	if (severity == SEVERITY_DOWN && verdict_other_site_writes(judgement->facts->sites))
+		severity = SEVERITY_DEGRADED;
 	va_start(args, format);
 	vsnprintf(message, sizeof(message), format, args);
 	va_end(args);
@@ -166,6 +170,22 @@ commits_are_blocked(const VerdictFacts *facts)
 	return facts->is_synchronous && facts->is_strict && !find_synchronous(status, &confirmed);
 }
 
+static bool
+lacks_witness(const VerdictFacts *facts)
+{
+	return facts->sites != NULL && facts->sites->problem != NULL;
+}
+
+/* What to do when the DCS cannot be read. */
+static const char *
+hint_for_dcs(const VerdictFacts *facts)
+{
+	for (int i = 0; i < facts->servers->count; i++)
+		if (facts->servers->items[i].state < DCS_SERVER_UP)
+			return SEE_STORE;
+	return "Check the address, password and certificates of the DCS in the configuration file.";
+}
+
 /* The leader has responded, and its server is running. */
 static Writes
 judge_running_leader(Judgement *judgement)
@@ -182,9 +202,13 @@ judge_running_leader(Judgement *judgement)
 	else if (facts->is_leader_fenced ||
 			 member_role_from_name(text_of(status, "role")) != ROLE_PRIMARY)
 		add_reason(judgement, SEVERITY_DOWN, "leader_read_only", name,
-				   facts->is_dcs_reachable ? SEE_ITS_LOG : SEE_STORE,
+				   facts->is_dcs_reachable ? SEE_ITS_LOG : hint_for_dcs(facts),
 				   "leader \"%s\" refuses writes: its lease has expired, or it is not promoted yet",
 				   name);
+	else if (commits_are_blocked(facts) && lacks_witness(facts))
+		add_reason(judgement, SEVERITY_DOWN, "commits_blocked", name,
+				   "Check the network to the witness, to the other site and to the standbys.",
+				   "commits on primary \"%s\" wait for the witness or for a standby", name);
 	else if (commits_are_blocked(facts))
 		add_reason(judgement, SEVERITY_DOWN, "commits_blocked", name,
 				   "Start or reconnect a standby. For details: TABLE patroni.synchronous",
@@ -224,13 +248,14 @@ judge_writes(Judgement *judgement)
 	const char *name = leader->name;
 	char awaited[CLUSTER_REASON_MAX];
 
-	/* without the DCS, the last known leader may have been replaced */
-	Writes failure = facts->is_dcs_reachable ? WRITES_REFUSED : WRITES_UNKNOWN;
+	/* without the DCS or the witness, the last known leader may have been replaced */
+	Writes failure =
+		facts->is_dcs_reachable && !lacks_witness(facts) ? WRITES_REFUSED : WRITES_UNKNOWN;
 
 	if (name[0] == '\0')
 	{
 		add_reason(judgement, SEVERITY_DOWN, "no_leader", NULL,
-				   facts->is_dcs_reachable ? SEE_EXPLAIN : SEE_STORE,
+				   facts->is_dcs_reachable ? SEE_EXPLAIN : hint_for_dcs(facts),
 				   facts->is_dcs_reachable ? "the cluster has no leader" : "no leader is known");
 		if (!facts->is_dcs_reachable || !voters_are_awaited(facts->view, awaited, sizeof(awaited)))
 			return failure;
@@ -295,7 +320,9 @@ judge_servers(Judgement *judgement)
 				   "%d of %d DCS servers are up: the DCS cannot lose another", n_voting, n_voters);
 	else if (spare == 0)
 		add_reason(judgement, SEVERITY_NOTE, "dcs_not_redundant", NULL,
-				   "Run three DCS servers, or turn on failsafe_mode.",
+				   judgement->facts->has_built_in_dcs
+					   ? "Add nodes with \"patroni_ctl node add\", and run \"node join\" on them."
+					   : "Run three DCS servers.",
 				   "the DCS has only %d server%s, and cannot lose any", n_voters,
 				   n_voters == 1 ? "" : "s");
 	for (int i = 0; i < servers->count; i++)
@@ -303,8 +330,12 @@ judge_servers(Judgement *judgement)
 		const DcsServer *server = &servers->items[i];
 
 		if (server->state == DCS_SERVER_DOWN)
-			add_reason(judgement, SEVERITY_DEGRADED, "dcs_server_down", NULL, SEE_STORE,
-					   "DCS server %s does not respond", server->name);
+			add_reason(
+				judgement, SEVERITY_DEGRADED, "dcs_server_down", NULL,
+				judgement->facts->has_built_in_dcs
+					? "Start patroni_store there, or on a new node run: patroni_ctl node join"
+					: SEE_STORE,
+				"DCS server %s does not respond", server->name);
 		else if (server->state < DCS_SERVER_UP && spare >= 0)
 			add_reason(judgement, SEVERITY_DEGRADED, "dcs_server_not_voting", NULL, SEE_STORE,
 					   "DCS server %s is joining or cannot reach the others", server->name);
@@ -328,7 +359,7 @@ judge_dcs(Judgement *judgement)
 	int spare = -1;
 
 	if (!facts->is_dcs_reachable)
-		add_reason(judgement, SEVERITY_DEGRADED, "dcs_unreachable", NULL, SEE_STORE,
+		add_reason(judgement, SEVERITY_DEGRADED, "dcs_unreachable", NULL, hint_for_dcs(facts),
 				   "the DCS is unreachable from here, or has no quorum");
 	if (judgement->writes == WRITES_ACCEPTED &&
 		json_is_true(json_object_get(facts->leader->status, "failsafe_mode_is_active")))
@@ -369,6 +400,9 @@ find_sender(const VerdictFacts *facts, const Member *member)
 
 	json_array_foreach(json_object_get(facts->leader->status, "replication"), i, sender)
 	{
+		/* a standby that is ahead of the leader stays connected without receiving anything */
+		if (strcmp(text_of(sender, "state"), "startup") == 0)
+			continue;
 		if (application_name_member(facts->view, text_of(sender, "application_name")) == member)
 			return sender;
 	}
@@ -438,9 +472,14 @@ report_down(Judgement *judgement, const char *name)
 {
 	char hint[TEXT_MAX];
 
-	snprintf(hint, sizeof(hint),
-			 "Start it. If it was removed permanently: patroni_ctl forget %s %s",
-			 judgement->facts->scope, name);
+	/* "forget" would leave its vote, but a Citus cluster has no node commands */
+	if (judgement->facts->has_built_in_dcs && judgement->facts->groups == NULL)
+		snprintf(hint, sizeof(hint),
+				 "Start it. If its node is lost: patroni_ctl node replace %s NEW_ADDRESS", name);
+	else
+		snprintf(hint, sizeof(hint),
+				 "Start it. If it was removed permanently: patroni_ctl forget %s %s",
+				 judgement->cluster, name);
 	add_reason(judgement, SEVERITY_DEGRADED, "member_down", name, hint, "member \"%s\" is down",
 			   name);
 }
@@ -448,7 +487,7 @@ report_down(Judgement *judgement, const char *name)
 static void
 report_incomplete(Judgement *judgement, const Member *member, bool is_leader)
 {
-	const char *scope = judgement->facts->scope;
+	const char *scope = judgement->cluster;
 	char hint[TEXT_MAX];
 
 	if (is_leader && member->state == MEMBER_RUNNING)
@@ -469,7 +508,7 @@ report_reinit(Judgement *judgement, const Member *member)
 	char hint[TEXT_MAX];
 
 	snprintf(hint, sizeof(hint), "Copy what you need from it, then: patroni_ctl reinit %s %s",
-			 judgement->facts->scope, member->name);
+			 judgement->cluster, member->name);
 	add_reason(judgement, SEVERITY_DEGRADED, "needs_reinit", member->name, hint,
 			   "member \"%s\" waits for a command: %s", member->name, member->progress);
 }
@@ -499,6 +538,10 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 		report_down(judgement, name);
 	else if (is_leader && facts->leader->contact == LEADER_UNREACHABLE)
 		state = "unreachable";
+	else if (member->state == MEMBER_CREATING_REPLICA)
+		add_reason(judgement, SEVERITY_DEGRADED, "member_not_running", name,
+				   "Wait for the copy. Show its progress: patroni_ctl list",
+				   "member \"%s\" is being cloned", name);
 	else if (member->state != MEMBER_RUNNING)
 		add_reason(judgement, SEVERITY_DEGRADED, "member_not_running", name, SEE_ITS_LOG,
 				   "PostgreSQL on member \"%s\" is not running: its state is \"%s\"", name, state);
@@ -600,7 +643,9 @@ summary_of(const Judgement *judgement, size_t n_expected)
 	char writes[CLUSTER_NAME_MAX + 40];
 	char text[TEXT_MAX];
 
-	if (judgement->writes == WRITES_ACCEPTED)
+	if (judgement->writes <= WRITES_REFUSED && verdict_other_site_writes(judgement->facts->sites))
+		snprintf(writes, sizeof(writes), "the other site accepts writes");
+	else if (judgement->writes == WRITES_ACCEPTED)
 		snprintf(writes, sizeof(writes), "%s accepts writes", leader);
 	else if (judgement->writes == WRITES_READ_ONLY)
 		snprintf(writes, sizeof(writes), "%s leads a standby cluster", leader);
@@ -661,6 +706,86 @@ judge_archive(Judgement *judgement)
 }
 
 static void
+report_certificate(Judgement *judgement, const char *name, const char *problem)
+{
+	if (problem != NULL && problem[0] != '\0')
+		add_reason(judgement, SEVERITY_DEGRADED, "certificate", name,
+				   "On that node, replace restapi.certfile and reload. If setup made it: "
+				   "patroni_ctl renew-certificate",
+				   "the certificate of member \"%s\" %s", name, problem);
+}
+
+/* Members that cannot verify each other hold no election. */
+static void
+judge_certificates(Judgement *judgement)
+{
+	const VerdictFacts *facts = judgement->facts;
+	const LeaderReport *leader = facts->leader;
+
+	report_certificate(
+		judgement, leader->name,
+		leader->has_bad_certificate
+			? "has expired, or is not signed by a trusted CA"
+			: text_of(json_object_get(leader->status, "patroni_bgw"), "certificate_problem"));
+	if (facts->observer != NULL && strcmp(facts->observer, leader->name) != 0)
+		report_certificate(judgement, facts->observer, facts->certificate_problem);
+}
+
+/* A primary can lack the leader key in a pause or on heartbeats; then its standbys stream. */
+static bool
+group_has_primary(const CitusGroup *group)
+{
+	if (citus_group_leader(group) != NULL)
+		return citus_group_primary(group) != NULL;
+	for (int i = 0; i < group->view.n_members; i++)
+	{
+		const Member *member = &group->view.members[i];
+
+		if (member->state == MEMBER_RUNNING &&
+			(member->role == ROLE_PRIMARY || strcmp(member->replication_state, "streaming") == 0))
+			return true;
+	}
+	return false;
+}
+
+/* Distributed transactions need every group. */
+static void
+judge_groups(Judgement *judgement)
+{
+	const VerdictFacts *facts = judgement->facts;
+	char hint[TEXT_MAX];
+
+	for (int i = 0; facts->groups != NULL && facts->is_dcs_reachable && i < facts->groups->count;
+		 i++)
+	{
+		const CitusGroup *group = &facts->groups->items[i];
+
+		if (group->number == facts->own_group || group->view.system_identifier[0] == '\0' ||
+			group_has_primary(group))
+			continue;
+		snprintf(hint, sizeof(hint),
+				 "Show the cause: patroni_ctl list --group %d. Use \"patroni_ctl remove\" for a "
+				 "group that is no longer used.",
+				 group->number);
+		add_reason(judgement, SEVERITY_DOWN, "citus_group_down", NULL, hint,
+				   "Citus group %d has no primary, so distributed queries fail", group->number);
+	}
+}
+
+/* An observer that is cut off sees the same as the last one that is left. */
+static void
+judge_certainty(Judgement *judgement)
+{
+	bool is_down = json_array_size(judgement->reasons[SEVERITY_DOWN]) > 0;
+
+	if (is_down ? judgement->writes == WRITES_UNKNOWN
+				: judgement->writes == WRITES_READ_ONLY && lacks_witness(judgement->facts))
+		add_reason(judgement, SEVERITY_DEGRADED, "writes_unknown", NULL,
+				   "Ask on another node before you intervene: patroni_ctl list",
+				   "it cannot be determined from here whether another member accepts writes");
+}
+
+static void
 judge_sites(Judgement *judgement)
 {
 	const VerdictFacts *facts = judgement->facts;
@@ -693,6 +818,8 @@ verdict_of(const VerdictFacts *observed)
 	json_t *dcs;
 	json_t *document;
 
+	snprintf(judgement.cluster, sizeof(judgement.cluster),
+			 facts->groups != NULL ? "%s --group %d" : "%s", facts->scope, facts->own_group);
 	judgement.writes = judge_writes(&judgement);
 	dcs = judge_dcs(&judgement);
 	members = judge_members(&judgement);
@@ -701,6 +828,9 @@ verdict_of(const VerdictFacts *observed)
 	judge_route(&judgement);
 	judge_archive(&judgement);
 	judge_sites(&judgement);
+	judge_groups(&judgement);
+	judge_certificates(&judgement);
+	judge_certainty(&judgement);
 	verdict = json_array_size(reasons) > 0	  ? "down"
 			  : json_array_size(degraded) > 0 ? "degraded"
 											  : "healthy";

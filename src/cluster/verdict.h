@@ -15,7 +15,7 @@
 
 #include <jansson.h>
 
-#include "cluster/cluster.h"
+#include "cluster/citus_groups.h"
 
 #define DCS_SERVERS_MAX		16
 #define DCS_SERVER_NAME_MAX 300
@@ -61,6 +61,7 @@ typedef struct LeaderReport
 	json_t *status; /* LEADER_RESPONDED: its GET /patroni */
 	Lsn optime;		/* its published position before the request */
 	bool is_stuck;	/* verdict_commits_are_stuck() of this status and one a second or more older */
+	bool has_bad_certificate; /* the request failed because this observer rejected it */
 } LeaderReport;
 
 typedef struct SitesFacts SitesFacts; /* verdict_sites.h */
@@ -75,9 +76,15 @@ struct VerdictFacts
 	bool is_dcs_reachable;
 	const DcsServers *servers;
 	const LeaderReport *leader;
-	bool is_leader_fenced;	 /* the observer is the leader, and its fence is closed now */
-	const SitesFacts *sites; /* NULL = no section "multisite" */
+	bool is_leader_fenced;	   /* the observer is the leader, and its fence is closed now */
+	const SitesFacts *sites;   /* NULL = no section "multisite" */
+	const CitusGroups *groups; /* NULL = no Citus cluster, or they have not been read */
+	int own_group;
+	const char *observer; /* its member name; NULL = patroni_ctl */
+	const char
+		*certificate_problem; /* of the observer, as tls_certificate_problem(); NULL = none */
 
+	bool has_built_in_dcs;
 	bool is_paused;
 	bool is_standby_cluster;
 	bool is_synchronous;

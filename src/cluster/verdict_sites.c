@@ -58,6 +58,16 @@ is_current(const SitesFacts *facts, const SiteReport *report)
 	return facts->problem == NULL && facts->wall_ms - report->at_ms <= report->ttl_ms;
 }
 
+/* Does the other site report that it accepts writes?  "facts" may be NULL. */
+bool
+verdict_other_site_writes(const SitesFacts *facts)
+{
+	const SiteReport *other = facts != NULL ? sites_other_report(facts->view, facts->name) : NULL;
+
+	return other != NULL && is_current(facts, other) && other->is_primary &&
+		   strcmp(other->site, facts->view->lease.site) == 0;
+}
+
 static bool
 streams_to_other_site(const json_t *status)
 {
@@ -132,7 +142,8 @@ judge_standby_site(Findings *findings, const SiteReport *standby, const json_t *
 
 	if (!standby->is_streaming ||
 		(primary_status != NULL && !streams_to_other_site(primary_status)))
-		add(findings, findings->reasons, "site_not_following", SEE_SITE,
+		add(findings, findings->reasons, "site_not_following",
+			SEE_SITE ". If it lacks WAL that was removed: patroni_ctl site-rebuild",
 			"site \"%s\" does not stream WAL from site \"%s\"", standby->site, lease->site);
 	if (!standby->can_take_over)
 		add(findings, findings->reasons, "site_cannot_take_over", SEE_SITE,

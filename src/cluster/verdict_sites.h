@@ -22,6 +22,7 @@ struct SitesFacts
 
 extern bool verdict_judge_sites(const SitesFacts *facts, const json_t *primary_status,
 								json_t *outages, json_t *reasons, json_t *notes);
+extern bool verdict_other_site_writes(const SitesFacts *facts);
 extern json_t *verdict_sites_document(const SitesFacts *facts);
 
 #endif /* PATRONI_CLUSTER_VERDICT_SITES_H */

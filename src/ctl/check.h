@@ -12,7 +12,7 @@
 /* A certificate or password that ends sooner is a problem. */
 #define CHECK_DAYS 60
 #define CHECK_RENEW \
-	"patroni_ctl renew-certificate on that node; with a CA of your own, replace the files, then: " \
+	"patroni_ctl renew-certificate on that node if setup made it; else replace the files, then: " \
 	"patroni_ctl reload $"
 
 typedef struct Check

@@ -22,6 +22,7 @@ typedef struct Call
 {
 	bool is_done;
 	bool is_answered;
+	bool is_stranger;
 	bool is_unknown; /* it was sent, but not answered */
 	RestAnswer *answer;
 	Error error;
@@ -33,6 +34,7 @@ call_done(void *context, const HttpAnswer *answer)
 	Call *call = context;
 
 	call->is_done = true;
+	call->is_stranger = answer->is_stranger;
 	call->is_unknown = answer->outcome == HTTP_UNKNOWN;
 	if (answer->outcome != HTTP_ANSWERED)
 	{
@@ -146,6 +148,7 @@ client_call(Ctl *ctl, const CtlMember *member, const char *method, const char *e
 		(void) poll(&poll_fd, 1, wait_ms);
 		http_process(ctl->http, clock_now_ms());
 	}
+	ctl->has_rejected_certificate = call.is_stranger;
 	if (call.is_answered)
 		return true;
 	if (call.is_unknown && strcmp(method, "GET") != 0)

@@ -361,3 +361,25 @@ members_names(const CtlMembers *members)
 	fclose(out);
 	return text;
 }
+
+/* Write the pause to the DCS, without asking a member.  False: the reason was reported. */
+bool
+cluster_set_pause(const CtlCluster *cluster, bool is_paused)
+{
+	const CtlGroup *group = &cluster->groups[0];
+	DcsOutcome outcome;
+	Error error;
+	char *text;
+
+	if (is_paused)
+		json_object_set_new(group->config, "pause", json_true());
+	else
+		json_object_del(group->config, "pause");
+	text = json_dumps(group->config, JSON_COMPACT);
+	outcome = store_write(cluster->store, DCS_PUT, "config", text, group->view.config_seen, &error);
+	free(text);
+	return outcome == DCS_DONE ||
+		   ctl_refuse("Could not %s the cluster: %s", is_paused ? "pause" : "resume",
+					  outcome == DCS_LOST_RACE ? "its configuration has just changed"
+											   : error.message);
+}

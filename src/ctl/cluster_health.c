@@ -99,6 +99,7 @@ ask_leader(Ctl *ctl, const CtlMember *leader, LeaderReport *report)
 			break;
 	}
 	report->contact = LEADER_RESPONDED;
+	report->has_bad_certificate = leader != NULL && ctl->has_rejected_certificate;
 	report->is_stuck = commits_are_stuck(ctl, leader, report->status);
 	if (json_object_get(report->status, "state") != NULL)
 		return;
@@ -196,12 +197,33 @@ judge_with_witness(Ctl *ctl, const Settings *settings, VerdictFacts facts)
 	return health;
 }
 
+/* Add the groups of a Citus cluster to *groups; none if the DCS cannot be read. */
+static void
+read_groups(const Ctl *ctl, const char *scope, CitusGroups *groups)
+{
+	Ctl whole = *ctl;
+	Settings settings;
+	ClusterKey key;
+	Store *store;
+	Error error;
+
+	whole.has_group = false;
+	if (ctl_settings(&whole, scope, &settings) && store_open(&store, &settings, &error))
+	{
+		for (int i = 0; store_key(store, i, &key); i++)
+			(void) citus_groups_apply(groups, &key);
+		store_close(store);
+	}
+	settings_free(&settings);
+}
+
 /* "cluster" is NULL if the DCS could not be read. */
 static json_t *
 judge(Ctl *ctl, const char *scope, const CtlCluster *cluster)
 {
 	LeaderReport leader = { .contact = LEADER_NOT_ASKED };
 	VerdictFacts facts = { .scope = scope, .leader = &leader, .can_take_over = ha_can_take_over };
+	CitusGroups groups;
 	ServerSurvey *survey;
 	Settings settings;
 	Error error;
@@ -223,9 +245,20 @@ judge(Ctl *ctl, const char *scope, const CtlCluster *cluster)
 	while (server_survey_is_running(survey))
 		wait_for_http(ctl->http);
 	facts.servers = server_survey_result(survey);
+	facts.has_built_in_dcs = strcmp(settings.dcs_driver, "raft") == 0;
+	citus_groups_init(&groups);
+	if (ctl->is_citus && cluster != NULL)
+	{
+		/* a list of all groups shows the verdict of each */
+		if (ctl->has_group)
+			read_groups(ctl, scope, &groups);
+		facts.groups = &groups;
+		facts.own_group = cluster->groups[0].number;
+	}
 	health = settings.multisite.is_enabled ? judge_with_witness(ctl, &settings, facts)
 										   : verdict_of(&facts);
 	settings_free(&settings);
+	citus_groups_free(&groups);
 	json_decref(leader.status);
 	server_survey_free(survey);
 	return health;

@@ -247,6 +247,13 @@ check_cluster(Check *check)
 		!postgresql_has(check, "remove_data_directory_on_diverged_timelines", false))
 		check_found(check, "patroni_ctl edit-config -s postgresql.use_pg_rewind=true",
 					"use_pg_rewind is off: a failed primary does not rejoin automatically");
+	if (value_is_true(json_object_get(group->config, "heartbeat_timeout")) &&
+		json_object_get(check->ctl->document, "raft") == NULL)
+		check_remark(
+			check,
+			"To leave such a failover to the DCS: patroni_ctl edit-config -s heartbeat_timeout=0",
+			"Note: with heartbeat_timeout, the loss of the primary and most other members needs a "
+			"manual failover");
 }
 
 /* Its answer to GET, the caller's; NULL: none of that kind. */

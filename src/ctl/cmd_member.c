@@ -406,6 +406,43 @@ wait_for_reinitialize(Ctl *ctl, CtlMembers *members, ReinitWatch *watches)
 	return ok;
 }
 
+static void
+begin_watch(Ctl *ctl, const CtlMember *member, ReinitWatch *watch)
+{
+	json_t *before = member_status(ctl, member);
+
+	snprintf(watch->data_id, sizeof(watch->data_id), "%s",
+			 text_of(json_object_get(before, "patroni_bgw"), "data_id"));
+	snprintf(watch->start_time, sizeof(watch->start_time), "%s",
+			 text_of(before, "postmaster_start_time"));
+	json_decref(before);
+}
+
+/*
+ * Clone a member from the leader, or from the source of its paused standby cluster, and wait for
+ * the end.  Asks no question.  False: the reason was reported.
+ */
+bool
+member_reinitialize(Ctl *ctl, CtlMember *member, bool from_source)
+{
+	json_t *body =
+		json_pack("{s:b, s:b}", "force", true, from_source ? "from_source" : "from_leader", true);
+	CtlMembers one = { &member, 1 };
+	ReinitWatch watch = { 0 };
+	RestAnswer answer;
+	Error error;
+	bool ok;
+
+	begin_watch(ctl, member, &watch);
+	ok = client_call(ctl, member, "POST", "reinitialize", body, 0, &answer, &error);
+	json_decref(body);
+	if (!ok)
+		return ctl_report(&error);
+	ok = report_answer(&answer, member, "reinitialize", true);
+	client_answer_free(&answer);
+	return ok && wait_for_reinitialize(ctl, &one, &watch);
+}
+
 static int
 reinitialize_members(Ctl *ctl, CtlCluster *cluster, CtlMembers *members)
 {
@@ -421,13 +458,8 @@ reinitialize_members(Ctl *ctl, CtlCluster *cluster, CtlMembers *members)
 		return ctl_fail("out of memory");
 	for (int i = 0; i < members->count; i++)
 	{
-		json_t *before = ctl->flags[OPTION_WAIT] ? member_status(ctl, members->items[i]) : NULL;
-		ReinitWatch *watch = &watches[kept];
-
-		snprintf(watch->data_id, sizeof(watch->data_id), "%s",
-				 text_of(json_object_get(before, "patroni_bgw"), "data_id"));
-		snprintf(watch->start_time, sizeof(watch->start_time), "%s", text_of(before, "postmaster_start_time"));
-		json_decref(before);
+		if (ctl->flags[OPTION_WAIT])
+			begin_watch(ctl, members->items[i], &watches[kept]);
 		if (reinitialize_member(ctl, members->items[i], &status))
 			members->items[kept++] = members->items[i];
 	}

@@ -427,9 +427,10 @@ server_can_run(const Setup *setup)
 			   existing_prepare(settings, &setup->services);
 	snprintf(path, sizeof(path), "%s/PG_VERSION", settings->data_dir);
 	if (!setup->may_have_data && access(path, F_OK) == 0)
-		ok = ctl_refuse("%s already contains data. Set another data_dir, or attach to its server "
-						"with --existing",
-						settings->data_dir);
+		ok = ctl_refuse("%s already contains data. %s", settings->data_dir,
+						setup->is_added
+							? "Move it away, or use pg_dropcluster if it is Debian's empty cluster"
+							: "Set another data_dir, or attach to its server with --existing");
 	ok &= port_is_free(settings->port,
 					   ". If it is Debian's own cluster: systemctl disable --now postgresql");
 	ok &= port_is_free(settings->restapi_listen.port, "");
@@ -588,6 +589,8 @@ set_up(Setup *setup)
 						  setup->path);
 	if (ctl->flags[OPTION_EXISTING] && existing_is_member(&setup->settings))
 		return puts("The running server is a member already.") >= 0;
+	/* the nodes of a second site join an existing cluster too */
+	setup->is_added |= setup->settings.multisite.is_enabled;
 	if (is_new)
 		print_new_files(setup);
 	if (is_new && setup->services.store[0] != '\0')

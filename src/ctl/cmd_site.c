@@ -55,13 +55,6 @@ confirm(const Ctl *ctl, const Witness *witness, const SiteRequest *request)
 		   ctl_refuse("Aborted %s", name_of(request));
 }
 
-static void
-refresh(Witness *witness, int wait_ms)
-{
-	store_wait(witness->store, wait_ms);
-	sites_view_read(&witness->view, store_view(witness->store));
-}
-
 /* The option that would make a refused failover possible, if there is one. */
 static const char *
 hint_for(const Witness *witness, const SiteRequest *refused)
@@ -122,7 +115,7 @@ make_request(Witness *witness, SiteRequest *request, int64_t until_ms)
 			return refuse(request, "is not possible", why, hint_for(witness, request));
 		if (patience == HA_WAIT_FULLY && !is_announced && isatty(STDERR_FILENO))
 			is_announced = fprintf(stderr, "Waiting: %s\n", why) > 0;
-		refresh(witness, POLL_MS);
+		witness_refresh(witness, POLL_MS);
 	}
 	request->wait_ms = request->is_failover ? 0 : ha_patience_share_ms(until_ms - clock_now_ms());
 	request->at_ms = clock_wall_ms();
@@ -161,7 +154,7 @@ await_outcome(Witness *witness, const SiteRequest *request, int64_t until_ms)
 
 	while ((outcome = site_request_outcome(request, &witness->view, why)) == SITE_REQUEST_PENDING &&
 		   clock_now_ms() < until_ms)
-		refresh(witness, POLL_MS);
+		witness_refresh(witness, POLL_MS);
 	if (outcome == SITE_REQUEST_PENDING)
 	{
 		ctl_set_outcome(ANSWER_TIMED_OUT, NULL);
@@ -194,7 +187,7 @@ change_site(const Ctl *ctl, Witness *witness, SiteRequest *request)
 		return false;
 	until_ms += clock_now_ms() - asked_ms;
 	/* the lease may have been renewed while the question was open */
-	refresh(witness, 0);
+	witness_refresh(witness, 0);
 	if (!make_request(witness, request, until_ms) || !write_request(witness, request))
 		return false;
 	if (ctl->flags[OPTION_NO_WAIT])

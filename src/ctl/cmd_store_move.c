@@ -46,27 +46,6 @@ look(Move *move)
 }
 
 static bool
-set_pause(const CtlCluster *cluster, bool is_paused)
-{
-	const CtlGroup *group = &cluster->groups[0];
-	DcsOutcome outcome;
-	Error error;
-	char *text;
-
-	if (is_paused)
-		json_object_set_new(group->config, "pause", json_true());
-	else
-		json_object_del(group->config, "pause");
-	text = json_dumps(group->config, JSON_COMPACT);
-	outcome = store_write(cluster->store, DCS_PUT, "config", text, group->view.config_seen, &error);
-	free(text);
-	return outcome == DCS_DONE ||
-		   ctl_refuse("Could not %s the cluster: %s", is_paused ? "pause" : "resume",
-					  outcome == DCS_LOST_RACE ? "its configuration has just changed"
-											   : error.message);
-}
-
-static bool
 copy_keys(const Move *move)
 {
 	for (const char *const *name = lasting_keys; *name != NULL; name++)
@@ -126,8 +105,8 @@ begin(Move *move)
 		!ctl_confirm("There is no automatic failover until all members have moved. Continue?"))
 		return ctl_refuse("Aborted move");
 	move->has_paused = !group_is_paused(old);
-	return (!move->has_paused || set_pause(move->old, true)) && wait_for_members(move, false) &&
-		   copy_keys(move);
+	return (!move->has_paused || cluster_set_pause(move->old, true)) &&
+		   wait_for_members(move, false) && copy_keys(move);
 }
 
 static bool
@@ -149,7 +128,7 @@ run(Move *move)
 	printf("Now set the new DCS in the configuration file of each member and reload it, the leader "
 		   "last.\n");
 	snprintf(move->said, sizeof(move->said), "?");
-	if (!wait_for_members(move, true) || (move->has_paused && !set_pause(move->new, false)))
+	if (!wait_for_members(move, true) || (move->has_paused && !cluster_set_pause(move->new, false)))
 		return false;
 	printf("Success: the cluster is in the new DCS%s\n",
 		   group_is_paused(&move->new->groups[0]) ? "; it is paused until \"patroni_ctl resume\""

@@ -152,6 +152,7 @@ struct Ctl
 	CtlLayout layout;
 
 	Http *http; /* opened with the first call */
+	bool has_rejected_certificate; /* in the last client_call() */
 };
 
 extern const CtlCommand ctl_commands[];
@@ -237,6 +238,7 @@ typedef struct CtlCluster
 extern CtlCluster *cluster_load(Ctl *ctl, const char *scope);
 extern CtlCluster *cluster_read(Ctl *ctl, const char *scope, bool *is_unreadable);
 extern void cluster_unload(CtlCluster *cluster); /* NULL is fine */
+extern bool cluster_set_pause(const CtlCluster *cluster, bool is_paused);
 extern bool group_is_paused(const CtlGroup *group);
 extern bool group_is_standby_cluster(const CtlGroup *group);
 extern CtlMember *group_find_member(const CtlGroup *group, const char *name);
@@ -320,6 +322,7 @@ extern int command_rolling_restart(Ctl *ctl);
 extern int command_stop_cluster(Ctl *ctl);
 extern int command_start_cluster(Ctl *ctl);
 extern int command_reinit(Ctl *ctl);
+extern bool member_reinitialize(Ctl *ctl, CtlMember *member, bool from_source);
 extern int command_flush(Ctl *ctl);
 extern int command_pause(Ctl *ctl);
 extern int command_resume(Ctl *ctl);
@@ -333,6 +336,8 @@ extern int command_promote_cluster(Ctl *ctl);
 extern int command_site_switchover(Ctl *ctl);
 extern int command_site_failover(Ctl *ctl);
 extern int command_site_leave(Ctl *ctl);
+extern int command_site_rebuild(Ctl *ctl);
+extern int command_site_move_witness(Ctl *ctl);
 extern int command_adopt(Ctl *ctl);
 extern int command_detach(Ctl *ctl);
 extern int command_discard(Ctl *ctl);

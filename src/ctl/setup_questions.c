@@ -140,8 +140,9 @@ check_members(const char *answer, Error *error)
 		   check_items(answer, false, error) && check_voters(answer, error);
 }
 
-static bool
-check_clients(const char *answer, Error *error)
+/* Is this a valid list of client networks?  If not, *error says why. */
+bool
+setup_check_clients(const char *answer, Error *error)
 {
 	return has_only(answer, NAME_CHARACTERS ".:/" SEPARATORS, "networks such as 10.0.0.0/24",
 					error) &&
@@ -219,7 +220,7 @@ setup_ask(const Ctl *ctl, SetupAnswers *answers)
 							   check_members };
 	const Question clients = { OPTION_CLIENTS, "--clients",
 							   "Networks that clients connect from (samenet: the node's subnets)",
-							   "samenet", check_clients };
+							   "samenet", setup_check_clients };
 	const Question synchronous = { OPTION_SYNCHRONOUS, "--synchronous",
 								   "Use synchronous replication (no data loss on failover)? (y/n)",
 								   "yes", check_yes_or_no };

@@ -21,6 +21,7 @@ typedef struct SetupAnswers
 	bool is_secure;
 } SetupAnswers;
 
+extern bool setup_check_clients(const char *answer, Error *error);
 extern bool setup_ask(const Ctl *ctl, SetupAnswers *answers) MUST_CHECK;
 
 #endif /* PATRONI_CTL_SETUP_QUESTIONS_H */

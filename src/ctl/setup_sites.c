@@ -13,10 +13,13 @@
  */
 #include "ctl/setup_sites.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <ftw.h>
+#include <ifaddrs.h>
 #include <inttypes.h>
 #include <libgen.h>
+#include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
@@ -30,6 +33,7 @@
 #include "config/own_store.h"
 #include "ctl/certificate.h"
 #include "ctl/services.h"
+#include "ctl/setup_questions.h"
 #include "postgres/postgres_files.h"
 
 #define WITNESS_PORT 2392 /* beside the 2389 and 2390 of a site's own DCS */
@@ -259,11 +263,66 @@ read_dynamic(const Plan *plan)
 
 /* ---------------------------------------------------------------- the documents */
 
+static json_t *
+hba_lines(const json_t *document)
+{
+	return json_object_get(json_object_get(document, "postgresql"), "pg_hba");
+}
+
+/* The line that setup writes for a network of clients; a new reference. */
+static json_t *
+client_line(const Plan *plan, const char *network, size_t length)
+{
+	CertificateFiles files;
+
+	return json_sprintf("%s all all %.*s scram-sha-256",
+						certificate_files_of(&files, plan->file) ? "hostssl" : "host", (int) length,
+						network);
+}
+
+static void
+admit_clients(const Plan *plan, json_t *document, const char *list)
+{
+	for (; *(list += strspn(list, ", ")) != '\0'; list += strcspn(list, ", "))
+	{
+		json_t *line = client_line(plan, list, strcspn(list, ", "));
+
+		if (line != NULL && !has_text(hba_lines(document), json_string_value(line)))
+			json_array_append(hba_lines(document), line);
+		json_decref(line);
+	}
+}
+
+/* What "samenet" means on this node, for the file of the other site.  IPv6 needs --clients. */
+static void
+admit_own_subnets(const Plan *plan, json_t *document)
+{
+	struct ifaddrs *all;
+
+	if (getifaddrs(&all) != 0)
+		return;
+	for (const struct ifaddrs *one = all; one != NULL; one = one->ifa_next)
+	{
+		char network[INET_ADDRSTRLEN + 16];
+		struct in_addr address;
+		in_addr_t mask;
+
+		if (one->ifa_addr == NULL || one->ifa_netmask == NULL ||
+			one->ifa_addr->sa_family != AF_INET || (one->ifa_flags & IFF_LOOPBACK) != 0)
+			continue;
+		mask = ((const struct sockaddr_in *) one->ifa_netmask)->sin_addr.s_addr;
+		address.s_addr = ((const struct sockaddr_in *) one->ifa_addr)->sin_addr.s_addr & mask;
+		snprintf(network, sizeof(network), "%s/%d", inet_ntoa(address), __builtin_popcount(mask));
+		admit_clients(plan, document, network);
+	}
+	freeifaddrs(all);
+}
+
 /* Admit these hosts for replication and pg_rewind, before any line that rejects those roles. */
 static void
 admit(const Plan *plan, json_t *document, const json_t *hosts)
 {
-	json_t *lines = json_object_get(json_object_get(document, "postgresql"), "pg_hba");
+	json_t *lines = hba_lines(document);
 	bool has_ssl =
 		value_is_true(settings_value(&plan->settings, "postgresql", "parameters", "ssl"));
 
@@ -288,6 +347,8 @@ site_document(const Plan *plan, int site)
 						json_pack("{s:s, s:s, s:O}", "name", plan->names[site], "mode", "automatic",
 								  "raft", plan->witness));
 	admit(plan, document, plan->hosts[1 - site]);
+	if (plan->ctl->values[OPTION_CLIENTS] != NULL)
+		admit_clients(plan, document, plan->ctl->values[OPTION_CLIENTS]);
 	return document;
 }
 
@@ -296,7 +357,13 @@ static json_t *
 second_site_document(const Plan *plan, json_t *dynamic)
 {
 	json_t *document = site_document(plan, 1);
+	json_t *samenet = client_line(plan, "samenet", strlen("samenet"));
 
+	if (samenet != NULL && has_text(hba_lines(plan->file), json_string_value(samenet)))
+		admit_own_subnets(plan, document);
+	json_decref(samenet);
+	if (plan->ctl->values[OPTION_CLIENTS] == NULL)
+		admit_clients(plan, document, "samenet");
 	json_object_del(document, "site");
 	json_object_set(document, "members", plan->hosts[1]);
 	json_object_set_new(
@@ -476,9 +543,12 @@ print_steps(const Plan *plan, const char *home)
 		   "    patroni_ctl setup %s/%s\n"
 		   "4. Remove %s, which contains passwords and keys.\n",
 		   plan->directory, plan->names[1], home, home, name, plan->directory);
-	if (!json_is_array(json_object_get(json_object_get(plan->file, "postgresql"), "pg_hba")))
+	if (!json_is_array(hba_lines(plan->file)))
 		puts("Before step 3, admit the nodes of both sites in pg_hba.conf, as the replication user "
 			 "and as the superuser.");
+	else if (plan->ctl->values[OPTION_CLIENTS] == NULL)
+		puts("The second site also admits clients from its own subnets, but this site does not. To "
+			 "admit them in both, remove the files and add --clients.");
 }
 
 /* Does the command line have an option that only this form of setup knows? */
@@ -496,17 +566,21 @@ setup_sites(const Ctl *ctl, const char *path)
 	static Plan plan;
 	char home[PATH_MAX];
 	json_t *dynamic = NULL;
+	Error error;
 	bool ok;
 
 	if (ctl->values[OPTION_SITE] == NULL || ctl->values[OPTION_SECOND_SITE] == NULL ||
 		ctl->values[OPTION_MEMBERS] == NULL || ctl->values[OPTION_WITNESSES] == NULL)
 		return ctl_usage_error(
 			ctl, "A second site needs --site, --second-site, --members and --witnesses.");
-	if (ctl->values[OPTION_SCOPE] != NULL || ctl->values[OPTION_CLIENTS] != NULL ||
-		ctl->values[OPTION_SYNCHRONOUS] != NULL || ctl->values[OPTION_PORT] != NULL ||
-		ctl->flags[OPTION_SECURE] || ctl->flags[OPTION_EXISTING] || ctl->flags[OPTION_WITNESS])
+	if (ctl->values[OPTION_SCOPE] != NULL || ctl->values[OPTION_SYNCHRONOUS] != NULL ||
+		ctl->values[OPTION_PORT] != NULL || ctl->flags[OPTION_SECURE] ||
+		ctl->flags[OPTION_EXISTING] || ctl->flags[OPTION_WITNESS])
 		return ctl_usage_error(
 			ctl, "A second site has the settings of the first, and takes no other options.");
+	if (ctl->values[OPTION_CLIENTS] != NULL &&
+		!setup_check_clients(ctl->values[OPTION_CLIENTS], &error))
+		return ctl_usage_error(ctl, "--clients: %s", error.message);
 	plan = (Plan){ .ctl = ctl,
 				   .path = path,
 				   .names = { ctl->values[OPTION_SITE], ctl->values[OPTION_SECOND_SITE] },

@@ -37,6 +37,14 @@ witness_open(const Settings *settings)
 	return witness;
 }
 
+/* Update the view of a reachable witness, after waiting up to wait_ms for a change. */
+void
+witness_refresh(Witness *witness, int wait_ms)
+{
+	store_wait(witness->store, wait_ms);
+	sites_view_read(&witness->view, store_view(witness->store));
+}
+
 /* NULL is allowed. */
 void
 witness_close(Witness *witness)

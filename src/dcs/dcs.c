@@ -734,6 +734,7 @@ dcs_load(Dcs *dcs, DcsKey *keys, int n_keys, uint64_t revision, Error *error)
 	cluster_view_free(&dcs->view);
 	dcs->view = view;
 	dcs->view.is_loaded = true;
+	dcs->view.dcs_id = dcs->id;
 	dcs->view.complete_revision = revision;
 	for (i = 0; i < dcs->n_keys; i++)
 	{

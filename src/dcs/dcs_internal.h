@@ -54,6 +54,7 @@ struct Dcs
 	bool		is_loaded;
 	bool		is_changed;			/* the view was, its callback is due */
 	bool		is_overfull;		/* said once that there are too many keys */
+	uint64_t id; /* of the DCS that the keys were loaded from; 0 = it tells none */
 	bool		is_processing;		/* dcs_process() is up the stack */
 	bool		is_closing;			/* dcs_close() was called by one of its callbacks */
 	int64_t		last_seen_wall_ms;

@@ -433,6 +433,7 @@ load_done(Call *call, const CallResult *result)
 	keys = answer->keys;
 	answer->keys = NULL;
 	error_clear(&error);
+	link->dcs->id = link->store_id;
 	if (!dcs_load(link->dcs, keys, answer->n_keys, answer->revision, &error))
 	{
 		follower_failed(link, now_ms, &error);

@@ -170,7 +170,12 @@ reinitialize_here(HaNode *node, const HaCommand *command, HaProblem *problem)
 	const char *text = NULL;
 
 	problem->sqlstate = SQLSTATE_NOT_NOW;
-	if (!node->view.has_leader)
+	if (command->from_source)
+		text =
+			node->settings.is_paused && node->settings.is_standby_cluster && ha_remote(node) != NULL
+				? NULL
+				: "the source can be cloned only in a paused standby cluster that streams from one";
+	else if (!node->view.has_leader)
 		text = "the cluster has no leader to clone";
 	else if (cluster_is_leader(&node->view, node->settings.name) || node->lease.is_held)
 		text = "the member is the leader";
@@ -184,6 +189,7 @@ reinitialize_here(HaNode *node, const HaCommand *command, HaProblem *problem)
 		return false;
 	ha_set_goal(node, HA_GOAL_REINIT, "command", "requested by an operator");
 	node->goal_data.from_leader = command->from_leader;
+	node->goal_data.from_source = command->from_source;
 	node->goal_data.is_automatic = false;
 	return true;
 }

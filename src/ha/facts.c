@@ -140,6 +140,18 @@ stream_is_lost(HaNode *node)
 	return true;
 }
 
+/* Is this a former primary whose WAL ends exactly where its successor was promoted? */
+static bool
+was_followed_to_its_end(const HaNode *node)
+{
+	uint32_t own = ha_own_timeline(node);
+
+	return node->origin.is_uncompared && !node->origin.is_source_unsure &&
+		   !ha_history_differs(node) &&
+		   ha_own_position(node) == cluster_left_at(&node->view, own) &&
+		   ha_other_claimant(&node->view, node->settings.name, own) == NULL;
+}
+
 /*
  * Is this a standby that may lead although the cluster is on a newer timeline?
  * It had just begun to follow the last leader, or had not yet, when that was
@@ -151,9 +163,11 @@ static bool
 lacks_timeline(const HaNode *node)
 {
 	return !node->settings.check_timeline && ha_is_running(node) && node->postgres.is_in_recovery &&
-		ha_own_timeline(node) < cluster_timeline(&node->view) && !node->settings.is_standby_cluster &&
-		!node->origin.is_diverged && (!ha_may_differ(node) || ha_sync_keeps_former_primary(node)) &&
-		ha_has_only_common_wal(&node->view, ha_own_timeline(node), ha_own_position(node));
+		   ha_own_timeline(node) < cluster_timeline(&node->view) &&
+		   !node->settings.is_standby_cluster && !node->origin.is_diverged &&
+		   (!ha_may_differ(node) || ha_sync_keeps_former_primary(node) ||
+			was_followed_to_its_end(node)) &&
+		   ha_has_only_common_wal(&node->view, ha_own_timeline(node), ha_own_position(node));
 }
 
 /*

@@ -34,6 +34,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(PAUSED,			"the cluster is paused") \
 	X(STANDBY_CLUSTER,	"this is a standby cluster") \
 	X(SOURCE_SURE,		"the DCS has just confirmed the source server") \
+	X(FROM_SOURCE,		"an operator has requested a clone of the source server") \
 	X(LEADER_STREAMS,	"the standby leader streams from the source") \
 	X(STORE_SILENT,		"the DCS is unreachable") \
 	X(LEASE_MINE,		"this member holds the leader lock") \
@@ -121,6 +122,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(STREAM_LOST,		"the server has not streamed for a while or cannot") \
 	X(REPLAY_PAUSED,	"WAL replay is paused") \
 	X(SYNC_DENIES,		"the /sync key does not allow this member to be promoted") \
+	X(WORKER_MISSED,	"the write fence has waited too long for the worker") \
 	X(SYNC_UNREADY,		"synchronous replication is not prepared for a primary here") \
 	X(FAILSAFE,			"all members have confirmed this primary in failsafe mode") \
 	X(PROMISED,			"this member " HA_HAS_PROMISED) \

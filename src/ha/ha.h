@@ -402,6 +402,7 @@ typedef struct HaCommand
 	char		postgres_version[16];	/* the same as it was given: "16.4" */
 	bool		force;
 	bool		from_leader;
+	bool from_source;				/* clone the source of a paused standby cluster */
 	bool		wait;				/* answer when it is over, not when accepted */
 	int64_t		timeout_ms;			/* for wait; 0 = 60 s */
 	const struct json_t *slots; /* FAILSAFE: the leader's slot positions by name; borrowed, may be NULL */

@@ -14,12 +14,27 @@
 
 #include "ha/internal.h"
 
+#define WORKER_PATIENCE_MS 15000
+
+/* Only the worker can tell that synchronous replication is prepared, which a closed fence needs. */
+static bool
+needs_worker(const HaNode *node)
+{
+	return node->home == HA_HOME_SUPERVISOR && ha_is_primary(node) && node->lease.is_held &&
+		   !node->settings.is_paused && node->settings.sync_mode != SYNC_PLAN_OFF &&
+		   !node->sync.is_open && !node->postgres.is_observed;
+}
+
 /* Ask the others, when it is time. */
 void
 ha_hang_look(HaNode *node)
 {
 	HaRace	   *race = &node->race;
 
+	if (!needs_worker(node))
+		node->worker_needed_ms = 0;
+	else if (node->worker_needed_ms == 0)
+		node->worker_needed_ms = node->now_ms;
 	if (!node->has_postgres || node->postgres.hang[0] == '\0' || node->settings.is_paused ||
 		!node->lease.is_held || !ha_is_primary(node) || node->goal != HA_GOAL_NONE)
 	{
@@ -53,9 +68,11 @@ ha_hang_facts(HaNode *node)
 {
 	HaFacts		facts = 0;
 
+	if (node->worker_needed_ms != 0 && node->now_ms >= node->worker_needed_ms + WORKER_PATIENCE_MS)
+		facts = HA_FACT(WORKER_MISSED);
 	if (!node->has_postgres || node->postgres.hang[0] == '\0')
-		return 0;
-	facts = HA_FACT(HANGS);
+		return facts;
+	facts |= HA_FACT(HANGS);
 	/* the first answer that will do is enough: nobody waits for those that are silent */
 	if ((ha_race_is_asking(node, RACE_HANG) || ha_race_is_asked(node, RACE_HANG)) &&
 		ha_race_successor(node) != NULL)

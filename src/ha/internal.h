@@ -402,6 +402,7 @@ struct HaNode
 	int			n_peers;
 	bool		has_namesake;	/* the store refused our member key: it is another node's */
 	bool		is_successor_asked;	/* a round about a server that hangs has ended; hang.c */
+	int64_t worker_needed_ms; /* since when the fence has waited for the worker; 0 = it does not */
 	Member		remote;			/* made from remote_url in each step */
 	HaCutOff	cut_off;
 	HaStall stall;
@@ -549,6 +550,7 @@ struct HaNode
 		bool		is_handed_over;	/* switchover: a candidate has all WAL */
 		bool has_response;			/* switchover: one has responded since the shutdown */
 		bool		from_leader;	/* reinitialize: clone no other member */
+		bool from_source;			/* reinitialize: clone the source of the standby cluster */
 		bool is_automatic;			/* reinitialize: no operator has asked for it */
 	}			goal_data;		/* zeroed whenever the goal changes */
 	Lsn			handover_lsn;	/* shutdown checkpoint or end of WAL; 0 = unknown */

@@ -40,8 +40,8 @@ has_final_wal(const HaNode *node, const Member *other)
 
 /*
  * Is the answer of this member worth waiting for beyond peer_timeout_ms?  In an
- * election it may have WAL that would be lost, or a vote that is needed.  The key
- * of the last leader does not say "replica", so nobody waits for that member.
+ * election it may have WAL that would be lost, a needed vote or a higher priority.  The
+ * key of the last leader does not say "replica", so nobody waits for that member.
  */
 static bool
 is_worth_waiting(const HaNode *node, const char *name)
@@ -50,6 +50,9 @@ is_worth_waiting(const HaNode *node, const char *name)
 
 	if (node->race.patient_ms == 0 || member == NULL || member->state != MEMBER_RUNNING)
 		return false;
+	if (member->role == ROLE_REPLICA && ha_is_candidate(node, member) &&
+		member->tags.failover_priority > node->settings.tags.failover_priority)
+		return true;
 	return node->race.purpose != RACE_LEADER ||
 		(member->role == ROLE_REPLICA &&
 		 ((ha_is_candidate(node, member) && !has_final_wal(node, member)) || ha_sync_needs_vote_of(node, name)));

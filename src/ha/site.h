@@ -21,7 +21,7 @@ typedef enum SiteStanding
 	SITE_CONFLICT, /* another program uses the path in the witness */
 	SITE_MISNAMED, /* multisite.name is not the name of this site */
 	SITE_FOREIGN,  /* it is the lease of another database cluster */
-	SITE_MISSING,  /* it is absent, or older than a term that a site knows of */
+	SITE_MISSING,  /* it is absent, of a former witness, or older than a known term */
 	SITE_OURS,
 	SITE_OTHER,
 } SiteStanding;
@@ -55,7 +55,9 @@ typedef struct HaSite
 	SiteMirror mirror;
 	bool is_silent;
 	int64_t silent_since_ms;
-	int64_t observed_ms; /* when the worker last reported the WAL position */
+	int64_t other_at_ms;   /* SiteReport.at_ms of the other site; 0 = it has no report */
+	int64_t other_seen_ms; /* when this process last saw that change; 0 = never */
+	int64_t observed_ms;   /* when the worker last reported the WAL position */
 
 	/* derived at the start of each step */
 	SiteStanding standing;
@@ -124,6 +126,7 @@ extern bool ha_site_cannot_take_over(const HaNode *node, bool accepts_loss, Site
 extern bool ha_site_expects_takeover(const HaNode *node);
 extern bool ha_site_lacks_resumed_wal(const HaNode *node);
 extern bool ha_site_awaits_other(const HaNode *node);
+extern bool ha_site_is_chosen(const HaNode *node);
 extern void ha_site_take_over(HaNode *node);
 
 /* site_publish.c */

@@ -260,6 +260,21 @@ unfenced_name(const HaNode *node)
 	return ha_is_pending(node, FOR_SITE_MIRROR) ? shown : "";
 }
 
+/* A lease that is written again supersedes what an earlier witness or a backup still has. */
+static uint64_t
+next_generation(const HaNode *node)
+{
+	const HaSite *site = &node->site;
+	const SiteReport *other = sites_other_report(&site->witness, node->settings.multisite.name);
+	uint64_t known = site->witness.lease.generation;
+
+	if (site->mirror.generation > known)
+		known = site->mirror.generation;
+	if (other != NULL && other->generation > known)
+		known = other->generation;
+	return site->standing == SITE_MISSING && site->mirror.exists ? known + 1 : known;
+}
+
 /* Fill *next with the lease as this member would write it now, within the current term. */
 void
 ha_site_begin_lease(const HaNode *node, SiteLease *next)
@@ -270,6 +285,8 @@ ha_site_begin_lease(const HaNode *node, SiteLease *next)
 	memcpy(next, &site->witness.lease, sizeof(*next));
 	ha_name_copy(next->site, sizeof(next->site), settings->multisite.name);
 	ha_name_copy(next->member, sizeof(next->member), settings->name);
+	next->generation = next_generation(node);
+	next->witness_id = site->witness.id;
 	ha_site_addresses(node, next->host, next->port);
 	next->has_slot =
 		settings->use_slots &&
@@ -411,7 +428,7 @@ ha_site_act(HaNode *node)
 			 ha_is_ready(node, FOR_SITE_LEASE))
 	{
 		if (site->standing == SITE_OURS && ha_site_leads(node) &&
-			!ha_site_cannot_renew(node, &verdict))
+			!ha_site_cannot_renew(node, &verdict) && !ha_site_is_chosen(node))
 			renew(node);
 		else
 			ha_site_take_over(node);

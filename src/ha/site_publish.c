@@ -109,6 +109,7 @@ put_mirror(HaNode *node)
 	SiteMirror mirror = { .exists = true, .term = lease->term, .has_slot = lease->has_slot };
 	HaAction *action;
 
+	mirror.generation = lease->generation;
 	mirror.is_primary = node->site.standing == SITE_OURS;
 	/* set after the lease says so, and cleared before the lease stops saying so */
 	mirror.is_unfenced =
@@ -117,9 +118,10 @@ put_mirror(HaNode *node)
 	ha_name_copy(mirror.primary_site, sizeof(mirror.primary_site), lease->site);
 	ha_name_copy(mirror.host, sizeof(mirror.host), mirror.is_primary ? "" : lease->host);
 	ha_name_copy(mirror.port, sizeof(mirror.port), mirror.is_primary ? "" : lease->port);
-	if ((shown->term == mirror.term && shown->is_primary == mirror.is_primary &&
-		 shown->has_slot == mirror.has_slot && shown->is_unfenced == mirror.is_unfenced &&
-		 strcmp(shown->host, mirror.host) == 0 && strcmp(shown->port, mirror.port) == 0) ||
+	if ((shown->term == mirror.term && shown->generation == mirror.generation &&
+		 shown->is_primary == mirror.is_primary && shown->has_slot == mirror.has_slot &&
+		 shown->is_unfenced == mirror.is_unfenced && strcmp(shown->host, mirror.host) == 0 &&
+		 strcmp(shown->port, mirror.port) == 0) ||
 		!ha_is_ready(node, FOR_SITE_MIRROR))
 		return;
 	action =
@@ -178,6 +180,7 @@ describe_role(const HaNode *node, SiteReport *report)
 	SiteVerdict verdict;
 
 	report->term = node->site.mirror.term;
+	report->generation = node->site.mirror.generation;
 	report->is_primary = ha_is_primary(node) && node->lease.fence_ms > node->now_ms;
 	report->is_streaming = ha_is_running(node) && node->postgres.is_streaming;
 	report->is_paused = node->settings.is_paused;

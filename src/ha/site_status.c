@@ -49,10 +49,11 @@ say_missing(const HaNode *node, SiteVerdict *verdict)
 						   "--other-site-is-off",
 						   lease->site);
 	if (ha_site_awaits_other(node))
-		return ha_site_say(verdict, true, "site-other-unseen",
-						   "the witness is new or has lost its data, and the other site has not "
-						   "reported to it; if that site is off, run: patroni_ctl site-failover "
-						   "--other-site-is-off");
+		return ha_site_say(
+			verdict, true, "site-other-unseen",
+			"the witness was changed or has lost its data, and the other site does not "
+			"report to it; if that site is off, run: patroni_ctl site-failover "
+			"--other-site-is-off");
 	if (lease->exists && !ha_site_is_own(node, lease->site))
 		return ha_site_say(
 			verdict, true, "site-lease-lost",

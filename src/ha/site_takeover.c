@@ -244,15 +244,19 @@ ha_site_lacks_resumed_wal(const HaNode *node)
 }
 
 /*
- * Does a lost lease have to wait for the other site?  Until that site has reported to this witness,
+ * Does a lost lease have to wait for the other site?  Unless that site reports to this witness,
  * it may use another one, or have taken over before this one lost its data.
  */
 bool
 ha_site_awaits_other(const HaNode *node)
 {
-	return node->site.mirror.exists && !node->site.witness.lease.exists &&
-		   ha_site_system_identifier(node) != 0 &&
-		   sites_other_report(&node->site.witness, node->settings.multisite.name) == NULL;
+	const HaSite *site = &node->site;
+
+	if (!site->mirror.exists || ha_site_system_identifier(node) == 0 ||
+		(site->witness.lease.exists && !sites_lease_is_former(&site->witness, &site->mirror)))
+		return false;
+	return site->other_seen_ms == 0 ||
+		   node->now_ms > site->other_seen_ms + node->settings.multisite.ttl_ms;
 }
 
 /* Write the first lease, or one that the witness has lost. */
@@ -328,6 +332,22 @@ least_allowed_lsn(const HaNode *node)
 	return published > limit ? published - limit : 1;
 }
 
+/*
+ * Have both sites begun this term, as after a forced failover to an empty witness, and has an
+ * operator chosen the holder of the lease?  The other site follows only a later term.
+ */
+bool
+ha_site_is_chosen(const HaNode *node)
+{
+	const SiteReport *other =
+		sites_other_report(&node->site.witness, node->settings.multisite.name);
+	const SiteRequest *request = failover_request(node);
+
+	return request != NULL && request->is_forced && node->site.standing == SITE_OURS &&
+		   other != NULL && other->term == request->term &&
+		   !ha_site_is_own(node, other->primary_site) && may_be_forced(node);
+}
+
 /* Write the lease if this member may, although it cannot simply renew it. */
 void
 ha_site_take_over(HaNode *node)
@@ -340,7 +360,7 @@ ha_site_take_over(HaNode *node)
 		return;
 	if (request != NULL && request->is_forced && may_be_forced(node))
 	{
-		if (has_expired(node))
+		if (ha_site_is_chosen(node) || has_expired(node))
 			take(node, SITE_CHANGE_FORCED, 0);
 		return;
 	}

@@ -38,6 +38,21 @@ ha_site_timeout_ms(const HaNode *node)
 	return ha_min(node->settings.multisite.ttl_ms / 3, node->settings.multisite.retry_timeout_ms);
 }
 
+/* Reports are permanent, so only a new one shows that the other site uses this witness. */
+static void
+watch_other_site(HaNode *node, bool is_same_witness)
+{
+	HaSite *site = &node->site;
+	const SiteReport *other = sites_other_report(&site->witness, node->settings.multisite.name);
+	int64_t at_ms = other != NULL ? other->at_ms : 0;
+
+	if (!is_same_witness || at_ms < site->other_at_ms)
+		site->other_seen_ms = 0;
+	else if (at_ms > site->other_at_ms)
+		site->other_seen_ms = node->now_ms;
+	site->other_at_ms = at_ms;
+}
+
 /* Take a view of the witness. */
 void
 ha_site_take_witness(HaNode *node, const ClusterView *view)
@@ -46,8 +61,10 @@ ha_site_take_witness(HaNode *node, const ClusterView *view)
 	const SiteLease *lease = &node->site.witness.lease;
 	const char *text = view->sites_json[SITE_KEY_LEASE];
 	uint64_t hash = hash_text(text != NULL ? text : "") | 1;
+	bool is_same_witness = node->site.witness.is_loaded && node->site.witness.id == view->dcs_id;
 
 	sites_view_read(&node->site.witness, view);
+	watch_other_site(node, is_same_witness);
 	if (!node->site.witness.is_loaded || hash == watch->hash)
 		return;
 	watch->hash = hash;
@@ -158,6 +175,8 @@ standing_of(const HaNode *node)
 		return SITE_MISNAMED;
 	if (identifier != 0 && lease->system_identifier != 0 && identifier != lease->system_identifier)
 		return SITE_FOREIGN;
+	if (sites_lease_is_former(&site->witness, &site->mirror))
+		return SITE_MISSING;
 	if (!lease->exists || lease->term < site->known_term ||
 		(lease->term == site->known_term && strcmp(lease->site, site->known_site) != 0))
 		return SITE_MISSING;

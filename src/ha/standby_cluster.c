@@ -89,6 +89,8 @@ ha_standby_cluster_facts(const HaNode *node)
 	/* invariant (3) */
 	if (ha_remote(node) != NULL && !node->dcs.is_silent && ha_has_caught_up(node))
 		facts |= HA_FACT(SOURCE_SURE);
+	if (node->goal_data.from_source && ha_remote(node) != NULL)
+		facts |= HA_FACT(FROM_SOURCE);
 	leader = ha_leader_member(node);
 	if (leader != NULL && leader->role == ROLE_STANDBY_LEADER &&
 		strcmp(leader->replication_state, "streaming") == 0)

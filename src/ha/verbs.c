@@ -333,6 +333,8 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			rewind_from(node, ha_reference(node), rule);
 			break;
 		case HA_DO_REMOVE_DATA:
+			if (!node->view.has_leader && node->goal_data.from_source)
+				leader = ha_remote(node);
 			/* who has to answer first: its key outlives it by up to ttl */
 			ha_start_task(node, HA_TASK_REMOVE_DATA, leader, HA_STOP_FAST, rule->name, rule->because);
 			break;

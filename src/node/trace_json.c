@@ -158,6 +158,7 @@ static const Field command_fields[] = {
 	FIELD(HaCommand, postgres_version),
 	FIELD(HaCommand, force),
 	FIELD(HaCommand, from_leader),
+	FIELD(HaCommand, from_source),
 	FIELD(HaCommand, wait),
 	FIELD(HaCommand, timeout_ms),
 };
@@ -193,11 +194,9 @@ static const Field reachable_fields[] = {
 };
 
 static const Field view_fields[] = {
-	FIELD(ClusterView, is_loaded),
-	FIELD(ClusterView, is_incomplete),
-	FIELD(ClusterView, revision),
-	FIELD(ClusterView, complete_revision),
-	FIELD(ClusterView, has_foreign_renewal),
+	FIELD(ClusterView, is_loaded), FIELD(ClusterView, is_incomplete),
+	FIELD(ClusterView, revision),  FIELD(ClusterView, complete_revision),
+	FIELD(ClusterView, dcs_id),	   FIELD(ClusterView, has_foreign_renewal),
 };
 
 static const Field action_fields[] = {

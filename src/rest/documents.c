@@ -88,11 +88,12 @@ senders_to_json(const RestFacts *facts)
 	{
 		const json_t *more = json_array_get(facts->status->senders, (size_t) i);
 		const char *address = json_string_value(json_object_get(more, "client_addr"));
+		const char *state = json_is_true(json_object_get(more, "is_idle")) ? "startup" : "catchup";
 		json_t *sender =
 		    json_pack("{s:n, s:s, s:s?, s:s, s:s, s:I}", "usename", "application_name",
 		              postgres->senders[i].application_name, "client_addr",
 		              address == NULL || address[0] == '\0' ? NULL : address, "state",
-		              postgres->senders[i].is_streaming ? "streaming" : "catchup", "sync_state",
+		              postgres->senders[i].is_streaming ? "streaming" : state, "sync_state",
 		              sync_names[postgres->senders[i].sync_state & 3], "sync_priority",
 		              json_integer_value(json_object_get(more, "sync_priority")));
 
@@ -253,6 +254,8 @@ fence_to_json(const RestFacts *facts)
 		set(json, "commits_blocked", json_boolean(commits_are_blocked(facts->status->postgres)));
 	if (facts->is_running && facts->status->previous_settings != NULL)
 		set_text(json, "previous_settings", facts->status->previous_settings);
+	if (facts->status->certificate_problem != NULL)
+		set_text(json, "certificate_problem", facts->status->certificate_problem);
 	if (facts->is_primary && facts->status->route_problem != NULL)
 		set_text(json, "route_problem", facts->status->route_problem);
 	if (facts->is_running && facts->status->postgres->n_senders > 0)

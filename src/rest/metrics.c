@@ -525,6 +525,10 @@ metrics_document(const RestFacts *facts)
 	add_synchronous(&page, facts);
 	add_failsafe(&page, facts);
 	add_slots(&page, facts);
+	if (status->certificate_expiry_s != 0)
+		add(&page, "patroni_certificate_expiry_timestamp_seconds", "gauge",
+			"Epoch seconds at which the certificate of the REST API expires.", "%" PRId64,
+			status->certificate_expiry_s);
 	if (status->health != NULL)
 		add_health(&page, status->health);
 	if (status->takeovers != NULL)

@@ -825,3 +825,10 @@ rest_port(const Rest *rest)
 {
 	return rest->server == NULL ? 0 : server_port(rest->server);
 }
+
+/* The context that serves HTTPS, borrowed until the next reload; NULL without one or without "rest". */
+const struct ssl_ctx_st *
+rest_tls(const Rest *rest)
+{
+	return rest != NULL ? rest->tls : NULL;
+}

@@ -64,6 +64,8 @@ typedef struct RestStatus
 	const json_t *health;       /* verdict_of(); NULL: none yet */
 	const char *previous_settings; /* whose new values prevented the start; NULL: none */
 	const char *route_problem;  /* why PgBouncer cannot be pointed at this primary; NULL: none */
+	const char *certificate_problem; /* tls_certificate_problem() */
+	int64_t certificate_expiry_s;	 /* tls_expiry_s() */
 } RestStatus;
 
 typedef void (*RestDone)(void *arg, const RestStatus *status);
@@ -160,6 +162,7 @@ extern void rest_listen_from_settings(RestListen *listen, const Settings *settin
  * up.  On false what could not be changed stays as it was.
  */
 extern bool rest_reconfigure(Rest *rest, const RestListen *listen, Error *error) MUST_CHECK;
+extern const struct ssl_ctx_st *rest_tls(const Rest *rest);
 extern int rest_port(const Rest *rest);
 /* How long a call may take until its answer is "unknown". */
 extern int rest_call_seconds(const Settings *settings, RestCall call, const json_t *body);

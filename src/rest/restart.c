@@ -168,8 +168,11 @@ reinitialize_check(RestRestart *restart, const json_t *body, const Settings *set
 	memset(restart, 0, sizeof(*restart));
 	command->kind = HA_COMMAND_REINITIALIZE;
 	if (!read_flag(body, "force", &command->force) ||
-	    !read_flag(body, "from_leader", &command->from_leader))
+		!read_flag(body, "from_leader", &command->from_leader) ||
+		!read_flag(body, "from_source", &command->from_source))
 		return refuse(result, 400, NULL);
+	if (command->from_source)
+		return true;
 	if (!view->has_leader)
 		return refuse(result, 503, "Cluster has no leader, can not reinitialize");
 	if (cluster_is_leader(view, settings->name))

@@ -17,6 +17,8 @@
  * *context is NULL when TLS is off.  The caller owns it: SSL_CTX_free().
  */
 extern bool tls_context(SSL_CTX **context, const Settings *settings, Error *error) MUST_CHECK;
+extern int64_t tls_expiry_s(const SSL_CTX *context);
+extern const char *tls_certificate_problem(const SSL_CTX *context);
 /* restapi.verify_client is "optional" or "required". */
 extern bool tls_asks_for_certificate(const Settings *settings);
 

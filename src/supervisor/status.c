@@ -11,6 +11,7 @@
 #include "supervisor/supervisor_internal.h"
 
 #include "node/heartbeat_link.h"
+#include "rest/tls.h"
 #include "supervisor/restart_fallback.h"
 #include "supervisor/sql_commands.h"
 
@@ -30,6 +31,8 @@ status_answer(void *context, const Asker *asker, bool is_fresh)
 		.health = survey_verdict(supervisor->survey),
 		.previous_settings = restart_fallback_names(),
 		.route_problem = routes_lasting_problem(supervisor->routes),
+		.certificate_problem = tls_certificate_problem(rest_tls(supervisor->rest)),
+		.certificate_expiry_s = tls_expiry_s(rest_tls(supervisor->rest)),
 	};
 
 	rest_status(&status, &supervisor->end, is_fresh);

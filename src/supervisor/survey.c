@@ -21,6 +21,7 @@
 #include "base/clock.h"
 #include "cluster/roster.h"
 #include "cluster/verdict_sites.h"
+#include "cluster/voters.h"
 #include "dcs/port_probe.h"
 #include "dcs/server_survey.h"
 #include "ha/takeover_fitness.h"
@@ -28,6 +29,8 @@
 #include "node/peers.h"
 #include "node/roster_keeper.h"
 #include "rest/rest_internal.h"
+#include "rest/tls.h"
+#include "supervisor/citus_watch.h"
 #include "supervisor/supervisor_internal.h"
 
 #define JUDGE_EVERY_MS	 200
@@ -81,19 +84,20 @@ struct Survey
 	pid_t told_pid;			/* of the worker that has this verdict; 0 = none */
 };
 
-/* As of the last leader_name(); see verdict_leader(). */
-static Member unlisted_leader;
-
 static bool
 is_self(const Survey *survey, const char *name)
 {
 	return strcmp(name, host_settings(survey->supervisor->host)->name) == 0;
 }
 
-/* A primary with an open fence knows that it accepts writes, also without the DCS. */
+/*
+ * Valid until the next call.  A primary with an open fence knows that it accepts writes, also
+ * without the DCS.
+ */
 static const char *
 leader_name(const Survey *survey)
 {
+	static Member unlisted_leader;
 	const Supervisor *supervisor = survey->supervisor;
 	const Settings *settings = host_settings(supervisor->host);
 	const char *name =
@@ -105,12 +109,15 @@ leader_name(const Survey *survey)
 	return name;
 }
 
+/* Valid until the next call. */
 static const Member *
 find_member(const Survey *survey, const char *name)
 {
+	static Member unlisted_leader;
 	const ClusterView *view = host_view(survey->supervisor->host);
 
-	if (strcmp(name, unlisted_leader.name) == 0)
+	if (view != NULL && voters_primary(view, &unlisted_leader) != NULL &&
+		strcmp(name, unlisted_leader.name) == 0)
 		return &unlisted_leader;
 	return view != NULL ? cluster_find_member(view, name) : NULL;
 }
@@ -178,6 +185,7 @@ take_status(Survey *survey, const char *text)
 static void
 remote_status_done(void *context, const HttpAnswer *answer)
 {
+	((Survey *) context)->asked.has_bad_certificate = answer->is_stranger;
 	take_status(context, answer->outcome == HTTP_ANSWERED ? answer->body : NULL);
 }
 
@@ -310,6 +318,11 @@ compute_verdict(const Survey *survey)
 					  : &unasked,
 		.is_leader_fenced = is_self(survey, unasked.name) && !lease_page_is_open(supervisor->page),
 		.sites = sites_facts(survey),
+		.groups = citus_watch_groups(supervisor),
+		.own_group = settings->citus.group,
+		.observer = settings->name,
+		.certificate_problem = tls_certificate_problem(rest_tls(supervisor->rest)),
+		.has_built_in_dcs = strcmp(settings->dcs_driver, "raft") == 0,
 		.is_paused = settings->is_paused,
 		.is_standby_cluster = settings->is_standby_cluster,
 		.is_synchronous = settings->synchronous_mode != SYNC_MODE_OFF,

@@ -686,8 +686,8 @@ wall_ms(TimestampTz timestamp)
 }
 
 /*
- * What REST shows of the walsenders beside the observation: the client's address
- * and sync_priority, in the order of "senders".
+ * What REST shows of the walsenders beside the observation: the client's address,
+ * sync_priority, and whether it has not asked for WAL, in the order of "senders".
  */
 json_t *
 observer_senders(const Worker *worker)
@@ -699,8 +699,9 @@ observer_senders(const Worker *worker)
 	{
 		const SenderName *name = &observer->sender_names[observer->watched[i].index];
 
-		json_array_append_new(list, json_pack("{s:s,s:i}", "client_addr", name->address,
-											  "sync_priority", name->priority));
+		json_array_append_new(list, json_pack("{s:s,s:i,s:b}", "client_addr", name->address,
+											  "sync_priority", name->priority, "is_idle",
+											  name->state == WALSNDSTATE_STARTUP));
 	}
 	return list;
 }

@@ -16,6 +16,7 @@
 
 #include "cluster/roster.h"
 #include "cluster/text.h"
+#include "cluster/verdict_sites.h"
 #include "ha/takeover_fitness.h"
 
 #define STANDBY(more) \
@@ -124,7 +125,7 @@ test_keys_alone_prove_nothing(void **state)
 	leader.contact = LEADER_PORT_ONLY;
 	assert_judged("degraded unknown: leader_state_unknown");
 	leader.contact = LEADER_UNREACHABLE;
-	assert_judged("down unknown: leader_unreachable");
+	assert_judged("down unknown: leader_unreachable writes_unknown");
 	assert_int_equal(number_of(health, "members_up"), 2);
 }
 
@@ -149,7 +150,7 @@ test_leader_refuses_writes(void **state)
 	assert_judged("down refused: no_leader");
 	put("leader", NULL);
 	put("voters", "{\"state\":\"active\",\"timeout_ms\":500,\"voters\":[{},{},{}]}");
-	assert_judged("down unknown: no_leader voters_awaited");
+	assert_judged("down unknown: no_leader voters_awaited writes_unknown");
 }
 
 static void
@@ -163,7 +164,7 @@ test_primary_on_heartbeats(void **state)
 	assert_judged("degraded accepted: primary_without_dcs");
 	leader_says(NULL);
 	leader.contact = LEADER_UNREACHABLE;
-	assert_judged("down unknown: no_leader voters_awaited member_down");
+	assert_judged("down unknown: no_leader voters_awaited member_down writes_unknown");
 }
 
 static void
@@ -232,10 +233,10 @@ test_without_dcs(void **state)
 	leader_says(PRIMARY(BOTH, ",\"failsafe_mode_is_active\":true"));
 	assert_judged("degraded accepted: dcs_unreachable failsafe_active");
 	facts.is_leader_fenced = true;
-	assert_judged("down unknown: leader_read_only dcs_unreachable");
+	assert_judged("down unknown: leader_read_only dcs_unreachable writes_unknown");
 	facts.view = NULL;
 	leader.name[0] = '\0';
-	assert_judged("down unknown: no_leader dcs_unreachable");
+	assert_judged("down unknown: no_leader dcs_unreachable writes_unknown");
 }
 
 static void
@@ -267,6 +268,10 @@ static void
 test_members(void **state)
 {
 	(void) state;
+	leader_says(
+		PRIMARY(SENDER("b", "async") ",{\"application_name\":\"c\",\"state\":\"startup\"}", ""));
+	assert_judged("degraded accepted: not_replicating");
+	leader_says(PRIMARY(BOTH, ""));
 	leader_says(PRIMARY(SENDER("b", "async"), ""));
 	assert_judged("degraded accepted: not_replicating");
 	put("members/c", STANDBY(",\"progress\":\"streams again after recovery_min_apply_delay\""));
@@ -293,6 +298,57 @@ test_lag_is_measured_by_the_leader(void **state)
 	assert_judged("degraded accepted: no_candidate");
 	leader_says(PRIMARY(BOTH, ",\"patroni_bgw\":{\"standby_lsns\":{\"b\":4900,\"c\":4000}}"));
 	assert_judged("healthy accepted:");
+}
+
+static void
+test_certificates(void **state)
+{
+	(void) state;
+	facts.observer = "b";
+	facts.certificate_problem = "has expired";
+	assert_judged("degraded accepted: certificate");
+	facts.certificate_problem = NULL;
+	leader_says(PRIMARY(BOTH, ",\"patroni_bgw\":{\"certificate_problem\":\"has expired\"}"));
+	assert_judged("degraded accepted: certificate");
+	leader_says(NULL);
+	leader.contact = LEADER_PORT_ONLY;
+	leader.has_bad_certificate = true;
+	assert_judged("degraded unknown: leader_state_unknown certificate");
+}
+
+static void
+test_citus_groups(void **state)
+{
+	CitusGroups groups;
+
+	(void) state;
+	citus_groups_init(&groups);
+	facts.groups = &groups;
+	citus_groups_apply(&groups, &(ClusterKey){ "1/initialize", "", "", 1 });
+	assert_judged("healthy accepted:");
+	citus_groups_apply(&groups, &(ClusterKey){ "1/initialize", "7277694203142172922", "", 2 });
+	assert_judged("down accepted: citus_group_down");
+	citus_groups_apply(&groups, &(ClusterKey){ "1/members/w", STANDBY(""), "s", 3 });
+	assert_judged("healthy accepted:");
+	citus_groups_free(&groups);
+}
+
+static void
+test_standby_site_without_leader(void **state)
+{
+	static SitesView witness = {
+		.lease = { .exists = true, .site = "north" },
+		.reports = { { .exists = true, .site = "north", .is_primary = true } },
+	};
+	SitesFacts sites = { .name = "south", .view = &witness, .servers = &servers };
+
+	(void) state;
+	facts.sites = &sites;
+	put("leader", NULL);
+	leader.name[0] = '\0';
+	assert_judged("degraded refused: no_leader site_missing");
+	sites.problem = "";
+	assert_judged("down unknown: no_leader witness_unreachable writes_unknown");
 }
 
 static void
@@ -395,6 +451,9 @@ main(void)
 		TEST(test_dcs_servers),
 		TEST(test_members),
 		TEST(test_lag_is_measured_by_the_leader),
+		TEST(test_certificates),
+		TEST(test_citus_groups),
+		TEST(test_standby_site_without_leader),
 		TEST(test_pause),
 		TEST(test_stopped_cluster),
 		TEST(test_standby_cluster),

@@ -21,6 +21,7 @@ static struct
 	uint64_t version[SITE_KEY_COUNT];
 	uint64_t revision;
 	bool has_leader;
+	uint64_t id;
 	bool is_down; /* writes get no reply */
 } witness;
 
@@ -37,6 +38,7 @@ tell_witness(void)
 	cluster_view_init(&view);
 	view.is_loaded = true;
 	view.has_leader = witness.has_leader;
+	view.dcs_id = witness.id;
 	for (int i = 0; i < SITE_KEY_COUNT; i++)
 		if (witness.version[i] != 0)
 			cluster_view_apply(

@@ -366,6 +366,23 @@ unready_leader(void)
 	assert_int_equal(count(HA_PROMOTE), 0);
 }
 
+static void
+worker_missed(void)
+{
+	create(HA_HOME_SUPERVISOR);
+	be_primary();
+	postgres.is_observed = false;
+	settings.ttl_ms = 60000;
+	settings.sync_mode = SYNC_PLAN_QUORUM;
+	set_key("leader", "node1");
+	tell_all();
+	confirm_lease();
+	tick(14000);
+	expect_rule("lead");
+	tick(1000);
+	assert_int_equal(expect_task(HA_TASK_STOP)->stop_mode, HA_STOP_IMMEDIATE);
+}
+
 static const RuleCase cases[] = {
 	{ "site-fenced", site_fenced },
 	{ "site-switchover", site_switchover },
@@ -375,6 +392,7 @@ static const RuleCase cases[] = {
 	{ "unready-leader", unready_leader },
 	{ "cut-off-alone", cut_off_alone },
 	{ "cut-off-replaced", cut_off_replaced },
+	{ "worker-missed", worker_missed },
 	{ "hangs-replaced", hangs_replaced },
 	{ "hangs-unpromoted", hangs_unpromoted },
 	{ "promise-binds", promise_binds },

@@ -1987,6 +1987,32 @@ source_rewind(void)
 }
 
 static void
+remove_for_rebuild(void)
+{
+	const HaCommand command = { .id = 1, .kind = HA_COMMAND_REINITIALIZE, .from_source = true };
+
+	source_diverged();
+	settings.use_pg_rewind = false;
+	tell_all();
+	give(command);
+	expect_rule("source-diverged");
+	settings.is_paused = true;
+	tell_settings();
+	give(command);
+	assert_string_equal(expect_task(HA_TASK_REMOVE_DATA)->url, settings.remote.url);
+}
+
+static void
+clone_for_rebuild(void)
+{
+	remove_for_rebuild();
+	postgres.data = HA_DATA_EMPTY;
+	tell_postgres();
+	end_task(HA_TASK_OK, 0, 0);
+	assert_string_equal(expect_task(HA_TASK_BASEBACKUP)->url, settings.remote.url);
+}
+
+static void
 source_remove(void)
 {
 	source_diverged();
@@ -2092,6 +2118,8 @@ static const RuleCase cases[] = {
 	{ "wait-for-taker", wait_for_taker },
 	{ "follow-taker", follow_taker },
 	{ "release-for-reinit", release_for_reinit },
+	{ "remove-for-rebuild", remove_for_rebuild },
+	{ "clone-for-rebuild", clone_for_rebuild },
 	{ "remove-for-reinit", remove_for_reinit },
 	{ "reinit-wait", reinit_wait },
 	{ "restart-find-end", restart_find_end },

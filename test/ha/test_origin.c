@@ -408,6 +408,9 @@ behind_is_not_beside(void **state)
 		start_follower(HA_HOME_WORKER);
 		if (i == 1)
 			postgres.received_lsn += 8; /* the next timeline began before */
+		if (i == 2)
+			postgres.received_lsn = postgres.replayed_lsn =
+				END_OF_WAL - 8; /* it may have more to replay */
 		tell_postgres();
 		set_key("history", "[[1,83886080,\"no recovery target specified\"]]");
 		set_key("leader", NULL);

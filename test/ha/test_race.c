@@ -829,6 +829,35 @@ wait_for_slow_standby_ends(void **state)
 	set_key("status", "{\"optime\":83886080,\"final\":true}");
 	tell_view();
 	expect_rule("race-for-lease");
+
+	/* but with the same WAL, a higher priority wins */
+	start_race_with_slow_standby();
+	set_member("node3", ",\"tags\":{\"failover_priority\":2}");
+	set_key("status", "{\"optime\":83886080,\"final\":true}");
+	tell_view();
+	expect_rule("asking");
+}
+
+/* Its successor has failed before the two could be compared. */
+static void
+former_primary_at_the_fork_is_a_candidate(void **state)
+{
+	(void) state;
+	for (int more = 0; more < 2; more++)
+	{
+		start_follower(HA_HOME_WORKER);
+		node->origin.is_uncompared = true;
+		node->origin.is_checked = false;
+		postgres.is_streaming = false;
+		postgres.received_lsn = postgres.replayed_lsn = END_OF_WAL + (Lsn) more;
+		set_key("history", "[[1,83886080,\"no recovery target specified\"]]");
+		set_key("members/node2", NULL);
+		set_key("leader", NULL);
+		tell_view();
+		tell_postgres();
+		answers((Answer){ .is_silent = true });
+		expect_rule(more == 0 ? "race-behind" : "outdated");
+	}
 }
 
 /* In quorum mode the final position does not replace the votes, so their requests get time. */
@@ -1117,6 +1146,7 @@ main(void)
 		TEST(replay_decides_between_equal_wal),
 		TEST(slow_standby_is_awaited),
 		TEST(wait_for_slow_standby_ends),
+		TEST(former_primary_at_the_fork_is_a_candidate),
 		TEST(needed_vote_is_waited_for),
 		TEST(nobody_waits_for_a_leader_that_gave_up),
 		TEST(primary_without_deadline_stops_election),

@@ -338,6 +338,26 @@ holder_restores_an_emptied_witness(void **state)
 	assert_true(accepts_writes());
 }
 
+/* The other site may still watch the original, where the lease expires. */
+static void
+copied_witness_needs_the_other_site(void **state)
+{
+	(void) state;
+	start_primary_site();
+	witness.id = 1;
+	tell_witness();
+	pass(SITE_TTL);
+	south_reports(1, "north");
+	witness.id = UINT64_MAX;
+	tell_witness();
+	pass(3 * (int64_t) SITE_TTL);
+	assert_false(accepts_writes());
+	expect_site_rule("site-other-unseen");
+	south_reports(1, "north");
+	assert_true(accepts_writes());
+	assert_true(site_lease().witness_id == UINT64_MAX && site_lease().generation == 1);
+}
+
 /* The other site may still use the previous witness, and take over there. */
 static void
 new_witness_needs_the_other_site_or_an_operator(void **state)
@@ -353,6 +373,14 @@ new_witness_needs_the_other_site_or_an_operator(void **state)
 	expect_site_rule("site-other-unseen");
 	request_site((SiteRequest){ .is_failover = true, .is_forced = true, .target = "north" });
 	assert_true(accepts_writes());
+
+	/* the other site had begun the same term, and follows only a later one */
+	pass(1000);
+	south_reports(2, "south");
+	pass(SITE_TTL);
+	assert_int_equal(site_lease().term, 2);
+	request_site((SiteRequest){ .is_failover = true, .is_forced = true, .target = "north" });
+	assert_true(accepts_writes() && site_lease().term == 3);
 }
 
 static void
@@ -576,6 +604,7 @@ main(void)
 		TEST(pause_counts_only_in_the_witness),
 		TEST(resume_limits_the_fence_first),
 		TEST(holder_restores_an_emptied_witness),
+		TEST(copied_witness_needs_the_other_site),
 		TEST(new_witness_needs_the_other_site_or_an_operator),
 		TEST(replaced_site_does_not_trust_a_restored_witness),
 		TEST(old_site_comes_back_fenced_and_follows),

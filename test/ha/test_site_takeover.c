@@ -192,6 +192,24 @@ restored_or_emptied_witness_prevents_a_takeover(void **state)
 	expect_holder("north", 2);
 }
 
+/* A member whose file was not changed in a move becomes the leader of the standby site. */
+static void
+lease_in_a_former_witness_is_not_taken(void **state)
+{
+	SiteLease lease;
+
+	(void) state;
+	start_standby_site();
+	lease = south_lease(1);
+	lease.generation = 1;
+	put_lease(lease);
+	pass(1000);
+	put_lease(south_lease(1));
+	pass(3 * (int64_t) SITE_TTL);
+	assert_string_equal(site_lease().site, "south");
+	expect_site_rule("site-lease-lost");
+}
+
 static void
 restore_after_emptying_is_detected(void **state)
 {
@@ -612,6 +630,7 @@ main(void)
 		TEST(lagging_site_waits_and_explains),
 		TEST(unknown_loss_prevents_a_takeover),
 		TEST(restored_or_emptied_witness_prevents_a_takeover),
+		TEST(lease_in_a_former_witness_is_not_taken),
 		TEST(restore_after_emptying_is_detected),
 		TEST(restored_lease_is_replaced_only_by_force),
 		TEST(operator_chooses_between_diverged_sites),

@@ -13,9 +13,13 @@
 	{"stop-starting-for-reinit", F(GOAL_REINIT) | F(STARTING), 0, HA_DO_STOP_IMMEDIATE, \
 	"this member is being reinitialized"}
 #define REINIT_WHEN_EMPTY \
+	{"clone-for-rebuild", F(FROM_SOURCE) | F(DATA_EMPTY) | F(LEASE_FREE), F(TASK_PAUSE) | F(STORE_SILENT), HA_DO_CLONE, \
+	"this member is being reinitialized from the source"}, \
 	{"clone-for-reinit", F(GOAL_REINIT) | F(DATA_EMPTY) | F(PAUSED) | F(LEASE_OTHER) | F(INITIALIZED) | F(CLONE_SOURCE), F(TASK_PAUSE) | F(STORE_SILENT), HA_DO_CLONE, \
 	"this member is being reinitialized, which continues while the cluster is paused"}
 #define REINIT_WHEN_STOPPED \
+	{"remove-for-rebuild", F(FROM_SOURCE) | F(STOPPED) | F(LEASE_FREE), F(STORE_SILENT), HA_DO_REMOVE_DATA, \
+	"this member is being reinitialized from the source"}, \
 	{"release-for-reinit", F(GOAL_REINIT) | F(STOPPED) | F(LEASE_MINE), 0, HA_DO_RELEASE, \
 	"this member is being reinitialized from another leader"}, \
 	{"remove-for-reinit", F(GOAL_REINIT) | F(STOPPED) | F(LEASE_OTHER), F(LEADER_CHECKPOINT_PENDING) | F(STORE_SILENT), HA_DO_REMOVE_DATA, \
@@ -54,6 +58,8 @@ look(HaNode *node)
 	if (node->home != HA_HOME_SUPERVISOR || !node->view.is_loaded || node->dcs.is_silent ||
 		node->view.has_leader || node->lease.free_since_ms == 0 ||
 		node->postgres.server != HA_SERVER_STOPPED || node->postgres.data == HA_DATA_EMPTY)
+		return;
+	if (node->goal_data.from_source && node->settings.is_standby_cluster)
 		return;
 	if (node->now_ms < until_ms)
 		ha_wake(node, until_ms);
