@@ -31,6 +31,8 @@ series 200 'simulator, two sites and a witness' --profile multisite "$@"
 series 200 'simulator, successive losses' --profile moments "$@"
 series 200 'simulator, damaged data' --profile damage "$@"
 series 100 'simulator, name conflicts' --profile namesake "$@"
+series 150 'simulator, with and without heartbeats' --profile differential "$@"
+series 150 'simulator, lost replies' --with lost-replies "$@"
 
 echo "in all, $n_setup of $n_runs runs ($((100 * n_setup / n_runs)) %) have heartbeats and quorum commit"
 scripts/tally.sh 'simulator, half of the runs have the settings of setup' \

@@ -267,6 +267,13 @@ sim_link_is_calm(int a, int b, int64_t since_us)
 		troubled_us[a][b] < since_us && troubled_us[b][a] < since_us;
 }
 
+/* A single message between two endpoints is lost now, which its sender notices after a timeout. */
+void
+sim_link_was_troubled(int a, int b)
+{
+	troubled_us[a][b] = sim.now_us + SIM_MS(sim.profile.retry_timeout_ms);
+}
+
 /* Make links, store and disks what the list says. */
 static void
 apply_all(void)
@@ -379,6 +386,8 @@ draw_duration(SimFault fault)
 
 	if (given_duration_us > 0)
 		return given_duration_us;
+	if (sim.profile.is_differential)
+		return sim.profile.duration_us;
 	/* long enough for leases to run out */
 	if (fault == SIM_FAULT_STORE_DEPOSED || fault == SIM_FAULT_STORE_MINORITY || fault == SIM_FAULT_SLOW_PEER)
 		return sim_between(ttl_us, 5 * ttl_us);
@@ -805,6 +814,8 @@ sim_faults_start(void)
 	sim_moments_reset();
 	if (sim.profile.is_multisite)
 		sim_sites_plan_faults();
+	if (sim.profile.is_differential)
+		sim_differential_plan();
 	if (sim.profile.has_namesake)
 		sim_later(sim_between(0, sim.profile.duration_us / 2), namesake_is_due, -1, 0, NULL);
 	for (int i = 0; i < sim.profile.n_faults; i++)

@@ -57,6 +57,8 @@ static const struct
 						 "heartbeats and quorum commit, as patroni_ctl setup writes them" },
 	[SIM_WITH_STABLE_FAULTS] = { "stable-faults", 1000, true, false,
 								 "faults are drawn apart from delays, so that a seed keeps them" },
+	[SIM_WITH_LOST_REPLIES] = { "lost-replies", 1000, false, true,
+								"each kind of write loses a reply, and its writer may be killed" },
 };
 
 uint32_t sim_hardships_allowed;

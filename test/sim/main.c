@@ -175,7 +175,7 @@ run_one(const Options *options, Job *job, uint64_t seed, const char *profile, in
 	job->hardships = sim_hardships_allowed;
 	snprintf(job->profile, sizeof(job->profile), "%s", profile);
 	limit_run(HANG_S);
-	is_ok = sim_run(seed, profile, n_nodes, options->is_traced);
+	is_ok = sim_run_all_settings(seed, profile, n_nodes, options->is_traced);
 	limit_run(0);
 	job->n_runs++;
 	job->n_setup_runs += sim_has_setup_settings();

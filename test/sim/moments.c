@@ -116,8 +116,8 @@ sim_moment(int leader)
 {
 	int64_t		delay_us;
 
-	if (!sim.is_faulty || !sim.profile.engine_keeps_sync || leader < 0 ||
-		n_moments == MOMENTS_MAX || !sim_chance(chance))
+	if (!sim.is_faulty || !sim.profile.engine_keeps_sync || sim.profile.is_differential ||
+		leader < 0 || n_moments == MOMENTS_MAX || !sim_chance(chance))
 		return;
 	n_moments++;
 	delay_us = sim_chance(600) ? sim_between(0, SIM_MS(8)) : sim_between(0, SIM_MS(100));

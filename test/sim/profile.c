@@ -186,10 +186,11 @@ static const Kind kinds[] = {
 	{ "damage", { damage_faults, process_faults, network_faults, disk_faults }, { 12, 2, 1, 1 } },
 	{"multisite", {site_faults, witness_faults, process_faults, freeze_faults, network_faults, store_faults,
 	site_operator_faults}, {10, 5, 4, 3, 2, 1, 4}},
+	{ "differential", { quiet_faults }, { 1 } },
 };
 
 #define N_KINDS ((int) (sizeof(kinds) / sizeof(kinds[0])))
-#define N_KINDS_NAMED 11 /* the last ones */
+#define N_KINDS_NAMED 12 /* the last ones */
 
 static const Kind *kind = &kinds[0];
 
@@ -339,6 +340,8 @@ sim_profile_draw(const char *name, int n_nodes)
 	else if (drawn_nodes < 2 && !is_named("default") && !is_named("quiet"))
 		drawn_nodes = 2;
 	profile->n_nodes = n_nodes > 0 ? n_nodes : drawn_nodes;
+	if (is_named("differential") && profile->n_nodes < 2)
+		profile->n_nodes = 2;
 	profile->has_source = is_named("standby");
 	if (profile->has_source && profile->n_nodes > SIM_SOURCE)
 		profile->n_nodes = SIM_SOURCE;
@@ -423,5 +426,7 @@ sim_profile_draw(const char *name, int n_nodes)
 		sim_sites_fit_profile();
 	if (is_named("damage"))
 		sim_damage_draw();
+	if (is_named("differential"))
+		sim_differential_draw();
 	return true;
 }

@@ -519,6 +519,7 @@ typedef struct SimProfile
 	bool		has_namesake;	/* somebody forgets to change a name */
 	bool		has_source;		/* it begins as a standby cluster */
 	bool		is_multisite;	/* two clusters and a witness: sites.h */
+	bool is_differential;		/* faults last until peace: differential.c */
 	bool has_damage;			/* damage.c; the next three are a bit for each node */
 	uint32_t has_room;			/* for a base backup beside the old data */
 	uint32_t delayed;
@@ -693,6 +694,7 @@ extern const char *const *sim_profile_names(void);			/* NULL at the end */
 extern int	sim_profiles_in_turn(void);
 extern void sim_faults_start(void);				/* plans them; each is counted when it strikes */
 extern void sim_faults_heal(void);				/* peace: everything is repaired and started */
+extern void sim_link_was_troubled(int a, int b);
 extern void sim_operators_strike(SimFault fault);
 extern void sim_moment(int leader);				/* it changes who is synchronous */
 
@@ -701,6 +703,14 @@ extern void sim_heartbeats_draw(void);
 extern bool sim_strike_heartbeats(int node);
 extern bool sim_leader_key_is_ended(void);		/* the key "voters" allows its deletion */
 extern bool sim_voters_are_lost(void);			/* too many of them are gone for good */
+
+/* differential.c */
+extern void sim_differential_draw(void);
+extern void sim_differential_plan(void);
+extern bool sim_run_all_settings(uint64_t seed, const char *profile, int n_nodes, bool is_traced);
+
+/* lost_replies.c */
+extern void sim_lost_replies_reset(void);
 
 /* source.c */
 extern void sim_source_start(void);

@@ -943,7 +943,7 @@ sim_store_arrive(int node, int64_t number, void *owned)
 		reply = execute(request);
 	if (reply == NULL)
 		return;
-	if (sim_chance(sim.store_faults[sim.site].lost_reply))
+	if (sim_chance(sim.store_faults[sim.site].lost_reply) || sim_reply_is_lost(request))
 	{
 		/* The connection dies with it, or hangs. */
 		if (sim_chance(500))

@@ -104,6 +104,9 @@ extern bool sim_deposed_answers_read(const WireRequest *wire);
 extern bool sim_deposed_is_asked(int node, HaHome home);
 extern void sim_deposed_leave(int node, HaHome home);
 
+/* lost_replies.c */
+extern bool sim_reply_is_lost(const SimRequest *request);
+
 /* wire.c */
 extern void sim_wire_reply(int node, int64_t number, void *owned);	/* event: a SimReply */
 

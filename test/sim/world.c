@@ -45,6 +45,7 @@ reset(uint64_t seed, bool is_traced)
 	sim_store_reset();
 	sim_network_reset();
 	sim_check_reset();
+	sim_lost_replies_reset();
 }
 
 static bool
