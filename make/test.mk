@@ -15,8 +15,8 @@
 #   make kubernetes the tests that need a Kubernetes API server
 #   make experimental   build and test for PostgreSQL 19
 #   make compatibility  write docs/internals/compatibility.md from t/087_compatibility.pl
-#   make soak       three hosts under random faults (docs/internals/soak.md), as root: SEED=x
-#                   MINUTES=20 MODE=synchronous|asynchronous; SOAK_OPTIONS=--help lists more
+#   make soak       a cluster under random faults (docs/internals/soak.md), as root: SEED=x
+#                   MINUTES=20 TOPOLOGY=default|witness|sites|citus; SOAK_OPTIONS=--help lists more
 #
 # The tests need a server that finds our libraries and extension, and must not change
 # this machine's PostgreSQL installation or clusters.  PostgreSQL finds its files relative
@@ -50,7 +50,7 @@ release-long: test-build
 release-packages:
 	@+scripts/as-root-or-skip.sh packages sh -c 'scripts/install-deps.sh deb-check && $(MAKE) deb deb-check'
 release-soak:
-	@+scripts/as-root-or-skip.sh soak $(MAKE) soak
+	@+for name in default witness sites; do scripts/as-root-or-skip.sh "soak $$name" $(MAKE) soak TOPOLOGY=$$name MINUTES=15 || exit; done
 
 record-times:
 	{ grep '^#' t/times.txt && sort -k 3 '$(BUILD)/times.txt'; } > '$(BUILD)/times.new'
@@ -139,7 +139,7 @@ tap: test-build
 # It installs the packages that it needs and builds by itself.
 soak:
 	@+test/soak/soak.pl $(if $(SEED),--seed '$(SEED)') $(if $(MINUTES),--minutes '$(MINUTES)') \
-		$(if $(MODE),--mode '$(MODE)') $(SOAK_OPTIONS)
+		$(if $(MODE),--mode '$(MODE)') $(if $(TOPOLOGY),--topology '$(TOPOLOGY)') $(SOAK_OPTIONS)
 
 # What only it can find: an API server of Kubernetes that answers otherwise than we think.
 kubernetes: all $(BUILD)/store_contract

@@ -53,7 +53,7 @@ elif [ "$1" = test-all ]; then
 		chromium-driver default-jre-headless dnsmasq-base libzookeeper-java python3-consul python3-kazoo
 		postgresql-$major-pglogical systemd"
 elif [ "$1" = soak ]; then
-	packages="$packages etcd-server iproute2 procps openssl e2fsprogs nftables vde-switch vde-wirefilter libdbd-pg-perl"
+	packages="$packages etcd-server iproute2 procps openssl e2fsprogs nftables vde-switch vde-wirefilter libdbd-pg-perl libio-socket-ssl-perl"
 fi
 
 list_missing() {

@@ -29,6 +29,23 @@ is_deeply([ Soak::Verdict::lost_writes([ 1, 3 ], @records) ], [ $records[1] ], '
 is(Soak::Verdict::longest_gap(0, 16, @records), 11, 'the longest gap between writes');
 is(Soak::Verdict::longest_gap(0, 40, @records), 25, 'a gap at the end counts too');
 
+is_deeply([ Soak::Verdict::lost_within_site({ a => 'north', b => 'south' }, \@records, @records) ], [ $records[2] ], 'a change of site may lose writes');
+is(scalar Soak::Verdict::lost_within_site({ a => '', b => '' }, \@records, @records), 3, 'a failover within a site may not');
+
+# Writes are acknowledged in the first 30 of 60 seconds.  The member reports $before until the second $change.
+sub wrong_verdicts
+{
+	my ($before, $change, $after) = @_;
+	my $text = join '', map { "a $_ " . ($_ < $change ? $before : $after) . "\n" } 1 .. 60;
+
+	return join '; ', Soak::Verdict::wrong_verdicts($text, 10, records(map { "$_ a 1 $_ $_" } 1 .. 30));
+}
+
+is(wrong_verdicts('healthy ', 40, 'down no_leader'), '', 'a verdict may be late');
+is(wrong_verdicts('healthy ', 50, 'down no_leader'), 'a reported healthy () from 32 to 49, but no write was acknowledged', 'but only up to the limit');
+like(wrong_verdicts('healthy ', 10, 'down no_leader'), qr/down \(no_leader\) from 10 to 31, but writes were/, 'a false alarm');
+is(wrong_verdicts('healthy ', 10, 'down no_leader,writes_unknown'), '', 'a member that cannot tell');
+
 # The problems of a healthy cluster after these changes to its members.
 sub unhealthy
 {

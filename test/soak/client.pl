@@ -1,5 +1,5 @@
 #!/usr/bin/perl
-# client.pl NUMBER ADDRESS RECORD_FILE: try to write to one host 20 times a second, whatever its role.
+# client.pl NUMBER ADDRESS_FILE RECORD_FILE: try to write to one host up to 20 times a second, whatever its role.
 #
 # Each acknowledged write appends "id host timeline sent acknowledged" to RECORD_FILE; see Soak/Verdict.pm.
 # There is no statement timeout, so an acknowledgement that a frozen or isolated host sends late is recorded.
@@ -11,11 +11,11 @@ use FindBin;
 use lib $FindBin::RealBin;
 
 use DBI;
-use Soak::System qw(append_file now timestamp);
+use Soak::System qw(append_file now read_file timestamp);
 use Time::HiRes qw(sleep);
 
-my ($number, $address, $records) = @ARGV;
-my $source = "dbi:Pg:host=$address dbname=postgres user=soak sslmode=disable connect_timeout=5 "
+my ($number, $address_file, $records) = @ARGV;
+my $source = 'dbi:Pg:dbname=postgres user=soak sslmode=require connect_timeout=5 '
 	. 'tcp_user_timeout=10000 keepalives_idle=3 keepalives_interval=1';
 my $id = $number * 1_000_000_000;
 my $last_error = '';
@@ -51,14 +51,14 @@ sub write_to
 			append_file($records, sprintf("%d host%d %d %.6f %.6f\n", $id, $number, $row->[0], $sent, now()));
 			$last_error = '';
 		}
-		sleep 0.05;
+		sleep($row && !defined $row->[0] ? 0.2 : 0.05);
 	}
 	return;
 }
 
 while (1)
 {
-	my $connection = DBI->connect($source, undef, undef, { AutoCommit => 1, PrintError => 0, RaiseError => 0 });
+	my $connection = DBI->connect("$source host=" . read_file($address_file), undef, undef, { AutoCommit => 1, PrintError => 0, RaiseError => 0 });
 
 	$connection ? write_to($connection) : report_error();
 }

@@ -12,15 +12,18 @@ use Soak::Cluster;
 use Soak::Faults;
 use Soak::Network;
 use Soak::System qw(now read_file run);
+use Soak::Topology;
 use Soak::Verdict;
 use Time::HiRes qw(sleep);
 
-my ($logs, $seed, $minutes, $mode, $heartbeat_ms, $patience, @kinds) = @ARGV;
+my ($logs, $seed, $minutes, $topology, $mode, $heartbeat_ms, $patience, @kinds) = @ARGV;
 my ($passed, $failed) = (0, 0);
 my $cluster;
 
 die "run soak.pl instead\n" if $$ != 1;
 STDOUT->autoflush(1);
+@kinds = grep { $_ ne 'site' } @kinds if $topology ne 'sites';
+die "the fault \"site\" needs --topology sites\n" unless @kinds;
 
 sub check
 {
@@ -41,17 +44,18 @@ sub start_cluster
 	run('mount', '-t', 'overlay', 'overlay', '-o', "lowerdir=$logs/install/usr:/usr", '/usr');
 	run('mount', '-t', 'tmpfs', '-o', 'mode=755,size=16G', 'tmpfs', $directory);
 	Soak::Network::create();
-	$cluster = Soak::Cluster->new(directory => $directory, logs => $logs, is_synchronous => $mode eq 'synchronous');
-	$cluster->start;
+	$cluster = Soak::Cluster->new(directory => $directory, logs => $logs, topology => $topology, is_synchronous => $mode eq 'synchronous');
+	Soak::Topology::start($cluster);
 
-	until ($primary && !grep { !Soak::Cluster::rest_says($_, 'replica') } $cluster->others($primary))
+	until ($primary && !grep { $_->is_member && !$_->rest_says('read-only') } $cluster->neighbors($primary))
 	{
 		die "the cluster did not start within $patience s\n" if now() > $deadline;
 		sleep 1;
-		$primary = first { Soak::Cluster::rest_says($_, 'primary') } $cluster->hosts;
+		$primary = first { $_->rest_says('primary') } $cluster->group(0);
 	}
 	$cluster->note('loaded ' . $cluster->load_data($primary) . " on $primary->{name}");
 	$cluster->set_heartbeats($primary, $heartbeat_ms);
+	Soak::Topology::add_second_site($cluster) if $topology eq 'sites';
 	$cluster->start_clients;
 	for my $host ($cluster->hosts, undef)
 	{
@@ -105,7 +109,7 @@ sub inject_faults
 	{
 		my $healed = now();
 		my $is_over = $healed > $result{began} + 60 * $minutes;
-		my $recovering = $result{faults} && !$is_over
+		my $recovering = $result{faults} && !$is_over && !Soak::Faults::is_operation($fault)
 			&& wait_for_recovery_phase($fault, $result{faults} + 1 - 2 * $result{early}, $cluster->last_primary != $primary);
 
 		if (!$recovering)
@@ -128,7 +132,7 @@ sub inject_faults
 		$result{faults}++;
 		$result{early}++ if $recovering;
 		$result{kinds}{ $fault->{kind} }++;
-		$cluster->note("fault $result{faults}: $fault->{kind}" . ($recovering ? ", during recovery ($recovering)" : ''));
+		$cluster->note("fault $result{faults} at " . int(now()) . ": $fault->{kind}" . ($recovering ? ", during recovery ($recovering)" : ''));
 		Soak::Faults::inject($cluster, $fault, $host);
 		$cluster->note("  end of fault $result{faults}");
 	}
@@ -139,23 +143,24 @@ sub inject_faults
 # Wait until the standbys have replayed all of the primary's WAL, then compare.
 sub compare_data
 {
-	my $primary = $cluster->last_primary;
+	my (@members) = @_;
+	my $primary = first { $_->rest_says('primary') } @members or return 'there is no primary';
 	my $deadline = now() + 60;
 
 	# A write that was in progress when its client stopped may still commit.
 	sleep 0.5 while ($primary->sql("SELECT count(*) FROM pg_stat_activity WHERE usename = 'soak'"))[1] ne '0' && now() < $deadline;
 	my (undef, $lsn) = $primary->sql('SELECT pg_current_wal_lsn()');
-	for my $host ($cluster->others($primary))
+	for my $host (grep { $_ != $primary } @members)
 	{
 		sleep 0.5 while ($host->sql("SELECT pg_last_wal_replay_lsn() >= '$lsn'"))[1] ne 't' && now() < $deadline;
 	}
-	return Soak::Verdict::unequal_data($cluster->checksums);
+	return Soak::Verdict::unequal_data(Soak::Cluster::checksums(@members));
 }
 
 sub judge
 {
 	my ($result) = @_;
-	my $clients = $cluster->stop_clients;
+	my $ended_early = $cluster->stop_clients;
 	my @records = @{ $cluster->records };
 	my ($is_read, $ids) = $cluster->last_primary->sql('SELECT id FROM writes', 120);
 	my @lost = $is_read ? Soak::Verdict::lost_writes([ split /\n/, $ids ], @records) : ();
@@ -168,11 +173,14 @@ sub judge
 	printf "longest time without a write: %.1f s; longest recovery: %.0f s\n\n",
 		Soak::Verdict::longest_gap(@{$result}{qw(began ended)}, @records), $result->{slowest};
 
-	check('the clients ran until the end', $clients == 3 ? () : "only $clients of them did");
-	check('three members are healthy without a manual step', $result->{problem} ? "after $patience s: $result->{problem}" : ());
-	check('all members have the same data', compare_data()) unless $result->{problem};
+	check('the clients ran until the end', $ended_early ? "$ended_early of them did not" : ());
+	check('all members are healthy without a manual step', $result->{problem} ? "after $patience s: $result->{problem}" : ());
+	check('all members have the same data', map { compare_data(@$_) } $cluster->groups) unless $result->{problem};
 	check('there never were two writers', Soak::Verdict::two_writers(@records));
-	check('no acknowledged write is lost',
+	check('every verdict agrees with the clients',
+		map { Soak::Verdict::wrong_verdicts(read_file($_), $topology eq 'sites' ? 40 : 20, @records) } glob "$logs/*.verdicts");
+	@lost = Soak::Verdict::lost_within_site({ map { $_->{name} => $_->{site} } $cluster->hosts }, \@lost, @records);
+	check('no acknowledged write is lost within a site',
 		$is_read ? map { "write $_->{id}, acknowledged by $_->{host} on timeline $_->{timeline}" } @lost : "could not read the table: $ids")
 		if $cluster->{is_synchronous};
 	check('no process crashed or gave up', map { Soak::Verdict::crashes(read_file($_)) } glob "$logs/host*.log");

@@ -1,8 +1,8 @@
 #!/usr/bin/perl
 # init.pl DEVICE HOME VOLUME_DEVICE VOLUME READY_FILE LOG_PREFIX: the first process of a host of the soak test.
 #
-# Mounts the host's file systems, creates READY_FILE and waits for a line on standard input.  Then it runs the
-# installed systemd units and restarts them as systemd.service(5) specifies for their Restart, RestartSec and
+# Mounts the host's file systems and creates READY_FILE.  Then it runs the installed systemd units that are listed in the
+# file HOME/units, and restarts them as systemd.service(5) specifies for their Restart, RestartSec and
 # RestartPreventExitStatus settings.  KillMode=mixed needs nothing here: etcd exits with its parent.
 
 use strict;
@@ -21,12 +21,12 @@ STDOUT->autoflush(1);
 
 sub read_unit
 {
-	my ($name) = @_;
+	my ($name, $instance) = @_;
 	my %unit = read_file("/usr/local/lib/systemd/system/patroni_$name\@.service") =~ /^(\w+)=(.*)$/mg;
 
 	die "unit $name: only Restart=on-failure is supported\n" if ($unit{Restart} // '') ne 'on-failure';
-	$unit{ExecStart} =~ s{\S+/%i\.yml}{$home/main.yml};
-	return { %unit, name => $name, start_at => 0 };
+	$unit{ExecStart} =~ s{\S+/%i\.yml}{$home/$instance.yml};
+	return { %unit, name => $instance eq 'main' ? $name : "$instance-$name", start_at => 0 };
 }
 
 sub start
@@ -62,12 +62,13 @@ run('install', '-d', '-o', 'postgres', '-g', 'postgres', $home, "$volume/cold", 
 chdir '/' or die "could not change to /: $!\n";
 print timestamp(), " booted from $device\n";
 write_file($ready, '');
-defined readline STDIN or exit 1;
+defined readline STDIN or exit 1;    # the network is up
 
-my @units = map { read_unit($_) } qw(store supervisor);
+my (@units, %is_known);
 
 while (1)
 {
+	push @units, map { read_unit(split /@/) } grep { !$is_known{$_}++ } split ' ', read_file("$home/units");
 	start($_) for grep { defined $_->{start_at} && $_->{start_at} <= now() } @units;
 	sleep 0.25;
 	while ((my $pid = waitpid(-1, WNOHANG)) > 0)

@@ -1,5 +1,5 @@
 #!/usr/bin/perl
-# soak.pl: run a cluster of three hosts under random faults and check that it loses nothing and repairs itself.
+# soak.pl: run a cluster of several hosts under random faults and check that it loses nothing and repairs itself.
 # "make soak" runs it from the top of the source tree.
 #
 # All processes, mounts and network devices of a run belong to namespaces without a name, whose first process is
@@ -18,11 +18,13 @@ use Getopt::Long;
 use POSIX qw(_exit);
 use Soak::Faults;
 use Soak::System qw(children_of run);
+use Soak::Topology;
 
 my $USAGE = <<"END";
 usage: $0 [OPTION...]
   --seed N        chooses the faults; default: a random one
   --minutes N     how long faults are injected; default: 20
+  --topology NAME ${\ join ', ', Soak::Topology::names() }
   --mode MODE     synchronous (default) or asynchronous
   --heartbeat MS  sets heartbeat_timeout; default: 2000, as setup does; 0 is off
   --faults LIST   the kinds of faults; default: ${\ join ',', Soak::Faults::kinds() }
@@ -30,7 +32,7 @@ usage: $0 [OPTION...]
   --keep          keep the logs of a successful run too
 END
 
-my %option = (seed => 1 + int rand 999_999, minutes => 20, mode => 'synchronous', heartbeat => 2000, faults => join(',', Soak::Faults::kinds()), patience => 480);
+my %option = (seed => 1 + int rand 999_999, minutes => 20, topology => 'default', mode => 'synchronous', heartbeat => 2000, faults => join(',', Soak::Faults::kinds()), patience => 480);
 
 sub refuse
 {
@@ -40,7 +42,7 @@ sub refuse
 	exit 2;
 }
 
-GetOptions(\%option, qw(seed=i minutes=i mode=s heartbeat=i faults=s patience=i keep help)) && !@ARGV or refuse($USAGE);
+GetOptions(\%option, qw(seed=i minutes=i topology=s mode=s heartbeat=i faults=s patience=i keep help)) && !@ARGV or refuse($USAGE);
 if ($option{help})
 {
 	print $USAGE;
@@ -50,11 +52,13 @@ my @kinds = split /,/, $option{faults};
 my %is_kind = map { $_ => 1 } Soak::Faults::kinds();
 refuse("invalid value for --faults: \"$option{faults}\"\n$USAGE") if !@kinds || grep { !$is_kind{$_} } @kinds;
 refuse("invalid value for --mode: \"$option{mode}\"\n$USAGE") if $option{mode} !~ /^a?synchronous$/;
+refuse("invalid value for --topology: \"$option{topology}\"\n$USAGE") if !grep { $_ eq $option{topology} } Soak::Topology::names();
+refuse("Citus is not installed\n") if $option{topology} eq 'citus' && !-e run($ENV{PG_CONFIG} // 'pg_config', '--pkglibdir') . '/citus.so';
 refuse("--$_ must be at least 1\n") for grep { $option{$_} < 1 } qw(seed minutes patience);
 refuse("the soak test must run as root, because it creates namespaces and loop devices\n") if $> != 0;
 
 STDOUT->autoflush(1);
-print "seed $option{seed}, $option{mode}, $option{minutes} minutes\n";
+print "seed $option{seed}, $option{topology}, $option{mode}, $option{minutes} minutes\n";
 
 my $logs = File::Spec->rel2abs(tempdir('patroni_soak.XXXXXX', TMPDIR => 1));
 my ($pid, $stopped_by);
@@ -82,7 +86,7 @@ sub run_controller
 		# No PG* or PATRONI_* variable and no proxy setting reaches the hosts.
 		local %ENV = (PATH => '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', LANG => 'C.UTF-8', TZ => 'UTC', PG_BINDIR => $bindir);
 		exec(qw(setsid setpriv --pdeathsig KILL unshare --net --mount --ipc --pid --fork --kill-child --mount-proc), $^X,
-			"$FindBin::RealBin/controller.pl", $logs, @option{qw(seed minutes mode heartbeat patience)}, @kinds)
+			"$FindBin::RealBin/controller.pl", $logs, @option{qw(seed minutes topology mode heartbeat patience)}, @kinds)
 			or _exit(127);
 	}
 	alarm($stopped_by ? 1 : 60 * $option{minutes} + 6 * $option{patience} + 900);

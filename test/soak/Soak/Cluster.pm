@@ -1,4 +1,4 @@
-# Three hosts that "patroni_ctl setup" has configured, their WAL archive and their clients.
+# The hosts that "patroni_ctl setup" has configured, their WAL archive and their clients.
 package Soak::Cluster;
 
 use strict;
@@ -6,27 +6,33 @@ use warnings;
 
 use Digest::SHA qw(hmac_sha256 sha256);
 use FindBin;
-use HTTP::Tiny;
 use List::Util qw(first reduce);
 use MIME::Base64 qw(encode_base64);
 use Soak::Host;
-use Soak::Network;
-use Soak::System qw(append_file now read_file run spawn timestamp try_run write_file);
+use Soak::System qw(append_file now read_file spawn timestamp try_run wait_until write_file);
+use Soak::Topology;
 use Soak::Verdict;
 use Time::HiRes qw(sleep);
 
-my ($HOME, $CONFIG) = ($Soak::Host::HOME, $Soak::Host::CONFIG);
+my $HOME = $Soak::Host::HOME;
 
-# Options: directory (disk images and the archive), logs, is_synchronous.
+# Options: directory (disk images and the archive), logs, topology, is_synchronous.
 sub new
 {
 	my ($class, %options) = @_;
+	my $number = 0;
 
-	return bless { %options, hosts => [ map { Soak::Host->new($_, $options{directory}, $options{logs}) } 1 .. 3 ] }, $class;
+	return bless { %options, hosts => [ map { Soak::Host->new(++$number, @options{qw(directory logs)}, %$_) } Soak::Topology::hosts($options{topology}) ] }, $class;
 }
 
 sub hosts { my ($self) = @_; return @{ $self->{hosts} }; }
 sub others { my ($self, $host) = @_; return grep { $_ != $host } $self->hosts; }
+sub members { my ($self) = @_; return grep { $_->is_member } $self->hosts; }
+sub group { my ($self, $number) = @_; return grep { $_->{group} == $number } $self->members; }
+sub groups { my ($self) = @_; return grep { @$_ } map { [ $self->group($_) ] } 0, 1; }
+
+# The hosts in the site of this one, including itself.
+sub neighbors { my ($self, $host) = @_; return grep { $_->{site} eq $host->{site} } $self->hosts; }
 
 # Print a line, and add it to the logs of the running services.
 sub note
@@ -40,45 +46,6 @@ sub note
 	return;
 }
 
-# The only change to the file that "patroni_ctl setup" writes.
-sub add_archive
-{
-	my ($self, $path) = @_;
-	my $archive = "$self->{directory}/archive";
-	my $text = read_file($path);
-	my $settings = <<"END";
-  recovery_conf:
-    restore_command: "cp $archive/%f %p 2> /dev/null"
-  parameters:
-    archive_mode: "on"
-    archive_command: "if test -e $archive/%f; then cmp %p $archive/%f; else cp --sparse=always %p $archive/%f.tmp && mv $archive/%f.tmp $archive/%f; fi"
-END
-
-	run('install', '-d', '-o', 'postgres', $archive);
-	$text =~ s/^  parameters:.*\n/$settings/m or die "$CONFIG has no section postgresql.parameters\n";
-	return write_file($path, $text);
-}
-
-# Follow the installation instructions: run setup on one host, copy its files, and run setup on the others.
-sub start
-{
-	my ($self) = @_;
-	my ($first, @others) = $self->hosts;
-
-	$_->power_on for $self->hosts;
-	run($first->enter, qw(patroni_ctl setup --force --scope soak --members), join(',', map { $_->{address} } $self->hosts),
-		'--synchronous', $self->{is_synchronous} ? 'yes' : 'no', $CONFIG);
-	$self->add_archive($first->path($CONFIG));
-	for my $host (@others)
-	{
-		run('cp', glob($first->path("$HOME/main.*")), $host->path($HOME));
-		run($host->enter, qw(patroni_ctl setup --force), $CONFIG);
-	}
-	run('sync', '-f', $_->path($HOME), $_->path($Soak::Host::VOLUME)) for $self->hosts;
-	$_->start_services for $self->hosts;
-	return;
-}
-
 # A SCRAM secret (RFC 5802) with one iteration, so that reconnecting clients take little CPU time.
 sub scram_secret
 {
@@ -87,6 +54,20 @@ sub scram_secret
 
 	return sprintf 'SCRAM-SHA-256$1:%s$%s:%s', map { encode_base64($_, '') } 'salt',
 		sha256(hmac_sha256('Client Key', $salted)), hmac_sha256('Server Key', $salted);
+}
+
+# The table "writes" becomes one shard in group 1.  The ballast stays local, so that each write commits in two phases.
+sub distribute
+{
+	my ($self, $primary) = @_;
+
+	wait_until('the worker is known', sub { ($primary->sql("SELECT count(*) FROM pg_dist_node WHERE groupid = 1 AND noderole = 'primary'"))[1] eq '1' });
+	my ($ok, $output) = $primary->sql("SELECT create_distributed_table('writes', 'id', shard_count => 1); SELECT shardid FROM pg_dist_shard", 60);
+	my ($shard) = $ok ? $output =~ /^(\d+)\z/m : ();
+
+	die "could not distribute the table: $output\n" unless $shard;
+	$_->{table} = "writes_$shard" for $self->group(1);
+	return;
 }
 
 sub load_data
@@ -98,6 +79,7 @@ sub load_data
 	($ok, $output) = $primary->sql(read_file("$FindBin::RealBin/schema.sql")
 		. "CREATE ROLE soak LOGIN PASSWORD '" . scram_secret('soak') . "'", 300);
 	die "could not load the data: $output\n" unless $ok;
+	$self->distribute($primary) if $self->{topology} eq 'citus';
 	return ($primary->sql('SELECT pg_size_pretty(pg_database_size(current_database()))', 60))[1];
 }
 
@@ -111,28 +93,30 @@ sub set_heartbeats
 	return;
 }
 
+# An observer of the verdict for each member, and a client for each one of group 0.
 sub start_clients
 {
 	my ($self) = @_;
 
 	local $ENV{PGPASSWORD} = 'soak';
-	for my $host ($self->hosts)
+	for my $host ($self->members)
 	{
-		my ($pid) = spawn("$self->{logs}/$host->{name}-client.log", $^X, "$FindBin::RealBin/client.pl", $host->{number},
-			$host->{address}, "$self->{logs}/$host->{name}.records");
+		my $stem = "$self->{logs}/$host->{name}";
 
-		push @{ $self->{clients} }, $pid;
+		push @{ $self->{clients} }, (spawn("$stem-client.log", $^X, "$FindBin::RealBin/observer.pl", @{$host}{qw(name address_file)}, "$stem.verdicts"))[0];
+		push @{ $self->{clients} }, (spawn("$stem-client.log", $^X, "$FindBin::RealBin/client.pl", @{$host}{qw(number address_file)}, "$stem.records"))[0]
+			if $host->{group} == 0;
 	}
 	return;
 }
 
-# Returns the number of clients that were still running.
+# Returns the number of clients and observers that had ended early.
 sub stop_clients
 {
 	my ($self) = @_;
 
 	kill 'TERM', @{ $self->{clients} };
-	return scalar grep { waitpid($_, 0) > 0 && ($? & 127) == POSIX::SIGTERM() } @{ delete $self->{clients} };
+	return scalar grep { waitpid($_, 0) <= 0 || ($? & 127) != POSIX::SIGTERM() } @{ delete $self->{clients} };
 }
 
 # All acknowledged writes so far; see Soak::Verdict.
@@ -173,21 +157,14 @@ sub last_primary
 	return first { $_->{name} eq $name } $self->hosts;
 }
 
-# Whether a load balancer would send clients to the host; $route is "primary" or "replica".
-sub rest_says
-{
-	my ($host, $route) = @_;
-
-	return HTTP::Tiny->new(timeout => 2)->get("http://$host->{address}:8008/$route")->{status} == 200;
-}
-
 # A member as Soak::Verdict::unhealthy_members() takes it.
 sub observe
 {
 	my ($host, $id) = @_;
 	my %member = (name => $host->{name});
+	my $source = $host->{table} ? "$host->{table} WHERE id" : "ballast WHERE id = $id % 100000 AND version";
 	my ($ok, $row) = $host->sql(<<"END");
-SELECT CASE WHEN pg_is_in_recovery() THEN 'replica' ELSE 'primary' END, (SELECT count(*) FROM writes WHERE id = $id),
+SELECT CASE WHEN pg_is_in_recovery() THEN 'replica' ELSE 'primary' END, (SELECT count(*) FROM $source = $id),
 	count(*) FILTER (WHERE state = 'streaming'), count(*) FILTER (WHERE sync_state IN ('sync', 'quorum'))
 FROM pg_stat_replication WHERE application_name NOT LIKE 'pg_basebackup%'
 END
@@ -196,14 +173,14 @@ END
 	return \%member;
 }
 
-# Whether all hosts but this one have every acknowledged write that the cluster still has.
+# Whether all members but this one have every acknowledged write that the cluster still has.
 sub others_have_all_writes
 {
 	my ($self, $host) = @_;
 	my $id = $self->newest_record->{id};
 
 	sleep 0.3;
-	return !grep { !observe($_, $id)->{has_write} } $self->others($host);
+	return !grep { !observe($_, $id)->{has_write} } grep { $_->is_member } $self->others($host);
 }
 
 # Why the cluster is not healthy, or '' if it is.  The cheap checks come first.
@@ -214,14 +191,17 @@ sub problem
 	my $record = $self->newest_record;
 
 	return 'no write is acknowledged' if !$record || $record->{acknowledged} < $began - 2;
-	for my $host ($self->hosts)
+	for my $host ($self->members)
 	{
-		my $route = $host->{name} eq $record->{host} ? 'primary' : 'replica';
+		my @routes = $host->{name} eq $record->{host} ? 'primary' : ('replica', $host->{site} ? 'standby-leader' : (), $host->{group} ? 'primary' : ());
 
-		return "GET /$route fails on $host->{name}" unless rest_says($host, $route);
+		return "GET /$routes[0] fails on $host->{name}" unless first { $host->rest_says($_) } @routes;
+		my $verdict = read_file("$self->{logs}/$host->{name}.verdicts") =~ /^\S+ \S+ (.*)\n\z/m ? $1 : 'nothing';
+
+		return "$host->{name} reports $verdict" if $verdict !~ /^healthy/;
 	}
 	sleep 0.2;
-	my @problems = Soak::Verdict::unhealthy_members($self->{is_synchronous}, map { observe($_, $record->{id}) } $self->hosts);
+	my @problems = map { Soak::Verdict::unhealthy_members($self->{is_synchronous}, map { observe($_, $record->{id}) } @$_) } $self->groups;
 	return join '; ', @problems if @problems;
 	return 'no write is acknowledged' if $self->newest_record->{sent} < $began;
 	return '"patroni_ctl store" fails' unless ($self->last_primary->patroni_ctl('store'))[0];
@@ -248,14 +228,14 @@ sub host_under_repair
 	return first { $_->processes(qr{^\S*pg_(?:rewind|basebackup)\0}) } $self->hosts;
 }
 
-# A checksum of both tables by host name, for Soak::Verdict::unequal_data().
+# A checksum of the tables of one group by host name, for Soak::Verdict::unequal_data().
 sub checksums
 {
-	my ($self) = @_;
-	my $query = join ' || ', map { "(SELECT ' $_:' || count(*) || ':' || sum(hashtext(t::text)) FROM $_ t)" } qw(writes ballast);
+	my (@members) = @_;
+	my $query = join ' || ', map { "(SELECT ' $_:' || count(*) || ':' || sum(hashtext(t::text)) FROM $_ t)" } $members[0]{table} // qw(writes ballast);
 	my %checksums;
 
-	for my $host ($self->hosts)
+	for my $host (@members)
 	{
 		my ($ok, $checksum) = $host->sql("SELECT trim($query)", 120);
 
@@ -269,7 +249,7 @@ sub save_state
 {
 	my ($self) = @_;
 
-	write_file("$self->{logs}/archive.txt", (try_run('ls', '-l', '--full-time', "$self->{directory}/archive"))[1]);
+	write_file("$self->{logs}/archive.txt", (try_run('ls', '-l', '--full-time', "$self->{directory}/archive0"))[1]);
 	for my $host (grep { $_->{init} } $self->hosts)
 	{
 		write_file("$self->{logs}/$host->{name}-state.txt", join "\n\n",

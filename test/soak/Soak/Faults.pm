@@ -7,10 +7,18 @@ use warnings;
 
 use List::Util qw(shuffle);
 use Soak::Network;
+use Soak::Operations;
 use Soak::System qw(now);
 use Time::HiRes qw(sleep);
 
+my %OPERATIONS = (
+	pause => \&Soak::Operations::pause,
+	rolling => \&Soak::Operations::rolling_restart,
+	node => \&Soak::Operations::replace_node,
+);
 my %FAULTS = (
+	%OPERATIONS,
+	site => \&lose_site,
 	cut => \&cut,
 	latency => \&latency,
 	freeze => \&freeze,
@@ -21,6 +29,7 @@ my %FAULTS = (
 );
 
 sub kinds { my @kinds = sort keys %FAULTS; return @kinds; }
+sub is_operation { my ($fault) = @_; return exists $OPERATIONS{ $fault->{kind} }; }
 
 # The first $count faults for a seed; the kinds are drawn without replacement, so even a short run has all of them.
 # A fault is { kind, seconds, target, variant, coin, delay }; all but the first two are random numbers in [0, 1).
@@ -46,7 +55,7 @@ sub pick
 	return $choices[ $random * @choices ];
 }
 
-# While a host is being rewound or copied, that host or the primary.  Otherwise the primary in two of three cases.
+# While a host is being rewound or copied, that host or the primary.  Otherwise the primary is four times as likely as another host.
 sub target
 {
 	my ($cluster, $fault) = @_;
@@ -74,6 +83,43 @@ sub group
 	return ($host, $cluster->others($host))[ 0 .. pick($fault->{variant}, 0, 0, 0, 0, 1, 2) ];
 }
 
+# From each host of one list to each of the other.
+sub links
+{
+	my ($sources, $targets) = @_;
+	my @links;
+
+	for my $source (@$sources)
+	{
+		push @links, map { [ $source, $_ ] } grep { $_ != $source } @$targets;
+	}
+	return @links;
+}
+
+# A site loses its power or its network for longer than the site ttl of 30 s.
+sub lose_site
+{
+	my ($cluster, $fault, $host) = @_;
+	my @inside = $cluster->neighbors($host);
+	my @outside = grep { $_->{site} ne $host->{site} } $cluster->hosts;
+	my $seconds = 35 + $fault->{seconds};
+
+	if ($fault->{variant} < 0.5)
+	{
+		$cluster->note("  power loss in site $host->{site} for $seconds s");
+		$_->freeze for @inside;
+		$_->power_off for @inside;
+		sleep $seconds;
+		boot($cluster, $_) for @inside;
+		return;
+	}
+	$cluster->note("  site $host->{site} is cut off for $seconds s");
+	Soak::Network::cut(@$_) for links(\@inside, \@outside), links(\@outside, \@inside);
+	sleep $seconds;
+	Soak::Network::remove_cuts($_) for $cluster->hosts;
+	return;
+}
+
 sub cut
 {
 	my ($cluster, $fault, $host) = @_;
@@ -86,9 +132,9 @@ sub cut
 		[ "$host->{name} receives nothing", \@in ],
 		[ "nothing from $host->{name} arrives", \@out ],
 		[ "the link between $host->{name} and $other->{name} is cut", [ [ $host, $other ], [ $other, $host ] ] ],
-		[ "$host->{name} is cut off on the ports of etcd", [ @in, @out ], 2389, 2390 ],
+		[ "$host->{name} is cut off on the ports of etcd", [ @in, @out ], 2389 .. 2392 ],
 		[ "$host->{name} is cut off on the port of PostgreSQL", [ @in, @out ], 5432 ],
-		[ 'all hosts are cut off from each other', [ @in, @out, \@others, [ reverse @others ] ] ]) };
+		[ 'all hosts are cut off from each other', [ links([ $cluster->hosts ], [ $cluster->hosts ]) ] ]) };
 
 	$cluster->note("  $text for $fault->{seconds} s");
 	Soak::Network::cut(@$_, @ports) for @$links;
@@ -127,8 +173,7 @@ sub boot
 	my ($cluster, $host) = @_;
 
 	$cluster->note("  $host->{name} boots from $host->{disk}{device}");
-	$host->power_on;
-	return $host->start_services;
+	return $host->power_on;
 }
 
 # Several hosts come back one after the other.
@@ -171,7 +216,7 @@ sub full_disk
 }
 
 # No software survives the loss of all copies of a write, or of the data of two of the three etcd servers.  So the
-# snapshot is restored only if both other hosts have all writes and the previous restore has been repaired.
+# snapshot is restored only if all other members have all writes and the previous restore has been repaired.
 # Otherwise this is a plain power loss.
 sub restore
 {

@@ -6,24 +6,29 @@ use strict;
 use warnings;
 
 use FindBin;
+use HTTP::Tiny;
 use Soak::Disk;
 use Soak::Network;
-use Soak::System qw(append_file children_of read_file run spawn timestamp try_run wait_until);
+use Soak::System qw(append_file children_of read_file run spawn timestamp try_run wait_until write_file);
 
 # Where the disk is mounted.  It holds the data directory, etcd's data and the configuration file.
 our $HOME = '/var/lib/postgresql';
 our $CONFIG = "$HOME/main.yml";
+our $WITNESS = "$HOME/witness.yml";
 
 # Where the second disk is mounted.  Its directory "cold" is the tablespace of schema.sql.
 our $VOLUME = "$HOME/volume";
 
-# $directory is for disk images and sockets, $logs for logs.
+# $directory is for disk images and sockets, $logs for logs.  %place is from Soak::Topology.
 sub new
 {
-	my ($class, $number, $directory, $logs) = @_;
+	my ($class, $number, $directory, $logs, %place) = @_;
 
 	return bless {
+		site => '',
+		%place,
 		number => $number,
+		address_file => "$directory/address$number",
 		name => "host$number",
 		address => Soak::Network::address_of($number),
 		disk => Soak::Disk->new("$directory/disk$number"),
@@ -45,6 +50,8 @@ sub as_postgres
 
 sub disks { my ($self) = @_; return @{$self}{qw(disk volume)}; }
 
+sub is_member { my ($self) = @_; return defined $self->{group}; }
+
 # The path by which the test reaches a file of the host.
 sub path { my ($self, $path) = @_; return "/proc/$self->{init}/root$path"; }
 
@@ -63,6 +70,22 @@ sub patroni_ctl
 	return try_run($self->as_postgres(30), 'patroni_ctl', '-c', $CONFIG, @arguments);
 }
 
+# The same for a command that must succeed, and may take long.
+sub command
+{
+	my ($self, @arguments) = @_;
+
+	return run($self->as_postgres(400), 'patroni_ctl', '-c', $CONFIG, @arguments);
+}
+
+# Whether a load balancer would send clients to the host; $route is a health check such as "primary".
+sub rest_says
+{
+	my ($self, $route) = @_;
+
+	return HTTP::Tiny->new(timeout => 2)->get("http://$self->{address}:8008/$route")->{status} == 200;
+}
+
 sub note
 {
 	my ($self, $text) = @_;
@@ -71,7 +94,6 @@ sub note
 	return;
 }
 
-# Boot, without starting the services.
 sub power_on
 {
 	my ($self) = @_;
@@ -79,20 +101,36 @@ sub power_on
 	my $log = "$self->{logs}/$self->{name}-init.log";
 
 	unlink $ready;
+	write_file($self->{address_file}, $self->{address});
 	@{$self}{qw(pid input)} = spawn($log, qw(unshare --net --mount --ipc --pid --fork --kill-child --mount-proc),
 		$^X, "$FindBin::RealBin/init.pl", $self->{disk}{device}, $HOME, $self->{volume}{device}, $VOLUME,
 		$ready, "$self->{logs}/$self->{name}");
 	wait_until("$self->{name} has booted (see $log)", sub { -e $ready });
 	($self->{init}) = children_of($self->{pid});
-	return Soak::Network::plug($self);
-}
-
-sub start_services
-{
-	my ($self) = @_;
-
+	Soak::Network::plug($self);
 	print { $self->{input} } "start\n" or die "could not start the services of $self->{name}: $!\n";
 	return;
+}
+
+# Start units such as "store@main" now and at every boot.
+sub enable
+{
+	my ($self, @units) = @_;
+
+	append_file($self->path("$HOME/units"), "@units\n");
+	return run('sync', '-f', $self->path($HOME), $self->path($VOLUME));
+}
+
+# Become a new machine with empty disks, and with the address of that host number if one is given.
+sub replace
+{
+	my ($self, $number) = @_;
+
+	$self->power_off;
+	unlink map { @{$_}{qw(image snapshot)} } $self->disks;
+	@{$self}{qw(disk volume)} = map { Soak::Disk->new($_->{image}) } $self->disks;
+	$self->{address} = Soak::Network::address_of($number) if defined $number;
+	return $self->power_on;
 }
 
 # The PIDs, in the test's namespace, of the host's processes whose command line matches $pattern.

@@ -11,7 +11,7 @@ use Soak::System qw(run spawn wait_until);
 
 my $SUBNET = '10.77.0';
 
-sub address_of { my ($number) = @_; return "$SUBNET.1$number"; }
+sub address_of { my ($number) = @_; return "$SUBNET." . (10 + $number); }
 
 sub ip
 {

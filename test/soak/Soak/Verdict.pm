@@ -7,7 +7,7 @@ package Soak::Verdict;
 use strict;
 use warnings;
 
-use List::Util qw(first max min uniq);
+use List::Util qw(first max min sum0 uniq);
 
 # Parse the lines of client.pl.  An incomplete last line is ignored; any other malformed line is an error.
 sub parse_records
@@ -58,6 +58,42 @@ sub lost_writes
 	return grep { !$exists{ $_->{id} } } @records;
 }
 
+# Of the records in the array $lost, those that a change of site does not explain.  $sites maps hosts to their sites.
+sub lost_within_site
+{
+	my ($sites, $lost, @records) = @_;
+	my %site_of = map { $_->{timeline} => $sites->{ $_->{host} } } @records;
+	my @timelines = sort { $a <=> $b } keys %site_of;
+	my %is_last = map { $timelines[ $_ - 1 ] => 1 } grep { $site_of{ $timelines[$_] } ne $site_of{ $timelines[ $_ - 1 ] } } 1 .. $#timelines;
+
+	return grep { !$is_last{ $_->{timeline} } } @$lost;
+}
+
+# A message for each time that the verdicts of one member, which are lines of observer.pl, contradicted the clients for
+# more than $limit seconds.  A member that says that it cannot tell contradicts nobody.
+sub wrong_verdicts
+{
+	my ($text, $limit, @records) = @_;
+	my %has_write = map { int $_->{acknowledged} => 1 } @records;
+	my ($since, $previous, $was_down, %problems) = (undef, 0, '');
+
+	for my $line ($text =~ /(.*)\n/g)
+	{
+		my ($host, $time, $verdict, $reasons) = split / /, $line;
+		my $is_down = $verdict eq 'down';
+		my $is_writable = grep { $has_write{ int($time) + $_ } } -1 .. 1;
+		my $is_wrong = ($is_down ? $is_writable : !$is_writable) && $reasons !~ /writes_unknown|leader_state_unknown|not_checked/;
+
+		undef $since if !$is_wrong || $is_down ne $was_down || $time > $previous + 5;
+		$since //= $time if $is_wrong;
+		($previous, $was_down) = ($time, $is_down);
+		$problems{$since} = sprintf '%s reported %s (%s) from %.0f to %.0f, but %s', $host, $verdict, $reasons, $since, $time,
+			$is_down ? 'writes were acknowledged' : 'no write was acknowledged'
+			if $is_wrong && $time > $since + $limit;
+	}
+	return @problems{ sort keys %problems };
+}
+
 # The longest time between $from and $to without an acknowledgement, in seconds.
 sub longest_gap
 {
@@ -82,7 +118,9 @@ sub unhealthy_members
 		push @problems, "$member->{name} lacks a recent write" if $member->{role} && !$member->{has_write};
 	}
 	return (@problems, 'there are ' . @primaries . ' primaries') if @primaries != 1;
-	push @problems, "$primaries[0]{streaming} standbys stream from $primaries[0]{name}" if $primaries[0]{streaming} != $#members;
+	my $streaming = sum0 map { $_->{streaming} // 0 } @members;
+
+	push @problems, "$streaming standbys stream from $primaries[0]{name}" if $streaming != $#members;
 	push @problems, "$primaries[0]{name} has no synchronous standby" if $is_synchronous && !$primaries[0]{synchronous};
 	return @problems;
 }

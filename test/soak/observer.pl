@@ -1,0 +1,26 @@
+#!/usr/bin/perl
+# observer.pl NAME ADDRESS_FILE SAMPLE_FILE: read the verdict of one member from its metrics once a second.
+#
+# Each answer appends "host time verdict reasons" to SAMPLE_FILE; see Soak/Verdict.pm.
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib $FindBin::RealBin;
+
+use HTTP::Tiny;
+use Soak::System qw(append_file now read_file);
+
+my ($name, $address_file, $samples) = @ARGV;
+my $http = HTTP::Tiny->new(timeout => 3, verify_SSL => 0);
+
+local $SIG{PIPE} = 'IGNORE';
+while (1)
+{
+	sleep 1;
+	my $text = $http->get('https://' . read_file($address_file) . ':8008/metrics')->{content};
+	my ($value) = $text =~ /^patroni_cluster_health\{.*\} (\d)$/m or next;
+
+	append_file($samples, sprintf("%s %.3f %s %s\n", $name, now(), (qw(healthy degraded down))[$value], join ',', $text =~ /reason="(\w+)"/g));
+}
