@@ -412,7 +412,8 @@ begin_watch(Ctl *ctl, const CtlMember *member, ReinitWatch *watch)
 	json_t *before = member_status(ctl, member);
 
 	snprintf(watch->data_id, sizeof(watch->data_id), "%s",
-			 text_of(json_object_get(before, "patroni_bgw"), "data_id"));
+			 before != NULL ? text_of(json_object_get(before, "patroni_bgw"), "data_id")
+							: member->known.data_id);
 	snprintf(watch->start_time, sizeof(watch->start_time), "%s",
 			 text_of(before, "postmaster_start_time"));
 	json_decref(before);

@@ -168,6 +168,7 @@ sub judge
 	printf "\nseed %d, %s: %d faults in %.1f minutes, %d of them during a recovery\n", $seed, $mode, $result->{faults},
 		($result->{ended} - $result->{began}) / 60, $result->{early};
 	printf "faults: %s; %d snapshots restored\n", join(', ', map { "$_ " . ($result->{kinds}{$_} // 0) } @kinds), $cluster->{restores} // 0;
+	printf "backups that the verdict asked for: %d\n", $cluster->{backups} // 0;
 	printf "writes: %d acknowledged on %d timelines, %s lost\n", scalar @records, scalar(uniq map { $_->{timeline} } @records),
 		$is_read ? scalar @lost : 'an unknown number';
 	printf "longest time without a write: %.1f s; longest recovery: %.0f s\n\n",

@@ -183,6 +183,20 @@ sub others_have_all_writes
 	return !grep { !observe($_, $id)->{has_write} } grep { $_->is_member } $self->others($host);
 }
 
+# A new clone that is promoted at once cannot know what was archived, and asks for a backup.  Those are counted.
+sub note_backup
+{
+	my ($self, $host) = @_;
+	my $primary = first { $_->rest_says('primary') } $self->group($host->{group}) or return;
+
+	return if now() < ($self->{backup_time} // 0) + 20;
+	$self->note("recording a backup on $primary->{name}, because the archive may have a gap");
+	$primary->sql("SELECT pg_backup_start('soak', true); SELECT pg_backup_stop()", 60);
+	$self->{backups}++;
+	$self->{backup_time} = now();
+	return;
+}
+
 # Why the cluster is not healthy, or '' if it is.  The cheap checks come first.
 sub problem
 {
@@ -198,6 +212,7 @@ sub problem
 		return "GET /$routes[0] fails on $host->{name}" unless first { $host->rest_says($_) } @routes;
 		my $verdict = read_file("$self->{logs}/$host->{name}.verdicts") =~ /^\S+ \S+ (.*)\n\z/m ? $1 : 'nothing';
 
+		$self->note_backup($host) if $verdict eq 'degraded archive_gap';
 		return "$host->{name} reports $verdict" if $verdict !~ /^healthy/;
 	}
 	sleep 0.2;
