@@ -431,6 +431,39 @@ follow_archiver(ArchiveBacklog *backlog, const ArchiveFacts *facts, char name[AR
 	}
 }
 
+/*
+ * A checkpoint queues each old file that has no status (xlogarchive.c, XLogArchiveCheckDone()), and
+ * a power loss can remove one.  If the archive refuses such a segment of an earlier timeline, it
+ * must not block newer WAL.  That holds for one that is archived already, and for the rest of a
+ * timeline that was left, of which the former primary may have archived its own version.
+ */
+static bool
+skip_needless_file(const ArchiveBacklog *backlog, const ArchiveFacts *facts)
+{
+	const char *name = facts->last_failed;
+	char needed[ARCHIVE_NAME_MAX];
+	char message[HA_REASON_MAX];
+	unsigned timeline;
+	unsigned high;
+	unsigned low;
+	uint64_t segment;
+
+	if (!facts->is_shared || strlen(name) != 24 ||
+		sscanf(name, "%8X%8X%8X", &timeline, &high, &low) != 3 ||
+		timeline >= facts->postgres->timeline || status_of(facts, name, "ready") != STATUS_PLAIN)
+		return false;
+	segment = ((Lsn) high << 32) / facts->segment_size + low;
+	if (facts->postgres->n_history == 0 ||
+		(archive_segment_name(facts->postgres, facts->segment_size, segment, needed) == timeline &&
+		 (backlog->state.gap_lsn != 0 || segment >= backlog->state.lsn / facts->segment_size)) ||
+		!change_status(facts, name, "ready", "done", STATUS_PLAIN))
+		return false;
+	snprintf(message, sizeof(message), "not archiving %s, which the archive has refused", name);
+	facts->log(2, message,
+			   "It is archived already, or recovery of the current timeline does not read it.");
+	return true;
+}
+
 /* Set state.failing.  It is kept until that file is archived. */
 static void
 watch_archiver(ArchiveBacklog *backlog, const ArchiveFacts *facts)
@@ -567,6 +600,7 @@ archive_backlog_turn(ArchiveBacklog *backlog, const ArchiveFacts *facts)
 		/* the status files of its previous time as a primary count until they are passed */
 		if (segment >= end_of(postgres, facts->segment_size, backlog->primary_timeline))
 			backlog->primary_timeline = postgres->timeline;
+		wakes_archiver = skip_needless_file(backlog, facts);
 		watch_archiver(backlog, facts);
 	}
 	for (int step = 0;

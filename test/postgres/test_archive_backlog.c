@@ -275,12 +275,28 @@ standby_forgets_under_an_older_leader(void **state)
 	assert_int_equal(turn(PATIENCE_MS), 0);
 }
 
+static void
+refused_rest_of_an_old_timeline_blocks_nothing(void **state)
+{
+	static const char *const names[] = { "000000010000000000000005", OLD_4, NEW_5 };
+
+	(void) state;
+	shell("cd " STATUS " && touch 000000010000000000000005.ready " OLD_4 ".ready " NEW_5 ".ready");
+	for (int i = 0; i < 3; i++)
+	{
+		archiver_fails(names[i]);
+		turn(1);
+		assert_int_equal(is_ready(names[i]), i > 0);
+	}
+}
+
 int
 main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		TEST(archives_inherited_segments_once),
+		TEST(refused_rest_of_an_old_timeline_blocks_nothing),
 		TEST(ignores_diverged_wal_and_foreign_files),
 		TEST(outage_is_no_refusal),
 		TEST(duplicate_does_not_block),
