@@ -163,7 +163,7 @@ sub backends
 	# they begin together, when all are connected
 	pgbench(q{DO 'BEGIN WHILE clock_timestamp() < now() + ''120 s'' LOOP END LOOP; END'}, [$primary], qw(-c 300));
 	$cluster->wait_for('300 backends are busy', sub { sql($primary, q{SELECT count(*) FROM pg_stat_activity WHERE query ^@ 'DO'}) eq '300' },
-		every_ms => 1000, timeout => 300);
+		every_ms => 1000);
 	sleep 120;
 	cmp_ok(load_average(), '>=', 200, 'the load average reached 200');
 	$cluster->stop_beside("pgbench-$primary->{name}");
@@ -225,6 +225,7 @@ sub run_case
 }
 
 PatroniCluster::spew($_->{yaml}, PatroniCluster::slurp($_->{yaml}) =~ s/^( +)(use_pg_rewind:.*)/$1$2\n$1parameters: {max_connections: 350}/mr) for $is_long ? @nodes : ();
+PatroniCluster::allow_priority() if $is_long;
 $_->start for @nodes;
 ok(settle(2000), 'setup turns heartbeats on');
 

@@ -13,6 +13,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "base/priority.h"
 #include "base/version.h"
 #include "dcs/errand.h"
 #include "store/keeper.h"
@@ -161,6 +162,10 @@ main(int argc, char **argv)
 		return STORE_EXIT_USAGE;
 	}
 	else if (!validates)
+	{
+		for (int attempt = 0; attempt < 20 && !priority_raise(true); attempt++)
+			usleep(110000);
 		return run(&keeper);
+	}
 	return STORE_EXIT_OK;
 }

@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/priority.h"
 #include "base/version.h"
 #include "cluster/ascii.h"
 #include "config/config_internal.h"
@@ -611,6 +612,7 @@ run_loop(Supervisor *supervisor)
 			arm_timer(supervisor->host_timer, timeout_ms);
 		else
 			event_del(supervisor->host_timer);
+		(void) priority_raise(false);
 		if (event_base_loop(supervisor->base, EVLOOP_ONCE) < 0)
 		{
 			log_write(LOG_LEVEL_ERROR, "could not wait for events", NULL, NULL);

@@ -45,6 +45,7 @@
 #include "utils/guc.h"
 
 #include "base/clock.h"
+#include "base/priority.h"
 #include "base/version.h"
 #include "node/snapshot.h"
 #include "worker/delegate.h"
@@ -643,6 +644,7 @@ patroni_worker_main(Datum argument)
 	follow_trace_settings(worker);
 	for (;;)
 	{
+		(void) priority_raise(false);
 		worker_turn(worker);
 		if (!worker_guard(worker, worker_wait, NULL))
 			forget_wait_set(worker);

@@ -84,6 +84,9 @@ $SIG{PIPE} = 'IGNORE';
 # The words in front of a command that make an unprivileged process of it.
 sub as_user { return @as_user; }
 
+# Let the members raise their priority, as LimitNICE in the units does.  Only for a test that runs as root, and alone.
+sub allow_priority { splice @as_user, 1, 0, qw(--inh-caps=+sys_nice --ambient-caps=+sys_nice); return; }
+
 # A number that people want to see; scripts/tap.sh shows these lines.
 sub measured { note("measured: $_[0]"); }
 

@@ -1,0 +1,53 @@
+/*-------------------------------------------------------------------------
+ *
+ * priority.c
+ *      CPU priority for the processes that the leader lease depends on.
+ *
+ * Among hundreds of busy backends, an equal share of the CPU is too little to finish a TLS
+ * handshake before it times out.  Linux may first divide the CPU among sessions, and each backend
+ * is one, so the session needs the priority too: see "The autogroup feature" in sched(7).
+ *-------------------------------------------------------------------------
+ */
+#include "base/priority.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#define WANTED_NICE (-15) /* the weight of 28 other processes; LimitNICE in the units allows it */
+
+/* False: the kernel, which accepts ten such changes a second, asks for another attempt. */
+static bool
+raise_session(void)
+{
+	/* a session that was begun by another process may be an operator's shell */
+	int fd = getsid(0) == getpid() ? open("/proc/self/autogroup", O_WRONLY | O_CLOEXEC) : -1;
+	bool is_done = fd < 0 || dprintf(fd, "%d", WANTED_NICE) > 0 || errno != EAGAIN;
+
+	if (fd >= 0)
+		close(fd);
+	return is_done;
+}
+
+/*
+ * Raise the priority of this process if it has the permission, and with "is_inherited" that of its
+ * later children.  Never blocks.  Call it again until it returns true; further calls cost nothing.
+ */
+bool
+priority_raise(bool is_inherited)
+{
+	static const struct sched_param normal = { 0 };
+	static bool is_done;
+
+	if (is_done)
+		return true;
+	/* a priority that the operator has set is left alone */
+	if (getpriority(PRIO_PROCESS, 0) == 0 && sched_getscheduler(0) == SCHED_OTHER &&
+		setpriority(PRIO_PROCESS, 0, WANTED_NICE) == 0 && !is_inherited)
+		(void) sched_setscheduler(0, SCHED_OTHER | SCHED_RESET_ON_FORK, &normal);
+	is_done = getpriority(PRIO_PROCESS, 0) != WANTED_NICE || raise_session();
+	return is_done;
+}

@@ -1,0 +1,14 @@
+/*-------------------------------------------------------------------------
+ *
+ * priority.h
+ *      CPU priority for the processes that the leader lease depends on.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_BASE_PRIORITY_H
+#define PATRONI_BASE_PRIORITY_H
+
+#include <stdbool.h>
+
+extern bool priority_raise(bool is_inherited);
+
+#endif /* PATRONI_BASE_PRIORITY_H */
