@@ -97,6 +97,8 @@ like($two->log_text, qr/WARNING: .*method "late": the backup .* the leader left 
 	'a backup from after the fork is rejected');
 unlike($two->log_text, qr/could not create replica with method "early"/, 'one from before it is accepted');
 $new->wait_until_streaming;
+# the backup is older than the table
+$two->wait_for_sql("SELECT to_regclass('kept') IS NOT NULL");
 is($two->sql('SELECT i FROM kept'), 1, 'and follows the leader');
 $_->stop for $two, $one;
 

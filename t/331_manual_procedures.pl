@@ -144,6 +144,12 @@ sub quick_start
 	section('quickstart', 'Connect');
 	follow(leader(), 'runuser -u postgres -- createuser', input => "secret\nsecret\n");
 	follow(leader(), 'runuser -u postgres -- createdb');
+
+	# libpq does not try the next host if a standby has not replayed the database yet
+	for my $host (@nodes)
+	{
+		$hosts->wait_for("host $host has the database", sub { sql($host, q{SELECT count(*) FROM pg_database WHERE datname = 'app'}) eq '1' });
+	}
 	$hosts->copy(1, fetch('/etc/patroni_bgw/main.ca.crt'), $client, '/etc/patroni_bgw');
 	my $psql = 'PGPASSWORD=secret ' . fetch('psql');
 	my $leader = leader();

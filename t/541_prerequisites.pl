@@ -37,6 +37,8 @@ ok($node->wait_for_log(qr/WARNING:  background worker "autoprewarm \w+" has no s
 	'the server names the parameter');
 ok($cluster->wait_for('the worker runs', sub { $node->worker_pid }), 'the patroni worker has a slot');
 $cluster->wait_for_leader;
-like(check(), qr/^node1: background worker "autoprewarm \w+" has no slot: max_worker_processes/m, 'check names it too');
+# check skips a server until its member key says that it is running
+$cluster->is_soon(sub { scalar(check() =~ /^node1: background worker "autoprewarm \w+" has no slot: max_worker_processes/m) },
+	1, 'check names it too', every_ms => 300);
 
 done_testing();
