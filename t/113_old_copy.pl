@@ -53,6 +53,7 @@ is(ids_in_key(), $ids, 'crash, restart and promotion change no id');
 
 # In strict mode the key goes on naming a standby that is away.
 $cluster->set_sync_mode('quorum-strict');
+$leader->wait_for_sql(q{SELECT patroni.config() ->> 'synchronous_mode_strict' = 'true'});
 $standby->stop;
 rename $standby->{data_directory}, "$standby->{data_directory}.before" or die $!;
 copy_tree($copy->{data_directory}, $standby->{data_directory});

@@ -66,6 +66,8 @@ for my $end ('the lease ends', 'the wait is cut off')
 	my ($out, $err) = ('', '');
 
 	set_standby('nobody');
+	# Commits wait only after the checkpointer has reloaded the setting.
+	$node->safe_psql('postgres', 'CHECKPOINT');
 	my $client = IPC::Run::start([ 'psql', '-XAtq', '-d', $node->connstr('postgres'), '-c',
 			"BEGIN; INSERT INTO jobs VALUES (42); SELECT pg_notify('q', 'lost job'); COMMIT" ], '>', \$out, '2>', \$err);
 	$node->poll_query_until('postgres', "SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep'")

@@ -62,6 +62,8 @@ $two->stop;
 $offset = $one->log_size;
 $one->start;
 $one->wait_for_log(qr/new timeline \d+ forked off current database system timeline/, $offset);
+# The startup process can log this before the postmaster accepts connections.
+$one->wait_for_sql('SELECT true');
 is($one->sql("SELECT count(*) FROM t WHERE what = 'kept'"), 0,
 	'a crashed primary does not replay the archive on top of its own changes');
 like($one->sql('SHOW restore_command'), qr/^cp /, 'restore_command is in effect after its crash recovery');

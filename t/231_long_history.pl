@@ -38,7 +38,7 @@ $cluster->wait_for_leader;
 $timeline++;    # the server was started as a standby and promoted
 $cluster->is_soon(\&last_ended, $timeline - 1, 'the history is published');
 is(scalar @{ $cluster->key_json('history') }, 1024, 'with the newest timelines');
-like($first->log_text, qr/has room for the newest 1024 of 10001 timelines/, 'which is logged');
+ok($first->wait_for_log(qr/has room for the newest 1024 of 10001 timelines/, 0, or_undef => 1), 'which is logged');
 
 $other->start;
 $cluster->wait_until_published;

@@ -90,7 +90,7 @@ $cluster->start_etcd;
 $cluster->wait_for('all members reach the DCS', sub { !grep { !$_->rest('/patroni')->{json}{patroni_bgw}{can_lead} } $cluster->nodes });
 like(switch_over()->{content}, qr/Successfully switched over/, 'a query that holds a lock does not delay a switchover');
 $cluster->wait_for_leader(is => $standby);
-is(is_connected('holder'), 0, 'its session was terminated');
+$cluster->is_soon(sub { is_connected('holder') }, 0, 'its session was terminated');
 is(is_connected('bystander'), 1, 'other sessions were not');
 $standby->sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'bystander'");
 swap_roles();
