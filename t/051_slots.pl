@@ -218,8 +218,7 @@ like(slots_of($leader), qr/^mine$/m, 'one that ignore_slots names stays');
 is(slot($leader, 'mine', 'kind'), 'ignored', 'and patroni.slot says why');
 
 # the physical slot on a standby goes with the leader's, also without a consumer
-edit_config({ slots => undef });
-edit_config({ slots => { archive => { type => 'physical' } } });
+edit_config({ slots => { map { $_ => undef } 'feed', 'sub', $goes_slot } });
 $cluster->wait_for('the physical slot is everywhere', sub { slots_of($leader) =~ /archive/ && slots_of($standby) =~ /archive/ });
 my $begin = $leader->sql('SELECT pg_current_wal_lsn()');
 $leader->sql(q{INSERT INTO writes SELECT -g, 0 FROM generate_series(1, 1000) g; CHECKPOINT});

@@ -71,6 +71,8 @@ ctl('a setting that waits', qr/Configuration changed/, 'edit-config', '-p', 'max
 $cluster->wait_for('a restart is pending', sub {
 	2 == grep { ($cluster->key_json("members/$_->{name}") // {})->{pending_restart} } $cluster->nodes;
 });
+# otherwise the standby would restart by itself on seeing the primary's higher max_connections
+ctl('the standby first', qr/^Success: restart on member node2$/m, 'restart', $scope, 'node2', '--pending', '--force');
 $before = started_at($first);
 ctl('only those that wait', qr/^Success: restart on member node1$/m, 'restart', $scope, 'node1', '--pending', '--force');
 isnt(started_at($first), $before, 'which has been restarted');
@@ -91,7 +93,7 @@ ctl('waits', qr/Success: cluster management is resumed$/, 'resume', '--wait');
 ctl('refused', qr/^Switchover failed, details: 4\d\d, /m, 'switchover', '--force', '--scheduled', '2020-01-01T00:00Z');
 ctl('with answers', qr/Successfully switched over to "node2"$/m, { input => "node1\nnode2\n\ny\n" }, 'switchover');
 $cluster->wait_for_leader(is => $second);
-$cluster->wait_until_streaming;
+$cluster->wait_until_published;
 ctl('back', qr/Successfully (switched|failed) over to "node1"$/m, 'failover', '--candidate', 'node1', '--force');
 $cluster->wait_for_leader(is => $first);
 $cluster->wait_for('history', sub { 2 == @{ $cluster->key_json('history') // [] } });

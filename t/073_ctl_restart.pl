@@ -50,7 +50,8 @@ ctl('by name', qr/^Success: flush scheduled restart for member node2$/m, 'flush'
 $cluster->wait_for('it is forgotten', sub { !($cluster->key_json('members/node2') // {})->{scheduled_restart} });
 ctl('nothing', qr/^No scheduled restart for member node1$/m, 'flush', $scope, 'node1', 'restart', '--force');
 
-ctl('a setting that waits', qr/Configuration changed/, 'edit-config', '-p', 'max_connections=120', '--force');
+# not max_connections: the primary restarts first, and its higher value would make the standby restart by itself
+ctl('a setting that waits', qr/Configuration changed/, 'edit-config', '-p', 'max_files_per_process=900', '--force');
 $cluster->wait_for('a restart is pending', sub {
 	2 == grep { ($cluster->key_json("members/$_->{name}") // {})->{pending_restart} } $cluster->nodes;
 });
@@ -59,7 +60,7 @@ ctl('those that wait', qr/^Success: restart on member node1$/m, 'restart', $scop
 like($out, qr/^Success: restart on member node2$/m, 'both do');
 $cluster->wait_for_leader(is => $first);
 isnt(started_at($first), $before, 'the leader has been restarted, and leads');
-is($first->sql('SHOW max_connections'), 120, 'with the new setting');
+is($first->sql('SHOW max_files_per_process'), 900, 'with the new setting');
 
 $cluster->wait_until_streaming;
 PatroniCluster::spew("$second->{data_directory}/global/left_behind", '');

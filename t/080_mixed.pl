@@ -249,9 +249,11 @@ reinitialize($ours, \&patronictl);
 # --- switchover while the cluster is paused, there and back ---
 
 patroni_ctl('pause', $scope, '--wait');
+$cluster->wait_for('both are paused', sub { 2 == grep { member($_)->{pause} } $theirs, $ours });
 switch_to($ours, \&patronictl);
 switch_to($theirs, \&patroni_ctl);
 patronictl('resume', $scope, '--wait');
+$cluster->wait_for('both have resumed', sub { !grep { member($_)->{pause} } $theirs, $ours });
 
 # --- ours leads ---
 

@@ -349,6 +349,8 @@ call($ts, 'POST /restart', undef);
 is_compatible($ts);
 
 configure({ pause => undef });
+# otherwise the next wait for a pause could see the previous one
+wait_both('nobody is paused', sub { my ($c) = @_; !grep { document($_)->{pause} } $clusters[$c]->nodes });
 wait_until_streaming();
 configure({ pause => JSON::PP::true });
 wait_both('both are paused again', sub { my ($c) = @_; 2 == grep { document($_)->{pause} } $clusters[$c]->nodes });

@@ -49,6 +49,7 @@ restarted('a useless copy', $two, sub {
 });
 like($two->log_text, qr/WARNING:  the dynamic configuration in ".*patroni\.dynamic\.json" is partly invalid/, 'it is said');
 
+$cluster->wait_until_failover_ready;
 $cluster->switch_to($two);
 $cluster->wait_until_streaming;
 ok(1, 'a switchover works');

@@ -131,7 +131,7 @@ sub switch_over
 		measured(sprintf('%s: the %s client waits %.0f ms', $what, $mode, $writers{$mode}->longest_gap($begin_us)));
 	}
 	is(wait_for_paused('app1'), 0, "$what: it is not paused any more");
-	$cluster->wait_until_streaming;
+	$cluster->wait_until_failover_ready;
 	return ($old->log_text($offset), $new);
 }
 

@@ -41,7 +41,7 @@ for my $run (1 .. 2)
 	like($before // '', qr/checkpoint complete: .* 1 WAL file\(s\) added/, "run $run: made before the server stops");
 	($before) = $new->log_text($offset_of_new) =~ /^(.*?)received promote request/ms;
 	like($before // '', qr/restartpoint complete/, "run $run: so is the candidate's restartpoint");
-	$cluster->wait_until_streaming;
+	$cluster->wait_until_failover_ready;
 }
 
 done_testing();
