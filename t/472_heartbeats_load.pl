@@ -160,11 +160,12 @@ sub pgbench
 
 sub backends
 {
-	# they begin together, when all are connected
-	pgbench(q{DO 'BEGIN WHILE clock_timestamp() < now() + ''120 s'' LOOP END LOOP; END'}, [$primary], qw(-c 300));
-	$cluster->wait_for('300 backends are busy', sub { sql($primary, q{SELECT count(*) FROM pg_stat_activity WHERE query ^@ 'DO'}) eq '300' },
+	# they sleep first, or pgbench would get no CPU time to start the last ones
+	pgbench(q{DO 'BEGIN PERFORM pg_sleep(5); WHILE clock_timestamp() < now() + ''125 s'' LOOP END LOOP; PERFORM pg_sleep(600); END'},
+		[$primary], qw(-c 300));
+	$cluster->wait_for('300 backends have begun', sub { sql($primary, q{SELECT count(*) FROM pg_stat_activity WHERE query ^@ 'DO'}) eq '300' },
 		every_ms => 1000);
-	sleep 120;
+	sleep 125;
 	cmp_ok(load_average(), '>=', 200, 'the load average reached 200');
 	$cluster->stop_beside("pgbench-$primary->{name}");
 	kill 'TERM', grep { PatroniCluster::slurp("/proc/$_/cmdline") =~ /\) DO/ } $primary->pids('all');

@@ -649,6 +649,24 @@ extern bool ha_has_lease(const HaNode *node);
 /* When at the earliest was asked for what gave a deadline of the fence? */
 extern int64_t ha_deadline_asked_ms(const HaNode *node, int64_t deadline_ms);
 extern int64_t ha_lease_deadline_ms(const HaNode *node);	/* 0 none, HA_DEADLINE_NEVER */
+
+/* What only the supervisor can bring about. */
+typedef enum HaGoal
+{
+	HA_GOAL_NONE,
+	HA_GOAL_SWITCHOVER,		 /* stop, let the candidate catch up, release, come back as standby */
+	HA_GOAL_RESTART,		 /* stop and start, keeping role and lease */
+	HA_GOAL_DEMOTE,			 /* stop at once, come back as standby */
+	HA_GOAL_REINIT,			 /* stop, remove the data, clone */
+	HA_GOAL_REPAIR,			 /* find out why a standby does not stream; rewind if needed */
+	HA_GOAL_SHUTDOWN,		 /* stop, release, end */
+	HA_GOAL_REFUSE,			 /* end, leaving the server alone */
+	HA_GOAL_PREPARE,		 /* do what comes before a promotion */
+	HA_GOAL_SITE_SWITCHOVER, /* stop, offer the site lease to the other site */
+	HA_GOAL_COUNT,
+} HaGoal;
+
+extern HaGoal ha_goal(const HaNode *node);
 extern const char *ha_goal_name(const HaNode *node);	/* "" = none */
 extern const char *ha_task_name(HaTask task);
 extern bool ha_is_paused(const HaNode *node);

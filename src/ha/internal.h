@@ -103,22 +103,6 @@ typedef struct HaPending
 	int			failures;
 } HaPending;
 
-/* What only the supervisor can bring about. */
-typedef enum HaGoal
-{
-	HA_GOAL_NONE,
-	HA_GOAL_SWITCHOVER,			/* stop, let the candidate catch up, release, come back as standby */
-	HA_GOAL_RESTART,			/* stop and start, keeping role and lease */
-	HA_GOAL_DEMOTE,				/* stop at once, come back as standby */
-	HA_GOAL_REINIT,				/* stop, remove the data, clone */
-	HA_GOAL_REPAIR,				/* find out why a standby does not stream; rewind if needed */
-	HA_GOAL_SHUTDOWN,			/* stop, release, end */
-	HA_GOAL_REFUSE,				/* end, leaving the server alone */
-	HA_GOAL_PREPARE,			/* do what comes before a promotion */
-	HA_GOAL_SITE_SWITCHOVER,	/* stop, offer the site lease to the other site */
-	HA_GOAL_COUNT,
-} HaGoal;
-
 /* What differs between goals.  The functions may be NULL; goal/goal.c calls them. */
 typedef struct HaGoalKind
 {

@@ -278,8 +278,7 @@ baton_watch_stop(BatonWatch *watch, Host *host, const BatonFacts *facts)
 	command.kind = HA_COMMAND_SHUTDOWN;
 	host_copy_text(command.reason, sizeof(command.reason),
 				   "the supervisor received a shutdown request");
-	watch->knows_shutdown =
-		strcmp(ha_goal_name(host->node), "shutdown") == 0 || host_command(host, &command);
+	watch->knows_shutdown = ha_goal(host->node) == HA_GOAL_SHUTDOWN || host_command(host, &command);
 	return false;
 }
 

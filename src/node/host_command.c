@@ -48,9 +48,8 @@ describe_node(Host *host)
 		.settings = &host->settings,
 		.view = view,
 		.is_dcs_reachable = host_store_is_reachable(host),
-		.is_stepping_down =
-			view != NULL && cluster_is_leader(view, host->settings.name) &&
-			(!host->is_driving || strcmp(ha_goal_name(host->node), "switchover") == 0),
+		.is_stepping_down = view != NULL && cluster_is_leader(view, host->settings.name) &&
+							(!host->is_driving || ha_goal(host->node) == HA_GOAL_SWITCHOVER),
 		.primary_lsn = is_primary ? host->postgres.flush_lsn : 0,
 		.wall_ms = clock_wall_ms(),
 		.now_ms = clock_now_ms(),

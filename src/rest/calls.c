@@ -192,7 +192,7 @@ relay_poll(Command *command, const CommandNode *node, Answer *answer)
 		return set_response(answer, 200, "restarted successfully");
 	if (!host_is_driving(end->host))
 		return COMMAND_WAIT;
-	if (strcmp(ha_goal_name(host_node(end->host)), "restart") == 0)
+	if (ha_goal(host_node(end->host)) == HA_GOAL_RESTART)
 		relay->has_seen_goal = true;
 	else if (relay->has_seen_goal && !end->ops->is_busy(end->context))
 		return set_response(answer, 503, "restart failed");

@@ -54,7 +54,7 @@ rest_status(RestStatus *status, const SupervisorEnd *end, bool is_fresh)
 	while (host_store_problem(host, status->n_store_problems) != NULL)
 		status->n_store_problems++;
 	status->is_remembered = host_is_driving(host);
-	status->is_reinitializing = strcmp(ha_goal_name(host_node(host)), "reinitialize") == 0;
+	status->is_reinitializing = ha_goal(host_node(host)) == HA_GOAL_REINIT;
 	supervisor_end_state(end, &status->role, &status->state);
 	status->has_lease =
 	    status->is_remembered ? ha_has_lease(host_node(host)) : has_lease_by_view(status);

@@ -304,7 +304,7 @@ run_callback(Supervisor *supervisor, const TaskResult *result)
 		return;
 	if (result->task == HA_TASK_STOP)
 	{
-		supervisor->is_restarting = strcmp(ha_goal_name(node), "restart") == 0;
+		supervisor->is_restarting = ha_goal(node) == HA_GOAL_RESTART;
 		event = supervisor->is_restarting ? NULL : "on_stop";
 	}
 	else if (result->task == HA_TASK_START_PRIMARY || result->task == HA_TASK_START_STANDBY)

@@ -161,8 +161,7 @@ participants_accepts_writes(const Supervisor *supervisor)
 
 	if (view == NULL || !cluster_is_leader(view, host_settings(supervisor->host)->name) ||
 		task_running(supervisor->tasks) != HA_TASK_NONE ||
-		(host_is_driving(supervisor->host) &&
-		 strcmp(ha_goal_name(host_node(supervisor->host)), "") != 0))
+		(host_is_driving(supervisor->host) && ha_goal(host_node(supervisor->host)) != HA_GOAL_NONE))
 		return false;
 	return postgres != NULL && postgres->server == HA_SERVER_RUNNING && !postgres->is_in_recovery &&
 		   lease_page_is_open(supervisor->page) &&

@@ -733,12 +733,12 @@ end_looking(Bouncers *bouncers)
 static bool
 is_planned_gap(const Supervisor *supervisor)
 {
-	const char *goal = ha_goal_name(host_node(supervisor->host));
+	HaGoal goal = ha_goal(host_node(supervisor->host));
 	const ClusterView *view = host_view(supervisor->host);
 	const Settings *settings = host_settings(supervisor->host);
 
-	return strcmp(goal, "switchover") == 0 || strcmp(goal, "site switchover") == 0 ||
-		   (strcmp(goal, "restart") == 0 && view != NULL && !settings->is_standby_cluster &&
+	return goal == HA_GOAL_SWITCHOVER || goal == HA_GOAL_SITE_SWITCHOVER ||
+		   (goal == HA_GOAL_RESTART && view != NULL && !settings->is_standby_cluster &&
 			cluster_is_leader(view, settings->name));
 }
 

@@ -164,7 +164,7 @@ act_set_sync_names(Worker *worker, const HaAction *action)
 static void
 prepare_walsenders(const Worker *worker)
 {
-	if (strcmp(ha_goal_name(host_node(worker->host)), "switchover") == 0 && !RecoveryInProgress())
+	if (ha_goal(host_node(worker->host)) == HA_GOAL_SWITCHOVER && !RecoveryInProgress())
 		WalSndInitStopping();
 }
 

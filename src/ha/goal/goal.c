@@ -26,6 +26,13 @@ static const HaGoalKind *const kinds[HA_GOAL_COUNT] = {
 	[HA_GOAL_SITE_SWITCHOVER] = &ha_site_switchover_goal,
 };
 
+/* The current goal; HA_GOAL_NONE if there is none. */
+HaGoal
+ha_goal(const HaNode *node)
+{
+	return node->goal;
+}
+
 /* The goal's name in messages and in the saved state; "" = none. */
 const char *
 ha_goal_name(const HaNode *node)

@@ -142,13 +142,12 @@ send_call(Citus *citus, CitusCall call)
 bool
 citus_before_stop(Supervisor *supervisor)
 {
-	const char *goal = ha_goal_name(host_node(supervisor->host));
+	HaGoal goal = ha_goal(host_node(supervisor->host));
 
 	if (supervisor->citus == NULL || !leads_worker(supervisor) || !citus_is_primary(supervisor) ||
 		!lease_page_is_open(supervisor->page) || observe_hang(supervisor)[0] != '\0' ||
 		supervisor->delayed_stop.action.stop_mode != HA_STOP_FAST ||
-		(strcmp(goal, "switchover") != 0 && strcmp(goal, "restart") != 0 &&
-		 strcmp(goal, "shutdown") != 0))
+		(goal != HA_GOAL_SWITCHOVER && goal != HA_GOAL_RESTART && goal != HA_GOAL_SHUTDOWN))
 		return false;
 	supervisor->citus->caller.delays_stop = true;
 	supervisor->citus->caller.is_stop_announced = false;
@@ -195,7 +194,7 @@ announce_promotion(Citus *citus)
 	const CitusGroup *group = find_group(supervisor, settings->citus.group);
 	const Member *primary = group != NULL ? citus_group_primary(group) : NULL;
 	bool has_goal =
-		host_is_driving(supervisor->host) && ha_goal_name(host_node(supervisor->host))[0] != '\0';
+		host_is_driving(supervisor->host) && ha_goal(host_node(supervisor->host)) != HA_GOAL_NONE;
 
 	if (!citus_is_primary(supervisor))
 	{
