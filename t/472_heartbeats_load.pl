@@ -160,15 +160,19 @@ sub pgbench
 
 sub backends
 {
-	# they sleep first, or pgbench would get no CPU time to start the last ones
-	pgbench(q{DO 'BEGIN PERFORM pg_sleep(5); WHILE clock_timestamp() < now() + ''125 s'' LOOP END LOOP; PERFORM pg_sleep(600); END'},
-		[$primary], qw(-c 300));
+	local $ENV{PGOPTIONS} = '-c statement_timeout=125s';
+
+	# They sleep first, or pgbench would get no CPU time to start the last ones.  A loop that takes snapshots would
+	# keep commits from getting ProcArrayLock.
+	pgbench(q{DO 'BEGIN PERFORM pg_sleep(5); LOOP END LOOP; END'}, [$primary], qw(-c 300));
 	$cluster->wait_for('300 backends have begun', sub { sql($primary, q{SELECT count(*) FROM pg_stat_activity WHERE query ^@ 'DO'}) eq '300' },
 		every_ms => 1000);
 	sleep 125;
 	cmp_ok(load_average(), '>=', 200, 'the load average reached 200');
 	$cluster->stop_beside("pgbench-$primary->{name}");
-	kill 'TERM', grep { PatroniCluster::slurp("/proc/$_/cmdline") =~ /\) DO/ } $primary->pids('all');
+	my $from_us = PatroniCluster::now_us() - 90e6;
+
+	ok(scalar(grep { $_->{sent_us} > $from_us && $_->{acked_us} < $from_us + 60e6 } $cluster->{writers}[-1]->acks), 'commits went on meanwhile');
 	return;
 }
 
