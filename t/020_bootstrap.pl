@@ -25,6 +25,8 @@ $cluster->is_soon(sub { $leader->sql('SELECT is_managed, is_enabled, is_open, ba
 	'the fence of the leader is open and its worker drives');
 for my $node (@standbys)
 {
+	# a standby may have been cloned before the extension was created
+	$node->wait_for_sql("SELECT count(*) = 1 FROM pg_extension WHERE extname = 'patroni_bgw'");
 	is($node->sql('SELECT pg_is_in_recovery(), is_open FROM patroni.lease'), 't|f',
 		"$node->{name} is in recovery and its fence is closed");
 	$cluster->is_soon(sub { $node->sql("SELECT setting FROM pg_settings WHERE name = 'primary_slot_name'") }, $node->{name},

@@ -42,6 +42,8 @@ $offset = $old->log_size;
 $old->start;
 $old->wait_for_log(qr/Rule "diverged"/, $offset);
 ok(-s "$old->{data_directory}/$precious", 'a restart of the supervisor deletes nothing either');
+# the stop removed its member key, and the leader refuses a command for a member that it does not see
+$new->wait_for_sql("SELECT count(*) = 1 FROM patroni.member WHERE name = '$old->{name}'");
 
 # The operator decides.
 $new->sql("SELECT patroni.reinitialize('$old->{name}')");

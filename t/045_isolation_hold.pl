@@ -131,6 +131,8 @@ $cluster->set_ttl(4 * $ttl);
 	measured(sprintf('writes go on %.2f s after the network is whole again', ($first->{acked_us} - $join_us) / 1e6));
 	is(scalar($writer->errors), 0, 'a client whose commit was held hears of no error');
 	is($leader->sql('SELECT count(*) FROM writes WHERE id = 1'), '0', 'what was cancelled is not there');
+	# the worker releases commits before it publishes the event
+	$leader->wait_for_sql("SELECT count(*) > 0 FROM patroni.event WHERE rule = 'isolation-end'");
 	like($leader->sql("SELECT string_agg(rule, ' ') FROM patroni.event"), qr/isolation-hold.*isolation-end|isolation-end.*isolation-hold/,
 		'patroni.event shows the hold');
 	$writer->stop;
