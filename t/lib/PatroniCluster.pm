@@ -774,6 +774,7 @@ sub wait_until_synchronous
 		$n = $count if $n < $count;
 		@named = split /,/, $key->{sync_standby} // '';
 		return unless @named == $n && ($key->{quorum} // 0) == $n - $count;
+		return if $self->{is_like_setup} && grep { my $node = $_; !$node->is_started && grep { $_ eq $node->{name} } @named } $self->nodes;
 		return [ map { $self->node($_) } @named ]
 		  if $names eq (!$n ? $config->{synchronous_mode_strict} ? RESERVED_NAME : ''
 			: $mode eq 'quorum' ? "ANY $count (" . join(',', @named) . ')'
