@@ -163,6 +163,8 @@ sub lose_site
 	$north->wait_for('the lag is published', sub { $north->leader->sql('SELECT max(lag) > 2e6 FROM patroni.site') eq 't' });
 	power_off($north);
 	power_on($south);
+	$south->wait_for('south knows that north is down', sub { ctl($south, 'list') =~ /"north" has not reported/ }, every_ms => 1000);
+	like(ctl($south, qw(site-rebuild --force)), qr/^1 .*not known to accept writes/s, 'the last copy is not rebuilt');
 	fail_over($south, qr/bytes behind/, '--accept-data-loss');
 	reconfigure(sub { $_[0]{postgresql}{use_pg_rewind} = JSON::PP::false }, $north->nodes);
 	power_on($north);

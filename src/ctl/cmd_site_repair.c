@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "cluster/verdict_sites.h"
 #include "ctl/witness.h"
 
 #define STEP_TIMEOUT_S 600 /* for each step, apart from the copies */
@@ -82,6 +83,23 @@ role_of(const Repair *repair)
 
 	site_mirror_read(&role, &repair->group->view);
 	return role;
+}
+
+static Witness *
+open_witness(const Ctl *ctl, const char *scope)
+{
+	Witness *witness = NULL;
+	Settings settings;
+
+	if (!witness_is_configured(ctl))
+		ctl_fail("%s has no section \"multisite\"", ctl->path);
+	else if (ctl_settings(ctl, scope, &settings))
+	{
+		if ((witness = witness_open(&settings)) == NULL)
+			ctl_fail("out of memory");
+		settings_free(&settings);
+	}
+	return witness;
 }
 
 static int
@@ -180,6 +198,19 @@ clone_leader(Repair *repair)
 	return true;
 }
 
+/* If the primary site has failed, this one has the last copy, and a pause would stop its takeover. */
+static bool
+check_primary_site(Repair *repair)
+{
+	const Witness *witness = repair->old_witness = open_witness(repair->ctl, repair->ctl->scope);
+
+	return witness != NULL &&
+		   (verdict_other_site_writes(&(SitesFacts){
+				.name = witness->site, .view = &witness->view, .wall_ms = clock_wall_ms() }) ||
+			ctl_refuse("the primary site is not known to accept writes; \"patroni_ctl list\" shows "
+					   "its state"));
+}
+
 static bool
 rebuild(Repair *repair)
 {
@@ -190,6 +221,8 @@ rebuild(Repair *repair)
 						  "replaced");
 	if (all_receive_wal(repair) && !group_is_paused(repair->group))
 		return puts("Nothing to do: all members of this site receive WAL") >= 0;
+	if (role.exists && !check_primary_site(repair))
+		return false;
 	if (!repair->ctl->flags[OPTION_FORCE] &&
 		!ctl_confirm("Replace the data of %s, and end any pause of this site?",
 					 leader_receives_wal(repair) ? "the members that receive no WAL"
@@ -237,23 +270,6 @@ static bool
 new_witness_is_used(const Repair *repair)
 {
 	return has_lease_in_use(repair, repair->new_witness);
-}
-
-static Witness *
-open_witness(const Ctl *ctl, const char *scope)
-{
-	Witness *witness = NULL;
-	Settings settings;
-
-	if (!witness_is_configured(ctl))
-		ctl_fail("%s has no section \"multisite\"", ctl->path);
-	else if (ctl_settings(ctl, scope, &settings))
-	{
-		if ((witness = witness_open(&settings)) == NULL)
-			ctl_fail("out of memory");
-		settings_free(&settings);
-	}
-	return witness;
 }
 
 static bool
