@@ -18,7 +18,7 @@
 	{"clone-for-reinit", F(GOAL_REINIT) | F(DATA_EMPTY) | F(PAUSED) | F(LEASE_OTHER) | F(INITIALIZED) | F(CLONE_SOURCE), F(TASK_PAUSE) | F(STORE_SILENT), HA_DO_CLONE, \
 	"this member is being reinitialized, which continues while the cluster is paused"}
 #define REINIT_WHEN_STOPPED \
-	{"remove-for-rebuild", F(FROM_SOURCE) | F(STOPPED) | F(LEASE_FREE), F(STORE_SILENT), HA_DO_REMOVE_DATA, \
+	{"remove-for-rebuild", F(GOAL_REINIT) | F(FROM_SOURCE) | F(STOPPED) | F(LEASE_FREE), F(STORE_SILENT), HA_DO_REMOVE_DATA, \
 	"this member is being reinitialized from the source"}, \
 	{"release-for-reinit", F(GOAL_REINIT) | F(STOPPED) | F(LEASE_MINE), 0, HA_DO_RELEASE, \
 	"this member is being reinitialized from another leader"}, \
