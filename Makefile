@@ -7,7 +7,7 @@
 #
 #   make [all]      build everything into $(BUILD)
 #   make demo       run a cluster of three members on this machine; demo-stop removes it
-#   make docs       write docs/internals/decisions.md and the tables of docs/configuration.md
+#   make docs       write docs/internals/decisions.md and the tables of docs/reference/configuration.md
 #
 # The other targets are listed at the top of the included files:
 #
@@ -224,7 +224,7 @@ demo-stop:
 docs: $(BUILD)/test/docs/test_decisions $(BUILD)/test/docs/test_configuration
 	$< --print > docs/internals/decisions.md
 	$(BUILD)/test/docs/test_configuration --print > $(BUILD)/configuration.md
-	cp $(BUILD)/configuration.md docs/configuration.md
+	cp $(BUILD)/configuration.md docs/reference/configuration.md
 
 # After a change of docs/*.dot; wants Graphviz.
 pictures:

@@ -41,13 +41,14 @@ install-programs: programs $(BUILD)/patroni.yml.5 $(BUILD)/patroni_supervisor.1 
 	$(INSTALL) -m 644 $(BUILD)/patroni.yml.sample '$(DESTDIR)$(SYSCONFDIR)'
 	$(INSTALL) -m 644 README.md CHANGELOG.md LICENSE '$(DESTDIR)$(DOCDIR)'
 	$(INSTALL) -m 644 $(wildcard docs/*.md docs/*.svg docs/*.png) '$(DESTDIR)$(DOCDIR)/docs'
+	$(INSTALL) -D -m 644 -t '$(DESTDIR)$(DOCDIR)/docs/reference' $(wildcard docs/reference/*.md)
 	$(INSTALL) -m 644 $(wildcard docs/internals/*.md docs/internals/*.svg) '$(DESTDIR)$(DOCDIR)/docs/internals'
 	$(INSTALL) -m 644 $(wildcard examples/*) '$(DESTDIR)$(DOCDIR)/examples'
 
 $(BUILD)/patroni_supervisor.1: $(BUILD)/patroni_supervisor scripts/man.sh
 	scripts/man.sh $< 1 'run one member of a PostgreSQL high availability cluster' > $@
 
-$(BUILD)/patroni.yml.5: scripts/man-configuration.sh docs/configuration.md
+$(BUILD)/patroni.yml.5: scripts/man-configuration.sh docs/reference/configuration.md
 	@mkdir -p '$(@D)'
 	$^ > $@
 

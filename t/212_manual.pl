@@ -18,7 +18,7 @@ sub has_target
 	return -e $file && (!$anchor || grep { lc($_) =~ s/[^\w -]//gr =~ tr/ /-/r eq $anchor } PatroniCluster::slurp($file) =~ /^#+ (.*)/mg);
 }
 
-for my $page (glob '*.md docs/*.md docs/internals/*.md')
+for my $page (glob '*.md docs/*.md docs/*/*.md')
 {
 	is(join(' ', grep { !has_target($page, $_) } PatroniCluster::slurp($page) =~ /\]\(([^):]+)\)/g), '', "links of $page");
 }
@@ -47,7 +47,7 @@ for my $node ($one, $two)
 }
 $cluster->wait_until_published;
 
-my $manual = join '', map { PatroniCluster::slurp($_) } glob 'README.md docs/*.md docs/internals/*.md';
+my $manual = join '', map { PatroniCluster::slurp($_) } glob 'README.md docs/*.md docs/*/*.md';
 # the first are files, keys of JSON, Patroni's loggers, and two hidden settings
 my %is_known = map { $_ => 1 } qw(yml conf incomplete c log sync service dynamic name scope version ha postgresql api sync_generation disconnect_from), split /\n/, $one->sql(
 	"SELECT proname::text FROM pg_proc WHERE pronamespace = 'patroni'::regnamespace"

@@ -4,7 +4,7 @@
  *      All settings, one row each.
  *
  * Validation (schema.c), the fields of Settings (setting_read.c), environment
- * variables, --print, traces and the tables of docs/configuration.md follow from
+ * variables, --print, traces and the tables of docs/reference/configuration.md follow from
  * these rows.  Run "make docs" after a change.  Rules that involve several
  * settings are functions; see settings_merge().
  *
@@ -69,7 +69,7 @@ const Setting setting_table[] = {
 	{ "", "namespace", IS(TEXT), DEFAULT("service"), FILLS(namespace_), ENV, NEEDS(RESTART),
 	  DOC("Prefix of the DCS keys: `/NAMESPACE/SCOPE/`.") },
 	{ "", "members", IS(LIST), NEEDS(BOTH_RELOADS),
-	  DOC("Addresses or host names of the nodes that run the [built-in DCS](dcs.md#the-built-in-dcs). A node that is not listed must set `name` and both `listen` settings.") },
+	  DOC("Addresses or host names of the nodes that run the [built-in DCS](../dcs.md#the-built-in-dcs). A node that is not listed must set `name` and both `listen` settings.") },
 	{ "", "site", IS(TEXT), HA(site), ENV, DOC("The data center of this member.") },
 	{ "", "thread_pool_size", INTEGER(5, NO_LIMIT), ENV, IDLE(NULL, "there are no threads") },
 	{ "", "thread_stack_size", SIZE(65536, NO_LIMIT), ENV, IDLE(NULL, "there are no threads") },
@@ -94,24 +94,24 @@ const Setting setting_table[] = {
 
 	/* Dynamic configuration */
 	{ "dcs", "ttl", LEASE_SECONDS(2), DEFAULT("30"), BOTH(ttl_ms),
-	  DOC("Lifetime of the leader lock without a renewal. Patroni members need at least 20. See [Choosing ttl](concepts.md#choosing-ttl).") },
+	  DOC("Lifetime of the leader lock without a renewal. Patroni members need at least 20. See [Choosing ttl](../concepts.md#choosing-ttl).") },
 	{ "dcs", "loop_wait", LEASE_SECONDS(1), DEFAULT("10"), BOTH(loop_wait_ms),
 	  DOC("Longest interval between renewals of the leader lock, and between status updates.") },
 	{ "dcs", "retry_timeout", LEASE_SECONDS(1), DEFAULT("10"), BOTH(retry_timeout_ms),
 	  DOC("How long a DCS request is retried, and how long a primary with an expired lock waits before it restarts as a standby.") },
 	{ "dcs", "pause", IS(BOOL), BOTH(is_paused), DOC("Maintenance mode: no automatic failover.") },
 	{ "dcs", "failsafe_mode", IS(BOOL), BOTH(failsafe_mode),
-	  DOC("Keep the primary writable during a DCS outage while it can reach all members. See [Failsafe mode](dcs.md#failsafe-mode).") },
+	  DOC("Keep the primary writable during a DCS outage while it can reach all members. See [Failsafe mode](../dcs.md#failsafe-mode).") },
 	{ "dcs", "heartbeat_timeout", INTEGER(0, 30000), .unit = "ms", .accepts_unit = true, DEFAULT("0"), HA(heartbeat_timeout_ms),
-	  DOC("Fail over when a majority of the members has not heard the primary for this long, without waiting for `ttl`. 0 is off, and a value below 300 ms counts as 300 ms. See [Faster failover](heartbeats.md).", .type = "milliseconds or a time with a unit, 0 to 30 s") },
+	  DOC("Fail over when a majority of the members has not heard the primary for this long, without waiting for `ttl`. 0 is off, and a value below 300 ms counts as 300 ms. See [Faster failover](../heartbeats.md).", .type = "milliseconds or a time with a unit, 0 to 30 s") },
 	{ "dcs", "synchronous_mode", BOOL_OR_ENUM("off|on|quorum"), FILLS(synchronous_mode), COPIED_TO(sync_mode),
-	  DOC("The [replication mode](replication.md#replication-modes). `patroni_ctl setup` chooses `quorum`.") },
+	  DOC("The [replication mode](../replication.md#replication-modes). `patroni_ctl setup` chooses `quorum`.") },
 	{ "dcs", "synchronous_mode_strict", IS(BOOL), FILLS(synchronous_mode_strict), COPIED_TO(sync_is_strict),
 	  DOC("Block commits while there is no synchronous standby.") },
 	{ "dcs", "synchronous_node_count", INTEGER(1, NO_LIMIT), DEFAULT("1"), HA(sync_node_count), .at_most = 1000,
 	  DOC("Number of standbys that must confirm a commit.") },
 	{ "dcs", "synchronous_cross_site", ENUM("any|local_only|remote_only|prefer_local|prefer_remote|balanced"), DEFAULT("any"), HA(sync_sites),
-	  DOC("The [sites](replication.md#multiple-sites) from which synchronous standbys are chosen.") },
+	  DOC("The [sites](../replication.md#multiple-sites) from which synchronous standbys are chosen.") },
 	{ "dcs", "maximum_lag_on_failover", BYTES(0, 9e18), DEFAULT("1048576"), BOTH(maximum_lag_on_failover),
 	  DOC("A standby with more lag is not promoted automatically.") },
 	{ "dcs", "maximum_lag_on_syncnode", BYTES(-1, 9e18), DEFAULT("-1"), HA(maximum_lag_on_syncnode),
@@ -135,11 +135,11 @@ const Setting setting_table[] = {
 	{ "dcs", "member_slots_ttl", TIME(0, NO_LIMIT), DEFAULT("1800"), HA(member_slots_ttl_ms),
 	  DOC("How long the slot of an absent member is kept. A unit is allowed: `30min`.") },
 	{ "dcs", "slots", IS(SLOTS), OLD_NAMES("permanent_slots", "permanent_replication_slots"),
-	  DOC("[Permanent slots](replication.md#replication-slots) by name. Each has `type` (`physical` by default), and a logical one has `database` and `plugin`.") },
+	  DOC("[Permanent slots](../replication.md#replication-slots) by name. Each has `type` (`physical` by default), and a logical one has `database` and `plugin`.") },
 	{ "dcs", "ignore_slots", IS(LIST),
 	  DOC("Slots that are never dropped, matched by `name`, `type`, `database` and `plugin`.") },
 	{ "dcs.standby_cluster", "host", IS(TEXT),
-	  DOC("Source of a [standby cluster](replication.md#standby-clusters). Of several hosts the primary is followed; a single host may be a standby.", .type = "comma-separated list", .initial = "`localhost`") },
+	  DOC("Source of a [standby cluster](../replication.md#standby-clusters). Of several hosts the primary is followed; a single host may be a standby.", .type = "comma-separated list", .initial = "`localhost`") },
 	{ "dcs.standby_cluster", "port", IS(TEXT),
 	  DOC("One port for all hosts, or one for each.", .type = "comma-separated list", .initial = "5432") },
 	{ "dcs.standby_cluster", "primary_slot_name", IS(TEXT), DOC("An existing slot on the source.") },
@@ -157,7 +157,7 @@ const Setting setting_table[] = {
 	/* Tags */
 	{ "tags", "nofailover", IS(BOOL), DOC("Never promote this member.") },
 	{ "tags", "failover_priority", INTEGER(-NO_LIMIT, NO_LIMIT), DEFAULT("1"),
-	  DOC("Among standbys with the same WAL, the highest value is [preferred](concepts.md#which-standby-is-promoted). 0 or less means `nofailover`.") },
+	  DOC("Among standbys with the same WAL, the highest value is [preferred](../concepts.md#which-standby-is-promoted). 0 or less means `nofailover`.") },
 	{ "tags", "nosync", IS(BOOL), DOC("Never make this member a synchronous standby.") },
 	{ "tags", "sync_priority", INTEGER(-NO_LIMIT, NO_LIMIT), DEFAULT("1"),
 	  DOC("The highest value is made synchronous first. 0 or less means `nosync`.") },
@@ -165,10 +165,10 @@ const Setting setting_table[] = {
 	{ "tags", "clonefrom", IS(BOOL), DOC("Take base backups from this member instead of the leader.") },
 	{ "tags", "replicatefrom", IS(TEXT), DOC("Stream from the named member (cascading replication).") },
 	{ "tags", "citus_pooler", IS(TEXT),
-	  DOC("The [PgBouncer](citus.md#switchovers-without-errors) through which the other Citus groups reach this member as a primary.", .type = "`host:port`") },
+	  DOC("The [PgBouncer](../citus.md#switchovers-without-errors) through which the other Citus groups reach this member as a primary.", .type = "`host:port`") },
 	{ "tags", "norepair", IS(BOOL),
 	  DOC("Never rewind this member or replace its data [without a "
-		  "command](replication.md#members-that-are-not-repaired-automatically).") },
+		  "command](../replication.md#members-that-are-not-repaired-automatically).") },
 	{ "tags", "nostream", IS(BOOL), DOC("Do not stream; get WAL only through `restore_command`.") },
 
 	/* PostgreSQL */
@@ -280,13 +280,13 @@ const Setting setting_table[] = {
 
 	/* Bootstrap */
 	{ "bootstrap", "dcs", IS(SECTION), NEEDS(BOOTSTRAP),
-	  DOC("The initial dynamic configuration. A [restored cluster](backup-restore.md#what-happens-to-the-dynamic-configuration) keeps the one it had.") },
+	  DOC("The initial dynamic configuration. A [restored cluster](../backup-restore.md#what-happens-to-the-dynamic-configuration) keeps the one it had.") },
 	{ "bootstrap", "attach_only", IS(BOOL), DEFAULT("false"), NEEDS(BOOTSTRAP),
-	  DOC("A node without data never creates the cluster. It waits until an [existing server](adopt-existing.md) is attached.") },
+	  DOC("A node without data never creates the cluster. It waits until an [existing server](../adopt-existing.md) is attached.") },
 	{ "bootstrap", "initdb", IS(OPTIONS), NEEDS(BOOTSTRAP),
 	  DOC("Options of `initdb`. Without `locale`, the supervisor's `LANG` or `LC_ALL` applies.") },
 	{ "bootstrap", "method", IS(TEXT), DEFAULT("initdb"), NEEDS(BOOTSTRAP),
-	  DOC("Name of a section of `bootstrap` whose `command` [restores a backup](backup-restore.md#point-in-time-recovery).") },
+	  DOC("Name of a section of `bootstrap` whose `command` [restores a backup](../backup-restore.md#point-in-time-recovery).") },
 	{ "bootstrap", "post_bootstrap", IS(COMMAND), OLD_NAMES("post_init"), NEEDS(BOOTSTRAP),
 	  DOC("Runs once on the new cluster. If it fails, the cluster is not used.") },
 	{ "bootstrap", "pg_hba", IS(HBA), NEEDS(BOOTSTRAP),
@@ -317,7 +317,7 @@ const Setting setting_table[] = {
 	  DOC("With HTTPS, also serve health checks and `/metrics` [over plain HTTP](rest.md#plain-http-on-an-https-port) on the same port.") },
 	{ "restapi", "protect_config", IS(BOOL),
 	  DOC("Show the configuration only to [clients that may change it](rest.md#protecting-the-configuration).") },
-	{ "restapi", "ui", IS(BOOL), DEFAULT("on"), DOC("Serve the [web UI](web-ui.md) and `/overview`.") },
+	{ "restapi", "ui", IS(BOOL), DEFAULT("on"), DOC("Serve the [web UI](../web-ui.md) and `/overview`.") },
 	{ "restapi", "http_extra_headers", IS(MAP), ENV, DOC("Extra response headers.") },
 	{ "restapi", "https_extra_headers", IS(MAP), ENV,
 	  DOC("Extra response headers with HTTPS. They override `http_extra_headers`.") },
@@ -556,7 +556,7 @@ const Setting setting_table[] = {
 	{ "multisite", "port", IS(TEXT), FILLS_IN(MultisiteSettings, ports),
 	  DOC("One port for all hosts, or one for each.", .type = "comma-separated list", .initial = "that of `connect_address`") },
 	{ "multisite", "mode", ENUM("automatic|manual|observe"), DEFAULT("automatic"), FILLS_IN(MultisiteSettings, mode),
-	  DOC("Whether this site [takes over by itself](multisite.md#modes) when the site lease expires.") },
+	  DOC("Whether this site [takes over by itself](../multisite.md#modes) when the site lease expires.") },
 	{ "multisite", "ttl", SECONDS(4, 86400), FILLS_IN(MultisiteSettings, ttl_ms),
 	  DOC("Lifetime of the site lease without a renewal. It must be at least twice the cluster's `ttl`.", .initial = "3 times the cluster's `ttl`") },
 	{ "multisite", "retry_timeout", SECONDS(1, 86400), FILLS_IN(MultisiteSettings, retry_timeout_ms),

@@ -7,7 +7,7 @@
  * Sources and precedence as in Patroni: defaults <- dynamic configuration
  * (filtered) <- local configuration.  Local configuration is kept as a JSON
  * document (a YAML map loses nothing that way) with the place of every value,
- * so that each error names file:line:column.  See docs/configuration.md.
+ * so that each error names file:line:column.  See docs/reference/configuration.md.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_CONFIG_SETTINGS_H

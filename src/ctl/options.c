@@ -194,7 +194,7 @@ print_help(const Ctl *ctl)
 
 		printf("  %-16s %.*s\n", command->name, first_line, command->help);
 	}
-	printf("\n%s COMMAND --help describes a command; the manual is docs/ctl.md.\n",
+	printf("\n%s COMMAND --help describes a command; the manual is docs/reference/ctl.md.\n",
 		   ctl->program);
 	return CTL_EXIT_OK;
 }

@@ -1,7 +1,7 @@
 /*
  * page_actions.js
  *      The actions of the web UI: each states its consequences in a dialog, and then
- *      sends one request of docs/rest.md to the member that serves the page.
+ *      sends one request of docs/reference/rest.md to the member that serves the page.
  */
 
 import { $, element, show } from './page_dom.js';

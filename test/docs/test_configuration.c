@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_configuration.c
- *      The tables of settings in docs/configuration.md are those of the rows.
+ *      The tables of settings in docs/reference/configuration.md are those of the rows.
  *
  * With --print, writes the page with its tables regenerated ("make docs").
  * Run in the root of the work tree.
@@ -20,7 +20,7 @@
 #define DOC(...) .doc = (&(const SettingDoc){ .description = __VA_ARGS__ })
 #include "config/setting_table.c" /* NOLINT(bugprone-suspicious-include) */
 
-#define DOCUMENT "docs/configuration.md"
+#define DOCUMENT "docs/reference/configuration.md"
 
 /* The first table of settings below a heading. */
 typedef struct Table

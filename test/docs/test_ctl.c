@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * test_ctl.c
- *      docs/ctl.md knows every command of patroni_ctl, and the tables of
+ *      docs/reference/ctl.md knows every command of patroni_ctl, and the tables of
  *      commands are in order.
  *
  *-------------------------------------------------------------------------
@@ -22,7 +22,7 @@ static void
 test_page_has_all_commands(void **state)
 {
 	static char page[100000];
-	FILE *file = fopen("docs/ctl.md", "r");
+	FILE *file = fopen("docs/reference/ctl.md", "r");
 	size_t length;
 
 	(void) state;
@@ -36,7 +36,7 @@ test_page_has_all_commands(void **state)
 
 		snprintf(word, sizeof(word), "`%s`", command->name);
 		if (strstr(page, word) == NULL)
-			fail_msg("docs/ctl.md does not tell of %s", command->name);
+			fail_msg("docs/reference/ctl.md does not tell of %s", command->name);
 	}
 }
 

@@ -65,7 +65,7 @@ done
 soon patroni_ctl check
 echo 'ok - the certificates are renewed'
 
-# On this host, a systemd credential as in docs/configuration.md, and a callback that uses sudo.
+# On this host, a systemd credential as in docs/reference/configuration.md, and a callback that uses sudo.
 unit=patroni_supervisor@main.service
 install -d -m 700 /etc/credstore
 (umask 077 && sed -n '/superuser:/,/password/s/.*password: "\(.*\)"/\1/p' /etc/patroni_bgw/main.yml > /etc/credstore/superuser)

@@ -1,4 +1,4 @@
-# A server of Consul, and an agent in front of it that wants TLS and a token with no more rights than docs/configuration.md names.
+# A server of Consul, and an agent in front of it that wants TLS and a token with no more rights than docs/reference/configuration.md names.
 
 package Store::Consul;
 
