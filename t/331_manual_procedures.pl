@@ -19,7 +19,7 @@ my $obstacle = Hosts::obstacle();
 plan skip_all => "the procedures of the manual need hosts with systemd: $obstacle" if $obstacle;
 plan skip_all => "$_ is not installed" for grep { !PatroniCluster::program($_) } qw(pgbackrest curl);
 
-my %pages = map { $_ => ManualPage->new("docs/$_.md", Hosts::major()) } qw(quickstart operations backup-restore);
+my %pages = map { $_ => ManualPage->new("docs/$_.md", Hosts::major()) } qw(quickstart operations reference/backup-tools);
 my $hosts = Hosts->new;
 my $yaml = '/etc/patroni_bgw/main.yml';
 my $data = '/var/lib/postgresql/' . Hosts::major() . '/demo';
@@ -207,18 +207,18 @@ sub configure_pgbackrest
 {
 	my ($host) = @_;
 
-	return $hosts->on($host, 'cat > /etc/pgbackrest.conf', input => $pages{'backup-restore'}->fetch('Setting up WAL archiving', '[global]'));
+	return $hosts->on($host, 'cat > /etc/pgbackrest.conf', input => $pages{'reference/backup-tools'}->fetch('Setting up WAL archiving', '[global]'));
 }
 
 sub take_full_backup
 {
-	section('backup-restore', 'Taking backups');
+	section('reference/backup-tools', 'Taking backups');
 	return follow(leader(), 'sudo -u postgres pgbackrest --stanza=demo --type=full');
 }
 
 sub backups
 {
-	section('backup-restore', 'Setting up WAL archiving');
+	section('reference/backup-tools', 'Setting up WAL archiving');
 	configure_pgbackrest($_) for @nodes;
 	follow(leader(), 'sudo -u postgres pgbackrest --stanza=demo stanza-create');
 	follow(1, 'patroni_ctl edit-config', add => '--force');
@@ -230,10 +230,10 @@ sub backups
 	isnt(($hosts->try_on((standbys())[0], fetch('curl') =~ s/&&.*//r))[0], 0, 'a standby takes no backup');
 	like(follow(leader(), 'sudo -u postgres pgbackrest --stanza=demo info', prints => 'status: ok'), qr/full backup.*incr backup/s, 'there are two backups');
 
-	section('backup-restore', 'Archiving across a change of primary');
+	section('reference/backup-tools', 'Archiving across a change of primary');
 	like(sql(leader(), fetch('SELECT pg_backup_start')), qr/START WAL LOCATION/, 'a backup can be announced to the primary');
 
-	section('backup-restore', 'Cloning standbys from a backup');
+	section('reference/backup-tools', 'Cloning standbys from a backup');
 	my ($standby) = standbys();
 
 	$hosts->on(1, 'patroni_ctl edit-config --force --apply -', input => fetch('postgresql:'));
@@ -261,7 +261,7 @@ sub write_around_target
 
 sub remove_cluster
 {
-	section('backup-restore', 'Point-in-time recovery');
+	section('reference/backup-tools', 'Point-in-time recovery');
 	follow($_, 'systemctl stop') for standbys(), leader();
 	follow(1, 'patroni_ctl remove', input => "demo\nYes I am aware\n", prints => 'Success: the cluster is removed, and its dynamic configuration is kept');
 	$hosts->on($_, "rm -rf $data.old"), follow($_, 'mv') for @nodes;
@@ -272,7 +272,7 @@ sub start_restored_cluster
 {
 	my ($table) = @_;
 
-	section('backup-restore', 'Point-in-time recovery');
+	section('reference/backup-tools', 'Point-in-time recovery');
 	follow(1, 'systemctl start');
 	$hosts->wait_for('the restored server is the primary', sub { ($hosts->try_on(1, 'curl -sf http://localhost:8008/primary'))[0] == 0 });
 	is(sql(1, "TABLE $table"), 'before', 'the data is that of the target');
@@ -301,7 +301,7 @@ sub restore_by_hand
 	my %as_postgres = (environment => 'cd /; PATH=$PATH:/usr/lib/postgresql/' . Hosts::major() . '/bin runuser -u postgres --', replace => [ DATA_DIR => $data ]);
 
 	remove_cluster();
-	section('backup-restore', 'Restoring a backup by hand');
+	section('reference/backup-tools', 'Restoring a backup by hand');
 	$hosts->on(1, "install -d -o postgres -g postgres $data; runuser -u postgres -- pgbackrest --stanza=demo --type=time '--target=$target' restore");
 	follow(1, 'pg_ctl start', %as_postgres, add => '> /tmp/server.log 2>&1');
 	$hosts->wait_for('the recovery pauses', sub { sql(1, 'SELECT pg_get_wal_replay_pause_state()') eq 'paused' });

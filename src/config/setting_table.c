@@ -280,13 +280,13 @@ const Setting setting_table[] = {
 
 	/* Bootstrap */
 	{ "bootstrap", "dcs", IS(SECTION), NEEDS(BOOTSTRAP),
-	  DOC("The initial dynamic configuration. A [restored cluster](../backup-restore.md#what-happens-to-the-dynamic-configuration) keeps the one it had.") },
+	  DOC("The initial dynamic configuration. A [restored cluster](backup-tools.md#what-happens-to-the-dynamic-configuration) keeps the one it had.") },
 	{ "bootstrap", "attach_only", IS(BOOL), DEFAULT("false"), NEEDS(BOOTSTRAP),
 	  DOC("A node without data never creates the cluster. It waits until an [existing server](../adopt-existing.md) is attached.") },
 	{ "bootstrap", "initdb", IS(OPTIONS), NEEDS(BOOTSTRAP),
 	  DOC("Options of `initdb`. Without `locale`, the supervisor's `LANG` or `LC_ALL` applies.") },
 	{ "bootstrap", "method", IS(TEXT), DEFAULT("initdb"), NEEDS(BOOTSTRAP),
-	  DOC("Name of a section of `bootstrap` whose `command` [restores a backup](../backup-restore.md#point-in-time-recovery).") },
+	  DOC("Name of a section of `bootstrap` whose `command` [restores a backup](backup-tools.md#point-in-time-recovery).") },
 	{ "bootstrap", "post_bootstrap", IS(COMMAND), OLD_NAMES("post_init"), NEEDS(BOOTSTRAP),
 	  DOC("Runs once on the new cluster. If it fails, the cluster is not used.") },
 	{ "bootstrap", "pg_hba", IS(HBA), NEEDS(BOOTSTRAP),
