@@ -613,12 +613,31 @@ hint_for_pause(const Judgement *judgement)
 					  : "End maintenance mode: patroni_ctl resume";
 }
 
+/* An upgrade or a restore pauses the cluster itself.  Returns whether one is in progress. */
+static bool
+judge_operation(Judgement *judgement)
+{
+	const ClusterView *view = judgement->facts->view;
+	json_t *record =
+		view != NULL && view->rolling_json != NULL ? json_loads(view->rolling_json, 0, NULL) : NULL;
+	bool is_running = json_is_true(json_object_get(record, "agent")) &&
+					  strcmp(text_of(record, "state"), "running") == 0 &&
+					  strcmp(text_of(record, "action"), "check") != 0;
+
+	if (is_running)
+		add_reason(judgement, SEVERITY_DEGRADED, "operation", NULL,
+				   "Wait for it to end. Do not resume the cluster.", "the %s is in progress: %s",
+				   text_of(record, "operation"), text_of(record, "message"));
+	json_decref(record);
+	return is_running;
+}
+
 static void
 judge_failover(Judgement *judgement)
 {
 	const VerdictFacts *facts = judgement->facts;
 
-	if (facts->is_paused)
+	if (!judge_operation(judgement) && facts->is_paused)
 		add_reason(judgement, SEVERITY_DEGRADED, "paused", NULL, hint_for_pause(judgement),
 				   "the cluster is paused: there is no automatic failover");
 	if (!facts->is_dcs_reachable || facts->view == NULL)

@@ -37,13 +37,24 @@ rolling_is_running(const json_t *record)
 	return strcmp(text_of(record, "state"), "running") == 0;
 }
 
+/* Is it executed by agents?  The record may be NULL. */
+bool
+rolling_has_agents(const json_t *record)
+{
+	return json_is_true(json_object_get(record, "agent"));
+}
+
 /* What an operation is called in messages. */
 const char *
 rolling_name(const char *operation)
 {
 	if (strcmp(operation, "restart") == 0)
 		return "rolling restart";
-	return strcmp(operation, "stop") == 0 ? "cluster stop" : "cluster start";
+	if (strcmp(operation, "upgrade") == 0)
+		return "major upgrade";
+	if (strcmp(operation, "stop") == 0)
+		return "cluster stop";
+	return strcmp(operation, "start") == 0 ? "cluster start" : operation;
 }
 
 /* The step that has begun and is not done, borrowed; NULL if there is none. */
@@ -143,6 +154,8 @@ may_begin(const RollingRequest *request, const ClusterView *view, const json_t *
 		return refuse(answer, request, ANSWER_WRONG_STATE, detail,
 					  "Handle the members one by one, or migrate that member first.");
 	}
+	if (request->agent_fields != NULL)
+		return true;
 	if (is_restart && request->is_paused)
 		return refuse(answer, request, ANSWER_WRONG_STATE, "The cluster is paused.",
 					  "Run \"patroni_ctl resume\" first.");
@@ -207,6 +220,11 @@ rolling_begin(const RollingRequest *request, const ClusterView *view, Answer *an
 	for (int i = 0; i < view->n_members; i++)
 		json_array_append_new(json_object_get(record, "members"),
 							  json_string(view->members[i].name));
+	if (request->agent_fields != NULL)
+	{
+		json_object_set_new(record, "agent", json_true());
+		json_object_update(record, (json_t *) request->agent_fields);
+	}
 	rolling_set_time(record, "started_at", request->wall_ms);
 	json_decref(last);
 	return record_to_text(record, answer);
@@ -224,7 +242,11 @@ rolling_cancel(const ClusterView *view, int64_t wall_ms, Answer *answer)
 		answer_set(answer, ANSWER_NOT_FOUND, "no rolling restart is in progress", NULL, NULL);
 		return NULL;
 	}
-	rolling_end(record, "canceled", "canceled by an operator", wall_ms);
+	/* without a message, no agent has begun */
+	if (rolling_has_agents(record) && text_of(record, "message")[0] != '\0')
+		json_object_set_new(record, "cancel", json_true());
+	else
+		rolling_end(record, "canceled", "canceled by an operator", wall_ms);
 	return record_to_text(record, answer);
 }
 

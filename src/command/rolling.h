@@ -18,6 +18,7 @@
  * supervisor has seen the record.  Patroni ignores the key.
  *
  * rolling.c begins and cancels an operation, and rolling_plan.c decides how it continues.
+ * A record with "agent": true is executed by agents instead (ctl/agent.h).
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_COMMAND_ROLLING_H
@@ -26,6 +27,12 @@
 #include "command/command.h"
 
 #define ROLLING_KEY "rolling"
+
+/* Beside the data directory of a held member; it contains the name of the operation. */
+#define ROLLING_HOLD_SUFFIX ".patroni-hold"
+
+/* The exit code of an agent that has held or released its member. */
+#define ROLLING_EXIT_HOLD 75
 
 #define ROLLING_STEP_TIMEOUT_MS		INT64_C(600000)
 #define ROLLING_STEP_TIMEOUT_MAX_MS INT64_C(86400000)
@@ -41,6 +48,7 @@ typedef struct RollingRequest
 	int64_t step_timeout_ms;
 	bool is_paused; /* the cluster is */
 	int64_t wall_ms;
+	const json_t *agent_fields; /* added to the record of any other operation; else NULL */
 } RollingRequest;
 
 typedef struct RollingFacts
@@ -70,6 +78,7 @@ extern const CommandOps rolling_cancel_ops;
 
 extern json_t *rolling_read(const ClusterView *view);
 extern bool rolling_is_running(const json_t *record);
+extern bool rolling_has_agents(const json_t *record);
 extern const char *rolling_name(const char *operation);
 extern json_t *rolling_current_step(const json_t *record);
 extern int64_t rolling_progress(const json_t *record);

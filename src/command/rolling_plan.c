@@ -844,7 +844,7 @@ rolling_plan(const RollingFacts *facts, RollingWrite *write)
 		.write = write,
 	};
 
-	if (rolling_is_running(plan.record))
+	if (rolling_is_running(plan.record) && !rolling_has_agents(plan.record))
 	{
 		plan.step = rolling_current_step(plan.record);
 		advance(&plan);

@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "ctl/agent.h"
 #include "postgres/postgres_files.h"
 
 #define CONTROL_FILE_MAX 65536
@@ -205,22 +206,22 @@ wait_until_stopped(Ctl *ctl, CtlCluster **cluster)
 }
 
 /* Write the new identifier in the place of the old one, when nothing else is left of that. */
-static bool
-replace_identifier(const CtlCluster *cluster, const char *identifier)
+bool
+adopt_identifier(Store *store, const char *identifier)
 {
 	uint64_t version = 0;
 	ClusterKey key;
 	Error error;
 
 	for (size_t i = 0; i < sizeof(keys_of_wal) / sizeof(keys_of_wal[0]); i++)
-		if (store_write(cluster->store, DCS_DELETE, keys_of_wal[i], NULL, 0, &error) != DCS_DONE)
+		if (store_write(store, DCS_DELETE, keys_of_wal[i], NULL, 0, &error) != DCS_DONE)
 			return ctl_refuse("could not remove the key \"%s\", run the command again: %s",
 							  keys_of_wal[i], error.message);
-	for (int i = 0; store_key(cluster->store, i, &key); i++)
+	for (int i = 0; store_key(store, i, &key); i++)
 		if (key.value != NULL && strcmp(key.name, "initialize") == 0)
 			version = key.version;
-	if (store_write(cluster->store, version == 0 ? DCS_CREATE : DCS_PUT, "initialize", identifier,
-					version, &error) != DCS_DONE)
+	if (store_write(store, version == 0 ? DCS_CREATE : DCS_PUT, "initialize", identifier, version,
+					&error) != DCS_DONE)
 		return ctl_refuse("could not write the key \"initialize\", run the command again: %s",
 						  error.message[0] != '\0' ? error.message : "it was changed concurrently");
 	return true;
@@ -257,7 +258,7 @@ adopt(Ctl *ctl, CtlCluster **cluster, const char *directory)
 	if (group->view.has_initialize && upgraded_from != NULL &&
 		!was_last_leader(group, upgraded_from))
 		return CTL_EXIT_ERROR;
-	if (!replace_identifier(*cluster, identifier))
+	if (!adopt_identifier((*cluster)->store, identifier))
 		return CTL_EXIT_ERROR;
 	printf("Done. Start this member first; members with other data are refused from now on, and "
 		   "those without data clone it\n");

@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
+#include "ctl/agent.h"
 
 #define POLL_US		 250000
 #define WRITE_TRIES	 10	   /* the supervisors write the same key */
@@ -103,7 +104,7 @@ print_progress(const json_t *record, Printed *printed)
 			   text_of(step, "new_leader")[0] != '\0' ? " to " : "", text_of(step, "new_leader"));
 	/* between two steps, only the message of a wait is not about the previous one */
 	if (rolling_is_running(record) && strcmp(message, printed->message) != 0 &&
-		(step != NULL || text_after(message, "waiting") != NULL))
+		(step != NULL || rolling_has_agents(record) || text_after(message, "waiting") != NULL))
 		printf("  %s\n", message);
 	snprintf(printed->message, sizeof(printed->message), "%s", message);
 	fflush(stdout);
@@ -148,9 +149,12 @@ report_end(const json_t *record)
 	return ctl_fail("The %s failed: %s", name, text_of(record, "message"));
 }
 
-/* Print the progress until the operation ends.  Returns the exit code. */
-static int
-follow(Ctl *ctl)
+/*
+ * Print the progress until the operation ends.  Returns the exit code.  Unless "last" is NULL,
+ * it receives the record as last read, or NULL, which the caller frees.
+ */
+int
+operation_follow(Ctl *ctl, json_t **last)
 {
 	int64_t unseen_ms = clock_now_ms() + UNSEEN_MS;
 	json_t *first = read_record(ctl);
@@ -175,15 +179,38 @@ follow(Ctl *ctl)
 		{
 			(void) write_record(ctl, NULL);
 			ctl_fail("No member has begun the operation. It needs a running supervisor of "
-					 "patroni_bgw 1.2 or later");
+					 "patroni_bgw %s or later",
+					 rolling_has_agents(record) ? "1.3" : "1.2");
 			break;
 		}
 		json_decref(record);
 		usleep(POLL_US);
 	}
+	if (last != NULL)
+		*last = json_incref(record);
 	json_decref(record);
 	json_decref(first);
 	return status;
+}
+
+/* Begin an operation that agents execute, with these fields in its record.  Returns the exit code. */
+int
+operation_begin(Ctl *ctl, const char *operation, const json_t *fields)
+{
+	RollingRequest request = {
+		.operation = operation,
+		.step_timeout_ms = ROLLING_STEP_TIMEOUT_MS,
+		.agent_fields = fields,
+	};
+
+	return write_record(ctl, &request);
+}
+
+/* Ask the agents to cancel the operation.  Returns the exit code. */
+int
+operation_cancel(Ctl *ctl)
+{
+	return write_record(ctl, NULL);
 }
 
 static bool
@@ -234,7 +261,7 @@ run_operation(Ctl *ctl, const char *operation, const char *verb)
 	else if (write_record(ctl, &request) != CTL_EXIT_OK)
 		return CTL_EXIT_ERROR;
 	printf("The %s continues if this command is interrupted.\n", rolling_name(operation));
-	return follow(ctl);
+	return operation_follow(ctl, NULL);
 }
 
 /* restart --rolling; returns the exit code, as do the next two. */

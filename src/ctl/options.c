@@ -192,7 +192,8 @@ print_help(const Ctl *ctl)
 	{
 		int first_line = (int) strcspn(command->help, ".\n");
 
-		printf("  %-16s %.*s\n", command->name, first_line, command->help);
+		if (strstr(command->name, "-agent") == NULL)
+			printf("  %-16s %.*s\n", command->name, first_line, command->help);
 	}
 	printf("\n%s COMMAND --help describes a command; the manual is docs/reference/ctl.md.\n",
 		   ctl->program);
@@ -535,8 +536,11 @@ ctl_complete(Ctl *ctl, int argc, char **argv)
 	if (argc > 0 && argv[argc - 1][0] == '-')
 		complete_option_names(options_of(ctl));
 	else if (ctl->command == NULL)
+	{
 		for (const CtlCommand *command = ctl_commands; command->name != NULL; command++)
-			puts(command->name);
+			if (strstr(command->name, "-agent") == NULL)
+				puts(command->name);
+	}
 	else if (n_words > 0 && (ctl->command->most < 0 || n_words < ctl->command->most))
 	{
 		if (strstr(ctl->command->arguments, "MEMBER") != NULL)

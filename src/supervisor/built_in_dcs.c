@@ -29,6 +29,7 @@
 #include "config/own_store.h"
 #include "daemon/log.h"
 #include "daemon/marker.h"
+#include "supervisor/agent_runner.h"
 #include "supervisor/supervisor_internal.h"
 #include "supervisor/task/task_work.h"
 
@@ -112,6 +113,17 @@ store_exited(void *context, pid_t pid, int wait_status)
 	start_later(dcs, how);
 }
 
+/* The child from before the supervisor executed itself again, if it still runs; otherwise 0. */
+static pid_t
+inherited_store(void)
+{
+	const char *text = getenv(SUPERVISOR_STORE_VARIABLE);
+	pid_t pid = text != NULL ? (pid_t) strtol(text, NULL, 10) : 0;
+
+	(void) unsetenv(SUPERVISOR_STORE_VARIABLE);
+	return pid > 0 && waitpid(pid, NULL, WNOHANG) == 0 ? pid : 0;
+}
+
 static void
 start_store(BuiltInDcs *dcs)
 {
@@ -121,7 +133,9 @@ start_store(BuiltInDcs *dcs)
 	if (dcs->child != 0 || dcs->is_not_needed || !dcs->is_voter || !dcs->supervisor->runs_store)
 		return;
 	dcs->started_ms = clock_now_ms();
-	pid = process_fork();
+	pid = inherited_store();
+	if (pid == 0)
+		pid = process_fork();
 	if (pid == 0)
 		run_store(dcs->supervisor, parent);
 	if (pid > 0 && process_watch(dcs->supervisor->processes, pid, store_exited, dcs))
@@ -305,7 +319,14 @@ built_in_dcs_free(BuiltInDcs *dcs)
 {
 	if (dcs == NULL)
 		return;
-	if (dcs->child != 0)
+	if (dcs->child != 0 && dcs->supervisor->exit_code == SUPERVISOR_EXECUTE_AGAIN)
+	{
+		char pid[16];
+
+		snprintf(pid, sizeof(pid), "%d", (int) dcs->child);
+		(void) setenv(SUPERVISOR_STORE_VARIABLE, pid, 1);
+	}
+	else if (dcs->child != 0)
 	{
 		process_unwatch(dcs->supervisor->processes, dcs->child);
 		kill(dcs->child, SIGTERM);

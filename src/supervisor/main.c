@@ -5,14 +5,20 @@
  *
  *-------------------------------------------------------------------------
  */
+#include <errno.h>
+#include <limits.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/version.h"
+#include "cluster/text.h"
 #include "node/trace.h"
 #include "daemon/log.h"
+#include "supervisor/agent_runner.h"
 #include "supervisor/supervisor.h"
 
 static void
@@ -70,6 +76,33 @@ usage_error(const char *message, const char *word)
 			"Try \"patroni_supervisor --help\".\n",
 			message, word);
 	return SUPERVISOR_EXIT_USAGE;
+}
+
+/* supervisor_run() removes variables from the environment, which the next execution needs. */
+static int
+run(char **argv, const char *config_path, const char *trace_path, bool runs_store)
+{
+	char program[PATH_MAX] = "";
+	json_t *variables = json_array();
+	int exit_code;
+
+	if (readlink("/proc/self/exe", program, sizeof(program) - 1) < 0)
+		snprintf(program, sizeof(program), "%s", argv[0]);
+	for (char **variable = environ; *variable != NULL; variable++)
+		if (text_after(*variable, SUPERVISOR_STORE_VARIABLE "=") == NULL)
+			json_array_append_new(variables, json_string_nocheck(*variable));
+	exit_code = supervisor_run(config_path, trace_path, runs_store);
+	if (exit_code == SUPERVISOR_EXECUTE_AGAIN)
+	{
+		for (size_t i = 0; i < json_array_size(variables); i++)
+			(void) putenv((char *) json_string_value(json_array_get(variables, i)));
+		(void) signal(SIGHUP, SIG_IGN);
+		execvp(program, argv);
+		log_format(LOG_LEVEL_FATAL, "could not execute \"%s\": %s", program, strerror(errno));
+		exit(SUPERVISOR_EXIT_TROUBLE);
+	}
+	json_decref(variables);
+	return exit_code;
 }
 
 int
@@ -156,5 +189,5 @@ main(int argc, char **argv)
 				  "Run it as the user that owns the data directory, for example \"postgres\".");
 		return SUPERVISOR_EXIT_WRONG_USER;
 	}
-	return supervisor_run(config_path, trace_path, runs_store);
+	return run(argv, config_path, trace_path, runs_store);
 }

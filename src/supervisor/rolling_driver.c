@@ -258,6 +258,8 @@ rolling_driver_turn(Supervisor *supervisor)
 		take_record(view, now_ms);
 	if (driver.statuses != NULL && driver.n_unanswered == 0)
 		end_round(view, settings, now_ms);
+	if (rolling_has_agents(driver.record) && driver.statuses == NULL)
+		return;
 	if (is_reachable && now_ms >= driver.next_ms && rolling_withdraw(driver.record, view, &write))
 		send_write(&write, now_ms);
 	if ((!rolling_is_running(driver.record) && driver.statuses == NULL) || !open_peers())

@@ -34,6 +34,7 @@
 #include "postgres/own_conf.h"
 #include "daemon/log.h"
 #include "daemon/notify.h"
+#include "supervisor/agent_runner.h"
 #include "supervisor/supervisor_internal.h"
 #include "supervisor/task/task_work.h"
 
@@ -440,7 +441,7 @@ check_due(evutil_socket_t fd, short what, void *arg)
 	(void) fd;
 	(void) what;
 	show_turn(arg);
-	if (!supervisor->attach.is_waiting)
+	if (!supervisor->attach.is_waiting && !agent_runner_holds())
 	{
 		observe_health(arg);
 		(void) supervisor_end_check(&supervisor->end);
@@ -573,6 +574,12 @@ turn(Supervisor *supervisor)
 	host_process(supervisor->host, now_ms);
 	node_list_watch_turn(supervisor);
 	namesake_turn(supervisor);
+	agent_runner_turn(supervisor);
+	if (agent_runner_holds())
+	{
+		survey_turn(supervisor->survey);
+		return;
+	}
 	if (supervisor->attach.is_waiting && !supervisor->is_over)
 		attach_turn(supervisor);
 	if (supervisor->is_over || supervisor->attach.is_waiting)
@@ -882,7 +889,7 @@ start_and_run(Supervisor *supervisor, LocalConfig *local, const Settings *settin
 	}
 	supervisor_end_doubt_name(&supervisor->end);
 	if (!watch_events(supervisor, &error) || !start_rest(supervisor, &error) ||
-		!link_start(supervisor, &error))
+		(!agent_runner_begin(supervisor) && !link_start(supervisor, &error)))
 	{
 		log_error(LOG_LEVEL_FATAL, &error);
 		return SUPERVISOR_EXIT_TROUBLE;

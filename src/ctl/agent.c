@@ -1,0 +1,329 @@
+/*-------------------------------------------------------------------------
+ *
+ * agent.c
+ *      What all agents need: the record, the pause, the server and the hold.  See agent.h.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/agent.h"
+
+#include <errno.h>
+#include <libgen.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cluster/fields.h"
+#include "cluster/text.h"
+#include "command/rolling.h"
+#include "postgres/postgres_dir.h"
+#include "postgres/postgres_files.h"
+
+#define WATCH_MS 10000 /* for the view to show a write */
+#define POLL_US	 5000
+
+/* These would direct the programs that an agent runs to another server, or to systemd. */
+static const char *const foreign_variables[] = { "NOTIFY_SOCKET", "PGDATA",		"PGDATABASE",
+												 "PGHOST",		  "PGHOSTADDR", "PGOPTIONS",
+												 "PGPASSWORD",	  "PGPORT",		"PGSERVICE",
+												 "PGUSER" };
+
+static void
+kill_process_group(int signal_number)
+{
+	(void) signal_number;
+	(void) kill(0, SIGKILL);
+}
+
+static bool
+load_settings(Agent *agent, const LocalConfig *local, ConfigProblems *problems)
+{
+	const char *config = store_view(agent->store)->config_json;
+	char *dynamic =
+		config != NULL ? dynamic_usable(config, NULL, problems) : settings_initial_dynamic(local);
+	bool ok;
+
+	config_problems_free(problems);
+	ok = settings_merge(&agent->settings, local, dynamic, problems);
+	free(dynamic);
+	return ok;
+}
+
+/* Read the member's settings and the DCS.  Prints errors.  Call agent_close() in either case. */
+bool
+agent_open(Agent *agent, Ctl *ctl)
+{
+	ConfigProblems problems;
+	LocalConfig *local = NULL;
+	Error error;
+	bool ok;
+
+	*agent = (Agent){ .ctl = ctl };
+	settings_init(&agent->settings);
+	if (getsid(0) != getpid() || geteuid() == 0)
+		return ctl_refuse("only patroni_supervisor runs this command");
+	(void) signal(SIGTERM, kill_process_group);
+	config_problems_init(&problems);
+	error_clear(&error);
+	ok = local_config_read(&local, ctl->path, environ, &problems) &&
+		 settings_merge(&agent->settings, local, NULL, &problems) &&
+		 (store_open(&agent->store, &agent->settings, &error) || ctl_report(&error)) &&
+		 load_settings(agent, local, &problems);
+	if (problems.n_errors > 0)
+		(void) ctl_fail_with_problems(&problems);
+	local_config_free(local);
+	config_problems_free(&problems);
+	for (size_t i = 0; i < sizeof(foreign_variables) / sizeof(foreign_variables[0]); i++)
+		(void) unsetenv(foreign_variables[i]);
+	if (ok)
+		agent_wait(agent, 0);
+	return ok;
+}
+
+/* Free what agent_open() has allocated. */
+void
+agent_close(Agent *agent)
+{
+	json_decref(agent->record);
+	store_close(agent->store);
+	settings_free(&agent->settings);
+}
+
+/* Wait at most so long for news from the DCS.  Pointers into the record become invalid. */
+void
+agent_wait(Agent *agent, int timeout_ms)
+{
+	const ClusterView *view;
+
+	store_wait(agent->store, timeout_ms);
+	view = store_view(agent->store);
+	if (view->rolling_version == agent->version)
+		return;
+	json_decref(agent->record);
+	agent->record = rolling_read(view);
+	agent->version = view->rolling_version;
+}
+
+static ClusterKey
+find_key(const Store *store, const char *name)
+{
+	ClusterKey key;
+
+	for (int i = 0; store_key(store, i, &key); i++)
+		if (key.value != NULL && strcmp(key.name, name) == 0)
+			return key;
+	return (ClusterKey){ 0 };
+}
+
+/* Compare and swap, then wait until the view shows the winner.  Frees "text". */
+static DcsOutcome
+swap_key(Agent *agent, const char *name, char *text, uint64_t version)
+{
+	DcsOutcome outcome;
+	int64_t until_ms;
+	Error error;
+
+	if (text == NULL)
+		return DCS_NOT_SENT;
+	outcome =
+		store_write(agent->store, version != 0 ? DCS_PUT : DCS_CREATE, name, text, version, &error);
+	free(text);
+	if (outcome != DCS_DONE && outcome != DCS_LOST_RACE)
+	{
+		ctl_warn("could not write DCS key \"%s\": %s", name, error.message);
+		return outcome;
+	}
+	until_ms = clock_now_ms() + WATCH_MS;
+	while (find_key(agent->store, name).version == version && clock_now_ms() < until_ms)
+		store_wait(agent->store, 100);
+	return outcome;
+}
+
+static json_t *
+position_of(const json_t *record)
+{
+	return json_pack("[sssb]", text_of(record, "id"), text_of(record, "state"),
+					 text_of(record, "phase"), json_is_true(json_object_get(record, "cancel")));
+}
+
+/*
+ * Merge a patch, whose reference is stolen, recursively into the running record.  Returns false
+ * if its id, state, phase or "cancel" is no longer that of agent->record, or if the DCS has
+ * failed; the write may then still take effect.
+ */
+bool
+agent_update(Agent *agent, json_t *patch)
+{
+	json_t *expected = position_of(agent->record);
+	DcsOutcome outcome = DCS_LOST_RACE;
+
+	while (outcome == DCS_LOST_RACE)
+	{
+		json_t *record = json_deep_copy(agent->record);
+		json_t *position = position_of(record);
+
+		if (!rolling_is_running(record) || !json_equal(position, expected) ||
+			json_object_update_recursive(record, patch) != 0)
+			outcome = DCS_NOT_SENT;
+		else if (json_equal(record, agent->record))
+			outcome = DCS_DONE;
+		else
+			outcome =
+				swap_key(agent, ROLLING_KEY, json_dumps(record, JSON_COMPACT), agent->version);
+		json_decref(position);
+		json_decref(record);
+		agent_wait(agent, 0);
+	}
+	json_decref(expected);
+	json_decref(patch);
+	return outcome == DCS_DONE;
+}
+
+/* End the operation as "done", "failed" or "canceled".  Fails as agent_update() does. */
+bool
+agent_end(Agent *agent, const char *state, const char *message)
+{
+	json_t *patch = json_pack("{s:s, s:o}", "state", state, "message", cluster_json_text(message));
+
+	rolling_set_time(patch, "finished_at", clock_wall_ms());
+	return agent_update(agent, patch);
+}
+
+/* Replace a key as it was last seen, or delete it if "value" is NULL.  False: try again. */
+bool
+agent_put_key(Agent *agent, const char *name, const json_t *value)
+{
+	Error error;
+
+	if (value == NULL)
+		return store_write(agent->store, DCS_DELETE, name, NULL, 0, &error) == DCS_DONE;
+	return swap_key(agent, name, json_dumps(value, JSON_COMPACT),
+					find_key(agent->store, name).version) == DCS_DONE;
+}
+
+/* The JSON in a key, which the caller frees; NULL if there is none. */
+json_t *
+agent_get_key(const Store *store, const char *name)
+{
+	const char *text = find_key(store, name).value;
+
+	return text != NULL ? json_loads(text, 0, NULL) : NULL;
+}
+
+/* Pause or resume the cluster, unless it is so already.  False: try again. */
+bool
+agent_set_pause(Agent *agent, bool is_paused)
+{
+	json_t *config = agent_get_key(agent->store, "config");
+	bool ok = value_is_true(json_object_get(config, "pause")) == is_paused;
+
+	if (!ok && (is_paused ? json_object_set_new(config, "pause", json_true())
+						  : json_object_del(config, "pause")) == 0)
+		ok = agent_put_key(agent, "config", config);
+	json_decref(config);
+	return ok;
+}
+
+/* Have all members that have a key seen the pause, and has the leader recorded it (ha/pause.c)? */
+bool
+agent_all_paused(const Agent *agent)
+{
+	const ClusterView *view = store_view(agent->store);
+
+	for (int i = 0; i < view->n_members; i++)
+		if (!view->members[i].is_paused)
+			return false;
+	return !view->has_leader || strcmp(view->status.paused_leader, view->leader) == 0;
+}
+
+/* Is there a postmaster in this directory? */
+bool
+agent_server_runs(const char *data_directory)
+{
+	PostmasterFile file;
+
+	return postmaster_file_read(data_directory, &file) &&
+		   postmaster_is_alive(data_directory, file.pid);
+}
+
+/* Signal the postmaster, if there is one, and wait until all server processes have exited. */
+bool
+agent_stop_server(const char *data_directory, int signal_number, int timeout_ms, Error *error)
+{
+	int64_t until_ms = clock_now_ms() + timeout_ms;
+	PostmasterFile file;
+
+	if (postmaster_file_read(data_directory, &file) &&
+		postmaster_is_alive(data_directory, file.pid))
+		(void) kill(file.pid, signal_number);
+	while (agent_server_runs(data_directory) || postmaster_orphans(data_directory, 0) > 0)
+	{
+		if (clock_now_ms() >= until_ms)
+			return error_set(error, "the server in \"%s\" did not stop within %d s", data_directory,
+							 timeout_ms / 1000);
+		usleep(POLL_US);
+	}
+	return true;
+}
+
+/* Ask the HA loop to start the server in a pause, unless it runs or was asked.  Does not wait. */
+void
+agent_request_start(Agent *agent)
+{
+	static int64_t next_ms;
+	const MemberRequest *last =
+		cluster_find_request(store_view(agent->store), agent->settings.name);
+	char arguments[] = "{}";
+	MemberRequest request = { .command = "restart", .arguments_json = arguments };
+	char key[CLUSTER_NAME_MAX + 16];
+
+	if (clock_now_ms() < next_ms || agent_server_runs(agent->settings.data_dir) ||
+		(last != NULL && last->id[0] != '\0' && !last->is_done))
+		return;
+	next_ms = clock_now_ms() + 1000;
+	snprintf(request.id, sizeof(request.id), "agent-%llx", (unsigned long long) clock_wall_ms());
+	snprintf(key, sizeof(key), "requests/%s", agent->settings.name);
+	(void) swap_key(agent, key, request_to_text(&request), last != NULL ? last->version : 0);
+}
+
+/* Does the supervisor leave the server alone? */
+bool
+agent_is_held(const Agent *agent)
+{
+	char path[PATH_MAX];
+
+	return path_beside(path, agent->settings.data_dir, ROLLING_HOLD_SUFFIX) &&
+		   access(path, F_OK) == 0;
+}
+
+/* Hold the member, whose server must be stopped, and exit.  Returns true if it is held already. */
+bool
+agent_hold(Agent *agent, const char *operation, Error *error)
+{
+	char path[PATH_MAX];
+
+	if (agent_is_held(agent))
+		return true;
+	if (!path_beside(path, agent->settings.data_dir, ROLLING_HOLD_SUFFIX))
+		return error_set(error, "data directory name is too long");
+	/* the file may exist although it could not be flushed */
+	if (file_replace(path, operation, strlen(operation), 0600, error) || agent_is_held(agent))
+		exit(ROLLING_EXIT_HOLD);
+	return false;
+}
+
+/* Give the member back to the HA loop, and exit.  Returns true if it is not held. */
+bool
+agent_release(Agent *agent, Error *error)
+{
+	char path[PATH_MAX];
+
+	if (!agent_is_held(agent) || !path_beside(path, agent->settings.data_dir, ROLLING_HOLD_SUFFIX))
+		return true;
+	if (unlink(path) != 0)
+		return error_set(error, "could not remove file \"%s\": %s", path, strerror(errno));
+	if (!directory_sync(dirname(path), error))
+		(void) ctl_report(error);
+	exit(ROLLING_EXIT_HOLD);
+}
