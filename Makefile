@@ -115,7 +115,7 @@ OUR_CPPFLAGS = -D_GNU_SOURCE -Isrc -Itest $(shell $(PKG_CONFIG) --cflags $(MODUL
 OUR_CFLAGS   = -std=gnu11 -O2 -g -Wall -Wextra $(WERROR) $(CFLAGS)
 # sim/memo.c stands before member_read(), sim/wire.c before link_submit(); calls into a shared
 # jansson would cost 5 %
-SIM_LIBS     = -Wl,--wrap=member_read -Wl,--wrap=link_submit $(STATIC_JANSSON) -lyaml -lm
+SIM_LIBS     = -Wl,--wrap=member_read -Wl,--wrap=link_submit $(STATIC_JANSSON) -lyaml -lcrypto -lm
 PROGRAM_LIBS = -ljansson -lyaml -lcurl -lcares -levent -levent_openssl -lssl -lcrypto -lpq -lm
 
 ifneq ($(SANITIZE),)

@@ -39,7 +39,9 @@
 
 #define NODE_SUFFIX	   "-node.pem"
 #define CA_DAYS		   (20 * 365)
-#define NODE_DAYS	   (5 * 365)
+#define NODE_DAYS	   820
+#define NODE_DAYS_MAX  825 /* macOS and iOS refuse a server certificate that is valid longer */
+#define RENEWAL_DAYS   (NODE_DAYS / 3)
 #define BACKDATED_DAYS 1 /* for nodes and clients whose clock is behind */
 #define SERIAL_BITS	   127
 #define NAME_PART_MAX  64 /* RFC 5280, ub-common-name */
@@ -279,9 +281,9 @@ add_extension(X509 *certificate, X509 *issuer, int kind, const char *value)
 	return ok;
 }
 
-/* The CA's certificate is its own issuer. */
+/* The CA's certificate is its own issuer, and has no "usage". */
 static bool
-sign(X509 *certificate, X509 *issuer, EVP_PKEY *issuer_key)
+sign(X509 *certificate, X509 *issuer, EVP_PKEY *issuer_key, const char *usage)
 {
 	bool is_ca = certificate == issuer;
 
@@ -293,7 +295,7 @@ sign(X509 *certificate, X509 *issuer, EVP_PKEY *issuer_key)
 		   add_extension(certificate, issuer, NID_subject_key_identifier, "hash") &&
 		   (is_ca ||
 			(add_extension(certificate, issuer, NID_authority_key_identifier, "keyid,issuer") &&
-			 add_extension(certificate, issuer, NID_ext_key_usage, "serverAuth,clientAuth"))) &&
+			 add_extension(certificate, issuer, NID_ext_key_usage, usage))) &&
 		   X509_sign(certificate, issuer_key, EVP_sha256()) > 0;
 }
 
@@ -315,7 +317,7 @@ certificate_create_ca(const CertificateFiles *files, const char *scope, Error *e
 	if (has_key && key == NULL)
 		return false;
 	ca = new_certificate(key, scope, "patroni_bgw CA", CA_DAYS);
-	ok = ((ca != NULL && sign(ca, ca, key)) || openssl_failed(error, "create the CA")) &&
+	ok = ((ca != NULL && sign(ca, ca, key, NULL)) || openssl_failed(error, "create the CA")) &&
 		 (has_key || write_pem(files->ca_key, NULL, key, NULL, error)) &&
 		 write_pem(files->ca, ca, NULL, NULL, error);
 	X509_free(ca);
@@ -342,28 +344,53 @@ is_trusted(const CertificateFiles *files, X509 *certificate, Error *error)
 	return ok;
 }
 
+typedef struct Request
+{
+	const char *scope;
+	const json_t *names;
+	const char *usage; /* the extended key usage */
+	const char *path;
+	const struct passwd *owner; /* NULL: this user */
+} Request;
+
 static bool
-issue_with(const CertificateFiles *files, const json_t *document, X509 *ca, EVP_PKEY *ca_key,
+issue_with(const CertificateFiles *files, const Request *request, X509 *ca, EVP_PKEY *ca_key,
 		   Error *error)
 {
-	const struct passwd *owner = geteuid() == 0 ? getpwnam("postgres") : NULL;
-	json_t *names = node_names(document);
 	EVP_PKEY *key = EVP_EC_gen("P-256");
-	const char *main_name = json_string_value(json_array_get(names, 0));
-	X509 *node = main_name == NULL
-					 ? NULL
-					 : new_certificate(key, text_of(document, "scope"), main_name, NODE_DAYS);
+	const char *main_name = json_string_value(json_array_get(request->names, 0));
+	X509 *node =
+		main_name == NULL ? NULL : new_certificate(key, request->scope, main_name, NODE_DAYS);
 	bool ok = node != NULL;
 
 	/* it cannot be verified any longer than its CA, and "check" reads only its own date */
 	if (ok && ASN1_TIME_compare(X509_get0_notAfter(ca), X509_get0_notAfter(node)) < 0)
 		ok = X509_set1_notAfter(node, X509_get0_notAfter(ca));
-	ok = ((ok && set_alternative_names(node, names) && sign(node, ca, ca_key)) ||
+	ok = ((ok && set_alternative_names(node, request->names) &&
+		   sign(node, ca, ca_key, request->usage)) ||
 		  openssl_failed(error, "create the certificate")) &&
-		 is_trusted(files, node, error) && write_pem(files->node, node, key, owner, error);
+		 is_trusted(files, node, error) &&
+		 write_pem(request->path, node, key, request->owner, error);
 	X509_free(node);
 	EVP_PKEY_free(key);
-	json_decref(names);
+	return ok;
+}
+
+static bool
+issue(const CertificateFiles *files, const Request *request, Error *error)
+{
+	X509 *ca = read_certificate(files->ca, error);
+	EVP_PKEY *ca_key = ca != NULL ? read_key(files->ca_key, error) : NULL;
+	bool ok = ca_key != NULL;
+
+	if (ok && X509_check_private_key(ca, ca_key) != 1)
+	{
+		ok = error_set(error, "\"%s\" is not the key of \"%s\"", files->ca_key, files->ca);
+		error_hint(error, "Copy both files from another node.");
+	}
+	ok = ok && issue_with(files, request, ca, ca_key, error);
+	EVP_PKEY_free(ca_key);
+	X509_free(ca);
 	return ok;
 }
 
@@ -375,22 +402,64 @@ issue_with(const CertificateFiles *files, const json_t *document, X509 *ca, EVP_
 bool
 certificate_issue(const CertificateFiles *files, const json_t *document, Error *error)
 {
-	X509 *ca = read_certificate(files->ca, error);
-	EVP_PKEY *ca_key = ca != NULL ? read_key(files->ca_key, error) : NULL;
-	bool ok = ca_key != NULL;
+	json_t *names = node_names(document);
+	const Request request = {
+		.scope = text_of(document, "scope"),
+		.names = names,
+		.usage = "serverAuth,clientAuth",
+		.path = files->node,
+		.owner = geteuid() == 0 ? getpwnam("postgres") : NULL,
+	};
+	bool ok = issue(files, &request, error);
 
-	if (ok && X509_check_private_key(ca, ca_key) != 1)
-	{
-		ok = error_set(error, "\"%s\" is not the key of \"%s\"", files->ca_key, files->ca);
-		error_hint(error, "Copy both files from another node.");
-	}
-	ok = ok && issue_with(files, document, ca, ca_key, error);
-	EVP_PKEY_free(ca_key);
-	X509_free(ca);
+	json_decref(names);
 	return ok;
 }
 
+/*
+ * Write to "path", with mode 0600, a new key and a server certificate for a host that is no node,
+ * such as a proxy.  "names" is an array of its host names and addresses.  False: see "error".
+ */
+bool
+certificate_issue_for(const CertificateFiles *files, const char *scope, const json_t *names,
+					  const char *path, Error *error)
+{
+	const Request request = { .scope = scope, .names = names, .usage = "serverAuth", .path = path };
+
+	return issue(files, &request, error);
+}
+
 /* ---------------------------------------------------------------- inspecting */
+
+static int
+days_until_expiry(const ASN1_TIME *from, const X509 *certificate)
+{
+	int days;
+	int seconds;
+
+	return ASN1_TIME_diff(&days, &seconds, from, X509_get0_notAfter(certificate)) ? days : 0;
+}
+
+/*
+ * Should the node's certificate be renewed?  True if it is unreadable, expires soon and before its
+ * CA, or is valid for too long.  A certificate from another issuer is never due.
+ */
+bool
+certificate_is_due(const CertificateFiles *files)
+{
+	Error ignored;
+	X509 *node = read_certificate(files->node, &ignored);
+	X509 *ca = read_certificate(files->ca, &ignored);
+	bool is_due = node == NULL || ca == NULL;
+
+	if (!is_due && X509_check_issued(ca, node) == X509_V_OK)
+		is_due = days_until_expiry(X509_get0_notBefore(node), node) > NODE_DAYS_MAX ||
+				 (days_until_expiry(NULL, node) < RENEWAL_DAYS &&
+				  days_until_expiry(X509_get0_notAfter(node), ca) > 0);
+	X509_free(ca);
+	X509_free(node);
+	return is_due;
+}
 
 /* Does the node have a key, and a valid certificate of the CA for all addresses in "document"? */
 bool

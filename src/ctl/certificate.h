@@ -28,6 +28,9 @@ extern bool certificate_create_ca(const CertificateFiles *files, const char *sco
 								  Error *error) MUST_CHECK;
 extern bool certificate_issue(const CertificateFiles *files, const json_t *document,
 							  Error *error) MUST_CHECK;
+extern bool certificate_issue_for(const CertificateFiles *files, const char *scope,
+								  const json_t *names, const char *path, Error *error) MUST_CHECK;
+extern bool certificate_is_due(const CertificateFiles *files);
 extern bool certificate_is_usable(const CertificateFiles *files, const json_t *document);
 extern bool certificate_expiry(const CertificateFiles *files, char *date, size_t size);
 

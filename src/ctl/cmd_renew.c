@@ -5,6 +5,7 @@
  *
  * The CA does not change, so other nodes and clients need nothing.  The command succeeds only
  * when every server of the node that is running presents the new certificate.
+ * The unit patroni_renew@ runs it daily with --if-due.
  *-------------------------------------------------------------------------
  */
 #include "ctl/ctl.h"
@@ -15,6 +16,7 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "config/config_internal.h"
 #include "ctl/certificate.h"
 #include "ctl/services.h"
 
@@ -39,6 +41,9 @@ reload_supervisor(Ctl *ctl, const CertificateFiles *files, Error *error)
 	if (service_is_running(services.supervisor))
 		return RUN("systemctl", "reload", services.supervisor) ||
 			   error_set(error, "\"systemctl reload %s\" failed", services.supervisor);
+	/* unattended, root sends no secret to an address from a file that postgres can edit */
+	if (ctl->flags[OPTION_IF_DUE] && services.supervisor[0] != '\0')
+		return true;
 	if (certificate_use(files, address_of(ctl, "restapi"), false) == CERTIFICATE_NO_SERVER)
 		return true;
 	snprintf(self.known.api_url, sizeof(self.known.api_url), "https://%s/",
@@ -77,22 +82,44 @@ await_certificate(const CertificateFiles *files, const char *address, bool is_po
 	return true;
 }
 
+/* A server can have a certificate of its own, as one that was attached does. */
+static bool
+uses_node_file(const Ctl *ctl, const CertificateFiles *files, const char *setting)
+{
+	const char *path = json_string_value(document_get(ctl->document, setting));
+
+	return path != NULL && strcmp(path, files->node) == 0;
+}
+
 static bool
 activate(Ctl *ctl, const CertificateFiles *files, Error *error)
 {
-	const json_t *parameters =
-		json_object_get(json_object_get(ctl->document, "postgresql"), "parameters");
-
-	signal(SIGPIPE, SIG_IGN);
 	if (!reload_supervisor(ctl, files, error))
 	{
 		error_hint(error, "Send SIGHUP to patroni_supervisor to load the new certificate.");
 		return error_wrap(error, "could not reload the member");
 	}
-	/* a server that was attached keeps its own certificate */
-	return await_certificate(files, address_of(ctl, "restapi"), false, error) &&
-		   (strcmp(text_of(parameters, "ssl_cert_file"), files->node) != 0 ||
-			await_certificate(files, address_of(ctl, "postgresql"), true, error));
+	if (uses_node_file(ctl, files, "restapi.certfile") &&
+		!await_certificate(files, address_of(ctl, "restapi"), false, error))
+		return false;
+	if (uses_node_file(ctl, files, "postgresql.parameters.ssl_cert_file"))
+		return await_certificate(files, address_of(ctl, "postgresql"), true, error);
+	printf("PostgreSQL does not use this file.  To renew its certificate, replace the file that "
+		   "ssl_cert_file names, and reload.\n");
+	return true;
+}
+
+/* An earlier renewal may have been interrupted before the reload. */
+static bool
+keep_certificate(Ctl *ctl, const CertificateFiles *files, Error *error)
+{
+	char date[16];
+
+	if (certificate_expiry(files, date, sizeof(date)))
+		printf("%s is valid until %s, and is not due for renewal.\n", files->node, date);
+	return !uses_node_file(ctl, files, "restapi.certfile") ||
+		   certificate_use(files, address_of(ctl, "restapi"), false) != CERTIFICATE_NOT_SERVED ||
+		   activate(ctl, files, error);
 }
 
 static bool
@@ -103,6 +130,11 @@ renew(Ctl *ctl, Error *error)
 
 	if (!certificate_files_of(&files, ctl->document))
 	{
+		if (ctl->flags[OPTION_IF_DUE])
+		{
+			printf("This configuration has no certificate from \"setup\" to renew.\n");
+			return true;
+		}
 		error_set(error, "this configuration does not use a CA created by \"setup --secure\"");
 		error_hint(error, "Name the member's file with -c, or see docs/security.md for other "
 						  "certificates.");
@@ -114,6 +146,9 @@ renew(Ctl *ctl, Error *error)
 		error_hint(error, "Run this command on each node of the cluster.");
 		return false;
 	}
+	signal(SIGPIPE, SIG_IGN);
+	if (ctl->flags[OPTION_IF_DUE] && !certificate_is_due(&files))
+		return keep_certificate(ctl, &files, error);
 	if (!certificate_issue(&files, ctl->document, error))
 		return false;
 	if (certificate_expiry(&files, date, sizeof(date)))

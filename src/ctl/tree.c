@@ -179,6 +179,12 @@ static const CtlOption failover_options[] = {
 	  NULL, false },
 	FORCE, HELP,	  END,
 };
+static const CtlOption renew_options[] = {
+	{ OPTION_IF_DUE, "--if-due", NULL, "Only if it expires within 273 days", NULL, false },
+	HELP,
+	END,
+};
+
 static const CtlOption reload_options[] = {
 	GROUP, ROLE("Reload only members with this role"), FORCE, HELP, END,
 };
@@ -265,7 +271,6 @@ static const CtlOption node_options[] = {
 	END,
 };
 static const CtlOption check_options[] = { FORMAT("pretty"), HELP, END };
-static const CtlOption no_options[] = { HELP, END };
 static const char *const yes_no[] = { "yes", "no", NULL };
 static const CtlOption setup_options[] = {
 	{ OPTION_SCOPE, "--scope", "TEXT", "Name of the cluster", NULL, false },
@@ -416,7 +421,7 @@ const CtlCommand ctl_commands[] = {
 	  "Renew the certificate of this node.\nRun it as root on each node of a cluster from \"setup "
 	  "--secure\". It creates a new key, signs it with the cluster's CA and reloads the member. No "
 	  "connection is interrupted.",
-	  "", 0, 0, false, false, no_options, command_renew_certificate },
+	  "", 0, 0, false, false, renew_options, command_renew_certificate },
 	{ "restart", "Restart cluster member", CLUSTER_MEMBERS, 1, -1, true, false, restart_options,
 	  command_restart },
 	{ "resume", "Resume auto failover", CLUSTER, 0, 1, true, true, resume_options, command_resume },
