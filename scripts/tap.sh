@@ -25,6 +25,9 @@ fi
 if grep -q "store => 'Consul'" $files; then
 	"$here/test-store.sh" consul consul
 fi
+if grep -q "program('weed')" $files; then
+	BUILD=$build/s3 "$here/test-store.sh" weed seaweedfs
+fi
 if grep -q 'next-etcd' $files; then
 	"$here/next-etcd.sh" "$build/stores/next-etcd"
 fi
@@ -49,6 +52,9 @@ make_stage() {
 	cp -p "$initdb" "$initdb.real" && cat test/tools/initdb_once.sh > "$initdb" || exit 1
 	if grep -q '^use StoreTests;' $files && [ -d "$build/stores" ]; then
 		cp -r "$build/stores/." "$stage/bin/"
+	fi
+	if grep -q "program('weed')" $files; then
+		cp -r "$build/s3/stores/." "$stage/bin/"
 	fi
 	if [ "$1" -gt "$default" ] && grep -qi 'pgbouncer\|haproxy\|pgbackrest' $files; then
 		"$here/newer-programs.sh" "$build/servers/tools/bin" pgbouncer:pgbouncer haproxy:haproxy pgbackrest:pgbackrest

@@ -12,6 +12,9 @@ my $of_dcs = 'the REST password does not authorize changes of the DCS itself';
 # Each row of src/command/command.c, which is also the name of its SQL function: [REST call, patroni_ctl command].
 # A reference to a text says why an interface lacks the command.
 my %command = (
+	backup_now => [ \'it can outlast any request; the DCS carries it', 'backup --full' ],
+	backup_verify => [ \'it writes to a directory of one host', 'backup --directory' ],
+	backups => [ 'GET /overview', 'backup' ],
 	cancel_rolling_restart => [ 'DELETE /rolling_restart', 'restart --rolling --cancel' ],
 	check => [ \'it logs in to all members; GET /overview has the health verdict', 'check' ],
 	citus_switchover => [ 'POST /switchover', 'switchover --group' ],

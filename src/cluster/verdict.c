@@ -846,6 +846,9 @@ verdict_of(const VerdictFacts *observed)
 	judge_heartbeats(&judgement);
 	judge_route(&judgement);
 	judge_archive(&judgement);
+	if (facts->backup != NULL && facts->is_dcs_reachable)
+		judgement.is_incomplete |=
+			json_array_extend(degraded, json_object_get(facts->backup, "reasons")) != 0;
 	judge_sites(&judgement);
 	judge_groups(&judgement);
 	judge_certificates(&judgement);
@@ -865,5 +868,7 @@ verdict_of(const VerdictFacts *observed)
 	if (facts->sites != NULL)
 		judgement.is_incomplete |=
 			json_object_set_new(document, "multisite", verdict_sites_document(facts->sites)) != 0;
+	if (facts->backup != NULL)
+		judgement.is_incomplete |= json_object_set(document, "backup", facts->backup) != 0;
 	return cluster_json_end(document, !judgement.is_incomplete);
 }

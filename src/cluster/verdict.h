@@ -79,6 +79,7 @@ struct VerdictFacts
 	bool is_leader_fenced;	   /* the observer is the leader, and its fence is closed now */
 	const SitesFacts *sites;   /* NULL = no section "multisite" */
 	const CitusGroups *groups; /* NULL = no Citus cluster, or they have not been read */
+	json_t *backup;			   /* backup_summary(); NULL = backups are off */
 	int own_group;
 	const char *observer; /* its member name; NULL = patroni_ctl */
 	const char

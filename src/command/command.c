@@ -54,6 +54,9 @@ static const CommandKind kinds[] = {
 	{ "citus_switchover",
 	  .ctl = "switchover --force --quiet --group={group_id} --candidate={candidate} "
 			 "--scheduled={scheduled_at} -- {scope}" },
+	{ "backups", .ops = NULL },
+	{ "backup_now", .ctl = "backup --full{is_full} now" },
+	{ "backup_verify", .ctl = "backup --directory={directory} verify" },
 	{ "forget", .ctl = "forget -- {scope} {member}" },
 	{ "node_list", .ctl = "node --format=json list" },
 	{ "node_add", .ctl = "node --name={name} --witness{witness} -- add {address}" },

@@ -217,6 +217,9 @@ extern bool merge_multisite(Merge *merge, const json_t *document, bool is_client
 /* --- citus_settings.c --- */
 extern bool merge_citus(Merge *merge, const json_t *document);
 
+/* --- backup_settings.c --- */
+extern bool merge_backup(Merge *merge, json_t *document);
+
 /* --- watchdog_settings.c --- */
 extern bool merge_watchdog(Merge *merge, const json_t *document);
 

@@ -824,6 +824,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	ok = merge_pgbouncers(&merge, document) && ok;
 	ok = merge_standby_cluster(&merge, document) && ok;
 	ok = merge_citus(&merge, document) && ok;
+	ok = merge_backup(&merge, document) && ok;
 	ok = ok && merge_multisite(&merge, document, false);
 	complete_ha(&next);
 	json_decref((json_t *) merge.dynamic);

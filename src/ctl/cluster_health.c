@@ -17,6 +17,7 @@
 #include "cluster/roster.h"
 #include "cluster/text.h"
 #include "cluster/verdict_sites.h"
+#include "command/backup_state.h"
 #include "ctl/witness.h"
 #include "dcs/port_probe.h"
 #include "dcs/server_survey.h"
@@ -136,6 +137,24 @@ read_dynamic_settings(VerdictFacts *facts, const CtlGroup *group)
 		facts->maximum_lag = DEFAULT_MAXIMUM_LAG;
 }
 
+static json_t *
+summarize_backups(const CtlCluster *cluster)
+{
+	const CtlGroup *group = &cluster->groups[0];
+	ClusterKey key;
+	json_t *state =
+		cluster_find_key(cluster, BACKUP_KEY, &key) ? json_loads(key.value, 0, NULL) : NULL;
+	const BackupFacts facts = { .section = json_object_get(group->config, "backup"),
+								.state = state,
+								.view = &group->view,
+								.is_standby_cluster = group_is_standby_cluster(group),
+								.now = clock_wall_ms() / 1000 };
+	json_t *summary = backup_summary(&facts);
+
+	json_decref(state);
+	return summary;
+}
+
 /* Fill in what the DCS and the leader say. */
 static void
 read_cluster(Ctl *ctl, const CtlCluster *cluster, VerdictFacts *facts, LeaderReport *leader)
@@ -148,6 +167,7 @@ read_cluster(Ctl *ctl, const CtlCluster *cluster, VerdictFacts *facts, LeaderRep
 	facts->is_dcs_reachable = true;
 	facts->roster = cluster_find_key(cluster, ROSTER_KEY, &key) ? key.value : NULL;
 	read_dynamic_settings(facts, &cluster->groups[0]);
+	facts->backup = summarize_backups(cluster);
 	leader->optime = view->status.optime;
 	snprintf(leader->name, sizeof(leader->name), "%s",
 			 verdict_leader(view, facts->is_paused, &unlisted.known));
@@ -259,6 +279,7 @@ judge(Ctl *ctl, const char *scope, const CtlCluster *cluster)
 										   : verdict_of(&facts);
 	settings_free(&settings);
 	citus_groups_free(&groups);
+	json_decref(facts.backup);
 	json_decref(leader.status);
 	server_survey_free(survey);
 	return health;

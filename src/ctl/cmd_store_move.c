@@ -18,10 +18,10 @@
 #include <string.h>
 
 /* The configuration first: it has the pause. */
-static const char *const lasting_keys[] = { "config",	  "initialize", "history",
-											"promotions", "status",		"sync",
-											"failsafe",	  "failover",	"leader_changes",
-											"roster",	  "site",		NULL };
+static const char *const lasting_keys[] = {
+	"config",	"initialize",	  "history", "promotions", "status", "sync", "failsafe",
+	"failover", "leader_changes", "roster",	 "site",	   "backup", NULL
+};
 
 /* The cluster as both stores have it. */
 typedef struct Move

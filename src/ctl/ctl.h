@@ -80,6 +80,9 @@ typedef enum OptionId
 	OPTION_PRIMARY_SLOT_NAME,
 	OPTION_SKIP_STREAM_CHECK,
 	OPTION_KEEP_CONFIG,
+	OPTION_REPOSITORY,
+	OPTION_DIRECTORY,
+	OPTION_FULL,
 	OPTION_UPGRADED_FROM,
 	OPTION_SCOPE,
 	OPTION_MEMBERS,
@@ -342,6 +345,7 @@ extern int command_site_move_witness(Ctl *ctl);
 extern int command_adopt(Ctl *ctl);
 extern int command_detach(Ctl *ctl);
 extern int command_discard(Ctl *ctl);
+extern int command_backup(Ctl *ctl);
 extern int command_check(Ctl *ctl);
 extern int command_forget_members(Ctl *ctl);
 extern int command_node(Ctl *ctl);

@@ -270,6 +270,19 @@ static const CtlOption node_options[] = {
 	HELP,
 	END,
 };
+static const CtlOption backup_options[] = {
+	{ OPTION_REPOSITORY, "--repository", "TEXT",
+	  "With enable: a directory that all nodes share, or an S3 URL", NULL, false },
+	{ OPTION_FULL, "--full", NULL, "With now: take a full backup", NULL, false },
+	{ OPTION_NO_WAIT, "--no-wait", NULL, "With now: do not wait for the backup", NULL, false },
+	{ OPTION_DIRECTORY, "--directory", "TEXT", "With verify: where to create the scratch directory",
+	  NULL, false },
+	GROUP,
+	FORMAT("pretty"),
+	FORCE,
+	HELP,
+	END,
+};
 static const CtlOption check_options[] = { FORMAT("pretty"), HELP, END };
 static const char *const yes_no[] = { "yes", "no", NULL };
 static const CtlOption setup_options[] = {
@@ -352,6 +365,12 @@ const CtlCommand ctl_commands[] = {
 	  "Register this member's data directory as the cluster's.\nUse it when the system "
 	  "identifier has changed: after pg_upgrade, or its rollback.",
 	  CLUSTER, 0, 1, true, false, adopt_options, command_adopt },
+	{ "backup",
+	  "Set up, list, take or verify backups with pgBackRest.\nThe form enable turns on WAL "
+	  "archiving "
+	  "and scheduled backups. An S3 repository is s3://BUCKET/PATH?endpoint=HOST&region=REGION. "
+	  "The form verify restores the newest backup on this node and checks it.",
+	  "[list|enable|now|verify]", 0, 1, false, true, backup_options, command_backup },
 	{ "check",
 	  "Show the cluster's health and check that a failover would work.\nRun it on a member, with "
 	  "that member's configuration file. It changes nothing, and exits with 1 if it finds a "

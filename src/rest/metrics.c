@@ -460,6 +460,23 @@ add_sites(const Page *page, const json_t *multisite)
 		    number_of(site, "lag"));
 }
 
+/* From the verdict's "backup". */
+static void
+add_backup(const Page *page, const json_t *backup)
+{
+	add(page, "patroni_backup_last_timestamp_seconds", "gauge",
+		"Epoch seconds at which the newest backup was completed, 0 if there is none.", "%" PRId64,
+		number_of(backup, "last_backup_at"));
+	add(page, "patroni_backup_verified_timestamp_seconds", "gauge",
+		"Epoch seconds at which a listed backup last passed verification, 0 if none has.",
+		"%" PRId64, number_of(backup, "last_verified_at"));
+	add_flag(page, "patroni_backup_running", "Value is 1 if a backup is in progress, 0 otherwise.",
+			 json_is_object(json_object_get(backup, "running")));
+	add_flag(page, "patroni_backup_archiving",
+			 "Value is 1 if the primary archives WAL with no failure or gap, 0 otherwise.",
+			 strcmp(text_of(backup, "archiving"), "ok") == 0);
+}
+
 /* The health verdict, as this member sees the cluster. */
 static void
 add_health(const Page *page, const json_t *health)
@@ -472,6 +489,8 @@ add_health(const Page *page, const json_t *health)
 	    word_index(verdicts, text_of(health, "verdict")));
 	add_reasons(page, json_object_get(health, "reasons"));
 	add_members(page, health);
+	if (json_object_get(health, "backup") != NULL)
+		add_backup(page, json_object_get(health, "backup"));
 	if (json_object_get(health, "multisite") != NULL)
 		add_sites(page, json_object_get(health, "multisite"));
 	if (json_is_integer(spare_votes))

@@ -19,6 +19,7 @@
 #include "cluster/fields.h"
 #include "daemon/log.h"
 #include "postgres/kept_data.h"
+#include "supervisor/backup_driver.h"
 #include "supervisor/shared_device.h"
 
 #define ASK_EVERY_MS 200
@@ -133,6 +134,7 @@ overview_document(void *context)
 	}
 	json_object_del(json_object_get(overview, "node"), "postgres");
 	json_object_set_new(overview, "leader_changes", leader_log_to_json(supervisor));
+	json_object_set_new(overview, "backup", backup_driver_overview(supervisor));
 	json_object_set_new(overview, "citus", citus_watch_document(supervisor));
 	json_object_set_new(overview, "proxy_problems", participants_problems(supervisor));
 	json_object_set_new(overview, "health", survey_watch(supervisor->survey));

@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "cluster/fields.h"
+#include "supervisor/backup_driver.h"
 #include "supervisor/rolling_driver.h"
 #include "supervisor/supervisor_internal.h"
 
@@ -35,6 +36,7 @@ static const Participant participants[] = {
 	{ bouncers_pause_first, bouncers_cancel, bouncers_turn },
 	/* after PgBouncer, which may need new connections through HAProxy until it is paused */
 	{ haproxies_before_stop, NULL, haproxies_turn },
+	{ .turn = backup_driver_turn },
 	{ NULL, NULL, leader_log_turn },
 	{ .turn = rolling_driver_turn },
 };
@@ -56,6 +58,7 @@ participants_create(Supervisor *supervisor)
 void
 participants_configure(Supervisor *supervisor)
 {
+	backup_driver_configure();
 	bouncers_configure(supervisor->bouncers);
 	routes_configure(supervisor->routes);
 	haproxies_configure(supervisor->haproxies);

@@ -36,6 +36,7 @@
 #include "cluster/text.h"
 #include "command/ctl_words.h"
 #include "daemon/log.h"
+#include "supervisor/backup_driver.h"
 #include "supervisor/supervisor_internal.h"
 
 #define PROGRAM		 "patroni_ctl"
@@ -311,6 +312,18 @@ execute(const Run *run, const json_t *words, json_int_t timeout_ms)
 	_exit(127);
 }
 
+/* In a child of process_fork(): become patroni_ctl, with both outputs on "fd".  Does not return. */
+void
+sql_commands_execute(Supervisor *supervisor, const json_t *words, int fd)
+{
+	const Run run = { .supervisor = supervisor,
+					  .output_fd = fd,
+					  .errors_fd = fd,
+					  .answer_fd = open("/dev/null", O_WRONLY) };
+
+	execute(&run, words, 0);
+}
+
 /* False, with errno set: there is no child. */
 static bool
 spawn(Run *run, const json_t *words, json_int_t timeout_ms)
@@ -436,6 +449,8 @@ sql_commands_got(Supervisor *supervisor, const json_t *message)
 		answer = start(&request, json_object_get(message, "arguments"));
 	else if (strcmp(name, "settings") == 0)
 		answer = success(settings_in_force(supervisor), NULL);
+	else if (strcmp(name, "backups") == 0)
+		answer = success(backup_driver_rows(supervisor), NULL);
 	else if (strcmp(name, "leader_changes") == 0)
 		answer = success(leader_log_to_json(supervisor), NULL);
 	else

@@ -13,6 +13,7 @@
 
 struct Supervisor;
 
+extern void sql_commands_execute(struct Supervisor *supervisor, const json_t *words, int fd);
 extern void sql_commands_got(struct Supervisor *supervisor, const json_t *message);
 extern void sql_commands_call(struct Supervisor *supervisor, RestCall call, const json_t *body,
 							  RestCallDone done, void *arg);

@@ -31,6 +31,7 @@
 #include "rest/rest_internal.h"
 #include "rest/tls.h"
 #include "supervisor/citus_watch.h"
+#include "supervisor/backup_driver.h"
 #include "supervisor/supervisor_internal.h"
 
 #define JUDGE_EVERY_MS	 200
@@ -318,6 +319,7 @@ compute_verdict(const Survey *survey)
 					  : &unasked,
 		.is_leader_fenced = is_self(survey, unasked.name) && !lease_page_is_open(supervisor->page),
 		.sites = sites_facts(survey),
+		.backup = backup_driver_summary(supervisor),
 		.groups = citus_watch_groups(supervisor),
 		.own_group = settings->citus.group,
 		.observer = settings->name,
@@ -330,8 +332,10 @@ compute_verdict(const Survey *survey)
 		.maximum_lag = settings->maximum_lag_on_failover,
 		.can_take_over = ha_can_take_over,
 	};
+	json_t *verdict = verdict_of(&facts);
 
-	return verdict_of(&facts);
+	json_decref(facts.backup);
+	return verdict;
 }
 
 /* The sites' positions change with each report, which is no reason to ask more often. */
@@ -430,17 +434,20 @@ fence_state(const Survey *survey)
 
 /*
  * Call judge() unless its facts are unchanged: it is the larger part of an idle supervisor's
- * work.  An outdated roster and the state of two sites also depend on the time.
+ * work.  An outdated roster, two sites and a backup that is due also depend on the time.
  */
 static void
 judge_if_changed(Survey *survey, int64_t now_ms)
 {
 	const Host *host = survey->supervisor->host;
 	int fence = fence_state(survey);
+	int64_t backup_at = json_integer_value(
+		json_object_get(json_object_get(survey->verdict, "backup"), "next_backup_at"));
 
 	if (survey->has_news || survey->verdict == NULL || now_ms < survey->hurry_until_ms ||
 		survey->judged_number != host_snapshot_number(host) || survey->judged_fence != fence ||
-		survey->roster.outdated_wall_ms != 0 || host_settings(host)->multisite.is_enabled)
+		survey->roster.outdated_wall_ms != 0 || host_settings(host)->multisite.is_enabled ||
+		(backup_at != 0 && clock_wall_ms() / 1000 >= backup_at))
 		judge(survey, now_ms);
 	survey->judged_fence = fence;
 }

@@ -160,6 +160,8 @@ check_printed(const Setting *row, const char *name)
 		document_put(file, section,
 					 json_pack("{s:s, s:s, s:s}", "host", "h", "cacert", "/a", "certfile", "/c"));
 	}
+	else if (strcmp(name, "repository") == 0)
+		json_string_set(value, "/other");
 	else if (strcmp(section, "standby_cluster") == 0)
 		document_put(dynamic, "standby_cluster.host", json_string("source"));
 	else if (strcmp(section, "etcd") == 0 || strcmp(section, "exhibitor") == 0 ||

@@ -34,6 +34,7 @@ typedef struct Record
 } Record;
 
 static const Record records[] = {
+	{ "backup", "config", { NULL } },
 	{ "config", "config", { NULL } },
 	{ "failover", "failover", { "leader", "member", "scheduled_at", "site" } },
 	{ "failsafe", "leader", { NULL } },

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * task_clone.c
- *      A new standby: pg_basebackup, or a method of the operator's.
+ *      A new standby: the backup repository, pg_basebackup, or a method of the operator's.
  *
  *-------------------------------------------------------------------------
  */
@@ -16,11 +16,13 @@
 
 #include <libpq-fe.h>
 
+#include "config/backup_settings.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "supervisor/data_files.h"
 #include "supervisor/data_swap.h"
 #include "supervisor/member_files.h"
+#include "supervisor/task/task_repository.h"
 
 /* One part of OLD=NEW, in which a backslash stands before each other "=". */
 static const char *
@@ -228,6 +230,40 @@ basebackup_once(TaskWork *work, Error *error)
 	return ok;
 }
 
+/* Not for "reinit", whose cause may be damage that the backup has too. */
+static bool
+prefers_repository(const TaskWork *work)
+{
+	const Settings *settings = work->settings;
+
+	return backup_is_enabled(settings) && !settings->is_standby_cluster &&
+		   !work->request->is_commanded &&
+		   settings_value(settings, "postgresql", "create_replica_methods", NULL) == NULL &&
+		   settings_value(settings, "postgresql", "create_replica_method", NULL) == NULL;
+}
+
+/* WAL and tablespaces go where pg_basebackup would put them.  Logs why it returns false. */
+static bool
+repository_once(TaskWork *work)
+{
+	TaskPlace place = { .purpose = DATA_MARK_CLONE, .must_be_empty = true };
+	char label[TASK_LABEL_MAX];
+	Error error;
+	bool ok = task_repository_choose(work, &place, label, &error) &&
+			  task_basebackup_words(work, &error) &&
+			  task_keep_wal_place(work, &place.outside, &error) &&
+			  find_tablespaces(work, &place.outside, true, &error) &&
+			  task_repository_restore(work, &place, label, &error);
+
+	data_links_free(&place.outside);
+	if (ok)
+		return true;
+	task_report("L%d not cloning from the backup repository: %s", work->is_filling ? 2 : 1,
+				error.message);
+	task_place_clean(work);
+	return false;
+}
+
 /* With no_params the method still gets the keys that are its own. */
 static bool
 add_arguments(TaskWork *work, const char *method, const json_t *section, const char *conninfo,
@@ -366,7 +402,9 @@ task_clone(TaskWork *work)
 					   : settings_method_needs_leader(settings, method)))
 			continue;
 		task_protect_rewound(work, method);
-		if (strcmp(method, "basebackup") == 0)
+		if (prefers_repository(work) && repository_once(work))
+			ok = true;
+		else if (strcmp(method, "basebackup") == 0)
 		{
 			task_report("Pcopying from \"%s\"", work->request->member);
 			ok = basebackup_once(work, &error);

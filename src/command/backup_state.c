@@ -1,0 +1,305 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_state.c
+ *      Which backup is due, and what is reported about backups.
+ *
+ * Time is divided into periods of backup.interval, counted from the Unix epoch plus
+ * backup.offset.  A backup is due if none has begun in the current period.  That does not depend
+ * on the member, so a new leader neither repeats a backup nor skips one.
+ *-------------------------------------------------------------------------
+ */
+#include "command/backup_state.h"
+
+#include <string.h>
+
+#include "cluster/fields.h"
+#include "cluster/text.h"
+
+#define RETRY_FIRST_S	15
+#define RETRY_DOUBLINGS 7	  /* up to 32 minutes */
+#define FIRST_BACKUP_S	86400 /* for so long, a first backup in progress is no reason for concern */
+#define TAKE_ONE		"Take one, and see why it fails: patroni_ctl backup now"
+
+/* A member of the key, borrowed; NULL if it is absent or describes another repository. */
+json_t *
+backup_state_get(const BackupFacts *facts, const char *name)
+{
+	if (strcmp(text_of(facts->state, "repository"), text_of(facts->section, "repository")) != 0)
+		return NULL;
+	return json_object_get(facts->state, name);
+}
+
+/* The backup in progress, borrowed; NULL if there is none. */
+json_t *
+backup_running(const BackupFacts *facts)
+{
+	json_t *running = backup_state_get(facts, "running");
+
+	return cluster_is_leader(facts->view, text_of(running, "member")) ? running : NULL;
+}
+
+/* The newest backup, borrowed; NULL if there is none, or it precedes a major upgrade. */
+json_t *
+backup_newest(const BackupFacts *facts)
+{
+	const json_t *backups = backup_state_get(facts, "backups");
+	json_t *newest = json_array_get(backups, json_array_size(backups) - 1);
+
+	return strcmp(text_of(newest, "system_id"), facts->view->system_identifier) == 0 ? newest
+																					 : NULL;
+}
+
+/* A number that changes when an earlier check of the repository no longer counts (FNV-1a). */
+int64_t
+backup_digest(const BackupFacts *facts)
+{
+	const char *parts[] = { text_of(facts->section, "repository"),
+							text_of(facts->section, "credentials"),
+							text_of(backup_newest(facts), "label"),
+							facts->view->system_identifier };
+	uint32_t hash = 2166136261U;
+
+	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+		for (const char *c = parts[i]; *c != '\0'; c++)
+			hash = (hash ^ (unsigned char) *c) * 16777619U;
+	return hash;
+}
+
+static const Member *
+leader_of(const BackupFacts *facts)
+{
+	return facts->view->has_leader ? cluster_find_member(facts->view, facts->view->leader) : NULL;
+}
+
+/* The position before which the leader reports missing WAL; 0 if it does not. */
+Lsn
+backup_archive_gap(const BackupFacts *facts)
+{
+	const Member *leader = leader_of(facts);
+
+	return leader != NULL ? leader->archive.gap_lsn : 0;
+}
+
+static int64_t
+period_start(const BackupFacts *facts, int64_t time)
+{
+	int64_t interval = backup_seconds(facts->section, "interval");
+
+	return interval > 0 ? time - (time - backup_seconds(facts->section, "offset")) % interval
+						: time;
+}
+
+/* 0 without a schedule or a backup. */
+static int64_t
+next_scheduled(const BackupFacts *facts)
+{
+	int64_t interval = backup_seconds(facts->section, "interval");
+	int64_t last = number_of(backup_newest(facts), "started_at");
+
+	if (interval == 0 || last == 0)
+		return 0;
+	/* a clock that was far ahead must not suspend the schedule */
+	return last > facts->now + interval ? period_start(facts, facts->now)
+										: period_start(facts, last) + interval;
+}
+
+static json_t *
+note_of(const BackupFacts *facts, const json_t *backup)
+{
+	return json_object_get(backup_state_get(facts, "notes"), text_of(backup, "label"));
+}
+
+/* A backup that failed verification, if the newest one depends on it and no later one passed. */
+static const json_t *
+find_unusable(const BackupFacts *facts)
+{
+	const json_t *backups = backup_state_get(facts, "backups");
+
+	for (size_t i = json_array_size(backups); i-- > 0;)
+	{
+		const json_t *backup = json_array_get(backups, i);
+		const json_t *note = note_of(facts, backup);
+
+		if (text_of(note, "verify_error")[0] != '\0')
+			return backup;
+		if (number_of(note, "verified_at") != 0 || strcmp(text_of(backup, "type"), "full") == 0)
+			break;
+	}
+	return NULL;
+}
+
+/* After a failure, only a new request, leader or configuration justifies an attempt at once. */
+static bool
+awaits_retry(const BackupFacts *facts)
+{
+	const json_t *failure = backup_state_get(facts, "failure");
+	int64_t doublings = number_of(failure, "count") - 1;
+	int64_t elapsed = facts->now - number_of(failure, "at");
+
+	return doublings >= 0 && cluster_is_leader(facts->view, text_of(failure, "member")) &&
+		   number_of(failure, "request") == number_of(facts->state, "requested") &&
+		   number_of(failure, "digest") == backup_digest(facts) && elapsed >= 0 &&
+		   elapsed < RETRY_FIRST_S << (doublings < RETRY_DOUBLINGS ? doublings : RETRY_DOUBLINGS);
+}
+
+/* The type of backup that the leader should take now, "full" or "incr"; NULL if none is due. */
+const char *
+backup_due(const BackupFacts *facts)
+{
+	const json_t *newest = backup_newest(facts);
+	int64_t served = number_of(facts->state, "served");
+	int64_t next = next_scheduled(facts);
+	Lsn gap = backup_archive_gap(facts);
+
+	if (text_of(facts->section, "repository")[0] == '\0' || facts->is_standby_cluster ||
+		facts->view->system_identifier[0] == '\0' || awaits_retry(facts))
+		return NULL;
+	if (newest == NULL || number_of(facts->state, "full_requested") > served ||
+		strcmp(text_of(facts->state, "system_id"), facts->view->system_identifier) != 0)
+		return "full";
+	if (number_of(facts->state, "requested") <= served && (next == 0 || facts->now < next) &&
+		(gap == 0 || gap == (Lsn) number_of(facts->state, "gap_lsn")) &&
+		backup_state_get(facts, "failure") == NULL)
+		return NULL;
+	if (find_unusable(facts) != NULL ||
+		facts->now >= period_start(facts, number_of(newest, "full_at")) +
+						  backup_seconds(facts->section, "full_interval"))
+		return "full";
+	return "incr";
+}
+
+/* Is there a trial that this member has not answered? */
+bool
+backup_trial_awaits(const json_t *state, const char *member)
+{
+	int64_t id = number_of(json_object_get(state, "trial"), "id");
+
+	return id != 0 &&
+		   number_of(json_object_get(json_object_get(state, "answers"), member), "id") != id;
+}
+
+/* The backups with their notes, oldest first; a new array. */
+json_t *
+backup_rows(const BackupFacts *facts)
+{
+	json_t *rows = json_array();
+	json_t *backup;
+	size_t i;
+
+	json_array_foreach(backup_state_get(facts, "backups"), i, backup)
+	{
+		json_t *row = json_copy(backup);
+
+		json_object_del(row, "full_at");
+		json_object_update(row, note_of(facts, backup));
+		json_array_append_new(rows, row);
+	}
+	return rows;
+}
+
+/* Steals the reference to the message. */
+static void
+add_reason(json_t *reasons, const char *code, const char *member, const char *hint, json_t *message)
+{
+	json_array_append_new(reasons,
+						  json_pack("{s:s, s:s, s:o, s:o, s:s}", "code", code, "severity",
+									"degraded", "member", cluster_json_text_or_null(member),
+									"message", message, "hint", hint));
+}
+
+static const char *
+hint_of(const json_t *problem, const char *otherwise)
+{
+	return text_of(problem, "hint")[0] != '\0' ? text_of(problem, "hint") : otherwise;
+}
+
+static void
+judge_backups(const BackupFacts *facts, json_t *reasons)
+{
+	const json_t *failure = backup_state_get(facts, "failure");
+	const json_t *newest = backup_newest(facts);
+	const json_t *unusable = find_unusable(facts);
+	int64_t next = next_scheduled(facts);
+
+	if (failure != NULL)
+		add_reason(reasons, "backup_failed", text_of(failure, "member"),
+				   hint_of(failure, "Fix the cause, and run: patroni_ctl backup now"),
+				   json_sprintf("the last backup failed: %s", text_of(failure, "message")));
+	if (newest == NULL &&
+		facts->now > number_of(backup_running(facts), "started_at") + FIRST_BACKUP_S)
+		add_reason(reasons, "backup_overdue", NULL, TAKE_ONE,
+				   json_string("there is no backup yet"));
+	if (next != 0 && facts->now > next + backup_seconds(facts->section, "interval"))
+		add_reason(reasons, "backup_overdue", NULL, TAKE_ONE,
+				   json_sprintf("a scheduled backup was missed: the last one is %lld h old",
+								(long long) (facts->now - number_of(newest, "started_at")) / 3600));
+	if (unusable != NULL)
+		add_reason(reasons, "backup_unusable", NULL,
+				   "Run \"patroni_ctl backup now --full\", then \"patroni_ctl backup verify\".",
+				   json_sprintf("backup %s failed verification: %s", text_of(unusable, "label"),
+								text_of(note_of(facts, unusable), "verify_error")));
+}
+
+static json_t *
+list_reasons(const BackupFacts *facts)
+{
+	json_t *reasons = json_array();
+
+	if (facts->is_standby_cluster || facts->view->system_identifier[0] == '\0')
+		return reasons;
+	judge_backups(facts, reasons);
+	for (int i = 0; i < facts->view->n_members; i++)
+	{
+		const char *name = facts->view->members[i].name;
+		const json_t *check = json_object_get(backup_state_get(facts, "members"), name);
+
+		if (text_of(check, "message")[0] != '\0')
+			add_reason(reasons, "repository_unreachable", name,
+					   hint_of(check, "Restore that node's access to the repository."),
+					   json_sprintf("member \"%s\" cannot use the backup repository: %s", name,
+									text_of(check, "message")));
+	}
+	return reasons;
+}
+
+static const char *
+archiving_state(const BackupFacts *facts)
+{
+	const Member *leader = leader_of(facts);
+
+	if (leader != NULL && leader->archive.failing[0] != '\0')
+		return "failing";
+	if (backup_archive_gap(facts) != 0)
+		return "gap";
+	return leader != NULL && leader->archive.lsn != 0 ? "ok" : "unknown";
+}
+
+static json_t *
+time_or_null(int64_t time)
+{
+	return time != 0 ? json_integer(time) : json_null();
+}
+
+/* The state of backups with its "reasons" for the verdict, as a new object; NULL if they are off. */
+json_t *
+backup_summary(const BackupFacts *facts)
+{
+	int64_t verified_at = 0;
+	const char *label;
+	json_t *note;
+
+	if (text_of(facts->section, "repository")[0] == '\0' || facts->view == NULL)
+		return NULL;
+	json_object_foreach(backup_state_get(facts, "notes"), label, note)
+	{
+		if (number_of(note, "verified_at") > verified_at)
+			verified_at = number_of(note, "verified_at");
+	}
+	return json_pack("{s:s, s:o, s:o, s:o, s:O?, s:O?, s:s, s:o}", "repository",
+					 text_of(facts->section, "repository"), "last_backup_at",
+					 time_or_null(number_of(backup_newest(facts), "finished_at")), "next_backup_at",
+					 time_or_null(facts->is_standby_cluster ? 0 : next_scheduled(facts)),
+					 "last_verified_at", time_or_null(verified_at), "running",
+					 backup_running(facts), "failure", backup_state_get(facts, "failure"),
+					 "archiving", archiving_state(facts), "reasons", list_reasons(facts));
+}

@@ -1,0 +1,287 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_settings.c
+ *      The section "backup", and the parameters of the server that follow from it.
+ *
+ * The parameters contain paths of this node, so they are derived and not stored in the DCS.
+ * A value that the configuration sets takes precedence.
+ *
+ * Source of the option names: the pgBackRest Configuration Reference.
+ *-------------------------------------------------------------------------
+ */
+#include "config/backup_settings.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/text.h"
+#include "config/config_internal.h"
+#include "config/seal.h"
+
+#define LOWER_NAME "abcdefghijklmnopqrstuvwxyz0123456789-"
+#define ANY_NAME   LOWER_NAME "ABCDEFGHIJKLMNOPQRSTUVWXYZ_"
+#define S3_FORM	   "s3://BUCKET/PATH?endpoint=HOST[:PORT]&region=REGION"
+
+/* The section in force, borrowed; NULL if there is none. */
+json_t *
+backup_section(const Settings *settings)
+{
+	return json_object_get(settings->document, "backup");
+}
+
+/* The path or URL, borrowed; "" if backups are off. */
+const char *
+backup_repository(const Settings *settings)
+{
+	return text_of(backup_section(settings), "repository");
+}
+
+bool
+backup_is_enabled(const Settings *settings)
+{
+	return backup_repository(settings)[0] != '\0';
+}
+
+/* A time of the section in seconds; its default if it is absent or invalid. */
+int64_t
+backup_seconds(const json_t *section, const char *name)
+{
+	const Setting *row = setting_find("dcs.backup", name);
+	const json_t *value = json_object_get(section, name);
+	int64_t seconds;
+
+	if (value != NULL && value_to_int(value, "s", &seconds) && (double) seconds >= row->minimum &&
+		(double) seconds <= row->maximum)
+		return seconds;
+	return strtoll(row->initial, NULL, 10);
+}
+
+/* Can this text be a value in pgbackrest.conf, which has no quoting? */
+bool
+backup_value_is_plain(const char *text)
+{
+	for (const char *c = text; *c != '\0'; c++)
+		if ((unsigned char) *c < ' ')
+			return false;
+	return text[0] != '\0' && text[0] != ' ' && text[strlen(text) - 1] != ' ';
+}
+
+static bool
+parse_s3_parameter(char *pair, json_t *options, Error *error)
+{
+	static const char *const names[] = { "endpoint", "region", "uri_style", "ca_file", NULL };
+	static const char *const targets[] = { "repo1-s3-endpoint", "repo1-s3-region",
+										   "repo1-s3-uri-style", "repo1-storage-ca-file" };
+	const char *name = strsep(&pair, "=");
+	int index = word_index(names, name);
+
+	if (index < 0)
+		return error_set(error,
+						 "the repository's URL has the unknown parameter \"%s\"; "
+						 "valid ones are endpoint, region, uri_style and ca_file",
+						 name);
+	if (pair == NULL || !backup_value_is_plain(pair) ||
+		(strcmp(name, "endpoint") == 0 && pair[strspn(pair, ANY_NAME ".:[]")] != '\0') ||
+		(strcmp(name, "uri_style") == 0 && strcmp(pair, "path") != 0 &&
+		 strcmp(pair, "host") != 0) ||
+		(strcmp(name, "ca_file") == 0 && pair[0] != '/'))
+		return error_set(error,
+						 "invalid \"%s\" in the repository's URL: the form is " S3_FORM
+						 "[&uri_style=path][&ca_file=/FILE]",
+						 name);
+	json_object_set_new(options, targets[index], json_string(pair));
+	return true;
+}
+
+/* "url" is the part after the scheme, and is modified.  It may contain a key, so no error quotes it. */
+static bool
+parse_s3(char *url, json_t *options, Error *error)
+{
+	char *path = strsep(&url, "?");
+	const char *bucket = strsep(&path, "/");
+
+	while (url != NULL)
+		if (!parse_s3_parameter(strsep(&url, "&"), options, error))
+			return false;
+	if (bucket[0] == '\0' || bucket[strspn(bucket, ANY_NAME ".")] != '\0' ||
+		json_object_get(options, "repo1-s3-endpoint") == NULL ||
+		json_object_get(options, "repo1-s3-region") == NULL)
+		return error_set(error, "the repository's URL does not have the form " S3_FORM);
+	json_object_update_new(options,
+						   json_pack("{s:s, s:s, s:s+}", "repo1-type", "s3", "repo1-s3-bucket",
+									 bucket, "repo1-path", "/", path != NULL ? path : ""));
+	return true;
+}
+
+/* The options of pgBackRest that select a repository, as a new object.  NULL: it is invalid. */
+json_t *
+backup_repository_options(const char *repository, Error *error)
+{
+	json_t *options = json_pack("{s:s}", "repo1-path", repository);
+	char copy[SETTINGS_PATH_MAX];
+	bool ok = true;
+
+	if (options == NULL || !backup_value_is_plain(repository) ||
+		snprintf(copy, sizeof(copy), "%s", repository) >= (int) sizeof(copy))
+		ok =
+			error_set(error, "the repository's name is empty, too long, or has invalid characters");
+	else if (text_after(copy, "s3://") != NULL)
+		ok = parse_s3(copy + strlen("s3://"), options, error);
+	else if (repository[0] != '/')
+		ok = error_set(error, "the repository must be an absolute path or " S3_FORM);
+	if (ok && strstr(text_of(options, "repo1-path"), "//") != NULL)
+		ok = error_set(error, "the repository's path cannot contain \"//\"");
+	if (ok)
+		return options;
+	json_decref(options);
+	return NULL;
+}
+
+/* The cluster's name in the repository.  Returns "stanza". */
+const char *
+backup_stanza(const Settings *settings, char stanza[BACKUP_STANZA_MAX])
+{
+	/* "global" is a section of pgbackrest.conf */
+	if (settings->citus.is_enabled || strcmp(settings->scope, "global") == 0)
+		snprintf(stanza, BACKUP_STANZA_MAX, "%s-%d", settings->scope, settings->citus.group);
+	else
+		snprintf(stanza, BACKUP_STANZA_MAX, "%s", settings->scope);
+	for (char *c = stanza; *(c += strspn(c, ANY_NAME)) != '\0';)
+		*c = '_';
+	return stanza;
+}
+
+/*
+ * A file in this member's directory for pgBackRest, or with "" that directory.  Returns "path".
+ * It is next to the password file: that place is writable, and survives a major upgrade.
+ */
+const char *
+backup_path(const Settings *settings, const char *name, char path[PATH_MAX])
+{
+	const char *slash = strrchr(settings->pgpass, '/');
+	char stanza[BACKUP_STANZA_MAX];
+
+	snprintf(path, PATH_MAX, "%.*spgbackrest-%s-%d%s%s",
+			 slash != NULL ? (int) (slash + 1 - settings->pgpass) : 0, settings->pgpass,
+			 backup_stanza(settings, stanza), settings->port, name[0] != '\0' ? "/" : "", name);
+	return path;
+}
+
+/* Quoted for the shell, and for the placeholders of the server. */
+static void
+print_path(FILE *out, const char *path)
+{
+	for (; *path != '\0'; path++)
+	{
+		if (*path == '%')
+			fputc('%', out);
+		else if ((unsigned char) *path < 0x80 && strchr(ANY_NAME "./", *path) == NULL)
+			fputc('\\', out);
+		fputc(*path, out);
+	}
+}
+
+/*
+ * An archive_command or restore_command as a new string; NULL if out of memory.  Unless "condition"
+ * is NULL, the command fails at once while that file of backup_path() is missing.
+ */
+json_t *
+backup_wal_command(const Settings *settings, const char *condition, const char *arguments)
+{
+	char stanza[BACKUP_STANZA_MAX];
+	char path[PATH_MAX];
+	char *text = NULL;
+	size_t length;
+	FILE *out = open_memstream(&text, &length);
+	json_t *command;
+
+	if (out == NULL)
+		return NULL;
+	if (condition != NULL)
+	{
+		fputs("test -e ", out);
+		print_path(out, backup_path(settings, condition, path));
+		fputs(" && ", out);
+	}
+	fputs("pgbackrest --config=", out);
+	print_path(out, backup_path(settings, BACKUP_CONF, path));
+	fprintf(out, " --stanza=%s %s", backup_stanza(settings, stanza), arguments);
+	command = fclose(out) == 0 ? json_string(text) : NULL;
+	free(text);
+	return command;
+}
+
+/* Steals the reference to the value. */
+static void
+derive(json_t *parameters, const char *name, json_t *value)
+{
+	json_t *index = parameter_index(parameters);
+
+	if (json_object_get(index, name) == NULL)
+		json_object_set(parameters, name, value);
+	json_decref(index);
+	json_decref(value);
+}
+
+static bool
+check_option(const Merge *merge, const char *name, const json_t *value)
+{
+	const char *problem = NULL;
+
+	if (name[0] == '\0' || name[strspn(name, LOWER_NAME)] != '\0')
+		problem = "is not the name of an option";
+	else if (strstr(name, "-key") != NULL || strstr(name, "-pass") != NULL ||
+			 strstr(name, "-token") != NULL)
+		problem = "would put a secret into the DCS";
+	else if (!json_is_integer(value) && !json_is_boolean(value) &&
+			 !(json_is_string(value) && backup_value_is_plain(json_string_value(value))))
+		problem = "must be an integer, a boolean or one line of text";
+	return problem == NULL || report(&merge->dynamic_reporter, true, "backup.options", false,
+									 "\"%s\" %s", name, problem);
+}
+
+static bool
+check_section(const Merge *merge, const json_t *section)
+{
+	const char *credentials = text_of(section, "credentials");
+	Error error;
+	json_t *options = backup_repository_options(text_of(section, "repository"), &error);
+	bool ok = options != NULL || report(&merge->dynamic_reporter, true, "backup.repository", false,
+										"%s", error.message);
+	const char *name;
+	json_t *value;
+
+	if ((credentials[0] != '\0' || json_object_get(options, "repo1-type") != NULL) &&
+		!secret_is_sealed(credentials))
+		ok = report(&merge->dynamic_reporter, true, "backup.credentials", false,
+					"the keys for S3 must be set with \"patroni_ctl backup enable\"");
+	json_object_foreach(json_object_get(section, "options"), name, value)
+	{
+		ok = check_option(merge, name, value) && ok;
+	}
+	json_decref(options);
+	return ok;
+}
+
+/* Check the section, and add it and what follows from it to the document.  False: see the problems. */
+bool
+merge_backup(Merge *merge, json_t *document)
+{
+	const json_t *section = json_object_get(merge->dynamic, "backup");
+	json_t *parameters = json_object_get(json_object_get(document, "postgresql"), "parameters");
+
+	if (json_is_object(section))
+		json_object_set_new(document, "backup", json_deep_copy(section));
+	if (!value_is_true(json_object_get(section, "repository")))
+		return true;
+	if (!check_section(merge, section))
+		return false;
+	derive(parameters, "archive_mode", json_string("on"));
+	derive(parameters, "archive_timeout", json_string("60"));
+	derive(parameters, "archive_command", backup_wal_command(merge->to, NULL, "archive-push %p"));
+	if (!merge->to->is_standby_cluster &&
+		document_get(document, "postgresql.recovery_conf.restore_command") == NULL)
+		derive(parameters, "restore_command",
+			   backup_wal_command(merge->to, BACKUP_READ_ARCHIVE, "archive-get %f %p"));
+	return true;
+}

@@ -1,0 +1,32 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_settings.h
+ *      The section "backup" of the dynamic configuration.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CONFIG_BACKUP_SETTINGS_H
+#define PATRONI_CONFIG_BACKUP_SETTINGS_H
+
+#include <limits.h>
+
+#include "config/settings.h"
+
+#define BACKUP_STANZA_MAX (CLUSTER_NAME_MAX + 16)
+
+/* Files of a member, for backup_path(). */
+#define BACKUP_CONF			"pgbackrest.conf"
+#define BACKUP_READ_ARCHIVE "read-archive" /* restore_command does nothing without it */
+#define BACKUP_CLONED		"cloned"	   /* a clone from the repository has not streamed yet */
+
+extern json_t *backup_section(const Settings *settings);
+extern bool backup_is_enabled(const Settings *settings);
+extern const char *backup_repository(const Settings *settings);
+extern int64_t backup_seconds(const json_t *section, const char *name);
+extern json_t *backup_repository_options(const char *repository, Error *error);
+extern bool backup_value_is_plain(const char *text);
+extern const char *backup_stanza(const Settings *settings, char stanza[BACKUP_STANZA_MAX]);
+extern const char *backup_path(const Settings *settings, const char *name, char path[PATH_MAX]);
+extern json_t *backup_wal_command(const Settings *settings, const char *condition,
+								  const char *arguments);
+
+#endif /* PATRONI_CONFIG_BACKUP_SETTINGS_H */

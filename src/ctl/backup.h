@@ -1,0 +1,53 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup.h
+ *      What the files of "patroni_ctl backup" share, and offer to other commands.
+ *
+ * Functions without an Error report their failures themselves.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CTL_BACKUP_H
+#define PATRONI_CTL_BACKUP_H
+
+#include "command/backup_state.h"
+#include "ctl/ctl.h"
+#include "postgres/pgbackrest.h"
+
+/* An open connection to the DCS. */
+typedef struct BackupSession
+{
+	Ctl *ctl;
+	CtlCluster *cluster; /* owned */
+	json_t *config;		 /* owned; the dynamic configuration */
+	json_t *state;		 /* owned; the key "backup" */
+	uint64_t version;	 /* of that key; 0 = absent */
+	BackupFacts facts;	 /* all are replaced by backup_wait() and backup_patch() */
+} BackupSession;
+
+/* backup_session.c */
+extern bool backup_open(Ctl *ctl, BackupSession *session);
+extern void backup_close(BackupSession *session);
+extern void backup_wait(BackupSession *session, int timeout_ms);
+extern bool backup_patch(BackupSession *session, json_t *patch);
+extern int64_t backup_request(BackupSession *session, bool is_full);
+extern bool backup_request_full(Ctl *ctl);
+extern bool backup_report(const json_t *problem, const char *action, const char *member);
+
+/* backup_node.c */
+extern bool backup_load_settings(const Ctl *ctl, const json_t *dynamic, Settings *settings);
+extern json_t *backup_section_create(const json_t *local_document, const char *repository,
+									 bool may_ask);
+extern void backup_section_save(const Ctl *ctl, const json_t *section);
+extern bool backup_check_host(const Settings *settings);
+extern bool backup_remove_tree(const char *path, Error *error) MUST_CHECK;
+extern bool backup_try_section(const BackupSession *session, const json_t *section, bool creates,
+							   Error *error) MUST_CHECK;
+
+/* backup_agent.c, backup_enable.c, backup_verify.c, cmd_backup.c */
+extern bool backup_agent_check(BackupSession *session);
+extern bool backup_agent_take(BackupSession *session);
+extern bool backup_enable(BackupSession *session);
+extern bool backup_verify(BackupSession *session);
+extern bool backup_now(BackupSession *session);
+
+#endif /* PATRONI_CTL_BACKUP_H */

@@ -1,0 +1,30 @@
+/*-------------------------------------------------------------------------
+ *
+ * pgbackrest.h
+ *      Configuring and running pgBackRest.
+ *
+ * All functions block.  As root they act as the owner of the data directory (data_owner.h).
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_POSTGRES_PGBACKREST_H
+#define PATRONI_POSTGRES_PGBACKREST_H
+
+#include "config/backup_settings.h"
+
+typedef struct PgBackRestWatch
+{
+	/* Called every second.  Returning false cancels the command. */
+	bool (*progress)(void *context, int percent);
+	void *context;
+} PgBackRestWatch;
+
+extern bool pgbackrest_configure(const Settings *settings, Error *error) MUST_CHECK;
+extern bool pgbackrest_check_host(const Settings *settings, Error *error) MUST_CHECK;
+extern bool pgbackrest_run(const Settings *settings, const char *const *words,
+						   const PgBackRestWatch *watch, Error *error) MUST_CHECK;
+extern char *pgbackrest_output(const Settings *settings, const char *const *words, Error *error);
+extern json_t *pgbackrest_info(const Settings *settings, Error *error);
+extern uint64_t pgbackrest_system_id(const json_t *info, const json_t *backup);
+extern const json_t *pgbackrest_newest(const json_t *info, uint64_t system_id);
+
+#endif /* PATRONI_POSTGRES_PGBACKREST_H */

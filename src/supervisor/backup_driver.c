@@ -1,0 +1,280 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_driver.c
+ *      Writes pgbackrest.conf, and starts the agent (ctl/backup_agent.c) when it has work.
+ *
+ * Invariants:
+ *  (1) The supervisor never accesses the repository, which may hang.
+ *  (2) A backup begins only on a leader that accepts writes.  It is killed when the server is
+ *      stopped, another member is the leader, or the supervisor exits.
+ *  (3) restore_command reads the repository only on a standby that cannot stream.  PostgreSQL
+ *      runs it several times during a promotion, which must not wait for the repository.
+ *-------------------------------------------------------------------------
+ */
+#include "supervisor/backup_driver.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cluster/text.h"
+#include "command/backup_state.h"
+#include "daemon/log.h"
+#include "postgres/pgbackrest.h"
+#include "supervisor/sql_commands.h"
+#include "supervisor/supervisor_internal.h"
+
+#define CHECK_EVERY_MS 600000
+#define RETRY_MS	   15000 /* after a failure of the agent, or of its check */
+#define PAUSE_MS	   500	 /* for its last write to arrive here */
+#define LOOK_EVERY_MS  200
+
+static struct
+{
+	json_t *state; /* owned; the key */
+	uint64_t version;
+	bool is_configured;
+	int64_t configure_at_ms;
+
+	pid_t pid; /* of the agent and its process group; 0 = none */
+	int output_fd;
+	bool takes_backup;
+	bool is_killed;
+	int64_t look_at_ms;
+	int64_t ended_ms; /* 0 = it has not run */
+
+	bool knows_access; /* reads_archive is the state of the file */
+	bool reads_archive;
+	int64_t stalled_ms; /* since then it could stream, but does not; 0 = not so */
+} driver;
+
+static BackupFacts
+gather_facts(const Supervisor *supervisor)
+{
+	const Settings *settings = host_settings(supervisor->host);
+	ClusterKey key;
+
+	if (!host_key(supervisor->host, BACKUP_KEY, &key))
+		key = (ClusterKey){ 0 };
+	if (key.version != driver.version)
+	{
+		json_decref(driver.state);
+		driver.state = key.value != NULL ? json_loads(key.value, 0, NULL) : NULL;
+		driver.version = key.version;
+	}
+	return (BackupFacts){ .section = backup_section(settings),
+						  .state = driver.state,
+						  .view = host_view(supervisor->host),
+						  .is_standby_cluster = settings->is_standby_cluster,
+						  .now = clock_wall_ms() / 1000 };
+}
+
+/* The settings may have changed. */
+void
+backup_driver_configure(void)
+{
+	driver.is_configured = driver.knows_access = false;
+	driver.configure_at_ms = 0;
+}
+
+static void
+write_configuration(const Settings *settings)
+{
+	Error error;
+
+	if (driver.is_configured || clock_now_ms() < driver.configure_at_ms)
+		return;
+	driver.is_configured = pgbackrest_configure(settings, &error);
+	driver.configure_at_ms = clock_now_ms() + RETRY_MS;
+	if (!driver.is_configured)
+		log_error(LOG_LEVEL_WARNING, &error);
+}
+
+/* Invariant (3).  The key of a dead leader is gone before twice ttl has passed. */
+static void
+control_archive_access(const Supervisor *supervisor, const ClusterView *view)
+{
+	const Settings *settings = host_settings(supervisor->host);
+	const Member *self = cluster_find_member(view, settings->name);
+	HaTask task = task_running(supervisor->tasks);
+	bool is_current =
+		cluster_is_leader(view, settings->name) ||
+		(task == HA_TASK_NONE && self != NULL && strcmp(self->replication_state, "streaming") == 0);
+	char path[PATH_MAX];
+	bool is_wanted;
+	int fd;
+
+	if (is_current || !view->has_leader || !host_store_is_reachable(supervisor->host) ||
+		postmaster_pid(supervisor->postmaster) == 0)
+		driver.stalled_ms = 0;
+	else if (driver.stalled_ms == 0)
+		driver.stalled_ms = clock_now_ms();
+	is_wanted =
+		!is_current &&
+		(task == HA_TASK_REWIND || settings->tags.nostream ||
+		 (driver.stalled_ms != 0 && clock_now_ms() > driver.stalled_ms + 2 * settings->ttl_ms) ||
+		 access(backup_path(settings, BACKUP_CLONED, path), F_OK) == 0);
+	if (driver.knows_access && is_wanted == driver.reads_archive)
+		return;
+	if (is_current)
+		(void) unlink(backup_path(settings, BACKUP_CLONED, path));
+	backup_path(settings, BACKUP_READ_ARCHIVE, path);
+	driver.reads_archive = is_wanted;
+	if (is_wanted)
+		driver.knows_access =
+			(fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)) >= 0 && close(fd) == 0;
+	else
+		driver.knows_access = unlink(path) == 0 || errno == ENOENT;
+}
+
+/* ProcessExited.  The agent prints one line for each event. */
+static void
+agent_exited(void *context, pid_t pid, int wait_status)
+{
+	char output[4 * ERROR_TEXT_MAX] = "";
+	bool has_failed = wait_status != 0 && !driver.is_killed;
+	char *rest = pread(driver.output_fd, output, sizeof(output) - 1, 0) > 0 ? output : NULL;
+
+	(void) context;
+	(void) kill(-pid, SIGKILL);
+	for (const char *line; (line = strsep(&rest, "\n")) != NULL;)
+	{
+		const char *problem = text_after(line, "Error: ");
+
+		if (line[0] != '\0')
+			log_format(problem != NULL ? LOG_LEVEL_WARNING : LOG_LEVEL_LOG, "%s",
+					   problem != NULL ? problem : line);
+	}
+	process_status_text(wait_status, output, sizeof(output));
+	if (has_failed)
+		log_format(LOG_LEVEL_WARNING, "the backup process %s", output);
+	close(driver.output_fd);
+	driver.pid = 0;
+	driver.ended_ms = clock_now_ms();
+	driver.look_at_ms = driver.ended_ms + (has_failed ? RETRY_MS : PAUSE_MS);
+}
+
+static void
+start_agent(Supervisor *supervisor, bool takes_backup)
+{
+	int fd = memfd_create("backup", MFD_CLOEXEC);
+	pid_t pid = fd >= 0 ? process_fork() : -1;
+
+	if (pid == 0)
+	{
+		if (setpgid(0, 0) != 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0)
+			_exit(127);
+		sql_commands_execute(
+			supervisor, json_pack("[s, s]", "backup", takes_backup ? "__take" : "__check"), fd);
+	}
+	driver.look_at_ms = clock_now_ms() + RETRY_MS;
+	if (pid > 0 && process_watch(supervisor->processes, pid, agent_exited, NULL))
+	{
+		driver.pid = pid;
+		driver.output_fd = fd;
+		driver.takes_backup = takes_backup;
+		driver.is_killed = false;
+		return;
+	}
+	log_format(LOG_LEVEL_WARNING, "could not start the backup process: %s",
+			   strerror(pid < 0 ? errno : EAGAIN));
+	if (pid > 0)
+		(void) kill(pid, SIGKILL);
+	if (fd >= 0)
+		close(fd);
+}
+
+/* Invariant (2).  A fence that closes for a moment does not cost hours of copying. */
+static void
+watch_agent(const Supervisor *supervisor, const ClusterView *view)
+{
+	if (!driver.takes_backup || driver.is_killed ||
+		(task_running(supervisor->tasks) != HA_TASK_STOP &&
+		 postmaster_pid(supervisor->postmaster) != 0 &&
+		 (!view->has_leader || cluster_is_leader(view, host_settings(supervisor->host)->name))))
+		return;
+	log_write(LOG_LEVEL_LOG, "canceling the backup: this member is no longer the running primary",
+			  "The next primary takes it.", NULL);
+	driver.is_killed = true;
+	(void) kill(driver.pid, SIGKILL);
+}
+
+static bool
+check_is_due(const BackupFacts *facts, const char *name)
+{
+	const json_t *check = json_object_get(backup_state_get(facts, "members"), name);
+	int64_t every_ms = text_of(check, "message")[0] != '\0' ? RETRY_MS : CHECK_EVERY_MS;
+
+	return backup_state_get(facts, "backups") != NULL &&
+		   (driver.ended_ms == 0 || number_of(check, "digest") != backup_digest(facts) ||
+			clock_now_ms() >= driver.ended_ms + every_ms);
+}
+
+/* Called after each event.  Never blocks. */
+void
+backup_driver_turn(Supervisor *supervisor)
+{
+	const Settings *settings = host_settings(supervisor->host);
+	const ClusterView *view = host_view(supervisor->host);
+	BackupFacts facts;
+	bool takes_backup;
+
+	if (backup_is_enabled(settings))
+		write_configuration(settings);
+	if (view == NULL)
+		return;
+	if (backup_is_enabled(settings))
+		control_archive_access(supervisor, view);
+	if (driver.pid != 0)
+		watch_agent(supervisor, view);
+	if (driver.pid != 0 || clock_now_ms() < driver.look_at_ms || supervisor->stop != STOP_NOT ||
+		!host_store_is_reachable(supervisor->host))
+		return;
+	driver.look_at_ms = clock_now_ms() + LOOK_EVERY_MS;
+	facts = gather_facts(supervisor);
+	takes_backup = backup_due(&facts) != NULL && participants_accepts_writes(supervisor);
+	if (!takes_backup && !backup_trial_awaits(facts.state, settings->name) &&
+		!check_is_due(&facts, settings->name))
+		return;
+	/* somebody may have removed or edited the file */
+	backup_driver_configure();
+	if (backup_is_enabled(settings))
+		write_configuration(settings);
+	start_agent(supervisor, takes_backup);
+}
+
+/* See backup_summary(). */
+json_t *
+backup_driver_summary(const Supervisor *supervisor)
+{
+	const BackupFacts facts = gather_facts(supervisor);
+
+	return backup_summary(&facts);
+}
+
+/* The rows of the view patroni.backup; a new array. */
+json_t *
+backup_driver_rows(const Supervisor *supervisor)
+{
+	const BackupFacts facts = gather_facts(supervisor);
+
+	return backup_rows(&facts);
+}
+
+/* "backup" of GET /overview; a new reference, which is null if backups are off. */
+json_t *
+backup_driver_overview(const Supervisor *supervisor)
+{
+	json_t *summary = backup_driver_summary(supervisor);
+
+	if (summary == NULL)
+		return json_null();
+	json_object_set_new(summary, "backups", backup_driver_rows(supervisor));
+	return summary;
+}

@@ -1,0 +1,20 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_driver.h
+ *      The supervisor's part in backups.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_SUPERVISOR_BACKUP_DRIVER_H
+#define PATRONI_SUPERVISOR_BACKUP_DRIVER_H
+
+#include <jansson.h>
+
+struct Supervisor;
+
+extern void backup_driver_configure(void);
+extern void backup_driver_turn(struct Supervisor *supervisor);
+extern json_t *backup_driver_summary(const struct Supervisor *supervisor);
+extern json_t *backup_driver_rows(const struct Supervisor *supervisor);
+extern json_t *backup_driver_overview(const struct Supervisor *supervisor);
+
+#endif /* PATRONI_SUPERVISOR_BACKUP_DRIVER_H */

@@ -1,0 +1,96 @@
+/*-------------------------------------------------------------------------
+ *
+ * task_repository.c
+ *      Cloning from the backup repository.
+ *
+ * The file BACKUP_CLONED exists from the end of the restore until the member streams.  Meanwhile
+ * it reads WAL from the archive (backup_driver.c), and if it has to be cloned again, as when the
+ * archive has a gap, the repository is not tried a second time.
+ *-------------------------------------------------------------------------
+ */
+#include "supervisor/task/task_repository.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cluster/text.h"
+#include "postgres/pgbackrest.h"
+
+/* After a point-in-time recovery, the newest backup usually ends on the abandoned timeline. */
+static bool
+is_in_history(const json_t *backup, const DivergenceFacts *leader)
+{
+	char *slash;
+	Lsn end = strtoull(text_of(json_object_get(backup, "lsn"), "stop"), &slash, 16) << 32;
+	char digits[9];
+	uint32_t timeline;
+
+	if (*slash == '/')
+		end |= strtoull(slash + 1, NULL, 16);
+	snprintf(digits, sizeof(digits), "%.8s", text_of(json_object_get(backup, "archive"), "stop"));
+	timeline = (uint32_t) strtoul(digits, NULL, 16);
+	for (int i = 0; i < leader->n_leader_history; i++)
+		if (leader->leader_history[i].timeline == timeline)
+			return end <= leader->leader_history[i].switch_lsn;
+	return timeline == leader->leader_timeline;
+}
+
+/* Find the backup to clone, and set place->system_identifier.  False: "error" says why there is none. */
+bool
+task_repository_choose(TaskWork *work, TaskPlace *place, char label[TASK_LABEL_MAX], Error *error)
+{
+	DivergenceFacts leader = { 0 };
+	char path[PATH_MAX];
+	const json_t *backup;
+	json_t *info;
+	bool ok;
+
+	if (access(backup_path(work->settings, BACKUP_CLONED, path), F_OK) == 0)
+		return error_set(error, "the last clone from it did not catch up");
+	if (!task_ask_leader(work, &leader, error) || !pgbackrest_configure(work->settings, error) ||
+		(info = pgbackrest_info(work->settings, error)) == NULL)
+		return false;
+	place->system_identifier = leader.leader_system_identifier;
+	backup = pgbackrest_newest(info, leader.leader_system_identifier);
+	snprintf(label, TASK_LABEL_MAX, "%s", text_of(backup, "label"));
+	if (backup == NULL)
+		ok = error_set(error, "it has no backup of this cluster");
+	else
+		ok = is_in_history(backup, &leader) ||
+			 error_set(error, "backup %s is not in the leader's history", label);
+	json_decref(info);
+	return ok;
+}
+
+/* Restore that backup, with WAL and tablespaces where "place" says.  False: see "error". */
+bool
+task_repository_restore(TaskWork *work, const TaskPlace *place, const char *label, Error *error)
+{
+	const Settings *settings = work->settings;
+	char stanza[BACKUP_STANZA_MAX];
+	char path[PATH_MAX];
+
+	tool_no_words(work);
+	tool_word(work, "pgbackrest");
+	tool_word(work, "--config=%s", backup_path(settings, BACKUP_CONF, path));
+	tool_word(work, "--stanza=%s", backup_stanza(settings, stanza));
+	tool_word(work, "--set=%s", label);
+	tool_word(work, "--type=none");
+	tool_word(work, "restore");
+	for (int i = 0; i < place->outside.count; i++)
+	{
+		const DataLink *link = &place->outside.items[i];
+		const char *oid = text_after(link->name, DATA_LINK_TABLE);
+
+		if (!tool_word(work, "--%s-map=%s=%s", oid != NULL ? "tablespace" : "link",
+					   oid != NULL ? oid : link->name, link->target))
+			return error_set(error, "too many tablespaces");
+	}
+	task_report("L1 cloning backup %s from the repository", label);
+	task_report("Prestoring backup %s", label);
+	return task_place_begin(work, place, error) &&
+		   tool_run_with(work, NULL, NULL, false, 1, error) &&
+		   task_backup_can_follow(work, error) &&
+		   file_replace(backup_path(settings, BACKUP_CLONED, path), "", 0, 0600, error);
+}

@@ -1,0 +1,19 @@
+/*-------------------------------------------------------------------------
+ *
+ * task_repository.h
+ *      Cloning from the backup repository.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_SUPERVISOR_TASK_TASK_REPOSITORY_H
+#define PATRONI_SUPERVISOR_TASK_TASK_REPOSITORY_H
+
+#include "supervisor/task/task_work.h"
+
+#define TASK_LABEL_MAX 64
+
+extern bool task_repository_choose(TaskWork *work, TaskPlace *place, char label[TASK_LABEL_MAX],
+								   Error *error) MUST_CHECK;
+extern bool task_repository_restore(TaskWork *work, const TaskPlace *place, const char *label,
+									Error *error) MUST_CHECK;
+
+#endif /* PATRONI_SUPERVISOR_TASK_TASK_REPOSITORY_H */

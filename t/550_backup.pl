@@ -1,0 +1,88 @@
+# run as root
+# The commands of docs/backup-restore.md on a cluster from "patroni_ctl setup", as root and with a shared directory.
+
+use strict;
+use warnings;
+
+use Backups qw(labels_in);
+use ManualPage;
+use PatroniCluster;
+use SetupCluster qw(setup_cluster ctl_on);
+use Test::More;
+
+plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
+plan skip_all => 'setup gives its files to the user postgres' if ($ENV{TEST_USER} // 'postgres') ne 'postgres';
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+
+my $page = ManualPage->new('docs/backup-restore.md', 15);
+my $cluster = setup_cluster('backup');
+my ($first) = my @nodes = $cluster->nodes;
+my $repository = PatroniCluster::make_directory("$cluster->{base}/it's 100% #1");
+
+sub sql
+{
+	my ($node, $sql) = @_;
+	my (undef, $out, $err) = PatroniCluster::run_command([ PatroniCluster::as_user(), qw(psql -XAtq -h), $node->{directory}, '-c', $sql ], timeout => 300);
+
+	return $out || $err;
+}
+
+sub primary { return (grep { sql($_, 'SELECT pg_is_in_recovery()') eq 'f' } @nodes)[0]; }
+
+# Run a command of the page on the first node.
+sub follow
+{
+	my ($heading, $start, @more) = @_;
+	my (undef, @words) = split / /, $page->fetch($heading, "patroni_ctl $start");
+
+	return ctl_on($first, (map { $_ eq '/mnt/backup' ? $repository : $_ } @words), @more);
+}
+
+sub wait_until_healthy
+{
+	return $cluster->wait_for('three members are healthy', sub { ctl_on($first, 'list') =~ /streaming.*streaming.*Health: healthy/s }, every_ms => 1000);
+}
+
+for my $node (@nodes)
+{
+	# timeouts for a busy machine
+	PatroniCluster::spew($node->{yaml}, PatroniCluster::slurp($node->{yaml}) =~ s/ttl: 10/ttl: 30/r =~ s/heartbeat_timeout: 2s/heartbeat_timeout: 12s/r);
+	$node->start;
+}
+wait_until_healthy();
+sql(primary(), 'CREATE EXTENSION IF NOT EXISTS patroni_bgw; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 1000)');
+
+my $config = ctl_on($first, 'show-config');
+like(ctl_on($first, qw(backup now)), qr/^1 .*backups are not enabled/s, 'there are no backups without a repository');
+like(ctl_on($first, qw(backup enable --force --repository), "$repository/missing"), qr/^1 .*could not write to directory/s, 'a missing directory is refused');
+is(ctl_on($first, 'show-config'), $config, '... and nothing is changed');
+
+like(follow('Enabling backups', 'backup enable', '--force'), qr/^0 .*Step 1 done.*Success: backup \S+F is complete/s, 'enable restarts the members and takes a full backup');
+is(scalar labels_in($repository, 'demo'), 1, '... only one');
+is(JSON::PP::decode_json(PatroniCluster::slurp("$first->{directory}/main.backup"))->{repository}, $repository, 'the repository is named next to the configuration file');
+is(sql($_, 'SHOW archive_mode'), 'on', "$_->{name} would archive") for @nodes;
+wait_until_healthy();
+like(my $checked = ctl_on($first, 'check'), qr/^0 /, 'check finds no problem');
+unlike($checked =~ s/\Q$cluster->{base}\E//gr, qr/archiv|backup|restore_command/i, '... and has no remark about backups');
+
+my $primary = primary();
+my ($standby) = grep { $_ != $primary } @nodes;
+like(follow('Taking backups', 'backup now'), qr/^0 .*Success: backup \S+I is complete/s, 'the next backup is incremental');
+like(sql($standby, $page->fetch('Taking backups', 'SELECT patroni')), qr/Success: backup \S+I is complete/, 'SQL on a standby requests one');
+like(follow('Verifying a backup', 'backup verify'), qr/^0 .*Success: backup \S+I was restored and checked/s, 'verify succeeds');
+is(join('', grep { -d } glob "$first->{directory}/pgbackrest-*/*"), '', '... and leaves no scratch directory');
+
+my ($full, $middle, $last) = labels_in($repository, 'demo');
+like(follow('Taking backups', 'backup list'), qr/^0 .*$full +\| full .*$last \| incr [^\n]*$primary->{host}[^\n]*\+00 \|\n.*WAL archiving: ok\n Next backup: \S+ 00:00:00/s,
+	'list shows the backups, the verification and the schedule');
+like(sql($standby, $page->fetch('Taking backups', 'SELECT label')), qr/^$full\|full\|20[^|]+\|\n$middle\|incr\|20[^|]+\|\n$last\|incr\|20[^|]+\|20/, 'so does the view');
+like(follow('Taking backups', 'edit-config', '--force'), qr/^0 /, 'the schedule is changed');
+$cluster->is_soon(sub { (PatroniCluster::slurp("$standby->{directory}/pgbackrest-demo-5432/pgbackrest.conf") =~ /retention-full=(\d+)/)[0] }, 30, '... and pgbackrest.conf follows');
+
+like(follow('Disabling backups', 'edit-config', '--force'), qr/^0 /, 'backups are disabled');
+$cluster->wait_for('all members have a pending restart', sub { 3 == grep { sql($_, "SELECT pending_restart FROM pg_settings WHERE name = 'archive_mode'") eq 't' } @nodes }, every_ms => 500);
+like(follow('Disabling backups', 'restart', '--force'), qr/^0 /, 'the members are restarted');
+is(sql($_, 'SHOW archive_mode'), 'off', "$_->{name} does not archive") for @nodes;
+
+is($page->left_out =~ s/^Using S3: .*\n//mr, '', 'no command of the page is left out, but that of 552_backup_s3');
+done_testing();

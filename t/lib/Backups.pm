@@ -1,0 +1,60 @@
+# Backups: what the tests of "patroni_ctl backup" share.
+
+package Backups;
+
+use strict;
+use warnings;
+
+use Exporter qw(import);
+our @EXPORT_OK = qw(ctl labels_in reasons_of small_wal wait_for_backups);
+
+use PatroniCluster;
+
+# Exit status, output and errors of patroni_ctl on a node, in one text.
+sub ctl
+{
+	my ($node, @words) = @_;
+
+	return join ' ', $node->{cluster}->patroni_ctl({ config => $node->{yaml}, timeout => 600 }, @words);
+}
+
+# The completed backups in a directory, by pgBackRest's own list.
+sub labels_in
+{
+	my ($repository, $stanza) = @_;
+	my @labels = PatroniCluster::slurp("$repository/backup/$stanza/backup.info") =~ /^(\d{8}-\S+?)=/mg;
+
+	return @labels;
+}
+
+# The reasons about backups in a member's verdict.
+sub reasons_of
+{
+	my ($node) = @_;
+	my $reasons = $node->rest('/overview')->{json}{health}{reasons} // return 'no verdict';
+
+	return join ' ', sort grep { /^(?:backup|repository)_/ } map { $_->{code} } @$reasons;
+}
+
+# For the option "config" of a cluster.
+sub small_wal
+{
+	my (undef, $config) = @_;
+
+	push @{ $config->{bootstrap}{initdb} }, { 'wal-segsize' => 1 };
+	return;
+}
+
+# Wait until the DCS lists so many backups and none is in progress.  Returns the key.
+sub wait_for_backups
+{
+	my ($cluster, $count) = @_;
+
+	return $cluster->wait_for("there are $count backups", sub {
+		my $state = $cluster->key_json('backup') // return;
+
+		return @{ $state->{backups} // [] } >= $count && !$state->{running} && $state;
+	}, every_ms => 200);
+}
+
+1;
