@@ -21,6 +21,7 @@
 #include "storage/ipc.h"
 #include "utils/guc.h"
 
+#include "base/file_system.h"
 #include "base/lease_page.h"
 #include "backend/consumer_hold.h"
 #include "backend/compat.h"
@@ -29,6 +30,7 @@
 #include "backend/long_text.h"
 #include "backend/origin_hold.h"
 #include "backend/recovery.h"
+#include "backend/rewind_source.h"
 #include "backend/shared.h"
 #include "backend/standalone.h"
 #include "backend/sync.h"
@@ -332,6 +334,10 @@ _PG_init(void)
 	define_settings();
 	shared_init();
 	long_text_init();
+
+	/* a member's default, which every configuration file overrides */
+	if (lease_page_name[0] != '\0' && file_system_can_sync(DataDir))
+		SetConfigOption("recovery_init_sync_method", "syncfs", PGC_POSTMASTER, PGC_S_ENV_VAR);
 	if (!IsPostmasterEnvironment || IsBinaryUpgrade)
 		return;
 	if (lease_page_name[0] != '\0')
@@ -347,6 +353,7 @@ _PG_init(void)
 		fence_init();
 		origin_hold_init();
 		recovery_init();
+		rewind_source_init();
 	}
 	if (socket_path[0] != '\0' || standalone_socket[0] != '\0')
 		register_worker();

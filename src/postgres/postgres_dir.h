@@ -81,6 +81,8 @@ typedef struct PostmasterFile
 	int			port;
 	char		socket_directory[1024];	/* the first one; "" = none */
 	char		listen_address[256];	/* the first one, "*" = all; "" = none */
+
+	int shared_memory_id; /* of the System V segment; -1 = none */
 } PostmasterFile;
 
 extern bool postmaster_file_read(const char *data_directory, PostmasterFile *file);	/* false: none */

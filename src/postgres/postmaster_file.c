@@ -31,6 +31,7 @@ enum
 	LINE_PORT = 4,
 	LINE_SOCKET_DIRECTORY = 5,
 	LINE_LISTEN_ADDRESS = 6,
+	LINE_SHARED_MEMORY = 7,
 	LINE_STATUS = 8,
 };
 
@@ -44,6 +45,7 @@ postmaster_file_read(const char *data_directory, PostmasterFile *file)
 	int			number = 0;
 
 	memset(file, 0, sizeof(*file));
+	file->shared_memory_id = -1;
 	if (!path_join(path, sizeof(path), data_directory, "postmaster.pid"))
 		return false;
 	text = file_read(path, 64 * 1024, NULL);
@@ -71,6 +73,8 @@ postmaster_file_read(const char *data_directory, PostmasterFile *file)
 			snprintf(file->socket_directory, sizeof(file->socket_directory), "%s", line);
 		else if (number == LINE_LISTEN_ADDRESS)
 			snprintf(file->listen_address, sizeof(file->listen_address), "%s", line);
+		else if (number == LINE_SHARED_MEMORY && strrchr(line, ' ') != NULL)
+			file->shared_memory_id = (int) strtol(strrchr(line, ' '), NULL, 10);
 		else if (number == LINE_STATUS)
 		{
 			size_t		length = strcspn(line, " ");

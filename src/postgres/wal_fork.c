@@ -221,3 +221,45 @@ wal_segments_cover(const WalSegments *segments, ForkRange *range, int *first, in
 		range->end = end;
 	return true;
 }
+
+/* The timeline that this position belongs to in the local history. */
+static uint32_t
+timeline_at(const DivergenceFacts *facts, Lsn lsn)
+{
+	for (int i = 0; i < facts->n_local_history; i++)
+		if (lsn < facts->local_history[i].switch_lsn)
+			return facts->local_history[i].timeline;
+	return facts->local_timeline;
+}
+
+/*
+ * Reduce the list to the consecutive segments before the one in which the histories part.  They
+ * are complete, and equal to the leader's.  In doubt the list becomes empty.  Pure.
+ */
+void
+wal_segments_keep_common(WalSegments *segments, const DivergenceFacts *facts)
+{
+	ForkRange *ranges = calloc((size_t) facts->n_local_history + 1, sizeof(*ranges));
+	int first = segments->count;
+	Lsn end = 0;
+
+	if (first > 0 && ranges != NULL && facts->has_local_history &&
+		wal_fork_ranges(facts, ranges) > 0)
+		end = ranges[0].start - ranges[0].start % segments->segment_size;
+	free(ranges);
+	for (int i = segments->count - 1; i >= 0; i--)
+	{
+		WalSegment segment = segments->items[i];
+
+		if (segment.start + segments->segment_size == end &&
+			segment.timeline == timeline_at(facts, end - 1) &&
+			segment.name[WAL_SEGMENT_NAME_LEN] == '\0')
+		{
+			segments->items[--first] = segment;
+			end = segment.start;
+		}
+	}
+	segments->count -= first;
+	for (int i = 0; i < segments->count; i++)
+		segments->items[i] = segments->items[first + i];
+}

@@ -41,6 +41,7 @@ typedef struct WalSegments
 extern int wal_fork_ranges(const DivergenceFacts *facts, ForkRange *ranges);
 extern bool wal_segments_list(const char *data_directory, uint64_t system_identifier,
 							  WalSegments *segments, Error *error) MUST_CHECK;
+extern void wal_segments_keep_common(WalSegments *segments, const DivergenceFacts *facts);
 extern bool wal_segments_cover(const WalSegments *segments, ForkRange *range, int *first,
 							   int *count);
 

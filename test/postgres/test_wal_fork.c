@@ -70,12 +70,49 @@ a_missing_history_file_leaves_the_id(void **state)
 	check(2, NULL, 2, "1\t0/50\tx\n", "");
 }
 
+static void
+common_segments_follow_the_history(void **state)
+{
+	TimelineHistory leader[2];
+	DivergenceFacts facts = {
+		.local_timeline = 2,
+		.has_local_history = true,
+		.local_history = leader,
+		.n_local_history = 1,
+		.leader_timeline = 3,
+		.leader_history = leader,
+		.n_leader_history = history_parse("1\t0/480\tx\n2\t0/680\tx\n", leader, 2),
+	};
+	WalSegment items[] = {
+		{ 1, 0x100, "before a gap" },
+		{ 1, 0x300, "a" },
+		{ 1, 0x400, "incomplete" },
+		{ 2, 0x400, "b" },
+		{ 2, 0x500, "c" },
+		{ 2, 0x600, "at the fork" },
+		{ 2, 0x700, "diverged" },
+	};
+	WalSegments segments = { .segment_size = 0x100, .items = items, .count = 7 };
+
+	(void) state;
+	wal_segments_keep_common(&segments, &facts);
+	assert_int_equal(segments.count, 3);
+	assert_string_equal(items[0].name, "a");
+	assert_string_equal(items[1].name, "b");
+	assert_string_equal(items[2].name, "c");
+
+	facts.has_local_history = false;
+	wal_segments_keep_common(&segments, &facts);
+	assert_int_equal(segments.count, 0);
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(ranges_begin_at_the_fork),
 		cmocka_unit_test(a_missing_history_file_leaves_the_id),
+		cmocka_unit_test(common_segments_follow_the_history),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -27,6 +27,7 @@
 #include "supervisor/data_check.h"
 #include "supervisor/data_files.h"
 #include "supervisor/data_swap.h"
+#include "supervisor/task/task_common_wal.h"
 
 /* A file system needs this and a tenth of the copy besides, for WAL and for growth meanwhile. */
 #define SPARE_BYTES (INT64_C(64) << 20)
@@ -319,6 +320,7 @@ task_replace_clean(TaskWork *work)
 	Error error;
 
 	data_files_on_progress(report_progress);
+	common_wal_forget(work->settings->data_dir);
 	if (!data_swap_clean(work->settings->data_dir, &error))
 		task_report("L2 could not remove the work directories of a clone: %s", error.message);
 }

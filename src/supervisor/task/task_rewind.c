@@ -16,12 +16,14 @@
 
 #include <libpq-fe.h>
 
+#include "base/file_system.h"
 #include "node/task_steps.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/wal_fork.h"
 #include "supervisor/data_files.h"
 #include "supervisor/member_files.h"
+#include "supervisor/task/task_common_wal.h"
 #include "supervisor/task/task_discard.h"
 
 static bool
@@ -134,8 +136,37 @@ ask_for_checkpoint(TaskWork *work, Rewind *rewind, Error *error)
 	return ok;
 }
 
+/* Shall syncfs() replace pg_rewind's fsync() of each file?  Not if the operator chose a method. */
 static bool
-run_pg_rewind(TaskWork *work, Error *error)
+uses_syncfs(const TaskWork *work)
+{
+	const char *method =
+		settings_text(work->settings, "postgresql", "parameters", "recovery_init_sync_method");
+
+	for (int i = 1; i < work->n_words; i++)
+		if (strcmp(work->words[i], "--no-sync") == 0 ||
+			strncmp(work->words[i], "--sync-method", 13) == 0)
+			return false;
+	return (method == NULL || strcmp(method, "syncfs") == 0) &&
+		   file_system_can_sync(work->settings->data_dir);
+}
+
+/* A child process does this, so that the task keeps reporting however long it takes. */
+static bool
+sync_file_systems(TaskWork *work, Error *error)
+{
+	tool_no_words(work);
+	tool_word(work, "/bin/sh");
+	tool_word(work, "-ec");
+	tool_word(work, "for d in \"$0\" \"$0\"/pg_wal \"$0\"/pg_tblspc/*; do [ ! -d \"$d\" ] || "
+					"command -p sync -f \"$d\"; done");
+	tool_word(work, "%s", work->settings->data_dir);
+	return tool_run_with(work, NULL, NULL, false, 1, error) ||
+		   error_wrap(error, "could not synchronize the rewound data directory");
+}
+
+static bool
+run_pg_rewind(TaskWork *work, bool *was_needless, Error *error)
 {
 	static const char *const forbidden[] = { "target-pgdata",
 											 "source-pgdata",
@@ -157,6 +188,7 @@ run_pg_rewind(TaskWork *work, Error *error)
 		settings_text(settings, "postgresql", "recovery_conf", "restore_command") != NULL ||
 		settings_text(settings, "postgresql", "parameters", "restore_command") != NULL;
 	int major = task_version_num(settings) / 10000;
+	bool syncs_afterwards;
 	char conninfo[CONNINFO_MAX];
 	char path[PATH_MAX];
 
@@ -175,7 +207,12 @@ run_pg_rewind(TaskWork *work, Error *error)
 	if (!option_list_words(settings_value(settings, "postgresql", "rewind", NULL), forbidden,
 						   "rewind", work->words, &work->n_words, error))
 		return false;
-	return tool_run_as(work, user, error);
+	syncs_afterwards = uses_syncfs(work) && tool_word(work, "--no-sync");
+	if (!tool_run_as(work, user, error))
+		return false;
+	*was_needless = strstr(work->output, "no rewind required") != NULL;
+	return common_wal_restore(settings->data_dir, error) &&
+		   (!syncs_afterwards || sync_file_systems(work, error));
 }
 
 /*
@@ -296,6 +333,7 @@ run_rewind(TaskWork *work, Rewind *rewind)
 {
 	const char *dir = work->settings->data_dir;
 	DivergenceFacts again = { 0 };
+	bool was_needless;
 	Error error;
 
 	require_saved(work, rewind);
@@ -307,15 +345,16 @@ run_rewind(TaskWork *work, Rewind *rewind)
 					"interrupted, reinitialize this member",
 					dir);
 	work->has_changed_files = false;
-	if (run_pg_rewind(work, &rewind->why))
-		rewind->end =
-			strstr(work->output, "no rewind required") != NULL ? REWIND_NEEDLESS : REWIND_DONE;
+	common_wal_keep(work, &rewind->facts);
+	if (run_pg_rewind(work, &was_needless, &rewind->why))
+		rewind->end = was_needless ? REWIND_NEEDLESS : REWIND_DONE;
 	else
 	{
 		rewind->end = work->has_changed_files ? REWIND_HALF_WAY : REWIND_REFUSED;
 		rewind->leader_is_well = !task_is_cancelled() && task_ask_leader(work, &again, &error) &&
 								 !again.leader_is_in_recovery;
 	}
+	common_wal_forget(dir);
 }
 
 void

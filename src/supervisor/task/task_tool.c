@@ -32,6 +32,7 @@
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/shm.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -55,7 +56,8 @@
 
 #define TICK_MS			 1000
 #define POLL_MS			 10
-#define TERMINATE_MS	 3000 /* from SIGTERM to SIGKILL; task.c kills the task after 5 s */
+#define TERMINATE_MS	 3000  /* from SIGTERM to SIGKILL; task.c kills the task after 5 s */
+#define DETACH_MS		 30000 /* for exiting backends to release shared memory */
 #define FIRST_WARNING_MS 120000
 /* A password of this length is not part of another word by coincidence. */
 #define DISTINCT_LENGTH 12
@@ -375,8 +377,32 @@ names_directory(const char *lock, const char *directory)
 }
 
 /*
+ * An exiting process loses its executable in /proc before it has unmapped its memory, which takes
+ * long with large shared_buffers.  Until then no server starts (PGSharedMemoryIsInUse()).
+ */
+static void
+wait_for_shared_memory(const PostmasterFile *file)
+{
+	int64_t until_ms = clock_now_ms() + DETACH_MS;
+	struct shmid_ds segment;
+
+	for (int i = 0;
+		 shmctl(file->shared_memory_id, IPC_STAT, &segment) == 0 && segment.shm_cpid == file->pid &&
+		 segment.shm_nattch > 0 && !is_cancelled && clock_now_ms() < until_ms;
+		 i++)
+	{
+		task_report("%s",
+					i == 0
+						? "L1 waiting for processes of the previous server to release shared memory"
+						: "H");
+		poll(NULL, 0, POLL_MS);
+	}
+}
+
+/*
  * Let the next server start although another process, or a zombie, has the PID in postmaster.pid.
- * CreateLockFile() in miscinit.c excuses the PID in PG_GRANDPARENT_PID, but checks shared memory.
+ * CreateLockFile() in miscinit.c excuses the PID in PG_GRANDPARENT_PID, but checks shared memory,
+ * so this waits until that is free.
  * The socket's lock file goes now, because a server in single-user mode would leave it behind.
  */
 void
@@ -387,8 +413,10 @@ tool_ignore_stale_lock(const char *data_dir)
 	char pid[16];
 	char *lock;
 
-	if (!postmaster_file_read(data_dir, &file) || kill(file.pid, 0) != 0 ||
-		postmaster_is_alive(data_dir, file.pid))
+	if (!postmaster_file_read(data_dir, &file) || postmaster_is_alive(data_dir, file.pid))
+		return;
+	wait_for_shared_memory(&file);
+	if (kill(file.pid, 0) != 0)
 		return;
 	snprintf(pid, sizeof(pid), "%d", (int) file.pid);
 	setenv("PG_GRANDPARENT_PID", pid, 1);
@@ -716,7 +744,7 @@ tool_run_as(TaskWork *work, const Credentials *user, Error *error)
 	char *lines = pgpass_lines(user, work->request->conn_url);
 	int fd = tool_secret_file(lines != NULL ? lines : ""); /* libpq warns about /dev/null */
 	char pgpass[64];
-	char options[256];
+	char options[512];
 	bool ok;
 
 	free(lines);
@@ -724,7 +752,8 @@ tool_run_as(TaskWork *work, const Credentials *user, Error *error)
 		return error_set(error, "could not create password file: %s", strerror(errno));
 	snprintf(pgpass, sizeof(pgpass), "/proc/self/fd/%d", fd);
 	/* the source would compile pg_rewind's recursive query, which takes longer than running it */
-	snprintf(options, sizeof(options), "%s -c jit=off", tool_session_options(work));
+	snprintf(options, sizeof(options), "%s -c jit=off %s", tool_session_options(work),
+			 work->session_options);
 	ok = tool_run_with(work, pgpass, options, true, 1, error);
 	close(fd);
 	return ok;

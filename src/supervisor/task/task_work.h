@@ -45,6 +45,7 @@ typedef struct TaskWork
 	const char *directory; /* where programs run; NULL = where the supervisor was started */
 	HaDivergence divergence;
 	Lsn lsn;
+	char session_options[128]; /* added to PGOPTIONS by tool_run_as() */
 } TaskWork;
 
 /* What is about to be put into the data directory, and outside of it. */
