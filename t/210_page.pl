@@ -113,7 +113,7 @@ $browser->picture('dialog');
 $browser->type('#password', 'rest');
 $browser->type('#run-at', '2099-01-02T12:00');
 confirm('a switchover is scheduled', qr/^Scheduled/);
-open_dialog('restart');
+open_dialog('restart', 'node1');
 $browser->type('#run-at', '2099-02-02T12:00');
 confirm('a restart is scheduled', qr/^Scheduled/);
 shows('#scheduled', qr/Switchover from node1 to node2\s+2099-01.*Restart of node1\s+2099-02/s, 'both are listed');
@@ -139,7 +139,7 @@ for my $action (qw(restart reinitialize))
 {
 	my $pid = $one->postmaster_pid;
 
-	open_dialog($action);
+	open_dialog($action, 'node1');
 	confirm($action);
 	$cluster->wait_for('another server runs', sub { ($one->postmaster_pid // $pid) != $pid });
 	$_->wait_for_sql(q{SELECT count(*) = 1 FROM pg_stat_wal_receiver WHERE status = 'streaming'}) for $one, $three;

@@ -74,6 +74,7 @@ my %other_ctl = (
 my %other_rest = (
 	'POST /citus' => 'members send it to each other',
 	'POST /failsafe' => 'members send it to each other',
+	'POST /member_action' => 'it passes one of the calls above on to another member',
 	'POST /mpp' => 'members send it to each other',
 	'POST /sigterm' => 'it does nothing; Patroni needs it on Windows',
 );

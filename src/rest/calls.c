@@ -380,6 +380,7 @@ start(SupervisorEnd *end, Command *command, const json_t *body, Answer *answer)
 			return respond_now(answer, 202, "shutdown scheduled");
 		case REST_SITE_SWITCHOVER:
 		case REST_SITE_FAILOVER:
+		case REST_MEMBER_ACTION:
 			return respond_now(answer, 501, NULL);
 		case REST_MPP:
 			break;
@@ -404,7 +405,7 @@ rest_call_seconds(const Settings *settings, RestCall call, const json_t *body)
 	/* longer than patroni_ctl waits, so that its reason is the response */
 	if ((call == REST_SITE_SWITCHOVER || call == REST_SITE_FAILOVER) && settings != NULL)
 		seconds = SITE_CHANGE_SECONDS + settings->multisite.ttl_ms / 1000;
-	if (call == REST_RESTART && settings != NULL)
+	if ((call == REST_RESTART || call == REST_MEMBER_ACTION) && settings != NULL)
 	{
 		int64_t wanted;
 

@@ -12,6 +12,7 @@ import { showCitus } from './page_citus.js';
 import { otherSiteMembers, showSites } from './page_sites.js';
 import { $, capitalized, element, show, state, time } from './page_dom.js';
 import { listMembers } from './page_members.js';
+import { showBackups, showNodes } from './page_nodes.js';
 import { copyConnection, showConnection, showEvents, showLeaderChanges, showMembers, showScheduled, showSlots } from './page_panels.js';
 import { showDcs, showTopology } from './page_topology.js';
 
@@ -85,6 +86,7 @@ function showOverview() {
 	show('#scope', node.scope, overview.citus && `, group ${overview.citus.group}`);
 	show('#source', `Served by ${node.name}, version ${node.version}. Updated `, time(overview.clock_ms), '.');
 	show('#cluster-actions', overview.restricted && overview.login.asks_for_password && actionButton('login', 'Log in'),
+		health.leader && overview.operation?.state !== 'running' && actionButton('rolling-restart', 'Rolling restart'),
 		cluster && (cluster.pause ? actionButton('resume', 'Resume') : actionButton('pause', 'Pause')));
 	showVerdict(health.verdict, `${startsWithName ? health.summary : capitalized(health.summary)}.`, [...health.reasons, ...health.notes]);
 	showCounts(health);
@@ -94,8 +96,10 @@ function showOverview() {
 	showDcs(overview);
 	showCharts(overview);
 	showMembers(overview, members);
+	showNodes(overview, members);
+	showBackups(overview);
 	showLeaderChanges(overview);
-	showConnection([...members, ...otherSiteMembers(overview)]);
+	showConnection(overview, [...members, ...otherSiteMembers(overview)]);
 	showScheduled(overview, members);
 	showSlots(overview);
 	showEvents(overview);
@@ -176,6 +180,6 @@ document.addEventListener('click', event => {
 });
 document.addEventListener('visibilitychange', expire);
 $('#copy').onclick = copyConnection;
-$('#format').onchange = () => showConnection([...members, ...otherSiteMembers(overview)]);
+$('#format').onchange = () => showConnection(overview, [...members, ...otherSiteMembers(overview)]);
 setUpTheme();
 poll();

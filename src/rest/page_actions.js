@@ -6,6 +6,9 @@
 
 import { $, element, show } from './page_dom.js';
 
+/* The request "own" for the member that serves the page; it passes those for other members on. */
+const requestTo = (member, action, own) => member.isSelf ? own : { method: 'POST', path: 'member_action', body: { member: member.name, action } };
+
 /* Each is a function of the selected member (if any), of all members, and of the overview. */
 const ACTIONS = {
 	switchover: (member, members, { health: { leader } }) => ({
@@ -19,6 +22,35 @@ const ACTIONS = {
 		request: { method: 'POST', path: 'switchover', body: { leader, candidate: member.name } },
 		scheduleField: 'scheduled_at',
 	}),
+	failover: member => ({
+		verb: 'Fail over',
+		isDestructive: true,
+		question: `Promote ${member.name}?`,
+		consequences: [
+			`Commits that ${member.name} has not received are lost, even if they were acknowledged.`,
+			member.objections.length > 0 && `It was not promoted automatically: ${member.objections.join('; ')}.`,
+			'If the former primary can be started, start it instead.'],
+		request: { method: 'POST', path: 'failover', body: { candidate: member.name } },
+	}),
+	reload: member => ({
+		verb: 'Reload',
+		question: `Reload the configuration of ${member.name}?`,
+		consequences: ['It reads its configuration file again. Sessions stay connected.'],
+		request: requestTo(member, 'reload', { method: 'POST', path: 'reload' }),
+	}),
+	'rolling-restart': () => ({
+		verb: 'Restart all',
+		question: 'Restart all members, one at a time?',
+		consequences: ['All sessions are disconnected.', 'Writes stop briefly for a switchover.', 'It continues if you close this page.'],
+		request: { method: 'POST', path: 'rolling_restart', body: {} },
+		result: 'Started. Its progress is shown under "Scheduled actions".',
+	}),
+	'cancel-rolling-restart': () => ({
+		verb: 'Cancel rolling restart',
+		question: 'Cancel the rolling restart?',
+		consequences: ['A restart in progress is completed. The remaining members are not restarted.'],
+		request: { method: 'DELETE', path: 'rolling_restart' },
+	}),
 	restart: member => ({
 		verb: 'Restart',
 		question: `Restart PostgreSQL on ${member.name}?`,
@@ -26,7 +58,7 @@ const ACTIONS = {
 			'All of its sessions are disconnected.',
 			member.isLeader && 'It is the leader: the cluster accepts no writes until it is back.',
 			member.isSynchronous && 'It is a synchronous standby: commits may wait for it.'],
-		request: { method: 'POST', path: 'restart', body: {} },
+		request: requestTo(member, 'restart', { method: 'POST', path: 'restart', body: {} }),
 		scheduleField: 'schedule',
 	}),
 	reinitialize: (member, members) => ({
@@ -37,7 +69,7 @@ const ACTIONS = {
 			'Its data directory is deleted and replaced with a new base backup.',
 			'Until then it serves no queries and cannot be promoted.',
 			!members.some(other => other !== member && other.isCandidate) && 'The cluster has no other failover candidate.'],
-		request: { method: 'POST', path: 'reinitialize', body: {} },
+		request: requestTo(member, 'reinitialize', { method: 'POST', path: 'reinitialize', body: {} }),
 	}),
 	pause: () => ({
 		verb: 'Pause',
@@ -67,7 +99,7 @@ const ACTIONS = {
 		verb: 'Cancel restart',
 		question: `Cancel the scheduled restart of ${member.name}?`,
 		consequences: [member.key.pending_restart ? 'Its changed parameters stay pending until the next restart.' : 'PostgreSQL keeps running.'],
-		request: { method: 'DELETE', path: 'restart' },
+		request: requestTo(member, 'flush_restart', { method: 'DELETE', path: 'restart' }),
 	}),
 };
 
@@ -98,7 +130,7 @@ function showResult(tone, text) {
 }
 
 /* Send the request; returns the tone and the text of its outcome, and whether it may be sent again. */
-async function send({ request: { method, path, body }, scheduleField }, login) {
+async function send({ request: { method, path, body }, scheduleField, result = 'Done.' }, login) {
 	const runAt = scheduleField && $('#run-at').value;
 	const credentials = new TextEncoder().encode(`${$('#user').value}:${$('#password').value}`);
 	const headers = login.asks_for_password ? { Authorization: `Basic ${btoa(String.fromCharCode(...credentials))}` } : undefined;
@@ -114,7 +146,7 @@ async function send({ request: { method, path, body }, scheduleField }, login) {
 
 		if (response.ok) {
 			acceptedHeaders = headers;
-			return { tone: 'good', text: runAt ? 'Scheduled.' : 'Done.' };
+			return { tone: 'good', text: runAt ? 'Scheduled.' : result };
 		}
 		if (response.status === 401)
 			return { tone: 'bad', text: 'Not done: wrong user or password.', mayRetry: true };

@@ -79,6 +79,8 @@ export function formatBytes(bytes) {
 }
 
 export function formatDuration(ms) {
+	if (ms >= 48 * 3600000)
+		return `${Math.floor(ms / (24 * 3600000))} days`;
 	if (ms >= 2 * 3600000)
 		return `${Number((ms / 3600000).toFixed(1))} h`;
 	if (ms >= 5 * 60000)

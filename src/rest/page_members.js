@@ -10,7 +10,7 @@ export const ROLES = {
 	leader: 'Primary',
 	standby_leader: 'Standby leader',
 	sync_standby: 'Synchronous standby',
-	quorum_standby: 'Quorum standby',
+	quorum_standby: 'Synchronous standby',
 	replica: 'Standby',
 };
 

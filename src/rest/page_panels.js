@@ -4,7 +4,7 @@
  */
 
 import { actionButton } from './page_actions.js';
-import { $, byName, element, formatBytes, formatDuration, note, show, state, table, time } from './page_dom.js';
+import { $, byName, capitalized, element, formatBytes, formatDuration, note, show, state, table, time } from './page_dom.js';
 
 const CAUSES = {
 	switchover: 'Switchover',
@@ -17,18 +17,25 @@ const CAUSES = {
 
 const RESTRICTED = 'Hidden by restapi.protect_config until you log in.';
 
+/* A value in a libpq connection string, or in a URI. */
+const quoted = text => /[\s'\\]/.test(text) ? `'${text.replace(/['\\]/g, '\\$&')}'` : text;
+const tlsQuery = ca => ca ? `&sslmode=verify-full&sslrootcert=${encodeURIComponent(ca).replaceAll('%2F', '/')}` : '';
+
+/* The first is what "patroni_ctl setup" prints. */
 const CONNECTION_FORMATS = {
-	libpq: members => `host=${members.map(member => member.host)} port=${portsOf(members)} target_session_attrs=read-write connect_timeout=3`,
-	uri: members => `postgresql://${members.map(address)}/postgres?target_session_attrs=read-write&connect_timeout=3`,
-	jdbc: members => `jdbc:postgresql://${members.map(address)}/postgres?targetServerType=primary&connectTimeout=3`,
+	libpq: (members, ca) => `host=${members.map(member => member.host)} port=${portsOf(members)} dbname=app user=app`
+		+ ` target_session_attrs=read-write connect_timeout=3${ca ? ` sslmode=verify-full sslrootcert=${quoted(ca)}` : ''}`,
+	uri: (members, ca) => `postgresql://app@${members.map(address)}/app?target_session_attrs=read-write&connect_timeout=3${tlsQuery(ca)}`,
+	jdbc: (members, ca) => `jdbc:postgresql://${members.map(address)}/app?user=app&targetServerType=primary&connectTimeout=3${tlsQuery(ca)}`,
 };
+
+const OPERATIONS = { restart: 'Rolling restart', stop: 'Stop of the cluster', start: 'Start of the cluster', upgrade: 'Major upgrade' };
 
 export const address = ({ host, port }) => `${host.includes(':') ? `[${host}]` : host}:${port}`;
 export const detail = (...content) => element('span', { class: 'note' }, content);
-const amount = text => element('span', { class: 'amount' }, text);
+export const amount = text => element('span', { class: 'amount' }, text);
 const breakable = text => text.split(/(?<=[,?&])/).map(part => [part, element('wbr', {})]);
-const unknown = () => element('span', { class: 'unknown' }, 'unknown');
-const pageLink = (member, label) => member.pageUrl && element('a', { href: member.pageUrl, 'aria-label': `${label}: ${member.name}` }, label);
+export const unknown = () => element('span', { class: 'unknown' }, 'unknown');
 
 /* libpq takes one port for all hosts, or one for each. */
 function portsOf(members) {
@@ -37,14 +44,15 @@ function portsOf(members) {
 	return new Set(ports).size === 1 ? [ports[0]] : ports;
 }
 
-/* A member restarts and reinitializes only itself, so the other rows link to their members' pages. */
 function memberActions(member, leader) {
 	const follows = leader && !member.isLeader;
+	const isReachable = member.isSelf || member.pageUrl;
 	const actions = [
 		follows && member.isUp && actionButton('switchover', 'Switch over', member),
-		member.isSelf && actionButton('restart', 'Restart', member),
-		member.isSelf && follows && actionButton('reinitialize', 'Reinitialize', member),
-		!member.isSelf && pageLink(member, 'Open page'),
+		!leader && member.isUp && actionButton('failover', 'Fail over', member),
+		isReachable && actionButton('restart', 'Restart', member),
+		isReachable && actionButton('reload', 'Reload', member),
+		isReachable && follows && actionButton('reinitialize', 'Reinitialize', member),
 	].filter(Boolean);
 
 	return actions.length > 0 && element('div', { class: 'controls' }, actions);
@@ -60,7 +68,9 @@ function candidacy(member) {
 
 export function showMembers({ health, synchronous }, members) {
 	show('#members', table(members, {
-		'Member': member => [member.name, member.host && member.host !== member.name && detail(address(member))],
+		'Member': member => [
+			member.pageUrl && !member.isSelf ? element('a', { href: member.pageUrl }, member.name) : member.name,
+			member.host && member.host !== member.name && detail(address(member))],
 		'Site': member => member.key.site,
 		'Role': member => member.role,
 		'State': member => [
@@ -95,14 +105,14 @@ export function showLeaderChanges(overview) {
 	overview.leader_changes.length > 0 && note('Without writes: from the last commit to the promotion, or "about" that long if the cluster was idle.'));
 }
 
-export function showConnection(members) {
+export function showConnection({ client_ca: ca }, members) {
 	const known = members.filter(member => member.host).sort(byName);
 	const missing = members.filter(member => !member.host).map(member => member.name);
 
 	$('#copy').disabled = known.length === 0;
 	show('#connection',
-		known.length > 0 && [element('code', {}, breakable(CONNECTION_FORMATS[$('#format').value](known))),
-			note('Connects to the current primary. Add your database, user and TLS options.')],
+		known.length > 0 && [element('code', {}, breakable(CONNECTION_FORMATS[$('#format').value](known, ca))),
+			note(`Connects to the current primary. Replace "app" with your database and user${ca ? ', and copy the CA file to the client' : ''}.`)],
 		missing.length > 0 && element('p', {}, state('warn', 'Incomplete: '), missing.length > 1 ? `the addresses of ${missing.length} members are not known.` : `the address of ${missing[0]} is not known.`));
 }
 
@@ -120,14 +130,21 @@ export async function copyConnection() {
 	$('#copy').onblur = () => show('#copied');
 }
 
-export function showScheduled({ cluster }, members) {
+function operationItem({ operation, state: progress, message }) {
+	return element('li', {},
+		element('span', {}, state(progress === 'failed' ? 'bad' : 'info', `${OPERATIONS[operation] ?? capitalized(operation)}: ${progress}`), detail(message)),
+		operation === 'restart' && progress === 'running' && actionButton('cancel-rolling-restart', 'Cancel'));
+}
+
+export function showScheduled({ cluster, operation }, members) {
 	const switchover = cluster?.scheduled_switchover;
 	const item = (what, at, control) => element('li', {}, element('span', {}, what, detail(time(at))), control);
 	const items = [
+		['running', 'failed'].includes(operation?.state) && operationItem(operation),
 		switchover && item(['Switchover', switchover.from && ` from ${switchover.from}`, switchover.to && ` to ${switchover.to}`],
 			switchover.at, actionButton('cancel-switchover', 'Cancel')),
 		...members.map(member => member.key.scheduled_restart && item(`Restart of ${member.name}`, member.key.scheduled_restart.schedule,
-			member.isSelf ? actionButton('cancel-restart', 'Cancel', member) : pageLink(member, 'Cancel on its page'))),
+			actionButton('cancel-restart', 'Cancel', member))),
 	].filter(Boolean);
 
 	show('#scheduled', items.length > 0 ? element('ul', {}, items) : note('No switchover or restart is scheduled.'));

@@ -39,9 +39,9 @@ export function showSites({ health }) {
 		'Lag': site => Number.isFinite(site.lag) && formatBytes(site.lag),
 		'Takeover': takeoverCell,
 	}, {
-		empty: 'No site has been read from the witness yet.',
+		empty: 'No site has been read from the witness DCS yet.',
 		rowClass: site => TONES[site.state] === 'bad' && 'bad',
-	}), note(!multisite.witness_is_reachable && 'The witness cannot be read. The sites are shown as they were last seen.'));
+	}), note(!multisite.witness_is_reachable && 'The witness DCS cannot be read. The sites are shown as they were last seen.'));
 	show('#site-changes', multisite.changes.length > 0 && table([...multisite.changes].reverse(), {
 		'Site change': change => time(change.time),
 		'From': change => change.from,

@@ -8,6 +8,7 @@
 import { element, formatBytes, note, show, state } from './page_dom.js';
 
 const COMPACT_ABOVE = 7;	// members
+const DCS_STATES = { follower: 'voter', learner: 'joining', no_leader: 'no leader' };
 const DCS_TONES = { up: 'good', leader: 'good', follower: 'good', learner: 'warn', no_leader: 'warn', down: 'bad' };
 
 function box(classes, name, status, detail) {
@@ -60,7 +61,7 @@ export function showDcs({ health: { dcs }, node: { name, store } }) {
 		dcs.servers.length > 0 && element('ul', {}, dcs.servers.map(server => {
 			const tone = DCS_TONES[server.state] ?? 'muted';
 
-			return element('li', { class: `node ${tone}` }, element('b', {}, server.name), state(tone, server.state.replace('_', ' ')));
+			return element('li', { class: `node ${tone}` }, element('b', {}, server.name), state(tone, DCS_STATES[server.state] ?? server.state));
 		})),
 		(dcs.servers.length === 0 || !dcs.is_reachable) &&
 			element('p', {}, dcs.is_reachable ? state('good', `Reachable from ${name}`) : state('bad', `Unreachable from ${name}`)),

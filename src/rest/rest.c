@@ -27,6 +27,7 @@
 
 #include "base/clock.h"
 #include "node/heartbeat_link.h"
+#include "rest/node_document.h"
 #include "rest/page.h"
 #include "rest/rest_internal.h"
 #include "rest/server.h"
@@ -61,6 +62,7 @@ typedef enum Route
 	ROUTE_CONFIG,
 	ROUTE_ROLLING,
 	ROUTE_MULTISITE,
+	ROUTE_NODE,
 	ROUTE_OVERVIEW,
 	ROUTE_PAGE,
 	ROUTE_PAGE_FILE,
@@ -78,6 +80,7 @@ static const struct
 	{ "/config", ROUTE_CONFIG },
 	{ "/rolling_restart", ROUTE_ROLLING },
 	{ "/multisite", ROUTE_MULTISITE },
+	{ NODE_ROUTE, ROUTE_NODE },
 	{ "/failsafe", ROUTE_FAILSAFE },
 	{ HEARTBEAT_ROUTE, ROUTE_HEARTBEAT },
 	{ "/metrics", ROUTE_METRICS },
@@ -115,6 +118,7 @@ static const struct
 	{ "POST", "/restart", REST_RESTART, BODY_OPTIONAL },
 	{ "DELETE", "/restart", REST_DELETE_RESTART, BODY_NONE },
 	{ "POST", "/reinitialize", REST_REINITIALIZE, BODY_OPTIONAL },
+	{ "POST", "/member_action", REST_MEMBER_ACTION, BODY_NEEDED },
 	{ "POST", "/rolling_restart", REST_ROLLING_RESTART, BODY_OPTIONAL },
 	{ "DELETE", "/rolling_restart", REST_DELETE_ROLLING_RESTART, BODY_NONE },
 	{ "POST", "/stop_cluster", REST_STOP_CLUSTER, BODY_OPTIONAL },
@@ -340,6 +344,9 @@ route_get(const Pending *pending, const RestFacts *facts, const RestQuery *query
 			else
 				answer_json(connection, status, 200,
 				            json_dumps(json_object_get(status->health, "multisite"), JSON_ENSURE_ASCII));
+			break;
+		case ROUTE_NODE:
+			answer_json(connection, status, 200, node_document(facts));
 			break;
 		case ROUTE_OVERVIEW:
 			answer_json(connection, status, 200, overview_text(pending->rest, pending->hides_config));

@@ -92,6 +92,7 @@ typedef enum RestCall
 	REST_START_CLUSTER,
 	REST_SITE_SWITCHOVER, /* these two run patroni_ctl: supervisor/sql_commands.c */
 	REST_SITE_FAILOVER,
+	REST_MEMBER_ACTION,
 	REST_SIGTERM, /* nothing happens, as in Patroni */
 	REST_MPP,     /* an event of a Citus cluster: supervisor/citus/holds.c */
 } RestCall;

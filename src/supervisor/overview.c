@@ -12,7 +12,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/statvfs.h>
 
 #include "base/clock.h"
 #include "base/redact.h"
@@ -20,6 +19,8 @@
 #include "daemon/log.h"
 #include "postgres/kept_data.h"
 #include "supervisor/backup_driver.h"
+#include "postgres/postgres_files.h"
+#include "rest/node_document.h"
 #include "supervisor/shared_device.h"
 
 #define ASK_EVERY_MS 200
@@ -86,17 +87,29 @@ add_takeover(json_t *list, const char *kind, const Takeover *takeover)
 											  (json_int_t) takeover->promotion_ms));
 }
 
-/* Bytes that the server may still write there; null: not known. */
+/* The CA that clients need if PostgreSQL serves the node's certificate, as after setup; or null. */
 static json_t *
-free_bytes(const char *data_dir, const char *below)
+client_ca(const Settings *settings)
 {
-	char path[SETTINGS_PATH_MAX + 16];
-	struct statvfs disk;
+	const char *served = settings_text(settings, "postgresql", "parameters", "ssl_cert_file");
+	const char *own = settings_text(settings, "ctl", "certfile", NULL);
 
-	snprintf(path, sizeof(path), "%s/%s", data_dir, below);
-	return statvfs(path, &disk) == 0
-			   ? json_integer((json_int_t) disk.f_bavail * (json_int_t) disk.f_frsize)
-			   : json_null();
+	if (served == NULL || own == NULL || strcmp(served, own) != 0)
+		return json_null();
+	return cluster_json_text_or_null(settings_text(settings, "ctl", "cacert", NULL));
+}
+
+/* The current or last operation on all members (command/rolling.h), in brief; or null. */
+static json_t *
+operation_summary(const ClusterView *view)
+{
+	json_t *record = view != NULL ? json_loads(view->rolling_json, 0, NULL) : NULL;
+	json_t *summary =
+		json_pack("{s:O, s:O, s:O?}", "operation", json_object_get(record, "operation"), "state",
+				  json_object_get(record, "state"), "message", json_object_get(record, "message"));
+
+	json_decref(record);
+	return summary != NULL ? summary : json_null();
 }
 
 /* Sample lag and lease time for the charts of the web UI; called on every turn. */
@@ -145,14 +158,18 @@ overview_document(void *context)
 					  json_object_get(json_object_get(overview, "health"), "lease_ms"),
 					  clock_now_ms());
 	json_object_set_new(overview, "samples", samples_to_json(&supervisor->samples, clock_now_ms()));
+	json_object_set_new(overview, "nodes", survey_watch_nodes(supervisor->survey));
+	json_object_set_new(overview, "client_ca", client_ca(host_settings(supervisor->host)));
+	json_object_set_new(overview, "operation", operation_summary(host_view(supervisor->host)));
 	add_takeover(takeovers, "switchover", &supervisor->takeovers.last_switchover);
 	add_takeover(takeovers, "failover", &supervisor->takeovers.last_failover);
 	json_object_update_new(
-		overview, json_pack("{s:o, s:o, s:I, s:o, s:o}", "takeovers", takeovers, "lease_ms",
-							deadline_us == LEASE_NEVER_US ? json_null()
-														  : json_integer(left_ms > 0 ? left_ms : 0),
-							"clock_ms", (json_int_t) clock_wall_ms(), "data_free",
-							free_bytes(data_dir, ""), "wal_free", free_bytes(data_dir, "pg_wal")));
+		overview,
+		json_pack("{s:o, s:o, s:I, s:o, s:o}", "takeovers", takeovers, "lease_ms",
+				  deadline_us == LEASE_NEVER_US ? json_null()
+												: json_integer(left_ms > 0 ? left_ms : 0),
+				  "clock_ms", (json_int_t) clock_wall_ms(), "data_free",
+				  node_free_bytes(data_dir, ""), "wal_free", node_free_bytes(data_dir, "pg_wal")));
 	json_object_set_new(overview, "kept", kept_data_list(data_dir));
 	return overview;
 }

@@ -6,10 +6,10 @@
  * A few only read what the supervisor knows.  The others run patroni_ctl with this
  * member's configuration file, so that SQL and the command line share one implementation,
  * and neither the worker nor the supervisor blocks.  The REST calls that change the primary
- * site take the same way.
+ * site, or act on another member, take the same way.
  *
  * Invariants:
- *  (1) Only a row of command/command.c decides which command of patroni_ctl runs.
+ *  (1) Only a row of command/command.c or of member_action() decides what patroni_ctl does.
  *  (2) The child does not depend on the session, the server or the supervisor.  It ends
  *      by itself, at the latest when the command's timeout expires.
  *  (3) The answer goes only to the worker that asked: the IDs of commands begin again
@@ -472,14 +472,37 @@ is_site_body(RestCall call, const json_t *body)
 	return json_object_size(body) == n_known;
 }
 
-/* RestOps.call for POST /site_switchover and /site_failover.  "done" is called once, now or later. */
+/* The command that the body of POST /member_action asks for; NULL if the body is invalid. */
+static const CommandKind *
+member_action(const json_t *body)
+{
+	static const CommandKind actions[] = {
+		{ "restart", .ctl = "restart --force --scheduled={schedule} -- {scope} {member}" },
+		{ "flush_restart", .ctl = "flush --force -- {scope} {member} restart" },
+		{ "reinitialize", .ctl = "reinit --force -- {scope} {member}" },
+		{ "reload", .ctl = "reload --force -- {scope} {member}" },
+	};
+	const char *name = text_of(body, "action");
+	bool is_scheduled = strcmp(name, "restart") == 0 && text_of(body, "schedule")[0] != '\0';
+
+	if (text_of(body, "member")[0] == '\0' || json_object_size(body) != (is_scheduled ? 3 : 2))
+		return NULL;
+	for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
+		if (strcmp(name, actions[i].name) == 0)
+			return &actions[i];
+	return NULL;
+}
+
+/* RestOps.call for the calls that patroni_ctl executes.  "done" is called once, now or later. */
 void
 sql_commands_call(Supervisor *supervisor, RestCall call, const json_t *body, RestCallDone done,
 				  void *arg)
 {
 	const Run request = {
-		.kind =
-			command_kind_named(call == REST_SITE_FAILOVER ? "site_failover" : "site_switchover"),
+		.kind = call == REST_MEMBER_ACTION
+					? member_action(body)
+					: command_kind_named(call == REST_SITE_FAILOVER ? "site_failover"
+																	: "site_switchover"),
 		.supervisor = supervisor,
 		.done = done,
 		.arg = arg,
@@ -488,7 +511,12 @@ sql_commands_call(Supervisor *supervisor, RestCall call, const json_t *body, Res
 	json_t *arguments = json_pack("{s:I}", "timeout_ms", seconds * 1000);
 	json_t *answer;
 
-	if (!is_site_body(call, body))
+	if (request.kind == NULL)
+		answer = refusal(ANSWER_INVALID,
+						 "the body must have a \"member\", an \"action\" (restart, flush_restart, "
+						 "reinitialize or reload), and besides only the \"schedule\" of a restart",
+						 NULL, NULL);
+	else if (call != REST_MEMBER_ACTION && !is_site_body(call, body))
 		answer = refusal(ANSWER_INVALID,
 						 "the body can have only the string \"target_site\" and, for a failover, "
 						 "the booleans \"accept_data_loss\" and \"other_site_is_off\"",

@@ -52,7 +52,8 @@ request_call(void *context, RestCall kind, const json_t *body, RestCallDone done
 {
 	if (kind == REST_MPP)
 		citus_call_received(context, body, done, arg);
-	else if (kind == REST_SITE_SWITCHOVER || kind == REST_SITE_FAILOVER)
+	else if (kind == REST_SITE_SWITCHOVER || kind == REST_SITE_FAILOVER ||
+			 kind == REST_MEMBER_ACTION)
 		sql_commands_call(context, kind, body, done, arg);
 	else
 		calls_request(&((Supervisor *) context)->end, kind, body, done, arg);

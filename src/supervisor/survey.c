@@ -32,6 +32,7 @@
 #include "rest/tls.h"
 #include "supervisor/citus_watch.h"
 #include "supervisor/backup_driver.h"
+#include "supervisor/node_survey.h"
 #include "supervisor/supervisor_internal.h"
 
 #define JUDGE_EVERY_MS	 200
@@ -519,6 +520,15 @@ survey_watch(Survey *survey)
 	hurry(survey, now_ms);
 	json_object_set_new(verdict, "lease_ms", leader_lease_ms(survey, now_ms));
 	return verdict;
+}
+
+/* The part "nodes" of /overview; see node_survey_watch(). */
+json_t *
+survey_watch_nodes(Survey *survey)
+{
+	const Host *host = survey->supervisor->host;
+
+	return node_survey_watch(survey->peers, host_settings(host), host_view(host));
 }
 
 static bool

@@ -17,5 +17,6 @@ extern void survey_free(Survey *survey);
 extern void survey_turn(Survey *survey);
 extern const json_t *survey_verdict(const Survey *survey);
 extern json_t *survey_watch(Survey *survey);
+extern json_t *survey_watch_nodes(Survey *survey);
 
 #endif /* PATRONI_SUPERVISOR_SURVEY_H */

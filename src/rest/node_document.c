@@ -1,0 +1,45 @@
+/*-------------------------------------------------------------------------
+ *
+ * node_document.c
+ *      GET /node: what the web UI shows about the host of a member.
+ *
+ * It extends the status document, which Patroni and earlier versions return for this path.
+ *-------------------------------------------------------------------------
+ */
+#include "rest/node_document.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/statvfs.h>
+
+/* The bytes that the server may still write there, as a new reference; null if that is unknown. */
+json_t *
+node_free_bytes(const char *data_dir, const char *below)
+{
+	char path[SETTINGS_PATH_MAX + 16];
+	struct statvfs disk;
+
+	snprintf(path, sizeof(path), "%s/%s", data_dir, below);
+	return statvfs(path, &disk) == 0
+			   ? json_integer((json_int_t) disk.f_bavail * (json_int_t) disk.f_frsize)
+			   : json_null();
+}
+
+/* The JSON text, without values of parameters; malloc'ed, or NULL when out of memory. */
+char *
+node_document(const RestFacts *facts)
+{
+	const Settings *settings = facts->status->settings;
+	char *text = exposure_public_text(status_document(facts));
+	json_t *document = json_loads(text, 0, NULL);
+
+	free(text);
+	if (settings != NULL)
+	{
+		json_object_set_new(document, "data_free", node_free_bytes(settings->data_dir, ""));
+		json_object_set_new(document, "wal_free", node_free_bytes(settings->data_dir, "pg_wal"));
+	}
+	text = json_dumps(document, JSON_ENSURE_ASCII);
+	json_decref(document);
+	return text;
+}
