@@ -1,0 +1,110 @@
+# The web UI of a cluster that setup has created: its nodes, its connection string, and actions on other members.
+# run as root
+
+use strict;
+use warnings;
+
+use Browser;
+use PatroniCluster;
+use SetupCluster qw(setup_cluster ctl_on);
+use Test::More;
+
+plan skip_all => 'chromedriver is not installed' unless PatroniCluster::program('chromedriver');
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
+
+my $cluster = setup_cluster('page_default');
+my @nodes = $cluster->nodes;
+my ($printed) = ctl_on($nodes[0], qw(setup --force)) =~ /psql '(.*)'/;
+my ($password) = PatroniCluster::slurp($nodes[0]{yaml}) =~ /username: admin\s+password: "?([^\s"]+)/;
+
+$_->start for @nodes;
+my $browser = Browser->new($cluster);
+
+sub shows
+{
+	my ($selector, $pattern, $what) = @_;
+	my $text;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	$cluster->wait_for($what, sub { ($text = $browser->text($selector)) =~ $pattern }, every_ms => 200, or_undef => 1);
+	return like($text, $pattern, $what);
+}
+
+sub press
+{
+	my ($action, $member, $run_at) = @_;
+	local $Test::Builder::Level = $Test::Builder::Level + 1;
+
+	$browser->click("button[name=$action]:enabled" . ($member ? "[value='$member->{host}']" : ''));
+	$browser->type(@$_) for [ '#user', 'admin' ], [ '#password', $password ], [ '#run-at', $run_at // '' ];
+	$browser->click('#do');
+	shows('#result', qr/^(Done|Scheduled|Started)/, $action);
+	return $browser->click('#close');
+}
+
+sub holds
+{
+	my ($node, $condition) = @_;
+	my $said = ctl_on($node, qw(query -m), $node->{host}, '-c', "SELECT 6 * 7 WHERE $condition");
+
+	return scalar($said =~ /^42\b/m);
+}
+
+sub wait_until_healthy
+{
+	$cluster->wait_for('the cluster is healthy', sub { ctl_on($nodes[0], 'list') =~ /Health: healthy \(3 of 3/ }, every_ms => 500);
+	return;
+}
+
+wait_until_healthy();
+$browser->resize(1280);
+$browser->visit("https://$nodes[0]{host}:8008/");
+shows('#nodes tbody', qr/^(\S+\s+([\d.]+ [MGT]B\s+){2}1\d\.\d+\s+[\d.]+ (s|min)\s+\d+\.\d+\.\d+\s*){3}$/, 'free space, versions and uptime of each node');
+is($browser->text('#connection code'), $printed, 'the connection string is the one that setup prints');
+shows('#backups', qr/takes no backups/, 'the lack of backups');
+
+my ($other) = grep { holds($_, 'pg_is_in_recovery()') } @nodes[ 1, 2 ] or die "there is no standby\n";
+
+press('restart', $other, '2099-01-02T12:00');
+shows('#scheduled', qr/Restart of \Q$other->{host}\E\s+2099/, 'the restart of another member is scheduled');
+press('cancel-restart', $other);
+shows('#scheduled', qr/^No switchover or restart/, 'and canceled');
+
+PatroniCluster::spew($other->{yaml}, PatroniCluster::slurp($other->{yaml}) =~ s/^( +)(?=unix_socket_directories:)/$1temp_buffers: 9MB\n$1/mr);
+press('reload', $other);
+$cluster->wait_for('the new value', sub { holds($other, q{current_setting('temp_buffers') = '9MB'}) }, every_ms => 500);
+
+for my $action (qw(restart reinitialize rolling-restart))
+{
+	my $is_rolling = $action eq 'rolling-restart';
+	my %pid = map { $_ => $_->postmaster_pid } @nodes;
+
+	press($action, $is_rolling ? undef : $other);
+	shows('#scheduled', qr/Rolling restart: running/, 'its progress') if $is_rolling;
+	for my $node ($is_rolling ? @nodes : $other)
+	{
+		$cluster->wait_for("$node->{name} has another server", sub { ($node->postmaster_pid // $pid{$node}) != $pid{$node} });
+	}
+	$cluster->wait_for('it streams', sub { holds($other, 'EXISTS (TABLE pg_stat_wal_receiver)') }, every_ms => 500) if !$is_rolling;
+	wait_until_healthy();
+}
+shows('#scheduled', qr/^No switchover or restart/, 'the rolling restart ends');
+
+my $post = 'fetch("member_action", { method: "POST", body: arguments[0], headers: { Authorization: "Basic " + btoa(arguments[1]) } }).then(response => response.status)';
+is($browser->evaluate($post, $_, "admin:$password"), 400, "invalid: $_")
+  for '{"action": "restart"}', '{"action": "remove", "member": "a"}', '{"action": "reinitialize", "member": "a", "schedule": "2099-01-01"}';
+
+my $repository = PatroniCluster::make_directory("$cluster->{base}/backup");
+like(ctl_on($nodes[0], qw(backup enable --force --repository), $repository), qr/^0 /, 'backups are enabled');
+shows('#backups', qr/WAL archiving: working\s+Last backup: [\d :-]+ UTC\s+Last verified: never/, 'the state of archiving and backups');
+
+shows('#verdict', qr/Healthy/, 'the verdict');
+for my $width (390, 1280)
+{
+	$browser->resize($width);
+	cmp_ok($browser->evaluate('document.documentElement.scrollWidth'), '<=', $width, "the page fits into $width pixels");
+	$browser->picture("default-$width");
+}
+
+done_testing();
