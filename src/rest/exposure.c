@@ -90,6 +90,7 @@ exposure_restrict_overview(json_t *overview)
 	remove_key_everywhere(overview, RESTART_REASON);
 	remove_key_everywhere(overview, "config");
 	json_object_del(json_object_get(overview, "operation"), "message");
+	json_object_del(json_object_get(overview, "backup"), "repository");
 	json_object_update_new(overview, json_pack("{s:n, s:[], s:[], s:b}", "config", "events",
 											   "slots", "restricted", 1));
 }
