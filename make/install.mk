@@ -5,14 +5,21 @@
 #                   install-modules (for one server) and install-programs
 #   make uninstall
 #   make deb        Debian packages for every installed major version of PostgreSQL, in $(BUILD)
-#   make deb-check  install them on fresh Debian systems and follow the README, as root
+#   make repo       a signed apt repository with them, in $(BUILD)/repo; see scripts/repo.sh
+#   make deb-check  install them on fresh Debian systems, follow the README and restore a backup, as root
+#   make image-check   build examples/Containerfile and run a member in it, as root
+#   make rpm        RPM packages for the server of PG_CONFIG, in $(BUILD)
+#   make arm64-check   cross-build for arm64 and run the unit tests under QEMU
 #   make dist       the archive for PGXN, in $(BUILD)
 
-.PHONY: install install-modules install-programs uninstall deb deb-check dist
+.PHONY: install install-modules install-programs uninstall deb repo deb-check image-check rpm arm64-check dist
 
 PKGLIBDIR = $(shell $(PG_CONFIG) --pkglibdir)
 SHAREDIR  = $(shell $(PG_CONFIG) --sharedir)
 MAJOR     = $(shell $(PG_CONFIG) --version | sed 's/^PostgreSQL \([0-9]*\).*/\1/')
+# for patroni.yml.sample
+SERVER_BINDIR = $(shell $(PG_CONFIG) --bindir)
+SERVER_HOME   = /var/lib/postgresql
 
 install: install-modules install-programs
 
@@ -36,7 +43,7 @@ install-programs: programs $(BUILD)/patroni.yml.5 $(BUILD)/patroni_supervisor.1 
 		$(INSTALL) -m 644 $(BUILD)/$$unit '$(DESTDIR)$(UNITDIR)' || exit; \
 	done
 	# the sample has the server's own directories
-	sed 's,/usr/lib/postgresql/15/bin,$(shell $(PG_CONFIG) --bindir),; s,/postgresql/15/,/postgresql/$(MAJOR)/,' \
+	sed 's,/usr/lib/postgresql/15/bin,$(SERVER_BINDIR),; s,/postgresql/15/,/postgresql/$(MAJOR)/,; s,/var/lib/postgresql,$(SERVER_HOME),' \
 		examples/patroni.yml > $(BUILD)/patroni.yml.sample
 	$(INSTALL) -m 644 $(BUILD)/patroni.yml.sample '$(DESTDIR)$(SYSCONFDIR)'
 	$(INSTALL) -m 644 README.md CHANGELOG.md LICENSE '$(DESTDIR)$(DOCDIR)'
@@ -77,9 +84,23 @@ uninstall:
 deb:
 	@scripts/deb.sh
 
+repo: deb
+	@scripts/repo.sh
+
 # What only it can find: a step of docs/install.md that fails on a bare Debian, a file that a removed package leaves.
 deb-check: deb
 	@scripts/check-deb.sh
+
+# What only it can find: a program or a directory that a member needs and the image lacks.
+image-check: deb
+	@scripts/check-image.sh
+
+rpm:
+	@scripts/rpm.sh
+
+# What only it can find: code that relies on a signed char or on instructions of x86.
+arm64-check:
+	@+scripts/cross-arm64.sh
 
 # Of what is committed.
 dist:

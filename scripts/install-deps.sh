@@ -1,13 +1,13 @@
 #!/bin/sh
-# install-deps.sh [build|deb|deb-check|demo|test|test-all|soak]: install the missing Debian packages
+# install-deps.sh [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak]: install the missing Debian packages
 # that building needs, or "make deb", "make demo", "make check", "make check-all" or "make
 # soak".  Does nothing, and needs no privileges, when all are installed.  The tests need
 # Patroni, HAProxy and others: do not run them on a production server.  A policy-rc.d keeps
 # the packages from starting their services during the installation.
 case ${1:-build} in
-	build | deb | deb-check | demo | test | test-all | soak) ;;
+	build | deb | deb-check | rpm | arm64 | image | demo | test | test-all | soak) ;;
 	*)
-		echo "usage: $0 [build|deb|deb-check|demo|test|test-all|soak]" >&2
+		echo "usage: $0 [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak]" >&2
 		exit 2
 		;;
 esac
@@ -37,10 +37,16 @@ for_tests="libcmocka-dev etcd-server etcd-client libipc-run-perl libdbd-pg-perl 
 	iproute2 procps openssl e2fsprogs curl patch"
 optional=
 if [ "${1%-check}" = deb ]; then
-	packages="$packages build-essential debhelper lintian postgresql-common"
+	packages="$packages build-essential debhelper lintian postgresql-common apt-utils gpg gpg-agent gpgv"
 	[ "$1" = deb ] || packages="$packages mmdebstrap"
 	# since 260 pg_buildext has a package of its own
 	[ -z "$(apt-cache show postgresql-common-dev 2> /dev/null)" ] || packages="$packages postgresql-common-dev"
+elif [ "$1" = rpm ]; then
+	packages="$packages rpm"
+elif [ "$1" = arm64 ]; then
+	packages="$packages gcc-aarch64-linux-gnu qemu-user"
+elif [ "$1" = image ]; then
+	packages="buildah mmdebstrap"
 elif [ "$1" = demo ]; then
 	packages="$packages etcd-server"
 elif [ "$1" = test ]; then

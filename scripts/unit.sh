@@ -1,7 +1,8 @@
 #!/bin/sh
 # unit.sh PROGRAM...: run the unit tests, $UNIT_JOBS (2) at a time, and print what
 # failed and one line for each program.  A program that dies counts as one failed
-# test in addition to its own results.  $TESTS is the name of the sum.
+# test in addition to its own results.  $TESTS is the name of the sum.  $UNIT_EMULATOR
+# runs programs of another architecture.
 passed=0 failed=0
 outputs=$(mktemp -d) || exit 1
 trap 'rm -rf "$outputs"' EXIT
@@ -10,7 +11,7 @@ export UBSAN_OPTIONS="${UBSAN_OPTIONS:-print_stacktrace=1}"
 # shellcheck disable=SC2016
 printf '%s\0' "$@" | CMOCKA_MESSAGE_OUTPUT=TAP xargs -0 -n 1 -P "${UNIT_JOBS:-2}" sh -c '
 	mkdir -p "$1/$2"
-	"$2" > "$1/$2/output" 2>&1
+	$UNIT_EMULATOR "$2" > "$1/$2/output" 2>&1
 	echo $? > "$1/$2/status"' sh "$outputs"
 for program in "$@"; do
 	output=$outputs/$program/output

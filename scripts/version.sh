@@ -7,5 +7,6 @@ disagrees() {
 }
 [ "$(sed -n '1s/.*(\(.*\)).*/\1/p' debian/changelog)" = "$version" ] || disagrees debian/changelog
 [ "$(grep -c "\"version\": \"$version\"" META.json)" -eq 2 ] || disagrees META.json
+grep -q "^Version:.$version$" rpm/patroni_bgw.spec || disagrees rpm/patroni_bgw.spec
 grep -q "^## $version$" CHANGELOG.md || disagrees CHANGELOG.md
 echo "$version"
