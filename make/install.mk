@@ -17,6 +17,7 @@
 PKGLIBDIR = $(shell $(PG_CONFIG) --pkglibdir)
 SHAREDIR  = $(shell $(PG_CONFIG) --sharedir)
 MAJOR     = $(shell $(PG_CONFIG) --version | sed 's/^PostgreSQL \([0-9]*\).*/\1/')
+UNITS     = $(notdir $(wildcard systemd/*))
 # for patroni.yml.sample
 SERVER_BINDIR = $(shell $(PG_CONFIG) --bindir)
 SERVER_HOME   = /var/lib/postgresql
@@ -38,7 +39,7 @@ install-programs: programs $(BUILD)/patroni.yml.5 $(BUILD)/patroni_supervisor.1 
 	$(INSTALL) -D -m 644 src/ctl/patroni_ctl.fish '$(DESTDIR)$(FISHDIR)/patroni_ctl.fish'
 	$(INSTALL) -D -m 644 $(BUILD)/patroni.yml.5 '$(DESTDIR)$(MANDIR)/man5/patroni.yml.5'
 	scripts/link-patronictl.sh '$(PATRONICTL)' '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(BASHDIR)' '$(DESTDIR)'
-	for unit in patroni_supervisor@.service patroni_store@.service; do \
+	for unit in $(UNITS); do \
 		sed 's,@BINDIR@,$(BINDIR),g; s,@SYSCONFDIR@,$(SYSCONFDIR),g; s,@DOCDIR@,$(DOCDIR),g' systemd/$$unit > $(BUILD)/$$unit && \
 		$(INSTALL) -m 644 $(BUILD)/$$unit '$(DESTDIR)$(UNITDIR)' || exit; \
 	done
@@ -69,9 +70,9 @@ uninstall:
 	rm -f '$(DESTDIR)$(PKGLIBDIR)/patroni_bgw.so' '$(DESTDIR)$(PKGLIBDIR)/patroni_worker.so'
 	rm -f '$(DESTDIR)$(SHAREDIR)/extension/patroni_bgw.control' \
 		$(patsubst extension/%,'$(DESTDIR)$(SHAREDIR)/extension/%',$(wildcard extension/*.sql))
-	rm -f '$(DESTDIR)$(BINDIR)/patroni_supervisor' '$(DESTDIR)$(UNITDIR)/patroni_supervisor@.service'
+	rm -f '$(DESTDIR)$(BINDIR)/patroni_supervisor' $(UNITS:%='$(DESTDIR)$(UNITDIR)/%')
 	scripts/link-patronictl.sh remove '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(BASHDIR)'
-	rm -f '$(DESTDIR)$(BINDIR)/patroni_store' '$(DESTDIR)$(UNITDIR)/patroni_store@.service' '$(DESTDIR)$(MANDIR)/man1/patroni_store.1'
+	rm -f '$(DESTDIR)$(BINDIR)/patroni_store' '$(DESTDIR)$(MANDIR)/man1/patroni_store.1'
 	rm -f '$(DESTDIR)$(BINDIR)/patroni_ctl' '$(DESTDIR)$(BASHDIR)/patroni_ctl'
 	rm -f '$(DESTDIR)$(ZSHDIR)/_patroni_ctl' '$(DESTDIR)$(FISHDIR)/patroni_ctl.fish' '$(DESTDIR)$(MANDIR)/man5/patroni.yml.5'
 	rm -f '$(DESTDIR)$(MANDIR)/man1/patroni_supervisor.1' '$(DESTDIR)$(MANDIR)/man1/patroni_ctl.1'

@@ -41,7 +41,7 @@ install -d $image/etc/patroni_bgw $image/usr/lib/systemd/system
 install -D -t $image/usr/bin $programs/patroni_supervisor $programs/patroni_store $programs/patroni_ctl
 install -D -t $image/usr/lib/postgresql/$major/lib $staged/usr/lib/postgresql/$major/lib/patroni_*.so
 install -D -m 644 -t $image/usr/share/postgresql/$major/extension $staged/usr/share/postgresql/$major/extension/patroni_bgw*
-for unit in systemd/*.service; do
+for unit in systemd/*; do
 	sed 's,\@BINDIR\@,/usr/bin,g; s,\@SYSCONFDIR\@,/etc/patroni_bgw,g; s,\@DOCDIR\@,/usr/share/doc/patroni-bgw,g' \$unit > $image/usr/lib/systemd/system/\${unit#*/}
 done
 END_OF_TEXT

@@ -10,7 +10,8 @@
 #   hosts.sh erase DIR ADDRESS       delete the files of a host that is off
 #
 # Each host is a systemd in namespaces of its own, with a journal and the units of DIR/image,
-# PostgreSQL, etcd and Patroni.  No unit is enabled.  DIR/image/usr and DIR/image/etc are laid over
+# PostgreSQL, etcd, PgBouncer, HAProxy and Patroni.  No unit is enabled.
+# DIR/image/usr and DIR/image/etc are laid over
 # the machine's directories, and all changes go to memory.  /var/lib/pgbackrest is shared.  The
 # hosts reach only each other.
 #
@@ -71,20 +72,20 @@ serve() {
 install_host() {
 	local units=usr/lib/systemd/system unit
 	ln -s usr/bin usr/sbin usr/lib usr/lib64 .
-	mkdir -p dev proc sys run root var/log/journal
+	mkdir -p dev proc sys run root var/log/journal var/lib/haproxy/dev
 	mkdir -m 1777 tmp var/tmp
 	ln -s ../run var/run
 	install -d -o postgres -g postgres var/{lib,log}/{postgresql,pgbackrest} var/spool/pgbackrest
 	rm -rf etc/postgresql/* etc/{hosts,hostname,resolv.conf,machine-id,init.d} etc/systemd/* "$units" "$units-generators"
 	mkdir -p "$units" "$units-generators" etc/systemd/system
 	cp "/$units-generators/postgresql-generator" "$units-generators"
-	for unit in "/$units"/{systemd-journald.{service,socket},postgresql{,@}.service,etcd.service,patroni{,@}.service} "$dir/image/$units"/*; do
+	for unit in "/$units"/{systemd-journald.{service,socket},postgresql{,@}.service,{etcd,pgbouncer,haproxy}.service,systemd-journald-dev-log.socket,patroni{,@}.service} "$dir/image/$units"/*; do
 		[ ! -e "$unit" ] || cp "$unit" "$units"
 	done
-	for unit in sysinit basic shutdown network network-online sockets; do
+	for unit in sysinit basic shutdown network network-online sockets timers; do
 		printf '[Unit]\nDefaultDependencies=no\n' > "$units/$unit.target"
 	done
-	printf '[Unit]\nDefaultDependencies=no\nWants=systemd-journald.service\nAllowIsolate=yes\n' > "$units/multi-user.target"
+	printf '[Unit]\nDefaultDependencies=no\nWants=systemd-journald.service systemd-journald-dev-log.socket\nAllowIsolate=yes\n' > "$units/multi-user.target"
 	ln -s multi-user.target "$units/default.target"
 	printf '127.0.0.1 localhost\n127.0.1.1 node%s\n' "${address##*.}" > etc/hosts
 	echo "node${address##*.}" > etc/hostname
@@ -134,7 +135,7 @@ init() {
 run() {
 	local pid
 	read -r pid < "$(cat "$dir/cgroup")/$address/init.scope/cgroup.procs" || return 1
-	nsenter --target "$pid" --all --root --wd env -i -C /root HOME=/root LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin \
+	nsenter --target "$pid" --all --root --wd env -i -C /root HOME=/root LANG=C.UTF-8 PATRONI_SETUP_MEMORY=512MB PATH=/usr/sbin:/usr/bin \
 		setsid --wait bash -c "$1"
 }
 
