@@ -1,4 +1,4 @@
-# A cluster of three on Kubernetes, with the image of examples/Containerfile.  See docs/dcs.md.
+# A cluster of three on Kubernetes, with the image of examples/Containerfile.  See docs/reference/external-dcs.md.
 #   kubectl create secret generic batman --from-literal=PATRONI_SUPERUSER_PASSWORD=... \
 #       --from-literal=PATRONI_REPLICATION_PASSWORD=... --from-literal=PATRONI_RESTAPI_PASSWORD=...
 #   kubectl apply -f kubernetes.yml

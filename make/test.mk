@@ -157,7 +157,7 @@ other-server-%: all $(BUILD)/patroni_replay $(BUILD)/test/config/test_parameters
 experimental:
 	@scripts/experimental.sh
 
-# What only it can find: a step of docs/upgrade.md that fails or loses data, from one major release of PostgreSQL to another.
+# What only it can find: a step of docs/reference/manual-upgrade.md that fails or loses data, from one major release of PostgreSQL to another.
 # 15.18, as later ones write what 17.10 cannot read: a new server has to be as recent as the old one
 UPGRADES = 15.18-17 17-18
 major-upgrades: all $(BUILD)/patroni_replay

@@ -1,6 +1,6 @@
 #!/bin/sh
 # major-upgrades.sh FROM-TO...: upgrade a cluster from one major release of
-# PostgreSQL to another by the steps of docs/upgrade.md: t/184_major_upgrade.pl.
+# PostgreSQL to another by the steps of docs/reference/manual-upgrade.md: t/184_major_upgrade.pl.
 # Where one of the two servers cannot be had it says so and does nothing.
 here=$(dirname "$0")
 programs=${BUILD:-build} status=0

@@ -1,4 +1,4 @@
-# The manual: its links are valid, the commands, options and SQL objects that it names exist.
+# The manual: the guide is short, links are valid, the commands, options and SQL objects that it names exist.
 # The commands of docs/operations.md and docs/reference/backup-tools.md that need neither systemd nor another host,
 # and the TLS procedure of docs/security.md, are run on a cluster as they are written.  This needs no privileges;
 # t/331_manual_procedures.pl runs all commands of those two pages and of the quick start, on hosts with systemd.
@@ -6,6 +6,7 @@
 use strict;
 use warnings;
 
+use File::Find qw(find);
 use PatroniCluster;
 use Test::More;
 
@@ -22,6 +23,24 @@ for my $page (glob '*.md docs/*.md docs/*/*.md')
 {
 	is(join(' ', grep { !has_target($page, $_) } PatroniCluster::slurp($page) =~ /\]\(([^):]+)\)/g), '', "links of $page");
 }
+
+for my $index ([ 'README.md', 'docs' ], map { [ "$_/README.md", $_ ] } qw(docs/reference docs/internals))
+{
+	my ($file, $directory) = @$index;
+	my %is_listed = map { $file =~ s/README\.md/$_/r => 1 } 'README.md', PatroniCluster::slurp($file) =~ /\]\(([^)#]+)/g;
+
+	is(join(' ', grep { !$is_listed{$_} } glob "$directory/*.md"), '', "$file lists every page of $directory");
+}
+
+my @named;
+
+find({ no_chdir => 1, wanted => sub { push @named, PatroniCluster::slurp($_) =~ m{\b(docs/[\w/-]+\.md(?:#[\w-]+)?)}g if -f } }, qw(src systemd examples));
+ok(@named > 0, 'messages, comments and examples name pages');
+is(join(' ', grep { !has_target('README.md', $_) } @named), '', 'and those exist');
+
+my @words = map { PatroniCluster::slurp($_) =~ /\S+/ag } glob 'docs/*.md';
+
+cmp_ok(scalar @words, '<=', 18_000, 'the guide has at most 18,000 words');
 
 my $cluster = PatroniCluster->new('tls', members => 2, dcs => { LONG_LEASE },
 	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });
@@ -56,7 +75,7 @@ my %is_known = map { $_ => 1 } qw(yml conf incomplete c log sync service dynamic
 my @unknown;
 
 is(join(' ', grep { !$is_known{$_} } $manual =~ m{(?<![\w/.-])patroni\.([a-z_]+)}g), '', 'functions, views and settings');
-while ($manual =~ /(?:^|`|    |sudo )patroni_ctl (?:-c \S+ )?([a-z][a-z-]+)([^`\n|#;]*)/mg)
+while ($manual =~ /(?:^|`|    |sudo |-- )patroni_ctl (?:-c \S+ )?([a-z][a-z-]+)([^`\n|#;]*)/mg)
 {
 	my ($command, $rest) = ($1, $2);
 	my ($status, $help) = PatroniCluster::run_command([ 'patroni_ctl', $command, '--help' ]);
@@ -71,7 +90,7 @@ sub commands_of
 	my ($file, $heading) = @_;
 	my ($section) = PatroniCluster::slurp($file) =~ /^## \Q$heading\E\n(.*?)(?=^## |\z)/ms or die "$file has no section $heading";
 
-	return $section =~ s/\\\n//gr =~ /^ {4,}(?:sudo -u postgres )?((?:patroni_ctl|pgbackrest) .*)/mg;
+	return $section =~ s/\\\n//gr =~ /^ {4,}(?:runuser -u postgres -- )?((?:patroni_ctl|pgbackrest) .*)/mg;
 }
 
 # Run them with the names of this cluster.  One pattern for each command says what it must print.
@@ -87,7 +106,7 @@ sub follow
 		local %ENV = (%ENV, %{ $cluster->wait_for_leader->{backup_environment} }, PATRONICTL_CONFIG_FILE => $one->{yaml});
 
 		$line .= ' --force' if $line =~ /^patroni_ctl (?!pause|resume)/;
-		$_->wait_for_sql('SELECT bool_and(pending_restart) FROM patroni.member') for $line =~ /replica --pending/ ? ($one, $two) : ();
+		$_->wait_for_sql('SELECT bool_and(pending_restart) FROM patroni.member') for $line =~ /--pending/ ? ($one, $two) : ();
 		my ($status, $out, $err) = PatroniCluster::run_command([ 'sh', '-c', $line ], timeout => 300);
 		my $pattern = shift @expected;
 
@@ -97,14 +116,14 @@ sub follow
 	return;
 }
 
-my ($changed, $restarted) = (qr/Configuration changed/, qr/Success: restart on member/);
+my ($changed, $restarted) = (qr/Configuration changed/, qr/Success: the members are restarted/);
 
 follow('docs/operations.md', 'Switchover', qr/Successfully switched over to "node2"/, qr/Switchover scheduled/, qr/Success: scheduled switchover deleted/);
 follow('docs/operations.md', 'Manual failover', qr/Successfully failed over to "node1"/);
 follow('docs/operations.md', 'Maintenance mode', qr/Success: cluster management is paused/, qr/Success: cluster management is resumed/);
-follow('docs/operations.md', 'Changing settings', $changed, $restarted, $restarted, qr/Reload request received/);
-is($_->sql('SHOW max_connections'), 200, "$_->{name} has the new value") for $one, $two;
 follow('docs/operations.md', 'Reinitializing a standby', qr/Reinitialize is completed on: node2/);
+follow('docs/operations.md', 'Changing settings', $changed, $restarted, qr/Reload request received/);
+is($_->sql('SHOW max_connections'), 200, "$_->{name} has the new value") for $one, $two;
 
 SKIP:
 {
@@ -115,7 +134,7 @@ SKIP:
 
 		skip 'this pgBackRest is older than the server', 1 if "$out$err" =~ /unexpected control version/;
 	}
-	follow('docs/reference/backup-tools.md', 'Setting up WAL archiving', qr/\A/, $changed, $restarted, $restarted, qr/\A/);
+	follow('docs/reference/backup-tools.md', 'Setting up WAL archiving', qr/\A/, $changed, $restarted, qr/\A/);
 	follow('docs/reference/backup-tools.md', 'Taking backups', qr/\A/, qr/status: ok.*full backup/s);
 }
 

@@ -1,146 +1,33 @@
-# Every command of the quick start and of the pages on operations and backups works, taken from the pages and run on
-# hosts with systemd and our units.  A command that is added to a page must be added here.
+# Every command of the quick start and of the pages on operations, upgrades and backup tools works, taken from the
+# pages and run on hosts with systemd and our units.  A command that is added to a page must be added here.
 # run as root
-#
-# Differences from the pages: the packages' files are copied instead of installed by apt, which "make deb-check" does.
-# The hosts have neither sshd nor sudo, so Hosts.pm stands in for ssh and scp, and runuser for sudo.
 
 use strict;
 use warnings;
 
 use Hosts;
-use JSON::PP ();
-use ManualPage;
+use ManualCluster qw(create_cluster expect_nodes page section fetch follow sql members leader standbys settle move_leader_off);
 use PatroniCluster;
 use Test::More;
 
-my $obstacle = Hosts::obstacle();
-
-plan skip_all => "the procedures of the manual need hosts with systemd: $obstacle" if $obstacle;
 plan skip_all => "$_ is not installed" for grep { !PatroniCluster::program($_) } qw(pgbackrest curl);
 
-my %pages = map { $_ => ManualPage->new("docs/$_.md", Hosts::major()) } qw(quickstart operations reference/backup-tools);
-my $hosts = Hosts->new;
+my $hosts = create_cluster();
 my $yaml = '/etc/patroni_bgw/main.yml';
 my $data = '/var/lib/postgresql/' . Hosts::major() . '/demo';
 my $client = 100;
 my @nodes = (1, 2, 3);
-my ($page, $heading);
-
-sub section
-{
-	($page, $heading) = ($pages{ $_[0] }, $_[1]);    ## no critic (RequireArgUnpacking)
-	return;
-}
-
-sub fetch { my ($start) = @_; return $page->fetch($heading, $start); }
-
-# Run the section's command that begins with $start, which must succeed.  Returns its output.  Options: add (more
-# arguments), replace ([old, new]), input, environment, and prints, a text that both output and section must contain.
-sub follow
-{
-	my ($host, $start, %option) = @_;
-	my $written = fetch($start);
-	my $command = $written =~ s/\bsudo -u postgres /runuser -u postgres -- /gr;
-	local $Test::Builder::Level = $Test::Builder::Level + 1;    ## no critic (ProhibitPackageVars)
-
-	$command =~ s/\Q$option{replace}[0]/$option{replace}[1]/ if $option{replace};
-	$host = $1 if $command =~ s/^ssh 10\.0\.0\.(\d+) //;
-	my $out = $hosts->on($host, join(' ', $option{environment} // (), $command, $option{add} // ()), input => $option{input});
-	my $text = $option{prints};
-
-	ok(!defined $text || (index($out, $text) >= 0 && $page->quotes($heading, $text)), "host $host: " . $written =~ s/\s*\\\n.*//sr)
-	  or diag("the output and the page should both contain: $text\n$out");
-	return $out;
-}
-
-sub sql
-{
-	my ($host, $statement) = @_;
-
-	return $hosts->on($host, 'cd /; runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1', input => $statement);
-}
-
-sub members
-{
-	my ($status, $out) = $hosts->try_on($nodes[0], 'patroni_ctl list --format json');
-
-	return $status == 0 ? @{ JSON::PP::decode_json($out) } : ();
-}
-
-sub leader
-{
-	return $hosts->wait_for('there is a leader', sub {
-		(map { $_->{Member} =~ /(\d+)$/ } grep { $_->{Role} eq 'Leader' && $_->{State} eq 'running' } members())[0];
-	});
-}
-
-sub standbys { my $leader = leader(); return grep { $_ != $leader } @nodes; }
-
-# Wait until the members are @nodes, all standbys are synchronous and on the leader's timeline, and the quick start's check passes.
-sub settle
-{
-	return $hosts->wait_for('the cluster is healthy', sub {
-		my ($seen) = @_;
-		my @members = members();
-		my %timelines = map { ($_->{TL} // '') => 1 } @members;
-
-		$$seen = JSON::PP::encode_json(\@members);
-		return 0 if @members != @nodes || keys %timelines != 1;
-		return 0 if grep { $_->{Role} !~ /Leader|Sync|Quorum/ || $_->{State} !~ /running|streaming/ } @members;
-		(my $status, $$seen) = $hosts->try_on($nodes[0], $pages{quickstart}->fetch('Check the cluster', 'patroni_ctl check'));
-		return $status == 0;
-	});
-}
-
-# The pages name their candidates, so another member has to be the leader first.
-sub move_leader_off
-{
-	my ($host) = @_;
-
-	return if leader() != $host;
-	$hosts->on($nodes[0], 'patroni_ctl switchover --force --candidate 10.0.0.' . (standbys())[0]);
-	return settle();
-}
 
 sub restart_pending
 {
-	my (%option) = @_;
-
 	$hosts->wait_for('all members show a pending restart', sub { @nodes == grep { $_->{'Pending restart'} } members() });
-	follow(1, 'patroni_ctl restart demo --role replica', add => '--force', %option);
-	$hosts->wait_for('only the primary shows one', sub { 1 == grep { $_->{'Pending restart'} } members() });
-	follow(1, 'patroni_ctl restart demo --role primary', add => '--force', %option);
+	follow(1, 'patroni_ctl restart demo --rolling', add => '--force');
 	return settle();
 }
 
 sub quick_start
 {
-	section('quickstart', 'Install the packages');
-	note('not run here, but by "make deb-check": ' . fetch('apt install'));
-	$hosts->boot($_) for @nodes, $client;
-	follow($_, 'systemctl disable') for @nodes;
-
-	section('quickstart', 'Set up the first node');
-	follow(1, 'patroni_ctl setup --secure', prints => 'Started. A new cluster is initialized once all of its nodes are up.');
-	follow(1, 'patroni_ctl setup', input => "y\n");
-
-	section('quickstart', 'Set up the other nodes');
-	for my $host (2, 3)
-	{
-		my ($files, $directory) = fetch('scp') =~ /^scp (\S+) 10\.0\.0\.2:(\S+)$/ or die 'unexpected scp command';
-
-		$hosts->copy(1, $files, $host, $directory);
-		follow(1, 'ssh', replace => [ '10.0.0.2', "10.0.0.$host" ], prints => 'Started.');
-	}
-
-	section('quickstart', 'Check the cluster');
-	settle();
-
-	# On a busy machine, a pause of the primary must not cause a failover.
-	$hosts->on(1, 'patroni_ctl edit-config --force --set ttl=15 --set heartbeat_timeout=7s');
-	follow(1, 'patroni_ctl list', prints => 'Sync Standby');
-
+	$hosts->boot($client);
 	section('quickstart', 'Connect');
 	follow(leader(), 'runuser -u postgres -- createuser', input => "secret\nsecret\n");
 	follow(leader(), 'runuser -u postgres -- createdb');
@@ -186,7 +73,7 @@ sub daily_operations
 
 	section('operations', 'Changing settings');
 	follow(1, 'patroni_ctl edit-config', add => '--force');
-	restart_pending(prints => 'Success: restart on member');
+	restart_pending();
 	is(sql($_, 'SHOW max_connections'), 200, "host $_ has the new value") for @nodes;
 	follow(2, 'systemctl reload');
 	follow(1, 'patroni_ctl reload', add => '--force');
@@ -198,8 +85,47 @@ sub daily_operations
 	follow(2, 'systemctl start');
 	settle();
 
+	section('operations', 'Stopping and starting the whole cluster');
+	follow(1, 'patroni_ctl stop-cluster', add => '--force', prints => 'Success: PostgreSQL is stopped on all members');
+	follow(1, 'patroni_ctl start-cluster', add => '--force', prints => 'Success: the members are running and have caught up');
+	settle();
+
 	section('operations', 'Reinitializing a standby');
 	follow(1, 'patroni_ctl reinit', add => '--force', prints => 'Reinitialize is completed on: 10.0.0.2');
+	return settle();
+}
+
+# The installed version is upgraded to itself.  The tests that use UpgradeTests.pm begin with the released ones.
+sub upgrade
+{
+	my $pids = "systemctl show -P MainPID patroni_supervisor\@main; head -n 1 $data/postmaster.pid";
+
+	section('upgrade', 'Upgrading patroni_bgw');
+	note('not run here, but by "make deb-check": ' . fetch('apt install'));
+	for my $host (@nodes)
+	{
+		my ($supervisor, $postmaster) = split /\n/, $hosts->on($host, $pids);
+
+		follow($host, $_) for 'systemctl kill', 'while', 'systemctl start';
+		like($hosts->on($host, $pids), qr/\A(?!$supervisor\n)[1-9]\d*\n$postmaster\z/, 'only the supervisor is replaced');
+		settle();
+	}
+	my $restart = fetch('patroni_ctl restart');
+
+	follow(1, $restart, add => '--force', prints => 'Success: the members are restarted and have caught up');
+	follow(leader(), 'runuser');
+
+	section('upgrade', 'Restarting the DCS');
+	for my $host (@nodes)
+	{
+		follow($host, 'systemctl restart');
+		$hosts->wait_for('all DCS servers vote', sub { ($hosts->try_on($host, fetch('patroni_ctl store')))[0] == 0 });
+	}
+
+	section('upgrade', 'Minor PostgreSQL upgrade');
+	is(fetch('patroni_ctl restart'), $restart, 'a minor upgrade uses the same restart');
+	is(page('operations')->fetch('Rolling restart', 'patroni_ctl restart'), $restart, 'and so does the page on operations');
+	like(follow(1, 'patroni_ctl version'), qr/(?:PostgreSQL \d+\.\d+.*){3}/s, 'the version of each server is shown');
 	return settle();
 }
 
@@ -207,28 +133,28 @@ sub configure_pgbackrest
 {
 	my ($host) = @_;
 
-	return $hosts->on($host, 'cat > /etc/pgbackrest.conf', input => $pages{'reference/backup-tools'}->fetch('Setting up WAL archiving', '[global]'));
+	return $hosts->on($host, 'cat > /etc/pgbackrest.conf', input => page('reference/backup-tools')->fetch('Setting up WAL archiving', '[global]'));
 }
 
 sub take_full_backup
 {
 	section('reference/backup-tools', 'Taking backups');
-	return follow(leader(), 'sudo -u postgres pgbackrest --stanza=demo --type=full');
+	return follow(leader(), 'runuser -u postgres -- pgbackrest --stanza=demo --type=full');
 }
 
 sub backups
 {
 	section('reference/backup-tools', 'Setting up WAL archiving');
 	configure_pgbackrest($_) for @nodes;
-	follow(leader(), 'sudo -u postgres pgbackrest --stanza=demo stanza-create');
+	follow(leader(), 'runuser -u postgres -- pgbackrest --stanza=demo stanza-create');
 	follow(1, 'patroni_ctl edit-config', add => '--force');
 	restart_pending();
-	follow(leader(), 'sudo -u postgres pgbackrest --stanza=demo check');
+	follow(leader(), 'runuser -u postgres -- pgbackrest --stanza=demo check');
 
 	take_full_backup();
 	follow(leader(), 'curl');
 	isnt(($hosts->try_on((standbys())[0], fetch('curl') =~ s/&&.*//r))[0], 0, 'a standby takes no backup');
-	like(follow(leader(), 'sudo -u postgres pgbackrest --stanza=demo info', prints => 'status: ok'), qr/full backup.*incr backup/s, 'there are two backups');
+	like(follow(leader(), 'runuser -u postgres -- pgbackrest --stanza=demo info', prints => 'status: ok'), qr/full backup.*incr backup/s, 'there are two backups');
 
 	section('reference/backup-tools', 'Archiving across a change of primary');
 	like(sql(leader(), fetch('SELECT pg_backup_start')), qr/START WAL LOCATION/, 'a backup can be announced to the primary');
@@ -340,7 +266,7 @@ sub replace_node
 	discard_host_3();
 	follow(1, 'patroni_ctl node replace', add => '--force', prints => 'Removed node "10.0.0.3"');
 	export_and_join(5, '10.0.0.5');
-	@nodes = (1, 2, 5);
+	expect_nodes(1, 2, 5);
 	return ok(settle(), 'the node is replaced by one with another address');
 }
 
@@ -349,7 +275,7 @@ sub add_and_remove_node
 	section('operations', 'Adding a node');
 	follow(1, 'patroni_ctl node add', prints => 'Added node "10.0.0.4", without a vote in the DCS');
 	export_and_join(4, '10.0.0.4');
-	push @nodes, 4;
+	expect_nodes(1, 2, 4, 5);
 	is(fetch('patroni_ctl check'), 'patroni_ctl check', 'the page checks as the quick start does');
 	ok(settle(), 'a fourth node is added');
 
@@ -357,17 +283,20 @@ sub add_and_remove_node
 	move_leader_off(4);
 	follow(1, 'patroni_ctl node remove', add => '--force', prints => 'Removed node "10.0.0.4"');
 	follow(4, 'systemctl disable');
-	pop @nodes;
+	expect_nodes(1, 2, 5);
 	return ok(settle(), 'the node is removed');
 }
 
 quick_start();
 daily_operations();
+upgrade();
 backups();
 point_in_time_recovery();
 restore_by_hand();
 replace_node();
 add_and_remove_node();
-is($pages{$_}->left_out, '', "no command of docs/$_.md is left out") for sort keys %pages;
+section('operations', 'Removing the cluster');
+follow($_, 'systemctl disable') for standbys(), leader();
+is(page($_)->left_out, '', "no command of docs/$_.md is left out") for qw(quickstart operations upgrade reference/backup-tools);
 
 done_testing();

@@ -7,7 +7,7 @@
  * Degraded: there is any other reason for concern, which includes not knowing.
  * Healthy: the leader itself has confirmed that it accepts writes, and no reason applies.
  *
- * docs/monitoring.md describes the JSON document and the codes of the reasons.
+ * docs/reference/health.md describes the JSON document and the codes of the reasons.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_CLUSTER_VERDICT_H

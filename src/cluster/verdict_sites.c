@@ -159,7 +159,7 @@ judge_standby_site(Findings *findings, const SiteReport *standby, const json_t *
 			"site \"%s\" could not take over: member \"%s\" of site \"%s\" ignores the site lease",
 			standby->site, lease->unfenced, lease->site);
 	if (standby->mode != SITE_MODE_AUTOMATIC)
-		add(findings, findings->notes, "site_not_automatic", "See docs/multisite.md.",
+		add(findings, findings->notes, "site_not_automatic", "See docs/reference/two-sites.md.",
 			"site \"%s\" has multisite.mode \"%s\", and does not take over by itself",
 			standby->site, site_mode_name(standby->mode));
 }
@@ -295,7 +295,7 @@ changes_to_json(const SiteLease *lease)
 }
 
 /*
- * Both sites as the witness last showed them, the primary site first; docs/multisite.md describes
+ * Both sites as the witness last showed them, the primary site first; docs/reference/two-sites.md describes
  * the fields.  Returns a new object, or NULL when out of memory.
  */
 json_t *

@@ -10,7 +10,7 @@
  */
 #include "ctl/witness.h"
 
-#define SEE_MANUAL "See \"Returning to one site\" in docs/multisite.md."
+#define SEE_MANUAL "See \"Returning to one site\" in docs/reference/two-sites.md."
 
 static bool
 refuse(const char *message)

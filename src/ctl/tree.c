@@ -308,7 +308,7 @@ static const CtlOption setup_options[] = {
 	  NULL, false },
 	{ OPTION_SITE, "--site", "TEXT", "With --second-site: the name of this cluster's site", NULL,
 	  false },
-	{ OPTION_WITNESSES, "--site-dcs, --witnesses", "TEXT",
+	{ OPTION_WITNESSES, "--witness-dcs, --witnesses", "TEXT",
 	  "With --second-site: the hosts of the witness, one in each site and one in a third place",
 	  NULL, false },
 	FORCE,

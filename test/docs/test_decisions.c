@@ -30,7 +30,7 @@ static const char introduction[] =
 "\n"
 "Each step of the engine gathers facts, takes one table and tries its rules from the top: the first rule of which every fact\n"
 "under *when* holds and no fact under *unless* holds decides. The name of the rule and its reason are in the server's log\n"
-"(`action: reason [Rule \"...\"]`, see [Reading the log](../logs.md)), in `patroni.event` and in `patroni.status() -> 'node' -> 'decision'`.\n"
+"(`action: reason [Rule \"...\"]`, see [Reading the log](../reference/logs.md)), in `patroni.event` and in `patroni.status() -> 'node' -> 'decision'`.\n"
 "\n"
 "Rules whose work needs a stopped server, or a tool outside of it, are carried out by the supervisor: the worker hands the\n"
 "control over first ([architecture.md](architecture.md)).\n";

@@ -1,0 +1,155 @@
+# In each emergency, the verdict leads to the right section of docs/emergency.md, and that section's commands end it.
+# run as root
+
+use strict;
+use warnings;
+
+use ManualCluster qw(create_cluster page section fetch follow sql members leader standbys settle move_leader_off);
+use PatroniCluster;
+use Test::More;
+
+my $hosts = create_cluster();
+my @rows = PatroniCluster::slurp('docs/emergency.md') =~ /^(\| .* \| \[.*\]\(#.*)/mg;
+my $n_commits = 0;
+
+# The heading of the first row of the page's table that matches this output.
+sub heading_for
+{
+	my ($status, $output) = @_;
+
+	for my $row (@rows)
+	{
+		my ($heading) = $row =~ /\[(.*?)\]/;
+
+		return $heading if $row =~ /An error and no table/ && $status != 0 && $output !~ /\| Member/;
+		return $heading if grep { index($output, $_) >= 0 } $row =~ /`(.*?)`/g;
+	}
+	return '';
+}
+
+# Wait until the verdict on host 3 leads to this section, and select it.
+sub verdict_leads_to
+{
+	my ($heading) = @_;
+
+	section('emergency', 'Read the verdict');
+	note($hosts->wait_for("the verdict leads to \"$heading\"", sub {
+		my ($seen) = @_;
+
+		(my $status, $$seen) = $hosts->try_on(3, fetch('patroni_ctl list') . ' 2>&1');
+		return heading_for($status, $$seen) eq $heading && $$seen;
+	}));
+	return section('emergency', $heading);
+}
+
+sub accepts_writes
+{
+	my ($when) = @_;
+
+	$hosts->wait_for('the verdict is not "down"', sub { ($hosts->try_on(3, 'patroni_ctl list'))[1] =~ /Health: (?:healthy|degraded)/ });
+	return is(sql(leader(), 'INSERT INTO commits DEFAULT VALUES; SELECT count(*) FROM commits'), ++$n_commits, "$when: writes work, and none is lost");
+}
+
+sub supervisors
+{
+	my ($verb, @nodes) = @_;
+
+	$hosts->on($_, "systemctl $verb patroni_supervisor\@main") for @nodes;
+	return;
+}
+
+sub all_servers_down
+{
+	$hosts->on($_, 'systemctl disable patroni_supervisor@main patroni_store@main') for 1 .. 3;
+	$hosts->power_off($_) for 1 .. 3;
+	$hosts->boot($_) for 1 .. 3;
+	verdict_leads_to('The DCS is unreachable');
+	like(($hosts->try_on(3, fetch('patroni_ctl store')))[1], qr/(?:\| silent .*){3}/s, 'all DCS servers are shown as down');
+	like(follow(3, 'journalctl'), qr/patroni_store\[/, 'the log of the DCS is shown');
+	follow($_, 'systemctl start') for 3, 1;
+	accepts_writes('two nodes after a power failure');
+	$hosts->on(2, 'systemctl start patroni_store@main');
+
+	verdict_leads_to('A member is down');
+	like(follow(2, 'journalctl'), qr/LOG:/, 'the log of the member is shown');
+	follow(2, 'df');
+	follow(2, 'systemctl start');
+	settle();
+	like(follow(2, 'patroni_ctl reinit', input => "y\n"), qr/Reinitialize is completed/, 'the standby is cloned');
+	return settle();
+}
+
+sub stopped_cluster
+{
+	$hosts->on(3, 'patroni_ctl stop-cluster --force');
+	section('emergency', 'There is no leader');
+	like(follow(3, 'patroni_ctl explain'), qr/not running/, 'explain needs no PostgreSQL');
+	verdict_leads_to('The cluster is paused');
+	follow(3, 'patroni_ctl start-cluster', input => "y\n");
+	accepts_writes('after start-cluster');
+	return settle();
+}
+
+sub primary_lost_in_pause
+{
+	move_leader_off(3);
+	my $lost = leader();
+
+	$hosts->on(3, 'patroni_ctl pause --wait');
+	$hosts->power_off($lost);
+	$hosts->wait_for('the leader lock expires', sub { members() == 2 });
+	verdict_leads_to('The cluster is paused');
+	follow(3, 'patroni_ctl resume');
+	verdict_leads_to('There is no leader');
+	like(follow(3, 'patroni_ctl explain'), qr/pause|maintenance/, 'explain names the cause');
+	follow(3, 'patroni_ctl failover', input => "y\n", prints => 'Successfully failed over to "10.0.0.3"');
+	accepts_writes('after a manual failover');
+	$hosts->boot($lost);
+	$hosts->on($lost, 'systemctl start patroni_store@main patroni_supervisor@main');
+	return settle();
+}
+
+sub members_stopped
+{
+	$hosts->on(3, 'patroni_ctl edit-config --force --set synchronous_mode_strict=true');
+	supervisors('stop', 1, 2);
+	verdict_leads_to('Commits hang');
+	like(follow(3, 'patroni_ctl query'), qr/^quorum\t.*10\.0\.0\.[12]/m, 'the awaited standby is shown');
+	follow(3, 'patroni_ctl edit-config', input => "y\n");
+	accepts_writes('without a standby');
+
+	supervisors('stop', 3);
+	verdict_leads_to('There is no leader');
+	follow($_, 'systemctl start') for 1 .. 3;
+	accepts_writes('after all members were stopped');
+	return settle();
+}
+
+sub majority_lost
+{
+	move_leader_off(3);
+	$hosts->power_off($_) for leader() == 1 ? (1, 2) : (2, 1);
+	$hosts->boot($_) for 1, 2;
+	$hosts->on($_, 'systemctl start --no-block patroni_store@main') for 1, 2;
+	verdict_leads_to('The majority is lost');
+	follow(3, 'patroni_ctl failover', add => '--force', prints => 'Successfully failed over to "10.0.0.3"');
+	accepts_writes('on the last member');
+	supervisors('start', 1, 2);
+	return settle();
+}
+
+sql(leader(), 'CREATE TABLE commits ()');
+accepts_writes('at first');
+all_servers_down();
+stopped_cluster();
+primary_lost_in_pause();
+members_stopped();
+majority_lost();
+
+verdict_leads_to('Only the clients fail');
+is(follow(1, 'patroni_ctl dsn'), 'host=10.0.0.3 port=5432', 'the address is that of the primary');
+section('emergency', 'Afterward');
+follow(1, 'patroni_ctl check', prints => 'problems: 0');
+is(page('emergency')->left_out, '', 'no command of the page is left out');
+
+done_testing();

@@ -1,0 +1,61 @@
+# The procedures of docs/recover.md bring the quick start's cluster back with its data.
+# run as root
+
+use strict;
+use warnings;
+
+use ManualCluster qw(create_cluster page section fetch follow sql leader settle move_leader_off);
+use Test::More;
+
+my $hosts = create_cluster();
+
+move_leader_off(3);
+sql(leader(), 'CREATE TABLE commits AS SELECT 1');
+$hosts->wait_for('host 3 has the commit', sub { sql(3, q{SELECT to_regclass('commits')}) });
+$hosts->discard($_) for leader() == 1 ? (1, 2) : (2, 1);
+
+section('recover', 'Most nodes are lost');
+for my $host (1, 2)
+{
+	my ($files, $directory) = fetch('scp') =~ /^scp (\S+) 10\.0\.0\.2:(\S+)$/ or die 'unexpected scp command';
+
+	$hosts->boot($host);
+	$hosts->copy(3, $files, $host, $directory);
+	follow(3, 'ssh', replace => [ '10.0.0.2', "10.0.0.$host" ]);
+	follow($host, 'systemctl stop');
+}
+
+section('recover', 'The DCS has lost its data');
+$hosts->wait_for('two DCS servers are empty', sub { ($hosts->try_on(3, fetch('patroni_ctl store')))[1] =~ /(?:\| empty .*){2}/s });
+follow(3, 'systemctl stop patroni_supervisor');
+follow($_, 'systemctl stop patroni_store') for 1 .. 3;
+follow(3, 'mv');
+follow($_, 'rm') for 1 .. 3;
+follow($_, 'systemctl start') for 1 .. 3;
+is(leader(), 3, 'the survivor is the leader');
+
+section('recover', 'Most nodes are lost');
+follow($_, 'systemctl start') for 1, 2;
+settle();
+is(sql($_, 'TABLE commits'), 1, "host $_ has the data") for 1 .. 3;
+
+# Host 3 was the primary, and a standby takes its place.
+section('recover', 'Running without a DCS');
+my $pg_ctl = 'runuser -u postgres -- /usr/lib/postgresql/' . Hosts::major() . '/bin/pg_ctl';
+
+$hosts->on($_, 'systemctl stop patroni_store@main') for 1 .. 3;
+$hosts->on(3, 'systemctl stop patroni_supervisor@main');
+like(follow($_, 'runuser -u postgres -- psql'), qr{\d \| 0/}, "host $_ shows its position") for 1, 2;
+follow($_, 'systemctl disable') for 1 .. 3;
+follow(1, "$pg_ctl $_") for qw(start promote);
+sql(1, 'INSERT INTO commits VALUES (2)');
+$hosts->on($_, 'systemctl start --no-block patroni_store@main') for 1 .. 3;
+$hosts->wait_for('the DCS is back', sub { ($hosts->try_on(1, 'patroni_ctl store'))[0] == 0 });
+follow(1, $_) for "$pg_ctl stop", 'systemctl enable';
+$hosts->wait_for('host 1 is the leader', sub { leader() == 1 });
+follow($_, 'systemctl enable') for 2, 3;
+settle();
+is(sql($_, 'TABLE commits'), "1\n2", "host $_ has what was written without a DCS") for 1 .. 3;
+is(page('recover')->left_out, '', 'no command of the page is left out');
+
+done_testing();
