@@ -12,8 +12,7 @@ my ($one, $two, $three) = $cluster->nodes;
 my $manual = PatroniCluster::slurp('docs/reference/logs.md');
 
 # Whether these rules appear depends on which of two events comes first.
-my %depends_on_timing = map { $_ => 1 } qw(hand-over-early follow-taker start-standby repair check-stream task-failed
-	names-before-writes let-reconnect);
+my %depends_on_timing = map { $_ => 1 } qw(hand-over-early follow-taker start-standby names-before-writes let-reconnect);
 
 # The lines that end in a rule name.
 sub decisions
@@ -73,7 +72,7 @@ $two->kill9;
 my $new = $cluster->wait_for_leader(not => $two);
 my ($standby) = grep { $_ != $new } $one, $three;
 $new->wait_for_log(qr/Rule "lead"/, $offset{$new});
-is_as_in_manual('Failover', $new, $offset{$new});
+is_as_in_manual('Failover without heartbeats', $new, $offset{$new});
 my @failover = join("\n", decisions($new, $offset{$new})) =~ /\A(.*?Rule "lead"\])/s ? split /\n/, $1 : ();
 measured('lines from the failure to the new primary: ' . @failover);
 ok(@failover >= 4 && @failover <= 15, 'a failover takes about ten lines') or diag(join "\n", @failover);

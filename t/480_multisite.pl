@@ -154,7 +154,7 @@ for my $round (1 .. ($is_long ? 5 : 1))
 		0, 'witness server lost: no write fails');
 	ride_out('failover in the standby site', sub { fail_locally($standby) });
 	ride_out('failover in the primary site', sub { fail_locally($primary) });
-	like(fail_over('site cut off', sub { $sites->cut_off(@_) }), qr/holding commits: neither the other site nor the witness responds/,
+	like(fail_over('site cut off', sub { $sites->cut_off(@_) }), qr/holding commits: neither the other site nor the witness DCS responds/,
 		'site cut off: it holds its commits');
 	fail_over('site lost', sub { $sites->lose(@_) });
 }

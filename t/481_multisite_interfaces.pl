@@ -162,7 +162,7 @@ soon('check compares the sites', qr/multisite\.mode is "automatic" in site "nort
 reconfigure($north, sub { s/mode: automatic/mode: manual/ });
 
 $hosts->on($third, 'systemctl stop patroni_store@witness');
-soon('a missing server of the witness is a reason', qr/witness server 10\.0\.0\.3:2391 does not vote/, sub { sql($north, 'TABLE patroni.health_reason') });
+soon('a missing server of the witness is a reason', qr/witness DCS server 10\.0\.0\.3:2391 does not vote/, sub { sql($north, 'TABLE patroni.health_reason') });
 $hosts->on($third, 'systemctl start patroni_store@witness');
 settle('north', 'the witness is complete again');
 
@@ -170,7 +170,7 @@ settle('north', 'the witness is complete again');
 
 like(run_on($north, 'patroni_ctl site-switchover --force --target-site north'), qr/^1 .*already the primary site/s, 'a switchover to the primary site');
 like(run_on($north, 'patroni_ctl demote-cluster --force --host 10.0.0.2'), qr/^1 .*site-switchover/s, 'demote-cluster names the command to use');
-like(run_on($north, 'patroni_ctl edit-config --force --set standby_cluster.host=10.0.0.2'), qr/^1 .*the witness decides/s, 'standby_cluster is refused');
+like(run_on($north, 'patroni_ctl edit-config --force --set standby_cluster.host=10.0.0.2'), qr/^1 .*the witness DCS decides/s, 'standby_cluster is refused');
 like(run_on($north, 'patroni_ctl site-leave --force'), qr/^1 .*must first be removed/s, 'so is site-leave');
 like(run_on($south, 'patroni_ctl promote-cluster --force'), qr/^1 .*still renews the site lease/s, 'promote-cluster goes through the witness');
 like(sql($south, q{SELECT patroni.site_switchover('east')}), qr/^3 .*knows no site "east"/s, 'SQL reports a refusal');

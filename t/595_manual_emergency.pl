@@ -4,7 +4,7 @@
 use strict;
 use warnings;
 
-use ManualCluster qw(create_cluster page section fetch follow sql members leader standbys settle move_leader_off);
+use ManualCluster qw(create_cluster expect_nodes page section fetch follow sql members leader standbys settle move_leader_off);
 use PatroniCluster;
 use Test::More;
 
@@ -15,13 +15,12 @@ my $n_commits = 0;
 # The heading of the first row of the page's table that matches this output.
 sub heading_for
 {
-	my ($status, $output) = @_;
+	my ($output) = @_;
 
 	for my $row (@rows)
 	{
 		my ($heading) = $row =~ /\[(.*?)\]/;
 
-		return $heading if $row =~ /An error and no table/ && $status != 0 && $output !~ /\| Member/;
 		return $heading if grep { index($output, $_) >= 0 } $row =~ /`(.*?)`/g;
 	}
 	return '';
@@ -36,8 +35,8 @@ sub verdict_leads_to
 	note($hosts->wait_for("the verdict leads to \"$heading\"", sub {
 		my ($seen) = @_;
 
-		(my $status, $$seen) = $hosts->try_on(3, fetch('patroni_ctl list') . ' 2>&1');
-		return heading_for($status, $$seen) eq $heading && $$seen;
+		(undef, $$seen) = $hosts->try_on(3, fetch('patroni_ctl list') . ' 2>&1');
+		return heading_for($$seen) eq $heading && $$seen;
 	}));
 	return section('emergency', $heading);
 }
@@ -60,7 +59,7 @@ sub supervisors
 
 sub all_servers_down
 {
-	$hosts->on($_, 'systemctl disable patroni_supervisor@main patroni_store@main') for 1 .. 3;
+	$hosts->on($_, 'journalctl --flush && systemctl disable patroni_supervisor@main patroni_store@main') for 1 .. 3;
 	$hosts->power_off($_) for 1 .. 3;
 	$hosts->boot($_) for 1 .. 3;
 	verdict_leads_to('The DCS is unreachable');
@@ -138,6 +137,8 @@ sub majority_lost
 	return settle();
 }
 
+# Host 3 is up in every emergency, so it is the one that is queried.
+expect_nodes(3, 1, 2);
 sql(leader(), 'CREATE TABLE commits ()');
 accepts_writes('at first');
 all_servers_down();

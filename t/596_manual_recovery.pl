@@ -32,12 +32,15 @@ follow($_, 'systemctl stop patroni_store') for 1 .. 3;
 follow(3, 'mv');
 follow($_, 'rm') for 1 .. 3;
 follow($_, 'systemctl start') for 1 .. 3;
-is(leader(), 3, 'the survivor is the leader');
 
 section('recover', 'Most nodes are lost');
+$hosts->wait_for('the survivor is listed', sub { ($hosts->try_on(3, fetch('patroni_ctl list')))[1] =~ /\| running/ });
+note($hosts->on(3, 'patroni_ctl list 2>&1; patroni_ctl explain'));
+like(follow(3, 'patroni_ctl failover', input => "y\n"), qr/Successfully failed over/, 'the survivor is promoted');
 follow($_, 'systemctl start') for 1, 2;
 settle();
 is(sql($_, 'TABLE commits'), 1, "host $_ has the data") for 1 .. 3;
+like($hosts->on(1, 'patroni_ctl show-config'), qr/^ttl: 15$/m, 'the dynamic configuration is kept');
 
 # Host 3 was the primary, and a standby takes its place.
 section('recover', 'Running without a DCS');

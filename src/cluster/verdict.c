@@ -207,8 +207,8 @@ judge_running_leader(Judgement *judgement)
 				   name);
 	else if (commits_are_blocked(facts) && lacks_witness(facts))
 		add_reason(judgement, SEVERITY_DOWN, "commits_blocked", name,
-				   "Check the network to the witness, to the other site and to the standbys.",
-				   "commits on primary \"%s\" wait for the witness or for a standby", name);
+				   "Check the network to the witness DCS, to the other site and to the standbys.",
+				   "commits on primary \"%s\" wait for the witness DCS or for a standby", name);
 	else if (commits_are_blocked(facts))
 		add_reason(judgement, SEVERITY_DOWN, "commits_blocked", name,
 				   "Start or reconnect a standby. For details: TABLE patroni.synchronous",
@@ -261,7 +261,7 @@ judge_writes(Judgement *judgement)
 			return failure;
 		add_reason(judgement, SEVERITY_DOWN, "voters_awaited", NULL,
 				   VOTERS_HINT
-				   " That is also needed if the voters have returned with other REST addresses.",
+				   " That is also needed if the members have returned with other REST addresses.",
 				   "%s", awaited);
 		return WRITES_UNKNOWN;
 	}

@@ -19,7 +19,7 @@
 #include "cluster/cluster_internal.h"
 #include "cluster/text.h"
 
-#define SEE_WITNESS "Check the servers of the witness and the network to them."
+#define SEE_WITNESS "Check the servers of the witness DCS and the network to them."
 #define SEE_SITE	"Run on a node of that site: patroni_ctl check"
 
 typedef struct Findings
@@ -91,22 +91,22 @@ judge_witness(Findings *findings)
 	for (int i = 0; facts->problem == NULL && i < facts->servers->count; i++)
 		if (facts->servers->items[i].state < DCS_SERVER_UP || facts->servers->items[i].has_alarm)
 			add(findings, findings->reasons, "witness_server_down", SEE_WITNESS,
-				"witness server %s %s", facts->servers->items[i].name,
+				"witness DCS server %s %s", facts->servers->items[i].name,
 				facts->servers->items[i].has_alarm ? "is out of space or corrupt"
 												   : "does not vote");
 	if (facts->problem != NULL)
 		add(findings, findings->reasons, "witness_unreachable",
-			SEE_WITNESS " The primary site stops writes unless it reaches the witness.",
-			"the witness is unreachable from here, or has no quorum%s%s",
+			SEE_WITNESS " The primary site stops writes unless it reaches the witness DCS.",
+			"the witness DCS is unreachable from here, or has no quorum%s%s",
 			facts->problem[0] != '\0' ? ": " : "", facts->problem);
 	else if (facts->view->has_foreign_leader)
 		add(findings, findings->reasons, "no_site_lease",
 			"Set multisite.namespace to a path that nothing else uses.",
-			"the witness has a key \"leader\" at this path, so another program uses it");
+			"the witness DCS has a key \"leader\" at this path, so another program uses it");
 	else if (!facts->view->lease.exists)
 		add(findings, findings->reasons, "no_site_lease",
 			"The leader of the primary site creates it. Read the log on that node.",
-			"the witness has no site lease");
+			"the witness DCS has no site lease");
 	else
 		return true;
 	return false;
@@ -121,16 +121,16 @@ judge_report(Findings *findings, const SiteReport *report, const char *role, jso
 	if (report == NULL)
 	{
 		add(findings, findings->reasons, "site_missing",
-			"Start that site. Both sites need the same witness, namespace and scope, and "
+			"Start that site. Both sites need the same witness DCS, namespace and scope, and "
 			"different values of multisite.name.",
-			"the witness has no report of a %s site", role);
+			"the witness DCS has no report of a %s site", role);
 		return false;
 	}
 	if (is_current(findings->facts, report))
 		return true;
 	timestamp_to_text(report->at_ms, since);
 	add(findings, if_silent, "site_silent",
-		"Check the members of that site, their clocks, and their network to the witness.",
+		"Check the members of that site, their clocks, and their network to the witness DCS.",
 		"%s site \"%s\" has not reported since %s", role, report->site, since);
 	return false;
 }

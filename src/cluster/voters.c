@@ -175,7 +175,7 @@ voters_say_awaited(const Voters *voters, char *text, size_t size)
 {
 	snprintf(text, size,
 			 "\"%.64s\" may still accept writes: a failover waits until it, or %d of the %d other "
-			 "voters, report that its heartbeats have stopped",
+			 "nodes, report that its heartbeats have stopped",
 			 voters->items[0].name, voters->count - voters->count / 2, voters->count - 1);
 }
 

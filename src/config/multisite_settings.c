@@ -21,7 +21,7 @@
 
 #define NO_STANDBY_CLUSTER \
 	"\"standby_cluster\" cannot name a source while the section \"multisite\" is set, because " \
-	"the witness decides which site follows the other"
+	"the witness DCS decides which site follows the other"
 #define TTL_TOO_SHORT \
 	"the site ttl of %lld s is less than twice the cluster's ttl of %lld s, so a failover " \
 	"within the site could turn into a site failover"
@@ -99,9 +99,10 @@ merge_witness(const Merge *merge)
 	site->witness->loop_wait_ms = merge->to->loop_wait_ms;
 	site->witness->retry_timeout_ms = site->retry_timeout_ms;
 	return !is_local_dcs(merge->to, site->witness) ||
-		   report(&merge->reporter, true, "multisite", true,
-				  "the witness is this site's own DCS, with the same namespace and scope; use a "
-				  "DCS that spans three places, or set \"multisite.namespace\"");
+		   report(
+			   &merge->reporter, true, "multisite", true,
+			   "the witness DCS is this site's own DCS, with the same namespace and scope; use a "
+			   "DCS that spans three places, or set \"multisite.namespace\"");
 }
 
 static bool

@@ -350,9 +350,10 @@ may_change(Ctl *ctl, const CtlCluster *cluster, const json_t *body, bool is_demo
 	bool is_ours;
 
 	if (witness_is_configured(ctl) || group->view.site_json != NULL)
-		return ctl_refuse("Cluster is one of two sites, and the witness decides its role; run \"%s "
-						  "site-%s\" with a member's configuration file",
-						  ctl->program, is_demotion ? "switchover" : "failover");
+		return ctl_refuse(
+			"Cluster is one of two sites, and the witness DCS decides its role; run \"%s "
+			"site-%s\" with a member's configuration file",
+			ctl->program, is_demotion ? "switchover" : "failover");
 	if (group->leader_member == NULL)
 		return ctl_refuse("Cluster has no leader, %s is not possible", noun);
 	if (group_is_standby_cluster(group) == is_demotion)

@@ -178,7 +178,7 @@ change_site(const Ctl *ctl, Witness *witness, SiteRequest *request)
 	int64_t asked_ms;
 
 	if (witness->store == NULL)
-		return refuse(request, "needs the witness", witness->problem.message,
+		return refuse(request, "needs the witness DCS", witness->problem.message,
 					  "Start a majority of its servers.");
 	if (!make_request(witness, request, until_ms))
 		return false;

@@ -278,7 +278,7 @@ move_witness(Repair *repair)
 	if (!role_of(repair).is_primary)
 		return ctl_refuse("run this command in the primary site");
 	if (repair->new_witness->store == NULL)
-		return ctl_refuse("the new witness is unreachable: %s",
+		return ctl_refuse("the new witness DCS is unreachable: %s",
 						  repair->new_witness->problem.message);
 	if (new_witness_is_used(repair) && !group_is_paused(repair->group))
 		return puts("Nothing to do: that witness has the site lease") >= 0;
@@ -287,12 +287,12 @@ move_witness(Repair *repair)
 			"This site is paused until both sites have moved, and then resumed. Continue?"))
 		return ctl_refuse("Aborted");
 	if (!set_pause(repair, true) ||
-		!wait_until(repair, old_witness_is_paused, "the old witness has recorded the pause"))
+		!wait_until(repair, old_witness_is_paused, "the old witness DCS has recorded the pause"))
 		return false;
-	puts("Now set the new witness in the file of each member of both sites and reload it, the "
+	puts("Now set the new witness DCS in the file of each member of both sites and reload it, the "
 		 "primary last.");
-	return wait_until(repair, new_witness_is_used, "both sites have reached the new witness") &&
-		   set_pause(repair, false) && puts("Success: both sites use the new witness") >= 0;
+	return wait_until(repair, new_witness_is_used, "both sites have reached the new witness DCS") &&
+		   set_pause(repair, false) && puts("Success: both sites use the new witness DCS") >= 0;
 }
 
 /* Move to the witness of the configuration file in the argument.  Returns the exit code. */

@@ -82,9 +82,8 @@ lost_primary_confirm(Ctl *ctl, const CtlCluster *cluster)
 		return false;
 	if (ctl->flags[OPTION_FORCE])
 		return true;
-	printf(
-		"If %s is still running and reaches a majority of its voters, this causes split-brain.\n",
-		primary);
+	printf("If %s is still running and reaches a majority of the nodes, this causes split-brain.\n",
+		   primary);
 	typed = ctl_prompt("Type its name to confirm that it is stopped", "");
 	is_confirmed = typed != NULL && strcmp(typed, primary) == 0;
 	free(typed);

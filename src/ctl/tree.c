@@ -174,7 +174,7 @@ static const CtlOption switchover_options[] = {
 static const CtlOption failover_options[] = {
 	GROUP, CANDIDATE, { OPTION_LEADER, "| --leader, --primary, --master", "TEXT", "", NULL, false },
 	{ OPTION_PRIMARY_IS_DOWN, "--primary-is-down", NULL,
-	  "With heartbeat_timeout: do not wait for the lost voters. Causes split-brain if the primary "
+	  "With heartbeat_timeout: do not wait for the lost members. Causes split-brain if the primary "
 	  "still runs.",
 	  NULL, false },
 	FORCE, HELP,	  END,
@@ -309,7 +309,7 @@ static const CtlOption setup_options[] = {
 	{ OPTION_SITE, "--site", "TEXT", "With --second-site: the name of this cluster's site", NULL,
 	  false },
 	{ OPTION_WITNESSES, "--witness-dcs, --witnesses", "TEXT",
-	  "With --second-site: the hosts of the witness, one in each site and one in a third place",
+	  "With --second-site: the hosts of the witness DCS, one in each site and one in a third place",
 	  NULL, false },
 	FORCE,
 	HELP,
@@ -461,7 +461,8 @@ const CtlCommand ctl_commands[] = {
 	  "its members.",
 	  CLUSTER, 0, 1, true, false, site_leave_options, command_site_leave },
 	{ "site-move-witness",
-	  "Move two sites to another witness.\nFILE is this node's configuration with the new witness.",
+	  "Move two sites to another witness DCS.\nFILE is this node's configuration with the new "
+	  "witness DCS.",
 	  "FILE", 1, 1, false, false, site_repair_options, command_site_move_witness },
 	{ "site-rebuild",
 	  "Clone the standby site again.\nOne member copies the primary site, and the others copy that "

@@ -62,9 +62,10 @@ delete_key(const Witness *witness, SiteKey key)
 	return witness->view.versions[key] == 0 ||
 		   store_write(witness->store, DCS_DELETE, site_key_names[key], NULL,
 					   witness->view.versions[key], &error) == DCS_DONE ||
-		   ctl_refuse("could not delete the key \"%s\" of the witness (%s); run the command again",
-					  site_key_names[key],
-					  error.message[0] != '\0' ? error.message : "it was changed meanwhile");
+		   ctl_refuse(
+			   "could not delete the key \"%s\" of the witness DCS (%s); run the command again",
+			   site_key_names[key],
+			   error.message[0] != '\0' ? error.message : "it was changed meanwhile");
 }
 
 /*
@@ -86,7 +87,7 @@ witness_remove_site(const Ctl *ctl)
 	if (witness == NULL)
 		return ctl_refuse("out of memory");
 	ok = witness->store != NULL ||
-		 ctl_refuse("could not remove the site from the witness: %s", witness->problem.message);
+		 ctl_refuse("could not remove the site from the witness DCS: %s", witness->problem.message);
 	other = sites_other_report(&witness->view, witness->site);
 	for (int i = 0; ok && i < 2; i++)
 		if (strcmp(witness->view.reports[i].site, witness->site) == 0)
@@ -94,7 +95,7 @@ witness_remove_site(const Ctl *ctl)
 	if (ok && other == NULL)
 		ok = delete_key(witness, SITE_KEY_REQUEST) && delete_key(witness, SITE_KEY_LEASE);
 	else if (ok)
-		printf("The witness keeps the site lease until site \"%s\" is removed as well\n",
+		printf("The witness DCS keeps the site lease until site \"%s\" is removed as well\n",
 			   other->site);
 	witness_close(witness);
 	return ok;

@@ -39,29 +39,30 @@ say_missing(const HaNode *node, SiteVerdict *verdict)
 	if (!ha_site_is_own(node, site->known_site))
 		return ha_site_say(
 			verdict, true, "site-lease-lost",
-			"the witness has lost the site lease of site \"%s\"; if that site is off, "
+			"the witness DCS has lost the site lease of site \"%s\"; if that site is off, "
 			"run: patroni_ctl site-failover --other-site-is-off",
 			site->known_site);
 	if (ha_site_leads(node) && ha_is_running(node) && ha_site_lacks_resumed_wal(node))
-		return ha_site_say(verdict, true, "site-diverged",
-						   "site \"%.40s\" has writes that this site lacks, and the witness lost "
-						   "data; in the site to keep, run: patroni_ctl site-failover "
-						   "--other-site-is-off",
-						   lease->site);
+		return ha_site_say(
+			verdict, true, "site-diverged",
+			"site \"%.40s\" has writes that this site lacks, and the witness DCS lost "
+			"data; in the site to keep, run: patroni_ctl site-failover "
+			"--other-site-is-off",
+			lease->site);
 	if (ha_site_awaits_other(node))
 		return ha_site_say(
 			verdict, true, "site-other-unseen",
-			"the witness was changed or has lost its data, and the other site does not "
+			"the witness DCS was changed or has lost its data, and the other site does not "
 			"report to it; if that site is off, run: patroni_ctl site-failover "
 			"--other-site-is-off");
 	if (lease->exists && !ha_site_is_own(node, lease->site))
 		return ha_site_say(
 			verdict, true, "site-lease-lost",
-			"the witness has an outdated site lease of site \"%s\"; this site replaces "
+			"the witness DCS has an outdated site lease of site \"%s\"; this site replaces "
 			"it when it has not been renewed for multisite.ttl",
 			lease->site);
 	return ha_site_say(verdict, true, "site-lease-lost",
-					   "the witness has lost the site lease; this site writes it again after "
+					   "the witness DCS has lost the site lease; this site writes it again after "
 					   "multisite.ttl");
 }
 
@@ -88,13 +89,13 @@ say_primary(const HaNode *node, SiteVerdict *verdict)
 		!ha_site_allows_pause(node))
 		return site->watch.is_rolled_back
 				   ? ha_site_say(verdict, true, "site-restored",
-								 "waiting for multisite.ttl, because the witness was restored")
+								 "waiting for multisite.ttl, because the witness DCS was restored")
 				   : ha_site_say(verdict, site->hold.deadline_ms != 0, "site-acquiring",
-								 "waiting for the witness to confirm the site lease");
+								 "waiting for the witness DCS to confirm the site lease");
 	if (ha_site_leads(node) && site->is_bound && ha_is_running(node) && !ha_is_primary(node) &&
 		!node->promotion.is_running && ha_site_claimed_timeline(node) == 0)
 		return ha_site_say(verdict, false, "site-acquiring",
-						   "waiting for the witness to reserve a timeline ID");
+						   "waiting for the witness DCS to reserve a timeline ID");
 	if (!ha_site_obeys(node))
 		return ha_site_say(
 			verdict, false, "site-observing",
@@ -181,7 +182,7 @@ ha_site_verdict(const HaNode *node, SiteVerdict *verdict)
 	else if (site->standing == SITE_CONFLICT)
 		ha_site_say(
 			verdict, true, "witness-in-use",
-			"the witness has a key \"leader\", so another cluster or program uses this path; "
+			"the witness DCS has a key \"leader\", so another cluster or program uses this path; "
 			"change multisite.scope or multisite.namespace");
 	else if (site->standing == SITE_MISNAMED && site->mirror.exists)
 		ha_site_say(verdict, true, "site-misnamed",
@@ -196,7 +197,7 @@ ha_site_verdict(const HaNode *node, SiteVerdict *verdict)
 		ha_site_say(
 			verdict, true, "site-foreign",
 			"the site lease belongs to another cluster, with system identifier %llu; change "
-			"multisite.scope, or delete its keys in the witness",
+			"multisite.scope, or delete its keys in the witness DCS",
 			(unsigned long long) site->witness.lease.system_identifier);
 	else if (node->goal == HA_GOAL_SITE_SWITCHOVER)
 		ha_site_say(verdict, false, "site-switching", "switching over to site \"%.64s\"",

@@ -102,7 +102,7 @@ ha_site_cannot_take_over(const HaNode *node, bool accepts_loss, SiteVerdict *ver
 	if (node->site.watch.is_rolled_back)
 		return ha_site_say(
 			verdict, true, "site-restored",
-			"the state of site \"%s\" is not known, because the witness was restored" FORCE,
+			"the state of site \"%s\" is not known, because the witness DCS was restored" FORCE,
 			lease->site);
 	if (!accepts_loss && may_lose_too_much(node, verdict))
 		return true;
@@ -289,8 +289,8 @@ create(HaNode *node)
 	/* a restored position is of an earlier term */
 	next.is_lsn_stale = next.system_identifier != 0 && !ha_is_primary(node);
 	ha_log(node, is_first ? 1 : 2, "site-create", "%s",
-		   is_first ? "creating the site lease: the witness has none"
-					: "writing the site lease again: the witness has lost it, or was restored")
+		   is_first ? "creating the site lease: the witness DCS has none"
+					: "writing the site lease again: the witness DCS has lost it, or was restored")
 		->pace = HA_LOG_ONCE_A_MINUTE;
 	ha_site_write_lease(node, &next, "site-create", "creating the site lease");
 }

@@ -48,13 +48,13 @@ reachable_changed(void *context, bool is_reachable, const Error *error)
 {
 	Host *host = context;
 	HostWitness *witness = &host->witness;
-	char text[HA_REASON_MAX] = "connected to the witness";
+	char text[HA_REASON_MAX] = "connected to the witness DCS";
 
 	witness->is_reachable = is_reachable;
 	witness->has_been_told = true;
 	host_copy_text(witness->problem, sizeof(witness->problem), error == NULL ? "" : error->message);
 	if (!is_reachable)
-		snprintf(text, sizeof(text), "the witness is unreachable: %.200s", witness->problem);
+		snprintf(text, sizeof(text), "the witness DCS is unreachable: %.200s", witness->problem);
 	host_log(host, is_reachable ? 1 : 2, text, NULL);
 	host_event(host, "store", is_reachable ? "witness-reachable" : "witness-unreachable", text);
 	queue_reachable(host);
@@ -66,11 +66,11 @@ log_write_outcome(Host *host, const DcsReply *reply, bool is_answer)
 {
 	if (!is_answer && !host->witness.writes_fail)
 	{
-		host_log(host, 2, "could not write to the witness", reply->error.message);
+		host_log(host, 2, "could not write to the witness DCS", reply->error.message);
 		host_event(host, "store", "witness-write-failed", reply->error.message);
 	}
 	else if (is_answer && host->witness.writes_fail)
-		host_log(host, 1, "the witness accepts writes again", NULL);
+		host_log(host, 1, "the witness DCS accepts writes again", NULL);
 	host->witness.writes_fail = !is_answer;
 }
 
@@ -127,7 +127,7 @@ open_witness(Host *host, const DcsConfig *config, Error *error)
 	Dcs *dcs;
 
 	if (!dcs_open(&dcs, config, &callbacks, error))
-		return error_wrap(error, "could not connect to the witness");
+		return error_wrap(error, "could not connect to the witness DCS");
 	if (!host_watch_fd(host, dcs_fd(dcs), error))
 	{
 		dcs_close(dcs);
@@ -159,7 +159,7 @@ host_witness_configure(Host *host, const Settings *settings, Error *error)
 	/* both were zeroed first: NOLINTNEXTLINE(bugprone-suspicious-memory-comparison) */
 	else if (memcmp(&config, &witness->config, sizeof(config)) != 0 &&
 			 !dcs_reconfigure(witness->dcs, &config, error))
-		return error_wrap(error, "could not change the settings of the witness");
+		return error_wrap(error, "could not change the settings of the witness DCS");
 	witness->config = config;
 	return true;
 }
@@ -224,7 +224,7 @@ host_witness_put(Host *host, const HaAction *action)
 		host->witness.n_writes++;
 		return;
 	}
-	host_log(host, 2, "could not send a request to the witness", error.message);
+	host_log(host, 2, "could not send a request to the witness DCS", error.message);
 	queue_push_not_sent(host, action->request_id, error.message);
 }
 

@@ -127,7 +127,7 @@ look_for_answers(IsolationWatch *watch, const IsolationFacts *facts, IsolationVe
 	}
 	else if (store_answers || facts->deadline_us > watch->seen_deadline_us)
 	{
-		release(watch, facts->now_ms, facts->is_between_sites ? "the witness has responded" :
+		release(watch, facts->now_ms, facts->is_between_sites ? "the witness DCS has responded" :
 				store_answers ? "the DCS has responded" :
 				"the leader lock was renewed", verdict);
 		forget_wal(watch);

@@ -442,7 +442,7 @@ add_sites(const Page *page, const json_t *multisite)
 	const json_t *site = json_array_get(sites, json_array_size(sites) - 1);	/* the standby site */
 
 	add_flag(page, "patroni_multisite_witness_reachable",
-	         "Value is 1 if this node can read the witness, 0 otherwise.",
+	         "Value is 1 if this node can read the witness DCS, 0 otherwise.",
 	         json_is_true(json_object_get(multisite, "witness_is_reachable")));
 	if (!json_is_integer(json_object_get(multisite, "switches")))
 		return;
@@ -456,7 +456,7 @@ add_sites(const Page *page, const json_t *multisite)
 	         json_is_true(json_object_get(site, "can_take_over")));
 	if (json_is_integer(json_object_get(site, "lag")))
 		add(page, "patroni_multisite_lag_bytes", "gauge",
-		    "WAL that the standby site lacks, by the positions in the witness.", "%" PRId64,
+		    "WAL that the standby site lacks, by the positions in the witness DCS.", "%" PRId64,
 		    number_of(site, "lag"));
 }
 

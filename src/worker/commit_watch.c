@@ -91,9 +91,9 @@ hold_for_site(Worker *worker, int64_t now_ms)
 
 	pg_atomic_write_u32(&watch->shared->is_isolated, 1);
 	host_tell_event(worker->host, "isolation-hold",
-					"commits are held: neither the other site nor the witness responds");
+					"commits are held: neither the other site nor the witness DCS responds");
 	ereport(WARNING,
-			(errmsg("holding commits: neither the other site nor the witness responds"),
+			(errmsg("holding commits: neither the other site nor the witness DCS responds"),
 			 errdetail("The other site has not confirmed the WAL up to %X/%X for %lld ms.",
 					   LSN_FORMAT_ARGS(watch->site_isolation.unconfirmed_lsn),
 					   (long long) (now_ms - watch->site_isolation.unconfirmed_ms)),

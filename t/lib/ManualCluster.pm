@@ -19,7 +19,7 @@ our @EXPORT_OK = qw(create_cluster expect_nodes page section fetch follow sql me
 my @nodes = (1, 2, 3);
 my ($hosts, %pages, $page, $heading);
 
-# Name the hosts that are members from now on.
+# Name the hosts that are members from now on.  The first is asked for the state of the cluster.
 sub expect_nodes { (@nodes) = @_; return; }
 
 # A page by its path below docs/, without ".md".

@@ -99,7 +99,7 @@ test_refusals(void **state)
 	assert_refused(WITNESS "  port: 1,2,3\n", TTL_10, NULL, "one port for all");
 	assert_refused(WITNESS "citus: {group: 0, database: d}\n", TTL_10, NULL, "Citus");
 	assert_refused(WITNESS "bootstrap: {dcs: {standby_cluster: {host: h}}}\n", NULL, NULL,
-				   "witness decides");
+				   "witness DCS decides");
 	assert_refused(MINIMAL "multisite: {name: a/b, host: h, etcd3: {host: w}}\n", NULL, NULL,
 				   "only letters");
 }

@@ -152,7 +152,7 @@ explain_names_the_voters_and_the_command(void **state)
 	tell_view();
 	for (int i = ha_explain(node, now, rows, 32) - 1; i >= 0; i--)
 		if (strcmp(rows[i].member, "node1") == 0 && !rows[i].is_eligible)
-			n_found += strstr(rows[i].reason, "or 2 of the 2 other voters") != NULL ||
+			n_found += strstr(rows[i].reason, "or 2 of the 2 other nodes") != NULL ||
 					   strstr(rows[i].reason, "failover --primary-is-down") != NULL;
 	assert_int_equal(n_found, 2);
 }

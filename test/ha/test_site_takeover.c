@@ -243,7 +243,7 @@ restored_lease_is_replaced_only_by_force(void **state)
 	put_lease(south_lease(1));
 	put_lease(old);
 	pass(2 * SITE_TTL);
-	expect_refusal(request, "witness was restored");
+	expect_refusal(request, "witness DCS was restored");
 
 	/* the leader also ignores a request that a command has let through */
 	request.term = site_lease().term;
