@@ -217,8 +217,8 @@ judge_with_witness(Ctl *ctl, const Settings *settings, VerdictFacts facts)
 	return health;
 }
 
-/* Add the groups of a Citus cluster to *groups; none if the DCS cannot be read. */
-static void
+/* Add the groups of a Citus cluster to *groups.  False: the DCS cannot be read. */
+static bool
 read_groups(const Ctl *ctl, const char *scope, CitusGroups *groups)
 {
 	Ctl whole = *ctl;
@@ -226,15 +226,18 @@ read_groups(const Ctl *ctl, const char *scope, CitusGroups *groups)
 	ClusterKey key;
 	Store *store;
 	Error error;
+	bool ok;
 
 	whole.has_group = false;
-	if (ctl_settings(&whole, scope, &settings) && store_open(&store, &settings, &error))
+	ok = ctl_settings(&whole, scope, &settings) && store_open(&store, &settings, &error);
+	if (ok)
 	{
 		for (int i = 0; store_key(store, i, &key); i++)
 			(void) citus_groups_apply(groups, &key);
 		store_close(store);
 	}
 	settings_free(&settings);
+	return ok;
 }
 
 /* "cluster" is NULL if the DCS could not be read. */
@@ -270,8 +273,8 @@ judge(Ctl *ctl, const char *scope, const CtlCluster *cluster)
 	if (ctl->is_citus && cluster != NULL)
 	{
 		/* a list of all groups shows the verdict of each */
-		if (ctl->has_group)
-			read_groups(ctl, scope, &groups);
+		if (ctl->has_group && !read_groups(ctl, scope, &groups))
+			facts.is_dcs_reachable = false;
 		facts.groups = &groups;
 		facts.own_group = cluster->groups[0].number;
 	}

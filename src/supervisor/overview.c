@@ -18,9 +18,9 @@
 #include "cluster/fields.h"
 #include "daemon/log.h"
 #include "postgres/kept_data.h"
-#include "supervisor/backup_driver.h"
 #include "postgres/postgres_files.h"
 #include "rest/node_document.h"
+#include "supervisor/backup_driver.h"
 #include "supervisor/shared_device.h"
 
 #define ASK_EVERY_MS 200
