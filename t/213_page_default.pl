@@ -75,6 +75,10 @@ PatroniCluster::spew($other->{yaml}, PatroniCluster::slurp($other->{yaml}) =~ s/
 press('reload', $other);
 $cluster->wait_for('the new value', sub { holds($other, q{current_setting('temp_buffers') = '9MB'}) }, every_ms => 500);
 
+press($_) for qw(rolling-restart cancel-rolling-restart);
+$cluster->is_soon(sub { $browser->evaluate('fetch("overview").then(response => response.json())')->{operation}{state} }, 'canceled', 'a rolling restart is canceled');
+wait_until_healthy();
+
 for my $action (qw(restart reinitialize rolling-restart))
 {
 	my $is_rolling = $action eq 'rolling-restart';
