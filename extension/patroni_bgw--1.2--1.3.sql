@@ -65,4 +65,13 @@ REVOKE ALL ON FUNCTION patroni.backup_verify FROM PUBLIC;
 
 -- Passwords -------------------------------------------------------------------
 
+CREATE FUNCTION patroni.rotate_password(role pg_catalog.text,
+                                        timeout pg_catalog.interval DEFAULT '15min')
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.rotate_password IS
+'change a system password on all nodes: superuser, replication, rewind, restapi, dcs or all';
+REVOKE ALL ON FUNCTION patroni.rotate_password FROM PUBLIC;
+
 -- Major upgrades --------------------------------------------------------------

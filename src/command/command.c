@@ -63,6 +63,7 @@ static const CommandKind kinds[] = {
 	{ "node_remove", .ctl = "node --force -- remove {node}" },
 	{ "node_replace",
 	  .ctl = "node --force --name={name} --witness{witness} -- replace {node} {address}" },
+	{ "rotate_password", .ctl = "rotate-password --force -- {role}" },
 	{ "repair_dcs", .ctl = "store repair --force" },
 	{ "check", .ctl = "check --format=json" },
 	{ "settings", .ops = NULL },

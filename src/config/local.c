@@ -19,6 +19,7 @@
 
 #include "base/file.h"
 #include "config/node_list.h"
+#include "config/rotation.h"
 
 /* The whole of a regular file, malloc'ed and NUL-terminated; bounded. */
 char *
@@ -226,6 +227,7 @@ local_config_read(LocalConfig **config, const char *path, char **environment,
 		schema_check_local(read->document, &reporter);
 		node_list_load(read->document, path, problems);
 		own_store_complete(read->document, &reporter);
+		rotation_complete(read->document, path, problems);
 		kubernetes_complete(read->document, environment, problems);
 		kubernetes_complete(json_object_get(read->document, "multisite"), environment, problems);
 		if (json_is_object(document_get(read->document, "bootstrap.dcs")))

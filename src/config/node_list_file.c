@@ -23,16 +23,9 @@
 #include "base/file.h"
 #include "cluster/text.h"
 #include "config/config_internal.h"
+#include "config/state_files.h"
 
 #define DEFAULT_STATE_DIRECTORY "/var/lib/patroni_bgw"
-#define COPIES_MAX				3
-
-/* In the order in which they are tried for writing. */
-typedef struct Copies
-{
-	char paths[COPIES_MAX][PATH_MAX];
-	int count;
-} Copies;
 
 static void
 add_copy(Copies *copies, const char *directory, size_t length, const char *name)
@@ -40,14 +33,14 @@ add_copy(Copies *copies, const char *directory, size_t length, const char *name)
 	const char *dot = strrchr(name, '.');
 	int stem_length = dot != NULL && dot != name ? (int) (dot - name) : (int) strlen(name);
 
-	if (snprintf(copies->paths[copies->count], PATH_MAX, "%.*s/%.*s" NODE_LIST_SUFFIX, (int) length,
-				 directory, stem_length, name) < PATH_MAX)
+	if (snprintf(copies->paths[copies->count], PATH_MAX, "%.*s/%.*s%s", (int) length, directory,
+				 stem_length, name, copies->suffix) < PATH_MAX)
 		copies->count++;
 }
 
 /* A configuration that is a directory, or only the environment, has the name "main". */
-static void
-find_copies(Copies *copies, const char *config_path)
+void
+state_files_find(Copies *copies, const char *config_path, const char *suffix)
 {
 	const char *state = getenv("STATE_DIRECTORY");
 	struct stat status;
@@ -58,6 +51,7 @@ find_copies(Copies *copies, const char *config_path)
 
 	if (is_file)
 		name = slash != NULL ? slash + 1 : config_path;
+	copies->suffix = suffix;
 	copies->count = 0;
 	if (state != NULL && state[0] == '/')
 		add_copy(copies, state, strcspn(state, ":"), name);
@@ -93,7 +87,7 @@ node_list_load(json_t *document, const char *config_path, ConfigProblems *proble
 	Copies copies;
 
 	json_object_del(document, NODE_LIST_KEY);
-	find_copies(&copies, config_path);
+	state_files_find(&copies, config_path, NODE_LIST_SUFFIX);
 	for (int i = 0; i < copies.count; i++)
 	{
 		char *text = file_read(copies.paths[i], CONFIG_FILE_SIZE_MAX, NULL);
@@ -123,7 +117,7 @@ node_list_save(const json_t *list, const json_t *document, const char *config_pa
 	Copies copies;
 	Error later;
 
-	find_copies(&copies, config_path);
+	state_files_find(&copies, config_path, NODE_LIST_SUFFIX);
 	error_set(error, text != NULL ? "there is no configuration file" : "out of memory");
 	for (int i = 0; text != NULL && !ok && i < copies.count; i++)
 		ok = file_replace(copies.paths[i], text, strlen(text), 0644, i == 0 ? error : &later);
@@ -142,7 +136,7 @@ node_list_remove_copies(const char *config_path)
 {
 	Copies copies;
 
-	find_copies(&copies, config_path);
+	state_files_find(&copies, config_path, NODE_LIST_SUFFIX);
 	for (int i = 0; i < copies.count; i++)
 		(void) unlink(copies.paths[i]);
 }

@@ -256,6 +256,7 @@ shown_document(const Print *print, const Settings *settings)
 
 	put_effective(document, settings);
 	json_object_del(document, "bootstrap");
+	json_object_del(document, "rotation"); /* former passwords: see rotation.c */
 	if (!settings->is_standby_cluster)
 		json_object_del(document, "standby_cluster");
 	shown = without_secrets(print, "", document);

@@ -442,10 +442,11 @@ days_until_expiry(const ASN1_TIME *from, const X509 *certificate)
 
 /*
  * Should the node's certificate be renewed?  True if it is unreadable, expires soon and before its
- * CA, or is valid for too long.  A certificate from another issuer is never due.
+ * CA, is valid for too long, or lacks an address in "document".
+ * A certificate from another issuer is never due.
  */
 bool
-certificate_is_due(const CertificateFiles *files)
+certificate_is_due(const CertificateFiles *files, const json_t *document)
 {
 	Error ignored;
 	X509 *node = read_certificate(files->node, &ignored);
@@ -453,7 +454,8 @@ certificate_is_due(const CertificateFiles *files)
 	bool is_due = node == NULL || ca == NULL;
 
 	if (!is_due && X509_check_issued(ca, node) == X509_V_OK)
-		is_due = days_until_expiry(X509_get0_notBefore(node), node) > NODE_DAYS_MAX ||
+		is_due = !certificate_is_usable(files, document) ||
+				 days_until_expiry(X509_get0_notBefore(node), node) > NODE_DAYS_MAX ||
 				 (days_until_expiry(NULL, node) < RENEWAL_DAYS &&
 				  days_until_expiry(X509_get0_notAfter(node), ca) > 0);
 	X509_free(ca);

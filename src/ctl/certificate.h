@@ -30,7 +30,7 @@ extern bool certificate_issue(const CertificateFiles *files, const json_t *docum
 							  Error *error) MUST_CHECK;
 extern bool certificate_issue_for(const CertificateFiles *files, const char *scope,
 								  const json_t *names, const char *path, Error *error) MUST_CHECK;
-extern bool certificate_is_due(const CertificateFiles *files);
+extern bool certificate_is_due(const CertificateFiles *files, const json_t *document);
 extern bool certificate_is_usable(const CertificateFiles *files, const json_t *document);
 extern bool certificate_expiry(const CertificateFiles *files, char *date, size_t size);
 

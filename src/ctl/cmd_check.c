@@ -17,6 +17,7 @@
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "ctl/cluster_health.h"
+#include "ctl/rotate.h"
 #include "ctl/witness.h"
 
 #define ANSWER_MS		10000
@@ -471,6 +472,7 @@ command_check(Ctl *ctl)
 	{
 		check_cluster(&check);
 		check_sites(&check);
+		check_rotation(&check, cluster);
 		n_members = check_members(&check, cluster);
 	}
 	if (check.rows != NULL)

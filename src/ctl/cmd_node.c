@@ -382,7 +382,10 @@ print_outcome(const Nodes *nodes, const NodeChange *change)
 	if (change->old != NULL)
 		old = node_plan_find(nodes->list, "removed", change->old, &ignored);
 	if (old != NULL)
-		printf("Removed node \"%s\". Its data directory is kept.\n", text_of(old, "name"));
+		printf("Removed node \"%s\". Its data directory is kept.\n"
+			   "It still knows the passwords. To lock it out, run \"patroni_ctl rotate-password "
+			   "all\" when all nodes are up.\n",
+			   text_of(old, "name"));
 	if (change->address != NULL)
 		print_added(nodes, change);
 	if (nodes->facts.store == NULL)

@@ -147,7 +147,7 @@ renew(Ctl *ctl, Error *error)
 		return false;
 	}
 	signal(SIGPIPE, SIG_IGN);
-	if (ctl->flags[OPTION_IF_DUE] && !certificate_is_due(&files))
+	if (ctl->flags[OPTION_IF_DUE] && !certificate_is_due(&files, ctl->document))
 		return keep_certificate(ctl, &files, error);
 	if (!certificate_issue(&files, ctl->document, error))
 		return false;

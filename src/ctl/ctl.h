@@ -352,6 +352,8 @@ extern int command_node(Ctl *ctl);
 extern bool command_node_joins(const Ctl *ctl);
 extern int command_setup(Ctl *ctl);
 extern int command_renew_certificate(Ctl *ctl);
+extern int command_rotate_password(Ctl *ctl);
+extern int command_show_password(Ctl *ctl);
 extern int command_store(Ctl *ctl);
 extern int command_store_move(Ctl *ctl, const char *path);
 

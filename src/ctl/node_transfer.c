@@ -27,6 +27,7 @@
 #include "config/config_internal.h"
 #include "config/node_list.h"
 #include "config/own_store.h"
+#include "config/rotation.h"
 #include "ctl/certificate.h"
 
 #define EXPORT_VERSION	1
@@ -123,6 +124,7 @@ node_export(const Ctl *ctl, const json_t *list, const json_t *node, Error *error
 	snprintf(path, sizeof(path), "%s%s%s", here, here[0] != '\0' ? "/" : "", ctl->path);
 	export = json_pack("{s:i, s:s, s:s, s:O, s:{}}", "patroni_bgw_export", EXPORT_VERSION, "path",
 					   path, "name", text_of(node, "name"), "list", list, "files");
+	json_object_set_new(export, "secrets", rotation_load(ctl->document, path, NULL));
 	ok = (export != NULL || error_set(error, "the path \"%s\" cannot be used", ctl->path)) &&
 		 add_file(export, "configuration", path, error) &&
 		 add_certificates(json_object_get(export, "files"), ctl->document, path, error) &&
@@ -369,6 +371,7 @@ node_join(Ctl *ctl)
 		 place_files(&join, false, &error);
 	is_repeated = access(join.path, F_OK) == 0;
 	ok = ok && place_files(&join, true, &error) &&
+		 rotation_import(json_object_get(join.export, "secrets"), join.path, &error) &&
 		 node_list_save(json_object_get(join.export, "list"), join.document, join.path, &error);
 	ctl->flags[OPTION_FORCE] = true; /* standard input cannot answer a question */
 	ok = (ok || ctl_report(&error)) &&

@@ -31,6 +31,7 @@
 #include "config/hba_members.h"
 #include "config/node_list.h"
 #include "config/own_store.h"
+#include "config/rotation.h"
 #include "ctl/certificate.h"
 #include "ctl/services.h"
 #include "ctl/setup_questions.h"
@@ -206,7 +207,10 @@ read_cluster_file(Plan *plan)
 		 settings_merge(&plan->settings, local, NULL, &problems) &&
 		 (plan->file = config_read_yaml(text, length, plan->path, &problems)) != NULL;
 	if (ok)
+	{
+		rotation_copy_passwords(plan->file, local_config_document(local));
 		find_first_hosts(plan, local);
+	}
 	else
 		ctl_fail_with_problems(&problems);
 	config_problems_free(&problems);

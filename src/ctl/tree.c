@@ -179,6 +179,16 @@ static const CtlOption failover_options[] = {
 	  NULL, false },
 	FORCE, HELP,	  END,
 };
+static const CtlOption rotate_options[] = {
+	{ OPTION_TIMEOUT, "--timeout", "INTEGER", "Seconds to wait for each step, 300 by default", NULL,
+	  false },
+	FORCE,
+	HELP,
+	END,
+};
+
+static const CtlOption show_password_options[] = { HELP, END };
+
 static const CtlOption renew_options[] = {
 	{ OPTION_IF_DUE, "--if-due", NULL, "Only if it expires within 273 days", NULL, false },
 	HELP,
@@ -444,6 +454,12 @@ const CtlCommand ctl_commands[] = {
 	{ "restart", "Restart cluster member", CLUSTER_MEMBERS, 1, -1, true, false, restart_options,
 	  command_restart },
 	{ "resume", "Resume auto failover", CLUSTER, 0, 1, true, true, resume_options, command_resume },
+	{ "rotate-password",
+	  "Change a system password on all nodes.\nROLE is superuser, replication, rewind, restapi, "
+	  "dcs "
+	  "or all. Run it on a member, and again if it is interrupted. After a node was removed, "
+	  "\"all\" locks it out.",
+	  "ROLE", 1, 1, false, false, rotate_options, command_rotate_password },
 	{ "setup",
 	  "Set up this host as a node of a cluster.\nIf FILE (/etc/patroni_bgw/main.yml) does not "
 	  "exist, "
@@ -452,6 +468,9 @@ const CtlCommand ctl_commands[] = {
 	  "[FILE]", 0, 1, false, false, setup_options, command_setup },
 	{ "show-config", "Show cluster configuration", CLUSTER, 0, 1, true, true, group_options,
 	  command_show_config },
+	{ "show-password",
+	  "Print a current system password.\nROLE is superuser, replication, rewind, restapi or dcs.",
+	  "ROLE", 1, 1, false, false, show_password_options, command_show_password },
 	{ "site-failover",
 	  "Make the standby site the primary site after the other one has failed.\nIt waits until the "
 	  "site lease has expired. What the site has not received is lost.",

@@ -21,6 +21,8 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "config/rotation.h"
+
 #define AUTHORITY "patroni_store"
 #define SCRYPT_N  16384
 #define SCRYPT_R  8
@@ -83,40 +85,57 @@ write_certificate(BIO *to, EVP_PKEY *key, EVP_PKEY *authority, const char *names
 
 /*
  * The authority's key, which the caller frees; NULL if OpenSSL fails.  scrypt is slow by design,
- * and a process opens several clients with one password, so the last result is kept.
+ * and a process opens several clients with the same passwords, so the last two results are kept.
  */
 static EVP_PKEY *
-authority_of(const char *password)
+authority_of(const char *password, size_t length)
 {
-	static char last_password[sizeof(((OwnKeys *) NULL)->password)];
-	static unsigned char seed[32];
-
-	if (last_password[0] == '\0' || strcmp(password, last_password) != 0)
+	static struct
 	{
-		explicit_bzero(last_password, sizeof(last_password));
-		if (!EVP_PBE_scrypt(password, strlen(password), (const unsigned char *) AUTHORITY,
-							strlen(AUTHORITY), SCRYPT_N, SCRYPT_R, 1, 0, seed, sizeof(seed)))
-			return NULL;
-		if (strlen(password) < sizeof(last_password))
-			memcpy(last_password, password, strlen(password) + 1);
+		char password[sizeof(((OwnKeys *) NULL)->password)];
+		unsigned char seed[32];
+	} kept[2];
+	static int last;
+	bool is_kept = false;
+
+	for (int i = 0; i < 2 && !is_kept; i++)
+	{
+		last = 1 - last;
+		is_kept = length > 0 && strlen(kept[last].password) == length &&
+				  memcmp(kept[last].password, password, length) == 0;
 	}
-	return EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, seed, sizeof(seed));
+	if (!is_kept)
+	{
+		last = 1 - last;
+		explicit_bzero(&kept[last], sizeof(kept[last]));
+		if (!EVP_PBE_scrypt(password, length, (const unsigned char *) AUTHORITY, strlen(AUTHORITY),
+							SCRYPT_N, SCRYPT_R, 1, 0, kept[last].seed, sizeof(kept[last].seed)))
+			return NULL;
+		if (length < sizeof(kept[last].password))
+			memcpy(kept[last].password, password, length);
+	}
+	return EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, kept[last].seed,
+										sizeof(kept[last].seed));
 }
 
 /*
  * A new key and its certificate; for a server with its "names": "DNS:db1,IP:10.0.0.1".
+ * The authority of a second password, after ROTATION_SEPARATOR, is also trusted.
  * Takes 16 MB for a moment.  False: OpenSSL cannot.
  */
 bool
 own_keys_make(OwnKeys *keys, const char *password, const char *names)
 {
-	EVP_PKEY *authority = authority_of(password);
+	const char *end = strchrnul(password, ROTATION_SEPARATOR);
+	EVP_PKEY *authority = authority_of(password, (size_t) (end - password));
+	EVP_PKEY *second = *end != '\0' ? authority_of(end + 1, strlen(end + 1)) : NULL;
 	EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
 	BIO *text = BIO_new(BIO_s_secmem());
 	bool ok;
 
 	ok = authority != NULL && key != NULL && text != NULL &&
 		 write_certificate(text, authority, authority, NULL) &&
+		 (*end == '\0' || (second != NULL && write_certificate(text, second, second, NULL))) &&
 		 take_text(text, keys->authority, sizeof(keys->authority)) &&
 		 write_certificate(text, key, authority, names) &&
 		 take_text(text, keys->certificate, sizeof(keys->certificate)) &&
@@ -125,6 +144,7 @@ own_keys_make(OwnKeys *keys, const char *password, const char *names)
 	snprintf(keys->password, sizeof(keys->password), "%s", ok ? password : "");
 	BIO_free(text);
 	EVP_PKEY_free(key);
+	EVP_PKEY_free(second);
 	EVP_PKEY_free(authority);
 	return ok;
 }

@@ -12,8 +12,8 @@
 /* All but the password as PEM. */
 typedef struct OwnKeys
 {
-	char password[256]; /* that they were made of */
-	char authority[1024];
+	char password[256];	  /* that they were made of */
+	char authority[2048]; /* two while the password is rotated */
 	char certificate[8192];
 	char key[256];
 } OwnKeys;

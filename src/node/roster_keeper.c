@@ -22,9 +22,9 @@
 /* The write must not compete with those of a promotion. */
 #define LEADER_WAIT_MS 500
 
-/* The response is ignored: if the write has failed, the key is still outdated. */
-static void
-write_key(Host *host, const char *name, const json_t *value, uint64_t version)
+/* Write a key that has "version" (0: absent).  The response is ignored; the caller checks the key. */
+void
+roster_write_key(Host *host, const char *name, const json_t *value, uint64_t version)
 {
 	char *text = json_dumps(value, JSON_COMPACT | JSON_SORT_KEYS);
 	const DcsRequest request = {
@@ -38,7 +38,7 @@ write_key(Host *host, const char *name, const json_t *value, uint64_t version)
 
 	error_clear(&error);
 	if (text != NULL && !dcs_submit(host->dcs, &request, &error))
-		host_log(host, 0, "could not write a list of members or nodes", error.message);
+		host_log(host, 0, "could not write a key to the DCS", error.message);
 	free(text);
 }
 
@@ -86,7 +86,7 @@ roster_keep(RosterKeeper *keeper, Host *host, int64_t now_ms)
 		*keeper = (RosterKeeper){ .outdated_wall_ms = wall_ms, .wait_from_ms = now_ms };
 	else if (view->has_leader && now_ms >= keeper->wait_from_ms + wait_ms)
 	{
-		write_key(host, ROSTER_KEY, wanted, key.version);
+		roster_write_key(host, ROSTER_KEY, wanted, key.version);
 		keeper->wait_from_ms = now_ms + host->settings.retry_timeout_ms;
 	}
 	json_decref(stored);
@@ -105,6 +105,6 @@ roster_restore_node_list(Host *host, const ClusterKey *key, const json_t *copy)
 
 	if (view != NULL && cluster_is_leader(view, host->settings.name) &&
 		number_of(copy, "serial") > number_of(stored, "serial"))
-		write_key(host, NODE_LIST_KEY, copy, key->version);
+		roster_write_key(host, NODE_LIST_KEY, copy, key->version);
 	json_decref(stored);
 }

@@ -15,6 +15,8 @@
 #include <string.h>
 
 #include "cluster/ascii.h"
+#include "config/config_internal.h"
+#include "config/rotation.h"
 #include "dcs/base64.h"
 #include "rest/rest_internal.h"
 #include "rest/tls.h"
@@ -23,12 +25,12 @@
 
 /* The base64 text of "username:password", malloc'ed; NULL: not configured, or no memory. */
 static char *
-wanted_credentials(const Settings *settings, bool *is_configured)
+wanted_credentials(const Settings *settings, const char *setting, bool *is_configured)
 {
 	const json_t *authentication =
 		json_object_get(json_object_get(settings->document, "restapi"), "authentication");
 	const char *username = json_string_value(json_object_get(authentication, "username"));
-	const char *password = json_string_value(json_object_get(authentication, "password"));
+	const char *password = json_string_value(document_get(settings->document, setting));
 	size_t size;
 	char *plain;
 	char *text;
@@ -71,25 +73,31 @@ invites_other_sites(const Settings *settings)
 		json_object_get(restapi_setting(settings, "https_extra_headers"), header) != NULL;
 }
 
-/* 0, or the status: is the password right, if there is one? */
+/* Does the request have the password of that setting? */
+static bool
+knows_password(const Settings *settings, const char *setting, const ServerRequest *request,
+			   bool *is_configured)
+{
+	char *wanted = wanted_credentials(settings, setting, is_configured);
+	bool knows = wanted != NULL && request->has_authorization &&
+				 ascii_is_same_part(request->authorization, SCHEME, strlen(SCHEME)) &&
+				 is_equal(request->authorization + strlen(SCHEME), wanted);
+
+	secret_free(wanted);
+	return knows;
+}
+
+/* 0, or the status: is the password right, if there is one?  During a rotation there are two. */
 static int
 password_code(const Settings *settings, const ServerRequest *request, bool *is_configured,
 			  const char **text)
 {
-	char *wanted = wanted_credentials(settings, is_configured);
-	bool is_allowed = false;
+	bool is_rotating;
+	bool is_allowed =
+		knows_password(settings, "restapi.authentication.password", request, is_configured) ||
+		knows_password(settings, ROTATION_SECTION ".restapi.password", request, &is_rotating);
 
-	*text = "no auth header received";
-	if (*is_configured && request->has_authorization)
-	{
-		*text = "not authenticated";
-		is_allowed = wanted != NULL &&
-					 ascii_is_same_part(request->authorization, SCHEME, strlen(SCHEME)) &&
-					 is_equal(request->authorization + strlen(SCHEME), wanted);
-	}
-	if (wanted != NULL)
-		explicit_bzero(wanted, strlen(wanted));
-	free(wanted);
+	*text = request->has_authorization ? "not authenticated" : "no auth header received";
 	return is_allowed || !*is_configured ? 0 : 401;
 }
 

@@ -65,19 +65,31 @@ read_certificate(const char *pem)
 }
 
 static bool
+trust_authorities(SSL_CTX *tls, const char *pem)
+{
+	bool ok = true;
+
+	for (; ok && pem != NULL; pem = strstr(pem + 1, "-----BEGIN "))
+	{
+		X509 *authority = read_certificate(pem);
+
+		ok = authority != NULL && X509_STORE_add_cert(SSL_CTX_get_cert_store(tls), authority) == 1;
+		X509_free(authority);
+	}
+	return ok;
+}
+
+static bool
 use_keys(SSL_CTX *tls, const OwnKeys *keys)
 {
 	BIO *input = BIO_new_mem_buf(keys->key, -1);
 	EVP_PKEY *key = input != NULL ? PEM_read_bio_PrivateKey(input, NULL, NULL, NULL) : NULL;
-	X509 *authority = read_certificate(keys->authority);
 	X509 *certificate = read_certificate(keys->certificate);
-	bool ok = key != NULL && authority != NULL && certificate != NULL &&
-			  X509_STORE_add_cert(SSL_CTX_get_cert_store(tls), authority) == 1 &&
+	bool ok = key != NULL && certificate != NULL && trust_authorities(tls, keys->authority) &&
 			  SSL_CTX_use_certificate(tls, certificate) == 1 &&
 			  SSL_CTX_use_PrivateKey(tls, key) == 1;
 
 	X509_free(certificate);
-	X509_free(authority);
 	EVP_PKEY_free(key);
 	BIO_free(input);
 	return ok;

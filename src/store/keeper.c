@@ -149,6 +149,18 @@ watch_clusters(Keeper *keeper, bool leads, PrimaryWatch *primary)
 	return is_urgent ? 0 : clock_now_ms() + KEYS_EVERY_MS;
 }
 
+/* etcd's own shutdown would wait for the open watches, while it no longer serves anybody. */
+static void
+prepare_restart(Keeper *keeper, bool leads)
+{
+	StoreAdmin *admin = &keeper->admin;
+
+	keeper_say(keeper, LOG_LEVEL_LOG, NULL, NULL, "restarting etcd: its password is being changed");
+	keeper->has_new_password = true;
+	for (int i = 0; leads && i < admin->store.n_voters; i++)
+		leads = i == admin->store.self || !leadership_transfer(admin, i);
+}
+
 /* Until etcd has exited or must be stopped.  Returns whether it ever responded. */
 static bool
 watch_etcd(Keeper *keeper)
@@ -163,7 +175,8 @@ watch_etcd(Keeper *keeper)
 	bool votes = false;
 	VoterState state;
 
-	while (keeper_rest(keeper, votes && !keeper->is_forming ? LOOK_MS : SOON_MS) &&
+	while (keeper_rest(keeper,
+					   votes && !keeper->is_forming && !keeper->is_rotating ? LOOK_MS : SOON_MS) &&
 		   child_is_alive(keeper))
 	{
 		if (access(KEY_FILE, F_OK) != 0 || (has_answered && !disk_has_data()))
@@ -207,6 +220,12 @@ watch_etcd(Keeper *keeper)
 		if (votes && (clock_now_ms() >= keys_ms || (state.leads && !has_led)))
 			keys_ms = watch_clusters(keeper, state.leads, &primary);
 		has_led = state.leads;
+		/* last, so that a witness answers heartbeats again before the next node restarts */
+		if (votes && password_follow(keeper, admin->store.self))
+		{
+			prepare_restart(keeper, state.leads);
+			break;
+		}
 		if ((state.is_full || state.size_bytes > state.used_bytes + WASTE_BYTES) &&
 			clock_now_ms() >= room_ms)
 		{
@@ -317,6 +336,12 @@ run_etcd_once(Keeper *keeper, int *n_failures, Error *error)
 	child_stop(keeper, keeper->is_stopping ? SIGTERM : SIGKILL);
 	if (!ok || keeper->is_stopping)
 		return ok;
+	if (keeper->has_new_password)
+	{
+		keeper->has_new_password = false;
+		*n_failures = 0;
+		return true;
+	}
 	/* after a long run, the restart must not wait for nodes that may be down */
 	keeper->has_run_briefly = clock_now_ms() < started_ms + SHORT_RUN_MS;
 	if (!own_store_votes(&admin->store) ||
@@ -343,6 +368,8 @@ keeper_run(Keeper *keeper, Error *error)
 	readiness_begin(keeper);
 	while (!keeper->is_stopping)
 	{
+		if (!password_adopt(keeper, error))
+			return false;
 		if (!prepare_disk(keeper))
 		{
 			n_failures = 0;

@@ -26,6 +26,7 @@
 #include "store/admin.h"
 #include "daemon/log.h"
 #include "daemon/marker.h"
+#include "dcs/errand.h"
 
 /* In the data directory. */
 #define AUTHORITY_FILE	 "ca.crt"
@@ -58,15 +59,21 @@ typedef struct Witness
 typedef struct Keeper
 {
 	StoreAdmin admin;
-	LocalConfig *local;	 /* owned; the configuration, with the list of nodes */
-	char list_key[1024]; /* the DCS key of that list; "" = not known yet */
+	LocalConfig *local;			 /* owned; the configuration, with the list of nodes */
+	char list_key[KEY_NAME_MAX]; /* the DCS key of that list; "" = not known yet */
 	bool list_is_unsaved;
-	const char *config_path;		/* NULL: the environment is the configuration */
-	char start_directory[PATH_MAX]; /* relative paths start here */
-	char token[32];					/* identifies this process */
-	Marker marker;					/* exists once this node has been a voter */
-	EtcdVersion version;			/* of the installed etcd, when it was last checked */
-	pid_t child;					/* etcd or the lobby; 0 = none */
+	char secrets_key[KEY_NAME_MAX];	  /* like "list_key", for the rotated passwords */
+	json_t *ack;					  /* owned; the last acknowledgement of them that was written */
+	bool is_rotating;				  /* "raft.password" is being changed */
+	bool has_new_password;			  /* etcd is being stopped for that */
+	char names[ERRAND_PATH_MAX];	  /* for its certificate */
+	char absolute_path[2 * PATH_MAX]; /* of the configuration; "" = none */
+	const char *config_path;		  /* NULL: the environment is the configuration */
+	char start_directory[PATH_MAX];	  /* relative paths start here */
+	char token[32];					  /* identifies this process */
+	Marker marker;					  /* exists once this node has been a voter */
+	EtcdVersion version;			  /* of the installed etcd, when it was last checked */
+	pid_t child;					  /* etcd or the lobby; 0 = none */
 	Witness witness;
 	bool is_supervised; /* a child of patroni_supervisor */
 	bool is_not_needed; /* supervised, and a separate patroni_store runs */
@@ -91,7 +98,12 @@ extern bool join_is_barred(Keeper *keeper, int voter);
 extern bool join_version_fits(Keeper *keeper, int voter, Error *error) MUST_CHECK;
 extern void join_ask_for_vote(Keeper *keeper);
 
+/* password.c */
+extern bool password_follow(Keeper *keeper, int voter);
+extern bool password_adopt(Keeper *keeper, Error *error) MUST_CHECK;
+
 /* voters.c */
+extern char *voters_read_key(Keeper *keeper, int voter, const char *name, char path[KEY_NAME_MAX]);
 extern bool voters_are_listed(const Keeper *keeper);
 extern bool voters_refresh(Keeper *keeper, int voter);
 extern bool voters_need_this_node(Keeper *keeper);

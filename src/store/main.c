@@ -91,17 +91,20 @@ static int
 run(Keeper *keeper)
 {
 	const OwnStore *store = &keeper->admin.store;
-	char names[ERRAND_PATH_MAX] = "";
+	const char *given = keeper->config_path;
 	uint64_t token = 0;
 	Error error = { .message = "" };
 	bool ok = getrandom(&token, sizeof(token), 0) == sizeof(token) ||
 			  error_set(&error, "could not get a random number");
 
 	snprintf(keeper->token, sizeof(keeper->token), "%016" PRIx64, token);
-	list_names(store->voters[store->self].host, names);
+	list_names(store->voters[store->self].host, keeper->names);
 	signal(SIGPIPE, SIG_IGN);
 	if (getcwd(keeper->start_directory, sizeof(keeper->start_directory)) == NULL)
 		strcpy(keeper->start_directory, "/");
+	if (given != NULL)
+		snprintf(keeper->absolute_path, sizeof(keeper->absolute_path), "%s%s%s",
+				 given[0] != '/' ? keeper->start_directory : "", given[0] != '/' ? "/" : "", given);
 	marker_init(&keeper->marker, keeper->config_path, STORE_MARKER_KIND,
 				store->voters[store->self].peer);
 	/* a supervised one must not speak for the supervisor's unit */
@@ -114,7 +117,7 @@ run(Keeper *keeper)
 		log_format(LOG_LEVEL_LOG, "starting patroni_store %s as \"%s\", one of %d, in \"%s\"",
 				   PATRONI_BGW_VERSION, store->voters[store->self].peer, store->n_voters,
 				   store->data_dir);
-		ok = admin_open(&keeper->admin, names) ||
+		ok = admin_open(&keeper->admin, keeper->names) ||
 			 error_set(&error, "%s", keeper->admin.error.message);
 		if (ok)
 			lock_give_way_to_container(keeper);

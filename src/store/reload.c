@@ -103,7 +103,7 @@ reload_members(Keeper *keeper)
 	{
 		local_config_free(keeper->local);
 		keeper->local = local;
-		keeper->list_key[0] = '\0';
+		keeper->list_key[0] = keeper->secrets_key[0] = '\0';
 		keeper->list_is_unsaved = false;
 		reload_take_voters(keeper, &fresh);
 		log_format(LOG_LEVEL_LOG, "reloaded the list of etcd members: it has %d entries",
@@ -113,8 +113,8 @@ reload_members(Keeper *keeper)
 		local_config_free(local);
 	if (!has_same_address || strcmp(fresh.bound.peer, store->bound.peer) != 0 ||
 		strcmp(fresh.data_dir, store->data_dir) != 0 ||
-		strcmp(fresh.password, store->password) != 0 || fresh.heartbeat_ms != store->heartbeat_ms ||
-		fresh.election_ms != store->election_ms)
+		(strcmp(fresh.password, store->password) != 0 && !keeper->is_rotating) ||
+		fresh.heartbeat_ms != store->heartbeat_ms || fresh.election_ms != store->election_ms)
 		log_write(LOG_LEVEL_WARNING,
 				  "changed settings in section \"raft\" need a restart of patroni_store", NULL,
 				  "Restart it on one node at a time.");

@@ -38,9 +38,9 @@ voters_are_listed(const Keeper *keeper)
 
 /* ---------------------------------------------------------------- reading the list */
 
-/* The file of a witness need not name a cluster.  It follows the first one that has a list. */
+/* The file of a witness need not name a cluster.  It follows the first one that has the key. */
 static void
-search_list_key(Keeper *keeper, int voter)
+search_key(Keeper *keeper, int voter, const char *wanted, char path[KEY_NAME_MAX])
 {
 	const json_t *item;
 	size_t i;
@@ -55,14 +55,14 @@ search_list_key(Keeper *keeper, int voter)
 		char *name = base64_decode(text_of(item, "key"), NULL);
 		const char *last = name != NULL ? strrchr(name, '/') : NULL;
 
-		if (last != NULL && strcmp(last + 1, NODE_LIST_KEY) == 0 && keeper->list_key[0] == '\0')
-			snprintf(keeper->list_key, sizeof(keeper->list_key), "%s", name);
+		if (last != NULL && strcmp(last + 1, wanted) == 0 && path[0] == '\0')
+			snprintf(path, KEY_NAME_MAX, "%s", name);
 		free(name);
 	}
 }
 
 static void
-find_list_key(Keeper *keeper, int voter)
+find_key(Keeper *keeper, int voter, const char *name, char path[KEY_NAME_MAX])
 {
 	ConfigProblems ignored;
 	Settings settings;
@@ -70,50 +70,57 @@ find_list_key(Keeper *keeper, int voter)
 	config_problems_init(&ignored);
 	settings_init(&settings);
 	if (json_object_get(keeper->local->document, "scope") == NULL)
-		search_list_key(keeper, voter);
+		search_key(keeper, voter, name, path);
 	else if (settings_for_client(&settings, keeper->local, &ignored))
-		snprintf(keeper->list_key, sizeof(keeper->list_key), "%s/" NODE_LIST_KEY, settings.base);
+		snprintf(path, KEY_NAME_MAX, "%s/%s", settings.base, name);
 	settings_free(&settings);
 	config_problems_free(&ignored);
 }
 
-/* The list as far as "voter" has applied etcd's log; a new reference.  NULL: none, or no answer. */
-static json_t *
-read_list(Keeper *keeper, int voter)
+/*
+ * A key of this node's cluster, as far as "voter" has applied etcd's log; malloc'ed.  NULL: none, or
+ * no answer.  "path" keeps its full name between calls, and is "" at first.
+ */
+char *
+voters_read_key(Keeper *keeper, int voter, const char *name, char path[KEY_NAME_MAX])
 {
 	StoreAdmin *admin = &keeper->admin;
 	char *value = NULL;
-	json_t *list;
 	char *key;
 
-	if (keeper->list_key[0] == '\0')
-		find_list_key(keeper, voter);
-	if (keeper->list_key[0] == '\0')
+	if (path[0] == '\0')
+		find_key(keeper, voter, name, path);
+	if (path[0] == '\0')
 		return NULL;
-	key = base64_encode(keeper->list_key, strlen(keeper->list_key));
-	if (key != NULL && admin_ask(admin, voter, "kv/range",
-								 json_pack("{s:s, s:b}", "key", key, "serializable", true)))
+	key = base64_encode(path, strlen(path));
+	if (key != NULL &&
+		admin_ask(admin, voter, "kv/range",
+				  json_pack("{s:s, s:b}", "key", key, "serializable", true)) &&
+		json_array_size(json_object_get(admin->answer, "kvs")) > 0)
 		value = base64_decode(
 			text_of(json_array_get(json_object_get(admin->answer, "kvs"), 0), "value"), NULL);
-	list = node_list_parse(value);
-	free(value);
 	free(key);
+	return value;
+}
+
+/* Likewise the list, as a new reference. */
+static json_t *
+read_list(Keeper *keeper, int voter)
+{
+	char *text = voters_read_key(keeper, voter, NODE_LIST_KEY, keeper->list_key);
+	json_t *list = node_list_parse(text);
+
+	free(text);
 	return list;
 }
 
 static void
 save_list(Keeper *keeper)
 {
-	const char *given = keeper->config_path;
-	char path[2 * PATH_MAX + 2] = "";
 	Error error;
 
-	/* the working directory is the data directory by now */
-	if (given != NULL)
-		snprintf(path, sizeof(path), "%s%s%s", given[0] != '/' ? keeper->start_directory : "",
-				 given[0] != '/' ? "/" : "", given);
 	keeper->list_is_unsaved =
-		!node_list_save(own_list(keeper), keeper->local->document, path, &error);
+		!node_list_save(own_list(keeper), keeper->local->document, keeper->absolute_path, &error);
 	if (keeper->list_is_unsaved)
 		keeper_say(keeper, LOG_LEVEL_WARNING, error.detail, error.hint, "%s", error.message);
 }
@@ -201,6 +208,10 @@ voters_need_this_node(Keeper *keeper)
 	voter = admin_find_majority(admin, admin->store.self);
 	if (voter >= 0 && disk_has_data())
 		members = admin_members(admin, voter);
+	if (voter >= 0 && !own_store_votes(&admin->store) &&
+		node_with_peer(own_list(keeper), "nodes", admin->store.voters[admin->store.self].peer) !=
+			NULL)
+		(void) password_follow(keeper, voter);
 	if (voter >= 0)
 		(void) voters_refresh(keeper, voter);
 	peer = admin->store.voters[admin->store.self].peer;

@@ -573,6 +573,7 @@ turn(Supervisor *supervisor)
 	built_in_dcs_turn(supervisor->built_in_dcs);
 	host_process(supervisor->host, now_ms);
 	node_list_watch_turn(supervisor);
+	rotation_watch_turn(supervisor);
 	namesake_turn(supervisor);
 	agent_runner_turn(supervisor);
 	if (agent_runner_holds())

@@ -37,6 +37,7 @@
 #include "supervisor/leader_log.h"
 #include "supervisor/participants.h"
 #include "supervisor/node_list_watch.h"
+#include "supervisor/rotation_watch.h"
 #include "supervisor/pgbouncer.h"
 #include "supervisor/pgbouncer_route.h"
 #include "supervisor/postmaster.h"
@@ -108,6 +109,7 @@ typedef struct Supervisor
 	Survey *survey;
 	CitusWatch *citus_watch; /* NULL without Citus */
 	BuiltInDcs *built_in_dcs;
+	RotationWatch rotation;
 	NodeListWatch node_list;
 	bool runs_store; /* patroni_store is started unless a separate one runs */
 	Rest *rest;

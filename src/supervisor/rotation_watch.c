@@ -1,0 +1,166 @@
+/*-------------------------------------------------------------------------
+ *
+ * rotation_watch.c
+ *      Applies the DCS key "secrets" to this member, and acknowledges it (config/rotation.h).
+ *
+ * A state that cannot be saved is still applied, so that a full disk does not keep a member that
+ * was down from replicating.  It is not acknowledged, so a rotation waits for that member.
+ *-------------------------------------------------------------------------
+ */
+#include "supervisor/rotation_watch.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "cluster/text.h"
+#include "config/rotation.h"
+#include "daemon/log.h"
+#include "node/roster_keeper.h"
+#include "supervisor/supervisor_internal.h"
+
+#define RECHECK_MS 10000
+#define SOON_MS	   500 /* also lets the worker and logins in progress catch up */
+
+static json_t *
+document_of(const json_t *local_document)
+{
+	return json_object_get(local_document, "document");
+}
+
+static int64_t
+applied_serial(const Supervisor *supervisor)
+{
+	return number_of(json_object_get(document_of(supervisor->local_document), ROTATION_SECTION),
+					 "serial");
+}
+
+/* The configuration file is not read again, because it may have edits that are not finished. */
+static bool
+apply_state(Supervisor *supervisor, const json_t *state, Error *error)
+{
+	json_t *changed = json_deep_copy(supervisor->local_document);
+	ConfigProblems problems;
+	LocalConfig *local;
+	char *text;
+	bool ok;
+
+	rotation_apply(document_of(changed), state);
+	text = json_dumps(changed, JSON_COMPACT);
+	local = text != NULL ? local_config_from_json(text) : NULL;
+	secret_free(text);
+	config_problems_init(&problems);
+	ok = local != NULL && host_configure(supervisor->host, local, &problems);
+	if (ok)
+	{
+		json_decref(supervisor->local_document);
+		supervisor->local_document = json_incref(changed);
+		supervisor_end_send_config(&supervisor->end);
+		if (rotation_next_role(state) == NULL)
+			log_format(LOG_LEVEL_LOG, "applied version %lld of the cluster's passwords",
+					   (long long) number_of(state, "serial"));
+	}
+	else
+	{
+		const ConfigProblem *first = config_problems_first_error(&problems);
+
+		error_set(error, "could not apply the rotated passwords: %s",
+				  first != NULL ? first->message : "out of memory");
+		local_config_free(local);
+	}
+	config_problems_free(&problems);
+	json_decref(changed);
+	return ok;
+}
+
+/* Write the acknowledgement unless the DCS has it.  True: it has. */
+static bool
+acknowledge(Supervisor *supervisor, const json_t *ack)
+{
+	char name[ROTATION_ACK_KEY_SIZE];
+	ClusterKey key;
+	json_t *stored;
+	bool is_stored;
+
+	rotation_ack_key(host_settings(supervisor->host)->name, name);
+	if (!host_key(supervisor->host, name, &key))
+		key = (ClusterKey){ 0 };
+	stored = json_loads(key.value, 0, NULL);
+	is_stored = json_equal(stored, ack);
+	if (!is_stored)
+		roster_write_key(supervisor->host, name, ack, key.version);
+	json_decref(stored);
+	return is_stored;
+}
+
+/* Members that are down depend on the key, so it is written again if the DCS has lost it. */
+static void
+restore_key(Supervisor *supervisor, const json_t *state, const ClusterKey *key)
+{
+	Error ignored;
+	char *text = rotation_seal(state, document_of(supervisor->local_document), &ignored);
+	json_t *envelope = json_loads(text, 0, NULL);
+
+	if (envelope != NULL && host_view(supervisor->host)->has_leader)
+		roster_write_key(supervisor->host, ROTATION_KEY, envelope, key->version);
+	json_decref(envelope);
+	free(text);
+}
+
+/* True: nothing is left to do until the key changes. */
+static bool
+follow_key(Supervisor *supervisor, const ClusterKey *key)
+{
+	const char *path = supervisor->config_path;
+	bool is_settled = false;
+	json_t *ack = NULL;
+	json_t *state;
+	Error error;
+	bool ok =
+		rotation_follow(&state, key->value, document_of(supervisor->local_document), path, &error);
+
+	if (number_of(state, "serial") > applied_serial(supervisor) ||
+		(ok && state != NULL && number_of(state, "serial") != applied_serial(supervisor)))
+		ok = apply_state(supervisor, state, &error) && ok;
+	else if (ok && (state == NULL || number_of(state, "serial") > rotation_serial(key->value)))
+	{
+		if (state != NULL)
+			restore_key(supervisor, state, key);
+		is_settled = true;
+	}
+	/* a task keeps the passwords that it started with, and the files are written after it */
+	else if (ok && !supervisor->must_write_files)
+	{
+		ack = rotation_ack(state, document_of(supervisor->local_document), path, &error);
+		ok = ack != NULL;
+	}
+	if (!ok && error.message[0] != '\0')
+	{
+		if (supervisor->rotation.warned_version != supervisor->rotation.version)
+			log_error(LOG_LEVEL_WARNING, &error);
+		supervisor->rotation.warned_version = supervisor->rotation.version;
+		ack = json_pack("{s:s}", "problem", error.message);
+	}
+	if (ack != NULL)
+		is_settled = acknowledge(supervisor, ack);
+	json_decref(ack);
+	json_decref(state);
+	return is_settled;
+}
+
+/* Call this after each host_process(), and before the state machine is first shown the cluster. */
+void
+rotation_watch_turn(Supervisor *supervisor)
+{
+	RotationWatch *watch = &supervisor->rotation;
+	ClusterKey key;
+
+	if (!host_key(supervisor->host, ROTATION_KEY, &key))
+		key = (ClusterKey){ 0 };
+	if (host_view(supervisor->host) == NULL || !host_store_is_reachable(supervisor->host) ||
+		supervisor->is_over || (key.value == NULL && applied_serial(supervisor) == 0) ||
+		(key.version == watch->version && clock_now_ms() < watch->due_ms))
+		return;
+	watch->version = key.version;
+	watch->due_ms = follow_key(supervisor, &key) ? RECHECK_MS : SOON_MS;
+	watch->due_ms += clock_now_ms();
+}

@@ -1,0 +1,24 @@
+/*-------------------------------------------------------------------------
+ *
+ * rotation_watch.h
+ *      Applies the DCS key "secrets" to this member.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_SUPERVISOR_ROTATION_WATCH_H
+#define PATRONI_SUPERVISOR_ROTATION_WATCH_H
+
+#include <stdint.h>
+
+/* Zero it before the first use. */
+typedef struct RotationWatch
+{
+	uint64_t version;		 /* of the key when it was last read */
+	uint64_t warned_version; /* the last one for which a failure was logged */
+	int64_t due_ms;			 /* when it is read again even if it has not changed */
+} RotationWatch;
+
+struct Supervisor;
+
+extern void rotation_watch_turn(struct Supervisor *supervisor);
+
+#endif /* PATRONI_SUPERVISOR_ROTATION_WATCH_H */
