@@ -95,6 +95,7 @@ my $writer = do {
 
 # --- killed at each step, and continued on another member ---
 
+my $log_offset = $primary->log_size;
 my (%is_killed, $said, $n_runs);
 
 do
@@ -116,6 +117,7 @@ do
 } while ($n_runs);
 like($said, qr/^Continuing.*replication: the password is changed/s, 'the command completes');
 is(scalar keys %is_killed, 12, 'after it was killed at each step');
+unlike($primary->log_text($log_offset), qr/clearing synchronous_standby_names/, 'commits have always waited for a standby');
 for my $role (@roles)
 {
 	my %distinct = map { password($_, $role) => 1 } @nodes;
@@ -126,7 +128,7 @@ for my $role (@roles)
 # --- a member that is down ---
 
 $third->stop;
-$cluster->wait_for('its key is gone', sub { !etcd('kv/range', key => "/service/demo/members/$third->{host}")->{kvs} }, every_ms => 500);
+etcd('kv/deleterange', key => "/service/demo/members/$third->{host}");    # instead of waiting for ttl
 like(rotate($primary, 'dcs'), qr/^1 .*"$third->{host}" is down.*node remove/s, 'the password of the DCS needs all nodes');
 like(rotate($standby, $_), qr/^0 .*"$third->{host}" is down/s, "that of $_ does not") for qw(replicator superuser);
 like(sql($primary, q{SELECT patroni.rotate_password('restapi')}), qr/the password is changed/, 'nor that of the REST API, from SQL');
@@ -136,7 +138,7 @@ $third->start;
 wait_for_standbys(2);
 is(password($third, $_), password($primary, $_), "the member has caught up on $_") for @roles;
 check_passes('afterwards');
-is(join("\n", logs() =~ /^.*(?:authentication failed|no password supplied|role "\w+" does not exist|\b401\b(?! UTC)|another "raft.password").*/mg), '', 'no login has failed');
+is(join("\n", logs() =~ /^.*(?:authentication failed|no password supplied|role "\w+" does not exist|\b401\b(?! UTC)|certificate problem|another "raft.password").*/mg), '', 'no login has failed');
 
 # --- the old passwords ---
 
@@ -153,7 +155,7 @@ my %log_in = (
 for my $role (@roles)
 {
 	like($log_in{$role}->(password($primary, $role)), qr/^0 /, "the new password of $role works");
-	like($log_in{$role}->($old{$role}), qr/^[1-9].*(?:authentication failed|401|raft.password)/s, 'and the old one does not');
+	like($log_in{$role}->($old{$role}), qr/^[1-9].*(?:authentication failed|401|certificate problem)/s, 'and the old one does not');
 }
 
 # --- refusals change nothing ---

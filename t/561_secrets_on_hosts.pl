@@ -40,7 +40,7 @@ sub soon
 sub settle { my ($what) = @_; return soon("healthy $what", qr/^0 .*Members: ${\ scalar @nodes}, problems: 0/s, 1, 'patroni_ctl check'); }
 sub leader { return $hosts->on(1, 'patroni_ctl list -f tsv') =~ /\.(\d)\tLeader\t/ ? $1 : die "there is no leader\n"; }
 sub passwords { my ($host) = @_; return $hosts->on($host, 'for r in dcs restapi superuser replication; do patroni_ctl show-password $r; done'); }
-sub failed_logins { return join '', map { $hosts->on($_, 'journalctl | grep -E "authentication failed|no password supplied|another .raft.password"; true') } @nodes; }
+sub failed_logins { return join '', map { $hosts->on($_, 'journalctl | grep -E "authentication failed|no password supplied|certificate problem|another .raft.password"; true') } @nodes; }
 
 sub served
 {
@@ -178,7 +178,7 @@ sub removal
 	is(stop_client(), '', 'it has seen no error');
 	settle('after the rotation');
 	unlike(run_on(1, 'patroni_ctl check'), qr/a removed node/, 'the reminder is gone');
-	like(run_on(3, 'patroni_ctl list'), qr/^1 .*raft.password/s, 'the removed node is refused by the DCS');
+	like(run_on(3, 'patroni_ctl list'), qr/^1 .*certificate problem/s, 'the removed node is refused by the DCS');
 	like(run_on(3, "curl -sSf --noproxy '*' --cacert $etc/main.ca.crt -u admin:\$(patroni_ctl show-password restapi) https://10.0.0.1:8008/config"), qr/401/, 'and by the REST API');
 
 	my %is_known = map { $_ => 1 } split /\n/, passwords(3);

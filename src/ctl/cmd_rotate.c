@@ -250,6 +250,7 @@ enter_step(Rotate *rotate, const RotationRole *role, int step)
 static bool
 start_change(Rotate *rotate, const RotationRole *role)
 {
+	const ClusterView *view = store_view(rotate->store);
 	char digits[SECRET_TEXT_SIZE];
 
 	if (!secret_random(digits, &rotate->error))
@@ -259,6 +260,11 @@ start_change(Rotate *rotate, const RotationRole *role)
 									  "temporary", digits + PASSWORD_DIGITS)) != 0)
 		return error_set(&rotate->error, "out of memory");
 	enter_step(rotate, role, ROTATION_PREPARE);
+	if (role == rotation_role("replication") && view->n_members == 2 &&
+		view->sync.sync_standby != NULL)
+		printf(
+			"The only standby reconnects twice.  Without synchronous_mode_strict, commits do not "
+			"wait for it meanwhile.\n");
 	return true;
 }
 
@@ -269,18 +275,16 @@ spread_step(Rotate *rotate, const RotationRole *role)
 	json_t *behind = json_object_get(json_object_get(rotate->state, "change"), "behind");
 	bool is_dcs = role->kind == ROTATION_DCS;
 	bool reconnects = !is_dcs && behind != NULL;
+	json_t *synchronous = rotate_synchronous(rotate);
+	bool ok;
 
-	for (;;)
-	{
-		if (!rotate_publish(rotate) || !rotate_await_holders(rotate, role, is_dcs) ||
-			(reconnects && !rotate_await_streaming(rotate)))
-			return false;
-		if (json_array_size(behind) == 0)
-			return true;
-		if (is_dcs && !rotate_wait(rotate, rotate_dcs_is_complete, NULL))
-			return false;
-		json_array_remove(behind, 0);
-	}
+	do
+		ok = rotate_publish(rotate) && rotate_await_holders(rotate, role, is_dcs) &&
+			 (!reconnects || rotate_await_streaming(rotate, synchronous)) &&
+			 (!is_dcs || rotate_wait(rotate, rotate_dcs_is_complete, NULL));
+	while (ok && json_array_remove(behind, 0) == 0);
+	json_decref(synchronous);
+	return ok;
 }
 
 static void

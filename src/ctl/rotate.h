@@ -48,7 +48,8 @@ extern bool rotate_replace_key(Rotate *rotate) MUST_CHECK;
 extern bool rotate_create_temporary(Rotate *rotate, bool *is_refused) MUST_CHECK;
 extern bool rotate_alter_role(Rotate *rotate) MUST_CHECK;
 extern bool rotate_drop_temporary(Rotate *rotate) MUST_CHECK;
-extern bool rotate_await_streaming(Rotate *rotate) MUST_CHECK;
+extern json_t *rotate_synchronous(const Rotate *rotate);
+extern bool rotate_await_streaming(Rotate *rotate, const json_t *synchronous) MUST_CHECK;
 
 /* cmd_rotate.c */
 extern void check_rotation(Check *check, const CtlCluster *cluster);

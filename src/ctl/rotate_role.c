@@ -190,8 +190,7 @@ streams_with_new_login(Rotate *rotate, const Member *member)
 	PGconn *conn;
 	bool streams;
 
-	if (!takes_logins(member) || member == leader_of(rotate) ||
-		rotation_lists(json_object_get(change_of(rotate), "behind"), member->name))
+	if (rotation_lists(json_object_get(change_of(rotate), "behind"), member->name))
 		return true;
 	conn = log_in(rotate, member, "superuser", false);
 	if (conn != NULL)
@@ -209,23 +208,49 @@ streams_with_new_login(Rotate *rotate, const Member *member)
 	return streams;
 }
 
-static bool
-all_stream(Rotate *rotate, const void *unused)
+/* The names of the running standbys in the /sync key; a new array. */
+json_t *
+rotate_synchronous(const Rotate *rotate)
 {
 	const ClusterView *view = store_view(rotate->store);
+	json_t *names = json_array();
 
-	(void) unused;
 	for (int i = 0; i < view->n_members; i++)
-		if (!view->members[i].tags.nostream && !streams_with_new_login(rotate, &view->members[i]))
-			return false;
-	return true;
+		if (takes_logins(&view->members[i]) &&
+			sync_names_standby(&view->sync, view->members[i].name))
+			json_array_append_new(names, json_string(view->members[i].name));
+	return names;
 }
 
-/* Wait until the standbys have reconnected as the replication role of the current step. */
-bool
-rotate_await_streaming(Rotate *rotate)
+static bool
+all_stream(Rotate *rotate, const void *synchronous)
 {
-	return rotate_wait(rotate, all_stream, NULL);
+	const ClusterView *view = store_view(rotate->store);
+	int n_missing = 0;
+
+	for (int i = 0; i < view->n_members; i++)
+	{
+		const Member *member = &view->members[i];
+
+		if (!takes_logins(member) || member->tags.nostream || member == leader_of(rotate))
+			continue;
+		if (!streams_with_new_login(rotate, member))
+			return false;
+		n_missing += rotation_lists(synchronous, member->name) -
+					 sync_names_standby(&view->sync, member->name);
+	}
+	return n_missing <= 0 ||
+		   error_set(&rotate->error, "a standby has not become synchronous again");
+}
+
+/*
+ * Wait until the standbys have reconnected as the replication role of the current step, and as many
+ * are synchronous as in an earlier result of rotate_synchronous().
+ */
+bool
+rotate_await_streaming(Rotate *rotate, const json_t *synchronous)
+{
+	return rotate_wait(rotate, all_stream, synchronous);
 }
 
 /* ---------------------------------------------------------------- the statements */
