@@ -75,3 +75,17 @@ COMMENT ON FUNCTION patroni.rotate_password IS
 REVOKE ALL ON FUNCTION patroni.rotate_password FROM PUBLIC;
 
 -- Major upgrades --------------------------------------------------------------
+
+CREATE FUNCTION patroni.upgrade(to_version pg_catalog.int4,
+                                keep pg_catalog.text DEFAULT NULL,
+                                check_only pg_catalog.bool DEFAULT false,
+                                bin_dir pg_catalog.text DEFAULT NULL,
+                                archive_command pg_catalog.text DEFAULT NULL,
+                                restore_command pg_catalog.text DEFAULT NULL,
+                                accept_slot_loss pg_catalog.bool DEFAULT false)
+RETURNS pg_catalog.text
+LANGUAGE c VOLATILE CALLED ON NULL INPUT PARALLEL UNSAFE SECURITY INVOKER NOT LEAKPROOF COST 100
+AS 'MODULE_PATHNAME', 'patroni_command';
+COMMENT ON FUNCTION patroni.upgrade IS
+'begin to upgrade all members to a new major version of PostgreSQL; patroni.rolling shows the progress';
+REVOKE ALL ON FUNCTION patroni.upgrade FROM PUBLIC;

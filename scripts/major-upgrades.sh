@@ -1,6 +1,7 @@
 #!/bin/sh
 # major-upgrades.sh FROM-TO...: upgrade a cluster from one major release of
-# PostgreSQL to another by the steps of docs/reference/manual-upgrade.md: t/184_major_upgrade.pl.
+# PostgreSQL to another by hand and with "patroni_ctl upgrade".  Some tests run for the
+# first or the last pair only, unless PATRONI_TEST_LONG is set.  UPGRADE_TESTS selects others.
 # Where one of the two servers cannot be had it says so and does nothing.
 here=$(dirname "$0")
 programs=${BUILD:-build} status=0
@@ -17,10 +18,18 @@ for pair in "$@"; do
 			;;
 		*) exit 1 ;;
 	esac
+	tests=t/184_major_upgrade.pl
+	if [ -n "$PATRONI_TEST_LONG" ]; then
+		tests="$tests $(echo t/58[0-2]_*.pl)"
+	elif [ "$pair" = "$1" ]; then
+		tests="$tests t/581_upgrade_page.pl"
+	else
+		tests="$tests t/580_upgrade_command.pl t/582_upgrade_faults.pl"
+	fi
 	next=$(PG_CONFIG="$new" BUILD="$programs/$to" "$here/stage.sh") || exit 1
 	TAP_TIMEOUT=${TAP_TIMEOUT:-1800} NEXT_BINDIR=$(. "$next/env" && echo "$PG_BINDIR") \
 		PG_CONFIG="$old" BUILD="$programs/$from" \
-		"$here/tap.sh" t/184_major_upgrade.pl || status=1
+		"$here/tap.sh" ${UPGRADE_TESTS:-$tests} || status=1
 	rm -rf "$next"
 done
 exit $status

@@ -48,6 +48,7 @@ my %command = (
 	stop_cluster => [ 'POST /stop_cluster', 'stop-cluster' ],
 	switchover => [ 'POST /switchover', 'switchover' ],
 	switchover_to_site => [ 'POST /switchover', 'switchover --site' ],
+	upgrade => [ \'the REST password does not authorize an irreversible change of the data', 'upgrade --to' ],
 );
 
 # The other commands of patroni_ctl: the view or function that shows the same, or why SQL has none.

@@ -40,6 +40,10 @@ static const CommandKind kinds[] = {
 	{ "cancel_rolling_restart", &rolling_cancel_ops, .needs_ha_loop = false },
 	{ "stop_cluster", &rolling_begin_ops, .implied = "{\"operation\": \"stop\"}" },
 	{ "start_cluster", &rolling_begin_ops, .implied = "{\"operation\": \"start\"}" },
+	{ "upgrade",
+	  .ctl = "upgrade --force --no-wait --to={to_version} --keep={keep} --bin-dir={bin_dir} "
+			 "--archive-command={archive_command} --restore-command={restore_command} "
+			 "--accept-slot-loss{accept_slot_loss} check{check_only}" },
 	{ "demote_cluster",
 	  .ctl = "demote-cluster --force --host={host} --port={port} "
 			 "--restore-command={restore_command} --primary-slot-name={primary_slot_name} "

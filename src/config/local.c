@@ -20,6 +20,7 @@
 #include "base/file.h"
 #include "config/node_list.h"
 #include "config/rotation.h"
+#include "config/upgraded.h"
 
 /* The whole of a regular file, malloc'ed and NUL-terminated; bounded. */
 char *
@@ -226,6 +227,7 @@ local_config_read(LocalConfig **config, const char *path, char **environment,
 		secrets_resolve(read, environment, problems);
 		schema_check_local(read->document, &reporter);
 		node_list_load(read->document, path, problems);
+		upgraded_apply(read->document, problems);
 		own_store_complete(read->document, &reporter);
 		rotation_complete(read->document, path, problems);
 		kubernetes_complete(read->document, environment, problems);

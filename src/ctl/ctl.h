@@ -84,6 +84,11 @@ typedef enum OptionId
 	OPTION_DIRECTORY,
 	OPTION_FULL,
 	OPTION_UPGRADED_FROM,
+	OPTION_TO_VERSION,
+	OPTION_KEEP,
+	OPTION_BIN_DIR,
+	OPTION_ARCHIVE_COMMAND,
+	OPTION_ACCEPT_SLOT_LOSS,
 	OPTION_SCOPE,
 	OPTION_MEMBERS,
 	OPTION_CLIENTS,
@@ -342,6 +347,8 @@ extern int command_site_failover(Ctl *ctl);
 extern int command_site_leave(Ctl *ctl);
 extern int command_site_rebuild(Ctl *ctl);
 extern int command_site_move_witness(Ctl *ctl);
+extern int command_upgrade(Ctl *ctl);
+extern int command_upgrade_agent(Ctl *ctl);
 extern int command_adopt(Ctl *ctl);
 extern int command_detach(Ctl *ctl);
 extern int command_discard(Ctl *ctl);

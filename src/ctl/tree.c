@@ -358,6 +358,27 @@ static const CtlOption site_repair_options[] = {
 	HELP,
 	END,
 };
+static const CtlOption upgrade_options[] = {
+	{ OPTION_TO_VERSION, "--to", "INTEGER", "The new major version of PostgreSQL", NULL, false },
+	{ OPTION_KEEP, "--keep", "TEXT", "A standby that stays on the old version, for \"back\"", NULL,
+	  false },
+	{ OPTION_BIN_DIR, "--bin-dir", "DIRECTORY",
+	  "The new programs; by default bin_dir with the version replaced", NULL, false },
+	{ OPTION_ARCHIVE_COMMAND, "--archive-command", "TEXT", "archive_command for the new version",
+	  NULL, false },
+	{ OPTION_RESTORE_COMMAND, "--restore-command", "TEXT", "restore_command for the new version",
+	  NULL, false },
+	{ OPTION_ACCEPT_SLOT_LOSS, "--accept-slot-loss", NULL,
+	  "Continue although logical slots and subscriptions lose their position", NULL, false },
+	{ OPTION_TIMEOUT, "--timeout", "INTEGER",
+	  "Seconds to wait for a member that is down or lags (60)", NULL, false },
+	{ OPTION_CANCEL, "--cancel", NULL, "Cancel the upgrade, unless it is past its commit point",
+	  NULL, false },
+	{ OPTION_NO_WAIT, "--no-wait", NULL, "Do not wait for the end", NULL, false },
+	FORCE,
+	HELP,
+	END,
+};
 static const CtlOption adopt_options[] = {
 	{ OPTION_UPGRADED_FROM, "--upgraded-from", "DIRECTORY",
 	  "The old data directory given to pg_upgrade; it must be the last leader's", NULL,
@@ -506,6 +527,13 @@ const CtlCommand ctl_commands[] = {
 	  command_switchover },
 	{ "topology", "Prints ASCII topology for given cluster", "[CLUSTER_NAMES]...", 0, -1, false,
 	  false, topology_options, command_topology },
+	{ "upgrade",
+	  "Upgrade all members to a new major version of PostgreSQL.\ncheck rehearses it and changes "
+	  "nothing. back returns to the standby that was kept. finish removes the data of the other "
+	  "version.",
+	  "[check|back|finish]", 0, 1, false, false, upgrade_options, command_upgrade },
+	{ "upgrade-agent", "Execute an upgrade on this member", "", 0, 0, false, false, no_options,
+	  command_upgrade_agent },
 	{ "version", "Output version of this program or of running members",
 	  "[CLUSTER_NAME] [MEMBER_NAMES]...", 0, -1, false, false, group_options, command_version },
 	{ NULL, NULL, NULL, 0, 0, false, false, NULL, NULL },

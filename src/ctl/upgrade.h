@@ -1,0 +1,134 @@
+/*-------------------------------------------------------------------------
+ *
+ * upgrade.h
+ *      What the files of the major upgrade share.  See docs/internals/major-upgrade.md.
+ *
+ * Functions that take an Upgrade and return false or NULL leave the reason in its "error".
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CTL_UPGRADE_H
+#define PATRONI_CTL_UPGRADE_H
+
+#include <libpq-fe.h>
+
+#include "ctl/agent.h"
+
+/* The record as of the commit point.  It exists until "upgrade finish". */
+#define UPGRADE_KEY "upgraded"
+
+/* In the new data directory of the primary.  Base backups and pg_rewind skip this prefix. */
+#define UPGRADE_SEED "pgsql_tmp.patroni_seed"
+
+#define UPGRADE_PORT "50432" /* of temporary servers, which have only a private socket */
+
+#define UPGRADE_WORDS(...) ((const char *const[]){ __VA_ARGS__, NULL })
+
+/* A member's directories for one of the two versions. */
+typedef struct UpgradeSide
+{
+	int major;
+	const char *data_dir;
+	const char *bin_dir;
+	const char *wal_dir; /* "" = inside data_dir */
+} UpgradeSide;
+
+typedef struct Upgrade
+{
+	Agent agent;
+	json_t *record;			 /* as it was when the current step began */
+	bool is_cancelable;		 /* the current step is before the commit point */
+	bool is_step_done;		 /* but perhaps not reported yet */
+	bool has_upgraded;		 /* this process has run pg_upgrade */
+	bool has_paused_clients; /* and has sent PAUSE in this phase */
+	json_t *plan;			 /* this member's file of that name; NULL = none */
+	UpgradeSide old;		 /* these point into the plan */
+	UpgradeSide new;
+	const char *work_dir;
+	json_t *texts;	  /* of upgrade_text() */
+	PGconn *conn;	  /* of upgrade_connect() */
+	int64_t phase_ms; /* when this process first saw the phase */
+	int64_t beat_ms;  /* when it last showed that it is alive */
+	json_t *heard;	  /* by member: [its last sign of life, when that was seen] */
+	Error error;
+} Upgrade;
+
+typedef enum StepResult
+{
+	STEP_FAILED,
+	STEP_WAITS, /* "error" says for what */
+	STEP_DONE,
+} StepResult;
+
+typedef StepResult (*UpgradeStep)(Upgrade *up);
+
+/* What happens if a member fails, waits for too long or is silent. */
+typedef enum PhaseKind
+{
+	PHASE_REVERSIBLE,	/* the operation continues with the phase "undo" */
+	PHASE_NEEDS_LEADER, /* the leader's step is repeated; other members catch up later */
+	PHASE_BEST_EFFORT,	/* the operation continues without that member */
+} PhaseKind;
+
+typedef struct UpgradePhase
+{
+	const char *name;
+	PhaseKind kind;
+	UpgradeStep on_leader;
+	UpgradeStep on_others; /* NULL = nothing */
+	const char *next;	   /* NULL = the operation ends */
+	const char *message;
+} UpgradePhase;
+
+/* upgrade_agent.c */
+extern bool upgrade_update(Upgrade *up, json_t *patch);
+extern bool upgrade_tick(Upgrade *up);
+extern bool upgrade_remark(Upgrade *up, const char *list, const char *text);
+extern bool upgrade_is_named(const Upgrade *up, const json_t *object, const char *key);
+extern bool upgrade_is_overdue(const Upgrade *up);
+
+/* upgrade_steps.c */
+extern const UpgradePhase upgrade_phases[];
+extern bool upgrade_follow_leader(Upgrade *up);
+extern StepResult upgrade_catch_up(Upgrade *up);
+
+/* upgrade_check.c */
+extern bool upgrade_check(Upgrade *up);
+extern bool upgrade_list_extensions(Upgrade *up);
+
+/* upgrade_files.c */
+extern bool upgrade_file_error(Upgrade *up, const char *verb, const char *path);
+extern bool upgrade_exists(Upgrade *up, const char *directory, const char *suffix);
+extern bool upgrade_write(Upgrade *up, const char *path, const char *text);
+extern bool upgrade_load_plan(Upgrade *up);
+extern bool upgrade_make_plan(Upgrade *up);
+extern bool upgrade_uses(const Upgrade *up, const UpgradeSide *side);
+extern bool upgrade_is_converted(Upgrade *up);
+extern bool upgrade_remove_side(Upgrade *up, const UpgradeSide *side);
+extern bool upgrade_clean_up(Upgrade *up);
+extern bool upgrade_enable_old(Upgrade *up, bool is_enabled);
+extern bool upgrade_copy_own_files(Upgrade *up);
+extern bool upgrade_sync(Upgrade *up);
+extern bool upgrade_prepare_clone(Upgrade *up, const UpgradeSide *side);
+extern bool upgrade_switch(Upgrade *up, const UpgradeSide *to);
+
+/* upgrade_seed.c */
+extern bool upgrade_save_seed(Upgrade *up, const char **digest);
+extern bool upgrade_apply_seed(Upgrade *up, PGconn *source, const char *digest);
+
+/* upgrade_tools.c */
+extern const char *upgrade_text(Upgrade *up, const char *format, ...) PRINTF_LIKE(2, 3);
+extern bool upgrade_run(Upgrade *up, const char *directory, const char *const *words);
+extern bool upgrade_initdb(Upgrade *up);
+extern const char *upgrade_server_options(Upgrade *up, const UpgradeSide *side);
+extern bool upgrade_pg_upgrade(Upgrade *up, bool only_checks);
+extern PGconn *upgrade_connect(Upgrade *up);
+extern PGconn *upgrade_connect_leader(Upgrade *up);
+extern PGconn *upgrade_login(Upgrade *up, const char *const *keys, const char *const *values);
+extern const char *upgrade_query(Upgrade *up, PGconn *conn, const char *sql, const char *parameter);
+
+/* upgrade_pgbouncer.c */
+extern bool upgrade_check_pgbouncer(Upgrade *up);
+extern bool upgrade_pause_pgbouncer(Upgrade *up);
+extern bool upgrade_resume_pgbouncer(Upgrade *up);
+
+#endif /* PATRONI_CTL_UPGRADE_H */

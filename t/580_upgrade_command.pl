@@ -1,0 +1,95 @@
+# run as root
+# "patroni_ctl upgrade" under pgbench through PgBouncer: no client gets an error, no commit is lost and no standby is
+# cloned.  Each member is then promoted, passes pg_amcheck and has the same data.
+
+use strict;
+use warnings;
+
+use MajorUpgrade;
+use PatroniCluster;
+use Test::More;
+
+my $up = MajorUpgrade->new('up');
+my ($cluster, $from, $to) = @{$up}{qw(cluster from to)};
+my $leader = $cluster->leader;
+
+sub run_on
+{
+	my ($node, $program, @words) = @_;
+
+	return join ' ', PatroniCluster::run_command([ $program, '-h', $node->{directory}, '-U', 'postgres', @words ], timeout => 300);
+}
+
+sub inodes
+{
+	return join ' ', map { (stat "$_->{data_directory}/" . $_->sql("SELECT pg_relation_filepath('pgbench_accounts')"))[1] } $cluster->nodes;
+}
+
+like(run_on($leader, qw(pgbench -iq --tablespace=space postgres)), qr/^0 /, 'pgbench has its tables');
+$leader->sql(<<'END_OF_TEXT');
+GRANT ALL ON ALL TABLES IN SCHEMA public TO writer;
+CREATE EXTENSION amcheck; CREATE EXTENSION hstore VERSION '1.7';
+CREATE UNLOGGED TABLE unlogged (id serial PRIMARY KEY); INSERT INTO unlogged DEFAULT VALUES;
+CREATE TABLE wide AS SELECT string_agg(md5(i::text), '') AS text FROM generate_series(1, 5000) i;
+SELECT lo_from_bytea(4711, 'a large object');
+ALTER SYSTEM SET work_mem = '5MB';
+END_OF_TEXT
+$cluster->wait_until_replayed;
+
+like($up->ctl(qw(upgrade --force --to), $to, '--keep', $leader->{name}), qr/^1 .*not a standby/s, 'the primary cannot be kept');
+like($up->ctl(qw(upgrade back --force)), qr/^1 .*no standby was kept/s, 'there is nothing to go back to');
+$leader->sql("BEGIN; PREPARE TRANSACTION 'open'");
+like($up->ctl(qw(upgrade --force --to 98)), qr/^1 (?=.*prepared transactions: open)(.*Problem: [^\n]*install postgresql-98){3}/s,
+	'the problems of all members are listed');
+$leader->sql("COMMIT PREPARED 'open'");
+
+my $inodes = inodes();
+my $writer = $up->{proxies}->pgbouncer_writer('app', interval_ms => 50);
+my $pgbench = $cluster->run_beside('pgbench', [ qw(pgbench -n -c 2 -R 20 -T 3000),
+		"host=127.0.0.1 port=$up->{proxies}{port}{pgbouncer} user=writer password=write dbname=app" ]);
+
+$leader->wait_for_sql('SELECT count(*) > 0 FROM pgbench_history');
+my $offset = $leader->log_size;
+
+$leader->sql("SELECT patroni.upgrade($to)");
+$up->wait_for_phase($leader, 'pg_upgrade', $offset) or die $up->wait_for_end->{message};
+
+# The primary's agent is stopped, so that the phase lasts.
+my @agent = $cluster->wait_for('the agent runs', sub { ($up->agent_pids($leader))[0] });
+my ($standby) = $cluster->standbys_of($leader);
+
+kill 'STOP', @agent;
+is($standby->sql('SELECT count(*) FROM pgbench_accounts'), 100_000, 'standbys serve reads meanwhile');
+like($up->ctl("check"), qr/the upgrade is in progress/, "the verdict says so");
+kill 'CONT', @agent;
+like($up->ctl(qw(upgrade --to), $to), qr/^0 .*already in progress.*Success: the cluster runs PostgreSQL $to.*ALTER EXTENSION hstore UPDATE/s,
+	'the command follows the upgrade, and lists the extensions to update');
+is($up->wait_until_healthy, $leader, 'the primary is the same');
+is($up->running_versions, "$to $to $to", 'all members have the new version');
+is(inodes(), $inodes, 'and their own files');
+is($leader->sql('SHOW work_mem'), '5MB', 'ALTER SYSTEM is kept');
+is($leader->sql("SELECT count(*) FROM pg_stats WHERE tablename = 'pgbench_accounts'"), 4, 'there are statistics');
+$writer->wait_for_more;
+ok(PatroniCluster::is_alive($pgbench), 'pgbench still runs');
+unlike(PatroniCluster::slurp($cluster->log_beside('pgbench')), qr/error|abort/i, 'without an error');
+$cluster->stop_beside('pgbench');
+is($writer->stop->{errors}, 0, 'the writer had no error');
+
+like($up->ctl(qw(upgrade finish --force)), qr/^0 /, 'finish succeeds');
+is(join(' ', grep { -e } map { glob "$_->{directory}/{$from/demo,space/PG_${from}_*,$to/demo/pgsql_tmp*}" } $cluster->nodes), '', 'the old data is removed');
+
+my $contents = join '', 'SELECT lo_get(4711);',
+  map { "SELECT count(*), sum(hashtext(t::text)) FROM $_ t;" } qw(pgbench_accounts pgbench_branches pgbench_tellers pgbench_history wide writes);
+my $expected = $leader->sql($contents);
+
+for my $node ($cluster->standbys, $leader)
+{
+	$up->wait_until_healthy;
+	$cluster->switch_to($node);
+	like(run_on($node, "$ENV{NEXT_BINDIR}/pg_amcheck", qw(--heapallindexed postgres)), qr/^0 *$/, "$node->{name} passes pg_amcheck");
+	is($node->sql($contents), $expected, 'has the same data');
+	is($cluster->lost_writes, 0, 'and every acknowledged commit');
+	is($node->sql('INSERT INTO unlogged VALUES (7) RETURNING id'), 7, 'its unlogged table works');
+}
+
+done_testing();
