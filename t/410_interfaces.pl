@@ -64,6 +64,7 @@ my %other_ctl = (
 	query => \'it runs SQL',
 	remove => \'it deletes a stopped cluster from the DCS',
 	'renew-certificate' => \'it needs root and the key of the CA',
+	restore => \'it stops all servers, and must work when none runs',
 	setup => \'it installs the services of one host, as root',
 	'show-config' => 'config',
 	'show-password' => \'it reads the files of one host, and SQL must not reveal passwords',

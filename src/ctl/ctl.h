@@ -79,6 +79,13 @@ typedef enum OptionId
 	OPTION_RESTORE_COMMAND,
 	OPTION_PRIMARY_SLOT_NAME,
 	OPTION_SKIP_STREAM_CHECK,
+	OPTION_TARGET_TIME,
+	OPTION_TARGET_LSN,
+	OPTION_TARGET_NAME,
+	OPTION_TARGET_LATEST,
+	OPTION_TARGET_TIMELINE,
+	OPTION_FROM_BACKUP,
+	OPTION_DISCARD_OLD_DATA,
 	OPTION_KEEP_CONFIG,
 	OPTION_REPOSITORY,
 	OPTION_DIRECTORY,
@@ -334,6 +341,8 @@ extern int command_reinit(Ctl *ctl);
 extern bool member_reinitialize(Ctl *ctl, CtlMember *member, bool from_source);
 extern int command_flush(Ctl *ctl);
 extern int command_pause(Ctl *ctl);
+extern int command_restore(Ctl *ctl);
+extern int command_restore_agent(Ctl *ctl);
 extern int command_resume(Ctl *ctl);
 extern int command_remove(Ctl *ctl);
 extern int command_query(Ctl *ctl);

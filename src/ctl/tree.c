@@ -241,6 +241,27 @@ static const CtlOption pause_options[] = {
 	HELP,
 	END,
 };
+static const CtlOption restore_options[] = {
+	{ OPTION_TARGET_TIME, "--time", "TEXT", "Recover to just before this time", NULL, false },
+	{ OPTION_TARGET_LSN, "--lsn", "TEXT", "Recover to just before this WAL position", NULL, false },
+	{ OPTION_TARGET_NAME, "--name", "TEXT", "Recover to this restore point", NULL, false },
+	{ OPTION_TARGET_LATEST, "--latest", NULL, "Recover to the end of the archive", NULL, false },
+	{ OPTION_TARGET_TIMELINE, "--timeline", "INTEGER",
+	  "Follow this timeline (the current one; with --time, the one of that time)", NULL, false },
+	{ OPTION_FROM_BACKUP, "--backup", "LABEL",
+	  "Begin with this backup (the last before the target; with --name, the last)", NULL, false },
+	{ OPTION_REPOSITORY, "--repository", "TEXT", "The repository, if none is configured", NULL,
+	  false },
+	{ OPTION_DISCARD_OLD_DATA, "--discard-old-data", NULL,
+	  "Remove the old data on members that cannot keep it", NULL, false },
+	{ OPTION_ACCEPT_DATA_LOSS, "--accept-data-loss", NULL,
+	  "Let --latest end at a gap in the archive", NULL, false },
+	{ OPTION_TIMEOUT, "--timeout", "TEXT", "Wait so long for a member (300 seconds)", NULL, false },
+	{ OPTION_CANCEL, "--cancel", NULL, "Cancel the restore that is in progress", NULL, false },
+	FORCE,
+	HELP,
+	END,
+};
 static const CtlOption resume_options[] = {
 	GROUP,
 	{ OPTION_WAIT, "--wait", NULL, "Wait until pause is cleared on all nodes", NULL, false },
@@ -415,7 +436,8 @@ const CtlCommand ctl_commands[] = {
 	  "", 0, 0, false, true, promote_options, command_detach },
 	{ "discard",
 	  "Remove the old data that repairs have kept on this node.\nThat is diverged WAL, a diverged "
-	  "data directory, and the data of a failed bootstrap. \"check\" lists them.",
+	  "data directory, the data before a restore, and that of a failed bootstrap. "
+	  "\"check\" lists them.",
 	  "", 0, 0, false, false, promote_options, command_discard },
 	{ "dsn", "Generate a dsn for the provided member, defaults to a dsn of the leader", CLUSTER, 0,
 	  1, true, false, dsn_options, command_dsn },
@@ -474,6 +496,15 @@ const CtlCommand ctl_commands[] = {
 	  "", 0, 0, false, false, renew_options, command_renew_certificate },
 	{ "restart", "Restart cluster member", CLUSTER_MEMBERS, 1, -1, true, false, restart_options,
 	  command_restart },
+	{ "restore",
+	  "Restore the whole cluster from a backup, to a point in time.\nThis node becomes the "
+	  "primary. "
+	  "The old data is kept until \"discard\", and a failed restore returns to it. Without a "
+	  "target, "
+	  "the current or last restore is shown.",
+	  CLUSTER, 0, 1, true, false, restore_options, command_restore },
+	{ "restore-agent", "Execute a restore on this member; the supervisor runs this.", "", 0, 0,
+	  false, false, promote_options, command_restore_agent },
 	{ "resume", "Resume auto failover", CLUSTER, 0, 1, true, true, resume_options, command_resume },
 	{ "rotate-password",
 	  "Change a system password on all nodes.\nROLE is superuser, replication, rewind, restapi, "

@@ -20,6 +20,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/text.h"
 #include "postgres/data_links.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
@@ -68,6 +69,29 @@ add_data(json_t *list, const char *kind, const char *data_directory, const char 
 	add(list, kind, path);
 }
 
+/* These are beside the real directory.  A restore that is in progress still needs them. */
+static void
+add_before_restore(json_t *list, const char *data_directory)
+{
+	struct dirent **entries = NULL;
+	char real[PATH_MAX];
+	char path[PATH_MAX];
+	int count = 0;
+
+	if (path_beside(path, data_directory, RESTORE_NOTE_SUFFIX) && access(path, F_OK) != 0 &&
+		realpath(data_directory, real) != NULL && path_join(path, sizeof(path), real, ".."))
+		count = scandir(path, &entries, NULL, alphasort);
+	for (int i = 0; i < count; i++)
+	{
+		const char *suffix = text_after(entries[i]->d_name, strrchr(real, '/') + 1);
+
+		if (suffix != NULL && fnmatch(KEPT_RESTORE_PATTERN, suffix, 0) == 0)
+			add_data(list, "before_restore", real, suffix);
+		free(entries[i]);
+	}
+	free(entries);
+}
+
 static int
 is_wal_copy(const struct dirent *entry)
 {
@@ -76,8 +100,8 @@ is_wal_copy(const struct dirent *entry)
 
 /*
  * An array of {"kind", "path"}, in the order in which they can be removed.  The kinds are
- * "diverged_data", "failed_bootstrap" and "diverged_wal".  A new reference; NULL without memory.
- * Reads only a few small directories.
+ * "diverged_data", "failed_bootstrap", "before_restore" and "diverged_wal".  A new reference; NULL
+ * without memory.  Reads only a few small directories.
  */
 json_t *
 kept_data_list(const char *data_directory)
@@ -90,6 +114,7 @@ kept_data_list(const char *data_directory)
 
 	add_data(list, "diverged_data", data_directory, KEPT_DATA_SUFFIX);
 	add_data(list, "failed_bootstrap", data_directory, KEPT_FAILED_SUFFIX);
+	add_before_restore(list, data_directory);
 	if (path_beside(base, data_directory, KEPT_WAL_SUFFIX))
 		n_copies = scandir(base, &copies, is_wal_copy, alphasort);
 	for (int i = 0; i < n_copies; i++)

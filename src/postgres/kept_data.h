@@ -16,6 +16,11 @@
 #define KEPT_DATA_SUFFIX   ".diverged-data"
 #define KEPT_FAILED_SUFFIX ".failed"
 
+/* Likewise by patroni_ctl restore, with a time; and its note while it may return to that data. */
+#define KEPT_RESTORE_SUFFIX	 ".before-restore-"
+#define KEPT_RESTORE_PATTERN KEPT_RESTORE_SUFFIX "2???????T??????Z"
+#define RESTORE_NOTE_SUFFIX	 ".patroni-restore"
+
 /* The directory of the copies of diverged WAL, and the names of those in it. */
 #define KEPT_WAL_SUFFIX	 ".diverged-wal"
 #define KEPT_WAL_PATTERN "2???????T??????Z_timeline*_*-*[0-9A-F]"

@@ -211,8 +211,8 @@ data_swap_can_keep(const char *data_directory, Error *error)
 /* --- the exchange --- */
 
 /* Point a link of a data directory elsewhere, atomically and durably. */
-static bool
-relink(const char *data_directory, const char *name, const char *target, Error *error)
+bool
+data_swap_relink(const char *data_directory, const char *name, const char *target, Error *error)
 {
 	char path[PATH_MAX];
 	char temporary[PATH_MAX];
@@ -258,7 +258,7 @@ link_copy(const char *copy, const DataLinks *links, Error *error)
 			ok = error_set(error, "tablespace \"%s\" was created while the base backup began",
 						   found.items[i].target);
 		else
-			ok = relink(copy, link->name, link->target, error);
+			ok = data_swap_relink(copy, link->name, link->target, error);
 	}
 	data_links_free(&found);
 	return ok;
@@ -290,8 +290,8 @@ move_entry(const char *from, const char *to, const char *name, Error *error)
 }
 
 /* Move entries durably.  "global" comes last, so that a server cannot start on a part of them. */
-static bool
-move_entries(const char *from, const char *to, const char *prefix, Error *error)
+bool
+data_swap_move_entries(const char *from, const char *to, const char *prefix, Error *error)
 {
 	struct dirent **entries = NULL;
 	int count = scandir(from, &entries, is_entry, alphasort);
@@ -332,7 +332,7 @@ move_old_down(const char *directory, const char *prefix, Error *error)
 		   make_in(directory, LEAVING, error) && sync_in(directory, DATA_SWAP_DIRECTORY, error) &&
 		   (prefix[0] != '\0' || !exists(directory, "global") ||
 			move_entry(directory, leaving, "global", error)) &&
-		   move_entries(directory, leaving, prefix, error) && move(leaving, old, error) &&
+		   data_swap_move_entries(directory, leaving, prefix, error) && move(leaving, old, error) &&
 		   sync_in(directory, DATA_SWAP_DIRECTORY, error);
 }
 
@@ -345,7 +345,8 @@ move_new_up(const char *directory, const char *prefix, Error *error)
 	(void) prefix;
 	if (!exists(directory, DATA_SWAP_NEW))
 		return true;
-	if (!join(copy, directory, DATA_SWAP_NEW, error) || !move_entries(copy, directory, "", error))
+	if (!join(copy, directory, DATA_SWAP_NEW, error) ||
+		!data_swap_move_entries(copy, directory, "", error))
 		return false;
 
 	/* it still contains the source's lost+found, if that has one */
@@ -381,7 +382,7 @@ link_kept(const char *data_directory, Error *error)
 
 		if (exists(links.items[i].target, DATA_SWAP_DIRECTORY))
 			ok = kept_name(target, links.items[i].target, error) &&
-				 relink(kept, links.items[i].name, target, error);
+				 data_swap_relink(kept, links.items[i].name, target, error);
 	}
 	data_links_free(&links);
 	return ok;

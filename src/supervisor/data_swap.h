@@ -25,4 +25,9 @@ extern bool data_swap_install(const char *data_directory, Error *error) MUST_CHE
 extern bool data_swap_end(const char *data_directory, Error *error) MUST_CHECK;
 extern bool data_swap_clean(const char *data_directory, Error *error) MUST_CHECK;
 
+extern bool data_swap_relink(const char *data_directory, const char *name, const char *target,
+							 Error *error) MUST_CHECK;
+extern bool data_swap_move_entries(const char *from, const char *to, const char *prefix,
+								   Error *error) MUST_CHECK;
+
 #endif /* PATRONI_SUPERVISOR_DATA_SWAP_H */

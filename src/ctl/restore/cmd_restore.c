@@ -1,0 +1,394 @@
+/*-------------------------------------------------------------------------
+ *
+ * cmd_restore.c
+ *      patroni_ctl restore: plans a point-in-time recovery, asks, and follows it.
+ *
+ * The members' agents execute it (restore_agent.c), so interrupting the command has no effect.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/restore.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/clock.h"
+#include "base/version.h"
+#include "cluster/roster.h"
+#include "cluster/text.h"
+#include "command/rolling.h"
+#include "config/backup_settings.h"
+#include "ctl/agent.h"
+#include "ctl/backup.h"
+#include "postgres/kept_data.h"
+
+#define TIMEOUT_S		300
+#define TIMEOUT_MAX_S	86400
+#define POINT_BYTES_MAX 63 /* MAXFNAMELEN - 1 in xlog_internal.h */
+
+/* --- the options --- */
+
+static const char *
+read_time(const char *text, json_t *request)
+{
+	char normal[48];
+	When when;
+
+	if (!when_parse(text, clock_wall_ms(), &when))
+		return "Invalid value for '--time': expected a time such as '2026-12-24 10:00:00+00'.";
+	if (when.wall_us / 1000 > clock_wall_ms())
+		return "Invalid value for '--time': it is in the future.";
+	when_to_text(&when, normal);
+	json_object_update_new(request, json_pack("{s:s, s:s}", "kind", "time", "target", normal));
+	return NULL;
+}
+
+static bool
+is_lsn(const char *text)
+{
+	int length = 0;
+
+	(void) sscanf(text, "%*8[0-9a-fA-F]/%*8[0-9a-fA-F]%n", &length);
+	return length > 0 && text[length] == '\0';
+}
+
+/* An option that is not given leaves the object as it is. */
+static bool
+read_number(const char *text, const char *unit, int64_t most, json_t *object, const char *key)
+{
+	json_t *value = json_string(text);
+	int64_t number;
+	bool ok = text == NULL || (value_to_int(value, unit, &number) && number > 0 && number <= most &&
+							   json_object_set_new(object, key, json_integer(number)) == 0);
+
+	json_decref(value);
+	return ok;
+}
+
+/* Returns what is wrong with them, or NULL.  Without a target, the request gets no "kind". */
+static const char *
+read_options(const Ctl *ctl, json_t *plan)
+{
+	json_t *request = json_object_get(plan, "request");
+	const char *time = ctl->values[OPTION_TARGET_TIME];
+	const char *lsn = ctl->values[OPTION_TARGET_LSN];
+	const char *name = ctl->values[OPTION_TARGET_NAME];
+	const char *backup = ctl->values[OPTION_FROM_BACKUP];
+	bool is_latest = ctl->flags[OPTION_TARGET_LATEST];
+
+	if ((time != NULL) + (lsn != NULL) + (name != NULL) + is_latest + ctl->flags[OPTION_CANCEL] > 1)
+		return "Give only one of '--time', '--lsn', '--name', '--latest' and '--cancel'.";
+	if (!read_number(ctl->values[OPTION_TARGET_TIMELINE], NULL, UINT32_MAX, request, "timeline"))
+		return "Invalid value for '--timeline': expected a positive number.";
+	if (!read_number(ctl->values[OPTION_TIMEOUT], "s", TIMEOUT_MAX_S, plan, "timeout"))
+		return "Invalid value for '--timeout': expected a time between 1 second and 24 hours.";
+	if (backup != NULL &&
+		(backup[0] == '\0' || json_object_set_new(request, "backup", json_string(backup)) != 0))
+		return "Invalid value for '--backup': expected the label of a backup.";
+	if (lsn != NULL && !is_lsn(lsn))
+		return "Invalid value for '--lsn': expected a position such as '0/3000060'.";
+	if (name != NULL &&
+		(name[0] == '\0' || strlen(name) > POINT_BYTES_MAX || strpbrk(name, "\r\n") != NULL ||
+		 json_object_update_new(request, json_pack("{s:s, s:s}", "kind", "name", "target", name)) !=
+			 0))
+		return "Invalid value for '--name': expected one line of 1 to 63 bytes.";
+	if (lsn != NULL)
+		json_object_update_new(request, json_pack("{s:s, s:s}", "kind", "lsn", "target", lsn));
+	if (is_latest)
+		json_object_set_new(request, "kind", json_string("latest"));
+	return time != NULL ? read_time(time, request) : NULL;
+}
+
+/* --- the plan --- */
+
+static bool
+check_cluster(const CtlGroup *group, const Settings *settings)
+{
+	const CtlMember *self = group_find_member(group, settings->name);
+
+	if (settings->multisite.is_enabled || group->view.site_json != NULL)
+		return ctl_refuse("cannot restore one of two sites: the other would take over with the old "
+						  "data. Run \"patroni_ctl site-leave\" first");
+	if (group_is_standby_cluster(group))
+		return ctl_refuse("cannot restore a standby cluster: restore its source");
+	if (group_is_paused(group))
+		return ctl_refuse("cannot restore a paused cluster: run \"patroni_ctl resume\" first");
+	if (self == NULL || !self->has_key)
+		return ctl_refuse("member \"%s\" is not running: start its supervisor, or run this command "
+						  "on another node",
+						  settings->name);
+	if (self->known.tags.nofailover)
+		return ctl_refuse("member \"%s\" is tagged nofailover and would become the primary: run "
+						  "this command on another node",
+						  settings->name);
+	for (int i = 0; i < group->n_members; i++)
+	{
+		const Member *member = &group->members[i].known;
+
+		if (strcmp(member->product_version, PATRONI_BGW_VERSION) != 0)
+			return ctl_refuse("member \"%s\" does not run patroni_bgw " PATRONI_BGW_VERSION
+							  ": upgrade or stop it",
+							  member->name);
+	}
+	return true;
+}
+
+static bool
+load_settings(const Ctl *ctl, const json_t *config, Settings *settings)
+{
+	settings_free(settings);
+	settings_init(settings);
+	return backup_load_settings(ctl, config, settings);
+}
+
+/* The cluster's repository; if it has none, that of the option or of this node's files. */
+static bool
+find_repository(const Ctl *ctl, const CtlGroup *group, Settings *settings)
+{
+	const char *wanted = ctl->values[OPTION_REPOSITORY];
+	json_t *config;
+	bool ok;
+
+	if (backup_is_enabled(settings))
+		return wanted == NULL || strcmp(wanted, backup_repository(settings)) == 0 ||
+			   ctl_refuse("the cluster uses repository \"%s\": omit --repository, or run "
+						  "\"patroni_ctl backup disable\" first",
+						  backup_repository(settings));
+	if (wanted == NULL)
+		return load_settings(ctl, NULL, settings) &&
+			   (backup_is_enabled(settings) ||
+				ctl_refuse("the cluster has no backup repository: give one with --repository"));
+	config = json_deep_copy(group->config);
+	ok = json_object_set_new(
+			 config, "backup",
+			 backup_section_create(ctl->document, wanted, !ctl->flags[OPTION_FORCE])) == 0 &&
+		 load_settings(ctl, config, settings);
+	json_decref(config);
+	return ok;
+}
+
+static bool
+make_plan(const Ctl *ctl, const CtlGroup *group, Settings *settings, json_t *plan)
+{
+	time_t now = time(NULL);
+	struct tm parts;
+	char suffix[64];
+	Error error;
+
+	if (strcmp(ctl->scope, text_of(ctl->document, "scope")) != 0)
+		return ctl_refuse(
+			"this node does not belong to cluster \"%s\": run this command on one of its nodes",
+			ctl->scope);
+	if (group->config == NULL)
+		return ctl_refuse("the cluster is not initialized: run \"patroni_ctl setup\" on all nodes, "
+						  "and wait until \"patroni_ctl list\" shows them");
+	if (!load_settings(ctl, group->config, settings) || !check_cluster(group, settings) ||
+		!find_repository(ctl, group, settings))
+		return false;
+	strftime(suffix, sizeof(suffix), KEPT_RESTORE_SUFFIX "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
+	if (json_object_update_new(plan, json_pack("{s:s, s:s, s:O}", "member", settings->name,
+											   "suffix", suffix, "section",
+											   json_object_get(settings->document, "backup"))) != 0)
+		return ctl_refuse("out of memory");
+	error_clear(&error);
+	return restore_plan(plan, settings, &group->view, &error) || ctl_report(&error);
+}
+
+static void
+print_loss(const json_t *plan)
+{
+	const json_t *request = json_object_get(plan, "request");
+
+	if (json_is_true(json_object_get(plan, "is_other_system")))
+		puts("The backup is of another system: ALL current data of this cluster will be lost.\n"
+			 "The restored cluster writes to the repository, so the original must not be running.");
+	else if (number_of(plan, "timeline") != number_of(plan, "left_timeline"))
+		printf("All transactions since the cluster left timeline %u will be lost.\n",
+			   (unsigned) number_of(plan, "timeline"));
+	if (text_of(request, "target")[0] == '\0')
+		puts("Transactions whose WAL is not in the repository will be lost.");
+	else
+		printf("All transactions committed from %s%s on will be lost.\n",
+			   strcmp(text_of(request, "kind"), "name") == 0 ? "restore point " : "",
+			   text_of(request, "target"));
+	puts("Replication slots will be lost, and clients cannot connect during the restore.");
+}
+
+static void
+print_plan(const CtlCluster *cluster, const Settings *settings, const json_t *plan)
+{
+	json_t *roster = agent_get_key(cluster->store, ROSTER_KEY);
+	char time[48];
+	const char *name;
+	json_t *entry;
+
+	when_to_text(&(When){ .wall_us = number_of(plan, "backup_time") * 1000000 }, time);
+	printf("Backup:      %s, finished at %s\n"
+		   "Timeline:    %u\n"
+		   "New primary: %s\n"
+		   "Old data:    %s%s on each node%s\n",
+		   text_of(plan, "label"), time, (unsigned) number_of(plan, "timeline"), settings->name,
+		   settings->data_dir, text_of(plan, "suffix"),
+		   json_is_true(json_object_get(plan, "may_discard")) ? "; REMOVED where it cannot be kept"
+															  : "");
+	print_loss(plan);
+	json_object_foreach(roster, name, entry)
+	{
+		if (group_find_member(&cluster->groups[0], name) == NULL)
+			printf("Member %s is down. %s\n", name,
+				   json_is_true(json_object_get(plan, "is_other_system"))
+					   ? "Empty its data directory before you start it."
+					   : "When it returns, it is rewound or cloned as after a failover.");
+	}
+	json_decref(roster);
+}
+
+/* --- the operation --- */
+
+/* Until this is done, the same command reports the result instead of restoring again. */
+static void
+mark_reported(Ctl *ctl, json_t *record)
+{
+	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
+	json_t *current = cluster != NULL ? rolling_read(&cluster->groups[0].view) : NULL;
+	char *text = NULL;
+	Error error;
+
+	if (cluster != NULL && json_equal(current, record) &&
+		json_object_set_new(current, "reported", json_true()) == 0 &&
+		(text = json_dumps(current, JSON_COMPACT)) != NULL)
+		(void) store_write(cluster->store, DCS_PUT, ROLLING_KEY, text,
+						   cluster->groups[0].view.rolling_version, &error);
+	free(text);
+	json_decref(current);
+	cluster_unload(cluster);
+}
+
+static int
+follow(Ctl *ctl)
+{
+	json_t *record = NULL;
+	int status = operation_follow(ctl, &record);
+	const json_t *plan = json_object_get(record, "plan");
+
+	if (status == CTL_EXIT_OK)
+	{
+		if (text_of(record, "last_commit")[0] != '\0')
+			printf("The last restored transaction ended at %s.\n", text_of(record, "last_commit"));
+		if (!json_is_true(json_object_get(plan, "is_other_system")))
+			printf("To undo the restore: patroni_ctl restore --latest --timeline %u\n",
+				   (unsigned) number_of(plan, "left_timeline"));
+		puts("To remove the old data, on each node: patroni_ctl discard");
+		fflush(stdout);
+		mark_reported(ctl, record);
+	}
+	json_decref(record);
+	return status;
+}
+
+/* The answer may have taken long. */
+static bool
+is_unchanged(Ctl *ctl, const ClusterView *before, const Settings *settings)
+{
+	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
+	bool ok = cluster != NULL && check_cluster(&cluster->groups[0], settings) &&
+			  ((cluster->groups[0].view.taken_version == before->taken_version &&
+				cluster->groups[0].view.rolling_version == before->rolling_version) ||
+			   ctl_refuse("the cluster has changed in the meantime: run the command again"));
+
+	cluster_unload(cluster);
+	return ok;
+}
+
+static int
+begin(Ctl *ctl, const CtlCluster *cluster, json_t *plan)
+{
+	json_t *fields = json_pack("{s:s, s:O}", "phase", "check", "plan", plan);
+	Settings settings;
+	bool ok;
+
+	settings_init(&settings);
+	ok = make_plan(ctl, &cluster->groups[0], &settings, plan);
+	if (ok)
+		print_plan(cluster, &settings, plan);
+	if (ok && !ctl->flags[OPTION_FORCE])
+		ok = ctl_confirm("Are you sure you want to restore cluster %s?", ctl->scope)
+				 ? is_unchanged(ctl, &cluster->groups[0].view, &settings)
+				 : ctl_refuse("Aborted, nothing was changed");
+	ok = ok && operation_begin(ctl, RESTORE_OPERATION, fields) == CTL_EXIT_OK;
+	settings_free(&settings);
+	json_decref(fields);
+	if (!ok)
+		return CTL_EXIT_ERROR;
+	puts("The restore continues if this command is interrupted.");
+	return follow(ctl);
+}
+
+static int
+cancel(Ctl *ctl, const json_t *record)
+{
+	if (!rolling_is_running(record))
+		return ctl_fail("no restore is in progress");
+	if (operation_cancel(ctl) != CTL_EXIT_OK)
+		return CTL_EXIT_ERROR;
+	puts("Cancellation requested. The cluster returns to the old data unless the recovery has "
+		 "finished.\n\"patroni_ctl restore\" shows the progress.");
+	return CTL_EXIT_OK;
+}
+
+/* "record" is that of the last operation if it was a restore, else NULL. */
+static int
+dispatch(Ctl *ctl, const CtlCluster *cluster, const json_t *record, json_t *plan)
+{
+	const json_t *request = json_object_get(plan, "request");
+	bool has_target = json_object_get(request, "kind") != NULL;
+	bool is_same = json_equal(request, json_object_get(json_object_get(record, "plan"), "request"));
+
+	if (ctl->flags[OPTION_CANCEL])
+		return cancel(ctl, record);
+	if (!has_target && record == NULL)
+		return ctl_usage_error(ctl, "Give one of '--time', '--lsn', '--name' and '--latest'.");
+	if (rolling_is_running(record))
+	{
+		if (has_target && !is_same)
+			return ctl_fail("a restore to another target is in progress: follow it with "
+							"\"patroni_ctl restore\", or add --cancel");
+		puts("The restore is already in progress.");
+	}
+	else if (!has_target || (is_same && strcmp(text_of(record, "state"), "done") == 0 &&
+							 json_object_get(record, "reported") == NULL))
+		printf("The last restore ended at %s. %s to restore again.\n",
+			   text_of(record, "finished_at"), has_target ? "Repeat the command" : "Give a target");
+	else
+		return begin(ctl, cluster, plan);
+	return follow(ctl);
+}
+
+/* Returns the exit code. */
+int
+command_restore(Ctl *ctl)
+{
+	json_t *plan = json_pack("{s:{}, s:i, s:b, s:b}", "request", "timeout", TIMEOUT_S,
+							 "may_discard", ctl->flags[OPTION_DISCARD_OLD_DATA], "accepts_gap",
+							 ctl->flags[OPTION_ACCEPT_DATA_LOSS]);
+	const char *mistake = read_options(ctl, plan);
+	CtlCluster *cluster;
+	int status = CTL_EXIT_ERROR;
+
+	if (mistake != NULL)
+		status = ctl_usage_error(ctl, "%s", mistake);
+	else if (ctl->is_citus)
+		ctl_fail("cannot restore a Citus cluster: its groups must be restored together, by hand, "
+				 "to a point of citus_create_restore_point()");
+	else if ((cluster = cluster_load(ctl, ctl->scope)) != NULL)
+	{
+		json_t *record = rolling_read(&cluster->groups[0].view);
+		bool is_restore = strcmp(text_of(record, "operation"), RESTORE_OPERATION) == 0;
+
+		status = dispatch(ctl, cluster, is_restore ? record : NULL, plan);
+		json_decref(record);
+		cluster_unload(cluster);
+	}
+	json_decref(plan);
+	return status;
+}

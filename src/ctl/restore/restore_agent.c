@@ -1,0 +1,643 @@
+/*-------------------------------------------------------------------------
+ *
+ * restore_agent.c
+ *      Executes the phases of a restore on one member.  See docs/internals/restore.md.
+ *
+ * Invariants:
+ *  (1) Before the phase "commit", only the restoring member's files change, and every failure
+ *      leads to "return".  From then on, none does.
+ *  (2) The other members give up their data only after the restored server has become the leader.
+ *  (3) A member is released only with all of its old data, with the restored data, or empty.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/restore.h"
+
+#include <libgen.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cluster/fields.h"
+#include "cluster/text.h"
+#include "command/rolling.h"
+#include "ctl/agent.h"
+#include "ctl/backup.h"
+#include "ctl/local_server.h"
+#include "supervisor/member_files.h"
+
+#define TURN_MS		200
+#define PROGRESS_MS 5000
+#define ARCHIVE_MS	60000 /* for archiving to catch up, in addition to twice ttl */
+
+typedef struct Restore
+{
+	Agent agent;
+	json_t *record; /* as of the beginning of this turn */
+	const json_t *plan;
+	const char *name;  /* of this member */
+	bool is_restoring; /* it is plan.member */
+	int64_t phase_ms;  /* since when this process sees the phase and "cancel" as they are */
+	int64_t progress_ms;
+	Error error;
+} Restore;
+
+static bool
+has(const json_t *object, const char *key, const char *text)
+{
+	return strcmp(text_of(object, key), text) == 0;
+}
+
+static bool
+is_set(const json_t *object, const char *key)
+{
+	return json_is_true(json_object_get(object, key));
+}
+
+static bool
+is_same_phase(const json_t *a, const json_t *b)
+{
+	return has(a, "id", text_of(b, "id")) && has(a, "state", text_of(b, "state")) &&
+		   has(a, "phase", text_of(b, "phase")) && is_set(a, "cancel") == is_set(b, "cancel");
+}
+
+static const ClusterView *
+view_of(const Restore *restore)
+{
+	return store_view(restore->agent.store);
+}
+
+static int
+timeout_ms(const Restore *restore)
+{
+	return (int) number_of(restore->plan, "timeout") * 1000;
+}
+
+static bool
+is_overdue(const Restore *restore)
+{
+	return clock_now_ms() - restore->phase_ms > timeout_ms(restore);
+}
+
+/* --- the record --- */
+
+/* Steals the patch.  It is dropped if the phase for which it was made is over. */
+static bool
+update(Restore *restore, json_t *patch)
+{
+	if (is_same_phase(restore->record, restore->agent.record))
+		return agent_update(&restore->agent, patch);
+	json_decref(patch);
+	return false;
+}
+
+/* Set the message and, unless it is NULL, the phase. */
+static bool PRINTF_LIKE(3, 4) announce(Restore *restore, const char *phase, const char *format, ...)
+{
+	char message[2 * ERROR_TEXT_MAX];
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(message, sizeof(message), format, args);
+	va_end(args);
+	return update(restore,
+				  json_pack("{s:s*, s:o}", "phase", phase, "message", cluster_json_text(message)));
+}
+
+static void PRINTF_LIKE(3, 4) end(Restore *restore, const char *state, const char *format, ...)
+{
+	char message[5 * ERROR_TEXT_MAX];
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(message, sizeof(message), format, args);
+	va_end(args);
+	if (is_same_phase(restore->record, restore->agent.record))
+		(void) agent_end(&restore->agent, state, message);
+}
+
+/* This member's entry in an object of the record: "keeps", "stopped" or "returned". */
+static void
+report(Restore *restore, const char *list, bool value)
+{
+	(void) update(restore, json_pack("{s:{s:b}}", list, restore->name, value));
+}
+
+static bool
+has_reported(const Restore *restore, const char *list, const char *name)
+{
+	return json_object_get(json_object_get(restore->record, list), name) != NULL;
+}
+
+/* A member that was up at the beginning and has no entry there; NULL = none. */
+static const char *
+awaited(const Restore *restore, const char *list)
+{
+	const json_t *name;
+	size_t i;
+
+	json_array_foreach(json_object_get(restore->record, "members"), i, name)
+	{
+		if (json_is_string(name) && !has_reported(restore, list, json_string_value(name)))
+			return json_string_value(name);
+	}
+	return NULL;
+}
+
+/* Abandon the restore because of restore->error. */
+static void
+give_up(Restore *restore)
+{
+	const Error *error = &restore->error;
+	char text[4 * ERROR_TEXT_MAX];
+
+	snprintf(text, sizeof(text), "%s.%s%s%s%s", error->message, error->detail[0] != '\0' ? " " : "",
+			 error->detail, error->hint[0] != '\0' ? " " : "", error->hint);
+	if (has(restore->record, "phase", "check"))
+		end(restore, is_set(restore->record, "cancel") ? "canceled" : "failed",
+			"%s Nothing was changed", text);
+	else
+		(void) update(restore,
+					  json_pack("{s:s, s:o, s:s}", "phase", "return", "failure",
+								cluster_json_text(text), "message", "returning to the old data"));
+}
+
+/* Have all members reported?  Gives up if one takes too long. */
+static bool
+all_have(Restore *restore, const char *list)
+{
+	const char *name = awaited(restore, list);
+
+	if (name != NULL && clock_now_ms() - restore->phase_ms > 2 * (int64_t) timeout_ms(restore))
+	{
+		error_set(&restore->error, "member \"%s\" does not respond", name);
+		error_hint(&restore->error,
+				   "Start its supervisor, or power it off and restore without it.");
+		give_up(restore);
+	}
+	return name == NULL;
+}
+
+/* --- this member --- */
+
+static bool
+stop_now(Restore *restore)
+{
+	return agent_stop_server(restore->agent.settings.data_dir, SIGQUIT, ARCHIVE_MS,
+							 &restore->error);
+}
+
+/* A primary archives its last segment during a fast shutdown. */
+static bool
+stop_and_hold(Restore *restore)
+{
+	Agent *agent = &restore->agent;
+
+	if (agent_is_held(agent))
+		return true;
+	if (!agent_stop_server(agent->settings.data_dir, SIGINT, timeout_ms(restore),
+						   &restore->error) &&
+		!stop_now(restore))
+		return false;
+	/* the HA loop releases the leader lock, which would otherwise have to expire */
+	return cluster_is_leader(view_of(restore), restore->name) ||
+		   agent_hold(agent, RESTORE_OPERATION, &restore->error);
+}
+
+static bool
+release_with_old_data(Restore *restore)
+{
+	Agent *agent = &restore->agent;
+
+	return !agent_is_held(agent) ||
+		   (stop_now(restore) && restore_files_return(&agent->settings, &restore->error) &&
+			agent_release(agent, &restore->error));
+}
+
+static bool
+clear_directories(Restore *restore)
+{
+	const json_t *keeps = json_object_get(json_object_get(restore->record, "keeps"), restore->name);
+
+	return stop_now(restore) && restore_files_clear(&restore->agent.settings, restore->plan,
+													!json_is_false(keeps), &restore->error);
+}
+
+/* One that has come up since the check is rewound as after a failover. */
+static bool
+release_for_clone(Restore *restore)
+{
+	Agent *agent = &restore->agent;
+
+	if (!agent_is_held(agent))
+		return true;
+	if (!has_reported(restore, "keeps", restore->name))
+		return release_with_old_data(restore);
+	return clear_directories(restore) && restore_files_commit(&agent->settings, &restore->error) &&
+		   agent_release(agent, &restore->error);
+}
+
+static bool
+is_primary(const Restore *restore, const char *name)
+{
+	const Member *member = cluster_find_member(view_of(restore), name);
+
+	return cluster_is_leader(view_of(restore), name) && member != NULL &&
+		   member->role == ROLE_PRIMARY && member->state == MEMBER_RUNNING;
+}
+
+/* --- the phases; false: see restore->error --- */
+
+/* After a failover, the new primary archives what its predecessor has left (archive_backlog.c). */
+static bool
+awaits_archive(const Restore *restore)
+{
+	const ClusterView *view = view_of(restore);
+	const Member *self = cluster_find_member(view, restore->name);
+
+	return is_primary(restore, restore->name) && self->archive.timeline != 0 &&
+		   self->archive.failing[0] == '\0' && view->n_history > 0 &&
+		   self->archive.lsn < view->history[view->n_history - 1].switch_lsn &&
+		   !is_overdue(restore) &&
+		   clock_now_ms() - restore->phase_ms < ARCHIVE_MS + 2 * restore->agent.settings.ttl_ms;
+}
+
+/* Recovery reaches a target time only if a later commit is in the archive.  Returns 0 on failure. */
+static Lsn
+commit_and_switch(const Restore *restore)
+{
+	PGconn *conn = local_server_connect(&restore->agent.settings, NULL);
+	PGresult *result = NULL;
+	Lsn lsn;
+
+	if (conn != NULL && local_server_run(conn, "SELECT pg_current_xact_id()", NULL, NULL))
+		result = local_server_query(conn, "SELECT pg_switch_wal() - '0/0'", NULL, NULL);
+	lsn = result != NULL ? strtoull(PQgetvalue(result, 0, 0), NULL, 10) : 0;
+	PQclear(result);
+	PQfinish(conn);
+	return lsn;
+}
+
+static bool
+check_member(Restore *restore)
+{
+	const Settings *settings = &restore->agent.settings;
+	Error *error = &restore->error;
+	char copy[sizeof(settings->data_dir)];
+	const char *parent = dirname(memcpy(copy, settings->data_dir, sizeof(copy)));
+	bool keeps;
+
+	if (access(parent, W_OK) != 0)
+		return error_set(error, "directory \"%s\" must be writable for the owner of the data",
+						 parent);
+	keeps = restore_files_can_keep(settings, restore->plan, error);
+	if (!keeps && !is_set(restore->plan, "may_discard"))
+	{
+		error_hint(error, "Correct that, or add --discard-old-data.");
+		return error_wrap(error, "cannot keep the old data");
+	}
+	if (!keeps && restore->is_restoring && cluster_is_leader(view_of(restore), restore->name) &&
+		view_of(restore)->n_members > 1)
+	{
+		error_hint(error, "Run the command on a standby, so that the primary keeps its data until "
+						  "the restore has succeeded.");
+		return error_wrap(error, "cannot keep the old data");
+	}
+	report(restore, "keeps", keeps);
+	return true;
+}
+
+static bool
+phase_check(Restore *restore)
+{
+	if (has(restore->record, "message", ""))
+		(void) announce(restore, NULL, "checking the members");
+	else if (has_reported(restore, "keeps", restore->name))
+	{
+		if (all_have(restore, "keeps") && restore->is_restoring)
+			(void) announce(restore, "pause", "pausing the cluster");
+	}
+	else if (is_primary(restore, restore->name) &&
+			 json_object_get(restore->record, "known_lsn") == NULL)
+		(void) update(restore,
+					  json_pack("{s:I}", "known_lsn", (json_int_t) commit_and_switch(restore)));
+	else if (awaits_archive(restore))
+		(void) announce(restore, NULL, "waiting for the WAL of the former primary to be archived");
+	else
+		return check_member(restore);
+	return true;
+}
+
+static bool
+phase_pause(Restore *restore)
+{
+	const ClusterView *view;
+
+	if (!restore->is_restoring || !agent_set_pause(&restore->agent, true) ||
+		!agent_all_paused(&restore->agent))
+		return !is_overdue(restore) || error_set(&restore->error, "could not pause all members");
+	view = view_of(restore);
+	(void) update(restore, json_pack("{s:s, s:s, s:s}", "phase", "stop", "message",
+									 "stopping PostgreSQL", "leader",
+									 view->has_leader ? view->leader : view->status.paused_leader));
+	return true;
+}
+
+/* The primary stops first, so that the standbys have all of its WAL. */
+static bool
+phase_stop(Restore *restore)
+{
+	const char *leader = text_of(restore->record, "leader");
+	bool is_leader = strcmp(leader, restore->name) == 0;
+	bool is_leader_down = leader[0] == '\0' || has_reported(restore, "stopped", leader);
+
+	if ((is_leader || is_leader_down) && !stop_and_hold(restore))
+		return false;
+	if (agent_is_held(&restore->agent))
+		report(restore, "stopped", true);
+	if (all_have(restore, "stopped") && restore->is_restoring)
+	{
+		char now[48];
+
+		when_to_text(&(When){ .wall_us = clock_wall_ms() * 1000 }, now);
+		(void) update(restore,
+					  json_pack("{s:s, s:s, s:s+}", "phase", "recover", "stopped_at", now,
+								"message", "restoring backup ", text_of(restore->plan, "label")));
+	}
+	return true;
+}
+
+/* Recovery.progress */
+static bool
+show_progress(void *context, const char *text)
+{
+	Restore *restore = context;
+
+	agent_wait(&restore->agent, 0);
+	if (clock_now_ms() - restore->progress_ms >= PROGRESS_MS)
+	{
+		(void) announce(restore, NULL, "%s", text);
+		restore->progress_ms = clock_now_ms();
+	}
+	return is_same_phase(restore->record, restore->agent.record);
+}
+
+static bool
+load_settings(Restore *restore, Settings *settings)
+{
+	json_t *config = restore_config(&restore->agent, restore->plan);
+	bool ok;
+
+	settings_free(settings);
+	settings_init(settings);
+	ok = backup_load_settings(restore->agent.ctl, config, settings);
+	json_decref(config);
+	return ok || error_set(&restore->error, "the configuration is invalid: see the member's log");
+}
+
+static uint32_t
+highest_timeline(const Restore *restore)
+{
+	const ClusterView *view = view_of(restore);
+	uint32_t highest = (uint32_t) number_of(restore->plan, "highest_timeline");
+
+	if (cluster_timeline(view) > highest)
+		highest = cluster_timeline(view);
+	if (view->n_taken > 0 && view->taken[view->n_taken - 1].timeline > highest)
+		highest = view->taken[view->n_taken - 1].timeline;
+	return highest;
+}
+
+static bool
+phase_recover(Restore *restore)
+{
+	const json_t *plan = restore->plan;
+	Settings settings;
+	Recovery recovery = { .settings = &settings,
+						  .plan = plan,
+						  .highest_timeline = highest_timeline(restore),
+						  .stopped_at = text_of(restore->record, "stopped_at"),
+						  .progress = show_progress,
+						  .context = restore };
+	bool ok;
+
+	if (!restore->is_restoring || !agent_is_held(&restore->agent))
+		return stop_and_hold(restore);
+	if (!is_set(plan, "is_other_system") &&
+		number_of(plan, "timeline") == number_of(plan, "left_timeline"))
+		recovery.minimum_lsn = (Lsn) number_of(restore->record, "known_lsn");
+	restore->progress_ms = clock_now_ms();
+	settings_init(&settings);
+	/* the backup may bring another dynamic configuration */
+	ok = clear_directories(restore) && load_settings(restore, &settings) &&
+		 restore_fetch(&recovery, &restore->error) && load_settings(restore, &settings) &&
+		 restore_recover(&recovery, &restore->error);
+	settings_free(&settings);
+	/* an outage of the DCS must not cause another recovery */
+	while (
+		ok && is_same_phase(restore->record, restore->agent.record) &&
+		!update(restore, json_pack("{s:s, s:s, s:s}", "phase", "commit", "last_commit",
+								   recovery.last_commit, "message", "recording the new timeline")))
+		agent_wait(&restore->agent, 1000);
+	return ok;
+}
+
+/* The way out if the restoring member is lost when the old data can no longer be used. */
+static void
+end_if_canceled(Restore *restore)
+{
+	if (is_set(restore->record, "cancel") && is_overdue(restore))
+		end(restore, "failed",
+			"member \"%s\" did not start with the restored data. Run \"patroni_ctl resume\", and "
+			"restore again on another node",
+			text_of(restore->plan, "member"));
+}
+
+static bool
+phase_commit(Restore *restore)
+{
+	Agent *agent = &restore->agent;
+
+	if (!restore->is_restoring)
+		return stop_and_hold(restore);
+	if (view_of(restore)->has_leader)
+		return error_set(&restore->error, "\"%s\" holds the leader lock", view_of(restore)->leader);
+	if (!restore_keys_write(agent, restore->plan, &restore->error) ||
+		!restore_files_commit(&agent->settings, &restore->error))
+		return false;
+	member_files_forget(&agent->settings);
+	(void) announce(restore, "start", "starting \"%s\" as the primary", restore->name);
+	return true;
+}
+
+static bool
+phase_start(Restore *restore)
+{
+	if (!restore->is_restoring)
+		return stop_and_hold(restore);
+	if (!agent_release(&restore->agent, &restore->error))
+		return false;
+	agent_request_start(&restore->agent);
+	if (is_primary(restore, restore->name) && agent_set_pause(&restore->agent, false))
+		(void) announce(restore, "clone", "\"%s\" is the primary; cloning the standbys",
+						restore->name);
+	else if (is_overdue(restore))
+		return error_set(&restore->error,
+						 "the restored server is not the primary yet: see its log");
+	return true;
+}
+
+/* A member that was up at the beginning and does not follow the leader yet; NULL = none. */
+static const char *
+awaited_standby(const Restore *restore)
+{
+	const ClusterView *view = view_of(restore);
+	const json_t *item;
+	size_t i;
+
+	json_array_foreach(json_object_get(restore->record, "members"), i, item)
+	{
+		const char *name = json_is_string(item) ? json_string_value(item) : "";
+		const Member *member = cluster_find_member(view, name);
+
+		/* a key from before the restore says "paused" */
+		if (!is_primary(restore, name) &&
+			(member == NULL || member->is_paused || member->state != MEMBER_RUNNING ||
+			 (strcmp(member->replication_state, "streaming") != 0 && !member->tags.nostream)))
+			return name;
+	}
+	return NULL;
+}
+
+static bool
+phase_clone(Restore *restore)
+{
+	const char *name = awaited_standby(restore);
+	const Member *member = name != NULL ? cluster_find_member(view_of(restore), name) : NULL;
+	bool is_busy = member != NULL && member->progress[0] != '\0' && !member->needs_reinit;
+
+	if (!release_for_clone(restore))
+		return false;
+	if (is_busy)
+		restore->phase_ms = clock_now_ms();
+	if (name == NULL)
+		end(restore, "done", "the cluster is restored");
+	else if (is_set(restore->record, "cancel") || is_overdue(restore))
+		end(restore, "done", "the cluster is restored, but member \"%s\" has not joined yet", name);
+	else if (is_busy && restore->is_restoring)
+	{
+		char text[CLUSTER_NAME_MAX + CLUSTER_PROGRESS_MAX + 32];
+
+		snprintf(text, sizeof(text), "member \"%s\": %s", name, member->progress);
+		(void) show_progress(restore, text);
+	}
+	return true;
+}
+
+static bool
+phase_return(Restore *restore)
+{
+	const char *leader = text_of(restore->record, "leader");
+	const char *late = awaited(restore, "returned");
+	const char *failure = text_of(restore->record, "failure");
+	bool is_leader = strcmp(leader, restore->name) == 0;
+
+	if (!release_with_old_data(restore))
+		return false;
+	if (is_leader)
+		agent_request_start(&restore->agent);
+	if (!is_leader ||
+		(is_primary(restore, leader) && agent_server_runs(restore->agent.settings.data_dir)))
+		report(restore, "returned", true);
+	if ((late != NULL && !is_overdue(restore)) || !agent_set_pause(&restore->agent, false))
+		return true;
+	if (late != NULL)
+		end(restore, "failed", "%s Member \"%s\" has not returned to the old data yet", failure,
+			late);
+	else
+		end(restore, is_set(restore->record, "cancel") ? "canceled" : "failed",
+			"%s The cluster has returned to the old data", failure);
+	return true;
+}
+
+static const struct
+{
+	const char *name;
+	bool (*run)(Restore *restore);
+	bool can_return;
+} phases[] = {
+	{ "check", phase_check, true },	   { "pause", phase_pause, true },
+	{ "stop", phase_stop, true },	   { "recover", phase_recover, true },
+	{ "commit", phase_commit, false }, { "start", phase_start, false },
+	{ "clone", phase_clone, false },   { "return", phase_return, false },
+};
+
+static void
+run_phase(Restore *restore, bool (*run)(Restore *restore), bool can_return)
+{
+	if (can_return && is_set(restore->record, "cancel"))
+	{
+		error_set(&restore->error, "canceled by an operator");
+		give_up(restore);
+		return;
+	}
+	if (!run(restore))
+	{
+		error_wrap(&restore->error, "member \"%s\"", restore->name);
+		(void) ctl_report(&restore->error);
+		if (can_return)
+			give_up(restore);
+		else
+		{
+			(void) announce(restore, NULL, "waiting for %s", restore->error.message);
+			ctl_sleep(1);
+		}
+	}
+	if (run == phase_commit || run == phase_start)
+		end_if_canceled(restore);
+}
+
+/* False if the record is not that of a running restore. */
+static bool
+begin_turn(Restore *restore)
+{
+	if (!is_same_phase(restore->record, restore->agent.record))
+		restore->phase_ms = clock_now_ms();
+	json_decref(restore->record);
+	restore->record = json_incref(restore->agent.record);
+	restore->plan = json_object_get(restore->record, "plan");
+	restore->is_restoring = has(restore->plan, "member", restore->name);
+	error_clear(&restore->error);
+	return has(restore->record, "operation", RESTORE_OPERATION) &&
+		   rolling_is_running(restore->record);
+}
+
+/* The hidden command that the supervisor runs.  Returns the exit code when the restore has ended. */
+int
+command_restore_agent(Ctl *ctl)
+{
+	static Restore restore;
+	bool ok = agent_open(&restore.agent, ctl);
+
+	restore.name = restore.agent.settings.name;
+	while (ok && begin_turn(&restore))
+	{
+		for (size_t i = 0; i < sizeof(phases) / sizeof(phases[0]); i++)
+			if (has(restore.record, "phase", phases[i].name))
+				run_phase(&restore, phases[i].run, phases[i].can_return);
+		agent_wait(&restore.agent, restore.record == restore.agent.record ? TURN_MS : 0);
+	}
+	if (ok)
+	{
+		bool is_restored = has(restore.record, "operation", RESTORE_OPERATION) &&
+						   has(restore.record, "state", "done");
+
+		ok = (is_restored ? release_for_clone(&restore) : release_with_old_data(&restore)) ||
+			 ctl_report(&restore.error);
+	}
+	json_decref(restore.record);
+	agent_close(&restore.agent);
+	return ok ? CTL_EXIT_OK : CTL_EXIT_ERROR;
+}

@@ -1,0 +1,129 @@
+/*-------------------------------------------------------------------------
+ *
+ * restore_keys.c
+ *      Makes the DCS describe the restored data.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/restore.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/text.h"
+#include "ctl/agent.h"
+
+/* Set in "config" what "current" has and "initial" does not. */
+static void
+apply_edits(json_t *config, json_t *current, const json_t *initial)
+{
+	const char *key;
+	json_t *value;
+
+	json_object_foreach(current, key, value)
+	{
+		if (json_is_object(value) && json_is_object(json_object_get(config, key)))
+			apply_edits(json_object_get(config, key), value, json_object_get(initial, key));
+		else if (!json_equal(value, json_object_get(initial, key)))
+			json_object_set(config, key, value);
+	}
+}
+
+static json_t *
+initial_config(const Ctl *ctl)
+{
+	char *document = json_dumps(ctl->document, JSON_COMPACT);
+	LocalConfig *local = document != NULL ? local_config_from_json(document) : NULL;
+	char *text = local != NULL ? settings_initial_dynamic(local) : NULL;
+	json_t *config = text != NULL ? json_loads(text, 0, NULL) : NULL;
+
+	free(text);
+	local_config_free(local);
+	free(document);
+	return config;
+}
+
+/*
+ * The dynamic configuration of the restored cluster, which the caller frees.  A cluster that was
+ * set up on new hosts takes the one in the restored backup (supervisor/cache.c), if that is there
+ * yet, with its own edits.
+ */
+json_t *
+restore_config(const Agent *agent, const json_t *plan)
+{
+	json_t *config = agent_get_key(agent->store, "config");
+	char path[PATH_MAX];
+	json_t *saved;
+
+	if (json_is_true(json_object_get(plan, "is_other_system")) &&
+		path_join(path, sizeof(path), agent->settings.data_dir, "patroni.dynamic.json") &&
+		(saved = json_load_file(path, 0, NULL)) != NULL)
+	{
+		json_t *initial = initial_config(agent->ctl);
+
+		json_object_del(saved, "standby_cluster");
+		apply_edits(saved, config, initial);
+		json_decref(initial);
+		json_decref(config);
+		config = saved;
+	}
+	json_object_set(config, "backup", json_object_get(plan, "section"));
+	json_object_set_new(config, "pause", json_true());
+	return config;
+}
+
+/* Frees "value". */
+static bool
+put(Agent *agent, const char *name, json_t *value)
+{
+	bool ok = value != NULL && agent_put_key(agent, name, value);
+
+	json_decref(value);
+	return ok;
+}
+
+/* Frees "text". */
+static bool
+put_text(Agent *agent, const char *name, char *text)
+{
+	bool ok = text != NULL && put(agent, name, json_loads(text, 0, NULL));
+
+	free(text);
+	return ok;
+}
+
+/* These keys keep a member that has missed the restore from being promoted. */
+static bool
+write_timeline(Agent *agent, uint32_t timeline, RestoreHistory *history)
+{
+	const TimelineHistory *last = &history->entries[history->count - 1];
+	TakenTimeline taken = { .timeline = timeline,
+							.parent = last->timeline,
+							.lsn = last->switch_lsn };
+	int n_written;
+
+	memcpy(taken.name, agent->settings.name, sizeof(taken.name));
+	return put_text(agent, "promotions", taken_to_text(&taken, 1)) &&
+		   put_text(agent, "history",
+					history_to_key(history->entries, history->count, &n_written)) &&
+		   put(agent, "sync", json_pack("{s:s, s:n}", "leader", taken.name, "sync_standby"));
+}
+
+/*
+ * Replace the keys that describe the old data.  No member may be the leader.  This can be repeated
+ * after a failure.  Without the key "backup", the next leader takes a full backup.
+ */
+bool
+restore_keys_write(Agent *agent, const json_t *plan, Error *error)
+{
+	RestoreHistory history = { 0 };
+	uint32_t timeline = 0;
+	bool ok = restore_history_load(agent->settings.data_dir, &timeline, &history, error);
+
+	if (ok && !(put(agent, "config", restore_config(agent, plan)) &&
+				adopt_identifier(agent->store, text_of(plan, "identifier")) &&
+				write_timeline(agent, timeline, &history) && agent_put_key(agent, "voters", NULL) &&
+				agent_put_key(agent, "failsafe", NULL) && agent_put_key(agent, "backup", NULL)))
+		ok = error_set(error, "could not write to the DCS");
+	free(history.entries);
+	return ok;
+}

@@ -1,0 +1,514 @@
+/*-------------------------------------------------------------------------
+ *
+ * restore_recover.c
+ *      Restores a backup into the empty data directory, and recovers it to the target.
+ *
+ * The server accepts no clients and archives nothing, so a recovery that is abandoned leaves no
+ * timeline in the repository.  Its WAL is archived when the member starts it.
+ *
+ * Sources: "Recovery Target" in PostgreSQL's manual, the messages of xlogrecovery.c, and
+ * findNewestTimeLine() in timeline.c, which also looks for history files in pg_wal.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/restore.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cluster/text.h"
+#include "postgres/archive_backlog.h"
+#include "postgres/data_gaps.h"
+#include "postgres/data_links.h"
+#include "postgres/describe.h"
+#include "postgres/own_conf.h"
+#include "postgres/postgres_dir.h"
+#include "supervisor/data_files.h"
+#include "supervisor/member_files.h"
+
+/* In the data directory, during the recovery. */
+#define FILE_PREFIX "patroni.restore."
+#define CONF_FILE	FILE_PREFIX "conf"
+#define HBA_FILE	FILE_PREFIX "hba"
+
+#define HISTORY_BYTES_MAX ((size_t) 256 << 20)
+#define POLL_MS			  50
+
+typedef struct Server
+{
+	pid_t pid; /* 0 = it has exited */
+	int log_fd;
+	char line[ERROR_TEXT_MAX]; /* the beginning of the current line of its log */
+	size_t length;
+	char fatal[ERROR_TEXT_MAX]; /* the first such message */
+	char progress[64];
+} Server;
+
+static bool
+data_path(char path[PATH_MAX], const char *directory, const char *name, Error *error)
+{
+	return path_join(path, PATH_MAX, directory, name) ||
+		   error_set(error, "data directory name is too long");
+}
+
+static bool
+write_file(const char *directory, const char *name, const char *text, Error *error)
+{
+	char path[PATH_MAX];
+
+	return data_path(path, directory, name, error) &&
+		   file_replace(path, text, strlen(text), data_directory_file_mode(directory), error);
+}
+
+/* --- the backup --- */
+
+static bool
+report_percent(void *context, int percent)
+{
+	Recovery *recovery = context;
+	char text[128];
+
+	snprintf(text, sizeof(text), "restoring backup %s: %d%%", text_of(recovery->plan, "label"),
+			 percent > 0 ? percent : 0);
+	return recovery->progress(recovery->context, text);
+}
+
+static bool
+run_pgbackrest(Recovery *recovery, const json_t *places, Error *error)
+{
+	const json_t *plan = recovery->plan;
+	const PgBackRestWatch watch = { .progress = report_percent, .context = recovery };
+	json_t *list =
+		json_pack("[s, s+, o]", "restore", "--set=", text_of(plan, "label"),
+				  json_sprintf("--target-timeline=%u", (unsigned) number_of(plan, "timeline")));
+	const char **words;
+	const char *name;
+	json_t *path;
+	bool ok;
+
+	json_object_foreach((json_t *) places, name, path)
+	{
+		const char *oid = text_after(name, DATA_LINK_TABLE);
+
+		if (oid != NULL && json_object_get(json_object_get(plan, "tablespaces"), oid) != NULL)
+			json_array_append_new(
+				list, json_sprintf("--tablespace-map=%s=%s", oid, json_string_value(path)));
+	}
+	words = calloc(json_array_size(list) + 1, sizeof(*words));
+	for (size_t i = 0; words != NULL && i < json_array_size(list); i++)
+		words[i] = json_string_value(json_array_get(list, i));
+	ok = words != NULL ? pgbackrest_run(recovery->settings, words, &watch, error)
+					   : error_set(error, "out of memory");
+	free(words);
+	json_decref(list);
+	return ok;
+}
+
+/* pgBackRest has restored pg_wal as a directory without WAL. */
+static bool
+link_wal(const char *directory, const char *target, Error *error)
+{
+	char path[PATH_MAX];
+
+	if (target[0] == '\0')
+		return true;
+	return data_path(path, directory, DATA_LINK_WAL, error) &&
+		   data_files_empty(path, NULL, error) &&
+		   ((remove(path) == 0 && (mkdir(target, 0700) == 0 || errno == EEXIST) &&
+			 symlink(target, path) == 0) ||
+			error_set(error, "could not create link \"%s\": %s", path, strerror(errno)));
+}
+
+/* Fill the directories that restore_files_clear() has emptied with the backup.  Blocks. */
+bool
+restore_fetch(Recovery *recovery, Error *error)
+{
+	const char *directory = recovery->settings->data_dir;
+	json_t *places = restore_files_places(recovery->settings);
+	char path[PATH_MAX];
+	bool ok;
+
+	if (places == NULL)
+		return error_set(error, "could not read the list of the member's directories");
+	if (data_path(path, directory, "lost+found", NULL))
+		(void) rmdir(path);
+	/* the last three files describe the member that was backed up */
+	ok = pgbackrest_configure(recovery->settings, error) &&
+		 run_pgbackrest(recovery, places, error) &&
+		 link_wal(directory, text_of(places, DATA_LINK_WAL), error) &&
+		 data_files_empty(directory, ARCHIVE_STATE_FILE, error) &&
+		 data_files_empty(directory, CONF_SYNC_FILE, error) &&
+		 data_files_empty(directory, DATA_GAPS_MARK, error);
+	json_decref(places);
+	return ok;
+}
+
+/* --- the configuration --- */
+
+static void
+put_value(FILE *file, const char *value)
+{
+	fputs(" = '", file);
+	for (; *value != '\0'; value++)
+	{
+		if (*value == '\'' || *value == '\\')
+			fputc(*value, file);
+		fputc(*value, file);
+	}
+	fputs("'\n", file);
+}
+
+/* Not on the command line: the empty targets in the member's file would count as a second one. */
+static bool
+write_target(const Recovery *recovery, const char *restore_command, Error *error)
+{
+	const json_t *request = json_object_get(recovery->plan, "request");
+	char path[PATH_MAX];
+	char *text = NULL;
+	size_t length;
+	FILE *file;
+	bool ok;
+
+	if (!conf_path(recovery->settings, path, sizeof(path)) ||
+		(file = open_memstream(&text, &length)) == NULL)
+		return error_set(error, "out of memory");
+	fputs("include", file);
+	put_value(file, path);
+	fputs("restore_command", file);
+	put_value(file, restore_command);
+	fprintf(file, "recovery_target_timeline = '%u'\n",
+			(unsigned) number_of(recovery->plan, "timeline"));
+	if (text_of(request, "target")[0] != '\0')
+	{
+		fprintf(file, "recovery_target_%s", text_of(request, "kind"));
+		put_value(file, text_of(request, "target"));
+	}
+	ok = fclose(file) == 0 ? write_file(recovery->settings->data_dir, CONF_FILE, text, error)
+						   : error_set(error, "out of memory");
+	free(text);
+	return ok;
+}
+
+static bool
+configure(const Recovery *recovery, Error *error)
+{
+	const Settings *settings = recovery->settings;
+	char restore_command[4 * PATH_MAX];
+	ConfigProblems ignored;
+	bool ok;
+
+	if (!own_conf_altered(settings, "restore_command", restore_command, sizeof(restore_command)))
+		return error_set(error, "pgBackRest has not set restore_command");
+	describe_now(settings);
+	config_problems_init(&ignored);
+	ok = member_files_restore(settings, settings->data_dir, error) &&
+		 conf_write_all(settings, (int) number_of(recovery->plan, "major") * 10000, "", "", false,
+						&ignored, error) &&
+		 write_target(recovery, restore_command, error) &&
+		 write_file(settings->data_dir, HBA_FILE, "local all all trust\n", error) &&
+		 write_file(settings->data_dir, "recovery.signal", "", error);
+	config_problems_free(&ignored);
+	for (uint32_t id = (uint32_t) number_of(recovery->plan, "timeline");
+		 ok && id < recovery->highest_timeline; id++)
+		ok = history_file_place(settings->data_dir, id + 1, 1, 1, error);
+	return ok;
+}
+
+/* --- the server --- */
+
+static bool
+start_server(const Settings *settings, Server *server, Error *error)
+{
+	const char *name = settings_text(settings, "postgresql", "bin_name", "postgres");
+	char program[PATH_MAX];
+	char conf[PATH_MAX];
+	char hba[PATH_MAX];
+	const char *const words[] = {
+		program,
+		"-D",
+		settings->data_dir,
+		conf,
+		hba,
+		/* only this user can connect */
+		"--listen_addresses=",
+		"--port=5432",
+		"--unix_socket_directories=.",
+		"--unix_socket_permissions=0700",
+		"--hot_standby=off",
+		"--recovery_target_action=promote",
+		"--recovery_target_inclusive=off",
+		"--recovery_min_apply_delay=0",
+		"--restart_after_crash=off",
+		/* nothing outside is changed */
+		"--archive_mode=on",
+		"--archive_command=",
+		"--archive_library=",
+		"--archive_cleanup_command=",
+		"--recovery_end_command=",
+		"--max_logical_replication_workers=0",
+		"--cron.launch_active_jobs=off",
+		"--patroni.lease_page=",
+		"--patroni.socket=",
+		"--synchronous_standby_names=",
+		/* for read_line() */
+		"--logging_collector=off",
+		"--log_destination=stderr",
+		"--log_min_messages=warning",
+		"--lc_messages=C",
+		NULL,
+	};
+	posix_spawn_file_actions_t actions;
+	int ends[2];
+	int failure;
+
+	snprintf(program, sizeof(program), "%s%s%s", settings->bin_dir,
+			 settings->bin_dir[0] != '\0' ? "/" : "", name != NULL ? name : "postgres");
+	snprintf(conf, sizeof(conf), "--config-file=%s/" CONF_FILE, settings->data_dir);
+	snprintf(hba, sizeof(hba), "--hba_file=%s/" HBA_FILE, settings->data_dir);
+	if (pipe2(ends, O_CLOEXEC) != 0)
+		return error_set(error, "could not create a pipe: %s", strerror(errno));
+	posix_spawn_file_actions_init(&actions);
+	posix_spawn_file_actions_adddup2(&actions, ends[1], STDERR_FILENO);
+	failure = posix_spawnp(&server->pid, program, &actions, NULL, (char *const *) words, environ);
+	posix_spawn_file_actions_destroy(&actions);
+	close(ends[1]);
+	server->log_fd = ends[0];
+	if (failure == 0)
+		return true;
+	close(ends[0]);
+	return error_set(error, "could not run \"%s\": %s", program, strerror(failure));
+}
+
+/* What follows the first occurrence of "marker"; NULL if there is none. */
+static const char *
+find_after(const char *line, const char *marker)
+{
+	const char *found = strstr(line, marker);
+
+	return found != NULL ? found + strlen(marker) : NULL;
+}
+
+static void
+read_line(Recovery *recovery, Server *server, const char *line)
+{
+	const char *text;
+
+	if ((text = find_after(line, "last completed transaction was at log time ")) != NULL)
+		snprintf(recovery->last_commit, sizeof(recovery->last_commit), "%.60s", text);
+	else if ((text = find_after(line, "restored log file \"")) != NULL &&
+			 strstr(text, ".history") == NULL)
+		snprintf(server->progress, sizeof(server->progress), "replaying WAL: %.24s", text);
+	else if (server->fatal[0] == '\0' && ((text = find_after(line, "FATAL:  ")) != NULL ||
+										  (text = find_after(line, "PANIC:  ")) != NULL))
+		snprintf(server->fatal, sizeof(server->fatal), "%.900s", text);
+}
+
+/* Pass on a part of the server's log.  False if there was none within POLL_MS. */
+static bool
+read_log(Recovery *recovery, Server *server)
+{
+	struct pollfd log = { .fd = server->log_fd, .events = POLLIN };
+	char bytes[8192];
+	ssize_t count = poll(&log, 1, POLL_MS) > 0 ? read(log.fd, bytes, sizeof(bytes)) : 0;
+
+	if (count <= 0)
+		return false;
+	(void) fwrite(bytes, 1, (size_t) count, stderr);
+	for (ssize_t i = 0; i < count; i++)
+	{
+		if (bytes[i] == '\n')
+		{
+			server->line[server->length] = '\0';
+			server->length = 0;
+			read_line(recovery, server, server->line);
+		}
+		else if (server->length < sizeof(server->line) - 1)
+			server->line[server->length++] = bytes[i];
+	}
+	return true;
+}
+
+/* Waits up to POLL_MS. */
+static bool
+server_runs(Recovery *recovery, Server *server)
+{
+	if (server->pid != 0 && waitpid(server->pid, NULL, WNOHANG) == server->pid)
+		server->pid = 0;
+	while (read_log(recovery, server) && server->pid == 0)
+		continue;
+	return server->pid != 0;
+}
+
+/* Without hot_standby, the status is "ready" only after the promotion. */
+static bool
+wait_for_promotion(Recovery *recovery, Server *server, Error *error)
+{
+	const char *kind = text_of(json_object_get(recovery->plan, "request"), "kind");
+
+	while (server_runs(recovery, server))
+	{
+		PostmasterFile file;
+
+		if (postmaster_file_read(recovery->settings->data_dir, &file) &&
+			strcmp(file.status, "ready") == 0)
+			return true;
+		if (!recovery->progress(recovery->context, server->progress))
+			return error_set(error, "the recovery was canceled");
+	}
+	error_set(error, "%s", server->fatal[0] != '\0' ? server->fatal : "the server has exited");
+	if (recovery->last_commit[0] != '\0')
+		error_detail(error, "The last replayed transaction ended at %s.", recovery->last_commit);
+	if (strstr(server->fatal, "before configured recovery target") != NULL)
+		error_hint(error, strcmp(kind, "name") == 0
+							  ? "Check the name, or choose an earlier backup with --backup."
+							  : "Choose an earlier target, or --latest.");
+	return false;
+}
+
+/* --- the new timeline --- */
+
+static void
+history_name(char name[32], uint32_t timeline)
+{
+	snprintf(name, 32, "pg_wal/%08X.history", timeline);
+}
+
+/* The timeline of a cleanly stopped server, and its history as restore_history_parse() gives it. */
+bool
+restore_history_load(const char *data_directory, uint32_t *timeline, RestoreHistory *history,
+					 Error *error)
+{
+	ControlFile control;
+	char name[32];
+	char path[PATH_MAX];
+	char *text;
+	bool ok;
+
+	if (!control_file_load(data_directory, &control, error))
+		return false;
+	if (control.state != HA_CONTROL_SHUTDOWNED)
+		return error_set(error, "the restored server did not shut down cleanly");
+	*timeline = control.checkpoint_timeline;
+	history_name(name, *timeline);
+	if (!data_path(path, data_directory, name, error))
+		return false;
+	text = file_read(path, HISTORY_BYTES_MAX, NULL);
+	if (text == NULL)
+		return error_set(error, "could not read file \"%s\": %s", path, strerror(errno));
+	ok = restore_history_parse(text, history, error);
+	free(text);
+	return ok;
+}
+
+/* Without a target, PostgreSQL takes a segment that it cannot get for the end of the WAL. */
+static bool
+check_end(const Recovery *recovery, const TimelineHistory *end, Error *error)
+{
+	uint32_t wanted = (uint32_t) number_of(recovery->plan, "timeline");
+	Lsn minimum = recovery->minimum_lsn;
+	ControlFile control;
+	unsigned timeline;
+	unsigned high;
+	unsigned segment;
+	char reached[24];
+	char known[24];
+
+	if (text_of(json_object_get(recovery->plan, "request"), "target")[0] != '\0')
+		return true;
+	if (!control_file_load(recovery->settings->data_dir, &control, error))
+		return false;
+	if (minimum == 0 &&
+		sscanf(text_of(recovery->plan, "last_segment"), "%8X%8X%8X", &timeline, &high, &segment) ==
+			3 &&
+		timeline == wanted)
+	{
+		minimum = ((Lsn) high << 32) + (Lsn) segment * control.wal_segment_size;
+	}
+	if (end->switch_lsn >= minimum)
+		return true;
+	lsn_to_text(end->switch_lsn, reached);
+	lsn_to_text(minimum, known);
+	error_set(error, "recovery ended at %s, but the WAL continues at least to %s", reached, known);
+	error_detail(error, "A WAL segment is not in the repository, or could not be read.");
+	error_hint(error, "To restore without the rest, add --accept-data-loss.");
+	return false;
+}
+
+/* Record in the history file which timeline was left and when, for restore_plan(). */
+static bool
+write_history(const Recovery *recovery, uint32_t timeline, RestoreHistory *history, Error *error)
+{
+	TimelineHistory *last = &history->entries[history->count - 1];
+	char name[32];
+	char *text = NULL;
+	size_t length;
+	FILE *file = open_memstream(&text, &length);
+	bool ok;
+
+	if (file == NULL)
+		return error_set(error, "out of memory");
+	snprintf(last->reason, sizeof(last->reason), RESTORE_REASON_PRINT, recovery->stopped_at,
+			 (unsigned) number_of(recovery->plan, "left_timeline"));
+	for (int i = 0; i < history->count; i++)
+	{
+		char lsn[24];
+
+		lsn_to_text(history->entries[i].switch_lsn, lsn);
+		fprintf(file, "%u\t%s\t%s\n", history->entries[i].timeline, lsn,
+				history->entries[i].reason);
+	}
+	history_name(name, timeline);
+	ok = fclose(file) == 0 ? write_file(recovery->settings->data_dir, name, text, error)
+						   : error_set(error, "out of memory");
+	free(text);
+	return ok;
+}
+
+static bool
+finish_timeline(const Recovery *recovery, Error *error)
+{
+	RestoreHistory history = { 0 };
+	uint32_t timeline = 0;
+	bool ok = restore_history_load(recovery->settings->data_dir, &timeline, &history, error) &&
+			  (timeline > recovery->highest_timeline ||
+			   error_set(error, "timeline %u is in use already", timeline)) &&
+			  (json_is_true(json_object_get(recovery->plan, "accepts_gap")) ||
+			   check_end(recovery, &history.entries[history.count - 1], error)) &&
+			  write_history(recovery, timeline, &history, error);
+
+	free(history.entries);
+	return ok;
+}
+
+/*
+ * Recover what restore_fetch() has restored, and leave a cleanly stopped primary on a new timeline
+ * that has the current system passwords.  Blocks.  No server runs afterwards in either case.
+ */
+bool
+restore_recover(Recovery *recovery, Error *error)
+{
+	const char *directory = recovery->settings->data_dir;
+	Server server = { .progress = "replaying WAL" };
+	bool ok;
+
+	if (!configure(recovery, error) || !start_server(recovery->settings, &server, error))
+		return false;
+	ok = wait_for_promotion(recovery, &server, error) &&
+		 restore_roles(recovery->settings, server.pid, error);
+	if (server.pid != 0)
+		(void) kill(server.pid, ok ? SIGINT : SIGQUIT);
+	while (server_runs(recovery, &server))
+		continue;
+	close(server.log_fd);
+	return ok && finish_timeline(recovery, error) &&
+		   data_files_empty(directory, FILE_PREFIX, error) &&
+		   data_files_empty(directory, "postmaster.opts", error) &&
+		   directory_sync(directory, error);
+}

@@ -1,0 +1,88 @@
+/*-------------------------------------------------------------------------
+ *
+ * restore_roles.c
+ *      Gives the system roles of a restored database their current passwords.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/restore.h"
+
+#include <string.h>
+
+#include "ctl/local_server.h"
+#include "postgres/session_timeouts.h"
+
+/* It exists while rotate-password runs, which may have been at the recovery target. */
+#define ROTATION_ROLE "patroni_rotation"
+
+/* Run the statement that a query with three parameters returns. */
+static bool
+run_generated(PGconn *conn, const char *query, const char *const values[3], Error *error)
+{
+	PGresult *result = PQexecParams(conn, query, 3, NULL, values, NULL, NULL, 0);
+	const char *message = PQerrorMessage(conn);
+	bool ok = PQntuples(result) == 1
+				  ? local_server_run(conn, PQgetvalue(result, 0, 0), NULL, error)
+				  : error_set(error, "%.*s", (int) strcspn(message, "\n"), message);
+
+	PQclear(result);
+	return ok;
+}
+
+static bool
+set_role(PGconn *conn, const Credentials *user, const char *options, Error *error)
+{
+	static const char query[] =
+		"SELECT concat(CASE WHEN EXISTS (SELECT FROM pg_roles WHERE rolname = $1::text) "
+		"THEN 'ALTER' ELSE 'CREATE' END, ' ROLE ', quote_ident($1), ' ', $2::text, "
+		"' PASSWORD ' || quote_literal($3::text))";
+	char *verifier = NULL;
+	bool ok = true;
+
+	if (!user->exists || user->username[0] == '\0')
+		return true;
+	if (user->password[0] != '\0' &&
+		(verifier = PQencryptPasswordConn(conn, user->password, user->username, NULL)) == NULL)
+		ok = error_set(error, "could not encrypt the password");
+	ok = ok &&
+		 run_generated(conn, query, (const char *[]){ user->username, options, verifier }, error);
+	PQfreemem(verifier);
+	return ok || error_wrap(error, "could not set up role \"%s\"", user->username);
+}
+
+/*
+ * Create or alter the roles in the server of restore_recover().  It listens in its data directory,
+ * whose own path may be too long for a socket.
+ */
+bool
+restore_roles(const Settings *settings, pid_t postmaster, Error *error)
+{
+	static const char options[] =
+		"-c search_path=pg_catalog -c default_transaction_read_only=off -c log_statement=none "
+		"-c log_min_duration_statement=-1 -c log_min_duration_sample=-1 "
+		"-c log_transaction_sample_rate=0 -c log_min_error_statement=panic "
+		"-c pg_stat_statements.track_utility=off -c pgaudit.log=none -c client_min_messages=error";
+	char host[64];
+	const char *keys[] = { "host", "port", "user", "dbname", "options", NULL };
+	const char *values[] = { host,
+							 "5432",
+							 settings->superuser.username,
+							 settings->database[0] != '\0' ? settings->database : "postgres",
+							 options,
+							 NULL };
+	PGconn *conn;
+	bool ok;
+
+	snprintf(host, sizeof(host), "/proc/%d/cwd", (int) postmaster);
+	conn = PQconnectdbParams(keys, values, 0);
+	ok = PQstatus(conn) == CONNECTION_OK ||
+		 error_set(error, "could not connect to the restored server: %.*s",
+				   (int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
+	if (ok)
+		PQclear(PQexec(conn, session_timeouts_sql(PQserverVersion(conn))));
+	ok = ok && local_server_run(conn, "DROP ROLE IF EXISTS " ROTATION_ROLE, NULL, error) &&
+		 set_role(conn, &settings->rewind, "LOGIN", error) &&
+		 set_role(conn, &settings->replication, "LOGIN REPLICATION", error) &&
+		 set_role(conn, &settings->superuser, "LOGIN SUPERUSER", error);
+	PQfinish(conn);
+	return ok;
+}
