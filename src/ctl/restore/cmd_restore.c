@@ -151,8 +151,8 @@ find_repository(const Ctl *ctl, const CtlGroup *group, Settings *settings)
 
 	if (backup_is_enabled(settings))
 		return wanted == NULL || strcmp(wanted, backup_repository(settings)) == 0 ||
-			   ctl_refuse("the cluster uses repository \"%s\": omit --repository, or run "
-						  "\"patroni_ctl backup disable\" first",
+			   ctl_refuse("the cluster uses repository \"%s\": omit --repository, or change "
+						  "backup.repository with \"patroni_ctl edit-config\"",
 						  backup_repository(settings));
 	if (wanted == NULL)
 		return load_settings(ctl, NULL, settings) &&

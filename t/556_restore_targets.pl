@@ -1,0 +1,98 @@
+# patroni_ctl restore with a WAL directory and tablespaces: a failed recovery returns to the old data, and a
+# second restore finds the timeline of its time.  PATRONI_TEST_LONG=1 adds other targets, a gap and a full disk.
+
+use strict;
+use warnings;
+
+use Backups qw(ctl wait_for_backups);
+use File::Path qw(remove_tree);
+use PatroniCluster;
+use Restores qw(backed_up_cluster kept_on time_on);
+use Test::More;
+
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+
+my $cluster = backed_up_cluster('targets', members => 1, config => sub {
+	my ($node, $config) = @_;
+
+	push @{ $config->{bootstrap}{initdb} }, { waldir => "$node->{directory}/wal" };
+});
+my ($node) = $cluster->nodes;
+my $n_backups = 1;
+
+sub add_tablespace
+{
+	my ($name, $path) = @_;
+
+	PatroniCluster::make_directory($path //= "$node->{directory}/$name");
+	$node->sql("CREATE TABLESPACE $name LOCATION '$path'; CREATE TABLE $name (id int) TABLESPACE $name");
+	return;
+}
+
+sub rows { return $cluster->wait_for_leader->sql("SELECT string_agg(id::text, ',' ORDER BY id) FROM (TABLE early UNION ALL TABLE late) t"); }
+
+sub restores_to
+{
+	my ($rows, @words) = @_;
+
+	like(ctl($node, qw(restore --force), @words), qr/^0 .*Success: the cluster is restored$/ms, "restore @words");
+	is(rows(), $rows, "... gives rows $rows");
+	wait_for_backups($cluster, ++$n_backups);
+	return;
+}
+
+# One tablespace is in the backup, and recovery creates the other.
+add_tablespace('early');
+like(ctl($node, qw(backup now)), qr/^0 /, 'a backup has a tablespace');
+$n_backups++;
+add_tablespace('late');
+$node->sql(q{INSERT INTO early VALUES (1); INSERT INTO late VALUES (2); SELECT pg_create_restore_point('it''s \ #1'); INSERT INTO late VALUES (3)});
+my $time = time_on($node);
+$node->sql('INSERT INTO early VALUES (4)');
+PatroniCluster::spew("$node->{data_directory}/own.key", 'own');
+
+like(ctl($node, qw(restore --force --name missing)), qr/^1 .*before configured recovery target.*--backup.*has returned to the old data/s, 'a target that is not reached fails');
+is(rows(), '1,2,3,4', '... and the old data is back');
+is(join('', kept_on($node), glob "$cluster->{repository}/archive/*/*/*.history"), '', '... without a copy or a new timeline');
+
+restores_to('1,2', '--name', q{it's \ #1});
+is(readlink "$node->{data_directory}/pg_wal", "$node->{directory}/wal", 'the WAL is in its directory');
+is(PatroniCluster::slurp("$node->{data_directory}/own.key"), 'own', "the member's own file is there");
+is(scalar kept_on($node), 4, 'the old data, WAL and tablespaces are kept');
+$node->sql('INSERT INTO early VALUES (5)');
+restores_to('1,2,3', '--time', $time);
+is($node->sql('SELECT timeline_id FROM pg_control_checkpoint()'), 3, 'no timeline ID is used twice');
+ctl($node, qw(discard --force));
+is(scalar kept_on($node), 0, 'discard removes all of both');
+
+if ($ENV{PATRONI_TEST_LONG})
+{
+	restores_to('1,2,3,4', qw(--latest --timeline 1));
+	my $lsn = $node->sql('INSERT INTO early VALUES (6); SELECT pg_current_wal_insert_lsn(); INSERT INTO early VALUES (7)');
+	restores_to('1,2,3,4,6', '--lsn', $lsn);
+	restores_to('1,2,3,4,6', '--time', time_on($node));
+
+	my $segment = $node->sql('INSERT INTO early VALUES (8); SELECT pg_walfile_name(pg_switch_wal())');
+	$node->wait_for_sql("SELECT last_archived_wal >= '$segment' FROM pg_stat_archiver");
+	unlink glob "$cluster->{repository}/archive/*/*/*/$segment-*" or die;
+	like(ctl($node, qw(restore --force --latest)), qr/^1 .*the WAL continues.*has returned/s, '--latest does not end at a gap');
+	is(rows(), '1,2,3,4,6,8', '... and nothing is lost');
+	restores_to('1,2,3,4,6', qw(--latest --accept-data-loss));
+
+	$node->stop;
+	remove_tree($node->{data_directory});
+	$node->start;
+	$cluster->wait_for('the member without data has a key', sub { $cluster->key('members/node1') });
+	restores_to('1,2,3,4,6', '--latest');
+
+	$cluster->mount_tmpfs("$node->{directory}/disk", '20m') or die;
+	add_tablespace('small', "$node->{directory}/disk/small");
+	like(ctl($node, qw(restore --force --latest)), qr/^1 .*MB free, and needs.*Nothing was changed/s, 'too little space is refused');
+	$cluster->mount_tmpfs("$node->{directory}/mounted", '200m') or die;
+	add_tablespace('mounted');
+	like(ctl($node, qw(restore --force --latest)), qr/^1 .*is a mount point.*--discard-old-data/s, 'so is a mount point');
+	restores_to('1,2,3,4,6', qw(--latest --discard-old-data));
+}
+ctl($node, 'pause');
+like(ctl($node, qw(restore --force --latest)), qr/^1 .*cannot restore a paused cluster/s, 'a paused cluster is refused');
+done_testing();

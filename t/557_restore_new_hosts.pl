@@ -1,0 +1,77 @@
+# run as root
+# A cluster from "patroni_ctl setup" is restored on three hosts that have only the repository and the
+# configuration files of one node, as docs/restore.md describes.
+
+use strict;
+use warnings;
+
+use File::Path qw(remove_tree);
+use ManualPage;
+use PatroniCluster;
+use SetupCluster qw(setup_cluster ctl_on);
+use Test::More;
+
+plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
+plan skip_all => 'setup gives its files to the user postgres' if ($ENV{TEST_USER} // 'postgres') ne 'postgres';
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+
+my $page = ManualPage->new('docs/restore.md', 15);
+my $cluster = setup_cluster('new_hosts');
+my ($first, $second) = my @nodes = $cluster->nodes;
+my $repository = PatroniCluster::make_directory("$cluster->{base}/it's 100% #1");
+
+sub sql
+{
+	my ($node, $sql) = @_;
+	my (undef, $out, $err) = PatroniCluster::run_command([ PatroniCluster::as_user(), qw(psql -XAtq -h), $node->{directory}, '-c', $sql ], timeout => 300);
+
+	return $out || $err;
+}
+
+sub follow
+{
+	my ($node, $start, @more) = @_;
+	my (undef, @words) = split / /, $page->fetch('Restoring on new hosts', "patroni_ctl $start");
+
+	return ctl_on($node, @words, @more);
+}
+
+sub wait_until_healthy
+{
+	return $cluster->wait_for('three members are healthy', sub { ctl_on($first, 'list') =~ /Health: healthy \(3 of 3/ }, every_ms => 1000);
+}
+
+for my $node (@nodes)
+{
+	# timeouts for a busy machine, and less WAL to write
+	PatroniCluster::spew($node->{yaml}, PatroniCluster::slurp($node->{yaml}) =~ s/ttl: 10/ttl: 30/r =~ s/heartbeat_timeout: 2s/heartbeat_timeout: 12s/r
+		  =~ s/^( +- )data-checksums\n\K/$1wal-segsize: 1\n/mr);
+	$node->start;
+}
+wait_until_healthy();
+like(ctl_on($first, qw(edit-config --force --pg lock_timeout=77s --set ttl=31)), qr/^0 /, 'the dynamic configuration is edited');
+like(ctl_on($first, qw(backup enable --force --repository), $repository), qr/^0 /, 'backups are enabled');
+my ($primary) = grep { sql($_, 'SELECT pg_is_in_recovery()') eq 'f' } @nodes;
+sql($primary, 'CREATE TABLE survivor AS SELECT 42');
+my $segment = sql($primary, 'SELECT pg_walfile_name(pg_switch_wal())');
+$cluster->wait_for('the table is archived', sub { sql($primary, "SELECT last_archived_wal >= '$segment' FROM pg_stat_archiver") eq 't' }, every_ms => 300);
+
+my %files = map { s{.*/}{}r => PatroniCluster::slurp($_) } glob "$first->{directory}/main{.yml,.backup,.ca.*,-node.pem}";
+$_->kill9 for @nodes;
+for my $node (@nodes)
+{
+	$node->remove_traces;
+	remove_tree($node->{directory}, { keep_root => 1 });
+	PatroniCluster::spew("$node->{directory}/$_", $files{$_} =~ s/\Q$first->{directory}\E/$node->{directory}/gr) for keys %files;
+	like(follow($node, 'setup'), qr/^0 /, "the new $node->{name} is set up");
+	$node->start;
+}
+$cluster->wait_for('list shows all members', sub { 3 == (() = ctl_on($first, 'list') =~ /^\| \d/mg) }, every_ms => 1000);
+
+like(follow($second, 'restore', '--force'), qr/^0 .*ALL current data.*Success: the cluster is restored$/ms, 'the cluster is restored');
+wait_until_healthy();
+is(sql($_, "SELECT *, current_setting('lock_timeout') FROM survivor"), '42|77s', "$_->{name} has the data and the parameter") for @nodes;
+like(ctl_on($first, 'show-config'), qr/^ttl: 31/m, 'the configuration of the backup takes precedence over bootstrap.dcs');
+like(ctl_on($first, qw(backup now)), qr/^0 /, 'backups continue');
+like(ctl_on($first, 'check'), qr/^0 /, 'check finds no problem');
+done_testing();
