@@ -22,6 +22,7 @@
 #include "ctl/backup.h"
 #include "postgres/kept_data.h"
 
+#define ANSWER_MS		5000
 #define TIMEOUT_S		300
 #define TIMEOUT_MAX_S	86400
 #define POINT_BYTES_MAX 63 /* MAXFNAMELEN - 1 in xlog_internal.h */
@@ -214,8 +215,22 @@ print_loss(const json_t *plan)
 	puts("Replication slots will be lost, and clients cannot connect during the restore.");
 }
 
+/* The key of a member outlives it by up to ttl. */
+static bool
+is_up(Ctl *ctl, const CtlMember *member)
+{
+	RestAnswer answer;
+	Error error;
+
+	if (member == NULL ||
+		!client_call(ctl, member, "GET", "patroni", NULL, ANSWER_MS, &answer, &error))
+		return false;
+	client_answer_free(&answer);
+	return true;
+}
+
 static void
-print_plan(const CtlCluster *cluster, const Settings *settings, const json_t *plan)
+print_plan(Ctl *ctl, const CtlCluster *cluster, const Settings *settings, const json_t *plan)
 {
 	json_t *roster = agent_get_key(cluster->store, ROSTER_KEY);
 	char time[48];
@@ -234,7 +249,7 @@ print_plan(const CtlCluster *cluster, const Settings *settings, const json_t *pl
 	print_loss(plan);
 	json_object_foreach(roster, name, entry)
 	{
-		if (group_find_member(&cluster->groups[0], name) == NULL)
+		if (!is_up(ctl, group_find_member(&cluster->groups[0], name)))
 			printf("Member %s is down. %s\n", name,
 				   json_is_true(json_object_get(plan, "is_other_system"))
 					   ? "Empty its data directory before you start it."
@@ -310,7 +325,7 @@ begin(Ctl *ctl, const CtlCluster *cluster, json_t *plan)
 	settings_init(&settings);
 	ok = make_plan(ctl, &cluster->groups[0], &settings, plan);
 	if (ok)
-		print_plan(cluster, &settings, plan);
+		print_plan(ctl, cluster, &settings, plan);
 	if (ok && !ctl->flags[OPTION_FORCE])
 		ok = ctl_confirm("Are you sure you want to restore cluster %s?", ctl->scope)
 				 ? is_unchanged(ctl, &cluster->groups[0].view, &settings)

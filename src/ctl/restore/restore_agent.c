@@ -225,7 +225,7 @@ clear_directories(Restore *restore)
 													!json_is_false(keeps), &restore->error);
 }
 
-/* One that has come up since the check is rewound as after a failover. */
+/* One that has come up since the check, and cannot keep its data, is rewound as after a failover. */
 static bool
 release_for_clone(Restore *restore)
 {
@@ -233,7 +233,8 @@ release_for_clone(Restore *restore)
 
 	if (!agent_is_held(agent))
 		return true;
-	if (!has_reported(restore, "keeps", restore->name))
+	if (!has_reported(restore, "keeps", restore->name) &&
+		!restore_files_can_keep(&agent->settings, restore->plan, NULL))
 		return release_with_old_data(restore);
 	return clear_directories(restore) && restore_files_commit(&agent->settings, &restore->error) &&
 		   agent_release(agent, &restore->error);
@@ -309,6 +310,25 @@ check_member(Restore *restore)
 	return true;
 }
 
+/* A member that had just stopped still had its key when the restore began. */
+static void
+drop_absent_members(Restore *restore)
+{
+	json_t *present = json_array();
+	json_t *item;
+	size_t i;
+
+	json_array_foreach(json_object_get(restore->record, "members"), i, item)
+	{
+		const char *name = json_is_string(item) ? json_string_value(item) : "";
+
+		if (has_reported(restore, "keeps", name) ||
+			cluster_find_member(view_of(restore), name) != NULL)
+			json_array_append(present, item);
+	}
+	(void) update(restore, json_pack("{s:o}", "members", present));
+}
+
 static bool
 phase_check(Restore *restore)
 {
@@ -318,6 +338,10 @@ phase_check(Restore *restore)
 	{
 		if (all_have(restore, "keeps") && restore->is_restoring)
 			(void) announce(restore, "pause", "pausing the cluster");
+		else if (restore->is_restoring)
+			drop_absent_members(restore);
+		else if (awaited(restore, "keeps") == NULL && is_overdue(restore))
+			return error_set(&restore->error, "the restoring member does not respond");
 	}
 	else if (is_primary(restore, restore->name) &&
 			 json_object_get(restore->record, "known_lsn") == NULL)
