@@ -44,7 +44,7 @@ release-upgrades: major-upgrades mixed-releases
 release-mutants: sim-mutants
 release-sanitized: fuzz fuzz-node tap-sanitized
 release-citus: test-build
-	@PATRONI_TEST_LONG=1 TAP_TIMEOUT=3600 scripts/tap.sh $(wildcard t/*_citus_*.pl)
+	@PATRONI_TEST_LONG=1 TAP_TIMEOUT=3600 scripts/tap.sh $(wildcard t/*_citus*.pl)
 release-long: test-build
 	@PATRONI_TEST_LONG=1 TAP_TIMEOUT=3600 scripts/tap.sh $$(grep -l PATRONI_TEST_LONG t/*.pl | grep -v _citus_)
 release-packages:

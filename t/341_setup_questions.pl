@@ -100,6 +100,37 @@ like(setup('asked', '', '--witness'), qr/^0 .*as postgres:\n +patroni_store \S+ 
 	like(ctl('', qw(setup --force)), qr/^0 .*patroni_supervisor \S+variable.yml/s, 'and to continue with');
 }
 
+# --- memory, directories and names ---
+
+for my $case (
+	[ 'amount of memory', qw(--memory 4096) ], [ 'amount of memory', qw(--memory 1MB) ], [ 'amount of memory', qw(--memory 99999999999999999999GB) ],
+	(map { [ 'cannot be the wal directory', '--wal-dir', $_ ] } 'wal', '', '/', "$base/a\"b", "$base/a/../b"),
+	[ 'not an empty directory', '--dcs-dir', $base ], [ 'overlap', '--data-dir', "$base/none", '--dcs-dir', "$base//none/dcs/" ],
+	[ 'same replication slot', '--members', 'a-1=127.0.0.1,A_1=127.0.0.2,b=127.0.0.3' ], [ 'listed twice', '--members', 'a=127.0.0.1,b=127.0.0.1' ],
+	[ 'cannot be the name', '--members', '=127.0.0.1' ], [ 'not an IP address', '--members', 'a=' ],
+	[ 'requires --citus', qw(--worker 127.0.0.2) ], [ 'third', qw(--citus shop --worker 127.0.0.2) ], [ 'cannot be combined', qw(--existing --memory 1GB) ])
+{
+	my ($message, @options) = @$case;
+
+	like(setup('none', '', qw(--force --secure --members 127.0.0.1), @options), qr/^1 .*$message/s, "refused: @options");
+}
+is(files('none'), '', 'no file is left');
+like(setup('large', '', qw(--force --memory 15TB --members db1=127.0.0.1 --wal-dir), "$base/new/wal/"),
+	qr{^0 .*WAL: +\Q$base\E/new/wal\n.*db1 on 127.0.0.1.*shared_buffers = 3840GB.*this host has only}s, 'the choices are printed, and compared with this host');
+like(setup('large', '', qw(--memory 1GB)), qr/^1 .*already exists.*omit --memory/s, 'they are not silently ignored later');
+PatroniCluster::spew("$base/new/wal/old", '');
+like(setup('large', ''), qr/^1 .*WAL directory \S+ is not empty/s, 'another node must have an empty WAL directory');
+{
+	delete local $ENV{PATRONI_SETUP_MEMORY};
+	my ($total_kb) = PatroniCluster::slurp('/proc/meminfo') =~ /MemTotal: +(\d+)/;
+	my ($memory_mb) = setup('sized', '', qw(--force --members 127.0.0.1)) =~ /Memory: +(\d+) MB/;
+
+	ok($memory_mb > 512 && $memory_mb <= $total_kb / 1024, 'by default the memory is that of the host');
+}
+setup('groups', '', qw(--force --citus shop --members), 'c1=127.0.0.1,127.0.0.2', map { ('--worker', "127.0.$_.1,127.0.$_.2") } 1, 2);
+is(join(' ', text('groups.yml') =~ /^  - "127[.]0[.](.*)"$/mg), '0.1 1.1 2.1 0.2 1.2', 'five Citus nodes from all groups vote');
+like(($cluster->run_supervisor('--print', "$base/groups.yml"))[1], qr/^(?=.*name: "?c1)(?=.*citus:.*group: 0).*node_conninfo: .?sslmode=verify-full/s, 'a node finds its name and group');
+
 # --- scripts that predate --secure ---
 
 like(setup('plain', '', '--force', '--members', $three), qr/^0 .*Warning: without --secure/s, '--force alone warns');

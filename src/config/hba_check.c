@@ -200,6 +200,7 @@ check_item(const json_t *item, bool *is_continued, Error *error)
 /*
  * Report the invalid lines of the list at "path".  They are warnings that fail
  * --validate: a running server keeps its old rules, but cannot start again.
+ * In pg_hba_shared, which would affect all members at once, they are errors.
  */
 void
 hba_check(const json_t *lines, const char *path, const Reporter *reporter)
@@ -217,7 +218,8 @@ hba_check(const json_t *lines, const char *path, const Reporter *reporter)
 		if (warnings_are_full(reporter) || check_item(item, &is_continued, &error))
 			continue;
 		snprintf(below, sizeof(below), "%s" CONFIG_SEP_TEXT "%zu", path, i);
-		report(reporter, false, below, false, "invalid pg_hba line: %s", error.message);
+		report(reporter, strstr(path, "pg_hba_shared") != NULL, below, false,
+			   "invalid pg_hba line: %s", error.message);
 		if (reporter->problems->count > 0)
 			reporter->problems->items[reporter->problems->count - 1].fails_validation = true;
 	}

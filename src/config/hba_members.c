@@ -32,6 +32,33 @@ hba_host_mask(const char *host)
 	return inet_pton(AF_INET6, host, &address) == 1 ? "/128" : "";
 }
 
+/*
+ * The shared lines of an effective configuration; borrowed, or NULL.  The initial ones apply while
+ * the DCS has none, so that replacing the dynamic configuration does not lock out all clients.
+ */
+const json_t *
+hba_shared_lines(const json_t *document)
+{
+	const json_t *lines = document_get(document, "postgresql." HBA_SHARED);
+
+	if (!json_is_array(lines))
+		lines = document_get(document, "bootstrap." HBA_SHARED);
+	return json_is_array(lines) ? lines
+								: document_get(document, "bootstrap.dcs.postgresql." HBA_SHARED);
+}
+
+/* Call this before "dynamic" replaces bootstrap.dcs, so that all members keep the same initial lines. */
+void
+hba_keep_initial_lines(json_t *bootstrap, const json_t *dynamic)
+{
+	const json_t *lines = document_get(bootstrap, "dcs.postgresql." HBA_SHARED);
+
+	if (json_object_get(bootstrap, HBA_SHARED) == NULL &&
+		(lines != NULL || document_get(dynamic, "postgresql." HBA_SHARED) != NULL))
+		json_object_set_new(bootstrap, HBA_SHARED,
+							lines != NULL ? json_deep_copy(lines) : json_array());
+}
+
 /* A line without its address. */
 typedef struct Template
 {
@@ -129,6 +156,34 @@ hba_follows_nodes(const json_t *document)
 	return false;
 }
 
+static bool
+has_item(const json_t *items, const json_t *item)
+{
+	for (size_t i = 0; i < json_array_size(items); i++)
+		if (json_equal(json_array_get(items, i), item))
+			return true;
+	return false;
+}
+
+/* The list of nodes, or else "members" and the Citus nodes without a vote; a new reference. */
+static json_t *
+all_nodes(const json_t *document)
+{
+	json_t *nodes = json_object_get(json_object_get(document, NODE_LIST_KEY), "nodes");
+	json_t *node;
+	size_t i;
+
+	if (nodes != NULL)
+		return json_incref(nodes);
+	nodes = json_copy(json_object_get(document, "members"));
+	json_array_foreach(json_object_get(document, "nodes"), i, node)
+	{
+		if (node_has_group(node) && !has_item(nodes, json_object_get(node, "host")))
+			json_array_append(nodes, node);
+	}
+	return nodes;
+}
+
 /*
  * Write one entry of postgresql.pg_hba, with a line feed, or the lines that it stands for.  Without
  * any nodes, HBA_MEMBERS is written as it is, and matches no client.  The caller checks the stream
@@ -137,17 +192,12 @@ hba_follows_nodes(const json_t *document)
 void
 hba_write_line(FILE *out, const char *line, const json_t *document)
 {
-	const json_t *nodes = json_object_get(json_object_get(document, NODE_LIST_KEY), "nodes");
 	Template template;
 	int index = template_for_mark(&template, line) ? 0 : find_first_host(&template, line, document);
+	json_t *nodes = index >= 0 ? all_nodes(document) : NULL;
 
-	if (nodes == NULL)
-		nodes = json_object_get(document, "members");
-	if (index < 0 || json_array_size(nodes) == 0)
-	{
+	if (json_array_size(nodes) == 0)
 		fprintf(out, "%s\n", line);
-		return;
-	}
 	/* the line of the first host stands for the whole set */
 	for (size_t i = 0; index == 0 && i < json_array_size(nodes); i++)
 	{
@@ -160,4 +210,5 @@ hba_write_line(FILE *out, const char *line, const json_t *document)
 			fprintf(out, "%.*s%s%s%s\n", (int) template.before, line, host, hba_host_mask(host),
 					template.after);
 	}
+	json_decref(nodes);
 }

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "config/hba_members.h"
 #include "config/node_list.h"
 #include "config/rotation.h"
 #include "config/upgraded.h"
@@ -253,6 +254,7 @@ local_config_set_initial(LocalConfig *config, json_t *dynamic)
 {
 	json_t *bootstrap = json_object_get(config->document, "bootstrap");
 
+	hba_keep_initial_lines(bootstrap, dynamic);
 	if (json_is_object(bootstrap))
 		json_object_set(bootstrap, "dcs", dynamic);
 }

@@ -135,6 +135,28 @@ node_with_peer(const json_t *list, const char *part, const char *peer)
 	return NULL;
 }
 
+/* The first of "nodes" on this host, in a list or a configuration; borrowed, or NULL. */
+json_t *
+node_on_host(const json_t *list, const char *host)
+{
+	json_t *node;
+	size_t i;
+
+	json_array_foreach(json_object_get(list, "nodes"), i, node)
+	{
+		if (strcmp(text_of(node, "host"), host) == 0)
+			return node;
+	}
+	return NULL;
+}
+
+/* Does the entry name a Citus group? */
+bool
+node_has_group(const json_t *node)
+{
+	return json_is_integer(json_object_get(node, "group"));
+}
+
 /* Is the node meant to vote in the built-in DCS?  It may not have joined yet. */
 bool
 node_votes(const json_t *node)

@@ -15,6 +15,9 @@
  *
  * "serial" grows with each change.  "port" is the peer port of patroni_store; a node without
  * it cannot vote.  "first_hosts" are the hosts that the cluster had before the first change.
+ *
+ * The groups of a Citus cluster with the built-in DCS share the coordinator's key, and each entry
+ * has its "group".  The setting "nodes" has entries of the same form, without ports and votes.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_CONFIG_NODE_LIST_H
@@ -22,9 +25,10 @@
 
 #include "config/settings.h"
 
-#define NODE_LIST_KEY	 "node_list"
-#define NODE_LIST_SUFFIX ".nodes"
-#define NODE_PEER_MAX	 300
+#define NODE_LIST_KEY		"node_list"
+#define NODE_LIST_CITUS_KEY "0/" NODE_LIST_KEY /* below the scope */
+#define NODE_LIST_SUFFIX	".nodes"
+#define NODE_PEER_MAX		300
 
 extern json_t *node_list_parse(const char *text);
 extern bool node_list_is_valid(const json_t *list);
@@ -33,6 +37,8 @@ extern bool node_host_is_valid(const char *host);
 extern bool node_peer(const json_t *node, char peer[NODE_PEER_MAX]);
 extern json_t *node_named(const json_t *list, const char *part, const char *name);
 extern json_t *node_with_peer(const json_t *list, const char *part, const char *peer);
+extern json_t *node_on_host(const json_t *list, const char *host);
+extern bool node_has_group(const json_t *node);
 extern bool node_votes(const json_t *node);
 extern int node_list_count_voters(const json_t *list);
 

@@ -93,10 +93,15 @@ default_address(json_t *section, const char *host, int port)
 	set_default(section, "listen", json_string(address));
 }
 
+/* "node" is the entry for this host, or NULL. */
 static void
-complete_member(json_t *document, const char *name, const char *host)
+complete_member(json_t *document, const json_t *node, const char *host)
 {
-	set_default(document, "name", json_string(name));
+	json_t *citus = json_object_get(document, "citus");
+
+	if (node_has_group(node) && json_object_get(citus, "group") == NULL)
+		json_object_set(citus, "group", json_object_get(node, "group"));
+	set_default(document, "name", json_string(node != NULL ? text_of(node, "name") : host));
 	set_default(document, "restapi", json_pack("{}"));
 	default_address(json_object_get(document, "restapi"), host, 8008);
 	default_address(json_object_get(document, "postgresql"), host, 5432);
@@ -118,10 +123,43 @@ complete_from_list(json_t *document, const char *part)
 			continue;
 		if (node_peer(node, peer))
 			set_default(json_object_get(document, "raft"), "self_addr", json_string(peer));
-		complete_member(document, text_of(node, "name"), text_of(node, "host"));
+		complete_member(document, node, text_of(node, "host"));
 		return true;
 	}
 	return false;
+}
+
+static void
+check_nodes(const json_t *document, const Reporter *reporter)
+{
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(json_object_get(document, "nodes"), i, node)
+	{
+		if (text_of(node, "name")[0] == '\0' || !node_host_is_valid(text_of(node, "host")) ||
+			json_object_size(node) != (node_has_group(node) ? 3 : 2))
+			report(reporter, true, "nodes", false,
+				   "item %zu must have a \"name\", a \"host\" and at most a number as \"group\"",
+				   i + 1);
+		else if (node_on_host(document, text_of(node, "host")) != node ||
+				 node_named(document, "nodes", text_of(node, "name")) != node)
+			report(reporter, true, "nodes", false, "item %zu repeats a name or a host", i + 1);
+	}
+}
+
+/* A node of a Citus cluster need not vote. */
+static void
+complete_without_vote(json_t *document)
+{
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(json_object_get(document, "nodes"), i, node)
+	{
+		if (node_has_group(node) && own_store_is_this_host(text_of(node, "host")))
+			complete_member(document, node, text_of(node, "host"));
+	}
 }
 
 /*
@@ -139,6 +177,7 @@ own_store_complete(json_t *document, const Reporter *reporter)
 
 	if (!json_is_array(members))
 		return;
+	check_nodes(document, reporter);
 	if (store_section(document) == NULL)
 		set_default(document, "raft", json_pack("{}"));
 	set_default(json_object_get(document, "raft"), "partner_addrs", json_deep_copy(members));
@@ -162,11 +201,13 @@ own_store_complete(json_t *document, const Reporter *reporter)
 		else
 			self = member;
 	}
+	if (self == NULL)
+		complete_without_vote(document);
 	if (!json_is_string(self) ||
 		!split_address(json_string_value(self), host, sizeof(host), &port, PEER_PORT))
 		return;
 	set_default(json_object_get(document, "raft"), "self_addr", json_deep_copy(self));
-	complete_member(document, host, host);
+	complete_member(document, node_on_host(document, host), host);
 }
 
 static bool

@@ -315,9 +315,9 @@ add_rows(const Print *print, const json_t *map, const char *path, json_t *rows)
 
 /* Options of pg_hba entries can be secrets (radiussecrets), and pg_monitor reads the rows. */
 static void
-hide_hba_options(json_t *document)
+hide_hba_options(json_t *document, const char *key)
 {
-	json_t *entries = json_object_get(json_object_get(document, "postgresql"), "pg_hba");
+	json_t *entries = json_object_get(json_object_get(document, "postgresql"), key);
 
 	for (size_t i = 0; i < json_array_size(entries); i++)
 	{
@@ -341,7 +341,8 @@ settings_to_rows(const Settings *settings, const SettingsPrint *what)
 	json_t *shown = shown_document(&print, settings);
 	json_t *rows = json_array();
 
-	hide_hba_options(shown);
+	hide_hba_options(shown, "pg_hba");
+	hide_hba_options(shown, "pg_hba_shared");
 	add_rows(&print, shown, "", rows);
 	json_decref(shown);
 	json_decref(dynamic);

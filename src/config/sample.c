@@ -16,19 +16,61 @@
 #define OLDEST_MAJOR 15
 #define NEWEST_MAJOR 19
 
-/* The newest PostgreSQL that is installed where Debian has it; without any the oldest that we serve. */
+static bool
+is_installed(const char *programs, int major)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "%s%d/bin/postgres", programs, major);
+	return access(path, X_OK) == 0;
+}
+
+/* The layout of the PostgreSQL project's RPM packages; otherwise Debian's is assumed. */
+static bool
+has_rpm_layout(int major)
+{
+	return !is_installed(SAMPLE_DEBIAN_PROGRAMS, major) && is_installed(SAMPLE_RPM_PROGRAMS, major);
+}
+
+/* The newest PostgreSQL that a package has installed; without any, the oldest supported one. */
 int
 sample_newest_major(void)
 {
 	for (int major = NEWEST_MAJOR; major > OLDEST_MAJOR; major--)
-	{
-		char path[64];
-
-		snprintf(path, sizeof(path), "/usr/lib/postgresql/%d/bin/postgres", major);
-		if (access(path, X_OK) == 0)
+		if (is_installed(SAMPLE_DEBIAN_PROGRAMS, major) || has_rpm_layout(major))
 			return major;
-	}
 	return OLDEST_MAJOR;
+}
+
+/* The home of the user postgres, according to the packages of that version; a constant. */
+const char *
+sample_home(int major)
+{
+	return has_rpm_layout(major) ? SAMPLE_RPM_HOME : SAMPLE_DEBIAN_HOME;
+}
+
+/* Write a map or a list with one item a line; nothing if it is NULL.  The caller checks the stream. */
+void
+sample_write_section(FILE *out, int indent, const char *name, const json_t *section)
+{
+	const json_t *value;
+	const char *key;
+	size_t i;
+
+	if (section == NULL)
+		return;
+	fprintf(out, "%*s%s:", indent, "", name);
+	json_object_foreach((json_t *) section, key, value)
+	{
+		fprintf(out, "\n%*s  %s: ", indent, "", key);
+		json_dumpf(value, out, JSON_ENCODE_ANY);
+	}
+	json_array_foreach(section, i, value)
+	{
+		fprintf(out, "\n%*s  - ", indent, "");
+		json_dumpf(value, out, JSON_ENCODE_ANY);
+	}
+	fputc('\n', out);
 }
 
 /* "username" unless "user" is NULL, and a new "password".  False: errno says why not. */
@@ -98,15 +140,116 @@ write_hba(FILE *out, const Sample *sample)
 		fputs("    - hostssl all,replication all samehost scram-sha-256\n"
 			  "    - \"hostssl all,replication all " HBA_MEMBERS " scram-sha-256\""
 			  "  # one line for each of \"members\"\n"
-			  "    - hostssl all postgres,replicator all reject\n",
+			  "    - hostssl all postgres,replicator all reject\n"
+			  "    # pg_hba_shared follows; change it with: patroni_ctl edit-config\n",
 			  out);
-		write_members(out, sample->clients, "    - \"hostssl all all ", false, " scram-sha-256\"");
 		return;
 	}
 	fputs("    - host all,replication all samehost scram-sha-256\n", out);
 	write_members(out, sample->members, "    - \"host all,replication all ", true,
 				  " scram-sha-256\"");
 	write_members(out, sample->clients, "    - \"host all all ", false, " scram-sha-256\"");
+}
+
+static bool
+write_raft(FILE *out, const Sample *sample)
+{
+	fputs("\nraft:  # the built-in DCS\n", out);
+	if (sample->dcs_dir != NULL)
+		fprintf(out, "  data_dir: \"%s\"\n", sample->dcs_dir);
+	else if (has_rpm_layout(sample->major))
+		fputs("  data_dir: " SAMPLE_RPM_HOME SAMPLE_DCS_DIRECTORY "\n", out);
+	if (sample->dcs_password == NULL)
+		return sample_write_login(out, 2, NULL);
+	return fprintf(out, "  password: \"%s\"\n", sample->dcs_password) > 0;
+}
+
+static void
+write_bootstrap(FILE *out, const Sample *sample)
+{
+	fprintf(out,
+			"\nbootstrap:  # used once; later: patroni_ctl edit-config\n"
+			"  dcs:\n"
+			"    ttl: 10\n"
+			"    loop_wait: 5\n"
+			"    retry_timeout: 3\n"
+			"    heartbeat_timeout: 2s\n"
+			"    switchover_warmup_timeout: 10\n"
+			"    synchronous_mode: %s\n"
+			"    postgresql:\n"
+			"      use_pg_rewind: true\n"
+			"      # a diverged member that cannot be rewound is cloned again\n"
+			"      remove_data_directory_on_rewind_failure: true\n"
+			"      remove_data_directory_on_diverged_timelines: true\n",
+			sample->is_synchronous ? "quorum" : "off");
+	sample_write_section(out, 6, "parameters", sample->parameters);
+	if (sample->ca != NULL)
+	{
+		fputs("      " HBA_SHARED ":\n", out);
+		write_members(out, sample->clients, "        - \"hostssl all all ", false,
+					  " scram-sha-256\"");
+	}
+	sample_write_section(out, 4, "backup", sample->backup);
+	fputs("  initdb:\n"
+		  "    - encoding: UTF8\n"
+		  "    - locale: C.UTF-8\n"
+		  "    - data-checksums\n"
+		  "    - auth-local: peer\n"
+		  "    - auth-host: scram-sha-256\n",
+		  out);
+	if (sample->wal_dir != NULL)
+		fprintf(out, "    - waldir: \"%s\"\n", sample->wal_dir);
+}
+
+static void
+write_directories(FILE *out, const Sample *sample)
+{
+	const char *home = sample_home(sample->major);
+
+	fprintf(out, "  bin_dir: %s%d/bin\n",
+			has_rpm_layout(sample->major) ? SAMPLE_RPM_PROGRAMS : SAMPLE_DEBIAN_PROGRAMS,
+			sample->major);
+	if (sample->data_dir != NULL)
+		fprintf(out, "  data_dir: \"%s\"\n", sample->data_dir);
+	else
+		fprintf(out, "  data_dir: \"%s/%d/%s\"\n", home, sample->major, sample->scope);
+	if (sample->wal_dir != NULL)
+		fprintf(out, "  basebackup:\n    waldir: \"%s\"\n", sample->wal_dir);
+	fprintf(out, "  pgpass: \"%s/.pgpass-%s\"\n", home, sample->scope);
+}
+
+/* Citus would otherwise accept any certificate.  The value is quoted for libpq, then for YAML. */
+static void
+write_citus_verification(FILE *out, const char *ca)
+{
+	fputs("    citus.node_conninfo: \"sslmode=verify-full sslrootcert=", out);
+	for (const char *c = ca; *c != '\0'; c++)
+		fprintf(out, "%s%c", *c == ' ' || *c == '\'' ? "\\\\" : "", *c);
+	fputs("\"\n", out);
+}
+
+static bool
+write_postgresql(FILE *out, const Sample *sample)
+{
+	bool ok;
+
+	fputs("\npostgresql:\n", out);
+	write_directories(out, sample);
+	fputs("  authentication:\n    superuser:\n", out);
+	ok = sample_write_login(out, 6, "postgres");
+	write_verification(out, sample);
+	fputs("    replication:\n", out);
+	ok &= sample_write_login(out, 6, "replicator");
+	write_verification(out, sample);
+	fputs("  parameters:\n", out);
+	if (sample->certificate != NULL)
+		fprintf(out, "    ssl: on\n    ssl_cert_file: \"%s\"\n    ssl_key_file: \"%s\"\n",
+				sample->certificate, sample->key);
+	if (sample->citus_database != NULL && sample->ca != NULL)
+		write_citus_verification(out, sample->ca);
+	fputs("    unix_socket_directories: /var/run/postgresql\n", out);
+	write_hba(out, sample);
+	return ok;
 }
 
 /* With new passwords.  False: errno says why not. */
@@ -121,52 +264,17 @@ sample_write(FILE *out, const Sample *sample)
 			"members:  # each node finds itself here by its address or host name\n",
 			sample->scope);
 	write_members(out, sample->members, "  - \"", false, "\"");
-	fputs("\nraft:  # the built-in DCS\n", out);
-	ok = sample_write_login(out, 2, NULL);
+	sample_write_section(out, 0, "nodes", sample->nodes);
+	if (sample->citus_database != NULL)
+		fprintf(out, "\ncitus:  # the groups are in \"nodes\"\n  database: \"%s\"\n",
+				sample->citus_database);
+	ok = write_raft(out, sample);
 	fputs("\nrestapi:\n  authentication:\n", out);
 	ok &= sample_write_login(out, 4, "admin");
 	if (sample->ca != NULL)
 		write_https(out, sample);
 	if (sample->server_part != NULL)
 		return ok && fputs(sample->server_part, out) >= 0 && fflush(out) == 0;
-	fprintf(out,
-			"\nbootstrap:  # used once; later: patroni_ctl edit-config\n"
-			"  dcs:\n"
-			"    ttl: 10\n"
-			"    loop_wait: 5\n"
-			"    retry_timeout: 3\n"
-			"    heartbeat_timeout: 2s\n"
-			"    switchover_warmup_timeout: 10\n"
-			"    synchronous_mode: %s\n"
-			"    postgresql:\n"
-			"      use_pg_rewind: true\n"
-			"      # a diverged member that cannot be rewound is cloned again\n"
-			"      remove_data_directory_on_rewind_failure: true\n"
-			"      remove_data_directory_on_diverged_timelines: true\n"
-			"  initdb:\n"
-			"    - encoding: UTF8\n"
-			"    - locale: C.UTF-8\n"
-			"    - data-checksums\n"
-			"    - auth-local: peer\n"
-			"    - auth-host: scram-sha-256\n"
-			"\npostgresql:\n"
-			"  bin_dir: /usr/lib/postgresql/%d/bin\n"
-			"  data_dir: \"/var/lib/postgresql/%d/%s\"\n"
-			"  pgpass: \"/var/lib/postgresql/.pgpass-%s\"\n"
-			"  authentication:\n"
-			"    superuser:\n",
-			sample->is_synchronous ? "quorum" : "off", sample->major, sample->major, sample->scope,
-			sample->scope);
-	ok &= sample_write_login(out, 6, "postgres");
-	write_verification(out, sample);
-	fputs("    replication:\n", out);
-	ok &= sample_write_login(out, 6, "replicator");
-	write_verification(out, sample);
-	fputs("  parameters:\n", out);
-	if (sample->certificate != NULL)
-		fprintf(out, "    ssl: on\n    ssl_cert_file: \"%s\"\n    ssl_key_file: \"%s\"\n",
-				sample->certificate, sample->key);
-	fputs("    unix_socket_directories: /var/run/postgresql\n", out);
-	write_hba(out, sample);
-	return ok && fflush(out) == 0;
+	write_bootstrap(out, sample);
+	return ok && write_postgresql(out, sample) && fflush(out) == 0;
 }

@@ -10,6 +10,14 @@
 #include <stdbool.h>
 #include <stdio.h>
 
+#include <jansson.h>
+
+#define SAMPLE_DEBIAN_PROGRAMS "/usr/lib/postgresql/" /* followed by the major version */
+#define SAMPLE_RPM_PROGRAMS	   "/usr/pgsql-"
+#define SAMPLE_DEBIAN_HOME	   "/var/lib/postgresql"
+#define SAMPLE_RPM_HOME		   "/var/lib/pgsql"
+#define SAMPLE_DCS_DIRECTORY   "/patroni_store.2390" /* below the home */
+
 /* Texts are borrowed, and have nothing that needs an escape in double quotes. */
 typedef struct Sample
 {
@@ -22,9 +30,21 @@ typedef struct Sample
 	const char *server_part; /* not NULL replaces the sections "bootstrap" and "postgresql" */
 	bool is_synchronous;
 	int major; /* of PostgreSQL */
+
+	/* Each of these can be NULL. */
+	const char *data_dir;
+	const char *wal_dir;
+	const char *dcs_dir;
+	const char *dcs_password;
+	const char *citus_database; /* needs "ca" */
+	const json_t *nodes;		/* the setting of that name */
+	const json_t *parameters;	/* texts by name, for the dynamic configuration */
+	const json_t *backup;		/* the same for the section "backup" */
 } Sample;
 
 extern int sample_newest_major(void);
+extern const char *sample_home(int major);
+extern void sample_write_section(FILE *out, int indent, const char *name, const json_t *section);
 extern bool sample_write_login(FILE *out, int indent, const char *user);
 extern bool sample_write(FILE *out, const Sample *sample);
 

@@ -15,6 +15,7 @@
 
 #include "cluster/text.h"
 #include "ctl/check_citus.h"
+#include "ctl/check_settings.h"
 #include "postgres/archive_backlog.h"
 #include "postgres/session_timeouts.h"
 
@@ -138,6 +139,10 @@ static const struct
 	  "netmask IN ('0.0.0.0', '::')))",
 	  "Note: pg_hba.conf admits the superuser from other hosts without TLS",
 	  "Use hostssl in postgresql.pg_hba; see docs/security.md." },
+	{ "SELECT WHERE current_setting('citus.node_conninfo', true) !~ 'verify-(ca|full)'",
+	  "Note: Citus does not verify the certificates of the other nodes",
+	  "Add sslmode=verify-full and sslrootcert to citus.node_conninfo; see "
+	  "docs/reference/citus.md." },
 	{ NULL, NULL, NULL },
 };
 
@@ -342,6 +347,8 @@ check_server(Check *check)
 	check_certificate(check, conn);
 	ask_questions(check, conn);
 	find_remarks(check, conn);
+	if (PQstatus(conn) == CONNECTION_OK)
+		check_settings(check, conn);
 	check_citus(check, conn);
 	PQfinish(conn);
 }

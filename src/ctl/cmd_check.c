@@ -227,11 +227,12 @@ check_awaited_nodes(Check *check, const json_t *health)
 						"If that node is new, copy the configuration to it, and run there: "
 						"patroni_ctl setup",
 						"waiting for node %.*s", host_length, name);
-		else if (check->group != NULL)
-			check_remark(check,
-						 "That is correct for a witness. Otherwise wait, or run there: systemctl "
-						 "status patroni_supervisor@main",
-						 text);
+		else if (check->group != NULL && !check->ctl->is_citus) /* it may be in another group */
+			check_remark(
+				check,
+				"That is correct for a witness node. Otherwise wait, or run there: systemctl "
+				"status patroni_supervisor@main",
+				text);
 	}
 }
 
@@ -309,7 +310,7 @@ check_reasons(Check *check)
 		if (!json_is_string(row) || json_object_get(check->alike, json_string_value(row)) != NULL)
 			continue;
 		json_object_set_new(check->alike, json_string_value(row), json_null());
-		check_found(check, "see docs/troubleshooting.md", "%s", json_string_value(row));
+		check_found(check, "see docs/reference/messages.md", "%s", json_string_value(row));
 	}
 }
 
@@ -346,7 +347,9 @@ check_kept(Check *check)
 			continue;
 		}
 		snprintf(text, sizeof(text), "Note: %s is kept in %s",
-				 strcmp(kind, "diverged_wal") == 0 ? "diverged WAL" : "data of a failed bootstrap",
+				 strcmp(kind, "diverged_wal") == 0	   ? "diverged WAL"
+				 : strcmp(kind, "before_restore") == 0 ? "data from before a restore"
+													   : "data of a failed bootstrap",
 				 text_of(item, "path"));
 		check_remark(check, remedy, text);
 	}

@@ -19,6 +19,7 @@
 #include "config/hba_members.h"
 #include "config/node_list.h"
 #include "ctl/cmd_store.h"
+#include "ctl/node_groups.h"
 #include "ctl/node_plan.h"
 #include "ctl/node_transfer.h"
 
@@ -32,6 +33,7 @@ typedef struct Nodes
 	json_t *health; /* owned */
 	json_t *list;	/* owned; from node_plan_current() */
 	uint64_t version;
+	int group; /* with has_all_groups(): the one that "facts" describes */
 	OwnStore store;
 	NodeFacts facts;
 } Nodes;
@@ -46,6 +48,13 @@ uses_built_in_dcs(const Ctl *ctl)
 	return section != NULL && strcmp(section, "raft") == 0;
 }
 
+/* Citus groups that share the built-in DCS also share the list of nodes. */
+static bool
+has_all_groups(const Ctl *ctl)
+{
+	return ctl->is_citus && uses_built_in_dcs(ctl);
+}
+
 /* The copy lets patroni_ctl find the DCS on a host that is no node; it is optional. */
 static void
 adopt_list(Ctl *ctl, json_t *list)
@@ -55,7 +64,8 @@ adopt_list(Ctl *ctl, json_t *list)
 	if (!node_list_supersedes(list, json_object_get(ctl->document, NODE_LIST_KEY)))
 		return;
 	json_object_set(ctl->document, NODE_LIST_KEY, list);
-	if (ctl->path[0] != '\0' && ctl->values[OPTION_DCS_URL] == NULL && !ctl->is_citus)
+	if (ctl->path[0] != '\0' && ctl->values[OPTION_DCS_URL] == NULL &&
+		(!ctl->is_citus || has_all_groups(ctl)))
 		(void) !node_list_save(list, ctl->document, ctl->path, &ignored);
 }
 
@@ -78,10 +88,13 @@ read_nodes(Nodes *nodes)
 	json_t *stored;
 
 	free_nodes(nodes);
-	nodes->cluster = cluster_load(ctl, ctl->scope);
+	nodes->cluster = has_all_groups(ctl) ? node_groups_load(ctl) : cluster_load(ctl, ctl->scope);
 	if (nodes->cluster == NULL)
 		return false;
 	group = &nodes->cluster->groups[0];
+	for (int i = 1; i < nodes->cluster->n_groups; i++)
+		if (nodes->cluster->groups[i].number == nodes->group)
+			group = &nodes->cluster->groups[i];
 	if (!cluster_find_key(nodes->cluster, NODE_LIST_KEY, &key))
 		key = (ClusterKey){ 0 };
 	nodes->version = key.version;
@@ -90,11 +103,13 @@ read_nodes(Nodes *nodes)
 	json_decref(stored);
 	if (uses_built_in_dcs(ctl) && !store_read_built_in(ctl->document, &nodes->store))
 		return false;
-	nodes->health = cluster_health(ctl, nodes->cluster);
+	nodes->health = has_all_groups(ctl) ? node_groups_health(ctl, nodes->cluster)
+										: cluster_health(ctl, nodes->cluster);
 	nodes->facts = (NodeFacts){
 		.view = &group->view,
 		.health = nodes->health,
 		.store = uses_built_in_dcs(ctl) ? &nodes->store : NULL,
+		.document = ctl->document,
 		.is_paused = group_is_paused(group),
 		.is_strict = ctl_setting_is_on(group->config, "synchronous_mode") &&
 					 ctl_setting_is_on(group->config, "synchronous_mode_strict") &&
@@ -200,14 +215,18 @@ list_is_usable(const Nodes *nodes)
 static DcsOutcome
 write_list(Nodes *nodes)
 {
+	CtlCluster *cluster =
+		has_all_groups(nodes->ctl) ? node_groups_load_coordinator(nodes->ctl) : nodes->cluster;
 	char *text = json_dumps(nodes->list, JSON_COMPACT | JSON_SORT_KEYS);
 	DcsOutcome outcome = DCS_NOT_SENT;
 	Error error;
 
-	error_set(&error, "out of memory");
-	if (text != NULL)
-		outcome = store_write(nodes->cluster->store, nodes->version != 0 ? DCS_PUT : DCS_CREATE,
+	error_set(&error, cluster != NULL ? "out of memory" : "it is unreachable");
+	if (text != NULL && cluster != NULL)
+		outcome = store_write(cluster->store, nodes->version != 0 ? DCS_PUT : DCS_CREATE,
 							  NODE_LIST_KEY, text, nodes->version, &error);
+	if (cluster != nodes->cluster)
+		cluster_unload(cluster);
 	free(text);
 	if (outcome == DCS_DONE)
 		adopt_list(nodes->ctl, nodes->list);
@@ -232,7 +251,8 @@ make_change(Nodes *nodes, const NodeChange *change)
 			return ctl_report(&error);
 		if (number_of(nodes->list, "serial") == serial)
 			return true;
-		if (!list_is_usable(nodes))
+		if (!list_is_usable(nodes) ||
+			(has_all_groups(nodes->ctl) && !node_groups_can_change(nodes->cluster, nodes->health)))
 			return false;
 		if (is_confirmed && (outcome = write_list(nodes)) != DCS_LOST_RACE)
 			return outcome == DCS_DONE;
@@ -361,6 +381,8 @@ print_added(const Nodes *nodes, const NodeChange *change)
 	if (node == NULL)
 		return;
 	printf("Added node \"%s\"", text_of(node, "name"));
+	if (node_has_group(node) && !change->is_witness)
+		printf(" to group %d", (int) number_of(node, "group"));
 	if (nodes->facts.store != NULL)
 		printf(", %s a vote in the DCS", node_votes(node) ? "with" : "without");
 	printf(". To set it up, run as root:\n"
@@ -397,6 +419,33 @@ print_outcome(const Nodes *nodes, const NodeChange *change)
 	puts(".");
 }
 
+/* A replacement stays in the group of the old node, whose state decides whether it can be removed. */
+static bool
+choose_group(Nodes *nodes, NodeChange *change)
+{
+	bool is_given = nodes->ctl->values[OPTION_GROUP] != NULL;
+	const json_t *old;
+	Error ignored;
+
+	change->has_group = true;
+	if (change->old == NULL)
+	{
+		change->group = is_given ? nodes->ctl->group : 0;
+		return is_given || change->is_witness ||
+			   ctl_refuse("Name the Citus group of the new node with --group; an unused number "
+						  "creates a worker group");
+	}
+	old = node_plan_find(nodes->list, "nodes", change->old, &ignored);
+	if (old == NULL)
+		old = node_plan_find(nodes->list, "removed", change->old, &ignored);
+	if (node_plan_member(&nodes->facts, old) != NULL)
+		old = node_plan_member(&nodes->facts, old);
+	change->group = nodes->group = (int) number_of(old, "group");
+	if (old != NULL && is_given && nodes->ctl->group != change->group)
+		return ctl_refuse("Node \"%s\" is in group %d", change->old, change->group);
+	return read_nodes(nodes);
+}
+
 static bool
 change_nodes(Nodes *nodes)
 {
@@ -409,10 +458,8 @@ change_nodes(Nodes *nodes)
 		.is_witness = ctl->flags[OPTION_WITNESS],
 	};
 
-	/* each group would have a list of its own, and they would contradict each other */
-	if (ctl->is_citus && nodes->facts.store != NULL)
-		return ctl_refuse("The groups of a Citus cluster share the built-in DCS, so its nodes are "
-						  "changed by editing \"members\"; see docs/dcs.md");
+	if (has_all_groups(ctl) && !choose_group(nodes, &change))
+		return false;
 	if (!make_change(nodes, &change) || !wait_for_nodes(nodes))
 		return false;
 	print_outcome(nodes, &change);
@@ -450,6 +497,10 @@ run_with_nodes(Ctl *ctl, bool (*run)(Nodes *nodes))
 
 	if (ctl->scope == NULL)
 		return ctl_refuse("The configuration names no cluster");
+	if (ctl->values[OPTION_GROUP] != NULL &&
+		(!has_all_groups(ctl) || json_object_get(ctl->document, "citus") == NULL))
+		return ctl_refuse("--group is for a Citus cluster with the built-in DCS. With another DCS, "
+						  "run this command on a member of that group");
 	nodes.ctl = ctl;
 	ok = read_nodes(&nodes) && run(&nodes);
 	free_nodes(&nodes);

@@ -30,6 +30,7 @@
 #include "base/file.h"
 #include "cluster/ascii.h"
 #include "cluster/text.h"
+#include "config/config_internal.h"
 #include "config/node_list.h"
 #include "config/own_store.h"
 #include "config/sample.h"
@@ -37,6 +38,8 @@
 #include "ctl/existing.h"
 #include "ctl/node_transfer.h"
 #include "ctl/services.h"
+#include "ctl/setup_directories.h"
+#include "ctl/setup_memory.h"
 #include "ctl/setup_questions.h"
 #include "ctl/setup_sites.h"
 #include "postgres/postgres_files.h"
@@ -60,7 +63,9 @@ typedef struct Setup
 	bool may_have_data;		/* it has had this configuration before */
 	CertificateFiles files; /* if is_secure */
 	Services services;
-	json_t *document; /* owned; the local configuration */
+	SetupAnswers answers; /* if the file is new */
+	json_t *parameters;	  /* owned; those chosen for a new file, or NULL */
+	json_t *document;	  /* owned; the local configuration */
 	OwnStore store;
 	Settings settings; /* not of a witness */
 } Setup;
@@ -168,33 +173,42 @@ directory_is_writable(const Setup *setup)
 					  errno == EACCES ? ". Run this command as root" : "");
 }
 
-static bool
-create_files(const Setup *setup)
+static const char *
+unless_empty(const char *text)
 {
-	SetupAnswers answers;
+	return text[0] != '\0' ? text : NULL;
+}
+
+/* "server_part" is as in Sample. */
+static bool
+write_files(const Setup *setup, const char *server_part)
+{
+	const SetupAnswers *answers = &setup->answers;
 	CertificateFiles files;
-	Sample sample = { .scope = answers.scope,
-					  .members = answers.members,
-					  .clients = answers.clients,
+	Sample sample = { .scope = answers->scope,
+					  .members = answers->members,
+					  .clients = answers->clients,
 					  .certificate = setup->shared_certificate,
 					  .key = setup->shared_key,
-					  .major = sample_newest_major() };
-	bool is_existing = setup->ctl->flags[OPTION_EXISTING];
+					  .server_part = server_part,
+					  .is_synchronous = answers->is_synchronous,
+					  .major = sample_newest_major(),
+					  .data_dir = unless_empty(answers->data_dir),
+					  .wal_dir = unless_empty(answers->wal_dir),
+					  .dcs_dir = unless_empty(answers->dcs_dir),
+					  .citus_database = setup->ctl->values[OPTION_CITUS],
+					  .nodes = answers->nodes,
+					  .parameters = setup->parameters };
 	Error error;
 
-	if (!directory_is_writable(setup) || (is_existing && !existing_can_be_first(setup->ctl)) ||
-		!setup_ask(setup->ctl, &answers) ||
-		(is_existing && (sample.server_part = existing_describe(setup->ctl, &answers)) == NULL))
-		return false;
 	error_clear(&error);
 	umask(077);
-	sample.is_synchronous = answers.is_synchronous;
-	if (answers.is_secure)
+	if (answers->is_secure)
 	{
 		certificate_files_init(&files, setup->stem);
 		sample.certificate = sample.key = files.node;
 		sample.ca = files.ca;
-		if (!certificate_create_ca(&files, answers.scope, &error))
+		if (!certificate_create_ca(&files, answers->scope, &error))
 			return ctl_report(&error);
 	}
 	else if (!create_shared_certificate(setup))
@@ -203,6 +217,24 @@ create_files(const Setup *setup)
 		return false;
 	node_list_remove_copies(setup->path);
 	return true;
+}
+
+static bool
+create_files(Setup *setup)
+{
+	bool is_existing = setup->ctl->flags[OPTION_EXISTING];
+	char *server_part = NULL;
+	bool ok;
+
+	if (!directory_is_writable(setup) || (is_existing && !existing_can_be_first(setup->ctl)) ||
+		!setup_ask(setup->ctl, &setup->answers) ||
+		(is_existing && (server_part = existing_describe(setup->ctl, &setup->answers)) == NULL))
+		return false;
+	if (!is_existing && setup->answers.memory_mb > 0)
+		setup->parameters = setup_memory_parameters(setup->answers.memory_mb);
+	ok = write_files(setup, server_part);
+	free(server_part);
+	return ok;
 }
 
 static bool
@@ -240,6 +272,7 @@ read_file(Setup *setup)
 {
 	LocalConfig *local = NULL;
 	ConfigProblems problems;
+	char *initial = NULL;
 	bool is_node = false;
 	bool ok;
 
@@ -253,13 +286,15 @@ read_file(Setup *setup)
 		setup->is_secure = certificate_files_of(&setup->files, setup->document);
 		is_node = runs_store(setup) ||
 				  (!setup->is_witness && json_object_get(setup->document, "name") != NULL);
+		initial = settings_initial_dynamic(local);
 		ok = !is_node || setup->is_witness ||
-			 settings_merge(&setup->settings, local, NULL, &problems);
+			 settings_merge(&setup->settings, local, initial, &problems);
 	}
 	if (!ok)
 		ctl_fail_with_problems(&problems);
 	config_problems_free(&problems);
 	local_config_free(local);
+	free(initial);
 	return ok && (is_node || refuse_non_member(setup));
 }
 
@@ -337,8 +372,10 @@ static bool
 store_can_run(const Setup *setup)
 {
 	struct timex clock = { .modes = 0 };
-	bool ok =
-		RUN("etcd", "--version") || ctl_refuse("etcd is not installed: apt install etcd-server");
+	bool ok = RUN("etcd", "--version") ||
+			  ctl_refuse("etcd is not installed: %s", access(SAMPLE_RPM_HOME, F_OK) == 0
+														  ? "dnf install etcd"
+														  : "apt install etcd-server");
 
 	if (adjtimex(&clock) == TIME_ERROR)
 		warn("the clock is not synchronized: timedatectl set-ntp true");
@@ -398,10 +435,99 @@ has_locales(const Settings *settings)
 }
 
 static bool
+has_library(const Settings *settings, const char *name)
+{
+	char path[SETTINGS_PATH_MAX + 32];
+
+	snprintf(path, sizeof(path), "%s/../lib/%s.so", settings->bin_dir, name);
+	return access(path, F_OK) == 0;
+}
+
+/* Only for the layouts of Debian and of the RPM packages is the place of the libraries known. */
+static bool
+has_packages(const Settings *settings)
+{
+	const char *debian = text_after(settings->bin_dir, SAMPLE_DEBIAN_PROGRAMS);
+	const char *major =
+		debian != NULL ? debian : text_after(settings->bin_dir, SAMPLE_RPM_PROGRAMS);
+
+	if (major == NULL)
+		return true;
+	if (!has_library(settings, "patroni_bgw"))
+		return ctl_refuse(
+			"package %s%.2s%s is not installed; all nodes need the same major version",
+			debian != NULL ? "postgresql-" : "patroni_bgw_", major,
+			debian != NULL ? "-patroni-bgw" : "");
+	return !settings->citus.is_enabled || has_library(settings, "citus") ||
+		   ctl_refuse("Citus is not installed for PostgreSQL %.2s", major);
+}
+
+/* The first node's size has decided the parameters. */
+static void
+check_memory(const Settings *settings)
+{
+	int64_t memory_mb = setup_memory_of_host_mb();
+	int64_t pages;
+
+	if (value_to_int(settings_value(settings, "postgresql", "parameters", "shared_buffers"), "8kB",
+					 &pages) &&
+		pages / 128 > memory_mb / 2)
+		warn("shared_buffers is initially %lld MB, and this host has only %lld MB. Set a lower "
+			 "value under postgresql.parameters in its configuration file",
+			 (long long) pages / 128, (long long) memory_mb);
+}
+
+/* "" if the WAL is in the data directory. */
+static const char *
+wal_directory(const Setup *setup)
+{
+	return text_of(document_get(setup->document, "postgresql.basebackup"), "waldir");
+}
+
+/* Is it HOME/MAJOR/NAME? */
+static bool
+is_usual_data_directory(const char *path)
+{
+	const char *rest = text_after(path, SAMPLE_DEBIAN_HOME "/");
+
+	if (rest == NULL)
+		rest = text_after(path, SAMPLE_RPM_HOME "/");
+	return rest != NULL && strspn(rest, "0123456789") == 2 && strrchr(rest, '/') == rest + 2;
+}
+
+/* The services create the default directories themselves. */
+static bool
+prepare_directories(const Setup *setup)
+{
+	const char *data = setup->settings.data_dir;
+	const char *wal = setup->is_witness ? "" : wal_directory(setup);
+	const char *dcs = setup->store.data_dir;
+	Error error;
+
+	error_clear(&error);
+	return (setup_directories_are_apart(data, wal, &error) &&
+			setup_directories_are_apart(data, dcs, &error) &&
+			setup_directories_are_apart(wal, dcs, &error) &&
+			(is_usual_data_directory(data) || setup_directory_prepare(data, &error)) &&
+			setup_directory_prepare(wal, &error) &&
+			(document_get(setup->document, "raft.data_dir") == NULL ||
+			 setup_directory_prepare(dcs, &error))) ||
+		   ctl_report(&error);
+}
+
+static void
+check_parent(const char *path)
+{
+	if (!setup_directory_has_writable_parent(path))
+		warn("postgres cannot create files beside %s, which a restore and a major upgrade need. "
+			 "Give its parent to that user, or use a subdirectory",
+			 path);
+}
+
+static bool
 server_can_run(const Setup *setup)
 {
 	const Settings *settings = &setup->settings;
-	const char *major = text_after(settings->bin_dir, "/usr/lib/postgresql/");
 	char path[SETTINGS_PATH_MAX + 32];
 	bool ok = has_locales(settings);
 	struct statvfs disk = { .f_bavail = 0 };
@@ -409,11 +535,8 @@ server_can_run(const Setup *setup)
 	for (int i = 0; i < setup->store.n_voters; i++)
 		if (i != setup->store.self)
 			check_member_name(setup->store.voters[i].host);
-	snprintf(path, sizeof(path), "%s/../lib/patroni_bgw.so", settings->bin_dir);
-	if (major != NULL && access(path, F_OK) != 0)
-		ok = ctl_refuse("package postgresql-%.2s-patroni-bgw is not installed; all nodes "
-						"need the same major version",
-						major);
+	ok &= has_packages(settings);
+	check_memory(settings);
 	snprintf(path, sizeof(path), "%s", settings->data_dir);
 	for (char *up = path; statvfs(up, &disk) != 0 && strcmp(up, "/") != 0;)
 		up = dirname(up);
@@ -431,6 +554,8 @@ server_can_run(const Setup *setup)
 						setup->is_added
 							? "Move it away, or use pg_dropcluster if it is Debian's empty cluster"
 							: "Set another data_dir, or attach to its server with --existing");
+	else if (!setup->may_have_data && setup_directory_has_contents(wal_directory(setup)))
+		ok = ctl_refuse("the WAL directory %s is not empty", wal_directory(setup));
 	ok &= port_is_free(settings->port,
 					   ". If it is Debian's own cluster: systemctl disable --now postgresql");
 	ok &= port_is_free(settings->restapi_listen.port, "");
@@ -446,9 +571,9 @@ require_mounts(const Setup *setup, const char *store, const char *supervisor)
 	Error error;
 
 	error_clear(&error);
-	if ((store != NULL && !service_require_mounts(store, setup->store.data_dir, &error)) ||
-		(supervisor != NULL &&
-		 !service_require_mounts(supervisor, setup->settings.data_dir, &error)))
+	if ((store != NULL && !service_require_mounts(store, setup->store.data_dir, "", &error)) ||
+		(supervisor != NULL && !service_require_mounts(supervisor, setup->settings.data_dir,
+													   wal_directory(setup), &error)))
 		return ctl_report(&error);
 	return RUN("systemctl", "daemon-reload") || ctl_refuse("could not reload systemd");
 }
@@ -489,17 +614,41 @@ serves_node_certificate(const Setup *setup)
 		   settings_value(&setup->settings, "postgresql", "parameters", "ssl_cert_file") != NULL;
 }
 
+static void
+print_member_hosts(const Setup *setup)
+{
+	for (int i = 0; i < setup->store.n_voters; i++)
+		printf("%s%s", i > 0 ? "," : "", setup->store.voters[i].host);
+	if (!own_store_votes(&setup->store))
+		printf("%s%s", setup->store.n_voters > 0 ? "," : "", setup->settings.connect_host);
+}
+
+static void
+print_coordinator_hosts(const Setup *setup)
+{
+	const json_t *node;
+	int n_printed = 0;
+	size_t i;
+
+	json_array_foreach(json_object_get(setup->document, "nodes"), i, node)
+	{
+		if (number_of(node, "group") == 0)
+			printf("%s%s", n_printed++ > 0 ? "," : "", text_of(node, "host"));
+	}
+}
+
 /* For the example role and database; libpq tries the hosts until it finds the primary. */
 static void
 print_connection_string(const Setup *setup)
 {
 	fputs("    psql 'host=", stdout);
-	for (int i = 0; i < setup->store.n_voters; i++)
-		printf("%s%s", i > 0 ? "," : "", setup->store.voters[i].host);
-	if (!own_store_votes(&setup->store))
-		printf("%s%s", setup->store.n_voters > 0 ? "," : "", setup->settings.connect_host);
-	printf(" port=%d dbname=app user=app target_session_attrs=read-write connect_timeout=3",
-		   setup->settings.connect_port);
+	if (setup->settings.citus.is_enabled && json_object_get(setup->document, "nodes") != NULL)
+		print_coordinator_hosts(setup);
+	else
+		print_member_hosts(setup);
+	printf(" port=%d dbname=%s user=app target_session_attrs=read-write connect_timeout=3",
+		   setup->settings.connect_port,
+		   setup->settings.citus.is_enabled ? setup->settings.citus.databases[0] : "app");
 	if (serves_node_certificate(setup))
 		printf(strchr(setup->files.ca, ' ') == NULL
 				   ? " sslmode=verify-full sslrootcert=%s"
@@ -519,11 +668,15 @@ print_next_steps(const Setup *setup)
 		snprintf(port, sizeof(port), " -p %d", setup->settings.port);
 	printf("\nWhen all nodes are up, check the cluster and find the leader, as root:\n"
 		   "    patroni_ctl -c %s check\n"
-		   "    patroni_ctl -c %s list\n"
-		   "On the leader, create a role and a database:\n"
-		   "    runuser -u postgres -- createuser%s --pwprompt app\n"
-		   "    runuser -u postgres -- createdb%s --owner app app\n",
-		   setup->path, setup->path, port, port);
+		   "    patroni_ctl -c %s list\n",
+		   setup->path, setup->path);
+	if (setup->settings.citus.is_enabled)
+		puts("On the coordinator's leader, create the role app; see docs/citus.md.");
+	else
+		printf("On the leader, create a role and a database:\n"
+			   "    runuser -u postgres -- createuser%s --pwprompt app\n"
+			   "    runuser -u postgres -- createdb%s --owner app app\n",
+			   port, port);
 	if (serves_node_certificate(setup))
 		printf("Connect to the primary (other hosts need a copy of %s):\n", setup->files.ca);
 	else
@@ -537,10 +690,40 @@ print_next_steps(const Setup *setup)
 }
 
 static void
+print_choices(const Setup *setup)
+{
+	const json_t *server = json_object_get(setup->document, "postgresql");
+	const json_t *value;
+	const char *name;
+	size_t i;
+
+	printf("    Programs: %s\n    Data:     %s\n", text_of(server, "bin_dir"),
+		   text_of(server, "data_dir"));
+	if (!setup->ctl->flags[OPTION_EXISTING])
+		printf("    WAL:      %s\n",
+			   wal_directory(setup)[0] != '\0' ? wal_directory(setup) : "in the data directory");
+	printf("    DCS:      %s\n", setup->store.data_dir);
+	json_array_foreach(setup->answers.nodes, i, value)
+	{
+		printf("    Member:   %s on %s", text_of(value, "name"), text_of(value, "host"));
+		if (node_has_group(value))
+			printf(", group %d", (int) number_of(value, "group"));
+		putchar('\n');
+	}
+	if (setup->parameters != NULL)
+		printf("    Memory:   %lld MB\n", (long long) setup->answers.memory_mb);
+	json_object_foreach(setup->parameters, name, value)
+	{
+		printf("              %s = %s\n", name, json_string_value(value));
+	}
+}
+
+static void
 print_new_files(const Setup *setup)
 {
 	printf("Wrote %s with new passwords, and %s.\n", setup->path,
 		   setup->is_secure ? "the cluster's CA" : "a certificate");
+	print_choices(setup);
 	if (setup->store.n_voters > 1)
 		printf("Copy %s.* to the other nodes, and run \"patroni_ctl setup%s%s\" there.\n",
 			   setup->stem, strcmp(setup->path, DEFAULT_FILE) == 0 ? "" : " ",
@@ -563,18 +746,28 @@ warn_of_markers(void)
 		 "rm -f " MARKERS " " NODE_LISTS);
 }
 
+/* The name of a given option, from "first" on, that describes a new cluster; NULL: there is none. */
+static const char *
+find_creating_option(const Ctl *ctl, OptionId first)
+{
+	for (const CtlOption *option = ctl->command->options; option->id != OPTION_NONE; option++)
+		if (option->id >= first && option->id <= OPTION_WORKER && ctl->values[option->id] != NULL)
+			return option->names;
+	return NULL;
+}
+
 static bool
 set_up(Setup *setup)
 {
 	const Ctl *ctl = setup->ctl;
+	const char *option = find_creating_option(ctl, OPTION_SCOPE);
 	bool is_new = access(setup->path, F_OK) != 0;
 	bool ok;
 
-	for (int option = OPTION_SCOPE; option <= OPTION_SYNCHRONOUS; option++)
-		if (!is_new && ctl->values[option] != NULL)
-			return ctl_refuse("%s already exists. To continue with it, omit --scope, --members, "
-							  "--clients and --synchronous",
-							  setup->path);
+	if (!is_new && option != NULL)
+		return ctl_refuse("%s already exists. To continue with it, omit %s and the other options "
+						  "that describe a new cluster",
+						  setup->path, option);
 	if (!existing_options_fit(ctl) || !name_files(setup) || (is_new && !create_files(setup)))
 		return false;
 	if (!read_file(setup))
@@ -601,7 +794,11 @@ set_up(Setup *setup)
 	ok = protect(setup->path, 0600, "postgres") && prepare_certificate(setup);
 	ok &= !runs_store(setup) || store_can_run(setup);
 	ok &= setup->is_witness || server_can_run(setup);
-	if (!ok || !start(setup))
+	if (!ok || !prepare_directories(setup))
+		return false;
+	check_parent(setup->settings.data_dir);
+	check_parent(wal_directory(setup));
+	if (!start(setup))
 		return false;
 	if (ctl->flags[OPTION_EXISTING])
 		existing_print_next_steps(setup->path);
@@ -636,6 +833,9 @@ command_setup(Ctl *ctl)
 
 	setup.ctl = ctl;
 	setup.path = choose_path(ctl);
+	if (setup_sites_is_wanted(ctl) && find_creating_option(ctl, OPTION_MEMORY) != NULL)
+		return ctl_fail("%s cannot be used for a second site, which gets the settings of the first",
+						find_creating_option(ctl, OPTION_MEMORY));
 	if (setup_sites_is_wanted(ctl))
 		return setup_sites(ctl, setup.path);
 	setup.is_witness = ctl->flags[OPTION_WITNESS];

@@ -124,6 +124,8 @@ name_for_voter(const NodeFacts *facts, const Voter *voter)
 		if (strcmp(text_of(member, "host"), voter->host) == 0 && n_members++ == 0)
 			name = name_of(member);
 	}
+	if (n_members == 0 && (member = node_on_host(facts->document, voter->host)) != NULL)
+		return name_of(member);
 	return n_members == 1 ? name : voter->host;
 }
 
@@ -155,6 +157,38 @@ add_members(json_t *list, const NodeFacts *facts)
 			node_host_is_valid(text_of(member, "host")))
 			json_array_append_new(nodes_of(list), json_pack("{s:s, s:s}", "name", name_of(member),
 															"host", text_of(member, "host")));
+	}
+}
+
+/* The Citus nodes of the configuration file that have neither a vote nor a member yet. */
+static void
+add_configured(json_t *list, const NodeFacts *facts)
+{
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(nodes_of(facts->document), i, node)
+	{
+		if (node_has_group(node) && node_on_host(list, text_of(node, "host")) == NULL &&
+			node_named(list, "nodes", name_of(node)) == NULL)
+			json_array_append_new(nodes_of(list), json_deep_copy(node));
+	}
+}
+
+static void
+add_groups(json_t *list, const NodeFacts *facts)
+{
+	json_t *node;
+	size_t i;
+
+	json_array_foreach(nodes_of(list), i, node)
+	{
+		const json_t *source = node_plan_member(facts, node);
+
+		if (source == NULL)
+			source = node_named(facts->document, "nodes", name_of(node));
+		if (!node_has_group(node) && node_has_group(source))
+			json_object_set(node, "group", json_object_get(source, "group"));
 	}
 }
 
@@ -193,7 +227,11 @@ node_plan_current(const json_t *stored, const NodeFacts *facts)
 		add_voters(list, facts);
 	add_members(list, facts);
 	if (stored == NULL)
+	{
+		add_configured(list, facts);
 		json_object_set_new(list, "first_hosts", first_hosts(list, facts));
+	}
+	add_groups(list, facts);
 	return list;
 }
 
@@ -382,11 +420,13 @@ make_node(const NodeChange *change, const NodeFacts *facts, Error *error)
 	else if (!cluster_name_is_valid(name) || strchr(name, '/') != NULL)
 		error_set(error, "\"%s\" cannot be the name of a member", name);
 	else if (facts->store == NULL && (change->is_witness || port != usual_port))
-		error_set(error, "with an external DCS, a node has no port and cannot be a witness");
+		error_set(error, "with an external DCS, a node has no port and cannot be a witness node");
 	else
 		node = json_pack("{s:s, s:s, s:o*, s:o*}", "name", name, "host", host, "port",
 						 facts->store != NULL ? json_integer(port) : NULL, "witness",
 						 change->is_witness ? json_true() : NULL);
+	if (change->has_group)
+		json_object_set_new(node, "group", json_integer(change->group));
 	return node;
 }
 
@@ -496,7 +536,7 @@ balance_votes(json_t *list, const NodeFacts *facts, int n_before, const char *ol
 		error_set(error, "cannot remove node \"%s\": the DCS needs three voters", old);
 		error_detail(error, "With fewer, the loss of one node would stop all writes.");
 		error_hint(error,
-				   "Put another node in its place, which can be a witness: patroni_ctl node "
+				   "Put another node in its place, which can be a witness node: patroni_ctl node "
 				   "replace %s NEW_ADDRESS [--witness]",
 				   old);
 		return false;
@@ -522,6 +562,9 @@ change_nodes(json_t *list, const NodeChange *change, json_t *node, const NodeFac
 	error_clear(error);
 	if (same != NULL && change->is_witness && node_plan_member(facts, same) != NULL)
 		return error_set(error, "node \"%s\" runs a member, and so is no witness", name_of(same));
+	if (change->has_group && node_has_group(same) && number_of(same, "group") != change->group)
+		return error_set(error, "node \"%s\" is in group %d already", name_of(same),
+						 (int) number_of(same, "group"));
 	/* invariant (3); a new machine at the old address needs no change either */
 	if ((node == NULL || same != NULL) && (old == NULL || old == same))
 		return true;

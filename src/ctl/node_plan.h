@@ -14,8 +14,9 @@
 typedef struct NodeFacts
 {
 	const ClusterView *view;
-	const json_t *health;  /* of verdict_of() */
-	const OwnStore *store; /* NULL: the DCS is external */
+	const json_t *health;	/* of verdict_of() */
+	const OwnStore *store;	/* NULL: the DCS is external */
+	const json_t *document; /* the local configuration, for its "nodes"; may be NULL */
 	bool is_paused;
 	bool is_strict; /* commits wait if there is no synchronous standby */
 } NodeFacts;
@@ -27,6 +28,8 @@ typedef struct NodeChange
 	const char *address; /* "host" or "host:port" of the node to add; NULL = none */
 	const char *name;	 /* its member name; NULL = its host */
 	bool is_witness;
+	bool has_group; /* the list is that of all Citus groups */
+	int group;
 } NodeChange;
 
 extern json_t *node_plan_current(const json_t *stored, const NodeFacts *facts);

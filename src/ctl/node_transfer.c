@@ -209,6 +209,8 @@ node_adapt_configuration(json_t *document, const json_t *node, const char *site,
 		json_object_set_new(document, "site", json_string(site));
 	json_object_set(document, "name", json_object_get(node, "name"));
 	json_object_del(document, "tags");
+	if (node_has_group(node))
+		json_object_set(section_of(document, "citus"), "group", json_object_get(node, "group"));
 	adapt_section(section_of(document, "restapi"), host, 8008);
 	adapt_section(section_of(document, "postgresql"), host, 5432);
 	if (json_object_get(document, "raft") == NULL)
@@ -227,6 +229,7 @@ is_same_for_all(const json_t *document, const json_t *node)
 	static const char *const own[] = { "name",
 									   "site",
 									   "tags",
+									   "citus.group",
 									   "raft.self_addr",
 									   "raft.bind_addr",
 									   "restapi.listen",

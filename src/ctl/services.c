@@ -96,19 +96,22 @@ make_directory(const char *path, Error *error)
 }
 
 /*
- * Write a drop-in that keeps the unit from starting unless the file systems of "directory" are
- * mounted (systemd.unit(5), RequiresMountsFor).  The caller reloads systemd.  False: see "error".
+ * Write a drop-in that keeps the unit from starting unless the file systems of "directory" and
+ * "second" (may be "") are mounted (systemd.unit(5), RequiresMountsFor).  The caller reloads systemd.
+ * False: see "error".
  */
 bool
-service_require_mounts(const char *unit, const char *directory, Error *error)
+service_require_mounts(const char *unit, const char *directory, const char *second, Error *error)
 {
 	char path[PATH_MAX];
 	char text[PATH_MAX + 100];
 
+	if (strpbrk(second, "%\"\\\n") != NULL)
+		return error_set(error, "the path \"%s\" cannot be used in a systemd unit", second);
 	if (strpbrk(directory, "%\"\\\n") != NULL ||
 		snprintf(text, sizeof(text),
-				 "# Written by patroni_ctl setup\n[Unit]\nRequiresMountsFor=\"%s\"\n",
-				 directory) >= (int) sizeof(text))
+				 "# Written by patroni_ctl setup\n[Unit]\nRequiresMountsFor=\"%s%s%s\"\n",
+				 directory, second[0] != '\0' ? "\" \"" : "", second) >= (int) sizeof(text))
 		return error_set(error, "the path \"%s\" cannot be used in a systemd unit", directory);
 	snprintf(path, sizeof(path), DROP_IN_DIRECTORY, unit);
 	if (!make_directory(path, error))

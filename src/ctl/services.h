@@ -24,7 +24,7 @@ typedef struct Services
 
 extern void services_init(Services *services, const char *stem);
 extern bool service_is_running(const char *unit);
-extern bool service_require_mounts(const char *unit, const char *directory,
+extern bool service_require_mounts(const char *unit, const char *directory, const char *second,
 								   Error *error) MUST_CHECK;
 extern bool service_yield_debian_unit(const Services *services, const char *config_directory,
 									  Error *error) MUST_CHECK;

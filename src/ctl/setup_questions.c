@@ -15,7 +15,11 @@
 
 #include "cluster/ascii.h"
 #include "config/own_store.h"
+#include "config/sample.h"
 #include "ctl/services.h"
+#include "ctl/setup_directories.h"
+#include "ctl/setup_memory.h"
+#include "ctl/setup_nodes.h"
 
 #define SEPARATORS ", "
 
@@ -136,8 +140,29 @@ check_voters(const char *list, Error *error)
 static bool
 check_members(const char *answer, Error *error)
 {
-	return has_only(answer, NAME_CHARACTERS ".:" SEPARATORS, "addresses or host names", error) &&
-		   check_items(answer, false, error) && check_voters(answer, error);
+	json_t *nodes = json_array();
+	char *voters = NULL;
+	bool ok = has_only(answer, NAME_CHARACTERS ".:=" SEPARATORS,
+					   "addresses or host names, separated by commas", error);
+
+	if (strchr(answer, '=') == NULL)
+		ok = ok && check_items(answer, false, error) && check_voters(answer, error);
+	else
+		ok = ok && setup_nodes_add(nodes, answer, SETUP_NO_GROUP, error) &&
+			 (voters = setup_nodes_voters(nodes)) != NULL && check_voters(voters, error);
+	free(voters);
+	json_decref(nodes);
+	return ok;
+}
+
+static bool
+check_coordinator(const char *answer, Error *error)
+{
+	json_t *nodes = json_array();
+	bool ok = setup_nodes_add(nodes, answer, 0, error);
+
+	json_decref(nodes);
+	return ok;
 }
 
 /* Is this a valid list of client networks?  If not, *error says why. */
@@ -203,6 +228,79 @@ ask(const Ctl *ctl, const Question *question, char *answer)
 	return true;
 }
 
+/* With names or groups, replace the answer about the members with the hosts that vote. */
+static bool
+take_nodes(const Ctl *ctl, SetupAnswers *answers, Error *error)
+{
+	bool is_citus = ctl->values[OPTION_CITUS] != NULL;
+	char *voters;
+	bool ok;
+
+	if (!is_citus && strchr(answers->members, '=') == NULL)
+		return true;
+	answers->nodes = json_array();
+	ok = setup_nodes_add(answers->nodes, answers->members, is_citus ? 0 : SETUP_NO_GROUP, error);
+	for (int i = 0; ok && i < ctl->n_pairs; i++)
+		ok = setup_nodes_add(answers->nodes, ctl->pairs[i], i + 1, error);
+	if (!ok)
+		return false;
+	voters = setup_nodes_voters(answers->nodes);
+	ok = voters != NULL &&
+		 snprintf(answers->members, SETUP_ANSWER_MAX, "%s", voters) < SETUP_ANSWER_MAX;
+	free(voters);
+	if (!ok)
+		return error_set(error, "the host names are longer than %d characters in all",
+						 SETUP_ANSWER_MAX - 1);
+	if (check_voters(answers->members, error))
+		return true;
+	error_hint(error, "Name at least three nodes, and run this command on the first of --members.");
+	return false;
+}
+
+static bool
+take_directory(const char *given, const char *purpose, char *path, Error *error)
+{
+	if (given == NULL)
+		return true;
+	return setup_directory_choose(given, purpose, path, error) &&
+		   (!setup_directory_has_contents(path) ||
+			error_set(error, "\"%s\" is not an empty directory; name a new one below it", path));
+}
+
+/* The options that have no question.  A witness's size says nothing about that of the members. */
+static bool
+take_options(const Ctl *ctl, SetupAnswers *answers, Error *error)
+{
+	const char *memory = ctl->values[OPTION_MEMORY];
+	const char *database = ctl->values[OPTION_CITUS];
+
+	if (database == NULL && ctl->values[OPTION_WORKER] != NULL)
+		return error_set(error, "--worker requires --citus DATABASE");
+	if (database != NULL && !check_scope(database, error))
+		return false;
+	if (memory == NULL)
+		memory = getenv("PATRONI_SETUP_MEMORY");
+	if (memory == NULL && !ctl->flags[OPTION_WITNESS])
+		answers->memory_mb = setup_memory_of_host_mb();
+	return (memory == NULL || setup_memory_parse(memory, &answers->memory_mb, error)) &&
+		   take_directory(ctl->values[OPTION_DATA_DIR], "data", answers->data_dir, error) &&
+		   take_directory(ctl->values[OPTION_WAL_DIR], "wal", answers->wal_dir, error) &&
+		   take_directory(ctl->values[OPTION_DCS_DIR], "dcs", answers->dcs_dir, error);
+}
+
+static bool
+directories_are_apart(const SetupAnswers *answers, Error *error)
+{
+	int major = sample_newest_major();
+	char usual[SETUP_ANSWER_MAX + 64];
+	const char *data = answers->data_dir[0] != '\0' ? answers->data_dir : usual;
+
+	snprintf(usual, sizeof(usual), "%s/%d/%s", sample_home(major), major, answers->scope);
+	return setup_directories_are_apart(data, answers->wal_dir, error) &&
+		   setup_directories_are_apart(data, answers->dcs_dir, error) &&
+		   setup_directories_are_apart(answers->wal_dir, answers->dcs_dir, error);
+}
+
 /*
  * Fill in "answers".  With --force nothing is asked, and the defaults are those that existing
  * scripts rely on.  False: an option is wrong, which has been reported.  The end of the input ends
@@ -212,12 +310,16 @@ bool
 setup_ask(const Ctl *ctl, SetupAnswers *answers)
 {
 	bool is_existing = ctl->flags[OPTION_EXISTING];
-	bool is_secure = ctl->flags[OPTION_SECURE] || is_existing || !ctl->flags[OPTION_FORCE];
+	bool is_citus = ctl->values[OPTION_CITUS] != NULL;
+	bool is_secure =
+		ctl->flags[OPTION_SECURE] || is_existing || is_citus || !ctl->flags[OPTION_FORCE];
 	const Question scope = { OPTION_SCOPE, "--scope", "Name of the cluster",
 							 is_secure ? "cluster1" : "batman", check_scope };
 	const Question members = { OPTION_MEMBERS, "--members",
-							   "Addresses of the nodes (usually three), separated by commas", NULL,
-							   check_members };
+							   is_citus
+								   ? "Addresses of the coordinator's nodes, separated by commas"
+								   : "Addresses of the nodes (usually three), separated by commas",
+							   NULL, is_citus ? check_coordinator : check_members };
 	const Question clients = { OPTION_CLIENTS, "--clients",
 							   "Networks that clients connect from (samenet: the node's subnets)",
 							   "samenet", setup_check_clients };
@@ -225,13 +327,18 @@ setup_ask(const Ctl *ctl, SetupAnswers *answers)
 								   "Use synchronous replication (no data loss on failover)? (y/n)",
 								   "yes", check_yes_or_no };
 	char yes_or_no[SETUP_ANSWER_MAX] = "";
+	Error error;
 
-	answers->clients[0] = '\0'; /* an existing server has its pg_hba.conf */
+	memset(answers, 0, sizeof(*answers));
+	error_clear(&error);
+	if (!take_options(ctl, answers, &error))
+		return ctl_report(&error);
 	if (!ask(ctl, &scope, answers->scope) || !ask(ctl, &members, answers->members) ||
 		(!is_existing && !ask(ctl, &clients, answers->clients)) ||
 		!ask(ctl, &synchronous, yes_or_no))
 		return false;
 	answers->is_synchronous = is_yes(yes_or_no);
 	answers->is_secure = is_secure;
-	return true;
+	return (take_nodes(ctl, answers, &error) && directories_are_apart(answers, &error)) ||
+		   ctl_report(&error);
 }

@@ -15,10 +15,15 @@
 typedef struct SetupAnswers
 {
 	char scope[SETUP_ANSWER_MAX];
-	char members[SETUP_ANSWER_MAX]; /* separated by commas or spaces, as are the clients */
+	char members[SETUP_ANSWER_MAX]; /* the voters; with commas or spaces, as the clients */
 	char clients[SETUP_ANSWER_MAX];
 	bool is_synchronous;
 	bool is_secure;
+	json_t *nodes;					  /* owned; the setting "nodes", or NULL */
+	int64_t memory_mb;				  /* 0: PostgreSQL's defaults stay */
+	char data_dir[SETTINGS_PATH_MAX]; /* "": the default, as for the next two */
+	char wal_dir[SETTINGS_PATH_MAX];
+	char dcs_dir[SETTINGS_PATH_MAX];
 } SetupAnswers;
 
 extern bool setup_check_clients(const char *answer, Error *error);

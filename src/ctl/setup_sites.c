@@ -145,7 +145,7 @@ plan_witness(Plan *plan)
 	if (ok && (count < 3 || count > OWN_STORE_VOTERS_MAX || 2 * in_site[0] >= count ||
 			   2 * in_site[1] >= count))
 		return ctl_refuse(
-			"the witness needs 3 to %d hosts, of which a majority remains when a site "
+			"the witness DCS needs 3 to %d hosts, of which a majority remains when a site "
 			"is lost; for example, one in each site and one in a third place",
 			OWN_STORE_VOTERS_MAX);
 	return ok && (plan->witness != NULL || ctl_refuse("could not create a password"));
@@ -231,7 +231,7 @@ can_be_first_site(const Plan *plan)
 		strcmp(plan->settings.dcs_driver, "raft") != 0)
 		return ctl_refuse(
 			"%s is not a file that all nodes share, with \"members\" and the built-in "
-			"DCS. Add the section \"multisite\" by hand; see docs/multisite.md",
+			"DCS. Add the section \"multisite\" by hand; see docs/reference/two-sites.md",
 			plan->path);
 	return true;
 }
@@ -362,13 +362,18 @@ second_site_document(const Plan *plan, json_t *dynamic)
 {
 	json_t *document = site_document(plan, 1);
 	json_t *samenet = client_line(plan, "samenet", strlen("samenet"));
+	const json_t *shared = json_object_get(json_object_get(dynamic, "postgresql"), HBA_SHARED);
 
-	if (samenet != NULL && has_text(hba_lines(plan->file), json_string_value(samenet)))
+	if (shared == NULL && (shared = hba_shared_lines(plan->settings.document)) != NULL)
+		json_array_extend(hba_lines(document), (json_t *) shared);
+	if (samenet != NULL && (has_text(hba_lines(plan->file), json_string_value(samenet)) ||
+							has_text(shared, json_string_value(samenet))))
 		admit_own_subnets(plan, document);
 	json_decref(samenet);
 	if (plan->ctl->values[OPTION_CLIENTS] == NULL)
 		admit_clients(plan, document, "samenet");
 	json_object_del(document, "site");
+	json_object_del(document, "nodes");
 	json_object_set(document, "members", plan->hosts[1]);
 	json_object_set_new(
 		document, "raft",
@@ -534,12 +539,13 @@ print_steps(const Plan *plan, const char *home)
 {
 	const char *name = file_name(plan->path);
 
-	printf("Wrote the files for both sites and the witness to %s. The cluster was not changed.\n"
-		   "1. Copy %s/" SETUP_WITNESS_FILE " to %s on each host of the witness, and run there:\n"
-		   "    patroni_ctl setup --witness %s/" SETUP_WITNESS_FILE "\n"
-		   "   Continue only when this succeeds on one of them:\n"
-		   "    patroni_ctl -c %s/" SETUP_WITNESS_FILE " store\n",
-		   plan->directory, plan->directory, home, home, home);
+	printf(
+		"Wrote the files for both sites and the witness DCS to %s. The cluster was not changed.\n"
+		"1. Copy %s/" SETUP_WITNESS_FILE " to %s on each host of the witness, and run there:\n"
+		"    patroni_ctl setup --witness %s/" SETUP_WITNESS_FILE "\n"
+		"   Continue only when this succeeds on one of them:\n"
+		"    patroni_ctl -c %s/" SETUP_WITNESS_FILE " store\n",
+		plan->directory, plan->directory, home, home, home);
 	printf("2. Copy %s/%s/%s over %s/%s on each node of this cluster. Then run on one:\n"
 		   "    patroni_ctl -c %s/%s reload --force %s\n",
 		   plan->directory, plan->names[0], name, home, name, home, name, plan->settings.scope);

@@ -571,6 +571,12 @@ write_lines(const Settings *settings, const char *key, const char *file_name, Er
 	json_array_foreach((json_t *) lines, index, line)
 		if (json_is_string(line))
 			hba_write_line(file, json_string_value(line), settings->document);
+	lines = strcmp(key, "pg_hba") == 0 ? hba_shared_lines(settings->document) : NULL;
+	json_array_foreach(lines, index, line)
+	{
+		if (json_is_string(line))
+			hba_write_line(file, json_string_value(line), settings->document);
+	}
 	ok = fclose(file) == 0 || error_set(error, "out of memory");
 	ok = ok && keep_own_lines(settings, path, error) &&
 		file_replace(path, text, length, file_mode(settings, path), error);

@@ -107,7 +107,9 @@ voters_read_key(Keeper *keeper, int voter, const char *name, char path[KEY_NAME_
 static json_t *
 read_list(Keeper *keeper, int voter)
 {
-	char *text = voters_read_key(keeper, voter, NODE_LIST_KEY, keeper->list_key);
+	const char *name =
+		citus_is_configured(keeper->local->document) ? NODE_LIST_CITUS_KEY : NODE_LIST_KEY;
+	char *text = voters_read_key(keeper, voter, name, keeper->list_key);
 	json_t *list = node_list_parse(text);
 
 	free(text);

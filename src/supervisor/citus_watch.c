@@ -272,6 +272,18 @@ citus_watch_is_current(const Supervisor *supervisor)
 		   dcs_is_reachable(watch->dcs) && !watch->is_changed;
 }
 
+/* A key of any group, by its name below the scope; its texts are borrowed.  False: it is absent. */
+bool
+citus_watch_key(const Supervisor *supervisor, const char *name, ClusterKey *key)
+{
+	const CitusWatch *watch = supervisor->citus_watch;
+
+	for (int i = 0; watch != NULL && watch->dcs != NULL && dcs_key(watch->dcs, i, key); i++)
+		if (strcmp(key->name, name) == 0)
+			return true;
+	return false;
+}
+
 /* A number that grows whenever the groups change; 0 while there are none to show. */
 uint64_t
 citus_watch_generation(const Supervisor *supervisor)

@@ -16,6 +16,7 @@ extern void citus_watch_turn(struct Supervisor *supervisor);
 extern void citus_watch_free(CitusWatch *watch);
 
 extern const CitusGroups *citus_watch_groups(const struct Supervisor *supervisor);
+extern bool citus_watch_key(const struct Supervisor *supervisor, const char *name, ClusterKey *key);
 extern bool citus_watch_is_current(const struct Supervisor *supervisor);
 extern uint64_t citus_watch_generation(const struct Supervisor *supervisor);
 extern const ClusterView *citus_watch_members(const struct Supervisor *supervisor);

@@ -18,6 +18,7 @@
 #include "daemon/log.h"
 #include "daemon/notify.h"
 #include "node/roster_keeper.h"
+#include "supervisor/citus_watch.h"
 #include "supervisor/supervisor_internal.h"
 
 #define RECHECK_MS 10000 /* a reload may have brought back an older copy */
@@ -32,6 +33,16 @@ static json_t *
 own_list(const Supervisor *supervisor)
 {
 	return json_object_get(document_of(supervisor->local_document), NODE_LIST_KEY);
+}
+
+/* Is this a Citus worker that shares the built-in DCS, and so the list, with its coordinator? */
+static bool
+follows_coordinator(const Supervisor *supervisor)
+{
+	const Settings *settings = host_settings(supervisor->host);
+
+	return settings->citus.is_enabled && settings->citus.group != 0 &&
+		   strcmp(settings->dcs_driver, "raft") == 0;
 }
 
 /* False: nothing has changed. */
@@ -89,7 +100,8 @@ follow_key(Supervisor *supervisor, const ClusterKey *key, bool has_changed)
 				  problems.n_errors > 0 ? config_problems_first_error(&problems)->message : NULL,
 				  NULL);
 	config_problems_free(&problems);
-	roster_restore_node_list(supervisor->host, key, own_list(supervisor));
+	if (!follows_coordinator(supervisor))
+		roster_restore_node_list(supervisor->host, key, own_list(supervisor));
 	json_decref(list);
 }
 
@@ -124,7 +136,8 @@ node_list_watch_turn(Supervisor *supervisor)
 	const Settings *settings;
 	ClusterKey key;
 
-	if (!host_key(supervisor->host, NODE_LIST_KEY, &key))
+	if (follows_coordinator(supervisor) ? !citus_watch_key(supervisor, NODE_LIST_CITUS_KEY, &key)
+										: !host_key(supervisor->host, NODE_LIST_KEY, &key))
 		key = (ClusterKey){ 0 };
 	if (host_view(supervisor->host) != NULL && host_store_is_reachable(supervisor->host) &&
 		(key.version != watch->version || clock_now_ms() >= watch->due_ms))

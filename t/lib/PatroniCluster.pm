@@ -51,6 +51,9 @@ use constant BUSY_MS => 10_000;
 use constant LONG_LEASE => (ttl => 20, loop_wait => 1, retry_timeout => 5);
 
 # What is waited for comes at some time, or never: only a test that fails waits as long as that.
+# Many clusters share this host.
+$ENV{PATRONI_SETUP_MEMORY} //= '512MB';
+
 our $default_timeout = $ENV{PATRONI_TEST_TIMEOUT} // 120;
 
 # The PollSession of the wait that is in progress.

@@ -8,7 +8,7 @@ use warnings;
 
 use Carp qw(croak);
 use Exporter qw(import);
-our @EXPORT_OK = qw(setup_cluster ctl_on etcd_pids etcd_leader);
+our @EXPORT_OK = qw(setup_cluster ctl_on etcd_pids etcd_leader join_node adapt_to_tests);
 
 use PatroniCluster;
 
@@ -30,11 +30,16 @@ sub set_up
 	return;
 }
 
-# The nodes are not started.  With the option disk_mb, each has a disk of that size, which is mounted at its {directory}.
+# The nodes are not started.  The options are:
+#   disk_mb   each node has a disk of that size, which is mounted at its {directory}
+#   members   the number of hosts, 3 by default
+#   spare     how many of them, the last ones, are not set up
+#   options   a function of the nodes that returns further options of setup; paths are those of the first node
+#   edit      a function that changes the file in $_
 sub setup_cluster
 {
 	my ($name, %option) = @_;
-	my $cluster = PatroniCluster->new($name, namespaces => 1);
+	my $cluster = PatroniCluster->new($name, namespaces => 1, members => $option{members} // 3);
 	my ($first) = my @nodes = $cluster->nodes;
 
 	$cluster->{is_from_setup} = 1;
@@ -43,15 +48,17 @@ sub setup_cluster
 		@{$node}{qw(yaml port sockets)} = ("$node->{directory}/main.yml", 5432, $node->{directory});
 		croak 'could not mount a disk' if $option{disk_mb} && !$cluster->mount_disk($node->{directory}, $option{disk_mb});
 	}
-	set_up($first, qw(--secure --scope demo --clients), "$cluster->{subnet}.0.0/16", '--members', join ',', map { $_->{host} } @nodes);
+	splice @nodes, -$option{spare} if $option{spare};
+	set_up($first, qw(--secure --scope demo --clients), "$cluster->{subnet}.0.0/16", '--members', join(',', map { $_->{host} } @nodes),
+		$option{options} ? $option{options}->(@nodes) : ());
 
 	my $yaml = PatroniCluster::slurp($first->{yaml});
 
-	$yaml =~ s/bin_dir: .*/bin_dir: $ENV{PG_BINDIR}/;
-	$yaml =~ s/data_dir: .*/data_dir: $first->{data_directory}/;
+	$yaml =~ s/bin_dir: .*\n  data_dir: .*/bin_dir: $ENV{PG_BINDIR}\n  data_dir: $first->{data_directory}/;
 	$yaml =~ s/pgpass: .*/pgpass: $first->{directory}\/pgpass/;
-	$yaml =~ s/^(raft:.*)/$1\n  data_dir: $first->{directory}\/store/m;
+	$yaml =~ s/^(raft:.*\n)(?!  data_dir)/$1  data_dir: $first->{directory}\/store\n/m;
 	$yaml =~ s/(unix_socket_directories:) .*/$1 $first->{directory}\n    dynamic_shared_memory_type: mmap/;
+	$option{edit}->() for $option{edit} ? $yaml : ();
 	for my $node (@nodes)
 	{
 		system('cp', glob("$first->{directory}/main.ca.*"), $node->{directory}) == 0 or croak 'could not copy the CA' if $node != $first;
@@ -59,6 +66,27 @@ sub setup_cluster
 		set_up($node);
 	}
 	return $cluster;
+}
+
+# For the option "edit": no lease expires because the machine is busy, and root can use the sql() of a node.
+sub adapt_to_tests
+{
+	s/local all all peer/local all all trust/;
+	s/ttl: 10/ttl: 60/;
+	s/loop_wait: 5/loop_wait: 1/;
+	s/retry_timeout: 3/retry_timeout: 20/;
+	s/heartbeat_timeout: 2s/heartbeat_timeout: 25s/;
+	return;
+}
+
+# "node export NAME" on one node, piped into "node join" on another.  Returns what ctl_on() would.
+sub join_node
+{
+	my ($from, $name, $node) = @_;
+	my ($export) = ctl_on($from, qw(node export), $name) =~ /^0 (\{.*\})/ or croak "could not export $name";
+
+	return join ' ', PatroniCluster::run_command([ $node->{cluster}->in_namespace($node->{name}), qw(patroni_ctl node join) ],
+		input => $export =~ s/\Q$from->{directory}\E/$node->{directory}/gr);
 }
 
 # The etcd processes among these processes and their descendants.

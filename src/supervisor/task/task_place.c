@@ -215,10 +215,11 @@ task_place_done(TaskWork *work)
 	data_links_free(&links);
 }
 
-/* Where pg_wal was by a link; false: nowhere, or that is gone. */
+/* Where pg_wal was by a link, or else is to be; false: nowhere, or that is gone. */
 bool
 task_place_wal(TaskWork *work, char target[PATH_MAX])
 {
+	const char *configured = settings_text(work->settings, "postgresql", "basebackup", "waldir");
 	DataLinks known = { 0 };
 	const DataLink *link;
 	struct stat st;
@@ -235,6 +236,8 @@ task_place_wal(TaskWork *work, char target[PATH_MAX])
 						"the data directory",
 						link->target);
 	}
+	else if (configured != NULL && stat(configured, &st) == 0 && S_ISDIR(st.st_mode))
+		found = snprintf(target, PATH_MAX, "%s", configured) < PATH_MAX;
 	data_links_free(&known);
 	return found;
 }
