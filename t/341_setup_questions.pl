@@ -108,6 +108,7 @@ for my $case (
 	[ 'not an empty directory', '--dcs-dir', $base ], [ 'overlap', '--data-dir', "$base/none", '--dcs-dir', "$base//none/dcs/" ],
 	[ 'same replication slot', '--members', 'a-1=127.0.0.1,A_1=127.0.0.2,b=127.0.0.3' ], [ 'listed twice', '--members', 'a=127.0.0.1,b=127.0.0.1' ],
 	[ 'cannot be the name', '--members', '=127.0.0.1' ], [ 'not an IP address', '--members', 'a=' ],
+	[ 'repository', qw(--backup-repository relative) ],
 	[ 'requires --citus', qw(--worker 127.0.0.2) ], [ 'third', qw(--citus shop --worker 127.0.0.2) ], [ 'cannot be combined', qw(--existing --memory 1GB) ])
 {
 	my ($message, @options) = @$case;
@@ -126,6 +127,14 @@ like(setup('large', ''), qr/^1 .*WAL directory \S+ is not empty/s, 'another node
 	my ($memory_mb) = setup('sized', '', qw(--force --members 127.0.0.1)) =~ /Memory: +(\d+) MB/;
 
 	ok($memory_mb > 512 && $memory_mb <= $total_kb / 1024, 'by default the memory is that of the host');
+}
+like(setup('unmounted', '', qw(--force --members 127.0.0.1 --backup-repository), "$base/absent"), qr{^1 .*Error: .*/absent}s, 'the repository must exist');
+{
+	local @ENV{qw(AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY)} = qw(visible hidden);
+
+	PatroniCluster::run_command([ 'script', '-qec', "patroni_ctl setup --members 127.0.0.1 $base/typed.yml", '/dev/null' ],
+		input => "\n\n\nwrong\ns3://bucket/path?endpoint=127.0.0.1:$port{rest}&region=here\n");
+	like(text('typed.yml'), qr{^(?!.*hidden).*repository: "s3://bucket.*credentials: "sealed:}s, 'on a terminal, setup asks for the repository, and seals its keys');
 }
 setup('groups', '', qw(--force --citus shop --members), 'c1=127.0.0.1,127.0.0.2', map { ('--worker', "127.0.$_.1,127.0.$_.2") } 1, 2);
 is(join(' ', text('groups.yml') =~ /^  - "127[.]0[.](.*)"$/mg), '0.1 1.1 2.1 0.2 1.2', 'five Citus nodes from all groups vote');

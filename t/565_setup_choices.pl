@@ -1,5 +1,5 @@
 # run as root
-# The names, directories and memory settings of "patroni_ctl setup" apply on every member, also on an added one.
+# The names, directories, backups and memory settings of "patroni_ctl setup" apply on every member, also on an added one.
 # Rules of pg_hba.conf are changed once for the cluster, and "check" finds settings that differ.
 
 use strict;
@@ -21,7 +21,10 @@ my $cluster = setup_cluster('choices', members => 4, spare => 1, edit => \&adapt
 		chown 0, 0, "$node->{directory}/disk";
 		chmod 0755, "$node->{directory}/disk";
 	}
-	return (qw(--memory 256MB --members), join(',', map { "db$_->{number}=$_->{host}" } @some),
+	my $repository = "$some[0]{cluster}{base}/repository";
+
+	PatroniCluster::run_command([ PatroniCluster::as_user(), 'mkdir', $repository ]);
+	return ('--backup-repository', $repository, qw(--memory 256MB --members), join(',', map { "db$_->{number}=$_->{host}" } @some),
 		'--wal-dir', "$some[0]{directory}/new volume/wal", '--dcs-dir', "$some[0]{directory}/disk");
 });
 my ($one, $two, $three, $four) = $cluster->nodes;
@@ -46,7 +49,8 @@ sub client_rules_are
 
 $_->start for @nodes;
 $_->wait_for_sql('SELECT true') for @nodes;
-unlike(check_passes(), qr/Warning/, 'check has no warning');
+$cluster->wait_for('the first backup', sub { ctl(qw(backup list)) =~ /\d{8}-\d{6}F/ }, every_ms => 2000, timeout => 240);
+unlike(check_passes(), qr/Warning|Note/, 'check has no warning');
 
 # --- pg_hba.conf ---
 
@@ -60,6 +64,7 @@ like(join_node($one, 'db4', $four), qr/^0 /, 'and joins');
 $four->start;
 push @nodes, $four;
 $four->wait_for_sql('SELECT true');
+like(PatroniCluster::slurp($four->{log}), qr/repository/, 'it is cloned from the repository');
 client_rules_are('192.0.2.0', 'all members have the new rules');
 ctl(@set, 'postgresql.pg_hba_shared=null');
 client_rules_are("$cluster->{subnet}.0.0", 'without the setting, the initial rules apply');

@@ -140,7 +140,7 @@ write_hba(FILE *out, const Sample *sample)
 		fputs("    - hostssl all,replication all samehost scram-sha-256\n"
 			  "    - \"hostssl all,replication all " HBA_MEMBERS " scram-sha-256\""
 			  "  # one line for each of \"members\"\n"
-			  "    - hostssl all postgres,replicator all reject\n"
+			  "    - hostssl all postgres,replicator,patroni_rotation all reject\n"
 			  "    # pg_hba_shared follows; change it with: patroni_ctl edit-config\n",
 			  out);
 		return;

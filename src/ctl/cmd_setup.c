@@ -34,6 +34,8 @@
 #include "config/node_list.h"
 #include "config/own_store.h"
 #include "config/sample.h"
+#include "config/seal.h"
+#include "ctl/backup.h"
 #include "ctl/certificate.h"
 #include "ctl/existing.h"
 #include "ctl/node_transfer.h"
@@ -63,9 +65,11 @@ typedef struct Setup
 	bool may_have_data;		/* it has had this configuration before */
 	CertificateFiles files; /* if is_secure */
 	Services services;
-	SetupAnswers answers; /* if the file is new */
-	json_t *parameters;	  /* owned; those chosen for a new file, or NULL */
-	json_t *document;	  /* owned; the local configuration */
+	SetupAnswers answers;				 /* if the file is new */
+	json_t *parameters;					 /* owned; those chosen for a new file, or NULL */
+	json_t *document;					 /* owned; the local configuration */
+	json_t *backup;						 /* owned; that section of a new file, or NULL */
+	char dcs_password[SECRET_TEXT_SIZE]; /* if "backup" is set */
 	OwnStore store;
 	Settings settings; /* not of a witness */
 } Setup;
@@ -197,6 +201,8 @@ write_files(const Setup *setup, const char *server_part)
 					  .wal_dir = unless_empty(answers->wal_dir),
 					  .dcs_dir = unless_empty(answers->dcs_dir),
 					  .citus_database = setup->ctl->values[OPTION_CITUS],
+					  .backup = setup->backup,
+					  .dcs_password = unless_empty(setup->dcs_password),
 					  .nodes = answers->nodes,
 					  .parameters = setup->parameters };
 	Error error;
@@ -219,6 +225,26 @@ write_files(const Setup *setup, const char *server_part)
 	return true;
 }
 
+/* The keys for S3 are sealed with the password of the DCS, so that is chosen first. */
+static bool
+choose_backup(Setup *setup)
+{
+	json_t *document;
+	Error error;
+
+	if (setup->answers.repository[0] == '\0')
+		return true;
+	error_clear(&error);
+	if (!secret_random(setup->dcs_password, &error))
+		return ctl_report(&error);
+	document = json_pack("{s:s, s:{s:s}}", "scope", setup->answers.scope, "raft", "password",
+						 setup->dcs_password);
+	setup->backup = backup_section_create(document, setup->answers.repository,
+										  !setup->ctl->flags[OPTION_FORCE]);
+	json_decref(document);
+	return setup->backup != NULL;
+}
+
 static bool
 create_files(Setup *setup)
 {
@@ -227,7 +253,7 @@ create_files(Setup *setup)
 	bool ok;
 
 	if (!directory_is_writable(setup) || (is_existing && !existing_can_be_first(setup->ctl)) ||
-		!setup_ask(setup->ctl, &setup->answers) ||
+		!setup_ask(setup->ctl, &setup->answers) || !choose_backup(setup) ||
 		(is_existing && (server_part = existing_describe(setup->ctl, &setup->answers)) == NULL))
 		return false;
 	if (!is_existing && setup->answers.memory_mb > 0)
@@ -536,6 +562,8 @@ server_can_run(const Setup *setup)
 		if (i != setup->store.self)
 			check_member_name(setup->store.voters[i].host);
 	ok &= has_packages(settings);
+	/* an existing cluster may have moved to another repository */
+	ok &= setup->is_added || backup_check_host(settings);
 	check_memory(settings);
 	snprintf(path, sizeof(path), "%s", settings->data_dir);
 	for (char *up = path; statvfs(up, &disk) != 0 && strcmp(up, "/") != 0;)
@@ -703,6 +731,8 @@ print_choices(const Setup *setup)
 		printf("    WAL:      %s\n",
 			   wal_directory(setup)[0] != '\0' ? wal_directory(setup) : "in the data directory");
 	printf("    DCS:      %s\n", setup->store.data_dir);
+	printf("    Backups:  %s\n", setup->backup != NULL ? setup->answers.repository
+													   : "none; see patroni_ctl backup enable");
 	json_array_foreach(setup->answers.nodes, i, value)
 	{
 		printf("    Member:   %s on %s", text_of(value, "name"), text_of(value, "host"));

@@ -29,6 +29,7 @@
 #define SUPERUSER  "patroni_admin"
 #define REPLICATOR "patroni_replicator"
 #define OWN_ROLES  SUPERUSER "," REPLICATOR
+#define HBA_ROLES  OWN_ROLES ",patroni_rotation" /* which exists during rotate-password */
 
 /* The columns of FACTS_QUERY. */
 typedef enum Fact
@@ -213,6 +214,9 @@ existing_options_fit(const Ctl *ctl)
 		ctl->values[OPTION_WAL_DIR] != NULL || ctl->values[OPTION_CITUS] != NULL)
 		return ctl_refuse("--existing keeps the server as it is, so it cannot be combined with "
 						  "--memory, --data-dir, --wal-dir or --citus");
+	if (ctl->values[OPTION_BACKUP_REPOSITORY] != NULL)
+		return ctl_refuse("--existing does not change how the server archives. After attaching, "
+						  "run: patroni_ctl backup enable");
 	return (ctl->values[OPTION_CLIENTS] == NULL && !ctl->flags[OPTION_WITNESS]) ||
 		   ctl_refuse("--existing cannot be combined with --clients or --witness");
 }
@@ -348,9 +352,9 @@ write_server(FILE *out, const Server *server, const SetupAnswers *answers, Error
 	fputs("    replication:\n", out);
 	ok &= sample_write_login(out, 6, REPLICATOR);
 	fputs("  pg_hba:  # replaces pg_hba.conf\n"
-		  "    - host all,replication " OWN_ROLES " samehost scram-sha-256\n"
-		  "    - \"host all,replication " OWN_ROLES " " HBA_MEMBERS " scram-sha-256\"\n"
-		  "    - host all,replication " OWN_ROLES " all reject\n",
+		  "    - host all,replication " HBA_ROLES " samehost scram-sha-256\n"
+		  "    - \"host all,replication " HBA_ROLES " " HBA_MEMBERS " scram-sha-256\"\n"
+		  "    - host all,replication " HBA_ROLES " all reject\n",
 		  out);
 	json_array_foreach(server->hba, i, entry)
 	{

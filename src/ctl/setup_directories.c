@@ -78,7 +78,7 @@ setup_directories_are_apart(const char *one, const char *other, Error *error)
 	if (one[0] == '\0' || other[0] == '\0' || rest == NULL || (rest[0] != '\0' && rest[0] != '/'))
 		return true;
 	error_set(error, "the directories \"%s\" and \"%s\" overlap", one, other);
-	error_hint(error, "The data, the WAL and the DCS each need a directory of their own.");
+	error_hint(error, "Data, WAL, DCS and backups each need a directory of their own.");
 	return false;
 }
 

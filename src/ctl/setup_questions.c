@@ -4,7 +4,8 @@
  *      What "patroni_ctl setup" must know of a new cluster, from options or from questions.
  *
  * A wrong answer is explained and the question is repeated; a wrong option is an error.  Scripts
- * pipe answers in, so the number and the order of the questions do not change.
+ * pipe answers in, so the number and the order of the questions do not change; newer ones are
+ * asked only on a terminal.
  *-------------------------------------------------------------------------
  */
 #include "ctl/setup_questions.h"
@@ -12,8 +13,10 @@
 #include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cluster/ascii.h"
+#include "config/backup_settings.h"
 #include "config/own_store.h"
 #include "config/sample.h"
 #include "ctl/services.h"
@@ -21,7 +24,8 @@
 #include "ctl/setup_memory.h"
 #include "ctl/setup_nodes.h"
 
-#define SEPARATORS ", "
+#define SEPARATORS	  ", "
+#define NO_REPOSITORY "none"
 
 typedef struct Question
 {
@@ -228,6 +232,36 @@ ask(const Ctl *ctl, const Question *question, char *answer)
 	return true;
 }
 
+static bool
+check_repository(const char *answer, Error *error)
+{
+	json_t *options = NULL;
+	bool ok = strcmp(answer, NO_REPOSITORY) == 0 ||
+			  (options = backup_repository_options(answer, error)) != NULL;
+
+	json_decref(options);
+	return ok;
+}
+
+static bool
+ask_repository(const Ctl *ctl, char *answer)
+{
+	static const Question question = {
+		OPTION_BACKUP_REPOSITORY, "--backup-repository",
+		"Backup repository (a directory that all nodes share, or an s3:// URL)", NO_REPOSITORY,
+		check_repository
+	};
+
+	if (ctl->values[question.option] == NULL &&
+		(!isatty(STDIN_FILENO) || ctl->flags[OPTION_EXISTING]))
+		return true;
+	if (!ask(ctl, &question, answer))
+		return false;
+	if (strcmp(answer, NO_REPOSITORY) == 0)
+		answer[0] = '\0';
+	return true;
+}
+
 /* With names or groups, replace the answer about the members with the hosts that vote. */
 static bool
 take_nodes(const Ctl *ctl, SetupAnswers *answers, Error *error)
@@ -297,6 +331,8 @@ directories_are_apart(const SetupAnswers *answers, Error *error)
 
 	snprintf(usual, sizeof(usual), "%s/%d/%s", sample_home(major), major, answers->scope);
 	return setup_directories_are_apart(data, answers->wal_dir, error) &&
+		   setup_directories_are_apart(data, answers->repository, error) &&
+		   setup_directories_are_apart(answers->wal_dir, answers->repository, error) &&
 		   setup_directories_are_apart(data, answers->dcs_dir, error) &&
 		   setup_directories_are_apart(answers->wal_dir, answers->dcs_dir, error);
 }
@@ -335,7 +371,7 @@ setup_ask(const Ctl *ctl, SetupAnswers *answers)
 		return ctl_report(&error);
 	if (!ask(ctl, &scope, answers->scope) || !ask(ctl, &members, answers->members) ||
 		(!is_existing && !ask(ctl, &clients, answers->clients)) ||
-		!ask(ctl, &synchronous, yes_or_no))
+		!ask(ctl, &synchronous, yes_or_no) || !ask_repository(ctl, answers->repository))
 		return false;
 	answers->is_synchronous = is_yes(yes_or_no);
 	answers->is_secure = is_secure;

@@ -17,6 +17,7 @@ typedef struct SetupAnswers
 	char scope[SETUP_ANSWER_MAX];
 	char members[SETUP_ANSWER_MAX]; /* the voters; with commas or spaces, as the clients */
 	char clients[SETUP_ANSWER_MAX];
+	char repository[SETUP_ANSWER_MAX]; /* of the backups; "": none */
 	bool is_synchronous;
 	bool is_secure;
 	json_t *nodes;					  /* owned; the setting "nodes", or NULL */

@@ -333,6 +333,8 @@ static const CtlOption setup_options[] = {
 	{ OPTION_WAL_DIR, "--wal-dir", "TEXT", "Directory of the WAL", NULL, false },
 	{ OPTION_DCS_DIR, "--dcs-dir", "TEXT", "Directory of the built-in etcd, best on its own disk",
 	  NULL, false },
+	{ OPTION_BACKUP_REPOSITORY, "--backup-repository", "TEXT",
+	  "Take backups into this shared directory or s3:// URL", NULL, false },
 	{ OPTION_CITUS, "--citus", "TEXT",
 	  "Create a Citus cluster with this database; --members is the coordinator", NULL, false },
 	{ OPTION_WORKER, "--worker", "TEXT",
