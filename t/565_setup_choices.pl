@@ -64,7 +64,7 @@ like(join_node($one, 'db4', $four), qr/^0 /, 'and joins');
 $four->start;
 push @nodes, $four;
 $four->wait_for_sql('SELECT true');
-like(PatroniCluster::slurp($four->{log}), qr/repository/, 'it is cloned from the repository');
+like(PatroniCluster::slurp($four->{log}), qr/cloning backup \S+ from the repository/, 'it is cloned from the repository');
 client_rules_are('192.0.2.0', 'all members have the new rules');
 ctl(@set, 'postgresql.pg_hba_shared=null');
 client_rules_are("$cluster->{subnet}.0.0", 'without the setting, the initial rules apply');

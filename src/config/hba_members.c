@@ -41,22 +41,18 @@ hba_shared_lines(const json_t *document)
 {
 	const json_t *lines = document_get(document, "postgresql." HBA_SHARED);
 
-	if (!json_is_array(lines))
-		lines = document_get(document, "bootstrap." HBA_SHARED);
-	return json_is_array(lines) ? lines
-								: document_get(document, "bootstrap.dcs.postgresql." HBA_SHARED);
+	return json_is_array(lines) ? lines : document_get(document, "bootstrap." HBA_SHARED);
 }
 
-/* Call this before "dynamic" replaces bootstrap.dcs, so that all members keep the same initial lines. */
+/* Copy the initial lines of a local configuration, because a member replaces its bootstrap.dcs. */
 void
-hba_keep_initial_lines(json_t *bootstrap, const json_t *dynamic)
+hba_keep_initial_lines(json_t *document)
 {
-	const json_t *lines = document_get(bootstrap, "dcs.postgresql." HBA_SHARED);
+	const json_t *lines = document_get(document, "bootstrap.dcs.postgresql." HBA_SHARED);
 
-	if (json_object_get(bootstrap, HBA_SHARED) == NULL &&
-		(lines != NULL || document_get(dynamic, "postgresql." HBA_SHARED) != NULL))
-		json_object_set_new(bootstrap, HBA_SHARED,
-							lines != NULL ? json_deep_copy(lines) : json_array());
+	if (lines != NULL)
+		json_object_set_new(json_object_get(document, "bootstrap"), HBA_SHARED,
+							json_deep_copy(lines));
 }
 
 /* A line without its address. */

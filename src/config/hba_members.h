@@ -19,7 +19,7 @@
 #define HBA_SHARED "pg_hba_shared"
 
 extern const json_t *hba_shared_lines(const json_t *document);
-extern void hba_keep_initial_lines(json_t *bootstrap, const json_t *dynamic);
+extern void hba_keep_initial_lines(json_t *document);
 extern const char *hba_host_mask(const char *host);
 extern bool hba_follows_nodes(const json_t *document);
 extern void hba_write_line(FILE *out, const char *line, const json_t *document);

@@ -227,6 +227,7 @@ local_config_read(LocalConfig **config, const char *path, char **environment,
 		reporter.fallback = read->source;
 		secrets_resolve(read, environment, problems);
 		schema_check_local(read->document, &reporter);
+		hba_keep_initial_lines(read->document);
 		node_list_load(read->document, path, problems);
 		upgraded_apply(read->document, problems);
 		own_store_complete(read->document, &reporter);
@@ -254,7 +255,6 @@ local_config_set_initial(LocalConfig *config, json_t *dynamic)
 {
 	json_t *bootstrap = json_object_get(config->document, "bootstrap");
 
-	hba_keep_initial_lines(bootstrap, dynamic);
 	if (json_is_object(bootstrap))
 		json_object_set(bootstrap, "dcs", dynamic);
 }
