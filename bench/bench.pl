@@ -86,7 +86,7 @@ use POSIX ();
 
 # A driver and its settings.  "Fast" is as short as the product lets its times
 # be; "slow" are its defaults.
-my %setup = (ttl => 10, loop_wait => 5, retry_timeout => 3);
+my %setup = (ttl => 10, loop_wait => 5, retry_timeout => 3, switchover_warmup_timeout => 10);
 my @products = (
 	ours => { driver => 'BenchOurs', dcs => { %setup, heartbeat_timeout => 500 },
 		settings => 'heartbeat_timeout 500 ms, ttl 10, loop_wait 5, retry_timeout 3' },

@@ -1,6 +1,5 @@
 # Driver for pg_auto_failover: a monitor where others have their store, and three
-# members whose servers pg_autoctl runs.  All are outside of the write quorum, so
-# replication is asynchronous as with the other products.
+# members whose servers pg_autoctl runs.  By default, a commit waits for one standby.
 
 package BenchAutoFailover;
 
@@ -78,7 +77,8 @@ sub node_words
 		'--hostname', $node->{host}, '--listen', $node->{host}, '--name', $node->{name}, '--dbname', 'postgres',
 		'--username', 'postgres', '--monitor',
 		"postgres://autoctl_node\@$self->{etcd_hosts}{etcd}:$self->{etcd_port}/pg_auto_failover?sslmode=prefer",
-		'--auth', 'trust', '--no-ssl', '--replication-quorum', 'false');
+		'--auth', 'trust', '--ssl-mode', 'prefer', '--ssl-ca-file', "$self->{bench}{ca}.crt",
+		'--server-cert', "$self->{bench}{certificate}.crt", '--server-key', "$self->{bench}{certificate}.key");
 }
 
 sub up

@@ -14,6 +14,7 @@
 #
 #   heal                after whatever happened: all members stream again
 #   wait_until_prepared until it has also recovered its means of a fast failover
+#   candidate(OLD)      a member that a switchover can go to
 #   store_pids(NODE)    the processes of the DCS on a member's host
 #   has_store, stop_store, start_store, store_requests
 #   health_path         for a load balancer; undef: there is none
@@ -51,7 +52,10 @@ sub parameters
 		wal_log_hints => 'on',
 		hot_standby => 'on',
 		dynamic_shared_memory_type => 'mmap',
-		log_line_prefix => '%m [%p] ');
+		log_line_prefix => '%m [%p] ',
+		ssl => 'on',
+		ssl_cert_file => "$option{certificate}.crt",
+		ssl_key_file => "$option{certificate}.key");
 }
 
 # Options: label, namespaces, fsync, disk, store, dcs, load, paths.
@@ -60,8 +64,11 @@ sub new
 	my ($class, %option) = @_;
 	my $self = PatroniCluster::new($class, $option{label}, members => 3, namespaces => $option{namespaces},
 		store => $option{store}, store_on_disk => $option{disk},
-		dcs => $option{dcs} // {}, parameters => { parameters(%option), %{ $option{parameters} // {} } });
+		dcs => $option{dcs} // {});
 
+	$option{ca} = PatroniCluster::make_certificate("$self->{base}/ca");
+	$option{certificate} = PatroniCluster::make_certificate("$self->{base}/server", (map { $_->{host} } $self->nodes),
+		{ ca => $option{ca} });
 	$self->{bench} = \%option;
 	$self->{database} = 'postgres';
 	$self->{password} = 'bench';
@@ -77,6 +84,21 @@ sub phases { return; }
 sub store_pids { return; }
 sub wait_until_prepared { return; }
 sub show_logs { }
+
+sub candidate
+{
+	my ($self, $old) = @_;
+
+	return (grep { $_ != $old } $self->nodes)[0];
+}
+
+# Commits wait for a standby.
+sub wait_for_synchronous_standby
+{
+	my ($self, $leader) = @_;
+
+	$leader->wait_for_sql("SELECT count(*) > 0 FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')");
+}
 
 sub stop_store { $_[0]->stop_etcd; }
 sub start_store { $_[0]->start_etcd; }

@@ -53,7 +53,7 @@ sub switchover
 	my $result = episode($cluster, paths => 1, do => sub {
 		my ($old) = @_;
 
-		($candidate) = grep { $_ != $old } $cluster->nodes;
+		$candidate = $cluster->candidate($old);
 		$pid = $cluster->switchover($old, $candidate);
 	}, until => sub {
 		my ($client, $begin_us) = @_;
@@ -65,7 +65,7 @@ sub switchover
 		  && $client->steady($begin_us) >= $BenchScenario::steady_acks;
 	});
 
-	die "the leader is $result->{new}{name} again\n" if $result->{new} == $result->{old};
+	die "the leader is $result->{new}{name} instead of $candidate->{name}\n" if $result->{new} != $candidate;
 	return { %$result, $cluster->phases($result->{new}, 'switchover') };
 }
 

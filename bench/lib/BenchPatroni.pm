@@ -28,6 +28,13 @@ sub version
 
 sub program { return 'patroni'; }
 
+# Patroni 3 has no quorum commit.
+sub synchronous_mode { return JSON::PP::true; }
+
+sub wait_until_prepared { $_[0]->wait_until_synchronous; }
+
+sub candidate { return $_[0]->node((split /,/, $_[0]->key_json('sync')->{sync_standby})[0]); }
+
 sub new
 {
 	my ($class, %option) = @_;
@@ -44,7 +51,13 @@ sub new
 sub configure
 {
 	my ($self, $node) = @_;
+	my $dcs = $node->{config}{bootstrap}{dcs};
+	my $parameters = $dcs->{postgresql}{parameters};
 
+	%$parameters = (%$parameters, BenchCluster::parameters(%{ $self->{bench} }), %{ $self->{bench}{parameters} // {} });
+	$dcs->{synchronous_mode} //= $self->synchronous_mode;
+	delete $dcs->{maximum_lag_on_failover};
+	@$_{qw(sslmode sslrootcert)} = ('verify-full', "$self->{bench}{ca}.crt") for values %{ $node->{config}{postgresql}{authentication} };
 	# one password for all, and one that needs no care with quotes
 	$node->{passwords}{$_} = $node->{config}{postgresql}{authentication}{$_}{password} = 'bench'
 	  for qw(superuser replication rewind);
@@ -84,8 +97,10 @@ sub switchover_command
 {
 	my ($self, $old, $candidate) = @_;
 
-	return (PatroniCluster::as_user(), 'curl', '-s', '-S', '--fail-with-body', '-m', 120, '-u', 'bench:bench', '-X', 'POST', '-d',
-		qq({"leader": "$old->{name}", "candidate": "$candidate->{name}"}), "http://$old->{host}:$old->{rest_port}/switchover");
+	return (PatroniCluster::as_user(), 'curl', '-s', '-S', '--fail-with-body', '-m', 120, '--cacert', "$self->{bench}{ca}.crt",
+		'-u', 'bench:bench', '-X', 'POST', '-d',
+		qq({"leader": "$old->{name}", "candidate": "$candidate->{name}"}),
+		($old->{config}{restapi}{certfile} ? 'https' : 'http') . "://$old->{host}:$old->{rest_port}/switchover");
 }
 
 sub set_failsafe
@@ -113,6 +128,7 @@ our @ISA = ('BenchPatroni');
 
 sub missing { return; }
 sub program { return undef; }
+sub synchronous_mode { return 'quorum'; }
 
 sub version
 {
@@ -127,8 +143,12 @@ sub tells_proxies { return 1; }
 sub configure
 {
 	my ($self, $node) = @_;
+	my ($base, $ca) = @{ $self->{bench} }{qw(certificate ca)};
+	my %tls = (certfile => "$base.crt", keyfile => "$base.key");
 
 	$self->SUPER::configure($node);
+	$node->{config}{ctl} = { %tls, cacert => "$ca.crt" };
+	$node->{config}{restapi} = { %{ $node->{config}{restapi} }, %tls, cafile => "$ca.crt", plain_http_checks => JSON::PP::true };
 	%{ $node->{config} } = (%{ $node->{config} }, BenchPaths::member_sections($self));
 }
 
@@ -157,6 +177,7 @@ sub wait_until_prepared
 	my ($self) = @_;
 	my $timeout_ms = $self->{bench}{dcs}{heartbeat_timeout};
 
+	$self->wait_until_synchronous;
 	return if !$timeout_ms || $self->{has_failsafe};
 	Heartbeats::wait_until_active($self, scalar $self->nodes, $timeout_ms);
 }

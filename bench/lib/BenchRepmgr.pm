@@ -123,6 +123,8 @@ sub up
 	$self->start_agent($first);
 	$self->copy($_, $first) for @others;
 	$self->wait_until_streaming;
+	# repmgr does not manage this setting
+	$_->sql("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'; SELECT pg_reload_conf()") for $self->nodes;
 }
 
 sub start_server

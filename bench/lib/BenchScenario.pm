@@ -69,6 +69,7 @@ sub episode
 	my ($cluster, %option) = @_;
 	my $old = $cluster->wait_for_leader;
 	$cluster->wait_until_prepared;
+	$cluster->wait_for_synchronous_standby($old);
 	my $client = $cluster->client(%{ $option{client} // {} });
 	my $pinned = $option{pinned}
 	  && $cluster->client(hosts => [ [ $old->{host}, $old->{port} ] ], any => 1, patience_ms => 0,
