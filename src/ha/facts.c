@@ -88,10 +88,26 @@ promotion_is_awaited(HaNode *node, int64_t since_ms)
 }
 
 /*
+ * Will the first commits of the new leader wait for this standby, and has that
+ * leader reported in the election that it has all WAL of this one?
+ */
+static bool
+is_needed_for_commits(const HaNode *node)
+{
+	const HaPeer *leader = ha_race_answer(node, node->view.leader);
+
+	return ha_sync_is_active(node) && strcmp(node->view.sync.leader, node->view.leader) == 0 &&
+		   ha_sync_names_member(node, node->settings.name) && leader != NULL &&
+		   leader->is_reachable && leader->timeline == ha_own_timeline(node) &&
+		   leader->position >= ha_own_position(node);
+}
+
+/*
  * Is the leader to follow new, and still a standby itself?  Whoever streams from
  * it now begins at the start of a file of WAL, and does it again when the
  * promotion has ended the timeline; and it costs the server that is being
- * promoted, which all clients wait for.  So it is followed a moment later.
+ * promoted, which all clients wait for.  So it is followed a moment later,
+ * unless the clients also wait for this standby to connect.
  */
 static bool
 leader_is_unpromoted(HaNode *node)
@@ -109,7 +125,7 @@ leader_is_unpromoted(HaNode *node)
 		ha_wake(node, node->dcs.heard_again_ms + HA_CATCH_UP_MS);
 		return true;
 	}
-	return ha_upstream(node) == ha_leader_member(node) &&
+	return ha_upstream(node) == ha_leader_member(node) && !is_needed_for_commits(node) &&
 		promotion_is_awaited(node, node->seen.leader_since_ms);
 }
 

@@ -25,6 +25,7 @@
 #include "cluster/fields.h"
 #include "postgres/postgres_dir.h"
 #include "backend/compat.h"
+#include "worker/idle_sessions.h"
 
 /* HostOps.act */
 void
@@ -105,6 +106,14 @@ act_wake_summarizer(void)
 {
 	if (RecoveryInProgress() && PromoteIsTriggered())
 		COMPAT_WAKE_SUMMARIZER();
+}
+
+/* Request a checkpoint, or a restartpoint, and do not wait for it. */
+void
+act_checkpoint(Worker *worker)
+{
+	RequestCheckpoint(CHECKPOINT_IMMEDIATE | CHECKPOINT_FORCE);
+	look_expect_checkpoint(&worker->end.look, clock_now_ms());
 }
 
 static void
@@ -189,8 +198,8 @@ act_run(Worker *worker, void *argument)
 			act_follow(worker, action);
 			break;
 		case HA_CHECKPOINT:
-			RequestCheckpoint(CHECKPOINT_IMMEDIATE | CHECKPOINT_FORCE);
-			look_expect_checkpoint(&worker->end.look, clock_now_ms());
+			if (strcmp(action->rule, "switchover") != 0 || !idle_sessions_begin(worker))
+				act_checkpoint(worker);
 			break;
 		case HA_CREATE_SLOT:
 			slot_keeper_create(worker, action);

@@ -51,6 +51,7 @@
 #include "worker/delegate.h"
 #include "postgres/postgres_dir.h"
 #include "backend/compat.h"
+#include "worker/idle_sessions.h"
 #include "worker/log_forward.h"
 #include "worker/replay_blockers.h"
 #include "backend/server_layout.h"
@@ -443,6 +444,7 @@ turn_engine(Worker *worker, void *argument)
 	(void) argument;
 	worker_end_decide(&worker->end);
 	act_wake_summarizer();
+	preconnect_turn(&worker->preconnect, worker->host, clock_now_ms());
 	sync_watch_turn(worker, clock_now_ms());
 }
 
@@ -474,6 +476,7 @@ worker_turn(Worker *worker)
 	(void) worker_guard(worker, turn_engine, NULL);
 	(void) worker_guard(worker, commit_watch_turn, NULL);
 	(void) worker_guard(worker, replay_blockers_turn, NULL);
+	(void) worker_guard(worker, idle_sessions_turn, NULL);
 	(void) worker_guard(worker, turn_outputs, NULL);
 	MemoryContextSwitchTo(worker->context);
 	MemoryContextReset(worker->turn_context);
@@ -514,6 +517,7 @@ wait_timeout_ms(const Worker *worker, int64_t now_ms)
 
 	timeout_ms = Min(timeout_ms, commit_watch_timeout_ms(worker, now_ms));
 	timeout_ms = Min(timeout_ms, replay_blockers_timeout_ms(worker));
+	timeout_ms = Min(timeout_ms, idle_sessions_timeout_ms());
 	if (worker->records.first != NULL || (worker->channel != NULL && worker->channel_is_readable))
 		timeout_ms = 0;
 	return timeout_ms;

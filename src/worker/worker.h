@@ -27,6 +27,7 @@
 #include "node/health_watch.h"
 #include "node/host.h"
 #include "node/records.h"
+#include "node/preconnect.h"
 #include "node/worker_end.h"
 #include "backend/shared.h"
 
@@ -49,6 +50,7 @@ typedef struct Worker
 	Observer   *observer;
 	CommitWatch *commit_watch;
 	HealthWatch health;
+	Preconnect preconnect;
 	bool		has_shared;		/* the shared memory has the layout we know */
 
 	/* what the host told us and we have not done yet */
@@ -141,6 +143,7 @@ extern void act_answer_record(void *context, const Recipient *recipient, const A
 extern void act_event_record(void *context, const char *rule, const char *reason);
 extern void act_log_record(void *context, int level, const char *message,
 						   const char *detail, const char *hint);
+extern void act_checkpoint(Worker *worker);
 extern void act_wake_summarizer(void);
 extern bool act_run_records(void *context);	/* true: did something */
 

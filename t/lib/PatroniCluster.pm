@@ -1628,7 +1628,7 @@ sub rest_over_tls
 	my ($content, $status) = $out =~ /^(.*)\n(\d+)$/s;
 
 	return { status => $status && $status + 0 || 599, content => $content // $err,
-		json => eval { JSON::PP::decode_json($content) } };
+		json => scalar eval { JSON::PP::decode_json($content) } };
 }
 
 # All that it has logged contains none of its passwords.

@@ -269,6 +269,37 @@ follow_promoted(void)
 	assert_int_equal(count(HA_FOLLOW), 0);
 }
 
+/* node3 wins an election in which it reported "answer", and writes the sync key. */
+static bool
+follows_unpromoted_winner(Answer answer, const char *sync)
+{
+	start_follower(HA_HOME_WORKER);
+	settings.sync_mode = SYNC_PLAN_QUORUM;
+	tell_settings();
+	set_key("leader", NULL);
+	tell_view();
+	answer_from("node3", answer);
+	set_key("leader", "node3");
+	set_key("sync", sync);
+	tell_view();
+	return count(HA_FOLLOW) > 0;
+}
+
+static void
+synchronous_standby_connects_during_the_promotion(void **state)
+{
+	const char *needed = "{\"leader\":\"node3\",\"quorum\":1,\"sync_standby\":\"node1,node2\"}";
+	const char *outdated = "{\"leader\":\"node2\",\"quorum\":1,\"sync_standby\":\"node1,node3\"}";
+
+	(void) state;
+	assert_true(follows_unpromoted_winner((Answer){ 0 }, needed));
+	assert_false(follows_unpromoted_winner((Answer){ 0 }, outdated));
+	assert_false(follows_unpromoted_winner((Answer){ 0 }, "{\"leader\":\"node3\"}"));
+	assert_false(follows_unpromoted_winner((Answer){ .position = END_OF_WAL - 8 }, needed));
+	assert_false(follows_unpromoted_winner((Answer){ .timeline = 7 }, needed));
+	assert_false(follows_unpromoted_winner((Answer){ .is_silent = true }, needed));
+}
+
 /* It has the source's next timeline, whose id the new leader may get for other WAL. */
 static void
 follow_later(void)
@@ -437,6 +468,7 @@ main(void)
 		TEST(comparison_in_vain_is_said_once),
 		TEST(restarts_a_standby_that_is_off_course),
 		TEST(standby_misses_the_leader),
+		TEST(synchronous_standby_connects_during_the_promotion),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
