@@ -32,16 +32,19 @@ Needs a build (make).  As root the servers run as an unprivileged user
 scenarios "dead" and "cut" are left out.  Installs nothing; a product that is not installed
 is left out, and it says which packages it needs.
 
-  --runs N              runs of "ours" in the main scenarios (switchover, postmaster,
-                        dead), and of "ours-setup" in dead (10)
-  --peer-runs N         runs of the others in those (a quarter of --runs); repmgr
-                        with its defaults, which waits a minute, gets a third of N
+  --runs N              runs of patroni_bgw and the floor in the main scenarios:
+                        switchover, postmaster, dead (10)
+  --peer-runs N         runs of the others in those (a quarter of --runs)
   --other-runs N        runs in the other scenarios (as --peer-runs); of the failures
                         among them, only with each product's fastest settings
   --rounds N            in so many rounds, each with fresh clusters, so that the
                         moods of the machine hit all products (1)
-  --products A,B,...    only these: ours, ours-setup, ours-30, patroni, patroni-20,
-                        auto_failover, auto_failover-fast, repmgr, repmgr-fast
+  --products A,B,...    only these; with synchronous replication and TLS: ours-setup, floor,
+                        patroni, auto_failover, repmgr, ours-large, floor-large,
+                        patroni-large; without: ours, patroni-20, auto_failover-fast,
+                        repmgr-fast, ours-30, patroni-30
+  --targets             only what the table of targets needs
+  --templates DIRECTORY keep the large database (2 GB) there for later calls
   --scenarios A,B,...   only these: switchover, postmaster, dead, postmaster-alone, node,
                         cut, agent, host, store, failsafe, idle, rest, fence, warmup
   --only PATTERN        only what matches as PRODUCT.SCENARIO
@@ -75,6 +78,7 @@ use BenchPaths;
 use BenchReport;
 use BenchStatistics;
 use BenchStore;
+use BenchTargets;
 use BenchTools;
 use BenchWarmUp;
 use File::Temp ();
@@ -84,27 +88,35 @@ use List::Util ();
 use PatroniCluster;
 use POSIX ();
 
-# A driver and its settings.  "Fast" is as short as the product lets its times
-# be; "slow" are its defaults.
-my %setup = (ttl => 10, loop_wait => 5, retry_timeout => 3, switchover_warmup_timeout => 10);
+# A driver, its settings, and its scenarios unless it runs all.  They are measured in this order.
+my %timing = (ttl => 10, loop_wait => 5, retry_timeout => 3);
+my %patroni = (ttl => 30, loop_wait => 10, retry_timeout => 10);
+my %setup = (driver => 'BenchOurs', store => 'Own', dcs => { %timing, heartbeat_timeout => 2000, switchover_warmup_timeout => 10 });
+my %defaults = (is_secure => 1, scenarios => [qw(switchover postmaster dead idle)]);
+my %large = (is_secure => 1, is_large => 1, paths => 0, scenarios => [qw(switchover postmaster)]);
 my @products = (
-	ours => { driver => 'BenchOurs', dcs => { %setup, heartbeat_timeout => 500 },
+	'ours-setup' => { %setup, %defaults,
+		settings => 'as `setup` chooses: quorum commit, heartbeat_timeout 2 s, ttl 10, loop_wait 5, retry_timeout 3, warm-up, built-in etcd on all three hosts' },
+	floor => { driver => 'BenchPlain', is_secure => 1, scenarios => [qw(switchover postmaster)], settings => 'quorum commit, no manager' },
+	patroni => { driver => 'BenchPatroni', %defaults, dcs => \%patroni,
+		settings => 'synchronous_mode on; ttl 30, loop_wait 10, retry_timeout 10: its defaults' },
+	auto_failover => { driver => 'BenchAutoFailover', %defaults, settings => 'its defaults' },
+	repmgr => { driver => 'BenchRepmgr', %defaults,
+		settings => 'quorum commit; its defaults: monitor_interval_secs 2, reconnect_attempts 6, reconnect_interval 10' },
+	'ours-large' => { %setup, %large, settings => 'as ours-setup' },
+	'floor-large' => { driver => 'BenchPlain', %large, settings => 'as floor' },
+	'patroni-large' => { driver => 'BenchPatroni', %large, dcs => { %patroni, primary_start_timeout => 0 },
+		settings => 'as patroni, and primary_start_timeout 0, so that it fails over after a crash' },
+	ours => { driver => 'BenchOurs', dcs => { %timing, heartbeat_timeout => 500 },
 		settings => 'heartbeat_timeout 500 ms, ttl 10, loop_wait 5, retry_timeout 3' },
-	'ours-setup' => { driver => 'BenchOurs', dcs => { %setup, heartbeat_timeout => 2000 }, store => 'Own', is_slow => 1,
-		settings => 'heartbeat_timeout 2 s, ttl 10, loop_wait 5, retry_timeout 3, and the built-in etcd on all three hosts, as `setup` chooses' },
-	'ours-30' => { driver => 'BenchOurs', dcs => { ttl => 30, loop_wait => 10, retry_timeout => 10 },
-		is_slow => 1, settings => 'ttl 30, loop_wait 10, retry_timeout 10: its and Patroni\'s defaults' },
 	'patroni-20' => { driver => 'BenchPatroni', dcs => { ttl => 20, loop_wait => 1, retry_timeout => 3 },
 		settings => 'ttl 20, loop_wait 1, retry_timeout 3: the least it allows' },
-	patroni => { driver => 'BenchPatroni', dcs => { ttl => 30, loop_wait => 10, retry_timeout => 10 },
-		is_slow => 1, settings => 'ttl 30, loop_wait 10, retry_timeout 10: its defaults' },
 	'auto_failover-fast' => { driver => 'BenchAutoFailover', is_fast => 1,
 		settings => 'health_check_period 1 s, health_check_timeout 1 s, no retry, node_considered_unhealthy_timeout 3 s, primary_demote_timeout 5 s, network_partition_timeout 4 s' },
-	auto_failover => { driver => 'BenchAutoFailover', is_slow => 1, settings => 'its defaults' },
 	'repmgr-fast' => { driver => 'BenchRepmgr', is_fast => 1,
 		settings => 'monitor_interval_secs 1, reconnect_attempts 2, reconnect_interval 1' },
-	repmgr => { driver => 'BenchRepmgr', is_slow => 1,
-		settings => 'its defaults: monitor_interval_secs 2, reconnect_attempts 6, reconnect_interval 10' },
+	'ours-30' => { driver => 'BenchOurs', dcs => \%patroni, scenarios => [qw(dead idle)], settings => 'as patroni-30; no heartbeats' },
+	'patroni-30' => { driver => 'BenchPatroni', dcs => \%patroni, scenarios => ['idle'], settings => 'ttl 30, loop_wait 10, retry_timeout 10' },
 );
 my @scenarios = (@BenchFailures::scenarios, @BenchFrozen::scenarios, @BenchStore::scenarios,
 	@BenchCost::scenarios, @BenchTools::scenarios, BenchWarmUp::scenarios());
@@ -118,6 +130,7 @@ GetOptions('runs=i' => \$option{runs}, 'peer-runs=i' => \$option{peer_runs}, 'ot
 	'freeze=i' => \$option{freeze_s}, 'outage=i' => \$option{outage_s}, 'idle=i' => \$option{idle_s},
 	'load=s' => \$option{load}, 'fsync!' => \$option{fsync}, 'disk' => \$option{disk}, 'paths!' => \$option{paths}, 'namespaces!' => \$option{namespaces},
 	'results=s' => \$option{results}, 'keep' => \$option{keep}, 'report=s' => \$option{report},
+	'targets' => \$option{targets}, 'templates=s' => \$option{templates},
 	'report-only' => \$option{report_only}, 'keep-logs' => \$option{keep_logs})
   or die "bench.pl --help says how to use it\n";
 @only_products = split /,/, join ',', @only_products;
@@ -174,6 +187,7 @@ if (!$option{disk} && -w '/dev/shm')
 	$ENV{TMPDIR} = $data = File::Temp::tempdir('patroni_bench.XXXXXX', DIR => '/dev/shm');
 	chown((stat $stage)[ 4, 5 ], $data);
 }
+$option{templates} //= "$ENV{TMPDIR}/templates";
 $option{disk} = defined $data ? 0 : 1;
 $ENV{PATRONI_TEST_KEEP_LOGS} = 1 if $option{keep_logs};
 $ENV{TESTLOGDIR} = "/tmp/patroni_bench_log.$$" if $option{keep_logs};
@@ -183,6 +197,7 @@ $| = 1;
 binmode STDOUT, ':utf8';
 
 my $n_clusters = 0;
+my %new_results;	# by product and scenario; they replace what --keep has loaded
 
 # A cluster of a product that runs and has its tables; undef and the reason.
 sub make_cluster
@@ -214,6 +229,7 @@ sub is_wanted
 {
 	my ($product, $scenario) = @_;
 
+	return 0 if $option{targets} && !BenchTargets::needs($product, $scenario);
 	return !defined $option{only} || "$product.$scenario" =~ /$option{only}/;
 }
 
@@ -223,10 +239,10 @@ sub runs_of
 	my ($name, $scenario_name) = @_;
 	my ($product, $scenario) = ($product{$name}, $scenario{$scenario_name});
 
-	return 0 if $scenario->{products} ? !$scenario->{products}{$name} : $product->{is_slow} && !$scenario->{is_main};
+	return 0 if $scenario->{products} && !$scenario->{products}{$name};
+	return 0 if $product->{scenarios} && !grep { $_ eq $scenario_name } @{ $product->{scenarios} };
 	return List::Util::min($option{other_runs}, $scenario->{runs} // ()) unless $scenario->{is_main};
-	return $option{runs} if $name eq 'ours' || "$name.$scenario_name" eq 'ours-setup.dead';
-	return $name eq 'repmgr' ? POSIX::ceil($option{peer_runs} / 3) : $option{peer_runs};
+	return $name =~ /^(ours|floor)/ ? $option{runs} : $option{peer_runs};
 }
 
 # All runs of one product in one round.
@@ -234,14 +250,14 @@ sub run_product
 {
 	my ($name, $round) = @_;
 	my $entry = $results->{products}{$name} //= {};
-	my $cluster;
+	my ($cluster, $busy_percent);
 
 	for my $scenario_name (grep { is_wanted($name, $_) } @scenario_names)
 	{
 		my $scenario = $scenario{$scenario_name};
 		my $share = runs_of($name, $scenario_name) / $option{rounds};
 		my $n = int($share * $round + 1e-9) - int($share * ($round - 1) + 1e-9) or next;
-		my $slot = $entry->{scenarios}{$scenario_name} //= {};
+		my $slot = $entry->{scenarios}{$scenario_name} = $new_results{$name}{$scenario_name} //= {};
 		my $n_failed = 0;
 
 		# these must not share the processors with the cluster of the failures
@@ -250,6 +266,8 @@ sub run_product
 			$cluster->clean_up;
 			undef $cluster;
 		}
+		$busy_percent = BenchReport::busy_percent() unless $cluster;
+		$slot->{busy_percent} = List::Util::max($busy_percent, $slot->{busy_percent} // 0);
 		for my $run (1 .. $n)
 		{
 			last if $n_failed >= 3;
@@ -258,6 +276,7 @@ sub run_product
 				if (!$scenario->{alone} && !$cluster)
 				{
 					$cluster = make_cluster($name, $scenario->{is_idle});
+					$entry->{is_secure} = $product{$name}{is_secure};
 					$entry->{version} = $cluster->version;
 					$entry->{settings} = $product{$name}{settings};
 				}
@@ -300,14 +319,7 @@ sub run_product
 	$cluster->clean_up if $cluster;
 }
 
-if ($results->{machine} && !grep { !$scenario{$_}{alone} } @scenario_names)
-{
-	BenchReport::describe_addition($results, \%option, @scenario_names);
-}
-else
-{
-	BenchReport::describe_machine($results, \%option);
-}
+BenchReport::describe_machine($results, \%option);
 $results->{scenarios}{$_} = $scenario{$_}{title} for @scenario_names;
 $results->{order} = [ grep { !ref } @scenarios ];
 $results->{product_order} = [ grep { !ref } @products ];
@@ -340,5 +352,5 @@ for my $round (1 .. $option{rounds})
 }
 BenchReport::save($results, $option{results});
 BenchReport::write_report($results, $option{report}, $many_clusters) if $option{report};
-print "\n", BenchReport::tables($results), "\nresults are in $option{results}\n";
+print "\n", BenchReport::tables($results), "\n", BenchTargets::table($results), "\nresults are in $option{results}\n";
 exit 0;

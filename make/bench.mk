@@ -1,15 +1,17 @@
 # The benchmarks: docs/internals/benchmarks.md.
 #
-#   make bench         patroni_bgw beside its peers; takes about 55 minutes
-#   make bench-quick   the same in minutes
+#   make bench         what the table of targets needs; other results are kept
+#   make bench-all     all products and scenarios; takes hours
+#   make bench-quick   a sample, in minutes
 #   make bench-many    1, 100 and 1000 idle clusters on one etcd; takes 7 minutes
 #   make bench-stores  patroni_bgw beside Patroni on each DCS
 
-.PHONY: bench bench-quick bench-many bench-stores
+.PHONY: bench bench-all bench-quick bench-many bench-stores
 
 # BENCH_OPTIONS: bench/bench.pl --help
-bench: all
-	@bench/bench.pl --disk --runs 20 --peer-runs 3 --other-runs 1 --freeze 12 --outage 12 --idle 30 \
+bench: BENCH_SELECTION = --targets --keep
+bench bench-all: all
+	@bench/bench.pl $(BENCH_SELECTION) --disk --runs 10 --peer-runs 10 --other-runs 1 --freeze 12 --outage 12 --idle 30 \
 		--results bench/results/benchmarks.json --report docs/internals $(BENCH_OPTIONS)
 
 bench-quick: all

@@ -149,6 +149,9 @@ bootstrap:
     ttl: 10
     loop_wait: 5
     retry_timeout: 3
+    heartbeat_timeout: 2s
+    switchover_warmup_timeout: 10
+    synchronous_mode: quorum
     postgresql:
       use_pg_rewind: true
       parameters: {max_connections: 50}
@@ -208,6 +211,12 @@ all_stream() {
 	[ "$(sql "$leader" "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'")" = 2 ] &&
 		[ "$(sql "$leader" "SELECT count(*), count(DISTINCT timeline) FROM patroni.member
 			WHERE role = 'leader' OR (state = 'streaming' AND lag = 0)")" = '3|1' ]
+}
+
+# Both standbys are in the quorum, and the primary's lease depends on heartbeats.
+can_fail_over() {
+	[ "$(sql "$leader" "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'")" = 2 ] &&
+		grep -o 'Rule "heartbeats-o[nf]*"' "$demo/$leader/log" | tail -n 1 | grep -q heartbeats-on
 }
 
 show_members() {
@@ -325,18 +334,19 @@ start() {
 
 	title "Failover: every process of $leader is killed while a client writes"
 	old=$leader
+	wait_for 60 'quorum commit and heartbeats' can_fail_over
 	start_writer
 	sleep 1
 	first=$(now_us)
 	signal_all KILL "$demo/$old"
 	signal_all KILL "$demo/$old"
 	signal_all KILL "$demo/$old-store"
-	say '    a standby is promoted when the leader lock has expired (ttl is 10 s)'
+	say '    a standby is promoted when the heartbeats have stopped for heartbeat_timeout (2 s)'
 	wait_for 40 'the failover' leads_now
 	wait_for 20 'the first write after the failover' acked $((first + 1000000))
 	end_writer
 	report_writes
-	[ "$lost" -eq 0 ] || say '    (replication is asynchronous: commits that no standby had received are lost)'
+	[ "$lost" -eq 0 ] || give_up 'acknowledged writes were lost despite quorum commit'
 	run "$old-store" "$stage/bin/patroni_store" "$demo/$old/patroni.yml"
 	run "$old" "$stage/bin/patroni_supervisor" "$demo/$old/patroni.yml"
 	wait_for 60 "the return of $old" all_stream

@@ -77,8 +77,9 @@ sub node_words
 		'--hostname', $node->{host}, '--listen', $node->{host}, '--name', $node->{name}, '--dbname', 'postgres',
 		'--username', 'postgres', '--monitor',
 		"postgres://autoctl_node\@$self->{etcd_hosts}{etcd}:$self->{etcd_port}/pg_auto_failover?sslmode=prefer",
-		'--auth', 'trust', '--ssl-mode', 'prefer', '--ssl-ca-file', "$self->{bench}{ca}.crt",
-		'--server-cert', "$self->{bench}{certificate}.crt", '--server-key', "$self->{bench}{certificate}.key");
+		'--auth', 'trust', !$self->{bench}{is_secure} ? qw(--no-ssl --replication-quorum false)
+		: ('--ssl-mode', 'prefer', '--ssl-ca-file', "$self->{bench}{ca}.crt",
+			'--server-cert', "$self->{bench}{certificate}.crt", '--server-key', "$self->{bench}{certificate}.key"));
 }
 
 sub up
@@ -135,6 +136,7 @@ sub stop_store
 	return unless $self->{monitor_pid};
 	kill 'KILL', PatroniCluster::process_tree($self->{monitor_pid}, $postmaster);
 	waitpid delete $self->{monitor_pid}, 0;
+	die "the monitor still responds\n" if defined $self->ask_monitor('SELECT 1');
 }
 
 sub ask_monitor

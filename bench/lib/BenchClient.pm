@@ -1,6 +1,7 @@
 # BenchClient: a client that writes a row every 5 ms (test/tools/writer.c) and
 # what it went through.  Its log is read as it grows, so that looking at it costs
-# next to nothing while something is measured.
+# next to nothing while something is measured.  It uses no TLS: a handshake every
+# 2 ms during an outage would take a CPU from the servers.
 
 package BenchClient;
 
@@ -33,7 +34,7 @@ sub new
 		[ ($option{namespace} ? $cluster->in_namespace($option{namespace}) : ()), PatroniCluster::as_user(),
 			PatroniCluster::Writer::build(), '-f', $self->{first_id}, '-i', 5,
 			'-p', $option{patience_ms} // 1000, '-c', $option{connect_ms} // 400, '-r', $option{retry_ms} // 2, $option{any} ? '-a' : (),
-			"dbname=$cluster->{database} user=writer password=$cluster->{password}", join(',', map { "$_->[0]:$_->[1]" } @hosts) ],
+			"dbname=$cluster->{database} user=writer sslmode=disable password=$cluster->{password}", join(',', map { "$_->[0]:$_->[1]" } @hosts) ],
 		$self->{log});
 	return $self;
 }

@@ -14,6 +14,7 @@
 #
 #   heal                after whatever happened: all members stream again
 #   wait_until_prepared until it has also recovered its means of a fast failover
+#   after_crash         called when the primary's postmaster has been killed
 #   candidate(OLD)      a member that a switchover can go to
 #   store_pids(NODE)    the processes of the DCS on a member's host
 #   has_store, stop_store, start_store, store_requests
@@ -28,6 +29,7 @@ use strict;
 use warnings;
 
 use BenchClient;
+use BenchDatabase;
 use BenchPaths;
 use HTTP::Tiny;
 use PatroniCluster;
@@ -41,11 +43,11 @@ sub parameters
 	my (%option) = @_;
 
 	return (
-		shared_buffers => '64MB',
+		shared_buffers => $option{is_large} ? '2GB' : '64MB',
 		fsync => $option{fsync} ? 'on' : 'off',
 		wal_keep_size => '512MB',		# a member that was away need not be copied anew
 		max_wal_size => '1GB',
-		max_connections => 100,
+		max_connections => $option{is_large} ? 900 : 100,
 		max_wal_senders => 10,
 		max_replication_slots => 10,
 		wal_level => 'replica',
@@ -53,12 +55,13 @@ sub parameters
 		hot_standby => 'on',
 		dynamic_shared_memory_type => 'mmap',
 		log_line_prefix => '%m [%p] ',
-		ssl => 'on',
+		ssl => $option{is_secure} ? 'on' : 'off',
 		ssl_cert_file => "$option{certificate}.crt",
 		ssl_key_file => "$option{certificate}.key");
 }
 
-# Options: label, namespaces, fsync, disk, store, dcs, load, paths.
+# Options: label, namespaces, fsync, disk, store, dcs, load, paths, templates, is_large, and is_secure
+# for synchronous replication and TLS.
 sub new
 {
 	my ($class, %option) = @_;
@@ -83,6 +86,7 @@ sub set_failsafe { return; }
 sub phases { return; }
 sub store_pids { return; }
 sub wait_until_prepared { return; }
+sub after_crash { return; }
 sub show_logs { }
 
 sub candidate
@@ -97,10 +101,18 @@ sub wait_for_synchronous_standby
 {
 	my ($self, $leader) = @_;
 
+	return unless $self->{bench}{is_secure};
 	$leader->wait_for_sql("SELECT count(*) > 0 FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')");
 }
 
-sub stop_store { $_[0]->stop_etcd; }
+sub stop_store
+{
+	my ($self) = @_;
+
+	$self->stop_etcd;
+	die "the DCS still responds\n" if defined $self->key('config');
+}
+
 sub start_store { $_[0]->start_etcd; }
 
 # How many requests the store has had; a message on a stream is one, too.
@@ -135,6 +147,7 @@ sub run_at
 }
 
 # Ask for a switchover in the background; its process, its output in {switchover_log}.
+# A driver that has done it already returns no process.
 sub switchover
 {
 	my ($self, $old, $candidate) = @_;
@@ -149,7 +162,7 @@ sub create_tables
 	my $leader = $self->wait_for_leader;
 
 	$self->create_writes_table;
-	return unless $self->{bench}{load};
+	return if !$self->{bench}{load} || $self->{bench}{is_large};
 	$self->run_at($leader->{name}, 'pgbench', '-i', '-q', '-s', 4, '-h', $self->{sockets}, '-p', $leader->{port},
 		'-U', 'postgres', 'postgres');
 	$leader->sql('CHECKPOINT');
@@ -184,6 +197,14 @@ sub stop_load
 	delete $self->{load_pid};
 }
 
+# MB that a member has received over the network.  Needs network namespaces.
+sub received_mb
+{
+	my ($self, $node) = @_;
+
+	return $self->run_at($node->{name}, 'cat', '/sys/class/net/eth0/statistics/rx_bytes') / 2**20;
+}
+
 sub client
 {
 	my ($self, %option) = @_;
@@ -206,7 +227,7 @@ sub freeze_pids
 {
 	my ($self, @pids) = @_;
 
-	kill 'STOP', @pids;
+	kill 'STOP', @pids or die "no process was frozen\n";
 	push @{ $self->{frozen} }, @pids;
 }
 
@@ -272,11 +293,15 @@ sub heal
 sub wait_until_streaming
 {
 	my ($self, %option) = @_;
+	my $lsn;
 
 	return $self->wait_for('all standbys stream and accept clients', sub {
 		my $leader = $self->leader or return;
+
+		# a diverged standby also streams, for a moment
+		$lsn ||= ($leader->try_sql('SELECT pg_current_wal_flush_lsn()', timeout => 3))[1] or return;
 		my ($status, $out) = $leader->try_sql(
-			"SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'", timeout => 3);
+			"SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND flush_lsn >= '$lsn'", timeout => 3);
 
 		return if $status != 0 || $out < $self->nodes - 1;
 		return !grep { ($_->try_sql('SELECT', timeout => 3))[0] != 0 } $self->nodes;

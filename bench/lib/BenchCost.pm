@@ -13,7 +13,7 @@ our @scenarios = (
 		title => 'nothing to do: processor, memory, requests',
 		runs => 3,
 		is_idle => 1,
-		products => { map { $_ => 1 } qw(ours-setup ours-30 patroni) },
+		products => { map { $_ => 1 } qw(ours-setup ours-30 patroni-30) },
 		run => \&idle,
 	},
 );

@@ -18,9 +18,7 @@ our @scenarios = (
 	postmaster => {
 		title => 'postmaster of the primary killed (SIGKILL)',
 		is_main => 1,
-		run => sub {
-			return episode($_[0], paths => 1, do => sub { kill 'KILL', $_[0]->pids('postmaster') });
-		},
+		run => sub { return postmaster($_[0], paths => 1); },
 	},
 	dead => {
 		title => 'the primary\'s host dies, packets dropped',
@@ -30,13 +28,11 @@ our @scenarios = (
 	},
 	'postmaster-alone' => {
 		title => 'postmaster killed while only one client writes',
-		run => sub {
-			return episode($_[0], alone => 1, do => sub { kill 'KILL', $_[0]->pids('postmaster') });
-		},
+		run => sub { return postmaster($_[0], alone => 1); },
 	},
 	node => {
 		title => 'every process of the primary\'s node killed (SIGKILL)',
-		run => sub { return episode($_[0], paths => 1, do => sub { $_[0]->kill9 }); },
+		run => sub { return episode($_[0], paths => 1, replaces => 1, do => sub { $_[0]->kill9 }); },
 	},
 	cut => {
 		title => 'the primary\'s node cut off by the network, packets dropped',
@@ -54,7 +50,7 @@ sub switchover
 		my ($old) = @_;
 
 		$candidate = $cluster->candidate($old);
-		$pid = $cluster->switchover($old, $candidate);
+		$pid = $cluster->switchover($old, $candidate) or $status = 0;
 	}, until => sub {
 		my ($client, $begin_us) = @_;
 
@@ -69,13 +65,36 @@ sub switchover
 	return { %$result, $cluster->phases($result->{new}, 'switchover') };
 }
 
+# Some products restart the server in place.  At the large size all fail over, and the same event
+# shows how long the former primary takes to stream again.
+sub postmaster
+{
+	my ($cluster, %option) = @_;
+	my $is_large = $cluster->{bench}{is_large};
+	my $old = $cluster->wait_for_leader;
+	my $offset = $old->log_size;
+	my $received_mb;
+	my $result = episode($cluster, %option, replaces => $is_large, do => sub {
+		$received_mb = $cluster->received_mb($old) if $is_large && $cluster->{is_namespaced};
+		$old->kill9_part('postmaster');
+		$cluster->after_crash;
+	});
+
+	return $result unless $is_large && $cluster->has_store;
+	my $kind = $old->log_text($offset) =~ /Rule "rewind"|running pg_rewind/ ? 'rewound' : 'rejoined';
+
+	$result->{"${kind}_ms"} = ($result->{healed_us} - $result->{begin_us}) / 1000;
+	$result->{"${kind}_mb"} = $cluster->received_mb($old) - $received_mb if defined $received_mb;
+	return $result;
+}
+
 # A dead host sends no reset, so only the client's own timeouts move it to another
 # member.  They must be shorter than the outage that is to be measured.
 sub dead
 {
 	my ($cluster) = @_;
 
-	return episode($cluster, paths => 1, client => { patience_ms => 300, connect_ms => 100 },
+	return episode($cluster, paths => 1, replaces => 1, client => { patience_ms => 300, connect_ms => 100 },
 		do => sub { $cluster->kill_host($_[0]) });
 }
 
@@ -85,7 +104,7 @@ sub cut
 {
 	my ($cluster) = @_;
 
-	return episode($cluster, pinned => 'inside', do => sub { $cluster->cut_off($_[0]) });
+	return episode($cluster, pinned => 'inside', replaces => 1, do => sub { $cluster->cut_off($_[0]) });
 }
 
 1;

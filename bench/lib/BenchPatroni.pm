@@ -31,9 +31,15 @@ sub program { return 'patroni'; }
 # Patroni 3 has no quorum commit.
 sub synchronous_mode { return JSON::PP::true; }
 
-sub wait_until_prepared { $_[0]->wait_until_synchronous; }
+sub wait_until_prepared { $_[0]->wait_until_synchronous if $_[0]{bench}{is_secure}; }
 
-sub candidate { return $_[0]->node((split /,/, $_[0]->key_json('sync')->{sync_standby})[0]); }
+sub candidate
+{
+	my ($self, $old) = @_;
+
+	return $self->SUPER::candidate($old) unless $self->{bench}{is_secure};
+	return $self->node((split /,/, $self->key_json('sync')->{sync_standby})[0]);
+}
 
 sub new
 {
@@ -55,9 +61,12 @@ sub configure
 	my $parameters = $dcs->{postgresql}{parameters};
 
 	%$parameters = (%$parameters, BenchCluster::parameters(%{ $self->{bench} }), %{ $self->{bench}{parameters} // {} });
-	$dcs->{synchronous_mode} //= $self->synchronous_mode;
-	delete $dcs->{maximum_lag_on_failover};
-	@$_{qw(sslmode sslrootcert)} = ('verify-full', "$self->{bench}{ca}.crt") for values %{ $node->{config}{postgresql}{authentication} };
+	if ($self->{bench}{is_secure})
+	{
+		$dcs->{synchronous_mode} = $self->synchronous_mode;
+		delete $dcs->{maximum_lag_on_failover};
+		@$_{qw(sslmode sslrootcert)} = ('verify-full', "$self->{bench}{ca}.crt") for values %{ $node->{config}{postgresql}{authentication} };
+	}
 	# one password for all, and one that needs no care with quotes
 	$node->{passwords}{$_} = $node->{config}{postgresql}{authentication}{$_}{password} = 'bench'
 	  for qw(superuser replication rewind);
@@ -70,6 +79,7 @@ sub up
 	my ($self) = @_;
 	my ($first, @others) = $self->nodes;
 
+	BenchDatabase::install($self) if $self->{bench}{is_large};
 	$self->{store} ? $self->{store}->start : $self->start_etcd;
 	$self->start_node($first);
 	$self->wait_for_leader;
@@ -147,9 +157,10 @@ sub configure
 	my %tls = (certfile => "$base.crt", keyfile => "$base.key");
 
 	$self->SUPER::configure($node);
+	%{ $node->{config} } = (%{ $node->{config} }, BenchPaths::member_sections($self));
+	return unless $self->{bench}{is_secure};
 	$node->{config}{ctl} = { %tls, cacert => "$ca.crt" };
 	$node->{config}{restapi} = { %{ $node->{config}{restapi} }, %tls, cafile => "$ca.crt", plain_http_checks => JSON::PP::true };
-	%{ $node->{config} } = (%{ $node->{config} }, BenchPaths::member_sections($self));
 }
 
 # Where the time of the last change of leader went, as a member tells: {phase_..._ms => ms}.
@@ -177,7 +188,7 @@ sub wait_until_prepared
 	my ($self) = @_;
 	my $timeout_ms = $self->{bench}{dcs}{heartbeat_timeout};
 
-	$self->wait_until_synchronous;
+	$self->SUPER::wait_until_prepared;
 	return if !$timeout_ms || $self->{has_failsafe};
 	Heartbeats::wait_until_active($self, scalar $self->nodes, $timeout_ms);
 }

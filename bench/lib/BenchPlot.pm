@@ -6,7 +6,7 @@ package BenchPlot;
 use strict;
 use warnings;
 
-my @colours = map { "#$_" } qw(1b7837 5aae61 a6dba0 2166ac 92c5de b2182b f4a582 762a83 c2a5cf);
+my %colours = (ours => '#1b7837', floor => '#777777', patroni => '#2166ac', auto_failover => '#b2182b', repmgr => '#762a83');
 my ($left, $right, $top, $line, $between) = (250, 780, 46, 17, 14);
 my ($from_ms, $to_ms) = (10, 200_000);
 
@@ -32,9 +32,8 @@ sub svg
 {
 	my ($results) = @_;
 	my ($marks, $y) = ('', $top);
-	my %colour;
+	my %colour = map { $_ => $colours{s/-.*//r} } @{ $results->{product_order} };
 
-	@colour{ @{ $results->{product_order} } } = @colours;
 	for my $scenario (grep { $results->{scenarios}{$_} } @{ $results->{order} })
 	{
 		my @shown = grep { (($results->{products}{$_}{scenarios} // {})->{$scenario} // {})->{summary}{gap_ms} }

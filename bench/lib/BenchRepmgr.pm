@@ -123,6 +123,7 @@ sub up
 	$self->start_agent($first);
 	$self->copy($_, $first) for @others;
 	$self->wait_until_streaming;
+	return unless $self->{bench}{is_secure};
 	# repmgr does not manage this setting
 	$_->sql("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'; SELECT pg_reload_conf()") for $self->nodes;
 }

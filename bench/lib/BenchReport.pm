@@ -9,9 +9,11 @@ use utf8;
 
 use BenchPlot;
 use BenchStatistics;
+use BenchTargets;
 use File::Basename qw(dirname);
 use File::Path qw(make_path);
 use JSON::PP ();
+use List::Util qw(max);
 use POSIX ();
 use Time::HiRes qw(usleep);
 
@@ -90,7 +92,6 @@ sub describe_machine
 	my ($kb) = read_text('/proc/meminfo') =~ /^MemTotal: +(\d+)/m;
 	my ($postgres) = `"\$PG_BINDIR/postgres" --version` =~ /([\d.]+)/;
 	my ($etcd) = `etcd --version` =~ /etcd Version: ([\d.]+)/;
-	my $busy = busy_percent();
 
 	$results->{machine} = {
 		processors => POSIX::sysconf(84) + 0,		# _SC_NPROCESSORS_ONLN
@@ -100,35 +101,17 @@ sub describe_machine
 		postgresql => $postgres // '',
 		etcd => $etcd // '',
 		date => POSIX::strftime('%Y-%m-%d', gmtime),
-		busy_percent => $busy > ($results->{machine}{busy_percent} // 0) ? $busy : $results->{machine}{busy_percent},
 	};
 	$results->{conditions} = { map { $_ => $option->{$_} } qw(runs peer_runs other_runs rounds load fsync disk namespaces freeze_s outage_s idle_s) };
-}
-
-# Scenarios with clusters of their own are added to older results, whose machine and conditions remain.
-sub describe_addition
-{
-	my ($results, $option, @scenarios) = @_;
-	my %new;
-
-	describe_machine(\%new, $option);
-	$results->{measured_on}{$_} = sprintf('Measured on %d processors (%s), with PostgreSQL %s.', @{ $new{machine} }{qw(processors model postgresql)})
-	  for @scenarios;
 }
 
 # --- tables ---
 
 my %metric_title = (
-	gap_ms => 'no write acknowledged for',
-	gap_haproxy_ms => '… through HAProxy',
-	gap_pgbouncer_ms => '… through PgBouncer',
-	lost => 'acknowledged writes lost',
-	lost_pinned => '… of a client beside the old primary',
-	lost_haproxy => '… through HAProxy',
-	lost_pgbouncer => '… through PgBouncer',
-	errors => 'errors a client saw',
-	errors_haproxy => '… through HAProxy',
-	errors_pgbouncer => '… through PgBouncer',
+	rewound_ms => 'until the former primary streams, with `pg_rewind`',
+	rewound_mb => '… MB that it received',
+	rejoined_ms => 'until the former primary streams, if it had not diverged',
+	rejoined_mb => '… MB that it received',
 	phase_handover_ms => 'from the request until the lease was given away',
 	phase_election_ms => '… without a lease',
 	phase_promotion_ms => '… until the new one was a primary',
@@ -154,9 +137,8 @@ my %metric_title = (
 	switchover_warm_ms => 'from the request to the new primary, with the warm-up',
 	switchover_cold_ms => '… without',
 );
-my @metric_order = qw(gap_ms gap_haproxy_ms gap_pgbouncer_ms phase_handover_ms phase_election_ms phase_promotion_ms
-  refused_after_ms back_after_ms lost lost_pinned lost_haproxy
-  lost_pgbouncer errors errors_haproxy errors_pgbouncer agent_cpu_percent node_cpu_percent agent_pss_mb requests_per_minute
+my @metric_order = qw(rewound_ms rewound_mb rejoined_ms rejoined_mb phase_handover_ms phase_election_ms phase_promotion_ms
+  refused_after_ms back_after_ms agent_cpu_percent node_cpu_percent agent_pss_mb requests_per_minute
   rate rate_of_patroni p99_ms p99_of_patroni_ms cpu_per_request cpu_per_request_of_patroni tps_both tps_with tps_without ratio ratio_both
   reads_warm reads_cold switchover_warm_ms switchover_cold_ms);
 
@@ -173,7 +155,45 @@ sub number
 	return $value == int($value) || $value >= 100 ? sprintf('%.0f', $value) : sprintf('%.2f', $value);
 }
 
-# One table for each scenario: a line for each product and metric.
+# The median, and the range if there is one.
+sub figure
+{
+	my ($summary, $metric) = @_;
+	my $s = $summary->{$metric} or return '–';
+	my ($median, $min, $max) = map { number($s->{$_}, $metric) } qw(median min max);
+
+	return $min eq $max ? $median : "$median ($min to $max)";
+}
+
+sub row { my (@cells) = @_; return '| ' . join(' | ', @cells) . " |\n"; }
+
+# What the clients saw of one scenario, and its other metrics.
+sub scenario_tables
+{
+	my ($results, $scenario) = @_;
+	my ($outages, $others, $remarks) = ('', '', '');
+
+	for my $product (grep { $results->{products}{$_} } @{ $results->{product_order} })
+	{
+		my $slot = $results->{products}{$product}{scenarios}{$scenario} or next;
+		my $s = $slot->{summary} // {};
+		my $busy = defined $slot->{busy_percent} ? sprintf('%.0f %%', $slot->{busy_percent}) : '†';
+
+		$outages .= row($product, figure($s, 'gap_ms'),
+			(map { $s->{$_} ? number($s->{$_}{median}, $_) : '–' } qw(gap_haproxy_ms gap_pgbouncer_ms)),
+			max(map { $s->{$_}{max} } grep { /^lost/ } keys %$s),
+			join(' / ', map { $s->{$_}{max} } sort grep { /^errors/ } keys %$s), $s->{gap_ms}{runs}, $busy)
+		  if $s->{gap_ms};
+		$others .= row($product, $metric_title{$_}, figure($s, $_), $s->{$_}{runs}, $busy) for grep { $s->{$_} } @metric_order;
+		$remarks .= "- $product is left out: it $slot->{left_out}.\n" if $slot->{left_out};
+		$remarks .= "- A run of $product failed: $_\n" for @{ $slot->{failures} // [] };
+	}
+	$outages &&= "| product | outage | through HAProxy | through PgBouncer | lost | errors | runs | other load |\n|---|"
+	  . '--:|' x 7 . "\n$outages";
+	$others &&= "| product | | result | runs | other load |\n|---|---|--:|--:|--:|\n$others";
+	return join "\n", grep { $_ } $outages, $others, $remarks;
+}
+
 sub tables
 {
 	my ($results, $heading) = @_;
@@ -181,80 +201,9 @@ sub tables
 
 	for my $scenario (grep { $results->{scenarios}{$_} } @{ $results->{order} })
 	{
-		my @lines;
+		my $tables = scenario_tables($results, $scenario) or next;
 
-		for my $product (@{ $results->{product_order} })
-		{
-			my $entry = $results->{products}{$product} or next;
-			my $slot = $entry->{scenarios}{$scenario} or next;
-			my $first = $product;
-
-			push @lines, "| $product | left out: $slot->{left_out} | | | | | |" if $slot->{left_out};
-			for my $metric (grep { $slot->{summary}{$_} } @metric_order)
-			{
-				my $s = $slot->{summary}{$metric};
-
-				push @lines, sprintf('| %s | %s | %s | %s | %s | %s | %d |', $first, $metric_title{$metric},
-					(map { number($s->{$_}, $metric) } qw(min median p99 max)), $s->{runs});
-				$first = '';
-			}
-			my %failures;
-			$failures{$_}++ for @{ $slot->{failures} // [] };
-			push @lines, "| $product | failed: $_ | | | | | $failures{$_} |" for sort keys %failures;
-		}
-		next unless @lines;
-		$text .= "\n" . ($heading // '#') . " $scenario: $results->{scenarios}{$scenario}\n\n"
-		  . "| product | | min | median | p99 | max | runs |\n|---|---|--:|--:|--:|--:|--:|\n" . join("\n", @lines) . "\n";
-		$text .= "\n$results->{measured_on}{$scenario}\n" if $results->{measured_on} && $results->{measured_on}{$scenario};
-	}
-	return $text;
-}
-
-# The medians of what matters most, a column for each product.
-sub overview
-{
-	my ($results) = @_;
-	my @products = grep { $results->{products}{$_} && $results->{products}{$_}{scenarios} } @{ $results->{product_order} };
-	my $text = '| | ' . join(' | ', @products) . " |\n|---|" . ('--:|' x @products) . "\n";
-
-	for my $scenario (grep { $results->{scenarios}{$_} } @{ $results->{order} })
-	{
-		my @cells = map {
-			my $s = ($results->{products}{$_}{scenarios}{$scenario} // {})->{summary};
-			my $lost = $s && $s->{lost} ? $s->{lost}{max} : 0;
-
-			$lost += $s->{lost_pinned}{max} if $s && $s->{lost_pinned};
-			$s && $s->{gap_ms} ? number($s->{gap_ms}{median}, 'gap_ms') . ($lost ? ", lost up to $lost" : '') : '–';
-		} @products;
-
-		next unless grep { $_ ne '–' } @cells;
-		$text .= "| $results->{scenarios}{$scenario} | " . join(' | ', @cells) . " |\n";
-	}
-	return $text;
-}
-
-# The other products' medians as multiples of ours: defaults against setup's, fastest against fastest.
-sub ratios
-{
-	my ($results) = @_;
-	my @pairs = ((map { [ $_, 'ours-setup' ] } qw(patroni auto_failover repmgr)),
-		map { [ $_, 'ours' ] } qw(patroni-20 auto_failover-fast repmgr-fast));
-	my $median = sub {
-		my ($product, $scenario) = @_;
-		my $slot = (($results->{products}{$product} // {})->{scenarios} // {})->{$scenario} // {};
-
-		return (($slot->{summary} // {})->{gap_ms} // {})->{median};
-	};
-	my $text = '| | ' . join(' | ', map { "$_->[0] / $_->[1]" } @pairs) . " |\n|---|" . ('--:|' x @pairs) . "\n";
-
-	for my $scenario (grep { $results->{scenarios}{$_} } qw(switchover postmaster dead))
-	{
-		my @cells = map {
-			my ($theirs, $ours) = map { $median->($_, $scenario) } @$_;
-			$theirs && $ours ? sprintf('%.1f', $theirs / $ours) : '–';
-		} @pairs;
-
-		$text .= "| $results->{scenarios}{$scenario} | " . join(' | ', @cells) . " |\n";
+		$text .= "\n" . ($heading // '#') . " $scenario: $results->{scenarios}{$scenario}\n\n$tables";
 	}
 	return $text;
 }
@@ -318,18 +267,12 @@ sub write_report
 {
 	my ($results, $directory, $many_clusters) = @_;
 	my ($machine, $conditions) = @$results{qw(machine conditions)};
-	my $is_busy = $machine->{busy_percent} > 15 || $conditions->{runs} < 20;
-	my $note = $is_busy ? sprintf("**Preliminary**: %d run%s each, on a machine whose processors were %.0f %% busy with other work"
-		  . " before the first one.\n\n", $conditions->{runs},
-		$conditions->{runs} == 1 ? '' : 's', $machine->{busy_percent}) : '';
-
-	$note .= "$conditions->{note}\n\n" if $conditions->{note};	# what is not as it says below
 	my $load = $conditions->{load} eq 'full' ? '`pgbench -N -c 4` as fast as it can'
 	  : $conditions->{load} ? "`pgbench -N -c 4 -R $conditions->{load}`" : 'nothing';
 	my $products = join '', map {
 		my $entry = $results->{products}{$_};
-		!$entry ? '' : $entry->{left_out} ? "| $_ | left out: $entry->{left_out} | |\n"
-		  : $entry->{version} ? "| $_ | $entry->{version} | $entry->{settings} |\n" : '';
+		!$entry ? '' : $entry->{left_out} ? "| $_ | left out: $entry->{left_out} | | |\n"
+		  : $entry->{version} ? "| $_ | $entry->{version} | " . ($entry->{is_secure} ? 'synchronous, TLS' : 'asynchronous') . " | $entry->{settings} |\n" : '';
 	} @{ $results->{product_order} };
 
 	my $text = <<"END_OF_TEXT";
@@ -337,45 +280,60 @@ sub write_report
 
 This page is written by `make bench` from bench/results/benchmarks.json; nothing in it is edited by hand.
 
-${note}Three members of each product on one machine ($machine->{processors} processors, $machine->{model}, $machine->{memory_gb} GB,
+## Targets
+
+These are computed from the medians under [All figures](#all-figures), where the number of runs is given.
+
+${\BenchTargets::table($results)}
+## Method
+
+Three members of each product on one machine ($machine->{processors} processors, $machine->{model}, $machine->{memory_gb} GB,
 Linux $machine->{kernel}), one product at a time. PostgreSQL $machine->{postgresql} with the same settings
-for all (asynchronous replication, `fsync` ${\($conditions->{fsync} ? 'on' : 'off')}, all data ${\($conditions->{disk}
+for all (`fsync` ${\($conditions->{fsync} ? 'on' : 'off')}, all data ${\($conditions->{disk}
 	? 'on one disk' : 'in memory')}), etcd $machine->{etcd} with one member unless the table says otherwise. ${\($conditions->{namespaces}
 	? 'Every member has a network name space of its own.' : 'Without network name spaces.')}
 A client (libpq, all members in its connection string, `target_session_attrs=read-write`) writes a row every 5 ms. It waits
-1 s for a response and 400 ms for a connection (300 and 100 ms where the host dies), and reconnects at once. The load beside it is $load. "No write acknowledged for" is the longest time
-between two acknowledgements; "lost" are acknowledged writes that are not in the table when all members run again.
+1 s for a response and 400 ms for a connection (300 and 100 ms where the host dies), and reconnects at once, without TLS. The load beside it is $load.
+A run fails if its event did not happen, for example if a switchover ends with another primary than the candidate.
 
-| name | product | settings |
-|---|---|---|
+The small database has `pgbench` scale 4 and 64 MB of `shared_buffers`. The large one has scale 100, 20,000 more tables, 2 GB of `shared_buffers`, and 800 sessions
+that have been idle for 5 s when the event begins. The load runs for 1 s (large: 5 s) before the event, and ends when the clients write again, so a former primary rejoins without load.
+
+The floor is PostgreSQL without a manager. Its switchover is a checkpoint, `pg_ctl stop -m fast` (which polls every 100 ms), `pg_promote()`, and a new `primary_conninfo` for the other standby.
+After a kill, it promotes the standby with the most WAL as soon as both streams have ended.
+
+| name | product | replication | settings |
+|---|---|---|---|
 $products
 What is frozen stands still for $conditions->{freeze_s} s, the store is gone for $conditions->{outage_s} s, an idle cluster is
 watched for $conditions->{idle_s} s, without HAProxy and PgBouncer. Otherwise both are set up as in [connecting.md](../connecting.md): HAProxy checks `/primary` every second, and
 PgBouncer pools transactions. patroni_bgw tells both of a new primary. Patroni cannot, so its PgBouncer has an HAProxy behind it that checks every 100 ms.
 No product had a watchdog device. repmgr's commands reach another member by a stand-in for ssh that needs no time to log in.
 
-## Overview
+## All figures
 
-Median of the time without an acknowledged write, and the most that a run lost.
+A figure is the median, with the range in parentheses.
 
-${\overview($results)}
-The same medians as ratios: each product's defaults against those of `setup`, and its fastest settings against ours.
+| Column | Meaning |
+|---|---|
+| outage | The longest time between two acknowledged writes. |
+| lost | The most acknowledged writes that one client lost in a run. |
+| errors | The most errors that a client saw in a run: direct / through HAProxy / through PgBouncer. |
+| other load | The share of the CPUs that other work used just before the cluster was created. † marks results of version 1.2.0, from a quiet machine. |
 
-${\ratios($results)}
 ![the time without an acknowledged write](benchmarks.svg)
 
 A line goes from the shortest to the longest run, the dot is the median; the scale is logarithmic.
-
-## All figures
 ${\tables($results, '###')}${\many_clusters($many_clusters)}
 ## Run it yourself
 
     make bench-quick      # a few minutes, prints tables, changes no file but bench/results/quick.json
-    make bench            # about 55 minutes; writes this page
+    make bench            # what the targets need, 10 runs each; writes this page
+    make bench-all        # hours; all products and scenarios, writes this page
     make bench-many       # 7 minutes; many idle clusters on one etcd, writes this page
     bench/bench.pl --products ours --scenarios warmup     # 3 minutes; only the warm-up before a switchover
 
-Both need what `make` needs and, for products that are not left out, Debian's packages `patroni`, `etcd-server`,
+These need what `make` needs and, for products that are not left out, Debian's packages `patroni`, `etcd-server`,
 `pg-auto-failover-cli postgresql-15-auto-failover` and `postgresql-15-repmgr`; the scenarios `dead` and `cut` also need root.
 `bench/bench.pl --help` lists products, scenarios and options, `bench/many_clusters.sh --help` those of many clusters.
 END_OF_TEXT

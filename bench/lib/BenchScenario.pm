@@ -22,6 +22,7 @@ use warnings;
 use Exporter qw(import);
 our @EXPORT = qw(episode now_us pause_until);
 
+use BenchDatabase;
 use List::Util qw(max);
 use PatroniCluster;
 use Time::HiRes qw(usleep);
@@ -60,6 +61,7 @@ sub count_lost
 #           one that stays on its side of the network
 #   paths   also clients by way of load balancers
 #   client  options of the first client
+#   replaces  the run fails unless another member is the primary afterwards
 #   alone   no load beside the client
 #   bound   after so many seconds nobody waits any longer
 #
@@ -70,6 +72,7 @@ sub episode
 	my $old = $cluster->wait_for_leader;
 	$cluster->wait_until_prepared;
 	$cluster->wait_for_synchronous_standby($old);
+	my @idle = $cluster->{bench}{is_large} ? BenchDatabase::open_idle_sessions($old) : ();
 	my $client = $cluster->client(%{ $option{client} // {} });
 	my $pinned = $option{pinned}
 	  && $cluster->client(hosts => [ [ $old->{host}, $old->{port} ] ], any => 1, patience_ms => 0,
@@ -80,6 +83,7 @@ sub episode
 
 	$cluster->start_load unless $option{alone};
 	my $started_us = now_us();
+	pause_until($started_us + BenchDatabase::IDLE_SECONDS * 1e6) if @idle;
 	$cluster->wait_for('clients write', sub {
 		!grep { $_ && $_->steady($started_us + 500_000) < $steady_acks } $client, $pinned, values %paths;
 	}, every_ms => 50, timeout => 30);
@@ -99,10 +103,13 @@ sub episode
 	$cluster->stop_load unless $option{alone};
 	$client->stop;
 	$_->stop for values %paths;
+	close $_ for @idle;
 	$cluster->heal;
+	$result{healed_us} = now_us();
 	$pinned->stop if $pinned;
 	my $leader = $cluster->wait_for_leader;
 
+	die "$old->{name} is still the primary\n" if $option{replaces} && $leader == $old;
 	$result{gap_ms} = $client->gap_ms($begin_us, $end_us);
 	$result{errors} = $client->errors_since($begin_us);
 	$result{lost} = count_lost('client', $client, $leader, $begin_us, $done_us);

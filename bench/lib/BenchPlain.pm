@@ -1,0 +1,130 @@
+# Driver for the floor: plain PostgreSQL with quorum commit and no manager.  The benchmark
+# promotes a standby and redirects the other one through sessions that are already open.
+# There is no failure detection, DCS or fencing.
+
+package BenchPlain;
+
+use strict;
+use warnings;
+use parent 'BenchCluster';
+
+use DBI;
+use PatroniCluster;
+
+sub missing { return; }
+sub version { return 'PostgreSQL'; }
+sub has_store { return 0; }
+sub leader { my ($self) = @_; return $self->{primary}; }
+
+sub pg_ctl
+{
+	my ($self, $node, @words) = @_;
+
+	return $self->run_at($node->{name}, 'pg_ctl', '-D', $node->{data_directory}, '-l', "$node->{directory}/server.log", @words);
+}
+
+sub conninfo
+{
+	my ($self) = @_;
+
+	return "host=$self->{primary}{host} port=$self->{primary}{port} user=replicator password=$self->{password}"
+	  . " dbname=postgres sslmode=verify-full sslrootcert=$self->{bench}{ca}.crt";
+}
+
+sub start_node
+{
+	my ($self, $node) = @_;
+	my $data = $node->{data_directory};
+	my %settings = (BenchCluster::parameters(%{ $self->{bench} }),
+		listen_addresses => $node->{host}, port => $node->{port}, unix_socket_directories => $self->{sockets},
+		synchronous_standby_names => 'ANY 1 (*)', primary_conninfo => $self->conninfo,
+		wal_retrieve_retry_interval => '100ms', recovery_init_sync_method => 'syncfs');
+
+	PatroniCluster::spew("$data/postgresql.auto.conf", join '', map { "$_ = '$settings{$_}'\n" } sort keys %settings);
+	PatroniCluster::spew("$data/pg_hba.conf", join '', map { "$_\n" } 'host all postgres all trust', @{ $node->{config}{postgresql}{pg_hba} });
+	PatroniCluster::spew("$data/standby.signal", '') if $node != $self->{primary};
+	$self->pg_ctl($node, 'start');
+	$node->{is_started} = 1;
+	return;
+}
+
+sub up
+{
+	my ($self) = @_;
+
+	($self->{primary}) = $self->nodes;
+	BenchDatabase::install($self);
+	$self->start_node($_) for $self->nodes;
+	return $self->wait_until_streaming;
+}
+
+sub wait_until_prepared
+{
+	my ($self) = @_;
+
+	$_->{session} = DBI->connect("dbi:Pg:host=$self->{sockets} port=$_->{port} dbname=postgres",
+		'postgres', '', { RaiseError => 1, AutoInactiveDestroy => 1 }) for $self->standbys;
+	return;
+}
+
+sub promote
+{
+	my ($self, $candidate) = @_;
+	my ($other) = grep { $_ != $candidate } $self->standbys;
+
+	$self->{former_primary} = $self->{primary};
+	$self->{primary} = $candidate;
+	$candidate->{session}->do('SELECT pg_promote(false)');
+	$other->{session}->do("ALTER SYSTEM SET primary_conninfo = '" . $self->conninfo . "'");
+	$other->{session}->do('SELECT pg_reload_conf()');
+	return;
+}
+
+sub switchover
+{
+	my ($self, $old, $candidate) = @_;
+
+	$_->sql('CHECKPOINT') for $old, $candidate;
+	$self->pg_ctl($old, qw(stop -m fast));
+	$self->promote($candidate);
+	return;
+}
+
+# The standby with the most WAL is promoted, because the other one could not follow otherwise.
+sub after_crash
+{
+	my ($self) = @_;
+	my %received;
+
+	for my $node ($self->standbys)
+	{
+		$received{$node} = $self->wait_for('the stream ends', sub {
+			scalar $node->{session}->selectrow_array(
+				"SELECT pg_last_wal_receive_lsn() - '0/0' WHERE NOT EXISTS (SELECT FROM pg_stat_wal_receiver)");
+		}, every_ms => 1);
+	}
+	$self->{has_crashed} = 1;
+	return $self->promote((sort { $received{$b} <=> $received{$a} } $self->standbys)[0]);
+}
+
+sub heal
+{
+	my ($self) = @_;
+	my $old = delete $self->{former_primary};
+
+	if (delete $self->{has_crashed})
+	{
+		$self->{primary}->sql('CHECKPOINT');
+		$self->wait_for('the backends of the former primary exit', sub {
+			!grep { (readlink($_) // '') eq $old->{data_directory} } glob '/proc/[0-9]*/cwd';
+		});
+		# an init process that is slow to reap leaves the PID in use
+		unlink "$old->{data_directory}/postmaster.pid", "$self->{sockets}/.s.PGSQL.$old->{port}.lock";
+		$self->run_at($old->{name}, qw(pg_rewind --no-sync -D), $old->{data_directory},
+			"--source-server=host=$self->{sockets} port=$self->{primary}{port} user=postgres");
+	}
+	$self->start_node($old);
+	return $self->wait_until_streaming;
+}
+
+1;
