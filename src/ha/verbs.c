@@ -120,6 +120,27 @@ ask_peers(HaNode *node, const HaRule *rule)
 		ha_ask_peers(node, purpose, is_handover ? node->goal_data.candidate : NULL, rule->because);
 }
 
+/*
+ * A fast shutdown in the middle of crash recovery leaves pg_control "shut down in
+ * recovery" without a minimum recovery point (CreateRestartPoint() in xlog.c).  It
+ * would no longer show how far the WAL goes, so the server could not be rewound.
+ */
+static void
+stop_fast(HaNode *node, const HaRule *rule)
+{
+	const HaPostgres *postgres = &node->postgres;
+	HaStopMode	mode = HA_STOP_FAST;
+
+	if (node->goal == HA_GOAL_REPAIR && postgres->server == HA_SERVER_STARTING && !postgres->has_backup_label &&
+		(postgres->control_state == HA_CONTROL_IN_PRODUCTION || postgres->control_state == HA_CONTROL_SHUTDOWNING ||
+		 postgres->control_state == HA_CONTROL_IN_CRASH_RECOVERY))
+	{
+		ha_log(node, 1, rule->name, "using an immediate shutdown instead: crash recovery has not finished");
+		mode = HA_STOP_IMMEDIATE;
+	}
+	ha_start_task(node, HA_TASK_STOP, NULL, mode, rule->name, rule->because);
+}
+
 /* The other member that is the primary by heartbeats alone, if this one may follow it; else NULL. */
 static const Member *
 primary_without_lock(const HaNode *node, Member *primary)
@@ -279,7 +300,7 @@ ha_carry_out(HaNode *node, const HaRule *rule)
 			ha_do_site_switchover(node, rule);
 			break;
 		case HA_DO_STOP_FAST:
-			ha_start_task(node, HA_TASK_STOP, NULL, HA_STOP_FAST, rule->name, rule->because);
+			stop_fast(node, rule);
 			break;
 		case HA_DO_STOP_IMMEDIATE:
 			ha_start_task(node, HA_TASK_STOP, NULL, HA_STOP_IMMEDIATE, rule->name, because);

@@ -1433,12 +1433,22 @@ stop_starting_for_reinit(void)
 static void
 stop_starting_for_repair(void)
 {
+	/* a crashed primary must still look crashed to pg_rewind */
+	check_start();
+	end_task(HA_TASK_CANCELLED, 0, 0);
+	postgres.control_state = HA_CONTROL_IN_CRASH_RECOVERY;
+	postgres.upstream_port++;
+	tell_postgres();
+	end_task(HA_TASK_OK, HA_DIVERGENCE_NONE, 0);
+	assert_int_equal(last(HA_START_TASK)->stop_mode, HA_STOP_IMMEDIATE);
+
 	check_start();
 	end_task(HA_TASK_CANCELLED, 0, 0);
 	postgres.upstream_port++;
 	tell_postgres();
 	end_task(HA_TASK_OK, HA_DIVERGENCE_NONE, 0);
 	expect_task(HA_TASK_STOP);
+	assert_int_equal(last(HA_START_TASK)->stop_mode, HA_STOP_FAST);
 }
 
 static void
