@@ -11,7 +11,7 @@
 # BENCH_OPTIONS: bench/bench.pl --help
 bench: BENCH_SELECTION = --targets --keep
 bench bench-all: all
-	@bench/bench.pl $(BENCH_SELECTION) --disk --runs 10 --peer-runs 10 --other-runs 1 --freeze 12 --outage 12 --idle 30 \
+	@bench/bench.pl $(BENCH_SELECTION) --disk --runs 10 --peer-runs 10 --other-runs 1 --freeze 12 --outage 12 --idle 60 \
 		--results bench/results/benchmarks.json --report docs/internals $(BENCH_OPTIONS)
 
 bench-quick: all

@@ -72,8 +72,8 @@ sub idle
 	my (%agent, %all, %agent_us, %all_us);
 
 	$cluster->wait_for_leader;
-	# what was begun comes to rest: the server itself writes a little WAL for half a minute
-	pause_until(now_us() + $option->{idle_s} * 0.5e6);
+	# what was begun comes to rest: the server itself writes a little WAL for a minute
+	pause_until(now_us() + ($option->{quick} ? 4e6 : 60e6));
 	for my $node (@nodes)
 	{
 		$agent{$node} = [ $cluster->agent_pids($node), sessions($cluster, $node) ];
