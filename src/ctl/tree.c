@@ -187,7 +187,7 @@ static const CtlOption rotate_options[] = {
 	END,
 };
 
-static const CtlOption show_password_options[] = { HELP, END };
+static const CtlOption no_options[] = { HELP, END };
 
 static const CtlOption renew_options[] = {
 	{ OPTION_IF_DUE, "--if-due", NULL, "Only if it expires within 273 days", NULL, false },
@@ -537,7 +537,7 @@ const CtlCommand ctl_commands[] = {
 	  command_show_config },
 	{ "show-password",
 	  "Print a current system password.\nROLE is superuser, replication, rewind, restapi or dcs.",
-	  "ROLE", 1, 1, false, false, show_password_options, command_show_password },
+	  "ROLE", 1, 1, false, false, no_options, command_show_password },
 	{ "site-failover",
 	  "Make the standby site the primary site after the other one has failed.\nIt waits until the "
 	  "site lease has expired. What the site has not received is lost.",
