@@ -50,7 +50,7 @@ sub quick_start
 	$hosts->power_off(3);
 	ok($hosts->wait_for('a failover', sub { ($hosts->try_on($client, $psql))[1] =~ /^ 10\.0\.0\.[12]$/m }), 'the client reaches the new primary');
 
-	my @shown = PatroniCluster::slurp('docs/monitoring.md') =~ /^[\d:.]+ (\w+:  .*)/mg;
+	my @shown = PatroniCluster::slurp('docs/monitoring.md') =~ /^((?:LOG|WARNING):  .*)/mg;
 	my $log = join "\n", map { $hosts->on($_, 'journalctl --sync; journalctl -o cat -u patroni_supervisor@main') } 1, 2;
 
 	ok(@shown && !(grep { index($log =~ s/\d+/N/gr, s/\d+/N/gr) < 0 } @shown), 'the failover is logged as the manual shows') or diag($log);

@@ -9,6 +9,8 @@ use Test::More;
 
 my $hosts = create_cluster();
 
+$hosts->on(3, 'patroni_ctl rotate-password all --force');
+settle();
 move_leader_off(3);
 sql(leader(), 'CREATE TABLE commits AS SELECT 1');
 $hosts->wait_for('host 3 has the commit', sub { sql(3, q{SELECT to_regclass('commits')}) });
@@ -18,9 +20,11 @@ section('recover', 'Most nodes are lost');
 for my $host (1, 2)
 {
 	my ($files, $directory) = fetch('scp') =~ /^scp (\S+) 10\.0\.0\.2:(\S+)$/ or die 'unexpected scp command';
+	my ($pack, $unpack) = split /\| ssh 10\.0\.0\.2/, fetch('tar');
 
 	$hosts->boot($host);
 	$hosts->copy(3, $files, $host, $directory);
+	$hosts->on($host, "base64 -d | $unpack", input => $hosts->on(3, "$pack | base64"));
 	follow(3, 'ssh', replace => [ '10.0.0.2', "10.0.0.$host" ]);
 	follow($host, 'systemctl stop');
 }
