@@ -20,7 +20,7 @@ allowed_for() {
 		rest)       echo 'base cluster ha config postgres dcs command node rest' ;;
 		supervisor) echo 'base cluster ha config postgres dcs command node daemon rest supervisor' ;;
 		store)      echo 'base cluster config dcs daemon supervisor store' ;;
-		ctl)        echo 'base cluster ha config postgres dcs command node rest supervisor store ctl' ;;
+		ctl)        echo 'base cluster ha config postgres dcs command node rest store ctl' ;;
 		*)          echo '' ;;
 	esac
 }

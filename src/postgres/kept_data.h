@@ -26,7 +26,7 @@
 #define KEPT_WAL_PATTERN "2???????T??????Z_timeline*_*-*[0-9A-F]"
 
 /*
- * Where a new copy is made inside each directory that it replaces (supervisor/data_swap.c), and
+ * Where a new copy is made inside each directory that it replaces (postgres/data_swap.c), and
  * the file that says that the exchange has begun.  Base backups and pg_rewind do not copy names
  * that begin with "pgsql_tmp" (sendDir() in basebackup.c, check_file_excluded() in filemap.c).
  */

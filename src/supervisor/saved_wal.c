@@ -30,7 +30,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "supervisor/data_files.h"
+#include "postgres/data_files.h"
 
 #define PARTIAL	   "partial"
 #define CHUNK_SIZE 65536

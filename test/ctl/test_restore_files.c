@@ -20,7 +20,7 @@
 
 #include "ctl/restore/restore.h"
 #include "postgres/kept_data.h"
-#include "supervisor/data_files.h"
+#include "postgres/data_files.h"
 
 #define EXIT_CRASHED 9
 #define KEPT		 KEPT_RESTORE_SUFFIX "20260101T000000Z"

@@ -21,7 +21,7 @@
 
 #include <cmocka.h>
 
-#include "supervisor/data_files.h"
+#include "postgres/data_files.h"
 #include "supervisor/saved_wal.h"
 
 #define SEGMENT 0x10000

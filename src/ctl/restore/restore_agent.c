@@ -26,7 +26,7 @@
 #include "ctl/agent.h"
 #include "ctl/backup.h"
 #include "ctl/local_server.h"
-#include "supervisor/member_files.h"
+#include "postgres/member_files.h"
 
 #define TURN_MS		200
 #define PROGRESS_MS 5000

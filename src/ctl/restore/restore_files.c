@@ -27,9 +27,9 @@
 
 #include "cluster/text.h"
 #include "postgres/postgres_dir.h"
-#include "supervisor/data_files.h"
-#include "supervisor/data_swap.h"
-#include "supervisor/member_files.h"
+#include "postgres/data_files.h"
+#include "postgres/data_swap.h"
+#include "postgres/member_files.h"
 
 #define DATA_PLACE "." /* the other places have the names of their links */
 

@@ -30,8 +30,8 @@
 #include "postgres/describe.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
-#include "supervisor/data_files.h"
-#include "supervisor/member_files.h"
+#include "postgres/data_files.h"
+#include "postgres/member_files.h"
 
 /* In the data directory, during the recovery. */
 #define FILE_PREFIX "patroni.restore."

@@ -20,7 +20,7 @@
 
 #include "postgres/postgres_files.h"
 #include "postgres/session_timeouts.h"
-#include "supervisor/data_files.h"
+#include "postgres/data_files.h"
 #include "supervisor/task/task_citus.h"
 
 #define HBA_MAX ((size_t) 16 * 1024 * 1024)

@@ -19,9 +19,9 @@
 #include "config/backup_settings.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
-#include "supervisor/data_files.h"
-#include "supervisor/data_swap.h"
-#include "supervisor/member_files.h"
+#include "postgres/data_files.h"
+#include "postgres/data_swap.h"
+#include "postgres/member_files.h"
 #include "supervisor/task/task_repository.h"
 
 /* One part of OLD=NEW, in which a backslash stands before each other "=". */

@@ -21,7 +21,7 @@
 
 #include "postgres/postgres_dir.h"
 #include "postgres/wal_fork.h"
-#include "supervisor/data_files.h"
+#include "postgres/data_files.h"
 
 #define OPTION "-c patroni_rewind.common_wal="
 

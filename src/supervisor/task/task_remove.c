@@ -12,10 +12,10 @@
 #include <errno.h>
 #include <string.h>
 
-#include "supervisor/data_check.h"
-#include "supervisor/data_files.h"
-#include "supervisor/data_swap.h"
-#include "supervisor/member_files.h"
+#include "postgres/data_check.h"
+#include "postgres/data_files.h"
+#include "postgres/data_swap.h"
+#include "postgres/member_files.h"
 #include "supervisor/task/task_discard.h"
 
 typedef struct Removal

@@ -34,7 +34,7 @@
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
-#include "supervisor/data_files.h"
+#include "postgres/data_files.h"
 
 typedef struct Restore
 {

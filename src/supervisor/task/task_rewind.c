@@ -21,8 +21,8 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/wal_fork.h"
-#include "supervisor/data_files.h"
-#include "supervisor/member_files.h"
+#include "postgres/data_files.h"
+#include "postgres/member_files.h"
 #include "supervisor/task/task_common_wal.h"
 #include "supervisor/task/task_discard.h"
 

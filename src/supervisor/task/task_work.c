@@ -35,7 +35,7 @@
 #include "postgres/previous_settings.h"
 #include "postgres/unused_history.h"
 #include "supervisor/archive_hold.h"
-#include "supervisor/data_files.h"
+#include "postgres/data_files.h"
 #include "supervisor/task/task_discard.h"
 
 int

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef PATRONI_SUPERVISOR_MEMBER_FILES_H
-#define PATRONI_SUPERVISOR_MEMBER_FILES_H
+#ifndef PATRONI_POSTGRES_MEMBER_FILES_H
+#define PATRONI_POSTGRES_MEMBER_FILES_H
 
 #include "config/settings.h"
 
@@ -16,4 +16,4 @@ extern bool member_files_restore(const Settings *settings, const char *directory
 								 Error *error) MUST_CHECK;
 extern void member_files_forget(const Settings *settings);
 
-#endif /* PATRONI_SUPERVISOR_MEMBER_FILES_H */
+#endif /* PATRONI_POSTGRES_MEMBER_FILES_H */

@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef PATRONI_SUPERVISOR_DATA_SWAP_H
-#define PATRONI_SUPERVISOR_DATA_SWAP_H
+#ifndef PATRONI_POSTGRES_DATA_SWAP_H
+#define PATRONI_POSTGRES_DATA_SWAP_H
 
 #include "postgres/data_links.h"
 #include "postgres/kept_data.h"
@@ -30,4 +30,4 @@ extern bool data_swap_relink(const char *data_directory, const char *name, const
 extern bool data_swap_move_entries(const char *from, const char *to, const char *prefix,
 								   Error *error) MUST_CHECK;
 
-#endif /* PATRONI_SUPERVISOR_DATA_SWAP_H */
+#endif /* PATRONI_POSTGRES_DATA_SWAP_H */

@@ -7,7 +7,7 @@
  * pg_tblspc: what belongs to this cluster there goes as well.
  *-------------------------------------------------------------------------
  */
-#include "supervisor/data_files.h"
+#include "postgres/data_files.h"
 
 #include <dirent.h>
 #include <errno.h>

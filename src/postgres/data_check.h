@@ -5,8 +5,8 @@
  *
  *-------------------------------------------------------------------------
  */
-#ifndef PATRONI_SUPERVISOR_DATA_CHECK_H
-#define PATRONI_SUPERVISOR_DATA_CHECK_H
+#ifndef PATRONI_POSTGRES_DATA_CHECK_H
+#define PATRONI_POSTGRES_DATA_CHECK_H
 
 #include <jansson.h>
 
@@ -20,4 +20,4 @@ extern bool data_check_base_backup(const char *data_directory, const json_t *opt
 extern bool data_check_lost_and_found(const char *directory, Error *error) MUST_CHECK;
 extern bool data_check_only(const char *directory, const char *prefix, Error *error) MUST_CHECK;
 
-#endif /* PATRONI_SUPERVISOR_DATA_CHECK_H */
+#endif /* PATRONI_POSTGRES_DATA_CHECK_H */

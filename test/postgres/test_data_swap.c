@@ -21,8 +21,8 @@
 
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
-#include "supervisor/data_files.h"
-#include "supervisor/data_swap.h"
+#include "postgres/data_files.h"
+#include "postgres/data_swap.h"
 
 #define EXIT_CRASHED 9
 #define NEW			 "/" DATA_SWAP_NEW

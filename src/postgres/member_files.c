@@ -16,7 +16,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "supervisor/member_files.h"
+#include "postgres/member_files.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -37,7 +37,7 @@
 #include "postgres/kept_data.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
-#include "supervisor/data_files.h"
+#include "postgres/data_files.h"
 
 #define PLACE_SUFFIX ".patroni-files"
 #define N_PLACES	 3

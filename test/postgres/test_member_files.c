@@ -23,8 +23,8 @@
 #include "base/file.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
-#include "supervisor/data_files.h"
-#include "supervisor/member_files.h"
+#include "postgres/data_files.h"
+#include "postgres/member_files.h"
 
 static char top[64];
 static Settings settings;

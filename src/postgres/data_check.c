@@ -10,7 +10,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "supervisor/data_check.h"
+#include "postgres/data_check.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -22,7 +22,7 @@
 
 #include "postgres/data_links.h"
 #include "postgres/postgres_files.h"
-#include "supervisor/data_files.h"
+#include "postgres/data_files.h"
 
 #define LOST_AND_FOUND "lost+found"
 

@@ -28,7 +28,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "supervisor/data_swap.h"
+#include "postgres/data_swap.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -40,7 +40,7 @@
 #include <unistd.h>
 
 #include "postgres/postgres_files.h"
-#include "supervisor/data_files.h"
+#include "postgres/data_files.h"
 
 #define LEAVING DATA_SWAP_DIRECTORY "/leaving"
 #define OLD		DATA_SWAP_DIRECTORY "/old"

@@ -17,7 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "supervisor/data_files.h"
+#include "postgres/data_files.h"
 
 static char directory[] = "/tmp/test_data_files.XXXXXX";
 
