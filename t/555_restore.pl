@@ -25,6 +25,7 @@ sub words_of
 	return @words;
 }
 
+$cluster->edit_config({ maximum_lag_on_failover => 1 << 30 });
 $cluster->create_writes_table;
 my $writer = $cluster->writer(interval_ms => 100);
 
@@ -66,10 +67,14 @@ $writer->wait_for_more(2);
 is($cluster->lost_writes, 0, 'the same primary has all writes');
 is(scalar kept_on($one), 0, '... and no second copy');
 
+# The third member misses the restore on a timeline that the restored history skips.
+$cluster->switch_to($two);
+$cluster->wait_until_failover_ready;
+$cluster->wait_for('the timeline is archived', sub { my @found = glob "$cluster->{repository}/archive/*/*/00000002.history"; @found });
 $three->stop;
-like(join(' ', $cluster->patroni_ctl({ config => $two->{yaml}, input => "y\n", timeout => 600 }, @restore)),
+like(join(' ', $cluster->patroni_ctl({ config => $one->{yaml}, input => "y\n", timeout => 600 }, @restore)),
 	qr/^0 .*Member node3 is down.*Success: the cluster is restored\nThe last restored transaction ended at/s, 'the cluster is restored from a standby');
-is($cluster->leader->{name}, 'node2', 'that node is the primary');
+is($cluster->leader->{name}, 'node1', 'that node is the primary');
 is($_->sql('TABLE dropped'), 42, "$_->{name} has the table") for $one, $two;
 is(scalar $cluster->missing_acks(@before), 0, 'the writes before the target are there');
 $writer->wait_for_more(2);
@@ -82,9 +87,12 @@ like((labels_in($cluster->{repository}, $cluster->{scope}))[1], qr/F$/, 'a full 
 $_->stop for $one, $two;
 rename $cluster->{repository}, "$cluster->{repository}.away" or die;
 my $offset = $three->log_size;
+$cluster->put_key('failover', '{"member": "node3"}');
 $three->start;
-$cluster->wait_for('the member declines the leader lock', sub { substr($three->log_text, $offset) =~ /Rule "(?:outdated|lagging)"/ });
-like(ctl($three, qw(failover --force --candidate node3)), qr/older timeline/, 'the member that was down is refused as a candidate');
+$cluster->wait_for('the member declines the leader lock', sub { substr($three->log_text, $offset) =~ /Rule "outdated"/ });
+$cluster->delete_key('failover');
+$cluster->wait_for('it has published its timeline', sub { ($cluster->key_json('members/node3') // {})->{timeline} });
+like(ctl($three, qw(failover --force --candidate node3)), qr/data from before a restore|no good candidates/, 'the member that was down is refused as a candidate');
 is($cluster->key('leader'), undef, '... and is not promoted');
 rename "$cluster->{repository}.away", $cluster->{repository} or die;
 $_->start for $one, $two;

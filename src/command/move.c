@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/restored.h"
 #include "ha/fitness.h"
 
 /* What keeps a member from being a candidate, as far as its key tells; the leader asks it. */
@@ -245,9 +246,13 @@ find_candidate(const Move *move, bool must_be_sync, const ClusterView *view, cha
 			continue;
 		n_named++;
 		unfit = ha_unfit(&candidate, UNFIT);
-		if (unfit == HA_FIT)
+		if (unfit != HA_FIT)
+			ha_unfit_say(&candidate, unfit, member->name, reason);
+		else if (cluster_is_restored_after(view, member->timeline))
+			snprintf(reason, sizeof(reason), "\"%.100s\" has the data from before a restore",
+					 member->name);
+		else
 			return NO_PROBLEM;
-		ha_unfit_say(&candidate, unfit, member->name, reason);
 		if (length + strlen(reason) + 3 < HA_TEXT_MAX)
 			length += (size_t) snprintf(why + length, HA_TEXT_MAX - length, "%s%s",
 										length > 0 ? "; " : "", reason);

@@ -256,6 +256,8 @@ static const CtlOption restore_options[] = {
 	  "Remove the old data on members that cannot keep it", NULL, false },
 	{ OPTION_ACCEPT_DATA_LOSS, "--accept-data-loss", NULL,
 	  "Let --latest end at a gap in the archive", NULL, false },
+	{ OPTION_PRIMARY_IS_DOWN, "--primary-is-down", NULL,
+	  "Confirm that a primary that cannot be reached is stopped", NULL, false },
 	{ OPTION_TIMEOUT, "--timeout", "TEXT", "Wait so long for a member (300 seconds)", NULL, false },
 	{ OPTION_CANCEL, "--cancel", NULL, "Cancel the restore that is in progress", NULL, false },
 	FORCE,

@@ -134,6 +134,21 @@ check_cluster(const CtlGroup *group, const Settings *settings)
 	return true;
 }
 
+/* Without a primary it cannot be completed, and continues after the restore. */
+static bool
+check_rotation(const CtlCluster *cluster)
+{
+	json_t *secrets = agent_get_key(cluster->store, "secrets");
+	const char *request = text_of(secrets, "request");
+	bool ok = request[0] == '\0' || !cluster->groups[0].view.has_leader ||
+			  ctl_refuse(
+				  "a password rotation is unfinished: run \"patroni_ctl rotate-password %s\" first",
+				  request);
+
+	json_decref(secrets);
+	return ok;
+}
+
 static bool
 load_settings(const Ctl *ctl, const json_t *config, Settings *settings)
 {
@@ -232,6 +247,7 @@ is_up(Ctl *ctl, const CtlMember *member)
 static void
 print_plan(Ctl *ctl, const CtlCluster *cluster, const Settings *settings, const json_t *plan)
 {
+	const ClusterView *view = &cluster->groups[0].view;
 	json_t *roster = agent_get_key(cluster->store, ROSTER_KEY);
 	char time[48];
 	const char *name;
@@ -247,6 +263,10 @@ print_plan(Ctl *ctl, const CtlCluster *cluster, const Settings *settings, const 
 		   json_is_true(json_object_get(plan, "may_discard")) ? "; REMOVED where it cannot be kept"
 															  : "");
 	print_loss(plan);
+	if (json_is_true(json_object_get(plan, "may_discard")) &&
+		(!view->has_leader || cluster_is_leader(view, settings->name)))
+		puts("No other member is the primary. If this node cannot keep its data and the recovery "
+			 "fails,\nNO DATA may be left except the repository.");
 	json_object_foreach(roster, name, entry)
 	{
 		if (!is_up(ctl, group_find_member(&cluster->groups[0], name)))
@@ -323,7 +343,7 @@ begin(Ctl *ctl, const CtlCluster *cluster, json_t *plan)
 	bool ok;
 
 	settings_init(&settings);
-	ok = make_plan(ctl, &cluster->groups[0], &settings, plan);
+	ok = check_rotation(cluster) && make_plan(ctl, &cluster->groups[0], &settings, plan);
 	if (ok)
 		print_plan(ctl, cluster, &settings, plan);
 	if (ok && !ctl->flags[OPTION_FORCE])
@@ -383,9 +403,10 @@ dispatch(Ctl *ctl, const CtlCluster *cluster, const json_t *record, json_t *plan
 int
 command_restore(Ctl *ctl)
 {
-	json_t *plan = json_pack("{s:{}, s:i, s:b, s:b}", "request", "timeout", TIMEOUT_S,
+	json_t *plan = json_pack("{s:{}, s:i, s:b, s:b, s:b}", "request", "timeout", TIMEOUT_S,
 							 "may_discard", ctl->flags[OPTION_DISCARD_OLD_DATA], "accepts_gap",
-							 ctl->flags[OPTION_ACCEPT_DATA_LOSS]);
+							 ctl->flags[OPTION_ACCEPT_DATA_LOSS], "is_primary_down",
+							 ctl->flags[OPTION_PRIMARY_IS_DOWN]);
 	const char *mistake = read_options(ctl, plan);
 	CtlCluster *cluster;
 	int status = CTL_EXIT_ERROR;

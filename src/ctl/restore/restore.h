@@ -9,6 +9,7 @@
  *                      and "backup"
  *      member          the member that restores the backup and becomes the primary
  *      may_discard     old data that cannot be kept may be removed
+ *      is_primary_down the operator has confirmed that
  *      accepts_gap     "latest" may end before WAL that is known to exist
  *      timeout         how long to wait for a member, in seconds
  *      suffix          of the directories with the old data
@@ -25,15 +26,16 @@
 #ifndef PATRONI_CTL_RESTORE_H
 #define PATRONI_CTL_RESTORE_H
 
+#include "cluster/restored.h"
 #include "ctl/ctl.h"
 #include "postgres/pgbackrest.h"
 #include "postgres/postgres_files.h"
 
 #define RESTORE_OPERATION "restore"
 
-/* The reason in a timeline history file begins with this: a time in UTC, and a timeline. */
-#define RESTORE_REASON_PRINT "restore at %s from timeline %u"
-#define RESTORE_REASON_SCAN	 "restore at %47s from timeline %u"
+/* The reason in a timeline history file.  The time is in UTC. */
+#define RESTORE_REASON_PRINT RESTORED_REASON "%u at %s from timeline %u"
+#define RESTORE_REASON_SCAN	 RESTORED_REASON "%*u at %47s from timeline %u"
 
 typedef struct RestoreHistory
 {

@@ -22,6 +22,7 @@
 #include "base/clock.h"
 #include "cluster/fields.h"
 #include "cluster/text.h"
+#include "cluster/voters.h"
 #include "command/rolling.h"
 #include "ctl/agent.h"
 #include "ctl/backup.h"
@@ -251,16 +252,15 @@ is_primary(const Restore *restore, const char *name)
 
 /* --- the phases; false: see restore->error --- */
 
-/* After a failover, the new primary archives what its predecessor has left (archive_backlog.c). */
+/* After a failover, this includes what the former primary has left (archive_backlog.c). */
 static bool
 awaits_archive(const Restore *restore)
 {
-	const ClusterView *view = view_of(restore);
-	const Member *self = cluster_find_member(view, restore->name);
+	const Member *self = cluster_find_member(view_of(restore), restore->name);
 
-	return is_primary(restore, restore->name) && self->archive.timeline != 0 &&
-		   self->archive.failing[0] == '\0' && view->n_history > 0 &&
-		   self->archive.lsn < view->history[view->n_history - 1].switch_lsn &&
+	return is_primary(restore, restore->name) && !is_set(restore->plan, "is_other_system") &&
+		   self->archive.timeline != 0 && self->archive.failing[0] == '\0' &&
+		   self->archive.lsn < (Lsn) number_of(restore->record, "known_lsn") &&
 		   !is_overdue(restore) &&
 		   clock_now_ms() - restore->phase_ms < ARCHIVE_MS + 2 * restore->agent.settings.ttl_ms;
 }
@@ -329,6 +329,23 @@ drop_absent_members(Restore *restore)
 	(void) update(restore, json_pack("{s:o}", "members", present));
 }
 
+/* A primary that has lost the DCS has no keys, and accepts writes while its heartbeats are answered. */
+static bool
+check_absent_primary(Restore *restore)
+{
+	Voters voters;
+
+	voters_from_text(&voters, view_of(restore)->voters_json);
+	if (voters.state != VOTERS_ACTIVE || is_set(restore->plan, "is_primary_down") ||
+		has_reported(restore, "keeps", voters.items[0].name))
+		return true;
+	error_set(&restore->error,
+			  "the last primary \"%s\" is not connected to the DCS, and may still accept writes",
+			  voters.items[0].name);
+	error_hint(&restore->error, "Make sure that it is stopped, and add --primary-is-down.");
+	return false;
+}
+
 static bool
 phase_check(Restore *restore)
 {
@@ -337,7 +354,11 @@ phase_check(Restore *restore)
 	else if (has_reported(restore, "keeps", restore->name))
 	{
 		if (all_have(restore, "keeps") && restore->is_restoring)
+		{
+			if (!check_absent_primary(restore))
+				return false;
 			(void) announce(restore, "pause", "pausing the cluster");
+		}
 		else if (restore->is_restoring)
 			drop_absent_members(restore);
 		else if (awaited(restore, "keeps") == NULL && is_overdue(restore))
@@ -348,7 +369,7 @@ phase_check(Restore *restore)
 		(void) update(restore,
 					  json_pack("{s:I}", "known_lsn", (json_int_t) commit_and_switch(restore)));
 	else if (awaits_archive(restore))
-		(void) announce(restore, NULL, "waiting for the WAL of the former primary to be archived");
+		(void) announce(restore, NULL, "waiting for the last WAL to be archived");
 	else
 		return check_member(restore);
 	return true;
@@ -566,10 +587,14 @@ phase_return(Restore *restore)
 	const char *leader = text_of(restore->record, "leader");
 	const char *late = awaited(restore, "returned");
 	const char *failure = text_of(restore->record, "failure");
+	const char *restoring = text_of(restore->plan, "member");
+	bool is_discarded = !has(restore->record, "stopped_at", "") &&
+						!is_set(json_object_get(restore->record, "keeps"), restoring);
 	bool is_leader = strcmp(leader, restore->name) == 0;
 
 	if (!release_with_old_data(restore))
 		return false;
+	is_leader &= !(is_discarded && restore->is_restoring);
 	if (is_leader)
 		agent_request_start(&restore->agent);
 	if (!is_leader ||
@@ -580,6 +605,11 @@ phase_return(Restore *restore)
 	if (late != NULL)
 		end(restore, "failed", "%s Member \"%s\" has not returned to the old data yet", failure,
 			late);
+	else if (is_discarded)
+		end(restore, "failed",
+			"%s The old data of member \"%s\" was discarded; any other members have returned to "
+			"theirs",
+			failure, restoring);
 	else
 		end(restore, is_set(restore->record, "cancel") ? "canceled" : "failed",
 			"%s The cluster has returned to the old data", failure);
@@ -618,6 +648,9 @@ run_phase(Restore *restore, bool (*run)(Restore *restore), bool can_return)
 			(void) announce(restore, NULL, "waiting for %s", restore->error.message);
 			ctl_sleep(1);
 		}
+		/* The supervisor then kills pgBackRest's workers, which could write into the old data. */
+		if (run == phase_recover)
+			exit(CTL_EXIT_ERROR);
 	}
 	if (run == phase_commit || run == phase_start)
 		end_if_canceled(restore);

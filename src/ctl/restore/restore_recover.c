@@ -454,8 +454,8 @@ write_history(const Recovery *recovery, uint32_t timeline, RestoreHistory *histo
 
 	if (file == NULL)
 		return error_set(error, "out of memory");
-	snprintf(last->reason, sizeof(last->reason), RESTORE_REASON_PRINT, recovery->stopped_at,
-			 (unsigned) number_of(recovery->plan, "left_timeline"));
+	snprintf(last->reason, sizeof(last->reason), RESTORE_REASON_PRINT, timeline,
+			 recovery->stopped_at, (unsigned) number_of(recovery->plan, "left_timeline"));
 	for (int i = 0; i < history->count; i++)
 	{
 		char lsn[24];
