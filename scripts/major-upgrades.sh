@@ -20,7 +20,7 @@ for pair in "$@"; do
 	esac
 	tests=t/184_major_upgrade.pl
 	if [ -n "$PATRONI_TEST_LONG" ]; then
-		tests="$tests $(echo t/58[0-2]_*.pl)"
+		tests="$tests $(echo t/58[0124]_*.pl)"
 	elif [ "$pair" = "$1" ]; then
 		tests="$tests t/581_upgrade_page.pl"
 	else

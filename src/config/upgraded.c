@@ -13,7 +13,8 @@
 #include "cluster/text.h"
 #include "config/config_internal.h"
 
-#define UPGRADES_MAX 32
+#define WARNING_PLACE "major upgrade"
+#define UPGRADES_MAX  32
 
 static bool
 find_file(const char *directory, char path[PATH_MAX])
@@ -52,8 +53,26 @@ upgraded_apply(json_t *document, ConfigProblems *problems)
 		json_decref(next);
 	}
 	if (count > 0)
-		problem_at(problems, false, "major upgrade", "postgresql.data_dir",
+		problem_at(problems, false, WARNING_PLACE, "postgresql.data_dir",
 				   "the configuration is out of date: set data_dir to \"%s\" and bin_dir to "
 				   "\"%s\", which are in use",
 				   text_of(server, "data_dir"), text_of(server, "bin_dir"));
+}
+
+/* Does this configuration file name the directories that are in use?  If not, see "error". */
+bool
+upgraded_file_is_current(const char *path, Error *error)
+{
+	ConfigProblems problems;
+	LocalConfig *local = NULL;
+	bool ok = true;
+
+	config_problems_init(&problems);
+	if (local_config_read(&local, path, environ, &problems))
+		for (int i = 0; i < problems.count; i++)
+			if (strcmp(problems.items[i].place, WARNING_PLACE) == 0)
+				ok = error_set(error, "%s: %s", path, problems.items[i].message);
+	local_config_free(local);
+	config_problems_free(&problems);
+	return ok;
 }

@@ -13,5 +13,6 @@
 #define UPGRADED_SUFFIX ".patroni-upgraded"
 
 extern void upgraded_apply(json_t *document, ConfigProblems *problems);
+extern bool upgraded_file_is_current(const char *path, Error *error);
 
 #endif /* PATRONI_CONFIG_UPGRADED_H */

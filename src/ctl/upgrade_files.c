@@ -27,6 +27,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/file_system.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
 #include "config/upgraded.h"
@@ -404,13 +405,17 @@ upgrade_copy_own_files(Upgrade *up)
 	return ok;
 }
 
-/* Flush the file systems of the new data directory, its WAL and its tablespaces. */
+/* Flush the new data directory, its WAL and its tablespaces. */
 bool
 upgrade_sync(Upgrade *up)
 {
 	DataLinks links = { 0 };
-	bool ok = data_links_look(up->new.data_dir, &links, &up->error);
+	bool ok;
 
+	if (!file_system_can_sync(up->new.data_dir))
+		return upgrade_run(up, up->new.bin_dir,
+						   UPGRADE_WORDS("initdb", "--sync-only", "-D", up->new.data_dir));
+	ok = data_links_look(up->new.data_dir, &links, &up->error);
 	for (int i = 0; ok && i <= links.count; i++)
 		ok = upgrade_run(up, NULL,
 						 UPGRADE_WORDS("sync", "-f",

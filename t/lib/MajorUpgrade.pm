@@ -51,12 +51,13 @@ sub create_tablespace
 	my $cluster = $self->{cluster};
 
 	symlink PatroniCluster::make_directory("$_->{directory}/space"), "$_->{data_directory}/space" for $cluster->nodes;
-	$cluster->leader->sql("CREATE TABLESPACE space LOCATION '/proc/self/cwd/space'");
+	$cluster->leader->sql("CREATE TABLESPACE space LOCATION '/proc/self/cwd/space'; CHECKPOINT");
 	$cluster->wait_until_replayed;
 	for my $node ($cluster->nodes)
 	{
 		my ($link) = glob "$node->{data_directory}/pg_tblspc/*";
 
+		$node->sql('CHECKPOINT');		# so that CREATE TABLESPACE is never replayed again
 		unlink $link, "$node->{data_directory}/space";
 		symlink "$node->{directory}/space", $link or die "$link: $!";
 	}
