@@ -1,0 +1,178 @@
+/*-------------------------------------------------------------------------
+ *
+ * test_backup_state.c
+ *      The schedule of backups, their reasons in the verdict, and the section "backup".
+ *-------------------------------------------------------------------------
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "cluster/text.h"
+#include "command/backup_state.h"
+
+#define HOUR	 INT64_C(3600)
+#define DAY		 (24 * HOUR)
+#define MIDNIGHT (20000 * DAY)
+
+static Member leader;
+static ClusterView view;
+static json_t *section;
+static json_t *key;
+static BackupFacts facts;
+
+/* One full backup, begun at 10:00. */
+static int
+set_up(void **state)
+{
+	json_int_t start = MIDNIGHT + 10 * HOUR;
+
+	(void) state;
+	json_decref(section);
+	json_decref(key);
+	leader = (Member){ .name = "a" };
+	view = (ClusterView){ .is_loaded = true,
+						  .has_leader = true,
+						  .leader = "a",
+						  .system_identifier = "7",
+						  .members = &leader,
+						  .n_members = 1 };
+	section = json_pack("{s:s}", "repository", "/r");
+	key = json_pack("{s:s, s:s, s:[{s:s, s:s, s:s, s:I, s:I}]}", "repository", "/r", "system_id",
+					"7", "backups", "label", "F", "type", "full", "system_id", "7", "started_at",
+					start, "full_at", start);
+	facts = (BackupFacts){ .section = section, .state = key, .view = &view };
+	return 0;
+}
+
+/* What is due so long after midnight, followed by the reasons. */
+static const char *
+at(int64_t seconds)
+{
+	static char text[200];
+	const json_t *reason;
+	json_t *summary;
+	size_t i;
+
+	facts.now = MIDNIGHT + seconds;
+	summary = backup_summary(&facts);
+	snprintf(text, sizeof(text), "%s", backup_due(&facts) != NULL ? backup_due(&facts) : "none");
+	json_array_foreach(json_object_get(summary, "reasons"), i, reason)
+	{
+		snprintf(text + strlen(text), sizeof(text) - strlen(text), " %s", text_of(reason, "code"));
+	}
+	json_decref(summary);
+	return text;
+}
+
+static void
+one_backup_in_each_period(void **state)
+{
+	(void) state;
+	assert_string_equal(at(DAY - 1), "none");
+	assert_string_equal(at(DAY), "incr");
+	assert_string_equal(at(7 * DAY - 1), "incr backup_overdue");
+	assert_string_equal(at(7 * DAY), "full backup_overdue");
+	assert_string_equal(at(-30 * DAY), "incr");
+	json_object_set_new(section, "offset", json_string("2h"));
+	assert_string_equal(at(DAY + 2 * HOUR - 1), "none");
+	assert_string_equal(at(DAY + 2 * HOUR), "incr");
+	json_object_set_new(section, "interval", json_integer(0));
+	assert_string_equal(at(100 * DAY), "none");
+}
+
+static void
+a_new_system_or_repository_has_no_backup(void **state)
+{
+	(void) state;
+	view.system_identifier[0] = '8';
+	assert_string_equal(at(11 * HOUR), "full backup_overdue");
+	json_object_set_new(
+		key, "running",
+		json_pack("{s:s, s:I}", "member", "a", "started_at", (json_int_t) MIDNIGHT));
+	assert_string_equal(at(11 * HOUR), "full");
+	view.leader[0] = 'b';
+	assert_string_equal(at(11 * HOUR), "full backup_overdue");
+	view.system_identifier[0] = '7';
+	json_object_set_new(section, "repository", json_string("/other"));
+	assert_string_equal(at(11 * HOUR), "full backup_overdue");
+}
+
+static void
+a_gap_causes_one_backup(void **state)
+{
+	(void) state;
+	leader.archive.gap_lsn = 5;
+	assert_string_equal(at(11 * HOUR), "incr");
+	json_object_set_new(key, "gap_lsn", json_integer(5));
+	assert_string_equal(at(11 * HOUR), "none");
+}
+
+static void
+a_failure_delays_only_the_same_attempt(void **state)
+{
+	(void) state;
+	json_object_set_new(key, "failure",
+						json_pack("{s:s, s:I, s:i, s:I}", "member", "a", "at",
+								  (json_int_t) (MIDNIGHT + DAY), "count", 3, "digest",
+								  (json_int_t) backup_digest(&facts)));
+	assert_string_equal(at(DAY + 59), "none backup_failed");
+	assert_string_equal(at(DAY + 60), "incr backup_failed");
+	view.leader[0] = 'b';
+	assert_string_equal(at(DAY), "incr backup_failed");
+	view.leader[0] = 'a';
+	json_object_set_new(key, "requested", json_integer(1));
+	assert_string_equal(at(DAY), "incr backup_failed");
+}
+
+static bool
+is_valid(const char *repository, const char *more)
+{
+	ConfigProblems problems;
+	char text[300];
+	bool ok;
+
+	snprintf(text, sizeof(text), "{\"backup\": {\"repository\": \"%s\"%s}}", repository, more);
+	config_problems_init(&problems);
+	ok = dynamic_validate(text, NULL, &problems);
+	config_problems_free(&problems);
+	return ok;
+}
+
+static void
+invalid_sections_are_refused(void **state)
+{
+	static const char sealed[] = ", \"credentials\": \"sealed:1:00\"";
+
+	(void) state;
+	assert_true(is_valid("/r", ", \"options\": {\"process-max\": 4}"));
+	assert_false(is_valid("/r", ", \"options\": {\"repo1-cipher-pass\": \"x\"}"));
+	assert_false(is_valid("/r", ", \"options\": {\"process-max\": \"4\\nx=y\"}"));
+	assert_false(is_valid("/r", ", \"retention\": 14"));
+	assert_false(is_valid("r", ""));
+	assert_false(is_valid("/r\\nx=y", ""));
+	assert_true(is_valid("s3://b/p?endpoint=h:1&region=r", sealed));
+	assert_false(is_valid("s3://b/p?endpoint=h:1&region=r", ", \"credentials\": \"clear\""));
+	assert_false(is_valid("s3://id:secret@b/p?endpoint=h&region=r", sealed));
+	assert_false(is_valid("s3://b/p?endpoint=http://h&region=r", sealed));
+	assert_false(is_valid("s3://b/p?region=r", sealed));
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup(one_backup_in_each_period, set_up),
+		cmocka_unit_test_setup(a_new_system_or_repository_has_no_backup, set_up),
+		cmocka_unit_test_setup(a_gap_causes_one_backup, set_up),
+		cmocka_unit_test_setup(a_failure_delays_only_the_same_attempt, set_up),
+		cmocka_unit_test(invalid_sections_are_refused),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
