@@ -143,6 +143,18 @@ backup_now(BackupSession *session)
 	return session->ctl->flags[OPTION_NO_WAIT] || follow_request(session, request);
 }
 
+/* The supervisor's unit protects it from the OOM killer, which its children inherit (proc(5)). */
+static void
+drop_oom_protection(void)
+{
+	FILE *file = fopen("/proc/self/oom_score_adj", "w");
+
+	if (file == NULL)
+		return;
+	fputs("0", file);
+	fclose(file);
+}
+
 /* Returns the exit code. */
 int
 command_backup(Ctl *ctl)
@@ -163,6 +175,8 @@ command_backup(Ctl *ctl)
 		((ctl->flags[OPTION_FULL] || ctl->flags[OPTION_NO_WAIT]) && forms[index] != backup_now))
 		return ctl_usage_error(ctl, "--repository is for enable, --directory for verify, and "
 									"--full and --no-wait for now.");
+	if (getenv("PG_OOM_ADJUST_FILE") != NULL)
+		drop_oom_protection();
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	if (!backup_open(ctl, &session))
 		return CTL_EXIT_ERROR;
