@@ -15,7 +15,7 @@ plan skip_all => 'setup gives its files to the user postgres' if ($ENV{TEST_USER
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
 
 my $page = ManualPage->new('docs/backup-restore.md', 15);
-my $cluster = setup_cluster('backup');
+my $cluster = setup_cluster('backup', edit => sub { SetupCluster::adapt_to_tests(); s/local all all trust/local all all peer/ });
 my ($first) = my @nodes = $cluster->nodes;
 my $repository = PatroniCluster::make_directory("$cluster->{base}/it's 100% #1");
 
@@ -40,15 +40,10 @@ sub follow
 
 sub wait_until_healthy
 {
-	return $cluster->wait_for('three members are healthy', sub { ctl_on($first, 'list') =~ /streaming.*streaming.*Health: healthy/s }, every_ms => 1000);
+	return $cluster->wait_for('three members are healthy', sub { ctl_on($first, 'check') =~ /Health: healthy.*3 of 3 members/s }, every_ms => 1000);
 }
 
-for my $node (@nodes)
-{
-	# timeouts for a busy machine
-	PatroniCluster::spew($node->{yaml}, PatroniCluster::slurp($node->{yaml}) =~ s/ttl: 10/ttl: 30/r =~ s/heartbeat_timeout: 2s/heartbeat_timeout: 12s/r);
-	$node->start;
-}
+$_->start for @nodes;
 wait_until_healthy();
 sql(primary(), 'CREATE EXTENSION IF NOT EXISTS patroni_bgw; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 1000)');
 

@@ -37,7 +37,7 @@ backup_wait(BackupSession *session, int timeout_ms)
 		.state = session->state,
 		.view = view,
 		.is_standby_cluster =
-			view->config_json != NULL && dynamic_has_standby_cluster(view->config_json),
+			group_is_standby_cluster(&(CtlGroup){ .view = *view, .config = session->config }),
 		.now = clock_wall_ms() / 1000,
 	};
 }

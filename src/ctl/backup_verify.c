@@ -27,6 +27,7 @@
 #include "base/clock.h"
 #include "cluster/fields.h"
 #include "cluster/text.h"
+#include "config/seal.h"
 #include "ctl/local_server.h"
 #include "postgres/data_owner.h"
 #include "postgres/postgres_dir.h"
@@ -267,12 +268,15 @@ check_server(const Verification *run, Error *error)
 	char path[PATH_MAX];
 	const char *const words[] = { program_path(&run->settings, "pg_amcheck", path), "--all",
 								  "--install-missing", NULL };
+	/* during rotate-password, the settings name a temporary role */
+	const char *user = json_string_value(
+		secret_as_written(run->settings.document, "postgresql.authentication.superuser.username"));
 	char host[64];
 
 	snprintf(host, sizeof(host), "/proc/%d/cwd", (int) run->postmaster);
 	if (unsetenv("PGSERVICE") != 0 || unsetenv("PGHOSTADDR") != 0 ||
 		setenv("PGHOST", host, 1) != 0 || setenv("PGPORT", "5432", 1) != 0 ||
-		setenv("PGUSER", run->settings.superuser.username, 1) != 0 ||
+		setenv("PGUSER", user != NULL ? user : "", 1) != 0 ||
 		setenv(
 			"PGOPTIONS",
 			"-c search_path=pg_catalog -c statement_timeout=0 -c default_transaction_read_only=off "
