@@ -48,6 +48,6 @@ extern bool backup_agent_check(BackupSession *session);
 extern bool backup_agent_take(BackupSession *session);
 extern bool backup_enable(BackupSession *session);
 extern bool backup_verify(BackupSession *session);
-extern bool backup_now(BackupSession *session);
+extern bool backup_follow(BackupSession *session, int64_t request);
 
 #endif /* PATRONI_CTL_BACKUP_H */

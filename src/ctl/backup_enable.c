@@ -184,6 +184,29 @@ finish_earlier_run(BackupSession *session)
 	return true;
 }
 
+/*
+ * The request precedes the restart, so that the backup which the new primary begins serves it.
+ * An attempt before the restart fails because archive_mode is off; that failure is forgotten.
+ */
+static bool
+begin_backups(BackupSession *session, const json_t *restarts)
+{
+	int64_t request = 0;
+
+	if (!session->facts.is_standby_cluster && (request = backup_request(session, false)) == 0)
+		return false;
+	if (json_object_size(restarts) > 0 &&
+		(!wait_for_members(session, lacks_pending_restart, restarts,
+						   "keeps archive_mode off: remove it from its configuration file and "
+						   "postgresql.auto.conf") ||
+		 !restart_members(session) || !backup_patch(session, json_pack("{s:n}", "failure"))))
+		return false;
+	if (request == 0)
+		return puts("Success: this standby cluster takes backups once it is promoted") >= 0;
+	puts("Waiting for a backup. The primary takes it even if this command is interrupted.");
+	return backup_follow(session, request);
+}
+
 static bool
 enable_section(BackupSession *session, json_t *section, json_t *restarts)
 {
@@ -203,16 +226,7 @@ enable_section(BackupSession *session, json_t *section, json_t *restarts)
 	if (!write_section(session, section))
 		return false;
 	backup_section_save(session->ctl, section);
-	if (json_object_size(restarts) > 0 &&
-		(!wait_for_members(session, lacks_pending_restart, restarts,
-						   "keeps archive_mode off: remove it from its configuration file and "
-						   "postgresql.auto.conf") ||
-		 !restart_members(session)))
-		return false;
-	if (!session->facts.is_standby_cluster)
-		return backup_now(session);
-	puts("Success: this standby cluster takes backups once it is promoted");
-	return true;
+	return begin_backups(session, restarts);
 }
 
 /* Without --repository, this completes the setup of the configured one. */

@@ -97,8 +97,8 @@ backup_list(BackupSession *session)
 }
 
 /* Print the progress until a backup has served the request. */
-static bool
-follow_request(BackupSession *session, int64_t request)
+bool
+backup_follow(BackupSession *session, int64_t request)
 {
 	int64_t deadline_ms = clock_now_ms() + BEGIN_TIMEOUT_MS;
 	char printed[CLUSTER_NAME_MAX + 64] = "";
@@ -128,7 +128,7 @@ follow_request(BackupSession *session, int64_t request)
 }
 
 /* Ask the leader for a backup, and wait for it unless --no-wait was given. */
-bool
+static bool
 backup_now(BackupSession *session)
 {
 	int64_t request;
@@ -140,7 +140,7 @@ backup_now(BackupSession *session)
 	if (request == 0)
 		return false;
 	puts("Requested a backup. The primary takes it even if this command is interrupted.");
-	return session->ctl->flags[OPTION_NO_WAIT] || follow_request(session, request);
+	return session->ctl->flags[OPTION_NO_WAIT] || backup_follow(session, request);
 }
 
 /* The supervisor's unit protects it from the OOM killer, which its children inherit (proc(5)). */
