@@ -66,7 +66,7 @@ for my $node (@nodes)
 	like(follow($node, 'setup'), qr/^0 /, "the new $node->{name} is set up");
 	$node->start;
 }
-$cluster->wait_for('list shows all members', sub { 3 == (() = ctl_on($first, 'list') =~ /^\| \d/mg) }, every_ms => 1000);
+$cluster->wait_for('all members run', sub { 3 == (() = ctl_on($first, 'list') =~ /^\| \d.*(?:running|streaming)/mg) }, every_ms => 1000);
 
 like(follow($second, 'restore', '--force'), qr/^0 .*ALL current data.*Success: the cluster is restored$/ms, 'the cluster is restored');
 wait_until_healthy();

@@ -197,7 +197,7 @@ make_plan(const Ctl *ctl, const CtlGroup *group, Settings *settings, json_t *pla
 			ctl->scope);
 	if (group->config == NULL)
 		return ctl_refuse("the cluster is not initialized: run \"patroni_ctl setup\" on all nodes, "
-						  "and wait until \"patroni_ctl list\" shows them");
+						  "and wait until \"patroni_ctl list\" shows a leader");
 	if (!load_settings(ctl, group->config, settings) || !check_cluster(group, settings) ||
 		!find_repository(ctl, group, settings))
 		return false;
