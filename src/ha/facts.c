@@ -8,6 +8,7 @@
  */
 #include <string.h>
 
+#include "cluster/restored.h"
 #include "ha/internal.h"
 
 /*
@@ -201,6 +202,8 @@ timeline_is_old(const HaNode *node)
 
 	if (ha_is_primary(node) || own == 0 || node->settings.is_standby_cluster)
 		return ha_is_outdated(node);
+	if (cluster_is_restored_after(view, own))
+		return true;
 	if (cluster_timeline(view) > own)
 		return !lacks_timeline(node);
 	return node->origin.is_uncompared && !node->origin.is_source_unsure && ha_is_running(node) &&
@@ -497,7 +500,11 @@ race_facts(HaNode *node)
 
 			facts |= HA_FACT(REQUEST_DUE);
 			if (strcmp(request->candidate, settings->name) == 0)
-				facts |= ha_request_favors(node, &self) ? HA_FACT(REQUEST_FOR_ME) : 0;
+			{
+				if (ha_request_favors(node, &self) &&
+					!cluster_is_restored_after(&node->view, self.timeline))
+					facts |= HA_FACT(REQUEST_FOR_ME);
+			}
 			else if (peer != NULL && node->now_ms < until_ms && ha_request_favors(node, peer) &&
 					 (request->leader[0] == '\0' || !ha_sync_is_active(node) ||
 					  (ha_sync_names_member(node, request->candidate) &&

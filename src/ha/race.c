@@ -16,6 +16,7 @@
  */
 #include <string.h>
 
+#include "cluster/restored.h"
 #include "ha/internal.h"
 
 static bool
@@ -468,6 +469,8 @@ ha_race_is_ahead(const HaNode *node, const HaPeer *peer)
 		return peer->position > ha_own_position(node);
 	if (peer->timeline > own)
 		return true;
+	if (cluster_is_restored_after(&node->view, peer->timeline))
+		return false;
 	for (int i = 0; i < postgres->n_history; i++)
 		if (postgres->history[i].timeline == peer->timeline)
 			common = postgres->history[i].switch_lsn;
