@@ -1,6 +1,7 @@
 # run as root
 # A cluster from "patroni_ctl setup" is restored on three hosts that have only the repository and the
 # configuration files of one node, as docs/restore.md describes.
+# The repository is in bootstrap.dcs; with PATRONI_TEST_LONG=1 it is enabled later.
 
 use strict;
 use warnings;
@@ -46,17 +47,18 @@ for my $node (@nodes)
 	# timeouts for a busy machine, and less WAL to write
 	PatroniCluster::spew($node->{yaml}, PatroniCluster::slurp($node->{yaml}) =~ s/ttl: 10/ttl: 30/r =~ s/heartbeat_timeout: 2s/heartbeat_timeout: 12s/r
 		  =~ s/^( +- )data-checksums\n\K/$1wal-segsize: 1\n/mr);
+	PatroniCluster::spew($node->{yaml}, PatroniCluster::slurp($node->{yaml}) =~ s/^  dcs:.*\n\K/    backup: {repository: "$repository"}\n/mr) if !$ENV{PATRONI_TEST_LONG};
 	$node->start;
 }
 wait_until_healthy();
 like(ctl_on($first, qw(edit-config --force --pg lock_timeout=77s --set ttl=31)), qr/^0 /, 'the dynamic configuration is edited');
-like(ctl_on($first, qw(backup enable --force --repository), $repository), qr/^0 /, 'backups are enabled');
+like(ctl_on($first, 'backup', $ENV{PATRONI_TEST_LONG} ? (qw(enable --force --repository), $repository) : 'now'), qr/^0 /, 'there is a backup');
 my ($primary) = grep { sql($_, 'SELECT pg_is_in_recovery()') eq 'f' } @nodes;
 sql($primary, 'CREATE TABLE survivor AS SELECT 42');
 my $segment = sql($primary, 'SELECT pg_walfile_name(pg_switch_wal())');
 $cluster->wait_for('the table is archived', sub { sql($primary, "SELECT last_archived_wal >= '$segment' FROM pg_stat_archiver") eq 't' }, every_ms => 300);
 
-my %files = map { s{.*/}{}r => PatroniCluster::slurp($_) } glob "$first->{directory}/main{.yml,.backup,.ca.*,-node.pem}";
+my %files = map { s{.*/}{}r => PatroniCluster::slurp($_) } grep { -e } glob "$first->{directory}/main{.yml,.backup,.ca.*,-node.pem}";
 $_->kill9 for @nodes;
 for my $node (@nodes)
 {
