@@ -53,6 +53,21 @@ sub has_two_standbys
 
 init_plain($one);
 append_to($one, 'pg_hba.conf', qq{host all,replication \\\n "writer",postgres  $cluster->{subnet}.0.0/16 trust # clients\nlocal \@/dev/null,none all reject\n});
+
+# Files that only the primary and its standby have.
+my $extra = "$cluster->{base}/extra";
+my $has_includes = $one->sql('SHOW server_version_num') >= 160000;
+my $rules_query = q{SELECT string_agg(concat(database, user_name), ' ') FROM pg_hba_file_rules WHERE auth_method = 'reject' AND type = 'local'};
+
+mkdir $extra;
+PatroniCluster::spew("$extra/users", qq{ann, "b, c" # comment\n\@more\n});
+PatroniCluster::spew("$extra/more", 'dan');
+PatroniCluster::spew("$extra/$_.conf", "local $_ \@more reject\n") for qw(a B .hidden);
+append_to($one, 'pg_hba.conf', "host none all 192.0.2.1/32 radius radiusservers=127.0.0.1 radiussecrets=hidden\nlocal all \@$extra/users reject\n");
+append_to($one, 'pg_hba.conf', qq{include_dir "$extra"\ninclude_if_exists absent\ninclude $extra/a.conf\n}) if $has_includes;
+
+my $rules = $one->sql($rules_query);
+
 $one->sql('SELECT pg_reload_conf(); CREATE ROLE writer LOGIN; CREATE TABLE writes (id bigint PRIMARY KEY, sent_us bigint); GRANT ALL ON writes TO writer');
 is(state_of($one), 'standalone', 'the server is standalone');
 like($one->sql(q{SELECT patroni.status() ->> 'hint'}), qr/patroni_ctl setup --existing --port $one->{port}$/, 'and names the next step');
@@ -75,7 +90,7 @@ my @setup = (qw(setup --existing --force --scope demo --members), join ',', map 
 
 like(ctl($two, @setup, '--port', $two->{port}), qr/^1 .*is a standby.*on its primary first/s, 'a standby cannot be the first');
 ok(!-e $two->{yaml}, 'and gets no file');
-like(ctl($one, @setup, '--port', $one->{port}), qr{^0 (?=.*names a file[^\n]*: local \@/dev/null).*Created role patroni_admin.*Created role patroni_replicator}s,
+like(ctl($one, @setup, '--port', $one->{port}), qr{^0 .*pg_hba.conf names are now part of the configuration.*Created role patroni_admin.*Created role patroni_replicator}s,
 	'setup on the primary');
 like(ctl($one, qw(setup --existing --force)), qr/^0 (?!.*Created)/s, 'can be repeated');
 edit($one, sub { s/^(raft:.*)/$1\n  data_dir: $one->{directory}\/store/m && s/ttl: 10/ttl: 25/ && s/loop_wait: 5/loop_wait: 1/ && s/retry_timeout: 3/retry_timeout: 10/
@@ -103,6 +118,10 @@ $three->wait_for_log(qr/waiting for a leader to clone/, 0, timeout => 240);
 is(state_of($two), 'standalone', 'the standby waits for its primary');
 $one->start;
 has_two_standbys($one, 'the cluster has three members');
+rename $extra, "$extra.gone" or die $!;
+$three->wait_for_sql('SELECT true');
+is($three->sql($rules_query), $rules, 'the new node has the rules of the files that pg_hba.conf named');
+like(ctl($one, 'show-config'), qr/^0 (?!.*hidden).*local all ann/s, 'the DCS has the rules, but not their secrets');
 $writer->wait_for_more;
 $writer->stop;
 is_deeply([ map { start_time($_) } $one, $two ], \@start_times, 'no server was restarted');

@@ -48,6 +48,7 @@ for my $host (1 .. 3)
 	$hosts->on($host, "cd /; pg_createcluster $major main -o fsync=off -- --no-sync");
 }
 $hosts->on(1, "echo 'host replication postgres 10.0.0.2/32 trust' >> /etc/postgresql/$major/main/pg_hba.conf; systemctl start $unit");
+$hosts->on(1, "cd /etc/postgresql/$major/main/conf.d; echo 'work_mem = 5MB' > a.conf; echo \"include 'nested'\" > b.conf; echo 'work_mem = 77MB' > nested");
 follow(1, 'Loading the library', $_) for 'sudo -u postgres psql', 'sudo systemctl restart';
 $hosts->on(2, "cd /; rm -r /var/lib/postgresql/$major/main; runuser -u postgres -- pg_basebackup --no-sync -c fast -R -C -S old -h 10.0.0.1 -D /var/lib/postgresql/$major/main; "
 	  . "systemctl start $unit");
@@ -71,7 +72,10 @@ follow(1, 'Attaching', 'sudo patroni_ctl edit-config');
 $hosts->wait_for('the old slot is dropped', sub { sql(1, q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'old'}) eq '0' });
 is(start_times(), $started, 'no server was restarted');
 like($hosts->on(1, "cat /etc/postgresql/$major/main/start.conf"), qr/^disabled$/m, "Debian's tools do not start the server");
-note(join "\n", $hosts->try_on(1, 'patroni_ctl check'));
+$hosts->wait_for('the new node accepts connections', sub { sql(3, 'SELECT 1') eq '1' });
+is(sql(3, 'SHOW work_mem'), '77MB', 'the new node has the included settings');
+like(($hosts->try_on(1, 'patroni_ctl check'))[1], qr/work_mem is 77MB on 10.0.0.1, but 4MB [(]10.0.0.2[)]/, 'check reports that the old standby lacks them');
+like($hosts->on(3, 'pg_lsclusters -h 2>&1'), qr{^$major +main +5432 +online,recovery\S* +postgres +/var/lib}, 'Debian lists the clone');
 
 # --- the server leaves Debian's unit ---
 
@@ -87,14 +91,38 @@ follow($_, 'Detaching', 'sudo patroni_ctl detach', 'is a plain standby now') for
 follow(2, 'Detaching', 'sudo patroni_ctl detach', 'is a plain primary now');
 follow($_, 'Detaching', 'sudo systemctl disable') for 1 .. 3;
 is(start_times(), $started, 'no server was restarted');
-for my $host (2, 1)
+is(sql(1, 'SELECT count(*) FROM pg_replication_slots'), 0, 'the second standby keeps no slot for the first');
+for my $host (1 .. 3)
+{
+	my $before = sql($host, 'SELECT pg_postmaster_start_time()');
+
+	$hosts->on($host, "systemctl reload $unit && systemctl restart $unit && pg_ctlcluster $major main status");
+	is(sql($host, "SELECT pg_postmaster_start_time() > '$before'"), 't', "Debian's unit restarts the server of host $host");
+}
+for my $host (2, 1, 3)
 {
 	$hosts->power_off($host);
 	$hosts->boot($host);
 	$hosts->on($host, 'systemctl start postgresql');
 }
 $hosts->wait_for('the primary accepts writes', sub { sql(2, 'CREATE TABLE IF NOT EXISTS t (); SELECT count(*) FROM t') eq '0' });
-$hosts->wait_for('the standby follows', sub { sql(1, 'SELECT count(*) FROM t') eq '0' });
+for my $host (1, 3)
+{
+	$hosts->wait_for('the standby follows', sub { sql($host, 'SELECT count(*) FROM t') eq '0' });
+}
 is(sql(2, q{SELECT patroni.status() ->> 'state'}), 'standalone', "after a reboot Debian's units run plain servers");
+
+# --- a server that Debian has never managed ---
+
+$hosts->power_off($_) for 1 .. 3;
+$hosts->boot(4);
+$hosts->on(4, 'patroni_ctl setup --force --secure --members db=10.0.0.4 --data-dir /srv/a/data --wal-dir /srv/b/wal --dcs-dir /srv/c/dcs');
+like($hosts->on(4, 'systemctl show -p RequiresMountsFor patroni_supervisor@main'), qr{/srv/b/wal}, 'the supervisor waits for the volume of the WAL');
+$hosts->wait_for('a leader', sub { ($hosts->try_on(4, 'patroni_ctl list'))[1] =~ /Leader +[|] running/ });
+
+my ($registration) = $hosts->on(4, 'patroni_ctl detach --force') =~ /^ +(runuser .*)/m;
+
+$hosts->on(4, "cd /; $registration && systemctl restart postgresql\@$major-cluster1");
+is(sql(4, 'CREATE TABLE t (); SHOW data_directory'), '/srv/a/data', 'the command that detach prints gives it to Debian');
 
 done_testing();

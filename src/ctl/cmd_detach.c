@@ -26,6 +26,7 @@
 #include "base/lease_page.h"
 #include "cluster/roster.h"
 #include "config/own_store.h"
+#include "ctl/debian_cluster.h"
 #include "ctl/local_server.h"
 #include "ctl/node_file.h"
 #include "ctl/services.h"
@@ -352,6 +353,24 @@ is_member_slot(const Detach *detach, const char *slot)
 	return false;
 }
 
+/* A standby also has the slots of members that have left, for member_slots_ttl. */
+static bool
+is_retained_slot(const Detach *detach, const char *slot)
+{
+	const char *text = detach->cluster->groups[0].view.status.retain_slots_json;
+	json_t *names = text != NULL && !detach->is_primary ? json_loads(text, 0, NULL) : NULL;
+	const json_t *name;
+	bool is_found = false;
+	size_t i;
+
+	json_array_foreach(names, i, name)
+	{
+		is_found |= json_is_string(name) && strcmp(json_string_value(name), slot) == 0;
+	}
+	json_decref(names);
+	return is_found;
+}
+
 /* Nothing advances a standby's slots any more.  Those of other members are dropped. */
 static void
 review_slots(const Detach *detach)
@@ -371,7 +390,8 @@ review_slots(const Detach *detach)
 	{
 		const char *slot = PQgetvalue(slots, i, 0);
 
-		if ((!is_member_slot(detach, slot) && strcmp(slot, ARCHIVE_SLOT) != 0) ||
+		if ((!is_member_slot(detach, slot) && !is_retained_slot(detach, slot) &&
+			 strcmp(slot, ARCHIVE_SLOT) != 0) ||
 			!local_server_run(conn, "SELECT pg_drop_replication_slot($1)", slot, &error))
 			fprintf(stderr,
 					"Warning: slot \"%s\" is inactive and retains WAL. If it is not needed: "
@@ -469,6 +489,8 @@ command_detach(Ctl *ctl)
 	if (!ok)
 		return fail(&error, "could not remove the member from the DCS");
 	review_slots(&detach);
+	if (!debian_cluster_return(&detach.settings, &services, detach.postmaster, &error))
+		return fail(&error, "could not return the server to Debian's unit");
 	if (detach.is_voter)
 		puts("Keep patroni_store running until all members are detached.");
 	return CTL_EXIT_OK;

@@ -37,6 +37,7 @@
 #include "config/seal.h"
 #include "ctl/backup.h"
 #include "ctl/certificate.h"
+#include "ctl/debian_cluster.h"
 #include "ctl/existing.h"
 #include "ctl/node_transfer.h"
 #include "ctl/services.h"
@@ -535,6 +536,8 @@ prepare_directories(const Setup *setup)
 			setup_directories_are_apart(data, dcs, &error) &&
 			setup_directories_are_apart(wal, dcs, &error) &&
 			(is_usual_data_directory(data) || setup_directory_prepare(data, &error)) &&
+			(setup->ctl->flags[OPTION_EXISTING] ||
+			 debian_cluster_reserve(&setup->settings, &setup->services, &error)) &&
 			setup_directory_prepare(wal, &error) &&
 			(document_get(setup->document, "raft.data_dir") == NULL ||
 			 setup_directory_prepare(dcs, &error))) ||
@@ -579,8 +582,9 @@ server_can_run(const Setup *setup)
 	snprintf(path, sizeof(path), "%s/PG_VERSION", settings->data_dir);
 	if (!setup->may_have_data && access(path, F_OK) == 0)
 		ok = ctl_refuse("%s already contains data. %s", settings->data_dir,
-						setup->is_added
-							? "Move it away, or use pg_dropcluster if it is Debian's empty cluster"
+						setup->is_added || strcmp(settings->config_dir, settings->data_dir) != 0
+							? "Move it away, or use pg_dropcluster if it is Debian's empty "
+							  "cluster. For a running standby, use \"setup --existing\""
 							: "Set another data_dir, or attach to its server with --existing");
 	else if (!setup->may_have_data && setup_directory_has_contents(wal_directory(setup)))
 		ok = ctl_refuse("the WAL directory %s is not empty", wal_directory(setup));

@@ -19,17 +19,18 @@
 #include <unistd.h>
 
 #include "base/lease_page.h"
-#include "cluster/ascii.h"
 #include "cluster/text.h"
 #include "config/hba_members.h"
 #include "config/sample.h"
-#include "ctl/local_server.h"
+#include "ctl/existing_hba.h"
 #include "postgres/postgres_files.h"
 
 #define SUPERUSER  "patroni_admin"
 #define REPLICATOR "patroni_replicator"
 #define OWN_ROLES  SUPERUSER "," REPLICATOR
 #define HBA_ROLES  OWN_ROLES ",patroni_rotation" /* which exists during rotate-password */
+
+#define SHARED_HBA_MAX 65536 /* bytes of entries that go into the DCS */
 
 /* The columns of FACTS_QUERY. */
 typedef enum Fact
@@ -72,7 +73,8 @@ typedef struct Server
 	PGconn *conn;
 	PGresult *facts;
 	char config_directory[PATH_MAX];
-	json_t *hba; /* the entries of its pg_hba.conf */
+	json_t *written_hba; /* the entries of its pg_hba.conf */
+	json_t *hba;		 /* the same with the files that they name written out */
 } Server;
 
 static const char *
@@ -90,49 +92,10 @@ is_true(const Server *server, Fact column)
 static void
 server_close(Server *server)
 {
+	json_decref(server->written_hba);
 	json_decref(server->hba);
 	PQclear(server->facts);
 	PQfinish(server->conn);
-}
-
-/*
- * The entries of a pg_hba.conf, each on one line, without comments and repeated spaces (the
- * PostgreSQL manual, "The pg_hba.conf File").  Changes "text".  NULL: one is not valid UTF-8.
- */
-static json_t *
-hba_entries(char *text)
-{
-	json_t *entries = json_array();
-
-	for (const char *from = text; *from != '\0';)
-	{
-		char *to = text;
-		bool is_quoted = false;
-		bool is_comment = false;
-
-		for (; *from != '\0' && *from != '\n'; from++)
-		{
-			if (*from == '\\' && from[1 + (from[1] == '\r')] == '\n')
-				from += 1 + (from[1] == '\r');
-			else if (is_comment || (*from == '#' && !is_quoted))
-				is_comment = true;
-			else if (is_quoted || !ascii_is_space(*from))
-			{
-				is_quoted ^= *from == '"';
-				*to++ = *from;
-			}
-			else if (to > text && to[-1] != ' ')
-				*to++ = ' ';
-		}
-		from += *from == '\n';
-		to -= to > text && to[-1] == ' ';
-		if (to > text && json_array_append_new(entries, json_stringn(text, to - text)) != 0)
-		{
-			json_decref(entries);
-			return NULL;
-		}
-	}
-	return entries;
 }
 
 /* A member has these files in one directory, under their usual names. */
@@ -147,22 +110,17 @@ is_in_place(const Server *server, Fact file, const char *name, Error *error)
 	error_set(error, "the server uses \"%s\" instead of \"%s/%s\"", fact(server, file),
 			  server->config_directory, name);
 	error_hint(error, "Move the file and restart the server, or write the configuration by hand: "
-					  "see docs/adopt-existing.md.");
+					  "see docs/reference/attach.md.");
 	return false;
 }
 
 static bool
 read_hba(Server *server, Error *error)
 {
-	PGresult *result = local_server_query(server->conn, "SELECT pg_read_file($1)",
-										  fact(server, FACT_HBA_FILE), error);
+	const char *path = fact(server, FACT_HBA_FILE);
 
-	if (result == NULL)
-		return error_wrap(error, "could not read file \"%s\"", fact(server, FACT_HBA_FILE));
-	server->hba = hba_entries(PQgetvalue(result, 0, 0));
-	PQclear(result);
-	return server->hba != NULL ||
-		   error_set(error, "file \"%s\" is not valid UTF-8", fact(server, FACT_HBA_FILE));
+	return (server->written_hba = existing_hba_read(server->conn, path, error)) != NULL &&
+		   (server->hba = existing_hba_expand(server->conn, path, error)) != NULL;
 }
 
 /* Takes over "conn", which may be NULL.  Call server_close() also after a failure. */
@@ -245,6 +203,24 @@ write_text(FILE *out, const char *before, const char *text)
 	return fputc('\n', out) != EOF && ok;
 }
 
+/* How many of the first entries stay out of the DCS: up to the last one with a secret option. */
+static size_t
+count_local_entries(const Server *server)
+{
+	size_t count = json_array_size(server->hba);
+
+	for (size_t n_bytes = 0; count > 0; count--)
+	{
+		const char *entry = json_string_value(json_array_get(server->hba, count - 1));
+
+		n_bytes += strlen(entry);
+		if (n_bytes > SHARED_HBA_MAX || strstr(entry, "ldapbindpasswd") != NULL ||
+			strstr(entry, "radiussecrets") != NULL)
+			break;
+	}
+	return count;
+}
+
 static bool
 write_bootstrap(FILE *out, const Server *server, bool is_synchronous, Error *error)
 {
@@ -269,6 +245,10 @@ write_bootstrap(FILE *out, const Server *server, bool is_synchronous, Error *err
 	for (int i = 0; i < PQntuples(parameters); i++)
 		fprintf(out, "        %s: \"%s\"\n", PQgetvalue(parameters, i, 0),
 				PQgetvalue(parameters, i, 1));
+	if (count_local_entries(server) < json_array_size(server->hba))
+		fputs("      " HBA_SHARED ":  # follows postgresql.pg_hba\n", out);
+	for (size_t i = count_local_entries(server); i < json_array_size(server->hba); i++)
+		ok &= write_text(out, "        - ", json_string_value(json_array_get(server->hba, i)));
 	if (PQntuples(slots) > 0)
 		fputs("    ignore_slots:  # these existed before, and are not dropped\n", out);
 	for (int i = 0; i < PQntuples(slots); i++)
@@ -287,41 +267,24 @@ find_programs(const Server *server, Error *error)
 							  NULL, error);
 }
 
-/* Does an entry of pg_hba.conf name another file, by an include directive or by "@file"? */
-static bool
-names_file(const char *entry)
-{
-	bool is_quoted = false;
-
-	if (text_after(entry, "include") != NULL)
-		return true;
-	/* after "=" come options, in which "@" is an ordinary character */
-	for (const char *c = entry; *c != '\0' && (is_quoted || *c != '='); c++)
-	{
-		is_quoted ^= *c == '"';
-		if (!is_quoted && (*c == ' ' || *c == ',') && c[1] == '@')
-			return true;
-	}
-	return false;
-}
-
-/* The entries are copied to the other nodes, but not the files that they name. */
+/* A clone gets pg_ident.conf, but not the files that it names.  The server can run without it. */
 static void
-warn_of_named_files(const Server *server)
+write_ident(FILE *out, const Server *server)
 {
-	const json_t *entry;
-	size_t i;
+	const char *path = fact(server, FACT_IDENT_FILE);
+	Error error;
+	json_t *written = existing_hba_read(server->conn, path, &error);
+	json_t *entries = written != NULL ? existing_hba_expand(server->conn, path, &error) : NULL;
 
-	json_array_foreach(server->hba, i, entry)
+	if (entries == NULL)
+		ctl_warn("%s", error.message);
+	else if (!json_equal(written, entries))
 	{
-		const char *text = json_string_value(entry);
-
-		/* options can be secrets */
-		if (names_file(text))
-			ctl_warn("an entry of \"%s\" names a file, which every node needs at the same path "
-					 "before it starts: %.*s",
-					 fact(server, FACT_HBA_FILE), (int) strcspn(text, "="), text);
+		sample_write_section(out, 2, "pg_ident", entries);
+		printf("The files that %s names are now part of postgresql.pg_ident.\n", path);
 	}
+	json_decref(written);
+	json_decref(entries);
 }
 
 static bool
@@ -332,8 +295,6 @@ write_server(FILE *out, const Server *server, const SetupAnswers *answers, Error
 	PGresult *programs = find_programs(server, error);
 	char parent[PATH_MAX];
 	char pgpass[PATH_MAX + SETUP_ANSWER_MAX + 16];
-	const json_t *entry;
-	size_t i;
 	bool ok;
 
 	if (programs == NULL)
@@ -356,11 +317,12 @@ write_server(FILE *out, const Server *server, const SetupAnswers *answers, Error
 		  "    - \"host all,replication " HBA_ROLES " " HBA_MEMBERS " scram-sha-256\"\n"
 		  "    - host all,replication " HBA_ROLES " all reject\n",
 		  out);
-	json_array_foreach(server->hba, i, entry)
-	{
-		ok &= write_text(out, "    - ", json_string_value(entry));
-	}
-	warn_of_named_files(server);
+	for (size_t i = 0; i < count_local_entries(server); i++)
+		ok &= write_text(out, "    - ", json_string_value(json_array_get(server->hba, i)));
+	if (!json_equal(server->hba, server->written_hba))
+		printf("The files that %s names are now part of the configuration.\n",
+			   fact(server, FACT_HBA_FILE));
+	write_ident(out, server);
 	return ok || error_set(error, "could not write the configuration: %s", strerror(errno));
 }
 
@@ -447,7 +409,7 @@ has_entry(const json_t *lines, const json_t *entry)
 	json_array_foreach(lines, i, line)
 	{
 		char *text = json_is_string(line) ? strdup(json_string_value(line)) : NULL;
-		json_t *entries = text != NULL ? hba_entries(text) : NULL;
+		json_t *entries = text != NULL ? existing_hba_entries(text) : NULL;
 
 		is_found |= json_equal(json_array_get(entries, 0), entry) != 0;
 		json_decref(entries);
@@ -456,28 +418,37 @@ has_entry(const json_t *lines, const json_t *entry)
 	return is_found;
 }
 
-/* The configuration replaces pg_hba.conf, and must not lock out a client of this server. */
-static bool
-keeps_clients(const Settings *settings, const Server *server, Error *error)
+/* The first of these entries that the configuration lacks; borrowed, or NULL. */
+static const char *
+find_missing(const Settings *settings, const json_t *entries)
 {
 	const json_t *lines = settings_value(settings, "postgresql", "pg_hba", NULL);
 	const json_t *entry;
 	size_t i;
 
-	json_array_foreach(server->hba, i, entry)
+	json_array_foreach(entries, i, entry)
 	{
-		const char *text = json_string_value(entry);
-
-		if (json_array_size(lines) == 0 || has_entry(lines, entry) ||
-			strstr(text, OWN_ROLES) != NULL)
-			continue;
-		/* options can be secrets */
-		error_set(error, "\"postgresql.pg_hba\" lacks an entry of \"%s\": %.*s",
-				  fact(server, FACT_HBA_FILE), (int) strcspn(text, "="), text);
-		error_hint(error, "Add it to the configuration file, or remove it from pg_hba.conf.");
-		return false;
+		if (json_array_size(lines) > 0 && !has_entry(lines, entry) &&
+			!has_entry(hba_shared_lines(settings->document), entry) &&
+			strstr(json_string_value(entry), OWN_ROLES) == NULL)
+			return json_string_value(entry);
 	}
-	return true;
+	return NULL;
+}
+
+/* The configuration replaces pg_hba.conf, and must not lock out a client of this server. */
+static bool
+keeps_clients(const Settings *settings, const Server *server, Error *error)
+{
+	const char *text = find_missing(settings, server->hba);
+
+	if (text == NULL || find_missing(settings, server->written_hba) == NULL)
+		return true;
+	/* options can be secrets */
+	error_set(error, "\"postgresql.pg_hba\" lacks an entry of \"%s\": %.*s",
+			  fact(server, FACT_HBA_FILE), (int) strcspn(text, "="), text);
+	error_hint(error, "Add it to the configuration file, or remove it from pg_hba.conf.");
+	return false;
 }
 
 /* Create a role that is missing.  Only the roles that setup names get a new password. */
@@ -555,6 +526,7 @@ existing_print_next_steps(const char *path)
 		   "add --existing on those that run a standby.\n"
 		   "Then check the cluster, as root:\n"
 		   "    patroni_ctl -c %s check\n"
-		   "From now on, change pg_hba.conf by editing postgresql.pg_hba in %s.\n",
+		   "From now on, change pg_hba.conf for all nodes in postgresql." HBA_SHARED ":\n"
+		   "    patroni_ctl -c %s edit-config\n",
 		   path, path);
 }

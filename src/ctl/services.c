@@ -120,18 +120,28 @@ service_require_mounts(const char *unit, const char *directory, const char *seco
 	return file_replace(path, text, strlen(text), 0644, error);
 }
 
-/* The drop-in directory of the unit of a Debian cluster.  False: systemd runs no such cluster. */
-static bool
-debian_unit_directory(const Services *services, const char *config_directory, char path[PATH_MAX])
+/* Debian's name for a cluster, such as "15-main".  False: systemd runs no such cluster. */
+bool
+service_debian_instance(const Services *services, const char *config_directory,
+						char instance[NAME_MAX])
 {
 	const char *version = text_after(config_directory, DEBIAN_DIRECTORY);
 	const char *name = version != NULL ? strchr(version, '/') : NULL;
-	char unit[NAME_MAX];
 
 	return services->supervisor[0] != '\0' && name != NULL && strchr(name + 1, '/') == NULL &&
-		   snprintf(unit, sizeof(unit), "postgresql@%.*s-%s", (int) (name - version), version,
-					name + 1) < (int) sizeof(unit) &&
-		   snprintf(path, PATH_MAX, DROP_IN_DIRECTORY, unit) < PATH_MAX;
+		   snprintf(instance, NAME_MAX, "%.*s-%s", (int) (name - version), version, name + 1) <
+			   NAME_MAX;
+}
+
+/* The drop-in directory of that cluster's unit. */
+static bool
+debian_unit_directory(const Services *services, const char *config_directory, char path[PATH_MAX])
+{
+	char instance[NAME_MAX];
+
+	return service_debian_instance(services, config_directory, instance) &&
+		   snprintf(path, PATH_MAX, "/etc/systemd/system/postgresql@%s.service.d", instance) <
+			   PATH_MAX;
 }
 
 /*
@@ -175,4 +185,42 @@ service_restore_debian_unit(const Services *services, const char *config_directo
 	return services->supervisor[0] == '\0' ||
 		   RUN("systemctl", "disable", "--now", "--quiet", services->supervisor) ||
 		   error_set(error, "could not disable %s", services->supervisor);
+}
+
+/*
+ * Make a running server the main process of Debian's unit, without a restart.  systemd accepts a
+ * process from outside the unit only if root owns the PID file (systemd.service(5), PIDFile), so a
+ * drop-in names such a file during the start.  Can be repeated.  False: see "error".
+ */
+bool
+service_adopt_server(const char *instance, pid_t postmaster, Error *error)
+{
+	char unit[NAME_MAX + 16];
+	char directory[2 * NAME_MAX];
+	char drop_in[3 * NAME_MAX];
+	char pid_file[3 * NAME_MAX];
+	char text[4 * NAME_MAX];
+	char pid[16];
+	bool ok;
+
+	snprintf(unit, sizeof(unit), "postgresql@%s", instance);
+	snprintf(directory, sizeof(directory), "/run/systemd/system/%s.service.d", unit);
+	snprintf(drop_in, sizeof(drop_in), "%s/" DEBIAN_DROP_IN, directory);
+	snprintf(pid_file, sizeof(pid_file), "%s/patroni_bgw.pid", directory);
+	snprintf(
+		text, sizeof(text),
+		"[Service]\nExecStart=\nExecStart=/bin/true\nExecStop=\nPIDFile=%s\nTimeoutStartSec=60\n",
+		pid_file);
+	snprintf(pid, sizeof(pid), "%d\n", (int) postmaster);
+	ok = service_is_running(unit) ||
+		 (make_directory(directory, error) &&
+		  file_replace(pid_file, pid, strlen(pid), 0644, error) &&
+		  file_replace(drop_in, text, strlen(text), 0644, error) &&
+		  ((RUN("systemctl", "daemon-reload") && RUN("systemctl", "start", unit)) ||
+		   error_set(error, "could not start %s", unit)));
+	(void) unlink(drop_in);
+	(void) unlink(pid_file);
+	(void) rmdir(directory);
+	return (RUN("systemctl", "daemon-reload") || error_set(error, "could not reload systemd")) &&
+		   ok;
 }

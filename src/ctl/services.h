@@ -7,6 +7,9 @@
 #ifndef PATRONI_CTL_SERVICES_H
 #define PATRONI_CTL_SERVICES_H
 
+#include <limits.h>
+#include <sys/types.h>
+
 #include "base/error.h"
 
 /* Where the units look for INSTANCE.yml. */
@@ -30,6 +33,9 @@ extern bool service_yield_debian_unit(const Services *services, const char *conf
 									  Error *error) MUST_CHECK;
 extern bool service_restore_debian_unit(const Services *services, const char *config_directory,
 										Error *error) MUST_CHECK;
+extern bool service_debian_instance(const Services *services, const char *config_directory,
+									char instance[NAME_MAX]);
+extern bool service_adopt_server(const char *instance, pid_t postmaster, Error *error) MUST_CHECK;
 extern bool run_quietly(const char *const *words);
 
 #define RUN(...) run_quietly((const char *const[]){ __VA_ARGS__, NULL })

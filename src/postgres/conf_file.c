@@ -730,6 +730,17 @@ save_backups(const Settings *settings, Error *error)
 		text = file_read(path, CONF_MAX, &length);
 		if (text == NULL)
 			continue;
+		if (i == BACKUP_BASE &&
+			value_is_true(settings_value(settings, "bootstrap", "attach_only", NULL)))
+		{
+			char *whole = foreign_conf_carry(text, settings->config_dir);
+
+			free(text);
+			if (whole == NULL)
+				return error_set(error, "out of memory");
+			text = whole;
+			length = strlen(text);
+		}
 		ok = file_replace(copy, text, length, data_directory_file_mode(settings->data_dir), error);
 		free(text);
 		if (!ok)
@@ -890,8 +901,10 @@ conf_write_all(const Settings *settings, int server_version_num, const char *con
 	for (const char *c = include; *c != '\0'; c++)
 		fprintf(file, "%s%c", *c == '\'' || *c == '\\' ? (*c == '\'' ? "'" : "\\") : "", *c);
 	fputs("'\n\n", file);
-	/* the operator's file may name the directory that the data was in before */
-	if (own_conf_value(settings, "data_directory", other, sizeof(other)))
+	/* the operator's file may name the directory that the data was in before; Debian's tools need it */
+	if (own_conf_value(settings, "data_directory", other, sizeof(other)) ||
+		(config_dir_path(settings, "start.conf.before_patroni", other, NULL) &&
+		 access(other, F_OK) == 0))
 		put_setting(file, "data_directory", settings->data_dir);
 	ok = put_parameters(file, command_line, config_file, error);
 	if (ok && !has_hba && (ok = config_dir_path(settings, "pg_hba.conf", other, error)))

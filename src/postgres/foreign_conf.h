@@ -13,5 +13,6 @@
 
 /* Without what names files of the server that it is from; malloc'ed, NULL: no memory. */
 extern char *foreign_conf_clean(const char *text, const char *directory);
+extern char *foreign_conf_carry(const char *text, const char *directory);
 
 #endif /* PATRONI_POSTGRES_FOREIGN_CONF_H */
