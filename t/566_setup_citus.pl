@@ -77,7 +77,7 @@ groups_are('001122', 'the coordinator registers the group');
 $cluster->is_soon(sub { scalar(() = ctl(qw(node list)) =~ /\| yes/g) }, 5, 'five nodes vote', every_ms => 2000);
 check_passes('w2b');
 sql('SELECT rebalance_table_shards()');
-is(sql('SELECT count(DISTINCT nodename) FROM citus_shards'), 2, 'shards move to the new group');
+is(sql('SELECT count(DISTINCT groupid) FROM pg_dist_placement'), 2, 'shards move to the new group');
 sql(q{SELECT run_command_on_all_nodes($$INSERT INTO pg_dist_authinfo VALUES (0, 'app', 'password=secret')$$)});
 is(sql('SET ROLE app; SELECT count(*) FROM account'), 100, "an application's role reaches all groups");
 
