@@ -25,7 +25,7 @@ sub follow
 {
 	my ($host, $heading, $start, $text) = @_;
 	my $written = $page->fetch($heading, $start);
-	my $out = $hosts->on($host, 'cd /; ' . $written =~ s/^sudo -u postgres /runuser -u postgres -- /r =~ s/^sudo //r =~ s/\b15\b/$major/r);
+	my $out = $hosts->on($host, 'cd /; ' . $written =~ s/\b15\b/$major/r);
 
 	return ok(!defined $text || (index($out, $text) >= 0 && $page->quotes($heading, $text)), "host $host: $written") || diag($out);
 }
@@ -49,26 +49,26 @@ for my $host (1 .. 3)
 }
 $hosts->on(1, "echo 'host replication postgres 10.0.0.2/32 trust' >> /etc/postgresql/$major/main/pg_hba.conf; systemctl start $unit");
 $hosts->on(1, "cd /etc/postgresql/$major/main/conf.d; echo 'work_mem = 5MB' > a.conf; echo \"include 'nested'\" > b.conf; echo 'work_mem = 77MB' > nested");
-follow(1, 'Loading the library', $_) for 'sudo -u postgres psql', 'sudo systemctl restart';
+follow(1, 'Loading the library', $_) for 'runuser -u postgres -- psql', 'systemctl restart';
 $hosts->on(2, "cd /; rm -r /var/lib/postgresql/$major/main; runuser -u postgres -- pg_basebackup --no-sync -c fast -R -C -S old -h 10.0.0.1 -D /var/lib/postgresql/$major/main; "
 	  . "systemctl start $unit");
-follow(1, 'Checking the primary', 'sudo -u postgres psql -c "CREATE');
-follow(1, 'Checking the primary', 'sudo -u postgres psql -c "SELECT patroni.status', 'standalone');
-follow(1, 'Checking the primary', 'sudo -u postgres psql -c "SELECT * FROM', 'no supervisor is attached');
+follow(1, 'Checking the primary', 'runuser -u postgres -- psql -c "CREATE');
+follow(1, 'Checking the primary', 'runuser -u postgres -- psql -c "SELECT patroni.status', 'standalone');
+follow(1, 'Checking the primary', 'runuser -u postgres -- psql -c "SELECT * FROM', 'no supervisor is attached');
 
 # --- attaching ---
 
 my $started = start_times();
 
-follow(1, 'Attaching', 'sudo patroni_ctl setup --existing --force --scope', 'Created role patroni_admin');
+follow(1, 'Attaching', 'patroni_ctl setup --existing --force --scope', 'Created role patroni_admin');
 $page->fetch('Attaching', 'scp');
 $hosts->copy(1, '/etc/patroni_bgw/main.*', $_, '/etc/patroni_bgw') for 2, 3;
-follow(2, 'Attaching', 'sudo patroni_ctl setup --existing --force', 'The server keeps running');
-follow(3, 'Attaching', 'sudo pg_dropcluster');
-follow(3, 'Attaching', 'sudo patroni_ctl setup --force', 'Started');
+follow(2, 'Attaching', 'patroni_ctl setup --existing --force', 'The server keeps running');
+follow(3, 'Attaching', 'pg_dropcluster');
+follow(3, 'Attaching', 'patroni_ctl setup --force', 'Started');
 wait_for_standbys(1, 2);
-follow(1, 'Attaching', 'sudo patroni_ctl list', 'Leader');
-follow(1, 'Attaching', 'sudo patroni_ctl edit-config');
+follow(1, 'Attaching', 'patroni_ctl list', 'Leader');
+follow(1, 'Attaching', 'patroni_ctl edit-config');
 $hosts->wait_for('the old slot is dropped', sub { sql(1, q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'old'}) eq '0' });
 is(start_times(), $started, 'no server was restarted');
 like($hosts->on(1, "cat /etc/postgresql/$major/main/start.conf"), qr/^disabled$/m, "Debian's tools do not start the server");
@@ -87,9 +87,9 @@ is($hosts->on(1, q{journalctl -o cat -u patroni_supervisor@main | grep -c 'LOG: 
 # --- detaching ---
 
 $started = start_times();
-follow($_, 'Detaching', 'sudo patroni_ctl detach', 'is a plain standby now') for 3, 1;
-follow(2, 'Detaching', 'sudo patroni_ctl detach', 'is a plain primary now');
-follow($_, 'Detaching', 'sudo systemctl disable') for 1 .. 3;
+follow($_, 'Detaching', 'patroni_ctl detach', 'is a plain standby now') for 3, 1;
+follow(2, 'Detaching', 'patroni_ctl detach', 'is a plain primary now');
+follow($_, 'Detaching', 'systemctl disable') for 1 .. 3;
 is(start_times(), $started, 'no server was restarted');
 is(sql(1, 'SELECT count(*) FROM pg_replication_slots'), 0, 'the second standby keeps no slot for the first');
 for my $host (1 .. 3)
@@ -118,7 +118,7 @@ $hosts->power_off($_) for 1 .. 3;
 $hosts->boot(4);
 $hosts->on(4, 'patroni_ctl setup --force --secure --members db=10.0.0.4 --data-dir /srv/a/data --wal-dir /srv/b/wal --dcs-dir /srv/c/dcs');
 like($hosts->on(4, 'systemctl show -p RequiresMountsFor patroni_supervisor@main'), qr{/srv/b/wal}, 'the supervisor waits for the volume of the WAL');
-$hosts->wait_for('a leader', sub { ($hosts->try_on(4, 'patroni_ctl list'))[1] =~ /Leader +[|] running/ });
+$hosts->wait_for('the cluster is initialized', sub { ($hosts->try_on(4, 'patroni_ctl show-config; patroni_ctl list'))[1] =~ /ttl:.*Leader +[|] running/s });
 
 my ($registration) = $hosts->on(4, 'patroni_ctl detach --force') =~ /^ +(runuser .*)/m;
 

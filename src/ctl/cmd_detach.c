@@ -214,6 +214,9 @@ pause_cluster(const Detach *detach, Error *error)
 	const CtlGroup *group = &detach->cluster->groups[0];
 	int64_t until_ms = clock_now_ms() + WAIT_MS;
 
+	if (group->config == NULL)
+		return refuse(error, "the cluster has no valid configuration in the DCS",
+					  "Run this command again when the cluster is initialized.");
 	if (!group_is_paused(group))
 	{
 		json_object_set_new(group->config, "pause", json_true());

@@ -532,10 +532,7 @@ prepare_directories(const Setup *setup)
 	Error error;
 
 	error_clear(&error);
-	return (setup_directories_are_apart(data, wal, &error) &&
-			setup_directories_are_apart(data, dcs, &error) &&
-			setup_directories_are_apart(wal, dcs, &error) &&
-			(is_usual_data_directory(data) || setup_directory_prepare(data, &error)) &&
+	return ((is_usual_data_directory(data) || setup_directory_prepare(data, &error)) &&
 			(setup->ctl->flags[OPTION_EXISTING] ||
 			 debian_cluster_reserve(&setup->settings, &setup->services, &error)) &&
 			setup_directory_prepare(wal, &error) &&

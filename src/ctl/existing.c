@@ -23,6 +23,7 @@
 #include "config/hba_members.h"
 #include "config/sample.h"
 #include "ctl/existing_hba.h"
+#include "ctl/setup_directories.h"
 #include "postgres/postgres_files.h"
 
 #define SUPERUSER  "patroni_admin"
@@ -351,10 +352,12 @@ existing_describe(const Ctl *ctl, const SetupAnswers *answers)
 	bool ok;
 
 	error_set(&error, "out of memory");
-	ok = out != NULL && open_first(ctl, &server, &error) &&
-		 keeps_standby_names(&server, answers, &error) &&
-		 write_bootstrap(out, &server, answers->is_synchronous, &error) &&
-		 write_server(out, &server, answers, &error);
+	ok =
+		out != NULL && open_first(ctl, &server, &error) &&
+		setup_directories_are_apart(fact(&server, FACT_DATA_DIRECTORY), answers->dcs_dir, &error) &&
+		keeps_standby_names(&server, answers, &error) &&
+		write_bootstrap(out, &server, answers->is_synchronous, &error) &&
+		write_server(out, &server, answers, &error);
 	server_close(&server);
 	if ((out != NULL && fclose(out) == 0 && ok) || ctl_report(&error))
 		return text;

@@ -28,6 +28,7 @@
 #include "config/node_list.h"
 #include "config/own_store.h"
 #include "config/rotation.h"
+#include "config/upgraded.h"
 #include "ctl/certificate.h"
 
 #define EXPORT_VERSION	1
@@ -119,6 +120,8 @@ node_export(const Ctl *ctl, const json_t *list, const json_t *node, Error *error
 		error_hint(error, "Run this command on a member, with its configuration file.");
 		return false;
 	}
+	if (!upgraded_file_is_current(ctl->path, error))
+		return false;
 	if (ctl->path[0] != '/' && getcwd(here, sizeof(here)) == NULL)
 		return error_set(error, "could not get the working directory: %s", strerror(errno));
 	snprintf(path, sizeof(path), "%s%s%s", here, here[0] != '\0' ? "/" : "", ctl->path);
