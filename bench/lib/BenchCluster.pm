@@ -321,6 +321,9 @@ sub clean_up
 		kill 'KILL', PatroniCluster::process_tree($pid);
 		waitpid $pid, 0;
 	}
+	# rm is much faster than File::Path
+	$_->remove_traces for $self->nodes;
+	system('rm', '-rf', map { "$_->{data_directory}/base" } $self->nodes);
 	$self->PatroniCluster::clean_up;
 	# the link to it goes a little after the name space
 	for (1 .. 100)

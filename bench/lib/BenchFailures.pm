@@ -76,7 +76,14 @@ sub postmaster
 	my $received_mb;
 	my $result = episode($cluster, %option, replaces => $is_large, do => sub {
 		$received_mb = $cluster->received_mb($old) if $is_large && $cluster->{is_namespaced};
+		if ($is_large)
+		{
+			# commits that wait for a standby now stay on this member, so that it diverges
+			$old->freeze_senders;
+			pause_until(now_us() + 20_000);
+		}
 		$old->kill9_part('postmaster');
+		kill 'KILL', splice @{ $old->{frozen} // [] };
 		$cluster->after_crash;
 	});
 

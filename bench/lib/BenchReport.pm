@@ -298,6 +298,7 @@ A run fails if its event did not happen, for example if a switchover ends with a
 
 The small database has `pgbench` scale 4 and 64 MB of `shared_buffers`. The large one has scale 100, 20,000 more tables, 2 GB of `shared_buffers`, and 800 sessions
 that have been idle for 5 s when the event begins. The load runs for 1 s (large: 5 s) before the event, and ends when the clients write again, so a former primary rejoins without load.
+The walsenders of a large primary are stopped 20 ms before its postmaster is killed, so that it diverges; that time is part of the outage.
 
 The floor is PostgreSQL without a manager. Its switchover is a checkpoint, `pg_ctl stop -m fast` (which polls every 100 ms), `pg_promote()`, and a new `primary_conninfo` for the other standby.
 After a kill, it promotes the standby with the most WAL as soon as both streams have ended.
