@@ -82,7 +82,8 @@ sub timer
 		my $old = served(1, 5432);
 
 		soon('the timer waits', qr/^0 waiting/, 1, 'systemctl show -P SubState patroni_renew@main.timer');
-		$hosts->on(1, "cd $etc; pem=\$(openssl x509 -in main-node.pem -CA main.ca.crt -CAkey main.ca.key -days $days && openssl pkey -in main-node.pem) && echo \"\$pem\" > main-node.pem");
+		$hosts->on(1, "cd $etc; pem=\$(openssl x509 -in main-node.pem -x509toreq -copy_extensions copy -key main-node.pem"
+			  . " | openssl x509 -req -copy_extensions copy -CA main.ca.crt -CAkey main.ca.key -days $days && openssl pkey -in main-node.pem) && echo \"\$pem\" > main-node.pem");
 		$hosts->on(1, 'systemctl restart patroni_renew@main.timer');
 		$hosts->wait_for('PostgreSQL has another certificate', sub { served(1, 5432) ne $old });
 		like(served(1, 5432, -checkend => 815 * 86400) . served(1, 5432, -checkend => 824 * 86400), qr/will not expire.*will expire/s, "one for $days days is renewed for 820");
