@@ -61,6 +61,7 @@ my %other_ctl = (
 	events => 'event',
 	explain => 'explain',
 	list => 'member',
+	proxy => \'it needs root and the key of the CA, and prints a private key',
 	query => \'it runs SQL',
 	remove => \'it deletes a stopped cluster from the DCS',
 	'renew-certificate' => \'it needs root and the key of the CA',

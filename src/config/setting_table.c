@@ -488,6 +488,12 @@ const Setting setting_table[] = {
 	{ "kubernetes", "context", IS(TEXT), DCS_OPTION, ENV_ANY_DCS,
 	  DOC("The context to use from that file.", .initial = "its current context") },
 
+	/* Proxies of the whole cluster */
+	{ "dcs.proxies", "haproxy", IS(SECTION), DOC("The [section `haproxy`](#haproxy) for all members; see [Proxies](proxies.md#settings-for-the-whole-cluster).") },
+	{ "dcs.proxies", "pgbouncer", IS(SECTION), DOC("The [section `pgbouncer`](#pgbouncer) for all members.") },
+	{ "dcs.proxies", "hosts", IS(MAP), DOC("What `patroni_ctl proxy add` has written for each proxy.") },
+	{ "dcs", "proxies", IS(SECTION) },
+
 	/* HAProxy */
 	{ "haproxy.instances", "host", IS(TEXT), FILLS_IN(HaProxy, host),
 	  DOC("Address of HAProxy's runtime API (`stats socket`), or the absolute path of its Unix socket.", .initial = "required") },
@@ -528,6 +534,8 @@ const Setting setting_table[] = {
 	  DOC("User for this instance.", .initial = "`pgbouncer.username`") },
 	{ "pgbouncer.instances", "password", IS(TEXT), FILLS_IN(PgBouncer, password),
 	  DOC("Password for this instance.", .initial = "`pgbouncer.password`") },
+	{ "pgbouncer.instances", "cacert", IS(PATH), FILLS_IN(PgBouncer, cacert),
+	  DOC("Require TLS, and verify with this CA that PgBouncer's certificate names `host`.") },
 	{ "pgbouncer", "instances", IS(NAMED) },
 
 	/* Logging */

@@ -22,6 +22,7 @@
 
 #include "base/address.h"
 #include "cluster/voters.h"
+#include "config/proxies.h"
 
 #define TTL_OF_PATRONI   20
 
@@ -809,6 +810,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	ok = read_rows(&merge, document, true);
 	if (ok)
 		adjust_timing(&merge);
+	ok = merge_shared_proxies(&merge, document) && ok;
 	ok = read_rows(&merge, document, false) && ok;
 	adjust_heartbeats(&merge);
 	ok = merge_identity(&merge) && ok;

@@ -127,6 +127,7 @@ typedef struct PgBouncer
 	char		password[256];		/* "" = none */
 	char		config_directory[256];	/* on PgBouncer's host; "" = a proxy finds the primary */
 	char		server_address[300];	/* host:port in this member's file there; "" = as in conn_url */
+	char cacert[SETTINGS_PATH_MAX];		/* "" = its certificate is not verified */
 } PgBouncer;
 
 /* What HAProxy accepts in the name of a backend or a server. */

@@ -35,6 +35,7 @@
 
 #include "cluster/text.h"
 #include "config/config_internal.h"
+#include "ctl/proxy.h"
 #include "postgres/postgres_files.h"
 
 #define NODE_SUFFIX	   "-node.pem"
@@ -181,6 +182,7 @@ node_names(const json_t *document)
 		"postgresql.listen",		  "postgresql.proxy_address",
 	};
 	json_t *names = json_array();
+	json_t *proxies = proxy_names_for_node(document);
 	char host[256] = "";
 	int port;
 
@@ -191,6 +193,9 @@ node_names(const json_t *document)
 		if (address != NULL && split_address(address, host, sizeof(host), &port, 1))
 			add_name(names, host);
 	}
+	for (size_t i = 0; i < json_array_size(proxies); i++)
+		add_name(names, json_string_value(json_array_get(proxies, i)));
+	json_decref(proxies);
 	if (gethostname(host, sizeof(host)) == 0)
 		add_name(names, host);
 	/* the supervisor connects to its own server there */

@@ -18,6 +18,7 @@
 #include "cluster/text.h"
 #include "ctl/cluster_health.h"
 #include "ctl/rotate.h"
+#include "ctl/proxy.h"
 #include "ctl/witness.h"
 
 #define ANSWER_MS		10000
@@ -476,6 +477,7 @@ command_check(Ctl *ctl)
 		check_cluster(&check);
 		check_sites(&check);
 		check_rotation(&check, cluster);
+		check_proxy_hosts(&check, health);
 		n_members = check_members(&check, cluster);
 	}
 	if (check.rows != NULL)

@@ -22,6 +22,7 @@
 #include "ctl/node_groups.h"
 #include "ctl/node_plan.h"
 #include "ctl/node_transfer.h"
+#include "ctl/proxy.h"
 
 #define DEFAULT_WAIT_SECONDS 300
 
@@ -410,6 +411,8 @@ print_outcome(const Nodes *nodes, const NodeChange *change)
 			   text_of(old, "name"));
 	if (change->address != NULL)
 		print_added(nodes, change);
+	if (change->address != NULL && proxy_records(nodes->cluster->groups[0].config) != NULL)
+		puts("When it has joined, repeat \"patroni_ctl proxy add\" for each proxy.");
 	if (nodes->facts.store == NULL)
 		return;
 	printf("Voters in the DCS: %d of %zu nodes", node_list_count_voters(nodes->list),

@@ -11,6 +11,8 @@
 
 #include <string.h>
 
+#include "ctl/proxy.h"
+
 static const char *const roles[] = { "leader", "primary", "standby-leader", "replica", "standby",
 									 "any",	   "",		  "master",			NULL };
 static const char *const formats[] = { "pretty", "tsv", "json", "yaml", "yml", NULL };
@@ -293,6 +295,18 @@ static const CtlOption demote_options[] = {
 	END,
 };
 static const CtlOption store_options[] = { FORMAT("pretty"), FORCE, HELP, END };
+static const CtlOption proxy_options[] = {
+	{ OPTION_DATABASE, "--databases", "TEXT", "Databases of a PgBouncer, separated by commas", NULL,
+	  false },
+	{ OPTION_USERNAME, "--roles", "TEXT", "Roles that may use it, by default the owners of those",
+	  NULL, false },
+	{ OPTION_HOST, "--aliases", "TEXT", "Other names and addresses that clients connect to", NULL,
+	  false },
+	{ OPTION_PORT, "--port", "INTEGER", "Port for clients, by default 6432 or 5000", NULL, false },
+	FORMAT("pretty"),
+	HELP,
+	END,
+};
 static const CtlOption node_options[] = {
 	{ OPTION_MEMBER, "--name", "TEXT", "Member name of the new node, by default its address", NULL, false },
 	{ OPTION_WITNESS, "--witness", NULL, "The new node only votes in the DCS and runs no PostgreSQL", NULL, false },
@@ -498,6 +512,11 @@ const CtlCommand ctl_commands[] = {
 	{ "pause", "Disable auto failover", CLUSTER, 0, 1, true, true, pause_options, command_pause },
 	{ "promote-cluster", "Promote cluster, make it run standalone", CLUSTER, 0, 1, true, false,
 	  promote_options, command_promote_cluster },
+	{ "proxy",
+	  "Show, add or remove a PgBouncer or HAProxy.\nTo configure a proxy's host with TLS, or to "
+	  "update it: patroni_ctl proxy add TYPE ADDRESS | ssh ADDRESS sh",
+	  "[list|add|remove] [pgbouncer|haproxy] [ADDRESS]", 0, 3, false, true, proxy_options,
+	  command_proxy },
 	{ "query", "Query a Patroni PostgreSQL member", CLUSTER, 0, 1, true, false, query_options,
 	  command_query },
 	{ "reinit", "Reinitialize cluster member.\nIts data directory is replaced by a new clone.",

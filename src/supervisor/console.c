@@ -290,6 +290,11 @@ connect_now(Console *console)
 	/* a command does not arrive long after it was given up, or its sender is dead */
 	names[n] = "tcp_user_timeout", values[n++] = CONSOLE_LOST_MS;
 	names[n] = "gssencmode", values[n++] = "disable";
+	if (where->cacert[0] != '\0')
+	{
+		names[n] = "sslmode", values[n++] = "verify-full";
+		names[n] = "sslrootcert", values[n++] = where->cacert;
+	}
 	names[n] = values[n] = NULL;
 	console->state = CONSOLE_CONNECTING;
 	console->conn = PQconnectStartParams(names, values, 0);

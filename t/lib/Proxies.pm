@@ -1,4 +1,4 @@
-# An HAProxy and a PgBouncer, configured as docs/connecting.md describes, that the members control.
+# An HAProxy and a PgBouncer, configured as docs/reference/proxies.md describes, that the members control.
 
 package Proxies;
 

@@ -75,6 +75,7 @@ install_host() {
 	mkdir -p dev proc sys run root var/log/journal var/lib/haproxy/dev
 	mkdir -m 1777 tmp var/tmp
 	ln -s ../run var/run
+	install -D -m 644 /var/lib/dpkg/status var/lib/dpkg/status
 	install -d -o postgres -g postgres var/{lib,log}/{postgresql,pgbackrest} var/spool/pgbackrest
 	rm -rf etc/postgresql/* etc/{hosts,hostname,resolv.conf,machine-id,init.d} etc/systemd/* "$units" "$units-generators"
 	mkdir -p "$units" "$units-generators" etc/systemd/system
@@ -119,6 +120,7 @@ init() {
 	mount -t tmpfs -o mode=1777 tmpfs dev/shm
 	mount -t tmpfs -o mode=755 tmpfs run
 	install -d -o postgres -g postgres run/postgresql
+	mkdir run/haproxy
 
 	# descriptor 3 is the network namespace of the bridge
 	nsenter --net=/proc/self/fd/3 ip link delete "h$address" 2> /dev/null || true

@@ -1,0 +1,170 @@
+# The proxy recipes of docs/connecting.md work as written, on a cluster from "setup" and with Debian's units.
+# run as root
+
+use strict;
+use warnings;
+
+use Hosts;
+use ManualPage;
+use PatroniCluster;
+use Proxies;
+use Test::More;
+
+my $obstacle = Hosts::obstacle();
+
+plan skip_all => "the procedures of the manual need hosts with systemd: $obstacle" if $obstacle;
+plan skip_all => 'HAProxy or PgBouncer is not installed' unless Proxies::are_installed();
+
+my $page = ManualPage->new('docs/connecting.md', Hosts::major());
+my $hosts = Hosts->new;
+my @nodes = (1, 2, 3);
+my $proxy = 21;
+my %psql = map { $_ => 'PGPASSWORD=secret ' . $page->fetch($_, 'psql') . ' -XAtq -v ON_ERROR_STOP=1' } qw(PgBouncer HAProxy);
+
+# Exit status, output and errors in one text.
+sub run_on { my (@arguments) = @_; return join ' ', $hosts->try_on(@arguments); }
+
+sub soon
+{
+	my ($what, $pattern, @arguments) = @_;
+
+	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = run_on(@arguments)) =~ $pattern }), $what);
+}
+
+sub script_of { my ($heading) = @_; return $hosts->on(1, $page->fetch($heading, 'patroni_ctl proxy') =~ s/ \| ssh 10.0.0.$proxy sh$//r); }
+sub configure { my (@pairs) = @_; return $hosts->on(1, join ' -s ', 'patroni_ctl edit-config --force', @pairs); }
+sub settle { my ($what) = @_; return soon($what, qr/^0 .*Members: 3, problems: 0/s, 1, 'patroni_ctl check || { sleep 1; false; }'); }
+
+sub leads_to
+{
+	my ($heading, $host) = @_;
+
+	return soon("$heading leads to the primary with TLS on both sides", qr/^0 10.0.0.$host\|t\|f/, $proxy, $psql{$heading},
+		input => 'SELECT inet_server_addr(), ssl, pg_is_in_recovery() FROM pg_stat_ssl WHERE pid = pg_backend_pid()');
+}
+
+sub leader_except
+{
+	my ($old) = @_;
+	my ($host) = grep { $_ != $old } @nodes;
+
+	return $hosts->wait_for('there is a leader', sub { run_on($host, 'sleep 0.5; patroni_ctl list -f tsv') =~ /\.([^$old])\tLeader\trunning/ && $1 });
+}
+
+$hosts->boot($_) for @nodes, $proxy;
+$hosts->on(1, 'patroni_ctl setup --secure --scope demo --members 10.0.0.1,10.0.0.2,10.0.0.3 --clients 10.0.0.0/24 --force');
+for my $host (2, 3)
+{
+	$hosts->copy(1, '/etc/patroni_bgw/main.*', $host, '/etc/patroni_bgw');
+	$hosts->on($host, 'patroni_ctl setup --force');
+}
+$hosts->copy(1, '/etc/patroni_bgw/main.ca.crt', $proxy, '/root');
+soon('the cluster is initialized', qr/^ttl:/m, 1, 'sleep 1; patroni_ctl show-config');
+# time limits for a busy machine
+configure('ttl=30', 'retry_timeout=10', 'heartbeat_timeout=10s', map { "proxies.pgbouncer.$_" } qw(connect_timeout=5 pause_timeout=60 resume_timeout=600));
+settle('the cluster is healthy');
+
+my $leader = leader_except(0);
+my $odd_role = 'a "b" $(c)';
+
+$hosts->on($leader, 'cd /; runuser -u postgres -- psql -Xq -v ON_ERROR_STOP=1',
+	input => q{CREATE USER app PASSWORD 'secret'; CREATE USER "a ""b"" $(c)" PASSWORD 'odd'; CREATE USER bare; CREATE DATABASE app OWNER app;});
+
+# --- bad input ---
+
+my $config = $hosts->on(1, 'patroni_ctl show-config');
+my %refusal = (
+	'add pgbouncer 10.0.0.21' => 'needs --databases',
+	'add pgbouncer 10.0.0.21 --databases app,typo' => 'database "typo" does not exist',
+	'add pgbouncer 10.0.0.21 --databases postgres' => 'role "postgres" is a superuser',
+	'add pgbouncer 10.0.0.21 --databases app --roles bare' => 'has no SCRAM password',
+	'add pgbouncer 10.0.0.21 --databases app,app' => 'the same PgBouncer and database',
+	'add pgbouncer 10.0.0.21 --databases "a b"' => 'cannot be used',
+	'add haproxy 10.0.0.21:5000' => 'not an IP address or a host name',
+	'add haproxy 10.0.0.21 --port 9998' => 'runtime API',
+	'add pgpool 10.0.0.21' => 'TYPE is pgbouncer or haproxy',
+	'remove haproxy 10.0.0.21' => 'has no haproxy',
+);
+
+like(run_on(1, "patroni_ctl proxy $_"), qr/^[12]  .*\Q$refusal{$_}/s, "refused, without a script: $_") for sort keys %refusal;
+is($hosts->on(1, 'patroni_ctl show-config'), $config, 'that has changed nothing');
+
+# --- PgBouncer ---
+
+my $script = script_of('PgBouncer');
+
+$hosts->on($proxy, 'systemctl start pgbouncer haproxy');
+like(run_on($proxy, 'sh; ls /etc/pgbouncer/patroni*', input => $script =~ s/systemctl --quiet enable.*//sr), qr/No such file/, 'a truncated script does nothing');
+$hosts->on($proxy, 'sh', input => $script);
+leads_to('PgBouncer', $leader);
+like(run_on($proxy, $psql{PgBouncer} =~ s/verify-full/disable/r, input => ''), qr/SSL required/, 'it requires TLS');
+
+my ($password) = $script =~ /^"patroni_console" "(\w+)"/m or die "the script has no console password\n";
+
+unlike($hosts->on(1, 'patroni_ctl show-config; journalctl'), qr/$password/, 'its password is neither in the DCS nor in the log');
+is($hosts->on($proxy, 'find /etc/pgbouncer -name "patroni*" -perm /077'), '', 'only PgBouncer can read its secrets');
+
+# --- HAProxy ---
+
+$script = script_of('HAProxy');
+$hosts->on($proxy, 'echo "# in use" >> /etc/haproxy/haproxy.cfg');
+like(run_on($proxy, 'sh', input => $script), qr/^1 .*was not written for this cluster/, "an administrator's configuration is not replaced");
+$hosts->on($proxy, 'rm /etc/haproxy/haproxy.cfg; sh', input => $script);
+for my $host (@nodes)
+{
+	soon("node $host has the new configuration", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');
+	$hosts->on($host, $page->fetch('HAProxy', 'patroni_ctl renew'));
+}
+leads_to('HAProxy', $leader);
+soon('the next port leads to a standby', qr/^0 t/, $proxy, $psql{HAProxy} =~ s/5000/5001/r, input => 'SELECT pg_is_in_recovery()');
+settle('all members can control both proxies');
+like($hosts->on(2, 'patroni_ctl proxy list -f tsv'), qr/^pgbouncer1\tpgbouncer\t10.0.0.21\t6432\t\d{4}-/m, 'any node lists them');
+
+# --- an update and a switchover under writes ---
+
+my $serial = 'openssl s_client -connect 10.0.0.21:6432 -starttls postgres < /dev/null 2> /dev/null | openssl x509 -noout -serial';
+my $old_serial = $hosts->on($proxy, $serial);
+
+$hosts->on($proxy, $psql{PgBouncer}, input => 'CREATE TABLE t (i int)');
+$hosts->on($proxy, 'echo "default_pool_size = 7" >> /etc/pgbouncer/local.ini');
+$hosts->on($proxy, "(until [ -e stop ]; do echo 'INSERT INTO t VALUES (1) RETURNING i;'; sleep 0.2; done | $psql{PgBouncer}; echo exit \$?) > written 2>&1 &");
+soon('a client writes', qr/^0 1/, $proxy, 'cat written');
+$hosts->on($proxy, 'sh', input => $hosts->on(2, "patroni_ctl proxy add pgbouncer 10.0.0.21 --roles 'app,$odd_role'"));
+soon('an update replaces the certificate', qr/^0 (?!$old_serial)serial/, $proxy, $serial);
+like(run_on($proxy, $psql{PgBouncer} =~ s/secret/odd/r =~ s/ user=app//r . " -U '$odd_role'", input => 'SELECT user'), qr/^0 \Q$odd_role/, 'adds a role');
+like(run_on($proxy, $psql{PgBouncer} =~ s/secret/$password/r =~ s/app user=app/pgbouncer user=patroni_console/r, input => 'SHOW CONFIG'),
+	qr/^default_pool_size\|7\|/m, 'and keeps the password and the local settings');
+$leader = $leader % 3 + 1;
+$hosts->on(1, "patroni_ctl switchover --force --candidate 10.0.0.$leader");
+leads_to($_, $leader) for qw(PgBouncer HAProxy);
+soon('the client ends', qr/exit/, $proxy, 'touch stop; cat written');
+is($hosts->on($proxy, 'grep -vx 1 written'), 'exit 0', 'it has seen no error');
+settle('the cluster is healthy again');
+
+# --- a failover ---
+
+$hosts->power_off($leader);
+
+my $lost = $leader;
+
+$leader = leader_except($lost);
+leads_to($_, $leader) for qw(PgBouncer HAProxy);
+is($hosts->on($proxy, $psql{HAProxy}, input => 'SELECT count(*) FROM t'), $hosts->on($proxy, 'grep -cx 1 written'), 'no write is lost');
+
+# --- what check reports ---
+
+like($hosts->on($leader, 'patroni_ctl proxy add haproxy 10.0.0.21'), qr/server 10.0.0.$lost /, 'a member that is down is not left out');
+$hosts->on($leader, 'patroni_ctl edit-config --force' . join ' -s proxies.', '', 'hosts.pgbouncer1.servers=null', 'hosts.pgbouncer1.expires=2020-01-01',
+	'hosts.haproxy1.aliases=[db.test]', 'pgbouncer.instances.pgbouncer1-1.cacert=/etc/ssl/certs/ssl-cert-snakeoil.pem');
+soon("members verify PgBouncer's certificate", qr/certificate verify failed/, $leader, 'journalctl -n 50');
+
+my $report = run_on($leader, 'patroni_ctl check');
+
+like($report, qr/does not have the address of member "10.0.0.$leader"\n +patroni_ctl proxy add pgbouncer/, 'check reports a member without a file');
+like($report, qr/valid only until 2020-01-01/, 'a certificate that expires');
+like($report, qr/its certificate is not valid for db.test/, "and a node's certificate without HAProxy's name");
+
+$hosts->on($leader, "patroni_ctl proxy remove $_ 10.0.0.21") for qw(pgbouncer haproxy);
+unlike($hosts->on($leader, 'patroni_ctl show-config'), qr/10.0.0.21/, 'both proxies are removed');
+
+done_testing();
