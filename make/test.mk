@@ -35,7 +35,7 @@ check:
 check-all:
 	@+scripts/check.sh all
 
-PARTS = kubernetes citus upgrades packages long mutants sanitized soak
+PARTS = kubernetes citus upgrades packages arm64 long mutants sanitized soak
 check-release:
 	@+scripts/check.sh release $(PARTS)
 
@@ -48,7 +48,9 @@ release-citus: test-build
 release-long: test-build
 	@PATRONI_TEST_LONG=1 TAP_TIMEOUT=3600 scripts/tap.sh $$(grep -l PATRONI_TEST_LONG t/*.pl | grep -v _citus_)
 release-packages:
-	@+scripts/as-root-or-skip.sh packages sh -c 'scripts/install-deps.sh deb-check && $(MAKE) deb deb-check'
+	@+scripts/as-root-or-skip.sh packages sh -c 'scripts/install-deps.sh deb-check && $(MAKE) deb-check image-check'
+	@+scripts/tally.sh rpm $(MAKE) rpm
+release-arm64: arm64-check
 release-soak:
 	@+for name in default witness sites; do scripts/as-root-or-skip.sh "soak $$name" $(MAKE) soak TOPOLOGY=$$name MINUTES=15 || exit; done
 

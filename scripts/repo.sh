@@ -28,7 +28,7 @@ if [ -z "$key" ]; then
 	key='patroni_bgw packages'
 	export GNUPGHOME="${REPO_KEY_DIR:-${XDG_DATA_HOME:-$HOME/.local/share}/patroni_bgw/repo-key}"
 	(umask 077 && mkdir -p "$GNUPGHOME")
-	if ! gpg --list-secret-keys "$key" > /dev/null 2>&1; then
+	if [ ! -e "$repo/patroni-bgw.gpg" ] && ! gpg --list-secret-keys "$key" > /dev/null 2>&1; then
 		gpg --quiet --batch --passphrase '' --quick-generate-key "$key" ed25519 sign never
 		echo "Created a signing key in $GNUPGHOME. Keep it: the nodes accept only updates that it has signed."
 	fi
@@ -36,7 +36,7 @@ fi
 
 # Try the key before anything changes.
 echo test | gpg --local-user "$key" --clearsign > "$work/signed" ||
-	fail "could not sign with the key \"$key\"" 'Set REPO_KEY to a key that "gpg --list-secret-keys" shows.'
+	fail "could not sign with the key \"$key\"" 'Set REPO_KEY or REPO_KEY_DIR to the key of this repository.'
 if [ -e "$repo/patroni-bgw.gpg" ] && ! gpgv --keyring "$(realpath "$repo")/patroni-bgw.gpg" "$work/signed" 2> /dev/null; then
 	fail "the repository \"$repo\" is signed with another key" \
 		'Set REPO_KEY or REPO_KEY_DIR. To change the key, delete patroni-bgw.gpg there, and copy the new one to all nodes.'

@@ -16,8 +16,8 @@ ok() {
 follow() {
 	local command
 
-	awk -v heading="$1" '/^#/ { inside = $0 ~ "^#+ " heading } inside && /^    (sudo|sudoedit|journalctl|psql|curl) / { sub(/^ +/, ""); print }' install.md |
-		sed "s/postgresql-15/postgresql-$major/g" > commands
+	awk -v heading="$1" '/^#/ { inside = $0 ~ "^#+ " heading } inside && /^    (echo|sudo|sudoedit|journalctl|psql|curl) / { sub(/^ +/, ""); print }' install.md |
+		sed "s/postgresql-15/postgresql-$major/g; s/bookworm/$(. /etc/os-release && echo "$VERSION_CODENAME")/" > commands
 	[ -s commands ] || { ok 1 "there are commands below \"$1\""; return; }
 	while read -r command <&3; do
 		echo "\$ $command"
@@ -64,15 +64,23 @@ apt-get -q install etcd-server > output 2>&1 || tail output
 ip address add 10.0.0.1/24 dev lo
 ip address add 10.0.0.11/24 dev lo
 printf 'ETCD_LISTEN_CLIENT_URLS=http://10.0.0.11:2379\nETCD_ADVERTISE_CLIENT_URLS=http://10.0.0.11:2379\n' >> /etc/default/etcd
-systemctl restart etcd
-ok $? 'etcd runs'
 
 # What our packages depend on may stay.
-others=$(apt-get -s install ./*.deb | sed -n 's/^Inst \([^ ]*\) .*/\1/p' | grep -v patroni-bgw)
+others=$(apt-get -s install ./*.deb pgbackrest | sed -n 's/^Inst \([^ ]*\) .*/\1/p' | grep -v patroni-bgw)
 apt-get -q install $others > output 2>&1 || tail output
 files > before
 
 follow 'Debian packages'
+
+# A changed index is refused.
+cp -r /srv/patroni-bgw changed
+sed -i 's/^Origin: .*/Origin: other/' changed/dists/*/InRelease
+sed 's,/srv/patroni-bgw,/trial/changed,' /etc/apt/sources.list.d/patroni-bgw.list > changed.list
+! apt-get update --no-list-cleanup -o Dir::Etc::SourceList=/trial/changed.list -o Dir::Etc::SourceParts=- > output 2>&1 && grep 'not signed' output
+ok $? 'apt verifies the signature of the repository'
+
+systemctl enable --now etcd
+ok $? 'etcd runs'
 follow '1. Configure'
 follow '2. Start'
 wait_for 60 leads
@@ -140,7 +148,7 @@ follow 'Uninstalling'
 files > after
 # nor does it count that Debian's own cluster was disabled
 diff before after | grep '^[<>]' | grep -v -e ' /var/lib/postgresql' -e ' /var/lib/patroni_bgw' -e ' /etc/patroni_bgw$' -e ' /etc/patroni_bgw/main.yml$' \
-	-e '[SK]01postgresql$' -e '/postgresql.service$' > traces
+	-e ' /etc/apt/.*/patroni-bgw' -e '[SK]01postgresql$' -e '/postgresql.service$' > traces
 cat traces
 [ ! -s traces ]
 ok $? 'nothing is left but data and configuration'
