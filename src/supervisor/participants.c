@@ -176,8 +176,12 @@ participants_accepts_writes(const Supervisor *supervisor)
 struct evdns_base *
 participants_create_resolver(Supervisor *supervisor)
 {
-	return evdns_base_new(supervisor->base,
-						  EVDNS_BASE_INITIALIZE_NAMESERVERS | EVDNS_BASE_DISABLE_WHEN_INACTIVE);
+	struct evdns_base *names = evdns_base_new(supervisor->base, EVDNS_BASE_DISABLE_WHEN_INACTIVE);
+
+	/* this fails on a host without a name server, where addresses and /etc/hosts still work */
+	if (names != NULL)
+		(void) evdns_base_resolv_conf_parse(names, DNS_OPTIONS_ALL, "/etc/resolv.conf");
+	return names;
 }
 
 /*
