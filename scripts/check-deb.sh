@@ -11,6 +11,9 @@
 # The archives it begins with stay in $BUILD.  DEB_CHECK_SUITE=trixie tries another
 # release, whose packages are then made there, from the work tree, unless they are
 # in the directory that DEB_CHECK_PACKAGES names.
+#
+# boot() changes $root only for its own subshell:
+# shellcheck disable=SC2030,SC2031
 set -eu
 cd "$(dirname "$0")/.."
 build=${BUILD:-build}
@@ -188,7 +191,7 @@ try_install() {
 }
 
 try_readme() {
-	for n in 1 2 3; do new_host $n; done
+	for n in 1 2 3; do new_host "$n"; done
 	power_on 2
 	power_on 3
 	run_trial 1 readme_trial.sh
@@ -221,7 +224,7 @@ for part in "$@"; do
 	case $part in
 		install | readme)
 			compgen -G "$root/trial/*.deb" > /dev/null || prepare_bare
-			"try_$part"
+			if [ "$part" = install ]; then try_install; else try_readme; fi
 			;;
 		restore)
 			prepare_with_postgresql
@@ -234,4 +237,4 @@ for part in "$@"; do
 	esac
 	remove_cgroup "$cgroup"
 done
-exit $status
+[ "$status" -eq 0 ]

@@ -5,7 +5,7 @@
 # It needs no registry and no container engine.  The base image is a bare Debian of this machine's
 # version, and Buildah runs the image's command in a chroot, with a network namespace of its own.
 set -eu
-command -v buildah > /dev/null && command -v mmdebstrap > /dev/null || scripts/install-deps.sh image
+hash buildah mmdebstrap 2> /dev/null || scripts/install-deps.sh image
 build=${BUILD:-build}
 suite=$(. /etc/os-release && echo "$VERSION_CODENAME")
 major=$(printf '%s\n' "$build"/postgresql-*-patroni-bgw_*.deb | sed -n '1s/.*postgresql-\([0-9]*\)-.*/\1/p')

@@ -118,6 +118,8 @@ power_on "$old"
 soon has_rows "$old" 2000
 at_rest 'after the failover'
 
+# a restore needs a target that is a second after the end of a backup
+sleep 1
 target=$(sql 'SELECT now()')
 must sql 'DROP TABLE orders'
 restore "--time '$target'" 2000
