@@ -67,7 +67,7 @@ install_hosts() {
 	for n in 1 2 3; do
 		new_host $n
 		# Debian's mirrors are unreachable
-		rm "$base/$n/etc/apt/sources.list"
+		echo 'Acquire::Retries "0";' >> "$base/$n/etc/apt/apt.conf.d/90trial"
 		must mkfs.ext4 -q "$base/$n.disk" 8G
 		power_on $n
 	done
