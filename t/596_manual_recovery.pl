@@ -9,6 +9,16 @@ use Test::More;
 
 my $hosts = create_cluster();
 
+sub promote_alone
+{
+	my ($host) = @_;
+
+	$hosts->wait_for("host $host is listed, and no leader", sub {
+		($hosts->try_on($host, fetch('patroni_ctl list')))[1] =~ /\A(?!.*Leader).*\| 10\.0\.0\.$host [^\n]*\| running/s;
+	});
+	return like(follow($host, 'patroni_ctl failover', add => '--force'), qr/Successfully failed over/, "host $host is promoted");
+}
+
 $hosts->on(3, 'patroni_ctl rotate-password all --force');
 settle();
 move_leader_off(3);
@@ -38,9 +48,7 @@ follow($_, 'rm') for 1 .. 3;
 follow($_, 'systemctl start') for 1 .. 3;
 
 section('recover', 'Most nodes are lost');
-$hosts->wait_for('the survivor is listed', sub { ($hosts->try_on(3, fetch('patroni_ctl list')))[1] =~ /\| running/ });
-note($hosts->on(3, 'patroni_ctl list 2>&1; patroni_ctl explain'));
-like(follow(3, 'patroni_ctl failover', input => "y\n"), qr/Successfully failed over/, 'the survivor is promoted');
+promote_alone(3);
 follow($_, 'systemctl start') for 1, 2;
 settle();
 is(sql($_, 'TABLE commits'), 1, "host $_ has the data") for 1 .. 3;
@@ -59,7 +67,7 @@ sql(1, 'INSERT INTO commits VALUES (2)');
 $hosts->on($_, 'systemctl start --no-block patroni_store@main') for 1 .. 3;
 $hosts->wait_for('the DCS is back', sub { ($hosts->try_on(1, 'patroni_ctl store'))[0] == 0 });
 follow(1, $_) for "$pg_ctl stop", 'systemctl enable';
-$hosts->wait_for('host 1 is the leader', sub { leader() == 1 });
+promote_alone(1);
 follow($_, 'systemctl enable') for 2, 3;
 settle();
 is(sql($_, 'TABLE commits'), "1\n2", "host $_ has what was written without a DCS") for 1 .. 3;
