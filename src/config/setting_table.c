@@ -592,13 +592,13 @@ const Setting setting_table[] = {
 	{ "multisite", "scope", IS(TEXT), NEEDS(RESTART),
 	  DOC("The witness DCS's keys are below `/NAMESPACE/SCOPE/`. Both sites must use the same path.", .initial = "the cluster's") },
 	{ "multisite", "namespace", IS(TEXT), NEEDS(RESTART), DOC("See `multisite.scope`.", .initial = "the cluster's") },
-	{ "multisite", "raft", IS(SECTION), DOC("A witness on the [built-in DCS](#built-in-dcs): `partner_addrs` and `password`.") },
-	{ "multisite", "etcd3", IS(SECTION), DOC("A witness on [etcd](#etcd).") },
-	{ "multisite", "etcd", IS(SECTION), DOC("A witness on etcd's v2 API.") },
-	{ "multisite", "consul", IS(SECTION), DOC("A witness on [Consul](#consul).") },
-	{ "multisite", "zookeeper", IS(SECTION), DOC("A witness on [ZooKeeper](#zookeeper).") },
-	{ "multisite", "exhibitor", IS(SECTION), DOC("A witness on ZooKeeper, found through Exhibitor.") },
-	{ "multisite", "kubernetes", IS(SECTION), DOC("A witness on [Kubernetes](#kubernetes).") },
+	{ "multisite", "raft", IS(SECTION), DOC("A witness DCS on the [built-in DCS](#built-in-dcs): `partner_addrs` and `password`.") },
+	{ "multisite", "etcd3", IS(SECTION), DOC("A witness DCS on [etcd](#etcd).") },
+	{ "multisite", "etcd", IS(SECTION), DOC("A witness DCS on etcd's v2 API.") },
+	{ "multisite", "consul", IS(SECTION), DOC("A witness DCS on [Consul](#consul).") },
+	{ "multisite", "zookeeper", IS(SECTION), DOC("A witness DCS on [ZooKeeper](#zookeeper).") },
+	{ "multisite", "exhibitor", IS(SECTION), DOC("A witness DCS on ZooKeeper, found through Exhibitor.") },
+	{ "multisite", "kubernetes", IS(SECTION), DOC("A witness DCS on [Kubernetes](#kubernetes).") },
 
 	{ .name = NULL }
 };
