@@ -1,11 +1,20 @@
 # The procedures of docs/recover.md bring the quick start's cluster back with its data.
+# They are run only with PATRONI_TEST_LONG=1; otherwise only their syntax is checked.
 # run as root
 
 use strict;
 use warnings;
 
 use ManualCluster qw(create_cluster page section fetch follow sql leader settle move_leader_off);
+use PatroniCluster;
 use Test::More;
+
+is((PatroniCluster::run_command([ 'sh', '-nc', $_ ]))[0], 0, "syntax of: $_") for PatroniCluster::slurp('docs/recover.md') =~ /^ {4,}(\S.*)/mg;
+if (!$ENV{PATRONI_TEST_LONG})
+{
+	done_testing();
+	exit;
+}
 
 my $hosts = create_cluster();
 

@@ -179,7 +179,7 @@ const Setting setting_table[] = {
 	{ "tags", "clonefrom", IS(BOOL), DOC("Take base backups from this member instead of the leader.") },
 	{ "tags", "replicatefrom", IS(TEXT), DOC("Stream from the named member (cascading replication).") },
 	{ "tags", "citus_pooler", IS(TEXT),
-	  DOC("The [PgBouncer](../citus.md#switchovers-without-errors) through which the other Citus groups reach this member as a primary.", .type = "`host:port`") },
+	  DOC("The [PgBouncer](citus.md#switchovers-without-errors) through which the other Citus groups reach this member as a primary.", .type = "`host:port`") },
 	{ "tags", "norepair", IS(BOOL),
 	  DOC("Never rewind this member or replace its data [without a "
 		  "command](data-removal.md#members-that-are-not-repaired-automatically).") },
