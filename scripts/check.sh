@@ -109,6 +109,7 @@ check() {
 	if [ "$mode" = all ]; then
 		count_clusters
 		part other-servers -k
+		part major-upgrades UPGRADES=15.18-17 UPGRADE_TESTS=t/581_upgrade_page.pl
 		wait_for_part test-programs
 		part sanitize
 	fi

@@ -87,7 +87,7 @@ while (my $case = shift @cases)
 	is($cluster->lost_writes, 0, 'no acknowledged commit is lost');
 	$cluster->wait_until_replayed;
 	is($_->sql('SELECT sum(id) FROM writes'), $cluster->leader->sql('SELECT sum(id) FROM writes'), "$_->{name} has them too") for $cluster->standbys;
-	next if $version == $from;
+	next if $version == $from && $fault ne 'back';
 	$_->remove_traces for $cluster->nodes;
 	$cluster->stop_beside("pgbouncer", "KILL");
 	undef $up;
