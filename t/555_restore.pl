@@ -14,7 +14,12 @@ use Text::ParseWords qw(shellwords);
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
 
 my $page = ManualPage->new('docs/restore.md', 15);
-my $cluster = backed_up_cluster('restore');
+my $cluster = backed_up_cluster('restore', config => sub {
+	my (undef, $config) = @_;
+
+	# as patroni_ctl setup does
+	$config->{bootstrap}{dcs}{postgresql}{"remove_data_directory_on_$_"} = JSON::PP::true for qw(rewind_failure diverged_timelines);
+});
 my ($one, $two, $three) = $cluster->nodes;
 
 sub words_of
@@ -75,6 +80,7 @@ $three->stop;
 like(join(' ', $cluster->patroni_ctl({ config => $one->{yaml}, input => "y\n", timeout => 600 }, @restore)),
 	qr/^0 .*Member node3 is down.*Success: the cluster is restored\nThe last restored transaction ended at/s, 'the cluster is restored from a standby');
 is($cluster->leader->{name}, 'node1', 'that node is the primary');
+like(PatroniCluster::slurp("$one->{data_directory}/pg_wal/00000003.history"), qr/\A1\t\S+\trestore to timeline 3 .*\n\z/, 'its history leaves timeline 1 at the target');
 is($_->sql('TABLE dropped'), 42, "$_->{name} has the table") for $one, $two;
 is(scalar $cluster->missing_acks(@before), 0, 'the writes before the target are there');
 $writer->wait_for_more(2);
@@ -84,7 +90,7 @@ wait_for_backups($cluster, 2);
 like((labels_in($cluster->{repository}, $cluster->{scope}))[1], qr/F$/, 'a full backup follows');
 
 # Without the repository, only the DCS tells the third member of the restore.
-$_->stop for $one, $two;
+$_->stop for $two, $one;
 rename $cluster->{repository}, "$cluster->{repository}.away" or die;
 my $offset = $three->log_size;
 $cluster->put_key('failover', '{"member": "node3"}');

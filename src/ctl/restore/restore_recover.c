@@ -441,11 +441,26 @@ check_end(const Recovery *recovery, const TimelineHistory *end, Error *error)
 	return false;
 }
 
+/*
+ * PostgreSQL names the target timeline as the parent even if recovery has stopped on an ancestor
+ * (StartupXLOG() in xlog.c).  Undone WAL of that ancestor would then count as part of the history.
+ * Returns the last entry that remains.
+ */
+static TimelineHistory *
+drop_unreached_timelines(RestoreHistory *history)
+{
+	TimelineHistory *last = &history->entries[history->count - 1];
+
+	for (; history->count > 1 && last[-1].switch_lsn >= last->switch_lsn; last--, history->count--)
+		last[-1].switch_lsn = last->switch_lsn;
+	return last;
+}
+
 /* Record in the history file which timeline was left and when, for restore_plan(). */
 static bool
 write_history(const Recovery *recovery, uint32_t timeline, RestoreHistory *history, Error *error)
 {
-	TimelineHistory *last = &history->entries[history->count - 1];
+	TimelineHistory *last = drop_unreached_timelines(history);
 	char name[32];
 	char *text = NULL;
 	size_t length;
