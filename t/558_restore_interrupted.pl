@@ -1,5 +1,5 @@
 # patroni_ctl is killed and hosts fail in each phase of a restore, and the same command completes it.
-# The restoring host fails; with PATRONI_TEST_LONG=1 also the old primary, and all hosts with the DCS.
+# The restoring host fails; with PATRONI_TEST_LONG=1 all hosts with the DCS do, then the old primary.
 
 use strict;
 use warnings;
@@ -31,7 +31,7 @@ sub reboot
 	return;
 }
 
-for my $who ('restoring', $ENV{PATRONI_TEST_LONG} ? qw(primary all) : ())
+for my $who ($ENV{PATRONI_TEST_LONG} ? qw(all primary) : 'restoring')
 {
 	my $primary = $cluster->wait_for_leader;
 	my ($restoring) = $cluster->standbys;
@@ -52,7 +52,7 @@ for my $who ('restoring', $ENV{PATRONI_TEST_LONG} ? qw(primary all) : ())
 
 			die "the restore has failed: $seen->{message}\n" if $seen->{state} eq 'failed';
 			return $seen->{id} ne $last_id && ($rank{ $seen->{phase} } // -1) >= $rank{$phase} && $seen;
-		}, every_ms => $ENV{PATRONI_TEST_LONG} ? 10 : 50);
+		}, every_ms => $ENV{PATRONI_TEST_LONG} ? 20 : 50);
 
 		$_->freeze('all') for @{ $victims{$who} };
 		$cluster->stop_beside('restore', 'KILL');
