@@ -1,5 +1,5 @@
 # patroni_ctl restore with a WAL directory and tablespaces: a failed recovery returns to the old data, and a
-# second restore finds the timeline of its time.  PATRONI_TEST_LONG=1 adds other targets, a gap and a full disk.
+# second restore finds the timeline of its time.  PATRONI_TEST_LONG=1 adds other targets, a gap and lost data.
 
 use strict;
 use warnings;
@@ -22,9 +22,9 @@ my $n_backups = 1;
 
 sub add_tablespace
 {
-	my ($name, $path) = @_;
+	my ($name) = @_;
+	my $path = PatroniCluster::make_directory("$node->{directory}/$name");
 
-	PatroniCluster::make_directory($path //= "$node->{directory}/$name");
 	$node->sql("CREATE TABLESPACE $name LOCATION '$path'; CREATE TABLE $name (id int) TABLESPACE $name");
 	return;
 }
@@ -84,14 +84,6 @@ if ($ENV{PATRONI_TEST_LONG})
 	$node->start;
 	$cluster->wait_for('the member without data has a key', sub { $cluster->key('members/node1') });
 	restores_to('1,2,3,4,6', '--latest');
-
-	$cluster->mount_tmpfs("$node->{directory}/disk", '20m') or die;
-	add_tablespace('small', "$node->{directory}/disk/small");
-	like(ctl($node, qw(restore --force --latest)), qr/^1 .*MB free, and needs.*Nothing was changed/s, 'too little space is refused');
-	$cluster->mount_tmpfs("$node->{directory}/mounted", '200m') or die;
-	add_tablespace('mounted');
-	like(ctl($node, qw(restore --force --latest)), qr/^1 .*is a mount point.*--discard-old-data/s, 'so is a mount point');
-	restores_to('1,2,3,4,6', qw(--latest --discard-old-data));
 }
 ctl($node, 'pause');
 like(ctl($node, qw(restore --force --latest)), qr/^1 .*cannot restore a paused cluster/s, 'a paused cluster is refused');

@@ -1,0 +1,31 @@
+# run as root
+# patroni_ctl restore changes nothing if the old data cannot be kept, unless it may be discarded.
+
+use strict;
+use warnings;
+
+use Backups qw(ctl);
+use PatroniCluster;
+use Restores qw(backed_up_cluster kept_on);
+use Test::More;
+
+plan skip_all => 'a small file system needs root' if $< != 0;
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+
+my $cluster = backed_up_cluster('space', members => 1);
+my ($node) = $cluster->nodes;
+my @restore = qw(restore --force --latest);
+
+plan skip_all => 'no file system can be mounted here' if grep { !$cluster->mount_tmpfs("$node->{directory}/$_", '20m') } qw(small mounted);
+
+my $small = PatroniCluster::make_directory("$node->{directory}/small/space");
+$node->sql("CREATE TABLESPACE small LOCATION '$small'");
+like(ctl($node, @restore), qr/^1 .*MB free, and needs.*Nothing was changed/s, 'too little space is refused');
+
+$node->sql("CREATE TABLESPACE mounted LOCATION '$node->{directory}/mounted'; CREATE TABLE t TABLESPACE mounted AS SELECT 42");
+like(ctl($node, @restore), qr/^1 .*is a mount point.*--discard-old-data/s, 'so is a mount point');
+
+like(ctl($node, @restore, '--discard-old-data'), qr/^0 .*NO DATA may be left.*Success: the cluster is restored$/ms, '--discard-old-data warns, and restores');
+is($node->sql('TABLE t'), 42, 'the table is there');
+is(scalar kept_on($node), 0, 'nothing is kept');
+done_testing();
