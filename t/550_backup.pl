@@ -1,5 +1,7 @@
 # run as root
 # The commands of docs/backup-restore.md on a cluster from "patroni_ctl setup", as root and with a shared directory.
+#
+# PATRONI_TEST_LONG=1 uses three members instead of one.
 
 use strict;
 use warnings;
@@ -15,7 +17,12 @@ plan skip_all => 'setup gives its files to the user postgres' if ($ENV{TEST_USER
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
 
 my $page = ManualPage->new('docs/backup-restore.md', 15);
-my $cluster = setup_cluster('backup', edit => sub { SetupCluster::adapt_to_tests(); s/local all all trust/local all all peer/ });
+my $count = $ENV{PATRONI_TEST_LONG} ? 3 : 1;
+my $cluster = setup_cluster('backup', members => $count, edit => sub {
+	SetupCluster::adapt_to_tests();
+	s/local all all trust/local all all peer/;
+	s/- data-checksums/- data-checksums\n    - wal-segsize: 1/;
+});
 my ($first) = my @nodes = $cluster->nodes;
 my $repository = PatroniCluster::make_directory("$cluster->{base}/it's 100% #1");
 
@@ -40,7 +47,9 @@ sub follow
 
 sub wait_until_healthy
 {
-	return $cluster->wait_for('three members are healthy', sub { ctl_on($first, 'check') =~ /Health: healthy.*3 of 3 members/s }, every_ms => 1000);
+	$_->wait_for_log(qr/Rule "(?:lead|following)"/) for @nodes;
+	return if $count == 1;    # it has no failover candidate
+	return $cluster->wait_for('all members are healthy', sub { ctl_on($first, 'check') =~ /Health: healthy.*$count of $count members/s }, every_ms => 1000);
 }
 
 $_->start for @nodes;
@@ -57,13 +66,13 @@ is(scalar labels_in($repository, 'demo'), 1, '... only one');
 is(JSON::PP::decode_json(PatroniCluster::slurp("$first->{directory}/main.backup"))->{repository}, $repository, 'the repository is named next to the configuration file');
 is(sql($_, 'SHOW archive_mode'), 'on', "$_->{name} would archive") for @nodes;
 wait_until_healthy();
-like(my $checked = ctl_on($first, 'check'), qr/^0 /, 'check finds no problem');
+like(my $checked = ctl_on($first, 'check'), $count > 1 ? qr/^0 / : qr/accepts writes/, 'check finds the cluster working');
 unlike($checked =~ s/\Q$cluster->{base}\E//gr, qr/archiv|backup|restore_command/i, '... and has no remark about backups');
 
 my $primary = primary();
-my ($standby) = grep { $_ != $primary } @nodes;
+my ($standby) = ((grep { $_ != $primary } @nodes), $primary);
 like(follow('Taking backups', 'backup now'), qr/^0 .*Success: backup \S+I is complete/s, 'the next backup is incremental');
-like(sql($standby, $page->fetch('Taking backups', 'SELECT patroni')), qr/Success: backup \S+I is complete/, 'SQL on a standby requests one');
+like(sql($standby, $page->fetch('Taking backups', 'SELECT patroni')), qr/Success: backup \S+I is complete/, 'SQL requests one');
 like(follow('Verifying a backup', 'backup verify'), qr/^0 .*Success: backup \S+I was restored and checked/s, 'verify succeeds');
 is(join('', grep { -d } glob "$first->{directory}/pgbackrest-*/*"), '', '... and leaves no scratch directory');
 
@@ -75,7 +84,7 @@ like(follow('Taking backups', 'edit-config', '--force'), qr/^0 /, 'the schedule 
 $cluster->is_soon(sub { (PatroniCluster::slurp("$standby->{directory}/pgbackrest-demo-5432/pgbackrest.conf") =~ /retention-full=(\d+)/)[0] }, 30, '... and pgbackrest.conf follows');
 
 like(follow('Disabling backups', 'edit-config', '--force'), qr/^0 /, 'backups are disabled');
-$cluster->wait_for('all members have a pending restart', sub { 3 == grep { sql($_, "SELECT pending_restart FROM pg_settings WHERE name = 'archive_mode'") eq 't' } @nodes }, every_ms => 500);
+$cluster->wait_for('all members have a pending restart', sub { $count == grep { sql($_, "SELECT pending_restart FROM pg_settings WHERE name = 'archive_mode'") eq 't' } @nodes }, every_ms => 500);
 like(follow('Disabling backups', 'restart', '--force'), qr/^0 /, 'the members are restarted');
 is(sql($_, 'SHOW archive_mode'), 'off', "$_->{name} does not archive") for @nodes;
 

@@ -45,7 +45,7 @@ $one->sql("CREATE TABLESPACE space LOCATION '" . PatroniCluster::make_directory(
 $one->sql('CREATE TABLE t TABLESPACE space AS SELECT generate_series(1, 1000) AS id');
 like(ctl($one, qw(backup now)), qr/^0 /, 'a second one has a tablespace');
 $cluster->create_writes_table;
-my $writer = $cluster->writer;
+my $writer = $cluster->writer(interval_ms => 100);
 
 $_->start for $two, $three;
 $cluster->wait_until_streaming;
@@ -85,14 +85,13 @@ like($standby->rest('/metrics')->{content}, qr/^patroni_backup_last_timestamp_se
 $writer->stop;
 is($cluster->lost_writes, 0, 'no write is lost');
 
-my $lost = archive_segment($primary);
-archive_segment($primary);
-unlink glob "$repository/archive/$stanza/*/*/$lost-*";
-like(ctl($standby, qw(backup verify)), qr/^1 .*WAL is missing or damaged/s, 'verify finds a gap in the archive');
-$cluster->is_soon(sub { reasons_of($primary) }, 'backup_unusable', '... and the verdict reports it');
-
 if ($ENV{PATRONI_TEST_LONG})
 {
+	my $lost = archive_segment($primary);
+	archive_segment($primary);
+	unlink glob "$repository/archive/$stanza/*/*/$lost-*";
+	like(ctl($standby, qw(backup verify)), qr/^1 .*WAL is missing or damaged/s, 'verify finds a gap in the archive');
+	$cluster->is_soon(sub { reasons_of($primary) }, 'backup_unusable', '... and the verdict reports it');
 	like(ctl($standby, qw(backup now)), qr/^0 .*backup \S+F is complete/s, 'the next backup is a full one');
 	$cluster->is_soon(sub { reasons_of($primary) }, '', '... which ends the complaint');
 
