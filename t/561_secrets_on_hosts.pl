@@ -37,7 +37,15 @@ sub soon
 	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = run_on($host, $command)) =~ $pattern or do { sleep 1; 0 } }), $what);
 }
 
-sub settle { my ($what) = @_; return soon("healthy $what", qr/^0 .*Members: ${\ scalar @nodes}, problems: 0/s, 1, 'patroni_ctl check'); }
+# A single member always has one problem.
+sub settle
+{
+	my ($what) = @_;
+	my $count = @nodes;
+
+	return soon("healthy $what", $count > 1 ? qr/^0 .*Members: $count, problems: 0/s : qr/accepts writes, 1 of 1.*no standby can take over.*problems: 1\b/s, 1, 'patroni_ctl check');
+}
+
 sub leader { return $hosts->on(1, 'patroni_ctl list -f tsv') =~ /\.(\d)\tLeader\t/ ? $1 : die "there is no leader\n"; }
 sub passwords { my ($host) = @_; return $hosts->on($host, 'for r in dcs restapi superuser replication; do patroni_ctl show-password $r; done'); }
 sub failed_logins { return join '', map { $hosts->on($_, 'journalctl | grep -E "authentication failed|no password supplied|certificate problem|another .raft.password"; true') } @nodes; }
