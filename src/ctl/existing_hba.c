@@ -144,7 +144,7 @@ write_token(FILE *out, const Source *source, const char *token, int *n_written, 
 		return false;
 	for (size_t i = 0; i < json_array_size(lines); i++)
 		for (const char *at = json_string_value(json_array_get(lines, i));
-			 ok && *(at += strspn(at, " ,")) != '\0'; at = token_end(at))
+			 ok && at != NULL && *(at += strspn(at, " ,")) != '\0'; at = token_end(at))
 			ok = write_token(out, &inner, at, n_written, error);
 	json_decref(lines);
 	return ok;
@@ -212,7 +212,11 @@ add_file(json_t *entries, const Source *source, Error *error)
 	bool ok = lines != NULL;
 
 	for (size_t i = 0; ok && i < json_array_size(lines); i++)
-		ok = add_line(entries, source, json_string_value(json_array_get(lines, i)), error);
+	{
+		const char *line = json_string_value(json_array_get(lines, i));
+
+		ok = line == NULL || add_line(entries, source, line, error);
+	}
 	json_decref(lines);
 	return ok;
 }
