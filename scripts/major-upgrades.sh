@@ -27,6 +27,7 @@ for pair in "$@"; do
 		tests="$tests t/580_upgrade_command.pl t/582_upgrade_faults.pl"
 	fi
 	next=$(PG_CONFIG="$new" BUILD="$programs/$to" "$here/stage.sh") || exit 1
+	# shellcheck disable=SC2086 # the names of tests have no spaces
 	TAP_TIMEOUT=${TAP_TIMEOUT:-1800} NEXT_BINDIR=$(. "$next/env" && echo "$PG_BINDIR") \
 		PG_CONFIG="$old" BUILD="$programs/$from" \
 		"$here/tap.sh" ${UPGRADE_TESTS:-$tests} || status=1

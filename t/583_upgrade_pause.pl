@@ -11,7 +11,7 @@ use Test::More;
 
 for my $n_tables (split ' ', $ENV{TABLES} // '10 20000')
 {
-	my $up = MajorUpgrade->new("t$n_tables");
+	my $up = MajorUpgrade->new("t$n_tables", locks => 64 + int($n_tables / 50));
 	my $cluster = $up->{cluster};
 
 	$cluster->leader->sql("SET synchronous_commit = off; SELECT format('CREATE TABLE t%s AS SELECT 1', i) FROM generate_series(2, $n_tables) i \\gexec",
@@ -26,6 +26,7 @@ for my $n_tables (split ' ', $ENV{TABLES} // '10 20000')
 		return $times->{analyze} || $times->{undo} ? $times : undef;
 	}, every_ms => 1000, timeout => 3000);
 
+	die $up->wait_for_end->{message} if $began->{undo};
 	$writer->wait_for_more;
 	my $result = $writer->stop;
 

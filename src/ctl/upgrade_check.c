@@ -267,7 +267,7 @@ check_paths(Upgrade *up)
 	const char *at = text;
 	bool ok = text != NULL || error_set(&up->error, "out of memory");
 
-	for (; ok && (at = strstr(at, prefix)) != NULL; at++)
+	for (; ok && at != NULL && (at = strstr(at, prefix)) != NULL; at++)
 		ok = at[strlen(prefix)] == '"' ||
 			 error_set(&up->error,
 					   "the configuration names \"%.*s\"; move it out of the data directory",
@@ -327,13 +327,35 @@ restore_schema(Upgrade *up)
 		   error_wrap(&up->error, "could not restore the schema on PostgreSQL %d", up->new.major);
 }
 
+/* pg_dump locks all tables of a database.  If it filled the lock table, clients would get errors. */
+static bool
+check_locks(Upgrade *up)
+{
+	json_t *values = query_databases(
+		up, "SELECT json_agg(needed) FROM (SELECT count(*) * 5 / 4 / "
+			"current_setting('max_connections')::int + 1 FROM pg_class WHERE relkind IN ('r', "
+			"'p')) AS t (needed) WHERE needed > current_setting('max_locks_per_transaction')::int");
+	json_int_t needed = 0;
+
+	if (values == NULL)
+		return false;
+	for (size_t i = 0; i < json_array_size(values); i++)
+		if (json_integer_value(json_array_get(values, i)) > needed)
+			needed = json_integer_value(json_array_get(values, i));
+	json_decref(values);
+	return needed == 0 || error_set(&up->error,
+									"pg_dump has to lock all tables; raise "
+									"max_locks_per_transaction to %d and restart the members",
+									(int) needed);
+}
+
 static bool
 rehearse(Upgrade *up)
 {
 	int64_t began_ms = clock_now_ms();
 
-	return upgrade_pg_upgrade(up, true) && start_scratch_server(up) && check_libraries(up) &&
-		   restore_schema(up) &&
+	return check_locks(up) && upgrade_pg_upgrade(up, true) && start_scratch_server(up) &&
+		   check_libraries(up) && restore_schema(up) &&
 		   upgrade_update(up, json_pack("{s:I}", "estimate_s",
 										(json_int_t) (clock_now_ms() - began_ms + 999) / 1000 +
 											FIXED_PAUSE_S));

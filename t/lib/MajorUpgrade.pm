@@ -34,7 +34,8 @@ sub configure
 	@{$section}{qw(pause_timeout resume_timeout)} = (10, 20);
 	s/bin_dir: .*\n.*data_dir: .*/bin_dir: $node->{directory}\/$self->{from}\/bin\n  data_dir: $node->{data_directory}/;
 	s/(  pg_hba:\n.* peer)/  pg_ident: [tests root postgres, tests postgres postgres]\n$1 map=tests/;
-	s/(    postgresql:\n)/$1      parameters: { wal_level: logical, max_prepared_transactions: 2 }\n/;
+	s/^( {6}parameters:.*\n)/$1        wal_level: logical\n        max_prepared_transactions: 2\n        max_locks_per_transaction: $self->{locks}\n/m
+	  or die 'setup has written no dynamic parameters';
 	# for a busy machine
 	s/ttl: 10/ttl: 30/;
 	s/retry_timeout: 3/retry_timeout: 10/;
@@ -67,8 +68,8 @@ sub create_tablespace
 # A running cluster.  The object also serves as its {store}, to read DCS keys.
 sub new
 {
-	my ($class, $name) = @_;
-	my $self = bless {}, $class;
+	my ($class, $name, %option) = @_;
+	my $self = bless { locks => 64, %option }, $class;
 
 	@{$self}{qw(from to)} = versions();
 	my $cluster = $self->{cluster} = setup_cluster($name);
