@@ -30,7 +30,6 @@ extern void backup_close(BackupSession *session);
 extern void backup_wait(BackupSession *session, int timeout_ms);
 extern bool backup_patch(BackupSession *session, json_t *patch);
 extern int64_t backup_request(BackupSession *session, bool is_full);
-extern bool backup_request_full(Ctl *ctl);
 extern bool backup_report(const json_t *problem, const char *action, const char *member);
 
 /* backup_node.c */

@@ -48,8 +48,9 @@ backup_open(Ctl *ctl, BackupSession *session)
 {
 	*session = (BackupSession){ .ctl = ctl };
 	if (ctl->is_citus && !ctl->has_group)
-		return ctl_refuse("each Citus group has its own backups: specify --group");
-	session->cluster = cluster_load(ctl, ctl->scope);
+		ctl_fail("each Citus group has its own backups: specify --group");
+	else
+		session->cluster = cluster_load(ctl, ctl->scope);
 	if (session->cluster != NULL)
 		backup_wait(session, 0);
 	return session->cluster != NULL;
@@ -117,20 +118,6 @@ backup_request(BackupSession *session, bool is_full)
 			   : 0;
 }
 
-/* Ask for a full backup, without waiting for it.  True also if backups are off. */
-bool
-backup_request_full(Ctl *ctl)
-{
-	BackupSession session;
-	bool ok;
-
-	if (!backup_open(ctl, &session))
-		return false;
-	ok = text_of(session.facts.section, "repository")[0] == '\0' ||
-		 backup_request(&session, true) != 0;
-	backup_close(&session);
-	return ok;
-}
 
 /* Report the message and hint that a member has left in the key.  Returns false. */
 bool
