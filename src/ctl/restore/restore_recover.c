@@ -492,6 +492,7 @@ finish_timeline(const Recovery *recovery, Error *error)
 	RestoreHistory history = { 0 };
 	uint32_t timeline = 0;
 	bool ok = restore_history_load(recovery->settings->data_dir, &timeline, &history, error) &&
+			  history.count > 0 &&
 			  (timeline > recovery->highest_timeline ||
 			   error_set(error, "timeline %u is in use already", timeline)) &&
 			  (json_is_true(json_object_get(recovery->plan, "accepts_gap")) ||
