@@ -320,7 +320,7 @@ A figure is the median, with the range in parentheses.
 | outage | The longest time between two acknowledged writes. |
 | lost | The most acknowledged writes that one client lost in a run. |
 | errors | The most errors that a client saw in a run: direct / through HAProxy / through PgBouncer. |
-| other load | The share of the CPUs that other work used just before the cluster was created. † marks results of version 1.2.0, from a quiet machine. |
+| other load | The share of the CPUs that other work used just before the cluster was created. † marks results of version 1.2.0, with asynchronous replication and without TLS. |
 
 ![the time without an acknowledged write](benchmarks.svg)
 
