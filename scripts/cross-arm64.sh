@@ -49,8 +49,16 @@ for program in patroni_supervisor patroni_store patroni_ctl; do
 	qemu-aarch64 "$build/$program" --help > /dev/null
 done
 
+# Debian 12's QEMU rejects this call, on which test_task_tool depends.
+printf '#include <sys/prctl.h>\nint main(void) { return prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0; }\n' |
+	aarch64-linux-gnu-gcc --sysroot="$sysroot" -x c -o "$build/subreaper" -
+
 set --
 for source in test/*/test_*.c; do
-	set -- "$@" "$build/${source%.c}"
+	if [ "$source" = test/supervisor/test_task_tool.c ] && ! qemu-aarch64 "$build/subreaper"; then
+		echo "$source (arm64): this QEMU lacks PR_SET_CHILD_SUBREAPER" | tee -a ${TALLY:+"$TALLY.skips"}
+	else
+		set -- "$@" "$build/${source%.c}"
+	fi
 done
 TESTS='unit (arm64)' UNIT_EMULATOR=qemu-aarch64 scripts/unit.sh "$@"
