@@ -113,9 +113,9 @@ print_type(FILE *out, const Setting *row)
 									: "bytes",
 			  out);
 		if (high > 0 && high < 1e9)
-			fprintf(out, ", %g to %g", low, high);
+			fprintf(out, ", %.10g to %.10g", low, high);
 		else if (low > 0)
-			fprintf(out, ", at least %g", low);
+			fprintf(out, ", at least %.10g", low);
 	}
 }
 
