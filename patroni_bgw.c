@@ -31,6 +31,7 @@
 #include "backend/origin_hold.h"
 #include "backend/recovery.h"
 #include "backend/rewind_source.h"
+#include "backend/scratch_server.h"
 #include "backend/shared.h"
 #include "backend/standalone.h"
 #include "backend/sync.h"
@@ -339,6 +340,8 @@ _PG_init(void)
 	if (lease_page_name[0] != '\0' && file_system_can_sync(DataDir))
 		SetConfigOption("recovery_init_sync_method", "syncfs", PGC_POSTMASTER, PGC_S_ENV_VAR);
 	if (!IsPostmasterEnvironment || IsBinaryUpgrade)
+		return;
+	if (socket_path[0] == '\0' && scratch_server_init())
 		return;
 	if (lease_page_name[0] != '\0')
 		map_lease_page();

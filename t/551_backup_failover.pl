@@ -41,6 +41,20 @@ sub archive_segment
 
 $cluster->start($one);
 is(wait_for_backups($cluster, 1)->{backups}[0]{type}, 'full', 'the first backup is automatic');
+
+# The WAL creates a tablespace that is not in the backup.  Its replay must not touch the member's files.
+my $later = PatroniCluster::make_directory("$cluster->{base}/later");
+$one->sql("CREATE TABLESPACE later LOCATION '$later'");
+$one->sql('CREATE TABLE t TABLESPACE later AS SELECT 1 AS id');
+archive_segment($one);
+$one->sql('CHECKPOINT');
+my $file = "$one->{data_directory}/" . $one->sql("SELECT pg_relation_filepath('t')");
+move($file, "$file.away");
+like(ctl($one, qw(backup verify)), qr/^0 /, 'a backup is verified after CREATE TABLESPACE');
+ok(!-e $file, '... without writing to that tablespace');
+move("$file.away", $file);
+$one->sql($_) for 'DROP TABLE t', 'DROP TABLESPACE later';
+
 $one->sql("CREATE TABLESPACE space LOCATION '" . PatroniCluster::make_directory("$cluster->{base}/space") . "'");
 $one->sql('CREATE TABLE t TABLESPACE space AS SELECT generate_series(1, 1000) AS id');
 like(ctl($one, qw(backup now)), qr/^0 /, 'a second one has a tablespace');

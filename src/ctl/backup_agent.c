@@ -164,10 +164,9 @@ check_repository(Agent *agent)
 	const json_t *before = json_object_get(backup_state_get(&session->facts, "members"), name);
 	bool is_leader = cluster_is_leader(session->facts.view, name);
 	Error error;
-	json_t *info = pgbackrest_check_host(&agent->settings, &error)
-					   ? pgbackrest_info(&agent->settings, &error)
-					   : NULL;
-	bool ok = info != NULL;
+	/* first, because only this has a time limit if the mount hangs */
+	json_t *info = pgbackrest_info(&agent->settings, &error);
+	bool ok = info != NULL && pgbackrest_check_host(&agent->settings, &error);
 	json_t *patch = ok && is_leader ? listing_patch(session, info) : json_pack("{s:{}}", "members");
 
 	if (ok && !is_leader && label[0] != '\0' && !has_backup(json_object_get(info, "backup"), label))

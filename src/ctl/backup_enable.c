@@ -178,7 +178,8 @@ finish_earlier_run(BackupSession *session)
 	if (is_restarting && !restart_members(session))
 		return false;
 	if (backup_running(&session->facts) != NULL)
-		puts("Waiting for the backup in progress; \"patroni_ctl backup list\" shows it.");
+		puts("Waiting for the backup in progress; \"patroni_ctl backup list\" shows it.\n"
+			 "If it hangs, cancel it: patroni_ctl edit-config --set backup.repository=null");
 	while (backup_running(&session->facts) != NULL)
 		backup_wait(session, 1000);
 	return true;

@@ -5,9 +5,11 @@
  *
  * Invariants:
  *  (1) The scratch server affects nothing.  It uses none of the configuration in the backup, so
- *      it neither archives nor loads patroni_bgw.  It has no TCP port and no background
+ *      it neither archives nor joins the cluster.  It has no TCP port and no background
  *      workers, which would consume the changes of subscriptions.
- *  (2) Tablespaces and links are restored inside the scratch directory.
+ *  (2) Tablespaces and links are restored inside the scratch directory.  So are those that the
+ *      WAL creates (backend/scratch_server.c).  A library of an earlier version, which would not
+ *      see to that, refuses to start because the lease page does not exist.
  *  (3) The server exits with this process.  The next run removes the files that are left.
  *-------------------------------------------------------------------------
  */
@@ -183,6 +185,8 @@ restore_files(Verification *run, Error *error)
 		"listen_addresses = ''\nunix_socket_directories = '.'\nport = 5432\nhot_standby = off\n"
 		"max_worker_processes = 0\nmax_logical_replication_workers = 0\nautovacuum = off\n"
 		"fsync = off\nhuge_pages = off\nmax_wal_size = 256MB\nmax_replication_slots = 1000\n"
+		"shared_preload_libraries = 'patroni_bgw'\npatroni_verify.scratch = on\n"
+		"patroni.lease_page = '/verify-needs-patroni_bgw-1.3'\nallow_in_place_tablespaces = on\n"
 		"max_prepared_transactions = %d\nmax_locks_per_transaction = %d\n",
 		run->control.max_prepared_transactions + 1000, run->control.max_locks_per_transaction);
 	return put_file(run, "postgresql.conf", conf, error) &&
@@ -280,13 +284,21 @@ check_server(const Verification *run, Error *error)
 		setenv(
 			"PGOPTIONS",
 			"-c search_path=pg_catalog -c statement_timeout=0 -c default_transaction_read_only=off "
-			"-c session_replication_role=replica",
+			"-c session_replication_role=replica -c lock_timeout=60s",
 			1) != 0)
 		return error_set(error, "out of memory");
 	if (!check_end_of_recovery(run, error))
 		return false;
 	puts("Checking all tables and B-tree indexes with pg_amcheck.");
 	return run_program(run, words, error) || error_set(error, "pg_amcheck reports errors");
+}
+
+/* pgBackRest has checked all pages, whereas pg_amcheck reads only some kinds of index. */
+static bool
+has_valid_checksums(const Verification *run, Error *error)
+{
+	return !json_is_true(json_object_get(run->backup, "error")) ||
+		   error_set(error, "the primary has pages with invalid checksums");
 }
 
 /* Returns the note for the backup, or NULL if it could not be examined.  *error is empty if it is good. */
@@ -300,7 +312,8 @@ examine(Verification *run, const BackupSession *session, Error *error)
 		return NULL;
 	if (prepare(run, session->facts.view, error))
 	{
-		if (restore_files(run, error) && recover(run, error) && check_server(run, error))
+		if (has_valid_checksums(run, error) && restore_files(run, error) && recover(run, error) &&
+			check_server(run, error))
 		{
 			error_clear(error);
 			note = json_pack("{s:I, s:n}", "verified_at", (json_int_t) clock_wall_ms() / 1000,
