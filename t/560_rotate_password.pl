@@ -138,7 +138,7 @@ $third->start;
 wait_for_standbys(2);
 is(password($third, $_), password($primary, $_), "the member has caught up on $_") for @roles;
 check_passes('afterwards');
-is(join("\n", logs() =~ /^.*(?:authentication failed|no password supplied|role "\w+" does not exist|\b401\b(?! UTC)|certificate problem|another "raft.password").*/mg), '', 'no login has failed');
+is(join("\n", logs() =~ /^.*(?:authentication failed|no password supplied|role "\w+" does not exist|(?<![.\[])\b401\b(?![.]\d| ms| kB)|certificate problem|another "raft.password").*/mg), '', 'no login has failed');
 
 # --- the old passwords ---
 

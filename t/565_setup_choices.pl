@@ -10,6 +10,7 @@ use SetupCluster qw(setup_cluster ctl_on join_node adapt_to_tests);
 use Test::More;
 
 plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
 
 my $cluster = setup_cluster('choices', members => 4, spare => 1, edit => \&adapt_to_tests, options => sub {
 	my (@some) = @_;

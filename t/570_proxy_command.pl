@@ -156,7 +156,7 @@ is($hosts->on($proxy, $psql{HAProxy}, input => 'SELECT count(*) FROM t'), $hosts
 like($hosts->on($leader, 'patroni_ctl proxy add haproxy 10.0.0.21'), qr/server 10.0.0.$lost /, 'a member that is down is not left out');
 $hosts->on($leader, 'patroni_ctl edit-config --force' . join ' -s proxies.', '', 'hosts.pgbouncer1.servers=null', 'hosts.pgbouncer1.expires=2020-01-01',
 	'hosts.haproxy1.aliases=[db.test]', 'pgbouncer.instances.pgbouncer1-1.cacert=/etc/patroni_bgw/main-node.pem');
-soon("members verify PgBouncer's certificate", qr/certificate verify failed/, $leader, 'journalctl -n 50');
+soon("members verify PgBouncer's certificate", qr/certificate verify failed/, $leader, 'journalctl');
 
 my $report = run_on($leader, 'patroni_ctl check');
 

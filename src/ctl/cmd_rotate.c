@@ -14,9 +14,11 @@
 #include <string.h>
 
 #include "cluster/text.h"
+#include "command/rolling.h"
 #include "config/config_internal.h"
 #include "config/node_list.h"
 #include "ctl/cluster_health.h"
+#include "ctl/upgrade.h"
 
 #define DEFAULT_TIMEOUT_S 300
 #define PASSWORD_DIGITS	  32
@@ -74,6 +76,19 @@ configuration_allows(Rotate *rotate)
 	return true;
 }
 
+/* Either can bring back data that has the old passwords. */
+static bool
+is_restoring_or_upgrading(const Store *store)
+{
+	json_t *record = rolling_read(store_view(store));
+	json_t *upgraded = agent_get_key(store, UPGRADE_KEY);
+	bool result = upgraded != NULL || (rolling_is_running(record) && rolling_has_agents(record));
+
+	json_decref(record);
+	json_decref(upgraded);
+	return result;
+}
+
 static bool
 cluster_allows(Rotate *rotate)
 {
@@ -82,6 +97,9 @@ cluster_allows(Rotate *rotate)
 	bool is_paused = ctl_setting_is_on(config, "pause");
 
 	json_decref(config);
+	if (rotation_next_role(rotate->state) == NULL && is_restoring_or_upgrading(rotate->store))
+		return refuse(rotate, "during a restore or an unfinished upgrade",
+					  "Wait for it, or run \"patroni_ctl upgrade finish\".");
 	if (is_paused)
 		return refuse(rotate, "while the cluster is paused", "Run \"patroni_ctl resume\" first.");
 	for (int i = 0; i < view->n_members; i++)

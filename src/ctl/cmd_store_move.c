@@ -19,8 +19,8 @@
 
 /* The configuration first: it has the pause. */
 static const char *const lasting_keys[] = {
-	"config",	"initialize",	  "history", "promotions", "status", "sync", "failsafe",
-	"failover", "leader_changes", "roster",	 "site",	   "backup", NULL
+	"config",	"initialize",	  "history", "promotions", "status", "sync",	 "failsafe",
+	"failover", "leader_changes", "roster",	 "site",	   "backup", "upgraded", NULL
 };
 
 /* The cluster as both stores have it. */

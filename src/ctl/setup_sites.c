@@ -32,6 +32,8 @@
 #include "config/node_list.h"
 #include "config/own_store.h"
 #include "config/rotation.h"
+#include "config/seal.h"
+#include "ctl/agent.h"
 #include "ctl/certificate.h"
 #include "ctl/services.h"
 #include "ctl/setup_questions.h"
@@ -244,6 +246,7 @@ static json_t *
 read_dynamic(const Plan *plan)
 {
 	json_t *dynamic = NULL;
+	json_t *secrets;
 	const char *text;
 	Store *store;
 	Error error;
@@ -256,12 +259,25 @@ read_dynamic(const Plan *plan)
 		return NULL;
 	}
 	text = store_view(store)->config_json;
-	if (text != NULL && dynamic_has_standby_cluster(text))
+	secrets = agent_get_key(store, ROTATION_KEY);
+	if (text_of(secrets, "request")[0] != '\0')
+		ctl_fail("a password rotation is unfinished: run \"patroni_ctl rotate-password %s\" first",
+				 text_of(secrets, "request"));
+	else if (text != NULL && dynamic_has_standby_cluster(text))
 		ctl_fail("this is a standby cluster; run the command in the cluster that accepts writes");
 	else if (text == NULL || (dynamic = json_loads(text, 0, NULL)) == NULL)
 		ctl_fail("the cluster has no valid configuration in the DCS yet");
 	store_close(store);
+	json_decref(secrets);
 	json_object_del(dynamic, "pause");
+
+	/* the second site cannot read what the first has sealed */
+	if (json_object_del(dynamic, "proxies") == 0)
+		ctl_warn("the second site will not control the proxies: see docs/reference/proxies.md");
+	if (secret_is_sealed(text_of(json_object_get(dynamic, "backup"), "credentials")) &&
+		json_object_del(dynamic, "backup") == 0)
+		ctl_warn(
+			"S3 keys are not copied: run \"patroni_ctl backup enable\" in the second site too");
 	return dynamic;
 }
 

@@ -21,10 +21,13 @@
 static PGconn *
 open_console(Upgrade *up, const PgBouncer *where)
 {
-	return upgrade_login(
-		up, UPGRADE_WORDS("host", "port", "user", "password", "dbname", "connect_timeout"),
-		UPGRADE_WORDS(where->host, upgrade_text(up, "%d", where->port), where->username,
-					  where->password, "pgbouncer", "5"));
+	return upgrade_login(up,
+						 UPGRADE_WORDS("host", "port", "user", "password", "dbname",
+									   "connect_timeout", "sslmode", "sslrootcert"),
+						 UPGRADE_WORDS(where->host, upgrade_text(up, "%d", where->port),
+									   where->username, where->password, "pgbouncer", "5",
+									   where->cacert[0] != '\0' ? "verify-full" : "",
+									   where->cacert));
 }
 
 /* The result of the command that was sent, which the caller frees; NULL if it is late. */

@@ -21,6 +21,7 @@ sub backed_up_cluster
 
 		small_wal($node, $config);
 		$config->{bootstrap}{dcs}{backup}{repository} = $node->{cluster}{repository} //= PatroniCluster::make_directory("$node->{cluster}{base}/repository");
+		$config->{bootstrap}{dcs}{backup}{interval} = 0;
 		$option{config}->($node, $config) if $option{config};
 	});
 	my $bin = PatroniCluster::make_directory("$cluster->{base}/bin");

@@ -395,8 +395,9 @@ inject(Fault fault)
 static bool
 begin(const char *operation, bool only_pending, Answer *answer)
 {
-	const RollingRequest request = { operation, only_pending, TIMEOUT_MS, world.settings.is_paused,
-									 world.now_ms };
+	const RollingRequest request = { operation,	   only_pending,
+									 TIMEOUT_MS,   world.settings.is_paused,
+									 world.now_ms, NULL };
 	char *text = rolling_begin(&request, &world.view, answer);
 
 	if (text == NULL)

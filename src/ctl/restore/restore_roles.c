@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "config/seal.h"
 #include "ctl/local_server.h"
 #include "postgres/session_timeouts.h"
 
@@ -49,6 +50,15 @@ set_role(PGconn *conn, const Credentials *user, const char *options, Error *erro
 	return ok || error_wrap(error, "could not set up role \"%s\"", user->username);
 }
 
+static const char *
+permanent_superuser(const Settings *settings)
+{
+	if (strcmp(settings->superuser.username, ROTATION_ROLE) != 0)
+		return settings->superuser.username;
+	return json_string_value(
+		secret_as_written(settings->document, "postgresql.authentication.superuser.username"));
+}
+
 /*
  * Create or alter the roles in the server of restore_recover().  It listens in its data directory,
  * whose own path may be too long for a socket.
@@ -65,7 +75,7 @@ restore_roles(const Settings *settings, pid_t postmaster, Error *error)
 	const char *keys[] = { "host", "port", "user", "dbname", "options", NULL };
 	const char *values[] = { host,
 							 "5432",
-							 settings->superuser.username,
+							 permanent_superuser(settings),
 							 settings->database[0] != '\0' ? settings->database : "postgres",
 							 options,
 							 NULL };
