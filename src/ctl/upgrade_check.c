@@ -17,6 +17,7 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "postgres/archive_backlog.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
@@ -95,7 +96,7 @@ static bool
 report_physical_slots(Upgrade *up)
 {
 	const json_t *members = json_object_get(up->record, "members");
-	const char *names = "";
+	const char *names = ARCHIVE_SLOT;
 	char slot[64];
 
 	for (size_t i = 0; i < json_array_size(members); i++)
