@@ -88,10 +88,14 @@ merge_section(Merge *merge, json_t *document, const char *path)
 	return true;
 }
 
-/* Copy both sections into the effective document.  False: an error has been reported. */
+/* Copy both sections and the list of hosts into the effective document.  False: an error has been reported. */
 bool
 merge_shared_proxies(Merge *merge, json_t *document)
 {
+	const json_t *hosts = document_get(merge->dynamic, "proxies.hosts");
+
+	if (json_is_object(hosts))
+		(void) document_put(document, "proxies.hosts", json_deep_copy(hosts));
 	return merge_section(merge, document, "proxies.pgbouncer") &&
 		   merge_section(merge, document, "proxies.haproxy");
 }
