@@ -337,7 +337,7 @@ _PG_init(void)
 	long_text_init();
 
 	/* a member's default, which every configuration file overrides */
-	if (lease_page_name[0] != '\0' && file_system_can_sync(DataDir))
+	if (lease_page_name[0] != '\0' && file_system_should_sync(DataDir))
 		SetConfigOption("recovery_init_sync_method", "syncfs", PGC_POSTMASTER, PGC_S_ENV_VAR);
 	if (!IsPostmasterEnvironment || IsBinaryUpgrade)
 		return;

@@ -12,7 +12,7 @@ my $cluster = PatroniCluster->new('rewind_cost', members => 2, dcs => { ttl => 1
 $cluster->start;
 $cluster->wait_for_leader->sql('CREATE TABLE t (i int)');
 
-# In the second round the common WAL is on two timelines.
+# In the second round the common WAL is on two timelines, and there are enough files for syncfs.
 for my $round (1, 2)
 {
 	my $old = $cluster->leader;
@@ -34,6 +34,7 @@ for my $round (1, 2)
 	my $offset = $old->log_size;
 
 	PatroniCluster::spew("$new->{data_directory}/pg_wal/$unused", '');
+	PatroniCluster::spew("$old->{data_directory}/base/1/9000$_", '') for $round == 2 ? 1 .. 5000 : ();
 	utime 1, 1, map { "$wal/$_" } @common;
 	$old->start;
 	$old->wait_for_log(qr/to release shared memory|pre-existing shared memory/, $offset);

@@ -11,6 +11,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <limits.h>
 #include <linux/magic.h>
 #include <stdint.h>
@@ -19,6 +20,12 @@
 #include <sys/statfs.h>
 #include <sys/utsname.h>
 #include <unistd.h>
+
+/* With fewer files, syncfs() gains little, and also flushes the data of other programs. */
+#define MANY_FILES			 5000
+#define OPEN_DIRECTORIES_MAX 8
+
+static int n_files; /* nftw() passes no context */
 
 static bool
 kernel_reports_errors(void)
@@ -69,4 +76,23 @@ file_system_can_sync(const char *data_directory)
 		ok = is_trusted(dirfd(tablespaces), entry->d_name);
 	closedir(tablespaces);
 	return ok;
+}
+
+static int
+count_file(const char *path, const struct stat *status, int type, struct FTW *position)
+{
+	(void) path;
+	(void) status;
+	(void) type;
+	(void) position;
+	return ++n_files >= MANY_FILES;
+}
+
+/* Is syncfs() both reliable and worthwhile for this data directory?  False on an error. */
+bool
+file_system_should_sync(const char *data_directory)
+{
+	n_files = 0;
+	return file_system_can_sync(data_directory) &&
+		   nftw(data_directory, count_file, OPEN_DIRECTORIES_MAX, 0) > 0;
 }

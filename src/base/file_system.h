@@ -10,5 +10,6 @@
 #include <stdbool.h>
 
 extern bool file_system_can_sync(const char *data_directory);
+extern bool file_system_should_sync(const char *data_directory);
 
 #endif /* PATRONI_BASE_FILE_SYSTEM_H */

@@ -148,7 +148,7 @@ uses_syncfs(const TaskWork *work)
 			strncmp(work->words[i], "--sync-method", 13) == 0)
 			return false;
 	return (method == NULL || strcmp(method, "syncfs") == 0) &&
-		   file_system_can_sync(work->settings->data_dir);
+		   file_system_should_sync(work->settings->data_dir);
 }
 
 /* A child process does this, so that the task keeps reporting however long it takes. */
