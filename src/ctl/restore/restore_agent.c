@@ -277,6 +277,15 @@ commit_and_switch(const Restore *restore)
 		result = local_server_query(conn, "SELECT pg_switch_wal() - '0/0'", NULL, NULL);
 	lsn = result != NULL ? strtoull(PQgetvalue(result, 0, 0), NULL, 10) : 0;
 	PQclear(result);
+
+	/* a reboot in the next phases would leave the segment unarchived; wait up to 20 s */
+	if (lsn != 0)
+		(void) local_server_run(
+			conn,
+			"DO $$BEGIN FOR i IN 1..200 LOOP EXIT WHEN NOT EXISTS "
+			"(SELECT FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'); "
+			"PERFORM pg_sleep(0.1); END LOOP; END$$",
+			NULL, NULL);
 	PQfinish(conn);
 	return lsn;
 }
@@ -346,11 +355,29 @@ check_absent_primary(Restore *restore)
 	return false;
 }
 
+/* The cluster had a primary, which may be rebooting, and its last WAL may not be archived yet. */
+static bool
+awaits_primary(const Restore *restore)
+{
+	int64_t waited_ms = clock_now_ms() - restore->phase_ms;
+
+	return json_object_get(restore->record, "known_lsn") == NULL &&
+		   (!has(restore->record, "leader", "") || view_of(restore)->has_leader) &&
+		   waited_ms < timeout_ms(restore) / 2 && waited_ms < 3 * restore->agent.settings.ttl_ms;
+}
+
 static bool
 phase_check(Restore *restore)
 {
 	if (has(restore->record, "message", ""))
 		(void) announce(restore, NULL, "checking the members");
+	else if (awaits_primary(restore))
+	{
+		Lsn lsn = is_primary(restore, restore->name) ? commit_and_switch(restore) : 0;
+
+		if (lsn != 0)
+			(void) update(restore, json_pack("{s:I}", "known_lsn", (json_int_t) lsn));
+	}
 	else if (has_reported(restore, "keeps", restore->name))
 	{
 		if (all_have(restore, "keeps") && restore->is_restoring)
@@ -364,10 +391,6 @@ phase_check(Restore *restore)
 		else if (awaited(restore, "keeps") == NULL && is_overdue(restore))
 			return error_set(&restore->error, "the restoring member does not respond");
 	}
-	else if (is_primary(restore, restore->name) &&
-			 json_object_get(restore->record, "known_lsn") == NULL)
-		(void) update(restore,
-					  json_pack("{s:I}", "known_lsn", (json_int_t) commit_and_switch(restore)));
 	else if (awaits_archive(restore))
 		(void) announce(restore, NULL, "waiting for the last WAL to be archived");
 	else
