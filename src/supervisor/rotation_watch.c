@@ -156,9 +156,14 @@ rotation_watch_turn(Supervisor *supervisor)
 
 	if (!host_key(supervisor->host, ROTATION_KEY, &key))
 		key = (ClusterKey){ 0 };
-	if (host_view(supervisor->host) == NULL || !host_store_is_reachable(supervisor->host) ||
-		supervisor->is_over || (key.value == NULL && applied_serial(supervisor) == 0) ||
+	if (host_view(supervisor->host) == NULL || supervisor->is_over ||
+		(key.value == NULL && applied_serial(supervisor) == 0) ||
 		(key.version == watch->version && clock_now_ms() < watch->due_ms))
+		return;
+
+	/* the first view comes before the DCS counts as reachable, and the server may start on it */
+	if (!host_store_is_reachable(supervisor->host) &&
+		(key.version == watch->version || rotation_serial(key.value) <= applied_serial(supervisor)))
 		return;
 	watch->version = key.version;
 	watch->due_ms = follow_key(supervisor, &key) ? RECHECK_MS : SOON_MS;
