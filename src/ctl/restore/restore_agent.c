@@ -280,12 +280,9 @@ commit_and_switch(const Restore *restore)
 
 	/* a reboot in the next phases would leave the segment unarchived; wait up to 20 s */
 	if (lsn != 0)
-		(void) local_server_run(
-			conn,
-			"DO $$BEGIN FOR i IN 1..200 LOOP EXIT WHEN NOT EXISTS "
-			"(SELECT FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'); "
-			"PERFORM pg_sleep(0.1); END LOOP; END$$",
-			NULL, NULL);
+		PQclear(PQexec(conn, "DO $$BEGIN FOR i IN 1..200 LOOP EXIT WHEN NOT EXISTS "
+							 "(SELECT FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'); "
+							 "PERFORM pg_sleep(0.1); END LOOP; END$$"));
 	PQfinish(conn);
 	return lsn;
 }
