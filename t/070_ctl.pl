@@ -301,7 +301,7 @@ sub completed
 }
 
 my @config = ('-c', ($cluster->nodes)[0]{yaml});
-is(completed('sho'), 'show-config', 'a command is completed');
+is(completed('sho'), 'show-config show-password', 'a command is completed');
 is(completed('list', '--f'), '--format', 'an option is');
 is(completed('list', '-f', ''), 'pretty tsv json yaml yml', 'a value is');
 is(completed(@config, 'dsn', ''), $scope, 'the cluster is');
