@@ -129,13 +129,16 @@ static void
 stop_fast(HaNode *node, const HaRule *rule)
 {
 	const HaPostgres *postgres = &node->postgres;
-	HaStopMode	mode = HA_STOP_FAST;
+	HaStopMode mode = HA_STOP_FAST;
 
-	if (node->goal == HA_GOAL_REPAIR && postgres->server == HA_SERVER_STARTING && !postgres->has_backup_label &&
-		(postgres->control_state == HA_CONTROL_IN_PRODUCTION || postgres->control_state == HA_CONTROL_SHUTDOWNING ||
+	if (node->goal == HA_GOAL_REPAIR && postgres->server == HA_SERVER_STARTING &&
+		!postgres->has_backup_label &&
+		(postgres->control_state == HA_CONTROL_IN_PRODUCTION ||
+		 postgres->control_state == HA_CONTROL_SHUTDOWNING ||
 		 postgres->control_state == HA_CONTROL_IN_CRASH_RECOVERY))
 	{
-		ha_log(node, 1, rule->name, "using an immediate shutdown instead: crash recovery has not finished");
+		ha_log(node, 1, rule->name,
+			   "using an immediate shutdown instead: crash recovery has not finished");
 		mode = HA_STOP_IMMEDIATE;
 	}
 	ha_start_task(node, HA_TASK_STOP, NULL, mode, rule->name, rule->because);
