@@ -1,5 +1,5 @@
 # patroni_ctl is killed and hosts fail in each phase of a restore, and the same command completes it.
-# The restoring host fails; with PATRONI_TEST_LONG=1 all hosts with the DCS do, then the old primary.
+# The restoring host fails; with PATRONI_TEST_LONG=1 the old primary does, then all hosts with the DCS.
 
 use strict;
 use warnings;
@@ -31,7 +31,7 @@ sub reboot
 	return;
 }
 
-for my $who ($ENV{PATRONI_TEST_LONG} ? qw(all primary) : 'restoring')
+for my $who ($ENV{PATRONI_TEST_LONG} ? qw(primary all) : 'restoring')
 {
 	my $primary = $cluster->wait_for_leader;
 	my ($restoring) = $cluster->standbys;

@@ -363,6 +363,20 @@ awaits_primary(const Restore *restore)
 		   waited_ms < timeout_ms(restore) / 2 && waited_ms < 3 * restore->agent.settings.ttl_ms;
 }
 
+/* On the primary: a patch for the plan, in case the cluster has changed its timeline since. */
+static json_t *
+plan_after_failover(const Restore *restore)
+{
+	json_int_t current = cluster_find_member(view_of(restore), restore->name)->timeline;
+	json_int_t left = number_of(restore->plan, "left_timeline");
+	json_int_t target = number_of(restore->plan, "timeline");
+
+	if (is_set(restore->plan, "is_other_system") || current <= left)
+		return json_pack("{}");
+	return json_pack("{s:I, s:I}", "left_timeline", current, "timeline",
+					 target == left ? current : target);
+}
+
 static bool
 phase_check(Restore *restore)
 {
@@ -373,7 +387,8 @@ phase_check(Restore *restore)
 		Lsn lsn = is_primary(restore, restore->name) ? commit_and_switch(restore) : 0;
 
 		if (lsn != 0)
-			(void) update(restore, json_pack("{s:I}", "known_lsn", (json_int_t) lsn));
+			(void) update(restore, json_pack("{s:I, s:o}", "known_lsn", (json_int_t) lsn, "plan",
+											 plan_after_failover(restore)));
 	}
 	else if (has_reported(restore, "keeps", restore->name))
 	{
