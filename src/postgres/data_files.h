@@ -31,4 +31,4 @@ extern bool data_files_outside(const char *data_directory, DataLinks *outside, E
 extern bool data_files_prefix(const char *data_directory, const DataLink *link,
 							  char prefix[DATA_FILES_PREFIX_MAX]);
 
-#endif							/* PATRONI_POSTGRES_DATA_FILES_H */
+#endif /* PATRONI_POSTGRES_DATA_FILES_H */
