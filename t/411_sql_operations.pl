@@ -72,7 +72,7 @@ is($two->sql("SELECT count(*) FROM patroni.check() WHERE status = 'note' AND mes
 $one->sql($_) for 'ALTER SYSTEM SET full_page_writes = off', 'SELECT pg_reload_conf()';
 shows($two, "SELECT member FROM patroni.check() WHERE status = 'problem' AND message ~ '^full_page_writes is off'", 'node1',
 	'it finds a problem of another member');
-my ($message, $hint) = split /\|/, $two->sql("SELECT message, hint FROM patroni.check() WHERE message ~ '^full_page_writes is off'");
+my ($message, $hint) = split /\|/, $two->sql("SELECT message, hint FROM patroni.check() WHERE status = 'problem' AND message ~ '^full_page_writes is off'");
 like(($cluster->patroni_ctl('check'))[1], qr/^node1: \Q$message\E\n    \Q$hint\E$/m, 'in the words of patroni_ctl check');
 $one->sql($_) for 'ALTER SYSTEM RESET full_page_writes', 'SELECT pg_reload_conf()';
 
