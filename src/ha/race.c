@@ -41,8 +41,9 @@ has_final_wal(const HaNode *node, const Member *other)
 
 /*
  * Is the answer of this member worth waiting for beyond peer_timeout_ms?  In an
- * election it may have WAL that would be lost, a needed vote or a higher priority.  The
- * key of the last leader does not say "replica", so nobody waits for that member.
+ * election it may have WAL that would be lost, a needed vote or a higher priority, or be
+ * the candidate that an operator has named.  The key of the last leader does not say
+ * "replica", so nobody waits for that member.
  */
 static bool
 is_worth_waiting(const HaNode *node, const char *name)
@@ -53,6 +54,9 @@ is_worth_waiting(const HaNode *node, const char *name)
 		return false;
 	if (member->role == ROLE_REPLICA && ha_is_candidate(node, member) &&
 		member->tags.failover_priority > node->settings.tags.failover_priority)
+		return true;
+	if (member->role == ROLE_REPLICA && node->view.failover.exists && ha_request_is_due(node) &&
+		strcmp(node->view.failover.candidate, name) == 0)
 		return true;
 	return node->race.purpose != RACE_LEADER ||
 		(member->role == ROLE_REPLICA &&

@@ -641,9 +641,10 @@ sub wait_for_leader
 }
 
 # A switchover, for tests that are about something else.  It is requested once, and a refusal ends the test.
+# With "any => 1", the caller checks who has become the leader.
 sub switch_to
 {
-	my ($self, $to) = @_;
+	my ($self, $to, %option) = @_;
 	my $leader = $self->wait_for_leader;
 
 	return $leader if $leader == $to;
@@ -656,7 +657,7 @@ sub switch_to
 		$self->show_logs;
 		die "no switchover to $to->{name}: $err\n";
 	}
-	return $self->wait_for_leader(is => $to);
+	return $self->wait_for_leader($option{any} ? (not => $leader) : (is => $to));
 }
 
 # All started members but the leader stream from it, on its timeline.

@@ -51,11 +51,20 @@ sub check_cluster
 	return is($cluster->lost_writes, 0, "$what: the cluster is healthy and nothing is lost");
 }
 
+# A standby of release 1.2.0 or older wins the election if the candidate's worker does not respond within 100 ms.
+# That loses nothing and cannot be corrected in those releases, so it is accepted once for each cluster.
 sub switch_to
 {
 	my ($cluster, $new, $what) = @_;
+	my %offset = map { $_ => $_->log_size } $cluster->nodes;
+	my $leader = $cluster->switch_to($new, any => 1);
 
-	is($cluster->switch_to($new), $new, $what);
+	if ($leader != $new && $leader->{release} eq 'old' && $leader->log_text($offset{$leader}) =~ /Rule "race-for-lease"/)
+	{
+		PatroniCluster::measured("$what: $leader->{name}, of the old release, did not wait for the candidate");
+		is(++$cluster->{n_candidates_passed_over}, 1, "$what: the candidate was passed over for the first time");
+	}
+	else { is($leader, $new, $what); }
 	return check_cluster($cluster, $what);
 }
 
@@ -179,7 +188,7 @@ sub test_mixed_releases
 		{
 			my ($next) = sort { $a->{name} cmp $b->{name} } $cluster->standbys;
 
-			is($cluster->switch_to($next), $next, "$run: a switchover to the $other release");
+			switch_to($cluster, $next, "$run: a switchover to the $other release");
 		}
 		else
 		{

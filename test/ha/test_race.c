@@ -836,6 +836,14 @@ wait_for_slow_standby_ends(void **state)
 	set_key("status", "{\"optime\":83886080,\"final\":true}");
 	tell_view();
 	expect_rule("asking");
+
+	/* and so does the candidate of a switchover, unless it stays silent */
+	start_race_with_slow_standby();
+	set_key("status", "{\"optime\":83886080,\"final\":true}");
+	request_failover("{\"leader\":\"node2\",\"member\":\"node3\"}");
+	expect_rule("asking");
+	tick(HA_PATIENT_ASK_MS - 1000);
+	expect_rule("race-for-lease");
 }
 
 /* Its successor has failed before the two could be compared. */
