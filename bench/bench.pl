@@ -193,6 +193,7 @@ $ENV{PATRONI_TEST_KEEP_LOGS} = 1 if $option{keep_logs};
 $ENV{TESTLOGDIR} = "/tmp/patroni_bench_log.$$" if $option{keep_logs};
 $PatroniCluster::default_timeout = 120;
 $option{namespaces} = $option{namespaces} && PatroniCluster::can_cut_networks() ? 1 : 0;
+PatroniCluster::allow_priority() if $option{namespaces};
 $| = 1;
 binmode STDOUT, ':utf8';
 

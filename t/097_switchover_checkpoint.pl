@@ -1,6 +1,6 @@
 # The checkpoint before a switchover is over, with the WAL file that it makes for
 # later, before the server is told to stop: else clients would wait for that.  So
-# is the candidate's restartpoint at it.
+# is the candidate's restartpoint at it.  With synchronous replication, the primary also switches to that file.
 
 use strict;
 use warnings;
@@ -16,7 +16,9 @@ $cluster->start;
 
 for my $run (1 .. 2)
 {
+	$cluster->edit_config({ synchronous_mode => $run == 1 ? JSON::PP::false : 'quorum' });
 	my $old = $cluster->wait_for_leader;
+	$old->wait_for_sql("SELECT (current_setting('synchronous_standby_names') = '') = ($run = 1)");
 	my ($new) = $cluster->standbys;
 
 	$cluster->wait_for('the checkpoint after the promotion is over', sub {
@@ -38,7 +40,12 @@ for my $run (1 .. 2)
 	$old->try_sql('SELECT patroni.switchover()', timeout => 120);
 	$cluster->wait_for_leader(not => $old);
 	my ($before) = $old->log_text($offset) =~ /^(.*?)received fast shutdown request/ms;
-	like($before // '', qr/checkpoint complete: .* 1 WAL file\(s\) added/, "run $run: made before the server stops");
+	if ($run == 2)
+	{
+		cmp_ok($new->sql('SELECT file_offset FROM pg_walfile_name_offset(pg_last_wal_replay_lsn())'), '<', 2**20,
+			"run $run: the old timeline ends at the beginning of a file");
+	}
+	else { like($before // '', qr/checkpoint complete: .* 1 WAL file\(s\) added/, "run $run: made before the server stops"); }
 	($before) = $new->log_text($offset_of_new) =~ /^(.*?)received promote request/ms;
 	like($before // '', qr/restartpoint complete/, "run $run: so is the candidate's restartpoint");
 	$cluster->wait_until_failover_ready;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * priority.c
- *      CPU priority for the processes that the leader lease depends on.
+ *      CPU priority for the processes that the leader lease or a promotion depends on.
  *
  * Among hundreds of busy backends, an equal share of the CPU is too little to finish a TLS
  * handshake before it times out.  Linux may first divide the CPU among sessions, and each backend
@@ -21,15 +21,31 @@
 
 /* False: the kernel, which accepts ten such changes a second, asks for another attempt. */
 static bool
-raise_session(void)
+raise_session(pid_t pid)
 {
-	/* a session that was begun by another process may be an operator's shell */
-	int fd = getsid(0) == getpid() ? open("/proc/self/autogroup", O_WRONLY | O_CLOEXEC) : -1;
-	bool is_done = fd < 0 || dprintf(fd, "%d", WANTED_NICE) > 0 || errno != EAGAIN;
+	char path[64];
+	bool is_done;
+	int fd;
 
+	snprintf(path, sizeof(path), "/proc/%d/autogroup", (int) pid);
+	/* a session that was begun by another process may be an operator's shell */
+	fd = getsid(pid) == pid ? open(path, O_WRONLY | O_CLOEXEC) : -1;
+	is_done = fd < 0 || dprintf(fd, "%d", WANTED_NICE) > 0 || errno != EAGAIN;
 	if (fd >= 0)
 		close(fd);
 	return is_done;
+}
+
+static bool
+raise_process(pid_t pid, bool is_inherited)
+{
+	static const struct sched_param normal = { 0 };
+
+	/* a priority that the operator has set is left alone */
+	if (getpriority(PRIO_PROCESS, (id_t) pid) == 0 && sched_getscheduler(pid) == SCHED_OTHER &&
+		setpriority(PRIO_PROCESS, (id_t) pid, WANTED_NICE) == 0 && !is_inherited)
+		(void) sched_setscheduler(pid, SCHED_OTHER | SCHED_RESET_ON_FORK, &normal);
+	return getpriority(PRIO_PROCESS, (id_t) pid) != WANTED_NICE || raise_session(pid);
 }
 
 /*
@@ -39,15 +55,16 @@ raise_session(void)
 bool
 priority_raise(bool is_inherited)
 {
-	static const struct sched_param normal = { 0 };
 	static bool is_done;
 
-	if (is_done)
-		return true;
-	/* a priority that the operator has set is left alone */
-	if (getpriority(PRIO_PROCESS, 0) == 0 && sched_getscheduler(0) == SCHED_OTHER &&
-		setpriority(PRIO_PROCESS, 0, WANTED_NICE) == 0 && !is_inherited)
-		(void) sched_setscheduler(0, SCHED_OTHER | SCHED_RESET_ON_FORK, &normal);
-	is_done = getpriority(PRIO_PROCESS, 0) != WANTED_NICE || raise_session();
+	is_done = is_done || raise_process(getpid(), is_inherited);
 	return is_done;
+}
+
+/* Try once to raise the priority of another process of this user.  Ignores errors and PID 0. */
+void
+priority_raise_other(pid_t pid)
+{
+	if (pid > 0)
+		(void) raise_process(pid, false);
 }

@@ -8,7 +8,9 @@
 #define PATRONI_BASE_PRIORITY_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 extern bool priority_raise(bool is_inherited);
+extern void priority_raise_other(pid_t pid);
 
 #endif /* PATRONI_BASE_PRIORITY_H */

@@ -89,8 +89,8 @@ promotion_is_awaited(HaNode *node, int64_t since_ms)
 }
 
 /*
- * Will the first commits of the new leader wait for this standby, and has that
- * leader reported in the election that it has all WAL of this one?
+ * Will the first commits of the new leader wait for this standby?  Not if that leader has
+ * reported in the election that it lacks WAL of this one.  It may have won before it was asked.
  */
 static bool
 is_needed_for_commits(const HaNode *node)
@@ -98,9 +98,10 @@ is_needed_for_commits(const HaNode *node)
 	const HaPeer *leader = ha_race_answer(node, node->view.leader);
 
 	return ha_sync_is_active(node) && strcmp(node->view.sync.leader, node->view.leader) == 0 &&
-		   ha_sync_names_member(node, node->settings.name) && leader != NULL &&
-		   leader->is_reachable && leader->timeline == ha_own_timeline(node) &&
-		   leader->position >= ha_own_position(node);
+		   ha_sync_names_member(node, node->settings.name) &&
+		   (leader == NULL || !leader->is_reachable ||
+			(leader->timeline == ha_own_timeline(node) &&
+			 leader->position >= ha_own_position(node)));
 }
 
 /*

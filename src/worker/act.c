@@ -26,6 +26,8 @@
 #include "postgres/postgres_dir.h"
 #include "backend/compat.h"
 #include "worker/idle_sessions.h"
+#include "worker/replay_blockers.h"
+#include "worker/wal_switch.h"
 
 /* HostOps.act */
 void
@@ -93,6 +95,7 @@ act_promote(Worker *worker)
 		return;
 	}
 	look_expect_promotion(&worker->end.look, clock_now_ms());
+	replay_raise_priority();
 }
 
 /*
@@ -106,6 +109,32 @@ act_wake_summarizer(void)
 {
 	if (RecoveryInProgress() && PromoteIsTriggered())
 		COMPAT_WAKE_SUMMARIZER();
+}
+
+/*
+ * Start a function of this library as a background worker.  Returns a palloc'ed handle; NULL, with
+ * a warning, if none is free.
+ */
+BackgroundWorkerHandle *
+act_start_process(const char *name, const char *function, bool needs_database)
+{
+	BackgroundWorkerHandle *handle = NULL;
+	BackgroundWorker process = {
+		.bgw_flags =
+			BGWORKER_SHMEM_ACCESS | (needs_database ? BGWORKER_BACKEND_DATABASE_CONNECTION : 0),
+		.bgw_start_time =
+			needs_database ? BgWorkerStart_RecoveryFinished : BgWorkerStart_ConsistentState,
+		.bgw_restart_time = BGW_NEVER_RESTART,
+	};
+
+	strlcpy(process.bgw_name, name, sizeof(process.bgw_name));
+	strlcpy(process.bgw_type, name, sizeof(process.bgw_type));
+	strlcpy(process.bgw_library_name, WORKER_LIBRARY, sizeof(process.bgw_library_name));
+	strlcpy(process.bgw_function_name, function, sizeof(process.bgw_function_name));
+	if (!RegisterDynamicBackgroundWorker(&process, &handle))
+		ereport(WARNING, (errmsg("could not start process \"%s\"", name),
+						  errhint("Increase \"max_worker_processes\".")));
+	return handle;
 }
 
 /* Request a checkpoint, or a restartpoint, and do not wait for it. */
@@ -198,8 +227,10 @@ act_run(Worker *worker, void *argument)
 			act_follow(worker, action);
 			break;
 		case HA_CHECKPOINT:
-			if (strcmp(action->rule, "switchover") != 0 || !idle_sessions_begin(worker))
+			if (strcmp(action->rule, "switchover") != 0)
 				act_checkpoint(worker);
+			else if (!idle_sessions_begin(worker))
+				wal_switch_begin(worker);
 			break;
 		case HA_CREATE_SLOT:
 			slot_keeper_create(worker, action);

@@ -33,6 +33,7 @@
 
 #include "backend/compat.h"
 #include "base/clock.h"
+#include "worker/wal_switch.h"
 
 #define IDLE_MIN_MS	 5000 /* since the session's last statement */
 #define SESSIONS_MIN 50	  /* fewer do not delay a shutdown much */
@@ -109,7 +110,7 @@ request_version(const Worker *worker)
 
 /*
  * The HA loop asks for the checkpoint of a switchover.  True: sessions are closed
- * first, and idle_sessions_turn() will request the checkpoint.  May raise an ERROR.
+ * first, and idle_sessions_turn() will call wal_switch_begin().  May raise an ERROR.
  */
 bool
 idle_sessions_begin(const Worker *worker)
@@ -153,7 +154,7 @@ idle_sessions_turn(Worker *worker, void *argument)
 	closing.version = 0;
 	ereport(LOG, (errmsg("closed %d idle sessions in %lld ms to shorten the switchover",
 						 closing.n_closed, (long long) spent_ms)));
-	act_checkpoint(worker);
+	wal_switch_begin(worker);
 }
 
 /* Milliseconds until idle_sessions_turn() has to be called again; INT_MAX = no need. */

@@ -54,6 +54,7 @@
 #include "worker/idle_sessions.h"
 #include "worker/log_forward.h"
 #include "worker/replay_blockers.h"
+#include "worker/wal_switch.h"
 #include "backend/server_layout.h"
 
 COMPAT_MODULE_MAGIC("patroni_worker", PATRONI_BGW_VERSION);
@@ -477,6 +478,7 @@ worker_turn(Worker *worker)
 	(void) worker_guard(worker, commit_watch_turn, NULL);
 	(void) worker_guard(worker, replay_blockers_turn, NULL);
 	(void) worker_guard(worker, idle_sessions_turn, NULL);
+	(void) worker_guard(worker, wal_switch_turn, NULL);
 	(void) worker_guard(worker, turn_outputs, NULL);
 	MemoryContextSwitchTo(worker->context);
 	MemoryContextReset(worker->turn_context);

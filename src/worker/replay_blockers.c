@@ -35,6 +35,7 @@
 #include "utils/wait_event.h"
 
 #include "base/clock.h"
+#include "base/priority.h"
 #include "ha/replay.h"
 #include "backend/compat.h"
 
@@ -65,6 +66,17 @@ find_startup_process(void)
 		pgstat_clear_backend_activity_snapshot();
 	}
 	return AuxiliaryPidGetProc(startup_pid);
+}
+
+/*
+ * Give the startup process CPU priority for a promotion, at whose end it exits.  Clients that
+ * look for the primary start many backends just then.  May raise an ERROR.
+ */
+void
+replay_raise_priority(void)
+{
+	if (find_startup_process() != NULL)
+		priority_raise_other(startup_pid);
 }
 
 /* Is the startup process of this standby waiting for recovery_min_apply_delay? */

@@ -10,6 +10,7 @@
 #include "worker/worker.h"
 
 extern void replay_blockers_turn(Worker *worker, void *argument);
+extern void replay_raise_priority(void);
 extern bool replay_waits_for_delay(void);
 extern int replay_blockers_timeout_ms(const Worker *worker);
 

@@ -296,27 +296,6 @@ slot_keeper_advance(const HaAction *action)
 
 /* --- logical slots --- */
 
-static void
-start_process(const char *name, const char *function, bool needs_database)
-{
-	BackgroundWorker process;
-	BackgroundWorkerHandle *handle;
-
-	memset(&process, 0, sizeof(process));
-	strlcpy(process.bgw_name, name, sizeof(process.bgw_name));
-	strlcpy(process.bgw_type, name, sizeof(process.bgw_type));
-	process.bgw_flags = BGWORKER_SHMEM_ACCESS |
-		(needs_database ? BGWORKER_BACKEND_DATABASE_CONNECTION : 0);
-	process.bgw_start_time = needs_database ? BgWorkerStart_RecoveryFinished : BgWorkerStart_ConsistentState;
-	process.bgw_restart_time = BGW_NEVER_RESTART;
-	strlcpy(process.bgw_library_name, WORKER_LIBRARY, sizeof(process.bgw_library_name));
-	strlcpy(process.bgw_function_name, function, sizeof(process.bgw_function_name));
-	if (!RegisterDynamicBackgroundWorker(&process, &handle))
-		ereport(WARNING,
-				(errmsg("could not start process \"%s\"", name),
-				 errhint("Increase \"max_worker_processes\".")));
-}
-
 /* Can the next logical slot of the queue be created now? */
 bool
 slot_keeper_is_due(int64 now_ms)
@@ -355,7 +334,7 @@ slot_keeper_make_next(int64 now_ms)
 		LWLockAcquire(shared->lock, LW_EXCLUSIVE);
 		shared->slots.to_make = wish;
 		LWLockRelease(shared->lock);
-		start_process("patroni slot maker", SLOT_MAKER_FUNCTION, true);
+		act_start_process("patroni slot maker", SLOT_MAKER_FUNCTION, true);
 		return;
 	}
 }
@@ -480,7 +459,7 @@ tell_copier(Worker *worker, const char *url, const char *held_by, const char *te
 		now_ms >= copier_started_ms + START_EVERY_MS)
 	{
 		copier_started_ms = now_ms;
-		start_process("patroni slot copier", SLOT_COPIER_FUNCTION, false);
+		act_start_process("patroni slot copier", SLOT_COPIER_FUNCTION, false);
 	}
 }
 

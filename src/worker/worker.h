@@ -15,6 +15,7 @@
 
 #include "postgres.h"
 
+#include "postmaster/bgworker.h"
 #include "storage/latch.h"
 #include "utils/memutils.h"
 
@@ -144,6 +145,8 @@ extern void act_event_record(void *context, const char *rule, const char *reason
 extern void act_log_record(void *context, int level, const char *message,
 						   const char *detail, const char *hint);
 extern void act_checkpoint(Worker *worker);
+extern BackgroundWorkerHandle *act_start_process(const char *name, const char *function,
+												 bool needs_database);
 extern void act_wake_summarizer(void);
 extern bool act_run_records(void *context);	/* true: did something */
 

@@ -297,7 +297,7 @@ synchronous_standby_connects_during_the_promotion(void **state)
 	assert_false(follows_unpromoted_winner((Answer){ 0 }, "{\"leader\":\"node3\"}"));
 	assert_false(follows_unpromoted_winner((Answer){ .position = END_OF_WAL - 8 }, needed));
 	assert_false(follows_unpromoted_winner((Answer){ .timeline = 7 }, needed));
-	assert_false(follows_unpromoted_winner((Answer){ .is_silent = true }, needed));
+	assert_true(follows_unpromoted_winner((Answer){ .is_silent = true }, needed));
 }
 
 /* It has the source's next timeline, whose id the new leader may get for other WAL. */
