@@ -10,6 +10,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
 #include <linux/close_range.h>
 #include <signal.h>
 #include <stdio.h>
@@ -210,4 +212,20 @@ process_scrub_environment(void)
 		else
 			variable++;
 	}
+}
+
+/*
+ * Execute the program arguments[0] from the directory of this one, or else from PATH.  Returns only
+ * on failure, with errno set.
+ */
+void
+process_execute_sibling(const char *const *arguments)
+{
+	char own[PATH_MAX] = "";
+	char path[PATH_MAX];
+
+	if (readlink("/proc/self/exe", own, sizeof(own) - 1) > 0 &&
+		snprintf(path, sizeof(path), "%s/%s", dirname(own), arguments[0]) < (int) sizeof(path))
+		execv(path, (char *const *) arguments);
+	execvp(arguments[0], (char *const *) arguments);
 }

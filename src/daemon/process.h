@@ -52,6 +52,8 @@ extern pid_t process_fork(void);
  */
 extern void process_child_init(int keep);
 
+extern void process_execute_sibling(const char *const *arguments);
+
 /* Variables that no child of ours may see are unset. */
 extern void process_scrub_environment(void);
 

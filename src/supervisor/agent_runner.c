@@ -11,7 +11,6 @@
 #include "supervisor/agent_runner.h"
 
 #include <errno.h>
-#include <libgen.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -75,10 +74,6 @@ execute_agent(const Supervisor *supervisor, pid_t parent)
 	char command[OPERATION_MAX + 8];
 	const char *with_file[] = { PROGRAM, "-c", supervisor->config_path, command, NULL };
 	const char *without[] = { PROGRAM, command, NULL };
-	char *const *arguments =
-		(char *const *) (supervisor->config_path != NULL ? with_file : without);
-	char own[PATH_MAX] = "";
-	char path[PATH_MAX + sizeof(PROGRAM)];
 
 	snprintf(command, sizeof(command), "%s-agent", runner.operation);
 	process_child_init(-1);
@@ -86,12 +81,7 @@ execute_agent(const Supervisor *supervisor, pid_t parent)
 	if (setsid() < 0 || prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || getppid() != parent ||
 		dup2(STDERR_FILENO, STDOUT_FILENO) < 0 || unsetenv("DCS_URL") != 0)
 		_exit(1);
-	if (readlink("/proc/self/exe", own, sizeof(own) - 1) > 0)
-	{
-		snprintf(path, sizeof(path), "%s/" PROGRAM, dirname(own));
-		execv(path, arguments);
-	}
-	execvp(PROGRAM, arguments);
+	process_execute_sibling(supervisor->config_path != NULL ? with_file : without);
 	fprintf(stderr, "could not run \"" PROGRAM "\": %s\n", strerror(errno));
 	_exit(127);
 }

@@ -15,7 +15,6 @@
 #include "supervisor/built_in_dcs.h"
 
 #include <errno.h>
-#include <libgen.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -65,20 +64,14 @@ static void
 run_store(const Supervisor *supervisor, pid_t parent)
 {
 	const char *arguments[] = { PROGRAM, STORE_OPTION_SUPERVISED, supervisor->config_path, NULL };
-	char own[PATH_MAX] = "";
-	char path[PATH_MAX + sizeof(PROGRAM)];
 
 	process_child_init(-1);
 	/* Ctrl-C must not stop it before the leader lock is released */
 	(void) setsid();
 	if (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || getppid() != parent)
 		_exit(1);
-	if (readlink("/proc/self/exe", own, sizeof(own) - 1) > 0)
-	{
-		snprintf(path, sizeof(path), "%s/" PROGRAM, dirname(own));
-		execve(path, (char *const *) arguments, supervisor->environment);
-	}
-	execvpe(PROGRAM, (char *const *) arguments, supervisor->environment);
+	environ = supervisor->environment;
+	process_execute_sibling(arguments);
 	fprintf(stderr, "could not run \"" PROGRAM "\": %s\n", strerror(errno));
 	_exit(127);
 }

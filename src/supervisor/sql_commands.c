@@ -20,7 +20,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -283,8 +282,6 @@ execute(const Run *run, const json_t *words, json_int_t timeout_ms)
 {
 	const char **arguments = calloc(json_array_size(words) + 4, sizeof(char *));
 	const char *config_path = run->supervisor->config_path;
-	char own[PATH_MAX] = "";
-	char path[PATH_MAX + sizeof(PROGRAM)];
 	int n = 0;
 
 	if (arguments == NULL || dup2(run->output_fd, STDOUT_FILENO) < 0 ||
@@ -302,12 +299,7 @@ execute(const Run *run, const json_t *words, json_int_t timeout_ms)
 		arguments[n++] = json_string_value(json_array_get(words, i));
 	/* a pending alarm survives execv(), and its default action terminates the process */
 	(void) alarm((unsigned) ((timeout_ms + 999) / 1000));
-	if (readlink("/proc/self/exe", own, sizeof(own) - 1) > 0)
-	{
-		snprintf(path, sizeof(path), "%s/" PROGRAM, dirname(own));
-		execv(path, (char *const *) arguments);
-	}
-	execvp(PROGRAM, (char *const *) arguments);
+	process_execute_sibling(arguments);
 	fprintf(stderr, "Error: could not run \"" PROGRAM "\": %s\n", strerror(errno));
 	_exit(127);
 }

@@ -8,12 +8,9 @@
 
 #include <string.h>
 
-#include "config/seal.h"
+#include "config/rotation.h"
 #include "ctl/local_server.h"
 #include "postgres/session_timeouts.h"
-
-/* It exists while rotate-password runs, which may have been at the recovery target. */
-#define ROTATION_ROLE "patroni_rotation"
 
 /* Run the statement that a query with three parameters returns. */
 static bool
@@ -53,7 +50,7 @@ set_role(PGconn *conn, const Credentials *user, const char *options, Error *erro
 static const char *
 permanent_superuser(const Settings *settings)
 {
-	if (strcmp(settings->superuser.username, ROTATION_ROLE) != 0)
+	if (strcmp(settings->superuser.username, ROTATION_TEMPORARY_ROLE) != 0)
 		return settings->superuser.username;
 	return json_string_value(
 		secret_as_written(settings->document, "postgresql.authentication.superuser.username"));
@@ -89,7 +86,9 @@ restore_roles(const Settings *settings, pid_t postmaster, Error *error)
 				   (int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
 	if (ok)
 		PQclear(PQexec(conn, session_timeouts_sql(PQserverVersion(conn))));
-	ok = ok && local_server_run(conn, "DROP ROLE IF EXISTS " ROTATION_ROLE, NULL, error) &&
+	/* rotate-password may have been running at the recovery target */
+	ok = ok &&
+		 local_server_run(conn, "DROP ROLE IF EXISTS " ROTATION_TEMPORARY_ROLE, NULL, error) &&
 		 set_role(conn, &settings->rewind, "LOGIN", error) &&
 		 set_role(conn, &settings->replication, "LOGIN REPLICATION", error) &&
 		 set_role(conn, &settings->superuser, "LOGIN SUPERUSER", error);
