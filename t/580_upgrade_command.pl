@@ -9,7 +9,7 @@ use MajorUpgrade;
 use PatroniCluster;
 use Test::More;
 
-my $up = MajorUpgrade->new('up');
+my $up = MajorUpgrade->new('up', has_wal_directory => 1);
 my ($cluster, $from, $to) = @{$up}{qw(cluster from to)};
 my $leader = $cluster->leader;
 
@@ -38,6 +38,16 @@ $cluster->wait_until_replayed;
 
 like($up->ctl(qw(upgrade --force --to), $to, '--keep', $leader->{name}), qr/^1 .*not a standby/s, 'the primary cannot be kept');
 like($up->ctl(qw(upgrade back --force)), qr/^1 .*no standby was kept/s, 'there is nothing to go back to');
+for ([ 'citus: {group: 0, database: postgres}', 'a Citus cluster' ], [ 'multisite: {name: east}', 'a cluster with two sites' ],
+	[ 'kubernetes: {labels: {app: demo}}', 'a cluster on Kubernetes' ])
+{
+	my ($section, $kind) = @$_;
+	my $file = "$cluster->{base}/other.yml";
+
+	PatroniCluster::spew($file, "$section\n" . PatroniCluster::slurp($leader->{yaml}));
+	like(join(' ', PatroniCluster::run_command([ qw(patroni_ctl -c), $file, qw(upgrade --force --to), $to ])),
+		qr/^1 .*cannot upgrade $kind.*manual-upgrade/s, "$kind is refused");
+}
 $leader->sql("BEGIN; PREPARE TRANSACTION 'open'");
 like($up->ctl(qw(upgrade --force --to 98)), qr/^1 (?=.*prepared transactions: open)(.*Problem: [^\n]*install postgresql-98){3}/s,
 	'the problems of all members are listed');
@@ -60,13 +70,17 @@ my ($standby) = $cluster->standbys_of($leader);
 
 kill 'STOP', @agent;
 is($standby->sql('SELECT count(*) FROM pgbench_accounts'), 100_000, 'standbys serve reads meanwhile');
-like($up->ctl("check"), qr/the upgrade is in progress/, "the verdict says so");
+my $report = $up->ctl('check');
+
+like($report, qr/the upgrade is in progress/, 'the verdict says so');
+unlike($report, qr/patroni_ctl (?:reinit|failover|resume)/, 'and suggests nothing that would disturb it');
 kill 'CONT', @agent;
 like($up->ctl(qw(upgrade --to), $to), qr/^0 .*already in progress.*Success: the cluster runs PostgreSQL $to.*ALTER EXTENSION hstore UPDATE/s,
 	'the command follows the upgrade, and lists the extensions to update');
 is($up->wait_until_healthy, $leader, 'the primary is the same');
 is($up->running_versions, "$to $to $to", 'all members have the new version');
 is(inodes(), $inodes, 'and their own files');
+is(readlink "$_->{data_directory}/pg_wal", "$_->{directory}/wal-$to", "the WAL of $_->{name} stays outside") for $cluster->nodes;
 is($leader->sql('SHOW work_mem'), '5MB', 'ALTER SYSTEM is kept');
 is($leader->sql("SELECT count(*) FROM pg_stats WHERE tablename = 'pgbench_accounts'"), 4, 'there are statistics');
 $writer->wait_for_more;
@@ -76,7 +90,7 @@ $cluster->stop_beside('pgbench');
 is($writer->stop->{errors}, 0, 'the writer had no error');
 
 like($up->ctl(qw(upgrade finish --force)), qr/^0 /, 'finish succeeds');
-is(join(' ', grep { -e } map { glob "$_->{directory}/{$from/demo,space/PG_${from}_*,$to/demo/pgsql_tmp*}" } $cluster->nodes), '', 'the old data is removed');
+is(join(' ', grep { -e } map { glob "$_->{directory}/{$from/demo,wal,space/PG_${from}_*,$to/demo/pgsql_tmp*}" } $cluster->nodes), '', 'the old data is removed');
 
 my $contents = join '', 'SELECT lo_get(4711);',
   map { "SELECT count(*), sum(hashtext(t::text)) FROM $_ t;" } qw(pgbench_accounts pgbench_branches pgbench_tellers pgbench_history wide writes);

@@ -15,8 +15,17 @@ my $all = 'check,pause,stop,pg_upgrade,seed,adopt,start,resume,analyze';
 my @cases = $ENV{CASES} ? split(' ', $ENV{CASES})
   : !$ENV{PATRONI_TEST_LONG} ? 'seed,start:primary:host'
   : qw(each:primary:host each:standby:host each:primary:supervisor each:primary:agent each:all:host each:standby:supervisor
-	each:primary:server each:all:dcs pg_upgrade:primary:cancel pg_upgrade:primary:lost start:standby:lost adopt:primary:back);
+	each:standby:agent each:primary:server each:standby:server each:all:dcs
+	pg_upgrade:primary:cancel pg_upgrade:primary:lost start:standby:lost adopt:primary:back);
 my ($up, $cluster, $writer, $n_clusters);
+
+# In some phases a server is started only later, by pg_upgrade or on the new version.
+sub await_server
+{
+	my ($node) = @_;
+
+	return $cluster->wait_for('a server runs', sub { $up->find_directories; (() = $node->pids('server')) > 1 }, every_ms => 5);
+}
 
 sub inject
 {
@@ -57,7 +66,7 @@ while (my $case = shift @cases)
 	my @phases = split /,/, $phases;
 	my @hit;
 
-	$up //= MajorUpgrade->new('f' . ++$n_clusters);
+	$up //= MajorUpgrade->new('f' . ++$n_clusters, has_wal_directory => 1);
 	$cluster = $up->{cluster};
 	$writer = $up->{proxies}->pgbouncer_writer('app', interval_ms => 100);
 	my $leader = $cluster->leader;
@@ -69,6 +78,7 @@ while (my $case = shift @cases)
 	while (@phases && $up->wait_for_phase($observer, $phases[0], $offset))
 	{
 		push @hit, shift @phases;
+		await_server(@nodes) if $fault eq 'server' && $hit[-1] =~ /^(?:pg_upgrade|start)$/;
 		inject($fault, @nodes);
 	}
 	die $up->wait_for_end->{message} unless @hit;

@@ -131,6 +131,8 @@ sub majority_lost
 	$hosts->boot($_) for 1, 2;
 	$hosts->on($_, 'systemctl start --no-block patroni_store@main') for 1, 2;
 	verdict_leads_to('The majority is lost');
+	like(($hosts->try_on(3, 'patroni_ctl failover --candidate 10.0.0.3', input => "n\n"))[2], qr/may still accept writes.*--primary-is-down/,
+		'a plain failover names the option that is needed');
 	follow(3, 'patroni_ctl failover', add => '--force', prints => 'Successfully failed over to "10.0.0.3"');
 	accepts_writes('on the last member');
 	supervisors('start', 1, 2);

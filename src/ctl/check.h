@@ -24,6 +24,7 @@ typedef struct Check
 	json_t *alike;			 /* what all should have alike: by its name, who had it first and how */
 	json_t *remarks;		 /* by text: its remedy and the members that it applies to */
 	json_t *rows;			 /* the findings, for a format other than pretty; else NULL */
+	bool is_in_operation;	 /* an upgrade or a restore stops and starts the servers */
 	int n_problems;
 } Check;
 

@@ -176,6 +176,7 @@ check_health(Check *check, const json_t *health)
 	{
 		report_problem(check, check->ctl->scope, text_of(reason, "member"),
 					   text_of(reason, "message"), text_of(reason, "hint"));
+		check->is_in_operation |= strcmp(text_of(reason, "code"), "operation") == 0;
 	}
 	json_array_foreach(json_object_get(health, "notes"), i, reason)
 	{
@@ -422,7 +423,11 @@ check_member(Check *check)
 					 "Note: the REST API uses plain HTTP, so its password is sent unencrypted");
 	if (ours != NULL)
 		check_overview(check);
-	check_server(check);
+	if (check->is_in_operation)
+		check_remark(check, "Run this command again afterwards.",
+					 "Note: PostgreSQL is not checked during an upgrade or a restore");
+	else
+		check_server(check);
 	json_decref(status);
 	json_decref(check->overview);
 	check->overview = NULL;

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "cluster/voters.h"
 #include "ctl/lost_primary.h"
 #include "ha/patience.h"
 
@@ -409,6 +410,17 @@ replace_lost_primary(const Change *change)
 	return lost_primary_replace(change->ctl, change->cluster, change->candidate);
 }
 
+/* A request alone does not end the wait for a majority of the members. */
+static void
+warn_of_missing_majority(const Change *change)
+{
+	char text[ERROR_TEXT_MAX];
+
+	if (!change->ctl->flags[OPTION_PRIMARY_IS_DOWN] &&
+		voters_are_awaited(&change->group->view, text, sizeof(text)))
+		ctl_warn("%s. " VOTERS_HINT, text);
+}
+
 static int
 change_leader(Ctl *ctl, const char *action)
 {
@@ -426,6 +438,7 @@ change_leader(Ctl *ctl, const char *action)
 	if (choose_group(&change) && await_members(&change))
 	{
 		change.group = &change.cluster->groups[0];
+		warn_of_missing_majority(&change);
 		if (choose_leader(&change) && check_site(&change) && choose_candidate(&change) && confirm_asynchronous(&change) &&
 			choose_time(&change))
 		{

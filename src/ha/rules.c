@@ -257,7 +257,7 @@ const HaRule ha_leader_rules[] = {
 	{"site-wal-elsewhere", F(SITE_WAL_ELSEWHERE), 0, HA_DO_RELEASE,
 	"only another member has the WAL with which this site took over"},
 	{"site-lease-first", F(SITE_BLOCKS), 0, HA_DO_WAIT,
-	"not promoting: this member needs the site lease and a timeline ID from the witness", HA_SAYS_SITE},
+	"not promoting: this member needs the site lease and a timeline ID from the witness DCS", HA_SAYS_SITE},
 	{"prepare-first", F(UNPREPARED), 0, HA_DO_PREPARE,
 	"this member holds the leader lock"},
 	{"claim-timeline", 0, F(TIMELINE_CLAIMED), HA_DO_CLAIM_TIMELINE,

@@ -65,14 +65,15 @@ sub create_tablespace
 	return;
 }
 
-# A running cluster.  The object also serves as its {store}, to read DCS keys.
+# A running cluster.  The object also serves as its {store}, to read DCS keys.  Options: locks, has_wal_directory.
 sub new
 {
 	my ($class, $name, %option) = @_;
 	my $self = bless { locks => 64, %option }, $class;
 
 	@{$self}{qw(from to)} = versions();
-	my $cluster = $self->{cluster} = setup_cluster($name);
+	my $cluster = $self->{cluster} = setup_cluster($name,
+		options => sub { $self->{has_wal_directory} ? ('--wal-dir', "$_[0]{directory}/wal") : () });
 
 	$cluster->{store} = $self;
 	$self->{proxies} = Proxies->new($cluster);
