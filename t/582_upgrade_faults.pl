@@ -15,7 +15,7 @@ my $all = 'check,pause,stop,pg_upgrade,seed,adopt,start,resume,analyze';
 my @cases = $ENV{CASES} ? split(' ', $ENV{CASES})
   : !$ENV{PATRONI_TEST_LONG} ? 'seed,start:primary:host'
   : qw(each:primary:host each:standby:host each:primary:supervisor each:primary:agent each:all:host each:standby:supervisor
-	each:standby:agent each:primary:server each:standby:server each:all:dcs
+	each:standby:agent each:primary:server each:standby:server each:all:dcs each:primary:store each:primary:worker
 	pg_upgrade:primary:cancel pg_upgrade:primary:lost start:standby:lost adopt:primary:back);
 my ($up, $cluster, $writer, $n_clusters);
 
@@ -34,7 +34,8 @@ sub inject
 	$up->find_directories;
 	return $up->ctl(qw(upgrade --cancel)) if $fault eq 'cancel';
 	return kill 'KILL', $cluster->wait_for('the agent runs', sub { ($up->agent_pids(@nodes))[0] }, every_ms => 5) if $fault eq 'agent';
-	return kill 'KILL', $nodes[0]->pids('server') if $fault eq 'server';
+	return kill 'KILL', $nodes[0]->pids($fault) if $fault eq 'server' || $fault eq 'worker';
+	return kill 'KILL', grep { (readlink("/proc/$_/exe") // '') =~ /patroni_store$/ } $nodes[0]->pids('all') if $fault eq 'store';
 	return kill 'KILL', SetupCluster::etcd_pids(map { $_->pids('supervisor') } @nodes) if $fault eq 'dcs';
 	for my $node (@nodes)
 	{

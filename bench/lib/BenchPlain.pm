@@ -116,7 +116,8 @@ sub heal
 	{
 		$self->{primary}->sql('CHECKPOINT');
 		$self->wait_for('the backends of the former primary exit', sub {
-			!grep { (readlink($_) // '') eq $old->{data_directory} } glob '/proc/[0-9]*/cwd';
+			# one may wait for a lock that a killed walsender held
+			!kill 'KILL', map { m{(\d+)} } grep { (readlink($_) // '') eq $old->{data_directory} } glob '/proc/[0-9]*/cwd';
 		});
 		# an init process that is slow to reap leaves the PID in use
 		unlink "$old->{data_directory}/postmaster.pid", "$self->{sockets}/.s.PGSQL.$old->{port}.lock";

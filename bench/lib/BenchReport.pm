@@ -303,6 +303,10 @@ The walsenders of a large primary are stopped 20 ms before its postmaster is kil
 The floor is PostgreSQL without a manager. Its switchover is a checkpoint, `pg_ctl stop -m fast` (which polls every 100 ms), `pg_promote()`, and a new `primary_conninfo` for the other standby.
 After a kill, it promotes the standby with the most WAL as soon as both streams have ended.
 
+The CPUs are saturated during an outage, mostly by the backends of reconnecting clients. The DCS, the proxies and the restart of the former primary share them, which they would not on separate hosts.
+The floor has none of these three, and the large clusters have no proxies. patroni_bgw may [raise its CPU priority](../reference/heartbeats.md#cpu-priority), as under its systemd units.
+Its [switch to a new WAL segment](../reference/switchover.md) delays commits once before the outage of a switchover, which is not included.
+
 | name | product | replication | settings |
 |---|---|---|---|
 $products

@@ -168,7 +168,8 @@ postmaster_reload(pid_t postmaster, Error *error)
  * Server processes without postmaster.  A process whose parent is a server
  * process has one, and the process that postmaster.pid names is one, unless
  * it is itself the child of a stranger and the file is stale: the caller must
- * know that no postmaster is alive before it sends a signal.
+ * know that no postmaster is alive before it sends a signal.  With signal 0 the result is
+ * 0 or 1: callers poll, and hundreds of exiting backends need the CPU.
  */
 int
 postmaster_orphans(const char *data_directory, int signal)
@@ -197,8 +198,9 @@ postmaster_orphans(const char *data_directory, int signal)
 		if (pid == getpid() || !is_server_process(pid, &directory))
 			continue;
 		count++;
-		if (signal != 0)
-			kill(pid, signal);
+		if (signal == 0)
+			break;
+		kill(pid, signal);
 	}
 	closedir(proc);
 	return count;

@@ -449,10 +449,11 @@ postmaster_kill_orphans(Postmaster *postmaster)
 	{
 		char		message[120];
 
-		snprintf(message, sizeof(message), "terminating %d processes that outlived their postmaster", count);
+		snprintf(message, sizeof(message),
+				 "terminating %d processes that outlived their postmaster",
+				 postmaster_orphans(postmaster->paths.data_dir, SIGQUIT));
 		log_line(postmaster, 2, message);
 		postmaster->orphans_told = true;
-		postmaster_orphans(postmaster->paths.data_dir, SIGQUIT);
 	}
 	else if (now_ms - postmaster->orphans_since_ms > ORPHAN_KILL_AFTER_MS)
 		postmaster_orphans(postmaster->paths.data_dir, SIGKILL);

@@ -75,7 +75,7 @@ extern bool postmaster_signal(Postmaster *postmaster, int signal, Error *error) 
 
 /*
  * Server processes that outlived their postmaster: SIGQUIT first, SIGKILL
- * from the second call on after 1 s.  Returns how many are left; a server
+ * from the second call on after 1 s.  Returns 1 if any is left; a server
  * must not be started before it is 0.  Call again after some ms.
  */
 extern int	postmaster_kill_orphans(Postmaster *postmaster);
