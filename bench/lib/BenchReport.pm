@@ -283,6 +283,7 @@ This page is written by `make bench` from bench/results/benchmarks.json; nothing
 ## Targets
 
 These are computed from the medians under [All figures](#all-figures), where the number of runs is given.
+The throughput is one series of 21 alternating rounds, whose result varies by more than the 2 % that its target allows.
 
 ${\BenchTargets::table($results)}
 ## Method
