@@ -16,7 +16,7 @@ my @cases = $ENV{CASES} ? split(' ', $ENV{CASES})
   : !$ENV{PATRONI_TEST_LONG} ? 'seed,start:primary:host'
   : qw(each:primary:host each:standby:host each:primary:supervisor each:primary:agent each:all:host each:standby:supervisor
 	each:standby:agent each:primary:server each:standby:server each:all:dcs each:primary:store each:primary:worker
-	pg_upgrade:primary:cancel pg_upgrade:primary:lost start:standby:lost adopt:primary:back);
+	stop:primary:stall pg_upgrade:primary:cancel pg_upgrade:primary:lost start:standby:lost adopt:primary:back);
 my ($up, $cluster, $writer, $n_clusters);
 
 # In some phases a server is started only later, by pg_upgrade or on the new version.
@@ -36,6 +36,7 @@ sub inject
 	return kill 'KILL', $cluster->wait_for('the agent runs', sub { ($up->agent_pids(@nodes))[0] }, every_ms => 5) if $fault eq 'agent';
 	return kill 'KILL', $nodes[0]->pids($fault) if $fault eq 'server' || $fault eq 'worker';
 	return kill 'KILL', grep { (readlink("/proc/$_/exe") // '') =~ /patroni_store$/ } $nodes[0]->pids('all') if $fault eq 'store';
+	return kill 'STOP', grep { PatroniCluster::slurp("/proc/$_/cmdline") =~ /checkpointer/ } $nodes[0]->pids('server') if $fault eq 'stall';
 	return kill 'KILL', SetupCluster::etcd_pids(map { $_->pids('supervisor') } @nodes) if $fault eq 'dcs';
 	for my $node (@nodes)
 	{
@@ -75,7 +76,7 @@ while (my $case = shift @cases)
 	my $observer = ($cluster->standbys)[1];
 	my $offset = $observer->log_size;
 
-	like($up->ctl(qw(upgrade --force --no-wait --to), $to, $fault eq 'lost' ? qw(--timeout 30) : ()), qr/^0 /, "$case: the upgrade begins");
+	like($up->ctl(qw(upgrade --force --no-wait --to), $to, $fault =~ /lost|stall/ ? qw(--timeout 30) : ()), qr/^0 /, "$case: the upgrade begins");
 	while (@phases && $up->wait_for_phase($observer, $phases[0], $offset))
 	{
 		push @hit, shift @phases;

@@ -247,18 +247,34 @@ agent_server_runs(const char *data_directory)
 		   postmaster_is_alive(data_directory, file.pid);
 }
 
-/* Signal the postmaster, if there is one, and wait until all server processes have exited. */
-bool
-agent_stop_server(const char *data_directory, int signal_number, int timeout_ms, Error *error)
+static void
+signal_postmaster(const char *data_directory, int signal_number)
 {
-	int64_t until_ms = clock_now_ms() + timeout_ms;
 	PostmasterFile file;
 
 	if (postmaster_file_read(data_directory, &file) &&
 		postmaster_is_alive(data_directory, file.pid))
 		(void) kill(file.pid, signal_number);
+}
+
+/*
+ * Signal the postmaster, if there is one, and wait until all server processes have exited.
+ *
+ * A server in crash recovery gets an immediate shutdown.  It cannot be shut down cleanly, and after
+ * the crash of a backend, a fast shutdown at that time may never end (seen with PostgreSQL 17).
+ */
+bool
+agent_stop_server(const char *data_directory, int signal_number, int timeout_ms, Error *error)
+{
+	int64_t until_ms = clock_now_ms() + timeout_ms;
+	ControlFile control;
+
+	signal_postmaster(data_directory, signal_number);
 	while (agent_server_runs(data_directory) || postmaster_orphans(data_directory, 0) > 0)
 	{
+		if (control_file_load(data_directory, &control, NULL) &&
+			control.state == HA_CONTROL_IN_CRASH_RECOVERY)
+			signal_postmaster(data_directory, SIGQUIT);
 		if (clock_now_ms() >= until_ms)
 			return error_set(error, "the server in \"%s\" did not stop within %d s", data_directory,
 							 timeout_ms / 1000);

@@ -499,6 +499,23 @@ has_paused_cluster(const Upgrade *up)
 	return has_begun(up, "pause") || has_begun(up, "back-pause");
 }
 
+/*
+ * The HA loop waits for a shutdown that it has not begun.  So one that is stuck is made immediate
+ * after half of the timeout, which leaves the rest for the start.  False: it is still in progress.
+ */
+static bool
+end_shutdown(Upgrade *up)
+{
+	const char *directory = up->agent.settings.data_dir;
+	PostmasterFile file;
+
+	if (!agent_server_runs(directory) || !postmaster_file_read(directory, &file) ||
+		strcmp(file.status, "stopping") != 0)
+		return true;
+	return clock_now_ms() - up->phase_ms > number_of(up->record, "step_timeout_ms") / 2 &&
+		   agent_stop_server(directory, SIGQUIT, 1000, &up->error);
+}
+
 static StepResult
 undo(Upgrade *up)
 {
@@ -508,6 +525,8 @@ undo(Upgrade *up)
 		return STEP_WAITS;
 	if (agent_is_held(&up->agent))
 		return upgrade_catch_up(up);
+	if (has_paused_cluster(up) && !end_shutdown(up))
+		return waits(up, "PostgreSQL does not stop");
 	if (strcmp(text_of(up->plan, "id"), text_of(up->record, "id")) == 0 && !upgrade_clean_up(up))
 		return STEP_FAILED;
 	if (!has_paused_cluster(up) || !is_paused(up))
