@@ -448,10 +448,10 @@ postmaster_kill_orphans(Postmaster *postmaster)
 	else if (!postmaster->orphans_told && now_ms - postmaster->orphans_since_ms >= ORPHAN_QUIT_AFTER_MS)
 	{
 		char		message[120];
+		int n_signaled = postmaster_orphans(postmaster->paths.data_dir, SIGQUIT);
 
 		snprintf(message, sizeof(message),
-				 "terminating %d processes that outlived their postmaster",
-				 postmaster_orphans(postmaster->paths.data_dir, SIGQUIT));
+				 "terminating %d processes that outlived their postmaster", n_signaled);
 		log_line(postmaster, 2, message);
 		postmaster->orphans_told = true;
 	}
