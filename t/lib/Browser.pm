@@ -16,7 +16,7 @@ sub new
 	my ($class, $cluster) = @_;
 	my $port = PatroniCluster::free_port();
 	my $home = PatroniCluster::make_directory("$cluster->{base}/browser");
-	my $preload = TestTools::build_tool("$home/no_netlink.so", 'test/tools/no_netlink.c');
+	my $preload = TestTools::build_tool("$home/isolate_browser.so", 'test/tools/isolate_browser.c');
 	my $self = bless { cluster => $cluster, url => "http://127.0.0.1:$port" }, $class;
 
 	$self->{pid} = $cluster->run_beside('browser', [ 'env', '-C', $home, "HOME=$home", "LD_PRELOAD=$preload", 'chromedriver', "--port=$port" ]);
@@ -41,7 +41,16 @@ sub call
 	return JSON::PP::decode_json($response->{content})->{value};
 }
 
-sub visit { my ($self, $url) = @_; $self->call(url => { url => $url }); }
+# The driver reports only some of the errors for which Chromium shows a page of its own.
+sub visit
+{
+	my ($self, $url) = @_;
+
+	$self->call(url => { url => $url });
+	die "could not load $url: " . $self->text('body') if $self->evaluate('location.protocol') eq 'chrome-error:';
+	return;
+}
+
 sub evaluate { my ($self, $script, @arguments) = @_; return $self->call('execute/sync', { script => "return $script", args => \@arguments }); }
 sub text { my ($self, $selector) = @_; return $self->evaluate('document.querySelector(arguments[0])?.innerText ?? ""', $selector); }
 sub type { my ($self, @arguments) = @_; $self->evaluate('document.querySelector(arguments[0]).value = arguments[1]', @arguments); }
