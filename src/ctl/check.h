@@ -19,6 +19,7 @@ typedef struct Check
 {
 	Ctl *ctl;
 	const CtlGroup *group;
+	const json_t *health;	 /* the verdict */
 	const CtlMember *member; /* that is being looked at; NULL: the whole cluster */
 	json_t *overview;		 /* of that member; NULL: it has given none */
 	json_t *alike;			 /* what all should have alike: by its name, who had it first and how */

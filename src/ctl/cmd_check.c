@@ -20,6 +20,7 @@
 #include "ctl/rotate.h"
 #include "ctl/proxy.h"
 #include "ctl/witness.h"
+#include "ha/facts.h"
 
 #define ANSWER_MS		10000
 #define CLOCKS_APART_MS 5000
@@ -275,6 +276,21 @@ ask(Check *check, const char *endpoint, Error *error)
 	return json;
 }
 
+/* Does the verdict count the member as a failover candidate? */
+static bool
+is_candidate(const Check *check)
+{
+	const json_t *row;
+	size_t i;
+
+	json_array_foreach(json_object_get(check->health, "members"), i, row)
+	{
+		if (strcmp(text_of(row, "name"), check->member->known.name) == 0)
+			return is_on(row, "is_candidate", false);
+	}
+	return false;
+}
+
 /* What the member says itself of its chances, its slots and its store. */
 static void
 check_reasons(Check *check)
@@ -291,6 +307,9 @@ check_reasons(Check *check)
 	{
 		if (!may_follow_on || is_spare || strcmp(text_of(row, "member"), member->name) != 0 ||
 			is_on(row, "is_eligible", true) || is_on(row, "is_for", true))
+			continue;
+		/* only the verdict reads the standby's position after the leader's */
+		if (text_after(text_of(row, "reason"), HA_LAGS) != NULL && is_candidate(check))
 			continue;
 		check_found(check, "patroni_ctl explain", "it could not take over: %s",
 					text_of(row, "reason"));
@@ -471,6 +490,7 @@ command_check(Ctl *ctl)
 		cluster_unload(cluster);
 		return CTL_EXIT_ERROR;
 	}
+	check.health = health;
 	check.alike = json_object();
 	check.remarks = json_object();
 	if (format != NULL && strcmp(format, "pretty") != 0)

@@ -3,7 +3,7 @@
  * explain.c
  *      Could each member become the primary now, and why (not)?
  *
- * Answered from the cluster view alone, without asking anyone, so that it
+ * Answered from what this member knows, without asking anyone, so that it
  * also works at 3 am with half of the members gone.
  *-------------------------------------------------------------------------
  */
@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "ha/internal.h"
+#include "cluster/application_name.h"
 #include "cluster/ascii.h"
 
 typedef struct Rows
@@ -92,6 +93,30 @@ lacks_timeline(const HaNode *node, const Member *member)
 		ha_has_only_common_wal(&node->view, member->timeline, member->xlog_location);
 }
 
+/*
+ * A member key is written only every loop_wait, which under load would look like lag.  This
+ * member knows a more recent position of itself and of the standbys that stream from it.
+ */
+static Lsn
+latest_position(const HaNode *node, const Member *member)
+{
+	Lsn lsn = 0;
+
+	if (!ha_is_running(node) || member->xlog_location == 0)
+		return member->xlog_location;
+	if (strcmp(member->name, node->settings.name) == 0)
+		lsn = ha_own_position(node);
+	for (int i = 0; i < node->postgres.n_senders; i++)
+	{
+		const HaSender *sender = &node->postgres.senders[i];
+
+		if (sender->flush_lsn > lsn &&
+			application_name_member(&node->view, sender->application_name) == member)
+			lsn = sender->flush_lsn;
+	}
+	return lsn > member->xlog_location ? lsn : member->xlog_location;
+}
+
 /* All that speaks against it, of what its key says; of this member, what is known here. */
 static void
 explain_unfit(const HaNode *node, const Member *member, Rows *rows)
@@ -99,8 +124,9 @@ explain_unfit(const HaNode *node, const Member *member, Rows *rows)
 	bool		is_self = strcmp(member->name, node->settings.name) == 0;
 	unsigned	reasons = HA_WHY_BY_KEY;
 	char		text[HA_REASON_MAX];
+	Member key = *member;
 	HaCandidate candidate = {
-		.key = member,
+		.key = &key,
 		.hang = is_self && node->has_postgres ? node->postgres.hang : NULL,
 		.is_asynchronous = ha_sync_is_active(node) && !ha_sync_names_member(node, member->name),
 		.timeline = cluster_timeline(&node->view),
@@ -108,6 +134,7 @@ explain_unfit(const HaNode *node, const Member *member, Rows *rows)
 		.maximum_lag = node->settings.maximum_lag_on_failover,
 	};
 
+	key.xlog_location = latest_position(node, member);
 	if (cluster_is_leader(&node->view, member->name))
 		reasons &= ~HA_WHY(HA_UNFIT_ASYNCHRONOUS);
 	else
@@ -126,8 +153,8 @@ static void
 explain_standby(const HaNode *node, const Member *member, Rows *rows)
 {
 	const ClusterView *view = &node->view;
-	Lsn			lag = view->status.optime > member->xlog_location ?
-		view->status.optime - member->xlog_location : 0;
+	Lsn position = latest_position(node, member);
+	Lsn lag = view->status.optime > position ? view->status.optime - position : 0;
 
 	if (ha_sync_is_active(node) && ha_sync_names_member(node, member->name))
 		say(rows, true, node->settings.sync_mode == SYNC_PLAN_QUORUM ?

@@ -188,6 +188,48 @@ all_say_the_same(void **state)
 	}
 }
 
+static bool
+is_eligible(const char *name)
+{
+	HaExplanation rows[32];
+
+	for (int i = ha_explain(node, now, rows, 32); i-- > 0;)
+		if (strcmp(rows[i].member, name) == 0)
+			return rows[i].is_eligible;
+	fail_msg("%s is not explained", name);
+	return false;
+}
+
+static void
+leader_explains_by_its_senders(void **state)
+{
+	(void) state;
+	start_leader(HA_HOME_WORKER);
+	set_key("status", "{\"optime\":83886080}");
+	set_member("node2", ",\"xlog_location\":16");
+	tell_view();
+	be_connected("node2", SYNC_WALSENDER_ASYNC, 32);
+	tell_postgres();
+	assert_false(is_eligible("node2"));
+	be_connected("node2", SYNC_WALSENDER_ASYNC, 83886080);
+	tell_postgres();
+	assert_true(is_eligible("node2"));
+}
+
+static void
+standby_explains_by_its_own_position(void **state)
+{
+	(void) state;
+	start_follower(HA_HOME_WORKER);
+	set_key("status", "{\"optime\":100000000}");
+	set_member("node1", "");
+	tell_view();
+	assert_false(is_eligible("node1"));
+	postgres.received_lsn = 100000000;
+	tell_postgres();
+	assert_true(is_eligible("node1"));
+}
+
 int
 main(void)
 {
@@ -195,6 +237,8 @@ main(void)
 		cmocka_unit_test_setup(keys_tell, set_up),
 		cmocka_unit_test_setup(answers_tell, set_up),
 		TEST(all_say_the_same),
+		TEST(leader_explains_by_its_senders),
+		TEST(standby_explains_by_its_own_position),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
