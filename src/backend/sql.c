@@ -18,6 +18,7 @@
 #include "funcapi.h"
 #include "lib/stringinfo.h"
 #include "miscadmin.h"
+#include "storage/latch.h"
 #include "utils/array.h"
 #include "utils/builtins.h"
 #include "utils/datetime.h"
@@ -26,6 +27,7 @@
 #include "utils/jsonb.h"
 #include "utils/timestamp.h"
 #include "utils/tuplestore.h"
+#include "utils/wait_event.h"
 
 #include "base/clock.h"
 #include "base/lease_page.h"
@@ -40,6 +42,10 @@
 #include "backend/sql.h"
 
 #define RULES_COLUMNS			6
+
+/* How long a query waits for a worker that is starting, and how often it checks. */
+#define WORKER_START_MS 5000
+#define WORKER_POLL_MS	20
 
 PG_FUNCTION_INFO_V1(patroni_snapshot);
 PG_FUNCTION_INFO_V1(patroni_status);
@@ -142,17 +148,45 @@ add_time(StringInfo json, const char *name, TimestampTz value)
 
 /* --- reading --- */
 
+/*
+ * The latest snapshot, or NULL.  The server accepts connections before the worker has read the
+ * cluster's state, so wait for that briefly instead of showing a cluster without members.
+ */
+static Jsonb *
+await_snapshot(void)
+{
+	int64 began_ms = clock_now_ms();
+
+	for (;;)
+	{
+		uint64 number;
+		int64 taken_ms;
+		char *text = shared_snapshot(&number, &taken_ms);
+		Jsonb *snapshot = text != NULL ? DatumGetJsonbP(jsonb_from_text(text)) : NULL;
+		char *unread_since = snapshot != NULL ? json_member(snapshot, "unread_since_ms") : NULL;
+
+		if (unread_since != NULL)
+			began_ms = Min(began_ms, strtoll(unread_since, NULL, 10));
+		else if (snapshot != NULL || patroni_socket_path()[0] == '\0')
+			return snapshot;
+		if (clock_now_ms() - began_ms >= WORKER_START_MS)
+			return snapshot;
+		(void) WaitLatch(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, WORKER_POLL_MS,
+						 PG_WAIT_EXTENSION);
+		ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+	}
+}
+
 /* The latest snapshot, or an error that says why there is none. */
-static char *
+static Jsonb *
 require_snapshot(void)
 {
-	uint64		number;
-	int64		taken_ms;
-	char	   *text;
+	Jsonb *snapshot;
 
 	require_preload();
-	text = shared_snapshot(&number, &taken_ms);
-	if (text == NULL)
+	snapshot = await_snapshot();
+	if (snapshot == NULL)
 		ereport(ERROR,
 				(errcode(ERRCODE_OBJECT_NOT_IN_PREREQUISITE_STATE),
 				 errmsg("nothing is known of the cluster yet"),
@@ -162,14 +196,14 @@ require_snapshot(void)
 				 patroni_socket_path()[0] == '\0' ?
 				 errhint("SELECT * FROM patroni.check() lists what it needs.") :
 				 errhint("Try again in a moment; if that does not help, check the server log.")));
-	return text;
+	return snapshot;
 }
 
 /* patroni.snapshot(): the worker's document as it is. */
 Datum
 patroni_snapshot(PG_FUNCTION_ARGS)
 {
-	PG_RETURN_DATUM(jsonb_from_text(require_snapshot()));
+	PG_RETURN_JSONB_P(require_snapshot());
 }
 
 static const char *

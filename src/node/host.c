@@ -417,6 +417,7 @@ host_open(Host **result, HaHome home, LeasePage *page, const HostOps *ops, Error
 	host->wake_at_ms = INT64_MAX;
 	host->next_request_id = 1;
 	host->snapshot_number = 1;
+	host->opened_ms = clock_now_ms();
 	settings_init(&host->settings);
 	ha_actions_init(&host->actions);
 	host->queue = malloc(HOST_QUEUE * sizeof(HostInput));	/* queue_push() zeroes what is used */

@@ -92,6 +92,7 @@ struct Host
 	bool has_lost_baton; /* to a newer generation, and has not told the other home that it knows */
 	int64_t wake_at_ms; /* INT64_MAX = none */
 	int64_t last_tick_ms;
+	int64_t opened_ms;
 
 	HaPostgres postgres;
 	bool has_postgres;

@@ -15,6 +15,7 @@
  *   "events": [{"time", "kind", "rule", "reason", "duration_ms"}], newest last,
  *   "explain": [{"member", "is_eligible", "is_for", "reason"}],
  *   "health": {... as verdict_of()}, if the supervisor that computed it is running,
+ *   "unread_since_ms": CLOCK_BOOTTIME at the start of this process, only if "cluster" is null,
  *   "taken_ms": CLOCK_BOOTTIME}
  *
  * lease_deadline_ms is CLOCK_BOOTTIME; 0 = no lease, -1 = never ends.  Times
@@ -414,12 +415,12 @@ changing_parts(const Host *host, int64_t now_ms, const char *roles_json)
 {
 	const ClusterView *view = host_view(host);
 
-	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:O*, s:o*, s:I}", "node", node_to_json(host, now_ms),
+	return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:O*, s:o*, s:o*, s:I}", "node", node_to_json(host, now_ms),
 	                 "cluster", cluster_to_json(host, view, roles_json), "events",
 	                 events_to_json(&host->events), "explain", explain_to_json(host, now_ms),
 	                 "synchronous", synchronous_to_json(host, view), "slots",
 	                 slots_to_json(host->node), "health", current_health(host, now_ms),
-	                 "citus", citus_to_json(host, now_ms), "taken_ms", (json_int_t) now_ms);
+	                 "citus", citus_to_json(host, now_ms), "unread_since_ms", view == NULL ? json_integer(host->opened_ms) : NULL, "taken_ms", (json_int_t) now_ms);
 }
 
 /* The dynamic configuration, or null; a new reference. */
