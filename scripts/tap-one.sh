@@ -13,6 +13,17 @@ if grep -q '^# run as root$' "$test"; then runner=; fi
 # With one thread, etcd does not spend CPU time on looking for work.  Memory is less scarce.
 export GOMAXPROCS=1 GOGC=800
 
+# On a shared disk, the syncfs and fsync calls of one test delay all others by seconds.
+has_memory_for_files() {
+	findmnt -n -o OPTIONS /dev/shm | grep -q noexec && return 1
+	[ -w /dev/shm ] && [ "$(df --output=avail -BG /dev/shm | tr -dc 0-9)" -ge 8 ]
+}
+if [ -z "$PATRONI_TEST_LONG" ] && ! grep -q '^# run on disk$' "$test" && has_memory_for_files; then
+	PATRONI_TEST_FILES=$(mktemp -d /dev/shm/tap.XXXXXX) && chmod 1777 "$PATRONI_TEST_FILES" || exit 1
+	export PATRONI_TEST_FILES
+	trap 'rm -rf --one-file-system "$PATRONI_TEST_FILES"' EXIT
+fi
+
 # A test that is told to end cleans up after itself.
 trap 'kill $!; wait; exit 1' INT TERM
 began=$(date +%s)

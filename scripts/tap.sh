@@ -6,6 +6,7 @@
 # These lines at the top of a test count:
 #   # run as root   stays root when we are: it makes network namespaces or mounts
 #                   file systems, and starts its servers as the other user itself
+#   # run on disk   keeps its data directories on disk, even if /dev/shm has room
 #   # run alone     measures milliseconds, so it runs before all others, by itself
 #
 # shellcheck disable=SC2086 # the names of tests have no spaces

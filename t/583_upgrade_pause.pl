@@ -1,4 +1,5 @@
 # run as root
+# run on disk
 # Measures the pause of "patroni_ctl upgrade" for a client of PgBouncer, and how much of it is pg_upgrade --link:
 #   TABLES='10 20000' UPGRADE_TESTS=t/583_upgrade_pause.pl scripts/major-upgrades.sh 17-18
 

@@ -350,7 +350,7 @@ sub new
 	my ($script) = $0 =~ m{([^/]+?)(?:\.pl)?$};
 	my $log_root = $ENV{TESTLOGDIR} // (($ENV{TMPDIR} // '/tmp') . '/patroni_test_log');
 
-	$self->{base} = Cwd::realpath(File::Temp::tempdir('pc.XXXXXX', DIR => $ENV{TMPDIR} // '/tmp'));
+	$self->{base} = Cwd::realpath(File::Temp::tempdir('pc.XXXXXX', DIR => $ENV{PATRONI_TEST_FILES} // $ENV{TMPDIR} // '/tmp'));
 	chown $user_id, $group_id, $self->{base} if $< == 0;
 	$self->{sockets} = make_directory("$self->{base}/s");
 	$self->{log_directory} = make_directory("$log_root/$script.$name");
