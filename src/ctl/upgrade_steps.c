@@ -500,7 +500,7 @@ has_paused_cluster(const Upgrade *up)
 }
 
 /*
- * The HA loop waits for a shutdown that it has not begun.  So one that is stuck is made immediate
+ * The HA loop does not end a shutdown during a pause.  So one that is stuck is made immediate
  * after half of the timeout, which leaves the rest for the start.  False: it is still in progress.
  */
 static bool

@@ -297,6 +297,9 @@ server_facts(HaNode *node)
 		facts |= HA_FACT(STARTING);
 	if (postgres->server == HA_SERVER_STOPPING)
 		facts |= HA_FACT(STOPPING);
+	if (node->seen.stopping_since_ms != 0 &&
+		node->now_ms - node->seen.stopping_since_ms > node->settings.ttl_ms)
+		facts |= HA_FACT(STOP_OVERDUE);
 	if (ha_is_running(node))
 		facts |= HA_FACT(RUNNING);
 	if (postgres->is_observed)

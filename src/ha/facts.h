@@ -59,6 +59,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(STOPPED,			"PostgreSQL is not running") \
 	X(STARTING,			"PostgreSQL is starting") \
 	X(STOPPING,			"PostgreSQL is stopping") \
+	X(STOP_OVERDUE,		"PostgreSQL has been stopping for longer than ttl") \
 	X(RUNNING,			"PostgreSQL is running") \
 	X(OBSERVED,			"the worker reports the state of PostgreSQL") \
 	X(PRIMARY,			"the server is a primary") \

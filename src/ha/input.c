@@ -139,6 +139,10 @@ take_postgres(HaNode *node, const HaPostgres *postgres)
 		node->crash_gave_lead_ms = 0;
 		node->seen.is_wal_end_known = false;
 	}
+	if (postgres->server != HA_SERVER_STOPPING)
+		node->seen.stopping_since_ms = 0;
+	else if (node->seen.stopping_since_ms == 0)
+		node->seen.stopping_since_ms = node->now_ms;
 	if (ha_is_running(node) && postgres->is_in_recovery && !postgres->is_streaming)
 	{
 		if (node->seen.stream_lost_ms == 0)

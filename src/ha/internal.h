@@ -476,6 +476,7 @@ struct HaNode
 	{
 		int64_t		born_ms;	/* when this process got control */
 		int64_t		down_since_ms;	/* 0 = the server runs */
+		int64_t stopping_since_ms;	/* 0 = it is not stopping */
 		int64_t		stream_lost_ms;	/* 0 = streams */
 		int64_t		leader_since_ms;	/* when this leader was first seen in place of another; 0 = it always led */
 		uint64_t	patience_version;	/* of the request that names another member, see step.c; 0 = none waits */

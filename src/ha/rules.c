@@ -80,6 +80,9 @@ const HaRule ha_life_rules[] = {
 	"the standby does not finish starting"},
 	{"starting", F(STARTING), 0, HA_DO_WAIT,
 	"PostgreSQL is starting", HA_SAYS_WAITING},
+	/* unlike a shutdown by pg_ctl, the task becomes immediate if it does not end */
+	{"stop-overdue", F(STOP_OVERDUE), F(PAUSED), HA_DO_STOP_FAST,
+	"a shutdown that this supervisor did not request has not finished within ttl"},
 	{"stopping", F(STOPPING), 0, HA_DO_WAIT,
 	"PostgreSQL is stopping"},
 

@@ -439,6 +439,16 @@ stopping(void)
 	assert_int_equal(count(HA_START_TASK), 0);
 }
 
+static void
+stop_overdue(void)
+{
+	stopping();
+	tick(settings.ttl_ms);
+	assert_int_equal(count(HA_START_TASK), 0);
+	tick(1);
+	assert_int_equal(count(HA_START_TASK), 1);
+}
+
 /* The leader's supervisor was told to stop, and the server has stopped. */
 static void
 shut_down_leader(void)
@@ -2098,6 +2108,7 @@ static const RuleCase cases[] = {
 	{ "stop-while-starting", stop_while_starting },
 	{ "demote-while-starting", demote_while_starting },
 	{ "starting", starting },
+	{ "stop-overdue", stop_overdue },
 	{ "stopping", stopping },
 	{ "shutdown-confirm", shutdown_confirm },
 	{ "shutdown-done", shutdown_done },
