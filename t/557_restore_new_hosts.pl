@@ -1,7 +1,8 @@
 # run as root
 # A cluster from "patroni_ctl setup" is restored on three hosts that have only the repository and the
 # configuration files of one node, as docs/restore.md describes.
-# The repository is in bootstrap.dcs; with PATRONI_TEST_LONG=1 it is enabled later.
+# The repository is in bootstrap.dcs; with PATRONI_TEST_LONG=1 it is enabled later, and the cluster is
+# also restored during a password rotation.
 
 use strict;
 use warnings;
@@ -76,4 +77,27 @@ is(sql($_, "SELECT *, current_setting('lock_timeout') FROM survivor"), '42|77s',
 like(ctl_on($first, 'show-config'), qr/^ttl: 31/m, 'the configuration of the backup takes precedence over bootstrap.dcs');
 like(ctl_on($first, qw(backup now)), qr/^0 /, 'backups continue');
 like(ctl_on($first, 'check'), qr/^0 /, 'check finds no problem');
+
+# The rotation stops at the second member, whose new login is rejected.  The third still uses the old one.
+if ($ENV{PATRONI_TEST_LONG})
+{
+	my $yaml = PatroniCluster::slurp($first->{yaml});
+	my @rotate = qw(rotate-password --force replication);
+
+	like(ctl_on($first, qw(switchover --force --candidate), $first->{host}), qr/^0 /, 'the first member becomes the primary');
+	wait_until_healthy();
+	PatroniCluster::spew($first->{yaml}, $yaml =~ s{^( +- )(?=hostssl all,replication)}{$1host replication patroni_rotation $second->{host}/32 reject\n$1}mr);
+	$first->reload;
+	$cluster->wait_for('the rule applies', sub { sql($first, "SELECT count(*) FROM pg_hba_file_rules WHERE user_name = '{patroni_rotation}'") eq '1' });
+	like(ctl_on($first, @rotate, qw(--timeout 20)), qr/^1 .*"\Q$second->{host}\E" does not stream with the new login/s, 'a rotation stops halfway');
+
+	$_->kill9 for @nodes;
+	remove_tree($_->{data_directory}) for @nodes;
+	PatroniCluster::spew($first->{yaml}, $yaml);
+	$_->start for @nodes;
+	$cluster->wait_for('no member has data', sub { 3 == grep { $_->log_text =~ /Rule "wait-for-data-holder"/ } @nodes }, every_ms => 1000);
+	like(ctl_on($nodes[2], qw(restore --latest --force)), qr/^0 /, 'the cluster is restored');
+	wait_until_healthy();
+	like(ctl_on($first, @rotate), qr/^0 Continuing/, 'and the rotation completes');
+}
 done_testing();

@@ -9,6 +9,8 @@
 #ifndef PATRONI_CTL_ROTATE_H
 #define PATRONI_CTL_ROTATE_H
 
+#include <libpq-fe.h>
+
 #include "config/rotation.h"
 #include "ctl/check.h"
 
@@ -45,6 +47,7 @@ extern bool rotate_await_holders(Rotate *rotate, const RotationRole *role,
 extern bool rotate_replace_key(Rotate *rotate) MUST_CHECK;
 
 /* rotate_role.c */
+extern bool rotate_define_temporary(PGconn *conn, const char *permanent, Error *error) MUST_CHECK;
 extern bool rotate_create_temporary(Rotate *rotate, bool *is_refused) MUST_CHECK;
 extern bool rotate_alter_role(Rotate *rotate) MUST_CHECK;
 extern bool rotate_drop_temporary(Rotate *rotate) MUST_CHECK;

@@ -80,7 +80,7 @@ log_in(Rotate *rotate, const Member *member, const char *role, bool as_temporary
 }
 
 /* The statements are one transaction. */
-static bool PRINTF_LIKE(3, 4) execute(Rotate *rotate, PGconn *conn, const char *format, ...)
+static bool PRINTF_LIKE(3, 4) execute(Error *error, PGconn *conn, const char *format, ...)
 {
 	PGresult *result;
 	va_list args;
@@ -91,11 +91,11 @@ static bool PRINTF_LIKE(3, 4) execute(Rotate *rotate, PGconn *conn, const char *
 	ok = vasprintf(&sql, format, args) >= 0;
 	va_end(args);
 	if (!ok)
-		return error_set(&rotate->error, "out of memory");
+		return error_set(error, "out of memory");
 	result = PQexec(conn, sql);
 	ok = PQresultStatus(result) == PGRES_COMMAND_OK || PQresultStatus(result) == PGRES_TUPLES_OK;
 	if (!ok)
-		error_set(&rotate->error, "a statement failed on the primary: %.*s",
+		error_set(error, "a statement failed on the primary: %.*s",
 				  (int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
 	PQclear(result);
 	free(sql);
@@ -128,8 +128,9 @@ lock_primary(Rotate *rotate)
 					   ? log_in(rotate, leader_of(rotate), "superuser", false)
 					   : NULL;
 
-	if (conn != NULL && execute(rotate, conn, "%s", session_timeouts_sql(PQserverVersion(conn))) &&
-		execute(rotate, conn, SESSION_SQL) && execute(rotate, conn, LOCK_SQL) &&
+	if (conn != NULL &&
+		execute(&rotate->error, conn, "%s", session_timeouts_sql(PQserverVersion(conn))) &&
+		execute(&rotate->error, conn, SESSION_SQL) && execute(&rotate->error, conn, LOCK_SQL) &&
 		rotate_is_current(rotate))
 		return conn;
 	PQfinish(conn);
@@ -178,9 +179,10 @@ await_replay(Rotate *rotate, PGconn *conn)
 
 	PQclear(result);
 	return position > 0 &&
-		   execute(rotate, conn, "SELECT pg_advisory_unlock_all(); SET idle_session_timeout = 0") &&
+		   execute(&rotate->error, conn,
+				   "SELECT pg_advisory_unlock_all(); SET idle_session_timeout = 0") &&
 		   rotate_wait(rotate, standbys_have_replayed, &position) &&
-		   execute(rotate, conn, "SELECT pg_current_xact_id()");
+		   execute(&rotate->error, conn, "SELECT pg_current_xact_id()");
 }
 
 static bool
@@ -269,7 +271,7 @@ set_password(Rotate *rotate, PGconn *conn, const char *user, const char *passwor
 	char *literal = verifier != NULL ? PQescapeLiteral(conn, verifier, strlen(verifier)) : NULL;
 	char *name = PQescapeIdentifier(conn, user, strlen(user));
 	bool ok = literal != NULL && name != NULL
-				  ? execute(rotate, conn, "ALTER ROLE %s PASSWORD %s", name, literal)
+				  ? execute(&rotate->error, conn, "ALTER ROLE %s PASSWORD %s", name, literal)
 				  : error_set(&rotate->error, "could not encrypt the password of \"%s\"", user);
 
 	PQfreemem(name);
@@ -278,9 +280,12 @@ set_password(Rotate *rotate, PGconn *conn, const char *user, const char *passwor
 	return ok;
 }
 
-/* Its sessions assume the permanent role, so it never owns an object and can be dropped. */
-static bool
-create_role(Rotate *rotate, PGconn *conn)
+/*
+ * Create the temporary role anew, without a password.  Its sessions assume the role "permanent", so
+ * it never owns an object and can be dropped.  False: see *error.
+ */
+bool
+rotate_define_temporary(PGconn *conn, const char *permanent, Error *error)
 {
 	PGresult *result = local_server_query(
 		conn,
@@ -288,14 +293,14 @@ create_role(Rotate *rotate, PGconn *conn)
 		"ALTER ROLE %1$I SET role = %2$L', '" TEMPORARY "', rolname, "
 		"CASE WHEN rolsuper THEN 'SUPERUSER' END, CASE WHEN rolreplication THEN 'REPLICATION' END) "
 		"FROM pg_roles WHERE rolname = $1",
-		role_name(rotate), &rotate->error);
-	bool ok = result != NULL &&
-			  (PQntuples(result) == 1 ||
-			   error_set(&rotate->error, "role \"%s\" does not exist", role_name(rotate))) &&
-			  execute(rotate, conn, "%s", PQgetvalue(result, 0, 0));
+		permanent, error);
+	bool ok =
+		result != NULL &&
+		(PQntuples(result) == 1 || error_set(error, "role \"%s\" does not exist", permanent)) &&
+		execute(error, conn, "%s", PQgetvalue(result, 0, 0));
 
 	PQclear(result);
-	return ok && set_password(rotate, conn, TEMPORARY, text_of(change_of(rotate), "temporary"));
+	return ok;
 }
 
 /* Create the temporary role, and try it on each member.  *is_refused: one did not admit it. */
@@ -303,7 +308,9 @@ bool
 rotate_create_temporary(Rotate *rotate, bool *is_refused)
 {
 	PGconn *conn = lock_primary(rotate);
-	bool ok = conn != NULL && create_role(rotate, conn) && await_replay(rotate, conn);
+	bool ok = conn != NULL && rotate_define_temporary(conn, role_name(rotate), &rotate->error) &&
+			  set_password(rotate, conn, TEMPORARY, text_of(change_of(rotate), "temporary")) &&
+			  await_replay(rotate, conn);
 	const ClusterView *view = store_view(rotate->store);
 
 	PQfinish(conn);
@@ -349,7 +356,7 @@ bool
 rotate_drop_temporary(Rotate *rotate)
 {
 	PGconn *conn = lock_primary(rotate);
-	bool ok = conn != NULL && execute(rotate, conn, "DROP ROLE IF EXISTS " TEMPORARY);
+	bool ok = conn != NULL && execute(&rotate->error, conn, "DROP ROLE IF EXISTS " TEMPORARY);
 
 	PQfinish(conn);
 	return ok;

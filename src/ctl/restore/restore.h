@@ -47,6 +47,7 @@ typedef struct Recovery
 {
 	const Settings *settings;
 	const json_t *plan;
+	const char *config_path;   /* of "settings" */
 	uint32_t highest_timeline; /* the new one gets a higher ID */
 	Lsn minimum_lsn;		   /* known to be in the WAL of the timeline; 0 = none */
 	const char *stopped_at;	   /* when the cluster stopped accepting writes */
@@ -78,7 +79,7 @@ extern bool restore_history_load(const char *data_directory, uint32_t *timeline,
 								 RestoreHistory *history, Error *error) MUST_CHECK;
 
 /* restore_roles.c */
-extern bool restore_roles(const Settings *settings, pid_t postmaster, Error *error) MUST_CHECK;
+extern bool restore_roles(const Recovery *recovery, pid_t postmaster, Error *error) MUST_CHECK;
 
 /* restore_keys.c */
 struct Agent;

@@ -497,6 +497,7 @@ phase_recover(Restore *restore)
 	Settings settings;
 	Recovery recovery = { .settings = &settings,
 						  .plan = plan,
+						  .config_path = restore->agent.ctl->path,
 						  .highest_timeline = highest_timeline(restore),
 						  .stopped_at = text_of(restore->record, "stopped_at"),
 						  .progress = show_progress,

@@ -516,8 +516,7 @@ restore_recover(Recovery *recovery, Error *error)
 
 	if (!configure(recovery, error) || !start_server(recovery->settings, &server, error))
 		return false;
-	ok = wait_for_promotion(recovery, &server, error) &&
-		 restore_roles(recovery->settings, server.pid, error);
+	ok = wait_for_promotion(recovery, &server, error) && restore_roles(recovery, server.pid, error);
 	if (server.pid != 0)
 		(void) kill(server.pid, ok ? SIGINT : SIGQUIT);
 	while (server_runs(recovery, &server))

@@ -8,8 +8,10 @@
 
 #include <string.h>
 
-#include "config/rotation.h"
+#include "cluster/text.h"
+#include "config/config_internal.h"
 #include "ctl/local_server.h"
+#include "ctl/rotate.h"
 #include "postgres/session_timeouts.h"
 
 /* Run the statement that a query with three parameters returns. */
@@ -47,6 +49,40 @@ set_role(PGconn *conn, const Credentials *user, const char *options, Error *erro
 	return ok || error_wrap(error, "could not set up role \"%s\"", user->username);
 }
 
+/*
+ * During an unfinished rotation of the role "name", other members can be at another step than this
+ * one.  So both the permanent and the temporary role must be able to log in.
+ */
+static bool
+set_system_role(PGconn *conn, const Recovery *recovery, const char *name, const Credentials *user,
+				const char *options, Error *error)
+{
+	const json_t *document = recovery->settings->document;
+	json_t *state = rotation_load(document, recovery->config_path, NULL);
+	const RotationRole *role = rotation_role(name);
+	const json_t *change = json_object_get(state, "change");
+	const json_t *before = json_object_get(json_object_get(state, "passwords"), name);
+	Credentials permanent = *user;
+	Credentials temporary = { .exists = true, .username = ROTATION_TEMPORARY_ROLE };
+	bool is_rotating = change != NULL && rotation_next_role(state) == role &&
+					   rotation_covers(state, document, role);
+
+	if (is_rotating)
+	{
+		(void) value_to_text(secret_as_written(document, role->username), permanent.username,
+							 sizeof(permanent.username));
+		snprintf(
+			permanent.password, sizeof(permanent.password), "%s",
+			text_of(number_of(change, "step") == ROTATION_FINISH ? change : before, "password"));
+		snprintf(temporary.password, sizeof(temporary.password), "%s",
+				 text_of(change, "temporary"));
+	}
+	json_decref(state);
+	return set_role(conn, &permanent, options, error) &&
+		   (!is_rotating || (rotate_define_temporary(conn, permanent.username, error) &&
+							 set_role(conn, &temporary, options, error)));
+}
+
 static const char *
 permanent_superuser(const Settings *settings)
 {
@@ -61,13 +97,14 @@ permanent_superuser(const Settings *settings)
  * whose own path may be too long for a socket.
  */
 bool
-restore_roles(const Settings *settings, pid_t postmaster, Error *error)
+restore_roles(const Recovery *recovery, pid_t postmaster, Error *error)
 {
 	static const char options[] =
 		"-c search_path=pg_catalog -c default_transaction_read_only=off -c log_statement=none "
 		"-c log_min_duration_statement=-1 -c log_min_duration_sample=-1 "
 		"-c log_transaction_sample_rate=0 -c log_min_error_statement=panic "
 		"-c pg_stat_statements.track_utility=off -c pgaudit.log=none -c client_min_messages=error";
+	const Settings *settings = recovery->settings;
 	char host[64];
 	const char *keys[] = { "host", "port", "user", "dbname", "options", NULL };
 	const char *values[] = { host,
@@ -89,9 +126,11 @@ restore_roles(const Settings *settings, pid_t postmaster, Error *error)
 	/* rotate-password may have been running at the recovery target */
 	ok = ok &&
 		 local_server_run(conn, "DROP ROLE IF EXISTS " ROTATION_TEMPORARY_ROLE, NULL, error) &&
-		 set_role(conn, &settings->rewind, "LOGIN", error) &&
-		 set_role(conn, &settings->replication, "LOGIN REPLICATION", error) &&
-		 set_role(conn, &settings->superuser, "LOGIN SUPERUSER", error);
+		 set_system_role(conn, recovery, "rewind", &settings->rewind, "LOGIN", error) &&
+		 set_system_role(conn, recovery, "replication", &settings->replication, "LOGIN REPLICATION",
+						 error) &&
+		 set_system_role(conn, recovery, "superuser", &settings->superuser, "LOGIN SUPERUSER",
+						 error);
 	PQfinish(conn);
 	return ok;
 }
