@@ -15,7 +15,7 @@ use Test::More;
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
 
 my $repository;
-my $cluster = PatroniCluster->new('backups', dcs => { ttl => 10 }, config => sub {
+my $cluster = PatroniCluster->new('backups', dcs => { ttl => 10 }, parameters => { max_prepared_transactions => 1 }, config => sub {
 	my ($node, $config) = @_;
 
 	$repository //= PatroniCluster::make_directory("$node->{cluster}{base}/repository");
@@ -46,14 +46,16 @@ is(wait_for_backups($cluster, 1)->{backups}[0]{type}, 'full', 'the first backup 
 my $later = PatroniCluster::make_directory("$cluster->{base}/later");
 $one->sql("CREATE TABLESPACE later LOCATION '$later'");
 $one->sql('CREATE TABLE t TABLESPACE later AS SELECT 1 AS id');
+$one->sql('CREATE TABLE locked ()');
+$one->sql(q{BEGIN; DROP TABLE locked; PREPARE TRANSACTION 'it''s open'});
 archive_segment($one);
 $one->sql('CHECKPOINT');
 my $file = "$one->{data_directory}/" . $one->sql("SELECT pg_relation_filepath('t')");
 move($file, "$file.away");
-like(ctl($one, qw(backup verify)), qr/^0 /, 'a backup is verified after CREATE TABLESPACE');
+like(ctl($one, qw(backup verify)), qr/^0 /, 'a backup is verified after CREATE TABLESPACE, and with a prepared DROP TABLE');
 ok(!-e $file, '... without writing to that tablespace');
 move("$file.away", $file);
-$one->sql($_) for 'DROP TABLE t', 'DROP TABLESPACE later';
+$one->sql($_) for q{COMMIT PREPARED 'it''s open'}, 'DROP TABLE t', 'DROP TABLESPACE later';
 
 $one->sql("CREATE TABLESPACE space LOCATION '" . PatroniCluster::make_directory("$cluster->{base}/space") . "'");
 $one->sql('CREATE TABLE t TABLESPACE space AS SELECT generate_series(1, 1000) AS id');

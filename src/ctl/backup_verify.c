@@ -265,6 +265,30 @@ check_end_of_recovery(const Verification *run, Error *error)
 	return ok;
 }
 
+/* pg_amcheck would wait for the locks of prepared transactions, which nobody finishes here. */
+static bool
+roll_back_prepared(Error *error)
+{
+	PGconn *conn = PQconnectdb("dbname=postgres");
+	PGresult *result = local_server_query(
+		conn, "SELECT database, format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts", NULL,
+		error);
+	bool ok = result != NULL;
+
+	PQfinish(conn);
+	for (int i = 0; ok && i < PQntuples(result); i++)
+	{
+		const char *const keys[] = { "dbname", NULL };
+		const char *const values[] = { PQgetvalue(result, i, 0), NULL };
+
+		conn = PQconnectdbParams(keys, values, 0);
+		ok = local_server_run(conn, PQgetvalue(result, i, 1), NULL, error);
+		PQfinish(conn);
+	}
+	PQclear(result);
+	return ok;
+}
+
 /* The socket is in the data directory, whose own path may be too long for one. */
 static bool
 check_server(const Verification *run, Error *error)
@@ -287,7 +311,7 @@ check_server(const Verification *run, Error *error)
 			"-c session_replication_role=replica -c lock_timeout=60s",
 			1) != 0)
 		return error_set(error, "out of memory");
-	if (!check_end_of_recovery(run, error))
+	if (!check_end_of_recovery(run, error) || !roll_back_prepared(error))
 		return false;
 	puts("Checking all tables and B-tree indexes with pg_amcheck.");
 	return run_program(run, words, error) || error_set(error, "pg_amcheck reports errors");
