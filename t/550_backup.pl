@@ -18,8 +18,10 @@ plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('p
 
 my $page = ManualPage->new('docs/backup-restore.md', 15);
 my $count = $ENV{PATRONI_TEST_LONG} ? 3 : 1;
+my $hour = ((gmtime)[2] + 12) % 24;    # no scheduled backup is due during the test
 my $cluster = setup_cluster('backup', members => $count, edit => sub {
 	SetupCluster::adapt_to_tests();
+	s/^  dcs:.*\n\K/    backup: {offset: ${hour}h}\n/m;
 	s/local all all trust/local all all peer/;
 	s/- data-checksums/- data-checksums\n    - wal-segsize: 1/;
 });
@@ -77,7 +79,7 @@ like(follow('Verifying a backup', 'backup verify'), qr/^0 .*Success: backup \S+I
 is(join('', grep { -d } glob "$first->{directory}/pgbackrest-*/*"), '', '... and leaves no scratch directory');
 
 my ($full, $middle, $last) = labels_in($repository, 'demo');
-like(follow('Taking backups', 'backup list'), qr/^0 .*$full +\| full .*$last \| incr [^\n]*\Q$primary->{host}\E[^\n]*\+00 \|\n.*WAL archiving: ok\n Next backup: \S+ 00:00:00/s,
+like(follow('Taking backups', 'backup list'), qr/^0 .*$full +\| full .*$last \| incr [^\n]*\Q$primary->{host}\E[^\n]*\+00 \|\n.*WAL archiving: ok\n Next backup: \S+ 0?$hour:00:00/s,
 	'list shows the backups, the verification and the schedule');
 like(sql($standby, $page->fetch('Taking backups', 'SELECT label')), qr/^$full\|full\|20[^|]+\|\n$middle\|incr\|20[^|]+\|\n$last\|incr\|20[^|]+\|20/, 'so does the view');
 like(follow('Taking backups', 'edit-config', '--force'), qr/^0 /, 'the schedule is changed');
