@@ -13,7 +13,7 @@ if grep -q '^# run as root$' "$test"; then runner=; fi
 # With one thread, etcd does not spend CPU time on looking for work.  Memory is less scarce.
 export GOMAXPROCS=1 GOGC=800
 
-# On a shared disk, the syncfs and fsync calls of one test delay all others by seconds.
+# On a shared disk, the writes of one test delay the fsync calls of all others.
 has_memory_for_files() {
 	findmnt -n -o OPTIONS /dev/shm | grep -q noexec && return 1
 	[ -w /dev/shm ] && [ "$(df --output=avail -BG /dev/shm | tr -dc 0-9)" -ge 8 ]
