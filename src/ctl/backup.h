@@ -38,7 +38,6 @@ extern json_t *backup_section_create(const json_t *local_document, const char *r
 									 bool may_ask);
 extern void backup_section_save(const Ctl *ctl, const json_t *section);
 extern bool backup_check_host(const Settings *settings);
-extern bool backup_remove_tree(const char *path, Error *error) MUST_CHECK;
 extern bool backup_try_section(const BackupSession *session, const json_t *section, bool creates,
 							   Error *error) MUST_CHECK;
 

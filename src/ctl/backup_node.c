@@ -10,7 +10,6 @@
 #include "ctl/backup.h"
 
 #include <errno.h>
-#include <ftw.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/remove_tree.h"
 #include "config/seal.h"
 #include "postgres/data_owner.h"
 
@@ -206,23 +206,6 @@ backup_check_host(const Settings *settings)
 		   ctl_report(&error);
 }
 
-static int
-remove_entry(const char *path, const struct stat *status, int type, struct FTW *position)
-{
-	(void) status;
-	(void) type;
-	(void) position;
-	return remove(path) != 0 && errno != ENOENT;
-}
-
-/* Remove a directory, if it exists, without following links or entering other file systems. */
-bool
-backup_remove_tree(const char *path, Error *error)
-{
-	return nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 || errno == ENOENT ||
-		   error_set(error, "could not remove directory \"%s\": %s", path, strerror(errno));
-}
-
 /* The member's own pgbackrest.conf may be in use, so this one goes into a temporary directory. */
 static bool
 try_settings(Settings *settings, bool creates, Error *error)
@@ -243,7 +226,7 @@ try_settings(Settings *settings, bool creates, Error *error)
 		 (creates ? pgbackrest_run(settings, create, NULL, error)
 				  : (info = pgbackrest_info(settings, error)) != NULL);
 	json_decref(info);
-	return backup_remove_tree(directory, error) && ok;
+	return remove_tree(directory, error) && ok;
 }
 
 /*

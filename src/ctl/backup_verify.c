@@ -27,6 +27,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/remove_tree.h"
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "config/seal.h"
@@ -93,7 +94,7 @@ create_scratch(Verification *run, const char *parent, Error *error)
 		return error_set(error, "could not create file \"%s\": %s", run->log_path, strerror(errno));
 	if (flock(run->log_fd, LOCK_EX | LOCK_NB) != 0)
 		return error_set(error, "another verification is running in \"%s\"", run->scratch);
-	if (!backup_remove_tree(run->scratch, error))
+	if (!remove_tree(run->scratch, error))
 		return false;
 	if (ftruncate(run->log_fd, 0) != 0 || mkdir(run->scratch, 0700) != 0)
 		return error_set(error, "could not create directory \"%s\": %s", run->scratch,
@@ -354,7 +355,7 @@ examine(Verification *run, const BackupSession *session, Error *error)
 	}
 	if (run->postmaster > 0 && kill(run->postmaster, SIGQUIT) == 0)
 		(void) waitpid(run->postmaster, NULL, 0);
-	if (!backup_remove_tree(run->scratch, &cleanup))
+	if (!remove_tree(run->scratch, &cleanup))
 		ctl_warn("%s", cleanup.message);
 	return note;
 }

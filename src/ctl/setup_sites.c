@@ -15,7 +15,6 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <ftw.h>
 #include <ifaddrs.h>
 #include <inttypes.h>
 #include <libgen.h>
@@ -27,6 +26,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/remove_tree.h"
 #include "cluster/text.h"
 #include "config/hba_members.h"
 #include "config/node_list.h"
@@ -503,15 +503,6 @@ copy_certificates(const Plan *plan)
 		   (copy_file(plan, certificate) && copy_file(plan, key));
 }
 
-static int
-remove_entry(const char *path, const struct stat *status, int type, struct FTW *place)
-{
-	(void) status;
-	(void) type;
-	(void) place;
-	return remove(path);
-}
-
 static bool
 write_files(Plan *plan, json_t *dynamic)
 {
@@ -530,7 +521,7 @@ write_files(Plan *plan, json_t *dynamic)
 		 (rename(plan->draft, plan->directory) == 0 ||
 		  ctl_refuse("could not create directory \"%s\": %s", plan->directory, strerror(errno)));
 	if (!ok)
-		(void) nftw(plan->draft, remove_entry, 4, FTW_DEPTH | FTW_PHYS);
+		(void) remove_tree(plan->draft, NULL);
 	return ok;
 }
 

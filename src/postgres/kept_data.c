@@ -13,13 +13,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fnmatch.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/remove_tree.h"
 #include "cluster/text.h"
 #include "postgres/data_links.h"
 #include "postgres/postgres_dir.h"
@@ -127,15 +127,6 @@ kept_data_list(const char *data_directory)
 	return list;
 }
 
-static int
-remove_one(const char *path, const struct stat *status, int kind, struct FTW *place)
-{
-	(void) status;
-	(void) kind;
-	(void) place;
-	return remove(path);
-}
-
 /*
  * Remove a directory of kept_data_list().  Follows no link and enters no other file system.
  * Refuses a directory that a running server uses.  Blocks.
@@ -149,6 +140,5 @@ kept_data_remove(const char *path, Error *error)
 		return error_set(error, "a server is running in directory \"%s\"", path);
 	if (!data_link_is_free(path, "", error))
 		return false;
-	return nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 ||
-		   error_set(error, "could not remove directory \"%s\": %s", path, strerror(errno));
+	return remove_tree(path, error);
 }

@@ -11,7 +11,6 @@
  *-------------------------------------------------------------------------
  */
 #include <errno.h>
-#include <ftw.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/remove_tree.h"
 #include "cluster/text.h"
 #include "cluster/discard.h"
 #include "store/keeper.h"
@@ -34,15 +34,6 @@ own_peer(const Keeper *keeper)
 	return keeper->admin.store.voters[keeper->admin.store.self].peer;
 }
 
-static int
-remove_one(const char *path, const struct stat *status, int kind, struct FTW *place)
-{
-	(void) status;
-	(void) kind;
-	(void) place;
-	return remove(path);
-}
-
 /* Whatever etcd has left replaces what was set aside before, except for invariant (5). */
 bool
 join_put_data_aside(Error *error)
@@ -54,10 +45,9 @@ join_put_data_aside(Error *error)
 	if (access(JOINING_FILE, F_OK) == 0 && access(BROKEN_DATA, F_OK) == 0)
 		facts.content = DISCARD_OWN_ATTEMPT;
 	if (discard_judge(&facts).action == DISCARD_NOW)
-		return nftw(DATA, remove_one, 8, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 ||
-			   error_set(error, "could not remove \"" DATA "\" in \"raft.data_dir\": %s",
-						 strerror(errno));
-	(void) nftw(BROKEN_DATA, remove_one, 8, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
+		return remove_tree(DATA, error) ||
+			   error_wrap(error, "could not clean up \"raft.data_dir\"");
+	(void) remove_tree(BROKEN_DATA, NULL);
 	return rename(DATA, BROKEN_DATA) == 0 ||
 		   error_set(error, "could not rename \"" DATA "\" in \"raft.data_dir\": %s",
 					 strerror(errno));
