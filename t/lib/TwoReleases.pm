@@ -54,7 +54,7 @@ sub install
 	my $server = "$node->{directory}/pg";
 
 	find_files() unless %files;
-	-e $server or system('cp', '-al', "$stage/pg", $server) == 0 or die 'no copy of the server';
+	-e $server or system('cp', '-a', "$stage/pg", $server) == 0 or die 'no copy of the server';
 	for my $place (sort keys %{ $files{$release} })
 	{
 		unlink "$server/$place";
