@@ -420,7 +420,9 @@ changing_parts(const Host *host, int64_t now_ms, const char *roles_json)
 	                 events_to_json(&host->events), "explain", explain_to_json(host, now_ms),
 	                 "synchronous", synchronous_to_json(host, view), "slots",
 	                 slots_to_json(host->node), "health", current_health(host, now_ms),
-	                 "citus", citus_to_json(host, now_ms), "unread_since_ms", view == NULL ? json_integer(host->opened_ms) : NULL, "taken_ms", (json_int_t) now_ms);
+	                 "citus", citus_to_json(host, now_ms), "unread_since_ms",
+					 view == NULL ? json_integer(host->opened_ms) : NULL, "taken_ms",
+					 (json_int_t) now_ms);
 }
 
 /* The dynamic configuration, or null; a new reference. */
