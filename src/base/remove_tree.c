@@ -7,26 +7,39 @@
 #include "base/remove_tree.h"
 
 #include <errno.h>
-#include <ftw.h>
+#include <fts.h>
 #include <stdio.h>
 #include <string.h>
-
-static int
-remove_entry(const char *path, const struct stat *status, int type, struct FTW *position)
-{
-	(void) status;
-	(void) type;
-	(void) position;
-	return remove(path) != 0 && errno != ENOENT;
-}
 
 /*
  * Remove a directory, if it exists, without following links or entering other file systems.
  * Blocks.  False: a part is left; see *error, which may be NULL.
+ *
+ * FTS_XDEV compares only the devices of directories.  FTW_MOUNT of nftw(3) would skip files on
+ * overlayfs, where they can have another st_dev (Documentation/filesystems/overlayfs.rst in Linux).
  */
 bool
 remove_tree(const char *path, Error *error)
 {
-	return nftw(path, remove_entry, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 || errno == ENOENT ||
-		   error_set(error, "could not remove directory \"%s\": %s", path, strerror(errno));
+	char *const roots[] = { (char *) path, NULL };
+	FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+	int failure = tree == NULL ? errno : 0;
+
+	while (tree != NULL && failure == 0)
+	{
+		const FTSENT *entry = fts_read(tree);
+
+		if (entry == NULL)
+		{
+			failure = errno; /* 0 at the end */
+			break;
+		}
+		/* a directory is returned again after its entries */
+		if (entry->fts_info != FTS_D && remove(entry->fts_path) != 0 && errno != ENOENT)
+			failure = errno;
+	}
+	if (tree != NULL)
+		(void) fts_close(tree);
+	return failure == 0 ||
+		   error_set(error, "could not remove directory \"%s\": %s", path, strerror(failure));
 }
