@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "cluster/fields.h"
 #include "cluster/text.h"
+#include "config/node_list.h"
 #include "ctl/cluster_health.h"
 #include "ctl/rotate.h"
 #include "ctl/proxy.h"
@@ -276,21 +277,6 @@ ask(Check *check, const char *endpoint, Error *error)
 	return json;
 }
 
-/* Does the verdict count the member as a failover candidate? */
-static bool
-is_candidate(const Check *check)
-{
-	const json_t *row;
-	size_t i;
-
-	json_array_foreach(json_object_get(check->health, "members"), i, row)
-	{
-		if (strcmp(text_of(row, "name"), check->member->known.name) == 0)
-			return is_on(row, "is_candidate", false);
-	}
-	return false;
-}
-
 /* What the member says itself of its chances, its slots and its store. */
 static void
 check_reasons(Check *check)
@@ -309,7 +295,8 @@ check_reasons(Check *check)
 			is_on(row, "is_eligible", true) || is_on(row, "is_for", true))
 			continue;
 		/* only the verdict reads the standby's position after the leader's */
-		if (text_after(text_of(row, "reason"), HA_LAGS) != NULL && is_candidate(check))
+		if (text_after(text_of(row, "reason"), HA_LAGS) != NULL &&
+			is_on(node_named(check->health, "members", member->name), "is_candidate", false))
 			continue;
 		check_found(check, "patroni_ctl explain", "it could not take over: %s",
 					text_of(row, "reason"));

@@ -119,7 +119,7 @@ latest_position(const HaNode *node, const Member *member)
 
 /* All that speaks against it, of what its key says; of this member, what is known here. */
 static void
-explain_unfit(const HaNode *node, const Member *member, Rows *rows)
+explain_unfit(const HaNode *node, const Member *member, Lsn position, Rows *rows)
 {
 	bool		is_self = strcmp(member->name, node->settings.name) == 0;
 	unsigned	reasons = HA_WHY_BY_KEY;
@@ -134,7 +134,7 @@ explain_unfit(const HaNode *node, const Member *member, Rows *rows)
 		.maximum_lag = node->settings.maximum_lag_on_failover,
 	};
 
-	key.xlog_location = latest_position(node, member);
+	key.xlog_location = position;
 	if (cluster_is_leader(&node->view, member->name))
 		reasons &= ~HA_WHY(HA_UNFIT_ASYNCHRONOUS);
 	else
@@ -150,10 +150,9 @@ explain_unfit(const HaNode *node, const Member *member, Rows *rows)
 
 /* What speaks for a standby. */
 static void
-explain_standby(const HaNode *node, const Member *member, Rows *rows)
+explain_standby(const HaNode *node, const Member *member, Lsn position, Rows *rows)
 {
 	const ClusterView *view = &node->view;
-	Lsn position = latest_position(node, member);
 	Lsn lag = view->status.optime > position ? view->status.optime - position : 0;
 
 	if (ha_sync_is_active(node) && ha_sync_names_member(node, member->name))
@@ -207,6 +206,7 @@ explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *r
 {
 	const ClusterView *view = &node->view;
 	bool		is_self = strcmp(member->name, node->settings.name) == 0;
+	Lsn position = latest_position(node, member);
 
 	if (cluster_is_leader(view, member->name))
 	{
@@ -224,7 +224,7 @@ explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *r
 		say(rows, false, "another node uses the same member name: rename one of them");
 	if (ha_sync_is_active(node) && sync_member_is_replaced(view, member->name))
 		say(rows, false, "its data directory is a copy, not the one recorded in the /sync key");
-	explain_unfit(node, member, rows);
+	explain_unfit(node, member, position, rows);
 	if (member->progress[0] != '\0')
 		say(rows, member->state == MEMBER_RUNNING, "%s", member->progress);
 	if (is_self && node->has_postgres && node->postgres.data == HA_DATA_EMPTY && !view->has_leader &&
@@ -233,7 +233,7 @@ explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *r
 			"any more, run \"patroni_ctl remove\" to allow a new bootstrap");
 	if (!cluster_is_leader(view, member->name))
 	{
-		explain_standby(node, member, rows);
+		explain_standby(node, member, position, rows);
 		explain_voters(node, rows);
 	}
 	if (member->is_cut_off)
