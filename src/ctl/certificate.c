@@ -35,7 +35,7 @@
 
 #include "cluster/text.h"
 #include "config/config_internal.h"
-#include "ctl/proxy.h"
+#include "ctl/proxy/proxy.h"
 #include "postgres/postgres_files.h"
 
 #define NODE_SUFFIX	   "-node.pem"

@@ -18,7 +18,7 @@
 #include "cluster/text.h"
 #include "cluster/verdict_sites.h"
 #include "command/backup_state.h"
-#include "ctl/witness.h"
+#include "ctl/site/witness.h"
 #include "dcs/port_probe.h"
 #include "dcs/server_survey.h"
 #include "ha/takeover_fitness.h"

@@ -6,7 +6,7 @@
  *-------------------------------------------------------------------------
  */
 #include "ctl/ctl.h"
-#include "ctl/witness.h"
+#include "ctl/site/witness.h"
 #include "config/own_store.h"
 
 #include <stdlib.h>

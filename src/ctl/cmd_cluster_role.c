@@ -14,8 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "ctl/other_site.h"
-#include "ctl/witness.h"
+#include "ctl/site/other_site.h"
+#include "ctl/site/witness.h"
 
 #define POLL_S		  1
 #define PUBLISH_POLLS 15 /* for what the leader publishes soon after the change */

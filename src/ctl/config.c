@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "base/address.h"
-#include "ctl/node_file.h"
+#include "ctl/node/node_file.h"
 
 extern char **environ;
 

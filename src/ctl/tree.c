@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-#include "ctl/proxy.h"
+#include "ctl/proxy/proxy.h"
 
 static const char *const roles[] = { "leader", "primary", "standby-leader", "replica", "standby",
 									 "any",	   "",		  "master",			NULL };

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * backup_driver.c
- *      Writes pgbackrest.conf, and starts the agent (ctl/backup_agent.c) when it has work.
+ *      Writes pgbackrest.conf, and starts the agent (ctl/backup/backup_agent.c) when it has work.
  *
  * Invariants:
  *  (1) The supervisor never accesses the repository, which may hang.

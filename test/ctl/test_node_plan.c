@@ -17,8 +17,8 @@
 
 #include "cluster/text.h"
 #include "config/node_list.h"
-#include "ctl/node_plan.h"
-#include "ctl/node_transfer.h"
+#include "ctl/node/node_plan.h"
+#include "ctl/node/node_transfer.h"
 
 static Member members[9];
 static ClusterView view;

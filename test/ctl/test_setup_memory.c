@@ -17,7 +17,7 @@
 #include "base/file.h"
 #include "cluster/text.h"
 #include "ctl/services.h"
-#include "ctl/setup_memory.h"
+#include "ctl/setup/setup_memory.h"
 
 static void
 put(const char *path, const char *text)

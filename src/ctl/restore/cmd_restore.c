@@ -19,7 +19,7 @@
 #include "command/rolling.h"
 #include "config/backup_settings.h"
 #include "ctl/agent.h"
-#include "ctl/backup.h"
+#include "ctl/backup/backup.h"
 #include "postgres/kept_data.h"
 
 #define ANSWER_MS		5000

@@ -25,7 +25,7 @@
 #include "cluster/voters.h"
 #include "command/rolling.h"
 #include "ctl/agent.h"
-#include "ctl/backup.h"
+#include "ctl/backup/backup.h"
 #include "ctl/local_server.h"
 #include "postgres/member_files.h"
 

@@ -11,7 +11,7 @@
 #include "cluster/text.h"
 #include "config/config_internal.h"
 #include "ctl/local_server.h"
-#include "ctl/rotate.h"
+#include "ctl/rotate/rotate.h"
 #include "postgres/session_timeouts.h"
 
 /* Run the statement that a query with three parameters returns. */

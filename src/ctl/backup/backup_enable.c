@@ -1,0 +1,244 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_enable.c
+ *      patroni_ctl backup enable.
+ *
+ * This node creates the stanza, and every member must find it before the configuration changes.
+ * That detects a directory that is not shared.  Each step can be repeated.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/backup/backup.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "cluster/text.h"
+#include "command/rolling.h"
+
+#define MEMBER_TIMEOUT_MS 120000
+
+static bool
+cluster_is_ready(const BackupSession *session)
+{
+	const ClusterView *view = session->facts.view;
+
+	if (!view->has_leader || view->config_json == NULL)
+		return ctl_refuse("the cluster has no leader");
+	if (ctl_setting_is_on(session->config, "pause"))
+		return ctl_refuse("the cluster is paused, so its members cannot be restarted: run "
+						  "\"patroni_ctl resume\"");
+	for (int i = 0; i < view->n_members; i++)
+		if (strverscmp(view->members[i].product_version, "1.3") < 0)
+			return ctl_refuse("member \"%s\" does not run patroni_bgw 1.3 or later",
+							  view->members[i].name);
+	return true;
+}
+
+/* The section in force, with the repository and keys of the command line.  A new reference. */
+static json_t *
+wanted_section(const BackupSession *session)
+{
+	const Ctl *ctl = session->ctl;
+	json_t *section = json_is_object(session->facts.section)
+						  ? json_deep_copy(session->facts.section)
+						  : json_pack("{}");
+
+	if (ctl->values[OPTION_REPOSITORY] == NULL)
+		return section;
+	json_object_del(section, "credentials");
+	if (json_object_update_new(section,
+							   backup_section_create(ctl->document, ctl->values[OPTION_REPOSITORY],
+													 !ctl->flags[OPTION_FORCE])) == 0)
+		return section;
+	json_decref(section);
+	return NULL;
+}
+
+/* Wait until "is_late" holds for no member.  "context" is passed to it. */
+static bool
+wait_for_members(BackupSession *session,
+				 bool (*is_late)(const BackupSession *, const Member *, const json_t *),
+				 const json_t *context, const char *complaint)
+{
+	int64_t deadline_ms = clock_now_ms() + MEMBER_TIMEOUT_MS;
+
+	for (;; backup_wait(session, 500))
+	{
+		const ClusterView *view = session->facts.view;
+		int i = 0;
+
+		while (i < view->n_members && !is_late(session, &view->members[i], context))
+			i++;
+		if (i == view->n_members)
+			return true;
+		if (clock_now_ms() >= deadline_ms)
+			return ctl_refuse("member \"%s\" %s", view->members[i].name, complaint);
+	}
+}
+
+static bool
+lacks_answer(const BackupSession *session, const Member *member, const json_t *trial)
+{
+	const json_t *answer =
+		json_object_get(json_object_get(session->state, "answers"), member->name);
+
+	return number_of(answer, "id") != number_of(trial, "id");
+}
+
+static bool
+lacks_pending_restart(const BackupSession *session, const Member *member, const json_t *restarts)
+{
+	(void) session;
+	return json_object_get(restarts, member->name) != NULL && !member->has_pending_restart;
+}
+
+/* Adds the members whose archive_mode is off to the object "restarts". */
+static bool
+try_on_members(BackupSession *session, const json_t *section, json_t *restarts)
+{
+	json_t *trial = json_pack("{s:I, s:O}", "id", (json_int_t) clock_wall_ms(), "section", section);
+	bool ok = backup_patch(session, json_pack("{s:n, s:n}", "trial", "answers")) &&
+			  backup_patch(session, json_pack("{s:O}", "trial", trial)) &&
+			  wait_for_members(session, lacks_answer, trial,
+							   "has not checked the repository; see its log");
+	const char *name;
+	json_t *answer;
+
+	json_object_foreach(json_object_get(session->state, "answers"), name, answer)
+	{
+		if (text_of(answer, "message")[0] != '\0')
+			ok = backup_report(answer, "use the repository", name);
+		if (json_is_true(json_object_get(answer, "needs_restart")))
+			json_object_set_new(restarts, name, json_true());
+	}
+	json_decref(trial);
+	return backup_patch(session, json_pack("{s:n, s:n}", "trial", "answers")) && ok;
+}
+
+static bool
+write_section(BackupSession *session, json_t *section)
+{
+	json_t *config = json_deep_copy(session->config);
+	json_t *parameters = json_object_get(json_object_get(config, "postgresql"), "parameters");
+	DcsOutcome outcome = DCS_DONE;
+	Error error;
+	char *text;
+
+	/* these would take precedence; the trial has shown that the command is empty */
+	if (strcmp(text_of(parameters, "archive_mode"), "always") != 0)
+		json_object_del(parameters, "archive_mode");
+	json_object_del(parameters, "archive_command");
+	text =
+		json_object_set(config, "backup", section) == 0 ? json_dumps(config, JSON_COMPACT) : NULL;
+	error_set(&error, "out of memory");
+	if (text == NULL)
+		outcome = DCS_NOT_SENT;
+	else if (!json_equal(config, session->config))
+		outcome = store_write(session->cluster->store, DCS_PUT, "config", text,
+							  session->facts.view->config_seen, &error);
+	json_decref(config);
+	free(text);
+	backup_wait(session, 0);
+	return outcome == DCS_DONE ||
+		   ctl_refuse("could not change the dynamic configuration: %s",
+					  outcome == DCS_LOST_RACE ? "another client has just changed it"
+											   : error.message);
+}
+
+/* Restart the members with a pending restart, or follow the rolling restart in progress. */
+static bool
+restart_members(BackupSession *session)
+{
+	Ctl *ctl = session->ctl;
+	bool is_forced = ctl->flags[OPTION_FORCE];
+	BackupSession fresh;
+	bool ok;
+
+	ctl->flags[OPTION_ROLLING] = ctl->flags[OPTION_PENDING] = ctl->flags[OPTION_FORCE] = true;
+	ok = command_rolling_restart(ctl) == CTL_EXIT_OK && backup_open(ctl, &fresh);
+	ctl->flags[OPTION_FORCE] = is_forced;
+	if (ok)
+	{
+		backup_close(session);
+		*session = fresh;
+	}
+	return ok;
+}
+
+/* Wait for what an interrupted run has begun: a member that is busy with it cannot answer a trial. */
+static bool
+finish_earlier_run(BackupSession *session)
+{
+	json_t *record = rolling_read(session->facts.view);
+	bool is_restarting =
+		rolling_is_running(record) && strcmp(text_of(record, "operation"), "restart") == 0;
+
+	json_decref(record);
+	if (is_restarting && !restart_members(session))
+		return false;
+	if (backup_running(&session->facts) != NULL)
+		puts("Waiting for the backup in progress; \"patroni_ctl backup list\" shows it.\n"
+			 "If it hangs, cancel it: patroni_ctl edit-config --set backup.repository=null");
+	while (backup_running(&session->facts) != NULL)
+		backup_wait(session, 1000);
+	return true;
+}
+
+/*
+ * The request precedes the restart, so that the backup which the new primary begins serves it.
+ * An attempt before the restart fails because archive_mode is off; that failure is forgotten.
+ */
+static bool
+begin_backups(BackupSession *session, const json_t *restarts)
+{
+	int64_t request = 0;
+
+	if (!session->facts.is_standby_cluster && (request = backup_request(session, false)) == 0)
+		return false;
+	if (json_object_size(restarts) > 0 &&
+		(!wait_for_members(session, lacks_pending_restart, restarts,
+						   "keeps archive_mode off: remove it from its configuration file and "
+						   "postgresql.auto.conf") ||
+		 !restart_members(session) || !backup_patch(session, json_pack("{s:n}", "failure"))))
+		return false;
+	if (request == 0)
+		return puts("Success: this standby cluster takes backups once it is promoted") >= 0;
+	puts("Waiting for a backup. The primary takes it even if this command is interrupted.");
+	return backup_follow(session, request);
+}
+
+static bool
+enable_section(BackupSession *session, json_t *section, json_t *restarts)
+{
+	Error error;
+
+	if (!finish_earlier_run(session) || !cluster_is_ready(session))
+		return false;
+	puts("Checking the repository on all members.");
+	if (!backup_try_section(session, section, true, &error))
+		return ctl_report(&error);
+	if (!try_on_members(session, section, restarts))
+		return false;
+	if (json_object_size(restarts) > 0 && !session->ctl->flags[OPTION_FORCE] &&
+		!ctl_confirm(
+			"Archiving needs a rolling restart, which disconnects clients once. Continue?"))
+		return ctl_refuse("backups were not enabled");
+	if (!write_section(session, section))
+		return false;
+	backup_section_save(session->ctl, section);
+	return begin_backups(session, restarts);
+}
+
+/* Without --repository, this completes the setup of the configured one. */
+bool
+backup_enable(BackupSession *session)
+{
+	json_t *section = wanted_section(session);
+	json_t *restarts = json_pack("{}");
+	bool ok = section != NULL && enable_section(session, section, restarts);
+
+	json_decref(section);
+	json_decref(restarts);
+	return ok;
+}

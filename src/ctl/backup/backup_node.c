@@ -1,0 +1,256 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_node.c
+ *      The settings for backups on the node where patroni_ctl runs.
+ *
+ * A restore on new hosts has no DCS to name the repository.  "backup enable" therefore leaves
+ * a copy of the section next to the configuration file: main.backup for main.yml.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/backup/backup.h"
+
+#include <errno.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/remove_tree.h"
+#include "config/seal.h"
+#include "postgres/data_owner.h"
+
+static bool
+copy_path(const Ctl *ctl, char path[PATH_MAX])
+{
+	const char *dot = strrchr(ctl->path, '.');
+	int length = dot != NULL && strchr(dot, '/') == NULL ? (int) (dot - ctl->path) : PATH_MAX;
+
+	return ctl->path[0] != '\0' &&
+		   snprintf(path, PATH_MAX, "%.*s.backup", length, ctl->path) < PATH_MAX;
+}
+
+/* Write the copy, with the owner of the configuration file.  A failure is a warning. */
+void
+backup_section_save(const Ctl *ctl, const json_t *section)
+{
+	char *text = json_dumps(section, JSON_INDENT(2));
+	char path[PATH_MAX];
+	NewFile file = {
+		.path = path, .content = text, .length = text != NULL ? strlen(text) : 0, .mode = 0600
+	};
+	struct stat status;
+	Error error;
+
+	if (geteuid() == 0 && stat(ctl->path, &status) == 0)
+		file.owner = getpwuid(status.st_uid);
+	error_set(&error, "there is no configuration file");
+	if (text != NULL && copy_path(ctl, path) && file_write(&file, &error))
+		printf("Wrote %s. To restore on new hosts, keep a copy of this node's configuration "
+			   "directory.\n",
+			   path);
+	else
+		ctl_warn("a restore on new hosts will need --repository: %s", error.message);
+	free(text);
+}
+
+/* bootstrap.dcs with the copy of the section, malloc'ed.  NULL: the copy is unusable. */
+static char *
+dynamic_without_dcs(const Ctl *ctl, const LocalConfig *local)
+{
+	char *text = settings_initial_dynamic(local);
+	char path[PATH_MAX];
+	json_error_t why;
+	json_t *dynamic;
+
+	if (text == NULL || !copy_path(ctl, path) || access(path, F_OK) != 0)
+		return text;
+	dynamic = json_loads(text, 0, NULL);
+	free(text);
+	text = NULL;
+	if (json_object_set_new(dynamic, "backup", json_load_file(path, 0, &why)) == 0)
+		text = json_dumps(dynamic, JSON_COMPACT);
+	else
+		ctl_fail("could not read file \"%s\": %s", path, why.text);
+	json_decref(dynamic);
+	return text;
+}
+
+/* The default password file is in the home directory of the supervisor's user, not of root. */
+static LocalConfig *
+local_config_of(const Ctl *ctl)
+{
+	const struct passwd *user = getuid() == 0 ? getpwnam("postgres") : NULL;
+	char here[PATH_MAX];
+	json_t *whole =
+		json_pack("{s:i, s:O, s:s, s:s?, s:s?}", "local_config", 1, "document", ctl->document,
+				  "source", ctl->path, "directory", getcwd(here, sizeof(here)), "home",
+				  user != NULL ? user->pw_dir : getenv("HOME"));
+	char *text = json_dumps(whole, JSON_COMPACT);
+	LocalConfig *local = text != NULL ? local_config_from_json(text) : NULL;
+
+	secret_free(text);
+	json_decref(whole);
+	return local;
+}
+
+/*
+ * The settings of this node's member, which the caller frees after true.  If "dynamic" is NULL,
+ * bootstrap.dcs and the copy of the section take its place.
+ */
+bool
+backup_load_settings(const Ctl *ctl, const json_t *dynamic, Settings *settings)
+{
+	ConfigProblems problems;
+	LocalConfig *local;
+	char *usable;
+	char *text;
+	bool ok;
+
+	settings_init(settings);
+	if (json_object_get(ctl->document, "postgresql") == NULL)
+		return ctl_refuse(
+			"this command must run on a node of the cluster, with its configuration file");
+	local = local_config_of(ctl);
+	if (local == NULL)
+		return ctl_refuse("out of memory");
+	text = dynamic != NULL ? json_dumps(dynamic, JSON_COMPACT) : dynamic_without_dcs(ctl, local);
+	/* like a member, ignore invalid keys in the DCS */
+	config_problems_init(&problems);
+	usable = dynamic != NULL && text != NULL ? dynamic_usable(text, NULL, &problems) : NULL;
+	config_problems_free(&problems);
+	config_problems_init(&problems);
+	ok = text != NULL && settings_merge(settings, local, usable != NULL ? usable : text, &problems);
+	if (!ok && text != NULL)
+		ctl_fail_with_problems(&problems);
+	if (ok && ctl->has_group && settings->citus.is_enabled && ctl->group != settings->citus.group)
+	{
+		ok = ctl_refuse("this command must run on a node of group %d", ctl->group);
+		settings_free(settings);
+	}
+	config_problems_free(&problems);
+	local_config_free(local);
+	free(usable);
+	free(text);
+	return ok;
+}
+
+/* Returns a malloc'ed text; NULL: see "error". */
+static char *
+seal_keys(const json_t *document, const char *id, const char *secret, Error *error)
+{
+	char *sealed;
+	char *keys;
+
+	if (id == NULL || secret == NULL || !backup_value_is_plain(id) ||
+		!backup_value_is_plain(secret) || asprintf(&keys, "%s\n%s", id, secret) < 0)
+	{
+		error_set(error, "the access key for S3 is missing or invalid");
+		error_hint(error, "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.");
+		return NULL;
+	}
+	sealed = secret_seal(document, keys, error);
+	secret_free(keys);
+	return sealed;
+}
+
+static char *
+obtain_keys(const json_t *document, bool may_ask, Error *error)
+{
+	char *sealed;
+	char *secret;
+	char *id;
+
+	if (!may_ask || getenv("AWS_ACCESS_KEY_ID") != NULL)
+		return seal_keys(document, getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY"),
+						 error);
+	id = ctl_prompt("Access key ID for S3", NULL);
+	puts("Enter the secret access key.");
+	secret = ctl_prompt_password();
+	sealed = seal_keys(document, id, secret, error);
+	secret_free(secret);
+	free(id);
+	return sealed;
+}
+
+/*
+ * A new section "backup" for a path or URL; NULL on failure.  Keys for S3 come from the environment
+ * or the terminal, and are sealed with the local configuration, which is not used otherwise.
+ */
+json_t *
+backup_section_create(const json_t *local_document, const char *repository, bool may_ask)
+{
+	Error error;
+	json_t *options = backup_repository_options(repository, &error);
+	json_t *section = NULL;
+	char *sealed = NULL;
+
+	if (options != NULL &&
+		(repository[0] == '/' || (sealed = obtain_keys(local_document, may_ask, &error)) != NULL))
+		section = json_pack("{s:s, s:s*}", "repository", repository, "credentials", sealed);
+	else
+		(void) ctl_report(&error);
+	json_decref(options);
+	free(sealed);
+	return section;
+}
+
+/* See pgbackrest_check_host().  True also if backups are off. */
+bool
+backup_check_host(const Settings *settings)
+{
+	Error error;
+
+	return !backup_is_enabled(settings) || pgbackrest_check_host(settings, &error) ||
+		   ctl_report(&error);
+}
+
+/* The member's own pgbackrest.conf may be in use, so this one goes into a temporary directory. */
+static bool
+try_settings(Settings *settings, bool creates, Error *error)
+{
+	static const char *const create[] = { "--no-online", "--io-timeout=10", "stanza-create", NULL };
+	char directory[SETTINGS_PATH_MAX - 8];
+	json_t *info = NULL;
+	bool ok;
+
+	errno = ENAMETOOLONG;
+	if (snprintf(directory, sizeof(directory), "%s.XXXXXX", settings->pgpass) >=
+			(int) sizeof(directory) ||
+		mkdtemp(directory) == NULL)
+		return error_set(error, "could not create a directory next to \"%s\": %s", settings->pgpass,
+						 strerror(errno));
+	snprintf(settings->pgpass, sizeof(settings->pgpass), "%s/pgpass", directory);
+	ok = pgbackrest_configure(settings, error) && pgbackrest_check_host(settings, error) &&
+		 (creates ? pgbackrest_run(settings, create, NULL, error)
+				  : (info = pgbackrest_info(settings, error)) != NULL);
+	json_decref(info);
+	return remove_tree(directory, error) && ok;
+}
+
+/*
+ * Could this node use a section that is not in force yet?  With "creates" the stanza is created,
+ * unless it exists for this cluster; otherwise it must exist.  False: see "error".
+ */
+bool
+backup_try_section(const BackupSession *session, const json_t *section, bool creates, Error *error)
+{
+	json_t *dynamic = json_pack("{s:O}", "backup", section);
+	Settings settings;
+	bool ok = backup_load_settings(session->ctl, dynamic, &settings);
+
+	json_decref(dynamic);
+	if (!ok)
+		return error_set(error, "could not use this node's configuration");
+	ok = (backup_is_enabled(&settings) ||
+		  error_set(error, "the section \"backup\" of the dynamic configuration is invalid")) &&
+		 data_owner_enter(&settings, error);
+	if (ok)
+	{
+		ok = try_settings(&settings, creates, error);
+		data_owner_leave();
+	}
+	settings_free(&settings);
+	return ok;
+}

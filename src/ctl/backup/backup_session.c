@@ -1,0 +1,132 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_session.c
+ *      Following and changing the DCS key "backup".
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/backup/backup.h"
+
+#include <stdlib.h>
+
+#include "base/clock.h"
+#include "cluster/text.h"
+#include "ctl/cluster_health.h"
+
+#define WRITE_TIMEOUT_MS 30000
+
+/* Take in what has changed in the DCS, waiting at most so long for it. */
+void
+backup_wait(BackupSession *session, int timeout_ms)
+{
+	const ClusterView *view;
+	ClusterKey key;
+
+	store_wait(session->cluster->store, timeout_ms);
+	view = store_view(session->cluster->store);
+	if (view == NULL)
+		view = &session->cluster->groups[0].view;
+	if (!cluster_find_key(session->cluster, BACKUP_KEY, &key))
+		key = (ClusterKey){ .value = "{}" };
+	json_decref(session->config);
+	json_decref(session->state);
+	session->config = json_loads(view->config_json != NULL ? view->config_json : "{}", 0, NULL);
+	session->state = json_loads(key.value, 0, NULL);
+	session->version = key.version;
+	session->facts = (BackupFacts){
+		.section = json_object_get(session->config, "backup"),
+		.state = session->state,
+		.view = view,
+		.is_standby_cluster =
+			group_is_standby_cluster(&(CtlGroup){ .view = *view, .config = session->config }),
+		.now = clock_wall_ms() / 1000,
+	};
+}
+
+/* Read the cluster.  After true, the caller calls backup_close(). */
+bool
+backup_open(Ctl *ctl, BackupSession *session)
+{
+	*session = (BackupSession){ .ctl = ctl };
+	if (ctl->is_citus && !ctl->has_group)
+		ctl_fail("each Citus group has its own backups: specify --group");
+	else
+		session->cluster = cluster_load(ctl, ctl->scope);
+	if (session->cluster != NULL)
+		backup_wait(session, 0);
+	return session->cluster != NULL;
+}
+
+void
+backup_close(BackupSession *session)
+{
+	json_decref(session->config);
+	json_decref(session->state);
+	cluster_unload(session->cluster);
+}
+
+static DcsOutcome
+write_patched(BackupSession *session, const json_t *patch, Error *error)
+{
+	json_t *state =
+		json_is_object(session->state) ? json_deep_copy(session->state) : json_pack("{}");
+	char *text = config_change_patch(state, patch) ? json_dumps(state, JSON_COMPACT) : NULL;
+	DcsOutcome outcome = DCS_NOT_SENT;
+
+	if (text == NULL)
+		error_set(error, "out of memory");
+	else if (json_equal(state, session->state))
+		outcome = DCS_DONE;
+	else
+		outcome = store_write(session->cluster->store, session->version != 0 ? DCS_PUT : DCS_CREATE,
+							  BACKUP_KEY, text, session->version, error);
+	json_decref(state);
+	free(text);
+	return outcome;
+}
+
+/* Merge a patch into the key by compare-and-swap; null removes.  Steals the reference. */
+bool
+backup_patch(BackupSession *session, json_t *patch)
+{
+	int64_t deadline_ms = clock_now_ms() + WRITE_TIMEOUT_MS;
+	DcsOutcome outcome;
+	Error error;
+
+	backup_wait(session, 0);
+	do
+	{
+		outcome = write_patched(session, patch, &error);
+		backup_wait(session, outcome == DCS_DONE ? 0 : 200);
+	} while (outcome != DCS_DONE && clock_now_ms() < deadline_ms);
+	json_decref(patch);
+	return outcome == DCS_DONE ||
+		   ctl_refuse("could not write the DCS key \"" BACKUP_KEY "\": %s",
+					  outcome == DCS_LOST_RACE ? "other clients keep changing it" : error.message);
+}
+
+/* Ask the leader for a backup that begins after now.  Returns the request's number; 0 on failure. */
+int64_t
+backup_request(BackupSession *session, bool is_full)
+{
+	int64_t requested = number_of(session->state, "requested");
+	int64_t served = number_of(session->state, "served");
+	json_int_t number = (requested > served ? requested : served) + 1;
+
+	return backup_patch(session, json_pack("{s:I, s:o*}", "requested", number, "full_requested",
+										   is_full ? json_integer(number) : NULL))
+			   ? number
+			   : 0;
+}
+
+
+/* Report the message and hint that a member has left in the key.  Returns false. */
+bool
+backup_report(const json_t *problem, const char *action, const char *member)
+{
+	Error error;
+
+	error_set(&error, "member \"%s\" could not %s: %s", member, action,
+			  text_of(problem, "message"));
+	error_hint(&error, "%s", text_of(problem, "hint"));
+	return ctl_report(&error);
+}

@@ -1,0 +1,390 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_verify.c
+ *      patroni_ctl backup verify: restore the newest backup, recover it and run pg_amcheck.
+ *
+ * Invariants:
+ *  (1) The scratch server affects nothing.  It uses none of the configuration in the backup, so
+ *      it neither archives nor joins the cluster.  It has no TCP port and no background
+ *      workers, which would consume the changes of subscriptions.
+ *  (2) Tablespaces and links are restored inside the scratch directory.  So are those that the
+ *      WAL creates (backend/scratch_server.c).  A library of an earlier version, which would not
+ *      see to that, refuses to start because the lease page does not exist.
+ *  (3) The server exits with this process.  The next run removes the files that are left.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/backup/backup.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/remove_tree.h"
+#include "cluster/fields.h"
+#include "cluster/text.h"
+#include "config/seal.h"
+#include "ctl/local_server.h"
+#include "postgres/data_owner.h"
+#include "postgres/postgres_dir.h"
+#include "postgres/postgres_files.h"
+
+#define RESERVE_BYTES (INT64_C(1) << 30) /* for WAL, and for a member on the same disk */
+#define POLL_US		  100000
+
+typedef struct Verification
+{
+	Settings settings; /* the member's, with data_dir and pgpass in the scratch directory */
+	char scratch[SETTINGS_PATH_MAX - 16];
+	char log_path[PATH_MAX];
+	int log_fd;			  /* also the lock against a second run */
+	json_t *info;		  /* owned */
+	const json_t *backup; /* in "info" */
+	ControlFile control;
+	pid_t postmaster; /* 0 = none */
+} Verification;
+
+static const char *
+program_path(const Settings *settings, const char *name, char path[PATH_MAX])
+{
+	const char *other = settings_text(settings, "postgresql", "bin_name", name);
+
+	snprintf(path, PATH_MAX, "%s%s%s", settings->bin_dir, settings->bin_dir[0] != '\0' ? "/" : "",
+			 other != NULL ? other : name);
+	return path;
+}
+
+static bool
+run_program(const Verification *run, const char *const *words, Error *error)
+{
+	pid_t pid = data_owner_spawn(&run->settings, words, run->log_fd, SIGTERM, error);
+	int status;
+
+	return pid > 0 && ((waitpid(pid, &status, 0) == pid && status == 0) ||
+					   error_set(error, "could not run \"%s\"", words[0]));
+}
+
+/* "parent" is NULL for the member's directory for pgBackRest. */
+static bool
+create_scratch(Verification *run, const char *parent, Error *error)
+{
+	Settings *settings = &run->settings;
+	char stanza[BACKUP_STANZA_MAX];
+	char own[PATH_MAX];
+	char real[PATH_MAX];
+
+	if (parent == NULL)
+		(void) mkdir(parent = backup_path(settings, "", own), 0700);
+	if (realpath(parent, real) == NULL)
+		return error_set(error, "could not access directory \"%s\": %s", parent, strerror(errno));
+	if (!backup_value_is_plain(real) ||
+		snprintf(run->scratch, sizeof(run->scratch), "%s/patroni-verify-%s", real,
+				 backup_stanza(settings, stanza)) >= (int) sizeof(run->scratch))
+		return error_set(error, "the path \"%s\" cannot be used", parent);
+	snprintf(run->log_path, sizeof(run->log_path), "%s.log", run->scratch);
+	run->log_fd = open(run->log_path, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
+	if (run->log_fd < 0)
+		return error_set(error, "could not create file \"%s\": %s", run->log_path, strerror(errno));
+	if (flock(run->log_fd, LOCK_EX | LOCK_NB) != 0)
+		return error_set(error, "another verification is running in \"%s\"", run->scratch);
+	if (!remove_tree(run->scratch, error))
+		return false;
+	if (ftruncate(run->log_fd, 0) != 0 || mkdir(run->scratch, 0700) != 0)
+		return error_set(error, "could not create directory \"%s\": %s", run->scratch,
+						 strerror(errno));
+	snprintf(settings->data_dir, sizeof(settings->data_dir), "%s/data", run->scratch);
+	snprintf(settings->pgpass, sizeof(settings->pgpass), "%s/pgpass", run->scratch);
+	return true;
+}
+
+static bool
+has_room(const Verification *run, int64_t needed_bytes, Error *error)
+{
+	struct statvfs disk;
+
+	if (statvfs(run->scratch, &disk) != 0 ||
+		disk.f_bavail * disk.f_frsize >= (uint64_t) needed_bytes)
+		return true;
+	error_set(error, "\"%s\" has %lld MB free, but %lld MB are needed", run->scratch,
+			  (long long) (disk.f_bavail * disk.f_frsize >> 20), (long long) (needed_bytes >> 20));
+	error_hint(error, "Choose another disk with --directory.");
+	return false;
+}
+
+/* A failure here says nothing about the backup. */
+static bool
+prepare(Verification *run, const ClusterView *view, Error *error)
+{
+	char path[PATH_MAX];
+	const char *const words[] = { program_path(&run->settings, "pg_amcheck", path), "--version",
+								  NULL };
+
+	if (!run_program(run, words, error) || !pgbackrest_configure(&run->settings, error) ||
+		(run->info = pgbackrest_info(&run->settings, error)) == NULL)
+		return false;
+	run->backup = pgbackrest_newest(run->info, strtoull(view->system_identifier, NULL, 10));
+	if (run->backup == NULL)
+		return error_set(
+			error, "the repository has no backup of this cluster: run \"patroni_ctl backup now\"");
+	return has_room(run, number_of(json_object_get(run->backup, "info"), "size") + RESERVE_BYTES,
+					error);
+}
+
+static bool
+print_progress(void *context, int percent)
+{
+	int *printed = context;
+
+	if (percent >= *printed + 10)
+		printf("  %d%%\n", *printed = percent);
+	return true;
+}
+
+static bool
+put_file(const Verification *run, const char *name, const char *text, Error *error)
+{
+	char path[PATH_MAX];
+	const NewFile file = { .path = path, .content = text, .length = strlen(text), .mode = 0600 };
+
+	snprintf(path, sizeof(path), "%s/%s", run->settings.data_dir, name);
+	return file_write(&file, error);
+}
+
+static bool
+restore_files(Verification *run, Error *error)
+{
+	char tablespaces[PATH_MAX];
+	char conf[1024];
+	const char *const words[] = { "--type=none",
+								  "--reset-link-all",
+								  "--reset-link-map",
+								  "--reset-tablespace-map",
+								  "--tablespace-map-all",
+								  tablespaces,
+								  "--set",
+								  text_of(run->backup, "label"),
+								  "restore",
+								  NULL };
+	int printed = 0;
+	const PgBackRestWatch watch = { print_progress, &printed };
+
+	snprintf(tablespaces, sizeof(tablespaces), "%s/tablespaces", run->scratch);
+	printf("Restoring backup %s into %s.\n", text_of(run->backup, "label"), run->scratch);
+	if (!pgbackrest_run(&run->settings, words, &watch, error) ||
+		!control_file_load(run->settings.data_dir, &run->control, error))
+		return false;
+	/* the limit of prepared transactions may have been raised since the backup */
+	snprintf(
+		conf, sizeof(conf),
+		"listen_addresses = ''\nunix_socket_directories = '.'\nport = 5432\nhot_standby = off\n"
+		"max_worker_processes = 0\nmax_logical_replication_workers = 0\nautovacuum = off\n"
+		"fsync = off\nhuge_pages = off\nmax_wal_size = 256MB\nmax_replication_slots = 1000\n"
+		"shared_preload_libraries = 'patroni_bgw'\npatroni_verify.scratch = on\n"
+		"patroni.lease_page = '/verify-needs-patroni_bgw-1.3'\nallow_in_place_tablespaces = on\n"
+		"max_prepared_transactions = %d\nmax_locks_per_transaction = %d\n",
+		run->control.max_prepared_transactions + 1000, run->control.max_locks_per_transaction);
+	return put_file(run, "postgresql.conf", conf, error) &&
+		   put_file(run, "postgresql.auto.conf", "", error) &&
+		   put_file(run, "pg_hba.conf", "local all all trust\n", error) &&
+		   put_file(run, "pg_ident.conf", "", error) && put_file(run, "recovery.signal", "", error);
+}
+
+static bool
+recover(Verification *run, Error *error)
+{
+	json_t *command = backup_wal_command(&run->settings, NULL, "archive-get %f %p");
+	json_t *option =
+		command != NULL ? json_sprintf("--restore_command=%s", json_string_value(command)) : NULL;
+	char path[PATH_MAX];
+	const char *const words[] = { program_path(&run->settings, "postgres", path), "-D",
+								  run->settings.data_dir, json_string_value(option), NULL };
+	PostmasterFile file;
+
+	printf("Replaying the archived WAL; the log is %s.\n", run->log_path);
+	run->postmaster = data_owner_spawn(&run->settings, words, run->log_fd, SIGQUIT, error);
+	json_decref(command);
+	json_decref(option);
+	while (run->postmaster > 0 && has_room(run, RESERVE_BYTES / 2, error))
+	{
+		if (postmaster_file_read(run->settings.data_dir, &file) &&
+			strcmp(file.status, "ready") == 0)
+			return true;
+		if (waitpid(run->postmaster, NULL, WNOHANG) != 0)
+		{
+			run->postmaster = 0;
+			return error_set(error, "the restored server did not complete its recovery");
+		}
+		usleep(POLL_US);
+	}
+	return false;
+}
+
+/* The name of the newest segment in the archive before the restore began. */
+static const char *
+newest_segment(const Verification *run)
+{
+	const json_t *archive;
+	size_t i;
+
+	json_array_foreach(json_object_get(run->info, "archive"), i, archive)
+	{
+		if (json_equal(json_object_get(archive, "database"),
+					   json_object_get(run->backup, "database")))
+			return text_of(archive, "max");
+	}
+	return "";
+}
+
+/*
+ * PostgreSQL takes a missing segment for the end of the archive.  Names are compared without
+ * their timeline.
+ */
+static bool
+check_end_of_recovery(const Verification *run, Error *error)
+{
+	PGconn *conn = PQconnectdb("dbname=postgres");
+	PGresult *result = local_server_query(conn,
+										  "SELECT substr(pg_walfile_name(l), 9) >= substr($1, 9) "
+										  "COLLATE \"C\", l FROM pg_last_wal_replay_lsn() l",
+										  newest_segment(run), error);
+	bool ok = result != NULL;
+
+	if (ok && PQgetvalue(result, 0, 0)[0] != 't')
+		ok = error_set(
+			error,
+			"recovery ended at %s, before the last archived segment %s: WAL is missing or damaged",
+			PQgetvalue(result, 0, 1), newest_segment(run));
+	PQclear(result);
+	PQfinish(conn);
+	return ok;
+}
+
+/* pg_amcheck would wait for the locks of prepared transactions, which nobody finishes here. */
+static bool
+roll_back_prepared(Error *error)
+{
+	PGconn *conn = PQconnectdb("dbname=postgres");
+	PGresult *result = local_server_query(
+		conn, "SELECT database, format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts", NULL,
+		error);
+	bool ok = result != NULL;
+
+	PQfinish(conn);
+	for (int i = 0; ok && i < PQntuples(result); i++)
+	{
+		const char *const keys[] = { "dbname", NULL };
+		const char *const values[] = { PQgetvalue(result, i, 0), NULL };
+
+		conn = PQconnectdbParams(keys, values, 0);
+		ok = local_server_run(conn, PQgetvalue(result, i, 1), NULL, error);
+		PQfinish(conn);
+	}
+	PQclear(result);
+	return ok;
+}
+
+/* The socket is in the data directory, whose own path may be too long for one. */
+static bool
+check_server(const Verification *run, Error *error)
+{
+	char path[PATH_MAX];
+	const char *const words[] = { program_path(&run->settings, "pg_amcheck", path), "--all",
+								  "--install-missing", NULL };
+	/* during rotate-password, the settings name a temporary role */
+	const char *user = json_string_value(
+		secret_as_written(run->settings.document, "postgresql.authentication.superuser.username"));
+	char host[64];
+
+	snprintf(host, sizeof(host), "/proc/%d/cwd", (int) run->postmaster);
+	if (unsetenv("PGSERVICE") != 0 || unsetenv("PGHOSTADDR") != 0 ||
+		setenv("PGHOST", host, 1) != 0 || setenv("PGPORT", "5432", 1) != 0 ||
+		setenv("PGUSER", user != NULL ? user : "", 1) != 0 ||
+		setenv(
+			"PGOPTIONS",
+			"-c search_path=pg_catalog -c statement_timeout=0 -c default_transaction_read_only=off "
+			"-c session_replication_role=replica -c lock_timeout=60s",
+			1) != 0)
+		return error_set(error, "out of memory");
+	if (!check_end_of_recovery(run, error) || !roll_back_prepared(error))
+		return false;
+	puts("Checking all tables and B-tree indexes with pg_amcheck.");
+	return run_program(run, words, error) || error_set(error, "pg_amcheck reports errors");
+}
+
+/* pgBackRest has checked all pages, whereas pg_amcheck reads only some kinds of index. */
+static bool
+has_valid_checksums(const Verification *run, Error *error)
+{
+	return !json_is_true(json_object_get(run->backup, "error")) ||
+		   error_set(error, "the primary has pages with invalid checksums");
+}
+
+/* Returns the note for the backup, or NULL if it could not be examined.  *error is empty if it is good. */
+static json_t *
+examine(Verification *run, const BackupSession *session, Error *error)
+{
+	json_t *note = NULL;
+	Error cleanup;
+
+	if (!create_scratch(run, session->ctl->values[OPTION_DIRECTORY], error))
+		return NULL;
+	if (prepare(run, session->facts.view, error))
+	{
+		if (has_valid_checksums(run, error) && restore_files(run, error) && recover(run, error) &&
+			check_server(run, error))
+		{
+			error_clear(error);
+			note = json_pack("{s:I, s:n}", "verified_at", (json_int_t) clock_wall_ms() / 1000,
+							 "verify_error");
+		}
+		else if (has_room(run, RESERVE_BYTES / 2, error))
+		{
+			note = json_pack("{s:n, s:o}", "verified_at", "verify_error",
+							 cluster_json_text(error->message));
+			error_wrap(error, "backup %s failed verification", text_of(run->backup, "label"));
+			error_detail(error, "The log is %s.", run->log_path);
+			error_hint(error, "Run \"patroni_ctl backup now --full\", and verify again.");
+		}
+	}
+	if (run->postmaster > 0 && kill(run->postmaster, SIGQUIT) == 0)
+		(void) waitpid(run->postmaster, NULL, 0);
+	if (!remove_tree(run->scratch, &cleanup))
+		ctl_warn("%s", cleanup.message);
+	return note;
+}
+
+/* Verify the newest backup on this node, and record the result in the DCS. */
+bool
+backup_verify(BackupSession *session)
+{
+	Verification run = { .log_fd = -1 };
+	json_t *note = NULL;
+	Error error;
+	bool ok;
+
+	if (!backup_load_settings(session->ctl, session->config, &run.settings))
+		return false;
+	if (data_owner_enter(&run.settings, &error))
+	{
+		note = examine(&run, session, &error);
+		data_owner_leave();
+	}
+	ok = error.message[0] == '\0' || ctl_report(&error);
+	if (note != NULL)
+		ok &= backup_patch(session,
+						   json_pack("{s:{s:o}}", "notes", text_of(run.backup, "label"), note));
+	if (ok)
+		printf("Success: backup %s was restored and checked\n", text_of(run.backup, "label"));
+	if (run.log_fd >= 0)
+		close(run.log_fd);
+	json_decref(run.info);
+	settings_free(&run.settings);
+	return ok;
+}

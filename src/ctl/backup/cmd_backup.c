@@ -1,0 +1,191 @@
+/*-------------------------------------------------------------------------
+ *
+ * cmd_backup.c
+ *      patroni_ctl backup: its forms, and "list" and "now", which need only the DCS.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/backup/backup.h"
+
+#include <string.h>
+#include <time.h>
+
+#include "base/clock.h"
+#include "cluster/text.h"
+
+#define BEGIN_TIMEOUT_MS 180000 /* for a leader to begin a requested backup */
+#define TIME_TEXT_MAX	 40
+
+/* In the form that "restore --time" accepts; "" if the object has no such time. */
+static const char *
+time_text(const json_t *object, const char *key, char text[TIME_TEXT_MAX])
+{
+	time_t time = (time_t) number_of(object, key);
+	struct tm parts;
+
+	if (time == 0 || gmtime_r(&time, &parts) == NULL ||
+		strftime(text, TIME_TEXT_MAX, "%Y-%m-%d %H:%M:%S+00", &parts) == 0)
+		return "";
+	return text;
+}
+
+static json_int_t
+megabytes(const json_t *object, const char *key)
+{
+	return (number_of(object, key) + (1 << 20) - 1) >> 20;
+}
+
+static void
+print_summary(const BackupFacts *facts)
+{
+	json_t *summary = backup_summary(facts);
+	const json_t *running = backup_running(facts);
+	json_int_t omitted = json_integer_value(backup_state_get(facts, "omitted"));
+	char time[TIME_TEXT_MAX];
+	const json_t *reason;
+	size_t i;
+
+	if (omitted > 0)
+		printf(" %lld older backups are not listed.\n", (long long) omitted);
+	printf(" Repository: %s\n WAL archiving: %s\n", text_of(summary, "repository"),
+		   text_of(summary, "archiving"));
+	if (running != NULL)
+		printf(" In progress: %s backup on %s, %d%%\n", text_of(running, "type"),
+			   text_of(running, "member"), (int) number_of(running, "percent"));
+	else if (number_of(summary, "next_backup_at") != 0)
+		printf(" Next backup: %s\n", time_text(summary, "next_backup_at", time));
+	json_array_foreach(json_object_get(summary, "reasons"), i, reason)
+	{
+		printf(" Problem: %s\n   %s\n", text_of(reason, "message"), text_of(reason, "hint"));
+	}
+	json_decref(summary);
+}
+
+static bool
+backup_list(BackupSession *session)
+{
+	const char *format = session->ctl->values[OPTION_FORMAT] != NULL
+							 ? session->ctl->values[OPTION_FORMAT]
+							 : "pretty";
+	json_t *columns = json_pack("[sssssss]", "Backup", "Type", "Finished", "Member", "Database MB",
+								"Stored MB", "Verified");
+	json_t *backups = backup_rows(&session->facts);
+	json_t *rows = json_array();
+	const json_t *backup;
+	size_t i;
+
+	json_array_foreach(backups, i, backup)
+	{
+		char finished[TIME_TEXT_MAX];
+		char verified[TIME_TEXT_MAX];
+
+		json_array_append_new(
+			rows,
+			json_pack("[ssssIIs]", text_of(backup, "label"), text_of(backup, "type"),
+					  time_text(backup, "finished_at", finished), text_of(backup, "member"),
+					  megabytes(backup, "database_bytes"), megabytes(backup, "repository_bytes"),
+					  text_of(backup, "verify_error")[0] != '\0'
+						  ? "failed"
+						  : time_text(backup, "verified_at", verified)));
+	}
+	ctl_print_rows(format, NULL, columns, "llllrrl", rows, "\t");
+	if (strcmp(format, "pretty") == 0)
+		print_summary(&session->facts);
+	json_decref(columns);
+	json_decref(backups);
+	json_decref(rows);
+	return true;
+}
+
+/* Print the progress until a backup has served the request. */
+bool
+backup_follow(BackupSession *session, int64_t request)
+{
+	int64_t deadline_ms = clock_now_ms() + BEGIN_TIMEOUT_MS;
+	char printed[CLUSTER_NAME_MAX + 64] = "";
+	char line[sizeof(printed)];
+
+	for (; number_of(session->state, "served") < request; backup_wait(session, 1000))
+	{
+		const json_t *failure = backup_state_get(&session->facts, "failure");
+		const json_t *running = backup_running(&session->facts);
+
+		if (number_of(failure, "request") >= request)
+			return backup_report(failure, "take the backup", text_of(failure, "member"));
+		if (running == NULL && clock_now_ms() >= deadline_ms)
+			return ctl_refuse("no primary has begun the backup, which remains requested; run "
+							  "\"patroni_ctl check\"");
+		if (running == NULL)
+			continue;
+		deadline_ms = clock_now_ms() + BEGIN_TIMEOUT_MS;
+		snprintf(line, sizeof(line), "  %s backup on %s: %d%%", text_of(running, "type"),
+				 text_of(running, "member"), (int) number_of(running, "percent") / 10 * 10);
+		if (strcmp(line, printed) != 0)
+			puts(line);
+		memcpy(printed, line, sizeof(line));
+	}
+	printf("Success: backup %s is complete\n", text_of(backup_newest(&session->facts), "label"));
+	return true;
+}
+
+/* Ask the leader for a backup, and wait for it unless --no-wait was given. */
+static bool
+backup_now(BackupSession *session)
+{
+	int64_t request;
+
+	if (session->facts.is_standby_cluster)
+		return ctl_refuse(
+			"a standby cluster takes no backups: run this command in the primary cluster");
+	request = backup_request(session, session->ctl->flags[OPTION_FULL]);
+	if (request == 0)
+		return false;
+	puts("Requested a backup. The primary takes it even if this command is interrupted.");
+	return session->ctl->flags[OPTION_NO_WAIT] || backup_follow(session, request);
+}
+
+/* The supervisor's unit protects it from the OOM killer, which its children inherit (proc(5)). */
+static void
+drop_oom_protection(void)
+{
+	FILE *file = fopen("/proc/self/oom_score_adj", "w");
+
+	if (file == NULL)
+		return;
+	fputs("0", file);
+	fclose(file);
+}
+
+/* Returns the exit code. */
+int
+command_backup(Ctl *ctl)
+{
+	static const char *const names[] = { "list",	"enable", "now", "verify",
+										 "__check", "__take", NULL };
+	static bool (*const forms[])(BackupSession *) = { backup_list,		  backup_enable,
+													  backup_now,		  backup_verify,
+													  backup_agent_check, backup_agent_take };
+	int index = ctl->n_words > 0 ? word_index(names, ctl->words[0]) : 0;
+	BackupSession session;
+	bool ok;
+
+	if (index < 0)
+		return ctl_usage_error(ctl, "Expected list, enable, now or verify.");
+	if ((ctl->values[OPTION_REPOSITORY] != NULL && forms[index] != backup_enable) ||
+		(ctl->values[OPTION_DIRECTORY] != NULL && forms[index] != backup_verify) ||
+		((ctl->flags[OPTION_FULL] || ctl->flags[OPTION_NO_WAIT]) && forms[index] != backup_now))
+		return ctl_usage_error(ctl, "--repository is for enable, --directory for verify, and "
+									"--full and --no-wait for now.");
+	if (getenv("PG_OOM_ADJUST_FILE") != NULL)
+		drop_oom_protection();
+	setvbuf(stdout, NULL, _IOLBF, 0);
+	if (!backup_open(ctl, &session))
+		return CTL_EXIT_ERROR;
+	if (names[index][0] != '_' && ctl->values[OPTION_REPOSITORY] == NULL &&
+		text_of(session.facts.section, "repository")[0] == '\0')
+		ok = ctl_refuse(
+			"backups are not enabled: run \"patroni_ctl backup enable --repository PATH-OR-URL\"");
+	else
+		ok = forms[index](&session);
+	backup_close(&session);
+	return ok ? CTL_EXIT_OK : CTL_EXIT_ERROR;
+}

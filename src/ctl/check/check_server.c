@@ -1,0 +1,354 @@
+/*-------------------------------------------------------------------------
+ *
+ * check_server.c
+ *      patroni_ctl check: what a member's server is asked, as the roles of the configuration.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/check/check.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <libpq-fe.h>
+#include <openssl/ssl.h>
+
+#include "cluster/text.h"
+#include "ctl/check/check_citus.h"
+#include "ctl/check/check_settings.h"
+#include "postgres/archive_backlog.h"
+#include "postgres/session_timeouts.h"
+
+#define OPTIONS_MAX 24
+#define RELOAD		"patroni_ctl reload $"
+
+/* In front of each question: what is known of the member otherwise. */
+#define GIVEN \
+	"WITH given AS (SELECT * FROM json_to_record($1) AS (leads bool, may_lead bool, streams " \
+	"bool, " \
+	"n_members int, wal_free int8, data_free int8, days int, roles json)) "
+
+/* Each row of the answer is a problem. */
+static const struct
+{
+	const char *sql;
+	const char *remedy;
+} questions[] = {
+	{ GIVEN "SELECT 'it does not stream' FROM given WHERE NOT leads AND streams AND NOT EXISTS "
+			"(SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')",
+	  "see its log; if WAL is missing: patroni_ctl reinit $" },
+	{ GIVEN "SELECT 'it has no slot at its upstream, which may remove WAL that it needs' FROM "
+			"given WHERE pg_is_in_recovery() AND current_setting('primary_conninfo') <> '' AND "
+			"current_setting('primary_slot_name') || current_setting('restore_command') = ''",
+	  "patroni_ctl edit-config -s postgresql.use_slots=true" },
+	{ GIVEN "SELECT 'replay is paused' WHERE CASE WHEN pg_is_in_recovery() THEN "
+			"pg_is_wal_replay_paused() END",
+	  "SELECT pg_wal_replay_resume()" },
+	{ GIVEN "SELECT 'it replays late because of recovery_min_apply_delay, but can be promoted' "
+			"FROM given "
+			"WHERE may_lead AND NOT leads AND current_setting('recovery_min_apply_delay') <> '0'",
+	  "tag it nofailover, then: " RELOAD },
+	{ GIVEN "SELECT format('the disk of its WAL has %s free, less than max_wal_size', "
+			"pg_size_pretty(wal_free)) FROM given WHERE wal_free < "
+			"pg_size_bytes(current_setting('max_wal_size'))",
+	  "free some space; to see what retains WAL: SELECT * FROM patroni.slot" },
+	{ GIVEN "SELECT format('the disk of its data has %s free', pg_size_pretty(data_free)) FROM "
+			"given WHERE data_free < 2 ^ 30",
+	  "free some space" },
+	{ GIVEN "SELECT format('archiving fails, most recently for %s', last_failed_wal) FROM "
+			"pg_stat_archiver "
+			"WHERE last_failed_time > coalesce(last_archived_time, '-infinity')",
+	  "see its log for the output of archive_command" },
+	{ GIVEN "SELECT format('slot \"%s\" %s', slot_name, CASE wal_status WHEN 'extended' THEN 'is "
+			"inactive, and retains more WAL than max_wal_size' ELSE 'loses its WAL' END) FROM "
+			"pg_replication_slots, given WHERE leads AND NOT active AND wal_status <> 'reserved'"
+			" AND slot_name <> '" ARCHIVE_SLOT "'",
+	  "start its consumer, or: SELECT pg_drop_replication_slot(...)" },
+	{ GIVEN "SELECT format('%s is %s: too few for %s members and a base backup', name, setting, "
+			"n_members) FROM pg_settings, given WHERE name IN ('max_wal_senders', "
+			"'max_replication_slots') AND setting::int <= n_members",
+	  "patroni_ctl edit-config -p NAME=VALUE, then: patroni_ctl restart $" },
+	{ GIVEN "SELECT format('%s is off: an operating system crash can corrupt its data', name) FROM "
+			"pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off'",
+	  "patroni_ctl edit-config -p NAME=on, or ALTER SYSTEM RESET" },
+	{ GIVEN "SELECT 'patroni.fence is off: a split-brain is possible' WHERE "
+			"current_setting('patroni.fence', true) = 'off'",
+	  "ALTER SYSTEM RESET patroni.fence, then: " RELOAD },
+	{ GIVEN "SELECT format('synchronous_commit is %s: commits do not wait for the synchronous "
+			"standbys', setting) FROM pg_settings WHERE name = 'synchronous_commit' AND setting IN "
+			"('off', 'local') AND current_setting('synchronous_standby_names') <> ''",
+	  "patroni_ctl edit-config -p synchronous_commit=on, or ALTER SYSTEM RESET" },
+	{ GIVEN "SELECT 'it has neither checksums nor wal_log_hints, so it cannot be rewound' WHERE "
+			"'on' NOT IN (current_setting('data_checksums'), current_setting('wal_log_hints'))",
+	  "patroni_ctl edit-config -p wal_log_hints=on, then: patroni_ctl restart $" },
+	{ GIVEN "SELECT format('%s waits for a restart, which a failover can cause at any time', name) "
+			"FROM pg_settings WHERE pending_restart",
+	  "patroni_ctl restart $" },
+	{ GIVEN
+	  "SELECT format('it would not start again: %s, line %s: %s', sourcefile, sourceline, error) "
+	  "FROM pg_file_settings WHERE error IS NOT NULL AND sourcefile IS NOT NULL AND NOT EXISTS "
+	  "(SELECT FROM pg_settings s WHERE s.name = pg_file_settings.name AND pending_restart) "
+	  "UNION ALL SELECT format('it would not start again: pg_hba.conf, line %s: %s', line_number, "
+	  "error) FROM pg_hba_file_rules WHERE error IS NOT NULL",
+	  "correct that, then: " RELOAD },
+	{ GIVEN "SELECT format('the password of \"%s\" ends on %s', rolname, rolvaliduntil::date) FROM "
+			"pg_roles, given WHERE leads AND rolname IN (SELECT json_array_elements_text(roles)) "
+			"AND rolvaliduntil < now() + days * interval '1 day'",
+	  "ALTER ROLE ... VALID UNTIL 'infinity'" },
+	{ GIVEN
+	  "SELECT format('database \"%s\" was made with version %s of its collation, but this host has "
+	  "another: indexes may be corrupt here', datname, datcollversion) FROM pg_database "
+	  "WHERE datcollversion IS NOT NULL AND datcollversion IS DISTINCT FROM "
+	  "pg_database_collation_actual_version(oid)",
+	  "install the same locale library on all nodes; REINDEX; ALTER DATABASE ... REFRESH COLLATION "
+	  "VERSION" },
+	{ GIVEN "SELECT format('the extension is at %s, not %s', installed_version, default_version) "
+			"FROM pg_available_extensions, given WHERE leads AND name = 'patroni_bgw' AND "
+			"installed_version <> default_version",
+	  "ALTER EXTENSION patroni_bgw UPDATE" },
+	{ GIVEN
+	  "SELECT format('background worker \"%s\" has no slot: max_worker_processes is only %s', "
+	  "worker, current_setting('max_worker_processes')) FROM "
+	  "current_setting('patroni.worker_without_slot', true) AS worker WHERE worker <> ''",
+	  "patroni_ctl edit-config -p max_worker_processes=NUMBER, then: patroni_ctl restart $" },
+	{ GIVEN "SELECT format('synchronized_standby_slots is \"%s\": logical consumers stop after a "
+			"switchover, or when a standby is lost', slots) FROM "
+			"current_setting('synchronized_standby_slots', true) AS slots WHERE slots <> ''",
+	  "patroni_ctl edit-config -p synchronized_standby_slots=null, or ALTER SYSTEM RESET; "
+	  "patroni.hold_consumers replaces it" },
+	{ NULL, NULL },
+};
+
+/* Each of these that returns a row is remarked on, and is not a problem. */
+static const struct
+{
+	const char *sql;
+	const char *text;
+	const char *remedy;
+} remarks[] = {
+	{ "SELECT WHERE NOT pg_is_in_recovery() AND (current_setting('archive_mode') = 'off' OR "
+	  "current_setting('archive_command') || current_setting('archive_library') = '')",
+	  "Note: WAL is not archived, so point-in-time recovery is not possible",
+	  "Replication is not a backup; see docs/backup-restore.md." },
+	/* a rule for other hosts that needs no TLS, unless an earlier one rejects all of them */
+	{ "WITH rule AS (SELECT * FROM pg_hba_file_rules WHERE type IN ('host', 'hostnossl') AND "
+	  "user_name && ARRAY['all', current_user::text] AND database <> '{replication}') "
+	  "SELECT FROM rule r WHERE auth_method <> 'reject' AND address !~ "
+	  "'^(127[.]|::1$|localhost$|samehost$)' AND NOT EXISTS (SELECT FROM rule WHERE line_number < "
+	  "r.line_number AND auth_method = 'reject' AND database = '{all}' AND (address = 'all' OR "
+	  "netmask IN ('0.0.0.0', '::')))",
+	  "Note: pg_hba.conf admits the superuser from other hosts without TLS",
+	  "Use hostssl in postgresql.pg_hba; see docs/security.md." },
+	{ "SELECT WHERE current_setting('citus.node_conninfo', true) !~ 'verify-(ca|full)'",
+	  "Note: Citus does not verify the certificates of the other nodes",
+	  "Add sslmode=verify-full and sslrootcert to citus.node_conninfo; see "
+	  "docs/reference/citus.md." },
+	{ NULL, NULL, NULL },
+};
+
+/* The functions that pg_rewind calls on its source (its reference page, "Notes"), if not granted. */
+static const char rewind_grants_sql[] =
+	"SELECT current_user, format('in database %I: GRANT EXECUTE ON FUNCTION %s TO %I', "
+	"current_database(), string_agg(name, ', '), current_user), string_agg(name, ', ') "
+	"FROM unnest(ARRAY['pg_ls_dir(text, boolean, boolean)', 'pg_stat_file(text, boolean)', "
+	"'pg_read_binary_file(text)', 'pg_read_binary_file(text, bigint, bigint, boolean)']) AS name "
+	"WHERE NOT has_function_privilege(name, 'EXECUTE') HAVING count(*) > 0";
+
+/* What clients or the archive would miss after a failover. */
+static const char alike_sql[] =
+	"SELECT name, setting FROM pg_settings WHERE name IN ('server_version_num', 'archive_mode', "
+	"'shared_preload_libraries', 'ssl') "
+	"UNION ALL SELECT 'the number of rules in pg_hba.conf', count(*)::text FROM pg_hba_file_rules";
+
+static json_t *
+role_of(const Check *check, const char *kind)
+{
+	return json_object_get(
+		json_object_get(json_object_get(check->ctl->document, "postgresql"), "authentication"),
+		kind);
+}
+
+/* Replace the timeouts of the role and the database with one limit for each query. */
+void
+check_set_timeouts(PGconn *conn)
+{
+	PQclear(PQexec(conn, session_timeouts_sql(PQserverVersion(conn))));
+	PQclear(PQexec(conn, "SET statement_timeout = '10s'"));
+}
+
+/* As "superuser", "replication" or "rewind"; NULL: that was a problem. */
+static PGconn *
+log_in(Check *check, const char *kind)
+{
+	const char *database = text_of(json_object_get(check->ctl->document, "postgresql"), "database");
+	char port[16];
+	const char *keys[OPTIONS_MAX] = { "host",	 "port",	   "dbname", "connect_timeout",
+									  "options", "replication" };
+	const char *values[OPTIONS_MAX] = { check->member->host,
+										port,
+										database[0] != '\0' ? database : "postgres",
+										"10",
+										"-c search_path= -c statement_timeout=10s",
+										strcmp(kind, "replication") == 0 ? "true" : "false" };
+	int n = 6;
+	const char *key;
+	const json_t *value;
+	PGconn *conn;
+
+	snprintf(port, sizeof(port), "%d", check->member->port);
+	json_object_foreach(role_of(check, kind), key, value)
+	{
+		if (n == OPTIONS_MAX - 1)
+			break;
+		keys[n] = strcmp(key, "username") == 0 ? "user" : key;
+		values[n++] = json_string_value(value);
+	}
+	conn = PQconnectdbParams(keys, values, 0);
+	if (PQstatus(conn) == CONNECTION_OK && strcmp(kind, "replication") != 0)
+		check_set_timeouts(conn);
+	if (PQstatus(conn) == CONNECTION_OK)
+		return conn;
+	check_found(check, "compare postgresql.authentication with the role, and with its pg_hba",
+				"the %s role cannot log in from here: %.*s", kind,
+				(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
+	PQfinish(conn);
+	return NULL;
+}
+
+/* Privileges are replicated, so they are reported for the leader only. */
+static void
+check_rewind_role(Check *check)
+{
+	PGconn *conn = log_in(check, "rewind");
+	PGresult *result = NULL;
+
+	if (conn != NULL && check->member == check->group->leader_member)
+		result = PQexec(conn, rewind_grants_sql);
+	if (PQntuples(result) == 1)
+		check_found(check, PQgetvalue(result, 0, 1),
+					"pg_rewind would fail: the rewind role \"%s\" may not execute %s",
+					PQgetvalue(result, 0, 0), PQgetvalue(result, 0, 2));
+	else if (result != NULL && PQresultStatus(result) != PGRES_TUPLES_OK)
+		check_found(check, "see its log", "a query of the rewind role failed: %.*s",
+					(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
+	PQclear(result);
+	PQfinish(conn);
+}
+
+/* CREATE EXTENSION citus makes one that is expired from the start (its utils/enable_ssl.c). */
+static bool
+is_made_by_citus(const X509 *certificate)
+{
+	char name[64] = "";
+
+	X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, name,
+							  sizeof(name));
+	return strcmp(name, "citus-auto-ssl") == 0;
+}
+
+static void
+check_certificate(Check *check, PGconn *conn)
+{
+	const SSL *tls = PQsslStruct(conn, "OpenSSL");
+	const X509 *certificate = tls != NULL ? SSL_get0_peer_certificate(tls) : NULL;
+	int days;
+	int seconds;
+
+	if (certificate != NULL && !is_made_by_citus(certificate) &&
+		ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)) && days < CHECK_DAYS)
+		check_found(check, CHECK_RENEW, "the certificate of ssl_cert_file has %d days left", days);
+}
+
+/* The parameter of GIVEN; malloc'ed. */
+static char *
+what_is_given(const Check *check)
+{
+	const MemberTags *tags = &check->member->known.tags;
+	json_t *given =
+		json_pack("{s:b, s:b, s:b, s:i, s:O?, s:O?, s:i, s:[s, s, s]}", "leads",
+				  check->member == check->group->leader_member, "may_lead", !tags->nofailover,
+				  "streams", !tags->nostream, "n_members", check->group->n_members, "wal_free",
+				  json_object_get(check->overview, "wal_free"), "data_free",
+				  json_object_get(check->overview, "data_free"), "days", CHECK_DAYS, "roles",
+				  text_of(role_of(check, "superuser"), "username"),
+				  text_of(role_of(check, "replication"), "username"),
+				  text_of(role_of(check, "rewind"), "username"));
+	char *text = json_dumps(given, JSON_COMPACT);
+
+	json_decref(given);
+	return text;
+}
+
+static void
+ask_questions(Check *check, PGconn *conn)
+{
+	char *given = what_is_given(check);
+	PGresult *result;
+
+	for (int i = 0; questions[i].sql != NULL && PQstatus(conn) == CONNECTION_OK; i++)
+	{
+		result = PQexecParams(conn, questions[i].sql, 1, NULL, (const char *const *) &given, NULL,
+							  NULL, 0);
+		if (PQresultStatus(result) != PGRES_TUPLES_OK)
+			check_found(check, "see its log", "a query failed: %.*s",
+						(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
+		for (int row = 0; row < PQntuples(result); row++)
+			check_found(check, questions[i].remedy, "%s", PQgetvalue(result, row, 0));
+		PQclear(result);
+	}
+	free(given);
+	result = PQexec(conn, alike_sql);
+	for (int row = 0; row < PQntuples(result); row++)
+		check_alike(check, PQgetvalue(result, row, 0), PQgetvalue(result, row, 1),
+					"use the same value on both nodes, or a failover changes it");
+	PQclear(result);
+}
+
+static void
+find_remarks(Check *check, PGconn *conn)
+{
+	for (int i = 0; remarks[i].sql != NULL; i++)
+	{
+		PGresult *result = PQexec(conn, remarks[i].sql);
+
+		if (PQntuples(result) > 0)
+			check_remark(check, remarks[i].remedy, remarks[i].text);
+		PQclear(result);
+	}
+}
+
+static void
+ignore_notice(void *context, const char *message)
+{
+	(void) context;
+	(void) message;
+}
+
+/* That of the member which is being looked at. */
+void
+check_server(Check *check)
+{
+	PGconn *conn;
+
+	if (check->member->known.state != MEMBER_RUNNING)
+	{
+		check_found(check, "journalctl -u patroni_supervisor@main on that node",
+					"PostgreSQL is not running: %s", text_of(check->member->data, "state"));
+		return;
+	}
+	if (role_of(check, "replication") != NULL)
+		PQfinish(log_in(check, "replication"));
+	if (role_of(check, "rewind") != NULL)
+		check_rewind_role(check);
+	conn = log_in(check, "superuser");
+	if (conn == NULL)
+		return;
+	PQsetNoticeProcessor(conn, ignore_notice, NULL);
+	check_certificate(check, conn);
+	ask_questions(check, conn);
+	find_remarks(check, conn);
+	if (PQstatus(conn) == CONNECTION_OK)
+		check_settings(check, conn);
+	check_citus(check, conn);
+	PQfinish(conn);
+}

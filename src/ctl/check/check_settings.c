@@ -1,0 +1,117 @@
+/*-------------------------------------------------------------------------
+ *
+ * check_settings.c
+ *      patroni_ctl check: the effective settings that differ between members.
+ *
+ * A difference can be intended, as on a smaller node, so it is a warning and not a problem.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/check/check_settings.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/ascii.h"
+#include "cluster/text.h"
+
+#define FIRST_KEY "effective settings" /* in Check.alike */
+
+/*
+ * Name, value, and whether the value may be shown; texts can contain secrets.  Left out is what
+ * belongs to a node, to its role or to this session, and what check_server.c reports as a problem.
+ * The session sets its own timeouts and search_path, so those are taken from the files.
+ */
+static const char settings_sql[] =
+	"SELECT name, CASE WHEN source IN ('client', 'session') THEN coalesce((SELECT f.setting FROM "
+	"pg_file_settings f WHERE lower(f.name) = lower(s.name) ORDER BY seqno DESC LIMIT 1), "
+	"boot_val) "
+	"ELSE current_setting(name) END, vartype <> 'string' OR name ~* '^(timezone|datestyle|lc_)' "
+	"FROM pg_settings s WHERE context <> 'internal' AND name !~ "
+	"'^(recovery_(target|min|end)|primary_|transaction_(is|re|de)|unix_socket_|syslog_ident)' AND "
+	"name !~ '(_file|_dir|_directory|_keyfile)$' AND name !~ "
+	"'^patroni[.](lease_page|socket|sync|worker_)' "
+	"AND name NOT IN ('port', 'listen_addresses', 'restore_command', 'archive_cleanup_command', "
+	"'archive_command', 'synchronous_standby_names', 'citus.local_hostname', 'archive_mode', "
+	"'shared_preload_libraries', 'ssl', 'citus.node_conninfo') "
+	"UNION ALL SELECT name, CASE setting WHEN '' THEN 'empty' ELSE 'set' END, true FROM "
+	"pg_settings "
+	"WHERE name = 'archive_command' "
+	"UNION ALL SELECT 'pg_hba.conf', encode(sha256(textsend(string_agg(row(type, database, "
+	"user_name, "
+	"address, netmask, auth_method)::text, '' ORDER BY line_number))), 'hex'), false "
+	"FROM pg_hba_file_rules";
+
+static bool
+is_set_by_role(const json_t *configuration, const char *name)
+{
+	const char *key;
+	json_t *section;
+
+	json_object_foreach(json_object_get(configuration, "postgresql"), key, section)
+	{
+		const char *parameter;
+		json_t *value;
+
+		if (strcmp(name, "pg_hba.conf") == 0 &&
+			(strcmp(key, "pg_hba_primary") == 0 || strcmp(key, "pg_hba_replica") == 0))
+			return true;
+		json_object_foreach(section, parameter, value)
+		{
+			if (text_after(key, "parameters_") != NULL && ascii_is_same(parameter, name))
+				return true;
+		}
+	}
+	return false;
+}
+
+static void
+compare(Check *check, const json_t *first, const PGresult *result, int row)
+{
+	const char *name = PQgetvalue(result, row, 0);
+	const char *value = PQgetvalue(result, row, 1);
+	const char *expected =
+		json_string_value(json_object_get(json_object_get(first, "values"), name));
+	json_t *text;
+
+	if (expected == NULL || strcmp(expected, value) == 0 ||
+		is_set_by_role(check->ctl->document, name) || is_set_by_role(check->group->config, name))
+		return;
+	if (PQgetvalue(result, row, 2)[0] == 't')
+		text = json_sprintf("Warning: %s is %s on %s, but %s", name, expected,
+							text_of(first, "member"), value);
+	else
+		text = json_sprintf("Warning: %s differs from that of %s", name, text_of(first, "member"));
+	check_remark(check,
+				 strcmp(name, "pg_hba.conf") == 0
+					 ? "A failover changes who can connect. Put the rules into "
+					   "postgresql.pg_hba_shared: patroni_ctl edit-config"
+					 : "A failover changes it. Remove the node's own value (see "
+					   "pg_settings.sourcefile), and run: patroni_ctl edit-config -p NAME=VALUE",
+				 text != NULL ? json_string_value(text) : "Warning: a setting differs");
+	json_decref(text);
+}
+
+/* Compare the server of check->member, to which "conn" leads, with the first one that was checked. */
+void
+check_settings(Check *check, PGconn *conn)
+{
+	PGresult *result = PQexec(conn, settings_sql);
+	const json_t *first = json_object_get(check->alike, FIRST_KEY);
+	json_t *values = json_object();
+
+	if (PQresultStatus(result) != PGRES_TUPLES_OK)
+		check_found(check, "see its log", "could not read its settings: %.*s",
+					(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
+	else if (first == NULL)
+		json_object_set_new(
+			check->alike, FIRST_KEY,
+			json_pack("{s:s, s:O}", "member", check->member->known.name, "values", values));
+	for (int row = 0; row < PQntuples(result); row++)
+		if (first == NULL)
+			json_object_set_new(values, PQgetvalue(result, row, 0),
+								json_string_nocheck(PQgetvalue(result, row, 1)));
+		else
+			compare(check, first, result, row);
+	json_decref(values);
+	PQclear(result);
+}

@@ -1,0 +1,131 @@
+/*-------------------------------------------------------------------------
+ *
+ * check_sites.c
+ *      patroni_ctl check: do the settings and the timeouts of two sites fit together?
+ *
+ * The leader of each site publishes them in the witness.  That the other site follows and
+ * could take over is part of the health verdict.
+ *-------------------------------------------------------------------------
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/text.h"
+#include "ctl/site/witness.h"
+
+#define SET_ALIKE "use the same value in both sites; each has its own file and its own edit-config"
+
+/* What a site publishes of its settings, as texts by name; the caller frees it. */
+static json_t *
+settings_of(const SiteReport *report)
+{
+	json_t *settings = json_loads(report->compared, 0, NULL);
+
+	json_object_set_new(settings, "multisite.mode", json_string(site_mode_name(report->mode)));
+	json_object_set_new(settings, "multisite.ttl",
+						json_sprintf("%lld", (long long) (report->ttl_ms / 1000)));
+	json_object_set_new(settings, "multisite.maximum_lag_on_failover",
+						json_sprintf("%lld", (long long) report->maximum_lag));
+	return settings;
+}
+
+static void
+compare_settings(Check *check, const SiteReport *own, const SiteReport *other)
+{
+	json_t *here = settings_of(own);
+	json_t *there = settings_of(other);
+	const char *name;
+	const json_t *value;
+
+	/* a site that runs another release may not publish all of them */
+	json_object_foreach(here, name, value)
+	{
+		if (json_object_get(there, name) != NULL &&
+			!json_equal(value, json_object_get(there, name)))
+			check_found(check, SET_ALIKE, "%s is \"%s\" in site \"%s\", but \"%s\" in site \"%s\"",
+						name, text_of(here, name), own->site, text_of(there, name), other->site);
+	}
+	json_decref(here);
+	json_decref(there);
+}
+
+static void
+check_times(Check *check, const SiteReport *report)
+{
+	char text[ERROR_TEXT_MAX];
+
+	if (report->mode != SITE_MODE_AUTOMATIC || report->ttl_ms >= 3 * report->local_ttl_ms)
+		return;
+	snprintf(text, sizeof(text),
+			 "Warning: a failover within site \"%s\" must finish within %lld s, or the other site "
+			 "takes over; noticing the failure can take %lld s of that",
+			 report->site, (long long) (report->ttl_ms / 1000),
+			 (long long) (report->local_ttl_ms / 1000));
+	check_remark(check, "Set multisite.ttl to at least three times ttl.", text);
+}
+
+/* Is this one of the comma-separated items? */
+static bool
+list_has(const char *list, const char *item)
+{
+	while (*(list += strspn(list, ", ")) != '\0')
+	{
+		size_t length = strcspn(list, ", ");
+
+		if (length == strlen(item) && strncmp(list, item, length) == 0)
+			return true;
+		list += length;
+	}
+	return false;
+}
+
+/* Only a warning, because the list may name a proxy or other addresses of the members. */
+static void
+check_addresses(Check *check, const SiteReport *report)
+{
+	for (int i = 0; report->host[0] != '\0' && i < report->n_members; i++)
+	{
+		char text[ERROR_TEXT_MAX];
+
+		if (list_has(report->host, report->members[i].host))
+			continue;
+		snprintf(text, sizeof(text), "Warning: multisite.host of site \"%s\" does not list %s",
+				 report->site, report->members[i].host);
+		check_remark(check,
+					 "Unless a listed address leads to that member, the other site cannot follow "
+					 "it as a primary. Add it on all nodes of the site.",
+					 text);
+	}
+}
+
+/* Does nothing without a section "multisite", or if the witness is unreachable. */
+void
+check_sites(Check *check)
+{
+	const SiteReport *own;
+	const SiteReport *other;
+	Witness *witness;
+	Settings settings;
+
+	if (!witness_is_configured(check->ctl) ||
+		!ctl_settings(check->ctl, check->ctl->scope, &settings))
+		return;
+	witness = witness_open(&settings);
+	settings_free(&settings);
+	if (witness == NULL)
+	{
+		check_found(check, "try again", "out of memory");
+		return;
+	}
+	own = sites_report_of(&witness->view, witness->site);
+	other = sites_other_report(&witness->view, witness->site);
+	if (own != NULL && other != NULL)
+		compare_settings(check, own, other);
+	for (int i = 0; i < 2; i++)
+		if (witness->view.reports[i].exists)
+		{
+			check_times(check, &witness->view.reports[i]);
+			check_addresses(check, &witness->view.reports[i]);
+		}
+	witness_close(witness);
+}

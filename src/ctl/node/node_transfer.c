@@ -1,0 +1,392 @@
+/*-------------------------------------------------------------------------
+ *
+ * node_transfer.c
+ *      patroni_ctl node export and node join: the files of a new node, through a pipe.
+ *
+ * The export is one JSON object with the configuration file, the certificates that all nodes
+ * share, and the list of nodes.  It has all passwords, so it is never shown on a terminal or
+ * written to a file that others can read.
+ *
+ * Invariants:
+ *  (1) Joining replaces no file but the list of nodes, and writes nothing if one differs.
+ *  (2) Each file appears complete, and nothing is started before all are there.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/node/node_transfer.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/bom.h"
+#include "base/file.h"
+#include "cluster/text.h"
+#include "config/config_internal.h"
+#include "config/node_list.h"
+#include "config/own_store.h"
+#include "config/rotation.h"
+#include "config/upgraded.h"
+#include "ctl/certificate.h"
+
+#define EXPORT_VERSION	1
+#define EXPORT_SIZE_MAX (8 * CONFIG_FILE_SIZE_MAX)
+#define EXPORT_HINT		"Run: patroni_ctl node export NODE | ssh ADDRESS patroni_ctl node join"
+
+/* What follows the stem of the configuration file; see certificate.c and cmd_setup.c. */
+static const char *const suffixes[] = { ".ca.crt", ".ca.key", ".crt", ".key", NULL };
+
+static void
+name_file(char *path, size_t size, const char *config_path, const char *suffix)
+{
+	const char *dot = strrchr(config_path, '.');
+	size_t length = dot != NULL && strchr(dot, '/') == NULL ? (size_t) (dot - config_path)
+															: strlen(config_path);
+
+	snprintf(path, size, "%.*s%s", (int) length, config_path, suffix);
+}
+
+/* ---------------------------------------------------------------- export */
+
+static bool
+output_is_private(Error *error)
+{
+	struct stat status;
+
+	if (isatty(STDOUT_FILENO))
+		error_set(error, "the export contains passwords, and is not shown on a terminal");
+	else if (fstat(STDOUT_FILENO, &status) != 0 ||
+			 (S_ISREG(status.st_mode) && (status.st_mode & (S_IRWXG | S_IRWXO)) != 0))
+		error_set(error, "the export contains passwords, and is not written to a file that others "
+						 "can access");
+	else
+		return true;
+	error_hint(error, EXPORT_HINT);
+	return false;
+}
+
+/* Put the content of a file into "object". */
+static bool
+add_file(json_t *object, const char *key, const char *path, Error *error)
+{
+	char *text = file_read(path, CONFIG_FILE_SIZE_MAX, NULL);
+	int cause = errno;
+	bool ok = text != NULL && json_object_set_new(object, key, json_string(text)) == 0;
+
+	if (!ok)
+		error_set(error, "could not read file \"%s\": %s", path,
+				  text == NULL ? strerror(cause) : "it is not in UTF-8");
+	if (text == NULL && cause == EACCES)
+		error_hint(error, "Run this command as root.");
+	free(text);
+	return ok;
+}
+
+/* Only files that setup has created are shared; others may hold the key of one host. */
+static bool
+add_certificates(json_t *files, const json_t *document, const char *config_path, Error *error)
+{
+	const json_t *parameters = document_get(document, "postgresql.parameters");
+	char certificate[PATH_MAX + 16];
+	char key[PATH_MAX + 16];
+	CertificateFiles secure;
+
+	if (certificate_files_of(&secure, document))
+		return add_file(files, ".ca.crt", secure.ca, error) &&
+			   add_file(files, ".ca.key", secure.ca_key, error);
+	name_file(certificate, sizeof(certificate), config_path, ".crt");
+	name_file(key, sizeof(key), config_path, ".key");
+	return strcmp(text_of(parameters, "ssl_key_file"), key) != 0 ||
+		   (add_file(files, ".crt", certificate, error) && add_file(files, ".key", key, error));
+}
+
+/* Print what "node", an entry of "list", needs to join.  False: see "error". */
+bool
+node_export(const Ctl *ctl, const json_t *list, const json_t *node, Error *error)
+{
+	char here[PATH_MAX] = "";
+	char path[2 * PATH_MAX];
+	json_t *export;
+	bool ok;
+
+	if (!output_is_private(error))
+		return false;
+	if (ctl->path[0] == '\0' || (json_object_get(ctl->document, "postgresql") == NULL &&
+								 !json_is_true(json_object_get(node, "witness"))))
+	{
+		error_set(error, "there is no configuration file of a member to export");
+		error_hint(error, "Run this command on a member, with its configuration file.");
+		return false;
+	}
+	if (!upgraded_file_is_current(ctl->path, error))
+		return false;
+	if (ctl->path[0] != '/' && getcwd(here, sizeof(here)) == NULL)
+		return error_set(error, "could not get the working directory: %s", strerror(errno));
+	snprintf(path, sizeof(path), "%s%s%s", here, here[0] != '\0' ? "/" : "", ctl->path);
+	export = json_pack("{s:i, s:s, s:s, s:O, s:{}}", "patroni_bgw_export", EXPORT_VERSION, "path",
+					   path, "name", text_of(node, "name"), "list", list, "files");
+	json_object_set_new(export, "secrets", rotation_load(ctl->document, path, NULL));
+	ok = (export != NULL || error_set(error, "the path \"%s\" cannot be used", ctl->path)) &&
+		 add_file(export, "configuration", path, error) &&
+		 add_certificates(json_object_get(export, "files"), ctl->document, path, error) &&
+		 ((json_dumpf(export, stdout, JSON_COMPACT) == 0 && putchar('\n') != EOF) ||
+		  error_set(error, "could not write the export: %s", strerror(errno)));
+	json_decref(export);
+	return ok;
+}
+
+/* ---------------------------------------------------------------- the new configuration */
+
+static bool
+is_one_of(const char *text, const char *const *texts)
+{
+	for (; *texts != NULL; texts++)
+		if (strcmp(text, *texts) == 0)
+			return true;
+	return false;
+}
+
+/* A list of listen addresses for "host": a wildcard stays, and so do loopback addresses. */
+static json_t *
+adapt_listen(const char *listen, const char *host, int default_port)
+{
+	static const char *const wildcards[] = { "*", "0.0.0.0", "::", NULL };
+	static const char *const loopbacks[] = { "localhost", "127.0.0.1", "::1", NULL };
+	char kept[300] = "";
+	char hosts[256];
+	char address[NODE_PEER_MAX];
+	char *rest = hosts;
+	int port = default_port;
+
+	if (listen[0] == '\0' || !split_address(listen, hosts, sizeof(hosts), &port, default_port))
+		return json_sprintf(strchr(host, ':') != NULL ? "[::]:%d" : "0.0.0.0:%d", port);
+	for (const char *item; (item = strsep(&rest, ",")) != NULL;)
+	{
+		if (is_one_of(item, wildcards))
+			return json_string(listen);
+		if (is_one_of(item, loopbacks) && strcmp(item, host) != 0 && strchr(listen, ',') != NULL)
+			snprintf(kept + strlen(kept), sizeof(kept) - strlen(kept),
+					 strchr(item, ':') != NULL ? "[%s]," : "%s,", item);
+	}
+	join_address(address, sizeof(address), host, port);
+	return json_sprintf("%s%s", kept, address);
+}
+
+static json_t *
+section_of(json_t *document, const char *name)
+{
+	if (!json_is_object(json_object_get(document, name)))
+		json_object_set_new(document, name, json_object());
+	return json_object_get(document, name);
+}
+
+static void
+adapt_section(json_t *section, const char *host, int default_port)
+{
+	char address[NODE_PEER_MAX];
+	int port = default_port;
+
+	json_object_set_new(section, "listen", adapt_listen(text_of(section, "listen"), host, port));
+	(void) split_address(text_of(section, "listen"), address, sizeof(address), &port, port);
+	(void) split_address(text_of(section, "connect_address"), address, sizeof(address), &port,
+						 port);
+	join_address(address, sizeof(address), host, port);
+	json_object_set_new(section, "connect_address", json_string(address));
+}
+
+/*
+ * Change another member's configuration, as it is in the file, into that of "node".  "site" may be
+ * NULL.  The other member's tags are left out.  False: see "error".
+ */
+bool
+node_adapt_configuration(json_t *document, const json_t *node, const char *site, Error *error)
+{
+	const char *host = text_of(node, "host");
+	char peer[NODE_PEER_MAX];
+
+	if (site == NULL && json_object_get(document, "site") != NULL)
+		return error_set(error, "the cluster has sites; name that of this node with --site");
+	if (site != NULL)
+		json_object_set_new(document, "site", json_string(site));
+	json_object_set(document, "name", json_object_get(node, "name"));
+	json_object_del(document, "tags");
+	if (node_has_group(node))
+		json_object_set(section_of(document, "citus"), "group", json_object_get(node, "group"));
+	adapt_section(section_of(document, "restapi"), host, 8008);
+	adapt_section(section_of(document, "postgresql"), host, 5432);
+	if (json_object_get(document, "raft") == NULL)
+		return true;
+	json_object_del(section_of(document, "raft"), "bind_addr");
+	json_object_del(section_of(document, "raft"), "self_addr");
+	if (node_peer(node, peer))
+		json_object_set_new(section_of(document, "raft"), "self_addr", json_string(peer));
+	return true;
+}
+
+/* Can the file be used as it is?  Then this node finds itself in the list by its address. */
+static bool
+is_same_for_all(const json_t *document, const json_t *node)
+{
+	static const char *const own[] = { "name",
+									   "site",
+									   "tags",
+									   "citus.group",
+									   "raft.self_addr",
+									   "raft.bind_addr",
+									   "restapi.listen",
+									   "restapi.connect_address",
+									   "postgresql.listen",
+									   "postgresql.connect_address" };
+
+	for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
+		if (document_get(document, own[i]) != NULL)
+			return false;
+	return json_object_get(document, "members") != NULL &&
+		   own_store_is_this_host(text_of(node, "host"));
+}
+
+/* ---------------------------------------------------------------- join */
+
+typedef struct Join
+{
+	json_t *export;	  /* owned */
+	json_t *document; /* owned; the configuration of this node */
+	char *text;		  /* owned; the same as YAML */
+	const json_t *node;
+	const char *path;
+} Join;
+
+static bool
+read_export(Join *join, Error *error)
+{
+	char *text = isatty(STDIN_FILENO) ? NULL : file_read_fd(STDIN_FILENO, EXPORT_SIZE_MAX, NULL);
+	const json_t *list;
+
+	join->export = text != NULL ? json_loads(text_after_bom(text), 0, NULL) : NULL;
+	free(text);
+	list = json_object_get(join->export, "list");
+	join->node = node_named(list, "nodes", text_of(join->export, "name"));
+	join->path = text_of(join->export, "path");
+	if (number_of(join->export, "patroni_bgw_export") == EXPORT_VERSION &&
+		node_list_is_valid(list) && join->node != NULL && join->path[0] == '/' &&
+		strlen(join->path) < PATH_MAX)
+		return true;
+	error_set(error, "standard input is not the complete output of \"node export\"");
+	error_hint(error, EXPORT_HINT);
+	return false;
+}
+
+/* Otherwise a pipe to the wrong host would make it compete with the right one. */
+static bool
+is_right_host(const Join *join, Error *error)
+{
+	const char *host = text_of(join->node, "host");
+	struct addrinfo hints = { .ai_socktype = SOCK_DGRAM };
+	struct addrinfo *found = NULL;
+	bool is_own = own_store_is_this_host(host);
+
+	if (!is_own && getaddrinfo(host, NULL, &hints, &found) == 0)
+	{
+		for (const struct addrinfo *item = found; item != NULL && !is_own; item = item->ai_next)
+		{
+			int fd = socket(item->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+
+			is_own = fd >= 0 && bind(fd, item->ai_addr, item->ai_addrlen) == 0;
+			if (fd >= 0)
+				close(fd);
+		}
+		freeaddrinfo(found);
+	}
+	return is_own || error_set(error, "the export is for %s, which is not this host", host);
+}
+
+static bool
+make_configuration(Join *join, const char *site, Error *error)
+{
+	const char *text = text_of(join->export, "configuration");
+	ConfigProblems problems;
+	YamlSize size = { 0 };
+	Places places = { 0 };
+
+	config_problems_init(&problems);
+	join->document = yaml_parse(text, strlen(text), join->path, &places, "", &size, &problems);
+	config_problems_free(&problems);
+	places_free(&places);
+	if (!json_is_object(join->document))
+		return error_set(error, "the configuration in the export is invalid");
+	if (site == NULL && is_same_for_all(join->document, join->node))
+		join->text = strdup(text);
+	else if (node_adapt_configuration(join->document, join->node, site, error))
+		join->text = format_yaml(join->document, false);
+	else
+		return false;
+	return join->text != NULL || error_set(error, "out of memory");
+}
+
+/* Invariant (1).  Unless "writes", the file is only compared. */
+static bool
+place_file(const char *path, const char *content, bool writes, Error *error)
+{
+	NewFile file = { path, content, strlen(content), .mode = 0600, .is_exclusive = true };
+	char *present = file_read(path, EXPORT_SIZE_MAX, NULL);
+	bool is_same = present != NULL && strcmp(present, content) == 0;
+	bool is_absent = present == NULL && errno == ENOENT;
+
+	if (present == NULL && !is_absent)
+		return error_set(error, "could not read file \"%s\": %s", path, strerror(errno));
+	free(present);
+	if (is_absent)
+		return !writes || file_write(&file, error);
+	if (is_same)
+		return true;
+	error_set(error, "file \"%s\" exists, and differs from the export", path);
+	error_hint(error, "If this host no longer needs that file, remove it.");
+	return false;
+}
+
+static bool
+place_files(const Join *join, bool writes, Error *error)
+{
+	const json_t *files = json_object_get(join->export, "files");
+	char path[PATH_MAX + 16];
+
+	for (const char *const *suffix = suffixes; *suffix != NULL; suffix++)
+	{
+		name_file(path, sizeof(path), join->path, *suffix);
+		if (json_object_get(files, *suffix) != NULL &&
+			!place_file(path, text_of(files, *suffix), writes, error))
+			return false;
+	}
+	return place_file(join->path, join->text, writes, error);
+}
+
+/* Write the files from standard input, and set this node up.  False: the reason was reported. */
+bool
+node_join(Ctl *ctl)
+{
+	Join join = { 0 };
+	bool is_repeated;
+	Error error;
+	bool ok;
+
+	error_clear(&error);
+	ok = read_export(&join, &error) && is_right_host(&join, &error) &&
+		 make_configuration(&join, ctl->values[OPTION_SITE], &error) &&
+		 place_files(&join, false, &error);
+	is_repeated = access(join.path, F_OK) == 0;
+	ok = ok && place_files(&join, true, &error) &&
+		 rotation_import(json_object_get(join.export, "secrets"), join.path, &error) &&
+		 node_list_save(json_object_get(join.export, "list"), join.document, join.path, &error);
+	ctl->flags[OPTION_FORCE] = true; /* standard input cannot answer a question */
+	ok = (ok || ctl_report(&error)) &&
+		 setup_added_node(ctl, join.path,
+						  ctl->flags[OPTION_WITNESS] ||
+							  json_is_true(json_object_get(join.node, "witness")),
+						  is_repeated);
+	free(join.text);
+	json_decref(join.document);
+	json_decref(join.export);
+	return ok;
+}

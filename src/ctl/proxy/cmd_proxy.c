@@ -1,0 +1,465 @@
+/*-------------------------------------------------------------------------
+ *
+ * cmd_proxy.c
+ *      patroni_ctl proxy: register a PgBouncer or HAProxy for the cluster, and configure its host.
+ *
+ * Invariants:
+ *  (1) The only change is one compare-and-swap of the dynamic configuration, after all checks.
+ *      The script is printed only when that has succeeded.
+ *  (2) Adding a proxy again keeps its console password, so the members can use it throughout.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/proxy/proxy.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "cluster/text.h"
+#include "config/proxies.h"
+#include "config/seal.h"
+#include "ctl/certificate.h"
+#include "ctl/cluster_health.h"
+
+#define PEM_SIZE_MAX   ((size_t) 1024 * 1024)
+#define FIRST_VERSION  "1.3.0" /* that reads the section "proxies" */
+#define PGBOUNCER_PORT 6432
+#define HAPROXY_PORT   5000
+#define NAME_SIZE	   64
+
+typedef struct Proxy
+{
+	Ctl *ctl;
+	const CtlCluster *cluster;
+	const char *type;
+	const char *host;
+	json_t *config;	   /* owned; the new dynamic configuration */
+	json_t *instances; /* in it: those of this type */
+	char name[NAME_SIZE];
+	CertificateFiles certificates;
+	char *sealed_password; /* owned */
+	ProxyFiles files;	   /* its record is in "config", or NULL */
+} Proxy;
+
+/* ---------------------------------------------------------------- the dynamic configuration */
+
+static json_t *
+map_in(json_t *parent, const char *key)
+{
+	if (!json_is_object(json_object_get(parent, key)))
+		json_object_set_new(parent, key, json_object());
+	return json_object_get(parent, key);
+}
+
+static void
+remove_if_empty(json_t *parent, const char *key)
+{
+	if (json_object_size(json_object_get(parent, key)) == 0)
+		json_object_del(parent, key);
+}
+
+/* Set the name and the record, or an unused name if the proxy is new. */
+static void
+find_record(Proxy *proxy)
+{
+	json_t *records = map_in(map_in(proxy->config, "proxies"), "hosts");
+	const char *name;
+	json_t *record;
+	int number = 1;
+
+	proxy->instances = map_in(map_in(map_in(proxy->config, "proxies"), proxy->type), "instances");
+	json_object_foreach(records, name, record)
+	{
+		if (strcmp(text_of(record, "type"), proxy->type) == 0 &&
+			strcmp(text_of(record, "host"), proxy->host) == 0 &&
+			snprintf(proxy->name, NAME_SIZE, "%s", name) < NAME_SIZE)
+		{
+			proxy->files.record = record;
+			return;
+		}
+	}
+	do
+		snprintf(proxy->name, NAME_SIZE, "%s%d", proxy->type, number++);
+	while (json_object_get(records, proxy->name) != NULL);
+}
+
+/* Also keeps their password in "sealed_password". */
+static void
+remove_instances(Proxy *proxy)
+{
+	const char *name;
+	json_t *instance;
+	void *next;
+
+	json_object_foreach_safe(proxy->instances, next, name, instance)
+	{
+		const char *suffix = text_after(name, proxy->name);
+
+		if (suffix == NULL || suffix[0] != '-')
+			continue;
+		if (proxy->sealed_password == NULL)
+			proxy->sealed_password = strdup(text_of(instance, "password"));
+		json_object_del(proxy->instances, name);
+	}
+}
+
+static void
+add_instance(Proxy *proxy, size_t index, json_t *instance)
+{
+	char name[2 * NAME_SIZE];
+
+	snprintf(name, sizeof(name), "%s-%zu", proxy->name, index + 1);
+	json_object_set_new(instance, "host", json_string(proxy->host));
+	json_object_set_new(proxy->instances, name, instance);
+}
+
+/* A password that cannot be unsealed is of no use to the members either, and is replaced. */
+static bool
+choose_password(Proxy *proxy, Error *error)
+{
+	const json_t *document = proxy->ctl->document;
+	char **password = &proxy->files.password;
+	Error ignored;
+
+	if (proxy->sealed_password != NULL)
+		*password = secret_unseal(document, proxy->sealed_password, &ignored);
+	if (*password != NULL && strlen(*password) == SECRET_TEXT_SIZE - 1 &&
+		strspn(*password, "0123456789abcdef") == SECRET_TEXT_SIZE - 1)
+		return true;
+	secret_free(*password);
+	*password = calloc(1, SECRET_TEXT_SIZE);
+	if (*password == NULL)
+		return error_set(error, "out of memory");
+	free(proxy->sealed_password);
+	proxy->sealed_password =
+		secret_random(*password, error) ? secret_seal(document, *password, error) : NULL;
+	return proxy->sealed_password != NULL;
+}
+
+static bool
+replace_instances(Proxy *proxy, Error *error)
+{
+	const json_t *record = proxy->files.record;
+	json_t *database;
+	size_t i;
+
+	remove_instances(proxy);
+	if (proxy_is_haproxy(record))
+	{
+		add_instance(proxy, 0, json_pack("{s:i}", "port", PROXY_API_PORT));
+		return true;
+	}
+	if (!choose_password(proxy, error))
+		return false;
+	json_array_foreach(json_object_get(record, "databases"), i, database)
+	{
+		add_instance(proxy, i,
+					 json_pack("{s:O, s:O, s:s, s:s, s:s}", "port", json_object_get(record, "port"),
+							   "database", database, "config_directory", PROXY_MEMBERS_DIRECTORY,
+							   "username", PROXY_CONSOLE_USER, "password", proxy->sealed_password));
+	}
+	return true;
+}
+
+static bool
+write_config(const Proxy *proxy, Error *error)
+{
+	const CtlGroup *group = &proxy->cluster->groups[0];
+	char *before = format_json(group->config);
+	char *after = format_json(proxy->config);
+	DcsOutcome outcome;
+	ConfigProblems problems;
+	bool ok = false;
+
+	config_problems_init(&problems);
+	if (after == NULL)
+		error_set(error, "out of memory");
+	else if (!dynamic_validate(after, before, &problems))
+		error_set(error, "%s", config_problems_first_error(&problems)->message);
+	else if (dynamic_size_fits(after, before, store_section(proxy->ctl->document), error))
+	{
+		outcome = store_write(proxy->cluster->store, DCS_PUT, "config", after,
+							  group->view.config_seen, error);
+		if (outcome == DCS_LOST_RACE)
+			error_set(error, "it was changed concurrently");
+		error_hint(error, "Repeat the command.");
+		ok = outcome == DCS_DONE;
+	}
+	config_problems_free(&problems);
+	free(before);
+	free(after);
+	return ok || error_wrap(error, "could not change the dynamic configuration");
+}
+
+/* ---------------------------------------------------------------- add */
+
+static bool
+members_are_recent(const Proxy *proxy, Error *error)
+{
+	const CtlGroup *group = &proxy->cluster->groups[0];
+
+	for (int i = 0; i < group->n_members; i++)
+	{
+		json_t *status = member_get_json(proxy->ctl, &group->members[i], NULL);
+		const char *version = text_of(json_object_get(status, "patroni_bgw"), "version");
+		bool is_old = status != NULL && strverscmp(version, FIRST_VERSION) < 0;
+
+		json_decref(status);
+		if (!is_old)
+			continue;
+		error_set(error, "member \"%s\" would ignore the proxy", group->members[i].known.name);
+		error_hint(error, "Upgrade it to patroni_bgw " FIRST_VERSION " or later.");
+		return false;
+	}
+	return true;
+}
+
+static bool
+can_add(Proxy *proxy, Error *error)
+{
+	const CtlGroup *group = &proxy->cluster->groups[0];
+	const json_t *document = proxy->ctl->document;
+
+	if (isatty(STDOUT_FILENO))
+	{
+		error_set(error, "the output is a shell script that contains a private key");
+		error_hint(error, "Append \"| ssh %s sh\" to the command.", proxy->host);
+	}
+	else if (!certificate_files_of(&proxy->certificates, document))
+	{
+		error_set(error, "this configuration does not use a CA created by \"setup --secure\"");
+		error_hint(error, "Configure the proxy by hand; see docs/reference/proxies.md.");
+	}
+	else if (json_object_get(document, "multisite") != NULL || group_is_standby_cluster(group))
+	{
+		error_set(error, "cannot add a proxy to a standby cluster or to one of two sites");
+		error_detail(error, "The proxy needs the members of both clusters.");
+		error_hint(error, "Configure the proxy by hand; see docs/reference/proxies.md.");
+	}
+	else if (proxies_are_in_file(document, proxy->type))
+	{
+		error_set(error, "the section \"%s\" of \"%s\" would override the new proxy", proxy->type,
+				  proxy->ctl->path);
+		error_hint(error, "Remove that section on all nodes, and reload them.");
+	}
+	else if (group->leader_member == NULL || !group->leader_member->has_host)
+	{
+		error_set(error, "cannot add a proxy while the cluster has no leader");
+		error_hint(error, "Run \"patroni_ctl check\".");
+	}
+	else
+		return members_are_recent(proxy, error);
+	return false;
+}
+
+/* Store a comma-separated option as an array.  Without the option, the record keeps its value. */
+static bool
+take_list(Proxy *proxy, OptionId option, const char *key, Error *error)
+{
+	const char *text = proxy->ctl->values[option];
+
+	if (text == NULL)
+		return true;
+	json_object_set_new(proxy->files.record, key, json_array());
+	for (size_t length; *(text += strspn(text, ", ")) != '\0'; text += length)
+	{
+		length = strcspn(text, ",");
+		if (json_array_append_new(json_object_get(proxy->files.record, key),
+								  json_stringn(text, length)) != 0)
+			return error_set(error, "the value of --%s is not valid UTF-8", key);
+	}
+	return true;
+}
+
+static bool
+update_record(Proxy *proxy, Error *error)
+{
+	const char *port = proxy->ctl->values[OPTION_PORT];
+	bool is_haproxy = strcmp(proxy->type, "haproxy") == 0;
+	json_t *record = map_in(proxy_records(proxy->config), proxy->name);
+	json_t *health = cluster_health(proxy->ctl, proxy->cluster);
+
+	if (health == NULL)
+		return error_set(error, "out of memory");
+	json_object_set_new(record, "type", json_string(proxy->type));
+	json_object_set_new(record, "host", json_string(proxy->host));
+	if (port != NULL)
+		json_object_set_new(record, "port", json_integer(strtol(port, NULL, 10)));
+	else if (proxy->files.record == NULL)
+		json_object_set_new(record, "port",
+							json_integer(is_haproxy ? HAPROXY_PORT : PGBOUNCER_PORT));
+	json_object_set_new(record, "servers", proxy_servers(&proxy->cluster->groups[0], health));
+	json_decref(health);
+	proxy->files.record = record;
+	if (!take_list(proxy, OPTION_HOST, "aliases", error) ||
+		!take_list(proxy, OPTION_DATABASE, "databases", error) ||
+		!take_list(proxy, OPTION_USERNAME, "roles", error))
+		return false;
+	if (!is_haproxy && json_array_size(json_object_get(record, "databases")) == 0)
+		return error_set(error, "a PgBouncer needs --databases");
+	return proxy_record_is_valid(record, error);
+}
+
+static bool
+read_pem(const char *path, char **text, Error *error)
+{
+	*text = file_read(path, PEM_SIZE_MAX, NULL);
+	return *text != NULL ||
+		   error_set(error, "could not read file \"%s\": %s", path, strerror(errno));
+}
+
+/* The key does not stay on this node. */
+static bool
+issue_certificate(Proxy *proxy, Error *error)
+{
+	CertificateFiles issued = proxy->certificates;
+	json_t *names = proxy_names(proxy->files.record);
+	char expires[PROXY_DATE_SIZE] = "";
+	bool ok;
+
+	snprintf(issued.node, sizeof(issued.node), "%s-%d", proxy->certificates.stem, (int) getpid());
+	ok = certificate_issue_for(&proxy->certificates, proxy->files.scope, names, issued.node,
+							   error) &&
+		 read_pem(issued.node, &proxy->files.certificate, error) &&
+		 read_pem(issued.ca, &proxy->files.ca, error) &&
+		 (certificate_expiry(&issued, expires, sizeof(expires)) ||
+		  error_set(error, "could not read the new certificate"));
+	unlink(issued.node);
+	json_object_set_new(proxy->files.record, "expires", json_string(expires));
+	json_decref(names);
+	return ok;
+}
+
+static bool
+add_proxy(Proxy *proxy, Error *error)
+{
+	if (!can_add(proxy, error) || !update_record(proxy, error) ||
+		!proxy_query_primary(proxy->ctl, proxy->cluster->groups[0].leader_member,
+							 proxy->certificates.ca, &proxy->files, error) ||
+		!issue_certificate(proxy, error) || !replace_instances(proxy, error) ||
+		!write_config(proxy, error))
+		return false;
+	fprintf(stderr,
+			"Registered %s on %s, with a certificate that is valid until %s.\n"
+			"Clients connect with: host=%s port=%d sslmode=verify-full sslrootcert=%s\n",
+			proxy->type, proxy->host, text_of(proxy->files.record, "expires"), proxy->host,
+			(int) number_of(proxy->files.record, "port"), proxy->certificates.ca);
+	if (proxy_is_haproxy(proxy->files.record))
+		fputs(
+			"If the address or an alias is new, run on each node: patroni_ctl renew-certificate\n",
+			stderr);
+	proxy_script_write(stdout, &proxy->files);
+	return (fflush(stdout) == 0 && !ferror(stdout)) ||
+		   error_set(error, "could not write the script: %s", strerror(errno));
+}
+
+/* ---------------------------------------------------------------- remove, list */
+
+static bool
+remove_proxy(Proxy *proxy, Error *error)
+{
+	json_t *section = json_object_get(proxy->config, "proxies");
+
+	if (proxy->files.record == NULL)
+	{
+		error_set(error, "the cluster has no %s on \"%s\"", proxy->type, proxy->host);
+		error_hint(error, "Run \"patroni_ctl proxy list\".");
+		return false;
+	}
+	remove_instances(proxy);
+	json_object_del(proxy_records(proxy->config), proxy->name);
+	remove_if_empty(json_object_get(section, proxy->type), "instances");
+	remove_if_empty(section, proxy->type);
+	remove_if_empty(section, "hosts");
+	remove_if_empty(proxy->config, "proxies");
+	if (!write_config(proxy, error))
+		return false;
+	printf("The members no longer control %s on %s. Stop it there: systemctl disable --now %s\n",
+		   proxy->type, proxy->host, proxy->type);
+	return true;
+}
+
+static void
+list_proxies(const Proxy *proxy)
+{
+	const char *format = proxy->ctl->values[OPTION_FORMAT];
+	json_t *columns = json_pack("[sssss]", "Name", "Type", "Host", "Port", "Certificate expires");
+	json_t *rows = json_array();
+	const char *name;
+	json_t *record;
+
+	json_object_foreach(proxy_records(proxy->config), name, record)
+	{
+		json_array_append_new(
+			rows, json_pack("[sssis]", name, text_of(record, "type"), text_of(record, "host"),
+							(int) number_of(record, "port"), text_of(record, "expires")));
+	}
+	ctl_print_rows(format != NULL ? format : "pretty", NULL, columns, "lllrl", rows, "\t");
+	json_decref(columns);
+	json_decref(rows);
+}
+
+/* ---------------------------------------------------------------- the command */
+
+/* What is wrong with the command line, or NULL. */
+static const char *
+usage_problem(const Ctl *ctl, const char *verb)
+{
+	const char *type = ctl->n_words == 3 ? ctl->words[1] : "";
+	bool is_pgbouncer = strcmp(type, "pgbouncer") == 0;
+	bool is_add = strcmp(verb, "add") == 0;
+
+	if (is_add || strcmp(verb, "remove") == 0 ? !is_pgbouncer && strcmp(type, "haproxy") != 0
+											  : strcmp(verb, "list") != 0 || ctl->n_words > 1)
+		return "Expected list, add TYPE ADDRESS or remove TYPE ADDRESS; TYPE is pgbouncer or "
+			   "haproxy.";
+	if ((ctl->values[OPTION_DATABASE] != NULL || ctl->values[OPTION_USERNAME] != NULL) &&
+		!(is_add && is_pgbouncer))
+		return "--databases and --roles are for add pgbouncer.";
+	if ((ctl->values[OPTION_PORT] != NULL || ctl->values[OPTION_HOST] != NULL) && !is_add)
+		return "--port and --aliases are for add.";
+	return NULL;
+}
+
+/* Returns the exit code. */
+int
+command_proxy(Ctl *ctl)
+{
+	const char *verb = ctl->n_words > 0 ? ctl->words[0] : "list";
+	const char *problem = usage_problem(ctl, verb);
+	Proxy proxy = { .ctl = ctl, .files.scope = ctl->scope };
+	CtlCluster *cluster;
+	Error error;
+	bool ok = true;
+
+	if (problem != NULL)
+		return ctl_usage_error(ctl, "%s", problem);
+	if (ctl->scope == NULL)
+		return ctl_fail("The configuration names no cluster");
+	proxy.cluster = cluster = cluster_load(ctl, ctl->scope);
+	if (cluster == NULL)
+		return CTL_EXIT_ERROR;
+	error_clear(&error);
+	proxy.config = json_deep_copy(cluster->groups[0].config);
+	if (proxy.config == NULL)
+		ok = error_set(&error, "cluster \"%s\" is not initialized", ctl->scope);
+	else if (strcmp(verb, "list") == 0)
+		list_proxies(&proxy);
+	else
+	{
+		proxy.type = ctl->words[1];
+		proxy.host = ctl->words[2];
+		find_record(&proxy);
+		ok = strcmp(verb, "add") == 0 ? add_proxy(&proxy, &error) : remove_proxy(&proxy, &error);
+	}
+	secret_free(proxy.files.password);
+	secret_free(proxy.files.certificate);
+	free(proxy.files.ca);
+	free(proxy.sealed_password);
+	json_decref(proxy.files.users);
+	json_decref(proxy.config);
+	cluster_unload(cluster);
+	return ok || ctl_report(&error) ? CTL_EXIT_OK : CTL_EXIT_ERROR;
+}

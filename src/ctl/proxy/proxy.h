@@ -1,0 +1,58 @@
+/*-------------------------------------------------------------------------
+ *
+ * proxy.h
+ *      What the files of "patroni_ctl proxy" share.
+ *
+ * The command records each proxy in the dynamic configuration, as proxies.hosts.NAME:
+ *
+ *   {"type": "pgbouncer", "host": "10.0.0.21", "port": 6432, "aliases": ["db.example.com"],
+ *    "databases": ["app"], "roles": [], "expires": "2029-03-27",
+ *    "servers": {"db1": {"host": "10.0.0.1", "port": 5432, "rest_port": 8008}}}
+ *
+ * Only patroni_ctl reads a record.  The members use the instances NAME-1, NAME-2, ... of
+ * proxies.pgbouncer or proxies.haproxy, which are written with it.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CTL_PROXY_H
+#define PATRONI_CTL_PROXY_H
+
+#include "ctl/check/check.h"
+
+#define PROXY_CONSOLE_USER		"patroni_console"
+#define PROXY_MEMBERS_DIRECTORY "/etc/pgbouncer/members"
+#define PROXY_API_PORT			9999
+#define PROXY_DATE_SIZE			16
+
+/* What is installed on a proxy's host.  The caller of proxy_script_write() owns all of it. */
+typedef struct ProxyFiles
+{
+	const char *scope;
+	json_t *record;
+	char *ca;		   /* PEM */
+	char *certificate; /* PEM, with the key */
+	char *password;	   /* of PgBouncer's console */
+	json_t *users;	   /* for PgBouncer: the SCRAM secret of each role */
+} ProxyFiles;
+
+/* cmd_proxy.c */
+extern int command_proxy(Ctl *ctl);
+
+/* proxy_record.c */
+extern json_t *proxy_records(const json_t *config);
+extern bool proxy_is_haproxy(const json_t *record);
+extern json_t *proxy_names(const json_t *record);
+extern json_t *proxy_names_for_node(const json_t *document);
+extern json_t *proxy_servers(const CtlGroup *group, const json_t *health);
+extern bool proxy_record_is_valid(const json_t *record, Error *error) MUST_CHECK;
+
+/* proxy_check.c */
+extern void check_proxy_hosts(Check *check, const json_t *health);
+
+/* proxy_primary.c */
+extern bool proxy_query_primary(const Ctl *ctl, const CtlMember *leader, const char *ca_file,
+								ProxyFiles *files, Error *error) MUST_CHECK;
+
+/* proxy_script.c */
+extern void proxy_script_write(FILE *out, const ProxyFiles *files);
+
+#endif /* PATRONI_CTL_PROXY_H */

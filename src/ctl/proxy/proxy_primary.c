@@ -1,0 +1,142 @@
+/*-------------------------------------------------------------------------
+ *
+ * proxy_primary.c
+ *      What "patroni_ctl proxy add" reads from the primary.  It changes nothing there.
+ *
+ * PgBouncer can log in with a client's SCRAM keys if its auth_file has the same secret as the
+ * server (PgBouncer's manual, "Authentication file format"), so its host needs no role's password.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/proxy/proxy.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/text.h"
+#include "config/config_internal.h"
+#include "config/hba_members.h"
+#include "ctl/local_server.h"
+
+#define KEYWORDS_MAX 32
+
+/* For the record $1: each role with its secret, or a problem.  The owners are the default roles. */
+static const char users_sql[] =
+	"WITH db AS (SELECT name, datdba FROM json_array_elements_text($1::json -> 'databases') name "
+	"LEFT JOIN pg_database ON datname::text = name), "
+	"named AS (SELECT name FROM json_array_elements_text($1::json -> 'roles') name), "
+	"wanted AS (TABLE named UNION SELECT pg_get_userbyid(datdba)::text FROM db "
+	"WHERE datdba IS NOT NULL AND NOT EXISTS (TABLE named)) "
+	"SELECT 'database', name, NULL, 'does not exist' FROM db WHERE datdba IS NULL UNION ALL "
+	"SELECT 'role', name, rolpassword, CASE WHEN rolname IS NULL THEN 'does not exist' "
+	"WHEN rolsuper OR rolreplication THEN 'is a superuser or a replication role' "
+	"WHEN NOT rolcanlogin THEN 'cannot log in' "
+	"WHEN name ~ '[[:cntrl:]]' OR name IN ('pgbouncer', '" PROXY_CONSOLE_USER "') "
+	"THEN 'has a name that PgBouncer cannot use' "
+	"WHEN coalesce(rolpassword, '') !~ '^SCRAM-SHA-256[$][A-Za-z0-9+/=:$]+$' "
+	"THEN 'has no SCRAM password' END "
+	"FROM wanted LEFT JOIN pg_authid ON rolname::text = name ORDER BY 1, 2";
+
+/* The rules that may admit the IP address $1.  Names and "samenet" cannot be evaluated here. */
+static const char admitting_sql[] =
+	"SELECT FROM pg_hba_file_rules WHERE type IN ('host', 'hostssl') AND auth_method <> 'reject' "
+	"AND CASE WHEN netmask IS NULL THEN address <> 'samehost' "
+	"WHEN family(netmask::inet) = family($1::inet) "
+	"THEN ($1::inet & netmask::inet) = (address::inet & netmask::inet) END";
+
+/* As the superuser, and with the verification that the proxy or its clients will use. */
+static PGconn *
+connect_verified(const Ctl *ctl, const CtlMember *leader, const char *ca_file, Error *error)
+{
+	const json_t *postgresql = json_object_get(ctl->document, "postgresql");
+	const char *database = text_of(postgresql, "database");
+	json_t *options = json_pack(
+		"{s:s, s:o, s:s, s:s, s:s, s:s, s:s, s:s}", "host", leader->host, "port",
+		json_sprintf("%d", leader->port), "dbname", database[0] != '\0' ? database : "postgres",
+		"connect_timeout", "30", "options", "-c search_path= -c statement_timeout=30s",
+		"client_encoding", "UTF8", "sslmode", "verify-full", "sslrootcert", ca_file);
+	const char *keys[KEYWORDS_MAX] = { NULL };
+	const char *values[KEYWORDS_MAX] = { NULL };
+	const char *key;
+	json_t *value;
+	PGconn *conn;
+	int n = 0;
+
+	json_object_update_missing(options,
+							   (json_t *) document_get(postgresql, "authentication.superuser"));
+	json_object_foreach(options, key, value)
+	{
+		if (n == KEYWORDS_MAX - 1)
+			break;
+		keys[n] = strcmp(key, "username") == 0 ? "user" : key;
+		values[n++] = json_string_value(value);
+	}
+	conn = PQconnectdbParams(keys, values, 0);
+	json_decref(options);
+	if (PQstatus(conn) == CONNECTION_OK)
+		return conn;
+	error_set(error, "could not connect to the primary with sslmode=verify-full: %.*s",
+			  (int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
+	error_hint(error, "Run \"patroni_ctl check\". If the cluster's CA did not issue the server's "
+					  "certificate, see docs/reference/proxies.md.");
+	PQfinish(conn);
+	return NULL;
+}
+
+static bool
+read_users(PGconn *conn, ProxyFiles *files, Error *error)
+{
+	char *record = json_dumps(files->record, JSON_COMPACT);
+	PGresult *result = local_server_query(conn, users_sql, record, error);
+	bool ok = result != NULL;
+
+	files->users = json_object();
+	for (int i = 0; ok && i < PQntuples(result); i++)
+	{
+		const char *name = PQgetvalue(result, i, 1);
+
+		if (PQgetisnull(result, i, 3))
+		{
+			json_object_set_new(files->users, name, json_string(PQgetvalue(result, i, 2)));
+			continue;
+		}
+		ok = error_set(error, "%s \"%s\" %s", PQgetvalue(result, i, 0), name,
+					   PQgetvalue(result, i, 3));
+		error_hint(error, "Name the application's databases with --databases, and its roles with "
+						  "--roles.");
+	}
+	PQclear(result);
+	free(record);
+	return ok;
+}
+
+/* Only a warning, because the proxy may connect from another address than it listens on. */
+static bool
+warn_unless_admitted(PGconn *conn, const char *host, Error *error)
+{
+	PGresult *result;
+
+	if (hba_host_mask(host)[0] == '\0')
+		return true;
+	result = local_server_query(conn, admitting_sql, host, error);
+	if (result == NULL)
+		return false;
+	if (PQntuples(result) == 0)
+		ctl_warn("pg_hba.conf does not admit %s; add \"hostssl all all %s%s scram-sha-256\" as "
+				 "docs/security.md describes",
+				 host, host, hba_host_mask(host));
+	PQclear(result);
+	return true;
+}
+
+/* Check that the proxy could use the primary, and set files->users.  False: see "error". */
+bool
+proxy_query_primary(const Ctl *ctl, const CtlMember *leader, const char *ca_file, ProxyFiles *files,
+					Error *error)
+{
+	PGconn *conn = connect_verified(ctl, leader, ca_file, error);
+	bool ok = conn != NULL && (proxy_is_haproxy(files->record) || read_users(conn, files, error)) &&
+			  warn_unless_admitted(conn, text_of(files->record, "host"), error);
+
+	PQfinish(conn);
+	return ok;
+}

@@ -1,0 +1,519 @@
+/*-------------------------------------------------------------------------
+ *
+ * cmd_rotate.c
+ *      patroni_ctl rotate-password and show-password.
+ *
+ * A password is changed in the three steps of config/rotation.h.  The cluster works at each of them
+ * for any length of time, and each is recorded in the DCS before it is carried out.  So the command
+ * can be interrupted anywhere, and continued on any member.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/rotate/rotate.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/text.h"
+#include "command/rolling.h"
+#include "config/config_internal.h"
+#include "config/node_list.h"
+#include "ctl/cluster_health.h"
+#include "ctl/upgrade/upgrade.h"
+
+#define DEFAULT_TIMEOUT_S 300
+#define PASSWORD_DIGITS	  32
+#define OLD_PASSWORD_MAX  200 /* the old and the new one must fit into one setting */
+#define ROLES			  "superuser, replication, rewind, restapi"
+#define MANUAL_HINT		  "Change the password by hand, as in docs/reference/security.md."
+
+static const char *const step_texts[][ROTATION_FINISH + 1] = {
+	[ROTATION_DCS] = { "accepting the new password, with a restart of each DCS server",
+					   "using the new password, with a restart of each DCS server",
+					   "refusing the old password, with a restart of each DCS server" },
+	[ROTATION_REST] = { "accepting the new password", "using the new password",
+						"refusing the old password" },
+	[ROTATION_DATABASE] = { "creating the temporary role " ROTATION_TEMPORARY_ROLE,
+							"using the temporary role, and changing the password",
+							"using the new password, and dropping the temporary role" },
+};
+
+/* ---------------------------------------------------------------- what is refused */
+
+static bool
+is_configured(const json_t *document, const RotationRole *role)
+{
+	return value_is_true(secret_as_written(document, role->password)) &&
+		   (role->kind == ROTATION_DCS
+				? store_section(document) != NULL && strcmp(store_section(document), "raft") == 0
+				: json_is_string(secret_as_written(document, role->username)));
+}
+
+static bool
+refuse(Rotate *rotate, const char *where, const char *hint)
+{
+	error_set(&rotate->error, "cannot rotate passwords %s", where);
+	error_hint(&rotate->error, "%s", hint);
+	return false;
+}
+
+static bool
+configuration_allows(Rotate *rotate)
+{
+	const Ctl *ctl = rotate->ctl;
+
+	if (ctl->scope == NULL || document_get(ctl->document, "postgresql.authentication") == NULL ||
+		ctl->values[OPTION_DCS_URL] != NULL)
+		return refuse(rotate, "without the configuration of a member",
+					  "Run this command on a member, as root or postgres.");
+	if (ctl->is_citus)
+		return refuse(rotate, "of a Citus cluster, because the other groups would not get them",
+					  MANUAL_HINT);
+	if (json_object_get(ctl->document, "multisite") != NULL)
+		return refuse(rotate, "with two sites, because the other site would not get them",
+					  MANUAL_HINT);
+	if (json_object_get(ctl->document, "kubernetes") != NULL)
+		return refuse(rotate, "in Kubernetes, because a pod does not keep its files", MANUAL_HINT);
+	return true;
+}
+
+/* Either can bring back data that has the old passwords. */
+static bool
+is_restoring_or_upgrading(const Store *store)
+{
+	json_t *record = rolling_read(store_view(store));
+	json_t *upgraded = agent_get_key(store, UPGRADE_KEY);
+	bool result = upgraded != NULL || (rolling_is_running(record) && rolling_has_agents(record));
+
+	json_decref(record);
+	json_decref(upgraded);
+	return result;
+}
+
+static bool
+cluster_allows(Rotate *rotate)
+{
+	const ClusterView *view = store_view(rotate->store);
+	json_t *config = json_loads(view->config_json, 0, NULL);
+	bool is_paused = ctl_setting_is_on(config, "pause");
+
+	json_decref(config);
+	if (rotation_next_role(rotate->state) == NULL && is_restoring_or_upgrading(rotate->store))
+		return refuse(rotate, "during a restore or an unfinished upgrade",
+					  "Wait for it, or run \"patroni_ctl upgrade finish\".");
+	if (is_paused)
+		return refuse(rotate, "while the cluster is paused", "Run \"patroni_ctl resume\" first.");
+	for (int i = 0; i < view->n_members; i++)
+		if (strverscmp(view->members[i].product_version, "1.3") < 0)
+		{
+			error_set(&rotate->error, "member \"%s\" does not run patroni_bgw 1.3 or later",
+					  view->members[i].name);
+			error_hint(&rotate->error, "Upgrade it first.");
+			return false;
+		}
+	return true;
+}
+
+static bool
+role_allows(Rotate *rotate, const RotationRole *role)
+{
+	const json_t *document = rotate->ctl->document;
+	CtlGroup group = { .config = json_loads(store_view(rotate->store)->config_json, 0, NULL) };
+	bool is_standby_cluster = group_is_standby_cluster(&group);
+
+	json_decref(group.config);
+	if (role->kind == ROTATION_DCS &&
+		json_string_length(document_get(document, role->password)) > OLD_PASSWORD_MAX)
+		return refuse(rotate, "of the DCS that are longer than 200 bytes", MANUAL_HINT);
+	if (role->kind != ROTATION_DATABASE)
+		return role->kind != ROTATION_DCS || rotate_dcs_is_private(rotate);
+	if (is_standby_cluster)
+		return refuse(rotate, "of roles in a standby cluster, which is read-only", MANUAL_HINT);
+	for (const RotationRole *other = rotation_roles; other->name != NULL; other++)
+		if (other != role && other->kind == ROTATION_DATABASE &&
+			json_equal(document_get(document, role->username),
+					   document_get(document, other->username)))
+			return refuse(rotate, "of a role that \"postgresql.authentication\" names twice",
+						  MANUAL_HINT);
+	return true;
+}
+
+/* ---------------------------------------------------------------- starting a request */
+
+/* Otherwise patroni_ctl would lock itself out. */
+static bool
+finds_own_copy(Rotate *rotate)
+{
+	json_t *copy = rotation_load(rotate->ctl->document, rotate->ctl->path, NULL);
+	bool is_found = number_of(copy, "serial") >= number_of(rotate->state, "serial");
+
+	json_decref(copy);
+	return is_found || refuse(rotate, "on a host that does not receive them",
+							  "Run this command on a running member, as root or postgres, with the "
+							  "supervisor's configuration file and STATE_DIRECTORY.");
+}
+
+/* Which removed nodes does the new key exclude?  One that joins again acknowledges again. */
+static void
+record_revoked(Rotate *rotate)
+{
+	json_t *revoked = json_array();
+	char key[ROTATION_ACK_KEY_SIZE];
+	const json_t *node;
+	Error ignored;
+	size_t i;
+
+	json_array_foreach(document_get(rotate->ctl->document, NODE_LIST_KEY ".removed"), i, node)
+	{
+		json_array_append(revoked, json_object_get(node, "name"));
+		rotation_ack_key(text_of(node, "name"), key);
+		if (rotate_key(rotate, key).value != NULL)
+			(void) store_write(rotate->store, DCS_DELETE, key, NULL, 0, &ignored);
+	}
+	json_object_set_new(rotate->state, "revoked", revoked);
+}
+
+static bool
+has_unrevoked(const Rotate *rotate)
+{
+	json_t *list = node_list_parse(rotate_key(rotate, NODE_LIST_KEY).value);
+	char key[ROTATION_ACK_KEY_SIZE];
+	bool has_one = false;
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(json_object_get(list, "removed"), i, node)
+	{
+		rotation_ack_key(text_of(node, "name"), key);
+		has_one |=
+			rotate_key(rotate, key).value != NULL ||
+			!rotation_lists(json_object_get(rotate->state, "revoked"), text_of(node, "name"));
+	}
+	json_decref(list);
+	return has_one;
+}
+
+static bool
+is_requested(const Rotate *rotate, const char *request, const RotationRole *role)
+{
+	return (strcmp(request, "all") == 0 || strcmp(request, role->name) == 0) &&
+		   is_configured(rotate->ctl->document, role);
+}
+
+/* An edit of this node's file supersedes a rotated password only if the others have one too. */
+static bool
+cover_role(Rotate *rotate, const RotationRole *role)
+{
+	if (json_object_get(json_object_get(rotate->state, "passwords"), role->name) != NULL &&
+		!rotation_covers(rotate->state, rotate->ctl->document, role) &&
+		!(rotate_publish(rotate) && rotate_await_holders(rotate, role, false)))
+		return false;
+	return rotation_cover(rotate->state, rotate->ctl->document, role) ||
+		   error_set(&rotate->error, "\"%s\" is invalid", role->password);
+}
+
+/* A round that changes no password shows that the holders can take part, and yields their keys. */
+static bool
+survey_holders(Rotate *rotate, const char *request, bool needs_all)
+{
+	bool ok = !needs_all || rotate_nodes_are_up(rotate);
+	const RotationRole *role;
+
+	for (role = rotation_roles; ok && role->name != NULL; role++)
+		ok = !is_requested(rotate, request, role) || role_allows(rotate, role);
+	for (role = rotation_roles; ok && role->name != NULL; role++)
+		ok = !is_requested(rotate, request, role) || cover_role(rotate, role);
+	ok = ok && rotate_publish(rotate);
+	for (role = rotation_roles; ok && role->name != NULL; role++)
+		ok = !is_requested(rotate, request, role) || rotate_await_holders(rotate, role, needs_all);
+	return ok && finds_own_copy(rotate);
+}
+
+/* The request is published with its first step. */
+static bool
+start_request(Rotate *rotate, const char *request)
+{
+	bool is_all = strcmp(request, "all") == 0;
+	bool needs_all = is_all || strcmp(request, "dcs") == 0;
+	json_t *queue;
+
+	printf("Checking that the nodes can receive new passwords.\n");
+	if (!survey_holders(rotate, request, needs_all) || (needs_all && !rotate_replace_key(rotate)))
+		return false;
+	if (is_all)
+		record_revoked(rotate);
+	queue = json_array();
+	for (const RotationRole *role = rotation_roles; role->name != NULL; role++)
+		if (is_requested(rotate, request, role))
+			json_array_append_new(queue, json_string(role->name));
+	json_object_set_new(rotate->state, "queue", queue);
+	json_object_set_new(rotate->state, "request", json_string(request));
+	return true;
+}
+
+/* ---------------------------------------------------------------- the steps */
+
+/* Those who restart something at this step do so one at a time, which keeps both quorums. */
+static void
+enter_step(Rotate *rotate, const RotationRole *role, int step)
+{
+	json_t *change = json_object_get(rotate->state, "change");
+
+	json_object_set_new(change, "step", json_integer(step));
+	if (role->kind == ROTATION_DCS)
+		json_object_set_new(change, "behind", rotate_stores(rotate));
+	else if (role == rotation_role("replication") && step != ROTATION_PREPARE)
+		json_object_set_new(change, "behind", rotate_members(rotate, false));
+}
+
+static bool
+start_change(Rotate *rotate, const RotationRole *role)
+{
+	const ClusterView *view = store_view(rotate->store);
+	char digits[SECRET_TEXT_SIZE];
+
+	if (!secret_random(digits, &rotate->error))
+		return false;
+	if (json_object_set_new(rotate->state, "change",
+							json_pack("{s:s#, s:s}", "password", digits, PASSWORD_DIGITS,
+									  "temporary", digits + PASSWORD_DIGITS)) != 0)
+		return error_set(&rotate->error, "out of memory");
+	enter_step(rotate, role, ROTATION_PREPARE);
+	if (role == rotation_role("replication") && view->n_members == 2 &&
+		view->sync.sync_standby != NULL)
+		printf(
+			"The only standby reconnects twice.  Without synchronous_mode_strict, commits do not "
+			"wait for it meanwhile.\n");
+	return true;
+}
+
+/* Publish the current step, and bring all holders to it. */
+static bool
+spread_step(Rotate *rotate, const RotationRole *role)
+{
+	json_t *behind = json_object_get(json_object_get(rotate->state, "change"), "behind");
+	bool is_dcs = role->kind == ROTATION_DCS;
+	bool reconnects = !is_dcs && behind != NULL;
+	json_t *synchronous = rotate_synchronous(rotate);
+	bool ok;
+
+	do
+		ok = rotate_publish(rotate) && rotate_await_holders(rotate, role, is_dcs) &&
+			 (!reconnects || rotate_await_streaming(rotate, synchronous)) &&
+			 (!is_dcs || rotate_wait(rotate, rotate_dcs_is_complete, NULL));
+	while (ok && json_array_remove(behind, 0) == 0);
+	json_decref(synchronous);
+	return ok;
+}
+
+static void
+forget_request(Rotate *rotate)
+{
+	json_object_del(rotate->state, "queue");
+	json_object_del(rotate->state, "request");
+}
+
+/* Before ROTATION_SWITCH, no holder depends on the change.  Keeps Rotate.error; returns false. */
+static bool
+cancel_request(Rotate *rotate)
+{
+	Error reason = rotate->error;
+
+	if (rotate_drop_temporary(rotate))
+	{
+		if (strcmp(text_of(rotate->state, "request"), "all") == 0)
+			json_object_del(rotate->state, "revoked");
+		json_object_del(rotate->state, "change");
+		forget_request(rotate);
+		(void) !rotate_publish(rotate);
+	}
+	rotate->error = reason;
+	return false;
+}
+
+static bool
+change_database(Rotate *rotate, int step)
+{
+	bool is_refused;
+
+	if (step == ROTATION_PREPARE)
+		return rotate_create_temporary(rotate, &is_refused) ||
+			   (is_refused && cancel_request(rotate));
+	return step == ROTATION_SWITCH ? rotate_alter_role(rotate) : rotate_drop_temporary(rotate);
+}
+
+static bool
+finish_change(Rotate *rotate, const RotationRole *role)
+{
+	json_t *state = rotate->state;
+
+	json_object_set(json_object_get(json_object_get(state, "passwords"), role->name), "password",
+					json_object_get(json_object_get(state, "change"), "password"));
+	json_object_del(state, "change");
+	json_array_remove(json_object_get(state, "queue"), 0);
+	if (rotation_next_role(state) == NULL)
+		forget_request(rotate);
+	if (!rotate_publish(rotate))
+		return false;
+	printf("%s: the password is changed.\n", role->name);
+	return true;
+}
+
+static bool
+complete_request(Rotate *rotate)
+{
+	const RotationRole *role;
+
+	while ((role = rotation_next_role(rotate->state)) != NULL)
+	{
+		int64_t step = number_of(json_object_get(rotate->state, "change"), "step");
+
+		if (!is_configured(rotate->ctl->document, role) ||
+			!rotation_covers(rotate->state, rotate->ctl->document, role) || step < 0 ||
+			step > ROTATION_FINISH)
+			return error_set(&rotate->error,
+							 "cannot continue to change \"%s\" with this configuration",
+							 role->password);
+		if (json_object_get(rotate->state, "change") == NULL && !start_change(rotate, role))
+			return false;
+		printf("%s: step %d of 3: %s.\n", role->name, (int) step + 1, step_texts[role->kind][step]);
+		if (!spread_step(rotate, role) ||
+			(role->kind == ROTATION_DATABASE && !change_database(rotate, (int) step)))
+			return false;
+		if (step < ROTATION_FINISH)
+			enter_step(rotate, role, (int) step + 1);
+		else if (!finish_change(rotate, role))
+			return false;
+	}
+	return true;
+}
+
+/* ---------------------------------------------------------------- the commands */
+
+static void
+print_outcome(const Rotate *rotate, const char *request)
+{
+	json_t *members = rotate_members(rotate, true);
+	const json_t *name;
+	size_t i;
+
+	json_array_foreach(members, i, name)
+	{
+		if (cluster_find_member(store_view(rotate->store), json_string_value(name)) == NULL)
+			printf("Member \"%s\" is down.  It gets the new password when it starts.\n",
+				   json_string_value(name));
+	}
+	json_decref(members);
+	printf("The configuration file is not edited.  For other clients, run \"patroni_ctl "
+		   "show-password %s\".\n",
+		   strcmp(request, "all") == 0 ? "ROLE" : request);
+}
+
+static bool
+rotate_passwords(Rotate *rotate, const char *request)
+{
+	const RotationRole *role = rotation_roles;
+	bool is_repeated;
+
+	if (!configuration_allows(rotate))
+		return false;
+	while (role->name != NULL && !is_requested(rotate, request, role))
+		role++;
+	if (role->name == NULL)
+		return error_set(&rotate->error, "the configuration has no password for \"%s\"", request);
+	if (!rotate_open(rotate) || !cluster_allows(rotate))
+		return false;
+	is_repeated = strcmp(text_of(rotate->state, "request"), request) == 0;
+	if (rotation_next_role(rotate->state) != NULL)
+		printf("Continuing \"rotate-password %s\".\n", text_of(rotate->state, "request"));
+	if (!complete_request(rotate))
+		return false;
+	/* a node that was removed meanwhile knows the new passwords */
+	if (strcmp(request, "all") == 0 && has_unrevoked(rotate))
+		is_repeated = false;
+	if (!is_repeated && !(start_request(rotate, request) && complete_request(rotate)))
+		return false;
+	print_outcome(rotate, request);
+	return true;
+}
+
+/* The argument is a name of rotation_roles, or the name of such a role in PostgreSQL. */
+static const RotationRole *
+named_role(const Ctl *ctl)
+{
+	const RotationRole *found = rotation_role(ctl->words[0]);
+
+	for (const RotationRole *role = rotation_roles; found == NULL && role->name != NULL; role++)
+		if (role->kind == ROTATION_DATABASE && is_configured(ctl->document, role) &&
+			strcmp(json_string_value(secret_as_written(ctl->document, role->username)),
+				   ctl->words[0]) == 0)
+			found = role;
+	return found;
+}
+
+/* Returns the exit code. */
+int
+command_rotate_password(Ctl *ctl)
+{
+	const char *timeout = ctl->values[OPTION_TIMEOUT];
+	long seconds = timeout != NULL ? strtol(timeout, NULL, 10) : DEFAULT_TIMEOUT_S;
+	const RotationRole *role = named_role(ctl);
+	Rotate rotate = { .ctl = ctl, .timeout_s = (int) seconds };
+	bool ok;
+
+	if (role == NULL && strcmp(ctl->words[0], "all") != 0)
+		return ctl_usage_error(ctl, "ROLE must be " ROLES ", dcs or all.");
+	if (seconds <= 0 || seconds > INT_MAX)
+		return ctl_usage_error(ctl, "--timeout must be a positive number of seconds.");
+	if (!ctl->flags[OPTION_FORCE] &&
+		!ctl_confirm("Clients other than the nodes will need the new password. Continue?"))
+		return ctl_fail("Aborted");
+	setvbuf(stdout, NULL, _IOLBF, 0);
+	ok = rotate_passwords(&rotate, role != NULL ? role->name : "all");
+	if (!ok && rotate.error.hint[0] == '\0' && rotation_next_role(rotate.state) != NULL)
+		error_hint(&rotate.error,
+				   "Remove the cause, and run this command again to complete the change.");
+	rotate_close(&rotate);
+	return ok || ctl_report(&rotate.error) ? CTL_EXIT_OK : CTL_EXIT_ERROR;
+}
+
+/* Returns the exit code.  It reads only this node's files, so that it works during an outage. */
+int
+command_show_password(Ctl *ctl)
+{
+	const RotationRole *role = named_role(ctl);
+	char password[sizeof(((Credentials *) NULL)->password)];
+
+	if (role == NULL)
+		return ctl_usage_error(ctl, "ROLE must be " ROLES " or dcs.");
+	if (!is_configured(ctl->document, role) ||
+		!value_to_text(document_get(ctl->document, role->password), password, sizeof(password)))
+		return ctl_fail("the configuration has no password for \"%s\"", role->name);
+	if (role->kind == ROTATION_DATABASE &&
+		!json_equal(document_get(ctl->document, role->username),
+					secret_as_written(ctl->document, role->username)))
+		return ctl_fail(
+			"the password is being changed; complete that with \"patroni_ctl rotate-password %s\"",
+			role->name);
+	*strchrnul(password, ROTATION_SEPARATOR) = '\0';
+	puts(password);
+	return CTL_EXIT_OK;
+}
+
+/* For "patroni_ctl check": an unfinished rotation, and removed nodes that know the passwords. */
+void
+check_rotation(Check *check, const CtlCluster *cluster)
+{
+	Rotate rotate = { .ctl = check->ctl, .store = cluster->store };
+	char remedy[64];
+
+	/* the fields that are needed here are not sealed */
+	rotate.state = json_loads(rotate_key(&rotate, ROTATION_KEY).value, 0, NULL);
+	snprintf(remedy, sizeof(remedy), "patroni_ctl rotate-password %.16s",
+			 text_of(rotate.state, "request"));
+	if (json_object_get(rotate.state, "request") != NULL)
+		check_found(check, remedy, "a change of passwords is not complete");
+	else if (configuration_allows(&rotate) && has_unrevoked(&rotate))
+		check_remark(check, "patroni_ctl rotate-password all",
+					 "a removed node still knows the cluster's passwords");
+	json_decref(rotate.state);
+}

@@ -1,0 +1,185 @@
+/*-------------------------------------------------------------------------
+ *
+ * rotate_state.c
+ *      Reads and writes the DCS key "secrets" for patroni_ctl.
+ *
+ * Each write is a compare-and-swap.  Of two commands, the one that was started later continues.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/rotate/rotate.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "cluster/text.h"
+
+#define POLL_MS	 200
+#define QUIET_MS 10000 /* a longer wait is explained */
+
+static bool
+open_store(Rotate *rotate)
+{
+	Settings settings;
+	Store *store = NULL;
+	bool ok = ctl_settings(rotate->ctl, rotate->ctl->scope, &settings)
+				  ? store_open(&store, &settings, &rotate->error)
+				  : error_set(&rotate->error, "the configuration is invalid");
+
+	settings_free(&settings);
+	if (ok)
+	{
+		store_close(rotate->store);
+		rotate->store = store;
+	}
+	return ok;
+}
+
+/* A key as last seen, zeroed if it is absent; borrowed until the next wait or write. */
+ClusterKey
+rotate_key(const Rotate *rotate, const char *name)
+{
+	ClusterKey key;
+
+	for (int i = 0; store_key(rotate->store, i, &key); i++)
+		if (key.value != NULL && strcmp(key.name, name) == 0)
+			return key;
+	return (ClusterKey){ 0 };
+}
+
+/* This program logs in like a holder. */
+static bool
+use_state(Rotate *rotate)
+{
+	json_t *document = rotate->ctl->document;
+	json_t *before = json_deep_copy(json_object_get(document, "raft"));
+	bool is_same;
+
+	rotation_apply(document, rotate->state);
+	is_same = before == NULL || json_equal(before, json_object_get(document, "raft"));
+	json_decref(before);
+	return is_same || open_store(rotate);
+}
+
+/* Connect, and read the state.  Call rotate_close() in any case. */
+bool
+rotate_open(Rotate *rotate)
+{
+	Ctl *ctl = rotate->ctl;
+	ClusterKey key;
+	json_t *copy;
+
+	if (!open_store(rotate))
+		return false;
+	key = rotate_key(rotate, ROTATION_KEY);
+	rotate->version = key.version;
+	copy = rotation_load(ctl->document, ctl->path, NULL);
+	error_set(&rotate->error, "out of memory");
+	if (rotation_serial(key.value) > number_of(copy, "serial"))
+		rotate->state = rotation_unseal(key.value, copy, ctl->document, ctl->path, &rotate->error);
+	else if (copy != NULL)
+		rotate->state = json_incref(copy);
+	else
+		rotate->state =
+			json_pack("{s:i, s:s, s:{}}", "serial", 0, "scope", ctl->scope, "passwords");
+	json_decref(copy);
+	return rotate->state != NULL && use_state(rotate);
+}
+
+/* Free what rotate_open() has allocated. */
+void
+rotate_close(Rotate *rotate)
+{
+	store_close(rotate->store);
+	json_decref(rotate->state);
+}
+
+static bool
+is_superseded(Rotate *rotate)
+{
+	error_set(&rotate->error, "another \"rotate-password\" is in progress");
+	error_hint(&rotate->error, "Wait for it.  It also completes what this one has started.");
+	return false;
+}
+
+static bool
+read_key(Rotate *rotate)
+{
+	return store_write(rotate->store, DCS_READ, ROTATION_KEY, NULL, 0, &rotate->error) ==
+			   DCS_DONE ||
+		   error_wrap(&rotate->error, "could not read the DCS");
+}
+
+/* Is the state still the one in the DCS, by a linearizable read? */
+bool
+rotate_is_current(Rotate *rotate)
+{
+	return read_key(rotate) &&
+		   (rotate_key(rotate, ROTATION_KEY).version == rotate->version || is_superseded(rotate));
+}
+
+/* Write the state with the next serial number. */
+bool
+rotate_publish(Rotate *rotate)
+{
+	DcsOutcome outcome;
+	ClusterKey key;
+	Error error;
+	char *text;
+	bool ok;
+
+	json_object_set_new(rotate->state, "serial",
+						json_integer(number_of(rotate->state, "serial") + 1));
+	text = rotation_seal(rotate->state, rotate->ctl->document, &rotate->error);
+	if (text == NULL)
+		return false;
+	outcome = store_write(rotate->store, rotate->version != 0 ? DCS_PUT : DCS_CREATE, ROTATION_KEY,
+						  text, rotate->version, &error);
+	/* the response can be lost in the restart of etcd that this write causes */
+	ok = outcome == DCS_DONE || read_key(rotate);
+	key = rotate_key(rotate, ROTATION_KEY);
+	if (ok && (key.value == NULL || strcmp(key.value, text) != 0))
+		ok = key.version != rotate->version
+				 ? is_superseded(rotate)
+				 : error_set(&rotate->error, "could not write to the DCS: %s", error.message);
+	rotate->version = key.version;
+	free(text);
+	return ok && use_state(rotate);
+}
+
+/* Wait until the condition holds, for the timeout at most. */
+bool
+rotate_wait(Rotate *rotate, RotateCondition condition, const void *argument)
+{
+	int64_t start_ms = clock_now_ms();
+	bool has_explained = false;
+
+	while (!condition(rotate, argument))
+	{
+		int64_t now_ms = clock_now_ms();
+
+		if (rotation_serial(rotate_key(rotate, ROTATION_KEY).value) >
+			number_of(rotate->state, "serial"))
+			return is_superseded(rotate);
+		if (now_ms >= start_ms + (int64_t) rotate->timeout_s * 1000)
+			return error_wrap(&rotate->error, "timed out after %d seconds", rotate->timeout_s);
+		if (!has_explained && now_ms >= start_ms + QUIET_MS)
+		{
+			printf("Waiting: %s.\n", rotate->error.message);
+			has_explained = true;
+		}
+		while (clock_now_ms() < now_ms + POLL_MS)
+			store_wait(rotate->store, POLL_MS / 2);
+	}
+	return true;
+}
+
+/* The last acknowledgement of a holder, as a new reference; NULL if it has none. */
+json_t *
+rotate_ack_of(const Rotate *rotate, const char *holder)
+{
+	char name[ROTATION_ACK_KEY_SIZE];
+
+	rotation_ack_key(holder, name);
+	return json_loads(rotate_key(rotate, name).value, 0, NULL);
+}

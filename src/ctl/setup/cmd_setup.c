@@ -1,0 +1,875 @@
+/*-------------------------------------------------------------------------
+ *
+ * cmd_setup.c
+ *      patroni_ctl setup: from an installed package to a running node.
+ *
+ * It can be run again at any point: the configuration file and the CA are never overwritten, and
+ * nothing is started while a check fails.  The configuration file is written last and appears
+ * complete, so a cluster that has it also has its CA.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/ctl.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <libgen.h>
+#include <limits.h>
+#include <locale.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <pwd.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/timex.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "cluster/ascii.h"
+#include "cluster/text.h"
+#include "config/config_internal.h"
+#include "config/node_list.h"
+#include "config/own_store.h"
+#include "config/sample.h"
+#include "config/seal.h"
+#include "ctl/backup/backup.h"
+#include "ctl/certificate.h"
+#include "ctl/setup/debian_cluster.h"
+#include "ctl/setup/existing.h"
+#include "ctl/node/node_transfer.h"
+#include "ctl/services.h"
+#include "ctl/setup/setup_directories.h"
+#include "ctl/setup/setup_memory.h"
+#include "ctl/setup/setup_questions.h"
+#include "ctl/setup/setup_sites.h"
+#include "postgres/postgres_files.h"
+
+#define DEFAULT_FILE SERVICES_DIRECTORY "main.yml"
+#define MARKERS		 "/var/lib/patroni_bgw/*.initialized" /* of the units; see marker.c */
+#define NODE_LISTS \
+	"/var/lib/patroni_bgw/*" NODE_LIST_SUFFIX " " SERVICES_DIRECTORY "*" NODE_LIST_SUFFIX
+#define FREE_BYTES (UINT64_C(2) << 30) /* twice the default of max_wal_size */
+
+typedef struct Setup
+{
+	const Ctl *ctl;
+	const char *path;
+	char stem[PATH_MAX];				   /* the absolute path without ".yml" */
+	char shared_certificate[PATH_MAX + 8]; /* of a cluster without the secure profile */
+	char shared_key[PATH_MAX + 8];
+	bool is_witness;
+	bool is_secure;
+	bool is_added;			/* to a cluster that exists, by "node join" */
+	bool may_have_data;		/* it has had this configuration before */
+	CertificateFiles files; /* if is_secure */
+	Services services;
+	SetupAnswers answers;				 /* if the file is new */
+	json_t *parameters;					 /* owned; those chosen for a new file, or NULL */
+	json_t *document;					 /* owned; the local configuration */
+	json_t *backup;						 /* owned; that section of a new file, or NULL */
+	char dcs_password[SECRET_TEXT_SIZE]; /* if "backup" is set */
+	OwnStore store;
+	Settings settings; /* not of a witness */
+} Setup;
+
+/* Functions that return false have reported the reason. */
+
+static void PRINTF_LIKE(1, 2) warn(const char *format, ...)
+{
+	va_list args;
+
+	fflush(stdout);
+	fputs("Warning: ", stderr);
+	va_start(args, format);
+	vfprintf(stderr, format, args);
+	va_end(args);
+	putc('\n', stderr);
+}
+
+/* ---------------------------------------------------------------- the files */
+
+/* The argument; else the file of patroni_ctl, unless it exists and is only a client's. */
+static const char *
+choose_path(const Ctl *ctl)
+{
+	const char *path = ctl->values[OPTION_CONFIG_FILE];
+	LocalConfig *local = NULL;
+	ConfigProblems problems;
+
+	if (ctl->n_words > 0)
+		return ctl->words[0];
+	if (path == NULL || path[0] == '\0')
+		path = getenv("PATRONICTL_CONFIG_FILE");
+	if (path == NULL || path[0] == '\0')
+		return DEFAULT_FILE;
+	config_problems_init(&problems);
+	if (access(path, F_OK) == 0 && local_config_read(&local, path, environ, &problems) &&
+		json_object_get(local_config_document(local), "members") == NULL)
+		path = DEFAULT_FILE;
+	config_problems_free(&problems);
+	local_config_free(local);
+	return path;
+}
+
+static bool
+name_files(Setup *setup)
+{
+	char here[PATH_MAX] = "";
+	bool is_relative = setup->path[0] != '/';
+	const char *dot = strrchr(setup->path, '.');
+	int length = dot != NULL && strchr(dot, '/') == NULL ? (int) (dot - setup->path) : PATH_MAX;
+
+	if ((is_relative && getcwd(here, sizeof(here)) == NULL) ||
+		snprintf(setup->stem, PATH_MAX, "%s%s%.*s", here, is_relative ? "/" : "", length,
+				 setup->path) >= PATH_MAX ||
+		strpbrk(setup->stem, "\"\\\n") != NULL)
+		return ctl_refuse("the path \"%s\" cannot be used", setup->path);
+	snprintf(setup->shared_certificate, sizeof(setup->shared_certificate), "%s.crt", setup->stem);
+	snprintf(setup->shared_key, sizeof(setup->shared_key), "%s.key", setup->stem);
+	if (dot != NULL && strcmp(dot, ".yml") == 0)
+		services_init(&setup->services, setup->stem);
+	return true;
+}
+
+/* One self-signed certificate for all nodes, unless it exists. */
+static bool
+create_shared_certificate(const Setup *setup)
+{
+	return ((access(setup->shared_key, F_OK) == 0 ||
+			 RUN("openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256",
+				 "-out", setup->shared_key)) &&
+			(access(setup->shared_certificate, F_OK) == 0 ||
+			 RUN("openssl", "req", "-x509", "-days", "3650", "-subj", "/CN=patroni_bgw", "-key",
+				 setup->shared_key, "-out", setup->shared_certificate))) ||
+		   ctl_refuse("could not create %s with openssl (apt install openssl)",
+					  setup->shared_certificate);
+}
+
+/* A file that has appeared in the meantime is not replaced. */
+static bool
+write_file(const char *path, const Sample *sample)
+{
+	NewFile file = { .path = path, .mode = 0600, .is_exclusive = true };
+	char *text = NULL;
+	FILE *out = open_memstream(&text, &file.length);
+	bool ok = out != NULL && sample_write(out, sample);
+	Error error;
+
+	if (out == NULL || fclose(out) != 0 || !ok)
+		ok = error_set(&error, "could not write file \"%s\": %s", path, strerror(errno));
+	file.content = text;
+	ok = (ok && file_write(&file, &error)) || ctl_refuse("%s", error.message);
+	free(text);
+	return ok;
+}
+
+/* Checked before the questions, so that no answers are typed in vain. */
+static bool
+directory_is_writable(const Setup *setup)
+{
+	char copy[PATH_MAX];
+
+	memcpy(copy, setup->stem, sizeof(copy));
+	return access(dirname(copy), W_OK) == 0 ||
+		   ctl_refuse("could not create file \"%s\": %s%s", setup->path, strerror(errno),
+					  errno == EACCES ? ". Run this command as root" : "");
+}
+
+static const char *
+unless_empty(const char *text)
+{
+	return text[0] != '\0' ? text : NULL;
+}
+
+/* "server_part" is as in Sample. */
+static bool
+write_files(const Setup *setup, const char *server_part)
+{
+	const SetupAnswers *answers = &setup->answers;
+	CertificateFiles files;
+	Sample sample = { .scope = answers->scope,
+					  .members = answers->members,
+					  .clients = answers->clients,
+					  .certificate = setup->shared_certificate,
+					  .key = setup->shared_key,
+					  .server_part = server_part,
+					  .is_synchronous = answers->is_synchronous,
+					  .major = sample_newest_major(),
+					  .data_dir = unless_empty(answers->data_dir),
+					  .wal_dir = unless_empty(answers->wal_dir),
+					  .dcs_dir = unless_empty(answers->dcs_dir),
+					  .citus_database = setup->ctl->values[OPTION_CITUS],
+					  .backup = setup->backup,
+					  .dcs_password = unless_empty(setup->dcs_password),
+					  .nodes = answers->nodes,
+					  .parameters = setup->parameters };
+	Error error;
+
+	error_clear(&error);
+	umask(077);
+	if (answers->is_secure)
+	{
+		certificate_files_init(&files, setup->stem);
+		sample.certificate = sample.key = files.node;
+		sample.ca = files.ca;
+		if (!certificate_create_ca(&files, answers->scope, &error))
+			return ctl_report(&error);
+	}
+	else if (!create_shared_certificate(setup))
+		return false;
+	if (!write_file(setup->path, &sample))
+		return false;
+	node_list_remove_copies(setup->path);
+	return true;
+}
+
+/* The keys for S3 are sealed with the password of the DCS, so that is chosen first. */
+static bool
+choose_backup(Setup *setup)
+{
+	json_t *document;
+	Error error;
+
+	if (setup->answers.repository[0] == '\0')
+		return true;
+	error_clear(&error);
+	if (!secret_random(setup->dcs_password, &error))
+		return ctl_report(&error);
+	document = json_pack("{s:s, s:{s:s}}", "scope", setup->answers.scope, "raft", "password",
+						 setup->dcs_password);
+	setup->backup = backup_section_create(document, setup->answers.repository,
+										  !setup->ctl->flags[OPTION_FORCE]);
+	json_decref(document);
+	return setup->backup != NULL;
+}
+
+static bool
+create_files(Setup *setup)
+{
+	bool is_existing = setup->ctl->flags[OPTION_EXISTING];
+	char *server_part = NULL;
+	bool ok;
+
+	if (!directory_is_writable(setup) || (is_existing && !existing_can_be_first(setup->ctl)) ||
+		!setup_ask(setup->ctl, &setup->answers) || !choose_backup(setup) ||
+		(is_existing && (server_part = existing_describe(setup->ctl, &setup->answers)) == NULL))
+		return false;
+	if (!is_existing && setup->answers.memory_mb > 0)
+		setup->parameters = setup_memory_parameters(setup->answers.memory_mb);
+	ok = write_files(setup, server_part);
+	free(server_part);
+	return ok;
+}
+
+static bool
+runs_store(const Setup *setup)
+{
+	return setup->store.self >= 0;
+}
+
+static bool
+refuse_non_member(const Setup *setup)
+{
+	Error error;
+
+	error_clear(&error);
+	error_set(&error, "none of the members in %s is this host's name or one of its addresses",
+			  setup->path);
+	error_hint(
+		&error,
+		"To add this host, run \"patroni_ctl node add ADDRESS\" on a node of the cluster; to "
+		"replace a node with it, \"patroni_ctl node replace NODE ADDRESS\".");
+	return ctl_report(&error);
+}
+
+static bool
+uses_built_in_dcs(const LocalConfig *local)
+{
+	const char *section = store_section(local_config_document(local));
+
+	return section == NULL || strcmp(section, "raft") == 0;
+}
+
+/* A host outside "members" is a standby without a vote if the file gives it a name. */
+static bool
+read_file(Setup *setup)
+{
+	LocalConfig *local = NULL;
+	ConfigProblems problems;
+	char *initial = NULL;
+	bool is_node = false;
+	bool ok;
+
+	config_problems_init(&problems);
+	setup->store.self = -1;
+	ok = local_config_read(&local, setup->path, environ, &problems) &&
+		 (!uses_built_in_dcs(local) || own_store_settings(&setup->store, local, &problems));
+	if (ok)
+	{
+		setup->document = json_deep_copy(local_config_document(local));
+		setup->is_secure = certificate_files_of(&setup->files, setup->document);
+		is_node = runs_store(setup) ||
+				  (!setup->is_witness && json_object_get(setup->document, "name") != NULL);
+		initial = settings_initial_dynamic(local);
+		ok = !is_node || setup->is_witness ||
+			 settings_merge(&setup->settings, local, initial, &problems);
+	}
+	if (!ok)
+		ctl_fail_with_problems(&problems);
+	config_problems_free(&problems);
+	local_config_free(local);
+	free(initial);
+	return ok && (is_node || refuse_non_member(setup));
+}
+
+/* Set mode and owner, which a copy loses.  Only root can change the owner. */
+static bool
+protect(const char *path, mode_t mode, const char *user)
+{
+	const struct passwd *owner = geteuid() == 0 ? getpwnam(user) : NULL;
+	struct stat status;
+
+	if (geteuid() == 0 && owner == NULL)
+		return ctl_refuse("user \"%s\" does not exist: apt install postgresql-common", user);
+	if (stat(path, &status) != 0)
+		return ctl_refuse("%s is missing: copy it from the node that was set up first", path);
+	if (((status.st_mode & 07777) != mode && chmod(path, mode) != 0) ||
+		(owner != NULL && lchown(path, owner->pw_uid, owner->pw_gid) != 0))
+		return ctl_refuse("could not set the permissions of \"%s\": %s", path, strerror(errno));
+	return true;
+}
+
+/* The CA's key is needed only to issue a certificate; it may be kept elsewhere at other times. */
+static bool
+prepare_node_certificate(const Setup *setup)
+{
+	const CertificateFiles *files = &setup->files;
+	Error error;
+
+	error_clear(&error);
+	if (!protect(files->ca, 0644, "root") ||
+		(access(files->ca_key, F_OK) == 0 && !protect(files->ca_key, 0600, "root")))
+		return false;
+	if (certificate_is_usable(files, setup->document))
+		return protect(files->node, 0600, "postgres");
+	if (!certificate_issue(files, setup->document, &error))
+		return ctl_report(&error);
+	printf("Wrote %s, the key and certificate of this node.\n", files->node);
+	return !service_is_running(setup->services.supervisor) ||
+		   RUN("systemctl", "reload", setup->services.supervisor);
+}
+
+/* Certificates that setup has not created are left alone. */
+static bool
+prepare_certificate(const Setup *setup)
+{
+	const json_t *server = json_object_get(setup->settings.document, "postgresql");
+	const char *key = text_of(json_object_get(server, "parameters"), "ssl_key_file");
+
+	if (setup->is_secure)
+		return prepare_node_certificate(setup);
+	return strcmp(key, setup->shared_key) != 0 ||
+		   (protect(setup->shared_certificate, 0600, "postgres") &&
+			protect(setup->shared_key, 0600, "postgres"));
+}
+
+/* ---------------------------------------------------------------- this host */
+
+static bool
+port_is_free(int port, const char *remedy)
+{
+	struct sockaddr_in any = { .sin_family = AF_INET, .sin_port = htons((uint16_t) port) };
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	int on = 1;
+	bool is_used;
+
+	if (fd < 0)
+		return true;
+	(void) setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+	is_used = bind(fd, (struct sockaddr *) &any, sizeof(any)) != 0 && errno == EADDRINUSE;
+	close(fd);
+	return !is_used ||
+		   ctl_refuse("port %d is in use; \"ss -ltnp\" shows the process%s", port, remedy);
+}
+
+static bool
+store_can_run(const Setup *setup)
+{
+	struct timex clock = { .modes = 0 };
+	bool ok = RUN("etcd", "--version") ||
+			  ctl_refuse("etcd is not installed: %s", access(SAMPLE_RPM_HOME, F_OK) == 0
+														  ? "dnf install etcd"
+														  : "apt install etcd-server");
+
+	if (adjtimex(&clock) == TIME_ERROR)
+		warn("the clock is not synchronized: timedatectl set-ntp true");
+	if (service_is_running(setup->services.store))
+		return ok;
+	ok &= port_is_free((int) strtol(strrchr(setup->store.bound.peer, ':') + 1, NULL, 10), "");
+	ok &= port_is_free((int) strtol(strrchr(setup->store.bound.client, ':') + 1, NULL, 10), "");
+	return ok;
+}
+
+/*
+ * pg_hba.conf admits a host name only if the reverse lookup of the client's address yields that
+ * name (the PostgreSQL manual, "The pg_hba.conf File").  Otherwise the member is never cloned.
+ */
+static void
+check_member_name(const char *host)
+{
+	struct addrinfo hints = { .ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM };
+	struct addrinfo *found;
+	char reverse[NI_MAXHOST] = "";
+	bool is_admitted = getaddrinfo(host, NULL, &hints, &found) == 0;
+
+	hints.ai_flags = 0;
+	if (!is_admitted && getaddrinfo(host, NULL, &hints, &found) != 0)
+	{
+		warn("could not resolve the host name of member \"%s\"", host);
+		return;
+	}
+	for (const struct addrinfo *item = found; item != NULL && !is_admitted; item = item->ai_next)
+		is_admitted = getnameinfo(item->ai_addr, item->ai_addrlen, reverse, sizeof(reverse), NULL,
+								  0, 0) == 0 &&
+					  ascii_is_same(reverse, host);
+	freeaddrinfo(found);
+	if (!is_admitted)
+		warn("the address of member \"%s\" resolves back to \"%s\", so pg_hba.conf will not admit "
+			 "it. Use that name or the address in \"members\"",
+			 host, reverse);
+}
+
+static bool
+has_locales(const Settings *settings)
+{
+	const json_t *option;
+	size_t i;
+
+	json_array_foreach(json_object_get(json_object_get(settings->document, "bootstrap"), "initdb"),
+					   i, option)
+	{
+		const char *name = text_of(option, "locale");
+		locale_t locale = newlocale(LC_ALL_MASK, name[0] != '\0' ? name : "C", (locale_t) 0);
+
+		if (locale == (locale_t) 0)
+			return ctl_refuse("locale %s is not installed: dpkg-reconfigure locales", name);
+		freelocale(locale);
+	}
+	return true;
+}
+
+static bool
+has_library(const Settings *settings, const char *name)
+{
+	char path[SETTINGS_PATH_MAX + 32];
+
+	snprintf(path, sizeof(path), "%s/../lib/%s.so", settings->bin_dir, name);
+	return access(path, F_OK) == 0;
+}
+
+/* Only for the layouts of Debian and of the RPM packages is the place of the libraries known. */
+static bool
+has_packages(const Settings *settings)
+{
+	const char *debian = text_after(settings->bin_dir, SAMPLE_DEBIAN_PROGRAMS);
+	const char *major =
+		debian != NULL ? debian : text_after(settings->bin_dir, SAMPLE_RPM_PROGRAMS);
+
+	if (major == NULL)
+		return true;
+	if (!has_library(settings, "patroni_bgw"))
+		return ctl_refuse(
+			"package %s%.2s%s is not installed; all nodes need the same major version",
+			debian != NULL ? "postgresql-" : "patroni_bgw_", major,
+			debian != NULL ? "-patroni-bgw" : "");
+	return !settings->citus.is_enabled || has_library(settings, "citus") ||
+		   ctl_refuse("Citus is not installed for PostgreSQL %.2s", major);
+}
+
+/* The first node's size has decided the parameters. */
+static void
+check_memory(const Settings *settings)
+{
+	int64_t memory_mb = setup_memory_of_host_mb();
+	int64_t pages;
+
+	if (value_to_int(settings_value(settings, "postgresql", "parameters", "shared_buffers"), "8kB",
+					 &pages) &&
+		pages / 128 > memory_mb / 2)
+		warn("shared_buffers is initially %lld MB, and this host has only %lld MB. Set a lower "
+			 "value under postgresql.parameters in its configuration file",
+			 (long long) pages / 128, (long long) memory_mb);
+}
+
+/* "" if the WAL is in the data directory. */
+static const char *
+wal_directory(const Setup *setup)
+{
+	return text_of(document_get(setup->document, "postgresql.basebackup"), "waldir");
+}
+
+/* Is it HOME/MAJOR/NAME? */
+static bool
+is_usual_data_directory(const char *path)
+{
+	const char *rest = text_after(path, SAMPLE_DEBIAN_HOME "/");
+
+	if (rest == NULL)
+		rest = text_after(path, SAMPLE_RPM_HOME "/");
+	return rest != NULL && strspn(rest, "0123456789") == 2 && strrchr(rest, '/') == rest + 2;
+}
+
+/* The services create the default directories themselves. */
+static bool
+prepare_directories(const Setup *setup)
+{
+	const char *data = setup->settings.data_dir;
+	const char *wal = setup->is_witness ? "" : wal_directory(setup);
+	const char *dcs = setup->store.data_dir;
+	Error error;
+
+	error_clear(&error);
+	return ((is_usual_data_directory(data) || setup_directory_prepare(data, &error)) &&
+			(setup->ctl->flags[OPTION_EXISTING] ||
+			 debian_cluster_reserve(&setup->settings, &setup->services, &error)) &&
+			setup_directory_prepare(wal, &error) &&
+			(document_get(setup->document, "raft.data_dir") == NULL ||
+			 setup_directory_prepare(dcs, &error))) ||
+		   ctl_report(&error);
+}
+
+static void
+check_parent(const char *path)
+{
+	if (!setup_directory_has_writable_parent(path))
+		warn("postgres cannot create files beside %s, which a restore and a major upgrade need. "
+			 "Give its parent to that user, or use a subdirectory",
+			 path);
+}
+
+static bool
+server_can_run(const Setup *setup)
+{
+	const Settings *settings = &setup->settings;
+	char path[SETTINGS_PATH_MAX + 32];
+	bool ok = has_locales(settings);
+	struct statvfs disk = { .f_bavail = 0 };
+
+	for (int i = 0; i < setup->store.n_voters; i++)
+		if (i != setup->store.self)
+			check_member_name(setup->store.voters[i].host);
+	ok &= has_packages(settings);
+	/* an existing cluster may have moved to another repository */
+	ok &= setup->is_added || backup_check_host(settings);
+	check_memory(settings);
+	snprintf(path, sizeof(path), "%s", settings->data_dir);
+	for (char *up = path; statvfs(up, &disk) != 0 && strcmp(up, "/") != 0;)
+		up = dirname(up);
+	if (disk.f_bavail * disk.f_frsize < FREE_BYTES)
+		warn("only %d MB are free for %s", (int) (disk.f_bavail * disk.f_frsize >> 20),
+			 settings->data_dir);
+	if (service_is_running(setup->services.supervisor))
+		return ok;
+	if (setup->ctl->flags[OPTION_EXISTING])
+		return ok && port_is_free(settings->restapi_listen.port, "") &&
+			   existing_prepare(settings, &setup->services);
+	snprintf(path, sizeof(path), "%s/PG_VERSION", settings->data_dir);
+	if (!setup->may_have_data && access(path, F_OK) == 0)
+		ok = ctl_refuse("%s already contains data. %s", settings->data_dir,
+						setup->is_added || strcmp(settings->config_dir, settings->data_dir) != 0
+							? "Move it away, or use pg_dropcluster if it is Debian's empty "
+							  "cluster. For a running standby, use \"setup --existing\""
+							: "Set another data_dir, or attach to its server with --existing");
+	else if (!setup->may_have_data && setup_directory_has_contents(wal_directory(setup)))
+		ok = ctl_refuse("the WAL directory %s is not empty", wal_directory(setup));
+	ok &= port_is_free(settings->port,
+					   ". If it is Debian's own cluster: systemctl disable --now postgresql");
+	ok &= port_is_free(settings->restapi_listen.port, "");
+	return ok;
+}
+
+/* ---------------------------------------------------------------- the start */
+
+/* NULL is a unit that this node does not run. */
+static bool
+require_mounts(const Setup *setup, const char *store, const char *supervisor)
+{
+	Error error;
+
+	error_clear(&error);
+	if ((store != NULL && !service_require_mounts(store, setup->store.data_dir, "", &error)) ||
+		(supervisor != NULL && !service_require_mounts(supervisor, setup->settings.data_dir,
+													   wal_directory(setup), &error)))
+		return ctl_report(&error);
+	return RUN("systemctl", "daemon-reload") || ctl_refuse("could not reload systemd");
+}
+
+static bool
+start(const Setup *setup)
+{
+	const char *store = runs_store(setup) ? setup->services.store : NULL;
+	const char *supervisor = setup->is_witness ? NULL : setup->services.supervisor;
+
+	if (setup->services.store[0] == '\0')
+	{
+		puts("This node is ready. Run as postgres:");
+		if (store != NULL)
+			printf("    patroni_store %s\n", setup->path);
+		if (supervisor != NULL)
+			printf("    patroni_supervisor %s\n", setup->path);
+		return true;
+	}
+	if (!setup->ctl->flags[OPTION_FORCE] &&
+		!ctl_confirm("This node is ready. Start it now and at every boot?"))
+		return ctl_refuse("nothing was started; run this command again to start the node");
+	if (!require_mounts(setup, store, supervisor))
+		return false;
+	if (!RUN("systemctl", "enable", "--now", "--no-block", store != NULL ? store : supervisor,
+			 store != NULL ? supervisor : NULL))
+		return ctl_refuse("could not start the services; see \"journalctl -u 'patroni_*'\"");
+	puts(setup->is_added ? "Started. Wait until \"patroni_ctl check\" reports no problem."
+						 : "Started. A new cluster is initialized once all of its nodes are up.");
+	return true;
+}
+
+/* An existing server keeps its own certificate. */
+static bool
+serves_node_certificate(const Setup *setup)
+{
+	return setup->is_secure &&
+		   settings_value(&setup->settings, "postgresql", "parameters", "ssl_cert_file") != NULL;
+}
+
+static void
+print_member_hosts(const Setup *setup)
+{
+	for (int i = 0; i < setup->store.n_voters; i++)
+		printf("%s%s", i > 0 ? "," : "", setup->store.voters[i].host);
+	if (!own_store_votes(&setup->store))
+		printf("%s%s", setup->store.n_voters > 0 ? "," : "", setup->settings.connect_host);
+}
+
+static void
+print_coordinator_hosts(const Setup *setup)
+{
+	const json_t *node;
+	int n_printed = 0;
+	size_t i;
+
+	json_array_foreach(json_object_get(setup->document, "nodes"), i, node)
+	{
+		if (number_of(node, "group") == 0)
+			printf("%s%s", n_printed++ > 0 ? "," : "", text_of(node, "host"));
+	}
+}
+
+/* For the example role and database; libpq tries the hosts until it finds the primary. */
+static void
+print_connection_string(const Setup *setup)
+{
+	fputs("    psql 'host=", stdout);
+	if (setup->settings.citus.is_enabled && json_object_get(setup->document, "nodes") != NULL)
+		print_coordinator_hosts(setup);
+	else
+		print_member_hosts(setup);
+	printf(" port=%d dbname=%s user=app target_session_attrs=read-write connect_timeout=3",
+		   setup->settings.connect_port,
+		   setup->settings.citus.is_enabled ? setup->settings.citus.databases[0] : "app");
+	if (serves_node_certificate(setup))
+		printf(strchr(setup->files.ca, ' ') == NULL
+				   ? " sslmode=verify-full sslrootcert=%s"
+				   : " sslmode=verify-full sslrootcert='\\''%s'\\''",
+			   setup->files.ca);
+	puts("'");
+}
+
+static void
+print_next_steps(const Setup *setup)
+{
+	const json_t *rest = json_object_get(setup->document, "restapi");
+	const char *user = text_of(json_object_get(rest, "authentication"), "username");
+	char port[16] = "";
+
+	if (setup->settings.port != 5432)
+		snprintf(port, sizeof(port), " -p %d", setup->settings.port);
+	printf("\nWhen all nodes are up, check the cluster and find the leader, as root:\n"
+		   "    patroni_ctl -c %s check\n"
+		   "    patroni_ctl -c %s list\n",
+		   setup->path, setup->path);
+	if (setup->settings.citus.is_enabled)
+		puts("On the coordinator's leader, create the role app; see docs/citus.md.");
+	else
+		printf("On the leader, create a role and a database:\n"
+			   "    runuser -u postgres -- createuser%s --pwprompt app\n"
+			   "    runuser -u postgres -- createdb%s --owner app app\n",
+			   port, port);
+	if (serves_node_certificate(setup))
+		printf("Connect to the primary (other hosts need a copy of %s):\n", setup->files.ca);
+	else
+		puts("Connect to the primary:");
+	print_connection_string(setup);
+	printf("Web UI: %s://%s/\n", setup->settings.restapi_is_tls ? "https" : "http",
+		   text_of(rest, "connect_address"));
+	if (user[0] != '\0')
+		printf("    Log in as %s, with the password under restapi.authentication in %s.\n", user,
+			   setup->path);
+}
+
+static void
+print_choices(const Setup *setup)
+{
+	const json_t *server = json_object_get(setup->document, "postgresql");
+	const json_t *value;
+	const char *name;
+	size_t i;
+
+	printf("    Programs: %s\n    Data:     %s\n", text_of(server, "bin_dir"),
+		   text_of(server, "data_dir"));
+	if (!setup->ctl->flags[OPTION_EXISTING])
+		printf("    WAL:      %s\n",
+			   wal_directory(setup)[0] != '\0' ? wal_directory(setup) : "in the data directory");
+	printf("    DCS:      %s\n", setup->store.data_dir);
+	printf("    Backups:  %s\n", setup->backup != NULL ? setup->answers.repository
+													   : "none; see patroni_ctl backup enable");
+	json_array_foreach(setup->answers.nodes, i, value)
+	{
+		printf("    Member:   %s on %s", text_of(value, "name"), text_of(value, "host"));
+		if (node_has_group(value))
+			printf(", group %d", (int) number_of(value, "group"));
+		putchar('\n');
+	}
+	if (setup->parameters != NULL)
+		printf("    Memory:   %lld MB\n", (long long) setup->answers.memory_mb);
+	json_object_foreach(setup->parameters, name, value)
+	{
+		printf("              %s = %s\n", name, json_string_value(value));
+	}
+}
+
+static void
+print_new_files(const Setup *setup)
+{
+	printf("Wrote %s with new passwords, and %s.\n", setup->path,
+		   setup->is_secure ? "the cluster's CA" : "a certificate");
+	print_choices(setup);
+	if (setup->store.n_voters > 1)
+		printf("Copy %s.* to the other nodes, and run \"patroni_ctl setup%s%s\" there.\n",
+			   setup->stem, strcmp(setup->path, DEFAULT_FILE) == 0 ? "" : " ",
+			   strcmp(setup->path, DEFAULT_FILE) == 0 ? "" : setup->path);
+	if (!setup->is_secure)
+		warn("without --secure, the REST API uses plain HTTP, TLS is optional for clients, and the "
+			 "superuser can log in from all client networks. See docs/security.md");
+}
+
+static void
+warn_of_markers(void)
+{
+	glob_t found;
+
+	if (glob(MARKERS, 0, NULL, &found) != 0)
+		return;
+	globfree(&found);
+	warn("this host has been part of a cluster, which can prevent a new one from being "
+		 "initialized. If that cluster is gone for good, run on every node: "
+		 "rm -f " MARKERS " " NODE_LISTS);
+}
+
+/* The name of a given option, from "first" on, that describes a new cluster; NULL: there is none. */
+static const char *
+find_creating_option(const Ctl *ctl, OptionId first)
+{
+	for (const CtlOption *option = ctl->command->options; option->id != OPTION_NONE; option++)
+		if (option->id >= first && option->id <= OPTION_WORKER && ctl->values[option->id] != NULL)
+			return option->names;
+	return NULL;
+}
+
+static bool
+set_up(Setup *setup)
+{
+	const Ctl *ctl = setup->ctl;
+	const char *option = find_creating_option(ctl, OPTION_SCOPE);
+	bool is_new = access(setup->path, F_OK) != 0;
+	bool ok;
+
+	if (!is_new && option != NULL)
+		return ctl_refuse("%s already exists. To continue with it, omit %s and the other options "
+						  "that describe a new cluster",
+						  setup->path, option);
+	if (!existing_options_fit(ctl) || !name_files(setup) || (is_new && !create_files(setup)))
+		return false;
+	if (!read_file(setup))
+	{
+		if (is_new)
+			unlink(setup->path);
+		return false;
+	}
+	if (ctl->flags[OPTION_SECURE] && !setup->is_secure)
+		return ctl_refuse("%s was not created with --secure, and setup does not change it. To "
+						  "secure an existing cluster, see docs/security.md",
+						  setup->path);
+	if (ctl->flags[OPTION_EXISTING] && existing_is_member(&setup->settings))
+		return puts("The running server is a member already.") >= 0;
+	/* the nodes of a second site join an existing cluster too */
+	setup->is_added |= setup->settings.multisite.is_enabled;
+	if (is_new)
+		print_new_files(setup);
+	if (is_new && setup->services.store[0] != '\0')
+		warn_of_markers();
+	if (runs_store(setup) && setup->store.n_voters % 2 == 0)
+		warn("a DCS of %d nodes tolerates no more failures than one of %d", setup->store.n_voters,
+			 setup->store.n_voters - 1);
+	ok = protect(setup->path, 0600, "postgres") && prepare_certificate(setup);
+	ok &= !runs_store(setup) || store_can_run(setup);
+	ok &= setup->is_witness || server_can_run(setup);
+	if (!ok || !prepare_directories(setup))
+		return false;
+	check_parent(setup->settings.data_dir);
+	check_parent(wal_directory(setup));
+	if (!start(setup))
+		return false;
+	if (ctl->flags[OPTION_EXISTING])
+		existing_print_next_steps(setup->path);
+	else if (!setup->is_witness && !setup->is_added)
+		print_next_steps(setup);
+	return true;
+}
+
+/*
+ * Check and start a node whose files "node join" has written.  "is_repeated": the configuration
+ * file was there before.  False: the reason was reported.
+ */
+bool
+setup_added_node(const Ctl *ctl, const char *path, bool is_witness, bool is_repeated)
+{
+	static Setup setup;
+
+	setup.ctl = ctl;
+	setup.path = path;
+	setup.is_witness = is_witness;
+	setup.is_added = true;
+	setup.may_have_data = is_repeated;
+	settings_init(&setup.settings);
+	return set_up(&setup);
+}
+
+/* Returns the exit code.  ctl->document is not loaded. */
+int
+command_setup(Ctl *ctl)
+{
+	static Setup setup;
+
+	setup.ctl = ctl;
+	setup.path = choose_path(ctl);
+	if (setup_sites_is_wanted(ctl) && find_creating_option(ctl, OPTION_MEMORY) != NULL)
+		return ctl_fail("%s cannot be used for a second site, which gets the settings of the first",
+						find_creating_option(ctl, OPTION_MEMORY));
+	if (setup_sites_is_wanted(ctl))
+		return setup_sites(ctl, setup.path);
+	setup.is_witness = ctl->flags[OPTION_WITNESS];
+	settings_init(&setup.settings);
+	return set_up(&setup) ? CTL_EXIT_OK : CTL_EXIT_ERROR;
+}

@@ -1,0 +1,413 @@
+/*-------------------------------------------------------------------------
+ *
+ * cmd_upgrade.c
+ *      patroni_ctl upgrade: writes the record of a major upgrade, and prints its progress.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/upgrade/upgrade.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "cluster/roster.h"
+#include "cluster/text.h"
+#include "command/rolling.h"
+#include "config/rotation.h"
+
+#define TIMEOUT_S			 60
+#define WRITE_TRIES			 10 /* the agents write the same key */
+#define TIMEOUT_MIN_S		 10
+#define QUERY_WAIT_TIMEOUT_S 120 /* PgBouncer's default */
+
+typedef struct Request
+{
+	Ctl *ctl;
+	const char *action; /* "upgrade", "check", "back" or "finish" */
+	const CtlGroup *group;
+	Store *store;
+	json_t *running;  /* the record of an upgrade in progress, or NULL */
+	json_t *upgraded; /* the key of that name, or NULL */
+	json_t *fields;	  /* of the new record */
+} Request;
+
+static bool
+is_action(const Request *request, const char *action)
+{
+	return strcmp(request->action, action) == 0;
+}
+
+static bool
+refuse(const char *message, const char *hint)
+{
+	Error error;
+
+	error_clear(&error);
+	error_set(&error, "%s", message);
+	error_hint(&error, "%s", hint);
+	return ctl_report(&error);
+}
+
+static bool
+is_supported(const Request *request)
+{
+	const json_t *document = request->ctl->document;
+	const char *reason = NULL;
+
+	if (request->ctl->is_citus)
+		reason = "cannot upgrade a Citus cluster: its metadata must be saved and restored on all "
+				 "groups together";
+	else if (json_object_get(document, "kubernetes") != NULL)
+		reason =
+			"cannot upgrade a cluster on Kubernetes: the image of a pod determines its version";
+	else if (json_object_get(document, "multisite") != NULL ||
+			 (request->group != NULL && request->group->view.site_json != NULL))
+		reason = "cannot upgrade a cluster with two sites: the other site would take over on the "
+				 "old version";
+	else if (request->group != NULL && group_is_standby_cluster(request->group))
+		reason = "cannot upgrade a standby cluster: it must have the version of its source";
+	return reason == NULL || refuse(reason, "See docs/reference/manual-upgrade.md.");
+}
+
+static void
+add_member(const Request *request, const char *name)
+{
+	json_object_set_new(json_object_get(request->fields, "reports"), name, json_string(""));
+}
+
+/* All members take part.  "held" is a record whose members may be held and so without a key. */
+static bool
+add_members(const Request *request, const json_t *held)
+{
+	const ClusterView *view = &request->group->view;
+	json_t *roster = agent_get_key(request->store, ROSTER_KEY);
+	const char *name;
+	json_t *entry;
+	bool ok = true;
+
+	for (int i = 0; i < view->n_members; i++)
+		add_member(request, view->members[i].name);
+	json_object_foreach(roster, name, entry)
+	{
+		if (json_object_get(json_object_get(held, "reports"), name) != NULL)
+			add_member(request, name);
+		else if (cluster_find_member(view, name) == NULL)
+			ok = ctl_refuse("member \"%s\" is down: start it, or run \"patroni_ctl forget %s %s\"",
+							name, request->ctl->scope, name);
+	}
+	json_decref(roster);
+	return ok;
+}
+
+/* During a rotation, the members log in with a temporary role. */
+static bool
+are_passwords_settled(const Request *request)
+{
+	json_t *secrets = agent_get_key(request->store, ROTATION_KEY);
+	bool ok =
+		json_object_get(secrets, "request") == NULL ||
+		ctl_refuse("a password rotation is unfinished: run \"patroni_ctl rotate-password %s\"",
+				   text_of(secrets, "request"));
+
+	json_decref(secrets);
+	return ok;
+}
+
+static bool
+is_cluster_ready(const Request *request)
+{
+	if (group_is_paused(request->group))
+		return refuse("the cluster is paused", "Run \"patroni_ctl resume\" first.");
+	if (!request->group->view.has_leader)
+		return refuse("the cluster has no leader", "\"patroni_ctl explain\" shows why.");
+	return !request->group->view.failover.exists ||
+		   refuse("a switchover is requested or scheduled",
+				  "Wait for it, or run \"patroni_ctl flush CLUSTER switchover\".");
+}
+
+/* Record a change of the dynamic configuration, and how "back" reverts it. */
+static void
+add_setting(const Request *request, const char *section, const char *name, const char *value)
+{
+	json_t *before = json_object_get(
+		json_object_get(json_object_get(request->group->config, "postgresql"), section), name);
+	json_t *patch = json_pack("{s:s, s:{s:{s:{s:s}}}, s:{s:{s:{s:O?}}}}", name, value,
+							  "config_patch", "postgresql", section, name, value, "back_patch",
+							  "postgresql", section, name, before);
+
+	if (value != NULL)
+		json_object_update_recursive(request->fields, patch);
+	json_decref(patch);
+}
+
+static bool
+may_keep(const Request *request, const char *name)
+{
+	const ClusterView *view = &request->group->view;
+	const Member *member = cluster_find_member(view, name);
+
+	if (member == NULL || cluster_is_leader(view, name) || member->tags.nofailover)
+		return ctl_refuse("cannot keep \"%s\": it is not a standby that can be promoted", name);
+	return view->n_members > 2 ||
+		   !ctl_setting_is_on(request->group->config, "synchronous_mode_strict") ||
+		   ctl_refuse(
+			   "cannot keep the only standby: synchronous_mode_strict would block all commits");
+}
+
+static bool
+prepare_upgrade(const Request *request)
+{
+	const Ctl *ctl = request->ctl;
+	const char *keep = ctl->values[OPTION_KEEP];
+	long to = strtol(ctl->values[OPTION_TO_VERSION], NULL, 10);
+
+	if (to < 16 || to > 99)
+		return ctl_refuse("--to must be a major version of PostgreSQL, 16 or later");
+	if (request->upgraded != NULL)
+		return refuse("the last upgrade is not finished", "Run \"patroni_ctl upgrade finish\".");
+	if (!is_cluster_ready(request) || !are_passwords_settled(request) ||
+		!add_members(request, NULL) || (keep != NULL && !may_keep(request, keep)))
+		return false;
+	add_setting(request, "parameters", "archive_command", ctl->values[OPTION_ARCHIVE_COMMAND]);
+	add_setting(request, "recovery_conf", "restore_command", ctl->values[OPTION_RESTORE_COMMAND]);
+	if (json_object_update_new(
+			request->fields,
+			json_pack("{s:s, s:i, s:s*, s:s*, s:b, s:s, s:o}", "phase", "check", "to", (int) to,
+					  "keep", keep, "bin_dir", ctl->values[OPTION_BIN_DIR], "accept_slot_loss",
+					  ctl->flags[OPTION_ACCEPT_SLOT_LOSS], "old_identifier",
+					  request->group->view.system_identifier, "success",
+					  json_sprintf("the cluster %s PostgreSQL %ld",
+								   is_action(request, "check") ? "can be upgraded to" : "runs",
+								   to))) != 0)
+		return ctl_refuse("an option is not valid UTF-8");
+	if (is_action(request, "upgrade"))
+		printf(
+			"Cluster %s will be upgraded to PostgreSQL %ld. Writes stop while pg_upgrade runs.%s\n",
+			ctl->scope, to, keep == NULL ? " Without --keep, the only way back is a backup." : "");
+	return true;
+}
+
+/* The record of an upgrade that is past its commit point and was not taken back; else NULL. */
+static const json_t *
+committed_upgrade(const Request *request)
+{
+	const json_t *record = request->running != NULL ? request->running : request->upgraded;
+
+	return number_of(json_object_get(record, "began_ms"), "adopt") != 0 ? record : NULL;
+}
+
+static bool
+prepare_back(const Request *request)
+{
+	const json_t *upgrade = committed_upgrade(request);
+	const char *keep = request->ctl->values[OPTION_KEEP] != NULL ? request->ctl->values[OPTION_KEEP]
+																 : text_of(upgrade, "keep");
+	char since[40];
+
+	if (upgrade == NULL || keep[0] == '\0')
+		return refuse("no standby was kept on the old version",
+					  "Name one that has not been converted with --keep, or restore a backup.");
+	if (json_object_get(json_object_get(upgrade, "reports"), keep) == NULL)
+		return ctl_refuse("member \"%s\" has not taken part in the upgrade", keep);
+	if (request->running == NULL && group_is_paused(request->group))
+		return is_cluster_ready(request);
+	if (!add_members(request, upgrade))
+		return false;
+	add_member(request, keep);
+	timestamp_to_text(number_of(json_object_get(upgrade, "began_ms"), "adopt"), since);
+	printf("%s will become the primary on PostgreSQL %d, and the other members will clone it.\nAll "
+		   "writes since %s will be lost.\n",
+		   keep, (int) number_of(upgrade, "from"), since);
+	return json_object_update_new(
+			   request->fields,
+			   json_pack("{s:s, s:s, s:s, s:I, s:O*, s:O*, s:o}", "phase", "back-check", "leader",
+						 keep, "old_identifier", text_of(upgrade, "old_identifier"), "checkpoint",
+						 (json_int_t) number_of(upgrade, "checkpoint"), "config_patch",
+						 json_object_get(upgrade, "back_patch"), "pgbouncer",
+						 json_is_array(json_object_get(request->running, "pgbouncer"))
+							 ? json_object_get(request->running, "pgbouncer")
+							 : NULL,
+						 "success",
+						 json_sprintf("the cluster runs PostgreSQL %d again",
+									  (int) number_of(upgrade, "from")))) == 0;
+}
+
+static bool
+prepare_finish(const Request *request)
+{
+	if (!is_cluster_ready(request) || !add_members(request, request->upgraded))
+		return false;
+	puts("The data directories of the version that is not in use will be removed on all members.");
+	return json_object_update_new(request->fields,
+								  json_pack("{s:s, s:s}", "phase", "finish", "success",
+											"the upgrade is finished")) == 0;
+}
+
+/* "back" can replace an upgrade that is stuck after its commit point. */
+static bool
+replace_running(const Request *request)
+{
+	Agent client = { .store = request->store };
+	json_t *record;
+	bool ok;
+
+	agent_wait(&client, 0);
+	record =
+		json_pack("{s:s+, s:s, s:s, s:s, s:b, s:[], s:{s:I}}", "id", text_of(client.record, "id"),
+				  "b", "operation", "upgrade", "state", "running", "message", "", "agent", true,
+				  "steps", "began_ms", "pause", (json_int_t) clock_wall_ms());
+	rolling_set_time(record, "started_at", clock_wall_ms());
+	ok = json_object_update(record, request->fields) == 0;
+	for (int i = 0; ok && i < WRITE_TRIES; i++, agent_wait(&client, 0))
+	{
+		ok = rolling_is_running(client.record) &&
+			 strcmp(text_of(client.record, "id"), text_of(request->running, "id")) == 0;
+		if (ok && agent_put_key(&client, ROLLING_KEY, record))
+			break;
+		ok = ok && i + 1 < WRITE_TRIES;
+	}
+	json_decref(record);
+	json_decref(client.record);
+	return ok || ctl_refuse("could not replace the running upgrade; repeat the command");
+}
+
+static bool
+is_reversible(const json_t *record)
+{
+	for (const UpgradePhase *phase = upgrade_phases; phase->name != NULL; phase++)
+		if (strcmp(phase->name, text_of(record, "phase")) == 0)
+			return phase->kind == PHASE_REVERSIBLE;
+	return false;
+}
+
+static bool
+begin(const Request *request)
+{
+	Ctl *ctl = request->ctl;
+
+	if (ctl->flags[OPTION_CANCEL])
+	{
+		if (request->running == NULL)
+			return ctl_refuse("no upgrade is in progress");
+		if (!is_reversible(request->running))
+			return refuse("it is too late to cancel",
+						  "Wait for the end, and see \"patroni_ctl upgrade back\".");
+		return operation_cancel(ctl) == CTL_EXIT_OK;
+	}
+	if (is_action(request, text_of(request->running, "action")))
+		return puts("This operation is already in progress.") >= 0;
+	if (request->running != NULL &&
+		!(is_action(request, "back") && committed_upgrade(request) != NULL))
+		return refuse("another upgrade command is in progress",
+					  "Wait for it, or run \"patroni_ctl upgrade --cancel\".");
+	if (!is_supported(request) || !(is_action(request, "back")	   ? prepare_back(request)
+									: is_action(request, "finish") ? prepare_finish(request)
+																   : prepare_upgrade(request)))
+		return false;
+	if (!is_action(request, "check") && !ctl->flags[OPTION_FORCE] && !ctl_confirm("Are you sure?"))
+		return ctl_refuse("Aborted, nothing was changed");
+	return request->running != NULL
+			   ? replace_running(request)
+			   : operation_begin(ctl, "upgrade", request->fields) == CTL_EXIT_OK;
+}
+
+static void
+print_list(const json_t *record, const char *list, const char *title)
+{
+	for (void *at = json_object_iter(json_object_get(record, list)); at != NULL;
+		 at = json_object_iter_next(json_object_get(record, list), at))
+		printf("%s: %s\n", title, json_object_iter_key(at));
+}
+
+static void
+print_result(const Request *request, const json_t *record)
+{
+	const json_t *began = json_object_get(record, "began_ms");
+	int estimate_s = (int) number_of(record, "estimate_s");
+
+	print_list(record, "problems", "Problem");
+	print_list(record, "notes", "Note");
+	if (is_action(request, "check") && estimate_s > QUERY_WAIT_TIMEOUT_S / 2)
+		printf("Set PgBouncer's query_wait_timeout well above %d s.\n", estimate_s);
+	if (number_of(began, "back-clone") != 0)
+		puts("The lost writes remain in the new version's data directories until \"patroni_ctl "
+			 "upgrade finish\".");
+	if (number_of(began, "resume") == 0)
+		return;
+	if (number_of(record, "paused_ms") != 0)
+		printf("Writes stopped for %.1f s.\n",
+			   (double) (number_of(record, "resumed_ms") - number_of(record, "paused_ms")) / 1000);
+	puts(json_object_get(request->group->config, "backup") != NULL
+			 ? "A full backup starts automatically."
+			 : "Take a new base backup: the new version cannot use older ones.");
+	if (text_of(record, "keep")[0] != '\0')
+		printf("%s stays stopped on the old version, for \"patroni_ctl upgrade back\".\n",
+			   text_of(record, "keep"));
+	puts("To remove the old version's data, run \"patroni_ctl upgrade finish\". Then update "
+		 "data_dir and bin_dir in each member's configuration file.");
+}
+
+static int
+run(Request *request, int64_t timeout_s)
+{
+	const ClusterView *view = &request->group->view;
+	json_t *record = rolling_read(view);
+	json_t *last = NULL;
+	int status = CTL_EXIT_OK;
+
+	if (rolling_is_running(record) && strcmp(text_of(record, "operation"), "upgrade") == 0)
+		request->running = record;
+	request->upgraded = agent_get_key(request->store, UPGRADE_KEY);
+	request->fields = json_pack("{s:s, s:s, s:s, s:I, s:{}, s:{}}", "action", request->action,
+								"leader", view->leader, "primary", view->leader, "step_timeout_ms",
+								(json_int_t) timeout_s * 1000, "reports", "config_patch");
+	if (!begin(request))
+		status = CTL_EXIT_ERROR;
+	else if (request->ctl->flags[OPTION_CANCEL] || request->ctl->flags[OPTION_NO_WAIT])
+		puts("The members have been asked to do so.");
+	else
+	{
+		puts("The members continue if this command is interrupted.");
+		status = operation_follow(request->ctl, &last);
+		print_result(request, last);
+	}
+	json_decref(last);
+	json_decref(record);
+	json_decref(request->upgraded);
+	json_decref(request->fields);
+	return status;
+}
+
+/* patroni_ctl upgrade [check|back|finish]; returns the exit code. */
+int
+command_upgrade(Ctl *ctl)
+{
+	Request request = { .ctl = ctl, .action = ctl->n_words > 0 ? ctl->words[0] : "upgrade" };
+	bool takes_version = ctl->n_words == 0 || is_action(&request, "check");
+	int64_t timeout_s = ctl->values[OPTION_TIMEOUT] != NULL
+							? strtoll(ctl->values[OPTION_TIMEOUT], NULL, 10)
+							: TIMEOUT_S;
+	CtlCluster *cluster;
+	int status;
+
+	if (!takes_version && !is_action(&request, "back") && !is_action(&request, "finish"))
+		return ctl_usage_error(ctl, "'%s' is not one of 'check', 'back', 'finish'.",
+							   request.action);
+	if (!ctl->flags[OPTION_CANCEL] && takes_version != (ctl->values[OPTION_TO_VERSION] != NULL))
+		return ctl_usage_error(ctl, takes_version
+										? "Missing option '--to'."
+										: "'--to' cannot be used with 'back' or 'finish'.");
+	if (timeout_s < TIMEOUT_MIN_S || timeout_s > ROLLING_STEP_TIMEOUT_MAX_MS / 1000)
+		return ctl_usage_error(ctl, "'--timeout' must be between %d seconds and 24 hours.",
+							   TIMEOUT_MIN_S);
+	if (ctl->scope == NULL)
+		return ctl_fail("give a member's configuration file with -c");
+	cluster = is_supported(&request) ? cluster_load(ctl, ctl->scope) : NULL;
+	if (cluster == NULL)
+		return CTL_EXIT_ERROR;
+	request.group = &cluster->groups[0];
+	request.store = cluster->store;
+	status = run(&request, timeout_s);
+	cluster_unload(cluster);
+	return status;
+}

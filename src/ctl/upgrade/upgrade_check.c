@@ -1,0 +1,413 @@
+/*-------------------------------------------------------------------------
+ *
+ * upgrade_check.c
+ *      Checks a member before a major upgrade, with a scratch server of the new version.
+ *
+ * The scratch server is in the new data directory and has the member's configuration.  On the
+ * primary the schema is restored into it, which finds failures that pg_upgrade --check does not.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/upgrade/upgrade.h"
+
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cluster/text.h"
+#include "postgres/archive_backlog.h"
+#include "postgres/own_conf.h"
+#include "postgres/postgres_dir.h"
+#include "postgres/postgres_files.h"
+
+#define STOP_MS		  30000
+#define FIXED_PAUSE_S 3 /* stopping, starting and converting, apart from the schema */
+
+/* Each query returns a list of names, or null if there is nothing to say. */
+static const struct
+{
+	bool is_for_leader;
+	const char *list; /* "problems" prevent the upgrade; NULL: unless the loss is accepted */
+	const char *text;
+	const char *sql;
+} findings[] = {
+	{ true, "problems", "commit or roll back the prepared transactions",
+	  "SELECT string_agg(gid, ', ') FROM pg_prepared_xacts" },
+	{ true, NULL, "before PostgreSQL 17, pg_upgrade loses the position of the logical slots",
+	  "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE slot_type = 'logical' "
+	  "AND NOT temporary AND current_setting('server_version_num')::int < 170000" },
+	{ true, NULL, "before PostgreSQL 17, pg_upgrade disables and resets the subscriptions",
+	  "SELECT string_agg(subname, ', ') FROM pg_subscription WHERE "
+	  "current_setting('server_version_num')::int < 170000" },
+	{ true, "notes", "the upgrade is rolled back if changes are left in the inactive logical slots",
+	  "SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE slot_type = 'logical' "
+	  "AND NOT active AND current_setting('server_version_num')::int >= 170000" },
+	{ false, "problems", "move out of the data directory the tablespaces",
+	  "SELECT string_agg(spcname, ', ') FROM pg_tablespace WHERE pg_tablespace_location(oid) ^@ "
+	  "ANY (ARRAY['pg_tblspc', current_setting('data_directory') || '/'])" },
+	{ false, "problems", "use a relative path instead of the old data directory in",
+	  "SELECT string_agg(name, ', ') FROM pg_settings WHERE strpos(setting, "
+	  "current_setting('data_directory') || '/') > 0 AND name NOT IN ('config_file', 'hba_file', "
+	  "'ident_file')" },
+	{ false, "problems", "restart the member to apply",
+	  "SELECT string_agg(name, ', ') FROM pg_settings WHERE pending_restart" },
+	{ false, "problems", "the standby must replay all WAL at once, which is prevented by",
+	  "SELECT CASE WHEN NOT pg_is_in_recovery() THEN NULL WHEN pg_is_wal_replay_paused() THEN "
+	  "'pg_wal_replay_pause()' WHEN current_setting('recovery_min_apply_delay') <> '0' THEN "
+	  "'recovery_min_apply_delay' WHEN NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = "
+	  "'streaming') THEN 'a missing replication connection' END" },
+};
+
+static bool
+is_leader(const Upgrade *up)
+{
+	return upgrade_is_named(up, up->record, "leader");
+}
+
+static bool
+report_findings(Upgrade *up)
+{
+	bool accepts_loss = json_is_true(json_object_get(up->record, "accept_slot_loss"));
+
+	for (size_t i = 0; i < sizeof(findings) / sizeof(findings[0]); i++)
+	{
+		const char *names = findings[i].is_for_leader && !is_leader(up)
+								? ""
+								: upgrade_query(up, upgrade_connect(up), findings[i].sql, NULL);
+		const char *list = findings[i].list;
+		const char *hint =
+			list == NULL && !accepts_loss ? "; pass --accept-slot-loss to continue" : "";
+
+		if (list == NULL)
+			list = accepts_loss ? "notes" : "problems";
+		if (names == NULL ||
+			(names[0] != '\0' &&
+			 !upgrade_remark(up, list,
+							 upgrade_text(up, "%s: %.500s%s%s", findings[i].text, names,
+										  strlen(names) > 500 ? "..." : "", hint))))
+			return false;
+	}
+	return true;
+}
+
+static bool
+report_physical_slots(Upgrade *up)
+{
+	const json_t *members = json_object_get(up->record, "members");
+	const char *names = ARCHIVE_SLOT;
+	char slot[64];
+
+	for (size_t i = 0; i < json_array_size(members); i++)
+	{
+		member_slot_name(json_string_value(json_array_get(members, i)), slot);
+		names = upgrade_text(up, "%s %s", names, slot);
+	}
+	names = upgrade_query(
+		up, up->conn,
+		"SELECT string_agg(slot_name, ', ') FROM pg_replication_slots WHERE slot_type = 'physical' "
+		"AND NOT temporary AND slot_name <> ALL (string_to_array($1, ' '))",
+		names);
+	return names != NULL &&
+		   (names[0] == '\0' ||
+			upgrade_remark(
+				up, "notes",
+				upgrade_text(
+					up, "a new base backup is needed for the consumers of the physical slots: %s",
+					names)));
+}
+
+/* The first releases that support PostgreSQL 16, 17 and 18, from pgBackRest's release notes. */
+static bool
+check_pgbackrest(Upgrade *up)
+{
+	int64_t to = number_of(up->record, "to");
+	const char *needed = to <= 16 ? "2.46" : to == 17 ? "2.53" : "2.55";
+
+	return upgrade_run(up, NULL,
+					   UPGRADE_WORDS("sh", "-c",
+									 "have=$(pgbackrest version) && printf '%s\\n' \"pgBackRest "
+									 "$0\" \"$have\" | sort -CV",
+									 needed)) ||
+		   upgrade_remark(up, "problems",
+						  upgrade_text(up, "install pgBackRest %s or later", needed));
+}
+
+/* The new cluster starts on timeline 1, so it must not use the archive of the old one. */
+static bool
+check_archive_setting(Upgrade *up, const char *section, const char *name, const char *option)
+{
+	const json_t *local =
+		json_object_get(json_object_get(up->agent.ctl->document, "postgresql"), section);
+	const char *value =
+		upgrade_query(up, up->conn, "SELECT nullif(current_setting($1), '(disabled)')", name);
+	const char *wanted = json_string_value(json_object_get(up->record, name));
+	char altered[PATH_MAX];
+
+	if (value == NULL || value[0] == '\0')
+		return value != NULL;
+	if (wanted == NULL &&
+		settings_text(&up->agent.settings, "backup", "repository", NULL) != NULL &&
+		strstr(value, "pgbackrest") != NULL)
+		return check_pgbackrest(up);
+	if (wanted == NULL)
+		return upgrade_remark(
+			up, "problems",
+			upgrade_text(up, "the new version needs its own WAL archive; pass %s", option));
+	if (strcmp(wanted, value) != 0 &&
+		(json_object_get(local, name) != NULL ||
+		 own_conf_altered(&up->agent.settings, name, altered, sizeof(altered))))
+		return upgrade_remark(
+			up, "problems",
+			upgrade_text(up, "move %s to the dynamic configuration, so that it can be replaced",
+						 name));
+	return true;
+}
+
+static bool
+check_archive(Upgrade *up)
+{
+	const char *library = upgrade_query(up, up->conn, "SHOW archive_library", NULL);
+
+	return library != NULL &&
+		   (library[0] == '\0' ||
+			upgrade_remark(
+				up, "problems",
+				"archive_library cannot be pointed at a new archive; unset it for the upgrade")) &&
+		   check_archive_setting(up, "parameters", "archive_command", "--archive-command") &&
+		   check_archive_setting(up, "recovery_conf", "restore_command", "--restore-command");
+}
+
+/* Run a query that returns a JSON array or null in each database.  The caller frees the sum. */
+static json_t *
+query_databases(Upgrade *up, const char *sql)
+{
+	const char *text =
+		upgrade_query(up, upgrade_connect(up),
+					  "SELECT json_agg(datname) FROM pg_database WHERE datallowconn", NULL);
+	json_t *names = text != NULL ? json_loads(text, 0, NULL) : NULL;
+	json_t *all = json_array();
+
+	for (size_t i = 0; text != NULL && i < json_array_size(names); i++)
+	{
+		PGconn *conn = upgrade_login(
+			up,
+			UPGRADE_WORDS("host", "port", "user", "password", "dbname", "client_encoding",
+						  "options"),
+			UPGRADE_WORDS(PQhost(up->conn), PQport(up->conn), PQuser(up->conn), PQpass(up->conn),
+						  json_string_value(json_array_get(names, i)), "UTF8",
+						  "-c search_path=pg_catalog -c statement_timeout=0"));
+		json_t *part;
+
+		text = upgrade_tick(up) ? upgrade_query(up, conn, sql, NULL) : NULL;
+		part = text != NULL ? json_loads(text, 0, NULL) : NULL;
+		json_array_extend(all, part);
+		json_decref(part);
+		PQfinish(conn);
+	}
+	json_decref(names);
+	if (text != NULL)
+		return all;
+	json_decref(all);
+	return NULL;
+}
+
+static bool
+check_libraries(Upgrade *up)
+{
+	json_t *loads = query_databases(up, "SELECT json_agg(DISTINCT format('LOAD %L', probin)) FROM "
+										"pg_proc WHERE probin IS NOT NULL AND oid >= 16384");
+	PGconn *scratch = upgrade_login(
+		up, UPGRADE_WORDS("host", "port", "user", "dbname"),
+		UPGRADE_WORDS(up->work_dir, UPGRADE_PORT, text_of(up->plan, "user"), "postgres"));
+	bool ok = loads != NULL && upgrade_query(up, scratch,
+											 "SELECT pg_stat_file(setting || '/patroni_worker.so') "
+											 "FROM pg_config WHERE name = 'PKGLIBDIR'",
+											 NULL) != NULL;
+
+	for (size_t i = 0; ok && i < json_array_size(loads); i++)
+		ok =
+			upgrade_query(up, scratch, json_string_value(json_array_get(loads, i)), NULL) != NULL ||
+			upgrade_remark(up, "problems",
+						   upgrade_text(up, "install the extension for PostgreSQL %d: %s",
+										up->new.major, up->error.message));
+	PQfinish(scratch);
+	json_decref(loads);
+	return ok;
+}
+
+/* The new catalogs, the seed and the WAL of the restore each take about as much as the old catalogs. */
+static bool
+check_space(Upgrade *up)
+{
+	json_t *sizes = query_databases(
+		up, "SELECT json_build_array(sum(pg_total_relation_size(oid))) FROM pg_class WHERE oid < "
+			"16384 AND relkind = 'r' AND relname <> 'pg_largeobject'");
+	unsigned long long needed = 64 << 20;
+	struct statvfs disk;
+
+	if (sizes == NULL)
+		return false;
+	for (size_t i = 0; i < json_array_size(sizes); i++)
+		needed += 3 * (unsigned long long) json_integer_value(json_array_get(sizes, i));
+	json_decref(sizes);
+	if (statvfs(up->old.data_dir, &disk) != 0)
+		return upgrade_file_error(up, "access", up->old.data_dir);
+	return (unsigned long long) disk.f_bavail * disk.f_frsize >= needed ||
+		   error_set(&up->error, "the file system of \"%s\" needs %llu MB of free space",
+					 up->old.data_dir, needed >> 20);
+}
+
+/* "finish" removes the old data directory, so the configuration must not name a file in it. */
+static bool
+check_paths(Upgrade *up)
+{
+	const char *prefix = upgrade_text(up, "%s/", up->old.data_dir);
+	char *text = json_dumps(up->agent.settings.document, 0);
+	const char *at = text;
+	bool ok = text != NULL || error_set(&up->error, "out of memory");
+
+	for (; ok && at != NULL && (at = strstr(at, prefix)) != NULL; at++)
+		ok = at[strlen(prefix)] == '"' ||
+			 error_set(&up->error,
+					   "the configuration names \"%.*s\"; move it out of the data directory",
+					   (int) strcspn(at, "\" "), at);
+	free(text);
+	return ok;
+}
+
+static bool
+check_new_directory(Upgrade *up)
+{
+	const char *probe = upgrade_text(up, "%s/link_test", up->new.data_dir);
+	int major;
+
+	if (!data_directory_version(up->new.data_dir, &major, &up->error))
+		return false;
+	if (major != up->new.major)
+		return error_set(&up->error, "\"%s\" contains PostgreSQL %d", up->new.bin_dir, major);
+	return (link(upgrade_text(up, "%s/PG_VERSION", up->old.data_dir), probe) == 0 &&
+			unlink(probe) == 0) ||
+		   upgrade_file_error(up, "create hard links from the old data directory in",
+							  up->new.data_dir);
+}
+
+/* In binary upgrade mode (-b), as by pg_upgrade: no background worker starts. */
+static bool
+start_scratch_server(Upgrade *up)
+{
+	return upgrade_run(up, up->new.bin_dir,
+					   UPGRADE_WORDS("pg_ctl", "start", "--silent", "-D", up->new.data_dir, "-o",
+									 upgrade_text(up,
+												  "-b -p " UPGRADE_PORT
+												  " -c fsync=off -c full_page_writes=off -c "
+												  "max_wal_size=256MB -c wal_keep_size=0 %s",
+												  upgrade_server_options(up, &up->new)))) ||
+		   error_wrap(&up->error, "PostgreSQL %d does not start with this configuration",
+					  up->new.major);
+}
+
+static bool
+restore_schema(Upgrade *up)
+{
+	const char *user = text_of(up->plan, "user");
+	const char *dump = upgrade_text(up, "%s/schema.sql", up->work_dir);
+	bool ok = upgrade_run(up, up->new.bin_dir,
+						  UPGRADE_WORDS("pg_dumpall", "-U", user, "--binary-upgrade",
+										"--schema-only", "--quote-all-identifiers",
+										"--no-tablespaces", "--no-role-passwords",
+										"--no-subscriptions", "--no-sync", "-f", dump)) &&
+			  upgrade_run(up, up->new.bin_dir,
+						  UPGRADE_WORDS("psql", "-Xq", "-h", up->work_dir, "-p", UPGRADE_PORT, "-U",
+										user, "-d", "postgres", "-v", "ON_ERROR_STOP=1", "-v",
+										"VERBOSITY=terse", "-o", "/dev/null", "-f", dump));
+
+	(void) unlink(dump);
+	return ok ||
+		   error_wrap(&up->error, "could not restore the schema on PostgreSQL %d", up->new.major);
+}
+
+/* pg_dump locks all tables of a database.  If it filled the lock table, clients would get errors. */
+static bool
+check_locks(Upgrade *up)
+{
+	json_t *values = query_databases(
+		up, "SELECT json_agg(needed) FROM (SELECT count(*) * 5 / 4 / "
+			"current_setting('max_connections')::int + 1 FROM pg_class WHERE relkind IN ('r', "
+			"'p')) AS t (needed) WHERE needed > current_setting('max_locks_per_transaction')::int");
+	json_int_t needed = 0;
+
+	if (values == NULL)
+		return false;
+	for (size_t i = 0; i < json_array_size(values); i++)
+		if (json_integer_value(json_array_get(values, i)) > needed)
+			needed = json_integer_value(json_array_get(values, i));
+	json_decref(values);
+	return needed == 0 || error_set(&up->error,
+									"pg_dump has to lock all tables; raise "
+									"max_locks_per_transaction to %d and restart the members",
+									(int) needed);
+}
+
+static bool
+rehearse(Upgrade *up)
+{
+	int64_t began_ms = clock_now_ms();
+
+	return check_locks(up) && upgrade_pg_upgrade(up, true) && start_scratch_server(up) &&
+		   check_libraries(up) && restore_schema(up) &&
+		   upgrade_update(up, json_pack("{s:I}", "estimate_s",
+										(json_int_t) (clock_now_ms() - began_ms + 999) / 1000 +
+											FIXED_PAUSE_S));
+}
+
+static bool
+check_seed_access(Upgrade *up)
+{
+	PGconn *leader = upgrade_connect_leader(up);
+	bool ok = upgrade_query(up, leader,
+							"SELECT pg_catalog.pg_read_binary_file('PG_VERSION', 0, 1, false)",
+							NULL) != NULL;
+
+	PQfinish(leader);
+	return ok || error_wrap(&up->error, "could not read files on the primary as pg_rewind does");
+}
+
+/*
+ * Add this member's problems and notes to the record.  False: the check could not continue.
+ * Before an upgrade, it leaves the primary with a new data directory that is ready for pg_upgrade.
+ */
+bool
+upgrade_check(Upgrade *up)
+{
+	if (!report_findings(up) || !check_archive(up) || !upgrade_make_plan(up) || !check_paths(up) ||
+		!check_space(up) || !upgrade_initdb(up) || !check_new_directory(up))
+		return false;
+	if (is_leader(up) ? !report_physical_slots(up) || !rehearse(up) || !upgrade_check_pgbouncer(up)
+					  : !start_scratch_server(up) || !check_libraries(up) || !check_seed_access(up))
+		return false;
+	if (!agent_stop_server(up->new.data_dir, SIGQUIT, STOP_MS, &up->error) ||
+		!upgrade_copy_own_files(up))
+		return false;
+	if (is_leader(up) && strcmp(text_of(up->record, "action"), "upgrade") == 0)
+		return upgrade_initdb(up) && upgrade_sync(up);
+	return upgrade_remove_side(up, &up->new);
+}
+
+/* After the upgrade, add a note for each database with extensions that have a newer version. */
+bool
+upgrade_list_extensions(Upgrade *up)
+{
+	json_t *notes = query_databases(
+		up,
+		"SELECT json_build_array(format('in database %I, run: %s', current_database(), "
+		"string_agg(format('ALTER EXTENSION %I UPDATE;', name), ' '))) FROM "
+		"pg_available_extensions WHERE installed_version <> default_version HAVING count(*) > 0");
+	bool ok = notes != NULL;
+
+	for (size_t i = 0; ok && i < json_array_size(notes); i++)
+		ok = upgrade_remark(up, "notes", json_string_value(json_array_get(notes, i)));
+	json_decref(notes);
+	return ok;
+}

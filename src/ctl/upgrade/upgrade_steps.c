@@ -1,0 +1,667 @@
+/*-------------------------------------------------------------------------
+ *
+ * upgrade_steps.c
+ *      What a member does in each phase of a major upgrade.  The table is at the end.
+ *
+ * A step is repeated until it is reported, possibly by a new process after a reboot.
+ *
+ * Invariants:
+ *  (1) The commit point is the change to the phase "adopt" or "back-adopt".  All members are held
+ *      then, so no HA loop sees the system identifier change.
+ *  (2) No new data directory is used before the commit point.
+ *  (3) A standby is converted only if it stopped at the primary's shutdown checkpoint and has all
+ *      of the primary's files.  Otherwise it is cloned, and its old data is kept.
+ *  (4) Data that a server has used is removed only by "finish", on a member that leads or streams.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/upgrade/upgrade.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "cluster/text.h"
+#include "postgres/postgres_dir.h"
+#include "postgres/postgres_files.h"
+
+#define STOP_MS		30000
+#define STREAMS_SQL "SELECT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
+
+static StepResult
+result_of(bool ok)
+{
+	return ok ? STEP_DONE : STEP_FAILED;
+}
+
+static StepResult
+waits(Upgrade *up, const char *reason)
+{
+	error_set(&up->error, "%s", reason);
+	return STEP_WAITS;
+}
+
+static StepResult
+fails(Upgrade *up, const char *reason)
+{
+	error_set(&up->error, "%s", reason);
+	return STEP_FAILED;
+}
+
+static StepResult
+written(Upgrade *up, bool ok)
+{
+	return ok ? STEP_DONE : waits(up, "could not write to the DCS");
+}
+
+static const ClusterView *
+view_of(const Upgrade *up)
+{
+	return store_view(up->agent.store);
+}
+
+static bool
+leads(const Upgrade *up)
+{
+	return cluster_is_leader(view_of(up), up->agent.settings.name);
+}
+
+static bool
+has_begun(const Upgrade *up, const char *phase)
+{
+	return number_of(json_object_get(up->record, "began_ms"), phase) != 0;
+}
+
+static bool
+is_paused(const Upgrade *up)
+{
+	json_t *config = agent_get_key(up->agent.store, "config");
+	bool result = value_is_true(json_object_get(config, "pause"));
+
+	json_decref(config);
+	return result;
+}
+
+/* A DCS key that lives until the end of the step; NULL if there is none. */
+static json_t *
+read_key(Upgrade *up, const char *name)
+{
+	json_t *value = agent_get_key(up->agent.store, name);
+
+	return json_array_append_new(up->texts, value) == 0 ? value : NULL;
+}
+
+/* Wait until the query returns true on this member. */
+static StepResult
+await(Upgrade *up, const char *sql, const char *parameter, const char *otherwise)
+{
+	const char *value = upgrade_query(up, upgrade_connect(up), sql, parameter);
+
+	if (value == NULL)
+		return STEP_WAITS;
+	return strcmp(value, "t") == 0 ? STEP_DONE : waits(up, otherwise);
+}
+
+/* Start the server if the HA loop does not, and wait until it accepts writes or streams. */
+static StepResult
+await_service(Upgrade *up)
+{
+	PostmasterFile file;
+
+	if (is_paused(up))
+		agent_request_start(&up->agent);
+	if (!postmaster_file_read(up->agent.settings.data_dir, &file) ||
+		strcmp(file.status, "ready") != 0)
+		return waits(up, "PostgreSQL has not started; see the member's log");
+	if (leads(up))
+		return await(up, "SELECT NOT pg_is_in_recovery()", NULL, "it has not been promoted");
+	return await(up, STREAMS_SQL, NULL, "it neither leads nor streams");
+}
+
+/* Stop the server and hold the member.  The HA loop releases the leader lock in between. */
+static StepResult
+stop_and_hold(Upgrade *up)
+{
+	if (!is_paused(up))
+		return fails(up, "the cluster was resumed");
+	if (agent_is_held(&up->agent))
+		return STEP_DONE;
+	if (!agent_stop_server(up->agent.settings.data_dir, SIGINT, 1000, &up->error))
+		return waits(up, "PostgreSQL does not stop");
+	if (leads(up))
+		return waits(up, "the leader lock has not been released");
+	return result_of(agent_hold(&up->agent, "upgrade", &up->error));
+}
+
+/* --- before the commit point --- */
+
+static StepResult
+check_member(Upgrade *up)
+{
+	return result_of(upgrade_check(up));
+}
+
+static StepResult
+pause_cluster(Upgrade *up)
+{
+	if (!agent_set_pause(&up->agent, true) || !agent_all_paused(&up->agent))
+		return waits(up, "not all members have seen the pause");
+	return STEP_DONE;
+}
+
+static StepResult
+checkpoint(Upgrade *up)
+{
+	return result_of(upgrade_query(up, upgrade_connect(up), "CHECKPOINT", NULL) != NULL);
+}
+
+static StepResult
+prepare_primary(Upgrade *up)
+{
+	if (!leads(up))
+		return fails(up, "it is no longer the leader");
+	return pause_cluster(up) == STEP_DONE ? checkpoint(up) : STEP_WAITS;
+}
+
+static StepResult
+prepare_standby(Upgrade *up)
+{
+	StepResult result = await(
+		up, "SELECT pg_last_wal_replay_lsn() - '0/0' > $1::numeric - 16 * 1024 * 1024",
+		upgrade_text(up, "%" PRIu64, view_of(up)->status.optime), "it lags behind the primary");
+
+	return result == STEP_DONE ? checkpoint(up) : result;
+}
+
+/* The checkpoint is recorded now, because pg_upgrade starts the old server and moves it. */
+static StepResult
+stop_primary(Upgrade *up)
+{
+	ControlFile control;
+	StepResult result;
+
+	if (agent_server_runs(up->old.data_dir) && !upgrade_pause_pgbouncer(up))
+		return STEP_FAILED;
+	result = stop_and_hold(up);
+	if (result != STEP_DONE)
+		return result;
+	if (!control_file_load(up->old.data_dir, &control, &up->error))
+		return STEP_FAILED;
+	if (control.state != HA_CONTROL_SHUTDOWNED)
+		return fails(up, "the primary was not shut down cleanly");
+	return written(up, upgrade_update(up, json_pack("{s:I, s:b}", "checkpoint",
+													(json_int_t) control.checkpoint_lsn,
+													"primary_is_held", true)));
+}
+
+static StepResult
+upgrade_primary(Upgrade *up)
+{
+	if (upgrade_exists(up, up->work_dir, "/begun"))
+		return fails(up, "pg_upgrade was interrupted");
+	/* only this process knows that no reboot has lost what pg_upgrade has not flushed */
+	up->has_upgraded = upgrade_write(up, upgrade_text(up, "%s/begun", up->work_dir), "") &&
+					   upgrade_pg_upgrade(up, false);
+	return result_of(up->has_upgraded);
+}
+
+static StepResult
+replay_shutdown(Upgrade *up)
+{
+	StepResult result;
+
+	if (!agent_server_runs(up->old.data_dir))
+		return fails(up, "PostgreSQL has stopped");
+	result = await(up, "SELECT pg_last_wal_replay_lsn() - '0/0' > $1::numeric",
+				   upgrade_text(up, "%" PRId64, number_of(up->record, "checkpoint")),
+				   "it has not replayed the primary's shutdown checkpoint");
+	return result == STEP_DONE ? checkpoint(up) : result;
+}
+
+static StepResult
+save_seed(Upgrade *up)
+{
+	char first_wal[PATH_MAX];
+	const char *digest = NULL;
+	ControlFile control;
+
+	if (!up->has_upgraded)
+		return fails(up, "the upgrade was interrupted");
+	return result_of(
+		control_file_load(up->new.data_dir, &control, &up->error) &&
+		wal_path(first_wal, ".", control.checkpoint_timeline, control.checkpoint_lsn, &control,
+				 &up->error) &&
+		upgrade_save_seed(up, &digest) && upgrade_copy_own_files(up) && upgrade_sync(up) &&
+		upgrade_update(up, json_pack("{s:s, s:s, s:s, s:i}", "seed", digest, "first_wal", first_wal,
+									 "new_identifier",
+									 upgrade_text(up, "%" PRIu64, control.system_identifier),
+									 "from", up->old.major)));
+}
+
+/* Has the old standby stopped exactly where the primary did? */
+static bool
+is_at_shutdown(Upgrade *up, const json_t *record)
+{
+	Lsn lsn = (Lsn) number_of(record, "checkpoint");
+	ControlFile control;
+
+	if (!upgrade_enable_old(up, true) || !control_file_load(up->old.data_dir, &control, &up->error))
+		return false;
+	return (control.state == HA_CONTROL_SHUTDOWNED_IN_RECOVERY && control.checkpoint_lsn == lsn &&
+			strcmp(upgrade_text(up, "%" PRIu64, control.system_identifier),
+				   text_of(record, "old_identifier")) == 0) ||
+		   error_set(&up->error,
+					 "the standby was not shut down cleanly at the primary's checkpoint %X/%X",
+					 LSN_ARGS(lsn));
+}
+
+static StepResult
+stop_standby(Upgrade *up)
+{
+	StepResult result = stop_and_hold(up);
+
+	return result == STEP_DONE ? result_of(is_at_shutdown(up, up->record)) : result;
+}
+
+/* --- after the commit point --- */
+
+/* Apply the record's "config_patch", which has the commands of the WAL archive. */
+static bool
+patch_config(Upgrade *up)
+{
+	char *patch = json_dumps(json_object_get(up->record, "config_patch"), 0);
+	char *text = patch != NULL ? dynamic_patch(view_of(up)->config_json, patch, &up->error) : NULL;
+	json_t *config = text != NULL ? json_loads(text, 0, NULL) : NULL;
+	bool ok = config != NULL && (json_equal(config, read_key(up, "config")) ||
+								 agent_put_key(&up->agent, "config", config));
+
+	json_decref(config);
+	free(text);
+	free(patch);
+	return ok;
+}
+
+/* The keys of held members expire, but the new primary has to keep WAL for them. */
+static bool
+retain_slots(Upgrade *up)
+{
+	const json_t *members = json_object_get(up->record, "members");
+	json_t *status = json_pack("{s:i, s:[]}", "optime", 0, "retain_slots");
+	char slot[64];
+	bool ok;
+
+	for (size_t i = 0; i < json_array_size(members); i++)
+	{
+		member_slot_name(json_string_value(json_array_get(members, i)), slot);
+		json_array_append_new(json_object_get(status, "retain_slots"), json_string(slot));
+	}
+	ok = agent_put_key(&up->agent, "status", status);
+	json_decref(status);
+	return ok;
+}
+
+static bool
+adopt(Upgrade *up, const char *identifier)
+{
+	return agent_put_key(&up->agent, UPGRADE_KEY, up->record) && patch_config(up) &&
+		   agent_put_key(&up->agent, "failsafe", NULL) &&
+		   adopt_identifier(up->agent.store, identifier);
+}
+
+static StepResult
+adopt_new(Upgrade *up)
+{
+	return written(up, adopt(up, text_of(up->record, "new_identifier")) && retain_slots(up));
+}
+
+static bool
+awaits_standbys(const Upgrade *up)
+{
+	const char *name;
+	json_t *report;
+
+	if (up->agent.settings.synchronous_mode == SYNC_MODE_OFF || upgrade_is_overdue(up))
+		return false;
+	json_object_foreach(json_object_get(up->record, "reports"), name, report)
+	{
+		const Member *member = cluster_find_member(view_of(up), name);
+
+		if (strcmp(name, up->agent.settings.name) != 0 &&
+			strcmp(name, text_of(up->record, "keep")) != 0 &&
+			json_object_get(json_object_get(up->record, "cloned"), name) == NULL &&
+			(member == NULL || !(member->tags.nosync || member->tags.nofailover)))
+			return true;
+	}
+	return false;
+}
+
+static StepResult
+start_primary(Upgrade *up)
+{
+	StepResult result;
+
+	if (agent_is_held(&up->agent))
+		return result_of(upgrade_switch(up, &up->new));
+	result = await_service(up);
+	if (result == STEP_DONE && awaits_standbys(up))
+		result = await(up,
+					   "SELECT EXISTS (SELECT FROM pg_stat_replication WHERE sync_state IN "
+					   "('sync', 'quorum'))",
+					   NULL, "there is no synchronous standby");
+	return result == STEP_DONE ? written(up, upgrade_resume_pgbouncer(up)) : result;
+}
+
+static bool
+link_standby(Upgrade *up, PGconn *leader, const json_t *upgraded)
+{
+	if (upgrade_query(up, leader, "SELECT pg_catalog.pg_read_binary_file($1, 0, 1, false)",
+					  text_of(upgraded, "first_wal")) == NULL)
+		return error_wrap(&up->error, "the leader does not have all WAL since the upgrade");
+	return is_at_shutdown(up, upgraded) && upgrade_remove_side(up, &up->new) &&
+		   upgrade_apply_seed(up, leader, text_of(upgraded, "seed")) &&
+		   upgrade_copy_own_files(up) &&
+		   upgrade_write(up, upgrade_text(up, "%s/standby.signal", up->new.data_dir), "") &&
+		   upgrade_sync(up);
+}
+
+/* Move a held standby to the new version.  Does not return if that succeeds.  Invariant (3). */
+static StepResult
+convert_standby(Upgrade *up)
+{
+	PGconn *leader;
+	bool is_linked;
+	bool is_connected;
+
+	if (upgrade_is_converted(up))
+		return result_of(upgrade_switch(up, &up->new));
+	leader = upgrade_connect_leader(up);
+	is_linked = leader != NULL && link_standby(up, leader, read_key(up, UPGRADE_KEY));
+	is_connected = is_linked;
+	if (!is_linked && leader != NULL)
+		is_connected = upgrade_query(up, leader, "SELECT 1", NULL) != NULL;
+	PQfinish(leader);
+	if (!is_connected)
+	{
+		up->phase_ms = view_of(up)->has_leader ? up->phase_ms : clock_now_ms();
+		return STEP_WAITS;
+	}
+	if (!is_linked)
+	{
+		(void) upgrade_remark(
+			up, "notes",
+			upgrade_text(up, "it is cloned instead of converted: %s", up->error.message));
+		(void) upgrade_update(up, json_pack("{s:{s:b}}", "cloned", up->agent.settings.name, true));
+	}
+	return result_of((is_linked || upgrade_prepare_clone(up, &up->new)) &&
+					 upgrade_switch(up, &up->new));
+}
+
+static StepResult
+start_standby(Upgrade *up)
+{
+	if (upgrade_is_named(up, up->record, "keep"))
+		return STEP_DONE;
+	if (agent_is_held(&up->agent))
+		return convert_standby(up);
+	/* a clone begins when the cluster is resumed */
+	if (!upgrade_exists(up, up->new.data_dir, "/PG_VERSION"))
+		return STEP_DONE;
+	if (view_of(up)->has_leader)
+		return await_service(up);
+	if (upgrade_is_overdue(up))
+		agent_request_start(&up->agent);
+	return waits(up, "the cluster has no leader");
+}
+
+static StepResult
+resume_cluster(Upgrade *up)
+{
+	if (agent_set_pause(&up->agent, false) && upgrade_resume_pgbouncer(up))
+		return STEP_DONE;
+	up->phase_ms = clock_now_ms(); /* it must not stay paused after an outage of the DCS */
+	return written(up, false);
+}
+
+/* pg_upgrade transfers most statistics from PostgreSQL 18 on. */
+static StepResult
+analyze(Upgrade *up)
+{
+	const char *hint = "run \"vacuumdb --all --analyze-only\"";
+
+	if (await(up, "SELECT NOT pg_is_in_recovery()", NULL, hint) != STEP_DONE)
+		return STEP_WAITS;
+	if (upgrade_list_extensions(up) &&
+		upgrade_run(up, up->new.bin_dir,
+					UPGRADE_WORDS("vacuumdb", "--all", "--analyze-in-stages", "--jobs=2",
+								  up->new.major >= 18 ? "--missing-stats-only" : "")))
+		return STEP_DONE;
+	return result_of(error_wrap(&up->error, "%s", hint));
+}
+
+/* Once the new primary has run, a failover is possible.  Returns true if the record is behind. */
+bool
+upgrade_follow_leader(Upgrade *up)
+{
+	const char *leader = view_of(up)->leader;
+
+	if (!has_begun(up, "start") || !view_of(up)->has_leader ||
+		strcmp(leader, text_of(up->record, "leader")) == 0)
+		return false;
+	(void) upgrade_update(up, json_pack("{s:s}", "leader", leader));
+	return true;
+}
+
+/* --- returning to the old version --- */
+
+/* Release a held member on the old version.  Does not return if that succeeds. */
+static bool
+return_to_old(Upgrade *up)
+{
+	if (upgrade_is_converted(up))
+		return (upgrade_exists(up, up->old.data_dir, "/global/pg_control") ||
+				upgrade_prepare_clone(up, &up->old)) &&
+			   upgrade_switch(up, &up->old);
+	return agent_stop_server(up->old.data_dir, SIGINT, STOP_MS, &up->error) &&
+		   upgrade_remove_side(up, &up->new) && upgrade_enable_old(up, true) &&
+		   agent_release(&up->agent, &up->error);
+}
+
+/*
+ * Release a held member with the version that the cluster has, without a running record.
+ * Returns STEP_DONE only for the standby that is kept.
+ */
+StepResult
+upgrade_catch_up(Upgrade *up)
+{
+	const char *identifier = view_of(up)->system_identifier;
+	const json_t *upgraded = read_key(up, UPGRADE_KEY);
+
+	if (up->plan == NULL)
+		return result_of(agent_release(&up->agent, &up->error));
+	if (identifier[0] == '\0')
+		return waits(up, "the DCS has no system identifier, so the cluster's version is unknown");
+	if (strcmp(identifier, text_of(up->plan, "old_identifier")) == 0)
+		return result_of(return_to_old(up));
+	if (upgrade_uses(up, &up->new))
+		return result_of(agent_release(&up->agent, &up->error));
+	if (strcmp(identifier, text_of(upgraded, "new_identifier")) != 0)
+		return waits(up,
+					 "the DCS has no record of this upgrade; see docs/internals/major-upgrade.md");
+	if (upgrade_is_named(up, upgraded, "leader"))
+		return result_of(upgrade_switch(up, &up->new));
+	return upgrade_is_named(up, upgraded, "keep") ? STEP_DONE : convert_standby(up);
+}
+
+static bool
+has_paused_cluster(const Upgrade *up)
+{
+	return has_begun(up, "pause") || has_begun(up, "back-pause");
+}
+
+/*
+ * The HA loop does not end a shutdown during a pause.  So one that is stuck is made immediate
+ * after half of the timeout, which leaves the rest for the start.  False: it is still in progress.
+ */
+static bool
+end_shutdown(Upgrade *up)
+{
+	const char *directory = up->agent.settings.data_dir;
+	PostmasterFile file;
+
+	if (!agent_server_runs(directory) || !postmaster_file_read(directory, &file) ||
+		strcmp(file.status, "stopping") != 0)
+		return true;
+	return clock_now_ms() - up->phase_ms > number_of(up->record, "step_timeout_ms") / 2 &&
+		   agent_stop_server(directory, SIGQUIT, 1000, &up->error);
+}
+
+static StepResult
+undo(Upgrade *up)
+{
+	bool was_primary = upgrade_is_named(up, up->record, "primary");
+
+	if (was_primary && !upgrade_update(up, json_pack("{s:b}", "primary_is_held", false)))
+		return STEP_WAITS;
+	if (agent_is_held(&up->agent))
+		return upgrade_catch_up(up);
+	if (has_paused_cluster(up) && !end_shutdown(up))
+		return waits(up, "PostgreSQL does not stop");
+	if (strcmp(text_of(up->plan, "id"), text_of(up->record, "id")) == 0 && !upgrade_clean_up(up))
+		return STEP_FAILED;
+	if (!has_paused_cluster(up) || !is_paused(up))
+		return STEP_DONE;
+	/* the HA loop starts the others after the resume, and repairs them if necessary */
+	return was_primary && (leads(up) || !view_of(up)->has_leader) ? await_service(up) : STEP_DONE;
+}
+
+/* A primary that is still held accepts no writes, so the others need not wait for it (ha/pause.c). */
+static StepResult
+undo_pause(Upgrade *up)
+{
+	json_t *status = read_key(up, "status");
+
+	if (json_is_true(json_object_get(up->record, "primary_is_held")) &&
+		strcmp(view_of(up)->status.paused_leader, text_of(up->record, "primary")) == 0 &&
+		json_object_del(status, "paused_leader") == 0 &&
+		!agent_put_key(&up->agent, "status", status))
+		return written(up, false);
+	return has_paused_cluster(up) ? resume_cluster(up) : STEP_DONE;
+}
+
+static StepResult
+check_kept(Upgrade *up)
+{
+	if (up->plan == NULL || !agent_is_held(&up->agent))
+		return fails(up, "it is not stopped on the old version");
+	return result_of(is_at_shutdown(up, up->record));
+}
+
+static StepResult
+check_plan(Upgrade *up)
+{
+	return up->plan != NULL
+			   ? STEP_DONE
+			   : fails(up, "it has no directories for the old version; remove the member first");
+}
+
+static StepResult
+stop_for_return(Upgrade *up)
+{
+	if (leads(up) && agent_server_runs(up->new.data_dir) && !upgrade_pause_pgbouncer(up))
+		return STEP_FAILED;
+	return view_of(up)->has_leader && !leads(up) ? waits(up, "the primary has not stopped")
+												 : stop_and_hold(up);
+}
+
+static StepResult
+adopt_old(Upgrade *up)
+{
+	return written(up, adopt(up, text_of(up->record, "old_identifier")) &&
+						   agent_put_key(&up->agent, "voters", NULL) &&
+						   agent_set_pause(&up->agent, false));
+}
+
+static StepResult
+promote_kept(Upgrade *up)
+{
+	StepResult result =
+		agent_is_held(&up->agent) ? result_of(return_to_old(up)) : await_service(up);
+
+	return result == STEP_DONE ? resume_cluster(up) : result;
+}
+
+static StepResult
+rejoin_old(Upgrade *up)
+{
+	return result_of(!agent_is_held(&up->agent) || return_to_old(up));
+}
+
+/* --- finishing --- */
+
+static StepResult
+await_member(Upgrade *up)
+{
+	if (agent_is_held(&up->agent))
+		return upgrade_catch_up(up) == STEP_DONE ? convert_standby(up) : STEP_WAITS;
+	if (data_mark_is_locked(up->agent.settings.data_dir))
+		up->phase_ms = clock_now_ms(); /* a clone takes as long as it takes */
+	return await_service(up);
+}
+
+static StepResult
+clean_up(Upgrade *up)
+{
+	return result_of(upgrade_clean_up(up));
+}
+
+static StepResult
+forget_upgrade(Upgrade *up)
+{
+	return written(up, json_object_size(json_object_get(up->record, "problems")) > 0 ||
+						   agent_put_key(&up->agent, UPGRADE_KEY, NULL));
+}
+
+/* In the phases "back-*", the record's leader is the standby that was kept. */
+const UpgradePhase upgrade_phases[] = {
+	{ "check", PHASE_REVERSIBLE, check_member, check_member, "pause",
+	  "checking the members and rehearsing the schema" },
+	{ "pause", PHASE_REVERSIBLE, prepare_primary, prepare_standby, "stop",
+	  "pausing automatic failover" },
+	{ "stop", PHASE_REVERSIBLE, stop_primary, NULL, "pg_upgrade", "stopping the primary" },
+	{ "pg_upgrade", PHASE_REVERSIBLE, upgrade_primary, replay_shutdown, "seed",
+	  "running pg_upgrade; the standbys serve reads" },
+	{ "seed", PHASE_REVERSIBLE, save_seed, stop_standby, "adopt", "stopping the standbys" },
+	{ "adopt", PHASE_NEEDS_LEADER, adopt_new, NULL, "start", "committing to the new version" },
+	{ "start", PHASE_NEEDS_LEADER, start_primary, start_standby, "resume",
+	  "starting the primary and converting the standbys" },
+	{ "resume", PHASE_BEST_EFFORT, resume_cluster, resume_cluster, "analyze",
+	  "resuming automatic failover" },
+	{ "analyze", PHASE_BEST_EFFORT, analyze, NULL, NULL,
+	  "collecting planner statistics; the cluster accepts writes" },
+
+	{ "undo", PHASE_BEST_EFFORT, undo, undo, "undo-resume", "returning to the previous state" },
+	{ "undo-resume", PHASE_BEST_EFFORT, undo_pause, undo_pause, NULL,
+	  "returning to the previous state" },
+
+	{ "back-check", PHASE_REVERSIBLE, check_kept, check_plan, "back-pause",
+	  "checking the standby that was kept" },
+	{ "back-pause", PHASE_REVERSIBLE, pause_cluster, NULL, "back-stop",
+	  "pausing automatic failover" },
+	{ "back-stop", PHASE_REVERSIBLE, stop_for_return, stop_for_return, "back-adopt",
+	  "stopping the new version" },
+	{ "back-adopt", PHASE_NEEDS_LEADER, adopt_old, NULL, "back-start",
+	  "committing to the old version" },
+	{ "back-start", PHASE_NEEDS_LEADER, promote_kept, NULL, "back-clone",
+	  "promoting the standby that was kept" },
+	{ "back-clone", PHASE_BEST_EFFORT, rejoin_old, rejoin_old, NULL,
+	  "returning the other members to the old version" },
+
+	{ "finish", PHASE_REVERSIBLE, await_member, await_member, "remove",
+	  "waiting for all members to stream on the cluster's version" },
+	{ "remove", PHASE_BEST_EFFORT, clean_up, clean_up, "forget",
+	  "removing the data of the other version" },
+	{ "forget", PHASE_BEST_EFFORT, forget_upgrade, NULL, NULL,
+	  "removing the data of the other version" },
+	{ .name = NULL },
+};

@@ -1,0 +1,277 @@
+/*-------------------------------------------------------------------------
+ *
+ * upgrade_tools.c
+ *      The programs and queries of a major upgrade.
+ *
+ * While they run, the agent shows that it is alive, and ends them if the phase has changed.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/upgrade/upgrade.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cluster/text.h"
+#include "ctl/local_server.h"
+#include "postgres/postgres_files.h"
+#include "postgres/session_timeouts.h"
+
+#define POLL_MS		 5
+#define JOBS_MAX	 8
+#define OUTPUT_SHOWN 700 /* bytes from the end of a failed program's output */
+
+/* Format a text that lives until the end of the step.  Exits if out of memory. */
+const char *
+upgrade_text(Upgrade *up, const char *format, ...)
+{
+	va_list args;
+	char *text;
+	json_t *kept;
+	int length;
+
+	va_start(args, format);
+	length = vasprintf(&text, format, args);
+	va_end(args);
+	kept = length >= 0 ? json_string_nocheck(text) : NULL;
+	if (json_array_append_new(up->texts, kept) != 0)
+		exit(ctl_fail("out of memory"));
+	free(text);
+	return json_string_value(kept);
+}
+
+/* In the child.  Client programs connect as upgrade_connect() has. */
+static void
+execute(const Upgrade *up, const char *program, const char *const *words, int output)
+{
+	const char *arguments[OPTION_WORDS_MAX] = { program };
+	int count = 1;
+
+	for (words++; *words != NULL && count < OPTION_WORDS_MAX - 1; words++)
+		if (**words != '\0')
+			arguments[count++] = *words;
+	(void) signal(SIGTERM, SIG_DFL);
+	local_config_scrub_environment();
+	if (up->conn != NULL)
+	{
+		setenv("PGHOST", PQhost(up->conn), 1);
+		setenv("PGPORT", PQport(up->conn), 1);
+		setenv("PGUSER", PQuser(up->conn), 1);
+	}
+	setenv("PGPASSWORD", up->agent.settings.superuser.password, 1);
+	setenv("PGOPTIONS", "-c statement_timeout=0 -c lock_timeout=0", 1);
+	if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && dup2(output, STDOUT_FILENO) >= 0 &&
+		dup2(output, STDERR_FILENO) >= 0 && (chdir(up->work_dir) == 0 || chdir("/") == 0))
+		execvp(program, (char *const *) arguments);
+	dprintf(output, "could not run \"%s\": %s", program, strerror(errno));
+	_exit(127);
+}
+
+/* Log all of the output, and return its last lines as one. */
+static const char *
+report_output(Upgrade *up, int fd)
+{
+	size_t length = 0;
+	char *text = lseek(fd, 0, SEEK_SET) == 0 ? file_read_fd(fd, INT_MAX, &length) : NULL;
+	const char *shown = "";
+	char *rest = text;
+
+	if (text != NULL)
+		fputs(text, stderr);
+	for (const char *line; (line = strsep(&rest, "\n")) != NULL;)
+		if (line[0] != '\0' && strstr(line, "  ok") == NULL &&
+			(size_t) (line - text) + strlen(line) + OUTPUT_SHOWN >= length)
+			shown = upgrade_text(up, "%s %s", shown, line);
+	free(text);
+	return shown;
+}
+
+/* Run a program of this directory, or of PATH if that is NULL.  Empty words are left out. */
+bool
+upgrade_run(Upgrade *up, const char *directory, const char *const *words)
+{
+	const char *program =
+		directory != NULL ? upgrade_text(up, "%s/%s", directory, words[0]) : words[0];
+	int output = memfd_create("output", MFD_CLOEXEC);
+	pid_t pid = output >= 0 ? fork() : -1;
+	int status = -1;
+
+	if (pid == 0)
+		execute(up, program, words, output);
+	if (pid < 0)
+		(void) upgrade_file_error(up, "run", program);
+	while (pid > 0 && waitpid(pid, &status, WNOHANG) == 0)
+	{
+		/* the supervisor kills the program's children too, and starts a new agent */
+		if (!upgrade_tick(up))
+			exit(CTL_EXIT_OK);
+		usleep(POLL_MS * 1000);
+	}
+	if (pid > 0 && status != 0)
+		error_set(&up->error, "%s failed:%s", words[0], report_output(up, output));
+	if (output >= 0)
+		close(output);
+	return status == 0;
+}
+
+/* Create the new data directory anew.  pg_upgrade copies the locale and the encoding itself. */
+bool
+upgrade_initdb(Upgrade *up)
+{
+	const char *no_checksums = up->new.major >= 18 ? "--no-data-checksums" : "";
+	ControlFile control;
+
+	return control_file_load(up->old.data_dir, &control, &up->error) &&
+		   upgrade_remove_side(up, &up->new) &&
+		   upgrade_run(
+			   up, up->new.bin_dir,
+			   UPGRADE_WORDS("initdb", "-D", up->new.data_dir, "-U", text_of(up->plan, "user"),
+							 "--no-sync", "--auth=reject", "--locale=C", "--encoding=UTF8",
+							 upgrade_text(up, "--wal-segsize=%u", control.wal_segment_size >> 20),
+							 control.data_checksum_version != 0 ? "--data-checksums" : no_checksums,
+							 data_directory_file_mode(up->old.data_dir) & S_IRGRP
+								 ? "--allow-group-access"
+								 : "",
+							 up->new.wal_dir[0] != '\0' ? "--waldir" : "", up->new.wal_dir));
+}
+
+/*
+ * Options for a temporary server: the member's configuration, without anything that reaches
+ * beyond the server.  upgrade_make_plan() has checked that the paths need no quoting.
+ */
+const char *
+upgrade_server_options(Upgrade *up, const UpgradeSide *side)
+{
+	return upgrade_text(
+		up,
+		"-c config_file=%s/server.conf -c hba_file=%s/hba.conf -c external_pid_file=%s/pid "
+		"-c unix_socket_directories=%s -c data_directory=%s -c listen_addresses= -c ssl=off "
+		"-c %s -c synchronous_standby_names= -c max_slot_wal_keep_size=-1 "
+		"-c shared_buffers=128MB -c huge_pages=off -c default_transaction_read_only=off "
+		"-c logging_collector=off -c log_destination=stderr -c log_statement=none",
+		up->work_dir, up->work_dir, up->work_dir, up->work_dir, side->data_dir,
+		/* the old server has to keep the WAL that is not archived yet */
+		side == &up->old ? "archive_command=" : "archive_mode=off");
+}
+
+/* The reports of a failed pg_upgrade would be removed with the new data directory. */
+static void
+keep_reports(Upgrade *up)
+{
+	const char *kept =
+		upgrade_text(up, "%s.pg_upgrade-%s", up->old.data_dir, text_of(up->plan, "id"));
+
+	if (rename(upgrade_text(up, "%s/pg_upgrade_output.d", up->new.data_dir), kept) == 0)
+		error_wrap(&up->error, "see the files in \"%s\"", kept);
+}
+
+/* Run pg_upgrade --link, or only its check against the running server.  Flushes nothing. */
+bool
+upgrade_pg_upgrade(Upgrade *up, bool only_checks)
+{
+	long n_jobs = sysconf(_SC_NPROCESSORS_ONLN);
+
+	if (upgrade_run(
+			up, up->new.bin_dir,
+			UPGRADE_WORDS("pg_upgrade", "--link", only_checks ? "--check" : "--no-sync",
+						  upgrade_text(up, "--jobs=%ld", n_jobs < JOBS_MAX ? n_jobs : JOBS_MAX),
+						  "-U", text_of(up->plan, "user"), "-s", up->work_dir, "-b",
+						  up->old.bin_dir, "-B", up->new.bin_dir, "-d", up->old.data_dir, "-D",
+						  up->new.data_dir, "-p", only_checks ? PQport(up->conn) : UPGRADE_PORT,
+						  "-P", UPGRADE_PORT, "-o", upgrade_server_options(up, &up->old), "-O",
+						  upgrade_server_options(up, &up->new))))
+		return true;
+	keep_reports(up);
+	return false;
+}
+
+/* The connection to this member's server, which belongs to "up". */
+PGconn *
+upgrade_connect(Upgrade *up)
+{
+	if (PQstatus(up->conn) != CONNECTION_OK)
+	{
+		PQfinish(up->conn);
+		up->conn = local_server_connect(&up->agent.settings, &up->error);
+	}
+	return up->conn;
+}
+
+static void
+set_libpq_error(Upgrade *up, const PGconn *conn)
+{
+	const char *message = PQerrorMessage(conn);
+
+	error_set(&up->error, "%.*s", (int) strcspn(message, "\n"), message);
+}
+
+/* A connection that the caller closes.  If the first key is "dbname", it is a connection string. */
+PGconn *
+upgrade_login(Upgrade *up, const char *const *keys, const char *const *values)
+{
+	PGconn *conn = PQconnectdbParams(keys, values, strcmp(keys[0], "dbname") == 0);
+
+	if (PQstatus(conn) == CONNECTION_OK)
+		return conn;
+	set_libpq_error(up, conn);
+	PQfinish(conn);
+	return NULL;
+}
+
+/* Connect to the leader as pg_rewind does.  The caller closes the connection. */
+PGconn *
+upgrade_connect_leader(Upgrade *up)
+{
+	const Settings *settings = &up->agent.settings;
+	const Credentials *user = settings->rewind.exists ? &settings->rewind : &settings->superuser;
+	const ClusterView *view = store_view(up->agent.store);
+	const Member *leader = view->has_leader ? cluster_find_member(view, view->leader) : NULL;
+	char conninfo[CONNINFO_MAX];
+	PGconn *conn = NULL;
+
+	if (leader == NULL)
+		error_set(&up->error, "the cluster has no leader");
+	else if (conninfo_for_tool(settings, user, leader->conn_url, NULL, conninfo, sizeof(conninfo),
+							   &up->error))
+		conn = upgrade_login(up, UPGRADE_WORDS("dbname", "password"),
+							 UPGRADE_WORDS(conninfo, user->password));
+	if (conn != NULL)
+		PQclear(PQexec(conn, session_timeouts_sql(PQserverVersion(conn))));
+	return conn;
+}
+
+/*
+ * The first value of a statement's result, as by upgrade_text(); "" for none or null.
+ * "parameter" is $1 unless it is NULL.  If "conn" is NULL, the error is left as it is.
+ */
+const char *
+upgrade_query(Upgrade *up, PGconn *conn, const char *sql, const char *parameter)
+{
+	const char *value = NULL;
+	PGresult *result;
+
+	if (conn == NULL)
+		return NULL;
+	(void) PQsendQueryParams(conn, sql, parameter != NULL, NULL, &parameter, NULL, NULL, 0);
+	while (PQconsumeInput(conn) && PQisBusy(conn))
+		if (poll(&(struct pollfd){ .fd = PQsocket(conn), .events = POLLIN }, 1, 1000) == 0 &&
+			!upgrade_tick(up))
+			exit(CTL_EXIT_OK);
+	while ((result = PQgetResult(conn)) != NULL)
+	{
+		if (PQresultStatus(result) == PGRES_TUPLES_OK || PQresultStatus(result) == PGRES_COMMAND_OK)
+			value = upgrade_text(up, "%s", PQntuples(result) > 0 ? PQgetvalue(result, 0, 0) : "");
+		PQclear(result);
+	}
+	if (value == NULL)
+		set_libpq_error(up, conn);
+	return value;
+}
