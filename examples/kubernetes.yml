@@ -83,7 +83,7 @@ spec:
               labelSelector: {matchLabels: {application: patroni, cluster-name: batman}}
       containers:
         - name: postgres
-          image: patroni-bgw:1.3.0
+          image: patroni-bgw:1.4.0
           envFrom: [{secretRef: {name: batman}}]
           env:
             - {name: PATRONI_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
