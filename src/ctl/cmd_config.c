@@ -14,10 +14,10 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/file.h"
+#include "postgres/program.h"
 
 #define TEXT_SIZE_MAX (1024 * 1024)
 
@@ -140,33 +140,29 @@ is_program(const char *name)
 	return false;
 }
 
+/* Unlike SIG_IGN, a handler is not inherited by another program. */
+static void
+ignore_signal(int signal_number)
+{
+	(void) signal_number;
+}
+
 /* Run a command of the shell with one argument; its exit code. */
 static int
 run_and_wait(const char *command, const char *argument)
 {
 	char line[SETTINGS_PATH_MAX];
-	struct sigaction ignore = { .sa_handler = SIG_IGN };
+	struct sigaction ignore = { .sa_handler = ignore_signal };
 	struct sigaction before;
-	pid_t pid;
-	int status = 0;
+	int code;
 
 	snprintf(line, sizeof(line), "%s \"$1\"", command);
-	fflush(stdout);
 	/* Ctrl-C is the editor's */
 	sigaction(SIGINT, &ignore, &before);
-	pid = fork();
-	if (pid == 0)
-	{
-		sigaction(SIGINT, &before, NULL);
-		execl("/bin/sh", "sh", "-c", line, "sh", argument, (char *) NULL);
-		_exit(127);
-	}
-	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
+	code = program_run(&(Program){ .words = PROGRAM_WORDS("/bin/sh", "-c", line, "sh", argument) },
+					   NULL);
 	sigaction(SIGINT, &before, NULL);
-	if (pid < 0)
-		return 126;
-	return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+	return code;
 }
 
 /* Let somebody edit a text in a file.  The new one is malloc'ed. */
@@ -227,6 +223,25 @@ print_coloured(FILE *out, const char *diff)
 	return fflush(out) == 0;
 }
 
+static bool
+show_in_pager(const char *command, const char *diff, Error *error)
+{
+	int ends[2];
+	FILE *out;
+	pid_t pid;
+
+	if (pipe2(ends, O_CLOEXEC) != 0 || (out = fdopen(ends[1], "w")) == NULL)
+		return error_set(error, "could not run the pager \"%s\": %s", command, strerror(errno));
+	signal(SIGPIPE, SIG_IGN);
+	pid = program_start(
+		&(Program){ .words = PROGRAM_WORDS("/bin/sh", "-c", command), .input_fd = ends[0] }, error);
+	close(ends[0]);
+	print_coloured(out, diff);
+	fclose(out);
+	(void) program_wait(pid);
+	return pid > 0;
+}
+
 /* On a terminal in colours and through a pager. */
 static bool
 show_diff(const char *before, const char *after, Error *error)
@@ -234,7 +249,6 @@ show_diff(const char *before, const char *after, Error *error)
 	const char *pager = getenv("PAGER");
 	char *diff = format_diff(before, after);
 	bool ok = true;
-	FILE *out;
 
 	if (diff == NULL)
 		return error_set(error, "out of memory");
@@ -249,18 +263,7 @@ show_diff(const char *before, const char *after, Error *error)
 								  "with your pager or install either \"less\" or \"more\" in the "
 								  "host.");
 		else
-		{
-			fflush(stdout);
-			signal(SIGPIPE, SIG_IGN);
-			out = popen(strcmp(pager, "less") == 0 ? "less -FRSX" : pager, "w");
-			if (out == NULL)
-				ok = error_set(error, "could not run the pager \"%s\": %s", pager, strerror(errno));
-			else
-			{
-				print_coloured(out, diff);
-				pclose(out);
-			}
-		}
+			ok = show_in_pager(strcmp(pager, "less") == 0 ? "less -FRSX" : pager, diff, error);
 	}
 	free(diff);
 	return ok;

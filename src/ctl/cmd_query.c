@@ -17,6 +17,7 @@
 
 #include "cluster/text.h"
 #include "ctl/cluster_health.h"
+#include "postgres/session.h"
 
 /* Types whose values are not simply texts for Python; pg_type.dat. */
 enum
@@ -143,38 +144,18 @@ take_error(Query *query, json_t *rows, const PGresult *result)
 static PGconn *
 connect_to(const Query *query, const CtlMember *member)
 {
-	static const char *const options[] = {
-		"sslmode", "sslcert",	"sslkey",	  "sslpassword",	 "sslrootcert",
-		"sslcrl",  "sslcrldir", "gssencmode", "channel_binding", "sslnegotiation",
-	};
-	const char *keywords[10 + sizeof(options) / sizeof(options[0])];
-	const char *values[sizeof(keywords) / sizeof(keywords[0])];
-	char port[16];
-	int n = 0;
+	const SessionTarget target = { .kind = SESSION_PLAIN,
+								   .role = query->role_options,
+								   .host = member->host,
+								   .port = member->port,
+								   .database = query->database,
+								   .user = query->user,
+								   .password = query->password,
+								   .parameters = SESSION_PARAMETERS(
+									   "fallback_application_name", "Patroni ctl",
+									   "connect_timeout", "5", "client_encoding", "UTF8") };
 
-#define ADD(keyword, value) \
-	do \
-	{ \
-		if ((value) != NULL) \
-		{ \
-			keywords[n] = (keyword); \
-			values[n++] = (value); \
-		} \
-	} while (0)
-	snprintf(port, sizeof(port), "%d", member->port);
-	ADD("host", member->host);
-	ADD("port", port);
-	ADD("fallback_application_name", "Patroni ctl");
-	ADD("connect_timeout", "5");
-	ADD("client_encoding", "UTF8");
-	ADD("user", query->user);
-	ADD("password", query->password);
-	ADD("dbname", query->database);
-	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
-		ADD(options[i], json_string_value(json_object_get(query->role_options, options[i])));
-#undef ADD
-	keywords[n] = values[n] = NULL;
-	return PQconnectdbParams(keywords, values, 0);
+	return session_attempt(&target);
 }
 
 /* Is there a role of that name that can log in?  True also if that cannot be determined. */
@@ -233,10 +214,13 @@ log_in(const Query *query, const CtlMember *member)
 static bool
 accepts_connections(const PGconn *failed)
 {
-	const char *const keywords[] = { "host", "port", "user", "connect_timeout", NULL };
-	const char *const values[] = { PQhost(failed), PQport(failed), PQuser(failed), "2", NULL };
+	const SessionTarget target = { .kind = SESSION_PLAIN,
+								   .host = PQhost(failed),
+								   .user = PQuser(failed),
+								   .parameters = SESSION_PARAMETERS("port", PQport(failed),
+																	"connect_timeout", "2") };
 
-	return PQpingParams(keywords, values, 0) == PQPING_OK;
+	return session_ping(&target);
 }
 
 /* Is the server what the role asks for?  The store may be behind. */

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #include "postgres/postgres_dir.h"
-#include "postgres/session_timeouts.h"
+#include "postgres/session.h"
 
 #define DEFAULT_OWNER "postgres"
 
@@ -59,30 +59,20 @@ local_server_become_self(void)
 static PGconn *
 connect_to(const char *host, const char *port, const Credentials *user, Error *error)
 {
-	const char *keys[] = { "host",	  "port", "user", "password", "dbname", "client_encoding",
-						   "options", NULL };
-	const char *values[] = { host,
-							 port,
-							 user != NULL ? user->username : NULL,
-							 user != NULL ? user->password : NULL,
-							 "postgres",
-							 "UTF8",
-							 "-c search_path=pg_catalog -c log_statement=none "
-							 "-c log_min_duration_statement=-1 -c log_min_error_statement=panic "
-							 "-c pg_stat_statements.track_utility=off -c synchronous_commit=local",
-							 NULL };
-	PGconn *conn = PQconnectdbParams(keys, values, 0);
-	const char *message = PQerrorMessage(conn);
+	const SessionTarget target = { .kind = SESSION_UNLOGGED,
+								   .role = user != NULL ? user->options : NULL,
+								   .is_local = true,
+								   .host = host,
+								   .database = "postgres",
+								   .user = user != NULL ? user->username : NULL,
+								   .password = user != NULL ? user->password : NULL,
+								   .parameters = SESSION_PARAMETERS("port", port),
+								   .settings = "-c synchronous_commit=local" };
+	PGconn *conn = session_open(&target, error);
 
-	if (PQstatus(conn) == CONNECTION_OK)
-	{
-		PQclear(PQexec(conn, session_timeouts_sql(PQserverVersion(conn))));
-		return conn;
-	}
-	error_set(error, "could not connect to the running server as a superuser: %.*s",
-			  (int) strcspn(message, "\n"), message);
-	PQfinish(conn);
-	return NULL;
+	if (conn == NULL)
+		error_wrap(error, "could not connect to the running server as a superuser");
+	return conn;
 }
 
 /*
@@ -112,6 +102,7 @@ PGconn *
 local_server_connect(const Settings *settings, Error *error)
 {
 	PostmasterFile file;
+	Credentials without_options = settings->superuser;
 	PGconn *conn = NULL;
 	char port[16];
 
@@ -127,6 +118,10 @@ local_server_connect(const Settings *settings, Error *error)
 						  port, NULL, error);
 		if (conn == NULL)
 			conn = connect_to("localhost", port, &settings->superuser, NULL);
+		/* the server's certificate need not be valid for "localhost" */
+		without_options.options = NULL;
+		if (conn == NULL && settings->superuser.options != NULL)
+			conn = connect_to("localhost", port, &without_options, NULL);
 	}
 	local_server_become_self();
 	return conn;

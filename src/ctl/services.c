@@ -9,15 +9,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "cluster/text.h"
 #include "postgres/postgres_files.h"
+#include "postgres/program.h"
 
 #define DROP_IN_DIRECTORY "/etc/systemd/system/%s.service.d"
 #define DEBIAN_DIRECTORY  "/etc/postgresql/"
@@ -40,31 +39,11 @@ services_init(Services *services, const char *stem)
 			 instance);
 }
 
-/* Run a program with "output" as its standard output, -1 to discard it.  True: it exited with 0. */
-static bool
-run(const char *const *words, int output)
-{
-	posix_spawn_file_actions_t actions;
-	pid_t pid;
-	int status = -1;
-
-	fflush(stdout);
-	posix_spawn_file_actions_init(&actions);
-	if (output >= 0)
-		posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-	else
-		posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-	if (posix_spawnp(&pid, words[0], &actions, NULL, (char *const *) words, environ) == 0)
-		waitpid(pid, &status, 0);
-	posix_spawn_file_actions_destroy(&actions);
-	return status == 0;
-}
-
 /* Run a program and discard its standard output; "words" ends with NULL.  True: it exited with 0. */
 bool
 run_quietly(const char *const *words)
 {
-	return run(words, -1);
+	return program_run(&(Program){ .words = words, .output_fd = PROGRAM_NO_FILE }, NULL) == 0;
 }
 
 /*
@@ -81,7 +60,7 @@ service_is_running(const char *unit)
 
 	if (unit[0] == '\0' || pipe2(ends, O_CLOEXEC) != 0)
 		return false;
-	ok = run(words, ends[1]);
+	ok = program_run(&(Program){ .words = words, .output_fd = ends[1] }, NULL) == 0;
 	close(ends[1]);
 	ok = ok && read(ends[0], &first_digit, 1) == 1;
 	close(ends[0]);

@@ -6,15 +6,13 @@
  */
 #include "postgres/data_owner.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <grp.h>
 #include <pwd.h>
 #include <stdlib.h>
-#include <string.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "postgres/program.h"
 
 static int depth;	  /* of nested calls */
 static bool was_root; /* before the outermost one */
@@ -57,28 +55,17 @@ pid_t
 data_owner_spawn(const Settings *settings, const char *const *words, int output_fd,
 				 int death_signal, Error *error)
 {
-	pid_t parent = getpid();
+	const Program program = { .words = words,
+							  .input_fd = PROGRAM_NO_FILE,
+							  .output_fd = output_fd,
+							  .error_fd = output_fd,
+							  .directory = "/",
+							  .death_signal = death_signal };
 	pid_t pid;
 
 	if (!data_owner_enter(settings, error))
 		return -1;
-	pid = fork();
-	if (pid == 0)
-	{
-		int input_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-
-		/* a change of the IDs clears the death signal (prctl(2)) */
-		if (input_fd >= 0 && dup2(input_fd, STDIN_FILENO) >= 0 &&
-			dup2(output_fd, STDOUT_FILENO) >= 0 && dup2(output_fd, STDERR_FILENO) >= 0 &&
-			setresgid(getegid(), getegid(), getegid()) == 0 &&
-			setresuid(geteuid(), geteuid(), geteuid()) == 0 && chdir("/") == 0 &&
-			prctl(PR_SET_PDEATHSIG, death_signal) == 0 && getppid() == parent)
-			execvp(words[0], (char *const *) words);
-		dprintf(output_fd, "ERROR: could not run \"%s\": %s\n", words[0], strerror(errno));
-		_exit(127);
-	}
-	if (pid < 0)
-		error_set(error, "could not fork: %s", strerror(errno));
+	pid = program_start(&program, error);
 	data_owner_leave();
 	return pid;
 }

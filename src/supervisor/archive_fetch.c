@@ -24,6 +24,7 @@
 #include "postgres/archive_backlog.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
+#include "postgres/session.h"
 
 #define AGAIN_MS		 1000
 #define CHUNK_BYTES		 (1024 * 1024) /* the smallest wal_segment_size */
@@ -92,8 +93,6 @@ copy_from(const Settings *settings, const Member *member, const Segment *segment
 {
 	const Credentials *user = settings->rewind.exists ? &settings->rewind : &settings->superuser;
 	char conninfo[CONNINFO_MAX];
-	const char *keys[] = { "dbname", "password", NULL };
-	const char *values[] = { conninfo, user->password, NULL };
 	char temporary[PATH_MAX];
 	PGconn *conn;
 	bool ok;
@@ -108,8 +107,8 @@ copy_from(const Settings *settings, const Member *member, const Segment *segment
 	if (fd < 0)
 		return false;
 	alarm(SEGMENT_SECONDS);
-	conn = PQconnectdbParams(keys, values, 1);
-	ok = PQstatus(conn) == CONNECTION_OK;
+	conn = session_open(&(SessionTarget){ .conninfo = conninfo, .password = user->password }, NULL);
+	ok = conn != NULL;
 	for (uint32_t offset = 0; ok && offset < segment->size; offset += CHUNK_BYTES)
 		ok = copy_chunk(conn, segment, offset, fd);
 	PQfinish(conn);

@@ -24,6 +24,7 @@
 #include <libpq-fe.h>
 
 #include "base/clock.h"
+#include "postgres/session.h"
 
 #define CONSOLE_LOST_MS "1000" /* what is sent and not received by then is lost */
 
@@ -271,33 +272,21 @@ connect_now(Console *console)
 {
 	const PgBouncer *where = &console->where;
 	char hosts[CONSOLE_ADDRESSES_MAX * (sizeof(where->host) + 1)];
-	char port[16];
-	const char *names[16];
-	const char *values[16];
-	int n = 0;
+	SessionTarget target = { .kind = SESSION_PLAIN,
+							 .port = where->port,
+							 .database = console->database,
+							 .user = where->username,
+							 .password = where->password };
 
-	snprintf(port, sizeof(port), "%d", where->port);
 	repeat_host(console, hosts, sizeof(hosts));
-	names[n] = "host", values[n++] = hosts[0] != '\0' ? hosts : where->host;
-	if (console->addresses[0] != '\0')
-		names[n] = "hostaddr", values[n++] = console->addresses;
-	names[n] = "port", values[n++] = port;
-	names[n] = "dbname", values[n++] = console->database;
-	names[n] = "user", values[n++] = where->username;
-	names[n] = "password", values[n++] = where->password;
-	names[n] = "passfile", values[n++] = "/dev/null";
-	names[n] = "application_name", values[n++] = console->application;
-	/* a command does not arrive long after it was given up, or its sender is dead */
-	names[n] = "tcp_user_timeout", values[n++] = CONSOLE_LOST_MS;
-	names[n] = "gssencmode", values[n++] = "disable";
-	if (where->cacert[0] != '\0')
-	{
-		names[n] = "sslmode", values[n++] = "verify-full";
-		names[n] = "sslrootcert", values[n++] = where->cacert;
-	}
-	names[n] = values[n] = NULL;
+	target.host = hosts[0] != '\0' ? hosts : where->host;
+	/* tcp_user_timeout: a command does not arrive long after it was given up */
+	target.parameters = SESSION_PARAMETERS(
+		"hostaddr", console->addresses, "passfile", "/dev/null", "application_name",
+		console->application, "tcp_user_timeout", CONSOLE_LOST_MS, "gssencmode", "disable",
+		"sslmode", where->cacert[0] != '\0' ? "verify-full" : NULL, "sslrootcert", where->cacert);
 	console->state = CONSOLE_CONNECTING;
-	console->conn = PQconnectStartParams(names, values, 0);
+	console->conn = session_start(&target);
 	explicit_bzero(console->where.password, sizeof(console->where.password));
 	if (console->conn == NULL)
 		fail_later(console, "out of memory");

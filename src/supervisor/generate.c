@@ -26,6 +26,7 @@
 #include "config/sample.h"
 #include "postgres/postgres_dir.h"
 #include "daemon/log.h"
+#include "postgres/session.h"
 #include "postgres/session_timeouts.h"
 #include "supervisor/supervisor.h"
 
@@ -246,7 +247,9 @@ open_output(const char *path)
 int
 supervisor_generate(const char *dsn, const char *path)
 {
-	PGconn *conn = PQconnectdb(dsn != NULL ? dsn : "dbname=postgres");
+	const SessionTarget target = { .kind = SESSION_PLAIN,
+								   .conninfo = dsn != NULL ? dsn : "dbname=postgres" };
+	PGconn *conn = session_attempt(&target);
 	FILE *out;
 	char is_superuser[8];
 

@@ -20,7 +20,7 @@
 #include "storage/latch.h"
 
 #include "base/clock.h"
-#include "postgres/session_timeouts.h"
+#include "postgres/session.h"
 
 #define QUERY_TIMEOUT_MS	10000
 #define SNAPSHOT_FILE_MAX	(16 * 1024 * 1024)
@@ -78,16 +78,17 @@ wait_for_socket(int events, int64 deadline_ms)
 static bool
 connect_to_leader(void)
 {
-	const char *keywords[] = { "dbname", "options", leader.password[0] != '\0' ? "password" : NULL,
-							   NULL };
-	const char *values[] = { leader.conninfo, session_timeouts_options(PG_VERSION_NUM),
-							 leader.password, NULL };
+	/* SQL_ASCII: names arrive as the leader stores them */
+	const SessionTarget target = { .conninfo = leader.conninfo,
+								   .password = leader.password,
+								   .parameters = SESSION_PARAMETERS("client_encoding", "SQL_ASCII"),
+								   .version_num = PG_VERSION_NUM };
 	int64		deadline_ms = clock_now_ms() + QUERY_TIMEOUT_MS;
 	PostgresPollingStatusType status = PGRES_POLLING_WRITING;
 
 	if (leader.conn != NULL)
 		return true;
-	leader.conn = PQconnectStartParams(keywords, values, 1);
+	leader.conn = session_start(&target);
 	while (leader.conn != NULL && PQstatus(leader.conn) != CONNECTION_BAD &&
 		   status != PGRES_POLLING_OK && status != PGRES_POLLING_FAILED)
 	{

@@ -30,7 +30,7 @@
 
 #include "backend/compat.h"
 #include "base/clock.h"
-#include "postgres/session_timeouts.h"
+#include "postgres/session.h"
 #include "worker/helper_session.h"
 
 #define CHUNK_BYTES	 (65536 * (int) sizeof(WarmRun))
@@ -93,16 +93,15 @@ connect_to_primary(void)
 {
 	dsm_segment *segment = dsm_attach(loader.job.login);
 	const WarmLogin *login = segment != NULL ? dsm_segment_address(segment) : NULL;
-	const char *keywords[] = { "dbname", "password", "application_name", "options", NULL };
-	const char *values[] = { NULL, NULL, WARM_APPLICATION, session_timeouts_options(PG_VERSION_NUM),
-							 NULL };
+	SessionTarget target = { .parameters = SESSION_PARAMETERS("application_name", WARM_APPLICATION),
+							 .version_num = PG_VERSION_NUM };
 	PostgresPollingStatusType status = PGRES_POLLING_WRITING;
 
 	if (login == NULL) /* the request is gone */
 		proc_exit(0);
-	values[0] = login->conninfo;
-	values[1] = login->password;
-	loader.conn = PQconnectStartParams(keywords, values, 1);
+	target.conninfo = login->conninfo;
+	target.password = login->password;
+	loader.conn = session_start(&target);
 	dsm_detach(segment);
 	while (status != PGRES_POLLING_OK)
 	{

@@ -12,8 +12,8 @@
 
 #include "cluster/text.h"
 #include "ha/citus_plan.h"
+#include "postgres/session.h"
 
-#define OPTIONS_MAX 64
 
 #define SEE_COORDINATOR \
 	"if this persists, search the log of the coordinator's primary for \"Citus database\""
@@ -52,33 +52,15 @@ ignore_notice(void *context, const char *message)
 static PGconn *
 connect_to(Check *check, PGconn *conn, const char *database)
 {
-	PQconninfoOption *options = PQconninfo(conn);
-	const char *keys[OPTIONS_MAX] = { "dbname" };
-	const char *values[OPTIONS_MAX] = { database };
-	PGconn *other;
-	int n = 1;
+	Error error;
+	PGconn *other = session_open_database(conn, database, &error);
 
-	for (const PQconninfoOption *option = options;
-		 option != NULL && option->keyword != NULL && n < OPTIONS_MAX - 1; option++)
-	{
-		if (option->val == NULL || strcmp(option->keyword, "dbname") == 0)
-			continue;
-		keys[n] = option->keyword;
-		values[n++] = option->val;
-	}
-	other = PQconnectdbParams(keys, values, 0);
-	PQconninfoFree(options);
-	PQsetNoticeProcessor(other, ignore_notice, NULL);
-	if (PQstatus(other) == CONNECTION_OK)
-	{
-		check_set_timeouts(other);
-		return other;
-	}
-	check_found(check, "list the same citus.databases on all nodes, then: patroni_ctl reload $",
-				"could not connect to Citus database \"%s\": %.*s", database,
-				(int) strcspn(PQerrorMessage(other), "\n"), PQerrorMessage(other));
-	PQfinish(other);
-	return NULL;
+	if (other != NULL)
+		PQsetNoticeProcessor(other, ignore_notice, NULL);
+	else
+		check_found(check, "list the same citus.databases on all nodes, then: patroni_ctl reload $",
+					"could not connect to Citus database \"%s\": %s", database, error.message);
+	return other;
 }
 
 static void

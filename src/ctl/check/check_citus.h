@@ -12,7 +12,6 @@
 
 #include "ctl/check/check.h"
 
-extern void check_set_timeouts(PGconn *conn); /* check_server.c */
 extern void check_citus(Check *check, PGconn *conn);
 
 #endif /* PATRONI_CTL_CHECK_CITUS_H */

@@ -17,9 +17,8 @@
 #include "ctl/check/check_citus.h"
 #include "ctl/check/check_settings.h"
 #include "postgres/archive_backlog.h"
-#include "postgres/session_timeouts.h"
+#include "postgres/session.h"
 
-#define OPTIONS_MAX 24
 #define RELOAD		"patroni_ctl reload $"
 
 /* In front of each question: what is known of the member otherwise. */
@@ -168,51 +167,26 @@ role_of(const Check *check, const char *kind)
 		kind);
 }
 
-/* Replace the timeouts of the role and the database with one limit for each query. */
-void
-check_set_timeouts(PGconn *conn)
-{
-	PQclear(PQexec(conn, session_timeouts_sql(PQserverVersion(conn))));
-	PQclear(PQexec(conn, "SET statement_timeout = '10s'"));
-}
-
 /* As "superuser", "replication" or "rewind"; NULL: that was a problem. */
 static PGconn *
 log_in(Check *check, const char *kind)
 {
 	const char *database = text_of(json_object_get(check->ctl->document, "postgresql"), "database");
-	char port[16];
-	const char *keys[OPTIONS_MAX] = { "host",	 "port",	   "dbname", "connect_timeout",
-									  "options", "replication" };
-	const char *values[OPTIONS_MAX] = { check->member->host,
-										port,
-										database[0] != '\0' ? database : "postgres",
-										"10",
-										"-c search_path= -c statement_timeout=10s",
-										strcmp(kind, "replication") == 0 ? "true" : "false" };
-	int n = 6;
-	const char *key;
-	const json_t *value;
-	PGconn *conn;
+	const SessionTarget target = { .kind = strcmp(kind, "replication") == 0 ? SESSION_REPLICATION
+																			: SESSION_SQL,
+								   .role = role_of(check, kind),
+								   .host = check->member->host,
+								   .port = check->member->port,
+								   .database = database[0] != '\0' ? database : "postgres",
+								   .parameters = SESSION_PARAMETERS("connect_timeout", "10"),
+								   .settings = "-c statement_timeout=10s" };
+	Error error;
+	PGconn *conn = session_open(&target, &error);
 
-	snprintf(port, sizeof(port), "%d", check->member->port);
-	json_object_foreach(role_of(check, kind), key, value)
-	{
-		if (n == OPTIONS_MAX - 1)
-			break;
-		keys[n] = strcmp(key, "username") == 0 ? "user" : key;
-		values[n++] = json_string_value(value);
-	}
-	conn = PQconnectdbParams(keys, values, 0);
-	if (PQstatus(conn) == CONNECTION_OK && strcmp(kind, "replication") != 0)
-		check_set_timeouts(conn);
-	if (PQstatus(conn) == CONNECTION_OK)
-		return conn;
-	check_found(check, "compare postgresql.authentication with the role, and with its pg_hba",
-				"the %s role cannot log in from here: %.*s", kind,
-				(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
-	PQfinish(conn);
-	return NULL;
+	if (conn == NULL)
+		check_found(check, "compare postgresql.authentication with the role, and with its pg_hba",
+					"the %s role cannot log in from here: %s", kind, error.message);
+	return conn;
 }
 
 /* Privileges are replicated, so they are reported for the leader only. */

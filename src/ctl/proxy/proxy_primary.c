@@ -16,8 +16,7 @@
 #include "config/config_internal.h"
 #include "config/hba_members.h"
 #include "ctl/local_server.h"
-
-#define KEYWORDS_MAX 32
+#include "postgres/session.h"
 
 /* For the record $1: each role with its secret, or a problem.  The owners are the default roles. */
 static const char users_sql[] =
@@ -49,36 +48,20 @@ connect_verified(const Ctl *ctl, const CtlMember *leader, const char *ca_file, E
 {
 	const json_t *postgresql = json_object_get(ctl->document, "postgresql");
 	const char *database = text_of(postgresql, "database");
-	json_t *options = json_pack(
-		"{s:s, s:o, s:s, s:s, s:s, s:s, s:s, s:s}", "host", leader->host, "port",
-		json_sprintf("%d", leader->port), "dbname", database[0] != '\0' ? database : "postgres",
-		"connect_timeout", "30", "options", "-c search_path= -c statement_timeout=30s",
-		"client_encoding", "UTF8", "sslmode", "verify-full", "sslrootcert", ca_file);
-	const char *keys[KEYWORDS_MAX] = { NULL };
-	const char *values[KEYWORDS_MAX] = { NULL };
-	const char *key;
-	json_t *value;
-	PGconn *conn;
-	int n = 0;
+	const SessionTarget target = { .role = document_get(postgresql, "authentication.superuser"),
+								   .host = leader->host,
+								   .port = leader->port,
+								   .database = database[0] != '\0' ? database : "postgres",
+								   .parameters = SESSION_PARAMETERS("sslmode", "verify-full",
+																	"sslrootcert", ca_file),
+								   .settings = "-c statement_timeout=30s" };
+	PGconn *conn = session_open(&target, error);
 
-	json_object_update_missing(options,
-							   (json_t *) document_get(postgresql, "authentication.superuser"));
-	json_object_foreach(options, key, value)
-	{
-		if (n == KEYWORDS_MAX - 1)
-			break;
-		keys[n] = strcmp(key, "username") == 0 ? "user" : key;
-		values[n++] = json_string_value(value);
-	}
-	conn = PQconnectdbParams(keys, values, 0);
-	json_decref(options);
-	if (PQstatus(conn) == CONNECTION_OK)
+	if (conn != NULL)
 		return conn;
-	error_set(error, "could not connect to the primary with sslmode=verify-full: %.*s",
-			  (int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
+	error_wrap(error, "could not connect to the primary with sslmode=verify-full");
 	error_hint(error, "Run \"patroni_ctl check\". If the cluster's CA did not issue the server's "
 					  "certificate, see docs/reference/proxies.md.");
-	PQfinish(conn);
 	return NULL;
 }
 

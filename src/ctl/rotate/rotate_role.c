@@ -22,21 +22,16 @@
 #include "ctl/cluster_health.h"
 #include "ctl/local_server.h"
 #include "postgres/postgres_files.h"
-#include "postgres/session_timeouts.h"
+#include "postgres/session.h"
 
 #define TEMPORARY ROTATION_TEMPORARY_ROLE
 
 /* The number is "patroni" in ASCII. */
 #define LOCK_SQL "SELECT pg_advisory_lock(31632350088949353)"
 
-#define SESSION_SQL \
-	"SET search_path = pg_catalog; SET log_statement = none; SET log_min_duration_statement = " \
-	"-1; " \
-	"SET log_min_duration_sample = -1; SET log_transaction_sample_rate = 0; " \
-	"SET log_min_error_statement = panic; SET pg_stat_statements.track_utility = off; " \
+#define SETTINGS_SQL \
 	"SET client_min_messages = error; SET synchronous_commit = local; " \
-	"SET default_transaction_read_only = off; SET statement_timeout = '60s'; " \
-	"SET idle_session_timeout = '30s'"
+	"SET statement_timeout = '60s'; SET idle_session_timeout = '30s'"
 
 static const json_t *
 change_of(const Rotate *rotate)
@@ -52,12 +47,11 @@ log_in(Rotate *rotate, const Member *member, const char *role, bool as_temporary
 		json_object_get(document_get(rotate->ctl->document, "postgresql.authentication"), role);
 	Credentials user = { .options = section };
 	char conninfo[CONNINFO_MAX];
-	const char *keys[] = { "dbname",		  "password",		 "replication",
-						   "client_encoding", "connect_timeout", NULL };
-	const char *values[] = {
-		conninfo, user.password, strcmp(role, "replication") == 0 ? "true" : NULL,
-		"UTF8",	  "30",			 NULL
-	};
+	const SessionTarget target = { .kind = strcmp(role, "replication") == 0 ? SESSION_REPLICATION
+																			: SESSION_SQL,
+								   .conninfo = conninfo,
+								   .password = user.password,
+								   .parameters = SESSION_PARAMETERS("connect_timeout", "30") };
 	PGconn *conn = NULL;
 	Settings settings;
 
@@ -68,15 +62,12 @@ log_in(Rotate *rotate, const Member *member, const char *role, bool as_temporary
 						 user.password, sizeof(user.password));
 	if (ctl_settings(rotate->ctl, rotate->ctl->scope, &settings) &&
 		conninfo_for_tool(&settings, &user, member->conn_url, NULL, conninfo, sizeof(conninfo),
-						  &rotate->error))
-		conn = PQconnectdbParams(keys, values, 1);
+						  &rotate->error) &&
+		(conn = session_open(&target, &rotate->error)) == NULL)
+		error_wrap(&rotate->error, "could not log in to member \"%s\" as \"%s\"", member->name,
+				   user.username);
 	settings_free(&settings);
-	if (conn == NULL || PQstatus(conn) == CONNECTION_OK)
-		return conn;
-	error_set(&rotate->error, "could not log in to member \"%s\" as \"%s\": %.*s", member->name,
-			  user.username, (int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
-	PQfinish(conn);
-	return NULL;
+	return conn;
 }
 
 /* The statements are one transaction. */
@@ -128,9 +119,8 @@ lock_primary(Rotate *rotate)
 					   ? log_in(rotate, leader_of(rotate), "superuser", false)
 					   : NULL;
 
-	if (conn != NULL &&
-		execute(&rotate->error, conn, "%s", session_timeouts_sql(PQserverVersion(conn))) &&
-		execute(&rotate->error, conn, SESSION_SQL) && execute(&rotate->error, conn, LOCK_SQL) &&
+	if (conn != NULL && session_stop_logging(conn, &rotate->error) &&
+		execute(&rotate->error, conn, SETTINGS_SQL) && execute(&rotate->error, conn, LOCK_SQL) &&
 		rotate_is_current(rotate))
 		return conn;
 	PQfinish(conn);

@@ -20,6 +20,7 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "postgres/session.h"
 
 #define PATIENCE_MS 10000 /* without more WAL */
 #define POLL_US		200000
@@ -30,23 +31,22 @@ static bool
 identify(const json_t *user, const char *host, const char *port, OtherSite *site,
 		 bool *is_reachable, Error *error)
 {
-	static const char *const keys[] = { "host",	   "port",	   "replication", "connect_timeout",
-										"user",	   "password", "sslmode",	  "sslrootcert",
-										"sslcert", "sslkey",   "sslpassword", NULL };
-	const char *values[sizeof(keys) / sizeof(keys[0])] = { host, port, "true", "3",
-														   text_of(user, "username") };
-	PGresult *result = NULL;
+	const SessionTarget target = { .kind = SESSION_REPLICATION,
+								   .role = user,
+								   .host = host,
+								   .parameters =
+									   SESSION_PARAMETERS("port", port, "connect_timeout", "3") };
+	PGresult *result;
 	PGconn *conn;
 	bool ok;
 
-	for (int i = 5; keys[i] != NULL; i++)
-		values[i] = text_of(user, keys[i]);
-	*is_reachable = PQpingParams(keys, values, 0) == PQPING_OK;
+	*is_reachable = session_ping(&target);
 	if (!*is_reachable)
 		return error_set(error, "host %s, port %s does not accept connections", host, port);
-	conn = PQconnectdbParams(keys, values, 0);
-	if (PQstatus(conn) == CONNECTION_OK)
-		result = PQexec(conn, "IDENTIFY_SYSTEM");
+	conn = session_open(&target, error);
+	if (conn == NULL)
+		return false;
+	result = PQexec(conn, "IDENTIFY_SYSTEM");
 	ok = PQresultStatus(result) == PGRES_TUPLES_OK && PQntuples(result) == 1 &&
 		 PQnfields(result) >= 3 && strchr(PQgetvalue(result, 0, 2), '/') != NULL;
 	if (ok)
@@ -66,7 +66,7 @@ identify(const json_t *user, const char *host, const char *port, OtherSite *site
 		}
 	}
 	else
-		error_set(error, "%.*s", (int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
+		(void) session_error(conn, error);
 	PQclear(result);
 	PQfinish(conn);
 	return ok;

@@ -22,12 +22,9 @@
 #define RETRY_MIN_MS	250
 #define RETRY_DOUBLINGS 4
 
-/* The defaults of the role or database must not change what the queries do. */
 static const char setup_sql[] =
-	"SET application_name = 'patroni_bgw citus'; SET search_path = pg_catalog; "
-	"SET default_transaction_read_only = off; SET default_transaction_isolation = 'read "
-	"committed'; SET statement_timeout = '60s'; SET client_connection_check_interval = 200; "
-	"SET client_min_messages = error";
+	"SET application_name = 'patroni_bgw citus'; SET statement_timeout = '60s'; "
+	"SET client_connection_check_interval = 200; SET client_min_messages = error";
 
 static void
 ignore_notice(void *context, const char *message)

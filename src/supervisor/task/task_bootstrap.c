@@ -19,6 +19,7 @@
 #include <libpq-fe.h>
 
 #include "postgres/postgres_files.h"
+#include "postgres/session.h"
 #include "postgres/session_timeouts.h"
 #include "postgres/data_files.h"
 #include "supervisor/task/task_citus.h"
@@ -263,6 +264,7 @@ run_post_script(TaskWork *work, const char *conninfo, Error *error)
 	fputc('\n', file);
 	fclose(file);
 	task_report("L1 running post_bootstrap script \"%s\"", work->words[0]);
+	/* the script is the user's, so it keeps the usual search_path and role */
 	snprintf(options, sizeof(options), "-c synchronous_commit=local%s",
 			 session_timeouts_options(task_version_num(settings)));
 	ok = tool_run_with(work, pgpass, options, false, 1, error);
@@ -277,7 +279,8 @@ run_post_script(TaskWork *work, const char *conninfo, Error *error)
  */
 static void __attribute__((noreturn)) give_up(TaskWork *work, const char *conninfo, Error *error)
 {
-	bool answers = !task_is_cancelled() && conninfo[0] != '\0' && PQping(conninfo) == PQPING_OK;
+	bool answers = !task_is_cancelled() && conninfo[0] != '\0' &&
+				   session_ping(&(SessionTarget){ .conninfo = conninfo });
 
 	task_redact(work->settings, error->message);
 	task_leave(work, answers ? HA_TASK_IMPOSSIBLE : HA_TASK_FAILED, error->message);
@@ -306,16 +309,6 @@ make_roles(TaskWork *work, PGconn *conn, const char *conninfo, Error *error)
 void
 task_post_bootstrap(TaskWork *work)
 {
-	static const char *const quiet[] = {
-		"SET log_statement TO none",
-		"SET log_min_duration_statement TO -1",
-		"SET log_min_error_statement TO log",
-		"SET log_duration TO off",
-		"SET synchronous_commit TO local",
-		"SET search_path TO pg_catalog",
-		"SET pg_stat_statements.track_utility TO off",
-		"SET pgaudit.log TO none",
-	};
 	const Settings *settings = work->settings;
 	char conninfo[CONNINFO_MAX];
 	char value[64];
@@ -330,9 +323,9 @@ task_post_bootstrap(TaskWork *work)
 		error_wrap(&error, "could not connect to the new server");
 		give_up(work, conninfo, &error);
 	}
-	for (size_t i = 0; i < sizeof(quiet) / sizeof(quiet[0]); i++)
-		task_sql(conn, quiet[i], NULL); /* the last two may be unknown */
-	if (!make_roles(work, conn, conninfo, &error))
+	if (!session_stop_logging(conn, &error) ||
+		!task_sql(conn, "SET synchronous_commit TO local", &error) ||
+		!make_roles(work, conn, conninfo, &error))
 		give_up(work, conninfo, &error);
 	if (settings->database[0] != '\0' && strcmp(settings->database, "postgres") != 0)
 	{

@@ -17,7 +17,7 @@
 #include "cluster/text.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
-#include "postgres/session_timeouts.h"
+#include "postgres/session.h"
 
 const Credentials *
 task_rewind_user(const Settings *settings)
@@ -35,19 +35,15 @@ set_server_error(Error *error, const char *message)
 static PGconn *
 connect_as(const Credentials *user, const char *conninfo, const char *replication, Error *error)
 {
-	/* libpq takes no notice of what is NULL or empty */
-	const char *keys[] = { "dbname", "password", "replication", "client_encoding", NULL };
-	const char *values[] = { conninfo, user->password, replication, "UTF8", NULL };
-	PGconn *conn = PQconnectdbParams(keys, values, 1);
+	/* for another host, "conninfo" has all options of the role */
+	const SessionTarget target = { .kind = replication != NULL ? SESSION_REPLICATION : SESSION_SQL,
+								   .conninfo = conninfo,
+								   .role = user->options,
+								   .is_local = true,
+								   .password = user->password,
+								   .parameters = SESSION_PARAMETERS("replication", replication) };
 
-	/* replication commands are not subject to the timeouts */
-	if (PQstatus(conn) == CONNECTION_OK && replication == NULL)
-		PQclear(PQexec(conn, session_timeouts_sql(PQserverVersion(conn))));
-	if (PQstatus(conn) == CONNECTION_OK)
-		return conn;
-	set_server_error(error, PQerrorMessage(conn));
-	PQfinish(conn);
-	return NULL;
+	return session_open(&target, error);
 }
 
 /* To the member that the task's request names. */

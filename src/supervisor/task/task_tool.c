@@ -43,7 +43,7 @@
 #include "cluster/ascii.h"
 #include "daemon/process.h"
 #include "postgres/postgres_dir.h"
-#include "postgres/session_timeouts.h"
+#include "postgres/session.h"
 #include "supervisor/process_tree.h"
 
 /* What pg_rewind says with --progress before it changes anything (pg_rewind.c, main()). */
@@ -454,7 +454,7 @@ execute(const TaskWork *work, int output_fd, const char *pgpass, const char *pgo
 	if (pgpass != NULL)
 		setenv("PGPASSFILE", pgpass, 1);
 	if (pgoptions != NULL)
-		setenv("PGOPTIONS", pgoptions, 1);
+		(void) session_export_options(pgoptions);
 	execvp(work->words[0], work->words);
 	fprintf(stderr, "could not execute \"%s\": %s\n", work->words[0], strerror(errno));
 	_exit(127);
@@ -724,17 +724,14 @@ tool_run_in_time(TaskWork *work, Error *error)
 	return ok;
 }
 
-static const char *
-tool_session_options(const TaskWork *work)
-{
-	return session_timeouts_options(task_version_num(work->settings));
-}
-
 /* A server's tool. */
 bool
 tool_run(TaskWork *work, Error *error)
 {
-	return tool_run_with(work, NULL, tool_session_options(work), true, 1, error);
+	char options[SESSION_OPTIONS_MAX];
+
+	session_options(task_version_num(work->settings), NULL, options);
+	return tool_run_with(work, NULL, options, true, 1, error);
 }
 
 /* One that connects to the member that the request names, as this user. */
@@ -744,7 +741,8 @@ tool_run_as(TaskWork *work, const Credentials *user, Error *error)
 	char *lines = pgpass_lines(user, work->request->conn_url);
 	int fd = tool_secret_file(lines != NULL ? lines : ""); /* libpq warns about /dev/null */
 	char pgpass[64];
-	char options[512];
+	char settings[sizeof(work->session_options) + 16];
+	char options[SESSION_OPTIONS_MAX];
 	bool ok;
 
 	free(lines);
@@ -752,8 +750,8 @@ tool_run_as(TaskWork *work, const Credentials *user, Error *error)
 		return error_set(error, "could not create password file: %s", strerror(errno));
 	snprintf(pgpass, sizeof(pgpass), "/proc/self/fd/%d", fd);
 	/* the source would compile pg_rewind's recursive query, which takes longer than running it */
-	snprintf(options, sizeof(options), "%s -c jit=off %s", tool_session_options(work),
-			 work->session_options);
+	snprintf(settings, sizeof(settings), "-c jit=off %s", work->session_options);
+	session_options(task_version_num(work->settings), settings, options);
 	ok = tool_run_with(work, pgpass, options, true, 1, error);
 	close(fd);
 	return ok;
