@@ -2,11 +2,13 @@
 # and one line for each skipped test to file.skips.
 #
 #   make check      build, and test every feature; the last line is "N passed, N failed, N skipped"
-#   make check-all  also the long tests, sanitizers, linters, other versions of PostgreSQL,
-#                   other DCSs and third-party tools
-#   make check-release  what CI cannot afford; PARTS='citus soak' runs only those parts.
+#   make check-all  what CI runs: more tests, sanitizers, linters and other versions of PostgreSQL
+#   make check-release  all that CI leaves out; PARTS='citus manual' runs only those parts.
 #                   It ends with a list of what could not be run on this machine
-#   make record-times   copy the times of the last "make check-all" to t/times.txt
+#   make tier-NAME  only the TAP tests of that tier of t/plan.txt
+#   make plan       check that every TAP test is in a tier, and every tier within its budget
+#   make record-times   update t/times.txt from the last check, check-all or check-release
+#   make repeat     one TAP test many times under load: TEST=t/021_switchover.pl@17 COUNT=20 LOAD=2
 #   make unit sanitize pure layering released headers lint symbols store regress tap
 #   other-servers   their parts
 #   make tap-sanitized  the TAP tests with a sanitized supervisor, worker and extension
@@ -27,7 +29,7 @@
 
 .PHONY: check check-all check-release record-times test-build unit-programs test-programs sanitized-programs unit sanitize fuzz fuzz-node \
 	compatibility pure layering headers lint symbols store regress tap soak kubernetes \
-	other-servers experimental major-upgrades mixed-releases tap-sanitized clang released
+	other-servers experimental major-upgrades mixed-releases tap-sanitized clang released plan repeat
 
 check:
 	@+scripts/check.sh
@@ -35,28 +37,40 @@ check:
 check-all:
 	@+scripts/check.sh all
 
-PARTS = kubernetes citus upgrades packages arm64 long mutants sanitized soak
-check-release:
+PLAN_PARTS = $(shell scripts/plan.pl parts)
+PARTS = $(PLAN_PARTS) packages arm64 lint mutants fuzz sanitized soak-default soak-witness soak-sites
+check-release: plan
 	@+scripts/check.sh release $(PARTS)
 
-release-kubernetes: kubernetes
-release-upgrades: major-upgrades mixed-releases
-release-mutants: sim-mutants
-release-sanitized: fuzz fuzz-node tap-sanitized
-release-citus: test-build
-	@PATRONI_TEST_LONG=1 TAP_TIMEOUT=3600 scripts/tap.sh $(wildcard t/*_citus*.pl)
-release-long: test-build
-	@PATRONI_TEST_LONG=1 TAP_TIMEOUT=3600 scripts/tap.sh $$(grep -l PATRONI_TEST_LONG t/*.pl | grep -v _citus_)
+tier-%: test-build
+	@+runs=$$(scripts/plan.pl list $*) && scripts/tap.sh $$runs
+
+# A part without a recipe of its own is a tier of t/plan.txt.
+release-%: tier-% ;
+release-kubernetes: kubernetes ;
+release-lint: lint ;
+release-mutants: sim-digests sim-mutants ;
+release-fuzz: fuzz fuzz-node $(BUILD)/test/ha/test_sync_plan
+	@PATRONI_TEST_LONG=1 scripts/unit.sh $(BUILD)/test/ha/test_sync_plan
+release-sanitized:
+	@+$(MAKE) --no-print-directory tap-sanitized PROVE_TESTS="$$(scripts/plan.pl list check)"
 release-packages:
 	@+scripts/as-root-or-skip.sh packages sh -c 'scripts/install-deps.sh deb-check && $(MAKE) deb-check image-check'
 	@+scripts/tally.sh rpm $(MAKE) rpm
-release-arm64: arm64-check
-release-soak:
-	@+for name in default witness sites; do scripts/as-root-or-skip.sh "soak $$name" $(MAKE) soak TOPOLOGY=$$name MINUTES=15 || exit; done
+release-arm64: arm64-check ;
+release-soak-%:
+	@+scripts/as-root-or-skip.sh 'soak $*' $(MAKE) soak TOPOLOGY=$* MINUTES=15
+
+plan:
+	@scripts/tally.sh 'tiers and budgets' scripts/plan.pl check
+
+repeat: test-build
+	@+scripts/repeat.sh '$(TEST)' '$(COUNT)' '$(LOAD)'
 
 record-times:
-	{ grep '^#' t/times.txt && sort -k 3 '$(BUILD)/times.txt'; } > '$(BUILD)/times.new'
+	scripts/plan.pl record '$(BUILD)/times.txt' > '$(BUILD)/times.new'
 	mv '$(BUILD)/times.new' t/times.txt
+	@scripts/plan.pl check
 
 # What the TAP tests run.
 test-build: all $(BUILD)/patroni_replay $(BUILD)/store_contract
@@ -146,8 +160,7 @@ soak:
 # What only it can find: an API server of Kubernetes that answers otherwise than we think.
 kubernetes: all $(BUILD)/store_contract
 	@scripts/test-store.sh kube-apiserver kubernetes-server
-	@scripts/tap.sh t/203_kubernetes.pl t/208_kubernetes_bypass.pl t/330_kubernetes_faults.pl \
-		t/451_citus_kubernetes.pl
+	@+$(MAKE) --no-print-directory tier-kubernetes
 
 # What only it can find: a server of another major version that differs where we build on it.
 # The symbols, the settings and pg_regress.  t/plan.txt says which TAP tests run on which version.

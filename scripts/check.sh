@@ -75,7 +75,6 @@ compute() {
 	part test-programs -s -j"$(nproc)"
 	touch "$results/test-programs"
 	part clang -j"$(nproc)"
-	part sim-digests -j"$(nproc)"
 	part sim-check -j"$(nproc)"
 	part sim-mutants-recorded -j"$(nproc)"
 	part lint
@@ -94,22 +93,22 @@ count_clusters() {
 }
 
 check() {
-	tests=$("$here/tap-list.sh" "$mode") || exit 1
+	if [ "$mode" = all ]; then tier=ci; else tier=check; fi
 	compute > "$results/beside" &
 	beside=$!
+	part plan
 	part layering
 	part released
 	part pure
 	part symbols
 	part regress
 	[ "$mode" = quick ] || part store
-	part tap PROVE_TESTS="$(echo "$tests" | xargs)"
+	part "tier-$tier"
 	wait_for_part unit-programs
 	part unit
 	if [ "$mode" = all ]; then
 		count_clusters
 		part other-servers -k
-		part major-upgrades UPGRADES=15.18-17 UPGRADE_TESTS=t/581_upgrade_page.pl
 		wait_for_part test-programs
 		part sanitize
 	fi
@@ -122,9 +121,16 @@ check() {
 	cat "$tally.beside.skips" >> "$tally.skips" 2> /dev/null
 }
 
+# No release without a run of the manual's procedures: in that part, a skipped test is a failure.
+release_part() {
+	skipped=$(wc -l < "$tally.skips")
+	part "release-$1"
+	[ "$1" != manual ] || echo "0 $(($(wc -l < "$tally.skips") - skipped)) skipped procedures of the manual" >> "$tally"
+}
+
 part test-build -s -j"$(nproc)"
 if [ "$mode" = release ]; then
-	for name in "$@"; do part "release-$name"; done
+	for name in "$@"; do release_part "$name"; done
 else
 	check
 fi

@@ -12,7 +12,7 @@ set -eu
 cd "$(dirname "$0")/.."
 root=$PWD/${BUILD:-build}/experimental
 [ $# -gt 0 ] || set -- make --no-print-directory -s other-server-19 tap \
-	PROVE_TESTS="$(awk '$2 == "15,16,17,18" { printf "t/%s.pl@19 ", $1 }' t/plan.txt)"
+	PROVE_TESTS="$(awk '/ versions:[0-9]+,[0-9]+,[0-9]+/ { printf "t/%s.pl@19 ", $1 }' t/plan.txt)"
 if [ "$(id -u)" -ne 0 ] || ! command -v mmdebstrap > /dev/null; then
 	echo "this wants root and mmdebstrap" >&2
 	exit 1

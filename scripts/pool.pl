@@ -9,29 +9,13 @@ use strict;
 use warnings;
 
 use FindBin;
+use lib "$FindBin::Bin/../t/lib";
 use List::Util qw(first sum0);
 use POSIX qw(setsid);
+use TestPlan;
 
 # Tests with a short lease fail if they wait for a processor too long.
 use constant USABLE_SHARE => 0.85;
-use constant UNKNOWN_TIMES => { wall => 60, cpu => 20 };
-
-sub without_server { my ($name) = @_; return $name =~ s/@\d+$//r; }
-
-sub read_times
-{
-	my %times;
-
-	open(my $file, '<', "$FindBin::Bin/../t/times.txt") or return;
-	while (my $line = <$file>)
-	{
-		my ($wall, $cpu, $name) = $line =~ /^(\d+) (\d+) (.*)/ or next;
-
-		$times{ without_server($name) } = { wall => $wall + 1, cpu => $cpu };
-	}
-	close $file;
-	return %times;
-}
 
 sub start
 {
@@ -46,15 +30,15 @@ sub start
 
 my $max_jobs = shift;
 my $capacity = USABLE_SHARE * qx(nproc);
-my %times = read_times();
+my $plan = TestPlan->new;
 my (@waiting, %running);
 
 while (my $line = <>)
 {
 	my ($name, @command) = split /[\t\n]/, $line;
-	my $time = $times{ without_server($name) } // UNKNOWN_TIMES;
+	my $time = $plan->time_of($name);
 
-	push @waiting, { name => $name, command => \@command, wall => $time->{wall}, load => $time->{cpu} / $time->{wall} };
+	push @waiting, { name => $name, command => \@command, wall => $time->{wall}, load => $time->{cpu} / ($time->{wall} + 1) };
 }
 @waiting = sort { $b->{wall} <=> $a->{wall} || $a->{name} cmp $b->{name} } @waiting;
 

@@ -1,12 +1,33 @@
 #!/bin/sh
-# tap-one.sh STAGE RESULTS TEST[@VERSION]: run one TAP file for tap.sh, print how it went in one
-# piece, and leave its results in the directory RESULTS.
+# tap-one.sh STAGE RESULTS LABEL [NEXT_STAGE]: run one TAP file for tap.sh, print how it went in one
+# piece, and leave its results in the directory RESULTS.  NEXT_STAGE has the server to upgrade to.
 here=$(dirname "$0")
 stage=$1 label=$3
-test=${label%@*}
+test=${label%%[@+]*}
 name=$(basename "$test" .pl)
 result=$2/${label##*/}
-output=$stage/$name.output
+output=$stage/$name.output directory=$stage/tmp
+# Several variants of a test may run in one stage at once.
+case ${label#"$test"} in *[+-]*) output=$stage/${label##*/}.output directory=$stage/tmp/$$ ;; esac
+
+on_disk=$(grep '^# run on disk$' "$test")
+for variant in $(echo "$label" | cut -s -d + -f 2- | tr + ' '); do
+	case $variant in
+		long) export PATRONI_TEST_LONG=1 ;;
+		disk) on_disk=yes && export PATRONI_TEST_FSYNC=on ;;
+		*=*) export "${variant?}" ;;
+		*)
+			echo "$label: unknown variant \"$variant\"" >&2
+			exit 2
+			;;
+	esac
+done
+[ -z "$PATRONI_TEST_LONG" ] || export TAP_TIMEOUT="${TAP_TIMEOUT:-3600}"
+if [ -n "$4" ]; then
+	# shellcheck disable=SC1091 # stage.sh writes it
+	NEXT_BINDIR=$(. "$4/env" && echo "$PG_BINDIR")
+	export NEXT_BINDIR TAP_TIMEOUT="${TAP_TIMEOUT:-1800}"
+fi
 runner=$here/as-user.sh
 if grep -q '^# run as root$' "$test"; then runner=; fi
 
@@ -18,7 +39,7 @@ has_memory_for_files() {
 	findmnt -n -o OPTIONS /dev/shm | grep -q noexec && return 1
 	[ -w /dev/shm ] && [ "$(df --output=avail -BG /dev/shm | tr -dc 0-9)" -ge 8 ]
 }
-if [ -z "$PATRONI_TEST_LONG" ] && ! grep -q '^# run on disk$' "$test" && has_memory_for_files; then
+if [ -z "$PATRONI_TEST_LONG$on_disk" ] && has_memory_for_files; then
 	PATRONI_TEST_FILES=$(mktemp -d /dev/shm/tap.XXXXXX) && chmod 1777 "$PATRONI_TEST_FILES" || exit 1
 	export PATRONI_TEST_FILES
 	trap 'rm -rf --one-file-system "$PATRONI_TEST_FILES"' EXIT
@@ -29,10 +50,10 @@ trap 'kill $!; wait; exit 1' INT TERM
 began=$(date +%s)
 # shellcheck disable=SC2016 # the inner shell expands them
 $runner sh -c '
-	cd "$1/src" && . ../env && export TESTDIR="$1/tmp" TESTDATADIR="$1/tmp/data" TESTLOGDIR="$1/tmp/log" &&
-	export TEST_INITDB_ONCE="$1/tmp/initdb.$$" && mkdir -p -m 777 "$TESTDATADIR" "$TESTLOGDIR" &&
+	cd "$1/src" && . ../env && export TESTDIR="$3" TESTDATADIR="$3/data" TESTLOGDIR="$3/log" &&
+	export TEST_INITDB_ONCE="$1/tmp/initdb.$$" && mkdir -p -m 777 "$TESTDIR" "$TESTDATADIR" "$TESTLOGDIR" &&
 	exec timeout "${TAP_TIMEOUT:-1200}" perl -I "$PGXS_PERL" -I t -I t/lib "$2"' \
-	sh "$stage" "$test" > "$output" 2>&1 &
+	sh "$stage" "$test" "$directory" > "$output" 2>&1 &
 wait $!
 status=$?
 read -r good bad skipped <<- END
@@ -60,7 +81,7 @@ fi > "$result.failure"
 		echo "---"
 		tail -n 80 "$output"
 		# what the server's own test modules said and ran
-		tail -n 40 "$stage/tmp/tmp_check/log/regress_log_$name" 2> /dev/null
+		tail -n 40 "$directory/tmp_check/log/regress_log_$name" 2> /dev/null
 	fi
 	grep -a '^# measured: ' "$output"
 	uniq "$output.skips" | sed 's/^/# skipped: /'

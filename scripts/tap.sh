@@ -1,6 +1,7 @@
 #!/bin/sh
-# tap.sh [TEST[@VERSION]...]: the TAP tests in t/, on the staged server of $PG_CONFIG, or on that
-# major version of PostgreSQL.  A file that dies counts as one failed test in addition to its results.
+# tap.sh [TEST[@VERSION[-VERSION]][+VARIANT]...]...: the TAP tests in t/, on the staged server of
+# $PG_CONFIG or on that version of PostgreSQL (t/README.md).  A file that dies counts as one failed
+# test in addition to its results.
 #
 # All files share one pool (pool.pl) of at most $TAP_JOBS jobs, three for each processor by default.
 # These lines at the top of a test count:
@@ -13,7 +14,7 @@
 here=$(dirname "$0")
 build=${BUILD:-build}
 [ $# -gt 0 ] || set -- t/*.pl
-files=$(printf '%s\n' "$@" | sed 's/@.*//' | sort -u)
+files=$(printf '%s\n' "$@" | sed 's/[@+].*//' | sort -u)
 ls $files > /dev/null || exit 1
 default=$("${PG_CONFIG:-pg_config}" --version | sed 's/^PostgreSQL \([0-9]*\).*/\1/')
 work=$(mktemp -d) || exit 1
@@ -33,22 +34,30 @@ if grep -q 'next-etcd' $files; then
 	"$here/next-etcd.sh" "$build/stores/next-etcd"
 fi
 
-# make_stage VERSION: link $work/stages/VERSION to a new stage, unless that server is not available.
+# make_stage NAME VERSION: link $work/stages/NAME to a new stage, and set $stage.  Fails if that
+# server is not available.
 make_stage() {
-	if [ "$1" = "$default" ]; then
+	[ ! -e "$work/results/$2.skips" ] || return 1
+	if [ "$2" = "$default" ]; then
 		stage=$("$here/stage.sh") || exit 1
 	else
-		config=$("$here/build-for.sh" "$1")
+		config=$("$here/build-for.sh" "$2")
 		case $? in
-			0) stage=$(PG_CONFIG=$config BUILD=$build/$1 "$here/stage.sh") || exit 1 ;;
+			0) stage=$(PG_CONFIG=$config BUILD=$build/$2 "$here/stage.sh") || exit 1 ;;
 			3)
-				echo "PostgreSQL $1: this server is not available" | tee "$work/results/$1.skips"
-				return
+				echo "PostgreSQL $2: this server is not available" | tee "$work/results/$2.skips"
+				return 1
 				;;
 			*) exit 1 ;;
 		esac
 	fi
 	ln -s "$stage" "$work/stages/$1"
+}
+
+# need_stage VERSION: create the stage in which tests of that version run, unless it exists.
+need_stage() {
+	[ ! -e "$work/stages/$1" ] || return 0
+	make_stage "$1" "$1" || return 1
 	initdb=$(find "$stage/pg" -type f -name initdb)
 	cp -p "$initdb" "$initdb.real" && cat test/tools/initdb_once.sh > "$initdb" || exit 1
 	if grep -q '^use StoreTests;' $files && [ -d "$build/stores" ]; then
@@ -57,34 +66,33 @@ make_stage() {
 	if grep -q "program('weed')" $files; then
 		cp -r "$build/s3/stores/." "$stage/bin/"
 	fi
-	if [ "$1" -gt "$default" ] && grep -qi 'pgbouncer\|haproxy\|pgbackrest' $files; then
+	if [ "${1%%.*}" -gt "$default" ] && grep -qi 'pgbouncer\|haproxy\|pgbackrest\|^use MajorUpgrade' $files; then
 		"$here/newer-programs.sh" "$build/servers/tools/bin" pgbouncer:pgbouncer haproxy:haproxy pgbackrest:pgbackrest
 		[ ! -d "$build/servers/tools/bin" ] || cp -a "$build/servers/tools/bin/." "$stage/bin/"
 	fi
+	return 0
 }
 
-for version in $(printf '%s\n' "$@" | sed "s/^[^@]*\$/@$default/; s/.*@//" | sort -u); do
-	make_stage "$version"
-done
-
-# A test whose server is not available runs on the default one.
+# Without its server a test runs on the default one, and an upgrade is left out.
+touch "$work/alone" "$work/together" "$work/labels"
 for label in "$@"; do
-	case $label in
-		*@"$default") echo "${label%@*}" ;;
-		*@*) [ -e "$work/stages/${label#*@}" ] && echo "$label" || echo "${label%@*}" ;;
-		*) echo "$label" ;;
-	esac
-done | sort -u > "$work/labels"
-if grep -qv @ "$work/labels" && [ ! -e "$work/stages/$default" ]; then
-	make_stage "$default"
-fi
-touch "$work/alone" "$work/together"
-while read -r label; do
-	case $label in *@*) version=${label#*@} ;; *) version=$default ;; esac
-	if grep -q '^# run alone$' "${label%@*}"; then list=alone; else list=together; fi
-	printf '%s\t%s\t%s\t%s\t%s\n' "$label" "$here/tap-one.sh" "$(readlink "$work/stages/$version")" \
-		"$work/results" "$label" >> "$work/$list"
-done < "$work/labels"
+	test=${label%%[@+]*} plain=${label%%+*} next=
+	case $plain in *@*) version=${plain#*@} ;; *) version=$default ;; esac
+	if [ "$version" != "${version#*-}" ]; then
+		next=$work/stages/next-${version#*-}
+		[ -e "$next" ] || make_stage "${next##*/}" "${version#*-}" || continue
+		version=${version%-*}
+		need_stage "$version" || continue
+	elif [ "$version" = "$default" ] || ! need_stage "$version"; then
+		version=$default label=$test${label#"$plain"}
+		need_stage "$default"
+	fi
+	if grep -qxF "$label" "$work/labels"; then continue; fi
+	echo "$label" >> "$work/labels"
+	if grep -q '^# run alone$' "$test"; then list=alone; else list=together; fi
+	printf '%s\t%s\t%s\t%s\t%s\t%s\n' "$label" "$here/tap-one.sh" "$(readlink "$work/stages/$version")" \
+		"$work/results" "$label" "$next" >> "$work/$list"
+done
 stages=$(readlink "$work"/stages/*)
 
 stop() {

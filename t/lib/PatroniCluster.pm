@@ -1251,7 +1251,7 @@ sub default_config
 		unix_socket_directories => $cluster->{sockets},
 		dynamic_shared_memory_type => 'mmap',
 		shared_buffers => '16MB',
-		fsync => 'off',		# nothing here pulls the plug
+		fsync => $ENV{PATRONI_TEST_FSYNC} // 'off',		# nothing here pulls the plug
 		log_line_prefix => '%m [%p] ',
 		wal_keep_size => '64MB',
 		%{ $from{parameters} // {} });

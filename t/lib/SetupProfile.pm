@@ -22,7 +22,7 @@ sub is_wanted
 	return $ENV{PATRONI_TEST_PROFILE} eq 'setup' if $ENV{PATRONI_TEST_PROFILE};
 	my $name = $FindBin::Script =~ s/\.pl$//r;
 
-	return PatroniCluster::slurp("$FindBin::Bin/plan.txt") =~ /^\Q$name\E\s+\S+\s+setup\b/m;
+	return PatroniCluster::slurp("$FindBin::Bin/plan.txt") =~ /^\Q$name\E\s+setup\b/m;
 }
 
 # Whether a cluster was configured by setup itself, or has the profile and kept its heartbeats and quorum commit.

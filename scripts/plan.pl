@@ -1,0 +1,54 @@
+#!/usr/bin/perl
+# plan.pl list TIER    print the runs of a tier of t/plan.txt, as arguments for tap.sh
+# plan.pl parts        print the tiers that are parts of "make check-release"
+# plan.pl check        fail if a test is in no tier, or if a tier exceeds its budget
+# plan.pl record FILE  print t/times.txt, updated with the times in FILE
+
+use strict;
+use warnings;
+
+use FindBin;
+use lib "$FindBin::Bin/../t/lib";
+use List::Util qw(sum0);
+use TestPlan;
+
+my $plan = TestPlan->new($ENV{PLAN_DIRECTORY});
+
+sub check
+{
+	my @problems = $plan->omissions;
+
+	for my $tier ($plan->tiers)
+	{
+		my @labels = $plan->labels($tier);
+		my $cpu = sum0(map { $plan->time_of($_)->{cpu} } @labels);
+		my $excess = $cpu - $plan->budget($tier);
+
+		printf "%-18s %3d runs, %4d of %4d CPU seconds\n", $tier, scalar @labels, $cpu, $plan->budget($tier);
+		push @problems, "the tier $tier has no test" unless @labels;
+		push @problems, "the tier $tier exceeds its budget by $excess s\nHINT: Make a test cheaper, or move one to another tier."
+		  if $excess > 0;
+	}
+	print STDERR "plan.txt: $_\n" for @problems;
+	return !@problems;
+}
+
+# The times of other tiers stay; those of tests that no longer exist are dropped.
+sub record
+{
+	my ($path) = @_;
+	my %lines = map { (split ' ', $_, 3)[2] => $_ } map { TestPlan::read_lines($_) } "$plan->{directory}/times.txt", $path;
+
+	print "# Seconds of wall and CPU time of each TAP run and make target, on two cores.\n";
+	print "# The order of the pool and the budgets of plan.txt use them.  \"make record-times\" updates this file.\n";
+	print "$lines{$_}\n" for grep { !m{^t/(\w+)\.pl} || $plan->{tests}{$1} } sort keys %lines;
+	return;
+}
+
+my ($command, $argument) = (@ARGV, '', '');
+
+if ($command eq 'list') { print join(' ', $plan->labels($argument)), "\n"; }
+elsif ($command eq 'parts') { print join(' ', grep { !/^(?:check|ci)$/ } $plan->tiers), "\n"; }
+elsif ($command eq 'check') { exit(check() ? 0 : 1); }
+elsif ($command eq 'record') { record($argument); }
+else { die "usage: $0 list TIER | parts | check | record FILE\n"; }

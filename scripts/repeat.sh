@@ -1,0 +1,17 @@
+#!/bin/sh
+# repeat.sh RUN [COUNT [LOAD]]: run one TAP test COUNT (20) times, several at once, beside LOAD
+# busy processes (one for each processor).  Fails if any run fails, and then keeps the logs.
+here=$(dirname "$0")
+count=${2:-20} load=${3:-$(nproc)} busy=
+if [ -z "$1" ] || ! [ "$count" -gt 0 ] || ! [ "$load" -ge 0 ]; then
+	echo "usage: make repeat TEST=t/021_switchover.pl[@17] [COUNT=20] [LOAD=2]" >&2
+	exit 2
+fi
+trap '[ -z "$busy" ] || kill $busy' EXIT
+for _ in $(seq "$load"); do
+	# A session has a share of CPU time of its own.  The loop ends with this script, even if that is killed.
+	setsid sh -c "while kill -0 $$; do :; done" 2> /dev/null &
+	busy="$busy $!"
+done
+# shellcheck disable=SC2046 # the names of tests have no spaces
+"$here/tap.sh" $(seq -f "$1+REPETITION=%g" "$count")

@@ -1,0 +1,129 @@
+# TestPlan: reads t/plan.txt and t/times.txt, whose formats t/README.md explains.
+#
+# A run is named by a label, such as t/021_switchover.pl, t/051_slots.pl@17+long or t/581_upgrade_page.pl@17-18.
+
+package TestPlan;
+
+use strict;
+use warnings;
+
+use File::Basename qw(dirname);
+use File::Spec;
+use List::Util qw(first);
+
+# Assumed for a test that has no recorded time, and for a long variant of which only the short one has.
+use constant UNKNOWN_TIME => { wall => 90, cpu => 25 };
+use constant LONG_FACTOR => 3;
+
+my $RUN = qr/^(?:default|[\d.]+(?:-[\d.]+)?)(?:\+(?:long|disk|[A-Z_]+=[\w.:-]+))*$/;
+
+sub read_lines
+{
+	my ($path) = @_;
+
+	open(my $file, '<', $path) or die "could not open $path: $!\n";
+	chomp(my @lines = <$file>);
+	close $file;
+	return grep { !/^\s*(?:#|$)/ } @lines;
+}
+
+my $own_directory = File::Spec->rel2abs(dirname(__FILE__) . '/..');
+
+# The plan of a directory of tests, by default of t/.  Dies of a line that cannot be parsed.
+sub new
+{
+	my ($class, $directory) = @_;
+	my $self = bless { directory => $directory // $own_directory, tiers => [], tests => {}, times => {} }, $class;
+
+	for (read_lines("$self->{directory}/plan.txt"))
+	{
+		if (my ($tier, $seconds) = /^budget\s+(\S+)\s+(\d+)$/)
+		{
+			push @{ $self->{tiers} }, $tier;
+			$self->{budgets}{$tier} = $seconds;
+		}
+		elsif (!/^\[.*\]$/) { $self->add_test(split); }
+	}
+	for (read_lines("$self->{directory}/times.txt"))
+	{
+		my ($wall, $cpu, $label) = /^(\d+) (\d+) (.*)/ or die "times.txt: invalid line \"$_\"\n";
+
+		$self->{times}{$label} = { wall => $wall, cpu => $cpu };
+	}
+	return $self;
+}
+
+sub add_test
+{
+	my ($self, $name, $profile, @entries) = @_;
+
+	die "plan.txt: $name is listed twice\n" if $self->{tests}{$name};
+	die "plan.txt: the profile of $name must be \"setup\" or \"-\"\n" if ($profile // '') !~ /^(?:setup|-)$/;
+	$self->{tests}{$name} = { labels => {} };
+	for my $entry (@entries)
+	{
+		my ($tier, $runs) = split /:/, $entry, 2;
+
+		die "plan.txt: $name has the unknown tier \"$tier\"\n" unless $self->{budgets}{$tier};
+		for my $run (split /,/, $runs || 'default')
+		{
+			die "plan.txt: $name has the invalid run \"$run\"\n" if $run !~ $RUN;
+			push @{ $self->{tests}{$name}{labels}{$tier} }, "t/$name.pl" . ("\@$run" =~ s/^\@default//r);
+		}
+	}
+	return;
+}
+
+sub tiers { my ($self) = @_; return @{ $self->{tiers} }; }
+sub budget { my ($self, $tier) = @_; return $self->{budgets}{$tier} // die "plan.txt has no tier \"$tier\"\n"; }
+
+# The labels of the runs of a tier.
+sub labels
+{
+	my ($self, $tier) = @_;
+
+	$self->budget($tier);
+	return map { @{ $self->{tests}{$_}{labels}{$tier} // [] } } sort keys %{ $self->{tests} };
+}
+
+sub without_version { my ($label) = @_; return $label =~ s/\@[^+]*//r; }
+
+# {wall, cpu} of a run in seconds: as recorded, or else estimated from the most similar run.
+sub time_of
+{
+	my ($self, $label) = @_;
+	my $times = $self->{times};
+	my $wanted = without_version($label);
+	my $similar = $times->{$label} ? $label : first { without_version($_) eq $wanted } sort keys %$times;
+
+	return $times->{$similar} if $similar;
+	return UNKNOWN_TIME if $label !~ /\+/;
+	my $plain = $self->time_of($label =~ s/\+.*//r);
+
+	return { map { $_ => $plain->{$_} * ($label =~ /\+long/ ? LONG_FACTOR : 1) } qw(wall cpu) };
+}
+
+# A message for each test or long variant that no tier would really run.
+sub omissions
+{
+	my ($self) = @_;
+	my @messages = map { "$_ does not exist" } grep { !-e "$self->{directory}/$_.pl" } sort keys %{ $self->{tests} };
+
+	opendir(my $directory, $self->{directory}) or die "could not open $self->{directory}: $!\n";
+	for my $name (sort map { /^(\d.*)\.pl$/ } readdir $directory)
+	{
+		my $tiers = ($self->{tests}{$name} // {})->{labels} // {};
+		my @labels = map { @$_ } values %$tiers;
+		my $code = join "\n", read_lines("$self->{directory}/$name.pl");
+
+		push @messages, "$name is in no tier" unless @labels;
+		push @messages, "$name is in the tier check, but not in ci" if $tiers->{check} && !$tiers->{ci};
+		push @messages, "$name has a long variant, but no run with +long"
+		  if $code =~ /ENV\{PATRONI_TEST_LONG\}/ && !grep { /\+long/ } @labels;
+		push @messages, "$name needs two versions in each run, as in 17-18"
+		  if $code =~ /^use MajorUpgrade\b/m && grep { !/\@[\d.]+-/ } @labels;
+	}
+	return @messages;
+}
+
+1;
