@@ -123,7 +123,6 @@ extern const char *upgrade_server_options(Upgrade *up, const UpgradeSide *side);
 extern bool upgrade_pg_upgrade(Upgrade *up, bool only_checks);
 extern PGconn *upgrade_connect(Upgrade *up);
 extern PGconn *upgrade_connect_leader(Upgrade *up);
-extern PGconn *upgrade_login(Upgrade *up, const char *const *keys, const char *const *values);
 extern const char *upgrade_query(Upgrade *up, PGconn *conn, const char *sql, const char *parameter);
 
 /* upgrade_pgbouncer.c */

@@ -21,6 +21,7 @@
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
+#include "postgres/session.h"
 
 #define STOP_MS		  30000
 #define FIXED_PAUSE_S 3 /* stopping, starting and converting, apart from the schema */
@@ -191,13 +192,8 @@ query_databases(Upgrade *up, const char *sql)
 
 	for (size_t i = 0; text != NULL && i < json_array_size(names); i++)
 	{
-		PGconn *conn = upgrade_login(
-			up,
-			UPGRADE_WORDS("host", "port", "user", "password", "dbname", "client_encoding",
-						  "options"),
-			UPGRADE_WORDS(PQhost(up->conn), PQport(up->conn), PQuser(up->conn), PQpass(up->conn),
-						  json_string_value(json_array_get(names, i)), "UTF8",
-						  "-c search_path=pg_catalog -c statement_timeout=0"));
+		PGconn *conn = session_open_database(up->conn, json_string_value(json_array_get(names, i)),
+											 &up->error);
 		json_t *part;
 
 		text = upgrade_tick(up) ? upgrade_query(up, conn, sql, NULL) : NULL;
@@ -218,9 +214,11 @@ check_libraries(Upgrade *up)
 {
 	json_t *loads = query_databases(up, "SELECT json_agg(DISTINCT format('LOAD %L', probin)) FROM "
 										"pg_proc WHERE probin IS NOT NULL AND oid >= 16384");
-	PGconn *scratch = upgrade_login(
-		up, UPGRADE_WORDS("host", "port", "user", "dbname"),
-		UPGRADE_WORDS(up->work_dir, UPGRADE_PORT, text_of(up->plan, "user"), "postgres"));
+	const SessionTarget target = { .host = up->work_dir,
+								   .database = "postgres",
+								   .user = text_of(up->plan, "user"),
+								   .parameters = SESSION_PARAMETERS("port", UPGRADE_PORT) };
+	PGconn *scratch = session_open(&target, &up->error);
 	bool ok = loads != NULL && upgrade_query(up, scratch,
 											 "SELECT pg_stat_file(setting || '/patroni_worker.so') "
 											 "FROM pg_config WHERE name = 'PKGLIBDIR'",

@@ -15,19 +15,25 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "postgres/session.h"
 
 #define ANSWER_MS 5000
 
 static PGconn *
 open_console(Upgrade *up, const PgBouncer *where)
 {
-	return upgrade_login(up,
-						 UPGRADE_WORDS("host", "port", "user", "password", "dbname",
-									   "connect_timeout", "sslmode", "sslrootcert"),
-						 UPGRADE_WORDS(where->host, upgrade_text(up, "%d", where->port),
-									   where->username, where->password, "pgbouncer", "5",
-									   where->cacert[0] != '\0' ? "verify-full" : "",
-									   where->cacert));
+	const SessionTarget target = { .kind = SESSION_PLAIN,
+								   .host = where->host,
+								   .port = where->port,
+								   .database = "pgbouncer",
+								   .user = where->username,
+								   .password = where->password,
+								   .parameters = SESSION_PARAMETERS(
+									   "connect_timeout", "5", "sslmode",
+									   where->cacert[0] != '\0' ? "verify-full" : NULL,
+									   "sslrootcert", where->cacert) };
+
+	return session_open(&target, &up->error);
 }
 
 /* The result of the command that was sent, which the caller frees; NULL if it is late. */

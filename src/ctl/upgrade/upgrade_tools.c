@@ -15,7 +15,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -23,7 +22,8 @@
 #include "cluster/text.h"
 #include "ctl/local_server.h"
 #include "postgres/postgres_files.h"
-#include "postgres/session_timeouts.h"
+#include "postgres/program.h"
+#include "postgres/session.h"
 
 #define POLL_MS		 5
 #define JOBS_MAX	 8
@@ -48,31 +48,27 @@ upgrade_text(Upgrade *up, const char *format, ...)
 	return json_string_value(kept);
 }
 
-/* In the child.  Client programs connect as upgrade_connect() has. */
-static void
-execute(const Upgrade *up, const char *program, const char *const *words, int output)
+/* Client programs connect as upgrade_connect() has.  pg_upgrade uses both versions. */
+static pid_t
+start(Upgrade *up, const char *program, const char *const *words, int output)
 {
 	const char *arguments[OPTION_WORDS_MAX] = { program };
+	const Program tool = { .words = arguments,
+						   .output_fd = output,
+						   .error_fd = output,
+						   .directory = access(up->work_dir, X_OK) == 0 ? up->work_dir : "/",
+						   .death_signal = SIGKILL,
+						   .session = up->conn,
+						   .version_num = strcmp(words[0], "pg_upgrade") != 0 &&
+												  PQstatus(up->conn) == CONNECTION_OK
+											  ? PQserverVersion(up->conn)
+											  : up->old.major * 10000 };
 	int count = 1;
 
 	for (words++; *words != NULL && count < OPTION_WORDS_MAX - 1; words++)
 		if (**words != '\0')
 			arguments[count++] = *words;
-	(void) signal(SIGTERM, SIG_DFL);
-	local_config_scrub_environment();
-	if (up->conn != NULL)
-	{
-		setenv("PGHOST", PQhost(up->conn), 1);
-		setenv("PGPORT", PQport(up->conn), 1);
-		setenv("PGUSER", PQuser(up->conn), 1);
-	}
-	setenv("PGPASSWORD", up->agent.settings.superuser.password, 1);
-	setenv("PGOPTIONS", "-c statement_timeout=0 -c lock_timeout=0", 1);
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && dup2(output, STDOUT_FILENO) >= 0 &&
-		dup2(output, STDERR_FILENO) >= 0 && (chdir(up->work_dir) == 0 || chdir("/") == 0))
-		execvp(program, (char *const *) arguments);
-	dprintf(output, "could not run \"%s\": %s", program, strerror(errno));
-	_exit(127);
+	return program_start(&tool, &up->error);
 }
 
 /* Log all of the output, and return its last lines as one. */
@@ -101,12 +97,10 @@ upgrade_run(Upgrade *up, const char *directory, const char *const *words)
 	const char *program =
 		directory != NULL ? upgrade_text(up, "%s/%s", directory, words[0]) : words[0];
 	int output = memfd_create("output", MFD_CLOEXEC);
-	pid_t pid = output >= 0 ? fork() : -1;
+	pid_t pid = output >= 0 ? start(up, program, words, output) : -1;
 	int status = -1;
 
-	if (pid == 0)
-		execute(up, program, words, output);
-	if (pid < 0)
+	if (output < 0)
 		(void) upgrade_file_error(up, "run", program);
 	while (pid > 0 && waitpid(pid, &status, WNOHANG) == 0)
 	{
@@ -205,27 +199,6 @@ upgrade_connect(Upgrade *up)
 	return up->conn;
 }
 
-static void
-set_libpq_error(Upgrade *up, const PGconn *conn)
-{
-	const char *message = PQerrorMessage(conn);
-
-	error_set(&up->error, "%.*s", (int) strcspn(message, "\n"), message);
-}
-
-/* A connection that the caller closes.  If the first key is "dbname", it is a connection string. */
-PGconn *
-upgrade_login(Upgrade *up, const char *const *keys, const char *const *values)
-{
-	PGconn *conn = PQconnectdbParams(keys, values, strcmp(keys[0], "dbname") == 0);
-
-	if (PQstatus(conn) == CONNECTION_OK)
-		return conn;
-	set_libpq_error(up, conn);
-	PQfinish(conn);
-	return NULL;
-}
-
 /* Connect to the leader as pg_rewind does.  The caller closes the connection. */
 PGconn *
 upgrade_connect_leader(Upgrade *up)
@@ -241,10 +214,8 @@ upgrade_connect_leader(Upgrade *up)
 		error_set(&up->error, "the cluster has no leader");
 	else if (conninfo_for_tool(settings, user, leader->conn_url, NULL, conninfo, sizeof(conninfo),
 							   &up->error))
-		conn = upgrade_login(up, UPGRADE_WORDS("dbname", "password"),
-							 UPGRADE_WORDS(conninfo, user->password));
-	if (conn != NULL)
-		PQclear(PQexec(conn, session_timeouts_sql(PQserverVersion(conn))));
+		conn = session_open(&(SessionTarget){ .conninfo = conninfo, .password = user->password },
+							&up->error);
 	return conn;
 }
 
@@ -272,6 +243,6 @@ upgrade_query(Upgrade *up, PGconn *conn, const char *sql, const char *parameter)
 		PQclear(result);
 	}
 	if (value == NULL)
-		set_libpq_error(up, conn);
+		(void) session_error(conn, &up->error);
 	return value;
 }
