@@ -16,7 +16,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -32,6 +31,7 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/data_files.h"
 #include "postgres/member_files.h"
+#include "postgres/program.h"
 
 /* In the data directory, during the recovery. */
 #define FILE_PREFIX "patroni.restore."
@@ -226,12 +226,11 @@ configure(const Recovery *recovery, Error *error)
 static bool
 start_server(const Settings *settings, Server *server, Error *error)
 {
-	const char *name = settings_text(settings, "postgresql", "bin_name", "postgres");
 	char program[PATH_MAX];
 	char conf[PATH_MAX];
 	char hba[PATH_MAX];
 	const char *const words[] = {
-		program,
+		program_path(settings, "postgres", program),
 		"-D",
 		settings->data_dir,
 		conf,
@@ -264,26 +263,20 @@ start_server(const Settings *settings, Server *server, Error *error)
 		"--lc_messages=C",
 		NULL,
 	};
-	posix_spawn_file_actions_t actions;
 	int ends[2];
-	int failure;
 
-	snprintf(program, sizeof(program), "%s%s%s", settings->bin_dir,
-			 settings->bin_dir[0] != '\0' ? "/" : "", name != NULL ? name : "postgres");
 	snprintf(conf, sizeof(conf), "--config-file=%s/" CONF_FILE, settings->data_dir);
 	snprintf(hba, sizeof(hba), "--hba_file=%s/" HBA_FILE, settings->data_dir);
 	if (pipe2(ends, O_CLOEXEC) != 0)
 		return error_set(error, "could not create a pipe: %s", strerror(errno));
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, ends[1], STDERR_FILENO);
-	failure = posix_spawnp(&server->pid, program, &actions, NULL, (char *const *) words, environ);
-	posix_spawn_file_actions_destroy(&actions);
+	server->pid = program_start(&(Program){ .words = words, .error_fd = ends[1] }, error);
 	close(ends[1]);
 	server->log_fd = ends[0];
-	if (failure == 0)
+	if (server->pid > 0)
 		return true;
 	close(ends[0]);
-	return error_set(error, "could not run \"%s\": %s", program, strerror(failure));
+	server->pid = 0;
+	return false;
 }
 
 /* What follows the first occurrence of "marker"; NULL if there is none. */

@@ -12,7 +12,7 @@
 #include "config/config_internal.h"
 #include "ctl/local_server.h"
 #include "ctl/rotate/rotate.h"
-#include "postgres/session_timeouts.h"
+#include "postgres/session.h"
 
 /* Run the statement that a query with three parameters returns. */
 static bool
@@ -99,30 +99,21 @@ permanent_superuser(const Settings *settings)
 bool
 restore_roles(const Recovery *recovery, pid_t postmaster, Error *error)
 {
-	static const char options[] =
-		"-c search_path=pg_catalog -c default_transaction_read_only=off -c log_statement=none "
-		"-c log_min_duration_statement=-1 -c log_min_duration_sample=-1 "
-		"-c log_transaction_sample_rate=0 -c log_min_error_statement=panic "
-		"-c pg_stat_statements.track_utility=off -c pgaudit.log=none -c client_min_messages=error";
 	const Settings *settings = recovery->settings;
 	char host[64];
-	const char *keys[] = { "host", "port", "user", "dbname", "options", NULL };
-	const char *values[] = { host,
-							 "5432",
-							 permanent_superuser(settings),
-							 settings->database[0] != '\0' ? settings->database : "postgres",
-							 options,
-							 NULL };
+	const SessionTarget target = { .kind = SESSION_UNLOGGED,
+								   .host = host,
+								   .port = 5432,
+								   .database = settings->database[0] != '\0' ? settings->database
+																			 : "postgres",
+								   .user = permanent_superuser(settings),
+								   .settings = "-c client_min_messages=error" };
 	PGconn *conn;
 	bool ok;
 
 	snprintf(host, sizeof(host), "/proc/%d/cwd", (int) postmaster);
-	conn = PQconnectdbParams(keys, values, 0);
-	ok = PQstatus(conn) == CONNECTION_OK ||
-		 error_set(error, "could not connect to the restored server: %.*s",
-				   (int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
-	if (ok)
-		PQclear(PQexec(conn, session_timeouts_sql(PQserverVersion(conn))));
+	conn = session_open(&target, error);
+	ok = conn != NULL || error_wrap(error, "could not connect to the restored server");
 	/* rotate-password may have been running at the recovery target */
 	ok = ok &&
 		 local_server_run(conn, "DROP ROLE IF EXISTS " ROTATION_TEMPORARY_ROLE, NULL, error) &&
