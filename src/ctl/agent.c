@@ -19,15 +19,10 @@
 #include "command/rolling.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
+#include "postgres/session.h"
 
 #define WATCH_MS 10000 /* for the view to show a write */
 #define POLL_US	 5000
-
-/* These would direct the programs that an agent runs to another server, or to systemd. */
-static const char *const foreign_variables[] = { "NOTIFY_SOCKET", "PGDATA",		"PGDATABASE",
-												 "PGHOST",		  "PGHOSTADDR", "PGOPTIONS",
-												 "PGPASSWORD",	  "PGPORT",		"PGSERVICE",
-												 "PGUSER" };
 
 static void
 kill_process_group(int signal_number)
@@ -74,8 +69,10 @@ agent_open(Agent *agent, Ctl *ctl)
 		(void) ctl_fail_with_problems(&problems);
 	local_config_free(local);
 	config_problems_free(&problems);
-	for (size_t i = 0; i < sizeof(foreign_variables) / sizeof(foreign_variables[0]); i++)
-		(void) unsetenv(foreign_variables[i]);
+	/* these would direct the programs that an agent runs to another server, or to systemd */
+	session_clear_environment();
+	(void) unsetenv("PGDATA");
+	(void) unsetenv("NOTIFY_SOCKET");
 	if (ok)
 		agent_wait(agent, 0);
 	return ok;
