@@ -79,7 +79,7 @@ like(follow('Verifying a backup', 'backup verify'), qr/^0 .*Success: backup \S+I
 is(join('', grep { -d } glob "$first->{directory}/pgbackrest-*/*"), '', '... and leaves no scratch directory');
 
 my ($full, $middle, $last) = labels_in($repository, 'demo');
-like(follow('Taking backups', 'backup list'), qr/^0 .*$full +\| full .*$last \| incr [^\n]*\Q$primary->{host}\E[^\n]*\+00 \|\n.*WAL archiving: ok\n Next backup: \S+ 0?$hour:00:00/s,
+like(follow('Taking backups', 'backup list'), qr/^0 .*$full +\| full .*$last \| incr [^\n]*\Q$primary->{host}\E[^\n]*\+00 \| \d+ +\|\n.*WAL archiving: ok\n Next backup: \S+ 0?$hour:00:00/s,
 	'list shows the backups, the verification and the schedule');
 like(sql($standby, $page->fetch('Taking backups', 'SELECT label')), qr/^$full\|full\|20[^|]+\|\n$middle\|incr\|20[^|]+\|\n$last\|incr\|20[^|]+\|20/, 'so does the view');
 like(follow('Taking backups', 'edit-config', '--force'), qr/^0 /, 'the schedule is changed');

@@ -61,12 +61,19 @@ ok(!$cluster->key_json('config')->{backup}, 'the configuration is unchanged');
 $one->sql('ALTER SYSTEM RESET archive_command');
 $one->sql('SELECT pg_reload_conf()');
 like(enable(%secrets{'first'}), qr/^0 .*Success: backup \S+F is complete/s, 'backups to S3 are enabled');
+ok($one->wait_for_log(qr/this cluster now owns the backup repository/), '... and the owner is recorded there');
 
 $two->start;
 $cluster->wait_until_streaming;
 like($two->log_text, qr/cloning backup \S+ from the repository.*restored log file/s, 'a new member is cloned from S3');
 is($two->sql('SELECT count(*) FROM t'), 1000, '... and has the data');
 is((stat conf_of($two))[2] & oct 777, oct 600, 'the file with the key is private');
+$cluster->is_soon(sub {
+	my (undef, $record) = PatroniCluster::run_command([ PatroniCluster::as_user(), 'pgbackrest', '--config=' . conf_of($two), 'repo-get', "backup/$cluster->{scope}/patroni_bgw.owner" ]);
+
+	return scalar keys %{ JSON::PP::decode_json($record)->{members} };
+}, 2, 'both members may archive');
+$cluster->is_soon(sub { -e "$two->{directory}/patroni.backup" }, 1, '... and both record the repository');
 
 if ($ENV{PATRONI_TEST_LONG})
 {

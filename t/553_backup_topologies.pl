@@ -23,7 +23,7 @@ sub test_sites
 	my ($north, $south) = map {
 		my $multisite = { name => $_, scope => 'witness', etcd3 => $one->{config}{etcd3} };
 
-		PatroniCluster->new($_, members => 1, dcs => { ttl => 20, retry_timeout => 8 }, config => sub { $_[1]{multisite} = $multisite; small_wal(@_) });
+		PatroniCluster->new('sites', members => 1, dcs => { ttl => 20, retry_timeout => 8 }, config => sub { $_[1]{multisite} = $multisite; small_wal(@_) });
 	} qw(north south);
 	my ($old, $new) = map { $_->nodes } $north, $south;
 
@@ -37,7 +37,8 @@ sub test_sites
 	is(reasons_of($new), '', '... and misses none');
 	$north->wait_for('south could take over', sub { $old->rest('/metrics')->{content} =~ /^patroni_multisite_can_take_over\S+ 1/m }, every_ms => 500);
 	like(ctl($old, qw(site-switchover --force --target-site south)), qr/^0 /, 'the sites are switched');
-	is(wait_for_backups($south, 1)->{backups}[0]{type}, 'full', 'the new primary site takes a backup');
+	is(wait_for_backups($south, 2)->{backups}[-1]{type}, 'full', 'the new primary site takes a backup');
+	ok($new->wait_for_log(qr/owns the backup repository: this site is the primary site/), '... into the same stanza, without waiting');
 	$_->stop for $old, $new;
 	return;
 }

@@ -10,6 +10,7 @@
  */
 #include "command/backup_state.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/fields.h"
@@ -19,6 +20,11 @@
 #define RETRY_DOUBLINGS 7	  /* up to 32 minutes */
 #define FIRST_BACKUP_S	86400 /* for so long, a first backup in progress is no reason for concern */
 #define TAKE_ONE		"Take one, and see why it fails: patroni_ctl backup now"
+
+#define RENEWALS_PER_TIMEOUT 4
+#define GAP_BACKUP_EVERY_S	 600 /* while WAL keeps being dropped */
+
+static const char *const role_names[] = { "owner", "waiting", "copy" };
 
 /* A member of the key, borrowed; NULL if it is absent or describes another repository. */
 json_t *
@@ -49,7 +55,19 @@ backup_newest(const BackupFacts *facts)
 																					 : NULL;
 }
 
-/* A number that changes when an earlier check of the repository no longer counts (FNV-1a). */
+/* FNV-1a */
+static int64_t
+hash_texts(const char *const *parts, size_t count)
+{
+	uint32_t hash = 2166136261U;
+
+	for (size_t i = 0; i < count; i++)
+		for (const char *c = parts[i]; *c != '\0'; c++)
+			hash = (hash ^ (unsigned char) *c) * 16777619U;
+	return hash;
+}
+
+/* A number that changes when an earlier check of the repository no longer counts. */
 int64_t
 backup_digest(const BackupFacts *facts)
 {
@@ -57,16 +75,81 @@ backup_digest(const BackupFacts *facts)
 							text_of(facts->section, "credentials"),
 							text_of(backup_newest(facts), "label"),
 							facts->view->system_identifier };
-	uint32_t hash = 2166136261U;
 
-	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
-		for (const char *c = parts[i]; *c != '\0'; c++)
-			hash = (hash ^ (unsigned char) *c) * 16777619U;
-	return hash;
+	return hash_texts(parts, sizeof(parts) / sizeof(parts[0]));
 }
 
-static const Member *
-leader_of(const BackupFacts *facts)
+/* A number that changes with what each member keeps in files: the configuration, and the role. */
+int64_t
+backup_settings_digest(const BackupFacts *facts)
+{
+	const char *config = facts->view->config_json;
+	const char *parts[] = { config != NULL ? config : "", role_names[backup_role(facts)] };
+
+	return hash_texts(parts, sizeof(parts) / sizeof(parts[0]));
+}
+
+/* What this cluster is to the repository. */
+BackupRole
+backup_role(const BackupFacts *facts)
+{
+	const char *role = json_string_value(backup_state_get(facts, "role"));
+
+	if (role == NULL)
+		return BACKUP_ROLE_OWNER;
+	return strcmp(role, role_names[BACKUP_ROLE_COPY]) == 0 ? BACKUP_ROLE_COPY : BACKUP_ROLE_WAITING;
+}
+
+/* A part of "consent", borrowed; NULL if it is absent or for another repository. */
+json_t *
+backup_consent(const BackupFacts *facts, const char *name)
+{
+	const BackupFacts consent = { .section = facts->section,
+								  .state = json_object_get(facts->state, "consent") };
+
+	return backup_state_get(&consent, name);
+}
+
+/* The last survey of the archive, borrowed; NULL if a backup or promotion has followed it. */
+json_t *
+backup_archive(const BackupFacts *facts)
+{
+	json_t *archive = backup_state_get(facts, "archive");
+	const Member *leader = backup_leader(facts);
+
+	if (strcmp(text_of(archive, "system_id"), facts->view->system_identifier) != 0 ||
+		strcmp(text_of(archive, "label"), text_of(backup_newest(facts), "label")) != 0 ||
+		(leader != NULL && leader->timeline > number_of(archive, "timeline")))
+		return NULL;
+	return archive;
+}
+
+/* The time between two renewals of the owner's file. */
+int64_t
+backup_renewal_ms(const BackupFacts *facts)
+{
+	return backup_seconds(facts->section, "owner_timeout") * 1000 / RENEWALS_PER_TIMEOUT;
+}
+
+/* Should this member check the repository, "idle_ms" after its agent last ran? */
+bool
+backup_check_is_due(const BackupFacts *facts, const char *member, int64_t idle_ms)
+{
+	const json_t *check = json_object_get(backup_state_get(facts, "members"), member);
+	int64_t every_s = text_of(check, "message")[0] != '\0' ? RETRY_FIRST_S : BACKUP_CHECK_EVERY_S;
+
+	if (backup_state_get(facts, "backups") == NULL && backup_role(facts) == BACKUP_ROLE_OWNER)
+		return false;
+	if (cluster_is_leader(facts->view, member) && !facts->is_standby_cluster &&
+		backup_role(facts) != BACKUP_ROLE_COPY && idle_ms >= backup_renewal_ms(facts))
+		return true;
+	return idle_ms >= every_s * 1000 || number_of(check, "digest") != backup_digest(facts) ||
+		   number_of(check, "settings") != backup_settings_digest(facts);
+}
+
+/* The leader's member key, borrowed; NULL if there is none. */
+const Member *
+backup_leader(const BackupFacts *facts)
 {
 	return facts->view->has_leader ? cluster_find_member(facts->view, facts->view->leader) : NULL;
 }
@@ -75,7 +158,7 @@ leader_of(const BackupFacts *facts)
 Lsn
 backup_archive_gap(const BackupFacts *facts)
 {
-	const Member *leader = leader_of(facts);
+	const Member *leader = backup_leader(facts);
 
 	return leader != NULL ? leader->archive.gap_lsn : 0;
 }
@@ -142,6 +225,26 @@ awaits_retry(const BackupFacts *facts)
 		   elapsed < RETRY_FIRST_S << (doublings < RETRY_DOUBLINGS ? doublings : RETRY_DOUBLINGS);
 }
 
+/* The first segment that the repository lacks after the newest backup; "" = none. */
+static const char *
+missing_segment(const BackupFacts *facts)
+{
+	return text_of(backup_archive(facts), "missing");
+}
+
+static bool
+gap_needs_backup(const BackupFacts *facts)
+{
+	const json_t *newest = backup_newest(facts);
+	Lsn gap = backup_archive_gap(facts);
+
+	if (gap != 0 && gap != (Lsn) number_of(facts->state, "gap_lsn"))
+		return true;
+	return missing_segment(facts)[0] != '\0' &&
+		   (!json_is_true(json_object_get(note_of(facts, newest), "follows_gap")) ||
+			llabs(facts->now - number_of(newest, "finished_at")) >= GAP_BACKUP_EVERY_S);
+}
+
 /* The type of backup that the leader should take now, "full" or "incr"; NULL if none is due. */
 const char *
 backup_due(const BackupFacts *facts)
@@ -149,17 +252,17 @@ backup_due(const BackupFacts *facts)
 	const json_t *newest = backup_newest(facts);
 	int64_t served = number_of(facts->state, "served");
 	int64_t next = next_scheduled(facts);
-	Lsn gap = backup_archive_gap(facts);
 
 	if (text_of(facts->section, "repository")[0] == '\0' || facts->is_standby_cluster ||
-		facts->view->system_identifier[0] == '\0' || awaits_retry(facts))
+		facts->view->system_identifier[0] == '\0' || awaits_retry(facts) ||
+		backup_role(facts) != BACKUP_ROLE_OWNER)
 		return NULL;
 	if (newest == NULL || number_of(facts->state, "full_requested") > served ||
+		json_is_true(json_object_get(backup_archive(facts), "is_diverged")) ||
 		strcmp(text_of(facts->state, "system_id"), facts->view->system_identifier) != 0)
 		return "full";
 	if (number_of(facts->state, "requested") <= served && (next == 0 || facts->now < next) &&
-		(gap == 0 || gap == (Lsn) number_of(facts->state, "gap_lsn")) &&
-		backup_state_get(facts, "failure") == NULL)
+		!gap_needs_backup(facts) && backup_state_get(facts, "failure") == NULL)
 		return NULL;
 	if (find_unusable(facts) != NULL ||
 		facts->now >= period_start(facts, number_of(newest, "full_at")) +
@@ -240,6 +343,74 @@ judge_backups(const BackupFacts *facts, json_t *reasons)
 								text_of(note_of(facts, unusable), "verify_error")));
 }
 
+static void
+judge_role(const BackupFacts *facts, json_t *reasons)
+{
+	const char *writer = text_of(backup_state_get(facts, "other_owner"), "writer");
+
+	if (backup_role(facts) == BACKUP_ROLE_WAITING)
+		add_reason(reasons, "repository_not_owned", NULL,
+				   "Wait for backup.owner_timeout. WAL is kept meanwhile.",
+				   json_sprintf(
+					   "waiting to see whether the cluster at %s still uses the backup repository",
+					   writer));
+	else
+		add_reason(reasons, "repository_not_owned", NULL, BACKUP_COPY_HINT,
+				   json_sprintf("this cluster is a copy, without backups or WAL archiving: the "
+								"repository belongs to the cluster%s%s",
+								writer[0] != '\0' ? " at " : " that it was restored from", writer));
+}
+
+static void
+judge_archive(const BackupFacts *facts, json_t *reasons)
+{
+	const json_t *archive = backup_archive(facts);
+	json_int_t foreign =
+		json_integer_value(json_array_get(json_object_get(archive, "foreign_timelines"), 0));
+	int n_foreign = 0;
+	const char *label;
+	json_t *note;
+
+	/* cluster/verdict.c reports the gap that the leader knows of */
+	if (missing_segment(facts)[0] != '\0' && backup_archive_gap(facts) == 0)
+		add_reason(
+			reasons, "archive_gap", NULL,
+			"A backup follows automatically. To take it now: patroni_ctl backup now",
+			json_sprintf("the repository lacks WAL segment %s: nothing after it can be restored",
+						 missing_segment(facts)));
+	json_object_foreach(backup_state_get(facts, "notes"), label, note)
+	{
+		n_foreign += json_is_true(json_object_get(note, "is_foreign"));
+	}
+	if (json_is_true(json_object_get(archive, "is_timeline_shared")))
+		foreign = number_of(archive, "timeline");
+	if (foreign != 0)
+		add_reason(reasons, "repository_foreign", NULL,
+				   "Stop the copy of this cluster that wrote it, and move to a new repository: "
+				   "patroni_ctl backup enable --repository PATH-OR-URL",
+				   json_sprintf("the repository has a timeline %lld and %d backup%s that are not "
+								"in this cluster's history",
+								(long long) foreign, n_foreign, n_foreign == 1 ? "" : "s"));
+}
+
+static void
+judge_expiry(const BackupFacts *facts, json_t *reasons)
+{
+	const json_t *expiry = backup_state_get(facts, "expiry");
+	const char *held = json_string_value(json_array_get(json_object_get(expiry, "held"), 0));
+
+	if (held != NULL)
+		add_reason(reasons, "backup_expiry_held", NULL,
+				   "Run \"patroni_ctl backup enable\" with a longer --retention, or with "
+				   "--expire-existing.",
+				   json_sprintf("no backups are expired: that would remove %s, which this cluster "
+								"found in the repository",
+								held));
+	else if (expiry != NULL)
+		add_reason(reasons, "backup_failed", NULL, "Fix the cause, and run: patroni_ctl backup now",
+				   json_sprintf("could not expire backups: %s", text_of(expiry, "message")));
+}
+
 static json_t *
 list_reasons(const BackupFacts *facts)
 {
@@ -247,7 +418,14 @@ list_reasons(const BackupFacts *facts)
 
 	if (facts->is_standby_cluster || facts->view->system_identifier[0] == '\0')
 		return reasons;
-	judge_backups(facts, reasons);
+	if (backup_role(facts) != BACKUP_ROLE_OWNER)
+		judge_role(facts, reasons);
+	else
+	{
+		judge_backups(facts, reasons);
+		judge_archive(facts, reasons);
+		judge_expiry(facts, reasons);
+	}
 	for (int i = 0; i < facts->view->n_members; i++)
 	{
 		const char *name = facts->view->members[i].name;
@@ -265,11 +443,13 @@ list_reasons(const BackupFacts *facts)
 static const char *
 archiving_state(const BackupFacts *facts)
 {
-	const Member *leader = leader_of(facts);
+	const Member *leader = backup_leader(facts);
 
+	if (backup_role(facts) != BACKUP_ROLE_OWNER)
+		return backup_role(facts) == BACKUP_ROLE_COPY ? "off" : "waiting";
 	if (leader != NULL && leader->archive.failing[0] != '\0')
 		return "failing";
-	if (backup_archive_gap(facts) != 0)
+	if (backup_archive_gap(facts) != 0 || missing_segment(facts)[0] != '\0')
 		return "gap";
 	return leader != NULL && leader->archive.lsn != 0 ? "ok" : "unknown";
 }
@@ -278,6 +458,37 @@ static json_t *
 time_or_null(int64_t time)
 {
 	return time != 0 ? json_integer(time) : json_null();
+}
+
+/* The backups' ranges, oldest first.  Backups whose WAL ends at the same place share one. */
+static json_t *
+list_ranges(const BackupFacts *facts)
+{
+	json_t *ranges = json_array();
+	const json_t *backup;
+	size_t i;
+
+	json_array_foreach(backup_state_get(facts, "backups"), i, backup)
+	{
+		const json_t *note = note_of(facts, backup);
+		json_t *last = json_array_get(ranges, json_array_size(ranges) - 1);
+
+		if (number_of(note, "restorable_to") == 0)
+			continue;
+		if (last != NULL &&
+			json_equal(json_object_get(last, "end_lsn"), json_object_get(note, "end_lsn")) &&
+			number_of(last, "timeline") == number_of(note, "timeline") &&
+			strcmp(text_of(last, "version"), text_of(backup, "version")) == 0)
+			json_object_set(last, "to", json_object_get(note, "restorable_to"));
+		else
+			json_array_append_new(ranges, json_pack("{s:O, s:O, s:O, s:O, s:s}", "from",
+													json_object_get(note, "restorable_from"), "to",
+													json_object_get(note, "restorable_to"),
+													"end_lsn", json_object_get(note, "end_lsn"),
+													"timeline", json_object_get(note, "timeline"),
+													"version", text_of(backup, "version")));
+	}
+	return ranges;
 }
 
 /* The state of backups with its "reasons" for the verdict, as a new object; NULL if they are off. */
@@ -295,11 +506,15 @@ backup_summary(const BackupFacts *facts)
 		if (number_of(note, "verified_at") > verified_at)
 			verified_at = number_of(note, "verified_at");
 	}
-	return json_pack("{s:s, s:o, s:o, s:o, s:O?, s:O?, s:s, s:o}", "repository",
-					 text_of(facts->section, "repository"), "last_backup_at",
-					 time_or_null(number_of(backup_newest(facts), "finished_at")), "next_backup_at",
-					 time_or_null(facts->is_standby_cluster ? 0 : next_scheduled(facts)),
-					 "last_verified_at", time_or_null(verified_at), "running",
-					 backup_running(facts), "failure", backup_state_get(facts, "failure"),
-					 "archiving", archiving_state(facts), "reasons", list_reasons(facts));
+	return json_pack(
+		"{s:s, s:o, s:o, s:o, s:O?, s:O?, s:s, s:s, s:o, s:o}", "repository",
+		text_of(facts->section, "repository"), "last_backup_at",
+		time_or_null(number_of(backup_newest(facts), "finished_at")), "next_backup_at",
+		time_or_null(facts->is_standby_cluster || backup_role(facts) != BACKUP_ROLE_OWNER
+						 ? 0
+						 : next_scheduled(facts)),
+		"last_verified_at", time_or_null(verified_at), "running", backup_running(facts), "failure",
+		backup_state_get(facts, "failure"), "archiving", archiving_state(facts), "role",
+		role_names[backup_role(facts)], "ranges", list_ranges(facts), "reasons",
+		list_reasons(facts));
 }

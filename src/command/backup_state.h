@@ -3,14 +3,23 @@
  * backup_state.h
  *      The DCS key "backup": which backup is due, and what is reported.  No I/O.
  *
- *     repository      the one that the next seven entries describe
+ *     repository      the one that the entries up to "members" describe
  *     system_id       of the last backup that this cluster took there
  *     backups         the newest BACKUPS_LISTED of the repository, oldest first
  *     omitted         how many older ones it has
- *     notes           by label: member, verified_at, verify_error
+ *     notes           by label: member, verified_at, verify_error, follows_gap, is_foreign,
+ *                     and restorable_from, restorable_to, end_lsn and timeline
+ *     role            "waiting" or "copy"; absent in the owner (ctl/backup/backup_owner.c)
+ *     other_owner     as last seen: writer, serial, renewals, and by whom: member, since_ms
+ *     found           full backups that this cluster did not take, and may not expire
+ *     expiry          why the last one did not happen: held (labels) or message
+ *     archive         the last survey (ctl/backup/backup_survey.c): checked_at, system_id, id,
+ *                     timeline, highest_timeline, foreign_timelines, is_timeline_shared, and
+ *                     of the newest backup: label, is_diverged, next_segment, missing
  *     running         member, type, started_at, percent; valid while that member is the leader
  *     failure         of the last attempt: member, at, message, hint, count, request, digest
- *     members         by name, its last check of the repository: digest, message, hint
+ *     members         by name, its last check of the repository: digest, settings, message, hint
+ *     consent         of "backup enable": repository, take_over, expire (labels)
  *     requested       serial number of the last request; "full_requested", of a full backup
  *     served          the last request that was made before a successful backup began
  *     gap_lsn         the gap in the archive that was known at that time
@@ -28,6 +37,18 @@
 #define BACKUP_KEY	   "backup"
 #define BACKUPS_LISTED 100
 
+#define BACKUP_CHECK_EVERY_S 600
+#define BACKUP_COPY_HINT \
+	"Give it its own repository with \"patroni_ctl backup enable --repository\". If it replaces " \
+	"the other cluster, run: patroni_ctl backup enable --take-over"
+
+typedef enum BackupRole
+{
+	BACKUP_ROLE_OWNER,	 /* no other owner of the repository is known */
+	BACKUP_ROLE_WAITING, /* there is one, which may no longer exist: WAL is kept */
+	BACKUP_ROLE_COPY,	 /* it was active: WAL is discarded */
+} BackupRole;
+
 /* All pointers are borrowed. */
 typedef struct BackupFacts
 {
@@ -42,6 +63,13 @@ extern json_t *backup_state_get(const BackupFacts *facts, const char *name);
 extern json_t *backup_running(const BackupFacts *facts);
 extern json_t *backup_newest(const BackupFacts *facts);
 extern int64_t backup_digest(const BackupFacts *facts);
+extern int64_t backup_settings_digest(const BackupFacts *facts);
+extern const Member *backup_leader(const BackupFacts *facts);
+extern BackupRole backup_role(const BackupFacts *facts);
+extern json_t *backup_consent(const BackupFacts *facts, const char *name);
+extern json_t *backup_archive(const BackupFacts *facts);
+extern int64_t backup_renewal_ms(const BackupFacts *facts);
+extern bool backup_check_is_due(const BackupFacts *facts, const char *member, int64_t idle_ms);
 extern Lsn backup_archive_gap(const BackupFacts *facts);
 extern const char *backup_due(const BackupFacts *facts);
 extern bool backup_trial_awaits(const json_t *state, const char *member);

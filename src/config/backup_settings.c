@@ -18,6 +18,7 @@
 #include "config/config_internal.h"
 #include "config/seal.h"
 
+#define DAY_S	   86400
 #define LOWER_NAME "abcdefghijklmnopqrstuvwxyz0123456789-"
 #define ANY_NAME   LOWER_NAME "ABCDEFGHIJKLMNOPQRSTUVWXYZ_"
 #define S3_FORM	   "s3://BUCKET/PATH?endpoint=HOST[:PORT]&region=REGION"
@@ -54,6 +55,13 @@ backup_seconds(const json_t *section, const char *name)
 		(double) seconds <= row->maximum)
 		return seconds;
 	return strtoll(row->initial, NULL, 10);
+}
+
+/* The retention of the section, rounded up. */
+int64_t
+backup_retention_days(const json_t *section)
+{
+	return (backup_seconds(section, "retention") + DAY_S - 1) / DAY_S;
 }
 
 /* Can this text be a value in pgbackrest.conf, which has no quoting? */
@@ -181,12 +189,8 @@ print_path(FILE *out, const char *path)
 	}
 }
 
-/*
- * An archive_command or restore_command as a new string; NULL if out of memory.  Unless "condition"
- * is NULL, the command fails at once while that file of backup_path() is missing.
- */
-json_t *
-backup_wal_command(const Settings *settings, const char *condition, const char *arguments)
+static json_t *
+wal_command(const Settings *settings, const char *condition, bool is_gated, const char *arguments)
 {
 	char stanza[BACKUP_STANZA_MAX];
 	char path[PATH_MAX];
@@ -201,7 +205,15 @@ backup_wal_command(const Settings *settings, const char *condition, const char *
 	{
 		fputs("test -e ", out);
 		print_path(out, backup_path(settings, condition, path));
+		fputs(" && test ! -e ", out);
+		print_path(out, backup_path(settings, BACKUP_COPY, path));
 		fputs(" && ", out);
+	}
+	if (is_gated)
+	{
+		fputs("sh ", out);
+		print_path(out, backup_path(settings, BACKUP_GATE, path));
+		fputc(' ', out);
 	}
 	fputs("pgbackrest --config=", out);
 	print_path(out, backup_path(settings, BACKUP_CONF, path));
@@ -209,6 +221,16 @@ backup_wal_command(const Settings *settings, const char *condition, const char *
 	command = fclose(out) == 0 ? json_string(text) : NULL;
 	free(text);
 	return command;
+}
+
+/*
+ * A restore_command as a new string; NULL if out of memory.  Unless "condition" is NULL, it fails
+ * at once while that file of backup_path() is missing, and in a copy of the repository's owner.
+ */
+json_t *
+backup_wal_command(const Settings *settings, const char *condition, const char *arguments)
+{
+	return wal_command(settings, condition, false, arguments);
 }
 
 /* Steals the reference to the value. */
@@ -278,7 +300,7 @@ merge_backup(Merge *merge, json_t *document)
 		return false;
 	derive(parameters, "archive_mode", json_string("on"));
 	derive(parameters, "archive_timeout", json_string("60"));
-	derive(parameters, "archive_command", backup_wal_command(merge->to, NULL, "archive-push %p"));
+	derive(parameters, "archive_command", wal_command(merge->to, NULL, true, "archive-push %p"));
 	if (!merge->to->is_standby_cluster &&
 		document_get(document, "postgresql.recovery_conf.restore_command") == NULL)
 		derive(parameters, "restore_command",

@@ -16,12 +16,15 @@
 /* Files of a member, for backup_path(). */
 #define BACKUP_CONF			"pgbackrest.conf"
 #define BACKUP_READ_ARCHIVE "read-archive" /* restore_command does nothing without it */
-#define BACKUP_CLONED		"cloned"	   /* a clone from the repository has not streamed yet */
+#define BACKUP_GATE			"archive-gate" /* see postgres/repository_owner.c */
+#define BACKUP_COPY			"copy"	 /* the repository is another cluster's: WAL is discarded */
+#define BACKUP_CLONED		"cloned" /* a clone from the repository has not streamed yet */
 
 extern json_t *backup_section(const Settings *settings);
 extern bool backup_is_enabled(const Settings *settings);
 extern const char *backup_repository(const Settings *settings);
 extern int64_t backup_seconds(const json_t *section, const char *name);
+extern int64_t backup_retention_days(const json_t *section);
 extern json_t *backup_repository_options(const char *repository, Error *error);
 extern bool backup_value_is_plain(const char *text);
 extern const char *backup_stanza(const Settings *settings, char stanza[BACKUP_STANZA_MAX]);

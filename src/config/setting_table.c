@@ -150,6 +150,8 @@ const Setting setting_table[] = {
 	  DOC("Time between full backups. The others are incremental.") },
 	{ "dcs.backup", "retention", TIME(86400, 3162240000), DEFAULT("1209600"),
 	  DOC("How far back a restore remains possible, rounded up to days.") },
+	{ "dcs.backup", "owner_timeout", TIME(8, 86400), DEFAULT("120"),
+	  DOC("How long this cluster must be inactive before a restored one [takes over the repository](../backup-restore.md#one-writer-for-each-repository). It must exceed the duration of a failover.") },
 	{ "dcs.backup", "options", IS(MAP), DOC("Further options for `pgbackrest.conf`, such as `process-max`. Secrets are refused.") },
 	{ "dcs.standby_cluster", "host", IS(TEXT),
 	  DOC("Source of a [standby cluster](standby-cluster.md). Of several hosts the primary is followed; a single host may be a standby.", .type = "comma-separated list", .initial = "`localhost`") },

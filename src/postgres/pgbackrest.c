@@ -23,8 +23,8 @@
 #include "cluster/text.h"
 #include "config/seal.h"
 #include "postgres/data_owner.h"
+#include "postgres/repository_owner.h"
 
-#define DAY_S		   86400
 #define TICK_MS		   1000
 #define INFO_TIMEOUT_S 90
 #define STATUS_OTHER   99 /* of a stanza in "info": the message is an error */
@@ -67,7 +67,7 @@ print_configuration(FILE *out, const Settings *settings, Error *error)
 {
 	const json_t *section = backup_section(settings);
 	json_t *options = backup_repository_options(backup_repository(settings), error);
-	json_int_t days = (backup_seconds(section, "retention") + DAY_S - 1) / DAY_S;
+	json_int_t days = backup_retention_days(section);
 	char stanza[BACKUP_STANZA_MAX];
 	char directory[PATH_MAX];
 	const char *name;
@@ -83,6 +83,7 @@ print_configuration(FILE *out, const Settings *settings, Error *error)
 				  "time", "repo1-retention-full", days, "repo1-bundle", true, "compress-type",
 				  "zst", "start-fast", true, "log-level-file", "off", "log-path", directory,
 				  "lock-path", directory, "spool-path", directory));
+	json_object_set_new(options, "expire-auto", json_false()); /* see ctl/backup/backup_expire.c */
 	fprintf(out,
 			"# Do not edit: patroni_bgw writes this file from the section \"backup\".\n"
 			"[%s]\npg1-path=%s\npg1-port=%d\n\n[global]\n",
@@ -112,7 +113,7 @@ make_private_directory(const char *path, Error *error)
 		   error_set(error, "\"%s\" is not a directory of the user that runs PostgreSQL", path);
 }
 
-/* Write this member's pgbackrest.conf, unless it is up to date.  False: see "error". */
+/* Write this member's pgbackrest.conf and BACKUP_GATE, unless they are up to date.  False: see "error". */
 bool
 pgbackrest_configure(const Settings *settings, Error *error)
 {
@@ -128,7 +129,8 @@ pgbackrest_configure(const Settings *settings, Error *error)
 	if (ok)
 	{
 		ok = make_private_directory(backup_path(settings, "", path), error) &&
-			 file_replace(backup_path(settings, BACKUP_CONF, path), text, length, 0600, error);
+			 file_replace(backup_path(settings, BACKUP_CONF, path), text, length, 0600, error) &&
+			 repository_gate_write(settings, error);
 		data_owner_leave();
 	}
 	secret_free(text);
@@ -223,7 +225,9 @@ execute(const Settings *settings, const char *const *words, const PgBackRestWatc
 		;
 	if (is_canceled)
 		return error_set(error, "pgBackRest was canceled");
-	if (status == 0)
+	/* 1 is no error, but "not found" of repo-get --ignore-missing */
+	if (status == 0 ||
+		(copy != NULL && WIFEXITED(status) && WEXITSTATUS(status) == 1 && ftell(copy) == 0))
 		return true;
 	if (WIFSIGNALED(status))
 		return error_set(error, "pgBackRest was terminated by signal %d", WTERMSIG(status));
@@ -238,7 +242,7 @@ execute(const Settings *settings, const char *const *words, const PgBackRestWatc
 
 static bool
 run(const Settings *settings, const char *const *words, const PgBackRestWatch *watch, FILE *copy,
-	Error *error)
+	bool logs, Error *error)
 {
 	char stanza[BACKUP_STANZA_MAX];
 	char path[PATH_MAX];
@@ -248,8 +252,8 @@ run(const Settings *settings, const char *const *words, const PgBackRestWatch *w
 								  "--stanza",
 								  backup_stanza(settings, stanza),
 								  "--log-level-stderr=off",
-								  copy != NULL ? "--log-level-console=error"
-											   : "--log-level-console=detail" };
+								  !logs ? "--log-level-console=error"
+										: "--log-level-console=detail" };
 	const size_t n_first = sizeof(first) / sizeof(first[0]);
 	const char **all;
 	size_t count = 0;
@@ -275,7 +279,7 @@ bool
 pgbackrest_run(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
 			   Error *error)
 {
-	return run(settings, words, watch, NULL, error);
+	return run(settings, words, watch, NULL, true, error);
 }
 
 /* Is pgBackRest installed, and a directory that is the repository writable?  False: see "error". */
@@ -334,25 +338,38 @@ parse_info(const char *text, Error *error)
 	return result;
 }
 
+/*
+ * Like pgbackrest_run(), but returns what the command prints, malloc'ed.  With "logs", that includes
+ * its log.  NULL: see "error".
+ */
+char *
+pgbackrest_capture(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
+				   bool logs, Error *error)
+{
+	char *text = NULL;
+	size_t length;
+	FILE *out = open_memstream(&text, &length);
+	bool ok = out != NULL && run(settings, words, watch, out, logs, error);
+
+	if (out == NULL || fclose(out) != 0)
+		error_set(error, "out of memory");
+	else if (ok)
+		return text;
+	free(text);
+	return NULL;
+}
+
 /* What a short command such as repo-ls prints, malloc'ed.  NULL: see "error". */
 char *
 pgbackrest_output(const Settings *settings, const char *const *words, Error *error)
 {
 	int64_t deadline_ms = clock_now_ms() + INFO_TIMEOUT_S * INT64_C(1000);
 	const PgBackRestWatch watch = { is_before, &deadline_ms };
-	char *text = NULL;
-	size_t length;
-	FILE *out = open_memstream(&text, &length);
-	bool ok = out != NULL && run(settings, words, &watch, out, error);
+	char *text = pgbackrest_capture(settings, words, &watch, false, error);
 
-	if (out == NULL || fclose(out) != 0)
-		error_set(error, "out of memory");
-	else if (ok)
-		return text;
-	else if (clock_now_ms() >= deadline_ms)
+	if (text == NULL && clock_now_ms() >= deadline_ms)
 		error_set(error, "the repository did not respond within %d seconds", INFO_TIMEOUT_S);
-	free(text);
-	return NULL;
+	return text;
 }
 
 /* The stanza as "info --output=json" describes it; a new reference.  NULL: see "error". */
@@ -368,13 +385,13 @@ pgbackrest_info(const Settings *settings, Error *error)
 }
 
 /*
- * The system identifier of an element of "backup" or "archive" in "info", or with NULL the one that
- * the stanza accepts now.  0 if it is unknown.
+ * The element of "db" in "info" for an element of "backup" or "archive", or with NULL the one that
+ * the stanza accepts now.  Borrowed; NULL if there is none.
  */
-uint64_t
-pgbackrest_system_id(const json_t *info, const json_t *backup)
+const json_t *
+pgbackrest_database(const json_t *info, const json_t *backup)
 {
-	uint64_t found = 0;
+	const json_t *found = NULL;
 	const json_t *database;
 	size_t i;
 
@@ -382,9 +399,16 @@ pgbackrest_system_id(const json_t *info, const json_t *backup)
 	{
 		if (backup == NULL ||
 			number_of(database, "id") == number_of(json_object_get(backup, "database"), "id"))
-			found = (uint64_t) number_of(database, "system-id");
+			found = database;
 	}
 	return found;
+}
+
+/* The system identifier of pgbackrest_database(); 0 if it is unknown. */
+uint64_t
+pgbackrest_system_id(const json_t *info, const json_t *backup)
+{
+	return (uint64_t) number_of(pgbackrest_database(info, backup), "system-id");
 }
 
 /* The newest backup, borrowed from "info"; NULL if there is none or it is of another system. */

@@ -23,6 +23,9 @@ extern bool pgbackrest_check_host(const Settings *settings, Error *error) MUST_C
 extern bool pgbackrest_run(const Settings *settings, const char *const *words,
 						   const PgBackRestWatch *watch, Error *error) MUST_CHECK;
 extern char *pgbackrest_output(const Settings *settings, const char *const *words, Error *error);
+extern char *pgbackrest_capture(const Settings *settings, const char *const *words,
+								const PgBackRestWatch *watch, bool logs, Error *error);
+extern const json_t *pgbackrest_database(const json_t *info, const json_t *backup);
 extern json_t *pgbackrest_info(const Settings *settings, Error *error);
 extern uint64_t pgbackrest_system_id(const json_t *info, const json_t *backup);
 extern const json_t *pgbackrest_newest(const json_t *info, uint64_t system_id);

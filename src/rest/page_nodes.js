@@ -6,7 +6,8 @@
 import { element, formatBytes, formatDuration, note, show, state, table, time } from './page_dom.js';
 import { amount, detail, unknown } from './page_panels.js';
 
-const ARCHIVING = { ok: ['good', 'working'], failing: ['bad', 'failing'], gap: ['bad', 'WAL is missing'], unknown: ['muted', 'unknown'] };
+const ARCHIVING = { ok: ['good', 'working'], failing: ['bad', 'failing'], gap: ['bad', 'WAL is missing'],
+	waiting: ['bad', 'waiting for the repository'], off: ['bad', 'off in this copy'], unknown: ['muted', 'unknown'] };
 
 const bytes = value => Number.isFinite(value) ? amount(formatBytes(value)) : unknown();
 

@@ -30,10 +30,9 @@
 #include "supervisor/sql_commands.h"
 #include "supervisor/supervisor_internal.h"
 
-#define CHECK_EVERY_MS 600000
-#define RETRY_MS	   15000 /* after a failure of the agent, or of its check */
-#define PAUSE_MS	   500	 /* for its last write to arrive here */
-#define LOOK_EVERY_MS  200
+#define RETRY_MS	  15000 /* after a failure of the agent, or of its check */
+#define PAUSE_MS	  500	/* for its last write to arrive here */
+#define LOOK_EVERY_MS 200
 
 static struct
 {
@@ -205,17 +204,6 @@ watch_agent(const Supervisor *supervisor, const ClusterView *view)
 	(void) kill(driver.pid, SIGKILL);
 }
 
-static bool
-check_is_due(const BackupFacts *facts, const char *name)
-{
-	const json_t *check = json_object_get(backup_state_get(facts, "members"), name);
-	int64_t every_ms = text_of(check, "message")[0] != '\0' ? RETRY_MS : CHECK_EVERY_MS;
-
-	return backup_state_get(facts, "backups") != NULL &&
-		   (driver.ended_ms == 0 || number_of(check, "digest") != backup_digest(facts) ||
-			clock_now_ms() >= driver.ended_ms + every_ms);
-}
-
 /* Called after each event.  Never blocks. */
 void
 backup_driver_turn(Supervisor *supervisor)
@@ -240,7 +228,8 @@ backup_driver_turn(Supervisor *supervisor)
 	facts = gather_facts(supervisor);
 	takes_backup = backup_due(&facts) != NULL && participants_accepts_writes(supervisor);
 	if (!takes_backup && !backup_trial_awaits(facts.state, settings->name) &&
-		!check_is_due(&facts, settings->name))
+		!backup_check_is_due(&facts, settings->name,
+							 driver.ended_ms == 0 ? INT64_MAX : clock_now_ms() - driver.ended_ms))
 		return;
 	/* somebody may have removed or edited the file */
 	backup_driver_configure();

@@ -6,7 +6,7 @@ use strict;
 use warnings;
 
 use Exporter qw(import);
-our @EXPORT_OK = qw(ctl labels_in reasons_of small_wal wait_for_backups);
+our @EXPORT_OK = qw(archive_segment ctl labels_in reasons_of small_wal wait_for_backups);
 
 use PatroniCluster;
 
@@ -16,6 +16,22 @@ sub ctl
 	my ($node, @words) = @_;
 
 	return join ' ', $node->{cluster}->patroni_ctl({ config => $node->{yaml}, timeout => 600 }, @words);
+}
+
+# Complete a WAL segment, and return its name once archive_command has succeeded for it.
+# Each new segment makes the archiver try again at once.
+sub archive_segment
+{
+	my ($node) = @_;
+	my $switch = "SELECT pg_walfile_name(pg_switch_wal()) FROM pg_logical_emit_message(false, 'test', '')";
+	my $segment = $node->sql($switch);
+	my $turns = 0;
+
+	$node->{cluster}->wait_for("$segment is archived", sub {
+		$node->sql($switch) if ++$turns % 20 == 0;
+		return !-e "$node->{data_directory}/pg_wal/archive_status/$segment.ready";
+	}, every_ms => 200);
+	return $segment;
 }
 
 # The completed backups in a directory, by pgBackRest's own list.

@@ -113,6 +113,50 @@ a_gap_causes_one_backup(void **state)
 	assert_string_equal(at(11 * HOUR), "none");
 }
 
+/* Add a survey of the archive, whose findings are stolen. */
+static void
+set_survey(json_t *findings)
+{
+	json_object_update_new(
+		findings, json_pack("{s:s, s:s, s:i}", "system_id", "7", "label", "F", "timeline", 1));
+	json_object_set_new(key, "archive", findings);
+}
+
+static void
+repeated_gaps_do_not_cause_continuous_backups(void **state)
+{
+	(void) state;
+	json_object_set_new(backup_newest(&facts), "finished_at", json_integer(MIDNIGHT + 11 * HOUR));
+	set_survey(json_pack("{s:s}", "missing", "000000010000000000000009"));
+	assert_string_equal(at(11 * HOUR), "incr archive_gap");
+	json_object_set_new(key, "notes", json_pack("{s:{s:b}}", "F", "follows_gap", true));
+	assert_string_equal(at(11 * HOUR + 599), "none archive_gap");
+	assert_string_equal(at(11 * HOUR + 600), "incr archive_gap");
+	/* a member of version 1.3 takes a backup without a survey */
+	json_object_set_new(backup_newest(&facts), "label", json_string("G"));
+	assert_string_equal(at(12 * HOUR), "none");
+}
+
+static void
+a_foreign_backup_is_no_base(void **state)
+{
+	(void) state;
+	set_survey(json_pack("{s:b, s:[i]}", "is_diverged", true, "foreign_timelines", 2));
+	assert_string_equal(at(11 * HOUR), "full repository_foreign");
+}
+
+static void
+only_the_owner_takes_backups(void **state)
+{
+	(void) state;
+	json_object_set_new(key, "role", json_string("waiting"));
+	assert_string_equal(at(9 * DAY), "none repository_not_owned");
+	json_object_set_new(key, "role", json_string("copy"));
+	assert_string_equal(at(9 * DAY), "none repository_not_owned");
+	json_object_set_new(section, "repository", json_string("/other"));
+	assert_string_equal(at(9 * DAY), "full backup_overdue");
+}
+
 static void
 a_failure_delays_only_the_same_attempt(void **state)
 {
@@ -171,6 +215,9 @@ main(void)
 		cmocka_unit_test_setup(a_new_system_or_repository_has_no_backup, set_up),
 		cmocka_unit_test_setup(a_gap_causes_one_backup, set_up),
 		cmocka_unit_test_setup(a_failure_delays_only_the_same_attempt, set_up),
+		cmocka_unit_test_setup(repeated_gaps_do_not_cause_continuous_backups, set_up),
+		cmocka_unit_test_setup(a_foreign_backup_is_no_base, set_up),
+		cmocka_unit_test_setup(only_the_owner_takes_backups, set_up),
 		cmocka_unit_test(invalid_sections_are_refused),
 	};
 

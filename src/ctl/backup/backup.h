@@ -30,6 +30,7 @@ extern void backup_close(BackupSession *session);
 extern void backup_wait(BackupSession *session, int timeout_ms);
 extern bool backup_patch(BackupSession *session, json_t *patch);
 extern int64_t backup_request(BackupSession *session, bool is_full);
+extern bool backup_request_full(BackupSession *session);
 extern bool backup_report(const json_t *problem, const char *action, const char *member);
 
 /* backup_node.c */
@@ -37,9 +38,11 @@ extern bool backup_load_settings(const Ctl *ctl, const json_t *dynamic, Settings
 extern json_t *backup_section_create(const json_t *local_document, const char *repository,
 									 bool may_ask);
 extern void backup_section_save(const Ctl *ctl, const json_t *section);
+extern bool backup_section_update(const Ctl *ctl, const json_t *section, Error *error) MUST_CHECK;
+extern bool backup_section_set_retention(json_t *section, const char *retention);
 extern bool backup_check_host(const Settings *settings);
-extern bool backup_try_section(const BackupSession *session, const json_t *section, bool creates,
-							   Error *error) MUST_CHECK;
+extern bool backup_try_section(const BackupSession *session, const json_t *section,
+							   json_t *contents, Error *error) MUST_CHECK;
 
 /* backup_agent.c, backup_enable.c, backup_verify.c, cmd_backup.c */
 extern bool backup_agent_check(BackupSession *session);

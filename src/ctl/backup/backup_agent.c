@@ -10,11 +10,10 @@
  *  (1) The repository is read before a backup, so one that was completed but not recorded is
  *      not taken again.
  *  (2) The stanza is created automatically only once.  If it disappears, a mount is missing.
- *  (3) It is upgraded only by the cluster that has taken backups into it.  A new cluster of the
- *      same name must not take it over, because that would expire the backups of the old one.
+ *  (3) Only the repository's owner upgrades the stanza, takes backups and expires them.
  *-------------------------------------------------------------------------
  */
-#include "ctl/backup/backup.h"
+#include "ctl/backup/backup_agent.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -23,21 +22,14 @@
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "ctl/local_server.h"
+#include "postgres/session.h"
 
 /* Whether archiving is off, and whether it is set up for something else. */
 static const char archiving_sql[] =
 	"SELECT current_setting('archive_mode') = 'off', current_setting('archive_library') <> '' OR"
-	" (reset_val <> '' AND reset_val NOT LIKE 'pgbackrest --config=%/pgbackrest-%/" BACKUP_CONF
+	" (reset_val <> '' AND reset_val NOT LIKE '%pgbackrest --config=%/pgbackrest-%/" BACKUP_CONF
 	" %')"
 	" FROM pg_settings WHERE name = 'archive_command'";
-
-typedef struct Agent
-{
-	BackupSession *session;
-	Settings settings;
-	uint64_t system_id; /* of the cluster */
-	int percent;		/* as last published; -1 after that has failed */
-} Agent;
 
 /* Add an Error, or with NULL its absence, to a new object, and return that. */
 static json_t *
@@ -50,7 +42,7 @@ with_error(json_t *object, const Error *error)
 
 /* False if the server is down or archives elsewhere.  Also lets pgBackRest connect the same way. */
 static bool
-inspect_server(const Agent *agent, bool *is_off, Error *error)
+inspect_server(const BackupAgent *agent, bool *is_off, Error *error)
 {
 	PGconn *conn = local_server_connect(&agent->settings, error);
 	PGresult *result = conn != NULL ? local_server_query(conn, archiving_sql, NULL, error) : NULL;
@@ -64,24 +56,20 @@ inspect_server(const Agent *agent, bool *is_off, Error *error)
 			error,
 			"Remove it from the configuration. WAL is kept until the repository is enabled.");
 	}
-	if (ok && (setenv("PGHOST", PQhost(conn), 1) != 0 || setenv("PGUSER", PQuser(conn), 1) != 0 ||
-			   setenv("PGPASSWORD", PQpass(conn), 1) != 0 ||
-			   setenv("PGOPTIONS", "-c statement_timeout=0 -c idle_session_timeout=0", 1) != 0))
-		ok = error_set(error, "out of memory");
+	ok = ok && session_export(conn, error);
 	PQclear(result);
 	PQfinish(conn);
 	return ok;
 }
 
 static bool
-answer_trial(Agent *agent)
+answer_trial(BackupAgent *agent)
 {
 	const json_t *trial = json_object_get(agent->session->state, "trial");
 	bool is_off = false;
 	Error error;
-	bool ok =
-		backup_try_section(agent->session, json_object_get(trial, "section"), false, &error) &&
-		inspect_server(agent, &is_off, &error);
+	bool ok = backup_try_section(agent->session, json_object_get(trial, "section"), NULL, &error) &&
+			  inspect_server(agent, &is_off, &error);
 	json_t *answer =
 		json_pack("{s:O, s:b}", "id", json_object_get(trial, "id"), "needs_restart", is_off);
 
@@ -115,13 +103,14 @@ list_backups(const json_t *info)
 			full_at = number_of(times, "start");
 		json_array_append_new(
 			list,
-			json_pack("{s:s, s:s, s:O?, s:O?, s:I, s:O?, s:O?, s:o}", "label",
+			json_pack("{s:s, s:s, s:O?, s:O?, s:I, s:O?, s:O?, s:o, s:s}", "label",
 					  text_of(backup, "label"), "type", text_of(backup, "type"), "started_at",
 					  json_object_get(times, "start"), "finished_at",
 					  json_object_get(times, "stop"), "full_at", full_at, "database_bytes",
 					  json_object_get(sizes, "size"), "repository_bytes",
 					  json_object_get(json_object_get(sizes, "repository"), "delta"), "system_id",
-					  json_sprintf("%" PRIu64, pgbackrest_system_id(info, backup))));
+					  json_sprintf("%" PRIu64, pgbackrest_system_id(info, backup)), "version",
+					  text_of(pgbackrest_database(info, backup), "version")));
 		if (json_array_size(list) > BACKUPS_LISTED)
 			json_array_remove(list, 0);
 	}
@@ -154,74 +143,100 @@ listing_patch(const BackupSession *session, const json_t *info)
 		"backups", backups, "notes", notes, "members", members);
 }
 
-/* Any member may have to archive tomorrow.  The leader also notices backups taken or expired by hand. */
+/* Add to "patch" what the leader finds, such as backups that were taken or expired by hand. */
 static bool
-check_repository(Agent *agent)
+read_repository(BackupAgent *agent, bool needs_survey, json_t *patch, Error *error)
+{
+	BackupSession *session = agent->session;
+	const char *label = text_of(backup_newest(&session->facts), "label");
+	/* first, because only this has a time limit if the mount hangs */
+	json_t *info = pgbackrest_info(&agent->settings, error);
+	bool ok = info != NULL && pgbackrest_check_host(&agent->settings, error);
+
+	if (ok && cluster_is_leader(session->facts.view, agent->settings.name))
+	{
+		json_object_update_new(patch, listing_patch(session, info));
+		ok = !needs_survey || backup_survey(agent, info, patch, error);
+	}
+	else if (ok && label[0] != '\0' && !has_backup(json_object_get(info, "backup"), label))
+	{
+		ok = error_set(error, "it does not see backup %s", label);
+		error_hint(error, "Mount the same repository on every node.");
+	}
+	json_decref(info);
+	return ok;
+}
+
+/* Unless it "has_news", the leader only renews the owner's file and checks the newest WAL. */
+static bool
+examine_repository(BackupAgent *agent, bool has_news, json_t *patch, Error *error)
+{
+	const BackupFacts *facts = &agent->session->facts;
+	bool is_writer;
+	bool needs_survey;
+
+	if (!backup_owner_check(agent, error))
+		return false;
+	if (backup_role(facts) != BACKUP_ROLE_OWNER)
+		return true;
+	is_writer = agent->is_owner && cluster_is_leader(facts->view, agent->settings.name);
+	needs_survey = is_writer && !backup_survey_is_current(agent);
+	if ((!is_writer || has_news || needs_survey) &&
+		!read_repository(agent, needs_survey, patch, error))
+		return false;
+	*error = agent->renewal;
+	return error->message[0] == '\0';
+}
+
+/* Any member may have to archive tomorrow. */
+static bool
+check_repository(BackupAgent *agent)
 {
 	BackupSession *session = agent->session;
 	const char *name = agent->settings.name;
-	const char *label = text_of(backup_newest(&session->facts), "label");
-	const json_t *before = json_object_get(backup_state_get(&session->facts, "members"), name);
-	bool is_leader = cluster_is_leader(session->facts.view, name);
+	json_t *before =
+		json_incref(json_object_get(backup_state_get(&session->facts, "members"), name));
+	json_t *check =
+		with_error(json_pack("{s:I, s:I}", "digest", (json_int_t) backup_digest(&session->facts),
+							 "settings", (json_int_t) backup_settings_digest(&session->facts)),
+				   NULL);
+	bool has_news = !json_equal(before, check);
+	json_t *patch = json_pack("{s:{}}", "members");
 	Error error;
-	/* first, because only this has a time limit if the mount hangs */
-	json_t *info = pgbackrest_info(&agent->settings, &error);
-	bool ok = info != NULL && pgbackrest_check_host(&agent->settings, &error);
-	json_t *patch = ok && is_leader ? listing_patch(session, info) : json_pack("{s:{}}", "members");
+	bool ok;
 
-	if (ok && !is_leader && label[0] != '\0' && !has_backup(json_object_get(info, "backup"), label))
-	{
-		ok = error_set(&error, "it does not see backup %s", label);
-		error_hint(&error, "Mount the same repository on every node.");
-	}
+	/* an empty cluster on new hosts has no backup, and must keep the file for the restore */
+	if (backup_newest(&session->facts) != NULL &&
+		!backup_section_update(session->ctl, backup_section(&agent->settings), &error) &&
+		number_of(before, "settings") != number_of(check, "settings"))
+		printf("a restore from this node's configuration will need --repository: %s\n",
+			   error.message);
+	ok = examine_repository(agent, has_news, patch, &error);
 	if (!ok && strcmp(error.message, text_of(before, "message")) != 0)
 		ctl_fail("this member cannot use the backup repository: %s", error.message);
-	if (is_leader)
+	if (cluster_is_leader(session->facts.view, name))
 		json_object_set_new(patch, "running", json_null());
-	json_object_set_new(
-		json_object_get(patch, "members"), name,
-		with_error(json_pack("{s:I}", "digest", (json_int_t) backup_digest(&session->facts)),
-				   ok ? NULL : &error));
-	json_decref(info);
+	json_object_set_new(json_object_get(patch, "members"), name,
+						with_error(check, ok ? NULL : &error));
+	json_decref(before);
 	return backup_patch(session, patch);
 }
 
-/* Invariant (3). */
 static bool
-upgrade_stanza(const Agent *agent, const json_t *info, Error *error)
+upgrade_stanza(BackupAgent *agent, const json_t *info, Error *error)
 {
 	static const char *const words[] = { "--no-online", "stanza-upgrade", NULL };
-	uint64_t former = strtoull(text_of(agent->session->state, "system_id"), NULL, 10);
-	char path[PATH_MAX];
-	const json_t *database;
-	size_t i;
 
-	json_array_foreach(json_object_get(info, "db"), i, database)
-	{
-		if ((uint64_t) number_of(database, "system-id") != former)
-			continue;
-		/* the request brings the stanza back if the upgrade is rolled back before a backup */
-		if (number_of(agent->session->state, "full_requested") <=
-				number_of(agent->session->state, "served") &&
-			backup_request(agent->session, true) == 0)
-			return error_set(error, "could not write to the DCS");
-		return pgbackrest_run(&agent->settings, words, NULL, error);
-	}
-	error_set(error,
-			  "stanza \"%s\" of the repository belongs to another cluster, with system identifier "
-			  "%" PRIu64,
-			  text_of(info, "name"), pgbackrest_system_id(info, NULL));
-	error_hint(error,
-			   "Restore that cluster with \"patroni_ctl restore --latest\", "
-			   "or enable another repository. If this cluster is its major upgrade, "
-			   "run as postgres: pgbackrest --config=%s --stanza=%s --no-online stanza-upgrade",
-			   backup_path(&agent->settings, BACKUP_CONF, path), text_of(info, "name"));
-	return false;
+	/* the request brings the stanza back if the upgrade is rolled back before a backup */
+	return backup_stanza_is_ours(agent, info, error) &&
+		   (backup_request_full(agent->session) ||
+			error_set(error, "could not write to the DCS")) &&
+		   pgbackrest_run(&agent->settings, words, NULL, error);
 }
 
-/* Returns pgbackrest_info() of a stanza that accepts this cluster.  NULL: see "error". */
+/* Returns pgbackrest_info().  If agent->is_owner, the stanza accepts this cluster.  NULL: see "error". */
 static json_t *
-prepare_stanza(const Agent *agent, Error *error)
+prepare_stanza(BackupAgent *agent, Error *error)
 {
 	static const char *const create[] = { "--no-online", "stanza-create", NULL };
 	const Settings *settings = &agent->settings;
@@ -234,15 +249,17 @@ prepare_stanza(const Agent *agent, Error *error)
 	if (info == NULL && backup_state_get(&agent->session->facts, "backups") == NULL &&
 		pgbackrest_run(settings, create, NULL, error))
 		info = pgbackrest_info(settings, error);
-	if (info == NULL || pgbackrest_system_id(info, NULL) == agent->system_id ||
-		upgrade_stanza(agent, info, error))
+	/* invariant (3) */
+	if (info != NULL && backup_owner_check(agent, error) &&
+		(!agent->is_owner || pgbackrest_system_id(info, NULL) == agent->system_id ||
+		 upgrade_stanza(agent, info, error)))
 		return info;
 	json_decref(info);
 	return NULL;
 }
 
 static bool
-is_wanted(const Agent *agent)
+is_wanted(const BackupAgent *agent)
 {
 	return strcmp(text_of(agent->session->facts.section, "repository"),
 				  backup_repository(&agent->settings)) == 0;
@@ -252,19 +269,20 @@ is_wanted(const Agent *agent)
 static bool
 publish_progress(void *context, int percent)
 {
-	Agent *agent = context;
+	BackupAgent *agent = context;
 
-	backup_wait(agent->session, 0);
+	if (!backup_owner_keep(agent, percent))
+		return false;
 	if (agent->percent >= 0 && percent > agent->percent)
 		agent->percent =
 			backup_patch(agent->session, json_pack("{s:{s:i}}", "running", "percent", percent))
 				? percent
 				: -1;
-	return is_wanted(agent);
+	return true;
 }
 
 static bool
-record_failure(Agent *agent, json_int_t request, const Error *error)
+record_failure(BackupAgent *agent, json_int_t request, const Error *error)
 {
 	BackupSession *session = agent->session;
 	json_t *failure;
@@ -283,13 +301,14 @@ record_failure(Agent *agent, json_int_t request, const Error *error)
 }
 
 static bool
-run_backup(Agent *agent, const char *type)
+run_backup(BackupAgent *agent, const char *type)
 {
 	BackupSession *session = agent->session;
-	const char *const words[] = { "--type", type, "backup", NULL };
+	const char *const words[] = { "--type", type, "--no-expire-auto", "backup", NULL };
 	const PgBackRestWatch watch = { publish_progress, agent };
 	json_int_t request = number_of(session->state, "requested");
 	json_int_t gap = (json_int_t) backup_archive_gap(&session->facts);
+	bool follows_gap = text_of(backup_archive(&session->facts), "missing")[0] != '\0';
 	const json_t *backup;
 	json_t *patch;
 	json_t *info;
@@ -299,17 +318,24 @@ run_backup(Agent *agent, const char *type)
 										 agent->settings.name, "type", type, "started_at",
 										 (json_int_t) session->facts.now, "percent", 0)))
 		return false;
-	if (!pgbackrest_run(&agent->settings, words, &watch, &error) ||
-		(info = pgbackrest_info(&agent->settings, &error)) == NULL)
+	if (!pgbackrest_run(&agent->settings, words, &watch, &error))
+		return record_failure(agent, request, &error);
+	if (!backup_patch(session, json_pack("{s:o}", "expiry", backup_expire(agent))))
+		return false;
+	info = pgbackrest_info(&agent->settings, &error);
+	if (info == NULL)
 		return record_failure(agent, request, &error);
 	backup = pgbackrest_newest(info, agent->system_id);
 	printf("completed %s backup %s\n", text_of(backup, "type"), text_of(backup, "label"));
 	patch = listing_patch(session, info);
 	json_object_set_new(json_object_get(patch, "notes"), text_of(backup, "label"),
-						json_pack("{s:s, s:s*}", "member", agent->settings.name, "verify_error",
+						json_pack("{s:s, s:o*, s:s*}", "member", agent->settings.name,
+								  "follows_gap", follows_gap ? json_true() : NULL, "verify_error",
 								  json_is_true(json_object_get(backup, "error"))
 									  ? "the primary has pages with invalid checksums"
 									  : NULL));
+	if (!backup_survey(agent, info, patch, &error))
+		ctl_fail("could not check the archived WAL: %s", error.message);
 	json_object_update_new(patch, json_pack("{s:n, s:n, s:I, s:I, s:o}", "running", "failure",
 											"served", request, "gap_lsn", gap, "system_id",
 											json_sprintf("%" PRIu64, agent->system_id)));
@@ -318,7 +344,7 @@ run_backup(Agent *agent, const char *type)
 }
 
 static bool
-take_backup(Agent *agent)
+take_backup(BackupAgent *agent)
 {
 	BackupSession *session = agent->session;
 	json_int_t request = number_of(session->state, "requested");
@@ -330,20 +356,27 @@ take_backup(Agent *agent)
 
 	if (backup_state_get(&session->facts, "repository") == NULL &&
 		!backup_patch(session,
-					  json_pack("{s:s, s:n, s:n, s:n, s:n, s:n, s:n, s:n}", "repository",
-								backup_repository(&agent->settings), "system_id", "backups",
-								"omitted", "notes", "running", "failure", "members")))
+					  json_pack("{s:s, s:n, s:n, s:n, s:n, s:n, s:n, s:n, s:n, s:n, s:n, s:n, s:n}",
+								"repository", backup_repository(&agent->settings), "system_id",
+								"backups", "omitted", "notes", "running", "failure", "members",
+								"role", "other_owner", "found", "expiry", "archive")))
 		return false;
 	info = prepare_stanza(agent, &error);
 	if (info == NULL)
 		return record_failure(agent, request, &error);
 	patch = listing_patch(session, info); /* invariant (1) */
 	json_object_set_new(patch, "running", json_null());
+	/* an incremental backup must not depend on one that a copy of the cluster took */
+	if (agent->is_owner &&
+		strcmp(text_of(pgbackrest_newest(info, agent->system_id), "label"),
+			   text_of(backup_archive(&session->facts), "label")) != 0 &&
+		!backup_survey(agent, info, patch, &error))
+		ctl_fail("could not check the archived WAL: %s", error.message);
 	json_decref(info);
 	if (!backup_patch(session, patch))
 		return false;
 	type = backup_due(&session->facts);
-	if (type == NULL || !is_wanted(agent) ||
+	if (type == NULL || !agent->is_owner || !is_wanted(agent) ||
 		!cluster_is_leader(session->facts.view, agent->settings.name))
 		return true;
 	if (!inspect_server(agent, &is_off, &error))
@@ -356,10 +389,10 @@ take_backup(Agent *agent)
 }
 
 static bool
-run_agent(BackupSession *session, bool (*work)(Agent *agent))
+run_agent(BackupSession *session, bool (*work)(BackupAgent *agent))
 {
-	Agent agent = { .session = session,
-					.system_id = strtoull(session->facts.view->system_identifier, NULL, 10) };
+	BackupAgent agent = { .session = session,
+						  .system_id = strtoull(session->facts.view->system_identifier, NULL, 10) };
 	bool ok;
 
 	if (!backup_load_settings(session->ctl, session->config, &agent.settings))

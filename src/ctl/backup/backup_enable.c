@@ -7,7 +7,7 @@
  * That detects a directory that is not shared.  Each step can be repeated.
  *-------------------------------------------------------------------------
  */
-#include "ctl/backup/backup.h"
+#include "ctl/backup/backup_agent.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -209,22 +209,118 @@ begin_backups(BackupSession *session, const json_t *restarts)
 }
 
 static bool
-enable_section(BackupSession *session, json_t *section, json_t *restarts)
+check_owner(const Ctl *ctl, const BackupFacts *facts, const json_t *owner)
 {
 	Error error;
 
+	if (backup_owner_lists(owner, facts->view) ||
+		(owner == NULL && backup_role(facts) != BACKUP_ROLE_COPY))
+		return true;
+	error_set(&error, "the repository belongs to the cluster at %s",
+			  owner != NULL ? text_of(owner, "writer") : "an unknown address");
+	error_hint(&error, "This cluster is a copy. " BACKUP_COPY_HINT);
+	if (!ctl->flags[OPTION_TAKE_OVER])
+		return backup_role(facts) == BACKUP_ROLE_WAITING || ctl_report(&error);
+	ctl_warn("%s, which will stop archiving WAL and taking backups", error.message);
+	return ctl->flags[OPTION_FORCE] || ctl_confirm("Take the repository over?") ||
+		   ctl_refuse("nothing was changed");
+}
+
+/* Returns how many of the backups "found" still exist. */
+static int
+list_found(const json_t *found, const json_t *info)
+{
+	const json_t *backup;
+	int count = 0;
+	size_t i;
+
+	json_array_foreach(json_object_get(info, "backup"), i, backup)
+	{
+		for (size_t j = 0; j < json_array_size(found); j++)
+		{
+			if (text_after(text_of(backup, "label"), json_string_value(json_array_get(found, j))) ==
+				NULL)
+				continue;
+			if (count++ == 0)
+				puts("The repository has backups that patroni_bgw did not take for this cluster:");
+			printf("  %s\n", text_of(backup, "label"));
+		}
+	}
+	return count;
+}
+
+static bool
+check_found(const Ctl *ctl, const BackupFacts *facts, const json_t *found, const json_t *info)
+{
+	long long days = backup_retention_days(facts->section);
+
+	printf("The retention is %lld day%s.\n", days, days == 1 ? "" : "s");
+	if (list_found(found, info) == 0)
+		return true;
+	if (ctl->flags[OPTION_EXPIRE_EXISTING])
+	{
+		puts("They will be DELETED as soon as the retention does not need them.");
+		return ctl->flags[OPTION_FORCE] || ctl_confirm("Continue?") ||
+			   ctl_refuse("nothing was changed");
+	}
+	for (int i = 0; i < facts->view->n_members; i++)
+		if (strverscmp(facts->view->members[i].product_version, "1.4") < 0)
+			return ctl_refuse("member \"%s\" would expire them: upgrade it to patroni_bgw 1.4, or "
+							  "add --expire-existing",
+							  facts->view->members[i].name);
+	puts("They are kept, and so are all later ones, until you repeat this command with "
+		 "--expire-existing.");
+	return true;
+}
+
+/* Create the stanza, or review what it contains.  What the operator allows is added to "patch". */
+static bool
+review_repository(const BackupSession *session, const json_t *section, json_t *patch)
+{
+	const Ctl *ctl = session->ctl;
+	BackupFacts facts = session->facts;
+	json_t *contents = json_pack("{}");
+	Error error;
+	bool ok = backup_try_section(session, section, contents, &error) || ctl_report(&error);
+	const json_t *owner = json_object_get(contents, "owner");
+	const json_t *info = json_object_get(contents, "info");
+
+	facts.section = section;
+	if (ok && !facts.is_standby_cluster)
+	{
+		json_t *found =
+			backup_found(&facts, owner, backup_owner_lists(owner, facts.view) ? NULL : info);
+
+		ok = check_owner(ctl, &facts, owner) && check_found(ctl, &facts, found, info);
+		if (!ctl->flags[OPTION_EXPIRE_EXISTING])
+			json_array_clear(found);
+		json_array_extend(found, backup_consent(&facts, "expire"));
+		json_object_set_new(
+			patch, "consent",
+			json_pack("{s:s, s:o?, s:o}", "repository", text_of(section, "repository"), "take_over",
+					  ctl->flags[OPTION_TAKE_OVER] ? json_true() : NULL, "expire", found));
+		if (ctl->flags[OPTION_TAKE_OVER] && backup_role(&facts) == BACKUP_ROLE_COPY)
+			json_object_set_new(patch, "role", json_string("waiting"));
+	}
+	json_decref(contents);
+	return ok;
+}
+
+static bool
+enable_section(BackupSession *session, json_t *section, json_t *restarts, json_t *consent)
+{
 	if (!finish_earlier_run(session) || !cluster_is_ready(session))
 		return false;
 	puts("Checking the repository on all members.");
-	if (!backup_try_section(session, section, true, &error))
-		return ctl_report(&error);
-	if (!try_on_members(session, section, restarts))
+	if (!review_repository(session, section, consent) ||
+		!try_on_members(session, section, restarts))
 		return false;
 	if (json_object_size(restarts) > 0 && !session->ctl->flags[OPTION_FORCE] &&
 		!ctl_confirm(
 			"Archiving needs a rolling restart, which disconnects clients once. Continue?"))
 		return ctl_refuse("backups were not enabled");
-	if (!write_section(session, section))
+	/* the new retention precedes the consent to apply it */
+	if (!write_section(session, section) || !backup_patch(session, json_incref(consent)))
 		return false;
 	backup_section_save(session->ctl, section);
 	return begin_backups(session, restarts);
@@ -236,8 +332,12 @@ backup_enable(BackupSession *session)
 {
 	json_t *section = wanted_section(session);
 	json_t *restarts = json_pack("{}");
-	bool ok = section != NULL && enable_section(session, section, restarts);
+	json_t *consent = json_pack("{}");
+	bool ok = section != NULL &&
+			  backup_section_set_retention(section, session->ctl->values[OPTION_RETENTION]) &&
+			  enable_section(session, section, restarts, consent);
 
+	json_decref(consent);
 	json_decref(section);
 	json_decref(restarts);
 	return ok;

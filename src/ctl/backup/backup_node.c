@@ -3,13 +3,14 @@
  * backup_node.c
  *      The settings for backups on the node where patroni_ctl runs.
  *
- * A restore on new hosts has no DCS to name the repository.  "backup enable" therefore leaves
+ * A restore on new hosts has no DCS to name the repository.  Each member therefore keeps
  * a copy of the section next to the configuration file: main.backup for main.yml.
  *-------------------------------------------------------------------------
  */
 #include "ctl/backup/backup.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +21,7 @@
 #include "base/remove_tree.h"
 #include "config/seal.h"
 #include "postgres/data_owner.h"
+#include "postgres/repository_owner.h"
 
 static bool
 copy_path(const Ctl *ctl, char path[PATH_MAX])
@@ -55,16 +57,68 @@ backup_section_save(const Ctl *ctl, const json_t *section)
 	free(text);
 }
 
+/* Spaces replace the rest of a longer text, so that one write leaves valid JSON. */
+static bool
+overwrite(const char *path, const char *text)
+{
+	int fd = open(path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
+	struct stat status;
+	bool ok = fd >= 0 && fstat(fd, &status) == 0 &&
+			  dprintf(fd, "%-*s", (int) status.st_size, text) > 0 && fsync(fd) == 0;
+
+	return fd >= 0 && close(fd) == 0 && ok;
+}
+
+/*
+ * Bring the copy up to date, as the supervisor's user.  That user usually cannot create files in
+ * the directory, so the systemd unit creates an empty one.  False: see "error".
+ */
+bool
+backup_section_update(const Ctl *ctl, const json_t *section, Error *error)
+{
+	char path[PATH_MAX];
+	json_t *present;
+	char *text;
+	bool ok;
+
+	if (!copy_path(ctl, path))
+		return true;
+	text = json_dumps(section, JSON_INDENT(2));
+	if (text == NULL)
+		return error_set(error, "out of memory");
+	present = json_load_file(path, 0, NULL);
+	ok = json_equal(present, section) || file_replace(path, text, strlen(text), 0600, error) ||
+		 overwrite(path, text);
+	json_decref(present);
+	free(text);
+	return ok;
+}
+
+/* Apply the option --retention, unless it is NULL.  False: it is invalid. */
+bool
+backup_section_set_retention(json_t *section, const char *retention)
+{
+	int64_t seconds;
+
+	return retention == NULL ||
+		   (json_object_set_new(section, "retention", json_string(retention)) == 0 &&
+			value_to_int(json_object_get(section, "retention"), "s", &seconds) &&
+			seconds == backup_seconds(section, "retention")) ||
+		   ctl_refuse("invalid value for --retention: expected a time between 1 day and 100 years, "
+					  "such as 30d");
+}
+
 /* bootstrap.dcs with the copy of the section, malloc'ed.  NULL: the copy is unusable. */
 static char *
 dynamic_without_dcs(const Ctl *ctl, const LocalConfig *local)
 {
 	char *text = settings_initial_dynamic(local);
 	char path[PATH_MAX];
+	struct stat status;
 	json_error_t why;
 	json_t *dynamic;
 
-	if (text == NULL || !copy_path(ctl, path) || access(path, F_OK) != 0)
+	if (text == NULL || !copy_path(ctl, path) || stat(path, &status) != 0 || status.st_size == 0)
 		return text;
 	dynamic = json_loads(text, 0, NULL);
 	free(text);
@@ -208,10 +262,11 @@ backup_check_host(const Settings *settings)
 
 /* The member's own pgbackrest.conf may be in use, so this one goes into a temporary directory. */
 static bool
-try_settings(Settings *settings, bool creates, Error *error)
+try_settings(Settings *settings, json_t *contents, Error *error)
 {
 	static const char *const create[] = { "--no-online", "--io-timeout=10", "stanza-create", NULL };
 	char directory[SETTINGS_PATH_MAX - 8];
+	json_t *owner = NULL;
 	json_t *info = NULL;
 	bool ok;
 
@@ -223,18 +278,25 @@ try_settings(Settings *settings, bool creates, Error *error)
 						 strerror(errno));
 	snprintf(settings->pgpass, sizeof(settings->pgpass), "%s/pgpass", directory);
 	ok = pgbackrest_configure(settings, error) && pgbackrest_check_host(settings, error) &&
-		 (creates ? pgbackrest_run(settings, create, NULL, error)
-				  : (info = pgbackrest_info(settings, error)) != NULL);
+		 (contents == NULL || pgbackrest_run(settings, create, NULL, error)) &&
+		 (info = pgbackrest_info(settings, error)) != NULL &&
+		 (contents == NULL || repository_owner_read(settings, &owner, error));
+	if (ok && contents != NULL &&
+		json_object_update_new(contents, json_pack("{s:O, s:o*}", "info", info, "owner", owner)) !=
+			0)
+		ok = error_set(error, "out of memory");
 	json_decref(info);
 	return remove_tree(directory, error) && ok;
 }
 
 /*
- * Could this node use a section that is not in force yet?  With "creates" the stanza is created,
- * unless it exists for this cluster; otherwise it must exist.  False: see "error".
+ * Could this node use a section that is not in force yet?  If "contents" is NULL, the stanza must
+ * exist.  Otherwise it is created unless it exists for this cluster, and that object receives
+ * "info" and, if there is one, "owner".  False: see "error".
  */
 bool
-backup_try_section(const BackupSession *session, const json_t *section, bool creates, Error *error)
+backup_try_section(const BackupSession *session, const json_t *section, json_t *contents,
+				   Error *error)
 {
 	json_t *dynamic = json_pack("{s:O}", "backup", section);
 	Settings settings;
@@ -248,7 +310,7 @@ backup_try_section(const BackupSession *session, const json_t *section, bool cre
 		 data_owner_enter(&settings, error);
 	if (ok)
 	{
-		ok = try_settings(&settings, creates, error);
+		ok = try_settings(&settings, contents, error);
 		data_owner_leave();
 	}
 	settings_free(&settings);

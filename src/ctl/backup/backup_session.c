@@ -118,6 +118,13 @@ backup_request(BackupSession *session, bool is_full)
 			   : 0;
 }
 
+/* Make the next backup a full one, unless that is requested already. */
+bool
+backup_request_full(BackupSession *session)
+{
+	return number_of(session->state, "full_requested") > number_of(session->state, "served") ||
+		   backup_request(session, true) != 0;
+}
 
 /* Report the message and hint that a member has left in the key.  Returns false. */
 bool

@@ -41,11 +41,19 @@ print_summary(const BackupFacts *facts)
 	const json_t *running = backup_running(facts);
 	json_int_t omitted = json_integer_value(backup_state_get(facts, "omitted"));
 	char time[TIME_TEXT_MAX];
+	char end[TIME_TEXT_MAX];
+	const json_t *range;
 	const json_t *reason;
 	size_t i;
 
 	if (omitted > 0)
 		printf(" %lld older backups are not listed.\n", (long long) omitted);
+	json_array_foreach(json_object_get(summary, "ranges"), i, range)
+	{
+		printf(" Restorable: %s to %s (PostgreSQL %s, timeline %lld)\n",
+			   time_text(range, "from", time), time_text(range, "to", end),
+			   text_of(range, "version"), (long long) number_of(range, "timeline"));
+	}
 	printf(" Repository: %s\n WAL archiving: %s\n", text_of(summary, "repository"),
 		   text_of(summary, "archiving"));
 	if (running != NULL)
@@ -66,13 +74,20 @@ backup_list(BackupSession *session)
 	const char *format = session->ctl->values[OPTION_FORMAT] != NULL
 							 ? session->ctl->values[OPTION_FORMAT]
 							 : "pretty";
-	json_t *columns = json_pack("[sssssss]", "Backup", "Type", "Finished", "Member", "Database MB",
-								"Stored MB", "Verified");
+	json_t *columns = json_pack("[ssssssss]", "Backup", "Type", "Finished", "Member", "Database MB",
+								"Stored MB", "Verified", "PostgreSQL");
+	bool is_pretty = strcmp(format, "pretty") == 0;
 	json_t *backups = backup_rows(&session->facts);
 	json_t *rows = json_array();
 	const json_t *backup;
 	size_t i;
 
+	/* the table would be too wide, and has the ranges below it */
+	if (!is_pretty)
+	{
+		json_array_append_new(columns, json_string("Restorable from"));
+		json_array_append_new(columns, json_string("Restorable to"));
+	}
 	json_array_foreach(backups, i, backup)
 	{
 		char finished[TIME_TEXT_MAX];
@@ -80,15 +95,22 @@ backup_list(BackupSession *session)
 
 		json_array_append_new(
 			rows,
-			json_pack("[ssssIIs]", text_of(backup, "label"), text_of(backup, "type"),
+			json_pack("[ssssIIss]", text_of(backup, "label"), text_of(backup, "type"),
 					  time_text(backup, "finished_at", finished), text_of(backup, "member"),
 					  megabytes(backup, "database_bytes"), megabytes(backup, "repository_bytes"),
 					  text_of(backup, "verify_error")[0] != '\0'
 						  ? "failed"
-						  : time_text(backup, "verified_at", verified)));
+						  : time_text(backup, "verified_at", verified),
+					  text_of(backup, "version")));
+		if (is_pretty)
+			continue;
+		json_array_append_new(json_array_get(rows, i),
+							  json_string(time_text(backup, "restorable_from", finished)));
+		json_array_append_new(json_array_get(rows, i),
+							  json_string(time_text(backup, "restorable_to", finished)));
 	}
-	ctl_print_rows(format, NULL, columns, "llllrrl", rows, "\t");
-	if (strcmp(format, "pretty") == 0)
+	ctl_print_rows(format, NULL, columns, "llllrrllll", rows, "\t");
+	if (is_pretty)
 		print_summary(&session->facts);
 	json_decref(columns);
 	json_decref(backups);
@@ -96,11 +118,22 @@ backup_list(BackupSession *session)
 	return true;
 }
 
+static bool
+refuse_copy(void)
+{
+	Error error;
+
+	error_set(&error, "this cluster is a copy of the one that owns the backup repository");
+	error_hint(&error, BACKUP_COPY_HINT);
+	return ctl_report(&error);
+}
+
 /* Print the progress until a backup has served the request. */
 bool
 backup_follow(BackupSession *session, int64_t request)
 {
 	int64_t deadline_ms = clock_now_ms() + BEGIN_TIMEOUT_MS;
+	bool has_waited = false;
 	char printed[CLUSTER_NAME_MAX + 64] = "";
 	char line[sizeof(printed)];
 
@@ -109,6 +142,14 @@ backup_follow(BackupSession *session, int64_t request)
 		const json_t *failure = backup_state_get(&session->facts, "failure");
 		const json_t *running = backup_running(&session->facts);
 
+		if (backup_role(&session->facts) == BACKUP_ROLE_COPY)
+			return refuse_copy();
+		if (backup_role(&session->facts) == BACKUP_ROLE_WAITING && !has_waited)
+		{
+			puts("  waiting until this cluster owns the repository");
+			deadline_ms += backup_seconds(session->facts.section, "owner_timeout") * 1000;
+			has_waited = true;
+		}
 		if (number_of(failure, "request") >= request)
 			return backup_report(failure, "take the backup", text_of(failure, "member"));
 		if (running == NULL && clock_now_ms() >= deadline_ms)
@@ -136,6 +177,8 @@ backup_now(BackupSession *session)
 	if (session->facts.is_standby_cluster)
 		return ctl_refuse(
 			"a standby cluster takes no backups: run this command in the primary cluster");
+	if (backup_role(&session->facts) == BACKUP_ROLE_COPY)
+		return refuse_copy();
 	request = backup_request(session, session->ctl->flags[OPTION_FULL]);
 	if (request == 0)
 		return false;
@@ -175,6 +218,11 @@ command_backup(Ctl *ctl)
 		((ctl->flags[OPTION_FULL] || ctl->flags[OPTION_NO_WAIT]) && forms[index] != backup_now))
 		return ctl_usage_error(ctl, "--repository is for enable, --directory for verify, and "
 									"--full and --no-wait for now.");
+	if ((ctl->values[OPTION_RETENTION] != NULL || ctl->flags[OPTION_EXPIRE_EXISTING] ||
+		 ctl->flags[OPTION_TAKE_OVER]) &&
+		forms[index] != backup_enable)
+		return ctl_usage_error(ctl,
+							   "--retention, --expire-existing and --take-over are for enable.");
 	if (getenv("PG_OOM_ADJUST_FILE") != NULL)
 		drop_oom_protection();
 	setvbuf(stdout, NULL, _IOLBF, 0);

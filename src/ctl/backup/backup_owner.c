@@ -1,0 +1,316 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_owner.c
+ *      Decides whether this cluster may write to the repository.
+ *
+ * The owner's leader renews a file there (postgres/repository_owner.h).  The first row applies:
+ *
+ *     the file lists a running member        owner
+ *     the cluster is known to be a copy      copy
+ *     there is no file                       take over
+ *     "backup enable --take-over" was run    take over
+ *     the other site wrote it, earlier term  take over
+ *     it was renewed twice meanwhile         copy
+ *     it was unchanged for its timeout       take over
+ *     otherwise                              wait, and keep the WAL
+ *
+ * One renewal proves nothing, because it may be the last act of a primary that was demoted.
+ * No clocks are compared, and nothing that a backup or the DCS contains makes a cluster the owner.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/backup/backup_agent.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "cluster/text.h"
+#include "postgres/repository_owner.h"
+
+#define RENEWALS_OF_LIVE_OWNER 2
+
+/* Is a running member of this cluster in the owner's file? */
+bool
+backup_owner_lists(const json_t *record, const ClusterView *view)
+{
+	char identity[REPOSITORY_IDENTITY_MAX];
+
+	for (int i = 0; i < view->n_members; i++)
+		if (json_object_get(json_object_get(record, "members"),
+							repository_identity(&view->members[i], identity)) != NULL)
+			return true;
+	return false;
+}
+
+/* Has the stanza held this system, or the one that it was upgraded from?  False: see "error". */
+bool
+backup_stanza_is_ours(const BackupAgent *agent, const json_t *info, Error *error)
+{
+	uint64_t former = strtoull(text_of(agent->session->state, "system_id"), NULL, 10);
+	char path[PATH_MAX];
+	const json_t *database;
+	size_t i;
+
+	json_array_foreach(json_object_get(info, "db"), i, database)
+	{
+		uint64_t system_id = (uint64_t) number_of(database, "system-id");
+
+		if (system_id == former || system_id == agent->system_id)
+			return true;
+	}
+	error_set(error,
+			  "stanza \"%s\" of the repository belongs to another cluster, with system identifier "
+			  "%" PRIu64,
+			  text_of(info, "name"), pgbackrest_system_id(info, NULL));
+	error_hint(error,
+			   "Restore that cluster with \"patroni_ctl restore --latest\", "
+			   "or enable another repository. If this cluster is its major upgrade, "
+			   "run as postgres: pgbackrest --config=%s --stanza=%s --no-online stanza-upgrade",
+			   backup_path(&agent->settings, BACKUP_CONF, path), text_of(info, "name"));
+	return false;
+}
+
+static bool
+patch_state(BackupAgent *agent, json_t *patch, Error *error)
+{
+	return backup_patch(agent->session, patch) || error_set(error, "could not write to the DCS");
+}
+
+/* A new reference; NULL without two sites. */
+static json_t *
+load_site(const BackupAgent *agent)
+{
+	const char *text = agent->session->facts.view->site_json;
+
+	return text != NULL ? json_loads(text, 0, NULL) : NULL;
+}
+
+static bool
+follows_other_site(const BackupAgent *agent, const json_t *record)
+{
+	json_t *site = load_site(agent);
+	bool follows = number_of(record, "term") > 0 &&
+				   number_of(site, "term") > number_of(record, "term") &&
+				   strcmp(text_of(site, "site"), text_of(record, "site")) != 0;
+
+	json_decref(site);
+	return follows;
+}
+
+static json_t *
+list_members(const BackupAgent *agent)
+{
+	const ClusterView *view = agent->session->facts.view;
+	char identity[REPOSITORY_IDENTITY_MAX];
+	json_t *members = json_pack("{s:s}", repository_own_identity(&agent->settings, identity),
+								agent->settings.conn_url);
+
+	for (int i = 0; i < view->n_members; i++)
+		json_object_set_new(members, repository_identity(&view->members[i], identity),
+							json_string(view->members[i].conn_url));
+	return members;
+}
+
+/* "record" is the present file, or NULL.  False: see agent->renewal. */
+static bool
+write_record(BackupAgent *agent, const json_t *record, json_t *found)
+{
+	const BackupFacts *facts = &agent->session->facts;
+	const Member *leader = backup_leader(facts);
+	json_t *site = load_site(agent);
+	json_t *next = json_pack(
+		"{s:o, s:s, s:I, s:I, s:I, s:O*, s:O*, s:O*, s:O}", "members", list_members(agent),
+		"writer", agent->settings.conn_url, "serial", (json_int_t) number_of(record, "serial") + 1,
+		"timeout", (json_int_t) backup_seconds(facts->section, "owner_timeout"), "timeline",
+		(json_int_t) (leader != NULL ? leader->timeline : 0), "foreign_timelines",
+		json_object_get(backup_archive(facts), "foreign_timelines"), "site",
+		json_object_get(site, "site"), "term", json_object_get(site, "term"), "found", found);
+	char *text = json_dumps(next, JSON_INDENT(2));
+	char path[PATH_MAX];
+	bool ok;
+
+	error_set(&agent->renewal, "out of memory");
+	ok = text != NULL &&
+		 repository_put(&agent->settings, repository_owner_path(&agent->settings, path), text,
+						&agent->renewal);
+	if (ok)
+		error_clear(&agent->renewal);
+	free(text);
+	json_decref(next);
+	json_decref(site);
+	return ok;
+}
+
+/* Steals the reference to "found". */
+static bool
+publish_ownership(BackupAgent *agent, json_t *found, Error *error)
+{
+	json_t *patch = json_pack("{s:n, s:n, s:o}", "role", "other_owner", "found", found);
+
+	if (backup_consent(&agent->session->facts, "take_over") != NULL)
+		json_object_set_new(patch, "consent", json_pack("{s:n}", "take_over"));
+	agent->is_owner = true;
+	return patch_state(agent, patch, error);
+}
+
+/* An owner that cannot write the file remains the owner.  A standby only adds itself. */
+static bool
+renew(BackupAgent *agent, const json_t *record, bool is_leader, Error *error)
+{
+	json_t *found = backup_found(&agent->session->facts, record, NULL);
+	char identity[REPOSITORY_IDENTITY_MAX];
+
+	agent->is_owner = true;
+	if (is_leader || json_object_get(json_object_get(record, "members"),
+									 repository_own_identity(&agent->settings, identity)) == NULL)
+		(void) write_record(agent, record, found);
+	if (is_leader)
+		return publish_ownership(agent, found, error);
+	json_decref(found);
+	return true;
+}
+
+/* The former owner's newest backup is no base for an incremental one.  For "info", see backup_found(). */
+static bool
+take_over(BackupAgent *agent, const json_t *record, const json_t *info, const char *reason,
+		  Error *error)
+{
+	json_t *found;
+
+	if (record != NULL && !backup_request_full(agent->session))
+		return error_set(error, "could not write to the DCS");
+	found = backup_found(&agent->session->facts, record, info);
+	if (write_record(agent, record, found))
+		printf("this cluster now owns the backup repository: %s\n", reason);
+	else if (record != NULL)
+	{
+		json_decref(found);
+		*error = agent->renewal;
+		return false;
+	}
+	return publish_ownership(agent, found, error);
+}
+
+/* The last three rows.  "since_ms" is on the monotonic clock of "member". */
+static bool
+watch_owner(BackupAgent *agent, const json_t *record, const json_t *info, Error *error)
+{
+	const BackupFacts *facts = &agent->session->facts;
+	const json_t *seen = backup_state_get(facts, "other_owner");
+	bool is_renewed = seen != NULL && number_of(seen, "serial") != number_of(record, "serial");
+	json_int_t renewals = number_of(seen, "renewals") + is_renewed;
+	int64_t silent_ms = clock_now_ms() - number_of(seen, "since_ms");
+	int64_t timeout_s = number_of(record, "timeout") > 0
+							? number_of(record, "timeout")
+							: backup_seconds(facts->section, "owner_timeout");
+
+	if (!is_renewed && silent_ms >= 0 && strcmp(text_of(seen, "member"), agent->settings.name) == 0)
+		return silent_ms / 1000 < timeout_s ||
+			   take_over(agent, record, info, "its former owner is no longer active", error);
+	if (renewals >= RENEWALS_OF_LIVE_OWNER)
+		ctl_fail("this cluster is a copy, and will not archive WAL or take backups: the cluster at "
+				 "%s uses the repository",
+				 text_of(record, "writer"));
+	else if (seen == NULL)
+		printf("waiting %" PRId64
+			   " s to see whether the cluster at %s still uses the backup repository\n",
+			   timeout_s, text_of(record, "writer"));
+	return patch_state(agent,
+					   json_pack("{s:s, s:n, s:{s:s, s:I, s:I, s:s, s:I}}", "role",
+								 renewals >= RENEWALS_OF_LIVE_OWNER ? "copy" : "waiting", "failure",
+								 "other_owner", "writer", text_of(record, "writer"), "serial",
+								 (json_int_t) number_of(record, "serial"), "renewals", renewals,
+								 "member", agent->settings.name, "since_ms",
+								 (json_int_t) clock_now_ms()),
+					   error);
+}
+
+/* On the leader of a cluster that the file does not list. */
+static bool
+seek_ownership(BackupAgent *agent, const json_t *record, Error *error)
+{
+	json_t *info = pgbackrest_info(&agent->settings, error);
+	bool ok;
+
+	if (info == NULL || !backup_stanza_is_ours(agent, info, error))
+		ok = false;
+	else if (record == NULL)
+		ok = take_over(agent, record, info, "it had no owner", error);
+	else if (backup_consent(&agent->session->facts, "take_over") != NULL)
+		ok = take_over(agent, record, info, "--take-over was given", error);
+	else if (follows_other_site(agent, record))
+		ok = take_over(agent, record, NULL, "this site is the primary site", error);
+	else
+		ok = watch_owner(agent, record, info, error);
+	json_decref(info);
+	return ok;
+}
+
+/* Tell archive_command and restore_command of this member. */
+static bool
+mark_copy(const BackupAgent *agent, Error *error)
+{
+	char path[PATH_MAX];
+
+	backup_path(&agent->settings, BACKUP_COPY, path);
+	if (backup_role(&agent->session->facts) == BACKUP_ROLE_COPY)
+		return file_replace(path, "", 0, 0600, error);
+	return unlink(path) == 0 || errno == ENOENT ||
+		   error_set(error, "could not remove file \"%s\": %s", path, strerror(errno));
+}
+
+/*
+ * Apply the table, and set agent->is_owner.  A standby cluster writes nothing, and so has no role.
+ * False: see "error"; is_owner is unchanged if the file could not be read.
+ */
+bool
+backup_owner_check(BackupAgent *agent, Error *error)
+{
+	const BackupFacts *facts = &agent->session->facts;
+	bool is_leader = cluster_is_leader(facts->view, agent->settings.name);
+	json_t *record = NULL;
+	bool ok;
+
+	if (facts->is_standby_cluster)
+	{
+		agent->is_owner = false;
+		return patch_state(agent, json_pack("{s:n, s:n}", "role", "other_owner"), error) &&
+			   mark_copy(agent, error);
+	}
+	ok = repository_owner_read(&agent->settings, &record, error);
+	if (ok)
+		agent->is_owner = false;
+	if (backup_owner_lists(record, facts->view))
+		ok = renew(agent, record, is_leader, error);
+	else if (backup_role(facts) == BACKUP_ROLE_COPY)
+		ok = true;
+	else if (ok && is_leader)
+		ok = seek_ownership(agent, record, error);
+	/* the owner may be unable to reach the repository too, so its timeout begins again */
+	if (!ok && is_leader && backup_role(facts) == BACKUP_ROLE_WAITING)
+		(void) backup_patch(agent->session, json_pack("{s:{s:n}}", "other_owner", "member"));
+	agent->renew_at_ms = clock_now_ms() + backup_renewal_ms(facts);
+	json_decref(record);
+	return mark_copy(agent, error) && ok;
+}
+
+/* PgBackRestWatch of a BackupAgent: renews the file, and cancels if the repository was taken over. */
+bool
+backup_owner_keep(void *context, int percent)
+{
+	BackupAgent *agent = context;
+	Error error;
+
+	(void) percent;
+	backup_wait(agent->session, 0);
+	if (strcmp(text_of(agent->session->facts.section, "repository"),
+			   backup_repository(&agent->settings)) != 0)
+		return false;
+	if (clock_now_ms() >= agent->renew_at_ms && !backup_owner_check(agent, &error))
+		agent->renewal = error;
+	return agent->is_owner;
+}

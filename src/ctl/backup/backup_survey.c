@@ -1,0 +1,421 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_survey.c
+ *      Compares the WAL in the repository with the backups and with the primary's history.
+ *
+ * A missing segment is a gap only if the primary had reported it as archived before the listing
+ * began.  After a failover, newer segments arrive before those of the former primary.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/backup/backup_agent.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "cluster/text.h"
+#include "ctl/local_server.h"
+#include "postgres/wal_listing.h"
+
+#define LISTING_TIMEOUT_MS 900000
+#define HISTORY_SIZE_MAX   (16 << 20)
+#define DIRECTORY_LENGTH   16 /* pgBackRest groups segments by so much of their names */
+
+static const char position_sql[] =
+	"SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8), setting FROM pg_settings"
+	" WHERE name = 'wal_segment_size' AND NOT pg_is_in_recovery()";
+
+typedef struct Survey
+{
+	BackupAgent *agent;
+	int64_t deadline_ms;
+	Lineage own;			 /* of the primary */
+	char *own_text;			 /* its history file; NULL on timeline 1 */
+	char own_path[PATH_MAX]; /* of that file */
+	uint64_t n_archived;	 /* segments with a lower number were reported as archived */
+
+	/* The archive that is being read.  A stanza has one for each major upgrade. */
+	char id[32];
+	bool is_current; /* the primary writes to it */
+	WalListing listing;
+	json_t *histories; /* by file name, in ascending order: the text, or null until it is read */
+} Survey;
+
+static uint32_t
+timeline_of(const char *history_name)
+{
+	return (uint32_t) strtoul(history_name, NULL, 16);
+}
+
+/* False if the server is not a running primary.  The caller calls end_survey() in any case. */
+static bool
+begin_survey(Survey *survey, BackupAgent *agent)
+{
+	const Member *leader = backup_leader(&agent->session->facts);
+	Error error;
+	PGconn *conn = local_server_connect(&agent->settings, &error);
+	PGresult *result = conn != NULL ? local_server_query(conn, position_sql, NULL, &error) : NULL;
+
+	*survey = (Survey){ .agent = agent,
+						.deadline_ms = clock_now_ms() + LISTING_TIMEOUT_MS,
+						.histories = json_pack("{}") };
+	if (PQntuples(result) == 1)
+	{
+		survey->own.timeline = timeline_of(PQgetvalue(result, 0, 0));
+		survey->listing.segment_size = (uint32_t) strtoul(PQgetvalue(result, 0, 1), NULL, 10);
+	}
+	PQclear(result);
+	PQfinish(conn);
+	if (survey->listing.segment_size == 0)
+		return false;
+	snprintf(survey->own_path, sizeof(survey->own_path), "%s/pg_wal/%08X.history",
+			 agent->settings.data_dir, survey->own.timeline);
+	/* as for PostgreSQL, a timeline without the file has no ancestors */
+	survey->own_text = file_read(survey->own_path, HISTORY_SIZE_MAX, NULL);
+	if (survey->own_text != NULL &&
+		!lineage_parse(&survey->own, survey->own.timeline, survey->own_text))
+		return false;
+	if (leader != NULL &&
+		lineage_contains(&survey->own, leader->archive.timeline, leader->archive.lsn))
+		survey->n_archived = leader->archive.lsn / survey->listing.segment_size;
+	return true;
+}
+
+static void
+end_survey(Survey *survey)
+{
+	free(survey->own.entries);
+	free(survey->own_text);
+	free(survey->listing.segments);
+	json_decref(survey->histories);
+}
+
+/* PgBackRestWatch. */
+static bool
+may_continue(void *context, int percent)
+{
+	Survey *survey = context;
+
+	return clock_now_ms() < survey->deadline_ms && backup_owner_keep(survey->agent, percent);
+}
+
+static const char *
+archive_path(const Survey *survey, const char *name, char path[PATH_MAX])
+{
+	char stanza[BACKUP_STANZA_MAX];
+
+	snprintf(path, PATH_MAX, "archive/%s/%s%s%s", backup_stanza(&survey->agent->settings, stanza),
+			 survey->id, name[0] != '\0' ? "/" : "", name);
+	return path;
+}
+
+/* Add a directory of the archive, or with "" all of it, to the listing and the histories. */
+static bool
+list_directory(Survey *survey, const char *directory, Error *error)
+{
+	char path[PATH_MAX];
+	const char *const words[] = { "--output=json", "--recurse", "repo-ls",
+								  archive_path(survey, directory, path), NULL };
+	const PgBackRestWatch watch = { may_continue, survey };
+	char *text = pgbackrest_capture(&survey->agent->settings, words, &watch, false, error);
+	bool ok;
+
+	if (text == NULL)
+		return error_wrap(error, "could not list the archive");
+	for (const char *dot = text; (dot = strstr(dot, ".history\"")) != NULL; dot++)
+	{
+		char name[WAL_LISTING_NAME_MAX];
+
+		if (dot - text < 9 || dot[-9] != '"')
+			continue;
+		snprintf(name, sizeof(name), "%.8s.history", dot - 8);
+		json_object_set_new(survey->histories, name, json_null());
+	}
+	ok = wal_listing_add(&survey->listing, text) || error_set(error, "out of memory");
+	free(text);
+	return ok;
+}
+
+/* An invalid file gives a lineage without ancestors. */
+static bool
+read_history(Survey *survey, const char *name, Lineage *lineage, Error *error)
+{
+	if (json_is_null(json_object_get(survey->histories, name)))
+	{
+		char path[PATH_MAX];
+		char *text = pgbackrest_output(
+			&survey->agent->settings,
+			(const char *[]){ "repo-get", archive_path(survey, name, path), NULL }, error);
+
+		if (text == NULL)
+			return false;
+		json_object_set_new(survey->histories, name, json_string_nocheck(text));
+		free(text);
+	}
+	(void) lineage_parse(lineage, timeline_of(name), text_of(survey->histories, name));
+	return true;
+}
+
+/* For a backup outside the primary's history: the highest timeline that descends from it. */
+static bool
+find_lineage(Survey *survey, uint32_t timeline, Lsn end, Lineage *lineage, Error *error)
+{
+	char best[WAL_LISTING_NAME_MAX] = "";
+	const char *name;
+	json_t *text;
+
+	json_object_foreach(survey->histories, name, text)
+	{
+		uint32_t candidate = timeline_of(name);
+
+		if (candidate <= timeline ||
+			(survey->is_current &&
+			 (candidate > survey->own.timeline || lineage_contains(&survey->own, candidate, 0))))
+			continue;
+		if (!read_history(survey, name, lineage, error))
+			return false;
+		if (lineage_contains(lineage, timeline, end))
+			snprintf(best, sizeof(best), "%s", name);
+	}
+	lineage->timeline = timeline;
+	lineage->count = 0;
+	return best[0] == '\0' || read_history(survey, best, lineage, error);
+}
+
+static Lsn
+end_of(const json_t *backup)
+{
+	char *slash;
+	Lsn high = strtoull(text_of(json_object_get(backup, "lsn"), "stop"), &slash, 16);
+
+	return *slash == '/' ? high << 32 | strtoull(slash + 1, NULL, 16) : 0;
+}
+
+/* Fill in the backup's note.  "result" is left describing this backup, so the newest comes last. */
+static bool
+survey_backup(Survey *survey, const json_t *backup, json_t *note, json_t *result, Error *error)
+{
+	const json_t *wal = json_object_get(backup, "archive");
+	/* pgBackRest cuts off the fraction of the second */
+	int64_t from = number_of(json_object_get(backup, "timestamp"), "stop") + 1;
+	char name[WAL_LISTING_NAME_MAX];
+	ListedSegment first;
+	ListedSegment last;
+	Lineage other = { 0 };
+	int64_t to = 0;
+	uint64_t next;
+	bool is_own;
+	bool ok;
+
+	json_object_update_new(note,
+						   json_pack("{s:n, s:n, s:n, s:n, s:n}", "end_lsn", "restorable_from",
+									 "restorable_to", "timeline", "is_foreign"));
+	/* an offline backup has no WAL */
+	if (!wal_listing_parse_name(&survey->listing, text_of(wal, "start"), &first) ||
+		!wal_listing_parse_name(&survey->listing, text_of(wal, "stop"), &last))
+		return true;
+	is_own = survey->is_current && lineage_contains(&survey->own, last.timeline, end_of(backup));
+	ok = is_own || find_lineage(survey, last.timeline, end_of(backup), &other, error);
+	next = wal_listing_follow(&survey->listing, &(Lineage){ .timeline = last.timeline },
+							  first.number, &to);
+	if (survey->is_current && last.timeline > survey->own.timeline)
+		json_object_set_new(note, "is_foreign", json_true());
+	else if (next > last.number)
+	{
+		to = from;
+		next =
+			wal_listing_follow(&survey->listing, is_own ? &survey->own : &other, last.number, &to);
+		json_object_update_new(
+			note,
+			json_pack("{s:o, s:I, s:I, s:I}", "end_lsn",
+					  json_integer((json_int_t) next * survey->listing.segment_size), "restorable_from",
+					  (json_int_t) from, "restorable_to", (json_int_t) (to > from ? to : from),
+					  "timeline", (json_int_t) (is_own ? survey->own.timeline : other.timeline)));
+	}
+	if (survey->is_current)
+		json_object_update_new(
+			result, json_pack("{s:b, s:I, s:s?}", "is_diverged", !is_own, "next_segment",
+							  (json_int_t) (is_own ? next : 0), "missing",
+							  is_own && next < survey->n_archived
+								  ? wal_listing_name(&survey->listing, &survey->own, next, name)
+								  : NULL));
+	free(other.entries);
+	return ok;
+}
+
+/*
+ * PostgreSQL archives a history file once.  It is missing if it was dropped, or if the timeline is
+ * older than the use of this repository.  A different file is another cluster's.
+ */
+static bool
+check_own_history(Survey *survey, json_t *result, Error *error)
+{
+	const char *name = strrchr(survey->own_path, '/') + 1;
+	const PgBackRestWatch watch = { may_continue, survey };
+	Lineage archived = { 0 };
+	char ready[PATH_MAX];
+
+	if (survey->own_text == NULL)
+		return true;
+	snprintf(ready, sizeof(ready), "%s/pg_wal/archive_status/%08X.history.ready",
+			 survey->agent->settings.data_dir, survey->own.timeline);
+	if (json_object_get(survey->histories, name) == NULL)
+		return access(ready, F_OK) == 0 ||
+			   pgbackrest_run(
+				   &survey->agent->settings,
+				   (const char *[]){ "--no-archive-async", "archive-push", survey->own_path, NULL },
+				   &watch, error);
+	if (!read_history(survey, name, &archived, error))
+		return false;
+	if (archived.count != survey->own.count ||
+		archived.entries[archived.count - 1].switch_lsn !=
+			survey->own.entries[archived.count - 1].switch_lsn)
+		json_object_set_new(result, "is_timeline_shared", json_true());
+	free(archived.entries);
+	return true;
+}
+
+static void
+note_timelines(const Survey *survey, json_t *result)
+{
+	json_int_t highest = survey->own.timeline;
+	const char *name;
+	json_t *text;
+
+	json_object_foreach(survey->histories, name, text)
+	{
+		if (timeline_of(name) <= highest)
+			continue;
+		highest = timeline_of(name);
+		json_array_append_new(json_object_get(result, "foreign_timelines"), json_integer(highest));
+	}
+	json_object_update_new(result,
+						   json_pack("{s:s, s:I}", "id", survey->id, "highest_timeline", highest));
+}
+
+static bool
+survey_database(Survey *survey, const json_t *info, const json_t *database, json_t *notes,
+				json_t *result, Error *error)
+{
+	const json_t *backups = json_object_get(info, "backup");
+	const json_t *backup;
+	size_t i;
+
+	snprintf(survey->id, sizeof(survey->id), "%.8s-%d", text_of(database, "version"),
+			 (int) number_of(database, "id"));
+	survey->is_current = database == pgbackrest_database(info, NULL) &&
+						 pgbackrest_system_id(info, NULL) == survey->agent->system_id;
+	survey->listing.count = 0;
+	json_object_clear(survey->histories);
+	if (!list_directory(survey, "", error))
+		return false;
+	json_array_foreach(backups, i, backup)
+	{
+		const char *label = text_of(backup, "label");
+
+		if (i + BACKUPS_LISTED < json_array_size(backups) ||
+			pgbackrest_database(info, backup) != database)
+			continue;
+		json_object_update_missing_new(notes, json_pack("{s:{}}", label));
+		if (!survey_backup(survey, backup, json_object_get(notes, label), result, error))
+			return false;
+	}
+	if (survey->is_current)
+		note_timelines(survey, result);
+	return !survey->is_current || check_own_history(survey, result, error);
+}
+
+static bool
+survey_stanza(Survey *survey, const json_t *info, json_t *patch, Error *error)
+{
+	BackupAgent *agent = survey->agent;
+	const BackupFacts *facts = &agent->session->facts;
+	json_t *notes = json_pack("{}");
+	json_t *result =
+		json_pack("{s:I, s:s, s:s, s:I, s:[], s:n, s:n, s:n, s:n, s:n, s:n}", "checked_at",
+				  (json_int_t) facts->now, "system_id", facts->view->system_identifier, "label",
+				  text_of(pgbackrest_newest(info, agent->system_id), "label"), "timeline",
+				  (json_int_t) survey->own.timeline, "foreign_timelines", "id", "highest_timeline",
+				  "is_timeline_shared", "is_diverged", "next_segment", "missing");
+	const json_t *database;
+	bool ok = true;
+	size_t i;
+
+	json_array_foreach(json_object_get(info, "db"), i, database)
+	{
+		ok = ok && survey_database(survey, info, database, notes, result, error);
+	}
+	/* a former primary would take its successor's timeline for a foreign one */
+	backup_wait(agent->session, 0);
+	if (ok && cluster_is_leader(facts->view, agent->settings.name))
+	{
+		const char *missing = text_of(result, "missing");
+
+		if (missing[0] != '\0' && strcmp(missing, text_of(backup_archive(facts), "missing")) != 0)
+			ctl_fail("the backup repository lacks WAL segment %s: a new backup is needed", missing);
+		json_object_update_recursive(json_object_get(patch, "notes"), notes);
+		json_object_set(patch, "archive", result);
+	}
+	json_decref(notes);
+	json_decref(result);
+	return ok;
+}
+
+/*
+ * List all WAL, and add "archive" and the backups' ranges to a patch that has "notes".  Does nothing
+ * unless the server is a running primary.  False: see "error".
+ */
+bool
+backup_survey(BackupAgent *agent, const json_t *info, json_t *patch, Error *error)
+{
+	Survey survey;
+	bool ok = !begin_survey(&survey, agent) || survey_stanza(&survey, info, patch, error);
+
+	end_survey(&survey);
+	return ok;
+}
+
+/* Are the segments there that were archived from this one on?  Lists only their directories. */
+static bool
+has_recent_segments(Survey *survey, uint64_t next)
+{
+	while (next < survey->n_archived)
+	{
+		char name[WAL_LISTING_NAME_MAX];
+		uint64_t before = next;
+		int64_t archived_at;
+		Error error;
+
+		wal_listing_name(&survey->listing, &survey->own, next, name);
+		name[DIRECTORY_LENGTH] = '\0';
+		if (!list_directory(survey, name, &error))
+			return false;
+		next = wal_listing_follow(&survey->listing, &survey->own, next, &archived_at);
+		if (next == before)
+			return false;
+	}
+	return true;
+}
+
+/* Is the last survey recent, and the WAL that was archived since then continuous? */
+bool
+backup_survey_is_current(BackupAgent *agent)
+{
+	const BackupFacts *facts = &agent->session->facts;
+	const json_t *last = backup_archive(facts);
+	uint64_t next = (uint64_t) number_of(last, "next_segment");
+	Survey survey;
+	bool ok;
+
+	if (last == NULL || llabs(facts->now - number_of(last, "checked_at")) >= BACKUP_CHECK_EVERY_S)
+		return false;
+	if (next == 0 || text_of(last, "missing")[0] != '\0')
+		return true;
+	ok = begin_survey(&survey, agent);
+	snprintf(survey.id, sizeof(survey.id), "%s", text_of(last, "id"));
+	ok = ok && has_recent_segments(&survey, next);
+	end_survey(&survey);
+	return ok;
+}

@@ -1,0 +1,280 @@
+/*-------------------------------------------------------------------------
+ *
+ * repository_put.c
+ *      Replaces a small file in the repository atomically.
+ *
+ * pgBackRest has no command for this: repo-put was internal, and is removed in version 2.60.
+ * Requests to S3 use AWS Signature Version 4, and pgBackRest's options for the connection.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/backup/backup_agent.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include <curl/curl.h>
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
+
+#include "base/file.h"
+#include "cluster/text.h"
+#include "config/seal.h"
+
+#define TIMEOUT_S	   20L
+#define HEX_MAX		   (2 * SHA256_DIGEST_LENGTH + 1)
+#define SIGNED_HEADERS "host;x-amz-content-sha256;x-amz-date"
+
+typedef struct Upload
+{
+	const json_t *options; /* of pgBackRest */
+	const char *body;
+	json_t *texts;	  /* owns the results of keep() */
+	const char *host; /* without the port, as pgBackRest sends it */
+	const char *url;
+	char path[3 * PATH_MAX]; /* percent-encoded */
+} Upload;
+
+/* The value of a new string, which lives as long as the upload.  Without memory, S3 refuses the "". */
+static const char *
+keep(Upload *upload, json_t *string)
+{
+	return json_array_append_new(upload->texts, string) == 0 ? json_string_value(string) : "";
+}
+
+/* An option repo1-storage-NAME, which pgBackRest also accepts as repo1-s3-NAME; "" = not set. */
+static const char *
+storage_option(Upload *upload, const char *name)
+{
+	json_t *value =
+		json_object_get(upload->options, keep(upload, json_sprintf("repo1-storage-%s", name)));
+
+	if (value == NULL)
+		value = json_object_get(upload->options, keep(upload, json_sprintf("repo1-s3-%s", name)));
+	if (json_is_integer(value))
+		return keep(upload, json_sprintf("%lld", (long long) json_integer_value(value)));
+	if (json_is_boolean(value))
+		return json_is_true(value) ? "y" : "n";
+	return json_is_string(value) ? json_string_value(value) : "";
+}
+
+/* Of HOST[:PORT].  *port is set only if there is one. */
+static const char *
+split_host(Upload *upload, const char *address, const char **port)
+{
+	const char *colon = strrchr(address, ':');
+
+	if (colon == NULL || strchr(colon, ']') != NULL)
+		return address;
+	*port = colon + 1;
+	return keep(upload, json_stringn(address, (size_t) (colon - address)));
+}
+
+static void
+locate(Upload *upload, const char *path)
+{
+	const char *bucket = text_of(upload->options, "repo1-s3-bucket");
+	const char *port = "443";
+	const char *server;
+	const char *prefix = "";
+	char *end = upload->path;
+
+	upload->host = split_host(upload, text_of(upload->options, "repo1-s3-endpoint"), &port);
+	if (strcmp(text_of(upload->options, "repo1-s3-uri-style"), "path") == 0)
+		prefix = keep(upload, json_sprintf("/%s", bucket));
+	else
+		upload->host = keep(upload, json_sprintf("%s.%s", bucket, upload->host));
+	server = split_host(upload, storage_option(upload, "host"), &port);
+	if (storage_option(upload, "port")[0] != '\0')
+		port = storage_option(upload, "port");
+	/* bucket and path come from one setting, which is shorter than PATH_MAX */
+	for (const char *c = keep(upload, json_sprintf("%s%s", prefix, path)); *c != '\0'; c++)
+	{
+		unsigned char byte = (unsigned char) *c;
+
+		end += snprintf(end, 4,
+						(byte < 0x80 && isalnum(byte)) || strchr("/-._~", byte) != NULL ? "%c"
+																						: "%%%02X",
+						byte);
+	}
+	upload->url =
+		keep(upload, json_sprintf("https://%s:%s%s", server[0] != '\0' ? server : upload->host,
+								  port, upload->path));
+}
+
+static const char *
+to_hex(const unsigned char *digest, char hex[HEX_MAX])
+{
+	for (size_t i = 0; i < SHA256_DIGEST_LENGTH; i++)
+		snprintf(hex + 2 * i, 3, "%02x", digest[i]);
+	return hex;
+}
+
+static const char *
+hash_of(const char *text, char hex[HEX_MAX])
+{
+	unsigned char digest[SHA256_DIGEST_LENGTH] = { 0 };
+
+	SHA256((const unsigned char *) text, strlen(text), digest);
+	return to_hex(digest, hex);
+}
+
+/* Each part is signed with the signature of the one before it.  "parts" ends with NULL. */
+static const char *
+sign(const char *secret, const char *const *parts, char hex[HEX_MAX])
+{
+	unsigned char key[SHA256_DIGEST_LENGTH] = { 0 };
+	unsigned char next[SHA256_DIGEST_LENGTH] = { 0 };
+
+	for (int i = 0; parts[i] != NULL; i++)
+	{
+		HMAC(EVP_sha256(), i == 0 ? (const void *) secret : key,
+			 (int) (i == 0 ? strlen(secret) : sizeof(key)), (const unsigned char *) parts[i],
+			 strlen(parts[i]), next, NULL);
+		memcpy(key, next, sizeof(key));
+	}
+	return to_hex(key, hex);
+}
+
+/* "keys" is the key's ID, a newline, and the secret. */
+static struct curl_slist *
+make_headers(Upload *upload, const char *keys)
+{
+	const char *region = text_of(upload->options, "repo1-s3-region");
+	int id_length = (int) strcspn(keys, "\n");
+	struct curl_slist *headers = curl_slist_append(NULL, "Content-Type:");
+	time_t now = time(NULL);
+	struct tm parts;
+	char stamp[32];
+	char day[16];
+	char body_hash[HEX_MAX];
+	char hex[HEX_MAX];
+	const char *lines[4];
+	const char *scope;
+	const char *text;
+
+	strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
+	strftime(day, sizeof(day), "%Y%m%d", &parts);
+	scope = keep(upload, json_sprintf("%s/%s/s3/aws4_request", day, region));
+	lines[0] = keep(upload, json_sprintf("host:%s", upload->host));
+	lines[1] =
+		keep(upload, json_sprintf("x-amz-content-sha256:%s", hash_of(upload->body, body_hash)));
+	lines[2] = keep(upload, json_sprintf("x-amz-date:%s", stamp));
+	text = keep(upload, json_sprintf("PUT\n%s\n\n%s\n%s\n%s\n\n" SIGNED_HEADERS "\n%s",
+									 upload->path, lines[0], lines[1], lines[2], body_hash));
+	text = keep(upload,
+				json_sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%s", stamp, scope, hash_of(text, hex)));
+	sign(keep(upload, json_sprintf("AWS4%s", keys + id_length + (keys[id_length] != '\0'))),
+		 (const char *[]){ day, region, "s3", "aws4_request", text, NULL }, hex);
+	lines[3] =
+		keep(upload,
+			 json_sprintf(
+				 "Authorization: AWS4-HMAC-SHA256 Credential=%.*s/%s,SignedHeaders=" SIGNED_HEADERS
+				 ",Signature=%s",
+				 id_length, keys, scope, hex));
+	for (size_t i = 0; headers != NULL && i < sizeof(lines) / sizeof(lines[0]); i++)
+		(void) curl_slist_append(headers, lines[i]);
+	return headers;
+}
+
+/* A bucket with Object Lock requires this header. */
+static void
+add_content_md5(Upload *upload, struct curl_slist *headers)
+{
+	unsigned char digest[EVP_MAX_MD_SIZE];
+	unsigned char encoded[2 * EVP_MAX_MD_SIZE];
+	unsigned length;
+
+	if (headers == NULL ||
+		EVP_Digest(upload->body, strlen(upload->body), digest, &length, EVP_md5(), NULL) != 1)
+		return;
+	EVP_EncodeBlock(encoded, digest, (int) length);
+	(void) curl_slist_append(headers,
+							 keep(upload, json_sprintf("Content-MD5: %s", (char *) encoded)));
+}
+
+static size_t
+ignore_body(const char *data, size_t size, size_t count, void *context)
+{
+	(void) data;
+	(void) context;
+	return size * count;
+}
+
+static bool
+send_upload(Upload *upload, struct curl_slist *headers, Error *error)
+{
+	CURL *curl = curl_easy_init();
+	CURLcode code;
+	long status = 0;
+
+	if (curl == NULL)
+		return error_set(error, "out of memory");
+	curl_easy_setopt(curl, CURLOPT_URL, upload->url);
+	curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, "PUT");
+	curl_easy_setopt(curl, CURLOPT_POSTFIELDS, upload->body);
+	curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+	curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
+	curl_easy_setopt(curl, CURLOPT_PROXY, ""); /* pgBackRest uses none */
+	curl_easy_setopt(curl, CURLOPT_TIMEOUT, TIMEOUT_S);
+	curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, ignore_body);
+	if (storage_option(upload, "ca-file")[0] != '\0')
+		curl_easy_setopt(curl, CURLOPT_CAINFO, storage_option(upload, "ca-file"));
+	if (storage_option(upload, "ca-path")[0] != '\0')
+		curl_easy_setopt(curl, CURLOPT_CAPATH, storage_option(upload, "ca-path"));
+	if (strcmp(storage_option(upload, "verify-tls"), "n") == 0)
+	{
+		curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, 0L);
+		curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, 0L);
+	}
+	code = curl_easy_perform(curl);
+	curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+	curl_easy_cleanup(curl);
+	if (code != CURLE_OK)
+		return error_set(error, "could not write %s: %s", upload->url, curl_easy_strerror(code));
+	return status / 100 == 2 ||
+		   error_set(error, "could not write %s: HTTP status %ld", upload->url, status);
+}
+
+static bool
+put_object(const Settings *settings, Upload *upload, const char *path, Error *error)
+{
+	char *keys =
+		secret_unseal(settings->document, text_of(backup_section(settings), "credentials"), error);
+	struct curl_slist *headers;
+	bool ok;
+
+	if (keys == NULL)
+		return error_wrap(error, "could not read backup.credentials");
+	locate(upload, path);
+	headers = make_headers(upload, keys);
+	add_content_md5(upload, headers);
+	ok = send_upload(upload, headers, error);
+	curl_slist_free_all(headers);
+	secret_free(keys);
+	return ok;
+}
+
+/* "name" is relative to the repository.  No directory is created.  False: see "error". */
+bool
+repository_put(const Settings *settings, const char *name, const char *text, Error *error)
+{
+	json_t *options = backup_repository_options(backup_repository(settings), error);
+	const char *root = text_of(options, "repo1-path");
+	Upload upload = { .options = options, .body = text };
+	NewFile file = { .content = text, .length = strlen(text), .mode = 0640 };
+	bool ok;
+
+	if (options == NULL)
+		return false;
+	json_object_update_missing(options, json_object_get(backup_section(settings), "options"));
+	upload.texts = json_array();
+	file.path =
+		keep(&upload, json_sprintf("%s%s%s", root, root[strlen(root) - 1] == '/' ? "" : "/", name));
+	ok = backup_repository(settings)[0] == '/' ? file_write(&file, error)
+											   : put_object(settings, &upload, file.path, error);
+	json_decref(upload.texts);
+	json_decref(options);
+	return ok;
+}
