@@ -77,7 +77,7 @@ compute() {
 	part clang -j"$(nproc)"
 	part sim-check -j"$(nproc)"
 	part sim-mutants-recorded -j"$(nproc)"
-	part lint
+	part lint LINT_QUICK=yes
 }
 
 # wait_for_part NAME: until that part has run beside the others

@@ -10,6 +10,9 @@
 #
 # clang-tidy takes seconds for a file.  It is not run again for a text that has passed with the
 # same headers, configuration and version; $LINT_CACHE is the directory that records those.
+#
+# Nearly all of that time goes to the static analyzer.  With LINT_QUICK=yes, as in CI, it follows
+# fewer paths through each function, and only a file with a finding gets the full analysis.
 here=$(dirname "$0")
 server=$("${PG_CONFIG:-pg_config}" --includedir-server)
 flags="-std=gnu11 -D_GNU_SOURCE -Isrc -Itest $(${PKG_CONFIG:-pkg-config} --cflags jansson yaml-0.1 libcurl libevent openssl libpq)"
@@ -48,6 +51,18 @@ check_format() {
 		END { exit failed }'
 }
 
+# run_tidy FILE [COMPILER_OPTION...]
+# shellcheck disable=SC2086 # both are lists of options
+run_tidy() {
+	source=$1
+	shift
+	if [ -z "$lines" ]; then
+		"$tidy" --quiet "$source" -- -xc $flags $extra "$@"
+	else
+		"$tidy" --quiet "$source" -- -xc $flags $extra "$@" | grep -F "$source:" | grep -v ': note: ' | about_lines
+	fi
+}
+
 # shellcheck disable=SC2086 # both are lists of options
 check_tidy() {
 	# postgres.h comes first where it is used, and its own code is not ours to judge
@@ -56,11 +71,12 @@ check_tidy() {
 	case $1 in src/backend/*.h | src/worker/*.h) extra="-isystem $server -include postgres.h" ;; esac
 	passed=$cache/$({ echo "$tidy_setup $lines"; cat "$1"; ${CC:-gcc} -E -P -xc $flags $extra "$1"; } | sha256sum | cut -c -64)
 	[ ! -e "$passed" ] || return 0
-	if [ -z "$lines" ]; then
-		"$tidy" --quiet "$1" -- -xc $flags $extra
+	if [ -n "$LINT_QUICK" ] &&
+		{ [ -e "$passed.quick" ] || run_tidy "$1" -Xclang -analyzer-config -Xclang max-nodes=2000 > /dev/null 2>&1; }; then
+		touch "$passed.quick"
 	else
-		"$tidy" --quiet "$1" -- -xc $flags $extra | grep -F "$1:" | grep -v ': note: ' | about_lines
-	fi && touch "$passed"
+		run_tidy "$1" && touch "$passed"
+	fi
 }
 
 check_c() {
@@ -76,6 +92,7 @@ check_shell() {
 }
 
 check_perl() {
+	if grep -qxF "$1 source OK" "$results/perlcritic"; then return 0; fi
 	if [ -z "$lines" ]; then
 		${PERLCRITIC:-perlcritic} --noprofile --quiet --verbose 8 "$1"
 	else
@@ -115,6 +132,9 @@ check_file() {
 
 # shellcheck disable=SC2046 # no file name in the tree has a space
 [ $# -gt 0 ] || set -- $(find .ci bench examples scripts src t test ./*.c -type f | LC_ALL=C sort)
+
+# perlcritic takes longer to start than to check a file, so one process finds the files without a finding.
+printf '%s\n' "$@" | grep '\.p[lm]$' | xargs -r "${PERLCRITIC:-perlcritic}" --noprofile > "$results/perlcritic" 2>&1
 
 # One job for each processor checks every Nth file.
 jobs=$(nproc)
