@@ -1,7 +1,8 @@
 # The simulator: docs/internals/simulator.md.
 #
 #   make sim        simulated clusters under faults: SEEDS=n SEED=x NODES=n PROFILE=p TRACE=yes
-#   make sim-check sim-regressions sim-digests sim-patches   the parts of "make check-all"
+#   make sim-check sim-regressions sim-patches   the parts of "make check-all"
+#   make sim-digests            check that gcc and clang produce the same runs
 #   make sim-mutants            check that the injected bugs are found: MUTANTS="name ..."
 #   make sim-mutants-recorded   the same for those that have a recorded seed; part of "make check-all"
 #   make sim-mutants-record     the same, and record new seeds for those that need one

@@ -1,7 +1,7 @@
 # The tests.  With TALLY=file, each target appends "passed failed name" to that file,
 # and one line for each skipped test to file.skips.
 #
-#   make check      build, and test every feature; the last line is "N passed, N failed, N skipped"
+#   make check      build, and test the main features; the last line is "N passed, N failed, N skipped"
 #   make check-all  what CI runs: more tests, sanitizers, linters and other versions of PostgreSQL
 #   make check-release  all that CI leaves out; PARTS='citus manual' runs only those parts.
 #                   It ends with a list of what could not be run on this machine
@@ -18,7 +18,8 @@
 #   make experimental   build and test for PostgreSQL 19
 #   make compatibility  write docs/internals/compatibility.md from t/087_compatibility.pl
 #   make soak       a cluster under random faults (docs/internals/soak.md), as root: SEED=x
-#                   MINUTES=20 TOPOLOGY=default|witness|sites|citus; SOAK_OPTIONS=--help lists more
+#                   MINUTES=20 TOPOLOGY=default|witness|sites|citus; SOAK_OPTIONS=--help lists more.
+#                   MODE=life runs operations instead of faults
 #
 # The tests need a server that finds our libraries and extension, and must not change
 # this machine's PostgreSQL installation or clusters.  PostgreSQL finds its files relative
@@ -38,7 +39,7 @@ check-all:
 	@+scripts/check.sh all
 
 PLAN_PARTS = $(shell scripts/plan.pl parts)
-PARTS = $(PLAN_PARTS) packages arm64 lint mutants fuzz sanitized soak-default soak-witness soak-sites
+PARTS = $(PLAN_PARTS) packages arm64 lint mutants fuzz sanitized soak-default soak-witness soak-sites soak-life
 check-release: plan
 	@+scripts/check.sh release $(PARTS)
 
@@ -58,6 +59,8 @@ release-packages:
 	@+scripts/as-root-or-skip.sh packages sh -c 'scripts/install-deps.sh deb-check && $(MAKE) deb-check image-check'
 	@+scripts/tally.sh rpm $(MAKE) rpm
 release-arm64: arm64-check ;
+release-soak-life:
+	@+scripts/as-root-or-skip.sh 'soak life' $(MAKE) soak MODE=life
 release-soak-%:
 	@+scripts/as-root-or-skip.sh 'soak $*' $(MAKE) soak TOPOLOGY=$* MINUTES=15
 
@@ -74,6 +77,11 @@ record-times:
 
 # What the TAP tests run.
 test-build: all $(BUILD)/patroni_replay $(BUILD)/store_contract
+
+# The sanitizers' reports need only line numbers, and the rest takes long to generate and link.
+ifneq ($(SANITIZE),)
+OUR_CFLAGS += -g1
+endif
 
 # Optimizing a unit test takes longer than running it.
 $(BUILD)/test/%: test/%.c $(BUILD)/libpatroni.a

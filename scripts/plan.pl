@@ -9,26 +9,15 @@ use warnings;
 
 use FindBin;
 use lib "$FindBin::Bin/../t/lib";
-use List::Util qw(sum0);
 use TestPlan;
 
-my $plan = TestPlan->new($ENV{PLAN_DIRECTORY});
+my $plan = TestPlan->new;
 
 sub check
 {
-	my @problems = $plan->omissions;
+	my @problems = $plan->problems;
 
-	for my $tier ($plan->tiers)
-	{
-		my @labels = $plan->labels($tier);
-		my $cpu = sum0(map { $plan->time_of($_)->{cpu} } @labels);
-		my $excess = $cpu - $plan->budget($tier);
-
-		printf "%-18s %3d runs, %4d of %4d CPU seconds\n", $tier, scalar @labels, $cpu, $plan->budget($tier);
-		push @problems, "the tier $tier has no test" unless @labels;
-		push @problems, "the tier $tier exceeds its budget by $excess s\nHINT: Make a test cheaper, or move one to another tier."
-		  if $excess > 0;
-	}
+	printf "%-18s %3d runs, %4d of %4d CPU seconds\n", $_, scalar $plan->labels($_), $plan->cpu_of($_), $plan->budget($_) for $plan->tiers;
 	print STDERR "plan.txt: $_\n" for @problems;
 	return !@problems;
 }

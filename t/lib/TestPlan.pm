@@ -9,7 +9,7 @@ use warnings;
 
 use File::Basename qw(dirname);
 use File::Spec;
-use List::Util qw(first);
+use List::Util qw(first sum0);
 
 # Assumed for a test that has no recorded time, and for a long variant of which only the short one has.
 use constant UNKNOWN_TIME => { wall => 90, cpu => 25 };
@@ -122,6 +122,26 @@ sub omissions
 		  if $code =~ /ENV\{PATRONI_TEST_LONG\}/ && !grep { /\+long/ } @labels;
 		push @messages, "$name needs two versions in each run, as in 17-18"
 		  if $code =~ /^use MajorUpgrade\b/m && grep { !/\@[\d.]+-/ } @labels;
+	}
+	return @messages;
+}
+
+# The CPU seconds of all runs of a tier.
+sub cpu_of { my ($self, $tier) = @_; return sum0(map { $self->time_of($_)->{cpu} } $self->labels($tier)); }
+
+# A message for each omission, and for each tier that is empty or exceeds its budget.
+sub problems
+{
+	my ($self) = @_;
+	my @messages = $self->omissions;
+
+	for my $tier ($self->tiers)
+	{
+		my $excess = $self->cpu_of($tier) - $self->budget($tier);
+
+		push @messages, "the tier $tier has no test" unless $self->labels($tier);
+		push @messages, "the tier $tier exceeds its budget by $excess s\nHINT: Make a test cheaper, or move one to another tier."
+		  if $excess > 0;
 	}
 	return @messages;
 }
