@@ -57,7 +57,7 @@ for my $round (1 .. 2)
 	my $new = $cluster->wait_for_leader;
 	measured(sprintf('postmaster killed: %s leads, no writes for %.0f ms',
 			$new == $leader ? 'the same' : 'another', $writer->longest_gap($begin_us)));
-	$cluster->wait_until_failover_ready;
+	$cluster->settle;
 	$writer->wait_for_more;
 	ok(1, "round $round: after the loss of the postmaster writing goes on and all members stream");
 }

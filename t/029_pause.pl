@@ -7,7 +7,7 @@ use warnings;
 use PatroniCluster;
 use Test::More;
 
-my $cluster = PatroniCluster->new('pause');
+my $cluster = PatroniCluster->new('pause', dcs => { SHORT_LEASE });
 $cluster->start;
 $cluster->create_writes_table;
 my $leader = $cluster->leader;
@@ -25,14 +25,14 @@ for my $node ($cluster->nodes)
 my $writer = $cluster->writer(patience_ms => BUSY_MS);
 my $begin_us = PatroniCluster::now_us();
 $cluster->stop_etcd;
-$writer->wait_for_acks(50, after_us => $begin_us + 6e6);
+$writer->wait_for_acks(50, after_us => $begin_us + 2e6 * $cluster->{option}{dcs}{ttl});
 is(scalar(grep { $_->{us} > $begin_us } $writer->errors), 0, 'paused, a primary writes on without a store for two ttl');
 $cluster->start_etcd;
 $cluster->wait_for('the leader key is there again', sub { ($cluster->leader // 0) == $leader });
 # etcd still has the keys from before, so they do not show that the members have reconnected
 $_->wait_for_sql("SELECT (patroni.status() -> 'node' -> 'store' ->> 'is_reachable')::boolean") for $cluster->nodes;
 $writer->stop;
-$cluster->wait_until_published;
+$cluster->settle;
 
 # --- a switchover to a named member works, to nobody does not ---
 

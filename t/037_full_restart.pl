@@ -46,7 +46,7 @@ $writer = $cluster->writer;
 for my $node (1 .. 2)
 {
 	$leader = $cluster->wait_for_leader;
-	$cluster->wait_until_failover_ready;
+	$cluster->settle;
 	is($leader->stop, 0, "leader $leader->{name} stops");
 }
 $leader = $cluster->wait_for('the last one leads', sub { $cluster->leader });

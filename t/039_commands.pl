@@ -21,7 +21,7 @@ my $writer = $cluster->writer;
 my $before = $two->sql('SELECT pg_postmaster_start_time()');
 like($leader->sql("SELECT patroni.restart('$two->{name}')"), qr/restart/, 'a standby is restarted from the leader');
 $two->wait_for_sql("SELECT pg_postmaster_start_time() > '$before'");
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 
 $before = $leader->sql('SELECT pg_postmaster_start_time()');
 my $timeline = $leader->sql('SELECT timeline_id FROM pg_control_checkpoint()');
@@ -31,13 +31,13 @@ $leader->wait_for_sql("SELECT pg_postmaster_start_time() > '$before' AND NOT pg_
 $cluster->wait_for_leader(is => $leader);
 is($leader->sql('SELECT timeline_id FROM pg_control_checkpoint()'), $timeline, 'a restart of the leader changes no leader');
 $writer->wait_for_acks(20, after_us => $begin_us + 1e6);
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 
 $before = $leader->sql('SELECT pg_postmaster_start_time()');
 $leader->try_sql('SELECT patroni.restart()');
 $leader->wait_for_sql("SELECT pg_postmaster_start_time() > '$before' AND NOT pg_is_in_recovery()");
 $cluster->wait_for_leader(is => $leader);
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 ok(1, 'the leader restarts itself, and leads');
 
 my ($status, $out, $err) = $leader->try_sql("SELECT patroni.restart('nobody')");
@@ -60,7 +60,7 @@ for my $node ($two, $three, $leader)
 	($node == $two ? $three : $two)->sql("SELECT patroni.restart('$node->{name}', pending => true)");
 	$node->wait_for_sql("SELECT pg_postmaster_start_time() > '$before'");
 	$cluster->wait_for_leader(is => $leader);
-	$cluster->wait_until_failover_ready;
+	$cluster->settle;
 	is($node->sql('SHOW max_connections'), '120', "after its restart $node->{name} has it");
 }
 $cluster->wait_for('no member waits any more', sub {

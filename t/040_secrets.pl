@@ -51,9 +51,9 @@ $cluster->start_etcd;
 $one->start(environment => \%environment);
 $cluster->wait_for_leader;
 $two->start(environment => \%environment);
-$cluster->wait_until_published;
+$cluster->settle;
 $cluster->switch_to($two);
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 
 $two->freeze_senders;
 $two->sql('SET synchronous_commit = local; CREATE TABLE lost AS SELECT generate_series(1, 1000) AS i');

@@ -37,7 +37,7 @@ is($two->sql("SELECT count(*) FROM pg_settings WHERE name = 'patroni.trace_file'
 # --- a life ---
 
 $cluster->switch_to($two);
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 $two->kill9_part('postmaster');
 $cluster->wait_for_leader;
 $cluster->wait_until_streaming;

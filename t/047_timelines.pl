@@ -47,7 +47,7 @@ ok(!-e $history, 'and does not miss it');
 # --- WAL of its own, and the files of a standby ---
 
 # Started by hand as a standby of nobody, a former primary looks like any other.
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 my $old = $cluster->leader;
 $old->freeze_senders;
 $old->sql("SET synchronous_commit = local; INSERT INTO t VALUES ('lost'); CREATE TABLE lost AS SELECT generate_series(1, 10000)");

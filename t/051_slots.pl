@@ -16,6 +16,7 @@ my ($n_switchovers, $n_failovers) = $ENV{PATRONI_TEST_LONG} ? (10, 5) : (2, 2);
 my $cluster = PatroniCluster->new('slots',
 	parameters => { wal_level => 'logical', wal_receiver_status_interval => '1s' },
 	dcs => {
+		SHORT_LEASE,
 		synchronous_mode => $ENV{PATRONI_TEST_SYNC} ? JSON::PP::true : JSON::PP::false,
 		slots => {
 			feed => { type => 'logical', database => 'postgres', plugin => 'test_decoding' },

@@ -101,7 +101,7 @@ my $begin_us = PatroniCluster::now_us();
 $cluster->switch_to($second);
 check_address('switchover', $second);
 check_writes('switchover', $begin_us);
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 
 # The node is gone, but the machine and vip-manager are there.
 $begin_us = PatroniCluster::now_us();
@@ -110,7 +110,7 @@ my $third = $cluster->wait_for_leader(not => $second);
 check_address('killed node', $third);
 check_writes('killed node', $begin_us);
 $second->start;
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 
 # The member reaches neither the DCS nor the members that respond to its heartbeats: its lease expires.
 my @unreachable = ('etcd', $cluster->standbys);
@@ -120,7 +120,7 @@ my $fourth = $cluster->wait_for_leader(not => $third);
 check_address('cut off from the store', $fourth);
 check_writes('cut off from the store', $begin_us);
 $cluster->join_again($third, $_) for @unreachable;
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 
 # The member hangs, and its server with the connections; the machine does not.
 $begin_us = PatroniCluster::now_us();

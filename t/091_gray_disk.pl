@@ -67,7 +67,7 @@ sub finish
 	my ($what, $pinned, $first) = @_;
 
 	return sub {
-		$cluster->wait_until_failover_ready;
+		$cluster->settle;
 		$writer->wait_for_more;
 		$pinned->stop;
 		my ($last) = reverse $pinned->acks;

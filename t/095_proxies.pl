@@ -155,7 +155,7 @@ my %sessions = open_sessions($two, $three);
 is(change_primary($two, 'switchover', sub { $cluster->switch_to($two) }), 0, 'switchover: no error behind PgBouncer');
 sessions_survive($two, 'switchover', %sessions);
 $cluster->is_soon(sub { $proxies->route('other') }, "$two->{port} open", 'its second database is resumed too');
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 $cluster->wait_for('the key is deleted', sub { !defined $cluster->key('pgbouncer') });
 
 $proxies->console('PAUSE other');

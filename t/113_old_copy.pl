@@ -7,7 +7,7 @@ use PatroniCluster;
 use Test::More;
 
 my $cluster = PatroniCluster->new('old_copy', members => 2,
-	dcs => { synchronous_mode => 'quorum', maximum_lag_on_failover => 1 << 30 });
+	dcs => { SHORT_LEASE, synchronous_mode => 'quorum', maximum_lag_on_failover => 1 << 30 });
 my ($leader, $standby) = $cluster->nodes;
 my $is_copy = qr/its data directory is a copy, not the one recorded in the \/sync key/;
 
@@ -53,7 +53,7 @@ is(ids_in_key(), $ids, 'crash, restart and promotion change no id');
 
 # In strict mode the key goes on naming a standby that is away.
 $cluster->set_sync_mode('quorum-strict');
-$leader->wait_for_sql(q{SELECT patroni.config() ->> 'synchronous_mode_strict' = 'true'});
+$cluster->settle;
 $standby->stop;
 rename $standby->{data_directory}, "$standby->{data_directory}.before" or die $!;
 copy_tree($copy->{data_directory}, $standby->{data_directory});

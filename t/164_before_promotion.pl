@@ -58,7 +58,7 @@ $one->wait_for_log(qr/pre_promote script failed: .*could not fence/, $offset);
 $cluster->wait_for_leader(is => $two);
 unlike($one->log_text($offset), qr/received promote request/, 'who fails it is not promoted, and the other leads again');
 
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 unlink "$one->{directory}/watchdog";
 $cluster->is_soon(sub { $one->rest('/patroni')->{json}{watchdog_failed} }, 1, 'a member tells that its device is gone');
 $cluster->is_soon(sub { $two->sql("SELECT count(*) FROM patroni.explain() e WHERE e::text LIKE '%watchdog is required%'") },

@@ -9,7 +9,7 @@ use Test::More;
 
 plan skip_all => 'this server has no failover slots' if qx(pg_config --version) =~ /^PostgreSQL 1[56]\b/;
 
-my $cluster = PatroniCluster->new('failover_slots', members => 2,
+my $cluster = PatroniCluster->new('failover_slots', members => 2, dcs => { SHORT_LEASE },
 	parameters => { wal_level => 'logical', sync_replication_slots => 'on', hot_standby_feedback => 'on' });
 $cluster->start;
 $cluster->create_writes_table;
@@ -113,7 +113,7 @@ wait_until_synced($second, qw(feed away));
 
 # --- with a crash in between, WAL of the former primary may be taken back ---
 
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 $first->kill9;
 $cluster->wait_for_leader(is => $second);
 $first->start;

@@ -88,7 +88,9 @@ if ($ENV{FAULTS})
 	$cluster->stop_beside("store-$_->{name}") for $cluster->nodes;
 	$store->start;
 	$_->{config}{raft}{password} = $store->{password}, $_->write_config, $_->reload for $cluster->nodes;
-	$cluster->wait_for('the pause ends', sub { ($leader->try_sql('SELECT patroni.resume()'))[0] == 0 });
+	# Only a member that has connected with the new password sees this change.
+	$cluster->edit_config({ maximum_lag_on_failover => 1 << 25 });
+	$cluster->settle->sql('SELECT patroni.resume()');
 	settle($cluster, 'another password');
 }
 

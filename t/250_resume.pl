@@ -48,7 +48,7 @@ $cluster->join_again($primary, 'etcd');
 $cluster->wait_for_leader(is => $primary);
 $cluster->is_soon(sub { $cluster->key_json('status')->{paused_leader} // 'none' }, 'none',
 	'the primary confirms the resume when it reaches the DCS again');
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 
 resume_without('etcd', $standby);
 like($standby->sql("SELECT reason FROM patroni.explain() WHERE member = '$standby->{name}'"),

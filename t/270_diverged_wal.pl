@@ -86,11 +86,11 @@ is(sprintf('%o %o', map { (stat)[2] & oct(777) } "$old->{data_directory}.diverge
 
 # --- reinit of a member that has not diverged ---
 
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 $offset = $old->log_size;
 is(($cluster->patroni_ctl('reinit', $cluster->{scope}, $old->{name}, '--force', '--wait'))[0], 0, 'a healthy standby is reinitialized');
 unlike($old->log_text($offset), qr/diverged WAL/, 'and nothing is saved');
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 
 # --- removal ---
 

@@ -190,9 +190,10 @@ like(ctl($four, qw(setup --force)), qr/^0 /, 'and is accepted after one edit');
 $four->start;
 standbys_stream(3);
 
-my $switched = qr/Successfully switched over/;
-$cluster->wait_for('a switchover to the new node, for which the members ask each other over HTTPS',
-	sub { ctl($one, qw(switchover --force --candidate), $four->{host}) =~ $switched || http_status("http://$four->{host}:8008/primary") eq '0 200 ' }, every_ms => 1000);
+$cluster->wait_for('the new node is a candidate',
+	sub { sql("SELECT bool_and(is_eligible) FROM patroni.explain() WHERE member = '$four->{host}'") eq '0 t ' }, every_ms => 500);
+like(ctl($one, qw(switchover --force --candidate), $four->{host}), qr/^0 .*Successfully switched over/s,
+	'a switchover to the new node, for which the members ask each other over HTTPS');
 $cluster->is_soon(sub { psql(undef, "$app host=$four->{host}", 'secret', 'SELECT pg_is_in_recovery()') }, '0 f ', 'the new node is the primary');
 
 done_testing();

@@ -42,11 +42,11 @@ sub make_leader
 {
 	my ($node) = @_;
 
-	return $cluster->wait_for("$node->{name} is the leader", sub {
-		return 1 if leader() == $node;
-		ctl(qw(switchover --force --candidate), $node->{host});
-		return 0;
-	}, every_ms => 500, timeout => 240);
+	return if leader() == $node;
+	$cluster->wait_for("$node->{name} is a candidate",
+		sub { sql(leader(), "SELECT bool_and(is_eligible) FROM patroni.explain() WHERE member = '$node->{host}'") eq 't' }, every_ms => 500);
+	like(ctl(qw(switchover --force --candidate), $node->{host}), qr/^0 /, "a switchover to $node->{name} is accepted");
+	return $cluster->wait_for("$node->{name} is the leader", sub { leader() == $node }, every_ms => 500);
 }
 
 sub hosts { my (@some) = @_; return join ' ', sort map { $_->{host} } @some; }
@@ -86,28 +86,26 @@ sub set_up
 	return;
 }
 
-# A removal is rightly refused while another voter does not respond, as can happen on a busy machine.
-sub once_voters_respond
+# A removal is refused while too few voters respond, as during an election of the DCS.
+sub wait_for_voters
 {
-	my ($attempt) = @_;
+	my ($count) = @_;
 
-	return $cluster->wait_for('the other voters respond', sub { my $said = $attempt->(); $said !~ /would lose its quorum/ && $said }, every_ms => 1000);
+	return $cluster->wait_for("$count voters respond", sub { $count == grep { !/=/ } split ' ', voters() }, every_ms => 500);
 }
 
 # Kill the command as soon as it has printed anything, which it does after the change is recorded.
 sub interrupt
 {
 	my (@words) = @_;
-	my $said = once_voters_respond(sub {
-		my ($out, $err) = ('', '');
-		my $harness = IPC::Run::start(ctl_command($nodes[0], @words), '<', \undef, '>', \$out, '2>', \$err, IPC::Run::timeout(400));
+	my ($out, $err) = ('', '');
 
-		$harness->pump while $out eq '' && $harness->pumpable;
-		$harness->kill_kill(grace => 0);
-		return "$out$err";
-	});
+	wait_for_voters(scalar @nodes);
+	my $harness = IPC::Run::start(ctl_command($nodes[0], @words), '<', \undef, '>', \$out, '2>', \$err, IPC::Run::timeout(400));
 
-	return like($said, qr/^(?:Waiting|Removed)/, "$words[0] $words[1] is interrupted");
+	$harness->pump while $out eq '' && $harness->pumpable;
+	$harness->kill_kill(grace => 0);
+	return like("$out$err", qr/^(?:Waiting|Removed)/, "$words[0] $words[1] is interrupted");
 }
 
 my $writer;
@@ -214,7 +212,8 @@ pop @nodes;
 $cluster->is_soon(sub { ctl('check') =~ /^0 .*Members: 4, problems: 0/s }, 1, 'check passes: four nodes', every_ms => 1000, timeout => 300);
 
 make_leader($four);
-like(once_voters_respond(sub { ctl(qw(node remove --force), $one->{host}) }), qr/^0 .*Voters in the DCS: 3 of 3/s, 'the last of the first nodes is removed');
+wait_for_voters(3);
+like(ctl(qw(node remove --force), $one->{host}), qr/^0 .*Voters in the DCS: 3 of 3/s, 'the last of the first nodes is removed');
 $one->wait_for_exit;
 pop @nodes;
 is_healthy('three new nodes', @nodes);

@@ -17,7 +17,7 @@ $one->sql("CREATE TABLESPACE cold LOCATION '$one->{volume}'");
 $one->sql('CREATE TABLE t TABLESPACE cold AS SELECT generate_series(1, 1000) AS i');
 $one->sql('CHECKPOINT');
 $two->start;
-$cluster->wait_until_published;
+$cluster->settle;
 
 # The volume is replaced by an empty mount point, and back.
 sub unmount
@@ -81,7 +81,7 @@ $cluster->wait_until_streaming;
 $cluster->wait_until_replayed;
 is($two->sql('SELECT count(*) FROM t'), 1000, 'a standby without its volume is not started, and reinit repairs it');
 remove_tree("$two->{volume}.unmounted");
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 
 # The primary's host returns within ttl, with an empty WAL volume.
 $one->kill9;

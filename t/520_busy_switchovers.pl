@@ -70,7 +70,7 @@ for my $number (1 .. $count)
 
 # --- a candidate that is far behind and does not receive anything for a while ---
 
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 my $receiver = $standby->sql('SELECT pid FROM pg_stat_wal_receiver');
 my $offset = $primary->log_size;
 

@@ -13,7 +13,7 @@ my $primary = $cluster->wait_for_leader;
 my ($standby) = $cluster->standbys;
 
 $primary->sql('CREATE TABLE t AS SELECT 42');
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 
 $standby->stop_server('fast');
 my $members = $cluster->wait_for('the standby accepts connections', sub {
@@ -22,7 +22,7 @@ my $members = $cluster->wait_for('the standby accepts connections', sub {
 	return ($status == 0 || $err =~ /ERROR/) && [ $status == 0 ? $out : $err ];
 }, every_ms => 1);
 is($members->[0], 2, 'the first query after a start sees all members');
-$cluster->wait_until_failover_ready;
+$cluster->settle;
 
 # A fast shutdown waits for every child of the postmaster.
 my $postmaster = $primary->postmaster_pid;

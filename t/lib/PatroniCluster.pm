@@ -1,7 +1,7 @@
 # PatroniCluster: a whole cluster for a test: one etcd, some members, each with
 # its own patroni_supervisor, data directory and ports, all on this machine.
 #
-#   my $cluster = PatroniCluster->new('crash', members => 3, dcs => { ttl => 3 });
+#   my $cluster = PatroniCluster->new('crash', members => 3, dcs => { SHORT_LEASE });
 #   $cluster->start;
 #   my $old = $cluster->leader;
 #   $old->kill9;
@@ -21,7 +21,7 @@ use strict;
 use warnings;
 
 use Exporter qw(import);
-our @EXPORT = qw(measured BUSY_MS LONG_LEASE);
+our @EXPORT = qw(measured BUSY_MS LONG_LEASE SHORT_LEASE);
 
 use Cwd ();
 use Fcntl qw(:flock);
@@ -46,14 +46,15 @@ use constant RESERVED_NAME => '__patroni_strict_sync_replica_placeholder__';
 # find what waits for a deadline or for ever, so it has this on top; how fast things are is for "make bench".
 use constant BUSY_MS => 10_000;
 
-# For the option "dcs" of tests that are not about the end of a lease: none shall end, nor a question to the store be given
-# up, because some process was put aside for a few seconds.
+# For the option "dcs".  The long lease is the default: it does not expire because the machine is busy.
+# The short one is for tests that wait for a lease to expire.
 use constant LONG_LEASE => (ttl => 20, loop_wait => 1, retry_timeout => 5);
+use constant SHORT_LEASE => (ttl => 6, loop_wait => 1, retry_timeout => 2);
 
-# What is waited for comes at some time, or never: only a test that fails waits as long as that.
 # Many clusters share this host.
 $ENV{PATRONI_SETUP_MEMORY} //= '512MB';
 
+# Only a test that fails waits this long.
 our $default_timeout = $ENV{PATRONI_TEST_TIMEOUT} // 120;
 
 # The PollSession of the wait that is in progress.
@@ -165,6 +166,8 @@ sub make_directory
 	chown $user_id, $group_id, $path if $< == 0;
 	return $path;
 }
+
+sub sql_literal { my ($text) = @_; return "'" . ($text =~ s/'/''/gr) . "'"; }
 
 sub yaml_scalar
 {
@@ -366,6 +369,7 @@ sub new
 	$self->{etcd_port} = free_port();
 	$self->{etcd_peer_port} = free_port();
 	$self->{scope} = "test-$name";
+	$option{dcs} = { LONG_LEASE, %{ $option{dcs} // {} } } unless $option{dcs} && $option{dcs}{ttl};
 	$self->{option} = \%option;
 	$self->{nodes} = [];
 	$self->{store} = $self->new_store($option{store}) if $option{store};
@@ -419,6 +423,34 @@ sub start
 	$self->wait_for('the extension is there', sub { ($first->try_sql('SELECT patroni.status()'))[0] == 0 });
 	$_->start for @others;
 	$self->wait_until_failover_ready;
+}
+
+# The barrier before a fault or a command.  All started members run and stream, the /sync key is complete, and each
+# member has the current dynamic configuration, sees the others, and has replayed the WAL that was flushed before.
+# Returns the leader.  The wait_until_* functions are for clusters that a test keeps from settling.
+sub settle
+{
+	my ($self) = @_;
+
+	$self->wait_until_published;
+	$self->wait_until_synchronous if $self->wait_for('the DCS responds', sub { $self->key_json('config') })->{synchronous_mode};
+	my $leader = $self->wait_for_leader;
+	my $lsn = $leader->sql('SELECT pg_current_wal_flush_lsn()');
+	my @nodes = ($leader, $self->standbys_of($leader));
+	my $names = join ',', map { sql_literal($_->{name}) } @nodes;
+
+	for my $node (@nodes)
+	{
+		$self->wait_for("$node->{name} has the configuration, sees all members running and has replayed $lsn", sub {
+			my $config = sql_literal($self->key('config') // return);
+			my (undef, $out) = $node->try_sql("SELECT patroni.config() = $config
+				AND ARRAY[$names] <@ ARRAY(SELECT name FROM patroni.member WHERE state IN ('running', 'streaming'))
+				AND (NOT pg_is_in_recovery() OR pg_last_wal_replay_lsn() >= '$lsn')", timeout => 5);
+
+			return $out eq 't';
+		});
+	}
+	return $leader;
 }
 
 # A standby would be promoted if the primary failed now.  With quorum commit, streaming is not enough: the /sync key
@@ -1271,7 +1303,7 @@ sub default_config
 		($from{https} ? (ctl => { %tls, cacert => $tls{certfile} }) : ()),
 		bootstrap => {
 			dcs => {
-				ttl => 3, loop_wait => 1, retry_timeout => 1,
+				loop_wait => 1, retry_timeout => 1,
 				maximum_lag_on_failover => 16777216,
 				%{ $from{dcs} // {} },
 				postgresql => {

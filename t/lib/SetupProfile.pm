@@ -76,7 +76,6 @@ sub apply
 	@{ $config->{postgresql}{authentication}{$_} }{qw(sslmode sslrootcert)} = ('verify-full', $ca) for qw(superuser replication rewind);
 
 	$dcs->{synchronous_mode} //= 'quorum';
-	@{$dcs}{qw(ttl retry_timeout)} = (6, 2) unless $cluster->{option}{dcs}{ttl};
 	# a test with a long ttl must not lose the lease to a stall either
 	$dcs->{retry_timeout} = 3 if $dcs->{ttl} >= 10 && !$cluster->{option}{dcs}{retry_timeout};
 	$dcs->{heartbeat_timeout} //= max(2000, 400 * $dcs->{ttl});
