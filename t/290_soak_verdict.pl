@@ -6,6 +6,8 @@ use warnings;
 use lib 'test/soak';
 
 use Soak::Faults;
+use Soak::Life::Ledger;
+use Soak::Life::Plan;
 use Soak::Verdict;
 use Test::More;
 
@@ -79,5 +81,31 @@ my @plans = map { [ Soak::Faults::plan($_, scalar @kinds, @kinds) ] } 1, 2, 1;
 is_deeply($plans[2], $plans[0], 'a seed determines the faults');
 isnt($plans[1][0]{target}, $plans[0][0]{target}, 'another seed gives other faults');
 is_deeply([ sort map { $_->{kind} } @{ $plans[0] } ], \@kinds, 'every kind occurs before one is repeated');
+
+# Row N is sent at 10 N.  After row 3 the cluster returns to row 1, and after row 5 to row 2, which had been undone.
+my @life = records('1 a 1 10 11', '2 a 1 20 21', '3 a 1 30 31', '4 b 2 40 41', '5 b 2 50 51', '6 a 3 60 61');
+my @rollbacks = ({ at => 35, to => Soak::Life::Ledger::moment(15) }, { at => 55, to => Soak::Life::Ledger::moment(25) });
+
+sub differences
+{
+	my ($time, @ids) = @_;
+
+	return join '; ', Soak::Life::Ledger::differences(\@ids, Soak::Life::Ledger::moment($time), \@rollbacks, @life);
+}
+
+is(differences(32, 1, 2, 3), '', 'a backup keeps the rows that are undone later');
+is(differences(52, 1, 4, 5), '', 'a restore undoes the rows after its target');
+is(differences(70, 1, 2, 6), '', 'a restore to an abandoned timeline brings rows back');
+is(differences(70, 1, 6), 'lacks 1 acknowledged rows (2 to 2)', 'a restore that ends too early');
+is(differences(52, 1 .. 5), 'has 2 rows that it should not have (2 to 3)', 'a restore that did nothing');
+is(differences(20.5, 1) . differences(20.5, 1, 2), '', 'a write in progress may be present or not');
+is(Soak::Life::Ledger::rollback_time([ 1, 4, 5, 6 ], 25, @life), 30, 'a failover after a restore undoes nothing');
+is(Soak::Life::Ledger::rollback_time([ 1, 6 ], 25, @life), 50, 'the rows between a failover and the restore are undone');
+is(Soak::Life::Ledger::rollback_time([ 1, 5, 6 ], 25, @life), 30, 'a restore does not explain the loss of a later row');
+
+my @lives = map { [ Soak::Life::Plan::layout($_, 'data=debian'), Soak::Life::Plan::steps($_, 4, [qw(backup restore)], [qw(none power)]) ] } 1, 2, 1;
+is_deeply($lives[2], $lives[0], 'a seed determines the layout and the operations');
+isnt($lives[1][1]{operation}{target}, $lives[0][1]{operation}{target}, 'another seed gives other operations');
+is($lives[0][0]{data}, 'debian', 'a part of the layout can be fixed');
 
 done_testing();

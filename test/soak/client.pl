@@ -1,5 +1,5 @@
 #!/usr/bin/perl
-# client.pl NUMBER ADDRESS_FILE RECORD_FILE: try to write to one host up to 20 times a second, whatever its role.
+# client.pl NUMBER ADDRESS_FILE RECORD_FILE SECONDS: try to write to one host at that interval, whatever its role.
 #
 # Each acknowledged write appends "id host timeline sent acknowledged" to RECORD_FILE; see Soak/Verdict.pm.
 # There is no statement timeout, so an acknowledgement that a frozen or isolated host sends late is recorded.
@@ -14,8 +14,8 @@ use DBI;
 use Soak::System qw(append_file now read_file timestamp);
 use Time::HiRes qw(sleep);
 
-my ($number, $address_file, $records) = @ARGV;
-my $source = 'dbi:Pg:dbname=postgres user=soak sslmode=require connect_timeout=5 '
+my ($number, $address_file, $records, $interval) = @ARGV;
+my $source = 'dbi:Pg:dbname=postgres user=soak sslmode=prefer connect_timeout=5 '
 	. 'tcp_user_timeout=10000 keepalives_idle=3 keepalives_interval=1';
 my $id = $number * 1_000_000_000;
 my $last_error = '';
@@ -28,7 +28,7 @@ sub report_error
 
 	print timestamp(), " $error\n" if $error ne $last_error;
 	$last_error = $error;
-	return sleep 0.5;
+	return sleep 0.4 + 2 * $interval;
 }
 
 # Returns when the connection is lost.
@@ -51,7 +51,7 @@ sub write_to
 			append_file($records, sprintf("%d host%d %d %.6f %.6f\n", $id, $number, $row->[0], $sent, now()));
 			$last_error = '';
 		}
-		sleep($row && !defined $row->[0] ? 0.2 : 0.05);
+		sleep($row && !defined $row->[0] ? 4 * $interval : $interval);
 	}
 	return;
 }

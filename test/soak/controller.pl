@@ -10,40 +10,24 @@ use lib $FindBin::RealBin;
 use List::Util qw(first max uniq);
 use Soak::Cluster;
 use Soak::Faults;
-use Soak::Network;
-use Soak::System qw(now read_file run);
+use Soak::Run qw(check);
+use Soak::System qw(now read_file);
 use Soak::Topology;
 use Soak::Verdict;
 use Time::HiRes qw(sleep);
 
 my ($logs, $seed, $minutes, $topology, $mode, $heartbeat_ms, $patience, @kinds) = @ARGV;
-my ($passed, $failed) = (0, 0);
 my $cluster;
 
-die "run soak.pl instead\n" if $$ != 1;
-STDOUT->autoflush(1);
 @kinds = grep { $_ ne 'site' } @kinds if $topology ne 'sites';
 die "the fault \"site\" needs --topology sites\n" unless @kinds;
 
-sub check
-{
-	my ($what, @problems) = @_;
-
-	@problems ? $failed++ : $passed++;
-	print @problems ? 'not ok' : 'ok', " - $what\n", map { "    $_\n" } grep { defined } @problems[ 0 .. 9 ];
-	return;
-}
-
 sub start_cluster
 {
-	my $directory = '/mnt';
+	my $directory = Soak::Run::begin($logs);
 	my $deadline = now() + $patience;
 	my $primary;
 
-	# The hosts see the installation as if it had been made in /usr.  These mounts are private to the test.
-	run('mount', '-t', 'overlay', 'overlay', '-o', "lowerdir=$logs/install/usr:/usr", '/usr');
-	run('mount', '-t', 'tmpfs', '-o', 'mode=755,size=16G', 'tmpfs', $directory);
-	Soak::Network::create();
 	$cluster = Soak::Cluster->new(directory => $directory, logs => $logs, topology => $topology, is_synchronous => $mode eq 'synchronous');
 	Soak::Topology::start($cluster);
 
@@ -193,9 +177,4 @@ eval {
 	judge(inject_faults());
 	1;
 } or check('the test ran to its end', split /\n/, $@);
-$cluster->save_state if $failed && $cluster;
-print "the logs are kept in $logs\n" if $failed;
-print "$passed passed, $failed failed\n";
-
-# The kernel now kills the other processes of the PID namespace, which releases the mounts and the loop devices.
-exit($failed ? 1 : 0);
+exit Soak::Run::end($logs, $cluster);

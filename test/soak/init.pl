@@ -1,5 +1,5 @@
 #!/usr/bin/perl
-# init.pl DEVICE HOME VOLUME_DEVICE VOLUME READY_FILE LOG_PREFIX: the first process of a host of the soak test.
+# init.pl READY_FILE LOG_PREFIX HOME DEVICE [MOUNT_POINT DEVICE]...: the first process of a host of the soak test.
 #
 # Mounts the host's file systems and creates READY_FILE.  Then it runs the installed systemd units that are listed in the
 # file HOME/units, and restarts them as systemd.service(5) specifies for their Restart, RestartSec and
@@ -15,7 +15,7 @@ use POSIX qw(:signal_h :sys_wait_h);
 use Soak::System qw(now read_file run spawn timestamp write_file);
 use Time::HiRes qw(sleep);
 
-my ($device, $home, $volume_device, $volume, $ready, $log_prefix) = @ARGV;
+my ($ready, $log_prefix, $home, $device, %volumes) = @ARGV;
 
 STDOUT->autoflush(1);
 
@@ -55,10 +55,16 @@ sub handle_exit
 }
 
 run('mount', '-t', 'ext4', '-o', 'discard', $device, $home);
-run('mkdir', '-p', $volume);
-run('mount', '-t', 'ext4', '-o', 'discard', $volume_device, $volume);
+run('mount', '-t', 'ext4', '-o', 'discard,X-mount.mkdir', $volumes{$_}, $_) for sort keys %volumes;
+
+# Each host has its own copy of these, so that Debian's commands never see the clusters of the machine.
+for my $directory (grep { -d } qw(/etc/postgresql /var/log/postgresql /var/lib/patroni_bgw))
+{
+	run('install', '-d', '-o', 'postgres', '-g', 'postgres', "$home/root$directory");
+	run('mount', '--bind', "$home/root$directory", $directory);
+}
 run('mount', '-t', 'tmpfs', 'tmpfs', $_) for '/dev/shm', '/run';
-run('install', '-d', '-o', 'postgres', '-g', 'postgres', $home, "$volume/cold", '/run/postgresql');
+run('install', '-d', '-o', 'postgres', '-g', 'postgres', $home, "$home/volume/cold", '/run/postgresql');
 chdir '/' or die "could not change to /: $!\n";
 print timestamp(), " booted from $device\n";
 write_file($ready, '');

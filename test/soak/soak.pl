@@ -3,7 +3,7 @@
 # "make soak" runs it from the top of the source tree.
 #
 # All processes, mounts and network devices of a run belong to namespaces without a name, whose first process is
-# controller.pl.  The kernel removes them when that process exits, and runs cannot interfere with each other.
+# controller.pl or life.pl.  The kernel removes them when that process exits, and runs cannot interfere with each other.
 
 use strict;
 use warnings;
@@ -11,12 +11,14 @@ use warnings;
 use FindBin;
 use lib $FindBin::RealBin;
 
+use Cwd qw(abs_path);
 use File::Path qw(remove_tree);
 use File::Spec;
 use File::Temp qw(tempdir);
 use Getopt::Long;
 use POSIX qw(_exit);
 use Soak::Faults;
+use Soak::Life::Plan;
 use Soak::System qw(children_of run);
 use Soak::Topology;
 
@@ -25,14 +27,22 @@ usage: $0 [OPTION...]
   --seed N        chooses the faults; default: a random one
   --minutes N     how long faults are injected; default: 20
   --topology NAME ${\ join ', ', Soak::Topology::names() }
-  --mode MODE     synchronous (default) or asynchronous
-  --heartbeat MS  sets heartbeat_timeout; default: 2000, as setup does; 0 is off
+  --mode MODE     synchronous (default), asynchronous, or life for operations instead of faults
+  --heartbeat MS  sets heartbeat_timeout; default: 2000, as setup does, or 8000 for life; 0 is off
   --faults LIST   the kinds of faults; default: ${\ join ',', Soak::Faults::kinds() }
   --patience N    seconds that the cluster may take to become healthy; default: 480
   --keep          keep the logs of a successful run too
+  --source DIR    build and test this source tree; default: the current one
+with --mode life:
+  --operations LIST    default: ${\ join ',', Soak::Life::Plan::choices('operations') }
+  --disturbances LIST  default: ${\ join ',', Soak::Life::Plan::choices('disturbances') }
+  --layout LIST        overrides what is drawn: ${\ join ',', Soak::Life::Plan::choices('layout') }
+  --servers LIST       the versions of PostgreSQL, in ascending order; default: 15.18,16,17,18
 END
 
-my %option = (seed => 1 + int rand 999_999, minutes => 20, topology => 'default', mode => 'synchronous', heartbeat => 2000, faults => join(',', Soak::Faults::kinds()), patience => 480);
+my %option = (seed => 1 + int rand 999_999, minutes => 20, topology => 'default', mode => 'synchronous', source => '.',
+	servers => '15.18,16,17,18', layout => '', (map { $_ => join ',', Soak::Life::Plan::choices($_) } qw(operations disturbances)),
+	faults => join(',', Soak::Faults::kinds()), patience => 480);
 
 sub refuse
 {
@@ -42,16 +52,29 @@ sub refuse
 	exit 2;
 }
 
-GetOptions(\%option, qw(seed=i minutes=i topology=s mode=s heartbeat=i faults=s patience=i keep help)) && !@ARGV or refuse($USAGE);
+GetOptions(\%option, qw(seed=i minutes=i topology=s mode=s heartbeat=i faults=s patience=i source=s operations=s disturbances=s layout=s servers=s keep help))
+	&& !@ARGV or refuse($USAGE);
 if ($option{help})
 {
 	print $USAGE;
 	exit 0;
 }
+my $is_life = $option{mode} eq 'life';
+$option{heartbeat} //= $is_life ? 8000 : 2000;
+for my $name (qw(operations disturbances layout))
+{
+	my $choice = join '|', Soak::Life::Plan::choices($name);
+
+	next if $name eq 'layout' && $option{layout} eq '';
+	refuse("invalid value for --$name: \"$option{$name}\"\n$USAGE") if ",$option{$name}" !~ /^(?:,(?:$choice))+$/;
+}
+refuse("invalid value for --servers: \"$option{servers}\"\n$USAGE") if ",$option{servers}" !~ /^(?:,\d+(?:\.\d+)?)+$/;
+refuse("\"$option{source}\" is not a source tree of patroni_bgw\n") if !-e "$option{source}/patroni_bgw.control";
+refuse("--mode life needs the default topology\n") if $is_life && $option{topology} ne 'default';
 my @kinds = split /,/, $option{faults};
 my %is_kind = map { $_ => 1 } Soak::Faults::kinds();
 refuse("invalid value for --faults: \"$option{faults}\"\n$USAGE") if !@kinds || grep { !$is_kind{$_} } @kinds;
-refuse("invalid value for --mode: \"$option{mode}\"\n$USAGE") if $option{mode} !~ /^a?synchronous$/;
+refuse("invalid value for --mode: \"$option{mode}\"\n$USAGE") if !$is_life && $option{mode} !~ /^a?synchronous$/;
 refuse("invalid value for --topology: \"$option{topology}\"\n$USAGE") if !grep { $_ eq $option{topology} } Soak::Topology::names();
 refuse("Citus is not installed\n") if $option{topology} eq 'citus' && !-e run($ENV{PG_CONFIG} // 'pg_config', '--pkglibdir') . '/citus.so';
 refuse("--$_ must be at least 1\n") for grep { $option{$_} < 1 } qw(seed minutes patience);
@@ -71,13 +94,39 @@ sub stop
 	return;
 }
 
+# Runs that share a source tree build one after the other.
+sub make
+{
+	my (@arguments) = @_;
+
+	return run('flock', $option{source}, $ENV{MAKE} // 'make', '-s', '-C', $option{source}, "DESTDIR=$logs/install", @arguments);
+}
+
+# Get each server and a pgBackRest that supports them all, and install the modules.  Returns the arguments of life.pl.
+sub install_servers
+{
+	my @servers;
+
+	for my $version (split /,/, $option{servers})
+	{
+		my ($config) = run('scripts/server.sh', $version, "build/servers/$version") =~ /(.*)\z/;
+
+		make('install-modules', 'PG_CONFIG=' . abs_path($config), "BUILD=build/$version", 'COMMON=build');
+		push @servers, int $version, run($config, '--bindir') =~ s{/bin$}{}r;
+	}
+	run(qw(scripts/newer-programs.sh build/servers/tools/bin pgbouncer:pgbouncer haproxy:haproxy pgbackrest:pgbackrest));
+	die "could not get a newer pgBackRest\n" unless -x 'build/servers/tools/bin/pgbackrest';
+	return (@option{qw(seed minutes heartbeat patience operations disturbances layout)}, abs_path('build/servers/tools/bin'), @servers);
+}
+
 sub run_controller
 {
 	my $bindir = run($ENV{PG_CONFIG} // 'pg_config', '--bindir');
 
 	umask 022;
 	system('scripts/install-deps.sh', 'soak') == 0 or die "could not install the packages that the test needs\n";
-	run($ENV{MAKE} // 'make', '-s', 'install', "DESTDIR=$logs/install", 'PREFIX=/usr/local');
+	make('install', 'PREFIX=/usr/local');
+	my @arguments = $is_life ? install_servers() : (@option{qw(seed minutes topology mode heartbeat patience)}, @kinds);
 	print "logs: $logs\n";
 
 	$pid = fork // die "could not fork: $!\n";
@@ -86,7 +135,7 @@ sub run_controller
 		# No PG* or PATRONI_* variable and no proxy setting reaches the hosts.
 		local %ENV = (PATH => '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', LANG => 'C.UTF-8', TZ => 'UTC', PG_BINDIR => $bindir);
 		exec(qw(setsid setpriv --pdeathsig KILL unshare --net --mount --ipc --pid --fork --kill-child --mount-proc), $^X,
-			"$FindBin::RealBin/controller.pl", $logs, @option{qw(seed minutes topology mode heartbeat patience)}, @kinds)
+			"$FindBin::RealBin/" . ($is_life ? 'life.pl' : 'controller.pl'), $logs, @arguments)
 			or _exit(127);
 	}
 	alarm($stopped_by ? 1 : 60 * $option{minutes} + 6 * $option{patience} + 900);

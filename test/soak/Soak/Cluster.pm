@@ -104,7 +104,7 @@ sub start_clients
 		my $stem = "$self->{logs}/$host->{name}";
 
 		push @{ $self->{clients} }, (spawn("$stem-client.log", $^X, "$FindBin::RealBin/observer.pl", @{$host}{qw(name address_file)}, "$stem.verdicts"))[0];
-		push @{ $self->{clients} }, (spawn("$stem-client.log", $^X, "$FindBin::RealBin/client.pl", @{$host}{qw(number address_file)}, "$stem.records"))[0]
+		push @{ $self->{clients} }, (spawn("$stem-client.log", $^X, "$FindBin::RealBin/client.pl", @{$host}{qw(number address_file)}, "$stem.records", 0.05))[0]
 			if $host->{group} == 0;
 	}
 	return;
@@ -115,7 +115,7 @@ sub stop_clients
 {
 	my ($self) = @_;
 
-	kill 'TERM', @{ $self->{clients} };
+	kill $_, @{ $self->{clients} } for qw(TERM CONT);
 	return scalar grep { waitpid($_, 0) <= 0 || ($? & 127) != POSIX::SIGTERM() } @{ delete $self->{clients} };
 }
 

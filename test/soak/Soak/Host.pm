@@ -1,4 +1,4 @@
-# A host: network, mount, PID and IPC namespaces that last from one boot to the next power loss, and two disks.
+# A host: network, mount, PID and IPC namespaces that last from one boot to the next power loss, and its disks.
 # Its first process is init.pl.
 package Soak::Host;
 
@@ -7,6 +7,7 @@ use warnings;
 
 use FindBin;
 use HTTP::Tiny;
+use POSIX qw(WNOHANG);
 use Soak::Disk;
 use Soak::Network;
 use Soak::System qw(append_file children_of read_file run spawn timestamp try_run wait_until write_file);
@@ -19,7 +20,8 @@ our $WITNESS = "$HOME/witness.yml";
 # Where the second disk is mounted.  Its directory "cold" is the tablespace of schema.sql.
 our $VOLUME = "$HOME/volume";
 
-# $directory is for disk images and sockets, $logs for logs.  %place is from Soak::Topology.
+# $directory is for disk images and sockets, $logs for logs.  %place is from Soak::Topology;
+# its optional "mounts" lists the mount points of further disks.
 sub new
 {
 	my ($class, $number, $directory, $logs, %place) = @_;
@@ -33,6 +35,7 @@ sub new
 		address => Soak::Network::address_of($number),
 		disk => Soak::Disk->new("$directory/disk$number"),
 		volume => Soak::Disk->new("$directory/volume$number"),
+		further => { map { $_ => Soak::Disk->new("$directory/disk$number" . tr{/}{-}r) } @{ $place{mounts} // [] } },
 		directory => $directory,
 		logs => $logs,
 	}, $class;
@@ -48,7 +51,10 @@ sub as_postgres
 	return ($self->enter, qw(setpriv --reuid=postgres --regid=postgres --init-groups timeout -s KILL), $timeout);
 }
 
-sub disks { my ($self) = @_; return @{$self}{qw(disk volume)}; }
+# The disks other than the first, by mount point.
+sub volumes { my ($self) = @_; return { $VOLUME => $self->{volume}, %{ $self->{further} } }; }
+sub disks { my ($self) = @_; return ($self->{disk}, values %{ $self->volumes }); }
+sub flush { my ($self) = @_; return run('sync', '-f', map { $self->path($_) } $HOME, keys %{ $self->volumes }); }
 
 sub is_member { my ($self) = @_; return defined $self->{group}; }
 
@@ -103,8 +109,8 @@ sub power_on
 	unlink $ready;
 	write_file($self->{address_file}, $self->{address});
 	@{$self}{qw(pid input)} = spawn($log, qw(unshare --net --mount --ipc --pid --fork --kill-child --mount-proc),
-		$^X, "$FindBin::RealBin/init.pl", $self->{disk}{device}, $HOME, $self->{volume}{device}, $VOLUME,
-		$ready, "$self->{logs}/$self->{name}");
+		$^X, "$FindBin::RealBin/init.pl", $ready, "$self->{logs}/$self->{name}", $HOME, $self->{disk}{device},
+		map { $_ => $self->volumes->{$_}{device} } keys %{ $self->volumes });
 	wait_until("$self->{name} has booted (see $log)", sub { -e $ready });
 	($self->{init}) = children_of($self->{pid});
 	Soak::Network::plug($self);
@@ -118,7 +124,7 @@ sub enable
 	my ($self, @units) = @_;
 
 	append_file($self->path("$HOME/units"), "@units\n");
-	return run('sync', '-f', $self->path($HOME), $self->path($VOLUME));
+	return $self->flush;
 }
 
 # Become a new machine with empty disks, and with the address of that host number if one is given.
@@ -128,7 +134,7 @@ sub replace
 
 	$self->power_off;
 	unlink map { @{$_}{qw(image snapshot)} } $self->disks;
-	@{$self}{qw(disk volume)} = map { Soak::Disk->new($_->{image}) } $self->disks;
+	$_ = Soak::Disk->new($_->{image}) for @{$self}{qw(disk volume)}, values %{ $self->{further} };
 	$self->{address} = Soak::Network::address_of($number) if defined $number;
 	return $self->power_on;
 }
@@ -174,10 +180,12 @@ sub power_off
 
 	$self->freeze;
 	Soak::Network::unplug($self);
-	$self->{volume}->cut_power($self->path($VOLUME));
+	$self->volumes->{$_}->cut_power($self->path($_)) for reverse sort keys %{ $self->volumes };
 	$self->{disk}->cut_power($self->path($HOME));
 	kill 'KILL', $self->{init};
-	waitpid $self->{pid}, 0;
+
+	# nsenter stops when its command is stopped, and the PID namespace lasts until it has collected that command.
+	wait_until("$self->{name} is off", sub { kill 'CONT', keys %{ $self->{commands} }; waitpid $self->{pid}, WNOHANG });
 	delete @{$self}{qw(init pid input frozen)};
 	$_->wait_until_unmounted for $self->disks;
 	return;
