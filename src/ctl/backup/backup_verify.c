@@ -11,6 +11,7 @@
  *      WAL creates (backend/scratch_server.c).  A library of an earlier version, which would not
  *      see to that, refuses to start because the lease page does not exist.
  *  (3) The server exits with this process.  The next run removes the files that are left.
+ *  (4) A failure that is due to this host, or to access to the repository, records nothing.
  *-------------------------------------------------------------------------
  */
 #include "ctl/backup/backup.h"
@@ -31,13 +32,27 @@
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "config/seal.h"
+#include "ctl/backup/verify_log.h"
 #include "ctl/local_server.h"
 #include "postgres/data_owner.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
+#include "postgres/program.h"
+#include "postgres/session.h"
 
 #define RESERVE_BYTES (INT64_C(1) << 30) /* for WAL, and for a member on the same disk */
 #define POLL_US		  100000
+
+#define AMCHECK_FOUND_ERRORS 2 /* its exit code */
+
+/* What a failed step says about the backup. */
+typedef enum Finding
+{
+	FINDING_NONE,		/* nothing, unless the log shows damage */
+	FINDING_UNREADABLE, /* damaged, if the repository is accessible */
+	FINDING_SUSPECT,	/* likewise, unless the log shows another cause */
+	FINDING_DAMAGED,
+} Finding;
 
 typedef struct Verification
 {
@@ -49,26 +64,32 @@ typedef struct Verification
 	const json_t *backup; /* in "info" */
 	ControlFile control;
 	pid_t postmaster; /* 0 = none */
+	Finding finding;
 } Verification;
 
-static const char *
-program_path(const Settings *settings, const char *name, char path[PATH_MAX])
+/* Returns false. */
+static bool
+found(Verification *run, Finding finding)
 {
-	const char *other = settings_text(settings, "postgresql", "bin_name", name);
-
-	snprintf(path, PATH_MAX, "%s%s%s", settings->bin_dir, settings->bin_dir[0] != '\0' ? "/" : "",
-			 other != NULL ? other : name);
-	return path;
+	run->finding = finding;
+	return false;
 }
 
-static bool
-run_program(const Verification *run, const char *const *words, Error *error)
+/* Returns the exit code.  The replica role keeps event triggers from firing at CREATE EXTENSION. */
+static int
+run_amcheck(const Verification *run, const char *const *words, PGconn *session, Error *error)
 {
-	pid_t pid = data_owner_spawn(&run->settings, words, run->log_fd, SIGTERM, error);
-	int status;
+	const Program program = { .words = words,
+							  .input_fd = PROGRAM_NO_FILE,
+							  .output_fd = run->log_fd,
+							  .error_fd = run->log_fd,
+							  .directory = "/",
+							  .death_signal = SIGTERM,
+							  .session = session,
+							  .settings =
+								  "-c session_replication_role=replica -c lock_timeout=60s" };
 
-	return pid > 0 && ((waitpid(pid, &status, 0) == pid && status == 0) ||
-					   error_set(error, "could not run \"%s\"", words[0]));
+	return program_run(&program, error);
 }
 
 /* "parent" is NULL for the member's directory for pgBackRest. */
@@ -126,7 +147,7 @@ prepare(Verification *run, const ClusterView *view, Error *error)
 	const char *const words[] = { program_path(&run->settings, "pg_amcheck", path), "--version",
 								  NULL };
 
-	if (!run_program(run, words, error) || !pgbackrest_configure(&run->settings, error) ||
+	if (run_amcheck(run, words, NULL, error) != 0 || !pgbackrest_configure(&run->settings, error) ||
 		(run->info = pgbackrest_info(&run->settings, error)) == NULL)
 		return false;
 	run->backup = pgbackrest_newest(run->info, strtoull(view->system_identifier, NULL, 10));
@@ -179,7 +200,10 @@ restore_files(Verification *run, Error *error)
 	printf("Restoring backup %s into %s.\n", text_of(run->backup, "label"), run->scratch);
 	if (!pgbackrest_run(&run->settings, words, &watch, error) ||
 		!control_file_load(run->settings.data_dir, &run->control, error))
-		return false;
+		return found(run, strstr(error->message, "terminated by signal") != NULL ||
+								  strstr(error->message, strerror(EACCES)) != NULL
+							  ? FINDING_NONE
+							  : FINDING_UNREADABLE);
 	/* the limit of prepared transactions may have been raised since the backup */
 	snprintf(
 		conf, sizeof(conf),
@@ -188,8 +212,9 @@ restore_files(Verification *run, Error *error)
 		"fsync = off\nhuge_pages = off\nmax_wal_size = 256MB\nmax_replication_slots = 1000\n"
 		"shared_preload_libraries = 'patroni_bgw'\npatroni_verify.scratch = on\n"
 		"patroni.lease_page = '/verify-needs-patroni_bgw-1.3'\nallow_in_place_tablespaces = on\n"
-		"max_prepared_transactions = %d\nmax_locks_per_transaction = %d\n",
-		run->control.max_prepared_transactions + 1000, run->control.max_locks_per_transaction);
+		"max_prepared_transactions = %d\nmax_locks_per_transaction = %d\n%s",
+		run->control.max_prepared_transactions + 1000, run->control.max_locks_per_transaction,
+		VERIFY_LOG_SETTINGS);
 	return put_file(run, "postgresql.conf", conf, error) &&
 		   put_file(run, "postgresql.auto.conf", "", error) &&
 		   put_file(run, "pg_hba.conf", "local all all trust\n", error) &&
@@ -206,6 +231,7 @@ recover(Verification *run, Error *error)
 	const char *const words[] = { program_path(&run->settings, "postgres", path), "-D",
 								  run->settings.data_dir, json_string_value(option), NULL };
 	PostmasterFile file;
+	int status = 0;
 
 	printf("Replaying the archived WAL; the log is %s.\n", run->log_path);
 	run->postmaster = data_owner_spawn(&run->settings, words, run->log_fd, SIGQUIT, error);
@@ -216,8 +242,9 @@ recover(Verification *run, Error *error)
 		if (postmaster_file_read(run->settings.data_dir, &file) &&
 			strcmp(file.status, "ready") == 0)
 			return true;
-		if (waitpid(run->postmaster, NULL, WNOHANG) != 0)
+		if (waitpid(run->postmaster, &status, WNOHANG) != 0)
 		{
+			run->finding = WIFEXITED(status) ? FINDING_SUSPECT : FINDING_NONE;
 			run->postmaster = 0;
 			return error_set(error, "the restored server did not complete its recovery");
 		}
@@ -247,9 +274,8 @@ newest_segment(const Verification *run)
  * their timeline.
  */
 static bool
-check_end_of_recovery(const Verification *run, Error *error)
+check_end_of_recovery(Verification *run, PGconn *conn, Error *error)
 {
-	PGconn *conn = PQconnectdb("dbname=postgres");
 	PGresult *result = local_server_query(conn,
 										  "SELECT substr(pg_walfile_name(l), 9) >= substr($1, 9) "
 										  "COLLATE \"C\", l FROM pg_last_wal_replay_lsn() l",
@@ -257,34 +283,32 @@ check_end_of_recovery(const Verification *run, Error *error)
 	bool ok = result != NULL;
 
 	if (ok && PQgetvalue(result, 0, 0)[0] != 't')
+	{
+		run->finding = FINDING_UNREADABLE;
 		ok = error_set(
 			error,
 			"recovery ended at %s, before the last archived segment %s: WAL is missing or damaged",
 			PQgetvalue(result, 0, 1), newest_segment(run));
+	}
 	PQclear(result);
-	PQfinish(conn);
 	return ok;
 }
 
 /* pg_amcheck would wait for the locks of prepared transactions, which nobody finishes here. */
 static bool
-roll_back_prepared(Error *error)
+roll_back_prepared(PGconn *conn, Error *error)
 {
-	PGconn *conn = PQconnectdb("dbname=postgres");
 	PGresult *result = local_server_query(
 		conn, "SELECT database, format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts", NULL,
 		error);
 	bool ok = result != NULL;
 
-	PQfinish(conn);
 	for (int i = 0; ok && i < PQntuples(result); i++)
 	{
-		const char *const keys[] = { "dbname", NULL };
-		const char *const values[] = { PQgetvalue(result, i, 0), NULL };
+		PGconn *other = session_open_database(conn, PQgetvalue(result, i, 0), error);
 
-		conn = PQconnectdbParams(keys, values, 0);
-		ok = local_server_run(conn, PQgetvalue(result, i, 1), NULL, error);
-		PQfinish(conn);
+		ok = other != NULL && local_server_run(other, PQgetvalue(result, i, 1), NULL, error);
+		PQfinish(other);
 	}
 	PQclear(result);
 	return ok;
@@ -292,7 +316,7 @@ roll_back_prepared(Error *error)
 
 /* The socket is in the data directory, whose own path may be too long for one. */
 static bool
-check_server(const Verification *run, Error *error)
+check_server(Verification *run, Error *error)
 {
 	char path[PATH_MAX];
 	const char *const words[] = { program_path(&run->settings, "pg_amcheck", path), "--all",
@@ -301,29 +325,82 @@ check_server(const Verification *run, Error *error)
 	const char *user = json_string_value(
 		secret_as_written(run->settings.document, "postgresql.authentication.superuser.username"));
 	char host[64];
+	/* SQL_ASCII: names are not converted, because they are used in other databases */
+	const SessionTarget target = { .host = host,
+								   .port = 5432,
+								   .database = "postgres",
+								   .user = user,
+								   .parameters =
+									   SESSION_PARAMETERS("client_encoding", "SQL_ASCII") };
+	PGconn *conn;
+	int code = -1;
 
 	snprintf(host, sizeof(host), "/proc/%d/cwd", (int) run->postmaster);
-	if (unsetenv("PGSERVICE") != 0 || unsetenv("PGHOSTADDR") != 0 ||
-		setenv("PGHOST", host, 1) != 0 || setenv("PGPORT", "5432", 1) != 0 ||
-		setenv("PGUSER", user != NULL ? user : "", 1) != 0 ||
-		setenv(
-			"PGOPTIONS",
-			"-c search_path=pg_catalog -c statement_timeout=0 -c default_transaction_read_only=off "
-			"-c session_replication_role=replica -c lock_timeout=60s",
-			1) != 0)
-		return error_set(error, "out of memory");
-	if (!check_end_of_recovery(run, error) || !roll_back_prepared(error))
-		return false;
-	puts("Checking all tables and B-tree indexes with pg_amcheck.");
-	return run_program(run, words, error) || error_set(error, "pg_amcheck reports errors");
+	session_clear_environment();
+	(void) setenv("LANGUAGE", "C", 1); /* for verify_log_read() */
+	conn = session_open(&target, error);
+	if (conn != NULL && check_end_of_recovery(run, conn, error) && roll_back_prepared(conn, error))
+	{
+		puts("Checking all tables and B-tree indexes with pg_amcheck.");
+		code = run_amcheck(run, words, conn, error);
+	}
+	PQfinish(conn);
+	if (code != AMCHECK_FOUND_ERRORS)
+		return code == 0;
+	error_set(error, "pg_amcheck reports errors");
+	return found(run, FINDING_SUSPECT);
 }
 
 /* pgBackRest has checked all pages, whereas pg_amcheck reads only some kinds of index. */
 static bool
-has_valid_checksums(const Verification *run, Error *error)
+has_valid_checksums(Verification *run, Error *error)
 {
-	return !json_is_true(json_object_get(run->backup, "error")) ||
-		   error_set(error, "the primary has pages with invalid checksums");
+	if (!json_is_true(json_object_get(run->backup, "error")))
+		return true;
+	error_set(error, "the primary has pages with invalid checksums");
+	return found(run, FINDING_DAMAGED);
+}
+
+/* The repository may have become inaccessible, or the backup may have expired meanwhile. */
+static bool
+is_still_listed(const Verification *run, Error *error)
+{
+	json_t *info = pgbackrest_info(&run->settings, error);
+	const json_t *backup;
+	bool is_listed = false;
+	size_t i;
+
+	if (info == NULL)
+		return false;
+	json_array_foreach(json_object_get(info, "backup"), i, backup)
+	{
+		is_listed |= strcmp(text_of(backup, "label"), text_of(run->backup, "label")) == 0;
+	}
+	json_decref(info);
+	return is_listed || error_set(error, "it is no longer in the repository");
+}
+
+/* After a failure: is the backup at fault?  If not, "error" gets the cause, where that is known. */
+static bool
+is_damaged(const Verification *run, Error *error)
+{
+	FILE *file = fopen(run->log_path, "re");
+	VerifyLog log = { 0 };
+
+	if (file != NULL)
+	{
+		verify_log_read(file, &log);
+		fclose(file);
+	}
+	if (run->finding == FINDING_DAMAGED)
+		return true;
+	if (!has_room(run, RESERVE_BYTES / 2, error) || !is_still_listed(run, error))
+		return false;
+	if (run->finding == FINDING_UNREADABLE || log.has_damage)
+		return true;
+	if (log.obstacle[0] != '\0')
+		return error_set(error, "%s", log.obstacle);
+	return run->finding == FINDING_SUSPECT && log.has_recovery;
 }
 
 /* Returns the note for the backup, or NULL if it could not be examined.  *error is empty if it is good. */
@@ -344,13 +421,23 @@ examine(Verification *run, const BackupSession *session, Error *error)
 			note = json_pack("{s:I, s:n}", "verified_at", (json_int_t) clock_wall_ms() / 1000,
 							 "verify_error");
 		}
-		else if (has_room(run, RESERVE_BYTES / 2, error))
+		else if (is_damaged(run, error))
 		{
 			note = json_pack("{s:n, s:o}", "verified_at", "verify_error",
 							 cluster_json_text(error->message));
 			error_wrap(error, "backup %s failed verification", text_of(run->backup, "label"));
 			error_detail(error, "The log is %s.", run->log_path);
 			error_hint(error, "Run \"patroni_ctl backup now --full\", and verify again.");
+		}
+		else
+		{
+			error_wrap(error, "could not check backup %s", text_of(run->backup, "label"));
+			error_detail(error, "This does not mean that it is damaged. The log is %s.",
+						 run->log_path);
+			if (error->hint[0] == '\0')
+				error_hint(
+					error,
+					"Correct the cause, or run \"patroni_ctl backup verify\" on another node.");
 		}
 	}
 	if (run->postmaster > 0 && kill(run->postmaster, SIGQUIT) == 0)

@@ -1,0 +1,55 @@
+# "backup verify" ignores the settings of a database, and tells a damaged backup from one that it could not check.
+
+use strict;
+use warnings;
+
+use Backups qw(ctl small_wal wait_for_backups);
+use PatroniCluster;
+use Test::More;
+
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+
+my $cluster = PatroniCluster->new('verify', members => 1, dcs => { LONG_LEASE }, config => sub {
+	my ($member, $config) = @_;
+
+	$config->{bootstrap}{dcs}{backup} = { repository => PatroniCluster::make_directory("$member->{cluster}{base}/repository"), interval => 0 };
+	small_wal(@_);
+});
+my ($node) = $cluster->nodes;
+
+sub verify_after
+{
+	my @statements = @_;
+
+	$node->sql($_) for @statements;
+	my $segment = $node->sql('SELECT pg_walfile_name(pg_switch_wal())');
+	$cluster->wait_for("$segment is archived", sub { $node->sql('SELECT last_archived_wal FROM pg_stat_archiver') ge $segment });
+	return ctl($node, qw(backup verify));
+}
+
+$cluster->start;
+my $label = wait_for_backups($cluster, 1)->{backups}[0]{label};
+my @settings = ('role = app', 'default_transaction_read_only = on', 'statement_timeout = 1');
+push @settings, 'transaction_timeout = 1' if $node->sql('SHOW server_version_num') >= 170_000;
+like(verify_after('CREATE ROLE app', map { "ALTER DATABASE template1 SET $_" } @settings), qr/^0 /, "a database's settings do not affect verification");
+
+like(verify_after('ALTER DATABASE template1 SET session_preload_libraries = absent'), qr/^1 .*could not check backup \S+ could not access file "absent"/s,
+	'a library that this host lacks is named');
+is($cluster->key_json('backup')->{notes}{$label}{verify_error}, undef, '... and is not recorded as damage');
+
+like(verify_after('ALTER DATABASE template1 RESET ALL', 'CREATE TABLE broken AS SELECT 1',
+		q{UPDATE pg_class SET relfrozenxid = txid_current()::text::xid WHERE relname = 'broken'}),
+	qr/^1 .*failed verification: pg_amcheck reports errors/s, 'a damaged table fails verification');
+ok($cluster->key_json('backup')->{notes}{$label}{verify_error}, '... which is recorded');
+
+if ($ENV{PATRONI_TEST_LONG})
+{
+	my $repository = quotemeta "$cluster->{base}/repository";
+
+	unlink glob "$repository/archive/*/*/*/*.zst";
+	like(ctl($node, qw(backup verify)), qr/^1 .*failed verification: the restored server/s, 'so does a backup without its WAL');
+	PatroniCluster::spew($_, 'damaged') for glob "$repository/backup/*/latest/bundle/*";
+	like(ctl($node, qw(backup verify)), qr/^1 .*failed verification: pgBackRest failed/s, '... and one with a damaged file');
+}
+
+done_testing();
