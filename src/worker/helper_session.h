@@ -14,10 +14,12 @@
 
 #include "postgres/session_timeouts.h"
 
-/* Call this before the first transaction. */
+/* Override the defaults of the database, as session.c does.  Call this before the first transaction. */
 static inline void
-helper_session_turn_off_timeouts(void)
+helper_session_prepare(void)
 {
+	SetConfigOption("role", "none", PGC_SUSET, PGC_S_OVERRIDE);
+	SetConfigOption("search_path", "pg_catalog", PGC_SUSET, PGC_S_OVERRIDE);
 	for (const char *name = session_timeouts_names(PG_VERSION_NUM); *name != '\0';
 		 name += strlen(name) + 1)
 		SetConfigOption(name, "0", PGC_SUSET, PGC_S_OVERRIDE);

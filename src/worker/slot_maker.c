@@ -72,7 +72,7 @@ patroni_slot_maker_main(Datum argument)
 		proc_exit(0);
 
 	BackgroundWorkerInitializeConnection(wish.database, NULL, 0);
-	helper_session_turn_off_timeouts();
+	helper_session_prepare();
 	enable_timeout_after(STATEMENT_TIMEOUT, MAKE_TIMEOUT_MS);
 	StartTransactionCommand();
 	SPI_connect();

@@ -286,7 +286,7 @@ patroni_warm_read_main(Datum argument)
 		ereport(ERROR, (errcode_for_file_access(),
 						errmsg("could not read file \"%s\": %m", WARM_COPY_FILE)));
 	BackgroundWorkerInitializeConnectionByOid(job.database, InvalidOid, BGWORKER_BYPASS_ALLOWCONN);
-	helper_session_turn_off_timeouts();
+	helper_session_prepare();
 	for (int64 i = 0; i < job.n_runs && fread(&run, sizeof(run), 1, file) == 1; i++)
 	{
 		CHECK_FOR_INTERRUPTS();
