@@ -484,6 +484,24 @@ report_down(Judgement *judgement, const char *name)
 			   name);
 }
 
+/* The cause is that of check_tablespace() in data_gaps.c.  A path with a quote gets no command. */
+static void
+add_tablespace_hint(const Member *member, char *hint, size_t size)
+{
+	char location[CLUSTER_INCOMPLETE_MAX];
+	char name[32];
+	size_t length = strlen(hint);
+
+	if (member->state != MEMBER_RUNNING &&
+		sscanf(member->incomplete, "tablespace %*[^\"]\"/%174[^\"']\" lacks %31[PG_0-9]", location,
+			   name) == 2 &&
+		snprintf(hint + length, size - length,
+				 " (needs a leader). To start it WITHOUT the tables of that tablespace, run there "
+				 "as postgres: mkdir -p '/%s/%s'",
+				 location, name) >= (int) (size - length))
+		hint[length] = '\0';
+}
+
 static void
 report_incomplete(Judgement *judgement, const Member *member, bool is_leader)
 {
@@ -498,6 +516,7 @@ report_incomplete(Judgement *judgement, const Member *member, bool is_leader)
 		snprintf(hint, sizeof(hint),
 				 "Restore the volume or file, or clone the member again: patroni_ctl reinit %s %s",
 				 scope, member->name);
+	add_tablespace_hint(member, hint, sizeof(hint));
 	add_reason(judgement, SEVERITY_DEGRADED, "data_incomplete", member->name, hint,
 			   "member \"%s\" has incomplete data: %s", member->name, member->incomplete);
 }

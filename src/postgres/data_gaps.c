@@ -158,6 +158,32 @@ remember(DataGaps *gaps, uint64_t link, uint64_t directory)
 	return index;
 }
 
+/*
+ * May the tablespace lack its version directory?  Not if the running server has had it: a relation
+ * may have been created there a moment ago, and no recovery would create it again.
+ */
+static bool
+may_be_empty(DataGaps *gaps, const char *data_directory, const char *oid, uint64_t link)
+{
+	for (int i = 0; i < gaps->n_tablespaces; i++)
+		if (gaps->tablespaces[i].link == link)
+			return false;
+	return tablespace_is_unused(&gaps->answers, data_directory, (uint32_t) strtoul(oid, NULL, 10));
+}
+
+/* Append the name of the version directory if it fits, for the hint of the verdict. */
+static void
+name_version_directory(const char *data_directory, char cause[CLUSTER_INCOMPLETE_MAX])
+{
+	char name[CATALOG_DIRECTORY_MAX];
+	size_t length = strlen(cause);
+
+	if (catalog_version_directory(data_directory, name) &&
+		snprintf(cause + length, CLUSTER_INCOMPLETE_MAX - length, " lacks %s", name) >=
+			(int) (CLUSTER_INCOMPLETE_MAX - length))
+		cause[length] = '\0';
+}
+
 static bool
 check_tablespace(DataGaps *gaps, const char *data_directory, const char *oid, const char *prefix,
 				 char cause[CLUSTER_INCOMPLETE_MAX])
@@ -179,6 +205,14 @@ check_tablespace(DataGaps *gaps, const char *data_directory, const char *oid, co
 	found = find_entry(path, prefix, &directory);
 	if (link == 0 || identity_of(AT_FDCWD, path) != link)
 		return true; /* it has just been dropped */
+	if (found == -1 || found == ENOENT)
+	{
+		if (may_be_empty(gaps, data_directory, oid, link))
+			return true;
+		(void) judge_volume(found, what, path, cause);
+		name_version_directory(data_directory, cause);
+		return false;
+	}
 	if (found != 0 || directory == 0)
 		return judge_volume(found, what, path, cause);
 	index = remember(gaps, link, directory);

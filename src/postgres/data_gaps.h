@@ -13,6 +13,7 @@
 #include <stdint.h>
 
 #include "cluster/cluster.h"
+#include "postgres/tablespace_use.h"
 
 #define DATA_GAPS_MARK			  "patroni.incomplete"
 #define DATA_GAPS_TABLESPACES_MAX 1024 /* further ones are checked, but not remembered */
@@ -27,6 +28,7 @@ typedef struct DataGaps
 		uint64_t link;		/* identity of the link in pg_tblspc */
 		uint64_t directory; /* and of the version directory behind it */
 	} tablespaces[DATA_GAPS_TABLESPACES_MAX];
+	TablespaceAnswers answers;
 } DataGaps;
 
 /* Both block while a volume does. */

@@ -55,6 +55,8 @@ child_main(const DataWatch *watch, const char *data_directory, pid_t supervisor)
 		if (is_complete || !was_complete)
 			health_incomplete_write(watch->page, cause);
 		was_complete = is_complete;
+		if (is_complete)
+			tablespace_use_record(data_directory);
 		if (is_complete && now_ms >= scan_ms)
 		{
 			int64_t pause_ms;

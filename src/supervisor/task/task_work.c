@@ -33,6 +33,7 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/previous_settings.h"
+#include "postgres/tablespace_use.h"
 #include "postgres/unused_history.h"
 #include "supervisor/archive_hold.h"
 #include "postgres/data_files.h"
@@ -125,6 +126,14 @@ prepare_timelines(const char *data_dir, Error *error)
 }
 
 static void
+report_tablespace(bool is_created, const Error *message)
+{
+	if (!is_created)
+		task_report("N%s", message->hint);
+	task_report("L%d %s", is_created ? 1 : 2, message->message);
+}
+
+static void
 work_start(TaskWork *work, bool is_standby, char *const *arguments)
 {
 	const Settings *settings = work->settings;
@@ -183,6 +192,7 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 	}
 	for (int i = 0; i < TASK_ARGUMENTS_MAX && arguments[i] != NULL; i++)
 		tool_word(work, "%s", arguments[i]);
+	tablespace_create_unused(settings->data_dir, report_tablespace);
 	task_place_done(work);
 	tool_ignore_stale_lock(settings->data_dir);
 	tool_leave_unreachable_directory();
