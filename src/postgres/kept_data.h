@@ -8,6 +8,8 @@
 #ifndef PATRONI_POSTGRES_KEPT_DATA_H
 #define PATRONI_POSTGRES_KEPT_DATA_H
 
+#include <limits.h>
+
 #include <jansson.h>
 
 #include "base/error.h"
@@ -25,6 +27,10 @@
 #define KEPT_WAL_SUFFIX	 ".diverged-wal"
 #define KEPT_WAL_PATTERN "2???????T??????Z_timeline*_*-*[0-9A-F]"
 
+/* Likewise for the copies of the server log. */
+#define KEPT_LOG_SUFFIX	 ".server-log"
+#define KEPT_LOG_PATTERN "2???????T??????Z"
+
 /*
  * Where a new copy is made inside each directory that it replaces (postgres/data_swap.c), and
  * the file that says that the exchange has begun.  Base backups and pg_rewind do not copy names
@@ -33,6 +39,9 @@
 #define DATA_SWAP_DIRECTORY "pgsql_tmp.patroni"
 #define DATA_SWAP_COMMITTED DATA_SWAP_DIRECTORY "/committed"
 
+extern bool kept_data_place(const char *data_directory, const char *suffix, char path[PATH_MAX]);
+extern bool kept_data_make_place(const char *data_directory, const char *suffix,
+								 char path[PATH_MAX], Error *error) MUST_CHECK;
 extern json_t *kept_data_list(const char *data_directory);
 extern bool kept_data_remove(const char *path, Error *error) MUST_CHECK;
 extern bool data_swap_is_committed(const char *data_directory);

@@ -52,20 +52,35 @@
  * of extensions that are known to store data here, and our own.
  */
 static const char *const data_names[] = {
-	"PG_VERSION",		"base",
-	"global",			"postmaster.*",
-	"backup_label*",	"tablespace_map*",
-	"backup_manifest*", "current_logfiles*",
-	"*.signal",			"recovery.conf",
-	"recovery.done",	"promote",
-	".s.PGSQL.*",		"pgsql_tmp*",
-	"lost+found",		"core",
-	"core.[0-9]*",		"autoprewarm.blocks*",
-	"cstore_fdw",		"orioledb_*",
-	"patroni.probe",	"patroni.dynamic.json*",
-	CONF_SYNC_FILE,		"*.conf.backup",
-	"*.patroni-new",	ARCHIVE_STATE_FILE,
-	DATA_GAPS_MARK,		NULL,
+	"PG_VERSION",
+	"base",
+	"global",
+	"postmaster.*",
+	"backup_label*",
+	"tablespace_map*",
+	"backup_manifest*",
+	"current_logfiles*",
+	"*.signal",
+	"recovery.conf",
+	"recovery.done",
+	"promote",
+	".s.PGSQL.*",
+	"pgsql_tmp*",
+	"lost+found",
+	"core",
+	"core.[0-9]*",
+	"autoprewarm.blocks*",
+	"cstore_fdw",
+	"orioledb_*",
+	"patroni.probe",
+	"patroni.dynamic.json*",
+	CONF_SYNC_FILE,
+	"*.conf.backup",
+	"*.patroni-new",
+	ARCHIVE_STATE_FILE,
+	DATA_GAPS_MARK,
+	TABLESPACE_USE_FILE,
+	NULL,
 };
 
 /* These describe a cluster as much as a host, so they are not restored into another cluster. */
@@ -318,6 +333,23 @@ is_within(const char *inner, const char *outer)
 		   (real_inner[length] == '\0' || real_inner[length] == '/');
 }
 
+static bool
+log_directory_path(const Settings *settings, char path[PATH_MAX], Error *error)
+{
+	char name[PATH_MAX] = "log";
+
+	(void) own_conf_in_force(settings, "log_directory", name, sizeof(name));
+	return join(path, name[0] == '/' ? "/" : settings->data_dir, name, error);
+}
+
+/* Is the server's log in a subdirectory of the data directory, which a repair replaces?  Sets "path". */
+bool
+member_files_omitted_log(const Settings *settings, char path[PATH_MAX])
+{
+	return log_directory_path(settings, path, NULL) && is_within(path, settings->data_dir) &&
+		   !is_within(settings->data_dir, path);
+}
+
 typedef struct Saving
 {
 	const Settings *settings;
@@ -380,16 +412,14 @@ write_set(const Settings *settings, const char *set, Error *error)
 {
 	const char *dir = settings->data_dir;
 	Saving saving = { .settings = settings };
-	char log_directory[PATH_MAX] = "log";
 	char path[PATH_MAX];
 	char id[32];
 	bool ok;
 
-	(void) own_conf_in_force(settings, "log_directory", log_directory, sizeof(log_directory));
 	snprintf(id, sizeof(id), "%" PRIu64 "\n", system_identifier(dir));
 	if (!conf_path(settings, saving.main_conf, PATH_MAX))
 		return error_set(error, "configuration directory name is too long");
-	if (!join(saving.log_directory, log_directory[0] == '/' ? "/" : dir, log_directory, error) ||
+	if (!log_directory_path(settings, saving.log_directory, error) ||
 		!join(saving.files, set, "files", error) || !join(path, set, "system_identifier", error))
 		return false;
 	if (mkdir(set, 0700) != 0 || mkdir(saving.files, 0700) != 0)

@@ -125,6 +125,15 @@ overview_sample(Supervisor *supervisor)
 				 has_lease ? deadline_us / 1000 : SAMPLE_UNKNOWN, clock_now_ms());
 }
 
+static json_t *
+diverged_wal_place(const char *data_dir)
+{
+	char path[PATH_MAX];
+	bool is_writable = kept_data_place(data_dir, KEPT_WAL_SUFFIX, path);
+
+	return json_pack("{s:s, s:b}", "path", path, "writable", is_writable);
+}
+
 /* RestOps.overview */
 json_t *
 overview_document(void *context)
@@ -171,5 +180,6 @@ overview_document(void *context)
 				  "clock_ms", (json_int_t) clock_wall_ms(), "data_free",
 				  node_free_bytes(data_dir, ""), "wal_free", node_free_bytes(data_dir, "pg_wal")));
 	json_object_set_new(overview, "kept", kept_data_list(data_dir));
+	json_object_set_new(overview, "diverged_wal", diverged_wal_place(data_dir));
 	return overview;
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * saved_wal.c
- *      Copies of diverged WAL in <data directory>.diverged-wal.
+ *      Copies of diverged WAL in <data directory>.diverged-wal, or another kept_data_place().
  *
  * Each copy is a directory named after the time (UTC), the timeline and the
  * fork point.  Hard links would not do: pg_rewind truncates files in place.
@@ -264,13 +264,13 @@ saved_wal_write(SavedWal *saved, Error *error)
 	bool ok;
 
 	error_clear(&saved->incomplete);
-	if (!path_beside(base, data_directory, SAVED_WAL_SUFFIX) ||
-		!path_join(partial, sizeof(partial), base, PARTIAL) ||
+	if (!kept_data_make_place(data_directory, SAVED_WAL_SUFFIX, base, error))
+		return false;
+	if (!path_join(partial, sizeof(partial), base, PARTIAL) ||
 		!path_join(wal, sizeof(wal), data_directory, "pg_wal"))
 		return error_set(error, "data directory name is too long");
 	remove_copy(partial);
-	ok = make_directory(base, error) && make_directory(partial, error) &&
-		 copy_history_files(wal, partial, error);
+	ok = make_directory(partial, error) && copy_history_files(wal, partial, error);
 	if (ok)
 		copy_segments(saved, wal, partial);
 	if (ok && saved->may_go_on != NULL && !saved->may_go_on())

@@ -340,9 +340,19 @@ static void
 check_kept(Check *check)
 {
 	static const char remedy[] = "If it is no longer needed, run on that node: patroni_ctl discard";
+	const json_t *place = json_object_get(check->overview, "diverged_wal");
 	const json_t *item;
 	size_t i;
 
+	if (json_is_false(json_object_get(place, "writable")))
+	{
+		char command[PATH_MAX + 64];
+
+		snprintf(command, sizeof(command), "on that node: install -d -m 700 -o postgres \"%s\"",
+				 text_of(place, "path"));
+		check_found(check, command,
+					"it has no directory for diverged WAL, so it may not rejoin after a failover");
+	}
 	json_array_foreach(json_object_get(check->overview, "kept"), i, item)
 	{
 		const char *kind = text_of(item, "kind");
@@ -356,6 +366,7 @@ check_kept(Check *check)
 		}
 		snprintf(text, sizeof(text), "Note: %s is kept in %s",
 				 strcmp(kind, "diverged_wal") == 0	   ? "diverged WAL"
+				 : strcmp(kind, "server_log") == 0	   ? "the server log from before a repair"
 				 : strcmp(kind, "before_restore") == 0 ? "data from before a restore"
 													   : "data of a failed bootstrap",
 				 text_of(item, "path"));

@@ -827,6 +827,7 @@ set_up(Setup *setup)
 	ok &= setup->is_witness || server_can_run(setup);
 	if (!ok || !prepare_directories(setup))
 		return false;
+	setup_directory_prepare_kept(setup->settings.data_dir);
 	check_parent(setup->settings.data_dir);
 	check_parent(wal_directory(setup));
 	if (!start(setup))

@@ -20,6 +20,8 @@
 
 #include "cluster/text.h"
 #include "ctl/services.h"
+#include "postgres/kept_data.h"
+#include "postgres/postgres_files.h"
 
 /* Leaves room for the names of PostgreSQL's files within its MAXPGPATH. */
 #define DIRECTORY_MAX 800
@@ -168,4 +170,19 @@ setup_directory_has_writable_parent(const char *path)
 	snprintf(parent, sizeof(parent), "%s/..", path);
 	return stat(path, &own) != 0 || stat(parent, &above) != 0 || own.st_uid == above.st_uid ||
 		   (above.st_mode & (own.st_gid == above.st_gid ? S_IWGRP : S_IWOTH)) != 0;
+}
+
+/*
+ * Create the directories for diverged WAL and server logs, if the member could not do so.  After a
+ * failure it uses another kept_data_place().
+ */
+void
+setup_directory_prepare_kept(const char *data_directory)
+{
+	static const char *const suffixes[] = { KEPT_WAL_SUFFIX, KEPT_LOG_SUFFIX };
+	char path[PATH_MAX];
+	bool ok = !setup_directory_has_writable_parent(data_directory);
+
+	for (size_t i = 0; ok && i < sizeof(suffixes) / sizeof(suffixes[0]); i++)
+		ok = path_beside(path, data_directory, suffixes[i]) && setup_directory_prepare(path, NULL);
 }

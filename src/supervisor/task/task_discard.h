@@ -66,4 +66,7 @@ extern void task_protect_rewound(TaskWork *work, const char *method);
 extern DiscardCommits task_save_wal(TaskWork *work, const DivergenceFacts *known,
 									bool is_fork_unknown, Error *error) MUST_CHECK;
 
+/* task_remove.c */
+extern bool task_save_own_files(const Settings *settings, Error *error) MUST_CHECK;
+
 #endif /* PATRONI_SUPERVISOR_TASK_DISCARD_H */

@@ -324,7 +324,7 @@ require_saved(TaskWork *work, const Rewind *rewind)
 		task_leave(work, verdict.action == DISCARD_RETRY ? HA_TASK_FAILED : HA_TASK_IMPOSSIBLE,
 				   error.message);
 	}
-	if (!member_files_save(work->settings, &error))
+	if (!task_save_own_files(work->settings, &error))
 		task_leave(work, HA_TASK_FAILED, error.message);
 }
 
