@@ -22,13 +22,14 @@ sub saved_log
 	return ($path, join '', map { PatroniCluster::slurp($_) } glob quotemeta($path) . '/*');
 }
 
+$one->{config}{postgresql}{pgpass} = "$state/pgpass";
+$one->write_config;
 $cluster->start;
 $cluster->wait_until_failover_ready;
 $one->try_sql('SELECT before_the_failure');
 $one->freeze_senders;
 $one->sql('SET synchronous_commit = local; CREATE TABLE diverged ()');
 $one->kill9;
-$cluster->delete_key('leader');
 $cluster->wait_for_leader(is => $two);
 
 chmod 0555, $one->{directory};

@@ -38,6 +38,7 @@
 #define ITEM_NORMAL		1
 
 #define TUPLE_AT_XMAX	  4
+#define TUPLE_AT_CTID	  12
 #define TUPLE_AT_INFOMASK 20
 #define TUPLE_AT_HOFF	  22
 #define XMIN_COMMITTED	  0x0100
@@ -136,23 +137,34 @@ transaction_status(const Search *search, uint32_t xid)
 	return bits >> (xid % 4 * 2) & 3;
 }
 
+/* An updated row points to its new version, and a deleted one to itself. */
 static bool
-is_dead(const Search *search, const unsigned char *tuple)
+points_to(const unsigned char *tuple, uint32_t block, size_t item_number)
+{
+	const unsigned char *ctid = tuple + TUPLE_AT_CTID;
+
+	return ((uint32_t) get16(ctid) << 16 | get16(ctid + 2)) == block &&
+		   get16(ctid + 4) == item_number;
+}
+
+/* After an update since the checkpoint, the new version may not have been written yet. */
+static bool
+is_dead(const Search *search, const unsigned char *page, const unsigned char *tuple,
+		bool is_updated)
 {
 	uint16_t mask = get16(tuple + TUPLE_AT_INFOMASK);
 
-	return ((mask & XMIN_COMMITTED) == 0 &&
-			transaction_status(search, get32(tuple)) == XACT_ABORTED) ||
-		   ((mask & XMAX_NO_DELETION) == 0 &&
-			transaction_status(search, get32(tuple + TUPLE_AT_XMAX)) == XACT_COMMITTED);
+	if ((mask & XMIN_COMMITTED) == 0 && transaction_status(search, get32(tuple)) == XACT_ABORTED)
+		return true;
+	if (is_updated && ((Lsn) get32(page) << 32 | get32(page + 4)) > search->control.checkpoint_redo)
+		return false;
+	return (mask & XMAX_NO_DELETION) == 0 &&
+		   transaction_status(search, get32(tuple + TUPLE_AT_XMAX)) == XACT_COMMITTED;
 }
 
 static TablespaceUse
-search_page(const Search *search, const unsigned char *page, RowVisitor visit)
+search_page(const Search *search, const unsigned char *page, uint32_t block, RowVisitor visit)
 {
-	/* after a later update, the page with the new version of the row may not have been written */
-	bool is_checkpointed =
-		((Lsn) get32(page) << 32 | get32(page + 4)) <= search->control.checkpoint_redo;
 	size_t lower = get16(page + PAGE_AT_LOWER);
 
 	if (lower > PAGE_BYTES ||
@@ -173,7 +185,9 @@ search_page(const Search *search, const unsigned char *page, RowVisitor visit)
 		if (tuple[TUPLE_AT_HOFF] + ROW_AT_TABLESPACE + 4 > item.length)
 			return TABLESPACE_UNKNOWN;
 		use = visit(search, tuple + tuple[TUPLE_AT_HOFF], item.length - tuple[TUPLE_AT_HOFF]);
-		if (use != TABLESPACE_UNUSED && !(is_checkpointed && is_dead(search, tuple)))
+		if (use != TABLESPACE_UNUSED &&
+			!is_dead(search, page, tuple,
+					 !points_to(tuple, block, (at - PAGE_AT_ITEMS) / sizeof(Item) + 1)))
 			return use;
 	}
 	return TABLESPACE_UNUSED;
@@ -198,6 +212,7 @@ search_catalog(const Search *search, const char *directory, uint32_t catalog, Ro
 {
 	uint32_t number = file_number(directory, catalog);
 	TablespaceUse use = TABLESPACE_UNUSED;
+	uint32_t block = 0;
 	bool has_rows = false;
 
 	for (int segment = 0; use == TABLESPACE_UNUSED; segment++)
@@ -212,7 +227,8 @@ search_catalog(const Search *search, const char *directory, uint32_t catalog, Ro
 			return errno == ENOENT && has_rows ? TABLESPACE_UNUSED : TABLESPACE_UNKNOWN;
 		while (use == TABLESPACE_UNUSED && (got = read(fd, page, sizeof(page))) != 0)
 		{
-			use = got == PAGE_BYTES ? search_page(search, page, visit) : TABLESPACE_UNKNOWN;
+			use =
+				got == PAGE_BYTES ? search_page(search, page, block++, visit) : TABLESPACE_UNKNOWN;
 			has_rows |= got == PAGE_BYTES && get16(page + PAGE_AT_LOWER) > PAGE_AT_ITEMS;
 		}
 		close(fd);
