@@ -95,6 +95,21 @@ else
 	passed=$((passed + 1))
 fi
 
+# only_through FILE PATTERN PATH...: no other file below these paths matches
+only_through() {
+	owner=$1 pattern=$2
+	shift 2
+	if grep -rnE --include='*.[ch]' "$pattern" "$@" | grep -v "^$owner:"; then
+		echo "use the functions of $owner instead"
+		failed=$((failed + 1))
+	else
+		passed=$((passed + 1))
+	fi
+}
+only_through src/postgres/session.c '\<PQ(connectdb|connectStart|setdb|ping)[A-Za-z]* ?\(|"PGOPTIONS("|=[^"])' src patroni_bgw.c
+only_through src/postgres/session.c 'session_timeouts[.]h' src/ctl
+only_through src/postgres/program.c '\<(v?fork|posix_spawnp?|popen|system|exec[lv]p?e?)\(' src/ctl
+
 unlisted=
 for source in src/*/*.c src/*/*/*.c; do
 	case " $* " in
