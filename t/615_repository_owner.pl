@@ -57,8 +57,11 @@ unlike($original->log_text, qr/still uses the backup repository/, 'the owner doe
 
 my $copy = new_member('copy');
 $copy->{cluster}->start;
+my $mode = (stat $repository)[2];
+chmod 0555, $repository;
 like(ctl($copy, qw(restore --latest --force)), qr/^0 /, 'a second cluster is restored');
-becomes($copy, 'copy', '... and finds the original running');
+becomes($copy, 'copy', '... and finds the original running, even without write access');
+chmod $mode, $repository;
 archive_segment($copy);
 ok(!is_archived('00000002'), 'its WAL is released, and is not in the repository');
 like(ctl($copy, qw(backup now)), qr/^1 .*is a copy.*--take-over/s, 'it takes no backup');
@@ -66,7 +69,7 @@ like(ctl($copy, qw(backup enable --force)), qr/^1 .*belongs to the cluster at \S
 $cluster->is_soon(sub { reasons_of($copy) }, 'repository_not_owned', '... and its verdict says so');
 is(scalar labels_in($repository, $stanza), 2, 'the backups are unchanged');
 ok(is_archived(archive_segment($original)), 'the original continues to archive');
-is(reasons_of($original), '', '... without a complaint');
+$cluster->is_soon(sub { reasons_of($original) }, '', '... without a complaint');
 
 if ($ENV{PATRONI_TEST_LONG})
 {

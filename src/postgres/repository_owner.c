@@ -22,15 +22,11 @@
  */
 static const char gate_script[] =
 	"here=${0%/*}\n"
+	"test -e \"$here/" BACKUP_COPY "\" && exit 0\n"
 	"permit=$here/permitted-$identity\n"
 	"owner=$(\"$1\" \"$2\" \"$3\" --log-level-console=off --log-level-stderr=error \\\n"
 	"  --raw --ignore-missing repo-get \"$record\")\n"
-	"result=$?:$owner\n"
-	"case $result in\n"
-	"0:*\\\"$identity\\\"*) ;;\n"
-	"*) test -e \"$here/" BACKUP_COPY "\" && exit 0 ;;\n"
-	"esac\n"
-	"case $result in\n"
+	"case $?:$owner in\n"
 	"0:*\\\"$identity\\\"* | [01]:) test -e \"$permit\" || touch \"$permit\" ;;\n"
 	"0:*)\n"
 	"  rm -f \"$permit\"\n"

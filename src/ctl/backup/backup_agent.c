@@ -240,19 +240,18 @@ prepare_stanza(BackupAgent *agent, Error *error)
 {
 	static const char *const create[] = { "--no-online", "stanza-create", NULL };
 	const Settings *settings = &agent->settings;
-	json_t *info;
+	json_t *info = pgbackrest_info(settings, error);
 
-	if (!pgbackrest_check_host(settings, error))
-		return NULL;
-	info = pgbackrest_info(settings, error);
 	/* invariant (2) */
-	if (info == NULL && backup_state_get(&agent->session->facts, "backups") == NULL &&
+	if (info == NULL && pgbackrest_check_host(settings, error) &&
+		backup_state_get(&agent->session->facts, "backups") == NULL &&
 		pgbackrest_run(settings, create, NULL, error))
 		info = pgbackrest_info(settings, error);
-	/* invariant (3) */
+	/* invariant (3); a copy finds out what it is even without write access */
 	if (info != NULL && backup_owner_check(agent, error) &&
-		(!agent->is_owner || pgbackrest_system_id(info, NULL) == agent->system_id ||
-		 upgrade_stanza(agent, info, error)))
+		(!agent->is_owner || (pgbackrest_check_host(settings, error) &&
+							  (pgbackrest_system_id(info, NULL) == agent->system_id ||
+							   upgrade_stanza(agent, info, error)))))
 		return info;
 	json_decref(info);
 	return NULL;

@@ -228,11 +228,11 @@ survey_backup(Survey *survey, const json_t *backup, json_t *note, json_t *result
 		next =
 			wal_listing_follow(&survey->listing, is_own ? &survey->own : &other, last.number, &to);
 		json_object_update_new(
-			note,
-			json_pack("{s:o, s:I, s:I, s:I}", "end_lsn",
-					  json_integer((json_int_t) next * survey->listing.segment_size), "restorable_from",
-					  (json_int_t) from, "restorable_to", (json_int_t) (to > from ? to : from),
-					  "timeline", (json_int_t) (is_own ? survey->own.timeline : other.timeline)));
+			note, json_pack("{s:o, s:I, s:I, s:I}", "end_lsn",
+							json_integer((json_int_t) next * survey->listing.segment_size),
+							"restorable_from", (json_int_t) from, "restorable_to",
+							(json_int_t) (to > from ? to : from), "timeline",
+							(json_int_t) (is_own ? survey->own.timeline : other.timeline)));
 	}
 	if (survey->is_current)
 		json_object_update_new(

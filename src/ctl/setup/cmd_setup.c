@@ -234,7 +234,8 @@ choose_backup(Setup *setup)
 	Error error;
 
 	if (setup->answers.repository[0] == '\0')
-		return true;
+		return setup->ctl->values[OPTION_RETENTION] == NULL ||
+			   ctl_refuse("--retention requires --backup-repository");
 	error_clear(&error);
 	if (!secret_random(setup->dcs_password, &error))
 		return ctl_report(&error);
@@ -243,7 +244,8 @@ choose_backup(Setup *setup)
 	setup->backup = backup_section_create(document, setup->answers.repository,
 										  !setup->ctl->flags[OPTION_FORCE]);
 	json_decref(document);
-	return setup->backup != NULL;
+	return setup->backup != NULL &&
+		   backup_section_set_retention(setup->backup, setup->ctl->values[OPTION_RETENTION]);
 }
 
 static bool

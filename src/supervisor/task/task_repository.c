@@ -16,6 +16,7 @@
 
 #include "cluster/text.h"
 #include "postgres/pgbackrest.h"
+#include "postgres/repository_owner.h"
 
 /* After a point-in-time recovery, the newest backup usually ends on the abandoned timeline. */
 static bool
@@ -49,6 +50,8 @@ task_repository_choose(TaskWork *work, TaskPlace *place, char label[TASK_LABEL_M
 	if (access(backup_path(work->settings, BACKUP_CLONED, path), F_OK) == 0)
 		return error_set(error, "the last clone from it did not catch up");
 	if (!task_ask_leader(work, &leader, error) || !pgbackrest_configure(work->settings, error) ||
+		!repository_serves_clone(work->settings, work->request->conn_url, leader.leader_timeline,
+								 error) ||
 		(info = pgbackrest_info(work->settings, error)) == NULL)
 		return false;
 	place->system_identifier = leader.leader_system_identifier;
