@@ -47,7 +47,7 @@ for my $words ([], [qw(--latest --name x)], [qw(--time nonsense)], [qw(--time 29
 {
 	like(ctl($two, 'restore', '--force', @$words), qr/^2 /, "usage error: restore @$words");
 }
-like(ctl($two, qw(restore --force --time 2001-01-01)), qr/^1 .*no backup ended before the target/s, 'a time before the first backup is refused');
+like(ctl($two, qw(restore --force --time 2001-01-01)), qr/^1 .*no backup ended before the target.*earliest possible target is 20/s, 'a time before the first backup is refused');
 like(join(' ', $cluster->patroni_ctl({ config => $two->{yaml}, input => "n\n" }, @restore)),
 	qr/^1 .*New primary: node2.*All transactions committed from 20\S+ on will be lost.*Aborted/s, 'it says what will be lost, and asks');
 is($cluster->key('rolling'), undef, 'nothing has begun');

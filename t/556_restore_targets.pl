@@ -1,10 +1,11 @@
-# patroni_ctl restore with a WAL directory and tablespaces: a failed recovery returns to the old data, and a
-# second restore finds the timeline of its time.  PATRONI_TEST_LONG=1 adds other targets, a gap and lost data.
+# patroni_ctl restore with a WAL directory and tablespaces: what cannot succeed leaves the primary running, a failed
+# recovery returns to the old data, a dropped database comes back, and a second restore finds the timeline of its time.
+# PATRONI_TEST_LONG=1 adds other targets, a gap and lost data.
 
 use strict;
 use warnings;
 
-use Backups qw(ctl wait_for_backups);
+use Backups qw(ctl labels_in wait_for_backups);
 use File::Path qw(remove_tree);
 use PatroniCluster;
 use Restores qw(backed_up_cluster kept_on time_on);
@@ -41,17 +42,45 @@ sub restores_to
 	return;
 }
 
+sub is_refused
+{
+	my ($reason, @words) = @_;
+	my $started = $node->sql('SELECT pg_postmaster_start_time()');
+
+	like(ctl($node, qw(restore --force), @words), qr/^1 .*$reason.*Nothing was changed/s, "restore @words is refused");
+	is($node->sql('SELECT pg_postmaster_start_time()'), $started, '... while the primary keeps running');
+	is(join('', glob "$node->{directory}/{,*/}*patroni-staged"), '', '... and nothing is left');
+	return;
+}
+
+sub newest_label { return (labels_in($cluster->{repository}, $cluster->{scope}))[-1]; }
+
 # One tablespace is in the backup, and recovery creates the other.
 add_tablespace('early');
 like(ctl($node, qw(backup now)), qr/^0 /, 'a backup has a tablespace');
 $n_backups++;
 add_tablespace('late');
 $node->sql(q{INSERT INTO early VALUES (1); INSERT INTO late VALUES (2); SELECT pg_create_restore_point('it''s \ #1'); INSERT INTO late VALUES (3)});
+$node->sql('CREATE DATABASE shop STRATEGY file_copy');
 my $time = time_on($node);
+$node->sql('DROP DATABASE shop');
+
+# An interrupted DROP DATABASE leaves the database like this.
+$node->sql(q{CREATE DATABASE half STRATEGY file_copy; UPDATE pg_database SET datconnlimit = -2 WHERE datname = 'half';
+	SELECT pg_create_restore_point('invalid'); DROP DATABASE half});
 $node->sql('INSERT INTO early VALUES (4)');
 PatroniCluster::spew("$node->{data_directory}/own.key", 'own');
 
-like(ctl($node, qw(restore --force --name missing)), qr/^1 .*before configured recovery target.*--backup.*has returned to the old data/s, 'a target that is not reached fails');
+like(ctl($node, qw(backup now --full)), qr/^0 /, 'a backup follows the restore points');
+$n_backups++;
+
+is_refused('the target is not in the WAL', @$_) for [qw(--name missing)], [qw(--lsn FF/0)];
+my $bundle = "$cluster->{repository}/backup/$cluster->{scope}/" . newest_label() . '/bundle/1';
+rename $bundle, "$bundle.away" or die;
+is_refused('pgBackRest failed', '--latest');
+rename "$bundle.away", $bundle or die;
+
+like(ctl($node, qw(restore --force --name invalid)), qr/^1 .*"half" does not accept connections.*has returned to the old data/s, 'an unusable database fails the restore');
 is(rows(), '1,2,3,4', '... and the old data is back');
 is(join('', kept_on($node), glob "$cluster->{repository}/archive/*/*/*.history"), '', '... without a copy or a new timeline');
 
@@ -61,6 +90,7 @@ is(PatroniCluster::slurp("$node->{data_directory}/own.key"), 'own', "the member'
 is(scalar kept_on($node), 4, 'the old data, WAL and tablespaces are kept');
 $node->sql('INSERT INTO early VALUES (5)');
 restores_to('1,2,3', '--time', $time);
+is($node->sql("\\connect shop\nSELECT current_database()"), 'shop', 'the database that was dropped next is back');
 is($node->sql('SELECT timeline_id FROM pg_control_checkpoint()'), 3, 'no timeline ID is used twice');
 ctl($node, qw(discard --force));
 is(scalar kept_on($node), 0, 'discard removes all of both');
@@ -72,10 +102,17 @@ if ($ENV{PATRONI_TEST_LONG})
 	restores_to('1,2,3,4,6', '--lsn', $lsn);
 	restores_to('1,2,3,4,6', '--time', time_on($node));
 
+	$node->sql('INSERT INTO early VALUES (9)');
+	restores_to('1,2,3,4,6', '--backup', newest_label());
+
+	$node->sql(q{CREATE DATABASE half; UPDATE pg_database SET datconnlimit = -2 WHERE datname = 'half'});
+	like(ctl($node, qw(restore --force --time), time_on($node)), qr/^0 .*"half" does not accept connections/s, 'a database that is invalid anyway is only a warning');
+	wait_for_backups($cluster, ++$n_backups);
+
 	my $segment = $node->sql('INSERT INTO early VALUES (8); SELECT pg_walfile_name(pg_switch_wal())');
 	$node->wait_for_sql("SELECT last_archived_wal >= '$segment' FROM pg_stat_archiver");
 	unlink glob "$cluster->{repository}/archive/*/*/*/$segment-*" or die;
-	like(ctl($node, qw(restore --force --latest)), qr/^1 .*the WAL continues.*has returned/s, '--latest does not end at a gap');
+	is_refused('the WAL continues', '--latest');
 	is(rows(), '1,2,3,4,6,8', '... and nothing is lost');
 	restores_to('1,2,3,4,6', qw(--latest --accept-data-loss));
 

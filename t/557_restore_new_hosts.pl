@@ -48,12 +48,13 @@ for my $node (@nodes)
 	# timeouts for a busy machine, and less WAL to write
 	PatroniCluster::spew($node->{yaml}, PatroniCluster::slurp($node->{yaml}) =~ s/ttl: 10/ttl: 30/r =~ s/heartbeat_timeout: 2s/heartbeat_timeout: 12s/r
 		  =~ s/^( +- )data-checksums\n\K/$1wal-segsize: 1\n/mr);
-	PatroniCluster::spew($node->{yaml}, PatroniCluster::slurp($node->{yaml}) =~ s/^  dcs:.*\n\K/    backup: {repository: "$repository"}\n/mr) if !$ENV{PATRONI_TEST_LONG};
+	PatroniCluster::spew($node->{yaml}, PatroniCluster::slurp($node->{yaml}) =~ s/^  dcs:.*\n\K/    backup: {repository: "$repository", owner_timeout: 8}\n/mr) if !$ENV{PATRONI_TEST_LONG};
 	$node->start;
 }
 wait_until_healthy();
 like(ctl_on($first, qw(edit-config --force --pg lock_timeout=77s --set ttl=31)), qr/^0 /, 'the dynamic configuration is edited');
 like(ctl_on($first, 'backup', $ENV{PATRONI_TEST_LONG} ? (qw(enable --force --repository), $repository) : 'now'), qr/^0 /, 'there is a backup');
+ctl_on($first, qw(edit-config --force --set backup.owner_timeout=8));
 my ($primary) = grep { sql($_, 'SELECT pg_is_in_recovery()') eq 'f' } @nodes;
 sql($primary, 'CREATE TABLE survivor AS SELECT 42');
 my $segment = sql($primary, 'SELECT pg_walfile_name(pg_switch_wal())');

@@ -11,7 +11,7 @@ use Test::More;
 
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
 
-my @phases = qw(check pause stop recover commit start clone);
+my @phases = qw(check prepare pause stop recover commit start clone);
 my %rank = map { $phases[$_] => $_ } 0 .. $#phases;
 my $cluster = backed_up_cluster('interrupted', members => $ENV{PATRONI_TEST_LONG} ? 3 : 2);
 my $round = 0;

@@ -12,7 +12,7 @@ use Backups qw(small_wal wait_for_backups);
 use PatroniCluster;
 
 # A running cluster with a backup in its {repository}.  The options are those of PatroniCluster.
-# While the file {gate} exists, "pgbackrest restore" creates {gate}.reached and does not exit.
+# While the file {gate} exists, the recovery creates {gate}.reached and waits.  {gate}.fetch does the same to "pgbackrest restore".
 sub backed_up_cluster
 {
 	my ($name, %option) = @_;
@@ -30,9 +30,11 @@ sub backed_up_cluster
 	$cluster->{gate} = "$bin/gate";
 	PatroniCluster::spew("$bin/pgbackrest", <<"END");
 #!/bin/sh
+hold() { while [ -e \$1 ]; do touch \$1.reached; sleep 0.2; done; }
+[ ! -e patroni.restore.conf ] || hold $bin/gate
 case " \$* " in *" restore "*) ;; *) exec $real "\$@" ;; esac
 $real "\$@" || exit
-while [ -e $bin/gate ]; do touch $bin/gate.reached; sleep 0.2; done
+hold $bin/gate.fetch
 END
 	chmod 0755, "$bin/pgbackrest";
 	$ENV{PATH} = "$bin:$ENV{PATH}";    ## no critic (RequireLocalizedPunctuationVars)

@@ -8,11 +8,13 @@
  */
 #include "ctl/restore/restore.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/clock.h"
+#include "base/remove_tree.h"
 #include "base/version.h"
 #include "cluster/roster.h"
 #include "cluster/text.h"
@@ -20,6 +22,7 @@
 #include "config/backup_settings.h"
 #include "ctl/agent.h"
 #include "ctl/backup/backup.h"
+#include "postgres/data_owner.h"
 #include "postgres/kept_data.h"
 
 #define ANSWER_MS		5000
@@ -35,8 +38,9 @@ read_time(const char *text, json_t *request)
 	char normal[48];
 	When when;
 
-	if (!when_parse(text, clock_wall_ms(), &when))
-		return "Invalid value for '--time': expected a time such as '2026-12-24 10:00:00+00'.";
+	if (!restore_time_parse(text, clock_wall_ms(), &when))
+		return "Invalid value for '--time': expected a time such as '2026-12-24 10:00:00+00', "
+			   "'2026-12-24 10:00 America/Chicago' or '5 minutes ago'.";
 	if (when.wall_us / 1000 > clock_wall_ms())
 		return "Invalid value for '--time': it is in the future.";
 	when_to_text(&when, normal);
@@ -86,6 +90,8 @@ read_options(const Ctl *ctl, json_t *plan)
 	if (backup != NULL &&
 		(backup[0] == '\0' || json_object_set_new(request, "backup", json_string(backup)) != 0))
 		return "Invalid value for '--backup': expected the label of a backup.";
+	if (backup != NULL)
+		json_object_set_new(request, "kind", json_string("backup")); /* unless a target follows */
 	if (lsn != NULL && !is_lsn(lsn))
 		return "Invalid value for '--lsn': expected a position such as '0/3000060'.";
 	if (name != NULL &&
@@ -134,21 +140,6 @@ check_cluster(const CtlGroup *group, const Settings *settings)
 	return true;
 }
 
-/* Without a primary it cannot be completed, and continues after the restore. */
-static bool
-check_rotation(const CtlCluster *cluster)
-{
-	json_t *secrets = agent_get_key(cluster->store, "secrets");
-	const char *request = text_of(secrets, "request");
-	bool ok = request[0] == '\0' || !cluster->groups[0].view.has_leader ||
-			  ctl_refuse(
-				  "a password rotation is unfinished: run \"patroni_ctl rotate-password %s\" first",
-				  request);
-
-	json_decref(secrets);
-	return ok;
-}
-
 static bool
 load_settings(const Ctl *ctl, const json_t *config, Settings *settings)
 {
@@ -157,23 +148,40 @@ load_settings(const Ctl *ctl, const json_t *config, Settings *settings)
 	return backup_load_settings(ctl, config, settings);
 }
 
-/* The cluster's repository; if it has none, that of the option or of this node's files. */
+/* Has the cluster no backups, or only the section of bootstrap.dcs, as on new hosts? */
+static bool
+has_initial_section(const Ctl *ctl, const CtlGroup *group, const Settings *settings)
+{
+	const json_t *initial = json_object_get(json_object_get(ctl->document, "bootstrap"), "dcs");
+
+	return !backup_is_enabled(settings) ||
+		   json_equal(json_object_get(group->config, "backup"), json_object_get(initial, "backup"));
+}
+
+/*
+ * Replace the member's settings with those for the repository to read: the option's, or the
+ * cluster's.  The node's copy of the section (backup_node.c) is more recent than bootstrap.dcs.
+ */
 static bool
 find_repository(const Ctl *ctl, const CtlGroup *group, Settings *settings)
 {
 	const char *wanted = ctl->values[OPTION_REPOSITORY];
+	bool is_own = wanted == NULL || strcmp(wanted, backup_repository(settings)) == 0;
+	bool is_enabled = backup_is_enabled(settings);
 	json_t *config;
 	bool ok;
 
-	if (backup_is_enabled(settings))
-		return wanted == NULL || strcmp(wanted, backup_repository(settings)) == 0 ||
-			   ctl_refuse("the cluster uses repository \"%s\": omit --repository, or change "
-						  "backup.repository with \"patroni_ctl edit-config\"",
-						  backup_repository(settings));
-	if (wanted == NULL)
-		return load_settings(ctl, NULL, settings) &&
-			   (backup_is_enabled(settings) ||
-				ctl_refuse("the cluster has no backup repository: give one with --repository"));
+	if (is_own && !has_initial_section(ctl, group, settings))
+		return true;
+	if (!load_settings(ctl, NULL, settings))
+		return false;
+	if (backup_is_enabled(settings) &&
+		(wanted == NULL || strcmp(wanted, backup_repository(settings)) == 0))
+		return true;
+	if (is_own)
+		return is_enabled
+				   ? load_settings(ctl, group->config, settings)
+				   : ctl_refuse("the cluster has no backup repository: give one with --repository");
 	config = json_deep_copy(group->config);
 	ok = json_object_set_new(
 			 config, "backup",
@@ -183,9 +191,56 @@ find_repository(const Ctl *ctl, const CtlGroup *group, Settings *settings)
 	return ok;
 }
 
+/* The member's pgbackrest.conf is in use, and may name another repository. */
 static bool
-make_plan(const Ctl *ctl, const CtlGroup *group, Settings *settings, json_t *plan)
+read_repository(json_t *plan, const Settings *settings, const ClusterView *view, Error *error)
 {
+	Settings source = *settings;
+	char directory[SETTINGS_PATH_MAX - 8];
+	Error cleanup;
+	bool ok;
+
+	if (!data_owner_enter(settings, error))
+		return false;
+	errno = ENAMETOOLONG;
+	if (snprintf(directory, sizeof(directory), "%s.XXXXXX", settings->pgpass) >=
+			(int) sizeof(directory) ||
+		mkdtemp(directory) == NULL)
+		ok = error_set(error, "could not create a directory next to \"%s\": %s", settings->pgpass,
+					   strerror(errno));
+	else
+	{
+		snprintf(source.pgpass, sizeof(source.pgpass), "%s/pgpass", directory);
+		ok = restore_plan(plan, &source, view, error) ||
+			 error_wrap(error, "cannot restore from \"%s\"", backup_repository(settings));
+		if (!remove_tree(directory, &cleanup))
+			ctl_warn("%s", cleanup.message);
+	}
+	data_owner_leave();
+	return ok;
+}
+
+/* Note in the plan whether the cluster writes to the repository that is read.  A copy remains one. */
+static void
+relate_to_source(const CtlCluster *cluster, const char *source, json_t *plan)
+{
+	const char *own = text_of(json_object_get(cluster->groups[0].config, "backup"), "repository");
+	json_t *state = agent_get_key(cluster->store, "backup");
+	const char *role =
+		strcmp(text_of(state, "repository"), source) == 0 ? text_of(state, "role") : "";
+	bool is_other = own[0] != '\0' && strcmp(own, source) != 0;
+
+	json_object_update_new(plan, json_pack("{s:b, s:b}", "is_other_repository", is_other,
+										   "is_detached", is_other || role[0] != '\0'));
+	if (strcmp(role, "copy") == 0)
+		json_object_set_new(plan, "is_copy", json_true());
+	json_decref(state);
+}
+
+static bool
+make_plan(const Ctl *ctl, const CtlCluster *cluster, Settings *settings, json_t *plan)
+{
+	const CtlGroup *group = &cluster->groups[0];
 	time_t now = time(NULL);
 	struct tm parts;
 	char suffix[64];
@@ -207,7 +262,13 @@ make_plan(const Ctl *ctl, const CtlGroup *group, Settings *settings, json_t *pla
 											   json_object_get(settings->document, "backup"))) != 0)
 		return ctl_refuse("out of memory");
 	error_clear(&error);
-	return restore_plan(plan, settings, &group->view, &error) || ctl_report(&error);
+	relate_to_source(cluster, backup_repository(settings), plan);
+	if (!read_repository(plan, settings, &group->view, &error) ||
+		(settings->bin_dir[0] != '\0' && !restore_check_version(settings, plan, &error)))
+		return ctl_report(&error);
+	return !ctl->flags[OPTION_COPY] || json_is_true(json_object_get(plan, "is_detached")) ||
+		   ctl_refuse("--copy would replace the data of the cluster that writes to this "
+					  "repository: run it on new hosts");
 }
 
 static void
@@ -216,18 +277,32 @@ print_loss(const json_t *plan)
 	const json_t *request = json_object_get(plan, "request");
 
 	if (json_is_true(json_object_get(plan, "is_other_system")))
-		puts("The backup is of another system: ALL current data of this cluster will be lost.\n"
-			 "The restored cluster writes to the repository, so the original must not be running.");
+		puts("The backup is of another system: ALL current data of this cluster will be lost.");
 	else if (number_of(plan, "timeline") != number_of(plan, "left_timeline"))
 		printf("All transactions since the cluster left timeline %u will be lost.\n",
 			   (unsigned) number_of(plan, "timeline"));
-	if (text_of(request, "target")[0] == '\0')
+	if (strcmp(text_of(request, "kind"), "backup") == 0)
+		puts("All transactions committed after that backup will be lost.");
+	else if (text_of(request, "target")[0] == '\0')
 		puts("Transactions whose WAL is not in the repository will be lost.");
 	else
 		printf("All transactions committed from %s%s on will be lost.\n",
 			   strcmp(text_of(request, "kind"), "name") == 0 ? "restore point " : "",
 			   text_of(request, "target"));
-	puts("Replication slots will be lost, and clients cannot connect during the restore.");
+	puts("Replication slots will be lost.\n"
+		 "The cluster keeps running while the WAL is checked and, if there is room, the backup is\n"
+		 "fetched. Then clients cannot connect until the WAL is replayed.");
+	if (strcmp(text_of(request, "kind"), "latest") != 0 ||
+		json_is_true(json_object_get(plan, "is_detached")) ||
+		number_of(plan, "timeline") != number_of(plan, "left_timeline"))
+		puts("Transactions that commit meanwhile will be in the old data, not in the restored "
+			 "data.");
+	if (json_is_true(json_object_get(plan, "is_copy")))
+		puts("The restored cluster is a copy that does not write to the repository.");
+	else if (json_is_true(json_object_get(plan, "is_other_system")))
+		puts("If another cluster is writing to the repository, this one becomes a copy that does "
+			 "not.\n"
+			 "Otherwise it takes the repository over after backup.owner_timeout (two minutes).");
 }
 
 /* The key of a member outlives it by up to ttl. */
@@ -249,17 +324,24 @@ print_plan(Ctl *ctl, const CtlCluster *cluster, const Settings *settings, const 
 {
 	const ClusterView *view = &cluster->groups[0].view;
 	json_t *roster = agent_get_key(cluster->store, ROSTER_KEY);
+	bool may_change = json_is_true(json_object_get(plan, "has_earlier")) &&
+					  ctl->values[OPTION_TARGET_NAME] != NULL;
 	char time[48];
 	const char *name;
 	json_t *entry;
 
+	when_to_text(&(When){ .wall_us = number_of(plan, "last_wal_time") * 1000000 }, time);
+	printf("Repository:  %s, last WAL archived at %s\n", backup_repository(settings),
+		   number_of(plan, "last_wal_time") != 0 ? time : "an unknown time");
 	when_to_text(&(When){ .wall_us = number_of(plan, "backup_time") * 1000000 }, time);
-	printf("Backup:      %s, finished at %s\n"
+	printf("Backup:      %s, finished at %s%s\n"
 		   "Timeline:    %u\n"
 		   "New primary: %s\n"
 		   "Old data:    %s%s on each node%s\n",
-		   text_of(plan, "label"), time, (unsigned) number_of(plan, "timeline"), settings->name,
-		   settings->data_dir, text_of(plan, "suffix"),
+		   text_of(plan, "label"), time,
+		   may_change ? ", or the last one before the restore point" : "",
+		   (unsigned) number_of(plan, "timeline"), settings->name, settings->data_dir,
+		   text_of(plan, "suffix"),
 		   json_is_true(json_object_get(plan, "may_discard")) ? "; REMOVED where it cannot be kept"
 															  : "");
 	print_loss(plan);
@@ -308,9 +390,18 @@ follow(Ctl *ctl)
 
 	if (status == CTL_EXIT_OK)
 	{
+		const json_t *warning;
+		size_t i;
+
+		json_array_foreach(json_object_get(record, "warnings"), i, warning)
+		{
+			if (json_is_string(warning))
+				ctl_warn("%s", json_string_value(warning));
+		}
 		if (text_of(record, "last_commit")[0] != '\0')
 			printf("The last restored transaction ended at %s.\n", text_of(record, "last_commit"));
-		if (!json_is_true(json_object_get(plan, "is_other_system")))
+		if (!json_is_true(json_object_get(plan, "is_other_system")) &&
+			!json_is_true(json_object_get(plan, "is_detached")))
 			printf("To undo the restore: patroni_ctl restore --latest --timeline %u\n",
 				   (unsigned) number_of(plan, "left_timeline"));
 		puts("To remove the old data, on each node: patroni_ctl discard");
@@ -343,7 +434,7 @@ begin(Ctl *ctl, const CtlCluster *cluster, json_t *plan)
 	bool ok;
 
 	settings_init(&settings);
-	ok = check_rotation(cluster) && make_plan(ctl, &cluster->groups[0], &settings, plan);
+	ok = make_plan(ctl, cluster, &settings, plan);
 	if (ok)
 		print_plan(ctl, cluster, &settings, plan);
 	if (ok && !ctl->flags[OPTION_FORCE])
@@ -381,8 +472,10 @@ dispatch(Ctl *ctl, const CtlCluster *cluster, const json_t *record, json_t *plan
 
 	if (ctl->flags[OPTION_CANCEL])
 		return cancel(ctl, record);
-	if (!has_target && record == NULL)
-		return ctl_usage_error(ctl, "Give one of '--time', '--lsn', '--name' and '--latest'.");
+	if (!has_target && (record == NULL || json_object_size(request) > 0 ||
+						ctl->flags[OPTION_COPY] || ctl->values[OPTION_REPOSITORY] != NULL))
+		return ctl_usage_error(
+			ctl, "Give one of '--time', '--lsn', '--name', '--latest' and '--backup'.");
 	if (rolling_is_running(record))
 	{
 		if (has_target && !is_same)
@@ -403,10 +496,10 @@ dispatch(Ctl *ctl, const CtlCluster *cluster, const json_t *record, json_t *plan
 int
 command_restore(Ctl *ctl)
 {
-	json_t *plan = json_pack("{s:{}, s:i, s:b, s:b, s:b}", "request", "timeout", TIMEOUT_S,
-							 "may_discard", ctl->flags[OPTION_DISCARD_OLD_DATA], "accepts_gap",
-							 ctl->flags[OPTION_ACCEPT_DATA_LOSS], "is_primary_down",
-							 ctl->flags[OPTION_PRIMARY_IS_DOWN]);
+	json_t *plan = json_pack(
+		"{s:{}, s:i, s:b, s:b, s:b, s:b}", "request", "timeout", TIMEOUT_S, "is_copy",
+		ctl->flags[OPTION_COPY], "may_discard", ctl->flags[OPTION_DISCARD_OLD_DATA], "accepts_gap",
+		ctl->flags[OPTION_ACCEPT_DATA_LOSS], "is_primary_down", ctl->flags[OPTION_PRIMARY_IS_DOWN]);
 	const char *mistake = read_options(ctl, plan);
 	CtlCluster *cluster;
 	int status = CTL_EXIT_ERROR;

@@ -3,28 +3,41 @@
  * restore.h
  *      What the parts of patroni_ctl restore share.  See docs/internals/restore.md.
  *
- * The plan is a JSON object in the record of the operation (ctl/agent.h).  It does not change.
+ * The plan is a JSON object in the record of the operation (ctl/agent.h).
  *
- *      request         the options: "kind" (time, lsn, name or latest), "target", "timeline"
- *                      and "backup"
+ *      request         the options: "kind" (time, lsn, name, latest or backup), "target",
+ *                      "timeline" and "backup"
  *      member          the member that restores the backup and becomes the primary
  *      may_discard     old data that cannot be kept may be removed
  *      is_primary_down the operator has confirmed that
- *      accepts_gap     "latest" may end before WAL that is known to exist
+ *      accepts_gap     "latest" may end before WAL that is known to exist, or a database be unusable
+ *      is_copy         the restored cluster must not write to the repository
  *      timeout         how long to wait for a member, in seconds
  *      suffix          of the directories with the old data
- *      section         "backup" of the dynamic configuration
- *      label, backup_time, major, identifier, bytes, tablespaces {OID: {path, bytes}}
+ *      section         "backup" of the dynamic configuration, for the repository that is read
+ *      is_other_repository the cluster has backups, in another repository
+ *      is_detached     the cluster's WAL does not go to the archive that is read
+ *      label, backup_time, backup_start, backup_end, major, identifier, bytes,
+ *      tablespaces {OID: {path, bytes} or null}
  *                      of the backup; "bytes" excludes the tablespaces
  *      is_other_system the backup has another system identifier than the cluster
  *      timeline        the one that recovery follows
  *      left_timeline   the one that the cluster is on
  *      highest_timeline    in the archive
- *      last_segment    in the archive
+ *      last_segment, last_wal_time     in the archive
+ *      has_earlier     an earlier backup could be used too
+ *
+ * The phases "check" and "prepare" may change the timelines and the backup, and add:
+ *
+ *      invalid         {OID: true} for the invalid databases of the running primary
+ *      is_prepared, is_reachable, is_staged    see restore_prepare()
+ *      stop_lsn        recovery ends before this position; absent for "latest"
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_CTL_RESTORE_H
 #define PATRONI_CTL_RESTORE_H
+
+#include <libpq-fe.h>
 
 #include "cluster/restored.h"
 #include "ctl/ctl.h"
@@ -32,6 +45,9 @@
 #include "postgres/postgres_files.h"
 
 #define RESTORE_OPERATION "restore"
+
+/* A file system needs this and a tenth of the backup besides, for WAL and what its replay adds. */
+#define RESTORE_SPARE_BYTES (INT64_C(64) << 20)
 
 /* The reason in a timeline history file.  The time is in UTC. */
 #define RESTORE_REASON_PRINT RESTORED_REASON "%u at %s from timeline %u"
@@ -46,7 +62,7 @@ typedef struct RestoreHistory
 typedef struct Recovery
 {
 	const Settings *settings;
-	const json_t *plan;
+	json_t *plan;
 	const char *config_path;   /* of "settings" */
 	uint32_t highest_timeline; /* the new one gets a higher ID */
 	Lsn minimum_lsn;		   /* known to be in the WAL of the timeline; 0 = none */
@@ -55,11 +71,16 @@ typedef struct Recovery
 	void *context;
 
 	char last_commit[64]; /* result: its time; "" = none was replayed */
+	json_t *warnings;	  /* result: texts are appended to the caller's array */
 } Recovery;
 
 /* restore_plan.c */
 extern bool restore_plan(json_t *plan, const Settings *settings, const ClusterView *view,
 						 Error *error) MUST_CHECK;
+extern bool restore_plan_revise(json_t *plan, const Settings *settings, bool takes_earlier,
+								RestoreHistory *history, Error *error) MUST_CHECK;
+extern int64_t restore_target_time(const json_t *request);
+extern Lsn restore_target_lsn(const json_t *request);
 extern bool restore_history_parse(const char *text, RestoreHistory *history,
 								  Error *error) MUST_CHECK;
 
@@ -69,17 +90,40 @@ extern bool restore_files_can_keep(const Settings *settings, const json_t *plan,
 extern bool restore_files_clear(const Settings *settings, const json_t *plan, bool keeps,
 								Error *error) MUST_CHECK;
 extern json_t *restore_files_places(const Settings *settings);
+extern json_t *restore_files_current_places(const Settings *settings, const json_t *plan,
+											Error *error);
+extern const char *restore_tablespace_path(const json_t *places, const json_t *plan,
+										   const char *oid);
 extern bool restore_files_return(const Settings *settings, Error *error) MUST_CHECK;
 extern bool restore_files_commit(const Settings *settings, Error *error) MUST_CHECK;
 
+/* restore_time.c */
+extern bool restore_time_parse(const char *text, int64_t now_ms, When *when) MUST_CHECK;
+
+/* restore_target.c */
+extern bool restore_find_target(const Recovery *recovery, const Settings *source, bool may_choose,
+								Error *error) MUST_CHECK;
+extern Lsn restore_minimum_end(const Recovery *recovery, uint32_t segment_bytes);
+extern bool restore_report_gap(Lsn end, Lsn minimum, Error *error);
+
+/* restore_fetch.c */
+extern bool restore_prepare(const Recovery *recovery, Error *error) MUST_CHECK;
+extern bool restore_unstage(const Settings *settings, Error *error) MUST_CHECK;
+extern bool restore_fetch(const Recovery *recovery, Error *error) MUST_CHECK;
+
+/* restore_checks.c */
+extern bool restore_check_version(const Settings *settings, const json_t *plan,
+								  Error *error) MUST_CHECK;
+extern bool restore_check_databases(Recovery *recovery, PGconn *conn, Error *error) MUST_CHECK;
+
 /* restore_recover.c */
-extern bool restore_fetch(Recovery *recovery, Error *error) MUST_CHECK;
 extern bool restore_recover(Recovery *recovery, Error *error) MUST_CHECK;
 extern bool restore_history_load(const char *data_directory, uint32_t *timeline,
 								 RestoreHistory *history, Error *error) MUST_CHECK;
 
 /* restore_roles.c */
-extern bool restore_roles(const Recovery *recovery, pid_t postmaster, Error *error) MUST_CHECK;
+extern PGconn *restore_connect(const Settings *settings, pid_t postmaster, Error *error);
+extern bool restore_roles(const Recovery *recovery, PGconn *conn, Error *error) MUST_CHECK;
 
 /* restore_keys.c */
 struct Agent;

@@ -8,6 +8,8 @@
  *      leads to "return".  From then on, none does.
  *  (2) The other members give up their data only after the restored server has become the leader.
  *  (3) A member is released only with all of its old data, with the restored data, or empty.
+ *  (4) Nothing is stopped before "prepare" has succeeded.  That can take hours, so "check" runs
+ *      both before and after it.
  *-------------------------------------------------------------------------
  */
 #include "ctl/restore/restore.h"
@@ -156,7 +158,7 @@ give_up(Restore *restore)
 
 	snprintf(text, sizeof(text), "%s.%s%s%s%s", error->message, error->detail[0] != '\0' ? " " : "",
 			 error->detail, error->hint[0] != '\0' ? " " : "", error->hint);
-	if (has(restore->record, "phase", "check"))
+	if (has(restore->record, "phase", "check") || has(restore->record, "phase", "prepare"))
 		end(restore, is_set(restore->record, "cancel") ? "canceled" : "failed",
 			"%s Nothing was changed", text);
 	else
@@ -258,7 +260,7 @@ awaits_archive(const Restore *restore)
 {
 	const Member *self = cluster_find_member(view_of(restore), restore->name);
 
-	return is_primary(restore, restore->name) && !is_set(restore->plan, "is_other_system") &&
+	return is_primary(restore, restore->name) && !is_set(restore->plan, "is_detached") &&
 		   self->archive.timeline != 0 && self->archive.failing[0] == '\0' &&
 		   self->archive.lsn < (Lsn) number_of(restore->record, "known_lsn") &&
 		   !is_overdue(restore) &&
@@ -279,7 +281,7 @@ commit_and_switch(const Restore *restore)
 	PQclear(result);
 
 	/* a reboot in the next phases would leave the segment unarchived; wait up to 20 s */
-	if (lsn != 0)
+	if (lsn != 0 && !is_set(restore->plan, "is_detached"))
 		PQclear(PQexec(conn, "DO $$BEGIN FOR i IN 1..200 LOOP EXIT WHEN NOT EXISTS "
 							 "(SELECT FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'); "
 							 "PERFORM pg_sleep(0.1); END LOOP; END$$"));
@@ -299,7 +301,12 @@ check_member(Restore *restore)
 	if (access(parent, W_OK) != 0)
 		return error_set(error, "directory \"%s\" must be writable for the owner of the data",
 						 parent);
-	keeps = restore_files_can_keep(settings, restore->plan, error);
+	if (!is_set(restore->plan, "is_prepared") &&
+		(!restore_check_version(settings, restore->plan, error) ||
+		 !restore_unstage(settings, error)))
+		return false;
+	keeps = (restore->is_restoring && is_set(restore->plan, "is_staged")) ||
+			restore_files_can_keep(settings, restore->plan, error);
 	if (!keeps && !is_set(restore->plan, "may_discard"))
 	{
 		error_hint(error, "Correct that, or add --discard-old-data.");
@@ -358,23 +365,46 @@ awaits_primary(const Restore *restore)
 {
 	int64_t waited_ms = clock_now_ms() - restore->phase_ms;
 
-	return json_object_get(restore->record, "known_lsn") == NULL &&
+	return number_of(restore->record, "known_lsn") == 0 &&
 		   (!has(restore->record, "leader", "") || view_of(restore)->has_leader) &&
 		   waited_ms < timeout_ms(restore) / 2 && waited_ms < 3 * restore->agent.settings.ttl_ms;
 }
 
-/* On the primary: a patch for the plan, in case the cluster has changed its timeline since. */
+/* plan.invalid */
 static json_t *
-plan_after_failover(const Restore *restore)
+invalid_databases(const Restore *restore)
 {
-	json_int_t current = cluster_find_member(view_of(restore), restore->name)->timeline;
-	json_int_t left = number_of(restore->plan, "left_timeline");
-	json_int_t target = number_of(restore->plan, "timeline");
+	PGconn *conn = local_server_connect(&restore->agent.settings, NULL);
+	PGresult *result = PQexec(conn, "SELECT oid FROM pg_database WHERE datconnlimit = -2");
+	json_t *invalid = json_pack("{}");
 
-	if (is_set(restore->plan, "is_other_system") || current <= left)
+	for (int i = 0; i < PQntuples(result); i++)
+		json_object_set_new(invalid, PQgetvalue(result, i, 0), json_true());
+	PQclear(result);
+	PQfinish(conn);
+	return invalid;
+}
+
+/*
+ * On the primary: a patch for the plan.  The cluster may have changed its timeline since, but a
+ * target that has been found stays on its own.
+ */
+static json_t *
+plan_of_primary(const Restore *restore)
+{
+	const json_t *plan = restore->plan;
+	json_int_t current = cluster_find_member(view_of(restore), restore->name)->timeline;
+	json_int_t left = number_of(plan, "left_timeline");
+	json_int_t target = number_of(plan, "timeline");
+	bool follows =
+		target == left && !is_set(plan, "is_detached") && number_of(plan, "stop_lsn") == 0;
+
+	if (is_set(plan, "is_other_system"))
 		return json_pack("{}");
-	return json_pack("{s:I, s:I}", "left_timeline", current, "timeline",
-					 target == left ? current : target);
+	if (current < left)
+		current = left;
+	return json_pack("{s:I, s:I, s:o}", "left_timeline", current, "timeline",
+					 follows ? current : target, "invalid", invalid_databases(restore));
 }
 
 static bool
@@ -388,7 +418,7 @@ phase_check(Restore *restore)
 
 		if (lsn != 0)
 			(void) update(restore, json_pack("{s:I, s:o}", "known_lsn", (json_int_t) lsn, "plan",
-											 plan_after_failover(restore)));
+											 plan_of_primary(restore)));
 	}
 	else if (has_reported(restore, "keeps", restore->name))
 	{
@@ -396,7 +426,10 @@ phase_check(Restore *restore)
 		{
 			if (!check_absent_primary(restore))
 				return false;
-			(void) announce(restore, "pause", "pausing the cluster");
+			if (is_set(restore->plan, "is_prepared"))
+				(void) announce(restore, "pause", "pausing the cluster");
+			else
+				(void) announce(restore, "prepare", "checking the WAL and fetching the backup");
 		}
 		else if (restore->is_restoring)
 			drop_absent_members(restore);
@@ -472,6 +505,7 @@ load_settings(Restore *restore, Settings *settings)
 
 	settings_free(settings);
 	settings_init(settings);
+	json_object_set(config, "backup", json_object_get(restore->plan, "section"));
 	ok = backup_load_settings(restore->agent.ctl, config, settings);
 	json_decref(config);
 	return ok || error_set(&restore->error, "the configuration is invalid: see the member's log");
@@ -490,39 +524,103 @@ highest_timeline(const Restore *restore)
 	return highest;
 }
 
-static bool
-phase_recover(Restore *restore)
+/* "settings" is initialized, and freed by end_recovery(). */
+static Recovery
+begin_recovery(Restore *restore, Settings *settings)
 {
 	const json_t *plan = restore->plan;
-	Settings settings;
-	Recovery recovery = { .settings = &settings,
-						  .plan = plan,
+	Recovery recovery = { .settings = settings,
+						  .plan = json_deep_copy(plan),
 						  .config_path = restore->agent.ctl->path,
 						  .highest_timeline = highest_timeline(restore),
 						  .stopped_at = text_of(restore->record, "stopped_at"),
 						  .progress = show_progress,
-						  .context = restore };
-	bool ok;
+						  .context = restore,
+						  .warnings = json_array() };
 
-	if (!restore->is_restoring || !agent_is_held(&restore->agent))
-		return stop_and_hold(restore);
-	if (!is_set(plan, "is_other_system") &&
+	if (!is_set(plan, "is_detached") &&
 		number_of(plan, "timeline") == number_of(plan, "left_timeline"))
 		recovery.minimum_lsn = (Lsn) number_of(restore->record, "known_lsn");
 	restore->progress_ms = clock_now_ms();
-	settings_init(&settings);
-	/* the backup may bring another dynamic configuration */
-	ok = clear_directories(restore) && load_settings(restore, &settings) &&
-		 restore_fetch(&recovery, &restore->error) && load_settings(restore, &settings) &&
-		 restore_recover(&recovery, &restore->error);
-	settings_free(&settings);
-	/* an outage of the DCS must not cause another recovery */
-	while (
-		ok && is_same_phase(restore->record, restore->agent.record) &&
-		!update(restore, json_pack("{s:s, s:s, s:s}", "phase", "commit", "last_commit",
-								   recovery.last_commit, "message", "recording the new timeline")))
+	settings_init(settings);
+	return recovery;
+}
+
+/* Steals the patch, which is NULL after a failure.  An outage of the DCS must not repeat the work. */
+static bool
+end_recovery(Restore *restore, Recovery *recovery, Settings *settings, json_t *patch)
+{
+	bool ok = patch != NULL;
+
+	while (ok && is_same_phase(restore->record, restore->agent.record) &&
+		   !update(restore, json_incref(patch)))
 		agent_wait(&restore->agent, 1000);
+	json_decref(patch);
+	json_decref(recovery->plan);
+	json_decref(recovery->warnings);
+	settings_free(settings);
 	return ok;
+}
+
+/* Invariant (4).  A patch is merged, so it must name the tablespaces that a new choice lacks. */
+static json_t *
+patch_after_prepare(const Restore *restore, json_t *plan)
+{
+	json_t *tablespaces = json_object_get(plan, "tablespaces");
+	const char *oid;
+	json_t *value;
+
+	json_object_foreach(json_object_get(restore->plan, "tablespaces"), oid, value)
+	{
+		if (json_object_get(tablespaces, oid) == NULL)
+			json_object_set_new(tablespaces, oid, json_null());
+	}
+	json_object_set_new(plan, "is_prepared", json_true());
+	return json_pack("{s:s, s:O, s:n, s:n, s:s}", "phase", "check", "plan", plan, "keeps",
+					 "known_lsn", "message", "checking the members again");
+}
+
+static bool
+phase_prepare(Restore *restore)
+{
+	Settings settings;
+	Recovery recovery;
+	json_t *patch = NULL;
+	Error cleanup;
+
+	if (!restore->is_restoring)
+	{
+		if (cluster_find_member(view_of(restore), text_of(restore->plan, "member")) != NULL)
+			restore->phase_ms = clock_now_ms();
+		return !is_overdue(restore) ||
+			   error_set(&restore->error, "the restoring member does not respond");
+	}
+	recovery = begin_recovery(restore, &settings);
+	if (load_settings(restore, &settings) && restore_prepare(&recovery, &restore->error))
+		patch = patch_after_prepare(restore, recovery.plan);
+	else if (!restore_unstage(&restore->agent.settings, &cleanup))
+		(void) ctl_report(&cleanup);
+	return end_recovery(restore, &recovery, &settings, patch);
+}
+
+static bool
+phase_recover(Restore *restore)
+{
+	Settings settings;
+	Recovery recovery;
+	json_t *patch = NULL;
+
+	if (!restore->is_restoring || !agent_is_held(&restore->agent))
+		return stop_and_hold(restore);
+	recovery = begin_recovery(restore, &settings);
+	/* the backup may bring another dynamic configuration */
+	if (clear_directories(restore) && load_settings(restore, &settings) &&
+		restore_fetch(&recovery, &restore->error) && load_settings(restore, &settings) &&
+		restore_recover(&recovery, &restore->error))
+		patch = json_pack("{s:s, s:s, s:O, s:s}", "phase", "commit", "last_commit",
+						  recovery.last_commit, "warnings", recovery.warnings, "message",
+						  "recording the new timeline");
+	return end_recovery(restore, &recovery, &settings, patch);
 }
 
 /* The way out if the restoring member is lost when the old data can no longer be used. */
@@ -658,10 +756,11 @@ static const struct
 	bool (*run)(Restore *restore);
 	bool can_return;
 } phases[] = {
-	{ "check", phase_check, true },	   { "pause", phase_pause, true },
-	{ "stop", phase_stop, true },	   { "recover", phase_recover, true },
-	{ "commit", phase_commit, false }, { "start", phase_start, false },
-	{ "clone", phase_clone, false },   { "return", phase_return, false },
+	{ "check", phase_check, true },		{ "prepare", phase_prepare, true },
+	{ "pause", phase_pause, true },		{ "stop", phase_stop, true },
+	{ "recover", phase_recover, true }, { "commit", phase_commit, false },
+	{ "start", phase_start, false },	{ "clone", phase_clone, false },
+	{ "return", phase_return, false },
 };
 
 static void
@@ -727,6 +826,8 @@ command_restore_agent(Ctl *ctl)
 		bool is_restored = has(restore.record, "operation", RESTORE_OPERATION) &&
 						   has(restore.record, "state", "done");
 
+		if (!restore_unstage(&restore.agent.settings, &restore.error))
+			(void) ctl_report(&restore.error);
 		ok = (is_restored ? release_for_clone(&restore) : release_with_old_data(&restore)) ||
 			 ctl_report(&restore.error);
 	}

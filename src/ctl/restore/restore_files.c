@@ -30,11 +30,9 @@
 #include "postgres/data_files.h"
 #include "postgres/data_swap.h"
 #include "postgres/member_files.h"
+#include "postgres/removal_guard.h"
 
 #define DATA_PLACE "." /* the other places have the names of their links */
-
-/* A file system needs this and a tenth of the backup besides, for WAL and what its replay adds. */
-#define SPARE_BYTES (INT64_C(64) << 20)
 
 typedef struct Place
 {
@@ -178,6 +176,31 @@ restore_files_places(const Settings *settings)
 	return places;
 }
 
+/* The same before restore_files_clear().  NULL: see "error". */
+json_t *
+restore_files_current_places(const Settings *settings, const json_t *plan, Error *error)
+{
+	json_t *note;
+	json_t *places = create_note(settings, plan, true, &note, error)
+						 ? json_incref(json_object_get(note, "places"))
+						 : NULL;
+
+	json_decref(note);
+	return places;
+}
+
+/* Where a tablespace of the backup belongs: where the member has it, else where it was.  Borrowed. */
+const char *
+restore_tablespace_path(const json_t *places, const json_t *plan, const char *oid)
+{
+	char name[DATA_LINK_NAME_MAX];
+
+	snprintf(name, sizeof(name), DATA_LINK_TABLE "%s", oid);
+	if (json_object_get(places, name) != NULL)
+		return text_of(places, name);
+	return text_of(json_object_get(json_object_get(plan, "tablespaces"), oid), "path");
+}
+
 /* --- can the old data be kept? --- */
 
 static bool
@@ -237,15 +260,10 @@ check_space(const json_t *places, const json_t *plan, const char *path, Error *e
 		bytes = number_of(plan, "bytes");
 	json_object_foreach(json_object_get(plan, "tablespaces"), oid, tablespace)
 	{
-		char name[DATA_LINK_NAME_MAX];
-		const char *own;
-
-		snprintf(name, sizeof(name), DATA_LINK_TABLE "%s", oid);
-		own = text_of(places, name);
-		if (is_on_device(own[0] != '\0' ? own : text_of(tablespace, "path"), status.st_dev))
+		if (is_on_device(restore_tablespace_path(places, plan, oid), status.st_dev))
 			bytes += number_of(tablespace, "bytes");
 	}
-	bytes += bytes / 10 + SPARE_BYTES;
+	bytes += bytes / 10 + RESTORE_SPARE_BYTES;
 	free_bytes = (int64_t) (disk.f_bavail * disk.f_frsize);
 	return free_bytes >= bytes ||
 		   error_set(error, "the file system of \"%s\" has %lld MB free, and needs %lld MB", path,
@@ -322,11 +340,18 @@ check_kept(const json_t *note, const Place *place, Error *error)
 					 place->kept);
 }
 
+/* Since the note was written, a link or a mount may have changed, or another server have started. */
 static bool
 empty_place(const json_t *note, const Place *place, Error *error)
 {
-	(void) note;
-	return data_files_empty(place->path, place->prefix, error) &&
+	const char *directory = text_of(json_object_get(note, "places"), DATA_PLACE);
+	char kept[PATH_MAX];
+
+	if (place->prefix[0] == '\0' && path_beside(kept, directory, text_of(note, "suffix")) &&
+		!is_missing(kept) && removal_check(place->path, kept, error) != REMOVAL_SAFE)
+		return false;
+	return data_link_is_free(place->path, directory, error) &&
+		   data_files_empty(place->path, place->prefix, error) &&
 		   (is_missing(place->path) || directory_sync(place->path, error));
 }
 

@@ -42,6 +42,14 @@ initial_config(const Ctl *ctl)
 	return config;
 }
 
+/* The stanza of the cluster's own repository would not accept another system. */
+static bool
+keeps_own_repository(const json_t *plan)
+{
+	return json_is_true(json_object_get(plan, "is_other_repository")) &&
+		   !json_is_true(json_object_get(plan, "is_other_system"));
+}
+
 /*
  * The dynamic configuration of the restored cluster, which the caller frees.  A cluster that was
  * set up on new hosts takes the one in the restored backup (supervisor/cache.c), if that is there
@@ -66,7 +74,8 @@ restore_config(const Agent *agent, const json_t *plan)
 		json_decref(config);
 		config = saved;
 	}
-	json_object_set(config, "backup", json_object_get(plan, "section"));
+	if (!keeps_own_repository(plan))
+		json_object_set(config, "backup", json_object_get(plan, "section"));
 	json_object_set_new(config, "pause", json_true());
 	return config;
 }
@@ -108,22 +117,43 @@ write_timeline(Agent *agent, uint32_t timeline, RestoreHistory *history)
 		   put(agent, "sync", json_pack("{s:s, s:n}", "leader", taken.name, "sync_standby"));
 }
 
+static bool
+is_copy(const json_t *plan)
+{
+	return json_is_true(json_object_get(plan, "is_copy")) && !keeps_own_repository(plan);
+}
+
+/* The new key "backup" lists no backup, so the next leader takes a full one unless it is a copy. */
+static bool
+write_backup_state(Agent *agent, const json_t *plan)
+{
+	const char *repository = text_of(json_object_get(plan, "section"), "repository");
+
+	if (!is_copy(plan))
+		return agent_put_key(agent, "backup", NULL);
+	return put(agent, "backup", json_pack("{s:s, s:s}", "repository", repository, "role", "copy"));
+}
+
 /*
  * Replace the keys that describe the old data.  No member may be the leader.  This can be repeated
- * after a failure.  Without the key "backup", the next leader takes a full backup.
+ * after a failure.
  */
 bool
 restore_keys_write(Agent *agent, const json_t *plan, Error *error)
 {
 	RestoreHistory history = { 0 };
 	uint32_t timeline = 0;
+	char path[PATH_MAX];
 	bool ok = restore_history_load(agent->settings.data_dir, &timeline, &history, error);
 
 	if (ok && !(put(agent, "config", restore_config(agent, plan)) &&
 				adopt_identifier(agent->store, text_of(plan, "identifier")) &&
 				write_timeline(agent, timeline, &history) && agent_put_key(agent, "voters", NULL) &&
-				agent_put_key(agent, "failsafe", NULL) && agent_put_key(agent, "backup", NULL)))
+				agent_put_key(agent, "failsafe", NULL) && write_backup_state(agent, plan)))
 		ok = error_set(error, "could not write to the DCS");
+	/* the server starts archiving before the backup agent has read the key */
+	if (ok && is_copy(plan))
+		ok = file_replace(backup_path(&agent->settings, BACKUP_COPY, path), "", 0, 0600, error);
 	free(history.entries);
 	return ok;
 }

@@ -15,6 +15,7 @@
 
 #include "cluster/text.h"
 #include "postgres/history_load.h"
+#include "postgres/repository_owner.h"
 
 typedef struct Planner
 {
@@ -22,10 +23,10 @@ typedef struct Planner
 	const json_t *request;
 	const Settings *settings;
 	json_t *info;
-	const json_t *database; /* of info.db */
-	const json_t *archive;	/* of info.archive */
-	int64_t target_us;		/* INT64_MAX unless the target is a time */
-	Lsn target_lsn;			/* UINT64_MAX unless it is a position */
+	uint64_t system_id;
+	const char *label; /* of the backup that must be used; "" = any */
+	int64_t target_us; /* INT64_MAX unless the target is a time */
+	Lsn target_lsn;	   /* UINT64_MAX unless it is a position */
 	uint32_t timeline;
 	RestoreHistory history; /* of that timeline */
 } Planner;
@@ -60,75 +61,131 @@ timeline_of(const char *file_name)
 	return sscanf(file_name, "%8X", &timeline) == 1 ? timeline : 0;
 }
 
-static bool
-belongs_to(const json_t *item, const json_t *database)
+/* The target in microseconds since 1970; INT64_MAX if it is not a time. */
+int64_t
+restore_target_time(const json_t *request)
 {
-	return number_of(json_object_get(item, "database"), "id") == number_of(database, "id");
+	When when;
+
+	if (strcmp(text_of(request, "kind"), "time") == 0 &&
+		when_parse(text_of(request, "target"), 0, &when))
+		return when.wall_us;
+	return INT64_MAX;
 }
 
+/* UINT64_MAX if the target is not a position. */
+Lsn
+restore_target_lsn(const json_t *request)
+{
+	return strcmp(text_of(request, "kind"), "lsn") == 0 ? lsn_of(text_of(request, "target"))
+														: UINT64_MAX;
+}
+
+/* For a backup or an archive.  After "upgrade back", a system has two archives. */
+static bool
+is_of_system(const Planner *planner, const json_t *item)
+{
+	return pgbackrest_system_id(planner->info, item) == planner->system_id;
+}
+
+/* pgBackRest cuts off the fraction of the second. */
+static int64_t
+usable_from_us(const json_t *backup)
+{
+	return (number_of(json_object_get(backup, "timestamp"), "stop") + 1) * 1000000;
+}
+
+/* The backup with the label if one is given, else the last one before the target time; or NULL. */
 static const json_t *
-find_item(const json_t *info, const char *list, const json_t *database)
+last_backup(const Planner *planner)
 {
-	const json_t *item;
+	const json_t *found = NULL;
+	const json_t *backup;
 	size_t i;
 
-	json_array_foreach(json_object_get(info, list), i, item)
+	json_array_foreach(json_object_get(planner->info, "backup"), i, backup)
 	{
-		if (belongs_to(item, database))
-			return item;
+		if (planner->label[0] != '\0' ? strcmp(planner->label, text_of(backup, "label")) == 0
+									  : usable_from_us(backup) <= planner->target_us)
+			found = backup;
 	}
-	return NULL;
+	return found;
 }
 
-/* A stanza has a "database" for each major upgrade.  Take the cluster's, or else the newest. */
 static bool
-choose_database(Planner *planner, const ClusterView *view, Error *error)
+report_no_backup(const Planner *planner, Error *error)
 {
+	const json_t *first = json_array_get(json_object_get(planner->info, "backup"), 0);
+	char time[48];
+
+	if (first == NULL || planner->label[0] != '\0')
+		error_set(error, "the repository has no backup %s",
+				  first == NULL ? "of this cluster" : planner->label);
+	else
+	{
+		when_to_text(&(When){ .wall_us = usable_from_us(first) }, time);
+		error_set(error, "no backup ended before the target");
+		error_detail(error, "The earliest possible target is %s.", time);
+	}
+	error_hint(error, "\"patroni_ctl backup list\" shows the backups.");
+	return false;
+}
+
+/* A stanza has a system for each major upgrade.  Take the target's, the cluster's, or the newest. */
+static bool
+choose_system(Planner *planner, const ClusterView *view, Error *error)
+{
+	uint64_t own = strtoull(view->system_identifier, NULL, 10);
+	const json_t *backup = last_backup(planner);
 	const json_t *database;
-	bool has_own = false;
 	size_t i;
 
+	if (backup == NULL)
+		return report_no_backup(planner, error);
+	planner->system_id = pgbackrest_system_id(planner->info, backup);
 	json_array_foreach(json_object_get(planner->info, "db"), i, database)
 	{
-		char identifier[32];
-		bool is_own;
-
-		snprintf(identifier, sizeof(identifier), "%" PRId64, number_of(database, "system-id"));
-		is_own = strcmp(identifier, view->system_identifier) == 0;
-		if (is_own && !has_own)
-			planner->database = NULL;
-		has_own |= is_own;
-		if (is_own != has_own || find_item(planner->info, "backup", database) == NULL)
-			continue;
-		planner->database = database;
-		json_object_update_new(planner->plan,
-							   json_pack("{s:s, s:b, s:i}", "identifier", identifier,
-										 "is_other_system", !is_own, "major",
-										 (int) strtol(text_of(database, "version"), NULL, 10)));
+		if ((uint64_t) number_of(database, "system-id") == own && planner->label[0] == '\0' &&
+			planner->target_us == INT64_MAX)
+			planner->system_id = own;
 	}
-	if (planner->database == NULL)
-		return error_set(error, "the repository has no backup of this cluster");
-	planner->archive = find_item(planner->info, "archive", planner->database);
-	return planner->archive != NULL ||
-		   error_set(error, "the repository has no WAL of this cluster");
+	json_array_foreach(json_object_get(planner->info, "db"), i, database)
+	{
+		if ((uint64_t) number_of(database, "system-id") == planner->system_id)
+			json_object_set_new(planner->plan, "major",
+								json_integer(strtol(text_of(database, "version"), NULL, 10)));
+	}
+	json_object_update_new(planner->plan, json_pack("{s:o, s:b}", "identifier",
+													json_sprintf("%" PRIu64, planner->system_id),
+													"is_other_system", planner->system_id != own));
+	if (planner->system_id != own)
+		json_object_set_new(planner->plan, "is_detached", json_true());
+	return true;
 }
 
 static bool
 load_history(Planner *planner, uint32_t timeline, Error *error)
 {
-	char path[PATH_MAX];
-	char *text;
-	bool ok;
+	const json_t *archive;
+	bool ok = timeline == 1;
+	size_t i;
 
 	planner->timeline = timeline;
 	planner->history.count = 0;
-	if (timeline == 1)
-		return true;
-	snprintf(path, sizeof(path), "archive/%s/%s/%08X.history", text_of(planner->info, "name"),
-			 text_of(planner->archive, "id"), timeline);
-	text = pgbackrest_output(planner->settings, (const char *[]){ "repo-get", path, NULL }, error);
-	ok = text != NULL && restore_history_parse(text, &planner->history, error);
-	free(text);
+	json_array_foreach(json_object_get(planner->info, "archive"), i, archive)
+	{
+		char path[PATH_MAX];
+		char *text;
+
+		if (ok || !is_of_system(planner, archive))
+			continue;
+		snprintf(path, sizeof(path), "archive/%s/%s/%08X.history", text_of(planner->info, "name"),
+				 text_of(archive, "id"), timeline);
+		text =
+			pgbackrest_output(planner->settings, (const char *[]){ "repo-get", path, NULL }, error);
+		ok = text != NULL && restore_history_parse(text, &planner->history, error);
+		free(text);
+	}
 	if (ok)
 		return true;
 	error_hint(error, "Check that archiving works, or choose another timeline with --timeline.");
@@ -136,25 +193,100 @@ load_history(Planner *planner, uint32_t timeline, Error *error)
 					  timeline);
 }
 
-/* 0 after an error. */
-static uint32_t
-highest_timeline(const Planner *planner, Error *error)
+/* The output of a command, which the caller frees.  NULL: see "error". */
+static json_t *
+read_json(const Planner *planner, const char *const *words, Error *error)
+{
+	char *text = pgbackrest_output(planner->settings, words, error);
+	json_t *json = text != NULL ? json_loads(text, 0, NULL) : NULL;
+
+	if (text != NULL && json == NULL)
+		error_set(error, "could not parse the output of pgBackRest");
+	free(text);
+	return json;
+}
+
+/* {NAME: {time}} for a directory of the archive; of "below", the first 16 characters count. */
+static json_t *
+list_archive(const Planner *planner, const json_t *archive, const char *below, Error *error)
 {
 	char path[PATH_MAX];
-	uint32_t highest = 1;
-	char *text;
-	char *rest;
 
-	snprintf(path, sizeof(path), "archive/%s/%s", text_of(planner->info, "name"),
-			 text_of(planner->archive, "id"));
-	text = pgbackrest_output(planner->settings, (const char *[]){ "repo-ls", path, NULL }, error);
-	if (text == NULL)
-		return 0;
-	for (char *name = strtok_r(text, "\n", &rest); name != NULL; name = strtok_r(NULL, "\n", &rest))
-		if (timeline_of(name) > highest)
-			highest = timeline_of(name);
-	free(text);
-	return highest;
+	snprintf(path, sizeof(path), "archive/%s/%s%s%.16s", text_of(planner->info, "name"),
+			 text_of(archive, "id"), below[0] != '\0' ? "/" : "", below);
+	return read_json(planner, (const char *[]){ "--output=json", "repo-ls", path, NULL }, error);
+}
+
+static bool
+note_last_segment(const Planner *planner, const json_t *archive, Error *error)
+{
+	const char *last = text_of(archive, "max");
+	const char *name;
+	json_t *files;
+	json_t *file;
+
+	if (last[0] == '\0')
+		return true;
+	if ((files = list_archive(planner, archive, last, error)) == NULL)
+		return false;
+	json_object_set_new(planner->plan, "last_segment", json_string(last));
+	json_object_foreach(files, name, file)
+	{
+		if (text_after(name, last) != NULL)
+			json_object_set(planner->plan, "last_wal_time", json_object_get(file, "time"));
+	}
+	json_decref(files);
+	return true;
+}
+
+/* Has the owner of the repository found that another cluster wrote this timeline? */
+static bool
+is_foreign(const json_t *owner, uint32_t timeline)
+{
+	const json_t *item;
+	size_t i;
+
+	json_array_foreach(json_object_get(owner, "foreign_timelines"), i, item)
+	{
+		if (json_integer_value(item) == timeline)
+			return true;
+	}
+	return false;
+}
+
+/* Add what the system's archives contain to the plan.  *newest is the owner's highest timeline. */
+static bool
+survey_archives(const Planner *planner, uint32_t *newest, Error *error)
+{
+	uint32_t highest = 0;
+	const json_t *archive;
+	json_t *owner;
+	bool ok = repository_owner_read(planner->settings, &owner, error);
+	size_t i;
+
+	*newest = 1;
+	json_array_foreach(json_object_get(planner->info, "archive"), i, archive)
+	{
+		const char *name;
+		json_t *files;
+		json_t *file;
+
+		if (!ok || !is_of_system(planner, archive))
+			continue;
+		files = list_archive(planner, archive, "", error);
+		ok = files != NULL && note_last_segment(planner, archive, error);
+		json_object_foreach(files, name, file)
+		{
+			if (timeline_of(name) > highest)
+				highest = timeline_of(name);
+			if (timeline_of(name) > *newest && !is_foreign(owner, timeline_of(name)))
+				*newest = timeline_of(name);
+		}
+		json_decref(files);
+	}
+	json_decref(owner);
+	json_object_set_new(planner->plan, "highest_timeline", json_integer(highest));
+	return ok && (highest > 0 || error_set(error, "the repository has no WAL of this cluster"));
 }
 
 /* The timeline that the first restore after the target time has left; 0 = there was none. */
@@ -180,24 +312,27 @@ choose_timeline(Planner *planner, const ClusterView *view, Error *error)
 {
 	const Member *leader = cluster_find_member(view, view->leader);
 	uint32_t wanted = (uint32_t) number_of(planner->request, "timeline");
-	uint32_t highest = highest_timeline(planner, error);
-	uint32_t current = highest;
+	uint32_t current;
+	uint32_t left;
 
-	if (highest == 0)
+	if (!survey_archives(planner, &current, error))
 		return false;
+	left = current;
 	if (leader != NULL && leader->timeline != 0 &&
 		!json_is_true(json_object_get(planner->plan, "is_other_system")))
-		current = leader->timeline;
+		left = leader->timeline;
+	if (!json_is_true(json_object_get(planner->plan, "is_detached")))
+		current = left;
+	if (wanted == 0 && strcmp(text_of(planner->request, "kind"), "backup") == 0)
+		wanted = timeline_of(text_of(json_object_get(last_backup(planner), "archive"), "stop"));
 	if (!load_history(planner, wanted != 0 ? wanted : current, error))
 		return false;
 	while (wanted == 0 && timeline_at_target(planner) != 0)
 		if (!load_history(planner, timeline_at_target(planner), error))
 			return false;
 	json_object_update_new(planner->plan,
-						   json_pack("{s:I, s:I, s:I, s:s}", "timeline",
-									 (json_int_t) planner->timeline, "left_timeline",
-									 (json_int_t) current, "highest_timeline", (json_int_t) highest,
-									 "last_segment", text_of(planner->archive, "max")));
+						   json_pack("{s:I, s:I}", "timeline", (json_int_t) planner->timeline,
+									 "left_timeline", (json_int_t) left));
 	return true;
 }
 
@@ -208,9 +343,8 @@ leads_to_target(const Planner *planner, const json_t *backup)
 	uint32_t timeline = timeline_of(text_of(json_object_get(backup, "archive"), "stop"));
 	Lsn end = lsn_of(text_of(json_object_get(backup, "lsn"), "stop"));
 
-	/* pgBackRest cuts off the fraction of the second */
-	if (number_of(json_object_get(backup, "timestamp"), "stop") >= planner->target_us / 1000000 ||
-		end > planner->target_lsn || !belongs_to(backup, planner->database))
+	if (usable_from_us(backup) > planner->target_us || end > planner->target_lsn ||
+		!is_of_system(planner, backup))
 		return false;
 	for (int i = 0; i < planner->history.count; i++)
 		if (planner->history.entries[i].timeline == timeline)
@@ -221,7 +355,8 @@ leads_to_target(const Planner *planner, const json_t *backup)
 static bool
 choose_backup(Planner *planner, Error *error)
 {
-	const char *wanted = text_of(planner->request, "backup");
+	const char *wanted = planner->label;
+	int n_usable = 0;
 	const json_t *chosen = NULL;
 	const json_t *backup;
 	size_t i;
@@ -230,7 +365,10 @@ choose_backup(Planner *planner, Error *error)
 	{
 		if (leads_to_target(planner, backup) &&
 			(wanted[0] == '\0' || strcmp(wanted, text_of(backup, "label")) == 0))
+		{
 			chosen = backup;
+			n_usable++;
+		}
 	}
 	if (chosen == NULL)
 	{
@@ -239,6 +377,13 @@ choose_backup(Planner *planner, Error *error)
 		error_hint(error, "\"patroni_ctl backup list\" shows the backups.");
 		return false;
 	}
+	json_object_update_new(
+		planner->plan,
+		json_pack("{s:I, s:I, s:b}", "backup_start",
+				  (json_int_t) lsn_of(text_of(json_object_get(chosen, "lsn"), "start")),
+				  "backup_end",
+				  (json_int_t) lsn_of(text_of(json_object_get(chosen, "lsn"), "stop")),
+				  "has_earlier", n_usable > 1));
 	json_object_set(planner->plan, "label", json_object_get(chosen, "label"));
 	json_object_set(planner->plan, "backup_time",
 					json_object_get(json_object_get(chosen, "timestamp"), "stop"));
@@ -277,6 +422,7 @@ read_manifest(Planner *planner, Error *error)
 	text = pgbackrest_output(planner->settings, (const char *[]){ "repo-get", path, NULL }, error);
 	if (text == NULL)
 		return false;
+	json_object_del(planner->plan, "bytes");
 	json_object_set_new(planner->plan, "tablespaces", json_pack("{}"));
 	for (char *line = strtok_r(text, "\n", &rest); line != NULL; line = strtok_r(NULL, "\n", &rest))
 	{
@@ -290,29 +436,72 @@ read_manifest(Planner *planner, Error *error)
 		   error_set(error, "file \"%s\" in the repository lists no data", path);
 }
 
-/* Add to a plan, which has a valid "request", what the repository determines.  Blocks. */
+static bool
+open_planner(Planner *planner, json_t *plan, const Settings *settings, Error *error)
+{
+	const json_t *request = json_object_get(plan, "request");
+
+	*planner = (Planner){ .plan = plan,
+						  .request = request,
+						  .settings = settings,
+						  .system_id = strtoull(text_of(plan, "identifier"), NULL, 10),
+						  .label = text_of(request, "backup"),
+						  .target_us = restore_target_time(request),
+						  .target_lsn = restore_target_lsn(request) };
+	return pgbackrest_configure(settings, error) &&
+		   (planner->info = pgbackrest_info(settings, error)) != NULL;
+}
+
+/*
+ * Add to a plan, which has a valid "request", what the repository determines.  Blocks.  This writes
+ * the pgbackrest.conf of "settings".
+ */
 bool
 restore_plan(json_t *plan, const Settings *settings, const ClusterView *view, Error *error)
 {
-	const json_t *request = json_object_get(plan, "request");
-	Planner planner = { .plan = plan,
-						.request = request,
-						.settings = settings,
-						.target_us = INT64_MAX,
-						.target_lsn = UINT64_MAX };
-	When when;
-	bool ok;
+	Planner planner;
+	bool ok = open_planner(&planner, plan, settings, error) &&
+			  choose_system(&planner, view, error) && choose_timeline(&planner, view, error) &&
+			  choose_backup(&planner, error) && read_manifest(&planner, error);
 
-	if (strcmp(text_of(request, "kind"), "lsn") == 0)
-		planner.target_lsn = lsn_of(text_of(request, "target"));
-	if (strcmp(text_of(request, "kind"), "time") == 0 &&
-		when_parse(text_of(request, "target"), 0, &when))
-		planner.target_us = when.wall_us;
-	ok = pgbackrest_configure(settings, error) &&
-		 (planner.info = pgbackrest_info(settings, error)) != NULL &&
-		 choose_database(&planner, view, error) && choose_timeline(&planner, view, error) &&
-		 choose_backup(&planner, error) && read_manifest(&planner, error);
 	json_decref(planner.info);
 	free(planner.history.entries);
+	return ok;
+}
+
+static bool
+complete_backup(Planner *planner, Error *error)
+{
+	json_t *label = json_string(text_of(planner->plan, "label"));
+	Planner fixed = *planner;
+	bool ok;
+
+	fixed.label = json_string_value(label);
+	ok = label != NULL ? choose_backup(&fixed, error) : error_set(error, "out of memory");
+	json_decref(label);
+	return ok;
+}
+
+/*
+ * Replace "history", which must be initialized, with that of the plan's timeline.  With
+ * "takes_earlier", also replace the plan's backup with the preceding one.  Blocks.
+ */
+bool
+restore_plan_revise(json_t *plan, const Settings *settings, bool takes_earlier,
+					RestoreHistory *history, Error *error)
+{
+	Planner planner;
+	bool ok = open_planner(&planner, plan, settings, error) &&
+			  load_history(&planner, (uint32_t) number_of(plan, "timeline"), error);
+
+	/* a plan of version 1.3 lacks the backup's positions */
+	if (ok && number_of(plan, "backup_end") == 0)
+		ok = complete_backup(&planner, error);
+	planner.target_lsn = (Lsn) number_of(plan, "backup_end") - 1;
+	if (ok && takes_earlier)
+		ok = choose_backup(&planner, error) && read_manifest(&planner, error);
+	json_decref(planner.info);
+	free(history->entries);
+	*history = planner.history;
 	return ok;
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * restore_recover.c
- *      Restores a backup into the empty data directory, and recovers it to the target.
+ *      Recovers the backup in the data directory to the target.
  *
  * The server accepts no clients and archives nothing, so a recovery that is abandoned leaves no
  * timeline in the repository.  Its WAL is archived when the member starts it.
@@ -23,11 +23,7 @@
 #include <unistd.h>
 
 #include "cluster/text.h"
-#include "postgres/archive_backlog.h"
-#include "postgres/data_gaps.h"
-#include "postgres/data_links.h"
 #include "postgres/describe.h"
-#include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/data_files.h"
 #include "postgres/member_files.h"
@@ -67,89 +63,6 @@ write_file(const char *directory, const char *name, const char *text, Error *err
 		   file_replace(path, text, strlen(text), data_directory_file_mode(directory), error);
 }
 
-/* --- the backup --- */
-
-static bool
-report_percent(void *context, int percent)
-{
-	Recovery *recovery = context;
-	char text[128];
-
-	snprintf(text, sizeof(text), "restoring backup %s: %d%%", text_of(recovery->plan, "label"),
-			 percent > 0 ? percent : 0);
-	return recovery->progress(recovery->context, text);
-}
-
-static bool
-run_pgbackrest(Recovery *recovery, const json_t *places, Error *error)
-{
-	const json_t *plan = recovery->plan;
-	const PgBackRestWatch watch = { .progress = report_percent, .context = recovery };
-	json_t *list =
-		json_pack("[s, s+, o]", "restore", "--set=", text_of(plan, "label"),
-				  json_sprintf("--target-timeline=%u", (unsigned) number_of(plan, "timeline")));
-	const char **words;
-	const char *name;
-	json_t *path;
-	bool ok;
-
-	json_object_foreach((json_t *) places, name, path)
-	{
-		const char *oid = text_after(name, DATA_LINK_TABLE);
-
-		if (oid != NULL && json_object_get(json_object_get(plan, "tablespaces"), oid) != NULL)
-			json_array_append_new(
-				list, json_sprintf("--tablespace-map=%s=%s", oid, json_string_value(path)));
-	}
-	words = calloc(json_array_size(list) + 1, sizeof(*words));
-	for (size_t i = 0; words != NULL && i < json_array_size(list); i++)
-		words[i] = json_string_value(json_array_get(list, i));
-	ok = words != NULL ? pgbackrest_run(recovery->settings, words, &watch, error)
-					   : error_set(error, "out of memory");
-	free(words);
-	json_decref(list);
-	return ok;
-}
-
-/* pgBackRest has restored pg_wal as a directory without WAL. */
-static bool
-link_wal(const char *directory, const char *target, Error *error)
-{
-	char path[PATH_MAX];
-
-	if (target[0] == '\0')
-		return true;
-	return data_path(path, directory, DATA_LINK_WAL, error) &&
-		   data_files_empty(path, NULL, error) &&
-		   ((remove(path) == 0 && (mkdir(target, 0700) == 0 || errno == EEXIST) &&
-			 symlink(target, path) == 0) ||
-			error_set(error, "could not create link \"%s\": %s", path, strerror(errno)));
-}
-
-/* Fill the directories that restore_files_clear() has emptied with the backup.  Blocks. */
-bool
-restore_fetch(Recovery *recovery, Error *error)
-{
-	const char *directory = recovery->settings->data_dir;
-	json_t *places = restore_files_places(recovery->settings);
-	char path[PATH_MAX];
-	bool ok;
-
-	if (places == NULL)
-		return error_set(error, "could not read the list of the member's directories");
-	if (data_path(path, directory, "lost+found", NULL))
-		(void) rmdir(path);
-	/* the last three files describe the member that was backed up */
-	ok = pgbackrest_configure(recovery->settings, error) &&
-		 run_pgbackrest(recovery, places, error) &&
-		 link_wal(directory, text_of(places, DATA_LINK_WAL), error) &&
-		 data_files_empty(directory, ARCHIVE_STATE_FILE, error) &&
-		 data_files_empty(directory, CONF_SYNC_FILE, error) &&
-		 data_files_empty(directory, DATA_GAPS_MARK, error);
-	json_decref(places);
-	return ok;
-}
-
 /* --- the configuration --- */
 
 static void
@@ -169,7 +82,7 @@ put_value(FILE *file, const char *value)
 static bool
 write_target(const Recovery *recovery, const char *restore_command, Error *error)
 {
-	const json_t *request = json_object_get(recovery->plan, "request");
+	Lsn stop = (Lsn) number_of(recovery->plan, "stop_lsn");
 	char path[PATH_MAX];
 	char *text = NULL;
 	size_t length;
@@ -185,11 +98,11 @@ write_target(const Recovery *recovery, const char *restore_command, Error *error
 	put_value(file, restore_command);
 	fprintf(file, "recovery_target_timeline = '%u'\n",
 			(unsigned) number_of(recovery->plan, "timeline"));
-	if (text_of(request, "target")[0] != '\0')
-	{
-		fprintf(file, "recovery_target_%s", text_of(request, "kind"));
-		put_value(file, text_of(request, "target"));
-	}
+	/* a login trigger could reject our sessions, or write */
+	if (number_of(recovery->plan, "major") >= 17)
+		fputs("event_triggers = off\n", file);
+	if (stop != 0)
+		fprintf(file, "recovery_target_lsn = '%X/%X'\n", (unsigned) (stop >> 32), (unsigned) stop);
 	ok = fclose(file) == 0 ? write_file(recovery->settings->data_dir, CONF_FILE, text, error)
 						   : error_set(error, "out of memory");
 	free(text);
@@ -200,20 +113,22 @@ static bool
 configure(const Recovery *recovery, Error *error)
 {
 	const Settings *settings = recovery->settings;
-	char restore_command[4 * PATH_MAX];
+	json_t *command = backup_wal_command(settings, NULL, "archive-get %f %p");
 	ConfigProblems ignored;
 	bool ok;
 
-	if (!own_conf_altered(settings, "restore_command", restore_command, sizeof(restore_command)))
-		return error_set(error, "pgBackRest has not set restore_command");
+	if (command == NULL)
+		return error_set(error, "out of memory");
 	describe_now(settings);
 	config_problems_init(&ignored);
-	ok = member_files_restore(settings, settings->data_dir, error) &&
+	ok = pgbackrest_configure(settings, error) &&
+		 member_files_restore(settings, settings->data_dir, error) &&
 		 conf_write_all(settings, (int) number_of(recovery->plan, "major") * 10000, "", "", false,
 						&ignored, error) &&
-		 write_target(recovery, restore_command, error) &&
+		 write_target(recovery, json_string_value(command), error) &&
 		 write_file(settings->data_dir, HBA_FILE, "local all all trust\n", error) &&
 		 write_file(settings->data_dir, "recovery.signal", "", error);
+	json_decref(command);
 	config_problems_free(&ignored);
 	for (uint32_t id = (uint32_t) number_of(recovery->plan, "timeline");
 		 ok && id < recovery->highest_timeline; id++)
@@ -343,8 +258,6 @@ server_runs(Recovery *recovery, Server *server)
 static bool
 wait_for_promotion(Recovery *recovery, Server *server, Error *error)
 {
-	const char *kind = text_of(json_object_get(recovery->plan, "request"), "kind");
-
 	while (server_runs(recovery, server))
 	{
 		PostmasterFile file;
@@ -358,10 +271,6 @@ wait_for_promotion(Recovery *recovery, Server *server, Error *error)
 	error_set(error, "%s", server->fatal[0] != '\0' ? server->fatal : "the server has exited");
 	if (recovery->last_commit[0] != '\0')
 		error_detail(error, "The last replayed transaction ended at %s.", recovery->last_commit);
-	if (strstr(server->fatal, "before configured recovery target") != NULL)
-		error_hint(error, strcmp(kind, "name") == 0
-							  ? "Check the name, or choose an earlier backup with --backup."
-							  : "Choose an earlier target, or --latest.");
 	return false;
 }
 
@@ -404,34 +313,15 @@ restore_history_load(const char *data_directory, uint32_t *timeline, RestoreHist
 static bool
 check_end(const Recovery *recovery, const TimelineHistory *end, Error *error)
 {
-	uint32_t wanted = (uint32_t) number_of(recovery->plan, "timeline");
-	Lsn minimum = recovery->minimum_lsn;
 	ControlFile control;
-	unsigned timeline;
-	unsigned high;
-	unsigned segment;
-	char reached[24];
-	char known[24];
+	Lsn minimum;
 
-	if (text_of(json_object_get(recovery->plan, "request"), "target")[0] != '\0')
+	if (number_of(recovery->plan, "stop_lsn") != 0)
 		return true;
 	if (!control_file_load(recovery->settings->data_dir, &control, error))
 		return false;
-	if (minimum == 0 &&
-		sscanf(text_of(recovery->plan, "last_segment"), "%8X%8X%8X", &timeline, &high, &segment) ==
-			3 &&
-		timeline == wanted)
-	{
-		minimum = ((Lsn) high << 32) + (Lsn) segment * control.wal_segment_size;
-	}
-	if (end->switch_lsn >= minimum)
-		return true;
-	lsn_to_text(end->switch_lsn, reached);
-	lsn_to_text(minimum, known);
-	error_set(error, "recovery ended at %s, but the WAL continues at least to %s", reached, known);
-	error_detail(error, "A WAL segment is not in the repository, or could not be read.");
-	error_hint(error, "To restore without the rest, add --accept-data-loss.");
-	return false;
+	minimum = restore_minimum_end(recovery, control.wal_segment_size);
+	return end->switch_lsn >= minimum || restore_report_gap(end->switch_lsn, minimum, error);
 }
 
 /*
@@ -488,8 +378,7 @@ finish_timeline(const Recovery *recovery, Error *error)
 			  history.count > 0 &&
 			  (timeline > recovery->highest_timeline ||
 			   error_set(error, "timeline %u is in use already", timeline)) &&
-			  (json_is_true(json_object_get(recovery->plan, "accepts_gap")) ||
-			   check_end(recovery, &history.entries[history.count - 1], error)) &&
+			  check_end(recovery, &history.entries[history.count - 1], error) &&
 			  write_history(recovery, timeline, &history, error);
 
 	free(history.entries);
@@ -505,11 +394,15 @@ restore_recover(Recovery *recovery, Error *error)
 {
 	const char *directory = recovery->settings->data_dir;
 	Server server = { .progress = "replaying WAL" };
+	PGconn *conn = NULL;
 	bool ok;
 
 	if (!configure(recovery, error) || !start_server(recovery->settings, &server, error))
 		return false;
-	ok = wait_for_promotion(recovery, &server, error) && restore_roles(recovery, server.pid, error);
+	ok = wait_for_promotion(recovery, &server, error) &&
+		 (conn = restore_connect(recovery->settings, server.pid, error)) != NULL &&
+		 restore_roles(recovery, conn, error) && restore_check_databases(recovery, conn, error);
+	PQfinish(conn);
 	if (server.pid != 0)
 		(void) kill(server.pid, ok ? SIGINT : SIGQUIT);
 	while (server_runs(recovery, &server))

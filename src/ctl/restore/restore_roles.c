@@ -93,13 +93,12 @@ permanent_superuser(const Settings *settings)
 }
 
 /*
- * Create or alter the roles in the server of restore_recover().  It listens in its data directory,
- * whose own path may be too long for a socket.
+ * A session, which the caller closes, in the server of restore_recover().  It listens in its data
+ * directory, whose own path may be too long for a socket.  NULL: see "error".
  */
-bool
-restore_roles(const Recovery *recovery, pid_t postmaster, Error *error)
+PGconn *
+restore_connect(const Settings *settings, pid_t postmaster, Error *error)
 {
-	const Settings *settings = recovery->settings;
 	char host[64];
 	const SessionTarget target = { .kind = SESSION_UNLOGGED,
 								   .host = host,
@@ -109,19 +108,25 @@ restore_roles(const Recovery *recovery, pid_t postmaster, Error *error)
 								   .user = permanent_superuser(settings),
 								   .settings = "-c client_min_messages=error" };
 	PGconn *conn;
-	bool ok;
 
 	snprintf(host, sizeof(host), "/proc/%d/cwd", (int) postmaster);
 	conn = session_open(&target, error);
-	ok = conn != NULL || error_wrap(error, "could not connect to the restored server");
+	if (conn == NULL)
+		error_wrap(error, "could not connect to the restored server");
+	return conn;
+}
+
+/* Create or alter the system roles in that session.  False: see "error". */
+bool
+restore_roles(const Recovery *recovery, PGconn *conn, Error *error)
+{
+	const Settings *settings = recovery->settings;
+
 	/* rotate-password may have been running at the recovery target */
-	ok = ok &&
-		 local_server_run(conn, "DROP ROLE IF EXISTS " ROTATION_TEMPORARY_ROLE, NULL, error) &&
-		 set_system_role(conn, recovery, "rewind", &settings->rewind, "LOGIN", error) &&
-		 set_system_role(conn, recovery, "replication", &settings->replication, "LOGIN REPLICATION",
-						 error) &&
-		 set_system_role(conn, recovery, "superuser", &settings->superuser, "LOGIN SUPERUSER",
-						 error);
-	PQfinish(conn);
-	return ok;
+	return local_server_run(conn, "DROP ROLE IF EXISTS " ROTATION_TEMPORARY_ROLE, NULL, error) &&
+		   set_system_role(conn, recovery, "rewind", &settings->rewind, "LOGIN", error) &&
+		   set_system_role(conn, recovery, "replication", &settings->replication,
+						   "LOGIN REPLICATION", error) &&
+		   set_system_role(conn, recovery, "superuser", &settings->superuser, "LOGIN SUPERUSER",
+						   error);
 }

@@ -1,0 +1,344 @@
+/*-------------------------------------------------------------------------
+ *
+ * restore_fetch.c
+ *      Gets the backup from the repository, if possible while the cluster is still running.
+ *
+ * It is then staged in <data directory>.patroni-staged/data, and each tablespace in the subdirectory
+ * patroni-staged of its location, so that renaming puts it in place.
+ *
+ * Invariants:
+ *  (1) The file "complete" exists only while all of the backup is staged.
+ *  (2) Staging changes none of the member's files, including its pgbackrest.conf.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/restore.h"
+
+#include <errno.h>
+#include <dirent.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "base/remove_tree.h"
+#include "cluster/text.h"
+#include "postgres/archive_backlog.h"
+#include "postgres/data_files.h"
+#include "postgres/data_gaps.h"
+#include "postgres/data_swap.h"
+#include "postgres/postgres_dir.h"
+#include "postgres/removal_guard.h"
+
+#define STAGED "patroni-staged"
+
+typedef struct Stage
+{
+	char directory[PATH_MAX];
+	char data[SETTINGS_PATH_MAX];
+	char complete[SETTINGS_PATH_MAX];
+} Stage;
+
+typedef struct Fetch
+{
+	const Recovery *recovery;
+	json_t *places; /* see restore_files_places() */
+	bool is_staging;
+	const char *crowded; /* the place whose file system is about to be full */
+} Fetch;
+
+static bool
+find_stage(const Settings *settings, Stage *stage, Error *error)
+{
+	return (path_beside(stage->directory, settings->data_dir, "." STAGED) &&
+			path_join(stage->data, sizeof(stage->data), stage->directory, "data") &&
+			path_join(stage->complete, sizeof(stage->complete), stage->directory, "complete")) ||
+		   error_set(error, "data directory name is too long");
+}
+
+/* PgBackRestWatch.progress.  The running server may have used the space that was free at first. */
+static bool
+report_percent(void *context, int percent)
+{
+	Fetch *fetch = context;
+	const Recovery *recovery = fetch->recovery;
+	struct statvfs disk;
+	char text[128];
+	const char *name;
+	json_t *path;
+
+	json_object_foreach(fetch->places, name, path)
+	{
+		if (fetch->is_staging && statvfs(json_string_value(path), &disk) == 0 &&
+			disk.f_bavail * disk.f_frsize < RESTORE_SPARE_BYTES)
+			fetch->crowded = json_string_value(path);
+	}
+	snprintf(text, sizeof(text), "fetching backup %s: %d%%", text_of(recovery->plan, "label"),
+			 percent > 0 ? percent : 0);
+	return fetch->crowded == NULL && recovery->progress(recovery->context, text);
+}
+
+/* Links that backup.options asks for would lead into the directories of the running server. */
+static bool
+run_pgbackrest(Fetch *fetch, const Settings *settings, Error *error)
+{
+	const json_t *plan = fetch->recovery->plan;
+	const PgBackRestWatch watch = { .progress = report_percent, .context = fetch };
+	json_t *list =
+		json_pack("[s, s, s, s, s+]", "restore", "--target-timeline=current", "--reset-link-all",
+				  "--reset-link-map", "--set=", text_of(plan, "label"));
+	const char **words;
+	const char *oid;
+	json_t *tablespace;
+	bool ok = list != NULL;
+
+	json_object_foreach(json_object_get(plan, "tablespaces"), oid, tablespace)
+	{
+		if (!json_is_null(tablespace))
+			ok &= json_array_append_new(
+					  list, json_sprintf("--tablespace-map=%s=%s%s", oid,
+										 restore_tablespace_path(fetch->places, plan, oid),
+										 fetch->is_staging ? "/" STAGED : "")) == 0;
+	}
+	words = ok ? calloc(json_array_size(list) + 1, sizeof(*words)) : NULL;
+	for (size_t i = 0; words != NULL && i < json_array_size(list); i++)
+		words[i] = json_string_value(json_array_get(list, i));
+	ok = words != NULL ? pgbackrest_configure(settings, error) &&
+							 pgbackrest_run(settings, words, &watch, error)
+					   : error_set(error, "out of memory");
+	if (fetch->crowded != NULL)
+		ok = error_set(error, "the file system of \"%s\" is almost full", fetch->crowded);
+	free(words);
+	json_decref(list);
+	return ok;
+}
+
+/* --- beside the running server --- */
+
+static bool
+remove_unused(const Settings *settings, const char *path, Error *error)
+{
+	return access(path, F_OK) != 0 ||
+		   (removal_check(path, settings->data_dir, error) == REMOVAL_SAFE &&
+			remove_tree(path, error));
+}
+
+static bool
+is_staged_tablespace(const DataLink *link)
+{
+	const char *slash = strrchr(link->target, '/');
+
+	return slash != NULL && strcmp(slash + 1, STAGED) == 0;
+}
+
+static bool
+mark_incomplete(const Stage *stage, Error *error)
+{
+	if (unlink(stage->complete) == 0)
+		return directory_sync(stage->directory, error);
+	return errno == ENOENT ||
+		   error_set(error, "could not remove file \"%s\": %s", stage->complete, strerror(errno));
+}
+
+/* Remove what restore_prepare() has left on this member, if anything.  False: see "error". */
+bool
+restore_unstage(const Settings *settings, Error *error)
+{
+	DataLinks links = { 0 };
+	Stage stage;
+	bool ok = find_stage(settings, &stage, error) && mark_incomplete(&stage, error) &&
+			  (access(stage.data, F_OK) != 0 || data_links_look(stage.data, &links, error));
+
+	for (int i = 0; ok && i < links.count; i++)
+		if (is_staged_tablespace(&links.items[i]))
+			ok = remove_unused(settings, links.items[i].target, error);
+	data_links_free(&links);
+	return ok && remove_unused(settings, stage.directory, error);
+}
+
+/* "source" shares its memory with "settings", and has its pgbackrest.conf in the empty stage. */
+static bool
+create_stage(const Settings *settings, Stage *stage, Settings *source, Error *error)
+{
+	*source = *settings;
+	return find_stage(settings, stage, error) && restore_unstage(settings, error) &&
+		   path_join(source->pgpass, sizeof(source->pgpass), stage->directory, "pgpass") &&
+		   (mkdir(stage->directory, 0700) == 0 ||
+			error_set(error, "could not create directory \"%s\": %s", stage->directory,
+					  strerror(errno)));
+}
+
+/* Only the locations that the member uses now will be cleared. */
+static bool
+check_location(const json_t *places, const char *location, int major, Error *error)
+{
+	const struct dirent *entry;
+	char prefix[DATA_FILES_PREFIX_MAX];
+	const char *name;
+	json_t *path;
+	DIR *directory;
+	bool ok = true;
+
+	json_object_foreach((json_t *) places, name, path)
+	{
+		if (strcmp(json_string_value(path), location) == 0)
+			return true;
+	}
+	if ((directory = opendir(location)) == NULL)
+		return true; /* pgBackRest creates it, or reports why not */
+	snprintf(prefix, sizeof(prefix), "PG_%d_", major);
+	while (ok && (entry = readdir(directory)) != NULL)
+		if (text_after(entry->d_name, prefix) != NULL)
+		{
+			ok = error_set(error, "a tablespace of the backup belongs in \"%s/%s\", which exists",
+						   location, entry->d_name);
+			error_hint(error, "If no server uses that directory, move it away.");
+		}
+	closedir(directory);
+	return ok;
+}
+
+static bool
+check_locations(const json_t *places, const json_t *plan, Error *error)
+{
+	const char *oid;
+	json_t *tablespace;
+
+	json_object_foreach(json_object_get(plan, "tablespaces"), oid, tablespace)
+	{
+		if (!check_location(places, restore_tablespace_path(places, plan, oid),
+							(int) number_of(plan, "major"), error))
+			return false;
+	}
+	return true;
+}
+
+/* Sets "is_staged" in the plan if there is room.  source->data_dir is then the staged one. */
+static bool
+stage_backup(const Recovery *recovery, Settings *source, Error *error)
+{
+	const Settings *settings = recovery->settings;
+	Fetch fetch = { .recovery = recovery, .is_staging = true };
+	Stage stage;
+	bool ok;
+
+	json_object_del(recovery->plan, "is_staged");
+	if (!create_stage(settings, &stage, source, error))
+		return false;
+	if (!restore_files_can_keep(settings, recovery->plan, NULL))
+		return true;
+	snprintf(source->data_dir, sizeof(source->data_dir), "%s", stage.data);
+	fetch.places = restore_files_current_places(settings, recovery->plan, error);
+	ok = fetch.places != NULL && check_locations(fetch.places, recovery->plan, error) &&
+		 run_pgbackrest(&fetch, source, error) && file_replace(stage.complete, "", 0, 0600, error);
+	json_decref(fetch.places);
+	json_object_set_new(recovery->plan, "is_staged", json_boolean(ok));
+	return ok;
+}
+
+/*
+ * Do what does not need the server to be stopped: find the target in the archive, and stage the
+ * backup.  The results are added to the plan.  Blocks, and can be repeated.
+ *
+ * pgBackRest provides WAL only for a pg_control of the same system.  So without the member's, the
+ * backup comes first; without room for that, restore_fetch() looks for the target.
+ */
+bool
+restore_prepare(const Recovery *recovery, Error *error)
+{
+	const json_t *plan = recovery->plan;
+	json_int_t first_choice = number_of(plan, "backup_end");
+	ControlFile control;
+	Settings source;
+	Stage stage;
+
+	if (control_file_load(recovery->settings->data_dir, &control, NULL) &&
+		control.system_identifier == strtoull(text_of(plan, "identifier"), NULL, 10))
+		return create_stage(recovery->settings, &stage, &source, error) &&
+			   restore_find_target(recovery, &source, true, error) &&
+			   stage_backup(recovery, &source, error);
+	if (!stage_backup(recovery, &source, error))
+		return false;
+	if (!json_is_true(json_object_get(plan, "is_staged")))
+		return true;
+	return restore_find_target(recovery, &source, true, error) &&
+		   (number_of(plan, "backup_end") == first_choice ||
+			stage_backup(recovery, &source, error));
+}
+
+/* --- in the member's directories --- */
+
+static bool
+move_tablespace(const char *directory, const DataLink *link, Error *error)
+{
+	char copy[PATH_MAX];
+	const char *location = dirname(memcpy(copy, link->target, sizeof(copy)));
+
+	if (!data_swap_move_entries(link->target, location, "", error) ||
+		!data_swap_relink(directory, link->name, location, error))
+		return false;
+	(void) rmdir(link->target);
+	return true;
+}
+
+static bool
+move_in(const Stage *stage, const char *directory, Error *error)
+{
+	DataLinks links = { 0 };
+	bool ok = mark_incomplete(stage, error) &&
+			  data_swap_move_entries(stage->data, directory, "", error) &&
+			  data_links_look(directory, &links, error);
+
+	for (int i = 0; ok && i < links.count; i++)
+		if (is_staged_tablespace(&links.items[i]))
+			ok = move_tablespace(directory, &links.items[i], error);
+	data_links_free(&links);
+	return ok;
+}
+
+/* pgBackRest has restored pg_wal as a directory without WAL. */
+static bool
+link_wal(const char *directory, const char *target, Error *error)
+{
+	char path[PATH_MAX];
+
+	if (target[0] == '\0')
+		return true;
+	if (!path_join(path, sizeof(path), directory, DATA_LINK_WAL))
+		return error_set(error, "data directory name is too long");
+	return data_files_empty(path, NULL, error) &&
+		   ((remove(path) == 0 && (mkdir(target, 0700) == 0 || errno == EEXIST) &&
+			 symlink(target, path) == 0) ||
+			error_set(error, "could not create link \"%s\": %s", path, strerror(errno)));
+}
+
+/* Fill the directories that restore_files_clear() has emptied with the backup.  Blocks. */
+bool
+restore_fetch(const Recovery *recovery, Error *error)
+{
+	const Settings *settings = recovery->settings;
+	const char *directory = settings->data_dir;
+	Fetch fetch = { .recovery = recovery, .places = restore_files_places(settings) };
+	char path[PATH_MAX];
+	Stage stage;
+	bool ok;
+
+	if (fetch.places == NULL)
+		return error_set(error, "could not read the list of the member's directories");
+	if (path_join(path, sizeof(path), directory, "lost+found"))
+		(void) rmdir(path);
+	/* the three files describe the member that was backed up */
+	ok = find_stage(settings, &stage, error) &&
+		 (access(stage.complete, F_OK) == 0
+			  ? move_in(&stage, directory, error) && restore_unstage(settings, error)
+			  : restore_unstage(settings, error) && run_pgbackrest(&fetch, settings, error)) &&
+		 link_wal(directory, text_of(fetch.places, DATA_LINK_WAL), error) &&
+		 data_files_empty(directory, ARCHIVE_STATE_FILE, error) &&
+		 data_files_empty(directory, CONF_SYNC_FILE, error) &&
+		 data_files_empty(directory, DATA_GAPS_MARK, error) &&
+		 (json_is_true(json_object_get(recovery->plan, "is_reachable")) ||
+		  restore_find_target(recovery, settings, false, error));
+	json_decref(fetch.places);
+	return ok;
+}

@@ -1,0 +1,299 @@
+/*-------------------------------------------------------------------------
+ *
+ * restore_target.c
+ *      Reads the archived WAL to establish that recovery will reach the target, and where.
+ *
+ * A time becomes the position after the last transaction that ended before it.  Given the time
+ * itself, PostgreSQL would continue to the next commit, and DROP DATABASE removes the files before
+ * it commits.
+ *
+ * Sources: recoveryStopsBefore() and XLogFileReadAnyTLI() in PostgreSQL's xlogrecovery.c.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/restore.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cluster/text.h"
+#include "ctl/restore/wal_scan.h"
+
+#define PAGE_BYTES_MAX 65536
+
+typedef struct Search
+{
+	const Recovery *recovery;
+	const Settings *source;
+	RestoreHistory history;
+	uint32_t timeline;
+
+	/* the target: one of these three */
+	const char *name;
+	int64_t wall_us;
+	Lsn lsn;
+
+	WalScan scan;
+	Lsn backup_end;
+	Lsn limit;	/* nothing after this is of interest */
+	Lsn branch; /* where the history leaves the timeline of the segment being read */
+	char segment[32];
+	char path[PATH_MAX]; /* of its copy */
+
+	bool is_found;
+	Lsn stop;
+	int64_t last_commit_us; /* 0 = none was read */
+} Search;
+
+/* WalScan.visit */
+static void
+visit_record(void *context, const WalRecord *record)
+{
+	Search *search = context;
+	bool is_end = record->kind == WAL_RECORD_END_OF_TRANSACTION;
+
+	if (search->is_found || record->start < search->backup_end || record->start >= search->branch)
+		return;
+	if (record->start >= search->lsn ||
+		(record->kind == WAL_RECORD_RESTORE_POINT && search->name != NULL &&
+		 strcmp(record->name, search->name) == 0))
+	{
+		search->is_found = true;
+		search->stop = record->start;
+	}
+	else if (is_end && record->wall_us >= search->wall_us)
+		search->is_found = true;
+	else if (is_end || (record->kind == WAL_RECORD_PREPARE && record->wall_us < search->wall_us))
+		search->stop = record->end;
+	if (is_end)
+		search->last_commit_us = record->wall_us;
+}
+
+/* PgBackRestWatch.progress */
+static bool
+report_segment(void *context, int percent)
+{
+	const Search *search = context;
+	char text[64];
+
+	(void) percent;
+	snprintf(text, sizeof(text), "checking WAL: %s", search->segment);
+	return search->recovery->progress(search->recovery->context, text);
+}
+
+static bool
+fetch_from(Search *search, uint32_t timeline, Error *error)
+{
+	const PgBackRestWatch watch = { report_segment, search };
+	const char *const words[] = { "--no-archive-async", "archive-get", search->segment,
+								  search->path, NULL };
+	Lsn position = search->scan.position;
+
+	snprintf(search->segment, sizeof(search->segment), "%08X%08X%08X", timeline,
+			 (uint32_t) (position >> 32), (uint32_t) position / search->scan.segment_bytes);
+	if (!report_segment(search, 0))
+		return error_set(error, "canceled");
+	if (pgbackrest_run(search->source, words, &watch, error))
+		return true;
+	if (strcmp(error->message, "pgBackRest exited with exit code 1") == 0)
+		return error_set(error, "segment %s is not in the repository", search->segment);
+	return error_wrap(error, "could not read segment %s", search->segment);
+}
+
+/* A segment in which the timeline changes is taken from the newest timeline that has it. */
+static bool
+fetch_segment(Search *search, Error *error)
+{
+	const RestoreHistory *history = &search->history;
+	Lsn position = search->scan.position;
+	uint32_t bytes = search->scan.segment_bytes;
+	Error older;
+
+	for (int i = history->count; i >= 0; i--)
+	{
+		Lsn begin = i > 0 ? history->entries[i - 1].switch_lsn : 0;
+		bool is_last = i == history->count;
+
+		search->branch = is_last ? UINT64_MAX : history->entries[i].switch_lsn;
+		if (begin / bytes > position / bytes || search->branch <= position)
+			continue;
+		if (fetch_from(search, is_last ? search->timeline : history->entries[i].timeline, error))
+			return true;
+		error = &older;
+	}
+	return false;
+}
+
+/* False, with the reason, where the WAL ends. */
+static bool
+read_segment(Search *search, Error *error)
+{
+	static unsigned char page[PAGE_BYTES_MAX];
+	WalScan *scan = &search->scan;
+	Lsn start = scan->position - scan->position % scan->segment_bytes;
+	bool ok = true;
+	int fd;
+
+	if (!fetch_segment(search, error))
+		return false;
+	fd = open(search->path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return error_set(error, "could not open file \"%s\": %s", search->path, strerror(errno));
+	while (ok && !search->is_found && scan->position < start + scan->segment_bytes)
+	{
+		off_t offset = (off_t) (scan->position - start - scan->position % scan->page_bytes);
+
+		ok = pread(fd, page, scan->page_bytes, offset) == (ssize_t) scan->page_bytes &&
+			 wal_scan_page(scan, page);
+	}
+	close(fd);
+	(void) unlink(search->path);
+	if (scan->position > search->branch)
+	{
+		/* fetch_segment() has said why the newer timeline could not be read */
+		scan->position = search->branch;
+		return false;
+	}
+	return ok || error_set(error, "segment %s is damaged", search->segment);
+}
+
+/* From the beginning of the plan's backup.  False: the WAL ends before the target and the limit. */
+static bool
+read_wal(Search *search, const ControlFile *control, const json_t *plan, Error *why)
+{
+	search->scan = (WalScan){ .page_bytes = control->wal_block_size,
+							  .segment_bytes = control->wal_segment_size,
+							  .position = (Lsn) number_of(plan, "backup_start"),
+							  .visit = visit_record,
+							  .context = search };
+	search->stop = search->backup_end = (Lsn) number_of(plan, "backup_end");
+	while (!search->is_found && search->scan.position < search->limit)
+		if (!read_segment(search, why))
+			return search->is_found;
+	return true;
+}
+
+static bool
+find_end(Search *search, const ControlFile *control, const json_t *plan, Error *error)
+{
+	Lsn backup_end = (Lsn) number_of(plan, "backup_end");
+	Error why;
+
+	search->limit = restore_minimum_end(search->recovery, control->wal_segment_size);
+	if (search->limit < backup_end)
+		search->limit = backup_end;
+	if (read_wal(search, control, plan, &why))
+		return true;
+	(void) restore_report_gap(search->scan.position, search->limit, error);
+	error_detail(error, "Reason: %s.", why.message);
+	if (search->scan.position < backup_end)
+		error_hint(error, "Choose an earlier backup with --backup, and add --accept-data-loss.");
+	return false;
+}
+
+static bool
+find_target(Search *search, const ControlFile *control, json_t *plan, bool may_choose, Error *error)
+{
+	char end[24];
+	char time[48] = "an earlier time";
+	Error why;
+
+	(void) read_wal(search, control, plan, &why);
+	lsn_to_text(search->scan.position, end);
+	if (search->last_commit_us != 0)
+		when_to_text(&(When){ .wall_us = search->last_commit_us }, time);
+	/* missing WAL could hide a later restore point of the same name */
+	may_choose &=
+		search->scan.position >= restore_minimum_end(search->recovery, control->wal_segment_size);
+	while (!search->is_found && search->name != NULL && may_choose && report_segment(search, 0) &&
+		   json_is_true(json_object_get(plan, "has_earlier")))
+	{
+		search->limit = search->backup_end;
+		if (!restore_plan_revise(plan, search->source, true, &search->history, error))
+			return false;
+		if (!read_wal(search, control, plan, error))
+		{
+			error_hint(error, "Name the last backup before the restore point with --backup.");
+			return error_wrap(error, "could not search the WAL after backup %s",
+							  text_of(plan, "label"));
+		}
+	}
+	if (search->is_found)
+		return json_object_set_new(plan, "stop_lsn", json_integer((json_int_t) search->stop)) ==
+				   0 ||
+			   error_set(error, "out of memory");
+	error_set(error, "the target is not in the WAL that follows backup %s", text_of(plan, "label"));
+	error_detail(error, "That WAL ends at %s (%s), and its last transaction ended at %s.", end,
+				 why.message, time);
+	error_hint(error, search->name != NULL ? "Check the name, --timeline and --backup."
+										   : "Choose an earlier target, or --latest.");
+	return false;
+}
+
+/*
+ * Check that the archive leads from the backup to the target, and set "stop_lsn" in the plan unless
+ * the target is "latest".  With "may_choose", an earlier backup replaces the plan's if a restore
+ * point requires it.  source->data_dir must contain pg_control of the backup's system.  Blocks.
+ */
+bool
+restore_find_target(const Recovery *recovery, const Settings *source, bool may_choose, Error *error)
+{
+	json_t *plan = recovery->plan;
+	const json_t *request = json_object_get(plan, "request");
+	const char *kind = text_of(request, "kind");
+	Search search = { .recovery = recovery,
+					  .source = source,
+					  .timeline = (uint32_t) number_of(plan, "timeline"),
+					  .name = strcmp(kind, "name") == 0 ? text_of(request, "target") : NULL,
+					  .wall_us = restore_target_time(request),
+					  .lsn = strcmp(kind, "backup") == 0 ? 0 : restore_target_lsn(request),
+					  .limit = UINT64_MAX };
+	ControlFile control;
+	bool ok;
+
+	backup_path(source, "segment", search.path);
+	ok = control_file_load(source->data_dir, &control, error) &&
+		 (control.wal_block_size <= PAGE_BYTES_MAX || error_set(error, "invalid WAL page size")) &&
+		 pgbackrest_configure(source, error) &&
+		 restore_plan_revise(plan, source, false, &search.history, error) &&
+		 (strcmp(kind, "latest") == 0 ? find_end(&search, &control, plan, error)
+									  : find_target(&search, &control, plan, may_choose, error));
+	free(search.history.entries);
+	json_object_set_new(plan, "is_reachable", json_boolean(ok));
+	return ok;
+}
+
+/* The position that "latest" must reach; 0 = none is known, or a gap is accepted. */
+Lsn
+restore_minimum_end(const Recovery *recovery, uint32_t segment_bytes)
+{
+	unsigned timeline;
+	unsigned high;
+	unsigned segment;
+
+	if (json_is_true(json_object_get(recovery->plan, "accepts_gap")))
+		return 0;
+	if (recovery->minimum_lsn == 0 &&
+		sscanf(text_of(recovery->plan, "last_segment"), "%8X%8X%8X", &timeline, &high, &segment) ==
+			3 &&
+		timeline == number_of(recovery->plan, "timeline"))
+		return ((Lsn) high << 32) + (Lsn) segment * segment_bytes;
+	return recovery->minimum_lsn;
+}
+
+/* Set the error for WAL that ends before "minimum".  Returns false. */
+bool
+restore_report_gap(Lsn end, Lsn minimum, Error *error)
+{
+	char reached[24];
+	char known[24];
+
+	lsn_to_text(end, reached);
+	lsn_to_text(minimum, known);
+	error_set(error, "recovery ends at %s, but the WAL continues at least to %s", reached, known);
+	error_detail(error, "A WAL segment is not in the repository, or could not be read.");
+	error_hint(error, "To restore without the rest, add --accept-data-loss.");
+	return false;
+}

@@ -1,0 +1,151 @@
+/*-------------------------------------------------------------------------
+ *
+ * wal_scan.c
+ *      Finds the records that can be recovery targets in a stream of WAL pages.
+ *
+ * Unlike pg_waldump, this needs only one segment at a time.  It does not check the records' CRCs.
+ *
+ * Sources: xlog_internal.h, xlogrecord.h, pg_control.h and xact.h of PostgreSQL 15 to 18.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/wal_scan.h"
+
+#include <string.h>
+
+/* XLogPageHeaderData */
+#define PAGE_INFO_OFFSET	  2
+#define PAGE_ADDRESS_OFFSET	  8
+#define PAGE_REMAINING_OFFSET 16
+#define PAGE_SHORT_BYTES	  24
+#define PAGE_LONG_BYTES		  40
+
+#define XLP_FIRST_IS_OVERWRITE_CONTRECORD 0x0008
+
+/* XLogRecord */
+#define RECORD_INFO_OFFSET	  16
+#define RECORD_MANAGER_OFFSET 17
+#define RECORD_HEADER_BYTES	  24
+
+#define XLR_BLOCK_ID_DATA_SHORT	  255
+#define XLR_BLOCK_ID_ORIGIN		  253
+#define XLR_BLOCK_ID_TOPLEVEL_XID 252
+
+#define RM_XLOG_ID		   0
+#define XLOG_SWITCH		   0x40
+#define XLOG_RESTORE_POINT 0x70
+
+#define RM_XACT_ID				 1
+#define XLOG_XACT_OPMASK		 0x70
+#define XLOG_XACT_PREPARE		 0x10
+#define XLOG_XACT_ABORT_PREPARED 0x40 /* the commits and aborts are not higher */
+#define PREPARED_AT_OFFSET		 16
+
+#define POSTGRES_EPOCH_US UINT64_C(946684800000000)
+
+static Lsn
+round_up(Lsn lsn, uint32_t unit)
+{
+	return (lsn + unit - 1) / unit * unit;
+}
+
+/* Of a record that refers to no block. */
+static const unsigned char *
+main_data(const unsigned char *record)
+{
+	const unsigned char *next = record + RECORD_HEADER_BYTES;
+
+	if (*next == XLR_BLOCK_ID_ORIGIN)
+		next += 1 + sizeof(uint16_t);
+	if (*next == XLR_BLOCK_ID_TOPLEVEL_XID)
+		next += 1 + sizeof(uint32_t);
+	return next + 1 + (*next == XLR_BLOCK_ID_DATA_SHORT ? sizeof(uint8_t) : sizeof(uint32_t));
+}
+
+static void
+finish_record(WalScan *scan)
+{
+	unsigned manager = scan->head[RECORD_MANAGER_OFFSET];
+	unsigned info = scan->head[RECORD_INFO_OFFSET] & 0xF0;
+	const unsigned char *data = main_data(scan->head);
+	WalRecord record = { .start = scan->record_start, .end = round_up(scan->position, 8) };
+	uint64_t time;
+
+	if (manager == RM_XACT_ID && (info & XLOG_XACT_OPMASK) == XLOG_XACT_PREPARE)
+	{
+		record.kind = WAL_RECORD_PREPARE;
+		data += PREPARED_AT_OFFSET;
+	}
+	else if (manager == RM_XACT_ID && (info & XLOG_XACT_OPMASK) <= XLOG_XACT_ABORT_PREPARED)
+		record.kind = WAL_RECORD_END_OF_TRANSACTION;
+	else if (manager == RM_XLOG_ID && info == XLOG_RESTORE_POINT)
+	{
+		record.kind = WAL_RECORD_RESTORE_POINT;
+		memcpy(record.name, data + sizeof(time), sizeof(record.name) - 1);
+	}
+	else if (manager == RM_XLOG_ID && info == XLOG_SWITCH)
+		record.end = round_up(record.end, scan->segment_bytes);
+	memcpy(&time, data, sizeof(time));
+	record.wall_us = (int64_t) (time + POSTGRES_EPOCH_US);
+	scan->position = record.end;
+	scan->record_bytes = scan->read_bytes = 0;
+	scan->visit(scan->context, &record);
+}
+
+static bool
+read_page_header(WalScan *scan, const unsigned char *page)
+{
+	uint16_t info;
+	uint32_t remaining;
+	Lsn address;
+
+	memcpy(&info, page + PAGE_INFO_OFFSET, sizeof(info));
+	memcpy(&address, page + PAGE_ADDRESS_OFFSET, sizeof(address));
+	memcpy(&remaining, page + PAGE_REMAINING_OFFSET, sizeof(remaining));
+	/* the server crashed before it had written the rest of the record */
+	if ((info & XLP_FIRST_IS_OVERWRITE_CONTRECORD) != 0)
+		scan->record_bytes = scan->read_bytes = 0;
+	if (address != scan->position || remaining != scan->record_bytes - scan->read_bytes)
+		return false;
+	scan->position += address % scan->segment_bytes == 0 ? PAGE_LONG_BYTES : PAGE_SHORT_BYTES;
+	return true;
+}
+
+/*
+ * Read the page that contains scan->position, visit the records that end in it, and advance to a
+ * later page.  False: the valid WAL ends at scan->position.
+ */
+bool
+wal_scan_page(WalScan *scan, const unsigned char *page)
+{
+	Lsn start = scan->position - scan->position % scan->page_bytes;
+	Lsn end = start + scan->page_bytes;
+
+	if (scan->position % 8 != 0 || (scan->position == start && !read_page_header(scan, page)))
+		return false;
+	while (scan->position < end)
+	{
+		const unsigned char *next = page + (scan->position - start);
+		uint32_t count = (uint32_t) (end - scan->position);
+
+		if (scan->record_bytes == 0)
+		{
+			scan->record_start = scan->position;
+			memcpy(&scan->record_bytes, next, sizeof(scan->record_bytes));
+			if (scan->record_bytes < RECORD_HEADER_BYTES)
+				return false;
+		}
+		if (count > scan->record_bytes - scan->read_bytes)
+			count = scan->record_bytes - scan->read_bytes;
+		if (scan->read_bytes < sizeof(scan->head))
+		{
+			size_t room = sizeof(scan->head) - scan->read_bytes;
+
+			memcpy(scan->head + scan->read_bytes, next, count < room ? count : room);
+		}
+		scan->read_bytes += count;
+		scan->position += count;
+		if (scan->read_bytes == scan->record_bytes)
+			finish_record(scan);
+	}
+	return true;
+}

@@ -1,0 +1,46 @@
+/*-------------------------------------------------------------------------
+ *
+ * wal_scan.h
+ *      Finds the records that can be recovery targets in a stream of WAL pages.  No I/O.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CTL_WAL_SCAN_H
+#define PATRONI_CTL_WAL_SCAN_H
+
+#include "cluster/cluster.h"
+
+typedef enum WalRecordKind
+{
+	WAL_RECORD_OTHER,
+	WAL_RECORD_END_OF_TRANSACTION, /* a commit or an abort, also of a prepared transaction */
+	WAL_RECORD_PREPARE,
+	WAL_RECORD_RESTORE_POINT,
+} WalRecordKind;
+
+typedef struct WalRecord
+{
+	WalRecordKind kind;
+	Lsn start;
+	Lsn end;
+	int64_t wall_us; /* since 1970; not for WAL_RECORD_OTHER */
+	char name[64];	 /* of a restore point */
+} WalRecord;
+
+/* The caller sets the first five fields, and zeroes the rest. */
+typedef struct WalScan
+{
+	uint32_t page_bytes;
+	uint32_t segment_bytes;
+	Lsn position; /* of the next byte to read; at first, of a record */
+	void (*visit)(void *context, const WalRecord *record);
+	void *context;
+
+	Lsn record_start;
+	uint32_t record_bytes; /* 0 = between records */
+	uint32_t read_bytes;
+	unsigned char head[128]; /* the beginning of the record */
+} WalScan;
+
+extern bool wal_scan_page(WalScan *scan, const unsigned char *page);
+
+#endif /* PATRONI_CTL_WAL_SCAN_H */
