@@ -19,6 +19,9 @@ my @cases = $ENV{CASES} ? split(' ', $ENV{CASES})
 	stop:primary:stall pg_upgrade:primary:cancel pg_upgrade:primary:lost start:standby:lost adopt:primary:back);
 my ($up, $cluster, $writer, $n_clusters);
 
+# PART=2of8 runs every eighth case, beginning with the second.
+if (my ($part, $n_parts) = ($ENV{PART} // '') =~ /^(\d+)of(\d+)$/) { @cases = @cases[ grep { $_ % $n_parts == $part - 1 } keys @cases ]; }
+
 # In some phases a server is started only later, by pg_upgrade or on the new version.
 sub await_server
 {

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * upgraded.h
- *      The file that replaces data_dir and bin_dir after a major upgrade.
+ *      The files that replace the configured paths after a major upgrade.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_CONFIG_UPGRADED_H
@@ -12,6 +12,14 @@
 /* Beside the former data directory: {"data_dir": "...", "bin_dir": "..."} */
 #define UPGRADED_SUFFIX ".patroni-upgraded"
 
+/*
+ * Beside the present one, so that it still applies when only data_dir has been updated:
+ * {"paths": MOVES, "waldir": MOVES}.  MOVES is [[old path, new path], ...], the oldest first.
+ */
+#define UPGRADED_PATHS_SUFFIX ".patroni-paths"
+
+extern char *upgraded_move_text(const char *text, const json_t *moves);
+extern const char *upgraded_waldir(const json_t *document);
 extern void upgraded_apply(json_t *document, ConfigProblems *problems);
 extern bool upgraded_file_is_current(const char *path, Error *error);
 

@@ -1,5 +1,5 @@
 # MajorUpgrade: a cluster from "patroni_ctl setup" with a tablespace and PgBouncer, for "patroni_ctl upgrade".
-# scripts/major-upgrades.sh stages the two versions.  Each node has DIRECTORY/VERSION/bin, as in Debian's layout.
+# scripts/tap.sh stages the two versions.  Each node has DIRECTORY/VERSION/bin, as in Debian's layout.
 
 package MajorUpgrade;
 
@@ -16,7 +16,7 @@ use Test::More;
 # The old and the new major version.  Skips the test if it cannot run.
 sub versions
 {
-	plan skip_all => 'run by "make major-upgrades"' unless $ENV{NEXT_BINDIR};
+	plan skip_all => 'needs two versions, as in TEST@17-18' unless $ENV{NEXT_BINDIR};
 	plan skip_all => 'network namespaces cannot be made' unless PatroniCluster::can_cut_networks();
 	return map { (PatroniCluster::run_command([ "$_/postgres", '--version' ]))[1] =~ /(\d+)/ } @ENV{qw(PG_BINDIR NEXT_BINDIR)};
 }

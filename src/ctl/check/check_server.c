@@ -101,6 +101,12 @@ static const struct
 	  "pg_database_collation_actual_version(oid)",
 	  "install the same locale library on all nodes; REINDEX; ALTER DATABASE ... REFRESH COLLATION "
 	  "VERSION" },
+	{ GIVEN "SELECT format('its config_dir belongs to Debian''s cluster %s/%s: pg_dropcluster, or "
+			"purging postgresql-%1$s, would delete its data', part[1], part[2]) FROM "
+			"regexp_match(current_setting('config_file'), "
+			"'/postgresql/([0-9]{2})/([^/]+)/postgresql[.]conf$') AS part WHERE part[1]::int <> "
+			"current_setting('server_version_num')::int / 10000",
+	  "move config_dir: see \"Remove the old packages\" in docs/major-upgrade.md" },
 	{ GIVEN "SELECT format('the extension is at %s, not %s', installed_version, default_version) "
 			"FROM pg_available_extensions, given WHERE leads AND name = 'patroni_bgw' AND "
 			"installed_version <> default_version",

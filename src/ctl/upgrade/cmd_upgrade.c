@@ -344,7 +344,8 @@ print_result(const Request *request, const json_t *record)
 		printf("%s stays stopped on the old version, for \"patroni_ctl upgrade back\".\n",
 			   text_of(record, "keep"));
 	puts("To remove the old version's data, run \"patroni_ctl upgrade finish\". Then update "
-		 "data_dir and bin_dir in each member's configuration file.");
+		 "data_dir, bin_dir and the other paths of the old version in each member's configuration "
+		 "file.");
 }
 
 static int

@@ -21,6 +21,11 @@
 
 #define UPGRADE_PORT "50432" /* of temporary servers, which have only a private socket */
 
+#define UPGRADE_SCRATCH "/scratch" /* in work_dir: the data directory that "back" rehearses in */
+#define UPGRADE_STOP_MS 30000
+
+#define UPGRADE_DATABASES_SQL "SELECT json_agg(datname) FROM pg_database WHERE datallowconn"
+
 #define UPGRADE_WORDS(...) ((const char *const[]){ __VA_ARGS__, NULL })
 
 /* A member's directories for one of the two versions. */
@@ -29,7 +34,8 @@ typedef struct UpgradeSide
 	int major;
 	const char *data_dir;
 	const char *bin_dir;
-	const char *wal_dir; /* "" = inside data_dir */
+	const char *wal_dir;	/* "" = inside data_dir */
+	const char *config_dir; /* "" = data_dir, or the same for both versions */
 } UpgradeSide;
 
 typedef struct Upgrade
@@ -103,13 +109,37 @@ extern bool upgrade_load_plan(Upgrade *up);
 extern bool upgrade_make_plan(Upgrade *up);
 extern bool upgrade_uses(const Upgrade *up, const UpgradeSide *side);
 extern bool upgrade_is_converted(Upgrade *up);
-extern bool upgrade_remove_side(Upgrade *up, const UpgradeSide *side);
 extern bool upgrade_clean_up(Upgrade *up);
 extern bool upgrade_enable_old(Upgrade *up, bool is_enabled);
-extern bool upgrade_copy_own_files(Upgrade *up);
+extern bool upgrade_copy_own_files(Upgrade *up, const UpgradeSide *side);
 extern bool upgrade_sync(Upgrade *up);
 extern bool upgrade_prepare_clone(Upgrade *up, const UpgradeSide *side);
 extern bool upgrade_switch(Upgrade *up, const UpgradeSide *to);
+
+/* upgrade_paths.c */
+extern const char *upgrade_parent(Upgrade *up, const char *path);
+extern bool upgrade_has_nested_wal(Upgrade *up);
+extern const char *upgrade_clone_wal_dir(Upgrade *up, const UpgradeSide *side);
+extern json_t *upgrade_describe_plan(Upgrade *up, const char *data_dir, const char *bin_dir,
+									 const char *user);
+extern json_t *upgrade_describe_moves(Upgrade *up, const UpgradeSide *to);
+extern const char *upgrade_moved_text(Upgrade *up, const char *text);
+extern bool upgrade_copy_config_file(Upgrade *up, const char *from, const char *to);
+extern bool upgrade_copy_config_dir(Upgrade *up);
+extern bool upgrade_retire_config_dir(Upgrade *up);
+
+/* upgrade_remove.c */
+extern bool upgrade_remove(Upgrade *up, const char *path, const UpgradeSide *kept);
+extern bool upgrade_remove_scratch(Upgrade *up);
+extern bool upgrade_remove_side(Upgrade *up, const UpgradeSide *side);
+
+/* upgrade_verify.c */
+extern PGconn *upgrade_open_new(Upgrade *up, const char *options);
+extern bool upgrade_rehearse_new(Upgrade *up);
+extern bool upgrade_rehearse_old(Upgrade *up);
+extern bool upgrade_verify_databases(Upgrade *up, PGconn *server, bool reads_pages);
+extern bool upgrade_verify_primary(Upgrade *up);
+extern bool upgrade_verify_standby(Upgrade *up);
 
 /* upgrade_seed.c */
 extern bool upgrade_save_seed(Upgrade *up, const char **digest);
@@ -118,7 +148,8 @@ extern bool upgrade_apply_seed(Upgrade *up, PGconn *source, const char *digest);
 /* upgrade_tools.c */
 extern const char *upgrade_text(Upgrade *up, const char *format, ...) PRINTF_LIKE(2, 3);
 extern bool upgrade_run(Upgrade *up, const char *directory, const char *const *words);
-extern bool upgrade_initdb(Upgrade *up);
+extern bool upgrade_initdb(Upgrade *up, const UpgradeSide *side);
+extern const char *upgrade_isolation_options(Upgrade *up, const UpgradeSide *side);
 extern const char *upgrade_server_options(Upgrade *up, const UpgradeSide *side);
 extern bool upgrade_pg_upgrade(Upgrade *up, bool only_checks);
 extern PGconn *upgrade_connect(Upgrade *up);

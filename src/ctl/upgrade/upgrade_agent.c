@@ -168,7 +168,9 @@ end_operation(Upgrade *up, const UpgradePhase *last)
 	bool is_undone = strcmp(last->name, "undo-resume") == 0;
 	const char *outcome = text_of(up->record, "success");
 
-	if (is_undone || strcmp(last->name, "forget") == 0)
+	if (strcmp(text_of(up->record, "action"), "finish") == 0)
+		outcome = "the upgrade is not finished";
+	else if (is_undone)
 		outcome = "the version is unchanged";
 	if (is_undone && json_is_true(json_object_get(up->record, "cancel")))
 		(void) agent_end(&up->agent, "canceled", "canceled by an operator");

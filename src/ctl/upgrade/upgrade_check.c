@@ -9,7 +9,6 @@
  */
 #include "ctl/upgrade/upgrade.h"
 
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -17,13 +16,13 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "config/upgraded.h"
 #include "postgres/archive_backlog.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/session.h"
 
-#define STOP_MS		  30000
 #define FIXED_PAUSE_S 3 /* stopping, starting and converting, apart from the schema */
 
 /* Each query returns a list of names, or null if there is nothing to say. */
@@ -52,6 +51,10 @@ static const struct
 	  "SELECT string_agg(name, ', ') FROM pg_settings WHERE strpos(setting, "
 	  "current_setting('data_directory') || '/') > 0 AND name NOT IN ('config_file', 'hba_file', "
 	  "'ident_file')" },
+	{ false, "notes", "before you remove the old packages, replace their directories in",
+	  "SELECT string_agg(DISTINCT s.name, ', ') FROM pg_settings s, pg_config c WHERE c.name IN "
+	  "('BINDIR', 'PKGLIBDIR', 'SHAREDIR') AND c.setting ~ '[0-9]' AND s.name !~ '^patroni[.]' AND "
+	  "strpos(s.setting, c.setting) > 0" },
 	{ false, "problems", "restart the member to apply",
 	  "SELECT string_agg(name, ', ') FROM pg_settings WHERE pending_restart" },
 	{ false, "problems", "the standby must replay all WAL at once, which is prevented by",
@@ -184,9 +187,7 @@ check_archive(Upgrade *up)
 static json_t *
 query_databases(Upgrade *up, const char *sql)
 {
-	const char *text =
-		upgrade_query(up, upgrade_connect(up),
-					  "SELECT json_agg(datname) FROM pg_database WHERE datallowconn", NULL);
+	const char *text = upgrade_query(up, upgrade_connect(up), UPGRADE_DATABASES_SQL, NULL);
 	json_t *names = text != NULL ? json_loads(text, 0, NULL) : NULL;
 	json_t *all = json_array();
 
@@ -210,15 +211,10 @@ query_databases(Upgrade *up, const char *sql)
 }
 
 static bool
-check_libraries(Upgrade *up)
+check_libraries(Upgrade *up, PGconn *scratch)
 {
 	json_t *loads = query_databases(up, "SELECT json_agg(DISTINCT format('LOAD %L', probin)) FROM "
 										"pg_proc WHERE probin IS NOT NULL AND oid >= 16384");
-	const SessionTarget target = { .host = up->work_dir,
-								   .database = "postgres",
-								   .user = text_of(up->plan, "user"),
-								   .parameters = SESSION_PARAMETERS("port", UPGRADE_PORT) };
-	PGconn *scratch = session_open(&target, &up->error);
 	bool ok = loads != NULL && upgrade_query(up, scratch,
 											 "SELECT pg_stat_file(setting || '/patroni_worker.so') "
 											 "FROM pg_config WHERE name = 'PKGLIBDIR'",
@@ -230,7 +226,6 @@ check_libraries(Upgrade *up)
 			upgrade_remark(up, "problems",
 						   upgrade_text(up, "install the extension for PostgreSQL %d: %s",
 										up->new.major, up->error.message));
-	PQfinish(scratch);
 	json_decref(loads);
 	return ok;
 }
@@ -291,19 +286,51 @@ check_new_directory(Upgrade *up)
 							  up->new.data_dir);
 }
 
-/* In binary upgrade mode (-b), as by pg_upgrade: no background worker starts. */
+/* Members change their paths at different times, which a shared setting cannot follow. */
 static bool
-start_scratch_server(Upgrade *up)
+check_dynamic_paths(Upgrade *up)
 {
-	return upgrade_run(up, up->new.bin_dir,
-					   UPGRADE_WORDS("pg_ctl", "start", "--silent", "-D", up->new.data_dir, "-o",
-									 upgrade_text(up,
-												  "-b -p " UPGRADE_PORT
-												  " -c fsync=off -c full_page_writes=off -c "
-												  "max_wal_size=256MB -c wal_keep_size=0 %s",
-												  upgrade_server_options(up, &up->new)))) ||
-		   error_wrap(&up->error, "PostgreSQL %d does not start with this configuration",
-					  up->new.major);
+	const char *config = store_view(up->agent.store)->config_json;
+
+	if (up->old.wal_dir[0] != '\0' && upgraded_waldir(up->agent.settings.document)[0] != '\0' &&
+		upgraded_waldir(up->agent.ctl->document)[0] == '\0')
+		return error_set(&up->error, "move postgresql.basebackup from the dynamic configuration to "
+									 "the configuration files, so that waldir can be replaced");
+	return config == NULL || up->old.config_dir[0] == '\0' ||
+		   strstr(config, upgrade_text(up, "%s/", up->old.config_dir)) == NULL ||
+		   error_set(&up->error,
+					 "move the settings that name \"%s\" from the dynamic configuration to the "
+					 "configuration files, so that they can be replaced",
+					 up->old.config_dir);
+}
+
+/* Both versions use this host's C library, but each may be built with its own ICU. */
+static bool
+check_collations(Upgrade *up, PGconn *scratch)
+{
+	const char *sql =
+		"SELECT pg_collation_actual_version(oid) FROM pg_collation WHERE collname = 'und-x-icu'";
+	const char *old = upgrade_query(up, upgrade_connect(up), sql, NULL);
+	const char *new = upgrade_query(up, scratch, sql, NULL);
+	json_t *names;
+	bool ok = old != NULL && new != NULL;
+
+	if (!ok || strcmp(old, new) == 0)
+		return ok;
+	names = query_databases(
+		up,
+		"SELECT json_agg(datname) FROM pg_database WHERE datname = current_database() AND EXISTS "
+		"(SELECT FROM pg_index JOIN pg_collation c ON c.oid = ANY (indcollation) WHERE "
+		"collprovider = 'i' OR (collprovider = 'd' AND datlocprovider = 'i'))");
+	ok = names != NULL;
+	for (size_t i = 0; ok && i < json_array_size(names); i++)
+		ok = upgrade_remark(up, "notes",
+							upgrade_text(up,
+										 "the ICU collation version changes from %s to %s; after "
+										 "the upgrade, run REINDEX in database \"%s\"",
+										 old, new, json_string_value(json_array_get(names, i))));
+	json_decref(names);
+	return ok;
 }
 
 static bool
@@ -348,28 +375,71 @@ check_locks(Upgrade *up)
 									(int) needed);
 }
 
+/* The caller stops the scratch server. */
+static bool
+check_on_scratch_server(Upgrade *up)
+{
+	PGconn *scratch =
+		upgrade_open_new(up, "-c full_page_writes=off -c max_wal_size=256MB -c wal_keep_size=0");
+	bool ok =
+		scratch != NULL && check_libraries(up, scratch) && check_collations(up, scratch) &&
+		(!is_leader(up) || (restore_schema(up) && upgrade_verify_databases(up, scratch, false)));
+
+	PQfinish(scratch);
+	return ok;
+}
+
 static bool
 rehearse(Upgrade *up)
 {
 	int64_t began_ms = clock_now_ms();
 
-	return check_locks(up) && upgrade_pg_upgrade(up, true) && start_scratch_server(up) &&
-		   check_libraries(up) && restore_schema(up) &&
+	return check_locks(up) && upgrade_pg_upgrade(up, true) && check_on_scratch_server(up) &&
 		   upgrade_update(up, json_pack("{s:I}", "estimate_s",
 										(json_int_t) (clock_now_ms() - began_ms + 999) / 1000 +
 											FIXED_PAUSE_S));
 }
 
+/* A converted standby has its own pages and the primary's pg_control. */
 static bool
-check_seed_access(Upgrade *up)
+check_format(Upgrade *up, PGconn *leader)
+{
+	const char *format =
+		upgrade_query(up, leader, "SELECT to_json(c) FROM pg_control_init() c", NULL);
+	const char *differences;
+
+	if (format == NULL)
+		return false;
+	/* a server without checksums ignores those that its pages have */
+	differences = upgrade_query(
+		up, upgrade_connect(up),
+		"SELECT string_agg(format('%s is %s, but %s on the primary', key, own.value, p.value), "
+		"'; ') FROM pg_control_init() c, json_each_text(to_json(c)) own JOIN json_each_text($1) p "
+		"USING (key) WHERE own.value <> p.value AND (key, p.value) <> "
+		"('data_page_checksum_version', '0')",
+		format);
+	return differences != NULL &&
+		   (differences[0] == '\0' ||
+			error_set(&up->error, "%s; %srun \"patroni_ctl reinit %s %s\"", differences,
+					  strstr(differences, "checksum") != NULL
+						  ? "enable checksums with pg_checksums, or "
+						  : "",
+					  up->agent.settings.scope, up->agent.settings.name));
+}
+
+/* Can this standby be converted? */
+static bool
+check_standby(Upgrade *up)
 {
 	PGconn *leader = upgrade_connect_leader(up);
-	bool ok = upgrade_query(up, leader,
-							"SELECT pg_catalog.pg_read_binary_file('PG_VERSION', 0, 1, false)",
-							NULL) != NULL;
+	bool ok = (upgrade_query(up, leader,
+							 "SELECT pg_catalog.pg_read_binary_file('PG_VERSION', 0, 1, false)",
+							 NULL) != NULL ||
+			   error_wrap(&up->error, "could not read files on the primary as pg_rewind does")) &&
+			  check_format(up, leader);
 
 	PQfinish(leader);
-	return ok || error_wrap(&up->error, "could not read files on the primary as pg_rewind does");
+	return ok && upgrade_verify_databases(up, upgrade_connect(up), true);
 }
 
 /*
@@ -380,17 +450,17 @@ bool
 upgrade_check(Upgrade *up)
 {
 	if (!report_findings(up) || !check_archive(up) || !upgrade_make_plan(up) || !check_paths(up) ||
-		!check_space(up) || !upgrade_initdb(up) || !check_new_directory(up))
+		!check_dynamic_paths(up) || !check_space(up) || !upgrade_initdb(up, &up->new) ||
+		!check_new_directory(up) || !upgrade_rehearse_new(up))
 		return false;
 	if (is_leader(up) ? !report_physical_slots(up) || !rehearse(up) || !upgrade_check_pgbouncer(up)
-					  : !start_scratch_server(up) || !check_libraries(up) || !check_seed_access(up))
+					  : !check_standby(up) || !check_on_scratch_server(up))
 		return false;
-	if (!agent_stop_server(up->new.data_dir, SIGQUIT, STOP_MS, &up->error) ||
-		!upgrade_copy_own_files(up))
+	if (!upgrade_remove_side(up, &up->new))
 		return false;
 	if (is_leader(up) && strcmp(text_of(up->record, "action"), "upgrade") == 0)
-		return upgrade_initdb(up) && upgrade_sync(up);
-	return upgrade_remove_side(up, &up->new);
+		return upgrade_initdb(up, &up->new) && upgrade_sync(up);
+	return true;
 }
 
 /* After the upgrade, add a note for each database with extensions that have a newer version. */

@@ -21,7 +21,6 @@
 #include <fnmatch.h>
 #include <glob.h>
 #include <libgen.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -37,7 +36,6 @@
 #include "postgres/postgres_files.h"
 
 #define PLAN_SUFFIX ".patroni-plan"
-#define STOP_MS		30000
 
 /* pg_upgrade and pg_ctl pass paths through a shell. */
 #define PATH_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+@:"
@@ -95,12 +93,6 @@ write_json(Upgrade *up, const char *directory, const char *suffix, const json_t 
 	return ok;
 }
 
-static const char *
-parent_of(Upgrade *up, const char *path)
-{
-	return upgrade_text(up, "%.*s", (int) (strrchr(path, '/') - path) + 1, path);
-}
-
 static bool
 remove_file(Upgrade *up, const char *directory, const char *suffix)
 {
@@ -108,20 +100,7 @@ remove_file(Upgrade *up, const char *directory, const char *suffix)
 
 	if (unlink(path) != 0)
 		return errno == ENOENT || upgrade_file_error(up, "remove", path);
-	return directory_sync(parent_of(up, path), &up->error);
-}
-
-/* A mount point, or the target of a symbolic link, is only emptied. */
-static bool
-remove_directory(Upgrade *up, const char *path)
-{
-	if (path[0] == '\0' || !upgrade_exists(up, path, ""))
-		return true;
-	if (!upgrade_run(up, NULL,
-					 UPGRADE_WORDS("find", "-H", path, "-xdev", "-mindepth", "1", "-delete")))
-		return false;
-	(void) rmdir(path);
-	return true;
+	return directory_sync(upgrade_parent(up, path), &up->error);
 }
 
 static const UpgradeSide *
@@ -136,7 +115,8 @@ static UpgradeSide
 read_side(const json_t *side)
 {
 	return (UpgradeSide){ (int) number_of(side, "major"), text_of(side, "data_dir"),
-						  text_of(side, "bin_dir"), text_of(side, "wal_dir") };
+						  text_of(side, "bin_dir"), text_of(side, "wal_dir"),
+						  text_of(side, "config_dir") };
 }
 
 /* Steals the reference, which may be NULL. */
@@ -170,25 +150,6 @@ upgrade_load_plan(Upgrade *up)
 	use_plan(up, json_load_file(path, 0, NULL));
 	return !upgrade_exists(up, path, "") || upgrade_uses(up, &up->old) ||
 		   upgrade_uses(up, &up->new) || error_set(&up->error, "file \"%s\" is invalid", path);
-}
-
-/* Replace the version where it is a component of the path or ends one after "-"; else append it. */
-static const char *
-path_for_version(Upgrade *up, const char *path, int from, int to)
-{
-	const char *number = upgrade_text(up, "%d", from);
-
-	if (path[0] == '\0')
-		return "";
-	for (size_t i = strlen(path); i > 0; i--)
-	{
-		const char *rest = text_after(path + i, number);
-
-		if (rest != NULL && (path[i - 1] == '/' || path[i - 1] == '-') &&
-			(*rest == '/' || *rest == '\0'))
-			return upgrade_text(up, "%.*s%d%s", (int) i, path, to, rest);
-	}
-	return upgrade_text(up, "%s-%d", path, to);
 }
 
 static bool
@@ -228,33 +189,11 @@ make_work_directory(Upgrade *up)
 									  conf, up->old.data_dir));
 }
 
-static json_t *
-describe_plan(Upgrade *up, const char *data_dir, const char *bin_dir, const char *user)
-{
-	int from = PQserverVersion(up->conn) / 10000;
-	int to = (int) number_of(up->record, "to");
-	const char *new_bin_dir = text_of(up->record, "bin_dir");
-	const char *link = upgrade_text(up, "%s/pg_wal", data_dir);
-	char wal_dir[PATH_MAX] = "";
-	struct stat status;
-
-	if (lstat(link, &status) != 0 || (S_ISLNK(status.st_mode) && realpath(link, wal_dir) == NULL))
-		return NULL;
-	return json_pack("{s:s, s:s, s:s, s:s+, s:{s:i, s:s, s:s, s:s}, s:{s:i, s:s, s:s, s:s}}", "id",
-					 text_of(up->record, "id"), "old_identifier",
-					 text_of(up->record, "old_identifier"), "user", user, "work_dir", data_dir,
-					 ".patroni-work", "old", "major", from, "data_dir", data_dir, "bin_dir",
-					 bin_dir, "wal_dir", wal_dir, "new", "major", to, "data_dir",
-					 path_for_version(up, data_dir, from, to), "bin_dir",
-					 new_bin_dir[0] != '\0' ? new_bin_dir : path_for_version(up, bin_dir, from, to),
-					 "wal_dir", path_for_version(up, wal_dir, from, to));
-}
-
 static bool
 is_plan_possible(Upgrade *up)
 {
 	if (up->plan == NULL)
-		return error_set(&up->error, "could not resolve the paths of the data directory");
+		return false;
 	if (up->new.major <= up->old.major)
 		return error_set(&up->error, "it already runs PostgreSQL %d", up->old.major);
 	if (!upgrade_exists(up, up->new.bin_dir, "/pg_upgrade"))
@@ -266,6 +205,10 @@ is_plan_possible(Upgrade *up)
 		   (up->new.wal_dir[0] == '\0' || is_plain_path(up, up->new.wal_dir)) &&
 		   is_unused(up, up->new.data_dir) && is_unused(up, up->new.wal_dir) &&
 		   is_unused(up, up->work_dir) &&
+		   (up->new.config_dir[0] == '\0' ||
+			(is_plain_path(up, up->new.config_dir) &&
+			 is_unused(up, upgrade_text(up, "%s/*", up->new.config_dir)) &&
+			 is_unused(up, upgrade_text(up, "%s/.[!.]*", up->new.config_dir)))) &&
 		   is_unused(up, upgrade_text(up, "%s" PLAN_SUFFIX, up->new.data_dir)) &&
 		   is_unused(up,
 					 upgrade_text(up, "%s/pg_tblspc/*/PG_%d_*", up->old.data_dir, up->new.major));
@@ -289,7 +232,7 @@ upgrade_make_plan(Upgrade *up)
 		return false;
 	if (up->agent.settings.bin_dir[0] == '/')
 		bin_dir = up->agent.settings.bin_dir;
-	use_plan(up, describe_plan(up, data_dir, bin_dir, user));
+	use_plan(up, upgrade_describe_plan(up, data_dir, bin_dir, user));
 	if (is_plan_possible(up) && write_json(up, data_dir, PLAN_SUFFIX, up->plan))
 		return make_work_directory(up);
 	use_plan(up, NULL);
@@ -305,33 +248,20 @@ upgrade_is_converted(Upgrade *up)
 
 /* --- the directories --- */
 
-/* Remove the data of one version, with its WAL and its part of each tablespace. */
-bool
-upgrade_remove_side(Upgrade *up, const UpgradeSide *side)
-{
-	glob_t found = { 0 };
-	bool ok = agent_stop_server(side->data_dir, SIGQUIT, STOP_MS, &up->error);
-
-	(void) glob(upgrade_text(up, "{%s,%s}/pg_tblspc/*/PG_%d_*", up->old.data_dir, up->new.data_dir,
-							 side->major),
-				GLOB_BRACE, NULL, &found);
-	for (size_t i = 0; ok && i < found.gl_pathc; i++)
-		ok = remove_directory(up, found.gl_pathv[i]);
-	globfree(&found);
-	return ok && remove_directory(up, side->wal_dir) && remove_directory(up, side->data_dir);
-}
-
 /* Remove the version that the member does not use, the seed and finally the plan. */
 bool
 upgrade_clean_up(Upgrade *up)
 {
 	const UpgradeSide *unused = upgrade_uses(up, &up->old) ? &up->new : &up->old;
-	const char *const *suffix = UPGRADE_WORDS(ROLLING_HOLD_SUFFIX, ".patroni-node",
-											  ".patroni-config", ".patroni-links", PLAN_SUFFIX);
+	const char *const *suffix =
+		UPGRADE_WORDS(ROLLING_HOLD_SUFFIX, ".patroni-node", ".patroni-config", ".patroni-links",
+					  UPGRADED_PATHS_SUFFIX, PLAN_SUFFIX);
 
 	if (up->plan == NULL)
 		return true;
-	if (!upgrade_remove_side(up, unused) || !remove_directory(up, up->work_dir) ||
+	if ((unused == &up->old && !upgrade_retire_config_dir(up)) ||
+		!upgrade_remove_side(up, unused) ||
+		!upgrade_remove(up, up->work_dir, other_side(up, unused)) ||
 		!remove_file(up, up->new.data_dir, "/" UPGRADE_SEED))
 		return false;
 	for (; *suffix != NULL; suffix++)
@@ -356,7 +286,7 @@ upgrade_enable_old(Upgrade *up, bool is_enabled)
 	if (upgrade_exists(up, enabled, "") != is_enabled &&
 		(is_enabled ? rename(disabled, enabled) : rename(enabled, disabled)) != 0)
 		return upgrade_file_error(up, "rename", is_enabled ? disabled : enabled);
-	return directory_sync(parent_of(up, enabled), &up->error);
+	return directory_sync(upgrade_parent(up, enabled), &up->error);
 }
 
 static int
@@ -370,14 +300,16 @@ is_own_file(const struct dirent *entry)
 
 /* Directories, such as that of the log, can be large and are linked. */
 static bool
-copy_own_file(Upgrade *up, const char *name)
+copy_own_file(Upgrade *up, const UpgradeSide *side, const char *name)
 {
 	const char *from = upgrade_text(up, "%s/%s", up->old.data_dir, name);
-	const char *to = upgrade_text(up, "%s/%s", up->new.data_dir, name);
+	const char *to = upgrade_text(up, "%s/%s", side->data_dir, name);
 	struct stat status;
 
 	if ((stat(to, &status) == 0 && S_ISDIR(status.st_mode)) || lstat(from, &status) != 0)
 		return true;
+	if (side == &up->new &&S_ISREG(status.st_mode) && fnmatch("*.conf", name, 0) == 0)
+		return upgrade_copy_config_file(up, from, to);
 	/* the server accepts a key with mode 0640 only if root owns it */
 	return upgrade_run(up, NULL,
 					   UPGRADE_WORDS("cp", S_ISDIR(status.st_mode) ? "-al" : "-a",
@@ -386,9 +318,9 @@ copy_own_file(Upgrade *up, const char *name)
 			upgrade_file_error(up, "change the mode of", to));
 }
 
-/* Copy the configuration and the operator's files from the old data directory to the new one. */
+/* Copy the configuration and the operator's files of the old version to this side. */
 bool
-upgrade_copy_own_files(Upgrade *up)
+upgrade_copy_own_files(Upgrade *up, const UpgradeSide *side)
 {
 	struct dirent **entries;
 	int count = scandir(up->old.data_dir, &entries, is_own_file, NULL);
@@ -398,11 +330,11 @@ upgrade_copy_own_files(Upgrade *up)
 		return upgrade_file_error(up, "read", up->old.data_dir);
 	for (int i = 0; i < count; i++)
 	{
-		ok = ok && copy_own_file(up, entries[i]->d_name);
+		ok = ok && copy_own_file(up, side, entries[i]->d_name);
 		free(entries[i]);
 	}
 	free(entries);
-	return ok;
+	return ok && (side != &up->new || upgrade_copy_config_dir(up));
 }
 
 /* Flush the new data directory, its WAL and its tablespaces. */
@@ -433,14 +365,14 @@ upgrade_prepare_clone(Upgrade *up, const UpgradeSide *side)
 {
 	DataLinks links = { 0 };
 	DataLinks moved = { 0 };
-	bool ok = upgrade_remove_side(up, side) &&
+	bool ok = upgrade_remove_side(up, side) && (side == &up->old || upgrade_copy_config_dir(up)) &&
 			  data_links_look(other_side(up, side)->data_dir, &links, &up->error);
 
 	for (int i = 0; ok && i < links.count; i++)
 	{
 		const DataLink *link = &links.items[i];
 		const char *target = strcmp(link->name, "pg_wal") == 0
-								 ? side->wal_dir
+								 ? upgrade_clone_wal_dir(up, side)
 								 : upgrade_text(up, "%s/%d", link->target, side->major);
 
 		ok = target[0] == '\0' || ((mkdir(target, 0700) == 0 || errno == EEXIST ||
@@ -461,6 +393,23 @@ copy_node_id(Upgrade *up)
 		id == NULL || upgrade_write(up, upgrade_text(up, "%s.patroni-node", up->new.data_dir), id);
 
 	free(id);
+	return ok;
+}
+
+/* pg_dropcluster removes the target of the old pg_wal, which must not contain the new WAL. */
+static bool
+detach_old_wal(Upgrade *up)
+{
+	return !upgrade_has_nested_wal(up) || remove_file(up, up->old.data_dir, "/pg_wal");
+}
+
+static bool
+write_moves(Upgrade *up, const UpgradeSide *to)
+{
+	json_t *moves = upgrade_describe_moves(up, to);
+	bool ok = write_json(up, to->data_dir, UPGRADED_PATHS_SUFFIX, moves);
+
+	json_decref(moves);
 	return ok;
 }
 
@@ -489,10 +438,11 @@ is_configured(const Upgrade *up, const UpgradeSide *side)
 bool
 upgrade_switch(Upgrade *up, const UpgradeSide *to)
 {
-	if (to == &up->new && !(upgrade_enable_old(up, false) && copy_node_id(up) &&
-							write_json(up, to->data_dir, PLAN_SUFFIX, up->plan)))
+	if (to == &up->new &&
+		!(upgrade_enable_old(up, false) && copy_node_id(up) &&
+		  write_json(up, to->data_dir, PLAN_SUFFIX, up->plan) && detach_old_wal(up)))
 		return false;
-	if (remove_file(up, to->data_dir, ROLLING_HOLD_SUFFIX) &&
+	if (write_moves(up, to) && remove_file(up, to->data_dir, ROLLING_HOLD_SUFFIX) &&
 		remove_file(up, to->data_dir, UPGRADED_SUFFIX) &&
 		(is_configured(up, to) ||
 		 write_json(up, other_side(up, to)->data_dir, UPGRADED_SUFFIX,

@@ -45,6 +45,7 @@ typedef struct Seed
 	int old_fd; /* the data directories */
 	int new_fd;
 	PGconn *source; /* while it is applied */
+	FILE *copy;		/* for the kept standby, in case this member becomes the leader */
 	long long offset;
 } Seed;
 
@@ -267,6 +268,7 @@ fetch_chunk(void *cookie, char *buffer, size_t size)
 	{
 		memcpy(buffer, PQgetvalue(result, 0, 0), (size_t) length);
 		(void) EVP_DigestUpdate(seed->hash, buffer, (size_t) length);
+		(void) fwrite(buffer, 1, (size_t) length, seed->copy); /* see ferror() below */
 		seed->offset += length;
 	}
 	PQclear(result);
@@ -383,6 +385,9 @@ upgrade_apply_seed(Upgrade *up, PGconn *source, const char *digest)
 
 	if (mkdir(up->new.data_dir, 0777) != 0)
 		return upgrade_file_error(up, "create", up->new.data_dir);
+	seed.copy = fopen(upgrade_text(up, "%s/" UPGRADE_SEED, up->new.data_dir), "wxe");
+	if (seed.copy == NULL)
+		return upgrade_file_error(up, "create", UPGRADE_SEED);
 	seed.file = fopencookie(&seed, "r", (cookie_io_functions_t){ .read = fetch_chunk });
 	ok = open_seed(&seed) && setvbuf(seed.file, buffer, _IOFBF, sizeof(buffer)) == 0;
 	while (ok && fgets(line, sizeof(line), seed.file) != NULL)
@@ -390,7 +395,10 @@ upgrade_apply_seed(Upgrade *up, PGconn *source, const char *digest)
 		(void) upgrade_tick(up); /* the conversion is needed in any later phase too */
 		ok = apply_entry(&seed, line);
 	}
-	ok = ok && (strcmp(digest_of(&seed), digest) == 0 || fail_damaged(&seed));
+	ok = ok && (strcmp(digest_of(&seed), digest) == 0 || fail_damaged(&seed)) &&
+		 ((fflush(seed.copy) == 0 && !ferror(seed.copy)) ||
+		  upgrade_file_error(up, "write", UPGRADE_SEED));
+	fclose(seed.copy);
 	close_seed(&seed);
 	return ok;
 }

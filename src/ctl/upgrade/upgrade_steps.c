@@ -8,9 +8,9 @@
  * Invariants:
  *  (1) The commit point is the change to the phase "adopt" or "back-adopt".  All members are held
  *      then, so no HA loop sees the system identifier change.
- *  (2) No new data directory is used before the commit point.
- *  (3) A standby is converted only if it stopped at the primary's shutdown checkpoint and has all
- *      of the primary's files.  Otherwise it is cloned, and its old data is kept.
+ *  (2) No new data directory is used by the member before the commit point.
+ *  (3) A standby is converted only if it stopped at the primary's shutdown checkpoint, has all
+ *      of the primary's files and can read them.  Otherwise it is cloned, and its old data is kept.
  *  (4) Data that a server has used is removed only by "finish", on a member that leads or streams.
  *-------------------------------------------------------------------------
  */
@@ -26,7 +26,6 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 
-#define STOP_MS		30000
 #define STREAMS_SQL "SELECT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
 
 static StepResult
@@ -202,7 +201,7 @@ upgrade_primary(Upgrade *up)
 		return fails(up, "pg_upgrade was interrupted");
 	/* only this process knows that no reboot has lost what pg_upgrade has not flushed */
 	up->has_upgraded = upgrade_write(up, upgrade_text(up, "%s/begun", up->work_dir), "") &&
-					   upgrade_pg_upgrade(up, false);
+					   upgrade_pg_upgrade(up, false) && upgrade_verify_primary(up);
 	return result_of(up->has_upgraded);
 }
 
@@ -232,7 +231,8 @@ save_seed(Upgrade *up)
 		control_file_load(up->new.data_dir, &control, &up->error) &&
 		wal_path(first_wal, ".", control.checkpoint_timeline, control.checkpoint_lsn, &control,
 				 &up->error) &&
-		upgrade_save_seed(up, &digest) && upgrade_copy_own_files(up) && upgrade_sync(up) &&
+		upgrade_save_seed(up, &digest) && upgrade_copy_own_files(up, &up->new) &&
+		upgrade_sync(up) &&
 		upgrade_update(up, json_pack("{s:s, s:s, s:s, s:i}", "seed", digest, "first_wal", first_wal,
 									 "new_identifier",
 									 upgrade_text(up, "%" PRIu64, control.system_identifier),
@@ -360,9 +360,9 @@ link_standby(Upgrade *up, PGconn *leader, const json_t *upgraded)
 		return error_wrap(&up->error, "the leader does not have all WAL since the upgrade");
 	return is_at_shutdown(up, upgraded) && upgrade_remove_side(up, &up->new) &&
 		   upgrade_apply_seed(up, leader, text_of(upgraded, "seed")) &&
-		   upgrade_copy_own_files(up) &&
+		   upgrade_copy_own_files(up, &up->new) &&
 		   upgrade_write(up, upgrade_text(up, "%s/standby.signal", up->new.data_dir), "") &&
-		   upgrade_sync(up);
+		   upgrade_verify_standby(up) && upgrade_sync(up);
 }
 
 /* Move a held standby to the new version.  Does not return if that succeeds.  Invariant (3). */
@@ -462,7 +462,7 @@ return_to_old(Upgrade *up)
 		return (upgrade_exists(up, up->old.data_dir, "/global/pg_control") ||
 				upgrade_prepare_clone(up, &up->old)) &&
 			   upgrade_switch(up, &up->old);
-	return agent_stop_server(up->old.data_dir, SIGINT, STOP_MS, &up->error) &&
+	return agent_stop_server(up->old.data_dir, SIGINT, UPGRADE_STOP_MS, &up->error) &&
 		   upgrade_remove_side(up, &up->new) && upgrade_enable_old(up, true) &&
 		   agent_release(&up->agent, &up->error);
 }
@@ -479,6 +479,8 @@ upgrade_catch_up(Upgrade *up)
 
 	if (up->plan == NULL)
 		return result_of(agent_release(&up->agent, &up->error));
+	if (!upgrade_remove_scratch(up))
+		return STEP_FAILED;
 	if (identifier[0] == '\0')
 		return waits(up, "the DCS has no system identifier, so the cluster's version is unknown");
 	if (strcmp(identifier, text_of(up->plan, "old_identifier")) == 0)
@@ -554,15 +556,16 @@ check_kept(Upgrade *up)
 {
 	if (up->plan == NULL || !agent_is_held(&up->agent))
 		return fails(up, "it is not stopped on the old version");
-	return result_of(is_at_shutdown(up, up->record));
+	return result_of(is_at_shutdown(up, up->record) && upgrade_rehearse_old(up));
 }
 
 static StepResult
 check_plan(Upgrade *up)
 {
-	return up->plan != NULL
-			   ? STEP_DONE
-			   : fails(up, "it has no directories for the old version; remove the member first");
+	if (up->plan == NULL)
+		return fails(up, "it has no directories for the old version; remove the member first");
+	return result_of(upgrade_run(up, up->old.bin_dir, UPGRADE_WORDS("postgres", "--version")) ||
+					 error_wrap(&up->error, "install PostgreSQL %d again", up->old.major));
 }
 
 static StepResult

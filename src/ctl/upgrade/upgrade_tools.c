@@ -116,25 +116,25 @@ upgrade_run(Upgrade *up, const char *directory, const char *const *words)
 	return status == 0;
 }
 
-/* Create the new data directory anew.  pg_upgrade copies the locale and the encoding itself. */
+/* Create a side's data directory.  pg_upgrade copies the locale and the encoding itself. */
 bool
-upgrade_initdb(Upgrade *up)
+upgrade_initdb(Upgrade *up, const UpgradeSide *side)
 {
-	const char *no_checksums = up->new.major >= 18 ? "--no-data-checksums" : "";
+	const char *no_checksums = side->major >= 18 ? "--no-data-checksums" : "";
 	ControlFile control;
 
 	return control_file_load(up->old.data_dir, &control, &up->error) &&
-		   upgrade_remove_side(up, &up->new) &&
+
 		   upgrade_run(
-			   up, up->new.bin_dir,
-			   UPGRADE_WORDS("initdb", "-D", up->new.data_dir, "-U", text_of(up->plan, "user"),
+			   up, side->bin_dir,
+			   UPGRADE_WORDS("initdb", "-D", side->data_dir, "-U", text_of(up->plan, "user"),
 							 "--no-sync", "--auth=reject", "--locale=C", "--encoding=UTF8",
 							 upgrade_text(up, "--wal-segsize=%u", control.wal_segment_size >> 20),
 							 control.data_checksum_version != 0 ? "--data-checksums" : no_checksums,
 							 data_directory_file_mode(up->old.data_dir) & S_IRGRP
 								 ? "--allow-group-access"
 								 : "",
-							 up->new.wal_dir[0] != '\0' ? "--waldir" : "", up->new.wal_dir));
+							 side->wal_dir[0] != '\0' ? "--waldir" : "", side->wal_dir));
 }
 
 /*
@@ -142,18 +142,26 @@ upgrade_initdb(Upgrade *up)
  * beyond the server.  upgrade_make_plan() has checked that the paths need no quoting.
  */
 const char *
-upgrade_server_options(Upgrade *up, const UpgradeSide *side)
+upgrade_isolation_options(Upgrade *up, const UpgradeSide *side)
 {
 	return upgrade_text(
 		up,
-		"-c config_file=%s/server.conf -c hba_file=%s/hba.conf -c external_pid_file=%s/pid "
-		"-c unix_socket_directories=%s -c data_directory=%s -c listen_addresses= -c ssl=off "
+		"-c external_pid_file=%s/pid "
+		"-c unix_socket_directories=%s -c data_directory=%s -c listen_addresses= "
 		"-c %s -c synchronous_standby_names= -c max_slot_wal_keep_size=-1 "
 		"-c shared_buffers=128MB -c huge_pages=off -c default_transaction_read_only=off "
 		"-c logging_collector=off -c log_destination=stderr -c log_statement=none",
-		up->work_dir, up->work_dir, up->work_dir, up->work_dir, side->data_dir,
+		up->work_dir, up->work_dir, side->data_dir,
 		/* the old server has to keep the WAL that is not archived yet */
 		side == &up->old ? "archive_command=" : "archive_mode=off");
+}
+
+/* The same for a server that the agent connects to. */
+const char *
+upgrade_server_options(Upgrade *up, const UpgradeSide *side)
+{
+	return upgrade_text(up, "-c config_file=%s/server.conf -c hba_file=%s/hba.conf -c ssl=off %s",
+						up->work_dir, up->work_dir, upgrade_isolation_options(up, side));
 }
 
 /* The reports of a failed pg_upgrade would be removed with the new data directory. */

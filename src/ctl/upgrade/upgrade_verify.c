@@ -1,0 +1,236 @@
+/*-------------------------------------------------------------------------
+ *
+ * upgrade_verify.c
+ *      Tests configurations and data directories with temporary servers.
+ *
+ * These servers have only a private socket.  They run in binary upgrade mode (-b), as those of
+ * pg_upgrade do, so neither autovacuum nor a background worker starts.  Nothing here changes the
+ * rows of a table, whose files may be shared with the old version.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/upgrade/upgrade.h"
+
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cluster/text.h"
+#include "postgres/describe.h"
+#include "postgres/postgres_dir.h"
+#include "postgres/postgres_files.h"
+#include "postgres/session.h"
+
+/* Statements that read the first, the middle and the last page of the largest tables. */
+#define SAMPLE_SQL \
+	"SELECT json_agg(format('SELECT FROM ONLY %s WHERE ctid IN (''(0,1)'', ''(%s,1)'', " \
+	"''(%s,1)'')', oid::regclass, last / 2, last)) FROM (SELECT oid, greatest(relpages - 1, 0) " \
+	"AS last FROM pg_class WHERE relkind = 'r' AND relpersistence = 'p' AND oid >= 16384 ORDER " \
+	"BY relpages DESC, oid LIMIT 20) AS sample"
+
+/* The SQLSTATEs for a table that is locked or dropped meanwhile, and for recovery conflicts. */
+#define CONCURRENCY_ERRORS "55P03 42P01 3F000 40001 40P01"
+
+static bool
+start_server(Upgrade *up, const UpgradeSide *side, const char *options)
+{
+	return upgrade_run(up, side->bin_dir,
+					   UPGRADE_WORDS(
+						   "pg_ctl", "start", "--silent", "-D", side->data_dir, "-o",
+						   upgrade_text(up, "-b -p " UPGRADE_PORT " -c fsync=off %s", options))) ||
+		   error_wrap(&up->error, "PostgreSQL %d does not start with this configuration",
+					  side->major);
+}
+
+static bool
+stop_server(Upgrade *up, const UpgradeSide *side)
+{
+	return agent_stop_server(side->data_dir, SIGINT, UPGRADE_STOP_MS, &up->error);
+}
+
+/*
+ * Start a temporary server in the new data directory with these further options, and connect to
+ * it.  The caller closes the connection.  upgrade_remove_side() stops a server that is left.
+ */
+PGconn *
+upgrade_open_new(Upgrade *up, const char *options)
+{
+	const SessionTarget target = { .host = up->work_dir,
+								   .database = "postgres",
+								   .user = text_of(up->plan, "user"),
+								   .parameters = SESSION_PARAMETERS("port", UPGRADE_PORT) };
+
+	/* a login trigger could write to a table */
+	if (!start_server(up, &up->new,
+					  upgrade_text(up, "%s %s %s", upgrade_server_options(up, &up->new), options,
+								   up->new.major >= 17 ? "-c event_triggers=off" : "")))
+		return NULL;
+	return session_open(&target, &up->error);
+}
+
+/* Start and stop an empty server with the member's own pg_hba.conf, TLS files and libraries. */
+static bool
+try_configuration(Upgrade *up, const UpgradeSide *side)
+{
+	char conf[PATH_MAX];
+
+	if (!conf_path(&up->agent.settings, conf, sizeof(conf)))
+		return error_set(&up->error, "config_dir is too long");
+	if (!upgrade_copy_own_files(up, side))
+		return false;
+	(void) unlink(upgrade_text(up, "%s/standby.signal", side->data_dir));
+	(void) unlink(upgrade_text(up, "%s/recovery.signal", side->data_dir));
+	return start_server(up, side,
+						upgrade_text(up, "-c config_file=%s %s",
+									 side == &up->new ? upgrade_moved_text(up, conf) : conf,
+									 upgrade_isolation_options(up, side))) &&
+		   stop_server(up, side);
+}
+
+/* Does the new version start with the files that it will get?  Call this after upgrade_initdb(). */
+bool
+upgrade_rehearse_new(Upgrade *up)
+{
+	return try_configuration(up, &up->new);
+}
+
+static bool
+write_standby_files(Upgrade *up, Settings *settings, ConfigProblems *problems)
+{
+	json_t *document = settings_for_role(settings, ROLE_REPLICA);
+
+	if (document == NULL)
+		return error_set(&up->error, "out of memory");
+	json_decref(settings->document);
+	settings->document = document;
+	describe_now(settings);
+	return conf_write_all(settings, up->old.major * 10000, NULL, NULL, true, problems, &up->error);
+}
+
+/* Write the files as the supervisor will.  Those of a held member date from the upgrade. */
+static bool
+write_present_configuration(Upgrade *up)
+{
+	ConfigProblems problems;
+	LocalConfig *local = NULL;
+	const char *config = store_view(up->agent.store)->config_json;
+	char *dynamic;
+	Settings settings;
+	bool ok;
+
+	settings_init(&settings);
+	config_problems_init(&problems);
+	dynamic = config != NULL ? dynamic_usable(config, NULL, &problems) : NULL;
+	config_problems_free(&problems);
+	ok = ((local_config_read(&local, up->agent.ctl->path, environ, &problems) &&
+		   settings_merge(&settings, local, dynamic, &problems)) ||
+		  error_set(&up->error, "its configuration is invalid; see \"patroni_ctl check\"")) &&
+		 (strcmp(settings.data_dir, up->agent.settings.data_dir) == 0 ||
+		  error_set(&up->error, "set data_dir to \"%s\" again", up->agent.settings.data_dir)) &&
+		 write_standby_files(up, &settings, &problems);
+	free(dynamic);
+	local_config_free(local);
+	config_problems_free(&problems);
+	settings_free(&settings);
+	return ok;
+}
+
+/*
+ * Does the old version start with the present configuration?  The kept data is not used for this,
+ * because an interruption would leave it without a clean shutdown.
+ */
+bool
+upgrade_rehearse_old(Upgrade *up)
+{
+	const UpgradeSide scratch = { up->old.major,
+								  upgrade_text(up, "%s" UPGRADE_SCRATCH, up->work_dir),
+								  up->old.bin_dir, "", "" };
+	bool ok = upgrade_remove_scratch(up) && write_present_configuration(up) &&
+			  upgrade_initdb(up, &scratch) && try_configuration(up, &scratch);
+
+	return upgrade_remove_scratch(up) && ok;
+}
+
+static bool
+read_sample(Upgrade *up, PGconn *conn)
+{
+	const char *text = upgrade_query(up, conn, SAMPLE_SQL, NULL);
+	json_t *statements = text != NULL ? json_loads(text, 0, NULL) : NULL;
+	bool ok = text != NULL && upgrade_query(up, conn, "SET lock_timeout = '100ms'", NULL) != NULL;
+
+	for (size_t i = 0; ok && i < json_array_size(statements); i++)
+	{
+		PGresult *result = PQexec(conn, json_string_value(json_array_get(statements, i)));
+		const char *code = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+
+		ok = PQresultStatus(result) == PGRES_TUPLES_OK ||
+			 (code != NULL && strstr(CONCURRENCY_ERRORS, code) != NULL) ||
+			 session_error(conn, &up->error);
+		PQclear(result);
+	}
+	json_decref(statements);
+	return ok;
+}
+
+/* Connect to each database of a server, which may be NULL, and optionally read a sample of pages. */
+bool
+upgrade_verify_databases(Upgrade *up, PGconn *server, bool reads_pages)
+{
+	const char *text = upgrade_query(up, server, UPGRADE_DATABASES_SQL, NULL);
+	json_t *names = text != NULL ? json_loads(text, 0, NULL) : NULL;
+	bool ok =
+		names != NULL || (text != NULL && error_set(&up->error, "could not list the databases"));
+
+	for (size_t i = 0; ok && i < json_array_size(names); i++)
+	{
+		const char *name = json_string_value(json_array_get(names, i));
+		PGconn *conn = session_open_database(server, name, &up->error);
+
+		ok = (conn != NULL && upgrade_tick(up) && (!reads_pages || read_sample(up, conn))) ||
+			 error_wrap(&up->error, "database \"%s\" cannot be used on PostgreSQL %d", name,
+						PQserverVersion(server) / 10000);
+		PQfinish(conn);
+	}
+	json_decref(names);
+	return ok;
+}
+
+/* After pg_upgrade: does every database accept connections?  Reading pages could prune them. */
+bool
+upgrade_verify_primary(Upgrade *up)
+{
+	PGconn *conn = upgrade_open_new(up, "");
+	bool ok = upgrade_verify_databases(up, conn, false);
+	ControlFile control;
+
+	PQfinish(conn);
+	return ok && stop_server(up, &up->new) &&
+		   control_file_load(up->new.data_dir, &control, &up->error) &&
+		   (control.state == HA_CONTROL_SHUTDOWNED ||
+			error_set(&up->error, "the new server was not shut down cleanly"));
+}
+
+/*
+ * Can a converted standby read its own pages with the primary's pg_control?  The server compares
+ * the other format fields with its build when it starts (ReadControlFile() in xlog.c).
+ */
+bool
+upgrade_verify_standby(Upgrade *up)
+{
+	ControlFile own;
+	ControlFile primary;
+	PGconn *conn;
+	bool ok;
+
+	if (!control_file_load(up->old.data_dir, &own, &up->error) ||
+		!control_file_load(up->new.data_dir, &primary, &up->error))
+		return false;
+	if (primary.data_checksum_version != 0 &&
+		primary.data_checksum_version != own.data_checksum_version)
+		return error_set(&up->error, "the primary has data checksums, but this standby has none");
+	conn = upgrade_open_new(up, "-c hot_standby=on -c primary_conninfo= -c restore_command= "
+								"-c archive_cleanup_command=");
+	ok = upgrade_verify_databases(up, conn, true);
+	PQfinish(conn);
+	return ok && stop_server(up, &up->new);
+}
