@@ -89,8 +89,16 @@ unlike(PatroniCluster::slurp($cluster->log_beside('pgbench')), qr/error|abort/i,
 $cluster->stop_beside('pgbench');
 is($writer->stop->{errors}, 0, 'the writer had no error');
 
-like($up->ctl(qw(upgrade finish --force)), qr/^0 /, 'finish succeeds');
-is(join(' ', grep { -e } map { glob "$_->{directory}/{$from/demo,wal,space/PG_${from}_*,$to/demo/pgsql_tmp*}" } $cluster->nodes), '', 'the old data is removed');
+# A standby's WAL returns to the directory that the plan lists for the old version.
+my $wal = "$standby->{directory}/wal";
+
+$standby->stop;
+system('sh', '-ec', 'rm -r "$0"; mv "$1" "$0"; ln -sfn "$0" "$2"', $wal, "$wal-$to", "$standby->{data_directory}/pg_wal") == 0
+  or die 'could not move the WAL';
+$standby->start;
+$up->wait_until_healthy;
+like($up->ctl(qw(upgrade finish --force)), qr/^0 .*cannot remove "\Q$wal\E": it is in use/s, 'finish succeeds, and keeps WAL that is in use');
+is(join(' ', grep { -e } map { glob "$_->{directory}/{$from/demo,wal,space/PG_${from}_*,$to/demo/pgsql_tmp*}" } $cluster->nodes), $wal, 'the old data is removed');
 
 my $contents = join '', 'SELECT lo_get(4711);',
   map { "SELECT count(*), sum(hashtext(t::text)) FROM $_ t;" } qw(pgbench_accounts pgbench_branches pgbench_tellers pgbench_history wide writes);

@@ -65,7 +65,8 @@ sub create_tablespace
 	return;
 }
 
-# A running cluster.  The object also serves as its {store}, to read DCS keys.  Options: locks, has_wal_directory.
+# A running cluster.  The object also serves as its {store}, to read DCS keys.  Options: locks, has_wal_directory,
+# and prepare, which is called with the cluster and each node before the first start.
 sub new
 {
 	my ($class, $name, %option) = @_;
@@ -79,6 +80,7 @@ sub new
 	$self->{proxies} = Proxies->new($cluster);
 	$self->{proxy_host} = "$cluster->{subnet}.0.1";
 	$self->configure($_) for $cluster->nodes;
+	$self->{prepare}->($cluster, $_) for $self->{prepare} ? $cluster->nodes : ();
 	$self->{proxies}->start_pgbouncer("listen_addr = 127.0.0.1,$self->{proxy_host}", 'server_tls_sslmode = require', 'query_wait_timeout = 0');
 	$_->start for $cluster->nodes;
 	$self->wait_until_healthy;

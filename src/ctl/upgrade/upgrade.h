@@ -16,7 +16,7 @@
 /* The record as of the commit point.  It exists until "upgrade finish". */
 #define UPGRADE_KEY "upgraded"
 
-/* In the new data directory of the primary.  Base backups and pg_rewind skip this prefix. */
+/* In the new data directory, unless it is a clone.  Base backups and pg_rewind skip this prefix. */
 #define UPGRADE_SEED "pgsql_tmp.patroni_seed"
 
 #define UPGRADE_PORT "50432" /* of temporary servers, which have only a private socket */
