@@ -454,6 +454,14 @@ upgrade_follow_leader(Upgrade *up)
 
 /* --- returning to the old version --- */
 
+/* An interrupted conversion can leave one. */
+static bool
+stop_temporary_server(Upgrade *up)
+{
+	return !agent_server_runs(up->new.data_dir) ||
+		   agent_stop_server(up->new.data_dir, SIGQUIT, UPGRADE_STOP_MS, &up->error);
+}
+
 /* Release a held member on the old version.  Does not return if that succeeds. */
 static bool
 return_to_old(Upgrade *up)
@@ -492,7 +500,8 @@ upgrade_catch_up(Upgrade *up)
 					 "the DCS has no record of this upgrade; see docs/internals/major-upgrade.md");
 	if (upgrade_is_named(up, upgraded, "leader"))
 		return result_of(upgrade_switch(up, &up->new));
-	return upgrade_is_named(up, upgraded, "keep") ? STEP_DONE : convert_standby(up);
+	return upgrade_is_named(up, upgraded, "keep") ? result_of(stop_temporary_server(up))
+												  : convert_standby(up);
 }
 
 static bool
@@ -556,7 +565,8 @@ check_kept(Upgrade *up)
 {
 	if (up->plan == NULL || !agent_is_held(&up->agent))
 		return fails(up, "it is not stopped on the old version");
-	return result_of(is_at_shutdown(up, up->record) && upgrade_rehearse_old(up));
+	return result_of(is_at_shutdown(up, up->record) && stop_temporary_server(up) &&
+					 upgrade_rehearse_old(up));
 }
 
 static StepResult
