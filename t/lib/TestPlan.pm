@@ -13,6 +13,7 @@ use List::Util qw(first sum0);
 
 # Assumed for a test that has no recorded time, and for a long variant of which only the short one has.
 use constant UNKNOWN_TIME => { wall => 90, cpu => 25 };
+use constant UNKNOWN_UPGRADE_TIME => { wall => 140, cpu => 90 };
 use constant LONG_FACTOR => 3;
 
 my $RUN = qr/^(?:default|[\d.]+(?:-[\d.]+)?)(?:\+(?:long|disk|[A-Z_]+=[\w.:-]+))*$/;
@@ -97,7 +98,7 @@ sub time_of
 	my $similar = $times->{$label} ? $label : first { without_version($_) eq $wanted } sort keys %$times;
 
 	return $times->{$similar} if $similar;
-	return UNKNOWN_TIME if $label !~ /\+/;
+	return $label =~ /-/ ? UNKNOWN_UPGRADE_TIME : UNKNOWN_TIME if $label !~ /\+/;
 	my $plain = $self->time_of($label =~ s/\+.*//r);
 
 	return { map { $_ => $plain->{$_} * ($label =~ /\+long/ ? LONG_FACTOR : 1) } qw(wall cpu) };
