@@ -52,6 +52,7 @@ typedef struct Judgement
 	char cluster[CLUSTER_NAME_MAX + 24]; /* the words that select it in a command */
 	json_t *reasons[SEVERITY_COUNT];
 	bool is_incomplete; /* out of memory */
+	Operations operations;
 	Writes writes;
 	int n_up;
 	int n_candidates;
@@ -470,10 +471,15 @@ judge_standby_leader(Judgement *judgement, const Member *member)
 static void
 report_down(Judgement *judgement, const char *name)
 {
+	OperationId operation = operations_pausing(&judgement->operations);
 	char hint[TEXT_MAX];
 
+	/* the operation may have held the member, or moved it to another DCS */
+	if (operation != OPERATION_COUNT)
+		snprintf(hint, sizeof(hint), "Check that its supervisor runs, and wait for the %s.",
+				 operation_table[operation].name);
 	/* "forget" would leave its vote, but a Citus cluster has no node commands */
-	if (judgement->facts->has_built_in_dcs && judgement->facts->groups == NULL)
+	else if (judgement->facts->has_built_in_dcs && judgement->facts->groups == NULL)
 		snprintf(hint, sizeof(hint),
 				 "Start it. If its node is lost: patroni_ctl node replace %s NEW_ADDRESS", name);
 	else
@@ -553,6 +559,10 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 		is_up = true;
 		state = member_state_name(MEMBER_RUNNING);
 	}
+	else if (!is_leader && strcmp(name, judgement->operations.kept) == 0)
+		add_reason(judgement, SEVERITY_DEGRADED, "standby_kept", name,
+				   operation_table[OPERATION_KEPT_STANDBY].advice, "%s",
+				   judgement->operations.notes[OPERATION_KEPT_STANDBY]);
 	else if (member == NULL)
 		report_down(judgement, name);
 	else if (is_leader && facts->leader->contact == LEADER_UNREACHABLE)
@@ -632,23 +642,18 @@ hint_for_pause(const Judgement *judgement)
 					  : "End maintenance mode: patroni_ctl resume";
 }
 
-/* An upgrade or a restore pauses the cluster itself.  Returns whether one is in progress. */
+/* Report an operation that pauses the cluster itself.  Returns whether it forbids a resume. */
 static bool
 judge_operation(Judgement *judgement)
 {
-	const ClusterView *view = judgement->facts->view;
-	json_t *record =
-		view != NULL && view->rolling_json != NULL ? json_loads(view->rolling_json, 0, NULL) : NULL;
-	bool is_running = json_is_true(json_object_get(record, "agent")) &&
-					  strcmp(text_of(record, "state"), "running") == 0 &&
-					  strcmp(text_of(record, "action"), "check") != 0;
+	const Operations *operations = &judgement->operations;
+	OperationId id = operations_pausing(operations);
+	Error ignored;
 
-	if (is_running)
-		add_reason(judgement, SEVERITY_DEGRADED, "operation", NULL,
-				   "Wait for it to end. Do not resume the cluster.", "the %s is in progress: %s",
-				   text_of(record, "operation"), text_of(record, "message"));
-	json_decref(record);
-	return is_running;
+	if (id != OPERATION_COUNT)
+		add_reason(judgement, SEVERITY_DEGRADED, "operation", NULL, operation_table[id].advice,
+				   "the %s is in progress: %s", operation_table[id].name, operations->notes[id]);
+	return !operations_admit(operations, INTENT_RESUME, NULL, &ignored);
 }
 
 static void
@@ -858,6 +863,7 @@ verdict_of(const VerdictFacts *observed)
 
 	snprintf(judgement.cluster, sizeof(judgement.cluster),
 			 facts->groups != NULL ? "%s --group %d" : "%s", facts->scope, facts->own_group);
+	operations_read(&judgement.operations, facts->view, &facts->operation_keys);
 	judgement.writes = judge_writes(&judgement);
 	dcs = judge_dcs(&judgement);
 	members = judge_members(&judgement);

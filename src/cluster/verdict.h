@@ -16,6 +16,7 @@
 #include <jansson.h>
 
 #include "cluster/citus_groups.h"
+#include "cluster/operations.h"
 
 #define DCS_SERVERS_MAX		16
 #define DCS_SERVER_NAME_MAX 300
@@ -73,6 +74,7 @@ struct VerdictFacts
 	const char *scope;
 	const ClusterView *view; /* the last one read; NULL = none */
 	const char *roster;		 /* the value of that key; NULL = absent */
+	OperationKeys operation_keys;
 	bool is_dcs_reachable;
 	const DcsServers *servers;
 	const LeaderReport *leader;

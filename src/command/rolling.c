@@ -57,6 +57,22 @@ rolling_name(const char *operation)
 	return strcmp(operation, "start") == 0 ? "cluster start" : operation;
 }
 
+/* What it means to begin this operation; the arguments are as in RollingRequest. */
+Intent
+rolling_intent(const char *operation, const json_t *agent_fields)
+{
+	const char *action = text_of(agent_fields, "action");
+
+	if (strcmp(operation, "upgrade") == 0)
+		return strcmp(action, "back") == 0 || strcmp(action, "finish") == 0 ? INTENT_UPGRADE_END
+																			: INTENT_UPGRADE;
+	if (strcmp(operation, "restore") == 0)
+		return INTENT_RESTORE;
+	if (strcmp(operation, "restart") == 0)
+		return INTENT_ROLLING_RESTART;
+	return strcmp(operation, "stop") == 0 ? INTENT_STOP : INTENT_START;
+}
+
 /* The step that has begun and is not done, borrowed; NULL if there is none. */
 json_t *
 rolling_current_step(const json_t *record)
@@ -143,10 +159,12 @@ may_begin(const RollingRequest *request, const ClusterView *view, const json_t *
 					  "The timeout of a step must be between 1 second and 24 hours.", NULL);
 	if (rolling_is_running(last))
 	{
+		OperationId id = operation_of_record(last);
+
 		snprintf(detail, sizeof(detail), "A %s is in progress.",
 				 rolling_name(text_of(last, "operation")));
 		return refuse(answer, request, ANSWER_IN_USE, detail,
-					  "Wait for it, or run \"patroni_ctl restart CLUSTER --rolling --cancel\".");
+					  id != OPERATION_COUNT ? operation_table[id].advice : NULL);
 	}
 	if (foreign != NULL)
 	{
@@ -181,6 +199,16 @@ count_sync_standbys(const ClusterView *view)
 	for (int i = 0; i < view->n_members; i++)
 		count += sync_names_standby(&view->sync, view->members[i].name);
 	return count;
+}
+
+/* An agent of version 1.3 pauses the cluster without recording that the pause is its own. */
+static bool
+do_all_record_pause(const ClusterView *view)
+{
+	for (int i = 0; i < view->n_members; i++)
+		if (strverscmp(view->members[i].product_version, "1.4") < 0)
+			return false;
+	return true;
 }
 
 /* Takes the record over. */
@@ -223,6 +251,8 @@ rolling_begin(const RollingRequest *request, const ClusterView *view, Answer *an
 	if (request->agent_fields != NULL)
 	{
 		json_object_set_new(record, "agent", json_true());
+		if (do_all_record_pause(view))
+			json_object_set_new(record, OPERATION_PAUSE, json_string(OPERATION_PAUSE_PENDING));
 		json_object_update(record, (json_t *) request->agent_fields);
 	}
 	rolling_set_time(record, "started_at", request->wall_ms);
@@ -230,16 +260,25 @@ rolling_begin(const RollingRequest *request, const ClusterView *view, Answer *an
 	return record_to_text(record, answer);
 }
 
-/* Likewise the record that cancels the current operation.  What a member has begun is finished. */
+/*
+ * Likewise the record that cancels the named operation; NULL stands for a rolling restart, stop or
+ * start.  What a member has begun is finished.
+ */
 char *
-rolling_cancel(const ClusterView *view, int64_t wall_ms, Answer *answer)
+rolling_cancel(const ClusterView *view, const char *operation, int64_t wall_ms, Answer *answer)
 {
 	json_t *record = rolling_read(view);
+	bool is_meant = operation != NULL ? strcmp(text_of(record, "operation"), operation) == 0
+									  : !rolling_has_agents(record);
 
-	if (!rolling_is_running(record))
+	if (!rolling_is_running(record) || !is_meant)
 	{
+		char message[64];
+
 		json_decref(record);
-		answer_set(answer, ANSWER_NOT_FOUND, "no rolling restart is in progress", NULL, NULL);
+		snprintf(message, sizeof(message), "no %s is in progress",
+				 rolling_name(operation != NULL ? operation : "restart"));
+		answer_set(answer, ANSWER_NOT_FOUND, message, NULL, NULL);
 		return NULL;
 	}
 	/* without a message, no agent has begun */
@@ -299,7 +338,7 @@ check(Command *command, const CommandNode *node, Answer *answer)
 	free(command->value);
 	command->value = NULL;
 	if (command->ops == &rolling_cancel_ops)
-		command->value = rolling_cancel(node->view, node->wall_ms, answer);
+		command->value = rolling_cancel(node->view, NULL, node->wall_ms, answer);
 	else if (read_request(command->arguments, &request, answer))
 		command->value = rolling_begin(&request, node->view, answer);
 	command->write = (DcsRequest){

@@ -24,6 +24,7 @@
 #ifndef PATRONI_COMMAND_ROLLING_H
 #define PATRONI_COMMAND_ROLLING_H
 
+#include "cluster/operations.h"
 #include "command/command.h"
 
 #define ROLLING_KEY "rolling"
@@ -80,12 +81,14 @@ extern json_t *rolling_read(const ClusterView *view);
 extern bool rolling_is_running(const json_t *record);
 extern bool rolling_has_agents(const json_t *record);
 extern const char *rolling_name(const char *operation);
+extern Intent rolling_intent(const char *operation, const json_t *agent_fields);
 extern json_t *rolling_current_step(const json_t *record);
 extern int64_t rolling_progress(const json_t *record);
 extern void rolling_set_time(json_t *object, const char *key, int64_t wall_ms);
 extern void rolling_end(json_t *record, const char *state, const char *message, int64_t wall_ms);
 extern char *rolling_begin(const RollingRequest *request, const ClusterView *view, Answer *answer);
-extern char *rolling_cancel(const ClusterView *view, int64_t wall_ms, Answer *answer);
+extern char *rolling_cancel(const ClusterView *view, const char *operation, int64_t wall_ms,
+							Answer *answer);
 
 /* rolling_plan.c */
 extern bool rolling_plan(const RollingFacts *facts, RollingWrite *write);

@@ -208,18 +208,67 @@ agent_get_key(const Store *store, const char *name)
 	return text != NULL ? json_loads(text, 0, NULL) : NULL;
 }
 
-/* Pause or resume the cluster, unless it is so already.  False: try again. */
-bool
-agent_set_pause(Agent *agent, bool is_paused)
+static bool
+has_pause_state(const Agent *agent, const char *state)
+{
+	return strcmp(text_of(agent->record, OPERATION_PAUSE), state) == 0;
+}
+
+static bool
+set_pause_state(Agent *agent, const char *state)
+{
+	return agent_update(agent, json_pack("{s:s}", OPERATION_PAUSE, state));
+}
+
+static bool
+is_cluster_paused(const Agent *agent)
 {
 	json_t *config = agent_get_key(agent->store, "config");
-	bool ok = value_is_true(json_object_get(config, "pause")) == is_paused;
+	bool is_paused = ctl_setting_is_on(config, "pause");
+
+	json_decref(config);
+	return is_paused;
+}
+
+static bool
+write_pause(Agent *agent, bool is_paused)
+{
+	json_t *config = agent_get_key(agent->store, "config");
+	bool ok = ctl_setting_is_on(config, "pause") == is_paused;
 
 	if (!ok && (is_paused ? json_object_set_new(config, "pause", json_true())
 						  : json_object_del(config, "pause")) == 0)
 		ok = agent_put_key(agent, "config", config);
 	json_decref(config);
 	return ok;
+}
+
+/* An operator's pause is not taken over, because the operation would have to end it. */
+static bool
+acquire_pause(Agent *agent)
+{
+	if (!is_cluster_paused(agent))
+		return set_pause_state(agent, OPERATION_PAUSE_OWNED) && write_pause(agent, true);
+	/* with an outdated record, it may be the pause of another agent */
+	if (agent->version == store_view(agent->store)->rolling_version)
+		(void) agent_update(
+			agent, json_pack("{s:s}", "message", "waiting for the end of an operator's pause"));
+	return false;
+}
+
+/*
+ * Begin or end the operation's own pause; an operator's pause is left alone.  False: try again.
+ * Pointers into the record become invalid.
+ */
+bool
+agent_set_pause(Agent *agent, bool is_paused)
+{
+	if (has_pause_state(agent, ""))
+		return write_pause(agent, is_paused);
+	if (!has_pause_state(agent, OPERATION_PAUSE_OWNED))
+		return !is_paused || acquire_pause(agent);
+	return write_pause(agent, is_paused) &&
+		   (is_paused || set_pause_state(agent, OPERATION_PAUSE_ENDED));
 }
 
 /* Have all members that have a key seen the pause, and has the leader recorded it (ha/pause.c)? */

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "cluster/citus_groups.h"
+#include "ctl/admit.h"
 
 static json_t *
 load_json(const char *text, json_type type)
@@ -159,13 +160,17 @@ take_all_keys(Ctl *ctl, CtlCluster *cluster)
 	return true;
 }
 
-/* Read a cluster; NULL when that has failed, and it has been said why. */
+/* Read a cluster.  NULL, with a message: that failed, or an operation forbids the command. */
 CtlCluster *
 cluster_load(Ctl *ctl, const char *scope)
 {
 	bool is_unreadable;
+	CtlCluster *cluster = cluster_read(ctl, scope, &is_unreadable);
 
-	return cluster_read(ctl, scope, &is_unreadable);
+	if (cluster == NULL || admit_command(ctl, cluster))
+		return cluster;
+	cluster_unload(cluster);
+	return NULL;
 }
 
 /* As cluster_load().  *is_unreadable: the configuration is usable, but the DCS could not be read. */

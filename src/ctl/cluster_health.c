@@ -18,6 +18,7 @@
 #include "cluster/text.h"
 #include "cluster/verdict_sites.h"
 #include "command/backup_state.h"
+#include "ctl/admit.h"
 #include "ctl/site/witness.h"
 #include "dcs/port_probe.h"
 #include "dcs/server_survey.h"
@@ -166,6 +167,7 @@ read_cluster(Ctl *ctl, const CtlCluster *cluster, VerdictFacts *facts, LeaderRep
 	facts->view = view;
 	facts->is_dcs_reachable = true;
 	facts->roster = cluster_find_key(cluster, ROSTER_KEY, &key) ? key.value : NULL;
+	facts->operation_keys = admit_keys(cluster->store, cluster->groups[0].number);
 	read_dynamic_settings(facts, &cluster->groups[0]);
 	facts->backup = summarize_backups(cluster);
 	leader->optime = view->status.optime;

@@ -6,6 +6,7 @@
  *-------------------------------------------------------------------------
  */
 #include "ctl/ctl.h"
+#include "ctl/admit.h"
 #include "ctl/site/witness.h"
 #include "config/own_store.h"
 
@@ -105,6 +106,19 @@ ask_for_pause(Ctl *ctl, CtlCluster *cluster, bool is_paused)
 	return status >= 0 ? status : ctl_fail("Can not find accessible cluster member");
 }
 
+/* Members would refuse the request, so this writes to the DCS.  It abandons a claim (claim.c). */
+static int
+resume_by_override(Ctl *ctl, const CtlCluster *cluster)
+{
+	if ((group_is_paused(&cluster->groups[0]) && !cluster_set_pause(cluster, false)) ||
+		!claim_release(cluster))
+		return CTL_EXIT_ERROR;
+	if (ctl->flags[OPTION_WAIT])
+		return wait_until_recognized(ctl, cluster, false);
+	puts("Success: cluster management is resumed");
+	return CTL_EXIT_OK;
+}
+
 static int
 toggle_pause(Ctl *ctl, bool is_paused)
 {
@@ -113,7 +127,9 @@ toggle_pause(Ctl *ctl, bool is_paused)
 
 	if (cluster == NULL)
 		return CTL_EXIT_ERROR;
-	if (group_is_paused(&cluster->groups[0]) == is_paused)
+	if (ctl->flags[OPTION_OVERRIDE])
+		status = resume_by_override(ctl, cluster);
+	else if (group_is_paused(&cluster->groups[0]) == is_paused)
 		status = ctl_fail("Cluster is %s paused", is_paused ? "already" : "not");
 	else
 		status = ask_for_pause(ctl, cluster, is_paused);

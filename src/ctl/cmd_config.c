@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "ctl/admit.h"
 #include "postgres/program.h"
 
 #define TEXT_SIZE_MAX (1024 * 1024)
@@ -338,6 +339,9 @@ apply_change(Ctl *ctl, CtlCluster *cluster, const json_t *config, const char *be
 	Error error;
 	char *text;
 
+	if (group_is_paused(&cluster->groups[0]) && !ctl_setting_is_on(config, "pause") &&
+		!admit(ctl, cluster, INTENT_RESUME, NULL))
+		return CTL_EXIT_ERROR;
 	if (!ctl->flags[OPTION_QUIET] && !show_diff(before, after, &error))
 		return ctl_fail("%s", error.message);
 	for (int i = 0; i < 2; i++)

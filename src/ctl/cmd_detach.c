@@ -26,6 +26,7 @@
 #include "base/lease_page.h"
 #include "cluster/roster.h"
 #include "config/own_store.h"
+#include "ctl/admit.h"
 #include "ctl/setup/debian_cluster.h"
 #include "ctl/local_server.h"
 #include "ctl/node/node_file.h"
@@ -189,6 +190,13 @@ is_safe(const Detach *detach, Error *error)
 	return (!is_leader(detach) && (group->view.has_leader || group_is_paused(group))) ||
 		   refuse(error, "this standby may be about to be promoted",
 				  "Run this command again when the cluster has a primary.");
+}
+
+static bool
+is_admitted(const Detach *detach, Error *error)
+{
+	return admit(detach->ctl, detach->cluster, INTENT_DETACH, NULL) ||
+		   error_set(error, "nothing was changed");
 }
 
 static bool
@@ -439,12 +447,12 @@ detach_server(Detach *detach, Error *error)
 		return refuse(error, "the server has just become a member, and its supervisor has exited",
 					  "Start patroni_supervisor, and run this command again.");
 	}
-	if (!read_cluster(detach, error) || !is_safe(detach, error))
+	if (!read_cluster(detach, error) || !is_admitted(detach, error) || !is_safe(detach, error))
 		return false;
 	if (!detach->ctl->flags[OPTION_FORCE] &&
 		!ctl_confirm("Make member %s a plain server, without failover?", detach->settings.name))
 		return error_set(error, "nothing was changed");
-	if (!read_cluster(detach, error) || !is_safe(detach, error) ||
+	if (!read_cluster(detach, error) || !is_safe(detach, error) || !is_admitted(detach, error) ||
 		(detach->is_primary && !pause_cluster(detach, error)) || !stop_supervisor(detach, error) ||
 		!stop_ha_loop(detach, error))
 		return false;

@@ -283,6 +283,8 @@ reinitialize_member(Ctl *ctl, const CtlMember *member, int *status)
 		bool has_begun;
 		bool is_busy;
 
+		if (ctl->flags[OPTION_OVERRIDE])
+			json_object_set_new(body, "override", json_true());
 		if (ctl->flags[OPTION_FROM_LEADER])
 			json_object_set_new(body, "from_leader", json_true());
 		if (!client_call(ctl, member, "POST", "reinitialize", body, 0, &answer, &error))

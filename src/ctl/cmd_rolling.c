@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
+#include "ctl/admit.h"
 #include "ctl/agent.h"
 
 #define POLL_US		 250000
@@ -45,9 +46,9 @@ report_refusal(const Answer *answer)
 	return CTL_EXIT_ERROR;
 }
 
-/* Begin an operation, or cancel the current one if "request" is NULL.  Returns the exit code. */
+/* Begin an operation, or without "request" cancel one (rolling_cancel()).  Returns the exit code. */
 static int
-write_record(Ctl *ctl, RollingRequest *request)
+write_record(Ctl *ctl, RollingRequest *request, const char *canceled)
 {
 	DcsOutcome outcome = DCS_LOST_RACE;
 	Error error;
@@ -64,12 +65,18 @@ write_record(Ctl *ctl, RollingRequest *request)
 		view = &cluster->groups[0].view;
 		if (request != NULL)
 		{
+			if (!admit(ctl, cluster, rolling_intent(request->operation, request->agent_fields),
+					   NULL))
+			{
+				cluster_unload(cluster);
+				return CTL_EXIT_ERROR;
+			}
 			request->is_paused = group_is_paused(&cluster->groups[0]);
 			request->wall_ms = clock_wall_ms();
 			text = rolling_begin(request, view, &answer);
 		}
 		else
-			text = rolling_cancel(view, clock_wall_ms(), &answer);
+			text = rolling_cancel(view, canceled, clock_wall_ms(), &answer);
 		if (text == NULL)
 		{
 			cluster_unload(cluster);
@@ -87,6 +94,23 @@ write_record(Ctl *ctl, RollingRequest *request)
 						outcome == DCS_UNKNOWN ? "may or may not have been" : "was not",
 						error.message);
 	return CTL_EXIT_OK;
+}
+
+/* Write the record, and withdraw it if a conflicting operation has begun at the same time. */
+static int
+begin(Ctl *ctl, RollingRequest *request)
+{
+	Intent intent = rolling_intent(request->operation, request->agent_fields);
+	Error why;
+
+	if (write_record(ctl, request, NULL) != CTL_EXIT_OK)
+		return CTL_EXIT_ERROR;
+	if (admit_now(ctl, intent, true, &why))
+		return CTL_EXIT_OK;
+	(void) ctl_report(&why);
+	if (write_record(ctl, NULL, request->operation) != CTL_EXIT_OK)
+		ctl_warn("the %s was not withdrawn, and may continue", rolling_name(request->operation));
+	return CTL_EXIT_ERROR;
 }
 
 static void
@@ -177,7 +201,7 @@ operation_follow(Ctl *ctl, json_t **last)
 		}
 		if (text_of(record, "message")[0] == '\0' && clock_now_ms() >= unseen_ms)
 		{
-			(void) write_record(ctl, NULL);
+			(void) write_record(ctl, NULL, text_of(record, "operation"));
 			ctl_fail("No member has begun the operation. It needs a running supervisor of "
 					 "patroni_bgw %s or later",
 					 rolling_has_agents(record) ? "1.3" : "1.2");
@@ -203,14 +227,14 @@ operation_begin(Ctl *ctl, const char *operation, const json_t *fields)
 		.agent_fields = fields,
 	};
 
-	return write_record(ctl, &request);
+	return begin(ctl, &request);
 }
 
-/* Ask the agents to cancel the operation.  Returns the exit code. */
+/* Ask the agents to cancel the operation that has this command's name.  Returns the exit code. */
 int
 operation_cancel(Ctl *ctl)
 {
-	return write_record(ctl, NULL);
+	return write_record(ctl, NULL, ctl->command->name);
 }
 
 static bool
@@ -258,7 +282,7 @@ run_operation(Ctl *ctl, const char *operation, const char *verb)
 	else if (verb != NULL && !ctl->flags[OPTION_FORCE] &&
 			 !ctl_confirm("Are you sure you want to %s of cluster %s?", verb, ctl->scope))
 		return ctl_fail("Aborted %s", rolling_name(operation));
-	else if (write_record(ctl, &request) != CTL_EXIT_OK)
+	else if (begin(ctl, &request) != CTL_EXIT_OK)
 		return CTL_EXIT_ERROR;
 	printf("The %s continues if this command is interrupted.\n", rolling_name(operation));
 	return operation_follow(ctl, NULL);
@@ -283,7 +307,7 @@ command_rolling_restart(Ctl *ctl)
 								 : "restart all members");
 	if (ctl->is_citus && !ctl->has_group)
 		return ctl_usage_error(ctl, "A Citus cluster needs '--group'.");
-	status = write_record(ctl, NULL);
+	status = write_record(ctl, NULL, NULL);
 	if (status == CTL_EXIT_OK)
 		puts("Success: canceled. A restart or switchover that has begun is completed");
 	return status;

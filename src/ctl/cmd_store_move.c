@@ -17,10 +17,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "ctl/admit.h"
+
 /* The configuration first: it has the pause. */
 static const char *const lasting_keys[] = {
-	"config",	"initialize",	  "history", "promotions", "status", "sync",	 "failsafe",
-	"failover", "leader_changes", "roster",	 "site",	   "backup", "upgraded", NULL
+	"config", OPERATION_CLAIM_KEY, "initialize", "history",		   "promotions", "status",
+	"sync",	  "failsafe",		   "failover",	 "leader_changes", "roster",	 "site",
+	"backup", "upgraded",		   NULL
 };
 
 /* The cluster as both stores have it. */
@@ -105,8 +108,16 @@ begin(Move *move)
 		!ctl_confirm("There is no automatic failover until all members have moved. Continue?"))
 		return ctl_refuse("Aborted move");
 	move->has_paused = !group_is_paused(old);
-	return (!move->has_paused || cluster_set_pause(move->old, true)) &&
+	return claim_pause(move->old_ctl, move->old, OPERATION_STORE_MOVE, INTENT_STORE_MOVE) &&
 		   wait_for_members(move, false) && copy_keys(move);
+}
+
+/* The claim stays in the old DCS, where it protects the pause of invariant 1. */
+static bool
+finish(const Move *move)
+{
+	return (!move->has_paused || cluster_set_pause(move->new, false)) &&
+		   (claim_operation(move->new) != OPERATION_STORE_MOVE || claim_release(move->new));
 }
 
 static bool
@@ -128,7 +139,7 @@ run(Move *move)
 	printf("Now set the new DCS in the configuration file of each member and reload it, the leader "
 		   "last.\n");
 	snprintf(move->said, sizeof(move->said), "?");
-	if (!wait_for_members(move, true) || (move->has_paused && !cluster_set_pause(move->new, false)))
+	if (!wait_for_members(move, true) || !finish(move))
 		return false;
 	printf("Success: the cluster is in the new DCS%s\n",
 		   group_is_paused(&move->new->groups[0]) ? "; it is paused until \"patroni_ctl resume\""

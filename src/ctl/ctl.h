@@ -47,6 +47,7 @@ typedef enum OptionId
 	OPTION_WATCH,
 	OPTION_WATCH_2,
 	OPTION_FORCE,
+	OPTION_OVERRIDE,
 	OPTION_EXTENDED,
 	OPTION_TIMESTAMP,
 	OPTION_FILE,
@@ -177,6 +178,7 @@ struct Ctl
 	bool has_group;
 	int group;
 	CtlLayout layout;
+	bool is_admitted; /* see admit.c */
 
 	Http *http; /* opened with the first call */
 	bool has_rejected_certificate; /* in the last client_call() */

@@ -462,6 +462,7 @@ complete_members(Ctl *ctl, const char *scope)
 {
 	CtlCluster *cluster;
 
+	ctl->is_admitted = true;
 	/* no questions, and no complaints into the line that is being typed */
 	if (freopen("/dev/null", "w", stderr) == NULL || ctl_configure(ctl) != CTL_EXIT_OK)
 		return;

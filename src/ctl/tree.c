@@ -35,6 +35,11 @@ static const char *const layouts[] = { "3.0", "4.0", "4.1", NULL };
 	{ \
 		OPTION_FORCE, "--force", NULL, "Do not ask for confirmation at any point", NULL, false \
 	}
+#define OVERRIDE \
+	{ \
+		OPTION_OVERRIDE, "--override", NULL, "Run although an operation in progress forbids it", \
+			NULL, false \
+	}
 #define FORMAT(otherwise) \
 	{ \
 		OPTION_FORMAT, "-f, --format", "TEXT", "Output format, " otherwise " by default", formats, \
@@ -231,6 +236,7 @@ static const CtlOption reinit_options[] = {
 	FORCE,
 	{ OPTION_FROM_LEADER, "--from-leader", NULL, "Get basebackup from leader", NULL, false },
 	{ OPTION_WAIT, "--wait", NULL, "Wait until reinitialization completes", NULL, false },
+	OVERRIDE,
 	HELP,
 	END,
 };
@@ -264,12 +270,14 @@ static const CtlOption restore_options[] = {
 	{ OPTION_TIMEOUT, "--timeout", "TEXT", "Wait so long for a member (300 seconds)", NULL, false },
 	{ OPTION_CANCEL, "--cancel", NULL, "Cancel the restore that is in progress", NULL, false },
 	FORCE,
+	OVERRIDE,
 	HELP,
 	END,
 };
 static const CtlOption resume_options[] = {
 	GROUP,
 	{ OPTION_WAIT, "--wait", NULL, "Wait until pause is cleared on all nodes", NULL, false },
+	OVERRIDE,
 	HELP,
 	END,
 };
@@ -295,7 +303,9 @@ static const CtlOption demote_options[] = {
 	HELP,
 	END,
 };
-static const CtlOption store_options[] = { FORMAT("pretty"), FORCE, HELP, END };
+static const CtlOption store_options[] = { FORMAT("pretty"), FORCE, OVERRIDE, HELP, END };
+static const CtlOption detach_options[] = { FORCE, OVERRIDE, HELP, END };
+static const CtlOption forget_options[] = { GROUP, OVERRIDE, HELP, END };
 static const CtlOption proxy_options[] = {
 	{ OPTION_DATABASE, "--databases", "TEXT", "Databases of a PgBouncer, separated by commas", NULL,
 	  false },
@@ -316,6 +326,7 @@ static const CtlOption node_options[] = {
 	{ OPTION_TIMEOUT, "--timeout", "INTEGER", "Seconds to wait for the change to take effect, 300 by default", NULL, false },
 	FORMAT("pretty"),
 	FORCE,
+	OVERRIDE,
 	HELP,
 	END,
 };
@@ -473,7 +484,7 @@ const CtlCommand ctl_commands[] = {
 	{ "detach",
 	  "Make the member on this host a plain server, without a restart.\nIts supervisor exits. "
 	  "Detach the standbys first, then the primary.",
-	  "", 0, 0, false, true, promote_options, command_detach },
+	  "", 0, 0, false, true, detach_options, command_detach },
 	{ "discard",
 	  "Remove the old data that repairs have kept on this node.\nThat is diverged WAL, a diverged "
 	  "data directory, the data before a restore, and that of a failed bootstrap. "
@@ -505,7 +516,7 @@ const CtlCommand ctl_commands[] = {
 	  "Remove dead members from the list of expected members.\nA member that is down makes the "
 	  "cluster "
 	  "degraded until it returns or is forgotten. If it starts again, it is expected again.",
-	  "CLUSTER_NAME MEMBER_NAME...", 2, -1, true, true, group_options, command_forget_members },
+	  "CLUSTER_NAME MEMBER_NAME...", 2, -1, true, true, forget_options, command_forget_members },
 	{ "history", "Show the history of failovers/switchovers", CLUSTER, 0, 1, true, true,
 	  history_options, command_history },
 	{ "list", "List the Patroni members for a given Patroni", "[CLUSTER_NAMES]...", 0, -1, false,

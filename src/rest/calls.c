@@ -21,6 +21,7 @@
 
 #include "base/clock.h"
 #include "command/move.h"
+#include "node/host_admit.h"
 #include "rest/restart.h"
 
 #define CONFIG_MS	   15000
@@ -257,7 +258,7 @@ start_config(SupervisorEnd *end, Command *command, const json_t *body, Answer *a
 	command->ops = &edit_config_ops;
 	command->timeout_ms = CONFIG_MS;
 	command->arguments = json_pack("{s:O, s:b}", "patch", body, "replace", !is_patch);
-	return host_submit(end->host, command) != 0 || respond_now(answer, 503, TOO_MANY);
+	return host_admit(end->host, command) != 0 || respond_now(answer, 503, TOO_MANY);
 }
 
 static bool
@@ -270,7 +271,7 @@ start_move(SupervisorEnd *end, Command command, const json_t *body, Answer *answ
 		return false;
 	command.ops = &switchover_ops;
 	command.state = &move;
-	return host_submit(end->host, &command) != 0 || respond_now(answer, 503, TOO_MANY);
+	return host_admit(end->host, &command) != 0 || respond_now(answer, 503, TOO_MANY);
 }
 
 static bool
@@ -302,6 +303,7 @@ start_relay(SupervisorEnd *end, Command command, const json_t *body, Answer *ans
 	const ClusterView *view = host_view(end->host);
 	Relay relay = { .end = end, .give_up_ms = clock_now_ms() + COMMAND_MS };
 	RestResult result;
+	bool is_override = json_is_true(json_object_get(body, "override"));
 	bool is_valid = true;
 
 	if (command.recipient.tag == REST_RESTART)
@@ -318,7 +320,7 @@ start_relay(SupervisorEnd *end, Command command, const json_t *body, Answer *ans
 	command.ops = &relay_ops;
 	command.request = relay.restart.command;
 	command.state = &relay;
-	if (host_submit(end->host, &command) == 0)
+	if ((is_override ? host_submit(end->host, &command) : host_admit(end->host, &command)) == 0)
 		return respond_now(answer, 503, TOO_MANY);
 	baton_say(end->host, 1, NULL, "received a REST API request: %s%s",
 			  command_kind_of(command.request.kind)->name,
@@ -344,7 +346,7 @@ start_named(SupervisorEnd *end, const Command *given, const char *name, const js
 	}
 	command.recipient = given->recipient;
 	command.timeout_ms = given->timeout_ms;
-	return host_submit(end->host, &command) != 0 || respond_now(answer, 503, TOO_MANY);
+	return host_admit(end->host, &command) != 0 || respond_now(answer, 503, TOO_MANY);
 }
 
 static bool

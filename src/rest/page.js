@@ -79,6 +79,8 @@ function setStale(isStale) {
 
 function showOverview() {
 	const { health, node, cluster } = overview;
+	const hasReason = code => health.reasons.some(reason => reason.code === code);
+	const mayResume = hasReason('paused') || !hasReason('operation');
 	const startsWithName = health.members.some(member => health.summary.startsWith(`${member.name} `));
 
 	members = listMembers(overview);
@@ -86,8 +88,8 @@ function showOverview() {
 	show('#scope', node.scope, overview.citus && `, group ${overview.citus.group}`);
 	show('#source', `Served by ${node.name}, version ${node.version}. Updated `, time(overview.clock_ms), '.');
 	show('#cluster-actions', overview.restricted && overview.login.asks_for_password && actionButton('login', 'Log in'),
-		health.leader && overview.operation?.state !== 'running' && actionButton('rolling-restart', 'Rolling restart'),
-		cluster && (cluster.pause ? actionButton('resume', 'Resume') : actionButton('pause', 'Pause')));
+		health.leader && !hasReason('operation') && overview.operation?.state !== 'running' && actionButton('rolling-restart', 'Rolling restart'),
+		cluster && (cluster.pause ? mayResume && actionButton('resume', 'Resume') : actionButton('pause', 'Pause')));
 	showVerdict(health.verdict, `${startsWithName ? health.summary : capitalized(health.summary)}.`, [...health.reasons, ...health.notes]);
 	showCounts(health);
 	showCitus(overview);

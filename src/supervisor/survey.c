@@ -25,6 +25,7 @@
 #include "dcs/port_probe.h"
 #include "dcs/server_survey.h"
 #include "ha/takeover_fitness.h"
+#include "node/host_admit.h"
 #include "node/host_witness.h"
 #include "node/peers.h"
 #include "node/roster_keeper.h"
@@ -313,6 +314,7 @@ compute_verdict(const Survey *survey)
 		.scope = settings->scope,
 		.view = host_view(supervisor->host),
 		.roster = host_key(supervisor->host, ROSTER_KEY, &roster) ? roster.value : NULL,
+		.operation_keys = host_operation_keys(supervisor->host),
 		.is_dcs_reachable = host_store_is_reachable(supervisor->host),
 		.servers = server_survey_result(survey->servers),
 		.leader = unasked.name[0] != '\0' && strcmp(survey->report.name, unasked.name) == 0

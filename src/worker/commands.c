@@ -2,7 +2,7 @@
  *
  * commands.c
  *      Commands that people give in SQL: from the queue in shared memory to
- *      host_submit(), and their answers back.
+ *      host_admit(), and their answers back.
  *
  * Every command that is taken is answered exactly once.  Names and arguments
  * are listed in shared.h.
@@ -10,6 +10,7 @@
  */
 #include "postgres.h"
 
+#include "node/host_admit.h"
 #include "worker/worker.h"
 
 #include <stdlib.h>
@@ -80,7 +81,7 @@ command_begin(Worker *worker, const SharedCommand *request)
 	command.recipient = (Recipient) {answer_backend, NULL, request->id};
 	if (!is_valid)
 		refuse(request->id, ANSWER_INVALID, error.message, NULL);
-	else if (host_submit(worker->host, &command) == 0)
+	else if (host_admit(worker->host, &command) == 0)
 		refuse(request->id, ANSWER_NO_RESOURCES, "too many commands are in progress",
 			   "Try again later.");
 }

@@ -386,7 +386,7 @@ inject(Fault fault)
 		world.servers[(world.primary + 1) % world.n_servers].is_dead = true;
 	else if (fault == CANCEL)
 	{
-		text = rolling_cancel(&world.view, world.now_ms, &answer);
+		text = rolling_cancel(&world.view, NULL, world.now_ms, &answer);
 		put_key(ROLLING_KEY, text);
 		free(text);
 	}

@@ -18,6 +18,7 @@
 #include "config/config_internal.h"
 #include "config/hba_members.h"
 #include "config/node_list.h"
+#include "ctl/admit.h"
 #include "ctl/cmd_store.h"
 #include "ctl/node/node_groups.h"
 #include "ctl/node/node_plan.h"
@@ -236,6 +237,18 @@ write_list(Nodes *nodes)
 	return outcome;
 }
 
+/* The old node may be given by its address. */
+static bool
+is_admitted(const Nodes *nodes, const NodeChange *change)
+{
+	Error ignored;
+
+	if (change->old == NULL)
+		return admit(nodes->ctl, nodes->cluster, INTENT_NODE_ADD, NULL);
+	return admit(nodes->ctl, nodes->cluster, INTENT_NODE_REMOVE,
+				 text_of(node_plan_find(nodes->list, "nodes", change->old, &ignored), "name"));
+}
+
 /* The cluster is read again after the question, because it may have changed meanwhile. */
 static bool
 make_change(Nodes *nodes, const NodeChange *change)
@@ -248,6 +261,8 @@ make_change(Nodes *nodes, const NodeChange *change)
 		DcsOutcome outcome;
 		Error error;
 
+		if (!is_admitted(nodes, change))
+			return false;
 		if (!node_plan_change(nodes->list, change, &nodes->facts, &error))
 			return ctl_report(&error);
 		if (number_of(nodes->list, "serial") == serial)

@@ -14,11 +14,10 @@
 #include <string.h>
 
 #include "cluster/text.h"
-#include "command/rolling.h"
 #include "config/config_internal.h"
 #include "config/node_list.h"
+#include "ctl/admit.h"
 #include "ctl/cluster_health.h"
-#include "ctl/upgrade/upgrade.h"
 
 #define DEFAULT_TIMEOUT_S 300
 #define PASSWORD_DIGITS	  32
@@ -76,19 +75,6 @@ configuration_allows(Rotate *rotate)
 	return true;
 }
 
-/* Either can bring back data that has the old passwords. */
-static bool
-is_restoring_or_upgrading(const Store *store)
-{
-	json_t *record = rolling_read(store_view(store));
-	json_t *upgraded = agent_get_key(store, UPGRADE_KEY);
-	bool result = upgraded != NULL || (rolling_is_running(record) && rolling_has_agents(record));
-
-	json_decref(record);
-	json_decref(upgraded);
-	return result;
-}
-
 static bool
 cluster_allows(Rotate *rotate)
 {
@@ -97,9 +83,9 @@ cluster_allows(Rotate *rotate)
 	bool is_paused = ctl_setting_is_on(config, "pause");
 
 	json_decref(config);
-	if (rotation_next_role(rotate->state) == NULL && is_restoring_or_upgrading(rotate->store))
-		return refuse(rotate, "during a restore or an unfinished upgrade",
-					  "Wait for it, or run \"patroni_ctl upgrade finish\".");
+	if (rotation_next_role(rotate->state) == NULL &&
+		!admit_now(rotate->ctl, INTENT_ROTATE, false, &rotate->error))
+		return false;
 	if (is_paused)
 		return refuse(rotate, "while the cluster is paused", "Run \"patroni_ctl resume\" first.");
 	for (int i = 0; i < view->n_members; i++)
@@ -228,7 +214,7 @@ survey_holders(Rotate *rotate, const char *request, bool needs_all)
 	return ok && finds_own_copy(rotate);
 }
 
-/* The request is published with its first step. */
+/* The caller publishes the request. */
 static bool
 start_request(Rotate *rotate, const char *request)
 {
@@ -312,6 +298,16 @@ forget_request(Rotate *rotate)
 	json_object_del(rotate->state, "request");
 }
 
+static void
+withdraw_request(Rotate *rotate)
+{
+	if (strcmp(text_of(rotate->state, "request"), "all") == 0)
+		json_object_del(rotate->state, "revoked");
+	json_object_del(rotate->state, "change");
+	forget_request(rotate);
+	(void) !rotate_publish(rotate);
+}
+
 /* Before ROTATION_SWITCH, no holder depends on the change.  Keeps Rotate.error; returns false. */
 static bool
 cancel_request(Rotate *rotate)
@@ -319,14 +315,23 @@ cancel_request(Rotate *rotate)
 	Error reason = rotate->error;
 
 	if (rotate_drop_temporary(rotate))
-	{
-		if (strcmp(text_of(rotate->state, "request"), "all") == 0)
-			json_object_del(rotate->state, "revoked");
-		json_object_del(rotate->state, "change");
-		forget_request(rotate);
-		(void) !rotate_publish(rotate);
-	}
+		withdraw_request(rotate);
 	rotate->error = reason;
+	return false;
+}
+
+/* Publish a new request, and withdraw it if a conflicting operation has begun meanwhile. */
+static bool
+publish_request(Rotate *rotate)
+{
+	Error why;
+
+	if (!rotate_publish(rotate))
+		return false;
+	if (admit_now(rotate->ctl, INTENT_ROTATE, true, &why))
+		return true;
+	withdraw_request(rotate);
+	rotate->error = why;
 	return false;
 }
 
@@ -430,7 +435,8 @@ rotate_passwords(Rotate *rotate, const char *request)
 	/* a node that was removed meanwhile knows the new passwords */
 	if (strcmp(request, "all") == 0 && has_unrevoked(rotate))
 		is_repeated = false;
-	if (!is_repeated && !(start_request(rotate, request) && complete_request(rotate)))
+	if (!is_repeated &&
+		!(start_request(rotate, request) && publish_request(rotate) && complete_request(rotate)))
 		return false;
 	print_outcome(rotate, request);
 	return true;

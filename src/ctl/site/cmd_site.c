@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "ctl/admit.h"
 #include "ctl/site/witness.h"
 #include "ha/facts.h"
 #include "ha/patience.h"
@@ -176,10 +177,13 @@ change_site(const Ctl *ctl, Witness *witness, SiteRequest *request)
 									   : TIMEOUT_S * INT64_C(1000) + witness->view.lease.ttl_ms;
 	int64_t until_ms = clock_now_ms() + timeout_ms;
 	int64_t asked_ms;
+	Error why;
 
 	if (witness->store == NULL)
 		return refuse(request, "needs the witness DCS", witness->problem.message,
 					  "Start a majority of its servers.");
+	if (!request->is_failover && !admit_now(ctl, INTENT_SITE_SWITCHOVER, false, &why))
+		return ctl_report(&why);
 	if (!make_request(witness, request, until_ms))
 		return false;
 	asked_ms = clock_now_ms();

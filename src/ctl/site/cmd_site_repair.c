@@ -4,7 +4,7 @@
  *      site-rebuild and site-move-witness: replace the data of the standby site, or the witness.
  *
  * Both pause their site, which rules out elections and site failovers, and resume it at the end.
- * They keep no state of their own, so an interrupted command is continued by running it again.
+ * A claim (claim.c) protects the pause.  An interrupted command is continued by running it again.
  *-------------------------------------------------------------------------
  */
 #include <stdlib.h>
@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "cluster/verdict_sites.h"
+#include "ctl/admit.h"
 #include "ctl/site/witness.h"
 
 #define STEP_TIMEOUT_S 600 /* for each step, apart from the copies */
@@ -19,6 +20,7 @@
 typedef struct Repair
 {
 	Ctl *ctl;
+	OperationId operation;
 	CtlCluster *cluster;		   /* owned; as last read */
 	const CtlGroup *group;		   /* of that cluster */
 	char copied[CLUSTER_NAME_MAX]; /* the member that clones the other site; "" = none */
@@ -68,12 +70,33 @@ all_are_paused(const Repair *repair)
 }
 
 static bool
-set_pause(Repair *repair, bool is_paused)
+pause_site(Repair *repair, Intent intent)
 {
 	return read_cluster(repair) &&
-		   (group_is_paused(repair->group) == is_paused ||
-			cluster_set_pause(repair->cluster, is_paused)) &&
-		   (!is_paused || wait_until(repair, all_are_paused, "all members are paused"));
+		   claim_pause(repair->ctl, repair->cluster, repair->operation, intent) &&
+		   wait_until(repair, all_are_paused, "all members are paused");
+}
+
+static bool
+has_claim(const Repair *repair)
+{
+	return repair->cluster != NULL && claim_operation(repair->cluster) == repair->operation;
+}
+
+/* A rebuild needs an election, and so has asked for consent to end any pause. */
+static bool
+resume_site(Repair *repair)
+{
+	if (!read_cluster(repair))
+		return false;
+	if (group_is_paused(repair->group))
+	{
+		if (repair->operation != OPERATION_SITE_REBUILD && !claim_owns_pause(repair->cluster))
+			puts("This site was paused before, and stays paused until \"patroni_ctl resume\".");
+		else if (!cluster_set_pause(repair->cluster, false))
+			return false;
+	}
+	return !has_claim(repair) || claim_release(repair->cluster);
 }
 
 static SiteMirror
@@ -105,8 +128,13 @@ open_witness(const Ctl *ctl, const char *scope)
 static int
 finish(Repair *repair, bool ok)
 {
-	if (!ok && repair->group != NULL && group_is_paused(repair->group))
-		fputs("This site is paused. To end that without the command: patroni_ctl resume\n", stderr);
+	/* an earlier run may have been interrupted just after the resume */
+	if (ok && has_claim(repair))
+		ok = claim_release(repair->cluster);
+	else if (has_claim(repair))
+		fputs(
+			"This site is paused. To end that without the command: patroni_ctl resume --override\n",
+			stderr);
 	witness_close(repair->old_witness);
 	witness_close(repair->new_witness);
 	cluster_unload(repair->cluster);
@@ -171,7 +199,7 @@ clone_other_site(Repair *repair)
 {
 	CtlMember *member;
 
-	if (!set_pause(repair, true))
+	if (!pause_site(repair, INTENT_SITE_REBUILD))
 		return false;
 	member = choose_member(repair->group);
 	if (member == NULL)
@@ -228,7 +256,7 @@ rebuild(Repair *repair)
 					 leader_receives_wal(repair) ? "the members that receive no WAL"
 												 : "all members with a copy of the primary site"))
 		return ctl_refuse("Aborted");
-	return (leader_receives_wal(repair) || clone_other_site(repair)) && set_pause(repair, false) &&
+	return (leader_receives_wal(repair) || clone_other_site(repair)) && resume_site(repair) &&
 		   wait_until(repair, leader_receives_wal, "the leader streams from the primary site") &&
 		   clone_leader(repair) && wait_until(repair, all_receive_wal, "all members stream") &&
 		   puts("Success: all members of this site receive WAL") >= 0;
@@ -238,7 +266,7 @@ rebuild(Repair *repair)
 int
 command_site_rebuild(Ctl *ctl)
 {
-	Repair repair = { .ctl = ctl };
+	Repair repair = { .ctl = ctl, .operation = OPERATION_SITE_REBUILD };
 
 	return finish(&repair, read_cluster(&repair) && rebuild(&repair));
 }
@@ -283,16 +311,15 @@ move_witness(Repair *repair)
 	if (new_witness_is_used(repair) && !group_is_paused(repair->group))
 		return puts("Nothing to do: that witness has the site lease") >= 0;
 	if (!repair->ctl->flags[OPTION_FORCE] &&
-		!ctl_confirm(
-			"This site is paused until both sites have moved, and then resumed. Continue?"))
+		!ctl_confirm("This site is paused until both sites have moved. Continue?"))
 		return ctl_refuse("Aborted");
-	if (!set_pause(repair, true) ||
+	if (!pause_site(repair, INTENT_WITNESS_MOVE) ||
 		!wait_until(repair, old_witness_is_paused, "the old witness DCS has recorded the pause"))
 		return false;
 	puts("Now set the new witness DCS in the file of each member of both sites and reload it, the "
 		 "primary last.");
 	return wait_until(repair, new_witness_is_used, "both sites have reached the new witness DCS") &&
-		   set_pause(repair, false) && puts("Success: both sites use the new witness DCS") >= 0;
+		   resume_site(repair) && puts("Success: both sites use the new witness DCS") >= 0;
 }
 
 /* Move to the witness of the configuration file in the argument.  Returns the exit code. */
@@ -300,7 +327,7 @@ int
 command_site_move_witness(Ctl *ctl)
 {
 	Ctl new_ctl = { .program = ctl->program, .command = ctl->command };
-	Repair repair = { .ctl = ctl };
+	Repair repair = { .ctl = ctl, .operation = OPERATION_WITNESS_MOVE };
 	bool ok;
 
 	new_ctl.values[OPTION_CONFIG_FILE] = ctl->words[0];

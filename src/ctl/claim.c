@@ -1,0 +1,102 @@
+/*-------------------------------------------------------------------------
+ *
+ * claim.c
+ *      Records an operation that patroni_ctl executes itself, in a paused cluster.
+ *
+ * The claim (cluster/operations.h) is written before the pause and deleted after it.  If the process
+ * dies, the same command takes the claim over, or "resume --override" deletes it.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/admit.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "command/rolling.h"
+#include "ctl/agent.h"
+#include "ctl/cluster_health.h"
+
+/* The operation that has the claim; OPERATION_COUNT if there is none. */
+OperationId
+claim_operation(const CtlCluster *cluster)
+{
+	json_t *claim = agent_get_key(cluster->store, OPERATION_CLAIM_KEY);
+	OperationId id = operation_of_record(claim);
+
+	json_decref(claim);
+	return id;
+}
+
+/* Has that operation paused the cluster, rather than an operator before it? */
+bool
+claim_owns_pause(const CtlCluster *cluster)
+{
+	json_t *claim = agent_get_key(cluster->store, OPERATION_CLAIM_KEY);
+	bool owns_pause = json_is_true(json_object_get(claim, "owns_pause"));
+
+	json_decref(claim);
+	return owns_pause;
+}
+
+/* Delete the claim as it was last seen, if there is one.  Prints errors. */
+bool
+claim_release(const CtlCluster *cluster)
+{
+	ClusterKey key;
+	Error error;
+
+	return !cluster_find_key(cluster, OPERATION_CLAIM_KEY, &key) ||
+		   store_write(cluster->store, DCS_DELETE, OPERATION_CLAIM_KEY, NULL, key.version,
+					   &error) == DCS_DONE ||
+		   ctl_refuse("could not record the end of the operation, run the command again: %s",
+					  error.message);
+}
+
+static bool
+write_claim(const CtlCluster *cluster, OperationId id, bool owns_pause)
+{
+	char host[HOST_NAME_MAX + 1] = "";
+	DcsOutcome outcome;
+	ClusterKey key;
+	json_t *claim;
+	Error error;
+	char *text;
+
+	if (!cluster_find_key(cluster, OPERATION_CLAIM_KEY, &key))
+		key.version = 0;
+	(void) gethostname(host, sizeof(host) - 1);
+	claim =
+		json_pack("{s:s, s:o?, s:b}", "operation", operation_table[id].stored, "owner",
+				  json_sprintf("process %d on %s", (int) getpid(), host), "owns_pause", owns_pause);
+	rolling_set_time(claim, "started_at", clock_wall_ms());
+	text = json_dumps(claim, JSON_COMPACT);
+	json_decref(claim);
+	if (text == NULL)
+		return ctl_refuse("out of memory");
+	outcome = store_write(cluster->store, key.version != 0 ? DCS_PUT : DCS_CREATE,
+						  OPERATION_CLAIM_KEY, text, key.version, &error);
+	free(text);
+	return outcome == DCS_DONE ||
+		   ctl_refuse("could not record the operation, run the command again: %s",
+					  outcome == DCS_LOST_RACE ? "another one has just begun" : error.message);
+}
+
+/* Write the claim or take it over, and pause the cluster unless it is paused.  Prints errors. */
+bool
+claim_pause(Ctl *ctl, const CtlCluster *cluster, OperationId id, Intent intent)
+{
+	bool is_paused = group_is_paused(&cluster->groups[0]);
+	bool is_new = claim_operation(cluster) != id;
+	Error why;
+
+	if (!admit(ctl, cluster, intent, NULL) ||
+		!write_claim(cluster, id, !is_paused || (!is_new && claim_owns_pause(cluster))))
+		return false;
+	if ((!is_new || admit_now(ctl, intent, true, &why) || ctl_report(&why)) &&
+		(is_paused || cluster_set_pause(cluster, true)))
+		return true;
+	if (is_new)
+		(void) claim_release(cluster);
+	return false;
+}

@@ -1,0 +1,103 @@
+/*-------------------------------------------------------------------------
+ *
+ * host_admit.c
+ *      Admits the commands of SQL and REST by the table of operations.
+ *
+ * Those that run patroni_ctl are admitted there (ctl/admit.c).
+ *-------------------------------------------------------------------------
+ */
+#include "node/host_admit.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cluster/text.h"
+#include "command/move.h"
+#include "command/rolling.h"
+#include "node/host_internal.h"
+
+/* The keys as last seen, borrowed until the DCS client runs again. */
+OperationKeys
+host_operation_keys(const Host *host)
+{
+	OperationKeys keys = { 0 };
+	ClusterKey key;
+
+	for (int i = 0; host->dcs != NULL && dcs_key(host->dcs, i, &key); i++)
+		operation_keys_take(&keys, &key);
+	return keys;
+}
+
+/* See command/edit_config.c for the arguments. */
+static bool
+ends_pause(const json_t *arguments)
+{
+	const json_t *whole = json_object_get(arguments, "config");
+	const json_t *pause =
+		json_object_get(whole != NULL ? whole : json_object_get(arguments, "patch"), "pause");
+	bool is_paused = false;
+
+	if (pause == NULL)
+		return json_is_true(json_object_get(arguments, "replace"));
+	return !value_to_bool(pause, &is_paused) || !is_paused;
+}
+
+static Intent
+intent_of(const Command *command)
+{
+	if (command->ops == &edit_config_ops)
+		return ends_pause(command->arguments) ? INTENT_RESUME : INTENT_OTHER;
+	if (command->ops == &rolling_cancel_ops)
+		return INTENT_CANCEL_ROLLING;
+	if (command->ops == &rolling_begin_ops)
+		return rolling_intent(text_of(command->arguments, "operation"), NULL);
+	if (command->ops == &switchover_ops)
+	{
+		const Move *move = command->state; /* only REST gives one */
+
+		return (move != NULL ? move->is_switchover : command->request.kind == HA_COMMAND_SWITCHOVER)
+				   ? INTENT_SWITCHOVER
+				   : INTENT_OTHER;
+	}
+	return command->request.kind == HA_COMMAND_REINITIALIZE ? INTENT_REINIT : INTENT_OTHER;
+}
+
+static CommandStep
+answer_refusal(Command *command, const CommandNode *node, Answer *answer)
+{
+	const Error *why = command->state;
+
+	answer_set(answer, ANSWER_IN_USE, why->message, why->detail, why->hint);
+	answer->status = 409;
+	snprintf(answer->text, sizeof(answer->text), "%.60s: %.280s %.160s", why->message, why->detail,
+			 why->hint);
+	node->event(node->context, "operation", "refused: ", why->message);
+	return COMMAND_END;
+}
+
+/*
+ * As host_submit(), for an operator's command.  If an operation in progress forbids it, the answer
+ * is that refusal.  Keys of an unreachable DCS may be outdated, and forbid nothing.
+ */
+uint64_t
+host_admit(Host *host, const Command *command)
+{
+	static const CommandOps refusal_ops = {
+		.first = COMMAND_CHECK,
+		.state_size = sizeof(Error),
+		.check = answer_refusal,
+	};
+	const char *member =
+		command->request.member[0] != '\0' ? command->request.member : host->settings.name;
+	OperationKeys keys = host_operation_keys(host);
+	Command refusal = *command;
+	Operations operations;
+	Error why;
+
+	operations_read(&operations, host_store_is_reachable(host) ? host_view(host) : NULL, &keys);
+	if (operations_admit(&operations, intent_of(command), member, &why))
+		return host_submit(host, command);
+	refusal.ops = &refusal_ops;
+	refusal.state = &why;
+	return host_submit(host, &refusal);
+}
