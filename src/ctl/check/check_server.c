@@ -19,7 +19,7 @@
 #include "postgres/archive_backlog.h"
 #include "postgres/session.h"
 
-#define RELOAD		"patroni_ctl reload $"
+#define RELOAD "patroni_ctl reload $"
 
 /* In front of each question: what is known of the member otherwise. */
 #define GIVEN \
