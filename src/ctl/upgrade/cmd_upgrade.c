@@ -13,7 +13,6 @@
 #include "cluster/roster.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
-#include "config/rotation.h"
 
 #define TIMEOUT_S			 60
 #define WRITE_TRIES			 10 /* the agents write the same key */
@@ -99,20 +98,6 @@ add_members(const Request *request, const json_t *held)
 	return ok;
 }
 
-/* During a rotation, the members log in with a temporary role. */
-static bool
-are_passwords_settled(const Request *request)
-{
-	json_t *secrets = agent_get_key(request->store, ROTATION_KEY);
-	bool ok =
-		json_object_get(secrets, "request") == NULL ||
-		ctl_refuse("a password rotation is unfinished: run \"patroni_ctl rotate-password %s\"",
-				   text_of(secrets, "request"));
-
-	json_decref(secrets);
-	return ok;
-}
-
 static bool
 is_cluster_ready(const Request *request)
 {
@@ -165,8 +150,8 @@ prepare_upgrade(const Request *request)
 		return ctl_refuse("--to must be a major version of PostgreSQL, 16 or later");
 	if (request->upgraded != NULL)
 		return refuse("the last upgrade is not finished", "Run \"patroni_ctl upgrade finish\".");
-	if (!is_cluster_ready(request) || !are_passwords_settled(request) ||
-		!add_members(request, NULL) || (keep != NULL && !may_keep(request, keep)))
+	if (!is_cluster_ready(request) || !add_members(request, NULL) ||
+		(keep != NULL && !may_keep(request, keep)))
 		return false;
 	add_setting(request, "parameters", "archive_command", ctl->values[OPTION_ARCHIVE_COMMAND]);
 	add_setting(request, "recovery_conf", "restore_command", ctl->values[OPTION_RESTORE_COMMAND]);
