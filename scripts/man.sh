@@ -43,7 +43,7 @@ help() {
 		}'
 }
 
-commands=$("$program" --help | sed -n '/^Commands:/,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p')
+commands=$("$program" --help | sed -n '/^Commands:/,$s/^  \([a-z][a-z-]*\) .*/\1/p')
 
 printf '.TH %s %s "" "patroni_bgw %s"\n' "$(echo "$name" | tr a-z A-Z)" "$section" "$("$program" --version | sed 's/.* //')"
 printf '.SH NAME\n%s \\- %s\n.SH DESCRIPTION\n' "$name" "$purpose"

@@ -148,6 +148,7 @@ my %is_ctl_used = map { /^(\S+)/ => 1 } @ctl_used;
 
 ok($template{switchover} eq '' && $template{forget} && $is_call{'POST /restart'} && (grep { $_ eq 'list' } @ctl_commands),
 	'the tables and the help were read');
+is(join("\n", sort @ctl_commands), (PatroniCluster::run_command([ qw(patroni_ctl __complete), '' ]))[1], 'the help lists every command once');
 
 none('row of the command table that this test does not list', grep { !$command{$_} } keys %template);
 none('listed command without a row', grep { !exists $template{$_} } keys %command);

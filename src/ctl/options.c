@@ -18,6 +18,26 @@
 
 #define HELP_WIDTH 78
 
+/* A group of commands in the output of --help.  Only the agents belong to none. */
+typedef struct Topic
+{
+	const char *heading;
+	const char *commands;
+} Topic;
+
+static const Topic topics[] = {
+	{ "Commands", "list check switchover restart reload show-config edit-config pause resume" },
+	{ "Inspection", "explain events history topology dsn query version" },
+	{ "Failures and repairs", "failover reinit discard forget flush" },
+	{ "Backups and upgrades", "backup restore upgrade adopt" },
+	{ "Nodes, proxies and the DCS", "setup node proxy store detach" },
+	{ "The whole cluster", "stop-cluster start-cluster remove" },
+	{ "Passwords and certificates", "rotate-password show-password renew-certificate" },
+	{ "Two sites", "site-switchover site-failover site-rebuild site-move-witness site-leave" },
+	{ "Standby clusters", "promote-cluster demote-cluster" },
+	{ NULL, NULL },
+};
+
 /* Walk over the names of an option; "hidden" ones stand behind a "|". */
 static bool
 next_name(const char **p, char name[40], bool *is_hidden)
@@ -173,6 +193,22 @@ print_options(const CtlOption *options)
 	}
 }
 
+static void
+print_topic(const Topic *topic)
+{
+	const char *p = topic->commands;
+	char name[40];
+	bool is_hidden = false;
+
+	printf("\n%s:\n", topic->heading);
+	while (next_name(&p, name, &is_hidden))
+	{
+		const char *help = ctl_find_command(name)->help;
+
+		printf("  %-17s  %.*s\n", name, (int) strcspn(help, ".\n"), help);
+	}
+}
+
 static int
 print_help(const Ctl *ctl)
 {
@@ -187,14 +223,8 @@ print_help(const Ctl *ctl)
 	puts("\n  Manage a PostgreSQL cluster of patroni_bgw or Patroni: list its members,\n"
 		 "  switch over, restart, pause, and edit the dynamic configuration.");
 	print_options(ctl_global_options);
-	puts("\nCommands:");
-	for (const CtlCommand *command = ctl_commands; command->name != NULL; command++)
-	{
-		int first_line = (int) strcspn(command->help, ".\n");
-
-		if (strstr(command->name, "-agent") == NULL)
-			printf("  %-16s %.*s\n", command->name, first_line, command->help);
-	}
+	for (const Topic *topic = topics; topic->heading != NULL; topic++)
+		print_topic(topic);
 	printf("\n%s COMMAND --help describes a command; the manual is docs/reference/ctl.md.\n",
 		   ctl->program);
 	return CTL_EXIT_OK;

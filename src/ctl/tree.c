@@ -82,7 +82,7 @@ const CtlOption ctl_global_options[] = {
 	  "PATRONICTL_CONFIG_FILE. A member's own file will do.",
 	  NULL, false },
 	{ OPTION_DCS_URL, "-d, --dcs-url, --dcs", "TEXT",
-	  "The store, as etcd3://HOST:PORT/NAMESPACE; also DCS_URL", NULL, false },
+	  "The DCS, as etcd3://HOST:PORT/NAMESPACE; also DCS_URL", NULL, false },
 	{ OPTION_INSECURE, "-k, --insecure", NULL, "Allow connections to SSL sites without certs", NULL,
 	  false },
 	{ OPTION_LAYOUT, "--layout", "TEXT",
@@ -490,7 +490,7 @@ const CtlCommand ctl_commands[] = {
 	  "data directory, the data before a restore, and that of a failed bootstrap. "
 	  "\"check\" lists them.",
 	  "", 0, 0, false, false, promote_options, command_discard },
-	{ "dsn", "Generate a dsn for the provided member, defaults to a dsn of the leader", CLUSTER, 0,
+	{ "dsn", "Print the connection string of a member, by default that of the leader", CLUSTER, 0,
 	  1, true, false, dsn_options, command_dsn },
 	{ "edit-config",
 	  "Edit cluster configuration.\nWithout -s, -p, --apply and --replace $EDITOR is started. The "
@@ -508,7 +508,7 @@ const CtlCommand ctl_commands[] = {
 	  "The user is that of -U, else postgresql.authentication.superuser of the configuration "
 	  "file, else as for psql.",
 	  CLUSTER, 0, 1, true, true, explain_options, command_explain },
-	{ "failover", "Failover to a replica.\nWhat the replica has not received is lost.", CLUSTER, 0,
+	{ "failover", "Promote a standby.\nWhat the replica has not received is lost.", CLUSTER, 0,
 	  1, true, false, failover_options, command_failover },
 	{ "flush", "Discard scheduled events", "CLUSTER_NAME [MEMBER_NAMES]... {restart|switchover}", 2,
 	  -1, true, false, flush_options, command_flush },
@@ -519,7 +519,7 @@ const CtlCommand ctl_commands[] = {
 	  "CLUSTER_NAME MEMBER_NAME...", 2, -1, true, true, forget_options, command_forget_members },
 	{ "history", "Show the history of failovers/switchovers", CLUSTER, 0, 1, true, true,
 	  history_options, command_history },
-	{ "list", "List the Patroni members for a given Patroni", "[CLUSTER_NAMES]...", 0, -1, false,
+	{ "list", "List the members, with the cluster's health", "[CLUSTER_NAMES]...", 0, -1, false,
 	  false, list_options, command_list },
 	{ "node",
 	  "Show, add, remove or replace nodes.\nThe forms are: list; add ADDRESS; remove NODE; replace "
@@ -529,7 +529,7 @@ const CtlCommand ctl_commands[] = {
 	  "that was added: patroni_ctl node export NODE | ssh ADDRESS patroni_ctl node join",
 	  "[list|add|remove|replace|export|join] [NODE] [ADDRESS]", 0, 3, false, true, node_options,
 	  command_node },
-	{ "pause", "Disable auto failover", CLUSTER, 0, 1, true, true, pause_options, command_pause },
+	{ "pause", "Enter maintenance mode", CLUSTER, 0, 1, true, true, pause_options, command_pause },
 	{ "promote-cluster", "Promote cluster, make it run standalone", CLUSTER, 0, 1, true, false,
 	  promote_options, command_promote_cluster },
 	{ "proxy",
@@ -537,7 +537,7 @@ const CtlCommand ctl_commands[] = {
 	  "update it: patroni_ctl proxy add TYPE ADDRESS | ssh ADDRESS sh",
 	  "[list|add|remove] [pgbouncer|haproxy] [ADDRESS]", 0, 3, false, true, proxy_options,
 	  command_proxy },
-	{ "query", "Query a Patroni PostgreSQL member", CLUSTER, 0, 1, true, false, query_options,
+	{ "query", "Run an SQL statement on a member", CLUSTER, 0, 1, true, false, query_options,
 	  command_query },
 	{ "reinit", "Reinitialize cluster member.\nIts data directory is replaced by a new clone.",
 	  CLUSTER_MEMBERS, 1, -1, true, false, reinit_options, command_reinit },
@@ -561,7 +561,7 @@ const CtlCommand ctl_commands[] = {
 	  CLUSTER, 0, 1, true, false, restore_options, command_restore },
 	{ "restore-agent", "Execute a restore on this member; the supervisor runs this.", "", 0, 0,
 	  false, false, promote_options, command_restore_agent },
-	{ "resume", "Resume auto failover", CLUSTER, 0, 1, true, true, resume_options, command_resume },
+	{ "resume", "Leave maintenance mode", CLUSTER, 0, 1, true, true, resume_options, command_resume },
 	{ "rotate-password",
 	  "Change a system password on all nodes.\nROLE is superuser, replication, rewind, restapi, "
 	  "dcs "
@@ -610,9 +610,9 @@ const CtlCommand ctl_commands[] = {
 	  "that are no longer configured, and frees space. move migrates the running cluster to the "
 	  "DCS that FILE configures.",
 	  "[show|repair|move] [FILE]", 0, 2, false, false, store_options, command_store },
-	{ "switchover", "Switchover to a replica", CLUSTER, 0, 1, true, false, switchover_options,
+	{ "switchover", "Switch over to a standby", CLUSTER, 0, 1, true, false, switchover_options,
 	  command_switchover },
-	{ "topology", "Prints ASCII topology for given cluster", "[CLUSTER_NAMES]...", 0, -1, false,
+	{ "topology", "Show the members as a replication tree", "[CLUSTER_NAMES]...", 0, -1, false,
 	  false, topology_options, command_topology },
 	{ "upgrade",
 	  "Upgrade all members to a new major version of PostgreSQL.\ncheck rehearses it and changes "
