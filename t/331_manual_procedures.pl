@@ -111,7 +111,7 @@ sub upgrade
 	{
 		my ($supervisor, $postmaster) = split /\n/, $hosts->on($host, $pids);
 
-		follow($host, $_) for 'systemctl kill', 'while', 'systemctl start';
+		follow($host, $_) for 'systemctl daemon-reload', 'systemctl kill', 'while', 'systemctl start';
 		like($hosts->on($host, $pids), qr/\A(?!$supervisor\n)[1-9]\d*\n$postmaster\z/, 'only the supervisor is replaced');
 		settle();
 	}

@@ -168,7 +168,7 @@ sub upgrade_servers
 sub test_mixed_releases
 {
 	my ($version) = @_;
-	my $cluster = start_old_cluster($version);
+	my $cluster = start_old_cluster($version, dcs => { ttl => 6, retry_timeout => 2 });
 	my ($writer) = @{ $cluster->{writers} };
 
 	for my $run (1 .. $ENV{RUNS} || 4)

@@ -1,0 +1,141 @@
+# A running cluster from the "setup" of release 1.3.0, with backups, rotated passwords and both proxies in use, is
+# upgraded as docs/upgrade.md describes, while a client writes.  What that release stored remains usable.
+# run as root
+
+use strict;
+use warnings;
+
+use Hosts;
+use ManualPage;
+use PatroniCluster;
+use Proxies;
+use Test::More;
+use TwoReleases;
+
+my $obstacle = Hosts::obstacle();
+
+plan skip_all => "the procedures of the manual need hosts with systemd: $obstacle" if $obstacle;
+plan skip_all => 'HAProxy or PgBouncer is not installed' unless Proxies::are_installed();
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+plan skip_all => 'release 1.3.0 was not built' unless use_old_release('1.3.0');
+
+my $major = Hosts::major();
+my $page = ManualPage->new('docs/upgrade.md', $major);
+my $hosts = Hosts->new;
+my @nodes = (1, 2, 3);
+my $proxy = 21;
+my %port = (pgbouncer => 6432, haproxy => 5000);
+my %psql = map { $_ => "PGPASSWORD=secret psql -XAtq -v ON_ERROR_STOP=1 'host=10.0.0.$proxy port=$port{$_} user=app sslmode=verify-full sslrootcert=main.ca.crt'" }
+  keys %port;
+my $superuser = 'cd /; runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1';
+
+sub soon
+{
+	my ($what, $pattern, @arguments) = @_;
+
+	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = join ' ', $hosts->try_on(@arguments)) =~ $pattern }), $what);
+}
+
+sub settle { my ($when) = @_; return soon("check finds no problem $when", qr/^0 .*Members: 3, problems: 0/s, 1, 'patroni_ctl check || { sleep 2; false; }'); }
+sub is_healthy { my ($host, $when) = @_; return soon("the cluster is healthy $when", qr/Health: healthy \(3 of 3/, $host, 'sleep 1; patroni_ctl list'); }
+sub leader { return $hosts->wait_for('there is a leader', sub { $hosts->on(1, 'patroni_ctl list -f tsv') =~ /\.(\d)\tLeader\trunning/ && $1 }); }
+sub step { my ($host, @starts) = @_; return $hosts->on($host, join ' && ', map { $page->fetch('Upgrading patroni_bgw', $_) } @starts); }
+sub passwords { my ($host) = @_; return $hosts->on($host, join ' && ', map { "patroni_ctl show-password $_" } qw(superuser replication restapi dcs)); }
+
+# Replace the installed files with those in a directory of the host.
+sub install_from
+{
+	my ($host, $directory) = @_;
+
+	return $hosts->on($host, "cd $directory && install -t /usr/bin patroni_supervisor patroni_store patroni_ctl"
+		  . " && install -t /usr/lib/postgresql/$major/lib *.so && install -m 644 -t /usr/share/postgresql/$major/extension *.control");
+}
+
+# --- release 1.3.0 ---
+
+system('cp', '-r', programs_of('old'), "$hosts->{directory}/image/usr/old") == 0 or die "could not copy the old release\n";
+$hosts->boot($_) for @nodes, $proxy;
+for my $host (@nodes)
+{
+	$hosts->on($host, "install -D -t /usr/new /usr/bin/patroni_* /usr/lib/postgresql/$major/lib/patroni_* /usr/share/postgresql/$major/extension/patroni_*");
+	install_from($host, '/usr/old');
+}
+like($hosts->on(1, 'patroni_ctl version'), qr/ 1\.3\.0$/, 'the old release is installed');
+$hosts->on(1, 'patroni_ctl setup --secure --scope demo --members 10.0.0.1,10.0.0.2,10.0.0.3 --clients 10.0.0.0/24 --force'
+	  . ' --backup-repository /var/lib/pgbackrest');
+for my $host (2, 3)
+{
+	$hosts->copy(1, '/etc/patroni_bgw/main.*', $host, '/etc/patroni_bgw');
+	$hosts->on($host, 'patroni_ctl setup --force');
+}
+$hosts->copy(1, '/etc/patroni_bgw/main.ca.crt', $proxy, '/root');
+soon('the cluster is initialized', qr/^ttl:/m, 1, 'sleep 1; patroni_ctl show-config');
+
+# time limits for a busy machine, and no scheduled backup during the test
+$hosts->on(1, join ' -s ', 'patroni_ctl edit-config --force', qw(ttl=60 retry_timeout=20 heartbeat_timeout=25s),
+	'backup.offset=' . (time + 43_200) % 86_400, map { "proxies.pgbouncer.$_" } qw(connect_timeout=5 pause_timeout=60 resume_timeout=600));
+settle('after setup');
+$hosts->on(leader(), $superuser, input => q{CREATE USER app PASSWORD 'secret'; CREATE DATABASE app OWNER app;});
+$hosts->on($proxy, 'systemctl start pgbouncer haproxy');
+$hosts->on($proxy, 'sh', input => $hosts->on(1, "patroni_ctl proxy add $_")) for "pgbouncer 10.0.0.$proxy --databases app", "haproxy 10.0.0.$proxy";
+for my $host (@nodes)
+{
+	soon("node $host has the proxies", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');
+	$hosts->on($host, 'patroni_ctl renew-certificate');
+}
+
+my $first_passwords = passwords(1);
+
+$hosts->on(1, 'patroni_ctl rotate-password all --force');
+
+my $passwords = passwords(1);
+
+isnt($passwords, $first_passwords, 'the old release has rotated the passwords');
+settle('with the old release');
+$hosts->on($proxy, $psql{pgbouncer}, input => 'CREATE TABLE t (i int)');
+$hosts->on(1, 'patroni_ctl backup now');
+
+my @backups = $hosts->on(1, 'patroni_ctl backup list') =~ /\b(\d{8}-\d{6}F\S*)/g or die "no backup is listed\n";
+
+$hosts->on($proxy, "(until [ -e stop ]; do echo 'INSERT INTO t VALUES (1) RETURNING i;'; sleep 0.2; done | $psql{pgbouncer}; echo exit \$?) > written 2>&1 &");
+soon('a client writes through PgBouncer', qr/^0 1/, $proxy, 'cat written');
+
+# --- the upgrade ---
+
+for my $host (@nodes)
+{
+	install_from($host, '/usr/new');
+	step($host, 'systemctl daemon-reload', 'systemctl kill', 'while', 'systemctl start');
+	is_healthy($host, "with the new supervisor on node $host");
+	is(passwords($host), $passwords, "node $host has the rotated passwords");
+}
+like($hosts->on(1, $page->fetch('Upgrading patroni_bgw', 'patroni_ctl restart') . ' --force'), qr/Success/, 'the servers are restarted');
+step(leader(), 'runuser');
+for my $host (@nodes)
+{
+	$hosts->on($host, $page->fetch('Restarting the DCS', 'systemctl restart'));
+	soon("the new DCS server of node $host votes", qr/^0 (?:.*\| (?:leader|voter) ){3}/s, $host, 'sleep 1; patroni_ctl store');
+}
+settle('with the new release');
+
+# --- what the old release stored ---
+
+$hosts->on(1, 'patroni_ctl rotate-password replication --force');
+isnt(passwords(2), $passwords, 'a password is rotated again');
+soon('the client ends', qr/exit/, $proxy, 'touch stop; cat written');
+is($hosts->on($proxy, 'grep -vx 1 written'), 'exit 0', 'it has seen no error');
+
+my $rows = $hosts->on($proxy, 'grep -cx 1 written');
+
+is($hosts->on($proxy, $psql{$_}, input => 'SELECT count(*), pg_is_in_recovery() FROM t'), "$rows|f", "$_ leads to a primary with all rows") for sort keys %psql;
+$hosts->on(leader(), $superuser, input => q{SELECT pg_create_restore_point('upgraded')});
+$hosts->on($proxy, $psql{haproxy}, input => 'DROP TABLE t');
+$hosts->on(1, 'patroni_ctl backup now');
+
+my $listed = $hosts->on(1, 'patroni_ctl backup list');
+
+like($listed, qr/\Q$_\E /, "the backup $_ of the old release is listed") for @backups;
+like($hosts->on(1, "patroni_ctl restore --force --name upgraded --backup $backups[-1]"), qr/Success/, 'one is restored, with the WAL of both releases');
+soon('it has all rows', qr/^0 $rows\b/, $proxy, $psql{pgbouncer}, input => 'SELECT count(*) FROM t');
+
+done_testing();
