@@ -21,6 +21,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -43,6 +45,21 @@ static char answer[65536];
 static size_t body_length;
 static int n_before;
 static bool was_ended; /* the server said that the answer is complete */
+static time_t server_seconds = 1;
+static bool awaits_time_limit;
+
+/*
+ * libevent's timers read the monotonic clock, which only a test advances.  Client and server share
+ * one thread, so on a slow machine a request would otherwise exceed the server's time limit.
+ */
+int
+clock_gettime(clockid_t clock_id, struct timespec *tp)
+{
+	if (clock_id != CLOCK_MONOTONIC && clock_id != CLOCK_MONOTONIC_COARSE)
+		return (int) syscall(SYS_clock_gettime, clock_id, tp);
+	*tp = (struct timespec){ .tv_sec = server_seconds };
+	return 0;
+}
 
 /* ------------------------------------------------------------------------
  * Certificates
@@ -281,6 +298,8 @@ is_waiting(SSL *ssl, int result, int64_t end_ms)
 	assert_true(clock_now_ms() < end_ms);
 	event_base_loop(base, EVLOOP_NONBLOCK);
 	usleep(50);
+	if (awaits_time_limit)
+		server_seconds++;
 	return reason == SSL_ERROR_WANT_READ || reason == SSL_ERROR_WANT_WRITE;
 }
 
@@ -484,7 +503,9 @@ test_reload(void **state)
 	assert_int_equal(serial, 11);
 	/* off, and on again */
 	assert_true(configure(NULL, NULL, NULL));
+	awaits_time_limit = true;
 	assert_int_equal(get(NULL, NULL), 0);
+	awaits_time_limit = false;
 	assert_true(configure("server.crt", "server.key", NULL));
 	assert_int_equal(get(NULL, &serial), 200);
 }
@@ -624,6 +645,9 @@ test_nonsense(void **state)
 			assert_true(n < 0 || strncmp(text, "HTTP", 4) != 0);
 			assert_true(clock_now_ms() < end_ms);
 			usleep(1000);
+			/* only the silent client is disconnected by the time limit */
+			if (i == 1)
+				server_seconds++;
 		}
 		close(fd);
 	}
