@@ -36,6 +36,9 @@ $hosts->wait_for('host 3 has the commit', sub { sql(3, q{SELECT to_regclass('com
 $hosts->discard($_) for leader() == 1 ? (1, 2) : (2, 1);
 
 section('recover', 'Most nodes are lost');
+
+my $stop_supervisor = fetch('systemctl stop');
+
 for my $host (1, 2)
 {
 	my ($files, $directory) = fetch('scp') =~ /^scp (\S+) 10\.0\.0\.2:(\S+)$/ or die 'unexpected scp command';
@@ -45,20 +48,25 @@ for my $host (1, 2)
 	$hosts->copy(3, $files, $host, $directory);
 	$hosts->on($host, "base64 -d | $unpack", input => $hosts->on(3, "$pack | base64"));
 	follow(3, 'ssh', replace => [ '10.0.0.2', "10.0.0.$host" ]);
-	follow($host, 'systemctl stop');
+	$hosts->on($host, $stop_supervisor);
 }
 
 section('recover', 'The DCS has lost its data');
 $hosts->wait_for('two DCS servers are empty', sub { ($hosts->try_on(3, fetch('patroni_ctl store')))[1] =~ /(?:\| empty .*){2}/s });
-follow(3, 'systemctl stop patroni_supervisor');
-follow($_, 'systemctl stop patroni_store') for 1 .. 3;
-follow(3, 'mv');
-follow($_, 'rm') for 1 .. 3;
-follow($_, 'systemctl start') for 1 .. 3;
+
+my @new_dcs = ('systemctl stop patroni_supervisor@main &&', 'systemctl stop patroni_store', 'mv', 'rm', 'systemctl start --no-block');
+my @commands = map { fetch($_) } @new_dcs;
 
 section('recover', 'Most nodes are lost');
+is_deeply([ map { fetch($_) } @new_dcs ], \@commands, 'both procedures create the DCS with the same commands');
+follow(3, $_) for @new_dcs[ 0 .. 2 ];
+for my $host (1 .. 3)
+{
+	follow($host, $_) for 'systemctl stop patroni_store', 'rm';
+}
+follow($_, 'systemctl start --no-block') for 1 .. 3;
 promote_alone(3);
-follow($_, 'systemctl start') for 1, 2;
+follow($_, 'systemctl start patroni_supervisor') for 1, 2;
 settle();
 is(sql($_, 'TABLE commits'), 1, "host $_ has the data") for 1 .. 3;
 like($hosts->on(1, 'patroni_ctl show-config'), qr/^ttl: 15$/m, 'the dynamic configuration is kept');
