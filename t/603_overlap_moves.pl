@@ -13,12 +13,20 @@ $_->start_etcd for $witness, $target;
 
 sub etcd_of { my ($server) = @_; return (etcd3 => { hosts => "127.0.0.1:$server->{etcd_port}" }); }
 
-my $cluster = PatroniCluster->new('north', members => 2, dcs => { ttl => 60, loop_wait => 1, retry_timeout => 20 }, config => sub {
-	my (undef, $config) = @_;
+sub site
+{
+	my ($name, $members) = @_;
 
-	$config->{multisite} = { name => 'north', scope => 'witness', mode => 'manual', ttl => 130, etcd_of($witness) };
-	$config->{restapi}{allowlist} = ['127.0.0.1'];
-});
+	return PatroniCluster->new($name, members => $members, dcs => { ttl => 60, loop_wait => 1, retry_timeout => 20 }, config => sub {
+		my (undef, $config) = @_;
+
+		$config->{multisite} = { name => $name, scope => 'witness', mode => 'manual', ttl => 130, etcd_of($witness) };
+		$config->{restapi}{allowlist} = ['127.0.0.1'];
+	});
+}
+
+my ($cluster, $south) = (site(north => 2), site(south => 1));
+my ($remote) = $south->nodes;
 my ($one, $two) = $cluster->nodes;
 
 sub ctl { my (@words) = @_; return join ' ', $cluster->patroni_ctl({ config => $one->{yaml}, timeout => 300 }, @words); }
@@ -91,8 +99,14 @@ for my $case ([ 'witness move', @move_witness ], [ 'DCS move', @move_store ])
 	unlike(ctl('list'), qr/is in progress|Maintenance mode/, '... which ends it and the pause');
 }
 
+$south->start_etcd;
+$remote->start;
+$remote->wait_for_sql(q{SELECT status = 'streaming' FROM pg_stat_wal_receiver});
 like(ctl('pause'), qr/^0 Success/, 'an operator pauses the cluster');
 interrupt(@move_witness);
+$remote->{config}{multisite}{etcd3} = $new_witness{multisite}{etcd3};
+$remote->write_config;
+$remote->reload;
 reconfigure(%new_witness);
 like(ctl(@move_witness), qr/^0 .*stays paused.*Success/s, 'an interrupted witness move is continued');
 ok($cluster->key_json('config')->{pause}, "... and leaves the operator's pause");
