@@ -4,7 +4,7 @@
 #   make sim-check sim-regressions sim-patches   the parts of "make check-all"
 #   make sim-digests            check that gcc and clang produce the same runs
 #   make sim-mutants            check that the injected bugs are found: MUTANTS="name ..."
-#   make sim-mutants-recorded   the same for those that have a recorded seed; part of "make check-all"
+#   make sim-mutants-recorded   the same, and each must have a recorded seed or test; part of "make check-all"
 #   make sim-mutants-record     the same, and record new seeds for those that need one
 #   make sim-replay TRACE=file  repeat the decisions of a real member from its trace
 
@@ -40,12 +40,13 @@ sim-digests: $(BUILD)/patroni_sim
 	@+scripts/sim-digests.sh '$(MAKE)' '$(BUILD)' '$(CLANG)'
 
 # Are the injected bugs found?
+MUTANT_TESTS := $(shell sed -n 's/^. test \([^ ]*\) fails .*/\1/p' /dev/null $(wildcard test/sim/mutants/*.patch))
 sim-mutants: MUTANTS_MODE = check
 sim-mutants-recorded: MUTANTS_MODE = recorded
 sim-mutants-record: MUTANTS_MODE = record
-sim-mutants sim-mutants-recorded sim-mutants-record: $(BUILD)/patroni_sim
+sim-mutants sim-mutants-recorded sim-mutants-record: $(BUILD)/patroni_sim $(MUTANT_TESTS:%=$(BUILD)/test/%)
 	@$(SIM_ENV) CC='$(CC)' FLAGS='$(OUR_CPPFLAGS) $(OUR_CFLAGS)' LIBRARIES='$(SIM_LIBS)' \
-		scripts/sim-mutants.sh $(MUTANTS_MODE) '$(BUILD)' \
+		TEST_LIBRARIES='-lcmocka $(PROGRAM_LIBS)' scripts/sim-mutants.sh $(MUTANTS_MODE) '$(BUILD)' \
 		$(SIM_OBJS) $(SIM_SHIPPED_OBJS)
 
 # Do their patches still apply?

@@ -6,15 +6,16 @@
 #   # what is wrong
 #   # profile NAME                    where to search; without this line, in the mixture
 #   # seed N of PROFILE violates S1   a run that fails with the patch, and passes without it
+#   # test ha/test_x fails CASE       instead of a seed: a unit test that does the same
 #
 #   MODE apply    only check that each patch applies
-#   MODE recorded as check, but a patch without a seed is skipped, because its search is long
+#   MODE recorded as check, but a patch with neither seed nor test fails without a search
 #   MODE check    run the recorded seed, and search for another if it no longer fails
 #   MODE record   the same, and write the new seed into the patch
 #
 # A search tries VARIANTS variants of the recorded seed, and then seeds 1 to SEEDS.  A bug
-# that is not found is a failure.  MUTANTS selects patches by name.  CC, FLAGS and LIBRARIES
-# come from make/sim.mk.
+# that is not found is a failure.  MUTANTS selects patches by name.  CC, FLAGS, LIBRARIES
+# and TEST_LIBRARIES come from make/sim.mk.
 mode=$1 build=$2
 shift 2
 objects=$*
@@ -36,19 +37,36 @@ apply() {
 	(cd "$dir" && patch -s -f -p1 < "$here/$patch")
 }
 
-# Compile the patched files only, and link $dir/patroni_sim.
+# Compile the patched files only, and link $dir/patroni_sim, or $dir/unit for a unit test.
 # shellcheck disable=SC2086 # the variables are lists of words
 build_mutant() {
-	all=
+	all='' patched=''
 	for object in $objects; do
 		if [ -f "$dir/${object%.o}.c" ]; then
 			${CC:-cc} -I"$dir/src" $FLAGS -O0 -g0 -w -c -o "$dir/$object" "$dir/${object%.o}.c" || return 1
-			all="$all $dir/$object"
+			all="$all $dir/$object" patched="$patched $dir/$object"
 		else
 			all="$all $build/$object"
 		fi
 	done
-	${CC:-cc} $FLAGS -s -o "$dir/patroni_sim" $all $LIBRARIES
+	if [ -n "$unit" ]; then
+		${CC:-cc} $FLAGS -O0 -g0 -w -s -o "$dir/unit" "test/$unit.c" $patched "$build/libpatroni.a" $TEST_LIBRARIES
+	else
+		${CC:-cc} $FLAGS -s -o "$dir/patroni_sim" $all $LIBRARIES
+	fi
+}
+
+# Does $unit_case of $unit fail with the patch, and pass without it?
+try_unit() {
+	CMOCKA_MESSAGE_OUTPUT=stdout "$dir/unit" > "$dir/out" 2>&1
+	if ! grep -qxF "[  FAILED  ] $unit_case" "$dir/out"; then
+		echo "$name: NOT FOUND by $unit_case of test/$unit; see $dir/out"
+		return 1
+	elif ! "$build/test/$unit" >> "$dir/log" 2>&1; then
+		echo "$name: test/$unit also fails without the patch"
+		return 1
+	fi
+	echo "$name: test/$unit fails $unit_case"
 }
 
 # search PROFILE FIRST COUNT [--variants]: print the first violation that the patch causes.
@@ -89,15 +107,23 @@ try() {
 	searched=$(sed -n 's/^# profile //p' "$patch")
 	recorded_in=$(sed -n 's/^# seed [0-9]* of \([a-z-]*\).*/\1/p' "$patch")
 	recorded=$(sed -n 's/^# seed \([0-9]*\).*/\1/p' "$patch")
+	unit=$(sed -n 's/^# test \([^ ]*\) fails .*/\1/p' "$patch")
+	unit_case=$(sed -n 's/^# test [^ ]* fails //p' "$patch")
 	if ! apply > "$dir/log" 2>&1; then
 		echo "$name: the patch does not apply"
 		return 1
 	elif [ "$mode" = apply ]; then
 		return 0
+	elif [ "$mode" = recorded ] && [ -z "$recorded$unit" ]; then
+		echo "$name: neither a seed nor a unit test is recorded"
+		return 1
 	elif ! build_mutant >> "$dir/log" 2>&1; then
-		echo "$name: the patched simulator does not build"
+		echo "$name: the patched program does not build"
 		tail -n 5 "$dir/log"
 		return 1
+	elif [ -n "$unit" ]; then
+		try_unit
+		return
 	elif [ -n "$recorded" ] && found=$(search "$recorded_in" "$recorded" 1); then
 		echo "$name: $found"
 	elif { [ -n "$recorded" ] &&
@@ -118,10 +144,6 @@ done
 for patch in test/sim/mutants/*.patch; do
 	name=$(basename "$patch" .patch)
 	case " ${MUTANTS:-$name} " in *" $name "*) ;; *) continue ;; esac
-	if [ "$mode" = recorded ] && ! grep -q '^# seed ' "$patch"; then
-		echo "$patch: no seed is recorded" | tee -a ${TALLY:+"$TALLY.skips"}
-		continue
-	fi
 	dir=$build/mutants/$name
 	rm -rf "$dir"
 	mkdir -p "$dir"

@@ -44,6 +44,24 @@ synchronous_standby_comes_and_goes(void **state)
 }
 
 static void
+voter_needs_the_wal_from_before_it_was_named(void **state)
+{
+	(void) state;
+	start_synchronous_leader();
+	settings.sync_mode = SYNC_PLAN_QUORUM;
+	snprintf(postgres.sync_names, sizeof(postgres.sync_names), "ANY 1 (node2)");
+	postgres.flush_lsn = postgres.write_lsn = postgres.sync_names_lsn = END_OF_WAL + 1000;
+	postgres.senders[0].sync_state = SYNC_WALSENDER_QUORUM;
+	tell_postgres();
+	tell_settings();
+	set_key("sync", sync_text("node1", 0, NULL));
+	tell_view();
+	assert_null(last_key(HA_PUT_KEY, "sync"));
+	be_connected("node2", SYNC_WALSENDER_QUORUM, END_OF_WAL + 1000);
+	expect_sync(HA_PUT_KEY, "node1", 0, "node2");
+}
+
+static void
 strict_mode_waits_for_anybody(void **state)
 {
 	HaSyncReport report;
@@ -388,6 +406,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(synchronous_standby_comes_and_goes),
+		TEST(voter_needs_the_wal_from_before_it_was_named),
 		TEST(strict_mode_waits_for_anybody),
 		TEST(two_connections_of_one_name_are_not_relied_on),
 		TEST(standby_with_incomplete_data_is_not_relied_on),

@@ -527,7 +527,7 @@ sim_check_promotion(int number, int branch)
 	if (number < 0 || number >= SIM_NODES_MAX)
 		return;
 	/* also of a node whose name is still in the leader key: no home has asked for it */
-	is_by_hand = node->was_promoted_by_hand;
+	is_by_hand = made->is_by_hand = node->was_promoted_by_hand;
 	node->was_promoted_by_hand = false;
 	sim_note(number, "promoted", made->timeline, made->fork_lsn);
 	if (!sim_may_have_primary())

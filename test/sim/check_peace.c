@@ -225,6 +225,23 @@ is_claimed_twice(const SimNode *node)
 }
 
 /*
+ * Did it create its timeline without a claim, and does the leader descend from that?  Only the WAL
+ * can tell this from a leader that followed another such promotion at the same position.
+ */
+static bool
+was_followed_unclaimed(const SimNode *node, SimPosition leader)
+{
+	const SimKey *key = sim_store_find("promotions");
+	char nameless[40];
+
+	snprintf(nameless, sizeof(nameless), "\"%u\":{\"name\":\"\"", sim_timeline_of(node->data.end));
+	return sim.branch[node->data.end.branch].node == node->index &&
+		   sim.branch[node->data.end.branch].is_by_hand &&
+		   sim_wal_common(leader, node->data.end).branch == node->data.end.branch && key != NULL &&
+		   strstr(key->value, nameless) != NULL;
+}
+
+/*
  * Why this member needs a clone that its configuration forbids, or SIM_EXCEPTIONS.
  * It really has WAL
  * that the primary lacks, and pg_rewind is not allowed, cannot tell the two apart, or has
@@ -249,7 +266,8 @@ why_repair_is_forbidden(const SimNode *node, int primary)
 			return SIM_EXCEPT_STUCK_RESTORED;
 		return SIM_EXCEPTIONS;
 	}
-	if (has_same_id(leader, node->data.end) || (!sim_can_compare_wal() && is_claimed_twice(node)))
+	if (has_same_id(leader, node->data.end) ||
+		(!sim_can_compare_wal() && (is_claimed_twice(node) || was_followed_unclaimed(node, leader))))
 		return SIM_EXCEPT_STUCK_SAME_ID;
 	if (!sim.profile.use_pg_rewind || node->data.rewind_failed_of == primary + 1)
 		return SIM_EXCEPT_STUCK_REWIND;

@@ -120,6 +120,7 @@ typedef struct SimBranch
 	Lsn			fork_lsn;
 	uint32_t	timeline;
 	int			node;			/* who made it */
+	bool is_by_hand;
 	int64_t		made_us;
 	Lsn			tip;			/* how far its owner has written it */
 	Lsn			checkpoint[SIM_CHECKPOINTS_MAX];	/* its last checkpoint records, in a ring */

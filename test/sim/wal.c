@@ -30,6 +30,7 @@ sim_branch_make(int parent, Lsn fork_lsn, uint32_t timeline, int node)
 	branch->fork_lsn = fork_lsn;
 	branch->timeline = timeline;
 	branch->node = node;
+	branch->is_by_hand = false;
 	branch->made_us = sim.now_us;
 	branch->tip = fork_lsn;
 	return sim.n_branches++;
