@@ -86,6 +86,7 @@ verdict_is_soon(qr/primary "node1" cannot archive $files[0]/, 1, 'failing archiv
 recycle($one, $two);
 $cluster->switch_to($two);
 $cluster->wait_until_published;
+$cluster->is_soon(sub { $cluster->key_json('members/node1')->{archive_pending} ? 1 : 0 }, 1, 'the former primary says that it has not archived them');
 repair_archive();
 are_archived('archive_library on the new primary archives the backlog of a switchover', @files);
 wait_until_known($two);

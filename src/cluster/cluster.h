@@ -100,6 +100,7 @@ typedef struct ArchiveState
 	Lsn lsn;		   /* the segments before it, in the history of that timeline, are archived */
 	Lsn gap_lsn;	   /* except that some before this position may be missing; 0 = none */
 	char failing[48];  /* the file that a primary cannot archive; "" = none */
+	bool is_pending;   /* a former primary knows that it has not archived the segment at "lsn" */
 } ArchiveState;
 
 typedef struct Member

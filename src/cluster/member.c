@@ -132,6 +132,7 @@ read_archive(ArchiveState *archive, json_t *object)
 	archive->timeline = cluster_json_get_timeline(json_object_get(object, "archive_timeline"));
 	archive->lsn = cluster_json_get_lsn(object, "archive_lsn");
 	archive->gap_lsn = cluster_json_get_lsn(object, "archive_gap_lsn");
+	archive->is_pending = json_is_true(json_object_get(object, "archive_pending"));
 	cluster_json_get_text(object, "archive_failing", archive->failing, sizeof(archive->failing));
 }
 
@@ -262,6 +263,7 @@ member_to_text(const Member *member)
 	PUT(member->archive.timeline != 0, "archive_timeline", json_integer(member->archive.timeline));
 	PUT(member->archive.timeline != 0, "archive_lsn", cluster_json_lsn(member->archive.lsn));
 	PUT(member->archive.gap_lsn != 0, "archive_gap_lsn", cluster_json_lsn(member->archive.gap_lsn));
+	PUT(member->archive.is_pending, "archive_pending", json_true());
 	PUT(member->archive.failing[0] != '\0', "archive_failing",
 		cluster_json_text(member->archive.failing));
 	PUT(member->is_cut_off, "cut_off", json_true());

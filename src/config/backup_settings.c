@@ -285,6 +285,29 @@ check_section(const Merge *merge, const json_t *section)
 	return ok;
 }
 
+/* A member's restore_command, as worker/archive_replay.c needs it; NULL if out of memory. */
+static json_t *
+restore_command(const Settings *settings)
+{
+	json_t *fetch = backup_wal_command(settings, BACKUP_READ_ARCHIVE, "archive-get %f %p");
+	json_t *command = NULL;
+	char path[PATH_MAX];
+	char *text = NULL;
+	size_t length;
+	FILE *out = fetch != NULL ? open_memstream(&text, &length) : NULL;
+
+	if (out != NULL)
+	{
+		fprintf(out, "%s || { s=$? f=", json_string_value(fetch));
+		print_path(out, backup_path(settings, BACKUP_READ_FAILURES, path));
+		fputs("; test -e \"$f\" && echo $s %f >>\"$f\"; exit 1; }", out);
+		command = fclose(out) == 0 ? json_string(text) : NULL;
+	}
+	json_decref(fetch);
+	free(text);
+	return command;
+}
+
 /* Check the section, and add it and what follows from it to the document.  False: see the problems. */
 bool
 merge_backup(Merge *merge, json_t *document)
@@ -303,7 +326,6 @@ merge_backup(Merge *merge, json_t *document)
 	derive(parameters, "archive_command", wal_command(merge->to, NULL, true, "archive-push %p"));
 	if (!merge->to->is_standby_cluster &&
 		document_get(document, "postgresql.recovery_conf.restore_command") == NULL)
-		derive(parameters, "restore_command",
-			   backup_wal_command(merge->to, BACKUP_READ_ARCHIVE, "archive-get %f %p"));
+		derive(parameters, "restore_command", restore_command(merge->to));
 	return true;
 }

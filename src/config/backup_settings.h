@@ -20,6 +20,9 @@
 #define BACKUP_COPY			"copy"	 /* the repository is another cluster's: WAL is discarded */
 #define BACKUP_CLONED		"cloned" /* a clone from the repository has not streamed yet */
 
+/* Exists while a candidate replays the archive; see worker/archive_replay.c. */
+#define BACKUP_READ_FAILURES "read-failures"
+
 extern json_t *backup_section(const Settings *settings);
 extern bool backup_is_enabled(const Settings *settings);
 extern const char *backup_repository(const Settings *settings);

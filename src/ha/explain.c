@@ -225,7 +225,9 @@ explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *r
 	if (ha_sync_is_active(node) && sync_member_is_replaced(view, member->name))
 		say(rows, false, "its data directory is a copy, not the one recorded in the /sync key");
 	explain_unfit(node, member, position, rows);
-	if (member->progress[0] != '\0')
+	if (is_self ? ha_awaits_archive(node) : strcmp(member->progress, HA_REPLAYS_ARCHIVE) == 0)
+		say(rows, false, HA_REPLAYS_ARCHIVE);
+	else if (member->progress[0] != '\0')
 		say(rows, member->state == MEMBER_RUNNING, "%s", member->progress);
 	if (is_self && node->has_postgres && node->postgres.data == HA_DATA_EMPTY && !view->has_leader &&
 		view->system_identifier[0] != '\0')

@@ -491,6 +491,8 @@ race_facts(HaNode *node)
 		purpose = RACE_HANDOVER;
 	if (ha_unfit(&candidate, HA_WHY(HA_UNFIT_TAGGED)) != HA_FIT)
 		facts |= HA_FACT(NO_FAILOVER);
+	if (ha_awaits_archive(node))
+		facts |= HA_FACT(ARCHIVE_UNREAD);
 	if (backs_off(node))
 		facts |= HA_FACT(BACKS_OFF);
 	if (request->exists)

@@ -95,6 +95,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(REQUEST_FOR_OTHER,	"the request names another member that can be promoted") \
 	X(NO_FAILOVER,		"this member " HA_IS_TAGGED) \
 	X(LAGS,				"this member " HA_LAGS) \
+	X(ARCHIVE_UNREAD,	"the archive may have WAL that this member lacks") \
 	X(ASKING,			"responses of other members are pending") \
 	X(ASKED,			"the other members have been queried") \
 	X(PRIMARY_ALIVE,	"another member reports that it is a primary") \

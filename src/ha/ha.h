@@ -158,6 +158,14 @@ typedef enum HaPreserved
 	HA_PRESERVED_PAUSED,
 } HaPreserved;
 
+/* Has a standby replayed the archive of the built-in backups?  See archive.c. */
+typedef enum HaArchiveReplay
+{
+	HA_ARCHIVE_UNMANAGED, /* it has no restore_command, or one that is always enabled */
+	HA_ARCHIVE_UNREAD,
+	HA_ARCHIVE_REPLAYED,
+} HaArchiveReplay;
+
 /* A replication slot. */
 typedef struct HaSlot
 {
@@ -235,6 +243,8 @@ typedef struct HaPostgres
 	char		hang[HA_HANG_MAX];	/* it hangs: what was measured; "" = it does not, as far as known */
 	bool		has_bad_watchdog;	/* it is required and cannot be used */
 	ArchiveState archive;
+	HaArchiveReplay archive_replay;
+	uint32_t archived_timeline; /* the highest one in the backup repository; 0 = unknown */
 
 	/*
 	 * synchronous_standby_names.  Changes of ours are numbered; a change is in

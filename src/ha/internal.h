@@ -298,6 +298,15 @@ typedef struct HaOrigin
 	bool		was_set_to_source;	/* and has been set to follow no member since */
 } HaOrigin;
 
+/* A candidate that reads the archive: changed in archive.c only. */
+typedef struct HaArchiveWait
+{
+	int64_t advanced_ms; /* when it began, timed out or last advanced; 0 = it need not read */
+	Lsn lsn;			 /* replayed then */
+	bool has_timed_out;
+	bool is_suspended;
+} HaArchiveWait;
+
 /* A standby that makes no progress: changed in goal/repair.c, and in task.c where tasks end. */
 typedef struct HaRepair
 {
@@ -482,6 +491,7 @@ struct HaNode
 		uint64_t	patience_version;	/* of the request that names another member, see step.c; 0 = none waits */
 		uint32_t	claimed_timeline;
 		bool		is_wal_end_known;
+		HaArchiveWait archive;
 	}			seen;
 
 	/* --- Saved; reset if the other process saved nothing. --- */
@@ -514,6 +524,7 @@ struct HaNode
 
 	/* --- Saved; kept if the other process saved nothing. --- */
 	HaRepair	repair;
+	int64_t streamed_ms; /* when this standby was last seen streaming; 0 = never */
 	char		remote_url[CLUSTER_URL_MAX];	/* of a standby cluster's source: standby_cluster.c */
 	int64_t		unready_until_ms;	/* the preparation for a promotion has failed */
 	bool		needs_checkpoint;	/* after a promotion */
@@ -807,6 +818,10 @@ extern HaFacts ha_standby_cluster_facts(const HaNode *node);
 /* hang.c */
 extern void ha_hang_look(HaNode *node);
 extern HaFacts ha_hang_facts(HaNode *node);
+
+/* archive.c; see also replay.h */
+#define HA_REPLAYS_ARCHIVE "is replaying the archive, which may have WAL that it lacks"
+extern void ha_archive_look(HaNode *node);
 
 /* incomplete.c */
 extern const char *ha_incomplete(const HaNode *node);

@@ -106,6 +106,7 @@ compare_members(const Member *then, const Member *now)
 		then->answers_heartbeats != now->answers_heartbeats || then->obeys_site_lease != now->obeys_site_lease ||
 		strcmp(then->incomplete, now->incomplete) != 0 ||
 		then->archive.gap_lsn != now->archive.gap_lsn ||
+		then->archive.is_pending != now->archive.is_pending ||
 		strcmp(then->archive.failing, now->archive.failing) != 0 ||
 		strcmp(then->conn_url, now->conn_url) != 0 ||
 		strcmp(then->api_url, now->api_url) != 0 ||

@@ -10,5 +10,7 @@
 #include "ha/ha.h"
 
 extern bool ha_must_replay(const HaNode *node);
+extern bool ha_reads_archive(const HaNode *node);
+extern bool ha_awaits_archive(const HaNode *node);
 
 #endif /* PATRONI_HA_REPLAY_H */

@@ -349,6 +349,8 @@ const HaRule ha_race_rules[] = {
 	"this server is stalled", HA_SAYS_HANG},
 	{"paused-leader-unconfirmed", F(PAUSED_LEADER), 0, HA_DO_WAIT,
 	"the primary during the pause may still accept writes; let it reach the DCS, or request a failover", HA_SAYS_PAUSED_LEADER},
+	{"archive-first", F(ARCHIVE_UNREAD), 0, HA_DO_WAIT,
+	"replaying the archive before the election: it may have WAL that this member lacks"},
 	{"named", F(REQUEST_FOR_ME), F(NO_FAILOVER) | F(SYNC_DENIES), HA_DO_ACQUIRE,
 	"an operator named this member as the candidate"},
 	{"named-asking", F(REQUEST_FOR_ME) | F(ASKING), F(NO_FAILOVER), HA_DO_WAIT,

@@ -32,6 +32,7 @@ static const Field plain_fields[] = {
 	FIELD_NAMED(HaNode, promotion.is_prepared, "is_prepared"),
 	FIELD(HaNode, remote_url),
 	FIELD(HaNode, unready_until_ms),
+	FIELD(HaNode, streamed_ms),
 	FIELD_NAMED(HaNode, promotion.is_running, "is_promoting"),
 	FIELD_NAMED(HaNode, promotion.asked_ms, "promote_ms"),
 	FIELD(HaNode, needs_checkpoint),
@@ -111,6 +112,7 @@ load_plain(HaNode *node, const json_t *saved)
 		return;
 	fields_from_json(node, plain_fields, N_FIELDS(plain_fields), saved);
 	bound_past(&node->promotion.asked_ms, node->seen.born_ms);
+	bound_past(&node->streamed_ms, node->seen.born_ms);
 	node->repair.next_ms = ha_min(node->repair.next_ms, node->seen.born_ms + HA_REPAIR_MAX_MS);
 	node->repair.n_failures &= 15;
 	if (role >= ROLE_UNINITIALIZED && role <= ROLE_UNKNOWN)

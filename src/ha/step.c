@@ -183,6 +183,7 @@ ha_step(HaNode *node, int64_t now_ms, const HaInput *input, HaActions *actions)
 	ha_origin_look(node);
 	ha_repair_look(node);
 	ha_incomplete_look(node);
+	ha_archive_look(node);
 	note_patience(node);
 	facts = ha_gather_facts(node);
 	rule = decide(node, facts);

@@ -63,6 +63,9 @@ ha_highest_timeline(const HaNode *node)
 	 */
 	if (node->noted.timeline > highest)
 		highest = node->noted.timeline;
+	/* the archive would refuse the files of a timeline that a copy of the cluster has used */
+	if (node->postgres.archived_timeline > highest)
+		highest = node->postgres.archived_timeline;
 	for (int i = 0; i < race->n_asked; i++)
 		if (race->has_answered[i] && race->answers[i].is_reachable &&
 			race->answers[i].timeline > highest)

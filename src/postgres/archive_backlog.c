@@ -12,13 +12,15 @@
  *
  * Invariants:
  *  (1) The position passes a file only if an archiver has reported success for it,
- *      the gap is recorded, or invariant (3) applies.
+ *      or the gap is recorded.
  *  (2) Nothing is offered before the former primary has had time to publish what
  *      it archived last.  After a switchover no file is archived twice.
  *  (3) After a failover the archive may have an offered file already, and the
  *      example command in PostgreSQL's manual then fails for ever.  So an offer
  *      that fails is withdrawn, and never blocks newer WAL.  A file that is refused
- *      again and again between successes for other files counts as archived.
+ *      again and again between successes for other files is reported as a gap.
+ *  (4) If the archive is known to lack such a file, it is kept and offered until it
+ *      is archived, or a later base backup exists.
  *
  * The archiver renames a status file without reading it (pgarch.c).  An offer is
  * not empty, so it can be told from a status that PostgreSQL has written.
@@ -274,9 +276,54 @@ may_offer(const ArchiveBacklog *backlog, const ArchiveFacts *facts)
 	return facts->now_ms >= backlog->primary_ms + facts->patience_ms;
 }
 
-/* Offer a file to the archiver: invariant (3).  Returns true once it is archived. */
+/* Does the member that wrote this segment say that it has not archived it? */
 static bool
-offer(ArchiveBacklog *backlog, const ArchiveFacts *facts, const char *name, bool *wakes_archiver)
+is_pending_elsewhere(const ArchiveFacts *facts, uint64_t segment)
+{
+	for (int i = 0; i < facts->view->n_members; i++)
+	{
+		const ArchiveState *other = &facts->view->members[i].archive;
+
+		if (other->is_pending && other->lsn / facts->segment_size == segment)
+			return true;
+	}
+	return false;
+}
+
+/* The offered file was refused once more.  Returns true to pass it: invariants (3) and (4). */
+static bool
+count_refusal(ArchiveBacklog *backlog, const ArchiveFacts *facts, Lsn end)
+{
+	char message[HA_REASON_MAX];
+
+	if (++backlog->offer.n_refusals < REFUSALS)
+		return false;
+	if (backlog->offer.n_refusals == REFUSALS)
+	{
+		backlog->offer.earlier_gap_lsn = backlog->state.gap_lsn;
+		if (backlog->state.gap_lsn < end)
+			backlog->state.gap_lsn = end;
+		snprintf(message, sizeof(message), "the archive refuses %s, but accepts newer files",
+				 backlog->offer.name);
+		facts->log(2, message,
+				   backlog->offer.is_missing
+					   ? "It is tried again until it is archived or a new base backup exists."
+					   : "No member knows whether the former primary has archived it. This is "
+						 "reported as a gap until a new base backup exists.");
+	}
+	if (!backlog->offer.is_missing)
+		return true;
+	if (!has_backup_after(facts, end))
+		return false;
+	snprintf(message, sizeof(message), "giving up on archiving %s", backlog->offer.name);
+	facts->log(2, message, "A later base backup exists. Earlier ones cannot recover beyond it.");
+	return true;
+}
+
+/* Offer a segment, or a history file that belongs to it.  Returns true once it may be passed. */
+static bool
+offer(ArchiveBacklog *backlog, const ArchiveFacts *facts, uint64_t segment, const char *name,
+	  bool *wakes_archiver)
 {
 	bool is_new = strcmp(backlog->offer.name, name) != 0;
 	bool is_ready = status_of(facts, name, "ready") != STATUS_ABSENT;
@@ -289,10 +336,15 @@ offer(ArchiveBacklog *backlog, const ArchiveFacts *facts, const char *name, bool
 		if (!is_new)
 		{
 			facts->log(1, message, NULL);
+			if (backlog->offer.n_refusals >= REFUSALS)
+				backlog->state.gap_lsn = backlog->offer.earlier_gap_lsn;
 			backlog->offer.name[0] = '\0';
 		}
 		return true;
 	}
+	backlog->offer.is_missing |=
+		facts->accepts_duplicates ||
+		(strchr(name, '.') == NULL && is_pending_elsewhere(facts, segment));
 	if (is_new)
 	{
 		memset(&backlog->offer, 0, sizeof(backlog->offer));
@@ -314,12 +366,12 @@ offer(ArchiveBacklog *backlog, const ArchiveFacts *facts, const char *name, bool
 		if (facts->now_ms < backlog->offer.since_ms + OFFER_AGAIN_MS)
 			return false;
 	}
-	else if (backlog->offer.is_withdrawn && ++backlog->offer.n_refusals >= REFUSALS)
+	else if (backlog->offer.n_refusals >= REFUSALS &&
+			 facts->now_ms < backlog->offer.since_ms + facts->patience_ms)
+		return false; /* each attempt delays newer WAL by seconds */
+	else if (backlog->offer.is_withdrawn &&
+			 count_refusal(backlog, facts, (segment + 1) * facts->segment_size))
 	{
-		snprintf(message, sizeof(message), "assuming that the former primary has archived %s",
-				 name);
-		facts->log(2, message,
-				   "Archiving it failed repeatedly, while newer files were archived in between.");
 		backlog->offer.name[0] = '\0';
 		(void) change_status(facts, name, "done", "done", STATUS_OFFERED);
 		return true;
@@ -346,7 +398,7 @@ offer_histories(ArchiveBacklog *backlog, const ArchiveFacts *facts, uint64_t seg
 			continue;
 		snprintf(name, sizeof(name), "%08X.history", postgres->history[i].timeline);
 		if (postgres->history[i].timeline != backlog->primary_timeline && is_in_wal(facts, name) &&
-			!(may_offer(backlog, facts) && offer(backlog, facts, name, wakes_archiver)))
+			!(may_offer(backlog, facts) && offer(backlog, facts, segment, name, wakes_archiver)))
 			return false;
 	}
 	return true;
@@ -397,7 +449,7 @@ is_archived(ArchiveBacklog *backlog, const ArchiveFacts *facts, uint64_t segment
 	if (!is_in_wal(facts, name))
 		return give_up(backlog, facts, segment, name);
 	backlog->missing_ms = 0;
-	return offer(backlog, facts, name, wakes_archiver);
+	return offer(backlog, facts, segment, name, wakes_archiver);
 }
 
 /* --- the primary's own files --- */
@@ -552,6 +604,18 @@ adopt(ArchiveBacklog *backlog, const ArchiveFacts *facts, uint64_t segment)
 	return segment;
 }
 
+/* Did this standby write the segment as a primary, and not archive it? */
+static bool
+is_pending_here(const ArchiveBacklog *backlog, const ArchiveFacts *facts, uint64_t segment)
+{
+	char name[ARCHIVE_NAME_MAX];
+
+	return segment != 0 && facts->postgres->is_in_recovery &&
+		   archive_segment_name(facts->postgres, facts->segment_size, segment, name) ==
+			   backlog->primary_timeline &&
+		   status_of(facts, name, "ready") == STATUS_PLAIN;
+}
+
 static void
 review_gap(ArchiveBacklog *backlog, const ArchiveFacts *facts, const Member *leader)
 {
@@ -607,6 +671,7 @@ archive_backlog_turn(ArchiveBacklog *backlog, const ArchiveFacts *facts)
 		 segment != 0 && step < STEPS_MAX && is_archived(backlog, facts, segment, &wakes_archiver);
 		 step++)
 		state->lsn = ++segment * facts->segment_size;
+	state->is_pending = is_pending_here(backlog, facts, segment);
 	if (segment == 0)
 		state->gap_lsn = 0;
 	else

@@ -21,7 +21,8 @@ typedef struct ArchiveFacts
 	int64_t patience_ms; /* within which a member that lives publishes what it knows */
 	const char *data_directory;
 	uint32_t segment_size;
-	bool is_shared; /* only the primary archives, so its successor inherits the backlog */
+	bool is_shared;			 /* only the primary archives, so its successor inherits the backlog */
+	bool accepts_duplicates; /* archiving succeeds if the archive has the same file */
 	const HaPostgres *postgres; /* running, and with the history of its timeline */
 	const ClusterView *view;
 
@@ -54,6 +55,8 @@ typedef struct ArchiveBacklog
 		int64_t since_ms;
 		int64_t count; /* failed_count when it was offered; archived_count when withdrawn */
 		int n_refusals;
+		bool is_missing;	 /* the archive is known not to have it */
+		Lsn earlier_gap_lsn; /* state.gap_lsn before this file was reported */
 	} offer;
 
 	struct

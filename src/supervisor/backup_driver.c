@@ -9,6 +9,7 @@
  *      stopped, another member is the leader, or the supervisor exits.
  *  (3) restore_command reads the repository only on a standby that cannot stream.  PostgreSQL
  *      runs it several times during a promotion, which must not wait for the repository.
+ *      Before an election, worker/archive_replay.c enables it too.
  *-------------------------------------------------------------------------
  */
 #include "supervisor/backup_driver.h"
@@ -48,8 +49,6 @@ static struct
 	int64_t look_at_ms;
 	int64_t ended_ms; /* 0 = it has not run */
 
-	bool knows_access; /* reads_archive is the state of the file */
-	bool reads_archive;
 	int64_t stalled_ms; /* since then it could stream, but does not; 0 = not so */
 } driver;
 
@@ -78,7 +77,7 @@ gather_facts(const Supervisor *supervisor)
 void
 backup_driver_configure(void)
 {
-	driver.is_configured = driver.knows_access = false;
+	driver.is_configured = false;
 	driver.configure_at_ms = 0;
 }
 
@@ -93,6 +92,14 @@ write_configuration(const Settings *settings)
 	driver.configure_at_ms = clock_now_ms() + RETRY_MS;
 	if (!driver.is_configured)
 		log_error(LOG_LEVEL_WARNING, &error);
+}
+
+static bool
+has_file(const Settings *settings, const char *name)
+{
+	char path[PATH_MAX];
+
+	return access(backup_path(settings, name, path), F_OK) == 0;
 }
 
 /* Invariant (3).  The key of a dead leader is gone before twice ttl has passed. */
@@ -118,18 +125,18 @@ control_archive_access(const Supervisor *supervisor, const ClusterView *view)
 		!is_current &&
 		(task == HA_TASK_REWIND || settings->tags.nostream ||
 		 (driver.stalled_ms != 0 && clock_now_ms() > driver.stalled_ms + 2 * settings->ttl_ms) ||
-		 access(backup_path(settings, BACKUP_CLONED, path), F_OK) == 0);
-	if (driver.knows_access && is_wanted == driver.reads_archive)
-		return;
-	if (is_current)
+		 has_file(settings, BACKUP_CLONED));
+	if (is_current && has_file(settings, BACKUP_CLONED))
 		(void) unlink(backup_path(settings, BACKUP_CLONED, path));
+	if (is_wanted == has_file(settings, BACKUP_READ_ARCHIVE))
+		return;
+	if (postmaster_pid(supervisor->postmaster) == 0)
+		(void) unlink(backup_path(settings, BACKUP_READ_FAILURES, path));
 	backup_path(settings, BACKUP_READ_ARCHIVE, path);
-	driver.reads_archive = is_wanted;
-	if (is_wanted)
-		driver.knows_access =
-			(fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)) >= 0 && close(fd) == 0;
-	else
-		driver.knows_access = unlink(path) == 0 || errno == ENOENT;
+	if (is_wanted && (fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)) >= 0)
+		close(fd);
+	if (!is_wanted && !has_file(settings, BACKUP_READ_FAILURES))
+		(void) unlink(path);
 }
 
 /* ProcessExited.  The agent prints one line for each event. */

@@ -132,6 +132,8 @@ archive_keeper_look(const Worker *worker, HaPostgres *now, int64 now_ms)
 	turned_ms = now_ms;
 	facts.patience_ms = settings->ttl_ms;
 	facts.is_shared = XLogArchiveMode == ARCHIVE_MODE_ON && !settings->is_standby_cluster;
+	facts.accepts_duplicates =
+		strstr(XLogArchiveCommand, " archive-push ") != NULL; /* pgBackRest */
 	if (XLogArchivingActive() && !now->is_in_recovery)
 	{
 		pgstat_clear_snapshot();

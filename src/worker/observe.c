@@ -49,6 +49,7 @@
 #include "postgres/previous_settings.h"
 #include "backend/compat.h"
 #include "worker/archive_keeper.h"
+#include "worker/archive_replay.h"
 #include "worker/replay_blockers.h"
 #include "worker/replay_pause.h"
 #include "worker/warm_up.h"
@@ -754,6 +755,7 @@ look_at_server(Worker *worker, void *argument)
 		look_at_standby(observer, now);
 	else
 		look_at_primary(now);
+	archive_replay_look(worker, now, now_ms);
 	hurry_stream(worker, now_ms);
 	hurry_promotion(&worker->end.look, now_ms);
 	slot_keeper_look(worker, now);

@@ -79,13 +79,27 @@ replay_raise_priority(void)
 		priority_raise_other(startup_pid);
 }
 
+/* The PID of the startup process; 0 = there is none. */
+int
+replay_startup_pid(void)
+{
+	return find_startup_process() != NULL ? startup_pid : 0;
+}
+
+/* What the startup process is waiting for; 0 = nothing. */
+uint32
+replay_wait_event(void)
+{
+	const volatile PGPROC *startup = find_startup_process();
+
+	return startup != NULL ? startup->wait_event_info : 0;
+}
+
 /* Is the startup process of this standby waiting for recovery_min_apply_delay? */
 bool
 replay_waits_for_delay(void)
 {
-	const volatile PGPROC *startup = find_startup_process();
-
-	return startup != NULL && startup->wait_event_info == WAIT_EVENT_RECOVERY_APPLY_DELAY;
+	return replay_wait_event() == WAIT_EVENT_RECOVERY_APPLY_DELAY;
 }
 
 /* Is this a wait for a recovery conflict other than a lock?  PostgreSQL 19 renames BufferPin. */
@@ -200,7 +214,6 @@ replay_blockers_turn(Worker *worker, void *argument)
 	static int64_t terminated_ms;
 	static bool is_startup_woken;
 	int64_t now_ms = clock_now_ms();
-	const volatile PGPROC *startup;
 	uint32 wait_event;
 
 	(void) argument;
@@ -216,8 +229,7 @@ replay_blockers_turn(Worker *worker, void *argument)
 	if (now_ms < next_check_ms)
 		return;
 	next_check_ms = now_ms + CHECK_EVERY_MS;
-	startup = find_startup_process();
-	wait_event = startup != NULL ? startup->wait_event_info : 0;
+	wait_event = replay_wait_event();
 	if (wait_event == (PG_WAIT_LOCK | LOCKTAG_RELATION))
 		terminate_lock_holders(GetLockStatusData());
 	else if (!is_snapshot_conflict(wait_event) ||

@@ -11,6 +11,8 @@
 
 extern void replay_blockers_turn(Worker *worker, void *argument);
 extern void replay_raise_priority(void);
+extern int replay_startup_pid(void);
+extern uint32 replay_wait_event(void);
 extern bool replay_waits_for_delay(void);
 extern int replay_blockers_timeout_ms(const Worker *worker);
 

@@ -241,6 +241,100 @@ nofailover(void)
 	assert_int_equal(count(HA_ACQUIRE) + count(HA_ASK_PEER), 0);
 }
 
+/* With the built-in backups, the leader key goes so long after the stream has ended. */
+static void
+lose_archiving_leader(const char *status, int64_t after_ms)
+{
+	start_follower(HA_HOME_WORKER);
+	postgres.archive_replay = HA_ARCHIVE_UNREAD;
+	postgres.is_streaming = false;
+	tell_postgres();
+	assert_false(ha_reads_archive(node));
+	now += after_ms;
+	set_key("status", status);
+	set_key("leader", NULL);
+	tell_view();
+}
+
+static void
+archive_first(void)
+{
+	lose_archiving_leader("{\"optime\":83886081}", 0); /* END_OF_WAL + 1 */
+	request_failover("{\"member\":\"node1\"}");
+	for (int i = 0; i < 10; i++)
+	{
+		now += settings.ttl_ms - 1;
+		postgres.replayed_lsn += 1000;
+		tell_postgres();
+	}
+	assert_int_equal(count(HA_ACQUIRE), 0);
+	assert_true(ha_must_replay(node));
+}
+
+static void
+archive_is_awaited_to_its_end_or_for_ttl(void **state)
+{
+	(void) state;
+	archive_first();
+	postgres.archive_replay = HA_ARCHIVE_REPLAYED;
+	tell_postgres();
+	expect_rule("named");
+	set_key("leader", "node1");
+	tell_view();
+	assert_false(ha_reads_archive(node));
+
+	archive_first();
+	tick(settings.ttl_ms - 1);
+	expect_rule("archive-first");
+	tick(1);
+	expect_rule("named");
+}
+
+static void
+archive_is_read_only_if_wal_may_be_missing(void **state)
+{
+	(void) state;
+	lose_archiving_leader("{\"optime\":83886080}", 30000);
+	assert_false(ha_reads_archive(node));
+	lose_archiving_leader("{\"optime\":83886080,\"final\":true}", 600000);
+	assert_false(ha_reads_archive(node));
+	lose_archiving_leader("{\"optime\":83886080}", 600000);
+	assert_true(ha_reads_archive(node));
+	settings.is_paused = true;
+	tell_settings();
+	assert_false(ha_reads_archive(node));
+	request_failover("{\"member\":\"node1\"}");
+	expect_rule("archive-first");
+}
+
+static void
+repository_that_returns_is_read(void **state)
+{
+	(void) state;
+	lose_archiving_leader("{\"optime\":99999999}", 0);
+	tick(settings.ttl_ms);
+	postgres.replayed_lsn += 1000; /* from pg_wal */
+	tell_postgres();
+	assert_false(ha_reads_archive(node));
+	tick(86400000);
+	expect_rule("lagging");
+	assert_true(ha_reads_archive(node));
+	postgres.replayed_lsn = 99999999;
+	tell_postgres();
+	expect_rule("archive-first");
+}
+
+static void
+new_timeline_is_above_the_archived_ones(void **state)
+{
+	(void) state;
+	start_race();
+	postgres.archived_timeline = 4;
+	tell_postgres();
+	answers((Answer){ 0 });
+	assert_int_equal(last(HA_ACQUIRE)->timeline, 5);
+}
+
 static void
 lagging(void)
 {
@@ -289,6 +383,17 @@ race_behind(void)
 	answers((Answer){ .is_silent = true });
 	assert_int_equal(count(HA_ACQUIRE), 1);
 	assert_non_null(strstr(ha_decision(node)->because, "those writes are lost"));
+}
+
+static void
+wal_beyond_the_fork_is_outdated(void **state)
+{
+	(void) state;
+	start_follower(HA_HOME_WORKER);
+	set_key("history", "[[1,83886079,\"no recovery target specified\"]]"); /* END_OF_WAL - 1 */
+	set_key("leader", NULL);
+	tell_view();
+	expect_rule("outdated");
 }
 
 static void
@@ -1119,6 +1224,7 @@ static const RuleCase cases[] = {
 	{ "unseen", unseen },
 	{ "promotion-denied", promotion_denied },
 	{ "paused-leader-unconfirmed", paused_leader_unconfirmed },
+	{ "archive-first", archive_first },
 	{ "named", named },
 	{ "named-asking", named_asking },
 	{ "named-ask", named_ask },
@@ -1166,6 +1272,11 @@ main(void)
 		TEST(nobody_waits_for_an_asynchronous_candidate),
 		TEST(nobody_waits_for_a_candidate_without_votes),
 		TEST(namesake_stays_out),
+		TEST(wal_beyond_the_fork_is_outdated),
+		TEST(archive_is_awaited_to_its_end_or_for_ttl),
+		TEST(archive_is_read_only_if_wal_may_be_missing),
+		TEST(repository_that_returns_is_read),
+		TEST(new_timeline_is_above_the_archived_ones),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

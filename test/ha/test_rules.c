@@ -131,6 +131,8 @@ forbidden_decisions(void **state)
 		   "promotion against the sync key");
 	forbid(ha_leader_rules, HA_DO_PROMOTE, F(SYNC_UNREADY), 0,
 		   "promotion before synchronous replication is prepared");
+	forbid(ha_race_rules, HA_DO_ACQUIRE, F(ARCHIVE_UNREAD), F(PRIMARY) | F(PROMOTING),
+		   "a race before the archive is replayed");
 	forbid(ha_race_rules, HA_DO_ACQUIRE, F(FOREIGN), 0, "a member of another cluster races");
 	forbid(ha_race_rules, HA_DO_ACQUIRE, F(LAGS), F(PRIMARY) | F(PROMOTING) | F(REQUEST_DUE) | F(REQUEST_FOR_ME), "a lagging member races");
 	forbid(ha_race_rules, HA_DO_ACQUIRE, 0, F(MOST_WAL) | F(PRIMARY) | F(PROMOTING) | F(REQUEST_FOR_ME),

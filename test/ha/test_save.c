@@ -171,6 +171,7 @@ fill(HaNode *filled)
 	filled->sync.raced_version = 30;
 	filled->promotion.is_prepared = true;
 	filled->unready_until_ms = now + 31;
+	filled->streamed_ms = now - 33;
 	strcpy(filled->remote_url, "postgres://a/b");
 }
 
@@ -211,6 +212,7 @@ the_text_stays(void **state)
 		"\"maybe\": \"{}\", \"promise_ms\": 0, \"promised_to\": \"\"}, \"scheduled_restart\": "
 		"\"\", "
 		"\"is_prepared\": true, \"unready_until_ms\": 1000031, \"remote_url\": \"postgres://a/b\", "
+		"\"streamed_ms\": 999967, "
 		"\"is_bootstrap_void\": true, \"sync\": {\"is_open\": true, \"is_writing\": true, "
 		"\"is_deleting\": false, \"base_version\": 26, \"text\": \"text\", \"is_setting\": true, "
 		"\"names_generation\": 27, \"names_sent_ms\": 999972, \"promoted_ms\": 999971, "

@@ -180,22 +180,73 @@ outage_is_no_refusal(void **state)
 	assert_int_equal(n_warnings, 0);
 }
 
+/* The archive refuses OLD_3 so many times, and accepts other files in between. */
 static void
-duplicate_does_not_block(void **state)
+refuse(int n_times)
 {
-	(void) state;
 	turn(1);
 	turn(PATIENCE_MS);
-	for (int i = 0; i < 3; i++)
+	for (int i = 0; i < n_times; i++)
 	{
 		archiver_fails(OLD_3);
 		assert_int_equal(turn(10000), 3);
 		assert_string_equal(backlog.state.failing, "");
 		facts.archived_count++;
-		turn(1);
+		turn(PATIENCE_MS);
 	}
+}
+
+static void
+possible_duplicate_is_a_gap_and_does_not_block(void **state)
+{
+	(void) state;
+	refuse(3);
 	assert_true(is_ready(OLD_4));
 	assert_int_equal(n_warnings, 1);
+	archiver_succeeds(OLD_4);
+	assert_int_equal(turn(1), 5);
+	assert_int_equal(backlog.state.gap_lsn, 4 * SIZE);
+}
+
+static void
+missing_segment_is_offered_until_archived(void **state)
+{
+	(void) state;
+	other.archive.is_pending = true;
+	refuse(1);
+	view.n_members = 0;
+	refuse(20);
+	assert_int_equal(backlog.state.gap_lsn, 4 * SIZE);
+	assert_int_equal(n_warnings, 1);
+	archiver_succeeds(OLD_3);
+	assert_int_equal(turn(1), 4);
+	assert_int_equal(backlog.state.gap_lsn, 0);
+}
+
+static void
+missing_segment_is_kept_until_a_backup(void **state)
+{
+	(void) state;
+	facts.accepts_duplicates = true;
+	refuse(5);
+	shell("printf 'START WAL LOCATION: 0/7000028\\nLABEL: new\\n' > pg_wal/c.backup");
+	refuse(1);
+	assert_int_equal(turn(1), 4);
+	assert_int_equal(n_warnings, 2);
+}
+
+static void
+former_primary_tells_what_it_has_not_archived(void **state)
+{
+	(void) state;
+	postgres.is_in_recovery = true;
+	backlog.primary_timeline = 1;
+	shell("mv " STATUS OLD_4 ".done " STATUS OLD_4 ".ready");
+	assert_int_equal(turn(1), 4);
+	assert_true(backlog.state.is_pending);
+	other_says(2, 5);
+	assert_int_equal(turn(1), 5);
+	assert_false(backlog.state.is_pending);
 }
 
 static void
@@ -299,7 +350,10 @@ main(void)
 		TEST(refused_rest_of_an_old_timeline_blocks_nothing),
 		TEST(ignores_diverged_wal_and_foreign_files),
 		TEST(outage_is_no_refusal),
-		TEST(duplicate_does_not_block),
+		TEST(possible_duplicate_is_a_gap_and_does_not_block),
+		TEST(missing_segment_is_offered_until_archived),
+		TEST(missing_segment_is_kept_until_a_backup),
+		TEST(former_primary_tells_what_it_has_not_archived),
 		TEST(history_of_skipped_primary),
 		TEST(own_earlier_timeline),
 		TEST(gap_lasts_until_a_backup),

@@ -267,7 +267,8 @@ why_repair_is_forbidden(const SimNode *node, int primary)
 		return SIM_EXCEPTIONS;
 	}
 	if (has_same_id(leader, node->data.end) ||
-		(!sim_can_compare_wal() && (is_claimed_twice(node) || was_followed_unclaimed(node, leader))))
+		(!sim_can_compare_wal() &&
+		 (is_claimed_twice(node) || was_followed_unclaimed(node, leader))))
 		return SIM_EXCEPT_STUCK_SAME_ID;
 	if (!sim.profile.use_pg_rewind || node->data.rewind_failed_of == primary + 1)
 		return SIM_EXCEPT_STUCK_REWIND;

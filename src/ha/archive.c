@@ -1,0 +1,126 @@
+/*-------------------------------------------------------------------------
+ *
+ * archive.c
+ *      Whether a candidate replays the archive before the election.
+ *
+ * The restore_command of the built-in backups is normally disabled, so that a failover does not
+ * depend on the repository.  But when the primary is lost, the archive may have the only copy
+ * of its last WAL.  worker/archive_replay.c carries out what is decided here.
+ *
+ * Invariants:
+ *  (1) A standby that may lack WAL does not acquire the leader lock before it has reached the
+ *      end of the archive, whatever its lag is and whoever has named it.
+ *  (2) It waits only while replay advances at least once in patience_ms().
+ *  (3) A standby that was current does not access the repository.
+ *  (4) After a timeout, reading is suspended until replay has stood still once more.  Recovery
+ *      tries the archive first, so a repository that hangs also blocks the WAL in pg_wal.
+ *-------------------------------------------------------------------------
+ */
+#include <string.h>
+
+#include "cluster/restored.h"
+#include "ha/internal.h"
+
+#define PATIENCE_MIN_MS 10000
+
+static int64_t
+patience_ms(const HaNode *node)
+{
+	return ha_max(node->settings.ttl_ms, PATIENCE_MIN_MS);
+}
+
+/*
+ * The position in the DCS is only a lower bound unless it is final.  So reaching it counts only
+ * by streaming, until about when the leader was lost; its key is gone within twice ttl.
+ */
+static bool
+is_current(const HaNode *node)
+{
+	const HaPostgres *postgres = &node->postgres;
+	const ClusterStatus *status = &node->view.status;
+
+	if (ha_own_timeline(node) < cluster_timeline(&node->view))
+		return false;
+	if (status->is_final ||
+		(postgres->is_former_primary && postgres->former_timeline == postgres->timeline &&
+		 node->seen.archive.advanced_ms == 0))
+		return ha_own_position(node) >= status->optime;
+	return postgres->received_lsn >= status->optime && node->streamed_ms != 0 &&
+		   node->streamed_ms + 2 * node->settings.ttl_ms >= node->lease.free_since_ms;
+}
+
+static bool
+is_candidate(const HaNode *node)
+{
+	const FailoverRequest *request = &node->view.failover;
+
+	if (node->settings.is_paused &&
+		!(request->exists && strcmp(request->candidate, node->settings.name) == 0))
+		return false;
+	return node->view.is_loaded && node->lease.free_since_ms != 0 && ha_is_running(node) &&
+		   node->postgres.is_in_recovery && !node->promotion.is_running &&
+		   !node->settings.tags.nofailover && !node->settings.is_standby_cluster &&
+		   !cluster_is_restored_after(&node->view, ha_own_timeline(node));
+}
+
+/* Should restore_command read the repository now?  It does until there is a leader. */
+bool
+ha_reads_archive(const HaNode *node)
+{
+	return node->seen.archive.advanced_ms != 0 && !node->seen.archive.is_suspended;
+}
+
+/* Does this member stay out of the election for that? */
+bool
+ha_awaits_archive(const HaNode *node)
+{
+	return ha_reads_archive(node) && node->postgres.archive_replay == HA_ARCHIVE_UNREAD &&
+		   !node->seen.archive.has_timed_out;
+}
+
+static void
+warn_of_timeout(HaNode *node)
+{
+	HaAction *action = ha_add(node, HA_LOG, "archive-timeout",
+							  "no longer waiting for the archive: replay has not advanced for %d s",
+							  (int) (patience_ms(node) / 1000));
+
+	action->level = 2;
+	ha_name_copy(action->detail, sizeof(action->detail),
+				 "The repository fails or does not respond, or replay is paused or delayed. If "
+				 "this member is promoted, it may lack commits that are in the archive.");
+	ha_name_copy(action->hint, sizeof(action->hint),
+				 "PostgreSQL's log has the errors of restore_command.");
+}
+
+/* Called in each step, before the facts are gathered. */
+void
+ha_archive_look(HaNode *node)
+{
+	const HaPostgres *postgres = &node->postgres;
+	HaArchiveWait *wait = &node->seen.archive;
+
+	if (ha_is_running(node) && postgres->is_observed && postgres->is_streaming)
+		node->streamed_ms = node->now_ms;
+	if (postgres->archive_replay == HA_ARCHIVE_UNMANAGED || !is_candidate(node) || is_current(node))
+	{
+		memset(wait, 0, sizeof(*wait));
+		return;
+	}
+	if (wait->advanced_ms == 0 || wait->lsn != postgres->replayed_lsn)
+	{
+		wait->advanced_ms = node->now_ms;
+		wait->lsn = postgres->replayed_lsn;
+		wait->has_timed_out = wait->is_suspended;
+	}
+	if (node->now_ms < wait->advanced_ms + patience_ms(node))
+		ha_wake(node, wait->advanced_ms + patience_ms(node));
+	else if (ha_awaits_archive(node))
+	{
+		warn_of_timeout(node);
+		wait->advanced_ms = node->now_ms;
+		wait->has_timed_out = wait->is_suspended = true;
+	}
+	else
+		wait->is_suspended = false;
+}
