@@ -64,6 +64,6 @@ like(ctl_on($first, @rotate), qr/^0 Continuing.*the password is changed/s, 'the 
 wait_until_healthy(3);
 $writer->wait_for_more(2);
 $writer->stop;
-is($cluster->lost_writes, 0, 'no write is lost');
+is(primary()->sql('SELECT count(*) FROM writes WHERE id IN (' . join(',', map { $_->{id} } $writer->acks) . ')'), scalar $writer->acks, 'no write is lost');
 
 done_testing();
