@@ -9,7 +9,6 @@
  */
 #include "ctl/backup/backup_agent.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -18,6 +17,7 @@
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 
+#include "cluster/ascii.h"
 #include "base/file.h"
 #include "cluster/text.h"
 #include "config/seal.h"
@@ -93,10 +93,9 @@ locate(Upload *upload, const char *path)
 	{
 		unsigned char byte = (unsigned char) *c;
 
-		end += snprintf(end, 4,
-						(byte < 0x80 && isalnum(byte)) || strchr("/-._~", byte) != NULL ? "%c"
-																						: "%%%02X",
-						byte);
+		end += snprintf(
+			end, 4, ascii_is_letter_or_digit(*c) || strchr("/-._~", byte) != NULL ? "%c" : "%%%02X",
+			byte);
 	}
 	upload->url =
 		keep(upload, json_sprintf("https://%s:%s%s", server[0] != '\0' ? server : upload->host,
