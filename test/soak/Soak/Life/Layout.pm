@@ -98,6 +98,10 @@ sub start
 	edit_file($first, bin_dir => bin_dir($version));
 	write_file($first->path($CONFIG), read_file($first->path($CONFIG)) =~ s/^  initdb:\n\K/    - wal-segsize: "1"\n/mr =~ s/ ttl: \K\d+/30/r
 		=~ s/ retry_timeout: \K\d+/10/r =~ s/ heartbeat_timeout: \K\S+/$heartbeat_ms/r);
+
+	# "setup --existing" leaves it to the operator where new nodes put their WAL.
+	write_file($first->path($CONFIG), read_file($first->path($CONFIG)) =~ s{^postgresql:.*\n\K}{  basebackup:\n    waldir: $WAL/wal\n}mr)
+		if $layout->{data} eq 'debian' && $layout->{wal} eq 'volume';
 	Soak::Topology::set_up_from($_, Soak::Topology::shared_files($first)) for @others;
 	edit_file($others[-1], data_dir => "$HOME/elsewhere") if $layout->{difference} eq 'path';
 	$_->enable('store@main', 'supervisor@main') for $first, @others;
@@ -140,7 +144,7 @@ sub update_file
 	my ($cluster, $host) = @_;
 	my $data = $cluster->query($host, 'SHOW data_directory');
 
-	return edit_file($host, data_dir => $data, bin_dir => bin_dir($cluster->{version}),
+	return edit_file($host, data_dir => $data, waldir => run($host->enter, 'realpath', "$data/pg_wal"), bin_dir => bin_dir($cluster->{version}),
 		config_dir => $cluster->query($host, 'SHOW config_file') =~ s{/[^/]*$}{}r);
 }
 

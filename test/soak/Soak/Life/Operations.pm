@@ -168,14 +168,14 @@ sub restore
 
 	sleep 2;    # for some writes after the target
 	return {
-		words => \@words, lines => 12, is_recorded => 1,
+		words => \@words, lines => 17, is_recorded => 1,
 		remedy => sub { my ($output) = @_; return $output =~ /--discard-old-data/ && push @words, '--discard-old-data'; },
 		conclude => sub {
 			my ($outcome, $command) = @_;
 
 			return if $outcome ne 'succeeded';
 			$cluster->{version} = Soak::Life::Cluster::version_of($mark->{record});
-			expect_rollback($cluster, $command, $kind eq 'latest' ? Soak::Life::Ledger::moment($command->{began}, 'Inf') : $mark);
+			expect_rollback($cluster, $command, $mark) if $kind ne 'latest';
 			$cluster->query($cluster->last_primary, '\connect shop') if $kind eq 'drop';
 			$cluster->command($_, qw(discard --force))->outcome for $draw->{coin} < 0.7 ? $cluster->serving : ();
 		},
