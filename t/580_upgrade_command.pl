@@ -89,6 +89,14 @@ unlike(PatroniCluster::slurp($cluster->log_beside('pgbench')), qr/error|abort/i,
 $cluster->stop_beside('pgbench');
 is($writer->stop->{errors}, 0, 'the writer had no error');
 
+# The tablespace still has the files of the old version.
+$standby->stop;
+system('rm', '-r', $standby->{data_directory}) == 0 or die 'could not remove the data';
+$standby->start;
+$up->wait_until_healthy;
+is($standby->sql('SELECT count(*) FROM pgbench_accounts'), 100_000, 'a standby can be cloned before the upgrade is finished');
+ok(scalar(() = glob "$standby->{directory}/space/PG_${from}_*"), 'and keeps the old files');
+
 # A standby's WAL returns to the directory that the plan lists for the old version.
 my $wal = "$standby->{directory}/wal";
 

@@ -7,6 +7,7 @@
  */
 #include "supervisor/task/task_discard.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +17,7 @@
 
 #include <libpq-fe.h>
 
+#include "cluster/text.h"
 #include "config/backup_settings.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
@@ -157,6 +159,49 @@ task_list_tablespaces(TaskWork *work, bool with_sizes, TaskTablespaces *list, Er
 	return ok;
 }
 
+/* Does this tablespace directory have the PG_MAJOR_CATALOG of another version, and none of this? */
+static bool
+has_only_other_version(const char *directory, int major)
+{
+	DIR *dir = opendir(directory);
+	const struct dirent *entry;
+	bool has_other = false;
+	bool has_own = false;
+
+	if (dir == NULL)
+		return false;
+	while ((entry = readdir(dir)) != NULL)
+	{
+		const char *version = text_after(entry->d_name, "PG_");
+		long found = version != NULL ? strtol(version, NULL, 10) : 0;
+
+		has_own |= found == major;
+		has_other |= found > 0 && found != major;
+	}
+	closedir(dir);
+	return has_other && !has_own;
+}
+
+/*
+ * A clone needs an empty directory, but a major upgrade keeps the other version's files until it
+ * is finished.  Use a subdirectory then, as upgrade_prepare_clone() does.
+ */
+static bool
+avoid_other_version(const TaskWork *work, char target[PATH_MAX], Error *error)
+{
+	size_t length = strlen(target);
+
+	if (!has_only_other_version(target, work->major))
+		return true;
+	if ((size_t) snprintf(target + length, PATH_MAX - length, "/%d", work->major) >=
+		PATH_MAX - length)
+		return error_set(error, "tablespace directory name is too long");
+	task_report("L1 cloning a tablespace into \"%s\": its directory has files of another version",
+				target);
+	return mkdir(target, 0700) == 0 || errno == EEXIST ||
+		   error_set(error, "could not create directory \"%s\": %s", target, strerror(errno));
+}
+
 /* If the tablespaces are not known, pg_basebackup reports what is in the way. */
 static bool
 find_tablespaces(TaskWork *work, DataLinks *wanted, bool can_map, Error *error)
@@ -169,11 +214,13 @@ find_tablespaces(TaskWork *work, DataLinks *wanted, bool can_map, Error *error)
 					error->message);
 	for (int i = 0; ok && i < list.count; i++)
 	{
-		const TaskTablespace *item = &list.items[i];
+		TaskTablespace *item = &list.items[i];
 		const char *target = item->is_mapped || can_map ? item->target : item->location;
 		char real[PATH_MAX];
 
-		if (!item->is_mapped && strcmp(target, item->location) != 0 &&
+		if (can_map && !item->is_mapped)
+			ok = avoid_other_version(work, item->target, error);
+		if (ok && !item->is_mapped && strcmp(target, item->location) != 0 &&
 			(realpath(item->location, real) == NULL || strcmp(target, real) != 0))
 			ok = task_map_tablespace(work, item->location, target, error);
 		ok = ok && data_links_set(wanted, item->name, target, false, error);
