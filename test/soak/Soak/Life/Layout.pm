@@ -153,7 +153,7 @@ sub drop_other_clusters
 {
 	my ($cluster, $host) = @_;
 
-	for my $version (grep { $_ != $cluster->{version} } run($host->enter, qw(pg_lsclusters -h)) =~ /^(\d+) +main /mg)
+	for my $version (grep { $_ != $cluster->{version} } map { m{(\d+)/main$} } glob $host->path('/etc/postgresql/*/main'))
 	{
 		$cluster->note("  $host->{name}: pg_dropcluster --stop $version main");
 		run($host->enter, qw(pg_dropcluster --stop), $version, 'main');
