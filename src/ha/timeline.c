@@ -5,7 +5,7 @@
  *
  * No two promotions may make the same timeline id: neither streaming nor
  * pg_rewind could tell their WAL apart.  So each id is recorded in the key
- * "promotions" before it is used (docs/internals/architecture.md, "Timelines").
+ * "promotions" before it is used (docs/internals/ha-loop.md, "Timelines").
  *-------------------------------------------------------------------------
  */
 #include <stdlib.h>
@@ -199,7 +199,7 @@ next_timeline(HaNode *node, const char *rule, TakenTimeline *item)
 
 /*
  * Record the id that the next timeline will get, before promoting, so that
- * no two promotions ever share one (docs/internals/architecture.md, "Timelines").
+ * no two promotions ever share one (docs/internals/ha-loop.md, "Timelines").
  */
 void
 ha_claim_timeline(HaNode *node, const HaRule *rule)
