@@ -33,7 +33,7 @@ read_settings(const Ctl *ctl, Settings *settings)
 }
 
 static int
-discard(const Ctl *ctl, const json_t *kept)
+discard(const Ctl *ctl, const json_t *kept, const char *data_directory)
 {
 	const json_t *item;
 	Error error;
@@ -53,7 +53,7 @@ discard(const Ctl *ctl, const json_t *kept)
 	error_clear(&error);
 	json_array_foreach(kept, i, item)
 	{
-		if (!kept_data_remove(text_of(item, "path"), &error))
+		if (!kept_data_remove(text_of(item, "path"), data_directory, &error))
 			return ctl_fail("%s", error.message);
 		printf("Removed %s\n", text_of(item, "path"));
 	}
@@ -76,7 +76,7 @@ command_discard(Ctl *ctl)
 	if (!local_server_become_owner(settings.data_dir, &error))
 		return ctl_fail("%s", error.message);
 	kept = kept_data_list(settings.data_dir);
-	status = kept != NULL ? discard(ctl, kept) : ctl_fail("out of memory");
+	status = kept != NULL ? discard(ctl, kept, settings.data_dir) : ctl_fail("out of memory");
 	json_decref(kept);
 	local_server_become_self();
 	return status;

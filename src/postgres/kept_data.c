@@ -28,6 +28,7 @@
 #include "postgres/data_links.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
+#include "postgres/removal_guard.h"
 
 #define N_PLACES 4
 
@@ -211,16 +212,17 @@ kept_data_list(const char *data_directory)
 
 /*
  * Remove a directory of kept_data_list().  Follows no link and enters no other file system.
- * Refuses a directory that a running server uses.  Blocks.
+ * Refuses a directory that a running server or the member's data directory uses.  Blocks.
  */
 bool
-kept_data_remove(const char *path, Error *error)
+kept_data_remove(const char *path, const char *data_directory, Error *error)
 {
 	PostmasterFile file;
 
 	if (postmaster_file_read(path, &file) && postmaster_is_alive(path, file.pid))
 		return error_set(error, "a server is running in directory \"%s\"", path);
-	if (!data_link_is_free(path, "", error))
+	if (removal_check(path, data_directory, error) != REMOVAL_SAFE ||
+		!data_link_is_free(path, "", error))
 		return false;
 	return remove_tree(path, error);
 }

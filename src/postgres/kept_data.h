@@ -43,7 +43,7 @@ extern bool kept_data_place(const char *data_directory, const char *suffix, char
 extern bool kept_data_make_place(const char *data_directory, const char *suffix,
 								 char path[PATH_MAX], Error *error) MUST_CHECK;
 extern json_t *kept_data_list(const char *data_directory);
-extern bool kept_data_remove(const char *path, Error *error) MUST_CHECK;
+extern bool kept_data_remove(const char *path, const char *data_directory, Error *error) MUST_CHECK;
 extern bool data_swap_is_committed(const char *data_directory);
 
 #endif /* PATRONI_POSTGRES_KEPT_DATA_H */

@@ -225,9 +225,16 @@ test_one_directory_is_kept_until_it_is_discarded(void **state)
 	put("data" KEPT_WAL_SUFFIX "/renamed/segment", "saved");
 	kept = kept_data_list(data);
 	assert_int_equal(json_array_size(kept), 4);
+
+	/* an operator has returned to the kept tablespace */
+	assert_int_equal(symlink("../../space" KEPT, "data/pg_tblspc/99"), 0);
+	assert_false(kept_data_remove("space" KEPT, data, &error));
+	assert_non_null(strstr(error.message, "it is in use"));
+	assert_int_equal(unlink("data/pg_tblspc/99"), 0);
 	json_array_foreach(kept, i, item)
 	{
-		assert_true(kept_data_remove(json_string_value(json_object_get(item, "path")), &error));
+		assert_true(
+			kept_data_remove(json_string_value(json_object_get(item, "path")), data, &error));
 	}
 	json_decref(kept);
 	assert_int_equal(access("space" KEPT, F_OK), -1);
