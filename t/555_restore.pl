@@ -58,6 +58,7 @@ $cluster->run_beside('restore', [ $ENV{PATRONI_CTL}, '-c', $one->{yaml}, @restor
 $cluster->wait_for('the backup is restored', sub { -e "$cluster->{gate}.reached" });
 $cluster->stop_beside('restore', 'KILL');
 like(ctl($two, 'list'), qr/Health: (?!healthy).*restore is in progress/s, 'the verdict names the restore');
+unlike(ctl($two, 'list'), qr/patroni_ctl explain/, '... and does not advise an election');
 like(ctl($one, qw(discard --force)), qr/^0 Nothing is kept/, 'the old data cannot be discarded yet');
 like(ctl($two, qw(restore --latest --force)), qr/^1 .*another target is in progress/s, 'a second restore is refused');
 $one->kill9;
@@ -86,7 +87,8 @@ is(scalar $cluster->missing_acks(@before), 0, 'the writes before the target are 
 $writer->wait_for_more(2);
 $writer->stop;
 is(scalar(grep { -s "$_/global/pg_control" } kept_on($_)), 1, "$_->{name} has kept its old data") for $one, $two;
-wait_for_backups($cluster, 2);
+my $state = wait_for_backups($cluster, 2);
+is($state->{notes}{ $state->{backups}[0]{label} }{member}, 'node1', 'what was known about the earlier backup is kept');
 like((labels_in($cluster->{repository}, $cluster->{scope}))[1], qr/F$/, 'a full backup follows');
 
 # Without the repository, only the DCS tells the third member of the restore.

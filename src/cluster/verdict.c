@@ -84,6 +84,19 @@ add_reason(Judgement *judgement, Severity severity, const char *code, const char
 		judgement->is_incomplete = true;
 }
 
+/* A restore or an upgrade stops the servers during its pause, so its advice replaces "usual". */
+static const char *
+hint_for_stopped(const Judgement *judgement, const char *usual)
+{
+	const Operations *operations = &judgement->operations;
+	OperationId id = operations_pausing(operations);
+
+	if ((id != OPERATION_RESTORE && id != OPERATION_UPGRADE) || operations->is_before_pause ||
+		operations->is_after_pause)
+		return usual;
+	return operation_table[id].advice;
+}
+
 /*
  * The member whose status tells whether writes are accepted; "" if there is none.
  * A paused cluster can have a primary without a leader key.  A primary that runs on heartbeats
@@ -256,7 +269,8 @@ judge_writes(Judgement *judgement)
 	if (name[0] == '\0')
 	{
 		add_reason(judgement, SEVERITY_DOWN, "no_leader", NULL,
-				   facts->is_dcs_reachable ? SEE_EXPLAIN : hint_for_dcs(facts),
+				   facts->is_dcs_reachable ? hint_for_stopped(judgement, SEE_EXPLAIN)
+										   : hint_for_dcs(facts),
 				   facts->is_dcs_reachable ? "the cluster has no leader" : "no leader is known");
 		if (!facts->is_dcs_reachable || !voters_are_awaited(facts->view, awaited, sizeof(awaited)))
 			return failure;
@@ -280,7 +294,8 @@ judge_writes(Judgement *judgement)
 				   "leader \"%s\" does not report whether it accepts writes", name);
 	else if (member_state_from_name(text_of(leader->status, "state")) != MEMBER_RUNNING)
 	{
-		add_reason(judgement, SEVERITY_DOWN, "leader_not_running", name, SEE_ITS_LOG,
+		add_reason(judgement, SEVERITY_DOWN, "leader_not_running", name,
+				   hint_for_stopped(judgement, SEE_ITS_LOG),
 				   "PostgreSQL on leader \"%s\" is not running: its state is \"%.60s\"", name,
 				   text_of(leader->status, "state"));
 		return failure;
@@ -572,7 +587,8 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 				   "Wait for the copy. Show its progress: patroni_ctl list",
 				   "member \"%s\" is being cloned", name);
 	else if (member->state != MEMBER_RUNNING)
-		add_reason(judgement, SEVERITY_DEGRADED, "member_not_running", name, SEE_ITS_LOG,
+		add_reason(judgement, SEVERITY_DEGRADED, "member_not_running", name,
+				   hint_for_stopped(judgement, SEE_ITS_LOG),
 				   "PostgreSQL on member \"%s\" is not running: its state is \"%s\"", name, state);
 	else
 	{
@@ -652,7 +668,8 @@ judge_operation(Judgement *judgement)
 
 	if (id != OPERATION_COUNT)
 		add_reason(judgement, SEVERITY_DEGRADED, "operation", NULL, operation_table[id].advice,
-				   "the %s is in progress: %s", operation_table[id].name, operations->notes[id]);
+				   "the %s is in progress: %s", operation_table[id].name,
+				   operations->notes[id][0] != '\0' ? operations->notes[id] : "starting");
 	return !operations_admit(operations, INTENT_RESUME, NULL, &ignored);
 }
 

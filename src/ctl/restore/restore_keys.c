@@ -123,15 +123,25 @@ is_copy(const json_t *plan)
 	return json_is_true(json_object_get(plan, "is_copy")) && !keeps_own_repository(plan);
 }
 
-/* The new key "backup" lists no backup, so the next leader takes a full one unless it is a copy. */
+/*
+ * The new key "backup" lists no backup, so the next leader takes a full one unless it is a copy.
+ * It keeps the notes, because the repository does not record which backups failed verification.
+ */
 static bool
 write_backup_state(Agent *agent, const json_t *plan)
 {
 	const char *repository = text_of(json_object_get(plan, "section"), "repository");
+	json_t *old;
+	json_t *state;
 
-	if (!is_copy(plan))
-		return agent_put_key(agent, "backup", NULL);
-	return put(agent, "backup", json_pack("{s:s, s:s}", "repository", repository, "role", "copy"));
+	if (is_copy(plan))
+		return put(agent, "backup",
+				   json_pack("{s:s, s:s}", "repository", repository, "role", "copy"));
+	old = agent_get_key(agent->store, "backup");
+	state = json_pack("{s:O*, s:O*}", "repository", json_object_get(old, "repository"), "notes",
+					  json_object_get(old, "notes"));
+	json_decref(old);
+	return put(agent, "backup", state);
 }
 
 /*
