@@ -29,7 +29,7 @@ is($up->wait_for_end->{state}, 'done', 'the upgrade succeeds');
 for my $said ($up->ctl('list'), $up->ctl('check'))
 {
 	like($said, qr/"$kept->{name}" is kept on the old version.*upgrade finish/s, 'the kept standby is reported');
-	unlike($said, qr/node replace|patroni_ctl (?:forget|reinit)|is down/, '... but not as failed');
+	unlike($said, qr/node replace|patroni_ctl (?:forget|reinit)|is down|journalctl/, '... but not as failed');
 }
 for my $words ([ qw(node remove --force), $kept->{host} ], [ qw(node replace --force), $kept->{name}, "$cluster->{subnet}.0.99" ],
 	[ qw(forget demo), $kept->{name} ], [qw(restore --latest --force)], [qw(rotate-password --force replication)])

@@ -416,6 +416,21 @@ check_overview(Check *check)
 	client_answer_free(&answer);
 }
 
+/* The verdict has said why its server is stopped. */
+static bool
+is_kept_standby(const Check *check)
+{
+	const json_t *reason;
+	size_t i;
+
+	json_array_foreach(json_object_get(check->health, "reasons"), i, reason)
+	{
+		if (strcmp(text_of(reason, "code"), "standby_kept") == 0)
+			return strcmp(text_of(reason, "member"), check->member->known.name) == 0;
+	}
+	return false;
+}
+
 static void
 check_member(Check *check)
 {
@@ -442,8 +457,8 @@ check_member(Check *check)
 		check_overview(check);
 	if (check->is_in_operation)
 		check_remark(check, "Run this command again afterwards.",
-					 "Note: PostgreSQL is not checked during an upgrade or a restore");
-	else
+					 "Note: PostgreSQL is not checked during this operation");
+	else if (!is_kept_standby(check))
 		check_server(check);
 	json_decref(status);
 	json_decref(check->overview);
