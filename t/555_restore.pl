@@ -59,7 +59,7 @@ $cluster->wait_for('the backup is restored', sub { -e "$cluster->{gate}.reached"
 $cluster->stop_beside('restore', 'KILL');
 like(ctl($two, 'list'), qr/Health: (?!healthy).*restore is in progress/s, 'the verdict names the restore');
 unlike(ctl($two, 'list'), qr/patroni_ctl explain/, '... and does not advise an election');
-like(ctl($one, qw(discard --force)), qr/^0 Nothing is kept/, 'the old data cannot be discarded yet');
+like(ctl($one, qw(discard --force)), qr/^0 A restore is in progress/, 'the old data cannot be discarded yet');
 like(ctl($two, qw(restore --latest --force)), qr/^1 .*another target is in progress/s, 'a second restore is refused');
 $one->kill9;
 my @follow = words_of('If it fails or is interrupted', 'restore');

@@ -1,12 +1,13 @@
 # The cluster keeps running while patroni_ctl restore fetches the backup: it can be canceled then, and --latest
 # includes what is committed meanwhile, also after a failover.  Any repository can be the source.
+# A restore is undone only if the timeline that it left is archived completely.
 
 use strict;
 use warnings;
 
-use Backups qw(ctl);
+use Backups qw(archive_segment ctl);
 use PatroniCluster;
-use Restores qw(backed_up_cluster);
+use Restores qw(backed_up_cluster kept_on);
 use Test::More;
 
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
@@ -41,10 +42,36 @@ $one->stop;
 $cluster->wait_for_leader(not => $one);
 $writer->wait_for_more(2);
 unlink $gate;
-like(ctl($two, 'restore'), qr/^0 .*Success: the cluster is restored$/ms, 'the restore continues after a failover');
+like(ctl($two, 'restore'), qr/^0 .*Success: the cluster is restored\n.*^To undo the restore/ms, 'the restore continues after a failover');
 $writer->wait_for_more(2);
 $writer->stop;
 is($cluster->lost_writes, 0, '... and no acknowledged write is lost');
+
+# Archiving fails for this timeline only.
+my $segment = archive_segment($two);
+my $timeline = hex substr $segment, 0, 8;
+my ($archive) = glob "$cluster->{repository}/archive/*/*/" . substr $segment, 0, 16;
+my @undo = (qw(restore --force --latest --timeline), $timeline);
+$two->sql("SELECT pg_create_restore_point('point')");
+archive_segment($two);
+chmod 0550, $archive or die;
+$two->sql('CREATE TABLE unarchived ()');
+my $output = ctl($two, qw(restore --force --name point));
+like($output, qr/^0 .*Success.*NOT ARCHIVED/s, 'a restore reports unarchived WAL');
+unlike($output, qr/To undo|patroni_ctl discard/, '... and advises neither undo nor discard');
+chmod 0750, $archive or die;
+archive_segment($two);
+utime 1e9, 1e9, glob "$archive/*";
+$output = ctl($two, @undo);
+like($output, qr/^1 .*the WAL continues.*--accept-data-loss.*Nothing was changed/s, 'the undo is refused');
+like($output, qr/last WAL archived at 2001/, '... and shows the last WAL of that timeline');
+my ($push) = $output =~ /run "(.*? archive-push) / or die $output;
+for my $ready (glob((kept_on($two))[-1] . '/pg_wal/archive_status/*.ready'))
+{
+	$two->sql("COPY (SELECT WHERE false) TO PROGRAM \$\$cd / && $push " . ($ready =~ s{archive_status/|\.ready$}{}gr) . '$$');
+}
+like(ctl($two, @undo), qr/^0 .*Success.*To undo the restore/s, 'it succeeds after the command in the hint');
+is($two->sql("SELECT to_regclass('unarchived')"), 'unarchived', '... with the last commit');
 
 my $moved = PatroniCluster::make_directory("$cluster->{base}/moved");
 like(ctl($two, qw(backup now)), qr/^0 /, 'the new timeline has a backup');

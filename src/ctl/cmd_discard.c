@@ -8,10 +8,12 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "cluster/text.h"
 #include "ctl/local_server.h"
 #include "postgres/kept_data.h"
+#include "postgres/postgres_files.h"
 
 /* From this node's configuration file; false, with a message, if that is not a member's. */
 static bool
@@ -35,13 +37,19 @@ read_settings(const Ctl *ctl, Settings *settings)
 static int
 discard(const Ctl *ctl, const json_t *kept, const char *data_directory)
 {
+	char note[PATH_MAX];
+	bool is_restoring =
+		path_beside(note, data_directory, RESTORE_NOTE_SUFFIX) && access(note, F_OK) == 0;
 	const json_t *item;
 	Error error;
 	size_t i;
 
+	if (is_restoring)
+		puts("A restore is in progress: the old data of restores is kept until it ends.");
 	if (json_array_size(kept) == 0)
 	{
-		puts("Nothing is kept on this node.");
+		if (!is_restoring)
+			puts("Nothing is kept on this node.");
 		return CTL_EXIT_OK;
 	}
 	if (!ctl->flags[OPTION_FORCE])

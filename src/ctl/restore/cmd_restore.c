@@ -323,6 +323,7 @@ static void
 print_plan(Ctl *ctl, const CtlCluster *cluster, const Settings *settings, const json_t *plan)
 {
 	const ClusterView *view = &cluster->groups[0].view;
+	const Member *leader = cluster_find_member(view, view->leader);
 	json_t *roster = agent_get_key(cluster->store, ROSTER_KEY);
 	bool may_change = json_is_true(json_object_get(plan, "has_earlier")) &&
 					  ctl->values[OPTION_TARGET_NAME] != NULL;
@@ -345,6 +346,10 @@ print_plan(Ctl *ctl, const CtlCluster *cluster, const Settings *settings, const 
 		   json_is_true(json_object_get(plan, "may_discard")) ? "; REMOVED where it cannot be kept"
 															  : "");
 	print_loss(plan);
+	if (leader != NULL && leader->archive.failing[0] != '\0' &&
+		!json_is_true(json_object_get(plan, "is_other_system")))
+		puts("ARCHIVING IS FAILING. The old data will be the only copy of the unarchived WAL,\n"
+			 "without which this restore cannot be undone completely.");
 	if (json_is_true(json_object_get(plan, "may_discard")) &&
 		(!view->has_leader || cluster_is_leader(view, settings->name)))
 		puts("No other member is the primary. If this node cannot keep its data and the recovery "
@@ -381,12 +386,42 @@ mark_reported(Ctl *ctl, json_t *record)
 	cluster_unload(cluster);
 }
 
+static void
+print_advice(const json_t *record)
+{
+	const json_t *plan = json_object_get(record, "plan");
+	unsigned timeline = (unsigned) number_of(plan, "left_timeline");
+	LeftTimeline left = restore_left_timeline(record);
+	bool has_undo = !json_is_true(json_object_get(plan, "is_other_system")) &&
+					!json_is_true(json_object_get(plan, "is_detached"));
+
+	if (left.unarchived[0] != '\0' && !json_is_true(json_object_get(plan, "is_other_system")))
+		printf("The WAL from segment %s on is NOT ARCHIVED. Its only copy is the old data;\n"
+			   "that of member \"%s\" is complete.\n",
+			   left.unarchived, left.primary);
+	else if (has_undo && !left.is_exact)
+		printf("No clean shutdown of a primary was seen, so the last WAL of timeline %u may be\n"
+			   "only in the old data.\n",
+			   timeline);
+	else
+	{
+		if (has_undo)
+			printf("To undo the restore: patroni_ctl restore --latest --timeline %u\n", timeline);
+		puts("To remove the old data, on each node: patroni_ctl discard");
+		return;
+	}
+	if (json_is_false(json_object_get(json_object_get(record, "keeps"), left.primary)))
+		puts("However, --discard-old-data has removed the old data of that member.");
+	printf("Keep the old data while you may need to return to timeline %u: see \"Undoing a "
+		   "restore\"\nin the manual.\n",
+		   timeline);
+}
+
 static int
 follow(Ctl *ctl)
 {
 	json_t *record = NULL;
 	int status = operation_follow(ctl, &record);
-	const json_t *plan = json_object_get(record, "plan");
 
 	if (status == CTL_EXIT_OK)
 	{
@@ -400,11 +435,7 @@ follow(Ctl *ctl)
 		}
 		if (text_of(record, "last_commit")[0] != '\0')
 			printf("The last restored transaction ended at %s.\n", text_of(record, "last_commit"));
-		if (!json_is_true(json_object_get(plan, "is_other_system")) &&
-			!json_is_true(json_object_get(plan, "is_detached")))
-			printf("To undo the restore: patroni_ctl restore --latest --timeline %u\n",
-				   (unsigned) number_of(plan, "left_timeline"));
-		puts("To remove the old data, on each node: patroni_ctl discard");
+		print_advice(record);
 		fflush(stdout);
 		mark_reported(ctl, record);
 	}

@@ -22,9 +22,10 @@
  *                      of the backup; "bytes" excludes the tablespaces
  *      is_other_system the backup has another system identifier than the cluster
  *      timeline        the one that recovery follows
+ *      timeline_end    where an earlier restore left that timeline, if one did
  *      left_timeline   the one that the cluster is on
  *      highest_timeline    in the archive
- *      last_segment, last_wal_time     in the archive
+ *      last_segment, last_wal_time     in the archive, not of a later timeline
  *      has_earlier     an earlier backup could be used too
  *
  * The phases "check" and "prepare" may change the timelines and the backup, and add:
@@ -53,6 +54,17 @@
 #define RESTORE_REASON_PRINT RESTORED_REASON "%u at %s from timeline %u"
 #define RESTORE_REASON_SCAN	 RESTORED_REASON "%*u at %47s from timeline %u"
 
+/* It follows the reason if the position is known. */
+#define RESTORE_REASON_END ", which reached %X/%X"
+
+typedef struct LeftTimeline
+{
+	Lsn end;				/* 0 = unknown */
+	bool is_exact;			/* else the WAL may continue, and the next two are "" */
+	const char *primary;	/* its name */
+	const char *unarchived; /* its first such segment; "" = none */
+} LeftTimeline;
+
 typedef struct RestoreHistory
 {
 	TimelineHistory *entries; /* malloc'ed */
@@ -66,6 +78,7 @@ typedef struct Recovery
 	const char *config_path;   /* of "settings" */
 	uint32_t highest_timeline; /* the new one gets a higher ID */
 	Lsn minimum_lsn;		   /* known to be in the WAL of the timeline; 0 = none */
+	Lsn left_end;			   /* of the timeline that the cluster leaves; 0 = unknown */
 	const char *stopped_at;	   /* when the cluster stopped accepting writes */
 	bool (*progress)(void *context, const char *text); /* false cancels */
 	void *context;
@@ -96,6 +109,11 @@ extern const char *restore_tablespace_path(const json_t *places, const json_t *p
 										   const char *oid);
 extern bool restore_files_return(const Settings *settings, Error *error) MUST_CHECK;
 extern bool restore_files_commit(const Settings *settings, Error *error) MUST_CHECK;
+
+/* restore_left.c */
+extern json_t *restore_left_inspect(const char *data_directory, uint32_t timeline);
+extern LeftTimeline restore_left_timeline(const json_t *record);
+extern void restore_left_hint(const Settings *settings, Error *error);
 
 /* restore_time.c */
 extern bool restore_time_parse(const char *text, int64_t now_ms, When *when) MUST_CHECK;

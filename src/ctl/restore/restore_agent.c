@@ -468,8 +468,14 @@ phase_stop(Restore *restore)
 
 	if ((is_leader || is_leader_down) && !stop_and_hold(restore))
 		return false;
-	if (agent_is_held(&restore->agent))
-		report(restore, "stopped", true);
+	if (agent_is_held(&restore->agent) && !has_reported(restore, "stopped", restore->name))
+	{
+		json_t *left = restore_left_inspect(restore->agent.settings.data_dir,
+											(uint32_t) number_of(restore->plan, "left_timeline"));
+
+		(void) update(restore, json_pack("{s:{s:b}, s:{s:o*}}", "stopped", restore->name, true,
+										 "ends", restore->name, left));
+	}
 	if (all_have(restore, "stopped") && restore->is_restoring)
 	{
 		char now[48];
@@ -529,10 +535,12 @@ static Recovery
 begin_recovery(Restore *restore, Settings *settings)
 {
 	const json_t *plan = restore->plan;
+	LeftTimeline left = restore_left_timeline(restore->record);
 	Recovery recovery = { .settings = settings,
 						  .plan = json_deep_copy(plan),
 						  .config_path = restore->agent.ctl->path,
 						  .highest_timeline = highest_timeline(restore),
+						  .left_end = is_set(plan, "is_other_system") ? 0 : left.end,
 						  .stopped_at = text_of(restore->record, "stopped_at"),
 						  .progress = show_progress,
 						  .context = restore,
@@ -540,7 +548,8 @@ begin_recovery(Restore *restore, Settings *settings)
 
 	if (!is_set(plan, "is_detached") &&
 		number_of(plan, "timeline") == number_of(plan, "left_timeline"))
-		recovery.minimum_lsn = (Lsn) number_of(restore->record, "known_lsn");
+		recovery.minimum_lsn =
+			left.is_exact ? left.end : (Lsn) number_of(restore->record, "known_lsn");
 	restore->progress_ms = clock_now_ms();
 	settings_init(settings);
 	return recovery;
@@ -705,11 +714,12 @@ phase_clone(Restore *restore)
 		end(restore, "done", "the cluster is restored");
 	else if (is_set(restore->record, "cancel") || is_overdue(restore))
 		end(restore, "done", "the cluster is restored, but member \"%s\" has not joined yet", name);
-	else if (is_busy && restore->is_restoring)
+	else if (restore->is_restoring)
 	{
 		char text[CLUSTER_NAME_MAX + CLUSTER_PROGRESS_MAX + 32];
 
-		snprintf(text, sizeof(text), "member \"%s\": %s", name, member->progress);
+		snprintf(text, sizeof(text), "member \"%s\": %s", name,
+				 is_busy ? member->progress : "waiting for it to join");
 		(void) show_progress(restore, text);
 	}
 	return true;

@@ -217,10 +217,11 @@ list_archive(const Planner *planner, const json_t *archive, const char *below, E
 	return read_json(planner, (const char *[]){ "--output=json", "repo-ls", path, NULL }, error);
 }
 
+/* "last" is a directory of the archive, or a segment in it.  A file is named SEGMENT-CHECKSUM. */
 static bool
-note_last_segment(const Planner *planner, const json_t *archive, Error *error)
+note_last_segment(const Planner *planner, const json_t *archive, const char *last, Error *error)
 {
-	const char *last = text_of(archive, "max");
+	const char *newest = "";
 	const char *name;
 	json_t *files;
 	json_t *file;
@@ -229,11 +230,13 @@ note_last_segment(const Planner *planner, const json_t *archive, Error *error)
 		return true;
 	if ((files = list_archive(planner, archive, last, error)) == NULL)
 		return false;
-	json_object_set_new(planner->plan, "last_segment", json_string(last));
 	json_object_foreach(files, name, file)
 	{
-		if (text_after(name, last) != NULL)
-			json_object_set(planner->plan, "last_wal_time", json_object_get(file, "time"));
+		if (strcspn(name, "-") != 24 || strcmp(name, newest) < 0)
+			continue;
+		newest = name;
+		json_object_set_new(planner->plan, "last_segment", json_stringn(name, 24));
+		json_object_set(planner->plan, "last_wal_time", json_object_get(file, "time"));
 	}
 	json_decref(files);
 	return true;
@@ -274,7 +277,7 @@ survey_archives(const Planner *planner, uint32_t *newest, Error *error)
 		if (!ok || !is_of_system(planner, archive))
 			continue;
 		files = list_archive(planner, archive, "", error);
-		ok = files != NULL && note_last_segment(planner, archive, error);
+		ok = files != NULL && note_last_segment(planner, archive, text_of(archive, "max"), error);
 		json_object_foreach(files, name, file)
 		{
 			if (timeline_of(name) > highest)
@@ -333,6 +336,79 @@ choose_timeline(Planner *planner, const ClusterView *view, Error *error)
 	json_object_update_new(planner->plan,
 						   json_pack("{s:I, s:I}", "timeline", (json_int_t) planner->timeline,
 									 "left_timeline", (json_int_t) left));
+	return true;
+}
+
+static void
+note_timeline_end(const Planner *planner, const TimelineHistory *entries, int count)
+{
+	for (int i = 0; i < count; i++)
+	{
+		char time[48];
+		unsigned left;
+		unsigned high;
+		unsigned low;
+
+		if (sscanf(entries[i].reason, RESTORE_REASON_SCAN RESTORE_REASON_END, time, &left, &high,
+				   &low) == 4 &&
+			left == planner->timeline)
+			json_object_set_new(planner->plan, "timeline_end",
+								json_integer((json_int_t) ((Lsn) high << 32 | low)));
+	}
+}
+
+/* The restore that left the timeline need not be in the current history, so read all later ones. */
+static bool
+survey_timeline_in(const Planner *planner, const json_t *archive, Error *error)
+{
+	json_t *files = list_archive(planner, archive, "", error);
+	Planner later = *planner;
+	const char *last = "";
+	bool ok = files != NULL;
+	const char *name;
+	json_t *file;
+
+	later.history = (RestoreHistory){ 0 };
+	json_object_foreach(files, name, file)
+	{
+		const char *dot = strchr(name, '.');
+
+		if (dot == NULL && timeline_of(name) == planner->timeline && strcmp(name, last) > 0)
+			last = name;
+		if (ok && dot != NULL && strcmp(dot, ".history") == 0 &&
+			timeline_of(name) > planner->timeline && number_of(planner->plan, "timeline_end") == 0)
+		{
+			ok = load_history(&later, timeline_of(name), error) ||
+				 json_is_true(json_object_get(planner->plan, "accepts_gap"));
+			if (!ok)
+				error_hint(error, "To restore without that file, add --accept-data-loss.");
+			note_timeline_end(planner, later.history.entries, later.history.count);
+		}
+	}
+	ok = ok && note_last_segment(planner, archive, last, error);
+	free(later.history.entries);
+	json_decref(files);
+	return ok;
+}
+
+/* Where do the chosen timeline and its archived WAL end?  The DCS has the unarchived history too. */
+static bool
+survey_timeline(const Planner *planner, const ClusterView *view, Error *error)
+{
+	const json_t *archive;
+	size_t i;
+
+	if (!json_is_true(json_object_get(planner->plan, "is_detached")))
+		note_timeline_end(planner, view->history, view->n_history);
+	if (planner->timeline >= number_of(planner->plan, "highest_timeline"))
+		return true;
+	json_object_del(planner->plan, "last_segment");
+	json_object_del(planner->plan, "last_wal_time");
+	json_array_foreach(json_object_get(planner->info, "archive"), i, archive)
+	{
+		if (is_of_system(planner, archive) && !survey_timeline_in(planner, archive, error))
+			return false;
+	}
 	return true;
 }
 
@@ -462,7 +538,8 @@ restore_plan(json_t *plan, const Settings *settings, const ClusterView *view, Er
 	Planner planner;
 	bool ok = open_planner(&planner, plan, settings, error) &&
 			  choose_system(&planner, view, error) && choose_timeline(&planner, view, error) &&
-			  choose_backup(&planner, error) && read_manifest(&planner, error);
+			  survey_timeline(&planner, view, error) && choose_backup(&planner, error) &&
+			  read_manifest(&planner, error);
 
 	json_decref(planner.info);
 	free(planner.history.entries);

@@ -339,7 +339,7 @@ drop_unreached_timelines(RestoreHistory *history)
 	return last;
 }
 
-/* Record in the history file which timeline was left and when, for restore_plan(). */
+/* Record in the history file which timeline was left, when and where, for restore_plan(). */
 static bool
 write_history(const Recovery *recovery, uint32_t timeline, RestoreHistory *history, Error *error)
 {
@@ -354,6 +354,10 @@ write_history(const Recovery *recovery, uint32_t timeline, RestoreHistory *histo
 		return error_set(error, "out of memory");
 	snprintf(last->reason, sizeof(last->reason), RESTORE_REASON_PRINT, timeline,
 			 recovery->stopped_at, (unsigned) number_of(recovery->plan, "left_timeline"));
+	if (recovery->left_end != 0)
+		snprintf(last->reason + strlen(last->reason), sizeof(last->reason) - strlen(last->reason),
+				 RESTORE_REASON_END, (unsigned) (recovery->left_end >> 32),
+				 (unsigned) recovery->left_end);
 	for (int i = 0; i < history->count; i++)
 	{
 		char lsn[24];

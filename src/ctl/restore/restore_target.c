@@ -43,6 +43,7 @@ typedef struct Search
 	char path[PATH_MAX]; /* of its copy */
 
 	bool is_found;
+	bool is_short; /* the WAL ends between the backup and plan.timeline_end */
 	Lsn stop;
 	int64_t last_commit_us; /* 0 = none was read */
 } Search;
@@ -171,7 +172,11 @@ read_wal(Search *search, const ControlFile *control, const json_t *plan, Error *
 	search->stop = search->backup_end = (Lsn) number_of(plan, "backup_end");
 	while (!search->is_found && search->scan.position < search->limit)
 		if (!read_segment(search, why))
+		{
+			search->is_short = search->scan.position >= search->backup_end &&
+							   search->scan.position < (Lsn) number_of(plan, "timeline_end");
 			return search->is_found;
+		}
 	return true;
 }
 
@@ -260,6 +265,8 @@ restore_find_target(const Recovery *recovery, const Settings *source, bool may_c
 		 restore_plan_revise(plan, source, false, &search.history, error) &&
 		 (strcmp(kind, "latest") == 0 ? find_end(&search, &control, plan, error)
 									  : find_target(&search, &control, plan, may_choose, error));
+	if (!ok && search.is_short)
+		restore_left_hint(recovery->settings, error);
 	free(search.history.entries);
 	json_object_set_new(plan, "is_reachable", json_boolean(ok));
 	return ok;
@@ -269,18 +276,20 @@ restore_find_target(const Recovery *recovery, const Settings *source, bool may_c
 Lsn
 restore_minimum_end(const Recovery *recovery, uint32_t segment_bytes)
 {
+	Lsn recorded = (Lsn) number_of(recovery->plan, "timeline_end");
+	Lsn minimum = recovery->minimum_lsn;
 	unsigned timeline;
 	unsigned high;
 	unsigned segment;
 
 	if (json_is_true(json_object_get(recovery->plan, "accepts_gap")))
 		return 0;
-	if (recovery->minimum_lsn == 0 &&
+	if (minimum == 0 &&
 		sscanf(text_of(recovery->plan, "last_segment"), "%8X%8X%8X", &timeline, &high, &segment) ==
 			3 &&
 		timeline == number_of(recovery->plan, "timeline"))
-		return ((Lsn) high << 32) + (Lsn) segment * segment_bytes;
-	return recovery->minimum_lsn;
+		minimum = ((Lsn) high << 32) + (Lsn) segment * segment_bytes;
+	return minimum > recorded ? minimum : recorded;
 }
 
 /* Set the error for WAL that ends before "minimum".  Returns false. */
