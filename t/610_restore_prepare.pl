@@ -33,7 +33,7 @@ like(ctl($two, qw(restore --latest --copy --force)), qr/^1 .*run it on new hosts
 begin_restore();
 ok(-d "$two->{data_directory}.patroni-staged", 'the backup is beside the data');
 ctl($one, qw(restore --cancel));
-like(ctl($one, 'restore'), qr/^1 .*Nothing was changed/s, 'the restore is canceled');
+like(ctl($one, 'restore'), qr/^1 .*The restore was canceled/s, 'the restore is canceled');
 ok($cluster->wait_for('the backup is removed', sub { !-e "$two->{data_directory}.patroni-staged" }), '... and leaves nothing');
 
 begin_restore();
