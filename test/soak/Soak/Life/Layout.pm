@@ -52,6 +52,7 @@ sub edit_file
 	my $text = read_file($host->path($CONFIG));
 
 	$text =~ s/^postgresql:.*?^ +$_: \K[^\n]*/"$values{$_}"/ms for keys %values;
+	$text =~ s/- waldir: \K.*/"$values{waldir}"/ if $values{waldir};    # of initdb
 	write_file($host->path($CONFIG), $text);
 	return $host->flush;
 }
