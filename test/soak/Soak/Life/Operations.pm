@@ -124,8 +124,13 @@ sub node
 			Soak::Life::Layout::prepare_host($cluster, $old);
 		}
 		join_node($cluster, $new) if $outcome eq 'succeeded' && $new;
-		my $list = $cluster->last_primary->command(qw(node list));
-		die "the command $outcome, but the nodes are:\n$list\n" if grep { $_->is_member xor $list =~ /\Q$_->{address}\E\b/ } $cluster->hosts;
+
+		# A replaced node is listed as "leaving" until its successor has the vote.
+		$cluster->await(sub {
+			my $list = $cluster->last_primary->command(qw(node list));
+
+			return grep({ $_->is_member xor $list =~ /\Q$_->{address}\E\b/ } $cluster->hosts) ? "the command $outcome, but the nodes are:\n$list" : '';
+		});
 	} };
 }
 
