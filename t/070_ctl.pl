@@ -114,6 +114,14 @@ member('node1', 5432, '');
 member('node2', 5432, '');
 member('node3', 5433, '');
 same_everywhere('without a leader');
+member('node3', 5433, ',"xlog_location":100000008');
+for my $case ([ 'node2', 'node3' ], [ 'node3', '' ])
+{
+	my (undef, $out) = $cluster->patroni_ctl({ input => "n\n" }, 'failover', $scope, '--candidate', $case->[0]);
+
+	is(join(' ', $out =~ /Member (\w+) has reported WAL/g), $case->[1], "a failover to $case->[0] names the members with more WAL");
+}
+member('node3', 5433, '');
 $cluster->put_key('leader', 'node1');
 $cluster->put_key('status', '{"optime":100000000}');
 same_everywhere('three members');

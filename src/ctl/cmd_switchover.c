@@ -145,6 +145,26 @@ choose_candidate(Change *change)
 	return true;
 }
 
+/* Without a leader no WAL is written, so the published positions can be compared. */
+static void
+warn_of_more_wal(const Change *change)
+{
+	const ClusterView *view = &change->group->view;
+	const Member *candidate = cluster_find_member(view, change->candidate);
+
+	if (view->has_leader || candidate == NULL || change->ctl->flags[OPTION_QUIET])
+		return;
+	for (int i = 0; i < change->group->n_members; i++)
+	{
+		const Member *other = &change->group->members[i].known;
+
+		if (other->timeline == candidate->timeline &&
+			other->xlog_location > candidate->xlog_location)
+			printf("Member %s has reported WAL that %s lacks. Any commits in it can be lost.\n",
+				   other->name, candidate->name);
+	}
+}
+
 /* In synchronous mode others may lack what was acknowledged. */
 static bool
 confirm_asynchronous(const Change *change)
@@ -153,6 +173,7 @@ confirm_asynchronous(const Change *change)
 	const char *text = json_string_value(mode);
 	bool is_on = false;
 
+	warn_of_more_wal(change);
 	if (mode != NULL && !value_to_bool(mode, &is_on))
 		is_on = text != NULL && strcmp(text, "quorum") == 0;
 	if (!is_on || strcmp(change->action, "failover") != 0 || change->ctl->flags[OPTION_FORCE] ||
