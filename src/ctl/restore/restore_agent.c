@@ -365,6 +365,9 @@ awaits_primary(const Restore *restore)
 {
 	int64_t waited_ms = clock_now_ms() - restore->phase_ms;
 
+	/* that WAL is of no use for a backup of another system */
+	if (is_set(restore->plan, "is_other_system") && !view_of(restore)->has_leader)
+		return false;
 	return number_of(restore->record, "known_lsn") == 0 &&
 		   (!has(restore->record, "leader", "") || view_of(restore)->has_leader) &&
 		   waited_ms < timeout_ms(restore) / 2 && waited_ms < 3 * restore->agent.settings.ttl_ms;
