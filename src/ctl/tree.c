@@ -257,7 +257,8 @@ static const CtlOption restore_options[] = {
 	{ OPTION_TARGET_TIMELINE, "--timeline", "INTEGER",
 	  "Follow this timeline (the current one; with --time, the one of that time)", NULL, false },
 	{ OPTION_FROM_BACKUP, "--backup", "LABEL",
-	  "Begin with this backup (the last before the target); without a target, end with it", NULL, false },
+	  "Begin with this backup (the last before the target); without a target, end with it", NULL,
+	  false },
 	{ OPTION_REPOSITORY, "--repository", "TEXT", "Read this repository (the cluster's)", NULL,
 	  false },
 	{ OPTION_COPY, "--copy", NULL, "On new hosts: never write to the repository", NULL, false },
@@ -561,7 +562,8 @@ const CtlCommand ctl_commands[] = {
 	  CLUSTER, 0, 1, true, false, restore_options, command_restore },
 	{ "restore-agent", "Execute a restore on this member; the supervisor runs this.", "", 0, 0,
 	  false, false, promote_options, command_restore_agent },
-	{ "resume", "Leave maintenance mode", CLUSTER, 0, 1, true, true, resume_options, command_resume },
+	{ "resume", "Leave maintenance mode", CLUSTER, 0, 1, true, true, resume_options,
+	  command_resume },
 	{ "rotate-password",
 	  "Change a system password on all nodes.\nROLE is superuser, replication, rewind, restapi, "
 	  "dcs "

@@ -269,8 +269,9 @@ repository_put(const Settings *settings, const char *name, const char *text, Err
 		return false;
 	json_object_update_missing(options, json_object_get(backup_section(settings), "options"));
 	upload.texts = json_array();
-	file.path =
-		keep(&upload, json_sprintf("%s%s%s", root, root[strlen(root) - 1] == '/' ? "" : "/", name));
+	file.path = keep(
+		&upload, json_sprintf("%s%s%s", root,
+							  root[0] != '\0' && root[strlen(root) - 1] == '/' ? "" : "/", name));
 	ok = backup_repository(settings)[0] == '/' ? file_write(&file, error)
 											   : put_object(settings, &upload, file.path, error);
 	json_decref(upload.texts);
