@@ -36,6 +36,18 @@ ctl($one, qw(restore --cancel));
 like(ctl($one, 'restore'), qr/^1 .*The restore was canceled/s, 'the restore is canceled');
 ok($cluster->wait_for('the backup is removed', sub { !-e "$two->{data_directory}.patroni-staged" }), '... and leaves nothing');
 
+# The primary fails instead of shutting down, so its last segment is not archived.
+begin_restore();
+my $checkpointer = $one->sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'");
+my $offset = $one->log_size;
+kill 'STOP', $checkpointer;
+unlink $gate;
+$one->wait_for_log(qr/received fast shutdown request/, $offset);
+kill 'KILL', $checkpointer;
+like(ctl($two, 'restore'), qr/^1 .*last commits may not be archived.*returned to the old data/s, '--latest fails without a clean shutdown');
+$cluster->settle;
+is($cluster->lost_writes, 0, '... and the old data has all acknowledged writes');
+
 begin_restore();
 $writer->wait_for_more(2);
 $one->stop;

@@ -30,6 +30,7 @@
  *
  * The phases "check" and "prepare" may change the timelines and the backup, and add:
  *
+ *      had_primary     a primary was running during a check
  *      invalid         {OID: true} for the invalid databases of the running primary
  *      is_prepared, is_reachable, is_staged    see restore_prepare()
  *      stop_lsn        recovery ends before this position; absent for "latest"

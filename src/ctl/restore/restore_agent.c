@@ -406,8 +406,8 @@ plan_of_primary(const Restore *restore)
 		return json_pack("{}");
 	if (current < left)
 		current = left;
-	return json_pack("{s:I, s:I, s:o}", "left_timeline", current, "timeline",
-					 follows ? current : target, "invalid", invalid_databases(restore));
+	return json_pack("{s:b, s:I, s:I, s:o}", "had_primary", true, "left_timeline", current,
+					 "timeline", follows ? current : target, "invalid", invalid_databases(restore));
 }
 
 static bool
@@ -461,6 +461,27 @@ phase_pause(Restore *restore)
 	return true;
 }
 
+/*
+ * "latest" on a running cluster promises all of its commits.  Only the primary's clean shutdown
+ * completes the last segment, and shows where the WAL ends.
+ */
+static bool
+check_last_commits(Restore *restore)
+{
+	const json_t *plan = restore->plan;
+
+	if (!has(json_object_get(plan, "request"), "kind", "latest") || !is_set(plan, "had_primary") ||
+		is_set(plan, "is_detached") || is_set(plan, "accepts_gap") ||
+		number_of(plan, "timeline") != number_of(plan, "left_timeline") ||
+		restore_left_timeline(restore->record).is_exact)
+		return true;
+	error_set(&restore->error,
+			  "the primary failed during the restore, so its last commits may not be archived");
+	error_hint(&restore->error,
+			   "Restore again when there is a primary, or add --accept-data-loss.");
+	return false;
+}
+
 /* The primary stops first, so that the standbys have all of its WAL. */
 static bool
 phase_stop(Restore *restore)
@@ -483,6 +504,8 @@ phase_stop(Restore *restore)
 	{
 		char now[48];
 
+		if (!check_last_commits(restore))
+			return false;
 		when_to_text(&(When){ .wall_us = clock_wall_ms() * 1000 }, now);
 		(void) update(restore,
 					  json_pack("{s:s, s:s, s:s+}", "phase", "recover", "stopped_at", now,
