@@ -7,6 +7,7 @@
 #ifndef PATRONI_CLUSTER_TEXT_H
 #define PATRONI_CLUSTER_TEXT_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include <jansson.h>
@@ -25,6 +26,16 @@ static inline int64_t
 number_of(const json_t *object, const char *key)
 {
 	return json_integer_value(json_object_get(object, key));
+}
+
+/* Does the array have an equal item?  False if it is not an array. */
+static inline bool
+has_item(const json_t *items, const json_t *item)
+{
+	for (size_t i = 0; i < json_array_size(items); i++)
+		if (json_equal(json_array_get(items, i), item))
+			return true;
+	return false;
 }
 
 /* What is behind the prefix; NULL: the text does not begin with it. */

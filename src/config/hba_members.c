@@ -152,15 +152,6 @@ hba_follows_nodes(const json_t *document)
 	return false;
 }
 
-static bool
-has_item(const json_t *items, const json_t *item)
-{
-	for (size_t i = 0; i < json_array_size(items); i++)
-		if (json_equal(json_array_get(items, i), item))
-			return true;
-	return false;
-}
-
 /* The list of nodes, or else "members" and the Citus nodes without a vote; a new reference. */
 static json_t *
 all_nodes(const json_t *document)

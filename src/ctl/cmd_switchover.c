@@ -173,7 +173,6 @@ confirm_asynchronous(const Change *change)
 	const char *text = json_string_value(mode);
 	bool is_on = false;
 
-	warn_of_more_wal(change);
 	if (mode != NULL && !value_to_bool(mode, &is_on))
 		is_on = text != NULL && strcmp(text, "quorum") == 0;
 	if (!is_on || strcmp(change->action, "failover") != 0 || change->ctl->flags[OPTION_FORCE] ||
@@ -447,6 +446,7 @@ change_leader(Ctl *ctl, const char *action)
 {
 	Change change = { .ctl = ctl, .action = action };
 	int status = CTL_EXIT_ERROR;
+	bool is_chosen = false;
 
 	change.cluster = cluster_load(ctl, ctl->scope);
 	if (change.cluster == NULL)
@@ -460,8 +460,12 @@ change_leader(Ctl *ctl, const char *action)
 	{
 		change.group = &change.cluster->groups[0];
 		warn_of_missing_majority(&change);
-		if (choose_leader(&change) && check_site(&change) && choose_candidate(&change) && confirm_asynchronous(&change) &&
-			choose_time(&change))
+		if (choose_leader(&change) && check_site(&change) && choose_candidate(&change))
+		{
+			warn_of_more_wal(&change);
+			is_chosen = confirm_asynchronous(&change) && choose_time(&change);
+		}
+		if (is_chosen)
 		{
 			if (ctl->flags[OPTION_PRIMARY_IS_DOWN])
 				status = replace_lost_primary(&change);

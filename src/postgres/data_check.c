@@ -16,10 +16,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/text.h"
 #include "postgres/data_links.h"
 #include "postgres/postgres_files.h"
 #include "postgres/data_files.h"
@@ -163,9 +165,51 @@ data_check_lost_and_found(const char *directory, Error *error)
 					 path, strerror(errno));
 }
 
-/* Do all names in the directory begin with "prefix"?  NULL: there must be none at all. */
+/*
+ * The major version to which an entry of a tablespace directory belongs, or 0.  PostgreSQL names it
+ * PG_MAJOR_CATALOG (TABLESPACE_VERSION_DIRECTORY), and a clone during a major upgrade MAJOR.
+ */
+static int
+version_of_entry(const char *name)
+{
+	const char *number = text_after(name, "PG_");
+	char *end;
+	long major = strtol(number != NULL ? number : name, &end, 10);
+
+	return major >= 9 && major <= 99 && *end == (number != NULL ? '_' : '\0') ? (int) major : 0;
+}
+
+/*
+ * Must a clone of version "major" put this tablespace into a subdirectory?  It needs an empty
+ * directory, but a major upgrade keeps the other version's files until it is finished.  False while
+ * files of its own version are there, which the clone removes first.
+ */
 bool
-data_check_only(const char *directory, const char *prefix, Error *error)
+data_check_needs_subdirectory(const char *directory, int major)
+{
+	DIR *dir = opendir(directory);
+	const struct dirent *entry;
+	bool has_other = false;
+	bool has_own = false;
+
+	if (dir == NULL)
+		return false;
+	while ((entry = readdir(dir)) != NULL)
+	{
+		int version = version_of_entry(entry->d_name);
+
+		if (version == major && text_after(entry->d_name, "PG_") != NULL)
+			has_own = true;
+		else if (version != 0)
+			has_other = true;
+	}
+	closedir(dir);
+	return has_other && !has_own;
+}
+
+/* Do all names begin with "prefix" or, with "allows_versions", belong to a major version? */
+static bool
+check_names(const char *directory, const char *prefix, bool allows_versions, Error *error)
 {
 	DIR *dir = opendir(directory);
 	struct dirent *entry;
@@ -175,7 +219,7 @@ data_check_only(const char *directory, const char *prefix, Error *error)
 		return errno == ENOENT ||
 			   error_set(error, "could not open directory \"%s\": %s", directory, strerror(errno));
 	while (ok && (entry = readdir(dir)) != NULL)
-		if (!is_dot(entry->d_name) &&
+		if (!is_dot(entry->d_name) && !(allows_versions && version_of_entry(entry->d_name) != 0) &&
 			(prefix == NULL || strncmp(entry->d_name, prefix, strlen(prefix)) != 0))
 			ok = error_set(
 				error, "pg_basebackup needs directory \"%s\" to be empty: move \"%s\" out of it",
@@ -184,9 +228,17 @@ data_check_only(const char *directory, const char *prefix, Error *error)
 	return ok;
 }
 
+/* Do all names in the directory begin with "prefix"?  NULL: there must be none at all. */
+bool
+data_check_only(const char *directory, const char *prefix, Error *error)
+{
+	return check_names(directory, prefix, false, error);
+}
+
 /*
  * Will pg_basebackup, run with these options, find its directories empty after
- * data_files_remove()?  Those that the options may replace are not checked.
+ * data_files_remove(), or be given a subdirectory of them?  Those that the options may replace
+ * are not checked.
  */
 bool
 data_check_base_backup(const char *data_directory, const json_t *options, Error *error)
@@ -203,9 +255,9 @@ data_check_base_backup(const char *data_directory, const json_t *options, Error 
 
 		ok = data_check_lost_and_found(link->target, error);
 		if (ok && !is_wal && !option_list_has(options, "tablespace-mapping"))
-			ok = data_check_only(link->target,
-								 data_files_prefix(data_directory, link, prefix) ? prefix : "PG_",
-								 error);
+			ok = check_names(link->target,
+							 data_files_prefix(data_directory, link, prefix) ? prefix : "PG_", true,
+							 error);
 	}
 	data_links_free(&links);
 	return ok;

@@ -20,4 +20,7 @@ extern bool data_check_base_backup(const char *data_directory, const json_t *opt
 extern bool data_check_lost_and_found(const char *directory, Error *error) MUST_CHECK;
 extern bool data_check_only(const char *directory, const char *prefix, Error *error) MUST_CHECK;
 
+/* Also blocks. */
+extern bool data_check_needs_subdirectory(const char *directory, int major);
+
 #endif /* PATRONI_POSTGRES_DATA_CHECK_H */

@@ -17,20 +17,11 @@
 #include "cluster/fields.h"
 #include "cluster/text.h"
 
-static bool
-contains(const json_t *labels, const json_t *label)
-{
-	for (size_t i = 0; i < json_array_size(labels); i++)
-		if (json_equal(json_array_get(labels, i), label))
-			return true;
-	return false;
-}
-
 static void
 add_found(json_t *found, const BackupFacts *facts, json_t *label)
 {
-	if (json_is_string(label) && !contains(found, label) &&
-		!contains(backup_consent(facts, "expire"), label))
+	if (json_is_string(label) && !has_item(found, label) &&
+		!has_item(backup_consent(facts, "expire"), label))
 		json_array_append(found, label);
 }
 
@@ -92,7 +83,7 @@ rehearse(BackupAgent *agent, json_t *held, Error *error)
 		json_array_foreach(backup_state_get(&agent->session->facts, "found"), i, label)
 		{
 			if (json_is_string(label) && expires(line, json_string_value(label)) &&
-				!contains(held, label))
+				!has_item(held, label))
 				json_array_append(held, label);
 		}
 	}

@@ -7,7 +7,6 @@
  */
 #include "supervisor/task/task_discard.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,10 +16,10 @@
 
 #include <libpq-fe.h>
 
-#include "cluster/text.h"
 #include "config/backup_settings.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
+#include "postgres/data_check.h"
 #include "postgres/data_files.h"
 #include "postgres/data_swap.h"
 #include "postgres/member_files.h"
@@ -159,39 +158,13 @@ task_list_tablespaces(TaskWork *work, bool with_sizes, TaskTablespaces *list, Er
 	return ok;
 }
 
-/* Does this tablespace directory have the PG_MAJOR_CATALOG of another version, and none of this? */
-static bool
-has_only_other_version(const char *directory, int major)
-{
-	DIR *dir = opendir(directory);
-	const struct dirent *entry;
-	bool has_other = false;
-	bool has_own = false;
-
-	if (dir == NULL)
-		return false;
-	while ((entry = readdir(dir)) != NULL)
-	{
-		const char *version = text_after(entry->d_name, "PG_");
-		long found = version != NULL ? strtol(version, NULL, 10) : 0;
-
-		has_own |= found == major;
-		has_other |= found > 0 && found != major;
-	}
-	closedir(dir);
-	return has_other && !has_own;
-}
-
-/*
- * A clone needs an empty directory, but a major upgrade keeps the other version's files until it
- * is finished.  Use a subdirectory then, as upgrade_prepare_clone() does.
- */
+/* Clone a tablespace into a subdirectory if its directory has files of another version. */
 static bool
 avoid_other_version(const TaskWork *work, char target[PATH_MAX], Error *error)
 {
 	size_t length = strlen(target);
 
-	if (!has_only_other_version(target, work->major))
+	if (!data_check_needs_subdirectory(target, work->major))
 		return true;
 	if ((size_t) snprintf(target + length, PATH_MAX - length, "/%d", work->major) >=
 		PATH_MAX - length)
