@@ -142,6 +142,7 @@ typedef struct Member
 	char	   *tags_json;						/* owned; NULL = no tags */
 	char	   *pending_restart_reason_json;	/* owned; NULL = absent */
 	char	   *scheduled_restart_json;			/* owned; NULL = absent */
+	char *concerns_json; /* owned; ours, see concerns.h; NULL = none */
 } Member;
 
 typedef struct ClusterSlot

@@ -32,6 +32,7 @@ member_free(Member *member)
 	free(member->tags_json);
 	free(member->pending_restart_reason_json);
 	free(member->scheduled_restart_json);
+	free(member->concerns_json);
 	member_init(member);
 }
 
@@ -41,7 +42,9 @@ member_copy(Member *to, const Member *from)
 {
 	*to = *from;
 	to->tags_json = to->pending_restart_reason_json = to->scheduled_restart_json = NULL;
+	to->concerns_json = NULL;
 	if (cluster_text_dup(&to->tags_json, from->tags_json) &&
+		cluster_text_dup(&to->concerns_json, from->concerns_json) &&
 		cluster_text_dup(&to->pending_restart_reason_json, from->pending_restart_reason_json) &&
 		cluster_text_dup(&to->scheduled_restart_json, from->scheduled_restart_json))
 		return true;
@@ -142,6 +145,7 @@ read_fields(Member *member, json_t *object)
 	json_t	   *tags = json_object_get(object, "tags");
 	json_t	   *reason = json_object_get(object, "pending_restart_reason");
 	json_t	   *restart = json_object_get(object, "scheduled_restart");
+	json_t *concerns = json_object_get(object, "concerns");
 
 	cluster_json_get_text(object, "conn_url", member->conn_url, sizeof(member->conn_url));
 	cluster_json_get_text(object, "api_url", member->api_url, sizeof(member->api_url));
@@ -178,6 +182,8 @@ read_fields(Member *member, json_t *object)
 	read_tags(&member->tags, tags);
 	if (member->conn_url[0] == '\0')
 		member->tags.clonefrom = false;
+	if (!cluster_json_fragment(json_is_object(concerns) ? concerns : NULL, &member->concerns_json))
+		return false;
 	return cluster_json_fragment(json_is_object(tags) ? tags : NULL, &member->tags_json) &&
 		cluster_json_fragment(json_is_object(reason) ? reason : NULL, &member->pending_restart_reason_json) &&
 		cluster_json_fragment(json_is_object(restart) ? restart : NULL, &member->scheduled_restart_json);
@@ -266,6 +272,7 @@ member_to_text(const Member *member)
 	PUT(member->archive.is_pending, "archive_pending", json_true());
 	PUT(member->archive.failing[0] != '\0', "archive_failing",
 		cluster_json_text(member->archive.failing));
+	PUT_RAW(member->concerns_json != NULL, "concerns", member->concerns_json);
 	PUT(member->is_cut_off, "cut_off", json_true());
 	PUT(member->misses_leader, "misses_leader", json_true());
 	PUT(member->product_version[0] != '\0', "product_version", cluster_json_text(member->product_version));

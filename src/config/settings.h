@@ -235,6 +235,13 @@ typedef struct Settings
 	RemoteSource remote;
 	int64_t		health_connect_timeout_ms;	/* 0 = not looked for */
 	int64_t		health_disk_timeout_ms;		/* likewise */
+	int64_t health_command_timeout_ms;
+	int64_t health_window_ms;
+	int health_max_crashes; /* 0 = crashes cause no failover */
+	int disk_wal_limit_percent; /* 0 = no limit */
+	int disk_low_percent;
+	bool disk_prefers_writes;
+	bool disk_has_reserve;
 
 	/* DCS: the one section that is configured */
 	char		dcs_driver[16];		/* "etcd3" */
@@ -279,6 +286,7 @@ typedef struct Settings
 	bool		use_pg_rewind;
 	int64_t		pg_ctl_timeout_ms;
 	char		pre_promote[SETTINGS_PATH_MAX];
+	char health_command[SETTINGS_PATH_MAX];
 	char		before_stop[SETTINGS_PATH_MAX];
 	bool		may_bootstrap;		/* there is a bootstrap section */
 

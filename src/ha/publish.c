@@ -59,6 +59,8 @@ ha_describe_self(HaNode *node, Member *member)
 	member->misses_leader = ha_misses_leader(node);
 	if (node->scheduled.text[0] != '\0')
 		member->scheduled_restart_json = node->scheduled.text;
+	if (node->has_postgres && postgres->concerns[0] != '\0')
+		member->concerns_json = (char *) postgres->concerns;
 	if (!node->has_postgres || !ha_is_running(node))
 		return;
 	member->archive = postgres->archive;
@@ -105,6 +107,7 @@ compare_members(const Member *then, const Member *now)
 		strcmp(then->unready, now->unready) != 0 || then->respects_renewal != now->respects_renewal ||
 		then->answers_heartbeats != now->answers_heartbeats || then->obeys_site_lease != now->obeys_site_lease ||
 		strcmp(then->incomplete, now->incomplete) != 0 ||
+		!concerns_have_same_codes(then->concerns_json, now->concerns_json) ||
 		then->archive.gap_lsn != now->archive.gap_lsn ||
 		then->archive.is_pending != now->archive.is_pending ||
 		strcmp(then->archive.failing, now->archive.failing) != 0 ||
@@ -121,6 +124,9 @@ compare_members(const Member *then, const Member *now)
 	if (then->xlog_location != now->xlog_location || then->receive_lsn != now->receive_lsn ||
 		then->archive.lsn != now->archive.lsn || then->archive.timeline != now->archive.timeline ||
 		then->replay_lsn != now->replay_lsn || strcmp(then->progress, now->progress) != 0)
+		return DIFFERS_IN_WAL;
+	if (then->concerns_json != NULL && now->concerns_json != NULL &&
+		!json_text_equal(then->concerns_json, now->concerns_json))
 		return DIFFERS_IN_WAL;
 	return DIFFERS_NOT;
 }

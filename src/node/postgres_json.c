@@ -71,6 +71,8 @@ static const Field fields[] = {
 	FIELD(HaPostgres, pending_restart_reason),
 	FIELD(HaPostgres, hang),
 	FIELD(HaPostgres, has_bad_watchdog),
+	FIELD(HaPostgres, concerns),
+	FIELD(HaPostgres, is_full_of_kept_wal),
 	FIELD(HaPostgres, archive.timeline),
 	FIELD(HaPostgres, archive.lsn),
 	FIELD(HaPostgres, archive.gap_lsn),
