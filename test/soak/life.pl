@@ -108,6 +108,7 @@ sub execute
 	die "the command failed, but only after it had stopped the primary\n" if !$disturbance && $first->{outcome} eq 'failed' && primary_start() ne $started;
 
 	# The other conclusions wait for all members, so first establish which ones should be running.
+	$cluster->{has_finished} = grep { $_->{kind} eq 'finish' && $_->{outcome} eq 'succeeded' } @operations;
 	my %rank = (upgrade => 0, node => 1, rotation => 3);
 	for my $operation (sort { ($rank{ $a->{kind} } // 2) <=> ($rank{ $b->{kind} } // 2) } @operations)
 	{

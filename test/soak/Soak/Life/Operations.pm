@@ -114,11 +114,14 @@ sub node
 
 	return { words => \@words, host => $host, lines => 1, conclude => sub {
 		my ($outcome) = @_;
+		my $is_repeated = $outcome ne 'succeeded' && $cluster->{is_disturbed};
 
-		$outcome = $cluster->command($host, @words)->outcome if $outcome ne 'succeeded' && $cluster->{is_disturbed};
+		$outcome = $cluster->command($host, @words)->outcome if $is_repeated;
 		if ($outcome eq 'succeeded' && $old)
 		{
-			die "the standby that was kept for \"upgrade back\" was removed\n" if $old == ($cluster->{kept} // 0);
+			# An overlapping "finish" has ended by the time this command is repeated, but is concluded after it.
+			die "the standby that was kept for \"upgrade back\" was removed\n"
+			  if $old == ($cluster->{kept} // 0) && !($is_repeated && $cluster->{has_finished});
 			delete $old->{group};
 			$old->replace;
 			Soak::Life::Layout::prepare_host($cluster, $old);
