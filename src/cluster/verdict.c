@@ -10,7 +10,6 @@
  */
 #include "cluster/verdict.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,68 +20,15 @@
 #include "cluster/cluster_internal.h"
 #include "cluster/roster.h"
 #include "cluster/text.h"
+#include "cluster/verdict_internal.h"
 #include "cluster/verdict_sites.h"
 #include "cluster/voters.h"
 
-#define TEXT_MAX 1024
+/* An argument for "%s" at the end of a message. */
+#define LAST_ERROR(judgement, name) verdict_last_error(judgement, name, &(VerdictQuote){ "" })
 
-#define SEE_ITS_LOG "Read the log on that node: journalctl -u patroni_supervisor@main"
 #define SEE_EXPLAIN "Show what prevents each member's promotion: patroni_ctl explain"
 #define SEE_STORE	"Find the DCS servers that are down, and start them: patroni_ctl store"
-
-typedef enum Severity
-{
-	SEVERITY_NOTE,
-	SEVERITY_DEGRADED,
-	SEVERITY_DOWN,
-	SEVERITY_COUNT,
-} Severity;
-
-typedef enum Writes
-{
-	WRITES_UNKNOWN,
-	WRITES_REFUSED,
-	WRITES_ACCEPTED,
-	WRITES_READ_ONLY,
-} Writes;
-
-typedef struct Judgement
-{
-	const VerdictFacts *facts;
-	char cluster[CLUSTER_NAME_MAX + 24]; /* the words that select it in a command */
-	json_t *reasons[SEVERITY_COUNT];
-	bool is_incomplete; /* out of memory */
-	Operations operations;
-	Writes writes;
-	int n_up;
-	int n_candidates;
-} Judgement;
-
-static void add_reason(Judgement *judgement, Severity severity, const char *code,
-					   const char *member, const char *hint, const char *format, ...)
-	PRINTF_LIKE(6, 7);
-
-static void
-add_reason(Judgement *judgement, Severity severity, const char *code, const char *member,
-		   const char *hint, const char *format, ...)
-{
-	static const char *const names[] = { "note", "degraded", "down" };
-	char message[TEXT_MAX];
-	va_list args;
-
-	/* a fault of the standby site stops no writes */
-	if (severity == SEVERITY_DOWN && verdict_other_site_writes(judgement->facts->sites))
-		severity = SEVERITY_DEGRADED;
-	va_start(args, format);
-	vsnprintf(message, sizeof(message), format, args);
-	va_end(args);
-	if (json_array_append_new(
-			judgement->reasons[severity],
-			json_pack("{s:s, s:s, s:o, s:o, s:o}", "code", code, "severity", names[severity],
-					  "member", cluster_json_text_or_null(member), "message",
-					  cluster_json_text(message), "hint", cluster_json_text(hint))) != 0)
-		judgement->is_incomplete = true;
-}
 
 /* A restore or an upgrade stops the servers during its pause, so its advice replaces "usual". */
 static const char *
@@ -208,25 +154,27 @@ judge_running_leader(Judgement *judgement)
 	const char *name = facts->leader->name;
 	const json_t *status = facts->leader->status;
 
+	if (verdict_has_fatal_concern(judgement, name))
+		return WRITES_REFUSED;
 	if (text_of(status, "hang")[0] != '\0')
-		add_reason(judgement, SEVERITY_DOWN, "leader_stalled", name, SEE_ITS_LOG,
-				   "PostgreSQL on leader \"%s\" is stalled", name);
+		verdict_add(judgement, SEVERITY_DOWN, "leader_stalled", name, SEE_ITS_LOG,
+					"PostgreSQL on leader \"%s\" is stalled: %s", name, text_of(status, "hang"));
 	else if (facts->is_standby_cluster)
 		return WRITES_READ_ONLY;
 	else if (facts->is_leader_fenced ||
 			 member_role_from_name(text_of(status, "role")) != ROLE_PRIMARY)
-		add_reason(judgement, SEVERITY_DOWN, "leader_read_only", name,
-				   facts->is_dcs_reachable ? SEE_ITS_LOG : hint_for_dcs(facts),
-				   "leader \"%s\" refuses writes: its lease has expired, or it is not promoted yet",
-				   name);
+		verdict_add(
+			judgement, SEVERITY_DOWN, "leader_read_only", name,
+			facts->is_dcs_reachable ? SEE_ITS_LOG : hint_for_dcs(facts),
+			"leader \"%s\" refuses writes: its lease has expired, or it is not promoted yet", name);
 	else if (commits_are_blocked(facts) && lacks_witness(facts))
-		add_reason(judgement, SEVERITY_DOWN, "commits_blocked", name,
-				   "Check the network to the witness DCS, to the other site and to the standbys.",
-				   "commits on primary \"%s\" wait for the witness DCS or for a standby", name);
+		verdict_add(judgement, SEVERITY_DOWN, "commits_blocked", name,
+					"Check the network to the witness DCS, to the other site and to the standbys.",
+					"commits on primary \"%s\" wait for the witness DCS or for a standby", name);
 	else if (commits_are_blocked(facts))
-		add_reason(judgement, SEVERITY_DOWN, "commits_blocked", name,
-				   "Start or reconnect a standby. For details: TABLE patroni.synchronous",
-				   "commits on primary \"%s\" wait for a standby that does not respond", name);
+		verdict_add(judgement, SEVERITY_DOWN, "commits_blocked", name,
+					"Start or reconnect a standby. For details: TABLE patroni.synchronous",
+					"commits on primary \"%s\" wait for a standby that does not respond", name);
 	else
 		return WRITES_ACCEPTED;
 	return WRITES_REFUSED;
@@ -268,36 +216,37 @@ judge_writes(Judgement *judgement)
 
 	if (name[0] == '\0')
 	{
-		add_reason(judgement, SEVERITY_DOWN, "no_leader", NULL,
-				   facts->is_dcs_reachable ? hint_for_stopped(judgement, SEE_EXPLAIN)
-										   : hint_for_dcs(facts),
-				   facts->is_dcs_reachable ? "the cluster has no leader" : "no leader is known");
+		verdict_add(judgement, SEVERITY_DOWN, "no_leader", NULL,
+					facts->is_dcs_reachable ? hint_for_stopped(judgement, SEE_EXPLAIN)
+											: hint_for_dcs(facts),
+					facts->is_dcs_reachable ? "the cluster has no leader" : "no leader is known");
 		if (!facts->is_dcs_reachable || !voters_are_awaited(facts->view, awaited, sizeof(awaited)))
 			return failure;
-		add_reason(judgement, SEVERITY_DOWN, "voters_awaited", NULL,
-				   VOTERS_HINT
-				   " That is also needed if the members have returned with other REST addresses.",
-				   "%s", awaited);
+		verdict_add(judgement, SEVERITY_DOWN, "voters_awaited", NULL,
+					VOTERS_HINT
+					" That is also needed if the members have returned with other REST addresses.",
+					"%s", awaited);
 		return WRITES_UNKNOWN;
 	}
+	verdict_add_concerns(judgement, name);
 	if (leader->contact == LEADER_NOT_ASKED)
-		add_reason(judgement, SEVERITY_DEGRADED, "not_checked", name, "Try again in a moment.",
-				   "leader \"%s\" has not been checked yet", name);
+		verdict_add(judgement, SEVERITY_DEGRADED, "not_checked", name, "Try again in a moment.",
+					"leader \"%s\" has not been checked yet", name);
 	else if (leader->contact == LEADER_UNREACHABLE)
-		add_reason(
+		verdict_add(
 			judgement, SEVERITY_DOWN, "leader_unreachable", name,
 			"Check that node and the network. A failover can start when its lease has expired.",
 			"leader \"%s\" does not respond", name);
 	else if (leader->contact == LEADER_PORT_ONLY || verdict_status_is_unknown(leader->status))
-		add_reason(judgement, SEVERITY_DEGRADED, "leader_state_unknown", name,
-				   "Check its supervisor, restapi.connect_address and the firewall.",
-				   "leader \"%s\" does not report whether it accepts writes", name);
+		verdict_add(judgement, SEVERITY_DEGRADED, "leader_state_unknown", name,
+					"Check its supervisor, restapi.connect_address and the firewall.",
+					"leader \"%s\" does not report whether it accepts writes", name);
 	else if (member_state_from_name(text_of(leader->status, "state")) != MEMBER_RUNNING)
 	{
-		add_reason(judgement, SEVERITY_DOWN, "leader_not_running", name,
-				   hint_for_stopped(judgement, SEE_ITS_LOG),
-				   "PostgreSQL on leader \"%s\" is not running: its state is \"%.60s\"", name,
-				   text_of(leader->status, "state"));
+		verdict_add(judgement, SEVERITY_DOWN, "leader_not_running", name,
+					hint_for_stopped(judgement, SEE_ITS_LOG),
+					"PostgreSQL on leader \"%s\" is not running: its state is \"%.60s\"%s", name,
+					text_of(leader->status, "state"), LAST_ERROR(judgement, name));
 		return failure;
 	}
 	else
@@ -306,6 +255,8 @@ judge_writes(Judgement *judgement)
 
 		return writes == WRITES_REFUSED ? failure : writes;
 	}
+	if (leader->contact != LEADER_UNREACHABLE && verdict_has_fatal_concern(judgement, name))
+		return failure;
 	return WRITES_UNKNOWN;
 }
 
@@ -329,37 +280,37 @@ judge_servers(Judgement *judgement)
 	}
 	spare = n_voting - (n_voters / 2 + 1);
 	if (spare < 0)
-		add_reason(judgement, SEVERITY_DEGRADED, "dcs_no_quorum", NULL, SEE_STORE,
-				   "no majority of the %d DCS servers responds", n_voters);
+		verdict_add(judgement, SEVERITY_DEGRADED, "dcs_no_quorum", NULL, SEE_STORE,
+					"no majority of the %d DCS servers responds", n_voters);
 	else if (spare == 0 && n_voting < n_voters)
-		add_reason(judgement, SEVERITY_DEGRADED, "dcs_no_spare_vote", NULL, SEE_STORE,
-				   "%d of %d DCS servers are up: the DCS cannot lose another", n_voting, n_voters);
+		verdict_add(judgement, SEVERITY_DEGRADED, "dcs_no_spare_vote", NULL, SEE_STORE,
+					"%d of %d DCS servers are up: the DCS cannot lose another", n_voting, n_voters);
 	else if (spare == 0)
-		add_reason(judgement, SEVERITY_NOTE, "dcs_not_redundant", NULL,
-				   judgement->facts->has_built_in_dcs
-					   ? "Add nodes with \"patroni_ctl node add\", and run \"node join\" on them."
-					   : "Run three DCS servers.",
-				   "the DCS has only %d server%s, and cannot lose any", n_voters,
-				   n_voters == 1 ? "" : "s");
+		verdict_add(judgement, SEVERITY_NOTE, "dcs_not_redundant", NULL,
+					judgement->facts->has_built_in_dcs
+						? "Add nodes with \"patroni_ctl node add\", and run \"node join\" on them."
+						: "Run three DCS servers.",
+					"the DCS has only %d server%s, and cannot lose any", n_voters,
+					n_voters == 1 ? "" : "s");
 	for (int i = 0; i < servers->count; i++)
 	{
 		const DcsServer *server = &servers->items[i];
 
 		if (server->state == DCS_SERVER_DOWN)
-			add_reason(
+			verdict_add(
 				judgement, SEVERITY_DEGRADED, "dcs_server_down", NULL,
 				judgement->facts->has_built_in_dcs
 					? "Start patroni_store there, or on a new node run: patroni_ctl node join"
 					: SEE_STORE,
 				"DCS server %s does not respond", server->name);
 		else if (server->state < DCS_SERVER_UP && spare >= 0)
-			add_reason(judgement, SEVERITY_DEGRADED, "dcs_server_not_voting", NULL, SEE_STORE,
-					   "DCS server %s is joining or cannot reach the others", server->name);
+			verdict_add(judgement, SEVERITY_DEGRADED, "dcs_server_not_voting", NULL, SEE_STORE,
+						"DCS server %s is joining or cannot reach the others", server->name);
 	}
 	if (has_alarm)
-		add_reason(judgement, SEVERITY_DEGRADED, "dcs_alarm", NULL,
-				   "For the built-in DCS: patroni_ctl store repair. Otherwise: etcdctl alarm list",
-				   "etcd is out of space or corrupt, so no failover is possible");
+		verdict_add(judgement, SEVERITY_DEGRADED, "dcs_alarm", NULL,
+					"For the built-in DCS: patroni_ctl store repair. Otherwise: etcdctl alarm list",
+					"etcd is out of space or corrupt, so no failover is possible");
 	return spare < 0 ? -1 : spare;
 }
 
@@ -375,25 +326,25 @@ judge_dcs(Judgement *judgement)
 	int spare = -1;
 
 	if (!facts->is_dcs_reachable)
-		add_reason(judgement, SEVERITY_DEGRADED, "dcs_unreachable", NULL, hint_for_dcs(facts),
-				   "the DCS is unreachable from here, or has no quorum");
+		verdict_add(judgement, SEVERITY_DEGRADED, "dcs_unreachable", NULL, hint_for_dcs(facts),
+					"the DCS is unreachable from here, or has no quorum");
 	if (judgement->writes == WRITES_ACCEPTED &&
 		json_is_true(json_object_get(facts->leader->status, "failsafe_mode_is_active")))
-		add_reason(judgement, SEVERITY_DEGRADED, "failsafe_active", facts->leader->name, SEE_STORE,
-				   "primary \"%s\" runs in failsafe mode: writes stop if any member fails",
-				   facts->leader->name);
+		verdict_add(judgement, SEVERITY_DEGRADED, "failsafe_active", facts->leader->name, SEE_STORE,
+					"primary \"%s\" runs in failsafe mode: writes stop if any member fails",
+					facts->leader->name);
 	if (facts->is_dcs_reachable && is_leader_by_heartbeats(facts))
-		add_reason(
+		verdict_add(
 			judgement, SEVERITY_DEGRADED, "primary_without_dcs", facts->leader->name,
 			"Check the network from that node to the DCS. Do not promote another member by hand.",
 			"primary \"%s\" cannot reach the DCS, and runs on heartbeats", facts->leader->name);
 	if (!servers->is_checked)
-		add_reason(judgement, SEVERITY_DEGRADED, "not_checked", NULL, "Try again in a moment.",
-				   "the DCS servers have not been checked yet");
+		verdict_add(judgement, SEVERITY_DEGRADED, "not_checked", NULL, "Try again in a moment.",
+					"the DCS servers have not been checked yet");
 	else if (servers->count == 0)
-		add_reason(judgement, SEVERITY_NOTE, "dcs_servers_hidden", NULL,
-				   "Monitor the DCS with its own tools.",
-				   "the servers of this DCS cannot be checked from here");
+		verdict_add(judgement, SEVERITY_NOTE, "dcs_servers_hidden", NULL,
+					"Monitor the DCS with its own tools.",
+					"the servers of this DCS cannot be checked from here");
 	else
 		spare = judge_servers(judgement);
 	for (int i = 0; i < servers->count; i++)
@@ -454,21 +405,22 @@ judge_standby(Judgement *judgement, const Member *member)
 	const VerdictFacts *facts = judgement->facts;
 	bool has_source = judgement->writes == WRITES_ACCEPTED || judgement->writes == WRITES_READ_ONLY;
 
-	if (member->hang[0] != '\0')
-		add_reason(judgement, SEVERITY_DEGRADED, "member_stalled", member->name, SEE_ITS_LOG,
-				   "PostgreSQL on member \"%s\" is stalled", member->name);
+	if (member->hang[0] != '\0' && !verdict_has_fatal_concern(judgement, member->name))
+		verdict_add(judgement, SEVERITY_DEGRADED, "member_stalled", member->name, SEE_ITS_LOG,
+					"PostgreSQL on member \"%s\" is stalled: %s", member->name, member->hang);
 	if (strcmp(member->progress, PROGRESS_APPLY_DELAY) == 0 && !is_replicating(judgement, member))
 	{
-		add_reason(judgement, SEVERITY_NOTE, "delayed_not_streaming", member->name,
-				   "No action is needed, unless the leader lacks the space to keep the WAL.",
-				   "member \"%s\" streams again when recovery_min_apply_delay has passed",
-				   member->name);
+		verdict_add(judgement, SEVERITY_NOTE, "delayed_not_streaming", member->name,
+					"No action is needed, unless the leader lacks the space to keep the WAL.",
+					"member \"%s\" streams again when recovery_min_apply_delay has passed",
+					member->name);
 		return false;
 	}
 	if (has_source && !is_replicating(judgement, member))
 	{
-		add_reason(judgement, SEVERITY_DEGRADED, "not_replicating", member->name, SEE_ITS_LOG,
-				   "member \"%s\" is not streaming WAL", member->name);
+		verdict_add(judgement, SEVERITY_DEGRADED, "not_replicating", member->name, SEE_ITS_LOG,
+					"member \"%s\" is not streaming WAL%s", member->name,
+					LAST_ERROR(judgement, member->name));
 		return false;
 	}
 	return facts->can_take_over(facts, member, position_of(facts, member));
@@ -479,15 +431,16 @@ static void
 judge_standby_leader(Judgement *judgement, const Member *member)
 {
 	if (member->replication_state[0] == '\0' && member->node_id[0] != '\0')
-		add_reason(judgement, SEVERITY_DEGRADED, "not_replicating", member->name, SEE_ITS_LOG,
-				   "standby leader \"%s\" receives no WAL from its source", member->name);
+		verdict_add(judgement, SEVERITY_DEGRADED, "not_replicating", member->name, SEE_ITS_LOG,
+					"standby leader \"%s\" receives no WAL from its source%s", member->name,
+					LAST_ERROR(judgement, member->name));
 }
 
 static void
 report_down(Judgement *judgement, const char *name)
 {
 	OperationId operation = operations_pausing(&judgement->operations);
-	char hint[TEXT_MAX];
+	char hint[VERDICT_TEXT_MAX];
 
 	/* the operation may have held the member, or moved it to another DCS */
 	if (operation != OPERATION_COUNT)
@@ -501,8 +454,8 @@ report_down(Judgement *judgement, const char *name)
 		snprintf(hint, sizeof(hint),
 				 "Start it. If it was removed permanently: patroni_ctl forget %s %s",
 				 judgement->cluster, name);
-	add_reason(judgement, SEVERITY_DEGRADED, "member_down", name, hint, "member \"%s\" is down",
-			   name);
+	verdict_add(judgement, SEVERITY_DEGRADED, "member_down", name, hint, "member \"%s\" is down",
+				name);
 }
 
 /* The cause is that of check_tablespace() in data_gaps.c.  A path with a quote gets no command. */
@@ -527,7 +480,7 @@ static void
 report_incomplete(Judgement *judgement, const Member *member, bool is_leader)
 {
 	const char *scope = judgement->cluster;
-	char hint[TEXT_MAX];
+	char hint[VERDICT_TEXT_MAX];
 
 	if (is_leader && member->state == MEMBER_RUNNING)
 		snprintf(hint, sizeof(hint),
@@ -538,19 +491,19 @@ report_incomplete(Judgement *judgement, const Member *member, bool is_leader)
 				 "Restore the volume or file, or clone the member again: patroni_ctl reinit %s %s",
 				 scope, member->name);
 	add_tablespace_hint(member, hint, sizeof(hint));
-	add_reason(judgement, SEVERITY_DEGRADED, "data_incomplete", member->name, hint,
-			   "member \"%s\" has incomplete data: %s", member->name, member->incomplete);
+	verdict_add(judgement, SEVERITY_DEGRADED, "data_incomplete", member->name, hint,
+				"member \"%s\" has incomplete data: %s", member->name, member->incomplete);
 }
 
 static void
 report_reinit(Judgement *judgement, const Member *member)
 {
-	char hint[TEXT_MAX];
+	char hint[VERDICT_TEXT_MAX];
 
 	snprintf(hint, sizeof(hint), "Copy what you need from it, then: patroni_ctl reinit %s %s",
 			 judgement->cluster, member->name);
-	add_reason(judgement, SEVERITY_DEGRADED, "needs_reinit", member->name, hint,
-			   "member \"%s\" waits for a command: %s", member->name, member->progress);
+	verdict_add(judgement, SEVERITY_DEGRADED, "needs_reinit", member->name, hint,
+				"member \"%s\" waits for a command: %s", member->name, member->progress);
 }
 
 static json_t *
@@ -563,6 +516,8 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 	bool is_up = false;
 	bool is_candidate = false;
 
+	if (!is_leader)
+		verdict_add_concerns(judgement, name);
 	if (facts->is_dcs_reachable && member != NULL && member->incomplete[0] != '\0')
 		report_incomplete(judgement, member, is_leader);
 	if (facts->is_dcs_reachable && member != NULL && member->needs_reinit)
@@ -575,21 +530,22 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 		state = member_state_name(MEMBER_RUNNING);
 	}
 	else if (!is_leader && strcmp(name, judgement->operations.kept) == 0)
-		add_reason(judgement, SEVERITY_DEGRADED, "standby_kept", name,
-				   operation_table[OPERATION_KEPT_STANDBY].advice, "%s",
-				   judgement->operations.notes[OPERATION_KEPT_STANDBY]);
+		verdict_add(judgement, SEVERITY_DEGRADED, "standby_kept", name,
+					operation_table[OPERATION_KEPT_STANDBY].advice, "%s",
+					judgement->operations.notes[OPERATION_KEPT_STANDBY]);
 	else if (member == NULL)
 		report_down(judgement, name);
 	else if (is_leader && facts->leader->contact == LEADER_UNREACHABLE)
 		state = "unreachable";
 	else if (member->state == MEMBER_CREATING_REPLICA)
-		add_reason(judgement, SEVERITY_DEGRADED, "member_not_running", name,
-				   "Wait for the copy. Show its progress: patroni_ctl list",
-				   "member \"%s\" is being cloned", name);
+		verdict_add(judgement, SEVERITY_DEGRADED, "member_not_running", name,
+					"Wait for the copy. Show its progress: patroni_ctl list",
+					"member \"%s\" is being cloned", name);
 	else if (member->state != MEMBER_RUNNING)
-		add_reason(judgement, SEVERITY_DEGRADED, "member_not_running", name,
-				   hint_for_stopped(judgement, SEE_ITS_LOG),
-				   "PostgreSQL on member \"%s\" is not running: its state is \"%s\"", name, state);
+		verdict_add(judgement, SEVERITY_DEGRADED, "member_not_running", name,
+					hint_for_stopped(judgement, SEE_ITS_LOG),
+					"PostgreSQL on member \"%s\" is not running: its state is \"%s\"%s", name,
+					state, LAST_ERROR(judgement, name));
 	else
 	{
 		is_up = true;
@@ -667,9 +623,9 @@ judge_operation(Judgement *judgement)
 	Error ignored;
 
 	if (id != OPERATION_COUNT)
-		add_reason(judgement, SEVERITY_DEGRADED, "operation", NULL, operation_table[id].advice,
-				   "the %s is in progress: %s", operation_table[id].name,
-				   operations->notes[id][0] != '\0' ? operations->notes[id] : "starting");
+		verdict_add(judgement, SEVERITY_DEGRADED, "operation", NULL, operation_table[id].advice,
+					"the %s is in progress: %s", operation_table[id].name,
+					operations->notes[id][0] != '\0' ? operations->notes[id] : "starting");
 	return !operations_admit(operations, INTENT_RESUME, NULL, &ignored);
 }
 
@@ -679,19 +635,19 @@ judge_failover(Judgement *judgement)
 	const VerdictFacts *facts = judgement->facts;
 
 	if (!judge_operation(judgement) && facts->is_paused)
-		add_reason(judgement, SEVERITY_DEGRADED, "paused", NULL, hint_for_pause(judgement),
-				   "the cluster is paused: there is no automatic failover");
+		verdict_add(judgement, SEVERITY_DEGRADED, "paused", NULL, hint_for_pause(judgement),
+					"the cluster is paused: there is no automatic failover");
 	if (!facts->is_dcs_reachable || facts->view == NULL)
 		return;
 	if (judgement->n_candidates == 0 && facts->leader->name[0] != '\0')
-		add_reason(judgement, SEVERITY_DEGRADED, "no_candidate", NULL,
-				   facts->view->n_members > 1 ? SEE_EXPLAIN : "Start a standby on another node.",
-				   "no standby can take over");
+		verdict_add(judgement, SEVERITY_DEGRADED, "no_candidate", NULL,
+					facts->view->n_members > 1 ? SEE_EXPLAIN : "Start a standby on another node.",
+					"no standby can take over");
 	if (facts->view->ignored_member[0] != '\0')
-		add_reason(judgement, SEVERITY_DEGRADED, "too_many_members", NULL,
-				   "Stop the surplus members.",
-				   "the cluster has more than %d members: \"%s\" and any further ones are ignored",
-				   CLUSTER_MEMBERS_MAX, facts->view->ignored_member);
+		verdict_add(judgement, SEVERITY_DEGRADED, "too_many_members", NULL,
+					"Stop the surplus members.",
+					"the cluster has more than %d members: \"%s\" and any further ones are ignored",
+					CLUSTER_MEMBERS_MAX, facts->view->ignored_member);
 }
 
 /* --- the document --- */
@@ -701,7 +657,7 @@ summary_of(const Judgement *judgement, size_t n_expected)
 {
 	const char *leader = judgement->facts->leader->name;
 	char writes[CLUSTER_NAME_MAX + 40];
-	char text[TEXT_MAX];
+	char text[VERDICT_TEXT_MAX];
 
 	if (judgement->writes <= WRITES_REFUSED && verdict_other_site_writes(judgement->facts->sites))
 		snprintf(writes, sizeof(writes), "the other site accepts writes");
@@ -729,9 +685,9 @@ judge_heartbeats(Judgement *judgement)
 
 	if (judgement->facts->is_dcs_reachable && judgement->facts->view != NULL &&
 		voters_why_unused(judgement->facts->view, why, sizeof(why)))
-		add_reason(judgement, SEVERITY_NOTE, "heartbeats_unused", NULL,
-				   "Until that changes, a failover after the loss of a host waits for ttl.",
-				   "heartbeat_timeout is not in effect: %s", why);
+		verdict_add(judgement, SEVERITY_NOTE, "heartbeats_unused", NULL,
+					"Until that changes, a failover after the loss of a host waits for ttl.",
+					"heartbeat_timeout is not in effect: %s", why);
 }
 
 /* The clients of such a PgBouncer may not reach the primary. */
@@ -742,8 +698,8 @@ judge_route(Judgement *judgement)
 	const char *problem = text_of(json_object_get(leader->status, "patroni_bgw"), "route_problem");
 
 	if (judgement->writes == WRITES_ACCEPTED && problem[0] != '\0')
-		add_reason(judgement, SEVERITY_DEGRADED, "pgbouncer_not_routed", leader->name, SEE_ITS_LOG,
-				   "primary \"%s\" %s", leader->name, problem);
+		verdict_add(judgement, SEVERITY_DEGRADED, "pgbouncer_not_routed", leader->name, SEE_ITS_LOG,
+					"primary \"%s\" %s", leader->name, problem);
 }
 
 static void
@@ -755,24 +711,26 @@ judge_archive(Judgement *judgement)
 							   : NULL;
 
 	if (leader != NULL && leader->archive.failing[0] != '\0')
-		add_reason(judgement, SEVERITY_DEGRADED, "archive_failing", leader->name,
-				   "Read PostgreSQL's log on that node. WAL accumulates on all members meanwhile.",
-				   "primary \"%s\" cannot archive %s", leader->name, leader->archive.failing);
+		verdict_add(judgement, SEVERITY_DEGRADED, "archive_failing", leader->name,
+					"Read PostgreSQL's log on that node. WAL accumulates on all members meanwhile.",
+					"primary \"%s\" cannot archive %s%s", leader->name, leader->archive.failing,
+					LAST_ERROR(judgement, leader->name));
 	if (leader != NULL && leader->archive.gap_lsn != 0)
-		add_reason(judgement, SEVERITY_DEGRADED, "archive_gap", leader->name,
-				   "Take a new base backup from the primary.",
-				   "the archive may lack WAL before %X/%X: older backups may not recover beyond it",
-				   (unsigned) (leader->archive.gap_lsn >> 32), (unsigned) leader->archive.gap_lsn);
+		verdict_add(
+			judgement, SEVERITY_DEGRADED, "archive_gap", leader->name,
+			"Take a new base backup from the primary.",
+			"the archive may lack WAL before %X/%X: older backups may not recover beyond it",
+			(unsigned) (leader->archive.gap_lsn >> 32), (unsigned) leader->archive.gap_lsn);
 }
 
 static void
 report_certificate(Judgement *judgement, const char *name, const char *problem)
 {
 	if (problem != NULL && problem[0] != '\0')
-		add_reason(judgement, SEVERITY_DEGRADED, "certificate", name,
-				   "On that node, replace restapi.certfile and reload. If setup made it: "
-				   "patroni_ctl renew-certificate",
-				   "the certificate of member \"%s\" %s", name, problem);
+		verdict_add(judgement, SEVERITY_DEGRADED, "certificate", name,
+					"On that node, replace restapi.certfile and reload. If setup made it: "
+					"patroni_ctl renew-certificate",
+					"the certificate of member \"%s\" %s", name, problem);
 }
 
 /* Members that cannot verify each other hold no election. */
@@ -813,7 +771,7 @@ static void
 judge_groups(Judgement *judgement)
 {
 	const VerdictFacts *facts = judgement->facts;
-	char hint[TEXT_MAX];
+	char hint[VERDICT_TEXT_MAX];
 
 	for (int i = 0; facts->groups != NULL && facts->is_dcs_reachable && i < facts->groups->count;
 		 i++)
@@ -827,8 +785,8 @@ judge_groups(Judgement *judgement)
 				 "Show the cause: patroni_ctl list --group %d. Use \"patroni_ctl remove\" for a "
 				 "group that is no longer used.",
 				 group->number);
-		add_reason(judgement, SEVERITY_DOWN, "citus_group_down", NULL, hint,
-				   "Citus group %d has no primary, so distributed queries fail", group->number);
+		verdict_add(judgement, SEVERITY_DOWN, "citus_group_down", NULL, hint,
+					"Citus group %d has no primary, so distributed queries fail", group->number);
 	}
 }
 
@@ -840,9 +798,9 @@ judge_certainty(Judgement *judgement)
 
 	if (is_down ? judgement->writes == WRITES_UNKNOWN
 				: judgement->writes == WRITES_READ_ONLY && lacks_witness(judgement->facts))
-		add_reason(judgement, SEVERITY_DEGRADED, "writes_unknown", NULL,
-				   "Ask on another node before you intervene: patroni_ctl list",
-				   "it cannot be determined from here whether another member accepts writes");
+		verdict_add(judgement, SEVERITY_DEGRADED, "writes_unknown", NULL,
+					"Ask on another node before you intervene: patroni_ctl list",
+					"it cannot be determined from here whether another member accepts writes");
 }
 
 static void
@@ -856,7 +814,7 @@ judge_sites(Judgement *judgement)
 			judgement->reasons[SEVERITY_DOWN], judgement->reasons[SEVERITY_DEGRADED],
 			judgement->reasons[SEVERITY_NOTE]);
 	else if (facts->view != NULL && facts->view->site_json != NULL)
-		add_reason(
+		verdict_add(
 			judgement, SEVERITY_DEGRADED, "site_not_configured", NULL,
 			"Add the section. To return to one site: patroni_ctl site-leave",
 			"the cluster is one of two sites, but this configuration has no section \"multisite\"");

@@ -182,6 +182,51 @@ test_incomplete_data_and_archive(void **state)
 	assert_judged("degraded accepted: archive_failing archive_gap");
 }
 
+#define LEADER_WITH(concerns) \
+	"{\"state\":\"running\",\"role\":\"primary\",\"concerns\":{" concerns "}}"
+
+/* A field of the reason at that position in the last verdict. */
+static const char *
+reason_field(size_t index, const char *field)
+{
+	return text_of(json_array_get(json_object_get(health, "reasons"), index), field);
+}
+
+static void
+test_concerns(void **state)
+{
+	(void) state;
+	put("members/a", LEADER_WITH("\"crashed\":\"crashed\",\"last_error\":\"FATAL: x\""));
+	assert_judged("healthy accepted: (crashed)");
+	put("members/a", LEADER_WITH("\"future\":\"y\",\"crashes\":\"x\",\"disk_low\":\"has 1 MB\""));
+	assert_judged("degraded accepted: disk_low crashes future");
+	assert_string_equal(reason_field(0, "message"), "member \"a\" has 1 MB");
+	put("members/a", LEADER_WITH("\"disk_full\":\"has no space\""));
+	assert_judged("down refused: disk_full");
+	leader_says(PRIMARY(BOTH, ",\"hang\":\"its disk\""));
+	assert_judged("down refused: disk_full");
+	put("members/a", LEADER_WITH(""));
+	assert_judged("down refused: leader_stalled");
+	assert_non_null(strstr(reason_field(0, "message"), "is stalled: its disk"));
+	leader_says(PRIMARY(BOTH, ""));
+	put("members/b", STANDBY(",\"hang\":\"its disk\",\"concerns\":{\"disk_full\":\"x\"}"));
+	assert_judged("degraded accepted: disk_full");
+	facts.is_dcs_reachable = false;
+	assert_judged("degraded accepted: dcs_unreachable");
+}
+
+static void
+test_last_error_is_quoted(void **state)
+{
+	(void) state;
+	put("members/c", "{\"state\":\"stopped\",\"concerns\":{\"last_error\":\"FATAL: x\"}}");
+	assert_judged("degraded accepted: member_not_running");
+	assert_non_null(strstr(reason_field(0, "message"), "\"stopped\"; its last error: FATAL: x"));
+	put("members/c", "{\"state\":\"stopped\"}");
+	assert_judged("degraded accepted: member_not_running");
+	assert_null(strstr(reason_field(0, "message"), "last error"));
+}
+
 static void
 test_strict_mode_under_patroni(void **state)
 {
@@ -445,6 +490,8 @@ main(void)
 		TEST(test_leader_refuses_writes),
 		TEST(test_primary_on_heartbeats),
 		TEST(test_incomplete_data_and_archive),
+		TEST(test_concerns),
+		TEST(test_last_error_is_quoted),
 		TEST(test_strict_mode_under_patroni),
 		TEST(test_stuck_commits),
 		TEST(test_without_dcs),

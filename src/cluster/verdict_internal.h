@@ -1,0 +1,63 @@
+/*-------------------------------------------------------------------------
+ *
+ * verdict_internal.h
+ *      What the files that compute the health verdict share.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CLUSTER_VERDICT_INTERNAL_H
+#define PATRONI_CLUSTER_VERDICT_INTERNAL_H
+
+#include "base/error.h"
+#include "cluster/concerns.h"
+#include "cluster/verdict.h"
+
+#define VERDICT_TEXT_MAX 1024 /* bytes of a message or a hint */
+
+#define SEE_ITS_LOG "Read the log on that node: journalctl -u patroni_supervisor@main"
+
+typedef enum Severity
+{
+	SEVERITY_NOTE,
+	SEVERITY_DEGRADED,
+	SEVERITY_DOWN,
+	SEVERITY_COUNT,
+} Severity;
+
+typedef enum Writes
+{
+	WRITES_UNKNOWN,
+	WRITES_REFUSED,
+	WRITES_ACCEPTED,
+	WRITES_READ_ONLY,
+} Writes;
+
+/* The state of one call of verdict_of(). */
+typedef struct Judgement
+{
+	const VerdictFacts *facts;
+	char cluster[CLUSTER_NAME_MAX + 24]; /* the words that select it in a command */
+	json_t *reasons[SEVERITY_COUNT];
+	bool is_incomplete; /* out of memory */
+	Operations operations;
+	Writes writes;
+	int n_up;
+	int n_candidates;
+} Judgement;
+
+typedef struct VerdictQuote
+{
+	char text[CONCERN_TEXT_MAX + 24];
+} VerdictQuote;
+
+/* verdict_reasons.c */
+extern void verdict_add(Judgement *judgement, Severity severity, const char *code,
+						const char *member, const char *hint, const char *format, ...)
+	PRINTF_LIKE(6, 7);
+
+/* verdict_concerns.c */
+extern bool verdict_has_fatal_concern(const Judgement *judgement, const char *name);
+extern void verdict_add_concerns(Judgement *judgement, const char *name);
+extern const char *verdict_last_error(const Judgement *judgement, const char *name,
+									  VerdictQuote *quote);
+
+#endif /* PATRONI_CLUSTER_VERDICT_INTERNAL_H */
