@@ -303,16 +303,25 @@ admin_tell_of(StoreAdmin *admin, int voter, const char *path, const json_t *memb
 	return admin_ask(admin, voter, path, json_pack("{s:s}", "ID", text_of(member, "ID")));
 }
 
+/* Is there an etcd member with this ID that responds? */
 static bool
-has_member_id(const json_t *members, const json_t *id)
+member_responds(StoreAdmin *admin, const json_t *members, const json_t *id)
 {
 	for (size_t i = 0; i < json_array_size(members); i++)
-		if (json_equal(json_object_get(json_array_get(members, i), "ID"), id))
-			return true;
+	{
+		const json_t *member = json_array_get(members, i);
+
+		if (json_equal(json_object_get(member, "ID"), id))
+			return admin_ask_member(admin, member, "maintenance/status", json_object());
+	}
 	return false;
 }
 
-/* Clear the NOSPACE alarm of that member, and those of members that no longer exist. */
+/*
+ * Clear the NOSPACE alarm of that member, and those of members that are down or no longer exist.
+ * Any alarm blocks all writes.  A member that returns with a full database raises its alarm again
+ * at the next write, and then defragments it.
+ */
 static bool
 clear_alarms(StoreAdmin *admin, int voter, const json_t *own_id)
 {
@@ -322,9 +331,12 @@ clear_alarms(StoreAdmin *admin, int voter, const json_t *own_id)
 
 	for (size_t i = 0; ok && i < json_array_size(alarms); i++)
 	{
-		json_t *id = json_object_get(json_array_get(alarms, i), "memberID");
+		const json_t *alarm = json_array_get(alarms, i);
+		json_t *id = json_object_get(alarm, "memberID");
 
-		if (json_equal(id, own_id) || (id != NULL && !has_member_id(members, id)))
+		if (id == NULL || strcmp(text_of(alarm, "alarm"), "NOSPACE") != 0)
+			continue;
+		if (json_equal(id, own_id) || !member_responds(admin, members, id))
 			ok = admin_ask(admin, voter, "maintenance/alarm",
 						   json_pack("{s:s, s:s, s:O}", "action", "DEACTIVATE", "alarm", "NOSPACE",
 									 "memberID", id));
