@@ -218,6 +218,8 @@ typedef struct HaPostgres
 	bool		is_unfinished_copy;	/* that, or one whose recovery has not reached the backup's end */
 	bool		is_former_primary;	/* marked as one that was not compared with a leader */
 	uint32_t	former_timeline;	/* the first that it was on as one; 0 = unknown */
+	bool has_unfinished_bootstrap;	/* created here, and its setup is not complete */
+	bool has_begun_setup;			/* of that bootstrap: post_bootstrap may have run in part */
 	HaPreserved preserved;			/* as the worker has recorded it; see ha_rejoin_preserved() */
 
 	/* valid when RUNNING (or STARTING, as far as known) */

@@ -403,10 +403,11 @@ struct HaNode
 	{
 		uint64_t version; /* of the claim that no member acts on; 0 = none */
 		int64_t since_ms;
-		bool is_deleting; /* the request in progress deletes it */
-		bool
-			is_superseded; /* this member's own claim expired, and another has created the cluster */
-	} claim;			   /* goal/bootstrap.c */
+		bool is_deleting;	/* the request in progress deletes it */
+		bool is_superseded; /* its own claim expired, and another member has created the cluster */
+		bool is_resumed;	/* the bootstrap was begun by an earlier process */
+		bool repeats_setup; /* and that had begun the setup */
+	} claim;				/* goal/bootstrap.c */
 	HaSlots		slots;
 	HaWaiting	waiting[HA_COMMANDS_MAX];
 	struct

@@ -81,6 +81,8 @@ take_from_outside(HaPostgres *postgres, const HaPostgres *outside)
 	postgres->is_unfinished_copy = outside->is_unfinished_copy;
 	postgres->is_former_primary = outside->is_former_primary;
 	postgres->former_timeline = outside->former_timeline;
+	postgres->has_unfinished_bootstrap = outside->has_unfinished_bootstrap;
+	postgres->has_begun_setup = outside->has_begun_setup;
 	/* on a full disk the worker knows more than it could record */
 	if (outside->preserved != HA_PRESERVED_NOT || !is_same_directory)
 		postgres->preserved = outside->preserved;

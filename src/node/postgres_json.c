@@ -48,6 +48,8 @@ static const Field fields[] = {
 	FIELD(HaPostgres, is_unfinished_copy),
 	FIELD(HaPostgres, is_former_primary),
 	FIELD(HaPostgres, former_timeline),
+	FIELD(HaPostgres, has_unfinished_bootstrap),
+	FIELD(HaPostgres, has_begun_setup),
 	FIELD(HaPostgres, preserved),
 	FIELD(HaPostgres, is_observed),
 	FIELD(HaPostgres, is_in_recovery),

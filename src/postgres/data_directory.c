@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "postgres/data_bootstrap.h"
 #include "postgres/data_note.h"
 #include "postgres/kept_data.h"
 #include "postgres/postgres_files.h"
@@ -137,11 +138,13 @@ data_directory_look(const char *data_directory, HaPostgres *postgres)
 	DIR		   *dir;
 	bool		empty;
 	int			major;
+	int n_setups;
 
 	postgres->problem[0] = '\0';
 	postgres->is_standby_configured = false;
 	postgres->is_former_primary = false;
 	postgres->former_timeline = 0;
+	postgres->has_unfinished_bootstrap = postgres->has_begun_setup = false;
 	dir = opendir(data_directory);
 	if (dir == NULL)
 	{
@@ -183,6 +186,8 @@ data_directory_look(const char *data_directory, HaPostgres *postgres)
 	if (postgres->version_num / 10000 != major)
 		postgres->version_num = major * 10000;
 	postgres->is_former_primary = data_former_primary_get(data_directory, &postgres->former_timeline);
+	postgres->has_unfinished_bootstrap = data_bootstrap_get(data_directory, &n_setups);
+	postgres->has_begun_setup = n_setups > 0;
 	postgres->is_standby_configured =
 		(path_join(path, sizeof(path), data_directory, "standby.signal") && access(path, F_OK) == 0) ||
 		(path_join(path, sizeof(path), data_directory, "recovery.signal") && access(path, F_OK) == 0);

@@ -356,11 +356,11 @@ data_files_remove_logical_slots(const char *data_directory, Error *error)
 	return ok;
 }
 
-/* Rename to <path>.failed; what has that name already goes. */
+/* Append a suffix to its name.  What has that name already is removed. */
 static bool
-rename_failed(const char *path, char target[PATH_MAX], Error *error)
+rename_failed(const char *path, const char *suffix, char target[PATH_MAX], Error *error)
 {
-	if (!path_beside(target, path, ".failed"))
+	if (!path_beside(target, path, suffix))
 		return error_set(error, "name of \"%s\" is too long", path);
 	if (!remove_entry(AT_FDCWD, target, 0, error))
 		return false;
@@ -374,7 +374,7 @@ rename_failed(const char *path, char target[PATH_MAX], Error *error)
  * takes its place for the next data directory.
  */
 static bool
-move_outside(const char *data_directory, const DataLink *link, Error *error)
+move_outside(const char *data_directory, const DataLink *link, const char *suffix, Error *error)
 {
 	char		path[PATH_MAX];
 	char		target[PATH_MAX];
@@ -382,7 +382,7 @@ move_outside(const char *data_directory, const DataLink *link, Error *error)
 	if (!path_join(path, sizeof(path), data_directory, link->name))
 		return error_set(error, "data directory name is too long");
 	if (!data_link_is_free(link->target, data_directory, error) ||
-		!rename_failed(link->target, target, error))
+		!rename_failed(link->target, suffix, target, error))
 		return false;
 	if (unlink(path) != 0 || symlink(target, path) != 0)
 		return error_set(error, "could not change link \"%s\": %s", path, strerror(errno));
@@ -391,9 +391,12 @@ move_outside(const char *data_directory, const DataLink *link, Error *error)
 	return true;
 }
 
-/* To <data directory>.failed, with the targets of pg_wal and tablespaces. */
+/*
+ * Append "suffix" to the names of the data directory and of the targets of pg_wal and its
+ * tablespaces.  Directories with the new names are removed.  After false it can be repeated.
+ */
 bool
-data_files_move_aside(const char *data_directory, Error *error)
+data_files_move_aside(const char *data_directory, const char *suffix, Error *error)
 {
 	DataLinks	links = {0};
 	char		target[PATH_MAX];
@@ -408,11 +411,12 @@ data_files_move_aside(const char *data_directory, Error *error)
 		size_t		length = strlen(links.items[i].target);
 
 		/* done before, when this was interrupted */
-		if (length < 7 || strcmp(links.items[i].target + length - 7, ".failed") != 0)
-			ok = move_outside(data_directory, &links.items[i], error);
+		if (length < strlen(suffix) ||
+			strcmp(links.items[i].target + length - strlen(suffix), suffix) != 0)
+			ok = move_outside(data_directory, &links.items[i], suffix, error);
 	}
 	data_links_free(&links);
-	ok = ok && rename_failed(data_directory, target, error);
+	ok = ok && rename_failed(data_directory, suffix, target, error);
 	if (ok)
 	{
 		data_mark_clear(data_directory);

@@ -18,7 +18,8 @@
 extern bool data_files_remove(const char *data_directory, Error *error) MUST_CHECK;
 extern bool data_files_give_up(const char *data_directory, Error *error) MUST_CHECK;
 extern bool data_files_remove_logical_slots(const char *data_directory, Error *error) MUST_CHECK;
-extern bool data_files_move_aside(const char *data_directory, Error *error) MUST_CHECK;
+extern bool data_files_move_aside(const char *data_directory, const char *suffix,
+								  Error *error) MUST_CHECK;
 
 /* What is in any directory: names that begin with prefix, or all (NULL). */
 extern bool data_files_empty(const char *path, const char *prefix, Error *error) MUST_CHECK;

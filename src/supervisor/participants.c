@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "cluster/fields.h"
 #include "supervisor/backup_driver.h"
+#include "supervisor/bootstrap_watch.h"
 #include "supervisor/rolling_driver.h"
 #include "supervisor/supervisor_internal.h"
 
@@ -37,6 +38,7 @@ static const Participant participants[] = {
 	/* after PgBouncer, which may need new connections through HAProxy until it is paused */
 	{ haproxies_before_stop, NULL, haproxies_turn },
 	{ .turn = backup_driver_turn },
+	{ .turn = bootstrap_watch_turn },
 	{ NULL, NULL, leader_log_turn },
 	{ .turn = rolling_driver_turn },
 };

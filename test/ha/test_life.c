@@ -255,6 +255,100 @@ bootstrap_void(void)
 	assert_int_equal(count(HA_CREATE_KEY), 1);
 }
 
+/* A new process finds the data of a bootstrap that was interrupted. */
+static void
+start_interrupted(const char *initialize, bool has_begun_setup)
+{
+	start_empty(HA_HOME_SUPERVISOR);
+	set_key("initialize", initialize);
+	be_stopped(HA_CONTROL_IN_PRODUCTION);
+	postgres.has_unfinished_bootstrap = true;
+	postgres.has_begun_setup = has_begun_setup;
+}
+
+static void
+bootstrap_outage(void)
+{
+	start_interrupted("", false);
+	tell_settings();
+	tell_postgres();
+	tell_reachable(false);
+	tick(settings.retry_timeout_ms);
+	assert_int_equal(count(HA_START_TASK), 0);
+}
+
+static void
+resume_until_setup(const char *initialize, bool has_begun_setup)
+{
+	start_interrupted(initialize, has_begun_setup);
+	tell_all();
+	expect_task(HA_TASK_START_PRIMARY);
+	be_primary();
+	tell_postgres();
+	end_task(HA_TASK_OK, 0, 0);
+	set_key("leader", "node1");
+	tell_view();
+	reply_to(last(HA_ACQUIRE), HA_OUTCOME_DONE, false, now, revision);
+	expect_task(HA_TASK_POST_BOOTSTRAP);
+	assert_null(last_key(HA_PUT_KEY, "initialize"));
+}
+
+static void
+interrupted_bootstrap_is_completed(void **state)
+{
+	(void) state;
+	/* also if the claim has expired meanwhile */
+	for (int i = 0; i < 2; i++)
+	{
+		resume_until_setup(i == 0 ? "" : NULL, true);
+		end_task(HA_TASK_OK, 0, 0);
+		assert_string_equal(last_key(HA_PUT_KEY, "initialize")->text, SYSID_TEXT);
+	}
+}
+
+static void
+interrupted_setup_that_fails_is_repeated(void **state)
+{
+	(void) state;
+	for (int has_begun = 0; has_begun < 2; has_begun++)
+	{
+		resume_until_setup("", has_begun);
+		end_task(HA_TASK_IMPOSSIBLE, 0, 0);
+		be_stopped(HA_CONTROL_IN_PRODUCTION);
+		tell_postgres();
+		end_task(HA_TASK_OK, 0, 0);
+		expect_task(HA_TASK_MOVE_DATA_ASIDE);
+		postgres.data = HA_DATA_EMPTY;
+		tell_postgres();
+		end_task(HA_TASK_OK, 0, 0);
+		reply(HA_DELETE_KEY, HA_OUTCOME_DONE);
+		reply(HA_RELEASE, HA_OUTCOME_DONE);
+		set_key("initialize", NULL);
+		set_key("leader", NULL);
+		tell_view();
+		/* a script that fails in its first run would fail again */
+		expect_rule(has_begun ? "claim-bootstrap" : "bootstrap-void");
+	}
+}
+
+static void
+interrupted_bootstrap_leaves_a_cluster_in_use_alone(void **state)
+{
+	(void) state;
+	start_interrupted("7000000000000000009", true);
+	set_key("leader", "node2");
+	tell_all();
+	expect_task(HA_TASK_MOVE_DATA_ASIDE);
+
+	/* an older version has taken this very bootstrap for complete */
+	start_interrupted(SYSID_TEXT, true);
+	tell_settings();
+	tell_postgres();
+	tell_view();
+	assert_false(ha_is_bootstrapping(node));
+	expect_rule("start-standby");
+}
+
 static void
 claim_without_an_owner_expires(void **state)
 {
@@ -2128,6 +2222,7 @@ static const RuleCase cases[] = {
 	{ "claim-bootstrap", claim_bootstrap },
 	{ "wait-for-data-holder", wait_for_data_holder },
 	{ "wait-for-leader", wait_for_leader },
+	{ "bootstrap-outage", bootstrap_outage },
 	{ "start-bootstrapped", start_bootstrapped },
 	{ "promise-binds-stopped", promise_binds_stopped },
 	{ "handover-confirm-early", handover_confirm_early },
@@ -2198,6 +2293,9 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(every_rule_decides),
 		TEST(failed_restore_is_not_repeated),
+		TEST(interrupted_bootstrap_is_completed),
+		TEST(interrupted_setup_that_fails_is_repeated),
+		TEST(interrupted_bootstrap_leaves_a_cluster_in_use_alone),
 		TEST(claim_without_an_owner_expires),
 		TEST(owner_of_an_expired_claim_clones_the_other_cluster),
 		TEST(unreadable_configuration),

@@ -8,6 +8,11 @@
  * expires one ttl after the last such key.  If that owner returns, the leader lock
  * decides which of the two new clusters is used.
  *
+ * A bootstrap that was interrupted after initdb is resumed, because the data directory has a note
+ * (HaPostgres.has_unfinished_bootstrap).  Its data is never removed.  If the setup then fails,
+ * perhaps because half of the script has run, the data is moved aside and the bootstrap is
+ * repeated once.
+ *
  * Its state is not an HaGoal, because a goal can be set while it is in progress.
  *-------------------------------------------------------------------------
  */
@@ -38,6 +43,8 @@
 	{"claim-bootstrap", F(DATA_EMPTY) | F(LEASE_FREE) | F(MAY_BOOTSTRAP), F(INITIALIZED) | F(INITIALIZE_TAKEN) | F(NO_FAILOVER), HA_DO_CLAIM_INITIALIZE, \
 	"the cluster is not initialized"}
 #define BOOTSTRAP_WHEN_STOPPED \
+	{"bootstrap-outage", F(BOOTSTRAPPING) | F(STOPPED) | F(STORE_SILENT), 0, HA_DO_WAIT, \
+	"waiting for the DCS: it is unreachable, and the bootstrap is not complete"}, \
 	{"start-bootstrapped", F(BOOTSTRAPPING) | F(STOPPED), 0, HA_DO_START_PRIMARY, \
 	"the new cluster has been initialized"}
 /* clang-format on */
@@ -131,12 +138,42 @@ notice_other_cluster(HaNode *node)
 	node->claim.is_superseded = true;
 }
 
+/*
+ * Is the note of an unfinished bootstrap outdated?  The cluster may be in use although the note
+ * could not be removed, or because an older version took the bootstrap for complete.
+ */
+static bool
+is_note_outdated(const HaNode *node)
+{
+	return node->settings.is_standby_cluster || node->postgres.is_standby_configured ||
+		   ha_is_decimal(node->view.system_identifier, node->postgres.system_identifier);
+}
+
+/* This does not wait for the DCS, or the server would be started as a standby in an outage. */
+static void
+resume_interrupted(HaNode *node)
+{
+	if (node->claim.is_resumed && node->bootstrap == HA_BOOTSTRAP_RUNNING &&
+		node->task == HA_TASK_NONE && is_note_outdated(node))
+		node->bootstrap = HA_BOOTSTRAP_NONE;
+	if (node->claim.is_resumed || node->bootstrap != HA_BOOTSTRAP_NONE ||
+		node->home != HA_HOME_SUPERVISOR || node->task != HA_TASK_NONE || !node->has_postgres ||
+		node->postgres.data != HA_DATA_PRESENT || !node->postgres.has_unfinished_bootstrap ||
+		is_note_outdated(node))
+		return;
+	ha_log(node, 1, "bootstrap-resumed", "resuming the bootstrap: it was interrupted");
+	node->bootstrap = HA_BOOTSTRAP_RUNNING;
+	node->claim.is_resumed = true;
+	node->claim.repeats_setup = node->postgres.has_begun_setup;
+}
+
 /* In each step: delete a claim that has failed or has no owner, as other members wait for that. */
 void
 ha_bootstrap_look(HaNode *node)
 {
 	bool is_initialized = node->view.system_identifier[0] != '\0';
 
+	resume_interrupted(node);
 	if (!node->view.is_loaded)
 		return;
 	expire_claim(node);
@@ -170,6 +207,8 @@ ha_bootstrap_task_ended(HaNode *node, HaTask task, HaTaskOutcome outcome)
 {
 	bool is_ok = outcome == HA_TASK_OK;
 
+	if (task == HA_TASK_INITDB)
+		node->claim.is_resumed = node->claim.repeats_setup = false;
 	/* the base backup of a standby cluster's source needs no further setup */
 	if (task == HA_TASK_BASEBACKUP && ha_is_bootstrapping(node))
 		node->bootstrap = is_ok ? HA_BOOTSTRAP_NONE : HA_BOOTSTRAP_FAILED;
@@ -179,6 +218,13 @@ ha_bootstrap_task_ended(HaNode *node, HaTask task, HaTaskOutcome outcome)
 	{
 		node->bootstrap = HA_BOOTSTRAP_VOID_RUNNING;
 		node->failure.retry_ms = 0;
+	}
+	else if (task == HA_TASK_MOVE_DATA_ASIDE && is_ok && node->claim.repeats_setup &&
+			 !node->claim.is_superseded)
+	{
+		ha_log(node, 2, "bootstrap-repeated",
+			   "repeating the bootstrap: the interrupted one could not be completed");
+		node->bootstrap = HA_BOOTSTRAP_FAILED;
 	}
 	else if ((task == HA_TASK_INITDB && outcome == HA_TASK_IMPOSSIBLE) ||
 			 (task == HA_TASK_MOVE_DATA_ASIDE && is_ok))

@@ -18,11 +18,13 @@
 
 #include <libpq-fe.h>
 
+#include "postgres/data_bootstrap.h"
 #include "postgres/postgres_files.h"
 #include "postgres/session.h"
 #include "postgres/session_timeouts.h"
 #include "postgres/data_files.h"
 #include "supervisor/task/task_citus.h"
+#include "supervisor/task/task_flush.h"
 
 #define HBA_MAX ((size_t) 16 * 1024 * 1024)
 
@@ -117,6 +119,33 @@ keep_locale(TaskWork *work, const json_t *options)
 	}
 }
 
+/* A bootstrap without the note works, unless it is interrupted. */
+static void
+record_setups(const Settings *settings, int n_setups)
+{
+	Error error;
+
+	if (data_bootstrap_set(settings->data_dir, n_setups, &error))
+		return;
+	task_report("NIf the bootstrap is interrupted, empty the data directory to repeat it.");
+	task_report("L2 could not record that the bootstrap is in progress: %s", error.message);
+}
+
+/*
+ * Make a new cluster durable, and replace its mark with the note that its setup is pending.
+ * Returns false if it could not be flushed; it then stays marked as unfinished.
+ */
+bool
+task_finish_new_cluster(TaskWork *work, Error *error)
+{
+	if (!task_flush(work, error))
+		return false;
+	record_setups(work->settings, 0);
+	task_place_done(work);
+	data_mark_clear(work->settings->data_dir);
+	return true;
+}
+
 void
 task_initdb(TaskWork *work)
 {
@@ -151,14 +180,12 @@ task_initdb(TaskWork *work)
 		!task_place_begin(work, &place, &error))
 		task_leave(work, HA_TASK_FAILED, error.message);
 	ok = tool_run(work, &error) && append_bootstrap_hba(work, &error) &&
-		 task_write_configuration(work, false, &error);
+		 task_write_configuration(work, false, &error) && task_finish_new_cluster(work, &error);
 	if (!ok)
 	{
 		task_place_clean(work);
 		task_leave(work, HA_TASK_FAILED, error.message);
 	}
-	task_place_done(work);
-	data_mark_clear(settings->data_dir);
 	task_leave(work, HA_TASK_OK, NULL);
 }
 
@@ -314,8 +341,11 @@ task_post_bootstrap(TaskWork *work)
 	char value[64];
 	Error error;
 	PGconn *conn;
+	int n_setups;
 
 	error_clear(&error);
+	if (data_bootstrap_get(settings->data_dir, &n_setups))
+		record_setups(settings, n_setups + 1);
 	conn = task_connect_local(settings, &settings->superuser, "postgres", conninfo,
 							  sizeof(conninfo), &error);
 	if (conn == NULL)
@@ -354,5 +384,8 @@ task_post_bootstrap(TaskWork *work)
 	if (!task_citus_bootstrap(settings, conn, &error))
 		give_up(work, conninfo, &error);
 	PQfinish(conn);
+	/* the commits above were flushed, because synchronous_commit is "local" */
+	if (!data_bootstrap_clear(settings->data_dir, &error))
+		task_report("L2 could not record that the bootstrap is complete: %s", error.message);
 	task_leave(work, HA_TASK_OK, NULL);
 }

@@ -23,6 +23,7 @@
 #include "postgres/data_files.h"
 #include "postgres/data_swap.h"
 #include "postgres/member_files.h"
+#include "supervisor/task/task_flush.h"
 #include "supervisor/task/task_repository.h"
 
 /* One part of OLD=NEW, in which a backslash stands before each other "=". */
@@ -363,7 +364,7 @@ remote_methods(const Settings *settings)
 					 json_string_length(methods) > 0 ? json_string_value(methods) : "basebackup");
 }
 
-/* Give a complete copy this member's files and configuration, and remove its mark. */
+/* Give a complete and durable copy this member's files and configuration, and remove its mark. */
 bool
 task_finish_copy(TaskWork *work, Error *error)
 {
@@ -447,7 +448,7 @@ task_clone(TaskWork *work)
 			task_place_clean(work);
 		work->is_filling = false;
 	}
-	if (!ok || !task_finish_copy(work, &error))
+	if (!ok || !task_flush(work, &error) || !task_finish_copy(work, &error))
 		task_leave(work, HA_TASK_FAILED, error.message);
 	task_leave(work, HA_TASK_OK, NULL);
 }

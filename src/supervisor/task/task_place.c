@@ -109,7 +109,7 @@ clear_rest(TaskWork *work, DataMark purpose, Error *error)
 	if (discard_judge(&facts).action != DISCARD_NOW)
 	{
 		task_report("L2 keeping the unfinished copy in \"%s\" as \"%s.failed\"", dir, dir);
-		return data_files_move_aside(dir, error);
+		return data_files_move_aside(dir, ".failed", error);
 	}
 	task_report("L1 removing the remains of an %s from \"%s\"",
 				mark == DATA_MARK_REWIND ? "interrupted pg_rewind" : "unfinished copy", dir);

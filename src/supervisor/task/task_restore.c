@@ -335,7 +335,7 @@ run_server(TaskWork *work, const char *config_file, Error *error)
 	for (size_t i = 0; i < sizeof(fixed) / sizeof(fixed[0]); i++)
 		tool_word(work, "--%s", fixed[i]);
 	tool_word(work, "template1");
-	tool_ignore_stale_lock(settings->data_dir);
+	tool_ignore_stale_lock(settings);
 	if (!tool_run_with(work, NULL, NULL, true, 1, error) ||
 		!control_file_load(settings->data_dir, &control, error))
 		return false;
@@ -464,12 +464,15 @@ task_restore(TaskWork *work, const char *method)
 		 (restore.keeps_recovery ? task_write_files(work, false, &error)
 								 : task_write_configuration(work, false, &error)) &&
 		 run_recovery(&restore, &error) && set_password(work, &error);
+	if (ok && task_finish_new_cluster(work, &error))
+		task_leave(work, HA_TASK_OK, NULL);
 	/* an interrupted recovery stays marked as unfinished: it must not be started without its target */
-	if (!ok && task_is_cancelled())
+	if (task_is_cancelled())
 		task_leave(work, HA_TASK_CANCELLED, error.message);
+	/* so does a copy that could not be flushed */
+	if (ok)
+		fail(work, HA_TASK_IMPOSSIBLE, &error);
 	task_place_done(work);
 	data_mark_clear(work->settings->data_dir);
-	if (!ok)
-		fail(work, HA_TASK_IMPOSSIBLE, &error);
-	task_leave(work, HA_TASK_OK, NULL);
+	fail(work, HA_TASK_IMPOSSIBLE, &error);
 }

@@ -16,7 +16,6 @@
 
 #include <libpq-fe.h>
 
-#include "base/file_system.h"
 #include "node/task_steps.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
@@ -25,6 +24,7 @@
 #include "postgres/member_files.h"
 #include "supervisor/task/task_common_wal.h"
 #include "supervisor/task/task_discard.h"
+#include "supervisor/task/task_flush.h"
 
 static bool
 crash_recovery(TaskWork *work, Error *error)
@@ -53,7 +53,7 @@ crash_recovery(TaskWork *work, Error *error)
 	tool_word(work, "-c");
 	tool_word(work, "wal_keep_size=%d", INT_MAX);
 	tool_word(work, "template1");
-	tool_ignore_stale_lock(settings->data_dir);
+	tool_ignore_stale_lock(settings);
 	task_report("Prunning crash recovery in single-user mode");
 	if (!tool_run_with(work, NULL, NULL, true, 1, error))
 		return error_wrap(error, "crash recovery in single-user mode failed");
@@ -136,35 +136,6 @@ ask_for_checkpoint(TaskWork *work, Rewind *rewind, Error *error)
 	return ok;
 }
 
-/* Shall syncfs() replace pg_rewind's fsync() of each file?  Not if the operator chose a method. */
-static bool
-uses_syncfs(const TaskWork *work)
-{
-	const char *method =
-		settings_text(work->settings, "postgresql", "parameters", "recovery_init_sync_method");
-
-	for (int i = 1; i < work->n_words; i++)
-		if (strcmp(work->words[i], "--no-sync") == 0 ||
-			strncmp(work->words[i], "--sync-method", 13) == 0)
-			return false;
-	return (method == NULL || strcmp(method, "syncfs") == 0) &&
-		   file_system_should_sync(work->settings->data_dir);
-}
-
-/* A child process does this, so that the task keeps reporting however long it takes. */
-static bool
-sync_file_systems(TaskWork *work, Error *error)
-{
-	tool_no_words(work);
-	tool_word(work, "/bin/sh");
-	tool_word(work, "-ec");
-	tool_word(work, "for d in \"$0\" \"$0\"/pg_wal \"$0\"/pg_tblspc/*; do [ ! -d \"$d\" ] || "
-					"command -p sync -f \"$d\"; done");
-	tool_word(work, "%s", work->settings->data_dir);
-	return tool_run_with(work, NULL, NULL, false, 1, error) ||
-		   error_wrap(error, "could not synchronize the rewound data directory");
-}
-
 static bool
 run_pg_rewind(TaskWork *work, bool *was_needless, Error *error)
 {
@@ -188,7 +159,6 @@ run_pg_rewind(TaskWork *work, bool *was_needless, Error *error)
 		settings_text(settings, "postgresql", "recovery_conf", "restore_command") != NULL ||
 		settings_text(settings, "postgresql", "parameters", "restore_command") != NULL;
 	int major = task_version_num(settings) / 10000;
-	bool syncs_afterwards;
 	char conninfo[CONNINFO_MAX];
 	char path[PATH_MAX];
 
@@ -207,12 +177,13 @@ run_pg_rewind(TaskWork *work, bool *was_needless, Error *error)
 	if (!option_list_words(settings_value(settings, "postgresql", "rewind", NULL), forbidden,
 						   "rewind", work->words, &work->n_words, error))
 		return false;
-	syncs_afterwards = uses_syncfs(work) && tool_word(work, "--no-sync");
+	/* task_flush() follows in any case, so pg_rewind flushes only if the operator chose a method */
+	if (task_option(work, "--sync-method") == NULL)
+		tool_word(work, "--no-sync");
 	if (!tool_run_as(work, user, error))
 		return false;
 	*was_needless = strstr(work->output, "no rewind required") != NULL;
-	return common_wal_restore(settings->data_dir, error) &&
-		   (!syncs_afterwards || sync_file_systems(work, error));
+	return common_wal_restore(settings->data_dir, error);
 }
 
 /*
@@ -388,7 +359,8 @@ task_rewind(TaskWork *work)
 	}
 	if (!data_files_remove_logical_slots(settings->data_dir, &error) ||
 		(rewind.end == REWIND_DONE &&
-		 !member_files_restore(settings, settings->data_dir, &error)) ||
+		 (!task_flush(work, &error) ||
+		  !member_files_restore(settings, settings->data_dir, &error))) ||
 		!conf_restore_backups(settings, &error) || !task_write_configuration(work, true, &error))
 		task_leave(work, HA_TASK_FAILED, error.message);
 	data_mark_clear(settings->data_dir);

@@ -42,6 +42,7 @@
 #include "base/file.h"
 #include "cluster/ascii.h"
 #include "daemon/process.h"
+#include "postgres/empty_lock.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/session.h"
 #include "supervisor/process_tree.h"
@@ -399,20 +400,29 @@ wait_for_shared_memory(const PostmasterFile *file)
 	}
 }
 
+static void
+report_empty_lock(const char *path)
+{
+	task_report("L1 removed empty lock file \"%s\": no server is running", path);
+}
+
 /*
  * Let the next server start although another process, or a zombie, has the PID in postmaster.pid.
  * CreateLockFile() in miscinit.c excuses the PID in PG_GRANDPARENT_PID, but checks shared memory,
  * so this waits until that is free.
  * The socket's lock file goes now, because a server in single-user mode would leave it behind.
+ * Empty lock files are removed.
  */
 void
-tool_ignore_stale_lock(const char *data_dir)
+tool_ignore_stale_lock(const Settings *settings)
 {
+	const char *data_dir = settings->data_dir;
 	PostmasterFile file;
 	char path[PATH_MAX];
 	char pid[16];
 	char *lock;
 
+	empty_locks_remove(settings, report_empty_lock);
 	if (!postmaster_file_read(data_dir, &file) || postmaster_is_alive(data_dir, file.pid))
 		return;
 	wait_for_shared_memory(&file);

@@ -27,6 +27,7 @@
 #include <unistd.h>
 
 #include "node/task_steps.h"
+#include "postgres/data_bootstrap.h"
 #include "postgres/describe.h"
 #include "postgres/manual_conf.h"
 #include "postgres/own_conf.h"
@@ -145,6 +146,7 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 	const char *key;
 	json_t *value;
 	DataMark mark = data_mark_get(settings->data_dir);
+	int n_setups;
 
 	prctl(PR_SET_PDEATHSIG, 0);
 	if (mark == DATA_MARK_REWIND)
@@ -161,6 +163,9 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 		access(path, F_OK) == 0)
 		task_report("L1 removing recovery.signal: a member replays all WAL as a standby, and is "
 					"promoted only if it becomes the leader");
+	/* a note that no longer applies must not apply again after this start */
+	if (is_standby || !data_bootstrap_get(settings->data_dir, &n_setups))
+		data_bootstrap_clear(settings->data_dir, NULL);
 	/* before standby.signal: after that nothing else tells */
 	if (!is_standby || !work->request->is_former_primary)
 		data_former_primary_clear(settings->data_dir);
@@ -194,7 +199,7 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 		tool_word(work, "%s", arguments[i]);
 	tablespace_create_unused(settings->data_dir, report_tablespace);
 	task_place_done(work);
-	tool_ignore_stale_lock(settings->data_dir);
+	tool_ignore_stale_lock(settings);
 	tool_leave_unreachable_directory();
 	signal(SIGTERM, SIG_DFL);
 	execvp(work->words[0], work->words);
@@ -235,13 +240,30 @@ work_prepare(TaskWork *work)
 	task_leave(work, HA_TASK_OK, NULL);
 }
 
+/*
+ * Another bootstrap follows automatically if the setup had been interrupted before, and may fail
+ * too.  So that it does not replace this data, the name is unique then.
+ */
 static void
 move_data_aside(TaskWork *work)
 {
+	const char *dir = work->settings->data_dir;
+	char suffix[CLUSTER_DATA_ID_MAX + 8] = ".failed";
+	char id[CLUSTER_DATA_ID_MAX];
+	int n_setups;
 	Error error;
-	bool ok = data_files_move_aside(work->settings->data_dir, &error);
 
-	task_leave(work, ok ? HA_TASK_OK : HA_TASK_FAILED, ok ? NULL : error.message);
+	if (data_bootstrap_get(dir, &n_setups) && n_setups > 1)
+	{
+		data_id_read(dir, id);
+		snprintf(suffix, sizeof(suffix), ".failed-%s", id);
+		task_report("NRemove that directory if its data is not needed.");
+		task_report("L2 keeping the data of the interrupted bootstrap as \"%s%s\"", dir, suffix);
+	}
+	if (!data_files_move_aside(dir, suffix, &error))
+		task_leave(work, HA_TASK_FAILED, error.message);
+	data_bootstrap_clear(dir, NULL);
+	task_leave(work, HA_TASK_OK, NULL);
 }
 
 /* The whole life of the task's process. */

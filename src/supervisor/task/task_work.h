@@ -68,6 +68,9 @@ extern void task_compare(TaskWork *work) __attribute__((noreturn));
 extern void task_rewind(TaskWork *work) __attribute__((noreturn));
 extern void task_wal_end(TaskWork *work) __attribute__((noreturn));
 
+/* The last step of task_initdb() and task_restore(): task_bootstrap.c. */
+extern bool task_finish_new_cluster(TaskWork *work, Error *error) MUST_CHECK;
+
 /* A method of the operator's to make a new cluster: task_restore.c; NULL: initdb. */
 extern const char *task_restore_method(const Settings *settings);
 extern bool task_restore_check(const Settings *settings, Error *error) MUST_CHECK;
@@ -95,7 +98,7 @@ extern void tool_begin(TaskWork *work, const char *name);
 extern void tool_no_words(TaskWork *work);
 extern bool tool_word(TaskWork *work, const char *format, ...) PRINTF_LIKE(2, 3);
 extern void tool_leave_unreachable_directory(void);
-extern void tool_ignore_stale_lock(const char *data_dir);
+extern void tool_ignore_stale_lock(const Settings *settings);
 extern int tool_secret_file(const char *text);
 extern bool tool_run(TaskWork *work, Error *error) MUST_CHECK;
 extern bool tool_run_in_time(TaskWork *work, Error *error) MUST_CHECK;
