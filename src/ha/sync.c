@@ -453,6 +453,31 @@ has_own_writes(const HaNode *node)
 	return node->origin.is_uncompared && !(is_own_key(node) && node->view.sync.sync_standby == NULL);
 }
 
+/* Remember the primary whose heartbeats ended, because its successor replaces the key "voters". */
+static void
+note_lost_primary(HaNode *node)
+{
+	const Voters *voters = &node->quorum.shown;
+
+	if (voters->count > 0 && ha_survey_has_lost(node, voters->items[0].name))
+		ha_name_copy(node->sync.lost_primary, CLUSTER_NAME_MAX, voters->items[0].name);
+	else if (!node->lease.is_held)
+		node->sync.lost_primary[0] = '\0';
+}
+
+/*
+ * Is that member the only standby in the key, with no sign of life since?  Waiting for it to
+ * connect would only delay the step that follows after loop_wait.
+ */
+static bool
+awaits_only_lost_primary(const HaNode *node)
+{
+	const Member *lost = cluster_find_member(&node->view, node->sync.lost_primary);
+
+	return lost != NULL && lost->role == ROLE_PRIMARY && node->view.sync.sync_standby != NULL &&
+		   ascii_is_same(node->view.sync.sync_standby, lost->name);
+}
+
 static void
 make_plan(HaNode *node)
 {
@@ -492,6 +517,8 @@ make_plan(HaNode *node)
 		ha_wake(node, settled_ms);
 	}
 	input.n_candidates = find_candidates(node, input.is_new_leader, candidates);
+	if (!input.is_strict && awaits_only_lost_primary(node))
+		input.is_new_leader = false;
 	sync_plan_next(&input, &sync->step);
 	if (input.mode != SYNC_PLAN_OFF && input.is_writable && !input.is_settling && sync->step.is_safe)
 		ha_sync_mend_ids(node, &sync->step);
@@ -519,6 +546,7 @@ ha_sync_look(HaNode *node)
 	/* unless a home that died has left it open, and the lease is being confirmed */
 	if (!node->lease.is_held && node->now_ms >= node->lease.left_fence_ms && !ha_outlives_dcs_lease(node))
 		sync->is_open = false;
+	note_lost_primary(node);
 	settle_key(node);
 	settle_names(node);
 	if (node->view.is_loaded && (!is_own_key(node) || node->view.sync.sync_standby == NULL))

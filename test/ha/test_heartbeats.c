@@ -198,6 +198,54 @@ election_follows_the_proof_without_a_wait(void **state)
 	assert_string_equal(last(HA_ASK_PEER)->member, "node3");
 }
 
+/* This member is promoted after node2, and no standby connects.  Returns the rule of the plan. */
+static const char *
+sync_rule_after_promotion(bool is_lost, bool is_strict, const char *standbys)
+{
+	HaSyncReport report;
+
+	start_voter(is_lost ? KEY("active", 7, 5) : NULL);
+	set_key("voters", KEY("idle", 9, 0));
+	set_key("leader", NULL);
+	tell_view();
+	if (!is_lost)
+	{
+		set_member("node2", "");
+		tell_view();
+		answer_from("node2", (Answer){ .position = END_OF_WAL - 1 });
+	}
+	answer_from("node3", (Answer){ .position = END_OF_WAL - 1 });
+	tick(settings.peer_timeout_ms);
+	set_key("leader", "node1");
+	reply_to(last(HA_ACQUIRE), HA_OUTCOME_DONE, false, now, revision);
+	set_key("voters", NULL);
+	tell_view();
+
+	node->promotion.is_running = true;
+	node->promotion.asked_ms = now;
+	be_primary();
+	settings.sync_is_strict = is_strict;
+	postgres.is_sync_overridden = true;
+	snprintf(postgres.sync_names, sizeof(postgres.sync_names), "ANY 1 (%s)", standbys);
+	be_synchronous(SYNC_PLAN_QUORUM, sync_text("node1", strchr(standbys, ',') != NULL, standbys));
+	tick(10);
+	ha_sync_report(node, &report);
+	return report.rule;
+}
+
+static void
+commits_do_not_wait_for_the_lost_primary(void **state)
+{
+	(void) state;
+	assert_string_not_equal(sync_rule_after_promotion(true, false, "node2"), "let-reconnect");
+	expect_sync(HA_PUT_KEY, "node1", 0, NULL);
+
+	assert_string_equal(sync_rule_after_promotion(true, true, "node2"), "let-reconnect");
+	assert_string_equal(sync_rule_after_promotion(true, false, "node2,node3"), "let-reconnect");
+	/* as after a switchover */
+	assert_string_equal(sync_rule_after_promotion(false, false, "node2"), "let-reconnect");
+}
+
 /* A primary with one standby and a witness, whose lease is active.  Returns the key. */
 static Voters
 start_primary_with_witness(void)
@@ -353,6 +401,7 @@ main(void)
 		TEST(explain_names_the_voters_and_the_command),
 		TEST(standby_that_missed_the_active_key_does_not_wait_for_ttl),
 		TEST(election_follows_the_proof_without_a_wait),
+		TEST(commits_do_not_wait_for_the_lost_primary),
 		TEST(witness_makes_the_majority),
 		TEST(idle_key_is_replaced_only_under_the_leader_key),
 		TEST(commits_do_not_wait_for_a_stalled_standby),
