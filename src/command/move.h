@@ -28,6 +28,7 @@ typedef struct Move
 	 * there yet, and takes the place of what was asked for before.
 	 */
 	bool is_patronis;
+	const char *requester;			   /* for the log; static; NULL = SQL or REST */
 	FailoverRequest request;		   /* with the version of the key it replaces */
 	char old_leader[CLUSTER_NAME_MAX]; /* "" = there was none */
 	uint64_t version;				   /* of the key as written; 0 = not yet */

@@ -75,11 +75,12 @@ log_request(const Move *move, const CommandNode *node, const char *reason)
 {
 	const FailoverRequest *request = &move->request;
 	const char *quote = request->candidate[0] != '\0' ? "\"" : "";
+	const char *interface = move->is_patronis ? "REST" : "SQL";
 	char message[HA_TEXT_MAX];
 
 	snprintf(message, sizeof(message), "%s requested a %s%s to %s%.100s%s%s%s%s%.200s",
-			 move->is_patronis ? "REST" : "SQL", request->is_scheduled ? "scheduled " : "",
-			 move_name(move), quote,
+			 move->requester != NULL ? move->requester : interface,
+			 request->is_scheduled ? "scheduled " : "", move_name(move), quote,
 			 request->candidate[0] != '\0' ? request->candidate : "the best candidate", quote,
 			 request->is_scheduled ? " at " : "", request->scheduled_at,
 			 reason[0] != '\0' ? ": " : "", reason);

@@ -23,6 +23,7 @@
 #include "base/address.h"
 #include "cluster/voters.h"
 #include "config/proxies.h"
+#include "config/time_window.h"
 
 #define TTL_OF_PATRONI   20
 
@@ -783,6 +784,18 @@ merge_begin(Merge *merge, Settings *to, const LocalConfig *local, ConfigProblems
 	merge->dynamic_reporter.fallback = "dynamic configuration";
 }
 
+static bool
+check_preferred_window(const Merge *merge)
+{
+	TimeWindow window;
+
+	return time_window_parse(merge->to->preferred_window, &window) ||
+		   report(&merge->dynamic_reporter, true, "preferred_primary.window", false,
+				  "\"%s\" is not a time window: it must be two different times of day in UTC, "
+				  "such as \"22:00-04:30\"",
+				  merge->to->preferred_window);
+}
+
 /* Merge everything into *settings; see settings.h. */
 bool
 settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic_json,
@@ -827,6 +840,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	ok = merge_standby_cluster(&merge, document) && ok;
 	ok = merge_citus(&merge, document) && ok;
 	ok = merge_backup(&merge, document) && ok;
+	ok = check_preferred_window(&merge) && ok;
 	ok = ok && merge_multisite(&merge, document, false);
 	complete_ha(&next);
 	json_decref((json_t *) merge.dynamic);

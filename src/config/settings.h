@@ -242,6 +242,9 @@ typedef struct Settings
 	int disk_low_percent;
 	bool disk_prefers_writes;
 	bool disk_has_reserve;
+	char preferred_member[CLUSTER_NAME_MAX]; /* "" = none */
+	char preferred_window[64];				 /* see time_window.h; "" = any time */
+	int64_t preferred_stable_ms;
 
 	/* DCS: the one section that is configured */
 	char		dcs_driver[16];		/* "etcd3" */

@@ -15,6 +15,7 @@
 #include "cluster/fields.h"
 #include "supervisor/backup_driver.h"
 #include "supervisor/bootstrap_watch.h"
+#include "supervisor/preferred_driver.h"
 #include "supervisor/rolling_driver.h"
 #include "supervisor/supervisor_internal.h"
 
@@ -41,6 +42,7 @@ static const Participant participants[] = {
 	{ .turn = bootstrap_watch_turn },
 	{ NULL, NULL, leader_log_turn },
 	{ .turn = rolling_driver_turn },
+	{ .turn = preferred_driver_turn },
 };
 
 #define N_PARTICIPANTS ((int) (sizeof(participants) / sizeof(participants[0])))

@@ -112,7 +112,7 @@ other_value(const Setting *row)
 		case KEY_TEXT:
 			if (strstr(row->name, "listen") != NULL || strstr(row->name, "address") != NULL)
 				return json_string("10.0.0.2:77");
-			return json_string("77");
+			return json_string(strcmp(row->name, "window") == 0 ? "07:00-07:07" : "77");
 		case KEY_COMMAND:
 		case KEY_ANY:
 			return json_string("other");
