@@ -5,6 +5,8 @@ use warnings;
 
 use lib 'test/soak';
 
+use List::Util qw(uniq);
+use Soak::Degradation;
 use Soak::Faults;
 use Soak::Life::Ledger;
 use Soak::Life::Plan;
@@ -48,6 +50,35 @@ is(wrong_verdicts('healthy ', 50, 'down no_leader'), 'a reported healthy () from
 like(wrong_verdicts('healthy ', 10, 'down no_leader'), qr/down \(no_leader\) from 10 to 31, but writes were/, 'a false alarm');
 is(wrong_verdicts('healthy ', 10, 'down no_leader,writes_unknown'), '', 'a member that cannot tell');
 
+# Writes are acknowledged at the times in the array $writes.  The member reports "healthy" at the times in the array
+# $healthy, and "degraded" at the other arguments.
+sub falsely_healthy
+{
+	my ($writes, $healthy, @degraded) = @_;
+	my %verdicts = ((map { $_ => 'healthy ' } @$healthy), map { $_ => 'degraded crashes' } @degraded);
+	my @samples = Soak::Verdict::parse_samples(join '', map { "a $_ $verdicts{$_}\n" } sort { $a <=> $b } keys %verdicts);
+
+	return join '; ', Soak::Verdict::falsely_healthy(5, Soak::Verdict::healthy_without_writes(\@samples, records(map { "1 b 1 0 $_" } @$writes)));
+}
+
+is(falsely_healthy([ 1 .. 30 ], [ 1 .. 30 ]), '', 'healthy while another host acknowledges writes');
+is(falsely_healthy([ 1 .. 10 ], [ 1 .. 15 ], 16 .. 30), '', 'healthy for 5 s after the last write');
+is(falsely_healthy([ 1 .. 9, 9.9 ], [ 1 .. 15 ], 16 .. 30), 'a reported healthy for 5.1 s from 9.9, but no write was acknowledged', 'but no longer');
+like(falsely_healthy([ 1 .. 10, 18 .. 30 ], [ 1 .. 30 ]), qr/^a reported healthy for 7.0 s from 10.0[^;]*$/, 'an outage that the verdict never showed');
+like(falsely_healthy([ 1 .. 10, 30 ], [ 1 .. 10, 20 .. 30 ], 11 .. 19), qr/for 9.0 s from 20.0/, 'healthy too early');
+is(falsely_healthy([ 1 .. 10 ], [ 1 .. 14, 16 .. 20 ], 15), '', 'another verdict ends a span');
+is(falsely_healthy([ 1 .. 10 ], [ 1 .. 11, 25, 26 ], 27), '', 'a frozen host has no verdict');
+like(falsely_healthy([ 1 .. 10 ], [ 1 .. 11, 25 .. 31 ]), qr/for 6.0 s from 25.0/, 'but it has one when it continues');
+like(falsely_healthy([ 1 .. 10 ], [ 1 .. 12, 14, 16 ]), qr/for 6.0 s from 10.0/, 'slow responses hide nothing');
+like(eval { Soak::Verdict::parse_samples("a healthy\n") } // $@, qr/malformed sample: a healthy/, 'a malformed sample is an error');
+
+my @moves = records('1 a 1 1 2', '4 a 3 30 31', '2 b 2 10 11', '3 b 2 20 21');
+my %loop = (from => 5, to => 40, text => 'crashes', max_failovers => 1);
+is(Soak::Verdict::excess_failovers(\%loop, @moves), '2 failovers from 5 to 40 (crashes)', 'a crash loop with two failovers');
+ok(!Soak::Verdict::excess_failovers({ %loop, to => 25 }, @moves), 'a failover after the fault does not count');
+ok(!Soak::Verdict::excess_failovers({ %loop, from => 15 }, @moves), 'nor does one before it');
+ok(!Soak::Verdict::excess_failovers({ %loop, max_failovers => undef }, @moves), 'other faults have no limit');
+
 # The problems of a healthy cluster after these changes to its members.
 sub unhealthy
 {
@@ -81,6 +112,9 @@ my @plans = map { [ Soak::Faults::plan($_, scalar @kinds, @kinds) ] } 1, 2, 1;
 is_deeply($plans[2], $plans[0], 'a seed determines the faults');
 isnt($plans[1][0]{target}, $plans[0][0]{target}, 'another seed gives other faults');
 is_deeply([ sort map { $_->{kind} } @{ $plans[0] } ], \@kinds, 'every kind occurs before one is repeated');
+is(scalar(uniq grep { $_ } map { Soak::Degradation::variant($_) } Soak::Faults::plan($_, 2 * @kinds + 2, @kinds)), 8,
+	"two rounds of seed $_ have every variant of repository, exhaust and crashes")
+	for 1, 2;
 
 # Row N is sent at 10 N.  After row 3 the cluster returns to row 1, and after row 5 to row 2, which had been undone.
 my @life = records('1 a 1 10 11', '2 a 1 20 21', '3 a 1 30 31', '4 b 2 40 41', '5 b 2 50 51', '6 a 3 60 61');

@@ -3,6 +3,7 @@
 #
 # Each acknowledged write appends "id host timeline sent acknowledged" to RECORD_FILE; see Soak/Verdict.pm.
 # There is no statement timeout, so an acknowledgement that a frozen or isolated host sends late is recorded.
+# After SIGUSR1 the client finishes its write and opens a new session.
 
 use strict;
 use warnings;
@@ -19,8 +20,10 @@ my $source = 'dbi:Pg:dbname=postgres user=soak sslmode=prefer connect_timeout=5 
 	. 'tcp_user_timeout=10000 keepalives_idle=3 keepalives_interval=1';
 my $id = $number * 1_000_000_000;
 my $last_error = '';
+my $must_reconnect;
 
 STDOUT->autoflush(1);
+local $SIG{USR1} = sub { $must_reconnect = 1 };
 
 sub report_error
 {
@@ -31,12 +34,12 @@ sub report_error
 	return sleep 0.4 + 2 * $interval;
 }
 
-# Returns when the connection is lost.
+# Returns when the connection is lost or is to be closed.
 sub write_to
 {
 	my ($connection) = @_;
 
-	while (1)
+	until ($must_reconnect)
 	{
 		my $sent = now();
 		my $row = $connection->selectrow_arrayref('SELECT write_row(' . ++$id . ')');
@@ -58,6 +61,7 @@ sub write_to
 
 while (1)
 {
+	$must_reconnect = 0;
 	my $connection = DBI->connect("$source host=" . read_file($address_file), undef, undef, { AutoCommit => 1, PrintError => 0, RaiseError => 0 });
 
 	$connection ? write_to($connection) : report_error();

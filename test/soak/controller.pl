@@ -9,6 +9,7 @@ use lib $FindBin::RealBin;
 
 use List::Util qw(first max uniq);
 use Soak::Cluster;
+use Soak::Degradation;
 use Soak::Faults;
 use Soak::Run qw(check);
 use Soak::System qw(now read_file);
@@ -28,7 +29,8 @@ sub start_cluster
 	my $deadline = now() + $patience;
 	my $primary;
 
-	$cluster = Soak::Cluster->new(directory => $directory, logs => $logs, topology => $topology, is_synchronous => $mode eq 'synchronous');
+	$cluster = Soak::Cluster->new(directory => $directory, logs => $logs, topology => $topology, is_synchronous => $mode eq 'synchronous',
+		patience => $patience);
 	Soak::Topology::start($cluster);
 
 	until ($primary && !grep { $_->is_member && !$_->rest_says('read-only') } $cluster->neighbors($primary))
@@ -38,7 +40,7 @@ sub start_cluster
 		$primary = first { $_->rest_says('primary') } $cluster->group(0);
 	}
 	$cluster->note('loaded ' . $cluster->load_data($primary) . " on $primary->{name}");
-	$cluster->set_heartbeats($primary, $heartbeat_ms);
+	$cluster->set_timing($primary, $heartbeat_ms, $Soak::Degradation::HEALTH_WINDOW);
 	Soak::Topology::add_second_site($cluster) if $topology eq 'sites';
 	$cluster->start_clients;
 	for my $host ($cluster->hosts, undef)
@@ -92,8 +94,9 @@ sub inject_faults
 	for my $fault (Soak::Faults::plan($seed, 60 * $minutes + 1, @kinds))
 	{
 		my $healed = now();
-		my $is_over = $healed > $result{began} + 60 * $minutes;
-		my $recovering = $result{faults} && !$is_over && !Soak::Faults::is_operation($fault)
+		my $is_incomplete = $minutes >= 20 && grep { !$result{kinds}{$_} } @kinds;    # slow recoveries must not cost a kind
+		my $is_over = $healed > $result{began} + 60 * $minutes && !$is_incomplete;
+		my $recovering = $result{faults} && !$is_over && !Soak::Faults::needs_healthy_cluster($fault)
 			&& wait_for_recovery_phase($fault, $result{faults} + 1 - 2 * $result{early}, $cluster->last_primary != $primary);
 
 		if (!$recovering)
@@ -141,6 +144,23 @@ sub compare_data
 	return Soak::Verdict::unequal_data(Soak::Cluster::checksums(@members));
 }
 
+# What each fault of Soak::Degradation did, and what the clients and the observers saw meanwhile.
+sub print_effects
+{
+	my ($effects, $samples, @records) = @_;
+
+	for my $effect (@$effects)
+	{
+		my ($from, $to) = @{$effect}{qw(from to)};
+		my @reasons = uniq map { split /,/, $_->{reasons} } sort { $a->{time} <=> $b->{time} } grep { $_->{time} > $from && $_->{time} < $to } @$samples;
+
+		printf "%s at %d%s: %s\n", $effect->{name}, $from, $effect->{has_effect} ? '' : ', WITHOUT EFFECT', $effect->{text};
+		printf "    failovers: %d; longest time without a write: %.1f s; reasons: %s\n", Soak::Verdict::failovers($from, $to, @records),
+			Soak::Verdict::longest_gap($from, $to, @records), join(', ', @reasons) || 'none';
+	}
+	return;
+}
+
 sub judge
 {
 	my ($result) = @_;
@@ -148,15 +168,22 @@ sub judge
 	my @records = @{ $cluster->records };
 	my ($is_read, $ids) = $cluster->last_primary->sql('SELECT id FROM writes', 120);
 	my @lost = $is_read ? Soak::Verdict::lost_writes([ split /\n/, $ids ], @records) : ();
+	my @effects = @{ $cluster->{effects} // [] };
+	my @samples = map { [ grep { $_->{time} > $result->{began} && $_->{time} < $result->{ended} } Soak::Verdict::parse_samples(read_file($_)) ] }
+		glob "$logs/*.verdicts";
+	my @spans = sort { $b->{seconds} <=> $a->{seconds} } map { Soak::Verdict::healthy_without_writes($_, @records) } @samples;
 
 	printf "\nseed %d, %s: %d faults in %.1f minutes, %d of them during a recovery\n", $seed, $mode, $result->{faults},
 		($result->{ended} - $result->{began}) / 60, $result->{early};
 	printf "faults: %s; %d snapshots restored\n", join(', ', map { "$_ " . ($result->{kinds}{$_} // 0) } @kinds), $cluster->{restores} // 0;
+	print_effects(\@effects, [ map { @$_ } @samples ], @records);
 	printf "backups that the verdict asked for: %d\n", $cluster->{backups} // 0;
 	printf "writes: %d acknowledged on %d timelines, %s lost\n", scalar @records, scalar(uniq map { $_->{timeline} } @records),
 		$is_read ? scalar @lost : 'an unknown number';
-	printf "longest time without a write: %.1f s; longest recovery: %.0f s\n\n",
+	printf "longest time without a write: %.1f s; longest recovery: %.0f s\n",
 		Soak::Verdict::longest_gap(@{$result}{qw(began ended)}, @records), $result->{slowest};
+	printf "longest time with the verdict healthy and without a write: %s\n\n",
+		@spans ? sprintf('%.1f s, on %s from %.1f', @{ $spans[0] }{qw(seconds host from)}) : 'none';
 
 	check('the clients ran until the end', $ended_early ? "$ended_early of them did not" : ());
 	check('all members are healthy without a manual step', $result->{problem} ? "after $patience s: $result->{problem}" : ());
@@ -164,6 +191,12 @@ sub judge
 	check('there never were two writers', Soak::Verdict::two_writers(@records));
 	check('every verdict agrees with the clients',
 		map { Soak::Verdict::wrong_verdicts(read_file($_), $topology eq 'sites' ? 40 : 20, @records) } glob "$logs/*.verdicts");
+	check('no verdict is healthy for more than 5 s while no client can write', Soak::Verdict::falsely_healthy(5, @spans));
+	check('writes resume on small disks when the archive returns',
+		map { sprintf '%s at %d: no write within %d s', @{$_}{qw(name from)}, $patience } grep { $_->{is_stuck} } @effects)
+		if $result->{kinds}{repository};
+	check('crashes that follow the primary cause at most one failover', map { Soak::Verdict::excess_failovers($_, @records) } @effects)
+		if grep { defined $_->{max_failovers} } @effects;
 	@lost = Soak::Verdict::lost_within_site({ map { $_->{name} => $_->{site} } $cluster->hosts }, \@lost, @records);
 	check('no acknowledged write is lost within a site',
 		$is_read ? map { "write $_->{id}, acknowledged by $_->{host} on timeline $_->{timeline}" } @lost : "could not read the table: $ids")

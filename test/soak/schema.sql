@@ -14,3 +14,21 @@ BEGIN
 	RETURN ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int;
 END
 $$;
+
+-- The statistics of this many functions need a segment of dynamic shared memory, which each new session then has to open.
+-- Unlike tables, functions add no files for a clone to copy.  grow_statistics() also works on a standby.
+DO $$
+BEGIN
+	FOR i IN 1..3000 LOOP
+		EXECUTE format('CREATE FUNCTION counted%s() RETURNS void LANGUAGE plpgsql AS ''BEGIN END''', i);
+	END LOOP;
+END
+$$;
+
+CREATE FUNCTION grow_statistics() RETURNS void LANGUAGE plpgsql SET track_functions = 'all' AS $$
+BEGIN
+	FOR i IN 1..3000 LOOP
+		EXECUTE format('SELECT public.counted%s()', i);
+	END LOOP;
+END
+$$;

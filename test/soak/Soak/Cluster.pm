@@ -16,7 +16,7 @@ use Time::HiRes qw(sleep);
 
 my $HOME = $Soak::Host::HOME;
 
-# Options: directory (disk images and the archive), logs, topology, is_synchronous.
+# Options: directory (disk images and the archive), logs, topology, is_synchronous, patience.
 sub new
 {
 	my ($class, %options) = @_;
@@ -83,13 +83,13 @@ sub load_data
 	return ($primary->sql('SELECT pg_size_pretty(pg_database_size(current_database()))', 60))[1];
 }
 
-sub set_heartbeats
+sub set_timing
 {
-	my ($self, $primary, $timeout_ms) = @_;
-	my ($ok, $output) = $primary->sql(qq{SELECT patroni.edit_config('{"heartbeat_timeout": $timeout_ms}')}, 60);
+	my ($self, $primary, $timeout_ms, $window) = @_;
+	my ($ok, $output) = $primary->sql(qq{SELECT patroni.edit_config('{"heartbeat_timeout": $timeout_ms, "health": {"window": $window}}')}, 60);
 
-	die "could not set heartbeat_timeout: $output\n" unless $ok;
-	$self->note("set heartbeat_timeout to $timeout_ms ms");
+	die "could not set heartbeat_timeout and health.window: $output\n" unless $ok;
+	$self->note("set heartbeat_timeout to $timeout_ms ms and health.window to $window s");
 	return;
 }
 
@@ -104,8 +104,9 @@ sub start_clients
 		my $stem = "$self->{logs}/$host->{name}";
 
 		push @{ $self->{clients} }, (spawn("$stem-client.log", $^X, "$FindBin::RealBin/observer.pl", @{$host}{qw(name address_file)}, "$stem.verdicts"))[0];
-		push @{ $self->{clients} }, (spawn("$stem-client.log", $^X, "$FindBin::RealBin/client.pl", @{$host}{qw(number address_file)}, "$stem.records", 0.05))[0]
-			if $host->{group} == 0;
+		next if $host->{group} != 0;
+		($host->{client}) = spawn("$stem-client.log", $^X, "$FindBin::RealBin/client.pl", @{$host}{qw(number address_file)}, "$stem.records", 0.05);
+		push @{ $self->{clients} }, $host->{client};
 	}
 	return;
 }

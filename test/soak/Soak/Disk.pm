@@ -85,6 +85,24 @@ sub fill
 	return;
 }
 
+sub free_mb
+{
+	my ($self, $mount) = @_;
+
+	return int(run('stat', '-f', '-c', '%a', $mount) / 256);
+}
+
+# Like fill(), but leave that much space.
+sub leave_free
+{
+	my ($self, $mount, $mb) = @_;
+	my $excess = $self->free_mb($mount) - $mb;
+
+	mkdir "$mount/filler" or die "could not create $mount/filler: $!\n";
+	run('fallocate', '-l', "${excess}M", "$mount/filler/ballast") if $excess > 0;
+	return;
+}
+
 sub make_room
 {
 	my ($self, $mount) = @_;

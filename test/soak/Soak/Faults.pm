@@ -6,6 +6,7 @@ use strict;
 use warnings;
 
 use List::Util qw(shuffle);
+use Soak::Degradation;
 use Soak::Network;
 use Soak::Operations;
 use Soak::System qw(now);
@@ -26,24 +27,34 @@ my %FAULTS = (
 	full => \&full_disk,
 	restore => \&restore,
 	kill => \&kill_processes,
+	repository => \&Soak::Degradation::repository,
+	exhaust => \&Soak::Degradation::exhaust,
+	crashes => \&Soak::Degradation::crashes,
 );
 
 sub kinds { my @kinds = sort keys %FAULTS; return @kinds; }
-sub is_operation { my ($fault) = @_; return exists $OPERATIONS{ $fault->{kind} }; }
+
+# An operation may be refused during a recovery, and a crash loop would be blamed for the failover of the previous fault.
+sub needs_healthy_cluster { my ($fault) = @_; return exists $OPERATIONS{ $fault->{kind} } || Soak::Degradation::follows_primary($fault); }
 
 # The first $count faults for a seed; the kinds are drawn without replacement, so even a short run has all of them.
-# A fault is { kind, seconds, target, variant, coin, delay }; all but the first two are random numbers in [0, 1).
+# A fault is { kind, seconds, turn, target, variant, coin, delay }; all but the first three are random numbers in [0, 1).
+# "turn" grows by one with each fault of a kind.
 sub plan
 {
 	my ($seed, $count, @kinds) = @_;
-	my @plan;
+	my (@plan, %drawn);
 
 	srand $seed;
 	while (@plan < $count)
 	{
+		# After the first round "exhaust" is drawn three times, so that two rounds have its four variants.
+		my @round = map { $_ eq 'exhaust' && @plan ? ($_) x 3 : $_ } @kinds;
+
 		# A third of the faults are shorter than the ttl of 10 s.
-		push @plan, { kind => $_, seconds => rand(3) < 1 ? 1 + int rand 9 : 10 + int rand 21, map { $_ => rand } qw(target variant coin delay) }
-			for shuffle @kinds;
+		push @plan, { kind => $_, seconds => rand(3) < 1 ? 1 + int rand 9 : 10 + int rand 21, turn => $seed + $drawn{$_}++,
+			map { $_ => rand } qw(target variant coin delay) }
+			for shuffle @round;
 	}
 	return @plan[ 0 .. $count - 1 ];
 }

@@ -22,6 +22,7 @@ sub hosts { my ($name) = @_; return @{ $HOSTS{$name} }; }
 sub addresses { my (@hosts) = @_; return join ',', map { $_->{address} } @hosts; }
 
 # Apart from the section "citus", this is the only change to the file that "patroni_ctl setup" writes.
+# The fault "repository" creates the file that stalls archive_command.
 sub add_archive
 {
 	my ($cluster, $path) = @_;
@@ -32,7 +33,7 @@ sub add_archive
     restore_command: "cp $archive/%f %p 2> /dev/null"
   parameters:
     archive_mode: "on"
-    archive_command: "if test -e $archive/%f; then cmp %p $archive/%f; else cp --sparse=always %p $archive/%f.tmp && mv $archive/%f.tmp $archive/%f; fi"
+    archive_command: "while test -e $archive.stalled; do sleep 1; done; if test -e $archive/%f; then cmp %p $archive/%f; else cp --sparse=always %p $archive/%f.tmp && mv $archive/%f.tmp $archive/%f; fi"
 END
 
 	run('install', '-d', '-o', 'postgres', map { "$cluster->{directory}/archive$_" } 0, 1);

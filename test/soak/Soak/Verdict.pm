@@ -94,6 +94,80 @@ sub wrong_verdicts
 	return @problems{ sort keys %problems };
 }
 
+# Parse the lines of observer.pl into samples: { host, time, verdict, reasons }.  An incomplete last line is ignored.
+sub parse_samples
+{
+	my ($text) = @_;
+	my @samples;
+
+	for my $line ($text =~ /(.*)\n/g)
+	{
+		my %sample;
+
+		@sample{qw(host time verdict reasons)} = $line =~ /^(\w+) ([\d.]+) (\w+) (.*)$/ or die "malformed sample: $line\n";
+		push @samples, \%sample;
+	}
+	return @samples;
+}
+
+# The spans in which one member reported "healthy" and no client had a write acknowledged: { host, from, seconds }.
+#
+# A span has only what was observed.  It begins at a healthy sample, or at the last acknowledgement between two of them,
+# and ends at a healthy sample.  A member that gives no sample for more than 3 s, the timeout of observer.pl, has no verdict
+# in that time.
+sub healthy_without_writes
+{
+	my ($samples, @records) = @_;
+	my @times = sort { $a <=> $b } map { $_->{acknowledged} } @records;
+	my ($previous, $span, @spans);
+
+	for my $sample (@$samples)
+	{
+		my $written;
+
+		$written = shift @times while @times && $times[0] <= $sample->{time};
+		if ($sample->{verdict} ne 'healthy')
+		{
+			undef $previous;
+			next;
+		}
+		my $is_continued = $previous && $sample->{time} <= $previous->{time} + 3;
+
+		push @spans, $span = { host => $sample->{host}, from => $is_continued ? $written : $sample->{time} } if !$is_continued || defined $written;
+		$span->{seconds} = $sample->{time} - $span->{from};
+		$previous = $sample;
+	}
+	return @spans;
+}
+
+# A message for each of those spans that is longer than $limit seconds.
+sub falsely_healthy
+{
+	my ($limit, @spans) = @_;
+
+	return map { sprintf '%s reported healthy for %.1f s from %.1f, but no write was acknowledged', @{$_}{qw(host seconds from)} }
+		grep { $_->{seconds} > $limit } @spans;
+}
+
+# How often the host that acknowledges the writes changed between $from and $to.
+sub failovers
+{
+	my ($from, $to, @records) = @_;
+	my @sorted = sort { $a->{sent} <=> $b->{sent} } @records;
+
+	return scalar grep { $sorted[$_]{host} ne $sorted[ $_ - 1 ]{host} && $sorted[$_]{sent} > $from && $sorted[$_]{sent} < $to } 1 .. $#sorted;
+}
+
+# A message if there were more failovers than a fault allows; see Soak::Degradation for $effect.
+sub excess_failovers
+{
+	my ($effect, @records) = @_;
+	my $count = failovers(@{$effect}{qw(from to)}, @records);
+
+	return if $count <= ($effect->{max_failovers} // $count);
+	return sprintf '%d failovers from %.0f to %.0f (%s)', $count, @{$effect}{qw(from to text)};
+}
+
 # The longest time between $from and $to without an acknowledgement, in seconds.
 sub longest_gap
 {
