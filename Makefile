@@ -68,6 +68,7 @@ STORE_MAIN      = src/store/main.o
 STUB_OBJS = patroni_bgw.o $(call folder,backend) \
 	src/base/error.o \
 	src/base/file_system.o \
+	src/base/lease_health.o \
 	src/base/lease_page.o \
 	src/ha/rules.o \
 	src/node/commit_gate.o \

@@ -26,6 +26,7 @@
 #include "backend/consumer_hold.h"
 #include "backend/compat.h"
 #include "backend/fence.h"
+#include "backend/health_record.h"
 #include "backend/isolation.h"
 #include "backend/long_text.h"
 #include "backend/origin_hold.h"
@@ -354,6 +355,7 @@ _PG_init(void)
 			atomic_store(&lease_page->worker_pid, 0);
 		on_proc_exit(remove_lease_page, (Datum) 0);
 		fence_init();
+		health_record_init();
 		origin_hold_init();
 		recovery_init();
 		rewind_source_init();

@@ -66,6 +66,16 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations: {summary: 'slot {{ $labels.slot }} retains more than 10 GB on {{ $labels.name }}', first_command: 'psql -c "TABLE patroni.slot"'}
+      - alert: PatroniDiskFilling
+        expr: patroni_disk_seconds_left < 3600 and patroni_disk_free_bytes < patroni_disk_size_bytes / 4
+        for: 2m
+        labels: {severity: page}
+        annotations: {summary: 'the {{ $labels.volume }} volume of {{ $labels.name }} is full in {{ $value | humanizeDuration }} at the present rate', first_command: 'patroni_ctl list'}
+      - alert: PatroniWalNearLimit
+        expr: patroni_wal_retained_bytes > patroni_wal_limit_bytes / 2 and patroni_primary == 1
+        for: 2m
+        labels: {severity: page}
+        annotations: {summary: '{{ $labels.name }} retains {{ $value | humanize1024 }}B of WAL; at the limit it discards it or rejects writes', first_command: 'patroni_ctl list'}
       - alert: PatroniCommitsRefused
         expr: increase(patroni_fence_refused_commits_total[15m]) > 0
         for: 1m

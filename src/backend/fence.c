@@ -88,6 +88,7 @@
 #include "backend/apply.h"
 #include "backend/citus_fence.h"
 #include "backend/citus_signal.h"
+#include "backend/disk_full.h"
 #include "backend/exposure.h"
 #include "backend/fence_shared.h"
 #include "backend/foreign.h"
@@ -948,6 +949,7 @@ fence_utility(PlannedStmt *statement, const char *query, bool read_only_tree,
 	if (citus_is_loaded)
 		citus_start_statement(node);
 	synchronous_refuse_statement(node);
+	disk_full_refuse_statement(node);
 
 	if (previous_utility_hook)
 		previous_utility_hook(statement, query, read_only_tree, context, params, environment, dest,
@@ -975,6 +977,7 @@ fence_executor_start(QueryDesc *query, int flags)
 	leave_dead_server();
 	refuse_to_go_on();
 	synchronous_refuse_plan(query, flags);
+	disk_full_refuse_plan(query, flags);
 	foreign_refuse_plan(query, flags);
 	if (citus_is_loaded)
 		citus_start_query(query, flags);

@@ -374,7 +374,7 @@ synchronous_refuse_lonely(const char *what)
 }
 
 /* Does it change a table that outlives the session? */
-static bool
+bool
 plan_writes(const PlannedStmt *plan)
 {
 	const RangeTblEntry *table;
@@ -398,16 +398,20 @@ synchronous_refuse_plan(const QueryDesc *query, int flags)
 		synchronous_refuse_lonely("write");
 }
 
+/* Does this utility statement write?  The query of EXECUTE or EXPLAIN is judged by its plan. */
+bool
+statement_writes(Node *node)
+{
+	LogStmtLevel level = GetCommandLogLevel(node);
+
+	return (level == LOGSTMT_DDL || level == LOGSTMT_MOD) && !IsA(node, AlterSystemStmt) &&
+		   !IsA(node, ExecuteStmt) && !IsA(node, ExplainStmt);
+}
+
 /* Before a statement that is not a query. */
 void
 synchronous_refuse_statement(Node *node)
 {
-	LogStmtLevel level;
-
-	if (commit_wait_timeout_ms <= 0)
-		return;
-	level = GetCommandLogLevel(node);
-	if ((level == LOGSTMT_DDL || level == LOGSTMT_MOD) && !IsA(node, AlterSystemStmt) &&
-		!IsA(node, ExecuteStmt) && !IsA(node, ExplainStmt))
+	if (commit_wait_timeout_ms > 0 && statement_writes(node))
 		synchronous_refuse_lonely("write");
 }

@@ -32,6 +32,8 @@ extern bool synchronous_server_is_stopping(void);
 
 extern bool synchronous_is_lonely(void);
 extern void synchronous_refuse_lonely(const char *what);
+extern bool plan_writes(const PlannedStmt *plan);
+extern bool statement_writes(Node *node);
 extern void synchronous_refuse_plan(const QueryDesc *query, int flags);
 extern void synchronous_refuse_statement(Node *node);
 

@@ -173,6 +173,45 @@ failed:
 	return false;
 }
 
+/*
+ * Supervisor: create the page again after it was removed from /dev/shm, with the same contents and
+ * at the same address, and replace *fd.  No server may run.  Any process that still has the old page
+ * finds its fence closed, and its probes superseded.  On false nothing has changed.
+ */
+bool
+lease_page_restore(const char *page_name, LeasePage *page, int *fd, Error *error)
+{
+	LeasePage *fresh;
+	LeasePage *old;
+	int fresh_fd;
+
+	if (!map_page_unlocked(*fd, page_name, &old, error))
+		return false;
+	if (!lease_page_create(page_name, &fresh, &fresh_fd, error))
+	{
+		lease_page_close(old);
+		return false;
+	}
+	memcpy(fresh, page, sizeof(*fresh));
+	if (mremap(fresh, LEASE_PAGE_SIZE, LEASE_PAGE_SIZE, MREMAP_MAYMOVE | MREMAP_FIXED, page) ==
+		MAP_FAILED)
+	{
+		error_set(error, "could not map lease page \"%s\": %s", page_name, strerror(errno));
+		lease_page_unlink(page_name);
+		lease_page_close(fresh);
+		lease_page_close(old);
+		close(fresh_fd);
+		return false;
+	}
+	atomic_fetch_and(&old->lease, ~LEASE_DEADLINE_MASK);
+	for (int kind = 0; kind < LEASE_PROBE_COUNT; kind++)
+		atomic_store(&old->probes[kind].pid, 0);
+	lease_page_close(old);
+	close(*fd);
+	*fd = fresh_fd;
+	return true;
+}
+
 /* Postmaster: map an existing page.  Never creates one. */
 bool
 lease_page_open(const char *page_name, LeasePage **page, Error *error)

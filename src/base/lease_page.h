@@ -31,6 +31,7 @@
 #include "base/clock.h"
 #include "base/cycles.h"
 #include "base/error.h"
+#include "base/lease_health.h"
 
 #define LEASE_PAGE_MAGIC		UINT32_C(0x50474857)
 #define LEASE_PAGE_VERSION		1
@@ -266,6 +267,8 @@ typedef struct LeasePage
 	/* Which data of the running server is missing; see health_incomplete_read(). */
 	_Atomic uint32_t incomplete_sequence;
 	char incomplete[LEASE_INCOMPLETE_MAX];
+
+	LeaseHealth health;
 } LeasePage;
 
 /* Is a deadline over?  The only test that backends make. */
@@ -338,6 +341,9 @@ extern bool lease_page_names(const char *data_directory,
 /* Supervisor: create or open the page and lock it.  *fd keeps the lock. */
 extern bool lease_page_create(const char *page_name, LeasePage **page, int *fd,
 							  Error *error) MUST_CHECK;
+
+extern bool lease_page_restore(const char *page_name, LeasePage *page, int *fd,
+							   Error *error) MUST_CHECK;
 
 /* Postmaster: map an existing page.  Never creates one. */
 extern bool lease_page_open(const char *page_name, LeasePage **page,

@@ -22,6 +22,9 @@ const ConcernKind concern_kinds[CONCERN_COUNT] = {
 	[CONCERN_DISK_LOW] = { "disk_low", CONCERN_IS_REASON,
 						   "Free space or enlarge the volume, and repair what retains WAL. Never "
 						   "delete files in pg_wal." },
+	[CONCERN_WAL_KEPT] = { "wal_kept", CONCERN_IS_REASON,
+						   "To discard it and accept writes: patroni_ctl edit-config --set "
+						   "disk.prefer_writes=true" },
 	[CONCERN_SHARED_MEMORY] = { "shared_memory_removed", CONCERN_IS_REASON,
 								"Set RemoveIPC=no in logind.conf there, and restart that member: "
 								"patroni_ctl restart" },

@@ -189,6 +189,10 @@ write_bootstrap(FILE *out, const Sample *sample)
 		write_members(out, sample->clients, "        - \"hostssl all all ", false,
 					  " scram-sha-256\"");
 	}
+	if (sample->prefers_writes)
+		fputs("    disk:\n"
+			  "      prefer_writes: true  # discard retained WAL before it fills the volume\n",
+			  out);
 	sample_write_section(out, 4, "backup", sample->backup);
 	fputs("  initdb:\n"
 		  "    - encoding: UTF8\n"

@@ -29,6 +29,7 @@ typedef struct Sample
 	const char *ca; /* not NULL selects the secure profile; NULL: all nodes share the certificate */
 	const char *server_part; /* not NULL replaces the sections "bootstrap" and "postgresql" */
 	bool is_synchronous;
+	bool prefers_writes; /* disk.prefer_writes */
 	int major; /* of PostgreSQL */
 
 	/* Each of these can be NULL. */

@@ -565,8 +565,17 @@ race_facts(HaNode *node)
 HaFacts
 ha_gather_facts(HaNode *node)
 {
-	return store_facts(node) | server_facts(node) | task_facts(node) | race_facts(node) | ha_repair_facts(node) |
+	HaFacts facts = store_facts(node) | server_facts(node) | task_facts(node) | race_facts(node) | ha_repair_facts(node) |
 		ha_sync_facts(node) | ha_failsafe_facts(node) | ha_quorum_facts(node) | ha_hang_facts(node) |
 		ha_pause_facts(node) | ha_cut_off_facts(node) | ha_prepare_facts(node) | ha_standby_cluster_facts(node) |
 		ha_site_facts(node) | ha_incomplete_facts(node);
+
+	/*
+	 * The standbys have given up their copies of that WAL, so a failover would discard it, and the
+	 * same cause would then fill the next primary.  Only an operator chooses that.
+	 */
+	if (node->postgres.is_full_of_kept_wal && node->lease.is_held && !node->view.failover.exists &&
+		node->goal == HA_GOAL_NONE)
+		facts &= ~(HA_FACT(CANDIDATE) | HA_FACT(SUCCESSOR) | HA_FACT(LOSSLESS));
+	return facts;
 }

@@ -38,6 +38,9 @@
 /* So much time counts between two looks, at most. */
 #define LOOK_GAP_MAX_MS		1000
 
+/* A probe that takes this long is reported, although it causes no failover yet. */
+#define SUSPECT_MS 2500
+
 /* A process is asked about only when its operation is as old as that. */
 #define ORDINARY_MS			100
 
@@ -261,6 +264,23 @@ health_watch_verdict(const HealthWatch *watch)
 	for (HealthSign sign = 0; sign < HEALTH_SIGNS; sign++)
 		if (watch->signs[sign].text[0] != '\0')
 			return watch->signs[sign].text;
+	return "";
+}
+
+/* What has been slow for SUSPECT_MS, though not for its timeout; a static text, or "". */
+const char *
+health_watch_suspicion(const HealthWatch *watch)
+{
+	static const char *const texts[HEALTH_SIGNS] = {
+		[HEALTH_CONNECTION] = "does not respond to new connections",
+		[HEALTH_DISK_STALL] = "has a disk that does not complete writes",
+		[HEALTH_DISK_ERROR] = "has a disk that fails writes",
+		[HEALTH_WAL_STALL] = "does not finish flushing WAL",
+	};
+
+	for (HealthSign sign = 0; sign < HEALTH_SIGNS; sign++)
+		if (texts[sign] != NULL && watch->signs[sign].waited_ms >= SUSPECT_MS)
+			return texts[sign];
 	return "";
 }
 

@@ -84,5 +84,6 @@ extern void health_watch_look(HealthWatch *watch, const HealthFacts *facts);
 extern bool health_watch_is_calm(const HealthWatch *watch);
 extern bool health_watch_misses_supervisor(const HealthWatch *watch);
 extern const char *health_watch_verdict(const HealthWatch *watch);
+extern const char *health_watch_suspicion(const HealthWatch *watch);
 
 #endif							/* PATRONI_NODE_HEALTH_WATCH_H */

@@ -141,6 +141,18 @@ change_status(const ArchiveFacts *facts, const char *name, const char *from, con
 	return ok;
 }
 
+/* Keep the archiver from a file that another member has archived, or that is discarded. */
+static void
+mark_done(const ArchiveFacts *facts, const char *name)
+{
+	char ready[PATH_MAX];
+	char done[PATH_MAX];
+
+	status_path(facts, name, "ready", ready);
+	status_path(facts, name, "done", done);
+	(void) rename(ready, done);
+}
+
 static bool
 is_in_wal(const ArchiveFacts *facts, const char *name)
 {
@@ -171,9 +183,9 @@ load(ArchiveBacklog *backlog, const ArchiveFacts *facts)
 	free(text);
 }
 
-/* Not flushed, so that the worker does not wait: an older position is a safe one. */
-static void
-save(ArchiveBacklog *backlog, const ArchiveFacts *facts)
+/* Normally not flushed, so that the worker does not wait: an older position is a safe one. */
+static bool
+save(ArchiveBacklog *backlog, const ArchiveFacts *facts, bool flushes)
 {
 	const ArchiveState *state = &backlog->state;
 	char text[sizeof(backlog->saved)] = "";
@@ -187,20 +199,22 @@ save(ArchiveBacklog *backlog, const ArchiveFacts *facts)
 				 backlog->primary_timeline);
 	if (strcmp(text, backlog->saved) == 0 ||
 		!path_join(path, sizeof(path), facts->data_directory, ARCHIVE_STATE_FILE))
-		return;
+		return true;
 	if (text[0] == '\0')
 	{
 		(void) unlink(path);
 		backlog->saved[0] = '\0';
-		return;
+		return true;
 	}
 	fd =
 		open(path, O_WRONLY | O_CREAT | O_CLOEXEC, data_directory_file_mode(facts->data_directory));
 	if (fd < 0)
-		return;
-	ok = write(fd, text, strlen(text)) == (ssize_t) strlen(text);
-	if (close(fd) == 0 && ok)
-		memcpy(backlog->saved, text, sizeof(text));
+		return false;
+	ok = write(fd, text, strlen(text)) == (ssize_t) strlen(text) && (!flushes || fsync(fd) == 0);
+	if (close(fd) != 0 || !ok)
+		return false;
+	memcpy(backlog->saved, text, sizeof(text));
+	return true;
 }
 
 /*
@@ -238,11 +252,16 @@ has_backup_after(const ArchiveFacts *facts, Lsn gap_lsn)
 	return is_found;
 }
 
-/* The oldest segment that waits for the archiver, else the one that is being written. */
+/*
+ * The oldest segment that waits for the archiver, else the one that is being written.  Those before
+ * the segment "discarded" are marked as archived first.
+ */
 static uint64_t
-oldest_ready(const ArchiveFacts *facts)
+oldest_ready(const ArchiveFacts *facts, uint64_t discarded)
 {
-	uint64_t oldest = facts->postgres->flush_lsn / facts->segment_size;
+	const HaPostgres *postgres = facts->postgres;
+	uint64_t oldest = (postgres->is_in_recovery ? postgres->replayed_lsn : postgres->flush_lsn) /
+					  facts->segment_size;
 	char path[PATH_MAX];
 	const struct dirent *entry;
 	DIR *dir;
@@ -255,12 +274,16 @@ oldest_ready(const ArchiveFacts *facts)
 		unsigned high;
 		unsigned low;
 		uint64_t segment;
+		char name[ARCHIVE_NAME_MAX];
 
 		if (strlen(entry->d_name) < 24 || strcmp(entry->d_name + 24, ".ready") != 0 ||
 			sscanf(entry->d_name + 8, "%8X%8X", &high, &low) != 2)
 			continue;
 		segment = ((Lsn) high << 32) / facts->segment_size + low;
-		if (segment < oldest)
+		snprintf(name, sizeof(name), "%.24s", entry->d_name);
+		if (segment < discarded)
+			mark_done(facts, name);
+		else if (segment < oldest)
 			oldest = segment;
 	}
 	closedir(dir);
@@ -470,7 +493,7 @@ follow_archiver(ArchiveBacklog *backlog, const ArchiveFacts *facts, char name[AR
 
 		*segment = proven_by(facts, &backlog->state);
 		if (*segment == 0)
-			*segment = oldest_ready(facts);
+			*segment = oldest_ready(facts, 0);
 		if (*segment < first)
 			*segment = first;
 	}
@@ -559,18 +582,6 @@ is_untracked(ArchiveBacklog *backlog, const ArchiveFacts *facts, const Member *l
 		   facts->now_ms >= backlog->untracked_ms + facts->patience_ms;
 }
 
-/* Another member has archived these files, so a later promotion here must not do it again. */
-static void
-mark_done(const ArchiveFacts *facts, const char *name)
-{
-	char ready[PATH_MAX];
-	char done[PATH_MAX];
-
-	status_path(facts, name, "ready", ready);
-	status_path(facts, name, "done", done);
-	(void) rename(ready, done);
-}
-
 static uint64_t
 adopt(ArchiveBacklog *backlog, const ArchiveFacts *facts, uint64_t segment)
 {
@@ -655,7 +666,7 @@ archive_backlog_turn(ArchiveBacklog *backlog, const ArchiveFacts *facts)
 			return false;
 		segment = adopt(backlog, facts, proven_by(facts, state));
 		if (segment == 0 && !postgres->is_in_recovery)
-			segment = oldest_ready(facts);
+			segment = oldest_ready(facts, 0);
 	}
 	state->timeline = segment != 0 ? postgres->timeline : 0;
 	state->lsn = segment * facts->segment_size;
@@ -676,7 +687,7 @@ archive_backlog_turn(ArchiveBacklog *backlog, const ArchiveFacts *facts)
 		state->gap_lsn = 0;
 	else
 		review_gap(backlog, facts, leader);
-	save(backlog, facts);
+	(void) save(backlog, facts, false);
 	return wakes_archiver;
 }
 
@@ -686,4 +697,36 @@ archive_backlog_is_busy(const ArchiveBacklog *backlog, int64_t now_ms)
 {
 	return backlog->offer.name[0] != '\0' && !backlog->offer.is_withdrawn &&
 		   now_ms < backlog->offer.since_ms + BUSY_MS;
+}
+
+/* The start of the oldest segment that waits for the archiver, or of the current one. */
+Lsn
+archive_backlog_oldest_ready(const ArchiveFacts *facts)
+{
+	return oldest_ready(facts, 0) * facts->segment_size;
+}
+
+/*
+ * Give up archiving the segments before "end", which begins one, so that the server can remove
+ * them.  The gap is made durable first; if that fails, the result is false and nothing changes.
+ * A server whose archive is not shared with the other members records no gap.
+ */
+bool
+archive_backlog_discard(ArchiveBacklog *backlog, const ArchiveFacts *facts, Lsn end)
+{
+	ArchiveState before = backlog->state;
+
+	if (before.timeline != 0)
+	{
+		backlog->state.lsn = backlog->state.gap_lsn = end;
+		if (!save(backlog, facts, true))
+		{
+			backlog->state = before;
+			return false;
+		}
+	}
+	(void) oldest_ready(facts, end / facts->segment_size);
+	memset(&backlog->offer, 0, sizeof(backlog->offer));
+	backlog->waiting.segment = end / facts->segment_size;
+	return true;
 }

@@ -499,6 +499,51 @@ add_health(const Page *page, const json_t *health)
 		    (int) json_integer_value(spare_votes));
 }
 
+static void
+add_volumes(const Page *page, const LeaseHealth *health)
+{
+	static const char *const series[][2] = {
+		{ "patroni_disk_size_bytes", "Size of the volume." },
+		{ "patroni_disk_free_bytes", "Free space of the volume, including the reserve." },
+		{ "patroni_disk_seconds_left", "Time until the volume is full at the present rate." },
+	};
+	const LeaseVolume *volumes[] = { &health->data_volume, &health->wal_volume };
+
+	for (int s = 0; s < 3; s++)
+	{
+		add_head(page, series[s][0], "gauge", series[s][1]);
+		for (int v = 0; v < 2; v++)
+		{
+			int64_t values[] = { atomic_load(&volumes[v]->total_bytes),
+								 atomic_load(&volumes[v]->free_bytes),
+								 atomic_load(&volumes[v]->seconds_left) };
+
+			fprintf(page->out, "%s{%s,volume=\"%s\"} ", series[s][0], page->labels,
+					v == 0 ? "data" : "wal");
+			if (s == 2 && values[s] == 0)
+				fputs("+Inf\n", page->out);
+			else
+				fprintf(page->out, "%" PRId64 "\n", values[s]);
+		}
+	}
+}
+
+/* Nothing until the volumes have been measured. */
+static void
+add_space(const Page *page, const LeaseHealth *health)
+{
+	int64_t limit = atomic_load(&health->limit_bytes);
+
+	if (atomic_load(&health->wal_volume.total_bytes) == 0)
+		return;
+	add_volumes(page, health);
+	add(page, "patroni_wal_retained_bytes", "gauge", "WAL that is retained for slots or archiving.",
+		"%" PRId64, atomic_load(&health->retained_bytes));
+	if (limit != 0 && limit != INT64_MAX)
+		add(page, "patroni_wal_limit_bytes", "gauge", "The limit of that, from disk.wal_limit.",
+			"%" PRId64, limit);
+}
+
 /* The whole page.  malloc'ed; NULL: no configuration yet, or no memory. */
 char *
 metrics_document(const RestFacts *facts)
@@ -544,6 +589,7 @@ metrics_document(const RestFacts *facts)
 	add_synchronous(&page, facts);
 	add_failsafe(&page, facts);
 	add_slots(&page, facts);
+	add_space(&page, &status->page->health);
 	if (status->certificate_expiry_s != 0)
 		add(&page, "patroni_certificate_expiry_timestamp_seconds", "gauge",
 			"Epoch seconds at which the certificate of the REST API expires.", "%" PRId64,

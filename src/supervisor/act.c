@@ -23,7 +23,10 @@
 #include "supervisor/archive_hold.h"
 #include "daemon/log.h"
 #include "supervisor/restart_fallback.h"
+#include "supervisor/shared_files.h"
 #include "supervisor/supervisor_internal.h"
+
+#define SERVER_ERROR_MS 1000
 
 static void
 warn(const char *what, const Error *error)
@@ -229,6 +232,7 @@ act_start_task(Supervisor *supervisor, const HaAction *action)
 			atomic_load_explicit(&supervisor->page->flush_lsn, memory_order_acquire);
 	else if (action->task == HA_TASK_CHECK_DIVERGENCE)
 		request.start_lsn = action->lsn;
+	shared_files_restore(supervisor);
 	restart_fallback_remember(&request);
 	log_write(LOG_LEVEL_DEBUG, ha_task_name(action->task), action->because, NULL);
 	if (action->task == HA_TASK_PREPARE && !act_keep_watchdog(supervisor))
@@ -343,6 +347,20 @@ end_archive_hold(Supervisor *supervisor, bool streams_first)
 		release_archive(-1, 0, supervisor);
 }
 
+/* Keep a failure for the verdict.  If the server has just reported one itself, that is the cause. */
+static void
+record_task_error(LeaseHealth *health, const TaskResult *result)
+{
+	bool is_start = result->task == HA_TASK_START_PRIMARY || result->task == HA_TASK_START_STANDBY;
+
+	if (result->outcome == HA_TASK_OK || result->outcome == HA_TASK_CANCELLED ||
+		result->message == NULL ||
+		(is_start && clock_now_ms() - atomic_load(&health->error_ms) < SERVER_ERROR_MS))
+		return;
+	lease_text_write(&health->error, result->message);
+	atomic_store(&health->error_ms, clock_now_ms());
+}
+
 /* The end of a task: what it left behind first, then its result. */
 void
 act_task_done(void *context, const TaskResult *result)
@@ -352,6 +370,7 @@ act_task_done(void *context, const TaskResult *result)
 
 	if (restart_fallback_retry(supervisor, result))
 		return;
+	record_task_error(&supervisor->page->health, result);
 	supervisor->progress[0] = '\0';
 	supervisor->progress_said_ms = 0;
 	if (result->task == HA_TASK_START_PRIMARY || result->task == HA_TASK_START_STANDBY)

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * data_watch.c
- *      Keeps HaPostgres.incomplete and its copy in the lease page up to date.
+ *      Keeps HaPostgres.incomplete and the free space in the lease page up to date.
  *
  * While PostgreSQL runs, a child process checks the data, so that neither the
  * worker nor the supervisor waits for a volume.  While it is down, the supervisor
@@ -22,6 +22,7 @@
 #include "base/clock.h"
 #include "node/health_watch.h"
 #include "postgres/data_gaps.h"
+#include "supervisor/volumes.h"
 
 #define CHECK_MS	1000
 #define SCAN_MIN_MS 60000
@@ -33,6 +34,7 @@ struct DataWatch
 	LeasePage *page;
 	DataGaps *gaps; /* shared with the child */
 	pid_t child;	/* 0 = none */
+	Volumes volumes; /* while there is no child */
 	pid_t postmaster;
 	int64_t not_before_ms;
 };
@@ -44,6 +46,7 @@ child_main(const DataWatch *watch, const char *data_directory, pid_t supervisor)
 	char cause[CLUSTER_INCOMPLETE_MAX];
 	bool was_complete = true;
 	int64_t scan_ms = 0;
+	Volumes volumes = { 0 };
 
 	prctl(PR_SET_NAME, "patroni_verify", 0, 0, 0);
 	prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
@@ -52,6 +55,8 @@ child_main(const DataWatch *watch, const char *data_directory, pid_t supervisor)
 		int64_t now_ms = clock_now_ms();
 		bool is_complete = data_gaps_check(watch->gaps, data_directory, cause);
 
+		volumes_measure(&volumes, &watch->page->health, data_directory);
+		volumes_keep_reserve(&volumes, &watch->page->health, data_directory);
 		if (is_complete || !was_complete)
 			health_incomplete_write(watch->page, cause);
 		was_complete = is_complete;
@@ -91,6 +96,7 @@ stop_child(DataWatch *watch)
 	process_unwatch(watch->processes, watch->child);
 	kill(watch->child, SIGKILL);
 	watch->child = 0;
+	atomic_store(&watch->page->health.held_bytes, 0);
 }
 
 /* Start or stop the child as needed.  "postmaster" is 0 if there is none. */
@@ -133,6 +139,7 @@ data_watch_look(DataWatch *watch, const char *data_directory, HaPostgres *postgr
 	memset(postgres->incomplete, 0, sizeof(postgres->incomplete));
 	if (postgres->data == HA_DATA_PRESENT)
 		(void) data_gaps_check(watch->gaps, data_directory, postgres->incomplete);
+	volumes_measure(&watch->volumes, &watch->page->health, data_directory);
 	watch->gaps->n_tablespaces = 0;
 	health_incomplete_write(watch->page, postgres->incomplete);
 }

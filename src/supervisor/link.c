@@ -286,16 +286,40 @@ listen_readable(evutil_socket_t fd, short what, void *arg)
 		log_error(LOG_LEVEL_WARNING, &error);
 }
 
-/* Listen for the worker, and take the baton if it does not drive. */
-bool
-link_start(Supervisor *supervisor, Error *error)
+static void
+stop_listening(Supervisor *supervisor)
 {
-	if (!channel_listen(supervisor->socket_path, &supervisor->listen_fd, error))
+	if (supervisor->listen_event != NULL)
+		event_free(supervisor->listen_event);
+	supervisor->listen_event = NULL;
+	if (supervisor->listen_fd >= 0)
+		close(supervisor->listen_fd);
+	supervisor->listen_fd = -1;
+}
+
+/* Create the worker's socket, in place of any earlier one.  Connections stay open. */
+bool
+link_listen(Supervisor *supervisor, Error *error)
+{
+	int fd;
+
+	if (!channel_listen(supervisor->socket_path, &fd, error))
 		return error_wrap(error, "could not open the worker's socket");
+	stop_listening(supervisor);
+	supervisor->listen_fd = fd;
 	supervisor->listen_event = event_new(supervisor->base, supervisor->listen_fd,
 										 EV_READ | EV_PERSIST, listen_readable, supervisor);
 	if (supervisor->listen_event == NULL || event_add(supervisor->listen_event, NULL) != 0)
 		return error_set(error, "could not watch the worker's socket");
+	return true;
+}
+
+/* Listen for the worker, and take the baton if it does not drive. */
+bool
+link_start(Supervisor *supervisor, Error *error)
+{
+	if (!link_listen(supervisor, error))
+		return false;
 	if (postmaster_attach(supervisor->postmaster))
 	{
 		log_format(LOG_LEVEL_LOG, "PostgreSQL is already running with PID %d",
@@ -325,10 +349,5 @@ link_close_all(Supervisor *supervisor)
 {
 	for (int i = 0; i < LINKS_MAX; i++)
 		link_close(&supervisor->links[i]);
-	if (supervisor->listen_event != NULL)
-		event_free(supervisor->listen_event);
-	supervisor->listen_event = NULL;
-	if (supervisor->listen_fd >= 0)
-		close(supervisor->listen_fd);
-	supervisor->listen_fd = -1;
+	stop_listening(supervisor);
 }

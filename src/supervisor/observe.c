@@ -12,7 +12,17 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "supervisor/shared_files.h"
 #include "supervisor/supervisor_internal.h"
+
+/* The facts for self_check(), borrowed until the next turn. */
+SelfFacts
+observe_self_facts(const Supervisor *supervisor)
+{
+	return (SelfFacts){ clock_now_ms(), &supervisor->page->health, host_settings(supervisor->host),
+						host_view(supervisor->host), &supervisor->health,
+						host_store_is_reachable(supervisor->host) };
+}
 
 /* What hangs, as the probes show it; else what the worker sees of it while it looks. */
 void
@@ -20,11 +30,14 @@ observe_add_hang(void *context, HaPostgres *postgres)
 {
 	const Supervisor *supervisor = context;
 	const char *verdict = health_watch_verdict(&supervisor->health);
+	SelfFacts facts = observe_self_facts(supervisor);
 
 	if (verdict[0] == '\0' && postgres->is_observed)
 		return;
 	memset(postgres->hang, 0, sizeof(postgres->hang));
 	snprintf(postgres->hang, sizeof(postgres->hang), "%s", verdict);
+	if (facts.settings != NULL)
+		self_check(&facts, postgres);
 }
 
 /* SupervisorOps.see */
@@ -73,6 +86,10 @@ observe_health(Supervisor *supervisor)
 					postmaster_pid(supervisor->postmaster));
 	archive_fetch_turn(&supervisor->archive_fetch, supervisor->processes, settings, postgres,
 					   host_view(supervisor->host));
+	health_command_turn(&supervisor->health_command, supervisor->processes,
+						&supervisor->page->health, settings,
+						postgres != NULL && postgres->server == HA_SERVER_RUNNING);
+	shared_files_turn(supervisor);
 	for (LeaseProbeKind kind = 0; kind < LEASE_PROBE_COUNT; kind++)
 		health_probe_read(supervisor->page, kind, &facts.probes[kind]);
 	health_watch_look(&supervisor->health, &facts);

@@ -793,6 +793,7 @@ close_parts(Supervisor *supervisor)
 	survey_free(supervisor->survey);
 	citus_watch_free(supervisor->citus_watch);
 	probes_free(supervisor->probes);
+	health_command_stop(&supervisor->health_command);
 	data_watch_free(supervisor->data_watch);
 	participants_free(supervisor);
 	callback_runner_free(supervisor->callbacks);

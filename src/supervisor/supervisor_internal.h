@@ -22,6 +22,7 @@
 #include "node/channel.h"
 #include "node/health_watch.h"
 #include "node/host.h"
+#include "node/self_check.h"
 #include "node/supervisor_end.h"
 #include "rest/calls.h"
 #include "rest/rest.h"
@@ -34,6 +35,7 @@
 #include "supervisor/citus_watch.h"
 #include "supervisor/data_watch.h"
 #include "supervisor/haproxy.h"
+#include "supervisor/health_command.h"
 #include "supervisor/leader_log.h"
 #include "supervisor/participants.h"
 #include "supervisor/node_list_watch.h"
@@ -101,6 +103,7 @@ typedef struct Supervisor
 	Probes *probes;
 	DataWatch *data_watch;
 	ArchiveFetch archive_fetch;
+	HealthCommand health_command;
 	Watchdog watchdog;
 	Bouncers *bouncers;
 	Routes *routes;
@@ -154,12 +157,14 @@ typedef struct Supervisor
 /* link.c */
 extern const SupervisorOps supervisor_ops;
 extern bool link_start(Supervisor *supervisor, Error *error) MUST_CHECK;
+extern bool link_listen(Supervisor *supervisor, Error *error) MUST_CHECK;
 extern void link_close_all(Supervisor *supervisor);
 
 /* observe.c */
 extern void observe_server(void *context, HaPostgres *postgres);
 extern void observe_add_hang(void *context, HaPostgres *postgres);
 extern int64_t observe_postmaster(void *context);
+extern SelfFacts observe_self_facts(const Supervisor *supervisor);
 extern void observe_health(Supervisor *supervisor);
 extern const char *observe_hang(const Supervisor *supervisor);
 

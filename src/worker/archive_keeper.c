@@ -26,10 +26,12 @@
 #define TURN_MS			500
 #define BUSY_TURN_MS	50
 #define CREATE_AGAIN_MS 10000 /* after an error, such as a full disk */
+#define FULL_RETRY_MS	10000
 
 static ArchiveBacklog backlog;
 static int64 turned_ms;
 static int64 create_ms;
+static Lsn spare_from; /* a standby has given up its copy of the WAL before this */
 
 static void
 log_message(int level, const char *message, const char *detail)
@@ -110,18 +112,72 @@ archive_keeper_interval_ms(int64 now_ms)
 	return archive_backlog_is_busy(&backlog, now_ms) ? BUSY_TURN_MS : 0;
 }
 
-/* Set now->archive.  "now" must have the history of its timeline.  May raise an ERROR. */
-void
-archive_keeper_look(const Worker *worker, HaPostgres *now, int64 now_ms)
+static ArchiveFacts
+facts_of(const Worker *worker, const HaPostgres *now, int64 now_ms)
 {
-	const Settings *settings = host_settings(worker->host);
-	ArchiveFacts facts = { .now_ms = now_ms,
+	return (ArchiveFacts){ .now_ms = now_ms,
 						   .data_directory = DataDir,
 						   .segment_size = (uint32_t) wal_segment_size,
 						   .postgres = now,
 						   .view = host_view(worker->host),
 						   .last_failed = "",
 						   .log = log_message };
+}
+
+/*
+ * The start of the WAL that this server has to archive; 0 = none.  Unless "reads_status", only what
+ * is known already counts.
+ */
+Lsn
+archive_keeper_unarchived(const Worker *worker, bool reads_status)
+{
+	const HaPostgres *now = &worker->end.look.now;
+	ArchiveFacts facts = facts_of(worker, now, 0);
+
+	if (now->is_in_recovery ? !XLogArchivingAlways() : !XLogArchivingActive())
+		return 0;
+	if (backlog.state.lsn != 0 || !reads_status)
+		return backlog.state.lsn;
+	return archive_backlog_oldest_ready(&facts);
+}
+
+/*
+ * Give up the WAL before the segment of "end": with "is_spare" a standby's copy of it, and otherwise
+ * its archiving.  False if the gap could not be recorded.  May raise an ERROR.
+ */
+bool
+archive_keeper_discard(const Worker *worker, Lsn end, bool is_spare, int64 now_ms)
+{
+	ArchiveFacts facts = facts_of(worker, &worker->end.look.now, now_ms);
+
+	end -= end % wal_segment_size;
+	if (is_spare)
+		spare_from = end;
+	else if (!archive_backlog_discard(&backlog, &facts, end))
+		return false;
+	if (is_spare || backlog.state.lsn != 0)
+		keep_slot(SearchNamedReplicationSlot(ARCHIVE_SLOT, true) != NULL ? end : 0, now_ms);
+	return true;
+}
+
+/* After a failure the archiver sleeps for a minute, or until there is new WAL (pgarch.c). */
+static void
+retry_when_full(const Worker *worker, int64 now_ms)
+{
+	static int64 woken_ms;
+
+	if (atomic_load(&worker->page->health.is_full) == 0 || now_ms < woken_ms + FULL_RETRY_MS)
+		return;
+	woken_ms = now_ms;
+	PgArchWakeup();
+}
+
+/* Set now->archive.  "now" must have the history of its timeline.  May raise an ERROR. */
+void
+archive_keeper_look(const Worker *worker, HaPostgres *now, int64 now_ms)
+{
+	const Settings *settings = host_settings(worker->host);
+	ArchiveFacts facts = facts_of(worker, now, now_ms);
 	PgStat_ArchiverStats stats;
 	Lsn lsn;
 
@@ -147,8 +203,11 @@ archive_keeper_look(const Worker *worker, HaPostgres *now, int64 now_ms)
 		PgArchForceDirScan();
 		PgArchWakeup();
 	}
+	retry_when_full(worker, now_ms);
 	now->archive = backlog.state;
 	lsn = now->is_in_recovery ? Min(backlog.state.lsn, now->replayed_lsn) : backlog.state.lsn;
+	if (lsn != 0 && now->is_in_recovery)
+		lsn = Max(lsn, spare_from);
 	if (!settings->use_slots || (now->is_in_recovery && settings->tags.nofailover))
 		lsn = 0;
 	keep_slot(lsn, now_ms);

@@ -7,19 +7,25 @@
  * only this process can see is that the server's own processes are stuck in
  * writing WAL: they say so in shared memory, as for pg_stat_activity.
  *
- * Invariant: nothing here takes a lock or touches the disk.
+ * Invariant: nothing here takes a lock or touches the disk, except once after the start.
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
 #include "worker/worker.h"
 
+#include "miscadmin.h"
 #include "pgstat.h"
 #include "storage/proc.h"
+#include "utils/pidfile.h"
 
 #include "backend/compat.h"
+#include "node/self_check.h"
+#include "postgres/postgres_dir.h"
+#include "worker/session_probe.h"
 
 #define HEALTH_LOOK_MS	100
+#define STATUS_CHECK_MS 3000
 
 /* Is some process in the middle of writing or flushing WAL? */
 static bool
@@ -43,6 +49,31 @@ wal_is_awaited(void)
 		}
 	}
 	return false;
+}
+
+/*
+ * The postmaster writes its status to postmaster.pid only once, and fails if it has no free file
+ * descriptor then (AddToDataDirLockFile() in miscinit.c).  The server would count as starting
+ * for ever.
+ */
+static void
+repair_status(int64_t now_ms)
+{
+	static int64_t due_ms;
+	PostmasterFile file;
+
+	if (due_ms != 0 && now_ms < due_ms)
+		return;
+	if (due_ms != 0 && postmaster_file_read(DataDir, &file))
+	{
+		if (strcmp(file.status, "starting") != 0)
+		{
+			due_ms = INT64_MAX;
+			return;
+		}
+		AddToDataDirLockFile(LOCK_FILE_LINE_PM_STATUS, PM_STATUS_READY);
+	}
+	due_ms = now_ms + STATUS_CHECK_MS;
 }
 
 /* Look, and put the verdict into what is told of this server. */
@@ -74,4 +105,12 @@ health_look(Worker *worker, int64_t now_ms, HaPostgres *postgres)
 	health_incomplete_read(worker->page, postgres->incomplete);
 	memset(postgres->hang, 0, sizeof(postgres->hang));
 	strlcpy(postgres->hang, health_watch_verdict(&worker->health), sizeof(postgres->hang));
+	self_check(&(SelfFacts){ now_ms, &worker->page->health, settings, host_view(worker->host),
+							 &worker->health, host_store_is_reachable(worker->host) },
+			   postgres);
+	if (postgres->server != HA_SERVER_RUNNING)
+		return;
+	atomic_store(&worker->page->health.is_running, 1);
+	repair_status(now_ms);
+	session_probe_turn(worker, now_ms);
 }

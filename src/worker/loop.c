@@ -54,6 +54,7 @@
 #include "worker/idle_sessions.h"
 #include "worker/log_forward.h"
 #include "worker/replay_blockers.h"
+#include "worker/wal_limit.h"
 #include "worker/wal_switch.h"
 #include "backend/server_layout.h"
 
@@ -479,6 +480,7 @@ worker_turn(Worker *worker)
 	(void) worker_guard(worker, replay_blockers_turn, NULL);
 	(void) worker_guard(worker, idle_sessions_turn, NULL);
 	(void) worker_guard(worker, wal_switch_turn, NULL);
+	(void) worker_guard(worker, wal_limit_turn, NULL);
 	(void) worker_guard(worker, turn_outputs, NULL);
 	MemoryContextSwitchTo(worker->context);
 	MemoryContextReset(worker->turn_context);

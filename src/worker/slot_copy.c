@@ -30,6 +30,7 @@
 
 #include "base/clock.h"
 #include "backend/compat.h"
+#include "backend/shared.h"
 
 #define REPLAY_WAIT_MS		1000	/* for this server to come as far as the consumer */
 #define SETTLE_MS			1500	/* feedback that was under way has arrived */
@@ -77,7 +78,8 @@ has_wal(XLogRecPtr lsn)
 	TimeLineID	timeline;
 
 	XLByteToSeg(lsn, segment, wal_segment_size);
-	if (segment <= XLogGetLastRemovedSegno())
+	if (segment <= XLogGetLastRemovedSegno() ||
+		lsn < atomic_load(&patroni_lease_page()->health.floor_lsn))
 		return false;
 	(void) replayed(&timeline);
 	for (TimeLineID id = timeline; id > 0; id--)
@@ -227,6 +229,9 @@ begin_copy(Copy *copy, const Remote *remote, int64 now_ms)
 static void
 update_copy(Copy *copy, const Remote *remote, const ReplicationSlotPersistentData *here)
 {
+	/* new values would make an invalidated copy look usable, although its WAL may be gone */
+	if (here->restart_lsn == InvalidXLogRecPtr)
+		return;
 	if (remote->restart_lsn < here->restart_lsn || remote->confirmed_lsn < here->confirmed_flush ||
 		TransactionIdPrecedes(remote->catalog_xmin, here->catalog_xmin))
 		return;

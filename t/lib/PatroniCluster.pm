@@ -1672,6 +1672,25 @@ sub passwords_in
 	return grep { index($text, $self->{passwords}{$_}) >= 0 } sort keys %{ $self->{passwords} };
 }
 
+# The messages of the verdict's reasons and notes, by their codes, as this member sees them.
+sub findings
+{
+	my ($self) = @_;
+	my $health = $self->rest('/overview')->{json}{health} // {};
+	my %messages;
+
+	$messages{ $_->{code} } .= "$_->{message}\n" for map { @{ $health->{$_} // [] } } qw(reasons notes);
+	return { %messages, verdict => $health->{verdict} // '' };
+}
+
+# Wait until the verdict has a reason or note with this code, and return its messages.
+sub wait_for_finding
+{
+	my ($self, $code) = @_;
+
+	return $self->{cluster}->wait_for("$self->{name} reports $code", sub { $self->findings->{$code} }, every_ms => 200);
+}
+
 sub data_id { my ($self) = @_; return $self->rest('/patroni')->{json}{patroni_bgw}{data_id}; }
 sub log_size { my ($self) = @_; return -s $self->{log} // 0; }
 sub log_text { my ($self, $offset) = @_; return PatroniCluster::slurp($self->{log}, $offset); }

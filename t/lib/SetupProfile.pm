@@ -76,6 +76,7 @@ sub apply
 	@{ $config->{postgresql}{authentication}{$_} }{qw(sslmode sslrootcert)} = ('verify-full', $ca) for qw(superuser replication rewind);
 
 	$dcs->{synchronous_mode} //= 'quorum';
+	$dcs->{disk} //= { prefer_writes => JSON::PP::true };
 	# a test with a long ttl must not lose the lease to a stall either
 	$dcs->{retry_timeout} = 3 if $dcs->{ttl} >= 10 && !$cluster->{option}{dcs}{retry_timeout};
 	$dcs->{heartbeat_timeout} //= max(2000, 400 * $dcs->{ttl});

@@ -197,6 +197,7 @@ write_files(const Setup *setup, const char *server_part)
 					  .key = setup->shared_key,
 					  .server_part = server_part,
 					  .is_synchronous = answers->is_synchronous,
+					  .prefers_writes = !setup->ctl->flags[OPTION_EXISTING],
 					  .major = sample_newest_major(),
 					  .data_dir = unless_empty(answers->data_dir),
 					  .wal_dir = unless_empty(answers->wal_dir),
@@ -736,6 +737,9 @@ print_choices(const Setup *setup)
 	printf("    DCS:      %s\n", setup->store.data_dir);
 	printf("    Backups:  %s\n", setup->backup != NULL ? setup->answers.repository
 													   : "none; see patroni_ctl backup enable");
+	if (!setup->ctl->flags[OPTION_EXISTING])
+		puts("    Full disk: writes continue; WAL for a failing archive or a stalled slot is\n"
+			 "              discarded first. To keep it: edit-config --set disk.prefer_writes=false");
 	json_array_foreach(setup->answers.nodes, i, value)
 	{
 		printf("    Member:   %s on %s", text_of(value, "name"), text_of(value, "host"));

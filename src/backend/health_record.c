@@ -1,0 +1,211 @@
+/*-------------------------------------------------------------------------
+ *
+ * health_record.c
+ *      Records crashes, failing sessions and errors of the server in the lease page.
+ *
+ * Every client tests whether a session can start, so its outcome is recorded.  A failure that looks
+ * like a fault of the host counts only if the session probe fails too.  That background worker goes
+ * through InitPostgres() like a client, but needs no password and no slot of max_connections, and
+ * is not logged unless it fails.  worker/session_probe.c starts it.
+ *
+ * InitPostgres() ends with a commit, and an error before that is FATAL (postinit.c, elog.c).  The
+ * hook sees only messages that pass log_min_messages, and compares their untranslated formats.
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "backend/health_record.h"
+
+#include "access/xact.h"
+#include "miscadmin.h"
+#include "postmaster/bgworker.h"
+#include "replication/walsender.h"
+#include "storage/ipc.h"
+#include "tcop/tcopprot.h"
+#include "utils/guc.h"
+#include "utils/timestamp.h"
+
+#include "backend/shared.h"
+
+extern PGDLLEXPORT void patroni_session_probe_main(Datum argument);
+
+static emit_log_hook_type previous_log_hook;
+static shmem_startup_hook_type previous_startup_hook;
+
+/* This process has completed InitPostgres(). */
+static bool has_started;
+
+static bool
+is_probe(void)
+{
+	return MyBgworkerEntry != NULL && strcmp(MyBgworkerEntry->bgw_type, SESSION_PROBE_NAME) == 0;
+}
+
+static bool
+begins_with(const ErrorData *error, const char *format)
+{
+	return error->message_id != NULL && strncmp(error->message_id, format, strlen(format)) == 0;
+}
+
+static void
+record_success(LeaseHealth *health)
+{
+	lease_failures_clear(&health->sessions);
+	if (atomic_load(&health->n_failed_probes) != 0)
+		atomic_store(&health->n_failed_probes, 0);
+}
+
+static void
+record_host_failure(LeaseHealth *health, const ErrorData *error, bool is_of_probe)
+{
+	lease_failures_add(&health->sessions, clock_now_ms(), error->message);
+	if (is_of_probe)
+		atomic_fetch_add(&health->n_failed_probes, 1);
+}
+
+static bool
+is_host_error(const ErrorData *error)
+{
+	int category = ERRCODE_TO_CATEGORY(error->sqlerrcode);
+
+	return error->sqlerrcode != ERRCODE_TOO_MANY_CONNECTIONS &&
+		   error->sqlerrcode != ERRCODE_CONFIGURATION_LIMIT_EXCEEDED &&
+		   (category == ERRCODE_INSUFFICIENT_RESOURCES || category == ERRCODE_SYSTEM_ERROR ||
+			category == ERRCODE_INTERNAL_ERROR);
+}
+
+/* The name of a role or database is not recorded: a client that is not logged in chooses it. */
+static void
+record_client_failure(LeaseHealth *health, const ErrorData *error)
+{
+	if (is_host_error(error))
+		record_host_failure(health, error, false);
+	if (am_walsender)
+		return;
+	if (is_host_error(error))
+		lease_failures_add(&health->rejected, clock_now_ms(), error->message);
+	else if (begins_with(error, "sorry, too many clients") ||
+			 begins_with(error, "remaining connection slots"))
+		lease_failures_add(&health->exhausted, clock_now_ms(), error->message);
+	/* a stray client is no concern while this pg_hba.conf has admitted others */
+	else if ((begins_with(error, "no pg_hba.conf entry") ||
+			  begins_with(error, "pg_hba.conf rejects")) &&
+			 atomic_load(&health->admitted_at) < PgReloadTime)
+		lease_failures_add(&health->rejected, clock_now_ms(), "pg_hba.conf does not admit them");
+}
+
+/* Could this message explain why the server does not run, stream or archive? */
+static bool
+is_server_error(const ErrorData *error)
+{
+	if (error->sqlerrcode == ERRCODE_ADMIN_SHUTDOWN)
+		return false;
+	if (MyBackendType == B_ARCHIVER)
+		return error->elevel >= ERROR || begins_with(error, "archive command");
+	return error->elevel == PANIC ||
+		   (error->elevel >= ERROR &&
+			(!IsUnderPostmaster || MyBackendType == B_STARTUP || MyBackendType == B_WAL_RECEIVER));
+}
+
+static void
+record_message(ErrorData *error)
+{
+	LeaseHealth *health = &patroni_lease_page()->health;
+
+	if (previous_log_hook != NULL)
+		previous_log_hook(error);
+	if (error->message == NULL)
+		return;
+	if (is_server_error(error))
+	{
+		lease_text_write(&health->error, error->message);
+		atomic_store(&health->error_ms, clock_now_ms());
+	}
+	else if (!IsUnderPostmaster)
+	{
+		if (begins_with(error, "could not fork") || begins_with(error, "could not accept new"))
+			record_host_failure(health, error,
+								begins_with(error, "could not fork worker") ||
+									begins_with(error, "could not fork background worker"));
+	}
+	else if (error->elevel < ERROR || has_started)
+		return;
+	else if (MyProcPort != NULL)
+		record_client_failure(health, error);
+	/* clients are not affected if the file of this library has been removed */
+	else if (is_probe() && is_host_error(error) && !begins_with(error, "could not access file"))
+		record_host_failure(health, error, true);
+}
+
+static void
+record_start(XactEvent event, void *argument)
+{
+	LeaseHealth *health;
+
+	if (has_started || event != XACT_EVENT_PRE_COMMIT)
+		return;
+	has_started = true;
+	health = &patroni_lease_page()->health;
+	if (MyProcPort != NULL || is_probe())
+		record_success(health);
+
+	/* superusers have reserved slots, and usually their own lines in pg_hba.conf */
+	if (MyProcPort == NULL || am_walsender ||
+		strcmp(GetConfigOption("is_superuser", false, false), "on") == 0)
+		return;
+	lease_failures_clear(&health->exhausted);
+	lease_failures_clear(&health->rejected);
+	if (atomic_load(&health->admitted_at) < PgReloadTime)
+		atomic_store(&health->admitted_at, PgReloadTime);
+}
+
+static void
+record_exit(int code, Datum argument)
+{
+	if (code == 0)
+		atomic_store(&patroni_lease_page()->health.is_running, 0);
+}
+
+/* The postmaster creates shared memory when it starts, and again after each crash. */
+static void
+record_server_start(void)
+{
+	LeaseHealth *health = &patroni_lease_page()->health;
+
+	if (previous_startup_hook != NULL)
+		previous_startup_hook();
+	if (atomic_exchange(&health->is_running, 0) != 0)
+	{
+		for (int i = LEASE_CRASHES_MAX - 1; i > 0; i--)
+			atomic_store(&health->crash_ms[i], atomic_load(&health->crash_ms[i - 1]));
+		atomic_store(&health->crash_ms[0], clock_now_ms());
+	}
+	record_success(health);
+	lease_failures_clear(&health->exhausted);
+	lease_failures_clear(&health->rejected);
+	if (atomic_exchange(&health->probe_server, MyProcPid) != MyProcPid)
+		on_proc_exit(record_exit, (Datum) 0);
+}
+
+/* The session probe.  The database to connect to is in bgw_extra. */
+void
+patroni_session_probe_main(Datum argument)
+{
+	pqsignal(SIGTERM, die);
+	BackgroundWorkerUnblockSignals();
+	BackgroundWorkerInitializeConnection(MyBgworkerEntry->bgw_extra, NULL,
+										 BGWORKER_BYPASS_ALLOWCONN);
+	proc_exit(0);
+}
+
+/* Install the hooks; for _PG_init() in a postmaster that has a lease page. */
+void
+health_record_init(void)
+{
+	atomic_store(&patroni_lease_page()->health.probe_server, 0);
+	previous_log_hook = emit_log_hook;
+	emit_log_hook = record_message;
+	previous_startup_hook = shmem_startup_hook;
+	shmem_startup_hook = record_server_start;
+	RegisterXactCallback(record_start, NULL);
+}

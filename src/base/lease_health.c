@@ -1,0 +1,78 @@
+/*-------------------------------------------------------------------------
+ *
+ * lease_health.c
+ *      Reading and writing the texts and counters of LeaseHealth.
+ *
+ * Nothing here waits or allocates, so it may be called while an error is reported.
+ *-------------------------------------------------------------------------
+ */
+#include "base/lease_health.h"
+
+#include <string.h>
+
+#define READ_TRIES 100
+
+/*
+ * Store the first line of a text, which ends in "..." if it is too long.  A writer that was killed
+ * must not block the text, so two writers are not kept apart, and may leave a mix of their texts.
+ */
+void
+lease_text_write(LeaseText *shared, const char *text)
+{
+	uint32_t odd = atomic_load(&shared->sequence) | 1;
+	size_t length = strcspn(text, "\n");
+
+	atomic_store(&shared->sequence, odd);
+	if (length < LEASE_TEXT_MAX)
+	{
+		memcpy(shared->text, text, length);
+		shared->text[length] = '\0';
+	}
+	else
+	{
+		memcpy(shared->text, text, LEASE_TEXT_MAX - 4);
+		memcpy(shared->text + LEASE_TEXT_MAX - 4, "...", 4);
+	}
+	atomic_store(&shared->sequence, odd + 1);
+}
+
+/* Copy it into "text", and return that.  It is "" if a writer does not finish. */
+const char *
+lease_text_read(const LeaseText *shared, char text[LEASE_TEXT_MAX])
+{
+	for (int i = 0; i < READ_TRIES; i++)
+	{
+		uint32_t sequence = atomic_load(&shared->sequence);
+
+		memcpy(text, shared->text, LEASE_TEXT_MAX);
+		text[LEASE_TEXT_MAX - 1] = '\0';
+		atomic_thread_fence(memory_order_seq_cst);
+		if ((sequence & 1) == 0 && sequence == atomic_load(&shared->sequence))
+			return text;
+	}
+	text[0] = '\0';
+	return text;
+}
+
+/* Count a failure, and keep its message. */
+void
+lease_failures_add(LeaseFailures *failures, int64_t now_ms, const char *text)
+{
+	int64_t none = 0;
+
+	lease_text_write(&failures->last, text);
+	atomic_store(&failures->last_ms, now_ms);
+	(void) atomic_compare_exchange_strong(&failures->first_ms, &none, now_ms);
+	if (atomic_load(&failures->count) < INT32_MAX / 2)
+		atomic_fetch_add(&failures->count, 1);
+}
+
+/* Record a success.  This only reads the page unless there were failures. */
+void
+lease_failures_clear(LeaseFailures *failures)
+{
+	if (atomic_load(&failures->count) == 0 && atomic_load(&failures->first_ms) == 0)
+		return;
+	atomic_store(&failures->count, 0);
+	atomic_store(&failures->first_ms, 0);
+}

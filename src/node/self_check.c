@@ -1,0 +1,461 @@
+/*-------------------------------------------------------------------------
+ *
+ * self_check.c
+ *      Judges what a node has recorded about its own health.
+ *
+ * The result is a list of concerns for the verdict and, for a fault that a failover can cure, a text
+ * in HaPostgres.hang.  The HA loop replaces such a primary if another member can be promoted.
+ *
+ * Invariants:
+ *  (1) Only a running server gets that text, so nothing here keeps one from starting.
+ *  (2) A primary is not replaced for a fault for which its predecessor was replaced, however long
+ *      that fault lasts.  It has to be absent once before it counts again.
+ *  (3) What every member would suffer alike, such as exhausted max_connections, is only reported.
+ *  (4) A primary that accepts writes gets the text only while a standby could replace it, because
+ *      it also ends the heartbeats.  Once replaced, it lets the others go first in the election.
+ *-------------------------------------------------------------------------
+ */
+#include "node/self_check.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/redact.h"
+#include "cluster/application_name.h"
+#include "ha/fitness.h"
+
+/* So many probes or runs of the command must fail, so that one pause of the host is no evidence. */
+#define FAILURES_MIN 3
+
+#define REFUSALS_RECENT_MS 15000
+#define REFUSALS_MIN_MS	   2000
+#define TROUBLE_MIN_MS	   2000	 /* a switchover is over before an error is published */
+#define ERROR_BEFORE_MS	   10000 /* an error this long before the trouble may be its cause */
+#define DISCARD_NOTED_MS   (INT64_C(24) * 3600 * 1000)
+
+/* A volume with more than this is low only if it would be full within a day. */
+#define PLENTY_BYTES   (INT64_C(20) << 30)
+#define PLENTY_SECONDS (INT64_C(24) * 3600)
+
+typedef struct Check
+{
+	const SelfFacts *facts;
+	LeaseHealth *health;
+	HaPostgres *postgres;
+	bool is_primary; /* and running */
+	bool is_standby; /* likewise */
+	char texts[CONCERN_COUNT][CONCERN_TEXT_MAX + LEASE_TEXT_MAX];
+} Check;
+
+static void add(Check *check, Concern concern, const char *format, ...) PRINTF_LIKE(3, 4);
+
+/* Append to the text of a concern. */
+static void
+add(Check *check, Concern concern, const char *format, ...)
+{
+	char *text = check->texts[concern];
+	size_t used = strlen(text);
+	va_list args;
+
+	va_start(args, format);
+	vsnprintf(text + used, sizeof(check->texts[concern]) - used, format, args);
+	va_end(args);
+}
+
+static void
+add_message(Check *check, Concern concern, const LeaseText *message)
+{
+	char text[LEASE_TEXT_MAX];
+	char clean[LEASE_TEXT_MAX];
+
+	redact_text(lease_text_read(message, text), clean, sizeof(clean));
+	add(check, concern, "%s", clean);
+}
+
+static void
+add_size(Check *check, Concern concern, int64_t bytes)
+{
+	bool is_large = bytes >= INT64_C(10) << 30;
+
+	add(check, concern, "%lld %s", (long long) (bytes >> (is_large ? 30 : 20)),
+		is_large ? "GB" : "MB");
+}
+
+static void
+add_time(Check *check, Concern concern, int64_t seconds)
+{
+	if (seconds < 120)
+		add(check, concern, "%lld s", (long long) seconds);
+	else if (seconds < 7200)
+		add(check, concern, "%lld min", (long long) (seconds / 60));
+	else
+		add(check, concern, "%lld h", (long long) (seconds / 3600));
+}
+
+/* The first cause stays. */
+static void
+set_hang(Check *check, const char *text)
+{
+	if (check->postgres->hang[0] == '\0')
+		snprintf(check->postgres->hang, sizeof(check->postgres->hang), "%s", text);
+}
+
+static bool
+is_recent(const Check *check, int64_t at_ms, int64_t within_ms)
+{
+	return at_ms != 0 && check->facts->now_ms - at_ms < within_ms;
+}
+
+/* --- space --- */
+
+static bool
+is_low(const Check *check, const LeaseVolume *volume)
+{
+	int64_t free_bytes = atomic_load(&volume->free_bytes);
+	int64_t seconds_left = atomic_load(&volume->seconds_left);
+
+	return free_bytes <
+			   atomic_load(&volume->total_bytes) / 100 * check->facts->settings->disk_low_percent &&
+		   (free_bytes < PLENTY_BYTES || (seconds_left != 0 && seconds_left < PLENTY_SECONDS));
+}
+
+static void
+describe_volume(Check *check, Concern concern, const LeaseVolume *volume)
+{
+	const LeaseHealth *health = check->health;
+	int64_t retained = atomic_load(&health->retained_bytes);
+	int64_t seconds_left = atomic_load(&volume->seconds_left);
+
+	add_size(check, concern, atomic_load(&volume->free_bytes));
+	add(check, concern, " of ");
+	add_size(check, concern, atomic_load(&volume->total_bytes));
+	add(check, concern, " free");
+	if (concern == CONCERN_DISK_LOW && seconds_left != 0)
+	{
+		add(check, concern, ", enough for ");
+		add_time(check, concern, seconds_left);
+		add(check, concern, " at the present rate");
+	}
+	if (volume != &health->wal_volume || atomic_load(&health->full_bytes) == 0)
+		return;
+	if (retained < atomic_load(&health->full_bytes))
+	{
+		add(check, concern, "; retained WAL is not the cause");
+		return;
+	}
+	add(check, concern, "; ");
+	add_size(check, concern, retained);
+	add(check, concern, " of WAL are retained for ");
+	add_message(check, concern, &health->holder);
+}
+
+static void
+check_space(Check *check)
+{
+	const LeaseHealth *health = check->health;
+	const LeaseVolume *wal = &health->wal_volume;
+	int64_t limit = atomic_load(&health->limit_bytes);
+	bool is_short = atomic_load(&wal->free_bytes) < atomic_load(&health->full_bytes);
+	bool is_full = (check->is_primary || check->is_standby) && atomic_load(&health->is_full) != 0;
+
+	check->postgres->is_full_of_kept_wal =
+		atomic_load(&health->keeps_wal) != 0 && (is_full || is_short);
+	if (is_full)
+	{
+		set_hang(check, "its WAL volume is full");
+		add(check, CONCERN_DISK_FULL, "has a full WAL volume: ");
+		describe_volume(check, CONCERN_DISK_FULL, wal);
+	}
+	else if (is_low(check, wal) || check->postgres->is_full_of_kept_wal ||
+			 (check->is_primary && limit > 0 &&
+			  atomic_load(&health->retained_bytes) > limit / 3 * 2))
+	{
+		add(check, CONCERN_DISK_LOW, "is running out of space for WAL: ");
+		describe_volume(check, CONCERN_DISK_LOW, wal);
+	}
+	else if (is_low(check, &health->data_volume))
+	{
+		add(check, CONCERN_DISK_LOW, "is running out of space for data: ");
+		describe_volume(check, CONCERN_DISK_LOW, &health->data_volume);
+	}
+	if (check->postgres->is_full_of_kept_wal)
+		add(check, CONCERN_WAL_KEPT,
+			"keeps that WAL and is not replaced, because disk.prefer_writes is off");
+	if (is_recent(check, atomic_load(&health->discarded_ms), DISCARD_NOTED_MS))
+	{
+		add(check, CONCERN_WAL_DISCARDED, "has reached disk.wal_limit, and discarded the WAL for ");
+		add_message(check, CONCERN_WAL_DISCARDED, &health->discarded);
+	}
+}
+
+/* --- faults that may follow the primary --- */
+
+static const struct
+{
+	Concern replaced;
+	const char *text;
+} faults[LEASE_FAULT_COUNT] = {
+	[LEASE_FAULT_CRASHES] = { CONCERN_REPLACED_CRASHES, "it crashes repeatedly" },
+	[LEASE_FAULT_SESSIONS] = { CONCERN_REPLACED_SESSIONS, "no session can start" },
+	[LEASE_FAULT_COMMAND] = { CONCERN_REPLACED_COMMAND, "its health command fails" },
+};
+
+typedef enum Severity
+{
+	FAULT_ABSENT,
+	FAULT_SUSPECTED,
+	FAULT_CONFIRMED, /* a standby is no candidate, before a primary with the same fault gives up */
+	FAULT_SERIOUS,	 /* a primary is replaced */
+} Severity;
+
+static bool
+another_was_replaced(const SelfFacts *facts, LeaseFault fault)
+{
+	for (int i = 0; facts->view != NULL && i < facts->view->n_members; i++)
+	{
+		const Member *member = &facts->view->members[i];
+
+		if (strcmp(member->name, facts->settings->name) != 0 &&
+			concerns_have(member->concerns_json, faults[fault].replaced))
+			return true;
+	}
+	return false;
+}
+
+/* Does a member stream from this primary that could be promoted now? */
+static bool
+has_successor(const Check *check)
+{
+	const SelfFacts *facts = check->facts;
+
+	if (facts->view == NULL || !facts->is_dcs_reachable || facts->settings->is_paused)
+		return false;
+	for (int i = 0; i < check->postgres->n_senders; i++)
+	{
+		const HaSender *sender = &check->postgres->senders[i];
+		const Member *member = application_name_member(facts->view, sender->application_name);
+
+		if (sender->is_streaming && ha_could_lead(member) && member->hang[0] == '\0')
+			return true;
+	}
+	return false;
+}
+
+/* Returns whether the primary is to be replaced for a serious fault. */
+static bool
+judge_primary(Check *check, LeaseFault fault)
+{
+	if (atomic_load(&check->health->is_inherited[fault]) == 0)
+		return fault == LEASE_FAULT_SESSIONS || has_successor(check);
+	if (check->texts[CONCERN_NOT_REPLACED][0] == '\0')
+		add(check, CONCERN_NOT_REPLACED,
+			"is not replaced although %s: the previous primary had the same fault",
+			faults[fault].text);
+	return false;
+}
+
+static void
+judge_fault(Check *check, LeaseFault fault, Severity severity)
+{
+	const SelfFacts *facts = check->facts;
+	_Atomic uint32_t *is_inherited = &check->health->is_inherited[fault];
+	_Atomic int64_t *replaced_ms = &check->health->replaced_ms[fault];
+	bool has_leader = facts->view != NULL && facts->view->has_leader;
+	bool is_leader = has_leader && cluster_is_leader(facts->view, facts->settings->name);
+	bool is_unfit = check->is_standby && severity >= FAULT_CONFIRMED;
+
+	if (severity == FAULT_ABSENT || check->is_standby)
+		atomic_store(is_inherited, 0);
+	else if (check->is_primary && another_was_replaced(facts, fault))
+		atomic_store(is_inherited, 1);
+	if (check->is_primary && severity == FAULT_SERIOUS)
+		is_unfit = judge_primary(check, fault);
+
+	if (check->is_primary && is_leader)
+		atomic_store(replaced_ms, is_unfit ? facts->now_ms : 0);
+	else if (!has_leader)
+		is_unfit |= is_recent(check, atomic_load(replaced_ms), facts->settings->ttl_ms);
+	else if (!is_leader &&
+			 is_recent(check, atomic_load(replaced_ms), facts->settings->health_window_ms))
+		add(check, faults[fault].replaced, "was replaced as the primary: %s", faults[fault].text);
+	if (is_unfit && (check->is_primary || check->is_standby))
+		set_hang(check, faults[fault].text);
+}
+
+static void
+check_crashes(Check *check)
+{
+	const Settings *settings = check->facts->settings;
+	int n_recent = 0;
+	int n_as_primary = 0;
+	bool is_serious;
+	Concern concern;
+
+	for (int i = 0; i < LEASE_CRASHES_MAX; i++)
+	{
+		int64_t at_ms = atomic_load(&check->health->crash_ms[i]);
+
+		if (!is_recent(check, at_ms, settings->health_window_ms))
+			break;
+		n_recent++;
+		n_as_primary += at_ms > atomic_load(&check->health->standby_ms);
+	}
+	is_serious = settings->health_max_crashes > 0 && n_as_primary >= settings->health_max_crashes;
+	concern = n_recent > 1 ? CONCERN_CRASHES : CONCERN_CRASHED;
+	if (n_recent == 1)
+		add(check, concern, "has crashed once in the last ");
+	else if (n_recent > 1)
+		add(check, concern, "has crashed %s%d times in the last ",
+			n_recent == LEASE_CRASHES_MAX ? "at least " : "", n_recent);
+	if (n_recent > 0)
+		add_time(check, concern, settings->health_window_ms / 1000);
+	judge_fault(check, LEASE_FAULT_CRASHES,
+				n_as_primary == 0 ? FAULT_ABSENT
+				: is_serious	  ? FAULT_SERIOUS
+								  : FAULT_SUSPECTED);
+}
+
+/* From the first to the last failure, in ms. */
+static int64_t
+duration_ms(const LeaseFailures *failures)
+{
+	int64_t first_ms = atomic_load(&failures->first_ms);
+
+	return first_ms == 0 ? 0 : atomic_load(&failures->last_ms) - first_ms;
+}
+
+static bool
+sessions_have_failed(const SelfFacts *facts, int n_timeouts)
+{
+	int64_t timeout_ms = facts->settings->health_connect_timeout_ms;
+
+	return timeout_ms > 0 && atomic_load(&facts->health->n_failed_probes) >= FAILURES_MIN &&
+		   duration_ms(&facts->health->sessions) >= n_timeouts * timeout_ms;
+}
+
+static void
+check_sessions(Check *check)
+{
+	const LeaseHealth *health = check->health;
+	bool is_running = check->is_primary || check->is_standby;
+	bool fails = is_running && atomic_load(&health->n_failed_probes) > 0;
+
+	if (fails)
+	{
+		add(check, CONCERN_SESSIONS_FAIL, "cannot start a session: ");
+		add_message(check, CONCERN_SESSIONS_FAIL, &health->sessions.last);
+	}
+	judge_fault(check, LEASE_FAULT_SESSIONS,
+				!fails									? FAULT_ABSENT
+				: sessions_have_failed(check->facts, 1) ? FAULT_SERIOUS
+														: FAULT_CONFIRMED);
+	if (!is_running || fails)
+		return;
+	if (atomic_load(&health->exhausted.count) > 0 &&
+		is_recent(check, atomic_load(&health->exhausted.last_ms), REFUSALS_RECENT_MS) &&
+		!is_recent(check, atomic_load(&health->exhausted.first_ms), REFUSALS_MIN_MS))
+		add(check, CONCERN_CONNECTIONS_EXHAUSTED,
+			"refuses new sessions: all of max_connections are in use");
+	if (atomic_load(&health->rejected.count) >= FAILURES_MIN &&
+		is_recent(check, atomic_load(&health->rejected.last_ms), REFUSALS_RECENT_MS) &&
+		duration_ms(&health->rejected) >= REFUSALS_MIN_MS)
+	{
+		add(check, CONCERN_CLIENTS_REJECTED, "rejects all new sessions of ordinary roles: ");
+		add_message(check, CONCERN_CLIENTS_REJECTED, &health->rejected.last);
+	}
+}
+
+/* The record is outdated if the supervisor, which runs the command, has stopped. */
+static void
+check_command(Check *check)
+{
+	const LeaseFailures *runs = &check->health->command;
+	int64_t timeout_ms = check->facts->settings->health_command_timeout_ms;
+	int count = is_recent(check, atomic_load(&runs->last_ms), timeout_ms + HEALTH_COMMAND_PAUSE_MS)
+					? atomic_load(&runs->count)
+					: 0;
+	Severity severity = count > 0 ? FAULT_SUSPECTED : FAULT_ABSENT;
+
+	if (count > 1)
+	{
+		add(check, CONCERN_COMMAND_FAILS, "has a failing health command: ");
+		add_message(check, CONCERN_COMMAND_FAILS, &runs->last);
+	}
+	if (count > 1 && atomic_load(&check->health->command_cannot_run) == 0)
+		severity = count >= FAILURES_MIN && duration_ms(runs) >= timeout_ms ? FAULT_SERIOUS
+																			: FAULT_CONFIRMED;
+	judge_fault(check, LEASE_FAULT_COMMAND, severity);
+}
+
+/* --- the rest --- */
+
+static void
+check_error(Check *check)
+{
+	const HaPostgres *postgres = check->postgres;
+	LeaseHealth *health = check->health;
+	int64_t troubled_ms = atomic_load(&health->troubled_ms);
+	int64_t error_ms = atomic_load(&health->error_ms);
+
+	if (check->is_primary ? postgres->archive.failing[0] == '\0'
+						  : check->is_standby && postgres->is_streaming)
+		atomic_store(&health->troubled_ms, 0);
+	else if (troubled_ms == 0)
+		atomic_store(&health->troubled_ms, check->facts->now_ms);
+	else if (!is_recent(check, troubled_ms, TROUBLE_MIN_MS) && error_ms != 0 &&
+			 error_ms > troubled_ms - ERROR_BEFORE_MS)
+		add_message(check, CONCERN_LAST_ERROR, &health->error);
+}
+
+/*
+ * Set postgres->concerns and is_full_of_kept_wal, and add to "hang", which must be cleared or set by
+ * the probes before.  Its other fields must be up to date.  Worker and supervisor may both call it.
+ */
+void
+self_check(const SelfFacts *facts, HaPostgres *postgres)
+{
+	static Check check;
+	bool is_running = postgres->server == HA_SERVER_RUNNING;
+
+	check.facts = facts;
+	check.health = facts->health;
+	check.postgres = postgres;
+	check.is_primary = is_running && !postgres->is_in_recovery;
+	check.is_standby = is_running && postgres->is_in_recovery;
+	for (Concern concern = 0; concern < CONCERN_COUNT; concern++)
+		check.texts[concern][0] = '\0';
+	if (check.is_standby)
+		atomic_store(&facts->health->standby_ms, facts->now_ms);
+	if (postgres->hang[0] == '\0')
+		add(&check, CONCERN_SLOW, "%s", health_watch_suspicion(facts->watch));
+	if (is_running && atomic_load(&facts->health->is_unlinked) != 0)
+		add(&check, CONCERN_SHARED_MEMORY, "has lost its files in /dev/shm");
+	check_space(&check);
+	check_sessions(&check);
+	check_crashes(&check);
+	check_command(&check);
+	check_error(&check);
+	memset(postgres->concerns, 0, sizeof(postgres->concerns));
+	for (Concern concern = 0; concern < CONCERN_COUNT; concern++)
+		concerns_add(postgres->concerns, concern, check.texts[concern]);
+	check.facts = NULL;
+}
+
+/*
+ * Why a server whose shared memory files were removed should be restarted now, which is the only
+ * cure; a static text, or NULL.  A primary is left alone while it works, and may be replaced first.
+ */
+const char *
+self_check_needs_restart(const SelfFacts *facts, const HaPostgres *postgres)
+{
+	if (atomic_load(&facts->health->is_unlinked) == 0 || facts->settings->is_paused ||
+		postgres->server != HA_SERVER_RUNNING)
+		return NULL;
+	if (postgres->is_in_recovery && facts->view != NULL && facts->view->has_leader &&
+		!cluster_is_leader(facts->view, facts->settings->name))
+		return "Its files in /dev/shm were removed.";
+	return sessions_have_failed(facts, 2)
+			   ? "Its files in /dev/shm were removed, and no session can start."
+			   : NULL;
+}

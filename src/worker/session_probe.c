@@ -1,0 +1,69 @@
+/*-------------------------------------------------------------------------
+ *
+ * session_probe.c
+ *      Starts the process that tests whether a session can start.
+ *
+ * It runs once a minute, and at once when a client has failed because of the host.  While it fails
+ * itself, it is repeated each second at first, and then more rarely, because each failure is logged.
+ * backend/health_record.c has the process, and records its outcome.
+ *-------------------------------------------------------------------------
+ */
+#include "worker/session_probe.h"
+
+#include "miscadmin.h"
+
+#define CALM_MS	   60000
+#define FAILING_MS 1000
+#define LASTING_MS 30000
+
+/* For this many times health.connect_timeout, a failure counts as recent. */
+#define RECENT_TIMEOUTS 4
+
+static BackgroundWorkerHandle *handle;
+static int64 started_ms;
+
+static int64
+interval_ms(const LeaseHealth *health, const Settings *settings, int64 now_ms)
+{
+	int64 first_ms = atomic_load(&health->sessions.first_ms);
+
+	if (first_ms == 0)
+		return CALM_MS;
+	return now_ms - first_ms < RECENT_TIMEOUTS * settings->health_connect_timeout_ms ? FAILING_MS
+																					 : LASTING_MS;
+}
+
+/* Start the probe if it is due.  The server must accept connections.  It needs a free worker slot. */
+void
+session_probe_turn(Worker *worker, int64 now_ms)
+{
+	const Settings *settings = host_settings(worker->host);
+	const LeaseHealth *health = &worker->page->health;
+	BackgroundWorker probe = {
+		.bgw_name = SESSION_PROBE_NAME,
+		.bgw_type = SESSION_PROBE_NAME,
+		.bgw_flags = BGWORKER_SHMEM_ACCESS | BGWORKER_BACKEND_DATABASE_CONNECTION,
+		.bgw_start_time = BgWorkerStart_ConsistentState,
+		.bgw_restart_time = BGW_NEVER_RESTART,
+		.bgw_library_name = "patroni_bgw",
+		.bgw_function_name = SESSION_PROBE_FUNCTION,
+	};
+	MemoryContext previous;
+	pid_t pid;
+
+	if (started_ms == 0)
+		started_ms = now_ms;
+	if (settings->health_connect_timeout_ms == 0 ||
+		atomic_load(&health->probe_server) != PostmasterPid ||
+		now_ms < started_ms + interval_ms(health, settings, now_ms) ||
+		(handle != NULL && GetBackgroundWorkerPid(handle, &pid) != BGWH_STOPPED))
+		return;
+	if (handle != NULL)
+		pfree(handle);
+	handle = NULL;
+	started_ms = now_ms;
+	strlcpy(probe.bgw_extra, settings->database, sizeof(probe.bgw_extra));
+	previous = MemoryContextSwitchTo(worker->context);
+	(void) RegisterDynamicBackgroundWorker(&probe, &handle);
+	MemoryContextSwitchTo(previous);
+}

@@ -1,0 +1,14 @@
+/*-------------------------------------------------------------------------
+ *
+ * session_probe.h
+ *      Starts the process that tests whether a session can start.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_WORKER_SESSION_PROBE_H
+#define PATRONI_WORKER_SESSION_PROBE_H
+
+#include "worker/worker.h"
+
+extern void session_probe_turn(Worker *worker, int64 now_ms);
+
+#endif /* PATRONI_WORKER_SESSION_PROBE_H */

@@ -1,0 +1,257 @@
+/*-------------------------------------------------------------------------
+ *
+ * test_self_check.c
+ *      Which records of a node become concerns, and which cause a failover.
+ *
+ * Member "a" is the primary, and "b" its standby.
+ *-------------------------------------------------------------------------
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "node/self_check.h"
+
+#define MINUTE INT64_C(60000)
+#define GB	   (INT64_C(1) << 30)
+
+static LeaseHealth health;
+static Settings settings;
+static Member members[2];
+static ClusterView view;
+static HealthWatch watch;
+static HaPostgres postgres;
+static HaSender sender;
+static SelfFacts facts;
+
+static int
+set_up(void **state)
+{
+	(void) state;
+	memset(&health, 0, sizeof(health));
+	memset(&postgres, 0, sizeof(postgres));
+	members[0] = (Member){ .name = "a" };
+	members[1] = (Member){ .name = "b", .api_url = "http://b", .state = MEMBER_RUNNING };
+	view = (ClusterView){ .has_leader = true, .leader = "a", .members = members, .n_members = 2 };
+	settings = (Settings){ .name = "a",
+						   .ttl_ms = 10000,
+						   .health_connect_timeout_ms = 8000,
+						   .health_command_timeout_ms = 30000,
+						   .health_window_ms = 5 * MINUTE,
+						   .health_max_crashes = 3,
+						   .disk_low_percent = 10 };
+	postgres.server = HA_SERVER_RUNNING;
+	facts = (SelfFacts){ 60 * MINUTE, &health, &settings, &view, &watch, true };
+	sender = (HaSender){ .application_name = "b", .is_streaming = true };
+	postgres.senders = &sender;
+	postgres.n_senders = 1;
+	return 0;
+}
+
+/* Returns whether the member should be replaced. */
+static bool
+check_after(int64_t ms)
+{
+	facts.now_ms += ms;
+	postgres.hang[0] = '\0';
+	self_check(&facts, &postgres);
+	return postgres.hang[0] != '\0';
+}
+
+static bool
+has(Concern concern)
+{
+	return concerns_have(postgres.concerns, concern);
+}
+
+static bool
+crash_after(int64_t ms)
+{
+	for (int i = LEASE_CRASHES_MAX - 1; i > 0; i--)
+		health.crash_ms[i] = health.crash_ms[i - 1];
+	health.crash_ms[0] = facts.now_ms + ms;
+	return check_after(ms);
+}
+
+static bool
+fail_probe_after(int64_t ms)
+{
+	lease_failures_add(&health.sessions, facts.now_ms + ms, "out of memory");
+	health.n_failed_probes++;
+	return check_after(ms);
+}
+
+static void
+rare_crashes_cause_no_failover(void **state)
+{
+	(void) state;
+	for (int i = 0; i < 100; i++)
+		assert_false(crash_after(3 * MINUTE));
+	assert_true(has(CONCERN_CRASHES));
+	assert_false(check_after(5 * MINUTE));
+	assert_string_equal(postgres.concerns, "");
+}
+
+static void
+crashes_as_a_standby_do_not_count_after_a_promotion(void **state)
+{
+	(void) state;
+	postgres.is_in_recovery = true;
+	for (int i = 0; i < 4; i++)
+		assert_false(crash_after(1000));
+	postgres.is_in_recovery = false;
+	assert_false(crash_after(1000));
+	assert_false(crash_after(1000));
+	assert_true(crash_after(1000));
+
+	/* the server must be able to start, and then lets the others go first */
+	view.has_leader = false;
+	postgres.server = HA_SERVER_STOPPED;
+	assert_false(check_after(1000));
+	postgres.server = HA_SERVER_RUNNING;
+	postgres.is_in_recovery = true;
+	assert_true(check_after(1000));
+	view.has_leader = true;
+	strcpy(view.leader, "b");
+	assert_false(check_after(1000));
+	assert_true(has(CONCERN_REPLACED_CRASHES));
+}
+
+static void
+primary_that_works_waits_for_a_successor(void **state)
+{
+	(void) state;
+	sender.is_streaming = false;
+	for (int i = 0; i < 4; i++)
+		assert_false(crash_after(1000));
+	sender.is_streaming = true;
+	facts.is_dcs_reachable = false;
+	assert_false(check_after(1000));
+	facts.is_dcs_reachable = true;
+	members[1].tags.nofailover = true;
+	assert_false(check_after(1000));
+	members[1].tags.nofailover = false;
+	assert_true(check_after(1000));
+}
+
+static void
+inherited_crashes_cause_no_failover_for_days(void **state)
+{
+	char replaced[CONCERNS_MAX] = "";
+
+	(void) state;
+	concerns_add(replaced, CONCERN_REPLACED_CRASHES, "was replaced");
+	members[1].concerns_json = replaced;
+	assert_false(crash_after(MINUTE));
+	members[1].concerns_json = NULL;
+	for (int i = 0; i < 3 * 24 * 60; i++)
+		assert_false(crash_after(MINUTE));
+	assert_true(has(CONCERN_NOT_REPLACED));
+
+	/* after a quiet window, they are a new fault */
+	assert_false(check_after(6 * MINUTE));
+	assert_false(crash_after(1000));
+	assert_false(crash_after(1000));
+	assert_true(crash_after(1000));
+}
+
+static void
+sessions_fail_only_if_the_probe_does(void **state)
+{
+	(void) state;
+	for (int i = 0; i < 60; i++)
+	{
+		lease_failures_add(&health.sessions, facts.now_ms, "one database is damaged");
+		assert_false(check_after(1000));
+	}
+	lease_failures_clear(&health.sessions);
+
+	/* one failure before a pause of the host, and one after it */
+	assert_false(fail_probe_after(1000));
+	assert_true(has(CONCERN_SESSIONS_FAIL));
+	assert_false(fail_probe_after(MINUTE));
+	assert_true(fail_probe_after(1000));
+}
+
+static void
+only_removed_files_cause_a_restart(void **state)
+{
+	(void) state;
+	for (int i = 0; i < 20; i++)
+		(void) fail_probe_after(1000);
+	assert_null(self_check_needs_restart(&facts, &postgres));
+	health.is_unlinked = 1;
+	assert_non_null(self_check_needs_restart(&facts, &postgres));
+	settings.is_paused = true;
+	assert_null(self_check_needs_restart(&facts, &postgres));
+}
+
+static void
+missing_command_is_only_reported(void **state)
+{
+	(void) state;
+	health.command_cannot_run = 1;
+	for (int i = 0; i < 20; i++)
+	{
+		lease_failures_add(&health.command, facts.now_ms + 5000, "it cannot be executed");
+		assert_false(check_after(5000));
+	}
+	assert_true(has(CONCERN_COMMAND_FAILS));
+	health.command_cannot_run = 0;
+	assert_true(check_after(0));
+	assert_false(check_after(MINUTE)); /* the supervisor has stopped */
+}
+
+static void
+large_volume_is_low_only_while_it_fills(void **state)
+{
+	(void) state;
+	health.wal_volume.total_bytes = 10000 * GB;
+	health.wal_volume.free_bytes = 900 * GB;
+	assert_false(check_after(0));
+	assert_false(has(CONCERN_DISK_LOW));
+	health.wal_volume.seconds_left = 3 * 3600;
+	assert_false(check_after(0));
+	assert_non_null(strstr(postgres.concerns, "900 GB of 10000 GB free, enough for 3 h"));
+}
+
+static void
+lasting_trouble_quotes_the_error_without_passwords(void **state)
+{
+	(void) state;
+	postgres.is_in_recovery = true;
+	lease_text_write(&health.error, "could not connect with password=secret4711\nsecond line");
+	health.error_ms = facts.now_ms;
+	(void) check_after(100);
+	assert_false(has(CONCERN_LAST_ERROR));
+	(void) check_after(3000);
+	assert_non_null(strstr(postgres.concerns, "could not connect"));
+	assert_null(strstr(postgres.concerns, "secret4711"));
+	postgres.is_streaming = true;
+	(void) check_after(MINUTE);
+	postgres.is_streaming = false;
+	(void) check_after(100);
+	(void) check_after(3000);
+	assert_false(has(CONCERN_LAST_ERROR));
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup(rare_crashes_cause_no_failover, set_up),
+		cmocka_unit_test_setup(crashes_as_a_standby_do_not_count_after_a_promotion, set_up),
+		cmocka_unit_test_setup(primary_that_works_waits_for_a_successor, set_up),
+		cmocka_unit_test_setup(inherited_crashes_cause_no_failover_for_days, set_up),
+		cmocka_unit_test_setup(sessions_fail_only_if_the_probe_does, set_up),
+		cmocka_unit_test_setup(only_removed_files_cause_a_restart, set_up),
+		cmocka_unit_test_setup(missing_command_is_only_reported, set_up),
+		cmocka_unit_test_setup(large_volume_is_low_only_while_it_fills, set_up),
+		cmocka_unit_test_setup(lasting_trouble_quotes_the_error_without_passwords, set_up),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
