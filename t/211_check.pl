@@ -19,6 +19,15 @@ sub finds
 	like($out, qr/^$_.*\n    \S/m, $_) for @patterns;
 }
 
+# The findings with this code, as "status member".
+sub with_code
+{
+	my ($code) = @_;
+	my $rows = JSON::PP::decode_json(($cluster->patroni_ctl('check', '--format=json'))[1]);
+
+	return join ', ', map { "$_->{status} $_->{member}" } grep { $_->{code} eq $code } @$rows;
+}
+
 sub set
 {
 	my ($node, @settings) = @_;
@@ -30,6 +39,9 @@ $cluster->start;
 # an old etcd and a full disk are this machine's own
 $cluster->is_soon(sub { join "\n", grep { /^\S/ && !/^Members: 2|the disk of/ } split /\n/, ($cluster->patroni_ctl('check'))[1] || 'nothing' },
 	'', 'a sound cluster');
+is(with_code('prefer_writes_unset'), 'note node1', 'a cluster that archives is offered disk.prefer_writes');
+$cluster->edit_config({ disk => { prefer_writes => JSON::PP::false } });
+is(with_code('prefer_writes_unset'), '', 'unless it has chosen');
 
 my $tls = PatroniCluster::make_certificate("$cluster->{base}/tls");
 chmod 0600, "$tls.key";
@@ -45,6 +57,7 @@ finds('node1: the rewind role cannot log in', 'node1: the password of "replicato
 	'node1: synchronous_commit is local', 'node2: fsync is off', 'node2: the disk of its WAL has', 'node2: the certificate of ssl_cert_file has 1 day',
 	'node2: ssl is "on", but "off" on node1', 'test-check: with synchronous_mode_strict and two members');
 is(($cluster->patroni_ctl('check'))[0], 1, 'the exit code tells');
+is(with_code('not_crash_safe'), 'problem node1, problem node2', 'findings have codes');
 
 $cluster->edit_config({ synchronous_mode => undef, maximum_lag_on_failover => 1000,
 		postgresql => { %{ $cluster->key_json('config')->{postgresql} }, use_slots => JSON::PP::false } });

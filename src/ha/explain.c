@@ -144,8 +144,12 @@ explain_unfit(const HaNode *node, const Member *member, Lsn position, Rows *rows
 	if (member->xlog_location == 0)
 		reasons &= ~HA_WHY(HA_UNFIT_LAGS);
 	for (HaUnfit why = HA_FIT + 1; why < HA_UNFIT_COUNT; why++)
-		if (ha_unfit(&candidate, reasons & HA_WHY(why)) != HA_FIT)
-			say(rows, false, "%s", ha_unfit_text(&candidate, why, text));
+	{
+		if (ha_unfit(&candidate, reasons & HA_WHY(why)) == HA_FIT || rows->count >= rows->max)
+			continue;
+		say(rows, false, "%s", ha_unfit_text(&candidate, why, text));
+		rows->rows[rows->count - 1].is_lag = why == HA_UNFIT_LAGS;
+	}
 }
 
 /* What speaks for a standby. */

@@ -763,6 +763,7 @@ typedef struct HaExplanation
 	char		member[CLUSTER_NAME_MAX];
 	bool		is_eligible;
 	bool		is_for;				/* the reason speaks for it */
+	bool is_lag;					/* the reason is maximum_lag_on_failover */
 	char		reason[HA_REASON_MAX];
 } HaExplanation;
 

@@ -7,6 +7,7 @@
 #ifndef PATRONI_CTL_CHECK_H
 #define PATRONI_CTL_CHECK_H
 
+#include "ctl/check/check_codes.h"
 #include "ctl/ctl.h"
 
 /* A certificate or password that ends sooner is a problem. */
@@ -23,15 +24,21 @@ typedef struct Check
 	const CtlMember *member; /* that is being looked at; NULL: the whole cluster */
 	json_t *overview;		 /* of that member; NULL: it has given none */
 	json_t *alike;			 /* what all should have alike: by its name, who had it first and how */
-	json_t *remarks;		 /* by text: its remedy and the members that it applies to */
+	json_t *remarks;		 /* by text: its code, status, remedy and members */
 	json_t *rows;			 /* the findings, for a format other than pretty; else NULL */
 	bool is_in_operation;	 /* an upgrade or a restore stops and starts the servers */
 	int n_problems;
 } Check;
 
-extern void check_found(Check *check, const char *remedy, const char *format, ...)
-	PRINTF_LIKE(3, 4);
-extern void check_remark(Check *check, const char *remedy, const char *text);
+/* check_report.c */
+extern void check_found(Check *check, CheckCode code, const char *remedy, const char *format, ...)
+	PRINTF_LIKE(4, 5);
+extern void check_remark(Check *check, CheckCode code, const char *remedy, const char *text);
+extern void check_report_health(Check *check);
+extern void check_print_remarks(const Check *check);
+extern void check_print_rows(Check *check, int n_members);
+
+extern bool check_has_reason(const Check *check, const char *code);
 extern void check_alike(Check *check, const char *what, const char *value, const char *remedy);
 extern void check_server(Check *check);
 

@@ -36,7 +36,8 @@ query(Check *check, PGconn *conn, const char *sql)
 	PGresult *result = PQexec(conn, sql);
 
 	if (PQresultStatus(result) != PGRES_TUPLES_OK && PQresultStatus(result) != PGRES_COMMAND_OK)
-		check_found(check, "see its log", "a query failed in database \"%s\": %.*s", PQdb(conn),
+		check_found(check, CHECK_CHECK_FAILED, "see its log",
+					"a query failed in database \"%s\": %.*s", PQdb(conn),
 					(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
 	return result;
 }
@@ -58,7 +59,8 @@ connect_to(Check *check, PGconn *conn, const char *database)
 	if (other != NULL)
 		PQsetNoticeProcessor(other, ignore_notice, NULL);
 	else
-		check_found(check, "list the same citus.databases on all nodes, then: patroni_ctl reload $",
+		check_found(check, CHECK_CITUS_CANNOT_CONNECT,
+					"list the same citus.databases on all nodes, then: patroni_ctl reload $",
 					"could not connect to Citus database \"%s\": %s", database, error.message);
 	return other;
 }
@@ -76,11 +78,11 @@ compare_nodes(Check *check, const CitusState *state, int own_group, const char *
 			break;
 		citus_plan_group(state, &state->groups[i], &plan);
 		if (plan.because[0] != '\0' && plan.moves_primary)
-			check_found(check, SEE_COORDINATOR, "stale metadata in database \"%s\": %s", database,
-						plan.because);
+			check_found(check, CHECK_CITUS_METADATA, SEE_COORDINATOR,
+						"stale metadata in database \"%s\": %s", database, plan.because);
 		else if (plan.because[0] != '\0' && own_group == CITUS_COORDINATOR)
-			check_found(check, SEE_COORDINATOR, "incomplete metadata in database \"%s\": %s",
-						database, plan.because);
+			check_found(check, CHECK_CITUS_METADATA, SEE_COORDINATOR,
+						"incomplete metadata in database \"%s\": %s", database, plan.because);
 	}
 	for (int i = 0; i < state->n_nodes; i++)
 	{
@@ -88,11 +90,13 @@ compare_nodes(Check *check, const CitusState *state, int own_group, const char *
 
 		if (own_group == CITUS_COORDINATOR && node->is_primary && node->is_active &&
 			!node->is_synced)
-			check_found(check, "if this persists, search its log for \"failed to sync metadata\"",
+			check_found(check, CHECK_CITUS_METADATA,
+						"if this persists, search its log for \"failed to sync metadata\"",
 						"stale metadata in database \"%s\": group %d has not received pg_dist_node",
 						database, node->group);
 		if (citus_plan_poolinfo(state, node, own_group, poolinfo))
-			check_found(check, "if this persists, search its log for \"pg_dist_poolinfo\"",
+			check_found(check, CHECK_CITUS_METADATA,
+						"if this persists, search its log for \"pg_dist_poolinfo\"",
 						"stale metadata in database \"%s\": pg_dist_poolinfo has \"%s\" for group "
 						"%d instead of \"%s\"",
 						database, node->poolinfo, node->group, poolinfo);
@@ -126,7 +130,7 @@ check_database(Check *check, PGconn *conn, CitusState state, int own_group)
 	PQclear(query(check, conn, "SET citus.node_connection_timeout = '5s'"));
 	rows = query(check, conn, unreachable_sql);
 	for (int i = 0; i < PQntuples(rows); i++)
-		check_found(check,
+		check_found(check, CHECK_CITUS_CANNOT_CONNECT,
 					"compare ssl, pg_hba and the superuser's password of both nodes, and check the "
 					"PgBouncer of that group",
 					"Citus cannot connect to group %s at %s:%s from database \"%s\"",
@@ -189,9 +193,11 @@ check_metadata(Check *check, PGconn *conn)
 			own = group;
 	}
 	if (groups == NULL)
-		check_found(check, "patroni_ctl check", "could not read the Citus groups from the DCS");
+		check_found(check, CHECK_CHECK_FAILED, "patroni_ctl check",
+					"could not read the Citus groups from the DCS");
 	if (own != NULL && !is_synchronous(own))
-		check_found(check, "patroni_ctl edit-config --group N -s synchronous_mode=quorum",
+		check_found(check, CHECK_CITUS_ASYNCHRONOUS,
+					"patroni_ctl edit-config --group N -s synchronous_mode=quorum",
 					"synchronous_mode is off in Citus group %d: a failover can leave a "
 					"distributed transaction half committed",
 					own->number);
@@ -213,7 +219,7 @@ check_citus(Check *check, PGconn *conn)
 		return;
 	rows = query(check, conn, prepared_sql);
 	for (int i = 0; i < PQntuples(rows); i++)
-		check_found(check,
+		check_found(check, CHECK_CITUS_PREPARED,
 					"on the primary of that group: SELECT recover_prepared_transactions(); never "
 					"commit or roll back one by hand",
 					"database \"%s\" has %s prepared transactions of Citus group %s that hold "

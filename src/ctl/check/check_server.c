@@ -13,6 +13,7 @@
 #include <libpq-fe.h>
 #include <openssl/ssl.h>
 
+#include "cluster/concerns.h"
 #include "cluster/text.h"
 #include "ctl/check/check_citus.h"
 #include "ctl/check/check_settings.h"
@@ -20,6 +21,13 @@
 #include "postgres/session.h"
 
 #define RELOAD "patroni_ctl reload $"
+
+/* Two readings of the free space that differ by less are taken for the same volume. */
+#define SAME_VOLUME_BYTES "2 ^ 24"
+
+#define NO_ARCHIVING \
+	"(current_setting('archive_mode') = 'off' OR " \
+	"current_setting('archive_command') || current_setting('archive_library') = '')"
 
 /* In front of each question: what is known of the member otherwise. */
 #define GIVEN \
@@ -30,125 +38,150 @@
 /* Each row of the answer is a problem. */
 static const struct
 {
+	CheckCode code;
 	const char *sql;
 	const char *remedy;
 } questions[] = {
-	{ GIVEN "SELECT 'it does not stream' FROM given WHERE NOT leads AND streams AND NOT EXISTS "
+	{ CHECK_NOT_STREAMING,
+	  GIVEN "SELECT 'it does not stream' FROM given WHERE NOT leads AND streams AND NOT EXISTS "
 			"(SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')",
 	  "see its log; if WAL is missing: patroni_ctl reinit $" },
-	{ GIVEN "SELECT 'it has no slot at its upstream, which may remove WAL that it needs' FROM "
+	{ CHECK_NO_UPSTREAM_SLOT,
+	  GIVEN "SELECT 'it has no slot at its upstream, which may remove WAL that it needs' FROM "
 			"given WHERE pg_is_in_recovery() AND current_setting('primary_conninfo') <> '' AND "
 			"current_setting('primary_slot_name') || current_setting('restore_command') = ''",
 	  "patroni_ctl edit-config -s postgresql.use_slots=true" },
-	{ GIVEN "SELECT 'replay is paused' WHERE CASE WHEN pg_is_in_recovery() THEN "
+	{ CHECK_REPLAY_PAUSED,
+	  GIVEN "SELECT 'replay is paused' WHERE CASE WHEN pg_is_in_recovery() THEN "
 			"pg_is_wal_replay_paused() END",
 	  "SELECT pg_wal_replay_resume()" },
-	{ GIVEN "SELECT 'it replays late because of recovery_min_apply_delay, but can be promoted' "
+	{ CHECK_DELAYED_CANDIDATE,
+	  GIVEN "SELECT 'it replays late because of recovery_min_apply_delay, but can be promoted' "
 			"FROM given "
 			"WHERE may_lead AND NOT leads AND current_setting('recovery_min_apply_delay') <> '0'",
 	  "tag it nofailover, then: " RELOAD },
-	{ GIVEN "SELECT format('the disk of its WAL has %s free, less than max_wal_size', "
+	{ CHECK_WAL_SPACE_LOW,
+	  GIVEN "SELECT format('the disk of its WAL has %s free, less than max_wal_size', "
 			"pg_size_pretty(wal_free)) FROM given WHERE wal_free < "
 			"pg_size_bytes(current_setting('max_wal_size'))",
 	  "free some space; to see what retains WAL: SELECT * FROM patroni.slot" },
-	{ GIVEN "SELECT format('the disk of its data has %s free', pg_size_pretty(data_free)) FROM "
-			"given WHERE data_free < 2 ^ 30",
+	{ CHECK_DATA_SPACE_LOW,
+	  GIVEN "SELECT format('the disk of its data has %s free', pg_size_pretty(data_free)) FROM "
+			"given WHERE data_free < 2 ^ 30 AND (abs(wal_free - data_free) < " SAME_VOLUME_BYTES
+			" AND wal_free < pg_size_bytes(current_setting('max_wal_size'))) IS NOT TRUE",
 	  "free some space" },
-	{ GIVEN "SELECT format('archiving fails, most recently for %s', last_failed_wal) FROM "
+	{ CHECK_ARCHIVER_FAILS,
+	  GIVEN "SELECT format('archiving fails, most recently for %s', last_failed_wal) FROM "
 			"pg_stat_archiver "
 			"WHERE last_failed_time > coalesce(last_archived_time, '-infinity')",
 	  "see its log for the output of archive_command" },
-	{ GIVEN "SELECT format('slot \"%s\" %s', slot_name, CASE wal_status WHEN 'extended' THEN 'is "
+	{ CHECK_SLOT_RETAINS_WAL,
+	  GIVEN "SELECT format('slot \"%s\" %s', slot_name, CASE wal_status WHEN 'extended' THEN 'is "
 			"inactive, and retains more WAL than max_wal_size' ELSE 'loses its WAL' END) FROM "
 			"pg_replication_slots, given WHERE leads AND NOT active AND wal_status <> 'reserved'"
 			" AND slot_name <> '" ARCHIVE_SLOT "'",
 	  "start its consumer, or: SELECT pg_drop_replication_slot(...)" },
-	{ GIVEN "SELECT format('%s is %s: too few for %s members and a base backup', name, setting, "
+	{ CHECK_TOO_FEW_SENDERS,
+	  GIVEN "SELECT format('%s is %s: too few for %s members and a base backup', name, setting, "
 			"n_members) FROM pg_settings, given WHERE name IN ('max_wal_senders', "
 			"'max_replication_slots') AND setting::int <= n_members",
 	  "patroni_ctl edit-config -p NAME=VALUE, then: patroni_ctl restart $" },
-	{ GIVEN "SELECT format('%s is off: an operating system crash can corrupt its data', name) FROM "
+	{ CHECK_NOT_CRASH_SAFE,
+	  GIVEN "SELECT format('%s is off: an operating system crash can corrupt its data', name) FROM "
 			"pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off'",
 	  "patroni_ctl edit-config -p NAME=on, or ALTER SYSTEM RESET" },
-	{ GIVEN "SELECT 'patroni.fence is off: a split-brain is possible' WHERE "
+	{ CHECK_FENCE_OFF,
+	  GIVEN "SELECT 'patroni.fence is off: a split-brain is possible' WHERE "
 			"current_setting('patroni.fence', true) = 'off'",
 	  "ALTER SYSTEM RESET patroni.fence, then: " RELOAD },
-	{ GIVEN "SELECT format('synchronous_commit is %s: commits do not wait for the synchronous "
+	{ CHECK_SYNCHRONOUS_COMMIT_OFF,
+	  GIVEN "SELECT format('synchronous_commit is %s: commits do not wait for the synchronous "
 			"standbys', setting) FROM pg_settings WHERE name = 'synchronous_commit' AND setting IN "
 			"('off', 'local') AND current_setting('synchronous_standby_names') <> ''",
 	  "patroni_ctl edit-config -p synchronous_commit=on, or ALTER SYSTEM RESET" },
-	{ GIVEN "SELECT 'it has neither checksums nor wal_log_hints, so it cannot be rewound' WHERE "
+	{ CHECK_REWIND_IMPOSSIBLE,
+	  GIVEN "SELECT 'it has neither checksums nor wal_log_hints, so it cannot be rewound' WHERE "
 			"'on' NOT IN (current_setting('data_checksums'), current_setting('wal_log_hints'))",
 	  "patroni_ctl edit-config -p wal_log_hints=on, then: patroni_ctl restart $" },
-	{ GIVEN "SELECT format('%s waits for a restart, which a failover can cause at any time', name) "
+	{ CHECK_PENDING_RESTART,
+	  GIVEN "SELECT format('%s waits for a restart, which a failover can cause at any time', name) "
 			"FROM pg_settings WHERE pending_restart",
 	  "patroni_ctl restart $" },
-	{ GIVEN
+	{ CHECK_CONFIGURATION_ERROR,
+	  GIVEN
 	  "SELECT format('it would not start again: %s, line %s: %s', sourcefile, sourceline, error) "
 	  "FROM pg_file_settings WHERE error IS NOT NULL AND sourcefile IS NOT NULL AND NOT EXISTS "
 	  "(SELECT FROM pg_settings s WHERE s.name = pg_file_settings.name AND pending_restart) "
 	  "UNION ALL SELECT format('it would not start again: pg_hba.conf, line %s: %s', line_number, "
 	  "error) FROM pg_hba_file_rules WHERE error IS NOT NULL",
 	  "correct that, then: " RELOAD },
-	{ GIVEN "SELECT format('the password of \"%s\" ends on %s', rolname, rolvaliduntil::date) FROM "
+	{ CHECK_PASSWORD_EXPIRES,
+	  GIVEN "SELECT format('the password of \"%s\" ends on %s', rolname, rolvaliduntil::date) FROM "
 			"pg_roles, given WHERE leads AND rolname IN (SELECT json_array_elements_text(roles)) "
 			"AND rolvaliduntil < now() + days * interval '1 day'",
 	  "ALTER ROLE ... VALID UNTIL 'infinity'" },
-	{ GIVEN
+	{ CHECK_COLLATION_DIFFERS,
+	  GIVEN
 	  "SELECT format('database \"%s\" was made with version %s of its collation, but this host has "
 	  "another: indexes may be corrupt here', datname, datcollversion) FROM pg_database "
 	  "WHERE datcollversion IS NOT NULL AND datcollversion IS DISTINCT FROM "
 	  "pg_database_collation_actual_version(oid)",
 	  "install the same locale library on all nodes; REINDEX; ALTER DATABASE ... REFRESH COLLATION "
 	  "VERSION" },
-	{ GIVEN "SELECT format('its config_dir belongs to Debian''s cluster %s/%s: pg_dropcluster, or "
+	{ CHECK_FOREIGN_CONFIG_DIR,
+	  GIVEN "SELECT format('its config_dir belongs to Debian''s cluster %s/%s: pg_dropcluster, or "
 			"purging postgresql-%1$s, would delete its data', part[1], part[2]) FROM "
 			"regexp_match(current_setting('config_file'), "
 			"'/postgresql/([0-9]{2})/([^/]+)/postgresql[.]conf$') AS part WHERE part[1]::int <> "
 			"current_setting('server_version_num')::int / 10000",
 	  "move config_dir: see \"Remove the old packages\" in docs/major-upgrade.md" },
-	{ GIVEN "SELECT format('the extension is at %s, not %s', installed_version, default_version) "
+	{ CHECK_EXTENSION_OUTDATED,
+	  GIVEN "SELECT format('the extension is at %s, not %s', installed_version, default_version) "
 			"FROM pg_available_extensions, given WHERE leads AND name = 'patroni_bgw' AND "
 			"installed_version <> default_version",
 	  "ALTER EXTENSION patroni_bgw UPDATE" },
-	{ GIVEN
+	{ CHECK_TOO_FEW_WORKERS,
+	  GIVEN
 	  "SELECT format('background worker \"%s\" has no slot: max_worker_processes is only %s', "
 	  "worker, current_setting('max_worker_processes')) FROM "
 	  "current_setting('patroni.worker_without_slot', true) AS worker WHERE worker <> ''",
 	  "patroni_ctl edit-config -p max_worker_processes=NUMBER, then: patroni_ctl restart $" },
-	{ GIVEN "SELECT format('synchronized_standby_slots is \"%s\": logical consumers stop after a "
+	{ CHECK_SYNCHRONIZED_STANDBY_SLOTS,
+	  GIVEN "SELECT format('synchronized_standby_slots is \"%s\": logical consumers stop after a "
 			"switchover, or when a standby is lost', slots) FROM "
 			"current_setting('synchronized_standby_slots', true) AS slots WHERE slots <> ''",
 	  "patroni_ctl edit-config -p synchronized_standby_slots=null, or ALTER SYSTEM RESET; "
 	  "patroni.hold_consumers replaces it" },
-	{ NULL, NULL },
+	{ .sql = NULL },
 };
 
 /* Each of these that returns a row is remarked on, and is not a problem. */
 static const struct
 {
+	CheckCode code;
 	const char *sql;
 	const char *text;
 	const char *remedy;
 } remarks[] = {
-	{ "SELECT WHERE NOT pg_is_in_recovery() AND (current_setting('archive_mode') = 'off' OR "
-	  "current_setting('archive_command') || current_setting('archive_library') = '')",
-	  "Note: WAL is not archived, so point-in-time recovery is not possible",
+	{ CHECK_NOT_ARCHIVED, "SELECT WHERE NOT pg_is_in_recovery() AND " NO_ARCHIVING,
+	  "WAL is not archived, so point-in-time recovery is not possible",
 	  "Replication is not a backup; see docs/backup-restore.md." },
 	/* a rule for other hosts that needs no TLS, unless an earlier one rejects all of them */
-	{ "WITH rule AS (SELECT * FROM pg_hba_file_rules WHERE type IN ('host', 'hostnossl') AND "
+	{ CHECK_SUPERUSER_WITHOUT_TLS,
+	  "WITH rule AS (SELECT * FROM pg_hba_file_rules WHERE type IN ('host', 'hostnossl') AND "
 	  "user_name && ARRAY['all', current_user::text] AND database <> '{replication}') "
 	  "SELECT FROM rule r WHERE auth_method <> 'reject' AND address !~ "
 	  "'^(127[.]|::1$|localhost$|samehost$)' AND NOT EXISTS (SELECT FROM rule WHERE line_number < "
 	  "r.line_number AND auth_method = 'reject' AND database = '{all}' AND (address = 'all' OR "
 	  "netmask IN ('0.0.0.0', '::')))",
-	  "Note: pg_hba.conf admits the superuser from other hosts without TLS",
+	  "pg_hba.conf admits the superuser from other hosts without TLS",
 	  "Use hostssl in postgresql.pg_hba; see docs/security.md." },
-	{ "SELECT WHERE current_setting('citus.node_conninfo', true) !~ 'verify-(ca|full)'",
-	  "Note: Citus does not verify the certificates of the other nodes",
+	{ CHECK_CITUS_UNVERIFIED,
+	  "SELECT WHERE current_setting('citus.node_conninfo', true) !~ 'verify-(ca|full)'",
+	  "Citus does not verify the certificates of the other nodes",
 	  "Add sslmode=verify-full and sslrootcert to citus.node_conninfo; see "
 	  "docs/reference/citus.md." },
-	{ NULL, NULL, NULL },
+	{ .sql = NULL },
 };
 
 /* The functions that pg_rewind calls on its source (its reference page, "Notes"), if not granted. */
@@ -190,7 +223,8 @@ log_in(Check *check, const char *kind)
 	PGconn *conn = session_open(&target, &error);
 
 	if (conn == NULL)
-		check_found(check, "compare postgresql.authentication with the role, and with its pg_hba",
+		check_found(check, CHECK_LOGIN_FAILS,
+					"compare postgresql.authentication with the role, and with its pg_hba",
 					"the %s role cannot log in from here: %s", kind, error.message);
 	return conn;
 }
@@ -205,11 +239,12 @@ check_rewind_role(Check *check)
 	if (conn != NULL && check->member == check->group->leader_member)
 		result = PQexec(conn, rewind_grants_sql);
 	if (PQntuples(result) == 1)
-		check_found(check, PQgetvalue(result, 0, 1),
+		check_found(check, CHECK_REWIND_PRIVILEGES, PQgetvalue(result, 0, 1),
 					"pg_rewind would fail: the rewind role \"%s\" may not execute %s",
 					PQgetvalue(result, 0, 0), PQgetvalue(result, 0, 2));
 	else if (result != NULL && PQresultStatus(result) != PGRES_TUPLES_OK)
-		check_found(check, "see its log", "a query of the rewind role failed: %.*s",
+		check_found(check, CHECK_CHECK_FAILED, "see its log",
+					"a query of the rewind role failed: %.*s",
 					(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
 	PQclear(result);
 	PQfinish(conn);
@@ -236,7 +271,8 @@ check_certificate(Check *check, PGconn *conn)
 
 	if (certificate != NULL && !is_made_by_citus(certificate) &&
 		ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(certificate)) && days < CHECK_DAYS)
-		check_found(check, CHECK_RENEW, "the certificate of ssl_cert_file has %d days left", days);
+		check_found(check, CHECK_CERTIFICATE_EXPIRES, CHECK_RENEW,
+					"the certificate of ssl_cert_file has %d days left", days);
 }
 
 /* The parameter of GIVEN; malloc'ed. */
@@ -244,15 +280,19 @@ static char *
 what_is_given(const Check *check)
 {
 	const MemberTags *tags = &check->member->known.tags;
-	json_t *given =
-		json_pack("{s:b, s:b, s:b, s:i, s:O?, s:O?, s:i, s:[s, s, s]}", "leads",
-				  check->member == check->group->leader_member, "may_lead", !tags->nofailover,
-				  "streams", !tags->nostream, "n_members", check->group->n_members, "wal_free",
-				  json_object_get(check->overview, "wal_free"), "data_free",
-				  json_object_get(check->overview, "data_free"), "days", CHECK_DAYS, "roles",
-				  text_of(role_of(check, "superuser"), "username"),
-				  text_of(role_of(check, "replication"), "username"),
-				  text_of(role_of(check, "rewind"), "username"));
+	/* low space that the verdict has reported is not reported again */
+	const json_t *space = check_has_reason(check, concern_kinds[CONCERN_DISK_LOW].code) ||
+								  check_has_reason(check, concern_kinds[CONCERN_DISK_FULL].code)
+							  ? NULL
+							  : check->overview;
+	json_t *given = json_pack(
+		"{s:b, s:b, s:b, s:i, s:O?, s:O?, s:i, s:[s, s, s]}", "leads",
+		check->member == check->group->leader_member, "may_lead", !tags->nofailover, "streams",
+		!tags->nostream, "n_members", check->group->n_members, "wal_free",
+		json_object_get(space, "wal_free"), "data_free", json_object_get(space, "data_free"),
+		"days", CHECK_DAYS, "roles", text_of(role_of(check, "superuser"), "username"),
+		text_of(role_of(check, "replication"), "username"),
+		text_of(role_of(check, "rewind"), "username"));
 	char *text = json_dumps(given, JSON_COMPACT);
 
 	json_decref(given);
@@ -270,10 +310,11 @@ ask_questions(Check *check, PGconn *conn)
 		result = PQexecParams(conn, questions[i].sql, 1, NULL, (const char *const *) &given, NULL,
 							  NULL, 0);
 		if (PQresultStatus(result) != PGRES_TUPLES_OK)
-			check_found(check, "see its log", "a query failed: %.*s",
+			check_found(check, CHECK_CHECK_FAILED, "see its log", "a query failed: %.*s",
 						(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
 		for (int row = 0; row < PQntuples(result); row++)
-			check_found(check, questions[i].remedy, "%s", PQgetvalue(result, row, 0));
+			check_found(check, questions[i].code, questions[i].remedy, "%s",
+						PQgetvalue(result, row, 0));
 		PQclear(result);
 	}
 	free(given);
@@ -292,9 +333,30 @@ find_remarks(Check *check, PGconn *conn)
 		PGresult *result = PQexec(conn, remarks[i].sql);
 
 		if (PQntuples(result) > 0)
-			check_remark(check, remarks[i].remedy, remarks[i].text);
+			check_remark(check, remarks[i].code, remarks[i].remedy, remarks[i].text);
 		PQclear(result);
 	}
+}
+
+/* WAL that is not archived yet, and that of the users' slots, can fill the primary's volume. */
+static void
+offer_prefer_writes(Check *check, PGconn *conn)
+{
+	const json_t *config = check->group->config;
+	const json_t *choice = json_object_get(json_object_get(config, "disk"), "prefer_writes");
+	PGresult *archives;
+
+	if (check->member != check->group->leader_member || (choice != NULL && !json_is_null(choice)))
+		return;
+	archives = PQexec(conn, "SELECT WHERE NOT " NO_ARCHIVING);
+	if (PQntuples(archives) > 0 || json_object_size(json_object_get(config, "slots")) > 0)
+		check_remark(
+			check, CHECK_PREFER_WRITES_UNSET,
+			"Set it to false to keep that behavior. To discard such WAL at the limit instead: "
+			"patroni_ctl edit-config --set disk.prefer_writes=true",
+			"disk.prefer_writes is not set: the primary rejects writes if unarchived WAL or WAL "
+			"for slots fills its volume");
+	PQclear(archives);
 }
 
 static void
@@ -312,7 +374,8 @@ check_server(Check *check)
 
 	if (check->member->known.state != MEMBER_RUNNING)
 	{
-		check_found(check, "journalctl -u patroni_supervisor@main on that node",
+		check_found(check, CHECK_POSTGRES_NOT_RUNNING,
+					"journalctl -u patroni_supervisor@main on that node",
 					"PostgreSQL is not running: %s", text_of(check->member->data, "state"));
 		return;
 	}
@@ -327,6 +390,7 @@ check_server(Check *check)
 	check_certificate(check, conn);
 	ask_questions(check, conn);
 	find_remarks(check, conn);
+	offer_prefer_writes(check, conn);
 	if (PQstatus(conn) == CONNECTION_OK)
 		check_settings(check, conn);
 	check_citus(check, conn);

@@ -77,17 +77,17 @@ compare(Check *check, const json_t *first, const PGresult *result, int row)
 		is_set_by_role(check->ctl->document, name) || is_set_by_role(check->group->config, name))
 		return;
 	if (PQgetvalue(result, row, 2)[0] == 't')
-		text = json_sprintf("Warning: %s is %s on %s, but %s", name, expected,
-							text_of(first, "member"), value);
+		text =
+			json_sprintf("%s is %s on %s, but %s", name, expected, text_of(first, "member"), value);
 	else
-		text = json_sprintf("Warning: %s differs from that of %s", name, text_of(first, "member"));
-	check_remark(check,
+		text = json_sprintf("%s differs from that of %s", name, text_of(first, "member"));
+	check_remark(check, CHECK_SETTING_DIFFERS,
 				 strcmp(name, "pg_hba.conf") == 0
 					 ? "A failover changes who can connect. Put the rules into "
 					   "postgresql.pg_hba_shared: patroni_ctl edit-config"
 					 : "A failover changes it. Remove the node's own value (see "
 					   "pg_settings.sourcefile), and run: patroni_ctl edit-config -p NAME=VALUE",
-				 text != NULL ? json_string_value(text) : "Warning: a setting differs");
+				 text != NULL ? json_string_value(text) : "a setting differs");
 	json_decref(text);
 }
 
@@ -100,7 +100,7 @@ check_settings(Check *check, PGconn *conn)
 	json_t *values = json_object();
 
 	if (PQresultStatus(result) != PGRES_TUPLES_OK)
-		check_found(check, "see its log", "could not read its settings: %.*s",
+		check_found(check, CHECK_CHECK_FAILED, "see its log", "could not read its settings: %.*s",
 					(int) strcspn(PQerrorMessage(conn), "\n"), PQerrorMessage(conn));
 	else if (first == NULL)
 		json_object_set_new(

@@ -42,8 +42,9 @@ compare_settings(Check *check, const SiteReport *own, const SiteReport *other)
 	{
 		if (json_object_get(there, name) != NULL &&
 			!json_equal(value, json_object_get(there, name)))
-			check_found(check, SET_ALIKE, "%s is \"%s\" in site \"%s\", but \"%s\" in site \"%s\"",
-						name, text_of(here, name), own->site, text_of(there, name), other->site);
+			check_found(check, CHECK_SITE_DIFFERS, SET_ALIKE,
+						"%s is \"%s\" in site \"%s\", but \"%s\" in site \"%s\"", name,
+						text_of(here, name), own->site, text_of(there, name), other->site);
 	}
 	json_decref(here);
 	json_decref(there);
@@ -57,11 +58,12 @@ check_times(Check *check, const SiteReport *report)
 	if (report->mode != SITE_MODE_AUTOMATIC || report->ttl_ms >= 3 * report->local_ttl_ms)
 		return;
 	snprintf(text, sizeof(text),
-			 "Warning: a failover within site \"%s\" must finish within %lld s, or the other site "
+			 "a failover within site \"%s\" must finish within %lld s, or the other site "
 			 "takes over; noticing the failure can take %lld s of that",
 			 report->site, (long long) (report->ttl_ms / 1000),
 			 (long long) (report->local_ttl_ms / 1000));
-	check_remark(check, "Set multisite.ttl to at least three times ttl.", text);
+	check_remark(check, CHECK_SITE_TTL_SHORT, "Set multisite.ttl to at least three times ttl.",
+				 text);
 }
 
 /* Is this one of the comma-separated items? */
@@ -89,9 +91,9 @@ check_addresses(Check *check, const SiteReport *report)
 
 		if (list_has(report->host, report->members[i].host))
 			continue;
-		snprintf(text, sizeof(text), "Warning: multisite.host of site \"%s\" does not list %s",
-				 report->site, report->members[i].host);
-		check_remark(check,
+		snprintf(text, sizeof(text), "multisite.host of site \"%s\" does not list %s", report->site,
+				 report->members[i].host);
+		check_remark(check, CHECK_SITE_HOST_UNLISTED,
 					 "Unless a listed address leads to that member, the other site cannot follow "
 					 "it as a primary. Add it on all nodes of the site.",
 					 text);
@@ -114,7 +116,7 @@ check_sites(Check *check)
 	settings_free(&settings);
 	if (witness == NULL)
 	{
-		check_found(check, "try again", "out of memory");
+		check_found(check, CHECK_CHECK_FAILED, "try again", "out of memory");
 		return;
 	}
 	own = sites_report_of(&witness->view, witness->site);

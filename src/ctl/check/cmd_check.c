@@ -3,8 +3,7 @@
  * cmd_check.c
  *      patroni_ctl check: what would hurt in the next failover, by the store and the members'
  * own word.  What their servers are asked is in check_server.c.
- *
- * Scripts rely on this: only problems and the final count begin in the first column.
+ * check_report.c prints the findings.
  *-------------------------------------------------------------------------
  */
 #include "ctl/check/check.h"
@@ -26,113 +25,6 @@
 #define ANSWER_MS		10000
 #define CLOCKS_APART_MS 5000
 
-static void
-add_row(Check *check, const char *status, const char *member, const char *message, const char *hint)
-{
-	json_array_append_new(check->rows,
-						  json_pack("[s, o, o, o]", status, cluster_json_text_or_null(member),
-									cluster_json_text(message), cluster_json_text_or_null(hint)));
-}
-
-/* "member" is NULL or empty for a problem of the cluster; "subject" begins its line. */
-static void
-report_problem(Check *check, const char *subject, const char *member, const char *message,
-			   const char *hint)
-{
-	check->n_problems++;
-	if (check->rows != NULL)
-		add_row(check, "problem", member, message, hint);
-	else
-		printf("%s: %s\n    %s\n", subject, message, hint);
-}
-
-/* One problem, and what to do about it; there "$" stands for cluster and member. */
-void
-check_found(Check *check, const char *remedy, const char *format, ...)
-{
-	const char *member = check->member != NULL ? check->member->known.name : NULL;
-	const char *name = member != NULL ? member : check->ctl->scope;
-	int before = (int) strcspn(remedy, "$");
-	char *message = NULL;
-	char *hint = NULL;
-	va_list args;
-
-	va_start(args, format);
-	if (vasprintf(&message, format, args) < 0)
-		message = NULL;
-	va_end(args);
-	if (remedy[before] == '$' && asprintf(&hint, "%.*s%s %s%s", before, remedy, check->ctl->scope,
-										  name, remedy + before + 1) < 0)
-		hint = NULL;
-	report_problem(check, name, member, message != NULL ? message : "out of memory",
-				   hint != NULL ? hint : remedy);
-	free(message);
-	free(hint);
-}
-
-/*
- * Something that does not count as a problem; "text" begins with "Note:" or "Warning:".
- * It is printed once at the end, with the members that it applies to.
- */
-void
-check_remark(Check *check, const char *remedy, const char *text)
-{
-	if (json_object_get(check->remarks, text) == NULL)
-		json_object_set_new(check->remarks, text,
-							json_pack("{s:s, s:[]}", "remedy", remedy, "members"));
-	if (check->member != NULL)
-		json_array_append_new(json_object_get(json_object_get(check->remarks, text), "members"),
-							  json_string(check->member->known.name));
-}
-
-static void
-print_remarks(const Check *check)
-{
-	const char *text;
-	const json_t *remark;
-	const json_t *name;
-	size_t i;
-
-	json_object_foreach(check->remarks, text, remark)
-	{
-		const json_t *names = json_object_get(remark, "members");
-
-		printf(" %s", text);
-		json_array_foreach(names, i, name)
-		{
-			printf("%s%s", i == 0 ? " (" : ", ", json_string_value(name));
-		}
-		printf("%s\n    %s\n", json_array_size(names) > 0 ? ")" : "", text_of(remark, "remedy"));
-	}
-}
-
-/* Add a row for each member that a remark applies to, and print all rows. */
-static void
-print_rows(Check *check, int n_members)
-{
-	json_t *columns = json_pack("[s, s, s, s]", "status", "member", "message", "hint");
-	const char *text;
-	const json_t *remark;
-	char summary[80];
-
-	snprintf(summary, sizeof(summary), "no problem was found; members checked: %d", n_members);
-	if (check->n_problems == 0)
-		add_row(check, "ok", NULL, summary, NULL);
-	json_object_foreach(check->remarks, text, remark)
-	{
-		const json_t *names = json_object_get(remark, "members");
-		const char *warning = text_after(text, "Warning: ");
-		const char *message = warning != NULL ? warning : text_after(text, "Note: ");
-
-		for (size_t i = 0; i == 0 || i < json_array_size(names); i++)
-			add_row(check, warning != NULL ? "warning" : "note",
-					json_string_value(json_array_get(names, i)), message != NULL ? message : text,
-					text_of(remark, "remedy"));
-	}
-	ctl_print_rows(check->ctl->values[OPTION_FORMAT], NULL, columns, NULL, check->rows, "\t");
-	json_decref(columns);
-}
-
 /* It is one if a member before this one had another value. */
 void
 check_alike(Check *check, const char *what, const char *value, const char *remedy)
@@ -144,8 +36,8 @@ check_alike(Check *check, const char *what, const char *value, const char *remed
 			check->alike, what,
 			json_pack("{s:s, s:s}", "member", check->member->known.name, "value", value));
 	else if (strcmp(text_of(first, "value"), value) != 0)
-		check_found(check, remedy, "%s is \"%s\", but \"%s\" on %s", what, value,
-					text_of(first, "value"), text_of(first, "member"));
+		check_found(check, CHECK_MEMBER_DIFFERS, remedy, "%s is \"%s\", but \"%s\" on %s", what,
+					value, text_of(first, "value"), text_of(first, "member"));
 }
 
 static bool
@@ -163,30 +55,6 @@ postgresql_has(const Check *check, const char *key, bool otherwise)
 {
 	return is_on(json_object_get(check->ctl->document, "postgresql"), key,
 				 is_on(json_object_get(check->group->config, "postgresql"), key, otherwise));
-}
-
-/* The verdict comes first, and each of its reasons is a problem. */
-static void
-check_health(Check *check, const json_t *health)
-{
-	const json_t *reason;
-	size_t i;
-
-	if (check->rows == NULL)
-		printf(" Health: %s (%s)\n", text_of(health, "verdict"), text_of(health, "summary"));
-	json_array_foreach(json_object_get(health, "reasons"), i, reason)
-	{
-		report_problem(check, check->ctl->scope, text_of(reason, "member"),
-					   text_of(reason, "message"), text_of(reason, "hint"));
-		check->is_in_operation |= strcmp(text_of(reason, "code"), "operation") == 0;
-	}
-	json_array_foreach(json_object_get(health, "notes"), i, reason)
-	{
-		char text[ERROR_TEXT_MAX];
-
-		snprintf(text, sizeof(text), "Note: %s", text_of(reason, "message"));
-		check_remark(check, text_of(reason, "hint"), text);
-	}
 }
 
 /* Does an expected member run on the node of this DCS server, which is named "host:port"? */
@@ -225,15 +93,15 @@ check_awaited_nodes(Check *check, const json_t *health)
 
 		if (has_member_at(health, name))
 			continue;
-		snprintf(text, sizeof(text), "Note: no member has joined on %.*s", host_length, name);
+		snprintf(text, sizeof(text), "no member has joined on %.*s", host_length, name);
 		if (strcmp(text_of(server, "state"), "down") == 0)
-			check_found(check,
+			check_found(check, CHECK_WAITING_FOR_NODE,
 						"If that node is new, copy the configuration to it, and run there: "
 						"patroni_ctl setup",
 						"waiting for node %.*s", host_length, name);
 		else if (check->group != NULL && !check->ctl->is_citus) /* it may be in another group */
 			check_remark(
-				check,
+				check, CHECK_NO_MEMBER_ON_NODE,
 				"That is correct for a witness node. Otherwise wait, or run there: systemctl "
 				"status patroni_supervisor@main",
 				text);
@@ -247,18 +115,20 @@ check_cluster(Check *check)
 
 	if (group->n_members == 2 && is_on(group->config, "synchronous_mode_strict", false))
 		check_found(
-			check, "add a member, or: patroni_ctl edit-config -s synchronous_mode_strict=false",
+			check, CHECK_STRICT_WITH_TWO_MEMBERS,
+			"add a member, or: patroni_ctl edit-config -s synchronous_mode_strict=false",
 			"with synchronous_mode_strict and two members, the loss of either stops all commits");
 	if (!postgresql_has(check, "use_pg_rewind", false) &&
 		!postgresql_has(check, "remove_data_directory_on_diverged_timelines", false))
-		check_found(check, "patroni_ctl edit-config -s postgresql.use_pg_rewind=true",
+		check_found(check, CHECK_REWIND_OFF,
+					"patroni_ctl edit-config -s postgresql.use_pg_rewind=true",
 					"use_pg_rewind is off: a failed primary does not rejoin automatically");
 	if (value_is_true(json_object_get(group->config, "heartbeat_timeout")) &&
 		json_object_get(check->ctl->document, "raft") == NULL)
 		check_remark(
-			check,
+			check, CHECK_MAJORITY_LOSS_IS_MANUAL,
 			"To leave such a failover to the DCS: patroni_ctl edit-config -s heartbeat_timeout=0",
-			"Note: with heartbeat_timeout, the loss of the primary and most other members needs a "
+			"with heartbeat_timeout, the loss of the primary and most other members needs a "
 			"manual failover");
 }
 
@@ -275,6 +145,13 @@ ask(Check *check, const char *endpoint, Error *error)
 	error_set(error, "status %d", answer.status);
 	client_answer_free(&answer);
 	return json;
+}
+
+/* "row" is an element of "explain".  Members up to version 1.3 send only its text. */
+static bool
+is_about_lag(const json_t *row)
+{
+	return is_on(row, "is_lag", text_after(text_of(row, "reason"), HA_LAGS) != NULL);
 }
 
 /* What the member says itself of its chances, its slots and its store. */
@@ -295,10 +172,10 @@ check_reasons(Check *check)
 			is_on(row, "is_eligible", true) || is_on(row, "is_for", true))
 			continue;
 		/* only the verdict reads the standby's position after the leader's */
-		if (text_after(text_of(row, "reason"), HA_LAGS) != NULL &&
+		if (is_about_lag(row) &&
 			is_on(node_named(check->health, "members", member->name), "is_candidate", false))
 			continue;
-		check_found(check, "patroni_ctl explain", "it could not take over: %s",
+		check_found(check, CHECK_NOT_ELIGIBLE, "patroni_ctl explain", "it could not take over: %s",
 					text_of(row, "reason"));
 		break;
 	}
@@ -306,7 +183,8 @@ check_reasons(Check *check)
 	{
 		if (may_follow_on && strcmp(text_of(row, "kind"), "permanent") == 0 &&
 			!is_on(row, "is_safe", true))
-			check_found(check, "SELECT * FROM patroni.slot; see docs/replication.md",
+			check_found(check, CHECK_SLOT_UNUSABLE,
+						"SELECT * FROM patroni.slot; see docs/replication.md",
 						"slot \"%s\" could not be used here: %s", text_of(row, "name"),
 						text_of(row, "reason"));
 	}
@@ -318,7 +196,8 @@ check_reasons(Check *check)
 		if (!json_is_string(row) || json_object_get(check->alike, json_string_value(row)) != NULL)
 			continue;
 		json_object_set_new(check->alike, json_string_value(row), json_null());
-		check_found(check, "see docs/reference/messages.md", "%s", json_string_value(row));
+		check_found(check, CHECK_DCS_PROBLEM, "see docs/reference/messages.md", "%s",
+					json_string_value(row));
 	}
 }
 
@@ -331,7 +210,8 @@ check_proxies(Check *check)
 
 	json_array_foreach(json_object_get(check->overview, "proxy_problems"), i, row)
 	{
-		check_found(check, text_of(row, "hint"), "%s", text_of(row, "message"));
+		check_found(check, CHECK_PROXY_PROBLEM, text_of(row, "hint"), "%s",
+					text_of(row, "message"));
 	}
 }
 
@@ -350,7 +230,7 @@ check_kept(Check *check)
 
 		snprintf(command, sizeof(command), "on that node: install -d -m 700 -o postgres \"%s\"",
 				 text_of(place, "path"));
-		check_found(check, command,
+		check_found(check, CHECK_NO_DIVERGED_WAL_DIRECTORY, command,
 					"it has no directory for diverged WAL, so it may not rejoin after a failover");
 	}
 	json_array_foreach(json_object_get(check->overview, "kept"), i, item)
@@ -360,17 +240,18 @@ check_kept(Check *check)
 
 		if (strcmp(kind, "diverged_data") == 0)
 		{
-			check_found(check, "recover what you need, then on that node: patroni_ctl discard",
+			check_found(check, CHECK_DIVERGED_DATA_KEPT,
+						"recover what you need, then on that node: patroni_ctl discard",
 						"diverged data is kept in %s", text_of(item, "path"));
 			continue;
 		}
-		snprintf(text, sizeof(text), "Note: %s is kept in %s",
+		snprintf(text, sizeof(text), "%s is kept in %s",
 				 strcmp(kind, "diverged_wal") == 0	   ? "diverged WAL"
 				 : strcmp(kind, "server_log") == 0	   ? "the server log from before a repair"
 				 : strcmp(kind, "before_restore") == 0 ? "data from before a restore"
 													   : "data of a failed bootstrap",
 				 text_of(item, "path"));
-		check_remark(check, remedy, text);
+		check_remark(check, CHECK_FILES_KEPT, remedy, text);
 	}
 }
 
@@ -389,18 +270,19 @@ check_overview(Check *check)
 				 check->member->known.name);
 	else if (number_of(check->overview, "clock_ms") < asked_ms - CLOCKS_APART_MS ||
 			 number_of(check->overview, "clock_ms") > clock_wall_ms() + CLOCKS_APART_MS)
-		check_found(check, "timedatectl set-ntp true",
+		check_found(check, CHECK_CLOCK_DIFFERS, "timedatectl set-ntp true",
 					"its clock differs from this host's by %lld s",
 					(long long) (number_of(check->overview, "clock_ms") - asked_ms) / 1000);
 	if (json_object_get(check->overview, "certificate_days") != NULL &&
 		number_of(check->overview, "certificate_days") < CHECK_DAYS)
-		check_found(check, CHECK_RENEW, "the certificate of restapi.certfile has %d days left",
+		check_found(check, CHECK_CERTIFICATE_EXPIRES, CHECK_RENEW,
+					"the certificate of restapi.certfile has %d days left",
 					(int) number_of(check->overview, "certificate_days"));
 	if (json_is_true(json_object_get(check->overview, "dcs_shares_wal_device")))
-		check_remark(check,
+		check_remark(check, CHECK_DCS_SHARES_DEVICE,
 					 "Heavy WAL traffic can delay etcd until the leader lease expires. Put "
 					 "raft.data_dir on a disk of its own.",
-					 "Warning: the built-in etcd shares a device with pg_wal");
+					 "the built-in etcd shares a device with pg_wal");
 	check_kept(check);
 	check_reasons(check);
 	check_proxies(check);
@@ -409,24 +291,25 @@ check_overview(Check *check)
 					 &error))
 		return;
 	if (answer.status == 401 || answer.status == 403)
-		check_found(check,
+		check_found(check, CHECK_REST_REFUSES,
 					"set the same restapi.authentication on all nodes, then: systemctl reload "
 					"patroni_supervisor@main",
 					"it would refuse a switchover or restart from here: %.200s", answer.text);
 	client_answer_free(&answer);
 }
 
-/* The verdict has said why its server is stopped. */
-static bool
-is_kept_standby(const Check *check)
+/* Does the verdict have a reason with this code for check->member? */
+bool
+check_has_reason(const Check *check, const char *code)
 {
 	const json_t *reason;
 	size_t i;
 
 	json_array_foreach(json_object_get(check->health, "reasons"), i, reason)
 	{
-		if (strcmp(text_of(reason, "code"), "standby_kept") == 0)
-			return strcmp(text_of(reason, "member"), check->member->known.name) == 0;
+		if (strcmp(text_of(reason, "code"), code) == 0 &&
+			strcmp(text_of(reason, "member"), check->member->known.name) == 0)
+			return true;
 	}
 	return false;
 }
@@ -439,7 +322,7 @@ check_member(Check *check)
 	const json_t *ours = json_object_get(status, "patroni_bgw");
 
 	if (status == NULL)
-		check_found(check,
+		check_found(check, CHECK_REST_UNREACHABLE,
 					"systemctl status patroni_supervisor@main on that node; check "
 					"restapi.connect_address and the firewall",
 					"it does not answer at %s, which the other members query before a failover: %s",
@@ -448,17 +331,18 @@ check_member(Check *check)
 		check_alike(check, "the version", ours != NULL ? text_of(ours, "version") : "Patroni",
 					"see docs/upgrade.md");
 	if (is_on(status, "watchdog_failed", false))
-		check_found(check, "modprobe softdog; chown postgres /dev/watchdog",
+		check_found(check, CHECK_WATCHDOG_FAILED, "modprobe softdog; chown postgres /dev/watchdog",
 					"its watchdog is required and cannot be used");
 	if (text_after(check->member->known.api_url, "http://") != NULL)
-		check_remark(check, "Set restapi.certfile and restapi.keyfile; see docs/security.md.",
-					 "Note: the REST API uses plain HTTP, so its password is sent unencrypted");
+		check_remark(check, CHECK_PLAIN_HTTP,
+					 "Set restapi.certfile and restapi.keyfile; see docs/security.md.",
+					 "the REST API uses plain HTTP, so its password is sent unencrypted");
 	if (ours != NULL)
 		check_overview(check);
 	if (check->is_in_operation)
-		check_remark(check, "Run this command again afterwards.",
-					 "Note: PostgreSQL is not checked during this operation");
-	else if (!is_kept_standby(check))
+		check_remark(check, CHECK_SKIPPED_IN_OPERATION, "Run this command again afterwards.",
+					 "PostgreSQL is not checked during this operation");
+	else if (!check_has_reason(check, "standby_kept"))
 		check_server(check);
 	json_decref(status);
 	json_decref(check->overview);
@@ -508,7 +392,7 @@ command_check(Ctl *ctl)
 	check.remarks = json_object();
 	if (format != NULL && strcmp(format, "pretty") != 0)
 		check.rows = json_array();
-	check_health(&check, health);
+	check_report_health(&check);
 	check_awaited_nodes(&check, health);
 	if (cluster != NULL)
 	{
@@ -519,10 +403,10 @@ command_check(Ctl *ctl)
 		n_members = check_members(&check, cluster);
 	}
 	if (check.rows != NULL)
-		print_rows(&check, n_members);
+		check_print_rows(&check, n_members);
 	else if (cluster != NULL)
 	{
-		print_remarks(&check);
+		check_print_remarks(&check);
 		printf("Members: %d, problems: %d\n", n_members, check.n_problems);
 	}
 	json_decref(check.rows);

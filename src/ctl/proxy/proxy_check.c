@@ -62,7 +62,8 @@ check_node_certificates(Check *check, const json_t *record)
 		json_array_foreach(names, i, name)
 		{
 			if (lacks_name(check, json_string_value(name)))
-				check_found(check, "on that node: patroni_ctl renew-certificate",
+				check_found(check, CHECK_CERTIFICATE_LACKS_PROXY,
+							"on that node: patroni_ctl renew-certificate",
 							"its certificate is not valid for %s, so sslmode=verify-full fails "
 							"through HAProxy",
 							json_string_value(name));
@@ -90,12 +91,13 @@ check_files(Check *check, const json_t *record, json_t *servers)
 
 		if (strcmp(text_of(server, "host"), text_of(written, "host")) != 0 ||
 			number_of(server, "port") != number_of(written, "port"))
-			check_found(check, remedy, "%s on %s does not have the address of member \"%s\"", type,
-						host, member);
+			check_found(check, CHECK_PROXY_LACKS_MEMBER, remedy,
+						"%s on %s does not have the address of member \"%s\"", type, host, member);
 	}
 	if (strftime(date, sizeof(date), "%Y-%m-%d", gmtime(&soon)) > 0 &&
 		strcmp(text_of(record, "expires"), date) < 0)
-		check_found(check, remedy, "the certificate of %s on %s is valid only until %s", type, host,
+		check_found(check, CHECK_PROXY_CERTIFICATE_EXPIRES, remedy,
+					"the certificate of %s on %s is valid only until %s", type, host,
 					text_of(record, "expires"));
 }
 

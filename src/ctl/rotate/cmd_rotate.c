@@ -517,9 +517,10 @@ check_rotation(Check *check, const CtlCluster *cluster)
 	snprintf(remedy, sizeof(remedy), "patroni_ctl rotate-password %.16s",
 			 text_of(rotate.state, "request"));
 	if (json_object_get(rotate.state, "request") != NULL)
-		check_found(check, remedy, "a change of passwords is not complete");
+		check_found(check, CHECK_ROTATION_INCOMPLETE, remedy,
+					"a change of passwords is not complete");
 	else if (configuration_allows(&rotate) && has_unrevoked(&rotate))
-		check_remark(check, "patroni_ctl rotate-password all",
+		check_remark(check, CHECK_PASSWORDS_NOT_ROTATED, "patroni_ctl rotate-password all",
 					 "a removed node still knows the cluster's passwords");
 	json_decref(rotate.state);
 }
