@@ -68,6 +68,9 @@ typedef enum MemberState
 	MEMBER_STATE_UNKNOWN,			/* "unknown" */
 } MemberState;
 
+/* Shown instead of the state in the key; see cluster_is_unreachable(). */
+#define MEMBER_UNREACHABLE_NAME "unreachable"
+
 typedef enum MemberRole
 {
 	ROLE_UNINITIALIZED,
@@ -143,6 +146,8 @@ typedef struct Member
 	char	   *pending_restart_reason_json;	/* owned; NULL = absent */
 	char	   *scheduled_restart_json;			/* owned; NULL = absent */
 	char *concerns_json; /* owned; ours, see concerns.h; NULL = none */
+	char *unreachable_json; /* owned; ours, see cluster_is_unreachable(); NULL = none */
+	bool commits_wait;		/* ours: a primary whose standbys have stopped confirming WAL */
 } Member;
 
 typedef struct ClusterSlot
@@ -356,6 +361,7 @@ extern void cluster_view_apply(ClusterView *view, const ClusterKey *key);
 extern const Member *cluster_find_member(const ClusterView *view, const char *name);
 extern const MemberRequest *cluster_find_request(const ClusterView *view, const char *member);
 extern bool cluster_is_leader(const ClusterView *view, const char *name);
+extern bool cluster_is_unreachable(const ClusterView *view, const Member *member);
 /* patroni/dcs/__init__.py, Cluster.timeline: last entry + 1; exactly [] is 1; missing is 0. */
 extern uint32_t cluster_timeline(const ClusterView *view);
 extern Lsn cluster_left_at(const ClusterView *view, uint32_t timeline);

@@ -33,6 +33,7 @@ member_free(Member *member)
 	free(member->pending_restart_reason_json);
 	free(member->scheduled_restart_json);
 	free(member->concerns_json);
+	free(member->unreachable_json);
 	member_init(member);
 }
 
@@ -42,9 +43,10 @@ member_copy(Member *to, const Member *from)
 {
 	*to = *from;
 	to->tags_json = to->pending_restart_reason_json = to->scheduled_restart_json = NULL;
-	to->concerns_json = NULL;
+	to->concerns_json = to->unreachable_json = NULL;
 	if (cluster_text_dup(&to->tags_json, from->tags_json) &&
 		cluster_text_dup(&to->concerns_json, from->concerns_json) &&
+		cluster_text_dup(&to->unreachable_json, from->unreachable_json) &&
 		cluster_text_dup(&to->pending_restart_reason_json, from->pending_restart_reason_json) &&
 		cluster_text_dup(&to->scheduled_restart_json, from->scheduled_restart_json))
 		return true;
@@ -146,6 +148,7 @@ read_fields(Member *member, json_t *object)
 	json_t	   *reason = json_object_get(object, "pending_restart_reason");
 	json_t	   *restart = json_object_get(object, "scheduled_restart");
 	json_t *concerns = json_object_get(object, "concerns");
+	json_t *unreachable = json_object_get(object, "unreachable");
 
 	cluster_json_get_text(object, "conn_url", member->conn_url, sizeof(member->conn_url));
 	cluster_json_get_text(object, "api_url", member->api_url, sizeof(member->api_url));
@@ -178,11 +181,15 @@ read_fields(Member *member, json_t *object)
 	member->respects_renewal = cluster_json_truth(json_object_get(object, "respects_renewal"));
 	member->answers_heartbeats = cluster_json_truth(json_object_get(object, "heartbeats"));
 	member->obeys_site_lease = cluster_json_truth(json_object_get(object, "site_lease"));
+	member->commits_wait = json_is_true(json_object_get(object, "commits_wait"));
 	read_archive(&member->archive, object);
 	read_tags(&member->tags, tags);
 	if (member->conn_url[0] == '\0')
 		member->tags.clonefrom = false;
 	if (!cluster_json_fragment(json_is_object(concerns) ? concerns : NULL, &member->concerns_json))
+		return false;
+	if (!cluster_json_fragment(json_is_array(unreachable) ? unreachable : NULL,
+							   &member->unreachable_json))
 		return false;
 	return cluster_json_fragment(json_is_object(tags) ? tags : NULL, &member->tags_json) &&
 		cluster_json_fragment(json_is_object(reason) ? reason : NULL, &member->pending_restart_reason_json) &&
@@ -273,6 +280,8 @@ member_to_text(const Member *member)
 	PUT(member->archive.failing[0] != '\0', "archive_failing",
 		cluster_json_text(member->archive.failing));
 	PUT_RAW(member->concerns_json != NULL, "concerns", member->concerns_json);
+	PUT_RAW(member->unreachable_json != NULL, "unreachable", member->unreachable_json);
+	PUT(member->commits_wait, "commits_wait", json_true());
 	PUT(member->is_cut_off, "cut_off", json_true());
 	PUT(member->misses_leader, "misses_leader", json_true());
 	PUT(member->product_version[0] != '\0', "product_version", cluster_json_text(member->product_version));

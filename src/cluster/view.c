@@ -14,6 +14,7 @@
 #include "cluster/ascii.h"
 #include "cluster/history_list.h"
 #include "cluster/sites.h"
+#include "cluster/text.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -539,6 +540,28 @@ cluster_is_leader(const ClusterView *view, const char *name)
 	return view->has_leader && name != NULL && strcmp(view->leader, name) == 0;
 }
 
+/*
+ * Does that member's key say "running", although the leader's key lists it as missing heartbeats?
+ * False when out of memory.  This is for display and the health verdict, never for an HA decision.
+ */
+bool
+cluster_is_unreachable(const ClusterView *view, const Member *member)
+{
+	const Member *leader = view->has_leader ? cluster_find_member(view, view->leader) : NULL;
+	json_t *names;
+	json_t *name;
+	bool is_listed;
+
+	if (leader == NULL || leader->unreachable_json == NULL || member->state != MEMBER_RUNNING)
+		return false;
+	names = json_loads(leader->unreachable_json, 0, NULL);
+	name = cluster_json_text(member->name);
+	is_listed = has_item(names, name);
+	json_decref(name);
+	json_decref(names);
+	return is_listed;
+}
+
 /* --- the view as JSON --- */
 
 /* What the dynamic configuration says of the roles people see. */
@@ -613,7 +636,10 @@ member_to_json(const ClusterView *view, const Member *member, const RoleWords *w
 	char		host[256];
 	int			port;
 	bool		ok;
+	bool is_unreachable = cluster_is_unreachable(view, member);
 
+	if (is_unreachable)
+		state = MEMBER_UNREACHABLE_NAME;
 	ok = object != NULL &&
 		cluster_json_put(object, "name", cluster_json_text(member->name)) &&
 		cluster_json_put(object, "role", json_string(role)) &&
@@ -636,7 +662,11 @@ member_to_json(const ClusterView *view, const Member *member, const RoleWords *w
 		ok = cluster_json_put_raw(object, "scheduled_restart", member->scheduled_restart_json);
 	if (ok && member->tags_json != NULL)
 		ok = cluster_json_put_raw(object, "tags", member->tags_json);
-	if (ok && !leads)
+	if (ok && is_unreachable)
+		ok = put_lag(object, "receive_lag", "receive_lsn", 0, 0) &&
+			 put_lag(object, "replay_lag", "replay_lsn", 0, 0) &&
+			 put_lag(object, "lag", "lsn", 0, 0);
+	else if (ok && !leads)
 		ok = put_lag(object, "receive_lag", "receive_lsn", view->status.optime, member->receive_lsn) &&
 			put_lag(object, "replay_lag", "replay_lsn", view->status.optime, member->replay_lsn) &&
 			put_lag(object, "lag", "lsn", view->status.optime, member->xlog_location);

@@ -60,10 +60,12 @@ member_role_text(const Ctl *ctl, const CtlGroup *group, const CtlMember *member)
 
 /* As the member says it; of a standby how it replicates, since 4.0. */
 static json_t *
-state_cell(const Ctl *ctl, const CtlMember *member, bool is_primary)
+state_cell(const Ctl *ctl, const CtlGroup *group, const CtlMember *member, bool is_primary)
 {
 	json_t *state = NULL;
 
+	if (cluster_is_unreachable(&group->view, &member->known))
+		return json_string(MEMBER_UNREACHABLE_NAME);
 	if (ctl->layout >= CTL_LAYOUT_4_0 && !is_primary)
 		state = json_object_get(member->data, "replication_state");
 	if (!value_is_true(state))
@@ -113,12 +115,13 @@ add_lag_cells(const Listing *listing, json_t *row, const CtlGroup *group, const 
 	const json_t *location = json_object_get(member->data, "xlog_location");
 	Lsn lsn = (Lsn) json_integer_value(location);
 	Lsn lsns[2] = { member->known.receive_lsn, member->known.replay_lsn };
+	bool is_unreachable = cluster_is_unreachable(&group->view, &member->known);
 
 	if (listing->ctl->layout < CTL_LAYOUT_4_1)
 	{
 		if (is_leader)
 			json_array_append_new(row, json_string(""));
-		else if (!json_is_integer(location))
+		else if (!json_is_integer(location) || is_unreachable)
 			json_array_append_new(row, json_string("unknown"));
 		else
 			json_array_append_new(row, megabytes(group->view.status.optime, lsn));
@@ -127,6 +130,8 @@ add_lag_cells(const Listing *listing, json_t *row, const CtlGroup *group, const 
 	/* a member older than 4.1 knows one position only */
 	if (lsns[0] == 0 && lsns[1] == 0)
 		lsns[strcmp(member->known.replication_state, "streaming") == 0 ? 0 : 1] = lsn;
+	if (is_unreachable)
+		lsns[0] = lsns[1] = 0;
 	for (int i = 0; i < 2; i++)
 	{
 		json_array_append_new(row, is_leader ? json_string("") : lsn_cell(lsns[i]));
@@ -249,7 +254,7 @@ add_row(Listing *listing, const CtlGroup *group, const CtlMember *member, int de
 	json_array_append_new(row, json_string(name));
 	json_array_append_new(row, host_cell(listing, member));
 	json_array_append_new(row, json_string(member_role_text(listing->ctl, group, member)));
-	json_array_append_new(row, state_cell(listing->ctl, member, is_primary));
+	json_array_append_new(row, state_cell(listing->ctl, group, member, is_primary));
 	json_array_append_new(row,
 						  timeline != NULL ? json_incref((json_t *) timeline) : json_string(""));
 	add_lag_cells(listing, row, group, member, is_leader);

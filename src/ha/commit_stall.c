@@ -108,3 +108,26 @@ ha_stall_excludes(const HaNode *node, const HaSender *sender)
 {
 	return node->stall.excluded_lsn != 0 && sender->flush_lsn <= node->stall.excluded_lsn;
 }
+
+/*
+ * Should the member key report that commits wait for the synchronous standbys, or would?  Called
+ * in each step that may write that key.  No HA decision depends on the result.
+ */
+bool
+ha_commits_wait(HaNode *node)
+{
+	HaStall *stall = &node->stall;
+	Lsn lsn;
+
+	if (!ha_is_primary(node) || !node->postgres.is_observed ||
+		(lsn = confirmed_lsn(&node->postgres)) >= node->postgres.flush_lsn)
+	{
+		stall->waiting_since_ms = 0;
+		return false;
+	}
+	if (stall->waiting_since_ms == 0 || lsn != stall->waiting_lsn)
+		stall->waiting_since_ms = node->now_ms;
+	stall->waiting_lsn = lsn;
+	ha_wake(node, stall->waiting_since_ms + STALL_MIN_MS);
+	return node->now_ms >= stall->waiting_since_ms + STALL_MIN_MS;
+}

@@ -13,11 +13,10 @@
 
 #include "ha/internal.h"
 
-#define BEATS_PER_TIMEOUT 4
-#define DROP_TIMEOUTS	  3	   /* a voter that has not responded for so many is removed */
-#define GATHER_MS		  500  /* at most, for the first responses of all members */
-#define HOLD_MS			  2000 /* at most, after a change of the mode */
-#define OLD_VIEW_MS		  5000 /* a process that has taken over waits so long for its watch */
+#define DROP_TIMEOUTS 3	   /* a voter that has not responded for so many is removed */
+#define GATHER_MS	  500  /* at most, for the first responses of all members */
+#define HOLD_MS		  2000 /* at most, after a change of the mode */
+#define OLD_VIEW_MS	  5000 /* a process that has taken over waits so long for its watch */
 
 static bool
 is_same_voter(const Voter *voter, const char *name, const char *api_url)
@@ -62,6 +61,7 @@ place_voter(HaNode *node, const char *name, const char *api_url)
 			continue;
 		ha_name_copy(quorum->others[i].name, CLUSTER_NAME_MAX, name);
 		ha_name_copy(quorum->others[i].api_url, CLUSTER_URL_MAX, api_url);
+		quorum->missed[i] = (HaMissed){ 0 };
 		quorum->lease.answered_ms[i] = 0;
 		quorum->lease.counts_from_ms[i] = node->now_ms;
 		return;
@@ -258,7 +258,7 @@ interval_ms(const HaQuorum *quorum, int64_t timeout_ms)
 		n_listed++;
 		n_answered += quorum->lease.answered_ms[i] >= quorum->sent_ms;
 	}
-	return timeout_ms / BEATS_PER_TIMEOUT / (n_answered < (n_listed + 1) / 2 ? 2 : 1);
+	return timeout_ms / HA_BEATS_PER_TIMEOUT / (n_answered < (n_listed + 1) / 2 ? 2 : 1);
 }
 
 static void
@@ -284,7 +284,11 @@ send_heartbeats(HaNode *node)
 	}
 	/* the first key should name all members, and not only the quickest */
 	if (node->now_ms - quorum->sent_ms > timeout_ms)
-		quorum->change_after_ms = node->now_ms + ha_min(timeout_ms / BEATS_PER_TIMEOUT, GATHER_MS);
+		quorum->change_after_ms =
+			node->now_ms + ha_min(timeout_ms / HA_BEATS_PER_TIMEOUT, GATHER_MS);
+	/* a member may have returned while no heartbeats were sent */
+	if (node->now_ms - quorum->sent_ms > timeout_ms)
+		memset(quorum->missed, 0, sizeof(quorum->missed));
 	quorum->sent_ms = node->now_ms;
 	ha_wake(node, node->now_ms + interval_ms(quorum, timeout_ms));
 	for (int i = 0; i < node->view.n_members; i++)
@@ -294,6 +298,10 @@ send_heartbeats(HaNode *node)
 	{
 		HaAction *action;
 
+		if (is_known(node, i))
+			ha_missed_note_sent(node, i);
+		else
+			quorum->missed[i] = (HaMissed){ 0 };
 		if ((listed_others(lease) >> i & 1) == 0 && !is_known(node, i))
 			continue;
 		action = ha_add(node, HA_HEARTBEAT, "heartbeats", "this member is the primary");
@@ -314,8 +322,11 @@ ha_heartbeat_answered(HaNode *node, const HaPeer *peer)
 	for (int i = 0; i < QUORUM_OTHERS_MAX; i++)
 		if (strcmp(quorum->others[i].name, peer->name) == 0 &&
 			peer->address == ha_address_of(quorum->others[i].api_url))
+		{
+			quorum->missed[i] = (HaMissed){ .has_responded = true };
 			quorum_answered(&quorum->lease, i, (int64_t) peer->round, peer->silent_ms,
 							node->now_ms);
+		}
 }
 
 /*

@@ -1,8 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * heartbeats.h
- *      The engine's state for heartbeat_timeout, and the functions of heartbeats.c and
- *      voters_survey.c, which alone change it.  Included by internal.h.
+ *      The engine's state for heartbeat_timeout, and the functions of heartbeats.c,
+ *      missed_heartbeats.c and voters_survey.c, which alone change it.  Included by internal.h.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_HA_HEARTBEATS_H
@@ -11,6 +11,16 @@
 #include "ha/facts.h"
 #include "ha/ha.h"
 #include "ha/quorum_lease.h"
+
+#define HA_BEATS_PER_TIMEOUT 4
+
+/* The consecutive heartbeats to one member that have had no response. */
+typedef struct HaMissed
+{
+	int count;
+	int64_t since_ms;	/* when the first of them was sent */
+	bool has_responded; /* to an earlier one */
+} HaMissed;
 
 typedef struct HaQuorum
 {
@@ -22,12 +32,13 @@ typedef struct HaQuorum
 
 	/* as the primary */
 	QuorumLease lease;
-	Voter others[QUORUM_OTHERS_MAX];   /* whom the lease's bits and times stand for */
-	char session[CLUSTER_SESSION_MAX]; /* for lease.next */
-	bool is_first_try;				   /* the request in progress is the first for lease.next */
-	bool has_read_key;				   /* since this process took over */
-	int64_t sent_ms;				   /* the last heartbeat */
-	int64_t change_after_ms;		   /* no active key is written before */
+	Voter others[QUORUM_OTHERS_MAX];	/* whom the lease's bits and times stand for */
+	HaMissed missed[QUORUM_OTHERS_MAX]; /* of each of these; not saved */
+	char session[CLUSTER_SESSION_MAX];	/* for lease.next */
+	bool is_first_try;					/* the request in progress is the first for lease.next */
+	bool has_read_key;					/* since this process took over */
+	int64_t sent_ms;					/* the last heartbeat */
+	int64_t change_after_ms;			/* no active key is written before */
 	QuorumMode logged_mode;
 	const char *idle_because; /* static; NULL = not known */
 
@@ -51,6 +62,10 @@ extern void ha_heartbeat_answered(HaNode *node, const HaPeer *peer);
 extern void ha_voters_replied(HaNode *node, const HaReply *reply);
 extern bool ha_heartbeats_save(const HaNode *node, json_t *all);
 extern void ha_heartbeats_load(HaNode *node, const json_t *all);
+
+/* missed_heartbeats.c */
+extern void ha_missed_note_sent(HaNode *node, int other);
+extern char *ha_missed_members(const HaNode *node);
 
 /* voters_survey.c */
 extern HaAction *ha_put_voters(HaNode *node, const Voters *voters, const char *rule,

@@ -234,6 +234,10 @@ typedef struct HaStall
 	int64_t since_ms; /* 0 = none waits */
 	Lsn lsn;		  /* that the synchronous standbys have confirmed */
 	Lsn excluded_lsn; /* a standby needs more WAL than this to be synchronous */
+
+	/* as since_ms and lsn, but also without heartbeats, and only for the member key */
+	int64_t waiting_since_ms;
+	Lsn waiting_lsn;
 } HaStall;
 
 /* failsafe_mode: changed in failsafe.c only. */
@@ -832,6 +836,7 @@ extern HaFacts ha_incomplete_facts(const HaNode *node);
 
 /* commit_stall.c */
 extern void ha_stall_look(HaNode *node);
+extern bool ha_commits_wait(HaNode *node);
 extern bool ha_commits_stall(const HaNode *node, int64_t for_ms);
 extern bool ha_stall_excludes(const HaNode *node, const HaSender *sender);
 

@@ -16,9 +16,12 @@
 #include "cluster/history_list.h"
 #include "ha/internal.h"
 
-/* Fill in the member key of this node.  Texts in it are borrowed. */
+/*
+ * Fill in the member key of this node.  The caller frees unreachable_json.  The other texts are
+ * borrowed from the node and from "concerns".
+ */
 static void
-ha_describe_self(HaNode *node, Member *member)
+ha_describe_self(HaNode *node, Member *member, char concerns[CONCERNS_MAX])
 {
 	const HaSettings *settings = &node->settings;
 	char		waiting[CLUSTER_PROGRESS_MAX];
@@ -59,8 +62,12 @@ ha_describe_self(HaNode *node, Member *member)
 	member->misses_leader = ha_misses_leader(node);
 	if (node->scheduled.text[0] != '\0')
 		member->scheduled_restart_json = node->scheduled.text;
-	if (node->has_postgres && postgres->concerns[0] != '\0')
-		member->concerns_json = (char *) postgres->concerns;
+	ha_name_copy(concerns, CONCERNS_MAX, node->has_postgres ? postgres->concerns : "");
+	ha_slots_add_concern(node, concerns);
+	if (concerns[0] != '\0')
+		member->concerns_json = concerns;
+	member->commits_wait = ha_commits_wait(node);
+	member->unreachable_json = ha_missed_members(node);
 	if (!node->has_postgres || !ha_is_running(node))
 		return;
 	member->archive = postgres->archive;
@@ -100,21 +107,27 @@ compare_members(const Member *then, const Member *now)
 		then->has_checkpoint_pending != now->has_checkpoint_pending ||
 		then->has_pending_restart != now->has_pending_restart ||
 		strcmp(then->hang, now->hang) != 0 || then->gives_way != now->gives_way ||
-		then->needs_reinit != now->needs_reinit ||
-		then->is_cut_off != now->is_cut_off || then->misses_leader != now->misses_leader ||
+		then->needs_reinit != now->needs_reinit || then->is_cut_off != now->is_cut_off ||
+		then->misses_leader != now->misses_leader ||
 		!json_text_equal(then->scheduled_restart_json ? then->scheduled_restart_json : "{}",
 						 now->scheduled_restart_json ? now->scheduled_restart_json : "{}") ||
-		strcmp(then->unready, now->unready) != 0 || then->respects_renewal != now->respects_renewal ||
-		then->answers_heartbeats != now->answers_heartbeats || then->obeys_site_lease != now->obeys_site_lease ||
+		strcmp(then->unready, now->unready) != 0 ||
+		then->respects_renewal != now->respects_renewal ||
+		then->answers_heartbeats != now->answers_heartbeats ||
+		then->obeys_site_lease != now->obeys_site_lease ||
 		strcmp(then->incomplete, now->incomplete) != 0 ||
 		!concerns_have_same_codes(then->concerns_json, now->concerns_json) ||
+		then->commits_wait != now->commits_wait ||
+		(then->unreachable_json != now->unreachable_json &&
+		 !json_text_equal(then->unreachable_json ? then->unreachable_json : "[]",
+						  now->unreachable_json ? now->unreachable_json : "[]")) ||
 		then->archive.gap_lsn != now->archive.gap_lsn ||
 		then->archive.is_pending != now->archive.is_pending ||
 		strcmp(then->archive.failing, now->archive.failing) != 0 ||
-		strcmp(then->conn_url, now->conn_url) != 0 ||
-		strcmp(then->api_url, now->api_url) != 0 ||
+		strcmp(then->conn_url, now->conn_url) != 0 || strcmp(then->api_url, now->api_url) != 0 ||
 		strcmp(then->agent_version, now->agent_version) != 0 ||
-		(then->product_version[0] != '\0' && strcmp(then->product_version, now->product_version) != 0) ||
+		(then->product_version[0] != '\0' &&
+		 strcmp(then->product_version, now->product_version) != 0) ||
 		strcmp(then->node_id, now->node_id) != 0 || strcmp(then->data_id, now->data_id) != 0 ||
 		!json_text_equal(then->tags_json ? then->tags_json : "{}",
 						 now->tags_json ? now->tags_json : "{}"))
@@ -219,29 +232,16 @@ report_ignored_members(HaNode *node)
 		ha_log(node, 1, "publish", "the member that was ignored has left or is now counted");
 }
 
-/* Write the member key when it is missing, differs, or is due. */
-void
-ha_publish(HaNode *node)
+/* Write "self" if that is due.  "shown" is the key in the DCS, or NULL. */
+static void
+write_member(HaNode *node, const Member *shown, const Member *self)
 {
-	const Member *shown = cluster_find_member(&node->view, node->settings.name);
-	Member		self;
 	Difference	difference;
 	char	   *text;
 	int64_t		due_ms;
 	HaAction   *action;
 
-	if (!node->view.is_loaded || node->goal == HA_GOAL_REFUSE)
-		return;
-	report_ignored_members(node);
-	/* the store refuses it as long as the other one is there; a full view does not show it */
-	if ((shown != NULL ? node->has_namesake : node->sent.has_said_too_many && node->sent.member_ms != 0) &&
-		node->now_ms < node->sent.member_ms + node->settings.loop_wait_ms)
-	{
-		ha_wake(node, node->sent.member_ms + node->settings.loop_wait_ms);
-		return;
-	}
-	ha_describe_self(node, &self);
-	difference = compare_members(shown, &self);
+	difference = compare_members(shown, self);
 	due_ms = publish_due_ms(node, shown, difference);
 	if (node->now_ms < due_ms)
 	{
@@ -257,14 +257,14 @@ ha_publish(HaNode *node)
 	 */
 	if (difference == DIFFERS_IN_WAL && node->lease.is_renewing && ha_is_pending(node, FOR_RENEW))
 		return;
-	text = member_to_text(&self);
+	text = member_to_text(self);
 	if (text == NULL)
 	{
 		node->out->is_incomplete = true;
 		return;
 	}
 	if (shown != NULL && node->published.member_text != NULL && strcmp(text, node->published.member_text) == 0)
-		due_ms = rewrite_due_ms(node, shown, &self, difference);
+		due_ms = rewrite_due_ms(node, shown, self, difference);
 	if (node->now_ms < due_ms)
 	{
 		if (difference <= DIFFERS_IN_WAL)
@@ -288,6 +288,30 @@ ha_publish(HaNode *node)
 	action = ha_request(node, FOR_MEMBER, HA_PUT_MEMBER, "publish", "the state of this member");
 	ha_name_copy(action->key, sizeof(action->key), node->settings.name);
 	ha_set_text(node, action, text);
+}
+
+/* Write the member key when it is missing, differs, or is due. */
+void
+ha_publish(HaNode *node)
+{
+	const Member *shown = cluster_find_member(&node->view, node->settings.name);
+	char concerns[CONCERNS_MAX];
+	Member self;
+
+	if (!node->view.is_loaded || node->goal == HA_GOAL_REFUSE)
+		return;
+	report_ignored_members(node);
+	/* the store refuses it as long as the other one is there; a full view does not show it */
+	if ((shown != NULL ? node->has_namesake
+					   : node->sent.has_said_too_many && node->sent.member_ms != 0) &&
+		node->now_ms < node->sent.member_ms + node->settings.loop_wait_ms)
+	{
+		ha_wake(node, node->sent.member_ms + node->settings.loop_wait_ms);
+		return;
+	}
+	ha_describe_self(node, &self, concerns);
+	write_member(node, shown, &self);
+	free(self.unreachable_json);
 }
 
 /*

@@ -315,6 +315,46 @@ advance(HaNode *node, const WantedSlot *wanted, const HaSlot *slot, bool is_prim
 	action->lsn = to;
 }
 
+/* Count a slot that is still absent HA_SLOT_MISSING_MS after the first attempt to create it. */
+static void
+note_missing(HaNode *node, const WantedSlot *wanted, HaSeenSlot *entry)
+{
+	HaSlots *slots = &node->slots;
+
+	/* a standby only copies logical slots, which can take any time */
+	if (wanted->is_logical && !(node->lease.is_held && ha_is_primary(node)))
+	{
+		entry->missing_since_ms = 0;
+		return;
+	}
+	if (entry->missing_since_ms == 0 && entry->asked_ms == node->now_ms)
+		entry->missing_since_ms = node->now_ms;
+	if (entry->missing_since_ms != 0 &&
+		node->now_ms >= entry->missing_since_ms + HA_SLOT_MISSING_MS && slots->n_missing++ == 0)
+		ha_name_copy(slots->first_missing, sizeof(slots->first_missing), wanted->name);
+}
+
+/* Add CONCERN_SLOT_MISSING to a JSON object of concerns_add(), if it applies. */
+void
+ha_slots_add_concern(const HaNode *node, char concerns[CONCERNS_MAX])
+{
+	const HaSlots *slots = &node->slots;
+	char text[CONCERN_TEXT_MAX];
+
+	if ((slots->n_missing == 0 && slots->plan.conflict[0] == '\0') ||
+		node->home != HA_HOME_WORKER || !ha_is_running(node) || !node->settings.use_slots)
+		return;
+	if (slots->n_missing == 0)
+		snprintf(text, sizeof(text), "cannot create a replication slot: %.200s",
+				 slots->plan.conflict);
+	else if (slots->n_missing == 1)
+		snprintf(text, sizeof(text), "cannot create replication slot \"%s\"", slots->first_missing);
+	else
+		snprintf(text, sizeof(text), "cannot create %d replication slots, including \"%s\"",
+				 slots->n_missing, slots->first_missing);
+	concerns_add(concerns, CONCERN_SLOT_MISSING, text);
+}
+
 /* One slot that is wanted. */
 static void
 keep(HaNode *node, const WantedSlot *wanted, bool is_primary)
@@ -328,6 +368,8 @@ keep(HaNode *node, const WantedSlot *wanted, bool is_primary)
 		entry->is_member = wanted->reason != SLOT_PERMANENT;
 		if (slot != NULL)
 			entry->n_asked = 0;
+		if (slot != NULL)
+			entry->missing_since_ms = 0;
 		if (slot != NULL && !slot->is_copying && is_primary && node->lease.is_held)
 			entry->was_here = true;
 	}
@@ -339,7 +381,11 @@ keep(HaNode *node, const WantedSlot *wanted, bool is_primary)
 			ha_log(node, 2, "slots", "logical slot \"%s\": %s", slot->name, slot->problem);
 	}
 	if (slot == NULL)
+	{
 		create(node, wanted);
+		if (entry != NULL)
+			note_missing(node, wanted, entry);
+	}
 	else if (slot->is_active || slot->is_native || slot->is_copying)
 		return;
 	else if (slot_differs(wanted, slot))
@@ -510,7 +556,9 @@ keep_wanted(HaNode *node, bool is_primary)
 	const SlotPlan *plan = &slots->plan;
 	int			n_others = plan->n - plan->n_members;
 	int			first = slots->resume_at;
+	int n_missing = slots->n_missing;
 
+	slots->n_missing = 0;
 	for (int i = 0; i < plan->n_members; i++)
 		keep(node, &plan->items[i], is_primary);
 	slots->n_postponed = slots->resume_at = 0;
@@ -523,6 +571,9 @@ keep_wanted(HaNode *node, bool is_primary)
 		if (was_complete && slots->n_postponed > 0)
 			slots->resume_at = at;
 	}
+	/* the member key was written earlier in this step */
+	if (slots->n_missing != n_missing)
+		ha_wake(node, node->now_ms + HA_SLOTS_PAUSE_MS);
 }
 
 /* Make, move and drop slots, each step of the worker's engine. */

@@ -10,6 +10,7 @@
 #include "ha/slot_plan.h"
 
 #define HA_CREATE_LOGICAL_MS 10000 /* between two attempts for the same slot */
+#define HA_SLOT_MISSING_MS	 15000 /* of failed attempts, until the member key reports them */
 
 /*
  * The most that one step asks for, besides the slots of current members.
@@ -23,12 +24,13 @@
 typedef struct HaSeenSlot
 {
 	char slot[64];
-	int64_t seen_ms;  /* last wanted, or used, or first seen here */
-	bool is_member;	  /* it was a member's */
-	bool was_here;	  /* on this server, since this member leads */
-	bool has_problem; /* which has been logged, on the leader */
-	int64_t asked_ms; /* when it was last asked for; 0 = never */
-	int n_asked;	  /* failed attempts to create a physical one */
+	int64_t seen_ms;		  /* last wanted, or used, or first seen here */
+	bool is_member;			  /* it was a member's */
+	bool was_here;			  /* on this server, since this member leads */
+	bool has_problem;		  /* which has been logged, on the leader */
+	int64_t asked_ms;		  /* when it was last asked for; 0 = never */
+	int n_asked;			  /* failed attempts to create a physical one */
+	int64_t missing_since_ms; /* the first attempt to create it; 0 = none, or it exists */
 } HaSeenSlot;
 
 /* Changed in slots.c only. */
@@ -50,11 +52,15 @@ typedef struct HaSlots
 	int64_t asked_ms;		  /* when slots were last created or dropped */
 	bool is_leading;		  /* the list of retained slots was taken over */
 	char said[HA_REASON_MAX]; /* the last complaint */
+	int n_missing; /* slots that cannot be created, according to the last step that looked */
+	char first_missing[64];
 
 	uint64_t copy_hash; /* of the logical slots that the worker was told to copy; 0 = none */
 	char copy_url[CLUSTER_URL_MAX];
 	int64_t copy_ms;
 } HaSlots;
+
+extern void ha_slots_add_concern(const HaNode *node, char concerns[CONCERNS_MAX]);
 
 /* A member has reported its WAL position while the DCS is unavailable. */
 extern void ha_slots_member_position(HaNode *node, const char *member, Lsn lsn);

@@ -392,6 +392,75 @@ commits_do_not_wait_for_a_stalled_standby(void **state)
 	assert_int_equal(wait_for_standby_ms(true, 1), 60000);
 }
 
+/* One round of heartbeats after so many ms.  Returns whether the primary then lists node2. */
+static bool
+lists_after(int64_t ms, bool responds)
+{
+	char *names;
+	bool is_listed;
+
+	forget();
+	tick(ms);
+	respond(HA_HEARTBEAT, WITNESS, 500);
+	if (responds)
+		respond(HA_HEARTBEAT, "node2", 500);
+	names = ha_missed_members(node);
+	is_listed = names != NULL && strcmp(names, "[\"node2\"]") == 0;
+	free(names);
+	return is_listed;
+}
+
+static void
+member_that_misses_heartbeats_is_listed_until_it_responds(void **state)
+{
+	(void) state;
+	start_primary_with_witness();
+	assert_false(lists_after(500, true));
+	for (int i = 0; i < 20; i++)
+		assert_false(lists_after(500, i % 5 == 4));
+	for (int i = 0; i < 6; i++)
+		assert_false(lists_after(500, false));
+	assert_true(lists_after(500, false));
+
+	/* the next process has no counts, but the key */
+	set_member("node1", ",\"heartbeats\":true,\"unreachable\":[\"node2\"]");
+	tell_view();
+	hand_over();
+	tell_view();
+	assert_true(lists_after(500, false));
+	assert_false(lists_after(500, true));
+}
+
+static void
+delayed_primary_lists_nobody(void **state)
+{
+	(void) state;
+	start_primary_with_witness();
+	assert_false(lists_after(500, true));
+	for (int i = 0; i < 4; i++)
+		assert_false(lists_after(1300, false));
+}
+
+static void
+waiting_commits_are_published_unless_they_progress(void **state)
+{
+	(void) state;
+	for (Lsn progress = 0; progress <= 1; progress++)
+	{
+		start_leader(HA_HOME_WORKER);
+		snprintf(postgres.sync_names, sizeof(postgres.sync_names), "node2");
+		postgres.flush_lsn += 1000;
+		be_connected("node2", SYNC_WALSENDER_SYNC, END_OF_WAL);
+		for (int i = 0; i < 4; i++)
+		{
+			assert_false(ha_commits_wait(node));
+			tick(500);
+			be_connected("node2", SYNC_WALSENDER_SYNC, postgres.senders[0].flush_lsn + progress);
+		}
+		assert_int_equal(ha_commits_wait(node), progress == 0);
+	}
+}
+
 int
 main(void)
 {
@@ -403,6 +472,9 @@ main(void)
 		TEST(election_follows_the_proof_without_a_wait),
 		TEST(commits_do_not_wait_for_the_lost_primary),
 		TEST(witness_makes_the_majority),
+		TEST(member_that_misses_heartbeats_is_listed_until_it_responds),
+		TEST(delayed_primary_lists_nobody),
+		TEST(waiting_commits_are_published_unless_they_progress),
 		TEST(idle_key_is_replaced_only_under_the_leader_key),
 		TEST(commits_do_not_wait_for_a_stalled_standby),
 		TEST(heartbeats_are_more_frequent_until_a_majority_responds),

@@ -405,6 +405,33 @@ makes_slots_in_spite_of_nofailover(void **state)
 	assert_int_equal(count(HA_CREATE_SLOT), 2);
 }
 
+static bool
+reports_missing_slot(void)
+{
+	char concerns[CONCERNS_MAX] = "";
+
+	ha_slots_add_concern(node, concerns);
+	return concerns_have(concerns, CONCERN_SLOT_MISSING);
+}
+
+static void
+reports_a_slot_that_stays_absent(void **state)
+{
+	(void) state;
+	start_leader(HA_HOME_WORKER);
+	use_slots("", "");
+	add_slot("node2");
+	tell_postgres();
+	tick(HA_SLOT_MISSING_MS - 1000);
+	assert_false(reports_missing_slot());
+	tick(1000);
+	assert_true(reports_missing_slot());
+	add_slot("node3");
+	tell_postgres();
+	tick(1000);
+	assert_false(reports_missing_slot());
+}
+
 int
 main(void)
 {
@@ -414,6 +441,7 @@ main(void)
 		TEST(asks_less_often_for_a_slot),		TEST(makes_and_copies_logical_slots),
 		TEST(makes_no_logical_slot_with_a_gap), TEST(publishes_positions_of_slots),
 		TEST(prefers_who_has_logical_slots),	TEST(makes_slots_in_spite_of_nofailover),
+		TEST(reports_a_slot_that_stays_absent),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
