@@ -7,6 +7,11 @@
  * built-in DCS.  An external DCS may serve many clusters, and is asked less often.
  * The intervals are shorter after a change, and while /overview is being read.
  *
+ * "healthy" must not last for more than 5 s after writes have stopped.  A primary that sends
+ * heartbeats reports stalls and waiting commits in its key, and stops sending them when its fence
+ * closes.  So a healthy verdict needs a heartbeat or a request every CONFIRM_MS, and the response
+ * within RESPONSE_MS.  While heartbeats arrive, that takes no further requests.
+ *
  * The REST API and the worker, and through it patroni.status(), all show the verdict
  * that is computed here.  No HA decision depends on it.
  *-------------------------------------------------------------------------
@@ -20,6 +25,8 @@
 
 #include "base/clock.h"
 #include "cluster/roster.h"
+#include "cluster/text.h"
+#include "cluster/verdict_limits.h"
 #include "cluster/verdict_sites.h"
 #include "cluster/voters.h"
 #include "dcs/port_probe.h"
@@ -41,6 +48,7 @@
 #define HURRIED_EVERY_MS 1000
 #define HURRY_FOR_MS	 3000
 #define RESPONSE_MS		 2000
+#define CONFIRM_MS		 2000
 #define EXTERNAL_TTLS	 3
 
 /* A busy leader may not know its state once; only so many such responses in a row count. */
@@ -74,6 +82,7 @@ struct Survey
 	int n_unknown;
 	PortProbe port;
 
+	int64_t turn_ms; /* of the last call of survey_turn(); 0 = none */
 	int64_t hurry_from_ms;
 	int64_t hurry_until_ms;
 	int n_streams; /* WAL senders and receivers of the local server */
@@ -169,6 +178,9 @@ take_status(Survey *survey, const char *text)
 	if (json_object_get(status, "state") == NULL)
 	{
 		json_decref(status);
+		/* the previous status is outdated, whatever the result of the probe will be */
+		if (survey->report.contact == LEADER_RESPONDED)
+			take_report(survey, LEADER_PORT_ONLY, NULL);
 		survey->step = STEP_PORT;
 		port_probe_start(&survey->port, survey->http, find_member(survey, survey->asked.name),
 						 RESPONSE_MS);
@@ -258,13 +270,25 @@ ask_servers(Survey *survey, ServerSurvey *servers, int64_t *asked_ms, const Sett
 															: RESPONSE_MS);
 }
 
+/* When a healthy verdict needs a new status of the leader; INT64_MAX for any other verdict. */
+static int64_t
+confirmation_due_ms(const Survey *survey)
+{
+	int64_t heard_ms = (int64_t) atomic_load(&survey->supervisor->page->heard_ms);
+
+	if (survey->step != STEP_IDLE || strcmp(text_of(survey->verdict, "verdict"), "healthy") != 0)
+		return INT64_MAX;
+	return (heard_ms > survey->leader_asked_ms ? heard_ms : survey->leader_asked_ms) + CONFIRM_MS;
+}
+
 static void
 start_requests(Survey *survey, int64_t now_ms)
 {
 	const Settings *settings = host_settings(survey->supervisor->host);
 
-	if (survey->step == STEP_IDLE &&
-		now_ms >= due_ms(survey, survey->leader_asked_ms, settings->loop_wait_ms, HURRIED_EVERY_MS))
+	if (survey->step == STEP_IDLE && (now_ms >= confirmation_due_ms(survey) ||
+									  now_ms >= due_ms(survey, survey->leader_asked_ms,
+													   settings->loop_wait_ms, HURRIED_EVERY_MS)))
 	{
 		survey->leader_asked_ms = now_ms;
 		ask_leader(survey);
@@ -361,6 +385,7 @@ judge(Survey *survey, int64_t now_ms)
 	Supervisor *supervisor = survey->supervisor;
 	const HaPostgres *postgres = host_last_postgres(supervisor->host);
 	int n_streams = postgres != NULL ? postgres->n_senders + postgres->is_streaming : 0;
+	const Member *leader = find_member(survey, leader_name(survey));
 	json_t *verdict = compute_verdict(survey);
 
 	/* the report of a former leader must not count if that member is elected again */
@@ -368,6 +393,9 @@ judge(Survey *survey, int64_t now_ms)
 		survey->report.name[0] = '\0';
 	/* a broken replication connection is the first sign that another member has died */
 	if (n_streams != survey->n_streams || differs_beyond_sites(verdict, survey->verdict))
+		hurry(survey, now_ms);
+	/* the verdict accepts that from the key only together with a status that agrees */
+	if (leader != NULL && leader->commits_wait)
 		hurry(survey, now_ms);
 	if (!json_equal(verdict, survey->verdict))
 		survey->told_pid = 0;
@@ -405,13 +433,17 @@ sooner(int timeout_ms, int other_ms)
 	return timeout_ms < 0 || (other_ms >= 0 && other_ms < timeout_ms) ? other_ms : timeout_ms;
 }
 
-/* At rest no timer is needed: the supervisor takes a turn at least once a second. */
+/* The supervisor takes a turn at least once a second, which is enough for the calm intervals. */
 static void
 arm_timer(Survey *survey, int64_t now_ms)
 {
 	int timeout_ms =
 		sooner(http_timeout_ms(survey->http, now_ms), peers_timeout_ms(survey->peers, now_ms));
+	int64_t confirm_ms = confirmation_due_ms(survey);
 
+	if (confirm_ms != INT64_MAX)
+		timeout_ms =
+			sooner(timeout_ms, confirm_ms > now_ms ? (int) (confirm_ms - now_ms) : JUDGE_EVERY_MS);
 	if (now_ms < survey->hurry_until_ms ||
 		survey->judged_number != host_snapshot_number(survey->supervisor->host))
 		timeout_ms = sooner(timeout_ms, JUDGE_EVERY_MS);
@@ -455,12 +487,32 @@ judge_if_changed(Survey *survey, int64_t now_ms)
 	survey->judged_fence = fence;
 }
 
+/* Has this process been frozen or blocked since the last turn? */
+static bool
+was_stalled(const Survey *survey, int64_t now_ms)
+{
+	return survey->turn_ms != 0 && now_ms - survey->turn_ms > VERDICT_HEARTBEAT_MS;
+}
+
+/* The leader's status from before a stall of this process is no evidence afterward. */
+static void
+forget_outdated_report(Survey *survey, int64_t now_ms)
+{
+	if (!was_stalled(survey, now_ms))
+		return;
+	survey->report.name[0] = '\0';
+	survey->leader_asked_ms = 0;
+	survey->has_news = true;
+}
+
 /* The survey's part of each turn of the supervisor's loop. */
 void
 survey_turn(Survey *survey)
 {
 	int64_t now_ms = clock_now_ms();
 
+	forget_outdated_report(survey, now_ms);
+	survey->turn_ms = now_ms;
 	if (survey->step == STEP_PORT && survey->port.request == NULL)
 	{
 		survey->step = STEP_IDLE;
@@ -488,11 +540,11 @@ run_requests(evutil_socket_t fd, short what, void *arg)
 	survey->has_news |= was_running && !server_survey_is_running(survey->servers);
 }
 
-/* The latest verdict, borrowed until the next turn; NULL if there is none. */
+/* The latest verdict, borrowed until the next turn; NULL if there is none, or it is outdated. */
 const json_t *
 survey_verdict(const Survey *survey)
 {
-	return survey->verdict;
+	return was_stalled(survey, clock_now_ms()) ? NULL : survey->verdict;
 }
 
 /* The leader's remaining lease in ms; null if it is unknown or unlimited. */
@@ -517,8 +569,10 @@ json_t *
 survey_watch(Survey *survey)
 {
 	int64_t now_ms = clock_now_ms();
-	json_t *verdict = compute_verdict(survey);
+	json_t *verdict;
 
+	forget_outdated_report(survey, now_ms);
+	verdict = compute_verdict(survey);
 	hurry(survey, now_ms);
 	json_object_set_new(verdict, "lease_ms", leader_lease_ms(survey, now_ms));
 	return verdict;
