@@ -68,6 +68,14 @@ sub is_misrouted
 	return ($node->try_sql(q{SELECT patroni.status() -> 'health' -> 'reasons' @> '[{"code": "pgbouncer_not_routed"}]'}))[1];
 }
 
+# The hints of a member's reasons with this code.
+sub hints_of
+{
+	my ($node, $code) = @_;
+
+	return ($node->try_sql("SELECT hint FROM patroni.health_reason WHERE code = '$code' ORDER BY 1"))[1];
+}
+
 sub is_flag_cleared
 {
 	return ($proxies->console('SHOW CONFIG') // '') =~ m{^conffile\|[^|]*files/node1\.ini}m;
@@ -126,6 +134,7 @@ $cluster->start;
 $cluster->create_writes_table;
 proxies_lead_to($one, 'a new cluster');
 $cluster->is_soon(\&complaints, '', 'check finds no problem with the proxies');
+is(hints_of($two, 'haproxy_unreachable'), '', 'nor does the verdict');
 
 my %writers = (
 	PgBouncer => $proxies->pgbouncer_writer('app'),
@@ -175,11 +184,14 @@ $cluster->wait_for('check reports the proxies', sub {
 	return 3 == grep { $text =~ /^node1: could not .*$_/m } 'HAProxy "tls"', 'HAProxy "unix"', 'PgBouncer';
 });
 pass('check reports proxies that are down');
+$cluster->is_soon(sub { join ', ', hints_of($two, 'haproxy_unreachable') =~ /HAProxy runs on (.*?),/g }, "127.0.0.1, the primary's node",
+	'the verdict of another member reports each HAProxy, with its host');
 
 $proxies->start_pgbouncer;
 $one->wait_for_log(qr/could not reconfigure PgBouncer .*\n.*HINT: +Create or correct .*node1\.ini/, 0);
 pass('a missing file is reported');
 $cluster->is_soon(sub { is_misrouted($two) }, 't', 'and degrades the verdict of another member');
+like(hints_of($two, 'pgbouncer_not_routed'), qr/PgBouncer runs on 127\.0\.0\.1,/, "whose hint names PgBouncer's host");
 $proxies->write_member_file($one, @databases);
 $cluster->is_soon(sub { $proxies->route('app') }, "$one->{port} open", 'a restarted PgBouncer is pointed at the primary');
 $cluster->is_soon(sub { is_misrouted($two) }, 'f', 'and the verdict no longer reports it');
@@ -191,6 +203,7 @@ pass('a socket without the level admin is reported');
 $cluster->stop_beside('haproxy', 'KILL');
 start_haproxy();
 $cluster->is_soon(sub { $proxies->servers_up('primary') }, 'node1', 'a restarted HAProxy finds the primary by its health checks');
+$cluster->is_soon(sub { hints_of($two, 'haproxy_unreachable') }, '', 'and is no longer a reason');
 
 # What remains of a primary that died between KILL and RESUME, or that paused in another site.
 $proxies->console('PAUSE other');

@@ -78,7 +78,7 @@ sub test_external_etcd
 	$cluster->is_soon(sub { $two->rest('/overview')->{json}{health}{dcs}{spare_votes} }, 1, 'all three servers are found');
 	$cluster->wait_for('both are in the failsafe key', sub { keys %{ $cluster->key_json('failsafe') // {} } == 2 });
 	$cluster->stop_etcd('etcd3');
-	$cluster->is_soon(sub { $two->rest('/overview'); verdict_of($two) }, 'degraded dcs_no_spare_vote dcs_server_down', 'one is down');
+	$cluster->is_soon(sub { $two->rest('/overview'); verdict_of($two) }, 'degraded dcs_server_down dcs_no_spare_vote', 'one is down');
 	$cluster->stop_etcd('etcd2');
 	$cluster->is_soon(sub { $two->rest('/overview'); verdict_of($two) =~ /^(\w+ dcs_unreachable failsafe_active)/ && $1 },
 		'degraded dcs_unreachable failsafe_active', 'in failsafe mode the cluster is not down');

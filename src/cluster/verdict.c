@@ -10,6 +10,7 @@
  */
 #include "cluster/verdict.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -92,8 +93,7 @@ find_synchronous(const json_t *status, Lsn *confirmed)
 	*confirmed = 0;
 	json_array_foreach(json_object_get(status, "replication"), i, sender)
 	{
-		if (strcmp(text_of(sender, "sync_state"), "sync") != 0 &&
-			strcmp(text_of(sender, "sync_state"), "quorum") != 0)
+		if (!verdict_sender_is_synchronous(sender))
 			continue;
 		is_found = true;
 		if (flushed_lsn(status, sender) > *confirmed)
@@ -118,6 +118,29 @@ verdict_commits_are_stuck(const json_t *before, const json_t *now)
 		   confirmed_before < cluster_json_get_lsn(json_object_get(before, "xlog"), "location");
 }
 
+/* The leader's key reports stuck commits sooner than two statuses do, but it may be outdated. */
+static bool
+key_reports_waiting_commits(const VerdictFacts *facts)
+{
+	const json_t *status = facts->leader->status;
+	const Member *key = facts->is_dcs_reachable && facts->view != NULL
+							? cluster_find_member(facts->view, facts->leader->name)
+							: NULL;
+	const json_t *sender;
+	size_t i;
+
+	if (key == NULL || !key->commits_wait)
+		return false;
+	json_array_foreach(json_object_get(status, "replication"), i, sender)
+	{
+		if (verdict_sender_is_synchronous(sender) &&
+			flushed_lsn(status, sender) <
+				cluster_json_get_lsn(json_object_get(status, "xlog"), "location"))
+			return true;
+	}
+	return false;
+}
+
 static bool
 commits_are_blocked(const VerdictFacts *facts)
 {
@@ -126,7 +149,7 @@ commits_are_blocked(const VerdictFacts *facts)
 	Lsn confirmed;
 
 	if (told != NULL)
-		return json_is_true(told) || facts->leader->is_stuck;
+		return json_is_true(told) || facts->leader->is_stuck || key_reports_waiting_commits(facts);
 	return facts->is_synchronous && facts->is_strict && !find_synchronous(status, &confirmed);
 }
 
@@ -233,10 +256,10 @@ judge_writes(Judgement *judgement)
 		verdict_add(judgement, SEVERITY_DEGRADED, "not_checked", name, "Try again in a moment.",
 					"leader \"%s\" has not been checked yet", name);
 	else if (leader->contact == LEADER_UNREACHABLE)
-		verdict_add(
-			judgement, SEVERITY_DOWN, "leader_unreachable", name,
-			"Check that node and the network. A failover can start when its lease has expired.",
-			"leader \"%s\" does not respond", name);
+		verdict_add(judgement, SEVERITY_DOWN, "leader_unreachable", name,
+					"Power on that node, or check the network. A failover can start when its lease "
+					"has expired.",
+					"leader \"%s\" does not respond", name);
 	else if (leader->contact == LEADER_PORT_ONLY || verdict_status_is_unknown(leader->status))
 		verdict_add(judgement, SEVERITY_DEGRADED, "leader_state_unknown", name,
 					"Check its supervisor, restapi.connect_address and the firewall.",
@@ -261,6 +284,32 @@ judge_writes(Judgement *judgement)
 }
 
 /* --- can the DCS lose another server? --- */
+
+/* The server is down, or does not vote. */
+static void
+report_server(Judgement *judgement, const DcsServer *server)
+{
+	const char *name = server->name + (server->name[0] == '[');
+	const char *end = strrchr(name, server->name[0] == '[' ? ']' : ':');
+	const char *hint = SEE_STORE;
+	char host[DCS_SERVER_NAME_MAX];
+
+	snprintf(host, sizeof(host), "%.*s", end != NULL ? (int) (end - name) : INT_MAX, name);
+	if (json_is_false(json_object_get(verdict_member_at(judgement, host), "is_up")))
+		hint = judgement->facts->has_built_in_dcs
+				   ? "It runs on the same node. If that is up, start patroni_store there."
+				   : "It runs on the same node. If that is up, start the DCS server there.";
+	else if (judgement->facts->has_built_in_dcs)
+		hint = "Power on that node, or start patroni_store there. On a new node, run: patroni_ctl "
+			   "node join";
+	if (server->state == DCS_SERVER_DOWN)
+		verdict_add(judgement, SEVERITY_DEGRADED, "dcs_server_down", NULL, hint,
+					"DCS server %s does not respond", server->name);
+	else
+		verdict_add(judgement, SEVERITY_DEGRADED, "dcs_server_not_voting", NULL, SEE_STORE,
+					"DCS server %s is joining or cannot reach the others", server->name);
+	verdict_set_node(judgement, host);
+}
 
 /* Returns how many more voters may fail, or -1 if that is not known or there is no quorum. */
 static int
@@ -293,20 +342,9 @@ judge_servers(Judgement *judgement)
 					"the DCS has only %d server%s, and cannot lose any", n_voters,
 					n_voters == 1 ? "" : "s");
 	for (int i = 0; i < servers->count; i++)
-	{
-		const DcsServer *server = &servers->items[i];
-
-		if (server->state == DCS_SERVER_DOWN)
-			verdict_add(
-				judgement, SEVERITY_DEGRADED, "dcs_server_down", NULL,
-				judgement->facts->has_built_in_dcs
-					? "Start patroni_store there, or on a new node run: patroni_ctl node join"
-					: SEE_STORE,
-				"DCS server %s does not respond", server->name);
-		else if (server->state < DCS_SERVER_UP && spare >= 0)
-			verdict_add(judgement, SEVERITY_DEGRADED, "dcs_server_not_voting", NULL, SEE_STORE,
-						"DCS server %s is joining or cannot reach the others", server->name);
-	}
+		if (servers->items[i].state == DCS_SERVER_DOWN ||
+			(servers->items[i].state < DCS_SERVER_UP && spare >= 0))
+			report_server(judgement, &servers->items[i]);
 	if (has_alarm)
 		verdict_add(judgement, SEVERITY_DEGRADED, "dcs_alarm", NULL,
 					"For the built-in DCS: patroni_ctl store repair. Otherwise: etcdctl alarm list",
@@ -449,10 +487,13 @@ report_down(Judgement *judgement, const char *name)
 	/* "forget" would leave its vote, but a Citus cluster has no node commands */
 	else if (judgement->facts->has_built_in_dcs && judgement->facts->groups == NULL)
 		snprintf(hint, sizeof(hint),
-				 "Start it. If its node is lost: patroni_ctl node replace %s NEW_ADDRESS", name);
+				 "Power on that node, or start its services. If it is lost: patroni_ctl node "
+				 "replace %s NEW_ADDRESS",
+				 name);
 	else
 		snprintf(hint, sizeof(hint),
-				 "Start it. If it was removed permanently: patroni_ctl forget %s %s",
+				 "Power on that node, or start its services. If it was removed permanently: "
+				 "patroni_ctl forget %s %s",
 				 judgement->cluster, name);
 	verdict_add(judgement, SEVERITY_DEGRADED, "member_down", name, hint, "member \"%s\" is down",
 				name);
@@ -513,10 +554,17 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 	const Member *member = cluster_find_member(facts->view, name);
 	bool is_leader = strcmp(name, facts->leader->name) == 0;
 	const char *state = member != NULL ? member_state_name(member->state) : "down";
+	bool is_unreachable =
+		facts->is_dcs_reachable && member != NULL && cluster_is_unreachable(facts->view, member);
 	bool is_up = false;
 	bool is_candidate = false;
 
-	if (!is_leader)
+	/* the concerns in the key of an unreachable member are outdated */
+	if (is_unreachable)
+		verdict_add(judgement, SEVERITY_DEGRADED, "member_unreachable", name,
+					"Power on that node, or check its supervisor and the network to its REST API.",
+					"member \"%s\" does not respond to the primary's heartbeats", name);
+	else if (!is_leader)
 		verdict_add_concerns(judgement, name);
 	if (facts->is_dcs_reachable && member != NULL && member->incomplete[0] != '\0')
 		report_incomplete(judgement, member, is_leader);
@@ -535,8 +583,8 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 					judgement->operations.notes[OPERATION_KEPT_STANDBY]);
 	else if (member == NULL)
 		report_down(judgement, name);
-	else if (is_leader && facts->leader->contact == LEADER_UNREACHABLE)
-		state = "unreachable";
+	else if (is_unreachable || (is_leader && facts->leader->contact == LEADER_UNREACHABLE))
+		state = MEMBER_UNREACHABLE_NAME;
 	else if (member->state == MEMBER_CREATING_REPLICA)
 		verdict_add(judgement, SEVERITY_DEGRADED, "member_not_running", name,
 					"Wait for the copy. Show its progress: patroni_ctl list",
@@ -690,18 +738,6 @@ judge_heartbeats(Judgement *judgement)
 					"heartbeat_timeout is not in effect: %s", why);
 }
 
-/* The clients of such a PgBouncer may not reach the primary. */
-static void
-judge_route(Judgement *judgement)
-{
-	const LeaderReport *leader = judgement->facts->leader;
-	const char *problem = text_of(json_object_get(leader->status, "patroni_bgw"), "route_problem");
-
-	if (judgement->writes == WRITES_ACCEPTED && problem[0] != '\0')
-		verdict_add(judgement, SEVERITY_DEGRADED, "pgbouncer_not_routed", leader->name, SEE_ITS_LOG,
-					"primary \"%s\" %s", leader->name, problem);
-}
-
 static void
 judge_archive(Judgement *judgement)
 {
@@ -829,10 +865,11 @@ verdict_of(const VerdictFacts *observed)
 	const VerdictFacts *facts = &confirmed;
 	Judgement judgement = { .facts = facts,
 							.reasons = { json_array(), json_array(), json_array() } };
-	json_t *reasons = judgement.reasons[SEVERITY_DOWN];
+	json_t *down = judgement.reasons[SEVERITY_DOWN];
 	json_t *degraded = judgement.reasons[SEVERITY_DEGRADED];
 	const char *verdict;
 	json_t *members;
+	json_t *reasons;
 	json_t *dcs;
 	json_t *document;
 
@@ -840,11 +877,12 @@ verdict_of(const VerdictFacts *observed)
 			 facts->groups != NULL ? "%s --group %d" : "%s", facts->scope, facts->own_group);
 	operations_read(&judgement.operations, facts->view, &facts->operation_keys);
 	judgement.writes = judge_writes(&judgement);
+	judgement.members = members = judge_members(&judgement);
 	dcs = judge_dcs(&judgement);
-	members = judge_members(&judgement);
+	verdict_judge_copies(&judgement);
 	judge_failover(&judgement);
 	judge_heartbeats(&judgement);
-	judge_route(&judgement);
+	verdict_judge_proxies(&judgement);
 	judge_archive(&judgement);
 	if (facts->backup != NULL && facts->is_dcs_reachable)
 		judgement.is_incomplete |=
@@ -853,10 +891,11 @@ verdict_of(const VerdictFacts *observed)
 	judge_groups(&judgement);
 	judge_certificates(&judgement);
 	judge_certainty(&judgement);
-	verdict = json_array_size(reasons) > 0	  ? "down"
+	verdict = json_array_size(down) > 0		  ? "down"
 			  : json_array_size(degraded) > 0 ? "degraded"
 											  : "healthy";
-	judgement.is_incomplete |= json_array_extend(reasons, degraded) != 0;
+	reasons = verdict_sorted_reasons(&judgement);
+	json_decref(down);
 	json_decref(degraded);
 	document = json_pack(
 		"{s:s, s:o, s:s, s:o, s:o, s:o, s:I, s:o, s:o, s:o}", "verdict", verdict, "summary",

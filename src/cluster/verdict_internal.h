@@ -40,6 +40,7 @@ typedef struct Judgement
 	bool is_incomplete; /* out of memory */
 	Operations operations;
 	Writes writes;
+	json_t *members; /* the field "members" of the document; NULL until they are judged */
 	int n_up;
 	int n_candidates;
 } Judgement;
@@ -53,6 +54,14 @@ typedef struct VerdictQuote
 extern void verdict_add(Judgement *judgement, Severity severity, const char *code,
 						const char *member, const char *hint, const char *format, ...)
 	PRINTF_LIKE(6, 7);
+extern void verdict_set_node(Judgement *judgement, const char *host);
+extern const json_t *verdict_member_at(const Judgement *judgement, const char *host);
+extern json_t *verdict_sorted_reasons(Judgement *judgement);
+
+/* verdict_writes.c */
+extern bool verdict_sender_is_synchronous(const json_t *sender);
+extern void verdict_judge_copies(Judgement *judgement);
+extern void verdict_judge_proxies(Judgement *judgement);
 
 /* verdict_concerns.c */
 extern bool verdict_has_fatal_concern(const Judgement *judgement, const char *name);

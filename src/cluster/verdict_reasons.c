@@ -1,15 +1,21 @@
 /*-------------------------------------------------------------------------
  *
  * verdict_reasons.c
- *      The lists of reasons and notes of the health verdict.
+ *      The lists of reasons and notes of the health verdict, and their order.
+ *
+ * One fault usually has several reasons.  Within each severity, causes that concern the whole
+ * cluster come first, then the reasons of each node, and then their effects on the cluster.  A
+ * node's group begins with the reasons of its member, in the order in which they were added.
  *-------------------------------------------------------------------------
  */
 #include "cluster/verdict_internal.h"
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "cluster/cluster_internal.h"
+#include "cluster/text.h"
 #include "cluster/verdict_sites.h"
 
 /*
@@ -36,4 +42,129 @@ verdict_add(Judgement *judgement, Severity severity, const char *code, const cha
 					  "member", cluster_json_text_or_null(member), "message",
 					  cluster_json_text(message), "hint", cluster_json_text(hint))) != 0)
 		judgement->is_incomplete = true;
+}
+
+/*
+ * The element of judgement->members that runs on this host, borrowed.  NULL if there is none, or
+ * more than one.
+ */
+const json_t *
+verdict_member_at(const Judgement *judgement, const char *host)
+{
+	const json_t *found = NULL;
+	const json_t *member;
+	size_t i;
+
+	json_array_foreach(judgement->members, i, member)
+	{
+		if (strcmp(text_of(member, "host"), host) != 0)
+			continue;
+		if (found != NULL)
+			return NULL;
+		found = member;
+	}
+	return found;
+}
+
+/* Assign the reason that was last added with SEVERITY_DEGRADED to the node with this address. */
+void
+verdict_set_node(Judgement *judgement, const char *host)
+{
+	json_t *reasons = judgement->reasons[SEVERITY_DEGRADED];
+	const json_t *member = verdict_member_at(judgement, host);
+
+	judgement->is_incomplete |=
+		json_object_set_new(json_array_get(reasons, json_array_size(reasons) - 1), "node",
+							cluster_json_text(member != NULL ? text_of(member, "name") : host)) !=
+		0;
+}
+
+static bool
+is_cluster_cause(const json_t *reason)
+{
+	static const char *const codes[] = { "no_leader", "voters_awaited", "dcs_unreachable",
+										 "operation", NULL };
+
+	return word_index(codes, text_of(reason, "code")) >= 0;
+}
+
+/* Does the reason concern the node's member, and not its DCS server or a proxy? */
+static bool
+is_of_member(const json_t *reason)
+{
+	return text_of(reason, "member")[0] != '\0' && json_object_get(reason, "node") == NULL;
+}
+
+/* "" for a reason of the whole cluster. */
+static const char *
+node_of(const json_t *reason)
+{
+	return text_of(reason, json_object_get(reason, "node") != NULL ? "node" : "member");
+}
+
+/* The reason is copied, because the summary of the backups shares some. */
+static void
+append(Judgement *judgement, json_t *sorted, json_t *reason)
+{
+	json_t *copy = json_copy(reason);
+
+	judgement->is_incomplete |=
+		json_object_set_new(copy, "node", cluster_json_text_or_null(node_of(reason))) != 0;
+	judgement->is_incomplete |= json_array_append_new(sorted, copy) != 0;
+}
+
+static void
+append_node(Judgement *judgement, json_t *sorted, const json_t *reasons, const char *node)
+{
+	json_t *reason;
+	size_t i;
+
+	for (int pass = 0; pass < 2; pass++)
+		json_array_foreach(reasons, i, reason)
+		{
+			if (strcmp(node_of(reason), node) == 0 && is_of_member(reason) == (pass == 0))
+				append(judgement, sorted, reason);
+		}
+}
+
+/* "nodes" is an object whose keys are the nodes in their order; those of "reasons" are added. */
+static void
+append_severity(Judgement *judgement, json_t *sorted, const json_t *reasons, json_t *nodes)
+{
+	const char *node;
+	json_t *reason;
+	size_t i;
+
+	json_array_foreach(reasons, i, reason)
+	{
+		if (is_cluster_cause(reason))
+			append(judgement, sorted, reason);
+		else if (node_of(reason)[0] != '\0')
+			judgement->is_incomplete |= json_object_set(nodes, node_of(reason), json_null()) != 0;
+	}
+	json_object_foreach(nodes, node, reason)
+	{
+		append_node(judgement, sorted, reasons, node);
+	}
+	json_array_foreach(reasons, i, reason)
+	{
+		if (!is_cluster_cause(reason) && node_of(reason)[0] == '\0')
+			append(judgement, sorted, reason);
+	}
+}
+
+/*
+ * All reasons except the notes, in the order of the document, and each with the field "node".
+ * Returns a new array.  Sets is_incomplete when out of memory.
+ */
+json_t *
+verdict_sorted_reasons(Judgement *judgement)
+{
+	json_t *sorted = json_array();
+	json_t *nodes = json_pack("{}");
+
+	append_severity(judgement, sorted, judgement->reasons[SEVERITY_DOWN], nodes);
+	append_severity(judgement, sorted, judgement->reasons[SEVERITY_DEGRADED], nodes);
+	json_decref(nodes);
+	return sorted;
 }

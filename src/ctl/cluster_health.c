@@ -353,17 +353,26 @@ cluster_health_line(const json_t *health, char line[HEALTH_LINE_MAX])
 				 (int) number_of(health, "members_expected"));
 }
 
-/* Print the reasons of the verdict, with their hints, to standard error.  NULL is fine. */
+/*
+ * Print the reasons of the verdict, with their hints, to standard error.  Further reasons of a node
+ * are indented below its first.  NULL is fine.
+ */
 void
 cluster_health_print_reasons(const json_t *health)
 {
+	const char *previous = "";
 	const json_t *reason;
 	size_t i;
 
 	fflush(stdout);
 	json_array_foreach(json_object_get(health, "reasons"), i, reason)
 	{
-		fprintf(stderr, "  - %s\n    %s\n", text_of(reason, "message"), text_of(reason, "hint"));
+		const char *node = text_of(reason, "node");
+		const char *indent = node[0] != '\0' && strcmp(node, previous) == 0 ? "    " : "  ";
+
+		fprintf(stderr, "%s- %s\n%s  %s\n", indent, text_of(reason, "message"), indent,
+				text_of(reason, "hint"));
+		previous = node;
 	}
 }
 

@@ -33,11 +33,12 @@ let overview;	// the last response
 let members = [];
 let receivedAt = 0;	// by Date.now(), which also advances while the computer sleeps
 
-/* A reason of the verdict.  Its hint, which may end with a command, is left out if the previous reason has the same. */
-function reasonItem({ severity, message, hint }, i, reasons) {
+/* A reason of the verdict.  Its hint, which may end with a command, is left out if the previous reason has the same.
+   Further reasons of a node are indented below its first. */
+function reasonItem({ severity, node, message, hint }, i, reasons) {
 	const [, advice, command] = /^(.*?)((?<=: )patroni_ctl .*)?$/s.exec(hint && hint !== reasons[i - 1]?.hint ? hint : '');
 
-	return element('li', {}, state(SEVERITIES[severity], `${capitalized(message)}.`), ' ', advice, command && element('code', {}, command));
+	return element('li', { class: node && node === reasons[i - 1]?.node && 'same-node' }, state(SEVERITIES[severity], `${capitalized(message)}.`), ' ', advice, command && element('code', {}, command));
 }
 
 function showVerdict(verdict, summary, reasons) {

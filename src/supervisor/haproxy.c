@@ -6,7 +6,7 @@
  * An exchange lists the servers of the backend, and then sends the commands of
  * haproxy_plan.c.  Nothing waits for it.  It only anticipates HAProxy's health
  * checks, so news is sent twice and then dropped, whether it arrived or not.
- * At other times each member only lists the servers, for "patroni_ctl check".
+ * At other times each member only lists the servers, for "patroni_ctl check" and the verdict.
  *-------------------------------------------------------------------------
  */
 #include "supervisor/haproxy.h"
@@ -26,6 +26,9 @@
 #define CHECK_MS  10000
 #define RETRY_MS  2000
 
+/* The health verdict reports an instance that has not responded for so long, unlike a restart. */
+#define LASTING_MS 5000
+
 typedef struct Instance
 {
 	HaProxies *all;
@@ -34,8 +37,9 @@ typedef struct Instance
 	HaProxyCall *call; /* NULL: no exchange is in progress */
 	HaProxyNews news;
 	bool is_repetition;
-	int64_t due_ms; /* of the next exchange */
-	Error problem;	/* of the last exchange; an empty message if there was none */
+	int64_t due_ms;				  /* of the next exchange */
+	Error problem;				  /* of the last exchange; an empty message if there was none */
+	int64_t unreachable_since_ms; /* 0 if it responded to the last request for its servers */
 } Instance;
 
 struct HaProxies
@@ -75,6 +79,13 @@ end_exchange(Instance *instance, Error *error)
 }
 
 static void
+note_unreachable(Instance *instance)
+{
+	if (instance->unreachable_since_ms == 0)
+		instance->unreachable_since_ms = clock_now_ms();
+}
+
+static void
 fail_exchange(Instance *instance, const char *problem)
 {
 	Error error;
@@ -102,7 +113,10 @@ send_commands(Instance *instance, const char *commands, HaProxyDone done)
 	if (!uses_tls || request.tls != NULL)
 		instance->call = haproxy_call(instance->all->supervisor->base, &request, &error);
 	if (instance->call == NULL)
+	{
+		note_unreachable(instance);
 		end_exchange(instance, &error);
+	}
 }
 
 /* HaProxyDone: a command that succeeds prints an empty line. */
@@ -147,9 +161,11 @@ servers_were_listed(void *context, char *response, const char *problem)
 	instance->call = NULL;
 	if (problem != NULL)
 	{
+		note_unreachable(instance);
 		fail_exchange(instance, problem);
 		return;
 	}
+	instance->unreachable_since_ms = 0;
 	if (instance->news == HAPROXY_PRIMARY && !participants_accepts_writes(supervisor))
 		instance->news = HAPROXY_NO_NEWS;
 	error_clear(&error);
@@ -288,6 +304,20 @@ haproxies_add_problems(const HaProxies *all, json_t *problems)
 {
 	for (int i = 0; i < all->n_instances; i++)
 		participants_add_problem(problems, &all->instances[i].problem);
+}
+
+/* Call participants_add_failed() for each instance that is unreachable.  "all" may be NULL. */
+void
+haproxies_add_failed(const HaProxies *all, json_t *proxies)
+{
+	for (int i = 0; all != NULL && i < all->n_instances; i++)
+	{
+		const Instance *instance = &all->instances[i];
+
+		if (instance->unreachable_since_ms != 0 &&
+			clock_now_ms() - instance->unreachable_since_ms >= LASTING_MS)
+			participants_add_failed(proxies, "haproxy", instance->where.host, &instance->problem);
+	}
 }
 
 /* The settings may have changed; the next turn applies them.  NULL is allowed. */

@@ -19,6 +19,7 @@ extern HaProxies *haproxies_create(struct Supervisor *supervisor);
 extern void haproxies_free(HaProxies *all);
 extern void haproxies_configure(HaProxies *all);
 extern void haproxies_add_problems(const HaProxies *all, json_t *problems);
+extern void haproxies_add_failed(const HaProxies *all, json_t *proxies);
 
 /* The functions of a Participant (participants.c). */
 extern bool haproxies_before_stop(struct Supervisor *supervisor);

@@ -159,6 +159,15 @@ participants_add_problem(json_t *problems, const Error *problem)
 												  cluster_json_text(problem->hint)));
 }
 
+/* Append an element for RestStatus.failed_proxies.  The texts are copied. */
+void
+participants_add_failed(json_t *proxies, const char *type, const char *host, const Error *problem)
+{
+	json_array_append_new(proxies, json_pack("{s:s, s:o, s:o}", "type", type, "host",
+											 cluster_json_text(host), "problem",
+											 cluster_json_text(problem->message)));
+}
+
 /* Is this member the leader, with a primary that accepts writes and is not about to be stopped? */
 bool
 participants_accepts_writes(const Supervisor *supervisor)

@@ -755,6 +755,12 @@ routes_add_problems(const Routes *all, json_t *problems)
 	}
 }
 
+static bool
+has_lasting_problem(const Route *route)
+{
+	return route->failing_since_ms != 0 && clock_now_ms() - route->failing_since_ms >= LASTING_MS;
+}
+
 /* Why this primary has failed for LASTING_MS to point a PgBouncer at itself, borrowed; or NULL. */
 const char *
 routes_lasting_problem(const Routes *all)
@@ -763,10 +769,24 @@ routes_lasting_problem(const Routes *all)
 	{
 		const Route *route = &all->routes[i];
 
-		if (route->failing_since_ms != 0 && clock_now_ms() - route->failing_since_ms >= LASTING_MS)
+		if (has_lasting_problem(route))
 			return route->problem.message;
 	}
 	return NULL;
+}
+
+/* Call participants_add_failed() for each PgBouncer with such a problem.  "all" may be NULL. */
+void
+routes_add_failed(const Routes *all, json_t *proxies)
+{
+	for (int i = 0; all != NULL && i < all->n_routes; i++)
+	{
+		const Route *route = &all->routes[i];
+
+		if (has_lasting_problem(route))
+			participants_add_failed(proxies, "pgbouncer", route->databases[0].where.host,
+									&route->problem);
+	}
 }
 
 /* The settings may have changed; the next turn applies them.  NULL is allowed. */

@@ -31,12 +31,16 @@ status_answer(void *context, const Asker *asker, bool is_fresh)
 		.health = survey_verdict(supervisor->survey),
 		.previous_settings = restart_fallback_names(),
 		.route_problem = routes_lasting_problem(supervisor->routes),
+		.failed_proxies = json_array(),
 		.certificate_problem = tls_certificate_problem(rest_tls(supervisor->rest)),
 		.certificate_expiry_s = tls_expiry_s(rest_tls(supervisor->rest)),
 	};
 
+	haproxies_add_failed(supervisor->haproxies, status.failed_proxies);
+	routes_add_failed(supervisor->routes, status.failed_proxies);
 	rest_status(&status, &supervisor->end, is_fresh);
 	((RestDone) asker->done)(asker->arg, &status);
+	json_decref(status.failed_proxies);
 }
 
 static void

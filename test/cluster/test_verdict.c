@@ -227,6 +227,93 @@ test_last_error_is_quoted(void **state)
 	assert_null(strstr(reason_field(0, "message"), "last error"));
 }
 
+#define LEADER_KEY(more) "{\"state\":\"running\",\"role\":\"primary\"," more "}"
+
+static void
+test_unreachable_member(void **state)
+{
+	(void) state;
+	put("members/a", LEADER_KEY("\"unreachable\":[\"c\"]"));
+	put("members/c", STANDBY(",\"concerns\":{\"disk_low\":\"x\"}"));
+	assert_judged("degraded accepted: member_unreachable");
+	assert_int_equal(number_of(health, "members_up"), 2);
+	put("members/c", "{\"state\":\"restarting\"}");
+	assert_judged("degraded accepted: member_not_running");
+	put("members/a", LEADER_KEY("\"unreachable\":[\"b\",\"c\"]"));
+	assert_judged("degraded accepted: member_unreachable member_not_running no_candidate");
+
+	/* only the leader's list counts */
+	put("members/a", LEADER_WITH(""));
+	put("members/c", STANDBY(",\"unreachable\":[\"b\"]"));
+	assert_judged("healthy accepted:");
+}
+
+static void
+test_single_copy(void **state)
+{
+	(void) state;
+	leader_says(PRIMARY(SENDER("pg_basebackup", "async"), ""));
+	assert_judged("degraded accepted: not_replicating not_replicating single_copy no_candidate");
+	leader_says(PRIMARY(SENDER("external", "sync"), ""));
+	assert_judged("degraded accepted: not_replicating not_replicating no_candidate");
+	leader_says(PRIMARY(BOTH, ""));
+	put("members/a", LEADER_KEY("\"unreachable\":[\"b\",\"c\"]"));
+	assert_judged(
+		"degraded accepted: member_unreachable member_unreachable single_copy no_candidate");
+	leader_says(PRIMARY("", ""));
+	put("members/b", NULL);
+	put("members/c", NULL);
+	facts.roster = NULL;
+	assert_judged("degraded accepted: no_candidate");
+}
+
+#define CONFIRMED(lsn) \
+	PRIMARY(SENDER("b", "sync") "," SENDER("c", "async"), \
+			",\"xlog\":{\"location\":1000},\"patroni_bgw\":{\"commits_blocked\":false,\"standby_" \
+			"lsns\":{\"b\":" #lsn "}}")
+
+static void
+test_key_reports_waiting_commits(void **state)
+{
+	(void) state;
+	leader_says(CONFIRMED(990));
+	assert_judged("healthy accepted:");
+	put("members/a", LEADER_KEY("\"commits_wait\":true"));
+	assert_judged("down refused: commits_blocked");
+	leader_says(CONFIRMED(1000));
+	assert_judged("healthy accepted:");
+}
+
+static void
+test_proxies(void **state)
+{
+	(void) state;
+	leader_says(PRIMARY(BOTH, ",\"patroni_bgw\":{\"route_problem\":\"x\",\"failed_proxies\":["
+							  "{\"type\":\"haproxy\",\"host\":\"lb1\",\"problem\":\"x\"},"
+							  "{\"type\":\"pgbouncer\",\"host\":\"lb2\",\"problem\":\"x\"}]}"));
+	assert_judged("degraded accepted: haproxy_unreachable pgbouncer_not_routed");
+	assert_string_equal(reason_field(0, "node"), "lb1");
+	assert_non_null(strstr(reason_field(1, "hint"), "PgBouncer runs on lb2"));
+}
+
+static void
+test_reasons_are_grouped_by_node(void **state)
+{
+	(void) state;
+	facts.roster = "{\"c\":{\"host\":\"fd00::3\"}}";
+	put("members/a", LEADER_WITH("\"disk_low\":\"x\""));
+	put("members/c", NULL);
+	put("members/d", "{\"state\":\"stopped\"}");
+	servers.items[0] = (DcsServer){ "[fd00::3]:2379", DCS_SERVER_DOWN, true, false };
+	assert_judged("degraded accepted: disk_low member_down dcs_server_down member_not_running "
+				  "dcs_no_spare_vote");
+	assert_string_equal(reason_field(2, "node"), "c");
+	assert_non_null(text_after(reason_field(1, "hint"), "Power on"));
+	assert_null(strstr(reason_field(2, "hint"), "node join"));
+	leader_says(PRIMARY(BOTH, ",\"hang\":\"its disk\""));
+	assert_non_null(text_after(judged(), "down refused: leader_stalled disk_low member_down "));
+}
+
 static void
 test_strict_mode_under_patroni(void **state)
 {
@@ -235,7 +322,7 @@ test_strict_mode_under_patroni(void **state)
 	put("sync", "{\"leader\":\"a\",\"sync_standby\":null}");
 	assert_judged("down refused: commits_blocked no_candidate");
 	facts.is_strict = false;
-	assert_judged("degraded accepted: no_candidate");
+	assert_judged("degraded accepted: single_copy no_candidate");
 	facts.is_strict = true;
 	put("sync", "{\"leader\":\"a\",\"sync_standby\":\"b\"}");
 	leader_says("{\"state\":\"running\",\"role\":\"master\",\"replication\":[" SENDER(
@@ -289,13 +376,13 @@ test_dcs_servers(void **state)
 {
 	(void) state;
 	servers.items[0].state = DCS_SERVER_DOWN;
-	assert_judged("degraded accepted: dcs_no_spare_vote dcs_server_down");
+	assert_judged("degraded accepted: dcs_server_down dcs_no_spare_vote");
 	servers.count = 5;
 	assert_judged("degraded accepted: dcs_server_down");
 	assert_int_equal(number_of(json_object_get(health, "dcs"), "spare_votes"), 1);
 	servers.count = 3;
 	servers.items[1].state = DCS_SERVER_NO_LEADER;
-	assert_judged("degraded accepted: dcs_no_quorum dcs_server_down");
+	assert_judged("degraded accepted: dcs_server_down dcs_no_quorum");
 	servers.items[0].state = DCS_SERVER_LEADER;
 	servers.items[1] = (DcsServer){ "h:2379", DCS_SERVER_LEARNER, false, false };
 	assert_judged("degraded accepted: dcs_server_not_voting (dcs_not_redundant)");
@@ -492,6 +579,11 @@ main(void)
 		TEST(test_incomplete_data_and_archive),
 		TEST(test_concerns),
 		TEST(test_last_error_is_quoted),
+		TEST(test_unreachable_member),
+		TEST(test_single_copy),
+		TEST(test_key_reports_waiting_commits),
+		TEST(test_proxies),
+		TEST(test_reasons_are_grouped_by_node),
 		TEST(test_strict_mode_under_patroni),
 		TEST(test_stuck_commits),
 		TEST(test_without_dcs),

@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "cluster/cluster_internal.h"
+#include "cluster/concerns.h"
 #include "cluster/text.h"
 #include "config/config_internal.h"
 #include "config/node_list.h"
@@ -300,6 +301,16 @@ cluster_can_change(const json_t *list, const NodeFacts *facts, Error *error)
 	return true;
 }
 
+/* A member reports such a concern, for example low space, while it works. */
+static bool
+is_mild_concern(const json_t *reason)
+{
+	for (Concern concern = 0; concern < CONCERN_COUNT; concern++)
+		if (strcmp(text_of(reason, "code"), concern_kinds[concern].code) == 0)
+			return concern_kinds[concern].weight == CONCERN_IS_REASON;
+	return false;
+}
+
 static bool
 is_streaming(const NodeFacts *facts, const char *name)
 {
@@ -308,7 +319,7 @@ is_streaming(const NodeFacts *facts, const char *name)
 
 	json_array_foreach(json_object_get(facts->health, "reasons"), i, reason)
 	{
-		if (strcmp(text_of(reason, "member"), name) == 0)
+		if (strcmp(text_of(reason, "member"), name) == 0 && !is_mild_concern(reason))
 			return false;
 	}
 	return true;

@@ -1,0 +1,111 @@
+/*-------------------------------------------------------------------------
+ *
+ * verdict_writes.c
+ *      The reasons of the health verdict that concern a primary that accepts writes: its commits
+ *      have no second copy, or its clients cannot reach it through a proxy.
+ *-------------------------------------------------------------------------
+ */
+#include "cluster/verdict_internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cluster/application_name.h"
+#include "cluster/text.h"
+
+/* Is this element of "replication" in a primary's status a synchronous or a quorum standby? */
+bool
+verdict_sender_is_synchronous(const json_t *sender)
+{
+	return strcmp(text_of(sender, "sync_state"), "sync") == 0 ||
+		   strcmp(text_of(sender, "sync_state"), "quorum") == 0;
+}
+
+/* A base backup or a logical consumer is no copy.  The members of another site are not known. */
+static bool
+is_standby(const VerdictFacts *facts, const json_t *sender)
+{
+	const Member *member;
+
+	if (strcmp(text_of(sender, "state"), "startup") == 0)
+		return false;
+	if (verdict_sender_is_synchronous(sender) || facts->sites != NULL)
+		return true;
+	member = application_name_member(facts->view, text_of(sender, "application_name"));
+	return member != NULL && !cluster_is_unreachable(facts->view, member);
+}
+
+/*
+ * Add the reason "single_copy" if it applies.  It is left out for a cluster of one member, which
+ * always has "no_candidate".  Call this after the members have been judged.
+ */
+void
+verdict_judge_copies(Judgement *judgement)
+{
+	const VerdictFacts *facts = judgement->facts;
+	bool has_standby = false;
+	bool has_synchronous = false;
+	const json_t *sender;
+	size_t i;
+
+	if (judgement->writes != WRITES_ACCEPTED || json_array_size(judgement->members) < 2)
+		return;
+	json_array_foreach(json_object_get(facts->leader->status, "replication"), i, sender)
+	{
+		has_standby |= !facts->is_dcs_reachable || is_standby(facts, sender);
+		has_synchronous |= verdict_sender_is_synchronous(sender);
+	}
+	if (!has_standby)
+		verdict_add(judgement, SEVERITY_DEGRADED, "single_copy", NULL,
+					"Start or reconnect a standby. Until then, the loss of the primary's disk "
+					"loses these commits.",
+					"acknowledged commits have only one copy: no standby streams from \"%s\"",
+					facts->leader->name);
+	else if (facts->is_synchronous && !has_synchronous)
+		verdict_add(judgement, SEVERITY_DEGRADED, "single_copy", NULL,
+					"Show why no standby is synchronous: TABLE patroni.synchronous",
+					"acknowledged commits may have only one copy: \"%s\" has no synchronous "
+					"standby",
+					facts->leader->name);
+}
+
+/* "host" is that of the proxy, the path of its socket, or "" if the primary does not report it. */
+static void
+report_proxy(Judgement *judgement, bool is_haproxy, const char *host, const char *problem)
+{
+	const char *leader = judgement->facts->leader->name;
+	bool is_remote = host[0] != '\0' && host[0] != '/';
+	char hint[VERDICT_TEXT_MAX];
+
+	snprintf(hint, sizeof(hint), "Check that %s runs on %s, and read its log there.",
+			 is_haproxy ? "HAProxy" : "PgBouncer",
+			 is_remote		   ? host
+			 : host[0] == '\0' ? "its host"
+							   : "the primary's node");
+	verdict_add(judgement, SEVERITY_DEGRADED,
+				is_haproxy ? "haproxy_unreachable" : "pgbouncer_not_routed", leader, hint,
+				"primary \"%s\" %s", leader, problem);
+	if (is_remote)
+		verdict_set_node(judgement, host);
+}
+
+/* Add a reason for each proxy whose clients may not reach the primary. */
+void
+verdict_judge_proxies(Judgement *judgement)
+{
+	const json_t *ours = json_object_get(judgement->facts->leader->status, "patroni_bgw");
+	const json_t *proxies = json_object_get(ours, "failed_proxies");
+	const json_t *proxy;
+	size_t i;
+
+	if (judgement->writes != WRITES_ACCEPTED)
+		return;
+	json_array_foreach(proxies, i, proxy)
+	{
+		report_proxy(judgement, strcmp(text_of(proxy, "type"), "haproxy") == 0,
+					 text_of(proxy, "host"), text_of(proxy, "problem"));
+	}
+	/* versions up to 1.3 report only this */
+	if (proxies == NULL && text_of(ours, "route_problem")[0] != '\0')
+		report_proxy(judgement, false, "", text_of(ours, "route_problem"));
+}
