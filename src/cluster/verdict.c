@@ -19,6 +19,7 @@
 #include "cluster/application_name.h"
 #include "cluster/apply_delay.h"
 #include "cluster/cluster_internal.h"
+#include "cluster/concerns.h"
 #include "cluster/roster.h"
 #include "cluster/text.h"
 #include "cluster/verdict_internal.h"
@@ -443,7 +444,8 @@ judge_standby(Judgement *judgement, const Member *member)
 	const VerdictFacts *facts = judgement->facts;
 	bool has_source = judgement->writes == WRITES_ACCEPTED || judgement->writes == WRITES_READ_ONLY;
 
-	if (member->hang[0] != '\0' && !verdict_has_fatal_concern(judgement, member->name))
+	if (member->hang[0] != '\0' && !verdict_has_fatal_concern(judgement, member->name) &&
+		!concerns_have(member->concerns_json, CONCERN_COMMAND_FAILS))
 		verdict_add(judgement, SEVERITY_DEGRADED, "member_stalled", member->name, SEE_ITS_LOG,
 					"PostgreSQL on member \"%s\" is stalled: %s", member->name, member->hang);
 	if (strcmp(member->progress, PROGRESS_APPLY_DELAY) == 0 && !is_replicating(judgement, member))

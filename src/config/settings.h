@@ -237,7 +237,7 @@ typedef struct Settings
 	int64_t		health_disk_timeout_ms;		/* likewise */
 	int64_t health_command_timeout_ms;
 	int64_t health_window_ms;
-	int health_max_crashes; /* 0 = crashes cause no failover */
+	int health_max_crashes;		/* 0 = crashes cause no failover */
 	int disk_wal_limit_percent; /* 0 = no limit */
 	int disk_low_percent;
 	bool disk_prefers_writes;

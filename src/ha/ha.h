@@ -245,8 +245,8 @@ typedef struct HaPostgres
 	char		pending_restart_reason[HA_TEXT_MAX];	/* JSON or "" */
 	char		hang[HA_HANG_MAX];	/* it hangs: what was measured; "" = it does not, as far as known */
 	bool		has_bad_watchdog;	/* it is required and cannot be used */
-	char concerns[CONCERNS_MAX]; /* JSON, see cluster/concerns.h; "" = none */
-	bool is_full_of_kept_wal; /* its WAL volume is full of WAL that it must not discard */
+	char concerns[CONCERNS_MAX];	/* JSON, see cluster/concerns.h; "" = none */
+	bool is_full_of_kept_wal;		/* its WAL volume is full of WAL that it must not discard */
 	ArchiveState archive;
 	HaArchiveReplay archive_replay;
 	uint32_t archived_timeline; /* the highest one in the backup repository; 0 = unknown */
