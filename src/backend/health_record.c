@@ -94,6 +94,20 @@ record_client_failure(LeaseHealth *health, const ErrorData *error)
 		lease_failures_add(&health->rejected, clock_now_ms(), "pg_hba.conf does not admit them");
 }
 
+static void
+record_postmaster_failure(LeaseHealth *health, const ErrorData *error)
+{
+	if (begins_with(error, "could not fork new process") ||
+		begins_with(error, "could not accept new connection"))
+	{
+		record_host_failure(health, error, false);
+		lease_failures_add(&health->rejected, clock_now_ms(), error->message);
+	}
+	else if (begins_with(error, "could not fork worker") ||
+			 begins_with(error, "could not fork background worker"))
+		record_host_failure(health, error, true);
+}
+
 /* Could this message explain why the server does not run, stream or archive? */
 static bool
 is_server_error(const ErrorData *error)
@@ -122,12 +136,7 @@ record_message(ErrorData *error)
 		atomic_store(&health->error_ms, clock_now_ms());
 	}
 	else if (!IsUnderPostmaster)
-	{
-		if (begins_with(error, "could not fork") || begins_with(error, "could not accept new"))
-			record_host_failure(health, error,
-								begins_with(error, "could not fork worker") ||
-									begins_with(error, "could not fork background worker"));
-	}
+		record_postmaster_failure(health, error);
 	else if (error->elevel < ERROR || has_started)
 		return;
 	else if (MyProcPort != NULL)

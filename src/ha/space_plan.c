@@ -28,6 +28,17 @@ larger(int64_t a, int64_t b)
 	return a > b ? a : b;
 }
 
+/* Invariant (2), unless the WAL beyond wal_keep_size would not fit then. */
+static int64_t
+lowest_limit(const SpaceFacts *facts, int64_t reserve, int64_t room)
+{
+	int64_t worthwhile = larger(reserve, LIMIT_MIN_SEGMENTS * facts->segment_bytes);
+	int64_t fitting = (room - facts->keep_bytes) / 2;
+
+	return facts->keep_bytes +
+		   (fitting >= facts->segment_bytes && fitting < worthwhile ? fitting : worthwhile);
+}
+
 /* Compute the plan.  A full volume stays so until one more segment fits. */
 SpacePlan
 space_plan(const SpaceFacts *facts)
@@ -44,9 +55,8 @@ space_plan(const SpaceFacts *facts)
 	plan.is_full = facts->has_reserve && facts->free_bytes + facts->spare_bytes <
 											 plan.full_bytes + (facts->was_full ? segment : 0);
 	if (facts->limit_percent > 0)
-		plan.limit_bytes =
-			larger(room / 300 * facts->limit_percent * (facts->is_standby ? 2 : 3),
-				   facts->keep_bytes + larger(reserve, LIMIT_MIN_SEGMENTS * segment));
+		plan.limit_bytes = larger(room / 300 * facts->limit_percent * (facts->is_standby ? 2 : 3),
+								  lowest_limit(facts, reserve, room));
 	return plan;
 }
 

@@ -130,9 +130,8 @@ remove_wal(const SpaceFacts *facts, const SpacePlan *plan, const WalHolders *hol
 	XLogRecPtr redo = GetRedoRecPtr();
 	XLogRecPtr kept = holders->end - Min(holders->end, (XLogRecPtr) facts->keep_bytes);
 	XLogSegNo needed = Min(kept, holders->oldest) / wal_segment_size;
-	int64 removable =
-		needed > files.oldest ? (int64) (needed - files.oldest) * wal_segment_size : 0;
-	bool helps = removable > (plan->is_full ? 0 : plan->limit_bytes / 2);
+	int64 used_bytes = (int64) (holders->end - holders->on_disk);
+	bool helps = needed > files.oldest && (plan->is_full || used_bytes > plan->limit_bytes);
 
 	if (now_ms < checkpoint_ms + (facts->is_standby ? RESTARTPOINT_MS : CHECKPOINT_MS))
 		return;

@@ -67,6 +67,16 @@ other_files_do_not_cost_a_small_backlog(void **state)
 }
 
 static void
+large_wal_keep_size_leaves_a_limit_that_fits(void **state)
+{
+	SpaceFacts facts = volume(2560 * MB, 150 * MB, 144 * MB);
+
+	(void) state;
+	facts.keep_bytes = 128 * MB;
+	assert_in_range(space_plan(&facts).limit_bytes, 144 * MB, 166 * MB);
+}
+
+static void
 full_volume_needs_another_segment_to_recover(void **state)
 {
 	SpaceFacts facts = volume(100 * GB, 280 * MB, GB);
@@ -103,6 +113,7 @@ main(void)
 		cmocka_unit_test(limit_is_reached_before_the_volume_is_full),
 		cmocka_unit_test(volume_that_is_mostly_data_still_retains_wal),
 		cmocka_unit_test(other_files_do_not_cost_a_small_backlog),
+		cmocka_unit_test(large_wal_keep_size_leaves_a_limit_that_fits),
 		cmocka_unit_test(full_volume_needs_another_segment_to_recover),
 		cmocka_unit_test(only_the_operator_gives_up_the_archive_and_own_slots),
 	};
