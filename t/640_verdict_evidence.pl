@@ -9,7 +9,7 @@ use PatroniCluster;
 use Test::More;
 
 my $timeout_ms = 4000;
-my $cluster = PatroniCluster->new('evidence', dcs => { LONG_LEASE, heartbeat_timeout => $timeout_ms });
+my $cluster = PatroniCluster->new('evidence', dcs => { LONG_LEASE, ttl => 600, heartbeat_timeout => $timeout_ms });
 
 sub reasons_on
 {

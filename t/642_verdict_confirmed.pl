@@ -7,7 +7,9 @@ use warnings;
 use PatroniCluster;
 use Test::More;
 
-my $cluster = PatroniCluster->new('confirmed', members => 2, dcs => {LONG_LEASE});
+# a replication connection that ends would also make the observer ask
+my $cluster = PatroniCluster->new('confirmed', members => 2, dcs => { LONG_LEASE, ttl => 3000 },
+	parameters => { wal_sender_timeout => 0, wal_receiver_timeout => 0 });
 my ($primary, $observer) = $cluster->nodes;
 
 # /overview would make the observer ask more often.
@@ -26,12 +28,13 @@ sub wait_until_calm
 
 $cluster->start;
 $cluster->settle;
-$cluster->edit_config({ ttl => 3000, loop_wait => 900 });
+$cluster->edit_config({ loop_wait => 900 });
 $_->wait_for_sql(q{SELECT patroni.config() ->> 'loop_wait' = '900'}) for $cluster->nodes;
 
 wait_until_calm();
 $primary->freeze('all');
-$cluster->is_soon(\&verdict_in_sql, 'degraded', 'a frozen leader is noticed');
+$cluster->is_soon(sub { ($observer->try_sql(q{SELECT code FROM patroni.health_reason WHERE severity <> 'note'}))[1] },
+	'leader_state_unknown', 'a frozen leader is noticed');
 $primary->thaw;
 $cluster->is_soon(sub { $observer->rest('/overview'); verdict_in_sql() }, 'healthy', 'and so is its return');
 
