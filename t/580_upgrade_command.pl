@@ -53,6 +53,16 @@ like($up->ctl(qw(upgrade --force --to 98)), qr/^1 (?=.*prepared transactions: op
 	'the problems of all members are listed');
 $leader->sql("COMMIT PREPARED 'open'");
 
+# pg_upgrade refuses this type.  The prefix puts the text of a full disk into the log of its server.
+$leader->sql($_) for 'CREATE TABLE refused (name regproc)', "ALTER SYSTEM SET log_line_prefix = 'No space left on device '";
+my $said = $up->ctl(qw(upgrade check --to), $to);
+my ($list) = $said =~ m{(/\S+/tables_using_reg\.txt)};
+
+like($said, qr/^1 .*Error: The upgrade check failed/s, 'a failed check is not called a failed upgrade');
+ok($list && -s $list, 'the file that pg_upgrade names exists');
+like($said, qr/pg_upgrade_server\.log reports "No space left on device"/, 'a full disk is quoted from its log');
+$leader->sql($_) for 'DROP TABLE refused', 'ALTER SYSTEM RESET log_line_prefix';
+
 my $inodes = inodes();
 my $writer = $up->{proxies}->pgbouncer_writer('app', interval_ms => 50);
 my $pgbench = $cluster->run_beside('pgbench', [ qw(pgbench -n -c 2 -R 20 -T 3000),
@@ -75,8 +85,12 @@ my $report = $up->ctl('check');
 like($report, qr/the upgrade is in progress/, 'the verdict says so');
 unlike($report, qr/patroni_ctl (?:reinit|failover|resume)/, 'and suggests nothing that would disturb it');
 kill 'CONT', @agent;
-like($up->ctl(qw(upgrade --to), $to), qr/^0 .*already in progress.*Success: the cluster runs PostgreSQL $to.*ALTER EXTENSION hstore UPDATE/s,
+$said = $up->ctl(qw(upgrade --to), $to);
+like($said, qr/^0 .*already in progress.*Success: the cluster runs PostgreSQL $to.*ALTER EXTENSION hstore UPDATE/s,
 	'the command follows the upgrade, and lists the extensions to update');
+is(join('', $said =~ /^(  (?!waiting).*\n)/mg), (PatroniCluster::slurp('docs/major-upgrade.md') =~ /```text\n(.*?)Success/s)[0],
+	'it prints each phase of the manual once');
+unlike($said, qr/options .* differ/, 'and no warning about its options');
 is($up->wait_until_healthy, $leader, 'the primary is the same');
 is($up->running_versions, "$to $to $to", 'all members have the new version');
 is(inodes(), $inodes, 'and their own files');

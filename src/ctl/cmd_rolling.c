@@ -18,6 +18,7 @@
 #include "command/rolling.h"
 #include "ctl/admit.h"
 #include "ctl/agent.h"
+#include "ctl/upgrade/upgrade_report.h"
 
 #define POLL_US		 250000
 #define WRITE_TRIES	 10	   /* the supervisors write the same key */
@@ -28,6 +29,7 @@
 typedef struct Printed
 {
 	size_t n_steps;
+	size_t n_phases; /* of a major upgrade */
 	char message[2 * HA_TEXT_MAX];
 } Printed;
 
@@ -113,6 +115,23 @@ begin(Ctl *ctl, RollingRequest *request)
 	return CTL_EXIT_ERROR;
 }
 
+static bool
+is_upgrade(const json_t *record)
+{
+	return strcmp(text_of(record, "operation"), "upgrade") == 0;
+}
+
+static void
+print_phases(const json_t *record, Printed *printed)
+{
+	for (const char *message; (message = upgrade_next_message(record, &printed->n_phases)) != NULL;)
+	{
+		if (strcmp(message, printed->message) != 0)
+			printf("  %s\n", message);
+		snprintf(printed->message, sizeof(printed->message), "%s", message);
+	}
+}
+
 static void
 print_progress(const json_t *record, Printed *printed)
 {
@@ -120,6 +139,8 @@ print_progress(const json_t *record, Printed *printed)
 	const char *message = text_of(record, "message");
 	const json_t *step;
 
+	if (is_upgrade(record))
+		print_phases(record, printed);
 	for (; (step = json_array_get(steps, printed->n_steps)) != NULL &&
 		   strcmp(text_of(step, "state"), "done") == 0;
 		 printed->n_steps++)
@@ -168,6 +189,8 @@ report_end(const json_t *record)
 		printf("Success: %s\n", text_of(record, "message"));
 		return CTL_EXIT_OK;
 	}
+	if (is_upgrade(record))
+		return upgrade_report_failure(record);
 	if (strcmp(text_of(record, "state"), "canceled") == 0)
 		return ctl_fail("The %s was canceled", name);
 	return ctl_fail("The %s failed: %s", name, text_of(record, "message"));

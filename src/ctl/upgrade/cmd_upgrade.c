@@ -30,6 +30,19 @@ typedef struct Request
 	json_t *fields;	  /* of the new record */
 } Request;
 
+/* The options whose values are in the record as they were given. */
+static const struct
+{
+	int option;
+	const char *name;
+	const char *field;
+} text_options[] = {
+	{ OPTION_KEEP, "--keep", "keep" },
+	{ OPTION_BIN_DIR, "--bin-dir", "bin_dir" },
+	{ OPTION_ARCHIVE_COMMAND, "--archive-command", "archive_command" },
+	{ OPTION_RESTORE_COMMAND, "--restore-command", "restore_command" },
+};
+
 static bool
 is_action(const Request *request, const char *action)
 {
@@ -265,6 +278,63 @@ is_reversible(const json_t *record)
 	return false;
 }
 
+/* Does the running operation have other options than this command? */
+static bool
+has_other_options(const Request *request)
+{
+	const Ctl *ctl = request->ctl;
+	const json_t *record = request->running;
+
+	if (ctl->values[OPTION_TIMEOUT] != NULL &&
+		number_of(request->fields, "step_timeout_ms") != number_of(record, "step_timeout_ms"))
+		return true;
+	if (is_action(request, "back"))
+		return ctl->values[OPTION_KEEP] != NULL &&
+			   strcmp(ctl->values[OPTION_KEEP], text_of(record, "leader")) != 0;
+	if (is_action(request, "finish"))
+		return false;
+	for (size_t i = 0; i < sizeof(text_options) / sizeof(text_options[0]); i++)
+	{
+		const char *value = ctl->values[text_options[i].option];
+
+		if (strcmp(value != NULL ? value : "", text_of(record, text_options[i].field)) != 0)
+			return true;
+	}
+	return strtol(ctl->values[OPTION_TO_VERSION], NULL, 10) != number_of(record, "to") ||
+		   ctl->flags[OPTION_ACCEPT_SLOT_LOSS] !=
+			   json_is_true(json_object_get(record, "accept_slot_loss"));
+}
+
+static void
+print_in_progress(const Request *request)
+{
+	const json_t *record = request->running;
+
+	puts("This operation is already in progress.");
+	if (!has_other_options(request))
+		return;
+	fputs("Warning: The options of this command differ and are ignored. In effect:", stdout);
+	if (number_of(record, "to") != 0)
+		printf(" --to %d", (int) number_of(record, "to"));
+	if (is_action(request, "back"))
+		printf(" --keep '%s'", text_of(record, "leader"));
+	for (size_t i = 0; i < sizeof(text_options) / sizeof(text_options[0]); i++)
+		if (text_of(record, text_options[i].field)[0] != '\0')
+			printf(" %s '%s'", text_options[i].name, text_of(record, text_options[i].field));
+	if (json_is_true(json_object_get(record, "accept_slot_loss")))
+		fputs(" --accept-slot-loss", stdout);
+	printf(" --timeout %d\n", (int) (number_of(record, "step_timeout_ms") / 1000));
+	if (is_reversible(record))
+		puts("To change them, run \"patroni_ctl upgrade --cancel\" and repeat the command.");
+	fflush(stdout);
+}
+
+static bool
+is_in_progress(const Request *request)
+{
+	return is_action(request, text_of(request->running, "action"));
+}
+
 static bool
 begin(const Request *request)
 {
@@ -279,8 +349,11 @@ begin(const Request *request)
 						  "Wait for the end, and see \"patroni_ctl upgrade back\".");
 		return operation_cancel(ctl) == CTL_EXIT_OK;
 	}
-	if (is_action(request, text_of(request->running, "action")))
-		return puts("This operation is already in progress.") >= 0;
+	if (is_in_progress(request))
+	{
+		print_in_progress(request);
+		return true;
+	}
 	if (request->running != NULL &&
 		!(is_action(request, "back") && committed_upgrade(request) != NULL))
 		return refuse("another upgrade command is in progress",
@@ -349,9 +422,10 @@ run(Request *request, int64_t timeout_s)
 								(json_int_t) timeout_s * 1000, "reports", "config_patch");
 	if (!begin(request))
 		status = CTL_EXIT_ERROR;
-	else if (request->ctl->flags[OPTION_CANCEL] || request->ctl->flags[OPTION_NO_WAIT])
+	else if (request->ctl->flags[OPTION_CANCEL] ||
+			 (request->ctl->flags[OPTION_NO_WAIT] && !is_in_progress(request)))
 		puts("The members have been asked to do so.");
-	else
+	else if (!request->ctl->flags[OPTION_NO_WAIT])
 	{
 		puts("The members continue if this command is interrupted.");
 		status = operation_follow(request->ctl, &last);

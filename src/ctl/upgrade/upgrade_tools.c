@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -28,6 +29,7 @@
 #define POLL_MS		 5
 #define JOBS_MAX	 8
 #define OUTPUT_SHOWN 700 /* bytes from the end of a failed program's output */
+#define LOG_READ_MAX (64 << 20)
 
 /* Format a text that lives until the end of the step.  Exits if out of memory. */
 const char *
@@ -164,14 +166,49 @@ upgrade_server_options(Upgrade *up, const UpgradeSide *side)
 						up->work_dir, up->work_dir, upgrade_isolation_options(up, side));
 }
 
+/* pg_upgrade's own output often omits a full disk.  Add it to the error if one of its logs has it. */
+static void
+mention_full_disk(Upgrade *up, const char *reports)
+{
+	const char *full = upgrade_text(up, "%s", strerror(ENOSPC));
+	glob_t logs = { 0 };
+
+	(void) glob(upgrade_text(up, "%s/*/log/*.log", reports), 0, NULL, &logs);
+	for (size_t i = 0; i < logs.gl_pathc && strstr(up->error.message, full) == NULL; i++)
+	{
+		char *text = file_read(logs.gl_pathv[i], LOG_READ_MAX, NULL);
+
+		if (text != NULL && strstr(text, full) != NULL)
+			error_wrap(&up->error, "%s reports \"%s\"", strrchr(logs.gl_pathv[i], '/') + 1, full);
+		free(text);
+	}
+	globfree(&logs);
+}
+
+static void
+replace_in_error(Upgrade *up, const char *from, const char *to)
+{
+	const char *rest = up->error.message;
+	const char *done = "";
+
+	for (const char *at; (at = strstr(rest, from)) != NULL; rest = at + strlen(from))
+		done = upgrade_text(up, "%s%.*s%s", done, (int) (at - rest), rest, to);
+	error_set(&up->error, "%s", upgrade_text(up, "%s%s", done, rest));
+}
+
 /* The reports of a failed pg_upgrade would be removed with the new data directory. */
 static void
 keep_reports(Upgrade *up)
 {
+	const char *reports = upgrade_text(up, "%s/pg_upgrade_output.d", up->new.data_dir);
 	const char *kept =
 		upgrade_text(up, "%s.pg_upgrade-%s", up->old.data_dir, text_of(up->plan, "id"));
+	bool is_kept = rename(reports, kept) == 0;
 
-	if (rename(upgrade_text(up, "%s/pg_upgrade_output.d", up->new.data_dir), kept) == 0)
+	if (is_kept)
+		replace_in_error(up, reports, kept);
+	mention_full_disk(up, is_kept ? kept : reports);
+	if (is_kept)
 		error_wrap(&up->error, "see the files in \"%s\"", kept);
 }
 

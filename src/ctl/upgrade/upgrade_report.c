@@ -1,0 +1,76 @@
+/*-------------------------------------------------------------------------
+ *
+ * upgrade_report.c
+ *      What patroni_ctl prints about the record of a major upgrade.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/upgrade/upgrade_report.h"
+
+#include <string.h>
+
+#include "cluster/text.h"
+#include "ctl/upgrade/upgrade.h"
+
+static bool
+has_action(const json_t *record, const char *action)
+{
+	return strcmp(text_of(record, "action"), action) == 0;
+}
+
+/*
+ * The message of the next phase that has begun after the first *n_seen, which is advanced; NULL if
+ * there is none.  A phase can be too short for a client to see it as the current one.
+ */
+const char *
+upgrade_next_message(const json_t *record, size_t *n_seen)
+{
+	size_t position = 0;
+	const char *name;
+	json_t *began;
+
+	json_object_foreach(json_object_get(record, "began_ms"), name, began)
+	{
+		if (position++ < *n_seen)
+			continue;
+		*n_seen = position;
+		/* "back" inherits this entry when it replaces a running upgrade */
+		if (has_action(record, "back") && strcmp(name, "pause") == 0)
+			continue;
+		for (const UpgradePhase *phase = upgrade_phases; phase->name != NULL; phase++)
+			if (strcmp(phase->name, name) == 0)
+				return phase->message;
+	}
+	return NULL;
+}
+
+static const char *
+action_name(const json_t *record)
+{
+	if (has_action(record, "check"))
+		return "upgrade check";
+	if (has_action(record, "back"))
+		return "rollback";
+	return has_action(record, "finish") ? "cleanup after the upgrade" : "major upgrade";
+}
+
+/* Print why the operation has failed, or that it was canceled.  Returns the exit code. */
+int
+upgrade_report_failure(const json_t *record)
+{
+	const char *name = action_name(record);
+	const char *message = text_of(record, "message");
+	bool is_back = has_action(record, "back");
+
+	if (strcmp(text_of(record, "state"), "canceled") == 0)
+		return ctl_fail("The %s was canceled", name);
+	if (number_of(json_object_get(record, "began_ms"), is_back ? "back-adopt" : "adopt") == 0)
+		return ctl_fail("The %s failed: %s", name, message);
+	(void) ctl_fail("The %s is committed, but a later step failed: %s", name, message);
+	fprintf(stderr,
+			"Hint: %sFix the problem, for example by freeing disk space. A standby that was left "
+			"behind then rejoins automatically; \"patroni_ctl list\" shows it.\n",
+			is_back ? ""
+					: "Do not run \"patroni_ctl upgrade back\" for this: it discards all writes "
+					  "since the upgrade. ");
+	return CTL_EXIT_ERROR;
+}
