@@ -156,6 +156,11 @@ limit_wal(Worker *worker, const SpaceFacts *facts, const SpacePlan *plan, XLogRe
 
 	wal_holders_limit(worker, &holders, now_ms);
 	atomic_store(&health->retained_bytes, (int64) (end - holders.oldest));
+
+	/* while that WAL is being archived and removed, a failover would still discard the rest */
+	if (plan->is_full && atomic_load(&health->keeps_wal) != 0 &&
+		(int64) (end - holders.on_disk) > facts->keep_bytes + 2 * facts->segment_bytes)
+		holders.keeps_wal = true;
 	atomic_store(&health->keeps_wal, holders.keeps_wal && !facts->is_standby);
 	lease_text_write(&health->holder, holders.name);
 	if (is_tight)
