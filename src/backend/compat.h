@@ -165,7 +165,7 @@ compat_shutdown_timeout(void)
 /* 16: why a slot was given up has a name; before, WAL was the only reason. */
 #if PG_VERSION_NUM >= 160000
 #define COMPAT_SLOT_IS_LOST(slot)		((slot)->data.invalidated != RS_INVAL_NONE)
-#define COMPAT_SLOT_SET_LOST(slot) ((slot)->data.invalidated = RS_INVAL_WAL_REMOVED)
+#define COMPAT_SLOT_SET_LOST(slot)		((slot)->data.invalidated = RS_INVAL_WAL_REMOVED)
 #else
 #define COMPAT_SLOT_SET_LOST(slot) ((slot)->data.invalidated_at = (slot)->data.restart_lsn)
 #define COMPAT_SLOT_IS_LOST(slot) \

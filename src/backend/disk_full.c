@@ -8,6 +8,8 @@
  * begins, because it writes WAL whether or not it commits.  worker/wal_limit.c sets the flag.
  *-------------------------------------------------------------------------
  */
+#include "postgres.h"
+
 #include "backend/disk_full.h"
 
 #include "access/xlog.h"

@@ -75,8 +75,8 @@ static bool
 has_parts(const Step *step)
 {
 	static const char *const maps[] = {
-		"postgresql", "slots", "permanent_slots", "permanent_replication_slots", "health", "disk",
-		NULL,
+		"postgresql", "slots", "permanent_slots", "permanent_replication_slots", "health",
+		"disk",		  NULL,
 	};
 
 	if (step->above != NULL)

@@ -30,7 +30,7 @@ typedef struct Sample
 	const char *server_part; /* not NULL replaces the sections "bootstrap" and "postgresql" */
 	bool is_synchronous;
 	bool prefers_writes; /* disk.prefer_writes */
-	int major; /* of PostgreSQL */
+	int major;			 /* of PostgreSQL */
 
 	/* Each of these can be NULL. */
 	const char *data_dir;

@@ -32,8 +32,8 @@ struct DataWatch
 {
 	ProcessTable *processes;
 	LeasePage *page;
-	DataGaps *gaps; /* shared with the child */
-	pid_t child;	/* 0 = none */
+	DataGaps *gaps;	 /* shared with the child */
+	pid_t child;	 /* 0 = none */
 	Volumes volumes; /* while there is no child */
 	pid_t postmaster;
 	int64_t not_before_ms;

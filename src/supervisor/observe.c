@@ -19,8 +19,11 @@
 SelfFacts
 observe_self_facts(const Supervisor *supervisor)
 {
-	return (SelfFacts){ clock_now_ms(), &supervisor->page->health, host_settings(supervisor->host),
-						host_view(supervisor->host), &supervisor->health,
+	return (SelfFacts){ clock_now_ms(),
+						&supervisor->page->health,
+						host_settings(supervisor->host),
+						host_view(supervisor->host),
+						&supervisor->health,
 						host_store_is_reachable(supervisor->host) };
 }
 

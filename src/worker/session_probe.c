@@ -8,6 +8,8 @@
  * backend/health_record.c has the process, and records its outcome.
  *-------------------------------------------------------------------------
  */
+#include "postgres.h"
+
 #include "worker/session_probe.h"
 
 #include "miscadmin.h"

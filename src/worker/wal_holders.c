@@ -8,6 +8,8 @@
  * that removes the WAL saves the slot first.  The HA loop then creates the slots of members again.
  *-------------------------------------------------------------------------
  */
+#include "postgres.h"
+
 #include "worker/wal_holders.h"
 
 #include <signal.h>

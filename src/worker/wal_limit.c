@@ -8,6 +8,8 @@
  * page, for the backends (backend/disk_full.c), the reserve (supervisor/volumes.c) and the verdict.
  *-------------------------------------------------------------------------
  */
+#include "postgres.h"
+
 #include "worker/wal_limit.h"
 
 #include <sys/statvfs.h>

@@ -739,7 +739,8 @@ print_choices(const Setup *setup)
 													   : "none; see patroni_ctl backup enable");
 	if (!setup->ctl->flags[OPTION_EXISTING])
 		puts("    Full disk: writes continue; WAL for a failing archive or a stalled slot is\n"
-			 "              discarded first. To keep it: edit-config --set disk.prefer_writes=false");
+			 "              discarded first. To keep it: edit-config --set "
+			 "disk.prefer_writes=false");
 	json_array_foreach(setup->answers.nodes, i, value)
 	{
 		printf("    Member:   %s on %s", text_of(value, "name"), text_of(value, "host"));
