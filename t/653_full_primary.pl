@@ -8,7 +8,7 @@ use PatroniCluster;
 use SmallDisks;
 use Test::More;
 
-my $cluster = SmallDisks::start('kept', disk => { prefer_writes => JSON::PP::false });
+my $cluster = SmallDisks::start('kept', disk => { prefer_writes => JSON::PP::false }, health => { window => 1 });
 my $leader = $cluster->settle;
 my ($standby) = $cluster->standbys;
 my $first = $leader->sql('SELECT pg_walfile_name(pg_current_wal_insert_lsn())');
@@ -18,6 +18,7 @@ SmallDisks::stop_archive($cluster);
 
 # This may be too fast for the worker, in which case the server crashes once.
 isnt(SmallDisks::write_wal($leader, 100), '', 'the WAL does not fit');
+$leader->wait_for_sql('SELECT true');
 like($leader->wait_for_finding('disk_full'), qr/retained for archiving/, 'the verdict names the cause');
 is($leader->findings->{verdict}, 'down', '... and is "down"');
 like($leader->findings->{wal_kept}, qr/prefer_writes/, '... and names the setting');

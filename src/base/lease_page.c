@@ -181,13 +181,13 @@ failed:
 bool
 lease_page_restore(const char *page_name, LeasePage *page, int *fd, Error *error)
 {
-	LeasePage *fresh;
-	LeasePage *old;
+	LeasePage *fresh = NULL;
+	LeasePage *old = NULL;
 	int fresh_fd;
 
-	if (!map_page_unlocked(*fd, page_name, &old, error))
+	if (!map_page_unlocked(*fd, page_name, &old, error) || old == NULL)
 		return false;
-	if (!lease_page_create(page_name, &fresh, &fresh_fd, error))
+	if (!lease_page_create(page_name, &fresh, &fresh_fd, error) || fresh == NULL)
 	{
 		lease_page_close(old);
 		return false;

@@ -145,7 +145,7 @@ typedef struct Member
 	char	   *tags_json;						/* owned; NULL = no tags */
 	char	   *pending_restart_reason_json;	/* owned; NULL = absent */
 	char	   *scheduled_restart_json;			/* owned; NULL = absent */
-	char *concerns_json; /* owned; ours, see concerns.h; NULL = none */
+	char *concerns_json;						/* owned; ours, see concerns.h; NULL = none */
 	char *unreachable_json; /* owned; ours, see cluster_is_unreachable(); NULL = none */
 	bool commits_wait;		/* ours: a primary whose standbys have stopped confirming WAL */
 } Member;

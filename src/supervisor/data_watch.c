@@ -11,7 +11,6 @@
  */
 #include "supervisor/data_watch.h"
 
-#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -72,7 +71,7 @@ child_main(const DataWatch *watch, const char *data_directory, pid_t supervisor)
 			was_complete = watch->gaps->unreadable[0] == '\0';
 		}
 		if (was_complete || !is_complete)
-			(void) poll(NULL, 0, CHECK_MS);
+			volumes_sleep(&volumes, &watch->page->health, CHECK_MS);
 	}
 }
 

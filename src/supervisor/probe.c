@@ -48,7 +48,7 @@
 #define PAUSE_MIN_MS		200
 #define PAUSE_MAX_MS		5000
 #define DISK_PAUSES			10		/* of the budget between two operations */
-#define CONNECT_PAUSES 5
+#define CONNECT_PAUSES		5
 #define CONNECT_TRIES		3		/* that fit into the budget */
 #define CONNECT_TRY_MIN_MS	500
 #define BACKLOG_PAUSE_MS	100		/* when the socket's queue is full */

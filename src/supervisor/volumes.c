@@ -13,14 +13,16 @@
 
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "postgres/postgres_files.h"
 
-#define SAMPLE_MS	 30000
-#define TREND_MIN_MS 3000
+#define SAMPLE_MS		30000
+#define TREND_MIN_MS	3000
+#define RESERVE_LOOK_MS 20
 
 /* The reserve is allocated when less than this many times its size is free. */
 #define SHORT_RESERVES 16
@@ -76,6 +78,13 @@ volumes_measure(Volumes *volumes, LeaseHealth *health, const char *data_director
 	record(&health->data_volume, &volumes->data, &data, data.f_fsid == wal.f_fsid ? held_bytes : 0);
 }
 
+/* The postmaster clears "is_running" after a crash, before it begins recovery. */
+static bool
+is_needed(const LeaseHealth *health)
+{
+	return atomic_load(&health->is_full) != 0 || atomic_load(&health->is_running) == 0;
+}
+
 static void
 release(Volumes *volumes, LeaseHealth *health)
 {
@@ -91,7 +100,7 @@ release(Volumes *volumes, LeaseHealth *health)
 void
 volumes_keep_reserve(Volumes *volumes, LeaseHealth *health, const char *data_directory)
 {
-	int64_t wanted = atomic_load(&health->is_full) != 0 ? 0 : atomic_load(&health->reserve_bytes);
+	int64_t wanted = is_needed(health) ? 0 : atomic_load(&health->reserve_bytes);
 	int64_t free_bytes = atomic_load(&health->wal_volume.free_bytes);
 	char path[PATH_MAX];
 
@@ -112,4 +121,18 @@ volumes_keep_reserve(Volumes *volumes, LeaseHealth *health, const char *data_dir
 	atomic_store(&health->held_bytes, wanted);
 	if (fallocate(volumes->reserve_fd, 0, 0, wanted) != 0)
 		release(volumes, health);
+}
+
+/* Sleep for so many ms, and release the reserve meanwhile as soon as the server needs it. */
+void
+volumes_sleep(Volumes *volumes, LeaseHealth *health, int ms)
+{
+	for (; ms > 0 && volumes->has_reserve; ms -= RESERVE_LOOK_MS)
+	{
+		(void) poll(NULL, 0, RESERVE_LOOK_MS);
+		if (is_needed(health))
+			release(volumes, health);
+	}
+	if (ms > 0)
+		(void) poll(NULL, 0, ms);
 }

@@ -29,5 +29,6 @@ typedef struct Volumes
 
 extern void volumes_measure(Volumes *volumes, LeaseHealth *health, const char *data_directory);
 extern void volumes_keep_reserve(Volumes *volumes, LeaseHealth *health, const char *data_directory);
+extern void volumes_sleep(Volumes *volumes, LeaseHealth *health, int ms);
 
 #endif /* PATRONI_SUPERVISOR_VOLUMES_H */

@@ -158,7 +158,8 @@ discard(Worker *worker, const WalHolders *holders, const Holder *holder, WalHold
 
 /*
  * Release each holder that exceeds the limit and may be discarded, and describe the oldest of the
- * rest.  One that needs nothing before the last checkpoint retains no WAL.  May raise an ERROR.
+ * rest.  A slot that needs nothing before the last checkpoint is left alone: it retains no WAL yet,
+ * and a new one would begin there too.  May raise an ERROR.
  */
 void
 wal_holders_limit(Worker *worker, WalHolders *holders, int64 now_ms)
@@ -186,7 +187,8 @@ wal_holders_limit(Worker *worker, WalHolders *holders, int64 now_ms)
 
 			if (!space_may_discard(kind, prefers_writes))
 				holders->keeps_wal = true;
-			else if (lsn / wal_segment_size < redo / wal_segment_size &&
+			else if ((is_for_archive(&list[i]) ||
+					  lsn / wal_segment_size < redo / wal_segment_size) &&
 					 discard(worker, holders, &list[i], kind, now_ms))
 				continue;
 		}

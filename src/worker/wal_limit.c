@@ -99,7 +99,7 @@ gather_facts(const Worker *worker, XLogRecPtr end, SpaceFacts *facts)
 	return true;
 }
 
-/* A server that starts on a full volume rejects writes from the beginning. */
+/* There is no delay if the server starts on a full volume, or if WAL is known to fill it. */
 static void
 set_full(LeaseHealth *health, const SpacePlan *plan, bool is_running, int64 now_ms)
 {
@@ -110,7 +110,8 @@ set_full(LeaseHealth *health, const SpacePlan *plan, bool is_running, int64 now_
 		short_ms = 0;
 	else if (short_ms == 0)
 		short_ms = now_ms;
-	is_full = plan->is_full && (was_full || !is_running || now_ms >= short_ms + FULL_AFTER_MS);
+	is_full = plan->is_full && (was_full || !is_running || atomic_load(&health->keeps_wal) != 0 ||
+								now_ms >= short_ms + FULL_AFTER_MS);
 	atomic_store(&health->is_full, is_full);
 	if (is_full && !was_full)
 		ereport(WARNING, (errcode(ERRCODE_DISK_FULL), errmsg("the WAL volume is full"),
@@ -137,9 +138,8 @@ remove_wal(const SpaceFacts *facts, const SpacePlan *plan, const WalHolders *hol
 
 	if (now_ms < checkpoint_ms + (facts->is_standby ? RESTARTPOINT_MS : CHECKPOINT_MS))
 		return;
-	if (facts->is_standby ? !helps
-						  : !(helps && needed > checkpoint_segment) &&
-								(int64) (holders->end - redo) <= plan->limit_bytes / 2)
+	if (!(helps && (facts->is_standby || needed > checkpoint_segment)) &&
+		(int64) (holders->end - redo) <= plan->limit_bytes / 2)
 		return;
 	checkpoint_ms = now_ms;
 	checkpoint_segment = facts->is_standby ? 0 : needed;
