@@ -229,7 +229,8 @@ has_successor(const Check *check)
 {
 	const SelfFacts *facts = check->facts;
 
-	if (facts->view == NULL || !facts->is_dcs_reachable || facts->settings->is_paused)
+	if (facts->view == NULL || !facts->is_dcs_reachable || facts->settings->is_paused ||
+		!check->postgres->is_observed)
 		return false;
 	for (int i = 0; i < check->postgres->n_senders; i++)
 	{
@@ -264,6 +265,7 @@ judge_fault(Check *check, LeaseFault fault, Severity severity)
 	bool has_leader = facts->view != NULL && facts->view->has_leader;
 	bool is_leader = has_leader && cluster_is_leader(facts->view, facts->settings->name);
 	bool is_unfit = check->is_standby && severity >= FAULT_CONFIRMED;
+	bool was_unfit;
 
 	if (severity == FAULT_ABSENT || check->is_standby)
 		atomic_store(is_inherited, 0);
@@ -272,10 +274,15 @@ judge_fault(Check *check, LeaseFault fault, Severity severity)
 	if (check->is_primary && severity == FAULT_SERIOUS)
 		is_unfit = judge_primary(check, fault);
 
+	/* the view may still name this member just after it has released the leader lock */
+	was_unfit = is_recent(check, atomic_load(replaced_ms), facts->settings->ttl_ms);
 	if (check->is_primary && is_leader)
-		atomic_store(replaced_ms, is_unfit ? facts->now_ms : 0);
+	{
+		if (is_unfit || !was_unfit)
+			atomic_store(replaced_ms, is_unfit ? facts->now_ms : 0);
+	}
 	else if (!has_leader)
-		is_unfit |= is_recent(check, atomic_load(replaced_ms), facts->settings->ttl_ms);
+		is_unfit |= was_unfit;
 	else if (!is_leader &&
 			 is_recent(check, atomic_load(replaced_ms), facts->settings->health_window_ms))
 		add(check, faults[fault].replaced, "was replaced as the primary: %s", faults[fault].text);

@@ -44,6 +44,7 @@ set_up(void **state)
 						   .health_max_crashes = 3,
 						   .disk_low_percent = 10 };
 	postgres.server = HA_SERVER_RUNNING;
+	postgres.is_observed = true;
 	facts = (SelfFacts){ 60 * MINUTE, &health, &settings, &view, &watch, true };
 	sender = (HaSender){ .application_name = "b", .is_streaming = true };
 	postgres.senders = &sender;
@@ -107,6 +108,10 @@ crashes_as_a_standby_do_not_count_after_a_promotion(void **state)
 	assert_false(crash_after(1000));
 	assert_true(crash_after(1000));
 
+	/* a new worker has an outdated view, and the standby has left already */
+	sender.is_streaming = false;
+	assert_false(check_after(100));
+
 	/* the server must be able to start, and then lets the others go first */
 	view.has_leader = false;
 	postgres.server = HA_SERVER_STOPPED;
@@ -134,6 +139,9 @@ primary_that_works_waits_for_a_successor(void **state)
 	members[1].tags.nofailover = true;
 	assert_false(check_after(1000));
 	members[1].tags.nofailover = false;
+	postgres.is_observed = false; /* the walsenders are those from before the crash */
+	assert_false(check_after(1000));
+	postgres.is_observed = true;
 	assert_true(check_after(1000));
 }
 
