@@ -589,7 +589,8 @@ metrics_document(const RestFacts *facts)
 	add_synchronous(&page, facts);
 	add_failsafe(&page, facts);
 	add_slots(&page, facts);
-	add_space(&page, &status->page->health);
+	if (status->page != NULL)
+		add_space(&page, &status->page->health);
 	if (status->certificate_expiry_s != 0)
 		add(&page, "patroni_certificate_expiry_timestamp_seconds", "gauge",
 			"Epoch seconds at which the certificate of the REST API expires.", "%" PRId64,
