@@ -64,7 +64,9 @@ judge_missing_wal(const RejoinEvidence *evidence)
 		return verdict(
 			REJOIN_UNKNOWN,
 			"the source has removed WAL that this cluster needs; run patroni_ctl site-rebuild");
-	if (evidence->has_archive && evidence->stalled_ms < REJOIN_ARCHIVE_WAIT_MS)
+	if (evidence->has_archive &&
+		evidence->stalled_ms <
+			(evidence->is_before_gap ? REJOIN_GAP_WAIT_MS : REJOIN_ARCHIVE_WAIT_MS))
 		return verdict(REJOIN_UNKNOWN, "waiting for the archive to supply WAL that it needs");
 	return verdict(REJOIN_CLONE, "the WAL that it needs is no longer available");
 }

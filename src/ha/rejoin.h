@@ -13,6 +13,9 @@
 /* How long a standby waits for the archive to supply WAL that its upstream has removed. */
 #define REJOIN_ARCHIVE_WAIT_MS 300000
 
+/* The same if the archive is known to have a gap ahead, which another member may yet fill. */
+#define REJOIN_GAP_WAIT_MS 30000
+
 /* After this many failed starts in a row, a copy that never became consistent is replaced. */
 #define REJOIN_FAILED_STARTS 4
 
@@ -37,6 +40,7 @@ typedef struct RejoinEvidence
 	int n_failed_starts;	 /* in a row, during the recovery of that copy */
 	int n_rewinds;			 /* from this leader, since this member last was a primary */
 	bool has_archive;		 /* restore_command is set */
+	bool is_before_gap;		 /* the leader reports a gap in the archive after the replay position */
 	int64_t stalled_ms;		 /* time since replay last advanced */
 	bool follows_upstream;	 /* primary_conninfo names the member that it should name */
 	bool is_standby_leader;	 /* there is no member to clone */

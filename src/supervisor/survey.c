@@ -7,10 +7,9 @@
  * built-in DCS.  An external DCS may serve many clusters, and is asked less often.
  * The intervals are shorter after a change, and while /overview is being read.
  *
- * "healthy" must not last for more than 5 s after writes have stopped.  A primary that sends
- * heartbeats reports stalls and waiting commits in its key, and stops sending them when its fence
- * closes.  So a healthy verdict needs a heartbeat or a request every CONFIRM_MS, and the response
- * within RESPONSE_MS.  While heartbeats arrive, that takes no further requests.
+ * "healthy" must not last for more than 5 s after writes have stopped.  So a healthy verdict needs
+ * a request every CONFIRM_MS, and the response within RESPONSE_MS.  A heartbeat is no substitute:
+ * on a slow network they arrive although the acknowledgments are too late to open the fence.
  *
  * The REST API and the worker, and through it patroni.status(), all show the verdict
  * that is computed here.  No HA decision depends on it.
@@ -48,7 +47,7 @@
 #define HURRIED_EVERY_MS 1000
 #define HURRY_FOR_MS	 3000
 #define RESPONSE_MS		 2000
-#define CONFIRM_MS		 2000
+#define CONFIRM_MS		 1500
 #define EXTERNAL_TTLS	 3
 
 /* A busy leader may not know its state once; only so many such responses in a row count. */
@@ -274,11 +273,9 @@ ask_servers(Survey *survey, ServerSurvey *servers, int64_t *asked_ms, const Sett
 static int64_t
 confirmation_due_ms(const Survey *survey)
 {
-	int64_t heard_ms = (int64_t) atomic_load(&survey->supervisor->page->heard_ms);
-
 	if (survey->step != STEP_IDLE || strcmp(text_of(survey->verdict, "verdict"), "healthy") != 0)
 		return INT64_MAX;
-	return (heard_ms > survey->leader_asked_ms ? heard_ms : survey->leader_asked_ms) + CONFIRM_MS;
+	return survey->leader_asked_ms + CONFIRM_MS;
 }
 
 static void

@@ -59,6 +59,11 @@ missing_wal_is_cloned_as_a_last_resort(void **state)
 	assert_int_equal(ha_rejoin_judge(&evidence).action, REJOIN_UNKNOWN);
 	evidence.stalled_ms++;
 	assert_int_equal(ha_rejoin_judge(&evidence).action, REJOIN_CLONE);
+	evidence.is_before_gap = true;
+	evidence.stalled_ms = REJOIN_GAP_WAIT_MS - 1;
+	assert_int_equal(ha_rejoin_judge(&evidence).action, REJOIN_UNKNOWN);
+	evidence.stalled_ms++;
+	assert_int_equal(ha_rejoin_judge(&evidence).action, REJOIN_CLONE);
 	evidence.is_standby_leader = true;
 	assert_int_equal(ha_rejoin_judge(&evidence).action, REJOIN_UNKNOWN);
 }

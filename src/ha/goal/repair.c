@@ -171,7 +171,8 @@ ha_repair_look(HaNode *node)
 	}
 	if (!is_running && !is_starting_standby(node))
 		set_advanced(node, 0);
-	else if (repair->advanced_ms == 0 || has_caught_up || repair->had_caught_up ||
+	else if (repair->advanced_ms == 0 ||
+			 ((has_caught_up || repair->had_caught_up) && !repair->lacks_wal) ||
 			 (postgres->is_observed && postgres->replayed_lsn != repair->replayed_lsn))
 		set_advanced(node, node->now_ms);
 	else if (repair->was_streaming && !postgres->is_streaming)
@@ -422,6 +423,7 @@ static RejoinEvidence
 gather_evidence(const HaNode *node, const HaInput *input, const char **other)
 {
 	const HaPostgres *postgres = &node->postgres;
+	const Member *leader = cluster_find_member(&node->view, node->run.member);
 	bool failed_in_recovery =
 		node->failure.task == HA_TASK_START_STANDBY && !postgres->has_backup_label;
 	RejoinEvidence evidence = {
@@ -430,6 +432,8 @@ gather_evidence(const HaNode *node, const HaInput *input, const char **other)
 		.n_failed_starts = failed_in_recovery ? node->repair.n_failed_starts : 0,
 		.n_rewinds = node->settings.is_standby_cluster ? 0 : node->repair.n_rewinds,
 		.has_archive = postgres->has_restore_command || !postgres->is_observed,
+		.is_before_gap = leader != NULL && postgres->is_observed &&
+						 leader->archive.gap_lsn > postgres->replayed_lsn,
 		.stalled_ms = stalled_ms(node),
 		.follows_upstream = follows_upstream(node),
 		.is_standby_leader = node->lease.is_held,
