@@ -437,6 +437,25 @@ position_of(const VerdictFacts *facts, const Member *member)
 	return flushed > member->xlog_location ? flushed : member->xlog_location;
 }
 
+static void
+report_not_streaming(Judgement *judgement, const Member *member)
+{
+	char hint[VERDICT_TEXT_MAX];
+
+	if (strncmp(member->progress, PROGRESS_NEEDS_WAL, strlen(PROGRESS_NEEDS_WAL)) != 0)
+	{
+		verdict_add(judgement, SEVERITY_DEGRADED, "not_replicating", member->name, SEE_ITS_LOG,
+					"member \"%s\" is not streaming WAL%s", member->name,
+					LAST_ERROR(judgement, member->name));
+		return;
+	}
+	snprintf(hint, sizeof(hint),
+			 "It waits up to 5 minutes for the archive. To clone it now: patroni_ctl reinit %s %s",
+			 judgement->cluster, member->name);
+	verdict_add(judgement, SEVERITY_DEGRADED, "not_replicating", member->name, hint,
+				"member \"%s\" is not streaming WAL: it %s", member->name, member->progress);
+}
+
 /* Returns whether this running standby could take over. */
 static bool
 judge_standby(Judgement *judgement, const Member *member)
@@ -458,9 +477,7 @@ judge_standby(Judgement *judgement, const Member *member)
 	}
 	if (has_source && !is_replicating(judgement, member))
 	{
-		verdict_add(judgement, SEVERITY_DEGRADED, "not_replicating", member->name, SEE_ITS_LOG,
-					"member \"%s\" is not streaming WAL%s", member->name,
-					LAST_ERROR(judgement, member->name));
+		report_not_streaming(judgement, member);
 		return false;
 	}
 	return facts->can_take_over(facts, member, position_of(facts, member));

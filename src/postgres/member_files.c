@@ -28,6 +28,7 @@
 #include <string.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -431,6 +432,8 @@ write_set(const Settings *settings, const char *set, Error *error)
 	return ok;
 }
 
+#define FULL_BYTES ((uint64_t) 1024 * 1024)
+
 static bool
 has_data(const char *dir)
 {
@@ -454,6 +457,7 @@ member_files_save(const Settings *settings, Error *error)
 	char place[PATH_MAX];
 	char incomplete[PATH_MAX];
 	char complete[PATH_MAX];
+	struct statvfs volume;
 
 	if (data_mark_get(settings->data_dir) != DATA_MARK_NONE ||
 		data_swap_is_committed(settings->data_dir) || !has_data(settings->data_dir))
@@ -466,6 +470,9 @@ member_files_save(const Settings *settings, Error *error)
 		directory_sync(place, error))
 		return true;
 	member_files_forget(settings);
+	/* the cause comes first, as the long paths may not fit in the member key */
+	if (statvfs(settings->data_dir, &volume) == 0 && volume.f_bavail * volume.f_frsize < FULL_BYTES)
+		error_wrap(error, "the volume is full; free 1 MB on it");
 	error_wrap(error, "could not save the files of this member");
 	error_hint(error, "Move files that are unreadable or too large out of \"%s\".",
 			   settings->data_dir);

@@ -495,7 +495,7 @@ test_pause(void **state)
 }
 
 static const char *
-hint_of_pause(void)
+hint_of(const char *code)
 {
 	const json_t *reason;
 	size_t i;
@@ -503,10 +503,20 @@ hint_of_pause(void)
 	(void) judged();
 	json_array_foreach(json_object_get(health, "reasons"), i, reason)
 	{
-		if (strcmp(text_of(reason, "code"), "paused") == 0)
+		if (strcmp(text_of(reason, "code"), code) == 0)
 			return text_of(reason, "hint");
 	}
 	return "";
+}
+
+static void
+test_missing_wal(void **state)
+{
+	(void) state;
+	leader_says(PRIMARY(SENDER("b", "async"), ""));
+	assert_null(strstr(hint_of("not_replicating"), "reinit"));
+	put("members/c", STANDBY(",\"progress\":\"" PROGRESS_NEEDS_WAL "0/2000000\""));
+	assert_non_null(strstr(hint_of("not_replicating"), "patroni_ctl reinit"));
 }
 
 static void
@@ -515,13 +525,13 @@ test_stopped_cluster(void **state)
 	(void) state;
 	facts.is_paused = true;
 	put("rolling", "{\"operation\":\"stop\"}");
-	assert_non_null(strstr(hint_of_pause(), "patroni_ctl resume"));
+	assert_non_null(strstr(hint_of("paused"), "patroni_ctl resume"));
 	put("members/a", "{\"state\":\"stopped\"}");
 	put("members/b", "{\"state\":\"stopped\"}");
 	put("members/c", NULL);
-	assert_non_null(strstr(hint_of_pause(), "patroni_ctl start-cluster"));
+	assert_non_null(strstr(hint_of("paused"), "patroni_ctl start-cluster"));
 	put("rolling", NULL);
-	assert_non_null(strstr(hint_of_pause(), "patroni_ctl resume"));
+	assert_non_null(strstr(hint_of("paused"), "patroni_ctl resume"));
 }
 
 static void
@@ -594,6 +604,7 @@ main(void)
 		TEST(test_citus_groups),
 		TEST(test_standby_site_without_leader),
 		TEST(test_pause),
+		TEST(test_missing_wal),
 		TEST(test_stopped_cluster),
 		TEST(test_standby_cluster),
 		TEST(test_roster),

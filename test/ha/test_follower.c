@@ -418,6 +418,32 @@ restarts_a_standby_that_is_off_course(void **state)
 	assert_string_equal(ha_goal_name(node), "");
 }
 
+/* Each attempt to stream looks like a standby that has caught up, until the upstream refuses it. */
+static void
+attempts_to_stream_are_no_progress(void **state)
+{
+	(void) state;
+	start_follower(HA_HOME_SUPERVISOR);
+	postgres.has_restore_command = true;
+	for (int i = 0; i < 20 && node->goal != HA_GOAL_REINIT; i++)
+	{
+		postgres.is_streaming = false;
+		tell_postgres();
+		for (int second = 0; second < 70 && node->goal != HA_GOAL_REINIT; second++)
+		{
+			tick(1000);
+			tell_view();
+			if (node->task == HA_TASK_CHECK_DIVERGENCE)
+				end_task(HA_TASK_OK, HA_DIVERGENCE_WAL_GONE, 0);
+			forget();
+		}
+		assert_true(i > 0 || node->goal != HA_GOAL_REINIT);
+		postgres.is_streaming = true;
+		tell_postgres();
+	}
+	assert_int_equal(node->goal, HA_GOAL_REINIT);
+}
+
 static void
 following(void)
 {
@@ -467,6 +493,7 @@ main(void)
 		TEST(compares_again_after_a_pause),
 		TEST(comparison_in_vain_is_said_once),
 		TEST(restarts_a_standby_that_is_off_course),
+		TEST(attempts_to_stream_are_no_progress),
 		TEST(standby_misses_the_leader),
 		TEST(synchronous_standby_connects_during_the_promotion),
 	};

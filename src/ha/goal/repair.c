@@ -545,7 +545,8 @@ stalled_waits_for(const HaNode *node, char text[CLUSTER_PROGRESS_MAX])
 	if (postgres->is_replay_held)
 		return "replay is paused; run pg_wal_replay_resume()";
 	if (node->repair.lacks_wal)
-		snprintf(text, CLUSTER_PROGRESS_MAX, "needs WAL at %X/%X, which its upstream has removed",
+		snprintf(text, CLUSTER_PROGRESS_MAX,
+				 PROGRESS_NEEDS_WAL "%X/%X, which its upstream has removed",
 				 LSN_ARGS(postgres->replayed_lsn));
 	else if (!ha_is_running(node))
 		snprintf(text, CLUSTER_PROGRESS_MAX, "recovery has not advanced beyond %X/%X%s",
