@@ -91,7 +91,7 @@ SIM_SHIPPED_OBJS = $(BASE_OBJS) $(CLUSTER_OBJS) $(HA_OBJS) $(CONFIG_OBJS) \
 	src/dcs/renewal.o \
 	src/dcs/session.o \
 	$(COMMAND_OBJS) \
-	$(filter-out src/node/channel.o src/node/health_watch.o,$(NODE_OBJS)) \
+	$(filter-out src/node/channel.o src/node/health_watch.o src/node/self_check.o,$(NODE_OBJS)) \
 	src/rest/calls.o \
 	src/rest/documents.o \
 	src/rest/facts.o \

@@ -21,7 +21,10 @@
 #define CLUSTER_HANG_MAX	176
 #define CLUSTER_INCOMPLETE_MAX	176
 #define CLUSTER_PROGRESS_MAX	80
-#define PROGRESS_NEEDS_WAL		"needs WAL at "	/* begins the progress of a standby whose WAL was removed */
+
+/* The progress of a standby whose WAL was removed begins with this. */
+#define PROGRESS_NEEDS_WAL "needs WAL at "
+
 #define CLUSTER_RESERVED_NAME	"__patroni_strict_sync_replica_placeholder__"	/* of no member */
 #define CLUSTER_URL_MAX			512
 #define CLUSTER_SITE_MAX		64
