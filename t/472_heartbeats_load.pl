@@ -229,7 +229,13 @@ sub run_case
 	return;
 }
 
-PatroniCluster::spew($_->{yaml}, PatroniCluster::slurp($_->{yaml}) =~ s/^( +)(use_pg_rewind:.*)/$1$2\n$1parameters: {max_connections: 350}/mr) for $is_long ? @nodes : ();
+for my $node ($is_long ? @nodes : ())
+{
+	my $yaml = PatroniCluster::slurp($node->{yaml});
+
+	$yaml =~ s/^( {6}parameters:.*\n)/$1        max_connections: 350\n/m or BAIL_OUT('setup wrote no parameters for the cluster');
+	PatroniCluster::spew($node->{yaml}, $yaml);
+}
 PatroniCluster::allow_priority() if $is_long;
 $_->start for @nodes;
 ok(settle(2000), 'setup turns heartbeats on');
