@@ -85,7 +85,7 @@ $check->();
 
 $check = is_replaced('full disk', $two, $one,
 	sub { system("dd if=/dev/zero of=$small/filler bs=1M 2>/dev/null") },
-	qr/no probe file can be written in .*: No space left on device/);
+	qr/its WAL volume is full|no probe file can be written in .*: No space left on device/);
 unlink "$small/filler";
 $check->();
 
