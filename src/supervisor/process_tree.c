@@ -13,10 +13,12 @@
 #include "supervisor/process_tree.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "postgres/postgres_files.h"
 
@@ -118,6 +120,38 @@ process_tree_kill(pid_t root)
 			break;
 	kill(-root, SIGKILL);
 	kill(root, SIGKILL);
+}
+
+/*
+ * If the caller exits or is killed before group_guard_end(), the kernel sends
+ * SIGKILL to the process group that it leads, if any.  PR_SET_PDEATHSIG reaches
+ * only direct children.  Returns false, with errno set, if no pipe can be created.
+ *
+ * The caller holds both ends of a pipe.  Closing one is an I/O event on the other,
+ * which raises the signal (fcntl(2), "Managing signals").  Both are set up, since
+ * an exit may close them in either order.  A sandbox that lacks signal-driven I/O
+ * gives no such protection, which is not an error.
+ */
+bool
+group_guard_begin(GroupGuard *guard)
+{
+	if (pipe2(guard->fds, O_CLOEXEC) != 0)
+		return false;
+	for (int i = 0; i < 2; i++)
+		if (fcntl(guard->fds[i], F_SETOWN, -getpid()) == 0 &&
+			fcntl(guard->fds[i], F_SETSIG, SIGKILL) == 0)
+			fcntl(guard->fds[i], F_SETFL, O_ASYNC);
+	return true;
+}
+
+/* Undo a successful group_guard_begin(), without a signal. */
+void
+group_guard_end(const GroupGuard *guard)
+{
+	fcntl(guard->fds[0], F_SETFL, 0);
+	fcntl(guard->fds[1], F_SETFL, 0);
+	close(guard->fds[0]);
+	close(guard->fds[1]);
 }
 
 static uint64_t

@@ -175,6 +175,19 @@ writer_runs(void)
 	return state != 0 && state != 'Z';
 }
 
+/* The event loop does not run meanwhile, as if the supervisor had been killed. */
+static void
+wait_until_writer_exits(void)
+{
+	int64_t end_ms = clock_now_ms() + PATIENCE_MS;
+
+	while (writer_runs())
+	{
+		assert_true(clock_now_ms() < end_ms);
+		usleep(10000);
+	}
+}
+
 static void
 method_gets_patronis_arguments(void **state)
 {
@@ -247,18 +260,12 @@ tool_lives_while_a_child_works(void **state)
 static void
 hanging_tool_is_killed_with_its_children(void **state)
 {
-	int64_t end_ms = clock_now_ms() + PATIENCE_MS;
-
 	(void) state;
 	write_script("initdb", "setsid sleep 100 &\necho $! > pid\nwait\n");
 	start(HA_TASK_INITDB, "{}");
 	wait_for(NULL);
 	assert_non_null(strstr(message, "no progress"));
-	while (writer_runs())
-	{
-		assert_true(clock_now_ms() < end_ms);
-		usleep(10000);
-	}
+	wait_until_writer_exits();
 }
 
 static void
@@ -294,6 +301,21 @@ cancelled_method_leaves_no_writer(void **state)
 	wait_for(NULL);
 	assert_int_equal(outcome, HA_TASK_CANCELLED);
 	assert_false(writer_runs());
+}
+
+/* Like the WAL receiver of pg_basebackup, this child does not notice that its parent is gone. */
+static void
+killed_task_leaves_no_writer(void **state)
+{
+	(void) state;
+	start_method("(trap '' TERM; while test -e method; do sleep 0.1; done) &\n"
+				 "echo $! > pid.new; mv pid.new pid\n"
+				 "while test -e method && ! test -e go; do sleep 0.1; done\n"
+				 "kill -KILL $PPID\n",
+				 "");
+	wait_for("pid");
+	write_script("go", "");
+	wait_until_writer_exits();
 }
 
 static void
@@ -377,17 +399,12 @@ main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 	const struct CMUnitTest tests[] = {
-		TEST(method_gets_patronis_arguments),
-		TEST(no_params_keeps_own_keys),
-		TEST(method_inherits_nothing),
-		TEST(silent_method_is_not_killed),
-		TEST(tool_lives_while_a_child_works),
-		TEST(hanging_tool_is_killed_with_its_children),
-		TEST(daemon_outlives_the_task),
-		TEST(failed_method_leaves_no_writer),
-		TEST(cancelled_method_leaves_no_writer),
-		TEST(pause_at_the_target_is_refused),
-		TEST(passwords_are_hidden_but_not_parts_of_words),
+		TEST(method_gets_patronis_arguments),	 TEST(no_params_keeps_own_keys),
+		TEST(method_inherits_nothing),			 TEST(silent_method_is_not_killed),
+		TEST(tool_lives_while_a_child_works),	 TEST(hanging_tool_is_killed_with_its_children),
+		TEST(daemon_outlives_the_task),			 TEST(failed_method_leaves_no_writer),
+		TEST(cancelled_method_leaves_no_writer), TEST(killed_task_leaves_no_writer),
+		TEST(pause_at_the_target_is_refused),	 TEST(passwords_are_hidden_but_not_parts_of_words),
 		TEST(password_file_is_a_plain_file),
 	};
 

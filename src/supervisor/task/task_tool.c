@@ -10,7 +10,8 @@
  * A program has ended when its process has, not when its output is closed.  If
  * it succeeds, the processes that it started may outlive it.  If it fails, is
  * cancelled or exceeds its time limit, they are killed and waited for, so that
- * none of them writes to the data directory afterwards.
+ * none of them writes to the data directory afterwards.  If the task itself is
+ * killed, so is its process group, even if no supervisor is left to do that.
  *
  * A task that reports nothing is killed (task.c).  For PostgreSQL's programs,
  * I/O of any descendant is reported.  The operator's commands are reported as
@@ -664,6 +665,26 @@ finish_output(Run *run)
 	close(run->output_fd);
 }
 
+static bool
+start_program(Run *run, const char *pgpass, const char *pgoptions, bool as_tool, Error *error)
+{
+	int fds[2];
+
+	if (pipe2(fds, O_CLOEXEC) != 0)
+		return error_set(error, "could not create pipe: %s", strerror(errno));
+	run->pid = fork();
+	if (run->pid == 0)
+		execute(run->work, fds[1], pgpass, pgoptions, as_tool);
+	close(fds[1]);
+	if (run->pid < 0)
+	{
+		close(fds[0]);
+		return error_set(error, "could not fork: %s", strerror(errno));
+	}
+	run->output_fd = fds[0];
+	return true;
+}
+
 /*
  * Run work->words and log its output at "level".  True: it exited with code 0.
  * "pgpass" and "pgoptions" go to its environment when not NULL.  "as_tool": it
@@ -677,7 +698,7 @@ tool_run_with(TaskWork *work, const char *pgpass, const char *pgoptions, bool as
 				.level = level,
 				.is_patient = !as_tool || work->runs_commands || work->limit_ms != 0,
 				.warn_after_ms = FIRST_WARNING_MS };
-	int fds[2];
+	GroupGuard guard;
 	char text[100];
 	bool ok;
 
@@ -688,23 +709,19 @@ tool_run_with(TaskWork *work, const char *pgpass, const char *pgoptions, bool as
 		return error_set(error, "canceled");
 	if (work->n_words == 0)
 		return error_set(error, "the command is empty");
-	if (pipe2(fds, O_CLOEXEC) != 0)
+	if (!group_guard_begin(&guard))
 		return error_set(error, "could not create pipe: %s", strerror(errno));
-	run.pid = fork();
-	if (run.pid == 0)
-		execute(work, fds[1], pgpass, pgoptions, as_tool);
-	close(fds[1]);
-	if (run.pid < 0)
+	if (!start_program(&run, pgpass, pgoptions, as_tool, error))
 	{
-		close(fds[0]);
-		return error_set(error, "could not fork: %s", strerror(errno));
+		group_guard_end(&guard);
+		return false;
 	}
-	run.output_fd = fds[0];
 	run.tick_ms -= TICK_MS; /* the first tick is due at once */
 	supervise(&run);
 	ok = run.has_ended && run.status == 0 && !task_is_cancelled();
 	if (!ok)
 		terminate(&run, run.is_late ? 0 : TERMINATE_MS);
+	group_guard_end(&guard);
 	finish_output(&run);
 	if (work->is_filling)
 		data_mark_touch(work->settings->data_dir);
