@@ -26,7 +26,7 @@
 #include "supervisor/task/task_work.h"
 
 #define PATIENCE_MS 60000
-/* A task that reports nothing is killed after this time; SLEEP is longer. */
+/* In a SILENCE_TEST, a task that reports nothing is killed after this time; SLEEP is longer. */
 #define SILENCE_MS 4000
 #define SLEEP	   "sleep 6\n"
 #define MAKE_DATA  "mkdir -p data && echo 15 > data/PG_VERSION\n"
@@ -59,9 +59,9 @@ static int
 set_up(void **state)
 {
 	const PostmasterOps postmaster_ops = { 0 };
-	const TaskOps ops = { .done = done, .progress_timeout_ms = SILENCE_MS };
+	const TaskOps ops = { .done = done,
+						  .progress_timeout_ms = *state != NULL ? *(int *) *state : 0 };
 
-	(void) state;
 	snprintf(directory, sizeof(directory), "/tmp/test_task_tool.XXXXXX");
 	if (mkdtemp(directory) == NULL || chdir(directory) != 0)
 		return -1;
@@ -397,14 +397,22 @@ password_file_is_a_plain_file(void **state)
 int
 main(void)
 {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+#define TEST(f)			cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+#define SILENCE_TEST(f) cmocka_unit_test_prestate_setup_teardown(f, set_up, tear_down, &silence_ms)
+	int silence_ms = SILENCE_MS;
 	const struct CMUnitTest tests[] = {
-		TEST(method_gets_patronis_arguments),	 TEST(no_params_keeps_own_keys),
-		TEST(method_inherits_nothing),			 TEST(silent_method_is_not_killed),
-		TEST(tool_lives_while_a_child_works),	 TEST(hanging_tool_is_killed_with_its_children),
-		TEST(daemon_outlives_the_task),			 TEST(failed_method_leaves_no_writer),
-		TEST(cancelled_method_leaves_no_writer), TEST(killed_task_leaves_no_writer),
-		TEST(pause_at_the_target_is_refused),	 TEST(passwords_are_hidden_but_not_parts_of_words),
+		TEST(method_gets_patronis_arguments),
+		TEST(no_params_keeps_own_keys),
+		TEST(method_inherits_nothing),
+		SILENCE_TEST(silent_method_is_not_killed),
+		SILENCE_TEST(tool_lives_while_a_child_works),
+		SILENCE_TEST(hanging_tool_is_killed_with_its_children),
+		TEST(daemon_outlives_the_task),
+		TEST(failed_method_leaves_no_writer),
+		TEST(cancelled_method_leaves_no_writer),
+		TEST(killed_task_leaves_no_writer),
+		TEST(pause_at_the_target_is_refused),
+		TEST(passwords_are_hidden_but_not_parts_of_words),
 		TEST(password_file_is_a_plain_file),
 	};
 
