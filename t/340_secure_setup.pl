@@ -122,6 +122,15 @@ for my $node (@three)
 
 like($printed, qr/ sslmode=verify-full /, 'the printed connection string verifies the server');
 is(psql(undef, "$app channel_binding=require", 'secret', 'SELECT pg_is_in_recovery()'), '0 f ', 'and finds the primary');
+is(psql(undef, $app, 'secret', q{SELECT pg_sleep(4), current_setting('tcp_keepalives_idle')}), '0 |10 ',
+	'its timeouts do not limit a query, and the server sends keepalives');
+
+sub dsn { my (@options) = @_; return run_on($one, 'patroni_ctl', '-c', $one->{yaml}, 'dsn', @options); }
+
+like(dsn(qw(--driver libpq)), qr/^0 \Q$printed\E Minimum version: libpq/, 'dsn prints the same string');
+like(dsn(qw(--driver jdbc --host localhost --port 5000 --dbname d --username u)), qr{^0 jdbc:postgresql://localhost:5000/d\?user=u&sslmode=\S+ $},
+	'or one for a proxy');
+like(dsn(split / /), qr/^2 /, "dsn refuses $_") for '--driver odbc', '--driver pgx -r any', '--driver pgx --host a', '--driver pgx --port 1', '--dbname d';
 like(psql(undef, "$app sslmode=disable", 'secret', 'SELECT'), qr/^2 .*no pg_hba.conf entry/s, 'a client without TLS is refused');
 like(psql(undef, "$app user=$_", $password{$_}, 'SELECT'), qr/^2 .*pg_hba.conf rejects/s, "$_ is refused from a client network") for qw(postgres replicator);
 

@@ -16,6 +16,11 @@
 #define OLDEST_MAJOR 15
 #define NEWEST_MAJOR 19
 
+/* The server gives up an unreachable peer after 30 s. */
+#define KEEPALIVES_IDLE		"10"
+#define KEEPALIVES_INTERVAL "5"
+#define KEEPALIVES_COUNT	"4"
+
 static bool
 is_installed(const char *programs, int major)
 {
@@ -182,7 +187,14 @@ write_bootstrap(FILE *out, const Sample *sample)
 			"      remove_data_directory_on_rewind_failure: true\n"
 			"      remove_data_directory_on_diverged_timelines: true\n",
 			sample->is_synchronous ? "quorum" : "off");
+	if (sample->parameters == NULL)
+		fputs("      parameters:\n", out);
 	sample_write_section(out, 6, "parameters", sample->parameters);
+	/* tcp_user_timeout would also disconnect a client that pauses while it reads a result */
+	fputs("        tcp_keepalives_idle: " KEEPALIVES_IDLE "\n"
+		  "        tcp_keepalives_interval: " KEEPALIVES_INTERVAL "\n"
+		  "        tcp_keepalives_count: " KEEPALIVES_COUNT "\n",
+		  out);
 	if (sample->ca != NULL)
 	{
 		fputs("      " HBA_SHARED ":\n", out);
@@ -229,7 +241,9 @@ write_citus_verification(FILE *out, const char *ca)
 	fputs("    citus.node_conninfo: \"sslmode=verify-full sslrootcert=", out);
 	for (const char *c = ca; *c != '\0'; c++)
 		fprintf(out, "%s%c", *c == ' ' || *c == '\'' ? "\\\\" : "", *c);
-	fputs("\"\n", out);
+	fputs(" keepalives_idle=" KEEPALIVES_IDLE " keepalives_interval=" KEEPALIVES_INTERVAL
+		  " keepalives_count=" KEEPALIVES_COUNT "\"\n",
+		  out);
 }
 
 static bool

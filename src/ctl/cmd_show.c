@@ -14,8 +14,10 @@
 #include <string.h>
 
 #include "base/version.h"
+#include "cluster/fields.h"
 #include "cluster/roster.h"
 #include "cluster/text.h"
+#include "postgres/drivers.h"
 
 /* Was the program called as patronictl, or asked for one of its layouts?  Then it adds nothing. */
 static bool
@@ -201,6 +203,68 @@ command_history(Ctl *ctl)
 	return CTL_EXIT_OK;
 }
 
+/* All members, or with Citus those of the coordinator; a new array.  NULL: an error was printed. */
+static json_t *
+member_servers(Ctl *ctl)
+{
+	CtlCluster *cluster;
+	json_t *servers;
+	json_t *health;
+
+	/* "group" is 0 unless one was chosen */
+	ctl->has_group = ctl->is_citus;
+	cluster = cluster_load(ctl, ctl->scope);
+	if (cluster == NULL)
+		return NULL;
+	health = cluster_health(ctl, cluster);
+	servers = driver_servers(health);
+	json_decref(health);
+	cluster_unload(cluster);
+	return servers;
+}
+
+/* dsn --driver.  The note goes to standard error, so that scripts get only the string. */
+static int
+print_driver_string(Ctl *ctl)
+{
+	const char *host = ctl->values[OPTION_HOST];
+	long port = ctl->values[OPTION_PORT] != NULL ? strtol(ctl->values[OPTION_PORT], NULL, 10) : 0;
+	int status = CTL_EXIT_OK;
+	const json_t *driver;
+	DriverTarget target;
+	json_t *servers;
+	json_t *all;
+
+	if (ctl->values[OPTION_ROLE] != NULL || ctl->values[OPTION_MEMBER] != NULL)
+		return ctl_usage_error(ctl, "--driver cannot be combined with --role or --member.");
+	driver_target_init(&target, ctl->document);
+	target.is_proxy = host != NULL || ctl->values[OPTION_PORT] != NULL;
+	if (target.is_proxy &&
+		(host == NULL || host[0] == '\0' || strchr(host, ',') != NULL || port < 1 || port > 65535))
+		return ctl_usage_error(ctl, "A proxy needs one --host, and a --port from 1 to 65535.");
+	servers = target.is_proxy
+				  ? json_pack("[{s:o, s:i}]", "host", cluster_json_text(host), "port", (int) port)
+				  : member_servers(ctl);
+	if (servers == NULL)
+		return CTL_EXIT_ERROR;
+	target.servers = servers;
+	if (ctl->values[OPTION_DATABASE] != NULL)
+		target.database = ctl->values[OPTION_DATABASE];
+	if (ctl->values[OPTION_USERNAME] != NULL)
+		target.user = ctl->values[OPTION_USERNAME];
+	all = drivers_to_json(&target);
+	driver = json_object_get(all, ctl->values[OPTION_FORMAT]);
+	if (driver != NULL)
+		puts(text_of(driver, "string"));
+	else
+		status = ctl_fail("Can not find a suitable member");
+	if (text_of(driver, "note")[0] != '\0')
+		fprintf(stderr, "%s\n", text_of(driver, "note"));
+	json_decref(all);
+	json_decref(servers);
+	return status;
+}
+
 int
 command_dsn(Ctl *ctl)
 {
@@ -210,6 +274,11 @@ command_dsn(Ctl *ctl)
 	CtlMembers members;
 	int status = CTL_EXIT_ERROR;
 
+	if (ctl->values[OPTION_FORMAT] != NULL)
+		return print_driver_string(ctl);
+	if (ctl->values[OPTION_HOST] != NULL || ctl->values[OPTION_PORT] != NULL ||
+		ctl->values[OPTION_DATABASE] != NULL || ctl->values[OPTION_USERNAME] != NULL)
+		return ctl_usage_error(ctl, "--host, --port, --dbname and --username need --driver.");
 	if (role != NULL && name != NULL)
 		return ctl_fail("--role and --member are mutually exclusive options");
 	cluster = cluster_load(ctl, ctl->scope);

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "ctl/proxy/proxy.h"
+#include "postgres/drivers.h"
 
 static const char *const roles[] = { "leader", "primary", "standby-leader", "replica", "standby",
 									 "any",	   "",		  "master",			NULL };
@@ -108,6 +109,14 @@ static const CtlOption history_options[] = { GROUP, FORMAT("pretty"), HELP, END 
 static const CtlOption dsn_options[] = {
 	ROLE("Give a dsn of any member with this role"),
 	MEMBER("Generate a dsn for this member"),
+	{ OPTION_FORMAT, "--driver", "TEXT",
+	  "Print a complete string for applications, which follows a failover", driver_names, false },
+	{ OPTION_HOST, "--host", "TEXT", "With --driver: the address of a proxy", NULL, false },
+	{ OPTION_PORT, "--port", "INTEGER", "With --driver: the port of that proxy", NULL, false },
+	{ OPTION_DATABASE, "--dbname", "TEXT", "With --driver: the database, app by default", NULL,
+	  false },
+	{ OPTION_USERNAME, "--username", "TEXT", "With --driver: the role, app by default", NULL,
+	  false },
 	GROUP,
 	HELP,
 	END,

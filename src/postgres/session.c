@@ -153,10 +153,11 @@ static void
 collect(Parameters *list, const SessionTarget *target)
 {
 	memset(list, 0, sizeof(*list));
+	/* an unreachable server is given up after 30 s, whether or not it has received the query */
+	add_pairs(list, SESSION_PARAMETERS("keepalives_idle", "10", "keepalives_interval", "5",
+									   "keepalives_count", "4", "tcp_user_timeout", "30000"));
 	if (target->kind != SESSION_PLAIN)
-		add_pairs(list, SESSION_PARAMETERS("client_encoding", "UTF8", "connect_timeout", "30",
-										   "keepalives_idle", "10", "keepalives_interval", "5",
-										   "keepalives_count", "4"));
+		add_pairs(list, SESSION_PARAMETERS("client_encoding", "UTF8", "connect_timeout", "30"));
 	list->has_conninfo = target->conninfo != NULL && target->conninfo[0] != '\0';
 	add(list, "dbname", target->conninfo);
 	add_role(list, target->role, target->is_local);

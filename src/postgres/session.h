@@ -22,7 +22,7 @@ typedef enum SessionKind
 	SESSION_SQL,		 /* our own queries, whatever the defaults of the database and the role */
 	SESSION_UNLOGGED,	 /* the same for a superuser whose statements may contain passwords */
 	SESSION_REPLICATION, /* the physical replication protocol */
-	SESSION_PLAIN,		 /* nothing is set: for a user's queries, and for PgBouncer */
+	SESSION_PLAIN,		 /* only TCP timeouts: for a user's queries, and for PgBouncer */
 } SessionKind;
 
 /* NULL, "" and 0 mean "not specified".  A field overrides those before it. */

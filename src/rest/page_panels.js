@@ -4,7 +4,7 @@
  */
 
 import { actionButton } from './page_actions.js';
-import { $, byName, capitalized, element, formatBytes, formatDuration, note, show, state, table, time } from './page_dom.js';
+import { $, capitalized, element, formatBytes, formatDuration, note, show, state, table, time } from './page_dom.js';
 
 const CAUSES = {
 	switchover: 'Switchover',
@@ -17,18 +17,6 @@ const CAUSES = {
 
 const RESTRICTED = 'Hidden by restapi.protect_config until you log in.';
 
-/* A value in a libpq connection string, or in a URI. */
-const quoted = text => /[\s'\\]/.test(text) ? `'${text.replace(/['\\]/g, '\\$&')}'` : text;
-const tlsQuery = ca => ca ? `&sslmode=verify-full&sslrootcert=${encodeURIComponent(ca).replaceAll('%2F', '/')}` : '';
-
-/* The first is what "patroni_ctl setup" prints. */
-const CONNECTION_FORMATS = {
-	libpq: (members, ca) => `host=${members.map(member => member.host)} port=${portsOf(members)} dbname=app user=app`
-		+ ` target_session_attrs=read-write connect_timeout=3${ca ? ` sslmode=verify-full sslrootcert=${quoted(ca)}` : ''}`,
-	uri: (members, ca) => `postgresql://app@${members.map(address)}/app?target_session_attrs=read-write&connect_timeout=3${tlsQuery(ca)}`,
-	jdbc: (members, ca) => `jdbc:postgresql://${members.map(address)}/app?user=app&targetServerType=primary&connectTimeout=3${tlsQuery(ca)}`,
-};
-
 const OPERATIONS = { restart: 'Rolling restart', stop: 'Stop of the cluster', start: 'Start of the cluster', upgrade: 'Major upgrade' };
 
 export const address = ({ host, port }) => `${host.includes(':') ? `[${host}]` : host}:${port}`;
@@ -36,13 +24,6 @@ export const detail = (...content) => element('span', { class: 'note' }, content
 export const amount = text => element('span', { class: 'amount' }, text);
 const breakable = text => text.split(/(?<=[,?&])/).map(part => [part, element('wbr', {})]);
 export const unknown = () => element('span', { class: 'unknown' }, 'unknown');
-
-/* libpq takes one port for all hosts, or one for each. */
-function portsOf(members) {
-	const ports = members.map(member => member.port);
-
-	return new Set(ports).size === 1 ? [ports[0]] : ports;
-}
 
 function memberActions(member, leader) {
 	const follows = leader && !member.isLeader;
@@ -105,14 +86,14 @@ export function showLeaderChanges(overview) {
 	overview.leader_changes.length > 0 && note('Without writes: from the last commit to the promotion, or "about" that long if the cluster was idle.'));
 }
 
-export function showConnection({ client_ca: ca }, members) {
-	const known = members.filter(member => member.host).sort(byName);
+export function showConnection({ client_ca: ca, drivers }, members) {
+	const driver = drivers?.[$('#format').value];
 	const missing = members.filter(member => !member.host).map(member => member.name);
 
-	$('#copy').disabled = known.length === 0;
+	$('#copy').disabled = !driver;
 	show('#connection',
-		known.length > 0 && [element('code', {}, breakable(CONNECTION_FORMATS[$('#format').value](known, ca))),
-			note(`Connects to the current primary. Replace "app" with your database and user${ca ? ', and copy the CA file to the client' : ''}.`)],
+		driver && [element('code', {}, breakable(driver.string)),
+			note(`Connects to the current primary. Replace "app" with your database and user${ca ? ', and copy the CA file to the client' : ''}. ${driver.note}`)],
 		missing.length > 0 && element('p', {}, state('warn', 'Incomplete: '), missing.length > 1 ? `the addresses of ${missing.length} members are not known.` : `the address of ${missing[0]} is not known.`));
 }
 

@@ -17,6 +17,7 @@
 #include "base/redact.h"
 #include "cluster/fields.h"
 #include "daemon/log.h"
+#include "postgres/drivers.h"
 #include "postgres/kept_data.h"
 #include "postgres/postgres_files.h"
 #include "rest/node_document.h"
@@ -87,16 +88,18 @@ add_takeover(json_t *list, const char *kind, const Takeover *takeover)
 											  (json_int_t) takeover->promotion_ms));
 }
 
-/* The CA that clients need if PostgreSQL serves the node's certificate, as after setup; or null. */
-static json_t *
-client_ca(const Settings *settings)
+/* Add the connection strings for the members of the verdict, and the CA that clients need. */
+static void
+add_drivers(json_t *overview, const json_t *configuration)
 {
-	const char *served = settings_text(settings, "postgresql", "parameters", "ssl_cert_file");
-	const char *own = settings_text(settings, "ctl", "certfile", NULL);
+	json_t *servers = driver_servers(json_object_get(overview, "health"));
+	DriverTarget target;
 
-	if (served == NULL || own == NULL || strcmp(served, own) != 0)
-		return json_null();
-	return cluster_json_text_or_null(settings_text(settings, "ctl", "cacert", NULL));
+	driver_target_init(&target, configuration);
+	target.servers = servers;
+	json_object_set_new(overview, "client_ca", cluster_json_text_or_null(target.ca));
+	json_object_set_new(overview, "drivers", drivers_to_json(&target));
+	json_decref(servers);
 }
 
 /* The current or last operation on all members (command/rolling.h), in brief; or null. */
@@ -168,7 +171,7 @@ overview_document(void *context)
 					  clock_now_ms());
 	json_object_set_new(overview, "samples", samples_to_json(&supervisor->samples, clock_now_ms()));
 	json_object_set_new(overview, "nodes", survey_watch_nodes(supervisor->survey));
-	json_object_set_new(overview, "client_ca", client_ca(host_settings(supervisor->host)));
+	add_drivers(overview, supervisor->local_document);
 	json_object_set_new(overview, "operation", operation_summary(host_view(supervisor->host)));
 	add_takeover(takeovers, "switchover", &supervisor->takeovers.last_switchover);
 	add_takeover(takeovers, "failover", &supervisor->takeovers.last_failover);

@@ -85,6 +85,18 @@ later_fields_override(void **state)
 	json_decref(role);
 }
 
+static void
+every_kind_has_tcp_timeouts(void **state)
+{
+	(void) state;
+	for (SessionKind kind = SESSION_SQL; kind <= SESSION_PLAIN; kind++)
+	{
+		assert_string_equal(parameter((SessionTarget){ .kind = kind }, "keepalives_idle"), "10");
+		assert_string_equal(parameter((SessionTarget){ .kind = kind }, "tcp_user_timeout"),
+							"30000");
+	}
+}
+
 static bool
 sets(SessionTarget target, const char *setting)
 {
@@ -136,6 +148,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(passes_every_option_of_a_role),
 		cmocka_unit_test(later_fields_override),
+		cmocka_unit_test(every_kind_has_tcp_timeouts),
 		cmocka_unit_test(options_depend_on_the_kind),
 		cmocka_unit_test(runs_programs),
 	};

@@ -45,6 +45,7 @@
 #include "ctl/setup/setup_memory.h"
 #include "ctl/setup/setup_questions.h"
 #include "ctl/setup/setup_sites.h"
+#include "postgres/drivers.h"
 #include "postgres/postgres_files.h"
 
 #define DEFAULT_FILE SERVICES_DIRECTORY "main.yml"
@@ -647,46 +648,63 @@ serves_node_certificate(const Setup *setup)
 }
 
 static void
-print_member_hosts(const Setup *setup)
+add_server(const Setup *setup, json_t *servers, const char *host)
 {
-	for (int i = 0; i < setup->store.n_voters; i++)
-		printf("%s%s", i > 0 ? "," : "", setup->store.voters[i].host);
-	if (!own_store_votes(&setup->store))
-		printf("%s%s", setup->store.n_voters > 0 ? "," : "", setup->settings.connect_host);
+	json_array_append_new(
+		servers, json_pack("{s:s, s:i}", "host", host, "port", setup->settings.connect_port));
 }
 
-static void
-print_coordinator_hosts(const Setup *setup)
+/* The members, or with Citus those of the coordinator; a new array for DriverTarget. */
+static json_t *
+client_servers(const Setup *setup)
 {
-	const json_t *node;
-	int n_printed = 0;
-	size_t i;
+	const json_t *nodes = json_object_get(setup->document, "nodes");
+	json_t *servers = json_array();
 
-	json_array_foreach(json_object_get(setup->document, "nodes"), i, node)
+	if (setup->settings.citus.is_enabled && nodes != NULL)
 	{
-		if (number_of(node, "group") == 0)
-			printf("%s%s", n_printed++ > 0 ? "," : "", text_of(node, "host"));
+		for (size_t i = 0; i < json_array_size(nodes); i++)
+			if (number_of(json_array_get(nodes, i), "group") == 0)
+				add_server(setup, servers, text_of(json_array_get(nodes, i), "host"));
+		return servers;
 	}
+	for (int i = 0; i < setup->store.n_voters; i++)
+		add_server(setup, servers, setup->store.voters[i].host);
+	if (!own_store_votes(&setup->store))
+		add_server(setup, servers, setup->settings.connect_host);
+	return servers;
 }
 
-/* For the example role and database; libpq tries the hosts until it finds the primary. */
+/* For the example role and database: a shell command, and the strings of the other drivers. */
 static void
-print_connection_string(const Setup *setup)
+print_connection_strings(const Setup *setup)
 {
-	fputs("    psql 'host=", stdout);
-	if (setup->settings.citus.is_enabled && json_object_get(setup->document, "nodes") != NULL)
-		print_coordinator_hosts(setup);
-	else
-		print_member_hosts(setup);
-	printf(" port=%d dbname=%s user=app target_session_attrs=read-write connect_timeout=3",
-		   setup->settings.connect_port,
-		   setup->settings.citus.is_enabled ? setup->settings.citus.databases[0] : "app");
-	if (serves_node_certificate(setup))
-		printf(strchr(setup->files.ca, ' ') == NULL
-				   ? " sslmode=verify-full sslrootcert=%s"
-				   : " sslmode=verify-full sslrootcert='\\''%s'\\''",
-			   setup->files.ca);
-	puts("'");
+	json_t *servers = client_servers(setup);
+	DriverTarget target;
+	json_t *all;
+
+	driver_target_init(&target, setup->document);
+	target.servers = servers;
+	target.ca = serves_node_certificate(setup) ? setup->files.ca : NULL;
+	all = drivers_to_json(&target);
+	for (DriverId id = 0; id < DRIVER_COUNT; id++)
+	{
+		const json_t *driver = json_object_get(all, driver_names[id]);
+
+		if (id != DRIVER_LIBPQ)
+		{
+			printf("    %s: %s\n        %s\n", driver_names[id], text_of(driver, "string"),
+				   text_of(driver, "note"));
+			continue;
+		}
+		fputs("    psql '", stdout);
+		for (const char *c = text_of(driver, "string"); *c != '\0'; c++)
+			printf("%s%c", *c == '\'' ? "'\\'" : "", *c);
+		puts("'\nApplications fail over fastest through HAProxy; see docs/connecting.md. Without "
+			 "it:");
+	}
+	json_decref(all);
+	json_decref(servers);
 }
 
 static void
@@ -713,7 +731,7 @@ print_next_steps(const Setup *setup)
 		printf("Connect to the primary (other hosts need a copy of %s):\n", setup->files.ca);
 	else
 		puts("Connect to the primary:");
-	print_connection_string(setup);
+	print_connection_strings(setup);
 	printf("Web UI: %s://%s/\n", setup->settings.restapi_is_tls ? "https" : "http",
 		   text_of(rest, "connect_address"));
 	if (user[0] != '\0')

@@ -1,0 +1,276 @@
+/*-------------------------------------------------------------------------
+ *
+ * drivers.c
+ *      The connection strings and settings that are recommended to applications.
+ *
+ * "patroni_ctl setup", "patroni_ctl dsn" and the web UI print them, bench/pools measures them, and
+ * test/docs/test_drivers.c compares the manual with them.
+ *
+ * The syntax is that of the PostgreSQL manual, "Connection Strings"; see tcp(7) for the timeouts.
+ * pgx sends keywords that it does not know to the server, and Java cannot set TCP_USER_TIMEOUT.
+ *-------------------------------------------------------------------------
+ */
+#include "postgres/drivers.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/ascii.h"
+#include "cluster/fields.h"
+#include "cluster/text.h"
+#include "config/config_internal.h"
+
+#define EXAMPLE_NAME "app"
+
+/* With "primary", pgx and libpq before 14 would accept a fenced primary or reject the value. */
+#define READ_WRITE "target_session_attrs=read-write"
+
+#define LIBPQ_VERSIONS "libpq 12, psycopg 3.1.7"
+#define BULK_ADVICE	   "Raise the user timeout for bulk loads that can wait for a lock."
+
+const char *const driver_names[DRIVER_COUNT + 1] = {
+	[DRIVER_LIBPQ] = "libpq",
+	[DRIVER_URI] = "uri",
+	[DRIVER_JDBC] = "jdbc",
+	[DRIVER_PGX] = "pgx",
+};
+
+const Driver drivers[DRIVER_COUNT] = {
+	[DRIVER_LIBPQ] = { LIBPQ_VERSIONS, NULL, READ_WRITE, DRIVER_LIBPQ_TIMEOUTS, BULK_ADVICE },
+	[DRIVER_URI] = { LIBPQ_VERSIONS, "postgresql", READ_WRITE, DRIVER_LIBPQ_TIMEOUTS, BULK_ADVICE },
+	[DRIVER_JDBC] = { "pgjdbc 42.5", "jdbc:postgresql", "targetServerType=primary",
+					  "connectTimeout=2 socketTimeout=30",
+					  "Only socketTimeout detects a lost host, and it also limits queries: set it "
+					  "just above your longest. With HikariCP, set validationTimeout=250." },
+	[DRIVER_PGX] = { "pgx 4.15", NULL, READ_WRITE, "connect_timeout=5",
+					 "Set DialFunc to a net.Dialer with Timeout=1s and KeepAlive=1s, whose Control "
+					 "function sets TCP_USER_TIMEOUT=" DRIVER_USER_TIMEOUT_MS ". " BULK_ADVICE },
+};
+
+/*
+ * A target without servers, for the example role and database.  It has the CA if PostgreSQL serves
+ * the node's certificate, as after setup.  It borrows from "configuration", a member's file.
+ */
+void
+driver_target_init(DriverTarget *target, const json_t *configuration)
+{
+	const json_t *citus = document_get(configuration, "citus.database");
+
+	*target = (DriverTarget){ .database = EXAMPLE_NAME, .user = EXAMPLE_NAME };
+	if (citus == NULL)
+		citus = json_array_get(document_get(configuration, "citus.databases"), 0);
+	if (json_is_string(citus))
+		target->database = json_string_value(citus);
+	if (json_equal(document_get(configuration, "postgresql.parameters.ssl_cert_file"),
+				   document_get(configuration, "ctl.certfile")))
+		target->ca = json_string_value(document_get(configuration, "ctl.cacert"));
+}
+
+/* Insert the members whose address is known, in the order of their names. */
+static void
+insert_members(json_t *sorted, const json_t *members)
+{
+	json_t *member;
+	size_t i;
+
+	json_array_foreach(members, i, member)
+	{
+		size_t at = json_array_size(sorted);
+
+		while (at > 0 && strverscmp(text_of(json_array_get(sorted, at - 1), "name"),
+									text_of(member, "name")) > 0)
+			at--;
+		if (text_of(member, "host")[0] != '\0')
+			json_array_insert(sorted, at, member);
+	}
+}
+
+/*
+ * The servers of a verdict (cluster/verdict.h), including those that are down; a new array.  Two
+ * sites alternate, because each host of a lost site costs a timeout.
+ */
+json_t *
+driver_servers(const json_t *health)
+{
+	json_t *servers = json_array();
+	json_t *remote = json_array();
+	json_t *item;
+	size_t i;
+
+	insert_members(servers, json_object_get(health, "members"));
+	json_array_foreach(json_object_get(json_object_get(health, "multisite"), "sites"), i, item)
+	{
+		if (!json_is_true(json_object_get(item, "is_local")))
+			insert_members(remote, json_object_get(item, "members"));
+	}
+	json_array_foreach(remote, i, item)
+	{
+		if (json_array_insert(servers, 2 * i + 1, item) != 0)
+			json_array_append(servers, item);
+	}
+	json_decref(remote);
+	return servers;
+}
+
+/* Percent-encode all but RFC 3986's unreserved characters and those in "kept". */
+static void
+write_encoded(FILE *out, const char *text, const char *kept)
+{
+	for (; *text != '\0'; text++)
+	{
+		if (ascii_is_letter_or_digit(*text) || strchr("-._~", *text) != NULL ||
+			strchr(kept, *text) != NULL)
+			fputc(*text, out);
+		else
+			fprintf(out, "%%%02X", (unsigned char) *text);
+	}
+}
+
+static void
+write_value(FILE *out, const Driver *driver, const char *text)
+{
+	if (driver->scheme != NULL)
+		write_encoded(out, text, "/");
+	else if (text[0] != '\0' && strpbrk(text, " \t\n\r\f\v'\\") == NULL)
+		fputs(text, out);
+	else
+	{
+		fputc('\'', out);
+		for (; *text != '\0'; text++)
+			fprintf(out, "%s%c", *text == '\'' || *text == '\\' ? "\\" : "", *text);
+		fputc('\'', out);
+	}
+}
+
+static void
+write_parameters(FILE *out, const Driver *driver, const char *parameters)
+{
+	char separator = driver->scheme != NULL ? '&' : ' ';
+
+	fputc(separator, out);
+	for (; *parameters != '\0'; parameters++)
+		fputc(*parameters == ' ' ? separator : *parameters, out);
+}
+
+static void
+write_uri_address(FILE *out, const Driver *driver, const DriverTarget *target)
+{
+	const json_t *server;
+	size_t i;
+
+	fprintf(out, "%s://", driver->scheme);
+	json_array_foreach(target->servers, i, server)
+	{
+		bool is_ipv6 = strchr(text_of(server, "host"), ':') != NULL;
+
+		fprintf(out, "%s%s", i > 0 ? "," : "", is_ipv6 ? "[" : "");
+		write_encoded(out, text_of(server, "host"), ":");
+		fprintf(out, "%s:%d", is_ipv6 ? "]" : "", (int) number_of(server, "port"));
+	}
+	fputc('/', out);
+	write_encoded(out, target->database, "");
+	fputc('?', out);
+}
+
+/* There is one port for all hosts, or one for each.  False: out of memory. */
+static bool
+write_keyword_address(FILE *out, const Driver *driver, const DriverTarget *target)
+{
+	int first_port = (int) number_of(json_array_get(target->servers, 0), "port");
+	bool ports_differ = false;
+	char *hosts = NULL;
+	const json_t *server;
+	size_t size;
+	size_t i;
+	FILE *list = open_memstream(&hosts, &size);
+
+	if (list == NULL)
+		return false;
+	json_array_foreach(target->servers, i, server)
+	{
+		fprintf(list, "%s%s", i > 0 ? "," : "", text_of(server, "host"));
+		ports_differ = ports_differ || number_of(server, "port") != first_port;
+	}
+	if (fclose(list) != 0)
+	{
+		free(hosts);
+		return false;
+	}
+	fputs("host=", out);
+	write_value(out, driver, hosts);
+	free(hosts);
+	fprintf(out, " port=%d", first_port);
+	for (i = 1; ports_differ && i < json_array_size(target->servers); i++)
+		fprintf(out, ",%d", (int) number_of(json_array_get(target->servers, i), "port"));
+	fputs(" dbname=", out);
+	write_value(out, driver, target->database);
+	fputc(' ', out);
+	return true;
+}
+
+/* A proxy on the client's own host cannot become unreachable, and closes sessions itself. */
+static bool
+needs_timeouts(const DriverTarget *target)
+{
+	return !target->is_proxy ||
+		   strcmp(text_of(json_array_get(target->servers, 0), "host"), "localhost") != 0;
+}
+
+/* The string, without a password.  The caller frees it.  NULL: out of memory. */
+char *
+driver_connection_string(DriverId id, const DriverTarget *target)
+{
+	const Driver *driver = &drivers[id];
+	bool ok = true;
+	char *text = NULL;
+	size_t size;
+	FILE *out = open_memstream(&text, &size);
+
+	if (out == NULL)
+		return NULL;
+	if (driver->scheme != NULL)
+		write_uri_address(out, driver, target);
+	else
+		ok = write_keyword_address(out, driver, target);
+	fputs("user=", out);
+	write_value(out, driver, target->user);
+	if (!target->is_proxy)
+		write_parameters(out, driver, driver->finds_primary);
+	if (needs_timeouts(target))
+		write_parameters(out, driver, driver->timeouts);
+	if (target->ca != NULL)
+	{
+		write_parameters(out, driver, "sslmode=verify-full sslrootcert=");
+		write_value(out, driver, target->ca);
+	}
+	if (fclose(out) == 0 && ok)
+		return text;
+	free(text);
+	return NULL;
+}
+
+/*
+ * For each name of a driver, its "string" and a "note" for the user, which may be empty.  A new
+ * object; it is empty if the target has no servers.
+ */
+json_t *
+drivers_to_json(const DriverTarget *target)
+{
+	json_t *all = json_pack("{}");
+
+	for (DriverId id = 0; id < DRIVER_COUNT && json_array_size(target->servers) > 0; id++)
+	{
+		char *text = driver_connection_string(id, target);
+		json_t *note =
+			needs_timeouts(target)
+				? json_sprintf("Minimum version: %s. %s", drivers[id].versions, drivers[id].advice)
+				: json_string("");
+
+		json_object_set_new(all, driver_names[id],
+							json_pack("{s:o, s:o}", "string",
+									  text != NULL ? cluster_json_text(text) : NULL, "note", note));
+		free(text);
+	}
+	return all;
+}

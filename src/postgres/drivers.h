@@ -1,0 +1,60 @@
+/*-------------------------------------------------------------------------
+ *
+ * drivers.h
+ *      The connection strings and settings that are recommended to applications.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_POSTGRES_DRIVERS_H
+#define PATRONI_POSTGRES_DRIVERS_H
+
+#include <stdbool.h>
+
+#include <jansson.h>
+
+/*
+ * Just over two keepalive intervals, so that one lost probe disconnects nobody.  Linux also applies
+ * it to connect(), so a driver whose connect_timeout covers all hosts still tries the next one.
+ */
+#define DRIVER_USER_TIMEOUT_MS "2200"
+
+#define DRIVER_LIBPQ_TIMEOUTS \
+	"connect_timeout=3 tcp_user_timeout=" DRIVER_USER_TIMEOUT_MS \
+	" keepalives_idle=1 keepalives_interval=1"
+
+typedef enum DriverId
+{
+	DRIVER_LIBPQ,
+	DRIVER_URI,
+	DRIVER_JDBC,
+	DRIVER_PGX,
+	DRIVER_COUNT
+} DriverId;
+
+/* Parameters are written as "name=value", separated by spaces. */
+typedef struct Driver
+{
+	const char *versions; /* the oldest that are known to work */
+	const char *scheme;	  /* of its URI; NULL: it takes keywords and values */
+	const char *finds_primary;
+	const char *timeouts;
+	const char *advice; /* about the timeouts, and those that a string cannot express */
+} Driver;
+
+typedef struct DriverTarget
+{
+	const json_t *servers; /* an array of objects with "host" and "port" */
+	bool is_proxy;		   /* the servers lead to the primary themselves */
+	const char *database;
+	const char *user;
+	const char *ca; /* the file that verifies the server, or NULL */
+} DriverTarget;
+
+extern const char *const driver_names[DRIVER_COUNT + 1]; /* ends with NULL */
+extern const Driver drivers[DRIVER_COUNT];
+
+extern void driver_target_init(DriverTarget *target, const json_t *configuration);
+extern json_t *driver_servers(const json_t *health);
+extern char *driver_connection_string(DriverId id, const DriverTarget *target);
+extern json_t *drivers_to_json(const DriverTarget *target);
+
+#endif /* PATRONI_POSTGRES_DRIVERS_H */
