@@ -49,7 +49,8 @@ kill 'TERM', $worker;
 $cluster->wait_for('a new worker', sub { ($primary->worker_pid || $worker) != $worker });
 $writer->wait_for_acks(20, after_us => PatroniCluster::now_us() + $ttl * 1e6);
 ok($primary->wait_for_log(qr/outage-heartbeats/), 'without the DCS and one standby, a primary with a new worker accepts writes beyond ttl');
-is(scalar(grep { $_->{us} > $begin_us } $writer->errors), 0, 'and rejects none');
+is(join(', ', map { "$_->{why} after " . int(($_->{us} - $begin_us) / 1000) . ' ms' } grep { $_->{us} > $begin_us } $writer->errors),
+	'', 'and rejects none') or $cluster->show_logs;
 $cluster->start_etcd;
 $down->start;
 $writer->stop;

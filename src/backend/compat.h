@@ -192,6 +192,17 @@ compat_shutdown_timeout(void)
 #define COMPAT_WAIT_SET(context, n_events)	CreateWaitEventSet(context, n_events)
 #endif
 
+/*
+ * 16: a walsender misses a flush that happens just before it sleeps, because WalSndWait() in
+ * walsender.c does not check again after ConditionVariablePrepareToSleep().  A synchronous commit
+ * then waits for the next flush, or for the standby's next status message.
+ */
+#if PG_VERSION_NUM >= 160000
+#define COMPAT_REPEAT_WALSENDER_WAKEUP() WalSndWakeup(true, false)
+#else
+#define COMPAT_REPEAT_WALSENDER_WAKEUP() ((void) 0)
+#endif
+
 /* 16: the entry of a backend by its place in the local copy has a new name. */
 #if PG_VERSION_NUM >= 160000
 #define COMPAT_BACKEND_ENTRY(i)			pgstat_get_local_beentry_by_index(i)

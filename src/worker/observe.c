@@ -70,6 +70,8 @@ typedef struct SenderName
 	char		address[INET6_ADDRSTRLEN];	/* of the client; "" = a local one */
 	int			priority;		/* sync_priority, now */
 	int			state;			/* WalSndState, now */
+
+	XLogRecPtr sent; /* at the previous look */
 } SenderName;
 
 struct Observer
@@ -573,6 +575,7 @@ look_at_senders(Worker *worker, HaPostgres *now, int64_t now_ms)
 	Observer   *observer = worker->observer;
 	WatchedSender *watched = observer->watched;
 	bool		wants_names = false;
+	bool has_unsent_wal = false;
 	int			n = 0;
 
 	ha_postgres_clear_senders(now);
@@ -584,6 +587,7 @@ look_at_senders(Worker *worker, HaPostgres *now, int64_t now_ms)
 		XLogRecPtr	write;
 		XLogRecPtr	flush;
 		XLogRecPtr	apply;
+		XLogRecPtr sent;
 		int			priority;
 		SenderName *name = &observer->sender_names[i];
 
@@ -593,6 +597,7 @@ look_at_senders(Worker *worker, HaPostgres *now, int64_t now_ms)
 		write = sender->write;
 		flush = sender->flush;
 		apply = sender->apply;
+		sent = sender->sentPtr;
 		priority = sender->sync_standby_priority;
 		SpinLockRelease(&sender->mutex);
 		if (name->pid != pid)
@@ -605,6 +610,9 @@ look_at_senders(Worker *worker, HaPostgres *now, int64_t now_ms)
 			wants_names = true;
 		name->state = (int) state;
 		name->priority = priority;
+		if (state == WALSNDSTATE_STREAMING && sent == name->sent && sent < now->flush_lsn)
+			has_unsent_wal = true;
+		name->sent = sent;
 		now->senders[n].flush_lsn = flush;
 		now->senders[n].sync_lsn =
 			synchronous_commit == SYNCHRONOUS_COMMIT_REMOTE_APPLY ? apply :
@@ -614,6 +622,8 @@ look_at_senders(Worker *worker, HaPostgres *now, int64_t now_ms)
 		n++;
 	}
 
+	if (has_unsent_wal)
+		COMPAT_REPEAT_WALSENDER_WAKEUP();
 	if (wants_names)
 	{
 		observer->names_at_ms = now_ms;
