@@ -49,6 +49,7 @@ const HaRule ha_life_rules[] = {
 	"this server is down, its disk has failed, and another member can be promoted", HA_SAYS_HANG},
 	/* no WAL comes after the shutdown checkpoint: what is left of the server keeps nobody waiting */
 	SWITCHOVER_WHILE_STOPPING,
+	SHUTDOWN_WHILE_STOPPING,
 	{"task-running", F(TASK), 0, HA_DO_SUPERVISE_TASK,
 	"a task is in progress", HA_SAYS_TASK},
 

@@ -564,6 +564,34 @@ shutdown_confirm(void)
 }
 
 static void
+shutdown_confirm_early(void)
+{
+	start_leader(HA_HOME_SUPERVISOR);
+	give((HaCommand){ .kind = HA_COMMAND_SHUTDOWN });
+	be_stopped(HA_CONTROL_SHUTDOWNING);
+	postgres.server = HA_SERVER_STOPPING;
+	tell_postgres();
+	expect_rule("task-running");
+
+	now += 100;
+	postgres.control_state = HA_CONTROL_SHUTDOWNED;
+	tell_postgres();
+	assert_int_equal(count(HA_ASK_PEER), 2);
+	/* the start of the shutdown checkpoint is not enough */
+	answer_from("node2", (Answer){ .position = END_OF_WAL });
+	assert_int_equal(count(HA_RELEASE), 0);
+}
+
+static void
+shutdown_hand_over(void)
+{
+	shutdown_confirm_early();
+	answer_from("node3", (Answer){ .position = END_OF_WAL + 1 });
+	assert_int_equal(count(HA_RELEASE), 1);
+	assert_int_equal(count(HA_EXIT), 0);
+}
+
+static void
 shutdown_done(void)
 {
 	shut_down_leader();
@@ -2205,6 +2233,8 @@ static const RuleCase cases[] = {
 	{ "stop-overdue", stop_overdue },
 	{ "stopping", stopping },
 	{ "shutdown-confirm", shutdown_confirm },
+	{ "shutdown-confirm-early", shutdown_confirm_early },
+	{ "shutdown-hand-over", shutdown_hand_over },
 	{ "shutdown-done", shutdown_done },
 	{ "name-taken", name_taken },
 	{ "data-unreadable", data_unreadable },

@@ -6,6 +6,11 @@
  */
 #ifdef HA_RULES_ONLY
 /* clang-format off */
+#define SHUTDOWN_WHILE_STOPPING \
+	{"shutdown-confirm-early", F(GOAL_SHUTDOWN) | F(STOPPING) | F(WAS_PRIMARY) | F(LEASE_MINE) | F(CLEAN) | F(CANDIDATE), F(HANDED_OVER) | F(PAUSED) | F(STANDBY_CLUSTER), HA_DO_ASK_PEERS, \
+	"the shutdown checkpoint is written, and a standby must have all WAL"}, \
+	{"shutdown-hand-over", F(GOAL_SHUTDOWN) | F(STOPPING) | F(WAS_PRIMARY) | F(LEASE_MINE) | F(CLEAN) | F(HANDED_OVER), F(PAUSED) | F(STANDBY_CLUSTER), HA_DO_FINISH_HANDOVER, \
+	"a standby has all WAL, including the shutdown checkpoint"}
 #define SHUTDOWN_WHILE_RUNNING \
 	{"stop-for-shutdown", F(GOAL_SHUTDOWN) | F(RUNNING), F(PAUSED), HA_DO_STOP_FAST, \
 	"the supervisor received a shutdown request"}, \
