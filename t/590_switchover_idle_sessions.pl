@@ -1,5 +1,5 @@
 # A switchover closes long-idle sessions before it stops the primary.  It leaves the sessions that
-# others may rely on to the shutdown, and a refused switchover closes none.
+# others may rely on to the shutdown, and a refused or canceled switchover closes none.
 
 use strict;
 use warnings;
@@ -38,6 +38,17 @@ $old->wait_for_log(qr/switchover is not possible/);
 $cluster->wait_for('the request is cleared', sub { !$cluster->key_json('failover')->{member} });
 is($old->sql($all_are_idle), 't', 'a refused switchover closes no session');
 
+my $checkpointer = $old->sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'");
+kill 'STOP', $checkpointer;
+push @{ $old->{frozen} }, $checkpointer;
+$cluster->put_key('failover', qq({"leader": "$old->{name}", "member": "$new->{name}"}));
+$cluster->wait_for('the checkpoint is requested', sub { PatroniCluster::slurp("/proc/$checkpointer/status") =~ /^ShdPnd:\s+0*[1-9a-f]/m });
+$cluster->delete_key('failover');
+$cluster->edit_config({ loop_wait => 2 });
+$old->wait_for_sql(q{SELECT patroni.config() ->> 'loop_wait' = '2'});
+$old->thaw;
+is($old->sql($all_are_idle), 't', 'nor does one that is canceled during its checkpoint');
+
 my $writer = $cluster->writer(patience_ms => 0);
 $cluster->switch_to($new);
 $writer->wait_for_more(20, from => $new);
@@ -45,9 +56,9 @@ $writer->stop;
 
 my ($before, $after) = split /received fast shutdown request/, $old->log_text;
 my %is_closed = map { $_ => 1 } $before =~ /\[(\d+)\] FATAL:  terminating connection due to administrator/g;
-my ($count, $spent_ms) = $before =~ /closed (\d+) idle sessions in (\d+) ms.*checkpoint starting: (?:immediate|fast) force/s;
+my ($count, $spent_ms) = $before =~ /closed (\d+) idle sessions in (\d+) ms/;
 
-ok(defined $count && ($count == @idle || $spent_ms >= 5000), 'all idle sessions are closed before the checkpoint, unless the time is up');
+ok(defined $count && ($count == @idle || $spent_ms >= 5000), 'all idle sessions are closed before the shutdown, unless the time is up');
 ok((any { $is_closed{ $_->{pg_pid} } } @idle), 'they get the error of a shutdown');
 like($after, qr/\[$kept{$_}{pg_pid}\] FATAL:  terminating connection/, "a session stays until the shutdown after: $_") for sort keys %kept;
 is($cluster->lost_writes, 0, 'no acknowledged write is lost');

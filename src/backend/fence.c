@@ -88,6 +88,7 @@
 #include "backend/apply.h"
 #include "backend/citus_fence.h"
 #include "backend/citus_signal.h"
+#include "backend/disconnect.h"
 #include "backend/disk_full.h"
 #include "backend/exposure.h"
 #include "backend/fence_shared.h"
@@ -257,6 +258,17 @@ lease_detail(int64 deadline_us)
 					 (long long) (late_us / 1000000), (long long) (late_us / 1000 % 1000));
 }
 
+/* FATAL makes a pool replace the connection; worker/fenced_writers.c decides when. */
+static int
+refusal_level(void)
+{
+	FenceShared *shared = patroni_fence_shared();
+
+	if (MyBackendType != B_BACKEND || shared == NULL)
+		return ERROR;
+	return pg_atomic_read_u32(&shared->disconnects_writers) != 0 ? FATAL : ERROR;
+}
+
 /*
  * Raise an error when the lease is over.  "what" is what this would have done
  * ("commit").  Not for standbys, whose fence is closed, too.
@@ -267,6 +279,7 @@ fence_refuse(const char *what)
 	LeasePage  *page = patroni_lease_page();
 	const char *left_behind = refuse_left_behind();
 	int64		deadline_us;
+	int level;
 
 	if (!fence_is_closed())
 		return;
@@ -275,7 +288,8 @@ fence_refuse(const char *what)
 		is_ack_pending = false; /* and the error says what was committed */
 	deadline_us = lease_page_deadline_us(page);
 	atomic_fetch_add_explicit(&page->refused_commits, 1, memory_order_relaxed);
-	ereport(ERROR,
+	level = refusal_level();
+	ereport(level,
 			(errcode(ERRCODE_READ_ONLY_SQL_TRANSACTION),
 			 errmsg("cannot %s: the leader lease of this server has expired", what),
 			 lease_detail(deadline_us),
@@ -1007,6 +1021,7 @@ fence_authentication(Port *port, int status)
 	if (status != STATUS_OK)
 		return;
 	exposure_refuse_client(port);
+	disconnect_allow();
 	if (am_walsender)
 		slot_commands_begin();
 	if (fence_is_closed())

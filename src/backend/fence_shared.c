@@ -63,6 +63,8 @@ make_memory(void)
 		futex_init(&shared->wal_sent_more);
 		pg_atomic_init_u64(&shared->next_primary_lsn, 0);
 		pg_atomic_init_u32(&shared->is_orphaned, 0);
+		pg_atomic_init_u32(&shared->disconnects_writers, 0);
+		*find_rendezvous_variable(FENCE_DISCONNECTS_NAME) = &shared->disconnects_writers;
 	}
 	LWLockRelease(AddinShmemInitLock);
 	if (!found)

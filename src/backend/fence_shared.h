@@ -83,7 +83,15 @@ typedef struct FenceShared
 	/* 1 = the postmaster is gone, and so are walsenders.  The first of them sets
 	 * it; read by every backend at each commit. */
 	pg_atomic_uint32 is_orphaned;
+
+	/*
+	 * 1 = a rejected write ends its session.  The worker writes it, through the
+	 * rendezvous variable FENCE_DISCONNECTS_NAME, which an earlier release lacks.
+	 */
+	pg_atomic_uint32 disconnects_writers;
 } FenceShared;
+
+#define FENCE_DISCONNECTS_NAME "patroni disconnects writers"
 
 /* Exported by patroni_bgw.so; NULL on a server without a lease page. */
 extern PGDLLEXPORT FenceShared *patroni_fence_shared(void);

@@ -71,6 +71,19 @@ end_session(void)
 }
 
 /*
+ * The shutdown checkpoint waits until each walsender promises to write no more WAL, which a
+ * physical one never does.  But it makes that promise only when its send buffer is empty
+ * (XLogSendPhysical() in walsender.c).
+ */
+static void
+allow_checkpoint(void)
+{
+	if ((MyWalSnd->state == WALSNDSTATE_CATCHUP || MyWalSnd->state == WALSNDSTATE_STREAMING) &&
+		synchronous_server_is_stopping())
+		WalSndSetState(WALSNDSTATE_STOPPING);
+}
+
+/*
  * It has sent what it could; this is done each time round.  What it reads of
  * MyWalSnd only this process writes.
  */
@@ -84,8 +97,11 @@ stop_patience_look(bool is_send_pending)
 	XLogRecPtr was_confirmed = confirmed;
 	bool hangs;
 
-	if (MyWalSnd == NULL || !patroni_is_attached() ||
-		(timeout_ms != NULL && *timeout_ms != limit_ms && *timeout_ms != NO_LIMIT))
+	if (MyWalSnd == NULL || !patroni_is_attached())
+		return;
+	if (is_send_pending)
+		allow_checkpoint();
+	if (timeout_ms != NULL && *timeout_ms != limit_ms && *timeout_ms != NO_LIMIT)
 		return;
 	sent = MyWalSnd->sentPtr;
 	/* pg_receivewal says only what it has written */

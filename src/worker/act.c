@@ -28,6 +28,7 @@
 #include "worker/idle_sessions.h"
 #include "worker/replay_blockers.h"
 #include "worker/wal_switch.h"
+#include "worker/walsender_stop.h"
 
 /* HostOps.act */
 void
@@ -194,16 +195,17 @@ act_set_sync_names(Worker *worker, const HaAction *action)
 		report_error("could not set synchronous_standby_names", &error);
 }
 
-/*
- * A server that shuts down waits until its walsenders know of it, and looks only
- * each 10 ms whether they do (WalSndWaitStopping() in walsender.c): they are told
- * before.  They go on streaming.
- */
-static void
-prepare_walsenders(const Worker *worker)
+/* Hand the HA loop to the supervisor.  Before a switchover, idle sessions are closed first. */
+void
+act_yield(Worker *worker, const char *because)
 {
-	if (ha_goal(host_node(worker->host)) == HA_GOAL_SWITCHOVER && !RecoveryInProgress())
-		WalSndInitStopping();
+	bool is_switchover =
+		ha_goal(host_node(worker->host)) == HA_GOAL_SWITCHOVER && !RecoveryInProgress();
+
+	if (is_switchover && idle_sessions_close(worker))
+		return;
+	if (worker_end_yield(&worker->end, because) && is_switchover)
+		walsender_stop_prepare();
 }
 
 static void
@@ -214,8 +216,7 @@ act_run(Worker *worker, void *argument)
 	switch (action->kind)
 	{
 		case HA_YIELD:
-			if (worker_end_yield(&worker->end, action->because))
-				prepare_walsenders(worker);
+			act_yield(worker, action->because);
 			break;
 		case HA_PROMOTE:
 			act_promote(worker);
@@ -229,7 +230,7 @@ act_run(Worker *worker, void *argument)
 		case HA_CHECKPOINT:
 			if (strcmp(action->rule, "switchover") != 0)
 				act_checkpoint(worker);
-			else if (!idle_sessions_begin(worker))
+			else
 				wal_switch_begin(worker);
 			break;
 		case HA_CREATE_SLOT:

@@ -8,9 +8,8 @@
  * of CPU time for each.  So sessions that have long been idle are terminated
  * while the others still work, with the error that the shutdown would send them.
  *
- * This happens when the HA loop has accepted the candidate and asks for the
- * checkpoint of the switchover.  That checkpoint is requested afterwards, and the
- * HA loop waits for it.
+ * This happens when the switchover can no longer be refused or canceled, just
+ * before the worker hands the HA loop to the supervisor.
  *
  * These are left to the shutdown:
  *  - sessions in a transaction, or with an advisory lock, which others rely on;
@@ -33,11 +32,10 @@
 
 #include "backend/compat.h"
 #include "base/clock.h"
-#include "worker/wal_switch.h"
 
 #define IDLE_MIN_MS	 5000 /* since the session's last statement */
 #define SESSIONS_MIN 50	  /* fewer do not delay a shutdown much */
-#define DELAY_MAX_MS 5000 /* of the checkpoint */
+#define DELAY_MAX_MS 5000 /* of the shutdown */
 
 /* Only so many exit at a time, so that the active sessions keep their share of the CPUs. */
 #define BATCH_MAX	   8
@@ -45,8 +43,7 @@
 
 static struct
 {
-	uint64 version; /* of the request; 0 = no sessions are being closed */
-	int64 started_ms;
+	int64 started_ms; /* 0 = no sessions are being closed */
 	int n_closed;
 	int batch[BATCH_MAX]; /* PIDs that were signalled and may still exist */
 	int n_batch;
@@ -96,36 +93,6 @@ find_sessions(int *pids, int limit)
 	return n_found;
 }
 
-/* The version of the key "failover" if it requests a switchover from this member, else 0. */
-static uint64
-request_version(const Worker *worker)
-{
-	const ClusterView *view = host_view(worker->host);
-
-	if (view == NULL || !host_is_driving(worker->host) || !view->failover.exists ||
-		strcmp(view->failover.leader, host_settings(worker->host)->name) != 0)
-		return 0;
-	return view->failover.version;
-}
-
-/*
- * The HA loop asks for the checkpoint of a switchover.  True: sessions are closed
- * first, and idle_sessions_turn() will call wal_switch_begin().  May raise an ERROR.
- */
-bool
-idle_sessions_begin(const Worker *worker)
-{
-	int pids[SESSIONS_MIN];
-
-	memset(&closing, 0, sizeof(closing));
-	if (request_version(worker) == 0 || host_settings(worker->host)->n_pgbouncers > 0 ||
-		find_sessions(pids, SESSIONS_MIN) < SESSIONS_MIN)
-		return false;
-	closing.version = request_version(worker);
-	closing.started_ms = clock_now_ms();
-	return true;
-}
-
 /* Terminate the next sessions if the previous ones have exited.  False: none is left. */
 static bool
 close_next_batch(void)
@@ -139,27 +106,54 @@ close_next_batch(void)
 	return closing.n_batch > 0;
 }
 
-/* A WorkerStep: continue what idle_sessions_begin() has started.  Never waits. */
+/*
+ * A switchover is about to stop this primary.  True: sessions are still being closed, and
+ * idle_sessions_turn() will call act_yield() again.  Never waits; may raise an ERROR.
+ */
+bool
+idle_sessions_close(const Worker *worker)
+{
+	bool has_supervisor = worker->end.is_connected && !worker->end.misses_supervisor;
+	int pids[SESSIONS_MIN];
+	int64 spent_ms;
+
+	if (closing.started_ms == 0)
+	{
+		if (!has_supervisor || host_settings(worker->host)->n_pgbouncers > 0)
+			return false;
+		memset(&closing, 0, sizeof(closing));
+		closing.started_ms = clock_now_ms(); /* so that the time limit covers an ERROR */
+		if (find_sessions(pids, SESSIONS_MIN) < SESSIONS_MIN)
+		{
+			closing.started_ms = 0;
+			return false;
+		}
+	}
+	spent_ms = clock_now_ms() - closing.started_ms;
+	if (has_supervisor && spent_ms < DELAY_MAX_MS && close_next_batch())
+		return true;
+	closing.started_ms = 0;
+	ereport(LOG, (errmsg("closed %d idle sessions in %lld ms to shorten the switchover",
+						 closing.n_closed, (long long) spent_ms)));
+	return false;
+}
+
+/* A WorkerStep: continue what idle_sessions_close() has started. */
 void
 idle_sessions_turn(Worker *worker, void *argument)
 {
-	int64 spent_ms;
-
 	(void) argument;
-	if (closing.version == 0)
+	if (closing.started_ms == 0)
 		return;
-	spent_ms = clock_now_ms() - closing.started_ms;
-	if (closing.version == request_version(worker) && spent_ms < DELAY_MAX_MS && close_next_batch())
-		return;
-	closing.version = 0;
-	ereport(LOG, (errmsg("closed %d idle sessions in %lld ms to shorten the switchover",
-						 closing.n_closed, (long long) spent_ms)));
-	wal_switch_begin(worker);
+	if (baton_is_held(worker->host) && ha_goal(host_node(worker->host)) == HA_GOAL_SWITCHOVER)
+		act_yield(worker, "a switchover is in progress");
+	else
+		closing.started_ms = 0;
 }
 
 /* Milliseconds until idle_sessions_turn() has to be called again; INT_MAX = no need. */
 int
 idle_sessions_timeout_ms(void)
 {
-	return closing.version != 0 ? CHECK_EVERY_MS : INT_MAX;
+	return closing.started_ms != 0 ? CHECK_EVERY_MS : INT_MAX;
 }

@@ -9,7 +9,7 @@
 
 #include "worker/worker.h"
 
-extern bool idle_sessions_begin(const Worker *worker);
+extern bool idle_sessions_close(const Worker *worker);
 extern void idle_sessions_turn(Worker *worker, void *argument);
 extern int idle_sessions_timeout_ms(void);
 

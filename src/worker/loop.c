@@ -9,7 +9,7 @@
  * Invariants:
  *  (1) Nothing here waits, but for the loop itself, a few file writes (one a
  *      step of the engine while patroni.trace_file is set), and
- *      LEAVE_FLUSH_MS when the worker leaves.
+ *      LEAVE_FLUSH_MS and walsender_stop_consumers() when the worker leaves.
  *  (2) No ERROR leaves a frame of libcurl or jansson: the host is called with
  *      callbacks that only record, and no server function is called there.
  *  (3) An ERROR ends one step of one turn.  The worker leaves with exit code
@@ -51,11 +51,13 @@
 #include "worker/delegate.h"
 #include "postgres/postgres_dir.h"
 #include "backend/compat.h"
+#include "worker/fenced_writers.h"
 #include "worker/idle_sessions.h"
 #include "worker/log_forward.h"
 #include "worker/replay_blockers.h"
 #include "worker/wal_limit.h"
 #include "worker/wal_switch.h"
+#include "worker/walsender_stop.h"
 #include "backend/server_layout.h"
 
 COMPAT_MODULE_MAGIC("patroni_worker", PATRONI_BGW_VERSION);
@@ -367,6 +369,8 @@ leave(Worker *worker)
 
 	is_shutdown = postmaster_file_read(DataDir, &file) &&
 		strcmp(file.status, "stopping") == 0;
+	if (is_shutdown)
+		(void) worker_guard(worker, walsender_stop_consumers, NULL);
 	ereport(is_shutdown ? DEBUG1 : LOG,
 			(errmsg_internal("patroni worker is exiting")));
 	proc_exit(is_shutdown ? 0 : 1);
@@ -477,6 +481,7 @@ worker_turn(Worker *worker)
 	(void) worker_guard(worker, turn_inputs, NULL);
 	(void) worker_guard(worker, turn_engine, NULL);
 	(void) worker_guard(worker, commit_watch_turn, NULL);
+	(void) worker_guard(worker, fenced_writers_turn, NULL);
 	(void) worker_guard(worker, replay_blockers_turn, NULL);
 	(void) worker_guard(worker, idle_sessions_turn, NULL);
 	(void) worker_guard(worker, wal_switch_turn, NULL);
@@ -522,6 +527,7 @@ wait_timeout_ms(const Worker *worker, int64_t now_ms)
 	timeout_ms = Min(timeout_ms, commit_watch_timeout_ms(worker, now_ms));
 	timeout_ms = Min(timeout_ms, replay_blockers_timeout_ms(worker));
 	timeout_ms = Min(timeout_ms, idle_sessions_timeout_ms());
+	timeout_ms = Min(timeout_ms, fenced_writers_timeout_ms());
 	if (worker->records.first != NULL || (worker->channel != NULL && worker->channel_is_readable))
 		timeout_ms = 0;
 	return timeout_ms;

@@ -144,6 +144,7 @@ extern void act_answer_record(void *context, const Recipient *recipient, const A
 extern void act_event_record(void *context, const char *rule, const char *reason);
 extern void act_log_record(void *context, int level, const char *message,
 						   const char *detail, const char *hint);
+extern void act_yield(Worker *worker, const char *because);
 extern void act_checkpoint(Worker *worker);
 extern BackgroundWorkerHandle *act_start_process(const char *name, const char *function,
 												 bool needs_database);
