@@ -82,6 +82,12 @@ my %refusal = (
 	'add pgbouncer 10.0.0.21 --databases "a b"' => 'cannot be used',
 	'add haproxy 10.0.0.21:5000' => 'not an IP address or a host name',
 	'add haproxy 10.0.0.21 --port 9998' => 'runtime API',
+	'add haproxy 10.0.0.21 --virtual-ip 10.0.0.100/24' => 'is not an IP address',
+	'add haproxy 10.0.0.21 --virtual-ip 10.0.0.2' => 'is the address of a host',
+	'add haproxy 10.0.0.21 --virtual-ip 10.0.0.100 --local' => 'cannot have a virtual IP',
+	'add haproxy 10.0.0.21 --clients 10.0.0.0/33' => '--clients takes networks',
+	'add haproxy 10.0.0.21 --pool-mode session' => 'is for add pgbouncer',
+	'add haproxy 10.0.0.2' => 'would open the system roles',
 	'add pgpool 10.0.0.21' => 'TYPE is pgbouncer or haproxy',
 	'remove haproxy 10.0.0.21' => 'has no haproxy',
 );
@@ -95,8 +101,15 @@ my $script = script_of('PgBouncer');
 
 $hosts->on($proxy, 'systemctl start pgbouncer haproxy');
 like(run_on($proxy, 'sh; ls /etc/pgbouncer/patroni*', input => $script =~ s/systemctl --quiet enable.*//sr), qr/No such file/, 'a truncated script does nothing');
-$hosts->on($proxy, 'sh', input => $script);
+
+my $output = $hosts->on($proxy, 'sh 2>&1', input => $script);
+my $prepared = q{echo 'SELECT 1' > query; for run in 1 2; do PGPASSWORD=secret pgbench -n -M prepared -t 2 -f query -h 10.0.0.21 -p 6432 -U app app; done};
+
 leads_to('PgBouncer', $leader);
+like(run_on($proxy, $prepared), $output =~ /Warning: .*prepared statements/ ? qr/already exists/ : qr/^0 (?!.*ERROR)/s,
+	'prepared statements work unless the script warns');
+like(run_on($proxy, 'ip address add 10.0.1.21/32 dev eth0; ' . $psql{PgBouncer} =~ s/port=/hostaddr=10.0.1.21 port=/r, input => ''),
+	qr/login rejected|no authentication method/, 'it rejects a client that pg_hba does not admit');
 like(run_on($proxy, $psql{PgBouncer} =~ s/verify-full/disable/r, input => ''), qr/SSL required/, 'it requires TLS');
 
 my ($password) = $script =~ /^"patroni_console" "(\w+)"/m or die "the script has no console password\n";
@@ -141,6 +154,34 @@ soon('the client ends', qr/exit/, $proxy, 'touch stop; cat written');
 is($hosts->on($proxy, 'grep -vx 1 written'), 'exit 0', 'it has seen no error');
 settle('the cluster is healthy again');
 
+# --- a frozen PgBouncer ---
+
+$hosts->on($proxy, "$psql{HAProxy} -c 'CREATE TABLE times (at timestamptz)'; systemctl kill -s STOP pgbouncer");
+$hosts->on($leader, q{cd /; echo 'INSERT INTO times VALUES (now()) \watch 0.2' | runuser -u postgres -- psql -Xq app > /dev/null 2>&1 &});
+$hosts->on(1, 'patroni_ctl switchover --force --candidate 10.0.0.' . ($leader % 3 + 1));
+
+my ($gave_up) = $hosts->on($leader, 'journalctl -o cat') =~ /^(\S+ \S+ \S+) .*continuing without PgBouncer/m;
+
+$hosts->on($proxy, 'systemctl kill -s CONT pgbouncer');
+$leader = $leader % 3 + 1;
+leads_to($_, $leader) for qw(PgBouncer HAProxy);
+is($hosts->on($proxy, $psql{HAProxy}, input => "SELECT max(at) > timestamptz '$gave_up' - interval '4 s' FROM times"), 't',
+	'the primary accepts writes during the connect_timeout of a frozen PgBouncer');
+settle('the cluster is healthy with both proxies');
+
+# --- session pooling ---
+
+unlike($hosts->on($proxy, 'sh 2>&1', input => $hosts->on(1, 'patroni_ctl proxy add pgbouncer 10.0.0.21 --pool-mode session')), qr/Warning/,
+	'session pooling needs no warning');
+like(run_on($proxy, $prepared), qr/^0 (?!.*ERROR)/s, 'prepared statements work with it');
+$hosts->on($proxy, "echo 'SELECT 1 \\watch 1' | $psql{PgBouncer} > session 2>&1 &");
+soon('a session is open', qr/^0 1/, $proxy, 'cat session');
+$hosts->on(1, 'patroni_ctl switchover --force --candidate 10.0.0.' . ($leader % 3 + 1));
+like($hosts->on($leader, 'journalctl -o cat'), qr/continuing without PgBouncer/, 'a switchover does not wait for it');
+$leader = $leader % 3 + 1;
+leads_to('PgBouncer', $leader);
+settle('the cluster is healthy with session pooling');
+
 # --- a failover ---
 
 $hosts->power_off($leader);
@@ -155,14 +196,21 @@ is($hosts->on($proxy, $psql{HAProxy}, input => 'SELECT count(*) FROM t'), $hosts
 
 like($hosts->on($leader, 'patroni_ctl proxy add haproxy 10.0.0.21'), qr/server 10.0.0.$lost /, 'a member that is down is not left out');
 $hosts->on($leader, 'patroni_ctl edit-config --force' . join ' -s proxies.', '', 'hosts.pgbouncer1.servers=null', 'hosts.pgbouncer1.expires=2020-01-01',
-	'hosts.haproxy1.aliases=[db.test]', 'pgbouncer.instances.pgbouncer1-1.cacert=/etc/patroni_bgw/main-node.pem');
+	'hosts.haproxy1.revision=null', 'hosts.haproxy1.aliases=[db.test]', 'pgbouncer.instances.pgbouncer1-1.cacert=/etc/patroni_bgw/main-node.pem');
 soon("members verify PgBouncer's certificate", qr/certificate verify failed/, $leader, 'journalctl');
+
+$hosts->on($leader, "patroni_ctl proxy add haproxy 10.0.0.$leader --force");
 
 my $report = run_on($leader, 'patroni_ctl check');
 
 like($report, qr/does not have the address of member "10.0.0.$leader"\n +patroni_ctl proxy add pgbouncer/, 'check reports a member without a file');
 like($report, qr/valid only until 2020-01-01/, 'a certificate that expires');
 like($report, qr/its certificate is not valid for db.test/, "and a node's certificate without HAProxy's name");
+like($report, qr/haproxy on 10.0.0.21 was configured by an older version/, 'it reports the files of an older version');
+unlike($report, qr/pgbouncer on 10.0.0.21 was configured/, 'and no others');
+like($report, qr/HAProxy has the address of member "10.0.0.$leader"/, 'it reports an HAProxy on a member');
+like(run_on($leader, 'patroni_ctl proxy add haproxy 10.0.0.21'), qr{is_client src 0.0.0.0/0.*still admits clients from any address}s,
+	'the update of an older proxy locks out no client');
 
 $hosts->on($leader, "patroni_ctl proxy remove $_ 10.0.0.21") for qw(pgbouncer haproxy);
 unlike($hosts->on($leader, 'patroni_ctl show-config'), qr/10.0.0.21/, 'both proxies are removed');

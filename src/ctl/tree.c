@@ -316,6 +316,7 @@ static const CtlOption demote_options[] = {
 static const CtlOption store_options[] = { FORMAT("pretty"), FORCE, OVERRIDE, HELP, END };
 static const CtlOption detach_options[] = { FORCE, OVERRIDE, HELP, END };
 static const CtlOption forget_options[] = { GROUP, OVERRIDE, HELP, END };
+static const char *const pool_modes[] = { "transaction", "session", NULL };
 static const CtlOption proxy_options[] = {
 	{ OPTION_DATABASE, "--databases", "TEXT", "Databases of a PgBouncer, separated by commas", NULL,
 	  false },
@@ -324,6 +325,16 @@ static const CtlOption proxy_options[] = {
 	{ OPTION_HOST, "--aliases", "TEXT", "Other names and addresses that clients connect to", NULL,
 	  false },
 	{ OPTION_PORT, "--port", "INTEGER", "Port for clients, by default 6432 or 5000", NULL, false },
+	{ OPTION_LOCAL, "--local", NULL, "HAProxy serves only its own host, at localhost", NULL,
+	  false },
+	{ OPTION_VIRTUAL_IP, "--virtual-ip", "TEXT",
+	  "Address that keepalived moves between HAProxy hosts", NULL, false },
+	{ OPTION_CLIENTS, "--clients", "TEXT", "Networks to admit, by default those of pg_hba", NULL,
+	  false },
+	{ OPTION_POOL_MODE, "--pool-mode", "TEXT", "Pool mode of a PgBouncer, by default transaction",
+	  pool_modes, false },
+	{ OPTION_FORCE, "--force", NULL, "Allow an HAProxy for remote clients on a member", NULL,
+	  false },
 	FORMAT("pretty"),
 	HELP,
 	END,

@@ -378,6 +378,24 @@ pending_free(Pending *pending)
 	free(pending);
 }
 
+/*
+ * Respond to a health check with the leader's name, so that a proxy can find a primary whose own
+ * supervisor is not running.  During a pause, such a primary loses the leader lock.
+ */
+static void
+answer_with_leader(Connection *connection, const RestFacts *facts, int code)
+{
+	const ClusterView *view = facts->view;
+	const char *name = "";
+	char header[CLUSTER_NAME_MAX + 32] = "";
+
+	if (view != NULL && facts->status->store_is_reachable && !facts->is_standby_cluster)
+		name = view->has_leader ? view->leader : view->status.paused_leader;
+	if (name[0] != '\0' && name[strspn(name, HAPROXY_NAME_CHARACTERS)] == '\0')
+		snprintf(header, sizeof(header), "Patroni-Leader: %s\r\n", name);
+	answer_text(connection, facts->status->settings, code, "text/plain", header, "");
+}
+
 /* The supervisor found out how things are. */
 static void
 status_found(void *arg, const RestStatus *status)
@@ -395,6 +413,9 @@ status_found(void *arg, const RestStatus *status)
 		rest_facts(&facts, status, clock_now_ms(), clock_wall_ms());
 		if (strcmp(pending->request.method, "GET") == 0)
 			route_get(pending, &facts, &query);
+		else if (query_get(&query, "show_leader") != NULL)
+			answer_with_leader(pending->connection, &facts,
+							   health_code(&facts, pending->request.path, &query));
 		else
 			answer_status_line(pending->connection,
 			                   health_code(&facts, pending->request.path, &query));

@@ -653,19 +653,32 @@ begin_marking(Bouncers *bouncers)
 
 /* --- looking --- */
 
-/* Is the database paused, as SHOW DATABASES has it? */
+/* A database's column in SHOW DATABASES; "" if it is not listed, as one that nobody has used yet. */
+static const char *
+database_column(const PGresult *result, const char *database, int column)
+{
+	int name = PQfnumber(result, "name");
+
+	for (int row = 0; name >= 0 && column >= 0 && row < PQntuples(result); row++)
+	{
+		if (strcmp(PQgetvalue(result, row, name), database) == 0)
+			return PQgetvalue(result, row, column);
+	}
+	return "";
+}
+
 static bool
 is_paused(const PGresult *result, const char *database)
 {
-	int name = PQfnumber(result, "name");
-	int paused = PQfnumber(result, "paused");
+	return strcmp(database_column(result, database, PQfnumber(result, "paused")), "1") == 0;
+}
 
-	for (int row = 0; name >= 0 && paused >= 0 && row < PQntuples(result); row++)
-	{
-		if (strcmp(PQgetvalue(result, row, name), database) == 0)
-			return strcmp(PQgetvalue(result, row, paused), "0") != 0;
-	}
-	return false; /* one that nobody has used yet */
+static bool
+pools_sessions(const PGresult *result, const char *database)
+{
+	const char *mode = database_column(result, database, PQfnumber(result, "pool_mode"));
+
+	return strcmp(mode, "session") == 0;
 }
 
 static void
@@ -687,6 +700,9 @@ look_answered(Target *target, const PGresult *result, const char *problem)
 			(void) ask(target, JOB_CONFIG);
 		return;
 	}
+	/* PAUSE would wait for its clients to disconnect, while those of other databases are paused */
+	if (pools_sessions(result, target->where.database))
+		return;
 	if (!is_paused(result, target->where.database))
 		target->is_chosen = true;
 	else if (bouncers->mark_version != 0 && target->is_marked)

@@ -10,7 +10,7 @@
 #   hosts.sh erase DIR ADDRESS       delete the files of a host that is off
 #
 # Each host is a systemd in namespaces of its own, with a journal and the units of DIR/image,
-# PostgreSQL, etcd, PgBouncer, HAProxy and Patroni.  No unit is enabled.
+# PostgreSQL, etcd, PgBouncer, HAProxy, keepalived and Patroni.  No unit is enabled.
 # DIR/image/usr and DIR/image/etc are laid over
 # the machine's directories, and all changes go to memory.  /var/lib/pgbackrest is shared.  The
 # hosts reach only each other.
@@ -80,7 +80,7 @@ install_host() {
 	rm -rf etc/postgresql/* etc/{hosts,hostname,resolv.conf,machine-id,init.d} etc/systemd/* "$units" "$units-generators"
 	mkdir -p "$units" "$units-generators" etc/systemd/system
 	cp "/$units-generators/postgresql-generator" "$units-generators"
-	for unit in "/$units"/{systemd-journald.{service,socket},postgresql{,@}.service,{etcd,pgbouncer,haproxy}.service,systemd-journald-dev-log.socket,patroni{,@}.service} "$dir/image/$units"/*; do
+	for unit in "/$units"/{systemd-journald.{service,socket},postgresql{,@}.service,{etcd,pgbouncer,haproxy,keepalived}.service,systemd-journald-dev-log.socket,patroni{,@}.service} "$dir/image/$units"/*; do
 		[ ! -e "$unit" ] || cp "$unit" "$units"
 	done
 	for unit in sysinit basic shutdown network network-online sockets timers; do

@@ -273,21 +273,88 @@ take_list(Proxy *proxy, OptionId option, const char *key, Error *error)
 	return true;
 }
 
+/* The same for an option with one value. */
+static bool
+take_value(Proxy *proxy, OptionId option, const char *key, Error *error)
+{
+	const char *text = proxy->ctl->values[option];
+
+	return text == NULL || json_object_set_new(proxy->files.record, key, json_string(text)) == 0 ||
+		   error_set(error, "the value for \"%s\" is not valid UTF-8", key);
+}
+
+/* The files of version 1.3 admit every address, and an update must not lock out their clients. */
+static void
+keep_old_clients(const Proxy *proxy)
+{
+	json_t *record = proxy->files.record;
+
+	if (record == NULL || number_of(record, "revision") > 0 ||
+		proxy->ctl->values[OPTION_CLIENTS] != NULL || proxy->ctl->flags[OPTION_LOCAL])
+		return;
+	json_object_set_new(record, "clients", json_pack("[s]", "all"));
+	ctl_warn("this proxy still admits clients from any address; restrict it with --clients");
+}
+
+static bool
+fits_other_proxies(const Proxy *proxy, Error *error)
+{
+	const char *address = text_of(proxy->files.record, "virtual_ip");
+	const char *name;
+	json_t *other;
+
+	if (address[0] == '\0')
+		return true;
+	json_object_foreach(proxy_records(proxy->config), name, other)
+	{
+		if (strcmp(text_of(other, "host"), address) == 0)
+			return error_set(error, "the virtual IP %s is the address of proxy \"%s\"", address,
+							 name);
+		/* not an error, because the port is changed on one host after the other */
+		if (strcmp(text_of(other, "virtual_ip"), address) == 0 &&
+			number_of(other, "port") != number_of(proxy->files.record, "port"))
+			ctl_warn(
+				"the proxy on %s has the same virtual IP but port %d; give both the same --port",
+				text_of(other, "host"), (int) number_of(other, "port"));
+	}
+	return true;
+}
+
+static bool
+protects_system_roles(const json_t *record, Error *error)
+{
+	const char *member = proxy_exposed_member(record, json_object_get(record, "servers"));
+
+	if (member == NULL)
+		return true;
+	error_set(error, "an HAProxy on member \"%s\" would open the system roles to its clients",
+			  member);
+	error_detail(
+		error, "PostgreSQL sees only the proxy's address, and admits the superuser from members.");
+	error_hint(error, "Use another host or --local, or accept this with --force.");
+	return false;
+}
+
 static bool
 update_record(Proxy *proxy, Error *error)
 {
 	const char *port = proxy->ctl->values[OPTION_PORT];
 	bool is_haproxy = strcmp(proxy->type, "haproxy") == 0;
+	bool is_new = proxy->files.record == NULL;
 	json_t *record = map_in(proxy_records(proxy->config), proxy->name);
 	json_t *health = cluster_health(proxy->ctl, proxy->cluster);
 
 	if (health == NULL)
 		return error_set(error, "out of memory");
+	keep_old_clients(proxy);
+	json_object_set_new(record, "revision", json_integer(PROXY_REVISION));
+	if (proxy->ctl->flags[OPTION_LOCAL])
+		json_object_set_new(record, "local", json_true());
 	json_object_set_new(record, "type", json_string(proxy->type));
 	json_object_set_new(record, "host", json_string(proxy->host));
 	if (port != NULL)
 		json_object_set_new(record, "port", json_integer(strtol(port, NULL, 10)));
-	else if (proxy->files.record == NULL)
+	else if (is_new)
 		json_object_set_new(record, "port",
 							json_integer(is_haproxy ? HAPROXY_PORT : PGBOUNCER_PORT));
 	json_object_set_new(record, "servers", proxy_servers(&proxy->cluster->groups[0], health));
@@ -295,11 +362,15 @@ update_record(Proxy *proxy, Error *error)
 	proxy->files.record = record;
 	if (!take_list(proxy, OPTION_HOST, "aliases", error) ||
 		!take_list(proxy, OPTION_DATABASE, "databases", error) ||
-		!take_list(proxy, OPTION_USERNAME, "roles", error))
+		!take_list(proxy, OPTION_USERNAME, "roles", error) ||
+		!take_list(proxy, OPTION_CLIENTS, "clients", error) ||
+		!take_value(proxy, OPTION_VIRTUAL_IP, "virtual_ip", error) ||
+		!take_value(proxy, OPTION_POOL_MODE, "pool_mode", error))
 		return false;
 	if (!is_haproxy && json_array_size(json_object_get(record, "databases")) == 0)
 		return error_set(error, "a PgBouncer needs --databases");
-	return proxy_record_is_valid(record, error);
+	return proxy_record_is_valid(record, error) && fits_other_proxies(proxy, error) &&
+		   (!is_new || proxy->ctl->flags[OPTION_FORCE] || protects_system_roles(record, error));
 }
 
 static bool
@@ -332,6 +403,33 @@ issue_certificate(Proxy *proxy, Error *error)
 	return ok;
 }
 
+static void
+print_instructions(const Proxy *proxy)
+{
+	const json_t *record = proxy->files.record;
+	const char *host = proxy_client_host(record);
+	int port = (int) number_of(record, "port");
+	json_t *names = proxy_client_names(record);
+
+	fprintf(stderr,
+			"Registered %s on %s, with a certificate that is valid until %s.\n"
+			"Clients connect with: host=%s port=%d sslmode=verify-full sslrootcert=%s\n",
+			proxy->type, proxy->host, text_of(record, "expires"), host, port,
+			proxy->certificates.ca);
+	if (!proxy_is_local(record))
+	{
+		fputs("Admitted networks (--clients):", stderr);
+		for (size_t i = 0; i < json_array_size(proxy->files.clients); i++)
+			fprintf(stderr, " %s", json_string_value(json_array_get(proxy->files.clients, i)));
+		fputc('\n', stderr);
+	}
+	if (proxy_is_haproxy(record) && json_array_size(names) > 0)
+		fputs(
+			"If the address or an alias is new, run on each node: patroni_ctl renew-certificate\n",
+			stderr);
+	json_decref(names);
+}
+
 static bool
 add_proxy(Proxy *proxy, Error *error)
 {
@@ -341,15 +439,7 @@ add_proxy(Proxy *proxy, Error *error)
 		!issue_certificate(proxy, error) || !replace_instances(proxy, error) ||
 		!write_config(proxy, error))
 		return false;
-	fprintf(stderr,
-			"Registered %s on %s, with a certificate that is valid until %s.\n"
-			"Clients connect with: host=%s port=%d sslmode=verify-full sslrootcert=%s\n",
-			proxy->type, proxy->host, text_of(proxy->files.record, "expires"), proxy->host,
-			(int) number_of(proxy->files.record, "port"), proxy->certificates.ca);
-	if (proxy_is_haproxy(proxy->files.record))
-		fputs(
-			"If the address or an alias is new, run on each node: patroni_ctl renew-certificate\n",
-			stderr);
+	print_instructions(proxy);
 	proxy_script_write(stdout, &proxy->files);
 	return (fflush(stdout) == 0 && !ferror(stdout)) ||
 		   error_set(error, "could not write the script: %s", strerror(errno));
@@ -361,6 +451,7 @@ static bool
 remove_proxy(Proxy *proxy, Error *error)
 {
 	json_t *section = json_object_get(proxy->config, "proxies");
+	bool has_keepalived = text_of(proxy->files.record, "virtual_ip")[0] != '\0';
 
 	if (proxy->files.record == NULL)
 	{
@@ -376,8 +467,8 @@ remove_proxy(Proxy *proxy, Error *error)
 	remove_if_empty(proxy->config, "proxies");
 	if (!write_config(proxy, error))
 		return false;
-	printf("The members no longer control %s on %s. Stop it there: systemctl disable --now %s\n",
-		   proxy->type, proxy->host, proxy->type);
+	printf("The members no longer control %s on %s. Stop it there: systemctl disable --now %s%s\n",
+		   proxy->type, proxy->host, proxy->type, has_keepalived ? " keepalived" : "");
 	return true;
 }
 
@@ -420,6 +511,13 @@ usage_problem(const Ctl *ctl, const char *verb)
 		return "--databases and --roles are for add pgbouncer.";
 	if ((ctl->values[OPTION_PORT] != NULL || ctl->values[OPTION_HOST] != NULL) && !is_add)
 		return "--port and --aliases are for add.";
+	if (ctl->values[OPTION_POOL_MODE] != NULL && !(is_add && is_pgbouncer))
+		return "--pool-mode is for add pgbouncer.";
+	if ((ctl->flags[OPTION_LOCAL] || ctl->values[OPTION_VIRTUAL_IP] != NULL) &&
+		(!is_add || is_pgbouncer))
+		return "--local and --virtual-ip are for add haproxy.";
+	if (ctl->values[OPTION_CLIENTS] != NULL && (!is_add || ctl->flags[OPTION_LOCAL]))
+		return "--clients is for add, without --local.";
 	return NULL;
 }
 
@@ -459,6 +557,7 @@ command_proxy(Ctl *ctl)
 	free(proxy.files.ca);
 	free(proxy.sealed_password);
 	json_decref(proxy.files.users);
+	json_decref(proxy.files.clients);
 	json_decref(proxy.config);
 	cluster_unload(cluster);
 	return ok || ctl_report(&error) ? CTL_EXIT_OK : CTL_EXIT_ERROR;

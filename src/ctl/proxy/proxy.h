@@ -9,7 +9,10 @@
  *    "databases": ["app"], "roles": [], "expires": "2029-03-27",
  *    "servers": {"db1": {"host": "10.0.0.1", "port": 5432, "rest_port": 8008}}}
  *
- * Only patroni_ctl reads a record.  The members use the instances NAME-1, NAME-2, ... of
+ * "local", "virtual_ip", "clients" and "pool_mode" are present if their options were given.
+ * "revision" is the PROXY_REVISION of the last script; version 1.3 does not write it.
+ *
+ * patroni_ctl and the web UI read a record.  The members use the instances NAME-1, NAME-2, ... of
  * proxies.pgbouncer or proxies.haproxy, which are written with it.
  *-------------------------------------------------------------------------
  */
@@ -23,6 +26,9 @@
 #define PROXY_API_PORT			9999
 #define PROXY_DATE_SIZE			16
 
+/* Increase this when the files of existing proxies should be written again. */
+#define PROXY_REVISION 1
+
 /* What is installed on a proxy's host.  The caller of proxy_script_write() owns all of it. */
 typedef struct ProxyFiles
 {
@@ -32,6 +38,7 @@ typedef struct ProxyFiles
 	char *certificate; /* PEM, with the key */
 	char *password;	   /* of PgBouncer's console */
 	json_t *users;	   /* for PgBouncer: the SCRAM secret of each role */
+	json_t *clients;   /* the networks that are admitted, in CIDR notation */
 } ProxyFiles;
 
 /* cmd_proxy.c */
@@ -40,6 +47,10 @@ extern int command_proxy(Ctl *ctl);
 /* proxy_record.c */
 extern json_t *proxy_records(const json_t *config);
 extern bool proxy_is_haproxy(const json_t *record);
+extern bool proxy_is_local(const json_t *record);
+extern const char *proxy_client_host(const json_t *record);
+extern const char *proxy_exposed_member(const json_t *record, json_t *servers);
+extern json_t *proxy_client_names(const json_t *record);
 extern json_t *proxy_names(const json_t *record);
 extern json_t *proxy_names_for_node(const json_t *document);
 extern json_t *proxy_servers(const CtlGroup *group, const json_t *health);

@@ -52,7 +52,7 @@ lacks_name(const Check *check, const char *name)
 static void
 check_node_certificates(Check *check, const json_t *record)
 {
-	json_t *names = proxy_names(record);
+	json_t *names = proxy_client_names(record);
 	const json_t *name;
 	size_t i;
 
@@ -94,6 +94,18 @@ check_files(Check *check, const json_t *record, json_t *servers)
 			check_found(check, CHECK_PROXY_LACKS_MEMBER, remedy,
 						"%s on %s does not have the address of member \"%s\"", type, host, member);
 	}
+	if (number_of(record, "revision") < PROXY_REVISION)
+		check_found(check, CHECK_PROXY_OUTDATED, remedy,
+					"%s on %s was configured by an older version: it admits clients from any "
+					"address, and sessions can hang when a host is lost",
+					type, host);
+	member = proxy_exposed_member(record, servers);
+	if (member != NULL)
+		check_found(check, CHECK_PROXY_ON_MEMBER,
+					"Move it to another host; see docs/reference/proxies.md.",
+					"HAProxy has the address of member \"%s\", so its clients can log in as the "
+					"superuser if they know the password",
+					member);
 	if (strftime(date, sizeof(date), "%Y-%m-%d", gmtime(&soon)) > 0 &&
 		strcmp(text_of(record, "expires"), date) < 0)
 		check_found(check, CHECK_PROXY_CERTIFICATE_EXPIRES, remedy,

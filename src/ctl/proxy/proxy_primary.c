@@ -11,11 +11,13 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include "cluster/text.h"
 #include "config/config_internal.h"
 #include "config/hba_members.h"
 #include "ctl/local_server.h"
+#include "ctl/subnets.h"
 #include "postgres/session.h"
 
 /* For the record $1: each role with its secret, or a problem.  The owners are the default roles. */
@@ -41,6 +43,21 @@ static const char admitting_sql[] =
 	"AND CASE WHEN netmask IS NULL THEN address <> 'samehost' "
 	"WHEN family(netmask::inet) = family($1::inet) "
 	"THEN ($1::inet & netmask::inet) = (address::inet & netmask::inet) END";
+
+/* The loopback addresses, and the networks "clients" of $1 or else those that pg_hba.conf admits. */
+static const char clients_sql[] =
+	"WITH named AS (SELECT json_array_elements_text($1::json -> 'clients') AS address), "
+	"rule AS (SELECT address, netmask FROM pg_hba_file_rules WHERE type IN ('host', 'hostssl') "
+	"AND auth_method <> 'reject' AND database <> '{replication}' AND NOT EXISTS (TABLE named)), "
+	"word AS (TABLE named UNION SELECT address FROM rule), "
+	"admitted(net) AS (SELECT unnest('{127.0.0.1,::1}'::cidr[]) "
+	"UNION SELECT network(address::inet) FROM named WHERE address NOT IN ('all', 'samenet') "
+	"UNION SELECT inet_merge(address::inet & netmask::inet, address::inet | ~ netmask::inet) "
+	"FROM rule WHERE netmask IS NOT NULL "
+	"UNION SELECT unnest('{0.0.0.0/0,::/0}'::cidr[]) WHERE 'all' IN (TABLE word) "
+	"UNION SELECT json_array_elements_text($1::json -> 'samenet')::cidr "
+	"WHERE 'samenet' IN (TABLE word)) "
+	"SELECT net FROM admitted WHERE NOT net << ANY (TABLE admitted) ORDER BY 1";
 
 /* As the superuser, and with the verification that the proxy or its clients will use. */
 static PGconn *
@@ -92,6 +109,34 @@ read_users(PGconn *conn, ProxyFiles *files, Error *error)
 	return ok;
 }
 
+static bool
+read_clients(PGconn *conn, ProxyFiles *files, Error *error)
+{
+	json_t *input =
+		json_pack("{s:O*, s:[]}", "clients", json_object_get(files->record, "clients"), "samenet");
+	PGresult *result;
+	char *text;
+
+	subnets_append(json_object_get(input, "samenet"), AF_INET);
+	subnets_append(json_object_get(input, "samenet"), AF_INET6);
+	text = json_dumps(input, JSON_COMPACT);
+	json_decref(input);
+	if (text == NULL)
+		return error_set(error, "out of memory");
+	result = local_server_query(conn, clients_sql, text, error);
+	free(text);
+	if (result == NULL)
+	{
+		error_hint(error, "--clients takes networks such as 10.0.0.0/24, \"samenet\" or \"all\".");
+		return error_wrap(error, "could not determine the client networks");
+	}
+	files->clients = json_array();
+	for (int i = 0; i < PQntuples(result); i++)
+		json_array_append_new(files->clients, json_string(PQgetvalue(result, i, 0)));
+	PQclear(result);
+	return true;
+}
+
 /* Only a warning, because the proxy may connect from another address than it listens on. */
 static bool
 warn_unless_admitted(PGconn *conn, const char *host, Error *error)
@@ -111,13 +156,14 @@ warn_unless_admitted(PGconn *conn, const char *host, Error *error)
 	return true;
 }
 
-/* Check that the proxy could use the primary, and set files->users.  False: see "error". */
+/* Check that the proxy could use the primary, and set the users and clients.  False: see "error". */
 bool
 proxy_query_primary(const Ctl *ctl, const CtlMember *leader, const char *ca_file, ProxyFiles *files,
 					Error *error)
 {
 	PGconn *conn = connect_verified(ctl, leader, ca_file, error);
 	bool ok = conn != NULL && (proxy_is_haproxy(files->record) || read_users(conn, files, error)) &&
+			  read_clients(conn, files, error) &&
 			  warn_unless_admitted(conn, text_of(files->record, "host"), error);
 
 	PQfinish(conn);

@@ -12,6 +12,7 @@
 #include "base/address.h"
 #include "cluster/text.h"
 #include "config/config_internal.h"
+#include "config/hba_members.h"
 #include "config/node_list.h"
 #include "ctl/services.h"
 #include "postgres/postgres_files.h"
@@ -32,7 +33,49 @@ proxy_is_haproxy(const json_t *record)
 	return strcmp(text_of(record, "type"), "haproxy") == 0;
 }
 
-/* The names and addresses that clients connect to, as a new array of strings. */
+/* Does it accept clients only from its own host? */
+bool
+proxy_is_local(const json_t *record)
+{
+	return json_is_true(json_object_get(record, "local"));
+}
+
+/* The host that clients should connect to; borrowed. */
+const char *
+proxy_client_host(const json_t *record)
+{
+	if (proxy_is_local(record))
+		return "localhost";
+	return text_of(record, text_of(record, "virtual_ip")[0] != '\0' ? "virtual_ip" : "host");
+}
+
+static const char *
+member_at(json_t *servers, const char *host)
+{
+	const char *member;
+	json_t *server;
+
+	json_object_foreach(servers, member, server)
+	{
+		if (strcmp(text_of(server, "host"), host) == 0)
+			return member;
+	}
+	return NULL;
+}
+
+/*
+ * The member from whose address this HAProxy connects for remote clients, so that pg_hba.conf
+ * admits them as the superuser; borrowed from "servers", or NULL.
+ */
+const char *
+proxy_exposed_member(const json_t *record, json_t *servers)
+{
+	if (!proxy_is_haproxy(record) || proxy_is_local(record))
+		return NULL;
+	return member_at(servers, text_of(record, "host"));
+}
+
+/* All its names and addresses, "host" first, as a new array of strings. */
 json_t *
 proxy_names(const json_t *record)
 {
@@ -45,6 +88,19 @@ proxy_names(const json_t *record)
 		if (json_is_string(alias))
 			json_array_append(names, alias);
 	}
+	if (text_of(record, "virtual_ip")[0] != '\0')
+		json_array_append(names, json_object_get(record, "virtual_ip"));
+	return names;
+}
+
+/* Those that clients connect to, as a new array.  Every node's certificate has "localhost". */
+json_t *
+proxy_client_names(const json_t *record)
+{
+	json_t *names = proxy_names(record);
+
+	if (proxy_is_local(record))
+		json_array_remove(names, 0);
 	return names;
 }
 
@@ -69,7 +125,7 @@ proxy_names_for_node(const json_t *document)
 
 	json_object_foreach(proxy_records(json_object_get(kept, "config")), name, record)
 	{
-		json_t *more = proxy_names(record);
+		json_t *more = proxy_client_names(record);
 
 		if (proxy_is_haproxy(record) && proxy_record_is_valid(record, &ignored))
 			json_array_extend(names, more);
@@ -141,12 +197,36 @@ port_is_valid(const json_t *record, Error *error)
 	return true;
 }
 
+static bool
+virtual_ip_is_valid(const json_t *record, Error *error)
+{
+	const char *address = text_of(record, "virtual_ip");
+
+	if (address[0] == '\0')
+		return true;
+	if (proxy_is_local(record))
+	{
+		error_set(error, "a proxy with --local cannot have a virtual IP");
+		error_hint(error, "To change the layout, run \"patroni_ctl proxy remove\" first.");
+		return false;
+	}
+	if (hba_host_mask(address)[0] == '\0')
+		error_set(error, "the virtual IP \"%s\" is not an IP address", address);
+	else if (strcmp(address, text_of(record, "host")) == 0 ||
+			 member_at(json_object_get(record, "servers"), address) != NULL)
+		error_set(error, "the virtual IP %s is the address of a host", address);
+	else
+		return true;
+	error_hint(error, "Choose an unused address of the proxies' subnet, without a prefix length.");
+	return false;
+}
+
 /* Can its hosts, members and databases stand in a file or a script as they are?  Else see "error". */
 bool
 proxy_record_is_valid(const json_t *record, Error *error)
 {
 	json_t *names = proxy_names(record);
-	bool ok = port_is_valid(record, error);
+	bool ok = port_is_valid(record, error) && virtual_ip_is_valid(record, error);
 	const char *member;
 	json_t *item;
 	size_t i;

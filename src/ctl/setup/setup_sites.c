@@ -15,10 +15,8 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <ifaddrs.h>
 #include <inttypes.h>
 #include <libgen.h>
-#include <net/if.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
@@ -37,6 +35,7 @@
 #include "ctl/certificate.h"
 #include "ctl/services.h"
 #include "ctl/setup/setup_questions.h"
+#include "ctl/subnets.h"
 #include "postgres/postgres_files.h"
 
 #define WITNESS_PORT 2392 /* beside the 2389 and 2390 of a site's own DCS */
@@ -317,25 +316,12 @@ admit_clients(const Plan *plan, json_t *document, const char *list)
 static void
 admit_own_subnets(const Plan *plan, json_t *document)
 {
-	struct ifaddrs *all;
+	json_t *subnets = json_array();
 
-	if (getifaddrs(&all) != 0)
-		return;
-	for (const struct ifaddrs *one = all; one != NULL; one = one->ifa_next)
-	{
-		char network[INET_ADDRSTRLEN + 16];
-		struct in_addr address;
-		in_addr_t mask;
-
-		if (one->ifa_addr == NULL || one->ifa_netmask == NULL ||
-			one->ifa_addr->sa_family != AF_INET || (one->ifa_flags & IFF_LOOPBACK) != 0)
-			continue;
-		mask = ((const struct sockaddr_in *) one->ifa_netmask)->sin_addr.s_addr;
-		address.s_addr = ((const struct sockaddr_in *) one->ifa_addr)->sin_addr.s_addr & mask;
-		snprintf(network, sizeof(network), "%s/%d", inet_ntoa(address), __builtin_popcount(mask));
-		admit_clients(plan, document, network);
-	}
-	freeifaddrs(all);
+	subnets_append(subnets, AF_INET);
+	for (size_t i = 0; i < json_array_size(subnets); i++)
+		admit_clients(plan, document, json_string_value(json_array_get(subnets, i)));
+	json_decref(subnets);
 }
 
 /* Admit these hosts for replication and pg_rewind, before any line that rejects those roles. */

@@ -1,0 +1,268 @@
+/*-------------------------------------------------------------------------
+ *
+ * proxy_haproxy.c
+ *      The part of the script that configures HAProxy.
+ *
+ * docs/internals/haproxy.md explains the configuration.  The keywords are those of HAProxy 2.6's
+ * Configuration Manual.  HAProxy connects to its own sockets from within its chroot.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/proxy/proxy_script.h"
+
+#include <string.h>
+
+#include "cluster/text.h"
+
+/* The columns are those of "show servers state" (Management Guide, 9.3). */
+static const char follower[] =
+	"put patroni-reload.lua" CONTENT
+	"-- After a reload, the old process keeps its sessions but runs no health checks.\n"
+	"-- It closes them when the new process has found another primary.\n"
+	"local function current_primary()\n"
+	"    local api, found = core.tcp(), {}\n"
+	"    api:settimeout(2)\n"
+	"    local list = api:connect('unix@/api.sock') and\n"
+	"        api:send('show servers state primary\\n') and api:receive('*a')\n"
+	"    api:close()\n"
+	"    for line in (list or ''):gmatch('[^\\n]+') do\n"
+	"        local column = core.tokenize(line, ' ')\n"
+	"        if column[6] == '2' and column[4] ~= '_wait' then found[#found + 1] = column[4] end\n"
+	"    end\n"
+	"    return #found == 1 and found[1]\n"
+	"end\n\n"
+	"core.register_task(function()\n"
+	"    while core.get_info().Stopping == 0 do core.sleep(1) end\n"
+	"    while true do\n"
+	"        local primary = current_primary()\n"
+	"        for name, server in pairs(core.backends.primary.servers) do\n"
+	"            if primary and name ~= primary then server:shut_sess() end\n"
+	"        end\n"
+	"        core.msleep(200)\n"
+	"    end\n"
+	"end)\n" END;
+
+static const char common_sections[] =
+	"global\n"
+	"    log /dev/log local0 notice\n"
+	"    chroot /var/lib/haproxy\n"
+	"    user haproxy\n"
+	"    group haproxy\n"
+	"    stats socket /var/lib/haproxy/api.sock level admin mode 600 user haproxy\n"
+	"    server-state-file /etc/haproxy/patroni-initial.state\n"
+	"    max-spread-checks 1ms\n"
+	"    presetenv CONNECT_TIMEOUT 250ms\n"
+	"    presetenv USER_TIMEOUT " USER_TIMEOUT_MS "ms\n"
+	"    $load_lua\n\n"
+	"defaults\n"
+	"    log global\n"
+	"    mode tcp\n"
+	/* not global, where the clients could use up the connections of the health checks */
+	"    maxconn 1000\n"
+	"    timeout connect 4s\n"
+	"    timeout check 2s\n"
+	"    timeout client 30m\n"
+	"    timeout server 30m\n"
+	"    option tcpka\n"
+	"    clitcpka-idle " KEEPALIVE_IDLE_S "s\n"
+	"    clitcpka-intvl " KEEPALIVE_INTERVAL_S "s\n"
+	"    clitcpka-cnt " KEEPALIVE_COUNT "\n"
+	"    srvtcpka-idle " KEEPALIVE_IDLE_S "s\n"
+	"    srvtcpka-intvl " KEEPALIVE_INTERVAL_S "s\n"
+	"    srvtcpka-cnt " KEEPALIVE_COUNT "\n"
+	"    default-server inter 1s fall 2 rise 1 init-addr libc,none "
+	"verify required ca-file /etc/haproxy/patroni-ca.crt\n"
+	"$(cat local.cfg)\n";
+
+/* On each line, because HAProxy 2.6 ignores it in "default-server". */
+#define TCP_UT "tcp-ut \"\\$USER_TIMEOUT\""
+
+static const char *
+any_address(const json_t *record)
+{
+	bool has_ipv6 = strchr(text_of(record, "host"), ':') != NULL ||
+					strchr(text_of(record, "virtual_ip"), ':') != NULL;
+
+	return has_ipv6 ? "::" : "*";
+}
+
+/* HAProxy compares only DNS names, among which a node's certificate has no IPv6 address. */
+static const char *
+verified_name(const json_t *server)
+{
+	return strchr(text_of(server, "host"), ':') != NULL ? "localhost" : text_of(server, "host");
+}
+
+static void
+write_listener(FILE *out, const ProxyFiles *files, const char *name, int port)
+{
+	const json_t *network;
+	size_t i;
+
+	fprintf(out, "\nlisten %s\n", name);
+	if (proxy_is_local(files->record))
+	{
+		fprintf(out, "    bind 127.0.0.1:%d${has_ipv6:+,::1:%d}\n", port, port);
+		return;
+	}
+	fprintf(out, "    bind %s:%d " TCP_UT "\n", any_address(files->record), port);
+	json_array_foreach(files->clients, i, network)
+	{
+		fprintf(out, "    acl is_client src %s\n", json_string_value(network));
+	}
+	fputs("    tcp-request connection reject unless is_client\n", out);
+}
+
+/*
+ * HAProxy considers a server up until its first check, and would send writers to the
+ * standbys after a reload.  This file, in the format of "show servers state", starts them as down.
+ */
+static void
+write_initial_state(FILE *out, json_t *servers)
+{
+	const char *member;
+	json_t *server;
+
+	fputs("put patroni-initial.state" CONTENT "1\n", out);
+	json_object_foreach(servers, member, server)
+	{
+		fprintf(out, "0 primary 0 %s - 0 0 1 1 0 1 0 0 6 0 0 0 - %d -\n", member,
+				(int) number_of(server, "port"));
+	}
+	fputs(END, out);
+}
+
+static void
+write_primary(FILE *out, json_t *servers)
+{
+	const char *member;
+	json_t *server;
+	int number = 0;
+
+	fputs("    option httpchk OPTIONS /primary?show_leader=true\n"
+		  "    http-check expect status 200\n"
+		  "    timeout check 5s\n"
+		  "    load-server-state-from-file global\n"
+		  "    # without a primary, a new connection waits\n"
+		  "    timeout connect \"\\$CONNECT_TIMEOUT\"\n"
+		  "    retries 40\n"
+		  "    option redispatch 1\n"
+		  "    server _wait /nonexistent backup\n"
+		  "    default-server on-marked-down shutdown-sessions\n",
+		  out);
+	json_object_foreach(servers, member, server)
+	{
+		fprintf(out, "    server %s %s:%d check addr /check%d.sock " TCP_UT "\n", member,
+				text_of(server, "host"), (int) number_of(server, "port"), ++number);
+	}
+}
+
+static void
+write_replicas(FILE *out, json_t *servers)
+{
+	const char *member;
+	json_t *server;
+
+	fputs("    option httpchk OPTIONS /replica\n"
+		  "    http-check expect status 200\n"
+		  "    option redispatch 1\n",
+		  out);
+	json_object_foreach(servers, member, server)
+	{
+		/* only this timeout closes the sessions of a lost standby, whose clients send little */
+		fprintf(out, "    server %s %s:%d check port %d check-ssl verifyhost %s tcp-ut 10s\n",
+				member, text_of(server, "host"), (int) number_of(server, "port"),
+				(int) number_of(server, "rest_port"), verified_name(server));
+	}
+}
+
+/* The section that forwards a member's health check, and responds if its supervisor does not. */
+static void
+write_check(FILE *out, json_t *servers, const char *member, int number)
+{
+	const json_t *own = json_object_get(servers, member);
+	const char *other;
+	json_t *server;
+
+	fprintf(out,
+			"\nlisten check%d\n"
+			"    bind /var/lib/haproxy/check%d.sock mode 600 user haproxy\n"
+			"    http-response set-var(txn.responded) bool(true)\n"
+			"    http-response set-var(proc.leader) res.hdr(Patroni-Leader)\n"
+			"    http-response set-var(proc.leader) str(%s) if { status 200 }\n"
+			"    acl is_leader var(proc.leader) -m str -- %s\n"
+			"    acl is_decided var(txn.responded) -m found\n",
+			number, number, member, member);
+	json_object_foreach(servers, other, server)
+	{
+		if (server != own)
+			fprintf(out, "    acl is_decided srv_is_up(primary/%s)\n", other);
+	}
+	fprintf(out,
+			"    http-after-response set-status 200 if is_leader !is_decided\n"
+			"    server rest %s:%d ssl verifyhost %s\n",
+			text_of(own, "host"), (int) number_of(own, "rest_port"), verified_name(own));
+}
+
+static void
+write_checks(FILE *out, json_t *servers)
+{
+	const char *member;
+	json_t *server;
+	int number = 0;
+
+	fputs(
+		"\n# The health checks of \"primary\". A member whose supervisor does not respond passes\n"
+		"# if it was last reported as the leader, and no other member is up.\n"
+		"defaults\n"
+		"    mode http\n"
+		"    option httpclose\n"
+		"    retries 0\n"
+		"    timeout connect 2s\n"
+		"    timeout client 5s\n"
+		"    timeout server 2s\n"
+		"    default-server init-addr libc,none verify required ca-file "
+		"/etc/haproxy/patroni-ca.crt\n",
+		out);
+	json_object_foreach(servers, member, server)
+	{
+		write_check(out, servers, member, ++number);
+	}
+}
+
+/* Write the commands that configure and start HAProxy, which the script has entered. */
+void
+proxy_write_haproxy(FILE *out, const ProxyFiles *files)
+{
+	json_t *servers = json_object_get(files->record, "servers");
+	int port = (int) number_of(files->record, "port");
+
+	write_initial_state(out, servers);
+	fprintf(
+		out,
+		"%s"
+		"load_lua='lua-load /etc/haproxy/patroni-reload.lua'\n"
+		"haproxy -vv | grep -qF +LUA || { load_lua=; echo 'Warning: this HAProxy has no Lua, so "
+		"sessions from before a reload notice a failover late' >&2; }\n"
+		"has_ipv6=$(grep -s '^0*1 ' /proc/net/if_inet6 || true)\n"
+		"touch local.cfg\n"
+		"stage $file <<END_OF_FILE\n"
+		"$mark\n"
+		"# Put your own settings into local.cfg, and repeat that command.\n"
+		"%s"
+		"listen api\n"
+		"    bind %s:%d " TCP_UT " ssl crt /etc/haproxy/patroni-proxy.pem "
+		"ca-file /etc/haproxy/patroni-ca.crt verify required\n"
+		"    server api /api.sock\n",
+		follower, common_sections, any_address(files->record), PROXY_API_PORT);
+	write_listener(out, files, "primary", port);
+	write_primary(out, servers);
+	write_listener(out, files, "replicas", port + 1);
+	write_replicas(out, servers);
+	write_checks(out, servers);
+	fputs(END "report=$(haproxy -c -f $file.new 2>&1) ||\n"
+			  "\tfail \"/etc/haproxy/$file.new is invalid:\n$report\" "
+			  "'Correct local.cfg, and repeat the command.'\n"
+			  "mv $file.new $file\n"
+			  "activate\n",
+		  out);
+}

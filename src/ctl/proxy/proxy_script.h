@@ -1,0 +1,38 @@
+/*-------------------------------------------------------------------------
+ *
+ * proxy_script.h
+ *      The parts of the shell script for a proxy's host.
+ *
+ * Each part can use the variable "mark", the first line of a generated file, and these functions:
+ *
+ *   enter SERVICE FILE   change to /etc/SERVICE and set "file"; exit unless FILE may be replaced
+ *   stage NAME           write standard input to NAME.new
+ *   put NAME             replace NAME with standard input
+ *   activate             enable the service, and reload or start it
+ *   fail MESSAGE HINT    exit
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CTL_PROXY_SCRIPT_H
+#define PATRONI_CTL_PROXY_SCRIPT_H
+
+#include "ctl/proxy/proxy.h"
+
+#define CONTENT " <<'END_OF_FILE'\n"
+#define END		"END_OF_FILE\n"
+
+/*
+ * When a connection to an unreachable peer is closed (tcp(7)).  Linux also applies the user timeout
+ * to a live peer that does not read, such as a COPY that waits for a lock, so it cannot be short.
+ * A failover does not depend on it.
+ */
+#define KEEPALIVE_IDLE_S	 "5"
+#define KEEPALIVE_INTERVAL_S "2"
+#define KEEPALIVE_COUNT		 "3"
+#define USER_TIMEOUT_MS		 "60000"
+
+extern void proxy_write_haproxy(FILE *out, const ProxyFiles *files);
+extern void proxy_write_keepalived_checks(FILE *out, const json_t *record);
+extern void proxy_write_keepalived(FILE *out, const json_t *record);
+extern void proxy_write_pgbouncer(FILE *out, const ProxyFiles *files);
+
+#endif /* PATRONI_CTL_PROXY_SCRIPT_H */
