@@ -111,4 +111,11 @@ for my $width (390, 1280)
 	$browser->picture("default-$width");
 }
 
+# nothing listens on port 9999 of that node
+ok($browser->evaluate('document.querySelector("#proxies").hidden'), 'without proxies, their panel is hidden');
+ctl_on($nodes[0], qw(edit-config --force), map { ('-s', "proxies.$_") }
+	  "hosts.haproxy1={type: haproxy, host: $other->{host}, port: 5000, local: true}", "haproxy.instances.haproxy1-1.host=$other->{host}",
+	'hosts.haproxy2={type: haproxy, host: lb2, port: 5000, virtual_ip: 10.0.0.100}');
+shows('#proxies tbody', qr/localhost:5000.*cannot control it.*lb2\s+10.0.0.100:5000(?!.*cannot)/s, 'the proxies, their addresses and which is down');
+
 done_testing();

@@ -13,7 +13,7 @@ import { otherSiteMembers, showSites } from './page_sites.js';
 import { $, capitalized, element, show, state, time } from './page_dom.js';
 import { listMembers } from './page_members.js';
 import { showBackups, showNodes } from './page_nodes.js';
-import { copyConnection, showConnection, showEvents, showLeaderChanges, showMembers, showScheduled, showSlots } from './page_panels.js';
+import { copyConnection, showConnection, showEvents, showLeaderChanges, showMembers, showProxies, showScheduled, showSlots } from './page_panels.js';
 import { showDcs, showTopology } from './page_topology.js';
 
 const POLL_MS = 1000;
@@ -102,6 +102,7 @@ function showOverview() {
 	showNodes(overview, members);
 	showBackups(overview);
 	showLeaderChanges(overview);
+	showProxies(overview, members);
 	showConnection(overview, [...members, ...otherSiteMembers(overview)]);
 	showScheduled(overview, members);
 	showSlots(overview);

@@ -6,6 +6,11 @@
 import { actionButton } from './page_actions.js';
 import { $, capitalized, element, formatBytes, formatDuration, note, show, state, table, time } from './page_dom.js';
 
+const PROXIES = {
+	haproxy: { title: 'HAProxy', failure: 'haproxy_unreachable' },
+	pgbouncer: { title: 'PgBouncer', failure: 'pgbouncer_not_routed' },
+};
+
 const CAUSES = {
 	switchover: 'Switchover',
 	manual_failover: 'Manual failover',
@@ -109,6 +114,24 @@ export async function copyConnection() {
 	}
 	show('#copied', isCopied ? 'Copied.' : 'Selected. Press Ctrl+C to copy.');
 	$('#copy').onblur = () => show('#copied');
+}
+
+/* The records of ctl/proxy/proxy.h.  Only a primary that accepts writes reports on the proxies. */
+export function showProxies({ config, health }, members) {
+	const proxies = Object.values(config?.proxies?.hosts ?? {}).filter(proxy => typeof proxy?.host === 'string');
+	const nodeOf = proxy => members.find(member => member.host === proxy.host)?.name ?? proxy.host;
+	const hasFailed = proxy => health.reasons.some(reason => reason.code === PROXIES[proxy.type]?.failure && reason.node === nodeOf(proxy));
+
+	$('#proxies').hidden = proxies.length === 0;
+	show('#proxy-list', table(proxies, {
+		'Proxy': proxy => PROXIES[proxy.type]?.title ?? unknown(),
+		'Host': proxy => proxy.host,
+		'Clients connect to': proxy => [
+			address({ host: proxy.local ? 'localhost' : String(proxy.virtual_ip || proxy.host), port: proxy.port }),
+			proxy.type === 'haproxy' && detail(`standbys: port ${proxy.port + 1}`)],
+		'Certificate expires': proxy => proxy.expires,
+		'Problem': proxy => hasFailed(proxy) && state('bad', 'the primary cannot control it'),
+	}, { empty: 'No proxy is registered.' }));
 }
 
 function operationItem({ operation, state: progress, message }) {
