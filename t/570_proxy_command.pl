@@ -122,7 +122,9 @@ is($hosts->on($proxy, 'find /etc/pgbouncer -name "patroni*" -perm /077'), '', 'o
 $script = script_of('HAProxy');
 $hosts->on($proxy, 'echo "# in use" >> /etc/haproxy/haproxy.cfg');
 like(run_on($proxy, 'sh', input => $script), qr/^1 .*was not written for this cluster/, "an administrator's configuration is not replaced");
-$hosts->on($proxy, 'rm /etc/haproxy/haproxy.cfg; sh', input => $script);
+like(run_on($proxy, q{cd /etc/haproxy; rm haproxy.cfg; printf 'global\n maxconn 50\n' > local.cfg; sh}, input => $script),
+	qr/^1 .*would also limit the health checks/, 'a global maxconn is refused');
+$hosts->on($proxy, 'sed -i /global/d /etc/haproxy/local.cfg; sh', input => $script);
 for my $host (@nodes)
 {
 	soon("node $host has the new configuration", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');

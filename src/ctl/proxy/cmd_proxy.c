@@ -22,6 +22,7 @@
 #include "config/seal.h"
 #include "ctl/certificate.h"
 #include "ctl/cluster_health.h"
+#include "postgres/drivers.h"
 
 #define PEM_SIZE_MAX   ((size_t) 1024 * 1024)
 #define FIRST_VERSION  "1.3.0" /* that reads the section "proxies" */
@@ -413,11 +414,13 @@ print_instructions(const Proxy *proxy)
 
 	fprintf(stderr,
 			"Registered %s on %s, with a certificate that is valid until %s.\n"
-			"Clients connect with: host=%s port=%d sslmode=verify-full sslrootcert=%s\n",
+			"Clients connect with: host=%s port=%d sslmode=verify-full sslrootcert=%s%s\n",
 			proxy->type, proxy->host, text_of(record, "expires"), host, port,
-			proxy->certificates.ca);
+			proxy->certificates.ca, proxy_is_local(record) ? "" : " " DRIVER_LIBPQ_TIMEOUTS);
 	if (!proxy_is_local(record))
 	{
+		fprintf(stderr, "For other drivers: patroni_ctl dsn --driver jdbc --host %s --port %d\n",
+				host, port);
 		fputs("Admitted networks (--clients):", stderr);
 		for (size_t i = 0; i < json_array_size(proxy->files.clients); i++)
 			fprintf(stderr, " %s", json_string_value(json_array_get(proxy->files.clients, i)));
