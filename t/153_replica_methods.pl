@@ -42,6 +42,7 @@ my $data = $standby->{data_directory};
 my $postgresql = $standby->{config}{postgresql};
 $postgresql->{half} = { no_params => JSON::PP::true, command => script('half',
 		"mkdir '$data' && mkdir '$data/base' && echo 15 > '$data/PG_VERSION' && exit 3\n") };
+$postgresql->{pgpass} = "$standby->{directory}/not/there/pgpass";
 use_methods(qw(half basebackup));
 $cluster->start_etcd;
 $leader->start;
@@ -51,6 +52,7 @@ $standby->start;
 $cluster->wait_until_streaming;
 like($standby->log_text, qr/method "half": .* exit code 3/, 'a method failed half-way');
 like($standby->log_text, qr/base backup completed in/, 'and the next one made the copy');
+ok(-s $postgresql->{pgpass}, 'the missing directories of the password file are created');
 
 # The program of the only method is not installed.
 $postgresql->{gone} = { command => "$cluster->{base}/not installed" };

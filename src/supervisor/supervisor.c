@@ -635,16 +635,18 @@ run_loop(Supervisor *supervisor)
  * ------------------------------------------------------------------------
  */
 
-/* All directories above the data directory. */
+/* Create the directories above "name".  The data directory is left to initdb or a clone. */
 static void
-make_parents(const char *data_directory)
+make_parents(const char *name, const char *data_directory)
 {
 	char path[SETTINGS_PATH_MAX];
 
-	snprintf(path, sizeof(path), "%s", data_directory);
+	snprintf(path, sizeof(path), "%s", name);
 	for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/'))
 	{
 		*slash = '\0';
+		if (strcmp(path, data_directory) == 0)
+			return;
 		(void) mkdir(path, 0755); /* what fails shows at the first use */
 		*slash = '/';
 	}
@@ -847,7 +849,8 @@ start_and_run(Supervisor *supervisor, LocalConfig *local, const Settings *settin
 	bool ok;
 
 	error_clear(&error);
-	make_parents(settings->data_dir);
+	make_parents(settings->data_dir, settings->data_dir);
+	make_parents(settings->pgpass, settings->data_dir);
 	if (!check_owner(settings->data_dir, &error))
 	{
 		log_error(LOG_LEVEL_FATAL, &error);
