@@ -171,15 +171,24 @@ sub call
 
 # --- nobody has made the cluster ---
 
+# patroni_bgw deletes an unused claim after ttl, so its member also lacks the section "bootstrap" at first.
+my $first = $clusters[1]->node('node1');
+my $bootstrap = delete $first->{config}{bootstrap};
+
+$first->write_config;
 $_->start_etcd for @clusters;
 $_->put_key('initialize', '') for @clusters;
 both(sub { start($_[0], 'node1') });
 %names = (0 => {}, 1 => {});
 wait_both('waits for others', sub { (document($clusters[ $_[0] ]->node('node1'))->{dcs_last_seen} // 0) > 0 });
-my $w = column('W', 'waits for the cluster to be made', [ map { $_->node('node1') } @clusters ]);
+my $w = column('W', 'member that waits for the bootstrap', [ map { $_->node('node1') } @clusters ]);
 $table->probe([$w], \@checks);
 is_compatible($w);
+$first->stop;
+$first->{config}{bootstrap} = $bootstrap;
+$first->write_config;
 $_->delete_key('initialize') for @clusters;
+start(1, 'node1');
 find_roles();
 both(sub { start($_[0], 'node2') });
 wait_until_streaming();
@@ -290,7 +299,7 @@ wait_both('the schedules are seen', sub {
 	return $cluster->{scheduled_switchover} && 2 == grep { $_->{scheduled_restart} && $_->{pending_restart} } @{ $cluster->{members} };
 });
 my $rp = column('PR', 'primary, with a restart pending and one scheduled, and a switchover scheduled', \@primary);
-my $rs = column('SR', 'standby, likewise', \@standby);
+my $rs = column('SR', 'standby with the same pending actions', \@standby);
 my @documents = grep { $_->[0] =~ m{^GET /(patroni|cluster|config|metrics|history|primary|replica|health)?$} } @checks;
 $table->probe([ $rp, $rs ], \@documents);
 call($rp, 'DELETE /switchover', undef);
@@ -332,8 +341,8 @@ wait_both('it is none any more', sub {
 
 configure({ pause => JSON::PP::true });
 wait_both('both are paused', sub { my ($c) = @_; 2 == grep { document($_)->{pause} } $clusters[$c]->nodes });
-my $pp = column('PP', 'primary in pause mode', \@primary);
-my $ps = column('SP', 'standby in pause mode', \@standby);
+my $pp = column('PP', 'primary in maintenance mode', \@primary);
+my $ps = column('SP', 'standby in maintenance mode', \@standby);
 $table->probe([ $pp, $ps ], \@checks);
 call($pp, 'POST /restart', '{"schedule": "2099-01-01T00:00:00+00:00"}');
 call($pp, 'POST /switchover', '{"leader": "LEADER"}');
@@ -342,7 +351,7 @@ is_compatible($pp, $ps);
 
 # the server is stopped, and stays so
 stop_paused($_, $standby[$_]) for 0, 1;
-my $ts = column('ST', 'stopped standby (in pause mode)', \@standby);
+my $ts = column('ST', 'stopped standby in maintenance mode', \@standby);
 $table->probe([$ts], \@checks);
 call($ts, 'POST /restart', '{"role": "primary"}');
 call($ts, 'POST /restart', undef);
@@ -362,8 +371,8 @@ wait_both('nobody leads', sub {
 	my ($c) = @_;
 	return document($standby[$c])->{cluster_unlocked} && document($primary[$c])->{cluster_unlocked};
 });
-my $np = column('PN', 'stopped primary (in pause mode), nobody leads', \@primary);
-my $ns = column('SN', 'standby (in pause mode), nobody leads', \@standby);
+my $np = column('PN', 'stopped primary in maintenance mode without a leader', \@primary);
+my $ns = column('SN', 'standby in maintenance mode without a leader', \@standby);
 $table->probe([ $np, $ns ], \@checks);
 call($ns, 'POST /reinitialize', undef);
 call($ns, 'POST /switchover', '{"leader": "LEADER"}');
@@ -379,7 +388,7 @@ wait_until_streaming();
 PatroniCluster::spew("$_->{directory}/block", '') for @standby;
 $_->stop_server('immediate') for @standby;
 wait_both('the standby starts', sub { (document($standby[ $_[0] ])->{state} // '') eq 'starting' });
-my $b = column('B', 'standby whose server starts', \@standby);
+my $b = column('B', 'standby that is starting', \@standby);
 $table->probe([$b], \@checks);
 call($b, 'POST /restart', undef);
 unlink "$_->{directory}/block" for @standby;
@@ -410,8 +419,8 @@ if ($with_all)
 
 	configure({ failsafe_mode => JSON::PP::true });
 	wait_both('failsafe mode is on', sub { my ($c) = @_; 2 == grep { status_of($_, '/failsafe') == 200 } $clusters[$c]->nodes });
-	my $fp = column('PF', 'primary in failsafe mode, store down', \@primary);
-	my $fs = column('SF', 'standby in failsafe mode, store down', \@standby);
+	my $fp = column('PF', 'primary in failsafe mode during a DCS outage', \@primary);
+	my $fs = column('SF', 'standby in failsafe mode during a DCS outage', \@standby);
 	$_->stop_etcd for @clusters;
 	wait_both('the primary leads on, and the cluster has not been seen for long', sub {
 		my ($c) = @_;
@@ -446,8 +455,8 @@ if ($with_all)
 	});
 	$_->stop_etcd for @clusters;
 	wait_both('both have not seen the store for long', sub { my ($c) = @_; 2 == grep { document($_)->{cluster_unlocked} } $clusters[$c]->nodes });
-	my $op = column('PO', 'primary in pause mode, store down', \@primary);
-	my $os = column('SO', 'standby in pause mode, store down', \@standby);
+	my $op = column('PO', 'primary in maintenance mode during a DCS outage', \@primary);
+	my $os = column('SO', 'standby in maintenance mode during a DCS outage', \@standby);
 	$table->probe([ $op, $os ], \@checks, patience => 6);
 	is_compatible($op, $os);
 	$_->start_etcd for @clusters;
@@ -468,8 +477,8 @@ if ($with_all)
 		return status_of($primary[ $_[0] ], '/primary') == 503 && $d->{state} eq 'running' && $d->{role} eq 'replica'
 		  && $d->{cluster_unlocked} && document($standby[ $_[0] ])->{cluster_unlocked};
 	});
-	my $dp = column('PD', 'former primary, store down', \@primary);
-	my $ds = column('SD', 'standby, store down', \@standby);
+	my $dp = column('PD', 'former primary during a DCS outage', \@primary);
+	my $ds = column('SD', 'standby during a DCS outage', \@standby);
 	$table->probe([ $dp, $ds ], \@checks, patience => 15);
 	call($ds, 'PATCH /config', '{"loop_wait": 1}');
 	call($ds, 'POST /switchover', '{"leader": "LEADER", "candidate": "STANDBY"}');

@@ -39,7 +39,7 @@ sub new
 {
 	my ($class) = @_;
 
-	return bless { columns => [], title => {}, answers => {}, requests => [], kind => {} }, $class;
+	return bless { columns => [], title => {}, answers => {}, requests => [] }, $class;
 }
 
 # --- asking ---
@@ -306,7 +306,6 @@ sub probe
 	my @todo;
 	my $end = time + ($option{patience} // 30);
 
-	$self->{kind}{ $_->[0] } = 'check' for @$requests;
 	for my $column (@$columns)
 	{
 		push @todo, map { { column => $column, request => $_->[0], bytes => $_->[1] } } @$requests;
@@ -337,7 +336,6 @@ sub call
 	my ($self, $column, $request, @bytes) = @_;
 	my @jobs = map { { port => $column->[$_]{rest_port}, bytes => $bytes[ $_ - 1 ] // $bytes[0] } } 1, 2;
 
-	$self->{kind}{$request} //= $request =~ m{^(POST|PUT|PATCH|DELETE) /} ? 'call' : 'odd';
 	ask_all(@jobs);
 	$self->compare($request, $column->[0], [ map { $_->{raw} } @jobs ], $column->[3]);
 	return $self->{answers}{$request}{ $column->[0] };
@@ -399,173 +397,79 @@ sub quoted
 sub table_row { return '| ' . join(' | ', @_) . " |\n"; }
 sub table_head { return table_row(@_) . '|' . '---|' x @_ . "\n"; }
 
-# "503", or "503, ours 200 (3)"
-sub cell
+# The cells "Example" and "Result" for an intended difference, from the first response that has it.
+sub example
 {
-	my ($self, $answer) = @_;
+	my ($self, $number) = @_;
 
-	return '' unless $answer;
-	my ($line) = grep { $_->[0] =~ /^status/ } @{ $answer->{lines} };
-	return $answer->{theirs}{status} unless $line;
-	return "**$answer->{theirs}{status}, ours $answer->{ours}{status}** ($line->[1])";
-}
-
-# Columns in which something is true, of those in which it could be.
-sub states
-{
-	my ($where, $all) = @_;
-	my %there = map { $_ => 1 } @$where;
-	my @missing = grep { !$there{$_} } @$all;
-
-	return '–' unless @$where;
-	return 'always' unless @missing;
-	return 'but for ' . join(', ', @missing) if @missing < 4 && @missing < @$where;
-	return join(', ', @$where);
-}
-
-sub checks_page
-{
-	my ($self) = @_;
-	my @columns = grep { my $c = $_; $self->{answers}{'GET /primary'}{$c} && $self->{answers}{'HEAD /primary'}{$c} } @{ $self->{columns} };
-	my (%rows, @order);
-	my $text = table_head('path', @columns);
-
-	for my $request (grep { $self->{kind}{$_} eq 'check' } @{ $self->{requests} })
+	# The page must not depend on timing.
+	return ('', 'Depends on timing.') if ($IntendedDifferences::list[ $number - 1 ]{only_with} // '') eq 'luck';
+	for my $column ('P', @{ $self->{columns} })
 	{
-		my ($method, $path) = split / /, $request, 2;
-		my $cells = table_row(map { $self->cell($self->{answers}{$request}{$_}) } @columns);
-
-		push @order, $path unless $rows{$path};
-		if (my ($same) = grep { $_->[1] eq $cells } @{ $rows{$path} }) { push @{ $same->[0] }, $method; }
-		else { push @{ $rows{$path} }, [ [$method], $cells ]; }
-	}
-	for my $path (@order)
-	{
-		for my $row (@{ $rows{$path} })
+		for my $request (grep { $self->{answers}{$_}{$column} } @{ $self->{requests} })
 		{
-			my $methods = @{ $rows{$path} } == 1 && "@{ $row->[0] }" =~ /^GET/ ? '' : join(' ', @{ $row->[0] }) . ' ';
+			my ($line) = grep { $_->[1] == $number } @{ $self->{answers}{$request}{$column}{lines} } or next;
 
-			$text .= '| ' . quoted("$methods$path") . " $row->[1]";
+			return (quoted($request) . ($column eq 'P' ? '' : " on a $self->{title}{$column}"), quoted($line->[0]));
 		}
 	}
-	return $text;
+	return ('', 'Not observed.');
 }
 
-sub documents_page
+# The JSON fields with a scalar value that both products return for a path, in any state.
+sub common_fields
 {
-	my ($self) = @_;
-	my $text = '';
+	my ($self, $path) = @_;
+	my %fields;
 
-	for my $path (qw(/patroni /cluster /history /config /failsafe))
+	for my $answer (values %{ $self->{answers}{"GET $path"} })
 	{
-		my $answers = $self->{answers}{"GET $path"};
-		my @columns = grep { my $a = $answers->{$_}; $a && $a->{theirs}{json} && $a->{ours}{json} } @{ $self->{columns} };
-		my %all = map { map { $_ => 1 } keys %{ $_->{theirs}{json} }, keys %{ $_->{ours}{json} } } @$answers{@columns};
+		my ($theirs, $ours) = map { $answer->{$_}{json} // {} } qw(theirs ours);
 
-		$text .= "### `GET $path`\n\n" . table_head('key', 'type', "Patroni", 'ours', '');
-		for my $key (sort keys %all)
+		for my $key (grep { $theirs->{$_} && $ours->{$_}[0] !~ /object|array/ } keys %$ours)
 		{
-			my (%types, %where, %number);
-
-			for my $c (@columns)
-			{
-				for my $side (qw(theirs ours))
-				{
-					my $item = $answers->{$c}{$side}{json}{$key} or next;
-
-					$types{ $item->[0] } = 1;
-					push @{ $where{$side} }, $c;
-				}
-				for my $line (@{ $answers->{$c}{lines} })
-				{
-					$number{"($line->[1])"} = 1 if $line->[0] =~ /^(?:key [+-]|type |value )\Q$key\E(?: |$)/;
-				}
-			}
-			$text .= table_row(quoted($key), join(' or ', sort keys %types), states($where{theirs} // [], \@columns),
-				states($where{ours} // [], \@columns), join(' ', sort keys %number));
-		}
-		$text .= "\n";
-	}
-	return $text;
-}
-
-sub metrics_page
-{
-	my ($self) = @_;
-	my (%type, %labels, %number);
-	my $text = table_head('series', 'Patroni', 'ours', '');
-
-	for my $answer (values %{ $self->{answers}{'GET /metrics'} })
-	{
-		for my $side (qw(theirs ours))
-		{
-			my $types = $answer->{$side}{types} // {};
-
-			$type{$_}{$side} = $types->{$_} for keys %$types;
-		}
-		for my $line (@{ $answer->{lines} })
-		{
-			$number{$2}{"($line->[1])"} = 1 if $line->[0] =~ /^(series [+-]|type |value )(\w+)/;
+			$fields{ $key =~ s/\[\w+\]/[]/r =~ s/\btags\.\w+/tags/r } = 1;
 		}
 	}
-	$text .= table_row(quoted($_), $type{$_}{theirs} // '–', $type{$_}{ours} // '–', join(' ', sort keys %{ $number{$_} // {} }))
-	  for sort keys %type;
-	return $text;
-}
-
-sub shown_answer
-{
-	my ($answer) = @_;
-	my $text = $answer->{text} // ($answer->{json} ? 'JSON' : '');
-
-	return $answer->{status} . ($text ne '' && $text ne 'error page' ? " $text" : '');
-}
-
-sub calls_page
-{
-	my ($self, $kind) = @_;
-	my $text = table_head('request', 'state', 'answer', 'where ours is another');
-
-	for my $request (grep { $self->{kind}{$_} eq $kind } @{ $self->{requests} })
-	{
-		for my $column (grep { $self->{answers}{$request}{$_} } @{ $self->{columns} })
-		{
-			my $answer = $self->{answers}{$request}{$column};
-			my @lines = grep { $_->[0] =~ /^(status|text)/ } @{ $answer->{lines} };
-
-			$text .= table_row(quoted($request), $column, shown_answer($answer->{theirs}),
-				@lines ? shown_answer($answer->{ours}) . " ($lines[0][1])" : '');
-		}
-	}
-	return $text;
+	return join ', ', map { quoted($_) } sort keys %fields;
 }
 
 sub write
 {
 	my ($self, $file, $version) = @_;
-	my $number = 0;
+	my $states = join '', map { "- $self->{title}{$_}\n" } @{ $self->{columns} };
+	my $differences = join '', table_head(qw(Difference Example Result)),
+	  map { table_row($IntendedDifferences::list[ $_ - 1 ]{reason}, $self->example($_)) } 1 .. @IntendedDifferences::list;
+	my $fields = join '', table_head(qw(Path Fields)), map { table_row(quoted($_), $self->common_fields($_)) } qw(/patroni /cluster);
 	my $count = 0;
 
 	$count += keys %$_ for values %{ $self->{answers} };
+	my $page = <<"END";
+# REST API compatibility
+
+<!-- "make compatibility" writes this page from t/087_compatibility.pl and t/lib/IntendedDifferences.pm. -->
+
+The [REST API](../reference/rest.md) responds like that of Patroni $version, except as listed here. Where that version and Patroni 4.1 differ, patroni_bgw follows 4.1.
+
+## Differences
+
+The examples are for the primary, unless they name another member. `LEADER` and `STANDBY` stand for member names.
+In a result, Patroni's value is before the arrow. `+` marks what only patroni_bgw has, and `-` what only Patroni has.
+
+$differences
+## Fields that both return
+
+Some of these are present only in the states to which they apply.
+
+$fields
+## Method
+
+`t/087_compatibility.pl` sends the same $count requests to a two-member cluster of each product: health checks, status documents, changes and malformed requests.
+It compares status codes, header names, JSON keys and types, texts and metrics, and fails on any difference that is not listed above. The requests go to members in these states:
+
+END
 	open(my $out, '>', $file) or die "could not write $file: $!";
-	binmode $out;
-	print $out "# The REST API beside Patroni's\n\n";
-	print $out "What Debian's Patroni $version and this member answer to the same $count requests in the same states. Two clusters of two\n";
-	print $out "members with an etcd each are led through these states and asked; `t/087_compatibility.pl` does that, compares status codes,\n";
-	print $out "header names, JSON keys and types, texts and metrics, and fails on any difference that is not in the list at the end. Each\n";
-	print $out "`make check-release` goes through all states; `make compatibility` also writes this page;\n";
-	print $out "do not edit it.\n\n";
-	print $out "Where Patroni $version and 4.1 differ, ours follows 4.1.\n\n";
-	print $out "## States\n\n" . table_head('', 'member');
-	print $out table_row($_, $self->{title}{$_}) for @{ $self->{columns} };
-	print $out "\n## Health checks and documents: status codes\n\nA row without a method is for GET, HEAD and OPTIONS alike. The parameters were tried with GET. A number in parentheses\n";
-	print $out "refers to the list at the end.\n\n" . $self->checks_page;
-	print $out "\n## Documents: keys\n\nIn which states a key is there. `[]` is each item of a list, `members[leader]` the member in that role.\n\n" . $self->documents_page;
-	print $out "## Metrics\n\n" . $self->metrics_page;
-	print $out "\n## Calls that change something\n\nLEADER and STANDBY stand for the names of the members. Where no text is given the body is an error page.\n\n" . $self->calls_page('call');
-	print $out "\n## Requests that are odd or none\n\n" . $self->calls_page('odd');
-	print $out "\n## Intended differences\n\n";
-	print $out ++$number . ". $_->{reason}\n" for @IntendedDifferences::list;
+	print $out $page, $states;
 	close $out or die "could not write $file: $!";
 }
 
