@@ -134,34 +134,60 @@ print_default(FILE *out, const Setting *row)
 		fputs(row->is_required ? "required" : "none", out);
 }
 
-static void
-print_table(FILE *out, const Table *table)
+/* The cells after the name, to the end of the line.  The caller frees the result. */
+static char *
+format_cells(const Setting *row, const Table *table)
 {
 	static const char *const changes[] = {
 		[CHANGE_RELOAD] = "reload",			  [CHANGE_RESTART] = "restart",
 		[CHANGE_DCS_RESTART] = "DCS restart", [CHANGE_BOTH_RELOADS] = "reload of both services",
 		[CHANGE_BOOTSTRAP] = "bootstrap",	  [CHANGE_NEXT_COMMAND] = "next command",
 	};
+	char *cells = NULL;
+	size_t size;
+	FILE *out = open_memstream(&cells, &size);
+
+	assert_non_null(out);
+	fputs(" | ", out);
+	print_type(out, row);
+	fputs(" | ", out);
+	print_default(out, row);
+	if (table->has_change)
+		fprintf(out, " | %s", changes[row->change]);
+	fprintf(out, " | %s", row->doc->description);
+	for (int i = 0; row->old_names != NULL && row->old_names[i] != NULL; i++)
+		fprintf(out, "%s `%s`", i == 0 ? " Also" : " or", row->old_names[i]);
+	fputs(row->old_names != NULL ? ". |\n" : " |\n", out);
+	assert_int_equal(fclose(out), 0);
+	return cells;
+}
+
+/* Consecutive settings that differ only in their names share a line. */
+static void
+print_table(FILE *out, const Table *table)
+{
+	char *pending = NULL;
 
 	fprintf(out, "| Setting | Type | Default | %sDescription |\n|---|---|---|---|%s\n",
 			table->has_change ? "Change | " : "", table->has_change ? "---|" : "");
 	for (const Setting *row = setting_table; row->name != NULL; row++)
 	{
+		char *cells;
+
 		if (!is_in_table(row, table))
 			continue;
-		fputs("| ", out);
+		cells = format_cells(row, table);
+		if (pending != NULL && strcmp(pending, cells) == 0)
+			fputs(", ", out);
+		else
+			fprintf(out, "%s| ", pending != NULL ? pending : "");
 		print_name(out, row, table);
-		fputs(" | ", out);
-		print_type(out, row);
-		fputs(" | ", out);
-		print_default(out, row);
-		if (table->has_change)
-			fprintf(out, " | %s", changes[row->change]);
-		fprintf(out, " | %s", row->doc->description);
-		for (int i = 0; row->old_names != NULL && row->old_names[i] != NULL; i++)
-			fprintf(out, "%s `%s`", i == 0 ? " Also" : " or", row->old_names[i]);
-		fputs(row->old_names != NULL ? ". |\n" : " |\n", out);
+		free(pending);
+		pending = cells;
 	}
+	if (pending != NULL)
+		fputs(pending, out);
+	free(pending);
 }
 
 /* Copy the page to "out" with new tables, and as it is to "old".  Returns how many it has. */

@@ -25,15 +25,14 @@
 static const char introduction[] =
 "# Decisions\n"
 "\n"
-"How a node decides. This page is printed from the tables in `src/ha/rules.c` by `make docs`; a test compares them.\n"
-"`SELECT * FROM patroni.rules()` shows the tables of the running version.\n"
+"`make docs` writes this page from the tables in `src/ha/rules.c`.\n"
 "\n"
-"Each step of the engine gathers facts, takes one table and tries its rules from the top: the first rule of which every fact\n"
-"under *when* holds and no fact under *unless* holds decides. The name of the rule and its reason are in the server's log\n"
-"(`action: reason [Rule \"...\"]`, see [Reading the log](../reference/logs.md)), in `patroni.event` and in `patroni.status() -> 'node' -> 'decision'`.\n"
+"Each step of the [HA loop](architecture.md#the-ha-loop) tries the rules of one table from the\n"
+"top. The first rule decides for which every fact under *when* holds and none under *unless*.\n"
 "\n"
-"Rules whose work needs a stopped server, or a tool outside of it, are carried out by the supervisor: the worker hands the\n"
-"control over first ([architecture.md](architecture.md)).\n";
+"Look up a rule by the name that the [log](../reference/logs.md), `patroni.event` or\n"
+"`patroni.status() -> 'node' -> 'decision'` shows. `SELECT * FROM patroni.rules()` returns the\n"
+"tables of the running version, with the reason that each rule logs.\n";
 
 static const struct
 {
@@ -70,11 +69,11 @@ print_decisions(FILE *file)
 		{
 			table = row.table;
 			fprintf(file, "\n## %s: %s\n\n", table, heading_of(table) ? heading_of(table) : "?");
-			fputs("| rule | when | unless | then | reason |\n|---|---|---|---|---|\n", file);
+			fputs("| rule | when | unless | then |\n|---|---|---|---|\n", file);
 		}
-		fprintf(file, "| `%s` | %s | %s | %s | %s |\n", row.name,
+		fprintf(file, "| `%s` | %s | %s | %s |\n", row.name,
 				row.when[0] != '\0' ? row.when : "–", row.unless[0] != '\0' ? row.unless : "–",
-				row.then, row.because);
+				row.then);
 	}
 }
 
@@ -89,7 +88,7 @@ test_tables_have_headings(void **state)
 	{
 		if (heading_of(row.table) == NULL)
 			fail_msg("table \"%s\" has no heading", row.table);
-		if (strchr(row.when, '|') || strchr(row.unless, '|') || strchr(row.because, '|'))
+		if (strchr(row.when, '|') || strchr(row.unless, '|') || strchr(row.then, '|'))
 			fail_msg("rule \"%s\" breaks the table", row.name);
 	}
 	assert_true(n_rules > 0);
