@@ -61,6 +61,8 @@ sql(primary(), 'CREATE EXTENSION IF NOT EXISTS patroni_bgw; CREATE TABLE t (id i
 my $config = ctl_on($first, 'show-config');
 like(ctl_on($first, qw(backup now)), qr/^1 .*backups are not enabled/s, 'there are no backups without a repository');
 like(ctl_on($first, qw(backup enable --force --repository), "$repository/missing"), qr/^1 .*could not write to directory/s, 'a missing directory is refused');
+like(ctl_on($first, qw(backup enable --force --repository /usr)), qr/^1 .*belongs to user ID 0, but PostgreSQL runs as [1-9]/s,
+	'for a directory of another user, the hint has both user IDs');
 is(ctl_on($first, 'show-config'), $config, '... and nothing is changed');
 
 like(follow('Enabling backups', 'backup enable', '--force'), qr/^0 .*Step 1 done.*Success: backup \S+F is complete/s, 'enable restarts the members and takes a full backup');

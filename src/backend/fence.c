@@ -122,7 +122,8 @@
 #define CUT_OFF_DETAIL \
 	"The transaction is committed on this server, but a failover may lose it."
 #define CUT_OFF_HINT \
-	"Reconnect and check whether the transaction committed before you repeat it."
+	"Reconnect and check whether the transaction committed before you repeat it. " \
+	"A visible row can still be lost until a later write on that server is acknowledged."
 #define CUT_OFF_RESPONSE \
 	"SFATAL\0" "VFATAL\0" "C08007\0" "M" CUT_OFF_MESSAGE "\0" \
 	"D" CUT_OFF_DETAIL "\0" "H" CUT_OFF_HINT "\0"

@@ -296,8 +296,17 @@ pgbackrest_check_host(const Settings *settings, Error *error)
 		 faccessat(AT_FDCWD, repository, R_OK | W_OK | X_OK, AT_EACCESS) == 0;
 	if (!ok)
 	{
+		struct stat status;
+
 		error_set(error, "could not write to directory \"%s\": %s", repository, strerror(errno));
-		error_hint(error, "Mount the same directory on every node, and make postgres its owner.");
+		if (stat(repository, &status) == 0 && status.st_uid != geteuid())
+			error_hint(error,
+					   "It belongs to user ID %u, but PostgreSQL runs as %u on this node. "
+					   "Give postgres the same user ID on all nodes, and make it the owner.",
+					   (unsigned) status.st_uid, (unsigned) geteuid());
+		else
+			error_hint(error,
+					   "Mount the same directory on every node, and make postgres its owner.");
 	}
 	data_owner_leave();
 	return ok;
