@@ -4,7 +4,7 @@
 # acknowledges writes that its successor does not have for about a second, not
 # for the whole ttl; one that is cut off from either alone acknowledges as ever.
 #
-# What docs/internals/asynchronous.md says was measured with
+# To measure the loss with and without the hold (docs/internals/asynchronous.md):
 #   ISOLATION_TTL=30 ISOLATION_ROUNDS=5 TAP_TIMEOUT=1500 make tap PROVE_TESTS=t/045_isolation_hold.pl
 
 use strict;

@@ -9,6 +9,9 @@
  *
  * Simplified: what is shared by processes of the server is a part of
  * SimServer, made anew where the real one makes its shared memory.
+ *
+ * All consequences of an interrupted wait happen at one instant.  A commit that
+ * is held before it is written is never canceled, because that has no effect.
  *-------------------------------------------------------------------------
  */
 

@@ -10,6 +10,10 @@
  *
  * Simplified: nothing reads a damaged page except a base backup.  A member is not
  * damaged while it is the source of another's task.
+ *
+ * A directory has four pages, one of them in a tablespace, and no WAL changes
+ * them.  pg_rewind removes a tablespace that its source lacks; an interrupted one
+ * leaves the pages.  In other profiles, diverged WAL is always saved.
  *-------------------------------------------------------------------------
  */
 #include "sim/damage.h"

@@ -15,6 +15,9 @@
  *    sender died.
  *  - There is one connection at a time; the close of the old one is seen
  *    before the hello of the next.
+ *
+ * While it waits for something, the worker observes its server every 25 ms, and
+ * during a promotion every 5 ms, instead of every 10 and 2 ms.
  *-------------------------------------------------------------------------
  */
 #include "sim/home.h"

@@ -9,6 +9,9 @@
  *
  * What is simplified: a host that is paused is paused as a whole and at once;
  * its clock goes on, as CLOCK_BOOTTIME does.  A clock has one rate for a run.
+ *
+ * Each clock has its own offset and rate, which is up to 2% wrong on one host in
+ * ten.  It starts again when the host boots.
  *-------------------------------------------------------------------------
  */
 #include "sim/home.h"

@@ -4,8 +4,9 @@
  *      A PostgreSQL server: start, recovery, promotion, checkpoints, stop.
  *
  * Simplified: the server is one process beside its worker, so all of it is
- * paused or killed together; processes that outlive a killed postmaster are
- * not modelled.  A start replays all local WAL before connections are
+ * paused or killed together; processes that outlive a killed postmaster only
+ * complete a flush that has begun.
+ * A start replays all local WAL before connections are
  * possible.  Checkpoints happen on request, after a promotion and at a
  * shutdown only.
  *
@@ -15,6 +16,9 @@
  * whose clients were never told; pg_control shows a promotion late; a standby
  * does not start on a timeline that left its own before its checkpoint; a
  * rewound or copied one stays "starting" until it is consistent.
+ *
+ * On a stalled disk (profile "gray") only commits stop; tasks and shutdowns still
+ * finish.  The probes are not modeled: the stall is reported after their timeout.
  *-------------------------------------------------------------------------
  */
 #include <string.h>

@@ -8,6 +8,11 @@
  *
  * Simplified: the witness is one address in the third place.  That one of its
  * three servers is lost shows as a change of its leader.
+ *
+ * A witness that is emptied or restored goes back in its revisions, and a
+ * restored one stays down for one site ttl.  Operators write their requests
+ * directly to it.  A connection to a list of hosts reaches the first writable
+ * server, without any connect_timeout.
  *-------------------------------------------------------------------------
  */
 #include "sim/sites.h"

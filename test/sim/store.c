@@ -19,6 +19,10 @@
  * store_deposed.c), they show only in what they may do: a load that is not linearisable may be older than the
  * newest state, watches may lag, and a change of leader leaves requests
  * without a clear answer.  There is no authentication.
+ *
+ * In every third run leases expire only 0 to 2 ms late, because no DCS guarantees
+ * a longer delay.  Five of seven runs use the key "renewal", as the drivers for
+ * etcd and Consul do; in the profile "deposed" all do.
  *-------------------------------------------------------------------------
  */
 #include "sim/store.h"

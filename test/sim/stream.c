@@ -12,6 +12,9 @@
  * and crosses the end of a timeline in one piece.  A lost message stands for
  * one that TCP sends again 200 ms later.  A walreceiver tries to connect each
  * second.  Both ends notice a silent peer after the same time, one each run.
+ *
+ * A standby that has other WAL under its upstream's timeline ID does not stream.
+ * A real one receives WAL and cannot replay it.
  *-------------------------------------------------------------------------
  */
 #include <string.h>

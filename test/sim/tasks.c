@@ -15,6 +15,11 @@
  *
  * Simplified: copying is one step at its end; there are no scripts, and a
  * replica method is a base backup without WAL.
+ *
+ * As in version 15, pg_rewind does nothing if pg_control has the same timeline on
+ * both sides, and fails if pg_control is behind the WAL.  WAL can be compared
+ * with the leader's in every second run and in all standby clusters, and the
+ * comparison is then always conclusive.
  *-------------------------------------------------------------------------
  */
 #include <stdio.h>
