@@ -57,3 +57,4 @@ apt-ftparchive -o $field::Origin=patroni_bgw -o $field::Suite="$suite" -o $field
 gpg --local-user "$key" --digest-algo SHA512 --clearsign < "$work/Release" > "$work/index/InRelease"
 cp -R "$work/index/." "$repo/dists/$suite"
 echo "The repository for $suite ($architectures) is in $repo, and its public key is $repo/patroni-bgw.gpg."
+echo "Added the packages: $(for package in "$@"; do dpkg-deb --field "$package" Package; done | sort -u | xargs)"
