@@ -10,6 +10,7 @@ use Test::More;
 
 my $hosts = create_cluster();
 my @rows = PatroniCluster::slurp('docs/emergency.md') =~ /^(\| .* \| \[.*\]\(#.*)/mg;
+my $volume = '/var/lib/postgresql/' . Hosts::major();
 my $n_commits = 0;
 
 # The heading of the first row of the page's table that matches this output.
@@ -139,6 +140,70 @@ sub majority_lost
 	return settle();
 }
 
+# Move the data of host 2, a standby, to a volume of its own.
+sub mount_volume
+{
+	supervisors('stop', 2);
+	$hosts->on(2, "cp -a $volume /tmp/data && mount -t tmpfs -o size=1T tmpfs $volume && cp -a /tmp/data/. $volume && rm -r /tmp/data");
+	supervisors('start', 2);
+	return settle();
+}
+
+# Resize that volume, so that it has this much free space.
+sub leave_free
+{
+	my ($mb) = @_;
+	my ($used) = $hosts->on(2, "df -m --output=used $volume") =~ /(\d+)/;
+
+	return $hosts->on(2, 'mount -o remount,size=' . ($used + $mb) . "M $volume");
+}
+
+sub wait_for_log
+{
+	my ($pattern) = @_;
+
+	return $hosts->wait_for("host 2 logs $pattern", sub { $hosts->on(2, 'journalctl -u patroni_supervisor@main') =~ $pattern });
+}
+
+sub full_standby
+{
+	$hosts->on(2, "fallocate -l 1M $volume/other");
+	leave_free(150);
+
+	# One row for each page: 240 MB of data, but little WAL.
+	sql(3, q{CREATE TABLE large WITH (fillfactor = 10) AS SELECT repeat('x', 500) FROM generate_series(1, 30000); DROP TABLE large});
+	wait_for_log(qr/could not extend file/);
+	verdict_leads_to('A disk is full');
+	follow(3, 'patroni_ctl reinit', replace => [ 'CLUSTER MEMBER', 'demo 10.0.0.2' ]);
+	wait_for_log(qr/could not extend file.*remove-for-reinit/s);
+	$hosts->on(2, "rm $volume/other");
+	wait_for_log(qr/could not extend file.*remove-for-reinit.*ready to accept read-only connections/s);
+	leave_free(1_000_000);
+	return settle();
+}
+
+sub full_primary
+{
+	my $psql = 'cd /; runuser -u postgres -- psql -Xq -v ON_ERROR_STOP=1';
+	my $insert = 'INSERT INTO filler DEFAULT VALUES;';
+
+	$hosts->on(3, 'patroni_ctl switchover --force --candidate 10.0.0.2');
+	$hosts->on(3, 'patroni_ctl edit-config --force --set disk.prefer_writes=false --set slots.feed.type=physical');
+	settle();
+	sql(2, 'CREATE TABLE filler ()');
+	leave_free(400);
+	$hosts->wait_for('the primary rejects writes', sub {
+		($hosts->try_on(2, $psql, input => "$insert SELECT pg_switch_wal(), pg_sleep(0.3)"))[2] =~ /cannot write: the WAL volume/;
+	});
+	verdict_leads_to('A disk is full');
+	follow(3, 'patroni_ctl edit-config');
+	$hosts->wait_for('the primary has room again', sub { ($hosts->try_on(leader(), $psql, input => $insert))[0] == 0 });
+	accepts_writes('after the WAL of a slot was given up');
+	$hosts->on(3, 'patroni_ctl edit-config --force --set slots=null');
+	leave_free(1_000_000);
+	return settle();
+}
+
 # Host 3 is up in every emergency, so it is the one that is queried.
 expect_nodes(3, 1, 2);
 sql(leader(), 'CREATE TABLE commits ()');
@@ -151,6 +216,13 @@ majority_lost();
 
 verdict_leads_to('Only the clients fail');
 is(follow(1, 'patroni_ctl dsn'), 'host=10.0.0.3 port=5432', 'the address is that of the primary');
+
+# A full disk can crash a server, which keeps the verdict degraded for this long.
+$hosts->on(3, 'patroni_ctl edit-config --force --set health.window=5');
+mount_volume();
+full_standby();
+full_primary();
+
 section('emergency', 'Afterward');
 follow(1, 'patroni_ctl check', prints => 'problems: 0');
 is(page('emergency')->left_out, '', 'no command of the page is left out');
