@@ -91,7 +91,7 @@ sub is_not_acknowledged
 	is($client->{out}, '', "$name: the client is not told that it is committed");
 	isnt($client->{psql}->result(0), 0, "$name: it is an error");
 	like($client->{err}, $unknown, "$name: the client hears that the outcome is not known");
-	like($client->{err}, qr/FATAL:  08007:.*DETAIL:  The transaction is committed on this server.*HINT:  Reconnect and check.*until a later write/s,
+	like($client->{err}, qr/FATAL:  08007:.*DETAIL:  The transaction is committed on this server.*HINT:  Reconnect and check.*until a later write.*unique request ID/s,
 		"$name: with SQLSTATE, detail and hint");
 	like($client->{err}, qr/connection/, "$name: the session ends");
 	is(lease_counter('withheld_acks'), $before + 1, "$name: it is counted");

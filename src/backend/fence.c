@@ -123,7 +123,8 @@
 	"The transaction is committed on this server, but a failover may lose it."
 #define CUT_OFF_HINT \
 	"Reconnect and check whether the transaction committed before you repeat it. " \
-	"A visible row can still be lost until a later write on that server is acknowledged."
+	"A visible row can still be lost until a later write on that server is acknowledged. " \
+	"To repeat it safely, have it upsert a unique request ID, and skip the work if that exists."
 #define CUT_OFF_RESPONSE \
 	"SFATAL\0" "VFATAL\0" "C08007\0" "M" CUT_OFF_MESSAGE "\0" \
 	"D" CUT_OFF_DETAIL "\0" "H" CUT_OFF_HINT "\0"
@@ -325,7 +326,7 @@ log_withheld(int code, Datum argument)
 			 errmsg("withheld a response: the leader lease of this server has expired"),
 			 lease_detail(withheld_deadline_us),
 			 is_commit_withheld ?
-			 errhint("Check on the current primary whether the transaction committed.") :
+			 errhint("Check on the current primary whether the transaction committed, by a unique key that it wrote. pg_xact_status() can be wrong after a failover.") :
 			 errhint("It was a notification, or the result of a function that takes effect without a commit.")));
 }
 
