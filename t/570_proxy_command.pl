@@ -208,7 +208,7 @@ my $report = run_on($leader, 'patroni_ctl check');
 like($report, qr/does not have the address of member "10.0.0.$leader"\n +patroni_ctl proxy add pgbouncer/, 'check reports a member without a file');
 like($report, qr/valid only until 2020-01-01/, 'a certificate that expires');
 like($report, qr/its certificate is not valid for db.test/, "and a node's certificate without HAProxy's name");
-like($report, qr/haproxy on 10.0.0.21 was configured by an older version/, 'it reports the files of an older version');
+like($report, qr/Warning: haproxy on 10.0.0.21 was configured by an older version/, 'it reports the files of an older version');
 unlike($report, qr/pgbouncer on 10.0.0.21 was configured/, 'and no others');
 like($report, qr/HAProxy has the address of member "10.0.0.$leader"/, 'it reports an HAProxy on a member');
 like(run_on($leader, 'patroni_ctl proxy add haproxy 10.0.0.21'), qr{is_client src 0.0.0.0/0.*still admits clients from any address}s,

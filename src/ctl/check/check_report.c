@@ -53,7 +53,7 @@ report_problem(Check *check, const char *subject, const Finding *finding)
 
 /*
  * Report a problem of check->member, or of the cluster if that is NULL.  In "remedy", "$" stands
- * for the names of the cluster and the member.
+ * for the names of the cluster and the member.  A warning or a note goes to check_remark().
  */
 void
 check_found(Check *check, CheckCode code, const char *remedy, const char *format, ...)
@@ -76,7 +76,10 @@ check_found(Check *check, CheckCode code, const char *remedy, const char *format
 	finding.member = member;
 	finding.message = message != NULL ? message : "out of memory";
 	finding.hint = hint != NULL ? hint : remedy;
-	report_problem(check, name, &finding);
+	if (strcmp(finding.status, "problem") == 0)
+		report_problem(check, name, &finding);
+	else
+		check_remark(check, code, finding.hint, finding.message);
 	free(message);
 	free(hint);
 }
