@@ -29,7 +29,8 @@ usage: bench/bench.pl [OPTION...]
 Runs each scenario with each product, one product at a time, and prints a table.
 Needs a build (make).  As root the servers run as an unprivileged user
 ($TEST_USER, postgres unless told), in network name spaces; otherwise the
-scenarios "dead" and "cut" are left out.  Installs nothing; a product that is not installed
+scenarios "dead", "cut" and "pool-*" are left out.
+Installs nothing; a product that is not installed
 is left out, and it says which packages it needs.
 
   --runs N              runs of patroni_bgw and the floor in the main scenarios:
@@ -37,16 +38,19 @@ is left out, and it says which packages it needs.
   --peer-runs N         runs of the others in those (a quarter of --runs)
   --other-runs N        runs in the other scenarios (as --peer-runs); of the failures
                         among them, only with each product's fastest settings
+  --pool-runs N         runs of each product in the scenarios with pools (5)
   --rounds N            in so many rounds, each with fresh clusters, so that the
                         moods of the machine hit all products (1)
   --products A,B,...    only these; with synchronous replication and TLS: ours-setup, floor,
                         patroni, auto_failover, repmgr, ours-large, floor-large,
                         patroni-large; without: ours, patroni-20, auto_failover-fast,
-                        repmgr-fast, ours-30, patroni-30
-  --targets             only what the table of targets needs
+                        repmgr-fast, ours-30, patroni-30; with connection pools, on hosts
+                        with systemd: ours-hosts, ours-witness, ours-logical, patroni-hosts
   --templates DIRECTORY keep the large database (2 GB) there for later calls
   --scenarios A,B,...   only these: switchover, postmaster, dead, postmaster-alone, node,
-                        cut, agent, host, store, failsafe, idle, rest, fence, warmup
+                        cut, agent, host, store, failsafe, idle, rest, fence, warmup,
+                        pool-dead, pool-cut, pool-proxy, pool-postmaster, pool-switchover,
+                        pool-consumer, pool-stalled
   --only PATTERN        only what matches as PRODUCT.SCENARIO
   --quick               short: 1 run, the fast settings of each product, five scenarios;
                         what is frozen is so for 12 s instead of 60, and so on
@@ -61,7 +65,8 @@ is left out, and it says which packages it needs.
   --no-paths            no clients through HAProxy and PgBouncer
   --results FILE        results as JSON (bench/results/last.json); what is there
                         of other products and scenarios is kept with --keep
-  --keep
+  --keep                refused if those results are of another version
+  --note TEXT           conditions that the report must mention, such as other load
   --report DIRECTORY    write benchmarks.md and benchmarks.svg there, also with what
                         bench/many_clusters.sh left in bench/results/many_clusters.json
   --report-only         no run: the report of the results that are there
@@ -71,6 +76,7 @@ END_OF_HELP
 	}
 }
 
+use BenchApplication;
 use BenchCost;
 use BenchFailures;
 use BenchFrozen;
@@ -78,7 +84,6 @@ use BenchPaths;
 use BenchReport;
 use BenchStatistics;
 use BenchStore;
-use BenchTargets;
 use BenchTools;
 use BenchWarmUp;
 use File::Temp ();
@@ -95,6 +100,15 @@ my %setup = (driver => 'BenchOurs', store => 'Own', dcs => { %timing, heartbeat_
 my %defaults = (is_secure => 1, scenarios => [qw(switchover postmaster dead idle)]);
 my %large = (is_secure => 1, is_large => 1, paths => 0, scenarios => [qw(switchover postmaster)]);
 my @products = (
+	'ours-hosts' => { driver => 'BenchHosts', routes => [qw(local pair list)], is_secure => 1,
+		scenarios => [qw(pool-dead pool-cut pool-proxy pool-postmaster pool-switchover)], settings => 'three members from `setup --secure`' },
+	'ours-witness' => { driver => 'BenchHosts', routes => ['local'], is_secure => 1, has_witness => 1,
+		scenarios => [qw(pool-dead pool-cut)], settings => 'two members and a witness node' },
+	'ours-logical' => { driver => 'BenchHosts', routes => ['local'], is_secure => 1, has_slot => 1,
+		scenarios => [qw(pool-switchover pool-consumer pool-stalled)], settings => 'as ours-hosts, with a permanent logical slot' },
+	'patroni-hosts' => { driver => 'BenchHostsPatroni', routes => ['local'], is_secure => 1,
+		scenarios => [qw(pool-dead pool-cut pool-postmaster pool-switchover)],
+		settings => 'synchronous_mode on, default timeouts, etcd on all three hosts' },
 	'ours-setup' => { %setup, %defaults,
 		settings => 'as `setup` chooses: quorum commit, heartbeat_timeout 2 s, ttl 10, loop_wait 5, retry_timeout 3, warm-up, built-in etcd on all three hosts' },
 	floor => { driver => 'BenchPlain', is_secure => 1, scenarios => [qw(switchover postmaster)], settings => 'quorum commit, no manager' },
@@ -118,19 +132,19 @@ my @products = (
 	'ours-30' => { driver => 'BenchOurs', dcs => \%patroni, scenarios => [qw(dead idle)], settings => 'as patroni-30; no heartbeats' },
 	'patroni-30' => { driver => 'BenchPatroni', dcs => \%patroni, scenarios => ['idle'], settings => 'ttl 30, loop_wait 10, retry_timeout 10' },
 );
-my @scenarios = (@BenchFailures::scenarios, @BenchFrozen::scenarios, @BenchStore::scenarios,
+my @scenarios = (BenchApplication::scenarios(), @BenchFailures::scenarios, @BenchFrozen::scenarios, @BenchStore::scenarios,
 	@BenchCost::scenarios, @BenchTools::scenarios, BenchWarmUp::scenarios());
 my %option = (rounds => 1, load => 'full', fsync => 1, namespaces => 1, paths => 1,
 	results => "$FindBin::RealBin/results/last.json");
 my (@only_products, @only_scenarios);
 
 GetOptions('runs=i' => \$option{runs}, 'peer-runs=i' => \$option{peer_runs}, 'other-runs=i' => \$option{other_runs},
-	'rounds=i' => \$option{rounds}, 'products=s' => \@only_products,
+	'pool-runs=i' => \$option{pool_runs}, 'rounds=i' => \$option{rounds}, 'products=s' => \@only_products,
 	'scenarios=s' => \@only_scenarios, 'only=s' => \$option{only}, 'quick' => \$option{quick},
 	'freeze=i' => \$option{freeze_s}, 'outage=i' => \$option{outage_s}, 'idle=i' => \$option{idle_s},
 	'load=s' => \$option{load}, 'fsync!' => \$option{fsync}, 'disk' => \$option{disk}, 'paths!' => \$option{paths}, 'namespaces!' => \$option{namespaces},
 	'results=s' => \$option{results}, 'keep' => \$option{keep}, 'report=s' => \$option{report},
-	'targets' => \$option{targets}, 'templates=s' => \$option{templates},
+	'note=s' => \$option{note}, 'templates=s' => \$option{templates},
 	'report-only' => \$option{report_only}, 'keep-logs' => \$option{keep_logs})
   or die "bench.pl --help says how to use it\n";
 @only_products = split /,/, join ',', @only_products;
@@ -144,6 +158,7 @@ if ($option{quick})
 	@only_scenarios = qw(switchover postmaster dead store idle) unless @only_scenarios;
 }
 $option{runs} //= 10;
+$option{pool_runs} //= 5;
 $option{peer_runs} //= POSIX::ceil($option{runs} / 4);
 $option{other_runs} //= $option{peer_runs};
 $option{freeze_s} //= 60;
@@ -230,7 +245,6 @@ sub is_wanted
 {
 	my ($product, $scenario) = @_;
 
-	return 0 if $option{targets} && !BenchTargets::needs($product, $scenario);
 	return !defined $option{only} || "$product.$scenario" =~ /$option{only}/;
 }
 
@@ -242,6 +256,7 @@ sub runs_of
 
 	return 0 if $scenario->{products} && !$scenario->{products}{$name};
 	return 0 if $product->{scenarios} && !grep { $_ eq $scenario_name } @{ $product->{scenarios} };
+	return $product->{routes} ? $option{pool_runs} : 0 if $scenario->{has_pools};
 	return List::Util::min($option{other_runs}, $scenario->{runs} // ()) unless $scenario->{is_main};
 	return $name =~ /^(ours|floor)/ ? $option{runs} : $option{peer_runs};
 }
@@ -309,7 +324,7 @@ sub run_product
 
 				$n_failed++;
 				push @{ $slot->{failures} }, $why;
-				printf "%s %s.%s run %d: failed: %s\n", POSIX::strftime('%H:%M:%S', gmtime), $name, $scenario_name, $run, $why;
+				printf "%s %s.%s run %d: failed: %s\n", POSIX::strftime('%H:%M:%S', gmtime), $name, $scenario_name, $run, $@ =~ s/\n$//r;
 				# whatever state it is in, the next run shall not suffer from it
 				$cluster->clean_up if $cluster;
 				undef $cluster;
@@ -338,6 +353,12 @@ for my $name (@product_names)
 		$results->{products}{$name} = { left_out => "not installed: $missing" };
 		next;
 	}
+	if (my $obstacle = $driver->can('obstacle') && $driver->obstacle)
+	{
+		print "$name is left out: $obstacle\n";
+		$results->{products}{$name} = { left_out => $obstacle };
+		next;
+	}
 	push @present, $name;
 }
 print "without network name spaces, which need root: no scenarios \"dead\" and \"cut\"\n" unless $option{namespaces};
@@ -353,5 +374,5 @@ for my $round (1 .. $option{rounds})
 }
 BenchReport::save($results, $option{results});
 BenchReport::write_report($results, $option{report}, $many_clusters) if $option{report};
-print "\n", BenchReport::tables($results), "\n", BenchTargets::table($results), "\nresults are in $option{results}\n";
+print "\n", BenchReport::pool_table($results), BenchReport::tables($results), "\nresults are in $option{results}\n";
 exit 0;

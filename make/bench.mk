@@ -1,6 +1,6 @@
 # The benchmarks: docs/internals/benchmarks.md.
 #
-#   make bench         what the table of targets needs; other results are kept
+#   make bench         connection pools, the floor and an idle cluster; takes an hour
 #   make bench-all     all products and scenarios; takes hours
 #   make bench-quick   a sample, in minutes
 #   make bench-many    1, 100 and 1000 idle clusters on one etcd; takes 7 minutes
@@ -9,8 +9,9 @@
 .PHONY: bench bench-all bench-quick bench-many bench-stores
 
 # BENCH_OPTIONS: bench/bench.pl --help
-bench: BENCH_SELECTION = --targets --keep
+bench: BENCH_SELECTION = --only '[.](pool-|idle)|^(ours-setup|floor)[.]'
 bench bench-all: all
+	@scripts/install-deps.sh bench
 	@bench/bench.pl $(BENCH_SELECTION) --disk --runs 10 --peer-runs 10 --other-runs 1 --freeze 12 --outage 12 --idle 60 \
 		--results bench/results/benchmarks.json --report docs/internals $(BENCH_OPTIONS)
 

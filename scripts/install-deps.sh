@@ -1,13 +1,13 @@
 #!/bin/sh
-# install-deps.sh [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak]: install the missing Debian packages
-# that building needs, or "make deb", "make demo", "make check", "make check-all" or "make
+# install-deps.sh [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench]: install the missing Debian packages
+# that building needs, or "make deb", "make demo", "make check", "make check-all", "make bench" or "make
 # soak".  Does nothing, and needs no privileges, when all are installed.  The tests need
 # Patroni, HAProxy and others: do not run them on a production server.  A policy-rc.d keeps
 # the packages from starting their services during the installation.
 case ${1:-build} in
-	build | deb | deb-check | rpm | arm64 | image | demo | test | test-all | soak) ;;
+	build | deb | deb-check | rpm | arm64 | image | demo | test | test-all | soak | bench) ;;
 	*)
-		echo "usage: $0 [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak]" >&2
+		echo "usage: $0 [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench]" >&2
 		exit 2
 		;;
 esac
@@ -58,6 +58,10 @@ elif [ "$1" = test-all ]; then
 	optional="barman gdb haproxy keepalived nftables pgbackrest pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk
 		chromium-driver default-jre-headless dnsmasq-base libzookeeper-java python3-consul python3-kazoo
 		postgresql-$major-pglogical systemd"
+elif [ "$1" = bench ]; then
+	packages="$packages $for_tests"
+	optional="haproxy keepalived nftables patroni pgbouncer systemd python3-psycopg python3-psycopg-pool
+		default-jdk-headless libpostgresql-jdbc-java libhikaricp-java golang-go golang-github-jackc-pgx-v4-dev"
 elif [ "$1" = soak ]; then
 	packages="$packages etcd-server iproute2 procps openssl e2fsprogs nftables vde-switch vde-wirefilter libdbd-pg-perl libio-socket-ssl-perl"
 fi

@@ -8,8 +8,8 @@ use warnings;
 use utf8;
 
 use BenchPlot;
+use BenchPools;
 use BenchStatistics;
-use BenchTargets;
 use File::Basename qw(dirname);
 use File::Path qw(make_path);
 use JSON::PP ();
@@ -92,7 +92,11 @@ sub describe_machine
 	my ($kb) = read_text('/proc/meminfo') =~ /^MemTotal: +(\d+)/m;
 	my ($postgres) = `"\$PG_BINDIR/postgres" --version` =~ /([\d.]+)/;
 	my ($etcd) = `etcd --version` =~ /etcd Version: ([\d.]+)/;
+	my ($version) = `"\$PATRONI_SUPERVISOR" --version` =~ /([\d.]+)/;
 
+	die "the results are of version $results->{version}; measure again without --keep\n" if ($results->{version} //= $version) ne $version;
+	$results->{note} = $option->{note} if defined $option->{note};
+	$results->{packages}{$_} = BenchPools::package_version($_) // '(not installed)' for BenchPools::packages(), 'haproxy';
 	$results->{machine} = {
 		processors => POSIX::sysconf(84) + 0,		# _SC_NPROCESSORS_ONLN
 		model => $model // 'unknown',
@@ -112,15 +116,15 @@ my %metric_title = (
 	rewound_mb => '… MB that it received',
 	rejoined_ms => 'until the former primary streams, if it had not diverged',
 	rejoined_mb => '… MB that it received',
-	phase_handover_ms => 'from the request until the lease was given away',
-	phase_election_ms => '… without a lease',
-	phase_promotion_ms => '… until the new one was a primary',
+	phase_handover_ms => 'from the request until the leader lock is released',
+	phase_election_ms => '… without a leader',
+	phase_promotion_ms => '… until the promotion is complete',
 	refused_after_ms => 'refused after',
 	back_after_ms => 'back after the store\'s return',
-	agent_cpu_percent => 'processor of an agent and its sessions, % of a core',
-	node_cpu_percent => 'processor of a node with its server, % of a core',
+	agent_cpu_percent => 'CPU of an agent and its sessions, % of a core',
+	node_cpu_percent => 'CPU of a node with its server, % of a core',
 	agent_pss_mb => 'memory of an agent and its sessions (PSS), MB',
-	requests_per_minute => 'store requests a minute and node',
+	requests_per_minute => 'DCS requests per minute and node',
 	rate => 'requests/s',
 	rate_of_patroni => '… Patroni',
 	p99_ms => '99th percentile',
@@ -177,7 +181,7 @@ sub scenario_tables
 	{
 		my $slot = $results->{products}{$product}{scenarios}{$scenario} or next;
 		my $s = $slot->{summary} // {};
-		my $busy = defined $slot->{busy_percent} ? sprintf('%.0f %%', $slot->{busy_percent}) : '†';
+		my $busy = sprintf '%.0f %%', $slot->{busy_percent};
 
 		$outages .= row($product, figure($s, 'gap_ms'),
 			(map { $s->{$_} ? number($s->{$_}{median}, $_) : '–' } qw(gap_haproxy_ms gap_pgbouncer_ms)),
@@ -194,12 +198,41 @@ sub scenario_tables
 	return join "\n", grep { $_ } $outages, $others, $remarks;
 }
 
+# What the pools saw in all scenarios: a row for each product and route.
+sub pool_table
+{
+	my ($results) = @_;
+	my ($rows, $remarks) = ('', '');
+
+	for my $scenario (grep { /^pool-/ } @{ $results->{order} })
+	{
+		my $title = $results->{scenarios}{$scenario};
+
+		for my $product (grep { $results->{products}{$_} } @{ $results->{product_order} })
+		{
+			my $slot = $results->{products}{$product}{scenarios}{$scenario} or next;
+			my $s = $slot->{summary} // {};
+
+			for my $route (grep { $s->{"${_}_ms"} } qw(local pair list))
+			{
+				my $slowest = $s->{"${route}_ms"};
+
+				$rows .= row($title, $product, $route, sprintf('**%.2f** (%.2f–%.2f)', map { $_ / 1000 } @$slowest{qw(median min max)}),
+					(map { sprintf '%.2f', $s->{"${route}_${_}_ms"}{median} / 1000 } qw(psycopg jdbc pgx)), $s->{lost}{max}, $slowest->{runs});
+				$title = '';
+			}
+			$remarks .= "\nA run of $product.$scenario failed: $_\n" for @{ $slot->{failures} // [] };
+		}
+	}
+	return $rows && "| event | cluster | route | slowest pool | psycopg | JDBC | pgx | lost | runs |\n|---|---|---|" . '--:|' x 6 . "\n$rows$remarks";
+}
+
 sub tables
 {
 	my ($results, $heading) = @_;
 	my $text = '';
 
-	for my $scenario (grep { $results->{scenarios}{$_} } @{ $results->{order} })
+	for my $scenario (grep { $results->{scenarios}{$_} && !/^pool-/ } @{ $results->{order} })
 	{
 		my $tables = scenario_tables($results, $scenario) or next;
 
@@ -256,9 +289,8 @@ sent, do the watches of the others know that the key has gone, and when does ano
 | clusters | ttl | writes/s of others | a watcher knows: min | median | p99 | max | watchers | one leads again: min | median | p99 | max | takeovers | etcd itself, at most: alone / with all |
 |--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|
 $delays
-etcd looks every half second which leases have ended, so that a key goes up to as much late. The last column is how late that is
-at most without us: a key under a lease of 2 s, granted just after etcd has ended the one before, and asked for every 5 ms; the median
-of five, before the clusters have started and when all run. What the watchers wait is that: our share is what is beyond it.
+etcd checks for expired leases every half second. The last column shows that delay alone, for a key with a lease of 2 s that is polled every 5 ms:
+the median of five, before the clusters start and while they run. Only the delay beyond it is caused by patroni_bgw.
 END_OF_TEXT
 }
 
@@ -266,7 +298,7 @@ END_OF_TEXT
 sub write_report
 {
 	my ($results, $directory, $many_clusters) = @_;
-	my ($machine, $conditions) = @$results{qw(machine conditions)};
+	my ($machine, $conditions, $packages) = @$results{qw(machine conditions packages)};
 	my $load = $conditions->{load} eq 'full' ? '`pgbench -N -c 4` as fast as it can'
 	  : $conditions->{load} ? "`pgbench -N -c 4 -R $conditions->{load}`" : 'nothing';
 	my $products = join '', map {
@@ -278,70 +310,77 @@ sub write_report
 	my $text = <<"END_OF_TEXT";
 # Benchmarks
 
-This page is written by `make bench` from bench/results/benchmarks.json; nothing in it is edited by hand.
+`make bench` writes this page from `bench/results/benchmarks.json`. All figures are for patroni_bgw $results->{version}.
 
-## Targets
+An **outage** is the longest time between two acknowledged writes. A figure is the median, with the range in parentheses.
+**Lost** is the largest number of acknowledged writes that were missing after a run.
+A run fails, and is reported here, if its event did not happen, for example if a switchover ends with another primary than the candidate.
 
-These are computed from the medians under [All figures](#all-figures), where the number of runs is given.
-The throughput is one series of 21 alternating rounds, whose result varies by more than the 2 % that its target allows.
+## Conditions
 
-${\BenchTargets::table($results)}
-## Method
+All nodes, proxies and clients share one machine without network delay: $machine->{processors} CPUs ($machine->{model}), $machine->{memory_gb} GB, Linux $machine->{kernel},
+PostgreSQL $machine->{postgresql}, etcd $machine->{etcd} and HAProxy $packages->{haproxy}. No product has a watchdog device.
+${\($results->{note} ? "\n$results->{note}\n" : '')}
+| cluster | product | replication | settings |
+|---|---|---|---|
+$products
+## What applications see
 
-Three members of each product on one machine ($machine->{processors} processors, $machine->{model}, $machine->{memory_gb} GB,
-Linux $machine->{kernel}), one product at a time. PostgreSQL $machine->{postgresql} with the same settings
-for all (`fsync` ${\($conditions->{fsync} ? 'on' : 'off')}, all data ${\($conditions->{disk}
-	? 'on one disk' : 'in memory')}), etcd $machine->{etcd} with one member unless the table says otherwise. ${\($conditions->{namespaces}
-	? 'Every member has a network name space of its own.' : 'Without network name spaces.')}
-A client (libpq, all members in its connection string, `target_session_attrs=read-write`) writes a row every 5 ms. It waits
-1 s for a response and 400 ms for a connection (300 and 100 ms where the host dies), and reconnects at once, without TLS. The load beside it is $load.
-A run fails if its event did not happen, for example if a switchover ends with another primary than the candidate.
+Outages in seconds:
 
-The small database has `pgbench` scale 4 and 64 MB of `shared_buffers`. The large one has scale 100, 20,000 more tables, 2 GB of `shared_buffers`, and 800 sessions
-that have been idle for 5 s when the event begins. The load runs for 1 s (large: 5 s) before the event, and ends when the clients write again, so a former primary rejoins without load.
-The walsenders of a large primary are stopped 20 ms before its postmaster is killed, so that it diverges; that time is part of the outage.
+${\pool_table($results)}
+Each host is a systemd in its own namespaces, with its files in memory. The pools are Debian's psycopg $packages->{'python3-psycopg'},
+pgjdbc $packages->{'libpostgresql-jdbc-java'} with HikariCP $packages->{'libhikaricp-java'}, and pgx $packages->{'golang-github-jackc-pgx-v4-dev'}.
+They use SCRAM, `verify-full`, and the strings and settings that `patroni_ctl dsn --driver` prints. Everything else, including the pool size, is the default.
+In each pool, one thread inserts a row and pauses ${\BenchPools::PAUSE_MS} ms, also after an error. There is no other database load.
+All pools of all routes observe the same event, and compete for the CPUs while they reconnect.
 
-The floor is PostgreSQL without a manager. Its switchover is a checkpoint, `pg_ctl stop -m fast` (which polls every 100 ms), `pg_promote()`, and a new `primary_conninfo` for the other standby.
+| Route | Configuration |
+|---|---|
+| local | HAProxy on the application's host, from `proxy add --local`, and no timeout in any driver. Patroni has the `haproxy.cfg` of its own package, which checks every 3 s. |
+| pair | Two HAProxy hosts from `proxy add --virtual-ip`. |
+| list | No proxy; the string lists all members. The lost host is the first of them, which is the worst case. JDBC notices it only after `socketTimeout`. |
+
+A lost host sends no reset. A partitioned primary cannot reach the other nodes, but clients and proxies still reach it.
+The consumer is `pg_recvlogical`, connected directly; a stalled one is suspended before the switchover.
+
+## The server's part
+
+Here the client is built to add no delay. It uses libpq without TLS, lists all members, writes a row every 5 ms, and reconnects at once.
+It waits 1 s for a response and 400 ms for a connection (300 and 100 ms where the host dies). The load beside it is $load, from 1 s before the event.
+The database has `pgbench` scale 4 and 64 MB of `shared_buffers`, with `fsync` ${\($conditions->{fsync} ? 'on' : 'off')} and all data ${\($conditions->{disk} ? 'on one disk' : 'in memory')}.
+Each cluster has three members, ${\($conditions->{namespaces} ? 'in separate' : 'without')} network namespaces, and one etcd server unless its settings say otherwise.
+
+The **floor** is PostgreSQL without a manager. Its switchover is a checkpoint, `pg_ctl stop -m fast` (which polls every 100 ms), `pg_promote()`, and a new `primary_conninfo` for the other standby.
 After a kill, it promotes the standby with the most WAL as soon as both streams have ended.
 
 The CPUs are saturated during an outage, mostly by the backends of reconnecting clients. The DCS, the proxies and the restart of the former primary share them, which they would not on separate hosts.
-The floor has none of these three, and the large clusters have no proxies. patroni_bgw may [raise its CPU priority](../reference/heartbeats.md#cpu-priority), as under its systemd units.
+The floor has none of these three. patroni_bgw may [raise its CPU priority](../reference/heartbeats.md#cpu-priority), as under its systemd units.
 Its [switch to a new WAL segment](../reference/switchover.md) delays commits once before the outage of a switchover, which is not included.
 
-| name | product | replication | settings |
-|---|---|---|---|
-$products
-What is frozen stands still for $conditions->{freeze_s} s, the store is gone for $conditions->{outage_s} s, an idle cluster is
-watched for $conditions->{idle_s} s, without HAProxy and PgBouncer. Otherwise both are set up as in [connecting.md](../connecting.md): HAProxy checks `/primary` every second, and
-PgBouncer pools transactions. patroni_bgw tells both of a new primary. Patroni cannot, so its PgBouncer has an HAProxy behind it that checks every 100 ms.
-No product had a watchdog device. repmgr's commands reach another member by a stand-in for ssh that needs no time to log in.
+HAProxy checks `/primary` every second, and PgBouncer pools transactions. patroni_bgw notifies both of a new primary. Patroni cannot, so its PgBouncer has an HAProxy behind it that checks every 100 ms.
+An idle cluster is watched for $conditions->{idle_s} s, without proxies.
 
-## All figures
+**Errors** is the most that a client saw in a run: direct / through HAProxy / through PgBouncer.
+**Other load** is the share of the CPUs that other work used just before the cluster was created.
 
-A figure is the median, with the range in parentheses.
-
-| Column | Meaning |
-|---|---|
-| outage | The longest time between two acknowledged writes. |
-| lost | The most acknowledged writes that one client lost in a run. |
-| errors | The most errors that a client saw in a run: direct / through HAProxy / through PgBouncer. |
-| other load | The share of the CPUs that other work used just before the cluster was created. † marks results of version 1.2.0, with asynchronous replication and without TLS. |
-
-![the time without an acknowledged write](benchmarks.svg)
-
-A line goes from the shortest to the longest run, the dot is the median; the scale is logarithmic.
+![The range and median of the outages, on a logarithmic scale](benchmarks.svg)
 ${\tables($results, '###')}${\many_clusters($many_clusters)}
-## Run it yourself
+## Running the benchmarks
 
-    make bench-quick      # a few minutes, prints tables, changes no file but bench/results/quick.json
-    make bench            # what the targets need, 10 runs each; writes this page
-    make bench-all        # hours; all products and scenarios, writes this page
-    make bench-many       # 7 minutes; many idle clusters on one etcd, writes this page
-    bench/bench.pl --products ours --scenarios warmup     # 3 minutes; only the warm-up before a switchover
+As root, `make bench` installs the packages that it needs and writes this page, in about an hour. `make bench-quick` prints a sample in a few minutes.
+`make bench-all` takes hours, and also measures the following, which these options of `bench/bench.pl` select:
 
-These need what `make` needs and, for products that are not left out, Debian's packages `patroni`, `etcd-server`,
-`pg-auto-failover-cli postgresql-15-auto-failover` and `postgresql-15-repmgr`; the scenarios `dead` and `cut` also need root.
-`bench/bench.pl --help` lists products, scenarios and options, `bench/many_clusters.sh --help` those of many clusters.
+| Subject | Options |
+|---|---|
+| pg_auto_failover and repmgr, with default and with short timeouts. Install `pg-auto-failover-cli`, `postgresql-15-auto-failover` and `postgresql-15-repmgr` first. | `--products auto_failover,auto_failover-fast,repmgr,repmgr-fast` |
+| Scale 100, 20,000 tables, 2 GB of `shared_buffers` and 800 idle sessions, without proxies. The walsenders are stopped 20 ms before a kill, so that the former primary must be rewound. | `--products ours-large,floor-large,patroni-large` |
+| Asynchronous replication with short timeouts; frozen processes ($conditions->{freeze_s} s) and a DCS outage ($conditions->{outage_s} s) | `--products ours,patroni-20` |
+| Throughput with the write fence and `patroni.wal_send_wait` | `--scenarios fence` |
+| The REST API under load | `--scenarios rest` |
+| The warm-up before a switchover | `--scenarios warmup` |
+
+`make bench-many` measures up to 1,000 idle clusters on one etcd, and `make bench-stores` compares the kinds of DCS.
 END_OF_TEXT
 
 	write_text("$directory/benchmarks.md", $text);

@@ -120,6 +120,27 @@ sub on
 	return $out;
 }
 
+# The process that holds the hosts' bridge and disks.
+sub network_pid { my ($self) = @_; return PatroniCluster::slurp("$self->{directory}/ready") + 0; }
+
+# Run a shell command in the network namespace of the bridge.  Option: input.
+sub on_network
+{
+	my ($self, $command, %option) = @_;
+	my ($status, $out, $err) = PatroniCluster::run_command([ qw(nsenter --net --target), $self->network_pid, 'sh', '-c', $command ], %option);
+
+	croak "exit code $status of \"$command\": $err" if $status != 0;
+	return $out;
+}
+
+# The path by which this process can open a host's file outside /usr, /etc and /run.
+sub path
+{
+	my ($self, $host, $file) = @_;
+
+	return '/proc/' . $self->network_pid . "/root$self->{directory}/disks/10.0.0.$host/root$file";
+}
+
 # As scp by root does: the copies keep their modes, and belong to root.
 sub copy
 {

@@ -1,0 +1,191 @@
+# BenchHosts: the cluster of "patroni_ctl setup" on hosts with systemd (t/lib/Hosts.pm), for BenchApplication.
+#
+# The product's option "routes" lists how the application can reach it:
+#
+#   local   HAProxy on the application's host
+#   pair    two HAProxy hosts with a virtual IP
+#   list    the addresses of all members
+#
+# With "has_witness", the third host is a witness node.  With "has_slot", there is a permanent logical slot.
+
+package BenchHosts;
+
+use strict;
+use warnings;
+
+use BenchPools;
+use Hosts;
+use JSON::PP ();
+use PatroniCluster;
+
+use constant { APPLICATION => 50, VIRTUAL_IP => '10.0.0.100', PASSWORD => 'bench', CA => '/etc/patroni_bgw/main.ca.crt' };
+use constant NODES => (1, 2, 3);
+use constant PAIR => (21, 22);
+
+my %dsn_options = (local => '--host localhost --port 5000', pair => '--host ' . VIRTUAL_IP . ' --port 5000', list => '');
+my $hosts;    # one network serves all clusters in turn
+
+sub missing
+{
+	return join ' ', grep { !BenchPools::package_version($_) } BenchPools::packages(),
+	  qw(default-jdk-headless golang-go haproxy keepalived nftables patroni);
+}
+
+sub obstacle { return Hosts::obstacle(); }
+
+sub new
+{
+	my ($class, %option) = @_;
+
+	if (!$hosts)
+	{
+		$hosts = Hosts->new;
+		BenchPools::install("$hosts->{directory}/image");
+	}
+	return bless { bench => \%option, members => [ $option{has_witness} ? (1, 2) : NODES ] }, $class;
+}
+
+sub hosts { return $hosts; }
+sub wait_for { my ($self, @arguments) = @_; return $hosts->wait_for(@arguments); }
+sub has_route { my ($self, $route) = @_; return scalar grep { $_ eq $route } @{ $self->{bench}{routes} }; }
+sub version { return 'patroni_bgw ' . ($hosts->on(1, 'patroni_supervisor --version') =~ /([\d.]+)/)[0]; }
+sub ctl { return 'patroni_ctl'; }
+
+# Faults are spread over this time, so that they hit each phase of the product's timers.
+sub period_s { return 1; }
+
+sub clean_up
+{
+	$hosts->discard($_) for NODES, PAIR, APPLICATION;
+	$hosts->on_network('nft flush ruleset');
+	return;
+}
+
+sub sql
+{
+	my ($self, $host, $database, $statements) = @_;
+
+	return $hosts->on($host, "cd /; runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 $database", input => $statements);
+}
+
+sub up
+{
+	my ($self) = @_;
+
+	$hosts->boot($_) for NODES, APPLICATION;
+	$hosts->on(1, 'patroni_ctl setup --secure --scope demo --members 10.0.0.1,10.0.0.2,10.0.0.3 --force');
+	$hosts->copy(1, '/etc/patroni_bgw/main.*', $_, '/etc/patroni_bgw') for 2, 3;
+	$hosts->on(2, 'patroni_ctl setup --force');
+	$hosts->on(3, 'patroni_ctl setup --force' . ($self->{bench}{has_witness} ? ' --witness' : ''));
+	$hosts->copy(1, CA, APPLICATION, '/etc/patroni_bgw');
+	$self->settle;
+	$self->add_haproxy(APPLICATION, '--local') if $self->has_route('local');
+	return unless $self->has_route('pair');
+	for my $host (PAIR)
+	{
+		$hosts->boot($host);
+		$self->add_haproxy($host, '--virtual-ip ' . VIRTUAL_IP);
+	}
+	$hosts->on($_, 'patroni_ctl renew-certificate') for @{ $self->{members} };
+	return;
+}
+
+sub add_haproxy
+{
+	my ($self, $host, $options) = @_;
+
+	return $hosts->on($host, 'sh', input => $hosts->on(1, "patroni_ctl proxy add haproxy 10.0.0.$host $options") . "\n");
+}
+
+sub create_tables
+{
+	my ($self) = @_;
+	my ($primary) = $self->settle;
+
+	$self->sql($primary, 'postgres', "CREATE USER app REPLICATION PASSWORD '${\PASSWORD}'; CREATE DATABASE app OWNER app");
+	$self->sql($primary, 'app', 'SET ROLE app; ' . BenchPools::TABLE);
+	return unless $self->{bench}{has_slot};
+	$hosts->on(1, 'patroni_ctl edit-config --force --pg wal_level=logical');
+	$self->wait_for('a restart is pending', sub { $self->sql($primary, 'postgres', 'SELECT bool_and(pending_restart) FROM patroni.member') eq 't' });
+	$hosts->on(1, 'patroni_ctl restart demo --force');
+	$hosts->on(1, join ' -s slots.feed.', 'patroni_ctl edit-config --force', qw(type=logical database=app plugin=test_decoding));
+	return;
+}
+
+# The hosts of the primary and of its synchronous standbys, if all members stream.
+sub roles
+{
+	my ($self) = @_;
+	my ($status, $out) = $hosts->try_on(1, 'curl -fs -m 5 ' . $self->cluster_url);
+	my @members = $status == 0 ? @{ JSON::PP::decode_json($out)->{members} } : ();
+	my @leader = grep { $_->{role} eq 'leader' } @members or return;
+	my @standbys = grep { $_->{role} =~ /^(sync|quorum)_standby/ } @members or return;
+
+	return if @{ $self->{members} } != grep { $_->{state} =~ /running|streaming/ && ($_->{timeline} // 0) == ($leader[0]{timeline} // -1) } @members;
+	return map { $_->{host} =~ /(\d+)$/ } @leader, @standbys;
+}
+
+sub cluster_url { return '--cacert ' . CA . ' https://10.0.0.1:8008/cluster'; }
+
+sub is_ready
+{
+	my ($self, $seen, @roles) = @_;
+
+	(undef, $$seen) = $hosts->try_on(1, 'patroni_ctl list');
+	return @roles == @{ $self->{members} } && $$seen =~ /Health: healthy/ && $$seen !~ /not in effect/;
+}
+
+# Wait until the cluster is ready for a fault, and return its roles().
+sub settle
+{
+	my ($self) = @_;
+	my @roles;
+
+	$self->wait_for('the cluster is ready', sub {
+		my ($seen) = @_;
+
+		@roles = $self->roles;
+		return 1 if @roles && $self->is_ready($seen, @roles);
+		sleep 1;
+		return 0;
+	});
+	return @roles;
+}
+
+sub switchover
+{
+	my ($self, $candidate) = @_;
+
+	return $hosts->on($candidate, $self->ctl . " switchover --candidate 10.0.0.$candidate --force");
+}
+
+# The connection string and the note for a driver.
+sub connection
+{
+	my ($self, $driver, $route) = @_;
+	my ($status, $string, $note) = @{ $self->{printed}{$driver}{$route} //= [ $hosts->try_on(1, "patroni_ctl dsn --driver $driver $dsn_options{$route}") ] };
+
+	die "dsn failed: $note\n" if $status != 0;
+	return ($string, $note);
+}
+
+# Run a command as a service of the application's host.  Returns a handle that reads its output.
+sub start_client
+{
+	my ($self, $name, @command) = @_;
+	my $words = join ' ', map { q{'} . s/'/'\\''/gr . q{'} } @command;
+
+	$hosts->on(APPLICATION, ": > /root/$name; systemd-run -q --collect -u $name -E PGPASSWORD=${\PASSWORD} -p KillSignal=SIGKILL"
+		  . " -p StandardOutput=append:/root/$name -p StandardError=journal $words");
+	open my $output, '<', $hosts->path(APPLICATION, "/root/$name") or die "could not read the output of $name: $!\n";
+	return $output;
+}
+
+sub stop_clients
+{
+	my ($self, @names) = @_;
+
+	return $hosts->on(APPLICATION, "systemctl stop @names");
+}
+
+1;
