@@ -45,7 +45,8 @@ is left out, and it says which packages it needs.
                         patroni, auto_failover, repmgr, ours-large, floor-large,
                         patroni-large; without: ours, patroni-20, auto_failover-fast,
                         repmgr-fast, ours-30, patroni-30; with connection pools, on hosts
-                        with systemd: ours-hosts, ours-witness, ours-logical, patroni-hosts
+                        with systemd: ours-hosts, ours-list, ours-witness, ours-logical,
+                        patroni-hosts
   --templates DIRECTORY keep the large database (2 GB) there for later calls
   --scenarios A,B,...   only these: switchover, postmaster, dead, postmaster-alone, node,
                         cut, agent, host, store, failsafe, idle, rest, fence, warmup,
@@ -100,8 +101,10 @@ my %setup = (driver => 'BenchOurs', store => 'Own', dcs => { %timing, heartbeat_
 my %defaults = (is_secure => 1, scenarios => [qw(switchover postmaster dead idle)]);
 my %large = (is_secure => 1, is_large => 1, paths => 0, scenarios => [qw(switchover postmaster)]);
 my @products = (
-	'ours-hosts' => { driver => 'BenchHosts', routes => [qw(local pair list)], is_secure => 1,
+	'ours-hosts' => { driver => 'BenchHosts', routes => [qw(local pair)], is_secure => 1,
 		scenarios => [qw(pool-dead pool-cut pool-proxy pool-postmaster pool-switchover)], settings => 'three members from `setup --secure`' },
+	'ours-list' => { driver => 'BenchHosts', routes => ['list'], is_secure => 1, has_newer_psycopg => 1,
+		scenarios => [qw(pool-dead pool-cut)], settings => 'as ours-hosts, without proxies' },
 	'ours-witness' => { driver => 'BenchHosts', routes => ['local'], is_secure => 1, has_witness => 1,
 		scenarios => [qw(pool-dead pool-cut)], settings => 'two members and a witness node' },
 	'ours-logical' => { driver => 'BenchHosts', routes => ['local'], is_secure => 1, has_slot => 1,

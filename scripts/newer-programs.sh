@@ -1,5 +1,5 @@
 #!/bin/sh
-# newer-programs.sh DIRECTORY PACKAGE:PROGRAM...: put programs of Debian 13 (or of $SUITE) into
+# newer-programs.sh DIRECTORY PACKAGE[:PROGRAM]...: put programs of Debian 13 (or of $SUITE) into
 # DIRECTORY, for tests that need a newer version than this machine has.  They come from the
 # Debian mirror that apt is configured for, and nothing is installed.  Each PROGRAM is a script
 # that runs the real one with the libraries of that release, which are in DIRECTORY/root.
@@ -55,7 +55,7 @@ wrap() {
 install() {
 	download "$@" || return 1
 	for pair in "$@"; do
-		wrap "${pair#*:}" || return 1
+		case $pair in *:*) wrap "${pair#*:}" || return 1 ;; esac
 	done
 	touch "$target/complete"
 }

@@ -7,6 +7,7 @@
 #   list    the addresses of all members
 #
 # With "has_witness", the third host is a witness node.  With "has_slot", there is a permanent logical slot.
+# "has_newer_psycopg" is for a list whose first host is lost, with which Debian 12's psycopg cannot connect.
 
 package BenchHosts;
 
@@ -48,8 +49,15 @@ sub new
 sub hosts { return $hosts; }
 sub wait_for { my ($self, @arguments) = @_; return $hosts->wait_for(@arguments); }
 sub has_route { my ($self, $route) = @_; return scalar grep { $_ eq $route } @{ $self->{bench}{routes} }; }
-sub version { return 'patroni_bgw ' . ($hosts->on(1, 'patroni_supervisor --version') =~ /([\d.]+)/)[0]; }
 sub ctl { return 'patroni_ctl'; }
+
+sub version
+{
+	my ($self) = @_;
+	my ($version) = $hosts->on(1, 'patroni_supervisor --version') =~ /([\d.]+)/;
+
+	return "patroni_bgw $version" . ($self->{psycopg} ? ", psycopg $self->{psycopg}" : '');
+}
 
 # Faults are spread over this time, so that they hit each phase of the product's timers.
 sub period_s { return 1; }
@@ -73,6 +81,7 @@ sub up
 	my ($self) = @_;
 
 	$hosts->boot($_) for NODES, APPLICATION;
+	$self->{psycopg} = BenchPools::install_newer_psycopg($hosts, APPLICATION) if $self->{bench}{has_newer_psycopg};
 	$hosts->on(1, 'patroni_ctl setup --secure --scope demo --members 10.0.0.1,10.0.0.2,10.0.0.3 --force');
 	$hosts->copy(1, '/etc/patroni_bgw/main.*', $_, '/etc/patroni_bgw') for 2, 3;
 	$hosts->on(2, 'patroni_ctl setup --force');

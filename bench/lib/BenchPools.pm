@@ -48,6 +48,17 @@ END_OF_TEXT
 	return;
 }
 
+# Give a host Debian 13's psycopg, which is pure Python.  Returns its version.
+sub install_newer_psycopg
+{
+	my ($hosts, $host) = @_;
+	my $download = ($ENV{BUILD} // 'build') . '/psycopg';
+
+	system 'scripts/newer-programs.sh', $download, qw(python3-psycopg python3-psycopg-pool python3-typing-extensions);
+	system('cp', '-r', "$download/root/usr/lib/python3/dist-packages", $hosts->path($host, '/root')) == 0 or die "could not get a newer psycopg\n";
+	return $hosts->on($host, "cd ${\DIRECTORY} && mv /root/dist-packages/* . && python3 -c 'import psycopg; print(psycopg.__version__)'");
+}
+
 # Start every driver's pool on each of these routes of a BenchHosts.
 sub start
 {

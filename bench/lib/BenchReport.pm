@@ -333,13 +333,13 @@ Each host is a systemd in its own namespaces, with its files in memory. The pool
 pgjdbc $packages->{'libpostgresql-jdbc-java'} with HikariCP $packages->{'libhikaricp-java'}, and pgx $packages->{'golang-github-jackc-pgx-v4-dev'}.
 They use SCRAM, `verify-full`, and the strings and settings that `patroni_ctl dsn --driver` prints. Everything else, including the pool size, is the default.
 In each pool, one thread inserts a row and pauses ${\BenchPools::PAUSE_MS} ms, also after an error. There is no other database load.
-All pools of all routes observe the same event, and compete for the CPUs while they reconnect.
+All pools of a cluster observe the same event, and compete for the CPUs while they reconnect.
 
 | Route | Configuration |
 |---|---|
 | local | HAProxy on the application's host, from `proxy add --local`, and no timeout in any driver. Patroni has the `haproxy.cfg` of its own package, which checks every 3 s. |
 | pair | Two HAProxy hosts from `proxy add --virtual-ip`. |
-| list | No proxy; the string lists all members. The lost host is the first of them, which is the worst case. JDBC notices it only after `socketTimeout`. |
+| list | No proxy; the string lists all members. The lost host is the first of them, which is the worst case. JDBC notices it only after twice its `socketTimeout`. psycopg is Debian 13's, because 3.1.7 cannot connect until that host returns. |
 
 A lost host sends no reset. A partitioned primary cannot reach the other nodes, but clients and proxies still reach it.
 The consumer is `pg_recvlogical`, connected directly; a stalled one is suspended before the switchover.

@@ -26,7 +26,7 @@
 /* With "primary", pgx and libpq before 14 would accept a fenced primary or reject the value. */
 #define READ_WRITE "target_session_attrs=read-write"
 
-#define LIBPQ_VERSIONS "libpq 12, psycopg 3.1.7"
+#define LIBPQ_VERSIONS "libpq 12, psycopg 3.2.6"
 #define BULK_ADVICE	   "Raise the user timeout for bulk loads that can wait for a lock."
 
 const char *const driver_names[DRIVER_COUNT + 1] = {
@@ -41,8 +41,10 @@ const Driver drivers[DRIVER_COUNT] = {
 	[DRIVER_URI] = { LIBPQ_VERSIONS, "postgresql", READ_WRITE, DRIVER_LIBPQ_TIMEOUTS, BULK_ADVICE },
 	[DRIVER_JDBC] = { "pgjdbc 42.5", "jdbc:postgresql", "targetServerType=primary",
 					  "connectTimeout=2 socketTimeout=30",
-					  "Only socketTimeout detects a lost host, and it also limits queries: set it "
-					  "just above your longest. With HikariCP, set validationTimeout=250." },
+					  "Only socketTimeout detects a lost host, after up to twice its value. It "
+					  "also "
+					  "limits queries: set it just above your longest. With HikariCP, set "
+					  "validationTimeout=250." },
 	[DRIVER_PGX] = { "pgx 4.15", NULL, READ_WRITE, "connect_timeout=5",
 					 "Set DialFunc to a net.Dialer with Timeout=1s and KeepAlive=1s, whose Control "
 					 "function sets TCP_USER_TIMEOUT=" DRIVER_USER_TIMEOUT_MS ". " BULK_ADVICE },

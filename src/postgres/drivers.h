@@ -11,10 +11,7 @@
 
 #include <jansson.h>
 
-/*
- * Just over two keepalive intervals, so that one lost probe disconnects nobody.  Linux also applies
- * it to connect(), so a driver whose connect_timeout covers all hosts still tries the next one.
- */
+/* Just over two keepalive intervals, so that one lost probe disconnects nobody. */
 #define DRIVER_USER_TIMEOUT_MS "2200"
 
 #define DRIVER_LIBPQ_TIMEOUTS \
