@@ -85,6 +85,7 @@ static void
 manual_has_proxies(void **state)
 {
 	(void) state;
+	assert_manual_has_proxy("localhost", 5000);
 	assert_manual_has_proxy("10.0.0.21", 5000);
 	assert_manual_has_proxy("10.0.0.21", 6432);
 }
