@@ -28,7 +28,7 @@ sub scenarios
 #   before  sub ($primary): optional; the pools are already writing
 #   do      sub ($primary, $standby): the event
 #   check   sub ($primary, $standby, $new_primary): did it happen?
-#   repair  sub ($primary): optional
+#   repair  sub ($primary, $new_primary): optional
 sub measure
 {
 	my ($cluster, $routes, %step) = @_;
@@ -48,7 +48,7 @@ sub measure
 	die "the event did not happen as planned; the primary was host $primary and is host $new\n" unless $step{check}->($primary, $standby, $new);
 	my $metrics = $pools->metrics($begin_ms, split /\n/, $cluster->sql($new, 'app', 'TABLE writes; TRUNCATE writes'));
 
-	$step{repair}->($primary) if $step{repair};
+	$step{repair}->($primary, $new) if $step{repair};
 	return $metrics;
 }
 
@@ -113,7 +113,16 @@ sub postmaster
 	return measure($cluster, ['local'],
 		before => sub { my ($primary) = @_; $pid = $cluster->sql($primary, 'app', $query); },
 		do => sub { my ($primary) = @_; $cluster->hosts->on($primary, "kill -KILL $pid"); },
-		check => sub { my ($old, undef, $new) = @_; $new != $old || $cluster->sql($new, 'app', $query) != $pid; });
+		check => sub { my ($old, undef, $new) = @_; $new != $old || $cluster->sql($new, 'app', $query) != $pid; },
+		repair => sub {
+			my ($old, $new) = @_;
+
+			# repeated crashes of a member make the cluster degraded for minutes, unless its host is rebooted
+			return if $new == $old;
+			$cluster->settle;
+			$cluster->hosts->power_off($old);
+			$cluster->hosts->boot($old);
+		});
 }
 
 sub switchover
