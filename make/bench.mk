@@ -9,7 +9,7 @@
 .PHONY: bench bench-all bench-quick bench-many bench-stores
 
 # BENCH_OPTIONS: bench/bench.pl --help
-bench: BENCH_SELECTION = --only '[.](pool-|idle)|^(ours-setup|floor)[.]'
+bench: BENCH_SELECTION = --only '[.]pool-|^(ours-setup|patroni-30)[.]idle|^(ours-setup|floor)[.](switchover|postmaster)'
 bench bench-all: all
 	@scripts/install-deps.sh bench
 	@bench/bench.pl $(BENCH_SELECTION) --disk --runs 10 --peer-runs 10 --other-runs 1 --freeze 12 --outage 12 --idle 60 \

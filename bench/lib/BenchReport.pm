@@ -341,6 +341,7 @@ All pools of a cluster observe the same event, and compete for the CPUs while th
 | pair | Two HAProxy hosts from `proxy add --virtual-ip`. |
 | list | No proxy; the string lists all members. The lost host is the first of them, which is the worst case. JDBC notices it only after twice its `socketTimeout`. psycopg is Debian 13's, because 3.1.7 cannot connect until that host returns. |
 
+A connection that is waiting for a response when the active proxy is lost needs its own timeout; with these short statements, that is rare.
 A lost host sends no reset. A partitioned primary cannot reach the other nodes, but clients and proxies still reach it.
 The consumer is `pg_recvlogical`, connected directly; a stalled one is suspended before the switchover.
 
@@ -374,6 +375,7 @@ As root, `make bench` installs the packages that it needs and writes this page, 
 | Subject | Options |
 |---|---|
 | pg_auto_failover and repmgr, with default and with short timeouts. Install `pg-auto-failover-cli`, `postgresql-15-auto-failover` and `postgresql-15-repmgr` first. | `--products auto_failover,auto_failover-fast,repmgr,repmgr-fast` |
+| Patroni with the same client; a lost host; an idle member without heartbeats | `--products ours-setup,patroni,ours-30` |
 | Scale 100, 20,000 tables, 2 GB of `shared_buffers` and 800 idle sessions, without proxies. The walsenders are stopped 20 ms before a kill, so that the former primary must be rewound. | `--products ours-large,floor-large,patroni-large` |
 | Asynchronous replication with short timeouts; frozen processes ($conditions->{freeze_s} s) and a DCS outage ($conditions->{outage_s} s) | `--products ours,patroni-20` |
 | Throughput with the write fence and `patroni.wal_send_wait` | `--scenarios fence` |
