@@ -108,6 +108,10 @@ volumes_keep_reserve(Volumes *volumes, LeaseHealth *health, const char *data_dir
 	{
 		if (wanted == 0 || free_bytes > wanted * 2 * SHORT_RESERVES)
 			release(volumes, health);
+		/* the volume has shrunk, and would be out of space before it counts as full */
+		else if (atomic_load(&health->held_bytes) > wanted &&
+				 ftruncate(volumes->reserve_fd, wanted) == 0)
+			atomic_store(&health->held_bytes, wanted);
 		return;
 	}
 	if (wanted == 0 || free_bytes > wanted * SHORT_RESERVES ||

@@ -1,0 +1,53 @@
+/*-------------------------------------------------------------------------
+ *
+ * test_volumes.c
+ *      The file that holds the reserve of the WAL volume.
+ *-------------------------------------------------------------------------
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "supervisor/volumes.h"
+
+#define MB (INT64_C(1) << 20)
+
+static void
+reserve_shrinks_with_its_volume(void **state)
+{
+	static LeaseHealth health = { .is_running = 1, .wal_volume.free_bytes = 8 * MB };
+	char data[] = "/dev/shm/test_volumes.XXXXXX";
+	char wal[sizeof(data) + sizeof("/pg_wal")];
+	Volumes volumes = { 0 };
+	struct stat status;
+
+	(void) state;
+	assert_non_null(mkdtemp(data));
+	snprintf(wal, sizeof(wal), "%s/pg_wal", data);
+	assert_int_equal(mkdir(wal, 0700), 0);
+	for (int64_t bytes = 2 * MB; bytes >= MB; bytes -= MB)
+	{
+		atomic_store(&health.reserve_bytes, bytes);
+		volumes_keep_reserve(&volumes, &health, data);
+		assert_int_equal(atomic_load(&health.held_bytes), bytes);
+		assert_int_equal(fstat(volumes.reserve_fd, &status), 0);
+		assert_int_equal(status.st_size, bytes);
+	}
+	close(volumes.reserve_fd);
+	assert_int_equal(rmdir(wal), 0);
+	assert_int_equal(rmdir(data), 0);
+}
+
+int
+main(void)
+{
+	const struct CMUnitTest tests[] = { cmocka_unit_test(reserve_shrinks_with_its_volume) };
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
