@@ -174,9 +174,11 @@ sub full_standby
 	sql(3, q{CREATE TABLE large WITH (fillfactor = 10) AS SELECT repeat('x', 500) FROM generate_series(1, 30000); DROP TABLE large});
 	wait_for_log(qr/could not extend file/);
 	verdict_leads_to('A disk is full');
-	follow(3, 'patroni_ctl reinit', replace => [ 'CLUSTER MEMBER', 'demo 10.0.0.2' ]);
-	wait_for_log(qr/could not extend file.*remove-for-reinit/s);
+	follow(3, 'patroni_ctl pause');
+	$hosts->wait_for('the standby has stopped', sub { ($hosts->try_on(2, 'pgrep -x postgres'))[0] == 1 });
 	$hosts->on(2, "rm $volume/other");
+	follow(3, 'patroni_ctl reinit', replace => [ 'CLUSTER MEMBER', 'demo 10.0.0.2' ]);
+	follow(3, 'patroni_ctl resume');
 	wait_for_log(qr/could not extend file.*remove-for-reinit.*ready to accept read-only connections/s);
 	leave_free(1_000_000);
 	return settle();
