@@ -226,6 +226,22 @@ without_unconfirmed_leader(VerdictFacts facts)
 	return facts;
 }
 
+/* A supervisor that stops during a pause leaves its primary running, without any key. */
+static bool
+may_have_unmanaged_primary(const VerdictFacts *facts)
+{
+	const ClusterView *view = facts->view;
+
+	if (!facts->is_paused || !facts->is_dcs_reachable || view == NULL ||
+		view->status.paused_leader[0] == '\0' ||
+		cluster_find_member(view, view->status.paused_leader) != NULL)
+		return false;
+	for (int i = 0; i < view->n_members; i++)
+		if (strcmp(view->members[i].replication_state, "streaming") == 0)
+			return true;
+	return false;
+}
+
 static Writes
 judge_writes(Judgement *judgement)
 {
@@ -238,6 +254,14 @@ judge_writes(Judgement *judgement)
 	Writes failure =
 		facts->is_dcs_reachable && !lacks_witness(facts) ? WRITES_REFUSED : WRITES_UNKNOWN;
 
+	if (name[0] == '\0' && may_have_unmanaged_primary(facts))
+	{
+		verdict_add(judgement, SEVERITY_DOWN, "no_leader", NULL,
+					"Start its supervisor. Promote another member only if that PostgreSQL is down.",
+					"the cluster has no leader, but \"%s\" may be running as an unfenced primary",
+					facts->view->status.paused_leader);
+		return WRITES_UNKNOWN;
+	}
 	if (name[0] == '\0')
 	{
 		verdict_add(judgement, SEVERITY_DOWN, "no_leader", NULL,

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "ctl/sent.h"
 
 #define CLIENT_CONNECT_MS	10000
 #define CLIENT_DEAD_PEER_MS 30000
@@ -27,6 +28,8 @@ typedef struct Call
 	RestAnswer *answer;
 	Error error;
 } Call;
+
+volatile sig_atomic_t client_has_sent_change;
 
 static void
 call_done(void *context, const HttpAnswer *answer)
@@ -134,6 +137,8 @@ client_call(Ctl *ctl, const CtlMember *member, const char *method, const char *e
 	options.dead_peer_ms = CLIENT_DEAD_PEER_MS;
 	options.done = call_done;
 	options.context = &call;
+	if (strcmp(method, "GET") != 0)
+		client_has_sent_change = true;
 	is_started = http_start(ctl->http, &options) != NULL;
 	free(text);
 	if (!is_started)

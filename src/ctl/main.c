@@ -14,12 +14,18 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "ctl/sent.h"
+
 static void
 interrupted(int signal_number)
 {
 	static const char message[] = "\nAborted!\n";
+	static const char warning[] = "A request was already sent, and is not canceled.\n"
+								  "Hint: Show its result: patroni_ctl list\n";
 	ssize_t ignored = write(STDERR_FILENO, message, sizeof(message) - 1);
 
+	(void) ignored;
+	ignored = write(STDERR_FILENO, warning, client_has_sent_change ? sizeof(warning) - 1 : 0);
 	ctl_show_typing();
 	(void) ignored;
 	(void) signal_number;

@@ -492,6 +492,15 @@ test_pause(void **state)
 	put("leader", NULL);
 	assert_string_equal(verdict_leader(&view, true, &(Member){ 0 }), "a");
 	assert_string_equal(verdict_leader(&view, false, &(Member){ 0 }), "");
+
+	/* the primary's supervisor has stopped, and its standbys still stream */
+	put("members/a", NULL);
+	put("status", "{\"optime\":1,\"paused_leader\":\"a\"}");
+	facts.leader = &(LeaderReport){ .contact = LEADER_NOT_ASKED };
+	assert_non_null(strstr(judged(), "down unknown: no_leader"));
+	put("members/b", NULL);
+	put("members/c", NULL);
+	assert_non_null(strstr(judged(), "down refused: no_leader"));
 }
 
 static const char *
