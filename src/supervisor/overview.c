@@ -171,7 +171,7 @@ overview_document(void *context)
 					  clock_now_ms());
 	json_object_set_new(overview, "samples", samples_to_json(&supervisor->samples, clock_now_ms()));
 	json_object_set_new(overview, "nodes", survey_watch_nodes(supervisor->survey));
-	add_drivers(overview, supervisor->local_document);
+	add_drivers(overview, host_settings(supervisor->host)->document);
 	json_object_set_new(overview, "operation", operation_summary(host_view(supervisor->host)));
 	add_takeover(takeovers, "switchover", &supervisor->takeovers.last_switchover);
 	add_takeover(takeovers, "failover", &supervisor->takeovers.last_failover);
