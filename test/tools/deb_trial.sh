@@ -148,7 +148,7 @@ follow 'Uninstalling'
 files > after
 # nor does it count that Debian's own cluster was disabled
 diff before after | grep '^[<>]' | grep -v -e ' /var/lib/postgresql' -e ' /var/lib/patroni_bgw' -e ' /etc/patroni_bgw$' -e ' /etc/patroni_bgw/main.yml$' \
-	-e ' /etc/apt/.*/patroni-bgw' -e '[SK]01postgresql$' -e '/postgresql.service$' > traces
+	-e ' /etc/patroni_bgw/main.backup$' -e ' /etc/apt/.*/patroni-bgw' -e '[SK]01postgresql$' -e '/postgresql.service$' > traces
 cat traces
 [ ! -s traces ]
 ok $? 'nothing is left but data and configuration'
