@@ -68,7 +68,7 @@ my $leader = leader_except(0);
 my $odd_role = 'a "b" $(c)';
 
 $hosts->on($leader, 'cd /; runuser -u postgres -- psql -Xq -v ON_ERROR_STOP=1',
-	input => q{CREATE USER app PASSWORD 'secret'; CREATE USER "a ""b"" $(c)" PASSWORD 'odd'; CREATE USER bare; CREATE DATABASE app OWNER app;});
+	input => q{CREATE USER app PASSWORD 'secret'; CREATE USER "a ""b"" $(c)" PASSWORD 'odd'; CREATE USER bare; CREATE DATABASE app OWNER app; CREATE DATABASE b OWNER app;});
 
 # --- bad input ---
 
@@ -87,7 +87,6 @@ my %refusal = (
 	'add haproxy 10.0.0.21 --virtual-ip 10.0.0.100 --local' => 'cannot have a virtual IP',
 	'add haproxy 10.0.0.21 --clients 10.0.0.0/33' => '--clients takes networks',
 	'add haproxy 10.0.0.21 --pool-mode session' => 'is for add pgbouncer',
-	'add haproxy 10.0.0.2' => 'would open the system roles',
 	'add pgpool 10.0.0.21' => 'TYPE is pgbouncer or haproxy',
 	'remove haproxy 10.0.0.21' => 'has no haproxy',
 );
@@ -123,7 +122,7 @@ $script = script_of('HAProxy');
 $hosts->on($proxy, 'echo "# in use" >> /etc/haproxy/haproxy.cfg');
 like(run_on($proxy, 'sh', input => $script), qr/^1 .*was not written for this cluster/, "an administrator's configuration is not replaced");
 like(run_on($proxy, q{cd /etc/haproxy; rm haproxy.cfg; printf 'global\n maxconn 50\n' > local.cfg; sh}, input => $script),
-	qr/^1 .*would also limit the health checks/, 'a global maxconn is refused');
+	qr/^0 .*Warning: when the global maxconn is reached/s, 'a global maxconn causes a warning');
 $hosts->on($proxy, 'sed -i /global/d /etc/haproxy/local.cfg; sh', input => $script);
 for my $host (@nodes)
 {
@@ -133,7 +132,29 @@ for my $host (@nodes)
 leads_to('HAProxy', $leader);
 soon('the next port leads to a standby', qr/^0 t/, $proxy, $psql{HAProxy} =~ s/5000/5001/r, input => 'SELECT pg_is_in_recovery()');
 settle('all members can control both proxies');
-like($hosts->on(2, 'patroni_ctl proxy list -f tsv'), qr/^pgbouncer1\tpgbouncer\t10.0.0.21\t6432\t\d{4}-/m, 'any node lists them');
+like($hosts->on(2, 'patroni_ctl proxy list -f tsv'), qr/^pgbouncer1\tpgbouncer\t10.0.0.21\t6432\t[\d-]{10}$/m, 'any node lists them');
+like($hosts->on(2, 'patroni_ctl proxy list'), qr{pgbouncer1 .* 10.0.0.0/24,.*\| app }, 'with their networks and databases');
+
+# --- updates that fail ---
+
+$hosts->on($proxy, 'echo "pool_sise = 7" >> /etc/pgbouncer/local.ini; systemctl reload pgbouncer');
+soon('check reports an error in local.ini', qr/^1 .*loaded only a part of its configuration/s, 1, 'patroni_ctl check');
+leads_to('PgBouncer', $leader);
+like(run_on(1, 'patroni_ctl proxy add pgbouncer 10.0.0.21 --databases b > /dev/null'), qr/^0 .*no longer serves "app".* --databases app,b /s,
+	'dropping a database causes a warning');
+$script = script_of('PgBouncer');
+like(run_on($proxy, 'sh', input => $script), qr/^1 .*local.ini is invalid.*pool_sise/s, 'the script reports the error in local.ini');
+$hosts->on($proxy, 'cd /etc/pgbouncer; sed -i /pool_sise/d local.ini; mount -t tmpfs -o size=4k full members; echo > members/filler');
+like(run_on($proxy, 'sh', input => $script), qr{^1 .*could not write file /etc/pgbouncer/members/.*Repeat}s, 'and a full disk');
+$hosts->on($proxy, 'umount /etc/pgbouncer/members; systemctl reload pgbouncer');
+like(run_on($proxy, 'sh', input => $hosts->on(1, 'patroni_ctl proxy add haproxy 10.0.0.21 --port 6432')),
+	qr/^1  Error: haproxy has not loaded the new configuration/, 'and a port that is in use');
+$hosts->on($proxy, 'systemctl restart haproxy');
+leads_to('HAProxy', $leader);
+$output = run_on(1, 'patroni_ctl check');
+like($output, qr/^1 .*$_ on 10.0.0.21 does not use the configuration of the last/s, "check reports the old configuration of $_") for qw(pgbouncer haproxy);
+$hosts->on($proxy, 'sh', input => $_) for $script, $hosts->on(1, 'patroni_ctl proxy add haproxy 10.0.0.21 --port 5000');
+settle('repeating the commands repairs both');
 
 # --- an update and a switchover under writes ---
 
@@ -201,7 +222,7 @@ $hosts->on($leader, 'patroni_ctl edit-config --force' . join ' -s proxies.', '',
 	'hosts.haproxy1.revision=null', 'hosts.haproxy1.aliases=[db.test]', 'pgbouncer.instances.pgbouncer1-1.cacert=/etc/patroni_bgw/main-node.pem');
 soon("members verify PgBouncer's certificate", qr/certificate verify failed/, $leader, 'journalctl');
 
-$hosts->on($leader, "patroni_ctl proxy add haproxy 10.0.0.$leader --force");
+like(run_on($leader, "patroni_ctl proxy add haproxy 10.0.0.$leader > /dev/null"), qr/^0 .*can log in as the superuser/s, 'an HAProxy on a member causes a warning');
 
 my $report = run_on($leader, 'patroni_ctl check');
 

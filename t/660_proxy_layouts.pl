@@ -107,10 +107,20 @@ survives('old', 'all that and two reloads');
 $hosts->boot($_) for @pair;
 like(run_on($pair[0], 'sh', input => $hosts->on(1, "patroni_ctl proxy add haproxy 10.0.0.$pair[0] --virtual-ip 10.1.0.100")),
 	qr/^1 .*not in a subnet of this host/, 'a virtual IP of another subnet is refused');
+like(run_on(1, 'patroni_ctl check'), qr/^1 .*virtual IP 10.1.0.100 has only one host/s, 'check reports an address with one host');
+for my $case ([ '--port 5010', 'ports' ], [ '--port 5000 --clients all', 'client networks' ])
+{
+	$hosts->on(1, "patroni_ctl proxy add haproxy 10.0.0.$pair[1] --virtual-ip 10.1.0.100 $case->[0]");
+
+	my $report = run_on(1, 'patroni_ctl check');
+
+	like($report, qr/^1 .*but have different $case->[1]/s, "and a pair with different $case->[1]");
+	is(scalar(() = $report =~ /not valid for 10.1.0.100/g), 3, "each node's certificate is reported once for the address");
+}
 for my $host (@pair)
 {
 	$hosts->on($host, 'echo "advert_int 2" > /etc/keepalived/local.conf');
-	add_proxy($host, '--virtual-ip 10.0.0.100');
+	add_proxy($host, q{--virtual-ip 10.0.0.100 --clients ''});
 }
 for my $host (@nodes)
 {
@@ -120,6 +130,8 @@ for my $host (@nodes)
 }
 $hosts->wait_for('one host has the virtual IP', sub { holders() == 1 });
 is(open_session('pair', $virtual, "$write \\watch 1"), $leader, 'the virtual IP leads to the primary');
+soon('check accepts the pair', qr/^0 .*problems: 0/s, 1, 'patroni_ctl check');
+like($hosts->on(1, 'patroni_ctl proxy list'), qr/haproxy2 .*\| 10.0.0.100 /, 'the list has the virtual IP');
 
 my ($active) = holders();
 my ($passive) = grep { $_ != $active } @pair;
@@ -143,6 +155,7 @@ open_session('waiting', $virtual, "$where; SELECT pg_sleep(3600);");
 unplug($passive);
 soon('a client that waits for a response from a lost proxy gets an error', qr/reset by peer|closed the connection/, $app, 'cat waiting');
 is($hosts->on($app, "$psql '$virtual' -c '$write'"), "10.0.0.$leader", 'and writes through the other');
+soon('the lost proxy is one problem', qr/^1 .*^demo: [^\n]*HAProxy "haproxy\d".*proxy remove haproxy 10.0.0.$passive.*problems: 1\b/ms, 1, 'patroni_ctl check');
 add_proxy($active, q{--virtual-ip ''});
 unlike($hosts->on($active, 'ip address'), qr{ 10.0.0.100/}, 'the virtual IP can be withdrawn');
 $hosts->power_off($active);

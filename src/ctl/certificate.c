@@ -553,20 +553,43 @@ request_tls(int fd)
 		   answer == 'S';
 }
 
+static bool
+digest_of(const X509 *certificate, char digest[CERTIFICATE_DIGEST_SIZE])
+{
+	unsigned char bytes[EVP_MAX_MD_SIZE];
+	unsigned int length;
+
+	return certificate != NULL && X509_digest(certificate, EVP_sha256(), bytes, &length) &&
+		   OPENSSL_buf2hexstr_ex(digest, CERTIFICATE_DIGEST_SIZE, NULL, bytes, length, '\0');
+}
+
+/* The SHA-256 digest of the node's certificate, in hexadecimal.  False: unreadable. */
+bool
+certificate_digest(const CertificateFiles *files, char digest[CERTIFICATE_DIGEST_SIZE])
+{
+	Error ignored;
+	X509 *node = read_certificate(files->node, &ignored);
+	bool ok = digest_of(node, digest);
+
+	X509_free(node);
+	return ok;
+}
+
 /*
- * Does the HTTPS or PostgreSQL server at "host:port" present the certificate that is in the node's
- * file?  Blocks for a few seconds at most in each step.  The caller ignores SIGPIPE.
+ * The same for the certificate of the TLS or PostgreSQL server at "host:port"; "" if it presents
+ * none.  False: no connection, see errno.  Blocks as certificate_use() does.
  */
-CertificateUse
-certificate_use(const CertificateFiles *files, const char *address, bool is_postgres)
+bool
+certificate_digest_at(const CertificateFiles *files, const char *address, bool is_postgres,
+					  char digest[CERTIFICATE_DIGEST_SIZE])
 {
 	int fd = connect_to(address, is_postgres ? 5432 : 8008);
 	SSL_CTX *context;
 	SSL *tls = NULL;
-	bool is_served = false;
 
+	digest[0] = '\0';
 	if (fd < 0)
-		return errno == ECONNREFUSED ? CERTIFICATE_NO_SERVER : CERTIFICATE_NOT_SERVED;
+		return false;
 	context = SSL_CTX_new(TLS_client_method());
 	/* the server may require a client certificate */
 	if (context != NULL && SSL_CTX_use_certificate_file(context, files->node, SSL_FILETYPE_PEM) &&
@@ -575,9 +598,7 @@ certificate_use(const CertificateFiles *files, const char *address, bool is_post
 	if (tls != NULL && (!is_postgres || request_tls(fd)) && SSL_set_fd(tls, fd) &&
 		SSL_connect(tls) == 1)
 	{
-		const X509 *presented = SSL_get0_peer_certificate(tls);
-
-		is_served = presented != NULL && X509_cmp(presented, SSL_get_certificate(tls)) == 0;
+		(void) digest_of(SSL_get0_peer_certificate(tls), digest);
 		/* the second call waits for the server, which would log a reset otherwise */
 		if (SSL_shutdown(tls) == 0)
 			(void) SSL_shutdown(tls);
@@ -585,5 +606,22 @@ certificate_use(const CertificateFiles *files, const char *address, bool is_post
 	SSL_free(tls);
 	SSL_CTX_free(context);
 	close(fd);
-	return is_served ? CERTIFICATE_SERVED : CERTIFICATE_NOT_SERVED;
+	ERR_clear_error();
+	return true;
+}
+
+/*
+ * Does the HTTPS or PostgreSQL server at "host:port" present the certificate that is in the node's
+ * file?  Blocks for a few seconds at most in each step.  The caller ignores SIGPIPE.
+ */
+CertificateUse
+certificate_use(const CertificateFiles *files, const char *address, bool is_postgres)
+{
+	char presented[CERTIFICATE_DIGEST_SIZE];
+	char own[CERTIFICATE_DIGEST_SIZE];
+
+	if (!certificate_digest_at(files, address, is_postgres, presented))
+		return errno == ECONNREFUSED ? CERTIFICATE_NO_SERVER : CERTIFICATE_NOT_SERVED;
+	return certificate_digest(files, own) && strcmp(own, presented) == 0 ? CERTIFICATE_SERVED
+																		 : CERTIFICATE_NOT_SERVED;
 }

@@ -44,4 +44,10 @@ typedef enum CertificateUse
 extern CertificateUse certificate_use(const CertificateFiles *files, const char *address,
 									  bool is_postgres);
 
+#define CERTIFICATE_DIGEST_SIZE 65
+
+extern bool certificate_digest(const CertificateFiles *files, char digest[CERTIFICATE_DIGEST_SIZE]);
+extern bool certificate_digest_at(const CertificateFiles *files, const char *address,
+								  bool is_postgres, char digest[CERTIFICATE_DIGEST_SIZE]);
+
 #endif /* PATRONI_CTL_CERTIFICATE_H */

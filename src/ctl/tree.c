@@ -333,8 +333,6 @@ static const CtlOption proxy_options[] = {
 	  false },
 	{ OPTION_POOL_MODE, "--pool-mode", "TEXT", "Pool mode of a PgBouncer, by default transaction",
 	  pool_modes, false },
-	{ OPTION_FORCE, "--force", NULL, "Allow an HAProxy for remote clients on a member", NULL,
-	  false },
 	FORMAT("pretty"),
 	HELP,
 	END,

@@ -51,6 +51,8 @@
 	X(CHECK_FOREIGN_CONFIG_DIR, "foreign_config_dir", "problem") \
 	X(CHECK_EXTENSION_OUTDATED, "extension_outdated", "problem") \
 	X(CHECK_PROXY_PROBLEM, "proxy_problem", "problem") \
+	X(CHECK_PROXY_NOT_CONFIGURED, "proxy_not_configured", "problem") \
+	X(CHECK_PROXY_PAIR, "proxy_pair", "problem") \
 	X(CHECK_PROXY_LACKS_MEMBER, "proxy_lacks_member", "problem") \
 	X(CHECK_PROXY_CERTIFICATE_EXPIRES, "proxy_certificate_expires", "problem") \
 	X(CHECK_CERTIFICATE_LACKS_PROXY, "certificate_lacks_proxy", "problem") \

@@ -210,8 +210,9 @@ check_proxies(Check *check)
 
 	json_array_foreach(json_object_get(check->overview, "proxy_problems"), i, row)
 	{
-		check_found(check, CHECK_PROXY_PROBLEM, text_of(row, "hint"), "%s",
-					text_of(row, "message"));
+		if (!check_proxy_is_reported(check, text_of(row, "message")))
+			check_found(check, CHECK_PROXY_PROBLEM, text_of(row, "hint"), "%s",
+						text_of(row, "message"));
 	}
 }
 
@@ -392,6 +393,8 @@ command_check(Ctl *ctl)
 	check.remarks = json_object();
 	if (format != NULL && strcmp(format, "pretty") != 0)
 		check.rows = json_array();
+	if (cluster != NULL)
+		check_name_proxies(&check, health);
 	check_report_health(&check);
 	check_awaited_nodes(&check, health);
 	if (cluster != NULL)

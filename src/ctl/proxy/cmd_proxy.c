@@ -29,6 +29,7 @@
 #define PGBOUNCER_PORT 6432
 #define HAPROXY_PORT   5000
 #define NAME_SIZE	   64
+#define TSV_COLUMNS	   5 /* of the list; scripts read them by position */
 
 typedef struct Proxy
 {
@@ -321,19 +322,66 @@ fits_other_proxies(const Proxy *proxy, Error *error)
 	return true;
 }
 
-static bool
-protects_system_roles(const json_t *record, Error *error)
+/* An array of strings as a new string, with commas. */
+static json_t *
+joined(const json_t *list)
 {
+	json_t *text = json_string("");
+
+	for (size_t i = 0; text != NULL && i < json_array_size(list); i++)
+	{
+		const char *item = json_string_value(json_array_get(list, i));
+		json_t *longer = json_sprintf("%s%s%s", json_string_value(text), i > 0 ? "," : "",
+									  item != NULL ? item : "");
+
+		json_decref(text);
+		text = longer;
+	}
+	return text;
+}
+
+/* The option --"key" replaces a list.  Warn if that takes something from the proxy's clients. */
+static void
+warn_of_dropped(const Proxy *proxy, const char *key)
+{
+	const json_t *before =
+		json_object_get(proxy_records(proxy->cluster->groups[0].config), proxy->name);
+	const json_t *kept = json_object_get(proxy->files.record, key);
+	json_t *dropped = json_array();
+	json_t *texts;
+	json_t *item;
+	size_t i;
+
+	json_array_foreach(json_object_get(before, key), i, item)
+	{
+		bool is_kept = false;
+
+		for (size_t k = 0; k < json_array_size(kept); k++)
+			is_kept |= json_equal(item, json_array_get(kept, k));
+		if (!is_kept)
+			json_array_append(dropped, item);
+	}
+	texts = json_pack("{s:o, s:o}", "dropped", joined(dropped), "kept", joined(kept));
+	if (json_array_size(dropped) > 0)
+		ctl_warn("--%s replaces the list, so this proxy no longer serves \"%s\"; to keep all, run: "
+				 "patroni_ctl proxy add %s %s --%s %s,%s | ssh %s sh",
+				 key, text_of(texts, "dropped"), proxy->type, proxy->host, key,
+				 text_of(texts, "dropped"), text_of(texts, "kept"), proxy->host);
+	json_decref(texts);
+	json_decref(dropped);
+}
+
+static void
+print_warnings(const Proxy *proxy)
+{
+	const json_t *record = proxy->files.record;
 	const char *member = proxy_exposed_member(record, json_object_get(record, "servers"));
 
-	if (member == NULL)
-		return true;
-	error_set(error, "an HAProxy on member \"%s\" would open the system roles to its clients",
-			  member);
-	error_detail(
-		error, "PostgreSQL sees only the proxy's address, and admits the superuser from members.");
-	error_hint(error, "Use another host or --local, or accept this with --force.");
-	return false;
+	if (member != NULL)
+		ctl_warn("this HAProxy has the address of member \"%s\", so its clients can log in as the "
+				 "superuser if they know the password; use another host or --local",
+				 member);
+	warn_of_dropped(proxy, "databases");
 }
 
 static bool
@@ -370,8 +418,7 @@ update_record(Proxy *proxy, Error *error)
 		return false;
 	if (!is_haproxy && json_array_size(json_object_get(record, "databases")) == 0)
 		return error_set(error, "a PgBouncer needs --databases");
-	return proxy_record_is_valid(record, error) && fits_other_proxies(proxy, error) &&
-		   (!is_new || proxy->ctl->flags[OPTION_FORCE] || protects_system_roles(record, error));
+	return proxy_record_is_valid(record, error) && fits_other_proxies(proxy, error);
 }
 
 static bool
@@ -389,6 +436,7 @@ issue_certificate(Proxy *proxy, Error *error)
 	CertificateFiles issued = proxy->certificates;
 	json_t *names = proxy_names(proxy->files.record);
 	char expires[PROXY_DATE_SIZE] = "";
+	char digest[CERTIFICATE_DIGEST_SIZE] = "";
 	bool ok;
 
 	snprintf(issued.node, sizeof(issued.node), "%s-%d", proxy->certificates.stem, (int) getpid());
@@ -396,10 +444,12 @@ issue_certificate(Proxy *proxy, Error *error)
 							   error) &&
 		 read_pem(issued.node, &proxy->files.certificate, error) &&
 		 read_pem(issued.ca, &proxy->files.ca, error) &&
-		 (certificate_expiry(&issued, expires, sizeof(expires)) ||
+		 ((certificate_expiry(&issued, expires, sizeof(expires)) &&
+		   certificate_digest(&issued, digest)) ||
 		  error_set(error, "could not read the new certificate"));
 	unlink(issued.node);
 	json_object_set_new(proxy->files.record, "expires", json_string(expires));
+	json_object_set_new(proxy->files.record, "digest", json_string(digest));
 	json_decref(names);
 	return ok;
 }
@@ -439,10 +489,15 @@ add_proxy(Proxy *proxy, Error *error)
 	if (!can_add(proxy, error) || !update_record(proxy, error) ||
 		!proxy_query_primary(proxy->ctl, proxy->cluster->groups[0].leader_member,
 							 proxy->certificates.ca, &proxy->files, error) ||
-		!issue_certificate(proxy, error) || !replace_instances(proxy, error) ||
-		!write_config(proxy, error))
+		!issue_certificate(proxy, error) || !replace_instances(proxy, error))
+		return false;
+	json_object_set_new(proxy->files.record, "networks",
+						proxy_is_local(proxy->files.record) ? json_string("localhost")
+															: joined(proxy->files.clients));
+	if (!write_config(proxy, error))
 		return false;
 	print_instructions(proxy);
+	print_warnings(proxy);
 	proxy_script_write(stdout, &proxy->files);
 	return (fflush(stdout) == 0 && !ferror(stdout)) ||
 		   error_set(error, "could not write the script: %s", strerror(errno));
@@ -479,7 +534,8 @@ static void
 list_proxies(const Proxy *proxy)
 {
 	const char *format = proxy->ctl->values[OPTION_FORMAT];
-	json_t *columns = json_pack("[sssss]", "Name", "Type", "Host", "Port", "Certificate expires");
+	json_t *columns = json_pack("[ssssssss]", "Name", "Type", "Host", "Port", "Certificate expires",
+								"Virtual IP", "Networks", "Databases");
 	json_t *rows = json_array();
 	const char *name;
 	json_t *record;
@@ -487,10 +543,18 @@ list_proxies(const Proxy *proxy)
 	json_object_foreach(proxy_records(proxy->config), name, record)
 	{
 		json_array_append_new(
-			rows, json_pack("[sssis]", name, text_of(record, "type"), text_of(record, "host"),
-							(int) number_of(record, "port"), text_of(record, "expires")));
+			rows, json_pack("[sssissso]", name, text_of(record, "type"), text_of(record, "host"),
+							(int) number_of(record, "port"), text_of(record, "expires"),
+							text_of(record, "virtual_ip"), text_of(record, "networks"),
+							joined(json_object_get(record, "databases"))));
 	}
-	ctl_print_rows(format != NULL ? format : "pretty", NULL, columns, "lllrl", rows, "\t");
+	while (format != NULL && strcmp(format, "tsv") == 0 &&
+		   json_array_remove(columns, TSV_COLUMNS) == 0)
+	{
+		for (size_t i = 0; i < json_array_size(rows); i++)
+			json_array_remove(json_array_get(rows, i), TSV_COLUMNS);
+	}
+	ctl_print_rows(format != NULL ? format : "pretty", NULL, columns, "lllrllll", rows, "\t");
 	json_decref(columns);
 	json_decref(rows);
 }

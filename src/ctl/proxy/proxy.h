@@ -10,7 +10,10 @@
  *    "servers": {"db1": {"host": "10.0.0.1", "port": 5432, "rest_port": 8008}}}
  *
  * "local", "virtual_ip", "clients" and "pool_mode" are present if their options were given.
- * "revision" is the PROXY_REVISION of the last script; version 1.3 does not write it.
+ * "revision" is the PROXY_REVISION of the last script; "digest" identifies its certificate, and
+ * "networks" are those that it admits.  Version 1.3 writes none of these.
+ *
+ * Each script has a new certificate, so the one that a proxy presents shows which files it uses.
  *
  * patroni_ctl and the web UI read a record.  The members use the instances NAME-1, NAME-2, ... of
  * proxies.pgbouncer or proxies.haproxy, which are written with it.
@@ -25,6 +28,9 @@
 #define PROXY_MEMBERS_DIRECTORY "/etc/pgbouncer/members"
 #define PROXY_API_PORT			9999
 #define PROXY_DATE_SIZE			16
+
+/* PgBouncer has this server_login_retry only if it has read its configuration to the end. */
+#define PROXY_LOGIN_RETRY "0.02"
 
 /* Increase this when the files of existing proxies should be written again. */
 #define PROXY_REVISION 1
@@ -57,6 +63,8 @@ extern json_t *proxy_servers(const CtlGroup *group, const json_t *health);
 extern bool proxy_record_is_valid(const json_t *record, Error *error) MUST_CHECK;
 
 /* proxy_check.c */
+extern void check_name_proxies(const Check *check, json_t *health);
+extern bool check_proxy_is_reported(const Check *check, const char *message);
 extern void check_proxy_hosts(Check *check, const json_t *health);
 
 /* proxy_primary.c */

@@ -1,11 +1,13 @@
 /*-------------------------------------------------------------------------
  *
  * proxy_check.c
- *      The part of "patroni_ctl check" that finds proxies whose files are out of date.
+ *      The part of "patroni_ctl check" that finds proxies that are not configured as they should be.
  *-------------------------------------------------------------------------
  */
 #include "ctl/proxy/proxy.h"
 
+#include <poll.h>
+#include <signal.h>
 #include <string.h>
 #include <time.h>
 
@@ -14,8 +16,12 @@
 #include "base/address.h"
 #include "cluster/text.h"
 #include "config/config_internal.h"
+#include "config/seal.h"
+#include "ctl/certificate.h"
+#include "postgres/session.h"
 
 #define ADDRESS_MAX	  300
+#define REMEDY_MAX	  1000
 #define PROBE_SECONDS 5L
 
 /* Does the member's REST API, which has PostgreSQL's certificate, fail verification as "name"? */
@@ -49,42 +55,217 @@ lacks_name(const Check *check, const char *name)
 	return is_lacking;
 }
 
+/* The keys of "names" are those of all HAProxy hosts. */
 static void
-check_node_certificates(Check *check, const json_t *record)
+check_node_certificates(Check *check, json_t *names)
 {
-	json_t *names = proxy_client_names(record);
-	const json_t *name;
-	size_t i;
+	const char *name;
+	json_t *unused;
 
 	for (int k = 0; k < check->group->n_members; k++)
 	{
 		check->member = &check->group->members[k];
-		json_array_foreach(names, i, name)
+		json_object_foreach(names, name, unused)
 		{
-			if (lacks_name(check, json_string_value(name)))
+			if (lacks_name(check, name))
 				check_found(check, CHECK_CERTIFICATE_LACKS_PROXY,
 							"on that node: patroni_ctl renew-certificate",
 							"its certificate is not valid for %s, so sslmode=verify-full fails "
 							"through HAProxy",
-							json_string_value(name));
+							name);
 		}
 	}
 	check->member = NULL;
-	json_decref(names);
+}
+
+/* The recorded proxy of which a message quotes an instance, or NULL.  *suffix follows its name. */
+static const char *
+proxy_named_in(const Check *check, const char *message, const char **suffix)
+{
+	const char *name;
+	json_t *record;
+
+	json_object_foreach(proxy_records(check->group->config), name, record)
+	{
+		char start[ADDRESS_MAX];
+		int length = snprintf(start, sizeof(start), "%s \"%s-",
+							  proxy_is_haproxy(record) ? "HAProxy" : "PgBouncer", name);
+		const char *found = length < ADDRESS_MAX ? strstr(message, start) : NULL;
+
+		if (found == NULL)
+			continue;
+		*suffix = found + length - 1;
+		return name;
+	}
+	return NULL;
+}
+
+/* In the reasons of the verdict, name recorded proxies as "proxy list" does, and extend the hint. */
+void
+check_name_proxies(const Check *check, json_t *health)
+{
+	json_t *reason;
+	size_t i;
+
+	json_array_foreach(json_object_get(health, "reasons"), i, reason)
+	{
+		const char *message = text_of(reason, "message");
+		const char *suffix = NULL;
+		const char *name = proxy_named_in(check, message, &suffix);
+		const json_t *record;
+
+		if (name == NULL)
+			continue;
+		record = json_object_get(proxy_records(check->group->config), name);
+		json_object_set_new(reason, "proxy", json_string(name));
+		json_object_set_new(reason, "message",
+							json_sprintf("%.*s%s", (int) (suffix - message), message,
+										 suffix + strcspn(suffix, "\"")));
+		json_object_set_new(reason, "hint",
+							json_sprintf("%s If that host is gone: patroni_ctl proxy remove %s %s",
+										 text_of(reason, "hint"), text_of(record, "type"),
+										 text_of(record, "host")));
+	}
+}
+
+/* Is a member's message about a proxy for which check_name_proxies() has found a reason? */
+bool
+check_proxy_is_reported(const Check *check, const char *message)
+{
+	const char *suffix;
+	const char *name = proxy_named_in(check, message, &suffix);
+	const json_t *reason;
+	size_t i;
+
+	json_array_foreach(json_object_get(check->health, "reasons"), i, reason)
+	{
+		if (name != NULL && strcmp(text_of(reason, "proxy"), name) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* The admin console of a recorded PgBouncer, or NULL.  The members report a failure to log in. */
+static PGconn *
+open_console(const Check *check, const char *name, const json_t *record, const char *ca_file)
+{
+	SessionTarget target = { .kind = SESSION_PLAIN,
+							 .host = text_of(record, "host"),
+							 .port = (int) number_of(record, "port"),
+							 .database = "pgbouncer",
+							 .user = PROXY_CONSOLE_USER,
+							 .parameters =
+								 SESSION_PARAMETERS("connect_timeout", "5", "sslmode",
+													"verify-full", "sslrootcert", ca_file) };
+	char path[ADDRESS_MAX];
+	char *password;
+	PGconn *console;
+	Error ignored;
+
+	snprintf(path, sizeof(path), "proxies.pgbouncer.instances.%s-1", name);
+	password =
+		secret_unseal(check->ctl->document,
+					  text_of(document_get(check->group->config, path), "password"), &ignored);
+	target.password = password;
+	console = password != NULL ? session_open(&target, &ignored) : NULL;
+	secret_free(password);
+	return console;
+}
+
+/* Has PgBouncer stopped reading its configuration at an error?  Closes the connection, if any. */
+static bool
+is_partly_loaded(PGconn *console)
+{
+	struct pollfd input = { .fd = PQsocket(console), .events = POLLIN };
+	bool ok = PQsendQuery(console, "SHOW CONFIG");
+	bool is_partial = false;
+	PGresult *result;
+
+	while (ok && PQisBusy(console))
+		ok = poll(&input, 1, PROBE_SECONDS * 1000) == 1 && PQconsumeInput(console);
+	result = ok ? PQgetResult(console) : NULL;
+	for (int row = 0; row < PQntuples(result) && PQnfields(result) > 1; row++)
+		is_partial |= strcmp(PQgetvalue(result, row, 0), "server_login_retry") == 0 &&
+					  strcmp(PQgetvalue(result, row, 1), PROXY_LOGIN_RETRY) != 0;
+	PQclear(result);
+	PQfinish(console);
+	return is_partial;
+}
+
+/* Does the running proxy use the files of the last script?  The members report one that is down. */
+static void
+check_process(Check *check, const char *name, const json_t *record, const char *remedy)
+{
+	const char *host = text_of(record, "host");
+	bool is_haproxy = proxy_is_haproxy(record);
+	char digest[CERTIFICATE_DIGEST_SIZE];
+	char address[ADDRESS_MAX];
+	CertificateFiles files;
+
+	/* the probe needs this node's certificate */
+	if (text_of(record, "digest")[0] == '\0' ||
+		!certificate_files_of(&files, check->ctl->document) || !certificate_digest(&files, digest))
+		return;
+	join_address(address, sizeof(address), host,
+				 is_haproxy ? PROXY_API_PORT : (int) number_of(record, "port"));
+	signal(SIGPIPE, SIG_IGN);
+	if (!certificate_digest_at(&files, address, !is_haproxy, digest))
+		return;
+	if (strcmp(digest, text_of(record, "digest")) != 0)
+		check_found(check, CHECK_PROXY_NOT_CONFIGURED, remedy, "%s on %s %s",
+					text_of(record, "type"), host,
+					digest[0] == '\0' ? "does not accept TLS connections"
+									  : "does not use the configuration of the last \"proxy add\"");
+	else if (!is_haproxy && is_partly_loaded(open_console(check, name, record, files.ca)))
+		check_found(
+			check, CHECK_PROXY_NOT_CONFIGURED,
+			"on that host: correct /etc/pgbouncer/local.ini, then: systemctl reload pgbouncer",
+			"pgbouncer on %s has loaded only a part of its configuration, and cannot follow a "
+			"failover",
+			host);
+}
+
+/* Compare the first host of a virtual IP with its other hosts. */
+static void
+check_pair(Check *check, const json_t *record)
+{
+	static const char remedy[] =
+		"Run \"patroni_ctl proxy add\" for two hosts with the same --virtual-ip, --port and "
+		"--clients; see \"patroni_ctl proxy list\".";
+	const char *address = text_of(record, "virtual_ip");
+	const char *name;
+	json_t *other;
+	int n_hosts = 0;
+
+	json_object_foreach(proxy_records(check->group->config), name, other)
+	{
+		bool has_same_port = number_of(other, "port") == number_of(record, "port");
+
+		if (address[0] == '\0' || strcmp(text_of(other, "virtual_ip"), address) != 0)
+			continue;
+		if (n_hosts++ == 0 && other != record)
+			return;
+		if (!has_same_port || strcmp(text_of(other, "networks"), text_of(record, "networks")) != 0)
+			check_found(check, CHECK_PROXY_PAIR, remedy,
+						"%s and %s share the virtual IP %s, but have different %s",
+						text_of(record, "host"), text_of(other, "host"), address,
+						has_same_port ? "client networks" : "ports");
+	}
+	if (n_hosts == 1)
+		check_found(check, CHECK_PROXY_PAIR, remedy, "the virtual IP %s has only one host, %s",
+					address, text_of(record, "host"));
 }
 
 static void
-check_files(Check *check, const json_t *record, json_t *servers)
+check_files(Check *check, const json_t *record, json_t *servers, const char *remedy)
 {
 	const char *type = text_of(record, "type");
 	const char *host = text_of(record, "host");
 	time_t soon = time(NULL) + (time_t) CHECK_DAYS * 24 * 3600;
 	char date[PROXY_DATE_SIZE];
-	char remedy[3 * ADDRESS_MAX];
 	const char *member;
 	json_t *server;
 
-	snprintf(remedy, sizeof(remedy), "patroni_ctl proxy add %s %s | ssh %s sh", type, host, host);
 	json_object_foreach(servers, member, server)
 	{
 		const json_t *written = json_object_get(json_object_get(record, "servers"), member);
@@ -118,14 +299,26 @@ void
 check_proxy_hosts(Check *check, const json_t *health)
 {
 	json_t *servers = proxy_servers(check->group, health);
+	json_t *all_names = json_object();
 	const char *name;
 	json_t *record;
 
 	json_object_foreach(proxy_records(check->group->config), name, record)
 	{
-		check_files(check, record, servers);
-		if (proxy_is_haproxy(record))
-			check_node_certificates(check, record);
+		json_t *names = proxy_is_haproxy(record) ? proxy_client_names(record) : NULL;
+		char remedy[REMEDY_MAX];
+
+		snprintf(remedy, sizeof(remedy), "patroni_ctl proxy add %s %s | ssh %s sh",
+				 text_of(record, "type"), text_of(record, "host"), text_of(record, "host"));
+		check_files(check, record, servers, remedy);
+		check_process(check, name, record, remedy);
+		check_pair(check, record);
+		for (size_t i = 0; i < json_array_size(names); i++)
+			json_object_set_new(all_names, json_string_value(json_array_get(names, i)),
+								json_true());
+		json_decref(names);
 	}
+	check_node_certificates(check, all_names);
+	json_decref(all_names);
 	json_decref(servers);
 }

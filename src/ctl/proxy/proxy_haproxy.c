@@ -57,7 +57,7 @@ static const char common_sections[] =
 	"    log global\n"
 	"    mode tcp\n"
 	/* not global, where the clients could use up the connections of the health checks */
-	"    maxconn 1000\n"
+	"    maxconn ${maxconn:-1000}\n"
 	"    timeout connect 4s\n"
 	"    timeout check 2s\n"
 	"    timeout client 30m\n"
@@ -245,10 +245,12 @@ proxy_write_haproxy(FILE *out, const ProxyFiles *files)
 		"sessions from before a reload notice a failover late' >&2; }\n"
 		"has_ipv6=$(grep -s '^0*1 ' /proc/net/if_inet6 || true)\n"
 		"touch local.cfg\n"
-		"awk '$1 ~ /^(global|defaults|listen|frontend)$/ { section = $1 }\n"
-		"\tsection == \"global\" && $1 == \"maxconn\" { exit 1 }' local.cfg ||\n"
-		"\tfail 'a global maxconn would also limit the health checks' \\\n"
-		"\t\t'Move it to the first line of /etc/haproxy/local.cfg, and repeat the command.'\n"
+		"maxconn=$(awk '$1 ~ /^(global|defaults|listen|frontend)$/ { section = $1 }\n"
+		"\tsection == \"global\" && $1 == \"maxconn\" { n = $2 } END { print n }' local.cfg)\n"
+		"[ -z \"$maxconn\" ] || cat >&2 <<END_OF_FILE\n"
+		"Warning: when the global maxconn is reached, health checks fail and sessions are closed\n"
+		"Hint: Move it to the first line of /etc/haproxy/local.cfg, and repeat the command.\n"
+		"END_OF_FILE\n"
 		"stage $file <<END_OF_FILE\n"
 		"$mark\n"
 		"# Put your own settings into local.cfg, and repeat that command.\n"
@@ -263,10 +265,11 @@ proxy_write_haproxy(FILE *out, const ProxyFiles *files)
 	write_listener(out, files, "replicas", port + 1);
 	write_replicas(out, servers);
 	write_checks(out, servers);
-	fputs(END "report=$(haproxy -c -f $file.new 2>&1) ||\n"
-			  "\tfail \"/etc/haproxy/$file.new is invalid:\n$report\" "
-			  "'Correct local.cfg, and repeat the command.'\n"
-			  "mv $file.new $file\n"
-			  "activate\n",
-		  out);
+	fprintf(out,
+			END "report=$(haproxy -c -f $file.new 2>&1) ||\n"
+				"\tfail \"/etc/haproxy/$file.new is invalid:\n$report\" "
+				"'Correct local.cfg, and repeat the command.'\n"
+				"replace $file\n"
+				"activate %d\n",
+			PROXY_API_PORT);
 }

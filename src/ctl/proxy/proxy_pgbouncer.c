@@ -25,6 +25,36 @@ static const char prepared_statements[] =
 	"prepareThreshold=0 (JDBC), prepare_threshold=None (psycopg 3) or "
 	"prefer_simple_protocol=true (pgx 4).\n" END "fi\n";
 
+/*
+ * These precede local.ini, because a reload stops at an error in it and leaves the later settings at
+ * their defaults.  They also follow it, because it could change them, or reset them with a header.
+ */
+static const char fixed_settings[] = "auth_type = hba\n"
+									 "auth_hba_file = /etc/pgbouncer/patroni-hba.conf\n"
+									 "auth_file = /etc/pgbouncer/patroni-users.txt\n"
+									 "admin_users = " PROXY_CONSOLE_USER "\n"
+									 "pool_mode = transaction\n"
+									 "client_tls_sslmode = require\n"
+									 "client_tls_cert_file = /etc/pgbouncer/patroni-proxy.pem\n"
+									 "client_tls_key_file = /etc/pgbouncer/patroni-proxy.pem\n"
+									 "server_tls_sslmode = verify-full\n"
+									 "server_tls_ca_file = /etc/pgbouncer/patroni-ca.crt\n";
+
+/* PgBouncer has no option to test a file.  It exits at the first error, so the last line has one. */
+static const char test_local_settings[] =
+	"[ -e local.ini ] || echo '# Your settings, without a section header.' | put local.ini\n"
+	"stage patroni-test <<END_OF_FILE\n"
+	"[pgbouncer]\n"
+	"%include /etc/pgbouncer/local.ini\n"
+	"[pgbouncer]\n"
+	"end_of_test = 1\n"
+	"END_OF_FILE\n"
+	"report=$(runuser -u \"${owner:-root}\" -- timeout 20 pgbouncer patroni-test.new 2>&1) || "
+	"true\n"
+	"rm patroni-test.new\n"
+	"echo \"$report\" | grep -q end_of_test || fail \"/etc/pgbouncer/local.ini is invalid:\n"
+	"$report\" 'Correct it, and repeat the command.'\n";
+
 static bool
 pools_sessions(const json_t *record)
 {
@@ -89,6 +119,7 @@ proxy_write_pgbouncer(FILE *out, const ProxyFiles *files)
 	const char *name;
 	json_t *value;
 
+	fputs(test_local_settings, out);
 	fputs("put patroni-users.txt" CONTENT, out);
 	write_user(out, PROXY_CONSOLE_USER, files->password);
 	json_object_foreach(files->users, name, value)
@@ -105,39 +136,28 @@ proxy_write_pgbouncer(FILE *out, const ProxyFiles *files)
 	fputs(pools_sessions(files->record) ? "pooling='default_pool_size = 100'\n"
 										: prepared_statements,
 		  out);
-	fprintf(
-		out,
-		"[ -e local.ini ] || echo '# Your settings, without a section header.' | put local.ini\n"
-		"# a reload does not change where PgBouncer listens\n"
-		"{ grep -qsxF \"$mark\" $file && grep -qx 'listen_port = %d' $file; } || "
-		"systemctl stop $service\n"
-		"put $file <<END_OF_FILE\n"
-		"$mark\n"
-		"# Put your own settings into local.ini.\n"
-		"[pgbouncer]\n"
-		"max_client_conn = 500\n"
-		"ignore_startup_parameters = extra_float_digits\n"
-		"$pooling\n"
-		"server_connect_timeout = 5\n"
-		"tcp_keepidle = " KEEPALIVE_IDLE_S "\n"
-		"tcp_keepintvl = " KEEPALIVE_INTERVAL_S "\n"
-		"tcp_keepcnt = " KEEPALIVE_COUNT "\n"
-		"tcp_user_timeout = " USER_TIMEOUT_MS "\n"
-		/* early, because a second header "[pgbouncer]" resets all settings before it */
-		"%%include /etc/pgbouncer/local.ini\n"
-		"listen_addr = *\n"
-		"listen_port = %d\n"
-		"unix_socket_dir =\n"
-		"auth_type = hba\n"
-		"auth_hba_file = /etc/pgbouncer/patroni-hba.conf\n"
-		"auth_file = /etc/pgbouncer/patroni-users.txt\n"
-		"admin_users = " PROXY_CONSOLE_USER "\n"
-		"pool_mode = transaction\n"
-		"server_login_retry = 0.02\n"
-		"client_tls_sslmode = require\n"
-		"client_tls_cert_file = /etc/pgbouncer/patroni-proxy.pem\n"
-		"client_tls_key_file = /etc/pgbouncer/patroni-proxy.pem\n"
-		"server_tls_sslmode = verify-full\n"
-		"server_tls_ca_file = /etc/pgbouncer/patroni-ca.crt\n" END "activate\n",
-		port, port);
+	fprintf(out,
+			"# a reload does not change where PgBouncer listens\n"
+			"{ grep -qsxF \"$mark\" $file && grep -qx 'listen_port = %d' $file; } || "
+			"systemctl stop $service\n"
+			"put $file <<END_OF_FILE\n"
+			"$mark\n"
+			"# Put your own settings into local.ini.\n"
+			"[pgbouncer]\n"
+			"max_client_conn = 500\n"
+			"ignore_startup_parameters = extra_float_digits\n"
+			"$pooling\n"
+			"server_connect_timeout = 5\n"
+			"tcp_keepidle = " KEEPALIVE_IDLE_S "\n"
+			"tcp_keepintvl = " KEEPALIVE_INTERVAL_S "\n"
+			"tcp_keepcnt = " KEEPALIVE_COUNT "\n"
+			"tcp_user_timeout = " USER_TIMEOUT_MS "\n"
+			"%s"
+			"%%include /etc/pgbouncer/local.ini\n"
+			"listen_addr = *\n"
+			"listen_port = %d\n"
+			"unix_socket_dir =\n"
+			"%s"
+			"server_login_retry = " PROXY_LOGIN_RETRY "\n" END "activate %d -starttls postgres\n",
+			port, fixed_settings, port, fixed_settings, port);
 }

@@ -10,6 +10,7 @@
  *  (2) It replaces only the package's unchanged configuration, or its own for the same cluster.
  *  (3) Each file is replaced by a rename.  The script can be run again after any interruption.
  *  (4) Secrets are in here-documents, and never in the arguments of a process.
+ *  (5) If it fails, it restores the proxy's files, so an old configuration has its old certificate.
  *-------------------------------------------------------------------------
  */
 #include "ctl/proxy/proxy_script.h"
@@ -21,9 +22,24 @@
 /* The shell functions that proxy_script.h describes. */
 static const char preamble[] =
 	"fail() { printf 'Error: %s\\nHint: %s\\n' \"$1\" \"$2\" >&2; exit 1; }\n"
-	"stage() { rm -f \"$1.new\"; cat > \"$1.new\"; chown \"${owner:-root}\" \"$1.new\"; "
-	"sync \"$1.new\"; }\n"
-	"put() { stage \"$1\"; mv \"$1.new\" \"$1\"; }\n"
+	"stage() {\n"
+	"\trm -f \"$1.new\"\n"
+	"\tcat > \"$1.new\" && chown \"${owner:-root}\" \"$1.new\" && sync \"$1.new\" ||\n"
+	"\t\tfail \"could not write file $(realpath \"$1.new\")\" \\\n"
+	"\t\t\t'Check the free space, and repeat the command.'\n"
+	"}\n"
+	"replaced=\n"
+	"replace() {\n"
+	"\tif [ -e \"$1\" ]; then ln -f \"$1\" \"$1.undo\"; replaced=\"$replaced $1\"; fi\n"
+	"\tmv \"$1.new\" \"$1\"\n"
+	"}\n"
+	"put() { stage \"$1\"; replace \"$1\"; }\n"
+	"undo() {\n"
+	"\tfor name in $replaced; do mv \"$name.undo\" \"$name\" || true; done\n"
+	"\techo 'The proxy is registered, but this host does not have its new configuration.' \\\n"
+	"\t\t'Repeat \"patroni_ctl proxy add\", or run \"patroni_ctl proxy remove\".' >&2\n"
+	"}\n"
+	"trap '[ $? = 0 ] || undo' EXIT\n"
 	"is_packaged() { dpkg-query -W -f '${Conffiles}\\n' $service 2> /dev/null | "
 	"grep -qF \"/$file $(md5sum < $file | cut -c 1-32)\"; }\n"
 	"enter() {\n"
@@ -38,9 +54,27 @@ static const char preamble[] =
 	"\t\tcp -p $file $file.before_patroni\n"
 	"\tfi\n"
 	"}\n"
+	"is_loaded() {\n"
+	"\tif ! command -v openssl > /dev/null; then\n"
+	"\t\techo 'Warning: cannot test the result without openssl; run \"patroni_ctl check\"' >&2\n"
+	"\t\treturn 0\n"
+	"\tfi\n"
+	"\twanted=$(openssl x509 -in patroni-proxy.pem) || return 1\n"
+	"\tlimit=$(($(date +%s) + 20))\n"
+	"\tuntil [ \"$(timeout 5 openssl s_client -connect 127.0.0.1:\"$@\" < /dev/null 2> /dev/null "
+	"|\n"
+	"\t\topenssl x509 2> /dev/null)\" = \"$wanted\" ]; do\n"
+	"\t\t[ \"$(date +%s)\" -lt $limit ] || return 1\n"
+	"\t\tsleep 0.3\n"
+	"\tdone\n"
+	"}\n"
 	"activate() {\n"
 	"\tsystemctl --quiet enable $service\n"
-	"\tsystemctl reload-or-restart $service\n"
+	"\tsystemctl reload-or-restart $service && { [ $# = 0 ] || is_loaded \"$@\"; } ||\n"
+	"\t\tfail \"$service has not loaded the new configuration\" \\\n"
+	"\t\t\t\"Another program may use its port. See: journalctl -e -u $service\"\n"
+	"\tfor name in $replaced; do rm -f \"$name.undo\"; done\n"
+	"\treplaced=\n"
 	"\techo \"$service is configured and running.\"\n"
 	"}\n"
 	"[ \"$(id -u)\" = 0 ] || fail 'this script needs root' 'Run it with \"sudo sh\".'\n"
@@ -68,7 +102,7 @@ proxy_script_write(FILE *out, const ProxyFiles *files)
 
 	fprintf(out,
 			"#!/bin/sh\n# Run this as root on %s.  It contains a private key.\n{\nset -eu\n"
-			"PATH=$PATH:/usr/sbin\n"
+			"PATH=$PATH:/usr/sbin:/sbin\n"
 			"mark='# Written by \"patroni_ctl proxy add\" for the cluster ",
 			text_of(files->record, "host"));
 	for (const char *p = files->scope; *p != '\0'; p++)

@@ -7,8 +7,10 @@
  *
  *   enter SERVICE FILE   change to /etc/SERVICE and set "file"; exit unless FILE may be replaced
  *   stage NAME           write standard input to NAME.new
- *   put NAME             replace NAME with standard input
- *   activate             enable the service, and reload or start it
+ *   replace NAME         replace NAME with NAME.new; a failure before the end of "activate" undoes it
+ *   put NAME             stage and replace
+ *   activate [PORT ...]  enable the service, reload or start it, and wait until PORT presents the
+ *                        new certificate; the other arguments are for "openssl s_client"
  *   fail MESSAGE HINT    exit
  *-------------------------------------------------------------------------
  */
