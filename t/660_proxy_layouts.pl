@@ -102,6 +102,13 @@ $hosts->on($standby, 'patroni_ctl resume');
 survives('paused', 'the end of the pause');
 survives('old', 'all that and two reloads');
 
+my $api = q{perl -MIO::Socket::UNIX -e '$s = IO::Socket::UNIX->new("/var/lib/haproxy/api.sock"); print $s "@ARGV\n"; print <$s>'};
+
+$hosts->on($app, "$api set server primary/10.0.0.$leader state maint; ($psql '$local' -c '$write'; echo ended) > held 2>&1 < /dev/null &");
+is($hosts->on($app, 'sleep 3; cat held'), '', 'without a primary, a new connection waits');
+$hosts->on($app, "$api set server primary/10.0.0.$leader state ready");
+soon('and then reaches the primary', qr/^0 10.0.0.$leader\nended/, $app, 'cat held');
+
 # --- a pair ---
 
 $hosts->boot($_) for @pair;

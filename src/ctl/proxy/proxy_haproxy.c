@@ -146,7 +146,7 @@ write_primary(FILE *out, json_t *servers)
 		  "    timeout connect \"\\$CONNECT_TIMEOUT\"\n"
 		  "    retries 40\n"
 		  "    option redispatch 1\n"
-		  "    server _wait /nonexistent backup\n"
+		  "    server _wait 127.0.0.1:1 backup\n"
 		  "    default-server on-marked-down shutdown-sessions\n",
 		  out);
 	json_object_foreach(servers, member, server)
