@@ -104,6 +104,11 @@ ctl('by an editor', qr/^\+check_timeline: false$/m,
 is("$status $err", '1 Error: ttl: "soon" is not an integer', 'edit-config: refuses what no node takes');
 ($status, $out, $err) = $cluster->patroni_ctl({ input => "n\n" }, 'edit-config', '-s', 'tttl=5');
 like($err, qr/WARNING - tttl: .* did you mean "ttl"\?/, 'edit-config: warns of what does nothing');
+($status, $out, $err) = $cluster->patroni_ctl(qw(edit-config --force -s backup.interval=24 -s backup.retention=4w));
+like("$status $out $err", qr/^0 .*retention: 28d\n.*New schedule: a backup every 24 seconds.*"24" means 24 seconds/s, 'edit-config: shows how it reads times');
+like(($cluster->patroni_ctl('check'))[1], qr/Warning: backup.interval: "24" means 24 seconds/, 'check: repeats the warning');
+$cluster->leader->sql(q{SELECT patroni.edit_config('{"backup": null, "primary_start_timeout": "5 minutes"}')});
+is($cluster->key_json('config')->{primary_start_timeout}, 300, 'the DCS gets a number where Patroni reads no unit');
 ctl('members', qr/^Reload request received for member node1 and will be processed within 5 seconds$/m, 'reload', $scope,
 	'node1', '--force');
 

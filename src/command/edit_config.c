@@ -19,6 +19,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "config/setting_units.h"
+
 #define ATTEMPTS  4
 #define NAMES_MAX 400
 
@@ -121,6 +123,21 @@ validate(const char *config_json, const char *old_json, Answer *answer)
 	return ok;
 }
 
+/* The patch with units that all members can read; malloc'ed, NULL without memory. */
+static char *
+normalized_text(const json_t *patch, const char *old_json)
+{
+	json_t *old = old_json != NULL ? json_loads(old_json, 0, NULL) : NULL;
+	json_t *copy = json_deep_copy(patch);
+	char *text;
+
+	dynamic_normalize_units(copy, old);
+	text = json_dumps(copy, JSON_COMPACT);
+	json_decref(copy);
+	json_decref(old);
+	return text;
+}
+
 static CommandStep
 check(Command *command, const CommandNode *node, Answer *answer)
 {
@@ -145,7 +162,7 @@ check(Command *command, const CommandNode *node, Answer *answer)
 		return refuse(answer, ANSWER_WRONG_STATE,
 					  says_pause(patch) ? "cluster is already paused" : "cluster is not paused",
 					  NULL);
-	text = json_dumps(patch, JSON_COMPACT);
+	text = normalized_text(patch, view->config_json);
 	if (text == NULL)
 		return refuse(answer, ANSWER_NO_RESOURCES, "out of memory", NULL);
 	error_clear(&error);
@@ -230,7 +247,7 @@ interrupt(Command *command, const CommandNode *node, Answer *answer)
 }
 
 static void
-report(const Command *command, const CommandNode *node, const Answer *answer)
+report_event(const Command *command, const CommandNode *node, const Answer *answer)
 {
 	if (answer->outcome == ANSWER_OK)
 		node->event(node->context, "edit-config", "configuration: ", command->value);
@@ -247,5 +264,5 @@ const CommandOps edit_config_ops = {
 	.poll = poll_view,
 	.time_out = time_out,
 	.interrupt = interrupt,
-	.report = report,
+	.report = report_event,
 };

@@ -9,6 +9,7 @@
  *-------------------------------------------------------------------------
  */
 #include "config/config_internal.h"
+#include "config/setting_units.h"
 #include "cluster/ascii.h"
 
 #include <stdlib.h>
@@ -164,10 +165,11 @@ variable_value(const char *text, const Setting *row, const char *place, YamlSize
 			if (row->accepts_unit)
 				break;
 			*wanted = "an integer";
-			return text_to_int(text, NULL, &integer) ? json_integer(integer) : NULL;
+			return text_to_int(text, NULL, &integer) ? json_integer(integer)
+													 : setting_normalize(row, text);
 		case KEY_REAL:
 			*wanted = "a number";
-			return text_to_real(text, NULL, &real) ? json_real(real) : NULL;
+			return text_to_real(text, NULL, &real) ? json_real(real) : setting_normalize(row, text);
 		case KEY_BOOL:
 			*wanted = "a boolean (on, off, true, false, yes, no, 1, 0)";
 			return text_to_bool(text, &truth) ? json_boolean(truth) : NULL;

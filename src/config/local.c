@@ -21,6 +21,7 @@
 #include "config/hba_members.h"
 #include "config/node_list.h"
 #include "config/rotation.h"
+#include "config/setting_units.h"
 #include "config/upgraded.h"
 
 /* The whole of a regular file, malloc'ed and NUL-terminated; bounded. */
@@ -226,6 +227,7 @@ local_config_read(LocalConfig **config, const char *path, char **environment,
 		reporter.places = &read->places;
 		reporter.fallback = read->source;
 		secrets_resolve(read, environment, problems);
+		local_normalize_units(read->document);
 		schema_check_local(read->document, &reporter);
 		hba_keep_initial_lines(read->document);
 		node_list_load(read->document, path, problems);

@@ -9,6 +9,8 @@
  */
 #include "config/config_internal.h"
 #include "cluster/ascii.h"
+#include "config/quantity.h"
+#include "config/setting_units.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -163,6 +165,7 @@ check_number(const Setting *key, const char *path, const json_t *value, const Re
 {
 	const char *unit = key->accepts_unit ? key->unit : NULL;
 	char shown[80];
+	char limit[QUANTITY_TEXT_MAX];
 	int64_t integer;
 	double number;
 
@@ -172,7 +175,7 @@ check_number(const Setting *key, const char *path, const json_t *value, const Re
 		{
 			wrong(reporter, path, key->name, value,
 			      unit == NULL             ? "an integer"
-			      : strcmp(unit, "s") == 0 ? "a time (\"1800\", \"30min\")"
+			      : strcmp(unit, "B") != 0 ? "a time (\"2s\", \"30min\", \"12h\", \"30d\")"
 			                               : "a size (\"65536\", \"64kB\")");
 			return;
 		}
@@ -186,11 +189,13 @@ check_number(const Setting *key, const char *path, const json_t *value, const Re
 	}
 	value_show(key->name, value, shown, sizeof(shown));
 	if (number < key->minimum)
-		report(reporter, true, path, false, "%s is too small, the minimum is %.15g", shown,
-		       key->minimum);
+		report(reporter, true, path, false, "%s is too small, the minimum is %s", shown,
+			   quantity_in_words(key->minimum, unit, limit));
 	else if (number > key->maximum)
-		report(reporter, true, path, false, "%s is too large, the maximum is %.15g", shown,
-		       key->maximum);
+		report(reporter, true, path, false, "%s is too large, the maximum is %s", shown,
+			   quantity_in_words(key->maximum, unit, limit));
+	else
+		setting_warn_of_unit(key, value, path, reporter);
 }
 
 static void

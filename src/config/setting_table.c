@@ -15,7 +15,7 @@
 
 #include "config/settings.h"
 
-/* Types.  Only TIME, REAL_TIME and SIZE accept a unit in the value, as in "30min". */
+/* Types.  Only TIME, REAL_TIME and SIZE are stored with a unit; see setting_units.c. */
 #define IS(type)			   .kind = KEY_##type
 #define ENUM(list)			   IS(ENUM), .values = (list)
 #define BOOL_OR_ENUM(list)	   IS(BOOL_OR_ENUM), .values = (list)

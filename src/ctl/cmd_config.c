@@ -17,7 +17,9 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "config/setting_units.h"
 #include "ctl/admit.h"
+#include "ctl/schedule.h"
 #include "postgres/program.h"
 
 #define TEXT_SIZE_MAX (1024 * 1024)
@@ -327,6 +329,19 @@ refuse_mistakes(Ctl *ctl, const CtlCluster *cluster, const json_t *config, const
 	return is_refused;
 }
 
+static void
+print_changed_schedule(const json_t *config, const json_t *old)
+{
+	const json_t *section = json_object_get(config, "backup");
+	char *before = schedule_in_words(json_object_get(old, "backup"));
+	char *after = schedule_in_words(section);
+
+	if (section != NULL && before != NULL && after != NULL && strcmp(before, after) != 0)
+		printf("New schedule: %s\n", after);
+	free(before);
+	free(after);
+}
+
 /* Show, ask and write. */
 static int
 apply_change(Ctl *ctl, CtlCluster *cluster, const json_t *config, const char *before,
@@ -359,6 +374,8 @@ apply_change(Ctl *ctl, CtlCluster *cluster, const json_t *config, const char *be
 		free(text);
 		return CTL_EXIT_ERROR;
 	}
+	if (!ctl->flags[OPTION_QUIET])
+		print_changed_schedule(config, cluster->groups[0].config);
 	if (!is_forced && !ctl_confirm("Apply these changes?"))
 	{
 		free(text);
@@ -388,9 +405,7 @@ edit_config(Ctl *ctl, CtlCluster *cluster, json_t *config, const char *before)
 	error_clear(&error);
 	if (!change_by_options(ctl, config, &is_changed, &error))
 		return ctl_fail("%s", error.message);
-	if (is_changed)
-		after = format_yaml(config, false);
-	else
+	if (!is_changed)
 	{
 		after = edit_text(cluster->name, before, &length, &error);
 		if (after == NULL)
@@ -406,6 +421,9 @@ edit_config(Ctl *ctl, CtlCluster *cluster, json_t *config, const char *before)
 		}
 		config = edited;
 	}
+	dynamic_normalize_units(config, cluster->groups[0].config);
+	if (is_changed)
+		after = format_yaml(config, false);
 	if (after == NULL)
 		return ctl_fail("out of memory");
 	if (json_equal(config, cluster->groups[0].config))

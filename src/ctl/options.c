@@ -15,6 +15,7 @@
 
 #include "base/version.h"
 #include "cluster/ascii.h"
+#include "config/setting_units.h"
 
 #define HELP_WIDTH 78
 
@@ -286,12 +287,39 @@ check_choice(const Ctl *ctl, const CtlOption *option, const char *value)
 	return ctl_usage_error(ctl, "Invalid value for %s: '%s' is not one of %s.", names, value, list);
 }
 
+/* Translate a time such as "5 minutes" to what the commands read.  The result is never freed. */
+static const char *
+normalize_time(const CtlOption *option, const char *value)
+{
+	static char timeout[64];
+	static char retention[sizeof(timeout)];
+	Setting row = { .section = "", .kind = KEY_INT, .unit = "s" };
+	char *text = timeout;
+	json_t *normal;
+
+	if (option->id == OPTION_TIMEOUT)
+		row.accepts_unit = option->metavar != NULL && strcmp(option->metavar, "INTEGER") != 0;
+	else if (option->id == OPTION_RETENTION)
+	{
+		row = *setting_find("dcs.backup", "retention");
+		text = retention;
+	}
+	else
+		return value;
+	normal = setting_normalize(&row, value);
+	if (normal != NULL && value_to_text(normal, text, sizeof(timeout)))
+		value = text;
+	json_decref(normal);
+	return value;
+}
+
 static int
 take_value(Ctl *ctl, const CtlOption *option, const char *value)
 {
 	char names[160];
 	int status;
 
+	value = normalize_time(option, value);
 	if (option->metavar != NULL &&
 		(strcmp(option->metavar, "INTEGER") == 0 || strcmp(option->metavar, "FLOAT") == 0) &&
 		!is_number(value, option->metavar[0] == 'I'))

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "ctl/when_zone.h"
 #include "cluster/ascii.h"
 
 /* Say why it does not work; returns the exit code. */
@@ -193,7 +194,7 @@ ctl_choose_time(const Ctl *ctl, const char *action, const char *end, char schedu
 	}
 	if (given != NULL && given[0] != '\0' && strcmp(given, "now") != 0)
 	{
-		ok = when_parse(given, clock_wall_ms(), &when);
+		ok = when_parse_with_zone(given, clock_wall_ms(), &when);
 		if (ok)
 			when_to_text(&when, scheduled_at);
 		else

@@ -25,6 +25,7 @@ typedef struct Reading
 	int hour, minute, second, micros;
 	bool has_zone;
 	int offset_s;
+	int is_dst; /* as tm_isdst, from an abbreviation of the local zone */
 } Reading;
 
 static bool
@@ -233,6 +234,7 @@ read_word(Reading *reading)
 		}
 	/* the abbreviation of our own zone says what is assumed anyway */
 	tzset();
+	reading->is_dst = strcmp(word, tzname[0]) != 0;
 	return strcmp(word, tzname[0]) == 0 || strcmp(word, tzname[1]) == 0;
 }
 
@@ -304,7 +306,7 @@ read_all(Reading *reading)
 bool
 when_parse(const char *text, int64_t now_ms, When *when)
 {
-	Reading reading = { text, -1, -1, -1, -1, 0, 0, 0, false, 0 };
+	Reading reading = { text, -1, -1, -1, -1, 0, 0, 0, false, 0, -1 };
 	time_t now = (time_t) (now_ms / 1000);
 	struct tm local;
 	int64_t seconds;
@@ -333,6 +335,7 @@ when_parse(const char *text, int64_t now_ms, When *when)
 			  reading.hour * 3600 + reading.minute * 60 + reading.second;
 	if (!reading.has_zone)
 	{
+		struct tm named;
 		time_t then;
 
 		memset(&local, 0, sizeof(local));
@@ -343,7 +346,12 @@ when_parse(const char *text, int64_t now_ms, When *when)
 		local.tm_min = reading.minute;
 		local.tm_sec = reading.second;
 		local.tm_isdst = -1;
-		then = mktime(&local);
+		/* the abbreviation decides in the hour that occurs twice */
+		named = local;
+		named.tm_isdst = reading.is_dst;
+		then = mktime(&named);
+		if (named.tm_isdst != reading.is_dst)
+			then = mktime(&local);
 		localtime_r(&then, &local);
 		reading.offset_s = (int) local.tm_gmtoff;
 	}

@@ -16,6 +16,7 @@
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "config/node_list.h"
+#include "config/setting_units.h"
 #include "ctl/cluster_health.h"
 #include "ctl/rotate/rotate.h"
 #include "ctl/proxy/proxy.h"
@@ -130,6 +131,25 @@ check_cluster(Check *check)
 			"To leave such a failover to the DCS: patroni_ctl edit-config -s heartbeat_timeout=0",
 			"with heartbeat_timeout, the loss of the primary and most other members needs a "
 			"manual failover");
+}
+
+static void
+check_units(Check *check)
+{
+	ConfigProblems problems;
+
+	config_problems_init(&problems);
+	settings_warn_of_units(check->ctl->document, check->group->config, &problems);
+	for (int i = 0; i < problems.count; i++)
+	{
+		json_t *text = json_sprintf("%s: %s", problems.items[i].key, problems.items[i].message);
+
+		check_remark(check, CHECK_UNLIKELY_VALUE,
+					 "Correct it with \"patroni_ctl edit-config\", or in the configuration file.",
+					 text != NULL ? json_string_value(text) : problems.items[i].message);
+		json_decref(text);
+	}
+	config_problems_free(&problems);
 }
 
 /* Its answer to GET, the caller's; NULL: none of that kind. */
@@ -400,6 +420,7 @@ command_check(Ctl *ctl)
 	if (cluster != NULL)
 	{
 		check_cluster(&check);
+		check_units(&check);
 		check_sites(&check);
 		check_rotation(&check, cluster);
 		check_proxy_hosts(&check, health);

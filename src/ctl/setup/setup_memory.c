@@ -18,6 +18,7 @@
 
 #include "base/file.h"
 #include "config/config_internal.h"
+#include "config/quantity.h"
 
 #define MEMORY_MIN_MB 128
 #define MEMORY_MAX_MB (INT64_C(16) << 20) /* effective_cache_size ends at 16 TB */
@@ -88,11 +89,16 @@ setup_memory_of_host_mb(void)
 	return MIN(limit_mb, physical_mb);
 }
 
-/* Read a size with one of PostgreSQL's units.  False: see "error". */
+/* Read a size that has a unit.  False: see "error". */
 bool
 setup_memory_parse(const char *text, int64_t *memory_mb, Error *error)
 {
-	if (strchr(text, 'B') != NULL && text_to_int(text, "MB", memory_mb) &&
+	char normal[QUANTITY_TEXT_MAX];
+	const char *size = text;
+
+	if (!text_to_int(text, "MB", memory_mb) && quantity_normalize(text, "MB", normal))
+		size = normal;
+	if (strchr(size, 'B') != NULL && text_to_int(size, "MB", memory_mb) &&
 		*memory_mb >= MEMORY_MIN_MB && *memory_mb <= MEMORY_MAX_MB)
 		return true;
 	error_set(error, "\"%s\" is not an amount of memory between 128MB and 16TB", text);
