@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * scratch_server.c
- *      Keeps the server of "patroni_ctl backup verify" inside its data directory.
+ *      Keeps a server of ctl/scratch_server.c inside its data directory.
  *
  * The replay of CREATE TABLESPACE uses the original location, where the member that runs on this
  * host has its own files.  With an empty location, the tablespace is created in pg_tblspc instead

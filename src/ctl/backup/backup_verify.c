@@ -4,12 +4,8 @@
  *      patroni_ctl backup verify: restore the newest backup, recover it and run pg_amcheck.
  *
  * Invariants:
- *  (1) The scratch server affects nothing.  It uses none of the configuration in the backup, so
- *      it neither archives nor joins the cluster.  It has no TCP port and no background
- *      workers, which would consume the changes of subscriptions.
- *  (2) Tablespaces and links are restored inside the scratch directory.  So are those that the
- *      WAL creates (backend/scratch_server.c).  A library of an earlier version, which would not
- *      see to that, refuses to start because the lease page does not exist.
+ *  (1) The server affects nothing; see ctl/scratch_server.c.
+ *  (2) Tablespaces and links are restored inside the scratch directory.
  *  (3) The server exits with this process.  The next run removes the files that are left.
  *  (4) A failure that is due to this host, or to access to the repository, records nothing.
  *-------------------------------------------------------------------------
@@ -31,9 +27,9 @@
 #include "base/remove_tree.h"
 #include "cluster/fields.h"
 #include "cluster/text.h"
-#include "config/seal.h"
 #include "ctl/backup/verify_log.h"
 #include "ctl/local_server.h"
+#include "ctl/scratch_server.h"
 #include "postgres/data_owner.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
@@ -41,7 +37,6 @@
 #include "postgres/session.h"
 
 #define RESERVE_BYTES (INT64_C(1) << 30) /* for WAL, and for a member on the same disk */
-#define POLL_US		  100000
 
 #define AMCHECK_FOUND_ERRORS 2 /* its exit code */
 
@@ -62,8 +57,8 @@ typedef struct Verification
 	int log_fd;			  /* also the lock against a second run */
 	json_t *info;		  /* owned */
 	const json_t *backup; /* in "info" */
-	ControlFile control;
-	pid_t postmaster; /* 0 = none */
+	char program[PATH_MAX];
+	ScratchServer server;
 	Finding finding;
 } Verification;
 
@@ -110,7 +105,7 @@ create_scratch(Verification *run, const char *parent, Error *error)
 				 backup_stanza(settings, stanza)) >= (int) sizeof(run->scratch))
 		return error_set(error, "the path \"%s\" cannot be used", parent);
 	snprintf(run->log_path, sizeof(run->log_path), "%s.log", run->scratch);
-	run->log_fd = open(run->log_path, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
+	run->log_fd = open(run->log_path, O_RDWR | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (run->log_fd < 0)
 		return error_set(error, "could not create file \"%s\": %s", run->log_path, strerror(errno));
 	if (flock(run->log_fd, LOCK_EX | LOCK_NB) != 0)
@@ -169,20 +164,10 @@ print_progress(void *context, int percent)
 }
 
 static bool
-put_file(const Verification *run, const char *name, const char *text, Error *error)
-{
-	char path[PATH_MAX];
-	const NewFile file = { .path = path, .content = text, .length = strlen(text), .mode = 0600 };
-
-	snprintf(path, sizeof(path), "%s/%s", run->settings.data_dir, name);
-	return file_write(&file, error);
-}
-
-static bool
 restore_files(Verification *run, Error *error)
 {
 	char tablespaces[PATH_MAX];
-	char conf[1024];
+	ControlFile control;
 	const char *const words[] = { "--type=none",
 								  "--reset-link-all",
 								  "--reset-link-map",
@@ -199,58 +184,44 @@ restore_files(Verification *run, Error *error)
 	snprintf(tablespaces, sizeof(tablespaces), "%s/tablespaces", run->scratch);
 	printf("Restoring backup %s into %s.\n", text_of(run->backup, "label"), run->scratch);
 	if (!pgbackrest_run(&run->settings, words, &watch, error) ||
-		!control_file_load(run->settings.data_dir, &run->control, error))
+		!control_file_load(run->settings.data_dir, &control, error))
 		return found(run, strstr(error->message, "terminated by signal") != NULL ||
 								  strstr(error->message, strerror(EACCES)) != NULL
 							  ? FINDING_NONE
 							  : FINDING_UNREADABLE);
-	/* the limit of prepared transactions may have been raised since the backup */
-	snprintf(
-		conf, sizeof(conf),
-		"listen_addresses = ''\nunix_socket_directories = '.'\nport = 5432\nhot_standby = off\n"
-		"max_worker_processes = 0\nmax_logical_replication_workers = 0\nautovacuum = off\n"
-		"fsync = off\nhuge_pages = off\nmax_wal_size = 256MB\nmax_replication_slots = 1000\n"
-		"shared_preload_libraries = 'patroni_bgw'\npatroni_verify.scratch = on\n"
-		"patroni.lease_page = '/verify-needs-patroni_bgw-1.3'\nallow_in_place_tablespaces = on\n"
-		"max_prepared_transactions = %d\nmax_locks_per_transaction = %d\n%s",
-		run->control.max_prepared_transactions + 1000, run->control.max_locks_per_transaction,
-		VERIFY_LOG_SETTINGS);
-	return put_file(run, "postgresql.conf", conf, error) &&
-		   put_file(run, "postgresql.auto.conf", "", error) &&
-		   put_file(run, "pg_hba.conf", "local all all trust\n", error) &&
-		   put_file(run, "pg_ident.conf", "", error) && put_file(run, "recovery.signal", "", error);
+	return scratch_configure(&(ScratchRecovery){ .source = &run->settings,
+												 .settings = "fsync = off\n" VERIFY_LOG_SETTINGS },
+							 error);
+}
+
+/* ScratchServer.progress.  is_damaged() reports the lack of space. */
+static bool
+still_has_room(void *context, const char *text)
+{
+	Error ignored;
+
+	(void) text;
+	return has_room(context, RESERVE_BYTES / 2, &ignored);
 }
 
 static bool
 recover(Verification *run, Error *error)
 {
-	json_t *command = backup_wal_command(&run->settings, NULL, "archive-get %f %p");
-	json_t *option =
-		command != NULL ? json_sprintf("--restore_command=%s", json_string_value(command)) : NULL;
-	char path[PATH_MAX];
-	const char *const words[] = { program_path(&run->settings, "postgres", path), "-D",
-								  run->settings.data_dir, json_string_value(option), NULL };
-	PostmasterFile file;
-	int status = 0;
-
+	run->server =
+		(ScratchServer){ .program = program_path(&run->settings, "postgres", run->program),
+						 .data_dir = run->settings.data_dir,
+						 .log_fd = run->log_fd,
+						 .progress = still_has_room,
+						 .context = run };
 	printf("Replaying the archived WAL; the log is %s.\n", run->log_path);
-	run->postmaster = data_owner_spawn(&run->settings, words, run->log_fd, SIGQUIT, error);
-	json_decref(command);
-	json_decref(option);
-	while (run->postmaster > 0 && has_room(run, RESERVE_BYTES / 2, error))
-	{
-		if (postmaster_file_read(run->settings.data_dir, &file) &&
-			strcmp(file.status, "ready") == 0)
-			return true;
-		if (waitpid(run->postmaster, &status, WNOHANG) != 0)
-		{
-			run->finding = WIFEXITED(status) ? FINDING_SUSPECT : FINDING_NONE;
-			run->postmaster = 0;
-			return error_set(error, "the restored server did not complete its recovery");
-		}
-		usleep(POLL_US);
-	}
-	return false;
+	if (!scratch_start(&run->server, NULL, error))
+		return false;
+	if (scratch_wait(&run->server, error))
+		return true;
+	if (run->server.pid != 0)
+		return error_set(error, "the volume of \"%s\" is almost full", run->scratch);
+	error_set(error, "the restored server did not complete its recovery");
+	return found(run, WIFEXITED(run->server.status) ? FINDING_SUSPECT : FINDING_NONE);
 }
 
 /* The name of the newest segment in the archive before the restore began. */
@@ -294,52 +265,20 @@ check_end_of_recovery(Verification *run, PGconn *conn, Error *error)
 	return ok;
 }
 
-/* pg_amcheck would wait for the locks of prepared transactions, which nobody finishes here. */
-static bool
-roll_back_prepared(PGconn *conn, Error *error)
-{
-	PGresult *result = local_server_query(
-		conn, "SELECT database, format('ROLLBACK PREPARED %L', gid) FROM pg_prepared_xacts", NULL,
-		error);
-	bool ok = result != NULL;
-
-	for (int i = 0; ok && i < PQntuples(result); i++)
-	{
-		PGconn *other = session_open_database(conn, PQgetvalue(result, i, 0), error);
-
-		ok = other != NULL && local_server_run(other, PQgetvalue(result, i, 1), NULL, error);
-		PQfinish(other);
-	}
-	PQclear(result);
-	return ok;
-}
-
-/* The socket is in the data directory, whose own path may be too long for one. */
 static bool
 check_server(Verification *run, Error *error)
 {
 	char path[PATH_MAX];
 	const char *const words[] = { program_path(&run->settings, "pg_amcheck", path), "--all",
 								  "--install-missing", NULL };
-	/* during rotate-password, the settings name a temporary role */
-	const char *user = json_string_value(
-		secret_as_written(run->settings.document, "postgresql.authentication.superuser.username"));
-	char host[64];
-	/* SQL_ASCII: names are not converted, because they are used in other databases */
-	const SessionTarget target = { .host = host,
-								   .port = 5432,
-								   .database = "postgres",
-								   .user = user,
-								   .parameters =
-									   SESSION_PARAMETERS("client_encoding", "SQL_ASCII") };
 	PGconn *conn;
 	int code = -1;
 
-	snprintf(host, sizeof(host), "/proc/%d/cwd", (int) run->postmaster);
 	session_clear_environment();
 	(void) setenv("LANGUAGE", "C", 1); /* for verify_log_read() */
-	conn = session_open(&target, error);
-	if (conn != NULL && check_end_of_recovery(run, conn, error) && roll_back_prepared(conn, error))
+	conn = scratch_connect(&run->server, &run->settings, "postgres", "SQL_ASCII", error);
+	if (conn != NULL && check_end_of_recovery(run, conn, error) &&
+		scratch_roll_back_prepared(conn, error))
 	{
 		puts("Checking all tables and B-tree indexes with pg_amcheck.");
 		code = run_amcheck(run, words, conn, error);
@@ -440,8 +379,7 @@ examine(Verification *run, const BackupSession *session, Error *error)
 					"Correct the cause, or run \"patroni_ctl backup verify\" on another node.");
 		}
 	}
-	if (run->postmaster > 0 && kill(run->postmaster, SIGQUIT) == 0)
-		(void) waitpid(run->postmaster, NULL, 0);
+	scratch_stop(&run->server, SIGQUIT);
 	if (!remove_tree(run->scratch, &cleanup))
 		ctl_warn("%s", cleanup.message);
 	return note;

@@ -43,6 +43,7 @@
 
 #include "cluster/restored.h"
 #include "ctl/ctl.h"
+#include "ctl/scratch_server.h"
 #include "postgres/pgbackrest.h"
 #include "postgres/postgres_files.h"
 
@@ -141,7 +142,6 @@ extern bool restore_history_load(const char *data_directory, uint32_t *timeline,
 								 RestoreHistory *history, Error *error) MUST_CHECK;
 
 /* restore_roles.c */
-extern PGconn *restore_connect(const Settings *settings, pid_t postmaster, Error *error);
 extern bool restore_roles(const Recovery *recovery, PGconn *conn, Error *error) MUST_CHECK;
 
 /* restore_keys.c */

@@ -12,7 +12,6 @@
 #include "config/config_internal.h"
 #include "ctl/local_server.h"
 #include "ctl/rotate/rotate.h"
-#include "postgres/session.h"
 
 /* Run the statement that a query with three parameters returns. */
 static bool
@@ -83,40 +82,7 @@ set_system_role(PGconn *conn, const Recovery *recovery, const char *name, const 
 							 set_role(conn, &temporary, options, error)));
 }
 
-static const char *
-permanent_superuser(const Settings *settings)
-{
-	if (strcmp(settings->superuser.username, ROTATION_TEMPORARY_ROLE) != 0)
-		return settings->superuser.username;
-	return json_string_value(
-		secret_as_written(settings->document, "postgresql.authentication.superuser.username"));
-}
-
-/*
- * A session, which the caller closes, in the server of restore_recover().  It listens in its data
- * directory, whose own path may be too long for a socket.  NULL: see "error".
- */
-PGconn *
-restore_connect(const Settings *settings, pid_t postmaster, Error *error)
-{
-	char host[64];
-	const SessionTarget target = { .kind = SESSION_UNLOGGED,
-								   .host = host,
-								   .port = 5432,
-								   .database = settings->database[0] != '\0' ? settings->database
-																			 : "postgres",
-								   .user = permanent_superuser(settings),
-								   .settings = "-c client_min_messages=error" };
-	PGconn *conn;
-
-	snprintf(host, sizeof(host), "/proc/%d/cwd", (int) postmaster);
-	conn = session_open(&target, error);
-	if (conn == NULL)
-		error_wrap(error, "could not connect to the restored server");
-	return conn;
-}
-
-/* Create or alter the system roles in that session.  False: see "error". */
+/* Create or alter the system roles in a session of the restored server.  False: see "error". */
 bool
 restore_roles(const Recovery *recovery, PGconn *conn, Error *error)
 {
