@@ -120,7 +120,9 @@ settle('with the new release');
 
 # --- what the old release stored ---
 
+like($hosts->on(1, 'patroni_ctl check'), qr/rotate-password key/, "the configured password opens PgBouncer's");
 $hosts->on(1, 'patroni_ctl rotate-password replication --force');
+soon('after a rotation it does not, and the members still control PgBouncer', qr/^0 (?!.*rotate-password key).*problems: 0/s, 1, 'sleep 1; patroni_ctl check');
 isnt(passwords(2), $passwords, 'a password is rotated again');
 soon('the client ends', qr/exit/, $proxy, 'touch stop; cat written');
 is($hosts->on($proxy, 'grep -vx 1 written'), 'exit 0', 'it has seen no error');

@@ -176,9 +176,10 @@ rotation_apply(json_t *document, const json_t *state)
 	json_object_del(document, ROTATION_SECTION);
 	if (state == NULL)
 		return;
-	json_object_set_new(
-		document, ROTATION_SECTION,
-		json_pack("{s:O, s:{}}", "serial", json_object_get(state, "serial"), "written"));
+	json_object_set_new(document, ROTATION_SECTION,
+						json_pack("{s:O, s:{}, s:o*}", "serial", json_object_get(state, "serial"),
+								  "written", "keys",
+								  json_deep_copy(json_object_get(state, "keys"))));
 	for (const RotationRole *role = rotation_roles; role->name != NULL; role++)
 		if (rotation_covers(state, document, role))
 			apply_role(document, state, role);
@@ -278,8 +279,8 @@ rotation_unseal(const char *text, const json_t *copy, const json_t *document,
 	json_decref(state);
 	error_set(error, "could not decrypt the passwords in the DCS key \"" ROTATION_KEY "\"");
 	error_detail(error, "This host was not a node when they were changed, or has lost its files.");
-	error_hint(error, "If it is a node, run on another one: patroni_ctl node export NODE | "
-					  "ssh ADDRESS patroni_ctl node join");
+	error_hint(error, "If it is a node and this persists, run on another one: patroni_ctl node "
+					  "export NODE | ssh ADDRESS patroni_ctl node join");
 	return NULL;
 }
 
@@ -308,8 +309,8 @@ rotation_ack(const json_t *state, const json_t *document, const char *config_pat
 		return NULL;
 	error_set(error, "out of memory");
 	if (secret_public_key(private_key, public_key))
-		ack = json_pack("{s:O, s:s, s:[]}", "serial", json_object_get(state, "serial"),
-						"public_key", public_key, "roles");
+		ack = json_pack("{s:O, s:s, s:[], s:b}", "serial", json_object_get(state, "serial"),
+						"public_key", public_key, "roles", "reads_keys", true);
 	for (const RotationRole *role = rotation_roles; role->name != NULL; role++)
 		if (rotation_covers(state, document, role))
 			json_array_append_new(json_object_get(ack, "roles"), json_string(role->name));

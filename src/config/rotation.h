@@ -9,12 +9,13 @@
  *    "passwords": {"replication": {"password": "...", "replaces": ["DIGEST", ...]}},
  *    "request": "all", "queue": ["replication", "superuser"],
  *    "change": {"step": 1, "password": "...", "temporary": "...", "behind": ["db3"]},
- *    "key": "...", "sealed_keys": {"PUBLIC KEY": "..."}, "revoked": ["db0"]}
+ *    "key": "...", "sealed_keys": {"PUBLIC KEY": "..."}, "revoked": ["db0"],
+ *    "keys": ["...", ...], "admission": "...", "list_serial": 3, "origin": ["DIGEST", ...]}
  *
  * "change" concerns the first role of "queue".  A holder is a process that uses the passwords: a
  * supervisor, named by its member, or a patroni_store, named by its peer address.  Those in
- * "behind" are still at the previous step.  Without "key", the state is sealed with the cluster's
- * key.  docs/internals/secrets.md describes the protocol.
+ * "behind" are still at the previous step.  Without "key", the state is sealed with the configured
+ * key.  The last line belongs to rotation_key.c.  docs/internals/secrets.md describes the protocol.
  *
  * Invariants:
  *  (1) Holders at two adjacent steps can log in to each other.
@@ -81,7 +82,20 @@ extern void rotation_ack_key(const char *holder, char key[ROTATION_ACK_KEY_SIZE]
 extern json_t *rotation_ack(const json_t *state, const json_t *document, const char *config_path,
 							Error *error);
 
+/* rotation_key.c */
+extern bool rotation_replace_key(json_t *state, const json_t *document, const json_t *public_keys,
+								 bool locks_out, Error *error) MUST_CHECK;
+extern bool rotation_belongs_to(const json_t *state, const json_t *document);
+extern json_t *rotation_problem(const Error *problem, const json_t *state, const char *text,
+								const char *holder, const char *config_path);
+extern json_t *rotation_grant(const json_t *state, const json_t *document, const json_t *list,
+							  const char *ack_text);
+extern void rotation_accept_grant(const char *ack_text, const char *text, const json_t *document,
+								  const char *config_path);
+
 /* rotation_file.c */
+extern bool rotation_save(const json_t *state, const char *config_path, bool *is_busy,
+						  Error *error);
 extern json_t *rotation_load(const json_t *document, const char *config_path,
 							 ConfigProblems *problems);
 extern void rotation_complete(json_t *document, const char *config_path, ConfigProblems *problems);

@@ -129,8 +129,9 @@ write_copy(const char *path, const json_t *state, bool *is_busy, Error *error)
 	return ok;
 }
 
-static bool
-save(const json_t *state, const char *config_path, bool *is_busy, Error *error)
+/* Write this node's copy.  False: see "error"; *is_busy if another process is just writing it. */
+bool
+rotation_save(const json_t *state, const char *config_path, bool *is_busy, Error *error)
 {
 	Copies copies;
 
@@ -159,22 +160,21 @@ rotation_import(const json_t *state, const char *config_path, Error *error)
 		return true;
 	state_files_find(&copies, config_path, STATE_SUFFIX);
 	if (text_after(config_path, "/etc/") == NULL || copies.count == 0)
-		return save(state, config_path, &is_busy, error);
+		return rotation_save(state, config_path, &is_busy, error);
 	/* systemd gives the directory to the services' user */
 	memcpy(name, copies.paths[copies.count - 1], sizeof(name));
 	(void) mkdir(dirname(name), 0755);
 	return write_copy(copies.paths[copies.count - 1], state, &is_busy, error);
 }
 
-/* A copy that replaces no password, and that the DCS does not have, is of an earlier cluster. */
+/* A copy for other passwords, which the DCS does not have, is of an earlier cluster. */
 static void
 remove_if_unrelated(json_t **state, const json_t *document, const char *config_path)
 {
 	Copies copies;
 
-	for (const RotationRole *role = rotation_roles; role->name != NULL; role++)
-		if (rotation_covers(*state, document, role))
-			return;
+	if (rotation_belongs_to(*state, document))
+		return;
 	state_files_find(&copies, config_path, STATE_SUFFIX);
 	for (int i = 0; i < copies.count; i++)
 	{
@@ -210,7 +210,7 @@ rotation_follow(json_t **state, const char *text, const json_t *document, const 
 		return false;
 	json_decref(*state);
 	*state = newer;
-	if (save(newer, config_path, &is_busy, error))
+	if (rotation_save(newer, config_path, &is_busy, error))
 		return true;
 	if (is_busy)
 		error_clear(error);

@@ -3,10 +3,11 @@
  * seal.c
  *      Encryption of secrets that are stored where others can read them, such as in the DCS.
  *
- * A sealed text is "sealed:1:" and, in hexadecimal, a random nonce, the ciphertext and the tag of
- * AES-256-GCM (NIST SP 800-38D).  The cluster's key is derived with scrypt (RFC 7914) from a
- * password as it is written in the configuration, so a copy of that file is enough to unseal, and
- * "patroni_ctl rotate-password" does not change the key.
+ * A sealed text is "sealed:1:" and, in hexadecimal, a nonce, the ciphertext and the tag of
+ * AES-256-GCM (NIST SP 800-38D).  It does not name its key; the tag shows which one fits.
+ *
+ * The cluster's keys are random (rotation_key.c).  Until it has one, the configured key is used,
+ * which is derived with scrypt (RFC 7914) from a password as it is written in the configuration.
  *
  * Invariant: the format, the salt and the costs never change, because sealed texts are stored.
  *-------------------------------------------------------------------------
@@ -19,6 +20,7 @@
 
 #include <openssl/err.h>
 #include <openssl/evp.h>
+#include <openssl/hmac.h>
 #include <openssl/rand.h>
 
 #include "cluster/text.h"
@@ -115,9 +117,23 @@ secret_is_sealed(const char *text)
 	return text != NULL && text_after(text, PREFIX) != NULL;
 }
 
-/* The sealed text, malloc'ed.  NULL: the key is malformed, or OpenSSL has failed. */
-char *
-secret_seal_with(const char *key, const char *plain)
+/* A repeatable nonce is a keyed hash of the text, so different texts still get different ones. */
+static bool
+choose_nonce(const char *key, const char *plain, bool is_repeatable, unsigned char *nonce)
+{
+	unsigned char hash[EVP_MAX_MD_SIZE];
+
+	if (!is_repeatable)
+		return RAND_bytes(nonce, NONCE_BYTES) == 1;
+	if (HMAC(EVP_sha256(), key, (int) strlen(key), (const unsigned char *) plain, strlen(plain),
+			 hash, NULL) == NULL)
+		return false;
+	memcpy(nonce, hash, NONCE_BYTES);
+	return true;
+}
+
+static char *
+seal(const char *key, const char *plain, bool is_repeatable)
 {
 	size_t length = strlen(plain);
 	size_t size = NONCE_BYTES + length + TAG_BYTES;
@@ -127,13 +143,20 @@ secret_seal_with(const char *key, const char *plain)
 	if (box == NULL)
 		return NULL;
 	memcpy(box + NONCE_BYTES, plain, length + 1);
-	if (RAND_bytes(box, NONCE_BYTES) == 1 && run_cipher(key, box, length, true))
+	if (choose_nonce(key, plain, is_repeatable, box) && run_cipher(key, box, length, true))
 		sealed = malloc(sizeof(PREFIX) + 2 * size);
 	if (sealed != NULL)
 		write_hex(stpcpy(sealed, PREFIX), box, size);
 	explicit_bzero(box, size);
 	free(box);
 	return sealed;
+}
+
+/* The sealed text, malloc'ed.  NULL: the key is malformed, or OpenSSL has failed. */
+char *
+secret_seal_with(const char *key, const char *plain)
+{
+	return seal(key, plain, false);
 }
 
 /* The plain text, for secret_free().  NULL: the key is wrong, or the text is damaged. */
@@ -173,9 +196,12 @@ key_setting(const json_t *document)
 			   : "postgresql.authentication.replication.password";
 }
 
-/* scrypt is slow by design, so the last result is kept.  NULL: see "error". */
-static const char *
-cluster_key(const json_t *document, Error *error)
+/*
+ * The key of the configured password, valid until the next call.  scrypt is slow by design, so the
+ * last result is kept.  NULL: see "error".
+ */
+const char *
+secret_configured_key(const json_t *document, Error *error)
 {
 	static char last_password[PASSWORD_MAX];
 	static char key[SECRET_TEXT_SIZE];
@@ -205,11 +231,26 @@ cluster_key(const json_t *document, Error *error)
 	return ok ? key : NULL;
 }
 
+/* Index 0 is the current one.  NULL: there are no more. */
+static const char *
+random_key(const json_t *document, size_t index)
+{
+	return json_string_value(json_array_get(document_get(document, "rotation.keys"), index));
+}
+
+static const char *
+current_key(const json_t *document, Error *error)
+{
+	const char *key = random_key(document, 0);
+
+	return key != NULL ? key : secret_configured_key(document, error);
+}
+
 /* Seal a text for all nodes; "document" is the local configuration.  malloc'ed; NULL: see "error". */
 char *
 secret_seal(const json_t *document, const char *plain, Error *error)
 {
-	const char *key = cluster_key(document, error);
+	const char *key = current_key(document, error);
 	char *sealed = key != NULL ? secret_seal_with(key, plain) : NULL;
 
 	if (key != NULL && sealed == NULL)
@@ -221,17 +262,64 @@ secret_seal(const json_t *document, const char *plain, Error *error)
 char *
 secret_unseal(const json_t *document, const char *sealed, Error *error)
 {
-	const char *key = cluster_key(document, error);
-	char *plain = key != NULL ? secret_unseal_with(key, sealed) : NULL;
+	char *plain = NULL;
+	const char *key;
 
-	if (key != NULL && plain == NULL)
+	for (size_t i = 0; plain == NULL && (key = random_key(document, i)) != NULL; i++)
+		plain = secret_unseal_with(key, sealed);
+	if (plain != NULL || (key = secret_configured_key(document, error)) == NULL)
+		return plain;
+	plain = secret_unseal_with(key, sealed);
+	if (plain == NULL)
 	{
 		error_set(error, "could not decrypt a secret");
-		error_detail(error, "It is damaged, or \"%s\" in the configuration file has changed.",
+		error_detail(error,
+					 "This host lacks the cluster's key, \"%s\" in the configuration file has "
+					 "changed, or the secret is damaged.",
 					 key_setting(document));
-		error_hint(error, "Repeat the command that stored the secret.");
+		error_hint(error, "On a running member, repeat the command that stored the secret.");
 	}
 	return plain;
+}
+
+static bool
+reseal_text(const json_t *document, json_t *text, SealTarget target, Error *error)
+{
+	const char *key = target == SEAL_FOR_COPY ? secret_configured_key(document, error)
+											  : current_key(document, error);
+	char *plain = key != NULL ? secret_unseal_with(key, json_string_value(text)) : NULL;
+	bool ok = plain != NULL;
+
+	if (!ok && key != NULL &&
+		(plain = secret_unseal(document, json_string_value(text), error)) != NULL)
+	{
+		char *sealed = seal(key, plain, target == SEAL_FOR_COPY);
+
+		ok = json_string_set(text, sealed) == 0 || error_set(error, "could not encrypt a secret");
+		free(sealed);
+	}
+	secret_free(plain);
+	return ok;
+}
+
+/*
+ * Change in place each sealed text in "value" and its objects that does not have the key of
+ * "target".  False: see "error"; that text is unchanged, and the others are done.
+ */
+bool
+secrets_reseal(const json_t *document, json_t *value, SealTarget target, Error *error)
+{
+	const char *name;
+	json_t *item;
+	bool ok = true;
+
+	if (secret_is_sealed(json_string_value(value)))
+		return reseal_text(document, value, target, error);
+	json_object_foreach(value, name, item)
+	{
+		ok = secrets_reseal(document, item, target, error) && ok;
+	}
+	return ok;
 }
 
 /* ---------------------------------------------------------------- for one recipient */

@@ -14,7 +14,15 @@
 /* Of 32 bytes as hexadecimal text.  All keys have this form. */
 #define SECRET_TEXT_SIZE 65
 
-/* with the key that all nodes derive from their configuration */
+typedef enum SealTarget
+{
+	SEAL_FOR_CLUSTER, /* the current key */
+	SEAL_FOR_COPY,	  /* the configured key, with the same result each time; never for the DCS */
+} SealTarget;
+
+/* with the keys of a local configuration */
+extern bool secrets_reseal(const json_t *document, json_t *value, SealTarget target, Error *error);
+extern const char *secret_configured_key(const json_t *document, Error *error);
 extern char *secret_seal(const json_t *document, const char *plain, Error *error);
 extern char *secret_unseal(const json_t *document, const char *sealed, Error *error);
 extern bool secret_is_sealed(const char *text);

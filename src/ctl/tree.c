@@ -586,7 +586,7 @@ const CtlCommand ctl_commands[] = {
 	  "Change a system password on all nodes.\nROLE is superuser, replication, rewind, restapi, "
 	  "dcs "
 	  "or all. Run it on a member, and again if it is interrupted. After a node was removed, "
-	  "\"all\" locks it out.",
+	  "\"all\" locks it out. \"key\" replaces only the key that encrypts secrets in the DCS.",
 	  "ROLE", 1, 1, false, false, rotate_options, command_rotate_password },
 	{ "setup",
 	  "Set up this host as a node of a cluster.\nIf FILE (/etc/patroni_bgw/main.yml) does not "

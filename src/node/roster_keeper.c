@@ -22,6 +22,13 @@
 /* The write must not compete with those of a promotion. */
 #define LEADER_WAIT_MS 500
 
+/* The DCS key with that index, as last seen; borrowed.  False: there are no more. */
+bool
+roster_key_at(const Host *host, int index, ClusterKey *key)
+{
+	return host->dcs != NULL && dcs_key(host->dcs, index, key);
+}
+
 /* Write a key that has "version" (0: absent).  The response is ignored; the caller checks the key. */
 void
 roster_write_key(Host *host, const char *name, const json_t *value, uint64_t version)

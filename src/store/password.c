@@ -18,6 +18,8 @@
 #include "dcs/base64.h"
 #include "store/keeper.h"
 
+#define ACK_PATH_SIZE (KEY_NAME_MAX + ROTATION_ACK_KEY_SIZE)
+
 static const char *
 own_peer(const Keeper *keeper)
 {
@@ -38,17 +40,35 @@ is_outdated(const Keeper *keeper, const json_t *state)
 		   strcmp(wanted_password(keeper), keeper->admin.store.password) != 0;
 }
 
+static void
+name_ack(const Keeper *keeper, char path[ACK_PATH_SIZE])
+{
+	snprintf(path, ACK_PATH_SIZE, "%s", keeper->secrets_key);
+	rotation_ack_key(own_peer(keeper), strrchr(path, '/') + 1);
+}
+
+static void
+accept_grant(Keeper *keeper, int voter, const char *text)
+{
+	char path[ACK_PATH_SIZE];
+	char *stored;
+
+	name_ack(keeper, path);
+	stored = voters_read_key(keeper, voter, strrchr(path, '/') + 1, path);
+	rotation_accept_grant(stored, text, keeper->local->document, keeper->absolute_path);
+	free(stored);
+}
+
 static bool
 put_ack(Keeper *keeper, int voter, const json_t *ack)
 {
 	char *text = json_dumps(ack, JSON_COMPACT);
 	char *value = text != NULL ? base64_encode(text, strlen(text)) : NULL;
-	char path[KEY_NAME_MAX + ROTATION_ACK_KEY_SIZE];
+	char path[ACK_PATH_SIZE];
 	char *key;
 	bool ok;
 
-	snprintf(path, sizeof(path), "%s", keeper->secrets_key);
-	rotation_ack_key(own_peer(keeper), strrchr(path, '/') + 1);
+	name_ack(keeper, path);
 	key = base64_encode(path, strlen(path));
 	ok = key != NULL && value != NULL &&
 		 admin_ask(&keeper->admin, voter, "kv/put",
@@ -89,6 +109,8 @@ password_follow(Keeper *keeper, int voter)
 	keeper->is_rotating = false;
 	if (text == NULL)
 		return false;
+	if (json_object_get(keeper->ack, "asks") != NULL)
+		accept_grant(keeper, voter, text);
 	ok = rotation_follow(&state, text, document, keeper->absolute_path, &error);
 	if (ok && state != NULL)
 	{
@@ -105,7 +127,7 @@ password_follow(Keeper *keeper, int voter)
 	if (!ok && error.message[0] != '\0')
 	{
 		keeper_say(keeper, LOG_LEVEL_WARNING, error.detail, error.hint, "%s", error.message);
-		ack = json_pack("{s:s}", "problem", error.message);
+		ack = rotation_problem(&error, state, text, own_peer(keeper), keeper->absolute_path);
 	}
 	acknowledge(keeper, voter, ack);
 	json_decref(state);

@@ -10,9 +10,11 @@
 #include "supervisor/rotation_watch.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "config/node_list.h"
 #include "config/rotation.h"
 #include "daemon/log.h"
 #include "node/roster_keeper.h"
@@ -72,19 +74,26 @@ apply_state(Supervisor *supervisor, const json_t *state, Error *error)
 	return ok;
 }
 
+/* Zeroed if it is absent. */
+static ClusterKey
+own_ack(const Supervisor *supervisor, char name[ROTATION_ACK_KEY_SIZE])
+{
+	ClusterKey key;
+
+	rotation_ack_key(host_settings(supervisor->host)->name, name);
+	return host_key(supervisor->host, name, &key) ? key : (ClusterKey){ 0 };
+}
+
 /* Write the acknowledgement unless the DCS has it.  True: it has. */
 static bool
 acknowledge(Supervisor *supervisor, const json_t *ack)
 {
 	char name[ROTATION_ACK_KEY_SIZE];
-	ClusterKey key;
-	json_t *stored;
+	ClusterKey key = own_ack(supervisor, name);
+	json_t *stored = json_loads(key.value, 0, NULL);
 	bool is_stored;
 
-	rotation_ack_key(host_settings(supervisor->host)->name, name);
-	if (!host_key(supervisor->host, name, &key))
-		key = (ClusterKey){ 0 };
-	stored = json_loads(key.value, 0, NULL);
+	json_object_del(stored, "grant");
 	is_stored = json_equal(stored, ack);
 	if (!is_stored)
 		roster_write_key(supervisor->host, name, ack, key.version);
@@ -115,9 +124,12 @@ follow_key(Supervisor *supervisor, const ClusterKey *key)
 	json_t *ack = NULL;
 	json_t *state;
 	Error error;
-	bool ok =
-		rotation_follow(&state, key->value, document_of(supervisor->local_document), path, &error);
+	char name[ROTATION_ACK_KEY_SIZE];
+	bool ok;
 
+	rotation_accept_grant(own_ack(supervisor, name).value, key->value,
+						  document_of(supervisor->local_document), path);
+	ok = rotation_follow(&state, key->value, document_of(supervisor->local_document), path, &error);
 	if (number_of(state, "serial") > applied_serial(supervisor) ||
 		(ok && state != NULL && number_of(state, "serial") != applied_serial(supervisor)))
 		ok = apply_state(supervisor, state, &error) && ok;
@@ -138,13 +150,53 @@ follow_key(Supervisor *supervisor, const ClusterKey *key)
 		if (supervisor->rotation.warned_version != supervisor->rotation.version)
 			log_error(LOG_LEVEL_WARNING, &error);
 		supervisor->rotation.warned_version = supervisor->rotation.version;
-		ack = json_pack("{s:s}", "problem", error.message);
+		ack = rotation_problem(&error, state, key->value, host_settings(supervisor->host)->name,
+							   path);
 	}
 	if (ack != NULL)
-		is_settled = acknowledge(supervisor, ack);
+		is_settled = acknowledge(supervisor, ack) && json_object_get(ack, "asks") == NULL;
 	json_decref(ack);
 	json_decref(state);
 	return is_settled;
+}
+
+static void
+answer_holder(Supervisor *supervisor, const ClusterKey *ack)
+{
+	const json_t *document = document_of(supervisor->local_document);
+	json_t *state = rotation_load(document, supervisor->config_path, NULL);
+	ClusterKey key;
+	json_t *list = host_key(supervisor->host, NODE_LIST_KEY, &key)
+					   ? node_list_parse(key.value)
+					   : json_incref(json_object_get(document, NODE_LIST_KEY));
+	json_t *answer = rotation_grant(state, document, list, ack->value);
+
+	if (answer != NULL)
+	{
+		log_format(LOG_LEVEL_LOG, "sending the cluster's key to \"%s\"",
+				   text_of(json_object_get(answer, "asks"), "holder"));
+		roster_write_key(supervisor->host, ack->name, answer, ack->version);
+	}
+	json_decref(answer);
+	json_decref(list);
+	json_decref(state);
+}
+
+/* Every member answers, because the one that asks may be the leader. */
+static void
+answer_holders(Supervisor *supervisor)
+{
+	ClusterKey key;
+
+	if (clock_now_ms() < supervisor->rotation.answer_ms || supervisor->is_over ||
+		!host_store_is_reachable(supervisor->host))
+		return;
+	supervisor->rotation.answer_ms = clock_now_ms() + SOON_MS;
+	for (int i = 0; roster_key_at(supervisor->host, i, &key); i++)
+		if (key.name != NULL && key.value != NULL &&
+			text_after(key.name, ROTATION_ACK_PREFIX) != NULL &&
+			strstr(key.value, "\"asks\"") != NULL && strstr(key.value, "\"grant\"") == NULL)
+			answer_holder(supervisor, &key);
 }
 
 /* Call this after each host_process(), and before the state machine is first shown the cluster. */
@@ -154,6 +206,7 @@ rotation_watch_turn(Supervisor *supervisor)
 	RotationWatch *watch = &supervisor->rotation;
 	ClusterKey key;
 
+	answer_holders(supervisor);
 	if (!host_key(supervisor->host, ROTATION_KEY, &key))
 		key = (ClusterKey){ 0 };
 	if (host_view(supervisor->host) == NULL || supervisor->is_over ||

@@ -15,6 +15,7 @@ typedef struct RotationWatch
 	uint64_t version;		 /* of the key when it was last read */
 	uint64_t warned_version; /* the last one for which a failure was logged */
 	int64_t due_ms;			 /* when it is read again even if it has not changed */
+	int64_t answer_ms;		 /* when requests for the key are next looked for */
 } RotationWatch;
 
 struct Supervisor;

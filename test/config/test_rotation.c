@@ -148,6 +148,109 @@ test_unusable_copies(void **unused)
 	assert_int_equal(access("kept.secrets", F_OK), -1);
 }
 
+/* Replace the key for "kept.yml" only. */
+static void
+replace_key(bool locks_out)
+{
+	json_t *ack = rotation_ack(state, document, "kept.yml", &error);
+	json_t *public_keys = json_pack("{s:s}", "kept", text_of(ack, "public_key"));
+
+	json_object_update_missing_new(state, json_pack("{s:[]}", "keys"));
+	assert_true(rotation_replace_key(state, document, public_keys, locks_out, &error));
+	json_object_set_new(state, "serial", json_integer(number_of(state, "serial") + 1));
+	rotation_apply(document, state);
+	json_decref(public_keys);
+	json_decref(ack);
+}
+
+/* Like follow(), after "removed.yml" has asked for the key. */
+static int64_t
+ask(const char *holder, const json_t *list)
+{
+	char *text = rotation_seal(state, document, &error);
+	json_t *request = rotation_problem(&error, NULL, text, holder, "removed.yml");
+	char *asked = json_dumps(request, 0);
+	json_t *answer = rotation_grant(state, document, list, asked);
+	char *answered = json_dumps(answer, 0);
+
+	rotation_accept_grant(answered, text, document, "removed.yml");
+	free(answered);
+	json_decref(answer);
+	free(asked);
+	json_decref(request);
+	free(text);
+	return follow("removed.yml");
+}
+
+static void
+test_grants(void **unused)
+{
+	json_t *list = json_pack("{s:[{s:s, s:s, s:i}]}", "removed", "name", "db3", "host", "10.0.0.3",
+							 "port", 2390);
+
+	(void) unused;
+	replace_key(false);
+	assert_int_equal(ask("db3", list), 0);
+	assert_int_equal(ask("10.0.0.3:2390", list), 0);
+	assert_int_equal(ask("db4", list), 2);
+	replace_key(true);
+	assert_int_equal(ask("db4", list), -2);
+
+	/* an export stays usable when another node is removed before the join */
+	assert_true(rotation_import(state, "removed.yml", &error));
+	replace_key(false);
+	assert_int_equal(ask("db4", list), 4);
+	json_decref(list);
+}
+
+static bool
+opens(const json_t *local, const json_t *section)
+{
+	char *plain = secret_unseal(local, text_of(section, "credentials"), &error);
+	bool is_open = plain != NULL && strcmp(plain, "S3 key") == 0;
+
+	secret_free(plain);
+	return is_open;
+}
+
+static void
+test_resealing(void **unused)
+{
+	json_t *file = json_deep_copy(document);
+	char *sealed = secret_seal(document, "S3 key", &error);
+	json_t *section = json_pack("{s:s}", "credentials", sealed);
+	json_t *copy;
+
+	(void) unused;
+	replace_key(false);
+	assert_true(secrets_reseal(document, section, SEAL_FOR_CLUSTER, &error));
+	assert_false(opens(file, section));
+	assert_false(secrets_reseal(file, section, SEAL_FOR_COPY, &error));
+	replace_key(true);
+	assert_true(opens(document, section));
+	copy = json_deep_copy(section);
+	assert_true(secrets_reseal(document, copy, SEAL_FOR_COPY, &error));
+	assert_true(opens(file, copy));
+	assert_true(secrets_reseal(document, section, SEAL_FOR_COPY, &error));
+	assert_true(json_equal(section, copy));
+	json_decref(copy);
+	json_decref(section);
+	free(sealed);
+	json_decref(file);
+}
+
+static void
+test_key_survives_loss_of_dcs(void **unused)
+{
+	(void) unused;
+	json_object_clear(json_object_get(state, "passwords"));
+	replace_key(false);
+	assert_int_equal(follow("kept.yml"), 2);
+	json_decref(state);
+	state = NULL;
+	assert_int_equal(follow("kept.yml"), 2);
+}
+
 int
 main(void)
 {
@@ -155,6 +258,9 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_steps, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_new_key_excludes_removed_node, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_unusable_copies, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_grants, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_resealing, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_key_survives_loss_of_dcs, set_up, tear_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
+#include "ctl/rotate/sealing_key.h"
 
 #define MEMBER_TIMEOUT_MS 120000
 
@@ -312,8 +313,10 @@ enable_section(BackupSession *session, json_t *section, json_t *restarts, json_t
 	if (!finish_earlier_run(session) || !cluster_is_ready(session))
 		return false;
 	puts("Checking the repository on all members.");
-	if (!review_repository(session, section, consent) ||
-		!try_on_members(session, section, restarts))
+	if (!review_repository(session, section, consent))
+		return false;
+	sealing_key_protect(session->ctl, section);
+	if (!try_on_members(session, section, restarts))
 		return false;
 	if (json_object_size(restarts) > 0 && !session->ctl->flags[OPTION_FORCE] &&
 		!ctl_confirm(

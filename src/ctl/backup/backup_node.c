@@ -33,21 +33,37 @@ copy_path(const Ctl *ctl, char path[PATH_MAX])
 		   snprintf(path, PATH_MAX, "%.*s.backup", length, ctl->path) < PATH_MAX;
 }
 
+/* The configuration directory alone must open the copy.  A new reference; NULL: see "error". */
+static json_t *
+section_for_copy(const Ctl *ctl, const json_t *section, Error *error)
+{
+	json_t *copy = json_deep_copy(section);
+
+	error_set(error, "out of memory");
+	if (secrets_reseal(ctl->document, copy, SEAL_FOR_COPY, error))
+		return copy;
+	json_decref(copy);
+	return NULL;
+}
+
 /* Write the copy, with the owner of the configuration file.  A failure is a warning. */
 void
 backup_section_save(const Ctl *ctl, const json_t *section)
 {
-	char *text = json_dumps(section, JSON_INDENT(2));
+	Error error;
+	json_t *copy = section_for_copy(ctl, section, &error);
+	char *text = json_dumps(copy, JSON_INDENT(2));
 	char path[PATH_MAX];
 	NewFile file = {
 		.path = path, .content = text, .length = text != NULL ? strlen(text) : 0, .mode = 0600
 	};
 	struct stat status;
-	Error error;
 
+	json_decref(copy);
 	if (geteuid() == 0 && stat(ctl->path, &status) == 0)
 		file.owner = getpwuid(status.st_uid);
-	error_set(&error, "there is no configuration file");
+	if (text != NULL)
+		error_set(&error, "there is no configuration file");
 	if (text != NULL && copy_path(ctl, path) && file_write(&file, &error))
 		printf("Wrote %s. To restore on new hosts, keep a copy of this node's configuration "
 			   "directory.\n",
@@ -78,17 +94,19 @@ backup_section_update(const Ctl *ctl, const json_t *section, Error *error)
 {
 	char path[PATH_MAX];
 	json_t *present;
+	json_t *copy;
 	char *text;
 	bool ok;
 
 	if (!copy_path(ctl, path))
 		return true;
-	text = json_dumps(section, JSON_INDENT(2));
-	if (text == NULL)
-		return error_set(error, "out of memory");
+	copy = section_for_copy(ctl, section, error);
+	text = json_dumps(copy, JSON_INDENT(2));
 	present = json_load_file(path, 0, NULL);
-	ok = json_equal(present, section) || file_replace(path, text, strlen(text), 0600, error) ||
-		 overwrite(path, text);
+	ok = text != NULL &&
+		 (json_equal(present, copy) || file_replace(path, text, strlen(text), 0600, error) ||
+		  overwrite(path, text));
+	json_decref(copy);
 	json_decref(present);
 	free(text);
 	return ok;
@@ -124,7 +142,13 @@ dynamic_without_dcs(const Ctl *ctl, const LocalConfig *local)
 	free(text);
 	text = NULL;
 	if (json_object_set_new(dynamic, "backup", json_load_file(path, 0, &why)) == 0)
+	{
+		Error ignored; /* it is reported when the secret is used */
+
+		/* a restore puts the section into the DCS */
+		(void) secrets_reseal(ctl->document, dynamic, SEAL_FOR_CLUSTER, &ignored);
 		text = json_dumps(dynamic, JSON_COMPACT);
+	}
 	else
 		ctl_fail("could not read file \"%s\": %s", path, why.text);
 	json_decref(dynamic);

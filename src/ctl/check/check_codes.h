@@ -76,6 +76,7 @@
 	X(CHECK_PLAIN_HTTP, "plain_http", "note") \
 	X(CHECK_SUPERUSER_WITHOUT_TLS, "superuser_without_tls", "note") \
 	X(CHECK_CITUS_UNVERIFIED, "citus_unverified", "note") \
+	X(CHECK_SECRETS_NOT_MIGRATED, "secrets_not_migrated", "note") \
 	X(CHECK_PASSWORDS_NOT_ROTATED, "passwords_not_rotated", "note") \
 	X(CHECK_FILES_KEPT, "files_kept", "note") \
 	X(CHECK_SKIPPED_IN_OPERATION, "skipped_in_operation", "note")

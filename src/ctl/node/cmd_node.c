@@ -24,6 +24,7 @@
 #include "ctl/node/node_plan.h"
 #include "ctl/node/node_transfer.h"
 #include "ctl/proxy/proxy.h"
+#include "ctl/rotate/sealing_key.h"
 
 #define DEFAULT_WAIT_SECONDS 300
 
@@ -464,6 +465,17 @@ choose_group(Nodes *nodes, NodeChange *change)
 	return read_nodes(nodes);
 }
 
+/* The entry stays among the nodes if a new host takes its address. */
+static void
+exclude_old_host(const Nodes *nodes, const char *old)
+{
+	Error ignored;
+	const json_t *node = node_plan_find(nodes->list, "removed", old, &ignored);
+
+	sealing_key_exclude(nodes->ctl,
+						node != NULL ? node : node_plan_find(nodes->list, "nodes", old, &ignored));
+}
+
 static bool
 change_nodes(Nodes *nodes)
 {
@@ -481,6 +493,8 @@ change_nodes(Nodes *nodes)
 	if (!make_change(nodes, &change) || !wait_for_nodes(nodes))
 		return false;
 	print_outcome(nodes, &change);
+	if (change.old != NULL)
+		exclude_old_host(nodes, change.old);
 	return true;
 }
 

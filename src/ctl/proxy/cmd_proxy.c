@@ -20,6 +20,7 @@
 #include "cluster/text.h"
 #include "config/proxies.h"
 #include "config/seal.h"
+#include "ctl/rotate/sealing_key.h"
 #include "ctl/certificate.h"
 #include "ctl/cluster_health.h"
 #include "postgres/drivers.h"
@@ -134,6 +135,7 @@ choose_password(Proxy *proxy, Error *error)
 	*password = calloc(1, SECRET_TEXT_SIZE);
 	if (*password == NULL)
 		return error_set(error, "out of memory");
+	sealing_key_prepare(proxy->ctl);
 	free(proxy->sealed_password);
 	proxy->sealed_password =
 		secret_random(*password, error) ? secret_seal(document, *password, error) : NULL;

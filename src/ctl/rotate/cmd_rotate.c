@@ -125,19 +125,6 @@ role_allows(Rotate *rotate, const RotationRole *role)
 
 /* ---------------------------------------------------------------- starting a request */
 
-/* Otherwise patroni_ctl would lock itself out. */
-static bool
-finds_own_copy(Rotate *rotate)
-{
-	json_t *copy = rotation_load(rotate->ctl->document, rotate->ctl->path, NULL);
-	bool is_found = number_of(copy, "serial") >= number_of(rotate->state, "serial");
-
-	json_decref(copy);
-	return is_found || refuse(rotate, "on a host that does not receive them",
-							  "Run this command on a running member, as root or postgres, with the "
-							  "supervisor's configuration file and STATE_DIRECTORY.");
-}
-
 /* Which removed nodes does the new key exclude?  One that joins again acknowledges again. */
 static void
 record_revoked(Rotate *rotate)
@@ -206,12 +193,13 @@ survey_holders(Rotate *rotate, const char *request, bool needs_all)
 
 	for (role = rotation_roles; ok && role->name != NULL; role++)
 		ok = !is_requested(rotate, request, role) || role_allows(rotate, role);
+	ok = ok && (needs_all || rotate_ensure_key(rotate, rotation_role(request)));
 	for (role = rotation_roles; ok && role->name != NULL; role++)
 		ok = !is_requested(rotate, request, role) || cover_role(rotate, role);
 	ok = ok && rotate_publish(rotate);
 	for (role = rotation_roles; ok && role->name != NULL; role++)
 		ok = !is_requested(rotate, request, role) || rotate_await_holders(rotate, role, needs_all);
-	return ok && finds_own_copy(rotate);
+	return ok && rotate_finds_own_copy(rotate);
 }
 
 /* The caller publishes the request. */
@@ -223,7 +211,8 @@ start_request(Rotate *rotate, const char *request)
 	json_t *queue;
 
 	printf("Checking that the nodes can receive new passwords.\n");
-	if (!survey_holders(rotate, request, needs_all) || (needs_all && !rotate_replace_key(rotate)))
+	if (!survey_holders(rotate, request, needs_all) ||
+		(needs_all && !rotate_replace_key(rotate, true)))
 		return false;
 	if (is_all)
 		record_revoked(rotate);
@@ -439,7 +428,7 @@ rotate_passwords(Rotate *rotate, const char *request)
 		!(start_request(rotate, request) && publish_request(rotate) && complete_request(rotate)))
 		return false;
 	print_outcome(rotate, request);
-	return true;
+	return rotate_reseal(rotate);
 }
 
 /* The argument is a name of rotation_roles, or the name of such a role in PostgreSQL. */
@@ -464,18 +453,20 @@ command_rotate_password(Ctl *ctl)
 	long seconds = timeout != NULL ? strtol(timeout, NULL, 10) : DEFAULT_TIMEOUT_S;
 	const RotationRole *role = named_role(ctl);
 	Rotate rotate = { .ctl = ctl, .timeout_s = (int) seconds };
+	bool is_key = role == NULL && strcmp(ctl->words[0], "key") == 0;
 	bool ok;
 
-	if (role == NULL && strcmp(ctl->words[0], "all") != 0)
-		return ctl_usage_error(ctl, "ROLE must be " ROLES ", dcs or all.");
+	if (role == NULL && !is_key && strcmp(ctl->words[0], "all") != 0)
+		return ctl_usage_error(ctl, "ROLE must be " ROLES ", dcs, all or key.");
 	if (seconds <= 0 || seconds > INT_MAX)
 		return ctl_usage_error(ctl, "--timeout must be a positive number of seconds.");
-	if (!ctl->flags[OPTION_FORCE] &&
+	if (!ctl->flags[OPTION_FORCE] && !is_key &&
 		!ctl_confirm("Clients other than the nodes will need the new password. Continue?"))
 		return ctl_fail("Aborted");
 	setvbuf(stdout, NULL, _IOLBF, 0);
-	ok = rotate_passwords(&rotate, role != NULL ? role->name : "all");
-	if (!ok && rotate.error.hint[0] == '\0' && rotation_next_role(rotate.state) != NULL)
+	ok = is_key ? rotate_only_key(&rotate)
+				: rotate_passwords(&rotate, role != NULL ? role->name : "all");
+	if (!ok && !is_key && rotate.error.hint[0] == '\0' && rotation_next_role(rotate.state) != NULL)
 		error_hint(&rotate.error,
 				   "Remove the cause, and run this command again to complete the change.");
 	rotate_close(&rotate);
@@ -522,5 +513,8 @@ check_rotation(Check *check, const CtlCluster *cluster)
 	else if (configuration_allows(&rotate) && has_unrevoked(&rotate))
 		check_remark(check, CHECK_PASSWORDS_NOT_ROTATED, "patroni_ctl rotate-password all",
 					 "a removed node still knows the cluster's passwords");
+	else if (rotate_needs_migration(&rotate))
+		check_remark(check, CHECK_SECRETS_NOT_MIGRATED, "patroni_ctl rotate-password key",
+					 "the password in the configuration file decrypts secrets in the DCS");
 	json_decref(rotate.state);
 }

@@ -44,7 +44,16 @@ extern bool rotate_dcs_is_private(Rotate *rotate) MUST_CHECK;
 extern bool rotate_dcs_is_complete(Rotate *rotate, const void *unused);
 extern bool rotate_await_holders(Rotate *rotate, const RotationRole *role,
 								 bool needs_all) MUST_CHECK;
-extern bool rotate_replace_key(Rotate *rotate) MUST_CHECK;
+extern const json_t *rotate_node_list(const Rotate *rotate);
+extern json_t *rotate_holders(const Rotate *rotate, bool with_down, bool with_stores);
+
+/* sealing_key.c */
+extern bool rotate_finds_own_copy(Rotate *rotate) MUST_CHECK;
+extern bool rotate_replace_key(Rotate *rotate, bool locks_out) MUST_CHECK;
+extern bool rotate_ensure_key(Rotate *rotate, const RotationRole *role) MUST_CHECK;
+extern bool rotate_reseal(Rotate *rotate) MUST_CHECK;
+extern bool rotate_only_key(Rotate *rotate) MUST_CHECK;
+extern bool rotate_needs_migration(const Rotate *rotate);
 
 /* rotate_role.c */
 extern bool rotate_define_temporary(PGconn *conn, const char *permanent, Error *error) MUST_CHECK;

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * rotate_nodes.c
- *      The holders that a rotation waits for, and the key that only they can read.
+ *      The holders that a rotation waits for.
  *-------------------------------------------------------------------------
  */
 #include "ctl/rotate/rotate.h"
@@ -31,8 +31,8 @@ uses_built_in_dcs(const Rotate *rotate)
 }
 
 /* The newest list of nodes, borrowed from the configuration; NULL if there is none. */
-static const json_t *
-current_list(const Rotate *rotate)
+const json_t *
+rotate_node_list(const Rotate *rotate)
 {
 	json_t *document = rotate->ctl->document;
 	json_t *list = node_list_parse(rotate_key(rotate, NODE_LIST_KEY).value);
@@ -55,7 +55,7 @@ json_t *
 rotate_members(const Rotate *rotate, bool with_down)
 {
 	const ClusterView *view = store_view(rotate->store);
-	const json_t *list = current_list(rotate);
+	const json_t *list = rotate_node_list(rotate);
 	json_t *holders = json_array();
 	const char *name;
 	json_t *roster;
@@ -85,7 +85,7 @@ rotate_members(const Rotate *rotate, bool with_down)
 json_t *
 rotate_stores(const Rotate *rotate)
 {
-	const json_t *list = current_list(rotate);
+	const json_t *list = rotate_node_list(rotate);
 	json_t *holders = json_array();
 	char peer[NODE_PEER_MAX];
 	const json_t *node;
@@ -104,8 +104,9 @@ rotate_stores(const Rotate *rotate)
 	return holders;
 }
 
-static json_t *
-list_holders(const Rotate *rotate, bool with_down, bool with_stores)
+/* The members, and the stores if asked for; a new array. */
+json_t *
+rotate_holders(const Rotate *rotate, bool with_down, bool with_stores)
 {
 	json_t *holders = rotate_members(rotate, with_down);
 	json_t *stores = with_stores ? rotate_stores(rotate) : NULL;
@@ -121,7 +122,7 @@ static bool
 open_admin(Rotate *rotate, StoreAdmin *admin)
 {
 	memset(admin, 0, sizeof(*admin));
-	(void) current_list(rotate);
+	(void) rotate_node_list(rotate);
 	return (store_read_built_in(rotate->ctl->document, &admin->store) && admin_open(admin, NULL)) ||
 		   error_set(&rotate->error, "could not connect to the built-in DCS");
 }
@@ -240,7 +241,8 @@ static bool
 all_have_answered(Rotate *rotate, const void *argument)
 {
 	const Awaited *awaited = argument;
-	json_t *holders = list_holders(rotate, awaited->needs_all, awaited->role->kind == ROTATION_DCS);
+	json_t *holders =
+		rotate_holders(rotate, awaited->needs_all, awaited->role->kind == ROTATION_DCS);
 	bool ok = true;
 
 	for (size_t i = 0; ok && i < json_array_size(holders); i++)
@@ -262,35 +264,4 @@ rotate_await_holders(Rotate *rotate, const RotationRole *role, bool needs_all)
 	const Awaited awaited = { role, needs_all, &has_other_password };
 
 	return rotate_wait(rotate, all_have_answered, &awaited) && !has_other_password;
-}
-
-/* Seal the state from now on with a new key, which only the current nodes can read. */
-bool
-rotate_replace_key(Rotate *rotate)
-{
-	json_t *holders = list_holders(rotate, true, true);
-	json_t *sealed_keys = json_object();
-	char key[SECRET_TEXT_SIZE];
-	bool ok = secret_random(key, &rotate->error);
-
-	for (size_t i = 0; ok && i < json_array_size(holders); i++)
-	{
-		const char *holder = json_string_value(json_array_get(holders, i));
-		json_t *ack = rotate_ack_of(rotate, holder);
-		char *sealed = secret_seal_for(text_of(ack, "public_key"), key);
-
-		ok = json_object_set_new(sealed_keys, text_of(ack, "public_key"), json_string(sealed)) ==
-				 0 ||
-			 error_set(&rotate->error, "\"%s\" has not published a valid key", holder);
-		free(sealed);
-		json_decref(ack);
-	}
-	if (ok)
-	{
-		json_object_set_new(rotate->state, "key", json_string(key));
-		json_object_set(rotate->state, "sealed_keys", sealed_keys);
-	}
-	json_decref(sealed_keys);
-	json_decref(holders);
-	return ok;
 }
