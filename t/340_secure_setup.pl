@@ -86,11 +86,6 @@ for my $node ($two, $three)
 is(join(' ', map { sprintf '%s:%o', scalar getpwuid((stat)[4]), (stat)[2] & oct 777 } map { "$two->{directory}/main$_" } qw(.yml -node.pem .ca.crt .ca.key)),
 	'postgres:600 postgres:600 root:644 root:600', 'only root can read the key of the CA, and everybody its certificate');
 
-PatroniCluster::spew("$cluster->{base}/hosts", "$two->{host} db2.example.com db2\n$three->{host} db3\n");
-is(join(' ', run_on($one, qw(unshare --mount sh -c), "mount --bind $cluster->{base}/hosts /etc/hosts && "
-			  . "patroni_ctl setup --secure --force --members $one->{host},db2,db3 $cluster->{base}/names.yml") =~ /member "(\w+)" resolves back to "(.*?)"/g),
-	'db2 db2.example.com', 'setup warns about a host name that pg_hba.conf would not admit');
-
 # without systemd, the supervisor runs patroni_store
 $_->start for @three;
 

@@ -34,7 +34,7 @@ sub files { my ($name) = @_; return join ' ', map { s{.*/}{}r } sort glob "$base
 my @wrong = (
 	[ 'a"b', 'cannot be used' ], ['robin'],
 	[ '127.0.0.1, 127.0.0.2', 'third' ], [ '127.0.0.2', 'none of the members' ], [ '127.0.0.1,10.0.0.300,db3', 'is not an IP address' ], [$three],
-	[ '10.1.1.1', 'is not a network' ], [ '10.1.1.0/33', 'is not a network' ], [' 10.1.1.0/24, samenet '],
+	[ '10.1.1.0', 'is not a network' ], [ '10.1.1.0/33', 'is not a network' ], [' 10.1.1.0/24, samenet '],
 	[ 'yse', 'enter yes or no' ], ['Y']);
 my $errors = join '.*', map { $_->[1] // () } @wrong;
 
@@ -108,6 +108,7 @@ for my $case (
 	[ 'not an empty directory', '--dcs-dir', $base ], [ 'overlap', '--data-dir', "$base/none", '--dcs-dir', "$base//none/dcs/" ],
 	[ 'same replication slot', '--members', 'a-1=127.0.0.1,A_1=127.0.0.2,b=127.0.0.3' ], [ 'listed twice', '--members', 'a=127.0.0.1,b=127.0.0.1' ],
 	[ 'cannot be the name', '--members', '=127.0.0.1' ], [ 'not an IP address', '--members', 'a=' ],
+	[ 'cannot be used', '--members', '[::1]:2390' ],
 	[ 'repository', qw(--backup-repository relative) ],
 	[ 'requires --citus', qw(--worker 127.0.0.2) ], [ 'third', qw(--citus shop --worker 127.0.0.2) ], [ 'cannot be combined', qw(--existing --memory 1GB) ])
 {
@@ -117,7 +118,12 @@ for my $case (
 }
 is(files('none'), '', 'no file is left');
 like(setup('large', '', qw(--force --memory 15TB --members db1=127.0.0.1 --wal-dir), "$base/new/wal/"),
-	qr{^0 .*WAL: +\Q$base\E/new/wal\n.*db1 on 127.0.0.1.*shared_buffers = 3840GB.*this host has only}s, 'the choices are printed, and compared with this host');
+	qr{^1 .*WAL: +\Q$base\E/new/wal\n.*db1 on 127.0.0.1.*shared_buffers = 3840GB.*this host has only}s, 'the choices are printed, and PostgreSQL could not start with them');
+PatroniCluster::spew("$base/large.yml", text('large.yml') =~ s/3840GB/128MB/r);
+like(setup('large', ''), qr/^0 /, 'setup continues with a lower value');
+like(setup('spelled', '', qw(--force --secure --memory 1g --members), 'a = [127.0.0.1]', '--clients', '10.1.1.1, fd00::1,fd01::/64'),
+	qr/^0 .*a on 127.0.0.1\n.*Memory: +1024 MB/s, 'usual spellings are accepted');
+is(join(' ', text('spelled.yml') =~ /"hostssl all all (\S+)/g), '10.1.1.1/32 fd00::1/128 fd01::/64', 'and so are single clients');
 like(setup('large', '', qw(--memory 1GB)), qr/^1 .*already exists.*omit --memory/s, 'they are not silently ignored later');
 PatroniCluster::spew("$base/new/wal/old", '');
 like(setup('large', ''), qr/^1 .*WAL directory \S+ is not empty/s, 'another node must have an empty WAL directory');

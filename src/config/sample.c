@@ -127,7 +127,8 @@ write_members(FILE *out, const char *members, const char *before, bool as_networ
 	while (*(members += strspn(members, ", ")) != '\0')
 	{
 		size_t length = strcspn(members, ", ");
-		const char *mask = memchr(members, ':', length) != NULL		  ? "/128"
+		const char *mask = memchr(members, '/', length) != NULL		  ? ""
+						   : memchr(members, ':', length) != NULL	  ? "/128"
 						   : strspn(members, "0123456789.") == length ? "/32"
 																	  : "";
 
@@ -153,7 +154,7 @@ write_hba(FILE *out, const Sample *sample)
 	fputs("    - host all,replication all samehost scram-sha-256\n", out);
 	write_members(out, sample->members, "    - \"host all,replication all ", true,
 				  " scram-sha-256\"");
-	write_members(out, sample->clients, "    - \"host all all ", false, " scram-sha-256\"");
+	write_members(out, sample->clients, "    - \"host all all ", true, " scram-sha-256\"");
 }
 
 static bool
@@ -198,7 +199,7 @@ write_bootstrap(FILE *out, const Sample *sample)
 	if (sample->ca != NULL)
 	{
 		fputs("      " HBA_SHARED ":\n", out);
-		write_members(out, sample->clients, "        - \"hostssl all all ", false,
+		write_members(out, sample->clients, "        - \"hostssl all all ", true,
 					  " scram-sha-256\"");
 	}
 	if (sample->prefers_writes)

@@ -12,14 +12,23 @@
 
 #include "cluster/text.h"
 #include "store/admin.h"
+#include "store/peer_record.h"
 
 static bool
 is_configured(const OwnStore *store, const json_t *member)
 {
-	for (int i = 0; i < store->n_voters; i++)
-		if (strcmp(store->voters[i].peer, admin_peer_of(member)) == 0)
-			return true;
-	return false;
+	return peer_record_find_voter(store, admin_peer_of(member)) >= 0;
+}
+
+/* The configured address at which a member responds that etcd lists under another; or NULL. */
+static const char *
+new_address_of(StoreAdmin *admin, const json_t *members, const json_t *member)
+{
+	for (int voter = 0; voter < admin->store.n_voters; voter++)
+		if (admin_find_member(members, admin->store.voters[voter].peer) == NULL &&
+			admin_member_at(admin, voter, members) == member)
+			return admin->store.voters[voter].peer;
+	return NULL;
 }
 
 /* Frees "rows". */
@@ -87,7 +96,10 @@ show_own(const Ctl *ctl, StoreAdmin *admin, int asked, const json_t *members)
 		is_whole = false;
 		json_array_append_new(
 			rows, json_pack("[s, s, s, s, s]", admin_peer_of(member), "not configured", "",
-							"it still counts for the quorum; \"store repair\" removes it", ""));
+							new_address_of(admin, members, member) != NULL
+								? "it has another address in \"members\"; restart its patroni_store"
+								: "it still counts for the quorum; \"store repair\" removes it",
+							""));
 	}
 	print_servers(ctl, rows);
 	if (members == NULL && n_with_data == 0)
@@ -138,8 +150,14 @@ repair_own(const Ctl *ctl, StoreAdmin *admin, int asked, const json_t *members)
 		return status;
 	json_array_foreach(members, i, member)
 	{
+		const char *address;
+
 		if (is_configured(&admin->store, member))
 			continue;
+		address = new_address_of(admin, members, member);
+		if (address != NULL)
+			return ctl_fail("Cannot remove %s: it is the same server as %s. " PEER_RECORD_HINT,
+							admin_peer_of(member), address);
 		if (!ctl->flags[OPTION_FORCE] &&
 			!ctl_confirm("%s is not in this configuration. Remove it from the DCS?",
 						 admin_peer_of(member)))

@@ -221,6 +221,19 @@ admin_find_member(const json_t *members, const char *peer)
 	return NULL;
 }
 
+/* The entry of the member that responds at a voter's address; borrowed.  NULL: none does. */
+const json_t *
+admin_member_at(StoreAdmin *admin, int voter, const json_t *members)
+{
+	if (!admin_ask(admin, voter, "maintenance/status", json_object()))
+		return NULL;
+	for (size_t i = 0; i < json_array_size(members); i++)
+		if (json_equal(json_object_get(json_array_get(members, i), "ID"),
+					   header_of(admin, "member_id")))
+			return json_array_get(members, i);
+	return NULL;
+}
+
 /* For an entry of a list of members; NULL is none. */
 bool
 admin_is_learner(const json_t *member)

@@ -49,6 +49,7 @@ extern int admin_find_majority(StoreAdmin *admin, int except);
 extern json_t *admin_members(StoreAdmin *admin, int voter);
 extern const char *admin_peer_of(const json_t *member);
 extern const json_t *admin_find_member(const json_t *members, const char *peer);
+extern const json_t *admin_member_at(StoreAdmin *admin, int voter, const json_t *members);
 extern bool admin_is_removed(StoreAdmin *admin, int voter, const char *peer,
 							 bool *is_removed) MUST_CHECK;
 extern bool admin_set_removed(StoreAdmin *admin, int voter, const char *peer,

@@ -27,7 +27,6 @@
 #define RESERVE_FILE "reserve"
 
 #define MEGABYTE		(INT64_C(1024) * 1024)
-#define ROOM_MB			80 /* a log file and a small database */
 #define RESERVE_MB		32
 #define RESERVE_STEP_MB 8
 #define PROBE_BYTES		65536
@@ -96,8 +95,8 @@ disk_has_room(Error *error)
 	if (available_mb < 0)
 		return error_set(error, "could not get the free space in \"raft.data_dir\": %s",
 						 strerror(errno));
-	return available_mb >= ROOM_MB ||
-		   error_set(error, "less than %d MB are free in \"raft.data_dir\"", ROOM_MB);
+	return available_mb >= DISK_ROOM_MB ||
+		   error_set(error, "less than %d MB are free in \"raft.data_dir\"", DISK_ROOM_MB);
 }
 
 static Error *read_error; /* nftw() passes no context */
@@ -153,7 +152,7 @@ disk_fill_reserve(void)
 {
 	int fd;
 
-	if (reserve_bytes() >= RESERVE_MB * MEGABYTE || free_mb() < RESERVE_MB + 2 * ROOM_MB)
+	if (reserve_bytes() >= RESERVE_MB * MEGABYTE || free_mb() < RESERVE_MB + 2 * DISK_ROOM_MB)
 		return;
 	fd = open(RESERVE_FILE, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (fd < 0)

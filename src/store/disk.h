@@ -11,6 +11,8 @@
 
 #include "base/error.h"
 
+#define DISK_ROOM_MB 80 /* for a new member: a log file and a small database */
+
 extern bool disk_has_data(void);
 extern bool disk_takes_writes(Error *error) MUST_CHECK;
 extern bool disk_has_room(Error *error) MUST_CHECK;

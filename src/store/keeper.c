@@ -25,6 +25,7 @@
 #define MAKE_ROOM_EVERY_MS	10000
 #define LEADERSHIP_EVERY_MS 10000
 #define KEYS_EVERY_MS		10000
+#define ADDRESSES_EVERY_MS	10000
 #define FEW_KEYS			100
 
 /* Log a message unless it was the last one, and show it in "systemctl status". */
@@ -169,6 +170,7 @@ watch_etcd(Keeper *keeper)
 	int64_t silent_ms = 0; /* since then only the other servers answer; 0 = not so */
 	int64_t room_ms = 0;
 	int64_t keys_ms = 0;
+	int64_t addresses_ms = 0;
 	PrimaryWatch primary = { 0 };
 	bool has_answered = false;
 	bool has_led = false;
@@ -214,6 +216,11 @@ watch_etcd(Keeper *keeper)
 			marker_write(&keeper->marker);
 		if (votes)
 			voters_remove_unlisted(keeper);
+		if (votes && !keeper->is_forming && clock_now_ms() >= addresses_ms)
+		{
+			addresses_follow(keeper);
+			addresses_ms = clock_now_ms() + ADDRESSES_EVERY_MS;
+		}
 		disk_fill_reserve();
 		if (!state.leads)
 			primary.since_ms = 0;

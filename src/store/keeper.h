@@ -16,6 +16,8 @@
  *      admits it again.  Once there is a list of nodes, only the voters in that list join.
  *  (7) A vote is taken only from a node that the list of nodes names as removed or without a
  *      vote, and only if the other voters then have a quorum.
+ *  (8) A member's address is changed only by another member, if there is one, that has reached it
+ *      at the new address, and only if the configurations of both have that address.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_STORE_KEEPER_H
@@ -82,6 +84,7 @@ typedef struct Keeper
 	bool lobby_is_stale;  /* what the lobby reports may have changed */
 	bool has_run_briefly; /* etcd has exited soon after its last start */
 	char said[ERROR_TEXT_MAX];
+	char mismatch[ERROR_TEXT_MAX]; /* what addresses_report() has logged; "" = nothing */
 } Keeper;
 
 /* keeper.c */
@@ -108,6 +111,12 @@ extern bool voters_are_listed(const Keeper *keeper);
 extern bool voters_refresh(Keeper *keeper, int voter);
 extern bool voters_need_this_node(Keeper *keeper);
 extern void voters_remove_unlisted(Keeper *keeper);
+
+/* addresses.c */
+extern void addresses_report(Keeper *keeper);
+extern void addresses_keep_former_name(Keeper *keeper);
+extern bool addresses_include_own_data(const json_t *members);
+extern void addresses_follow(Keeper *keeper);
 
 /* readiness.c */
 extern void readiness_begin(Keeper *keeper);

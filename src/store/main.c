@@ -117,6 +117,8 @@ run(Keeper *keeper)
 		log_format(LOG_LEVEL_LOG, "starting patroni_store %s as \"%s\", one of %d, in \"%s\"",
 				   PATRONI_BGW_VERSION, store->voters[store->self].peer, store->n_voters,
 				   store->data_dir);
+		addresses_report(keeper);
+		addresses_keep_former_name(keeper);
 		ok = admin_open(&keeper->admin, keeper->names) ||
 			 error_set(&error, "%s", keeper->admin.error.message);
 		if (ok)

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "store/keeper.h"
+#include "store/peer_record.h"
 
 /*
  * Read the settings from "path" (NULL: the environment).  Returns the configuration, which the
@@ -108,13 +109,18 @@ reload_members(Keeper *keeper)
 		reload_take_voters(keeper, &fresh);
 		log_format(LOG_LEVEL_LOG, "reloaded the list of etcd members: it has %d entries",
 				   store->n_voters);
+		addresses_report(keeper);
 	}
 	else
 		local_config_free(local);
-	if (!has_same_address || strcmp(fresh.bound.peer, store->bound.peer) != 0 ||
-		strcmp(fresh.data_dir, store->data_dir) != 0 ||
-		(strcmp(fresh.password, store->password) != 0 && !keeper->is_rotating) ||
-		fresh.heartbeat_ms != store->heartbeat_ms || fresh.election_ms != store->election_ms)
+	if (!has_same_address)
+		log_write(LOG_LEVEL_WARNING,
+				  "a changed address of this node needs a restart of patroni_store", NULL,
+				  PEER_RECORD_HINT);
+	else if (strcmp(fresh.bound.peer, store->bound.peer) != 0 ||
+			 strcmp(fresh.data_dir, store->data_dir) != 0 ||
+			 (strcmp(fresh.password, store->password) != 0 && !keeper->is_rotating) ||
+			 fresh.heartbeat_ms != store->heartbeat_ms || fresh.election_ms != store->election_ms)
 		log_write(LOG_LEVEL_WARNING,
 				  "changed settings in section \"raft\" need a restart of patroni_store", NULL,
 				  "Restart it on one node at a time.");

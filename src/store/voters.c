@@ -218,7 +218,7 @@ voters_need_this_node(Keeper *keeper)
 		(void) voters_refresh(keeper, voter);
 	peer = admin->store.voters[admin->store.self].peer;
 	if (voters_are_listed(keeper) && members != NULL && admin_find_member(members, peer) == NULL &&
-		!join_put_data_aside(&error))
+		!addresses_include_own_data(members) && !join_put_data_aside(&error))
 		keeper_say(keeper, LOG_LEVEL_WARNING, NULL, NULL, "%s", error.message);
 	json_decref(members);
 	if (own_store_votes(&admin->store) || disk_has_data())

@@ -19,6 +19,7 @@
 #include "config/hba_members.h"
 #include "config/node_list.h"
 #include "ctl/admit.h"
+#include "ctl/host_name.h"
 #include "ctl/cmd_store.h"
 #include "ctl/node/node_groups.h"
 #include "ctl/node/node_plan.h"
@@ -476,6 +477,33 @@ exclude_old_host(const Nodes *nodes, const char *old)
 						node != NULL ? node : node_plan_find(nodes->list, "nodes", old, &ignored));
 }
 
+/*
+ * Replace a host name that pg_hba.conf would not admit; it remains the member's name.  One that does
+ * not resolve yet is left to "node join".  The change then points to static memory.
+ */
+static void
+choose_address(const Ctl *ctl, NodeChange *change)
+{
+	static char address[NODE_PEER_MAX];
+	static char host[HOST_TEXT_MAX];
+	const char *usable;
+	HostFacts facts;
+	Error ignored;
+	int port;
+
+	if (change->address == NULL || json_object_get(ctl->document, "members") == NULL ||
+		!split_address(change->address, host, sizeof(host), &port, 1) ||
+		!node_host_is_valid(host) ||
+		node_on_host(json_object_get(ctl->document, NODE_LIST_KEY), host) != NULL ||
+		!host_look_up(host, &facts, &ignored) || (usable = host_usable_form(host, &facts)) == host)
+		return;
+	snprintf(address, sizeof(address), strchr(usable, ':') != NULL ? "[%s]%.6s" : "%s%.6s", usable,
+			 strchrnul(change->address, ':'));
+	change->address = address;
+	if (change->name == NULL)
+		change->name = host;
+}
+
 static bool
 change_nodes(Nodes *nodes)
 {
@@ -488,6 +516,7 @@ change_nodes(Nodes *nodes)
 		.is_witness = ctl->flags[OPTION_WITNESS],
 	};
 
+	choose_address(ctl, &change);
 	if (has_all_groups(ctl) && !choose_group(nodes, &change))
 		return false;
 	if (!make_change(nodes, &change) || !wait_for_nodes(nodes))

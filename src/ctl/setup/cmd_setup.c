@@ -15,7 +15,6 @@
 #include <libgen.h>
 #include <limits.h>
 #include <locale.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <pwd.h>
 #include <stdarg.h>
@@ -24,11 +23,11 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysinfo.h>
 #include <sys/timex.h>
 #include <unistd.h>
 
 #include "base/file.h"
-#include "cluster/ascii.h"
 #include "cluster/text.h"
 #include "config/config_internal.h"
 #include "config/node_list.h"
@@ -42,17 +41,22 @@
 #include "ctl/node/node_transfer.h"
 #include "ctl/services.h"
 #include "ctl/setup/setup_directories.h"
+#include "ctl/setup/setup_members.h"
 #include "ctl/setup/setup_memory.h"
 #include "ctl/setup/setup_questions.h"
 #include "ctl/setup/setup_sites.h"
 #include "postgres/drivers.h"
 #include "postgres/postgres_files.h"
+#include "store/disk.h"
+#include "store/peer_record.h"
 
 #define DEFAULT_FILE SERVICES_DIRECTORY "main.yml"
 #define MARKERS		 "/var/lib/patroni_bgw/*.initialized" /* of the units; see marker.c */
 #define NODE_LISTS \
 	"/var/lib/patroni_bgw/*" NODE_LIST_SUFFIX " " SERVICES_DIRECTORY "*" NODE_LIST_SUFFIX
-#define FREE_BYTES (UINT64_C(2) << 30) /* twice the default of max_wal_size */
+#define ETCD_MARKER	  "/var/lib/patroni_bgw/etcd-%s.initialized"
+#define ADVISED_MB	  2048 /* free; twice the default of max_wal_size */
+#define SERVER_MIN_MB 32   /* two WAL segments, and less than a new cluster needs */
 
 typedef struct Setup
 {
@@ -286,6 +290,7 @@ refuse_non_member(const Setup *setup)
 		&error,
 		"To add this host, run \"patroni_ctl node add ADDRESS\" on a node of the cluster; to "
 		"replace a node with it, \"patroni_ctl node replace NODE ADDRESS\".");
+	setup_members_hint_alias(&setup->store, &error);
 	return ctl_report(&error);
 }
 
@@ -399,6 +404,64 @@ port_is_free(int port, const char *remedy)
 		   ctl_refuse("port %d is in use; \"ss -ltnp\" shows the process%s", port, remedy);
 }
 
+/* Report an error and return false, or else a warning. */
+static bool
+refuse_if(bool is_fatal, const Error *error)
+{
+	if (is_fatal)
+		return ctl_report(error);
+	warn("%s. %s", error->message, error->hint);
+	return true;
+}
+
+/* For a directory that is yet to be filled, and need not exist; "" is none. */
+static bool
+has_space(const char *directory, int minimum_mb, int advised_mb)
+{
+	char path[PATH_MAX];
+	struct statvfs disk = { .f_bavail = 0 };
+	long long free_mb;
+	Error error;
+
+	if (directory[0] != '/')
+		return true;
+	snprintf(path, sizeof(path), "%s", directory);
+	for (char *up = path; statvfs(up, &disk) != 0 && strcmp(up, "/") != 0;)
+		up = dirname(up);
+	free_mb = (long long) (disk.f_bavail * disk.f_frsize >> 20);
+	if (free_mb >= advised_mb || disk.f_blocks == 0)
+		return true;
+	error_clear(&error);
+	error_set(&error, "only %lld MB are free for %s", free_mb, directory);
+	error_hint(&error, "Provide at least %d MB.", advised_mb);
+	return refuse_if(free_mb < minimum_mb && !setup_directory_has_contents(directory), &error);
+}
+
+static bool
+has_store_data(const Setup *setup)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/member", setup->store.data_dir);
+	return access(path, F_OK) == 0;
+}
+
+/* etcd keeps the addresses that it had; see store/addresses.c. */
+static bool
+members_match_store(const Setup *setup)
+{
+	json_t *record = peer_record_read(setup->store.data_dir);
+	Error error;
+	bool ok;
+
+	error_clear(&error);
+	ok = json_object_get(setup->document, NODE_LIST_KEY) != NULL ||
+		 peer_record_matches(record, &setup->store, &error) ||
+		 refuse_if(!setup_members_keep_quorum(&setup->store, record), &error);
+	json_decref(record);
+	return ok;
+}
+
 static bool
 store_can_run(const Setup *setup)
 {
@@ -410,6 +473,9 @@ store_can_run(const Setup *setup)
 
 	if (adjtimex(&clock) == TIME_ERROR)
 		warn("the clock is not synchronized: timedatectl set-ntp true");
+	ok &= members_match_store(setup);
+	ok &= !own_store_votes(&setup->store) ||
+		  has_space(setup->store.data_dir, DISK_ROOM_MB, DISK_ROOM_MB);
 	if (service_is_running(setup->services.store))
 		return ok;
 	ok &= port_is_free((int) strtol(strrchr(setup->store.bound.peer, ':') + 1, NULL, 10), "");
@@ -417,33 +483,45 @@ store_can_run(const Setup *setup)
 	return ok;
 }
 
-/*
- * pg_hba.conf admits a host name only if the reverse lookup of the client's address yields that
- * name (the PostgreSQL manual, "The pg_hba.conf File").  Otherwise the member is never cloned.
- */
+/* A witness node may be the only one of its family, so this is no error. */
 static void
-check_member_name(const char *host)
+warn_of_mixed_families(const OwnStore *store)
 {
-	struct addrinfo hints = { .ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM };
-	struct addrinfo *found;
-	char reverse[NI_MAXHOST] = "";
-	bool is_admitted = getaddrinfo(host, NULL, &hints, &found) == 0;
+	int n_ipv6 = 0;
 
-	hints.ai_flags = 0;
-	if (!is_admitted && getaddrinfo(host, NULL, &hints, &found) != 0)
-	{
-		warn("could not resolve the host name of member \"%s\"", host);
-		return;
-	}
-	for (const struct addrinfo *item = found; item != NULL && !is_admitted; item = item->ai_next)
-		is_admitted = getnameinfo(item->ai_addr, item->ai_addrlen, reverse, sizeof(reverse), NULL,
-								  0, 0) == 0 &&
-					  ascii_is_same(reverse, host);
-	freeaddrinfo(found);
-	if (!is_admitted)
-		warn("the address of member \"%s\" resolves back to \"%s\", so pg_hba.conf will not admit "
-			 "it. Use that name or the address in \"members\"",
-			 host, reverse);
+	for (int i = 0; i < store->n_voters; i++)
+		n_ipv6 += strchr(store->voters[i].host, ':') != NULL;
+	if (n_ipv6 > 0 && n_ipv6 < store->n_voters)
+		warn("\"members\" mixes IPv4 and IPv6. Each node needs an address of both kinds, and "
+			 "postgresql.pg_hba must admit both");
+}
+
+/*
+ * A new cluster needs all its nodes.  One that exists may have lost some, and its rules in the DCS
+ * are not known here.
+ */
+static bool
+names_can_work(const Setup *setup)
+{
+	const OwnStore *store = &setup->store;
+	bool is_forming = !setup->is_added && runs_store(setup) && !has_store_data(setup);
+	const json_t *document = setup->settings.document;
+	bool ok = true;
+	Error error;
+
+	error_clear(&error);
+	warn_of_mixed_families(store);
+	if (!setup_members_resolve(store, &error))
+		ok = refuse_if(is_forming, &error);
+	if (setup->is_witness || store->n_voters == 1)
+		return ok;
+	for (int i = 0; i < store->n_voters; i++)
+		if (i != store->self && !setup_member_is_admitted(store->voters[i].host, document, &error))
+			ok &= refuse_if(is_forming, &error);
+	if (store->n_voters > 0 &&
+		!setup_member_is_admitted(setup->settings.connect_host, document, &error))
+		ok &= refuse_if(!setup_directory_has_contents(setup->settings.data_dir), &error);
+	return ok;
 }
 
 static bool
@@ -493,19 +571,31 @@ has_packages(const Settings *settings)
 		   ctl_refuse("Citus is not installed for PostgreSQL %.2s", major);
 }
 
-/* The first node's size has decided the parameters. */
-static void
-check_memory(const Settings *settings)
+/*
+ * The first node's size has decided the parameters.  By default, Linux refuses a mapping that exceeds
+ * memory and swap (its mm/overcommit-accounting.rst).  An existing cluster may use another value.
+ */
+static bool
+has_memory(const Setup *setup)
 {
+	const json_t *buffers =
+		settings_value(&setup->settings, "postgresql", "parameters", "shared_buffers");
 	int64_t memory_mb = setup_memory_of_host_mb();
+	struct sysinfo host;
 	int64_t pages;
+	Error error;
 
-	if (value_to_int(settings_value(settings, "postgresql", "parameters", "shared_buffers"), "8kB",
-					 &pages) &&
-		pages / 128 > memory_mb / 2)
-		warn("shared_buffers is initially %lld MB, and this host has only %lld MB. Set a lower "
-			 "value under postgresql.parameters in its configuration file",
-			 (long long) pages / 128, (long long) memory_mb);
+	if (!value_to_int(buffers, "8kB", &pages) || pages / 128 <= memory_mb / 2)
+		return true;
+	error_clear(&error);
+	error_set(&error, "shared_buffers is initially %lld MB, and this host has only %lld MB",
+			  (long long) pages / 128, (long long) memory_mb);
+	error_hint(&error, "Set a lower value under postgresql.parameters in its configuration file.");
+	return refuse_if(!setup->is_added && !setup_directory_has_contents(setup->settings.data_dir) &&
+						 sysinfo(&host) == 0 &&
+						 (uint64_t) pages / 128 >
+							 ((uint64_t) host.totalram + host.totalswap) * host.mem_unit >> 20,
+					 &error);
 }
 
 /* "" if the WAL is in the data directory. */
@@ -560,21 +650,13 @@ server_can_run(const Setup *setup)
 	const Settings *settings = &setup->settings;
 	char path[SETTINGS_PATH_MAX + 32];
 	bool ok = has_locales(settings);
-	struct statvfs disk = { .f_bavail = 0 };
 
-	for (int i = 0; i < setup->store.n_voters; i++)
-		if (i != setup->store.self)
-			check_member_name(setup->store.voters[i].host);
 	ok &= has_packages(settings);
 	/* an existing cluster may have moved to another repository */
 	ok &= setup->is_added || backup_check_host(settings);
-	check_memory(settings);
-	snprintf(path, sizeof(path), "%s", settings->data_dir);
-	for (char *up = path; statvfs(up, &disk) != 0 && strcmp(up, "/") != 0;)
-		up = dirname(up);
-	if (disk.f_bavail * disk.f_frsize < FREE_BYTES)
-		warn("only %d MB are free for %s", (int) (disk.f_bavail * disk.f_frsize >> 20),
-			 settings->data_dir);
+	ok &= has_memory(setup);
+	ok &= has_space(settings->data_dir, SERVER_MIN_MB, ADVISED_MB);
+	ok &= has_space(wal_directory(setup), SERVER_MIN_MB, ADVISED_MB);
 	if (service_is_running(setup->services.supervisor))
 		return ok;
 	if (setup->ctl->flags[OPTION_EXISTING])
@@ -789,17 +871,26 @@ print_new_files(const Setup *setup)
 			 "superuser can log in from all client networks. See docs/security.md");
 }
 
-static void
-warn_of_markers(void)
+/* For a new file.  This node's marker of etcd, without the data, blocks all nodes (store/join.c). */
+static bool
+markers_allow_cluster(const Setup *setup)
 {
+	char own[PATH_MAX] = "";
 	glob_t found;
+	Error error;
 
-	if (glob(MARKERS, 0, NULL, &found) != 0)
-		return;
+	if (setup->services.store[0] == '\0' || glob(MARKERS, 0, NULL, &found) != 0)
+		return true;
 	globfree(&found);
-	warn("this host has been part of a cluster, which can prevent a new one from being "
-		 "initialized. If that cluster is gone for good, run on every node: "
-		 "rm -f " MARKERS " " NODE_LISTS);
+	if (runs_store(setup))
+		snprintf(own, sizeof(own), ETCD_MARKER, setup->store.voters[setup->store.self].peer);
+	error_clear(&error);
+	error_set(
+		&error,
+		"this host has been part of a cluster, which can prevent a new one from being initialized");
+	error_hint(&error, "If that cluster is gone permanently, run on every node: rm -f " MARKERS
+					   " " NODE_LISTS);
+	return refuse_if(access(own, F_OK) == 0 && !has_store_data(setup), &error);
 }
 
 /* The name of a given option, from "first" on, that describes a new cluster; NULL: there is none. */
@@ -826,7 +917,7 @@ set_up(Setup *setup)
 						  setup->path, option);
 	if (!existing_options_fit(ctl) || !name_files(setup) || (is_new && !create_files(setup)))
 		return false;
-	if (!read_file(setup))
+	if (!read_file(setup) || (is_new && !markers_allow_cluster(setup)))
 	{
 		if (is_new)
 			unlink(setup->path);
@@ -842,12 +933,11 @@ set_up(Setup *setup)
 	setup->is_added |= setup->settings.multisite.is_enabled;
 	if (is_new)
 		print_new_files(setup);
-	if (is_new && setup->services.store[0] != '\0')
-		warn_of_markers();
 	if (runs_store(setup) && setup->store.n_voters % 2 == 0)
 		warn("a DCS of %d nodes tolerates no more failures than one of %d", setup->store.n_voters,
 			 setup->store.n_voters - 1);
 	ok = protect(setup->path, 0600, "postgres") && prepare_certificate(setup);
+	ok &= names_can_work(setup);
 	ok &= !runs_store(setup) || store_can_run(setup);
 	ok &= setup->is_witness || server_can_run(setup);
 	if (!ok || !prepare_directories(setup))

@@ -13,6 +13,8 @@
 #include "cluster/cluster_internal.h"
 #include "cluster/text.h"
 #include "config/node_list.h"
+#include "config/own_store.h"
+#include "ctl/host_name.h"
 #include "ctl/services.h"
 
 #define NAME_LENGTH_MAX 63 /* of application_name, by which a standby is synchronous */
@@ -64,6 +66,29 @@ add_node(json_t *nodes, char *item, int group, Error *error)
 			error_set(error, "out of memory"));
 }
 
+/* Remove from a list of nodes the spaces around "=", and the brackets around whole addresses. */
+void
+setup_nodes_tidy(char *list)
+{
+	char *to = list;
+
+	for (const char *from = list; *from != '\0'; from++)
+	{
+		size_t length = strcspn(from, ", ");
+
+		if (*from == '[' && length > 2 && from[length - 1] == ']' &&
+			(to == list || strchr(", =", to[-1]) != NULL))
+		{
+			memmove(to, from + 1, length - 2);
+			to += length - 2;
+			from += length - 1;
+		}
+		else if (*from != ' ' || (from[strspn(from, " ")] != '=' && (to == list || to[-1] != '=')))
+			*to++ = *from;
+	}
+	*to = '\0';
+}
+
 /*
  * Append an entry of the setting "nodes" for each ADDRESS or NAME=ADDRESS of a list with commas or
  * spaces.  False: see "error".
@@ -76,11 +101,80 @@ setup_nodes_add(json_t *nodes, const char *list, int group, Error *error)
 	char *rest = copy;
 	bool ok = true;
 
+	if (copy == NULL)
+		return error_set(error, "out of memory");
+	setup_nodes_tidy(copy);
 	for (char *item; ok && (item = strsep(&rest, ", ")) != NULL;)
 		ok = item[0] == '\0' || add_node(nodes, item, group, error);
 	free(copy);
 	return ok &&
 		   (json_array_size(nodes) > n_before || error_set(error, "a list of nodes is empty"));
+}
+
+/*
+ * A node finds itself in "members" only by its system's host name or an address.  If this host is
+ * listed by an alias, the others probably are too, so all get their addresses.
+ *
+ * Debian resolves a host's own name to 127.0.1.1, which does not show how the others resolve it.
+ * That name is kept only if all other names work as they are.
+ */
+static void
+choose_hosts(json_t *nodes, HostFacts *facts)
+{
+	const char *remote = NULL;
+	bool has_alias = false;
+	bool has_change = false;
+	json_t *node;
+	size_t i;
+
+	json_array_foreach(nodes, i, node)
+	{
+		const char *host = text_of(node, "host");
+		const char *form = host_usable_form(host, &facts[i]);
+
+		has_change |= form != host;
+		has_alias |= facts[i].is_local && !host_is_address(host) && !host_is_loopback(host) &&
+					 (!own_store_is_this_host(host) || !own_store_is_this_host(form));
+		if (!facts[i].is_local)
+			remote = facts[i].address;
+	}
+	json_array_foreach(nodes, i, node)
+	{
+		const char *host = text_of(node, "host");
+		const char *form = has_alias ? facts[i].address : host_usable_form(host, &facts[i]);
+
+		if (host_is_address(host) || host_is_loopback(host))
+			continue;
+		if (facts[i].is_loopback && (has_alias || has_change) && remote != NULL &&
+			host_source_address(remote, facts[i].address))
+			form = facts[i].address;
+		json_object_set_new(node, "host", json_string(form));
+	}
+}
+
+/* Replace each host name by the form that works; the members keep their names.  False: see "error". */
+bool
+setup_nodes_resolve(json_t *nodes, Error *error)
+{
+	HostFacts *facts = calloc(json_array_size(nodes) + 1, sizeof(HostFacts));
+	bool ok = true;
+
+	if (facts == NULL)
+		return error_set(error, "out of memory");
+	for (size_t i = 0; ok && i < json_array_size(nodes); i++)
+	{
+		const char *host = text_of(json_array_get(nodes, i), "host");
+
+		ok = host_look_up(host, &facts[i], error);
+		for (size_t k = 0; ok && k < i; k++)
+			if (strcmp(facts[k].address, facts[i].address) == 0)
+				ok = error_set(error, "\"%s\" and \"%s\" are the same host, %s",
+							   text_of(json_array_get(nodes, k), "host"), host, facts[i].address);
+	}
+	if (ok)
+		choose_hosts(nodes, facts);
+	free(facts);
+	return ok;
 }
 
 /*

@@ -14,6 +14,8 @@
 #define SETUP_NO_GROUP (-1)
 
 extern bool setup_nodes_add(json_t *nodes, const char *list, int group, Error *error) MUST_CHECK;
+extern void setup_nodes_tidy(char *list);
+extern bool setup_nodes_resolve(json_t *nodes, Error *error) MUST_CHECK;
 extern char *setup_nodes_voters(const json_t *nodes);
 
 #endif /* PATRONI_CTL_SETUP_NODES_H */

@@ -16,9 +16,11 @@
 #include <unistd.h>
 
 #include "cluster/ascii.h"
+#include "cluster/text.h"
 #include "config/backup_settings.h"
 #include "config/own_store.h"
 #include "config/sample.h"
+#include "ctl/host_name.h"
 #include "ctl/services.h"
 #include "ctl/setup/setup_directories.h"
 #include "ctl/setup/setup_memory.h"
@@ -65,9 +67,9 @@ split_list(const char *list)
 	return items;
 }
 
-/* An address, with a prefix length where "is_network", or a host name. */
+/* An address with an optional prefix length, or a host name. */
 static bool
-is_address_or_name(const char *item, bool is_network)
+is_network(const char *item)
 {
 	char host[SETUP_ANSWER_MAX];
 	size_t length = strcspn(item, "/");
@@ -80,13 +82,16 @@ is_address_or_name(const char *item, bool is_network)
 		return item[length] == '\0';
 	if (inet_pton(is_ipv6 ? AF_INET6 : AF_INET, host, &address) != 1)
 		return false;
-	return !is_network || (bits[0] != '\0' && bits[strspn(bits, "0123456789")] == '\0' &&
-						   strtol(bits, NULL, 10) <= (is_ipv6 ? 128 : 32));
+	/* 10.0.0.0 or fd00:: is a network that lacks its length, not a single client */
+	if (item[length] == '\0')
+		return is_ipv6 ? host[length - 1] != ':' : address.s6_addr[3] != 0;
+	return bits[0] != '\0' && bits[strspn(bits, "0123456789")] == '\0' &&
+		   strtol(bits, NULL, 10) <= (is_ipv6 ? 128 : 32);
 }
 
 /* An invalid address in pg_hba.conf would keep PostgreSQL from starting. */
 static bool
-check_items(const char *list, bool are_networks, Error *error)
+check_networks(const char *list, Error *error)
 {
 	json_t *items = split_list(list);
 	const json_t *item;
@@ -95,13 +100,43 @@ check_items(const char *list, bool are_networks, Error *error)
 
 	json_array_foreach(items, i, item)
 	{
-		if (ok && !is_address_or_name(json_string_value(item), are_networks))
-			ok = error_set(error, "\"%s\" is not %s", json_string_value(item),
-						   are_networks ? "a network such as 10.0.0.0/24"
-										: "an IP address or a host name");
+		if (ok && !is_network(json_string_value(item)))
+			ok = error_set(error, "\"%s\" is not a network such as 10.0.0.0/24",
+						   json_string_value(item));
 	}
 	json_decref(items);
 	return ok;
+}
+
+/* Does a list have only IP addresses, without host names or names of members? */
+static bool
+has_only_addresses(const char *list)
+{
+	json_t *items = split_list(list);
+	bool has_only_those = true;
+
+	for (size_t i = 0; i < json_array_size(items); i++)
+		has_only_those &= host_is_address(json_string_value(json_array_get(items, i)));
+	json_decref(items);
+	return has_only_those;
+}
+
+static bool
+can_reach_each_other(const OwnStore *store, Error *error)
+{
+	const char *loopback = NULL;
+	const char *remote = NULL;
+
+	for (int i = 0; i < store->n_voters; i++)
+		if (host_is_loopback(store->voters[i].host))
+			loopback = store->voters[i].host;
+		else if (!own_store_is_this_host(store->voters[i].host))
+			remote = store->voters[i].host;
+	if (loopback == NULL || remote == NULL)
+		return true;
+	error_set(error, "member \"%s\" could not reach this host at \"%s\"", remote, loopback);
+	error_hint(error, "Use one of the addresses that \"hostname -I\" lists.");
+	return false;
 }
 
 /* Would the built-in DCS accept these nodes, and is this host one of them? */
@@ -133,6 +168,7 @@ check_voters(const char *list, Error *error)
 		error_hint(error, "Include this host (\"hostname -I\" lists its addresses), or run setup "
 						  "on one of the members.");
 	}
+	ok = ok && can_reach_each_other(&store, error);
 	config_problems_free(&problems);
 	local_config_free(local);
 	free(environment[0]);
@@ -149,11 +185,12 @@ check_members(const char *answer, Error *error)
 	bool ok = has_only(answer, NAME_CHARACTERS ".:=" SEPARATORS,
 					   "addresses or host names, separated by commas", error);
 
-	if (strchr(answer, '=') == NULL)
-		ok = ok && check_items(answer, false, error) && check_voters(answer, error);
+	if (ok && has_only_addresses(answer))
+		ok = check_voters(answer, error);
 	else
 		ok = ok && setup_nodes_add(nodes, answer, SETUP_NO_GROUP, error) &&
-			 (voters = setup_nodes_voters(nodes)) != NULL && check_voters(voters, error);
+			 setup_nodes_resolve(nodes, error) && (voters = setup_nodes_voters(nodes)) != NULL &&
+			 check_voters(voters, error);
 	free(voters);
 	json_decref(nodes);
 	return ok;
@@ -175,7 +212,7 @@ setup_check_clients(const char *answer, Error *error)
 {
 	return has_only(answer, NAME_CHARACTERS ".:/" SEPARATORS, "networks such as 10.0.0.0/24",
 					error) &&
-		   check_items(answer, true, error);
+		   check_networks(answer, error);
 }
 
 static bool
@@ -206,6 +243,8 @@ take(const Question *question, const char *text, char *answer)
 		return ctl_refuse("the value of %s is longer than %d characters", question->option_name,
 						  SETUP_ANSWER_MAX - 1);
 	snprintf(answer, SETUP_ANSWER_MAX, "%.*s", (int) length, text);
+	if (question->option == OPTION_MEMBERS)
+		setup_nodes_tidy(answer);
 	return question->check(answer, &error) || ctl_report(&error);
 }
 
@@ -262,6 +301,20 @@ ask_repository(const Ctl *ctl, char *answer)
 	return true;
 }
 
+static bool
+are_named_after_hosts(const json_t *nodes)
+{
+	const json_t *node;
+	size_t i;
+
+	json_array_foreach(nodes, i, node)
+	{
+		if (strcmp(text_of(node, "name"), text_of(node, "host")) != 0)
+			return false;
+	}
+	return true;
+}
+
 /* With names or groups, replace the answer about the members with the hosts that vote. */
 static bool
 take_nodes(const Ctl *ctl, SetupAnswers *answers, Error *error)
@@ -270,15 +323,20 @@ take_nodes(const Ctl *ctl, SetupAnswers *answers, Error *error)
 	char *voters;
 	bool ok;
 
-	if (!is_citus && strchr(answers->members, '=') == NULL)
+	if (!is_citus && has_only_addresses(answers->members))
 		return true;
 	answers->nodes = json_array();
 	ok = setup_nodes_add(answers->nodes, answers->members, is_citus ? 0 : SETUP_NO_GROUP, error);
 	for (int i = 0; ok && i < ctl->n_pairs; i++)
 		ok = setup_nodes_add(answers->nodes, ctl->pairs[i], i + 1, error);
-	if (!ok)
+	if (!ok || !setup_nodes_resolve(answers->nodes, error))
 		return false;
 	voters = setup_nodes_voters(answers->nodes);
+	if (!is_citus && are_named_after_hosts(answers->nodes))
+	{
+		json_decref(answers->nodes);
+		answers->nodes = NULL;
+	}
 	ok = voters != NULL &&
 		 snprintf(answers->members, SETUP_ANSWER_MAX, "%s", voters) < SETUP_ANSWER_MAX;
 	free(voters);

@@ -33,6 +33,8 @@
 #include "config/seal.h"
 #include "ctl/agent.h"
 #include "ctl/certificate.h"
+#include "ctl/host_name.h"
+#include "ctl/setup/setup_nodes.h"
 #include "ctl/services.h"
 #include "ctl/setup/setup_questions.h"
 #include "ctl/subnets.h"
@@ -89,19 +91,29 @@ has_text(const json_t *list, const char *text)
 	return false;
 }
 
-/* Append the hosts of an option to "hosts". */
+/* Append the hosts of an option to "hosts", in the form that works.  They need not exist yet. */
 static bool
-read_hosts(const char *option, const char *list, json_t *hosts)
+read_hosts(const Plan *plan, const char *option, const char *list, json_t *hosts)
 {
 	while (*(list += strspn(list, ", ")) != '\0')
 	{
 		int length = (int) strcspn(list, ", ");
-		char host[256];
+		char typed[HOST_TEXT_MAX];
+		const char *host = typed;
+		HostFacts facts;
+		Error error;
 
-		if (snprintf(host, sizeof(host), "%.*s", length, list) >= (int) sizeof(host) ||
-			!node_host_is_valid(host))
+		snprintf(typed, sizeof(typed), "%.*s", length, list);
+		setup_nodes_tidy(typed);
+		if (length >= (int) sizeof(typed) || !node_host_is_valid(typed))
 			return ctl_refuse("\"%.*s\" in %s is not an IP address or a host name", length, list,
 							  option);
+		if (has_text(plan->hosts[0], text_of(node_named(plan->file, "nodes", typed), "host")))
+			host = text_of(node_named(plan->file, "nodes", typed), "host");
+		else if (!host_look_up(typed, &facts, &error))
+			ctl_warn("%s", error.message);
+		else if (!has_text(plan->hosts[0], typed))
+			host = host_usable_form(typed, &facts);
 		if (has_text(hosts, host))
 			return ctl_refuse("%s has \"%s\" twice", option, host);
 		json_array_append_new(hosts, json_string(host));
@@ -127,7 +139,7 @@ plan_witness(Plan *plan)
 {
 	json_t *hosts = json_array();
 	json_t *addresses = json_array();
-	bool ok = read_hosts("--witnesses", plan->ctl->values[OPTION_WITNESSES], hosts);
+	bool ok = read_hosts(plan, "--witnesses", plan->ctl->values[OPTION_WITNESSES], hosts);
 	size_t count = json_array_size(hosts);
 	size_t in_site[2] = { 0, 0 };
 
@@ -155,7 +167,7 @@ plan_witness(Plan *plan)
 static bool
 plan_second_site(Plan *plan)
 {
-	if (!read_hosts("--members", plan->ctl->values[OPTION_MEMBERS], plan->hosts[1]))
+	if (!read_hosts(plan, "--members", plan->ctl->values[OPTION_MEMBERS], plan->hosts[1]))
 		return false;
 	for (size_t i = 0; i < json_array_size(plan->hosts[1]); i++)
 		if (has_text(plan->hosts[0], json_string_value(json_array_get(plan->hosts[1], i))))
@@ -293,10 +305,15 @@ static json_t *
 client_line(const Plan *plan, const char *network, size_t length)
 {
 	CertificateFiles files;
+	char *address = strndup(network, length);
+	json_t *line = NULL;
 
-	return json_sprintf("%s all all %.*s scram-sha-256",
-						certificate_files_of(&files, plan->file) ? "hostssl" : "host", (int) length,
-						network);
+	if (address != NULL)
+		line = json_sprintf("%s all all %s%s scram-sha-256",
+							certificate_files_of(&files, plan->file) ? "hostssl" : "host", address,
+							hba_host_mask(address));
+	free(address);
+	return line;
 }
 
 static void

@@ -1,0 +1,118 @@
+# "setup" makes host names work, or refuses them.  A changed list of members is applied or reported.
+# run as root
+
+use strict;
+use warnings;
+
+use Hosts;
+use PatroniCluster;
+use Test::More;
+
+my $obstacle = Hosts::obstacle();
+
+plan skip_all => "this test needs hosts with systemd: $obstacle" if $obstacle;
+
+my $hosts = Hosts->new;
+my @nodes = (1, 2, 3);
+my $file = '/etc/patroni_bgw/main.yml';
+my $setup = 'patroni_ctl setup --secure --force --scope demo --memory 256MB';
+my $record = '/var/lib/postgresql/patroni_store.2390/member/patroni_peers.json';
+my @usual = map { "10.0.0.$_ db$_.example.com db$_ alias$_" } 1 .. 4;
+
+sub run_on { my (@arguments) = @_; return join ' ', $hosts->try_on(@arguments); }
+sub set_names { my ($host, @lines) = @_; return $hosts->on($host, 'cat > /etc/hosts', input => join "\n", '127.0.0.1 localhost', @lines, ''); }
+
+sub soon
+{
+	my ($what, $pattern, $host, $command) = @_;
+
+	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = run_on($host, "sleep 1; $command")) =~ $pattern }), $what);
+}
+
+# A file outside /etc/patroni_bgw starts nothing.
+sub try_setup { my ($options) = @_; return run_on(1, "rm -f /root/try*; $setup $options /root/try.yml"); }
+
+for my $host (@nodes)
+{
+	$hosts->boot($host);
+	$hosts->on($host, "hostname db$host && sed -i 's/^hosts:.*/hosts: files/' /etc/nsswitch.conf");
+	set_names($host, @usual);
+}
+
+# --- which form of a name is written ---
+
+for my $case (
+	[ 'names that resolve back', 'db1,db2,db3', 'db1 db2 db3', '127.0.1.1 db1', '10.0.0.2 db2', '10.0.0.3 db3' ],
+	[ 'aliases', 'alias1,alias2,db3', '10.0.0.1 10.0.0.2 10.0.0.3', @usual ],
+	[ 'the own name on the loopback interface', 'db1,db2,alias3', '10.0.0.1 db2.example.com 10.0.0.3', '127.0.1.1 db1', @usual[ 1, 2 ] ])
+{
+	my ($what, $members, $expected, @lines) = @$case;
+
+	set_names(1, @lines);
+	like(try_setup("--members $members"), qr/^0 (?!.*admit)/s, "setup accepts $what");
+	is(join(' ', $hosts->on(1, 'cat /root/try.yml') =~ /^  - "(.*)"$/mg), $expected, "and writes $expected");
+}
+set_names(1, @usual[ 0, 1 ], 'fd00::3 db3');
+like(try_setup('--members db1,db2,db3'), qr/^0 .*db3 on fd00::3.*Warning: "members" mixes IPv4 and IPv6/s, 'a name for IPv6 gets its address');
+
+# --- nodes that could not work ---
+
+set_names(1, @usual);
+like(try_setup('--members db1,db2,absent'), qr/^1 .*could not resolve host name "absent"/s, 'an unknown name is refused');
+is($hosts->on(1, 'find /root -name "try*"'), '', 'before a file is written');
+like(try_setup('--members db1,db2,alias2'), qr/^1 .*are the same host/s, 'so are two names of one host');
+like(try_setup('--members 127.0.0.1,db2,db3'), qr/^1 .*could not reach this host/s, 'and a loopback address among other hosts');
+$hosts->on(1, 'mkdir /small && mount -t tmpfs -o size=16M tmpfs /small');
+like(try_setup("--members db1 --$_-dir /small/$_"), qr/^1 .*Error: only 16 MB are free/s, "and a $_ directory without space") for qw(data wal dcs);
+$hosts->on(1, 'install -D /dev/null /var/lib/patroni_bgw/etcd-10.0.0.1:2390.initialized');
+like(run_on(1, "$setup --members 10.0.0.1"), qr/^1 .*Error: this host has been part of a cluster/s, 'and the marker of a former cluster');
+$hosts->on(1, 'rm -r /var/lib/patroni_bgw');
+
+try_setup('--members db1,db2,db3');
+$hosts->edit(1, '/root/try.yml', sub { s/[.]example[.]com//g });
+like(run_on(1, 'patroni_ctl setup /root/try.yml'), qr/^1 .*Error: pg_hba.conf will not admit member "db2"/s, 'a copied file with short names is refused');
+$hosts->edit(1, '/root/try.yml', sub { s{[{]members[}]}{10.0.0.0/24} });
+like(run_on(1, 'patroni_ctl setup /root/try.yml'), qr/^0 (?!.*admit)/s, 'unless another rule admits the members');
+$hosts->edit(1, '/root/try.yml', sub { s/db1/alias1/g });
+my ($advice) = run_on(1, 'patroni_ctl setup /root/try.yml') =~ /^1 .*add "(self_addr: .*?)"/s;
+$hosts->edit(1, '/root/try.yml', sub { s/^(raft:.*)/$1\n  $advice/m });
+like(run_on(1, 'patroni_ctl setup /root/try.yml'), qr/^0 /, 'the hint for an alias in a copied file works');
+
+# --- a cluster with short names ---
+
+$hosts->on(1, "$setup --members db1,db2,db3");
+for my $host (2, 3)
+{
+	$hosts->copy(1, '/etc/patroni_bgw/main.*', $host, '/etc/patroni_bgw');
+	$hosts->on($host, 'patroni_ctl setup --force');
+}
+soon('short names give a healthy cluster', qr/\| db3 +\| db3.example.com .*Health: healthy \(3 of 3/s, 1, 'patroni_ctl list');
+soon("db$_ has recorded etcd's addresses", qr/^0 /, $_, "cat $record") for @nodes;
+
+# --- changed members ---
+
+my $original = $hosts->on(1, "cat $file");
+my $store_log = 'journalctl -o cat -u patroni_store@main';
+
+$hosts->edit(1, $file, sub { s/db([23]).example.com/10.0.0.1$1/g });
+like(run_on(1, 'patroni_ctl setup --force'), qr/^1 .*Error: "members" does not match etcd's data/s, 'setup refuses a list without a quorum');
+unlike(run_on(1, $store_log), qr/does not match/, 'patroni_store has had nothing to report');
+$hosts->on(1, 'systemctl reload patroni_store@main');
+soon('after a reload it reports that list', qr/WARNING: +"members" does not match etcd's data/, 1, $store_log);
+$hosts->on(1, "cat > $file", input => "$original\n");
+
+for my $host (@nodes)
+{
+	$hosts->edit($host, $file, sub { s/db(\d).example.com/10.0.0.$1/g });
+	like(run_on($host, 'patroni_ctl setup --force'), qr/^0 .*Warning: "members" does not match/s, "setup on db$host reports addresses in place of names");
+}
+like(run_on(1, 'patroni_ctl store repair --force'), qr/^1 .*it is the same server as/s, 'a repair removes none of them');
+$hosts->on($_, 'systemctl stop patroni_store@main') for @nodes;
+$hosts->on($_, 'systemctl start patroni_store@main') for @nodes;
+soon('the DCS has a quorum at the new addresses', qr/^0 (?!.*example)/s, 1, 'patroni_ctl store');
+$hosts->on($_, 'systemctl restart patroni_supervisor@main') for @nodes;
+soon('the cluster is healthy', qr/^0 (?!.*example).*Health: healthy \(3 of 3/s, 1, 'patroni_ctl list');
+
+like(run_on(1, 'patroni_ctl node add db4 --force'), qr/^0 .*node export db4 \| ssh db4.example.com /s, '"node add" completes a short name too');
+
+done_testing();
