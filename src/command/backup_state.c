@@ -73,6 +73,7 @@ backup_digest(const BackupFacts *facts)
 {
 	const char *parts[] = { text_of(facts->section, "repository"),
 							text_of(facts->section, "credentials"),
+							text_of(facts->section, "cipher_pass"),
 							text_of(backup_newest(facts), "label"),
 							facts->view->system_identifier };
 
@@ -507,9 +508,10 @@ backup_summary(const BackupFacts *facts)
 			verified_at = number_of(note, "verified_at");
 	}
 	return json_pack(
-		"{s:s, s:o, s:o, s:o, s:O?, s:O?, s:s, s:s, s:o, s:o}", "repository",
-		text_of(facts->section, "repository"), "last_backup_at",
-		time_or_null(number_of(backup_newest(facts), "finished_at")), "next_backup_at",
+		"{s:s, s:b, s:o, s:o, s:o, s:O?, s:O?, s:s, s:s, s:o, s:o}", "repository",
+		text_of(facts->section, "repository"), "encrypted", backup_is_encrypted(facts->section),
+		"last_backup_at", time_or_null(number_of(backup_newest(facts), "finished_at")),
+		"next_backup_at",
 		time_or_null(facts->is_standby_cluster || backup_role(facts) != BACKUP_ROLE_OWNER
 						 ? 0
 						 : next_scheduled(facts)),

@@ -23,6 +23,9 @@
 #define ANY_NAME   LOWER_NAME "ABCDEFGHIJKLMNOPQRSTUVWXYZ_"
 #define S3_FORM	   "s3://BUCKET/PATH?endpoint=HOST[:PORT]&region=REGION"
 
+/* Those for which ctl/backup/repository_put.c can sign a request. */
+static const char *const key_types[] = { "shared", "auto", "web-id", NULL };
+
 /* The section in force, borrowed; NULL if there is none. */
 json_t *
 backup_section(const Settings *settings)
@@ -77,25 +80,29 @@ backup_value_is_plain(const char *text)
 static bool
 parse_s3_parameter(char *pair, json_t *options, Error *error)
 {
-	static const char *const names[] = { "endpoint", "region", "uri_style", "ca_file", NULL };
-	static const char *const targets[] = { "repo1-s3-endpoint", "repo1-s3-region",
-										   "repo1-s3-uri-style", "repo1-storage-ca-file" };
+	static const char *const names[] = { "endpoint", "region",	   "uri_style", "ca_file",
+										 "key_type", "kms_key_id", NULL };
+	static const char *const targets[] = { "repo1-s3-endpoint",	 "repo1-s3-region",
+										   "repo1-s3-uri-style", "repo1-storage-ca-file",
+										   "repo1-s3-key-type",	 "repo1-s3-kms-key-id" };
 	const char *name = strsep(&pair, "=");
 	int index = word_index(names, name);
 
 	if (index < 0)
-		return error_set(error,
-						 "the repository's URL has the unknown parameter \"%s\"; "
-						 "valid ones are endpoint, region, uri_style and ca_file",
-						 name);
+		return error_set(
+			error,
+			"the repository's URL has the unknown parameter \"%s\"; "
+			"valid ones are endpoint, region, uri_style, ca_file, key_type and kms_key_id",
+			name);
 	if (pair == NULL || !backup_value_is_plain(pair) ||
 		(strcmp(name, "endpoint") == 0 && pair[strspn(pair, ANY_NAME ".:[]")] != '\0') ||
 		(strcmp(name, "uri_style") == 0 && strcmp(pair, "path") != 0 &&
 		 strcmp(pair, "host") != 0) ||
+		(strcmp(name, "key_type") == 0 && word_index(key_types, pair) < 0) ||
 		(strcmp(name, "ca_file") == 0 && pair[0] != '/'))
 		return error_set(error,
 						 "invalid \"%s\" in the repository's URL: the form is " S3_FORM
-						 "[&uri_style=path][&ca_file=/FILE]",
+						 "[&uri_style=path][&ca_file=/FILE][&key_type=auto|web-id][&kms_key_id=ID]",
 						 name);
 	json_object_set_new(options, targets[index], json_string(pair));
 	return true;
@@ -143,6 +150,36 @@ backup_repository_options(const char *repository, Error *error)
 		return options;
 	json_decref(options);
 	return NULL;
+}
+
+/* Likewise with the section's further options, but without its secrets. */
+json_t *
+backup_section_options(const json_t *section, Error *error)
+{
+	json_t *options = backup_repository_options(text_of(section, "repository"), error);
+
+	json_object_update_missing(options, json_object_get(section, "options"));
+	return options;
+}
+
+/* Does the section select S3 without a role? */
+bool
+backup_needs_access_key(const json_t *section)
+{
+	Error error;
+	json_t *options = backup_section_options(section, &error);
+	bool needs = options != NULL && text_of(section, "repository")[0] != '/' &&
+				 word_index(key_types, text_of(options, "repo1-s3-key-type")) <= 0;
+
+	json_decref(options);
+	return needs;
+}
+
+/* Does the section have a passphrase? */
+bool
+backup_is_encrypted(const json_t *section)
+{
+	return text_of(section, "cipher_pass")[0] != '\0';
 }
 
 /* The cluster's name in the repository.  Returns "stanza". */
@@ -252,8 +289,15 @@ check_option(const Merge *merge, const char *name, const json_t *value)
 
 	if (name[0] == '\0' || name[strspn(name, LOWER_NAME)] != '\0')
 		problem = "is not the name of an option";
-	else if (strstr(name, "-key") != NULL || strstr(name, "-pass") != NULL ||
-			 strstr(name, "-token") != NULL)
+	else if (strcmp(name, "repo1-s3-key-type") == 0)
+	{
+		if (!json_is_string(value) || word_index(key_types, json_string_value(value)) < 0)
+			problem = "must be shared, auto or web-id";
+	}
+	else if (strcmp(name, "repo1-cipher-pass") == 0)
+		problem = "would put a secret into the DCS: use \"patroni_ctl backup enable --encrypt\"";
+	else if ((strstr(name, "-key") != NULL && strcmp(name, "repo1-s3-kms-key-id") != 0) ||
+			 strstr(name, "-pass") != NULL || strstr(name, "-token") != NULL)
 		problem = "would put a secret into the DCS";
 	else if (!json_is_integer(value) && !json_is_boolean(value) &&
 			 !(json_is_string(value) && backup_value_is_plain(json_string_value(value))))
@@ -267,16 +311,19 @@ check_section(const Merge *merge, const json_t *section)
 {
 	const char *credentials = text_of(section, "credentials");
 	Error error;
-	json_t *options = backup_repository_options(text_of(section, "repository"), &error);
+	json_t *options = backup_section_options(section, &error);
 	bool ok = options != NULL || report(&merge->dynamic_reporter, true, "backup.repository", false,
 										"%s", error.message);
 	const char *name;
 	json_t *value;
 
-	if ((credentials[0] != '\0' || json_object_get(options, "repo1-type") != NULL) &&
+	if ((credentials[0] != '\0' || backup_needs_access_key(section)) &&
 		!secret_is_sealed(credentials))
 		ok = report(&merge->dynamic_reporter, true, "backup.credentials", false,
 					"the keys for S3 must be set with \"patroni_ctl backup enable\"");
+	if (backup_is_encrypted(section) && !secret_is_sealed(text_of(section, "cipher_pass")))
+		ok = report(&merge->dynamic_reporter, true, "backup.cipher_pass", false,
+					"the passphrase must be set with \"patroni_ctl backup enable\"");
 	json_object_foreach(json_object_get(section, "options"), name, value)
 	{
 		ok = check_option(merge, name, value) && ok;

@@ -19,6 +19,7 @@
 #include "base/file.h"
 #include "config/setting_units.h"
 #include "ctl/admit.h"
+#include "ctl/backup/backup.h"
 #include "ctl/schedule.h"
 #include "postgres/program.h"
 
@@ -380,6 +381,11 @@ apply_change(Ctl *ctl, CtlCluster *cluster, const json_t *config, const char *be
 	{
 		free(text);
 		return CTL_EXIT_OK;
+	}
+	if (!backup_try_edit(ctl, cluster->groups[0].config, config))
+	{
+		free(text);
+		return CTL_EXIT_ERROR;
 	}
 	outcome = store_write(cluster->store, DCS_PUT, "config", text,
 						  cluster->groups[0].view.config_seen, &error);

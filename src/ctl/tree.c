@@ -358,6 +358,9 @@ static const CtlOption backup_options[] = {
 	  "With enable: apply the retention to backups found in the repository", NULL, false },
 	{ OPTION_TAKE_OVER, "--take-over", NULL,
 	  "With enable: take the repository from the cluster that owns it", NULL, false },
+	{ OPTION_ENCRYPT, "--encrypt", NULL, "With enable: encrypt a new repository (default for S3)",
+	  NULL, false },
+	{ OPTION_NO_ENCRYPT, "--no-encrypt", NULL, "With enable: do not encrypt it", NULL, false },
 	{ OPTION_FULL, "--full", NULL, "With now: take a full backup", NULL, false },
 	{ OPTION_NO_WAIT, "--no-wait", NULL, "With now: do not wait for the backup", NULL, false },
 	{ OPTION_DIRECTORY, "--directory", "TEXT", "With verify: where to create the scratch directory",
@@ -390,6 +393,8 @@ static const CtlOption setup_options[] = {
 	  "Take backups into this shared directory or s3:// URL", NULL, false },
 	{ OPTION_RETENTION, "--retention", "TIME", "How far back a restore remains possible (14d)",
 	  NULL, false },
+	{ OPTION_ENCRYPT, "--encrypt", NULL, "Encrypt the backups (default for S3)", NULL, false },
+	{ OPTION_NO_ENCRYPT, "--no-encrypt", NULL, "Do not encrypt them", NULL, false },
 	{ OPTION_CITUS, "--citus", "TEXT",
 	  "Create a Citus cluster with this database; --members is the coordinator", NULL, false },
 	{ OPTION_WORKER, "--worker", "TEXT",
@@ -491,8 +496,9 @@ const CtlCommand ctl_commands[] = {
 	  "Set up, list, take or verify backups with pgBackRest.\nThe form enable turns on WAL "
 	  "archiving "
 	  "and scheduled backups. An S3 repository is s3://BUCKET/PATH?endpoint=HOST&region=REGION. "
-	  "The form verify restores the newest backup on this node and checks it.",
-	  "[list|enable|now|verify]", 0, 1, false, true, backup_options, command_backup },
+	  "The form verify restores the newest backup on this node and checks it. "
+	  "The form key prints the passphrase of an encrypted repository.",
+	  "[list|enable|now|verify|key]", 0, 1, false, true, backup_options, command_backup },
 	{ "check",
 	  "Show the cluster's health and check that a failover would work.\nRun it on a member, with "
 	  "that member's configuration file. It changes nothing, and exits with 1 if it finds a "
@@ -527,8 +533,8 @@ const CtlCommand ctl_commands[] = {
 	  "The user is that of -U, else postgresql.authentication.superuser of the configuration "
 	  "file, else as for psql.",
 	  CLUSTER, 0, 1, true, true, explain_options, command_explain },
-	{ "failover", "Promote a standby.\nWhat the replica has not received is lost.", CLUSTER, 0,
-	  1, true, false, failover_options, command_failover },
+	{ "failover", "Promote a standby.\nWhat the replica has not received is lost.", CLUSTER, 0, 1,
+	  true, false, failover_options, command_failover },
 	{ "flush", "Discard scheduled events", "CLUSTER_NAME [MEMBER_NAMES]... {restart|switchover}", 2,
 	  -1, true, false, flush_options, command_flush },
 	{ "forget",

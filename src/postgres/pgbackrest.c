@@ -49,7 +49,7 @@ print_keys(FILE *out, const Settings *settings, Error *error)
 	char *keys;
 	size_t length;
 
-	if (backup_repository(settings)[0] == '/')
+	if (!backup_needs_access_key(backup_section(settings)))
 		return true;
 	keys = secret_unseal(settings->document, sealed, error);
 	if (keys == NULL)
@@ -61,12 +61,25 @@ print_keys(FILE *out, const Settings *settings, Error *error)
 	return true;
 }
 
+static bool
+print_passphrase(FILE *out, const Settings *settings, Error *error)
+{
+	char *passphrase =
+		secret_unseal(settings->document, text_of(backup_section(settings), "cipher_pass"), error);
+
+	if (passphrase == NULL)
+		return error_wrap(error, "could not read backup.cipher_pass");
+	fprintf(out, "repo1-cipher-pass=%s\n", passphrase);
+	secret_free(passphrase);
+	return true;
+}
+
 /* Retention is by time: by count, the full backup after a restore could expire the one it came from. */
 static bool
 print_configuration(FILE *out, const Settings *settings, Error *error)
 {
 	const json_t *section = backup_section(settings);
-	json_t *options = backup_repository_options(backup_repository(settings), error);
+	json_t *options = backup_section_options(section, error);
 	json_int_t days = backup_retention_days(section);
 	char stanza[BACKUP_STANZA_MAX];
 	char directory[PATH_MAX];
@@ -76,7 +89,8 @@ print_configuration(FILE *out, const Settings *settings, Error *error)
 	if (options == NULL)
 		return false;
 	backup_path(settings, "", directory);
-	json_object_update_missing(options, json_object_get(section, "options"));
+	if (backup_is_encrypted(section))
+		json_object_set_new(options, "repo1-cipher-type", json_string("aes-256-cbc"));
 	json_object_update_missing_new(
 		options,
 		json_pack("{s:s, s:I, s:b, s:s, s:b, s:s, s:s, s:s, s:s}", "repo1-retention-full-type",
@@ -98,7 +112,8 @@ print_configuration(FILE *out, const Settings *settings, Error *error)
 			fprintf(out, "%s=%s\n", name, json_string_value(value));
 	}
 	json_decref(options);
-	return print_keys(out, settings, error);
+	return print_keys(out, settings, error) &&
+		   (!backup_is_encrypted(section) || print_passphrase(out, settings, error));
 }
 
 /* Its parent may be /tmp. */
@@ -330,7 +345,14 @@ parse_info(const char *text, Error *error)
 	const char *message = text_of(status, "message");
 	json_t *result = NULL;
 
-	if (info == NULL)
+	/* that message quotes the undecrypted file, and so is not valid JSON */
+	if (strstr(text, "\"message\":\"[CryptoError]") != NULL ||
+		strstr(text, "\"message\":\"[FormatError] unable to load info") != NULL)
+	{
+		error_set(error, "could not decrypt the repository, or its list of backups is damaged");
+		error_hint(error, "To give its passphrase, run: patroni_ctl backup enable");
+	}
+	else if (info == NULL)
 		error_set(error, "could not parse the output of \"pgbackrest info\"");
 	else if (number_of(status, "code") == STATUS_OTHER)
 		error_set(error, "could not read the repository: %.*s", (int) strcspn(message, "\n"),

@@ -35,6 +35,17 @@
 #define PAUSE_MS	  500	/* for its last write to arrive here */
 #define LOOK_EVERY_MS 200
 
+/* A process of the agent.  Work that takes hours must not delay the rest, so there are several. */
+typedef struct Job
+{
+	pid_t pid; /* also of its process group; 0 = none */
+	int output_fd;
+	const char *form; /* of "patroni_ctl backup" */
+	bool is_killed;
+	int64_t start_at_ms; /* at the earliest */
+	int64_t ended_ms;	 /* 0 = it has not run */
+} Job;
+
 static struct
 {
 	json_t *state; /* owned; the key */
@@ -42,12 +53,9 @@ static struct
 	bool is_configured;
 	int64_t configure_at_ms;
 
-	pid_t pid; /* of the agent and its process group; 0 = none */
-	int output_fd;
-	bool takes_backup;
-	bool is_killed;
 	int64_t look_at_ms;
-	int64_t ended_ms; /* 0 = it has not run */
+	Job backup; /* also checks the repository */
+	Job trial;
 
 	int64_t stalled_ms; /* since then it could stream, but does not; 0 = not so */
 } driver;
@@ -143,11 +151,11 @@ control_archive_access(const Supervisor *supervisor, const ClusterView *view)
 static void
 agent_exited(void *context, pid_t pid, int wait_status)
 {
+	Job *job = context;
 	char output[4 * ERROR_TEXT_MAX] = "";
-	bool has_failed = wait_status != 0 && !driver.is_killed;
-	char *rest = pread(driver.output_fd, output, sizeof(output) - 1, 0) > 0 ? output : NULL;
+	bool has_failed = wait_status != 0 && !job->is_killed;
+	char *rest = pread(job->output_fd, output, sizeof(output) - 1, 0) > 0 ? output : NULL;
 
-	(void) context;
 	(void) kill(-pid, SIGKILL);
 	for (const char *line; (line = strsep(&rest, "\n")) != NULL;)
 	{
@@ -160,14 +168,14 @@ agent_exited(void *context, pid_t pid, int wait_status)
 	process_status_text(wait_status, output, sizeof(output));
 	if (has_failed)
 		log_format(LOG_LEVEL_WARNING, "the backup process %s", output);
-	close(driver.output_fd);
-	driver.pid = 0;
-	driver.ended_ms = clock_now_ms();
-	driver.look_at_ms = driver.ended_ms + (has_failed ? RETRY_MS : PAUSE_MS);
+	close(job->output_fd);
+	job->pid = 0;
+	job->ended_ms = clock_now_ms();
+	job->start_at_ms = job->ended_ms + (has_failed ? RETRY_MS : PAUSE_MS);
 }
 
 static void
-start_agent(Supervisor *supervisor, bool takes_backup)
+start_agent(Supervisor *supervisor, Job *job, const char *form)
 {
 	int fd = memfd_create("backup", MFD_CLOEXEC);
 	pid_t pid = fd >= 0 ? process_fork() : -1;
@@ -176,16 +184,15 @@ start_agent(Supervisor *supervisor, bool takes_backup)
 	{
 		if (setpgid(0, 0) != 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0)
 			_exit(127);
-		sql_commands_execute(
-			supervisor, json_pack("[s, s]", "backup", takes_backup ? "__take" : "__check"), fd);
+		sql_commands_execute(supervisor, json_pack("[s, s]", "backup", form), fd);
 	}
-	driver.look_at_ms = clock_now_ms() + RETRY_MS;
-	if (pid > 0 && process_watch(supervisor->processes, pid, agent_exited, NULL))
+	job->start_at_ms = clock_now_ms() + RETRY_MS;
+	if (pid > 0 && process_watch(supervisor->processes, pid, agent_exited, job))
 	{
-		driver.pid = pid;
-		driver.output_fd = fd;
-		driver.takes_backup = takes_backup;
-		driver.is_killed = false;
+		job->pid = pid;
+		job->output_fd = fd;
+		job->form = form;
+		job->is_killed = false;
 		return;
 	}
 	log_format(LOG_LEVEL_WARNING, "could not start the backup process: %s",
@@ -196,19 +203,55 @@ start_agent(Supervisor *supervisor, bool takes_backup)
 		close(fd);
 }
 
+static bool
+is_idle(const Job *job)
+{
+	return job->pid == 0 && clock_now_ms() >= job->start_at_ms;
+}
+
+static bool
+is_running(const Job *job, const char *form)
+{
+	return job->pid != 0 && !job->is_killed && strcmp(job->form, form) == 0;
+}
+
+static void
+cancel(Job *job)
+{
+	job->is_killed = true;
+	(void) kill(job->pid, SIGKILL);
+}
+
 /* Invariant (2).  A fence that closes for a moment does not cost hours of copying. */
 static void
-watch_agent(const Supervisor *supervisor, const ClusterView *view)
+watch_backup(const Supervisor *supervisor, const ClusterView *view)
 {
-	if (!driver.takes_backup || driver.is_killed ||
+	if (!is_running(&driver.backup, "__take") ||
 		(task_running(supervisor->tasks) != HA_TASK_STOP &&
 		 postmaster_pid(supervisor->postmaster) != 0 &&
 		 (!view->has_leader || cluster_is_leader(view, host_settings(supervisor->host)->name))))
 		return;
 	log_write(LOG_LEVEL_LOG, "canceling the backup: this member is no longer the running primary",
 			  "The next primary takes it.", NULL);
-	driver.is_killed = true;
-	(void) kill(driver.pid, SIGKILL);
+	cancel(&driver.backup);
+}
+
+static void
+start_backup_or_check(Supervisor *supervisor, const BackupFacts *facts)
+{
+	const Settings *settings = host_settings(supervisor->host);
+	bool takes_backup = backup_due(facts) != NULL && participants_accepts_writes(supervisor);
+	int64_t ended_ms = driver.backup.ended_ms;
+
+	if (!takes_backup &&
+		!backup_check_is_due(facts, settings->name,
+							 ended_ms == 0 ? INT64_MAX : clock_now_ms() - ended_ms))
+		return;
+	/* somebody may have removed or edited the file */
+	backup_driver_configure();
+	if (backup_is_enabled(settings))
+		write_configuration(settings);
+	start_agent(supervisor, &driver.backup, takes_backup ? "__take" : "__check");
 }
 
 /* Called after each event.  Never blocks. */
@@ -218,7 +261,6 @@ backup_driver_turn(Supervisor *supervisor)
 	const Settings *settings = host_settings(supervisor->host);
 	const ClusterView *view = host_view(supervisor->host);
 	BackupFacts facts;
-	bool takes_backup;
 
 	if (backup_is_enabled(settings))
 		write_configuration(settings);
@@ -226,23 +268,16 @@ backup_driver_turn(Supervisor *supervisor)
 		return;
 	if (backup_is_enabled(settings))
 		control_archive_access(supervisor, view);
-	if (driver.pid != 0)
-		watch_agent(supervisor, view);
-	if (driver.pid != 0 || clock_now_ms() < driver.look_at_ms || supervisor->stop != STOP_NOT ||
+	watch_backup(supervisor, view);
+	if (clock_now_ms() < driver.look_at_ms || supervisor->stop != STOP_NOT ||
 		!host_store_is_reachable(supervisor->host))
 		return;
 	driver.look_at_ms = clock_now_ms() + LOOK_EVERY_MS;
 	facts = gather_facts(supervisor);
-	takes_backup = backup_due(&facts) != NULL && participants_accepts_writes(supervisor);
-	if (!takes_backup && !backup_trial_awaits(facts.state, settings->name) &&
-		!backup_check_is_due(&facts, settings->name,
-							 driver.ended_ms == 0 ? INT64_MAX : clock_now_ms() - driver.ended_ms))
-		return;
-	/* somebody may have removed or edited the file */
-	backup_driver_configure();
-	if (backup_is_enabled(settings))
-		write_configuration(settings);
-	start_agent(supervisor, takes_backup);
+	if (is_idle(&driver.trial) && backup_trial_awaits(facts.state, settings->name))
+		start_agent(supervisor, &driver.trial, "__trial");
+	if (is_idle(&driver.backup))
+		start_backup_or_check(supervisor, &facts);
 }
 
 /* See backup_summary(). */

@@ -205,6 +205,14 @@ invalid_sections_are_refused(void **state)
 	assert_false(is_valid("s3://id:secret@b/p?endpoint=h&region=r", sealed));
 	assert_false(is_valid("s3://b/p?endpoint=http://h&region=r", sealed));
 	assert_false(is_valid("s3://b/p?region=r", sealed));
+	assert_false(is_valid("/r", ", \"cipher_pass\": \"clear\""));
+	assert_true(is_valid("s3://b/p?endpoint=h&region=r&key_type=auto&kms_key_id=alias/k", ""));
+	assert_false(is_valid("s3://b/p?endpoint=h&region=r&key_type=shared", ""));
+	assert_false(is_valid("s3://b/p?endpoint=h&region=r&key_type=other", sealed));
+	assert_true(is_valid("s3://b/p?endpoint=h&region=r",
+						 ", \"options\": {\"repo1-s3-key-type\": \"web-id\"}"));
+	assert_false(is_valid("/r", ", \"options\": {\"repo1-s3-key-type\": 1}"));
+	assert_false(is_valid("/r", ", \"options\": {\"repo1-s3-key-secret\": \"x\"}"));
 }
 
 int

@@ -24,6 +24,9 @@ typedef struct BackupSession
 	BackupFacts facts;	 /* all are replaced by backup_wait() and backup_patch() */
 } BackupSession;
 
+/* Something to do with a section that is not in force.  False: see "error". */
+typedef bool (*BackupProbe)(const Settings *settings, void *context, Error *error);
+
 /* backup_session.c */
 extern bool backup_open(Ctl *ctl, BackupSession *session);
 extern void backup_close(BackupSession *session);
@@ -31,22 +34,39 @@ extern void backup_wait(BackupSession *session, int timeout_ms);
 extern bool backup_patch(BackupSession *session, json_t *patch);
 extern int64_t backup_request(BackupSession *session, bool is_full);
 extern bool backup_request_full(BackupSession *session);
+extern const char *backup_older_member(const ClusterView *view);
 extern bool backup_report(const json_t *problem, const char *action, const char *member);
 
 /* backup_node.c */
 extern bool backup_load_settings(const Ctl *ctl, const json_t *dynamic, Settings *settings);
 extern json_t *backup_section_create(const json_t *local_document, const char *repository,
 									 bool may_ask);
+extern bool backup_section_set_repository(json_t *section, const json_t *local_document,
+										  const char *repository, bool may_ask);
 extern void backup_section_save(const Ctl *ctl, const json_t *section);
 extern bool backup_section_update(const Ctl *ctl, const json_t *section, Error *error) MUST_CHECK;
 extern bool backup_section_set_retention(json_t *section, const char *retention);
 extern bool backup_check_host(const Settings *settings);
-extern bool backup_try_section(const BackupSession *session, const json_t *section,
-							   json_t *contents, Error *error) MUST_CHECK;
+extern bool backup_probe(const Ctl *ctl, const json_t *section, BackupProbe probe, void *context,
+						 Error *error) MUST_CHECK;
+
+/* backup_cipher.c */
+extern bool backup_cipher_for_setup(const Ctl *ctl, const json_t *local_document, json_t *section);
+extern bool backup_cipher_for_reading(const Ctl *ctl, const json_t *in_force, json_t *section);
+extern bool backup_cipher_for_enable(BackupSession *session, json_t *section);
+extern void backup_cipher_explain(const json_t *section, const char *config_path);
+extern bool backup_print_passphrase(BackupSession *session);
+
+/* backup_trial.c */
+extern bool backup_options_check(const Settings *settings, void *unused, Error *error) MUST_CHECK;
+extern bool backup_stanza_check(const Settings *settings, void *unused, Error *error) MUST_CHECK;
+extern bool backup_try_on_members(BackupSession *session, const json_t *section, json_t *restarts);
+extern bool backup_try_edit(Ctl *ctl, const json_t *old_config, const json_t *new_config);
 
 /* backup_agent.c, backup_enable.c, backup_verify.c, cmd_backup.c */
 extern bool backup_agent_check(BackupSession *session);
 extern bool backup_agent_take(BackupSession *session);
+extern bool backup_agent_trial(BackupSession *session);
 extern bool backup_enable(BackupSession *session);
 extern bool backup_verify(BackupSession *session);
 extern bool backup_follow(BackupSession *session, int64_t request);

@@ -62,19 +62,45 @@ inspect_server(const BackupAgent *agent, bool *is_off, Error *error)
 	return ok;
 }
 
+/* An edit is not refused for an outage of the repository, during which options may have to change. */
+static bool
+try_section(const BackupAgent *agent, const json_t *trial, json_t *answer, Error *error)
+{
+	const Ctl *ctl = agent->session->ctl;
+	const json_t *section = json_object_get(trial, "section");
+	bool is_edit = json_is_true(json_object_get(trial, "is_edit"));
+	bool is_off = false;
+	Error outage;
+
+	if (!backup_probe(ctl, section, backup_options_check, NULL, error))
+		return false;
+	if (!backup_probe(ctl, section, backup_stanza_check, NULL, error))
+	{
+		if (!is_edit ||
+			backup_probe(ctl, agent->session->facts.section, backup_stanza_check, NULL, &outage))
+			return false;
+		error_wrap(&outage, "the repository is also unusable without the change");
+		json_object_set_new(answer, "warning", cluster_json_text(outage.message));
+	}
+	if (!is_edit && !inspect_server(agent, &is_off, error))
+		return false;
+	json_object_set_new(answer, "needs_restart", json_boolean(is_off));
+	return true;
+}
+
 static bool
 answer_trial(BackupAgent *agent)
 {
 	const json_t *trial = json_object_get(agent->session->state, "trial");
-	bool is_off = false;
+	json_t *answer;
 	Error error;
-	bool ok = backup_try_section(agent->session, json_object_get(trial, "section"), NULL, &error) &&
-			  inspect_server(agent, &is_off, &error);
-	json_t *answer =
-		json_pack("{s:O, s:b}", "id", json_object_get(trial, "id"), "needs_restart", is_off);
 
-	return backup_patch(agent->session, json_pack("{s:{s:o}}", "answers", agent->settings.name,
-												  with_error(answer, ok ? NULL : &error)));
+	if (!backup_trial_awaits(agent->session->state, agent->settings.name))
+		return true;
+	answer = json_pack("{s:O, s:s}", "id", json_object_get(trial, "id"), "warning", "");
+	with_error(answer, try_section(agent, trial, answer, &error) ? NULL : &error);
+	return backup_patch(agent->session,
+						json_pack("{s:{s:o}}", "answers", agent->settings.name, answer));
 }
 
 static bool
@@ -396,7 +422,9 @@ run_agent(BackupSession *session, bool (*work)(BackupAgent *agent))
 
 	if (!backup_load_settings(session->ctl, session->config, &agent.settings))
 		return false;
-	if (backup_trial_awaits(session->state, agent.settings.name))
+	/* a supervisor of version 1.3 starts no separate process for a trial */
+	if (work == answer_trial || (backup_older_member(session->facts.view) != NULL &&
+								 backup_trial_awaits(session->state, agent.settings.name)))
 		ok = answer_trial(&agent);
 	else if (backup_is_enabled(&agent.settings))
 		ok = work(&agent);
@@ -407,16 +435,23 @@ run_agent(BackupSession *session, bool (*work)(BackupAgent *agent))
 	return ok;
 }
 
-/* Answer a trial, or else check this member's access to the repository. */
+/* Check this member's access to the repository. */
 bool
 backup_agent_check(BackupSession *session)
 {
 	return run_agent(session, check_repository);
 }
 
-/* Answer a trial, or else take the backup that is due. */
+/* Take the backup that is due. */
 bool
 backup_agent_take(BackupSession *session)
 {
 	return run_agent(session, take_backup);
+}
+
+/* Answer a trial (backup_trial.c). */
+bool
+backup_agent_trial(BackupSession *session)
+{
+	return run_agent(session, answer_trial);
 }

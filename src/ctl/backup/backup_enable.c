@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
-#include "ctl/rotate/sealing_key.h"
+#include "postgres/repository_owner.h"
 
 #define MEMBER_TIMEOUT_MS 120000
 
@@ -47,20 +47,15 @@ wanted_section(const BackupSession *session)
 
 	if (ctl->values[OPTION_REPOSITORY] == NULL)
 		return section;
-	json_object_del(section, "credentials");
-	if (json_object_update_new(section,
-							   backup_section_create(ctl->document, ctl->values[OPTION_REPOSITORY],
-													 !ctl->flags[OPTION_FORCE])) == 0)
+	if (backup_section_set_repository(section, ctl->document, ctl->values[OPTION_REPOSITORY],
+									  !ctl->flags[OPTION_FORCE]))
 		return section;
 	json_decref(section);
 	return NULL;
 }
 
-/* Wait until "is_late" holds for no member.  "context" is passed to it. */
 static bool
-wait_for_members(BackupSession *session,
-				 bool (*is_late)(const BackupSession *, const Member *, const json_t *),
-				 const json_t *context, const char *complaint)
+wait_for_pending_restarts(BackupSession *session, const json_t *restarts)
 {
 	int64_t deadline_ms = clock_now_ms() + MEMBER_TIMEOUT_MS;
 
@@ -69,52 +64,16 @@ wait_for_members(BackupSession *session,
 		const ClusterView *view = session->facts.view;
 		int i = 0;
 
-		while (i < view->n_members && !is_late(session, &view->members[i], context))
+		while (i < view->n_members && (view->members[i].has_pending_restart ||
+									   json_object_get(restarts, view->members[i].name) == NULL))
 			i++;
 		if (i == view->n_members)
 			return true;
 		if (clock_now_ms() >= deadline_ms)
-			return ctl_refuse("member \"%s\" %s", view->members[i].name, complaint);
+			return ctl_refuse("member \"%s\" keeps archive_mode off: remove it from its "
+							  "configuration file and postgresql.auto.conf",
+							  view->members[i].name);
 	}
-}
-
-static bool
-lacks_answer(const BackupSession *session, const Member *member, const json_t *trial)
-{
-	const json_t *answer =
-		json_object_get(json_object_get(session->state, "answers"), member->name);
-
-	return number_of(answer, "id") != number_of(trial, "id");
-}
-
-static bool
-lacks_pending_restart(const BackupSession *session, const Member *member, const json_t *restarts)
-{
-	(void) session;
-	return json_object_get(restarts, member->name) != NULL && !member->has_pending_restart;
-}
-
-/* Adds the members whose archive_mode is off to the object "restarts". */
-static bool
-try_on_members(BackupSession *session, const json_t *section, json_t *restarts)
-{
-	json_t *trial = json_pack("{s:I, s:O}", "id", (json_int_t) clock_wall_ms(), "section", section);
-	bool ok = backup_patch(session, json_pack("{s:n, s:n}", "trial", "answers")) &&
-			  backup_patch(session, json_pack("{s:O}", "trial", trial)) &&
-			  wait_for_members(session, lacks_answer, trial,
-							   "has not checked the repository; see its log");
-	const char *name;
-	json_t *answer;
-
-	json_object_foreach(json_object_get(session->state, "answers"), name, answer)
-	{
-		if (text_of(answer, "message")[0] != '\0')
-			ok = backup_report(answer, "use the repository", name);
-		if (json_is_true(json_object_get(answer, "needs_restart")))
-			json_object_set_new(restarts, name, json_true());
-	}
-	json_decref(trial);
-	return backup_patch(session, json_pack("{s:n, s:n}", "trial", "answers")) && ok;
 }
 
 static bool
@@ -167,7 +126,7 @@ restart_members(BackupSession *session)
 	return ok;
 }
 
-/* Wait for what an interrupted run has begun: a member that is busy with it cannot answer a trial. */
+/* Wait for what an interrupted run has begun. */
 static bool
 finish_earlier_run(BackupSession *session)
 {
@@ -198,10 +157,8 @@ begin_backups(BackupSession *session, const json_t *restarts)
 	if (!session->facts.is_standby_cluster && (request = backup_request(session, false)) == 0)
 		return false;
 	if (json_object_size(restarts) > 0 &&
-		(!wait_for_members(session, lacks_pending_restart, restarts,
-						   "keeps archive_mode off: remove it from its configuration file and "
-						   "postgresql.auto.conf") ||
-		 !restart_members(session) || !backup_patch(session, json_pack("{s:n}", "failure"))))
+		(!wait_for_pending_restarts(session, restarts) || !restart_members(session) ||
+		 !backup_patch(session, json_pack("{s:n}", "failure"))))
 		return false;
 	if (request == 0)
 		return puts("Success: this standby cluster takes backups once it is promoted") >= 0;
@@ -264,14 +221,27 @@ check_found(const Ctl *ctl, const BackupFacts *facts, const json_t *found, const
 		return ctl->flags[OPTION_FORCE] || ctl_confirm("Continue?") ||
 			   ctl_refuse("nothing was changed");
 	}
-	for (int i = 0; i < facts->view->n_members; i++)
-		if (strverscmp(facts->view->members[i].product_version, "1.4") < 0)
-			return ctl_refuse("member \"%s\" would expire them: upgrade it to patroni_bgw 1.4, or "
-							  "add --expire-existing",
-							  facts->view->members[i].name);
+	if (backup_older_member(facts->view) != NULL)
+		return ctl_refuse("member \"%s\" would expire them: upgrade it to patroni_bgw 1.4, or "
+						  "add --expire-existing",
+						  backup_older_member(facts->view));
 	puts("They are kept, and so are all later ones, until you repeat this command with "
 		 "--expire-existing.");
 	return true;
+}
+
+/* BackupProbe: create the stanza unless it exists.  The object receives "info" and any "owner". */
+static bool
+open_stanza(const Settings *settings, void *contents, Error *error)
+{
+	static const char *const create[] = { "--no-online", "--io-timeout=10", "stanza-create", NULL };
+	json_t *owner = NULL;
+	bool ok = pgbackrest_run(settings, create, NULL, error) &&
+			  json_object_set_new(contents, "info", pgbackrest_info(settings, error)) == 0 &&
+			  repository_owner_read(settings, &owner, error);
+
+	json_object_set_new(contents, "owner", owner);
+	return ok;
 }
 
 /* Create the stanza, or review what it contains.  What the operator allows is added to "patch". */
@@ -282,7 +252,7 @@ review_repository(const BackupSession *session, const json_t *section, json_t *p
 	BackupFacts facts = session->facts;
 	json_t *contents = json_pack("{}");
 	Error error;
-	bool ok = backup_try_section(session, section, contents, &error) || ctl_report(&error);
+	bool ok = backup_probe(ctl, section, open_stanza, contents, &error) || ctl_report(&error);
 	const json_t *owner = json_object_get(contents, "owner");
 	const json_t *info = json_object_get(contents, "info");
 
@@ -313,10 +283,9 @@ enable_section(BackupSession *session, json_t *section, json_t *restarts, json_t
 	if (!finish_earlier_run(session) || !cluster_is_ready(session))
 		return false;
 	puts("Checking the repository on all members.");
-	if (!review_repository(session, section, consent))
-		return false;
-	sealing_key_protect(session->ctl, section);
-	if (!try_on_members(session, section, restarts))
+	if (!backup_cipher_for_enable(session, section) ||
+		!review_repository(session, section, consent) ||
+		!backup_try_on_members(session, section, restarts))
 		return false;
 	if (json_object_size(restarts) > 0 && !session->ctl->flags[OPTION_FORCE] &&
 		!ctl_confirm(
@@ -326,6 +295,7 @@ enable_section(BackupSession *session, json_t *section, json_t *restarts, json_t
 	if (!write_section(session, section) || !backup_patch(session, json_incref(consent)))
 		return false;
 	backup_section_save(session->ctl, section);
+	backup_cipher_explain(section, session->ctl->path);
 	return begin_backups(session, restarts);
 }
 

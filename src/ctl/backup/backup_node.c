@@ -21,7 +21,6 @@
 #include "base/remove_tree.h"
 #include "config/seal.h"
 #include "postgres/data_owner.h"
-#include "postgres/repository_owner.h"
 
 static bool
 copy_path(const Ctl *ctl, char path[PATH_MAX])
@@ -225,7 +224,8 @@ seal_keys(const json_t *document, const char *id, const char *secret, Error *err
 		!backup_value_is_plain(secret) || asprintf(&keys, "%s\n%s", id, secret) < 0)
 	{
 		error_set(error, "the access key for S3 is missing or invalid");
-		error_hint(error, "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.");
+		error_hint(error, "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. For an instance role, "
+						  "append &key_type=auto to the URL.");
 		return NULL;
 	}
 	sealed = secret_seal(document, keys, error);
@@ -253,25 +253,42 @@ obtain_keys(const json_t *document, bool may_ask, Error *error)
 }
 
 /*
- * A new section "backup" for a path or URL; NULL on failure.  Keys for S3 come from the environment
- * or the terminal, and are sealed with the local configuration, which is not used otherwise.
+ * Put a path or URL into a section.  Keys for S3 come from the environment or the terminal, and are
+ * sealed with the local configuration, which is not used otherwise.
  */
-json_t *
-backup_section_create(const json_t *local_document, const char *repository, bool may_ask)
+bool
+backup_section_set_repository(json_t *section, const json_t *local_document, const char *repository,
+							  bool may_ask)
 {
 	Error error;
 	json_t *options = backup_repository_options(repository, &error);
-	json_t *section = NULL;
-	char *sealed = NULL;
+	char *sealed;
 
-	if (options != NULL &&
-		(repository[0] == '/' || (sealed = obtain_keys(local_document, may_ask, &error)) != NULL))
-		section = json_pack("{s:s, s:s*}", "repository", repository, "credentials", sealed);
-	else
-		(void) ctl_report(&error);
+	if (options == NULL)
+		return ctl_report(&error);
 	json_decref(options);
+	json_object_set_new(section, "repository", json_string(repository));
+	json_object_del(section, "credentials");
+	if (!backup_needs_access_key(section))
+		return true;
+	sealed = obtain_keys(local_document, may_ask, &error);
+	if (sealed == NULL)
+		return ctl_report(&error);
+	json_object_set_new(section, "credentials", json_string(sealed));
 	free(sealed);
-	return section;
+	return true;
+}
+
+/* Likewise into a new section, which has no passphrase yet (backup_cipher.c).  NULL on failure. */
+json_t *
+backup_section_create(const json_t *local_document, const char *repository, bool may_ask)
+{
+	json_t *section = json_pack("{}");
+
+	if (backup_section_set_repository(section, local_document, repository, may_ask))
+		return section;
+	json_decref(section);
+	return NULL;
 }
 
 /* See pgbackrest_check_host().  True also if backups are off. */
@@ -286,12 +303,9 @@ backup_check_host(const Settings *settings)
 
 /* The member's own pgbackrest.conf may be in use, so this one goes into a temporary directory. */
 static bool
-try_settings(Settings *settings, json_t *contents, Error *error)
+try_settings(Settings *settings, BackupProbe probe, void *context, Error *error)
 {
-	static const char *const create[] = { "--no-online", "--io-timeout=10", "stanza-create", NULL };
 	char directory[SETTINGS_PATH_MAX - 8];
-	json_t *owner = NULL;
-	json_t *info = NULL;
 	bool ok;
 
 	errno = ENAMETOOLONG;
@@ -301,30 +315,17 @@ try_settings(Settings *settings, json_t *contents, Error *error)
 		return error_set(error, "could not create a directory next to \"%s\": %s", settings->pgpass,
 						 strerror(errno));
 	snprintf(settings->pgpass, sizeof(settings->pgpass), "%s/pgpass", directory);
-	ok = pgbackrest_configure(settings, error) && pgbackrest_check_host(settings, error) &&
-		 (contents == NULL || pgbackrest_run(settings, create, NULL, error)) &&
-		 (info = pgbackrest_info(settings, error)) != NULL &&
-		 (contents == NULL || repository_owner_read(settings, &owner, error));
-	if (ok && contents != NULL &&
-		json_object_update_new(contents, json_pack("{s:O, s:o*}", "info", info, "owner", owner)) !=
-			0)
-		ok = error_set(error, "out of memory");
-	json_decref(info);
+	ok = pgbackrest_configure(settings, error) && probe(settings, context, error);
 	return remove_tree(directory, error) && ok;
 }
 
-/*
- * Could this node use a section that is not in force yet?  If "contents" is NULL, the stanza must
- * exist.  Otherwise it is created unless it exists for this cluster, and that object receives
- * "info" and, if there is one, "owner".  False: see "error".
- */
+/* Call "probe" with pgBackRest configured for a section that is not in force.  False: see "error". */
 bool
-backup_try_section(const BackupSession *session, const json_t *section, json_t *contents,
-				   Error *error)
+backup_probe(const Ctl *ctl, const json_t *section, BackupProbe probe, void *context, Error *error)
 {
 	json_t *dynamic = json_pack("{s:O}", "backup", section);
 	Settings settings;
-	bool ok = backup_load_settings(session->ctl, dynamic, &settings);
+	bool ok = backup_load_settings(ctl, dynamic, &settings);
 
 	json_decref(dynamic);
 	if (!ok)
@@ -334,7 +335,7 @@ backup_try_section(const BackupSession *session, const json_t *section, json_t *
 		 data_owner_enter(&settings, error);
 	if (ok)
 	{
-		ok = try_settings(&settings, contents, error);
+		ok = try_settings(&settings, probe, context, error);
 		data_owner_leave();
 	}
 	settings_free(&settings);

@@ -54,6 +54,8 @@ print_summary(const BackupFacts *facts)
 			   time_text(range, "from", time), time_text(range, "to", end),
 			   text_of(range, "version"), (long long) number_of(range, "timeline"));
 	}
+	if (backup_is_encrypted(facts->section))
+		puts(" Encryption: on");
 	printf(" Repository: %s\n WAL archiving: %s\n", text_of(summary, "repository"),
 		   text_of(summary, "archiving"));
 	if (running != NULL)
@@ -202,27 +204,29 @@ drop_oom_protection(void)
 int
 command_backup(Ctl *ctl)
 {
-	static const char *const names[] = { "list",	"enable", "now", "verify",
-										 "__check", "__take", NULL };
-	static bool (*const forms[])(BackupSession *) = { backup_list,		  backup_enable,
-													  backup_now,		  backup_verify,
-													  backup_agent_check, backup_agent_take };
+	static const char *const names[] = { "list",	"enable", "now",	 "verify", "key",
+										 "__check", "__take", "__trial", NULL };
+	static bool (*const forms[])(
+		BackupSession *) = { backup_list,		backup_enable,			 backup_now,
+							 backup_verify,		backup_print_passphrase, backup_agent_check,
+							 backup_agent_take, backup_agent_trial };
 	int index = ctl->n_words > 0 ? word_index(names, ctl->words[0]) : 0;
 	BackupSession session;
 	bool ok;
 
 	if (index < 0)
-		return ctl_usage_error(ctl, "Expected list, enable, now or verify.");
+		return ctl_usage_error(ctl, "Expected list, enable, now, verify or key.");
 	if ((ctl->values[OPTION_REPOSITORY] != NULL && forms[index] != backup_enable) ||
 		(ctl->values[OPTION_DIRECTORY] != NULL && forms[index] != backup_verify) ||
 		((ctl->flags[OPTION_FULL] || ctl->flags[OPTION_NO_WAIT]) && forms[index] != backup_now))
 		return ctl_usage_error(ctl, "--repository is for enable, --directory for verify, and "
 									"--full and --no-wait for now.");
 	if ((ctl->values[OPTION_RETENTION] != NULL || ctl->flags[OPTION_EXPIRE_EXISTING] ||
-		 ctl->flags[OPTION_TAKE_OVER]) &&
+		 ctl->flags[OPTION_TAKE_OVER] || ctl->flags[OPTION_ENCRYPT] ||
+		 ctl->flags[OPTION_NO_ENCRYPT]) &&
 		forms[index] != backup_enable)
-		return ctl_usage_error(ctl,
-							   "--retention, --expire-existing and --take-over are for enable.");
+		return ctl_usage_error(ctl, "--retention, --expire-existing, --take-over, --encrypt and "
+									"--no-encrypt are for enable.");
 	if (getenv("PG_OOM_ADJUST_FILE") != NULL)
 		drop_oom_protection();
 	setvbuf(stdout, NULL, _IOLBF, 0);

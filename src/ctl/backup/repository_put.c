@@ -5,6 +5,7 @@
  *
  * pgBackRest has no command for this: repo-put was internal, and is removed in version 2.60.
  * Requests to S3 use AWS Signature Version 4, and pgBackRest's options for the connection.
+ * The passphrase is not applied: the file is read with "repo-get --raw".
  *-------------------------------------------------------------------------
  */
 #include "ctl/backup/backup_agent.h"
@@ -21,10 +22,14 @@
 #include "base/file.h"
 #include "cluster/text.h"
 #include "config/seal.h"
+#include "ctl/backup/s3_role.h"
 
-#define TIMEOUT_S	   20L
-#define HEX_MAX		   (2 * SHA256_DIGEST_LENGTH + 1)
-#define SIGNED_HEADERS "host;x-amz-content-sha256;x-amz-date"
+#define TIMEOUT_S 20L
+#define HEX_MAX	  (2 * SHA256_DIGEST_LENGTH + 1)
+
+/* pgBackRest asks the same ones. */
+#define METADATA_SERVICE "http://169.254.169.254"
+#define TOKEN_SERVICE	 "sts.amazonaws.com"
 
 typedef struct Upload
 {
@@ -34,6 +39,9 @@ typedef struct Upload
 	const char *host; /* without the port, as pgBackRest sends it */
 	const char *url;
 	char path[3 * PATH_MAX]; /* percent-encoded */
+	struct curl_slist *headers;
+	const char *signed_lines; /* of the headers, as the signature needs them */
+	const char *signed_names;
 } Upload;
 
 /* The value of a new string, which lives as long as the upload.  Without memory, S3 refuses the "". */
@@ -136,60 +144,69 @@ sign(const char *secret, const char *const *parts, char hex[HEX_MAX])
 	return to_hex(key, hex);
 }
 
-/* "keys" is the key's ID, a newline, and the secret. */
-static struct curl_slist *
-make_headers(Upload *upload, const char *keys)
+/* Add a header unless its value is "".  The names must come in alphabetical order. */
+static void
+add_signed(Upload *upload, const char *name, const char *value)
+{
+	const char *line = keep(upload, json_sprintf("%s:%s", name, value));
+
+	if (value[0] == '\0')
+		return;
+	(void) curl_slist_append(upload->headers, line);
+	upload->signed_lines = keep(upload, json_sprintf("%s%s\n", upload->signed_lines, line));
+	upload->signed_names =
+		keep(upload, json_sprintf("%s%s%s", upload->signed_names,
+								  upload->signed_names[0] != '\0' ? ";" : "", name));
+}
+
+/* A bucket's policy may refuse objects without the KMS key. */
+static void
+add_authorization(Upload *upload, const json_t *keys)
 {
 	const char *region = text_of(upload->options, "repo1-s3-region");
-	int id_length = (int) strcspn(keys, "\n");
-	struct curl_slist *headers = curl_slist_append(NULL, "Content-Type:");
+	const char *kms_key = text_of(upload->options, "repo1-s3-kms-key-id");
 	time_t now = time(NULL);
 	struct tm parts;
 	char stamp[32];
 	char day[16];
 	char body_hash[HEX_MAX];
 	char hex[HEX_MAX];
-	const char *lines[4];
 	const char *scope;
 	const char *text;
 
 	strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
 	strftime(day, sizeof(day), "%Y%m%d", &parts);
 	scope = keep(upload, json_sprintf("%s/%s/s3/aws4_request", day, region));
-	lines[0] = keep(upload, json_sprintf("host:%s", upload->host));
-	lines[1] =
-		keep(upload, json_sprintf("x-amz-content-sha256:%s", hash_of(upload->body, body_hash)));
-	lines[2] = keep(upload, json_sprintf("x-amz-date:%s", stamp));
-	text = keep(upload, json_sprintf("PUT\n%s\n\n%s\n%s\n%s\n\n" SIGNED_HEADERS "\n%s",
-									 upload->path, lines[0], lines[1], lines[2], body_hash));
+	add_signed(upload, "host", upload->host);
+	add_signed(upload, "x-amz-content-sha256", hash_of(upload->body, body_hash));
+	add_signed(upload, "x-amz-date", stamp);
+	add_signed(upload, "x-amz-security-token", text_of(keys, "token"));
+	add_signed(upload, "x-amz-server-side-encryption", kms_key[0] != '\0' ? "aws:kms" : "");
+	add_signed(upload, "x-amz-server-side-encryption-aws-kms-key-id", kms_key);
+	text = keep(upload, json_sprintf("PUT\n%s\n\n%s\n%s\n%s", upload->path, upload->signed_lines,
+									 upload->signed_names, body_hash));
 	text = keep(upload,
 				json_sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%s", stamp, scope, hash_of(text, hex)));
-	sign(keep(upload, json_sprintf("AWS4%s", keys + id_length + (keys[id_length] != '\0'))),
+	sign(keep(upload, json_sprintf("AWS4%s", text_of(keys, "secret"))),
 		 (const char *[]){ day, region, "s3", "aws4_request", text, NULL }, hex);
-	lines[3] =
-		keep(upload,
-			 json_sprintf(
-				 "Authorization: AWS4-HMAC-SHA256 Credential=%.*s/%s,SignedHeaders=" SIGNED_HEADERS
-				 ",Signature=%s",
-				 id_length, keys, scope, hex));
-	for (size_t i = 0; headers != NULL && i < sizeof(lines) / sizeof(lines[0]); i++)
-		(void) curl_slist_append(headers, lines[i]);
-	return headers;
+	text = keep(upload, json_sprintf("Authorization: AWS4-HMAC-SHA256 "
+									 "Credential=%s/%s,SignedHeaders=%s,Signature=%s",
+									 text_of(keys, "id"), scope, upload->signed_names, hex));
+	(void) curl_slist_append(upload->headers, text);
 }
 
 /* A bucket with Object Lock requires this header. */
 static void
-add_content_md5(Upload *upload, struct curl_slist *headers)
+add_content_md5(Upload *upload)
 {
 	unsigned char digest[EVP_MAX_MD_SIZE];
 	unsigned char encoded[2 * EVP_MAX_MD_SIZE];
 	unsigned length;
 
-	if (headers == NULL ||
-		EVP_Digest(upload->body, strlen(upload->body), digest, &length, EVP_md5(), NULL) != 1)
+	if (EVP_Digest(upload->body, strlen(upload->body), digest, &length, EVP_md5(), NULL) != 1)
 		return;
 	EVP_EncodeBlock(encoded, digest, (int) length);
-	(void) curl_slist_append(headers,
+	(void) curl_slist_append(upload->headers,
 							 keep(upload, json_sprintf("Content-MD5: %s", (char *) encoded)));
 }
 
@@ -202,7 +219,7 @@ ignore_body(const char *data, size_t size, size_t count, void *context)
 }
 
 static bool
-send_upload(Upload *upload, struct curl_slist *headers, Error *error)
+send_upload(Upload *upload, Error *error)
 {
 	CURL *curl = curl_easy_init();
 	CURLcode code;
@@ -213,7 +230,7 @@ send_upload(Upload *upload, struct curl_slist *headers, Error *error)
 	curl_easy_setopt(curl, CURLOPT_URL, upload->url);
 	curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, "PUT");
 	curl_easy_setopt(curl, CURLOPT_POSTFIELDS, upload->body);
-	curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+	curl_easy_setopt(curl, CURLOPT_HTTPHEADER, upload->headers);
 	curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long) CURL_HTTP_VERSION_1_1);
 	curl_easy_setopt(curl, CURLOPT_PROXY, ""); /* pgBackRest uses none */
 	curl_easy_setopt(curl, CURLOPT_TIMEOUT, TIMEOUT_S);
@@ -236,22 +253,60 @@ send_upload(Upload *upload, struct curl_slist *headers, Error *error)
 		   error_set(error, "could not write %s: HTTP status %ld", upload->url, status);
 }
 
+/* A new object as in s3_role.h.  The sealed text is the key's ID, a newline, and the secret. */
+static json_t *
+obtain_keys(const Settings *settings, Upload *upload, Error *error)
+{
+	const char *type = text_of(upload->options, "repo1-s3-key-type");
+	const char *service = text_of(upload->options, "repo1-s3-sts-host");
+	json_t *keys;
+	size_t length;
+	char *text;
+
+	if (strcmp(type, "auto") == 0)
+		return s3_role_of_instance(METADATA_SERVICE, text_of(upload->options, "repo1-s3-role"),
+								   error);
+	if (strcmp(type, "web-id") == 0)
+		return s3_role_of_web_identity(
+			keep(upload, json_sprintf("%s%s", strstr(service, "://") != NULL ? "" : "https://",
+									  service[0] != '\0' ? service : TOKEN_SERVICE)),
+			error);
+	text =
+		secret_unseal(settings->document, text_of(backup_section(settings), "credentials"), error);
+	if (text == NULL)
+	{
+		error_wrap(error, "could not read backup.credentials");
+		return NULL;
+	}
+	length = strcspn(text, "\n");
+	keys = json_pack("{s:s%, s:s}", "id", text, length, "secret",
+					 text + length + (text[length] != '\0'));
+	if (keys == NULL)
+		error_set(error, "the access key for S3 is invalid");
+	secret_free(text);
+	return keys;
+}
+
 static bool
 put_object(const Settings *settings, Upload *upload, const char *path, Error *error)
 {
-	char *keys =
-		secret_unseal(settings->document, text_of(backup_section(settings), "credentials"), error);
-	struct curl_slist *headers;
+	json_t *keys;
 	bool ok;
 
-	if (keys == NULL)
-		return error_wrap(error, "could not read backup.credentials");
-	locate(upload, path);
-	headers = make_headers(upload, keys);
-	add_content_md5(upload, headers);
-	ok = send_upload(upload, headers, error);
-	curl_slist_free_all(headers);
-	secret_free(keys);
+	upload->headers = curl_slist_append(NULL, "Content-Type:");
+	if (upload->headers == NULL)
+		return error_set(error, "out of memory");
+	keys = obtain_keys(settings, upload, error);
+	ok = keys != NULL;
+	if (ok)
+	{
+		locate(upload, path);
+		add_authorization(upload, keys);
+		add_content_md5(upload);
+		ok = send_upload(upload, error);
+	}
+	curl_slist_free_all(upload->headers);
+	json_decref(keys);
 	return ok;
 }
 
@@ -259,15 +314,14 @@ put_object(const Settings *settings, Upload *upload, const char *path, Error *er
 bool
 repository_put(const Settings *settings, const char *name, const char *text, Error *error)
 {
-	json_t *options = backup_repository_options(backup_repository(settings), error);
+	json_t *options = backup_section_options(backup_section(settings), error);
 	const char *root = text_of(options, "repo1-path");
-	Upload upload = { .options = options, .body = text };
+	Upload upload = { .options = options, .body = text, .signed_lines = "", .signed_names = "" };
 	NewFile file = { .content = text, .length = strlen(text), .mode = 0640 };
 	bool ok;
 
 	if (options == NULL)
 		return false;
-	json_object_update_missing(options, json_object_get(backup_section(settings), "options"));
 	upload.texts = json_array();
 	file.path = keep(
 		&upload, json_sprintf("%s%s%s", root,

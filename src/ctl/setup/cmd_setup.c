@@ -238,10 +238,13 @@ choose_backup(Setup *setup)
 {
 	json_t *document;
 	Error error;
+	bool ok;
 
 	if (setup->answers.repository[0] == '\0')
-		return setup->ctl->values[OPTION_RETENTION] == NULL ||
-			   ctl_refuse("--retention requires --backup-repository");
+		return (setup->ctl->values[OPTION_RETENTION] == NULL &&
+				!setup->ctl->flags[OPTION_ENCRYPT]) ||
+			   ctl_refuse("%s requires --backup-repository",
+						  setup->ctl->flags[OPTION_ENCRYPT] ? "--encrypt" : "--retention");
 	error_clear(&error);
 	if (!secret_random(setup->dcs_password, &error))
 		return ctl_report(&error);
@@ -249,9 +252,9 @@ choose_backup(Setup *setup)
 						 setup->dcs_password);
 	setup->backup = backup_section_create(document, setup->answers.repository,
 										  !setup->ctl->flags[OPTION_FORCE]);
+	ok = setup->backup != NULL && backup_cipher_for_setup(setup->ctl, document, setup->backup);
 	json_decref(document);
-	return setup->backup != NULL &&
-		   backup_section_set_retention(setup->backup, setup->ctl->values[OPTION_RETENTION]);
+	return ok && backup_section_set_retention(setup->backup, setup->ctl->values[OPTION_RETENTION]);
 }
 
 static bool
@@ -862,6 +865,7 @@ print_new_files(const Setup *setup)
 	printf("Wrote %s with new passwords, and %s.\n", setup->path,
 		   setup->is_secure ? "the cluster's CA" : "a certificate");
 	print_choices(setup);
+	backup_cipher_explain(setup->backup, setup->path);
 	if (setup->store.n_voters > 1)
 		printf("Copy %s.* to the other nodes, and run \"patroni_ctl setup%s%s\" there.\n",
 			   setup->stem, strcmp(setup->path, DEFAULT_FILE) == 0 ? "" : " ",

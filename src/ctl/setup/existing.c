@@ -173,7 +173,8 @@ existing_options_fit(const Ctl *ctl)
 		ctl->values[OPTION_WAL_DIR] != NULL || ctl->values[OPTION_CITUS] != NULL)
 		return ctl_refuse("--existing keeps the server as it is, so it cannot be combined with "
 						  "--memory, --data-dir, --wal-dir or --citus");
-	if (ctl->values[OPTION_BACKUP_REPOSITORY] != NULL || ctl->values[OPTION_RETENTION] != NULL)
+	if (ctl->values[OPTION_BACKUP_REPOSITORY] != NULL || ctl->values[OPTION_RETENTION] != NULL ||
+		ctl->flags[OPTION_ENCRYPT])
 		return ctl_refuse("--existing does not change how the server archives. After attaching, "
 						  "run: patroni_ctl backup enable");
 	return (ctl->values[OPTION_CLIENTS] == NULL && !ctl->flags[OPTION_WITNESS]) ||

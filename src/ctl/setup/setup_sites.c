@@ -285,10 +285,11 @@ read_dynamic(const Plan *plan)
 	/* the second site cannot read what the first has sealed */
 	if (json_object_del(dynamic, "proxies") == 0)
 		ctl_warn("the second site will not control the proxies: see docs/reference/proxies.md");
-	if (secret_is_sealed(text_of(json_object_get(dynamic, "backup"), "credentials")) &&
+	if ((secret_is_sealed(text_of(json_object_get(dynamic, "backup"), "credentials")) ||
+		 secret_is_sealed(text_of(json_object_get(dynamic, "backup"), "cipher_pass"))) &&
 		json_object_del(dynamic, "backup") == 0)
-		ctl_warn(
-			"S3 keys are not copied: run \"patroni_ctl backup enable\" in the second site too");
+		ctl_warn("the backup passphrase and S3 keys are not copied: "
+				 "run \"patroni_ctl backup enable\" in the second site too");
 	return dynamic;
 }
 

@@ -1,0 +1,344 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_cipher.c
+ *      Chooses the passphrase of a repository, "cipher_pass" in the section "backup".
+ *
+ * pgBackRest fixes the encryption of a stanza when it creates it, so an existing stanza decides.
+ *
+ * Invariants:
+ *  (1) A passphrase is stored before a stanza is created with it, and before it is replaced.
+ *  (2) A cluster with encrypted backups takes unencrypted ones only after --no-encrypt.
+ *  (3) A new repository gets the passphrase in force unless another one is given, so that the
+ *      operator's copy of it remains valid.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/backup/backup.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/text.h"
+#include "config/seal.h"
+#include "ctl/rotate/sealing_key.h"
+
+#define PASSPHRASE_VARIABLE "PGBACKREST_REPO1_CIPHER_PASS"
+
+typedef enum Stanza
+{
+	STANZA_ABSENT,
+	STANZA_PLAIN,
+	STANZA_ENCRYPTED,
+} Stanza;
+
+/* BackupProbe for a Stanza.  Encrypted files have the header of "openssl enc" (cipherBlock.c). */
+static bool
+inspect_stanza(const Settings *settings, void *context, Error *error)
+{
+	char name[BACKUP_STANZA_MAX];
+	char path[PATH_MAX];
+	const char *const words[] = { "--raw",
+								  "--ignore-missing",
+								  "--io-timeout=10",
+								  "--repo1-cipher-type=none",
+								  "repo-get",
+								  path,
+								  NULL };
+	Stanza *stanza = context;
+	char *text;
+
+	snprintf(path, sizeof(path), "backup/%s/backup.info", backup_stanza(settings, name));
+	text = pgbackrest_output(settings, words, error);
+	if (text == NULL)
+		return false;
+	if (text[0] == '\0')
+		*stanza = STANZA_ABSENT;
+	else
+		*stanza = text_after(text, "Salted__") != NULL ? STANZA_ENCRYPTED : STANZA_PLAIN;
+	free(text);
+	return true;
+}
+
+static bool
+inspect_for_writing(const Settings *settings, void *stanza, Error *error)
+{
+	return pgbackrest_check_host(settings, error) && inspect_stanza(settings, stanza, error);
+}
+
+/* BackupProbe.  It needs no write access. */
+static bool
+read_stanza(const Settings *settings, void *unused, Error *error)
+{
+	json_t *info = pgbackrest_info(settings, error);
+	bool ok = info != NULL;
+
+	(void) unused;
+	json_decref(info);
+	return ok;
+}
+
+static bool
+set_passphrase(const json_t *document, json_t *section, const char *passphrase)
+{
+	Error error;
+	char *sealed;
+	bool ok;
+
+	if (!backup_value_is_plain(passphrase))
+		return ctl_refuse("the passphrase must be one line, without spaces at its ends");
+	sealed = secret_seal(document, passphrase, &error);
+	if (sealed == NULL)
+		return ctl_report(&error);
+	ok = json_object_set_new(section, "cipher_pass", json_string(sealed)) == 0;
+	free(sealed);
+	return ok || ctl_refuse("out of memory");
+}
+
+static bool
+set_new_passphrase(const json_t *document, json_t *section)
+{
+	const char *given = getenv(PASSPHRASE_VARIABLE);
+	char random[SECRET_TEXT_SIZE];
+	Error error;
+	bool ok;
+
+	if (given != NULL)
+		return set_passphrase(document, section, given);
+	ok = secret_random(random, &error) ? set_passphrase(document, section, random)
+									   : ctl_report(&error);
+	explicit_bzero(random, sizeof(random));
+	return ok;
+}
+
+/* It is sealed again, because other members may lack the key that it was sealed with. */
+static bool
+opens_with(const Ctl *ctl, json_t *section, const char *sealed)
+{
+	Error error;
+	char *passphrase = sealed[0] != '\0' ? secret_unseal(ctl->document, sealed, &error) : NULL;
+	bool ok = passphrase != NULL && set_passphrase(ctl->document, section, passphrase) &&
+			  backup_probe(ctl, section, read_stanza, NULL, &error);
+
+	secret_free(passphrase);
+	return ok;
+}
+
+/* This node's copy of the section remains when backups are disabled. */
+static bool
+opens_with_saved(const Ctl *ctl, json_t *section)
+{
+	Settings saved;
+	bool ok;
+
+	if (!backup_load_settings(ctl, NULL, &saved))
+		return false;
+	ok = opens_with(ctl, section, text_of(backup_section(&saved), "cipher_pass"));
+	settings_free(&saved);
+	return ok;
+}
+
+/* For an encrypted stanza.  "first" and "second" are sealed passphrases to try, or "". */
+static bool
+find_passphrase(const Ctl *ctl, json_t *section, const char *first, const char *second)
+{
+	const char *given = getenv(PASSPHRASE_VARIABLE);
+	char *typed = NULL;
+	Error error;
+	bool ok;
+
+	if (given == NULL && (opens_with(ctl, section, first) || opens_with(ctl, section, second) ||
+						  opens_with_saved(ctl, section)))
+		return true;
+	if (given == NULL && !ctl->flags[OPTION_FORCE])
+	{
+		puts("The repository is encrypted. Enter its passphrase.");
+		given = typed = ctl_prompt_password();
+	}
+	ok = given == NULL || set_passphrase(ctl->document, section, given);
+	error_set(&error, "the repository is encrypted, and its passphrase is not known");
+	if (ok && (given == NULL || !backup_probe(ctl, section, read_stanza, NULL, &error)))
+	{
+		error_hint(&error, "Set " PASSPHRASE_VARIABLE " to the passphrase: repo1-cipher-pass in "
+						   "pgbackrest.conf, or the output of \"patroni_ctl backup key\".");
+		ok = ctl_report(&error);
+	}
+	secret_free(typed);
+	return ok;
+}
+
+static bool
+check_flags(const Ctl *ctl)
+{
+	return !ctl->flags[OPTION_ENCRYPT] || !ctl->flags[OPTION_NO_ENCRYPT] ||
+		   ctl_refuse("give only one of --encrypt and --no-encrypt");
+}
+
+/* Is encryption wanted, other than by default?  "in_force" is the cluster's section, or NULL. */
+static bool
+is_required(const Ctl *ctl, const json_t *in_force)
+{
+	return !ctl->flags[OPTION_NO_ENCRYPT] &&
+		   (ctl->flags[OPTION_ENCRYPT] || getenv(PASSPHRASE_VARIABLE) != NULL ||
+			backup_is_encrypted(in_force));
+}
+
+static bool
+is_default(const Ctl *ctl, const json_t *section)
+{
+	return !ctl->flags[OPTION_NO_ENCRYPT] && text_of(section, "repository")[0] != '/';
+}
+
+/* Add a passphrase to the section of a new cluster, if it is wanted.  The repository is not read. */
+bool
+backup_cipher_for_setup(const Ctl *ctl, const json_t *local_document, json_t *section)
+{
+	return check_flags(ctl) && (!(is_required(ctl, NULL) || is_default(ctl, section)) ||
+								set_new_passphrase(local_document, section));
+}
+
+/*
+ * Give the section the passphrase that its stanza has, or none.  "in_force" is the cluster's own
+ * section, or NULL.  If the stanza cannot be read at all, reporting that is left to the caller.
+ */
+bool
+backup_cipher_for_reading(const Ctl *ctl, const json_t *in_force, json_t *section)
+{
+	Stanza stanza = STANZA_ABSENT;
+	Error error;
+
+	if (!backup_probe(ctl, section, inspect_stanza, &stanza, &error))
+		return true;
+	if (stanza == STANZA_PLAIN && json_object_del(section, "cipher_pass") == 0)
+		ctl_warn("the repository is not encrypted, although the configuration has a passphrase");
+	/* pgBackRest prefers the variable, which the members do not have, to its configuration */
+	if (stanza != STANZA_ENCRYPTED || (getenv(PASSPHRASE_VARIABLE) == NULL &&
+									   backup_probe(ctl, section, read_stanza, NULL, &error)))
+		return true;
+	return find_passphrase(ctl, section, text_of(in_force, "cipher_pass"), "");
+}
+
+/* Invariant (1). */
+static bool
+remember(BackupSession *session, const json_t *section)
+{
+	return !backup_is_encrypted(section) ||
+		   backup_patch(session,
+						json_pack("{s:{s:s}}", "passphrases", text_of(section, "repository"),
+								  text_of(section, "cipher_pass")));
+}
+
+static bool
+choose_for_new_stanza(const BackupSession *session, json_t *section)
+{
+	const Ctl *ctl = session->ctl;
+	const json_t *in_force = session->facts.section;
+	const char *older = backup_older_member(session->facts.view);
+
+	if (!is_required(ctl, in_force) && !is_default(ctl, section))
+		return true;
+	if (older != NULL && is_required(ctl, in_force))
+		return ctl_refuse("member \"%s\" cannot encrypt backups: upgrade it to patroni_bgw 1.4",
+						  older);
+	if (older != NULL)
+	{
+		ctl_warn("the repository will not be encrypted: member \"%s\" does not run patroni_bgw 1.4",
+				 older);
+		return true;
+	}
+	/* invariant (3) */
+	if (backup_is_encrypted(in_force) && getenv(PASSPHRASE_VARIABLE) == NULL)
+		return json_object_set(section, "cipher_pass", json_object_get(in_force, "cipher_pass")) ==
+			   0;
+	return set_new_passphrase(ctl->document, section);
+}
+
+static bool
+choose(const BackupSession *session, json_t *section, Stanza stanza)
+{
+	const Ctl *ctl = session->ctl;
+	Error error;
+
+	if (stanza == STANZA_ABSENT)
+		return choose_for_new_stanza(session, section);
+	/* invariant (2) */
+	if (stanza == STANZA_PLAIN ? is_required(ctl, session->facts.section)
+							   : ctl->flags[OPTION_NO_ENCRYPT])
+	{
+		error_set(&error, "the repository is %sencrypted, and pgBackRest cannot change that",
+				  stanza == STANZA_PLAIN ? "not " : "");
+		error_hint(&error, "Give a new path with --repository, or keep this one with --%sencrypt.",
+				   stanza == STANZA_PLAIN ? "no-" : "");
+		return ctl_report(&error);
+	}
+	return stanza == STANZA_PLAIN ||
+		   find_passphrase(ctl, section, text_of(session->facts.section, "cipher_pass"),
+						   text_of(json_object_get(session->state, "passphrases"),
+								   text_of(section, "repository")));
+}
+
+static void
+warn_of_replacement(const Ctl *ctl, const json_t *in_force, const json_t *section)
+{
+	Error error;
+	char *before = secret_unseal(ctl->document, text_of(in_force, "cipher_pass"), &error);
+	char *after = secret_unseal(ctl->document, text_of(section, "cipher_pass"), &error);
+
+	if (before != NULL && (after == NULL || strcmp(before, after) != 0))
+		ctl_warn("the backups in \"%s\" still need the former passphrase: keep your copy of it",
+				 text_of(in_force, "repository"));
+	secret_free(before);
+	secret_free(after);
+}
+
+/* Check this node's access to the repository, set or remove the passphrase, and seal for the DCS. */
+bool
+backup_cipher_for_enable(BackupSession *session, json_t *section)
+{
+	Stanza stanza = STANZA_ABSENT;
+	Error error;
+
+	json_object_del(section, "cipher_pass");
+	if (!check_flags(session->ctl))
+		return false;
+	if (!backup_probe(session->ctl, section, inspect_for_writing, &stanza, &error))
+		return ctl_report(&error);
+	if (!choose(session, section, stanza))
+		return false;
+	if (backup_is_encrypted(session->facts.section) &&
+		strcmp(text_of(session->facts.section, "repository"), text_of(section, "repository")) != 0)
+	{
+		warn_of_replacement(session->ctl, session->facts.section, section);
+		if (!remember(session, session->facts.section))
+			return false;
+	}
+	sealing_key_protect(session->ctl, section);
+	return remember(session, section);
+}
+
+/* Tell the operator where the passphrase is, if the section has one. */
+void
+backup_cipher_explain(const json_t *section, const char *config_path)
+{
+	if (backup_is_encrypted(section))
+		printf("The backups are encrypted, and CANNOT BE RESTORED without their passphrase.\n"
+			   "It is stored in the directory of %s. Keep a copy of that\n"
+			   "directory outside the cluster. \"patroni_ctl backup key\" prints the passphrase.\n",
+			   config_path);
+}
+
+/* patroni_ctl backup key */
+bool
+backup_print_passphrase(BackupSession *session)
+{
+	Error error;
+	char *passphrase;
+
+	if (!backup_is_encrypted(session->facts.section))
+		return ctl_refuse("the backups are not encrypted");
+	passphrase = secret_unseal(session->ctl->document,
+							   text_of(session->facts.section, "cipher_pass"), &error);
+	if (passphrase == NULL)
+		return ctl_report(&error);
+	puts(passphrase);
+	secret_free(passphrase);
+	return true;
+}

@@ -1,0 +1,73 @@
+# The passphrase of a repository is chosen, found again and never lost, and edit-config tries changed options.
+
+use strict;
+use warnings;
+
+use Backups qw(ctl small_wal wait_for_backups);
+use PatroniCluster;
+use Test::More;
+
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+
+my %path;
+my $cluster = PatroniCluster->new('cipher', members => 1, dcs => { LONG_LEASE }, config => sub {
+	$path{$_} //= PatroniCluster::make_directory("$_[0]{cluster}{base}/$_") for qw(plain new existing);
+	$_[1]{bootstrap}{dcs}{backup} = { repository => $path{plain}, interval => 0, options => { 'compress-type' => 'none' } };
+	small_wal(@_);
+});
+my ($node) = $cluster->nodes;
+my $row = 'a confidential row';
+my $passphrase = q{it's #1 = "mine"};
+
+sub enable { my ($name, @more) = @_; return ctl($node, qw(backup enable --force --repository), $path{$name}, @more); }
+sub edit { my ($change) = @_; return ctl($node, qw(edit-config --force --set), "backup.$change"); }
+sub files_with_row { my ($name) = @_; return (PatroniCluster::run_command([ qw(grep -rlF), $row, $path{$name} ]))[1]; }
+
+$cluster->start;
+wait_for_backups($cluster, 1);
+$node->sql("CREATE TABLE t AS SELECT '$row'::text");
+like(enable('plain'), qr/^0 /, 'an unencrypted repository is continued');
+like(files_with_row('plain'), qr{/backup/}, '... and has the text of a row');
+like(ctl($node, qw(backup key)), qr/^1 .*not encrypted/s, '... but no passphrase');
+like(enable(qw(plain --encrypt)), qr/^1 .*pgBackRest cannot change that.*--repository/s, '... and cannot get one');
+
+my $config = $cluster->key('config');
+like(edit('options.compress-type=zstd'), qr/^1 .*"node1" could not use.*'zstd' is not allowed/s, 'an invalid value of an option is refused');
+like(edit('options.repo1-retention-diff=0'), qr/^1 .*out of range/s, '... also if only backups use it');
+like(edit('options.backup-standby=y'), qr/^1 .*every backup fail/s, '... and an option that cannot work');
+like(edit('options.proces-max=2'), qr/^1 .*invalid option 'proces-max'/s, '... and an unknown one');
+is($cluster->key('config'), $config, '... and nothing is changed');
+chmod 0, $path{plain};
+like(edit('options.process-max=2'), qr/^0 .*also unusable without the change/s, 'an outage of the repository does not prevent a change');
+chmod 0700, $path{plain};
+
+$node->sql($_) for "ALTER SYSTEM SET archive_command = 'true'", 'SELECT pg_reload_conf()';
+like(enable(qw(new --encrypt)), qr/^1 .*archive_command/s, 'enable fails after it has created an encrypted stanza');
+$node->sql($_) for 'ALTER SYSTEM RESET archive_command', 'SELECT pg_reload_conf()';
+like(enable(qw(new --encrypt)), qr/^0 .*CANNOT BE RESTORED without.*Success/s, '... and can be repeated');
+is(files_with_row('new'), '', 'that repository does not have the text');
+like(my $generated = ctl($node, qw(backup key)), qr/^0 [0-9a-f]{64} $/, 'its passphrase is printed');
+like(edit('cipher_pass=null'), qr/^1 .*could not decrypt/s, '... and cannot be removed');
+like(enable('plain'), qr/^1 .*--no-encrypt/s, 'encryption does not end silently');
+
+{
+	local $ENV{PGBACKREST_REPO1_CIPHER_PASS} = $passphrase;
+	my ($status, @said) = PatroniCluster::run_command([ PatroniCluster::as_user(), qw(pgbackrest --no-config --no-online --log-level-file=off),
+			"--lock-path=$node->{directory}", "--stanza=$cluster->{scope}", "--pg1-path=$node->{data_directory}", "--repo1-path=$path{existing}",
+			qw(--repo1-cipher-type=aes-256-cbc stanza-create) ]);
+
+	is($status, 0, 'an encrypted stanza is created by hand') or diag @said;
+}
+like(enable('existing'), qr/^1 .*passphrase is not known.*PGBACKREST_REPO1_CIPHER_PASS/s, 'it needs its passphrase');
+{
+	local $ENV{PGBACKREST_REPO1_CIPHER_PASS} = 'wrong';
+	like(enable('existing'), qr/^1 .*could not decrypt/s, 'a wrong one is refused');
+	local $ENV{PGBACKREST_REPO1_CIPHER_PASS} = $passphrase;
+	like(enable('existing'), qr/^0 .*Success.*still need the former passphrase/s, 'with the right one, it is continued');
+}
+like(ctl($node, qw(backup verify)), qr/^0 /, '... and verified');
+unlike(join('', (map { $cluster->key($_) } qw(config backup)), $node->log_text, $node->rest('/overview')->{content}), qr/it's #1/,
+	'the passphrase is not in the DCS, the log or the REST API');
+like(enable('new'), qr/^0 /, 'the cluster returns to its former repository');
+is(ctl($node, qw(backup key)), $generated, '... whose passphrase it has kept');
+done_testing();
