@@ -18,26 +18,25 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/privilege.h"
 #include "config/hba_members.h"
 #include "config/node_list.h"
 #include "config/rotation.h"
 #include "config/setting_units.h"
 #include "config/upgraded.h"
 
-/* The whole of a regular file, malloc'ed and NUL-terminated; bounded. */
-char *
-config_read_file(const char *path, size_t *length, ConfigProblems *problems)
+static char *
+read_regular_file(const char *path, size_t *length, struct stat *status, ConfigProblems *problems)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	struct stat status;
 	char *text = NULL;
 
 	*length = 0;
-	if (fd < 0 || fstat(fd, &status) != 0)
+	if (fd < 0 || fstat(fd, status) != 0)
 		problem_at(problems, true, path, "", "could not open the file: %s", strerror(errno));
-	else if (!S_ISREG(status.st_mode))
+	else if (!S_ISREG(status->st_mode))
 		problem_at(problems, true, path, "", "it is not a regular file");
-	else if (status.st_size > CONFIG_FILE_SIZE_MAX)
+	else if (status->st_size > CONFIG_FILE_SIZE_MAX)
 		problem_at(problems, true, path, "", "the file is longer than %d bytes",
 		           CONFIG_FILE_SIZE_MAX);
 	else if ((text = file_read_fd(fd, CONFIG_FILE_SIZE_MAX, length)) == NULL)
@@ -45,6 +44,15 @@ config_read_file(const char *path, size_t *length, ConfigProblems *problems)
 	if (fd >= 0)
 		close(fd);
 	return text;
+}
+
+/* The whole of a regular file, malloc'ed and NUL-terminated; bounded. */
+char *
+config_read_file(const char *path, size_t *length, ConfigProblems *problems)
+{
+	struct stat status;
+
+	return read_regular_file(path, length, &status, problems);
 }
 
 /* Read one text and merge it into the document. */
@@ -72,14 +80,34 @@ merge_file(LocalConfig *config, const char *path, bool may_be_empty, YamlSize *t
            ConfigProblems *problems)
 {
 	size_t length;
-	char *text = config_read_file(path, &length, problems);
+	struct stat status = { 0 };
+	Error error;
+	char *text;
 	bool ok;
 
+	privilege_raise(ROOT_ARGUMENT);
+	text = read_regular_file(path, &length, &status, problems);
+	privilege_lower();
 	if (text == NULL)
 		return false;
-	ok = merge_text(config, text, length, path, may_be_empty, total, problems);
+	if (privilege_drop(path, &status, &error))
+		ok = merge_text(config, text, length, path, may_be_empty, total, problems);
+	else
+		ok = problem_at(problems, true, path, "", "%s", error.message);
 	free(text);
 	return ok;
+}
+
+/* Root can name a file in a directory that the file's owner cannot search. */
+static bool
+find_source(const char *path, struct stat *status)
+{
+	bool exists;
+
+	privilege_raise(ROOT_ARGUMENT);
+	exists = stat(path, status) == 0;
+	privilege_lower();
+	return exists;
 }
 
 static int
@@ -114,7 +142,7 @@ merge_directory(LocalConfig *config, const char *path, YamlSize *total, ConfigPr
 
 		snprintf(file, sizeof(file), "%s%s%s", path, path[strlen(path) - 1] == '/' ? "" : "/",
 		         entries[i]->d_name);
-		if (stat(file, &status) == 0 && S_ISREG(status.st_mode))
+		if (find_source(file, &status) && S_ISREG(status.st_mode))
 		{
 			if (++n_files > CONFIG_FILES_MAX)
 			{
@@ -149,7 +177,7 @@ read_sources(LocalConfig *config, const char *path, char **environment, ConfigPr
 	const char *text;
 	struct stat status;
 	YamlSize total = { 0 };
-	bool exists = path != NULL && path[0] != '\0' && stat(path, &status) == 0;
+	bool exists = path != NULL && path[0] != '\0' && find_source(path, &status);
 	bool ok = true;
 
 	if (exists)

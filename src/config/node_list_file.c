@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/privilege.h"
 #include "cluster/text.h"
 #include "config/config_internal.h"
 #include "config/state_files.h"
@@ -44,11 +45,16 @@ state_files_find(Copies *copies, const char *config_path, const char *suffix)
 {
 	const char *state = getenv("STATE_DIRECTORY");
 	struct stat status;
-	bool exists = config_path != NULL && stat(config_path, &status) == 0;
-	bool is_file = exists && !S_ISDIR(status.st_mode);
-	const char *slash = is_file ? strrchr(config_path, '/') : NULL;
 	const char *name = "main";
+	const char *slash;
+	bool is_file;
+	bool exists;
 
+	privilege_raise(ROOT_ARGUMENT);
+	exists = config_path != NULL && stat(config_path, &status) == 0;
+	privilege_lower();
+	is_file = exists && !S_ISDIR(status.st_mode);
+	slash = is_file ? strrchr(config_path, '/') : NULL;
 	if (is_file)
 		name = slash != NULL ? slash + 1 : config_path;
 	copies->suffix = suffix;
@@ -90,7 +96,7 @@ node_list_load(json_t *document, const char *config_path, ConfigProblems *proble
 	state_files_find(&copies, config_path, NODE_LIST_SUFFIX);
 	for (int i = 0; i < copies.count; i++)
 	{
-		char *text = file_read(copies.paths[i], CONFIG_FILE_SIZE_MAX, NULL);
+		char *text = privilege_read(copies.paths[i], CONFIG_FILE_SIZE_MAX);
 		json_t *copy = text != NULL ? json_loads(text, 0, NULL) : NULL;
 		json_t *list = json_object_get(copy, "list");
 
@@ -104,6 +110,16 @@ node_list_load(json_t *document, const char *config_path, ConfigProblems *proble
 		free(text);
 	}
 	json_decref(configuration);
+}
+
+/* Root does not follow a link, which postgres could have made. */
+static bool
+write_copy(const char *path, const char *text, Error *error)
+{
+	const NewFile file = { .path = path, .content = text, .length = strlen(text), .mode = 0644 };
+
+	return privilege_has_root() ? privilege_write(&file, error)
+								: file_replace(path, text, file.length, file.mode, error);
 }
 
 /* Write a copy for the configuration "document" at the first place that takes it. */
@@ -120,7 +136,7 @@ node_list_save(const json_t *list, const json_t *document, const char *config_pa
 	state_files_find(&copies, config_path, NODE_LIST_SUFFIX);
 	error_set(error, text != NULL ? "there is no configuration file" : "out of memory");
 	for (int i = 0; text != NULL && !ok && i < copies.count; i++)
-		ok = file_replace(copies.paths[i], text, strlen(text), 0644, i == 0 ? error : &later);
+		ok = write_copy(copies.paths[i], text, i == 0 ? error : &later);
 	free(text);
 	json_decref(copy);
 	if (ok)

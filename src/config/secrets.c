@@ -17,12 +17,14 @@
 
 #include <errno.h>
 #include <fnmatch.h>
+#include <glob.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/bom.h"
+#include "base/privilege.h"
 
 #define CREDENTIALS_VARIABLE "CREDENTIALS_DIRECTORY"
 #define SECTION_DEPTH_MAX	 4
@@ -88,6 +90,34 @@ credential_name(const char *given)
 	return NULL;
 }
 
+/* Does a unit of the instance have a line "LoadCredential=NAME", or import it (systemd.exec(5))? */
+static bool
+units_load_credential(const char *instance, int length, const char *name)
+{
+	char pattern[PATH_MAX];
+	bool is_loaded = false;
+	glob_t found;
+
+	snprintf(pattern, sizeof(pattern),
+			 "/etc/systemd/system/patroni_{supervisor,store}@{,%.*s}.service{,.d/*.conf}", length,
+			 instance);
+	if (glob(pattern, GLOB_BRACE, NULL, &found) != 0)
+		return false;
+	for (size_t i = 0; i < found.gl_pathc; i++)
+	{
+		char *text = file_read(found.gl_pathv[i], CONFIG_FILE_SIZE_MAX, NULL);
+		char *rest = text;
+
+		for (const char *line; !is_loaded && (line = strsep(&rest, "\n")) != NULL;)
+			is_loaded = (sscanf(line, " LoadCredential = %255[^: \t\r]", pattern) == 1 ||
+						 sscanf(line, " ImportCredential = %255[^: \t\r]", pattern) == 1) &&
+						fnmatch(pattern, name, 0) == 0;
+		free(text);
+	}
+	globfree(&found);
+	return is_loaded;
+}
+
 /*
  * The path of a credential, malloc'ed; NULL if it was not found.  A program
  * outside the units, such as patroni_ctl, looks where systemd keeps the
@@ -117,6 +147,9 @@ find_credential(const Resolver *resolver, const char *name)
 		if (n < (int) sizeof(path) && access(path, R_OK) == 0)
 			return strdup(path);
 	}
+	/* that directory also has the secrets of other services */
+	if (privilege_is_dropped() && !units_load_credential(instance, length, name))
+		return NULL;
 	n = snprintf(path, sizeof(path), "/etc/credstore/%s", name);
 	return n < (int) sizeof(path) && access(path, R_OK) == 0 ? strdup(path) : NULL;
 }
@@ -204,6 +237,8 @@ read_secret(const Resolver *resolver, const char *key, const char *given)
 
 	if (name == NULL)
 		return read_line(resolver, key, given);
+	if (strchr(name, '/') == NULL)
+		privilege_raise(ROOT_CREDENTIAL);
 	path = find_credential(resolver, name);
 	if (path != NULL)
 		secret = read_line(resolver, key, path);
@@ -212,6 +247,8 @@ read_secret(const Resolver *resolver, const char *key, const char *given)
 			   "could not find the systemd credential \"%s\"; add LoadCredential=%s to the unit, "
 			   "and outside the unit use sudo or set " CREDENTIALS_VARIABLE,
 			   name, name);
+	if (strchr(name, '/') == NULL)
+		privilege_lower();
 	free(path);
 	return secret;
 }

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/privilege.h"
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
@@ -56,7 +57,7 @@ agent_open(Agent *agent, Ctl *ctl)
 
 	*agent = (Agent){ .ctl = ctl };
 	settings_init(&agent->settings);
-	if (getsid(0) != getpid() || geteuid() == 0)
+	if (getsid(0) != getpid() || privilege_has_root())
 		return ctl_refuse("only patroni_supervisor runs this command");
 	(void) signal(SIGTERM, kill_process_group);
 	config_problems_init(&problems);

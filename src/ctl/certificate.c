@@ -33,8 +33,10 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include "base/privilege.h"
 #include "cluster/text.h"
 #include "config/config_internal.h"
+#include "config/own_store.h"
 #include "ctl/proxy/proxy.h"
 #include "postgres/postgres_files.h"
 
@@ -74,6 +76,24 @@ certificate_files_of(CertificateFiles *files, const json_t *document)
 	return strcmp(node, files->node) == 0 && strcmp(text_of(section, "cacert"), files->ca) == 0;
 }
 
+/* Change the names to those that root may use.  False: they are not the node's own; see "error". */
+bool
+certificate_files_for_root(CertificateFiles *files, Error *error)
+{
+	char own[PATH_MAX];
+
+	if (!privilege_is_dropped())
+		return true;
+	if (privilege_own_path(files->node, own) && text_cut_suffix(own, NODE_SUFFIX))
+	{
+		certificate_files_init(files, own);
+		return true;
+	}
+	error_set(error, "\"%s\" does not belong to this configuration file", files->ca);
+	error_hint(error, CERTIFICATE_ACCESS_HINT);
+	return false;
+}
+
 /* ---------------------------------------------------------------- files */
 
 static bool
@@ -87,14 +107,17 @@ openssl_failed(Error *error, const char *action)
 static FILE *
 open_pem(const char *path, Error *error)
 {
-	FILE *file = fopen(path, "re");
+	int fd = privilege_open(path);
+	FILE *file = fd >= 0 ? fdopen(fd, "r") : NULL;
 	int cause = errno;
 
 	if (file != NULL)
 		return file;
+	if (fd >= 0)
+		close(fd);
 	error_set(error, "could not open file \"%s\": %s", path, strerror(cause));
 	if (cause == EACCES)
-		error_hint(error, "Run this command as root.");
+		error_hint(error, CERTIFICATE_ACCESS_HINT);
 	else if (cause == ENOENT)
 		error_hint(error, "Copy the file from another node.");
 	return NULL;
@@ -148,7 +171,7 @@ write_pem(const char *path, X509 *certificate, EVP_PKEY *key, const struct passw
 
 	if (ok)
 		file.length = (size_t) BIO_get_mem_data(pem, &file.content);
-	ok = ok && file_write(&file, error);
+	ok = ok && privilege_write(&file, error);
 	BIO_free(pem);
 	return ok;
 }
@@ -174,8 +197,8 @@ add_name(json_t *names, const char *name)
 }
 
 /* The names and addresses at which this node is reached, the main one first.  The caller's. */
-static json_t *
-node_names(const json_t *document)
+json_t *
+certificate_names(const json_t *document)
 {
 	static const char *const settings[] = {
 		"postgresql.connect_address", "restapi.connect_address",  "raft.self_addr",
@@ -203,6 +226,53 @@ node_names(const json_t *document)
 	add_name(names, "127.0.0.1");
 	add_name(names, "::1");
 	return names;
+}
+
+static bool
+has_name(X509 *certificate, const char *name)
+{
+	return X509_check_ip_asc(certificate, name, 0) == 1 ||
+		   X509_check_host(certificate, name, 0, 0, NULL) == 1;
+}
+
+/* The DNS is not asked: anybody can make a name resolve to this host. */
+static bool
+is_name_of_host(const char *name)
+{
+	struct in6_addr address;
+	char host[256] = "";
+
+	if (inet_pton(AF_INET, name, &address) == 1 || inet_pton(AF_INET6, name, &address) == 1)
+		return strcmp(name, "127.0.0.1") == 0 || strcmp(name, "::1") == 0 ||
+			   own_store_is_this_host(name);
+	return strcmp(name, "localhost") == 0 ||
+		   (gethostname(host, sizeof(host)) == 0 && strcmp(name, host) == 0);
+}
+
+/*
+ * Is it the name or an address of this host, or has the CA signed it for this node's key before?
+ * The user postgres can replace the node's file, so its signature and key are checked.
+ */
+bool
+certificate_name_is_own(const CertificateFiles *files, const char *name)
+{
+	Error ignored;
+	X509 *ca = read_certificate(files->ca, &ignored);
+	X509 *node = read_certificate(files->node, &ignored);
+	EVP_PKEY *key = read_key(files->node, &ignored);
+	EVP_PKEY_CTX *pair = key != NULL ? EVP_PKEY_CTX_new(key, NULL) : NULL;
+	/* X509_check_private_key() compares only the public parts */
+	bool is_signed = ca != NULL && node != NULL && pair != NULL &&
+					 X509_verify(node, X509_get0_pubkey(ca)) == 1 &&
+					 X509_check_private_key(node, key) == 1 && EVP_PKEY_pairwise_check(pair) == 1 &&
+					 has_name(node, name);
+
+	EVP_PKEY_CTX_free(pair);
+	EVP_PKEY_free(key);
+	X509_free(node);
+	X509_free(ca);
+	ERR_clear_error();
+	return is_signed || is_name_of_host(name);
 }
 
 static bool
@@ -330,13 +400,31 @@ certificate_create_ca(const CertificateFiles *files, const char *scope, Error *e
 	return ok;
 }
 
+static bool
+load_authorities(X509_STORE *store, const char *path)
+{
+	FILE *file = open_pem(path, NULL);
+	X509 *certificate;
+	bool ok = file != NULL;
+
+	while (ok && (certificate = PEM_read_X509_AUX(file, NULL, NULL, NULL)) != NULL)
+	{
+		ok = X509_STORE_add_cert(store, certificate) == 1;
+		X509_free(certificate);
+	}
+	if (file != NULL)
+		fclose(file);
+	ERR_clear_error(); /* the end of the file */
+	return ok;
+}
+
 /* Would a client that trusts the CA file accept the certificate?  False: see "error". */
 static bool
 is_trusted(const CertificateFiles *files, X509 *certificate, Error *error)
 {
 	X509_STORE *store = X509_STORE_new();
 	X509_STORE_CTX *context = X509_STORE_CTX_new();
-	bool ok = store != NULL && context != NULL && X509_STORE_load_file(store, files->ca) &&
+	bool ok = store != NULL && context != NULL && load_authorities(store, files->ca) &&
 			  X509_STORE_CTX_init(context, store, certificate, NULL);
 
 	if (!ok)
@@ -400,25 +488,23 @@ issue(const CertificateFiles *files, const Request *request, Error *error)
 }
 
 /*
- * Replace this node's key and certificate by new ones for the addresses in "document", the local
- * configuration.  If root calls this, the file belongs to postgres.  False: see "error"; the
+ * Replace this node's key and certificate by new ones for "names", an array like that of
+ * certificate_names().  If root calls this, the file belongs to postgres.  False: see "error"; the
  * previous file is still valid.
  */
 bool
-certificate_issue(const CertificateFiles *files, const json_t *document, Error *error)
+certificate_issue(const CertificateFiles *files, const char *scope, const json_t *names,
+				  Error *error)
 {
-	json_t *names = node_names(document);
 	const Request request = {
-		.scope = text_of(document, "scope"),
+		.scope = scope,
 		.names = names,
 		.usage = "serverAuth,clientAuth",
 		.path = files->node,
 		.owner = geteuid() == 0 ? getpwnam("postgres") : NULL,
 	};
-	bool ok = issue(files, &request, error);
 
-	json_decref(names);
-	return ok;
+	return issue(files, &request, error);
 }
 
 /*
@@ -447,11 +533,11 @@ days_until_expiry(const ASN1_TIME *from, const X509 *certificate)
 
 /*
  * Should the node's certificate be renewed?  True if it is unreadable, expires soon and before its
- * CA, is valid for too long, or lacks an address in "document".
+ * CA, is valid for too long, or lacks one of "names".
  * A certificate from another issuer is never due.
  */
 bool
-certificate_is_due(const CertificateFiles *files, const json_t *document)
+certificate_is_due(const CertificateFiles *files, const json_t *names)
 {
 	Error ignored;
 	X509 *node = read_certificate(files->node, &ignored);
@@ -459,7 +545,7 @@ certificate_is_due(const CertificateFiles *files, const json_t *document)
 	bool is_due = node == NULL || ca == NULL;
 
 	if (!is_due && X509_check_issued(ca, node) == X509_V_OK)
-		is_due = !certificate_is_usable(files, document) ||
+		is_due = !certificate_is_usable(files, names) ||
 				 days_until_expiry(X509_get0_notBefore(node), node) > NODE_DAYS_MAX ||
 				 (days_until_expiry(NULL, node) < RENEWAL_DAYS &&
 				  days_until_expiry(X509_get0_notAfter(node), ca) > 0);
@@ -468,24 +554,18 @@ certificate_is_due(const CertificateFiles *files, const json_t *document)
 	return is_due;
 }
 
-/* Does the node have a key, and a valid certificate of the CA for all addresses in "document"? */
+/* Does the node have a key, and a valid certificate of the CA for all "names"? */
 bool
-certificate_is_usable(const CertificateFiles *files, const json_t *document)
+certificate_is_usable(const CertificateFiles *files, const json_t *names)
 {
 	Error ignored;
 	X509 *node = read_certificate(files->node, &ignored);
 	EVP_PKEY *key = read_key(files->node, &ignored);
-	json_t *names = node_names(document);
 	bool ok = node != NULL && key != NULL && X509_check_private_key(node, key) == 1 &&
 			  is_trusted(files, node, &ignored);
 
 	for (size_t i = 0; ok && i < json_array_size(names); i++)
-	{
-		const char *name = json_string_value(json_array_get(names, i));
-
-		ok = X509_check_ip_asc(node, name, 0) == 1 || X509_check_host(node, name, 0, 0, NULL) == 1;
-	}
-	json_decref(names);
+		ok = has_name(node, json_string_value(json_array_get(names, i)));
 	EVP_PKEY_free(key);
 	X509_free(node);
 	ERR_clear_error();

@@ -14,6 +14,9 @@
 
 #include "base/error.h"
 
+#define CERTIFICATE_ACCESS_HINT \
+	"Run this command as root, with the configuration file that this file is named after."
+
 typedef struct CertificateFiles
 {
 	char stem[PATH_MAX]; /* what the names below begin with */
@@ -26,12 +29,15 @@ extern void certificate_files_init(CertificateFiles *files, const char *stem);
 extern bool certificate_files_of(CertificateFiles *files, const json_t *document);
 extern bool certificate_create_ca(const CertificateFiles *files, const char *scope,
 								  Error *error) MUST_CHECK;
-extern bool certificate_issue(const CertificateFiles *files, const json_t *document,
+extern bool certificate_files_for_root(CertificateFiles *files, Error *error) MUST_CHECK;
+extern json_t *certificate_names(const json_t *document);
+extern bool certificate_name_is_own(const CertificateFiles *files, const char *name);
+extern bool certificate_issue(const CertificateFiles *files, const char *scope, const json_t *names,
 							  Error *error) MUST_CHECK;
 extern bool certificate_issue_for(const CertificateFiles *files, const char *scope,
 								  const json_t *names, const char *path, Error *error) MUST_CHECK;
-extern bool certificate_is_due(const CertificateFiles *files, const json_t *document);
-extern bool certificate_is_usable(const CertificateFiles *files, const json_t *document);
+extern bool certificate_is_due(const CertificateFiles *files, const json_t *names);
+extern bool certificate_is_usable(const CertificateFiles *files, const json_t *names);
 extern bool certificate_expiry(const CertificateFiles *files, char *date, size_t size);
 
 typedef enum CertificateUse

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/privilege.h"
 #include "config/setting_units.h"
 #include "ctl/admit.h"
 #include "ctl/backup/backup.h"
@@ -42,7 +43,7 @@ command_show_config(Ctl *ctl)
 static char *
 read_whole(const char *path, size_t *length, Error *error)
 {
-	FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+	FILE *file = privilege_open_argument(path);
 	char *text;
 
 	if (file == NULL)
@@ -189,7 +190,9 @@ edit_text(const char *scope, const char *before, size_t *length, Error *error)
 		return NULL;
 	}
 	snprintf(path, sizeof(path), "%s/%s-config-XXXXXX.yaml",
-			 directory != NULL && directory[0] != '\0' ? directory : "/tmp", scope);
+			 directory != NULL && directory[0] != '\0' ? directory : "/tmp",
+			 strchr(scope, '/') == NULL ? scope : "cluster");
+	privilege_raise(ROOT_ARGUMENT);
 	fd = mkostemps(path, 5, O_CLOEXEC);
 	is_written = fd >= 0 && write(fd, before, strlen(before)) == (ssize_t) strlen(before);
 	if (fd >= 0)
@@ -202,6 +205,7 @@ edit_text(const char *scope, const char *before, size_t *length, Error *error)
 		text = read_whole(path, length, error);
 	if (fd >= 0)
 		unlink(path);
+	privilege_lower();
 	return text;
 }
 
@@ -237,8 +241,10 @@ show_in_pager(const char *command, const char *diff, Error *error)
 	if (pipe2(ends, O_CLOEXEC) != 0 || (out = fdopen(ends[1], "w")) == NULL)
 		return error_set(error, "could not run the pager \"%s\": %s", command, strerror(errno));
 	signal(SIGPIPE, SIG_IGN);
+	privilege_raise(ROOT_ARGUMENT);
 	pid = program_start(
 		&(Program){ .words = PROGRAM_WORDS("/bin/sh", "-c", command), .input_fd = ends[0] }, error);
+	privilege_lower();
 	close(ends[0]);
 	print_coloured(out, diff);
 	fclose(out);

@@ -24,6 +24,7 @@
 
 #include "base/clock.h"
 #include "base/lease_page.h"
+#include "base/privilege.h"
 #include "cluster/roster.h"
 #include "config/own_store.h"
 #include "ctl/admit.h"
@@ -485,7 +486,7 @@ command_detach(Ctl *ctl)
 		return CTL_EXIT_ERROR;
 	find_services(ctl, &services);
 	error_clear(&error);
-	if (services.supervisor[0] != '\0' && geteuid() != 0)
+	if (services.supervisor[0] != '\0' && !privilege_has_root())
 		return ctl_fail("%s must be disabled: run this command as root", services.supervisor);
 	ok = local_server_become_owner(detach.settings.data_dir, &error) &&
 		 find_server(&detach, &error) && keeps_dcs(&detach, &error) &&

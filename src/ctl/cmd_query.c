@@ -15,6 +15,7 @@
 
 #include <libpq-fe.h>
 
+#include "base/privilege.h"
 #include "cluster/text.h"
 #include "ctl/cluster_health.h"
 #include "postgres/session.h"
@@ -411,7 +412,7 @@ forget_password(char *password)
 static char *
 read_sql(const char *path)
 {
-	FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+	FILE *file = privilege_open_argument(path);
 	char *text = NULL;
 	size_t size = 0;
 	ssize_t length;

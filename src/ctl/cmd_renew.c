@@ -32,16 +32,17 @@ address_of(const Ctl *ctl, const char *section)
 static bool
 reload_supervisor(Ctl *ctl, const CertificateFiles *files, Error *error)
 {
+	CertificateFiles own = *files;
 	CtlMember self = { 0 };
 	Services services;
 	RestAnswer answer;
 	bool ok;
 
-	services_init(&services, files->stem);
+	services_init(&services, certificate_files_for_root(&own, NULL) ? files->stem : "");
 	if (service_is_running(services.supervisor))
 		return RUN("systemctl", "reload", services.supervisor) ||
 			   error_set(error, "\"systemctl reload %s\" failed", services.supervisor);
-	/* unattended, root sends no secret to an address from a file that postgres can edit */
+	/* a unit that is stopped reads the certificate when it starts */
 	if (ctl->flags[OPTION_IF_DUE] && services.supervisor[0] != '\0')
 		return true;
 	if (certificate_use(files, address_of(ctl, "restapi"), false) == CERTIFICATE_NO_SERVER)
@@ -122,11 +123,51 @@ keep_certificate(Ctl *ctl, const CertificateFiles *files, Error *error)
 		   activate(ctl, files, error);
 }
 
+/* A new array.  The user postgres can edit the addresses, and nobody reviews what the timer signs. */
+static json_t *
+choose_names(const Ctl *ctl, const CertificateFiles *files)
+{
+	json_t *wanted = certificate_names(ctl->document);
+	json_t *names = json_array();
+
+	for (size_t i = 0; i < json_array_size(wanted); i++)
+	{
+		const char *name = json_string_value(json_array_get(wanted, i));
+		bool is_own = certificate_name_is_own(files, name);
+
+		if (is_own || !ctl->flags[OPTION_IF_DUE])
+			json_array_append(names, json_array_get(wanted, i));
+		if (!is_own && ctl->flags[OPTION_IF_DUE])
+			printf("The name \"%s\" is not this host's. To sign it, run this command without "
+				   "--if-due.\n",
+				   name);
+		else if (!is_own)
+			printf("Signing the additional name \"%s\".\n", name);
+	}
+	json_decref(wanted);
+	return names;
+}
+
+static bool
+renew_for(Ctl *ctl, const CertificateFiles *files, const json_t *names, Error *error)
+{
+	char date[16];
+
+	if (ctl->flags[OPTION_IF_DUE] && !certificate_is_due(files, names))
+		return keep_certificate(ctl, files, error);
+	if (!certificate_issue(files, text_of(ctl->document, "scope"), names, error))
+		return false;
+	if (certificate_expiry(files, date, sizeof(date)))
+		printf("Wrote %s, valid until %s.\n", files->node, date);
+	return activate(ctl, files, error);
+}
+
 static bool
 renew(Ctl *ctl, Error *error)
 {
 	CertificateFiles files;
-	char date[16];
+	json_t *names;
+	bool ok;
 
 	if (!certificate_files_of(&files, ctl->document))
 	{
@@ -147,13 +188,10 @@ renew(Ctl *ctl, Error *error)
 		return false;
 	}
 	signal(SIGPIPE, SIG_IGN);
-	if (ctl->flags[OPTION_IF_DUE] && !certificate_is_due(&files, ctl->document))
-		return keep_certificate(ctl, &files, error);
-	if (!certificate_issue(&files, ctl->document, error))
-		return false;
-	if (certificate_expiry(&files, date, sizeof(date)))
-		printf("Wrote %s, valid until %s.\n", files.node, date);
-	return activate(ctl, &files, error);
+	names = choose_names(ctl, &files);
+	ok = renew_for(ctl, &files, names, error);
+	json_decref(names);
+	return ok;
 }
 
 /* Returns the exit code. */

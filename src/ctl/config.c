@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/address.h"
+#include "base/privilege.h"
 #include "ctl/node/node_file.h"
 
 extern char **environ;
@@ -292,10 +293,14 @@ ctl_configure(Ctl *ctl)
 	ConfigProblems problems;
 	LocalConfig *local = NULL;
 	int status = CTL_EXIT_OK;
+	bool has_file;
 
 	if (!is_given(url))
 		url = getenv("DCS_URL");
-	if (!choose_file(ctl, url, path, sizeof(ctl->path)))
+	privilege_raise(ROOT_ARGUMENT);
+	has_file = choose_file(ctl, url, path, sizeof(ctl->path));
+	privilege_lower();
+	if (!has_file)
 		return CTL_EXIT_ERROR;
 	config_problems_init(&problems);
 	if (local_config_read(&local, path, environ, &problems))

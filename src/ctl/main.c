@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/privilege.h"
 #include "ctl/sent.h"
 
 static void
@@ -49,6 +50,7 @@ main(int argc, char **argv)
 	Ctl ctl;
 	int status;
 
+	privilege_init();
 	memset(&ctl, 0, sizeof(ctl));
 	ctl.program = slash != NULL ? slash + 1 : argv[0];
 	/* names are UTF-8 whatever the locale is; numbers and times stay plain */

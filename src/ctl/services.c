@@ -9,17 +9,20 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/privilege.h"
 #include "cluster/text.h"
 #include "postgres/postgres_files.h"
 #include "postgres/program.h"
 
 #define DROP_IN_DIRECTORY "/etc/systemd/system/%s.service.d"
 #define DEBIAN_DIRECTORY  "/etc/postgresql/"
+#define PID_FILE		  "patroni_bgw.pid"
 #define DEBIAN_DROP_IN	  "patroni_bgw.conf"
 
 /* Name the units that read the file STEM.yml. */
@@ -39,11 +42,25 @@ services_init(Services *services, const char *stem)
 			 instance);
 }
 
-/* Run a program and discard its standard output; "words" ends with NULL.  True: it exited with 0. */
+static bool
+run_as_root(const char *const *words, int output_fd)
+{
+	bool ok;
+
+	privilege_raise(ROOT_SERVICES);
+	ok = program_run(&(Program){ .words = words, .output_fd = output_fd }, NULL) == 0;
+	privilege_lower();
+	return ok;
+}
+
+/*
+ * Run a program and discard its standard output; "words" ends with NULL.  It keeps the privileges of
+ * root, so no word may come unchecked from the configuration.  True: it exited with 0.
+ */
 bool
 run_quietly(const char *const *words)
 {
-	return program_run(&(Program){ .words = words, .output_fd = PROGRAM_NO_FILE }, NULL) == 0;
+	return run_as_root(words, PROGRAM_NO_FILE);
 }
 
 /*
@@ -60,7 +77,7 @@ service_is_running(const char *unit)
 
 	if (unit[0] == '\0' || pipe2(ends, O_CLOEXEC) != 0)
 		return false;
-	ok = program_run(&(Program){ .words = words, .output_fd = ends[1] }, NULL) == 0;
+	ok = run_as_root(words, ends[1]);
 	close(ends[1]);
 	ok = ok && read(ends[0], &first_digit, 1) == 1;
 	close(ends[0]);
@@ -74,6 +91,36 @@ make_directory(const char *path, Error *error)
 		   error_set(error, "could not create directory \"%s\": %s", path, strerror(errno));
 }
 
+/* Write the file "name" in a unit's drop-in directory. */
+static bool
+write_drop_in(const char *directory, const char *name, const char *text, Error *error)
+{
+	char path[PATH_MAX + NAME_MAX];
+	bool ok;
+
+	snprintf(path, sizeof(path), "%s/%s", directory, name);
+	privilege_raise(ROOT_SERVICES);
+	ok = make_directory(directory, error) && file_replace(path, text, strlen(text), 0644, error);
+	privilege_lower();
+	return ok;
+}
+
+/* Also removes the directory if that is then empty. */
+static bool
+remove_drop_in(const char *directory, const char *name, Error *error)
+{
+	char path[PATH_MAX + NAME_MAX];
+	bool ok;
+
+	snprintf(path, sizeof(path), "%s/%s", directory, name);
+	privilege_raise(ROOT_SERVICES);
+	ok = unlink(path) == 0 || errno == ENOENT ||
+		 error_set(error, "could not remove file \"%s\": %s", path, strerror(errno));
+	(void) rmdir(directory);
+	privilege_lower();
+	return ok;
+}
+
 /*
  * Write a drop-in that keeps the unit from starting unless the file systems of "directory" and
  * "second" (may be "") are mounted (systemd.unit(5), RequiresMountsFor).  The caller reloads systemd.
@@ -85,18 +132,15 @@ service_require_mounts(const char *unit, const char *directory, const char *seco
 	char path[PATH_MAX];
 	char text[PATH_MAX + 100];
 
-	if (strpbrk(second, "%\"\\\n") != NULL)
+	if (strpbrk(second, "%\"\\\n\r") != NULL)
 		return error_set(error, "the path \"%s\" cannot be used in a systemd unit", second);
-	if (strpbrk(directory, "%\"\\\n") != NULL ||
+	if (strpbrk(directory, "%\"\\\n\r") != NULL ||
 		snprintf(text, sizeof(text),
 				 "# Written by patroni_ctl setup\n[Unit]\nRequiresMountsFor=\"%s%s%s\"\n",
 				 directory, second[0] != '\0' ? "\" \"" : "", second) >= (int) sizeof(text))
 		return error_set(error, "the path \"%s\" cannot be used in a systemd unit", directory);
 	snprintf(path, sizeof(path), DROP_IN_DIRECTORY, unit);
-	if (!make_directory(path, error))
-		return false;
-	snprintf(path, sizeof(path), DROP_IN_DIRECTORY "/setup-mounts.conf", unit);
-	return file_replace(path, text, strlen(text), 0644, error);
+	return write_drop_in(path, "setup-mounts.conf", text, error);
 }
 
 /* Debian's name for a cluster, such as "15-main".  False: systemd runs no such cluster. */
@@ -108,6 +152,7 @@ service_debian_instance(const Services *services, const char *config_directory,
 	const char *name = version != NULL ? strchr(version, '/') : NULL;
 
 	return services->supervisor[0] != '\0' && name != NULL && strchr(name + 1, '/') == NULL &&
+		   version[strspn(version, NAME_CHARACTERS "./")] == '\0' &&
 		   snprintf(instance, NAME_MAX, "%.*s-%s", (int) (name - version), version, name + 1) <
 			   NAME_MAX;
 }
@@ -132,18 +177,16 @@ bool
 service_yield_debian_unit(const Services *services, const char *config_directory, Error *error)
 {
 	char directory[PATH_MAX];
-	char path[PATH_MAX];
 	char text[1024];
 
-	if (!debian_unit_directory(services, config_directory, directory) ||
-		!path_join(path, sizeof(path), directory, DEBIAN_DROP_IN))
+	if (!debian_unit_directory(services, config_directory, directory))
 		return true;
 	snprintf(text, sizeof(text),
 			 "# Written by patroni_ctl setup --existing\n"
 			 "[Unit]\nBefore=%s.service\n"
 			 "[Service]\nExecStop=\nKillMode=mixed\nKillSignal=SIGINT\n",
 			 services->supervisor);
-	return make_directory(directory, error) && file_replace(path, text, strlen(text), 0644, error);
+	return write_drop_in(directory, DEBIAN_DROP_IN, text, error);
 }
 
 /* Disable the supervisor's unit, and undo service_yield_debian_unit().  False: see "error". */
@@ -151,15 +194,10 @@ bool
 service_restore_debian_unit(const Services *services, const char *config_directory, Error *error)
 {
 	char directory[PATH_MAX];
-	char path[PATH_MAX];
 
 	if (debian_unit_directory(services, config_directory, directory) &&
-		path_join(path, sizeof(path), directory, DEBIAN_DROP_IN))
-	{
-		if (unlink(path) != 0 && errno != ENOENT)
-			return error_set(error, "could not remove file \"%s\": %s", path, strerror(errno));
-		(void) rmdir(directory);
-	}
+		!remove_drop_in(directory, DEBIAN_DROP_IN, error))
+		return false;
 	/* this also reloads systemd */
 	return services->supervisor[0] == '\0' ||
 		   RUN("systemctl", "disable", "--now", "--quiet", services->supervisor) ||
@@ -176,30 +214,28 @@ service_adopt_server(const char *instance, pid_t postmaster, Error *error)
 {
 	char unit[NAME_MAX + 16];
 	char directory[2 * NAME_MAX];
-	char drop_in[3 * NAME_MAX];
-	char pid_file[3 * NAME_MAX];
 	char text[4 * NAME_MAX];
 	char pid[16];
 	bool ok;
 
+	/* the number comes from a file of postgres, and systemd would stop any process */
+	if (kill(postmaster, 0) != 0)
+		return error_set(error, "could not signal process %d: %s", (int) postmaster,
+						 strerror(errno));
 	snprintf(unit, sizeof(unit), "postgresql@%s", instance);
 	snprintf(directory, sizeof(directory), "/run/systemd/system/%s.service.d", unit);
-	snprintf(drop_in, sizeof(drop_in), "%s/" DEBIAN_DROP_IN, directory);
-	snprintf(pid_file, sizeof(pid_file), "%s/patroni_bgw.pid", directory);
-	snprintf(
-		text, sizeof(text),
-		"[Service]\nExecStart=\nExecStart=/bin/true\nExecStop=\nPIDFile=%s\nTimeoutStartSec=60\n",
-		pid_file);
+	snprintf(text, sizeof(text),
+			 "[Service]\nExecStart=\nExecStart=/bin/true\nExecStop=\nPIDFile=%s/" PID_FILE
+			 "\nTimeoutStartSec=60\n",
+			 directory);
 	snprintf(pid, sizeof(pid), "%d\n", (int) postmaster);
 	ok = service_is_running(unit) ||
-		 (make_directory(directory, error) &&
-		  file_replace(pid_file, pid, strlen(pid), 0644, error) &&
-		  file_replace(drop_in, text, strlen(text), 0644, error) &&
+		 (write_drop_in(directory, PID_FILE, pid, error) &&
+		  write_drop_in(directory, DEBIAN_DROP_IN, text, error) &&
 		  ((RUN("systemctl", "daemon-reload") && RUN("systemctl", "start", unit)) ||
 		   error_set(error, "could not start %s", unit)));
-	(void) unlink(drop_in);
-	(void) unlink(pid_file);
-	(void) rmdir(directory);
+	(void) remove_drop_in(directory, DEBIAN_DROP_IN, NULL);
+	(void) remove_drop_in(directory, PID_FILE, NULL);
 	return (RUN("systemctl", "daemon-reload") || error_set(error, "could not reload systemd")) &&
 		   ok;
 }

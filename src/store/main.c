@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/priority.h"
+#include "base/privilege.h"
 #include "base/version.h"
 #include "dcs/errand.h"
 #include "store/keeper.h"
@@ -143,6 +144,7 @@ main(int argc, char **argv)
 	int n_options = validates || is_supervised;
 	const char *word = argv[1 + n_options];
 
+	privilege_init();
 	if (!validates)
 		keeper_block_signals();
 	keeper.config_path = word;
@@ -160,7 +162,7 @@ main(int argc, char **argv)
 	else if ((keeper.local = reload_read_settings(&keeper.admin.store, word, LOG_LEVEL_FATAL,
 												  !is_supervised)) == NULL)
 		return STORE_EXIT_USAGE;
-	else if (!validates && geteuid() == 0)
+	else if (!validates && privilege_has_root())
 	{
 		log_write(LOG_LEVEL_FATAL, "patroni_store cannot be run as root", NULL,
 				  "Run it as the user \"postgres\".");

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/privilege.h"
 #include "base/version.h"
 #include "cluster/text.h"
 #include "node/trace.h"
@@ -118,6 +119,7 @@ main(int argc, char **argv)
 	const char *config_path = NULL;
 	const char *trace_path = NULL;
 
+	privilege_init();
 	for (int i = 1; i < argc; i++)
 	{
 		const char *word = argv[i];
@@ -182,7 +184,7 @@ main(int argc, char **argv)
 	}
 	if (print)
 		return supervisor_print(config_path);
-	if (geteuid() == 0)
+	if (privilege_has_root())
 	{
 		log_write(LOG_LEVEL_FATAL, "patroni_supervisor cannot be run as root",
 				  "PostgreSQL refuses to run as root.",

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/privilege.h"
 #include "base/remove_tree.h"
 #include "config/seal.h"
 #include "postgres/data_owner.h"
@@ -56,20 +57,31 @@ backup_section_save(const Ctl *ctl, const json_t *section)
 	NewFile file = {
 		.path = path, .content = text, .length = text != NULL ? strlen(text) : 0, .mode = 0600
 	};
-	struct stat status;
 
 	json_decref(copy);
-	if (geteuid() == 0 && stat(ctl->path, &status) == 0)
-		file.owner = getpwuid(status.st_uid);
 	if (text != NULL)
 		error_set(&error, "there is no configuration file");
-	if (text != NULL && copy_path(ctl, path) && file_write(&file, &error))
+	if (text != NULL && copy_path(ctl, path) && privilege_write(&file, &error))
 		printf("Wrote %s. To restore on new hosts, keep a copy of this node's configuration "
 			   "directory.\n",
 			   path);
 	else
 		ctl_warn("a restore on new hosts will need --repository: %s", error.message);
 	free(text);
+}
+
+/* A copy that root has brought to a new host may still belong to root.  NULL: see "why". */
+static json_t *
+read_copy(const char *path, json_error_t *why)
+{
+	int fd = privilege_open(path);
+	json_t *section = fd >= 0 ? json_loadfd(fd, 0, why) : NULL;
+
+	if (fd >= 0)
+		close(fd);
+	else
+		snprintf(why->text, sizeof(why->text), "%s", strerror(errno));
+	return section;
 }
 
 /* Spaces replace the rest of a longer text, so that one write leaves valid JSON. */
@@ -140,7 +152,7 @@ dynamic_without_dcs(const Ctl *ctl, const LocalConfig *local)
 	dynamic = json_loads(text, 0, NULL);
 	free(text);
 	text = NULL;
-	if (json_object_set_new(dynamic, "backup", json_load_file(path, 0, &why)) == 0)
+	if (json_object_set_new(dynamic, "backup", read_copy(path, &why)) == 0)
 	{
 		Error ignored; /* it is reported when the secret is used */
 
@@ -158,7 +170,7 @@ dynamic_without_dcs(const Ctl *ctl, const LocalConfig *local)
 static LocalConfig *
 local_config_of(const Ctl *ctl)
 {
-	const struct passwd *user = getuid() == 0 ? getpwnam("postgres") : NULL;
+	const struct passwd *user = privilege_has_root() ? getpwnam("postgres") : NULL;
 	char here[PATH_MAX];
 	json_t *whole =
 		json_pack("{s:i, s:O, s:s, s:s?, s:s?}", "local_config", 1, "document", ctl->document,

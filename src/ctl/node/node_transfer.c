@@ -23,6 +23,7 @@
 
 #include "base/bom.h"
 #include "base/file.h"
+#include "base/privilege.h"
 #include "cluster/text.h"
 #include "config/config_internal.h"
 #include "config/node_list.h"
@@ -71,7 +72,7 @@ output_is_private(Error *error)
 static bool
 add_file(json_t *object, const char *key, const char *path, Error *error)
 {
-	char *text = file_read(path, CONFIG_FILE_SIZE_MAX, NULL);
+	char *text = privilege_read(path, CONFIG_FILE_SIZE_MAX);
 	int cause = errno;
 	bool ok = text != NULL && json_object_set_new(object, key, json_string(text)) == 0;
 
@@ -79,7 +80,7 @@ add_file(json_t *object, const char *key, const char *path, Error *error)
 		error_set(error, "could not read file \"%s\": %s", path,
 				  text == NULL ? strerror(cause) : "it is not in UTF-8");
 	if (text == NULL && cause == EACCES)
-		error_hint(error, "Run this command as root.");
+		error_hint(error, CERTIFICATE_ACCESS_HINT);
 	free(text);
 	return ok;
 }

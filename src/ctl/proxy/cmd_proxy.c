@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/privilege.h"
 #include "cluster/text.h"
 #include "config/proxies.h"
 #include "config/seal.h"
@@ -426,7 +427,7 @@ update_record(Proxy *proxy, Error *error)
 static bool
 read_pem(const char *path, char **text, Error *error)
 {
-	*text = file_read(path, PEM_SIZE_MAX, NULL);
+	*text = privilege_read(path, PEM_SIZE_MAX);
 	return *text != NULL ||
 		   error_set(error, "could not read file \"%s\": %s", path, strerror(errno));
 }
@@ -439,17 +440,23 @@ issue_certificate(Proxy *proxy, Error *error)
 	json_t *names = proxy_names(proxy->files.record);
 	char expires[PROXY_DATE_SIZE] = "";
 	char digest[CERTIFICATE_DIGEST_SIZE] = "";
-	bool ok;
+	bool ok =
+		certificate_files_for_root(&issued, error) && read_pem(issued.ca, &proxy->files.ca, error);
 
-	snprintf(issued.node, sizeof(issued.node), "%s-%d", proxy->certificates.stem, (int) getpid());
-	ok = certificate_issue_for(&proxy->certificates, proxy->files.scope, names, issued.node,
-							   error) &&
+	if (!ok)
+	{
+		json_decref(names);
+		return false;
+	}
+	snprintf(issued.node, sizeof(issued.node), "%s-%d", issued.stem, (int) getpid());
+	privilege_raise(ROOT_OWN_FILE);
+	ok = certificate_issue_for(&issued, proxy->files.scope, names, issued.node, error) &&
 		 read_pem(issued.node, &proxy->files.certificate, error) &&
-		 read_pem(issued.ca, &proxy->files.ca, error) &&
 		 ((certificate_expiry(&issued, expires, sizeof(expires)) &&
 		   certificate_digest(&issued, digest)) ||
 		  error_set(error, "could not read the new certificate"));
 	unlink(issued.node);
+	privilege_lower();
 	json_object_set_new(proxy->files.record, "expires", json_string(expires));
 	json_object_set_new(proxy->files.record, "digest", json_string(digest));
 	json_decref(names);

@@ -11,6 +11,7 @@
 #include "ctl/ctl.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <libgen.h>
 #include <limits.h>
@@ -28,6 +29,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/privilege.h"
 #include "cluster/text.h"
 #include "config/config_internal.h"
 #include "config/node_list.h"
@@ -116,6 +118,7 @@ choose_path(const Ctl *ctl)
 		path = DEFAULT_FILE;
 	config_problems_free(&problems);
 	local_config_free(local);
+	privilege_reset();
 	return path;
 }
 
@@ -337,26 +340,57 @@ read_file(Setup *setup)
 	return ok && (is_node || refuse_non_member(setup));
 }
 
-/* Set mode and owner, which a copy loses.  Only root can change the owner. */
+/* Set mode and owner, which a copy loses.  Root does so for the node's own files, but not for links. */
 static bool
 protect(const char *path, mode_t mode, const char *user)
 {
-	const struct passwd *owner = geteuid() == 0 ? getpwnam(user) : NULL;
+	char own[PATH_MAX];
+	bool is_own = privilege_own_path(path, own);
+	const struct passwd *owner = getpwnam(user);
 	struct stat status;
+	bool ok;
+	int fd;
 
-	if (geteuid() == 0 && owner == NULL)
+	if (privilege_has_root() && owner == NULL)
 		return ctl_refuse("user \"%s\" does not exist: apt install postgresql-common", user);
-	if (stat(path, &status) != 0)
+	if (is_own)
+		privilege_raise(ROOT_OWN_FILE);
+	fd = geteuid() == 0 ? open(is_own ? own : path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
+						: -1;
+	ok = fd >= 0 && owner != NULL && fstat(fd, &status) == 0 &&
+		 ((status.st_mode & 07777) == mode || fchmod(fd, mode) == 0) &&
+		 fchown(fd, owner->pw_uid, owner->pw_gid) == 0;
+	if (is_own)
+		privilege_lower();
+	if (fd >= 0)
+		close(fd);
+	else if (stat(path, &status) == 0)
+		ok = (status.st_mode & 07777) == mode || chmod(path, mode) == 0;
+	else if (errno == ENOENT)
 		return ctl_refuse("%s is missing: copy it from the node that was set up first", path);
-	if (((status.st_mode & 07777) != mode && chmod(path, mode) != 0) ||
-		(owner != NULL && lchown(path, owner->pw_uid, owner->pw_gid) != 0))
-		return ctl_refuse("could not set the permissions of \"%s\": %s", path, strerror(errno));
-	return true;
+	return ok || ctl_refuse("could not set the permissions of \"%s\": %s", path, strerror(errno));
+}
+
+/* Give the configuration file to postgres, and continue as that user. */
+static bool
+hand_over_file(const Setup *setup)
+{
+	const struct passwd *postgres;
+	Error error;
+
+	if (!protect(setup->path, 0600, "postgres"))
+		return false;
+	postgres = getpwnam("postgres");
+	if (postgres == NULL)
+		return true;
+	privilege_reset();
+	return privilege_drop(setup->path, &(struct stat){ .st_uid = postgres->pw_uid }, &error) ||
+		   ctl_report(&error);
 }
 
 /* The CA's key is needed only to issue a certificate; it may be kept elsewhere at other times. */
 static bool
-prepare_node_certificate(const Setup *setup)
+prepare_node_certificate(const Setup *setup, const json_t *names)
 {
 	const CertificateFiles *files = &setup->files;
 	Error error;
@@ -365,9 +399,9 @@ prepare_node_certificate(const Setup *setup)
 	if (!protect(files->ca, 0644, "root") ||
 		(access(files->ca_key, F_OK) == 0 && !protect(files->ca_key, 0600, "root")))
 		return false;
-	if (certificate_is_usable(files, setup->document))
+	if (certificate_is_usable(files, names))
 		return protect(files->node, 0600, "postgres");
-	if (!certificate_issue(files, setup->document, &error))
+	if (!certificate_issue(files, text_of(setup->document, "scope"), names, &error))
 		return ctl_report(&error);
 	printf("Wrote %s, the key and certificate of this node.\n", files->node);
 	return !service_is_running(setup->services.supervisor) ||
@@ -382,7 +416,13 @@ prepare_certificate(const Setup *setup)
 	const char *key = text_of(json_object_get(server, "parameters"), "ssl_key_file");
 
 	if (setup->is_secure)
-		return prepare_node_certificate(setup);
+	{
+		json_t *names = certificate_names(setup->document);
+		bool ok = prepare_node_certificate(setup, names);
+
+		json_decref(names);
+		return ok;
+	}
 	return strcmp(key, setup->shared_key) != 0 ||
 		   (protect(setup->shared_certificate, 0600, "postgres") &&
 			protect(setup->shared_key, 0600, "postgres"));
@@ -940,7 +980,9 @@ set_up(Setup *setup)
 	if (runs_store(setup) && setup->store.n_voters % 2 == 0)
 		warn("a DCS of %d nodes tolerates no more failures than one of %d", setup->store.n_voters,
 			 setup->store.n_voters - 1);
-	ok = protect(setup->path, 0600, "postgres") && prepare_certificate(setup);
+	if (!hand_over_file(setup))
+		return false;
+	ok = prepare_certificate(setup);
 	ok &= names_can_work(setup);
 	ok &= !runs_store(setup) || store_can_run(setup);
 	ok &= setup->is_witness || server_can_run(setup);

@@ -3,7 +3,9 @@
  * setup_directories.c
  *      The directories of a new node: data, WAL and the built-in DCS.
  *
- * The owner of a directory that has contents is never changed.
+ * The owner of a directory that has contents is never changed.  The paths come from a file that
+ * postgres can edit, so root gives away nothing in the system's directories, and reports the rest.
+ * It works on open directories, so that a link cannot redirect it after that check.
  *-------------------------------------------------------------------------
  */
 #include "ctl/setup/setup_directories.h"
@@ -11,13 +13,16 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <libgen.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/privilege.h"
 #include "cluster/text.h"
 #include "ctl/services.h"
 #include "postgres/kept_data.h"
@@ -25,6 +30,9 @@
 
 /* Leaves room for the names of PostgreSQL's files within its MAXPGPATH. */
 #define DIRECTORY_MAX 800
+
+#define FD_PATH_SIZE 32
+#define OPEN_FLAGS	 (O_PATH | O_DIRECTORY | O_CLOEXEC)
 
 static bool
 is_mount_point(const char *path)
@@ -88,9 +96,12 @@ setup_directories_are_apart(const char *one, const char *other, Error *error)
 bool
 setup_directory_has_contents(const char *path)
 {
-	DIR *directory = opendir(path);
 	bool is_found = false;
+	DIR *directory;
 
+	privilege_raise(ROOT_DIRECTORY);
+	directory = opendir(path);
+	privilege_lower();
 	if (directory == NULL)
 		return errno != ENOENT;
 	for (const struct dirent *entry; !is_found && (entry = readdir(directory)) != NULL;)
@@ -100,20 +111,84 @@ setup_directory_has_contents(const char *path)
 	return is_found;
 }
 
-/* "owner" is NULL for this user.  A symbolic link is not followed. */
+/* Could files in that place make another user run a program?  "path" has no links. */
 static bool
-give_directory(const char *path, const struct passwd *owner, mode_t mode, Error *error)
+is_system_directory(const char *path)
 {
-	int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	bool ok = fd >= 0 && (owner == NULL || fchown(fd, owner->pw_uid, owner->pw_gid) == 0) &&
-			  fchmod(fd, mode) == 0;
+	static const char *const usual[] = { "/etc/postgresql", "/usr/local/p[go]*sql*", "/dev/shm",
+										 "/run/media" };
+	static const char *const system[] = { "/bin",
+										  "/boot",
+										  "/dev",
+										  "/etc",
+										  "/lib",
+										  "/lib*[0-9]",
+										  "/proc",
+										  "/root",
+										  "/run",
+										  "/sbin",
+										  "/sys",
+										  "/usr",
+										  "/home/*/bin",
+										  "/var/spool",
+										  "/var/lib/cloud",
+										  "/var/lib/dpkg",
+										  "/var/lib/polkit-1",
+										  "/var/lib/rpm",
+										  "/var/lib/systemd",
+										  "/home/*/.*" };
 
-	if (!ok)
-		error_set(error, "could not set the permissions of directory \"%s\": %s", path,
-				  strerror(errno));
-	if (fd >= 0)
-		close(fd);
-	return ok;
+	for (size_t i = 0; i < sizeof(usual) / sizeof(usual[0]); i++)
+		if (fnmatch(usual[i], path, FNM_PATHNAME | FNM_LEADING_DIR) == 0)
+			return false;
+	for (size_t i = 0; i < sizeof(system) / sizeof(system[0]); i++)
+		if (fnmatch(system[i], path, FNM_PATHNAME | FNM_LEADING_DIR) == 0)
+			return true;
+	return false;
+}
+
+/* A path that leads to the open directory, whatever is renamed meanwhile (proc(5)). */
+static const char *
+path_of(int fd, char path[FD_PATH_SIZE])
+{
+	snprintf(path, FD_PATH_SIZE, "/proc/self/fd/%d", fd);
+	return path;
+}
+
+/* May root give away the entry "name" of an open directory, or with "" that directory? */
+static bool
+may_give(int fd, const char *name, const char *shown, Error *error)
+{
+	char link[FD_PATH_SIZE];
+	char parent[PATH_MAX];
+	char path[2 * PATH_MAX];
+
+	if (geteuid() != 0)
+		return true;
+	if (realpath(path_of(fd, link), parent) == NULL)
+		return error_set(error, "could not resolve \"%s\": %s", shown, strerror(errno));
+	snprintf(path, sizeof(path), "%s/%s", parent[1] != '\0' ? parent : "", name);
+	if (!is_system_directory(path))
+		return true;
+	error_set(error, "cannot give \"%s\" to postgres, because it is in a system directory", path);
+	error_hint(error, "If \"%s\" is correct, create it with \"install -d -o postgres -m 700\".",
+			   shown);
+	return false;
+}
+
+/* "owner" is NULL for this user. */
+static bool
+give_directory(int fd, const char *path, const struct passwd *owner, mode_t mode, Error *error)
+{
+	char link[FD_PATH_SIZE];
+
+	if ((owner != NULL && chown(path_of(fd, link), owner->pw_uid, owner->pw_gid) != 0) ||
+		chmod(path_of(fd, link), mode) != 0)
+		return error_set(error, "could not set the permissions of directory \"%s\": %s", path,
+						 strerror(errno));
+	if (owner != NULL)
+		printf("Gave directory %s to postgres.\n", path);
+	return true;
 }
 
 static bool
@@ -125,6 +200,43 @@ is_unclaimed(const char *path)
 		   !setup_directory_has_contents(path);
 }
 
+static bool
+claim_if_empty(const char *path, const struct passwd *owner, mode_t mode, Error *error)
+{
+	int fd = open(path, OPEN_FLAGS);
+	char link[FD_PATH_SIZE];
+	bool ok = fd < 0 || !is_unclaimed(path_of(fd, link)) ||
+			  (may_give(fd, "", path, error) && give_directory(fd, path, owner, mode, error));
+
+	if (fd >= 0)
+		close(fd);
+	return ok;
+}
+
+/* The parent of the absolute path exists. */
+static bool
+create_directory(const char *path, const struct passwd *owner, mode_t mode, Error *error)
+{
+	const char *name = strrchr(path, '/') + 1;
+	char above[SETTINGS_PATH_MAX];
+	int parent;
+	int fd = -1;
+	bool ok;
+
+	snprintf(above, sizeof(above), "%.*s", (int) (name - path), path);
+	parent = open(above, OPEN_FLAGS);
+	ok = parent < 0 || may_give(parent, name, path, error);
+	if (ok && (parent < 0 || mkdirat(parent, name, 0700) != 0 ||
+			   (fd = openat(parent, name, OPEN_FLAGS | O_NOFOLLOW)) < 0))
+		ok = error_set(error, "could not create directory \"%s\": %s", path, strerror(errno));
+	ok = ok && give_directory(fd, path, owner, mode, error);
+	if (fd >= 0)
+		close(fd);
+	if (parent >= 0)
+		close(parent);
+	return ok;
+}
+
 /*
  * Create a directory and its missing parents; as root, for the user postgres.  That user also gets
  * the directory if it is empty, and its parent if that is an empty mount point, because a member
@@ -133,30 +245,27 @@ is_unclaimed(const char *path)
 bool
 setup_directory_prepare(const char *path, Error *error)
 {
-	const struct passwd *owner = geteuid() == 0 ? getpwnam("postgres") : NULL;
+	const struct passwd *owner = privilege_has_root() ? getpwnam("postgres") : NULL;
 	char part[SETTINGS_PATH_MAX];
 	const char *parent;
+	bool ok;
 
 	if (path[0] != '/')
 		return true;
 	snprintf(part, sizeof(part), "%s", path);
 	parent = dirname(part);
-	if ((is_mount_point(parent) && is_unclaimed(parent) &&
-		 !give_directory(parent, owner, 0755, error)) ||
-		(is_unclaimed(path) && !give_directory(path, owner, 0700, error)))
-		return false;
-	for (const char *end = path; *end != '\0';)
+	privilege_raise(ROOT_DIRECTORY);
+	ok = (!is_mount_point(parent) || claim_if_empty(parent, owner, 0755, error)) &&
+		 claim_if_empty(path, owner, 0700, error);
+	for (const char *end = path; ok && *end != '\0';)
 	{
 		end = strchrnul(end + 1, '/');
 		snprintf(part, sizeof(part), "%.*s", (int) (end - path), path);
-		if (access(part, F_OK) == 0)
-			continue;
-		if (mkdir(part, 0700) != 0)
-			return error_set(error, "could not create directory \"%s\": %s", part, strerror(errno));
-		if (!give_directory(part, owner, *end == '\0' ? 0700 : 0755, error))
-			return false;
+		ok = access(part, F_OK) == 0 ||
+			 create_directory(part, owner, *end == '\0' ? 0700 : 0755, error);
 	}
-	return true;
+	privilege_lower();
+	return ok;
 }
 
 /* Do the permissions let the directory's owner create files beside it?  True if it does not exist. */

@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/privilege.h"
 #include "base/remove_tree.h"
 #include "cluster/text.h"
 #include "config/hba_members.h"
@@ -413,14 +414,19 @@ static bool
 write_draft(const Plan *plan, const char *site, const char *name, const char *text)
 {
 	char path[sizeof(plan->draft) + CLUSTER_SITE_MAX + NAME_MAX + 2];
+	const NewFile file = { .path = path, .content = text, .length = strlen(text), .mode = 0600 };
 	Error error;
+	bool ok;
 
 	error_clear(&error);
 	snprintf(path, sizeof(path), "%s/%s", plan->draft, site);
-	if (mkdir(path, 0700) != 0 && errno != EEXIST)
-		return ctl_refuse("could not create directory \"%s\": %s", path, strerror(errno));
+	privilege_raise(ROOT_OWN_FILE);
+	ok = mkdir(path, 0700) == 0 || errno == EEXIST ||
+		 ctl_refuse("could not create directory \"%s\": %s", path, strerror(errno));
 	snprintf(path, sizeof(path), "%s/%s/%.*s", plan->draft, site, NAME_MAX, name);
-	return file_replace(path, text, strlen(text), 0600, &error) || ctl_report(&error);
+	ok = ok && (file_write(&file, &error) || ctl_report(&error));
+	privilege_lower();
+	return ok;
 }
 
 /* Would a node accept this text?  The node is chosen as the variable PATRONI_RAFT_SELF_ADDR would. */
@@ -479,8 +485,7 @@ write_document(const Plan *plan, int site, json_t *document)
 static bool
 copy_file(const Plan *plan, const char *path)
 {
-	size_t length;
-	char *text = file_read(path, FILE_MAX, &length);
+	char *text = privilege_read(path, FILE_MAX);
 	bool ok = text != NULL
 				  ? write_draft(plan, plan->names[1], file_name(path), text)
 				  : ctl_refuse("could not read file \"%s\", which the second site needs: %s", path,
@@ -513,7 +518,10 @@ write_files(Plan *plan, json_t *dynamic)
 	bool ok;
 
 	snprintf(plan->draft, sizeof(plan->draft), "%s.XXXXXX", plan->directory);
-	if (mkdtemp(plan->draft) == NULL)
+	privilege_raise(ROOT_OWN_FILE);
+	ok = mkdtemp(plan->draft) != NULL;
+	privilege_lower();
+	if (!ok)
 		return ctl_refuse("could not create directory \"%s\": %s", plan->directory,
 						  strerror(errno));
 	ok = write_document(plan, -1,
@@ -521,11 +529,14 @@ write_files(Plan *plan, json_t *dynamic)
 								  json_object_get(plan->witness, "partner_addrs"), "raft",
 								  "password", json_object_get(plan->witness, "password"))) &&
 		 write_document(plan, 0, site_document(plan, 0)) &&
-		 write_document(plan, 1, second_site_document(plan, dynamic)) && copy_certificates(plan) &&
+		 write_document(plan, 1, second_site_document(plan, dynamic)) && copy_certificates(plan);
+	privilege_raise(ROOT_OWN_FILE);
+	ok = ok &&
 		 (rename(plan->draft, plan->directory) == 0 ||
 		  ctl_refuse("could not create directory \"%s\": %s", plan->directory, strerror(errno)));
 	if (!ok)
 		(void) remove_tree(plan->draft, NULL);
+	privilege_lower();
 	return ok;
 }
 
