@@ -88,6 +88,7 @@ typedef struct Reporter
 	ConfigProblems *problems;
 	const Places *places;
 	const char *fallback;			/* the place when there are no places */
+	bool only_warns;				/* the setting has no effect, so errors become warnings */
 } Reporter;
 
 extern bool warnings_are_full(const Reporter *reporter);
@@ -169,6 +170,7 @@ extern bool environment_overlay(LocalConfig *config, char **environment,
 extern const char *environment_value(char **environment, const char *name);
 
 /* --- schema.c --- */
+extern bool store_is_unused(const json_t *document, const char *name);
 extern void schema_check_local(const json_t *document, const Reporter *reporter);
 extern void schema_check_dynamic(const json_t *document, const char *root,
 								 const Reporter *reporter);

@@ -152,6 +152,7 @@ report(const Reporter *reporter, bool is_error, const char *dotted, bool of_key,
 	char place[SETTINGS_PATH_MAX + 64];
 	va_list args;
 
+	is_error = is_error && !reporter->only_warns;
 	if (!is_error && warnings_are_full(reporter))
 		return false;
 	snprintf(path, sizeof(path), "%s", dotted);

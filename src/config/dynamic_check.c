@@ -53,7 +53,7 @@ neutral_config(void)
 static bool
 is_usable(const Check *check, const json_t *config, ConfigProblems *why)
 {
-	const Reporter reporter = { why, NULL, SOURCE };
+	const Reporter reporter = { why, NULL, SOURCE, false };
 	Settings settings;
 	char *text;
 

@@ -216,6 +216,9 @@ overlay_one(LocalConfig *config, const char *name, const char *text, const char 
 
 	snprintf(place, sizeof(place), "environment variable %s%.100s", PREFIX, name);
 	value = variable_value(text, row, place, total, &wanted);
+	/* schema.c warns of it */
+	if (value == NULL && row->idle != NULL)
+		value = json_string(text);
 	if (value == NULL)
 		return problem_at(problems, true, place, path, "\"%.100s\" is not %s",
 		                  text_is_secret(leaf ? leaf + 1 : path) ? "(hidden)" : text, wanted);

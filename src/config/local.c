@@ -234,7 +234,7 @@ local_config_read(LocalConfig **config, const char *path, char **environment,
 	LocalConfig *read = local_config_new();
 	const char *home = environment_value(environment, "HOME");
 	int n_before = problems->n_errors;
-	Reporter reporter;
+	Reporter reporter = { 0 };
 
 	*config = NULL;
 	if (read == NULL)

@@ -373,7 +373,8 @@ time_ms(const json_t *document, const char *dotted, int otherwise)
 bool
 own_store_settings(OwnStore *store, const LocalConfig *local, ConfigProblems *problems)
 {
-	Merge merge = { .local = local, .reporter = { problems, &local->places, local->source } };
+	Merge merge = { .local = local,
+					.reporter = { problems, &local->places, local->source, false } };
 	const json_t *document = local->document;
 	const char *bound = json_string_value(document_get(document, "raft.bind_addr"));
 	struct in6_addr address;

@@ -4,7 +4,7 @@
  *      Checks a configuration against the rows of setting_table.c.
  *
  * A key without a row is a warning (with the nearest known key, for it is mostly
- * a typing error); a value that does not fit is an error.
+ * a typing error); a value that does not fit is an error, unless the setting has no effect.
  *-------------------------------------------------------------------------
  */
 #include "config/config_internal.h"
@@ -334,6 +334,39 @@ static void check_named(const Setting *key, const char *path, const json_t *map,
                         const char *section, const json_t *document, const Reporter *reporter,
                         int depth);
 
+static void check_section(const json_t *map, const char *section, const char *path,
+						  const json_t *document, const Reporter *reporter, int depth);
+
+/* Is this a setting of the file that nothing reads?  "map" is its section, at the path "section". */
+static bool
+is_without_effect(const Setting *key, const json_t *map, const char *section)
+{
+	bool is_initial = strncmp(section, "bootstrap.dcs", 13) == 0;
+
+	if (strncmp(section, "dcs", 3) == 0)
+		return false;
+	return key->idle != NULL || key->scope == (is_initial ? SCOPE_FILE : SCOPE_DCS) ||
+		   (section[0] == '\0' && store_is_unused(map, key->name));
+}
+
+/* Check a known key of "section", which is at "path", and the keys below it. */
+static void
+check_setting(const Setting *key, const json_t *value, const char *section, const char *path,
+			  const json_t *document, const Reporter *reporter, int depth)
+{
+	char below[CONFIG_PATH_MAX];
+
+	if (key->idle == NULL || !reporter->only_warns)
+		check_value(key, path, value, reporter);
+	if (key->idle != NULL)
+		idle_warn(key, value, path, reporter);
+	snprintf(below, sizeof(below), "%s%s%s", section, section[0] != '\0' ? "." : "", key->name);
+	if (json_is_object(value) && (key->kind == KEY_SECTION || strcmp(below, "tags") == 0))
+		check_section(value, below, path, document, reporter, depth + 1);
+	else if (json_is_object(value) && key->kind == KEY_NAMED)
+		check_named(key, path, value, below, document, reporter, depth + 1);
+}
+
 static void
 check_section(const json_t *map, const char *section, const char *path, const json_t *document,
               const Reporter *reporter, int depth)
@@ -347,7 +380,7 @@ check_section(const json_t *map, const char *section, const char *path, const js
 	json_object_foreach((json_t *) map, name, value)
 	{
 		char below[CONFIG_PATH_MAX];
-		char below_section[CONFIG_PATH_MAX];
+		Reporter of_key = *reporter;
 		const Setting *key = setting_find(rows, name);
 		bool is_open = strcmp(rows, "tags") == 0;
 
@@ -374,16 +407,8 @@ check_section(const json_t *map, const char *section, const char *path, const js
 				report(reporter, false, below, true, "unknown setting \"%.100s\" has no effect", name);
 			continue;
 		}
-		check_value(key, below, value, reporter);
-		if (key->idle != NULL)
-			idle_warn(key, value, below, reporter);
-		snprintf(below_section, sizeof(below_section), "%s%s%s", section,
-		         section[0] != '\0' ? "." : "", name);
-		if (json_is_object(value) &&
-		    (key->kind == KEY_SECTION || strcmp(below_section, "tags") == 0))
-			check_section(value, below_section, below, document, reporter, depth + 1);
-		else if (json_is_object(value) && key->kind == KEY_NAMED)
-			check_named(key, below, value, below_section, document, reporter, depth + 1);
+		of_key.only_warns |= is_without_effect(key, map, section);
+		check_setting(key, value, section, below, document, &of_key, depth);
 	}
 }
 

@@ -349,8 +349,8 @@ secrets_resolve(LocalConfig *config, char **environment, ConfigProblems *problem
 	const Resolver resolver = {
 		.config = config,
 		.environment = environment,
-		.reporter = { problems, &config->places, config->source },
-		.unread = { &config->unread, &config->places, config->source },
+		.reporter = { problems, &config->places, config->source, false },
+		.unread = { &config->unread, &config->places, config->source, false },
 	};
 
 	resolve_section(&resolver, config->document, "", 1);

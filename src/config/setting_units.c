@@ -221,7 +221,7 @@ setting_warn_of_unit(const Setting *row, const json_t *value, const char *path,
 void
 settings_warn_of_units(const json_t *local, const json_t *dynamic, ConfigProblems *problems)
 {
-	const Reporter reporter = { problems, NULL, "" };
+	const Reporter reporter = { problems, NULL, "", false };
 	json_t *in_use = json_copy((json_t *) local);
 
 	json_object_del(in_use, "bootstrap");

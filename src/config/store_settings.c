@@ -146,24 +146,48 @@ option_is_on(const Section *section, const char *key)
 	return json_is_true(json_object_get(section->merge->dcs_options, key));
 }
 
-/* "url", else "hosts" or "host" with "port". */
+static bool
+is_setting(const Section *section, const char *key)
+{
+	return setting_find(section_rows(section->name), key) != NULL;
+}
+
+/*
+ * "url", else "hosts" or "host" with "port".  Not every DCS has all of these settings.  The others
+ * are used if they are valid, as in earlier versions, and are never an error.
+ */
 static bool
 take_hosts(Section *section, int default_port)
 {
-	const Merge *merge = section->merge;
-	const char *url = json_string_value(given(section, "url"));
-	const char *key = given(section, "hosts") != NULL ? "hosts" : "host";
-	const json_t *hosts = given(section, key);
+	static const char *const keys[] = { "url", "hosts", "host", NULL };
+	Merge merge = *section->merge;
 	const json_t *port_value = document_get(section->document, dotted(section, "port"));
 	int64_t port = default_port;
 
 	if (port_value != NULL && !json_is_null(port_value) &&
 		(!value_to_int(port_value, NULL, &port) || port < 1 || port > 65535))
-		return report(&merge->reporter, true, dotted(section, "port"), false,
-					  "the value is not a port (1 to 65535)");
-	if (url != NULL)
-		return take_url(merge, dotted(section, "url"), url, default_port);
-	return hosts == NULL || add_hosts(merge, dotted(section, key), hosts, (int) port);
+	{
+		if (is_setting(section, "port"))
+			return report(&merge.reporter, true, dotted(section, "port"), false,
+						  "the value is not a port (1 to 65535)");
+		port = default_port;
+	}
+	for (const char *const *key = keys; *key != NULL; key++)
+	{
+		const json_t *value = given(section, *key);
+		bool is_url = key == keys;
+
+		if (value == NULL || (is_url && !json_is_string(value)))
+			continue;
+		merge.reporter.only_warns = !is_setting(section, *key);
+		if (is_url ? take_url(&merge, dotted(section, *key), json_string_value(value), default_port)
+				   : add_hosts(&merge, dotted(section, *key), value, (int) port))
+			return true;
+		if (!merge.reporter.only_warns)
+			return false;
+		merge.to->n_dcs_hosts = 0;
+	}
+	return true;
 }
 
 static bool
@@ -361,6 +385,16 @@ store_section(const json_t *document)
 	while (stores[i].name != NULL && json_object_get(document, stores[i].name) == NULL)
 		i++;
 	return stores[i].name;
+}
+
+/* Is "name" the section of an external DCS, while an earlier one of the document counts? */
+bool
+store_is_unused(const json_t *document, const char *name)
+{
+	for (int i = 0; stores[i].name != NULL; i++)
+		if (strcmp(stores[i].name, name) == 0)
+			return stores[i].merge != merge_raft && stores[i].name != store_section(document);
+	return false;
 }
 
 /* The fields "dcs_..." of the settings, which have name and scope already.  False: reported. */

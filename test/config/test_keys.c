@@ -120,7 +120,7 @@ document_with(const char *section, const char *name)
 static void
 test_idle_keys_are_one_warning(void **state)
 {
-	const Reporter reporter = { &problems, NULL, "x.yml" };
+	const Reporter reporter = { &problems, NULL, "x.yml", false };
 	int n_idle = 0;
 
 	(void) state;
@@ -149,7 +149,7 @@ test_idle_keys_are_one_warning(void **state)
 static void
 test_usual_values_are_silent(void **state)
 {
-	const Reporter reporter = { &problems, NULL, "x.yml" };
+	const Reporter reporter = { &problems, NULL, "x.yml", false };
 	json_t *document =
 		json_pack("{s:{s:b, s:s}, s:{s:s, s:s, s:b}, s:{s:s}, s:{s:{s:n}, s:{s:s, s:b}}}",
 				  "watchdog", "mode", 0, "device", "/dev/watchdog", "log", "level", "INFO", "type",

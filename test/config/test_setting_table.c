@@ -18,7 +18,7 @@ static ConfigProblems problems;
 static void
 test_rows_are_consistent(void **state)
 {
-	const Reporter reporter = { &problems, NULL, "default" };
+	const Reporter reporter = { &problems, NULL, "default", false };
 
 	(void) state;
 	for (const Setting *row = setting_table; row->name != NULL; row++)

@@ -32,6 +32,65 @@ forget(void **state)
 	return 0;
 }
 
+/* MINIMAL with that DCS, and with "junk" at "section"."name", is usable. */
+static void
+assert_harmless(const char *dcs, const char *section, const char *name, const char *junk)
+{
+	json_t *document = config_read_yaml(MINIMAL, strlen(MINIMAL), "test", &problems);
+	char path[CONFIG_PATH_MAX];
+	char *text;
+
+	json_object_del(document, "etcd3");
+	json_object_set_new(document, dcs,
+						setting_find(section_rows(dcs), "hosts") != NULL
+							? json_pack("{s:s}", "hosts", "10.0.0.1")
+							: json_pack("{s:s}", "url", "http://10.0.0.1"));
+	snprintf(path, sizeof(path), "%s%s%s%s", strncmp(section, "dcs", 3) == 0 ? "bootstrap." : "",
+			 section, section[0] != '\0' ? "." : "", name);
+	assert_true(document_put(document, path, json_loads(junk, JSON_DECODE_ANY, NULL)));
+	text = json_dumps(document, 0);
+	if (!merge(text, NULL, NULL) || problems.n_errors > 0)
+		fail_msg("%s: %s is refused", path, junk);
+	free(text);
+	json_decref(document);
+}
+
+/* A setting without effect never prevents a start, whatever its value. */
+static void
+test_without_effect(void **state)
+{
+	static const char *const junk[] = { "\"tcp://10.0.0.1:443\"", "[{\"a\": -1}]", NULL };
+	static const char *const stores[] = { "etcd3",	   "consul",	 "zookeeper",
+										  "exhibitor", "kubernetes", NULL };
+	char *environment[] = { "PATRONI_THREAD_POOL_SIZE=many", NULL };
+
+	(void) state;
+	for (const Setting *row = setting_table; row->name != NULL; row++)
+		for (const char *const *value = junk; *value != NULL; value++)
+		{
+			bool is_of_store =
+				word_index(stores, row->section) >= 0 || strcmp(row->section, "etcd") == 0;
+
+			if ((row->idle != NULL && strcmp(row->section, "raft") != 0) || row->scope == SCOPE_DCS)
+				assert_harmless(is_of_store ? row->section : "etcd3", row->section, row->name,
+								*value);
+			if (row->scope == SCOPE_FILE && strcmp(row->section, "postgresql") == 0)
+				assert_harmless("etcd3", "dcs.postgresql", row->name, *value);
+			/* Consul has precedence over the others */
+			if (is_of_store && strcmp(row->section, "consul") != 0)
+				assert_harmless("consul", row->section, row->name, *value);
+			/* Consul reads it as the file of its secret "token" */
+			if (strcmp(row->name, "token_file") == 0)
+				continue;
+			for (const char *const *dcs = stores; is_of_store && *dcs != NULL; dcs++)
+				if (setting_find(section_rows(*dcs), row->name) == NULL)
+					assert_harmless(*dcs, *dcs, row->name, *value);
+		}
+	assert_true(merge(MINIMAL, environment, NULL));
+	assert_non_null(find_problem(&problems, false, NULL, "has no effect"));
+	assert_false(merge(MINIMAL "consul: {port: 'tcp://10.0.0.1:443'}\n", NULL, NULL));
+}
+
 static void
 test_minimal(void **state)
 {
@@ -683,6 +742,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(test_minimal, NULL, forget),
+		cmocka_unit_test_setup_teardown(test_without_effect, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_standby_cluster, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_health, NULL, forget),
 		cmocka_unit_test_setup_teardown(test_health_follows_ttl, NULL, forget),

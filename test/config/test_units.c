@@ -75,7 +75,7 @@ test_spellings(void **state)
 static void
 test_every_setting(void **state)
 {
-	const Reporter reporter = { &problems, NULL, "test" };
+	const Reporter reporter = { &problems, NULL, "test", false };
 
 	(void) state;
 	for (const Setting *row = setting_table; row->name != NULL; row++)
