@@ -3,16 +3,17 @@
 #   make install    PG_CONFIG, PREFIX and DESTDIR choose where; PATRONICTL=yes also installs
 #                   patroni_ctl as patronictl unless that exists.  Its parts are
 #                   install-modules (for one server) and install-programs
+#   make install-compat   add Patroni's names: patroni, patronictl, patroni.service and patroni@.service
 #   make uninstall
 #   make deb        Debian packages for every installed major version of PostgreSQL, in $(BUILD)
 #   make repo       a signed apt repository with them, in $(BUILD)/repo; see scripts/repo.sh
-#   make deb-check  install them on fresh Debian systems, follow the README and restore a backup, as root
+#   make deb-check  install them on fresh Debian systems, follow the README, restore a backup and replace Patroni, as root
 #   make image-check   build examples/Containerfile and run a member in it, as root
 #   make rpm        RPM packages for the server of PG_CONFIG, in $(BUILD)
 #   make arm64-check   cross-build for arm64 and run the unit tests under QEMU
 #   make dist       the archive for PGXN, in $(BUILD)
 
-.PHONY: install install-modules install-programs uninstall deb repo deb-check image-check rpm arm64-check dist
+.PHONY: install install-modules install-programs install-compat uninstall deb repo deb-check image-check rpm arm64-check dist
 
 PKGLIBDIR = $(shell $(PG_CONFIG) --pkglibdir)
 SHAREDIR  = $(shell $(PG_CONFIG) --sharedir)
@@ -53,6 +54,24 @@ install-programs: programs $(BUILD)/patroni.yml.5 $(BUILD)/patroni_supervisor.1 
 	$(INSTALL) -m 644 $(wildcard docs/internals/*.md docs/internals/*.svg) '$(DESTDIR)$(DOCDIR)/docs/internals'
 	$(INSTALL) -m 644 $(wildcard examples/*) '$(DESTDIR)$(DOCDIR)/examples'
 
+# The file of patroni.service: that of Debian's package.
+PATRONI_CONFIG = /etc/patroni/config.yml
+COMPAT_UNITS   = '$(DESTDIR)$(UNITDIR)/patroni.service' '$(DESTDIR)$(UNITDIR)/patroni@.service'
+has_compat     = [ "$$(readlink '$(DESTDIR)$(BINDIR)/patroni')" = patroni_supervisor ]
+compat_unit    = sed 's,@BINDIR@,$(BINDIR),; s,@DOCDIR@,$(DOCDIR),; s,@CONFIG@,$(2),; s,@ENVIRONMENT@,$(3),' compat/patroni.service | \
+	$(INSTALL) -D -m 644 /dev/stdin '$(DESTDIR)$(UNITDIR)/$(1)'
+
+install-compat:
+	@[ ! -e '$(DESTDIR)$(BINDIR)/patroni' ] || $(has_compat) || { echo '$(DESTDIR)$(BINDIR)/patroni exists: remove Patroni first' >&2; exit 1; }
+	$(INSTALL) -d '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(BASHDIR)' '$(DESTDIR)$(MANDIR)/man1' '$(DESTDIR)$(dir $(PATRONI_CONFIG))'
+	ln -sf patroni_supervisor '$(DESTDIR)$(BINDIR)/patroni'
+	scripts/link-patronictl.sh yes '$(DESTDIR)$(BINDIR)' '$(DESTDIR)$(BASHDIR)' '$(DESTDIR)'
+	echo .so man1/patroni_supervisor.1 > '$(DESTDIR)$(MANDIR)/man1/patroni.1'
+	echo .so man1/patroni_ctl.1 > '$(DESTDIR)$(MANDIR)/man1/patronictl.1'
+	$(call compat_unit,patroni.service,$(PATRONI_CONFIG),/etc/patroni_env.conf)
+	$(call compat_unit,patroni@.service,/etc/patroni/%i.yml,/etc/patroni/env.conf)
+	for unit in $(COMPAT_UNITS); do $(INSTALL) -D -m 644 -t "$$unit.d" compat/10-patroni-bgw.conf || exit; done
+
 $(BUILD)/patroni_supervisor.1: $(BUILD)/patroni_supervisor scripts/man.sh
 	scripts/man.sh $< 1 'run one member of a PostgreSQL high availability cluster' > $@
 
@@ -67,6 +86,10 @@ $(BUILD)/patroni_ctl.1: $(BUILD)/patroni_ctl scripts/man.sh
 	scripts/man.sh $< 1 'look after a PostgreSQL high availability cluster' > $@
 
 uninstall:
+	if $(has_compat); then \
+		rm -f '$(DESTDIR)$(BINDIR)/patroni' '$(DESTDIR)$(MANDIR)/man1/patroni.1' '$(DESTDIR)$(MANDIR)/man1/patronictl.1'; \
+		for unit in $(COMPAT_UNITS); do rm -f "$$unit" "$$unit.d/10-patroni-bgw.conf"; done; \
+	fi
 	rm -f '$(DESTDIR)$(PKGLIBDIR)/patroni_bgw.so' '$(DESTDIR)$(PKGLIBDIR)/patroni_worker.so'
 	rm -f '$(DESTDIR)$(SHAREDIR)/extension/patroni_bgw.control' \
 		$(patsubst extension/%,'$(DESTDIR)$(SHAREDIR)/extension/%',$(wildcard extension/*.sql))

@@ -40,6 +40,20 @@ Provides:	bundled(jansson)
 The background worker and the SQL extension of patroni_bgw for
 PostgreSQL %{pgmajorversion}.
 
+%package compat
+Summary:	High availability for PostgreSQL: replacement for Patroni
+Requires:	%{name} >= %{version}
+Requires(preun):	%{name}
+# The PostgreSQL project has a package of dependencies for each DCS.
+Provides:	patroni = 4.1.4, patroni-consul, patroni-etcd, patroni-zookeeper
+Conflicts:	patroni
+
+%description compat
+The commands patroni and patronictl and Patroni's systemd units, for
+patroni_bgw. Install the extension package for your PostgreSQL version
+first: the node is then checked before Patroni is removed.
+
+%global services %{_libexecdir}/%{name}/services
 %global make_options PG_CONFIG=%{pg_config} WERROR= STATIC_JANSSON=%{?static_jansson}%{!?static_jansson:jansson-2.14/src/.libs/libjansson.a}
 
 %prep
@@ -53,9 +67,10 @@ export CFLAGS="%{optflags}" LDFLAGS="%{?build_ldflags} -L%{pginstdir}/lib" PKG_C
 %make_build %{make_options}
 
 %install
-make install %{make_options} DESTDIR=%{buildroot} PREFIX=%{_prefix} UNITDIR=%{_unitdir} DOCDIR=%{_docdir}/%{name} \
+make install install-compat %{make_options} DESTDIR=%{buildroot} PREFIX=%{_prefix} UNITDIR=%{_unitdir} DOCDIR=%{_docdir}/%{name} \
 	ZSHDIR=%{_datadir}/zsh/site-functions PKGLIBDIR=%{pginstdir}/lib SHAREDIR=%{pginstdir}/share \
-	SERVER_BINDIR=%{pginstdir}/bin SERVER_HOME=/var/lib/pgsql
+	SERVER_BINDIR=%{pginstdir}/bin SERVER_HOME=/var/lib/pgsql PATRONI_CONFIG=%{_sysconfdir}/patroni/patroni.yml
+install -D compat/services.sh %{buildroot}%{services}
 
 %preun
 if [ "$1" -eq 0 ] && [ -d /run/systemd/system ]; then
@@ -67,22 +82,23 @@ fi
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || :
 
 %posttrans
-# After an upgrade, replace the running supervisors.  SIGQUIT leaves their servers running.
-[ -d /run/systemd/system ] || exit 0
-systemctl daemon-reload
-for unit in $(systemctl list-units --plain --no-legend 'patroni_supervisor@*.service' | cut -d ' ' -f 1); do
-	pid=$(systemctl show --value -p MainPID "$unit")
-	[ "$pid" != 0 ] || continue
-	kill -QUIT "$pid"
-	for _ in $(seq 60); do
-		if [ "$(systemctl show --value -p MainPID "$unit")" != "$pid" ]; then
-			systemctl start --no-block "$unit"
-			continue 2
-		fi
-		sleep 0.5
-	done
-	echo "$unit still runs the old program: see docs/upgrade.md" >&2
-done
+%{services} upgrade || :
+
+# Patroni may have replaced the compatibility package.
+%triggerpostun -- %{name}-compat
+[ "$2" -ne 0 ] || %{services} resume || :
+
+# In Lua, because a new system has no shell yet.
+%pretrans compat -p <lua>
+if posix.access("%{services}", "x") and not os.execute("%{services} prepare") then
+	error("patroni_bgw cannot replace Patroni on this node")
+end
+
+%preun compat
+[ "$1" -ne 0 ] || %{services} stop
+
+%posttrans compat
+[ "$1" -gt 1 ] || %{services} resume
 
 %files
 %{_bindir}/patroni_*
@@ -92,9 +108,21 @@ done
 %{_datadir}/bash-completion/completions/patroni_ctl
 %{_datadir}/fish/vendor_completions.d/patroni_ctl.fish
 %{_datadir}/zsh/site-functions/_patroni_ctl
-%{_mandir}/man[15]/patroni*
+%{_libexecdir}/%{name}
+%{_mandir}/man1/patroni_*
+%{_mandir}/man5/patroni*
 %doc %{_docdir}/%{name}
 
 %files -n %{name}_%{pgmajorversion}
 %{pginstdir}/lib/patroni_*.so
 %{pginstdir}/share/extension/patroni_bgw*
+
+%files compat
+%{_bindir}/patroni
+%{_bindir}/patronictl
+%{_unitdir}/patroni.service*
+%{_unitdir}/patroni@.service*
+%dir %{_sysconfdir}/patroni
+%{_datadir}/bash-completion/completions/patronictl
+%{_mandir}/man1/patroni.1*
+%{_mandir}/man1/patronictl.1*

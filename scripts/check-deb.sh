@@ -4,6 +4,7 @@
 #   install   docs/install.md word by word, an upgrade and the removal
 #   readme    the README on three hosts
 #   restore   backups, a failover and restores on three hosts, and then on three new ones
+#   swap      Debian's Patroni on three hosts is replaced with the compatibility package, and back
 #
 # The bare Debian is a directory below /tmp that mmdebstrap fills and systemd boots
 # in namespaces of its own: it has no network but that to its twins, and its end ends all
@@ -115,6 +116,8 @@ new_host() {
 	cp test/tools/deb_trial.sh test/tools/readme_trial.sh README.md "$base/$1/trial"
 	cat docs/install.md docs/reference/installation.md > "$base/$1/trial/install.md"
 	: > "$base/$1/etc/resolv.conf"
+	# Debian's mirrors are unreachable
+	echo 'Acquire::Retries "0";' >> "$base/$1/etc/apt/apt.conf.d/90trial"
 	ip -n "$network.$1" address flush dev eth0
 	[ "$1" = 0 ] || ip -n "$network.$1" address add "10.0.0.$1/24" dev eth0
 	ip -n "$network.$1" link set eth0 up
@@ -211,7 +214,10 @@ if [ -z "${DEB_CHECK_PACKAGES:-}" ] && [ "$suite" != "$(. /etc/os-release && ech
 	cp "$root"/source/build/*.deb "$packages"
 fi
 major=$(printf '%s\n' "$packages"/postgresql-*-patroni-bgw_*.deb | sed -n '$s/.*postgresql-\([0-9]*\)-.*/\1/p')
-BUILD=$packages REPO=$base/repo REPO_SUITE=$suite REPO_KEY='' REPO_KEY_DIR=$base/key scripts/repo.sh > /dev/null
+# docs/install.md assumes one major version
+mkdir "$base/packages"
+cp "$packages"/patroni-bgw{,-compat}_*.deb "$packages/postgresql-$major"-patroni-bgw_*.deb "$base/packages"
+BUILD=$base/packages REPO=$base/repo REPO_SUITE=$suite REPO_KEY='' REPO_KEY_DIR=$base/key scripts/repo.sh > /dev/null
 
 for n in 0 1 2 3 hub; do ip netns add "$network.$n"; done
 ip -n "$network.hub" link add hub up type bridge
@@ -219,7 +225,7 @@ for n in 0 1 2 3; do
 	ip -n "$network.hub" link add "port$n" up master hub type veth peer eth0 netns "$network.$n"
 done
 status=0
-[ $# -gt 0 ] || set -- install readme restore
+[ $# -gt 0 ] || set -- install readme restore swap
 for part in "$@"; do
 	case $part in
 		install | readme)
@@ -230,8 +236,15 @@ for part in "$@"; do
 			prepare_with_postgresql
 			. test/tools/restore_trial.sh
 			;;
+		swap)
+			prepare_with_postgresql
+			inside apt-get -qq update
+			inside apt-get -qq install patroni python3-etcd > /dev/null
+			echo 'Binary::apt::APT::Keep-Downloaded-Packages "true";' >> "$root/etc/apt/apt.conf.d/90trial"
+			. test/tools/swap_trial.sh < /dev/null
+			;;
 		*)
-			echo "usage: $0 [install|readme|restore]..." >&2
+			echo "usage: $0 [install|readme|restore|swap]..." >&2
 			exit 2
 			;;
 	esac

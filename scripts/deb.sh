@@ -1,5 +1,5 @@
 #!/bin/sh
-# deb.sh: make the Debian packages of the work tree, below $BUILD: patroni-bgw and,
+# deb.sh: make the Debian packages of the work tree, below $BUILD: patroni-bgw, patroni-bgw-compat and,
 # for each major release of PostgreSQL whose postgresql-server-dev-NN is installed,
 # postgresql-NN-patroni-bgw.  PG_SUPPORTED_VERSIONS="17 18" names others.
 #
@@ -27,8 +27,8 @@ suite=$(. /etc/os-release && echo "$VERSION_ID")
 	unset MAKEFLAGS MAKELEVEL MFLAGS BUILD PG_CONFIG CLANG WERROR
 	PG_SUPPORTED_VERSIONS=${PG_SUPPORTED_VERSIONS:-installed}
 	export PG_SUPPORTED_VERSIONS
-	pg_buildext updatecontrol
-	dpkg-buildpackage -b -us -uc --build-profiles=pkg.patroni-bgw.installed > ../log 2>&1 || {
+	echo "Building the packages, which takes some minutes; the log is $build/deb/log"
+	{ pg_buildext updatecontrol && dpkg-buildpackage -b -us -uc --build-profiles=pkg.patroni-bgw.installed; } > ../log 2>&1 || {
 		tail -n 50 ../log
 		exit 1
 	}

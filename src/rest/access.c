@@ -10,6 +10,8 @@
  * the password was right.
  *-------------------------------------------------------------------------
  */
+#include "rest/access.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -140,4 +142,18 @@ access_code(const Settings *settings, const Allowlist *list, const ClusterView *
 		return 403;
 	}
 	return code;
+}
+
+/* Is any access control configured?  Without one, access_code() refuses all changes. */
+bool
+access_is_controlled(const Settings *settings)
+{
+	bool has_password;
+	bool has_members = false;
+
+	free(wanted_credentials(settings, "restapi.authentication.password", &has_password));
+	return has_password || tls_asks_for_certificate(settings) ||
+		   json_array_size(restapi_setting(settings, "allowlist")) > 0 ||
+		   (value_to_bool(restapi_setting(settings, "allowlist_include_members"), &has_members) &&
+			has_members);
 }

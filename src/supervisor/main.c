@@ -20,6 +20,7 @@
 #include "node/trace.h"
 #include "daemon/log.h"
 #include "supervisor/agent_runner.h"
+#include "supervisor/migration_check.h"
 #include "supervisor/supervisor.h"
 
 static void
@@ -37,6 +38,10 @@ print_help(void)
 		   "                                             Patroni; ports in use are never an error\n"
 		   "  patroni_supervisor --print CONFIG          show the effective settings and their\n"
 		   "                                             sources, without secrets\n"
+		   "  patroni_supervisor --check-migration CONFIG\n"
+		   "                                             check that it can replace Patroni here\n"
+		   "  patroni_supervisor --check-rollback CONFIG\n"
+		   "                                             check that Patroni can replace it here\n"
 		   "  patroni_supervisor --generate-config [--dsn DSN] [FILE]\n"
 		   "                                             write a configuration for a running\n"
 		   "                                             standalone server, to convert it\n"
@@ -114,6 +119,7 @@ main(int argc, char **argv)
 	bool generate = false;
 	bool sample = false;
 	bool runs_store = true;
+	Migration migration = MIGRATION_NONE;
 	const char *ignores_port = NULL;
 	const char *dsn = NULL;
 	const char *config_path = NULL;
@@ -131,7 +137,11 @@ main(int argc, char **argv)
 		}
 		if (strcmp(word, "--version") == 0 || strcmp(word, "-V") == 0)
 		{
-			printf("patroni_supervisor %s\n", PATRONI_BGW_VERSION);
+			/* scripts compare this number with Patroni's versions */
+			if (strcmp(basename(argv[0]), "patroni") == 0)
+				printf("patroni %s\n", PATRONI_PROTOCOL_VERSION);
+			else
+				printf("patroni_supervisor %s\n", PATRONI_BGW_VERSION);
 			return SUPERVISOR_EXIT_OK;
 		}
 		if (strcmp(word, "--validate") == 0 || strcmp(word, "--validate-config") == 0)
@@ -145,6 +155,10 @@ main(int argc, char **argv)
 			print = true;
 			ignores_port = "-i";
 		}
+		else if (strcmp(word, "--check-migration") == 0)
+			migration = MIGRATION_FROM_PATRONI;
+		else if (strcmp(word, "--check-rollback") == 0)
+			migration = MIGRATION_TO_PATRONI;
 		else if (strcmp(word, "--no-store") == 0)
 			runs_store = false;
 		else if (strcmp(word, "--generate-config") == 0)
@@ -172,6 +186,8 @@ main(int argc, char **argv)
 		return usage_error("only --generate-config takes", "--dsn");
 	if (ignores_port != NULL && !validate)
 		return usage_error("only --validate takes", ignores_port);
+	if (migration != MIGRATION_NONE)
+		return migration_check(config_path, migration);
 	if (generate)
 		return supervisor_generate(dsn, config_path);
 	if (sample)

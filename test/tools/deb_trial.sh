@@ -16,12 +16,11 @@ ok() {
 follow() {
 	local command
 
-	awk -v heading="$1" '/^#/ { inside = $0 ~ "^#+ " heading } inside && /^    (echo|sudo|sudoedit|journalctl|psql|curl) / { sub(/^ +/, ""); print }' install.md |
-		sed "s/postgresql-15/postgresql-$major/g; s/bookworm/$(. /etc/os-release && echo "$VERSION_CODENAME")/" > commands
+	awk -v heading="$1" '/^#/ { inside = $0 ~ "^#+ " heading } inside && /^    (echo|sudo|sudoedit|journalctl|psql|curl) / { sub(/^ +/, ""); print }' install.md > commands
 	[ -s commands ] || { ok 1 "there are commands below \"$1\""; return; }
 	while read -r command <&3; do
 		echo "\$ $command"
-		sudo -iu "${2:-root}" sh -c "cd /trial && export SUDO_EDITOR=$SUDO_EDITOR DEBIAN_FRONTEND=noninteractive && $command" > output 2>&1 < /dev/null
+		runuser -l "${2:-root}" -c "cd /trial && export SUDO_EDITOR=$SUDO_EDITOR DEBIAN_FRONTEND=noninteractive && $command" > output 2>&1 < /dev/null
 		status=$?
 		tail -n 15 output
 		ok $status "$command"

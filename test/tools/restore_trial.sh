@@ -4,37 +4,7 @@
 # Three hosts are installed by apt from the repository.  The cluster has a failover, loses a table
 # and is restored.  Then all hosts are lost, and three new ones restore it from the backup
 # repository and a copy of /etc/patroni_bgw.  Whenever it is at rest, "check" must have no warning.
-# With DEB_CHECK_KEEP=yes, the hosts keep running after a failure until this script is interrupted.
-output=$base/output
-
-# on N COMMAND: as root on that host
-on() {
-	local pid
-	read -r pid < "$cgroup/$1/init.scope/cgroup.procs" || return
-	timeout 900 nsenter --target "$pid" --all --root --wd env -i HOME=/root LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin \
-		DEBIAN_FRONTEND=noninteractive bash -ec "$2"
-}
-
-give_up() {
-	echo "not ok - $1"
-	tail -n 60 "$output"
-	for n in 1 2 3; do
-		echo "--- host $n"
-		on $n 'journalctl -n 40 -o cat -u "patroni*"' || true
-	done
-	while [ -n "${DEB_CHECK_KEEP:-}" ]; do sleep 1; done
-	exit 1
-}
-
-must() { "$@" > "$output" 2>&1 || give_up "$*"; }
-
-soon() {
-	local deadline=$((SECONDS + 300))
-	until "$@" > "$output" 2>&1; do
-		[ $SECONDS -lt $deadline ] || give_up "not in time: $*"
-		sleep 3
-	done
-}
+. test/tools/trial_hosts.sh
 
 # As an application, from host $client.
 sql() {
@@ -61,19 +31,15 @@ at_rest() {
 
 # New hosts, each with a disk for the DCS, and the commands of docs/install.md.
 install_hosts() {
-	local commands
-	commands=$(sed -n "/^## Debian packages/,/^## /{s/postgresql-15/postgresql-$major/; s/bookworm/$suite/; s/^    //p}" docs/install.md)
 	remove_cgroup "$cgroup"
 	for n in 1 2 3; do
 		new_host $n
-		# Debian's mirrors are unreachable
-		echo 'Acquire::Retries "0";' >> "$base/$n/etc/apt/apt.conf.d/90trial"
 		must mkfs.ext4 -q "$base/$n.disk" 8G
 		power_on $n
 	done
 	for n in 1 2 3; do
 		soon on $n 'systemctl is-active multi-user.target'
-		must on $n "$commands" < /dev/null
+		must on $n "$(install_commands)" < /dev/null
 	done
 	echo 'ok - apt installs three new hosts from the repository'
 }

@@ -1,0 +1,183 @@
+#!/bin/bash
+# services: what the packages do with systemd units.  It is in the main package, because a package
+# manager removes Patroni before it unpacks the compatibility package.
+#
+#   check               can Patroni's units run patroni_bgw?  Changes nothing.
+#   prepare             the same, and record the units that run
+#   apt                 check or prepare for the packages named on standard input
+#                       (apt.conf(5), Pre-Install-Pkgs)
+#   stop                record and stop Patroni's units
+#   resume [UNIT...]    restart the recorded units, and these, with the program that is installed now
+#   upgrade             replace all running supervisors; their servers keep running
+#
+# With PATRONI_BGW_SKIP_CHECK=yes, nothing is checked.
+set -eu
+patroni=/usr/bin/patroni
+supervisor=/usr/bin/patroni_supervisor
+# One file for each unit, with the output of "systemctl is-enabled".
+records=/run/patroni_bgw-swap
+
+fail() {
+	printf 'ERROR:  %s\nHINT:  %s\n' "$1" "$2" >&2
+	exit 1
+}
+
+property() { systemctl show --value -p "$2" "$1"; }
+is_ours() { [ $patroni -ef $supervisor ]; }
+is_running() { [ "$(property "$1" MainPID)" != 0 ]; }
+may_restart() { ! command -v policy-rc.d > /dev/null || policy-rc.d "$1" restart; }
+
+# The link has a suffix after the file was replaced.
+runs_supervisor() { [[ $(readlink "/proc/$(property "$1" MainPID)/exe") == "$supervisor"* ]]; }
+
+# units [PATTERN]: Patroni's units that systemd has loaded, and those that match
+units() {
+	systemctl list-units --all --state=loaded --plain --no-legend patroni.service 'patroni@*.service' "$@" | cut -d ' ' -f 1
+}
+
+# check_unit UNIT OPTION: run that check with the unit's arguments, user, directory and environment
+check_unit() {
+	local words options=() name value output status=0
+
+	[ "${PATRONI_BGW_SKIP_CHECK:-}" != yes ] || return 0
+	read -ra words <<< "$(property "$1" ExecStart | sed -n 's/.* argv\[\]=\(.*\) ; ignore_errors=.*/\1/p')"
+	if [[ ${words[0]:-} != @(patroni|/bin/patroni|"$patroni") ]]; then
+		echo "WARNING:  $1 is not checked, because its command is not $patroni" >&2
+		return 0
+	fi
+	# a unit that is not in use
+	if [[ ${words[1]:-} == /* && ! -e ${words[1]} ]] && ! is_running "$1"; then return 0; fi
+	for name in User Group SupplementaryGroups WorkingDirectory Environment; do
+		value=$(property "$1" $name)
+		[ -z "$value" ] || options+=(-p "$name=${value/#!/-}")
+	done
+	while read -r value; do
+		[ -z "$value" ] || options+=(-p "EnvironmentFile=-${value% (*}")
+	done < <(property "$1" EnvironmentFiles)
+	echo "Checking the configuration of $1"
+	# --pipe would need D-Bus
+	output=$(mktemp -p /run)
+	value=$(systemd-run --quiet --collect -p Type=oneshot -p TimeoutStartSec=60 -p "StandardOutput=file:$output" "${options[@]}" \
+		$supervisor "$2" "${words[@]:1}" 2>&1) || status=$?
+	if [ -s "$output" ] || [ $status = 0 ]; then cat "$output"; else echo "$value"; fi >&2
+	rm "$output"
+	return $status
+}
+
+# check OPTION MESSAGE
+check() {
+	local unit status=0
+
+	for unit in $(units); do check_unit "$unit" "$1" || status=1; done
+	[ $status = 0 ] || fail "$2; no service was stopped" 'Correct the errors above, or set PATRONI_BGW_SKIP_CHECK=yes.'
+}
+
+check_migration() { check --check-migration 'patroni_bgw cannot replace Patroni on this node'; }
+
+record() {
+	local unit
+
+	rm -rf $records
+	mkdir $records
+	for unit in $(units); do
+		if is_running "$unit"; then systemctl is-enabled "$unit" > "$records/$unit" || true; fi
+	done
+}
+
+prepare() {
+	if is_ours; then return; fi
+	check_migration
+	record
+}
+
+apt() {
+	local file files
+
+	mapfile -t files
+	for file in "${files[@]}"; do
+		[[ ${file##*/} == *patroni* ]] || continue
+		case $(dpkg-deb --field "$file" Package) in
+			patroni-bgw-compat) prepare ;;
+			patroni) if is_ours; then check --check-rollback 'Patroni cannot replace patroni_bgw on this node'; fi ;;
+		esac
+	done
+}
+
+stop() {
+	local unit
+
+	record
+	for unit in $(units); do
+		runs_supervisor "$unit" || continue
+		echo "Stopping $unit and its PostgreSQL server; if it is the primary, a standby takes over"
+		systemctl stop "$unit"
+	done
+}
+
+resume_unit() {
+	local verb=start
+
+	if is_ours; then
+		if runs_supervisor "$1"; then return 0; fi
+		[ -e "$records/$1" ] || check_unit "$1" --check-migration || return 1
+		verb=restart
+	fi
+	# removing the other package may have disabled it
+	if grep -qsx enabled "$records/$1" && ! systemctl --quiet is-enabled "$1"; then systemctl enable "$1" || return 1; fi
+	if may_restart "$1"; then
+		systemctl $verb "$1"
+	else
+		echo "WARNING:  policy-rc.d forbids starting services; run \"systemctl restart $1\"" >&2
+	fi
+}
+
+resume() {
+	local unit failed=
+
+	systemctl daemon-reload
+	if [ -e $patroni ]; then
+		# Debian's package leaves the instances of patroni@ running when it is removed.
+		for unit in $(units); do
+			if is_running "$unit"; then set -- "$@" "$unit"; fi
+		done
+		for unit in $({ printf '%s\n' "$@"; [ ! -d $records ] || ls $records; } | sort -u); do
+			resume_unit "$unit" || failed+=" $unit"
+		done
+	fi
+	rm -rf $records
+	[ -z "$failed" ] || fail "could not start$failed with the new program" 'Correct the errors above and restart the service, or install the previous package again.'
+}
+
+replace_supervisor() {
+	local pid
+
+	pid=$(property "$1" MainPID)
+	# with another mode, systemd would stop the server too
+	if [ "$(property "$1" KillMode)" = process ] && [ "$pid" != 0 ] && kill -QUIT "$pid"; then
+		for _ in {1..60}; do
+			if [ "$(property "$1" MainPID)" != "$pid" ]; then
+				systemctl start --no-block "$1"
+				return
+			fi
+			sleep 0.5
+		done
+	fi
+	echo "$1 still runs the old program: see docs/upgrade.md" >&2
+}
+
+upgrade() {
+	local unit
+
+	systemctl daemon-reload
+	for unit in $(units 'patroni_supervisor@*.service'); do
+		[[ $unit == patroni_supervisor@* ]] || runs_supervisor "$unit" || continue
+		if is_running "$unit" && may_restart "$unit"; then replace_supervisor "$unit"; fi
+	done
+}
+
+[ -d /run/systemd/system ] || exit 0
+case ${1:-} in
+	check) check_migration ;;
+	prepare | apt | stop | resume | upgrade) "$@" ;;
+	*) fail "unknown command \"${1:-}\"" "See the beginning of $0." ;;
+esac
