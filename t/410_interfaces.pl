@@ -55,6 +55,7 @@ my %command = (
 # "node export" prints private keys, and "node join" runs on a host without a server, so SQL has neither.
 my %other_ctl = (
 	adopt => \'it runs while the cluster is stopped',
+	copy => \'it runs a server that only a shell on that host can use',
 	detach => \'it stops the services of one host, as root',
 	discard => \'it removes files of one host, whose server may be down',
 	dsn => 'member',

@@ -207,6 +207,10 @@ write_bootstrap(FILE *out, const Sample *sample)
 			  "      prefer_writes: true  # discard retained WAL before it fills the volume\n",
 			  out);
 	sample_write_section(out, 4, "backup", sample->backup);
+	if (sample->staging != NULL)
+		fputs("  method: staging\n", out);
+	sample_write_section(out, 2, "staging", sample->staging);
+	sample_write_section(out, 2, "staging_source", sample->staging_source);
 	fputs("  initdb:\n"
 		  "    - encoding: UTF8\n"
 		  "    - locale: C.UTF-8\n"

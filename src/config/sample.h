@@ -41,6 +41,10 @@ typedef struct Sample
 	const json_t *nodes;		/* the setting of that name */
 	const json_t *parameters;	/* texts by name, for the dynamic configuration */
 	const json_t *backup;		/* the same for the section "backup" */
+
+	/* Both or neither: the settings of "setup --from-backup" under "bootstrap". */
+	const json_t *staging;
+	const json_t *staging_source;
 } Sample;
 
 extern int sample_newest_major(void);

@@ -334,6 +334,8 @@ const Setting setting_table[] = {
 	  DOC("Runs once on the new cluster. If it fails, the cluster is not used.") },
 	{ "bootstrap", "pg_hba", IS(HBA), NEEDS(BOOTSTRAP),
 	  DOC("Lines added to `pg_hba.conf` if `postgresql.pg_hba` is unset.") },
+	{ "bootstrap", "staging_source", IS(MAP), NEEDS(BOOTSTRAP),
+	  DOC("The repository that `setup --from-backup` reads.") },
 	{ "bootstrap", "users", IS(ANY) },
 
 	/* REST API */

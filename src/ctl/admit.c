@@ -37,6 +37,7 @@ static const struct
 	{ "restore", INTENT_RESTORE, .option = OPTION_TARGET_LSN },
 	{ "restore", INTENT_RESTORE, .option = OPTION_TARGET_NAME },
 	{ "restore", INTENT_RESTORE, .option = OPTION_TARGET_LATEST },
+	{ "restore", INTENT_RESTORE, .option = OPTION_FROM_BACKUP },
 	{ "resume", .intent = INTENT_RESUME },
 	{ "site-move-witness", .intent = INTENT_WITNESS_MOVE },
 	{ "site-rebuild", .intent = INTENT_SITE_REBUILD },

@@ -115,6 +115,7 @@ typedef enum OptionId
 	OPTION_DCS_DIR,
 	OPTION_RETENTION,
 	OPTION_BACKUP_REPOSITORY,
+	OPTION_SOURCE_REPOSITORY,
 	OPTION_CITUS,
 	OPTION_WORKER,
 	OPTION_IF_DUE,
@@ -361,6 +362,9 @@ extern int command_flush(Ctl *ctl);
 extern int command_pause(Ctl *ctl);
 extern int command_restore(Ctl *ctl);
 extern int command_restore_agent(Ctl *ctl);
+extern int command_copy(Ctl *ctl);
+extern int command_copy_agent(Ctl *ctl);
+extern int command_staging_agent(Ctl *ctl);
 extern int command_resume(Ctl *ctl);
 extern int command_remove(Ctl *ctl);
 extern int command_query(Ctl *ctl);

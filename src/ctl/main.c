@@ -68,8 +68,9 @@ main(int argc, char **argv)
 	else
 	{
 		status = ctl_parse(&ctl, argc, argv);
-		/* these read the configuration themselves, after creating it if necessary */
-		if (status < 0 && (ctl.command->run == command_setup || command_node_joins(&ctl)))
+		/* these need no configuration, or read it themselves after creating it */
+		if (status < 0 && (ctl.command->run == command_setup ||
+						   ctl.command->run == command_copy_agent || command_node_joins(&ctl)))
 			status = ctl.command->run(&ctl);
 		else if (status < 0)
 			status = ctl_configure(&ctl);

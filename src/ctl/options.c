@@ -30,7 +30,7 @@ static const Topic topics[] = {
 	{ "Commands", "list check switchover restart reload show-config edit-config pause resume" },
 	{ "Inspection", "explain events history topology dsn query version" },
 	{ "Failures and repairs", "failover reinit discard forget flush" },
-	{ "Backups and upgrades", "backup restore upgrade adopt" },
+	{ "Backups and upgrades", "backup copy restore upgrade adopt" },
 	{ "Nodes, proxies and the DCS", "setup node proxy store detach" },
 	{ "The whole cluster", "stop-cluster start-cluster remove" },
 	{ "Passwords and certificates", "rotate-password show-password renew-certificate" },

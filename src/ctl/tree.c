@@ -258,18 +258,35 @@ static const CtlOption pause_options[] = {
 	HELP,
 	END,
 };
+/* clang-format off */
+#define RECOVERY_TARGET \
+	{ OPTION_TARGET_TIME, "--time", "TEXT", "Recover to just before this time", NULL, false }, \
+	{ OPTION_TARGET_LSN, "--lsn", "TEXT", "Recover to just before this WAL position", NULL, false }, \
+	{ OPTION_TARGET_NAME, "--name", "TEXT", "Recover to this restore point", NULL, false }, \
+	{ OPTION_TARGET_LATEST, "--latest", NULL, "Recover to the end of the archive", NULL, false }, \
+	{ OPTION_TARGET_TIMELINE, "--timeline", "INTEGER", \
+	  "Follow this timeline (the current one; with --time, the one of that time)", NULL, false }, \
+	{ OPTION_FROM_BACKUP, "--backup", "LABEL", \
+	  "Begin with this backup (the last before the target); without a target, end with it", NULL, \
+	  false }, \
+	{ OPTION_REPOSITORY, "--repository", "TEXT", "Read this repository (the cluster's)", NULL, \
+	  false }
+/* clang-format on */
+static const CtlOption copy_options[] = {
+	RECOVERY_TARGET,
+	{ OPTION_DATABASE, "--database", "TEXT", "Restore only this database", NULL, false },
+	{ OPTION_DIRECTORY, "--directory", "TEXT", "Where to put the data", NULL, false },
+	{ OPTION_BIN_DIR, "--bin-dir", "DIRECTORY", "Programs of the backup's version (the member's)",
+	  NULL, false },
+	{ OPTION_ACCEPT_DATA_LOSS, "--accept-data-loss", NULL,
+	  "Accept a gap in the archive with --latest, or an unusable database", NULL, false },
+	FORMAT("pretty"),
+	FORCE,
+	HELP,
+	END,
+};
 static const CtlOption restore_options[] = {
-	{ OPTION_TARGET_TIME, "--time", "TEXT", "Recover to just before this time", NULL, false },
-	{ OPTION_TARGET_LSN, "--lsn", "TEXT", "Recover to just before this WAL position", NULL, false },
-	{ OPTION_TARGET_NAME, "--name", "TEXT", "Recover to this restore point", NULL, false },
-	{ OPTION_TARGET_LATEST, "--latest", NULL, "Recover to the end of the archive", NULL, false },
-	{ OPTION_TARGET_TIMELINE, "--timeline", "INTEGER",
-	  "Follow this timeline (the current one; with --time, the one of that time)", NULL, false },
-	{ OPTION_FROM_BACKUP, "--backup", "LABEL",
-	  "Begin with this backup (the last before the target); without a target, end with it", NULL,
-	  false },
-	{ OPTION_REPOSITORY, "--repository", "TEXT", "Read this repository (the cluster's)", NULL,
-	  false },
+	RECOVERY_TARGET,
 	{ OPTION_COPY, "--copy", NULL, "On new hosts: never write to the repository", NULL, false },
 	{ OPTION_DISCARD_OLD_DATA, "--discard-old-data", NULL,
 	  "Remove the old data on members that cannot keep it", NULL, false },
@@ -395,6 +412,9 @@ static const CtlOption setup_options[] = {
 	  NULL, false },
 	{ OPTION_ENCRYPT, "--encrypt", NULL, "Encrypt the backups (default for S3)", NULL, false },
 	{ OPTION_NO_ENCRYPT, "--no-encrypt", NULL, "Do not encrypt them", NULL, false },
+	{ OPTION_SOURCE_REPOSITORY, "--from-backup", "TEXT",
+	  "Start with the latest data in this repository of another cluster, and only read it", NULL,
+	  false },
 	{ OPTION_CITUS, "--citus", "TEXT",
 	  "Create a Citus cluster with this database; --members is the coordinator", NULL, false },
 	{ OPTION_WORKER, "--worker", "TEXT",
@@ -504,6 +524,13 @@ const CtlCommand ctl_commands[] = {
 	  "that member's configuration file. It changes nothing, and exits with 1 if it finds a "
 	  "problem.",
 	  CLUSTER, 0, 1, true, false, check_options, command_check },
+	{ "copy",
+	  "Open an earlier state of the data beside the running cluster.\ncreate recovers a backup "
+	  "into a private server on this node, and prints how to bring a table or database back. "
+	  "NAME is \"past\" by default.",
+	  "[list|create|remove] [NAME]", 0, 2, false, false, copy_options, command_copy },
+	{ "copy-agent", "Run the server of a private copy", "DIRECTORY NAME", 2, 2, false, false,
+	  no_options, command_copy_agent },
 	{ "demote-cluster", "Demote cluster to a standby cluster", CLUSTER, 0, 1, true, false,
 	  demote_options, command_demote_cluster },
 	{ "detach",
@@ -623,6 +650,8 @@ const CtlCommand ctl_commands[] = {
 	  CLUSTER, 0, 1, true, false, site_repair_options, command_site_rebuild },
 	{ "site-switchover", "Exchange the roles of two sites, without data loss.", CLUSTER, 0, 1, true,
 	  false, site_switchover_options, command_site_switchover },
+	{ "staging-agent", "Create the data directory for setup --from-backup", "", 0, 0, false, false,
+	  no_options, command_staging_agent },
 	{ "start-cluster",
 	  "Start a cluster that was stopped with stop-cluster.\nThe same member becomes the primary, "
 	  "and the cluster is resumed.",

@@ -148,6 +148,37 @@ control_file_parse(const unsigned char *data, size_t size, ControlFile *control,
 	return true;
 }
 
+/* Give a stopped server another system identifier.  pg_resetwal must follow.  False: see "error". */
+bool
+control_file_set_identifier(const char *data_directory, uint64_t identifier, Error *error)
+{
+	const ControlLayout *layout = layouts;
+	ControlFile control = { 0 };
+	char path[PATH_MAX];
+	size_t length;
+	char *data;
+	bool ok;
+
+	if (!path_join(path, sizeof(path), data_directory, "global/pg_control"))
+		return error_set(error, "data directory name is too long");
+	if ((data = file_read(path, UINT16_MAX, &length)) == NULL)
+		return error_set(error, "could not read file \"%s\": %s", path, strerror(errno));
+	ok = control_file_parse((unsigned char *) data, length, &control, error);
+	if (ok)
+	{
+		uint32_t crc;
+
+		while (layout->control_version != control.control_version)
+			layout++;
+		memcpy(data + AT_SYSTEM_IDENTIFIER, &identifier, sizeof(identifier));
+		crc = crc32c((unsigned char *) data, layout->at_crc);
+		memcpy(data + layout->at_crc, &crc, sizeof(crc));
+		ok = file_replace(path, data, length, data_directory_file_mode(data_directory), error);
+	}
+	free(data);
+	return ok;
+}
+
 /*
  * Read global/pg_control.  A read that met a write half-way shows as a wrong
  * CRC and is tried again a few times, for a millisecond at most each.

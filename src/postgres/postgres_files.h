@@ -53,6 +53,8 @@ extern bool control_file_parse(const unsigned char *data, size_t size, ControlFi
 							   Error *error) MUST_CHECK;
 extern bool control_file_load(const char *data_directory, ControlFile *control,
 							  Error *error) MUST_CHECK;
+extern bool control_file_set_identifier(const char *data_directory, uint64_t identifier,
+										Error *error) MUST_CHECK;
 /* Where the WAL record that starts at "lsn" ends (aligned), read from pg_wal. */
 extern bool wal_record_end(const char *data_directory, uint32_t timeline, Lsn lsn,
 						   const ControlFile *control, Lsn *end, Error *error) MUST_CHECK;

@@ -103,9 +103,10 @@ sub move_leader_off
 	return settle();
 }
 
-# Follow the quick start until the cluster is healthy, or skip the test.  Returns the Hosts.
+# Follow the quick start until the cluster is healthy, or skip the test.  $options are added to setup.  Returns the Hosts.
 sub create_cluster
 {
+	my ($options) = @_;
 	my $obstacle = Hosts::obstacle();
 
 	plan skip_all => "the procedures of the manual need hosts with systemd: $obstacle" if $obstacle;
@@ -117,7 +118,7 @@ sub create_cluster
 	follow($_, 'systemctl disable') for @nodes;
 
 	section('quickstart', 'Set up the first node');
-	follow(1, 'patroni_ctl setup --secure', prints => 'Started. A new cluster is initialized once all of its nodes are up.');
+	follow(1, 'patroni_ctl setup --secure', add => $options, prints => 'Started. A new cluster is initialized once all of its nodes are up.');
 	follow(1, 'patroni_ctl setup', input => "y\n");
 
 	section('quickstart', 'Set up the other nodes');

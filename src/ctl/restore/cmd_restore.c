@@ -70,9 +70,9 @@ read_number(const char *text, const char *unit, int64_t most, json_t *object, co
 	return ok;
 }
 
-/* Returns what is wrong with them, or NULL.  Without a target, the request gets no "kind". */
-static const char *
-read_options(const Ctl *ctl, json_t *plan)
+/* Add the options to the plan.  Returns what is wrong, or NULL.  No target gives no "kind". */
+const char *
+restore_read_options(const Ctl *ctl, json_t *plan)
 {
 	json_t *request = json_object_get(plan, "request");
 	const char *time = ctl->values[OPTION_TARGET_TIME];
@@ -82,7 +82,9 @@ read_options(const Ctl *ctl, json_t *plan)
 	bool is_latest = ctl->flags[OPTION_TARGET_LATEST];
 
 	if ((time != NULL) + (lsn != NULL) + (name != NULL) + is_latest + ctl->flags[OPTION_CANCEL] > 1)
-		return "Give only one of '--time', '--lsn', '--name', '--latest' and '--cancel'.";
+		return ctl->flags[OPTION_CANCEL]
+				   ? "Give only one of '--time', '--lsn', '--name', '--latest' and '--cancel'."
+				   : "Give only one of '--time', '--lsn', '--name' and '--latest'.";
 	if (!read_number(ctl->values[OPTION_TARGET_TIMELINE], NULL, UINT32_MAX, request, "timeline"))
 		return "Invalid value for '--timeline': expected a positive number.";
 	if (!read_number(ctl->values[OPTION_TIMEOUT], "s", TIMEOUT_MAX_S, plan, "timeout"))
@@ -237,6 +239,20 @@ relate_to_source(const CtlCluster *cluster, const char *source, json_t *plan)
 	json_decref(state);
 }
 
+/* Give the member's settings the repository to read, and note it in the plan.  Prints its errors. */
+bool
+restore_choose_source(const Ctl *ctl, const CtlCluster *cluster, Settings *settings, json_t *plan)
+{
+	const CtlGroup *group = &cluster->groups[0];
+
+	if (!find_repository(ctl, group, settings) ||
+		!backup_cipher_for_reading(ctl, json_object_get(group->config, "backup"),
+								   backup_section(settings)))
+		return false;
+	relate_to_source(cluster, backup_repository(settings), plan);
+	return true;
+}
+
 static bool
 make_plan(const Ctl *ctl, const CtlCluster *cluster, Settings *settings, json_t *plan)
 {
@@ -254,7 +270,7 @@ make_plan(const Ctl *ctl, const CtlCluster *cluster, Settings *settings, json_t 
 		return ctl_refuse("the cluster is not initialized: run \"patroni_ctl setup\" on all nodes, "
 						  "and wait until \"patroni_ctl list\" shows a leader");
 	if (!load_settings(ctl, group->config, settings) || !check_cluster(group, settings) ||
-		!find_repository(ctl, group, settings))
+		!restore_choose_source(ctl, cluster, settings, plan))
 		return false;
 	strftime(suffix, sizeof(suffix), KEPT_RESTORE_SUFFIX "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
 	if (json_object_update_new(plan, json_pack("{s:s, s:s, s:O}", "member", settings->name,
@@ -262,7 +278,6 @@ make_plan(const Ctl *ctl, const CtlCluster *cluster, Settings *settings, json_t 
 											   json_object_get(settings->document, "backup"))) != 0)
 		return ctl_refuse("out of memory");
 	error_clear(&error);
-	relate_to_source(cluster, backup_repository(settings), plan);
 	if (!read_repository(plan, settings, &group->view, &error) ||
 		(settings->bin_dir[0] != '\0' && !restore_check_version(settings, plan, &error)))
 		return ctl_report(&error);
@@ -291,7 +306,8 @@ print_loss(const json_t *plan)
 			   text_of(request, "target"));
 	puts("Replication slots will be lost.\n"
 		 "The cluster keeps running while the WAL is checked and, if there is room, the backup is\n"
-		 "fetched. Then clients cannot connect until the WAL is replayed.");
+		 "fetched and recovered. Then clients cannot connect until the data is exchanged and\n"
+		 "the remaining WAL is replayed.");
 	if (strcmp(text_of(request, "kind"), "latest") != 0 ||
 		json_is_true(json_object_get(plan, "is_detached")) ||
 		number_of(plan, "timeline") != number_of(plan, "left_timeline"))
@@ -417,6 +433,20 @@ print_advice(const json_t *record)
 		   timeline);
 }
 
+/* Print an array such as Recovery.warnings. */
+void
+restore_print_warnings(const json_t *warnings)
+{
+	const json_t *warning;
+	size_t i;
+
+	json_array_foreach(warnings, i, warning)
+	{
+		if (json_is_string(warning))
+			ctl_warn("%s", json_string_value(warning));
+	}
+}
+
 static int
 follow(Ctl *ctl)
 {
@@ -425,14 +455,7 @@ follow(Ctl *ctl)
 
 	if (status == CTL_EXIT_OK)
 	{
-		const json_t *warning;
-		size_t i;
-
-		json_array_foreach(json_object_get(record, "warnings"), i, warning)
-		{
-			if (json_is_string(warning))
-				ctl_warn("%s", json_string_value(warning));
-		}
+		restore_print_warnings(json_object_get(record, "warnings"));
 		if (text_of(record, "last_commit")[0] != '\0')
 			printf("The last restored transaction ended at %s.\n", text_of(record, "last_commit"));
 		print_advice(record);
@@ -505,8 +528,7 @@ dispatch(Ctl *ctl, const CtlCluster *cluster, const json_t *record, json_t *plan
 		return cancel(ctl, record);
 	if (!has_target && (record == NULL || json_object_size(request) > 0 ||
 						ctl->flags[OPTION_COPY] || ctl->values[OPTION_REPOSITORY] != NULL))
-		return ctl_usage_error(
-			ctl, "Give one of '--time', '--lsn', '--name', '--latest' and '--backup'.");
+		return ctl_usage_error(ctl, RESTORE_NO_TARGET);
 	if (rolling_is_running(record))
 	{
 		if (has_target && !is_same)
@@ -531,7 +553,7 @@ command_restore(Ctl *ctl)
 		"{s:{}, s:i, s:b, s:b, s:b, s:b}", "request", "timeout", TIMEOUT_S, "is_copy",
 		ctl->flags[OPTION_COPY], "may_discard", ctl->flags[OPTION_DISCARD_OLD_DATA], "accepts_gap",
 		ctl->flags[OPTION_ACCEPT_DATA_LOSS], "is_primary_down", ctl->flags[OPTION_PRIMARY_IS_DOWN]);
-	const char *mistake = read_options(ctl, plan);
+	const char *mistake = restore_read_options(ctl, plan);
 	CtlCluster *cluster;
 	int status = CTL_EXIT_ERROR;
 

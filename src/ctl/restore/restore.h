@@ -6,7 +6,7 @@
  * The plan is a JSON object in the record of the operation (ctl/agent.h).
  *
  *      request         the options: "kind" (time, lsn, name, latest or backup), "target",
- *                      "timeline" and "backup"
+ *                      "timeline", "backup" and, for a private copy, "database"
  *      member          the member that restores the backup and becomes the primary
  *      may_discard     old data that cannot be kept may be removed
  *      is_primary_down the operator has confirmed that
@@ -20,6 +20,7 @@
  *      label, backup_time, backup_start, backup_end, major, identifier, bytes,
  *      tablespaces {OID: {path, bytes} or null}
  *                      of the backup; "bytes" excludes the tablespaces
+ *      database_oid    of request.database, if the backup has it; "bytes" then omits the others
  *      is_other_system the backup has another system identifier than the cluster
  *      timeline        the one that recovery follows
  *      timeline_end    where an earlier restore left that timeline, if one did
@@ -34,6 +35,8 @@
  *      invalid         {OID: true} for the invalid databases of the running primary
  *      is_prepared, is_reachable, is_staged    see restore_prepare()
  *      stop_lsn        recovery ends before this position; absent for "latest"
+ *      replay_lsn      the WAL before it can be replayed beside the running member; 0 = none
+ *      last_commit, warnings   of that replay
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_CTL_RESTORE_H
@@ -48,6 +51,7 @@
 #include "postgres/postgres_files.h"
 
 #define RESTORE_OPERATION "restore"
+#define RESTORE_NO_TARGET "Give one of '--time', '--lsn', '--name', '--latest' and '--backup'."
 
 /* A file system needs this and a tenth of the backup besides, for WAL and what its replay adds. */
 #define RESTORE_SPARE_BYTES (INT64_C(64) << 20)
@@ -89,6 +93,12 @@ typedef struct Recovery
 	json_t *warnings;	  /* result: texts are appended to the caller's array */
 } Recovery;
 
+/* cmd_restore.c */
+extern const char *restore_read_options(const Ctl *ctl, json_t *plan);
+extern bool restore_choose_source(const Ctl *ctl, const CtlCluster *cluster, Settings *settings,
+								  json_t *plan);
+extern void restore_print_warnings(const json_t *warnings);
+
 /* restore_plan.c */
 extern bool restore_plan(json_t *plan, const Settings *settings, const ClusterView *view,
 						 Error *error) MUST_CHECK;
@@ -123,6 +133,8 @@ extern bool restore_time_parse(const char *text, int64_t now_ms, When *when) MUS
 /* restore_target.c */
 extern bool restore_find_target(const Recovery *recovery, const Settings *source, bool may_choose,
 								Error *error) MUST_CHECK;
+extern bool restore_is_same_system(const char *data_directory, const json_t *plan);
+extern Lsn restore_switch_wal(PGconn *conn, bool waits, Error *error);
 extern Lsn restore_minimum_end(const Recovery *recovery, uint32_t segment_bytes);
 extern bool restore_report_gap(Lsn end, Lsn minimum, Error *error);
 
@@ -130,6 +142,16 @@ extern bool restore_report_gap(Lsn end, Lsn minimum, Error *error);
 extern bool restore_prepare(const Recovery *recovery, Error *error) MUST_CHECK;
 extern bool restore_unstage(const Settings *settings, Error *error) MUST_CHECK;
 extern bool restore_fetch(const Recovery *recovery, Error *error) MUST_CHECK;
+extern bool restore_link_wal(const char *directory, const char *target, Error *error) MUST_CHECK;
+
+/* restore_scratch.c */
+extern bool restore_scratch_replay(const Recovery *recovery, const Settings *source,
+								   Error *error) MUST_CHECK;
+extern bool restore_scratch_fetch(const Recovery *recovery, const Settings *source,
+								  const char *tablespaces, Error *error) MUST_CHECK;
+extern PGconn *restore_scratch_open(const Recovery *recovery, const Settings *source,
+									bool uses_locations, ScratchServer *server, Error *error);
+extern bool restore_print_progress(void *next_ms, const char *text);
 
 /* restore_checks.c */
 extern bool restore_check_version(const Settings *settings, const json_t *plan,

@@ -267,24 +267,13 @@ awaits_archive(const Restore *restore)
 		   clock_now_ms() - restore->phase_ms < ARCHIVE_MS + 2 * restore->agent.settings.ttl_ms;
 }
 
-/* Recovery reaches a target time only if a later commit is in the archive.  Returns 0 on failure. */
+/* A reboot in the next phases would leave the segment unarchived.  Returns 0 on failure. */
 static Lsn
 commit_and_switch(const Restore *restore)
 {
 	PGconn *conn = local_server_connect(&restore->agent.settings, NULL);
-	PGresult *result = NULL;
-	Lsn lsn;
+	Lsn lsn = restore_switch_wal(conn, !is_set(restore->plan, "is_detached"), NULL);
 
-	if (conn != NULL && local_server_run(conn, "SELECT pg_current_xact_id()", NULL, NULL))
-		result = local_server_query(conn, "SELECT pg_switch_wal() - '0/0'", NULL, NULL);
-	lsn = result != NULL ? strtoull(PQgetvalue(result, 0, 0), NULL, 10) : 0;
-	PQclear(result);
-
-	/* a reboot in the next phases would leave the segment unarchived; wait up to 20 s */
-	if (lsn != 0 && !is_set(restore->plan, "is_detached"))
-		PQclear(PQexec(conn, "DO $$BEGIN FOR i IN 1..200 LOOP EXIT WHEN NOT EXISTS "
-							 "(SELECT FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'); "
-							 "PERFORM pg_sleep(0.1); END LOOP; END$$"));
 	PQfinish(conn);
 	return lsn;
 }
@@ -576,6 +565,7 @@ begin_recovery(Restore *restore, Settings *settings)
 		number_of(plan, "timeline") == number_of(plan, "left_timeline"))
 		recovery.minimum_lsn =
 			left.is_exact ? left.end : (Lsn) number_of(restore->record, "known_lsn");
+	json_array_extend(recovery.warnings, json_object_get(plan, "warnings"));
 	restore->progress_ms = clock_now_ms();
 	settings_init(settings);
 	return recovery;
@@ -599,8 +589,9 @@ end_recovery(Restore *restore, Recovery *recovery, Settings *settings, json_t *p
 
 /* Invariant (4).  A patch is merged, so it must name the tablespaces that a new choice lacks. */
 static json_t *
-patch_after_prepare(const Restore *restore, json_t *plan)
+patch_after_prepare(const Restore *restore, const Recovery *recovery)
 {
+	json_t *plan = recovery->plan;
 	json_t *tablespaces = json_object_get(plan, "tablespaces");
 	const char *oid;
 	json_t *value;
@@ -610,6 +601,7 @@ patch_after_prepare(const Restore *restore, json_t *plan)
 		if (json_object_get(tablespaces, oid) == NULL)
 			json_object_set_new(tablespaces, oid, json_null());
 	}
+	json_object_set(plan, "warnings", recovery->warnings);
 	json_object_set_new(plan, "is_prepared", json_true());
 	return json_pack("{s:s, s:O, s:n, s:n, s:s}", "phase", "check", "plan", plan, "keeps",
 					 "known_lsn", "message", "checking the members again");
@@ -632,7 +624,7 @@ phase_prepare(Restore *restore)
 	}
 	recovery = begin_recovery(restore, &settings);
 	if (load_settings(restore, &settings) && restore_prepare(&recovery, &restore->error))
-		patch = patch_after_prepare(restore, recovery.plan);
+		patch = patch_after_prepare(restore, &recovery);
 	else if (!restore_unstage(&restore->agent.settings, &cleanup))
 		(void) ctl_report(&cleanup);
 	return end_recovery(restore, &recovery, &settings, patch);

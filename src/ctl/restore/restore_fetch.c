@@ -238,33 +238,40 @@ stage_backup(const Recovery *recovery, Settings *source, Error *error)
 }
 
 /*
- * Do what does not need the server to be stopped: find the target in the archive, and stage the
- * backup.  The results are added to the plan.  Blocks, and can be repeated.
- *
  * pgBackRest provides WAL only for a pg_control of the same system.  So without the member's, the
  * backup comes first; without room for that, restore_fetch() looks for the target.
+ */
+static bool
+find_and_stage(const Recovery *recovery, Settings *source, Error *error)
+{
+	const json_t *plan = recovery->plan;
+	json_int_t first_choice = number_of(plan, "backup_end");
+	Stage stage;
+
+	if (restore_is_same_system(recovery->settings->data_dir, plan))
+		return create_stage(recovery->settings, &stage, source, error) &&
+			   restore_find_target(recovery, source, true, error) &&
+			   stage_backup(recovery, source, error);
+	if (!stage_backup(recovery, source, error))
+		return false;
+	if (!json_is_true(json_object_get(plan, "is_staged")))
+		return true;
+	return restore_find_target(recovery, source, true, error) &&
+		   (number_of(plan, "backup_end") == first_choice || stage_backup(recovery, source, error));
+}
+
+/*
+ * Do what does not need the server to be stopped: find the target in the archive, stage the backup,
+ * and replay its WAL.  The results are added to the plan.  Blocks, and can be repeated.
  */
 bool
 restore_prepare(const Recovery *recovery, Error *error)
 {
-	const json_t *plan = recovery->plan;
-	json_int_t first_choice = number_of(plan, "backup_end");
-	ControlFile control;
 	Settings source;
-	Stage stage;
 
-	if (control_file_load(recovery->settings->data_dir, &control, NULL) &&
-		control.system_identifier == strtoull(text_of(plan, "identifier"), NULL, 10))
-		return create_stage(recovery->settings, &stage, &source, error) &&
-			   restore_find_target(recovery, &source, true, error) &&
-			   stage_backup(recovery, &source, error);
-	if (!stage_backup(recovery, &source, error))
-		return false;
-	if (!json_is_true(json_object_get(plan, "is_staged")))
-		return true;
-	return restore_find_target(recovery, &source, true, error) &&
-		   (number_of(plan, "backup_end") == first_choice ||
-			stage_backup(recovery, &source, error));
+	return find_and_stage(recovery, &source, error) &&
+		   (!json_is_true(json_object_get(recovery->plan, "is_staged")) ||
+			restore_scratch_replay(recovery, &source, error));
 }
 
 /* --- in the member's directories --- */
@@ -297,9 +304,9 @@ move_in(const Stage *stage, const char *directory, Error *error)
 	return ok;
 }
 
-/* pgBackRest has restored pg_wal as a directory without WAL. */
-static bool
-link_wal(const char *directory, const char *target, Error *error)
+/* Replace a restored pg_wal with a link, unless "target" is "".  False: see "error". */
+bool
+restore_link_wal(const char *directory, const char *target, Error *error)
 {
 	char path[PATH_MAX];
 
@@ -333,7 +340,7 @@ restore_fetch(const Recovery *recovery, Error *error)
 		 (access(stage.complete, F_OK) == 0
 			  ? move_in(&stage, directory, error) && restore_unstage(settings, error)
 			  : restore_unstage(settings, error) && run_pgbackrest(&fetch, settings, error)) &&
-		 link_wal(directory, text_of(fetch.places, DATA_LINK_WAL), error) &&
+		 restore_link_wal(directory, text_of(fetch.places, DATA_LINK_WAL), error) &&
 		 data_files_empty(directory, ARCHIVE_STATE_FILE, error) &&
 		 data_files_empty(directory, CONF_SYNC_FILE, error) &&
 		 data_files_empty(directory, DATA_GAPS_MARK, error) &&

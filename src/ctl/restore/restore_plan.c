@@ -4,7 +4,7 @@
  *      Chooses the timeline and the backup for a recovery target.  Changes nothing.
  *
  * Sources: the output of pgBackRest's "info --output=json", the layout of its repository, and the
- * sections [backup:target] and [target:file] of backup.manifest (repository format 5).
+ * sections [backup:target], [db] and [target:file] of backup.manifest (repository format 5).
  *-------------------------------------------------------------------------
  */
 #include "ctl/restore/restore.h"
@@ -16,6 +16,8 @@
 #include "cluster/text.h"
 #include "postgres/history_load.h"
 #include "postgres/repository_owner.h"
+
+#define FIRST_USER_OID 16384
 
 typedef struct Planner
 {
@@ -466,6 +468,18 @@ choose_backup(Planner *planner, Error *error)
 	return true;
 }
 
+/* Is the file in a database that "pgbackrest restore --db-include" leaves out? */
+static bool
+is_left_out(const json_t *plan, const char *file)
+{
+	unsigned oid;
+
+	return number_of(plan, "database_oid") != 0 &&
+		   (sscanf(file, "pg_data/base/%u/", &oid) == 1 ||
+			sscanf(file, "pg_tblspc/%*u/%*[^/]/%u/", &oid) == 1) &&
+		   oid >= FIRST_USER_OID && oid != number_of(plan, "database_oid");
+}
+
 /* A line of the manifest is NAME={JSON}, and NAME begins with "pg_data" or "pg_tblspc/OID". */
 static void
 read_manifest_line(json_t *plan, const char *section, const char *line)
@@ -473,13 +487,17 @@ read_manifest_line(json_t *plan, const char *section, const char *line)
 	json_t *tablespaces = json_object_get(plan, "tablespaces");
 	const char *equals = strstr(line, "={");
 	json_t *value = equals != NULL ? json_loads(equals + 1, 0, NULL) : NULL;
+	const char *database = text_of(json_object_get(plan, "request"), "database");
 	char oid[16];
 	bool is_tablespace = sscanf(line, "pg_tblspc/%15[0-9]", oid) == 1;
 	json_t *owner = is_tablespace ? json_object_get(tablespaces, oid) : plan;
 
 	if (strcmp(section, "[backup:target]") == 0 && is_tablespace && owner == NULL)
 		json_object_set_new(tablespaces, oid, json_pack("{s:s}", "path", text_of(value, "path")));
-	else if (strcmp(section, "[target:file]") == 0)
+	else if (strcmp(section, "[db]") == 0 && database[0] != '\0' &&
+			 text_after(line, database) == equals && number_of(value, "db-id") >= FIRST_USER_OID)
+		json_object_set(plan, "database_oid", json_object_get(value, "db-id"));
+	else if (strcmp(section, "[target:file]") == 0 && !is_left_out(plan, line))
 		json_object_set_new(owner, "bytes",
 							json_integer(number_of(owner, "bytes") + number_of(value, "size")));
 	json_decref(value);
@@ -499,6 +517,7 @@ read_manifest(Planner *planner, Error *error)
 	if (text == NULL)
 		return false;
 	json_object_del(planner->plan, "bytes");
+	json_object_del(planner->plan, "database_oid");
 	json_object_set_new(planner->plan, "tablespaces", json_pack("{}"));
 	for (char *line = strtok_r(text, "\n", &rest); line != NULL; line = strtok_r(NULL, "\n", &rest))
 	{

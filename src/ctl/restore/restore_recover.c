@@ -246,7 +246,9 @@ restore_recover(Recovery *recovery, Error *error)
 
 	PQfinish(conn);
 	scratch_stop(&server, ok ? SIGINT : SIGQUIT);
-	memcpy(recovery->last_commit, server.last_commit, sizeof(recovery->last_commit));
+	snprintf(recovery->last_commit, sizeof(recovery->last_commit), "%s",
+			 server.last_commit[0] != '\0' ? server.last_commit
+										   : text_of(recovery->plan, "last_commit"));
 	return ok && finish_timeline(recovery, error) &&
 		   data_files_empty(directory, FILE_PREFIX, error) &&
 		   data_files_empty(directory, "postmaster.opts", error) &&

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "cluster/text.h"
+#include "ctl/local_server.h"
 #include "ctl/restore/wal_scan.h"
 
 #define PAGE_BYTES_MAX 65536
@@ -45,6 +46,8 @@ typedef struct Search
 	bool is_found;
 	bool is_short; /* the WAL ends between the backup and plan.timeline_end */
 	Lsn stop;
+	Lsn replay; /* the last record that was read, or the first that changes a tablespace */
+	bool has_tablespace;
 	int64_t last_commit_us; /* 0 = none was read */
 } Search;
 
@@ -55,7 +58,12 @@ visit_record(void *context, const WalRecord *record)
 	Search *search = context;
 	bool is_end = record->kind == WAL_RECORD_END_OF_TRANSACTION;
 
-	if (search->is_found || record->start < search->backup_end || record->start >= search->branch)
+	if (search->is_found || record->start >= search->branch)
+		return;
+	if (!search->has_tablespace)
+		search->replay = record->start;
+	search->has_tablespace |= record->kind == WAL_RECORD_TABLESPACE;
+	if (record->start < search->backup_end)
 		return;
 	if (record->start >= search->lsn ||
 		(record->kind == WAL_RECORD_RESTORE_POINT && search->name != NULL &&
@@ -170,6 +178,7 @@ read_wal(Search *search, const ControlFile *control, const json_t *plan, Error *
 							  .visit = visit_record,
 							  .context = search };
 	search->stop = search->backup_end = (Lsn) number_of(plan, "backup_end");
+	search->has_tablespace = false;
 	while (!search->is_found && search->scan.position < search->limit)
 		if (!read_segment(search, why))
 		{
@@ -268,8 +277,46 @@ restore_find_target(const Recovery *recovery, const Settings *source, bool may_c
 	if (!ok && search.is_short)
 		restore_left_hint(recovery->settings, error);
 	free(search.history.entries);
+	if (search.is_found && search.replay > search.stop)
+		search.replay = search.stop;
+	/* recovery cannot stop before the end of the backup */
+	json_object_set_new(
+		plan, "replay_lsn",
+		json_integer(search.replay >= search.backup_end ? (json_int_t) search.replay : 0));
 	json_object_set_new(plan, "is_reachable", json_boolean(ok));
 	return ok;
+}
+
+/* Does the directory have a pg_control of the system of the plan's backup? */
+bool
+restore_is_same_system(const char *data_directory, const json_t *plan)
+{
+	ControlFile control;
+
+	return control_file_load(data_directory, &control, NULL) &&
+		   control.system_identifier == strtoull(text_of(plan, "identifier"), NULL, 10);
+}
+
+/*
+ * Commit and complete the segment on the primary: a target time is found only if a later commit is
+ * in the archive.  "waits" gives archiving up to 20 s.  Returns the position; 0 with "error", which
+ * is left as it is if "conn" is NULL.
+ */
+Lsn
+restore_switch_wal(PGconn *conn, bool waits, Error *error)
+{
+	PGresult *result = NULL;
+	Lsn lsn;
+
+	if (conn != NULL && local_server_run(conn, "SELECT pg_current_xact_id()", NULL, error))
+		result = local_server_query(conn, "SELECT pg_switch_wal() - '0/0'", NULL, error);
+	lsn = result != NULL ? strtoull(PQgetvalue(result, 0, 0), NULL, 10) : 0;
+	PQclear(result);
+	if (lsn != 0 && waits)
+		PQclear(PQexec(conn, "DO $$BEGIN FOR i IN 1..200 LOOP EXIT WHEN NOT EXISTS "
+							 "(SELECT FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'); "
+							 "PERFORM pg_sleep(0.1); END LOOP; END$$"));
+	return lsn;
 }
 
 /* The position that "latest" must reach; 0 = none is known, or a gap is accepted. */

@@ -40,6 +40,8 @@
 #define XLOG_XACT_ABORT_PREPARED 0x40 /* the commits and aborts are not higher */
 #define PREPARED_AT_OFFSET		 16
 
+#define RM_TBLSPC_ID 5
+
 #define POSTGRES_EPOCH_US UINT64_C(946684800000000)
 
 static Lsn
@@ -84,6 +86,8 @@ finish_record(WalScan *scan)
 	}
 	else if (manager == RM_XLOG_ID && info == XLOG_SWITCH)
 		record.end = round_up(record.end, scan->segment_bytes);
+	else if (manager == RM_TBLSPC_ID)
+		record.kind = WAL_RECORD_TABLESPACE;
 	memcpy(&time, data, sizeof(time));
 	record.wall_us = (int64_t) (time + POSTGRES_EPOCH_US);
 	scan->position = record.end;

@@ -15,6 +15,7 @@ typedef enum WalRecordKind
 	WAL_RECORD_END_OF_TRANSACTION, /* a commit or an abort, also of a prepared transaction */
 	WAL_RECORD_PREPARE,
 	WAL_RECORD_RESTORE_POINT,
+	WAL_RECORD_TABLESPACE, /* one is created or dropped */
 } WalRecordKind;
 
 typedef struct WalRecord
@@ -22,7 +23,7 @@ typedef struct WalRecord
 	WalRecordKind kind;
 	Lsn start;
 	Lsn end;
-	int64_t wall_us; /* since 1970; not for WAL_RECORD_OTHER */
+	int64_t wall_us; /* since 1970; of a transaction or a restore point */
 	char name[64];	 /* of a restore point */
 } WalRecord;
 

@@ -47,6 +47,7 @@
 #include "ctl/setup/setup_memory.h"
 #include "ctl/setup/setup_questions.h"
 #include "ctl/setup/setup_sites.h"
+#include "ctl/setup/setup_staging.h"
 #include "postgres/drivers.h"
 #include "postgres/postgres_files.h"
 #include "store/disk.h"
@@ -77,7 +78,8 @@ typedef struct Setup
 	json_t *parameters;					 /* owned; those chosen for a new file, or NULL */
 	json_t *document;					 /* owned; the local configuration */
 	json_t *backup;						 /* owned; that section of a new file, or NULL */
-	char dcs_password[SECRET_TEXT_SIZE]; /* if "backup" is set */
+	char dcs_password[SECRET_TEXT_SIZE]; /* if "backup" or "staging" is set */
+	Staging staging;
 	OwnStore store;
 	Settings settings; /* not of a witness */
 } Setup;
@@ -206,7 +208,10 @@ write_files(const Setup *setup, const char *server_part)
 					  .server_part = server_part,
 					  .is_synchronous = answers->is_synchronous,
 					  .prefers_writes = !setup->ctl->flags[OPTION_EXISTING],
-					  .major = sample_newest_major(),
+					  .major =
+						  setup->staging.major != 0 ? setup->staging.major : sample_newest_major(),
+					  .staging = setup->staging.method,
+					  .staging_source = setup->staging.source,
 					  .data_dir = unless_empty(answers->data_dir),
 					  .wal_dir = unless_empty(answers->wal_dir),
 					  .dcs_dir = unless_empty(answers->dcs_dir),
@@ -269,6 +274,8 @@ create_files(Setup *setup)
 
 	if (!directory_is_writable(setup) || (is_existing && !existing_can_be_first(setup->ctl)) ||
 		!setup_ask(setup->ctl, &setup->answers) || !choose_backup(setup) ||
+		!setup_staging(setup->ctl, setup->path, setup->answers.repository, setup->dcs_password,
+					   &setup->staging) ||
 		(is_existing && (server_part = existing_describe(setup->ctl, &setup->answers)) == NULL))
 		return false;
 	if (!is_existing && setup->answers.memory_mb > 0)

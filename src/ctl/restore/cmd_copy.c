@@ -1,0 +1,214 @@
+/*-------------------------------------------------------------------------
+ *
+ * cmd_copy.c
+ *      patroni_ctl copy: private servers with an earlier state of the cluster.
+ *
+ * A copy writes nothing to the DCS, so it is no operation in the sense of cluster/operations.c.
+ *
+ * Invariant: its server runs only as the child of a process that watches the free space.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/copy.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/remove_tree.h"
+#include "cluster/fields.h"
+#include "cluster/text.h"
+#include "ctl/backup/backup.h"
+#include "ctl/services.h"
+#include "postgres/data_owner.h"
+
+#define DEFAULT_NAME   "past"
+#define NAME_BYTES_MAX 63
+#define WATCH_US	   100000
+
+static const char *
+state_of(const Copy *copy)
+{
+	if (copy_postmaster(copy) != 0)
+		return "running";
+	if (copy_is_locked(copy))
+		return "creating";
+	if (text_of(copy->note, "failure")[0] != '\0')
+		return "failed";
+	return text_of(copy->note, "program")[0] != '\0' ? "stopped" : "interrupted";
+}
+
+static json_t *
+row_of(const Copy *copy)
+{
+	const json_t *note = copy->note;
+	char host[PATH_MAX];
+
+	return json_pack(
+		"[o, s, s, s, s, s, s]", cluster_json_text(copy->name), state_of(copy),
+		text_of(note, "target"), text_of(note, "database"), text_of(note, "created_at"),
+		copy_postmaster(copy) != 0 ? copy_host(copy, host) : "", text_of(note, "failure"));
+}
+
+static int
+is_visible(const struct dirent *entry)
+{
+	return entry->d_name[0] != '.';
+}
+
+static bool
+list_copies(const Ctl *ctl, const char *parent, Error *error)
+{
+	const char *format = ctl->values[OPTION_FORMAT] != NULL ? ctl->values[OPTION_FORMAT] : "pretty";
+	struct dirent **entries = NULL;
+	int count = scandir(parent, &entries, is_visible, alphasort);
+	bool ok = count >= 0 || errno == ENOENT ||
+			  error_set(error, "could not read directory \"%s\": %s", parent, strerror(errno));
+	json_t *columns = json_pack("[s, s, s, s, s, s, s]", "Name", "State", "Target", "Database",
+								"Created", "Host", "Failure");
+	json_t *rows = json_array();
+
+	for (int i = 0; i < count; i++)
+	{
+		Copy copy;
+
+		if (copy_open(&copy, parent, entries[i]->d_name, error))
+			json_array_append_new(rows, row_of(&copy));
+		else
+			ctl_warn("%s", error->message);
+		copy_close(&copy);
+		free(entries[i]);
+	}
+	if (ok)
+		ctl_print_rows(format, NULL, columns, "lllllll", rows, "\t");
+	free(entries);
+	json_decref(columns);
+	json_decref(rows);
+	return ok;
+}
+
+/* The agent exits with its server, and so releases the lock. */
+static bool
+remove_copy(const char *parent, const char *name, Error *error)
+{
+	Copy copy;
+	bool ok = copy_open(&copy, parent, name, error);
+	pid_t postmaster = ok ? copy_postmaster(&copy) : 0;
+
+	if (ok && !copy_lock(&copy, postmaster != 0 && kill(postmaster, SIGQUIT) == 0))
+	{
+		ok = error_set(error, "copy \"%s\" is being created", name);
+		error_hint(error, "Interrupt \"patroni_ctl copy create\" first.");
+	}
+	ok = ok && copy_remove_files(&copy, error) && remove_tree(copy.directory, error);
+	if (ok)
+		printf("Success: copy \"%s\" is removed\n", name);
+	copy_close(&copy);
+	return ok;
+}
+
+/* "name" is NULL for the list.  Neither needs the DCS. */
+static bool
+list_or_remove(const Ctl *ctl, const char *name)
+{
+	json_t *dynamic = json_pack("{}");
+	char parent[PATH_MAX];
+	Settings settings;
+	Error error;
+	bool ok = backup_load_settings(ctl, dynamic, &settings);
+
+	json_decref(dynamic);
+	if (!ok)
+		return false;
+	error_clear(&error);
+	backup_path(&settings, COPY_DIRECTORY, parent);
+	ok = data_owner_enter(&settings, &error);
+	if (ok)
+	{
+		ok = name != NULL ? remove_copy(parent, name, &error) : list_copies(ctl, parent, &error);
+		data_owner_leave();
+	}
+	settings_free(&settings);
+	return ok || ctl_report(&error);
+}
+
+/* Returns what is wrong with the command line, or NULL. */
+static const char *
+read_arguments(const Ctl *ctl, const char *verb, const char *name, json_t *plan)
+{
+	json_t *request = json_object_get(plan, "request");
+	const char *database = ctl->values[OPTION_DATABASE];
+	const char *mistake = restore_read_options(ctl, plan);
+
+	if (mistake != NULL)
+		return mistake;
+	if (name[0] == '\0' || name[0] == '-' || strlen(name) > NAME_BYTES_MAX ||
+		name[strspn(name, NAME_CHARACTERS)] != '\0')
+		return "Invalid name: expected 1 to 63 letters, digits, hyphens and underscores.";
+	if (database != NULL && (database[0] == '\0' || strlen(database) > NAME_BYTES_MAX ||
+							 json_object_set_new(request, "database", json_string(database)) != 0))
+		return "Invalid value for '--database': expected the name of a database.";
+	if (strcmp(verb, "create") == 0)
+		return json_object_get(request, "kind") == NULL ? RESTORE_NO_TARGET : NULL;
+	if (json_object_size(request) > 0 || ctl->values[OPTION_DIRECTORY] != NULL)
+		return "These options are for 'copy create'.";
+	if (strcmp(verb, "remove") == 0 || (strcmp(verb, "list") == 0 && ctl->n_words < 2))
+		return NULL;
+	return "Expected 'list', 'create [NAME]' or 'remove [NAME]'.";
+}
+
+/* Returns the exit code. */
+int
+command_copy(Ctl *ctl)
+{
+	const char *verb = ctl->n_words > 0 ? ctl->words[0] : "list";
+	const char *name = ctl->n_words > 1 ? ctl->words[1] : DEFAULT_NAME;
+	json_t *plan =
+		json_pack("{s:{}, s:b}", "request", "accepts_gap", ctl->flags[OPTION_ACCEPT_DATA_LOSS]);
+	const char *mistake = read_arguments(ctl, verb, name, plan);
+	int status = CTL_EXIT_ERROR;
+
+	if (mistake != NULL)
+		status = ctl_usage_error(ctl, "%s", mistake);
+	else if (strcmp(verb, "create") == 0
+				 ? copy_create(ctl, name, plan)
+				 : list_or_remove(ctl, strcmp(verb, "remove") == 0 ? name : NULL))
+		status = CTL_EXIT_OK;
+	json_decref(plan);
+	return status;
+}
+
+/*
+ * The hidden command that runs the server of a finished copy.  Its standard input is the locked
+ * file, and its standard error the log.  ctl->document is not loaded.  Returns the exit code.
+ */
+int
+command_copy_agent(Ctl *ctl)
+{
+	ScratchServer server = { .log_fd = STDERR_FILENO };
+	Error error;
+	Copy copy;
+	bool ok;
+
+	(void) setsid();
+	error_clear(&error);
+	ok = copy_open(&copy, ctl->words[0], ctl->words[1], &error);
+	server.program = text_of(copy.note, "program");
+	server.data_dir = copy.data;
+	ok = ok && scratch_start(&server, NULL, &error);
+	while (ok && scratch_is_running(&server))
+	{
+		usleep(WATCH_US);
+		ok = scratch_has_room(copy.data, 0, &error);
+		if (!ok)
+		{
+			scratch_stop(&server, SIGQUIT);
+			error_wrap(&error, "its data was removed");
+			copy_fail(&copy, &error);
+		}
+	}
+	copy_close(&copy);
+	return ok || ctl_report(&error) ? CTL_EXIT_OK : CTL_EXIT_ERROR;
+}

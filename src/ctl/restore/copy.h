@@ -1,0 +1,48 @@
+/*-------------------------------------------------------------------------
+ *
+ * copy.h
+ *      What the parts of patroni_ctl copy share.  See docs/reference/copies.md.
+ *
+ * A copy is a directory copies/NAME in the member's directory for pgBackRest, with these entries:
+ *
+ *      lock        locked by "copy create", then by the agent that runs the server
+ *      log         of the server
+ *      files       data, tablespaces and pgbackrest.conf; with --directory, a link to them
+ *      note        JSON: "target", "database", "created_at", and later "program", which
+ *                  means that the recovery has finished, and "failure"
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CTL_RESTORE_COPY_H
+#define PATRONI_CTL_RESTORE_COPY_H
+
+#include "ctl/restore/restore.h"
+
+typedef struct Copy
+{
+	char directory[SETTINGS_PATH_MAX - 32];
+	char files[SETTINGS_PATH_MAX - 16];
+	char data[SETTINGS_PATH_MAX];
+	char log[SETTINGS_PATH_MAX];
+	const char *name; /* in "directory" */
+	json_t *note;	  /* owned */
+	int lock_fd;
+} Copy;
+
+/* copy_files.c */
+extern bool copy_open(Copy *copy, const char *parent, const char *name, Error *error) MUST_CHECK;
+extern void copy_close(Copy *copy);
+extern bool copy_lock(Copy *copy, bool waits);
+extern bool copy_is_locked(const Copy *copy);
+extern pid_t copy_postmaster(const Copy *copy);
+extern const char *copy_host(const Copy *copy, char host[PATH_MAX]);
+extern bool copy_note(Copy *copy, const char *key, const char *text, Error *error) MUST_CHECK;
+extern bool copy_create_files(const Copy *copy, const char *parent, Error *error) MUST_CHECK;
+extern bool copy_remove_files(const Copy *copy, Error *error) MUST_CHECK;
+extern void copy_fail(Copy *copy, const Error *cause);
+
+/* copy_create.c */
+extern bool copy_create(Ctl *ctl, const char *name, json_t *plan);
+
+#define COPY_DIRECTORY "copies" /* for backup_path() */
+
+#endif /* PATRONI_CTL_RESTORE_COPY_H */

@@ -1,0 +1,393 @@
+/*-------------------------------------------------------------------------
+ *
+ * copy_create.c
+ *      patroni_ctl copy create: recovers a private copy, and passes it to its agent.
+ *
+ * The only effect on the cluster is an empty transaction and a WAL switch on the primary.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/copy.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pwd.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/privilege.h"
+#include "base/remove_tree.h"
+#include "cluster/text.h"
+#include "ctl/backup/backup.h"
+#include "ctl/local_server.h"
+#include "ctl/services.h"
+#include "postgres/data_files.h"
+#include "postgres/data_owner.h"
+#include "postgres/postgres_dir.h"
+#include "postgres/removal_guard.h"
+#include "postgres/session.h"
+
+#define POLL_US 20000
+
+typedef struct Creation
+{
+	const Ctl *ctl;
+	const CtlGroup *group;
+	Settings settings; /* the member's, with the repository to read */
+	Settings source;   /* the same with the copy's paths; it owns nothing */
+	Recovery recovery;
+	char parent[PATH_MAX];
+	Copy copy;
+	int log_fd;
+	int64_t progress_ms;
+} Creation;
+
+static const char *
+requested(const Creation *run, const char *key)
+{
+	return text_of(json_object_get(run->recovery.plan, "request"), key);
+}
+
+static bool
+is_on_primary(const Creation *run)
+{
+	return cluster_is_leader(&run->group->view, run->settings.name) &&
+		   !group_is_standby_cluster(run->group);
+}
+
+/* A recent target is not in the archive yet.  Returns the primary's position; 0 = unknown. */
+static Lsn
+archive_recent_wal(const Creation *run)
+{
+	const Settings *settings = &run->settings;
+	const CtlMember *leader = run->group->leader_member;
+	char conninfo[CONNINFO_MAX];
+	PGconn *conn = NULL;
+	Error error;
+	Lsn lsn;
+
+	if (leader == NULL || group_is_standby_cluster(run->group) ||
+		strcmp(requested(run, "kind"), "backup") == 0 ||
+		json_is_true(json_object_get(run->recovery.plan, "is_detached")))
+		return 0;
+	if (is_on_primary(run))
+		conn = local_server_connect(settings, &error);
+	else if (conninfo_for_tool(settings, &settings->superuser, leader->known.conn_url, NULL,
+							   conninfo, sizeof(conninfo), &error))
+		conn = session_open(&(SessionTarget){ .conninfo = conninfo,
+											  .password = settings->superuser.password,
+											  .settings = "-c synchronous_commit=local" },
+							&error);
+	lsn = restore_switch_wal(conn, true, &error);
+	if (lsn == 0)
+		ctl_warn("the primary's last WAL may not be archived yet: %s", error.message);
+	PQfinish(conn);
+	return lsn;
+}
+
+/* The member's directory for pgBackRest may be in /tmp. */
+static bool
+make_directory(const char *path, Error *error)
+{
+	struct stat status;
+
+	if ((mkdir(path, 0700) != 0 && errno != EEXIST) || lstat(path, &status) != 0)
+		return error_set(error, "could not create directory \"%s\": %s", path, strerror(errno));
+	return status.st_uid == geteuid() || error_set(error, "\"%s\" belongs to another user", path);
+}
+
+/* Lock the name.  A copy of that name that does not run is replaced. */
+static bool
+claim(Creation *run, const char *name, Error *error)
+{
+	const char *outside = run->ctl->values[OPTION_DIRECTORY];
+	char path[2 * PATH_MAX];
+
+	if (outside != NULL &&
+		removal_check_path(run->settings.data_dir, outside, error) == REMOVAL_IN_USE)
+		return error_set(error, "directory \"%s\" is inside the data directory", outside);
+	if (!make_directory(backup_path(&run->settings, "", path), error) ||
+		!make_directory(backup_path(&run->settings, COPY_DIRECTORY, run->parent), error))
+		return false;
+	snprintf(path, sizeof(path), "%s/%s", run->parent, name);
+	if (!make_directory(path, error) || !copy_open(&run->copy, run->parent, name, error))
+		return false;
+	if (copy_lock(&run->copy, false))
+		return true;
+	error_set(error, "copy \"%s\" exists already", name);
+	error_hint(error, "Give another name, or run: patroni_ctl copy remove %s", name);
+	return false;
+}
+
+static bool
+create_files(Creation *run, Error *error)
+{
+	Copy *copy = &run->copy;
+	const char *target = requested(run, "target");
+	char now[48];
+
+	if (target[0] == '\0')
+		target =
+			strcmp(requested(run, "kind"), "backup") == 0 ? requested(run, "backup") : "latest";
+	when_to_text(&(When){ .wall_us = clock_wall_ms() / 1000 * 1000000 }, now);
+	json_decref(copy->note);
+	copy->note = json_pack("{s:s, s:s}", "target", target, "database", requested(run, "database"));
+	run->source = run->settings;
+	snprintf(run->source.data_dir, sizeof(run->source.data_dir), "%s", copy->data);
+	snprintf(run->source.pgpass, sizeof(run->source.pgpass), "%s/pgpass", copy->files);
+	run->log_fd = open(copy->log, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
+	if (run->log_fd < 0)
+		return error_set(error, "could not create file \"%s\": %s", copy->log, strerror(errno));
+	return copy_remove_files(copy, error) && copy_note(copy, "created_at", now, error) &&
+		   copy_create_files(copy, run->ctl->values[OPTION_DIRECTORY], error);
+}
+
+static bool
+make_plan(Creation *run, Error *error)
+{
+	json_t *plan = run->recovery.plan;
+
+	if (!restore_plan(plan, &run->source, &run->group->view, error))
+		return error_wrap(error, "cannot restore from \"%s\"", backup_repository(&run->source));
+	if (json_is_true(json_object_get(plan, "is_detached")) ||
+		number_of(plan, "timeline") != number_of(plan, "left_timeline"))
+		run->recovery.minimum_lsn = 0;
+	if (restore_check_version(&run->source, plan, error))
+		return true;
+	error_hint(error, "Install that version and patroni_bgw for it, and add --bin-dir.");
+	return false;
+}
+
+static bool
+fetch(Creation *run, Error *error)
+{
+	char tablespaces[PATH_MAX];
+
+	snprintf(tablespaces, sizeof(tablespaces), "%s/tablespaces", run->copy.files);
+	printf("Restoring backup %s from %s.\n", text_of(run->recovery.plan, "label"),
+		   backup_repository(&run->source));
+	return remove_tree(tablespaces, error) && data_files_empty(run->copy.data, NULL, error) &&
+		   restore_scratch_fetch(&run->recovery, &run->source, tablespaces, error);
+}
+
+/* As in restore_prepare(), the target is found first if the member's pg_control allows that. */
+static bool
+find_and_fetch(Creation *run, Error *error)
+{
+	const json_t *plan = run->recovery.plan;
+	json_int_t first_choice = number_of(plan, "backup_end");
+	Settings member = run->source;
+
+	if (strcmp(requested(run, "kind"), "latest") == 0)
+		return fetch(run, error);
+	memcpy(member.data_dir, run->settings.data_dir, sizeof(member.data_dir));
+	if (restore_is_same_system(member.data_dir, plan))
+		return restore_find_target(&run->recovery, &member, true, error) && fetch(run, error);
+	return fetch(run, error) && restore_find_target(&run->recovery, &run->source, true, error) &&
+		   (number_of(plan, "backup_end") == first_choice || fetch(run, error));
+}
+
+/*
+ * pgBackRest fills the files of the other databases with zeros, which would look like corruption.
+ * DROP DATABASE refuses those that have subscriptions or prepared transactions.
+ */
+static bool
+select_database(const Creation *run, PGconn *conn, Error *error)
+{
+	const char *name = requested(run, "database");
+	PGconn *session;
+
+	if (name[0] == '\0')
+		return true;
+	session = session_open_database(conn, name, error);
+	if (session == NULL)
+	{
+		error_hint(error, "Check the name, choose another target, or omit --database.");
+		return error_wrap(error, "database \"%s\" is not usable at the target", name);
+	}
+	PQfinish(session);
+	return local_server_run(conn,
+							"DELETE FROM pg_database "
+							"WHERE datname NOT IN ($1, 'postgres', 'template0', 'template1')",
+							name, error);
+}
+
+static bool
+recover(Creation *run, Error *error)
+{
+	ScratchServer server = { .log_fd = run->log_fd };
+	PGconn *conn;
+	bool ok;
+
+	printf("Replaying the archived WAL; the log is %s.\n", run->copy.log);
+	conn = restore_scratch_open(&run->recovery, &run->source, false, &server, error);
+	ok = conn != NULL && select_database(run, conn, error) &&
+		 restore_check_databases(&run->recovery, conn, error) &&
+		 scratch_roll_back_prepared(conn, error) &&
+		 local_server_run(conn, "ALTER SYSTEM SET default_transaction_read_only = on", NULL, error);
+	PQfinish(conn);
+	scratch_stop(&server, ok ? SIGINT : SIGQUIT);
+	memcpy(run->recovery.last_commit, server.last_commit, sizeof(server.last_commit));
+	return ok;
+}
+
+static bool
+start_agent(Creation *run, Error *error)
+{
+	Copy *copy = &run->copy;
+	char self[PATH_MAX] = "";
+	char server[PATH_MAX];
+	const Program agent = { .words = PROGRAM_WORDS(self, "copy-agent", run->parent, copy->name),
+							.input_fd = copy->lock_fd,
+							.output_fd = run->log_fd,
+							.error_fd = run->log_fd,
+							.directory = "/" };
+	pid_t pid;
+
+	if (readlink("/proc/self/exe", self, sizeof(self) - 1) < 0)
+		return error_set(error, "could not find this program: %s", strerror(errno));
+	if (!copy_note(copy, "program", program_path(&run->source, "postgres", server), error) ||
+		(pid = program_start(&agent, error)) < 0)
+		return false;
+	for (; copy_postmaster(copy) == 0; usleep(POLL_US))
+		if (waitpid(pid, NULL, WNOHANG) != 0)
+			return error_set(error, "the server of the copy did not start: see \"%s\"", copy->log);
+	return true;
+}
+
+/* Print an option with its value, quoted for the shell; nothing if the value is empty. */
+static void
+print_option(const char *option, const char *value)
+{
+	const char *quote = value[strspn(value, NAME_CHARACTERS "./:")] != '\0' ? "'" : "";
+
+	if (value[0] == '\0')
+		return;
+	printf(" %s %s", option, quote);
+	for (; *value != '\0'; value++)
+		printf("%s%c", *value == '\'' ? "'\\'" : "", *value);
+	fputs(quote, stdout);
+}
+
+static void
+print_client(const Creation *run, const char *program, const char *host, int port,
+			 const char *database)
+{
+	const struct passwd *owner = privilege_has_root() ? getpwuid(geteuid()) : NULL;
+
+	if (owner != NULL)
+		printf("runuser -u %s -- ", owner->pw_name);
+	fputs(program, stdout);
+	print_option("-h", host);
+	printf(" -p %d", port);
+	print_option("-U", scratch_superuser(&run->settings));
+	print_option("-d", database);
+}
+
+static void
+print_pipeline(const Creation *run, const char *database, bool is_whole)
+{
+	const CtlMember *leader = run->group->leader_member;
+	bool is_known = leader != NULL && leader->has_host && !group_is_standby_cluster(run->group);
+	const char *primary = is_known ? leader->host : "PRIMARY";
+	char host[PATH_MAX];
+
+	printf("To bring back a dropped %s:\n    ", is_whole ? "database" : "table");
+	print_client(run, "pg_dump", copy_host(&run->copy, host), SCRATCH_PORT, database);
+	printf(" %s | ", is_whole ? "--create" : "-t TABLE");
+	print_client(run, "psql", is_on_primary(run) ? "" : primary,
+				 is_known && !is_on_primary(run) ? leader->port : run->settings.port,
+				 is_whole ? "postgres" : database);
+	printf(" -v ON_ERROR_STOP=1%s\n", is_whole ? "" : " -1 -f -");
+}
+
+static void
+print_result(const Creation *run)
+{
+	const char *database =
+		requested(run, "database")[0] != '\0' ? requested(run, "database") : "DATABASE";
+	char host[PATH_MAX];
+
+	restore_print_warnings(run->recovery.warnings);
+	printf("Success: copy \"%s\" is running\n", run->copy.name);
+	if (run->recovery.last_commit[0] != '\0')
+		printf("Its last transaction ended at %s.\n", run->recovery.last_commit);
+	fputs("To connect:\n    ", stdout);
+	print_client(run, "psql", copy_host(&run->copy, host), SCRATCH_PORT, database);
+	putchar('\n');
+	print_pipeline(run, database, false);
+	print_pipeline(run, database, true);
+	printf("To remove the copy:\n    patroni_ctl copy remove %s\n", run->copy.name);
+}
+
+static bool
+create_as_owner(Creation *run, const char *name, Error *error)
+{
+	if (!claim(run, name, error))
+		return false;
+	session_clear_environment();
+	if (create_files(run, error) && make_plan(run, error) && find_and_fetch(run, error) &&
+		recover(run, error) && start_agent(run, error))
+	{
+		print_result(run);
+		return true;
+	}
+	if (strstr(error->message, " MB free") != NULL)
+		error_hint(error, "Choose another disk with --directory, or one database with --database.");
+	copy_fail(&run->copy, error);
+	return false;
+}
+
+static bool
+create(Creation *run, const char *name)
+{
+	const char *bin_dir = run->ctl->values[OPTION_BIN_DIR];
+	Error error;
+	bool ok;
+
+	if (bin_dir != NULL &&
+		(bin_dir[0] != '/' || snprintf(run->settings.bin_dir, sizeof(run->settings.bin_dir), "%s",
+									   bin_dir) >= (int) sizeof(run->settings.bin_dir)))
+		return ctl_refuse("--bin-dir must be the absolute path of a directory");
+	run->recovery.minimum_lsn = archive_recent_wal(run);
+	error_clear(&error);
+	if (!data_owner_enter(&run->settings, &error))
+		return ctl_report(&error);
+	ok = create_as_owner(run, name, &error);
+	data_owner_leave();
+	return ok || ctl_report(&error);
+}
+
+/* Create and start the copy for a plan with a valid "request".  Blocks.  Prints the outcome. */
+bool
+copy_create(Ctl *ctl, const char *name, json_t *plan)
+{
+	Creation run = { .ctl = ctl, .copy.lock_fd = -1, .log_fd = -1 };
+	CtlCluster *cluster;
+	bool ok;
+
+	if (ctl->is_citus)
+		return ctl_refuse(
+			"cannot copy a Citus cluster: its queries would go to the running workers");
+	if ((cluster = cluster_load(ctl, ctl->scope)) == NULL)
+		return false;
+	run.group = &cluster->groups[0];
+	run.recovery = (Recovery){ .settings = &run.settings,
+							   .plan = plan,
+							   .progress = restore_print_progress,
+							   .context = &run.progress_ms,
+							   .warnings = json_array() };
+	ok = backup_load_settings(ctl, run.group->config, &run.settings) &&
+		 restore_choose_source(ctl, cluster, &run.settings, plan) && create(&run, name);
+	if (run.log_fd >= 0)
+		close(run.log_fd);
+	copy_close(&run.copy);
+	json_decref(run.recovery.warnings);
+	settings_free(&run.settings);
+	cluster_unload(cluster);
+	return ok;
+}

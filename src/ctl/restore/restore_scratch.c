@@ -1,0 +1,223 @@
+/*-------------------------------------------------------------------------
+ *
+ * restore_scratch.c
+ *      Recovers the backup of a plan outside the member's data directory.
+ *
+ * "source" always has the repository to read, and a data_dir and a pgpass of its own.
+ *
+ * Invariant: the work is canceled before it fills a volume, which a member may be using.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/restore.h"
+
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "cluster/fields.h"
+#include "cluster/text.h"
+#include "ctl/local_server.h"
+#include "postgres/data_files.h"
+#include "postgres/data_links.h"
+#include "postgres/postgres_dir.h"
+
+#define PROGRESS_MS 5000
+
+typedef struct Guard
+{
+	const Recovery *recovery;
+	const char *data_dir;
+	DataLinks links;
+	bool is_full;
+	Error why_full;
+} Guard;
+
+/* ScratchServer.progress */
+static bool
+may_continue(void *context, const char *text)
+{
+	Guard *guard = context;
+
+	guard->is_full = !scratch_has_room(guard->data_dir, 0, &guard->why_full);
+	for (int i = 0; !guard->is_full && i < guard->links.count; i++)
+		guard->is_full = !scratch_has_room(guard->links.items[i].target, 0, &guard->why_full);
+	return !guard->is_full && guard->recovery->progress(guard->recovery->context, text);
+}
+
+/* PgBackRestWatch.progress */
+static bool
+may_fetch(void *context, int percent)
+{
+	const Guard *guard = context;
+	char text[128];
+
+	snprintf(text, sizeof(text), "fetching backup %s: %d%%",
+			 text_of(guard->recovery->plan, "label"), percent);
+	return may_continue(context, text);
+}
+
+/* As scratch_start() and scratch_wait(). */
+static bool
+run_server(Guard *guard, const Settings *source, ScratchServer *server, Error *error)
+{
+	char program[PATH_MAX];
+	bool ok;
+
+	server->program = program_path(source, "postgres", program);
+	server->data_dir = source->data_dir;
+	server->progress = may_continue;
+	server->context = guard;
+	ok = scratch_start(server, NULL, error) && scratch_wait(server, error);
+	server->program = NULL;
+	server->progress = NULL;
+	server->context = NULL;
+	if (guard->is_full)
+		*error = guard->why_full;
+	return ok;
+}
+
+/*
+ * Replay the staged backup up to "replay_lsn" of the plan, and shut it down in recovery, so that
+ * restore_recover() continues from its last restartpoint.  Blocks.  False: see "error".
+ *
+ * A server that does not start, or lacks space, only causes a warning: restore_recover() has the
+ * member's whole configuration and its WAL volume.
+ */
+bool
+restore_scratch_replay(const Recovery *recovery, const Settings *source, Error *error)
+{
+	const ScratchRecovery how = { .source = source,
+								  .member = recovery->settings,
+								  .timeline = (uint32_t) number_of(recovery->plan, "timeline"),
+								  .stop = (Lsn) number_of(recovery->plan, "replay_lsn"),
+								  .settings = "recovery_target_action = shutdown\n" };
+	Guard guard = { .recovery = recovery, .data_dir = source->data_dir };
+	ScratchServer server = { .status = -1 };
+	char wal[PATH_MAX];
+	bool ok;
+
+	if (how.stop == 0)
+		return true;
+	ok = data_links_look(source->data_dir, &guard.links, error) && scratch_configure(&how, error);
+	if (ok && !run_server(&guard, source, &server, error) && server.status != 0)
+	{
+		ok = guard.is_full || (server.pid == 0 && !server.has_replayed);
+		error_wrap(error, "could not replay the WAL beside the running cluster");
+		if (ok)
+			json_array_append_new(recovery->warnings, cluster_json_text(error->message));
+	}
+	scratch_stop(&server, SIGQUIT);
+	data_links_free(&guard.links);
+	json_object_set_new(recovery->plan, "last_commit", cluster_json_text(server.last_commit));
+	/* the segments and history files are fetched again */
+	snprintf(wal, sizeof(wal), "%s/" DATA_LINK_WAL, source->data_dir);
+	return ok && data_files_empty(wal, "0", error) && scratch_unconfigure(source->data_dir, error);
+}
+
+/*
+ * Restore the plan's backup into source->data_dir, which must exist and be empty.  The tablespaces
+ * go below "tablespaces" on the same volume, or with NULL to their original locations.  Blocks.
+ * False: see "error".
+ */
+bool
+restore_scratch_fetch(const Recovery *recovery, const Settings *source, const char *tablespaces,
+					  Error *error)
+{
+	const json_t *plan = recovery->plan;
+	Guard guard = { .recovery = recovery, .data_dir = source->data_dir };
+	const char *words[12] = { "restore",
+							  "--type=none",
+							  "--reset-link-all",
+							  "--reset-link-map",
+							  "--reset-tablespace-map",
+							  "--set",
+							  text_of(plan, "label") };
+	int count = 7;
+	int64_t bytes = number_of(plan, "bytes");
+	char include[48];
+	const char *oid;
+	json_t *tablespace;
+
+	if (tablespaces != NULL)
+	{
+		words[count++] = "--tablespace-map-all";
+		words[count++] = tablespaces;
+		json_object_foreach(json_object_get(plan, "tablespaces"), oid, tablespace)
+		{
+			bytes += number_of(tablespace, "bytes");
+		}
+	}
+	snprintf(include, sizeof(include), "--db-include=%u",
+			 (unsigned) number_of(plan, "database_oid"));
+	if (number_of(plan, "database_oid") != 0)
+		words[count] = include;
+	if (scratch_has_room(source->data_dir, bytes, error) && pgbackrest_configure(source, error) &&
+		pgbackrest_run(source, words, &(PgBackRestWatch){ may_fetch, &guard }, error))
+		return true;
+	if (guard.is_full)
+		*error = guard.why_full;
+	return false;
+}
+
+/* Without a target, PostgreSQL takes a segment that it cannot get for the end of the WAL. */
+static bool
+check_end(const Recovery *recovery, const char *data_dir, PGconn *conn, Error *error)
+{
+	ControlFile control;
+	PGresult *result;
+	Lsn minimum;
+	Lsn end;
+
+	if (number_of(recovery->plan, "stop_lsn") != 0)
+		return true;
+	if (!control_file_load(data_dir, &control, error) ||
+		(result = local_server_query(conn, "SELECT pg_last_wal_replay_lsn() - '0/0'", NULL,
+									 error)) == NULL)
+		return false;
+	end = strtoull(PQgetvalue(result, 0, 0), NULL, 10);
+	PQclear(result);
+	minimum = restore_minimum_end(recovery, control.wal_segment_size);
+	return end >= minimum || restore_report_gap(end, minimum, error);
+}
+
+/*
+ * Recover what restore_scratch_fetch() has restored to the plan's target, without fsync, and connect
+ * to the database "postgres".  Of "server", only log_fd may be set.  The caller closes the
+ * connection, and calls scratch_stop() in any case.  Blocks.  NULL: see "error".
+ */
+PGconn *
+restore_scratch_open(const Recovery *recovery, const Settings *source, bool uses_locations,
+					 ScratchServer *server, Error *error)
+{
+	const ScratchRecovery how = { .source = source,
+								  .member = recovery->settings,
+								  .timeline = (uint32_t) number_of(recovery->plan, "timeline"),
+								  .stop = (Lsn) number_of(recovery->plan, "stop_lsn"),
+								  .uses_locations = uses_locations,
+								  .settings = "fsync = off\n" };
+	Guard guard = { .recovery = recovery, .data_dir = source->data_dir };
+	PGconn *conn = NULL;
+
+	if (scratch_configure(&how, error) && run_server(&guard, source, server, error) &&
+		(conn = scratch_connect(server, source, "postgres", "SQL_ASCII", error)) != NULL &&
+		check_end(recovery, source->data_dir, conn, error))
+		return conn;
+	PQfinish(conn);
+	return NULL;
+}
+
+/* A Recovery.progress that prints a line every few seconds.  "next_ms" is an int64_t, at first 0. */
+bool
+restore_print_progress(void *next_ms, const char *text)
+{
+	int64_t *next = next_ms;
+
+	if (clock_now_ms() >= *next)
+	{
+		printf("  %s\n", text);
+		fflush(stdout);
+		*next = clock_now_ms() + PROGRESS_MS;
+	}
+	return true;
+}

@@ -1,0 +1,31 @@
+# patroni_ctl restore replays the WAL while the cluster is running, and only the rest after it has stopped.
+
+use strict;
+use warnings;
+
+use Backups qw(archive_segment ctl);
+use PatroniCluster;
+use Restores qw(backed_up_cluster time_on);
+use Test::More;
+
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+
+my $cluster = backed_up_cluster('replay', members => 1);
+my ($node) = $cluster->nodes;
+
+$node->sql('CREATE TABLE t AS SELECT 1 AS id');
+my $early = archive_segment($node);
+$node->sql('INSERT INTO t VALUES (2); CHECKPOINT; INSERT INTO t VALUES (3)');
+my $time = time_on($node);
+$node->sql('DROP TABLE t');
+
+my $offset = $node->log_size;
+like(ctl($node, qw(restore --force --time), $time),
+	qr/^0 (?!.*could not replay).*commit meanwhile will be in the old data.*Success.*The last restored transaction ended at/s, 'the cluster is restored');
+is($node->sql('TABLE t'), "1\n2\n3", '... to the target');
+my ($running, $stopped) = split /received fast shutdown request/, substr($node->log_text, $offset), 2;
+like($running, qr/restored log file "$early".*shutdown at recovery target/s, 'the target is reached before the primary stops');
+like($stopped, qr/was shut down in recovery/, 'that recovery is continued');
+unlike($stopped, qr/restored log file "$early"/, '... without the WAL before the last checkpoint');
+is(join(' ', glob "$node->{data_directory}/patroni.scratch.*"), '', 'no file of the private server is left');
+done_testing();
