@@ -148,6 +148,7 @@ extern bool upgrade_apply_seed(Upgrade *up, PGconn *source, const char *digest);
 /* upgrade_tools.c */
 extern const char *upgrade_text(Upgrade *up, const char *format, ...) PRINTF_LIKE(2, 3);
 extern bool upgrade_run(Upgrade *up, const char *directory, const char *const *words);
+extern bool upgrade_start_server(Upgrade *up, const UpgradeSide *side, const char *options);
 extern bool upgrade_initdb(Upgrade *up, const UpgradeSide *side);
 extern const char *upgrade_isolation_options(Upgrade *up, const UpgradeSide *side);
 extern const char *upgrade_server_options(Upgrade *up, const UpgradeSide *side);

@@ -20,13 +20,16 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "cluster/text.h"
 #include "ctl/local_server.h"
+#include "ctl/scratch_server.h"
 #include "postgres/postgres_files.h"
 #include "postgres/program.h"
 #include "postgres/session.h"
 
 #define POLL_MS		 5
+#define START_MS	 60000 /* as in pg_ctl */
 #define JOBS_MAX	 8
 #define OUTPUT_SHOWN 700 /* bytes from the end of a failed program's output */
 #define LOG_READ_MAX (64 << 20)
@@ -116,6 +119,59 @@ upgrade_run(Upgrade *up, const char *directory, const char *const *words)
 	if (output >= 0)
 		close(output);
 	return status == 0;
+}
+
+typedef struct ServerStart
+{
+	Upgrade *up;
+	int64_t deadline_ms;
+} ServerStart;
+
+/* ScratchServer.progress */
+static bool
+may_wait(void *context, const char *text)
+{
+	const ServerStart *waiting = context;
+
+	(void) text;
+	if (!upgrade_tick(waiting->up))
+		exit(CTL_EXIT_OK);
+	return clock_now_ms() < waiting->deadline_ms;
+}
+
+/*
+ * Start a temporary server with options that are separated by spaces, and wait until it accepts
+ * connections.  It replaces the previous one.  False: see up->error.
+ */
+bool
+upgrade_start_server(Upgrade *up, const UpgradeSide *side, const char *options)
+{
+	static ScratchServer server;
+	static ServerStart waiting;
+	const char *words[OPTION_WORDS_MAX] = { NULL };
+
+	for (int count = 0; *(options += strspn(options, " ")) != '\0'; count++)
+	{
+		if (count == OPTION_WORDS_MAX - 1)
+			return error_set(&up->error, "too many options for the server");
+		words[count] = upgrade_text(up, "%.*s", (int) strcspn(options, " "), options);
+		options += strlen(words[count]);
+	}
+	scratch_stop(&server, SIGQUIT);
+	if (server.log_fd > 0)
+		close(server.log_fd);
+	waiting = (ServerStart){ up, clock_now_ms() + START_MS };
+	server = (ScratchServer){ .program = upgrade_text(up, "%s/postgres", side->bin_dir),
+							  .data_dir = side->data_dir,
+							  .log_fd = memfd_create("log", MFD_CLOEXEC),
+							  .progress = may_wait,
+							  .context = &waiting };
+	if (!scratch_start(&server, words, &up->error))
+		return false;
+	return scratch_wait(&server, &up->error) ||
+		   error_set(&up->error, "postgres %s:%s",
+					 server.pid != 0 ? "did not start in time" : "failed",
+					 report_output(up, server.log_fd));
 }
 
 /* Create a side's data directory.  pg_upgrade copies the locale and the encoding itself. */

@@ -34,10 +34,8 @@
 static bool
 start_server(Upgrade *up, const UpgradeSide *side, const char *options)
 {
-	return upgrade_run(up, side->bin_dir,
-					   UPGRADE_WORDS(
-						   "pg_ctl", "start", "--silent", "-D", side->data_dir, "-o",
-						   upgrade_text(up, "-b -p " UPGRADE_PORT " -c fsync=off %s", options))) ||
+	return upgrade_start_server(
+			   up, side, upgrade_text(up, "-b -p " UPGRADE_PORT " -c fsync=off %s", options)) ||
 		   error_wrap(&up->error, "PostgreSQL %d does not start with this configuration",
 					  side->major);
 }
