@@ -282,6 +282,27 @@ backup_trial_awaits(const json_t *state, const char *member)
 		   number_of(json_object_get(json_object_get(state, "answers"), member), "id") != id;
 }
 
+/* Can this member verify a backup, or be the source of one? */
+bool
+backup_standby_is_ready(const BackupFacts *facts, const Member *member)
+{
+	return !cluster_is_leader(facts->view, member->name) &&
+		   strcmp(member->replication_state, "streaming") == 0 &&
+		   strverscmp(member->product_version, "1.4") >= 0;
+}
+
+/* "source", borrowed, if the backup in progress wants to copy this member; otherwise NULL. */
+json_t *
+backup_source(const BackupFacts *facts, const char *member)
+{
+	json_t *source = backup_state_get(facts, "source");
+
+	return backup_running(facts) != NULL && strcmp(text_of(source, "member"), member) == 0 &&
+				   text_of(source, "message")[0] == '\0'
+			   ? source
+			   : NULL;
+}
+
 /* The backups with their notes, oldest first; a new array. */
 json_t *
 backup_rows(const BackupFacts *facts)
@@ -342,6 +363,26 @@ judge_backups(const BackupFacts *facts, json_t *reasons)
 				   "Run \"patroni_ctl backup now --full\", then \"patroni_ctl backup verify\".",
 				   json_sprintf("backup %s failed verification: %s", text_of(unusable, "label"),
 								text_of(note_of(facts, unusable), "verify_error")));
+}
+
+static void
+judge_verification(const BackupFacts *facts, json_t *reasons)
+{
+	const char *name = backup_verification_obstacle(facts);
+	int64_t at = backup_verification_at(facts);
+
+	if (name != NULL)
+		add_reason(
+			reasons, "backup_unverified", name,
+			hint_of(backup_verification_of(facts, name),
+					"Correct the cause, and run: patroni_ctl backup verify"),
+			json_sprintf("no standby could check the backup, which may be intact; on \"%s\": %s",
+						 name, text_of(backup_verification_of(facts, name), "message")));
+	else if (at != 0 && facts->now > at + backup_seconds(facts->section, "verify_interval"))
+		add_reason(reasons, "backup_unverified", NULL,
+				   "It needs a streaming standby, and waits during a pause. To run it on any node: "
+				   "patroni_ctl backup verify",
+				   json_string("the scheduled verification of a backup is overdue"));
 }
 
 static void
@@ -424,6 +465,7 @@ list_reasons(const BackupFacts *facts)
 	else
 	{
 		judge_backups(facts, reasons);
+		judge_verification(facts, reasons);
 		judge_archive(facts, reasons);
 		judge_expiry(facts, reasons);
 	}
@@ -508,14 +550,15 @@ backup_summary(const BackupFacts *facts)
 			verified_at = number_of(note, "verified_at");
 	}
 	return json_pack(
-		"{s:s, s:b, s:o, s:o, s:o, s:O?, s:O?, s:s, s:s, s:o, s:o}", "repository",
+		"{s:s, s:b, s:o, s:o, s:o, s:o, s:O?, s:O?, s:s, s:s, s:o, s:o}", "repository",
 		text_of(facts->section, "repository"), "encrypted", backup_is_encrypted(facts->section),
 		"last_backup_at", time_or_null(number_of(backup_newest(facts), "finished_at")),
 		"next_backup_at",
 		time_or_null(facts->is_standby_cluster || backup_role(facts) != BACKUP_ROLE_OWNER
 						 ? 0
 						 : next_scheduled(facts)),
-		"last_verified_at", time_or_null(verified_at), "running", backup_running(facts), "failure",
+		"next_verification_at", time_or_null(backup_verification_at(facts)), "last_verified_at",
+		time_or_null(verified_at), "running", backup_running(facts), "failure",
 		backup_state_get(facts, "failure"), "archiving", archiving_state(facts), "role",
 		role_names[backup_role(facts)], "ranges", list_ranges(facts), "reasons",
 		list_reasons(facts));

@@ -8,7 +8,8 @@
  *     backups         the newest BACKUPS_LISTED of the repository, oldest first
  *     omitted         how many older ones it has
  *     notes           by label: member, verified_at, verify_error, follows_gap, is_foreign,
- *                     and restorable_from, restorable_to, end_lsn and timeline
+ *                     and restorable_from, restorable_to, end_lsn and timeline;
+ *                     standby_error, why it was not copied from a standby
  *     role            "waiting" or "copy"; absent in the owner (ctl/backup/backup_owner.c)
  *     other_owner     as last seen: writer, serial, renewals, and by whom: member, since_ms
  *     found           full backups that this cluster did not take, and may not expire
@@ -17,8 +18,14 @@
  *                     timeline, highest_timeline, foreign_timelines, is_timeline_shared, and
  *                     of the newest backup: label, is_diverged, next_segment, missing
  *     running         member, type, started_at, percent; valid while that member is the leader
+ *     source          the standby that it copies (ctl/backup/backup_standby.c): id, member, port,
+ *                     its answer: data_dir, pg_port, config; and after a failure, message
+ *     first_at        when this cluster completed its first backup there
+ *     verification    the last one with a result: at, label, is_damaged
  *     failure         of the last attempt: member, at, message, hint, count, request, digest
  *     members         by name, its last check of the repository: digest, settings, message, hint
+ *     verifiers       by name, its scheduled verification since that result: at, directory,
+ *                     is_running, and if it could not check: label, message, hint
  *     consent         of "backup enable": repository, take_over, expire (labels)
  *     requested       serial number of the last request; "full_requested", of a full backup
  *     served          the last request that was made before a successful backup began
@@ -74,7 +81,17 @@ extern bool backup_check_is_due(const BackupFacts *facts, const char *member, in
 extern Lsn backup_archive_gap(const BackupFacts *facts);
 extern const char *backup_due(const BackupFacts *facts);
 extern bool backup_trial_awaits(const json_t *state, const char *member);
+extern bool backup_standby_is_ready(const BackupFacts *facts, const Member *member);
+extern json_t *backup_source(const BackupFacts *facts, const char *member);
 extern json_t *backup_rows(const BackupFacts *facts);
 extern json_t *backup_summary(const BackupFacts *facts);
+
+/* backup_verification.c */
+extern int64_t backup_verification_at(const BackupFacts *facts);
+extern json_t *backup_verification_of(const BackupFacts *facts, const char *member);
+extern bool backup_verification_is_claimed(const BackupFacts *facts, const char *member);
+extern const char *backup_verifying_member(const BackupFacts *facts);
+extern bool backup_verification_is_due(const BackupFacts *facts, const char *member);
+extern const char *backup_verification_obstacle(const BackupFacts *facts);
 
 #endif /* PATRONI_COMMAND_BACKUP_STATE_H */

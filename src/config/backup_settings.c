@@ -309,6 +309,7 @@ check_option(const Merge *merge, const char *name, const json_t *value)
 static bool
 check_section(const Merge *merge, const json_t *section)
 {
+	const char *directory = text_of(section, "verify_directory");
 	const char *credentials = text_of(section, "credentials");
 	Error error;
 	json_t *options = backup_section_options(section, &error);
@@ -321,6 +322,9 @@ check_section(const Merge *merge, const json_t *section)
 		!secret_is_sealed(credentials))
 		ok = report(&merge->dynamic_reporter, true, "backup.credentials", false,
 					"the keys for S3 must be set with \"patroni_ctl backup enable\"");
+	if (directory[0] != '\0' && directory[0] != '/')
+		ok = report(&merge->dynamic_reporter, true, "backup.verify_directory", false,
+					"must be an absolute path");
 	if (backup_is_encrypted(section) && !secret_is_sealed(text_of(section, "cipher_pass")))
 		ok = report(&merge->dynamic_reporter, true, "backup.cipher_pass", false,
 					"the passphrase must be set with \"patroni_ctl backup enable\"");

@@ -49,6 +49,8 @@ schedule_in_words(const json_t *section)
 	if (interval > 0 && full_interval > interval)
 		write_time(out, ", a full one every", (full_interval + interval - 1) / interval * interval);
 	write_time(out, ", kept for", backup_retention_days(section) * DAY_S);
+	if (backup_seconds(section, "verify_interval") > 0)
+		write_time(out, ", verified every", backup_seconds(section, "verify_interval"));
 	if (fclose(out) == 0)
 		return text;
 	free(text);

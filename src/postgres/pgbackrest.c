@@ -297,6 +297,14 @@ pgbackrest_run(const Settings *settings, const char *const *words, const PgBackR
 	return run(settings, words, watch, NULL, true, error);
 }
 
+/* Likewise for a command that takes no stanza.  "words" is the whole command line. */
+bool
+pgbackrest_execute(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
+				   Error *error)
+{
+	return execute(settings, words, watch, NULL, error);
+}
+
 /* Is pgBackRest installed, and a directory that is the repository writable?  False: see "error". */
 bool
 pgbackrest_check_host(const Settings *settings, Error *error)

@@ -22,6 +22,8 @@ extern bool pgbackrest_configure(const Settings *settings, Error *error) MUST_CH
 extern bool pgbackrest_check_host(const Settings *settings, Error *error) MUST_CHECK;
 extern bool pgbackrest_run(const Settings *settings, const char *const *words,
 						   const PgBackRestWatch *watch, Error *error) MUST_CHECK;
+extern bool pgbackrest_execute(const Settings *settings, const char *const *words,
+							   const PgBackRestWatch *watch, Error *error) MUST_CHECK;
 extern char *pgbackrest_output(const Settings *settings, const char *const *words, Error *error);
 extern char *pgbackrest_capture(const Settings *settings, const char *const *words,
 								const PgBackRestWatch *watch, bool logs, Error *error);

@@ -10,6 +10,7 @@
  *  (3) restore_command reads the repository only on a standby that cannot stream.  PostgreSQL
  *      runs it several times during a promotion, which must not wait for the repository.
  *      Before an election, worker/archive_replay.c enables it too.
+ *  (4) A verification competes neither with a primary nor with a restore or upgrade.
  *-------------------------------------------------------------------------
  */
 #include "supervisor/backup_driver.h"
@@ -26,6 +27,7 @@
 #include "base/clock.h"
 #include "cluster/text.h"
 #include "command/backup_state.h"
+#include "command/rolling.h"
 #include "daemon/log.h"
 #include "postgres/pgbackrest.h"
 #include "supervisor/sql_commands.h"
@@ -56,6 +58,8 @@ static struct
 	int64_t look_at_ms;
 	Job backup; /* also checks the repository */
 	Job trial;
+	Job verification;
+	Job source;
 
 	int64_t stalled_ms; /* since then it could stream, but does not; 0 = not so */
 } driver;
@@ -156,7 +160,8 @@ agent_exited(void *context, pid_t pid, int wait_status)
 	bool has_failed = wait_status != 0 && !job->is_killed;
 	char *rest = pread(job->output_fd, output, sizeof(output) - 1, 0) > 0 ? output : NULL;
 
-	(void) kill(-pid, SIGKILL);
+	/* a scratch server needs the chance to release its shared memory */
+	(void) kill(-pid, job == &driver.verification ? SIGTERM : SIGKILL);
 	for (const char *line; (line = strsep(&rest, "\n")) != NULL;)
 	{
 		const char *problem = text_after(line, "Error: ");
@@ -254,6 +259,35 @@ start_backup_or_check(Supervisor *supervisor, const BackupFacts *facts)
 	start_agent(supervisor, &driver.backup, takes_backup ? "__take" : "__check");
 }
 
+/* Invariant (4).  One that is running continues during a pause. */
+static bool
+may_verify(const Supervisor *supervisor, const BackupFacts *facts)
+{
+	json_t *record = rolling_read(facts->view);
+	bool may = !rolling_is_running(record) && backup_verification_at(facts) != 0 &&
+			   !cluster_is_leader(facts->view, host_settings(supervisor->host)->name);
+
+	json_decref(record);
+	return may;
+}
+
+static void
+drive_verification(Supervisor *supervisor, const BackupFacts *facts)
+{
+	const Settings *settings = host_settings(supervisor->host);
+	Job *job = &driver.verification;
+
+	if (is_running(job, "__verify") && !may_verify(supervisor, facts))
+		cancel(job);
+	if (!is_idle(job))
+		return;
+	if (backup_verification_is_claimed(facts, settings->name))
+		start_agent(supervisor, job, "__clean");
+	else if (!settings->is_paused && backup_verification_is_due(facts, settings->name) &&
+			 may_verify(supervisor, facts))
+		start_agent(supervisor, job, "__verify");
+}
+
 /* Called after each event.  Never blocks. */
 void
 backup_driver_turn(Supervisor *supervisor)
@@ -278,6 +312,9 @@ backup_driver_turn(Supervisor *supervisor)
 		start_agent(supervisor, &driver.trial, "__trial");
 	if (is_idle(&driver.backup))
 		start_backup_or_check(supervisor, &facts);
+	if (is_idle(&driver.source) && backup_source(&facts, settings->name) != NULL)
+		start_agent(supervisor, &driver.source, "__serve");
+	drive_verification(supervisor, &facts);
 }
 
 /* See backup_summary(). */

@@ -174,6 +174,73 @@ a_failure_delays_only_the_same_attempt(void **state)
 	assert_string_equal(at(DAY), "incr backup_failed");
 }
 
+/* The member that begins a verification so long after midnight, followed by the reasons. */
+static const char *
+verifier_at(int64_t seconds)
+{
+	static char text[300];
+	const char *reasons = at(seconds) + strlen("none");
+
+	snprintf(text, sizeof(text), "%s%s%s%s", backup_verification_is_due(&facts, "a") ? "a" : "",
+			 backup_verification_is_due(&facts, "b") ? "b" : "",
+			 backup_verification_is_due(&facts, "c") ? "c" : "", reasons);
+	return text;
+}
+
+static void
+attempt(const char *name, bool is_running, const char *message)
+{
+	json_t *patch = json_pack("{s:{s:{s:I, s:b, s:s}}}", "verifiers", name, "at",
+							  (json_int_t) facts.now, "is_running", is_running, "message", message);
+
+	json_object_update_recursive(key, patch);
+	json_decref(patch);
+}
+
+static void
+one_standby_verifies(void **state)
+{
+	static Member members[] = {
+		{ .name = "a", .product_version = "1.4.0" },
+		{ .name = "c", .product_version = "1.4.0", .replication_state = "streaming" },
+		{ .name = "b", .product_version = "1.4.0", .replication_state = "streaming" }
+	};
+
+	(void) state;
+	view.members = members;
+	view.n_members = 3;
+	json_object_set_new(section, "interval", json_integer(0));
+	json_object_set_new(key, "first_at", json_integer(MIDNIGHT));
+	assert_string_equal(verifier_at(100 * DAY), "");
+	json_object_set_new(section, "verify_interval", json_string("7d"));
+	assert_string_equal(verifier_at(DAY - 1), "");
+	assert_string_equal(verifier_at(DAY), "b");
+	attempt("b", true, "");
+	assert_string_equal(verifier_at(8 * DAY), "");
+	assert_string_equal(verifier_at(8 * DAY + 1), " backup_unverified");
+	view.n_members = 2;
+	assert_string_equal(verifier_at(DAY), "c");
+	view.n_members = 3;
+	attempt("b", false, "no room");
+	assert_string_equal(verifier_at(DAY), "c");
+	attempt("c", false, "");
+	assert_string_equal(verifier_at(DAY), "");
+	assert_string_equal(verifier_at(DAY + HOUR), "c");
+	attempt("c", false, "no room");
+	assert_string_equal(verifier_at(DAY + 5 * HOUR), " backup_unverified");
+	assert_string_equal(verifier_at(DAY + 6 * HOUR), "b backup_unverified");
+	json_object_del(key, "verifiers");
+	json_object_set_new(key, "verification",
+						json_pack("{s:I}", "at", (json_int_t) (MIDNIGHT + 2 * DAY)));
+	assert_string_equal(verifier_at(9 * DAY - 1), "");
+	assert_string_equal(verifier_at(9 * DAY), "b");
+	assert_string_equal(verifier_at(-100 * DAY), "b");
+	members[2].product_version[2] = '3';
+	assert_string_equal(verifier_at(9 * DAY), "c");
+	facts.is_standby_cluster = true;
+	assert_string_equal(verifier_at(100 * DAY), "");
+}
+
 static bool
 is_valid(const char *repository, const char *more)
 {
@@ -226,6 +293,7 @@ main(void)
 		cmocka_unit_test_setup(repeated_gaps_do_not_cause_continuous_backups, set_up),
 		cmocka_unit_test_setup(a_foreign_backup_is_no_base, set_up),
 		cmocka_unit_test_setup(only_the_owner_takes_backups, set_up),
+		cmocka_unit_test_setup(one_standby_verifies, set_up),
 		cmocka_unit_test(invalid_sections_are_refused),
 	};
 

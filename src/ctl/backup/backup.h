@@ -13,6 +13,9 @@
 #include "ctl/ctl.h"
 #include "postgres/pgbackrest.h"
 
+/* For a cluster that begins to take backups.  The default of the setting is 0, as before version 1.4. */
+#define BACKUP_INITIAL_VERIFY_INTERVAL "7d"
+
 /* An open connection to the DCS. */
 typedef struct BackupSession
 {
@@ -67,8 +70,11 @@ extern bool backup_try_edit(Ctl *ctl, const json_t *old_config, const json_t *ne
 extern bool backup_agent_check(BackupSession *session);
 extern bool backup_agent_take(BackupSession *session);
 extern bool backup_agent_trial(BackupSession *session);
+extern bool backup_agent_serve(BackupSession *session);
 extern bool backup_enable(BackupSession *session);
 extern bool backup_verify(BackupSession *session);
+extern bool backup_verify_scheduled(BackupSession *session);
+extern bool backup_verify_clean(BackupSession *session);
 extern bool backup_follow(BackupSession *session, int64_t request);
 
 #endif /* PATRONI_CTL_BACKUP_H */

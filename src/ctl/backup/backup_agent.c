@@ -334,6 +334,8 @@ run_backup(BackupAgent *agent, const char *type)
 	json_int_t request = number_of(session->state, "requested");
 	json_int_t gap = (json_int_t) backup_archive_gap(&session->facts);
 	bool follows_gap = text_of(backup_archive(&session->facts), "missing")[0] != '\0';
+	bool uses_standby = backup_standby_is_wanted(agent);
+	const json_t *source;
 	const json_t *backup;
 	json_t *patch;
 	json_t *info;
@@ -343,7 +345,9 @@ run_backup(BackupAgent *agent, const char *type)
 										 agent->settings.name, "type", type, "started_at",
 										 (json_int_t) session->facts.now, "percent", 0)))
 		return false;
-	if (!pgbackrest_run(&agent->settings, words, &watch, &error))
+	if (uses_standby && !backup_from_standby(agent, type, &watch, &error))
+		return backup_standby_give_up(agent, &error);
+	if (!uses_standby && !pgbackrest_run(&agent->settings, words, &watch, &error))
 		return record_failure(agent, request, &error);
 	if (!backup_patch(session, json_pack("{s:o}", "expiry", backup_expire(agent))))
 		return false;
@@ -353,8 +357,15 @@ run_backup(BackupAgent *agent, const char *type)
 	backup = pgbackrest_newest(info, agent->system_id);
 	printf("completed %s backup %s\n", text_of(backup, "type"), text_of(backup, "label"));
 	patch = listing_patch(session, info);
+	source = backup_state_get(&session->facts, "source");
+	json_object_set_new(patch, "source", json_null());
+	if (backup_state_get(&session->facts, "first_at") == NULL)
+		json_object_set_new(patch, "first_at", json_integer(session->facts.now));
 	json_object_set_new(json_object_get(patch, "notes"), text_of(backup, "label"),
-						json_pack("{s:s, s:o*, s:s*}", "member", agent->settings.name,
+						json_pack("{s:s, s:O*, s:o*, s:s*}", "member",
+								  uses_standby ? text_of(source, "member") : agent->settings.name,
+								  "standby_error",
+								  uses_standby ? NULL : json_object_get(source, "message"),
 								  "follows_gap", follows_gap ? json_true() : NULL, "verify_error",
 								  json_is_true(json_object_get(backup, "error"))
 									  ? "the primary has pages with invalid checksums"
@@ -368,6 +379,21 @@ run_backup(BackupAgent *agent, const char *type)
 	return backup_patch(session, patch);
 }
 
+/* Forget what the key says about the former repository. */
+static bool
+begin_repository(BackupAgent *agent)
+{
+	static const char *const names[] = { "system_id",	"backups",	"omitted",	   "notes",
+										 "running",		"failure",	"members",	   "role",
+										 "other_owner", "found",	"expiry",	   "archive",
+										 "source",		"first_at", "verification" };
+	json_t *patch = json_pack("{s:s}", "repository", backup_repository(&agent->settings));
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		json_object_set_new(patch, names[i], json_null());
+	return backup_patch(agent->session, patch);
+}
+
 static bool
 take_backup(BackupAgent *agent)
 {
@@ -379,18 +405,16 @@ take_backup(BackupAgent *agent)
 	bool is_off;
 	Error error;
 
-	if (backup_state_get(&session->facts, "repository") == NULL &&
-		!backup_patch(session,
-					  json_pack("{s:s, s:n, s:n, s:n, s:n, s:n, s:n, s:n, s:n, s:n, s:n, s:n, s:n}",
-								"repository", backup_repository(&agent->settings), "system_id",
-								"backups", "omitted", "notes", "running", "failure", "members",
-								"role", "other_owner", "found", "expiry", "archive")))
+	if (backup_state_get(&session->facts, "repository") == NULL && !begin_repository(agent))
 		return false;
 	info = prepare_stanza(agent, &error);
 	if (info == NULL)
 		return record_failure(agent, request, &error);
 	patch = listing_patch(session, info); /* invariant (1) */
 	json_object_set_new(patch, "running", json_null());
+	/* an interrupted backup has left its request to a standby */
+	if (json_object_get(json_object_get(session->state, "source"), "message") == NULL)
+		json_object_set_new(patch, "source", json_null());
 	/* an incremental backup must not depend on one that a copy of the cluster took */
 	if (agent->is_owner &&
 		strcmp(text_of(pgbackrest_newest(info, agent->system_id), "label"),
@@ -454,4 +478,11 @@ bool
 backup_agent_trial(BackupSession *session)
 {
 	return run_agent(session, answer_trial);
+}
+
+/* Let the leader's backup copy this standby. */
+bool
+backup_agent_serve(BackupSession *session)
+{
+	return run_agent(session, backup_standby_serve);
 }

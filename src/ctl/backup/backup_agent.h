@@ -36,6 +36,13 @@ extern bool backup_survey(BackupAgent *agent, const json_t *info, json_t *patch,
 						  Error *error) MUST_CHECK;
 extern bool backup_survey_is_current(BackupAgent *agent);
 
+/* backup_standby.c */
+extern bool backup_standby_is_wanted(const BackupAgent *agent);
+extern bool backup_from_standby(BackupAgent *agent, const char *type, const PgBackRestWatch *watch,
+								Error *error) MUST_CHECK;
+extern bool backup_standby_give_up(BackupAgent *agent, const Error *error);
+extern bool backup_standby_serve(BackupAgent *agent);
+
 /* repository_put.c */
 extern bool repository_put(const Settings *settings, const char *name, const char *text,
 						   Error *error) MUST_CHECK;

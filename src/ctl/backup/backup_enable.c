@@ -47,6 +47,11 @@ wanted_section(const BackupSession *session)
 
 	if (ctl->values[OPTION_REPOSITORY] == NULL)
 		return section;
+	if (text_of(section, "repository")[0] == '\0' &&
+		json_object_get(section, "verify_interval") == NULL &&
+		backup_older_member(session->facts.view) == NULL)
+		json_object_set_new(section, "verify_interval",
+							json_string(BACKUP_INITIAL_VERIFY_INTERVAL));
 	if (backup_section_set_repository(section, ctl->document, ctl->values[OPTION_REPOSITORY],
 									  !ctl->flags[OPTION_FORCE]))
 		return section;

@@ -7,7 +7,7 @@
  *  (1) The server affects nothing; see ctl/scratch_server.c.
  *  (2) Tablespaces and links are restored inside the scratch directory.
  *  (3) The server exits with this process.  The next run removes the files that are left.
- *  (4) A failure that is due to this host, or to access to the repository, records nothing.
+ *  (4) A failure that is due to this host, or to access to the repository, does not mark the backup.
  *-------------------------------------------------------------------------
  */
 #include "ctl/backup/backup.h"
@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/wait.h>
@@ -37,6 +38,8 @@
 #include "postgres/session.h"
 
 #define RESERVE_BYTES (INT64_C(1) << 30) /* for WAL, and for a member on the same disk */
+
+#define SCHEDULED_NICE 5 /* not more, so that it ends and frees its space on a busy host */
 
 #define AMCHECK_FOUND_ERRORS 2 /* its exit code */
 
@@ -60,6 +63,9 @@ typedef struct Verification
 	char program[PATH_MAX];
 	ScratchServer server;
 	Finding finding;
+	bool is_scheduled;
+	int printed_percent;
+	Error shortage; /* of space, which has canceled the restore; no message = none */
 } Verification;
 
 /* Returns false. */
@@ -87,7 +93,7 @@ run_amcheck(const Verification *run, const char *const *words, PGconn *session, 
 	return program_run(&program, error);
 }
 
-/* "parent" is NULL for the member's directory for pgBackRest. */
+/* "parent" is "" for the member's directory for pgBackRest. */
 static bool
 create_scratch(Verification *run, const char *parent, Error *error)
 {
@@ -96,7 +102,7 @@ create_scratch(Verification *run, const char *parent, Error *error)
 	char own[PATH_MAX];
 	char real[PATH_MAX];
 
-	if (parent == NULL)
+	if (parent[0] == '\0')
 		(void) mkdir(parent = backup_path(settings, "", own), 0700);
 	if (realpath(parent, real) == NULL)
 		return error_set(error, "could not access directory \"%s\": %s", parent, strerror(errno));
@@ -120,17 +126,23 @@ create_scratch(Verification *run, const char *parent, Error *error)
 	return true;
 }
 
+/* A scheduled run also leaves a tenth of the volume, below which the verdict reports low space. */
 static bool
 has_room(const Verification *run, int64_t needed_bytes, Error *error)
 {
 	struct statvfs disk;
 
-	if (statvfs(run->scratch, &disk) != 0 ||
-		disk.f_bavail * disk.f_frsize >= (uint64_t) needed_bytes)
+	if (statvfs(run->scratch, &disk) != 0)
+		return true;
+	if (run->is_scheduled)
+		needed_bytes += (int64_t) (disk.f_blocks / 10 * disk.f_frsize);
+	if (disk.f_bavail * disk.f_frsize >= (uint64_t) needed_bytes)
 		return true;
 	error_set(error, "\"%s\" has %lld MB free, but %lld MB are needed", run->scratch,
 			  (long long) (disk.f_bavail * disk.f_frsize >> 20), (long long) (needed_bytes >> 20));
-	error_hint(error, "Choose another disk with --directory.");
+	error_hint(error, "Choose another disk with %s.",
+			   run->is_scheduled ? "\"patroni_ctl edit-config --set backup.verify_directory=PATH\""
+								 : "--directory");
 	return false;
 }
 
@@ -153,14 +165,15 @@ prepare(Verification *run, const ClusterView *view, Error *error)
 					error);
 }
 
+/* PgBackRestWatch.  The member's own files may grow meanwhile. */
 static bool
-print_progress(void *context, int percent)
+watch_restore(void *context, int percent)
 {
-	int *printed = context;
+	Verification *run = context;
 
-	if (percent >= *printed + 10)
-		printf("  %d%%\n", *printed = percent);
-	return true;
+	if (!run->is_scheduled && percent >= run->printed_percent + 10)
+		printf("  %d%%\n", run->printed_percent = percent);
+	return has_room(run, RESERVE_BYTES / 2, &run->shortage);
 }
 
 static bool
@@ -178,8 +191,7 @@ restore_files(Verification *run, Error *error)
 								  text_of(run->backup, "label"),
 								  "restore",
 								  NULL };
-	int printed = 0;
-	const PgBackRestWatch watch = { print_progress, &printed };
+	const PgBackRestWatch watch = { watch_restore, run };
 
 	snprintf(tablespaces, sizeof(tablespaces), "%s/tablespaces", run->scratch);
 	printf("Restoring backup %s into %s.\n", text_of(run->backup, "label"), run->scratch);
@@ -333,6 +345,11 @@ is_damaged(const Verification *run, Error *error)
 	}
 	if (run->finding == FINDING_DAMAGED)
 		return true;
+	if (run->shortage.message[0] != '\0')
+	{
+		*error = run->shortage;
+		return false;
+	}
 	if (!has_room(run, RESERVE_BYTES / 2, error) || !is_still_listed(run, error))
 		return false;
 	if (run->finding == FINDING_UNREADABLE || log.has_damage)
@@ -346,10 +363,14 @@ is_damaged(const Verification *run, Error *error)
 static json_t *
 examine(Verification *run, const BackupSession *session, Error *error)
 {
+	const char *parent = session->ctl->values[OPTION_DIRECTORY];
 	json_t *note = NULL;
 	Error cleanup;
 
-	if (!create_scratch(run, session->ctl->values[OPTION_DIRECTORY], error))
+	if (!create_scratch(
+			run,
+			parent != NULL ? parent : text_of(backup_section(&run->settings), "verify_directory"),
+			error))
 		return NULL;
 	if (prepare(run, session->facts.view, error))
 	{
@@ -385,31 +406,129 @@ examine(Verification *run, const BackupSession *session, Error *error)
 	return note;
 }
 
-/* Verify the newest backup on this node, and record the result in the DCS. */
-bool
-backup_verify(BackupSession *session)
+/* Change this member's entry in "verifiers".  Steals the reference. */
+static bool
+record_attempt(const Verification *run, BackupSession *session, bool is_running, json_t *attempt)
 {
-	Verification run = { .log_fd = -1 };
+	json_object_set_new(attempt, "at", json_integer(clock_wall_ms() / 1000));
+	json_object_set_new(attempt, "is_running", json_boolean(is_running));
+	return backup_patch(session, json_pack("{s:{s:o}}", "verifiers", run->settings.name, attempt));
+}
+
+/* Steals the reference to the note.  The attempts are forgotten, except those that still have files. */
+static bool
+record_result(const Verification *run, BackupSession *session, json_t *note)
+{
+	const char *label = text_of(run->backup, "label");
+	bool is_bad = text_of(note, "verify_error")[0] != '\0';
+	json_t *attempts = json_pack("{}");
+	const char *name;
+	json_t *attempt;
+
+	backup_wait(session, 0);
+	json_object_foreach(json_object_get(session->state, "verifiers"), name, attempt)
+	{
+		if (!backup_verification_is_claimed(&session->facts, name) ||
+			(run->is_scheduled && strcmp(name, run->settings.name) == 0))
+			json_object_set_new(attempts, name, json_null());
+	}
+	return backup_patch(session, json_pack("{s:{s:o}, s:o, s:{s:I, s:s, s:b}}", "notes", label,
+										   note, "verifiers", attempts, "verification", "at",
+										   (json_int_t) session->facts.now, "label", label,
+										   "is_damaged", is_bad));
+}
+
+/* Like the other agents, a scheduled run fails only if it cannot record the outcome. */
+static bool
+verify(Verification *run, BackupSession *session)
+{
 	json_t *note = NULL;
 	Error error;
 	bool ok;
 
-	if (!backup_load_settings(session->ctl, session->config, &run.settings))
-		return false;
-	if (data_owner_enter(&run.settings, &error))
+	if (data_owner_enter(&run->settings, &error))
 	{
-		note = examine(&run, session, &error);
+		note = examine(run, session, &error);
 		data_owner_leave();
 	}
 	ok = error.message[0] == '\0' || ctl_report(&error);
-	if (note != NULL)
-		ok &= backup_patch(session,
-						   json_pack("{s:{s:o}}", "notes", text_of(run.backup, "label"), note));
+	if (note == NULL)
+		return run->is_scheduled &&
+			   record_attempt(run, session, false,
+							  json_pack("{s:s, s:o, s:o}", "label",
+										text_of(backup_newest(&session->facts), "label"), "message",
+										cluster_json_text(error.message), "hint",
+										cluster_json_text(error.hint)));
+	if (!record_result(run, session, note))
+		return false;
 	if (ok)
-		printf("Success: backup %s was restored and checked\n", text_of(run.backup, "label"));
+		printf("Success: backup %s was restored and checked\n", text_of(run->backup, "label"));
+	return ok || run->is_scheduled;
+}
+
+static bool
+verify_if_due(Verification *run, BackupSession *session)
+{
+	if (!backup_verification_is_due(&session->facts, run->settings.name))
+		return true;
+	run->is_scheduled = true;
+	(void) setpriority(PRIO_PROCESS, 0, SCHEDULED_NICE);
+	return record_attempt(run, session, true,
+						  json_pack("{s:s}", "directory",
+									text_of(session->facts.section, "verify_directory"))) &&
+		   verify(run, session);
+}
+
+/* This fails, and is repeated, while processes of the interrupted run hold the lock. */
+static bool
+clean(Verification *run, BackupSession *session)
+{
+	const char *parent =
+		text_of(backup_verification_of(&session->facts, run->settings.name), "directory");
+	Error error;
+
+	if (!backup_verification_is_claimed(&session->facts, run->settings.name))
+		return true;
+	if (!(create_scratch(run, parent, &error) && remove_tree(run->scratch, &error)) &&
+		run->log_fd >= 0)
+		return ctl_report(&error);
+	puts("the verification of a backup was interrupted, and will be repeated");
+	return record_attempt(run, session, false, json_pack("{}"));
+}
+
+static bool
+run_verification(BackupSession *session, bool (*work)(Verification *, BackupSession *))
+{
+	Verification run = { .log_fd = -1 };
+	bool ok;
+
+	if (!backup_load_settings(session->ctl, session->config, &run.settings))
+		return false;
+	ok = work(&run, session);
 	if (run.log_fd >= 0)
 		close(run.log_fd);
 	json_decref(run.info);
 	settings_free(&run.settings);
 	return ok;
+}
+
+/* Verify the newest backup on this node, and record the result in the DCS. */
+bool
+backup_verify(BackupSession *session)
+{
+	return run_verification(session, verify);
+}
+
+/* Likewise for the supervisor, if it is this member's turn (command/backup_verification.c). */
+bool
+backup_verify_scheduled(BackupSession *session)
+{
+	return run_verification(session, verify_if_due);
+}
+
+/* Remove the files of a scheduled verification that was interrupted. */
+bool
+backup_verify_clean(BackupSession *session)
+{
+	return run_verification(session, clean);
 }

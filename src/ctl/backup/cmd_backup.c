@@ -34,12 +34,29 @@ megabytes(const json_t *object, const char *key)
 	return (number_of(object, key) + (1 << 20) - 1) >> 20;
 }
 
+/* For the column "Verified". */
+static const char *
+verified_text(const BackupFacts *facts, const json_t *backup, char text[TIME_TEXT_MAX])
+{
+	const char *name = backup_verification_obstacle(facts);
+
+	if (text_of(backup, "verify_error")[0] != '\0')
+		return "failed";
+	if (number_of(backup, "verified_at") == 0 && name != NULL &&
+		strcmp(text_of(backup_verification_of(facts, name), "label"), text_of(backup, "label")) ==
+			0)
+		return "could not check";
+	return time_text(backup, "verified_at", text);
+}
+
 static void
 print_summary(const BackupFacts *facts)
 {
 	json_t *summary = backup_summary(facts);
 	const json_t *running = backup_running(facts);
 	json_int_t omitted = json_integer_value(backup_state_get(facts, "omitted"));
+	const json_t *note =
+		json_object_get(backup_state_get(facts, "notes"), text_of(backup_newest(facts), "label"));
 	char time[TIME_TEXT_MAX];
 	char end[TIME_TEXT_MAX];
 	const json_t *range;
@@ -63,6 +80,12 @@ print_summary(const BackupFacts *facts)
 			   text_of(running, "member"), (int) number_of(running, "percent"));
 	else if (number_of(summary, "next_backup_at") != 0)
 		printf(" Next backup: %s\n", time_text(summary, "next_backup_at", time));
+	if (backup_verifying_member(facts) != NULL)
+		printf(" Verifying: on %s\n", backup_verifying_member(facts));
+	else if (number_of(summary, "next_verification_at") != 0)
+		printf(" Next verification: %s\n", time_text(summary, "next_verification_at", time));
+	if (text_of(note, "standby_error")[0] != '\0')
+		printf(" The last backup could not use a standby: %s\n", text_of(note, "standby_error"));
 	json_array_foreach(json_object_get(summary, "reasons"), i, reason)
 	{
 		printf(" Problem: %s\n   %s\n", text_of(reason, "message"), text_of(reason, "hint"));
@@ -100,9 +123,7 @@ backup_list(BackupSession *session)
 			json_pack("[ssssIIss]", text_of(backup, "label"), text_of(backup, "type"),
 					  time_text(backup, "finished_at", finished), text_of(backup, "member"),
 					  megabytes(backup, "database_bytes"), megabytes(backup, "repository_bytes"),
-					  text_of(backup, "verify_error")[0] != '\0'
-						  ? "failed"
-						  : time_text(backup, "verified_at", verified),
+					  verified_text(&session->facts, backup, verified),
 					  text_of(backup, "version")));
 		if (is_pretty)
 			continue;
@@ -204,12 +225,14 @@ drop_oom_protection(void)
 int
 command_backup(Ctl *ctl)
 {
-	static const char *const names[] = { "list",	"enable", "now",	 "verify", "key",
-										 "__check", "__take", "__trial", NULL };
+	static const char *const names[] = { "list",	 "enable",	"now",	   "verify",
+										 "key",		 "__check", "__take",  "__trial",
+										 "__verify", "__clean", "__serve", NULL };
 	static bool (*const forms[])(
-		BackupSession *) = { backup_list,		backup_enable,			 backup_now,
-							 backup_verify,		backup_print_passphrase, backup_agent_check,
-							 backup_agent_take, backup_agent_trial };
+		BackupSession *) = { backup_list,		  backup_enable,		   backup_now,
+							 backup_verify,		  backup_print_passphrase, backup_agent_check,
+							 backup_agent_take,	  backup_agent_trial,	   backup_verify_scheduled,
+							 backup_verify_clean, backup_agent_serve };
 	int index = ctl->n_words > 0 ? word_index(names, ctl->words[0]) : 0;
 	BackupSession session;
 	bool ok;

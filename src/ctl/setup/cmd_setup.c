@@ -260,6 +260,8 @@ choose_backup(Setup *setup)
 						 setup->dcs_password);
 	setup->backup = backup_section_create(document, setup->answers.repository,
 										  !setup->ctl->flags[OPTION_FORCE]);
+	json_object_set_new(setup->backup, "verify_interval",
+						json_string(BACKUP_INITIAL_VERIFY_INTERVAL));
 	ok = setup->backup != NULL && backup_cipher_for_setup(setup->ctl, document, setup->backup);
 	json_decref(document);
 	return ok && backup_section_set_retention(setup->backup, setup->ctl->values[OPTION_RETENTION]);
