@@ -58,6 +58,9 @@ write_time(const json_t *section, int64_t wall_ms, char *text, size_t size)
 	struct tm tm;
 	size_t length;
 
+	/* as in Python's logging.Formatter */
+	if (format != NULL && format[0] == '\0')
+		format = NULL;
 	localtime_r(&seconds, &tm);
 	length = strftime(text, size, format != NULL ? format : "%Y-%m-%d %H:%M:%S", &tm);
 	text[length] = '\0';
@@ -189,6 +192,8 @@ write_plain(const json_t *section, const LogRecord *record, char *line, size_t s
 	size_t used = 0;
 
 	line[0] = '\0';
+	if (at != NULL && at[0] == '\0')
+		at = "%(message)s"; /* as in Python's logging.Formatter */
 	for (at = at != NULL ? at : DEFAULT_FORMAT; *at != '\0';)
 	{
 		char name[32];

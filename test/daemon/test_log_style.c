@@ -50,7 +50,9 @@ formats_of_python(void **state)
 	/* what this program does not have, and what is no field */
 	check("{\"format\": \"%(lineno)d %(funcName)s 100%% %(message) %(x\"}",
 		  "- - 100% %(message) %(x\n");
-	check("{\"format\": \"\"}", "\n");
+	/* empty formats mean Python's defaults */
+	check("{\"format\": \"\"}", "a\n");
+	check("{\"dateformat\": \"\"}", "2026-11-18 11:06:40,007 WARNING: a\n");
 }
 
 static void
