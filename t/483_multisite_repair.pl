@@ -78,7 +78,7 @@ sub all_follow
 	{
 		$node->{cluster}->wait_for("$what: $node->{name} of $node->{cluster}{name} is healthy and has a new write", sub {
 			($node->try_sql("SELECT verdict FROM patroni.health, marks WHERE mark = '$what'"))[1] eq 'healthy';
-		}, every_ms => 200);
+		}, every_ms => 200, or_undef => 1) or die "$what: $node->{name} is not healthy or lacks the write\n" . ctl($node->{cluster}, 'list');
 	}
 	return is(join('', sort map { $_->sql('SELECT count(*) FROM pg_stat_wal_receiver') } map { $_->nodes } $north, $south), '0111', "$what: all members stream");
 }
@@ -97,7 +97,7 @@ sub write_wal
 }
 
 sub power_off { my ($site) = @_; $_->freeze('all') for $site->nodes; $_->kill9 for $site->nodes; $_->thaw for $site->nodes; return; }
-sub power_on { my ($site) = @_; $_->start for $site->nodes; return; }
+sub power_on { my ($site) = @_; $_->remove_traces for $site->nodes; $_->start for $site->nodes; return; }
 
 sub move_witness
 {
