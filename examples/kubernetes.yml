@@ -50,6 +50,7 @@ data:
       listen: 0.0.0.0:8008
     bootstrap:
       dcs:
+        synchronous_mode: true
         postgresql: {use_pg_rewind: true}
       initdb: [encoding: UTF8, data-checksums]
     postgresql:
@@ -57,8 +58,10 @@ data:
       data_dir: /var/lib/postgresql/volume/data
       pgpass: /tmp/pgpass
       pg_hba:
-        - local all all peer
+        - local all all peer map=pod
         - host all,replication all all scram-sha-256
+      pg_ident:
+        - pod /.* postgres              # whichever user the container runs as
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -75,7 +78,7 @@ spec:
     spec:
       serviceAccountName: batman
       terminationGracePeriodSeconds: 120
-      securityContext: {runAsNonRoot: true, fsGroup: 999, fsGroupChangePolicy: OnRootMismatch}
+      securityContext: {runAsNonRoot: true, fsGroup: 999, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -84,6 +87,7 @@ spec:
       containers:
         - name: postgres
           image: patroni-bgw:1.4.0
+          securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           envFrom: [{secretRef: {name: batman}}]
           env:
             - {name: PATRONI_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -94,14 +98,19 @@ spec:
             - {name: PATRONI_RESTAPI_USERNAME, value: admin}
             - {name: PATRONI_SUPERUSER_USERNAME, value: postgres}
             - {name: PATRONI_REPLICATION_USERNAME, value: replicator}
+            - {name: PGUSER, value: postgres}
           readinessProbe: {httpGet: {path: /readiness, port: 8008}, periodSeconds: 2}
           volumeMounts:
             - {name: data, mountPath: /var/lib/postgresql/volume}
             - {name: file, mountPath: /etc/patroni_bgw}
             - {name: memory, mountPath: /dev/shm}
+            - {name: socket, mountPath: /run/postgresql}
+            - {name: tmp, mountPath: /tmp}
       volumes:
         - {name: file, configMap: {name: batman-file}}
         - {name: memory, emptyDir: {medium: Memory}}
+        - {name: socket, emptyDir: {}}
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}

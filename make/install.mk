@@ -8,7 +8,7 @@
 #   make deb        Debian packages for every installed major version of PostgreSQL, in $(BUILD)
 #   make repo       a signed apt repository with them, in $(BUILD)/repo; see scripts/repo.sh
 #   make deb-check  install them on fresh Debian systems, follow the README, restore a backup and replace Patroni, as root
-#   make image-check   build examples/Containerfile and run a member in it, as root
+#   make image-check   build examples/Containerfile and run it, alone and in pods, as root
 #   make rpm        RPM packages for the server of PG_CONFIG, in $(BUILD)
 #   make arm64-check   cross-build for arm64 and run the unit tests under QEMU
 #   make dist       the archive for PGXN, in $(BUILD)

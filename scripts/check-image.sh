@@ -1,11 +1,12 @@
 #!/bin/bash
 # check-image.sh: build examples/Containerfile from the packages in $BUILD, and run a member with
-# the built-in DCS in it; then again in a new container with the same volumes.  Needs root.
+# the built-in DCS in it; then again in a new container with the same volumes, and then in pods
+# (check-pods.sh).  Needs root.
 #
 # It needs no registry and no container engine.  The base image is a bare Debian of this machine's
 # version, and Buildah runs the image's command in a chroot, with a network namespace of its own.
 set -eu
-hash buildah mmdebstrap 2> /dev/null || scripts/install-deps.sh image
+scripts/install-deps.sh image
 build=${BUILD:-build}
 suite=$(. /etc/os-release && echo "$VERSION_CODENAME")
 major=$(printf '%s\n' "$build"/postgresql-*-patroni-bgw_*.deb | sed -n '1s/.*postgresql-\([0-9]*\)-.*/\1/p')
@@ -56,7 +57,7 @@ scripts/bare-debian.sh "$suite" "$build/debian-$suite-base.tar" --include=passwd
 	"${buildah[@]}" commit --rm base localhost/debian
 } > "$work/log" 2>&1
 mkdir "$work/context"
-cp "$build"/*patroni-bgw_*.deb "$work/context"
+cp "$build"/*patroni-bgw_*.deb "$build"/patroni-bgw-compat_*.deb "$work/context"
 "${buildah[@]}" bud --pull-never --build-arg BASE=localhost/debian --build-arg PG_MAJOR="$major" \
 	--build-arg EXTRA_PACKAGES=etcd-server -f examples/Containerfile -t localhost/patroni-bgw "$work/context" > "$work/log" 2>&1
 echo 'ok - the image is built'
@@ -88,3 +89,11 @@ await_primary
 [ "$(sql 'UPDATE t SET n = n + 1 RETURNING *')" = 43 ]
 stop
 echo 'ok - a new container continues with the volumes'
+
+{
+	"${buildah[@]}" push localhost/patroni-bgw "docker-archive:$work/patroni-bgw.tar:patroni-bgw:$(scripts/version.sh)"
+	"${buildah[@]}" from --name pause localhost/debian
+	"${buildah[@]}" config --cmd '/bin/sleep infinity' pause
+	"${buildah[@]}" commit pause "docker-archive:$work/pause.tar:localhost/pause"
+} > "$work/log" 2>&1
+scripts/check-pods.sh "$work"
