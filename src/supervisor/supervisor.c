@@ -802,6 +802,7 @@ close_parts(Supervisor *supervisor)
 	if (supervisor->tasks != NULL)
 		task_runner_free(supervisor->tasks);
 	host_close(supervisor->host);
+	ha_postgres_free(&supervisor->end.seen);
 	built_in_dcs_free(supervisor->built_in_dcs);
 	if (supervisor->postmaster != NULL)
 		postmaster_free(supervisor->postmaster);
