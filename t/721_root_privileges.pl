@@ -34,6 +34,8 @@ $hosts->on(1, "umask 077; cp $etc/main.yml /root/original.yml; mkdir -p /etc/cre
 
 like(run('umask 077; echo "ttl: 61" > /root/change; patroni_ctl edit-config --force --apply /root/change'), qr/^0 .*ttl: 61/s, 'a private file as an argument');
 like(run('echo "SELECT 6 * 7" > /root/change; PGPASSWORD=$(patroni_ctl show-password superuser) patroni_ctl query -U postgres --file /root/change'), qr/^0 .*^42/ms, 'also for a query');
+like(run('umask 077; echo "*:*:*:postgres:$(patroni_ctl show-password superuser)" > /root/.pgpass; patroni_ctl query -U postgres --file /root/change && rm /root/.pgpass'),
+	qr/^0 .*^42/ms, 'its own password file');
 like(run('EDITOR=\'echo $(id -un) $HOME\' HOME=/root patroni_ctl edit-config --force'), qr{^0 root /root }, 'the editor is run as root');
 like(run('install -o postgres -m 600 /root/original.yml /root/copy.yml; chmod 700 /root; patroni_ctl -c /root/copy.yml list'), qr/^0 .*Leader/s, 'a file in a private directory');
 like(run('patroni_ctl setup --secure --force --members 10.0.0.1 /root/new.yml'), qr{Wrote /root/new-node.pem}, 'setup can write there');

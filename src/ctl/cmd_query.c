@@ -155,8 +155,16 @@ connect_to(const Query *query, const CtlMember *member)
 								   .parameters = SESSION_PARAMETERS(
 									   "fallback_application_name", "Patroni ctl",
 									   "connect_timeout", "5", "client_encoding", "UTF8") };
+	PGconn *connection;
 
-	return session_attempt(&target);
+	if (query->role_options != NULL)
+		return session_attempt(&target);
+
+	/* libpq opens only the files of the caller's environment and home directory */
+	privilege_raise(ROOT_ARGUMENT);
+	connection = session_attempt(&target);
+	privilege_lower();
+	return connection;
 }
 
 /* Is there a role of that name that can log in?  True also if that cannot be determined. */
