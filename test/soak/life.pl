@@ -42,7 +42,7 @@ sub start_cluster
 	$cluster->{loaded_at} = now();
 	$cluster->start_clients;
 	$cluster->settle;
-	$primary->command(qw(backup enable --force --repository), $cluster->{repository}) if $layout->{data} eq 'debian';
+	$primary->command(qw(backup enable --force --repository), $cluster->{repository}, $cluster->encryption_option) if $layout->{data} eq 'debian';
 	return $cluster->check_members;
 }
 
@@ -74,6 +74,7 @@ sub lose_power
 sub start
 {
 	my ($operation) = @_;
+	local %ENV = (%ENV, %{ $operation->{environment} // {} });
 
 	return $operation->{command} = $cluster->command($operation->{host}, @{ $operation->{words} });
 }
@@ -122,8 +123,9 @@ sub take_step
 {
 	my ($step) = @_;
 	my $operation = Soak::Life::Operations::prepare($cluster, $step->{operation}) or return;
-	my $other = $step->{disturbance}{kind} eq 'overlap' ? Soak::Life::Operations::prepare($cluster, $step->{other}) : undef;
-	my $has_power_loss = $step->{disturbance}{kind} eq 'power';
+	my $disturbance = $operation->{is_undisturbed} ? 'none' : $step->{disturbance}{kind};
+	my $other = $disturbance eq 'overlap' ? Soak::Life::Operations::prepare($cluster, $step->{other}) : undef;
+	my $has_power_loss = $disturbance eq 'power';
 
 	$cluster->note('step ' . ++$count{steps} . ": $operation->{kind}" . ($other ? ", overlapped by $other->{kind}" : $has_power_loss ? ', with a power loss' : ''));
 	execute($operation, $other || $has_power_loss ? $step->{disturbance} : undef, $other);

@@ -66,7 +66,8 @@ sub sql
 {
 	my ($self, $query, $timeout) = @_;
 
-	return try_run($self->as_postgres($timeout // 10), "$ENV{PG_BINDIR}/psql", qw(-XAtq -v ON_ERROR_STOP=1 -h /var/run/postgresql -c), $query);
+	return try_run($self->as_postgres($timeout // 10), "$ENV{PG_BINDIR}/psql", qw(-XAtq -v ON_ERROR_STOP=1 -h),
+		$self->{sockets} // '/var/run/postgresql', '-c', $query);
 }
 
 sub patroni_ctl

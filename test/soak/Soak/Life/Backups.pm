@@ -45,7 +45,9 @@ sub recover
 	my ($cluster, $host, $backup) = @_;
 	my @pgbackrest = (qw(pgbackrest --no-config --stanza=soak --log-level-file=off), "--lock-path=$SCRATCH/lock", "--repo1-path=$cluster->{repository}", "--pg1-path=$SCRATCH/data");
 	my @as_postgres = $host->as_postgres($cluster->{patience});
+	local %ENV = (%ENV, $cluster->passphrase_variable);
 
+	push @pgbackrest, '--repo1-cipher-type=aes-256-cbc' if $cluster->encryption_option;
 	run(@as_postgres, 'sh', '-c', "rm -rf $SCRATCH $Soak::Life::Layout::TABLESPACE/*; mkdir $SCRATCH");
 	run(@as_postgres, @pgbackrest, "--set=$backup->{Backup}", "--tablespace-map-all=$SCRATCH/tablespaces", qw(--type=immediate restore));
 	my $version = 0 + read_file($host->path("$SCRATCH/data/PG_VERSION"));

@@ -52,6 +52,16 @@ sub query
 	return $output;
 }
 
+sub encryption_option { my ($self) = @_; return $self->{layout}{backups} eq 'encrypted' ? '--encrypt' : (); }
+
+# The name and value of the variable with the repository's passphrase, if it has one.
+sub passphrase_variable
+{
+	my ($self) = @_;
+
+	return $self->encryption_option ? (PGBACKREST_REPO1_CIPHER_PASS => $self->last_primary->command(qw(backup key))) : ();
+}
+
 sub ids { my ($self, $host) = @_; return [ split /\n/, $self->query($host, 'SELECT id FROM writes') ]; }
 
 sub start_clients

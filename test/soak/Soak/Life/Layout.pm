@@ -85,7 +85,7 @@ sub start
 	my ($cluster, $heartbeat_ms) = @_;
 	my ($layout, $version) = @{$cluster}{qw(layout version)};
 	my ($first, @others) = $cluster->members;
-	my @options = (qw(--secure --memory 256MB --backup-repository), $cluster->{repository},
+	my @options = (qw(--secure --memory 256MB --backup-repository), $cluster->{repository}, $cluster->encryption_option,
 		'--data-dir', $layout->{data} eq 'volume' ? $DATA : "$HOME/$version/soak", $layout->{wal} eq 'volume' ? ('--wal-dir', $WAL) : ());
 
 	run(qw(install -d -o postgres -g postgres), $cluster->{repository});

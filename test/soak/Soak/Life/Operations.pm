@@ -3,6 +3,8 @@
 #
 #   words       the arguments of patroni_ctl
 #   host        where to run it, if that matters
+#   environment further variables for it
+#   is_undisturbed  whether it runs without a power loss or another command
 #   lines       about how many lines it prints; a disturbance begins after one of them
 #   is_recorded whether the members execute it, and patroni.rolling has its outcome
 #   conclude    called with the outcome and the command when the cluster is idle again.  It takes the manual's further
@@ -16,6 +18,7 @@ use warnings;
 use List::Util qw(first max);
 use Soak::Host;
 use Soak::Life::Cluster;
+use Soak::Life::Copies;
 use Soak::Life::Layout;
 use Soak::Life::Ledger;
 use Soak::Life::Plan;
@@ -61,8 +64,8 @@ sub switchover
 sub rotation
 {
 	my ($cluster, $draw) = @_;
-	my $role = pick($draw->{variant}, qw(superuser replication restapi dcs all));
-	my @show = ('show-password', $role eq 'all' ? 'superuser' : $role);
+	my $role = pick($draw->{variant}, qw(superuser replication restapi dcs all key));
+	my @show = ('show-password', $role =~ /^(?:all|key)$/ ? 'superuser' : $role);
 	my @words = ('rotate-password', '--force', $role);
 	my $old = $cluster->last_primary->command(@show);
 
@@ -78,7 +81,7 @@ sub rotation
 		$cluster->await(sub {
 			my $new = $cluster->last_primary->command(@show);
 
-			return join ', ', map { "$_->{name} lacks the new password" } grep { $new eq $old || $_->command(@show) ne $new } $cluster->serving;
+			return join ', ', map { "$_->{name} lacks the new password" } grep { ($new eq $old xor $role eq 'key') || $_->command(@show) ne $new } $cluster->serving;
 		});
 	} };
 }
@@ -272,6 +275,8 @@ my %OPERATIONS = (
 	rotation => \&rotation,
 	node => \&node,
 	restore => \&restore,
+	copy => \&Soak::Life::Copies::copy,
+	staging => \&Soak::Life::Copies::staging,
 	upgrade => \&upgrade,
 	back => \&back,
 	finish => \&finish,

@@ -11,11 +11,12 @@ my @LAYOUT = (
 	wal => [qw(inside volume)],
 	tablespace => [qw(none directory mount)],
 	difference => [qw(none checksums path wal)],
+	backups => [qw(plain encrypted)],
 );
 
 # An entry that is repeated is drawn more often.
 my %CHOICES = (
-	operations => [qw(backup verify restore restore upgrade upgrade back back finish rotation node switchover)],
+	operations => [qw(backup verify copy staging restore restore upgrade upgrade back back finish rotation node switchover)],
 	disturbances => [qw(none power overlap)],
 );
 for my $pair (pairs @LAYOUT)
@@ -25,7 +26,7 @@ for my $pair (pairs @LAYOUT)
 
 # A step has at most one of these, because the expected rows would depend on their order.
 my @EXCLUSIVE = qw(restore upgrade back finish);
-my @OVERLAPPING = qw(backup rotation node switchover resume rolling reinit);
+my @OVERLAPPING = qw(backup copy rotation node switchover resume rolling reinit);
 
 sub choices { my ($option) = @_; return @{ $CHOICES{$option} }; }
 sub pick { my ($random, @choices) = @_; return $choices[ $random * @choices ]; }
