@@ -32,6 +32,9 @@
 /* Beside the data directory of a held member; it contains the name of the operation. */
 #define ROLLING_HOLD_SUFFIX ".patroni-hold"
 
+/* Beside the data directories of both versions, until a major upgrade is finished. */
+#define ROLLING_PLAN_SUFFIX ".patroni-plan"
+
 /* The exit code of an agent that has held or released its member. */
 #define ROLLING_EXIT_HOLD 75
 

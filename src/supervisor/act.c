@@ -20,6 +20,7 @@
 #include "postgres/describe.h"
 #include "postgres/manual_conf.h"
 #include "postgres/postgres_dir.h"
+#include "supervisor/agent_runner.h"
 #include "supervisor/archive_hold.h"
 #include "daemon/log.h"
 #include "supervisor/restart_fallback.h"
@@ -426,6 +427,8 @@ act_carry_out(void *context, const HaAction *action)
 						 member_role_name(action->role));
 			break;
 		case HA_EXIT:
+			if (action->exit_code == HA_EXIT_FOREIGN && agent_runner_follow_back(supervisor))
+				break;
 			log_write(action->exit_code == 0 ? LOG_LEVEL_LOG : LOG_LEVEL_FATAL,
 					  "the supervisor is exiting", action->because,
 					  action->exit_code != HA_EXIT_FOREIGN

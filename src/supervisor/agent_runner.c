@@ -67,6 +67,48 @@ agent_runner_holds(void)
 	return runner.is_held;
 }
 
+/* Has the last operation, "upgrade back", abandoned the system in this data directory? */
+static bool
+is_abandoned(const ClusterView *view, const char *data_dir)
+{
+	json_t *record = rolling_read(view);
+	ControlFile control;
+	Error ignored;
+	bool result =
+		strcmp(text_of(record, "old_identifier"), view->system_identifier) == 0 &&
+		control_file_load(data_dir, &control, &ignored) &&
+		control.system_identifier == strtoull(text_of(record, "abandoned_identifier"), NULL, 10);
+
+	json_decref(record);
+	return result;
+}
+
+/*
+ * Call this when the data belongs to another system than the cluster's.  A member that has missed
+ * "upgrade back" is held, so that its agent returns it to the old version; that ends the supervisor's
+ * loop, and returns true.  The old identifier alone is no evidence: the DCS may have been restored.
+ */
+bool
+agent_runner_follow_back(Supervisor *supervisor)
+{
+	const char *data_dir = host_settings(supervisor->host)->data_dir;
+	const ClusterView *view = host_view(supervisor->host);
+	char plan[PATH_MAX];
+	Error error;
+
+	if (view == NULL || !is_abandoned(view, data_dir) ||
+		!path_beside(plan, data_dir, ROLLING_PLAN_SUFFIX) || access(plan, F_OK) != 0)
+		return false;
+	if (!file_replace(runner.hold_path, "upgrade", strlen("upgrade"), 0600, &error))
+	{
+		log_format(LOG_LEVEL_WARNING, "could not return to the old version: %s", error.message);
+		return false;
+	}
+	log_format(LOG_LEVEL_LOG, "returning to the old version: this member missed \"upgrade back\"");
+	supervisor_end(supervisor, SUPERVISOR_EXECUTE_AGAIN);
+	return true;
+}
+
 /* In the child.  Prefers the program that is installed beside this one. */
 static void
 execute_agent(const Supervisor *supervisor, pid_t parent)

@@ -19,6 +19,7 @@ struct Supervisor;
 
 extern bool agent_runner_begin(struct Supervisor *supervisor);
 extern bool agent_runner_holds(void);
+extern bool agent_runner_follow_back(struct Supervisor *supervisor);
 extern void agent_runner_turn(struct Supervisor *supervisor);
 
 #endif /* PATRONI_SUPERVISOR_AGENT_RUNNER_H */

@@ -16,13 +16,21 @@ use Time::HiRes qw(sleep);
 my $tool = 'test/tools/hosts.sh';
 my @all;
 
-# The major version of the staged server, if that is Debian's.
-sub major { return ($ENV{PG_BINDIR} // '') =~ m{/usr/lib/postgresql/(\d+)/bin$} ? $1 : undef; }
+# The major version of the server in that directory, by default of the staged one.
+sub major
+{
+	my ($bindir) = (@_, $ENV{PG_BINDIR});
+
+	return ((PatroniCluster::run_command([ "$bindir/pg_config", '--version' ]))[1] =~ /(\d+)/)[0];
+}
+
+# Where the staged server's /usr is, if it is Debian's.
+sub debian_stage { return $ENV{PG_BINDIR} =~ m{(.*)/usr/lib/postgresql/\d+/bin$} ? $1 : ''; }
 
 # Why there can be no hosts on this machine; '' if there can.
 sub obstacle
 {
-	return 'the server is not a Debian package' unless major();
+	return 'the server is not a Debian package' unless debian_stage() || $ENV{NEXT_BINDIR};
 	return 'the libraries are built with sanitizers' if $ENV{SANITIZER_LIBRARIES};
 	my ($status, $why) = PatroniCluster::run_command([ $tool, 'usable' ]);
 
@@ -34,13 +42,15 @@ sub install
 {
 	my ($image) = @_;
 	my $major = major();
-	my ($staged) = $ENV{PG_BINDIR} =~ m{(.*)/usr/lib/};
+	my $staged = debian_stage();
 	my $programs = $ENV{PATRONI_CTL} =~ s{/[^/]*$}{}r;
 	my ($status, undef, $err) = PatroniCluster::run_command([ 'sh', '-ec', <<"END_OF_TEXT" ]);
 install -d $image/etc/patroni_bgw $image/usr/lib/systemd/system
 install -D -t $image/usr/bin $programs/patroni_supervisor $programs/patroni_store $programs/patroni_ctl
-install -D -t $image/usr/lib/postgresql/$major/lib $staged/usr/lib/postgresql/$major/lib/patroni_*.so
-install -D -m 644 -t $image/usr/share/postgresql/$major/extension $staged/usr/share/postgresql/$major/extension/patroni_bgw*
+if [ -n '$staged' ]; then
+	install -D -t $image/usr/lib/postgresql/$major/lib $staged/usr/lib/postgresql/$major/lib/patroni_*.so
+	install -D -m 644 -t $image/usr/share/postgresql/$major/extension $staged/usr/share/postgresql/$major/extension/patroni_bgw*
+fi
 for unit in systemd/*; do
 	sed 's,\@BINDIR\@,/usr/bin,g; s,\@SYSCONFDIR\@,/etc/patroni_bgw,g; s,\@DOCDIR\@,/usr/share/doc/patroni-bgw,g' \$unit > $image/usr/lib/systemd/system/\${unit#*/}
 done
@@ -78,7 +88,21 @@ sub boot
 
 	croak "could not boot host $host: $err" if $status != 0;
 	$self->{booted}{$host} = 1;
+	$self->install_server($host, $ENV{PG_BINDIR}) unless debian_stage();
 	return;
+}
+
+# Copy a staged server that has its location built in, and link its programs where Debian has them.
+sub install_server
+{
+	my ($self, $host, $bindir) = @_;
+	my $prefix = $bindir =~ s{/bin$}{}r;
+	my $links = '/usr/lib/postgresql/' . major($bindir) . '/bin';
+
+	return if -e $self->path($host, $prefix);
+	$self->on($host, "mkdir -p $prefix $links");
+	system('cp', '-a', "$prefix/.", $self->path($host, $prefix)) == 0 or croak "could not copy $prefix";
+	return $self->on($host, "ln -sf $bindir/* $links && ln -sT \$($bindir/pg_config --pkglibdir) $links/../lib");
 }
 
 sub power_off
@@ -170,11 +194,13 @@ sub wait_for
 	my ($self, $what, $check) = @_;
 	my $end = time + $PatroniCluster::default_timeout;    ## no critic (ProhibitPackageVars)
 	my ($seen, $result) = ('');
+	my $interval = 0.2;    # it grows, because each poll starts several programs
 
 	until ($result = $check->(\$seen))
 	{
 		$self->give_up("not in time: $what\n$seen") if time > $end;
-		sleep 0.2;
+		sleep $interval;
+		$interval *= 1.2 if $interval < 2;
 	}
 	return $result;
 }

@@ -58,7 +58,7 @@ sub sql
 {
 	my ($host, $statement) = @_;
 
-	return $hosts->on($host, 'cd /; runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1', input => $statement);
+	return $hosts->on($host, 'cd /; runuser -u postgres -- psql -h /run/postgresql -XAtq -v ON_ERROR_STOP=1', input => $statement);
 }
 
 sub members

@@ -212,6 +212,8 @@ prepare_back(const Request *request)
 	if (!add_members(request, upgrade))
 		return false;
 	add_member(request, keep);
+	json_object_set_new(request->fields, "abandoned_identifier",
+						json_string(text_of(upgrade, "new_identifier")));
 	timestamp_to_text(number_of(json_object_get(upgrade, "began_ms"), "adopt"), since);
 	printf("%s will become the primary on PostgreSQL %d, and the other members will clone it.\nAll "
 		   "writes since %s will be lost.\n",

@@ -35,7 +35,6 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 
-#define PLAN_SUFFIX ".patroni-plan"
 
 /* pg_upgrade and pg_ctl pass paths through a shell. */
 #define PATH_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+@:"
@@ -145,7 +144,7 @@ upgrade_load_plan(Upgrade *up)
 {
 	char path[PATH_MAX];
 
-	if (!path_beside(path, up->agent.settings.data_dir, PLAN_SUFFIX))
+	if (!path_beside(path, up->agent.settings.data_dir, ROLLING_PLAN_SUFFIX))
 		return error_set(&up->error, "data directory name is too long");
 	use_plan(up, json_load_file(path, 0, NULL));
 	return !upgrade_exists(up, path, "") || upgrade_uses(up, &up->old) ||
@@ -209,7 +208,7 @@ is_plan_possible(Upgrade *up)
 			(is_plain_path(up, up->new.config_dir) &&
 			 is_unused(up, upgrade_text(up, "%s/*", up->new.config_dir)) &&
 			 is_unused(up, upgrade_text(up, "%s/.[!.]*", up->new.config_dir)))) &&
-		   is_unused(up, upgrade_text(up, "%s" PLAN_SUFFIX, up->new.data_dir)) &&
+		   is_unused(up, upgrade_text(up, "%s" ROLLING_PLAN_SUFFIX, up->new.data_dir)) &&
 		   is_unused(up,
 					 upgrade_text(up, "%s/pg_tblspc/*/PG_%d_*", up->old.data_dir, up->new.major));
 }
@@ -233,7 +232,7 @@ upgrade_make_plan(Upgrade *up)
 	if (up->agent.settings.bin_dir[0] == '/')
 		bin_dir = up->agent.settings.bin_dir;
 	use_plan(up, upgrade_describe_plan(up, data_dir, bin_dir, user));
-	if (is_plan_possible(up) && write_json(up, data_dir, PLAN_SUFFIX, up->plan))
+	if (is_plan_possible(up) && write_json(up, data_dir, ROLLING_PLAN_SUFFIX, up->plan))
 		return make_work_directory(up);
 	use_plan(up, NULL);
 	return false;
@@ -243,7 +242,7 @@ upgrade_make_plan(Upgrade *up)
 bool
 upgrade_is_converted(Upgrade *up)
 {
-	return up->plan != NULL && upgrade_exists(up, up->new.data_dir, PLAN_SUFFIX);
+	return up->plan != NULL && upgrade_exists(up, up->new.data_dir, ROLLING_PLAN_SUFFIX);
 }
 
 /* --- the directories --- */
@@ -255,7 +254,7 @@ upgrade_clean_up(Upgrade *up)
 	const UpgradeSide *unused = upgrade_uses(up, &up->old) ? &up->new : &up->old;
 	const char *const *suffix =
 		UPGRADE_WORDS(ROLLING_HOLD_SUFFIX, ".patroni-node", ".patroni-config", ".patroni-links",
-					  UPGRADED_PATHS_SUFFIX, PLAN_SUFFIX);
+					  UPGRADED_PATHS_SUFFIX, ROLLING_PLAN_SUFFIX);
 
 	if (up->plan == NULL)
 		return true;
@@ -267,7 +266,7 @@ upgrade_clean_up(Upgrade *up)
 	for (; *suffix != NULL; suffix++)
 		if (!remove_file(up, unused->data_dir, *suffix))
 			return false;
-	if (!remove_file(up, other_side(up, unused)->data_dir, PLAN_SUFFIX))
+	if (!remove_file(up, other_side(up, unused)->data_dir, ROLLING_PLAN_SUFFIX))
 		return false;
 	use_plan(up, NULL);
 	return true;
@@ -440,7 +439,7 @@ upgrade_switch(Upgrade *up, const UpgradeSide *to)
 {
 	if (to == &up->new &&
 		!(upgrade_enable_old(up, false) && copy_node_id(up) &&
-		  write_json(up, to->data_dir, PLAN_SUFFIX, up->plan) && detach_old_wal(up)))
+		  write_json(up, to->data_dir, ROLLING_PLAN_SUFFIX, up->plan) && detach_old_wal(up)))
 		return false;
 	if (write_moves(up, to) && remove_file(up, to->data_dir, ROLLING_HOLD_SUFFIX) &&
 		remove_file(up, to->data_dir, UPGRADED_SUFFIX) &&

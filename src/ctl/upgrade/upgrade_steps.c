@@ -467,7 +467,8 @@ static bool
 return_to_old(Upgrade *up)
 {
 	if (upgrade_is_converted(up))
-		return (upgrade_exists(up, up->old.data_dir, "/global/pg_control") ||
+		return agent_stop_server(up->new.data_dir, SIGINT, UPGRADE_STOP_MS, &up->error) &&
+			   (upgrade_exists(up, up->old.data_dir, "/global/pg_control") ||
 				upgrade_prepare_clone(up, &up->old)) &&
 			   upgrade_switch(up, &up->old);
 	return agent_stop_server(up->old.data_dir, SIGINT, UPGRADE_STOP_MS, &up->error) &&
