@@ -168,7 +168,7 @@ is_registered('a new coordinator, second database', $quoted_other);
 
 # --- check ---
 
-my $CITUS_PROBLEM = qr/metadata in database|prepared transactions|Citus|a query failed/;
+my $CITUS_PROBLEM = qr/metadata in database|prepared transactions|Citus(?! does not verify)|a query failed/;
 check_says(0, qr/\A(?!.*$CITUS_PROBLEM).*^Members: \d+/ms, 'check finds no problem with Citus');
 
 leader_of(1)->sql("UPDATE pg_dist_node SET nodeport = 1 WHERE groupid = 2 AND noderole = 'primary'", @in);

@@ -1591,7 +1591,7 @@ sub try_sql
 	  . ($option{user} // 'postgres') . ' dbname=' . ($option{database} // 'postgres');
 	my %timeouts = (timeout => $option{timeout} // 90, connect_timeout => $option{connect_timeout} // ($option{timeout} ? 3 : 30));
 
-	return $poll_session->query($conninfo, $sql, %timeouts) if $poll_session && !$option{reconnect} && PollSession::accepts($sql);
+	return $poll_session->query($conninfo, $sql, %timeouts) if $poll_session && !$option{reconnect} && PollSession::accepts($conninfo, $sql);
 	local $ENV{PGCONNECT_TIMEOUT} = $timeouts{connect_timeout};
 	return PatroniCluster::run_command(
 		[ 'psql', '-XAtq', '-v', 'ON_ERROR_STOP=1', '-v', 'VERBOSITY=verbose', '-f', '-', '-d', $conninfo ],

@@ -20,11 +20,12 @@ use constant { NO_CONNECTION => 2, QUERY_FAILED => 3, TIMED_OUT => -1 };
 sub new { my ($class) = @_; return bless {}, $class; }
 
 # Whether the text is a single query, for which psql would do nothing but print the rows.
+# DBD::Pg's connect() would replace the double quotes in a connection string.
 sub accepts
 {
-	my ($sql) = @_;
+	my ($conninfo, $sql) = @_;
 
-	return $sql =~ /\A\s*(?:SELECT|SHOW)\b[^;\\]*;?\s*\z/;
+	return $conninfo !~ /"/ && $sql =~ /\A\s*(?:SELECT|SHOW)\b[^;\\]*;?\s*\z/;
 }
 
 sub connection
