@@ -223,6 +223,8 @@ check_value(const Setting *key, const char *path, const json_t *value, const Rep
 		case KEY_NAMED:
 			if (!json_is_object(value))
 				wrong(reporter, path, key->name, value, "a map");
+			else
+				setting_warn_of_unit(key, value, path, reporter);
 			break;
 		case KEY_LIST:
 		case KEY_HBA:

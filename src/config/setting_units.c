@@ -182,6 +182,17 @@ probable_unit(const Setting *row, double number)
 	return NULL;
 }
 
+/* pgBackRest's own default for this option is a count, but we configure it as a time. */
+static void
+warn_of_retention(const json_t *options, const char *path, const Reporter *reporter)
+{
+	if (json_object_get(options, "repo1-retention-full") != NULL &&
+		json_object_get(options, "repo1-retention-full-type") == NULL)
+		report(reporter, false, path, false,
+			   "repo1-retention-full means days, and overrides backup.retention; for a number of "
+			   "backups, also set repo1-retention-full-type to \"count\"");
+}
+
 /* Warn if the value at "path" is a valid time or size that probably means something unintended. */
 void
 setting_warn_of_unit(const Setting *row, const json_t *value, const char *path,
@@ -194,6 +205,8 @@ setting_warn_of_unit(const Setting *row, const json_t *value, const char *path,
 	int64_t number;
 	double written;
 
+	if (row == setting_find(section_rows("dcs.backup"), "options"))
+		warn_of_retention(value, path, reporter);
 	if (row->unit == NULL || row->idle != NULL || !value_to_int(value, unit, &number) ||
 		!value_to_real(value, unit, &written) || written <= 0)
 		return;

@@ -217,6 +217,7 @@ scratch_unconfigure(const char *data_dir, Error *error)
 bool
 scratch_has_room(const char *path, int64_t bytes, Error *error)
 {
+	char real[PATH_MAX];
 	struct statvfs disk;
 	int64_t free_bytes;
 	int64_t reserve;
@@ -230,8 +231,11 @@ scratch_has_room(const char *path, int64_t bytes, Error *error)
 	if (reserve > RESERVE_MAX_BYTES)
 		reserve = RESERVE_MAX_BYTES;
 	return free_bytes >= bytes + reserve ||
-		   error_set(error, "\"%s\" has %lld MB free, but %lld MB are needed", path,
-					 (long long) (free_bytes >> 20), (long long) ((bytes + reserve) >> 20));
+		   error_set(error,
+					 "\"%s\" has %lld MB free, but at least %lld MB are needed, of which %lld MB "
+					 "must stay free",
+					 realpath(path, real) != NULL ? real : path, (long long) (free_bytes >> 20),
+					 (long long) ((bytes + reserve) >> 20), (long long) (reserve >> 20));
 }
 
 /* --- the log --- */

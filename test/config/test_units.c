@@ -157,6 +157,8 @@ test_warnings(void **state)
 		{ "backup: {full_interval: '7'}", "\"7d\"" },
 		{ "backup:\n  offset: 2:30", "means 150 seconds" },
 		{ "backup: {retention: 030d}", "means 24 days" },
+		{ "backup: {options: {repo1-retention-full: 2}}", "means days" },
+		{ "backup: {options: {repo1-retention-full: 2, repo1-retention-full-type: count}}", NULL },
 		{ "health: {disk_timeout: 400ms}", "rounded to 0" },
 		{ "heartbeat_timeout: 2", "means 2 milliseconds" },
 		{ "maximum_lag_on_failover: 16", "means 16 bytes" },

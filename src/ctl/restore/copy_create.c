@@ -206,7 +206,8 @@ select_database(const Creation *run, PGconn *conn, Error *error)
 	session = session_open_database(conn, name, error);
 	if (session == NULL)
 	{
-		error_hint(error, "Check the name, choose another target, or omit --database.");
+		error_hint(error,
+				   "Check the name, choose a time before it was dropped, or omit --database.");
 		return error_wrap(error, "database \"%s\" is not usable at the target", name);
 	}
 	PQfinish(session);
@@ -321,6 +322,8 @@ print_result(const Creation *run)
 	putchar('\n');
 	print_pipeline(run, database, false);
 	print_pipeline(run, database, true);
+	if (!is_on_primary(run))
+		puts("For the password on the primary:\n    patroni_ctl show-password superuser");
 	printf("To remove the copy:\n    patroni_ctl copy remove %s\n", run->copy.name);
 }
 

@@ -125,8 +125,12 @@ report_no_backup(const Planner *planner, Error *error)
 				  first == NULL ? "of this cluster" : planner->label);
 	else
 	{
+		char target[48] = "position";
+
+		if (planner->target_us != INT64_MAX)
+			when_to_text(&(When){ .wall_us = planner->target_us }, target);
+		error_set(error, "no backup ended before the target %s", target);
 		when_to_text(&(When){ .wall_us = usable_from_us(first) }, time);
-		error_set(error, "no backup ended before the target");
 		error_detail(error, "The earliest possible target is %s.", time);
 	}
 	error_hint(error, "\"patroni_ctl backup list\" shows the backups.");
