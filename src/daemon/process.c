@@ -80,6 +80,8 @@ process_table_create(struct event_base *base)
 		return NULL;
 	}
 	prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
+	/* collect the children that have exited before there was a handler */
+	event_active(table->sigchld, EV_SIGNAL, 1);
 	return table;
 }
 
