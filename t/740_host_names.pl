@@ -78,6 +78,11 @@ my ($advice) = run_on(1, 'patroni_ctl setup /root/try.yml') =~ /^1 .*add "(self_
 $hosts->edit(1, '/root/try.yml', sub { s/^(raft:.*)/$1\n  $advice/m });
 like(run_on(1, 'patroni_ctl setup /root/try.yml'), qr/^0 /, 'the hint for an alias in a copied file works');
 
+try_setup('--members alias1,alias2,alias3');
+my $names = 'openssl x509 -in /root/try-node.pem -noout -ext subjectAltName';
+like(run_on(1, $names), qr/DNS:alias1\b/, 'the certificate has the name that was given');
+like(run_on(1, "patroni_ctl -c /root/try.yml renew-certificate; $names"), qr/Wrote .*DNS:alias1\b/s, 'and keeps it when it is renewed');
+
 # --- a cluster with short names ---
 
 $hosts->on(1, "$setup --members db1,db2,db3");

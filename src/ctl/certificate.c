@@ -179,8 +179,8 @@ write_pem(const char *path, X509 *certificate, EVP_PKEY *key, const struct passw
 /* ---------------------------------------------------------------- names */
 
 /* Append a name to a JSON array unless it is there, or is no name of one host. */
-static void
-add_name(json_t *names, const char *name)
+void
+certificate_add_name(json_t *names, const char *name)
 {
 	const json_t *known;
 	size_t i;
@@ -214,17 +214,17 @@ certificate_names(const json_t *document)
 		const char *address = json_string_value(document_get(document, settings[i]));
 
 		if (address != NULL && split_address(address, host, sizeof(host), &port, 1))
-			add_name(names, host);
+			certificate_add_name(names, host);
 	}
 	for (size_t i = 0; i < json_array_size(proxies); i++)
-		add_name(names, json_string_value(json_array_get(proxies, i)));
+		certificate_add_name(names, json_string_value(json_array_get(proxies, i)));
 	json_decref(proxies);
 	if (gethostname(host, sizeof(host)) == 0)
-		add_name(names, host);
+		certificate_add_name(names, host);
 	/* the supervisor connects to its own server there */
-	add_name(names, "localhost");
-	add_name(names, "127.0.0.1");
-	add_name(names, "::1");
+	certificate_add_name(names, "localhost");
+	certificate_add_name(names, "127.0.0.1");
+	certificate_add_name(names, "::1");
 	return names;
 }
 

@@ -30,6 +30,7 @@ extern bool certificate_files_of(CertificateFiles *files, const json_t *document
 extern bool certificate_create_ca(const CertificateFiles *files, const char *scope,
 								  Error *error) MUST_CHECK;
 extern bool certificate_files_for_root(CertificateFiles *files, Error *error) MUST_CHECK;
+extern void certificate_add_name(json_t *names, const char *name);
 extern json_t *certificate_names(const json_t *document);
 extern bool certificate_name_is_own(const CertificateFiles *files, const char *name);
 extern bool certificate_issue(const CertificateFiles *files, const char *scope, const json_t *names,

@@ -129,7 +129,11 @@ choose_names(const Ctl *ctl, const CertificateFiles *files)
 {
 	json_t *wanted = certificate_names(ctl->document);
 	json_t *names = json_array();
+	const char *member = text_of(ctl->document, "name");
 
+	/* setup signs the member's name if that is an alias of the host */
+	if (member[0] != '\0' && certificate_name_is_own(files, member))
+		certificate_add_name(wanted, member);
 	for (size_t i = 0; i < json_array_size(wanted); i++)
 	{
 		const char *name = json_string_value(json_array_get(wanted, i));

@@ -427,8 +427,11 @@ prepare_certificate(const Setup *setup)
 	if (setup->is_secure)
 	{
 		json_t *names = certificate_names(setup->document);
-		bool ok = prepare_node_certificate(setup, names);
+		bool ok;
 
+		if (setup_name_leads_here(setup->settings.name))
+			certificate_add_name(names, setup->settings.name);
+		ok = prepare_node_certificate(setup, names);
 		json_decref(names);
 		return ok;
 	}

@@ -30,6 +30,17 @@ setup_members_resolve(const OwnStore *store, Error *error)
 	return true;
 }
 
+/* Is a member's name also a host name, other than the system's, that resolves to this host? */
+bool
+setup_name_leads_here(const char *name)
+{
+	HostFacts facts;
+	Error ignored;
+
+	return name[0] != '\0' && !host_is_address(name) && !own_store_is_this_host(name) &&
+		   host_look_up(name, &facts, &ignored) && own_store_is_this_host(facts.address);
+}
+
 /* False only for a line that certainly admits no replication from that host. */
 static bool
 may_admit(const char *line, const HostFacts *facts)
