@@ -59,7 +59,7 @@ sub rejoin
 
 section('restore', 'If it fails or is interrupted');
 my ($lost, $other, $report) = lose_in_phase('recover');
-like($report, qr/^1 .*was canceled/s, 'lost during the recovery: the restore is canceled');
+like($report, qr/^1 .*canceled by an operator. Member "10.0.0.$lost" has not returned/s, 'lost during the recovery: the restore is canceled');
 sql(leader(), 'INSERT INTO commits VALUES (3)');
 rejoin($lost, "1\n2\n3");
 
