@@ -75,7 +75,8 @@ check_settings(const Settings *settings, Migration direction, const Reporter *fi
 			report(file, false, "restapi", true,
 				   "patroni_bgw will refuse switchovers, restarts and other changes through the "
 				   "REST API until restapi.authentication, restapi.allowlist or "
-				   "restapi.verify_client is set; automatic failover is not affected");
+				   "restapi.verify_client is set and the unit is reloaded; automatic failover is "
+				   "not affected");
 		return;
 	}
 	if (settings->ha.heartbeat_timeout_ms > 0)
