@@ -85,4 +85,17 @@ $node->wait_for_sql("SELECT count(*) = 1 FROM pg_hba_file_rules WHERE address = 
 ok(1, 'pg_hba rules are taken over');
 unlike($node->log_text, qr/skipping missing configuration file/, 'the server misses no file');
 
+# The server is started with our library added to this list, so no restart makes it match the file.
+$node->sql('ALTER SYSTEM SET shared_preload_libraries = auto_explain');
+$node->stop;
+$node->start;
+$cluster->wait_for_leader;
+$node->sql($_) for 'ALTER SYSTEM SET max_files_per_process = 500', 'SELECT pg_reload_conf()';
+my $pending = $cluster->wait_for('a restart is pending', sub {
+	my $reasons = $node->rest('/patroni')->{json}{pending_restart_reason};
+
+	return $reasons && $reasons->{max_files_per_process} && $reasons;
+});
+is(join(' ', sort keys %$pending), 'max_files_per_process', 'only what a restart changes is pending');
+
 done_testing();

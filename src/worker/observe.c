@@ -301,9 +301,9 @@ look_at_pending_restart(Worker *worker, HaPostgres *now)
 		if (setting->context != PGC_POSTMASTER)
 			continue;
 		wanted = json_object_get(command_line, setting->name);
-		if (!(setting->status & GUC_PENDING_RESTART) &&
-			!(json_is_string(wanted) &&
-			  setting_differs(setting, json_string_value(wanted))))
+		/* the server also flags a file's value that the command line overrides */
+		if (json_is_string(wanted) ? !setting_differs(setting, json_string_value(wanted))
+								   : !(setting->status & GUC_PENDING_RESTART))
 			continue;
 		now->has_pending_restart = true;
 		/* these may go on a command line, and a hidden one of an extension may be a secret */
