@@ -88,6 +88,8 @@ unlike($node->log_text, qr/skipping missing configuration file/, 'the server mis
 # The server is started with our library added to this list, so no restart makes it match the file.
 $node->sql('ALTER SYSTEM SET shared_preload_libraries = auto_explain');
 $node->stop;
+delete $node->{config}{tags};
+$node->write_config;
 $node->start;
 $cluster->wait_for_leader;
 $node->sql($_) for 'ALTER SYSTEM SET max_files_per_process = 500', 'SELECT pg_reload_conf()';
