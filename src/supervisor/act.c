@@ -416,10 +416,11 @@ act_carry_out(void *context, const HaAction *action)
 				warn("reload the server", &error);
 			break;
 		case HA_START_TASK:
-			participants_start_task(supervisor, action);
+			if (!rotation_watch_delays(supervisor, action))
+				participants_start_task(supervisor, action);
 			break;
 		case HA_CANCEL_TASK:
-			if (!participants_cancel(supervisor))
+			if (!rotation_watch_cancel(supervisor) && !participants_cancel(supervisor))
 				task_cancel(supervisor->tasks);
 			break;
 		case HA_CALLBACK:

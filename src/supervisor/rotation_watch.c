@@ -21,7 +21,8 @@
 #include "supervisor/supervisor_internal.h"
 
 #define RECHECK_MS 10000
-#define SOON_MS	   500 /* also lets the worker and logins in progress catch up */
+#define GRANT_MS   15000 /* how long a clone waits for the cluster's key */
+#define SOON_MS	   500	 /* also lets the worker and logins in progress catch up */
 
 static json_t *
 document_of(const json_t *local_document)
@@ -153,6 +154,10 @@ follow_key(Supervisor *supervisor, const ClusterKey *key)
 		ack = rotation_problem(&error, state, key->value, host_settings(supervisor->host)->name,
 							   path);
 	}
+	if (json_object_get(ack, "asks") == NULL)
+		supervisor->rotation.asked_ms = 0;
+	else if (supervisor->rotation.asked_ms == 0)
+		supervisor->rotation.asked_ms = clock_now_ms();
 	if (ack != NULL)
 		is_settled = acknowledge(supervisor, ack) && json_object_get(ack, "asks") == NULL;
 	json_decref(ack);
@@ -199,6 +204,55 @@ answer_holders(Supervisor *supervisor)
 			answer_holder(supervisor, &key);
 }
 
+static bool
+expects_grant(const RotationWatch *watch)
+{
+	return watch->asked_ms != 0 && clock_now_ms() < watch->asked_ms + GRANT_MS;
+}
+
+/*
+ * Returns true if the task is a clone that starts later, because this member has just asked for the
+ * key.  Without it, the clone could use neither the backup repository nor a rotated password.
+ */
+bool
+rotation_watch_delays(Supervisor *supervisor, const HaAction *action)
+{
+	RotationWatch *watch = &supervisor->rotation;
+
+	if (action->task != HA_TASK_BASEBACKUP || watch->has_clone || !expects_grant(watch))
+		return false;
+	watch->clone = *action;
+	watch->clone.text = NULL; /* borrowed, and a task has none */
+	watch->has_clone = true;
+	return true;
+}
+
+/* Cancel a delayed clone, and report its end to the HA loop.  False if there is none. */
+bool
+rotation_watch_cancel(Supervisor *supervisor)
+{
+	RotationWatch *watch = &supervisor->rotation;
+
+	if (!watch->has_clone)
+		return false;
+	watch->has_clone = false;
+	host_task_done(supervisor->host, watch->clone.task, watch->clone.task_id, HA_TASK_CANCELLED,
+				   HA_DIVERGENCE_UNKNOWN, 0, NULL);
+	return true;
+}
+
+static void
+start_delayed_clone(Supervisor *supervisor)
+{
+	RotationWatch *watch = &supervisor->rotation;
+
+	if (!watch->has_clone || expects_grant(watch) || supervisor->is_over)
+		return;
+	watch->has_clone = false;
+	if (host_is_driving(supervisor->host))
+		act_start_task(supervisor, &watch->clone);
+}
+
 /* Call this after each host_process(), and before the state machine is first shown the cluster. */
 void
 rotation_watch_turn(Supervisor *supervisor)
@@ -206,6 +260,7 @@ rotation_watch_turn(Supervisor *supervisor)
 	RotationWatch *watch = &supervisor->rotation;
 	ClusterKey key;
 
+	start_delayed_clone(supervisor);
 	answer_holders(supervisor);
 	if (!host_key(supervisor->host, ROTATION_KEY, &key))
 		key = (ClusterKey){ 0 };
