@@ -17,7 +17,8 @@ $node->sql('CREATE TABLE t AS SELECT 1 AS id');
 my $early = archive_segment($node);
 $node->sql('INSERT INTO t VALUES (2); CHECKPOINT; INSERT INTO t VALUES (3)');
 my $time = time_on($node);
-$node->sql('DROP TABLE t');
+$node->sql('ALTER TABLE t RENAME TO abandoned');
+my ($label) = ctl($node, qw(backup now)) =~ /Success: backup (\S+)/ or die "the backup failed\n";
 
 my $offset = $node->log_size;
 like(ctl($node, qw(restore --force --time), $time),
@@ -28,4 +29,11 @@ like($running, qr/restored log file "$early".*shutdown at recovery target/s, 'th
 like($stopped, qr/was shut down in recovery/, 'that recovery is continued');
 unlike($stopped, qr/restored log file "$early"/, '... without the WAL before the last checkpoint');
 is(join(' ', glob "$node->{data_directory}/patroni.scratch.*"), '', 'no file of the private server is left');
+
+# By default, recent versions of pgBackRest refuse a backup that does not lead to the newest timeline.
+archive_segment($node);
+my ($host) = ctl($node, qw(copy create --backup), $label) =~ /^0 .*?psql -h (\S+)/s;
+is((PatroniCluster::run_command([ qw(psql -XAt -p 5432 -U postgres -c), 'TABLE abandoned', '-h', $host // '/none' ]))[1],
+	"1\n2\n3", 'a copy opens a backup of the abandoned timeline');
+ctl($node, qw(copy remove));
 done_testing();

@@ -126,8 +126,9 @@ restore_scratch_fetch(const Recovery *recovery, const Settings *source, const ch
 {
 	const json_t *plan = recovery->plan;
 	Guard guard = { .recovery = recovery, .data_dir = source->data_dir };
+	/* with any other timeline, pgBackRest's timelineVerify() refuses an abandoned backup */
 	const char *words[12] = { "restore",
-							  "--type=none",
+							  "--target-timeline=current",
 							  "--reset-link-all",
 							  "--reset-link-map",
 							  "--reset-tablespace-map",
