@@ -357,6 +357,10 @@ awaits_primary(const Restore *restore)
 	/* that WAL is of no use for a backup of another system */
 	if (is_set(restore->plan, "is_other_system") && !view_of(restore)->has_leader)
 		return false;
+	/* the first check has already waited for it in vain */
+	if (is_set(restore->plan, "is_prepared") && !is_set(restore->plan, "had_primary") &&
+		!view_of(restore)->has_leader)
+		return false;
 	return number_of(restore->record, "known_lsn") == 0 &&
 		   (!has(restore->record, "leader", "") || view_of(restore)->has_leader) &&
 		   waited_ms < timeout_ms(restore) / 2 && waited_ms < 3 * restore->agent.settings.ttl_ms;
