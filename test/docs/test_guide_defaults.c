@@ -21,6 +21,7 @@
 #include "base/file.h"
 #include "config/backup_settings.h"
 #include "config/sample.h"
+#include "ctl/backup/backup.h"
 
 #define PAGE_MAX 1000000
 
@@ -115,7 +116,11 @@ test_timeouts(void **state)
 static void
 test_backup_schedule(void **state)
 {
+	json_t *initial = json_pack("{s:s}", "verify_interval", BACKUP_INITIAL_VERIFY_INTERVAL);
+
 	(void) state;
+	check_default("backup.verify_interval", 1000 * backup_seconds(initial, "verify_interval"));
+	json_decref(initial);
 	check_default("backup.interval", 1000 * backup_seconds(NULL, "interval"));
 	check_default("backup.full_interval", 1000 * backup_seconds(NULL, "full_interval"));
 	check_default("backup.retention", 1000 * backup_seconds(NULL, "retention"));
