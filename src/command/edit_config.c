@@ -153,8 +153,7 @@ check(Command *command, const CommandNode *node, Answer *answer)
 											: "argument \"patch\" is not a JSON object",
 					  NULL);
 	if (view == NULL || !view->is_loaded)
-		return refuse(answer, ANSWER_WRONG_STATE, "waiting for the first response from the DCS",
-					  NULL);
+		return refuse(answer, ANSWER_WRONG_STATE, "the DCS is unreachable", NULL);
 	if (view->config_json == NULL && !json_is_true(replace))
 		return refuse(answer, ANSWER_WRONG_STATE, "the cluster has no configuration in the DCS yet",
 					  NULL);

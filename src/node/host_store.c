@@ -344,6 +344,13 @@ host_store_is_reachable(const Host *host)
 	return host->dcs != NULL && dcs_is_reachable(host->dcs);
 }
 
+/* Has the first attempt to read the DCS ended, with or without success? */
+bool
+host_store_was_tried(const Host *host)
+{
+	return host->has_been_told;
+}
+
 /* When the store was last read, wall clock; 0 = never. */
 int64_t
 host_store_last_seen_ms(const Host *host)
