@@ -105,6 +105,15 @@ my ($agent) = PatroniCluster::slurp("/proc/$postmaster/status") =~ /^PPid:\s*(\d
 PatroniCluster::slurp("/proc/$agent/cmdline") =~ /copy-agent/ or die 'the server has no agent';
 kill 'KILL', $agent;
 ok(becomes('past', 'stopped'), 'the server does not run without the process that watches the space');
+
+# The member's tablespaces now lead into the copy, and into the scratch directory of a verification.
+my $scratch = PatroniCluster::make_directory("$volume/patroni-verify-$cluster->{scope}");
+my %links = ("$node->{data_directory}/pg_tblspc/1" => $data, "$node->{data_directory}/pg_tblspc/2" => $scratch);
+symlink $links{$_}, $_ or die "$_: $!" for keys %links;
+like(ctl($node, @$_), qr/^1 .*it is in use for/s, "@$_[0, 1] refuses files that the member uses")
+  for [qw(copy remove)], \@create, [ qw(backup verify --directory), $volume ];
+ok(-e "$data/PG_VERSION" && -d $scratch, '... and leaves them');
+unlink keys %links;
 like(ctl($node, qw(copy remove), $_), qr/^0 /, "$_ is removed") for qw(past second);
 ok(!%{ copies() } && !-e $data, 'nothing is left');
 is(join(' ', glob "$cluster->{repository}/archive/*/*/00000002*"), '', 'nothing was archived');

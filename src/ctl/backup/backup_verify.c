@@ -35,6 +35,7 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/program.h"
+#include "postgres/removal_guard.h"
 #include "postgres/session.h"
 
 #define RESERVE_BYTES (INT64_C(1) << 30) /* for WAL, and for a member on the same disk */
@@ -110,6 +111,8 @@ create_scratch(Verification *run, const char *parent, Error *error)
 		snprintf(run->scratch, sizeof(run->scratch), "%s/patroni-verify-%s", real,
 				 backup_stanza(settings, stanza)) >= (int) sizeof(run->scratch))
 		return error_set(error, "the path \"%s\" cannot be used", parent);
+	if (removal_check(run->scratch, settings->data_dir, error) != REMOVAL_SAFE)
+		return false;
 	snprintf(run->log_path, sizeof(run->log_path), "%s.log", run->scratch);
 	run->log_fd = open(run->log_path, O_RDWR | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (run->log_fd < 0)

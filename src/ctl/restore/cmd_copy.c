@@ -91,10 +91,10 @@ list_copies(const Ctl *ctl, const char *parent, Error *error)
 
 /* The agent exits with its server, and so releases the lock. */
 static bool
-remove_copy(const char *parent, const char *name, Error *error)
+remove_copy(const Settings *member, const char *parent, const char *name, Error *error)
 {
 	Copy copy;
-	bool ok = copy_open(&copy, parent, name, error);
+	bool ok = copy_open(&copy, parent, name, error) && copy_is_unused(&copy, member, error);
 	pid_t postmaster = ok ? copy_postmaster(&copy) : 0;
 
 	if (ok && !copy_lock(&copy, postmaster != 0 && kill(postmaster, SIGQUIT) == 0))
@@ -127,7 +127,8 @@ list_or_remove(const Ctl *ctl, const char *name)
 	ok = data_owner_enter(&settings, &error);
 	if (ok)
 	{
-		ok = name != NULL ? remove_copy(parent, name, &error) : list_copies(ctl, parent, &error);
+		ok = name != NULL ? remove_copy(&settings, parent, name, &error)
+						  : list_copies(ctl, parent, &error);
 		data_owner_leave();
 	}
 	settings_free(&settings);

@@ -37,6 +37,7 @@ extern pid_t copy_postmaster(const Copy *copy);
 extern const char *copy_host(const Copy *copy, char host[PATH_MAX]);
 extern bool copy_note(Copy *copy, const char *key, const char *text, Error *error) MUST_CHECK;
 extern bool copy_create_files(const Copy *copy, const char *parent, Error *error) MUST_CHECK;
+extern bool copy_is_unused(const Copy *copy, const Settings *member, Error *error) MUST_CHECK;
 extern bool copy_remove_files(const Copy *copy, Error *error) MUST_CHECK;
 extern void copy_fail(Copy *copy, const Error *cause);
 

@@ -117,7 +117,7 @@ claim(Creation *run, const char *name, Error *error)
 	if (!make_directory(path, error) || !copy_open(&run->copy, run->parent, name, error))
 		return false;
 	if (copy_lock(&run->copy, false))
-		return true;
+		return copy_is_unused(&run->copy, &run->settings, error);
 	error_set(error, "copy \"%s\" exists already", name);
 	error_hint(error, "Give another name, or run: patroni_ctl copy remove %s", name);
 	return false;

@@ -24,6 +24,7 @@
 #include "ctl/agent.h"
 #include "ctl/services.h"
 #include "postgres/postgres_dir.h"
+#include "postgres/removal_guard.h"
 
 #define OUTSIDE_PREFIX "patroni-copy-"
 #define STOP_MS		   60000
@@ -139,6 +140,19 @@ copy_create_files(const Copy *copy, const char *parent, Error *error)
 	return (ok && mkdir(copy->data, 0700) == 0) ||
 		   error_set(error, "could not create a directory in \"%s\": %s",
 					 parent != NULL ? parent : copy->directory, strerror(errno));
+}
+
+/* An operator may have made the copy the member's data.  False: see "error". */
+bool
+copy_is_unused(const Copy *copy, const Settings *member, Error *error)
+{
+	RemovalVerdict verdict = removal_check(copy->directory, member->data_dir, error);
+
+	if (verdict == REMOVAL_SAFE)
+		verdict = removal_check(copy->files, member->data_dir, error);
+	if (verdict == REMOVAL_IN_USE)
+		error_hint(error, "Move the member's data out of the copy first.");
+	return verdict == REMOVAL_SAFE;
 }
 
 /* Stop the server, if any, and remove "files".  The caller has the lock.  False: see "error". */
