@@ -357,7 +357,7 @@ check_member(Check *check)
 	if (text_after(check->member->known.api_url, "http://") != NULL)
 		check_remark(check, CHECK_PLAIN_HTTP,
 					 "Set restapi.certfile and restapi.keyfile; see docs/security.md.",
-					 "the REST API uses plain HTTP, so its password is sent unencrypted");
+					 "the REST API uses plain HTTP, so any password is sent unencrypted");
 	if (ours != NULL)
 		check_overview(check);
 	if (check->is_in_operation)
