@@ -25,6 +25,9 @@ for my $records (qw(configmaps endpoints))
 	my ($leader, $standby) = test_faults($cluster);
 	my ($object) = $store->place('leader');
 
+	# Each conflict costs two more requests, and expiry is not the subject here.
+	$cluster->set_ttl(60, retry_timeout => 20);
+
 	# as controllers do, between any two of the members' requests
 	$store->run('meddler', 'sh', '-c', 'while n=$((n + 1)); do curl -so /dev/null "$@" -d "{\"metadata\":{\"labels\":{\"n\":\"$n\"}}}" > /dev/null; done', 'sh',
 		qw(--noproxy * -X PATCH -H), 'Authorization: Bearer root', '-H', 'Content-Type: application/merge-patch+json', '--cacert', "$store->{certificate}.crt",
@@ -33,6 +36,7 @@ for my $records (qw(configmaps endpoints))
 	$cluster->switch_to($standby);
 	($leader, $standby) = settle($cluster, 'a switchover while others change the objects');
 	$cluster->stop_beside('meddler');
+	$cluster->set_ttl(6, retry_timeout => 2);
 
 	$cluster->is_soon(sub { join ' ', map { $store->call(GET => "pods/$_->{name}")->{metadata}{labels}{role} // '' } $leader, $standby },
 		'primary replica', 'pods have their roles as labels');
