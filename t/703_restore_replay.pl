@@ -20,6 +20,7 @@ my $time = time_on($node);
 $node->sql('ALTER TABLE t RENAME TO abandoned');
 my ($label) = ctl($node, qw(backup now)) =~ /Success: backup (\S+)/ or die "the backup failed\n";
 
+PatroniCluster::spew("$cluster->{gate}.backup", '');
 my $offset = $node->log_size;
 like(ctl($node, qw(restore --force --time), $time),
 	qr/^0 (?!.*could not replay).*commit meanwhile will be in the old data.*Success.*The last restored transaction ended at/s, 'the cluster is restored');
@@ -36,4 +37,9 @@ my ($host) = ctl($node, qw(copy create --backup), $label) =~ /^0 .*?psql -h (\S+
 is((PatroniCluster::run_command([ qw(psql -XAt -p 5432 -U postgres -c), 'TABLE abandoned', '-h', $host // '/none' ]))[1],
 	"1\n2\n3", 'a copy opens a backup of the abandoned timeline');
 ctl($node, qw(copy remove));
+
+# It is the newest backup until the one that follows the restore has finished.
+like(ctl($node, qw(backup verify)), qr/^1 .*could not check backup $label.*timeline.*backup now/s, 'verification does not take it for damaged');
+unlink "$cluster->{gate}.backup";
+like(ctl($node, qw(backup now)) . ctl($node, qw(backup verify)), qr/^0 .*was restored and checked/s, '... and the hint helps');
 done_testing();

@@ -459,3 +459,23 @@ pgbackrest_newest(const json_t *info, uint64_t system_id)
 
 	return newest != NULL && pgbackrest_system_id(info, newest) == system_id ? newest : NULL;
 }
+
+/* The WAL position at which a backup of pgbackrest_info() ends; 0 for an offline backup. */
+uint64_t
+pgbackrest_end_lsn(const json_t *backup)
+{
+	char *slash;
+	uint64_t high = strtoull(text_of(json_object_get(backup, "lsn"), "stop"), &slash, 16);
+
+	return *slash == '/' ? high << 32 | strtoull(slash + 1, NULL, 16) : 0;
+}
+
+/* The timeline of that position; 0 for an offline backup. */
+uint32_t
+pgbackrest_end_timeline(const json_t *backup)
+{
+	char digits[9];
+
+	snprintf(digits, sizeof(digits), "%.8s", text_of(json_object_get(backup, "archive"), "stop"));
+	return (uint32_t) strtoul(digits, NULL, 16);
+}

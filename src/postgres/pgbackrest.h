@@ -31,5 +31,7 @@ extern const json_t *pgbackrest_database(const json_t *info, const json_t *backu
 extern json_t *pgbackrest_info(const Settings *settings, Error *error);
 extern uint64_t pgbackrest_system_id(const json_t *info, const json_t *backup);
 extern const json_t *pgbackrest_newest(const json_t *info, uint64_t system_id);
+extern uint64_t pgbackrest_end_lsn(const json_t *backup);
+extern uint32_t pgbackrest_end_timeline(const json_t *backup);
 
 #endif /* PATRONI_POSTGRES_PGBACKREST_H */

@@ -12,7 +12,8 @@ use Backups qw(small_wal wait_for_backups);
 use PatroniCluster;
 
 # A running cluster with a backup in its {repository}.  The options are those of PatroniCluster.
-# While the file {gate} exists, the recovery creates {gate}.reached and waits.  {gate}.fetch does the same to "pgbackrest restore".
+# While the file {gate} exists, the recovery creates {gate}.reached and waits.  {gate}.fetch does the same to "pgbackrest restore",
+# and {gate}.backup to "pgbackrest backup".
 sub backed_up_cluster
 {
 	my ($name, %option) = @_;
@@ -32,6 +33,7 @@ sub backed_up_cluster
 #!/bin/sh
 hold() { while [ -e \$1 ]; do touch \$1.reached; sleep 0.2; done; }
 [ ! -e patroni.restore.conf ] || hold $bin/gate
+case " \$* " in *" backup "*) hold $bin/gate.backup ;; esac
 case " \$* " in *" restore "*) ;; *) exec $real "\$@" ;; esac
 $real "\$@" || exit
 hold $bin/gate.fetch

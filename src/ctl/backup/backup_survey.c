@@ -184,15 +184,6 @@ find_lineage(Survey *survey, uint32_t timeline, Lsn end, Lineage *lineage, Error
 	return best[0] == '\0' || read_history(survey, best, lineage, error);
 }
 
-static Lsn
-end_of(const json_t *backup)
-{
-	char *slash;
-	Lsn high = strtoull(text_of(json_object_get(backup, "lsn"), "stop"), &slash, 16);
-
-	return *slash == '/' ? high << 32 | strtoull(slash + 1, NULL, 16) : 0;
-}
-
 /* Fill in the backup's note.  "result" is left describing this backup, so the newest comes last. */
 static bool
 survey_backup(Survey *survey, const json_t *backup, json_t *note, json_t *result, Error *error)
@@ -201,6 +192,7 @@ survey_backup(Survey *survey, const json_t *backup, json_t *note, json_t *result
 	/* pgBackRest cuts off the fraction of the second */
 	int64_t from = number_of(json_object_get(backup, "timestamp"), "stop") + 1;
 	char name[WAL_LISTING_NAME_MAX];
+	Lsn end = pgbackrest_end_lsn(backup);
 	ListedSegment first;
 	ListedSegment last;
 	Lineage other = { 0 };
@@ -216,8 +208,8 @@ survey_backup(Survey *survey, const json_t *backup, json_t *note, json_t *result
 	if (!wal_listing_parse_name(&survey->listing, text_of(wal, "start"), &first) ||
 		!wal_listing_parse_name(&survey->listing, text_of(wal, "stop"), &last))
 		return true;
-	is_own = survey->is_current && lineage_contains(&survey->own, last.timeline, end_of(backup));
-	ok = is_own || find_lineage(survey, last.timeline, end_of(backup), &other, error);
+	is_own = survey->is_current && lineage_contains(&survey->own, last.timeline, end);
+	ok = is_own || find_lineage(survey, last.timeline, end, &other, error);
 	next = wal_listing_follow(&survey->listing, &(Lineage){ .timeline = last.timeline },
 							  first.number, &to);
 	if (survey->is_current && last.timeline > survey->own.timeline)

@@ -37,6 +37,7 @@
 #include "postgres/program.h"
 #include "postgres/removal_guard.h"
 #include "postgres/session.h"
+#include "postgres/wal_listing.h"
 
 #define RESERVE_BYTES (INT64_C(1) << 30) /* for WAL, and for a member on the same disk */
 
@@ -149,6 +150,49 @@ has_room(const Verification *run, int64_t needed_bytes, Error *error)
 	return false;
 }
 
+/* The backup's entry in the list of archives, or NULL. */
+static const json_t *
+archive_of(const Verification *run)
+{
+	const json_t *archive;
+	size_t i;
+
+	json_array_foreach(json_object_get(run->info, "archive"), i, archive)
+	{
+		if (json_equal(json_object_get(archive, "database"),
+					   json_object_get(run->backup, "database")))
+			return archive;
+	}
+	return NULL;
+}
+
+/*
+ * Did the leader's timeline branch off before the end of the backup?  Then recovery would fail
+ * although nothing is damaged.  A history file that cannot be read is left to the recovery.
+ */
+static bool
+is_abandoned(const Verification *run, const ClusterView *view)
+{
+	const Member *leader = cluster_find_member(view, view->leader);
+	uint32_t timeline = pgbackrest_end_timeline(run->backup);
+	Lineage lineage = { 0 };
+	char path[PATH_MAX];
+	Error ignored;
+	char *text;
+	bool result;
+
+	if (leader == NULL || timeline == 0 || leader->timeline <= timeline)
+		return false;
+	snprintf(path, sizeof(path), "archive/%s/%s/%08X.history", text_of(run->info, "name"),
+			 text_of(archive_of(run), "id"), leader->timeline);
+	text = pgbackrest_output(&run->settings, (const char *[]){ "repo-get", path, NULL }, &ignored);
+	result = text != NULL && lineage_parse(&lineage, leader->timeline, text) &&
+			 !lineage_contains(&lineage, timeline, pgbackrest_end_lsn(run->backup));
+	free(lineage.entries);
+	free(text);
+	return result;
+}
+
 /* A failure here says nothing about the backup. */
 static bool
 prepare(Verification *run, const ClusterView *view, Error *error)
@@ -164,6 +208,14 @@ prepare(Verification *run, const ClusterView *view, Error *error)
 	if (run->backup == NULL)
 		return error_set(
 			error, "the repository has no backup of this cluster: run \"patroni_ctl backup now\"");
+	if (is_abandoned(run, view))
+	{
+		error_set(error,
+				  "could not check backup %s: a restore or a failover has abandoned its timeline",
+				  text_of(run->backup, "label"));
+		error_hint(error, "Run \"patroni_ctl backup now\", and verify again.");
+		return false;
+	}
 	return has_room(run, number_of(json_object_get(run->backup, "info"), "size") + RESERVE_BYTES,
 					error);
 }
@@ -243,16 +295,7 @@ recover(Verification *run, Error *error)
 static const char *
 newest_segment(const Verification *run)
 {
-	const json_t *archive;
-	size_t i;
-
-	json_array_foreach(json_object_get(run->info, "archive"), i, archive)
-	{
-		if (json_equal(json_object_get(archive, "database"),
-					   json_object_get(run->backup, "database")))
-			return text_of(archive, "max");
-	}
-	return "";
+	return text_of(archive_of(run), "max");
 }
 
 /*

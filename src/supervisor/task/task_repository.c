@@ -22,18 +22,11 @@
 static bool
 is_in_history(const json_t *backup, const DivergenceFacts *leader)
 {
-	char *slash;
-	Lsn end = strtoull(text_of(json_object_get(backup, "lsn"), "stop"), &slash, 16) << 32;
-	char digits[9];
-	uint32_t timeline;
+	uint32_t timeline = pgbackrest_end_timeline(backup);
 
-	if (*slash == '/')
-		end |= strtoull(slash + 1, NULL, 16);
-	snprintf(digits, sizeof(digits), "%.8s", text_of(json_object_get(backup, "archive"), "stop"));
-	timeline = (uint32_t) strtoul(digits, NULL, 16);
 	for (int i = 0; i < leader->n_leader_history; i++)
 		if (leader->leader_history[i].timeline == timeline)
-			return end <= leader->leader_history[i].switch_lsn;
+			return pgbackrest_end_lsn(backup) <= leader->leader_history[i].switch_lsn;
 	return timeline == leader->leader_timeline;
 }
 
