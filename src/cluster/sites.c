@@ -65,7 +65,8 @@ static const Field report_fields[] = {
 	FIELD(SiteReport, is_paused),	  FIELD(SiteReport, ttl_ms),
 	FIELD(SiteReport, local_ttl_ms),  FIELD(SiteReport, primary_start_timeout_ms),
 	FIELD(SiteReport, maximum_lag),	  FIELD(SiteReport, compared),
-	FIELD(SiteReport, n_all_members),
+	FIELD(SiteReport, n_all_members), FIELD(SiteReport, commits_wait),
+	FIELD(SiteReport, interval_ms),
 };
 
 static const Field member_fields[] = {

@@ -117,8 +117,9 @@ typedef struct SiteMember
 typedef struct SiteReport
 {
 	bool exists;
-	uint64_t number; /* counts the writes */
-	int64_t at_ms;	 /* wall clock of the writer */
+	uint64_t number;	 /* counts the writes */
+	int64_t at_ms;		 /* wall clock of the writer */
+	int64_t interval_ms; /* until the next report; 0 before version 1.4 */
 	char site[CLUSTER_SITE_MAX];
 	char member[CLUSTER_NAME_MAX];
 	char conn_url[CLUSTER_URL_MAX];
@@ -130,7 +131,8 @@ typedef struct SiteReport
 	uint64_t generation; /* of the lease that this site saw last */
 
 	uint64_t system_identifier;
-	bool is_primary; /* its leader accepts writes */
+	bool is_primary;   /* its leader is a primary with an open fence */
+	bool commits_wait; /* but they are not confirmed */
 	bool is_streaming;
 	uint32_t timeline;
 	Lsn lsn;

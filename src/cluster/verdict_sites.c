@@ -7,6 +7,10 @@
  * that it streams.  A report therefore counts only while it is younger than the site ttl, and
  * the primary's own list of WAL senders is preferred to it.  The age is measured with wall
  * clocks, which is acceptable because no HA decision depends on the verdict.
+ *
+ * "healthy" must end within 5 s after writes have stopped, in the standby site too.  That cannot
+ * ask the primary, because only PostgreSQL's port needs to be open between the sites.  It expects
+ * each report in time instead, by the observer's own clock, since clocks can differ by more.
  *-------------------------------------------------------------------------
  */
 #include "cluster/verdict_sites.h"
@@ -21,6 +25,8 @@
 
 #define SEE_WITNESS "Check the servers of the witness DCS and the network to them."
 #define SEE_SITE	"Run on a node of that site: patroni_ctl check"
+
+#define LATE_MS 2000 /* allowed for the write to the witness DCS */
 
 typedef struct Findings
 {
@@ -58,14 +64,30 @@ is_current(const SitesFacts *facts, const SiteReport *report)
 	return facts->problem == NULL && facts->wall_ms - report->at_ms <= report->ttl_ms;
 }
 
+static bool
+accepts_writes(const SiteReport *report)
+{
+	return report->is_primary && !report->commits_wait;
+}
+
 /* Does the other site report that it accepts writes?  "facts" may be NULL. */
 bool
 verdict_other_site_writes(const SitesFacts *facts)
 {
 	const SiteReport *other = facts != NULL ? sites_other_report(facts->view, facts->name) : NULL;
 
-	return other != NULL && is_current(facts, other) && other->is_primary &&
+	return other != NULL && is_current(facts, other) && accepts_writes(other) &&
 		   strcmp(other->site, facts->view->lease.site) == 0;
+}
+
+/* Does it report that, but its next report is overdue? */
+bool
+verdict_other_site_is_late(const SitesFacts *facts)
+{
+	const SiteReport *other = sites_other_report(facts->view, facts->name);
+
+	return other != NULL && other->interval_ms > 0 && verdict_other_site_writes(facts) &&
+		   facts->unchanged_ms - LATE_MS > other->interval_ms;
 }
 
 static bool
@@ -188,9 +210,14 @@ verdict_judge_sites(const SitesFacts *facts, const json_t *primary_status, json_
 		/* a third site has no report of its own, and must not be judged by another's */
 		standby = sites_report_of(facts->view, facts->name);
 		if (judge_report(&findings, primary, "primary", needs_lease ? outages : reasons) &&
-			!primary->is_primary)
+			!accepts_writes(primary))
 			add(&findings, outages, "site_no_primary", SEE_SITE,
-				"primary site \"%s\" does not accept writes: %s", primary->site, primary->because);
+				"primary site \"%s\" does not accept writes: %s", primary->site,
+				primary->is_primary ? "its commits wait for a standby" : primary->because);
+		else if (verdict_other_site_is_late(facts))
+			add(&findings, reasons, "site_late", SEE_SITE,
+				"the report of primary site \"%s\" is overdue, so it may not accept writes",
+				lease->site);
 	}
 	if (judge_report(&findings, standby, "standby", reasons))
 		judge_standby_site(&findings, standby, primary_status);
@@ -246,7 +273,7 @@ state_of(const SitesFacts *facts, const SiteReport *report, bool is_primary_site
 	if (!is_current(facts, report))
 		return "unknown";
 	if (is_primary_site)
-		return report->is_primary ? "accepts writes" : "no primary";
+		return accepts_writes(report) ? "accepts writes" : "no primary";
 	return report->is_streaming ? "streaming" : "not streaming";
 }
 

@@ -18,11 +18,13 @@ struct SitesFacts
 	const char *problem;	   /* why the witness is unreachable; NULL = it is reachable */
 	const DcsServers *servers; /* of the witness */
 	int64_t wall_ms;
+	int64_t unchanged_ms; /* for how long the observer has seen the same report of the other site */
 };
 
 extern bool verdict_judge_sites(const SitesFacts *facts, const json_t *primary_status,
 								json_t *outages, json_t *reasons, json_t *notes);
 extern bool verdict_other_site_writes(const SitesFacts *facts);
+extern bool verdict_other_site_is_late(const SitesFacts *facts);
 extern json_t *verdict_sites_document(const SitesFacts *facts);
 
 #endif /* PATRONI_CLUSTER_VERDICT_SITES_H */

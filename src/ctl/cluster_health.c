@@ -10,6 +10,7 @@
 #include "ctl/cluster_health.h"
 
 #include <poll.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -197,6 +198,28 @@ survey_servers(Ctl *ctl, const Settings *settings, DcsServers *servers)
 	return true;
 }
 
+/* Set sites->unchanged_ms.  A report that looks late is watched, because the clocks may differ. */
+static void
+watch_other_site(Witness *witness, SitesFacts *sites)
+{
+	const SiteReport *other = sites_other_report(sites->view, sites->name);
+	int64_t began_ms = clock_now_ms();
+	uint64_t number;
+
+	if (other == NULL)
+		return;
+	number = other->number;
+	sites->unchanged_ms = llabs(sites->wall_ms - other->at_ms);
+	if (!verdict_other_site_is_late(sites))
+		return;
+	do
+	{
+		witness_refresh(witness, STUCK_POLL_MS);
+		sites->unchanged_ms = other->number == number ? clock_now_ms() - began_ms : 0;
+	} while (other->number == number && verdict_other_site_writes(sites) &&
+			 !verdict_other_site_is_late(sites));
+}
+
 /* The verdict on these facts and on the witness; NULL when out of memory. */
 static json_t *
 judge_with_witness(Ctl *ctl, const Settings *settings, VerdictFacts facts)
@@ -213,6 +236,7 @@ judge_with_witness(Ctl *ctl, const Settings *settings, VerdictFacts facts)
 		return NULL;
 	sites.view = &witness->view;
 	sites.problem = witness->store == NULL ? witness->problem.message : NULL;
+	watch_other_site(witness, &sites);
 	facts.sites = &sites;
 	health = verdict_of(&facts);
 	witness_close(witness);

@@ -15,6 +15,9 @@
 
 #define REPORT_PAUSE_MS 100 /* between two reports, whatever has changed */
 
+/* The other site has no other sign that writes are accepted; see cluster/verdict_sites.c. */
+#define PRIMARY_REPORT_MS 1500
+
 /* Append the member's host and port to the lists, if both fit.  False: not added. */
 static bool
 add_address(const Member *member, char hosts[SITE_HOSTS_MAX], char ports[SITE_PORTS_MAX])
@@ -174,7 +177,7 @@ describe_members(const HaNode *node, SiteReport *report)
 
 /* The part of the report whose change is written at once. */
 static void
-describe_role(const HaNode *node, SiteReport *report)
+describe_role(HaNode *node, SiteReport *report)
 {
 	bool is_standby = node->site.standing == SITE_OTHER;
 	SiteVerdict verdict;
@@ -182,6 +185,10 @@ describe_role(const HaNode *node, SiteReport *report)
 	report->term = node->site.mirror.term;
 	report->generation = node->site.mirror.generation;
 	report->is_primary = ha_is_primary(node) && node->lease.fence_ms > node->now_ms;
+	report->commits_wait = ha_commits_wait(node) || node->postgres.is_isolated;
+	report->interval_ms = ha_site_interval_ms(node);
+	if (report->is_primary)
+		report->interval_ms = ha_min(report->interval_ms, PRIMARY_REPORT_MS);
 	report->is_streaming = ha_is_running(node) && node->postgres.is_streaming;
 	report->is_paused = node->settings.is_paused;
 	report->timeline = ha_own_timeline(node);
@@ -235,8 +242,8 @@ put_report(HaNode *node)
 		report.term == shown->term && report.is_primary == shown->is_primary &&
 		report.is_streaming == shown->is_streaming && report.is_paused == shown->is_paused &&
 		report.timeline == shown->timeline && report.can_be_promoted == shown->can_be_promoted &&
-		report.can_take_over == shown->can_take_over)
-		due_ms = node->site.reported_ms + ha_site_interval_ms(node);
+		report.can_take_over == shown->can_take_over && report.commits_wait == shown->commits_wait)
+		due_ms = node->site.reported_ms + report.interval_ms;
 	ha_wake(node, due_ms);
 	if (node->now_ms < due_ms || !ha_is_ready(node, FOR_SITE_REPORT))
 		return;

@@ -72,6 +72,8 @@ struct Survey
 	int64_t servers_asked_ms;
 	ServerSurvey *witness_servers;
 	int64_t witness_asked_ms;
+	uint64_t site_report_number; /* of the other site */
+	int64_t site_report_ms;		 /* when that was first seen */
 
 	LeaderStep step;
 	LeaderReport asked;	 /* the request that is running */
@@ -300,12 +302,13 @@ start_requests(Survey *survey, int64_t now_ms)
 
 /* NULL without a section "multisite"; valid until the next call. */
 static const SitesFacts *
-sites_facts(const Survey *survey)
+sites_facts(Survey *survey)
 {
 	static SitesView view;
 	static SitesFacts facts;
 	const Host *host = survey->supervisor->host;
 	const ClusterView *keys = host_witness_view(host);
+	const SiteReport *other;
 
 	if (!host_settings(host)->multisite.is_enabled)
 		return NULL;
@@ -313,6 +316,12 @@ sites_facts(const Survey *survey)
 		sites_view_read(&view, keys);
 	else
 		memset(&view, 0, sizeof(view));
+	other = sites_other_report(&view, host_settings(host)->multisite.name);
+	if (other != NULL && other->number != survey->site_report_number)
+	{
+		survey->site_report_number = other->number;
+		survey->site_report_ms = clock_now_ms();
+	}
 	facts = (SitesFacts){
 		.name = host_settings(host)->multisite.name,
 		.view = &view,
@@ -320,12 +329,13 @@ sites_facts(const Survey *survey)
 			keys != NULL && host_witness_is_reachable(host) ? NULL : host_witness_problem(host),
 		.servers = server_survey_result(survey->witness_servers),
 		.wall_ms = clock_wall_ms(),
+		.unchanged_ms = clock_now_ms() - survey->site_report_ms,
 	};
 	return &facts;
 }
 
 static json_t *
-compute_verdict(const Survey *survey)
+compute_verdict(Survey *survey)
 {
 	const Supervisor *supervisor = survey->supervisor;
 	const Settings *settings = host_settings(supervisor->host);

@@ -182,11 +182,36 @@ test_in_standby_site(void **state)
 	assert_false(is_down);
 }
 
+static void
+test_unconfirmed_writes(void **state)
+{
+	(void) state;
+	facts.name = "south";
+	facts.unchanged_ms = 20000;
+	assert_string_equal(reasons(), ""); /* version 1.3 announces no interval */
+	north->interval_ms = south->interval_ms = 1500;
+	assert_string_equal(reasons(), "site_late");
+	assert_false(is_down);
+	facts.name = "north";
+	assert_string_equal(reasons(), "");
+	facts.name = "south";
+	facts.unchanged_ms = 3500;
+	assert_string_equal(reasons(), "");
+	north->commits_wait = true;
+	assert_string_equal(reasons(), "site_no_primary");
+	assert_false(verdict_other_site_writes(&facts));
+	north->commits_wait = false;
+	north->at_ms = 0;
+	facts.unchanged_ms = NOW_MS;
+	assert_string_equal(reasons(), "site_silent");
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(test_healthy, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_unconfirmed_writes, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_witness, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_outdated_report, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_takeover_would_be_refused, set_up, tear_down),
