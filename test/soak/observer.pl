@@ -15,11 +15,24 @@ use Soak::System qw(append_file now read_file);
 my ($name, $address_file, $samples) = @ARGV;
 my $http = HTTP::Tiny->new(timeout => 3, verify_SSL => 0);
 
+# The timeout of HTTP::Tiny covers only select().  If the host loses power within a TLS record, the read never returns.
+sub read_metrics
+{
+	local $SIG{ALRM} = sub { die "timeout\n" };
+	return eval {
+		alarm 10;
+		my $response = $http->get('https://' . read_file($address_file) . ':8008/metrics');
+
+		alarm 0;
+		$response->{content};
+	} // '';
+}
+
 local $SIG{PIPE} = 'IGNORE';
 while (1)
 {
 	sleep 1;
-	my $text = $http->get('https://' . read_file($address_file) . ':8008/metrics')->{content};
+	my $text = read_metrics();
 	my ($value) = $text =~ /^patroni_cluster_health\{.*\} (\d)$/m or next;
 
 	append_file($samples, sprintf("%s %.3f %s %s\n", $name, now(), (qw(healthy degraded down))[$value], join ',', $text =~ /reason="(\w+)"/g));

@@ -211,7 +211,7 @@ sub problem
 		my @routes = $host->{name} eq $record->{host} ? 'primary' : ('replica', $host->{site} ? 'standby-leader' : (), $host->{group} ? 'primary' : ());
 
 		return "GET /$routes[0] fails on $host->{name}" unless first { $host->rest_says($_) } @routes;
-		my $verdict = read_file("$self->{logs}/$host->{name}.verdicts") =~ /^\S+ \S+ (.*)\n\z/m ? $1 : 'nothing';
+		my $verdict = read_file("$self->{logs}/$host->{name}.verdicts") =~ /^\S+ (\S+) (.*)\n\z/m && $1 > $began - 5 ? $2 : 'nothing';
 
 		$self->note_backup($host) if $verdict eq 'degraded archive_gap';
 		return "$host->{name} reports $verdict" if $verdict !~ /^healthy/;
