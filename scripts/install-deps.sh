@@ -53,7 +53,7 @@ elif [ "$1" = test ]; then
 	packages="$packages $for_tests"
 	optional="haproxy patroni pgbouncer"
 elif [ "$1" = test-all ]; then
-	packages="$packages $for_tests clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev patroni"
+	packages="$packages $for_tests clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev patchelf patroni"
 	# Programs of others that some tests use; without them those tests are skipped.
 	optional="barman gdb haproxy keepalived nftables pgbackrest pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk
 		chromium-driver default-jre-headless dnsmasq-base libzookeeper-java python3-consul python3-kazoo

@@ -69,6 +69,11 @@ done
 if [ -n "$SANITIZER_LIBRARIES" ]; then
 	cp "$build/sanitizer_first.so" "$stage/bin/"
 	SANITIZER_LIBRARIES="$SANITIZER_LIBRARIES $stage/bin/sanitizer_first.so"
+	# The server must load them first, whichever program starts it.
+	# shellcheck disable=SC2086 # a list of files
+	for file in $(printf '%s\n' $SANITIZER_LIBRARIES | tac); do
+		patchelf --add-needed "$file" "$pg$bindir/postgres"
+	done
 fi
 for folder in make systemd sql expected t test src docs examples; do
 	[ ! -d $folder ] || cp -r $folder "$stage/src/"
