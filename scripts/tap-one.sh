@@ -60,6 +60,10 @@ read -r good bad skipped <<- END
 	$("$here/count-tap.sh" "$test" "$output")
 END
 if [ $status -ne 0 ] && [ "$bad" -eq 0 ]; then bad=1; fi
+if [ "$bad" -eq 0 ] && ! grep -aq '^1\.\.[0-9]' "$output"; then
+	echo 'not ok - the test ended without a TAP plan' >> "$output"
+	bad=1
+fi
 cp "$output.skips" "$result.skips"
 sed -n 's/^# cluster: //p' "$output" > "$result.clusters"
 echo "$good $bad" > "$result.count"

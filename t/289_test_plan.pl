@@ -41,5 +41,7 @@ is(problems('001_a - check ci:17+long', $long), '', 'and one is enough');
 like(problems('001_a - ci:17', 'use MajorUpgrade;'), qr/needs two versions/, 'an upgrade needs a pair');
 like(problems('001_a - cj:17'), qr/unknown tier "cj"/, 'a misspelled tier is refused');
 like(problems('001_a - ci:17+lnog'), qr/invalid run/, 'and a misspelled variant');
+like(problems('001_a - ci:18-17'), qr/invalid run/, 'and a downgrade');
+like(problems('001_a - ci:'), qr/no run after/, 'and a missing run');
 
 done_testing();

@@ -66,9 +66,10 @@ sub add_test
 		my ($tier, $runs) = split /:/, $entry, 2;
 
 		die "plan.txt: $name has the unknown tier \"$tier\"\n" unless $self->{budgets}{$tier};
-		for my $run (split /,/, $runs || 'default')
+		die "plan.txt: $name has no run after \"$entry\"\n" if $entry =~ /:$/;
+		for my $run (split /,/, $runs // 'default')
 		{
-			die "plan.txt: $name has the invalid run \"$run\"\n" if $run !~ $RUN;
+			die "plan.txt: $name has the invalid run \"$run\"\n" if $run !~ $RUN || ($run =~ /^(\d+)[\d.]*-(\d+)/ && $1 >= $2);
 			push @{ $self->{tests}{$name}{labels}{$tier} }, "t/$name.pl" . ("\@$run" =~ s/^\@default//r);
 		}
 	}
