@@ -213,7 +213,8 @@ prepare(Verification *run, const ClusterView *view, Error *error)
 		error_set(error,
 				  "could not check backup %s: a restore or a failover has abandoned its timeline",
 				  text_of(run->backup, "label"));
-		error_hint(error, "Run \"patroni_ctl backup now\", and verify again.");
+		error_hint(error,
+				   "Verify the next backup. If none is running, run \"patroni_ctl backup now\".");
 		return false;
 	}
 	return has_room(run, number_of(json_object_get(run->backup, "info"), "size") + RESERVE_BYTES,

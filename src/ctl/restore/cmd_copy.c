@@ -99,8 +99,8 @@ remove_copy(const Settings *member, const char *parent, const char *name, Error 
 
 	if (ok && !copy_lock(&copy, postmaster != 0 && kill(postmaster, SIGQUIT) == 0))
 	{
-		ok = error_set(error, "copy \"%s\" is being created", name);
-		error_hint(error, "Interrupt \"patroni_ctl copy create\" first.");
+		ok = error_set(error, "copy \"%s\" is being created or removed", name);
+		error_hint(error, "Wait for the other \"patroni_ctl copy\", or interrupt it.");
 	}
 	ok = ok && copy_remove_files(&copy, error) && remove_tree(copy.directory, error);
 	if (ok)
