@@ -132,7 +132,7 @@ typedef struct SiteReport
 
 	uint64_t system_identifier;
 	bool is_primary;   /* its leader is a primary with an open fence */
-	bool commits_wait; /* but they are not confirmed */
+	bool commits_wait; /* for standbys that confirm no WAL */
 	bool is_streaming;
 	uint32_t timeline;
 	Lsn lsn;

@@ -69,18 +69,6 @@ may_be_refused(const char *name)
 	return kind == NULL || !kind->needs_ha_loop || kind->request != HA_COMMAND_SWITCHOVER;
 }
 
-/*
- * A new worker gets its settings from the supervisor, and then reads the DCS.  Until that has
- * succeeded or failed, it could neither execute a command nor give a true reason for a refusal.
- */
-static bool
-awaits_dcs(const Worker *worker)
-{
-	return !host_store_was_tried(worker->host) &&
-		   (host_settings(worker->host) != NULL ||
-			(worker->end.is_connected && !worker->end.misses_supervisor));
-}
-
 static void
 command_begin(Worker *worker, const SharedCommand *request)
 {
@@ -111,13 +99,20 @@ commands_take(Worker *worker, int64_t now_ms)
 	bool		is_patient = !has_baton &&
 		(worker->commands_wait_ms == 0 || now_ms - worker->commands_wait_ms < BATON_PATIENCE_MS);
 	bool (*is_due)(const char *name) = is_patient ? runs_anywhere : may_be_refused;
-	bool is_new = awaits_dcs(worker);
+	bool has_settings = host_settings(worker->host) != NULL;
+	bool awaits_dcs = has_settings && !host_store_was_tried(worker->host);
 	SharedCommand request;
 
 	if (!worker->has_shared)
 		return;
 	delegate_expire(worker, now_ms);
-	if (is_new)
+
+	/*
+	 * A new worker gets its settings from the supervisor, and then reads the DCS.  Until then it
+	 * could neither execute a command nor give a true reason for a refusal.  The read has its own
+	 * timeout, but a supervisor that hangs does not.
+	 */
+	if (awaits_dcs || (!has_settings && is_patient))
 		is_due = delegate_is_needed;
 	else if (has_baton)
 		is_due = NULL;
@@ -133,7 +128,7 @@ commands_take(Worker *worker, int64_t now_ms)
 				   "Try again in a moment.");
 		pfree(request.arguments);
 	}
-	if (is_new || !is_patient || !shared_command_waits())
+	if (awaits_dcs || !is_patient || !shared_command_waits())
 		worker->commands_wait_ms = 0;
 	else if (worker->commands_wait_ms == 0)
 		worker->commands_wait_ms = now_ms;
