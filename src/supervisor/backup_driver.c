@@ -56,7 +56,8 @@ static struct
 	int64_t configure_at_ms;
 
 	int64_t look_at_ms;
-	Job backup; /* also checks the repository */
+	Job backup;				/* also checks the repository */
+	int64_t secrets_serial; /* when that last started */
 	Job trial;
 	Job verification;
 	Job source;
@@ -246,12 +247,15 @@ start_backup_or_check(Supervisor *supervisor, const BackupFacts *facts)
 {
 	const Settings *settings = host_settings(supervisor->host);
 	bool takes_backup = backup_due(facts) != NULL && participants_accepts_writes(supervisor);
-	int64_t ended_ms = driver.backup.ended_ms;
+	int64_t serial = rotation_watch_serial(supervisor);
+	/* a check that began before the cluster's key arrived could not decrypt the settings */
+	int64_t ended_ms = serial == driver.secrets_serial ? driver.backup.ended_ms : 0;
 
 	if (!takes_backup &&
 		!backup_check_is_due(facts, settings->name,
 							 ended_ms == 0 ? INT64_MAX : clock_now_ms() - ended_ms))
 		return;
+	driver.secrets_serial = serial;
 	/* somebody may have removed or edited the file */
 	backup_driver_configure();
 	if (backup_is_enabled(settings))

@@ -30,8 +30,9 @@ document_of(const json_t *local_document)
 	return json_object_get(local_document, "document");
 }
 
-static int64_t
-applied_serial(const Supervisor *supervisor)
+/* The version of the passwords and keys that this member has applied; 0 = none. */
+int64_t
+rotation_watch_serial(const Supervisor *supervisor)
 {
 	return number_of(json_object_get(document_of(supervisor->local_document), ROTATION_SECTION),
 					 "serial");
@@ -131,8 +132,8 @@ follow_key(Supervisor *supervisor, const ClusterKey *key)
 	rotation_accept_grant(own_ack(supervisor, name).value, key->value,
 						  document_of(supervisor->local_document), path);
 	ok = rotation_follow(&state, key->value, document_of(supervisor->local_document), path, &error);
-	if (number_of(state, "serial") > applied_serial(supervisor) ||
-		(ok && state != NULL && number_of(state, "serial") != applied_serial(supervisor)))
+	if (number_of(state, "serial") > rotation_watch_serial(supervisor) ||
+		(ok && state != NULL && number_of(state, "serial") != rotation_watch_serial(supervisor)))
 		ok = apply_state(supervisor, state, &error) && ok;
 	else if (ok && (state == NULL || number_of(state, "serial") > rotation_serial(key->value)))
 	{
@@ -265,13 +266,14 @@ rotation_watch_turn(Supervisor *supervisor)
 	if (!host_key(supervisor->host, ROTATION_KEY, &key))
 		key = (ClusterKey){ 0 };
 	if (host_view(supervisor->host) == NULL || supervisor->is_over ||
-		(key.value == NULL && applied_serial(supervisor) == 0) ||
+		(key.value == NULL && rotation_watch_serial(supervisor) == 0) ||
 		(key.version == watch->version && clock_now_ms() < watch->due_ms))
 		return;
 
 	/* the first view comes before the DCS counts as reachable, and the server may start on it */
 	if (!host_store_is_reachable(supervisor->host) &&
-		(key.version == watch->version || rotation_serial(key.value) <= applied_serial(supervisor)))
+		(key.version == watch->version ||
+		 rotation_serial(key.value) <= rotation_watch_serial(supervisor)))
 		return;
 	watch->version = key.version;
 	watch->due_ms = follow_key(supervisor, &key) ? RECHECK_MS : SOON_MS;

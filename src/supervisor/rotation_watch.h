@@ -27,6 +27,7 @@ struct Supervisor;
 
 extern bool rotation_watch_delays(struct Supervisor *supervisor, const HaAction *action);
 extern bool rotation_watch_cancel(struct Supervisor *supervisor);
+extern int64_t rotation_watch_serial(const struct Supervisor *supervisor);
 extern void rotation_watch_turn(struct Supervisor *supervisor);
 
 #endif /* PATRONI_SUPERVISOR_ROTATION_WATCH_H */
