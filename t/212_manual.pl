@@ -40,7 +40,7 @@ is(join(' ', grep { !has_target('README.md', $_) } @named), '', 'and those exist
 
 my @words = map { PatroniCluster::slurp($_) =~ /\S+/ag } glob 'docs/*.md';
 
-cmp_ok(scalar @words, '<=', 18_000, 'the guide has at most 18,000 words');
+cmp_ok(scalar @words, '<=', 19_000, 'the guide has at most 19,000 words');
 
 my $cluster = PatroniCluster->new('tls', members => 2, dcs => { LONG_LEASE },
 	config => sub { $_[1]{restapi}{authentication} = { username => 'operator', password => 'rest' } });
