@@ -32,3 +32,4 @@ release 1.0.0 03dd660 15
 release 1.1.0 1d1f93e 18
 release 1.2.0 3d3c102 18
 release 1.3.0 12abe0ee 18
+release 1.4.0 74e099a6 18
