@@ -22,6 +22,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/executable.h"
+
 typedef struct Watch
 {
 	pid_t		pid;			/* 0 = free */
@@ -229,5 +231,5 @@ process_execute_sibling(const char *const *arguments)
 	if (readlink("/proc/self/exe", own, sizeof(own) - 1) > 0 &&
 		snprintf(path, sizeof(path), "%s/%s", dirname(own), arguments[0]) < (int) sizeof(path))
 		execv(path, (char *const *) arguments);
-	execvp(arguments[0], (char *const *) arguments);
+	executable_run(arguments);
 }

@@ -18,6 +18,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/executable.h"
 #include "postgres/postgres_files.h"
 #include "postgres/session.h"
 
@@ -73,7 +74,7 @@ static void __attribute__((noreturn)) execute(const Program *program, pid_t pare
 		redirect(program->error_fd, STDERR_FILENO) && set_environment(program) &&
 		keep_effective_user() && (program->directory == NULL || chdir(program->directory) == 0) &&
 		prctl(PR_SET_PDEATHSIG, program->death_signal) == 0 && getppid() == parent)
-		execvp(program->words[0], (char *const *) program->words);
+		executable_run(program->words);
 	if (program->error_fd > 0)
 		dprintf(program->error_fd, "ERROR: could not run \"%s\": %s\n", program->words[0],
 				strerror(errno));

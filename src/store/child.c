@@ -22,6 +22,7 @@
 
 #include <event2/buffer.h>
 
+#include "base/executable.h"
 #include "base/file.h"
 #include "cluster/ascii.h"
 #include "cluster/text.h"
@@ -217,7 +218,7 @@ run_etcd(const Keeper *keeper, const json_t *members)
 	setenv("NO_PROXY", "*", 1);
 	local_config_scrub_environment();
 	filter_log();
-	execvp("etcd", arguments);
+	executable_run((const char *const *) arguments);
 }
 
 /* With the data that it has (NULL), to join these servers, or with none to found the store. */

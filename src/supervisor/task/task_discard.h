@@ -54,7 +54,6 @@ extern bool task_place_set_mode(const char *dir, Error *error) MUST_CHECK;
 extern bool task_is_inconsistent(const char *dir, const ControlFile *control);
 
 /* task_source.c */
-extern bool task_program_exists(const char *name);
 extern bool task_choose_method(TaskWork *work, char chosen[TASK_METHOD_MAX], HaTaskOutcome *outcome,
 							   Error *error) MUST_CHECK;
 

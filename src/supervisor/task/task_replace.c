@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/executable.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/data_check.h"
 #include "postgres/data_files.h"
@@ -280,7 +281,7 @@ verify(TaskWork *work, const char *copy, Error *error)
 		access(manifest, F_OK) != 0)
 		return true;
 	tool_begin(work, "pg_verifybackup");
-	if (!task_program_exists(work->words[0]))
+	if (!executable_exists(work->words[0]))
 	{
 		task_report("L2 the new copy is not compared with its manifest: program \"%s\" cannot be "
 					"executed",

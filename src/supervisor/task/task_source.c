@@ -20,6 +20,7 @@
 
 #include <libpq-fe.h>
 
+#include "base/executable.h"
 #include "node/task_steps.h"
 #include "postgres/postgres_files.h"
 
@@ -31,27 +32,6 @@ task_method_flag(const Settings *settings, const char *method, const char *name)
 	bool flag = false;
 
 	return value != NULL && value_to_bool(value, &flag) && flag;
-}
-
-/* Would execvp() find an executable file for this name? */
-bool
-task_program_exists(const char *name)
-{
-	const char *at = getenv("PATH");
-	char path[PATH_MAX];
-
-	if (strchr(name, '/') != NULL)
-		return access(name, X_OK) == 0;
-	for (at = at != NULL ? at : "/bin:/usr/bin"; *at != '\0'; at += strspn(at, ":"))
-	{
-		size_t length = strcspn(at, ":");
-
-		if (snprintf(path, sizeof(path), "%.*s/%s", (int) length, at, name) < (int) sizeof(path) &&
-			access(path, X_OK) == 0)
-			return true;
-		at += length;
-	}
-	return false;
 }
 
 /* pg_basebackup streams WAL beside the backup: two connections at a time. */
@@ -85,7 +65,7 @@ can_run(TaskWork *work, const char *method, Error *error)
 		if (!command_words(command != NULL ? command : method, work->words, &work->n_words, error))
 			return error_wrap(error, "method \"%s\" cannot be used", method);
 	}
-	ok = work->n_words > 0 && task_program_exists(work->words[0]);
+	ok = work->n_words > 0 && executable_exists(work->words[0]);
 	if (!ok)
 		error_set(error, "program \"%s\" of method \"%s\" cannot be executed",
 				  work->n_words > 0 ? work->words[0] : "", method);

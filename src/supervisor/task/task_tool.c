@@ -40,6 +40,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/executable.h"
 #include "base/file.h"
 #include "cluster/ascii.h"
 #include "daemon/process.h"
@@ -466,7 +467,7 @@ execute(const TaskWork *work, int output_fd, const char *pgpass, const char *pgo
 		setenv("PGPASSFILE", pgpass, 1);
 	if (pgoptions != NULL)
 		(void) session_export_options(pgoptions);
-	execvp(work->words[0], work->words);
+	executable_run((const char *const *) work->words);
 	fprintf(stderr, "could not execute \"%s\": %s\n", work->words[0], strerror(errno));
 	_exit(127);
 }

@@ -26,6 +26,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/executable.h"
 #include "node/task_steps.h"
 #include "postgres/data_bootstrap.h"
 #include "postgres/describe.h"
@@ -202,7 +203,7 @@ work_start(TaskWork *work, bool is_standby, char *const *arguments)
 	tool_ignore_stale_lock(settings);
 	tool_leave_unreachable_directory();
 	signal(SIGTERM, SIG_DFL);
-	execvp(work->words[0], work->words);
+	executable_run((const char *const *) work->words);
 	error_set(&error, "could not execute \"%s\": %s", work->words[0], strerror(errno));
 	task_leave(work, errno == ENOENT ? HA_TASK_IMPOSSIBLE : HA_TASK_FAILED, error.message);
 }
