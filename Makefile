@@ -22,6 +22,9 @@ PG_CONFIG  ?= pg_config
 PKG_CONFIG ?= pkg-config
 CC          = gcc
 CLANG      ?= clang
+# make CCACHE= compiles without ccache, even if it is installed
+CCACHE     ?= $(CCACHE_FOUND)
+CCACHE_FOUND := $(shell command -v ccache)
 AR         ?= ar
 INSTALL    ?= install
 DESTDIR    ?=
@@ -153,7 +156,7 @@ programs: $(BUILD)/patroni_supervisor $(BUILD)/patroni_store $(BUILD)/patroni_ct
 # One object serves both the programs and patroni_worker.so.
 $(COMMON)/%.o: %.c Makefile
 	@mkdir -p '$(@D)'
-	$(CC) $(OUR_CPPFLAGS) $(OUR_CFLAGS) -fPIC -fno-semantic-interposition -MMD -MP -c -o $@ $<
+	$(CCACHE) $(CC) $(OUR_CPPFLAGS) $(OUR_CFLAGS) -fPIC -fno-semantic-interposition -MMD -MP -c -o $@ $<
 
 # Which server the modules are for: "make install" with another PG_CONFIG than "make" builds them again.
 $(BUILD)/server: FORCE
@@ -163,7 +166,7 @@ $(BUILD)/server: FORCE
 
 $(BUILD)/pic/%.o: %.c Makefile $(BUILD)/server
 	@mkdir -p '$(@D)'
-	$(CC) $(OUR_CPPFLAGS) -I$(SERVER_INCLUDE) $(OUR_CFLAGS) $(SERVER_CFLAGS) -MMD -MP -c -o $@ $<
+	$(CCACHE) $(CC) $(OUR_CPPFLAGS) -I$(SERVER_INCLUDE) $(OUR_CFLAGS) $(SERVER_CFLAGS) -MMD -MP -c -o $@ $<
 
 $(COMMON)/src/rest/page.o: src/rest/page.html src/rest/page.css $(wildcard src/rest/page*.js)
 

@@ -3,6 +3,7 @@
 #
 #   make check      build, and test the main features; the last line is "N passed, N failed, N skipped"
 #   make check-all  what CI runs: more tests, sanitizers, linters and other versions of PostgreSQL
+#   make check-bare "make check" in a new, minimal Debian, as root; a part of check-all
 #   make check-release  all that CI leaves out; PARTS='citus manual' runs only those parts.
 #                   It ends with a list of what could not be run on this machine
 #   make tier-NAME  only the TAP tests of that tier of t/plan.txt
@@ -28,7 +29,7 @@
 # does not need root.  Under root, servers run as an unprivileged user (scripts/as-user.sh),
 # who may not be able to read the work tree, so the tests are copied there as well.
 
-.PHONY: check check-all check-release record-times test-build unit-programs test-programs sanitized-programs unit sanitize fuzz fuzz-node \
+.PHONY: check check-all check-bare check-release record-times test-build unit-programs test-programs sanitized-programs unit sanitize fuzz fuzz-node \
 	compatibility pure layering headers lint symbols store regress tap soak kubernetes \
 	other-servers experimental major-upgrades mixed-releases tap-sanitized clang released plan repeat
 
@@ -38,8 +39,13 @@ check:
 check-all:
 	@+scripts/check.sh all
 
+# What only it can find: a package that the tests need and "make check" does not install.
+SUITE = $(shell . /etc/os-release && echo "$$VERSION_CODENAME")
+check-bare:
+	@scripts/tally-lines.sh 'make check in a bare Debian' scripts/in-bare-debian.sh '$(SUITE)' make check
+
 PLAN_PARTS = $(shell scripts/plan.pl parts)
-PARTS = $(PLAN_PARTS) packages arm64 lint mutants fuzz sanitized soak-default soak-witness soak-sites soak-life
+PARTS = $(PLAN_PARTS) bare packages arm64 lint mutants fuzz sanitized soak-default soak-witness soak-sites soak-life
 check-release: plan
 	@+scripts/check.sh release $(PARTS)
 
@@ -55,6 +61,9 @@ release-fuzz: fuzz fuzz-node $(BUILD)/test/ha/test_sync_plan
 	@PATRONI_TEST_LONG=1 scripts/unit.sh $(BUILD)/test/ha/test_sync_plan
 release-sanitized:
 	@+$(MAKE) --no-print-directory tap-sanitized PROVE_TESTS="$$(scripts/plan.pl list check)"
+release-bare:
+	@scripts/as-root-or-skip.sh 'make demo and make check in a bare Debian 13' \
+		scripts/in-bare-debian.sh --user trixie sh -c 'make demo && make demo-stop && make check'
 release-packages:
 	@+scripts/as-root-or-skip.sh packages sh -c 'scripts/install-deps.sh deb-check && $(MAKE) deb-check image-check'
 	@+scripts/tally.sh rpm $(MAKE) rpm

@@ -17,6 +17,8 @@ if [ "$mode" = quick ]; then packages='test'; else packages='test-all'; fi
 mkdir -p "$build" || exit 1
 TIMES=$(realpath "$build")/times.txt
 export TIMES
+# the same source compiles to the same object in every clone
+export CCACHE_NOHASHDIR=1
 : > "$TIMES"
 results=$(mktemp -d) || exit 1
 tally=$results/tally
@@ -66,11 +68,13 @@ compute() {
 	trap stop INT TERM HUP
 	tally=$tally.beside idle=$here/idle.sh
 	: > "$tally"
-	part unit-programs -s -j"$(nproc)"
-	touch "$results/unit-programs"
-	part headers
-	part sim-regressions -s -j"$(nproc)"
-	part sim-patches
+	if [ -z "$is_bare" ]; then
+		part unit-programs -s -j"$(nproc)"
+		touch "$results/unit-programs"
+		part headers
+		part sim-regressions -s -j"$(nproc)"
+		part sim-patches
+	fi
 	[ "$mode" = all ] || return 0
 	part test-programs -s -j"$(nproc)"
 	touch "$results/test-programs"
@@ -92,21 +96,35 @@ count_clusters() {
 		test $((2 * like_setup)) -ge "$clusters"
 }
 
-check() {
-	if [ "$mode" = all ]; then tier=ci; else tier=check; fi
-	compute > "$results/beside" &
-	beside=$!
+# The parts of "make check" that are not in compute().
+check_here() {
 	part plan
 	part layering
 	part released
 	part pure
 	part symbols
 	part regress
-	[ "$mode" = quick ] || part store
-	part "tier-$tier"
+	part tier-check
 	wait_for_part unit-programs
 	part unit
+}
+
+# "make check-all" runs "make check" in a bare Debian, where a missing package cannot be hidden.
+check() {
+	is_bare=
 	if [ "$mode" = all ]; then
+		if "$here/in-bare-debian.sh" --possible; then
+			is_bare=yes
+		else
+			echo 'make check in a bare Debian: needs root and namespaces' | tee -a "$tally.skips"
+		fi
+	fi
+	compute > "$results/beside" &
+	beside=$!
+	if [ -n "$is_bare" ]; then part check-bare; else check_here; fi
+	if [ "$mode" = all ]; then
+		part store
+		part tier-ci
 		count_clusters
 		part other-servers -k
 		wait_for_part test-programs

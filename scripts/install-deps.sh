@@ -1,13 +1,13 @@
 #!/bin/sh
-# install-deps.sh [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench]: install the missing Debian packages
+# install-deps.sh [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench|bare]: install the missing Debian packages
 # that building needs, or "make deb", "make demo", "make check", "make check-all", "make bench" or "make
 # soak".  Does nothing, and needs no privileges, when all are installed.  The tests need
 # Patroni, HAProxy and others: do not run them on a production server.  A policy-rc.d keeps
 # the packages from starting their services during the installation.
 case ${1:-build} in
-	build | deb | deb-check | rpm | arm64 | image | demo | test | test-all | soak | bench) ;;
+	build | deb | deb-check | rpm | arm64 | image | demo | test | test-all | soak | bench | bare) ;;
 	*)
-		echo "usage: $0 [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench]" >&2
+		echo "usage: $0 [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench|bare]" >&2
 		exit 2
 		;;
 esac
@@ -47,15 +47,17 @@ elif [ "$1" = arm64 ]; then
 	packages="$packages gcc-aarch64-linux-gnu qemu-user"
 elif [ "$1" = image ]; then
 	packages="buildah mmdebstrap containerd containernetworking-plugins runc nftables iptables iproute2 etcd-server openssl"
+elif [ "$1" = bare ]; then
+	packages=mmdebstrap
 elif [ "$1" = demo ]; then
 	packages="$packages etcd-server"
 elif [ "$1" = test ]; then
 	packages="$packages $for_tests pgbackrest"
 	optional="haproxy patroni pgbouncer"
 elif [ "$1" = test-all ]; then
-	packages="$packages $for_tests clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev patchelf patroni"
+	packages="$packages $for_tests clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev patchelf patroni pgbackrest ccache"
 	# Programs of others that some tests use; without them those tests are skipped.
-	optional="barman gdb haproxy keepalived nftables pgbackrest pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk
+	optional="barman gdb haproxy keepalived nftables pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk
 		chromium-driver default-jre-headless dnsmasq-base libzookeeper-java python3-consul python3-kazoo
 		postgresql-$major-pglogical systemd"
 elif [ "$1" = bench ]; then

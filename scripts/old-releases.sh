@@ -23,7 +23,8 @@ release() {
 		mkdir -p "$directory"
 		git archive "$2" | tar -x -C "$directory"
 		# without optimization it builds in a fraction of the time
-		env -u MAKEFLAGS -u MAKELEVEL CFLAGS='-O0 -g1' make -s -C "$directory" -j"$(nproc)" BUILD=build WERROR= all
+		env -u MAKEFLAGS -u MAKELEVEL PATH="/usr/lib/ccache:$PATH" CFLAGS='-O0 -g1' \
+			make -s -C "$directory" -j"$(nproc)" BUILD=build WERROR= all
 		touch "$directory/built-for-$major"
 	fi
 }

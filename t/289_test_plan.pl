@@ -35,7 +35,7 @@ is(problems('001_a - check ci:16,17,18'), '', 'a tier may use its whole budget')
 like(problems('001_a - check ci:15,16,17,18'), qr/ci exceeds its budget by 10 s/, 'but no more, even with unrecorded runs');
 like(problems(''), qr/001_a is in no tier/, 'an unlisted test is reported');
 like(problems('002_b - ci:17'), qr/002_b does not exist/, 'and a missing one');
-like(problems('001_a - check'), qr/but not in ci/, 'CI includes the tests of "make check"');
+like(problems('001_a - check ci:default'), qr/same run in the tiers check and ci/, 'CI does not repeat a run of "make check"');
 like(problems('001_a - check ci:17', $long), qr/no run with \+long/, 'a long variant needs a run');
 is(problems('001_a - check ci:17+long', $long), '', 'and one is enough');
 like(problems('001_a - ci:17', 'use MajorUpgrade;'), qr/needs two versions/, 'an upgrade needs a pair');

@@ -119,7 +119,8 @@ sub omissions
 		my $code = join "\n", read_lines("$self->{directory}/$name.pl");
 
 		push @messages, "$name is in no tier" unless @labels;
-		push @messages, "$name is in the tier check, but not in ci" if $tiers->{check} && !$tiers->{ci};
+		push @messages, "$name has the same run in the tiers check and ci, both of which CI runs"
+		  if $tiers->{check} && grep { $_ eq "t/$name.pl" } @{ $tiers->{ci} // [] };
 		push @messages, "$name has a long variant, but no run with +long"
 		  if $code =~ /ENV\{PATRONI_TEST_LONG\}/ && !grep { /\+long/ } @labels;
 		push @messages, "$name needs two versions in each run, as in 17-18"
