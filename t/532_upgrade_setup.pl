@@ -1,5 +1,6 @@
-# A running cluster from the "setup" of release 1.3.0, with backups, rotated passwords and both proxies in use, is
+# A running cluster from the "setup" of an earlier release, with backups, rotated passwords and both proxies in use, is
 # upgraded as docs/upgrade.md describes, while a client writes.  What that release stored remains usable.
+# RELEASE is 1.3.0, or by default 1.4.0, whose repository is encrypted.  With BACK=1 the cluster is rolled back too.
 # run as root
 
 use strict;
@@ -12,12 +13,14 @@ use Proxies;
 use Test::More;
 use TwoReleases;
 
+my $release = $ENV{RELEASE} // '1.4.0';
+my $is_1_3 = $release eq '1.3.0';
 my $obstacle = Hosts::obstacle();
 
 plan skip_all => "the procedures of the manual need hosts with systemd: $obstacle" if $obstacle;
 plan skip_all => 'HAProxy or PgBouncer is not installed' unless Proxies::are_installed();
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
-plan skip_all => 'release 1.3.0 was not built' unless use_old_release('1.3.0');
+plan skip_all => "release $release was not built" unless use_old_release($release);
 
 my $major = Hosts::major();
 my $page = ManualPage->new('docs/upgrade.md', $major);
@@ -51,7 +54,31 @@ sub install_from
 		  . " && install -t /usr/lib/postgresql/$major/lib *.so && install -m 644 -t /usr/share/postgresql/$major/extension *.control");
 }
 
-# --- release 1.3.0 ---
+# Follow the manual, with the files in that directory of each host.
+sub change_release
+{
+	my ($directory, $name, $extension_sql) = @_;
+	my $before = passwords(1);
+
+	for my $host (@nodes)
+	{
+		install_from($host, $directory);
+		step($host, 'systemctl daemon-reload', 'systemctl kill', 'while', 'systemctl start');
+		is_healthy($host, "with the $name supervisor on node $host");
+		is(passwords($host), $before, "node $host has the rotated passwords");
+	}
+	like($hosts->on(1, $page->fetch('Upgrading patroni_bgw', 'patroni_ctl restart') . ' --force'), qr/Success/, 'the servers are restarted');
+	if ($extension_sql) { $hosts->on(leader(), $superuser, input => $extension_sql); }
+	else { step(leader(), 'runuser'); }
+	for my $host (@nodes)
+	{
+		$hosts->on($host, $page->fetch('Restarting the DCS', 'systemctl restart'));
+		soon("the $name DCS server of node $host votes", qr/^0 (?:.*\| (?:leader|voter) ){3}/s, $host, 'sleep 1; patroni_ctl store');
+	}
+	return settle("with the $name release");
+}
+
+# --- the old release ---
 
 system('cp', '-r', programs_of('old'), "$hosts->{directory}/image/usr/old") == 0 or die "could not copy the old release\n";
 $hosts->boot($_) for @nodes, $proxy;
@@ -60,9 +87,9 @@ for my $host (@nodes)
 	$hosts->on($host, "install -D -t /usr/new /usr/bin/patroni_* /usr/lib/postgresql/$major/lib/patroni_* /usr/share/postgresql/$major/extension/patroni_*");
 	install_from($host, '/usr/old');
 }
-like($hosts->on(1, 'patroni_ctl version'), qr/ 1\.3\.0$/, 'the old release is installed');
+like($hosts->on(1, 'patroni_ctl version'), qr/ \Q$release\E$/, 'the old release is installed');
 $hosts->on(1, 'patroni_ctl setup --secure --scope demo --members 10.0.0.1,10.0.0.2,10.0.0.3 --clients 10.0.0.0/24 --force'
-	  . ' --backup-repository /var/lib/pgbackrest');
+	  . ' --backup-repository /var/lib/pgbackrest' . ($is_1_3 ? '' : ' --encrypt'));
 for my $host (2, 3)
 {
 	$hosts->copy(1, '/etc/patroni_bgw/main.*', $host, '/etc/patroni_bgw');
@@ -97,30 +124,23 @@ $hosts->on(1, 'patroni_ctl backup now');
 
 my @backups = $hosts->on(1, 'patroni_ctl backup list') =~ /\b(\d{8}-\d{6}F\S*)/g or die "no backup is listed\n";
 
+like($hosts->on(1, 'head -q -c 8 /var/lib/pgbackrest/backup/*/backup.info'), qr/^Salted__/, 'the repository is encrypted') unless $is_1_3;
 $hosts->on($proxy, "(until [ -e stop ]; do echo 'INSERT INTO t VALUES (1) RETURNING i;'; sleep 0.2; done | $psql{pgbouncer}; echo exit \$?) > written 2>&1 &");
 soon('a client writes through PgBouncer', qr/^0 1/, $proxy, 'cat written');
 
-# --- the upgrade ---
+# --- the upgrade, and the rollback ---
 
-for my $host (@nodes)
+change_release('/usr/new', 'new');
+if ($ENV{BACK})
 {
-	install_from($host, '/usr/new');
-	step($host, 'systemctl daemon-reload', 'systemctl kill', 'while', 'systemctl start');
-	is_healthy($host, "with the new supervisor on node $host");
-	is(passwords($host), $passwords, "node $host has the rotated passwords");
+	change_release('/usr/old', 'old', 'DROP EXTENSION patroni_bgw; CREATE EXTENSION patroni_bgw;');
+	like($hosts->on(1, 'patroni_ctl backup now'), qr/Success/, 'the old release takes a backup again');
+	change_release('/usr/new', 'new');
 }
-like($hosts->on(1, $page->fetch('Upgrading patroni_bgw', 'patroni_ctl restart') . ' --force'), qr/Success/, 'the servers are restarted');
-step(leader(), 'runuser');
-for my $host (@nodes)
-{
-	$hosts->on($host, $page->fetch('Restarting the DCS', 'systemctl restart'));
-	soon("the new DCS server of node $host votes", qr/^0 (?:.*\| (?:leader|voter) ){3}/s, $host, 'sleep 1; patroni_ctl store');
-}
-settle('with the new release');
 
 # --- what the old release stored ---
 
-like($hosts->on(1, 'patroni_ctl check'), qr/rotate-password key/, "the configured password opens PgBouncer's");
+like($hosts->on(1, 'patroni_ctl check'), qr/rotate-password key/, "the configured password opens PgBouncer's") if $is_1_3;
 $hosts->on(1, 'patroni_ctl rotate-password replication --force');
 soon('after a rotation it does not, and the members still control PgBouncer', qr/^0 (?!.*rotate-password key).*problems: 0/s, 1, 'sleep 1; patroni_ctl check');
 isnt(passwords(2), $passwords, 'a password is rotated again');
