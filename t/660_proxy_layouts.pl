@@ -23,7 +23,6 @@ my $psql = 'PGPASSWORD=secret PGSSLMODE=verify-full PGSSLROOTCERT=/root/main.ca.
 my $where = 'SELECT inet_server_addr()';
 my $write = 'INSERT INTO t DEFAULT VALUES RETURNING inet_server_addr()';
 my $local = 'host=localhost port=5000';
-my $virtual = 'host=10.0.0.100 port=5000 keepalives_idle=1 keepalives_interval=1 keepalives_count=100';
 
 sub run_on { my (@arguments) = @_; return join ' ', $hosts->try_on(@arguments); }
 
@@ -77,8 +76,7 @@ $hosts->on($leader, 'cd /; runuser -u postgres -- psql -Xq -v ON_ERROR_STOP=1',
 
 # --- HAProxy on the application's host ---
 
-# no TCP timeout can close a session of the primary during this test
-$hosts->on($app, 'cat > /etc/haproxy/local.cfg', input => "global\n setenv USER_TIMEOUT 1h\n setenv CONNECT_TIMEOUT 2s\n");
+$hosts->on($app, 'cat > /etc/haproxy/local.cfg', input => "global\n setenv CONNECT_TIMEOUT 2s\n");
 add_proxy($app, '--local');
 is(open_session('old', $local, "$write \\watch 1"), $leader, 'localhost leads to the primary, with the certificates of setup');
 like(run_on($app, "$psql 'host=10.0.0.$app port=5000' -c ''"), qr/Connection refused/, 'other addresses do not');
@@ -110,6 +108,8 @@ $hosts->on($app, "$api set server primary/10.0.0.$leader state ready");
 soon('and then reaches the primary', qr/^0 10.0.0.$leader\nended/, $app, 'cat held');
 
 # --- a pair ---
+
+my $virtual = $hosts->on(1, 'patroni_ctl dsn --driver libpq --host 10.0.0.100 --port 5000') . ' sslrootcert=/root/main.ca.crt';
 
 $hosts->boot($_) for @pair;
 like(run_on($pair[0], 'sh', input => $hosts->on(1, "patroni_ctl proxy add haproxy 10.0.0.$pair[0] --virtual-ip 10.1.0.100")),

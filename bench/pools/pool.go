@@ -9,6 +9,7 @@ import (
 	"os"
 	"regexp"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -29,17 +30,19 @@ func dialer(note string) *net.Dialer {
 	setting := func(name string) string {
 		return regexp.MustCompile(name + `=(\w+)`).FindStringSubmatch(note)[1]
 	}
-	timeoutMs := must(strconv.Atoi(setting("TCP_USER_TIMEOUT")))
-
-	return &net.Dialer{
+	result := &net.Dialer{
 		Timeout:   must(time.ParseDuration(setting("Timeout"))),
 		KeepAlive: must(time.ParseDuration(setting("KeepAlive"))),
-		Control: func(_, _ string, socket syscall.RawConn) error {
+	}
+	if strings.Contains(note, "TCP_USER_TIMEOUT") {
+		timeoutMs := must(strconv.Atoi(setting("TCP_USER_TIMEOUT")))
+		result.Control = func(_, _ string, socket syscall.RawConn) error {
 			return socket.Control(func(fd uintptr) {
 				must(0, syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, timeoutMs))
 			})
-		},
+		}
 	}
+	return result
 }
 
 func write(route, conninfo, note, statement string, pause time.Duration) {

@@ -8,6 +8,8 @@
  *
  * The syntax is that of the PostgreSQL manual, "Connection Strings"; see tcp(7) for the timeouts.
  * pgx sends keywords that it does not know to the server, and Java cannot set TCP_USER_TIMEOUT.
+ * Linux applies that timeout also to a live peer that does not read, such as a COPY that waits for a
+ * lock or a PgBouncer whose pool is busy.  So only DRIVER_ROUTE_LIST has it.
  *-------------------------------------------------------------------------
  */
 #include "postgres/drivers.h"
@@ -27,7 +29,19 @@
 #define READ_WRITE "target_session_attrs=read-write"
 
 #define LIBPQ_VERSIONS "libpq 12, psycopg 3.2.6"
-#define BULK_ADVICE	   "Raise the user timeout for bulk loads that can wait for a lock."
+#define HIKARI_ADVICE  "With HikariCP, set validationTimeout=250."
+#define JAVA_KEEPALIVE_ADVICE \
+	"The keepalives begin after net.ipv4.tcp_keepalive_time; set that sysctl to 10."
+#define BULK_ADVICE "For loads, dumps and migrations, use \"patroni_ctl dsn\" with --bulk."
+
+#define LIBPQ_ROUTES \
+	{ \
+		[DRIVER_ROUTE_LIST] = { "connect_timeout=3 tcp_user_timeout=" DRIVER_USER_TIMEOUT_MS \
+								" keepalives_idle=1 keepalives_interval=1" }, \
+		[DRIVER_ROUTE_BULK] = { "connect_timeout=10 keepalives_idle=10 keepalives_interval=5 " \
+								"keepalives_count=10" }, \
+		[DRIVER_ROUTE_PROXY] = { DRIVER_LIBPQ_PROXY_TIMEOUTS }, \
+	}
 
 const char *const driver_names[DRIVER_COUNT + 1] = {
 	[DRIVER_LIBPQ] = "libpq",
@@ -37,17 +51,31 @@ const char *const driver_names[DRIVER_COUNT + 1] = {
 };
 
 const Driver drivers[DRIVER_COUNT] = {
-	[DRIVER_LIBPQ] = { LIBPQ_VERSIONS, NULL, READ_WRITE, DRIVER_LIBPQ_TIMEOUTS, BULK_ADVICE },
-	[DRIVER_URI] = { LIBPQ_VERSIONS, "postgresql", READ_WRITE, DRIVER_LIBPQ_TIMEOUTS, BULK_ADVICE },
-	[DRIVER_JDBC] = { "pgjdbc 42.5", "jdbc:postgresql", "targetServerType=primary",
-					  "connectTimeout=2 socketTimeout=30",
-					  "Only socketTimeout detects a lost host, after up to twice its value. It "
-					  "also "
-					  "limits queries: set it just above your longest. With HikariCP, set "
-					  "validationTimeout=250." },
-	[DRIVER_PGX] = { "pgx 4.15", NULL, READ_WRITE, "connect_timeout=5",
-					 "Set DialFunc to a net.Dialer with Timeout=1s and KeepAlive=1s, whose Control "
-					 "function sets TCP_USER_TIMEOUT=" DRIVER_USER_TIMEOUT_MS ". " BULK_ADVICE },
+	[DRIVER_LIBPQ] = { LIBPQ_VERSIONS, NULL, READ_WRITE, LIBPQ_ROUTES },
+	[DRIVER_URI] = { LIBPQ_VERSIONS, "postgresql", READ_WRITE, LIBPQ_ROUTES },
+	[DRIVER_JDBC] = {
+		"pgjdbc 42.5", "jdbc:postgresql", "targetServerType=primary",
+		{
+			[DRIVER_ROUTE_LIST] = { "connectTimeout=2 socketTimeout=30",
+				"Only socketTimeout detects a lost host, after up to twice its value. It also "
+				"limits queries: set it just above your longest. " HIKARI_ADVICE },
+			[DRIVER_ROUTE_BULK] = { "connectTimeout=10 tcpKeepAlive=true", JAVA_KEEPALIVE_ADVICE },
+			[DRIVER_ROUTE_PROXY] = { "connectTimeout=15 tcpKeepAlive=true",
+				JAVA_KEEPALIVE_ADVICE " " HIKARI_ADVICE },
+		},
+	},
+	[DRIVER_PGX] = {
+		"pgx 4.15", NULL, READ_WRITE,
+		{
+			[DRIVER_ROUTE_LIST] = { "connect_timeout=5",
+				"Set DialFunc to a net.Dialer with Timeout=1s and KeepAlive=1s, whose Control "
+				"function sets TCP_USER_TIMEOUT=" DRIVER_USER_TIMEOUT_MS "." },
+			[DRIVER_ROUTE_BULK] = { "connect_timeout=30",
+				"Set DialFunc to a net.Dialer with Timeout=5s and KeepAlive=6s." },
+			[DRIVER_ROUTE_PROXY] = { "connect_timeout=15",
+				"Set DialFunc to a net.Dialer with Timeout=5s and KeepAlive=3s." },
+		},
+	},
 };
 
 /*
@@ -211,12 +239,27 @@ write_keyword_address(FILE *out, const Driver *driver, const DriverTarget *targe
 	return true;
 }
 
-/* A proxy on the client's own host cannot become unreachable, and closes sessions itself. */
-static bool
-needs_timeouts(const DriverTarget *target)
+static DriverRoute
+route_of(const DriverTarget *target)
 {
-	return !target->is_proxy ||
-		   strcmp(text_of(json_array_get(target->servers, 0), "host"), "localhost") != 0;
+	if (!target->is_proxy)
+		return target->is_bulk ? DRIVER_ROUTE_BULK : DRIVER_ROUTE_LIST;
+	return strcmp(text_of(json_array_get(target->servers, 0), "host"), "localhost") == 0
+			   ? DRIVER_ROUTE_LOCAL
+			   : DRIVER_ROUTE_PROXY;
+}
+
+/* A new string. */
+static json_t *
+note_for(const Driver *driver, DriverRoute route)
+{
+	const char *advice = driver->routes[route].advice;
+
+	if (route == DRIVER_ROUTE_LOCAL)
+		return json_string("");
+	return json_sprintf("Minimum version: %s.%s%s%s", driver->versions, advice != NULL ? " " : "",
+						advice != NULL ? advice : "",
+						route == DRIVER_ROUTE_LIST ? " " BULK_ADVICE : "");
 }
 
 /* The string, without a password.  The caller frees it.  NULL: out of memory. */
@@ -224,6 +267,7 @@ char *
 driver_connection_string(DriverId id, const DriverTarget *target)
 {
 	const Driver *driver = &drivers[id];
+	const char *timeouts = driver->routes[route_of(target)].parameters;
 	bool ok = true;
 	char *text = NULL;
 	size_t size;
@@ -239,8 +283,8 @@ driver_connection_string(DriverId id, const DriverTarget *target)
 	write_value(out, driver, target->user);
 	if (!target->is_proxy)
 		write_parameters(out, driver, driver->finds_primary);
-	if (needs_timeouts(target))
-		write_parameters(out, driver, driver->timeouts);
+	if (timeouts != NULL)
+		write_parameters(out, driver, timeouts);
 	if (target->ca != NULL)
 	{
 		write_parameters(out, driver, "sslmode=verify-full sslrootcert=");
@@ -264,10 +308,7 @@ drivers_to_json(const DriverTarget *target)
 	for (DriverId id = 0; id < DRIVER_COUNT && json_array_size(target->servers) > 0; id++)
 	{
 		char *text = driver_connection_string(id, target);
-		json_t *note =
-			needs_timeouts(target)
-				? json_sprintf("Minimum version: %s. %s", drivers[id].versions, drivers[id].advice)
-				: json_string("");
+		json_t *note = note_for(&drivers[id], route_of(target));
 
 		json_object_set_new(all, driver_names[id],
 							json_pack("{s:o, s:o}", "string",

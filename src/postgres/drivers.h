@@ -14,9 +14,12 @@
 /* Just over two keepalive intervals, so that one lost probe disconnects nobody. */
 #define DRIVER_USER_TIMEOUT_MS "2200"
 
-#define DRIVER_LIBPQ_TIMEOUTS \
-	"connect_timeout=3 tcp_user_timeout=" DRIVER_USER_TIMEOUT_MS \
-	" keepalives_idle=1 keepalives_interval=1"
+/*
+ * A proxy closes the sessions of a replaced primary, so keepalives only have to find a lost proxy.
+ * HAProxy lets a new connection wait 10 s for a primary.
+ */
+#define DRIVER_LIBPQ_PROXY_TIMEOUTS \
+	"connect_timeout=15 keepalives_idle=1 keepalives_interval=1 keepalives_count=30"
 
 typedef enum DriverId
 {
@@ -27,14 +30,28 @@ typedef enum DriverId
 	DRIVER_COUNT
 } DriverId;
 
+typedef enum DriverRoute
+{
+	DRIVER_ROUTE_LIST,	/* all members: notices a lost host fast, and can end healthy work */
+	DRIVER_ROUTE_BULK,	/* all members: limits no statement, and notices a lost host late */
+	DRIVER_ROUTE_PROXY, /* on another host */
+	DRIVER_ROUTE_LOCAL, /* a proxy on the client's host, which cannot become unreachable */
+	DRIVER_ROUTE_COUNT
+} DriverRoute;
+
+typedef struct DriverTimeouts
+{
+	const char *parameters; /* NULL: none */
+	const char *advice;		/* about them, and the settings that a string cannot express */
+} DriverTimeouts;
+
 /* Parameters are written as "name=value", separated by spaces. */
 typedef struct Driver
 {
 	const char *versions; /* the oldest that are known to work */
 	const char *scheme;	  /* of its URI; NULL: it takes keywords and values */
 	const char *finds_primary;
-	const char *timeouts;
-	const char *advice; /* about the timeouts, and those that a string cannot express */
+	DriverTimeouts routes[DRIVER_ROUTE_COUNT];
 } Driver;
 
 typedef struct DriverTarget
@@ -44,6 +61,7 @@ typedef struct DriverTarget
 	const char *database;
 	const char *user;
 	const char *ca; /* the file that verifies the server, or NULL */
+	bool is_bulk;	/* for loads, dumps and migrations; a proxy's string always suits them */
 } DriverTarget;
 
 extern const char *const driver_names[DRIVER_COUNT + 1]; /* ends with NULL */

@@ -54,7 +54,7 @@ static void
 manual_has_host_lists(void **state)
 {
 	json_t *servers = json_array();
-	DriverTarget target = { servers, false, "app", "app", "main.ca.crt" };
+	DriverTarget target = { servers, false, "app", "app", "main.ca.crt", false };
 
 	(void) state;
 	for (int i = 1; i <= 3; i++)
@@ -64,7 +64,17 @@ manual_has_host_lists(void **state)
 	{
 		assert_page_has_string("docs/connecting.md", id, &target);
 		assert_page_has("docs/connecting.md", drivers[id].versions);
-		assert_page_has("docs/connecting.md", drivers[id].advice);
+		for (DriverRoute route = 0; route < DRIVER_ROUTE_COUNT; route++)
+		{
+			const DriverTimeouts *timeouts = &drivers[id].routes[route];
+			bool is_in_guide = route == DRIVER_ROUTE_LIST;
+			const char *page = is_in_guide ? "docs/connecting.md" : "docs/reference/proxies.md";
+
+			if (!is_in_guide && timeouts->parameters != NULL)
+				assert_page_has(page, timeouts->parameters);
+			if (timeouts->advice != NULL)
+				assert_page_has(page, timeouts->advice);
+		}
 	}
 	target.ca = "/etc/patroni_bgw/main.ca.crt";
 	assert_page_has_string("docs/quickstart.md", DRIVER_LIBPQ, &target);
@@ -75,7 +85,7 @@ static void
 assert_manual_has_proxy(const char *host, int port)
 {
 	json_t *servers = json_pack("[{s:s, s:i}]", "host", host, "port", port);
-	const DriverTarget target = { servers, true, "app", "app", "main.ca.crt" };
+	const DriverTarget target = { servers, true, "app", "app", "main.ca.crt", false };
 
 	assert_page_has_string("docs/connecting.md", DRIVER_LIBPQ, &target);
 	json_decref(servers);
@@ -88,6 +98,37 @@ manual_has_proxies(void **state)
 	assert_manual_has_proxy("localhost", 5000);
 	assert_manual_has_proxy("10.0.0.21", 5000);
 	assert_manual_has_proxy("10.0.0.21", 6432);
+}
+
+static void
+only_the_fast_list_limits_work(void **state)
+{
+	json_t *servers = json_loads("[" MEMBER("a", "10.0.0.21", 1) "]", 0, NULL);
+
+	(void) state;
+	for (int variant = 0; variant < 4; variant++)
+	{
+		const DriverTarget target = { servers, (variant & 1) != 0, "app", "app",
+									  NULL,	   (variant & 2) != 0 };
+		json_t *all = drivers_to_json(&target);
+		const char *name;
+		json_t *driver;
+
+		assert_int_equal(json_object_size(all), DRIVER_COUNT);
+		json_object_foreach(all, name, driver)
+		{
+			char *text = json_dumps(driver, 0);
+
+			assert_int_equal(strcasestr(text, "user_timeout") != NULL ||
+								 strstr(text, "socketTimeout") != NULL,
+							 variant == 0);
+			assert_int_equal(strstr(text, "--bulk") != NULL, variant == 0);
+			assert_true(variant == 0 || strcasestr(text, "keepalive") != NULL);
+			free(text);
+		}
+		json_decref(all);
+	}
+	json_decref(servers);
 }
 
 /* In both of libpq's formats; "expected" is "" if the keyword must be absent. */
@@ -113,7 +154,8 @@ static void
 names_stay_text(void **state)
 {
 	json_t *servers = json_loads("[" MEMBER("a", "::1", 1) "," MEMBER("b", "b c", 2) "]", 0, NULL);
-	const DriverTarget target = { servers, false, "a/b?c d", "o'x\\ &y=%", "/my files/\xc3\xa4" };
+	const DriverTarget target = { servers, false, "a/b?c d", "o'x\\ &y=%", "/my files/\xc3\xa4",
+								  false };
 
 	(void) state;
 	assert_parsed(&target, "host", "::1,b c");
@@ -128,12 +170,13 @@ static void
 only_a_local_proxy_needs_no_timeouts(void **state)
 {
 	json_t *servers = json_loads("[" MEMBER("a", "localhost", 1) "]", 0, NULL);
-	DriverTarget target = { servers, false, "app", "app", NULL };
+	DriverTarget target = { servers, false, "app", "app", NULL, false };
 
 	(void) state;
 	assert_parsed(&target, "tcp_user_timeout", DRIVER_USER_TIMEOUT_MS);
 	target.is_proxy = true;
 	assert_parsed(&target, "tcp_user_timeout", "");
+	assert_parsed(&target, "keepalives_idle", "");
 	assert_parsed(&target, "sslmode", "");
 	json_decref(servers);
 }
@@ -149,7 +192,7 @@ sites_alternate(void **state)
 				  "multisite", "sites", "is_local", true, "members", json_loads(north, 0, NULL),
 				  "members", json_loads(south, 0, NULL));
 	json_t *servers = driver_servers(health);
-	const DriverTarget target = { servers, false, "app", "app", NULL };
+	const DriverTarget target = { servers, false, "app", "app", NULL, false };
 
 	(void) state;
 	assert_parsed(&target, "host", "a,x,b,y,z");
@@ -163,6 +206,7 @@ main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(manual_has_host_lists),
 		cmocka_unit_test(manual_has_proxies),
+		cmocka_unit_test(only_the_fast_list_limits_work),
 		cmocka_unit_test(names_stay_text),
 		cmocka_unit_test(only_a_local_proxy_needs_no_timeouts),
 		cmocka_unit_test(sites_alternate),

@@ -30,6 +30,7 @@
 #define FIRST_VERSION  "1.3.0" /* that reads the section "proxies" */
 #define PGBOUNCER_PORT 6432
 #define HAPROXY_PORT   5000
+#define MAX_LAG_BYTES  ((json_int_t) 16 * 1024 * 1024)
 #define NAME_SIZE	   64
 #define TSV_COLUMNS	   5 /* of the list; scripts read them by position */
 
@@ -288,13 +289,34 @@ take_value(Proxy *proxy, OptionId option, const char *key, Error *error)
 		   error_set(error, "the value for \"%s\" is not valid UTF-8", key);
 }
 
+static bool
+take_max_lag(Proxy *proxy, Error *error)
+{
+	const char *text = proxy->ctl->values[OPTION_MAX_LAG];
+	json_t *value;
+	int64_t bytes;
+	bool ok;
+
+	if (text == NULL)
+		return true;
+	json_object_del(proxy->files.record, "max_lag");
+	if (strcmp(text, "off") == 0)
+		return true;
+	value = json_string(text);
+	ok = value != NULL && value_to_int(value, "B", &bytes) && bytes >= 0;
+	json_decref(value);
+	if (ok)
+		json_object_set_new(proxy->files.record, "max_lag", json_integer(bytes));
+	return ok || error_set(error, "--max-lag takes a size such as 16MB, or \"off\"");
+}
+
 /* The files of version 1.3 admit every address, and an update must not lock out their clients. */
 static void
 keep_old_clients(const Proxy *proxy)
 {
 	json_t *record = proxy->files.record;
 
-	if (record == NULL || number_of(record, "revision") > 0 ||
+	if (record == NULL || proxy_revision(record) > 0 ||
 		proxy->ctl->values[OPTION_CLIENTS] != NULL || proxy->ctl->flags[OPTION_LOCAL])
 		return;
 	json_object_set_new(record, "clients", json_pack("[s]", "all"));
@@ -399,7 +421,6 @@ update_record(Proxy *proxy, Error *error)
 	if (health == NULL)
 		return error_set(error, "out of memory");
 	keep_old_clients(proxy);
-	json_object_set_new(record, "revision", json_integer(PROXY_REVISION));
 	if (proxy->ctl->flags[OPTION_LOCAL])
 		json_object_set_new(record, "local", json_true());
 	json_object_set_new(record, "type", json_string(proxy->type));
@@ -411,8 +432,12 @@ update_record(Proxy *proxy, Error *error)
 							json_integer(is_haproxy ? HAPROXY_PORT : PGBOUNCER_PORT));
 	json_object_set_new(record, "servers", proxy_servers(&proxy->cluster->groups[0], health));
 	json_decref(health);
+	proxy_set_revision(record);
 	proxy->files.record = record;
-	if (!take_list(proxy, OPTION_HOST, "aliases", error) ||
+	proxy->files.records = proxy_records(proxy->config);
+	if (is_new && is_haproxy)
+		json_object_set_new(record, "max_lag", json_integer(MAX_LAG_BYTES));
+	if (!take_max_lag(proxy, error) || !take_list(proxy, OPTION_HOST, "aliases", error) ||
 		!take_list(proxy, OPTION_DATABASE, "databases", error) ||
 		!take_list(proxy, OPTION_USERNAME, "roles", error) ||
 		!take_list(proxy, OPTION_CLIENTS, "clients", error) ||
@@ -464,6 +489,21 @@ issue_certificate(Proxy *proxy, Error *error)
 }
 
 static void
+print_read_port(const json_t *record)
+{
+	int port = (int) number_of(record, "port") + 1;
+
+	if (json_is_integer(json_object_get(record, "max_lag")))
+		fprintf(stderr,
+				"Port %d leads to the standbys that lag by at most %lld kB (--max-lag), or else to "
+				"the primary.\n",
+				port, (long long) (number_of(record, "max_lag") + 1023) / 1024);
+	else
+		fprintf(stderr, "Port %d leads to all standbys, whatever their lag; see --max-lag.\n",
+				port);
+}
+
+static void
 print_instructions(const Proxy *proxy)
 {
 	const json_t *record = proxy->files.record;
@@ -475,7 +515,9 @@ print_instructions(const Proxy *proxy)
 			"Registered %s on %s, with a certificate that is valid until %s.\n"
 			"Clients connect with: host=%s port=%d sslmode=verify-full sslrootcert=%s%s\n",
 			proxy->type, proxy->host, text_of(record, "expires"), host, port,
-			proxy->certificates.ca, proxy_is_local(record) ? "" : " " DRIVER_LIBPQ_TIMEOUTS);
+			proxy->certificates.ca, proxy_is_local(record) ? "" : " " DRIVER_LIBPQ_PROXY_TIMEOUTS);
+	if (proxy_is_haproxy(record))
+		print_read_port(record);
 	if (!proxy_is_local(record))
 	{
 		fprintf(stderr, "For other drivers: patroni_ctl dsn --driver jdbc --host %s --port %d\n",
@@ -592,6 +634,8 @@ usage_problem(const Ctl *ctl, const char *verb)
 	if ((ctl->flags[OPTION_LOCAL] || ctl->values[OPTION_VIRTUAL_IP] != NULL) &&
 		(!is_add || is_pgbouncer))
 		return "--local and --virtual-ip are for add haproxy.";
+	if (ctl->values[OPTION_MAX_LAG] != NULL && (!is_add || is_pgbouncer))
+		return "--max-lag is for add haproxy.";
 	if (ctl->values[OPTION_CLIENTS] != NULL && (!is_add || ctl->flags[OPTION_LOCAL]))
 		return "--clients is for add, without --local.";
 	return NULL;

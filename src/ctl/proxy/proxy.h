@@ -10,8 +10,10 @@
  *    "servers": {"db1": {"host": "10.0.0.1", "port": 5432, "rest_port": 8008}}}
  *
  * "local", "virtual_ip", "clients" and "pool_mode" are present if their options were given.
+ * "max_lag" is the limit of HAProxy's read port in bytes, if it has one.
  * "revision" is the PROXY_REVISION of the last script; "digest" identifies its certificate, and
- * "networks" are those that it admits.  Version 1.3 writes none of these.
+ * "networks" are those that it admits.  Version 1.3 writes none of these three, and after a rollback
+ * leaves them outdated.  It does replace "servers", so each server repeats "revision".
  *
  * Each script has a new certificate, so the one that a proxy presents shows which files it uses.
  *
@@ -33,12 +35,13 @@
 #define PROXY_LOGIN_RETRY "0.02"
 
 /* Increase this when the files of existing proxies should be written again. */
-#define PROXY_REVISION 1
+#define PROXY_REVISION 2
 
 /* What is installed on a proxy's host.  The caller of proxy_script_write() owns all of it. */
 typedef struct ProxyFiles
 {
 	const char *scope;
+	json_t *records; /* of all proxies, including this one */
 	json_t *record;
 	char *ca;		   /* PEM */
 	char *certificate; /* PEM, with the key */
@@ -54,6 +57,8 @@ extern int command_proxy(Ctl *ctl);
 extern json_t *proxy_records(const json_t *config);
 extern bool proxy_is_haproxy(const json_t *record);
 extern bool proxy_is_local(const json_t *record);
+extern int64_t proxy_revision(const json_t *record);
+extern void proxy_set_revision(json_t *record);
 extern const char *proxy_client_host(const json_t *record);
 extern const char *proxy_exposed_member(const json_t *record, json_t *servers);
 extern json_t *proxy_client_names(const json_t *record);

@@ -203,7 +203,7 @@ check_process(Check *check, const char *name, const json_t *record, const char *
 	CertificateFiles files;
 
 	/* the probe needs this node's certificate */
-	if (text_of(record, "digest")[0] == '\0' ||
+	if (proxy_revision(record) == 0 || text_of(record, "digest")[0] == '\0' ||
 		!certificate_files_of(&files, check->ctl->document) || !certificate_digest(&files, digest))
 		return;
 	join_address(address, sizeof(address), host,
@@ -212,10 +212,12 @@ check_process(Check *check, const char *name, const json_t *record, const char *
 	if (!certificate_digest_at(&files, address, !is_haproxy, digest))
 		return;
 	if (strcmp(digest, text_of(record, "digest")) != 0)
-		check_found(check, CHECK_PROXY_NOT_CONFIGURED, remedy, "%s on %s %s",
+		check_found(check, CHECK_PROXY_NOT_CONFIGURED, remedy, "%s on %s %s%s",
 					text_of(record, "type"), host,
 					digest[0] == '\0' ? "does not accept TLS connections"
-									  : "does not use the configuration of the last \"proxy add\"");
+									  : "does not use the configuration of the last \"proxy add\"",
+					/* that version's record does not show whether 1.3 has repeated the command */
+					digest[0] != '\0' && proxy_revision(record) == 1 ? " of version 1.4" : "");
 	else if (!is_haproxy && is_partly_loaded(open_console(check, name, record, files.ca)))
 		check_found(
 			check, CHECK_PROXY_NOT_CONFIGURED,
@@ -275,11 +277,13 @@ check_files(Check *check, const json_t *record, json_t *servers, const char *rem
 			check_found(check, CHECK_PROXY_LACKS_MEMBER, remedy,
 						"%s on %s does not have the address of member \"%s\"", type, host, member);
 	}
-	if (number_of(record, "revision") < PROXY_REVISION)
+	if (proxy_revision(record) < PROXY_REVISION)
 		check_found(check, CHECK_PROXY_OUTDATED, remedy,
-					"%s on %s was configured by an older version: it admits clients from any "
-					"address, and sessions can hang when a host is lost",
-					type, host);
+					"%s on %s was configured by an older version: %s", type, host,
+					proxy_revision(record) == 0
+						? "it admits clients from any address, and sessions can hang when a host "
+						  "is lost"
+						: "its timeouts can close healthy sessions");
 	member = proxy_exposed_member(record, servers);
 	if (member != NULL)
 		check_found(check, CHECK_PROXY_ON_MEMBER,

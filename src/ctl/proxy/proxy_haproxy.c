@@ -9,6 +9,7 @@
  */
 #include "ctl/proxy/proxy_script.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "cluster/text.h"
@@ -51,7 +52,13 @@ static const char common_sections[] =
 	"    server-state-file /etc/haproxy/patroni-initial.state\n"
 	"    max-spread-checks 1ms\n"
 	"    presetenv CONNECT_TIMEOUT 250ms\n"
-	"    presetenv USER_TIMEOUT " USER_TIMEOUT_MS "ms\n"
+	"    presetenv USER_TIMEOUT 0\n"
+	"    presetenv READ_USER_TIMEOUT 10s\n"
+	"    set-var proc.primary_seen date\n"
+	/* the default, about which HAProxy warns unless it is set before a script is loaded */
+	"    .if version_atleast(3.2) && feature(LUA)\n"
+	"    tune.lua.bool-sample-conversion pre-3.1-bug\n"
+	"    .endif\n"
 	"    $load_lua\n\n"
 	"defaults\n"
 	"    log global\n"
@@ -60,8 +67,11 @@ static const char common_sections[] =
 	"    maxconn ${maxconn:-1000}\n"
 	"    timeout connect 4s\n"
 	"    timeout check 2s\n"
-	"    timeout client 30m\n"
-	"    timeout server 30m\n"
+	/* about the maximum; HAProxy warns at each start if there is none */
+	"    timeout client 24d\n"
+	"    timeout server 24d\n"
+	"    timeout client-fin 30m\n"
+	"    timeout server-fin 30m\n"
 	"    option tcpka\n"
 	"    clitcpka-idle " KEEPALIVE_IDLE_S "s\n"
 	"    clitcpka-intvl " KEEPALIVE_INTERVAL_S "s\n"
@@ -74,7 +84,8 @@ static const char common_sections[] =
 	"$(cat local.cfg)\n";
 
 /* On each line, because HAProxy 2.6 ignores it in "default-server". */
-#define TCP_UT "tcp-ut \"\\$USER_TIMEOUT\""
+#define TCP_UT		"tcp-ut \"\\$USER_TIMEOUT\""
+#define READ_TCP_UT "tcp-ut \"\\$READ_USER_TIMEOUT\""
 
 static const char *
 any_address(const json_t *record)
@@ -140,6 +151,7 @@ write_primary(FILE *out, json_t *servers)
 
 	fputs("    option httpchk OPTIONS /primary?show_leader=true\n"
 		  "    http-check expect status 200\n"
+		  "    http-check disable-on-404\n"
 		  "    timeout check 5s\n"
 		  "    load-server-state-from-file global\n"
 		  "    # without a primary, a new connection waits\n"
@@ -156,20 +168,58 @@ write_primary(FILE *out, json_t *servers)
 	}
 }
 
+/*
+ * Admit only standbys within the lag limit, and fall back to the primary.  They must also stream,
+ * unless no primary has responded for 3 s, so that reads continue through a failover.  The REST API
+ * ignores an unknown parameter.
+ */
 static void
-write_replicas(FILE *out, json_t *servers)
+write_lag_limit(FILE *out, json_t *servers, int64_t max_lag_bytes)
 {
 	const char *member;
 	json_t *server;
 
-	fputs("    option httpchk OPTIONS /replica\n"
-		  "    http-check expect status 200\n"
-		  "    option redispatch 1\n",
+	fprintf(
+		out,
+		"    option httpchk\n"
+		/* "track" requires the same option as in "primary" */
+		"    http-check disable-on-404\n"
+		"    http-check send meth OPTIONS uri-lf /replica?lag=%" PRId64 "&"
+		"%%[date,sub(proc.primary_seen),div(3),iif(ignored,replication_state)]=streaming\n"
+		"    # a new connection waits until the checks have noticed that the last standby is gone\n"
+		"    timeout connect 1s\n"
+		"    retries 10\n",
+		max_lag_bytes);
+	json_object_foreach(servers, member, server)
+	{
+		fprintf(out,
+				"    server primary:%s %s:%d backup track primary/%s "
+				"on-marked-down shutdown-sessions " READ_TCP_UT "\n",
+				member, text_of(server, "host"), (int) number_of(server, "port"), member);
+	}
+	fputs("    default-server fall 3 rise 10\n", out);
+}
+
+static void
+write_replicas(FILE *out, const json_t *record)
+{
+	json_t *servers = json_object_get(record, "servers");
+	const char *member;
+	json_t *server;
+
+	if (json_is_integer(json_object_get(record, "max_lag")))
+		write_lag_limit(out, servers, number_of(record, "max_lag"));
+	else
+		fputs("    option httpchk OPTIONS /replica\n", out);
+	fputs("    http-check expect status 200\n"
+		  "    option redispatch 1\n"
+		  "    # only these timeouts close the sessions of a lost standby, which has no successor\n"
+		  "    srvtcpka-idle 2s\n"
+		  "    srvtcpka-intvl 1s\n",
 		  out);
 	json_object_foreach(servers, member, server)
 	{
-		/* only this timeout closes the sessions of a lost standby, whose clients send little */
-		fprintf(out, "    server %s %s:%d check port %d check-ssl verifyhost %s tcp-ut 10s\n",
+		fprintf(out, "    server %s %s:%d check port %d check-ssl verifyhost %s " READ_TCP_UT "\n",
 				member, text_of(server, "host"), (int) number_of(server, "port"),
 				(int) number_of(server, "rest_port"), verified_name(server));
 	}
@@ -189,16 +239,19 @@ write_check(FILE *out, json_t *servers, const char *member, int number)
 			"    http-response set-var(txn.responded) bool(true)\n"
 			"    http-response set-var(proc.leader) res.hdr(Patroni-Leader)\n"
 			"    http-response set-var(proc.leader) str(%s) if { status 200 }\n"
+			"    http-response set-var(proc.primary_seen) date if { status 200 }\n"
 			"    acl is_leader var(proc.leader) -m str -- %s\n"
-			"    acl is_decided var(txn.responded) -m found\n",
+			"    acl has_responded var(txn.responded) -m found\n"
+			"    acl has_successor always_false\n",
 			number, number, member, member);
 	json_object_foreach(servers, other, server)
 	{
 		if (server != own)
-			fprintf(out, "    acl is_decided srv_is_up(primary/%s)\n", other);
+			fprintf(out, "    acl has_successor srv_is_up(primary/%s)\n", other);
 	}
 	fprintf(out,
-			"    http-after-response set-status 200 if is_leader !is_decided\n"
+			"    http-after-response set-status 200 if is_leader !has_responded !has_successor\n"
+			"    http-after-response set-status 404 if !{ status 200 } !has_successor\n"
 			"    server rest %s:%d ssl verifyhost %s\n",
 			text_of(own, "host"), (int) number_of(own, "rest_port"), verified_name(own));
 }
@@ -212,7 +265,8 @@ write_checks(FILE *out, json_t *servers)
 
 	fputs(
 		"\n# The health checks of \"primary\". A member whose supervisor does not respond passes\n"
-		"# if it was last reported as the leader, and no other member is up.\n"
+		"# if it was last reported as the leader, and no other member is up. A member that fails\n"
+		"# gets no new connections (404), and loses its sessions only when another member is up.\n"
 		"defaults\n"
 		"    mode http\n"
 		"    option httpclose\n"
@@ -258,12 +312,13 @@ proxy_write_haproxy(FILE *out, const ProxyFiles *files)
 		"listen api\n"
 		"    bind %s:%d " TCP_UT " ssl crt /etc/haproxy/patroni-proxy.pem "
 		"ca-file /etc/haproxy/patroni-ca.crt verify required\n"
+		"    timeout client 1m\n"
 		"    server api /api.sock\n",
 		follower, common_sections, any_address(files->record), PROXY_API_PORT);
 	write_listener(out, files, "primary", port);
 	write_primary(out, servers);
 	write_listener(out, files, "replicas", port + 1);
-	write_replicas(out, servers);
+	write_replicas(out, files->record);
 	write_checks(out, servers);
 	fprintf(out,
 			END "report=$(haproxy -c -f $file.new 2>&1) ||\n"

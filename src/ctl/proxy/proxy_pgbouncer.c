@@ -151,7 +151,6 @@ proxy_write_pgbouncer(FILE *out, const ProxyFiles *files)
 			"tcp_keepidle = " KEEPALIVE_IDLE_S "\n"
 			"tcp_keepintvl = " KEEPALIVE_INTERVAL_S "\n"
 			"tcp_keepcnt = " KEEPALIVE_COUNT "\n"
-			"tcp_user_timeout = " USER_TIMEOUT_MS "\n"
 			"%s"
 			"%%include /etc/pgbouncer/local.ini\n"
 			"listen_addr = *\n"

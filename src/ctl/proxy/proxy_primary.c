@@ -9,6 +9,7 @@
  */
 #include "ctl/proxy/proxy.h"
 
+#include <netdb.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -58,6 +59,25 @@ static const char clients_sql[] =
 	"UNION SELECT json_array_elements_text($1::json -> 'samenet')::cidr "
 	"WHERE 'samenet' IN (TABLE word)) "
 	"SELECT net FROM admitted WHERE NOT net << ANY (TABLE admitted) ORDER BY 1";
+
+/*
+ * What pg_hba.conf admits besides loopback addresses, nodes, superusers and the proxies' addresses
+ * $1: the number of networks, and of single addresses.  And has one of $1 a rule of its own?
+ */
+static const char named_clients_sql[] =
+	"WITH rule AS (SELECT database, CASE WHEN netmask IS NOT NULL THEN "
+	"inet_merge(address::inet & netmask::inet, address::inet | ~ netmask::inet) "
+	"WHEN address IN ('all', 'samenet') THEN '::/0' END AS net "
+	"FROM pg_hba_file_rules WHERE type IN ('host', 'hostssl') AND auth_method <> 'reject' "
+	"AND database <> '{replication}' "
+	"AND NOT user_name <@ ARRAY(SELECT rolname::text FROM pg_roles WHERE rolsuper)), "
+	"kind AS (SELECT DISTINCT net, CASE WHEN net <<= '127.0.0.0/8' OR net = '::1' THEN 'local' "
+	"WHEN net IN (SELECT json_array_elements_text($1::json)::cidr) THEN 'proxy' "
+	"WHEN net <> host(net)::cidr THEN 'network' "
+	"WHEN 'replication' = ANY (database) THEN 'node' ELSE 'address' END AS kind "
+	"FROM rule WHERE net IS NOT NULL) "
+	"SELECT count(*) FILTER (WHERE kind = 'network'), count(*) FILTER (WHERE kind = 'address'), "
+	"count(*) FILTER (WHERE kind = 'proxy') > 0 FROM kind";
 
 /* As the superuser, and with the verification that the proxy or its clients will use. */
 static PGconn *
@@ -109,14 +129,138 @@ read_users(PGconn *conn, ProxyFiles *files, Error *error)
 	return ok;
 }
 
+static void
+append_addresses(json_t *addresses, const char *host)
+{
+	const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
+	struct addrinfo *found;
+	char text[NI_MAXHOST];
+
+	if (host[0] == '\0' || getaddrinfo(host, NULL, &hints, &found) != 0)
+		return;
+	for (const struct addrinfo *one = found; one != NULL; one = one->ai_next)
+	{
+		if (getnameinfo(one->ai_addr, one->ai_addrlen, text, sizeof(text), NULL, 0,
+						NI_NUMERICHOST) == 0)
+			json_array_append_new(addresses, json_stringn(text, strcspn(text, "%")));
+	}
+	freeaddrinfo(found);
+}
+
+/* The addresses of all proxies, as a JSON array that the caller frees.  NULL: out of memory. */
+static char *
+proxy_addresses(const ProxyFiles *files)
+{
+	json_t *addresses = json_array();
+	const char *name;
+	json_t *record;
+	char *text;
+
+	json_object_foreach(files->records, name, record)
+	{
+		append_addresses(addresses, text_of(record, "host"));
+		append_addresses(addresses, text_of(record, "virtual_ip"));
+	}
+	text = json_dumps(addresses, JSON_COMPACT);
+	json_decref(addresses);
+	return text;
+}
+
+/* Is this the first host of a pair, whose second may be in pg_hba.conf already? */
+static bool
+lacks_partner(const ProxyFiles *files)
+{
+	const char *address = text_of(files->record, "virtual_ip");
+	const char *name;
+	json_t *other;
+
+	json_object_foreach(files->records, name, other)
+	{
+		if (other != files->record && strcmp(text_of(other, "virtual_ip"), address) == 0)
+			return false;
+	}
+	return address[0] != '\0';
+}
+
+/* The networks of the proxy's last script, as a new array. */
+static json_t *
+former_networks(const json_t *record)
+{
+	const char *text = text_of(record, "networks");
+	json_t *networks = json_array();
+
+	for (size_t length; *(text += strspn(text, ",")) != '\0'; text += length)
+	{
+		length = strcspn(text, ",");
+		json_array_append_new(networks, json_stringn(text, length));
+	}
+	return networks;
+}
+
+/*
+ * Set *clients to the words of --clients, as a new array; NULL stands for the networks of
+ * pg_hba.conf.  PostgreSQL sees only the proxy's address, so that file need not name the clients.
+ * Then a new proxy admits all, and an existing one those that it has admitted so far.
+ */
+static bool
+choose_clients(PGconn *conn, ProxyFiles *files, json_t **clients, Error *error)
+{
+	const json_t *named = json_object_get(files->record, "clients");
+	char *addresses;
+	PGresult *result;
+	bool has_own_rule;
+	long n_networks;
+	long n_addresses;
+
+	*clients = json_array_size(named) > 0 ? json_deep_copy(named) : NULL;
+	if (*clients != NULL || proxy_is_local(files->record))
+		return true;
+	addresses = proxy_addresses(files);
+	if (addresses == NULL)
+		return error_set(error, "out of memory");
+	result = local_server_query(conn, named_clients_sql, addresses, error);
+	free(addresses);
+	if (result == NULL)
+		return error_wrap(error, "could not determine the client networks");
+	n_networks = strtol(PQgetvalue(result, 0, 0), NULL, 10);
+	n_addresses = strtol(PQgetvalue(result, 0, 1), NULL, 10);
+	has_own_rule = strcmp(PQgetvalue(result, 0, 2), "t") == 0;
+	PQclear(result);
+	if (n_networks > 0)
+		return true;
+	if (n_addresses > (has_own_rule && lacks_partner(files) ? 1 : 0))
+	{
+		if (has_own_rule)
+			ctl_warn("pg_hba.conf names only single addresses, and this proxy rejects all others; "
+					 "if it has more clients, name them with --clients");
+	}
+	else if (text_of(files->record, "networks")[0] != '\0')
+	{
+		*clients = former_networks(files->record);
+		ctl_warn("pg_hba.conf names no clients, so this proxy keeps its networks; change them with "
+				 "--clients");
+	}
+	else
+	{
+		*clients = json_pack("[s]", "all");
+		json_object_set(files->record, "clients", *clients);
+		ctl_warn("pg_hba.conf names no clients, so this proxy admits clients from any address; "
+				 "restrict it with --clients");
+	}
+	return true;
+}
+
 static bool
 read_clients(PGconn *conn, ProxyFiles *files, Error *error)
 {
-	json_t *input =
-		json_pack("{s:O*, s:[]}", "clients", json_object_get(files->record, "clients"), "samenet");
+	json_t *clients;
+	json_t *input;
 	PGresult *result;
 	char *text;
 
+	if (!choose_clients(conn, files, &clients, error))
+		return false;
+	input = json_pack("{s:o*, s:[]}", "clients", clients, "samenet");
 	subnets_append(json_object_get(input, "samenet"), AF_INET);
 	subnets_append(json_object_get(input, "samenet"), AF_INET6);
 	text = json_dumps(input, JSON_COMPACT);

@@ -40,6 +40,36 @@ proxy_is_local(const json_t *record)
 	return json_is_true(json_object_get(record, "local"));
 }
 
+/* The PROXY_REVISION of the last "proxy add"; 0 if that was of version 1.3. */
+int64_t
+proxy_revision(const json_t *record)
+{
+	int64_t revision = number_of(record, "revision");
+	const char *member;
+	json_t *server;
+
+	json_object_foreach(json_object_get(record, "servers"), member, server)
+	{
+		if (revision > 1 && number_of(server, "revision") != revision)
+			return 0;
+	}
+	return revision;
+}
+
+/* Mark a record, which has its servers, as written by this version. */
+void
+proxy_set_revision(json_t *record)
+{
+	const char *member;
+	json_t *server;
+
+	json_object_set_new(record, "revision", json_integer(PROXY_REVISION));
+	json_object_foreach(json_object_get(record, "servers"), member, server)
+	{
+		json_object_set_new(server, "revision", json_integer(PROXY_REVISION));
+	}
+}
+
 /* The host that clients should connect to; borrowed. */
 const char *
 proxy_client_host(const json_t *record)

@@ -23,14 +23,13 @@
 #define END		"END_OF_FILE\n"
 
 /*
- * When a connection to an unreachable peer is closed (tcp(7)).  Linux also applies the user timeout
- * to a live peer that does not read, such as a COPY that waits for a lock, so it cannot be short.
- * A failover does not depend on it.
+ * An idle connection to an unreachable peer is closed after 60 s (tcp(7)).  A failover does not
+ * depend on that.  There is no user timeout, because Linux also applies it to a live peer that does
+ * not read, such as a COPY that waits for a lock, or pg_dump into a blocked pipe.
  */
-#define KEEPALIVE_IDLE_S	 "5"
-#define KEEPALIVE_INTERVAL_S "2"
-#define KEEPALIVE_COUNT		 "3"
-#define USER_TIMEOUT_MS		 "60000"
+#define KEEPALIVE_IDLE_S	 "10"
+#define KEEPALIVE_INTERVAL_S "5"
+#define KEEPALIVE_COUNT		 "10"
 
 extern void proxy_write_haproxy(FILE *out, const ProxyFiles *files);
 extern void proxy_write_keepalived_checks(FILE *out, const json_t *record);
