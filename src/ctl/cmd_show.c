@@ -248,6 +248,7 @@ print_driver_string(Ctl *ctl)
 	if (servers == NULL)
 		return CTL_EXIT_ERROR;
 	target.servers = servers;
+	target.is_bulk = ctl->flags[OPTION_BULK];
 	if (ctl->values[OPTION_DATABASE] != NULL)
 		target.database = ctl->values[OPTION_DATABASE];
 	if (ctl->values[OPTION_USERNAME] != NULL)
@@ -277,8 +278,10 @@ command_dsn(Ctl *ctl)
 	if (ctl->values[OPTION_FORMAT] != NULL)
 		return print_driver_string(ctl);
 	if (ctl->values[OPTION_HOST] != NULL || ctl->values[OPTION_PORT] != NULL ||
-		ctl->values[OPTION_DATABASE] != NULL || ctl->values[OPTION_USERNAME] != NULL)
-		return ctl_usage_error(ctl, "--host, --port, --dbname and --username need --driver.");
+		ctl->values[OPTION_DATABASE] != NULL || ctl->values[OPTION_USERNAME] != NULL ||
+		ctl->flags[OPTION_BULK])
+		return ctl_usage_error(ctl,
+							   "--bulk, --host, --port, --dbname and --username need --driver.");
 	if (role != NULL && name != NULL)
 		return ctl_fail("--role and --member are mutually exclusive options");
 	cluster = cluster_load(ctl, ctl->scope);

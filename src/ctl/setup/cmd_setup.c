@@ -841,6 +841,11 @@ print_connection_strings(const Setup *setup)
 			 "it:");
 	}
 	json_decref(all);
+	target.is_bulk = true;
+	all = drivers_to_json(&target);
+	printf("    libpq, for loads, dumps and migrations: %s\n",
+		   text_of(json_object_get(all, driver_names[DRIVER_LIBPQ]), "string"));
+	json_decref(all);
 	json_decref(servers);
 }
 
