@@ -25,7 +25,13 @@ sub copies_on { my ($host) = @_; return @{ decode_json($host->command(qw(copy li
 sub copy
 {
 	my ($cluster, $draw) = @_;
-	my $mark = Soak::Life::Plan::pick($draw->{target}, @{ $cluster->{marks} });
+
+	return copy_to($cluster, $draw, Soak::Life::Plan::pick($draw->{target}, @{ $cluster->{marks} }));
+}
+
+sub copy_to
+{
+	my ($cluster, $draw, $mark) = @_;
 	my $version = Soak::Life::Cluster::version_of($mark->{record});
 	my @words = (qw(copy create --time), $mark->{time}, $draw->{variant} < 0.5 ? qw(--database postgres) : (),
 		$version != $cluster->{version} ? ('--bin-dir', Soak::Life::Layout::bin_dir($version)) : ());

@@ -19,6 +19,7 @@ use List::Util qw(first max);
 use Soak::Host;
 use Soak::Life::Cluster;
 use Soak::Life::Copies;
+use Soak::Life::Damage;
 use Soak::Life::Layout;
 use Soak::Life::Ledger;
 use Soak::Life::Plan;
@@ -271,6 +272,8 @@ sub finish
 my %OPERATIONS = (
 	backup => \&backup,
 	verify => \&verify,
+	damage => \&Soak::Life::Damage::damage,
+	loss => \&Soak::Life::Damage::loss,
 	switchover => \&switchover,
 	rotation => \&rotation,
 	node => \&node,

@@ -16,7 +16,7 @@ my @LAYOUT = (
 
 # An entry that is repeated is drawn more often.
 my %CHOICES = (
-	operations => [qw(backup verify copy staging restore restore upgrade upgrade back back finish rotation node switchover)],
+	operations => [qw(backup verify damage loss copy staging restore restore upgrade upgrade back back finish rotation node switchover)],
 	disturbances => [qw(none power overlap)],
 );
 for my $pair (pairs @LAYOUT)
