@@ -143,7 +143,7 @@ if ($ENV{PATRONI_TEST_LONG})
 	like(ctl($standby, qw(backup now)), qr/^0 /, 'backups are taken in a pause');
 	$primary->sql('CREATE EXTENSION IF NOT EXISTS patroni_bgw');
 	like(($primary->try_sql('SELECT patroni.backup_verify()', timeout => 300))[2], qr/pg_amcheck reports errors/, 'verify finds a damaged table');
-	PatroniCluster::spew($_, 'damaged') for glob "$repository/backup/$stanza/latest/bundle/*";
+	PatroniCluster::spew($_, 'x' x -s) for glob "$repository/backup/$stanza/latest/bundle/*";
 	like(ctl($standby, qw(backup verify --directory), $cluster->{base}), qr/^1 .*failed verification: pgBackRest failed/s, '... and a damaged file');
 
 	my @labels = labels_in($repository, $stanza);

@@ -77,6 +77,7 @@ $n_backups++;
 is_refused('the target is not in the WAL', @$_) for [qw(--name missing)], [qw(--lsn FF/0)];
 my $bundle = "$cluster->{repository}/backup/$cluster->{scope}/" . newest_label() . '/bundle/1';
 rename $bundle, "$bundle.away" or die;
+PatroniCluster::spew($bundle, 'x' x -s "$bundle.away");    # a backup that lacks the file would not be chosen
 is_refused('pgBackRest failed', '--latest');
 rename "$bundle.away", $bundle or die;
 

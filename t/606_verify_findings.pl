@@ -46,10 +46,10 @@ if ($ENV{PATRONI_TEST_LONG})
 {
 	my $repository = quotemeta "$cluster->{base}/repository";
 
+	PatroniCluster::spew($_, 'x' x -s) for glob "$repository/backup/*/latest/bundle/*";
+	like(ctl($node, qw(backup verify)), qr/^1 .*failed verification: pgBackRest failed/s, 'so does a backup with a damaged file');
 	unlink glob "$repository/archive/*/*/*/*.zst";
-	like(ctl($node, qw(backup verify)), qr/^1 .*failed verification: the restored server/s, 'so does a backup without its WAL');
-	PatroniCluster::spew($_, 'damaged') for glob "$repository/backup/*/latest/bundle/*";
-	like(ctl($node, qw(backup verify)), qr/^1 .*failed verification: pgBackRest failed/s, '... and one with a damaged file');
+	like(ctl($node, qw(backup verify)), qr/^1 .*failed verification: its WAL segment \w+ is missing/s, '... and one without its WAL');
 }
 
 done_testing();

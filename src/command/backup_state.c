@@ -12,6 +12,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "cluster/fields.h"
 #include "cluster/text.h"
@@ -21,8 +22,11 @@
 #define FIRST_BACKUP_S	86400 /* for so long, a first backup in progress is no reason for concern */
 #define TAKE_ONE		"Take one, and see why it fails: patroni_ctl backup now"
 
+#define LIMIT_TEXT_MAX 96
+
 #define RENEWALS_PER_TIMEOUT 4
-#define GAP_BACKUP_EVERY_S	 600 /* while WAL keeps being dropped */
+#define GAP_BACKUP_EVERY_S	 600   /* while WAL keeps being dropped */
+#define REPLACE_EVERY_S		 21600 /* while files keep disappearing */
 
 static const char *const role_names[] = { "owner", "waiting", "copy" };
 
@@ -53,6 +57,16 @@ backup_newest(const BackupFacts *facts)
 
 	return strcmp(text_of(newest, "system_id"), facts->view->system_identifier) == 0 ? newest
 																					 : NULL;
+}
+
+/* Has the array, of this key or of pgBackRest's "info", a backup with the label? */
+bool
+backup_is_listed(const json_t *backups, const char *label)
+{
+	for (size_t i = 0; i < json_array_size(backups); i++)
+		if (strcmp(text_of(json_array_get(backups, i), "label"), label) == 0)
+			return true;
+	return false;
 }
 
 /* FNV-1a */
@@ -142,7 +156,9 @@ backup_check_is_due(const BackupFacts *facts, const char *member, int64_t idle_m
 	if (backup_state_get(facts, "backups") == NULL && backup_role(facts) == BACKUP_ROLE_OWNER)
 		return false;
 	if (cluster_is_leader(facts->view, member) && !facts->is_standby_cluster &&
-		backup_role(facts) != BACKUP_ROLE_COPY && idle_ms >= backup_renewal_ms(facts))
+		backup_role(facts) != BACKUP_ROLE_COPY &&
+		(idle_ms >= backup_renewal_ms(facts) ||
+		 number_of(check, "verification") != backup_last_verification(facts)))
 		return true;
 	return idle_ms >= every_s * 1000 || number_of(check, "digest") != backup_digest(facts) ||
 		   number_of(check, "settings") != backup_settings_digest(facts);
@@ -193,12 +209,63 @@ note_of(const BackupFacts *facts, const json_t *backup)
 	return json_object_get(backup_state_get(facts, "notes"), text_of(backup, "label"));
 }
 
-/* A backup that failed verification, if the newest one depends on it and no later one passed. */
+/* Why a listed backup is unusable or failed verification, borrowed; "" if no fault is known. */
+const char *
+backup_fault(const BackupFacts *facts, const json_t *backup)
+{
+	const json_t *note = note_of(facts, backup);
+
+	return text_of(note, text_of(note, "fault")[0] != '\0' ? "fault" : "verify_error");
+}
+
+static bool
+has_fault(const BackupFacts *facts, const json_t *backup, const char *kind)
+{
+	return strcmp(text_of(note_of(facts, backup), "fault_kind"), kind) == 0;
+}
+
+/* The hint for that; a constant. */
+const char *
+backup_remedy(const BackupFacts *facts, const json_t *backup)
+{
+	if (has_fault(facts, backup, BACKUP_FAULT_PAGES))
+		return "Replace that member's data with \"patroni_ctl reinit\"; if it is the primary, "
+			   "switch "
+			   "over first. Then run: patroni_ctl backup now --full";
+	if (has_fault(facts, backup, BACKUP_FAULT_INCOMPLETE))
+		return "Stop whatever deletes files in the repository, such as a lifecycle rule. Unless a "
+			   "backup is in progress, run: patroni_ctl backup now --full";
+	return "Run \"patroni_ctl backup now --full\", then \"patroni_ctl backup verify\".";
+}
+
+/* Has the last survey found that files of the newest backup are missing? */
+bool
+backup_newest_is_incomplete(const BackupFacts *facts)
+{
+	return has_fault(facts, backup_newest(facts), BACKUP_FAULT_INCOMPLETE);
+}
+
+static bool
+needs_replacement(const BackupFacts *facts)
+{
+	const json_t *newest = backup_newest(facts);
+
+	return backup_newest_is_incomplete(facts) &&
+		   (!json_is_true(json_object_get(note_of(facts, newest), "is_replacement")) ||
+			llabs(facts->now - number_of(newest, "finished_at")) >= REPLACE_EVERY_S);
+}
+
+/*
+ * The newest backup if it is unusable.  Otherwise one that failed verification, if the newest one
+ * depends on it and no later one passed; no survey may have seen that yet.
+ */
 static const json_t *
 find_unusable(const BackupFacts *facts)
 {
 	const json_t *backups = backup_state_get(facts, "backups");
 
+	if (backup_fault(facts, backup_newest(facts))[0] != '\0')
+		return backup_newest(facts);
 	for (size_t i = json_array_size(backups); i-- > 0;)
 	{
 		const json_t *backup = json_array_get(backups, i);
@@ -259,6 +326,7 @@ backup_due(const BackupFacts *facts)
 		backup_role(facts) != BACKUP_ROLE_OWNER)
 		return NULL;
 	if (newest == NULL || number_of(facts->state, "full_requested") > served ||
+		needs_replacement(facts) ||
 		json_is_true(json_object_get(backup_archive(facts), "is_diverged")) ||
 		strcmp(text_of(facts->state, "system_id"), facts->view->system_identifier) != 0)
 		return "full";
@@ -317,6 +385,13 @@ backup_rows(const BackupFacts *facts)
 
 		json_object_del(row, "full_at");
 		json_object_update(row, note_of(facts, backup));
+		json_object_del(row, "files_digest");
+		if (text_of(row, "fault")[0] != '\0')
+		{
+			json_object_del(row, "verified_at");
+			json_object_update_missing_new(
+				row, json_pack("{s:s}", "verify_error", text_of(row, "fault")));
+		}
 		json_array_append_new(rows, row);
 	}
 	return rows;
@@ -338,6 +413,44 @@ hint_of(const json_t *problem, const char *otherwise)
 	return text_of(problem, "hint")[0] != '\0' ? text_of(problem, "hint") : otherwise;
 }
 
+/* The latest time that a usable backup and the archive reach, as of the last survey; 0 = none. */
+static int64_t
+restorable_to(const BackupFacts *facts)
+{
+	int64_t latest = 0;
+	const json_t *backup;
+	size_t i;
+
+	json_array_foreach(backup_state_get(facts, "backups"), i, backup)
+	{
+		if (number_of(note_of(facts, backup), "restorable_to") > latest)
+			latest = number_of(note_of(facts, backup), "restorable_to");
+	}
+	return latest;
+}
+
+/* A clause for the reasons that limit a restore.  Returns "text" or a constant. */
+static const char *
+restore_limit(const BackupFacts *facts, char text[LIMIT_TEXT_MAX])
+{
+	time_t time = (time_t) restorable_to(facts);
+	struct tm parts;
+
+	if (time == 0 || gmtime_r(&time, &parts) == NULL ||
+		strftime(text, LIMIT_TEXT_MAX, "a restore is possible up to %Y-%m-%d %H:%M:%S+00",
+				 &parts) == 0)
+		return "no restore is known to be possible";
+	return text;
+}
+
+static bool
+is_archive_off(const BackupFacts *facts)
+{
+	const json_t *check = json_object_get(backup_state_get(facts, "members"), facts->view->leader);
+
+	return facts->view->has_leader && json_is_true(json_object_get(check, "is_archive_off"));
+}
+
 static void
 judge_backups(const BackupFacts *facts, json_t *reasons)
 {
@@ -345,7 +458,13 @@ judge_backups(const BackupFacts *facts, json_t *reasons)
 	const json_t *newest = backup_newest(facts);
 	const json_t *unusable = find_unusable(facts);
 	int64_t next = next_scheduled(facts);
+	char limit[LIMIT_TEXT_MAX];
 
+	if (is_archive_off(facts))
+		add_reason(reasons, "archive_off", facts->view->leader,
+				   "To turn it on, with a rolling restart if needed: patroni_ctl backup enable",
+				   json_sprintf("backups are enabled, but archive_mode is set to off: %s",
+								restore_limit(facts, limit)));
 	if (failure != NULL)
 		add_reason(reasons, "backup_failed", text_of(failure, "member"),
 				   hint_of(failure, "Fix the cause, and run: patroni_ctl backup now"),
@@ -359,10 +478,12 @@ judge_backups(const BackupFacts *facts, json_t *reasons)
 				   json_sprintf("a scheduled backup was missed: the last one is %lld h old",
 								(long long) (facts->now - number_of(newest, "started_at")) / 3600));
 	if (unusable != NULL)
-		add_reason(reasons, "backup_unusable", NULL,
-				   "Run \"patroni_ctl backup now --full\", then \"patroni_ctl backup verify\".",
-				   json_sprintf("backup %s failed verification: %s", text_of(unusable, "label"),
-								text_of(note_of(facts, unusable), "verify_error")));
+		add_reason(reasons, "backup_unusable", NULL, backup_remedy(facts, unusable),
+				   json_sprintf("backup %s %s: %s; %s", text_of(unusable, "label"),
+								text_of(note_of(facts, unusable), "fault")[0] != '\0'
+									? "is unusable"
+									: "failed verification",
+								backup_fault(facts, unusable), restore_limit(facts, limit)));
 }
 
 static void
@@ -448,6 +569,11 @@ judge_expiry(const BackupFacts *facts, json_t *reasons)
 				   json_sprintf("no backups are expired: that would remove %s, which this cluster "
 								"found in the repository",
 								held));
+	else if (json_object_get(expiry, "kept") != NULL)
+		add_reason(reasons, "backup_expiry_held", NULL,
+				   "The repository grows meanwhile. Correct what damages the backups, then run "
+				   "\"patroni_ctl backup now\" and \"patroni_ctl backup verify\".",
+				   json_sprintf("no backups are expired: %s", text_of(expiry, "message")));
 	else if (expiry != NULL)
 		add_reason(reasons, "backup_failed", NULL, "Fix the cause, and run: patroni_ctl backup now",
 				   json_sprintf("could not expire backups: %s", text_of(expiry, "message")));
@@ -490,6 +616,8 @@ archiving_state(const BackupFacts *facts)
 
 	if (backup_role(facts) != BACKUP_ROLE_OWNER)
 		return backup_role(facts) == BACKUP_ROLE_COPY ? "off" : "waiting";
+	if (is_archive_off(facts) && (leader == NULL || leader->archive.lsn == 0))
+		return "off";
 	if (leader != NULL && leader->archive.failing[0] != '\0')
 		return "failing";
 	if (backup_archive_gap(facts) != 0 || missing_segment(facts)[0] != '\0')
@@ -550,7 +678,7 @@ backup_summary(const BackupFacts *facts)
 			verified_at = number_of(note, "verified_at");
 	}
 	return json_pack(
-		"{s:s, s:b, s:o, s:o, s:o, s:o, s:O?, s:O?, s:s, s:s, s:o, s:o}", "repository",
+		"{s:s, s:b, s:o, s:o, s:o, s:o, s:O?, s:O?, s:s, s:s, s:o, s:o, s:o}", "repository",
 		text_of(facts->section, "repository"), "encrypted", backup_is_encrypted(facts->section),
 		"last_backup_at", time_or_null(number_of(backup_newest(facts), "finished_at")),
 		"next_backup_at",
@@ -560,6 +688,6 @@ backup_summary(const BackupFacts *facts)
 		"next_verification_at", time_or_null(backup_verification_at(facts)), "last_verified_at",
 		time_or_null(verified_at), "running", backup_running(facts), "failure",
 		backup_state_get(facts, "failure"), "archiving", archiving_state(facts), "role",
-		role_names[backup_role(facts)], "ranges", list_ranges(facts), "reasons",
-		list_reasons(facts));
+		role_names[backup_role(facts)], "ranges", list_ranges(facts), "restorable_to",
+		time_or_null(restorable_to(facts)), "reasons", list_reasons(facts));
 }

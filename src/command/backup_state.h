@@ -9,13 +9,17 @@
  *     omitted         how many older ones it has
  *     notes           by label: member, verified_at, verify_error, follows_gap, is_foreign,
  *                     and restorable_from, restorable_to, end_lsn and timeline;
- *                     standby_error, why it was not copied from a standby
+ *                     standby_error, why it was not copied from a standby;
+ *                     lacks_later_wal, if the verification failed only for that;
+ *                     fault, fault_kind and files_digest (postgres/backup_catalog.h);
+ *                     is_replacement, if it followed an incomplete backup
  *     role            "waiting" or "copy"; absent in the owner (ctl/backup/backup_owner.c)
  *     other_owner     as last seen: writer, serial, renewals, and by whom: member, since_ms
  *     found           full backups that this cluster did not take, and may not expire
- *     expiry          why the last one did not happen: held (labels) or message
+ *     expiry          why the last one did not happen: held (labels), or message and kept (labels)
  *     archive         the last survey (ctl/backup/backup_survey.c): checked_at, system_id, id,
- *                     timeline, highest_timeline, foreign_timelines, is_timeline_shared, and
+ *                     timeline, highest_timeline, foreign_timelines, is_timeline_shared,
+ *                     verification (the time of the last one before it), and
  *                     of the newest backup: label, is_diverged, next_segment, missing
  *     running         member, type, started_at, percent; valid while that member is the leader
  *     source          the standby that it copies (ctl/backup/backup_standby.c): id, member, port,
@@ -23,7 +27,8 @@
  *     first_at        when this cluster completed its first backup there
  *     verification    the last one with a result: at, label, is_damaged
  *     failure         of the last attempt: member, at, message, hint, count, request, digest
- *     members         by name, its last check of the repository: digest, settings, message, hint
+ *     members         by name, its last check of the repository: digest, settings, verification,
+ *                     is_archive_off, message, hint
  *     verifiers       by name, its scheduled verification since that result: at, directory,
  *                     is_running, and if it could not check: label, message, hint
  *     consent         of "backup enable": repository, take_over, expire (labels)
@@ -44,6 +49,11 @@
 
 #define BACKUP_KEY	   "backup"
 #define BACKUPS_LISTED 100
+
+/* Values of "fault_kind". */
+#define BACKUP_FAULT_VERIFICATION "verification"
+#define BACKUP_FAULT_PAGES		  "pages"
+#define BACKUP_FAULT_INCOMPLETE	  "incomplete"
 
 #define BACKUP_CHECK_EVERY_S 600
 #define BACKUP_COPY_HINT \
@@ -70,6 +80,10 @@ typedef struct BackupFacts
 extern json_t *backup_state_get(const BackupFacts *facts, const char *name);
 extern json_t *backup_running(const BackupFacts *facts);
 extern json_t *backup_newest(const BackupFacts *facts);
+extern bool backup_is_listed(const json_t *backups, const char *label);
+extern const char *backup_fault(const BackupFacts *facts, const json_t *backup);
+extern const char *backup_remedy(const BackupFacts *facts, const json_t *backup);
+extern bool backup_newest_is_incomplete(const BackupFacts *facts);
 extern int64_t backup_digest(const BackupFacts *facts);
 extern int64_t backup_settings_digest(const BackupFacts *facts);
 extern const Member *backup_leader(const BackupFacts *facts);
@@ -87,6 +101,7 @@ extern json_t *backup_rows(const BackupFacts *facts);
 extern json_t *backup_summary(const BackupFacts *facts);
 
 /* backup_verification.c */
+extern int64_t backup_last_verification(const BackupFacts *facts);
 extern int64_t backup_verification_at(const BackupFacts *facts);
 extern json_t *backup_verification_of(const BackupFacts *facts, const char *member);
 extern bool backup_verification_is_claimed(const BackupFacts *facts, const char *member);

@@ -26,6 +26,13 @@ at_most_interval(const BackupFacts *facts, int64_t seconds)
 	return seconds < interval ? seconds : interval;
 }
 
+/* When the last verification had a result, in Unix seconds; 0 if none has. */
+int64_t
+backup_last_verification(const BackupFacts *facts)
+{
+	return number_of(backup_state_get(facts, "verification"), "at");
+}
+
 /* When the next verification is due, in Unix seconds; 0 if none is scheduled. */
 int64_t
 backup_verification_at(const BackupFacts *facts)

@@ -36,7 +36,8 @@ typedef struct Output
 	char line[2 * PATH_MAX];
 	size_t length;
 	int percent;
-	Error error; /* the first one */
+	Error error;	 /* the first one */
+	int wait_status; /* -1 if it was not started, or was canceled */
 } Output;
 
 /* --- pgbackrest.conf --- */
@@ -215,21 +216,37 @@ follow_output(int fd, const PgBackRestWatch *watch, Output *output)
 	return true;
 }
 
+/* All HTTP errors have one exit code (httpRequestError() in common/io/http/request.c). */
+static void
+explain_refusal(const Settings *settings, Error *error)
+{
+	if (strstr(error->message, "HTTP request failed with 403") == NULL)
+		return;
+	if (backup_needs_access_key(backup_section(settings)))
+		error_hint(error,
+				   "S3 refuses the access key. Set AWS_ACCESS_KEY_ID and "
+				   "AWS_SECRET_ACCESS_KEY to a valid one, and repeat the command. To give it "
+				   "to the members of a running cluster, run: patroni_ctl backup enable");
+	else
+		error_hint(error, "Allow this node's role to use the bucket.");
+}
+
 static bool
 execute(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
-		FILE *copy, Error *error)
+		Output *output, Error *error)
 {
-	Output output = { .copy = copy };
+	FILE *copy = output->copy;
 	bool is_canceled;
 	int status = -1;
 	int fds[2];
 	pid_t pid;
 
+	output->wait_status = -1;
 	if (pipe2(fds, O_CLOEXEC) != 0)
 		return error_set(error, "could not create pipe: %s", strerror(errno));
 	pid = data_owner_spawn(settings, words, fds[1], SIGTERM, error);
 	close(fds[1]);
-	is_canceled = pid > 0 && !follow_output(fds[0], watch, &output);
+	is_canceled = pid > 0 && !follow_output(fds[0], watch, output);
 	close(fds[0]);
 	if (pid < 0)
 		return false;
@@ -240,15 +257,17 @@ execute(const Settings *settings, const char *const *words, const PgBackRestWatc
 		;
 	if (is_canceled)
 		return error_set(error, "pgBackRest was canceled");
+	output->wait_status = status;
 	/* 1 is no error, but "not found" of repo-get --ignore-missing */
 	if (status == 0 ||
 		(copy != NULL && WIFEXITED(status) && WEXITSTATUS(status) == 1 && ftell(copy) == 0))
 		return true;
 	if (WIFSIGNALED(status))
 		return error_set(error, "pgBackRest was terminated by signal %d", WTERMSIG(status));
-	if (output.error.message[0] == '\0')
+	if (output->error.message[0] == '\0')
 		return error_set(error, "pgBackRest exited with exit code %d", WEXITSTATUS(status));
-	*error = output.error;
+	*error = output->error;
+	explain_refusal(settings, error);
 	if (WEXITSTATUS(status) != 127)
 		return error_wrap(error, "pgBackRest failed");
 	error_hint(error, "Install it on every node: apt install pgbackrest");
@@ -256,8 +275,8 @@ execute(const Settings *settings, const char *const *words, const PgBackRestWatc
 }
 
 static bool
-run(const Settings *settings, const char *const *words, const PgBackRestWatch *watch, FILE *copy,
-	bool logs, Error *error)
+run(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
+	Output *output, bool logs, Error *error)
 {
 	char stanza[BACKUP_STANZA_MAX];
 	char path[PATH_MAX];
@@ -281,7 +300,7 @@ run(const Settings *settings, const char *const *words, const PgBackRestWatch *w
 		return error_set(error, "out of memory");
 	memcpy(all, first, sizeof(first));
 	memcpy(all + n_first, words, count * sizeof(*all));
-	ok = execute(settings, all, watch, copy, error);
+	ok = execute(settings, all, watch, output, error);
 	free(all);
 	return ok;
 }
@@ -294,7 +313,7 @@ bool
 pgbackrest_run(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
 			   Error *error)
 {
-	return run(settings, words, watch, NULL, true, error);
+	return run(settings, words, watch, &(Output){ 0 }, true, error);
 }
 
 /* Likewise for a command that takes no stanza.  "words" is the whole command line. */
@@ -302,7 +321,7 @@ bool
 pgbackrest_execute(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
 				   Error *error)
 {
-	return execute(settings, words, watch, NULL, error);
+	return execute(settings, words, watch, &(Output){ 0 }, error);
 }
 
 /* Is pgBackRest installed, and a directory that is the repository writable?  False: see "error". */
@@ -312,7 +331,8 @@ pgbackrest_check_host(const Settings *settings, Error *error)
 	const char *repository = backup_repository(settings);
 	bool ok;
 
-	if (!execute(settings, (const char *[]){ "pgbackrest", "version", NULL }, NULL, NULL, error) ||
+	if (!pgbackrest_execute(settings, (const char *[]){ "pgbackrest", "version", NULL }, NULL,
+							error) ||
 		!data_owner_enter(settings, error))
 		return false;
 	ok = repository[0] != '/' ||
@@ -377,6 +397,24 @@ parse_info(const char *text, Error *error)
 	return result;
 }
 
+static char *
+capture(const Settings *settings, const char *const *words, const PgBackRestWatch *watch, bool logs,
+		int *wait_status, Error *error)
+{
+	char *text = NULL;
+	size_t length;
+	Output output = { .copy = open_memstream(&text, &length), .wait_status = -1 };
+	bool ok = output.copy != NULL && run(settings, words, watch, &output, logs, error);
+
+	*wait_status = output.wait_status;
+	if (output.copy == NULL || fclose(output.copy) != 0)
+		error_set(error, "out of memory");
+	else if (ok)
+		return text;
+	free(text);
+	return NULL;
+}
+
 /*
  * Like pgbackrest_run(), but returns what the command prints, malloc'ed.  With "logs", that includes
  * its log.  NULL: see "error".
@@ -385,30 +423,45 @@ char *
 pgbackrest_capture(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
 				   bool logs, Error *error)
 {
-	char *text = NULL;
-	size_t length;
-	FILE *out = open_memstream(&text, &length);
-	bool ok = out != NULL && run(settings, words, watch, out, logs, error);
+	int status;
 
-	if (out == NULL || fclose(out) != 0)
-		error_set(error, "out of memory");
-	else if (ok)
-		return text;
-	free(text);
-	return NULL;
+	return capture(settings, words, watch, logs, &status, error);
+}
+
+/*
+ * Like pgbackrest_run(), for a caller that tells failures apart.  *wait_status is that of waitpid(),
+ * or -1 if the command was not started or was canceled.  Unless "text" is NULL, it receives the
+ * malloc'ed output or NULL, and a command without "watch" has a time limit.
+ */
+bool
+pgbackrest_attempt(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
+				   char **text, int *wait_status, Error *error)
+{
+	int64_t deadline_ms = clock_now_ms() + INFO_TIMEOUT_S * INT64_C(1000);
+	const PgBackRestWatch limit = { is_before, &deadline_ms };
+
+	if (text == NULL)
+	{
+		Output output = { .wait_status = -1 };
+		bool ok = run(settings, words, watch, &output, true, error);
+
+		*wait_status = output.wait_status;
+		return ok;
+	}
+	*text = capture(settings, words, watch != NULL ? watch : &limit, false, wait_status, error);
+	if (*text == NULL && watch == NULL && clock_now_ms() >= deadline_ms)
+		error_set(error, "the repository did not respond within %d seconds", INFO_TIMEOUT_S);
+	return *text != NULL;
 }
 
 /* What a short command such as repo-ls prints, malloc'ed.  NULL: see "error". */
 char *
 pgbackrest_output(const Settings *settings, const char *const *words, Error *error)
 {
-	int64_t deadline_ms = clock_now_ms() + INFO_TIMEOUT_S * INT64_C(1000);
-	const PgBackRestWatch watch = { is_before, &deadline_ms };
-	char *text = pgbackrest_capture(settings, words, &watch, false, error);
+	char *text;
+	int status;
 
-	if (text == NULL && clock_now_ms() >= deadline_ms)
-		error_set(error, "the repository did not respond within %d seconds", INFO_TIMEOUT_S);
-	return text;
+	return pgbackrest_attempt(settings, words, NULL, &text, &status, error) ? text : NULL;
 }
 
 /* The stanza as "info --output=json" describes it; a new reference.  NULL: see "error". */
@@ -419,6 +472,8 @@ pgbackrest_info(const Settings *settings, Error *error)
 	char *text = pgbackrest_output(settings, words, error);
 	json_t *info = text != NULL ? parse_info(text, error) : NULL;
 
+	if (info == NULL)
+		explain_refusal(settings, error);
 	free(text);
 	return info;
 }
@@ -460,14 +515,21 @@ pgbackrest_newest(const json_t *info, uint64_t system_id)
 	return newest != NULL && pgbackrest_system_id(info, newest) == system_id ? newest : NULL;
 }
 
+/* A WAL position such as "0/3000060"; 0 for any other text. */
+uint64_t
+pgbackrest_lsn(const char *text)
+{
+	char *slash;
+	uint64_t high = strtoull(text, &slash, 16);
+
+	return *slash == '/' ? high << 32 | strtoull(slash + 1, NULL, 16) : 0;
+}
+
 /* The WAL position at which a backup of pgbackrest_info() ends; 0 for an offline backup. */
 uint64_t
 pgbackrest_end_lsn(const json_t *backup)
 {
-	char *slash;
-	uint64_t high = strtoull(text_of(json_object_get(backup, "lsn"), "stop"), &slash, 16);
-
-	return *slash == '/' ? high << 32 | strtoull(slash + 1, NULL, 16) : 0;
+	return pgbackrest_lsn(text_of(json_object_get(backup, "lsn"), "stop"));
 }
 
 /* The timeline of that position; 0 for an offline backup. */

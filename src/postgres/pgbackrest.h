@@ -11,6 +11,10 @@
 
 #include "config/backup_settings.h"
 
+/* Exit codes, from build/error/error.yaml. */
+#define PGBACKREST_EXIT_TERMINATED 63 /* it has caught a signal */
+#define PGBACKREST_EXIT_CRYPTO	   95 /* a file cannot be decrypted */
+
 typedef struct PgBackRestWatch
 {
 	/* Called every second.  Returning false cancels the command. */
@@ -22,6 +26,9 @@ extern bool pgbackrest_configure(const Settings *settings, Error *error) MUST_CH
 extern bool pgbackrest_check_host(const Settings *settings, Error *error) MUST_CHECK;
 extern bool pgbackrest_run(const Settings *settings, const char *const *words,
 						   const PgBackRestWatch *watch, Error *error) MUST_CHECK;
+extern bool pgbackrest_attempt(const Settings *settings, const char *const *words,
+							   const PgBackRestWatch *watch, char **text, int *wait_status,
+							   Error *error) MUST_CHECK;
 extern bool pgbackrest_execute(const Settings *settings, const char *const *words,
 							   const PgBackRestWatch *watch, Error *error) MUST_CHECK;
 extern char *pgbackrest_output(const Settings *settings, const char *const *words, Error *error);
@@ -31,6 +38,7 @@ extern const json_t *pgbackrest_database(const json_t *info, const json_t *backu
 extern json_t *pgbackrest_info(const Settings *settings, Error *error);
 extern uint64_t pgbackrest_system_id(const json_t *info, const json_t *backup);
 extern const json_t *pgbackrest_newest(const json_t *info, uint64_t system_id);
+extern uint64_t pgbackrest_lsn(const char *text);
 extern uint64_t pgbackrest_end_lsn(const json_t *backup);
 extern uint32_t pgbackrest_end_timeline(const json_t *backup);
 

@@ -13,6 +13,8 @@
  *     foreign_timelines   higher ones in the archive, which a restore must not follow
  *     site, term          with two sites, as in the DCS key "site"
  *     found               full backups that the owner did not take, and may not expire
+ *     retention           the owner's: days, and pgBackRest's options for expiry
+ *     notes               the results of verifications; see backup_results()
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_POSTGRES_REPOSITORY_OWNER_H

@@ -33,6 +33,7 @@ export function showBackups({ backup, health }) {
 		backup ? [
 			line('Last backup', state(!backup.last_backup_at || has('backup_overdue') ? 'warn' : 'good', at(backup.last_backup_at))),
 			line('Last verified', has('backup_unusable') ? state('bad', 'failed') : at(backup.last_verified_at)),
+			line('Restorable to', backup.restorable_to ? at(backup.restorable_to) : state('warn', 'unknown')),
 			backup.running ? line('In progress', `on ${backup.running.member}, ${backup.running.percent ?? 0}%`)
 				: backup.next_backup_at && line('Next backup', at(backup.next_backup_at)),
 			backup.failure && line('Last attempt', state('bad', 'failed'), ' ', detail(backup.failure.message)),

@@ -58,6 +58,7 @@ static struct
 	int64_t look_at_ms;
 	Job backup;				/* also checks the repository */
 	int64_t secrets_serial; /* when that last started */
+	bool accepted_writes;	/* ever since then */
 	Job trial;
 	Job verification;
 	Job source;
@@ -246,16 +247,22 @@ static void
 start_backup_or_check(Supervisor *supervisor, const BackupFacts *facts)
 {
 	const Settings *settings = host_settings(supervisor->host);
-	bool takes_backup = backup_due(facts) != NULL && participants_accepts_writes(supervisor);
+	bool accepts_writes = participants_accepts_writes(supervisor);
+	bool takes_backup = backup_due(facts) != NULL && accepts_writes;
 	int64_t serial = rotation_watch_serial(supervisor);
 	/* a check that began before the cluster's key arrived could not decrypt the settings */
 	int64_t ended_ms = serial == driver.secrets_serial ? driver.backup.ended_ms : 0;
 
+	/* a restart or a promotion may have changed archive_mode */
+	if (accepts_writes && !driver.accepted_writes)
+		ended_ms = 0;
+	driver.accepted_writes &= accepts_writes;
 	if (!takes_backup &&
 		!backup_check_is_due(facts, settings->name,
 							 ended_ms == 0 ? INT64_MAX : clock_now_ms() - ended_ms))
 		return;
 	driver.secrets_serial = serial;
+	driver.accepted_writes = accepts_writes;
 	/* somebody may have removed or edited the file */
 	backup_driver_configure();
 	if (backup_is_enabled(settings))

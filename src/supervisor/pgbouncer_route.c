@@ -34,6 +34,7 @@
 #include "base/address.h"
 #include "base/clock.h"
 #include "cluster/ascii.h"
+#include "config/seal.h"
 #include "daemon/log.h"
 #include "supervisor/console.h"
 #include "supervisor/supervisor_internal.h"
@@ -525,6 +526,10 @@ step_failed(Route *route, bool is_connected, const char *problem)
 	/* since PgBouncer 1.25, RELOAD fails for a file that it cannot read */
 	if (is_connected && route->step == STEP_RELOAD)
 		hint_at_file(route, &error);
+	else if (secret_is_sealed(route->databases[0].where.password))
+		error_hint(&error,
+				   "This member cannot decrypt the console's password. Repeat \"patroni_ctl "
+				   "proxy add pgbouncer\" for that proxy.");
 	else
 		error_hint(&error, "Check that PgBouncer is running and reachable, and that "
 						   "pgbouncer.username is in its admin_users and auth_file.");

@@ -174,6 +174,45 @@ a_failure_delays_only_the_same_attempt(void **state)
 	assert_string_equal(at(DAY), "incr backup_failed");
 }
 
+static void
+an_incomplete_backup_is_replaced_but_not_continuously(void **state)
+{
+	json_t *note = json_pack("{s:s, s:s}", "fault", "a file is missing", "fault_kind",
+							 BACKUP_FAULT_INCOMPLETE);
+
+	(void) state;
+	json_object_set_new(backup_newest(&facts), "finished_at", json_integer(MIDNIGHT + 11 * HOUR));
+	json_object_set_new(key, "notes", json_pack("{s:o}", "F", note));
+	assert_string_equal(at(11 * HOUR), "full backup_unusable");
+	json_object_set_new(note, "is_replacement", json_true());
+	assert_string_equal(at(17 * HOUR - 1), "none backup_unusable");
+	assert_string_equal(at(17 * HOUR), "full backup_unusable");
+	/* the next backup would have the same pages */
+	json_object_set_new(note, "fault_kind", json_string(BACKUP_FAULT_PAGES));
+	assert_string_equal(at(17 * HOUR), "none backup_unusable");
+	assert_string_equal(at(DAY), "full backup_unusable");
+}
+
+static void
+the_primary_must_archive(void **state)
+{
+	json_t *summary;
+
+	(void) state;
+	json_object_set_new(key, "members", json_pack("{s:{s:b}}", "b", "is_archive_off", true));
+	assert_string_equal(at(11 * HOUR), "none");
+	view.leader[0] = 'b';
+	assert_string_equal(at(11 * HOUR), "none archive_off");
+	json_object_set_new(key, "notes",
+						json_pack("{s:{s:I}}", "F", "restorable_to", (json_int_t) MIDNIGHT));
+	summary = backup_summary(&facts);
+	assert_int_equal(number_of(summary, "restorable_to"), MIDNIGHT);
+	assert_non_null(
+		strstr(text_of(json_array_get(json_object_get(summary, "reasons"), 0), "message"),
+			   "up to 2024-10-04 00:00:00+00"));
+	json_decref(summary);
+}
+
 /* The member that begins a verification so long after midnight, followed by the reasons. */
 static const char *
 verifier_at(int64_t seconds)
@@ -293,6 +332,8 @@ main(void)
 		cmocka_unit_test_setup(repeated_gaps_do_not_cause_continuous_backups, set_up),
 		cmocka_unit_test_setup(a_foreign_backup_is_no_base, set_up),
 		cmocka_unit_test_setup(only_the_owner_takes_backups, set_up),
+		cmocka_unit_test_setup(an_incomplete_backup_is_replaced_but_not_continuously, set_up),
+		cmocka_unit_test_setup(the_primary_must_archive, set_up),
 		cmocka_unit_test_setup(one_standby_verifies, set_up),
 		cmocka_unit_test(invalid_sections_are_refused),
 	};

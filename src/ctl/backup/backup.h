@@ -53,7 +53,13 @@ extern bool backup_check_host(const Settings *settings);
 extern bool backup_probe(const Ctl *ctl, const json_t *section, BackupProbe probe, void *context,
 						 Error *error) MUST_CHECK;
 
+/* backup_secrets.c */
+extern bool backup_secrets_save(const json_t *document, const json_t *config, const char *data_dir,
+								Error *error) MUST_CHECK;
+extern void backup_secrets_recover(const json_t *document, json_t *config, const char *data_dir);
+
 /* backup_cipher.c */
+extern bool backup_key_choose(const Ctl *ctl, json_t *section, bool is_in_use);
 extern bool backup_cipher_for_setup(const Ctl *ctl, const json_t *local_document, json_t *section);
 extern bool backup_cipher_for_reading(const Ctl *ctl, const json_t *in_force, json_t *section);
 extern bool backup_cipher_for_enable(BackupSession *session, json_t *section);

@@ -22,6 +22,7 @@
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "ctl/local_server.h"
+#include "postgres/backup_catalog.h"
 #include "postgres/session.h"
 
 /* Whether archiving is off, and whether it is set up for something else. */
@@ -103,15 +104,6 @@ answer_trial(BackupAgent *agent)
 						json_pack("{s:{s:o}}", "answers", agent->settings.name, answer));
 }
 
-static bool
-has_backup(const json_t *backups, const char *label)
-{
-	for (size_t i = 0; i < json_array_size(backups); i++)
-		if (strcmp(text_of(json_array_get(backups, i), "label"), label) == 0)
-			return true;
-	return false;
-}
-
 static json_t *
 list_backups(const json_t *info)
 {
@@ -155,7 +147,7 @@ listing_patch(const BackupSession *session, const json_t *info)
 
 	json_object_foreach(json_object_get(session->state, "notes"), name, value)
 	{
-		if (!has_backup(backups, name))
+		if (!backup_is_listed(backups, name))
 			json_object_set_new(notes, name, json_null());
 	}
 	json_object_foreach(json_object_get(session->state, "members"), name, value)
@@ -184,7 +176,7 @@ read_repository(BackupAgent *agent, bool needs_survey, json_t *patch, Error *err
 		json_object_update_new(patch, listing_patch(session, info));
 		ok = !needs_survey || backup_survey(agent, info, patch, error);
 	}
-	else if (ok && label[0] != '\0' && !has_backup(json_object_get(info, "backup"), label))
+	else if (ok && label[0] != '\0' && !backup_is_listed(json_object_get(info, "backup"), label))
 	{
 		ok = error_set(error, "it does not see backup %s", label);
 		error_hint(error, "Mount the same repository on every node.");
@@ -214,6 +206,31 @@ examine_repository(BackupAgent *agent, bool has_news, json_t *patch, Error *erro
 	return error->message[0] == '\0';
 }
 
+/* Is archive_mode off, or will it be after a restart?  A server that is down leaves "before". */
+static bool
+is_archive_off(const BackupAgent *agent, const json_t *before)
+{
+	const json_t *mode = json_object_get(
+		json_object_get(json_object_get(agent->settings.document, "postgresql"), "parameters"),
+		"archive_mode");
+	PGconn *conn;
+	PGresult *result;
+	Error ignored;
+	bool is_on;
+
+	if (mode != NULL && value_to_bool(mode, &is_on) && !is_on)
+		return true;
+	if (!cluster_is_leader(agent->session->facts.view, agent->settings.name))
+		return false;
+	conn = local_server_connect(&agent->settings, &ignored);
+	result = conn != NULL ? local_server_query(conn, archiving_sql, NULL, &ignored) : NULL;
+	is_on = result != NULL ? PQgetvalue(result, 0, 0)[0] != 't'
+						   : !json_is_true(json_object_get(before, "is_archive_off"));
+	PQclear(result);
+	PQfinish(conn);
+	return !is_on;
+}
+
 /* Any member may have to archive tomorrow. */
 static bool
 check_repository(BackupAgent *agent)
@@ -222,10 +239,12 @@ check_repository(BackupAgent *agent)
 	const char *name = agent->settings.name;
 	json_t *before =
 		json_incref(json_object_get(backup_state_get(&session->facts, "members"), name));
-	json_t *check =
-		with_error(json_pack("{s:I, s:I}", "digest", (json_int_t) backup_digest(&session->facts),
-							 "settings", (json_int_t) backup_settings_digest(&session->facts)),
-				   NULL);
+	json_t *check = with_error(
+		json_pack("{s:I, s:I, s:I, s:b}", "digest", (json_int_t) backup_digest(&session->facts),
+				  "settings", (json_int_t) backup_settings_digest(&session->facts), "verification",
+				  (json_int_t) backup_last_verification(&session->facts), "is_archive_off",
+				  is_archive_off(agent, before)),
+		NULL);
 	bool has_news = !json_equal(before, check);
 	json_t *patch = json_pack("{s:{}}", "members");
 	Error error;
@@ -325,6 +344,21 @@ record_failure(BackupAgent *agent, json_int_t request, const Error *error)
 						json_pack("{s:n, s:o}", "running", "failure", with_error(failure, error)));
 }
 
+/* This does not depend on a survey, and is what versions before 1.5 read. */
+static void
+mark_damaged_pages(const BackupAgent *agent, const json_t *info, const json_t *backup,
+				   json_t *notes)
+{
+	BackupCatalog catalog = { .settings = &agent->settings, .info = info, .notes = notes };
+	Error why;
+
+	if (json_is_true(json_object_get(backup, "error")) &&
+		backup_condition(&catalog, backup, &why) == BACKUP_HAS_DAMAGED_PAGES)
+		json_object_set_new(json_object_get(notes, text_of(backup, "label")), "verify_error",
+							cluster_json_text(why.message));
+	backup_catalog_free(&catalog);
+}
+
 static bool
 run_backup(BackupAgent *agent, const char *type)
 {
@@ -334,6 +368,7 @@ run_backup(BackupAgent *agent, const char *type)
 	json_int_t request = number_of(session->state, "requested");
 	json_int_t gap = (json_int_t) backup_archive_gap(&session->facts);
 	bool follows_gap = text_of(backup_archive(&session->facts), "missing")[0] != '\0';
+	bool is_replacement = backup_newest_is_incomplete(&session->facts);
 	bool uses_standby = backup_standby_is_wanted(agent);
 	const json_t *source;
 	const json_t *backup;
@@ -345,6 +380,9 @@ run_backup(BackupAgent *agent, const char *type)
 										 agent->settings.name, "type", type, "started_at",
 										 (json_int_t) session->facts.now, "percent", 0)))
 		return false;
+	if (!backup_secrets_save(session->ctl->document, session->config, agent->settings.data_dir,
+							 &error))
+		ctl_fail("a restore on new hosts will need \"patroni_ctl proxy add\": %s", error.message);
 	if (uses_standby && !backup_from_standby(agent, type, &watch, &error))
 		return backup_standby_give_up(agent, &error);
 	if (!uses_standby && !pgbackrest_run(&agent->settings, words, &watch, &error))
@@ -362,16 +400,15 @@ run_backup(BackupAgent *agent, const char *type)
 	if (backup_state_get(&session->facts, "first_at") == NULL)
 		json_object_set_new(patch, "first_at", json_integer(session->facts.now));
 	json_object_set_new(json_object_get(patch, "notes"), text_of(backup, "label"),
-						json_pack("{s:s, s:O*, s:o*, s:s*}", "member",
+						json_pack("{s:s, s:O*, s:o*, s:o*}", "member",
 								  uses_standby ? text_of(source, "member") : agent->settings.name,
 								  "standby_error",
 								  uses_standby ? NULL : json_object_get(source, "message"),
-								  "follows_gap", follows_gap ? json_true() : NULL, "verify_error",
-								  json_is_true(json_object_get(backup, "error"))
-									  ? "the primary has pages with invalid checksums"
-									  : NULL));
+								  "follows_gap", follows_gap ? json_true() : NULL, "is_replacement",
+								  is_replacement ? json_true() : NULL));
+	mark_damaged_pages(agent, info, backup, json_object_get(patch, "notes"));
 	if (!backup_survey(agent, info, patch, &error))
-		ctl_fail("could not check the archived WAL: %s", error.message);
+		ctl_fail("could not check the repository: %s", error.message);
 	json_object_update_new(patch, json_pack("{s:n, s:n, s:I, s:I, s:o}", "running", "failure",
 											"served", request, "gap_lsn", gap, "system_id",
 											json_sprintf("%" PRIu64, agent->system_id)));
@@ -415,12 +452,10 @@ take_backup(BackupAgent *agent)
 	/* an interrupted backup has left its request to a standby */
 	if (json_object_get(json_object_get(session->state, "source"), "message") == NULL)
 		json_object_set_new(patch, "source", json_null());
-	/* an incremental backup must not depend on one that a copy of the cluster took */
-	if (agent->is_owner &&
-		strcmp(text_of(pgbackrest_newest(info, agent->system_id), "label"),
-			   text_of(backup_archive(&session->facts), "label")) != 0 &&
+	/* an incremental backup must not depend on an unusable one, or on one that a copy took */
+	if (agent->is_owner && pgbackrest_newest(info, agent->system_id) != NULL &&
 		!backup_survey(agent, info, patch, &error))
-		ctl_fail("could not check the archived WAL: %s", error.message);
+		ctl_fail("could not check the repository: %s", error.message);
 	json_decref(info);
 	if (!backup_patch(session, patch))
 		return false;
@@ -430,6 +465,12 @@ take_backup(BackupAgent *agent)
 		return true;
 	if (!inspect_server(agent, &is_off, &error))
 		return record_failure(agent, request, &error);
+	/* no check runs during the backup */
+	if (json_object_get(backup_state_get(&session->facts, "members"), agent->settings.name) !=
+			NULL &&
+		!backup_patch(session, json_pack("{s:{s:{s:b}}}", "members", agent->settings.name,
+										 "is_archive_off", is_archive_off(agent, NULL))))
+		return false;
 	if (!is_off)
 		return run_backup(agent, type);
 	error_set(&error, "archive_mode is off until PostgreSQL is restarted");

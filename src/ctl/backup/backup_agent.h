@@ -28,6 +28,7 @@ extern bool backup_stanza_is_ours(const BackupAgent *agent, const json_t *info,
 								  Error *error) MUST_CHECK;
 
 /* backup_expire.c */
+extern json_t *backup_retention_of(const json_t *section);
 extern json_t *backup_found(const BackupFacts *facts, const json_t *record, const json_t *info);
 extern json_t *backup_expire(BackupAgent *agent);
 

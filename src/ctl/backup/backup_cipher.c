@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * backup_cipher.c
- *      Chooses the passphrase of a repository, "cipher_pass" in the section "backup".
+ *      Chooses the passphrase and the access key of a repository, in the section "backup".
  *
  * pgBackRest fixes the encryption of a stanza when it creates it, so an existing stanza decides.
  *
@@ -10,12 +10,15 @@
  *  (2) A cluster with encrypted backups takes unencrypted ones only after --no-encrypt.
  *  (3) A new repository gets the passphrase in force unless another one is given, so that the
  *      operator's copy of it remains valid.
+ *  (4) An unattended "backup enable" derives a new passphrase from the configuration file, because
+ *      nobody may save a random one.  The derivation never changes.
  *-------------------------------------------------------------------------
  */
 #include "ctl/backup/backup.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cluster/text.h"
 #include "config/seal.h"
@@ -109,6 +112,45 @@ set_new_passphrase(const json_t *document, json_t *section)
 	return ok;
 }
 
+/* Invariant (4).  False: see "error". */
+static bool
+derive_passphrase(const json_t *document, char passphrase[SECRET_TEXT_SIZE], Error *error)
+{
+	const char *key = secret_configured_key(document, error);
+	char input[SECRET_TEXT_SIZE + 32];
+	bool ok;
+
+	if (key == NULL)
+		return false;
+	snprintf(input, sizeof(input), "patroni_bgw backup passphrase %s", key);
+	ok = secret_digest(input, passphrase) || error_set(error, "could not derive a passphrase");
+	explicit_bzero(input, sizeof(input));
+	return ok;
+}
+
+static bool
+set_derived_passphrase(const json_t *document, json_t *section)
+{
+	char passphrase[SECRET_TEXT_SIZE];
+	Error error;
+	bool ok = derive_passphrase(document, passphrase, &error)
+				  ? set_passphrase(document, section, passphrase)
+				  : ctl_report(&error);
+
+	explicit_bzero(passphrase, sizeof(passphrase));
+	return ok;
+}
+
+static bool
+opens_with_derived(const Ctl *ctl, json_t *section)
+{
+	Error error;
+
+	return secret_configured_key(ctl->document, &error) != NULL &&
+		   set_derived_passphrase(ctl->document, section) &&
+		   backup_probe(ctl, section, read_stanza, NULL, &error);
+}
+
 /* It is sealed again, because other members may lack the key that it was sealed with. */
 static bool
 opens_with(const Ctl *ctl, json_t *section, const char *sealed)
@@ -146,7 +188,7 @@ find_passphrase(const Ctl *ctl, json_t *section, const char *first, const char *
 	bool ok;
 
 	if (given == NULL && (opens_with(ctl, section, first) || opens_with(ctl, section, second) ||
-						  opens_with_saved(ctl, section)))
+						  opens_with_saved(ctl, section) || opens_with_derived(ctl, section)))
 		return true;
 	if (given == NULL && !ctl->flags[OPTION_FORCE])
 	{
@@ -216,6 +258,41 @@ backup_cipher_for_reading(const Ctl *ctl, const json_t *in_force, json_t *sectio
 	return find_passphrase(ctl, section, text_of(in_force, "cipher_pass"), "");
 }
 
+static bool
+is_readable(const Ctl *ctl, const json_t *section)
+{
+	Stanza stanza;
+	Error error;
+
+	return backup_probe(ctl, section, inspect_stanza, &stanza, &error);
+}
+
+/*
+ * Replace the section's access key with that in the environment, if there is one.  The variables may
+ * be meant for something else, so a working key stays if the cluster uses it ("is_in_use") or if the
+ * other does not work.  False: the reason was reported.
+ */
+bool
+backup_key_choose(const Ctl *ctl, json_t *section, bool is_in_use)
+{
+	json_t *given;
+	bool ok = true;
+
+	if (!backup_needs_access_key(section) || getenv("AWS_ACCESS_KEY_ID") == NULL ||
+		getenv("AWS_SECRET_ACCESS_KEY") == NULL || (is_in_use && is_readable(ctl, section)))
+		return true;
+	given = json_deep_copy(section);
+	if (!backup_section_set_repository(given, ctl->document, text_of(section, "repository"), false))
+		ok = false;
+	else if (is_in_use || is_readable(ctl, given) || !is_readable(ctl, section))
+		json_object_set(section, "credentials", json_object_get(given, "credentials"));
+	else
+		ctl_warn(
+			"using the saved access key: the one in AWS_ACCESS_KEY_ID cannot read the repository");
+	json_decref(given);
+	return ok;
+}
+
 /* Invariant (1). */
 static bool
 remember(BackupSession *session, const json_t *section)
@@ -248,7 +325,16 @@ choose_for_new_stanza(const BackupSession *session, json_t *section)
 	if (backup_is_encrypted(in_force) && getenv(PASSPHRASE_VARIABLE) == NULL)
 		return json_object_set(section, "cipher_pass", json_object_get(in_force, "cipher_pass")) ==
 			   0;
-	return set_new_passphrase(ctl->document, section);
+	if (getenv(PASSPHRASE_VARIABLE) != NULL || (!ctl->flags[OPTION_FORCE] && isatty(STDIN_FILENO)))
+		return set_new_passphrase(ctl->document, section);
+	/* invariant (4) */
+	printf("The passphrase is derived from the %s password in %s, and is only as\n"
+		   "secret as that. To choose one, set " PASSPHRASE_VARIABLE ".\n",
+		   json_object_get(json_object_get(ctl->document, "raft"), "password") != NULL
+			   ? "DCS"
+			   : "replication",
+		   ctl->path);
+	return set_derived_passphrase(ctl->document, section);
 }
 
 static bool

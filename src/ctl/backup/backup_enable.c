@@ -45,15 +45,15 @@ wanted_section(const BackupSession *session)
 						  ? json_deep_copy(session->facts.section)
 						  : json_pack("{}");
 
-	if (ctl->values[OPTION_REPOSITORY] == NULL)
-		return section;
 	if (text_of(section, "repository")[0] == '\0' &&
 		json_object_get(section, "verify_interval") == NULL &&
 		backup_older_member(session->facts.view) == NULL)
 		json_object_set_new(section, "verify_interval",
 							json_string(BACKUP_INITIAL_VERIFY_INTERVAL));
-	if (backup_section_set_repository(section, ctl->document, ctl->values[OPTION_REPOSITORY],
-									  !ctl->flags[OPTION_FORCE]))
+	if (ctl->values[OPTION_REPOSITORY] == NULL
+			? backup_key_choose(ctl, section, true)
+			: backup_section_set_repository(section, ctl->document, ctl->values[OPTION_REPOSITORY],
+											!ctl->flags[OPTION_FORCE]))
 		return section;
 	json_decref(section);
 	return NULL;
@@ -235,31 +235,52 @@ check_found(const Ctl *ctl, const BackupFacts *facts, const json_t *found, const
 	return true;
 }
 
-/* BackupProbe: create the stanza unless it exists.  The object receives "info" and any "owner". */
+typedef struct StanzaContents
+{
+	BackupSession *session;
+	json_t *info;  /* owned */
+	json_t *owner; /* owned; NULL = none */
+} StanzaContents;
+
+/*
+ * BackupProbe for StanzaContents: create the stanza unless it exists.  If its current system is
+ * another one, as after the restore of an older major version, the leader upgrades it.
+ */
 static bool
-open_stanza(const Settings *settings, void *contents, Error *error)
+open_stanza(const Settings *settings, void *context, Error *error)
 {
 	static const char *const create[] = { "--no-online", "--io-timeout=10", "stanza-create", NULL };
-	json_t *owner = NULL;
-	bool ok = pgbackrest_run(settings, create, NULL, error) &&
-			  json_object_set_new(contents, "info", pgbackrest_info(settings, error)) == 0 &&
-			  repository_owner_read(settings, &owner, error);
+	StanzaContents *contents = context;
+	const BackupAgent agent = { .session = contents->session,
+								.settings = *settings,
+								.system_id = strtoull(
+									contents->session->facts.view->system_identifier, NULL, 10) };
+	Error creation;
+	bool is_created = pgbackrest_run(settings, create, NULL, &creation);
 
-	json_object_set_new(contents, "owner", owner);
-	return ok;
+	contents->info = pgbackrest_info(settings, error);
+	if (!is_created &&
+		(contents->info == NULL || pgbackrest_system_id(contents->info, NULL) == agent.system_id))
+	{
+		*error = creation;
+		return false;
+	}
+	return contents->info != NULL &&
+		   (is_created || backup_stanza_is_ours(&agent, contents->info, error)) &&
+		   repository_owner_read(settings, &contents->owner, error);
 }
 
 /* Create the stanza, or review what it contains.  What the operator allows is added to "patch". */
 static bool
-review_repository(const BackupSession *session, const json_t *section, json_t *patch)
+review_repository(BackupSession *session, const json_t *section, json_t *patch)
 {
 	const Ctl *ctl = session->ctl;
 	BackupFacts facts = session->facts;
-	json_t *contents = json_pack("{}");
+	StanzaContents contents = { .session = session };
 	Error error;
-	bool ok = backup_probe(ctl, section, open_stanza, contents, &error) || ctl_report(&error);
-	const json_t *owner = json_object_get(contents, "owner");
-	const json_t *info = json_object_get(contents, "info");
+	bool ok = backup_probe(ctl, section, open_stanza, &contents, &error) || ctl_report(&error);
+	const json_t *owner = contents.owner;
+	const json_t *info = contents.info;
 
 	facts.section = section;
 	if (ok && !facts.is_standby_cluster)
@@ -278,7 +299,8 @@ review_repository(const BackupSession *session, const json_t *section, json_t *p
 		if (ctl->flags[OPTION_TAKE_OVER] && backup_role(&facts) == BACKUP_ROLE_COPY)
 			json_object_set_new(patch, "role", json_string("waiting"));
 	}
-	json_decref(contents);
+	json_decref(contents.info);
+	json_decref(contents.owner);
 	return ok;
 }
 

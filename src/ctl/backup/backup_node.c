@@ -20,8 +20,10 @@
 #include "base/file.h"
 #include "base/privilege.h"
 #include "base/remove_tree.h"
+#include "cluster/text.h"
 #include "config/seal.h"
 #include "postgres/data_owner.h"
+#include "postgres/postgres_dir.h"
 
 static bool
 copy_path(const Ctl *ctl, char path[PATH_MAX])
@@ -303,14 +305,65 @@ backup_section_create(const json_t *local_document, const char *repository, bool
 	return NULL;
 }
 
-/* See pgbackrest_check_host().  True also if backups are off. */
+/* pgBackRest creates the directory and its missing parents. */
+static bool
+can_create_tablespace(const char *path, Error *error)
+{
+	char existing[PATH_MAX];
+	char *slash;
+
+	snprintf(existing, sizeof(existing), "%s", path);
+	while (faccessat(AT_FDCWD, existing, W_OK | X_OK, AT_EACCESS) != 0)
+	{
+		if (errno != ENOENT || (slash = strrchr(existing, '/')) == NULL)
+		{
+			error_set(error, "could not use directory \"%s\" for a tablespace of the backup: %s",
+					  path, strerror(errno));
+			error_hint(error, "Create it on each node, and make postgres its owner.");
+			return false;
+		}
+		slash[slash == existing] = '\0';
+	}
+	return true;
+}
+
+/* Those that "setup --from-backup" has found, as long as this member has no data. */
+static bool
+check_staging_tablespaces(const Settings *settings)
+{
+	const json_t *source =
+		json_object_get(json_object_get(settings->document, "bootstrap"), "staging_source");
+	json_t *tablespaces = json_object_get(source, "tablespaces");
+	const char *oid;
+	json_t *tablespace;
+	Error error;
+	int major;
+	bool ok = true;
+
+	if (json_object_size(tablespaces) == 0 ||
+		data_directory_version(settings->data_dir, &major, NULL))
+		return true;
+	if (!data_owner_enter(settings, &error))
+		return ctl_report(&error);
+	json_object_foreach(tablespaces, oid, tablespace)
+	{
+		if (!can_create_tablespace(text_of(tablespace, "path"), &error))
+			ok = ctl_report(&error);
+	}
+	data_owner_leave();
+	return ok;
+}
+
+/* Can this host take backups, if they are on (pgbackrest_check_host()), and hold a staged one? */
 bool
 backup_check_host(const Settings *settings)
 {
 	Error error;
+	bool ok = check_staging_tablespaces(settings);
 
-	return !backup_is_enabled(settings) || pgbackrest_check_host(settings, &error) ||
-		   ctl_report(&error);
+	return (!backup_is_enabled(settings) || pgbackrest_check_host(settings, &error) ||
+			ctl_report(&error)) &&
+		   ok;
 }
 
 /* The member's own pgbackrest.conf may be in use, so this one goes into a temporary directory. */

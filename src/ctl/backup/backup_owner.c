@@ -29,6 +29,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "cluster/text.h"
+#include "postgres/backup_catalog.h"
 #include "postgres/repository_owner.h"
 
 #define RENEWALS_OF_LIVE_OWNER 2
@@ -115,6 +116,47 @@ list_members(const BackupAgent *agent)
 	return members;
 }
 
+/* The results of verifications in the DCS and in the file, a new object.  Those in the DCS prevail. */
+static json_t *
+merge_results(const BackupFacts *facts, const json_t *record)
+{
+	const json_t *backups = backup_state_get(facts, "backups");
+	json_t *results = backup_results(backup_state_get(facts, "notes"));
+	const char *label;
+	json_t *note;
+
+	json_object_foreach(json_object_get(record, "notes"), label, note)
+	{
+		/* after a restore, the list is absent at first */
+		if (json_object_get(results, label) == NULL &&
+			(backups == NULL || backup_is_listed(backups, label)))
+			json_object_set(results, label, note);
+	}
+	return results;
+}
+
+/* Copy to the DCS the results that only the file has, as on new hosts. */
+static bool
+adopt_results(BackupAgent *agent, const json_t *record, Error *error)
+{
+	const BackupFacts *facts = &agent->session->facts;
+	json_t *known = backup_results(backup_state_get(facts, "notes"));
+	json_t *results = merge_results(facts, record);
+	const char *label;
+	json_t *note;
+	bool ok;
+
+	json_object_foreach(known, label, note)
+	{
+		json_object_del(results, label);
+	}
+	ok = json_object_size(results) == 0 ||
+		 patch_state(agent, json_pack("{s:O}", "notes", results), error);
+	json_decref(known);
+	json_decref(results);
+	return ok;
+}
+
 /* "record" is the present file, or NULL.  False: see agent->renewal. */
 static bool
 write_record(BackupAgent *agent, const json_t *record, json_t *found)
@@ -123,12 +165,14 @@ write_record(BackupAgent *agent, const json_t *record, json_t *found)
 	const Member *leader = backup_leader(facts);
 	json_t *site = load_site(agent);
 	json_t *next = json_pack(
-		"{s:o, s:s, s:I, s:I, s:I, s:O*, s:O*, s:O*, s:O}", "members", list_members(agent),
-		"writer", agent->settings.conn_url, "serial", (json_int_t) number_of(record, "serial") + 1,
-		"timeout", (json_int_t) backup_seconds(facts->section, "owner_timeout"), "timeline",
+		"{s:o, s:s, s:I, s:I, s:I, s:O*, s:O*, s:O*, s:O, s:o, s:o}", "members",
+		list_members(agent), "writer", agent->settings.conn_url, "serial",
+		(json_int_t) number_of(record, "serial") + 1, "timeout",
+		(json_int_t) backup_seconds(facts->section, "owner_timeout"), "timeline",
 		(json_int_t) (leader != NULL ? leader->timeline : 0), "foreign_timelines",
 		json_object_get(backup_archive(facts), "foreign_timelines"), "site",
-		json_object_get(site, "site"), "term", json_object_get(site, "term"), "found", found);
+		json_object_get(site, "site"), "term", json_object_get(site, "term"), "found", found,
+		"retention", backup_retention_of(facts->section), "notes", merge_results(facts, record));
 	char *text = json_dumps(next, JSON_INDENT(2));
 	char path[PATH_MAX];
 	bool ok;
@@ -290,6 +334,8 @@ backup_owner_check(BackupAgent *agent, Error *error)
 		ok = true;
 	else if (ok && is_leader)
 		ok = seek_ownership(agent, record, error);
+	if (ok && is_leader && agent->is_owner)
+		ok = adopt_results(agent, record, error);
 	/* the owner may be unable to reach the repository too, so its timeout begins again */
 	if (!ok && is_leader && backup_role(facts) == BACKUP_ROLE_WAITING)
 		(void) backup_patch(agent->session, json_pack("{s:{s:n}}", "other_owner", "member"));

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * backup_survey.c
- *      Compares the WAL in the repository with the backups and with the primary's history.
+ *      Examines the backups, and compares the archived WAL with them and the primary's history.
  *
  * A missing segment is a gap only if the primary had reported it as archived before the listing
  * began.  After a failover, newer segments arrive before those of the former primary.
@@ -15,9 +15,10 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "cluster/fields.h"
 #include "cluster/text.h"
 #include "ctl/local_server.h"
-#include "postgres/wal_listing.h"
+#include "postgres/backup_catalog.h"
 
 #define LISTING_TIMEOUT_MS 900000
 #define HISTORY_SIZE_MAX   (16 << 20)
@@ -35,6 +36,7 @@ typedef struct Survey
 	char *own_text;			 /* its history file; NULL on timeline 1 */
 	char own_path[PATH_MAX]; /* of that file */
 	uint64_t n_archived;	 /* segments with a lower number were reported as archived */
+	BackupCatalog catalog;
 
 	/* The archive that is being read.  A stanza has one for each major upgrade. */
 	char id[32];
@@ -237,6 +239,38 @@ survey_backup(Survey *survey, const json_t *backup, json_t *note, json_t *result
 	return ok;
 }
 
+/* Add the backup's condition to its note.  An unusable backup has no range. */
+static bool
+examine_backup(Survey *survey, const json_t *backup, json_t *note, Error *error)
+{
+	static const char *const kinds[] = { [BACKUP_HAS_DAMAGED_PAGES] = BACKUP_FAULT_PAGES,
+										 [BACKUP_FAILED_VERIFICATION] = BACKUP_FAULT_VERIFICATION,
+										 [BACKUP_INCOMPLETE] = BACKUP_FAULT_INCOMPLETE };
+	const char *label = text_of(backup, "label");
+	BackupCondition condition = backup_condition(&survey->catalog, backup, error);
+	json_t *fault;
+
+	/* short commands do not call their watch */
+	if (!may_continue(survey, 0))
+		return error_set(error, "the examination of the backups was canceled");
+	if (condition == BACKUP_UNEXAMINED)
+		return error_wrap(error, "could not examine backup %s", label);
+	if (condition == BACKUP_USABLE)
+	{
+		json_object_update_new(note,
+							   json_pack("{s:n, s:n, s:I}", "fault", "fault_kind", "files_digest",
+										 (json_int_t) survey->catalog.files_digest));
+		return true;
+	}
+	fault = cluster_json_text(error->message);
+	if (!json_equal(fault, json_object_get(json_object_get(survey->catalog.notes, label), "fault")))
+		ctl_fail("backup %s is unusable: %s", label, error->message);
+	json_object_update_new(note, json_pack("{s:o, s:s, s:n, s:n, s:n}", "fault", fault,
+										   "fault_kind", kinds[condition], "end_lsn",
+										   "restorable_from", "restorable_to"));
+	return true;
+}
+
 /*
  * PostgreSQL archives a history file once.  It is missing if it was dropped, or if the timeline is
  * older than the use of this repository.  A different file is another cluster's.
@@ -311,7 +345,8 @@ survey_database(Survey *survey, const json_t *info, const json_t *database, json
 			pgbackrest_database(info, backup) != database)
 			continue;
 		json_object_update_missing_new(notes, json_pack("{s:{}}", label));
-		if (!survey_backup(survey, backup, json_object_get(notes, label), result, error))
+		if (!survey_backup(survey, backup, json_object_get(notes, label), result, error) ||
+			!examine_backup(survey, backup, json_object_get(notes, label), error))
 			return false;
 	}
 	if (survey->is_current)
@@ -331,10 +366,20 @@ survey_stanza(Survey *survey, const json_t *info, json_t *patch, Error *error)
 				  text_of(pgbackrest_newest(info, agent->system_id), "label"), "timeline",
 				  (json_int_t) survey->own.timeline, "foreign_timelines", "id", "highest_timeline",
 				  "is_timeline_shared", "is_diverged", "next_segment", "missing");
+	const PgBackRestWatch watch = { may_continue, survey };
+	json_t *known = json_pack("{}");
 	const json_t *database;
 	bool ok = true;
 	size_t i;
 
+	json_object_update_new(known, json_deep_copy(backup_state_get(facts, "notes")));
+	json_object_update_recursive(known, json_object_get(patch, "notes"));
+	survey->catalog = (BackupCatalog){ .settings = &agent->settings,
+									   .info = info,
+									   .notes = known,
+									   .watch = &watch,
+									   .wal = &survey->listing };
+	json_object_set_new(result, "verification", json_integer(backup_last_verification(facts)));
 	json_array_foreach(json_object_get(info, "db"), i, database)
 	{
 		ok = ok && survey_database(survey, info, database, notes, result, error);
@@ -350,13 +395,16 @@ survey_stanza(Survey *survey, const json_t *info, json_t *patch, Error *error)
 		json_object_update_recursive(json_object_get(patch, "notes"), notes);
 		json_object_set(patch, "archive", result);
 	}
+	backup_catalog_free(&survey->catalog);
+	survey->catalog = (BackupCatalog){ 0 };
+	json_decref(known);
 	json_decref(notes);
 	json_decref(result);
 	return ok;
 }
 
 /*
- * List all WAL, and add "archive" and the backups' ranges to a patch that has "notes".  Does nothing
+ * Add "archive", and the backups' conditions and ranges, to a patch that has "notes".  Does nothing
  * unless the server is a running primary.  False: see "error".
  */
 bool
@@ -401,7 +449,8 @@ backup_survey_is_current(BackupAgent *agent)
 	Survey survey;
 	bool ok;
 
-	if (last == NULL || llabs(facts->now - number_of(last, "checked_at")) >= BACKUP_CHECK_EVERY_S)
+	if (last == NULL || llabs(facts->now - number_of(last, "checked_at")) >= BACKUP_CHECK_EVERY_S ||
+		number_of(last, "verification") != backup_last_verification(facts))
 		return false;
 	if (next == 0 || text_of(last, "missing")[0] != '\0')
 		return true;

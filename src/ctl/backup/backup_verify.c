@@ -31,13 +31,13 @@
 #include "ctl/backup/verify_log.h"
 #include "ctl/local_server.h"
 #include "ctl/scratch_server.h"
+#include "postgres/backup_catalog.h"
 #include "postgres/data_owner.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/program.h"
 #include "postgres/removal_guard.h"
 #include "postgres/session.h"
-#include "postgres/wal_listing.h"
 
 #define RESERVE_BYTES (INT64_C(1) << 30) /* for WAL, and for a member on the same disk */
 
@@ -65,6 +65,7 @@ typedef struct Verification
 	char program[PATH_MAX];
 	ScratchServer server;
 	Finding finding;
+	bool lacks_later_wal; /* the backup itself has reached consistency */
 	bool is_scheduled;
 	int printed_percent;
 	Error shortage; /* of space, which has canceled the restore; no message = none */
@@ -175,21 +176,15 @@ is_abandoned(const Verification *run, const ClusterView *view)
 {
 	const Member *leader = cluster_find_member(view, view->leader);
 	uint32_t timeline = pgbackrest_end_timeline(run->backup);
+	const BackupCatalog catalog = { .settings = &run->settings, .info = run->info };
 	Lineage lineage = { 0 };
-	char path[PATH_MAX];
 	Error ignored;
-	char *text;
-	bool result;
+	bool result = leader != NULL && timeline != 0 && leader->timeline > timeline &&
+				  backup_load_lineage(&catalog, pgbackrest_system_id(run->info, run->backup),
+									  leader->timeline, &lineage, &ignored) &&
+				  !backup_is_in_lineage(run->backup, &lineage);
 
-	if (leader == NULL || timeline == 0 || leader->timeline <= timeline)
-		return false;
-	snprintf(path, sizeof(path), "archive/%s/%s/%08X.history", text_of(run->info, "name"),
-			 text_of(archive_of(run), "id"), leader->timeline);
-	text = pgbackrest_output(&run->settings, (const char *[]){ "repo-get", path, NULL }, &ignored);
-	result = text != NULL && lineage_parse(&lineage, leader->timeline, text) &&
-			 !lineage_contains(&lineage, timeline, pgbackrest_end_lsn(run->backup));
 	free(lineage.entries);
-	free(text);
 	return result;
 }
 
@@ -248,12 +243,13 @@ restore_files(Verification *run, Error *error)
 								  "restore",
 								  NULL };
 	const PgBackRestWatch watch = { watch_restore, run };
+	int status;
 
 	snprintf(tablespaces, sizeof(tablespaces), "%s/tablespaces", run->scratch);
 	printf("Restoring backup %s into %s.\n", text_of(run->backup, "label"), run->scratch);
-	if (!pgbackrest_run(&run->settings, words, &watch, error) ||
+	if (!pgbackrest_attempt(&run->settings, words, &watch, NULL, &status, error) ||
 		!control_file_load(run->settings.data_dir, &control, error))
-		return found(run, strstr(error->message, "terminated by signal") != NULL ||
+		return found(run, !WIFEXITED(status) || WEXITSTATUS(status) == PGBACKREST_EXIT_TERMINATED ||
 								  strstr(error->message, strerror(EACCES)) != NULL
 							  ? FINDING_NONE
 							  : FINDING_UNREADABLE);
@@ -315,6 +311,7 @@ check_end_of_recovery(Verification *run, PGconn *conn, Error *error)
 	if (ok && PQgetvalue(result, 0, 0)[0] != 't')
 	{
 		run->finding = FINDING_UNREADABLE;
+		run->lacks_later_wal = true;
 		ok = error_set(
 			error,
 			"recovery ended at %s, before the last archived segment %s: WAL is missing or damaged",
@@ -349,14 +346,24 @@ check_server(Verification *run, Error *error)
 	return found(run, FINDING_SUSPECT);
 }
 
-/* pgBackRest has checked all pages, whereas pg_amcheck reads only some kinds of index. */
+/*
+ * pgBackRest has checked all pages, whereas pg_amcheck reads only some kinds of index.  Earlier
+ * verifications are left out, so that this one can correct them.
+ */
 static bool
-has_valid_checksums(Verification *run, Error *error)
+has_no_known_fault(Verification *run, const BackupFacts *facts, Error *error)
 {
-	if (!json_is_true(json_object_get(run->backup, "error")))
-		return true;
-	error_set(error, "the primary has pages with invalid checksums");
-	return found(run, FINDING_DAMAGED);
+	const char *label = text_of(run->backup, "label");
+	json_t *notes =
+		json_pack("{s:{s:s}}", label, "member",
+				  text_of(json_object_get(backup_state_get(facts, "notes"), label), "member"));
+	BackupCatalog catalog = { .settings = &run->settings, .info = run->info, .notes = notes };
+	BackupCondition condition = backup_condition(&catalog, run->backup, error);
+
+	backup_catalog_free(&catalog);
+	json_decref(notes);
+	return condition == BACKUP_USABLE || condition == BACKUP_UNEXAMINED ||
+		   found(run, condition == BACKUP_INCOMPLETE ? FINDING_UNREADABLE : FINDING_DAMAGED);
 }
 
 /* The repository may have become inaccessible, or the backup may have expired meanwhile. */
@@ -421,17 +428,19 @@ examine(Verification *run, const BackupSession *session, Error *error)
 		return NULL;
 	if (prepare(run, session->facts.view, error))
 	{
-		if (has_valid_checksums(run, error) && restore_files(run, error) && recover(run, error) &&
-			check_server(run, error))
+		if (has_no_known_fault(run, &session->facts, error) && restore_files(run, error) &&
+			recover(run, error) && check_server(run, error))
 		{
 			error_clear(error);
-			note = json_pack("{s:I, s:n}", "verified_at", (json_int_t) clock_wall_ms() / 1000,
-							 "verify_error");
+			note = json_pack("{s:I, s:n, s:n, s:n, s:n}", "verified_at",
+							 (json_int_t) clock_wall_ms() / 1000, "verify_error", "lacks_later_wal",
+							 "fault", "fault_kind");
 		}
 		else if (is_damaged(run, error))
 		{
-			note = json_pack("{s:n, s:o}", "verified_at", "verify_error",
-							 cluster_json_text(error->message));
+			note = json_pack("{s:n, s:o, s:b}", "verified_at", "verify_error",
+							 cluster_json_text(error->message), "lacks_later_wal",
+							 run->lacks_later_wal);
 			error_wrap(error, "backup %s failed verification", text_of(run->backup, "label"));
 			error_detail(error, "The log is %s.", run->log_path);
 			error_hint(error, "Run \"patroni_ctl backup now --full\", and verify again.");

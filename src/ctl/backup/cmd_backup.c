@@ -50,6 +50,22 @@ verified_text(const BackupFacts *facts, const json_t *backup, char text[TIME_TEX
 }
 
 static void
+print_faults(const BackupFacts *facts)
+{
+	const json_t *backup;
+	size_t i;
+
+	json_array_foreach(backup_state_get(facts, "backups"), i, backup)
+	{
+		const json_t *note =
+			json_object_get(backup_state_get(facts, "notes"), text_of(backup, "label"));
+
+		if (text_of(note, "fault")[0] != '\0')
+			printf(" Unusable: %s: %s\n", text_of(backup, "label"), text_of(note, "fault"));
+	}
+}
+
+static void
 print_summary(const BackupFacts *facts)
 {
 	json_t *summary = backup_summary(facts);
@@ -65,6 +81,7 @@ print_summary(const BackupFacts *facts)
 
 	if (omitted > 0)
 		printf(" %lld older backups are not listed.\n", (long long) omitted);
+	print_faults(facts);
 	json_array_foreach(json_object_get(summary, "ranges"), i, range)
 	{
 		printf(" Restorable: %s to %s (PostgreSQL %s, timeline %lld)\n",
@@ -151,6 +168,23 @@ refuse_copy(void)
 	return ctl_report(&error);
 }
 
+static bool
+report_backup(const BackupFacts *facts)
+{
+	const json_t *newest = backup_newest(facts);
+	Error error;
+
+	if (backup_fault(facts, newest)[0] == '\0')
+	{
+		printf("Success: backup %s is complete\n", text_of(newest, "label"));
+		return true;
+	}
+	error_set(&error, "backup %s was taken, but is unusable: %s", text_of(newest, "label"),
+			  backup_fault(facts, newest));
+	error_hint(&error, "%s", backup_remedy(facts, newest));
+	return ctl_report(&error);
+}
+
 /* Print the progress until a backup has served the request. */
 bool
 backup_follow(BackupSession *session, int64_t request)
@@ -187,8 +221,7 @@ backup_follow(BackupSession *session, int64_t request)
 			puts(line);
 		memcpy(printed, line, sizeof(line));
 	}
-	printf("Success: backup %s is complete\n", text_of(backup_newest(&session->facts), "label"));
-	return true;
+	return report_backup(&session->facts);
 }
 
 /* Ask the leader for a backup, and wait for it unless --no-wait was given. */

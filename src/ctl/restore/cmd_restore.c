@@ -22,6 +22,7 @@
 #include "config/backup_settings.h"
 #include "ctl/agent.h"
 #include "ctl/backup/backup.h"
+#include "postgres/backup_catalog.h"
 #include "postgres/data_owner.h"
 #include "postgres/kept_data.h"
 
@@ -236,7 +237,22 @@ relate_to_source(const CtlCluster *cluster, const char *source, json_t *plan)
 										   "is_detached", is_other || role[0] != '\0'));
 	if (strcmp(role, "copy") == 0)
 		json_object_set_new(plan, "is_copy", json_true());
+	if (strcmp(text_of(state, "repository"), source) == 0)
+		json_object_set_new(plan, "notes", backup_results(json_object_get(state, "notes")));
 	json_decref(state);
+}
+
+/* Has this cluster taken backups into the repository?  An empty one on new hosts has not. */
+static bool
+is_in_use(const CtlCluster *cluster, const char *source)
+{
+	json_t *state = agent_get_key(cluster->store, "backup");
+	bool result =
+		strcmp(text_of(state, "repository"), source) == 0 &&
+		strcmp(text_of(state, "system_id"), cluster->groups[0].view.system_identifier) == 0;
+
+	json_decref(state);
+	return result;
 }
 
 /* Give the member's settings the repository to read, and note it in the plan.  Prints its errors. */
@@ -246,6 +262,8 @@ restore_choose_source(const Ctl *ctl, const CtlCluster *cluster, Settings *setti
 	const CtlGroup *group = &cluster->groups[0];
 
 	if (!find_repository(ctl, group, settings) ||
+		!backup_key_choose(ctl, backup_section(settings),
+						   is_in_use(cluster, backup_repository(settings))) ||
 		!backup_cipher_for_reading(ctl, json_object_get(group->config, "backup"),
 								   backup_section(settings)))
 		return false;

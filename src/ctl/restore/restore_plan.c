@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "cluster/text.h"
+#include "postgres/backup_catalog.h"
 #include "postgres/history_load.h"
 #include "postgres/repository_owner.h"
 
@@ -29,8 +30,8 @@ typedef struct Planner
 	const char *label; /* of the backup that must be used; "" = any */
 	int64_t target_us; /* INT64_MAX unless the target is a time */
 	Lsn target_lsn;	   /* UINT64_MAX unless it is a position */
-	uint32_t timeline;
-	RestoreHistory history; /* of that timeline */
+	Lineage history;   /* of the timeline that recovery follows */
+	json_t *owner;	   /* the file of the repository's owner; NULL = none */
 } Planner;
 
 /* Replace "history", which must be initialized, with the entries of a timeline history file. */
@@ -43,15 +44,6 @@ restore_history_parse(const char *text, RestoreHistory *history, Error *error)
 	history->entries = calloc((size_t) n_lines + 1, sizeof(TimelineHistory));
 	history->count = history->entries != NULL ? history_parse(text, history->entries, n_lines) : 0;
 	return history->count > 0 || error_set(error, "could not parse a timeline history file");
-}
-
-static Lsn
-lsn_of(const char *text)
-{
-	unsigned high;
-	unsigned low;
-
-	return sscanf(text, "%X/%X", &high, &low) == 2 ? (Lsn) high << 32 | low : 0;
 }
 
 /* Of a WAL segment or a history file; 0 for any other name. */
@@ -79,7 +71,7 @@ restore_target_time(const json_t *request)
 Lsn
 restore_target_lsn(const json_t *request)
 {
-	return strcmp(text_of(request, "kind"), "lsn") == 0 ? lsn_of(text_of(request, "target"))
+	return strcmp(text_of(request, "kind"), "lsn") == 0 ? pgbackrest_lsn(text_of(request, "target"))
 														: UINT64_MAX;
 }
 
@@ -172,31 +164,12 @@ choose_system(Planner *planner, const ClusterView *view, Error *error)
 static bool
 load_history(Planner *planner, uint32_t timeline, Error *error)
 {
-	const json_t *archive;
-	bool ok = timeline == 1;
-	size_t i;
+	const BackupCatalog catalog = { .settings = planner->settings, .info = planner->info };
 
-	planner->timeline = timeline;
-	planner->history.count = 0;
-	json_array_foreach(json_object_get(planner->info, "archive"), i, archive)
-	{
-		char path[PATH_MAX];
-		char *text;
-
-		if (ok || !is_of_system(planner, archive))
-			continue;
-		snprintf(path, sizeof(path), "archive/%s/%s/%08X.history", text_of(planner->info, "name"),
-				 text_of(archive, "id"), timeline);
-		text =
-			pgbackrest_output(planner->settings, (const char *[]){ "repo-get", path, NULL }, error);
-		ok = text != NULL && restore_history_parse(text, &planner->history, error);
-		free(text);
-	}
-	if (ok)
+	if (backup_load_lineage(&catalog, planner->system_id, timeline, &planner->history, error))
 		return true;
 	error_hint(error, "Check that archiving works, or choose another timeline with --timeline.");
-	return error_wrap(error, "could not read the history of timeline %u from the repository",
-					  timeline);
+	return false;
 }
 
 /* The output of a command, which the caller frees.  NULL: see "error". */
@@ -269,8 +242,7 @@ survey_archives(const Planner *planner, uint32_t *newest, Error *error)
 {
 	uint32_t highest = 0;
 	const json_t *archive;
-	json_t *owner;
-	bool ok = repository_owner_read(planner->settings, &owner, error);
+	bool ok = true;
 	size_t i;
 
 	*newest = 1;
@@ -288,12 +260,11 @@ survey_archives(const Planner *planner, uint32_t *newest, Error *error)
 		{
 			if (timeline_of(name) > highest)
 				highest = timeline_of(name);
-			if (timeline_of(name) > *newest && !is_foreign(owner, timeline_of(name)))
+			if (timeline_of(name) > *newest && !is_foreign(planner->owner, timeline_of(name)))
 				*newest = timeline_of(name);
 		}
 		json_decref(files);
 	}
-	json_decref(owner);
 	json_object_set_new(planner->plan, "highest_timeline", json_integer(highest));
 	return ok && (highest > 0 || error_set(error, "the repository has no WAL of this cluster"));
 }
@@ -310,7 +281,7 @@ timeline_at_target(const Planner *planner)
 
 		if (sscanf(planner->history.entries[i].reason, RESTORE_REASON_SCAN, time, &left) == 2 &&
 			when_parse(time, 0, &when) && when.wall_us > planner->target_us &&
-			left < planner->timeline)
+			left < planner->history.timeline)
 			return left;
 	}
 	return 0;
@@ -333,15 +304,15 @@ choose_timeline(Planner *planner, const ClusterView *view, Error *error)
 	if (!json_is_true(json_object_get(planner->plan, "is_detached")))
 		current = left;
 	if (wanted == 0 && strcmp(text_of(planner->request, "kind"), "backup") == 0)
-		wanted = timeline_of(text_of(json_object_get(last_backup(planner), "archive"), "stop"));
+		wanted = pgbackrest_end_timeline(last_backup(planner));
 	if (!load_history(planner, wanted != 0 ? wanted : current, error))
 		return false;
 	while (wanted == 0 && timeline_at_target(planner) != 0)
 		if (!load_history(planner, timeline_at_target(planner), error))
 			return false;
-	json_object_update_new(planner->plan,
-						   json_pack("{s:I, s:I}", "timeline", (json_int_t) planner->timeline,
-									 "left_timeline", (json_int_t) left));
+	json_object_update_new(planner->plan, json_pack("{s:I, s:I}", "timeline",
+													(json_int_t) planner->history.timeline,
+													"left_timeline", (json_int_t) left));
 	return true;
 }
 
@@ -357,7 +328,7 @@ note_timeline_end(const Planner *planner, const TimelineHistory *entries, int co
 
 		if (sscanf(entries[i].reason, RESTORE_REASON_SCAN RESTORE_REASON_END, time, &left, &high,
 				   &low) == 4 &&
-			left == planner->timeline)
+			left == planner->history.timeline)
 			json_object_set_new(planner->plan, "timeline_end",
 								json_integer((json_int_t) ((Lsn) high << 32 | low)));
 	}
@@ -374,15 +345,16 @@ survey_timeline_in(const Planner *planner, const json_t *archive, Error *error)
 	const char *name;
 	json_t *file;
 
-	later.history = (RestoreHistory){ 0 };
+	later.history = (Lineage){ 0 };
 	json_object_foreach(files, name, file)
 	{
 		const char *dot = strchr(name, '.');
 
-		if (dot == NULL && timeline_of(name) == planner->timeline && strcmp(name, last) > 0)
+		if (dot == NULL && timeline_of(name) == planner->history.timeline && strcmp(name, last) > 0)
 			last = name;
 		if (ok && dot != NULL && strcmp(dot, ".history") == 0 &&
-			timeline_of(name) > planner->timeline && number_of(planner->plan, "timeline_end") == 0)
+			timeline_of(name) > planner->history.timeline &&
+			number_of(planner->plan, "timeline_end") == 0)
 		{
 			ok = load_history(&later, timeline_of(name), error) ||
 				 json_is_true(json_object_get(planner->plan, "accepts_gap"));
@@ -406,7 +378,7 @@ survey_timeline(const Planner *planner, const ClusterView *view, Error *error)
 
 	if (!json_is_true(json_object_get(planner->plan, "is_detached")))
 		note_timeline_end(planner, view->history, view->n_history);
-	if (planner->timeline >= number_of(planner->plan, "highest_timeline"))
+	if (planner->history.timeline >= number_of(planner->plan, "highest_timeline"))
 		return true;
 	json_object_del(planner->plan, "last_segment");
 	json_object_del(planner->plan, "last_wal_time");
@@ -422,54 +394,115 @@ survey_timeline(const Planner *planner, const ClusterView *view, Error *error)
 static bool
 leads_to_target(const Planner *planner, const json_t *backup)
 {
-	uint32_t timeline = timeline_of(text_of(json_object_get(backup, "archive"), "stop"));
-	Lsn end = lsn_of(text_of(json_object_get(backup, "lsn"), "stop"));
-
-	if (usable_from_us(backup) > planner->target_us || end > planner->target_lsn ||
-		!is_of_system(planner, backup))
-		return false;
-	for (int i = 0; i < planner->history.count; i++)
-		if (planner->history.entries[i].timeline == timeline)
-			return end <= planner->history.entries[i].switch_lsn;
-	return timeline == planner->timeline;
+	return usable_from_us(backup) <= planner->target_us &&
+		   pgbackrest_end_lsn(backup) <= planner->target_lsn && is_of_system(planner, backup) &&
+		   backup_is_in_lineage(backup, &planner->history) &&
+		   (planner->label[0] == '\0' || strcmp(planner->label, text_of(backup, "label")) == 0);
 }
 
+/* The last backup that leads to the target and precedes index *end, which is set to its own; or NULL. */
+static const json_t *
+previous_candidate(const Planner *planner, size_t *end)
+{
+	while (*end > 0)
+	{
+		const json_t *backup = json_array_get(json_object_get(planner->info, "backup"), --*end);
+
+		if (leads_to_target(planner, backup))
+			return backup;
+	}
+	return NULL;
+}
+
+/*
+ * May this backup be used?  If not, see "error".  One that was named is used in any condition, and
+ * one that could not be examined is left to pgBackRest, which checks each file that it restores.
+ */
+static bool
+accepts(const Planner *planner, BackupCatalog *catalog, const json_t *backup, Error *error)
+{
+	const char *label = text_of(backup, "label");
+	BackupCondition condition = backup_condition(catalog, backup, error);
+
+	if (condition == BACKUP_UNEXAMINED)
+		ctl_warn("could not examine backup %s: %s", label, error->message);
+	else if (condition != BACKUP_USABLE && planner->label[0] != '\0')
+		ctl_warn("backup %s is damaged, and is used only because it was named: %s", label,
+				 error->message);
+	else if (condition != BACKUP_USABLE)
+		return error_wrap(error, "backup %s is unusable", label);
+	error_clear(error);
+	return true;
+}
+
+/* The newest acceptable backup before index *end, as for previous_candidate().  NULL: see "error". */
+static const json_t *
+find_usable(const Planner *planner, BackupCatalog *catalog, size_t *end, Error *error)
+{
+	const json_t *backup = previous_candidate(planner, end);
+
+	if (backup == NULL)
+	{
+		error_set(error, "no backup%s%s ended before the target in the history of timeline %u",
+				  planner->label[0] != '\0' ? " " : "", planner->label, planner->history.timeline);
+		error_hint(error, "\"patroni_ctl backup list\" shows the backups.");
+	}
+	while (backup != NULL && !accepts(planner, catalog, backup, error))
+	{
+		const char *label = text_of(backup, "label");
+
+		backup = previous_candidate(planner, end);
+		if (backup == NULL)
+		{
+			error_detail(error, "No usable backup precedes the target.");
+			error_hint(error, "To use it in spite of that, add: --backup %s", label);
+		}
+		else if (strcmp(text_of(planner->request, "kind"), "name") == 0)
+		{
+			error_detail(error,
+						 "After an earlier backup, the name may match an earlier restore point.");
+			error_hint(error,
+					   "Name the last usable backup before the restore point with --backup.");
+			return NULL;
+		}
+		else
+			ctl_warn("%s; trying an earlier one", error->message);
+	}
+	return backup;
+}
+
+static void
+note_backup(const Planner *planner, const json_t *backup, size_t index)
+{
+	Lsn start = pgbackrest_lsn(text_of(json_object_get(backup, "lsn"), "start"));
+
+	json_object_update_new(planner->plan,
+						   json_pack("{s:I, s:I, s:b}", "backup_start", (json_int_t) start,
+									 "backup_end", (json_int_t) pgbackrest_end_lsn(backup),
+									 "has_earlier", previous_candidate(planner, &index) != NULL));
+	json_object_set(planner->plan, "label", json_object_get(backup, "label"));
+	json_object_set(planner->plan, "backup_time",
+					json_object_get(json_object_get(backup, "timestamp"), "stop"));
+}
+
+/* The cluster's own results of verifications, in the plan, are more recent than the repository's. */
 static bool
 choose_backup(Planner *planner, Error *error)
 {
-	const char *wanted = planner->label;
-	int n_usable = 0;
-	const json_t *chosen = NULL;
-	const json_t *backup;
-	size_t i;
+	json_t *notes = backup_results(json_object_get(planner->owner, "notes"));
+	BackupCatalog catalog = { .settings = planner->settings,
+							  .info = planner->info,
+							  .notes = notes };
+	size_t index = json_array_size(json_object_get(planner->info, "backup"));
+	const json_t *chosen;
 
-	json_array_foreach(json_object_get(planner->info, "backup"), i, backup)
-	{
-		if (leads_to_target(planner, backup) &&
-			(wanted[0] == '\0' || strcmp(wanted, text_of(backup, "label")) == 0))
-		{
-			chosen = backup;
-			n_usable++;
-		}
-	}
-	if (chosen == NULL)
-	{
-		error_set(error, "no backup%s%s ended before the target in the history of timeline %u",
-				  wanted[0] != '\0' ? " " : "", wanted, planner->timeline);
-		error_hint(error, "\"patroni_ctl backup list\" shows the backups.");
-		return false;
-	}
-	json_object_update_new(
-		planner->plan,
-		json_pack("{s:I, s:I, s:b}", "backup_start",
-				  (json_int_t) lsn_of(text_of(json_object_get(chosen, "lsn"), "start")),
-				  "backup_end",
-				  (json_int_t) lsn_of(text_of(json_object_get(chosen, "lsn"), "stop")),
-				  "has_earlier", n_usable > 1));
-	json_object_set(planner->plan, "label", json_object_get(chosen, "label"));
-	json_object_set(planner->plan, "backup_time",
-					json_object_get(json_object_get(chosen, "timestamp"), "stop"));
-	return true;
+	json_object_update(notes, json_object_get(planner->plan, "notes"));
+	chosen = find_usable(planner, &catalog, &index, error);
+	if (chosen != NULL)
+		note_backup(planner, chosen, index);
+	backup_catalog_free(&catalog);
+	json_decref(notes);
+	return chosen != NULL;
 }
 
 /* Is the file in a database that "pgbackrest restore --db-include" leaves out? */
@@ -548,12 +581,14 @@ open_planner(Planner *planner, json_t *plan, const Settings *settings, Error *er
 						  .target_us = restore_target_time(request),
 						  .target_lsn = restore_target_lsn(request) };
 	return pgbackrest_configure(settings, error) &&
-		   (planner->info = pgbackrest_info(settings, error)) != NULL;
+		   (planner->info = pgbackrest_info(settings, error)) != NULL &&
+		   repository_owner_read(settings, &planner->owner, error);
 }
 
 /*
  * Add to a plan, which has a valid "request", what the repository determines.  Blocks.  This writes
- * the pgbackrest.conf of "settings".
+ * the pgbackrest.conf of "settings", and warns of each unusable backup that it skips.  The plan may
+ * have "notes", the backup_results() in the DCS.
  */
 bool
 restore_plan(json_t *plan, const Settings *settings, const ClusterView *view, Error *error)
@@ -565,6 +600,7 @@ restore_plan(json_t *plan, const Settings *settings, const ClusterView *view, Er
 			  read_manifest(&planner, error);
 
 	json_decref(planner.info);
+	json_decref(planner.owner);
 	free(planner.history.entries);
 	return ok;
 }
@@ -601,7 +637,9 @@ restore_plan_revise(json_t *plan, const Settings *settings, bool takes_earlier,
 	if (ok && takes_earlier)
 		ok = choose_backup(&planner, error) && read_manifest(&planner, error);
 	json_decref(planner.info);
+	json_decref(planner.owner);
 	free(history->entries);
-	*history = planner.history;
+	*history =
+		(RestoreHistory){ .entries = planner.history.entries, .count = planner.history.count };
 	return ok;
 }

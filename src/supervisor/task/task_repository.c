@@ -15,19 +15,50 @@
 #include <unistd.h>
 
 #include "cluster/text.h"
-#include "postgres/pgbackrest.h"
+#include "postgres/backup_catalog.h"
 #include "postgres/repository_owner.h"
 
-/* After a point-in-time recovery, the newest backup usually ends on the abandoned timeline. */
+/*
+ * After a point-in-time recovery, the newest backup usually ends on the abandoned timeline.  The
+ * clone would follow that timeline too, unless the archive has the leader's history file.
+ */
 static bool
-is_in_history(const json_t *backup, const DivergenceFacts *leader)
+is_in_history(const BackupCatalog *catalog, const json_t *backup, const DivergenceFacts *leader,
+			  Error *error)
 {
 	uint32_t timeline = pgbackrest_end_timeline(backup);
+	bool ok = timeline == leader->leader_timeline;
+	Lineage archived = { 0 };
 
 	for (int i = 0; i < leader->n_leader_history; i++)
 		if (leader->leader_history[i].timeline == timeline)
-			return pgbackrest_end_lsn(backup) <= leader->leader_history[i].switch_lsn;
-	return timeline == leader->leader_timeline;
+			ok = pgbackrest_end_lsn(backup) <= leader->leader_history[i].switch_lsn;
+	if (!ok)
+		return error_set(error, "backup %s is not in the leader's history",
+						 text_of(backup, "label"));
+	ok = timeline == leader->leader_timeline ||
+		 backup_load_lineage(catalog, leader->leader_system_identifier, leader->leader_timeline,
+							 &archived, error);
+	free(archived.entries);
+	return ok;
+}
+
+/* An older backup is not tried, because the leader can be cloned instead. */
+static bool
+can_clone(const Settings *settings, const json_t *info, const json_t *backup,
+		  const DivergenceFacts *leader, Error *error)
+{
+	BackupCatalog catalog = { .settings = settings, .info = info };
+	json_t *owner = NULL;
+	bool ok = is_in_history(&catalog, backup, leader, error) &&
+			  repository_owner_read(settings, &owner, error);
+
+	catalog.notes = json_object_get(owner, "notes");
+	if (ok && backup_condition(&catalog, backup, error) != BACKUP_USABLE)
+		ok = error_wrap(error, "cannot use backup %s", text_of(backup, "label"));
+	backup_catalog_free(&catalog);
+	json_decref(owner);
+	return ok;
 }
 
 /* Find the backup to clone, and set place->system_identifier.  False: "error" says why there is none. */
@@ -53,8 +84,7 @@ task_repository_choose(TaskWork *work, TaskPlace *place, char label[TASK_LABEL_M
 	if (backup == NULL)
 		ok = error_set(error, "it has no backup of this cluster");
 	else
-		ok = is_in_history(backup, &leader) ||
-			 error_set(error, "backup %s is not in the leader's history", label);
+		ok = can_clone(work->settings, info, backup, &leader, error);
 	json_decref(info);
 	return ok;
 }

@@ -1,0 +1,63 @@
+# After the loss of all hosts, backups in S3 are restored with the configuration from before "backup enable --force",
+# or with a saved access key that has been revoked since.
+
+use strict;
+use warnings;
+
+use Backups qw(archive_segment ctl small_wal);
+use PatroniCluster;
+use S3Server;
+use Test::More;
+
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+plan skip_all => 'SeaweedFS is not installed' unless PatroniCluster::program('weed');
+
+# The only member of a running cluster with its own DCS.  All have the same name and passwords.
+sub new_member
+{
+	my ($name) = @_;
+	my $cluster = PatroniCluster->new($name, members => 1, dcs => { LONG_LEASE }, config => sub {
+		$_[1]{scope} = $_[0]{cluster}{scope} = 'keys';
+		$_[1]{bootstrap}{dcs}{backup}{owner_timeout} = 8;
+		small_wal(@_);
+	});
+
+	$cluster->start;
+	return ($cluster->nodes)[0];
+}
+
+sub with_key
+{
+	my ($id, @arguments) = @_;
+	local @ENV{qw(AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY)} = ($id, "$id secret");
+
+	return ctl(@arguments);
+}
+
+my $lost = new_member('lost');
+my $s3 = S3Server->start($lost->{cluster}, old => 'old secret');
+my $url = 's3://backups/demo?region=us-east-1&' . $s3->parameters;
+
+$lost->sql('CREATE TABLE t AS SELECT 42');
+like(with_key(old => $lost, qw(backup enable --force --repository), $url), qr/^0 .*passphrase is derived.*backups are encrypted/s, 'an unattended command encrypts');
+archive_segment($lost);
+my $passphrase = ctl($lost, qw(backup key));
+$lost->stop;
+
+# Without --force, a restore ends after its plan.
+my $new = new_member('new');
+like(with_key(old => $new, qw(restore --latest --repository), $url), qr/^Backup: /m, 'the configuration file and the access key open the backups');
+like(with_key(old => $new, qw(backup enable --force --repository), $url), qr/^1 .*belongs to another cluster.*restore --latest/s, 'an empty cluster is told to restore them');
+
+PatroniCluster::spew("$new->{directory}/patroni.backup", PatroniCluster::slurp("$lost->{directory}/patroni.backup"));
+like(with_key(other => $new, qw(restore --latest)), qr/^Backup: .*using the saved access key/ms, 'a key for something else does not displace the saved one');
+$s3->replace_keys(new => 'new secret');
+like(ctl($new, qw(restore --latest --force)), qr/^1 .*403.*AWS_ACCESS_KEY_ID/s, 'for a revoked key, the hint says how to give another');
+like(with_key(new => $new, qw(restore --latest --force)), qr/^0 /, '... which is used');
+is($new->sql('TABLE t'), 42, 'the data is back');
+like(ctl($new, qw(backup now)), qr/^0 /, '... and backups continue with the new key');
+is(ctl($new, qw(backup key)), $passphrase, '... and the same passphrase');
+
+$s3->replace_keys(newer => 'newer secret');
+like(with_key(newer => $new, qw(backup enable --force)), qr/^0 /, 'a running cluster gets a key as the hint says');
+done_testing();
