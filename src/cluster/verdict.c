@@ -789,7 +789,9 @@ judge_archive(Judgement *judgement)
 							   ? cluster_find_member(facts->view, facts->leader->name)
 							   : NULL;
 
-	if (leader != NULL && leader->archive.failing[0] != '\0')
+	/* that is how WAL is kept while repository_not_owned says why */
+	if (leader != NULL && leader->archive.failing[0] != '\0' &&
+		strcmp(text_of(facts->backup, "role"), "waiting") != 0)
 		verdict_add(judgement, SEVERITY_DEGRADED, "archive_failing", leader->name,
 					"Read PostgreSQL's log on that node. WAL accumulates on all members meanwhile.",
 					"primary \"%s\" cannot archive %s%s", leader->name, leader->archive.failing,

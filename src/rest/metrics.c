@@ -470,6 +470,10 @@ add_backup(const Page *page, const json_t *backup)
 	add(page, "patroni_backup_verified_timestamp_seconds", "gauge",
 		"Epoch seconds at which a listed backup last passed verification, 0 if none has.",
 		"%" PRId64, number_of(backup, "last_verified_at"));
+	add(page, "patroni_backup_restorable_timestamp_seconds", "gauge",
+		"Epoch seconds of the latest time that can be restored, 0 if no restore is known to be "
+		"possible.",
+		"%" PRId64, number_of(backup, "restorable_to"));
 	add_flag(page, "patroni_backup_running", "Value is 1 if a backup is in progress, 0 otherwise.",
 			 json_is_object(json_object_get(backup, "running")));
 	add_flag(page, "patroni_backup_archiving",

@@ -307,6 +307,10 @@ ask_questions(Check *check, PGconn *conn)
 
 	for (int i = 0; questions[i].sql != NULL && PQstatus(conn) == CONNECTION_OK; i++)
 	{
+		/* the verdict says why the WAL is kept */
+		if (questions[i].code == CHECK_ARCHIVER_FAILS &&
+			strcmp(text_of(json_object_get(check->health, "backup"), "role"), "waiting") == 0)
+			continue;
 		result = PQexecParams(conn, questions[i].sql, 1, NULL, (const char *const *) &given, NULL,
 							  NULL, 0);
 		if (PQresultStatus(result) != PGRES_TUPLES_OK)

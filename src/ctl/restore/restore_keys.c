@@ -11,6 +11,7 @@
 
 #include "cluster/text.h"
 #include "ctl/agent.h"
+#include "ctl/backup/backup.h"
 
 /* Set in "config" what "current" has and "initial" does not. */
 static void
@@ -69,6 +70,7 @@ restore_config(const Agent *agent, const json_t *plan)
 		json_t *initial = initial_config(agent->ctl);
 
 		json_object_del(saved, "standby_cluster");
+		backup_secrets_recover(agent->ctl->document, saved, agent->settings.data_dir);
 		apply_edits(saved, config, initial);
 		json_decref(initial);
 		json_decref(config);

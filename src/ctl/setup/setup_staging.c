@@ -16,6 +16,7 @@
 #include "base/remove_tree.h"
 #include "cluster/text.h"
 #include "ctl/backup/backup.h"
+#include "ctl/restore/restore.h"
 #include "postgres/data_owner.h"
 
 #define PASSPHRASE_VARIABLE "PGBACKREST_REPO1_CIPHER_PASS"
@@ -98,20 +99,26 @@ read_stanza(const Ctl *ctl, const Settings *settings, Error *error)
 static bool
 find_backup(const Ctl *ctl, const Settings *settings, Staging *staging, Error *error)
 {
+	static const ClusterView no_cluster;
 	json_t *info = read_stanza(ctl, settings, error);
-	const json_t *backups = json_object_get(info, "backup");
-	const json_t *newest = json_array_get(backups, json_array_size(backups) - 1);
-	bool ok = info != NULL && (newest != NULL || error_set(error, "it has no backups"));
+	json_t *plan = json_pack("{s:{s:s}}", "request", "kind", "latest");
+	bool ok = info != NULL && restore_plan(plan, settings, &no_cluster, error);
 
+	/* the other hints name options of "restore" */
+	if (info != NULL && !ok)
+		error_hint(error, "Take a new backup of the original cluster.");
 	if (ok)
 	{
-		staging->major =
-			(int) strtol(text_of(pgbackrest_database(info, newest), "version"), NULL, 10);
+		staging->major = (int) number_of(plan, "major");
+		/* each node checks them; see backup_check_host() */
+		if (json_object_size(json_object_get(plan, "tablespaces")) > 0)
+			json_object_set(staging->source, "tablespaces", json_object_get(plan, "tablespaces"));
 		json_object_set_new(staging->source, "stanza", json_string(settings->scope));
 		printf("The cluster will start with the latest data of \"%s\" (PostgreSQL %d), and only "
 			   "read\nits repository. Each node needs pgBackRest and access to that repository.\n",
 			   settings->scope, staging->major);
 	}
+	json_decref(plan);
 	json_decref(info);
 	return ok;
 }
