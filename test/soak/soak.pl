@@ -3,7 +3,8 @@
 # "make soak" runs it from the top of the source tree.
 #
 # All processes, mounts and network devices of a run belong to namespaces without a name, whose first process is
-# controller.pl or life.pl.  The kernel removes them when that process exits, and runs cannot interfere with each other.
+# controller.pl, life.pl or application.pl.  The kernel removes them when that process exits, and runs cannot interfere
+# with each other.
 
 use strict;
 use warnings;
@@ -17,6 +18,7 @@ use File::Spec;
 use File::Temp qw(tempdir);
 use Getopt::Long;
 use POSIX qw(_exit);
+use Soak::Application::Events;
 use Soak::Faults;
 use Soak::Life::Plan;
 use Soak::System qw(children_of run);
@@ -27,7 +29,7 @@ usage: $0 [OPTION...]
   --seed N        chooses the faults; default: a random one
   --minutes N     how long faults are injected; default: 20
   --topology NAME ${\ join ', ', Soak::Topology::names() }
-  --mode MODE     synchronous (default), asynchronous, or life for operations instead of faults
+  --mode MODE     synchronous (default), asynchronous, life for operations instead of faults, or application
   --heartbeat MS  sets heartbeat_timeout; default: 2000, as setup does, or 8000 for life; 0 is off
   --faults LIST   the kinds of faults; default: ${\ join ',', Soak::Faults::kinds() }
   --patience N    seconds that the cluster may take to become healthy; default: 480
@@ -38,11 +40,14 @@ with --mode life:
   --disturbances LIST  default: ${\ join ',', Soak::Life::Plan::choices('disturbances') }
   --layout LIST        overrides what is drawn: ${\ join ',', Soak::Life::Plan::choices('layout') }
   --servers LIST       the versions of PostgreSQL, in ascending order; default: 15.18,16,17,18
+with --mode application:
+  --faults LIST        runs these once, in this order; default: random rounds of ${\ join ',', Soak::Application::Events::kinds() }
+  --servers VERSION    the version of PostgreSQL; default: that of pg_config
+  --heartbeat MS       also multiplies the other timeouts of the cluster, for a busy machine
 END
 
 my %option = (seed => 1 + int rand 999_999, minutes => 20, topology => 'default', mode => 'synchronous', source => '.',
-	servers => '15.18,16,17,18', layout => '', (map { $_ => join ',', Soak::Life::Plan::choices($_) } qw(operations disturbances)),
-	faults => join(',', Soak::Faults::kinds()), patience => 480);
+	layout => '', (map { $_ => join ',', Soak::Life::Plan::choices($_) } qw(operations disturbances)), patience => 480);
 
 sub refuse
 {
@@ -60,6 +65,9 @@ if ($option{help})
 	exit 0;
 }
 my $is_life = $option{mode} eq 'life';
+my $is_application = $option{mode} eq 'application';
+$option{servers} //= $is_life ? '15.18,16,17,18' : '';
+$option{faults} //= $is_application ? '' : join ',', Soak::Faults::kinds();
 $option{heartbeat} //= $is_life ? 8000 : 2000;
 for my $name (qw(operations disturbances layout))
 {
@@ -68,13 +76,13 @@ for my $name (qw(operations disturbances layout))
 	next if $name eq 'layout' && $option{layout} eq '';
 	refuse("invalid value for --$name: \"$option{$name}\"\n$USAGE") if ",$option{$name}" !~ /^(?:,(?:$choice))+$/;
 }
-refuse("invalid value for --servers: \"$option{servers}\"\n$USAGE") if ",$option{servers}" !~ /^(?:,\d+(?:\.\d+)?)+$/;
+refuse("invalid value for --servers: \"$option{servers}\"\n$USAGE") if $is_life ? ",$option{servers}" !~ /^(?:,\d+(?:\.\d+)?)+$/ : $option{servers} !~ /^(?:\d+(?:\.\d+)?)?$/;
 refuse("\"$option{source}\" is not a source tree of patroni_bgw\n") if !-e "$option{source}/patroni_bgw.control";
-refuse("--mode life needs the default topology\n") if $is_life && $option{topology} ne 'default';
+refuse("--mode $option{mode} needs the default topology\n") if ($is_life || $is_application) && $option{topology} ne 'default';
 my @kinds = split /,/, $option{faults};
-my %is_kind = map { $_ => 1 } Soak::Faults::kinds();
-refuse("invalid value for --faults: \"$option{faults}\"\n$USAGE") if !@kinds || grep { !$is_kind{$_} } @kinds;
-refuse("invalid value for --mode: \"$option{mode}\"\n$USAGE") if !$is_life && $option{mode} !~ /^a?synchronous$/;
+my %is_kind = map { $_ => 1 } $is_application ? Soak::Application::Events::kinds() : Soak::Faults::kinds();
+refuse("invalid value for --faults: \"$option{faults}\"\n$USAGE") if (!@kinds && !$is_application) || grep { !$is_kind{$_} } @kinds;
+refuse("invalid value for --mode: \"$option{mode}\"\n$USAGE") if $option{mode} !~ /^(?:a?synchronous|life|application)$/;
 refuse("invalid value for --topology: \"$option{topology}\"\n$USAGE") if !grep { $_ eq $option{topology} } Soak::Topology::names();
 refuse("Citus is not installed\n") if $option{topology} eq 'citus' && !-e run($ENV{PG_CONFIG} // 'pg_config', '--pkglibdir') . '/citus.so';
 refuse("--$_ must be at least 1\n") for grep { $option{$_} < 1 } qw(seed minutes patience);
@@ -102,7 +110,7 @@ sub make
 	return run('flock', $option{source}, $ENV{MAKE} // 'make', '-s', '-C', $option{source}, "DESTDIR=$logs/install", @arguments);
 }
 
-# Get each server and a pgBackRest that supports them all, and install the modules.  Returns the arguments of life.pl.
+# Get each server, and install the modules.  Returns the major version and the directory of each.
 sub install_servers
 {
 	my @servers;
@@ -114,9 +122,27 @@ sub install_servers
 		make('install-modules', 'PG_CONFIG=' . abs_path($config), "BUILD=build/$version", 'COMMON=build');
 		push @servers, int $version, run($config, '--bindir') =~ s{/bin$}{}r;
 	}
+	return @servers;
+}
+
+# Install the servers, and a pgBackRest that supports them all.  Returns the arguments of life.pl.
+sub prepare_life
+{
+	my @servers = install_servers();
+
 	run(qw(scripts/newer-programs.sh build/servers/tools/bin pgbouncer:pgbouncer haproxy:haproxy pgbackrest:pgbackrest));
 	die "could not get a newer pgBackRest\n" unless -x 'build/servers/tools/bin/pgbackrest';
 	return (@option{qw(seed minutes heartbeat patience operations disturbances layout)}, abs_path('build/servers/tools/bin'), @servers);
+}
+
+# Install the server, and the application's background worker.  Returns the arguments of application.pl.
+sub prepare_application
+{
+	my @server = install_servers();
+	my ($headers, $libraries) = split /\n/, run(@server ? "$server[1]/bin/pg_config" : $ENV{PG_CONFIG} // 'pg_config', qw(--includedir-server --pkglibdir));
+
+	run(qw(cc -shared -fPIC), "-I$headers", @server ? "-I$server[1]/include" : (), '-o', "$logs/install$libraries/soak_scheduler.so", "$FindBin::RealBin/scheduler.c");
+	return (@option{qw(seed minutes heartbeat patience faults)}, @server);
 }
 
 sub run_controller
@@ -126,7 +152,7 @@ sub run_controller
 	umask 022;
 	system('scripts/install-deps.sh', 'soak') == 0 or die "could not install the packages that the test needs\n";
 	make('install', 'PREFIX=/usr/local');
-	my @arguments = $is_life ? install_servers() : (@option{qw(seed minutes topology mode heartbeat patience)}, @kinds);
+	my @arguments = $is_life ? prepare_life() : $is_application ? prepare_application() : (@option{qw(seed minutes topology mode heartbeat patience)}, @kinds);
 	print "logs: $logs\n";
 
 	$pid = fork // die "could not fork: $!\n";
@@ -135,10 +161,10 @@ sub run_controller
 		# No PG* or PATRONI_* variable and no proxy setting reaches the hosts.
 		local %ENV = (PATH => '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', LANG => 'C.UTF-8', TZ => 'UTC', PG_BINDIR => $bindir);
 		exec(qw(setsid setpriv --pdeathsig KILL unshare --net --mount --ipc --pid --fork --kill-child --mount-proc), $^X,
-			"$FindBin::RealBin/" . ($is_life ? 'life.pl' : 'controller.pl'), $logs, @arguments)
+			"$FindBin::RealBin/" . ($is_life || $is_application ? "$option{mode}.pl" : 'controller.pl'), $logs, @arguments)
 			or _exit(127);
 	}
-	alarm($stopped_by ? 1 : 60 * $option{minutes} + 6 * $option{patience} + 900);
+	alarm($stopped_by ? 1 : 60 * $option{minutes} + 6 * $option{patience} + ($is_application ? 1800 : 900));
 	waitpid $pid, 0;
 	undef $pid;
 	return $?;

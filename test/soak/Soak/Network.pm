@@ -44,6 +44,16 @@ sub unplug
 	return ip("link delete link$host->{number}");
 }
 
+# Silently drop all packets of a host, also those of clients, while $work runs.
+sub while_disconnected
+{
+	my ($host, $work) = @_;
+
+	ip("link set link$host->{number} nomaster");
+	$work->();
+	return ip("link set link$host->{number} master hub");
+}
+
 # Silently drop the packets that $to receives from $from; with @ports, only those of connections to these TCP ports.
 sub cut
 {
