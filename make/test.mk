@@ -20,7 +20,7 @@
 #   make compatibility  write docs/internals/compatibility.md from t/087_compatibility.pl
 #   make soak       a cluster under random faults (docs/internals/soak.md), as root: SEED=x
 #                   MINUTES=20 TOPOLOGY=default|witness|sites|citus; SOAK_OPTIONS=--help lists more.
-#                   MODE=life runs operations instead of faults
+#                   MODE=life runs operations instead of faults, MODE=application an ordinary application
 #
 # The tests need a server that finds our libraries and extension, and must not change
 # this machine's PostgreSQL installation or clusters.  PostgreSQL finds its files relative
@@ -45,7 +45,7 @@ check-bare:
 	@scripts/tally-lines.sh 'make check in a bare Debian' scripts/in-bare-debian.sh '$(SUITE)' make check
 
 PLAN_PARTS = $(shell scripts/plan.pl parts)
-PARTS = $(PLAN_PARTS) bare packages arm64 lint mutants fuzz sanitized soak-default soak-witness soak-sites soak-life
+PARTS = $(PLAN_PARTS) bare packages arm64 lint mutants fuzz sanitized soak-default soak-witness soak-sites soak-life soak-application
 check-release: plan
 	@+scripts/check.sh release $(PARTS)
 
@@ -68,8 +68,8 @@ release-packages:
 	@+scripts/as-root-or-skip.sh packages sh -c 'scripts/install-deps.sh deb-check && $(MAKE) deb-check image-check'
 	@+scripts/tally.sh rpm $(MAKE) rpm
 release-arm64: arm64-check ;
-release-soak-life:
-	@+scripts/as-root-or-skip.sh 'soak life' $(MAKE) soak MODE=life
+release-soak-life release-soak-application: release-soak-%:
+	@+scripts/as-root-or-skip.sh 'soak $*' $(MAKE) soak MODE=$*
 release-soak-%:
 	@+scripts/as-root-or-skip.sh 'soak $*' $(MAKE) soak TOPOLOGY=$* MINUTES=15
 
