@@ -80,6 +80,7 @@ is(sql($_, 'TABLE early; TABLE late'), "1\n1", "host $_ has the data of the back
 isnt(sql($primary, $own{$_}), $production{$_}, "the $_ is not production's") for sort keys %own;
 is(sql($primary, q{SELECT rolpassword IS NOT NULL FROM pg_authid WHERE rolname = 'app'}), 't', 'an application keeps its password');
 is(sql($primary, 'SELECT subenabled, subslotname FROM pg_subscription'), 'f|', 'the subscription is disabled, and has no slot');
+is(sql($primary, q{SELECT count(*) FROM pg_stat_activity WHERE backend_type ~ 'logical'}), 0, '... and no such worker is started');
 is(sql($primary, 'SHOW archive_mode; SHOW default_text_search_config'), "off\npg_catalog.english", 'only harmless settings are copied');
 is($hosts->on($primary, 'readlink /var/lib/postgresql/*/staging/pg_wal'), '/var/lib/postgresql/wal', 'the WAL is in its directory');
 $hosts->wait_for('check finds no problem', sub { my ($seen) = @_; (my $status, $$seen) = $hosts->try_on(4, 'patroni_ctl check'); $status == 0 });

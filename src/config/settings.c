@@ -22,6 +22,7 @@
 
 #include "base/address.h"
 #include "cluster/voters.h"
+#include "config/isolated.h"
 #include "config/proxies.h"
 #include "config/time_window.h"
 
@@ -824,6 +825,7 @@ settings_merge(Settings *settings, const LocalConfig *local, const char *dynamic
 	if (ok)
 		adjust_timing(&merge);
 	ok = merge_shared_proxies(&merge, document) && ok;
+	settings_isolate(merge.dynamic, document);
 	ok = read_rows(&merge, document, false) && ok;
 	adjust_heartbeats(&merge);
 	ok = merge_identity(&merge) && ok;

@@ -10,8 +10,11 @@
 #include <string.h>
 
 #include "cluster/text.h"
+#include "config/isolated.h"
 #include "ctl/agent.h"
 #include "ctl/backup/backup.h"
+
+#define CACHE_FILE "patroni.dynamic.json"
 
 /* Set in "config" what "current" has and "initial" does not. */
 static void
@@ -64,7 +67,7 @@ restore_config(const Agent *agent, const json_t *plan)
 	json_t *saved;
 
 	if (json_is_true(json_object_get(plan, "is_other_system")) &&
-		path_join(path, sizeof(path), agent->settings.data_dir, "patroni.dynamic.json") &&
+		path_join(path, sizeof(path), agent->settings.data_dir, CACHE_FILE) &&
 		(saved = json_load_file(path, 0, NULL)) != NULL)
 	{
 		json_t *initial = initial_config(agent->ctl);
@@ -79,6 +82,10 @@ restore_config(const Agent *agent, const json_t *plan)
 	if (!keeps_own_repository(plan))
 		json_object_set(config, "backup", json_object_get(plan, "section"));
 	json_object_set_new(config, "pause", json_true());
+	/* a copy with a repository of its own remains isolated from the original's */
+	if (restore_isolates(plan) && text_of(config, ISOLATION_KEY)[0] == '\0')
+		json_object_set(config, ISOLATION_KEY,
+						json_object_get(json_object_get(plan, "section"), "repository"));
 	return config;
 }
 
@@ -117,6 +124,23 @@ write_timeline(Agent *agent, uint32_t timeline, RestoreHistory *history)
 		   put_text(agent, "history",
 					history_to_key(history->entries, history->count, &n_written)) &&
 		   put(agent, "sync", json_pack("{s:s, s:n}", "leader", taken.name, "sync_standby"));
+}
+
+/* A supervisor that starts without the DCS would use the original's configuration in the backup. */
+static bool
+write_config(Agent *agent, const json_t *plan)
+{
+	json_t *config = restore_config(agent, plan);
+	char *text = json_dumps(config, JSON_COMPACT);
+	bool is_isolated = text_of(config, ISOLATION_KEY)[0] != '\0';
+	Error error;
+	bool ok =
+		put(agent, "config", config) && text != NULL &&
+		(!is_isolated || scratch_put_file(agent->settings.data_dir, CACHE_FILE, text, &error) ||
+		 ctl_report(&error));
+
+	free(text);
+	return ok;
 }
 
 static bool
@@ -158,7 +182,7 @@ restore_keys_write(Agent *agent, const json_t *plan, Error *error)
 	char path[PATH_MAX];
 	bool ok = restore_history_load(agent->settings.data_dir, &timeline, &history, error);
 
-	if (ok && !(put(agent, "config", restore_config(agent, plan)) &&
+	if (ok && !(write_config(agent, plan) &&
 				adopt_identifier(agent->store, text_of(plan, "identifier")) &&
 				write_timeline(agent, timeline, &history) && agent_put_key(agent, "voters", NULL) &&
 				agent_put_key(agent, "failsafe", NULL) && write_backup_state(agent, plan)))

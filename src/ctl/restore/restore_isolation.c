@@ -1,0 +1,95 @@
+/*-------------------------------------------------------------------------
+ *
+ * restore_isolation.c
+ *      What a restore does about the surroundings of the cluster.
+ *
+ * A publisher continues after the position that its slot has confirmed, even if the subscriber asks
+ * for an earlier one (CreateDecodingContext() in logical.c).  So rows that a restore has undone are
+ * never sent again.  The slot also advances without rows, so its position cannot show whether there
+ * were any.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/restore.h"
+
+#include <string.h>
+
+#include "cluster/fields.h"
+#include "cluster/text.h"
+#include "config/isolated.h"
+#include "ctl/local_server.h"
+
+#define DISABLED \
+	"is now disabled: its publisher will not send again what it sent after the target. Copy " \
+	"those " \
+	"rows or create it again; if there were none, use ALTER SUBSCRIPTION ... ENABLE. Meanwhile " \
+	"its slot retains WAL"
+#define UNCERTAIN \
+	"continues%s. Rows that the original received after its last archived WAL are not sent " \
+	"again: compare with the publisher"
+
+/* Extensions such as pglogical record their position in an origin too. */
+static const char subscriptions_sql[] =
+	"SELECT format('subscription \"%s\" in database \"%s\" %s', subname, datname, "
+	"CASE WHEN subenabled THEN $1 ELSE 'was disabled, and remains so' END) "
+	"FROM pg_subscription JOIN pg_database d ON d.oid = subdbid UNION ALL "
+	"SELECT format('replication origin \"%s\" is restored too: check that its subscriber misses no "
+	"rows', roname) FROM pg_replication_origin WHERE roname !~ '^pg_' ORDER BY 1";
+
+static bool
+is_set(const json_t *plan, const char *key)
+{
+	return json_is_true(json_object_get(plan, key));
+}
+
+/* Could the cluster that wrote the backup still be running?  Not if this one has only moved on. */
+bool
+restore_isolates(const json_t *plan)
+{
+	return is_set(plan, "is_copy") ||
+		   (is_set(plan, "is_detached") &&
+			(is_set(plan, "is_other_system") || !is_set(plan, "is_other_repository")));
+}
+
+/* Does the restore leave out WAL that is known to exist? */
+static bool
+undoes_commits(const json_t *plan)
+{
+	return number_of(plan, "stop_lsn") != 0 || is_set(plan, "accepts_gap") ||
+		   number_of(plan, "timeline") != number_of(plan, "left_timeline") ||
+		   (is_set(plan, "is_other_repository") && !is_set(plan, "is_other_system"));
+}
+
+/*
+ * In a session of the recovered server, disable the subscriptions if commits were undone.  They and
+ * the isolation are described in recovery->warnings.  False: see "error".
+ */
+bool
+restore_subscriptions(const Recovery *recovery, PGconn *conn, Error *error)
+{
+	const json_t *plan = recovery->plan;
+	bool is_isolated = settings_are_isolated(recovery->settings);
+	char outcome[sizeof(DISABLED) + sizeof(UNCERTAIN)] = DISABLED;
+	PGresult *result;
+
+	/* see check_last_commits() in restore_agent.c */
+	if (!undoes_commits(plan))
+		snprintf(outcome, sizeof(outcome),
+				 is_set(plan, "had_primary") && !is_set(plan, "is_detached") ? "continues%s"
+																			 : UNCERTAIN,
+				 is_isolated ? " when the isolation ends" : "");
+	if ((result = local_server_query(conn, subscriptions_sql, outcome, error)) == NULL)
+		return false;
+	for (int i = 0; i < PQntuples(result); i++)
+		json_array_append_new(recovery->warnings, cluster_json_text(PQgetvalue(result, i, 0)));
+	PQclear(result);
+	if (is_isolated)
+		json_array_append_new(
+			recovery->warnings,
+			json_string("the cluster is isolated until it takes the repository over: it runs no "
+						"subscriptions, scheduled jobs or callbacks, and controls no proxies. If "
+						"the original is gone for good, that can be done now: patroni_ctl backup "
+						"enable --take-over"));
+	return !undoes_commits(plan) ||
+		   local_server_run(conn, "UPDATE pg_subscription SET subenabled = false WHERE subenabled",
+							NULL, error);
+}
