@@ -4,6 +4,7 @@
 use strict;
 use warnings;
 
+use Backups qw(ctl);
 use MajorUpgrade;
 use PatroniCluster;
 use Restores qw(time_on);
@@ -27,6 +28,7 @@ like($up->ctl(qw(backup enable --force --repository), $repository), qr/^0 /, 'ba
 my $leader = $up->wait_until_healthy;
 $leader->sql('CREATE TABLE dropped AS SELECT 42');
 my @restore = (qw(restore --force --time), time_on($leader));
+$leader->sql(q{SELECT pg_create_restore_point('before')});
 $leader->sql('DROP TABLE dropped');
 
 if ($ENV{PATRONI_TEST_LONG})
@@ -43,6 +45,11 @@ else
 	wait_for_backup(2);
 	like($up->ctl(qw(upgrade finish --force)), qr/^0 /, '... for good');
 	like($up->ctl(@restore), qr/^1 .*is of PostgreSQL $from, but this member runs $to.*set bin_dir/s, 'restore prints the procedure');
+	$leader = $cluster->leader;
+	like(ctl($leader, qw(copy create --name before --bin-dir), "$leader->{directory}/$from/bin"), qr/^0 /, 'a copy finds a restore point of the old version');
+	like(ctl($leader, qw(copy restore -d postgres -t dropped)), qr/^0 /, '... and its table is loaded into the new one');
+	is($leader->sql('TABLE dropped'), 42, '... with its row');
+	ctl($leader, qw(copy remove));
 	$_->stop for $cluster->standbys, $cluster->leader;
 	for my $node ($cluster->nodes)
 	{
@@ -56,4 +63,5 @@ like($up->ctl(@restore), qr/^0 .*Success: the cluster is restored$/ms, 'the time
 is($up->running_versions, "$from $from $from", 'all members run the old version');
 is($_->sql('TABLE dropped'), 42, "$_->{name} has the table") for $cluster->nodes;
 ok(wait_for_backup(3), 'the old version is backed up again');
+$cluster->is_soon(sub { $cluster->key_json('config')->{isolated_from} // '' }, '', '... and is not isolated');
 done_testing();

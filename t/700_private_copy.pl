@@ -75,7 +75,7 @@ $cluster->stop_beside('copy', 'KILL');
 unlink $gate;
 becomes('past', 'interrupted');
 
-like(ctl($node, @create), qr/^0 .*Success: copy "past" is running.*pg_dump/s, 'an interrupted command can be repeated');
+like(ctl($node, @create), qr/^0 .*Success: copy "past" is running.*copy restore past -d shop -t TABLE/s, 'an interrupted command can be repeated');
 like(ctl($node, @create), qr/^1 .*exists already/s, 'a running copy is not replaced');
 is(in_copy('past', 'shop', 'TABLE early; TABLE late'), "1\n1", 'it has the rows of the target');
 is($files->(), $before, "the member's tablespaces are untouched");

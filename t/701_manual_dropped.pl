@@ -1,5 +1,5 @@
-# On three hosts under pgbench, the three commands of docs/emergency.md bring back a dropped table, and a dropped database,
-# from an encrypted repository.  No transaction fails, and no commit is lost.
+# On three hosts under pgbench, three commands of docs/emergency.md bring back a partitioned table, and a database, that were dropped
+# at an unknown time.  The repository is encrypted.  No other transaction fails, and no commit is lost.
 # run as root
 
 use strict;
@@ -14,7 +14,7 @@ plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('p
 my $hosts = create_cluster('--backup-repository /var/lib/pgbackrest --encrypt');
 my $primary = leader();
 my $heading = 'A table or database was dropped';
-my $contents = "\\connect shop\nSELECT count(*), sum(id), (SELECT count(*) FROM pg_indexes WHERE tablename = 'orders') FROM orders";
+my $contents = "\\connect shop\nSELECT count(*), (SELECT count(*) FROM pg_indexes WHERE schemaname = 'public') FROM orders";
 
 sub n_transactions { return sql($primary, 'SELECT count(*) FROM pgbench_history'); }
 
@@ -25,44 +25,55 @@ sub wait_for_load
 	return $hosts->wait_for('pgbench commits', sub { n_transactions() > $count });
 }
 
-# Add a row that no backup has, and run the statement.  Returns the time and the contents before it.
+# Run the statement while a client inserts orders.  Returns the number of rows that must come back.
 sub accident
 {
 	my ($statement) = @_;
+	my $count = sql($primary, $contents) =~ s/\|.*//r;
 
-	sql($primary, "\\connect shop\nINSERT INTO orders DEFAULT VALUES");
-	my @before = map { sql($primary, $_) } 'SELECT clock_timestamp() FROM pg_sleep(1)', $contents;
-
+	$hosts->on($primary, q{cd /; (yes 'INSERT INTO orders DEFAULT VALUES RETURNING id; SELECT FROM pg_sleep(0.02);' |}
+		  . q{ runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 shop; echo ended) > /tmp/orders 2> /dev/null < /dev/null &});
+	$hosts->wait_for('orders are inserted', sub { $hosts->on($primary, 'cat /tmp/orders') =~ /\d\s+\d/ });
 	sql($primary, $statement);
+	my $ids = $hosts->wait_for('the client ends', sub { my $text = $hosts->on($primary, 'cat /tmp/orders'); $text =~ /ended/ && $text });
+
 	wait_for_load();
-	return @before;
+	return $count + (() = $ids =~ /\d+/g);
 }
 
-sql($primary, "CREATE DATABASE shop;\n\\connect shop\nCREATE TABLE orders (id serial PRIMARY KEY); INSERT INTO orders SELECT FROM generate_series(1, 1000)");
+sql($primary, <<'END');
+CREATE DATABASE shop;
+\connect shop
+CREATE TABLE orders (id serial PRIMARY KEY) PARTITION BY HASH (id);
+CREATE TABLE even PARTITION OF orders FOR VALUES WITH (MODULUS 2, REMAINDER 0);
+CREATE TABLE odd PARTITION OF orders FOR VALUES WITH (MODULUS 2, REMAINDER 1);
+INSERT INTO orders SELECT FROM generate_series(1, 1000);
+END
 $hosts->on($primary, 'cd /; runuser -u postgres -- pgbench -iq && patroni_ctl backup now');
 $hosts->on($primary, q{cd /; runuser -u postgres -- sh -c 'pgbench -n -c 2 -R 20 -T 3600 & echo $! > /tmp/pid; wait $!; echo "exit code $?"' > /tmp/pgbench 2>&1 < /dev/null &});
 wait_for_load();
 
 section('emergency', $heading);
-for my $case ([ 'table', "\\connect shop\nDROP TABLE orders", '-t' ], [ 'database', 'DROP DATABASE shop', '--create' ])
-{
-	my ($what, $statement, $option) = @$case;
-	my ($time, $expected) = accident($statement);
 
-	follow($primary, 'patroni_ctl copy create', replace => [ '2026-12-24 10:00:00+00', $time ], prints => 'Success: copy "past" is running');
-	follow($primary, "runuser -u postgres -- pg_dump $option");
+# FORCE ends the client, which may then have one commit without an acknowledgment.
+for my $case ([ 'table', "\\connect shop\nDROP TABLE orders", ' --table', 0 ], [ 'database', 'DROP DATABASE shop WITH (FORCE)', '', 1 ])
+{
+	my ($what, $statement, $option, $n_unknown) = @$case;
+	my $count = accident($statement);
+	my ($lsn) = follow($primary, 'patroni_ctl copy drops') =~ /--database shop --lsn (\S+)/;
+
+	follow($primary, 'patroni_ctl copy create', replace => [ '0/3000060', $lsn ], prints => 'Success: copy "past" is running');
+	follow($primary, "patroni_ctl copy restore$option");
+	like(sql($primary, $contents), qr/^(?:$count|@{[ $count + $n_unknown ]})\|3$/, "the $what is back, with all $count rows and its indexes");
 	follow($primary, 'patroni_ctl copy remove');
-	is(sql($primary, $contents), $expected, "the $what is back");
 }
 unlike(page('emergency')->left_out, qr/^$heading/m, 'no command of the section is left out');
 
 my ($standby) = standbys();
-my ($time, $expected) = accident("\\connect shop\nDROP TABLE orders");
-my $output = $hosts->on($standby, "patroni_ctl copy create --database shop --time '$time'");
-my ($printed) = $output =~ /dropped table:\n(.*)/;
-note($output);
-$hosts->on($standby, 'export PGPASSWORD=$(patroni_ctl show-password superuser);' . $printed =~ s/TABLE/orders/r);
-is(sql($primary, $contents), $expected, 'the command that a standby prints works too');
+my $count = accident("\\connect shop\nDROP TABLE orders");
+my $output = $hosts->on($standby, ($hosts->on($standby, 'patroni_ctl copy drops') =~ /^ +(patroni_ctl .*)/m)[0]);
+$hosts->on($standby, ($output =~ /(.*-t) TABLE/)[0] . ' orders');
+is(sql($primary, $contents), "$count|3", 'the commands that a standby prints work too');
 $hosts->on($standby, 'patroni_ctl copy remove');
 
 # SIGALRM ends the run as -T does.

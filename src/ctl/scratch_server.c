@@ -5,7 +5,7 @@
  *
  * Invariants:
  *  (1) It has no TCP port, and only its owner can use its socket.
- *  (2) It does not archive, join the cluster, or run subscriptions or the jobs of pg_cron.
+ *  (2) It does not archive, join the cluster, or run subscriptions or scheduled jobs.
  *  (3) It exits with this process.
  *  (4) After scratch_configure(), it uses none of the backup's configuration and has no background
  *      workers.  Unless the caller asks otherwise, the WAL creates tablespaces inside the data
@@ -66,6 +66,7 @@ static const char *const isolation[] = {
 	"--synchronous_standby_names=",
 	"--max_logical_replication_workers=0",
 	"--cron.launch_active_jobs=off",
+	"--patroni.hold_workers=on",
 	"--patroni.socket=",
 	"--restart_after_crash=off",
 	/* for read_line() */
@@ -261,7 +262,7 @@ read_line(ScratchServer *server, const char *line)
 				 (int) strnlen(text, 60) - (line[strlen(line) - 1] == '.'), text);
 	else if ((text = find_after(line, "restored log file \"")) != NULL &&
 			 strstr(text, ".history") == NULL)
-		snprintf(server->activity, sizeof(server->activity), "replaying WAL: %.24s", text);
+		wal_progress(&server->replay, "replaying", text, server->activity);
 	else if (server->fatal[0] == '\0' && ((text = find_after(line, "FATAL:  ")) != NULL ||
 										  (text = find_after(line, "PANIC:  ")) != NULL))
 		snprintf(server->fatal, sizeof(server->fatal), "%.900s", text);

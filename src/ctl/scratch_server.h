@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#include "ctl/wal_progress.h"
 #include "postgres/program.h"
 
 #define SCRATCH_PORT 5432 /* only in the name of the socket */
@@ -21,6 +22,7 @@ typedef struct ScratchServer
 	int log_fd; /* a file that is open for reading and appending; 0 = log to standard error */
 	bool (*progress)(void *context, const char *text); /* NULL, or false cancels a wait */
 	void *context;
+	WalExtent replay; /* for the progress; optional */
 
 	pid_t pid;					/* 0 = it is not running */
 	int status;					/* of waitpid(), after it has exited */
@@ -33,7 +35,7 @@ typedef struct ScratchServer
 	off_t log_offset;
 	char line[ERROR_TEXT_MAX]; /* the beginning of the current line of the log */
 	size_t length;
-	char activity[64];
+	char activity[WAL_PROGRESS_MAX];
 } ScratchServer;
 
 /* How a restored backup is recovered without its own configuration. */

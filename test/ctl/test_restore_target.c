@@ -15,7 +15,7 @@
 #include <cmocka.h>
 
 #include "ctl/restore/restore.h"
-#include "ctl/restore/wal_scan.h"
+#include "ctl/restore/wal_drops.h"
 
 #define NOW_MS INT64_C(1795290420000) /* 2026-11-21 19:47:00 UTC */
 #define PAGE   1024
@@ -109,6 +109,88 @@ test_unfinished_record(void **state)
 	assert_int_equal(scan_split(16, 1, 5).start, 0);
 }
 
+/* A page that begins with the rest of a record, which would look like a commit. */
+static void
+test_seek(void **state)
+{
+	unsigned char page[PAGE] = { [16] = 37, [24] = 37, [24 + 17] = 1, [64] = 32, [64 + 4] = 9 };
+	WalRecord last = { 0 };
+	WalScan scan = {
+		.page_bytes = PAGE, .segment_bytes = 4 * PAGE, .visit = remember, .context = &last
+	};
+
+	(void) state;
+	memcpy(page + 8, &(Lsn){ PAGE }, 8);
+	wal_scan_seek(&scan, PAGE);
+	assert_false(wal_scan_page(&scan, page));
+	assert_int_equal(last.start, PAGE + 64);
+	assert_int_equal(last.xid, 9);
+	page[64] = 0;
+	last.start = 1;
+	wal_scan_seek(&scan, PAGE);
+	assert_false(wal_scan_page(&scan, page));
+	assert_int_equal(last.start, 1);
+}
+
+static void
+remember_drop(void *context, const Drop *drop)
+{
+	*(Drop *) context = *drop;
+}
+
+/* Another transaction commits after the database is marked, and the last record is cut short. */
+static void
+test_drop_database(void **state)
+{
+	static const uint32_t database = 16384;
+	static const uint32_t cut[] = { 0, 0, 1 << 2, UINT32_MAX, 1663 };
+	const WalRecord records[] = {
+		{ .start = 100, .manager = 10, .info = 0x10, .xid = 7, .block = { 1664, 1214, 0 } },
+		{ .start = 200, .manager = 10, .info = 0x70, .block = { 1664, 1262, 0 } },
+		{ .start = 300, .kind = WAL_RECORD_END_OF_TRANSACTION, .xid = 8 },
+		{ .start = 400, .manager = 10, .info = 0x10, .xid = 7, .block = { 1664, 1262, 0 } },
+		{ .start = 500,
+		  .manager = 4,
+		  .info = 0x20,
+		  .xid = 7,
+		  .data = (const unsigned char *) &database,
+		  .data_bytes = 4 },
+		{ .start = 600, .kind = WAL_RECORD_END_OF_TRANSACTION, .xid = 7 },
+		{ .start = 700,
+		  .kind = WAL_RECORD_END_OF_TRANSACTION,
+		  .info = 0x80,
+		  .xid = 9,
+		  .data = (const unsigned char *) cut,
+		  .data_bytes = sizeof(cut) },
+	};
+	Drop last = { 0 };
+	WalDrops drops = { .major = 15, .visit = remember_drop, .context = &last };
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(records) / sizeof(records[0]); i++)
+		wal_drops_read(&drops, &records[i]);
+	assert_int_equal(last.kind, DROP_DATABASE);
+	assert_int_equal(last.database, database);
+	assert_int_equal(last.before, 200);
+	assert_int_equal(json_object_size(drops.open), 0);
+	wal_drops_free(&drops);
+}
+
+static void
+test_progress(void **state)
+{
+	WalExtent extent = { .segment_bytes = 16 << 20, .first = 0xFE000028, .last = 0x101000000 };
+	char text[WAL_PROGRESS_MAX];
+
+	(void) state;
+	wal_progress(&extent, "replaying", "000000020000000100000000", text);
+	assert_string_equal(text, "replaying WAL: 000000020000000100000000, segment 3 of 4");
+	wal_progress(&extent, "replaying", "000000020000000100000005", text);
+	assert_string_equal(text, "replaying WAL: 000000020000000100000005, segment 8 of 8");
+	wal_progress(&(WalExtent){ 0 }, "checking", "000000020000000100000005", text);
+	assert_string_equal(text, "checking WAL: 000000020000000100000005");
+}
+
 int
 main(void)
 {
@@ -116,6 +198,9 @@ main(void)
 		cmocka_unit_test(test_times),
 		cmocka_unit_test(test_split_record),
 		cmocka_unit_test(test_unfinished_record),
+		cmocka_unit_test(test_seek),
+		cmocka_unit_test(test_drop_database),
+		cmocka_unit_test(test_progress),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -17,6 +17,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "base/remove_tree.h"
 #include "cluster/fields.h"
 #include "cluster/text.h"
@@ -24,9 +25,33 @@
 #include "ctl/services.h"
 #include "postgres/data_owner.h"
 
-#define DEFAULT_NAME   "past"
-#define NAME_BYTES_MAX 63
-#define WATCH_US	   100000
+#define DEFAULT_NAME  "past"
+#define DEFAULT_SINCE "1 hour ago"
+#define WATCH_US	  100000
+
+/* Begin an indented line with a command that acts on the same member as this one. */
+void
+copy_print_command(const Ctl *ctl, const char *verb)
+{
+	fputs("  ", stdout);
+	copy_print_option("", program_invocation_name);
+	copy_print_option("-c", ctl->values[OPTION_CONFIG_FILE] != NULL ? ctl->path : "");
+	printf(" copy %s", verb);
+}
+
+/* Print an option with its value, quoted for the shell; nothing if the value is empty. */
+void
+copy_print_option(const char *option, const char *value)
+{
+	const char *quote = value[strspn(value, NAME_CHARACTERS "./:")] != '\0' ? "'" : "";
+
+	if (value[0] == '\0')
+		return;
+	printf(" %s %s", option, quote);
+	for (; *value != '\0'; value++)
+		printf("%s%c", *value == '\'' ? "'\\'" : "", *value);
+	fputs(quote, stdout);
+}
 
 static const char *
 state_of(const Copy *copy)
@@ -135,6 +160,24 @@ list_or_remove(const Ctl *ctl, const char *name)
 	return ok || ctl_report(&error);
 }
 
+/* An option that is not given is valid. */
+static bool
+is_sql_name(const char *name)
+{
+	return name == NULL || (name[0] != '\0' && strlen(name) <= COPY_NAME_BYTES_MAX);
+}
+
+static const char *
+check_restore(const Ctl *ctl)
+{
+	if (!is_sql_name(ctl->values[OPTION_SCHEMA]) || !is_sql_name(ctl->values[OPTION_NEW_NAME]))
+		return "Invalid value for '--schema' or '--as': expected a name of 1 to 63 bytes.";
+	if (ctl->flags[OPTION_DATA_ONLY] && (ctl->n_pairs == 0 || ctl->values[OPTION_NEW_NAME] != NULL))
+		return "'--data-only' needs '--table', and excludes '--as'.";
+	return ctl->values[OPTION_NEW_NAME] != NULL && ctl->n_pairs > 1 ? "'--as' is for one table."
+																	: NULL;
+}
+
 /* Returns what is wrong with the command line, or NULL. */
 static const char *
 read_arguments(const Ctl *ctl, const char *verb, const char *name, json_t *plan)
@@ -142,22 +185,44 @@ read_arguments(const Ctl *ctl, const char *verb, const char *name, json_t *plan)
 	json_t *request = json_object_get(plan, "request");
 	const char *database = ctl->values[OPTION_DATABASE];
 	const char *mistake = restore_read_options(ctl, plan);
+	bool is_restore = strcmp(verb, "restore") == 0;
 
 	if (mistake != NULL)
 		return mistake;
-	if (name[0] == '\0' || name[0] == '-' || strlen(name) > NAME_BYTES_MAX ||
-		name[strspn(name, NAME_CHARACTERS)] != '\0')
+	if (!is_sql_name(name) || name[0] == '-' || name[strspn(name, NAME_CHARACTERS)] != '\0')
 		return "Invalid name: expected 1 to 63 letters, digits, hyphens and underscores.";
-	if (database != NULL && (database[0] == '\0' || strlen(database) > NAME_BYTES_MAX ||
-							 json_object_set_new(request, "database", json_string(database)) != 0))
+	if (!is_sql_name(database) ||
+		(database != NULL && !is_restore &&
+		 json_object_set_new(request, "database", json_string(database)) != 0))
 		return "Invalid value for '--database': expected the name of a database.";
+	if (!is_restore && (ctl->n_pairs > 0 || ctl->values[OPTION_SCHEMA] != NULL ||
+						ctl->values[OPTION_NEW_NAME] != NULL || ctl->flags[OPTION_DATA_ONLY]))
+		return "These options are for 'copy restore'.";
+	if (ctl->values[OPTION_SINCE] != NULL && strcmp(verb, "drops") != 0)
+		return "'--since' is for 'copy drops'.";
 	if (strcmp(verb, "create") == 0)
 		return json_object_get(request, "kind") == NULL ? RESTORE_NO_TARGET : NULL;
 	if (json_object_size(request) > 0 || ctl->values[OPTION_DIRECTORY] != NULL)
 		return "These options are for 'copy create'.";
-	if (strcmp(verb, "remove") == 0 || (strcmp(verb, "list") == 0 && ctl->n_words < 2))
+	if (is_restore)
+		return check_restore(ctl);
+	if (strcmp(verb, "remove") == 0 ||
+		((strcmp(verb, "list") == 0 || strcmp(verb, "drops") == 0) && ctl->n_words < 2))
 		return NULL;
-	return "Expected 'list', 'create [NAME]' or 'remove [NAME]'.";
+	return "Expected 'list', 'drops', 'create [NAME]', 'restore [NAME]' or 'remove [NAME]'.";
+}
+
+static bool
+run_verb(Ctl *ctl, const char *verb, const char *name, json_t *plan, const When *since)
+{
+	if (strcmp(verb, "list") == 0 || strcmp(verb, "remove") == 0)
+		return list_or_remove(ctl, strcmp(verb, "remove") == 0 ? name : NULL);
+	if (ctl->is_citus)
+		return ctl_refuse(
+			"cannot copy a Citus cluster: its queries would go to the running workers");
+	if (strcmp(verb, "drops") == 0)
+		return copy_drops(ctl, since->wall_us);
+	return strcmp(verb, "create") == 0 ? copy_create(ctl, name, plan) : copy_restore(ctl, name);
 }
 
 /* Returns the exit code. */
@@ -166,17 +231,21 @@ command_copy(Ctl *ctl)
 {
 	const char *verb = ctl->n_words > 0 ? ctl->words[0] : "list";
 	const char *name = ctl->n_words > 1 ? ctl->words[1] : DEFAULT_NAME;
+	const char *period =
+		ctl->values[OPTION_SINCE] != NULL ? ctl->values[OPTION_SINCE] : DEFAULT_SINCE;
 	json_t *plan =
 		json_pack("{s:{}, s:b}", "request", "accepts_gap", ctl->flags[OPTION_ACCEPT_DATA_LOSS]);
 	const char *mistake = read_arguments(ctl, verb, name, plan);
-	int status = CTL_EXIT_ERROR;
+	When since;
+	int status;
 
+	if (mistake == NULL && !restore_time_parse(period, clock_wall_ms(), &since))
+		mistake = "Invalid value for '--since': expected a time such as '2026-12-24 10:00' or '1 "
+				  "day ago'.";
 	if (mistake != NULL)
 		status = ctl_usage_error(ctl, "%s", mistake);
-	else if (strcmp(verb, "create") == 0
-				 ? copy_create(ctl, name, plan)
-				 : list_or_remove(ctl, strcmp(verb, "remove") == 0 ? name : NULL))
-		status = CTL_EXIT_OK;
+	else
+		status = run_verb(ctl, verb, name, plan, &since) ? CTL_EXIT_OK : CTL_EXIT_ERROR;
 	json_decref(plan);
 	return status;
 }

@@ -17,6 +17,9 @@
 
 #include "ctl/restore/restore.h"
 
+#define COPY_NAME_BYTES_MAX 63 /* of a copy, and of anything in PostgreSQL */
+#define COPY_CONNINFO_MAX	(2 * COPY_NAME_BYTES_MAX + 16)
+
 typedef struct Copy
 {
 	char directory[SETTINGS_PATH_MAX - 32];
@@ -35,6 +38,7 @@ extern bool copy_lock(Copy *copy, bool waits);
 extern bool copy_is_locked(const Copy *copy);
 extern pid_t copy_postmaster(const Copy *copy);
 extern const char *copy_host(const Copy *copy, char host[PATH_MAX]);
+extern const char *copy_conninfo(const char *database, char conninfo[COPY_CONNINFO_MAX]);
 extern bool copy_note(Copy *copy, const char *key, const char *text, Error *error) MUST_CHECK;
 extern bool copy_create_files(const Copy *copy, const char *parent, Error *error) MUST_CHECK;
 extern bool copy_is_unused(const Copy *copy, const Settings *member, Error *error) MUST_CHECK;
@@ -43,6 +47,18 @@ extern void copy_fail(Copy *copy, const Error *cause);
 
 /* copy_create.c */
 extern bool copy_create(Ctl *ctl, const char *name, json_t *plan);
+
+/* copy_drops.c, copy_restore.c */
+extern bool copy_drops(Ctl *ctl, int64_t since_us);
+extern bool copy_restore(Ctl *ctl, const char *name);
+
+/* copy_primary.c */
+extern PGconn *copy_connect_primary(const Settings *settings, const CtlGroup *group, Error *error);
+extern Lsn copy_archive_recent_wal(PGconn *primary, Error *error);
+
+/* cmd_copy.c */
+extern void copy_print_command(const Ctl *ctl, const char *verb);
+extern void copy_print_option(const char *option, const char *value);
 
 #define COPY_DIRECTORY "copies" /* for backup_path() */
 

@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <pwd.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -44,6 +45,7 @@ typedef struct Creation
 	Copy copy;
 	int log_fd;
 	int64_t progress_ms;
+	bool needs_all; /* the wanted database has files that were left out */
 } Creation;
 
 static const char *
@@ -52,39 +54,20 @@ requested(const Creation *run, const char *key)
 	return text_of(json_object_get(run->recovery.plan, "request"), key);
 }
 
-static bool
-is_on_primary(const Creation *run)
-{
-	return cluster_is_leader(&run->group->view, run->settings.name) &&
-		   !group_is_standby_cluster(run->group);
-}
-
-/* A recent target is not in the archive yet.  Returns the primary's position; 0 = unknown. */
+/* Returns the primary's position; 0 = unknown. */
 static Lsn
 archive_recent_wal(const Creation *run)
 {
-	const Settings *settings = &run->settings;
-	const CtlMember *leader = run->group->leader_member;
-	char conninfo[CONNINFO_MAX];
-	PGconn *conn = NULL;
+	PGconn *conn;
 	Error error;
 	Lsn lsn;
 
-	if (leader == NULL || group_is_standby_cluster(run->group) ||
+	if (run->group->leader_member == NULL || group_is_standby_cluster(run->group) ||
 		strcmp(requested(run, "kind"), "backup") == 0 ||
 		json_is_true(json_object_get(run->recovery.plan, "is_detached")))
 		return 0;
-	if (is_on_primary(run))
-		conn = local_server_connect(settings, &error);
-	else if (conninfo_for_tool(settings, &settings->superuser, leader->known.conn_url, NULL,
-							   conninfo, sizeof(conninfo), &error))
-		conn = session_open(&(SessionTarget){ .conninfo = conninfo,
-											  .password = settings->superuser.password,
-											  .settings = "-c synchronous_commit=local" },
-							&error);
-	lsn = restore_switch_wal(conn, true, &error);
-	if (lsn == 0)
-		ctl_warn("the primary's last WAL may not be archived yet: %s", error.message);
+	conn = copy_connect_primary(&run->settings, run->group, &error);
+	lsn = copy_archive_recent_wal(conn, &error);
 	PQfinish(conn);
 	return lsn;
 }
@@ -146,12 +129,43 @@ create_files(Creation *run, Error *error)
 		   copy_create_files(copy, run->ctl->values[OPTION_DIRECTORY], error);
 }
 
+/*
+ * With the programs of another version, the backups of that version are meant.  Then give "former"
+ * the identifier of its newest system, which restore_plan() prefers, and return true.
+ */
+static bool
+find_former_system(const Creation *run, ClusterView *former)
+{
+	const Settings *source = &run->source;
+	int major = run->ctl->values[OPTION_BIN_DIR] != NULL ? restore_installed_major(source) : 0;
+	Error ignored; /* restore_plan() reports it */
+	json_t *info = major != 0 && pgbackrest_configure(source, &ignored)
+					   ? pgbackrest_info(source, &ignored)
+					   : NULL;
+	const json_t *backup;
+	size_t i;
+
+	json_array_foreach(json_object_get(info, "backup"), i, backup)
+	{
+		if (strtol(text_of(pgbackrest_database(info, backup), "version"), NULL, 10) == major)
+			snprintf(former->system_identifier, sizeof(former->system_identifier), "%" PRIu64,
+					 pgbackrest_system_id(info, backup));
+	}
+	json_decref(info);
+	return former->system_identifier[0] != '\0' &&
+		   strcmp(former->system_identifier, run->group->view.system_identifier) != 0;
+}
+
 static bool
 make_plan(Creation *run, Error *error)
 {
+	static ClusterView former;
 	json_t *plan = run->recovery.plan;
+	bool is_former = find_former_system(run, &former);
 
-	if (!restore_plan(plan, &run->source, &run->group->view, error))
+	if (is_former)
+		json_object_set_new(plan, "is_detached", json_true());
+	if (!restore_plan(plan, &run->source, is_former ? &former : &run->group->view, error))
 		return error_wrap(error, "cannot restore from \"%s\"", backup_repository(&run->source));
 	if (json_is_true(json_object_get(plan, "is_detached")) ||
 		number_of(plan, "timeline") != number_of(plan, "left_timeline"))
@@ -187,8 +201,16 @@ find_and_fetch(Creation *run, Error *error)
 	memcpy(member.data_dir, run->settings.data_dir, sizeof(member.data_dir));
 	if (restore_is_same_system(member.data_dir, plan))
 		return restore_find_target(&run->recovery, &member, true, error) && fetch(run, error);
-	return fetch(run, error) && restore_find_target(&run->recovery, &run->source, true, error) &&
-		   (number_of(plan, "backup_end") == first_choice || fetch(run, error));
+	if (!fetch(run, error))
+		return false;
+	if (restore_find_target(&run->recovery, &run->source, true, error))
+		return number_of(plan, "backup_end") == first_choice || fetch(run, error);
+	if (run->ctl->values[OPTION_BIN_DIR] != NULL)
+		error_hint(error,
+				   "Check the target. For the last state of PostgreSQL %d, use --latest with this "
+				   "--bin-dir.",
+				   (int) number_of(plan, "major"));
+	return false;
 }
 
 /*
@@ -196,21 +218,31 @@ find_and_fetch(Creation *run, Error *error)
  * DROP DATABASE refuses those that have subscriptions or prepared transactions.
  */
 static bool
-select_database(const Creation *run, PGconn *conn, Error *error)
+select_database(Creation *run, PGconn *conn, Error *error)
 {
-	const char *name = requested(run, "database");
+	const char *name = run->ctl->values[OPTION_DATABASE];
+	json_int_t fetched = number_of(run->recovery.plan, "database_oid");
+	PGresult *result;
 	PGconn *session;
 
-	if (name[0] == '\0')
+	if (name == NULL)
 		return true;
-	session = session_open_database(conn, name, error);
-	if (session == NULL)
+	result =
+		local_server_query(conn, "SELECT oid FROM pg_database WHERE datname = $1", name, error);
+	if (result == NULL)
+		return false;
+	/* the name was given to another database after the backup */
+	run->needs_all = fetched != 0 && PQntuples(result) == 1 &&
+					 strtoll(PQgetvalue(result, 0, 0), NULL, 10) != fetched;
+	PQclear(result);
+	if ((session = session_open_database(conn, name, error)) == NULL)
 	{
 		error_hint(error,
 				   "Check the name, choose a time before it was dropped, or omit --database.");
 		return error_wrap(error, "database \"%s\" is not usable at the target", name);
 	}
 	PQfinish(session);
+	run->needs_all = false;
 	return local_server_run(conn,
 							"DELETE FROM pg_database "
 							"WHERE datname NOT IN ($1, 'postgres', 'template0', 'template1')",
@@ -226,7 +258,13 @@ recover(Creation *run, Error *error)
 
 	printf("Replaying the archived WAL; the log is %s.\n", run->copy.log);
 	conn = restore_scratch_open(&run->recovery, &run->source, false, &server, error);
-	ok = conn != NULL && select_database(run, conn, error) &&
+	/* connections are often forbidden just before DROP DATABASE */
+	ok = conn != NULL &&
+		 local_server_run(conn,
+						  "UPDATE pg_database SET datallowconn = true WHERE NOT datallowconn AND "
+						  "datname <> 'template0'",
+						  NULL, error) &&
+		 select_database(run, conn, error) &&
 		 restore_check_databases(&run->recovery, conn, error) &&
 		 scratch_roll_back_prepared(conn, error) &&
 		 local_server_run(conn, "ALTER SYSTEM SET default_transaction_read_only = on", NULL, error);
@@ -234,6 +272,18 @@ recover(Creation *run, Error *error)
 	scratch_stop(&server, ok ? SIGINT : SIGQUIT);
 	memcpy(run->recovery.last_commit, server.last_commit, sizeof(server.last_commit));
 	return ok;
+}
+
+static bool
+build(Creation *run, Error *error)
+{
+	if (make_plan(run, error) && find_and_fetch(run, error) && recover(run, error))
+		return true;
+	if (!run->needs_all)
+		return false;
+	printf("That name belongs to another database in the backup, so all are needed.\n");
+	json_object_del(json_object_get(run->recovery.plan, "request"), "database");
+	return make_plan(run, error) && find_and_fetch(run, error) && recover(run, error);
 }
 
 static bool
@@ -260,71 +310,55 @@ start_agent(Creation *run, Error *error)
 	return true;
 }
 
-/* Print an option with its value, quoted for the shell; nothing if the value is empty. */
+/* psql takes a name with "=", or one that looks like a URI, for a connection string. */
 static void
-print_option(const char *option, const char *value)
-{
-	const char *quote = value[strspn(value, NAME_CHARACTERS "./:")] != '\0' ? "'" : "";
-
-	if (value[0] == '\0')
-		return;
-	printf(" %s %s", option, quote);
-	for (; *value != '\0'; value++)
-		printf("%s%c", *value == '\'' ? "'\\'" : "", *value);
-	fputs(quote, stdout);
-}
-
-static void
-print_client(const Creation *run, const char *program, const char *host, int port,
-			 const char *database)
+print_psql(const Creation *run, const char *database)
 {
 	const struct passwd *owner = privilege_has_root() ? getpwuid(geteuid()) : NULL;
+	char conninfo[COPY_CONNINFO_MAX];
+	char host[PATH_MAX];
 
+	fputs("    ", stdout);
 	if (owner != NULL)
 		printf("runuser -u %s -- ", owner->pw_name);
-	fputs(program, stdout);
-	print_option("-h", host);
-	printf(" -p %d", port);
-	print_option("-U", scratch_superuser(&run->settings));
-	print_option("-d", database);
+	fputs("psql", stdout);
+	copy_print_option("-h", copy_host(&run->copy, host));
+	printf(" -p %d", SCRATCH_PORT);
+	copy_print_option("-U", scratch_superuser(&run->settings));
+	copy_print_option("-d", strpbrk(database, "=:") != NULL ? copy_conninfo(database, conninfo)
+															: database);
+	putchar('\n');
 }
 
 static void
-print_pipeline(const Creation *run, const char *database, bool is_whole)
+print_restore(const Creation *run, const char *database, const char *table)
 {
-	const CtlMember *leader = run->group->leader_member;
-	bool is_known = leader != NULL && leader->has_host && !group_is_standby_cluster(run->group);
-	const char *primary = is_known ? leader->host : "PRIMARY";
-	char host[PATH_MAX];
-
-	printf("To bring back a dropped %s:\n    ", is_whole ? "database" : "table");
-	print_client(run, "pg_dump", copy_host(&run->copy, host), SCRATCH_PORT, database);
-	printf(" %s | ", is_whole ? "--create" : "-t TABLE");
-	print_client(run, "psql", is_on_primary(run) ? "" : primary,
-				 is_known && !is_on_primary(run) ? leader->port : run->settings.port,
-				 is_whole ? "postgres" : database);
-	printf(" -v ON_ERROR_STOP=1%s\n", is_whole ? "" : " -1 -f -");
+	copy_print_command(run->ctl, "restore");
+	printf(" %s", run->copy.name);
+	copy_print_option("-d", database);
+	copy_print_option("-t", table);
+	putchar('\n');
 }
 
 static void
 print_result(const Creation *run)
 {
 	const char *database =
-		requested(run, "database")[0] != '\0' ? requested(run, "database") : "DATABASE";
-	char host[PATH_MAX];
+		run->ctl->values[OPTION_DATABASE] != NULL ? run->ctl->values[OPTION_DATABASE] : "DATABASE";
 
 	restore_print_warnings(run->recovery.warnings);
 	printf("Success: copy \"%s\" is running\n", run->copy.name);
 	if (run->recovery.last_commit[0] != '\0')
 		printf("Its last transaction ended at %s.\n", run->recovery.last_commit);
-	fputs("To connect:\n    ", stdout);
-	print_client(run, "psql", copy_host(&run->copy, host), SCRATCH_PORT, database);
-	putchar('\n');
-	print_pipeline(run, database, false);
-	print_pipeline(run, database, true);
-	if (!is_on_primary(run))
-		puts("For the password on the primary:\n    patroni_ctl show-password superuser");
-	printf("To remove the copy:\n    patroni_ctl copy remove %s\n", run->copy.name);
+	puts("To connect:");
+	print_psql(run, database);
+	puts("To bring back a dropped table (for a truncated one, add --data-only):");
+	print_restore(run, database, "TABLE");
+	puts("To bring back a dropped database (for a schema, add --schema):");
+	print_restore(run, database, "");
+	puts("To remove the copy:");
+	copy_print_command(run->ctl, "remove");
+	printf(" %s\n", run->copy.name);
 }
 
 static bool
@@ -333,14 +367,11 @@ create_as_owner(Creation *run, const char *name, Error *error)
 	if (!claim(run, name, error))
 		return false;
 	session_clear_environment();
-	if (create_files(run, error) && make_plan(run, error) && find_and_fetch(run, error) &&
-		recover(run, error) && start_agent(run, error))
+	if (create_files(run, error) && build(run, error) && start_agent(run, error))
 	{
 		print_result(run);
 		return true;
 	}
-	if (strstr(error->message, " MB free") != NULL)
-		error_hint(error, "Choose another disk with --directory, or one database with --database.");
 	copy_fail(&run->copy, error);
 	return false;
 }
@@ -373,17 +404,17 @@ copy_create(Ctl *ctl, const char *name, json_t *plan)
 	CtlCluster *cluster;
 	bool ok;
 
-	if (ctl->is_citus)
-		return ctl_refuse(
-			"cannot copy a Citus cluster: its queries would go to the running workers");
 	if ((cluster = cluster_load(ctl, ctl->scope)) == NULL)
 		return false;
 	run.group = &cluster->groups[0];
-	run.recovery = (Recovery){ .settings = &run.settings,
-							   .plan = plan,
-							   .progress = restore_print_progress,
-							   .context = &run.progress_ms,
-							   .warnings = json_array() };
+	run.recovery =
+		(Recovery){ .settings = &run.settings,
+					.plan = plan,
+					.progress = restore_print_progress,
+					.context = &run.progress_ms,
+					.space_hint =
+						"Choose another disk with --directory, or one database with --database.",
+					.warnings = json_array() };
 	ok = backup_load_settings(ctl, run.group->config, &run.settings) &&
 		 restore_choose_source(ctl, cluster, &run.settings, plan) && create(&run, name);
 	if (run.log_fd >= 0)

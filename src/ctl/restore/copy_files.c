@@ -110,6 +110,22 @@ copy_host(const Copy *copy, char host[PATH_MAX])
 	return host;
 }
 
+/* A connection string that names only a database, whatever its characters.  Returns "conninfo". */
+const char *
+copy_conninfo(const char *database, char conninfo[COPY_CONNINFO_MAX])
+{
+	char *next = stpcpy(conninfo, "dbname='");
+
+	for (int i = 0; i < COPY_NAME_BYTES_MAX && database[i] != '\0'; i++)
+	{
+		if (database[i] == '\'' || database[i] == '\\')
+			*next++ = '\\';
+		*next++ = database[i];
+	}
+	memcpy(next, "'", 2);
+	return conninfo;
+}
+
 /* Set a field of the note, and write that.  The caller has the lock.  False: see "error". */
 bool
 copy_note(Copy *copy, const char *key, const char *text, Error *error)

@@ -88,6 +88,7 @@ typedef struct Recovery
 	const char *stopped_at;	   /* when the cluster stopped accepting writes */
 	bool (*progress)(void *context, const char *text); /* false cancels */
 	void *context;
+	const char *space_hint; /* for the error if a volume is too full; may be NULL */
 
 	char last_commit[64]; /* result: its time; "" = none was replayed */
 	json_t *warnings;	  /* result: texts are appended to the caller's array */
@@ -133,6 +134,8 @@ extern bool restore_time_parse(const char *text, int64_t now_ms, When *when) MUS
 /* restore_target.c */
 extern bool restore_find_target(const Recovery *recovery, const Settings *source, bool may_choose,
 								Error *error) MUST_CHECK;
+extern WalExtent restore_wal_range(const json_t *plan, uint32_t segment_bytes, Lsn stop);
+extern WalExtent restore_replay_range(const json_t *plan, const char *data_directory, Lsn stop);
 extern bool restore_is_same_system(const char *data_directory, const json_t *plan);
 extern Lsn restore_switch_wal(PGconn *conn, bool waits, Error *error);
 extern Lsn restore_minimum_end(const Recovery *recovery, uint32_t segment_bytes);
@@ -154,6 +157,7 @@ extern PGconn *restore_scratch_open(const Recovery *recovery, const Settings *so
 extern bool restore_print_progress(void *next_ms, const char *text);
 
 /* restore_checks.c */
+extern int restore_installed_major(const Settings *settings);
 extern bool restore_check_version(const Settings *settings, const json_t *plan,
 								  Error *error) MUST_CHECK;
 extern bool restore_check_databases(Recovery *recovery, PGconn *conn, Error *error) MUST_CHECK;
@@ -162,6 +166,10 @@ extern bool restore_check_databases(Recovery *recovery, PGconn *conn, Error *err
 extern bool restore_recover(Recovery *recovery, Error *error) MUST_CHECK;
 extern bool restore_history_load(const char *data_directory, uint32_t *timeline,
 								 RestoreHistory *history, Error *error) MUST_CHECK;
+
+/* restore_isolation.c */
+extern bool restore_isolates(const json_t *plan);
+extern bool restore_subscriptions(const Recovery *recovery, PGconn *conn, Error *error) MUST_CHECK;
 
 /* restore_roles.c */
 extern bool restore_roles(const Recovery *recovery, PGconn *conn, Error *error) MUST_CHECK;

@@ -18,9 +18,9 @@
 #include "postgres/program.h"
 #include "postgres/session.h"
 
-/* 0 = unknown; the operator's PATH need not be the supervisor's. */
-static int
-installed_major(const Settings *settings)
+/* The version in bin_dir.  0 = unknown; the operator's PATH need not be the supervisor's. */
+int
+restore_installed_major(const Settings *settings)
 {
 	Error error;
 	char path[PATH_MAX];
@@ -46,7 +46,7 @@ bool
 restore_check_version(const Settings *settings, const json_t *plan, Error *error)
 {
 	int wanted = (int) number_of(plan, "major");
-	int installed = installed_major(settings);
+	int installed = restore_installed_major(settings);
 
 	if (installed == wanted || installed == 0)
 		return true;

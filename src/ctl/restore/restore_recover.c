@@ -236,13 +236,17 @@ restore_recover(Recovery *recovery, Error *error)
 	ScratchServer server = { .program = program_path(settings, "postgres", program),
 							 .data_dir = directory,
 							 .progress = recovery->progress,
-							 .context = recovery->context };
+							 .context = recovery->context,
+							 .replay = restore_replay_range(
+								 recovery->plan, directory,
+								 (Lsn) number_of(recovery->plan, "stop_lsn")) };
 	PGconn *conn = NULL;
 	bool ok = configure(recovery, error) && start_server(&server, error) &&
 			  scratch_wait(&server, error) &&
 			  (conn = scratch_connect(&server, settings, database, "UTF8", error)) != NULL &&
 			  restore_roles(recovery, conn, error) &&
-			  restore_check_databases(recovery, conn, error);
+			  restore_check_databases(recovery, conn, error) &&
+			  restore_subscriptions(recovery, conn, error);
 
 	PQfinish(conn);
 	scratch_stop(&server, ok ? SIGINT : SIGQUIT);

@@ -33,16 +33,25 @@ typedef struct Guard
 	Error why_full;
 } Guard;
 
+static bool
+has_room(Guard *guard, const char *path, int64_t bytes)
+{
+	guard->is_full = !scratch_has_room(path, bytes, &guard->why_full);
+	if (guard->is_full && guard->recovery->space_hint != NULL)
+		error_hint(&guard->why_full, "%s", guard->recovery->space_hint);
+	return !guard->is_full;
+}
+
 /* ScratchServer.progress */
 static bool
 may_continue(void *context, const char *text)
 {
 	Guard *guard = context;
+	bool ok = has_room(guard, guard->data_dir, 0);
 
-	guard->is_full = !scratch_has_room(guard->data_dir, 0, &guard->why_full);
-	for (int i = 0; !guard->is_full && i < guard->links.count; i++)
-		guard->is_full = !scratch_has_room(guard->links.items[i].target, 0, &guard->why_full);
-	return !guard->is_full && guard->recovery->progress(guard->recovery->context, text);
+	for (int i = 0; ok && i < guard->links.count; i++)
+		ok = has_room(guard, guard->links.items[i].target, 0);
+	return ok && guard->recovery->progress(guard->recovery->context, text);
 }
 
 /* PgBackRestWatch.progress */
@@ -59,8 +68,9 @@ may_fetch(void *context, int percent)
 
 /* As scratch_start() and scratch_wait(). */
 static bool
-run_server(Guard *guard, const Settings *source, ScratchServer *server, Error *error)
+run_server(Guard *guard, const ScratchRecovery *how, ScratchServer *server, Error *error)
 {
+	const Settings *source = how->source;
 	char program[PATH_MAX];
 	bool ok;
 
@@ -68,6 +78,7 @@ run_server(Guard *guard, const Settings *source, ScratchServer *server, Error *e
 	server->data_dir = source->data_dir;
 	server->progress = may_continue;
 	server->context = guard;
+	server->replay = restore_replay_range(guard->recovery->plan, source->data_dir, how->stop);
 	ok = scratch_start(server, NULL, error) && scratch_wait(server, error);
 	server->program = NULL;
 	server->progress = NULL;
@@ -100,7 +111,7 @@ restore_scratch_replay(const Recovery *recovery, const Settings *source, Error *
 	if (how.stop == 0)
 		return true;
 	ok = data_links_look(source->data_dir, &guard.links, error) && scratch_configure(&how, error);
-	if (ok && !run_server(&guard, source, &server, error) && server.status != 0)
+	if (ok && !run_server(&guard, &how, &server, error) && server.status != 0)
 	{
 		ok = guard.is_full || (server.pid == 0 && !server.has_replayed);
 		error_wrap(error, "could not replay the WAL beside the running cluster");
@@ -153,7 +164,7 @@ restore_scratch_fetch(const Recovery *recovery, const Settings *source, const ch
 			 (unsigned) number_of(plan, "database_oid"));
 	if (number_of(plan, "database_oid") != 0)
 		words[count] = include;
-	if (scratch_has_room(source->data_dir, bytes, error) && pgbackrest_configure(source, error) &&
+	if (has_room(&guard, source->data_dir, bytes) && pgbackrest_configure(source, error) &&
 		pgbackrest_run(source, words, &(PgBackRestWatch){ may_fetch, &guard }, error))
 		return true;
 	if (guard.is_full)
@@ -200,7 +211,7 @@ restore_scratch_open(const Recovery *recovery, const Settings *source, bool uses
 	Guard guard = { .recovery = recovery, .data_dir = source->data_dir };
 	PGconn *conn = NULL;
 
-	if (scratch_configure(&how, error) && run_server(&guard, source, server, error) &&
+	if (scratch_configure(&how, error) && run_server(&guard, &how, server, error) &&
 		(conn = scratch_connect(server, source, "postgres", "SQL_ASCII", error)) != NULL &&
 		check_end(recovery, source->data_dir, conn, error))
 		return conn;

@@ -7,43 +7,30 @@
  * itself, PostgreSQL would continue to the next commit, and DROP DATABASE removes the files before
  * it commits.
  *
- * Sources: recoveryStopsBefore() and XLogFileReadAnyTLI() in PostgreSQL's xlogrecovery.c.
+ * Source: recoveryStopsBefore() in PostgreSQL's xlogrecovery.c.
  *-------------------------------------------------------------------------
  */
 #include "ctl/restore/restore.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "cluster/text.h"
 #include "ctl/local_server.h"
-#include "ctl/restore/wal_scan.h"
-
-#define PAGE_BYTES_MAX 65536
+#include "ctl/restore/archive_reader.h"
 
 typedef struct Search
 {
-	const Recovery *recovery;
-	const Settings *source;
-	RestoreHistory history;
-	uint32_t timeline;
+	ArchiveReader reader; /* is_done: the target is found */
 
 	/* the target: one of these three */
 	const char *name;
 	int64_t wall_us;
 	Lsn lsn;
 
-	WalScan scan;
 	Lsn backup_end;
-	Lsn limit;	/* nothing after this is of interest */
-	Lsn branch; /* where the history leaves the timeline of the segment being read */
-	char segment[32];
-	char path[PATH_MAX]; /* of its copy */
+	Lsn limit; /* nothing after this is of interest */
 
-	bool is_found;
 	bool is_short; /* the WAL ends between the backup and plan.timeline_end */
 	Lsn stop;
 	Lsn replay; /* the last record that was read, or the first that changes a tablespace */
@@ -58,7 +45,7 @@ visit_record(void *context, const WalRecord *record)
 	Search *search = context;
 	bool is_end = record->kind == WAL_RECORD_END_OF_TRANSACTION;
 
-	if (search->is_found || record->start >= search->branch)
+	if (search->reader.is_done || record->start >= search->reader.branch)
 		return;
 	if (!search->has_tablespace)
 		search->replay = record->start;
@@ -69,122 +56,37 @@ visit_record(void *context, const WalRecord *record)
 		(record->kind == WAL_RECORD_RESTORE_POINT && search->name != NULL &&
 		 strcmp(record->name, search->name) == 0))
 	{
-		search->is_found = true;
+		search->reader.is_done = true;
 		search->stop = record->start;
 	}
 	else if (is_end && record->wall_us >= search->wall_us)
-		search->is_found = true;
+		search->reader.is_done = true;
 	else if (is_end || (record->kind == WAL_RECORD_PREPARE && record->wall_us < search->wall_us))
 		search->stop = record->end;
 	if (is_end)
 		search->last_commit_us = record->wall_us;
 }
 
-/* PgBackRestWatch.progress */
-static bool
-report_segment(void *context, int percent)
-{
-	const Search *search = context;
-	char text[64];
-
-	(void) percent;
-	snprintf(text, sizeof(text), "checking WAL: %s", search->segment);
-	return search->recovery->progress(search->recovery->context, text);
-}
-
-static bool
-fetch_from(Search *search, uint32_t timeline, Error *error)
-{
-	const PgBackRestWatch watch = { report_segment, search };
-	const char *const words[] = { "--no-archive-async", "archive-get", search->segment,
-								  search->path, NULL };
-	Lsn position = search->scan.position;
-
-	snprintf(search->segment, sizeof(search->segment), "%08X%08X%08X", timeline,
-			 (uint32_t) (position >> 32), (uint32_t) position / search->scan.segment_bytes);
-	if (!report_segment(search, 0))
-		return error_set(error, "canceled");
-	if (pgbackrest_run(search->source, words, &watch, error))
-		return true;
-	if (strcmp(error->message, "pgBackRest exited with exit code 1") == 0)
-		return error_set(error, "segment %s is not in the repository", search->segment);
-	return error_wrap(error, "could not read segment %s", search->segment);
-}
-
-/* A segment in which the timeline changes is taken from the newest timeline that has it. */
-static bool
-fetch_segment(Search *search, Error *error)
-{
-	const RestoreHistory *history = &search->history;
-	Lsn position = search->scan.position;
-	uint32_t bytes = search->scan.segment_bytes;
-	Error older;
-
-	for (int i = history->count; i >= 0; i--)
-	{
-		Lsn begin = i > 0 ? history->entries[i - 1].switch_lsn : 0;
-		bool is_last = i == history->count;
-
-		search->branch = is_last ? UINT64_MAX : history->entries[i].switch_lsn;
-		if (begin / bytes > position / bytes || search->branch <= position)
-			continue;
-		if (fetch_from(search, is_last ? search->timeline : history->entries[i].timeline, error))
-			return true;
-		error = &older;
-	}
-	return false;
-}
-
-/* False, with the reason, where the WAL ends. */
-static bool
-read_segment(Search *search, Error *error)
-{
-	static unsigned char page[PAGE_BYTES_MAX];
-	WalScan *scan = &search->scan;
-	Lsn start = scan->position - scan->position % scan->segment_bytes;
-	bool ok = true;
-	int fd;
-
-	if (!fetch_segment(search, error))
-		return false;
-	fd = open(search->path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return error_set(error, "could not open file \"%s\": %s", search->path, strerror(errno));
-	while (ok && !search->is_found && scan->position < start + scan->segment_bytes)
-	{
-		off_t offset = (off_t) (scan->position - start - scan->position % scan->page_bytes);
-
-		ok = pread(fd, page, scan->page_bytes, offset) == (ssize_t) scan->page_bytes &&
-			 wal_scan_page(scan, page);
-	}
-	close(fd);
-	(void) unlink(search->path);
-	if (scan->position > search->branch)
-	{
-		/* fetch_segment() has said why the newer timeline could not be read */
-		scan->position = search->branch;
-		return false;
-	}
-	return ok || error_set(error, "segment %s is damaged", search->segment);
-}
-
 /* From the beginning of the plan's backup.  False: the WAL ends before the target and the limit. */
 static bool
 read_wal(Search *search, const ControlFile *control, const json_t *plan, Error *why)
 {
-	search->scan = (WalScan){ .page_bytes = control->wal_block_size,
-							  .segment_bytes = control->wal_segment_size,
-							  .position = (Lsn) number_of(plan, "backup_start"),
-							  .visit = visit_record,
-							  .context = search };
+	search->reader.scan = (WalScan){ .page_bytes = control->wal_block_size,
+									 .segment_bytes = control->wal_segment_size,
+									 .position = (Lsn) number_of(plan, "backup_start"),
+									 .visit = visit_record,
+									 .context = search };
 	search->stop = search->backup_end = (Lsn) number_of(plan, "backup_end");
 	search->has_tablespace = false;
-	while (!search->is_found && search->scan.position < search->limit)
-		if (!read_segment(search, why))
+	search->reader.range = restore_wal_range(plan, control->wal_segment_size, 0);
+	search->reader.range.may_end_early =
+		strcmp(text_of(json_object_get(plan, "request"), "kind"), "latest") != 0;
+	while (!search->reader.is_done && search->reader.scan.position < search->limit)
+		if (!archive_reader_next(&search->reader, why))
 		{
-			search->is_short = search->scan.position >= search->backup_end &&
-							   search->scan.position < (Lsn) number_of(plan, "timeline_end");
-			return search->is_found;
+			search->is_short = search->reader.scan.position >= search->backup_end &&
+							   search->reader.scan.position < (Lsn) number_of(plan, "timeline_end");
+			return search->reader.is_done;
 		}
 	return true;
 }
@@ -195,14 +97,14 @@ find_end(Search *search, const ControlFile *control, const json_t *plan, Error *
 	Lsn backup_end = (Lsn) number_of(plan, "backup_end");
 	Error why;
 
-	search->limit = restore_minimum_end(search->recovery, control->wal_segment_size);
+	search->limit = restore_minimum_end(search->reader.recovery, control->wal_segment_size);
 	if (search->limit < backup_end)
 		search->limit = backup_end;
 	if (read_wal(search, control, plan, &why))
 		return true;
-	(void) restore_report_gap(search->scan.position, search->limit, error);
+	(void) restore_report_gap(search->reader.scan.position, search->limit, error);
 	error_detail(error, "Reason: %s.", why.message);
-	if (search->scan.position < backup_end)
+	if (search->reader.scan.position < backup_end)
 		error_hint(error, "Choose an earlier backup with --backup, and add --accept-data-loss.");
 	return false;
 }
@@ -215,17 +117,18 @@ find_target(Search *search, const ControlFile *control, json_t *plan, bool may_c
 	Error why;
 
 	(void) read_wal(search, control, plan, &why);
-	lsn_to_text(search->scan.position, end);
+	lsn_to_text(search->reader.scan.position, end);
 	if (search->last_commit_us != 0)
 		when_to_text(&(When){ .wall_us = search->last_commit_us }, time);
 	/* missing WAL could hide a later restore point of the same name */
-	may_choose &=
-		search->scan.position >= restore_minimum_end(search->recovery, control->wal_segment_size);
-	while (!search->is_found && search->name != NULL && may_choose && report_segment(search, 0) &&
+	may_choose &= search->reader.scan.position >=
+				  restore_minimum_end(search->reader.recovery, control->wal_segment_size);
+	while (!search->reader.is_done && search->name != NULL && may_choose &&
+		   archive_reader_report(&search->reader, 0) &&
 		   json_is_true(json_object_get(plan, "has_earlier")))
 	{
 		search->limit = search->backup_end;
-		if (!restore_plan_revise(plan, search->source, true, &search->history, error))
+		if (!restore_plan_revise(plan, search->reader.source, true, &search->reader.history, error))
 			return false;
 		if (!read_wal(search, control, plan, error))
 		{
@@ -234,7 +137,7 @@ find_target(Search *search, const ControlFile *control, json_t *plan, bool may_c
 							  text_of(plan, "label"));
 		}
 	}
-	if (search->is_found)
+	if (search->reader.is_done)
 		return json_object_set_new(plan, "stop_lsn", json_integer((json_int_t) search->stop)) ==
 				   0 ||
 			   error_set(error, "out of memory");
@@ -257,9 +160,7 @@ restore_find_target(const Recovery *recovery, const Settings *source, bool may_c
 	json_t *plan = recovery->plan;
 	const json_t *request = json_object_get(plan, "request");
 	const char *kind = text_of(request, "kind");
-	Search search = { .recovery = recovery,
-					  .source = source,
-					  .timeline = (uint32_t) number_of(plan, "timeline"),
+	Search search = { .reader = { .recovery = recovery, .source = source },
 					  .name = strcmp(kind, "name") == 0 ? text_of(request, "target") : NULL,
 					  .wall_us = restore_target_time(request),
 					  .lsn = strcmp(kind, "backup") == 0 ? 0 : restore_target_lsn(request),
@@ -267,17 +168,15 @@ restore_find_target(const Recovery *recovery, const Settings *source, bool may_c
 	ControlFile control;
 	bool ok;
 
-	backup_path(source, "segment", search.path);
 	ok = control_file_load(source->data_dir, &control, error) &&
-		 (control.wal_block_size <= PAGE_BYTES_MAX || error_set(error, "invalid WAL page size")) &&
 		 pgbackrest_configure(source, error) &&
-		 restore_plan_revise(plan, source, false, &search.history, error) &&
+		 restore_plan_revise(plan, source, false, &search.reader.history, error) &&
 		 (strcmp(kind, "latest") == 0 ? find_end(&search, &control, plan, error)
 									  : find_target(&search, &control, plan, may_choose, error));
 	if (!ok && search.is_short)
 		restore_left_hint(recovery->settings, error);
-	free(search.history.entries);
-	if (search.is_found && search.replay > search.stop)
+	free(search.reader.history.entries);
+	if (search.reader.is_done && search.replay > search.stop)
 		search.replay = search.stop;
 	/* recovery cannot stop before the end of the backup */
 	json_object_set_new(
@@ -285,6 +184,28 @@ restore_find_target(const Recovery *recovery, const Settings *source, bool may_c
 		json_integer(search.replay >= search.backup_end ? (json_int_t) search.replay : 0));
 	json_object_set_new(plan, "is_reachable", json_boolean(ok));
 	return ok;
+}
+
+/* The WAL from the plan's backup to "stop", or with 0 to the last segment that the plan knows. */
+WalExtent
+restore_wal_range(const json_t *plan, uint32_t segment_bytes, Lsn stop)
+{
+	return (WalExtent){
+		.segment_bytes = segment_bytes,
+		.first = (Lsn) number_of(plan, "backup_start"),
+		.last = stop != 0 ? stop : wal_segment_start(text_of(plan, "last_segment"), segment_bytes)
+	};
+}
+
+/* The same for the replay of the backup in a data directory. */
+WalExtent
+restore_replay_range(const json_t *plan, const char *data_directory, Lsn stop)
+{
+	ControlFile control;
+
+	return restore_wal_range(
+		plan, control_file_load(data_directory, &control, NULL) ? control.wal_segment_size : 0,
+		stop);
 }
 
 /* Does the directory have a pg_control of the system of the plan's backup? */
@@ -325,17 +246,14 @@ restore_minimum_end(const Recovery *recovery, uint32_t segment_bytes)
 {
 	Lsn recorded = (Lsn) number_of(recovery->plan, "timeline_end");
 	Lsn minimum = recovery->minimum_lsn;
+	const char *last = text_of(recovery->plan, "last_segment");
 	unsigned timeline;
-	unsigned high;
-	unsigned segment;
 
 	if (json_is_true(json_object_get(recovery->plan, "accepts_gap")))
 		return 0;
-	if (minimum == 0 &&
-		sscanf(text_of(recovery->plan, "last_segment"), "%8X%8X%8X", &timeline, &high, &segment) ==
-			3 &&
+	if (minimum == 0 && sscanf(last, "%8X", &timeline) == 1 &&
 		timeline == number_of(recovery->plan, "timeline"))
-		minimum = ((Lsn) high << 32) + (Lsn) segment * segment_bytes;
+		minimum = wal_segment_start(last, segment_bytes);
 	return minimum > recorded ? minimum : recorded;
 }
 

@@ -22,6 +22,7 @@
 #define XLP_FIRST_IS_OVERWRITE_CONTRECORD 0x0008
 
 /* XLogRecord */
+#define RECORD_XID_OFFSET	  4
 #define RECORD_INFO_OFFSET	  16
 #define RECORD_MANAGER_OFFSET 17
 #define RECORD_HEADER_BYTES	  24
@@ -29,6 +30,14 @@
 #define XLR_BLOCK_ID_DATA_SHORT	  255
 #define XLR_BLOCK_ID_ORIGIN		  253
 #define XLR_BLOCK_ID_TOPLEVEL_XID 252
+
+/* XLogRecordBlockHeader, and the XLogRecordBlockImageHeader that may follow it */
+#define XLR_MAX_BLOCK_ID	32
+#define BLOCK_HEADER_BYTES	4
+#define BKPBLOCK_HAS_IMAGE	0x10
+#define IMAGE_HEADER_BYTES	5
+#define BKPIMAGE_HAS_HOLE	0x01
+#define BKPIMAGE_COMPRESSED 0x1C
 
 #define RM_XLOG_ID		   0
 #define XLOG_SWITCH		   0x40
@@ -64,14 +73,59 @@ main_data(const unsigned char *record)
 }
 
 static void
+read_block(const unsigned char *header, WalRecord *record)
+{
+	const unsigned char *next = header + BLOCK_HEADER_BYTES;
+	uint32_t words[4]; /* tablespace, database, file, block */
+
+	if ((header[1] & BKPBLOCK_HAS_IMAGE) != 0)
+	{
+		unsigned flags = next[IMAGE_HEADER_BYTES - 1];
+
+		next += IMAGE_HEADER_BYTES;
+		if ((flags & BKPIMAGE_HAS_HOLE) != 0 && (flags & BKPIMAGE_COMPRESSED) != 0)
+			next += sizeof(uint16_t);
+	}
+	memcpy(words, next, sizeof(words));
+	record->block.tablespace = words[0];
+	record->block.file = words[2];
+	record->block.number = words[3];
+}
+
+static unsigned char *
+kept_bytes(WalScan *scan, size_t *size)
+{
+	*size = scan->buffer != NULL ? scan->buffer_bytes : sizeof(scan->head);
+	return scan->buffer != NULL ? scan->buffer : scan->head;
+}
+
+static void
 finish_record(WalScan *scan)
 {
-	unsigned manager = scan->head[RECORD_MANAGER_OFFSET];
-	unsigned info = scan->head[RECORD_INFO_OFFSET] & 0xF0;
-	const unsigned char *data = main_data(scan->head);
-	WalRecord record = { .start = scan->record_start, .end = round_up(scan->position, 8) };
+	size_t size;
+	const unsigned char *bytes = kept_bytes(scan, &size);
+	unsigned manager = bytes[RECORD_MANAGER_OFFSET];
+	unsigned info = bytes[RECORD_INFO_OFFSET] & 0xF0;
+	const unsigned char *data = main_data(bytes);
+	const unsigned char *end = bytes + (scan->record_bytes < size ? scan->record_bytes : size);
+	WalRecord record = { .start = scan->record_start,
+						 .end = round_up(scan->position, 8),
+						 .manager = (uint8_t) manager,
+						 .info = (uint8_t) info,
+						 .data = data };
 	uint64_t time;
 
+	if (scan->record_start == 0)
+	{
+		scan->position = record.end;
+		scan->record_bytes = scan->read_bytes = 0;
+		return;
+	}
+	memcpy(&record.xid, bytes + RECORD_XID_OFFSET, sizeof(record.xid));
+	if (scan->record_bytes > RECORD_HEADER_BYTES && bytes[RECORD_HEADER_BYTES] <= XLR_MAX_BLOCK_ID)
+		read_block(bytes + RECORD_HEADER_BYTES, &record);
+	else if (data < end)
+		record.data_bytes = (size_t) (end - data);
 	if (manager == RM_XACT_ID && (info & XLOG_XACT_OPMASK) == XLOG_XACT_PREPARE)
 	{
 		record.kind = WAL_RECORD_PREPARE;
@@ -108,10 +162,22 @@ read_page_header(WalScan *scan, const unsigned char *page)
 	/* the server crashed before it had written the rest of the record */
 	if ((info & XLP_FIRST_IS_OVERWRITE_CONTRECORD) != 0)
 		scan->record_bytes = scan->read_bytes = 0;
+	else if (scan->is_seeking)
+		scan->record_bytes = remaining;
+	scan->is_seeking = false;
 	if (address != scan->position || remaining != scan->record_bytes - scan->read_bytes)
 		return false;
 	scan->position += address % scan->segment_bytes == 0 ? PAGE_LONG_BYTES : PAGE_SHORT_BYTES;
 	return true;
+}
+
+/* Continue with the first record that begins on that page or a later one. */
+void
+wal_scan_seek(WalScan *scan, Lsn page_start)
+{
+	scan->position = page_start;
+	scan->record_start = scan->record_bytes = scan->read_bytes = 0;
+	scan->is_seeking = true;
 }
 
 /*
@@ -123,6 +189,8 @@ wal_scan_page(WalScan *scan, const unsigned char *page)
 {
 	Lsn start = scan->position - scan->position % scan->page_bytes;
 	Lsn end = start + scan->page_bytes;
+	size_t size;
+	unsigned char *kept = kept_bytes(scan, &size);
 
 	if (scan->position % 8 != 0 || (scan->position == start && !read_page_header(scan, page)))
 		return false;
@@ -140,11 +208,11 @@ wal_scan_page(WalScan *scan, const unsigned char *page)
 		}
 		if (count > scan->record_bytes - scan->read_bytes)
 			count = scan->record_bytes - scan->read_bytes;
-		if (scan->read_bytes < sizeof(scan->head))
+		if (scan->read_bytes < size)
 		{
-			size_t room = sizeof(scan->head) - scan->read_bytes;
+			size_t room = size - scan->read_bytes;
 
-			memcpy(scan->head + scan->read_bytes, next, count < room ? count : room);
+			memcpy(kept + scan->read_bytes, next, count < room ? count : room);
 		}
 		scan->read_bytes += count;
 		scan->position += count;

@@ -25,9 +25,24 @@ typedef struct WalRecord
 	Lsn end;
 	int64_t wall_us; /* since 1970; of a transaction or a restore point */
 	char name[64];	 /* of a restore point */
+
+	uint8_t manager; /* xl_rmid */
+	uint8_t info;	 /* the manager's bits of xl_info */
+	uint32_t xid;
+
+	/* Of a record that refers to no block: its main data, as far as it is kept.  Borrowed. */
+	const unsigned char *data;
+	size_t data_bytes;
+
+	struct
+	{
+		uint32_t tablespace; /* 0 = it refers to none */
+		uint32_t file;
+		uint32_t number;
+	} block; /* the first */
 } WalRecord;
 
-/* The caller sets the first five fields, and zeroes the rest. */
+/* The caller sets the first group of fields, and zeroes the rest. */
 typedef struct WalScan
 {
 	uint32_t page_bytes;
@@ -35,13 +50,17 @@ typedef struct WalScan
 	Lsn position; /* of the next byte to read; at first, of a record */
 	void (*visit)(void *context, const WalRecord *record);
 	void *context;
+	unsigned char *buffer; /* optional, larger than "head": keeps more of each record */
+	size_t buffer_bytes;
 
-	Lsn record_start;
+	bool is_seeking;	   /* the next page may begin with the rest of a record */
+	Lsn record_start;	   /* 0 = it was not read */
 	uint32_t record_bytes; /* 0 = between records */
 	uint32_t read_bytes;
 	unsigned char head[128]; /* the beginning of the record */
 } WalScan;
 
+extern void wal_scan_seek(WalScan *scan, Lsn page_start);
 extern bool wal_scan_page(WalScan *scan, const unsigned char *page);
 
 #endif /* PATRONI_CTL_WAL_SCAN_H */

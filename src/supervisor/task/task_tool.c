@@ -288,6 +288,22 @@ take_progress(const TaskWork *work, const char *line)
 	return true;
 }
 
+/* pgBackRest's "DETAIL: restore file PATH (8KB, 12.34%) checksum ...".  No detail is logged. */
+static bool
+take_repository_progress(const char *line)
+{
+	const char *percent = strstr(line, "%)");
+	char colon;
+
+	if (sscanf(line, "P%*u DETAIL%c", &colon) != 1)
+		return false;
+	while (percent != NULL && percent > line && *percent != ' ')
+		percent--;
+	if (percent != NULL)
+		task_report("Prestoring the backup from the repository: %ld%%", strtol(percent, NULL, 10));
+	return true;
+}
+
 static void
 take_output(TaskWork *work, char *line, int level)
 {
@@ -304,7 +320,7 @@ take_output(TaskWork *work, char *line, int level)
 	}
 	while (strncmp(line, PROMPT, strlen(PROMPT)) == 0)
 		line += strlen(PROMPT);
-	if (line[0] == '\0' || take_progress(work, line))
+	if (line[0] == '\0' || take_progress(work, line) || take_repository_progress(line))
 		return;
 	if (strstr(line, RESTORED) != NULL)
 		task_report("Precovering, at WAL file %.24s", strstr(line, RESTORED) + strlen(RESTORED));

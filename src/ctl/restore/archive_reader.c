@@ -1,0 +1,114 @@
+/*-------------------------------------------------------------------------
+ *
+ * archive_reader.c
+ *      Reads the archived WAL of a plan's timeline, one segment at a time.
+ *
+ * Source: XLogFileReadAnyTLI() in PostgreSQL's xlogrecovery.c.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/archive_reader.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cluster/text.h"
+
+/* PgBackRestWatch.progress of an ArchiveReader.  False: the work is canceled. */
+bool
+archive_reader_report(void *reader, int percent)
+{
+	const ArchiveReader *self = reader;
+	char text[WAL_PROGRESS_MAX];
+
+	(void) percent;
+	wal_progress(&self->range, "checking", self->segment, text);
+	return self->recovery->progress(self->recovery->context, text);
+}
+
+/* For a segment that is missing, pgBackRest has no output and creates no file. */
+static bool
+fetch_from(ArchiveReader *reader, uint32_t timeline, Error *error)
+{
+	const PgBackRestWatch watch = { archive_reader_report, reader };
+	const char *const words[] = { "--no-archive-async", "archive-get", reader->segment,
+								  reader->path, NULL };
+	Lsn position = reader->scan.position;
+	char *output;
+
+	snprintf(reader->segment, sizeof(reader->segment), "%08X%08X%08X", timeline,
+			 (uint32_t) (position >> 32), (uint32_t) position / reader->scan.segment_bytes);
+	(void) unlink(backup_path(reader->source, "segment", reader->path));
+	if (!archive_reader_report(reader, 0))
+		return error_set(error, "canceled");
+	if ((output = pgbackrest_capture(reader->source, words, &watch, false, error)) == NULL)
+		return error_wrap(error, "could not read segment %s", reader->segment);
+	free(output);
+	return access(reader->path, F_OK) == 0 ||
+		   error_set(error, "segment %s is not in the repository", reader->segment);
+}
+
+/* A segment in which the timeline changes is taken from the newest timeline that has it. */
+static bool
+fetch_segment(ArchiveReader *reader, Error *error)
+{
+	const RestoreHistory *history = &reader->history;
+	uint32_t newest = (uint32_t) number_of(reader->recovery->plan, "timeline");
+	Lsn position = reader->scan.position;
+	uint32_t bytes = reader->scan.segment_bytes;
+	Error older;
+
+	for (int i = history->count; i >= 0; i--)
+	{
+		Lsn begin = i > 0 ? history->entries[i - 1].switch_lsn : 0;
+		bool is_last = i == history->count;
+
+		reader->branch = is_last ? UINT64_MAX : history->entries[i].switch_lsn;
+		if (begin / bytes > position / bytes || reader->branch <= position)
+			continue;
+		if (fetch_from(reader, is_last ? newest : history->entries[i].timeline, error))
+			return true;
+		error = &older;
+	}
+	return false;
+}
+
+/*
+ * Scan from scan.position to the end of its segment, or until is_done is set.  Blocks.  False, with
+ * the reason in "error", where the WAL ends.
+ */
+bool
+archive_reader_next(ArchiveReader *reader, Error *error)
+{
+	static unsigned char page[ARCHIVE_PAGE_BYTES_MAX];
+	WalScan *scan = &reader->scan;
+	Lsn start = scan->position - scan->position % scan->segment_bytes;
+	bool ok = true;
+	int fd;
+
+	if (scan->page_bytes > sizeof(page))
+		return error_set(error, "invalid WAL page size");
+	if (!fetch_segment(reader, error))
+		return false;
+	fd = open(reader->path, O_RDONLY | O_CLOEXEC);
+	if (fd < 0)
+		return error_set(error, "could not open file \"%s\": %s", reader->path, strerror(errno));
+	while (ok && !reader->is_done && scan->position < start + scan->segment_bytes)
+	{
+		off_t offset = (off_t) (scan->position - start - scan->position % scan->page_bytes);
+
+		ok = pread(fd, page, scan->page_bytes, offset) == (ssize_t) scan->page_bytes &&
+			 wal_scan_page(scan, page);
+	}
+	close(fd);
+	(void) unlink(reader->path);
+	if (scan->position > reader->branch)
+	{
+		/* fetch_segment() has said why the newer timeline could not be read */
+		scan->position = reader->branch;
+		return false;
+	}
+	return ok || error_set(error, "segment %s is damaged", reader->segment);
+}

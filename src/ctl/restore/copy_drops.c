@@ -1,0 +1,410 @@
+/*-------------------------------------------------------------------------
+ *
+ * copy_drops.c
+ *      patroni_ctl copy drops: lists the recent commits that dropped or truncated something.
+ *
+ * It reads the archive, so whatever it lists can be recovered.  The WAL has no names: they come
+ * from the primary, and those of dropped databases from the newest backup's manifest.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/copy.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/remove_tree.h"
+#include "cluster/fields.h"
+#include "cluster/text.h"
+#include "ctl/backup/backup.h"
+#include "ctl/local_server.h"
+#include "ctl/restore/archive_reader.h"
+#include "ctl/restore/wal_drops.h"
+#include "postgres/data_owner.h"
+#include "postgres/session.h"
+
+#define RECORD_BYTES_MAX (16 << 20)
+#define PROGRESS_MS		 5000
+
+/* The columns of a row.  Until name_rows(), the first two have an OID and the locked relations. */
+#define COLUMN_DATABASE 1
+#define COLUMN_TABLES	3
+#define COLUMN_LSN		4
+
+static const char *const changes[] = { [DROP_TRUNCATE] = "truncate",
+									   [DROP_REWRITE] = "rewrite",
+									   [DROP_RELATION] = "drop",
+									   [DROP_DATABASE] = "drop database" };
+
+/* The first tables among the relations $1, and whether all of them exist and none is a table. */
+static const char tables_sql[] =
+	"SELECT concat(array_to_string(names[:3], ', '), CASE WHEN names[4] IS NOT NULL THEN ', ...' "
+	"END), names IS NULL AND known FROM (SELECT array_agg(c.oid::regclass::text ORDER BY c.oid) "
+	"FILTER (WHERE relkind IN ('r', 'p', 'm')) AS names, bool_and(c.oid IS NOT NULL) AS known "
+	"FROM json_object_keys($1::json) key LEFT JOIN pg_class c ON c.oid = key::oid) s";
+
+typedef struct Listing
+{
+	Settings source; /* the member's, with a directory of its own for pgBackRest */
+	Recovery recovery;
+	ArchiveReader reader;
+	WalDrops drops;
+	PGconn *primary; /* NULL = none */
+	int64_t since_us;
+	int64_t first_us; /* of the commits that were read; 0 = none */
+	int64_t last_us;
+	bool is_probing; /* only the first commit of a segment is wanted */
+	bool has_gap;
+	int64_t progress_ms;
+	json_t *rows;
+} Listing;
+
+/* Recovery.progress.  The standard output may be JSON. */
+static bool
+show_progress(void *context, const char *text)
+{
+	Listing *listing = context;
+
+	if (clock_now_ms() >= listing->progress_ms)
+	{
+		fprintf(stderr, "  %s\n", text);
+		listing->progress_ms = clock_now_ms() + PROGRESS_MS;
+	}
+	return true;
+}
+
+/* WalDrops.visit */
+static void
+add_row(void *context, const Drop *drop)
+{
+	Listing *listing = context;
+	bool has_names = drop->kind == DROP_TRUNCATE || drop->kind == DROP_REWRITE;
+	char time[48];
+	char lsn[24];
+
+	if (drop->wall_us < listing->since_us)
+		return;
+	when_to_text(&(When){ .wall_us = drop->wall_us }, time);
+	lsn_to_text(drop->before, lsn);
+	json_array_append_new(listing->rows,
+						  json_pack("[s, o, s, O?, s]", time, json_sprintf("%u", drop->database),
+									changes[drop->kind], has_names ? drop->locked : NULL, lsn));
+}
+
+/* WalScan.visit */
+static void
+visit_record(void *context, const WalRecord *record)
+{
+	Listing *listing = context;
+
+	if (record->start >= listing->reader.branch || listing->reader.is_done)
+		return;
+	if (record->kind == WAL_RECORD_END_OF_TRANSACTION)
+	{
+		if (listing->first_us == 0)
+			listing->first_us = record->wall_us;
+		listing->last_us = record->wall_us;
+		listing->reader.is_done = listing->is_probing;
+	}
+	if (!listing->is_probing)
+		wal_drops_read(&listing->drops, record);
+}
+
+static void
+seek(Listing *listing, uint64_t segment)
+{
+	wal_scan_seek(&listing->reader.scan, segment * listing->reader.scan.segment_bytes);
+	listing->reader.is_done = false;
+}
+
+/* Is the segment missing, as after its expiry, or does it begin before the period? */
+static bool
+is_too_early(Listing *listing, uint64_t segment)
+{
+	Error ignored;
+
+	seek(listing, segment);
+	listing->first_us = 0;
+	return !archive_reader_next(&listing->reader, &ignored) ||
+		   (listing->first_us != 0 && listing->first_us < listing->since_us);
+}
+
+/* The last segment that is too early, or 0.  The steps back double, and are then halved. */
+static uint64_t
+find_start(Listing *listing, uint64_t last)
+{
+	uint64_t late = last + 1;
+	uint64_t early = last;
+
+	listing->is_probing = true;
+	for (uint64_t step = 1; early > 0 && !is_too_early(listing, early); step *= 2)
+	{
+		late = early;
+		early = early > step ? early - step : 0;
+	}
+	while (late - early > 1)
+	{
+		uint64_t middle = early + (late - early) / 2;
+
+		if (is_too_early(listing, middle))
+			early = middle;
+		else
+			late = middle;
+	}
+	listing->is_probing = false;
+	listing->first_us = listing->last_us = 0;
+	return early;
+}
+
+static void
+read_period(Listing *listing, Lsn end)
+{
+	ArchiveReader *reader = &listing->reader;
+	uint32_t bytes = reader->scan.segment_bytes;
+	uint64_t first = find_start(listing, end / bytes);
+
+	reader->range = (WalExtent){ .segment_bytes = bytes, .first = first * bytes, .last = end };
+	seek(listing, first);
+	for (uint64_t segment = first; segment <= end / bytes; segment++)
+	{
+		Error why;
+
+		if (archive_reader_next(reader, &why))
+			continue;
+		if (segment > first && !listing->has_gap)
+			ctl_warn("the list may be incomplete: %s", why.message);
+		listing->has_gap |= segment > first;
+		seek(listing, segment + 1);
+	}
+}
+
+/* {OID: name} of the databases in the plan's backup; its section [db] has lines NAME={JSON}. */
+static json_t *
+databases_of_backup(const Listing *listing)
+{
+	json_t *names = json_pack("{}");
+	char stanza[BACKUP_STANZA_MAX];
+	char path[PATH_MAX];
+	char *text;
+	char *rest;
+	Error ignored;
+
+	snprintf(path, sizeof(path), "backup/%s/%s/backup.manifest",
+			 backup_stanza(&listing->source, stanza), text_of(listing->recovery.plan, "label"));
+	text = pgbackrest_output(&listing->source, PROGRAM_WORDS("repo-get", path), &ignored);
+	rest = text != NULL ? strstr(text, "\n[db]\n") : NULL;
+	if (rest != NULL)
+		rest += strlen("\n[db]\n");
+	for (char *line; (line = strsep(&rest, "\n")) != NULL && line[0] != '\0';)
+	{
+		char *value = strstr(line, "={\"db-id\":");
+		char oid[16];
+
+		if (value != NULL && sscanf(value, "={\"db-id\":%15[0-9]", oid) == 1)
+			json_object_set_new(names, oid, json_stringn(line, (size_t) (value - line)));
+	}
+	free(text);
+	return names;
+}
+
+/* Replace the locked relations of a row with names.  False: only indexes or sequences got new files. */
+static bool
+name_tables(json_t *row, PGconn *conn)
+{
+	char *locked = json_dumps(json_array_get(row, COLUMN_TABLES), JSON_COMPACT);
+	PGresult *result =
+		locked != NULL && conn != NULL ? local_server_query(conn, tables_sql, locked, NULL) : NULL;
+	bool is_harmless = result != NULL && PQgetvalue(result, 0, 1)[0] == 't';
+
+	json_array_set_new(row, COLUMN_TABLES,
+					   cluster_json_text(result != NULL ? PQgetvalue(result, 0, 0) : ""));
+	PQclear(result);
+	free(locked);
+	return !is_harmless;
+}
+
+/* Returns the name of the last row's database, which the caller frees; NULL = unknown. */
+static json_t *
+name_rows(const Listing *listing)
+{
+	PGresult *current = PQexec(listing->primary, "SELECT oid, datname FROM pg_database");
+	json_t *names = databases_of_backup(listing);
+	json_t *last = NULL;
+	PGconn *conn = NULL;
+
+	for (int i = 0; i < PQntuples(current); i++)
+		json_object_set_new(names, PQgetvalue(current, i, 0),
+							cluster_json_text(PQgetvalue(current, i, 1)));
+	for (size_t i = 0; i < json_array_size(listing->rows);)
+	{
+		json_t *row = json_array_get(listing->rows, i);
+		const char *oid = json_string_value(json_array_get(row, COLUMN_DATABASE));
+		json_t *name = json_object_get(names, oid);
+		bool has_tables = name != NULL && json_is_object(json_array_get(row, COLUMN_TABLES));
+
+		if (has_tables && listing->primary != NULL &&
+			(conn == NULL || strcmp(PQdb(conn), json_string_value(name)) != 0))
+		{
+			PQfinish(conn);
+			conn = session_open_database(listing->primary, json_string_value(name), NULL);
+		}
+		if (!name_tables(row, has_tables ? conn : NULL))
+		{
+			json_array_remove(listing->rows, i);
+			continue;
+		}
+		json_array_set_new(row, COLUMN_DATABASE,
+						   name != NULL ? json_incref(name) : json_sprintf("OID %s", oid));
+		last = name;
+		i++;
+	}
+	json_incref(last);
+	PQfinish(conn);
+	PQclear(current);
+	json_decref(names);
+	return last;
+}
+
+static void
+print_list(const Ctl *ctl, const Listing *listing, const char *database)
+{
+	const char *format = ctl->values[OPTION_FORMAT] != NULL ? ctl->values[OPTION_FORMAT] : "pretty";
+	json_t *columns = json_pack("[s, s, s, s, s]", "Time", "Database", "Change", "Tables", "LSN");
+	const json_t *last = json_array_get(listing->rows, json_array_size(listing->rows) - 1);
+	int64_t first_us =
+		listing->first_us > listing->since_us ? listing->first_us : listing->since_us;
+	char first[48];
+	char end[48];
+
+	ctl_print_rows(format, NULL, columns, "lllll", listing->rows, "\t");
+	json_decref(columns);
+	if (strcmp(format, "pretty") != 0)
+		return;
+	when_to_text(&(When){ .wall_us = first_us }, first);
+	when_to_text(&(When){ .wall_us = listing->last_us }, end);
+	if (listing->last_us >= first_us)
+		printf("This covers the commits from %s to %s.\n", first, end);
+	puts("To look further back, add an option such as --since '1 day ago'.");
+	if (last == NULL)
+		return;
+	puts("To open a copy of the state just before the last row, or with its LSN before another:");
+	copy_print_command(ctl, "create");
+	copy_print_option("--database", database != NULL ? database : "");
+	copy_print_option("--lsn", json_string_value(json_array_get(last, COLUMN_LSN)));
+	copy_print_option("--repository",
+					  ctl->values[OPTION_REPOSITORY] != NULL ? ctl->values[OPTION_REPOSITORY] : "");
+	putchar('\n');
+}
+
+static bool
+search(const Ctl *ctl, Listing *listing, const ClusterView *view, Error *error)
+{
+	const Settings *source = &listing->source;
+	json_t *plan = listing->recovery.plan;
+	ArchiveReader *reader = &listing->reader;
+	ControlFile control;
+	json_t *database;
+	Lsn end;
+
+	if (!restore_plan(plan, source, view, error) ||
+		!restore_plan_revise(plan, source, false, &reader->history, error))
+		return error_wrap(error, "cannot read \"%s\"", backup_repository(source));
+	if (!restore_is_same_system(source->data_dir, plan) ||
+		!control_file_load(source->data_dir, &control, error))
+	{
+		error_set(error, "this member has no data of the cluster whose WAL is in the repository");
+		error_hint(error, "Run the command on a member of that cluster.");
+		return false;
+	}
+	reader->scan = (WalScan){ .page_bytes = control.wal_block_size,
+							  .segment_bytes = control.wal_segment_size,
+							  .visit = visit_record,
+							  .context = listing,
+							  .buffer = malloc(RECORD_BYTES_MAX),
+							  .buffer_bytes = RECORD_BYTES_MAX };
+	if (reader->scan.buffer == NULL)
+		return error_set(error, "out of memory");
+	listing->drops =
+		(WalDrops){ .major = (int) number_of(plan, "major"), .visit = add_row, .context = listing };
+	end = wal_segment_start(text_of(plan, "last_segment"), control.wal_segment_size);
+	if (listing->recovery.minimum_lsn > end + control.wal_segment_size)
+		ctl_warn("the list may be incomplete: the primary's last WAL is not archived yet");
+	read_period(listing, end);
+	if (listing->last_us == 0)
+		return error_set(error, "could not read any commit from the archived WAL");
+	database = name_rows(listing);
+	print_list(ctl, listing, json_string_value(database));
+	json_decref(database);
+	return true;
+}
+
+/* The member's pgbackrest.conf is in use, and may name another repository. */
+static bool
+search_as_owner(const Ctl *ctl, Listing *listing, const ClusterView *view, Error *error)
+{
+	Settings *source = &listing->source;
+	char directory[SETTINGS_PATH_MAX - 8];
+	Error cleanup;
+	bool ok;
+
+	errno = ENAMETOOLONG;
+	if (snprintf(directory, sizeof(directory), "%s.XXXXXX", source->pgpass) >=
+			(int) sizeof(directory) ||
+		mkdtemp(directory) == NULL)
+		return error_set(error, "could not create a directory next to \"%s\": %s", source->pgpass,
+						 strerror(errno));
+	snprintf(source->pgpass, sizeof(source->pgpass), "%s/pgpass", directory);
+	ok = search(ctl, listing, view, error);
+	if (!remove_tree(directory, &cleanup))
+		ctl_warn("%s", cleanup.message);
+	return ok;
+}
+
+static bool
+list(const Ctl *ctl, const CtlGroup *group, Listing *listing)
+{
+	Error error;
+	bool ok;
+
+	error_clear(&error);
+	if (!json_is_true(json_object_get(listing->recovery.plan, "is_detached")))
+	{
+		listing->primary = copy_connect_primary(&listing->source, group, &error);
+		listing->recovery.minimum_lsn = copy_archive_recent_wal(listing->primary, &error);
+	}
+	if (!data_owner_enter(&listing->source, &error))
+		return ctl_report(&error);
+	ok = search_as_owner(ctl, listing, &group->view, &error);
+	data_owner_leave();
+	return ok || ctl_report(&error);
+}
+
+/* Print the drops since a time, in microseconds since 1970.  Blocks.  Prints its errors. */
+bool
+copy_drops(Ctl *ctl, int64_t since_us)
+{
+	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
+	Listing listing = { .since_us = since_us, .progress_ms = clock_now_ms() + PROGRESS_MS };
+	bool ok;
+
+	if (cluster == NULL)
+		return false;
+	listing.rows = json_array();
+	listing.recovery = (Recovery){ .plan = json_pack("{s:{s:s}}", "request", "kind", "latest"),
+								   .progress = show_progress,
+								   .context = &listing };
+	listing.reader = (ArchiveReader){ .recovery = &listing.recovery, .source = &listing.source };
+	ok = backup_load_settings(ctl, cluster->groups[0].config, &listing.source) &&
+		 restore_choose_source(ctl, cluster, &listing.source, listing.recovery.plan) &&
+		 list(ctl, &cluster->groups[0], &listing);
+	PQfinish(listing.primary);
+	wal_drops_free(&listing.drops);
+	free(listing.reader.scan.buffer);
+	free(listing.reader.history.entries);
+	json_decref(listing.recovery.plan);
+	json_decref(listing.rows);
+	settings_free(&listing.source);
+	cluster_unload(cluster);
+	return ok;
+}

@@ -1,0 +1,315 @@
+/*-------------------------------------------------------------------------
+ *
+ * transfer_dump.c
+ *      Brings back tables or a schema with pg_dump, pg_restore and psql.
+ *
+ * The dump is complete before the primary is touched.  psql takes the end of its input for the end
+ * of a COPY, so the COMMIT is written only after pg_restore has succeeded.
+ *
+ * Sources: PostgreSQL's manual on these programs, and PrintTOCSummary() in pg_backup_archiver.c.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/transfer.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* The text of a value of type money depends on it. */
+#define SETTINGS "-c lc_monetary=C"
+
+#define DATABASE_OPTION_MAX (COPY_CONNINFO_MAX + 16)
+#define PSQL_SCRIPT_ERROR	3 /* its exit code; the transaction was rolled back */
+
+/* In a line of "pg_restore --list".  These entries have no OID. */
+#define TABLE_ATTACH "; 0 0 TABLE ATTACH "
+#define INDEX_ATTACH "; 0 0 INDEX ATTACH "
+
+/* In double quotes, no character of a pattern is special. */
+#define PATTERN(name) "'\"' || replace(" name ", '\"', '\"\"') || '\"'"
+
+/* clang-format off */
+/*
+ * Options of pg_dump for the tables $1, or the schema $2 and, if $3 is empty, its extensions.  It
+ * reads them in the encoding of the dump, which is that of the database.
+ */
+static const char selection_sql[] = TRANSFER_TREE
+	"SELECT word, set_config('client_encoding', getdatabaseencoding(), true) FROM ("
+	"SELECT '--table=' || " PATTERN("nspname") " || '.' || " PATTERN("relname")
+	" FROM tree JOIN pg_class USING (oid) JOIN pg_namespace n ON n.oid = relnamespace "
+	"UNION ALL SELECT '--schema=' || " PATTERN("$2::text") " WHERE $2 <> '' "
+	"UNION ALL SELECT '--extension=' || " PATTERN("extname") " FROM pg_extension "
+	"JOIN pg_namespace n ON n.oid = extnamespace WHERE nspname = $2 AND $3 = '') s(word)";
+/* clang-format on */
+
+static const char obstacle_sql[] =
+	"SELECT format('%s exists on the primary', name), "
+	"'To add the rows to it, use --data-only. To load them into a new table, use --as.' "
+	"FROM unnest($1::text[]) name WHERE to_regclass(name) IS NOT NULL "
+	"UNION ALL SELECT format('schema \"%s\" exists on the primary', nspname), "
+	"'Give another name with --as, or name single tables with --table.' FROM pg_namespace n "
+	"WHERE nspname = $3::text OR (nspname = $2::text AND $3 = '' AND EXISTS (SELECT FROM pg_depend "
+	"WHERE refclassid = n.tableoid AND refobjid = n.oid AND deptype = 'n'))";
+
+/*
+ * What precedes and what follows the dump of the schema $1.  An empty one is replaced.  To load it
+ * as $2, the present one has another name during the transaction, which no other session sees.
+ */
+static const char frame_sql[] =
+	"SELECT CASE WHEN n.oid IS NULL THEN '' WHEN $2 = '' THEN format('DROP SCHEMA %I;', nspname) "
+	"ELSE format('ALTER SCHEMA %I RENAME TO %I;', nspname, aside) END, "
+	"CASE WHEN $2 <> '' THEN concat(format('ALTER SCHEMA %I RENAME TO %I;', $1::text, $2), "
+	"'ALTER SCHEMA ' || aside || ' RENAME TO ' || quote_ident(nspname) || ';') END "
+	"FROM concat('patroni_restore_', pg_backend_pid()) aside "
+	"LEFT JOIN pg_namespace n ON nspname = $1::text";
+
+static const char single_partition_sql[] = TRANSFER_TREE
+	"SELECT FROM pg_inherits JOIN pg_class c ON c.oid = inhrelid WHERE relkind IN ('r', 'p') AND "
+	"relispartition AND (c.oid IN (TABLE tree) AND inhparent NOT IN (TABLE tree) OR "
+	"relnamespace = to_regnamespace(quote_ident(nullif($2, ''))) AND "
+	"relnamespace <> (SELECT relnamespace FROM pg_class WHERE oid = inhparent))";
+
+/* A name with "=" would be taken for a connection string. */
+static const char *
+database_option(const char *name, char option[DATABASE_OPTION_MAX])
+{
+	char conninfo[COPY_CONNINFO_MAX];
+
+	snprintf(option, DATABASE_OPTION_MAX, "--dbname=%s", copy_conninfo(name, conninfo));
+	return option;
+}
+
+/* On the copy's volume, whose free space is watched.  Returns the descriptor, or -1. */
+static int
+create_file(const Transfer *transfer, char path[PATH_MAX], Error *error)
+{
+	int fd;
+
+	snprintf(path, PATH_MAX, "%s/dump-XXXXXX", transfer->copy->files);
+	if ((fd = mkostemp(path, O_CLOEXEC)) < 0)
+		error_set(error, "could not create file \"%s\": %s", path, strerror(errno));
+	return fd;
+}
+
+static bool
+run_dump(const Transfer *transfer, int fd, Error *error)
+{
+	char path[PATH_MAX];
+	char database[DATABASE_OPTION_MAX];
+	char encoding[64];
+	const char *const first[] = { program_path(transfer->programs, "pg_dump", path),
+								  database_option(transfer->database, database),
+								  "--no-password",
+								  "--format=custom",
+								  "--compress=1",
+								  "--strict-names",
+								  "--no-subscriptions",
+								  "--encoding",
+								  encoding };
+	const size_t n_first = sizeof(first) / sizeof(first[0]);
+	const char **words;
+	PGresult *selection;
+	bool ok;
+
+	snprintf(encoding, sizeof(encoding), "%s",
+			 PQparameterStatus(transfer->from, "server_encoding"));
+	selection = transfer_query(
+		transfer->from, selection_sql,
+		TRANSFER_PARAMETERS(transfer->tables, transfer->schema, transfer->new_name), error);
+	if (selection == NULL)
+		return false;
+	words = calloc(n_first + (size_t) PQntuples(selection) + 1, sizeof(*words));
+	if (words == NULL)
+		ok = error_set(error, "out of memory");
+	else
+	{
+		memcpy(words, first, sizeof(first));
+		for (int i = 0; i < PQntuples(selection); i++)
+			words[n_first + (size_t) i] = PQgetvalue(selection, i, 0);
+		ok = program_run(&(Program){ .words = words,
+									 .output_fd = fd,
+									 .directory = "/",
+									 .death_signal = SIGTERM,
+									 .session = transfer->from,
+									 .settings = SETTINGS },
+						 error) == 0;
+	}
+	free(words);
+	PQclear(selection);
+	return ok;
+}
+
+/*
+ * Dump the tables, the schema or else the database into a file without a name.  Blocks.  Returns
+ * its descriptor, which the caller closes, or -1 with "error".
+ */
+int
+transfer_dump(const Transfer *transfer, Error *error)
+{
+	char path[PATH_MAX];
+	int fd = create_file(transfer, path, error);
+
+	if (fd < 0)
+		return -1;
+	(void) unlink(path);
+	printf("Dumping from copy \"%s\".\n", transfer->copy->name);
+	if (run_dump(transfer, fd, error))
+	{
+		printf("Loading %.1f MB of compressed data into the primary.\n",
+			   (double) lseek(fd, 0, SEEK_END) / (1 << 20));
+		return fd;
+	}
+	close(fd);
+	return -1;
+}
+
+/* "second" may be NULL. */
+static bool
+run_restore(const Transfer *transfer, int dump_fd, int output_fd, const char *first,
+			const char *second, Error *error)
+{
+	char path[PATH_MAX];
+
+	if (lseek(dump_fd, 0, SEEK_SET) != 0)
+		return error_set(error, "could not read the dump: %s", strerror(errno));
+	return program_run(&(Program){ .words = PROGRAM_WORDS(
+									   program_path(transfer->programs, "pg_restore", path),
+									   "--no-password", "--exit-on-error", first, second),
+								   .input_fd = dump_fd,
+								   .output_fd = output_fd,
+								   .directory = "/",
+								   .death_signal = SIGTERM,
+								   .session = transfer->to,
+								   .settings = SETTINGS },
+					   error) == 0;
+}
+
+/* Load a dump into a database of the primary, in many transactions.  False: see "error". */
+bool
+transfer_load_database(const Transfer *transfer, int dump_fd, const char *database, Error *error)
+{
+	char option[DATABASE_OPTION_MAX];
+
+	return run_restore(transfer, dump_fd, 0, database_option(database, option), NULL, error);
+}
+
+/*
+ * A partition gets the indexes of an existing parent when it is attached, and then could not get
+ * those of the dump.  So it is attached last, which also finds the indexes that belong together.
+ */
+static bool
+attach_last(const char *path, Error *error)
+{
+	char *list = file_read(path, (size_t) 1 << 30, NULL);
+	FILE *file = list != NULL ? fopen(path, "we") : NULL;
+	size_t length = list != NULL ? strlen(list) : 0;
+	bool ok = file != NULL;
+
+	for (size_t i = 0; i < length; i++)
+		if (list[i] == '\n')
+			list[i] = '\0';
+	for (int pass = 0; file != NULL && pass < 2; pass++)
+		for (const char *line = list; line < list + length; line += strlen(line) + 1)
+		{
+			const char *rest = line + strspn(line, "0123456789");
+
+			if (strncmp(rest, INDEX_ATTACH, strlen(INDEX_ATTACH)) != 0 &&
+				(strncmp(rest, TABLE_ATTACH, strlen(TABLE_ATTACH)) == 0) == (pass == 1))
+				ok &= fprintf(file, "%s\n", line) > 0;
+		}
+	free(list);
+	return (file != NULL && fclose(file) == 0 && ok) ||
+		   error_set(error, "could not write file \"%s\": %s", path, strerror(errno));
+}
+
+/* Write the dump as SQL. */
+static bool
+write_script(const Transfer *transfer, int dump_fd, int output_fd, Error *error)
+{
+	PGresult *single =
+		transfer_query(transfer->from, single_partition_sql,
+					   TRANSFER_PARAMETERS(transfer->tables, transfer->schema), error);
+	int count = single != NULL ? PQntuples(single) : -1;
+	char path[PATH_MAX];
+	char option[PATH_MAX + 16];
+	bool ok;
+	int fd;
+
+	PQclear(single);
+	if (count <= 0)
+		return count == 0 && run_restore(transfer, dump_fd, output_fd, "--file=-", NULL, error);
+	if ((fd = create_file(transfer, path, error)) < 0)
+		return false;
+	snprintf(option, sizeof(option), "--use-list=%s", path);
+	ok = run_restore(transfer, dump_fd, fd, "--list", NULL, error) && attach_last(path, error) &&
+		 run_restore(transfer, dump_fd, output_fd, "--file=-", option, error);
+	close(fd);
+	(void) unlink(path);
+	return ok;
+}
+
+/* "frame" is the result of frame_sql. */
+static bool
+load(const Transfer *transfer, int dump_fd, const PGresult *frame, Error *error)
+{
+	char path[PATH_MAX];
+	char database[DATABASE_OPTION_MAX];
+	bool is_sent;
+	int ends[2];
+	pid_t psql;
+	int code;
+
+	if (pipe2(ends, O_CLOEXEC) != 0)
+		return error_set(error, "could not create pipe: %s", strerror(errno));
+	psql = program_start(
+		&(Program){ .words = PROGRAM_WORDS(program_path(transfer->programs, "psql", path),
+										   database_option(transfer->database, database), "-Xqw",
+										   "--set=ON_ERROR_STOP=1"),
+					.input_fd = ends[0],
+					.output_fd = PROGRAM_NO_FILE,
+					.directory = "/",
+					.death_signal = SIGTERM,
+					.session = transfer->to,
+					.settings = SETTINGS " -c client_min_messages=warning" },
+		error);
+	close(ends[0]);
+	(void) signal(SIGPIPE, SIG_IGN);
+	is_sent =
+		psql > 0 &&
+		dprintf(ends[1], "SET client_encoding = UTF8;\nBEGIN;\n%s\n", PQgetvalue(frame, 0, 0)) >
+			0 &&
+		write_script(transfer, dump_fd, ends[1], error) &&
+		dprintf(ends[1], "SET client_encoding = UTF8;\n%s\nCOMMIT;\n", PQgetvalue(frame, 0, 1)) > 0;
+	close(ends[1]);
+	code = program_wait(psql);
+	if (psql > 0 && code != 0)
+		error_set(error, "\"%s\" failed with exit code %d", path, code);
+	if (is_sent && code != 0 && code != PSQL_SCRIPT_ERROR)
+		error_detail(error, TRANSFER_UNKNOWN);
+	return is_sent && code == 0;
+}
+
+/* Create the tables or the schema on the primary, in one transaction.  Blocks.  False: see "error". */
+bool
+transfer_objects(const Transfer *transfer, Error *error)
+{
+	PGresult *frame = NULL;
+	int fd = -1;
+	bool ok =
+		transfer_refuse_if(
+			transfer->to, obstacle_sql,
+			TRANSFER_PARAMETERS(transfer->tables, transfer->schema, transfer->new_name), error) &&
+		(fd = transfer_dump(transfer, error)) >= 0 &&
+		(frame = transfer_query(transfer->to, frame_sql,
+								TRANSFER_PARAMETERS(transfer->schema, transfer->new_name),
+								error)) != NULL &&
+		load(transfer, fd, frame, error);
+
+	PQclear(frame);
+	if (fd >= 0)
+		close(fd);
+	return ok;
+}

@@ -1,0 +1,240 @@
+/*-------------------------------------------------------------------------
+ *
+ * transfer_rows.c
+ *      Adds the rows of tables in the copy to those on the primary, or to a new table there.
+ *
+ * One COPY loads all partitions through their parent, so its partitions may have changed, and rows
+ * may refer to each other.  Constraints are checked.  Triggers have fired for these rows before.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/transfer.h"
+
+#include <stdlib.h>
+
+#include "postgres/session.h"
+
+/* As in pg_dump, so that the text of a value means the same on both servers. */
+#define FORMATS \
+	"SET datestyle = ISO; SET intervalstyle = postgres; SET extra_float_digits = 3; " \
+	"SET lc_monetary = 'C'; SET xmloption = content; SET array_nulls = on; SET row_security = off"
+
+#define ENCODING "' (ENCODING ' || quote_literal(getdatabaseencoding()) || ')'"
+
+/* The columns of the two queries that list the tables to load. */
+enum
+{
+	STEP_TABLE,	  /* its name on the primary */
+	STEP_SOURCES, /* an array of the relations to read */
+	STEP_COLUMNS,
+	STEP_BEGIN, /* statements that end with COPY FROM */
+};
+
+/* A table refers, directly or not, to more tables than any that it refers to. */
+static const char existing_steps_sql[] = TRANSFER_TREE
+	", top AS (SELECT oid FROM tree JOIN pg_class c USING (oid) WHERE relkind IN ('r', 'p') AND "
+	"NOT "
+	"(relispartition AND EXISTS (SELECT FROM pg_inherits WHERE inhrelid = c.oid AND inhparent IN "
+	"(TABLE tree)))), refers(oid, other) AS (SELECT oid, oid FROM top UNION SELECT r.oid, "
+	"confrelid "
+	"FROM refers r JOIN pg_constraint ON conrelid = other AND contype = 'f') "
+	"SELECT oid::regclass, ARRAY(SELECT oid UNION SELECT relid FROM pg_partition_tree(oid)), list, "
+	"concat('COPY ', oid::regclass, ' (' || list || ')', ' FROM STDIN', " ENCODING ") "
+	"FROM top, LATERAL (SELECT string_agg(quote_ident(attname), ', ' ORDER BY attnum) AS list "
+	"FROM pg_attribute WHERE attrelid = oid AND attnum > 0 AND NOT attisdropped AND "
+	"attgenerated = '') a ORDER BY (SELECT count(*) FROM refers r WHERE r.oid = top.oid), oid";
+
+static const char new_step_sql[] = TRANSFER_TREE
+	"SELECT name, ARRAY(TABLE tree), list, format('CREATE TABLE %s (%s); "
+	"ALTER TABLE %1$s OWNER TO %3$s; COPY %1$s FROM STDIN', name, types, relowner::regrole) || "
+	"" ENCODING " FROM pg_class c, format('%s.%I', relnamespace::regnamespace, $2::text) name, "
+	"LATERAL (SELECT string_agg(quote_ident(attname), ', ' ORDER BY attnum) AS list, "
+	"string_agg(concat(quote_ident(attname), ' ', format_type(atttypid, atttypmod), "
+	"' COLLATE ' || nullif(attcollation, 0)::regcollation), ', ' ORDER BY attnum) AS types "
+	"FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped) a "
+	"WHERE c.oid = to_regclass(($1::text[])[1])";
+
+/* A foreign partition still has its rows. */
+static const char sources_sql[] =
+	"SELECT format('COPY (SELECT %s FROM ONLY %s) TO STDOUT', $2::text, oid::regclass) || " ENCODING
+	" FROM pg_class WHERE oid = ANY ($1::oid[]) AND relkind IN ('r', 'm') ORDER BY oid";
+
+static const char no_table_sql[] =
+	"SELECT format('%s is not a table', oid::regclass), 'Omit --data-only and --as.' FROM pg_class "
+	"WHERE oid IN (SELECT to_regclass(unnest($1::text[]))) AND relkind NOT IN ('r', 'p')";
+
+static const char absent_sql[] =
+	"SELECT format('%s does not exist on the primary', name), 'Omit --data-only.' "
+	"FROM unnest($1::text[]) name WHERE to_regclass(name) IS NULL";
+
+/* For each table without a unique index, a query for transfer_refuse_if(). */
+static const char duplicates_sql[] =
+	"SELECT format('SELECT %L, %L FROM %s LIMIT 1', name || ' has rows and no unique index, so "
+	"rows could be duplicated', 'If it has none of the rows of the copy, add --force. To compare "
+	"them first, use --as.', name) FROM unnest($1::text[]) name WHERE NOT EXISTS "
+	"(SELECT FROM pg_index WHERE indrelid = to_regclass(name) AND indisunique AND indisvalid)";
+
+static const char triggers_sql[] = TRANSFER_TREE
+	"SELECT format('ALTER TABLE ONLY %s DISABLE TRIGGER %I', tgrelid::regclass, tgname), "
+	"format('ALTER TABLE ONLY %s ENABLE %s TRIGGER %I', tgrelid::regclass, "
+	"CASE tgenabled WHEN 'A' THEN 'ALWAYS' END, tgname) FROM pg_trigger "
+	"WHERE tgrelid IN (TABLE tree) AND NOT tgisinternal AND tgenabled IN ('O', 'A') AND "
+	"tgtype & 4 <> 0"; /* TRIGGER_TYPE_INSERT in pg_trigger.h */
+
+/* The sequences that the tables own or use in a default, with their values. */
+static const char sequences_sql[] = TRANSFER_TREE
+	"SELECT seqrelid::regclass, value FROM pg_sequence, pg_sequence_last_value(seqrelid) value "
+	"WHERE value IS NOT NULL AND seqrelid IN (SELECT objid FROM pg_depend WHERE classid = "
+	"'pg_class'::regclass AND refclassid = classid AND refobjid IN (TABLE tree) UNION "
+	"SELECT refobjid FROM pg_depend JOIN pg_attrdef a ON classid = a.tableoid AND objid = a.oid "
+	"WHERE adrelid IN (TABLE tree))";
+
+/*
+ * A query that returns statements if the sequence $1 could return $2 again.  ALTER SEQUENCE blocks
+ * nextval() between the comparison and setval(), and discards the values that sessions have cached.
+ */
+static const char advance_sql[] =
+	"SELECT format('SELECT %L FROM %s WHERE %s', format('ALTER SEQUENCE %s INCREMENT BY %s; "
+	"SELECT setval(%1$L, %3$L) FROM %1$s WHERE %4$s', $1::text, seqincrement, $2::text, behind), "
+	"$1, behind) FROM pg_sequence, format('last_value %s %L OR last_value = %2$L AND NOT "
+	"is_called', "
+	"CASE WHEN seqincrement > 0 THEN '<' ELSE '>' END, $2::text) behind "
+	"WHERE seqrelid = to_regclass($1) AND NOT seqcycle";
+
+static bool
+check_tables(const Transfer *transfer, Error *error)
+{
+	const char *const *tables = TRANSFER_PARAMETERS(transfer->tables);
+	PGresult *queries = NULL;
+	bool ok = transfer_refuse_if(transfer->to, absent_sql, tables, error) &&
+			  (transfer->is_forced ||
+			   (queries = transfer_query(transfer->to, duplicates_sql, tables, error)) != NULL);
+
+	for (int i = 0; ok && i < PQntuples(queries); i++)
+		ok = transfer_refuse_if(transfer->to, PQgetvalue(queries, i, 0), NULL, error);
+	PQclear(queries);
+	return ok;
+}
+
+static bool
+advance_sequence(PGconn *to, const char *name, const char *value, Error *error)
+{
+	PGresult *query = transfer_query(to, advance_sql, TRANSFER_PARAMETERS(name, value), error);
+	PGresult *statements = NULL;
+	bool ok = query != NULL;
+
+	if (PQntuples(query) > 0)
+	{
+		statements = transfer_query(to, PQgetvalue(query, 0, 0), NULL, error);
+		ok = transfer_run_column(to, statements, 0, error);
+	}
+	if (ok && PQntuples(statements) > 0)
+		printf("Advanced sequence %s to %s.\n", name, value);
+	PQclear(statements);
+	PQclear(query);
+	return ok;
+}
+
+/* As after TRUNCATE RESTART IDENTITY.  This comes first, so that new rows cannot take the keys. */
+static bool
+advance_sequences(const Transfer *transfer, Error *error)
+{
+	PGresult *sequences =
+		transfer_query(transfer->from, sequences_sql, TRANSFER_PARAMETERS(transfer->tables), error);
+	bool ok = sequences != NULL;
+
+	for (int i = 0; ok && i < PQntuples(sequences); i++)
+		ok = advance_sequence(transfer->to, PQgetvalue(sequences, i, 0),
+							  PQgetvalue(sequences, i, 1), error);
+	PQclear(sequences);
+	return ok;
+}
+
+/* Pass the output of a COPY TO to the primary's COPY FROM. */
+static bool
+pass_rows(const Transfer *transfer, const char *sql, Error *error)
+{
+	char *row;
+	int length;
+
+	if (!transfer_run(transfer->from, sql, error))
+		return false;
+	while ((length = PQgetCopyData(transfer->from, &row, false)) > 0)
+	{
+		int status = PQputCopyData(transfer->to, row, length);
+
+		PQfreemem(row);
+		if (status != 1)
+			return session_error(transfer->to, error);
+	}
+	return transfer_run(transfer->from, NULL, error) ||
+		   error_wrap(error, "could not read from the copy");
+}
+
+static bool
+load_table(const Transfer *transfer, const PGresult *steps, int step, Error *error)
+{
+	PGresult *sources = transfer_query(transfer->from, sources_sql,
+									   TRANSFER_PARAMETERS(PQgetvalue(steps, step, STEP_SOURCES),
+														   PQgetvalue(steps, step, STEP_COLUMNS)),
+									   error);
+	bool ok =
+		sources != NULL && transfer_run(transfer->to, PQgetvalue(steps, step, STEP_BEGIN), error);
+	PGresult *end = NULL;
+
+	for (int i = 0; ok && i < PQntuples(sources); i++)
+		ok = pass_rows(transfer, PQgetvalue(sources, i, 0), error);
+	ok = ok && (PQputCopyEnd(transfer->to, NULL) == 1 || session_error(transfer->to, error)) &&
+		 (end = transfer_query(transfer->to, NULL, NULL, error)) != NULL;
+	if (ok)
+		printf("  %s: %s rows\n", PQgetvalue(steps, step, STEP_TABLE), PQcmdTuples(end));
+	PQclear(end);
+	PQclear(sources);
+	return ok;
+}
+
+/* A table with pending checks cannot be altered. */
+static bool
+load_tables(const Transfer *transfer, const PGresult *steps, const PGresult *triggers, Error *error)
+{
+	PGconn *to = transfer->to;
+	bool ok = transfer_run(to, "BEGIN; SET CONSTRAINTS ALL DEFERRED", error) &&
+			  transfer_run_column(to, triggers, 0, error);
+
+	for (int i = 0; ok && i < PQntuples(steps); i++)
+		ok = load_table(transfer, steps, i, error);
+	return ok && transfer_run(to, "SET CONSTRAINTS ALL IMMEDIATE", error) &&
+		   transfer_run_column(to, triggers, 1, error) && transfer_commit(to, error);
+}
+
+/*
+ * Load the rows of the tables in one transaction; with a new name, those of the only table into a
+ * new one.  Blocks.  False: see "error"; the caller closes both connections, which rolls it back.
+ */
+bool
+transfer_rows(const Transfer *transfer, Error *error)
+{
+	bool is_new = transfer->new_name[0] != '\0';
+	PGresult *steps = NULL;
+	PGresult *triggers = NULL;
+	bool ok = transfer_run(transfer->from, FORMATS, error) &&
+			  transfer_run(transfer->to, FORMATS, error) &&
+			  transfer_refuse_if(transfer->from, no_table_sql,
+								 TRANSFER_PARAMETERS(transfer->tables), error) &&
+			  (is_new || (check_tables(transfer, error) && advance_sequences(transfer, error)));
+
+	if (ok)
+		steps = transfer_query(
+			transfer->from, is_new ? new_step_sql : existing_steps_sql,
+			TRANSFER_PARAMETERS(transfer->tables, is_new ? transfer->new_name : NULL), error);
+	if (steps != NULL)
+		triggers = transfer_query(transfer->to, triggers_sql,
+								  TRANSFER_PARAMETERS(is_new ? "{}" : transfer->tables), error);
+	if (triggers != NULL)
+		printf("Loading rows from copy \"%s\" into the primary.%s\n", transfer->copy->name,
+			   PQntuples(triggers) > 0 ? " Triggers are disabled, so other writers wait." : "");
+	fflush(stdout);
+	ok = triggers != NULL && load_tables(transfer, steps, triggers, error);
+	PQclear(triggers);
+	PQclear(steps);
+	return ok;
+}
