@@ -38,6 +38,7 @@
 #include "backend/sync.h"
 #include "backend/synchronous.h"
 #include "backend/wal_sent.h"
+#include "backend/worker_hold.h"
 
 #define MODULE_VERSION			"1.0"
 #define WORKER_RESTART_SECONDS	1
@@ -333,6 +334,7 @@ _PG_init(void)
 {
 	if (!process_shared_preload_libraries_in_progress)
 		return;
+	worker_hold_init();
 	define_settings();
 	shared_init();
 	long_text_init();

@@ -16,6 +16,7 @@
 
 #include "cluster/fields.h"
 #include "cluster/text.h"
+#include "config/isolated.h"
 
 #define RETRY_FIRST_S	15
 #define RETRY_DOUBLINGS 7	  /* up to 32 minutes */
@@ -579,6 +580,21 @@ judge_expiry(const BackupFacts *facts, json_t *reasons)
 				   json_sprintf("could not expire backups: %s", text_of(expiry, "message")));
 }
 
+/* A copy that has got a repository of its own. */
+static void
+judge_isolation(const BackupFacts *facts, json_t *reasons)
+{
+	const char *text = facts->view->config_json;
+	json_t *config = text != NULL && strstr(text, ISOLATION_KEY) ? json_loads(text, 0, NULL) : NULL;
+
+	if (text_of(config, ISOLATION_KEY)[0] != '\0')
+		add_reason(reasons, "cluster_isolated", NULL,
+				   "If it replaces the original, or shares nothing with it, run: " ISOLATION_END,
+				   json_string("this restored cluster runs no subscriptions, scheduled jobs or "
+							   "callbacks, and controls no proxies"));
+	json_decref(config);
+}
+
 static json_t *
 list_reasons(const BackupFacts *facts)
 {
@@ -594,6 +610,7 @@ list_reasons(const BackupFacts *facts)
 		judge_verification(facts, reasons);
 		judge_archive(facts, reasons);
 		judge_expiry(facts, reasons);
+		judge_isolation(facts, reasons);
 	}
 	for (int i = 0; i < facts->view->n_members; i++)
 	{

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "config/hba_members.h"
+#include "config/isolated.h"
 
 #define OLDEST_MAJOR 15
 #define NEWEST_MAJOR 19
@@ -191,6 +192,8 @@ write_bootstrap(FILE *out, const Sample *sample)
 	if (sample->parameters == NULL)
 		fputs("      parameters:\n", out);
 	sample_write_section(out, 6, "parameters", sample->parameters);
+	if (sample->staging != NULL)
+		fputs("        " ISOLATION_PARAMETER ": on\n", out);
 	/* tcp_user_timeout would also disconnect a client that pauses while it reads a result */
 	fputs("        tcp_keepalives_idle: " KEEPALIVES_IDLE "\n"
 		  "        tcp_keepalives_interval: " KEEPALIVES_INTERVAL "\n"

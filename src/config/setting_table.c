@@ -160,6 +160,8 @@ const Setting setting_table[] = {
 	  DOC("[Permanent slots](../replication.md#replication-slots) by name. Each has `type` (`physical` by default), and a logical one has `database` and `plugin`.") },
 	{ "dcs", "ignore_slots", IS(LIST),
 	  DOC("Slots that are never dropped, matched by `name`, `type`, `database` and `plugin`.") },
+	{ "dcs", "isolated_from", IS(TEXT),
+	  DOC("Set by a restore on new hosts: the cluster is [isolated](copies.md#isolation) until it owns this repository.") },
 	{ "dcs.backup", "repository", IS(TEXT),
 	  DOC("Path or URL of the [backup repository](../backup-restore.md); set it with `patroni_ctl backup enable`. It implies `archive_mode`, `archive_command`, `restore_command` and an `archive_timeout` of 60 seconds, unless these are set.") },
 	{ "dcs.backup", "credentials", IS(TEXT), DOC("The encrypted access key for S3, as that command writes it.") },

@@ -91,6 +91,11 @@ typedef enum OptionId
 	OPTION_KEEP_CONFIG,
 	OPTION_REPOSITORY,
 	OPTION_DIRECTORY,
+	OPTION_TABLE,
+	OPTION_SCHEMA,
+	OPTION_NEW_NAME,
+	OPTION_DATA_ONLY,
+	OPTION_SINCE,
 	OPTION_FULL,
 	OPTION_EXPIRE_EXISTING,
 	OPTION_TAKE_OVER,
@@ -173,7 +178,7 @@ struct Ctl
 	const CtlCommand *command;
 	const char *values[OPTION_COUNT]; /* NULL = not given */
 	bool flags[OPTION_COUNT];
-	const char *pairs[CTL_PAIRS_MAX]; /* of --set, then of --pg */
+	const char *pairs[CTL_PAIRS_MAX]; /* of --set, then of --pg; or of --table */
 	bool pair_is_pg[CTL_PAIRS_MAX];
 	int n_pairs;
 	char **words; /* the arguments, in order */

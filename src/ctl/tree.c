@@ -275,7 +275,12 @@ static const CtlOption pause_options[] = {
 /* clang-format on */
 static const CtlOption copy_options[] = {
 	RECOVERY_TARGET,
-	{ OPTION_DATABASE, "--database", "TEXT", "Restore only this database", NULL, false },
+	{ OPTION_DATABASE, "-d, --database", "TEXT", "Restore only this database", NULL, false },
+	{ OPTION_TABLE, "-t, --table", "TEXT", "restore: this table; can be repeated", NULL, true },
+	{ OPTION_SCHEMA, "--schema", "TEXT", "restore: this schema, or that of --table", NULL, false },
+	{ OPTION_NEW_NAME, "--as", "TEXT", "restore: under this name", NULL, false },
+	{ OPTION_DATA_ONLY, "--data-only", NULL, "restore: add the rows to the table", NULL, false },
+	{ OPTION_SINCE, "--since", "TEXT", "drops: from this time on (1 hour ago)", NULL, false },
 	{ OPTION_DIRECTORY, "--directory", "TEXT", "Where to put the data", NULL, false },
 	{ OPTION_BIN_DIR, "--bin-dir", "DIRECTORY", "Programs of the backup's version (the member's)",
 	  NULL, false },
@@ -528,10 +533,11 @@ const CtlCommand ctl_commands[] = {
 	  "problem.",
 	  CLUSTER, 0, 1, true, false, check_options, command_check },
 	{ "copy",
-	  "Open an earlier state of the data beside the running cluster.\ncreate recovers a backup "
-	  "into a private server on this node, and prints how to bring a table or database back. "
+	  "Open an earlier state of the data beside the running cluster.\ndrops lists the commits that "
+	  "dropped or truncated something. create recovers a backup into a private server on this "
+	  "node. restore brings a table, a schema or a database back from it. "
 	  "NAME is \"past\" by default.",
-	  "[list|create|remove] [NAME]", 0, 2, false, false, copy_options, command_copy },
+	  "[list|drops|create|restore|remove] [NAME]", 0, 2, false, false, copy_options, command_copy },
 	{ "copy-agent", "Run the server of a private copy", "DIRECTORY NAME", 2, 2, false, false,
 	  no_options, command_copy_agent },
 	{ "demote-cluster", "Demote cluster to a standby cluster", CLUSTER, 0, 1, true, false,

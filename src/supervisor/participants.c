@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "cluster/fields.h"
+#include "config/isolated.h"
 #include "supervisor/backup_driver.h"
 #include "supervisor/bootstrap_watch.h"
 #include "supervisor/preferred_driver.h"
@@ -31,6 +32,20 @@ typedef struct Participant
 	void (*turn)(Supervisor *supervisor);
 } Participant;
 
+/* The callbacks have missed the start of an isolated server, and any change of its role. */
+static void
+announce_after_isolation(Supervisor *supervisor)
+{
+	static bool was_isolated;
+	const Settings *settings = host_settings(supervisor->host);
+
+	if (was_isolated && !settings_are_isolated(settings) &&
+		postmaster_accepts(supervisor->postmaster))
+		callback_run(supervisor->callbacks, settings, "on_start",
+					 member_role_name(supervisor->written_role));
+	was_isolated = settings_are_isolated(settings);
+}
+
 static const Participant participants[] = {
 	/* before PgBouncer: a writer that waits there has the locks that the coordinator needs */
 	{ citus_before_stop, citus_cancel_stop, citus_turn },
@@ -39,6 +54,7 @@ static const Participant participants[] = {
 	/* after PgBouncer, which may need new connections through HAProxy until it is paused */
 	{ haproxies_before_stop, NULL, haproxies_turn },
 	{ .turn = backup_driver_turn },
+	{ .turn = announce_after_isolation },
 	{ .turn = bootstrap_watch_turn },
 	{ NULL, NULL, leader_log_turn },
 	{ .turn = rolling_driver_turn },

@@ -30,6 +30,7 @@
 #include "base/file.h"
 #include "cluster/text.h"
 #include "postgres/backup_catalog.h"
+#include "ctl/backup/backup_isolation.h"
 #include "postgres/repository_owner.h"
 
 #define RENEWALS_OF_LIVE_OWNER 2
@@ -198,7 +199,8 @@ publish_ownership(BackupAgent *agent, json_t *found, Error *error)
 	if (backup_consent(&agent->session->facts, "take_over") != NULL)
 		json_object_set_new(patch, "consent", json_pack("{s:n}", "take_over"));
 	agent->is_owner = true;
-	return patch_state(agent, patch, error);
+	return patch_state(agent, patch, error) &&
+		   backup_end_isolation(agent->session, backup_repository(&agent->settings), error);
 }
 
 /* An owner that cannot write the file remains the owner.  A standby only adds itself. */

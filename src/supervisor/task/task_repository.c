@@ -103,6 +103,8 @@ task_repository_restore(TaskWork *work, const TaskPlace *place, const char *labe
 	tool_word(work, "--stanza=%s", backup_stanza(settings, stanza));
 	tool_word(work, "--set=%s", label);
 	tool_word(work, "--type=none");
+	tool_word(work, "--log-level-console=detail");
+	tool_word(work, "--no-log-timestamp");
 	tool_word(work, "restore");
 	for (int i = 0; i < place->outside.count; i++)
 	{
