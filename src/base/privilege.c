@@ -101,16 +101,33 @@ resolve_directory(const char *path, char resolved[PATH_MAX])
 			   PATH_MAX;
 }
 
-/* The owner; for a file of root, postgres if the mode lets that user write. */
+/* Has this user become root with sudo (sudo(8), "Environment")? */
+static bool
+has_run_sudo(uid_t user)
+{
+	const char *caller = getenv("SUDO_UID");
+	char number[24];
+
+	snprintf(number, sizeof(number), "%lu", (unsigned long) user);
+	return caller != NULL && strcmp(caller, number) == 0;
+}
+
+/*
+ * The owner.  A file of root, or of the operator who has run sudo, counts as root's, unless postgres
+ * can write to it.
+ */
 static uid_t
 editor_of(const struct stat *status)
 {
-	const struct passwd *postgres = status->st_uid == 0 ? getpwnam("postgres") : NULL;
+	const struct passwd *postgres = getpwnam("postgres");
 
+	if (status->st_uid != 0 && !has_run_sudo(status->st_uid))
+		return status->st_uid;
 	if (postgres != NULL &&
-		(status->st_mode & (status->st_gid == postgres->pw_gid ? S_IWGRP : S_IWOTH)) != 0)
+		(status->st_uid == postgres->pw_uid ||
+		 (status->st_mode & (status->st_gid == postgres->pw_gid ? S_IWGRP : S_IWOTH)) != 0))
 		return postgres->pw_uid;
-	return status->st_uid;
+	return 0;
 }
 
 /*

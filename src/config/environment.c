@@ -10,10 +10,16 @@
  */
 #include "config/config_internal.h"
 #include "config/setting_units.h"
+#include "base/privilege.h"
 #include "cluster/ascii.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/sendfile.h>
+#include <unistd.h>
 
 #define PREFIX        "PATRONI_"
 #define PREFIX_LENGTH 8
@@ -203,19 +209,53 @@ environment_value(char **environment, const char *name)
 	return NULL;
 }
 
+/*
+ * Root has set the variables, so they may name a key or password file that only root can read.
+ * Libraries open it after the privileges are dropped, so they get the name of a copy in memory,
+ * which other processes cannot open (proc(5), /proc/pid/fd).  A new string; NULL: use "path".
+ */
+static json_t *
+copy_file_of_root(const char *path)
+{
+	struct stat status;
+	int copy = -1;
+	int file;
+	bool ok;
+
+	if (!privilege_is_dropped() || access(path, R_OK) == 0 || errno != EACCES)
+		return NULL;
+	privilege_raise(ROOT_ARGUMENT);
+	file = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+	privilege_lower();
+	if (file < 0)
+		return NULL;
+	ok = fstat(file, &status) == 0 && S_ISREG(status.st_mode) &&
+		 (copy = memfd_create("file of root", MFD_CLOEXEC)) >= 0 && fchmod(copy, 0400) == 0 &&
+		 sendfile(copy, file, NULL, CONFIG_FILE_SIZE_MAX) == status.st_size;
+	close(file);
+	if (!ok && copy >= 0)
+		close(copy);
+	return ok ? json_sprintf("/proc/self/fd/%d", copy) : NULL;
+}
+
 static bool
 overlay_one(LocalConfig *config, const char *name, const char *text, const char *path,
             const Setting *row, YamlSize *total, ConfigProblems *problems)
 {
 	char place[160];
 	char internal[CONFIG_PATH_MAX];
-	const char *wanted;
+	const char *wanted = "";
 	const char *leaf = strrchr(path, '.');
 	json_t *value;
 	int source;
 
 	snprintf(place, sizeof(place), "environment variable %s%.100s", PREFIX, name);
-	value = variable_value(text, row, place, total, &wanted);
+	snprintf(internal, sizeof(internal), "%s", path);
+	value = row->kind == KEY_PATH || text_cut_suffix(internal, SECRET_FILE_SUFFIX)
+				? copy_file_of_root(text)
+				: NULL;
+	if (value == NULL)
+		value = variable_value(text, row, place, total, &wanted);
 	/* schema.c warns of it */
 	if (value == NULL && row->idle != NULL)
 		value = json_string(text);
