@@ -5,7 +5,7 @@
  *
  * The CA does not change, so other nodes and clients need nothing.  The command succeeds only
  * when every server of the node that is running presents the new certificate.
- * The unit patroni_renew@ runs it daily with --if-due.
+ * The unit patroni_renew@ runs it daily with --if-due and OWN_NAMES_VARIABLE.
  *-------------------------------------------------------------------------
  */
 #include "ctl/ctl.h"
@@ -13,14 +13,18 @@
 #include <signal.h>
 #include <string.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "cluster/text.h"
 #include "config/config_internal.h"
 #include "ctl/certificate.h"
 #include "ctl/services.h"
 
-#define RELOAD_MS 30000
+#define RELOAD_MS		   30000
+#define OWN_NAMES_VARIABLE "PATRONICTL_OWN_NAMES"
 
 static const char *
 address_of(const Ctl *ctl, const char *section)
@@ -123,13 +127,53 @@ keep_certificate(Ctl *ctl, const CertificateFiles *files, Error *error)
 		   activate(ctl, files, error);
 }
 
-/* A new array.  The user postgres can edit the addresses, and nobody reviews what the timer signs. */
+/* Is this process a descendant of a cron daemon?  See proc(5), /proc/pid/stat. */
+static bool
+runs_under_cron(void)
+{
+	bool is_cron = false;
+
+	for (long pid = getppid(); pid > 0 && !is_cron;)
+	{
+		char path[32];
+		char name[16] = "";
+		const char *end;
+		char *text;
+
+		snprintf(path, sizeof(path), "/proc/%ld/stat", pid);
+		text = file_read(path, 4096, NULL);
+		end = text != NULL ? strrchr(text, ')') : NULL;
+		pid = end != NULL && strlen(end) > 3 ? strtol(end + 3, NULL, 10) : 0;
+		is_cron = end != NULL && sscanf(text, "%*s (%15[^)]", name) == 1 &&
+				  choice_index("cron|crond|anacron", name) >= 0;
+		free(text);
+	}
+	return is_cron;
+}
+
+/*
+ * The user postgres can edit the addresses, and nobody reviews what a scheduled job signs.  Jobs that
+ * were written for 1.4.0 lack the variable.  A timer sets TRIGGER_UNIT (systemd.exec(5)).
+ */
+static bool
+signs_only_own_names(const Ctl *ctl)
+{
+	const char *value = getenv(OWN_NAMES_VARIABLE);
+	bool is_on = true;
+
+	if (value != NULL)
+		return !text_to_bool(value, &is_on) || is_on;
+	return ctl->flags[OPTION_IF_DUE] && (getenv("TRIGGER_UNIT") != NULL || runs_under_cron());
+}
+
+/* A new array. */
 static json_t *
 choose_names(const Ctl *ctl, const CertificateFiles *files)
 {
 	json_t *wanted = certificate_names(ctl->document);
 	json_t *names = json_array();
 	const char *member = text_of(ctl->document, "name");
+	bool is_restricted = signs_only_own_names(ctl);
 
 	/* setup signs the member's name if that is an alias of the host */
 	if (member[0] != '\0' && certificate_name_is_own(files, member))
@@ -139,11 +183,11 @@ choose_names(const Ctl *ctl, const CertificateFiles *files)
 		const char *name = json_string_value(json_array_get(wanted, i));
 		bool is_own = certificate_name_is_own(files, name);
 
-		if (is_own || !ctl->flags[OPTION_IF_DUE])
+		if (is_own || !is_restricted)
 			json_array_append(names, json_array_get(wanted, i));
-		if (!is_own && ctl->flags[OPTION_IF_DUE])
-			printf("The name \"%s\" is not this host's. To sign it, run this command without "
-				   "--if-due.\n",
+		if (!is_own && is_restricted)
+			printf("The name \"%s\" is not this host's, so a scheduled job does not sign it. "
+				   "Run: patroni_ctl renew-certificate\n",
 				   name);
 		else if (!is_own)
 			printf("Signing the additional name \"%s\".\n", name);
