@@ -44,6 +44,13 @@ like(run("patroni_store $etc/main.yml"), qr/cannot be run as root/, 'a service i
 like(run("patroni_ctl setup --site a --second-site b --members 10.0.2.1 --witness-dcs 10.0.0.1,10.0.2.1,10.0.3.1 && cmp $etc/sites/b/main.ca.key $etc/main.ca.key"),
 	qr/^0 /, 'a second site gets the CA');
 
+my $password = q{$(patroni_ctl show-password restapi)};
+
+like(run("umask 077; echo $password > /root/rest; PATRONI_CTL_USERNAME=\$(sed -n '/^restapi/,\$s/^ *username: //p' $etc/main.yml | head -n 1 | tr -d '\"')"
+	  . ' PATRONI_CTL_PASSWORD_FILE=/root/rest patroni_ctl reload demo --force'), qr/^0 .*Reload request received/s, 'a private file in a variable');
+like(run("install -m 600 $etc/main.ca.crt /root/ca.crt; PATRONI_CTL_CACERT=/root/ca.crt patroni_ctl reload demo --force"), qr/^0 .*Reload request received/s,
+	'also one that a library opens');
+
 # --- reading ---
 
 password_file('/etc/private');
@@ -53,6 +60,12 @@ for my $command ('patroni_ctl show-password superuser', 'patroni_ctl renew-certi
 }
 like(run("cp $etc/main.yml /root/own.yml; patroni_ctl -c /root/own.yml show-password superuser"), qr/^0 dummy/, 'a configuration of root can name it');
 like(run('chgrp postgres /root/own.yml; chmod g+w /root/own.yml; patroni_ctl -c /root/own.yml show-password superuser'), qr/^1 .*Permission denied/s, 'unless postgres can edit that');
+my $show = 'patroni_ctl -c /root/own.yml show-password superuser';
+
+like(run("chown 4321:4321 /root/own.yml; SUDO_UID=4321 $show"), qr/^0 dummy/, 'so can that of the operator who runs sudo');
+like(run("SUDO_UID=4322 $show"), qr/^1 .*Permission denied/s, "but not another user's");
+like(run("chgrp postgres /root/own.yml; SUDO_UID=4321 $show"), qr/^1 .*Permission denied/s, 'nor one that postgres can edit');
+like(run('SUDO_UID=$(id -u postgres) patroni_ctl show-password superuser'), qr/^1 .*Permission denied/s, 'even if postgres runs sudo');
 password_file('$CREDENTIALS_DIRECTORY/../private');
 like(run('CREDENTIALS_DIRECTORY=/etc/credstore patroni_ctl show-password superuser'), qr/^1 .*Permission denied/s, 'a path is no credential');
 password_file('$CREDENTIALS_DIRECTORY/other');
@@ -75,13 +88,19 @@ for my $path (qw(/etc/new.d /etc/empty.d /srv/new/link/new.d /srv/../etc/new.d))
 	like(run('patroni_ctl setup --force'), qr/^1 .*in a system directory/s, "setup refuses $path");
 }
 like(run('test ! -e /etc/new.d && stat -c %U /etc/empty.d'), qr/^0 root/, 'and has changed neither');
+$hosts->on(1, 'mkdir -m 700 /srv/closed; touch /srv/closed/other');
+edit('s,/srv/new/data,/srv/closed/data,');
+like(run('patroni_ctl setup --force'), qr{^1 .*postgres cannot use directory.*chmod o\+x /srv/closed"}s, 'and a directory that postgres cannot reach');
 
 # --- signing ---
 
 edit('s,^postgresql:,&\n  proxy_address: db.example:5432,');
 $hosts->on(1, $timer);
 unlike(names(), qr/db\.example/, 'the timer does not add a name');
-like(run('patroni_ctl renew-certificate'), qr/^0 .*additional name "db\.example"/s, 'root does, and sees it');
+like(run('TRIGGER_UNIT=own.timer patroni_ctl renew-certificate --if-due'), qr/^0 .*does not sign it/s, 'nor does another timer');
+like(run("cp /bin/sh /root/cron; /root/cron -c 'patroni_ctl renew-certificate --if-due; exit'"), qr/^0 .*does not sign it/s, 'or a job of cron');
+unlike(names(), qr/db\.example/, 'and the certificate is unchanged');
+like(run('patroni_ctl renew-certificate --if-due'), qr/^0 .*additional name "db\.example".*Wrote/s, 'root does, and sees it');
 
 # Make the certificate due by signing it for ten days.
 sub shorten

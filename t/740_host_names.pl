@@ -58,8 +58,13 @@ like(try_setup('--members db1,db2,db3'), qr/^0 .*db3 on fd00::3.*Warning: "membe
 # --- nodes that could not work ---
 
 set_names(1, @usual);
-like(try_setup('--members db1,db2,absent'), qr/^1 .*could not resolve host name "absent"/s, 'an unknown name is refused');
-is($hosts->on(1, 'find /root -name "try*"'), '', 'before a file is written');
+like(try_setup('--members db1,db2,absent'), qr/^0 .*Warning: could not resolve host name "absent"/s, 'another host may enter DNS later');
+like(run_on(1, 'patroni_ctl setup /root/try.yml'), qr/^0 .*Warning: could not resolve host name "absent"/s, 'also with a copied file');
+set_names(1, @usual[ 1, 2 ]);
+like(run_on(1, 'patroni_ctl setup /root/try.yml'), qr/^1 .*Error: could not resolve host name "db1/s, "this host's name must resolve");
+like(try_setup('--members db1,db2,db3'), qr/^1 .*could not resolve host name "db1"/s, 'also for a new file');
+is($hosts->on(1, 'find /root -name "try*"'), '', 'which is not written then');
+set_names(1, @usual);
 like(try_setup('--members db1,db2,alias2'), qr/^1 .*are the same host/s, 'so are two names of one host');
 like(try_setup('--members 127.0.0.1,db2,db3'), qr/^1 .*could not reach this host/s, 'and a loopback address among other hosts');
 $hosts->on(1, 'mkdir /small && mount -t tmpfs -o size=16M tmpfs /small');

@@ -237,6 +237,26 @@ create_directory(const char *path, const struct passwd *owner, mode_t mode, Erro
 	return ok;
 }
 
+/* Only the kernel's refusal counts: a file system may be mounted or made writable later. */
+static bool
+is_usable(const char *path, Error *error)
+{
+	char part[SETTINGS_PATH_MAX];
+	char *closed = part;
+
+	if (!privilege_is_dropped() || access(path, W_OK | X_OK) == 0 || errno != EACCES)
+		return true;
+	snprintf(part, sizeof(part), "%s", path);
+	while (access(closed, F_OK) != 0 && strcmp(closed, "/") != 0)
+		closed = dirname(closed);
+	error_set(error, "postgres cannot use directory \"%s\": %s", path, strerror(EACCES));
+	if (strcmp(closed, path) == 0)
+		error_hint(error, "Give it to that user, or choose another directory.");
+	else
+		error_hint(error, "Run \"chmod o+x %s\", or choose another directory.", closed);
+	return false;
+}
+
 /*
  * Create a directory and its missing parents; as root, for the user postgres.  That user also gets
  * the directory if it is empty, and its parent if that is an empty mount point, because a member
@@ -265,7 +285,7 @@ setup_directory_prepare(const char *path, Error *error)
 			 create_directory(part, owner, *end == '\0' ? 0700 : 0755, error);
 	}
 	privilege_lower();
-	return ok;
+	return ok && is_usable(path, error);
 }
 
 /* Do the permissions let the directory's owner create files beside it?  True if it does not exist. */

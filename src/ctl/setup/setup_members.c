@@ -18,18 +18,6 @@
 #include "ctl/host_name.h"
 #include "store/peer_record.h"
 
-/* Do the names of all voters resolve?  If not, see "error". */
-bool
-setup_members_resolve(const OwnStore *store, Error *error)
-{
-	HostFacts facts;
-
-	for (int i = 0; i < store->n_voters; i++)
-		if (!host_look_up(store->voters[i].host, &facts, error))
-			return false;
-	return true;
-}
-
 /* Is a member's name also a host name, other than the system's, that resolves to this host? */
 bool
 setup_name_leads_here(const char *name)

@@ -9,7 +9,6 @@
 
 #include "config/own_store.h"
 
-extern bool setup_members_resolve(const OwnStore *store, Error *error) MUST_CHECK;
 extern bool setup_member_is_admitted(const char *host, const json_t *document,
 									 Error *error) MUST_CHECK;
 extern bool setup_members_keep_quorum(const OwnStore *store, const json_t *record);

@@ -132,6 +132,8 @@ choose_hosts(json_t *nodes, HostFacts *facts)
 		const char *host = text_of(node, "host");
 		const char *form = host_usable_form(host, &facts[i]);
 
+		if (facts[i].address[0] == '\0')
+			continue;
 		has_change |= form != host;
 		has_alias |= facts[i].is_local && !host_is_address(host) && !host_is_loopback(host) &&
 					 (!own_store_is_this_host(host) || !own_store_is_this_host(form));
@@ -143,7 +145,7 @@ choose_hosts(json_t *nodes, HostFacts *facts)
 		const char *host = text_of(node, "host");
 		const char *form = has_alias ? facts[i].address : host_usable_form(host, &facts[i]);
 
-		if (host_is_address(host) || host_is_loopback(host))
+		if (host_is_address(host) || host_is_loopback(host) || facts[i].address[0] == '\0')
 			continue;
 		if (facts[i].is_loopback && (has_alias || has_change) && remote != NULL &&
 			host_source_address(remote, facts[i].address))
@@ -152,7 +154,10 @@ choose_hosts(json_t *nodes, HostFacts *facts)
 	}
 }
 
-/* Replace each host name by the form that works; the members keep their names.  False: see "error". */
+/*
+ * Replace each host name by the form that works; the members keep their names.  Another host may
+ * not be in DNS yet: its name stays, and setup warns of it later.  False: see "error".
+ */
 bool
 setup_nodes_resolve(json_t *nodes, Error *error)
 {
@@ -164,8 +169,16 @@ setup_nodes_resolve(json_t *nodes, Error *error)
 	for (size_t i = 0; ok && i < json_array_size(nodes); i++)
 	{
 		const char *host = text_of(json_array_get(nodes, i), "host");
+		Error unknown;
 
-		ok = host_look_up(host, &facts[i], error);
+		error_clear(&unknown);
+		if (!host_look_up(host, &facts[i], &unknown))
+		{
+			ok = !own_store_is_this_host(host);
+			if (!ok)
+				*error = unknown;
+			continue;
+		}
 		for (size_t k = 0; ok && k < i; k++)
 			if (strcmp(facts[k].address, facts[i].address) == 0)
 				ok = error_set(error, "\"%s\" and \"%s\" are the same host, %s",
