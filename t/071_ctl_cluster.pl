@@ -123,8 +123,12 @@ ctl('scheduled', qr/ Switchover scheduled$/m, 'switchover', '--force', '--schedu
 ctl('shows it', qr/^ Switchover scheduled at: 2030-01-02T03:04:05\+00:00\n +from: node2$/m, 'topology');
 ctl('forgets it', qr/^Success: scheduled switchover deleted$/, 'flush', $scope, 'switchover');
 ctl('says that there is none', qr/^No pending scheduled switchover$/, 'flush', $scope, 'switchover');
-ctl('a wrong password', qr/^Failed: pause cluster management status code=401, \(not authenticated\)$/,
-	{ environment => { PATRONI_CTL_USERNAME => 'operator', PATRONI_CTL_PASSWORD => 'guessed' } }, 'pause');
+my $stranger = { environment => { PATRONI_CTL_USERNAME => 'operator', PATRONI_CTL_PASSWORD => 'guessed' } };
+my $denied = qr/Failed: pause cluster management status code=401, \(not authenticated\)\s+Error: a member denied access/;
+
+like(join(' ', $cluster->patroni_ctl($stranger, 'pause')), qr/^1 $denied/, 'a wrong password is an error');
+symlink $ENV{PATRONI_CTL}, "$leader->{directory}/patronictl" or die "symlink: $!";
+like(join(' ', $cluster->command_line("$leader->{directory}/patronictl", $stranger, 'pause')), qr/^0 $denied/, "under Patroni's name, with its exit code");
 
 # --- other tables, and other ways to be told where ---
 

@@ -30,6 +30,7 @@ typedef struct Call
 } Call;
 
 volatile sig_atomic_t client_has_sent_change;
+int client_denial;
 
 static void
 call_done(void *context, const HttpAnswer *answer)
@@ -154,6 +155,13 @@ client_call(Ctl *ctl, const CtlMember *member, const char *method, const char *e
 		http_process(ctl->http, clock_now_ms());
 	}
 	ctl->has_rejected_certificate = call.is_stranger;
+	if (call.is_answered && strcmp(method, "GET") != 0)
+	{
+		if (answer->status == 401 || answer->status == 403)
+			client_denial = answer->status;
+		else if (endpoint != NULL && strcmp(endpoint, "switchover") == 0)
+			client_denial = 0; /* one member's answer suffices */
+	}
 	if (call.is_answered)
 		return true;
 	if (call.is_unknown && strcmp(method, "GET") != 0)

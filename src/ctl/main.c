@@ -41,6 +41,34 @@ terminated(int signal_number)
 	raise(signal_number);
 }
 
+/*
+ * patronictl exits with 0 from these commands whatever a member answers, and its scripts may rely on
+ * that.  Returns the exit code after a member has denied access.
+ */
+static int
+report_denial(const Ctl *ctl, int status)
+{
+	static const char *const names[] = { "reload", "restart",	 "reinit",	 "flush", "pause",
+										 "resume", "switchover", "failover", NULL };
+	bool is_of_patronictl = false;
+	Error error;
+
+	for (int i = 0; names[i] != NULL; i++)
+		is_of_patronictl |= strcmp(ctl->command->name, names[i]) == 0;
+	if (!is_of_patronictl)
+		return status;
+	error_clear(&error);
+	error_set(&error, "a member denied access (status %d), and did not execute the request",
+			  client_denial);
+	if (client_denial == 401)
+		error_hint(&error, "Use a configuration file with the members' restapi.authentication.");
+	else
+		error_hint(&error, "Check restapi.authentication, restapi.allowlist and "
+						   "restapi.verify_client in the member's file. One of them must be set.");
+	(void) ctl_report(&error);
+	return strcmp(ctl->program, "patronictl") == 0 ? status : CTL_EXIT_ERROR;
+}
+
 int
 main(int argc, char **argv)
 {
@@ -76,6 +104,8 @@ main(int argc, char **argv)
 			status = ctl_configure(&ctl);
 		if (status == CTL_EXIT_OK && ctl.document != NULL)
 			status = ctl.command->run(&ctl);
+		if (client_denial != 0)
+			status = report_denial(&ctl, status);
 	}
 	http_close(ctl.http);
 	json_decref(ctl.document);
