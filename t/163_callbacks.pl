@@ -10,7 +10,7 @@ my $cluster = PatroniCluster->new('callbacks', members => 2, dcs => { LONG_LEASE
 	my ($node, $config) = @_;
 	my $script = "$node->{directory}/callback";
 
-	PatroniCluster::spew($script, qq{#!/bin/sh\necho "\$@" >> $node->{directory}/heard\n});
+	PatroniCluster::spew($script, qq{#!/bin/sh\n[ "\$2" != on_stop ] || sleep 0.5\necho "\$@" >> $node->{directory}/heard\n});
 	chmod 0755, $script;
 	$config->{postgresql}{callbacks} = { map { $_ => "$script 'an argument'" }
 		qw(on_start on_stop on_restart on_reload on_role_change) };
@@ -46,9 +46,18 @@ hears($one, 'on_reload primary', 'a reload');
 
 $cluster->switch_to($two);
 hears($two, 'on_role_change primary', 'a switchover, here');
-hears($one, 'on_role_change replica', 'and there');
+hears($one, "on_stop primary $cluster->{scope}\\nan argument on_role_change replica", 'the script of on_stop may end before the next call');
 
-$one->stop;
-hears($one, 'on_stop replica', 'a stop');
+$one->stop_server('immediate');
+hears($one, 'on_start replica', 'a start after a crash');
+
+$cluster->settle;
+$two->{config}{compat_version} = '3.0.2';
+$two->write_config;
+$two->reload;
+hears($two, 'on_reload master', 'the word of Patroni 3');
+like($two->rest('/metrics')->{content}, qr/^patroni_master[{].* 1$/m, 'and its metric');
+$two->stop;
+hears($two, 'on_stop master', 'a stop that hands the leader lock over');
 
 done_testing();

@@ -7,6 +7,7 @@
  *-------------------------------------------------------------------------
  */
 #include "config/config_internal.h"
+#include "config/compat_version.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -209,6 +210,22 @@ read_sources(LocalConfig *config, const char *path, char **environment, ConfigPr
 	return ok;
 }
 
+/* Patroni also reads "auth: USER:PASSWORD", unless "authentication" is set (patroni/config.py). */
+static void
+split_login(json_t *section)
+{
+	const char *login = json_string_value(json_object_get(section, "auth"));
+	const char *colon = login != NULL ? strchr(login, ':') : NULL;
+
+	if (colon == NULL)
+		return;
+	if (json_object_get(section, "authentication") == NULL)
+		json_object_set_new(section, "authentication",
+							json_pack("{s:s%, s:s}", "username", login, (size_t) (colon - login),
+									  "password", colon + 1));
+	json_object_del(section, "auth");
+}
+
 /* Check bootstrap.dcs; its size is that of the key which a new cluster begins with. */
 static void
 check_initial(const LocalConfig *config, const Reporter *reporter)
@@ -254,6 +271,9 @@ local_config_read(LocalConfig **config, const char *path, char **environment,
 		reporter.problems = problems;
 		reporter.places = &read->places;
 		reporter.fallback = read->source;
+		split_login(json_object_get(read->document, "restapi"));
+		split_login(json_object_get(read->document, "ctl"));
+		compat_version_complete(read->document, &reporter);
 		secrets_resolve(read, environment, problems);
 		local_normalize_units(read->document);
 		schema_check_local(read->document, &reporter);

@@ -17,6 +17,7 @@
 #include "cluster/fields.h"
 #include "cluster/roster.h"
 #include "cluster/text.h"
+#include "config/compat_version.h"
 #include "postgres/drivers.h"
 
 /* Was the program called as patronictl, or asked for one of its layouts?  Then it adds nothing. */
@@ -383,7 +384,11 @@ command_version(Ctl *ctl)
 	size_t length;
 	FILE *out;
 
-	printf("%s version %s\n", ctl->program, PATRONI_BGW_VERSION);
+	/* as "patroni --version"; scripts for earlier releases have no compat_version */
+	printf("%s version %s\n", ctl->program,
+		   strcmp(ctl->program, "patronictl") == 0 && compat_version(ctl->document) > 0
+			   ? PATRONI_PROTOCOL_VERSION
+			   : PATRONI_BGW_VERSION);
 	if (ctl->n_words == 0)
 		return CTL_EXIT_OK;
 	cluster = cluster_load(ctl, ctl->words[0]);

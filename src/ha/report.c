@@ -97,7 +97,18 @@ announce_lost_lead(HaNode *node)
 		node->report.announced_role = ROLE_DEMOTED;
 }
 
-/* Patroni's callbacks: on_start first, on_role_change when the role changed. */
+/* Is the server being started in the role that it had, other than for a restart? */
+static bool
+starts_again(const HaNode *node)
+{
+	MemberRole role = node->task == HA_TASK_START_PRIMARY ? ROLE_PRIMARY : node->report.role;
+
+	return (node->task == HA_TASK_START_PRIMARY || node->task == HA_TASK_START_STANDBY) &&
+		   node->postgres.server == HA_SERVER_STOPPED && node->goal != HA_GOAL_RESTART &&
+		   role == node->report.announced_role && role != ROLE_DEMOTED;
+}
+
+/* Patroni's callbacks: on_role_change when the role changed, and on_start after any other start. */
 void
 ha_announce(HaNode *node)
 {
@@ -105,6 +116,8 @@ ha_announce(HaNode *node)
 	HaAction *action;
 
 	announce_lost_lead(node);
+	if (starts_again(node))
+		node->report.announced_role = ROLE_UNINITIALIZED;
 	if (!ha_is_running(node) ||
 		(role != ROLE_PRIMARY && role != ROLE_REPLICA && role != ROLE_STANDBY_LEADER) ||
 		ha_is_bootstrapping(node) || role == node->report.announced_role)

@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "base/version.h"
+#include "config/compat_version.h"
 #include "rest/rest_internal.h"
 
 static void
@@ -104,13 +105,22 @@ senders_to_json(const RestFacts *facts)
 	return list;
 }
 
+static const char *
+role_name(const RestFacts *facts)
+{
+	const Settings *settings = facts->status->settings;
+
+	return compat_role_name(settings != NULL ? settings->document : NULL,
+							member_role_name(facts->role));
+}
+
 static void
 add_server_fields(json_t *json, const RestFacts *facts)
 {
 	const HaPostgres *postgres = facts->status->postgres;
 
 	set_time(json, "postmaster_start_time", postgres->start_time_ms);
-	set_text(json, "role", member_role_name(facts->role));
+	set_text(json, "role", role_name(facts));
 	if (postgres->version_num > 0)
 		set(json, "server_version", json_integer(postgres->version_num));
 	/*
@@ -280,7 +290,7 @@ status_document(const RestFacts *facts)
 	if (facts->is_running)
 		add_server_fields(json, facts);
 	else
-		set_text(json, "role", member_role_name(facts->role));
+		set_text(json, "role", role_name(facts));
 	if (status->is_paused)
 		set(json, "pause", json_true());
 	if (facts->view == NULL || !facts->view->has_leader)

@@ -293,9 +293,23 @@ needed_wal(const Supervisor *supervisor, Lsn wal_end)
 	return needed;
 }
 
+/* The role of the server when its stop began.  The leader lock can be released before it ends. */
+static MemberRole stopping_role;
+
+static void
+note_stop(Supervisor *supervisor)
+{
+	MemberRole role = ha_role(host_node(supervisor->host));
+
+	if (role == ROLE_DEMOTED && host_settings(supervisor->host)->is_standby_cluster &&
+		supervisor->written_role != ROLE_PRIMARY)
+		role = ROLE_STANDBY_LEADER;
+	stopping_role = role == ROLE_DEMOTED || role == ROLE_PROMOTED ? ROLE_PRIMARY : role;
+}
+
 /*
  * The callbacks that only the end of a task tells of.  A stop that is half of a
- * restart has none, and until the lead is given away its role is "primary":
+ * restart has none, and any other has the role that the server had:
  * patroni/postgresql/__init__.py, stop() and restart().
  */
 static void
@@ -311,6 +325,7 @@ run_callback(Supervisor *supervisor, const TaskResult *result)
 	{
 		supervisor->is_restarting = ha_goal(node) == HA_GOAL_RESTART;
 		event = supervisor->is_restarting ? NULL : "on_stop";
+		role = stopping_role;
 	}
 	else if (result->task == HA_TASK_START_PRIMARY || result->task == HA_TASK_START_STANDBY)
 	{
@@ -416,6 +431,8 @@ act_carry_out(void *context, const HaAction *action)
 				warn("reload the server", &error);
 			break;
 		case HA_START_TASK:
+			if (action->task == HA_TASK_STOP)
+				note_stop(supervisor);
 			if (!rotation_watch_delays(supervisor, action))
 				participants_start_task(supervisor, action);
 			break;

@@ -21,8 +21,8 @@ typedef void (*CallbackLog) (void *context, int level, const char *message,
 
 typedef struct CallbackRunner CallbackRunner;
 
-extern CallbackRunner *callback_runner_create(ProcessTable *processes, CallbackLog log,
-											  void *log_context);
+extern CallbackRunner *callback_runner_create(struct event_base *base, ProcessTable *processes,
+											  CallbackLog log, void *log_context);
 extern void callback_runner_free(CallbackRunner *runner);	/* a running script goes on */
 /* action: "on_start", ...; role as Patroni's ("primary", "replica", ...).
  * Nothing happens when no such callback is configured. */
