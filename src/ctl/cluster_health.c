@@ -19,6 +19,7 @@
 #include "cluster/text.h"
 #include "cluster/verdict_sites.h"
 #include "command/backup_state.h"
+#include "config/unit_hints.h"
 #include "ctl/admit.h"
 #include "ctl/site/witness.h"
 #include "dcs/port_probe.h"
@@ -311,7 +312,7 @@ judge(Ctl *ctl, const char *scope, const CtlCluster *cluster)
 	json_decref(facts.backup);
 	json_decref(leader.status);
 	server_survey_free(survey);
-	return health;
+	return unit_hints_apply(health);
 }
 
 /*

@@ -15,6 +15,8 @@
 
 #include "base/address.h"
 #include "base/privilege.h"
+#include "base/unit_name.h"
+#include "config/compat_version.h"
 #include "ctl/node/node_file.h"
 
 extern char **environ;
@@ -112,7 +114,16 @@ take_dcs_url(Ctl *ctl, const char *url)
 	return CTL_EXIT_OK;
 }
 
-/* Tables of which Patroni: --layout, PATRONICTL_LAYOUT, ctl.layout. */
+/* The state "streaming" came with Patroni 3.0.4 (its release notes). */
+static CtlLayout
+layout_of_version(int version)
+{
+	if (version >= VERSION_NUMBER(4, 1, 0))
+		return CTL_LAYOUT_4_1;
+	return version >= VERSION_NUMBER(3, 0, 4) ? CTL_LAYOUT_4_0 : CTL_LAYOUT_3_0;
+}
+
+/* Tables of which Patroni: --layout, PATRONICTL_LAYOUT, ctl.layout, compat_version. */
 static int
 take_layout(Ctl *ctl)
 {
@@ -135,7 +146,7 @@ take_layout(Ctl *ctl)
 		else if (value != NULL)
 			layout = json_is_string(value) ? json_string_value(value) : "?";
 		else
-			layout = names[0];
+			layout = names[layout_of_version(compat_version(ctl->document))];
 	}
 	for (int i = 0; i < 3; i++)
 		if (strcmp(layout, names[i]) == 0)
@@ -252,7 +263,9 @@ choose_file(const Ctl *ctl, const char *url, char *path, size_t size)
 	if (!needs_cluster || is_given(url) || variables_name_dcs())
 		return true;
 	error_clear(&error);
-	return node_file_find(NODE_FILE_DIRECTORY, path, size, &error) || ctl_refuse("%s", error.message);
+	return (node_file_find(NODE_FILE_DIRECTORY, path, size, &error) &&
+			(path[0] != '\0' || node_file_find(PATRONI_FILE_DIRECTORY, path, size, &error))) ||
+		   ctl_refuse("%s", error.message);
 }
 
 /*
@@ -302,11 +315,15 @@ ctl_configure(Ctl *ctl)
 	privilege_lower();
 	if (!has_file)
 		return CTL_EXIT_ERROR;
+	unit_name_from_file(path);
 	config_problems_init(&problems);
 	if (local_config_read(&local, path, environ, &problems))
 		ctl->document = json_deep_copy(local_config_document(local));
 	else if (path[0] == '\0' && getenv("PATRONI_CONFIGURATION") == NULL)
+	{
 		ctl->document = json_pack("{}");
+		compat_version_complete(ctl->document, NULL);
+	}
 	if (ctl->document == NULL)
 		status = ctl_fail_with_problems(&problems);
 	else if (local != NULL && !check_secrets(local, is_given(url) ? NULL : store_section(ctl->document)))

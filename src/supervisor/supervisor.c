@@ -35,6 +35,7 @@
 #include "daemon/log.h"
 #include "daemon/notify.h"
 #include "supervisor/agent_runner.h"
+#include "supervisor/listen_wait.h"
 #include "supervisor/supervisor_internal.h"
 #include "supervisor/task/task_work.h"
 
@@ -733,7 +734,8 @@ make_parts(Supervisor *supervisor, Error *error)
 	supervisor->callbacks =
 		supervisor->tasks == NULL
 			? NULL
-			: callback_runner_create(supervisor->processes, supervisor_log, supervisor);
+			: callback_runner_create(supervisor->base, supervisor->processes, supervisor_log,
+									 supervisor);
 	supervisor->probes = supervisor->callbacks == NULL
 							 ? NULL
 							 : probes_create(supervisor->processes, supervisor->page);
@@ -763,7 +765,10 @@ start_rest(Supervisor *supervisor, Error *error)
 	ops.log = rest_log;
 	rest_listen_from_settings(&listen, settings);
 	supervisor->rest = rest_start(supervisor->base, &ops, &listen, error);
-	return supervisor->rest != NULL || error_wrap(error, "could not start the REST API");
+	if (supervisor->rest == NULL && listen_obstacle(&settings->restapi_listen) == EADDRINUSE)
+		error_hint(error, "If Patroni is running on this node, stop it first. \"ss -ltnp\" shows "
+						  "the process that has the port.");
+	return supervisor->rest != NULL;
 }
 
 /*
@@ -990,6 +995,7 @@ supervisor_run(const char *config_path, const char *trace_path, bool runs_store)
 				   PATRONI_BGW_VERSION, settings.name, settings.scope);
 		describe_now(&settings);
 		log_news(supervisor, &problems, false);
+		listen_await_address(&settings.restapi_listen);
 		cache_apply(local, settings.data_dir);
 		exit_code = start_and_run(supervisor, local, &settings);
 	}

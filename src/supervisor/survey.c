@@ -28,6 +28,7 @@
 #include "cluster/verdict_limits.h"
 #include "cluster/verdict_sites.h"
 #include "cluster/voters.h"
+#include "config/unit_hints.h"
 #include "dcs/port_probe.h"
 #include "dcs/server_survey.h"
 #include "ha/takeover_fitness.h"
@@ -366,7 +367,7 @@ compute_verdict(Survey *survey)
 		.maximum_lag = settings->maximum_lag_on_failover,
 		.can_take_over = ha_can_take_over,
 	};
-	json_t *verdict = verdict_of(&facts);
+	json_t *verdict = unit_hints_apply(verdict_of(&facts));
 
 	json_decref(facts.backup);
 	return verdict;

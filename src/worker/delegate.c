@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/unit_name.h"
 
 /* The supervisor enforces the timeout, in whole seconds; a session waits 2 s longer. */
 #define GRACE_MS 1500
@@ -73,7 +74,7 @@ delegate_begin(Worker *worker, const SharedCommand *request)
 	else if (!worker->end.is_connected || worker->end.misses_supervisor)
 		fail(request->id, ANSWER_NOT_READY, "the supervisor of this member is not responding",
 			 "It executes this command.",
-			 "Use another member, or run on this node: systemctl status patroni_supervisor@main");
+			 psprintf("Use another member, or run on this node: systemctl status %s", unit_name()));
 	else if (place == NULL)
 		fail(request->id, ANSWER_TOO_MANY, "too many commands are in progress", NULL, NULL);
 	else

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/unit_name.h"
 #include "cluster/fields.h"
 #include "cluster/text.h"
 
@@ -64,6 +65,7 @@ check_found(Check *check, CheckCode code, const char *remedy, const char *format
 	Finding finding = kinds[code];
 	char *message = NULL;
 	char *hint = NULL;
+	char with_unit[UNIT_HINT_SIZE];
 	va_list args;
 
 	va_start(args, format);
@@ -75,7 +77,7 @@ check_found(Check *check, CheckCode code, const char *remedy, const char *format
 		hint = NULL;
 	finding.member = member;
 	finding.message = message != NULL ? message : "out of memory";
-	finding.hint = hint != NULL ? hint : remedy;
+	finding.hint = unit_name_put(hint != NULL ? hint : remedy, with_unit, sizeof(with_unit));
 	if (strcmp(finding.status, "problem") == 0)
 		report_problem(check, name, &finding);
 	else
@@ -105,9 +107,10 @@ void
 check_remark(Check *check, CheckCode code, const char *remedy, const char *text)
 {
 	Finding finding = kinds[code];
+	char with_unit[UNIT_HINT_SIZE];
 
 	finding.message = text;
-	finding.hint = remedy;
+	finding.hint = unit_name_put(remedy, with_unit, sizeof(with_unit));
 	add_remark(check, &finding);
 }
 

@@ -26,12 +26,12 @@ is_node_file(const struct dirent *entry)
 	return fnmatch("*.yml", entry->d_name, FNM_PERIOD) == 0;
 }
 
-/* The witness of two sites may run beside a member, which is then the one that is meant. */
+/* Returns the number of entries that are left. */
 static int
-drop_witness(struct dirent **entries, int n)
+drop_entry(struct dirent **entries, int n, const char *name)
 {
 	for (int i = 0; i < n; i++)
-		if (strcmp(entries[i]->d_name, SETUP_WITNESS_FILE) == 0)
+		if (strcmp(entries[i]->d_name, name) == 0)
 		{
 			free(entries[i]);
 			memmove(&entries[i], &entries[i + 1], (size_t) (n - i - 1) * sizeof(struct dirent *));
@@ -75,8 +75,12 @@ node_file_find(const char *directory, char *path, size_t size, Error *error)
 	int n = scandir(directory, &entries, is_node_file, alphasort);
 	bool ok = true;
 
+	/* Debian's template for pg_createconfig_patroni */
+	if (n > 0 && strcmp(directory, PATRONI_FILE_DIRECTORY) == 0)
+		n = drop_entry(entries, n, "dcs.yml");
+	/* the witness of two sites may run beside a member, which is then the one that is meant */
 	if (n > 1)
-		n = drop_witness(entries, n);
+		n = drop_entry(entries, n, SETUP_WITNESS_FILE);
 	path[0] = '\0';
 	if (n < 0)
 		return errno == ENOENT || cannot_read(directory, error);

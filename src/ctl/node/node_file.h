@@ -11,7 +11,8 @@
 
 #include "base/error.h"
 
-#define NODE_FILE_DIRECTORY "/etc/patroni_bgw"
+#define NODE_FILE_DIRECTORY	   "/etc/patroni_bgw"
+#define PATRONI_FILE_DIRECTORY "/etc/patroni"
 
 extern bool node_file_find(const char *directory, char *path, size_t size, Error *error) MUST_CHECK;
 
