@@ -35,6 +35,8 @@ ok(logs_in($node->{passwords}{rewind}), 'and the password is unchanged');
 unlink $key or die "could not remove $key: $!";
 
 like(ctl(qw(rotate-password --force all)), qr/^0 .*rewind: the password is changed/s, 'then all passwords are changed');
+like(join(' ', $cluster->run_supervisor('--check-rollback', $node->{yaml})), qr/^1 .*superuser, replication, rewind: the password was rotated/s,
+	'the check before a rollback names them');
 ok(logs_in(ctl(qw(show-password rewinder)) =~ /^0 (\w+)/), 'the new one works');
 ok(!logs_in($node->{passwords}{rewind}), 'and the old one does not');
 

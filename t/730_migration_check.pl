@@ -1,4 +1,4 @@
-# The checks that the packages run before a change from Patroni or back, and the name "patroni".
+# The checks that the packages run before a change from Patroni, back or to an earlier release, and the name "patroni".
 
 use strict;
 use warnings;
@@ -11,7 +11,7 @@ use Test::More;
 my $base = File::Temp::tempdir(CLEANUP => 1);
 my $patroni = "$base/patroni";
 
-make_path(map { "$base/$_" } qw(data bin lib));
+make_path(map { "$base/$_" } qw(data bin lib links));
 symlink $ENV{PATRONI_CTL} =~ s/ctl$/supervisor/r, $patroni or BAIL_OUT("symlink: $!");
 
 # The exit code and the messages for a node that differs from a suitable one in %change.
@@ -19,7 +19,7 @@ sub check
 {
 	my ($direction, %change) = @_;
 	my %node = (dcs => 'etcd3: {host: 127.0.0.1}', access => 'allowlist: [10.0.0.1]', major => 15, dynamic => '{"ttl": 30}',
-		libraries => [qw(plpgsql patroni_bgw)], %change);
+		libraries => [qw(plpgsql patroni_bgw)], bin_dir => "bin_dir: $base/bin", login => '', server => '', top => '', %change);
 
 	unlink glob "$base/lib/*";
 	PatroniCluster::spew("$base/lib/$_.so", '') for @{ $node{libraries} };
@@ -33,8 +33,10 @@ restapi: {listen: '10.0.0.1:8008', $node{access}}
 postgresql:
   listen: 10.0.0.1:5432
   data_dir: $base/data
-  bin_dir: $base/bin
-  authentication: {replication: {username: replicator}}
+  $node{bin_dir}
+  authentication: {replication: {username: replicator, $node{login}}}
+  $node{server}
+$node{top}
 END_OF_TEXT
 	my ($status, $out, $err) = PatroniCluster::run_command([ $patroni, "--check-$direction", "$base/patroni.yml" ]);
 
@@ -58,5 +60,55 @@ is(check('migration', access => $_), '0 ', "access control: $_") for 'authentica
 like(check('rollback', dynamic => '{"heartbeat_timeout": "2s"}'), qr/^1 .*ignores heartbeats/s, 'heartbeats prevent a rollback');
 is(check('rollback', dynamic => '{"heartbeat_timeout": 0, "pause": false}'), '0 ', 'unless they are off');
 like(check('rollback', dynamic => '{"synchronous_mode": "quorum"}'), qr/^0 .*before 4.0/s, 'quorum commit is a warning');
+is(check('migration', access => 'auth: "a:b:c"'), '0 ', "Patroni's short form of a login");
+
+PatroniCluster::spew("$base/bin/postgres", "#!/bin/sh\n");
+chmod 0755, "$base/bin/postgres";
+symlink "$base/bin/postgres", "$base/links/postgres" or BAIL_OUT("symlink: $!");
+{
+	local $ENV{PATH} = "$base/links:$ENV{PATH}";
+	like(check('migration', bin_dir => '', libraries => ['plpgsql']), qr/^1 .*is not installed/s, 'without bin_dir, the server is found in PATH');
+	is(check('migration', bin_dir => ''), '0 ', 'and so is the library');
+}
+
+my $callback = 'callbacks: {on_start: patroni_aws}';
+
+like(check('migration', server => $callback), qr/^0 .*"master"/s, 'callbacks would get another role');
+is(check('migration', server => $callback, top => "compat_version: $_"), '0 ', "unless compat_version is $_") for qw(3 3.0 3.0.2 4.1.0);
+like(check('migration', top => "compat_version: $_"), qr/^1 .*must be a version/s, "$_ is no version") for qw(old 3.x 3.0.2.1 300);
+{
+	local $ENV{PATRONI_BGW_REMOVES_PATRONI} = 'yes';
+	like(check('migration', server => $callback), qr/^1 (?!.*master).*patroni_aws: this is removed/s, "a program of Patroni's package");
+}
+
+# Each item: the node, its name in the message, and the exit codes for Patroni, 1.2.0, 1.3.0 and 1.4.0; "-" if it is not named.
+PatroniCluster::spew("$base/password", "secret\n");
+chmod 0600, "$base/password";
+for my $item (
+	[ { dynamic => '{"backup": {"repository": "/backups"}}' }, 'stop archiving', '11--' ],
+	[ { dynamic => '{"backup": {"verify_interval": "1d"}}' }, 'verify backups', '-00-' ],
+	[ { dynamic => '{"disk": {"prefer_writes": true}}' }, 'fill the disk', '000-' ],
+	[ { dynamic => '{"disk": {"prefer_writes": false}}' }, 'fill the disk', '----' ],
+	[ { dynamic => '{"preferred_primary": {"member": "node1"}}' }, 'switch back', '000-' ],
+	[ { dynamic => '{"postgresql": {"pg_hba_shared": ["host all all 10.0.0.0/8 md5"]}}' }, 'pg_hba_shared', '11--' ],
+	[ { login => "password_file: $base/password" }, 'replication.password: .* reads no password file', '1---' ],
+	[ { server => 'health_command: /bin/true' }, 'does not run this command', '000-' ])
+{
+	my ($node, $words, $expected) = @$item;
+
+	is(join('', map { check($_, %$node) =~ /^(\d) .*$words/s ? $1 : '-' } 'rollback', map { "downgrade=1.$_.0" } 2 .. 4), $expected, "@{[ values %$node ]}");
+}
+like(check('downgrade=old'), qr/^2 .*invalid version/, 'a downgrade needs a version');
+
+PatroniCluster::spew("$base/data.patroni-upgraded", qq({"data_dir": "$base/next", "bin_dir": "$base/bin", "config_dir": ""}));
+like(check('rollback'), qr/^1 .*paths from before the major upgrade/s, 'Patroni would start the data of the old version');
+
+# needrestart matches the full name of each unit with the keys of override_rc (its needrestart.conf).
+our %nrconf;    ## no critic (ProhibitPackageVars)
+do('./compat/needrestart.conf') // BAIL_OUT("needrestart.conf: $@ $!");
+my ($spared) = grep { !$nrconf{override_rc}{$_} } keys %{ $nrconf{override_rc} };
+
+is(join(' ', map { "$_.service" =~ $spared ? 1 : 0 } qw(patroni patroni@15-main patroni_supervisor@main patroni_store@main patroni_exporter)), '1 1 1 1 0',
+	'needrestart leaves the services alone');
 
 done_testing();

@@ -17,6 +17,7 @@
 #include "base/privilege.h"
 #include "base/version.h"
 #include "cluster/text.h"
+#include "config/compat_version.h"
 #include "node/trace.h"
 #include "daemon/log.h"
 #include "supervisor/agent_runner.h"
@@ -42,6 +43,8 @@ print_help(void)
 		   "                                             check that it can replace Patroni here\n"
 		   "  patroni_supervisor --check-rollback CONFIG\n"
 		   "                                             check that Patroni can replace it here\n"
+		   "  patroni_supervisor --check-downgrade=VERSION CONFIG\n"
+		   "                                             likewise for an earlier release\n"
 		   "  patroni_supervisor --generate-config [--dsn DSN] [FILE]\n"
 		   "                                             write a configuration for a running\n"
 		   "                                             standalone server, to convert it\n"
@@ -121,6 +124,7 @@ main(int argc, char **argv)
 	bool runs_store = true;
 	Migration migration = MIGRATION_NONE;
 	const char *ignores_port = NULL;
+	const char *release = NULL;
 	const char *dsn = NULL;
 	const char *config_path = NULL;
 	const char *trace_path = NULL;
@@ -159,6 +163,13 @@ main(int argc, char **argv)
 			migration = MIGRATION_FROM_PATRONI;
 		else if (strcmp(word, "--check-rollback") == 0)
 			migration = MIGRATION_TO_PATRONI;
+		else if (text_after(word, "--check-downgrade=") != NULL)
+		{
+			migration = MIGRATION_TO_RELEASE;
+			release = strchr(word, '=') + 1;
+			if (version_number(release) == 0)
+				return usage_error("invalid version", release);
+		}
 		else if (strcmp(word, "--no-store") == 0)
 			runs_store = false;
 		else if (strcmp(word, "--generate-config") == 0)
@@ -187,7 +198,7 @@ main(int argc, char **argv)
 	if (ignores_port != NULL && !validate)
 		return usage_error("only --validate takes", ignores_port);
 	if (migration != MIGRATION_NONE)
-		return migration_check(config_path, migration);
+		return migration_check(config_path, migration, release);
 	if (generate)
 		return supervisor_generate(dsn, config_path);
 	if (sample)

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * migration_check.c
- *      Can this node change from Patroni to patroni_bgw, or back?
+ *      Can this node change from Patroni to patroni_bgw, back, or to an earlier release?
  *
  * The packages ask this before they stop the service.  Only local files are read: both
  * programs keep a copy of the dynamic configuration in the data directory.
@@ -14,87 +14,75 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "config/config_internal.h"
-#include "postgres/postgres_dir.h"
-#include "rest/access.h"
+#include "config/compat_version.h"
+#include "supervisor/migration_items.h"
 #include "supervisor/supervisor.h"
 #include "supervisor/supervisor_internal.h"
 
-#define OLDEST_MAJOR 15
+/* The program that is about to run the node. */
+typedef struct Target
+{
+	Migration direction;
+	int release; /* a VERSION_NUMBER(), for MIGRATION_TO_RELEASE */
+	char name[64];
+} Target;
+
+static MigrationHarm
+harm_of(const MigrationItem *item, const Target *target)
+{
+	if (target->direction == MIGRATION_TO_RELEASE)
+		return target->release < item->since ? item->to_release : HARM_NONE;
+	return target->direction == MIGRATION_FROM_PATRONI ? item->from_patroni : item->to_patroni;
+}
 
 static bool
-has_library(const Settings *settings, const char *name)
+is_on(const json_t *value)
 {
-	char packaged[SETTINGS_PATH_MAX + 64];
-	char from_source[SETTINGS_PATH_MAX + 64];
+	int64_t number;
+	bool truth;
 
-	snprintf(packaged, sizeof(packaged), "%s/../lib/%s.so", settings->bin_dir, name);
-	snprintf(from_source, sizeof(from_source), "%s/../lib/postgresql/%s.so", settings->bin_dir,
-			 name);
-	return access(packaged, F_OK) == 0 || access(from_source, F_OK) == 0;
+	if (value_to_bool(value, &truth))
+		return truth;
+	if (value_to_int(value, "s", &number))
+		return number != 0;
+	return json_object_size(value) + json_array_size(value) + json_string_length(value) > 0;
 }
 
 static void
-check_server(const Settings *settings, const Reporter *reporter)
+check_items(const MigrationNode *node, const Target *target, const char *cache_path,
+			ConfigProblems *problems)
 {
-	int major;
+	const Reporter file = { problems, &node->local->places, node->local->source, false };
+	const Reporter dynamic = { problems, NULL, cache_path, false };
 
-	if (data_directory_version(settings->data_dir, &major, NULL) && major < OLDEST_MAJOR)
-		report(reporter, true, "postgresql.data_dir", false,
-			   "PostgreSQL %d is not supported; first upgrade to version %d or later", major,
-			   OLDEST_MAJOR);
-	/* every installation of PostgreSQL has PL/pgSQL */
-	else if (!has_library(settings, "plpgsql"))
-		report(
-			reporter, false, "postgresql.bin_dir", false,
-			"could not find the server's libraries; make sure that patroni_bgw.so is among them");
-	else if (!has_library(settings, "patroni_bgw"))
-		report(
-			reporter, true, "postgresql.bin_dir", false,
-			"patroni_bgw.so is not installed for \"%s\"; first install postgresql-NN-patroni-bgw "
-			"(RPM: patroni_bgw_NN) for that version",
-			settings->bin_dir);
-}
-
-static void
-check_settings(const Settings *settings, Migration direction, const Reporter *file,
-			   const Reporter *dynamic)
-{
-	if (strcmp(settings->dcs_driver, "raft") == 0)
-		report(
-			file, true, "raft", true,
-			"Patroni and patroni_bgw cannot share a built-in DCS; first move to an external one");
-	if (settings->is_paused)
-		report(dynamic, true, "pause", true,
-			   "PostgreSQL must be restarted, which maintenance mode prevents; first run "
-			   "\"patronictl resume --wait\"");
-	if (direction == MIGRATION_FROM_PATRONI)
+	for (const MigrationItem *item = migration_items; item->key != NULL; item++)
 	{
-		check_server(settings, file);
-		if (!access_is_controlled(settings))
-			report(file, false, "restapi", true,
-				   "patroni_bgw will refuse switchovers, restarts and other changes through the "
-				   "REST API until restapi.authentication, restapi.allowlist or "
-				   "restapi.verify_client is set and the unit is reloaded; automatic failover is "
-				   "not affected");
-		return;
+		const json_t *in_file = document_get(node->local->document, item->key);
+		const json_t *in_dcs = document_get(node->dynamic, item->key);
+		const char *at = strchr(item->message, '@');
+		MigrationHarm harm = harm_of(item, target);
+		char detail[MIGRATION_DETAIL_SIZE] = "";
+
+		if (harm == HARM_NONE ||
+			!(item->is_in_use != NULL ? item->is_in_use(node, item->key, detail)
+									  : is_on(in_file) || is_on(in_dcs)))
+			continue;
+		report(in_file == NULL && in_dcs != NULL ? &dynamic : &file, harm == HARM_ERROR, item->key,
+			   true, "%s%s%.*s%s%s", detail, detail[0] != '\0' ? ": " : "",
+			   (int) strcspn(item->message, "@"), item->message, at != NULL ? target->name : "",
+			   at != NULL ? at + 1 : "");
 	}
-	if (settings->ha.heartbeat_timeout_ms > 0)
-		report(dynamic, true, "heartbeat_timeout", true,
-			   "Patroni ignores heartbeats; first run \"patronictl edit-config --set "
-			   "heartbeat_timeout=0\"");
-	if (settings->synchronous_mode == SYNC_MODE_QUORUM)
-		report(dynamic, false, "synchronous_mode", true,
-			   "Patroni before 4.0 treats \"quorum\" as off");
 }
 
 /*
  * Print the obstacles as errors, and what will work differently as warnings.  "config_path" may be
- * NULL.  Returns an exit code.
+ * NULL.  "release" is a valid version for MIGRATION_TO_RELEASE.  Returns an exit code.
  */
 int
-migration_check(const char *config_path, Migration direction)
+migration_check(const char *config_path, Migration direction, const char *release)
 {
+	Target target = { .direction = direction, .name = "Patroni" };
+	json_t *dynamic;
 	ConfigProblems problems;
 	LocalConfig *local = NULL;
 	Settings settings;
@@ -102,6 +90,11 @@ migration_check(const char *config_path, Migration direction)
 	char *cached = NULL;
 	bool ok;
 
+	if (direction == MIGRATION_TO_RELEASE)
+	{
+		target.release = version_number(release);
+		snprintf(target.name, sizeof(target.name), "version %s", release);
+	}
 	config_problems_init(&problems);
 	settings_init(&settings);
 	ok = local_config_read(&local, config_path, environ, &problems) &&
@@ -109,10 +102,11 @@ migration_check(const char *config_path, Migration direction)
 	if (ok)
 		cached = cache_read(local, settings.data_dir, cache_path, sizeof(cache_path));
 	ok = ok && (cached == NULL || settings_merge(&settings, local, cached, &problems));
+	dynamic = json_loads(cached, 0, NULL);
 	if (ok)
-		check_settings(&settings, direction,
-					   &(Reporter){ &problems, &local->places, local->source, false },
-					   &(Reporter){ &problems, NULL, cache_path, false });
+		check_items(&(MigrationNode){ local, &settings, dynamic, &problems }, &target, cache_path,
+					&problems);
+	json_decref(dynamic);
 	supervisor_print_problems(&problems);
 	ok = ok && problems.n_errors == 0;
 	free(cached);
