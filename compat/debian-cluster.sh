@@ -24,6 +24,9 @@ if [ "${0##*/}" = pg_createcluster_patroni ]; then
 	exit
 fi
 [ -n "$source" ] || fail '--connstring is required'
+# After a major upgrade, the scope still has the first version.
+major=$(psql -XAtw -d "$source replication=true" -c 'SHOW server_version_num') || fail 'could not get the version of the source'
+major=$((major / 10000))
 [ ! -e "$data" ] || [ -z "$(ls -A "$data")" ] || fail "directory \"$data\" is not empty"
 if [ ! -e "${PG_CLUSTER_CONF_ROOT:-/etc/postgresql}/$major/$name/postgresql.conf" ]; then
 	# only its configuration files are needed

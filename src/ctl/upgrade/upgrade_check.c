@@ -183,6 +183,28 @@ check_archive(Upgrade *up)
 		   check_archive_setting(up, "recovery_conf", "restore_command", "--restore-command");
 }
 
+/* A script may have the old version built in, as Debian's takes it from the scope. */
+static bool
+report_replica_methods(Upgrade *up)
+{
+	json_t *methods = settings_replica_methods(&up->agent.settings);
+	bool ok = true;
+
+	for (size_t i = 0; ok && i < json_array_size(methods); i++)
+	{
+		const char *method = json_string_value(json_array_get(methods, i));
+
+		ok = method == NULL || strcmp(method, "basebackup") == 0 ||
+			 upgrade_remark(up, "notes",
+							upgrade_text(up,
+										 "the replica method \"%s\" is not tested; make sure that "
+										 "it creates a standby of PostgreSQL %d",
+										 method, (int) number_of(up->record, "to")));
+	}
+	json_decref(methods);
+	return ok;
+}
+
 /* Run a query that returns a JSON array or null in each database.  The caller frees the sum. */
 static json_t *
 query_databases(Upgrade *up, const char *sql)
@@ -449,9 +471,10 @@ check_standby(Upgrade *up)
 bool
 upgrade_check(Upgrade *up)
 {
-	if (!report_findings(up) || !check_archive(up) || !upgrade_make_plan(up) || !check_paths(up) ||
-		!check_dynamic_paths(up) || !check_space(up) || !upgrade_initdb(up, &up->new) ||
-		!check_new_directory(up) || !upgrade_rehearse_new(up))
+	if (!report_findings(up) || !report_replica_methods(up) || !check_archive(up) ||
+		!upgrade_make_plan(up) || !check_paths(up) || !check_dynamic_paths(up) ||
+		!check_space(up) || !upgrade_initdb(up, &up->new) || !check_new_directory(up) ||
+		!upgrade_rehearse_new(up))
 		return false;
 	if (is_leader(up) ? !report_physical_slots(up) || !rehearse(up) || !upgrade_check_pgbouncer(up)
 					  : !check_standby(up) || !check_on_scratch_server(up))

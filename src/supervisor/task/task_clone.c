@@ -393,19 +393,44 @@ continue_replacement(TaskWork *work)
 	task_leave(work, HA_TASK_OK, NULL);
 }
 
+/*
+ * For a script, "reinit" removes the data before it is known whether the script works.  If none does,
+ * pg_basebackup keeps the member from staying without data.  A method that reuses files gets them
+ * again at the next attempt.
+ */
+static void
+add_last_resort(const TaskWork *work, json_t *methods)
+{
+	if (!work->request->is_commanded || work->request->conn_url[0] == '\0')
+		return;
+	for (size_t i = 0; i < json_array_size(methods); i++)
+	{
+		const char *method = json_string_value(json_array_get(methods, i));
+
+		if (method == NULL || strcmp(method, "basebackup") == 0 ||
+			task_method_flag(work->settings, method, "keep_data"))
+			return;
+	}
+	json_array_append_new(methods, json_string("basebackup"));
+}
+
 /* HA_TASK_BASEBACKUP.  Ends the process. */
 void
 task_clone(TaskWork *work)
 {
 	const Settings *settings = work->settings;
 	bool is_remote = settings_is_remote(settings, work->request->conn_url);
-	json_t *methods = is_remote ? remote_methods(settings) : settings_replica_methods(settings);
+	json_t *listed = is_remote ? remote_methods(settings) : settings_replica_methods(settings);
+	json_t *methods = json_copy(listed);
 	Error error;
 	size_t index;
 	json_t *item;
 	bool ok = false;
 
+	json_decref(listed);
 	continue_replacement(work);
+	if (!is_remote)
+		add_last_resort(work, methods);
 	error_clear(&error);
 	error_set(&error, "no replica method can be used%s",
 			  is_remote ? ": standby_cluster needs \"host\" or \"create_replica_methods\"" : "");
