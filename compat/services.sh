@@ -9,6 +9,8 @@
 #   stop                record and stop Patroni's units
 #   resume [UNIT...]    restart the recorded units, and these, with the program that is installed now
 #   upgrade             replace all running supervisors; their servers keep running
+#   remember VERSION    record the version of Patroni that was replaced, unless one is recorded
+#   in-use MAJOR        warn if a server of that version has loaded the library
 #
 # With PATRONI_BGW_SKIP_CHECK=yes, nothing is checked.
 set -eu
@@ -16,6 +18,10 @@ patroni=/usr/bin/patroni
 supervisor=/usr/bin/patroni_supervisor
 # One file for each unit, with the output of "systemctl is-enabled".
 records=/run/patroni_bgw-swap
+# Read by src/config/compat_version.c.
+replaced=/etc/patroni_bgw/replaced-patroni
+# Further arguments of systemd-run for a check.
+check_options=()
 
 fail() {
 	printf 'ERROR:  %s\nHINT:  %s\n' "$1" "$2" >&2
@@ -37,11 +43,11 @@ units() {
 
 # check_unit UNIT OPTION: run that check with the unit's arguments, user, directory and environment
 check_unit() {
-	local words options=() name value output status=0
+	local words options=("${check_options[@]}") name value output status=0
 
 	[ "${PATRONI_BGW_SKIP_CHECK:-}" != yes ] || return 0
 	read -ra words <<< "$(property "$1" ExecStart | sed -n 's/.* argv\[\]=\(.*\) ; ignore_errors=.*/\1/p')"
-	if [[ ${words[0]:-} != @(patroni|/bin/patroni|"$patroni") ]]; then
+	if [[ ${words[0]:-} != @(patroni|/bin/patroni|"$patroni"|"$supervisor") ]]; then
 		echo "WARNING:  $1 is not checked, because its command is not $patroni" >&2
 		return 0
 	fi
@@ -64,15 +70,50 @@ check_unit() {
 	return $status
 }
 
-# check OPTION MESSAGE
+# check OPTION MESSAGE UNIT...
 check() {
 	local unit status=0
 
-	for unit in $(units); do check_unit "$unit" "$1" || status=1; done
+	for unit in "${@:3}"; do check_unit "$unit" "$1" || status=1; done
 	[ $status = 0 ] || fail "$2; no service was stopped" 'Correct the errors above, or set PATRONI_BGW_SKIP_CHECK=yes.'
 }
 
-check_migration() { check --check-migration 'patroni_bgw cannot replace Patroni on this node'; }
+# If one command installs all packages, Patroni is already removed, and "resume" does the check.
+check_migration() {
+	if [ ! -e $patroni ] || is_ours; then return; fi
+	# shellcheck disable=SC2046 # the names of units have no spaces
+	check --check-migration 'patroni_bgw cannot replace Patroni on this node' $(units)
+}
+
+supervisor_units() {
+	local unit
+
+	for unit in $(units 'patroni_supervisor@*.service'); do
+		if [[ $unit == patroni_supervisor@* ]] || runs_supervisor "$unit"; then echo "$unit"; fi
+	done
+}
+
+# check_downgrade PACKAGE_FILE
+check_downgrade() {
+	local version installed
+
+	version=$(dpkg-deb --field "$1" Version | sed 's/[-+~].*//')
+	installed=$($supervisor --version)
+	dpkg --compare-versions "$version" lt "${installed##* }" || return 0
+	# shellcheck disable=SC2046 # as above
+	check "--check-downgrade=$version" "version $version cannot run this node as it is" $(supervisor_units)
+}
+
+remember() {
+	if [ -e $replaced ] || [[ ${1:-} != [0-9]* ]]; then return; fi
+	install -D -m 644 /dev/stdin $replaced <<< "${1%%[-+~]*}"
+}
+
+in_use() {
+	grep -qsF "/usr/lib/postgresql/$1/lib/patroni_bgw.so" /proc/[0-9]*/maps || return 0
+	printf 'WARNING:  %s\nHINT:  %s\n' "a running PostgreSQL $1 uses patroni_bgw.so, and cannot start again without it" \
+		"Unless you are removing that member, run: apt install postgresql-$1-patroni-bgw" >&2
+}
 
 record() {
 	local unit
@@ -85,8 +126,15 @@ record() {
 }
 
 prepare() {
+	local version
+
 	if is_ours; then return; fi
+	check_options=(-E PATRONI_BGW_REMOVES_PATRONI=yes)
 	check_migration
+	if version=$($patroni --version 2> /dev/null); then
+		rm -f $replaced
+		remember "${version##* }"
+	fi
 	record
 }
 
@@ -98,7 +146,11 @@ apt() {
 		[[ ${file##*/} == *patroni* ]] || continue
 		case $(dpkg-deb --field "$file" Package) in
 			patroni-bgw-compat) prepare ;;
-			patroni) if is_ours; then check --check-rollback 'Patroni cannot replace patroni_bgw on this node'; fi ;;
+			patroni-bgw) check_downgrade "$file" ;;
+			patroni)
+				# shellcheck disable=SC2046 # as above
+				if is_ours; then check --check-rollback 'Patroni cannot replace patroni_bgw on this node' $(units); fi
+				;;
 		esac
 	done
 }
@@ -132,8 +184,9 @@ resume_unit() {
 }
 
 resume() {
-	local unit failed=
+	local unit failed='' stopped=''
 
+	check_options=(-E PATRONI_BGW_REMOVES_PATRONI=yes)
 	systemctl daemon-reload
 	if [ -e $patroni ]; then
 		# Debian's package leaves the instances of patroni@ running when it is removed.
@@ -145,7 +198,9 @@ resume() {
 		done
 	fi
 	rm -rf $records
-	[ -z "$failed" ] || fail "could not start$failed with the new program" 'Correct the errors above and restart the service, or install the previous package again.'
+	for unit in $failed; do is_running "$unit" || stopped+=" $unit"; done
+	[ -z "$failed" ] || fail "could not start$failed with the new program${stopped:+; not running:$stopped}" \
+		'Correct the errors above and run "dpkg --configure -a", or install the previous package again.'
 }
 
 replace_supervisor() {
@@ -169,15 +224,15 @@ upgrade() {
 	local unit
 
 	systemctl daemon-reload
-	for unit in $(units 'patroni_supervisor@*.service'); do
-		[[ $unit == patroni_supervisor@* ]] || runs_supervisor "$unit" || continue
+	for unit in $(supervisor_units); do
 		if is_running "$unit" && may_restart "$unit"; then replace_supervisor "$unit"; fi
 	done
 }
 
-[ -d /run/systemd/system ] || exit 0
+[ -d /run/systemd/system ] || [[ ${1:-} == @(remember|in-use) ]] || exit 0
 case ${1:-} in
 	check) check_migration ;;
-	prepare | apt | stop | resume | upgrade) "$@" ;;
+	prepare | apt | stop | resume | upgrade | remember) "$@" ;;
+	in-use) in_use "$2" ;;
 	*) fail "unknown command \"${1:-}\"" "See the beginning of $0." ;;
 esac

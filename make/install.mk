@@ -56,6 +56,10 @@ install-programs: programs $(BUILD)/patroni.yml.5 $(BUILD)/patroni_supervisor.1 
 
 # The file of patroni.service: that of Debian's package.
 PATRONI_CONFIG = /etc/patroni/config.yml
+# Where the files of Debian's pg_createconfig_patroni look for their methods; empty: nowhere.
+DEBIAN_METHODS = $(if $(wildcard /etc/debian_version),/usr/share/patroni)
+owns_methods   = [ -n '$(DEBIAN_METHODS)' ] && { [ ! -e '$(DESTDIR)$(DEBIAN_METHODS)/pg_clonecluster_patroni' ] || \
+	[ -L '$(DESTDIR)$(DEBIAN_METHODS)/pg_clonecluster_patroni' ]; }
 COMPAT_UNITS   = '$(DESTDIR)$(UNITDIR)/patroni.service' '$(DESTDIR)$(UNITDIR)/patroni@.service'
 has_compat     = [ "$$(readlink '$(DESTDIR)$(BINDIR)/patroni')" = patroni_supervisor ]
 compat_unit    = sed 's,@BINDIR@,$(BINDIR),; s,@DOCDIR@,$(DOCDIR),; s,@CONFIG@,$(2),; s,@ENVIRONMENT@,$(3),' compat/patroni.service | \
@@ -71,6 +75,10 @@ install-compat:
 	$(call compat_unit,patroni.service,$(PATRONI_CONFIG),/etc/patroni_env.conf)
 	$(call compat_unit,patroni@.service,/etc/patroni/%i.yml,/etc/patroni/env.conf)
 	for unit in $(COMPAT_UNITS); do $(INSTALL) -D -m 644 -t "$$unit.d" compat/10-patroni-bgw.conf || exit; done
+	if $(owns_methods); then \
+		$(INSTALL) -D -m 755 compat/debian-cluster.sh '$(DESTDIR)$(DEBIAN_METHODS)/pg_createcluster_patroni' && \
+		ln -sf pg_createcluster_patroni '$(DESTDIR)$(DEBIAN_METHODS)/pg_clonecluster_patroni'; \
+	fi
 
 $(BUILD)/patroni_supervisor.1: $(BUILD)/patroni_supervisor scripts/man.sh
 	scripts/man.sh $< 1 'run one member of a PostgreSQL high availability cluster' > $@
@@ -89,6 +97,7 @@ uninstall:
 	if $(has_compat); then \
 		rm -f '$(DESTDIR)$(BINDIR)/patroni' '$(DESTDIR)$(MANDIR)/man1/patroni.1' '$(DESTDIR)$(MANDIR)/man1/patronictl.1'; \
 		for unit in $(COMPAT_UNITS); do rm -f "$$unit" "$$unit.d/10-patroni-bgw.conf"; done; \
+		if $(owns_methods); then rm -f '$(DESTDIR)$(DEBIAN_METHODS)'/pg_createcluster_patroni '$(DESTDIR)$(DEBIAN_METHODS)'/pg_clonecluster_patroni; fi; \
 	fi
 	rm -f '$(DESTDIR)$(PKGLIBDIR)/patroni_bgw.so' '$(DESTDIR)$(PKGLIBDIR)/patroni_worker.so'
 	rm -f '$(DESTDIR)$(SHAREDIR)/extension/patroni_bgw.control' \

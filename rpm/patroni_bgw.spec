@@ -69,7 +69,7 @@ export CFLAGS="%{optflags}" LDFLAGS="%{?build_ldflags} -L%{pginstdir}/lib" PKG_C
 %install
 make install install-compat %{make_options} DESTDIR=%{buildroot} PREFIX=%{_prefix} UNITDIR=%{_unitdir} DOCDIR=%{_docdir}/%{name} \
 	ZSHDIR=%{_datadir}/zsh/site-functions PKGLIBDIR=%{pginstdir}/lib SHAREDIR=%{pginstdir}/share \
-	SERVER_BINDIR=%{pginstdir}/bin SERVER_HOME=/var/lib/pgsql PATRONI_CONFIG=%{_sysconfdir}/patroni/patroni.yml
+	SERVER_BINDIR=%{pginstdir}/bin SERVER_HOME=/var/lib/pgsql PATRONI_CONFIG=%{_sysconfdir}/patroni/patroni.yml DEBIAN_METHODS=
 install -D compat/services.sh %{buildroot}%{services}
 
 %preun

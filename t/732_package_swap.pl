@@ -1,0 +1,184 @@
+# run as root
+# apt replaces Debian's Patroni 3 with the compatibility package, and back.  Callbacks that were written for Patroni 3 move an
+# address, and between the steps only the primary has it.
+
+use strict;
+use warnings;
+
+use Hosts;
+use PatroniCluster;
+use Test::More;
+
+my $obstacle = Hosts::obstacle();
+
+plan skip_all => "this test needs hosts with systemd: $obstacle" if $obstacle;
+plan skip_all => "Debian's package of Patroni 3 is not installed" if (PatroniCluster::run_command([qw(dpkg-query -W patroni)]))[1] !~ /\t3[.]/;
+
+my $hosts = Hosts->new;
+my $major = Hosts::major();
+my $scope = "$major-swap";
+my %unit = (1 => "patroni\@$scope", 2 => 'patroni');
+my %file = (1 => "/etc/patroni/$scope.yml", 2 => '/etc/patroni/config.yml');
+my $address = '10.0.0.100';
+my $apt = 'DEBIAN_FRONTEND=noninteractive apt-get -y -o DPkg::Options::=--force-confmiss';
+
+sub run_on { my (@arguments) = @_; return join ' ', $hosts->try_on(@arguments); }
+sub sql_on { my ($host, $sql) = @_; return run_on($host, 'cd /; runuser -u postgres -- psql -XAtq -p 5432', input => $sql); }
+
+sub soon
+{
+	my ($what, $pattern, $get) = @_;
+
+	return ok($hosts->wait_for($what, sub { my ($seen) = @_; (${$seen} = $get->()) =~ $pattern }), $what);
+}
+
+sub has_address
+{
+	my ($host, $what) = @_;
+
+	return soon("$what: only host $host has the address", qr/^$host$/, sub { join ' ', grep { $hosts->on($_, 'ip -brief address') =~ /\Q$address\E/ } 1, 2 });
+}
+
+sub settled
+{
+	my ($primary, $what) = @_;
+	my $standby = 3 - $primary;
+
+	soon("$what: the standby streams", qr/^0 streaming/, sub { sql_on($primary, 'SELECT state FROM pg_stat_replication') });
+	$hosts->wait_for('both members are known to run', sub {
+		2 == (() = run_on($primary, "curl -sf http://10.0.0.$standby:8008/replica > /dev/null && curl -s http://10.0.0.$primary:8008/cluster") =~ /"state": ?"(?:running|streaming)"/g) });
+	return has_address($primary, $what);
+}
+
+sub switch_to
+{
+	my ($host, $what) = @_;
+
+	like(run_on($host, "patronictl -c $file{$host} switchover --force --candidate node$host"), qr/Successfully switched over/, $what);
+	return settled($host, $what);
+}
+
+sub swap
+{
+	my ($host, $package, $program) = @_;
+
+	like(run_on($host, "$apt install $package"), qr/^0 /, "host $host installs $package");
+	return soon("and runs $program", qr{^0 /usr/bin/$program}, sub { run_on($host, "readlink /proc/\$(systemctl show -P MainPID $unit{$host})/exe") });
+}
+
+my ($status, $out, $err) = PatroniCluster::run_command([ 'test/tools/staged_packages.sh', "$hosts->{directory}/image", $major, "$hosts->{directory}/image/usr/repository" ]);
+
+BAIL_OUT("no packages: $out $err") if $status != 0;
+for my $host (1, 2)
+{
+	$hosts->boot($host);
+	mkdir $hosts->path($host, '/var/lib/dpkg/info');
+	system('cp', glob('/var/lib/dpkg/info/{format,*.list,patroni.p*,patroni.conffiles}'), $hosts->path($host, '/var/lib/dpkg/info')) == 0 or BAIL_OUT('no copy of the files of dpkg');
+	$hosts->on($host, 'install /dev/stdin /usr/local/bin/move-address', input => <<"END_OF_TEXT");
+#!/bin/sh
+case "\$1 \$2" in
+	'on_start master' | 'on_role_change master') ip address add $address/32 dev lo ;;
+	'on_stop master') ip address del $address/32 dev lo ;;
+esac
+END_OF_TEXT
+	$hosts->on($host, <<"END_OF_TEXT");
+set -e
+rm -rf /usr/bin/patroni_[sc]* /usr/lib/postgresql/$major/lib/patroni_* /usr/sbin/policy-rc.d /etc/apt/sources.list.d/* /etc/apt/apt.conf.d/*
+mkdir -p /var/lib/dpkg/updates /var/lib/apt/lists/partial /var/cache/apt/archives/partial /var/log/apt /etc/systemd/system/service.d
+echo 'deb [trusted=yes] file:/usr/repository ./' > /etc/apt/sources.list
+apt-get -q update
+$apt install --reinstall patroni
+printf '[Service]\\nAmbientCapabilities=CAP_NET_ADMIN\\n' > /etc/systemd/system/service.d/address.conf
+systemctl daemon-reload
+printf 'etcd3:\\n  host: 10.0.0.1:2379\\n' > /etc/patroni/dcs.yml
+chown postgres /etc/postgresql
+pg_createconfig_patroni --hostip=10.0.0.$host --network=10.0.0.0/24 $major swap
+[ $file{$host} = $file{1} ] || mv $file{1} $file{$host}
+END_OF_TEXT
+	$hosts->edit($host, $file{$host}, sub {
+		s/loop_wait: 10/loop_wait: 2/;
+		s/^restapi:/$&\n  allowlist_include_members: true/m;
+		s/^postgresql:/$&\n  callbacks: {on_start: &move \/usr\/local\/bin\/move-address, on_stop: *move, on_role_change: *move}/m;
+	});
+}
+$hosts->on(1, q{printf 'ETCD_%s_CLIENT_URLS=http://10.0.0.1:2379\n' LISTEN ADVERTISE >> /etc/default/etcd; install -d -o etcd /var/lib/etcd; systemctl start etcd});
+$hosts->on(1, "systemctl enable --now $unit{1}");
+has_address(1, 'Patroni has created a cluster');
+$hosts->on(2, "systemctl enable --now $unit{2}");
+settled(1, 'Patroni');
+
+# --- to patroni_bgw ---
+
+swap(2, 'patroni-bgw-compat', 'patroni_supervisor');
+settled(1, 'the compatibility package alone has replaced a standby');
+switch_to(2, 'a switchover to patroni_bgw');
+
+like(run_on(1, "$apt install patroni-bgw"), qr/^0 .*Checking the configuration.*is not installed for this server/s, 'the main package checks the node');
+like(run_on(1, "$apt install patroni-bgw-compat"), qr/^100 .*no service was stopped/s, 'and refuses a swap without the library');
+like(run_on(1, "systemctl is-active $unit{1} && patroni --version"), qr/^0 active\npatroni 3[.]/, 'which has changed nothing');
+$hosts->on(1, "$apt install postgresql-$major-patroni-bgw");
+swap(1, 'patroni-bgw-compat', 'patroni_supervisor');
+settled(2, 'both members are swapped');
+switch_to(1, 'a switchover between them');
+like(run_on(1, 'curl -s http://10.0.0.1:8008/metrics'), qr/^patroni_master[{].* 1$/m, 'the old metric exists');
+like(run_on(1, 'patronictl list'), qr/^0 .*Replica +\| running .*/s, 'patronictl finds the file, and has the table of 3.0');
+like(run_on(1, 'PATRONI_COMPAT_VERSION=4.0.7 patronictl list'), qr/^0 .*Replica +\| streaming/s, 'or that of another version');
+
+$hosts->on(1, "systemctl stop $unit{1}");
+has_address(2, "the primary's service is stopped");
+$hosts->on(1, "systemctl start $unit{1}");
+settled(2, 'it is started again');
+like(run_on(1, "patroni_ctl restart $scope --rolling --force"), qr/^0 .*Success/s, 'a rolling restart understands the old role');
+my $primary = sql_on(1, 'SELECT pg_is_in_recovery()') =~ /^0 f/ ? 1 : 2;
+
+settled($primary, 'after it');
+switch_to(1, 'a switchover to host 1') if $primary != 1;
+
+# --- under Patroni's units ---
+
+my $own = 'ip -brief address | awk \'/ 10.0.0.2\// { sub("@.*", "", $1); print $3, "dev", $1 }\'';
+my $interface = $hosts->on(2, $own);
+
+$hosts->on(1, q{cd /; runuser -u postgres -- psql -c 'ALTER ROLE replicator NOLOGIN' -c 'SELECT pg_terminate_backend(pid) FROM pg_stat_replication'});
+soon("the supervisor's hints name its unit", qr/journalctl -u \Q$unit{1}\E"/, sub { run_on(1, 'curl -s http://10.0.0.1:8008/overview') });
+like(run_on(2, 'patroni_ctl check'), qr/^1 (?!.*patroni_supervisor@).*journalctl -u patroni$/ms, 'and so do those of patroni_ctl');
+sql_on(1, 'ALTER ROLE replicator LOGIN');
+settled(1, 'replication is allowed again');
+
+$hosts->on(2, "systemctl stop $unit{2}");
+$hosts->on(2, "ip address del $interface; systemctl start $unit{2}");
+soon('a member waits for its address', qr/waiting until "10.0.0.2" is an address/, sub { run_on(2, "journalctl -u $unit{2}") });
+$hosts->on(2, "ip address add $interface");
+settled(1, 'the address has come');
+is($hosts->on(2, "systemctl show -P NRestarts $unit{2}"), 0, 'the supervisor has not exited meanwhile');
+like(run_on(1, 'patroni --version; patronictl version; patroni_ctl version'), qr/^0 patroni (\S+)\npatronictl version \1\npatroni_ctl version 1[.]/,
+	"Patroni's two names print one version");
+
+like(run_on(2, "cd /; PGPASSWORD=rep-pass runuser -u postgres -- /usr/share/patroni/pg_clonecluster_patroni --scope=9-older --datadir=/var/lib/postgresql/older"
+	  . " '--connstring=host=10.0.0.1 user=replicator' && pg_lsclusters && pg_dropcluster $major older"), qr/^0 .*^$major +older/ms,
+	"Debian's replica method takes the version from the source, not from the scope");
+$hosts->on(2, 'mv /usr/share/patroni/pg_createcluster_patroni /root; install /bin/false /usr/share/patroni/pg_createcluster_patroni');
+like(run_on(1, "patroni_ctl reinit $scope node2 --force --wait"), qr/^0 .*Reinitialize is completed/s, 'reinit ends with data although the method fails');
+$hosts->on(2, 'mv /root/pg_createcluster_patroni /usr/share/patroni');
+settled(1, 'after reinit');
+
+# --- and back ---
+
+like(run_on(2, "dpkg --force-depends --remove postgresql-$major-patroni-bgw"), qr/^0 .*cannot start again without it/s,
+	'removing the library of a running server is a warning');
+like(run_on(2, 'patroni_ctl check'), qr/^1 .*node2: it would not start again: .*patroni_bgw.so was removed/s, 'and a problem for "check"');
+$hosts->on(2, "$apt --fix-broken install");
+$hosts->on(1, 'patroni_ctl edit-config --force --set heartbeat_timeout=10s');
+$hosts->wait_for('the setting has arrived', sub { run_on(2, "cat /var/lib/postgresql/$major/swap/patroni.dynamic.json") =~ /heartbeat_timeout/ });
+like(run_on(2, "$apt install patroni"), qr/^100 .*Patroni ignores heartbeats/s, 'a rollback is refused for what Patroni lacks');
+$hosts->on(2, q{cd /root; mkdir -p old/DEBIAN; dpkg-deb --field /usr/repository/patroni-bgw_* | sed 's/^Version.*/Version: 1.1.0+deb12/' > old/DEBIAN/control;}
+	  . ' dpkg-deb -b old patroni-bgw_old.deb');
+like(run_on(2, "$apt --allow-downgrades install /root/patroni-bgw_old.deb"), qr/^100 .*version 1.1.0 ignores heartbeats/s, 'and so is a downgrade');
+$hosts->on(1, 'patroni_ctl edit-config --force --set heartbeat_timeout=null');
+$hosts->wait_for('the setting is gone', sub { run_on($_, "cat /var/lib/postgresql/$major/swap/patroni.dynamic.json") !~ /heartbeat_timeout/ }) for 1, 2;
+swap(2, 'patroni', 'python3');
+settled(1, 'a standby runs Patroni again');
+swap(1, 'patroni', 'python3');
+settled(2, 'the primary was swapped back');
+
+done_testing();
