@@ -66,6 +66,10 @@ need_stage() {
 	if grep -q "program('weed')" $files; then
 		cp -r "$build/s3/stores/." "$stage/bin/"
 	fi
+	if [ "$1" = "$default" ] && grep -q 'patroni-4' $files; then
+		"$here/newer-programs.sh" "$build/servers/patroni-4" patroni
+		[ ! -d "$build/servers/patroni-4" ] || cp -r "$build/servers/patroni-4/root/usr/lib/python3/dist-packages" "$stage/patroni-4"
+	fi
 	if [ "${1%%.*}" -gt "$default" ] && grep -qi 'pgbouncer\|haproxy\|pgbackrest\|^use MajorUpgrade' $files; then
 		"$here/newer-programs.sh" "$build/servers/tools/bin" pgbouncer:pgbouncer haproxy:haproxy pgbackrest:pgbackrest
 		[ ! -d "$build/servers/tools/bin" ] || cp -a "$build/servers/tools/bin/." "$stage/bin/"

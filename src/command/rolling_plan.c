@@ -215,7 +215,9 @@ is_leader_ready(Plan *plan)
 	if (!is_in_state(plan, leader, "running"))
 		return false;
 	return (cluster_is_leader(plan->view, leader) && position_of(plan, leader) != 0 &&
-			(has_text(status, "role", "primary") || has_text(status, "role", "standby_leader"))) ||
+			(member_role_from_name(json_string_value(json_object_get(status, "role"))) ==
+				 ROLE_PRIMARY ||
+			 has_text(status, "role", "standby_leader"))) ||
 		   wait_for(plan, "\"%s\" to run as the leader", leader);
 }
 

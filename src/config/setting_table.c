@@ -73,6 +73,8 @@ const Setting setting_table[] = {
 	{ "", "nodes", IS(LIST), NEEDS(RESTART),
 	  DOC("With `members`: the `name`, and with Citus the `group`, of the member on each `host`. A host with a group need not be in `members`.") },
 	{ "", "site", IS(TEXT), HA(site), ENV, DOC("The data center of this member.") },
+	{ "", "compat_version", IS(TEXT), ENV,
+	  DOC("The [version of Patroni](compat-package.md#the-replaced-version) that callbacks and other scripts were written for.", .initial = "the one that the compatibility package has replaced") },
 	{ "", "thread_pool_size", INTEGER(5, NO_LIMIT), ENV, IDLE(NULL, "there are no threads") },
 	{ "", "thread_stack_size", SIZE(65536, NO_LIMIT), ENV, IDLE(NULL, "there are no threads") },
 	{ "", "log", IS(SECTION) },

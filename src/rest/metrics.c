@@ -16,6 +16,7 @@
 
 #include "base/version.h"
 #include "cluster/text.h"
+#include "config/compat_version.h"
 #include "rest/rest_internal.h"
 
 #define LABELS_MAX (4 * CLUSTER_NAME_MAX + 64)
@@ -574,6 +575,9 @@ metrics_document(const RestFacts *facts)
 	    "%.3f", postgres == NULL ? 0.0 : (double) postgres->start_time_ms / 1000.0);
 	add_flag(&page, "patroni_primary", "Value is 1 if this node is the leader, 0 otherwise.",
 	         role == ROLE_PRIMARY);
+	if (compat_says_master(status->settings->document))
+		add_flag(&page, "patroni_master", "Value is 1 if this node is the leader, 0 otherwise.",
+				 role == ROLE_PRIMARY);
 	add(&page, "patroni_xlog_location", "counter",
 	    "Current location of the Postgres transaction log, 0 if this node is not the leader.",
 	    "%" PRIu64, facts->is_primary ? postgres->flush_lsn : 0);

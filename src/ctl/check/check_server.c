@@ -115,6 +115,13 @@ static const struct
 	  "UNION ALL SELECT format('it would not start again: pg_hba.conf, line %s: %s', line_number, "
 	  "error) FROM pg_hba_file_rules WHERE error IS NOT NULL",
 	  "correct that, then: " RELOAD },
+	{ CHECK_CONFIGURATION_ERROR,
+	  GIVEN
+	  "SELECT format('it would not start again: %s/patroni_bgw.so was removed', setting) "
+	  "FROM pg_config WHERE name = 'PKGLIBDIR' AND current_setting('dynamic_library_path') = "
+	  "'$libdir' AND current_setting('shared_preload_libraries') ~ '(^|[, ])patroni_bgw *(,|$)'"
+	  " AND (pg_stat_file(setting || '/patroni_bgw.so', true)).size IS NULL",
+	  "install the package of the extension again" },
 	{ CHECK_PASSWORD_EXPIRES,
 	  GIVEN "SELECT format('the password of \"%s\" ends on %s', rolname, rolvaliduntil::date) FROM "
 			"pg_roles, given WHERE leads AND rolname IN (SELECT json_array_elements_text(roles)) "

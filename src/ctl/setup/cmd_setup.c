@@ -38,6 +38,7 @@
 #include "config/seal.h"
 #include "ctl/backup/backup.h"
 #include "ctl/certificate.h"
+#include "ctl/host_name.h"
 #include "ctl/setup/debian_cluster.h"
 #include "ctl/setup/existing.h"
 #include "ctl/node/node_transfer.h"
@@ -566,8 +567,10 @@ names_can_work(const Setup *setup)
 
 	error_clear(&error);
 	warn_of_mixed_families(store);
-	if (!setup_members_resolve(store, &error))
-		ok = refuse_if(is_forming, &error);
+	/* other hosts may enter DNS only when they are created */
+	for (int i = 0; i < store->n_voters; i++)
+		if (!host_look_up(store->voters[i].host, &(HostFacts){ .address = "" }, &error))
+			ok &= refuse_if(is_forming && i == store->self, &error);
 	if (setup->is_witness || store->n_voters == 1)
 		return ok;
 	for (int i = 0; i < store->n_voters; i++)
