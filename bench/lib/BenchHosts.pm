@@ -175,7 +175,19 @@ sub connection
 	my ($status, $string, $note) = @{ $self->{printed}{$driver}{$route} //= [ $hosts->try_on(1, "patroni_ctl dsn --driver $driver $dsn_options{$route}") ] };
 
 	die "dsn failed: $note\n" if $status != 0;
+	set_sysctl($1, $2) if $note =~ /(net[.]\S+); set that sysctl to (\d+)/;
 	return ($string, $note);
+}
+
+# On the application's host, whose own /proc/sys is read-only.
+sub set_sysctl
+{
+	my ($name, $value) = @_;
+	my $cgroup = PatroniCluster::slurp("$hosts->{directory}/cgroup") =~ s/\n//r;
+	my ($pid) = PatroniCluster::slurp("$cgroup/10.0.0.${\APPLICATION}/init.scope/cgroup.procs") =~ /(\d+)/;
+
+	system(qw(nsenter --net --target), $pid, qw(sysctl -q), "$name=$value") == 0 or die "could not set $name\n";
+	return;
 }
 
 # Run a command as a service of the application's host.  Returns a handle that reads its output.
