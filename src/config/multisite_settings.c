@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "config/config_internal.h"
+#include "config/proxies.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
@@ -177,6 +178,9 @@ compared_settings(const Merge *merge, const json_t *document)
 		"postgresql.authentication.replication.username", settings->replication.username,
 		"postgresql.authentication.superuser.username", settings->superuser.username);
 
+	json_object_set_new(
+		compared, PROXIES_COMPARED,
+		json_sprintf("%zu", json_object_size(document_get(merge->dynamic, "proxies.hosts"))));
 	for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++)
 	{
 		const json_t *value =

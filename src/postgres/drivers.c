@@ -37,10 +37,12 @@
 #define LIBPQ_ROUTES \
 	{ \
 		[DRIVER_ROUTE_LIST] = { "connect_timeout=3 tcp_user_timeout=" DRIVER_USER_TIMEOUT_MS \
-								" keepalives_idle=1 keepalives_interval=1" }, \
+								" keepalives_idle=1 keepalives_interval=1", \
+								NULL }, \
 		[DRIVER_ROUTE_BULK] = { "connect_timeout=10 keepalives_idle=10 keepalives_interval=5 " \
-								"keepalives_count=10" }, \
-		[DRIVER_ROUTE_PROXY] = { DRIVER_LIBPQ_PROXY_TIMEOUTS }, \
+								"keepalives_count=10", \
+								NULL }, \
+		[DRIVER_ROUTE_PROXY] = { DRIVER_LIBPQ_PROXY_TIMEOUTS, NULL }, \
 	}
 
 const char *const driver_names[DRIVER_COUNT + 1] = {
@@ -116,6 +118,28 @@ insert_members(json_t *sorted, const json_t *members)
 	}
 }
 
+/* The members of a verdict's other site, each with that site's "api_url"; a new array. */
+json_t *
+driver_remote_servers(const json_t *health)
+{
+	json_t *remote = json_array();
+	json_t *site;
+	size_t i;
+
+	json_array_foreach(json_object_get(json_object_get(health, "multisite"), "sites"), i, site)
+	{
+		json_t *members = json_deep_copy(json_object_get(site, "members"));
+
+		for (size_t k = 0; k < json_array_size(members); k++)
+			json_object_set(json_array_get(members, k), "api_url",
+							json_object_get(site, "api_url"));
+		if (!json_is_true(json_object_get(site, "is_local")))
+			insert_members(remote, members);
+		json_decref(members);
+	}
+	return remote;
+}
+
 /*
  * The servers of a verdict (cluster/verdict.h), including those that are down; a new array.  Two
  * sites alternate, because each host of a lost site costs a timeout.
@@ -124,16 +148,11 @@ json_t *
 driver_servers(const json_t *health)
 {
 	json_t *servers = json_array();
-	json_t *remote = json_array();
+	json_t *remote = driver_remote_servers(health);
 	json_t *item;
 	size_t i;
 
 	insert_members(servers, json_object_get(health, "members"));
-	json_array_foreach(json_object_get(json_object_get(health, "multisite"), "sites"), i, item)
-	{
-		if (!json_is_true(json_object_get(item, "is_local")))
-			insert_members(remote, json_object_get(item, "members"));
-	}
 	json_array_foreach(remote, i, item)
 	{
 		if (json_array_insert(servers, 2 * i + 1, item) != 0)

@@ -68,6 +68,7 @@ extern const char *const driver_names[DRIVER_COUNT + 1]; /* ends with NULL */
 extern const Driver drivers[DRIVER_COUNT];
 
 extern void driver_target_init(DriverTarget *target, const json_t *configuration);
+extern json_t *driver_remote_servers(const json_t *health);
 extern json_t *driver_servers(const json_t *health);
 extern char *driver_connection_string(DriverId id, const DriverTarget *target);
 extern json_t *drivers_to_json(const DriverTarget *target);

@@ -17,9 +17,11 @@
 
 #include "base/clock.h"
 #include "daemon/log.h"
+#include "postgres/drivers.h"
 #include "supervisor/haproxy_api.h"
 #include "supervisor/haproxy_plan.h"
 #include "supervisor/supervisor_internal.h"
+#include "supervisor/survey.h"
 
 /* A health check that was in progress during the first exchange can undo it. */
 #define REPEAT_MS 200
@@ -39,6 +41,7 @@ typedef struct Instance
 	bool is_repetition;
 	int64_t due_ms;				  /* of the next exchange */
 	Error problem;				  /* of the last exchange; an empty message if there was none */
+	bool lacks_other_site;		  /* in its last list of servers */
 	int64_t unreachable_since_ms; /* 0 if it responded to the last request for its servers */
 } Instance;
 
@@ -155,6 +158,7 @@ servers_were_listed(void *context, char *response, const char *problem)
 	const HaProxyMember member = { .backend = instance->where.backend,
 								   .name = settings->name,
 								   .conn_url = settings->conn_url };
+	json_t *remote;
 	char *commands;
 	Error error;
 
@@ -166,6 +170,9 @@ servers_were_listed(void *context, char *response, const char *problem)
 		return;
 	}
 	instance->unreachable_since_ms = 0;
+	remote = driver_remote_servers(survey_verdict(supervisor->survey));
+	instance->lacks_other_site = haproxy_lacks_all(response, remote);
+	json_decref(remote);
 	if (instance->news == HAPROXY_PRIMARY && !participants_accepts_writes(supervisor))
 		instance->news = HAPROXY_NO_NEWS;
 	error_clear(&error);
@@ -298,12 +305,26 @@ haproxies_turn(Supervisor *supervisor)
 	participants_wake_at(all->timer, wake_ms);
 }
 
-/* Append a message and a hint for each instance whose last exchange failed. */
+/* Append a message and a hint for each instance whose last exchange failed, or that knows one site. */
 void
 haproxies_add_problems(const HaProxies *all, json_t *problems)
 {
 	for (int i = 0; i < all->n_instances; i++)
-		participants_add_problem(problems, &all->instances[i].problem);
+	{
+		const Instance *instance = &all->instances[i];
+		Error problem = instance->problem;
+
+		if (problem.message[0] == '\0' && instance->lacks_other_site)
+		{
+			error_set(&problem,
+					  "HAProxy \"%s\" has no member of the other site, and would not follow a site "
+					  "change",
+					  instance->where.name);
+			error_hint(&problem, "Repeat \"patroni_ctl proxy add\" in both sites. In your own "
+								 "configuration, add a \"server\" line for each member.");
+		}
+		participants_add_problem(problems, &problem);
+	}
 }
 
 /* Call participants_add_failed() for each instance that is unreachable.  "all" may be NULL. */

@@ -19,6 +19,7 @@
 
 #include "base/address.h"
 #include "cluster/ascii.h"
+#include "cluster/text.h"
 #include "config/settings.h"
 
 enum
@@ -113,22 +114,19 @@ is_host(const char *host, const HostPort *address)
 		   ascii_is_same_part(host, address->host, address->host_length);
 }
 
-/* The address comes first, because members of two sites can have the same name. */
+/* The address, which may be NULL, comes first, because members of two sites can have the same name. */
 static const BackendServer *
-find_member(const BackendServer *servers, int count, const HaProxyMember *member)
+find_server(const BackendServer *servers, int count, const HostPort *address, const char *name)
 {
-	HostPort address;
-	bool has_address = address_of_url(member->conn_url, &address);
-
-	for (int i = 0; has_address && i < count; i++)
+	for (int i = 0; address != NULL && i < count; i++)
 	{
-		if (servers[i].port == (address.port != 0 ? address.port : 5432) &&
-			(is_host(servers[i].address, &address) || is_host(servers[i].fqdn, &address)))
+		if (servers[i].port == (address->port != 0 ? address->port : 5432) &&
+			(is_host(servers[i].address, address) || is_host(servers[i].fqdn, address)))
 			return &servers[i];
 	}
 	for (int i = 0; i < count; i++)
 	{
-		if (strcmp(servers[i].name, member->name) == 0)
+		if (strcmp(servers[i].name, name) == 0)
 			return &servers[i];
 	}
 	return NULL;
@@ -167,6 +165,44 @@ write_commands(const BackendServer *servers, int count, const BackendServer *own
 	return NULL;
 }
 
+/* Room for one server per line of the response.  The caller frees it.  NULL: out of memory. */
+static BackendServer *
+allocate_servers(const char *response)
+{
+	size_t n_lines = 1;
+
+	for (const char *c = response; *c != '\0'; c++)
+		n_lines += *c == '\n';
+	return calloc(n_lines, sizeof(BackendServer));
+}
+
+/*
+ * Is it certain that the response to HAPROXY_LIST_COMMANDS has none of the members?  They are objects
+ * with "name", "host" and "port".  False if there are none.
+ */
+bool
+haproxy_lacks_all(const char *response, const json_t *members)
+{
+	BackendServer *servers = allocate_servers(response);
+	char *copy = strdup(response);
+	Error ignored;
+	int count = servers != NULL && copy != NULL ? parse_response(copy, "", servers, &ignored) : -1;
+	bool lacks = count >= 0 && json_array_size(members) > 0;
+
+	for (size_t i = 0; lacks && i < json_array_size(members); i++)
+	{
+		const json_t *member = json_array_get(members, i);
+		const HostPort address = { .host = text_of(member, "host"),
+								   .host_length = strlen(text_of(member, "host")),
+								   .port = (int) number_of(member, "port") };
+
+		lacks = find_server(servers, count, &address, text_of(member, "name")) == NULL;
+	}
+	free(copy);
+	free(servers);
+	return lacks;
+}
+
 /*
  * Return the commands that tell HAProxy the news, or "" if there is nothing to do; the caller
  * frees them.  "response" is that to HAPROXY_LIST_COMMANDS, and is modified.  NULL sets "error":
@@ -175,22 +211,20 @@ write_commands(const BackendServer *servers, int count, const BackendServer *own
 char *
 haproxy_plan(char *response, const HaProxyMember *member, HaProxyNews news, Error *error)
 {
-	size_t n_lines = 1;
-	BackendServer *servers;
+	BackendServer *servers = allocate_servers(response);
 	const BackendServer *own;
+	HostPort address;
 	char *commands = NULL;
 	int count;
 
-	for (const char *c = response; *c != '\0'; c++)
-		n_lines += *c == '\n';
-	servers = calloc(n_lines, sizeof(BackendServer));
 	if (servers == NULL)
 	{
 		error_set(error, "out of memory");
 		return NULL;
 	}
 	count = parse_response(response, member->backend, servers, error);
-	own = find_member(servers, count, member);
+	own = find_server(servers, count, address_of_url(member->conn_url, &address) ? &address : NULL,
+					  member->name);
 	if (own == NULL && count >= 0)
 	{
 		error_set(error, "backend \"%s\" has no server with the address or name of this member",

@@ -7,6 +7,8 @@
 #ifndef PATRONI_SUPERVISOR_HAPROXY_PLAN_H
 #define PATRONI_SUPERVISOR_HAPROXY_PLAN_H
 
+#include <jansson.h>
+
 #include "base/error.h"
 
 /* The request whose response haproxy_plan() reads; the name of the backend follows. */
@@ -28,5 +30,6 @@ typedef struct HaProxyMember
 
 extern char *haproxy_plan(char *response, const HaProxyMember *member, HaProxyNews news,
 						  Error *error);
+extern bool haproxy_lacks_all(const char *response, const json_t *members);
 
 #endif /* PATRONI_SUPERVISOR_HAPROXY_PLAN_H */

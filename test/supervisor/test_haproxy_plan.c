@@ -91,11 +91,34 @@ test_unusable_responses(void **state)
 		expect(cases[i][0], "a", "", HAPROXY_PRIMARY, cases[i][1]);
 }
 
+static bool
+lacks_all(const char *response, const char *name, const char *host)
+{
+	json_t *members = json_pack("[{s:s, s:s, s:i}, {s:s, s:s, s:i}]", "name", "x", "host",
+								"10.0.2.1", "port", 5432, "name", name, "host", host, "port", 5432);
+	bool lacks = haproxy_lacks_all(response, members);
+
+	json_decref(members);
+	return lacks;
+}
+
+static void
+test_other_site_is_found_by_address_or_name(void **state)
+{
+	(void) state;
+	assert_true(lacks_all(SERVERS, "y", "10.0.2.2"));
+	assert_false(lacks_all(SERVERS, "y", "10.0.0.2"));
+	assert_false(lacks_all(SERVERS, "b", "10.0.2.2"));
+	assert_false(lacks_all("user\n\n", "y", "10.0.2.2"));
+	assert_false(haproxy_lacks_all(SERVERS, NULL));
+}
+
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_promotion_changes_only_checked_servers),
+		cmocka_unit_test(test_other_site_is_found_by_address_or_name),
 		cmocka_unit_test(test_stop_does_not_revive_a_server),
 		cmocka_unit_test(test_address_comes_before_name),
 		cmocka_unit_test(test_unusable_responses),

@@ -11,9 +11,11 @@
 #include <string.h>
 
 #include "cluster/text.h"
+#include "config/proxies.h"
 #include "ctl/site/witness.h"
 
-#define SET_ALIKE "use the same value in both sites; each has its own file and its own edit-config"
+#define ADD_IN_BOTH "run \"patroni_ctl proxy add\" or \"proxy remove\" in both sites"
+#define SET_ALIKE	"use the same value in both sites; each has its own file and its own edit-config"
 
 /* What a site publishes of its settings, as texts by name; the caller frees it. */
 static json_t *
@@ -42,7 +44,8 @@ compare_settings(Check *check, const SiteReport *own, const SiteReport *other)
 	{
 		if (json_object_get(there, name) != NULL &&
 			!json_equal(value, json_object_get(there, name)))
-			check_found(check, CHECK_SITE_DIFFERS, SET_ALIKE,
+			check_found(check, CHECK_SITE_DIFFERS,
+						strcmp(name, PROXIES_COMPARED) == 0 ? ADD_IN_BOTH : SET_ALIKE,
 						"%s is \"%s\" in site \"%s\", but \"%s\" in site \"%s\"", name,
 						text_of(here, name), own->site, text_of(there, name), other->site);
 	}

@@ -7,6 +7,7 @@
  *  (1) The only change is one compare-and-swap of the dynamic configuration, after all checks.
  *      The script is printed only when that has succeeded.
  *  (2) Adding a proxy again keeps its console password, so the members can use it throughout.
+ *      The exception is the first time after a second site was added.
  *-------------------------------------------------------------------------
  */
 #include "ctl/proxy/proxy.h"
@@ -125,10 +126,11 @@ static bool
 choose_password(Proxy *proxy, Error *error)
 {
 	const json_t *document = proxy->ctl->document;
+	bool is_derived = proxy_has_two_sites(proxy->files.record);
 	char **password = &proxy->files.password;
 	Error ignored;
 
-	if (proxy->sealed_password != NULL)
+	if (proxy->sealed_password != NULL && !is_derived)
 		*password = secret_unseal(document, proxy->sealed_password, &ignored);
 	if (*password != NULL && strlen(*password) == SECRET_TEXT_SIZE - 1 &&
 		strspn(*password, "0123456789abcdef") == SECRET_TEXT_SIZE - 1)
@@ -137,10 +139,12 @@ choose_password(Proxy *proxy, Error *error)
 	*password = calloc(1, SECRET_TEXT_SIZE);
 	if (*password == NULL)
 		return error_set(error, "out of memory");
+	if (is_derived ? !proxy_sites_password(&proxy->certificates, proxy->host, *password, error)
+				   : !secret_random(*password, error))
+		return false;
 	sealing_key_prepare(proxy->ctl);
 	free(proxy->sealed_password);
-	proxy->sealed_password =
-		secret_random(*password, error) ? secret_seal(document, *password, error) : NULL;
+	proxy->sealed_password = secret_seal(document, *password, error);
 	return proxy->sealed_password != NULL;
 }
 
@@ -238,9 +242,9 @@ can_add(Proxy *proxy, Error *error)
 		error_set(error, "this configuration does not use a CA created by \"setup --secure\"");
 		error_hint(error, "Configure the proxy by hand; see docs/reference/proxies.md.");
 	}
-	else if (json_object_get(document, "multisite") != NULL || group_is_standby_cluster(group))
+	else if (json_object_get(document, "multisite") == NULL && group_is_standby_cluster(group))
 	{
-		error_set(error, "cannot add a proxy to a standby cluster or to one of two sites");
+		error_set(error, "cannot add a proxy to a standby cluster");
 		error_detail(error, "The proxy needs the members of both clusters.");
 		error_hint(error, "Configure the proxy by hand; see docs/reference/proxies.md.");
 	}
@@ -416,7 +420,10 @@ update_record(Proxy *proxy, Error *error)
 	bool is_haproxy = strcmp(proxy->type, "haproxy") == 0;
 	bool is_new = proxy->files.record == NULL;
 	json_t *record = map_in(proxy_records(proxy->config), proxy->name);
+	const json_t *before =
+		json_object_get(proxy_records(proxy->cluster->groups[0].config), proxy->name);
 	json_t *health = cluster_health(proxy->ctl, proxy->cluster);
+	bool ok;
 
 	if (health == NULL)
 		return error_set(error, "out of memory");
@@ -431,7 +438,10 @@ update_record(Proxy *proxy, Error *error)
 		json_object_set_new(record, "port",
 							json_integer(is_haproxy ? HAPROXY_PORT : PGBOUNCER_PORT));
 	json_object_set_new(record, "servers", proxy_servers(&proxy->cluster->groups[0], health));
+	ok = proxy_sites_update(proxy->ctl, health, json_object_get(before, "servers"), record, error);
 	json_decref(health);
+	if (!ok)
+		return false;
 	proxy_set_revision(record);
 	proxy->files.record = record;
 	proxy->files.records = proxy_records(proxy->config);
@@ -531,6 +541,8 @@ print_instructions(const Proxy *proxy)
 		fputs(
 			"If the address or an alias is new, run on each node: patroni_ctl renew-certificate\n",
 			stderr);
+	if (proxy_has_two_sites(record))
+		proxy_sites_print_command(record);
 	json_decref(names);
 }
 
@@ -578,6 +590,8 @@ remove_proxy(Proxy *proxy, Error *error)
 		return false;
 	printf("The members no longer control %s on %s. Stop it there: systemctl disable --now %s%s\n",
 		   proxy->type, proxy->host, proxy->type, has_keepalived ? " keepalived" : "");
+	if (json_object_get(proxy->ctl->document, "multisite") != NULL)
+		puts("Run this command in the other site too.");
 	return true;
 }
 

@@ -10,6 +10,7 @@
  *    "servers": {"db1": {"host": "10.0.0.1", "port": 5432, "rest_port": 8008}}}
  *
  * "local", "virtual_ip", "clients" and "pool_mode" are present if their options were given.
+ * "two_sites" means that the other site has a record too, and that either wrote the last script.
  * "max_lag" is the limit of HAProxy's read port in bytes, if it has one.
  * "revision" is the PROXY_REVISION of the last script; "digest" identifies its certificate, and
  * "networks" are those that it admits.  Version 1.3 writes none of these three, and after a rollback
@@ -24,6 +25,8 @@
 #ifndef PATRONI_CTL_PROXY_H
 #define PATRONI_CTL_PROXY_H
 
+#include "config/seal.h"
+#include "ctl/certificate.h"
 #include "ctl/check/check.h"
 
 #define PROXY_CONSOLE_USER		"patroni_console"
@@ -57,6 +60,7 @@ extern int command_proxy(Ctl *ctl);
 extern json_t *proxy_records(const json_t *config);
 extern bool proxy_is_haproxy(const json_t *record);
 extern bool proxy_is_local(const json_t *record);
+extern bool proxy_has_two_sites(const json_t *record);
 extern int64_t proxy_revision(const json_t *record);
 extern void proxy_set_revision(json_t *record);
 extern const char *proxy_client_host(const json_t *record);
@@ -75,6 +79,13 @@ extern void check_proxy_hosts(Check *check, const json_t *health);
 /* proxy_primary.c */
 extern bool proxy_query_primary(const Ctl *ctl, const CtlMember *leader, const char *ca_file,
 								ProxyFiles *files, Error *error) MUST_CHECK;
+
+/* proxy_sites.c */
+extern bool proxy_sites_update(const Ctl *ctl, const json_t *health, const json_t *former_servers,
+							   json_t *record, Error *error) MUST_CHECK;
+extern bool proxy_sites_password(const CertificateFiles *certificates, const char *host,
+								 char password[SECRET_TEXT_SIZE], Error *error) MUST_CHECK;
+extern void proxy_sites_print_command(const json_t *record);
 
 /* proxy_script.c */
 extern void proxy_script_write(FILE *out, const ProxyFiles *files);

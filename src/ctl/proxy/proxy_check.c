@@ -211,7 +211,9 @@ check_process(Check *check, const char *name, const json_t *record, const char *
 	signal(SIGPIPE, SIG_IGN);
 	if (!certificate_digest_at(&files, address, !is_haproxy, digest))
 		return;
-	if (strcmp(digest, text_of(record, "digest")) != 0)
+	/* the other site's script has another certificate */
+	if (proxy_has_two_sites(record) ? digest[0] == '\0'
+									: strcmp(digest, text_of(record, "digest")) != 0)
 		check_found(check, CHECK_PROXY_NOT_CONFIGURED, remedy, "%s on %s %s%s",
 					text_of(record, "type"), host,
 					digest[0] == '\0' ? "does not accept TLS connections"
@@ -275,7 +277,8 @@ check_files(Check *check, const json_t *record, json_t *servers, const char *rem
 		if (strcmp(text_of(server, "host"), text_of(written, "host")) != 0 ||
 			number_of(server, "port") != number_of(written, "port"))
 			check_found(check, CHECK_PROXY_LACKS_MEMBER, remedy,
-						"%s on %s does not have the address of member \"%s\"", type, host, member);
+						"%s on %s does not have the address of member \"%s\"%s", type, host, member,
+						json_object_get(server, "is_remote") != NULL ? " of the other site" : "");
 	}
 	if (proxy_revision(record) < PROXY_REVISION)
 		check_found(check, CHECK_PROXY_OUTDATED, remedy,

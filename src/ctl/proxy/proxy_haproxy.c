@@ -174,8 +174,9 @@ write_primary(FILE *out, json_t *servers)
  * ignores an unknown parameter.
  */
 static void
-write_lag_limit(FILE *out, json_t *servers, int64_t max_lag_bytes)
+write_lag_limit(FILE *out, const json_t *record)
 {
+	json_t *servers = json_object_get(record, "servers");
 	const char *member;
 	json_t *server;
 
@@ -184,12 +185,15 @@ write_lag_limit(FILE *out, json_t *servers, int64_t max_lag_bytes)
 		"    option httpchk\n"
 		/* "track" requires the same option as in "primary" */
 		"    http-check disable-on-404\n"
-		"    http-check send meth OPTIONS uri-lf /replica?lag=%" PRId64 "&"
+		"    http-check send meth OPTIONS uri-lf /replica?lag=%" PRId64 "&%s"
 		"%%[date,sub(proc.primary_seen),div(3),iif(ignored,replication_state)]=streaming\n"
 		"    # a new connection waits until the checks have noticed that the last standby is gone\n"
 		"    timeout connect 1s\n"
 		"    retries 10\n",
-		max_lag_bytes);
+		number_of(record, "max_lag"), proxy_has_two_sites(record) ? "show_leader=true&" : "");
+	/* the standby site omits this header, and measures its lag against its own leader */
+	if (proxy_has_two_sites(record))
+		fputs("    http-check expect hdr name patroni-leader\n", out);
 	json_object_foreach(servers, member, server)
 	{
 		fprintf(out,
@@ -208,7 +212,7 @@ write_replicas(FILE *out, const json_t *record)
 	json_t *server;
 
 	if (json_is_integer(json_object_get(record, "max_lag")))
-		write_lag_limit(out, servers, number_of(record, "max_lag"));
+		write_lag_limit(out, record);
 	else
 		fputs("    option httpchk OPTIONS /replica\n", out);
 	fputs("    http-check expect status 200\n"

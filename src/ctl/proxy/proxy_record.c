@@ -15,6 +15,7 @@
 #include "config/hba_members.h"
 #include "config/node_list.h"
 #include "ctl/services.h"
+#include "postgres/drivers.h"
 #include "postgres/postgres_files.h"
 
 #define PORT_MAX 65535
@@ -38,6 +39,13 @@ bool
 proxy_is_local(const json_t *record)
 {
 	return json_is_true(json_object_get(record, "local"));
+}
+
+/* Does the proxy serve two sites?  Each of them then has its own record. */
+bool
+proxy_has_two_sites(const json_t *record)
+{
+	return json_is_true(json_object_get(record, "two_sites"));
 }
 
 /* The PROXY_REVISION of the last "proxy add"; 0 if that was of version 1.3. */
@@ -168,12 +176,14 @@ proxy_names_for_node(const json_t *document)
 
 /*
  * The field "servers" for the members of a health verdict, as a new object.  A member that is down
- * is included, with the REST port of the leader.
+ * is included, with the REST port of the leader.  Those of the other site have "is_remote", and the
+ * REST port of its leader.  One that has the name of a local member is left out.
  */
 json_t *
 proxy_servers(const CtlGroup *group, const json_t *health)
 {
 	json_t *servers = json_object();
+	json_t *remote = driver_remote_servers(health);
 	const json_t *entry;
 	size_t i;
 
@@ -191,6 +201,18 @@ proxy_servers(const CtlGroup *group, const json_t *health)
 								json_pack("{s:s, s:i, s:i}", "host", text_of(entry, "host"), "port",
 										  (int) number_of(entry, "port"), "rest_port", rest.port));
 	}
+	json_array_foreach(remote, i, entry)
+	{
+		HostPort rest = { 0 };
+
+		(void) address_of_url(text_of(entry, "api_url"), &rest);
+		if (json_object_get(servers, text_of(entry, "name")) == NULL)
+			json_object_set_new(servers, text_of(entry, "name"),
+								json_pack("{s:s, s:i, s:i, s:b}", "host", text_of(entry, "host"),
+										  "port", (int) number_of(entry, "port"), "rest_port",
+										  rest.port, "is_remote", true));
+	}
+	json_decref(remote);
 	return servers;
 }
 
