@@ -39,11 +39,21 @@ sub settle
 		!grep { ($cluster->key_json("members/$_->{name}") // {})->{state} ne 'running' || !$_->rest('/health')->{success} } @nodes });
 }
 
+# The worker has kept running, and answers before the new supervisor has reached the DCS.
+sub start_beside_server
+{
+	my ($node) = @_;
+	my $offset = $node->log_size;
+
+	$node->start(@program);
+	$node->wait_for_log(qr/connected to the DCS|PAUSE: /, $offset);
+	return settle($node);
+}
+
 sub set_pause
 {
 	my ($node, $value) = @_;
 
-	$cluster->wait_for('the member has read the DCS', sub { $node->rest('/leader')->{success} && $node->rest('/patroni')->{json}{dcs_last_seen} });
 	request($node, '/config', pause => $value);
 	return $cluster->wait_for('the pause is known', sub { !$node->rest('/patroni')->{json}{pause} == !$value });
 }
@@ -67,12 +77,15 @@ my @steps = (
 	[ 'start of the former primary', sub { $two->start(@program); settle($one, $two) }, '', 'on_start replica' ],
 	[ 'loss of the primary', sub { $one->kill9; $cluster->wait_for_leader(is => $two) }, '', "on_role_change $primary" ],
 	[ 'stop in a pause', sub { set_pause($two, JSON::PP::true); $two->stop }, '', '' ],
-	[ 'start in a pause', sub { $two->start(@program); settle($two); set_pause($two, undef) }, '', "on_start $primary" ],
-	[ 'crash of the only member', sub { $two->stop_server('immediate'); $cluster->wait_for_leader(is => $two) }, '', "on_role_change replica, on_role_change $primary" ],
+	[ 'start in a pause', sub { start_beside_server($two); set_pause($two, undef) }, '', "on_start $primary" ],
+	[ 'crash of the only member', sub { $two->stop_server('immediate'); $cluster->wait_for_leader(is => $two) }, '', "on_start $primary" ],
 	[ 'loss of the DCS', sub { $cluster->stop_etcd }, '', "on_stop $primary, on_role_change replica" ],
 	[ 'return of the DCS', sub { $cluster->start_etcd; $cluster->wait_for_leader(is => $two) }, '', "on_role_change $primary" ],
 	[ 'stop of the last member', sub { $two->stop }, '', "on_stop $primary" ],
 );
+
+# Where patroni_bgw follows Patroni 4 for both versions: Patroni 3.0 starts a crashed primary as a standby, and promotes it.
+my %only_in_3 = ('crash of the only member' => [ '', 'on_role_change replica, on_role_change master' ]);
 
 sub add_callbacks
 {
@@ -103,7 +116,7 @@ sub check_names
 	return $cluster->is_soon(sub { (calls($one, 'reloads'))[-1] }, "on_reload $primary", "$who: reload");
 }
 
-for my $who ("Patroni $version", 'patroni_bgw')
+for my $who ('patroni_bgw', "Patroni $version")
 {
 	my %taken;
 
@@ -116,6 +129,7 @@ for my $who ("Patroni $version", 'patroni_bgw')
 	{
 		my ($what, $action, @expected) = @$step;
 
+		@expected = @{ $only_in_3{$what} } if @program && !$is_new && $only_in_3{$what};
 		$action->();
 		for my $node ($one, $two)
 		{

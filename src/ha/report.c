@@ -101,11 +101,13 @@ announce_lost_lead(HaNode *node)
 static bool
 starts_again(const HaNode *node)
 {
-	MemberRole role = node->task == HA_TASK_START_PRIMARY ? ROLE_PRIMARY : node->report.role;
+	MemberRole role = node->report.role == ROLE_STANDBY_LEADER ? ROLE_STANDBY_LEADER : ROLE_REPLICA;
 
+	if (node->task == HA_TASK_START_PRIMARY)
+		role = ROLE_PRIMARY;
 	return (node->task == HA_TASK_START_PRIMARY || node->task == HA_TASK_START_STANDBY) &&
 		   node->postgres.server == HA_SERVER_STOPPED && node->goal != HA_GOAL_RESTART &&
-		   role == node->report.announced_role && role != ROLE_DEMOTED;
+		   role == node->report.announced_role;
 }
 
 /* Patroni's callbacks: on_role_change when the role changed, and on_start after any other start. */
