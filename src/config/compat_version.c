@@ -18,7 +18,8 @@
 
 #include "base/file.h"
 
-#define RECORD_FILE "/etc/patroni_bgw/replaced-patroni"
+#define COMPAT_VERSION_KEY "compat_version"
+#define RECORD_FILE		   "/etc/patroni_bgw/replaced-patroni"
 
 /* VERSION_NUMBER() of "3", "3.0" or "3.0.2", which a suffix such as "-1" may follow; 0: invalid. */
 int

@@ -11,8 +11,6 @@
 
 #include "config/config_internal.h"
 
-#define COMPAT_VERSION_KEY "compat_version"
-
 /* A version as a number that can be compared. */
 #define VERSION_NUMBER(major, minor, patch) (10000 * (major) + 100 * (minor) + (patch))
 
