@@ -1,11 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * disk_full.c
- *      Rejects writes while the WAL volume is full.
+ *      Rejects statements that need space while a volume is full.
  *
- * A server that cannot write WAL crashes, and cannot start again.  So the last free space is kept
- * for archiving, checkpoints and the statements that free space.  A statement is rejected before it
- * begins, because it writes WAL whether or not it commits.  worker/wal_limit.c sets the flag.
+ * A server that cannot write WAL or a checkpoint crashes.  So the last free space is kept for
+ * archiving, checkpoints and the statements that free space or stop its use.  A statement is
+ * rejected before it begins, because it uses space whether or not it commits.
+ * worker/wal_limit.c sets the flag, and worker/space_users.c cancels what is already running.
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -13,44 +14,254 @@
 #include "backend/disk_full.h"
 
 #include "access/xlog.h"
+#include "commands/defrem.h"
 #include "executor/executor.h"
+#include "miscadmin.h"
+#include "storage/ipc.h"
+#include "tcop/utility.h"
+#include "utils/guc.h"
 
+#include "backend/compat.h"
 #include "backend/shared.h"
 #include "backend/synchronous.h"
 
-static bool
-is_full(void)
+/* A cancel request that arrives later than this is not the worker's. */
+#define CANCELED_WITHIN_MS 10000
+
+static ProcessUtility_hook_type previous_utility_hook;
+static emit_log_hook_type previous_log_hook;
+
+static bool ignores_disk_full; /* patroni.ignore_disk_full */
+static bool is_freeing;		   /* a statement that frees space is running */
+static bool is_listed;		   /* this process is in LeaseSpace.admitted */
+
+/* LEASE_FULL_*, or 0 if this server accepts writes or is a standby. */
+static uint32
+full_volume(void)
 {
 	const LeasePage *page = patroni_lease_page();
+	uint32 volume = atomic_load_explicit(&page->health.is_full, memory_order_relaxed);
 
-	return atomic_load_explicit(&page->health.is_full, memory_order_relaxed) != 0 &&
-		   !lease_page_is_standalone(page) && !RecoveryInProgress();
+	return volume != 0 && !lease_page_is_standalone(page) && !RecoveryInProgress() ? volume : 0;
 }
 
 static void
-refuse(void)
+leave_list(int code, Datum argument)
+{
+	(void) lease_pids_remove(&patroni_lease_page()->health.space.admitted, MyProcPid);
+	is_listed = false;
+}
+
+/* May this session use a full volume now?  Also tells the worker, which then does not cancel it. */
+static bool
+is_admitted(void)
+{
+	static bool has_exit_callback;
+	bool admits = is_freeing || ignores_disk_full;
+
+	if (is_listed && !admits)
+		leave_list(0, (Datum) 0);
+	else if (admits && !is_listed)
+	{
+		/* before_shmem_exit() would disturb an enclosing PG_ENSURE_ERROR_CLEANUP */
+		if (!has_exit_callback)
+			on_proc_exit(leave_list, (Datum) 0);
+		has_exit_callback = true;
+		is_listed = lease_pids_add(&patroni_lease_page()->health.space.admitted, MyProcPid);
+	}
+	return admits;
+}
+
+static void
+refuse(uint32 volume)
 {
 	ereport(ERROR,
 			(errcode(ERRCODE_DISK_FULL),
-			 errmsg("cannot write: the WAL volume of this server is full"),
+			 errmsg("cannot write: the %s volume of this server is full",
+					volume == LEASE_FULL_DATA ? "data" : "WAL"),
 			 errdetail("The remaining space is reserved for archiving and removing WAL. DROP and "
 					   "TRUNCATE are still accepted."),
-			 errhint("Show what uses the space: patroni_ctl list")));
+			 errhint("Show what uses the space: patroni_ctl list. A superuser can use the reserve "
+					 "with: SET patroni.ignore_disk_full = on")));
 }
 
-/* Raise an ERROR if the volume is full and this query writes. */
+static bool
+is_option_on(const List *options, const char *name)
+{
+	const ListCell *cell;
+	bool is_on = false;
+
+	foreach (cell, options)
+		if (strcmp(lfirst_node(DefElem, cell)->defname, name) == 0)
+			is_on = defGetBoolean(lfirst_node(DefElem, cell));
+	return is_on;
+}
+
+/* Does it only remove parts of a table, or what keeps one from being dropped? */
+static bool
+only_removes(const AlterTableStmt *statement)
+{
+	const ListCell *cell;
+
+	foreach (cell, statement->cmds)
+	{
+		AlterTableType type = lfirst_node(AlterTableCmd, cell)->subtype;
+
+		if (type != AT_DetachPartition && type != AT_DetachPartitionFinalize &&
+			type != AT_DropInherit && type != AT_DropConstraint && type != AT_DisableTrig &&
+			type != AT_DisableTrigUser && type != AT_DisableTrigAll)
+			return false;
+	}
+	return true;
+}
+
+/* Does the statement free space, or stop something that uses it? */
+static bool
+frees_space(const Node *node)
+{
+	switch (nodeTag(node))
+	{
+		case T_DropStmt:
+		case T_DropdbStmt:
+		case T_DropOwnedStmt:
+		case T_DropSubscriptionStmt:
+		case T_DropTableSpaceStmt:
+		case T_TruncateStmt:
+		case T_AlterRoleStmt:
+		case T_AlterRoleSetStmt:
+		case T_AlterDatabaseSetStmt:
+		case T_AlterEventTrigStmt:
+			return true;
+		case T_AlterDatabaseStmt:
+			/* SET TABLESPACE copies the database, and cannot be combined with other options */
+			return ((const AlterDatabaseStmt *) node)->options == NIL ||
+				   strcmp(
+					   linitial_node(DefElem, ((const AlterDatabaseStmt *) node)->options)->defname,
+					   "tablespace") != 0;
+		case T_AlterSubscriptionStmt:
+			return ((const AlterSubscriptionStmt *) node)->kind == ALTER_SUBSCRIPTION_OPTIONS ||
+				   (((const AlterSubscriptionStmt *) node)->kind == ALTER_SUBSCRIPTION_ENABLED &&
+					!is_option_on(((const AlterSubscriptionStmt *) node)->options, "enabled"));
+		case T_AlterTableStmt:
+			return only_removes((const AlterTableStmt *) node);
+		case T_GrantStmt:
+			return !((const GrantStmt *) node)->is_grant;
+		default:
+			return false;
+	}
+}
+
+/* GetCommandLogLevel(), which statement_writes() asks, does not count these as changes. */
+static bool
+needs_space(Node *node)
+{
+	switch (nodeTag(node))
+	{
+		case T_VacuumStmt:
+			return is_option_on(((const VacuumStmt *) node)->options, "full");
+		case T_ReindexStmt:
+			return true;
+		case T_ExplainStmt:
+		case T_ExecuteStmt:
+			/* the plan of CREATE TABLE AS has no target; other queries are judged by their plans */
+			return GetCommandLogLevel(node) == LOGSTMT_DDL;
+		case T_PrepareStmt:
+			return false;
+		default:
+			return statement_writes(node);
+	}
+}
+
+/* Raise an ERROR if a volume is full and this query writes, also to an unlogged table. */
 void
 disk_full_refuse_plan(const QueryDesc *query, int flags)
 {
-	if (is_full() && (flags & EXEC_FLAG_EXPLAIN_ONLY) == 0 && plan_writes(query->plannedstmt))
-		refuse();
+	uint32 volume = is_admitted() ? 0 : full_volume();
+	int position = -1;
+
+	if (volume != 0 && (flags & EXEC_FLAG_EXPLAIN_ONLY) == 0 &&
+		(plan_writes(query->plannedstmt) ||
+		 compat_next_target(query->plannedstmt, &position) != NULL))
+		refuse(volume);
 }
 
-/* Likewise for a utility statement, unless it frees space. */
+/* Likewise for a utility statement. */
 void
 disk_full_refuse_statement(Node *node)
 {
-	if (is_full() && statement_writes(node) && !IsA(node, DropStmt) && !IsA(node, DropdbStmt) &&
-		!IsA(node, DropSubscriptionStmt) && !IsA(node, TruncateStmt))
-		refuse();
+	uint32 volume = is_admitted() ? 0 : full_volume();
+
+	if (volume != 0 && needs_space(node))
+		refuse(volume);
+}
+
+/* Whatever a statement that frees space runs is admitted too, such as an event trigger. */
+static void
+run_utility(PlannedStmt *statement, const char *query, bool read_only_tree,
+			ProcessUtilityContext context, ParamListInfo params, QueryEnvironment *environment,
+			DestReceiver *dest, QueryCompletion *completion)
+{
+	if (is_freeing || context == PROCESS_UTILITY_SUBCOMMAND || !frees_space(statement->utilityStmt))
+	{
+		previous_utility_hook(statement, query, read_only_tree, context, params, environment, dest,
+							  completion);
+		return;
+	}
+	is_freeing = true;
+	PG_TRY();
+	{
+		previous_utility_hook(statement, query, read_only_tree, context, params, environment, dest,
+							  completion);
+	}
+	PG_FINALLY();
+	{
+		is_freeing = false;
+		(void) is_admitted();
+	}
+	PG_END_TRY();
+}
+
+/*
+ * A signal carries no reason, so the error is reworded when it is reported: EmitErrorReport() in
+ * elog.c calls this hook before it writes to the log and to the client.  Until then it is an
+ * ordinary cancellation, which "EXCEPTION WHEN OTHERS" does not catch.
+ */
+static void
+explain_cancel(ErrorData *error)
+{
+	LeaseSpace *space = &patroni_lease_page()->health.space;
+	bool is_cancel = error->elevel == ERROR && error->sqlerrcode == ERRCODE_QUERY_CANCELED;
+	bool is_exit = error->elevel == FATAL && error->sqlerrcode == ERRCODE_ADMIN_SHUTDOWN;
+
+	if ((is_cancel || is_exit) && lease_pids_remove(&space->canceled, MyProcPid) &&
+		clock_now_ms() < atomic_load(&space->canceled_ms) + CANCELED_WITHIN_MS)
+	{
+		error->sqlerrcode = ERRCODE_DISK_FULL;
+		error->message = psprintf("%s because a volume of this server is full",
+								  is_cancel ? "canceling statement" : "terminating connection");
+		error->detail = pstrdup("It was using space that is reserved for WAL and checkpoints.");
+		error->hint = pstrdup("Free space, or enlarge the volume. Show its use: patroni_ctl list");
+	}
+	if (previous_log_hook != NULL)
+		previous_log_hook(error);
+}
+
+/* Define the parameter; for _PG_init(). */
+void
+disk_full_define(void)
+{
+	DefineCustomBoolVariable("patroni.ignore_disk_full",
+							 "Lets this session write while a volume is full.",
+							 "The server crashes if the session uses up the reserve.",
+							 &ignores_disk_full, false, PGC_SUSET, 0, NULL, NULL, NULL);
+}
+
+/* Install the hooks; for _PG_init(), after fence_init(), whose hook calls the functions above. */
+void
+disk_full_init(void)
+{
+	previous_utility_hook = ProcessUtility_hook;
+	ProcessUtility_hook = run_utility;
+	previous_log_hook = emit_log_hook;
+	emit_log_hook = explain_cancel;
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * disk_full.h
- *      Rejects writes while the WAL volume is full.
+ *      Rejects statements that need space while a volume is full.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_BACKEND_DISK_FULL_H
@@ -11,6 +11,8 @@
 
 #include "executor/execdesc.h"
 
+extern void disk_full_define(void);
+extern void disk_full_init(void);
 extern void disk_full_refuse_plan(const QueryDesc *query, int flags);
 extern void disk_full_refuse_statement(Node *node);
 

@@ -76,3 +76,50 @@ lease_failures_clear(LeaseFailures *failures)
 	atomic_store(&failures->count, 0);
 	atomic_store(&failures->first_ms, 0);
 }
+
+/* Is the process in the set? */
+bool
+lease_pids_have(const LeasePids *set, int32_t pid)
+{
+	for (int i = 0; i < LEASE_PIDS_MAX; i++)
+		if (atomic_load(&set->pids[i]) == pid)
+			return true;
+	return false;
+}
+
+/* Add the process, unless it is there.  False if the set has no free entry. */
+bool
+lease_pids_add(LeasePids *set, int32_t pid)
+{
+	bool is_there = lease_pids_have(set, pid);
+
+	for (int i = 0; i < LEASE_PIDS_MAX && !is_there; i++)
+	{
+		int32_t none = 0;
+
+		is_there = atomic_compare_exchange_strong(&set->pids[i], &none, pid);
+	}
+	return is_there;
+}
+
+/* Remove the process.  Returns whether it was there. */
+bool
+lease_pids_remove(LeasePids *set, int32_t pid)
+{
+	for (int i = 0; i < LEASE_PIDS_MAX; i++)
+	{
+		int32_t expected = pid;
+
+		if (atomic_compare_exchange_strong(&set->pids[i], &expected, 0))
+			return true;
+	}
+	return false;
+}
+
+/* Remove all processes. */
+void
+lease_pids_clear(LeasePids *set)
+{
+	for (int i = 0; i < LEASE_PIDS_MAX; i++)
+		atomic_store(&set->pids[i], 0);
+}

@@ -18,6 +18,11 @@
 
 #define LEASE_TEXT_MAX	  200
 #define LEASE_CRASHES_MAX 8
+#define LEASE_PIDS_MAX	  32
+
+/* Values of LeaseHealth.is_full. */
+#define LEASE_FULL_WAL	1
+#define LEASE_FULL_DATA 2 /* only the separate volume of the data directory */
 
 /* The background worker that tests whether a session can start; it is in patroni_bgw.so. */
 #define SESSION_PROBE_NAME	   "patroni session probe"
@@ -56,6 +61,47 @@ typedef enum LeaseFault
 	LEASE_FAULT_COUNT,
 } LeaseFault;
 
+/* A set of processes.  Any process may change it; 0 = a free entry. */
+typedef struct LeasePids
+{
+	_Atomic int32_t pids[LEASE_PIDS_MAX];
+} LeasePids;
+
+/* The slot of a user that has been idle for the longest.  Written by worker/wal_holders.c. */
+typedef struct LeaseIdleSlot
+{
+	LeaseText drop_command; /* "" = there is no such slot */
+	_Atomic int64_t age_s;	/* of the oldest WAL that it retains */
+	_Atomic int64_t bytes;
+	_Atomic int64_t n_transactions; /* whose dead rows it retains */
+	_Atomic uint32_t delays_freezing;
+} LeaseIdleSlot;
+
+/* What the remedies for a lack of space share; see ha/space_plan.c. */
+typedef struct LeaseSpace
+{
+	/* written by the worker */
+	_Atomic uint32_t is_short; /* the first half of the reserve is needed */
+	_Atomic uint32_t wants_failover;
+	_Atomic int64_t calm_room_bytes; /* see SpaceUse; 0 = not known */
+	_Atomic int64_t calm_retained_bytes;
+	_Atomic int64_t canceled_ms;
+	LeasePids canceled; /* each backend removes itself when it reports the error */
+	LeaseIdleSlot idle_slot;
+	_Atomic uint64_t own_gap_lsn; /* this member's own archive lacks WAL before it; 0 = no */
+
+	/* written by backends: they may use a full volume */
+	LeasePids admitted;
+
+	/* written by supervisor/volumes.c while a volume is full */
+	_Atomic int64_t unlogged_bytes; /* unlogged and temporary tables */
+	_Atomic int64_t unlogged_ms;	/* when that measurement began */
+
+	/* written by node/self_check.c, as for a LeaseFault */
+	_Atomic int64_t replaced_ms;
+	_Atomic uint32_t is_inherited;
+} LeaseSpace;
+
 typedef struct LeaseHealth
 {
 	/* written by the supervisor and its children */
@@ -69,8 +115,8 @@ typedef struct LeaseHealth
 	/* written by the worker; see worker/wal_limit.c */
 	_Atomic int64_t reserve_bytes; /* 0 = none is wanted */
 	_Atomic int64_t full_bytes;	   /* with less free space than this, the WAL volume is full */
-	_Atomic uint32_t is_full;	   /* backends reject writes, and the reserve is released */
-	_Atomic uint32_t keeps_wal;	   /* it is above the limit, and may not discard that WAL */
+	_Atomic uint32_t is_full;	   /* backends reject writes; LEASE_FULL_* or 0 */
+	_Atomic uint32_t keeps_wal;	   /* WAL that it may not discard uses the space */
 	_Atomic int64_t retained_bytes;
 	_Atomic int64_t limit_bytes;
 	LeaseText holder;			  /* for what the oldest WAL is retained */
@@ -95,11 +141,17 @@ typedef struct LeaseHealth
 	_Atomic int64_t troubled_ms; /* since when it does not run, stream or archive */
 	_Atomic int64_t replaced_ms[LEASE_FAULT_COUNT];
 	_Atomic uint32_t is_inherited[LEASE_FAULT_COUNT]; /* the previous primary had it too */
+
+	LeaseSpace space;
 } LeaseHealth;
 
 extern void lease_text_write(LeaseText *shared, const char *text);
 extern const char *lease_text_read(const LeaseText *shared, char text[LEASE_TEXT_MAX]);
 extern void lease_failures_add(LeaseFailures *failures, int64_t now_ms, const char *text);
 extern void lease_failures_clear(LeaseFailures *failures);
+extern bool lease_pids_add(LeasePids *set, int32_t pid);
+extern bool lease_pids_have(const LeasePids *set, int32_t pid);
+extern bool lease_pids_remove(LeasePids *set, int32_t pid);
+extern void lease_pids_clear(LeasePids *set);
 
 #endif /* PATRONI_BASE_LEASE_HEALTH_H */

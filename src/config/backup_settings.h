@@ -23,6 +23,11 @@
 /* Exists while a candidate replays the archive; see worker/archive_replay.c. */
 #define BACKUP_READ_FAILURES "read-failures"
 
+/* Private copies and verifications have a directory each, with their data directory in "data". */
+#define BACKUP_COPIES	   "copies" /* for backup_path(); the directory is its NAME/files */
+#define VERIFY_PREFIX	   "patroni-verify-"
+#define SCRATCH_EVICT_FILE "member-needs-space" /* beside "data"; see worker/space_users.c */
+
 extern json_t *backup_section(const Settings *settings);
 extern bool backup_is_enabled(const Settings *settings);
 extern const char *backup_repository(const Settings *settings);

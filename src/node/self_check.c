@@ -33,6 +33,7 @@
 #define TROUBLE_MIN_MS	   2000	 /* a switchover is over before an error is published */
 #define ERROR_BEFORE_MS	   10000 /* an error this long before the trouble may be its cause */
 #define DISCARD_NOTED_MS   (INT64_C(24) * 3600 * 1000)
+#define IDLE_SLOT_SECONDS  3600
 
 /* A volume with more than this is low only if it would be full within a day. */
 #define PLENTY_BYTES   (INT64_C(20) << 30)
@@ -114,9 +115,14 @@ is_low(const Check *check, const LeaseVolume *volume)
 {
 	int64_t free_bytes = atomic_load(&volume->free_bytes);
 	int64_t seconds_left = atomic_load(&volume->seconds_left);
+	int64_t total_bytes = atomic_load(&volume->total_bytes);
+	int percent = check->facts->settings->disk_low_percent;
 
-	return free_bytes <
-			   atomic_load(&volume->total_bytes) / 100 * check->facts->settings->disk_low_percent &&
+	/* on a small volume, the reserve is more than that percentage */
+	if (percent > 0 && total_bytes > 0 && volume == &check->health->wal_volume &&
+		free_bytes < atomic_load(&check->health->full_bytes) / 2 * 3)
+		return true;
+	return free_bytes < total_bytes / 100 * percent &&
 		   (free_bytes < PLENTY_BYTES || (seconds_left != 0 && seconds_left < PLENTY_SECONDS));
 }
 
@@ -151,22 +157,65 @@ describe_volume(Check *check, Concern concern, const LeaseVolume *volume)
 }
 
 static void
+describe_full(Check *check)
+{
+	const LeaseHealth *health = check->health;
+	bool is_data = atomic_load(&health->is_full) == LEASE_FULL_DATA;
+	int64_t unlogged = atomic_load(&health->space.unlogged_bytes);
+
+	add(check, CONCERN_DISK_FULL, "has a full %s volume: ", is_data ? "data" : "WAL");
+	describe_volume(check, CONCERN_DISK_FULL, is_data ? &health->data_volume : &health->wal_volume);
+	if (atomic_load(&health->space.unlogged_ms) == 0 || unlogged < (1 << 20))
+		return;
+	add(check, CONCERN_DISK_FULL, "; unlogged and temporary tables use ");
+	add_size(check, CONCERN_DISK_FULL, unlogged);
+}
+
+/* A note at first.  Both come before the warning about the limit. */
+static void
+check_idle_slot(Check *check)
+{
+	const LeaseIdleSlot *slot = &check->health->space.idle_slot;
+	int64_t limit = atomic_load(&check->health->limit_bytes);
+	int64_t bytes = atomic_load(&slot->bytes);
+	int64_t age_s = atomic_load(&slot->age_s);
+	int64_t n_transactions = atomic_load(&slot->n_transactions);
+	bool is_harmful;
+	Concern concern;
+	char command[LEASE_TEXT_MAX];
+
+	if (!check->is_primary || lease_text_read(&slot->drop_command, command)[0] == '\0')
+		return;
+	if (limit == INT64_MAX)
+		limit = bytes + atomic_load(&check->health->wal_volume.free_bytes);
+	is_harmful = bytes > limit / 2 || atomic_load(&slot->delays_freezing) != 0;
+	if (!is_harmful && bytes <= limit / 4 && age_s < IDLE_SLOT_SECONDS)
+		return;
+	concern = is_harmful ? CONCERN_SLOT_FORGOTTEN : CONCERN_SLOT_UNUSED;
+	add(check, concern, "has an unused slot that is behind by ");
+	add_time(check, concern, age_s);
+	add(check, concern, ", ");
+	add_size(check, concern, bytes);
+	add(check, concern, " of WAL");
+	if (n_transactions > 0)
+		add(check, concern, ", %lld transactions", (long long) n_transactions);
+	add(check, concern, "; to drop it: %s", command);
+}
+
+static void
 check_space(Check *check)
 {
 	const LeaseHealth *health = check->health;
 	const LeaseVolume *wal = &health->wal_volume;
 	int64_t limit = atomic_load(&health->limit_bytes);
+	uint64_t gap_lsn = atomic_load(&health->space.own_gap_lsn);
 	bool is_short = atomic_load(&wal->free_bytes) < atomic_load(&health->full_bytes);
 	bool is_full = (check->is_primary || check->is_standby) && atomic_load(&health->is_full) != 0;
 
 	check->postgres->is_full_of_kept_wal =
 		atomic_load(&health->keeps_wal) != 0 && (is_full || is_short);
 	if (is_full)
-	{
-		set_hang(check, "its WAL volume is full");
-		add(check, CONCERN_DISK_FULL, "has a full WAL volume: ");
-		describe_volume(check, CONCERN_DISK_FULL, wal);
-	}
+		describe_full(check);
 	else if (is_low(check, wal) || check->postgres->is_full_of_kept_wal ||
 			 (check->is_primary && limit > 0 &&
 			  atomic_load(&health->retained_bytes) > limit / 3 * 2))
@@ -184,21 +233,29 @@ check_space(Check *check)
 			"keeps that WAL and is not replaced, because disk.prefer_writes is off");
 	if (is_recent(check, atomic_load(&health->discarded_ms), DISCARD_NOTED_MS))
 	{
-		add(check, CONCERN_WAL_DISCARDED, "has reached disk.wal_limit, and discarded the WAL for ");
+		add(check, CONCERN_WAL_DISCARDED, "lacked the space, and discarded the WAL for ");
 		add_message(check, CONCERN_WAL_DISCARDED, &health->discarded);
 	}
+	if (gap_lsn != 0)
+		add(check, CONCERN_OWN_ARCHIVE_GAP, "has discarded WAL before %X/%X without archiving it",
+			(unsigned) (gap_lsn >> 32), (unsigned) gap_lsn);
+	check_idle_slot(check);
 }
 
 /* --- faults that may follow the primary --- */
+
+/* This one is recorded in LeaseSpace, because the arrays of the other faults cannot grow. */
+#define FAULT_SPACE LEASE_FAULT_COUNT
 
 static const struct
 {
 	Concern replaced;
 	const char *text;
-} faults[LEASE_FAULT_COUNT] = {
+} faults[LEASE_FAULT_COUNT + 1] = {
 	[LEASE_FAULT_CRASHES] = { CONCERN_REPLACED_CRASHES, "it crashes repeatedly" },
 	[LEASE_FAULT_SESSIONS] = { CONCERN_REPLACED_SESSIONS, "no session can start" },
 	[LEASE_FAULT_COMMAND] = { CONCERN_REPLACED_COMMAND, "its health command fails" },
+	[FAULT_SPACE] = { CONCERN_REPLACED_SPACE, "its WAL volume is full" },
 };
 
 typedef enum Severity
@@ -223,9 +280,12 @@ another_was_replaced(const SelfFacts *facts, LeaseFault fault)
 	return false;
 }
 
-/* Does a member stream from this primary that could be promoted now? */
+/*
+ * Does a member stream from this primary that could be promoted now?  If it has the same data and
+ * is low on space too, the cause of a full volume does not stay with this host.
+ */
 static bool
-has_successor(const Check *check)
+has_successor(const Check *check, LeaseFault fault)
 {
 	const SelfFacts *facts = check->facts;
 
@@ -237,7 +297,8 @@ has_successor(const Check *check)
 		const HaSender *sender = &check->postgres->senders[i];
 		const Member *member = application_name_member(facts->view, sender->application_name);
 
-		if (sender->is_streaming && ha_could_lead(member) && member->hang[0] == '\0')
+		if (sender->is_streaming && ha_could_lead(member) && member->hang[0] == '\0' &&
+			(fault != FAULT_SPACE || !concerns_have(member->concerns_json, CONCERN_DISK_LOW)))
 			return true;
 	}
 	return false;
@@ -245,10 +306,10 @@ has_successor(const Check *check)
 
 /* Returns whether the primary is to be replaced for a serious fault. */
 static bool
-judge_primary(Check *check, LeaseFault fault)
+judge_primary(Check *check, LeaseFault fault, bool is_inherited)
 {
-	if (atomic_load(&check->health->is_inherited[fault]) == 0)
-		return fault == LEASE_FAULT_SESSIONS || has_successor(check);
+	if (!is_inherited)
+		return fault == LEASE_FAULT_SESSIONS || has_successor(check, fault);
 	if (check->texts[CONCERN_NOT_REPLACED][0] == '\0')
 		add(check, CONCERN_NOT_REPLACED,
 			"is not replaced although %s: the previous primary had the same fault",
@@ -260,8 +321,11 @@ static void
 judge_fault(Check *check, LeaseFault fault, Severity severity)
 {
 	const SelfFacts *facts = check->facts;
-	_Atomic uint32_t *is_inherited = &check->health->is_inherited[fault];
-	_Atomic int64_t *replaced_ms = &check->health->replaced_ms[fault];
+	LeaseHealth *health = check->health;
+	_Atomic uint32_t *is_inherited =
+		fault == FAULT_SPACE ? &health->space.is_inherited : &health->is_inherited[fault];
+	_Atomic int64_t *replaced_ms =
+		fault == FAULT_SPACE ? &health->space.replaced_ms : &health->replaced_ms[fault];
 	bool has_leader = facts->view != NULL && facts->view->has_leader;
 	bool is_leader = has_leader && cluster_is_leader(facts->view, facts->settings->name);
 	bool is_unfit = check->is_standby && severity >= FAULT_CONFIRMED;
@@ -272,7 +336,7 @@ judge_fault(Check *check, LeaseFault fault, Severity severity)
 	else if (check->is_primary && another_was_replaced(facts, fault))
 		atomic_store(is_inherited, 1);
 	if (check->is_primary && severity == FAULT_SERIOUS)
-		is_unfit = judge_primary(check, fault);
+		is_unfit = judge_primary(check, fault, atomic_load(is_inherited) != 0);
 
 	/* the view may still name this member just after it has released the leader lock */
 	was_unfit = is_recent(check, atomic_load(replaced_ms), facts->settings->ttl_ms);
@@ -287,7 +351,21 @@ judge_fault(Check *check, LeaseFault fault, Severity severity)
 			 is_recent(check, atomic_load(replaced_ms), facts->settings->health_window_ms))
 		add(check, faults[fault].replaced, "was replaced as the primary: %s", faults[fault].text);
 	if (is_unfit && (check->is_primary || check->is_standby))
-		set_hang(check, faults[fault].text);
+		set_hang(check, fault == FAULT_SPACE && atomic_load(&health->is_full) == LEASE_FULL_DATA
+							? "its data volume is full"
+							: faults[fault].text);
+}
+
+/* The table of ha/space_plan.c decides whether only a failover is left. */
+static void
+check_full(Check *check)
+{
+	Severity severity = FAULT_ABSENT;
+
+	if (check->texts[CONCERN_DISK_FULL][0] != '\0')
+		severity = atomic_load(&check->health->space.wants_failover) != 0 ? FAULT_SERIOUS
+																		  : FAULT_CONFIRMED;
+	judge_fault(check, FAULT_SPACE, severity);
 }
 
 static void
@@ -439,6 +517,7 @@ self_check(const SelfFacts *facts, HaPostgres *postgres)
 	if (is_running && atomic_load(&facts->health->is_unlinked) != 0)
 		add(&check, CONCERN_SHARED_MEMORY, "has lost its files in /dev/shm");
 	check_space(&check);
+	check_full(&check);
 	check_sessions(&check);
 	check_crashes(&check);
 	check_command(&check);

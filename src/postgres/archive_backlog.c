@@ -221,8 +221,8 @@ save(ArchiveBacklog *backlog, const ArchiveFacts *facts, bool flushes)
  * Has a base backup begun at or after the gap?  The server keeps the history file of the last
  * one (xlog.c, CleanupBackupHistory()).  The clone of a member is not a backup.
  */
-static bool
-has_backup_after(const ArchiveFacts *facts, Lsn gap_lsn)
+bool
+archive_has_backup_after(const ArchiveFacts *facts, Lsn gap_lsn)
 {
 	char path[PATH_MAX];
 	const struct dirent *entry;
@@ -336,7 +336,7 @@ count_refusal(ArchiveBacklog *backlog, const ArchiveFacts *facts, Lsn end)
 	}
 	if (!backlog->offer.is_missing)
 		return true;
-	if (!has_backup_after(facts, end))
+	if (!archive_has_backup_after(facts, end))
 		return false;
 	snprintf(message, sizeof(message), "giving up on archiving %s", backlog->offer.name);
 	facts->log(2, message, "A later base backup exists. Earlier ones cannot recover beyond it.");
@@ -638,7 +638,7 @@ review_gap(ArchiveBacklog *backlog, const ArchiveFacts *facts, const Member *lea
 	if (backlog->primary_ms == 0 || *gap_lsn == 0 || facts->now_ms < backlog->backup_look_ms)
 		return;
 	backlog->backup_look_ms = facts->now_ms + BACKUP_LOOK_MS;
-	if (has_backup_after(facts, *gap_lsn))
+	if (archive_has_backup_after(facts, *gap_lsn))
 		*gap_lsn = 0;
 }
 

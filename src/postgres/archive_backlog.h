@@ -71,6 +71,7 @@ typedef struct ArchiveBacklog
 extern bool archive_backlog_turn(ArchiveBacklog *backlog, const ArchiveFacts *facts);
 extern Lsn archive_backlog_oldest_ready(const ArchiveFacts *facts);
 extern bool archive_backlog_discard(ArchiveBacklog *backlog, const ArchiveFacts *facts, Lsn end);
+extern bool archive_has_backup_after(const ArchiveFacts *facts, Lsn gap_lsn);
 extern bool archive_backlog_is_busy(const ArchiveBacklog *backlog, int64_t now_ms);
 extern uint32_t archive_segment_name(const HaPostgres *postgres, uint32_t segment_size,
 									 uint64_t segment, char name[ARCHIVE_NAME_MAX]);

@@ -56,6 +56,7 @@ child_main(const DataWatch *watch, const char *data_directory, pid_t supervisor)
 
 		volumes_measure(&volumes, &watch->page->health, data_directory);
 		volumes_keep_reserve(&volumes, &watch->page->health, data_directory);
+		volumes_measure_unlogged(&volumes, &watch->page->health, data_directory);
 		if (is_complete || !was_complete)
 			health_incomplete_write(watch->page, cause);
 		was_complete = is_complete;

@@ -24,11 +24,15 @@ typedef struct Volumes
 	VolumeTrend data;
 	VolumeTrend wal;
 	bool has_reserve;
+	bool is_sparse; /* fallocate() allocates nothing here */
 	int reserve_fd;
+	int64_t unlogged_due_ms;
 } Volumes;
 
 extern void volumes_measure(Volumes *volumes, LeaseHealth *health, const char *data_directory);
 extern void volumes_keep_reserve(Volumes *volumes, LeaseHealth *health, const char *data_directory);
+extern void volumes_measure_unlogged(Volumes *volumes, LeaseHealth *health,
+									 const char *data_directory);
 extern void volumes_sleep(Volumes *volumes, LeaseHealth *health, int ms);
 
 #endif /* PATRONI_SUPERVISOR_VOLUMES_H */

@@ -12,7 +12,10 @@
 
 #include "worker/archive_keeper.h"
 
+#include <unistd.h>
+
 #include "access/xlog.h"
+#include "common/file_perm.h"
 #include "miscadmin.h"
 #include "pgstat.h"
 #include "postmaster/pgarch.h"
@@ -21,12 +24,17 @@
 #include "storage/spin.h"
 
 #include "backend/compat.h"
+#include "base/file.h"
 #include "postgres/archive_backlog.h"
 
 #define TURN_MS			500
 #define BUSY_TURN_MS	50
 #define CREATE_AGAIN_MS 10000 /* after an error, such as a full disk */
 #define FULL_RETRY_MS	10000
+#define OWN_GAP_LOOK_MS 2000
+
+/* The gap in an archive that the members do not share.  No clone or backup copies this file. */
+#define OWN_GAP_FILE "pg_wal/patroni.archive_gap"
 
 static ArchiveBacklog backlog;
 static int64 turned_ms;
@@ -141,6 +149,43 @@ archive_keeper_unarchived(const Worker *worker, bool reads_status)
 	return archive_backlog_oldest_ready(&facts);
 }
 
+static bool
+record_own_gap(const Worker *worker, Lsn end)
+{
+	const char *text =
+		psprintf("%X/%X %s", LSN_FORMAT_ARGS(end), host_settings(worker->host)->name);
+	Error error;
+
+	error_clear(&error);
+	return file_replace(OWN_GAP_FILE, text, strlen(text), pg_file_create_mode, &error);
+}
+
+/* Publish that gap until there is a later base backup, or the operator has removed the file. */
+static void
+review_own_gap(const Worker *worker, const ArchiveFacts *facts)
+{
+	static int64 due_ms;
+	unsigned high = 0;
+	unsigned low = 0;
+	int name_at = 0;
+	Lsn gap = 0;
+	char *text;
+
+	if (facts->now_ms < due_ms)
+		return;
+	due_ms = facts->now_ms + OWN_GAP_LOOK_MS;
+	text = file_read(OWN_GAP_FILE, MAXPGPATH, NULL);
+
+	/* pg_rewind brings the file of another member */
+	if (text != NULL && sscanf(text, "%X/%X %n", &high, &low, &name_at) == 2 &&
+		strcmp(text + name_at, host_settings(worker->host)->name) == 0)
+		gap = (Lsn) high << 32 | low;
+	free(text);
+	if (gap != 0 && archive_has_backup_after(facts, gap) && unlink(OWN_GAP_FILE) == 0)
+		gap = 0;
+	atomic_store(&worker->page->health.space.own_gap_lsn, gap);
+}
+
 /*
  * Give up the WAL before the segment of "end": with "is_spare" a standby's copy of it, and otherwise
  * its archiving.  False if the gap could not be recorded.  May raise an ERROR.
@@ -153,7 +198,8 @@ archive_keeper_discard(const Worker *worker, Lsn end, bool is_spare, int64 now_m
 	end -= end % wal_segment_size;
 	if (is_spare)
 		spare_from = end;
-	else if (!archive_backlog_discard(&backlog, &facts, end))
+	else if ((backlog.state.timeline == 0 && !record_own_gap(worker, end)) ||
+			 !archive_backlog_discard(&backlog, &facts, end))
 		return false;
 	if (is_spare || backlog.state.lsn != 0)
 		keep_slot(SearchNamedReplicationSlot(ARCHIVE_SLOT, true) != NULL ? end : 0, now_ms);
@@ -204,6 +250,7 @@ archive_keeper_look(const Worker *worker, HaPostgres *now, int64 now_ms)
 		PgArchWakeup();
 	}
 	retry_when_full(worker, now_ms);
+	review_own_gap(worker, &facts);
 	now->archive = backlog.state;
 	lsn = now->is_in_recovery ? Min(backlog.state.lsn, now->replayed_lsn) : backlog.state.lsn;
 	if (lsn != 0 && now->is_in_recovery)

@@ -1,11 +1,11 @@
 /*-------------------------------------------------------------------------
  *
  * wal_holders.c
- *      Finds what retains WAL, and releases what exceeds the limit.
+ *      Finds what retains WAL, and releases it.
  *
  * A slot is invalidated as max_slot_wal_keep_size would do it (InvalidatePossiblyObsoleteSlot() in
- * slot.c), but one slot at a time, and without waiting for the process that uses it.  The checkpoint
- * that removes the WAL saves the slot first.  The HA loop then creates the slots of members again.
+ * slot.c), but one slot at a time, and without waiting for the process that uses it.  The HA loop
+ * then creates the slots of members again.
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -13,8 +13,13 @@
 #include "worker/wal_holders.h"
 
 #include <signal.h>
+#include <sys/stat.h>
+#include <time.h>
 
+#include "access/transam.h"
 #include "access/xlog.h"
+#include "access/xlog_internal.h"
+#include "postmaster/autovacuum.h"
 #include "replication/slot.h"
 #include "storage/lwlock.h"
 #include "storage/spin.h"
@@ -23,20 +28,39 @@
 #include "postgres/archive_backlog.h"
 #include "worker/archive_keeper.h"
 
-typedef struct Holder
+/* For what WAL is retained.  The cluster can rebuild the first two. */
+typedef enum HolderKind
+{
+	HOLDER_MEMBER,	/* the slot of another member */
+	HOLDER_SPARE,	/* a standby's copy of what the primary retains */
+	HOLDER_ARCHIVE, /* this server has to archive it */
+	HOLDER_USER,	/* any other slot */
+} HolderKind;
+
+struct WalHolder
 {
 	NameData slot; /* "" = the archiver */
 	XLogRecPtr lsn;
-	pid_t pid;		/* that uses the slot; 0 = none */
-	bool is_synced; /* PostgreSQL's own copy of a failover slot */
+	TransactionId xmin; /* the older of its two; may be invalid */
+	pid_t pid;			/* that uses the slot; 0 = none */
+	bool is_synced;		/* PostgreSQL's own copy of a failover slot */
 	bool is_temporary;
-} Holder;
+	bool is_declared; /* in "slots" */
+	HolderKind kind;
+};
+
+static TransactionId
+older_xid(TransactionId a, TransactionId b)
+{
+	return !TransactionIdIsValid(b) || (TransactionIdIsValid(a) && TransactionIdPrecedes(a, b)) ? a
+																								: b;
+}
 
 /* The valid slots, with room for one more holder.  The result is palloc'ed. */
-static Holder *
+static WalHolder *
 list_slots(int *count)
 {
-	Holder *list = palloc0((max_replication_slots + 1) * sizeof(Holder));
+	WalHolder *list = palloc0((max_replication_slots + 1) * sizeof(WalHolder));
 
 	*count = 0;
 	LWLockAcquire(ReplicationSlotControlLock, LW_SHARED);
@@ -49,8 +73,12 @@ list_slots(int *count)
 		SpinLockAcquire(&slot->mutex);
 		if (slot->data.restart_lsn != InvalidXLogRecPtr && !COMPAT_SLOT_IS_LOST(slot))
 			list[(*count)++] =
-				(Holder){ slot->data.name, slot->data.restart_lsn, COMPAT_SLOT_PID(slot),
-						  COMPAT_SLOT_IS_NATIVE(slot), slot->data.persistency != RS_PERSISTENT };
+				(WalHolder){ .slot = slot->data.name,
+							 .lsn = slot->data.restart_lsn,
+							 .xmin = older_xid(slot->data.xmin, slot->data.catalog_xmin),
+							 .pid = COMPAT_SLOT_PID(slot),
+							 .is_synced = COMPAT_SLOT_IS_NATIVE(slot),
+							 .is_temporary = slot->data.persistency != RS_PERSISTENT };
 		SpinLockRelease(&slot->mutex);
 	}
 	LWLockRelease(ReplicationSlotControlLock);
@@ -58,76 +86,149 @@ list_slots(int *count)
 }
 
 static bool
-is_for_archive(const Holder *holder)
+is_for_archive(const WalHolder *holder)
 {
 	return NameStr(holder->slot)[0] == '\0' || strcmp(NameStr(holder->slot), ARCHIVE_SLOT) == 0;
 }
 
-/* The kind that patroni.slot shows. */
-static const char *
-kind_of_slot(const Worker *worker, const char *name)
+/* The slot of a member whose key has expired is in no plan of the primary, but in its status. */
+static bool
+is_retained(const Worker *worker, const char *name)
 {
-	int capacity = 2 * max_replication_slots + CLUSTER_MEMBERS_MAX;
-	HaSlotReport *rows = palloc(capacity * sizeof(HaSlotReport));
-	int count = ha_slot_report(host_node(worker->host), rows, capacity);
-	const char *kind = "foreign";
+	const ClusterView *view = host_view(worker->host);
+	const char *list = view != NULL ? view->status.retain_slots_json : NULL;
 
-	for (int i = 0; i < count; i++)
-		if (strcmp(rows[i].name, name) == 0)
-			kind = rows[i].kind;
-	pfree(rows);
-	return kind;
+	/* the name of a slot needs no escapes */
+	return list != NULL && strstr(list, psprintf("\"%s\"", name)) != NULL;
 }
 
-static WalHolder
-classify(const Worker *worker, const Holder *holder)
+/* "kind" is what patroni.slot shows. */
+static HolderKind
+classify(const Worker *worker, const WalHolder *holder, const char *kind)
 {
 	bool is_standby = worker->end.look.now.is_in_recovery;
-	const char *kind;
+	bool is_foreign = strcmp(kind, "foreign") == 0;
+	bool is_copied = !is_foreign && strcmp(kind, "ignored") != 0;
 
 	if (is_for_archive(holder))
 		return is_standby && NameStr(holder->slot)[0] != '\0' ? HOLDER_SPARE : HOLDER_ARCHIVE;
-	kind = kind_of_slot(worker, NameStr(holder->slot));
 	if (strcmp(kind, "member") == 0 || strcmp(kind, "retained") == 0 ||
-		strcmp(NameStr(holder->slot), SITE_LINK_NAME) == 0)
+		strcmp(NameStr(holder->slot), SITE_LINK_NAME) == 0 ||
+		(is_foreign && is_retained(worker, NameStr(holder->slot))))
 		return is_standby && holder->pid == 0 ? HOLDER_SPARE : HOLDER_MEMBER;
-	if (is_standby && (holder->is_synced || (strcmp(kind, "permanent") == 0 &&
-											 (holder->pid == 0 || holder->is_temporary))))
+	if (is_standby &&
+		(holder->is_synced || (is_copied && (holder->pid == 0 || holder->is_temporary))))
 		return HOLDER_SPARE;
 	return HOLDER_USER;
 }
 
-/* False: a process uses the slot, and has been told to exit. */
-static bool
-invalidate_slot(const Holder *holder)
+static void
+classify_all(const Worker *worker, WalHolder *list, int count)
 {
-	if (holder->pid != 0)
+	int capacity = 2 * max_replication_slots + CLUSTER_MEMBERS_MAX;
+	HaSlotReport *rows = palloc(capacity * sizeof(HaSlotReport));
+	int n_rows = ha_slot_report(host_node(worker->host), rows, capacity);
+
+	for (int i = 0; i < count; i++)
 	{
-		(void) kill(holder->pid, SIGTERM);
-		return false;
+		const char *kind = "foreign";
+
+		for (int k = 0; k < n_rows; k++)
+			if (strcmp(rows[k].name, NameStr(list[i].slot)) == 0)
+				kind = rows[k].kind;
+		list[i].kind = classify(worker, &list[i], kind);
+		list[i].is_declared = strcmp(kind, "permanent") == 0;
 	}
+	pfree(rows);
+}
+
+static const char *
+describe(const WalHolder *holder)
+{
+	return is_for_archive(holder) ? "archiving" : psprintf("slot \"%s\"", NameStr(holder->slot));
+}
+
+static void
+keep_older(const WalHolder **oldest, const WalHolder *holder)
+{
+	if (*oldest == NULL || holder->lsn < (*oldest)->lsn)
+		*oldest = holder;
+}
+
+/* Fill in the result.  May raise an ERROR. */
+void
+wal_holders_find(const Worker *worker, WalHolders *holders)
+{
+	bool has_archive = false;
+	const WalHolder *oldest = NULL;
+	int count;
+	WalHolder *list = list_slots(&count);
+
+	list[count].lsn = archive_keeper_unarchived(worker, holders->reads_status);
+	count += list[count].lsn != InvalidXLogRecPtr;
+	classify_all(worker, list, count);
+	for (int i = count - 1; i >= 0; i--)
+	{
+		WalHolder *holder = &list[i];
+
+		/* on a primary, the slot only follows the archiver */
+		if (is_for_archive(holder) && has_archive)
+			continue;
+		has_archive |= is_for_archive(holder) && !worker->end.look.now.is_in_recovery;
+		holder->lsn = Min(Max(holder->lsn, holders->on_disk), holders->end);
+		keep_older(&oldest, holder);
+		keep_older(holder->kind <= HOLDER_SPARE ? &holders->own : &holders->user, holder);
+		if (holder->kind != HOLDER_USER || holder->pid != 0)
+			continue;
+		keep_older(&holders->idle, holder);
+		if (TransactionIdIsValid(holder->xmin) &&
+			(holders->idle_rows == NULL ||
+			 TransactionIdPrecedes(holder->xmin, holders->idle_rows->xmin)))
+			holders->idle_rows = holder;
+	}
+	holders->oldest = oldest != NULL ? oldest->lsn : holders->end;
+	holders->oldest_of_user = holders->user != NULL ? holders->user->lsn : holders->end;
+	if (holders->oldest < holders->end)
+		strlcpy(holders->name, describe(oldest), sizeof(holders->name));
+}
+
+/* A temporary slot disappears with its process, so this may be the last that is seen of it. */
+static void
+terminate_user(const WalHolder *holder, const char *detail)
+{
+	static pid_t last_pid;
+
+	if (kill(holder->pid, SIGTERM) == 0 && holder->pid != last_pid)
+		ereport(WARNING, (errmsg("terminating process %d to release replication slot \"%s\"",
+								 (int) holder->pid, NameStr(holder->slot)),
+						  errdetail_internal("%s", detail)));
+	last_pid = holder->pid;
+}
+
+/* It is saved before its xmin is released: a crash must not revive it without its catalog rows. */
+static void
+invalidate_slot(const WalHolder *holder)
+{
 	COMPAT_SLOT_ACQUIRE(NameStr(holder->slot));
 	SpinLockAcquire(&MyReplicationSlot->mutex);
 	COMPAT_SLOT_SET_LOST(MyReplicationSlot);
 	MyReplicationSlot->data.restart_lsn = InvalidXLogRecPtr;
 	SpinLockRelease(&MyReplicationSlot->mutex);
 	ReplicationSlotMarkDirty();
+	ReplicationSlotSave();
 	ReplicationSlotRelease();
 	ReplicationSlotsComputeRequiredXmin(false);
 	ReplicationSlotsComputeRequiredLSN();
-	return true;
 }
 
-static const char *
-describe(const Holder *holder)
-{
-	return is_for_archive(holder) ? "archiving" : psprintf("slot \"%s\"", NameStr(holder->slot));
-}
-
-/* Returns whether the holder has been released. */
-static bool
-discard(Worker *worker, const WalHolders *holders, const Holder *holder, WalHolder kind,
-		int64 now_ms)
+/*
+ * Give up the WAL of one of the holders, and log "because".  Returns false if that has to be tried
+ * again.  A slot that needs nothing before the last checkpoint is left alone: it retains no WAL yet,
+ * and a new one would begin there too.  May raise an ERROR.
+ */
+bool
+wal_holders_release(Worker *worker, const WalHolders *holders, const WalHolder *holder,
+					const char *because, int64 now_ms)
 {
 	static const char *const effects[] = {
 		[HOLDER_MEMBER] = "That member must get the WAL from the archive, or be cloned again.",
@@ -136,66 +237,83 @@ discard(Worker *worker, const WalHolders *holders, const Holder *holder, WalHold
 		[HOLDER_USER] = "The slot is invalidated, and its consumer must be set up again.",
 	};
 	LeaseHealth *health = &worker->page->health;
+	bool is_spare = holder->kind == HOLDER_SPARE;
+	const char *detail =
+		psprintf("It is %lld MB behind, and %s. %s",
+				 (long long) ((holders->end - holder->lsn) >> 20), because, effects[holder->kind]);
 
-	if (kind == HOLDER_SPARE)
-		lease_page_raise(&health->floor_lsn, holders->end - holders->limit_bytes / 2);
-	if (is_for_archive(holder)
-			? !archive_keeper_discard(worker, holders->end, kind == HOLDER_SPARE, now_ms)
-			: !invalidate_slot(holder))
+	if (!is_for_archive(holder) &&
+		holder->lsn / wal_segment_size >= GetRedoRecPtr() / wal_segment_size)
 		return false;
-	ereport(kind == HOLDER_SPARE ? LOG : WARNING,
-			(errmsg("discarding the WAL that was retained for %s", describe(holder)),
-			 errdetail("It is %lld MB behind, and disk.wal_limit allows %lld MB on this volume. %s",
-					   (long long) ((holders->end - holder->lsn) >> 20),
-					   (long long) (holders->limit_bytes >> 20), effects[kind])));
-	if (kind != HOLDER_SPARE)
+	if (is_spare)
+		lease_page_raise(&health->floor_lsn, holder->lsn + (holders->end - holder->lsn) / 2);
+	if (is_for_archive(holder))
+	{
+		if (!archive_keeper_discard(worker, holders->end, is_spare, now_ms))
+			return false;
+	}
+	else if (holder->pid == 0)
+		invalidate_slot(holder);
+	else
+		terminate_user(holder, detail);
+	if (!is_spare && (holder->pid == 0 || holder->is_temporary))
 	{
 		lease_text_write(&health->discarded, describe(holder));
 		atomic_store(&health->discarded_ms, now_ms);
 	}
+	if (holder->pid != 0)
+		return false;
+	ereport(is_spare ? LOG : WARNING,
+			(errmsg("discarding the WAL that was retained for %s", describe(holder)),
+			 errdetail_internal("%s", detail)));
 	return true;
 }
 
+/* Seconds since the segment with this position was last written; 0 if that is not known. */
+static int64
+age_of_wal(const Worker *worker, XLogRecPtr lsn)
+{
+	char name[ARCHIVE_NAME_MAX];
+	struct stat status;
+
+	(void) archive_segment_name(&worker->end.look.now, (uint32) wal_segment_size,
+								lsn / wal_segment_size, name);
+	if (stat(psprintf(XLOGDIR "/%s", name), &status) != 0)
+		return 0;
+	return Max(time(NULL) - status.st_mtime, 0);
+}
+
+static int64
+age_of_xmin(const WalHolder *holder)
+{
+	return holder != NULL && TransactionIdIsValid(holder->xmin)
+			   ? (int32) (ReadNextTransactionId() - holder->xmin)
+			   : 0;
+}
+
 /*
- * Release each holder that exceeds the limit and may be discarded, and describe the oldest of the
- * rest.  A slot that needs nothing before the last checkpoint is left alone: it retains no WAL yet,
- * and a new one would begin there too.  May raise an ERROR.
+ * Record the most harmful of the users' idle slots, for the verdict.  Autovacuum cannot finish
+ * freezing beyond autovacuum_freeze_max_age, which by default is a tenth of the way to a wraparound.
  */
 void
-wal_holders_limit(Worker *worker, WalHolders *holders, int64 now_ms)
+wal_holders_report_idle(Worker *worker, const WalHolders *holders)
 {
-	bool prefers_writes = host_settings(worker->host)->disk_prefers_writes;
-	XLogRecPtr redo = GetRedoRecPtr();
-	bool has_archive = false;
-	int count;
-	Holder *list = list_slots(&count);
+	LeaseIdleSlot *shared = &worker->page->health.space.idle_slot;
+	bool delays_freezing =
+		age_of_xmin(holders->idle_rows) > Min(autovacuum_freeze_max_age, 1 << 29);
+	const WalHolder *slot = delays_freezing ? holders->idle_rows : holders->idle;
 
-	list[count].lsn = archive_keeper_unarchived(worker, holders->reads_status);
-	count += list[count].lsn != InvalidXLogRecPtr;
-	holders->oldest = holders->end;
-	for (int i = count - 1; i >= 0; i--)
+	if (slot == NULL || worker->end.look.now.is_in_recovery)
 	{
-		XLogRecPtr lsn = Min(Max(list[i].lsn, holders->on_disk), holders->end);
-
-		/* on a primary, the slot only follows the archiver */
-		if (is_for_archive(&list[i]) && has_archive)
-			continue;
-		has_archive |= is_for_archive(&list[i]) && !worker->end.look.now.is_in_recovery;
-		if ((int64) (holders->end - lsn) > holders->limit_bytes)
-		{
-			WalHolder kind = classify(worker, &list[i]);
-
-			if (!space_may_discard(kind, prefers_writes))
-				holders->keeps_wal = true;
-			else if ((is_for_archive(&list[i]) ||
-					  lsn / wal_segment_size < redo / wal_segment_size) &&
-					 discard(worker, holders, &list[i], kind, now_ms))
-				continue;
-		}
-		if (lsn < holders->oldest)
-		{
-			holders->oldest = lsn;
-			strlcpy(holders->name, describe(&list[i]), sizeof(holders->name));
-		}
+		lease_text_write(&shared->drop_command, "");
+		return;
 	}
+	atomic_store(&shared->age_s, age_of_wal(worker, slot->lsn));
+	atomic_store(&shared->bytes, (int64) (holders->end - slot->lsn));
+	atomic_store(&shared->n_transactions, age_of_xmin(slot));
+	atomic_store(&shared->delays_freezing, delays_freezing);
+	lease_text_write(&shared->drop_command,
+					 psprintf("%sSELECT pg_drop_replication_slot('%s')",
+							  slot->is_declared ? "remove it from slots, and " : "",
+							  NameStr(slot->slot)));
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * wal_holders.h
- *      Finds what retains WAL, and releases what exceeds the limit.
+ *      Finds what retains WAL, and releases it.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_WORKER_WAL_HOLDERS_H
@@ -11,22 +11,28 @@
 
 #include "access/xlogdefs.h"
 
-#include "ha/space_plan.h"
+typedef struct WalHolder WalHolder;
 
 typedef struct WalHolders
 {
 	/* given */
 	XLogRecPtr end;		/* of this server's WAL */
 	XLogRecPtr on_disk; /* the start of its oldest segment */
-	int64 limit_bytes;
-	bool reads_status; /* read archive_status too, which takes time */
+	bool reads_status;	/* read archive_status too, which takes time */
 
-	/* the result */
-	XLogRecPtr oldest;		   /* the WAL from here on is still retained; at most "end" */
-	char name[LEASE_TEXT_MAX]; /* for what, in words; "" = for nothing */
-	bool keeps_wal;			   /* something exceeds the limit, and may not be discarded */
+	/* the result; the positions are at most "end", and the holders palloc'ed or NULL */
+	XLogRecPtr oldest;			/* the WAL from here on is retained */
+	XLogRecPtr oldest_of_user;	/* likewise, for what the cluster cannot rebuild */
+	const WalHolder *own;		/* the oldest that it can rebuild */
+	const WalHolder *user;		/* the oldest of the others */
+	const WalHolder *idle;		/* the oldest slot among those that nobody uses */
+	const WalHolder *idle_rows; /* the one among them with the oldest xmin */
+	char name[LEASE_TEXT_MAX];	/* the oldest of all, in words; "" = there is none */
 } WalHolders;
 
-extern void wal_holders_limit(Worker *worker, WalHolders *holders, int64 now_ms);
+extern void wal_holders_find(const Worker *worker, WalHolders *holders);
+extern bool wal_holders_release(Worker *worker, const WalHolders *holders, const WalHolder *holder,
+								const char *because, int64 now_ms);
+extern void wal_holders_report_idle(Worker *worker, const WalHolders *holders);
 
 #endif /* PATRONI_WORKER_WAL_HOLDERS_H */

@@ -1,35 +1,70 @@
 /*-------------------------------------------------------------------------
  *
  * wal_limit.c
- *      Keeps the retained WAL within its limit, and notices a full volume.
+ *      Measures the volumes of the WAL and the data, and applies the remedy for a lack of space.
  *
- * ha/space_plan.c computes the limit, and wal_holders.c finds and releases what exceeds it.  Only a
- * checkpoint removes WAL, so this file requests one when that helps.  The results go to the lease
- * page, for the backends (backend/disk_full.c), the reserve (supervisor/volumes.c) and the verdict.
+ * ha/space_plan.c chooses the remedy.  wal_holders.c releases retained WAL, and space_users.c stops
+ * sessions.  Only a checkpoint removes WAL, so this file requests one when that helps.  The results
+ * go to the lease page, for the backends (backend/disk_full.c), the reserve (supervisor/volumes.c)
+ * and the verdict.
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
 #include "worker/wal_limit.h"
 
-#include <sys/statvfs.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <unistd.h>
 
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "postmaster/bgwriter.h"
 #include "storage/fd.h"
+#include "storage/lwlock.h"
 
 #include "backend/compat.h"
+#include "ha/space_plan.h"
+#include "worker/space_users.h"
 #include "worker/wal_holders.h"
 
-#define TURN_MS			200
+#define CALM_TURN_MS	200
+#define TIGHT_TURN_MS	50
+#define SCAN_SHARE		10 /* measuring takes at most one part in so many of the time */
 #define CALM_SCAN_MS	10000
-#define FILES_PER_MS	20 /* a large directory is read more rarely */
+#define SAMPLE_MS		1000
 #define CHECKPOINT_MS	1000
-#define RESTARTPOINT_MS 2000
+#define RESTARTPOINT_MS 500
+#define SWEEP_MS		1000
+#define REMOVALS_MAX	8 /* of recycled segments in one turn */
 
-/* A query whose temporary files fill the volume fails, and removes them, sooner than this. */
-#define FULL_AFTER_MS HEALTH_DISK_FULL_MS
+/* Removing large files takes time, and some file systems free their blocks later still. */
+#define RECEDING_MS 10000
+
+/* A session that does not react delays the later remedies only for so long. */
+#define PATIENCE_MS 30000
+
+/* f_type in statfs(2) of btrfs, ZFS and bcachefs */
+static const uint32 copy_on_write_types[] = { 0x9123683E, 0x2FC12FC1, 0xCA451A4E };
+
+/* What is remembered of a volume between turns.  Times are 0 if there was no such event. */
+typedef struct Volume
+{
+	const char *path;
+	dev_t device;
+	SpaceUse use;
+	SpacePlan plan;
+	TempFiles temp;
+	int64 near_since_ms;
+	int64 short_since_ms;
+	int64 receding_until_ms;
+	int64 evicted_ms;
+	int64 swept_ms;
+	int64 swept_free_bytes;
+} Volume;
+
+static Volume wal_volume = { .path = XLOGDIR };
+static Volume data_volume = { .path = "." }; /* only used if it is another one */
 
 /* The segments in pg_wal. */
 static struct
@@ -40,11 +75,22 @@ static struct
 	XLogSegNo newest;
 } files;
 
-static int64 turned_ms;
-static int64 short_ms; /* since when there is too little space; 0 = there is enough */
+/* The last sample of the WAL. */
+static struct
+{
+	int64 at_ms;
+	XLogRecPtr end;
+	int64 retained_bytes;
+	int64 per_second; /* a recent maximum */
+	bool is_catching_up;
+} sample;
+
+static int64 next_turn_ms;
 static int64 checkpoint_ms;
 static XLogSegNo checkpoint_segment; /* the last checkpoint could remove those before it */
-static bool is_tight = true;
+static bool is_tight = true;		 /* the files are measured in each turn */
+
+/* --- measuring --- */
 
 static void
 scan_files(int64 now_ms)
@@ -69,57 +115,286 @@ scan_files(int64 now_ms)
 	files.at_ms = now_ms;
 }
 
-/* False if the volume cannot be measured, or has no size, as some network file systems. */
+/* Begin volume->use anew.  False if it cannot be measured, or has no size, as some NFS servers. */
 static bool
-gather_facts(const Worker *worker, XLogRecPtr end, SpaceFacts *facts)
+measure_volume(Volume *volume)
 {
-	const Settings *settings = host_settings(worker->host);
-	const LeaseHealth *health = &worker->page->health;
-	int64 held_bytes = atomic_load(&health->held_bytes);
-	XLogSegNo current = end / wal_segment_size;
-	struct statvfs volume;
+	struct statfs system;
+	struct stat status;
 
-	if (statvfs(XLOGDIR, &volume) != 0 || volume.f_blocks == 0 || files.count == 0)
+	if (statfs(volume->path, &system) != 0 || system.f_blocks == 0 ||
+		stat(volume->path, &status) != 0)
 		return false;
-	held_bytes = Max(held_bytes, atomic_load(&health->held_bytes));
-	*facts = (SpaceFacts){
-		.total_bytes = (int64) (volume.f_blocks * volume.f_frsize),
-		.free_bytes = (int64) (volume.f_bavail * volume.f_frsize) + held_bytes,
-		.wal_bytes = files.count * wal_segment_size,
-		.spare_bytes = files.newest > current
-						   ? Min((int64) (files.newest - current), files.count) * wal_segment_size
-						   : 0,
-		.keep_bytes = (int64) wal_keep_size_mb << 20,
-		.segment_bytes = wal_segment_size,
-		.limit_percent = settings->disk_wal_limit_percent,
-		.has_reserve = settings->disk_has_reserve,
-		.is_standby = worker->end.look.now.is_in_recovery,
-		.was_full = atomic_load(&health->is_full) != 0,
-	};
+	volume->device = status.st_dev;
+	volume->use = (SpaceUse){ .total_bytes = (int64) (system.f_blocks * system.f_frsize),
+							  .free_bytes = (int64) (system.f_bavail * system.f_frsize) };
+	for (size_t i = 0; i < lengthof(copy_on_write_types); i++)
+		volume->use.copies_on_write |= (uint32) system.f_type == copy_on_write_types[i];
 	return true;
 }
 
-/* There is no delay if the server starts on a full volume, or if WAL is known to fill it. */
-static void
-set_full(LeaseHealth *health, const SpacePlan *plan, bool is_running, int64 now_ms)
+/* Subvolumes and datasets of one pool are different devices with the same free space. */
+static bool
+is_one_volume(void)
 {
-	bool was_full = atomic_load(&health->is_full) != 0;
-	bool is_full;
+	int64 difference = wal_volume.use.free_bytes - data_volume.use.free_bytes;
 
-	if (!plan->is_full)
-		short_ms = 0;
-	else if (short_ms == 0)
-		short_ms = now_ms;
-	is_full = plan->is_full && (was_full || !is_running || atomic_load(&health->keeps_wal) != 0 ||
-								now_ms >= short_ms + FULL_AFTER_MS);
-	atomic_store(&health->is_full, is_full);
-	if (is_full && !was_full)
-		ereport(WARNING, (errcode(ERRCODE_DISK_FULL), errmsg("the WAL volume is full"),
-						  errdetail("Writes are rejected until %lld MB are free.",
-									(long long) ((plan->full_bytes + wal_segment_size) >> 20)),
-						  errhint("Show what uses the space: patroni_ctl list")));
-	else if (was_full && !is_full)
-		ereport(LOG, (errmsg("the WAL volume has free space again")));
+	return wal_volume.device == data_volume.device ||
+		   (wal_volume.use.copies_on_write && data_volume.use.copies_on_write &&
+			Max(difference, -difference) < wal_segment_size);
+}
+
+/* The temporary files come first: those that vanish meanwhile then count twice, not never. */
+static bool
+measure_volumes(const Worker *worker)
+{
+	const LeaseHealth *health = &worker->page->health;
+	int64 held_bytes = atomic_load(&health->held_bytes);
+	TempFiles temp = { 0 };
+	Volume *with_data;
+
+	if (is_tight && measure_volume(&data_volume))
+		temp = space_users_temp_files(worker, data_volume.device);
+	if (!measure_volume(&wal_volume) || !measure_volume(&data_volume))
+		return false;
+	with_data = is_one_volume() ? &wal_volume : &data_volume;
+	wal_volume.use.free_bytes += Max(held_bytes, atomic_load(&health->held_bytes));
+	wal_volume.temp = (TempFiles){ 0 };
+	with_data->temp = temp;
+	with_data->use.temp_bytes = temp.bytes;
+	with_data->use.has_data = true;
+	with_data->use.unlogged_bytes = atomic_load(&health->space.unlogged_ms) != 0
+										? atomic_load(&health->space.unlogged_bytes)
+										: -1;
+	return true;
+}
+
+/* The first segment that a checkpoint would keep. */
+static XLogSegNo
+first_needed(const WalHolders *holders)
+{
+	XLogRecPtr kept = holders->end - Min(holders->end, (XLogRecPtr) wal_keep_size_mb << 20);
+
+	return Min(kept, holders->oldest) / wal_segment_size;
+}
+
+static void
+measure_wal(const WalHolders *holders, SpaceUse *use, int64 now_ms)
+{
+	int64 spare = (int64) files.newest - (int64) (holders->end / wal_segment_size);
+	int64 removable = (int64) first_needed(holders) - (int64) files.oldest;
+
+	use->spare_bytes = Min(Max(spare, 0), files.count) * wal_segment_size;
+	use->removable_bytes = Min(Max(removable, 0), files.count) * wal_segment_size;
+	use->retained_bytes = (int64) (holders->end - holders->oldest);
+	use->user_bytes = (int64) (holders->end - holders->oldest_of_user);
+	if (now_ms >= sample.at_ms + SAMPLE_MS)
+	{
+		int64 written = sample.at_ms != 0 ? Max((int64) (holders->end - sample.end), 0) : 0;
+
+		sample.per_second =
+			Max(written * 1000 / (now_ms - sample.at_ms), sample.per_second / 10 * 9);
+		sample.is_catching_up = use->retained_bytes + wal_segment_size <= sample.retained_bytes;
+		sample.retained_bytes = use->retained_bytes;
+		sample.end = holders->end;
+		sample.at_ms = now_ms;
+	}
+	use->wal_per_second = sample.per_second;
+	use->is_receding = sample.is_catching_up;
+}
+
+static SpaceSettings
+settings_of(const Worker *worker)
+{
+	const Settings *settings = host_settings(worker->host);
+
+	return (SpaceSettings){ .segment_bytes = wal_segment_size,
+							.keep_bytes = (int64) wal_keep_size_mb << 20,
+							.max_wal_bytes = (int64) max_wal_size_mb << 20,
+							.quota_bytes = settings->disk_max_retained_bytes,
+							.limit_percent = settings->disk_wal_limit_percent,
+							.has_reserve = settings->disk_has_reserve,
+							.prefers_writes = settings->disk_prefers_writes,
+							.is_standby = worker->end.look.now.is_in_recovery };
+}
+
+/* --- deciding --- */
+
+static void
+note_since(int64 *since_ms, bool holds, int64 now_ms)
+{
+	if (!holds || *since_ms == 0)
+		*since_ms = holds ? now_ms : 0;
+}
+
+/* Add the trend to the measurements of a volume, and make its plan. */
+static void
+plan_volume(const Worker *worker, Volume *volume, uint32 flag, int64 now_ms)
+{
+	SpaceSettings settings = settings_of(worker);
+	SpaceUse *use = &volume->use;
+
+	use->was_full = atomic_load(&worker->page->health.is_full) == flag;
+	use->near_ms = volume->near_since_ms != 0 ? now_ms - volume->near_since_ms : 0;
+	use->short_ms = volume->short_since_ms != 0 ? now_ms - volume->short_since_ms : 0;
+	use->is_receding |= now_ms < volume->receding_until_ms && use->short_ms < PATIENCE_MS;
+	use->has_scratch = volume->plan.is_near &&
+					   (volume->evicted_ms == 0 || now_ms < volume->evicted_ms + RECEDING_MS) &&
+					   space_users_find_scratch(
+						   worker, use->has_data ? data_volume.device : volume->device, false);
+
+	/* the scratch data has not been looked for */
+	use->is_receding |= !volume->plan.is_near;
+	volume->plan = space_plan(use, &settings);
+	note_since(&volume->near_since_ms, volume->plan.is_near, now_ms);
+	note_since(&volume->short_since_ms, volume->plan.is_short, now_ms);
+	if (!volume->plan.is_near)
+		volume->evicted_ms = 0;
+}
+
+/* What the volume was like before the shortage is in the lease page, so it outlasts a crash. */
+static void
+plan_wal_volume(Worker *worker, bool is_running, int64 now_ms)
+{
+	LeaseSpace *space = &worker->page->health.space;
+	SpaceUse *use = &wal_volume.use;
+
+	use->calm_room_bytes = atomic_load(&space->calm_room_bytes);
+	use->calm_retained_bytes =
+		use->calm_room_bytes != 0 ? atomic_load(&space->calm_retained_bytes) : use->retained_bytes;
+	plan_volume(worker, &wal_volume, LEASE_FULL_WAL, now_ms);
+	if (is_running && (wal_volume.plan.is_calm || use->calm_room_bytes == 0))
+	{
+		atomic_store(&space->calm_room_bytes, wal_volume.plan.room_bytes);
+		atomic_store(&space->calm_retained_bytes, use->retained_bytes);
+	}
+}
+
+static bool
+needs_attention(const Volume *volume)
+{
+	const SpaceUse *use = &volume->use;
+
+	return volume->plan.near_bytes != 0 &&
+		   (use->free_bytes < 2 * volume->plan.near_bytes ||
+			use->retained_bytes + use->removable_bytes > volume->plan.limit_bytes / 4);
+}
+
+/* --- acting --- */
+
+static void
+set_full(LeaseHealth *health)
+{
+	const Volume *volume = wal_volume.plan.rejects ? &wal_volume : &data_volume;
+	uint32 flag = volume == &wal_volume ? LEASE_FULL_WAL : LEASE_FULL_DATA;
+	uint32 before = atomic_exchange(&health->is_full, volume->plan.rejects ? flag : 0);
+	const char *name = (volume->plan.rejects ? flag : before) == LEASE_FULL_WAL ? "WAL" : "data";
+
+	atomic_store(&health->space.is_short, wal_volume.plan.is_short);
+	if (!volume->plan.rejects)
+		atomic_store(&health->space.unlogged_ms, 0);
+	if (volume->plan.rejects && before != flag)
+		ereport(WARNING,
+				(errcode(ERRCODE_DISK_FULL), errmsg("the %s volume is full", name),
+				 volume->plan.is_short
+					 ? errdetail("Writes are rejected until %lld MB are free.",
+								 (long long) ((volume->plan.full_bytes + wal_segment_size) >> 20))
+					 : errdetail("Writes are rejected while the retained WAL exceeds "
+								 "disk.max_retained_wal."),
+				 errhint("Show what uses the space: patroni_ctl list")));
+	else if (!volume->plan.rejects && before != 0)
+		ereport(LOG, (errmsg("the %s volume has free space again", name)));
+}
+
+/*
+ * Remove the newest recycled segments of a primary, but not the next one.  A process opens a segment
+ * for writing only under WALWriteLock, and creates it if it is missing (XLogWrite() and
+ * XLogFileInit() in xlog.c).  So no segment after the insert position is in use under that lock.
+ */
+static void
+remove_recycled(void)
+{
+	int n_removed = 0;
+
+	for (XLogSegNo segment = files.newest; n_removed < REMOVALS_MAX; segment--, n_removed++)
+	{
+		char path[MAXPGPATH];
+		bool is_removed;
+
+		if (RecoveryInProgress() || !LWLockConditionalAcquire(WALWriteLock, LW_EXCLUSIVE))
+			break;
+		XLogFilePath(path, GetWALInsertionTimeLine(), segment, wal_segment_size);
+		is_removed = segment > GetXLogInsertRecPtr() / wal_segment_size + 1 && unlink(path) == 0;
+		LWLockRelease(WALWriteLock);
+		if (!is_removed)
+			break;
+	}
+	if (n_removed == 0)
+		return;
+	wal_volume.receding_until_ms = Max(wal_volume.receding_until_ms, clock_now_ms() + SAMPLE_MS);
+	ereport(LOG, (errmsg("removed %d MB of recycled WAL segments because the volume is full",
+						 n_removed * (wal_segment_size >> 20)),
+				  errhint("If this recurs, lower \"max_wal_size\".")));
+}
+
+/* Stop what has passed the gate: after a second, or at once if it is using up the reserve. */
+static void
+sweep(Worker *worker, Volume *volume, int64 now_ms)
+{
+	bool is_falling =
+		volume->use.free_bytes < volume->swept_free_bytes - volume->plan.full_bytes / 16;
+
+	if (!volume->plan.rejects || worker->end.look.now.is_in_recovery)
+	{
+		volume->swept_ms = now_ms;
+		volume->swept_free_bytes = volume->plan.full_bytes;
+		return;
+	}
+	if (!is_falling && now_ms < volume->swept_ms + SWEEP_MS)
+		return;
+	if (is_falling)
+		space_users_cancel_owner(worker, &volume->temp, now_ms);
+	if (space_users_cancel_writers(worker, now_ms))
+		volume->receding_until_ms = now_ms + RECEDING_MS;
+	volume->swept_ms = now_ms;
+	volume->swept_free_bytes = Min(volume->use.free_bytes, volume->plan.full_bytes);
+}
+
+static void
+apply_remedy(Worker *worker, Volume *volume, const WalHolders *holders, int64 now_ms)
+{
+	const SpaceRule *rule = volume->plan.rule;
+	const WalHolder *holder = rule->remedy == REMEDY_RELEASE ? holders->own : holders->user;
+
+	/* these files also disappear when their statement ends, or fails by itself */
+	if (volume->use.temp_bytes >= volume->plan.full_bytes && volume->plan.is_near &&
+		volume->plan.room_bytes >= volume->plan.near_bytes)
+		volume->receding_until_ms = now_ms + RECEDING_MS;
+	switch (rule->remedy)
+	{
+		case REMEDY_REMOVE_SCRATCH:
+			note_since(&volume->evicted_ms, true, now_ms);
+			(void) space_users_find_scratch(
+				worker, volume->use.has_data ? data_volume.device : volume->device, true);
+			break;
+		case REMEDY_CANCEL:
+			space_users_cancel_owner(worker, &volume->temp, now_ms);
+			break;
+		case REMEDY_REMOVE_RECYCLED:
+			remove_recycled();
+			break;
+		case REMEDY_RELEASE:
+		case REMEDY_DISCARD:
+			/* that is no consumer catching up, and the checkpoint is urgent */
+			if (wal_holders_release(worker, holders, holder, rule->because, now_ms))
+				sample.retained_bytes = checkpoint_ms = 0;
+			break;
+		case REMEDY_NONE:
+		case REMEDY_WAIT:
+		case REMEDY_FAIL_OVER:
+			break;
+	}
+	sweep(worker, volume, now_ms);
 }
 
 /*
@@ -128,45 +403,68 @@ set_full(LeaseHealth *health, const SpacePlan *plan, bool is_running, int64 now_
  * WAL, and does nothing without a new checkpoint of the primary.
  */
 static void
-remove_wal(const SpaceFacts *facts, const SpacePlan *plan, const WalHolders *holders, int64 now_ms)
+remove_wal(const WalHolders *holders, bool is_standby, int64 now_ms)
 {
-	XLogRecPtr redo = GetRedoRecPtr();
-	XLogRecPtr kept = holders->end - Min(holders->end, (XLogRecPtr) facts->keep_bytes);
-	XLogSegNo needed = Min(kept, holders->oldest) / wal_segment_size;
+	const SpacePlan *plan = &wal_volume.plan;
+	const SpaceUse *use = &wal_volume.use;
+	XLogSegNo needed = first_needed(holders);
 	int64 used_bytes = (int64) (holders->end - holders->on_disk);
-	bool helps = needed > files.oldest && (plan->is_full || used_bytes > plan->limit_bytes);
+	bool helps =
+		needed > files.oldest && (plan->is_short || used_bytes > plan->limit_bytes ||
+								  use->removable_bytes > use->free_bytes + use->spare_bytes);
 
-	if (now_ms < checkpoint_ms + (facts->is_standby ? RESTARTPOINT_MS : CHECKPOINT_MS))
+	if (now_ms < checkpoint_ms + (is_standby ? RESTARTPOINT_MS : CHECKPOINT_MS))
 		return;
-	if (!(helps && (facts->is_standby || needed > checkpoint_segment)) &&
-		(int64) (holders->end - redo) <= plan->limit_bytes / 2)
+	if (!(helps && (is_standby || needed > checkpoint_segment)) &&
+		(int64) (holders->end - GetRedoRecPtr()) <= plan->limit_bytes / 2)
 		return;
 	checkpoint_ms = now_ms;
-	checkpoint_segment = facts->is_standby ? 0 : needed;
+	checkpoint_segment = is_standby ? 0 : needed;
 	RequestCheckpoint(CHECKPOINT_IMMEDIATE | CHECKPOINT_FORCE);
 }
 
 static void
-limit_wal(Worker *worker, const SpaceFacts *facts, const SpacePlan *plan, XLogRecPtr end,
-		  int64 now_ms)
+act(Worker *worker, const WalHolders *holders, int64 now_ms)
 {
 	LeaseHealth *health = &worker->page->health;
-	WalHolders holders = { .end = end,
-						   .on_disk = files.oldest * wal_segment_size,
-						   .limit_bytes = plan->limit_bytes,
-						   .reads_status = is_tight };
+	const Volume *full = wal_volume.plan.rejects ? &wal_volume : &data_volume;
 
-	wal_holders_limit(worker, &holders, now_ms);
-	atomic_store(&health->retained_bytes, (int64) (end - holders.oldest));
-
-	/* while that WAL is being archived and removed, a failover would still discard the rest */
-	if (plan->is_full && atomic_load(&health->keeps_wal) != 0 &&
-		(int64) (end - holders.on_disk) > facts->keep_bytes + 2 * facts->segment_bytes)
-		holders.keeps_wal = true;
-	atomic_store(&health->keeps_wal, holders.keeps_wal && !facts->is_standby);
-	lease_text_write(&health->holder, holders.name);
+	atomic_store(&health->limit_bytes, wal_volume.plan.limit_bytes);
+	atomic_store(&health->retained_bytes, wal_volume.use.retained_bytes);
+	atomic_store(&health->keeps_wal, wal_volume.plan.keeps_wal);
+	atomic_store(&health->space.wants_failover,
+				 full->plan.rejects && full->plan.rule->remedy == REMEDY_FAIL_OVER);
+	lease_text_write(&health->holder, holders->name);
+	wal_holders_report_idle(worker, holders);
 	if (is_tight)
-		remove_wal(facts, plan, &holders, now_ms);
+		remove_wal(holders, worker->end.look.now.is_in_recovery, now_ms);
+	apply_remedy(worker, &wal_volume, holders, now_ms);
+	if (!wal_volume.use.has_data)
+		apply_remedy(worker, &data_volume, holders, now_ms);
+}
+
+/* Measure, and plan for both volumes.  False if that is not possible. */
+static bool
+look(Worker *worker, WalHolders *holders, bool is_running, int64 now_ms)
+{
+	if (is_tight || now_ms >= files.at_ms + CALM_SCAN_MS)
+		scan_files(now_ms);
+	if (files.count == 0 || !measure_volumes(worker))
+		return false;
+	*holders = (WalHolders){ .end = holders->end,
+							 .on_disk = files.oldest * wal_segment_size,
+							 .reads_status = is_tight,
+							 .oldest = holders->end,
+							 .oldest_of_user = holders->end };
+	if (is_running)
+		wal_holders_find(worker, holders);
+	measure_wal(holders, &wal_volume.use, now_ms);
+	plan_wal_volume(worker, is_running, now_ms);
+	if (wal_volume.use.has_data)
+		data_volume = (Volume){ .path = data_volume.path, .device = data_volume.device };
+	else
+		plan_volume(worker, &data_volume, LEASE_FULL_DATA, now_ms);
+	return true;
 }
 
 /* A step of the worker's turn, after it has looked at the server.  May raise an ERROR. */
@@ -175,33 +473,34 @@ wal_limit_turn(Worker *worker, void *argument)
 {
 	const HaPostgres *now = &worker->end.look.now;
 	LeaseHealth *health = &worker->page->health;
-	XLogRecPtr end = Max(now->write_lsn, Max(now->received_lsn, now->replayed_lsn));
+	WalHolders holders = { .end = Max(now->write_lsn, Max(now->received_lsn, now->replayed_lsn)) };
 	bool is_running = now->server == HA_SERVER_RUNNING;
+	bool was_tight = is_tight;
 	int64 now_ms = clock_now_ms();
-	SpaceFacts facts;
-	SpacePlan plan;
 
-	if (host_settings(worker->host) == NULL || end == InvalidXLogRecPtr ||
-		now_ms < turned_ms + TURN_MS + (is_tight ? files.count / FILES_PER_MS : 0))
+	if (host_settings(worker->host) == NULL || holders.end == InvalidXLogRecPtr ||
+		now_ms < next_turn_ms)
 		return;
-	if (turned_ms == 0)
+	if (next_turn_ms == 0)
 		atomic_store(&health->floor_lsn, 0);
-	turned_ms = now_ms;
-	if (is_tight || now_ms >= files.at_ms + CALM_SCAN_MS)
-		scan_files(now_ms);
-	if (!gather_facts(worker, end, &facts))
+	if (!is_running)
+	{
+		atomic_store(&health->space.wants_failover, 0);
+		lease_pids_clear(&health->space.admitted);
+	}
+	next_turn_ms = now_ms + CALM_TURN_MS;
+	if (!look(worker, &holders, is_running, now_ms))
 		return;
-	plan = space_plan(&facts);
-	is_tight = facts.free_bytes < 2 * plan.full_bytes || plan.is_full ||
-			   (int64) (end - files.oldest * wal_segment_size) > plan.limit_bytes / 2;
+	is_tight = needs_attention(&wal_volume) || needs_attention(&data_volume);
 
-	/* without a new scan the limit is too low */
-	if (is_tight && files.at_ms != now_ms)
+	/* no decision rests on an old list of the files */
+	if (is_tight && !was_tight && !look(worker, &holders, is_running, now_ms))
 		return;
-	atomic_store(&health->reserve_bytes, plan.reserve_bytes);
-	atomic_store(&health->full_bytes, plan.full_bytes);
-	atomic_store(&health->limit_bytes, plan.limit_bytes);
-	set_full(health, &plan, is_running, now_ms);
+	if (is_tight)
+		next_turn_ms = now_ms + TIGHT_TURN_MS + (clock_now_ms() - now_ms) * SCAN_SHARE;
+	atomic_store(&health->reserve_bytes, wal_volume.plan.reserve_bytes);
+	atomic_store(&health->full_bytes, wal_volume.plan.full_bytes);
+	set_full(health);
 	if (is_running)
-		limit_wal(worker, &facts, &plan, end, now_ms);
+		act(worker, &holders, now_ms);
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * wal_limit.h
- *      Keeps the retained WAL within its limit, and notices a full volume.
+ *      Measures the volumes of the WAL and the data, and applies the remedy for a lack of space.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_WORKER_WAL_LIMIT_H

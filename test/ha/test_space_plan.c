@@ -1,13 +1,12 @@
 /*-------------------------------------------------------------------------
  *
  * test_space_plan.c
- *      The limit of retained WAL, and when a volume is full.
+ *      The table of remedies for a lack of space, and its facts.
  *-------------------------------------------------------------------------
  */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
-#include <string.h>
 
 #include <cmocka.h>
 
@@ -16,106 +15,277 @@
 #define MB (INT64_C(1) << 20)
 #define GB (INT64_C(1) << 30)
 
-static SpaceFacts
-volume(int64_t total, int64_t free_bytes, int64_t wal)
+#define F(fact) SPACE_##fact
+
+static SpaceUse use;
+static SpaceSettings settings;
+
+/* A calm volume of 100 GB with data and WAL, which has 30 GB free. */
+static int
+set_up(void **state)
 {
-	return (SpaceFacts){ .total_bytes = total,
-						 .free_bytes = free_bytes,
-						 .wal_bytes = wal,
-						 .segment_bytes = 16 * MB,
-						 .limit_percent = 75,
-						 .has_reserve = true };
+	(void) state;
+	use = (SpaceUse){
+		.total_bytes = 100 * GB, .free_bytes = 30 * GB, .calm_room_bytes = 30 * GB, .has_data = true
+	};
+	settings = (SpaceSettings){ .segment_bytes = 16 * MB,
+								.keep_bytes = 128 * MB,
+								.max_wal_bytes = GB,
+								.limit_percent = -1,
+								.has_reserve = true,
+								.prefers_writes = true };
+	return 0;
+}
+
+static SpacePlan
+plan(void)
+{
+	return space_plan(&use, &settings);
+}
+
+static SpaceRemedy
+remedy(void)
+{
+	return plan().rule->remedy;
+}
+
+/* WAL that a user's slot retains takes that much more of the free space. */
+static void
+retain(int64_t bytes)
+{
+	use.free_bytes -= bytes;
+	use.retained_bytes += bytes;
+	use.user_bytes += bytes;
+}
+
+static bool
+all(uint32_t facts, uint32_t wanted)
+{
+	return (facts & wanted) == wanted;
+}
+
+static bool
+is_possible(uint32_t facts)
+{
+	return (!all(facts, F(FULL)) || all(facts, F(NEAR))) &&
+		   (!all(facts, F(LASTS)) || all(facts, F(FULL) | F(TREND))) &&
+		   (!all(facts, F(QUOTA)) || all(facts, F(USER_OVER)));
+}
+
+/* What every loss for lack of space requires. */
+static void
+assert_nothing_harmless_helps(uint32_t facts)
+{
+	assert_true(all(facts, F(NEAR) | F(TREND)));
+	assert_false(facts & (F(PASSES) | F(SCRATCH)));
+	assert_false(all(facts, F(FULL) | F(TEMP)));
+	assert_false(all(facts, F(LASTS) | F(RECYCLED)));
 }
 
 static void
-limit_is_reached_before_the_volume_is_full(void **state)
+no_row_discards_or_fails_over_while_an_earlier_remedy_helps(void **state)
+{
+	unsigned chosen = 0;
+
+	(void) state;
+	for (uint32_t facts = 0; facts < 1u << SPACE_FACT_COUNT; facts++)
+	{
+		SpaceRemedy choice = space_match(facts)->remedy;
+		bool may_release = all(facts, F(OWN_WAL)) && !all(facts, F(NO_DISCARD));
+
+		if (!is_possible(facts))
+			continue;
+		chosen |= 1u << choice;
+		if (choice == REMEDY_CANCEL)
+			assert_true(all(facts, F(FULL) | F(TEMP)));
+		if (choice == REMEDY_RELEASE && !all(facts, F(OWN_OVER)))
+		{
+			assert_nothing_harmless_helps(facts);
+			assert_true(may_release);
+		}
+		if (choice == REMEDY_DISCARD)
+			assert_true(all(facts, F(PREFERS_WRITES)) && !all(facts, F(OWN_OVER)));
+		if (choice == REMEDY_DISCARD && !all(facts, F(USER_OVER)))
+		{
+			assert_nothing_harmless_helps(facts);
+			assert_true(all(facts, F(USER_WAL) | F(WAL_CAUSE)));
+			assert_false(may_release || all(facts, F(NO_DISCARD)));
+		}
+		if (choice == REMEDY_FAIL_OVER)
+		{
+			assert_nothing_harmless_helps(facts);
+			assert_true(all(facts, F(LASTS)) && space_rejects(facts));
+			assert_false(may_release || (facts & (F(UNLOGGED) | F(STANDBY))));
+			assert_false(all(facts, F(WAL_CAUSE)) && (facts & (F(USER_WAL) | F(OWN_WAL))));
+		}
+		if ((facts & (F(NEAR) | F(OWN_OVER) | F(USER_OVER))) == 0)
+			assert_true(choice == REMEDY_NONE && !space_rejects(facts));
+		if (all(facts, F(LASTS)))
+			assert_true(space_rejects(facts));
+	}
+	assert_int_equal(chosen, (2u << REMEDY_FAIL_OVER) - 1);
+}
+
+static void
+stalled_slot_goes_just_before_the_volume_is_full(void **state)
 {
 	(void) state;
-	for (int64_t total = 256 * MB; total <= 65536 * GB; total *= 2)
+	for (int64_t total = 512 * MB; total <= 65536 * GB; total *= 2)
 	{
-		SpaceFacts facts = volume(total, total / 4 * 3, 0);
-		int64_t limit = space_plan(&facts).limit_bytes;
+		int64_t lost_at[2];
 
-		facts.wal_bytes = limit;
-		facts.free_bytes -= limit;
-		assert_int_equal(space_plan(&facts).limit_bytes, limit);
-		assert_false(space_plan(&facts).is_full);
-		facts.is_standby = true;
-		assert_true(space_plan(&facts).limit_bytes < limit);
+		for (int is_standby = 0; is_standby <= 1; is_standby++)
+		{
+			(void) set_up(NULL);
+			settings.is_standby = is_standby;
+			use.total_bytes = total;
+			use.free_bytes = use.calm_room_bytes = total / 8 * 7;
+			while (remedy() != REMEDY_DISCARD && use.free_bytes > 0)
+				retain(use.free_bytes / 64 + 1);
+			assert_false(plan().rejects);
+			assert_true(use.free_bytes <= total / 4 && use.free_bytes < 2 * GB);
+			lost_at[is_standby] = use.free_bytes;
+		}
+		assert_true(lost_at[1] > lost_at[0]);
 	}
 }
 
 static void
-volume_that_is_mostly_data_still_retains_wal(void **state)
+fast_wal_leaves_time_for_a_checkpoint(void **state)
 {
-	SpaceFacts facts = volume(1000 * GB, 40 * GB, GB);
-
 	(void) state;
-	assert_in_range(space_plan(&facts).limit_bytes, 30 * GB, 31 * GB);
+	retain(28 * GB);
+	assert_int_equal(remedy(), REMEDY_NONE);
+	use.wal_per_second = 100 * MB;
+	assert_int_equal(remedy(), REMEDY_DISCARD);
+	use.is_receding = true;
+	assert_int_equal(remedy(), REMEDY_WAIT);
 }
 
 static void
-other_files_do_not_cost_a_small_backlog(void **state)
+temporary_files_cost_only_their_query(void **state)
 {
-	SpaceFacts facts = volume(100 * GB, 0, 80 * MB);
-
 	(void) state;
-	facts.keep_bytes = 128 * MB;
-	assert_int_equal(space_plan(&facts).limit_bytes, 384 * MB);
-	facts.limit_percent = 0;
-	assert_true(space_plan(&facts).limit_bytes == INT64_MAX);
+	retain(20 * GB);
+	settings.limit_percent = 75;
+	for (; use.free_bytes >= 272 * MB; use.free_bytes -= MB, use.temp_bytes += MB)
+		assert_true(remedy() <= REMEDY_WAIT && !plan().rejects);
+	assert_int_equal(remedy(), REMEDY_CANCEL);
+	assert_false(plan().rejects);
+	use.short_ms = SPACE_LASTING_MS;
+	assert_int_equal(remedy(), REMEDY_CANCEL);
+	assert_true(plan().rejects);
 }
 
 static void
-large_wal_keep_size_leaves_a_limit_that_fits(void **state)
+other_causes_do_not_cost_a_slot(void **state)
 {
-	SpaceFacts facts = volume(2560 * MB, 150 * MB, 144 * MB);
-
 	(void) state;
-	facts.keep_bytes = 128 * MB;
-	assert_in_range(space_plan(&facts).limit_bytes, 144 * MB, 166 * MB);
+	retain(2 * GB);
+	use.free_bytes = 100 * MB;
+	assert_int_equal(remedy(), REMEDY_WAIT);
+	use.short_ms = SPACE_LASTING_MS;
+	assert_int_equal(remedy(), REMEDY_FAIL_OVER);
+	use.unlogged_bytes = 20 * GB;
+	assert_int_equal(remedy(), REMEDY_WAIT);
+	use.unlogged_bytes = -1;
+	assert_int_equal(remedy(), REMEDY_WAIT);
+	assert_true(plan().rejects);
+}
+
+static void
+member_goes_first_but_only_if_that_helps(void **state)
+{
+	(void) state;
+	retain(30 * GB - 400 * MB);
+	settings.prefers_writes = false;
+	assert_int_equal(remedy(), REMEDY_WAIT);
+	assert_true(plan().keeps_wal);
+	use.user_bytes = 20 * GB;
+	assert_int_equal(remedy(), REMEDY_RELEASE);
+	use.has_scratch = true;
+	assert_int_equal(remedy(), REMEDY_REMOVE_SCRATCH);
+	use.has_scratch = false;
+	settings.limit_percent = 0;
+	assert_int_equal(remedy(), REMEDY_WAIT);
+}
+
+static void
+small_backlog_is_never_discarded(void **state)
+{
+	(void) state;
+	use.free_bytes = use.calm_room_bytes = 300 * MB;
+	retain(300 * MB);
+	use.short_ms = SPACE_LASTING_MS;
+	assert_int_equal(remedy(), REMEDY_FAIL_OVER);
+}
+
+static void
+limits_of_the_operator_apply_with_free_space(void **state)
+{
+	(void) state;
+	retain(16 * GB);
+	assert_int_equal(remedy(), REMEDY_NONE);
+	settings.limit_percent = 50;
+	assert_int_equal(remedy(), REMEDY_DISCARD);
+	settings.limit_percent = -1;
+	settings.quota_bytes = 15 * GB;
+	assert_int_equal(remedy(), REMEDY_DISCARD);
+	assert_int_equal(plan().limit_bytes, 15 * GB);
+	settings.prefers_writes = false;
+	assert_true(remedy() == REMEDY_NONE && plan().rejects && plan().keeps_wal);
+	settings.is_standby = true;
+	use.user_bytes = 0;
+	assert_true(remedy() == REMEDY_NONE && !plan().rejects);
+	retain(GB);
+	assert_int_equal(remedy(), REMEDY_RELEASE);
+}
+
+static void
+recycled_segments_count_only_for_wal_that_overwrites_them(void **state)
+{
+	(void) state;
+	use.free_bytes = 260 * MB;
+	use.spare_bytes = 160 * MB;
+	assert_true(plan().rejects);
+	use.short_ms = SPACE_LASTING_MS;
+	assert_int_equal(remedy(), REMEDY_REMOVE_RECYCLED);
+	use.has_data = false;
+	assert_false(plan().rejects);
+	use.copies_on_write = true;
+	assert_true(plan().rejects);
 }
 
 static void
 full_volume_needs_another_segment_to_recover(void **state)
 {
-	SpaceFacts facts = volume(100 * GB, 280 * MB, GB);
-
 	(void) state;
-	assert_false(space_plan(&facts).is_full);
-	facts.was_full = true;
-	assert_true(space_plan(&facts).is_full);
-	facts.spare_bytes = 16 * MB;
-	assert_false(space_plan(&facts).is_full);
-	facts.free_bytes = 0;
-	assert_true(space_plan(&facts).is_full);
-	facts.has_reserve = false;
-	assert_false(space_plan(&facts).is_full);
-	assert_int_equal(space_plan(&facts).reserve_bytes, 0);
-}
-
-static void
-only_the_operator_gives_up_the_archive_and_own_slots(void **state)
-{
-	(void) state;
-	assert_true(space_may_discard(HOLDER_MEMBER, false));
-	assert_true(space_may_discard(HOLDER_SPARE, false));
-	assert_false(space_may_discard(HOLDER_ARCHIVE, false));
-	assert_false(space_may_discard(HOLDER_USER, false));
-	assert_true(space_may_discard(HOLDER_ARCHIVE, true));
-	assert_true(space_may_discard(HOLDER_USER, true));
+	use.free_bytes = 280 * MB;
+	assert_false(plan().rejects);
+	use.was_full = true;
+	assert_true(plan().rejects);
+	use.free_bytes += 16 * MB;
+	assert_false(plan().rejects);
+	use.free_bytes = 0;
+	settings.has_reserve = false;
+	assert_false(plan().rejects);
+	assert_int_equal(plan().reserve_bytes, 0);
 }
 
 int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(limit_is_reached_before_the_volume_is_full),
-		cmocka_unit_test(volume_that_is_mostly_data_still_retains_wal),
-		cmocka_unit_test(other_files_do_not_cost_a_small_backlog),
-		cmocka_unit_test(large_wal_keep_size_leaves_a_limit_that_fits),
-		cmocka_unit_test(full_volume_needs_another_segment_to_recover),
-		cmocka_unit_test(only_the_operator_gives_up_the_archive_and_own_slots),
+		cmocka_unit_test_setup(no_row_discards_or_fails_over_while_an_earlier_remedy_helps, set_up),
+		cmocka_unit_test_setup(stalled_slot_goes_just_before_the_volume_is_full, set_up),
+		cmocka_unit_test_setup(fast_wal_leaves_time_for_a_checkpoint, set_up),
+		cmocka_unit_test_setup(temporary_files_cost_only_their_query, set_up),
+		cmocka_unit_test_setup(other_causes_do_not_cost_a_slot, set_up),
+		cmocka_unit_test_setup(member_goes_first_but_only_if_that_helps, set_up),
+		cmocka_unit_test_setup(small_backlog_is_never_discarded, set_up),
+		cmocka_unit_test_setup(limits_of_the_operator_apply_with_free_space, set_up),
+		cmocka_unit_test_setup(recycled_segments_count_only_for_wal_that_overwrites_them, set_up),
+		cmocka_unit_test_setup(full_volume_needs_another_segment_to_recover, set_up),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -227,6 +227,55 @@ large_volume_is_low_only_while_it_fills(void **state)
 }
 
 static void
+full_primary_is_replaced_once_and_only_by_a_member_with_room(void **state)
+{
+	char low[] = "{\"disk_low\":\"x\"}";
+	char replaced[] = "{\"replaced_for_space\":\"x\"}";
+
+	(void) state;
+	health.is_full = LEASE_FULL_WAL;
+	assert_false(check_after(100));
+	assert_true(has(CONCERN_DISK_FULL));
+	health.space.wants_failover = 1;
+	members[1].concerns_json = low;
+	assert_false(check_after(100));
+	members[1].concerns_json = NULL;
+	assert_true(check_after(100));
+	members[1].concerns_json = replaced;
+	assert_false(check_after(100));
+	members[1].concerns_json = NULL;
+	assert_false(check_after(60 * MINUTE));
+	assert_true(has(CONCERN_NOT_REPLACED));
+	postgres.is_in_recovery = true;
+	assert_true(check_after(100));
+}
+
+static void
+idle_slot_is_reported_long_before_it_does_harm(void **state)
+{
+	LeaseIdleSlot *slot = &health.space.idle_slot;
+
+	(void) state;
+	health.limit_bytes = 100 * GB;
+	lease_text_write(&slot->drop_command, "SELECT pg_drop_replication_slot('feed')");
+	slot->bytes = GB;
+	slot->age_s = 600;
+	(void) check_after(100);
+	assert_string_equal(postgres.concerns, "");
+	slot->age_s = 7200;
+	(void) check_after(100);
+	assert_true(has(CONCERN_SLOT_UNUSED));
+	assert_non_null(strstr(postgres.concerns, "2 h, 1024 MB of WAL; to drop it: SELECT pg_drop"));
+	slot->delays_freezing = 1;
+	(void) check_after(100);
+	assert_true(has(CONCERN_SLOT_FORGOTTEN));
+	slot->delays_freezing = 0;
+	slot->bytes = 51 * GB;
+	(void) check_after(100);
+	assert_true(has(CONCERN_SLOT_FORGOTTEN));
+}
+
+static void
 lasting_trouble_quotes_the_error_without_passwords(void **state)
 {
 	(void) state;
@@ -258,6 +307,9 @@ main(void)
 		cmocka_unit_test_setup(only_removed_files_cause_a_restart, set_up),
 		cmocka_unit_test_setup(missing_command_is_only_reported, set_up),
 		cmocka_unit_test_setup(large_volume_is_low_only_while_it_fills, set_up),
+		cmocka_unit_test_setup(full_primary_is_replaced_once_and_only_by_a_member_with_room,
+							   set_up),
+		cmocka_unit_test_setup(idle_slot_is_reported_long_before_it_does_harm, set_up),
 		cmocka_unit_test_setup(lasting_trouble_quotes_the_error_without_passwords, set_up),
 	};
 

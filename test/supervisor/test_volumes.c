@@ -4,6 +4,7 @@
  *      The file that holds the reserve of the WAL volume.
  *-------------------------------------------------------------------------
  */
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,8 +19,20 @@
 
 #define MB (INT64_C(1) << 20)
 
+static bool is_sparse;
+
+/* Replaces the C library's, so that it can behave as on ZFS. */
+int
+fallocate(int fd, int mode, off_t offset, off_t length)
+{
+	(void) mode;
+	if (is_sparse)
+		return ftruncate(fd, offset + length);
+	return posix_fallocate(fd, offset, length) == 0 ? 0 : -1;
+}
+
 static void
-reserve_shrinks_with_its_volume(void **state)
+reserve_is_what_is_allocated(void **state)
 {
 	static LeaseHealth health = { .is_running = 1, .wal_volume.free_bytes = 8 * MB };
 	char data[] = "/dev/shm/test_volumes.XXXXXX";
@@ -39,7 +52,24 @@ reserve_shrinks_with_its_volume(void **state)
 		assert_int_equal(fstat(volumes.reserve_fd, &status), 0);
 		assert_int_equal(status.st_size, bytes);
 	}
-	close(volumes.reserve_fd);
+
+	/* a full volume gets one half, and crash recovery the other */
+	atomic_store(&health.is_full, LEASE_FULL_WAL);
+	volumes_sleep(&volumes, &health, 1);
+	assert_int_equal(fstat(volumes.reserve_fd, &status), 0);
+	assert_int_equal(status.st_size, MB / 2);
+	assert_int_equal(atomic_load(&health.held_bytes), MB / 2);
+	atomic_store(&health.is_running, 0);
+	volumes_sleep(&volumes, &health, 1);
+	assert_false(volumes.has_reserve);
+
+	/* what fallocate() has not allocated is no reserve */
+	is_sparse = true;
+	atomic_store(&health.is_full, 0);
+	atomic_store(&health.is_running, 1);
+	volumes_keep_reserve(&volumes, &health, data);
+	assert_int_equal(atomic_load(&health.held_bytes), 0);
+	assert_false(volumes.has_reserve);
 	assert_int_equal(rmdir(wal), 0);
 	assert_int_equal(rmdir(data), 0);
 }
@@ -47,7 +77,7 @@ reserve_shrinks_with_its_volume(void **state)
 int
 main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(reserve_shrinks_with_its_volume) };
+	const struct CMUnitTest tests[] = { cmocka_unit_test(reserve_is_what_is_allocated) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
