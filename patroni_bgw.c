@@ -25,6 +25,7 @@
 #include "base/lease_page.h"
 #include "backend/consumer_hold.h"
 #include "backend/compat.h"
+#include "backend/disk_full.h"
 #include "backend/fence.h"
 #include "backend/health_record.h"
 #include "backend/isolation.h"
@@ -230,6 +231,7 @@ define_settings(void)
 							   GUC_SUPERUSER_ONLY,
 							   check_trace_file, NULL, NULL);
 	consumer_hold_define();
+	disk_full_define();
 	origin_hold_define();
 	sync_report_define();
 	MarkGUCPrefixReserved("patroni");
@@ -357,6 +359,7 @@ _PG_init(void)
 			atomic_store(&lease_page->worker_pid, 0);
 		on_proc_exit(remove_lease_page, (Datum) 0);
 		fence_init();
+		disk_full_init();
 		health_record_init();
 		origin_hold_init();
 		recovery_init();

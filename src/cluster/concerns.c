@@ -25,6 +25,11 @@ const ConcernKind concern_kinds[CONCERN_COUNT] = {
 	[CONCERN_WAL_KEPT] = { "wal_kept", CONCERN_IS_REASON,
 						   "To discard it and accept writes: patroni_ctl edit-config --set "
 						   "disk.prefer_writes=true" },
+	[CONCERN_SLOT_FORGOTTEN] = { "slot_forgotten", CONCERN_IS_REASON,
+								 "Start its consumer, or drop the slot if it is not needed." },
+	[CONCERN_OWN_ARCHIVE_GAP] = { "own_archive_gap", CONCERN_IS_REASON,
+								  "Take a new base backup for that archive. If this remains, "
+								  "remove the file pg_wal/patroni.archive_gap on that member." },
 	[CONCERN_SHARED_MEMORY] = { "shared_memory_removed", CONCERN_IS_REASON,
 								"Set RemoveIPC=no in logind.conf there, and restart that member: "
 								"patroni_ctl restart" },
@@ -55,6 +60,10 @@ const ConcernKind concern_kinds[CONCERN_COUNT] = {
 	[CONCERN_REPLACED_CRASHES] = { "replaced_for_crashes", CONCERN_IS_NOTE, REPLACED_HINT },
 	[CONCERN_REPLACED_SESSIONS] = { "replaced_for_sessions", CONCERN_IS_NOTE, REPLACED_HINT },
 	[CONCERN_REPLACED_COMMAND] = { "replaced_for_health_command", CONCERN_IS_NOTE, REPLACED_HINT },
+	[CONCERN_REPLACED_SPACE] = { "replaced_for_space", CONCERN_IS_NOTE,
+								 "Free space on that node before you switch back." },
+	[CONCERN_SLOT_UNUSED] = { "slot_unused", CONCERN_IS_NOTE,
+							  "Start its consumer, or drop the slot if it is not needed." },
 	[CONCERN_LAST_ERROR] = { "last_error", CONCERN_IS_QUOTED, "" },
 };
 

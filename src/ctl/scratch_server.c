@@ -223,6 +223,8 @@ scratch_has_room(const char *path, int64_t bytes, Error *error)
 	int64_t free_bytes;
 	int64_t reserve;
 
+	if (path_join(real, sizeof(real), path, "../" SCRATCH_EVICT_FILE) && access(real, F_OK) == 0)
+		return error_set(error, "the member on this node needs the space of \"%s\"", path);
 	if (statvfs(path, &disk) != 0)
 		return error_set(error, "could not access directory \"%s\": %s", path, strerror(errno));
 	free_bytes = (int64_t) (disk.f_bavail * disk.f_frsize);

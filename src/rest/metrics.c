@@ -545,7 +545,7 @@ add_space(const Page *page, const LeaseHealth *health)
 	add(page, "patroni_wal_retained_bytes", "gauge", "WAL that is retained for slots or archiving.",
 		"%" PRId64, atomic_load(&health->retained_bytes));
 	if (limit != 0 && limit != INT64_MAX)
-		add(page, "patroni_wal_limit_bytes", "gauge", "The limit of that, from disk.wal_limit.",
+		add(page, "patroni_wal_limit_bytes", "gauge", "The limit of that, by the space and disk.*.",
 			"%" PRId64, limit);
 }
 
