@@ -49,13 +49,13 @@ lease('close');
 is($node->safe_psql('postgres', $reading), 20000, 'and without');
 like(($node->psql('postgres', $parallel))[2], $over, 'but not that one');
 
-# Autovacuum has an index with a function of a person, and is refused at its commit.
+# Autovacuum has an index with a function of a person, and waits at its commit.
 my $log_offset = -s $node->logfile;
 lease('never');
 $node->safe_psql('postgres', "UPDATE words SET what = what || '!'");
 lease('close');
-$node->wait_for_log(qr/automatic (vacuum|analyze) of table "postgres\.public\.words"|$over/, $log_offset);
-ok(1, 'autovacuum works or is refused');
+$node->wait_for_log(qr/automatic (vacuum|analyze) of table "postgres\.public\.words"|autovacuum waits/, $log_offset);
+unlike(slurp_file($node->logfile, $log_offset), qr/cannot commit/, 'autovacuum works or waits');
 
 # SQL in a walsender
 my ($out, $err) = ('', '');

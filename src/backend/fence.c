@@ -50,9 +50,8 @@
  * the send for any time.  The wrapper is put around a session's methods when
  * it first commits a write; sessions that only read have no part in this.
  *
- * Autovacuum is refused too, which only costs a line in the log: its work
- * would be lost with this timeline anyway.  Parallel workers are not asked,
- * their leader is.
+ * Autovacuum and background workers get no error, but wait (lease_wait.c).
+ * Parallel workers are not asked, their leader is.
  *
  * Renewing the lease is the business of src/ha and src/dcs; this file only
  * keeps the promise.
@@ -94,6 +93,7 @@
 #include "backend/fence_shared.h"
 #include "backend/foreign.h"
 #include "backend/isolation.h"
+#include "backend/lease_wait.h"
 #include "backend/outgoing.h"
 #include "backend/refuse.h"
 #include "backend/shared.h"
@@ -273,7 +273,8 @@ refusal_level(void)
 
 /*
  * Raise an error when the lease is over.  "what" is what this would have done
- * ("commit").  Not for standbys, whose fence is closed, too.
+ * ("commit").  Not for standbys, whose fence is closed, too.  A process without
+ * a client waits instead, and returns when the lease is back.
  */
 void
 fence_refuse(const char *what)
@@ -283,7 +284,7 @@ fence_refuse(const char *what)
 	int64		deadline_us;
 	int level;
 
-	if (!fence_is_closed())
+	if (!fence_is_closed() || (lease_wait_applies() && lease_wait_before(what)))
 		return;
 	is_promise_pending = false; /* the client shall hear of the error */
 	if (left_behind != NULL && has_told_all)
@@ -660,7 +661,8 @@ watch_exit(void)
 static void
 refuse_or_wait(const char *what, bool is_promise)
 {
-	bool		is_lonely = !is_committing_anyway && !is_promise && synchronous_is_lonely();
+	bool is_lonely =
+		!is_committing_anyway && !is_promise && synchronous_is_lonely() && !lease_wait_applies();
 
 	for (;;)
 	{
@@ -742,7 +744,7 @@ fence_after_remote_commit(void)
 {
 	fence_let_commit();
 	fence_promise();
-	if (!fence_is_closed())
+	if (!fence_is_closed() || lease_wait_after_commit())
 		return;
 	withhold(true);
 	CHECK_FOR_INTERRUPTS();
@@ -757,6 +759,8 @@ tell_promise(void)
 
 	/* it may have written WAL without a transaction id; else that is an older commit */
 	note_promise(&facts, XactLastCommitEnd);
+	if (verdict == GATE_NO_LEASE && lease_wait_after_commit())
+		return;
 	if (verdict != GATE_OPEN && verdict != GATE_WAIT)
 		withhold(false);
 	else
@@ -773,7 +777,7 @@ tell_promise(void)
  *
  * A background worker has no client of ours but may confirm what it has
  * committed elsewhere (logical replication does, to the publisher), so it
- * ends as well.  Autovacuum tells nobody.
+ * waits for the lease, or ends as well.  Autovacuum tells nobody.
  */
 static void
 acknowledge(XLogRecPtr end_lsn, bool is_replicated)
@@ -793,6 +797,8 @@ acknowledge(XLogRecPtr end_lsn, bool is_replicated)
 	/* whether or not the lease is over: the next start may show it */
 	if (!is_replicated)
 		exposure_note_cut_off();
+	else if (facts.is_closed && lease_wait_after_commit())
+		facts.is_closed = false;
 	switch (commit_gate_look(&facts))
 	{
 		case GATE_NO_LEASE:
@@ -964,7 +970,8 @@ fence_utility(PlannedStmt *statement, const char *query, bool read_only_tree,
 	foreign_refuse_statement(node);
 	if (citus_is_loaded)
 		citus_start_statement(node);
-	synchronous_refuse_statement(node);
+	if (!lease_wait_applies())
+		synchronous_refuse_statement(node);
 	disk_full_refuse_statement(node);
 
 	if (previous_utility_hook)
@@ -992,7 +999,8 @@ fence_executor_start(QueryDesc *query, int flags)
 {
 	leave_dead_server();
 	refuse_to_go_on();
-	synchronous_refuse_plan(query, flags);
+	if (!lease_wait_applies())
+		synchronous_refuse_plan(query, flags);
 	disk_full_refuse_plan(query, flags);
 	foreign_refuse_plan(query, flags);
 	if (citus_is_loaded)
