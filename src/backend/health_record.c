@@ -8,6 +8,8 @@
  * through InitPostgres() like a client, but needs no password and no slot of max_connections, and
  * is not logged unless it fails.  worker/session_probe.c starts it.
  *
+ * What a client can cause by itself is kept apart from that, in the ClientRecord.
+ *
  * InitPostgres() ends with a commit, and an error before that is FATAL (postinit.c, elog.c).  The
  * hook sees only messages that pass log_min_messages, and compares their untranslated formats.
  *-------------------------------------------------------------------------
@@ -16,7 +18,12 @@
 
 #include "backend/health_record.h"
 
+#include <sys/mman.h>
+
 #include "access/xact.h"
+#include "common/hashfn.h"
+#include "fmgr.h"
+#include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "replication/walsender.h"
@@ -25,12 +32,15 @@
 #include "utils/guc.h"
 #include "utils/timestamp.h"
 
+#include "backend/client_record.h"
 #include "backend/shared.h"
 
 extern PGDLLEXPORT void patroni_session_probe_main(Datum argument);
 
 static emit_log_hook_type previous_log_hook;
 static shmem_startup_hook_type previous_startup_hook;
+
+static ClientRecord *clients;
 
 /* This process has completed InitPostgres(). */
 static bool has_started;
@@ -51,6 +61,7 @@ static void
 record_success(LeaseHealth *health)
 {
 	lease_failures_clear(&health->sessions);
+	lease_failures_clear(&clients->locks);
 	if (atomic_load(&health->n_failed_probes) != 0)
 		atomic_store(&health->n_failed_probes, 0);
 }
@@ -74,6 +85,63 @@ is_host_error(const ErrorData *error)
 			category == ERRCODE_INTERNAL_ERROR);
 }
 
+/* Only the hint tells the lock table from other shared memory (LockAcquireExtended() in lock.c). */
+static bool
+is_lock_table_full(const ErrorData *error)
+{
+	return error->elevel >= ERROR && error->sqlerrcode == ERRCODE_OUT_OF_MEMORY &&
+		   error->hint != NULL && strstr(error->hint, "max_locks_per_transaction") != NULL;
+}
+
+static uint32
+add_to_hash(uint32 hash, const char *text)
+{
+	return text == NULL
+			   ? hash
+			   : hash_combine(hash, hash_bytes((const unsigned char *) text, (int) strlen(text)));
+}
+
+/*
+ * A hash of what pg_hba.conf matches; never 0.  TLS is part of it, because libpq tries again without
+ * TLS after a wrong password.
+ */
+static uint32
+client_hash(void)
+{
+	uint32 hash = add_to_hash(MyProcPort->ssl_in_use, MyProcPort->remote_host);
+
+	hash = add_to_hash(add_to_hash(hash, MyProcPort->user_name), MyProcPort->database_name);
+	return hash != 0 ? hash : 1;
+}
+
+/* Only a client that pg_hba.conf has admitted before shows that the rules have become wrong. */
+static void
+record_hba_rejection(LeaseHealth *health)
+{
+	uint32 hash = client_hash();
+
+	if (atomic_load(&health->admitted_at) >= PgReloadTime)
+		return;
+	lease_failures_add(atomic_load(&clients->admitted[hash % CLIENTS_REMEMBERED]) == hash
+						   ? &health->rejected
+						   : &clients->strangers,
+					   clock_now_ms(), "pg_hba.conf no longer admits them");
+}
+
+static void
+record_admission(LeaseHealth *health)
+{
+	uint32 hash = client_hash();
+
+	lease_failures_clear(&health->exhausted);
+	lease_failures_clear(&health->rejected);
+	lease_failures_clear(&clients->strangers);
+	if (atomic_load(&clients->admitted[hash % CLIENTS_REMEMBERED]) != hash)
+		atomic_store(&clients->admitted[hash % CLIENTS_REMEMBERED], hash);
+	if (atomic_load(&health->admitted_at) < PgReloadTime)
+		atomic_store(&health->admitted_at, PgReloadTime);
+}
+
 /* The name of a role or database is not recorded: a client that is not logged in chooses it. */
 static void
 record_client_failure(LeaseHealth *health, const ErrorData *error)
@@ -87,11 +155,9 @@ record_client_failure(LeaseHealth *health, const ErrorData *error)
 	else if (begins_with(error, "sorry, too many clients") ||
 			 begins_with(error, "remaining connection slots"))
 		lease_failures_add(&health->exhausted, clock_now_ms(), error->message);
-	/* a stray client is no concern while this pg_hba.conf has admitted others */
-	else if ((begins_with(error, "no pg_hba.conf entry") ||
-			  begins_with(error, "pg_hba.conf rejects")) &&
-			 atomic_load(&health->admitted_at) < PgReloadTime)
-		lease_failures_add(&health->rejected, clock_now_ms(), "pg_hba.conf does not admit them");
+	else if (begins_with(error, "no pg_hba.conf entry") ||
+			 begins_with(error, "pg_hba.conf rejects"))
+		record_hba_rejection(health);
 }
 
 static void
@@ -137,6 +203,8 @@ record_message(ErrorData *error)
 	}
 	else if (!IsUnderPostmaster)
 		record_postmaster_failure(health, error);
+	else if (is_lock_table_full(error))
+		lease_failures_add(&clients->locks, clock_now_ms(), "");
 	else if (error->elevel < ERROR || has_started)
 		return;
 	else if (MyProcPort != NULL)
@@ -159,13 +227,9 @@ record_start(XactEvent event, void *argument)
 		record_success(health);
 
 	/* superusers have reserved slots, and usually their own lines in pg_hba.conf */
-	if (MyProcPort == NULL || am_walsender ||
-		strcmp(GetConfigOption("is_superuser", false, false), "on") == 0)
-		return;
-	lease_failures_clear(&health->exhausted);
-	lease_failures_clear(&health->rejected);
-	if (atomic_load(&health->admitted_at) < PgReloadTime)
-		atomic_store(&health->admitted_at, PgReloadTime);
+	if (MyProcPort != NULL && !am_walsender &&
+		strcmp(GetConfigOption("is_superuser", false, false), "on") != 0)
+		record_admission(health);
 }
 
 static void
@@ -211,6 +275,12 @@ patroni_session_probe_main(Datum argument)
 void
 health_record_init(void)
 {
+	clients =
+		mmap(NULL, sizeof(ClientRecord), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	if (clients == MAP_FAILED)
+		ereport(FATAL, (errcode(ERRCODE_OUT_OF_MEMORY),
+						errmsg("could not map anonymous shared memory: %m")));
+	*find_rendezvous_variable(CLIENT_RECORD_NAME) = clients;
 	atomic_store(&patroni_lease_page()->health.probe_server, 0);
 	previous_log_hook = emit_log_hook;
 	emit_log_hook = record_message;

@@ -7,7 +7,8 @@
  * only this process can see is that the server's own processes are stuck in
  * writing WAL: they say so in shared memory, as for pg_stat_activity.
  *
- * Invariant: nothing here takes a lock or touches the disk, except once after the start.
+ * Invariant: nothing here touches the disk, except once after the start.  Only the report of a
+ * full lock table takes locks, which nobody holds during I/O.
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -22,6 +23,7 @@
 #include "backend/compat.h"
 #include "node/self_check.h"
 #include "postgres/postgres_dir.h"
+#include "worker/client_faults.h"
 #include "worker/session_probe.h"
 
 #define HEALTH_LOOK_MS	100
@@ -113,4 +115,5 @@ health_look(Worker *worker, int64_t now_ms, HaPostgres *postgres)
 	atomic_store(&worker->page->health.is_running, 1);
 	repair_status(now_ms);
 	session_probe_turn(worker, now_ms);
+	client_faults_report(postgres, now_ms);
 }

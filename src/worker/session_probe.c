@@ -14,9 +14,14 @@
 
 #include "miscadmin.h"
 
+#include "worker/client_faults.h"
+
 #define CALM_MS	   60000
 #define FAILING_MS 1000
 #define LASTING_MS 30000
+
+/* While the lock table is full; client_faults.c reports that only after a recent failure. */
+#define LOCKS_FULL_MS 3000
 
 /* For this many times health.connect_timeout, a failure counts as recent. */
 #define RECENT_TIMEOUTS 4
@@ -30,7 +35,7 @@ interval_ms(const LeaseHealth *health, const Settings *settings, int64 now_ms)
 	int64 first_ms = atomic_load(&health->sessions.first_ms);
 
 	if (first_ms == 0)
-		return CALM_MS;
+		return client_faults_lock_table_was_full() ? LOCKS_FULL_MS : CALM_MS;
 	return now_ms - first_ms < RECENT_TIMEOUTS * settings->health_connect_timeout_ms ? FAILING_MS
 																					 : LASTING_MS;
 }

@@ -1,0 +1,29 @@
+/*-------------------------------------------------------------------------
+ *
+ * client_record.h
+ *      Failures that clients cause, and that say nothing about the host.
+ *
+ * The postmaster maps one record, which outlasts crashes but not a restart.  Its children write it
+ * without a lock (backend/health_record.c), and the worker reports it (worker/client_faults.c).
+ * A new layout needs a new name, because the worker may be of another release.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_BACKEND_CLIENT_RECORD_H
+#define PATRONI_BACKEND_CLIENT_RECORD_H
+
+#include "base/lease_health.h"
+
+#define CLIENT_RECORD_NAME "patroni client record 1" /* a rendezvous variable */
+
+#define CLIENTS_REMEMBERED 4096
+
+typedef struct ClientRecord
+{
+	LeaseFailures locks;	 /* the lock table is full; cleared when a session starts */
+	LeaseFailures strangers; /* pg_hba.conf rejects a client that it has never admitted */
+
+	/* hashes of the ordinary clients that were admitted; one may displace another */
+	_Atomic uint32_t admitted[CLIENTS_REMEMBERED];
+} ClientRecord;
+
+#endif /* PATRONI_BACKEND_CLIENT_RECORD_H */

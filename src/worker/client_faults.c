@@ -1,0 +1,119 @@
+/*-------------------------------------------------------------------------
+ *
+ * client_faults.c
+ *      Reports the failures that clients cause.
+ *
+ * They are concerns for the verdict, and never a cause of a failover: the same client would do the
+ * same to the next primary.  backend/health_record.c records them.
+ *-------------------------------------------------------------------------
+ */
+#include "postgres.h"
+
+#include "worker/client_faults.h"
+
+#include "fmgr.h"
+#include "storage/lock.h"
+
+#include "backend/client_record.h"
+#include "cluster/concerns.h"
+
+/* Failures count if they have lasted this long, and the last one is this recent. */
+#define LASTING_MS 2000
+#define RECENT_MS  15000
+
+/* Reading the lock table blocks its writers for a moment. */
+#define READ_LOCKS_EVERY_MS 5000
+
+/* NULL if the server has loaded the library of an earlier release. */
+static const ClientRecord *
+find_record(void)
+{
+	return *find_rendezvous_variable(CLIENT_RECORD_NAME);
+}
+
+static bool
+is_lasting(const LeaseFailures *failures, int64 now_ms)
+{
+	int64 first_ms = atomic_load(&failures->first_ms);
+	int64 last_ms = atomic_load(&failures->last_ms);
+
+	return first_ms != 0 && last_ms - first_ms >= LASTING_MS && now_ms - last_ms < RECENT_MS;
+}
+
+static int
+compare_holders(const void *a, const void *b)
+{
+	return ((const LockInstanceData *) a)->leaderPid - ((const LockInstanceData *) b)->leaderPid;
+}
+
+/* Say who has the most entries in the lock table.  A parallel worker counts as its leader. */
+static void
+describe_lock_table(char text[CONCERN_TEXT_MAX])
+{
+	LockData *table = GetLockStatusData();
+	int n_same = 0;
+	int n_most = 0;
+	int pid = 0;
+
+	qsort(table->locks, table->nelements, sizeof(LockInstanceData), compare_holders);
+	for (int i = 0; i < table->nelements; i++)
+	{
+		n_same =
+			i > 0 && table->locks[i].leaderPid == table->locks[i - 1].leaderPid ? n_same + 1 : 1;
+		if (n_same > n_most)
+		{
+			n_most = n_same;
+			pid = table->locks[i].leaderPid;
+		}
+	}
+	snprintf(text, CONCERN_TEXT_MAX, "has a full lock table: %s %d of the %d locks",
+			 pid != 0 ? psprintf("the session with PID %d holds", pid)
+					  : "prepared transactions hold",
+			 n_most, table->nelements);
+	pfree(table->locks);
+	pfree(table);
+}
+
+static void
+report_lock_table(HaPostgres *postgres, bool is_full, int64 now_ms)
+{
+	static char text[CONCERN_TEXT_MAX];
+	static int64 read_ms;
+	bool is_new = text[0] == '\0';
+
+	if (!is_full)
+		text[0] = '\0';
+	else if (is_new || now_ms - read_ms >= READ_LOCKS_EVERY_MS)
+	{
+		read_ms = now_ms;
+		describe_lock_table(text);
+		if (is_new)
+			ereport(WARNING, (errmsg("this server %s", text),
+							  errhint("%s", concern_kinds[CONCERN_LOCKS_EXHAUSTED].hint)));
+	}
+	concerns_add(postgres->concerns, CONCERN_LOCKS_EXHAUSTED, text);
+}
+
+/* Has the lock table been full since the last session started? */
+bool
+client_faults_lock_table_was_full(void)
+{
+	const ClientRecord *record = find_record();
+
+	return record != NULL && atomic_load(&record->locks.first_ms) != 0;
+}
+
+/* Add to postgres->concerns, after self_check().  The server must be running.  May raise an ERROR. */
+void
+client_faults_report(HaPostgres *postgres, int64 now_ms)
+{
+	const ClientRecord *record = find_record();
+
+	if (record == NULL)
+		return;
+	report_lock_table(postgres, is_lasting(&record->locks, now_ms), now_ms);
+	if (!postgres->is_in_recovery && is_lasting(&record->strangers, now_ms))
+		concerns_add(postgres->concerns, CONCERN_CLIENTS_UNKNOWN,
+					 "rejects clients that pg_hba.conf does not list, and no ordinary role has "
+					 "logged in since the last reload");
+}

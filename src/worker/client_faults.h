@@ -1,0 +1,17 @@
+/*-------------------------------------------------------------------------
+ *
+ * client_faults.h
+ *      Reports the failures that clients cause.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_WORKER_CLIENT_FAULTS_H
+#define PATRONI_WORKER_CLIENT_FAULTS_H
+
+#include "postgres.h"
+
+#include "ha/ha.h"
+
+extern bool client_faults_lock_table_was_full(void);
+extern void client_faults_report(HaPostgres *postgres, int64 now_ms);
+
+#endif /* PATRONI_WORKER_CLIENT_FAULTS_H */
