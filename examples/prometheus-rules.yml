@@ -16,6 +16,11 @@ groups:
         for: 2m
         labels: {severity: ticket}
         annotations: {summary: 'cluster {{ $labels.scope }} is degraded', first_command: 'patroni_ctl list'}
+      # A cluster can heal before any other alert fires.  The range covers a restart of the supervisors, which forget the time.
+      - alert: PatroniFailover
+        expr: time() - max by (scope) (max_over_time(patroni_last_failover_timestamp_seconds[1h])) < 3600
+        labels: {severity: ticket}
+        annotations: {summary: 'cluster {{ $labels.scope }} has failed over in the last hour', first_command: 'psql -c "TABLE patroni.leader_change"'}
       # also when no member answers any more: then there are no values of now, so those of the last day say who is missed
       - alert: PatroniNoPrimary
         expr: max by (scope) (last_over_time(patroni_primary[1d])) unless max by (scope) (patroni_primary) == 1

@@ -130,11 +130,15 @@ for my $panel (@{ JSON::PP::decode_json(PatroniCluster::slurp('examples/grafana.
 }
 $cluster->is_soon(sub { join ' ', grep { !%{ query($_) } } map { /patroni_\w+/g } $rules =~ /expr: .*/g }, '', 'all series of the alerts exist');
 
-# A dead member in the job that the alert looks at, the last one that is not there.
+unlike(alerts(), qr/PatroniFailover/, 'a switchover is no failover');
+
+# The primary dies.  It must be in the job that the alert looks at.
 my ($dead) = grep { $_->{name} ne 'node3' } $second, $first;
+$cluster->switch_to($dead) if $dead != $second;
+$cluster->settle;
 $dead->kill9;
-$cluster->wait_for('it sees that a member is dead', sub { alerts() eq 'PatroniClusterDegraded PatroniMemberDown' }, every_ms => 200, or_undef => 1);
-is($alerts, 'PatroniClusterDegraded PatroniMemberDown', 'a dead member raises two alerts, and after the failover those alone');
+$cluster->wait_for('it sees that a member is dead', sub { alerts() eq 'PatroniClusterDegraded PatroniFailover PatroniMemberDown' }, every_ms => 200, or_undef => 1);
+is($alerts, 'PatroniClusterDegraded PatroniFailover PatroniMemberDown', 'a dead member raises three alerts, and after the failover those alone');
 wait_for_query('it sees one primary', 'sum(patroni_primary)', { '' => 1 });
 
 # Nobody can lead: no store.

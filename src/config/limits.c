@@ -95,7 +95,8 @@ static bool
 check_programs(const Merge *merge, const json_t *document, const char *section)
 {
 	static const char *const commands[] = {
-		"pre_promote", "before_stop", "health_command", "post_bootstrap", "post_init", NULL,
+		"pre_promote", "before_stop", "health_command", "event_command", "post_bootstrap",
+		"post_init",   NULL,
 	};
 	static const char *const programs[] = { "initdb", "basebackup", "rewind", NULL };
 	const char *key;

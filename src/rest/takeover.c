@@ -45,12 +45,13 @@ look_at_request(Takeovers *takeovers, const FailoverRequest *request, int64_t no
 }
 
 static void
-end(Takeovers *takeovers, int64_t now_ms)
+end(Takeovers *takeovers, int64_t now_ms, int64_t wall_ms)
 {
 	bool is_switchover = takeovers->asked_ms != 0 && takeovers->is_switchover;
 	Takeover *last = is_switchover ? &takeovers->last_switchover : &takeovers->last_failover;
 
 	last->exists = true;
+	last->ended_wall_ms = wall_ms;
 	last->handover_ms =
 	    takeovers->asked_ms == 0 ? -1 : takeovers->vacant_ms - takeovers->asked_ms;
 	last->election_ms = takeovers->taken_ms - takeovers->vacant_ms;
@@ -100,7 +101,7 @@ takeovers_look(Takeovers *takeovers, const ClusterView *view, int64_t now_ms, in
 	}
 	if (is_promoted(view))
 	{
-		end(takeovers, now_ms);
+		end(takeovers, now_ms, wall_ms);
 		begin_anew(takeovers, view->leader);
 	}
 }

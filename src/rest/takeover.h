@@ -19,6 +19,7 @@ typedef struct Takeover
 	int64_t handover_ms;  /* asked for, until the old leader gave the lease away */
 	int64_t election_ms;  /* without a leader */
 	int64_t promotion_ms; /* until the new leader said that it is a primary */
+	int64_t ended_wall_ms; /* when it said so, since 1970 */
 } Takeover;
 
 typedef struct Takeovers

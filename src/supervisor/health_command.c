@@ -11,20 +11,15 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 #include "base/clock.h"
 #include "daemon/log.h"
 #include "node/self_check.h"
-#include "postgres/postgres_files.h"
+#include "supervisor/user_command.h"
 
 /* One run may take this part of health.command_timeout, and begins after this part. */
 #define RUN_SHARE	3
 #define PAUSE_SHARE 6
-
-/* As in the shell: the program cannot be executed, or was not found. */
-#define EXIT_NOT_EXECUTABLE 126
-#define EXIT_NOT_FOUND		127
 
 static void
 record_failure(HealthCommand *command, const char *text, bool cannot_run)
@@ -60,36 +55,6 @@ on_exit_of_command(void *context, pid_t pid, int wait_status)
 		record_failure(command, "it cannot be executed, which causes no failover", true);
 	else
 		record_failure(command, text, false);
-}
-
-static void
-start(HealthCommand *command, ProcessTable *processes, const char *line)
-{
-	pid_t pid = process_fork();
-
-	if (pid == 0)
-	{
-		char *words[OPTION_WORDS_MAX + 1];
-		int n_words = 0;
-
-		setpgid(0, 0);
-		process_child_init(-1);
-		process_scrub_environment();
-		if (command_words(line, words, &n_words, NULL) && n_words > 0)
-		{
-			words[n_words] = NULL;
-			execvp(words[0], words);
-		}
-		_exit(EXIT_NOT_FOUND);
-	}
-	if (pid < 0)
-		return;
-	setpgid(pid, pid);
-	command->is_killed = false;
-	if (process_watch(processes, pid, on_exit_of_command, command))
-		command->pid = pid;
-	else
-		kill(-pid, SIGKILL);
 }
 
 /* Kill the command if it runs.  Its outcome is not recorded. */
@@ -129,6 +94,8 @@ health_command_turn(HealthCommand *command, ProcessTable *processes, LeaseHealth
 			 (age_ms >= timeout_ms / PAUSE_SHARE || age_ms >= HEALTH_COMMAND_PAUSE_MS))
 	{
 		command->started_ms = clock_now_ms();
-		start(command, processes, settings->health_command);
+		command->is_killed = false;
+		command->pid = user_command_start(processes, settings->health_command, -1,
+										  on_exit_of_command, command);
 	}
 }

@@ -16,6 +16,7 @@
 #include "config/isolated.h"
 #include "supervisor/backup_driver.h"
 #include "supervisor/bootstrap_watch.h"
+#include "supervisor/event_command.h"
 #include "supervisor/preferred_driver.h"
 #include "supervisor/rolling_driver.h"
 #include "supervisor/supervisor_internal.h"
@@ -57,6 +58,7 @@ static const Participant participants[] = {
 	{ .turn = announce_after_isolation },
 	{ .turn = bootstrap_watch_turn },
 	{ NULL, NULL, leader_log_turn },
+	{ .turn = event_command_turn },
 	{ .turn = rolling_driver_turn },
 	{ .turn = preferred_driver_turn },
 };
