@@ -110,6 +110,8 @@ for my $case (
 	[ 'cannot be the name', '--members', '=127.0.0.1' ], [ 'not an IP address', '--members', 'a=' ],
 	[ 'cannot be used', '--members', '[::1]:2390' ],
 	[ 'repository', qw(--backup-repository relative) ],
+	[ 'names of libraries', '--preload', 'a"b' ], [ 'cannot be combined', qw(--existing --preload pg_prewarm) ],
+	[ 'name of a locale', '--locale', 'C #' ], [ 'not installed', qw(--locale xx_XX.UTF-8) ],
 	[ 'requires --citus', qw(--worker 127.0.0.2) ], [ 'third', qw(--citus shop --worker 127.0.0.2) ], [ 'cannot be combined', qw(--existing --memory 1GB) ])
 {
 	my ($message, @options) = @$case;
@@ -117,6 +119,11 @@ for my $case (
 	like(setup('none', '', qw(--force --secure --members 127.0.0.1), @options), qr/^1 .*$message/s, "refused: @options");
 }
 is(files('none'), '', 'no file is left');
+like(setup('typo', '', qw(--force --members 127.0.0.1 --preload pg_prewam)), qr/^1 .*library "pg_prewam" is not installed/s, 'a missing library is refused');
+like(setup('typo', '', qw(--force --members 127.0.0.1 --locale POSIX --preload), 'pg_prewarm, pg_stat_statements'), qr/^0 .*Locale: +POSIX/s,
+	'... and the command can be corrected');
+like(text('typo.yml'), qr/shared_preload_libraries: "pg_prewarm,pg_stat_statements"\n +max_worker_processes: "25".*- locale: POSIX/s,
+	'the file has the libraries, slots for their workers, and the locale');
 like(setup('large', '', qw(--force --memory 15TB --members db1=127.0.0.1 --wal-dir), "$base/new/wal/"),
 	qr{^1 .*WAL: +\Q$base\E/new/wal\n.*db1 on 127.0.0.1.*shared_buffers = 3840GB.*this host has only}s, 'the choices are printed, and PostgreSQL could not start with them');
 PatroniCluster::spew("$base/large.yml", text('large.yml') =~ s/3840GB/128MB/r);
