@@ -48,6 +48,12 @@ const ConcernKind concern_kinds[CONCERN_COUNT] = {
 	[CONCERN_CONNECTIONS_EXHAUSTED] = { "connections_exhausted", CONCERN_IS_REASON,
 										"End idle sessions, use a connection pool, or raise "
 										"max_connections." },
+	[CONCERN_LOCKS_EXHAUSTED] = { "locks_exhausted", CONCERN_IS_REASON,
+								  "End that session, on that node: kill PID. If it needs so many "
+								  "locks, raise max_locks_per_transaction." },
+	[CONCERN_CLIENTS_UNKNOWN] = { "clients_unknown", CONCERN_IS_NOTE,
+								  "PostgreSQL's log names the clients. If they are yours, add them "
+								  "to pg_hba." },
 	[CONCERN_CLIENTS_REJECTED] = { "clients_rejected", CONCERN_IS_REASON,
 								   "PostgreSQL's log names the clients. Correct postgresql.pg_hba, "
 								   "and reload." },

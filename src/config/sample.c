@@ -214,13 +214,14 @@ write_bootstrap(FILE *out, const Sample *sample)
 		fputs("  method: staging\n", out);
 	sample_write_section(out, 2, "staging", sample->staging);
 	sample_write_section(out, 2, "staging_source", sample->staging_source);
-	fputs("  initdb:\n"
-		  "    - encoding: UTF8\n"
-		  "    - locale: C.UTF-8\n"
-		  "    - data-checksums\n"
-		  "    - auth-local: peer\n"
-		  "    - auth-host: scram-sha-256\n",
-		  out);
+	fprintf(out,
+			"  initdb:\n"
+			"    - encoding: UTF8\n"
+			"    - locale: %s\n"
+			"    - data-checksums\n"
+			"    - auth-local: peer\n"
+			"    - auth-host: scram-sha-256\n",
+			sample->locale != NULL ? sample->locale : SAMPLE_LOCALE);
 	if (sample->wal_dir != NULL)
 		fprintf(out, "    - waldir: \"%s\"\n", sample->wal_dir);
 }

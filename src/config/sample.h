@@ -16,6 +16,7 @@
 #define SAMPLE_RPM_PROGRAMS	   "/usr/pgsql-"
 #define SAMPLE_DEBIAN_HOME	   "/var/lib/postgresql"
 #define SAMPLE_RPM_HOME		   "/var/lib/pgsql"
+#define SAMPLE_LOCALE		   "C.UTF-8"
 #define SAMPLE_DCS_DIRECTORY   "/patroni_store.2390" /* below the home */
 
 /* Texts are borrowed, and have nothing that needs an escape in double quotes. */
@@ -37,6 +38,7 @@ typedef struct Sample
 	const char *wal_dir;
 	const char *dcs_dir;
 	const char *dcs_password;
+	const char *locale;
 	const char *citus_database; /* needs "ca" */
 	const json_t *nodes;		/* the setting of that name */
 	const json_t *parameters;	/* texts by name, for the dynamic configuration */

@@ -296,6 +296,8 @@ const Setting setting_table[] = {
 	  DOC("Runs after the leader lock is acquired and before promotion. If it fails, the member releases the lock and does not compete for one `ttl`.") },
 	{ "postgresql", "health_command", IS(COMMAND), FILLS(health_command), FILE_ONLY,
 	  DOC("[Your own health check](sick-primary.md#your-own-check), run every few seconds while PostgreSQL runs.") },
+	{ "postgresql", "event_command", IS(COMMAND), FILE_ONLY,
+	  DOC("Runs when the leader or the verdict changes, with the [event](events.md) on its standard input.") },
 	{ "postgresql", "before_stop", IS(COMMAND), FILLS(before_stop),
 	  DOC("Runs before any shutdown except an immediate one. A failure is only a warning.") },
 	{ "postgresql.callbacks", "on_start", IS(COMMAND), DOC("Runs after PostgreSQL has started.") },

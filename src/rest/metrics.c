@@ -613,6 +613,9 @@ metrics_document(const RestFacts *facts)
 		add_takeover(&page, "patroni_last_failover_seconds",
 		             "Duration of the last failover that this member saw, by phase.",
 		             &status->takeovers->last_failover);
+		add(&page, "patroni_last_failover_timestamp_seconds", "gauge",
+			"When the last failover that this member saw ended; 0 if it has seen none.", "%" PRId64,
+			status->takeovers->last_failover.ended_wall_ms / 1000);
 	}
 	add_head(&page, "patroni_bgw_info", "gauge", "Version of patroni_bgw, as a label.");
 	fprintf(page.out, "patroni_bgw_info{%s,version=\"%s\"} 1\n", page.labels, PATRONI_BGW_VERSION);

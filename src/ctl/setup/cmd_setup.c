@@ -44,6 +44,7 @@
 #include "ctl/node/node_transfer.h"
 #include "ctl/services.h"
 #include "ctl/setup/setup_directories.h"
+#include "ctl/setup/setup_extensions.h"
 #include "ctl/setup/setup_members.h"
 #include "ctl/setup/setup_memory.h"
 #include "ctl/setup/setup_questions.h"
@@ -219,6 +220,7 @@ write_files(const Setup *setup, const char *server_part)
 					  .citus_database = setup->ctl->values[OPTION_CITUS],
 					  .backup = setup->backup,
 					  .dcs_password = unless_empty(setup->dcs_password),
+					  .locale = setup->ctl->values[OPTION_LOCALE],
 					  .nodes = answers->nodes,
 					  .parameters = setup->parameters };
 	Error error;
@@ -281,8 +283,11 @@ create_files(Setup *setup)
 					   &setup->staging) ||
 		(is_existing && (server_part = existing_describe(setup->ctl, &setup->answers)) == NULL))
 		return false;
+	if (!is_existing)
+		setup->parameters = setup_extensions_parameters(setup->ctl->values[OPTION_PRELOAD]);
 	if (!is_existing && setup->answers.memory_mb > 0)
-		setup->parameters = setup_memory_parameters(setup->answers.memory_mb);
+		json_object_update_new(setup->parameters,
+							   setup_memory_parameters(setup->answers.memory_mb));
 	ok = write_files(setup, server_part);
 	free(server_part);
 	return ok;
@@ -888,6 +893,7 @@ static void
 print_choices(const Setup *setup)
 {
 	const json_t *server = json_object_get(setup->document, "postgresql");
+	const char *locale = setup->ctl->values[OPTION_LOCALE];
 	const json_t *value;
 	const char *name;
 	size_t i;
@@ -911,7 +917,9 @@ print_choices(const Setup *setup)
 			printf(", group %d", (int) number_of(value, "group"));
 		putchar('\n');
 	}
-	if (setup->parameters != NULL)
+	if (!setup->ctl->flags[OPTION_EXISTING] && setup->staging.method == NULL)
+		printf("    Locale:   %s\n", locale != NULL ? locale : SAMPLE_LOCALE);
+	if (setup->parameters != NULL && setup->answers.memory_mb > 0)
 		printf("    Memory:   %lld MB\n", (long long) setup->answers.memory_mb);
 	json_object_foreach(setup->parameters, name, value)
 	{
@@ -957,6 +965,17 @@ markers_allow_cluster(const Setup *setup)
 	return refuse_if(access(own, F_OK) == 0 && !has_store_data(setup), &error);
 }
 
+/* Only a warning for an existing file, because the cluster may have changed its list since. */
+static bool
+has_preloaded_libraries(const Setup *setup, bool is_new)
+{
+	Error error;
+
+	error_clear(&error);
+	return setup->is_witness || setup_extensions_are_installed(&setup->settings, &error) ||
+		   refuse_if(is_new && setup->ctl->values[OPTION_PRELOAD] != NULL, &error);
+}
+
 /* The name of a given option, from "first" on, that describes a new cluster; NULL: there is none. */
 static const char *
 find_creating_option(const Ctl *ctl, OptionId first)
@@ -979,9 +998,11 @@ set_up(Setup *setup)
 		return ctl_refuse("%s already exists. To continue with it, omit %s and the other options "
 						  "that describe a new cluster",
 						  setup->path, option);
-	if (!existing_options_fit(ctl) || !name_files(setup) || (is_new && !create_files(setup)))
+	if (!existing_options_fit(ctl) || !setup_extensions_options_fit(ctl) || !name_files(setup) ||
+		(is_new && !create_files(setup)))
 		return false;
-	if (!read_file(setup) || (is_new && !markers_allow_cluster(setup)))
+	if (!read_file(setup) || (is_new && !markers_allow_cluster(setup)) ||
+		!has_preloaded_libraries(setup, is_new))
 	{
 		if (is_new)
 			unlink(setup->path);
