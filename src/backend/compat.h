@@ -177,11 +177,16 @@ compat_shutdown_timeout(void)
 #define COMPAT_SLOT_IS_NATIVE(slot)		((slot)->data.failover || (slot)->data.synced)
 #define COMPAT_SLOT_IS_OF_PRIMARY(slot) ((slot)->data.failover && !(slot)->data.synced)
 #define COMPAT_SLOT_SET_SYNCED(slot)	((slot)->data.synced = true)
+#define COMPAT_SLOT_IS_SYNCED(slot)		((slot)->data.synced)
+#define COMPAT_SLOT_SET_UNSYNCED(slot, is_failover) \
+	((slot)->data.synced = false, (slot)->data.failover = (is_failover))
 #define COMPAT_SYNCS_SLOTS()			(sync_replication_slots)
 #else
 #define COMPAT_SLOT_IS_NATIVE(slot)		(false)
 #define COMPAT_SLOT_IS_OF_PRIMARY(slot) (false)
 #define COMPAT_SLOT_SET_SYNCED(slot)	((void) (slot))
+#define COMPAT_SLOT_IS_SYNCED(slot)		(false)
+#define COMPAT_SLOT_SET_UNSYNCED(slot, is_failover) ((void) (is_failover))
 #define COMPAT_SYNCS_SLOTS()			(false)
 #endif
 

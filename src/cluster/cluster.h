@@ -154,10 +154,21 @@ typedef struct Member
 	bool commits_wait;		/* ours: a primary whose standbys have stopped confirming WAL */
 } Member;
 
+/* Why a user's slot must survive a change of the leader; see ha/user_slots.h. */
+typedef enum ClusterSlotKind
+{
+	CLUSTER_SLOT_OTHER,		/* it need not, or the leader does not say */
+	CLUSTER_SLOT_PERMANENT, /* it is in "slots" */
+	CLUSTER_SLOT_KEPT,		/* keep_logical_slots */
+	CLUSTER_SLOT_FAILOVER,	/* PostgreSQL synchronizes it */
+} ClusterSlotKind;
+
 typedef struct ClusterSlot
 {
 	char		name[64];
 	Lsn			lsn;
+	ClusterSlotKind kind; /* ours */
+	bool is_lost;		  /* ours: its consumer cannot continue on the leader */
 } ClusterSlot;
 
 typedef struct ClusterStatus

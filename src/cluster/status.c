@@ -49,6 +49,47 @@ read_slots(ClusterStatus *status, json_t *slots)
 	return true;
 }
 
+/* By ClusterSlotKind. */
+static const char *const slot_kinds[] = { "", "permanent", "kept", "failover", NULL };
+
+/* Our own "user_slots": {"feed": {"kind": "kept", "lost": true}}, about entries of "slots". */
+static void
+read_user_slots(ClusterStatus *status, const json_t *user_slots)
+{
+	for (int i = 0; i < status->n_slots; i++)
+	{
+		ClusterSlot *slot = &status->slots[i];
+		const json_t *entry = json_object_get(user_slots, slot->name);
+		int kind = word_index(slot_kinds, json_string_value(json_object_get(entry, "kind")));
+
+		if (kind <= CLUSTER_SLOT_OTHER)
+			continue;
+		slot->kind = (ClusterSlotKind) kind;
+		slot->is_lost = json_is_true(json_object_get(entry, "lost"));
+	}
+}
+
+/* False: no memory. */
+static bool
+put_user_slots(json_t *object, const ClusterStatus *status)
+{
+	bool ok = true;
+
+	for (int i = 0; ok && status->slots != NULL && i < status->n_slots; i++)
+	{
+		const ClusterSlot *slot = &status->slots[i];
+
+		if (slot->kind == CLUSTER_SLOT_OTHER)
+			continue;
+		ok = (json_object_get(object, "user_slots") != NULL ||
+			  cluster_json_put(object, "user_slots", json_pack("{}"))) &&
+			 cluster_json_put(json_object_get(object, "user_slots"), slot->name,
+							  json_pack("{s:s, s:o*}", "kind", slot_kinds[slot->kind], "lost",
+										slot->is_lost ? json_true() : NULL));
+	}
+	return ok;
+}
+
 /* Keep the strings of the list. */
 static bool
 read_retain_slots(ClusterStatus *status, json_t *list)
@@ -97,6 +138,7 @@ status_read(ClusterStatus *status, const char *text)
 		fresh.paused_version = cluster_json_get_lsn(document, "paused_version");
 		is_read = unwrap(document, "slots", &slots) && unwrap(document, "retain_slots", &retain_slots) &&
 			read_slots(&fresh, slots) && read_retain_slots(&fresh, retain_slots);
+		read_user_slots(&fresh, json_object_get(document, "user_slots"));
 	}
 	else if (cluster_json_integer(document, &optime) && optime > 0)
 		fresh.optime = (Lsn) optime;
@@ -141,6 +183,7 @@ status_to_text(const ClusterStatus *status)
 		ok = cluster_json_put(slots, status->slots[i].name, cluster_json_lsn(status->slots[i].lsn));
 	if (ok && status->retain_slots_json != NULL && strcmp(status->retain_slots_json, "[]") != 0)
 		ok = cluster_json_put_raw(object, "retain_slots", status->retain_slots_json);
+	ok = ok && put_user_slots(object, status);
 	if (ok && status->current_site[0] != '\0')
 		ok = cluster_json_put(object, "current_site", cluster_json_text(status->current_site));
 	if (ok && status->is_final)

@@ -732,7 +732,8 @@ settings_server_parameters(const Settings *settings, int server_version_num, jso
 			json_object_set_new(file, name, json_string(text));
 	}
 	set_wal_keep(parameters, file);
-	if (has_logical_slots(settings))
+	if ((has_logical_slots(settings) || settings->ha.keep_logical_slots) &&
+		!settings->spares_feedback)
 	{
 		json_object_del(file, parameter_key(file, "hot_standby_feedback"));
 		json_object_set_new(file, "hot_standby_feedback", json_string("on"));

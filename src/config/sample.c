@@ -199,12 +199,17 @@ write_bootstrap(FILE *out, const Sample *sample)
 		  "        tcp_keepalives_interval: " KEEPALIVES_INTERVAL "\n"
 		  "        tcp_keepalives_count: " KEEPALIVES_COUNT "\n",
 		  out);
+	if (sample->keeps_slots)
+		fputs("        wal_level: logical\n", out);
 	if (sample->ca != NULL)
 	{
 		fputs("      " HBA_SHARED ":\n", out);
 		write_members(out, sample->clients, "        - \"hostssl all all ", true,
 					  " scram-sha-256\"");
 	}
+	if (sample->keeps_slots)
+		fputs("    keep_logical_slots: true  # copy them to the standbys, without declaring them\n",
+			  out);
 	if (sample->prefers_writes)
 		fputs("    disk:\n"
 			  "      prefer_writes: true  # discard retained WAL before it fills the volume\n",

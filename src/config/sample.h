@@ -31,6 +31,7 @@ typedef struct Sample
 	const char *server_part; /* not NULL replaces the sections "bootstrap" and "postgresql" */
 	bool is_synchronous;
 	bool prefers_writes; /* disk.prefer_writes */
+	bool keeps_slots;	 /* keep_logical_slots, and wal_level = logical */
 	int major;			 /* of PostgreSQL */
 
 	/* Each of these can be NULL. */

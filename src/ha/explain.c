@@ -248,11 +248,11 @@ explain_member(const HaNode *node, const Member *member, int64_t now_ms, Rows *r
 		say(rows, true, "can reach other members, but not the leader");
 	if (is_self && !ha_is_primary(node))
 	{
-		int			missing = ha_missing_slots(&node->settings, &node->postgres);
+		int missing = user_slots_shortfall(&node->settings, view, &node->postgres).n_missing;
 
 		/* it is preferred to none that has more WAL for it */
 		if (missing > 0)
-			say(rows, true, "lacks %d logical slots: others with the same WAL are preferred",
+			say(rows, true, "lacks %d replication slots: others with the same WAL are preferred",
 				missing);
 	}
 	if (is_self && node->dcs.is_silent)

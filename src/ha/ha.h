@@ -31,6 +31,7 @@
 #define HA_REASON_MAX		256
 #define HA_TEXT_MAX			512
 #define HA_HANG_MAX			CLUSTER_HANG_MAX
+#define HA_MISSING_SLOT_MAX 168
 #define HA_ACTIONS_MAX		512
 #define HA_COMMANDS_MAX		16
 #define HA_PROTOCOL			1		/* of the saved state */
@@ -92,6 +93,7 @@ typedef struct HaSettings
 	SyncSites	sync_sites;
 	int64_t		maximum_lag_on_syncnode;	/* bytes, <= 0 off */
 	bool		use_slots;
+	bool keep_logical_slots;
 	int64_t		member_slots_ttl_ms;
 	bool		use_pg_rewind;
 	bool		remove_data_directory_on_rewind_failure;
@@ -312,6 +314,8 @@ typedef struct HaPeer
 	bool		watchdog_failed;
 	int			failover_priority;
 	int			missing_slots;		/* logical slots that a consumer could not use there */
+	uint64_t slot_list; /* the fingerprint of user_slots.h (ours); 0 = not told */
+	char missing_slot[HA_MISSING_SLOT_MAX]; /* SlotShortfall.first (ours) */
 	uint32_t	timeline;
 	Lsn			position;			/* max(received, replayed); primary: location */
 	Lsn			replayed_lsn;		/* of a standby; 0 = not told */
@@ -713,7 +717,7 @@ typedef struct HaSlotReport
 {
 	char		name[64];
 	bool		is_logical;
-	const char *kind;				/* "member", "retained", "permanent", "ignored", "foreign" */
+	const char *kind;				/* as in the view patroni.slot */
 	char		member[CLUSTER_NAME_MAX];	/* "" = none */
 	char		database[64];
 	char		plugin[64];

@@ -452,12 +452,16 @@ put_history(HaNode *node)
 			   n_written, postgres->n_history);
 }
 
-/* The leader's position and those of its slots, at most each loop_wait. */
+/*
+ * The leader's position and those of its slots, at most each loop_wait.  A change in the list of
+ * the users' slots is written sooner, because the standbys copy only what it names.
+ */
 static void
 put_status(HaNode *node)
 {
 	ClusterStatus status = {.exists = true, .optime = ha_own_position(node)};
 	int64_t		due_ms = node->sent.status_ms + node->settings.loop_wait_ms;
+	bool has_news = ha_slots_have_news(node);
 	char	   *text;
 
 	if (status.optime == 0)
@@ -466,13 +470,15 @@ put_status(HaNode *node)
 		node->published.status_moved_ms = 0;
 	else if (node->sent.confirmed_lsn != 0 && settled_ms(node, &node->published.status_moved_ms) > due_ms)
 		due_ms = settled_ms(node, &node->published.status_moved_ms);
+	if (has_news)
+		due_ms = node->sent.status_ms + HA_PUBLISH_PAUSE_MS;
 	if (node->now_ms < due_ms)
 	{
 		ha_wake(node, due_ms);
 		return;
 	}
 	/* without progress of the WAL there may still be some of a slot */
-	if (status.optime == node->sent.confirmed_lsn &&
+	if (!has_news && status.optime == node->sent.confirmed_lsn &&
 		node->now_ms < node->sent.status_look_ms + node->settings.loop_wait_ms)
 		return;
 	if (!ha_is_ready(node, FOR_STATUS))
@@ -488,7 +494,7 @@ put_status(HaNode *node)
 		node->out->is_incomplete = true;
 		return;
 	}
-	if (node->sent.status_text != NULL && strcmp(text, node->sent.status_text) == 0 &&
+	if (!has_news && node->sent.status_text != NULL && strcmp(text, node->sent.status_text) == 0 &&
 		status.optime == node->sent.confirmed_lsn)
 	{
 		free(text);

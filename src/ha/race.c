@@ -381,7 +381,8 @@ own_place(const HaNode *node)
 		.replayed_lsn = node->postgres.replayed_lsn,
 		.is_replay_held = node->postgres.is_replay_held,
 		.failover_priority = node->settings.tags.failover_priority,
-		.missing_slots = ha_missing_slots(&node->settings, &node->postgres),
+		.missing_slots =
+			user_slots_shortfall(&node->settings, &node->view, &node->postgres).n_missing,
 	};
 
 	ha_name_copy(self.name, sizeof(self.name), node->settings.name);

@@ -333,19 +333,28 @@ add_configured(SlotPlan *plan, const HaSettings *settings, const SlotConfigs *co
 	}
 }
 
-/* Note how far each slot may be advanced. */
+/* Note what the leader has published of the slots from position "first" of the plan on. */
 static void
-add_positions(SlotPlan *plan, const ClusterView *view)
+add_published(SlotPlan *plan, const ClusterView *view, int first)
 {
 	for (int i = 0; i < view->status.n_slots; i++)
 	{
 		WantedSlot *slot = (WantedSlot *) slot_plan_find(plan, view->status.slots[i].name);
 
-		if (slot == NULL)
+		if (slot == NULL || slot < plan->items + first)
 			continue;
 		slot->lsn = view->status.slots[i].lsn;
 		slot->is_published = true;
+		slot->is_listed = view->status.slots[i].kind != CLUSTER_SLOT_OTHER;
+		slot->is_lost = view->status.slots[i].is_lost;
 	}
+}
+
+/* Note how far each slot may be advanced. */
+static void
+add_positions(SlotPlan *plan, const ClusterView *view)
+{
+	add_published(plan, view, 0);
 	for (int i = 0; i < plan->n_members; i++)
 	{
 		WantedSlot *slot = &plan->items[i];
@@ -381,6 +390,73 @@ slot_plan_make(SlotPlan *plan, const HaSettings *settings, const SlotConfigs *co
 	if (is_primary || !settings->tags.nofailover)
 		add_configured(plan, settings, configs, view, is_primary);
 	add_positions(plan, view);
+}
+
+static void
+add_undeclared(SlotPlan *plan, const char *name, SlotReason reason)
+{
+	WantedSlot *slot = slot_plan_find(plan, name) == NULL ? add(plan, name, reason) : NULL;
+
+	if (slot != NULL)
+		slot->is_logical = true;
+}
+
+/* Does an entry of "ignore_slots" have this name? */
+static bool
+is_ignored_by_name(const SlotConfigs *configs, const char *name)
+{
+	SlotMatcher key = { 0 };
+
+	copy(key.name, sizeof(key.name), name);
+	return configs->matchers != NULL &&
+		   bsearch(&key, configs->matchers, (size_t) configs->n_matchers, sizeof(key),
+				   compare_matchers) != NULL;
+}
+
+/*
+ * Extend the result of slot_plan_make() by the users' logical slots that are not in "slots".  On a
+ * standby these are the ones that the leader lists.  On a primary they are its own, and those that
+ * are listed but absent: slots.c tells whether these were dropped or lost.
+ */
+void
+slot_plan_add_undeclared(SlotPlan *plan, const HaSettings *settings, const SlotConfigs *configs,
+						 const ClusterView *view, const HaPostgres *postgres, bool is_primary)
+{
+	int first = plan->n;
+	NameIndex here = { 0 };
+
+	if (settings->is_standby_cluster ||
+		(!is_primary && (settings->tags.nofailover || settings->tags.nostream ||
+						 find_nostream_upstream(settings, view) != NULL)))
+		return;
+	for (int i = 0; is_primary && i < postgres->n_slots; i++)
+	{
+		const HaSlot *slot = &postgres->slots[i];
+
+		if (!slot->is_logical || slot->is_copying)
+			continue;
+		if (settings->keep_logical_slots && !slot_is_ignored(configs, slot))
+			add_undeclared(plan, slot->name, SLOT_KEPT);
+		else if (slot->is_native)
+			add_undeclared(plan, slot->name, SLOT_FAILOVER);
+	}
+	for (int i = 0; i < view->status.n_slots; i++)
+	{
+		const ClusterSlot *listed = &view->status.slots[i];
+		const HaSlot *slot;
+
+		if (listed->kind != CLUSTER_SLOT_FAILOVER &&
+			(listed->kind != CLUSTER_SLOT_KEPT || !settings->keep_logical_slots))
+			continue;
+		slot = name_index_find(&here, postgres->slots, postgres->n_slots, sizeof(HaSlot),
+							   listed->name);
+		if (!is_primary ||
+			((slot == NULL || slot->is_copying) && !is_ignored_by_name(configs, listed->name)))
+			add_undeclared(plan, listed->name,
+						   listed->kind == CLUSTER_SLOT_KEPT ? SLOT_KEPT : SLOT_FAILOVER);
+	}
+	name_index_clear(&here);
+	add_published(plan, view, first);
 }
 
 /*
@@ -449,6 +525,8 @@ slot_differs(const WantedSlot *wanted, const HaSlot *slot)
 {
 	if (wanted->is_logical != slot->is_logical)
 		return true;
+	if (wanted->reason != SLOT_PERMANENT)
+		return false;
 	return wanted->is_logical && (strcmp(wanted->plugin, slot->plugin) != 0 ||
 								  (slot->database[0] != '\0' && strcmp(wanted->database, slot->database) != 0));
 }

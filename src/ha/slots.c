@@ -17,6 +17,8 @@
  *      proportion to it.  The actions of one step are limited; the next step
  *      goes on with the slot whose action was postponed first.
  *  (4) No slot is dropped as unwanted while the plan is incomplete.
+ *  (5) A user's slot leaves the leader's list (user_slots.h) only if that leader
+ *      saw it dropped, or the configuration gives it up.  Otherwise it is lost.
  *
  * The slots themselves are made, moved and dropped by the worker.
  *-------------------------------------------------------------------------
@@ -59,6 +61,12 @@ find_observed(NameIndex *index, const HaPostgres *postgres, const char *name)
 	return name_index_find(index, postgres->slots, postgres->n_slots, sizeof(HaSlot), name);
 }
 
+static bool
+is_for_member(const WantedSlot *wanted)
+{
+	return wanted->reason == SLOT_FOR_MEMBER || wanted->reason == SLOT_RETAINED;
+}
+
 /* Valid after make_plan(). */
 static const HaSlot *
 find_here(HaNode *node, const char *name)
@@ -97,6 +105,8 @@ make_plan(HaNode *node, bool is_primary)
 
 	name_index_clear(&slots->here_index);
 	slot_plan_make(&slots->plan, &node->settings, &slots->configs, &node->view, is_primary);
+	slot_plan_add_undeclared(&slots->plan, &node->settings, &slots->configs, &node->view,
+							 &node->postgres, is_primary);
 	release_removed(node);
 }
 
@@ -164,7 +174,18 @@ take_over_retained(HaNode *node)
 		return;
 	node->slots.is_leading = true;
 	for (int k = 0; k < node->slots.n_seen; k++)
-		node->slots.seen[k].was_here = false;
+	{
+		node->slots.seen[k].was_here = node->slots.seen[k].is_lost = false;
+		node->slots.seen[k].first_lsn = 0;
+	}
+	for (int k = 0; k < node->view.status.n_slots; k++)
+	{
+		const ClusterSlot *listed = &node->view.status.slots[k];
+		HaSeenSlot *entry = listed->is_lost ? seen(node, listed->name) : NULL;
+
+		if (entry != NULL)
+			entry->is_lost = true;
+	}
 	list = text == NULL ? NULL : json_loads(text, 0, NULL);
 	json_array_foreach(list, i, name)
 	{
@@ -259,7 +280,8 @@ create(HaNode *node, const WantedSlot *wanted)
 		return;
 	}
 	/* elsewhere the worker copies it */
-	if (!node->lease.is_held || !ha_is_primary(node) || entry == NULL)
+	if (!node->lease.is_held || !ha_is_primary(node) || entry == NULL ||
+		wanted->reason != SLOT_PERMANENT)
 		return;
 	if (is_gone(node, wanted))
 	{
@@ -296,7 +318,9 @@ drop(HaNode *node, const char *name, const char *because)
 
 /*
  * Move a physical slot that nobody uses here to where the leader's stands, or,
- * on the leader, to where its member is, which streams from somebody else.
+ * on the leader, to where its member is, which streams from somebody else.  That
+ * also releases its xmin.  A permanent slot that is ahead of the leader's is moved
+ * back, which the worker does only if it still has that WAL.
  */
 static void
 advance(HaNode *node, const WantedSlot *wanted, const HaSlot *slot, bool is_primary)
@@ -304,12 +328,19 @@ advance(HaNode *node, const WantedSlot *wanted, const HaSlot *slot, bool is_prim
 	const HaPostgres *postgres = &node->postgres;
 	Lsn			end = ha_is_primary(node) ? postgres->flush_lsn : postgres->replayed_lsn;
 	Lsn			to = wanted->lsn != 0 || is_primary ? wanted->lsn : postgres->checkpoint_redo;
+	HaSeenSlot *entry = seen(node, wanted->name);
+	bool goes_back = !is_primary && wanted->is_listed && to < slot->restart_lsn && entry != NULL &&
+					 entry->rewound_lsn != to;
 	HaAction   *action;
 
 	if (to > end)
 		to = end;
-	if (slot->restart_lsn == 0 || to <= slot->restart_lsn || !has_room(node, false))
+	if (!goes_back && (slot->restart_lsn == 0 || to < slot->restart_lsn))
+		to = slot->restart_lsn;
+	if ((to == slot->restart_lsn && !slot->has_xmin) || !has_room(node, false))
 		return;
+	if (entry != NULL)
+		entry->rewound_lsn = goes_back ? to : 0;
 	action = ha_add(node, HA_ADVANCE_SLOT, "slots", "to the position of its consumer");
 	ask(node, action, wanted->name);
 	action->lsn = to;
@@ -322,7 +353,8 @@ note_missing(HaNode *node, const WantedSlot *wanted, HaSeenSlot *entry)
 	HaSlots *slots = &node->slots;
 
 	/* a standby only copies logical slots, which can take any time */
-	if (wanted->is_logical && !(node->lease.is_held && ha_is_primary(node)))
+	if (wanted->is_logical &&
+		!(node->lease.is_held && ha_is_primary(node) && wanted->reason == SLOT_PERMANENT))
 	{
 		entry->missing_since_ms = 0;
 		return;
@@ -334,15 +366,18 @@ note_missing(HaNode *node, const WantedSlot *wanted, HaSeenSlot *entry)
 		ha_name_copy(slots->first_missing, sizeof(slots->first_missing), wanted->name);
 }
 
-/* Add CONCERN_SLOT_MISSING to a JSON object of concerns_add(), if it applies. */
+/* Add the concerns about slots that apply to a JSON object of concerns_add(). */
 void
 ha_slots_add_concern(const HaNode *node, char concerns[CONCERNS_MAX])
 {
 	const HaSlots *slots = &node->slots;
 	char text[CONCERN_TEXT_MAX];
 
-	if ((slots->n_missing == 0 && slots->plan.conflict[0] == '\0') ||
-		node->home != HA_HOME_WORKER || !ha_is_running(node) || !node->settings.use_slots)
+	if (node->home != HA_HOME_WORKER || !ha_is_running(node) || !node->settings.use_slots)
+		return;
+	concerns_add(concerns, CONCERN_SLOT_LOST, slots->lost);
+	concerns_add(concerns, CONCERN_SLOT_ENDANGERED, slots->endangered);
+	if (slots->n_missing == 0 && slots->plan.conflict[0] == '\0')
 		return;
 	if (slots->n_missing == 0)
 		snprintf(text, sizeof(text), "cannot create a replication slot: %.200s",
@@ -365,13 +400,12 @@ keep(HaNode *node, const WantedSlot *wanted, bool is_primary)
 	if (entry != NULL)
 	{
 		entry->seen_ms = node->now_ms;
-		entry->is_member = wanted->reason != SLOT_PERMANENT;
+		entry->is_member = is_for_member(wanted);
+		entry->was_kept = wanted->reason == SLOT_KEPT && !is_primary;
 		if (slot != NULL)
 			entry->n_asked = 0;
 		if (slot != NULL)
 			entry->missing_since_ms = 0;
-		if (slot != NULL && !slot->is_copying && is_primary && node->lease.is_held)
-			entry->was_here = true;
 	}
 	if (entry != NULL && slot != NULL && is_primary && slot->is_logical &&
 		entry->has_problem != (slot->problem[0] != '\0') && has_room(node, false))
@@ -399,12 +433,7 @@ keep(HaNode *node, const WantedSlot *wanted, bool is_primary)
 			drop(node, slot->name, "it is invalidated and will be recreated");
 	}
 	else if (!slot->is_logical && !wanted->is_used_here)
-	{
-		if (slot->has_xmin)
-			drop(node, slot->name, "it holds back vacuum needlessly and will be recreated");
-		else
-			advance(node, wanted, slot, is_primary);
-	}
+		advance(node, wanted, slot, is_primary);
 }
 
 /*
@@ -422,6 +451,10 @@ drop_unwanted(HaNode *node, const HaSlot *slot, bool is_primary)
 	if (entry == NULL || slot->is_native || slot->is_copying ||
 		slot_is_ignored(&node->slots.configs, slot))
 		return;
+	/* without the leader's list, any logical slot may be the last copy of one */
+	if (slot->is_logical && node->settings.keep_logical_slots && !is_primary &&
+		!node->view.status.exists)
+		return;
 	if (slot->is_active)
 	{
 		entry->seen_ms = node->now_ms;
@@ -429,7 +462,10 @@ drop_unwanted(HaNode *node, const HaSlot *slot, bool is_primary)
 	}
 	drop_ms = entry->seen_ms + (entry->is_member && !is_told ? node->settings.member_slots_ttl_ms :
 								node->settings.loop_wait_ms);
-	if (node->now_ms < drop_ms)
+	/* at once, so that a promotion does not bring it back */
+	if (entry->was_kept && !is_primary && node->settings.keep_logical_slots)
+		drop(node, slot->name, "it was dropped on the leader, or is no longer copied here");
+	else if (node->now_ms < drop_ms)
 		ha_wake(node, drop_ms);
 	else if (entry->is_member)
 		drop(node, slot->name, "its member has been gone for longer than member_slots_ttl");
@@ -476,6 +512,12 @@ held_by(const HaNode *node, char slot[64])
 	member_slot_name(name, slot);
 }
 
+static bool
+is_copied(const WantedSlot *wanted)
+{
+	return wanted->is_logical && wanted->reason != SLOT_FAILOVER;
+}
+
 /* A hash of the logical slots in the plan; 0 if there are none. */
 static uint64_t
 hash_logical(const SlotPlan *plan)
@@ -486,7 +528,7 @@ hash_logical(const SlotPlan *plan)
 	{
 		const WantedSlot *wanted = &plan->items[i];
 
-		if (wanted->is_logical)
+		if (is_copied(wanted))
 			hash = name_hash(name_hash(name_hash(hash, wanted->name), wanted->database), wanted->plugin);
 	}
 	return hash == NAME_HASH_START ? 0 : hash;
@@ -504,7 +546,7 @@ logical_to_text(const SlotPlan *plan)
 	{
 		const WantedSlot *wanted = &plan->items[i];
 
-		if (wanted->is_logical)
+		if (is_copied(wanted))
 			ok = json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "name", wanted->name,
 													   "database", wanted->database,
 													   "plugin", wanted->plugin)) == 0;
@@ -576,6 +618,226 @@ keep_wanted(HaNode *node, bool is_primary)
 		ha_wake(node, node->now_ms + HA_SLOTS_PAUSE_MS);
 }
 
+/* --- the users' slots --- */
+
+/* The cluster can rebuild a member or a standby site, so their slots are not a user's. */
+static bool
+is_users(const WantedSlot *wanted)
+{
+	return !is_for_member(wanted) && wanted->member[0] == '\0' &&
+		   strcmp(wanted->name, SITE_LINK_NAME) != 0;
+}
+
+/*
+ * A permanent physical slot on the leader.  It is listed once a consumer has used it.  An
+ * invalidated one is created again, and remains lost until a consumer has moved that.
+ */
+static bool
+judge_physical(const WantedSlot *wanted, const HaSlot *slot, HaSeenSlot *entry)
+{
+	bool has_moved;
+
+	if (slot == NULL || slot->is_lost)
+	{
+		entry->is_lost |= slot != NULL;
+		entry->first_lsn = 0;
+		return entry->is_lost;
+	}
+	if (entry->first_lsn == 0)
+		entry->first_lsn = slot->restart_lsn;
+	has_moved = slot->restart_lsn != entry->first_lsn;
+	entry->is_lost &= !has_moved;
+	return wanted->is_listed || slot->is_active || has_moved || entry->is_lost;
+}
+
+/* What the leader publishes of a slot in its plan; nothing if the position is 0.  Invariant (5). */
+static ClusterSlot
+describe(HaNode *node, const WantedSlot *wanted)
+{
+	const HaSlot *slot = find_here(node, wanted->name);
+	HaSeenSlot *entry = seen(node, wanted->name);
+	ClusterSlot result = { 0 };
+	bool is_listed = is_users(wanted) && entry != NULL;
+
+	ha_name_copy(result.name, sizeof(result.name), wanted->name);
+	if (slot != NULL && (slot->is_copying || slot->is_logical != wanted->is_logical))
+		slot = NULL;
+	if (slot != NULL)
+		result.lsn = slot->is_logical ? slot->confirmed_lsn : slot->restart_lsn;
+	else if (is_gone(node, wanted))
+		result.lsn = wanted->lsn;
+	if (slot != NULL && entry != NULL && node->lease.is_held)
+		entry->was_here = true;
+	if (is_listed && wanted->is_logical)
+		entry->is_lost = slot != NULL ? slot->is_lost : result.lsn != 0;
+	else if (is_listed)
+		is_listed = judge_physical(wanted, slot, entry);
+	if (is_listed && entry->is_lost && result.lsn == 0)
+		result.lsn = wanted->lsn;
+	if (!is_listed || result.lsn == 0)
+		return result;
+	result.is_lost = entry->is_lost;
+	result.kind = wanted->reason == SLOT_KEPT		? CLUSTER_SLOT_KEPT
+				  : wanted->reason == SLOT_FAILOVER ? CLUSTER_SLOT_FAILOVER
+													: CLUSTER_SLOT_PERMANENT;
+	return result;
+}
+
+/* Word CONCERN_SLOT_LOST after the first lost slot. */
+static void
+note_lost(char text[CONCERN_TEXT_MAX], const char *name, bool is_invalidated)
+{
+	if (text[0] == '\0')
+		snprintf(text, CONCERN_TEXT_MAX, "has lost replication slot \"%s\": %s", name,
+				 is_invalidated ? "required WAL or rows were removed"
+								: "it was not copied before the last change of the primary");
+}
+
+/* Update the leader's list from its plan, and word CONCERN_SLOT_LOST. */
+static void
+list_user_slots(HaNode *node, char lost[CONCERN_TEXT_MAX])
+{
+	HaSlots *slots = &node->slots;
+
+	lost[0] = '\0';
+	slots->list = USER_SLOTS_NONE;
+	for (int i = slots->plan.n_members; i < slots->plan.n; i++)
+	{
+		const WantedSlot *wanted = &slots->plan.items[i];
+		ClusterSlot listed = describe(node, wanted);
+		const HaSlot *slot = find_here(node, wanted->name);
+
+		user_slots_add(&slots->list, &listed);
+		if (listed.is_lost)
+			note_lost(lost, wanted->name, !wanted->is_logical || (slot != NULL && slot->is_lost));
+	}
+	for (int i = 0; i < node->postgres.n_slots; i++)
+	{
+		const HaSlot *slot = &node->postgres.slots[i];
+
+		if (slot->is_lost && slot_is_ignored(&slots->configs, slot))
+			note_lost(lost, slot->name, true);
+	}
+}
+
+/* Word CONCERN_SLOT_ENDANGERED, if this standby has lacked a slot for long enough. */
+static void
+find_endangered(HaNode *node, char text[CONCERN_TEXT_MAX])
+{
+	HaSlots *slots = &node->slots;
+	SlotShortfall shortfall;
+
+	if (user_slots_of(&node->view.status).n_valid == 0 || node->settings.tags.nofailover)
+		shortfall.first[0] = '\0';
+	else
+		shortfall = user_slots_shortfall(&node->settings, &node->view, &node->postgres);
+	if (shortfall.first[0] == '\0')
+	{
+		slots->lacks_since_ms = 0;
+		return;
+	}
+	if (slots->lacks_since_ms == 0)
+		slots->lacks_since_ms = node->now_ms;
+	if (node->now_ms < slots->lacks_since_ms + HA_SLOT_ENDANGERED_MS)
+		ha_wake(node, slots->lacks_since_ms + HA_SLOT_ENDANGERED_MS);
+	else
+		snprintf(text, CONCERN_TEXT_MAX, "would be promoted without replication slot %s",
+				 shortfall.first);
+}
+
+/* Log a concern when it begins or changes.  Returns whether its text has changed. */
+static bool
+set_concern(HaNode *node, char concern[CONCERN_TEXT_MAX], const char *text)
+{
+	if (strcmp(concern, text) == 0)
+		return false;
+	ha_name_copy(concern, CONCERN_TEXT_MAX, text);
+	if (text[0] != '\0')
+		ha_log(node, 2, "slots", "this member %s", text);
+	return true;
+}
+
+/* Find out which of the users' slots are lost, or would be lost by a promotion of this standby. */
+static void
+survey(HaNode *node, bool is_primary)
+{
+	HaSlots *slots = &node->slots;
+	uint64_t before = slots->list.fingerprint;
+	char lost[CONCERN_TEXT_MAX] = "";
+	char endangered[CONCERN_TEXT_MAX] = "";
+	bool has_changed;
+
+	if (slots->plan.is_incomplete)
+		return;
+	if (is_primary)
+	{
+		slots->lacks_since_ms = 0;
+		list_user_slots(node, lost);
+	}
+	else
+	{
+		slots->list = (UserSlots){ 0 };
+		find_endangered(node, endangered);
+	}
+	has_changed = set_concern(node, slots->lost, node->lease.is_held ? lost : "");
+	has_changed |= set_concern(node, slots->endangered, endangered);
+	/* the keys were written earlier in this step */
+	if (has_changed || (slots->list.fingerprint != before && ha_slots_have_news(node)))
+		ha_wake(node, node->now_ms + 1);
+}
+
+/* Does the key "status" have another list of the users' slots than this leader? */
+bool
+ha_slots_have_news(const HaNode *node)
+{
+	return node->settings.use_slots && node->postgres.is_observed &&
+		   node->slots.list.fingerprint != 0 && !node->slots.plan.is_incomplete &&
+		   node->slots.list.fingerprint != user_slots_of(&node->view.status).fingerprint;
+}
+
+/* On the leader: bring the list up to date with the last observation of the server. */
+void
+ha_slots_update_list(HaNode *node)
+{
+	char lost[CONCERN_TEXT_MAX];
+
+	if (node->home != HA_HOME_WORKER || !node->postgres.is_observed || !node->settings.use_slots)
+		return;
+	take_over_retained(node);
+	make_plan(node, true);
+	if (!node->slots.plan.is_incomplete)
+		list_user_slots(node, lost);
+}
+
+/*
+ * Would a switchover to the member that gave this answer lose a user's slot?  If so, "text"
+ * completes a sentence that begins with its name.  Call ha_slots_update_list() first.
+ */
+bool
+ha_slots_would_be_lost(const HaNode *node, const HaPeer *peer, char text[HA_REASON_MAX])
+{
+	UserSlots list = node->slots.list;
+
+	if (list.fingerprint == 0)
+		list = user_slots_of(&node->view.status);
+	if (!node->settings.use_slots || list.n_valid == 0)
+		return false;
+	if (peer->slot_list == list.fingerprint && peer->missing_slots > 0)
+		snprintf(text, HA_REASON_MAX, "would lose replication slot %s", peer->missing_slot);
+	else if (peer->slot_list != 0 && peer->slot_list != list.fingerprint)
+		snprintf(text, HA_REASON_MAX, "has not seen the leader's current replication slots");
+	else if (peer->slot_list == 0 && list.first_kept[0] != '\0')
+		snprintf(text, HA_REASON_MAX,
+				 "would lose replication slot \"%s\": its version lacks keep_logical_slots",
+				 list.first_kept);
+	else if (peer->slot_list == 0 &&
+			 peer->missing_slots > ha_missing_slots(&node->settings, &node->postgres))
+		snprintf(text, HA_REASON_MAX, "would lose a permanent logical replication slot");
+	else
+		return false;
+	return true;
+}
+
 /* Make, move and drop slots, each step of the worker's engine. */
 void
 ha_keep_slots(HaNode *node)
@@ -598,6 +860,7 @@ ha_keep_slots(HaNode *node)
 	forget_unseen(node);
 	take_over_retained(node);
 	complain(node);
+	survey(node, is_primary);
 	keep_wanted(node, is_primary);
 	if (slots->plan.is_incomplete)
 		return;
@@ -607,12 +870,6 @@ ha_keep_slots(HaNode *node)
 			drop_unwanted(node, &postgres->slots[i], is_primary);
 	}
 	copy_logical(node, is_primary);
-}
-
-static bool
-is_usable(const HaSlot *slot)
-{
-	return !slot->is_lost && !slot->is_copying && slot->problem[0] == '\0';
 }
 
 /* How many permanent logical slots could not be used on this standby. */
@@ -633,7 +890,7 @@ ha_missing_slots(const HaSettings *settings, const HaPostgres *postgres)
 		if (!configs.slots[i].is_logical || !configs.slots[i].is_for_primary)
 			continue;
 		slot = find_observed(&index, postgres, configs.slots[i].name);
-		n += slot == NULL || !is_usable(slot);
+		n += user_slots_obstacle(slot, 0) != NULL;
 	}
 	name_index_clear(&index);
 	slot_configs_free(&configs);
@@ -654,8 +911,8 @@ put_position(ClusterStatus *status, const char *name, Lsn lsn)
 {
 	if (lsn == 0)
 		return;
-	ha_name_copy(status->slots[status->n_slots].name, sizeof(status->slots[0].name), name);
-	status->slots[status->n_slots++].lsn = lsn;
+	status->slots[status->n_slots] = (ClusterSlot){ .lsn = lsn };
+	ha_name_copy(status->slots[status->n_slots++].name, sizeof(status->slots[0].name), name);
 }
 
 /* The slots of members that are there or were lately, as a JSON list. */
@@ -725,8 +982,7 @@ ha_slots_status(HaNode *node, ClusterStatus *status)
 		return true;
 	if (node->home != HA_HOME_WORKER || !postgres->is_observed)
 		return keep_status(&node->view.status, status);
-	take_over_retained(node);
-	make_plan(node, true);
+	ha_slots_update_list(node);
 	if (slots->plan.is_incomplete)
 		return keep_status(&node->view.status, status);
 	status->slots = calloc((size_t) slots->plan.n + (size_t) postgres->n_slots + 1, sizeof(*status->slots));
@@ -735,14 +991,10 @@ ha_slots_status(HaNode *node, ClusterStatus *status)
 	for (int i = 0; i < slots->plan.n; i++)
 	{
 		const WantedSlot *wanted = &slots->plan.items[i];
-		const HaSlot *slot = find_here(node, wanted->name);
+		ClusterSlot slot = describe(node, wanted);
 
-		if (wanted->reason != SLOT_PERMANENT && node->settings.member_slots_ttl_ms == 0)
-			continue;
-		if (slot != NULL && !slot->is_copying && slot->is_logical == wanted->is_logical)
-			put_position(status, wanted->name, wanted->is_logical ? slot->confirmed_lsn : slot->restart_lsn);
-		else if ((slot == NULL || slot->is_copying) && is_gone(node, wanted))
-			put_position(status, wanted->name, wanted->lsn);
+		if (slot.lsn != 0 && (!is_for_member(wanted) || node->settings.member_slots_ttl_ms > 0))
+			status->slots[status->n_slots++] = slot;
 	}
 	/* of members that are gone */
 	for (int i = 0; i < postgres->n_slots && node->settings.member_slots_ttl_ms > 0; i++)
@@ -767,8 +1019,14 @@ ha_slots_status(HaNode *node, ClusterStatus *status)
 /* --- for people --- */
 
 static void
-report_one(HaSlotReport *row, const HaSlot *slot, bool is_primary)
+report_one(HaSlotReport *row, const HaSlot *slot, const WantedSlot *wanted, bool is_primary)
 {
+	bool is_listed = wanted != NULL && wanted->is_listed;
+	const char *obstacle = user_slots_obstacle(slot, is_listed && !is_primary ? wanted->lsn : 0);
+
+	if (obstacle == NULL && is_listed && is_primary && wanted->is_lost && !slot->is_logical)
+		obstacle = "it was invalidated and created again: set up its consumer again, or remove it "
+				   "from slots";
 	row->exists = true;
 	row->is_logical = slot->is_logical;
 	row->is_active = slot->is_active && !slot->is_copying;
@@ -776,14 +1034,10 @@ report_one(HaSlotReport *row, const HaSlot *slot, bool is_primary)
 	row->confirmed_lsn = slot->confirmed_lsn;
 	ha_name_copy(row->database, sizeof(row->database), slot->database);
 	ha_name_copy(row->plugin, sizeof(row->plugin), slot->plugin);
-	row->is_safe = is_usable(slot);
-	if (slot->is_lost)
-		ha_name_copy(row->because, sizeof(row->because), "it is invalidated: required WAL or rows were removed");
-	else if (slot->problem[0] != '\0')
-		ha_name_copy(row->because, sizeof(row->because), slot->problem);
-	else if (slot->is_copying)
-		ha_name_copy(row->because, sizeof(row->because), "it is being copied from the leader");
-	else if (slot->is_native)
+	row->is_safe = obstacle == NULL;
+	if (obstacle != NULL)
+		ha_name_copy(row->because, sizeof(row->because), obstacle);
+	else if (slot->is_native && !(is_primary && wanted != NULL && wanted->reason == SLOT_KEPT))
 		ha_name_copy(row->because, sizeof(row->because), "PostgreSQL synchronizes it to standbys");
 	else if (slot->is_logical)
 		ha_name_copy(row->because, sizeof(row->because),
@@ -825,11 +1079,12 @@ report_not_copied(const HaNode *node, NameIndex *observed, HaSlotReport *rows, i
 int
 ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
 {
-	static const char *const kinds[] = {"member", "retained", "permanent"};
+	static const char *const kinds[] = { "member", "retained", "permanent", "kept", "failover" };
 	const SlotPlan *plan = &node->slots.plan;
 	bool		is_primary = ha_feeds_others(node);
 	NameIndex	observed = {0};
 	NameIndex	planned = {0};
+	NameIndex remembered = { 0 };
 	int			n = 0;
 
 	for (int i = 0; i < plan->n && n < max; i++)
@@ -844,20 +1099,31 @@ ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
 		row->is_logical = wanted->is_logical;
 		ha_name_copy(row->member, sizeof(row->member), wanted->member);
 		if (slot != NULL)
-			report_one(row, slot, is_primary);
+			report_one(row, slot, wanted, is_primary);
+		else if (is_primary && wanted->is_logical && wanted->reason != SLOT_PERMANENT)
+			ha_name_copy(row->because, sizeof(row->because),
+						 !wanted->is_lost ? "it no longer exists"
+										  : "it was not copied here: set up its consumer again, or "
+											"name it in ignore_slots to give it up");
 		else
 			ha_name_copy(row->because, sizeof(row->because),
 						 !wanted->is_logical ? "it has not been created yet" :
 						 !is_primary ? "it has not been copied yet" :
 						 wanted->lsn != 0 ? "it existed on the last leader and was not copied here: create it once its consumer is resynchronized" :
 						 "it has not been created yet");
+		if (wanted->reason == SLOT_FAILOVER && slot != NULL &&
+			slot_is_ignored(&node->slots.configs, slot))
+			row->kind = "ignored";
 		ha_name_copy(row->database, sizeof(row->database), wanted->database);
-		ha_name_copy(row->plugin, sizeof(row->plugin), wanted->plugin);
+		if (wanted->plugin[0] != '\0')
+			ha_name_copy(row->plugin, sizeof(row->plugin), wanted->plugin);
 		row->leader_lsn = wanted->lsn;
 	}
 	for (int i = 0; i < node->postgres.n_slots && n < max; i++)
 	{
 		const HaSlot *slot = &node->postgres.slots[i];
+		const HaSeenSlot *entry = name_index_find(&remembered, node->slots.seen, node->slots.n_seen,
+												  sizeof(HaSeenSlot), slot->name);
 		HaSlotReport *row = &rows[n];
 
 		if (name_index_find(&planned, plan->items, plan->n, sizeof(WantedSlot), slot->name) != NULL)
@@ -865,12 +1131,15 @@ ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
 		n++;
 		memset(row, 0, sizeof(*row));
 		ha_name_copy(row->name, sizeof(row->name), slot->name);
-		row->kind = slot_is_ignored(&node->slots.configs, slot) ? "ignored" : "foreign";
-		report_one(row, slot, is_primary);
+		row->kind = slot_is_ignored(&node->slots.configs, slot) ? "ignored"
+					: entry != NULL && entry->is_member			? "retained"
+																: "foreign";
+		report_one(row, slot, NULL, is_primary);
 	}
 	n += report_not_copied(node, &observed, rows + n, max - n);
 	name_index_clear(&observed);
 	name_index_clear(&planned);
+	name_index_clear(&remembered);
 	return n;
 }
 

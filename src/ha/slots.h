@@ -8,9 +8,13 @@
 #define PATRONI_HA_SLOTS_H
 
 #include "ha/slot_plan.h"
+#include "ha/user_slots.h"
 
 #define HA_CREATE_LOGICAL_MS 10000 /* between two attempts for the same slot */
 #define HA_SLOT_MISSING_MS	 15000 /* of failed attempts, until the member key reports them */
+
+/* After a clone, a connected consumer needs up to two of the bgwriter's snapshots to advance. */
+#define HA_SLOT_ENDANGERED_MS 30000
 
 /*
  * The most that one step asks for, besides the slots of current members.
@@ -31,6 +35,10 @@ typedef struct HaSeenSlot
 	int64_t asked_ms;		  /* when it was last asked for; 0 = never */
 	int n_asked;			  /* failed attempts to create a physical one */
 	int64_t missing_since_ms; /* the first attempt to create it; 0 = none, or it exists */
+	bool was_kept;			  /* the leader listed it under keep_logical_slots */
+	bool is_lost;			  /* on the leader: its consumer cannot continue */
+	Lsn first_lsn;			  /* of a physical one, when this leader first saw it valid */
+	Lsn rewound_lsn;		  /* to which a standby has last tried to move it back */
 } HaSeenSlot;
 
 /* Changed in slots.c only. */
@@ -55,12 +63,21 @@ typedef struct HaSlots
 	int n_missing; /* slots that cannot be created, according to the last step that looked */
 	char first_missing[64];
 
+	UserSlots list;				 /* that a leader would publish now; zeroed on a standby */
+	char lost[CONCERN_TEXT_MAX]; /* the texts of the concerns; "" = they do not apply */
+	char endangered[CONCERN_TEXT_MAX];
+	int64_t lacks_since_ms; /* a standby has lacked a listed slot since then; 0 = it has all */
+
 	uint64_t copy_hash; /* of the logical slots that the worker was told to copy; 0 = none */
 	char copy_url[CLUSTER_URL_MAX];
 	int64_t copy_ms;
 } HaSlots;
 
 extern void ha_slots_add_concern(const HaNode *node, char concerns[CONCERNS_MAX]);
+extern void ha_slots_update_list(HaNode *node);
+extern bool ha_slots_have_news(const HaNode *node);
+extern bool ha_slots_would_be_lost(const HaNode *node, const HaPeer *peer,
+								   char text[HA_REASON_MAX]);
 
 /* A member has reported its WAL position while the DCS is unavailable. */
 extern void ha_slots_member_position(HaNode *node, const char *member, Lsn lsn);

@@ -469,13 +469,15 @@ host_close(Host *host)
 	free(host);
 }
 
-/* How many permanent logical slots could not be used here after a failover. */
-int
-host_missing_slots(const Host *host)
+/* Which of the users' slots could not be used here after a failover. */
+SlotShortfall
+host_slot_shortfall(const Host *host)
 {
 	const HaPostgres *postgres = host_last_postgres(host);
 
-	return postgres == NULL ? 0 : ha_missing_slots(&host->ha_settings, postgres);
+	if (postgres == NULL)
+		return (SlotShortfall){ 0 };
+	return user_slots_shortfall(&host->ha_settings, host_view(host), postgres);
 }
 
 /* The engine's node, to look at. */

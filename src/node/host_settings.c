@@ -62,13 +62,32 @@ settings_to_ha(Host *host)
 	texts_to_ha(host, ha);
 }
 
+/*
+ * Decide whether hot_standby_feedback is left to the operator.  Returns true if that has changed.
+ * Without the leader's list of slots, the last decision stands.
+ */
+static bool
+update_feedback(Host *host, const ClusterView *view)
+{
+	bool spared = host->settings.spares_feedback;
+
+	if (view == NULL || !view->is_loaded ||
+		(!view->status.exists && view->system_identifier[0] != '\0' &&
+		 host->ha_settings.keep_logical_slots))
+		return false;
+	host->settings.spares_feedback = !user_slots_need_feedback(&host->ha_settings, view);
+	return host->settings.spares_feedback != spared;
+}
+
 /* Settings that were merged without error come into force; takes *fresh over. */
 static void
 adopt_settings(Host *host, Settings *fresh)
 {
+	fresh->spares_feedback = host->settings.spares_feedback;
 	settings_free(&host->settings);
 	host->settings = *fresh;
 	settings_to_ha(host);
+	(void) update_feedback(host, host_view(host));
 	peers_configure(host->peers, &host->settings);
 	host->snapshot_number++;
 	if (host->ops.settings != NULL)
@@ -401,6 +420,9 @@ host_apply_dynamic(Host *host, const ClusterView *view)
 {
 	bool has_new_config = apply_config(host, view);
 
+	if (host->local != NULL && update_feedback(host, view) && host->home == HA_HOME_SUPERVISOR &&
+		host->ops.settings != NULL)
+		host->ops.settings(host->ops.context, &host->settings);
 	return apply_site_role(host, view) || has_new_config;
 }
 

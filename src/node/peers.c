@@ -187,8 +187,13 @@ peer_from_status(HaPeer *peer, const char *body, size_t length)
 	{
 		Lsn received = json_lsn(xlog, "received_location");
 		Lsn replayed = json_lsn(xlog, "replayed_location");
-		const json_t *held = json_object_get(json_object_get(status, "patroni_bgw"), "replay_held");
+		const json_t *ours = json_object_get(status, "patroni_bgw");
+		const json_t *held = json_object_get(ours, "replay_held");
+		const char *missing = json_string_value(json_object_get(ours, "missing_slot"));
 
+		peer->slot_list = json_lsn(ours, "slot_list");
+		snprintf(peer->missing_slot, sizeof(peer->missing_slot), "%s",
+				 missing != NULL ? missing : "");
 		/* only members that tell this compare replay; see ha_replay_is_comparable() */
 		peer->replayed_lsn = json_is_boolean(held) ? replayed : 0;
 		peer->is_replay_held = json_is_true(held);

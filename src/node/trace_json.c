@@ -126,6 +126,8 @@ static const Field peer_fields[] = {
 	FIELD(HaPeer, watchdog_failed),
 	FIELD(HaPeer, failover_priority),
 	FIELD(HaPeer, missing_slots),
+	FIELD(HaPeer, slot_list),
+	FIELD(HaPeer, missing_slot),
 	FIELD(HaPeer, data_id),
 	FIELD(HaPeer, timeline),
 	FIELD(HaPeer, position),

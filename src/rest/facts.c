@@ -36,6 +36,7 @@ rest_status(RestStatus *status, const SupervisorEnd *end, bool is_fresh)
 {
 	const Host *host = end->host;
 	int64_t now_ms = clock_now_ms();
+	SlotShortfall shortfall = host_slot_shortfall(host);
 
 	status->number = end->answer_number;
 	status->settings = host_settings(host);
@@ -49,7 +50,9 @@ rest_status(RestStatus *status, const SupervisorEnd *end, bool is_fresh)
 	status->is_promised =
 		!status->can_lead && status->store_is_reachable && status->hang[0] == '\0';
 	status->is_failsafe_active = atomic_load(&status->page->failsafe_until_ms) > now_ms;
-	status->missing_slots = host_missing_slots(host);
+	status->missing_slots = shortfall.n_missing;
+	status->slot_list = shortfall.fingerprint;
+	memcpy(status->missing_slot, shortfall.first, sizeof(status->missing_slot));
 	status->store_last_seen_ms = host_store_last_seen_ms(host);
 	while (host_store_problem(host, status->n_store_problems) != NULL)
 		status->n_store_problems++;

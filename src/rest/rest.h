@@ -52,6 +52,8 @@ typedef struct RestStatus
 	bool is_promised; /* can_lead is false only because of that promise, which will expire */
 	const char *hang; /* it hangs: what was measured; NULL or "" = it does not */
 	int missing_slots; /* logical slots that could not be used here after a failover */
+	uint64_t slot_list; /* as in HaPeer */
+	char missing_slot[HA_MISSING_SLOT_MAX];
 	bool store_is_reachable;
 	int64_t store_last_seen_ms; /* wall clock; 0 never */
 	int n_store_problems;       /* that it works with for now */

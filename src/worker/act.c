@@ -195,14 +195,17 @@ act_set_sync_names(Worker *worker, const HaAction *action)
 		report_error("could not set synchronous_standby_names", &error);
 }
 
-/* Hand the HA loop to the supervisor.  Before a switchover, idle sessions are closed first. */
+/*
+ * Hand the HA loop to the supervisor.  Before a planned stop of the primary, logical consumers may
+ * catch up first.  Before a switchover, idle sessions are then closed.
+ */
 void
 act_yield(Worker *worker, const char *because)
 {
 	bool is_switchover =
 		ha_goal(host_node(worker->host)) == HA_GOAL_SWITCHOVER && !RecoveryInProgress();
 
-	if (is_switchover && idle_sessions_close(worker))
+	if (walsender_stop_awaits_consumers(worker) || (is_switchover && idle_sessions_close(worker)))
 		return;
 	if (worker_end_yield(&worker->end, because) && is_switchover)
 		walsender_stop_prepare();

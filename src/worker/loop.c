@@ -55,6 +55,7 @@
 #include "worker/idle_sessions.h"
 #include "worker/log_forward.h"
 #include "worker/replay_blockers.h"
+#include "worker/slot_access.h"
 #include "worker/wal_limit.h"
 #include "worker/wal_switch.h"
 #include "worker/walsender_stop.h"
@@ -483,6 +484,7 @@ worker_turn(Worker *worker)
 	(void) worker_guard(worker, commit_watch_turn, NULL);
 	(void) worker_guard(worker, fenced_writers_turn, NULL);
 	(void) worker_guard(worker, replay_blockers_turn, NULL);
+	(void) worker_guard(worker, walsender_stop_turn, NULL);
 	(void) worker_guard(worker, idle_sessions_turn, NULL);
 	(void) worker_guard(worker, wal_switch_turn, NULL);
 	(void) worker_guard(worker, wal_limit_turn, NULL);
@@ -526,6 +528,7 @@ wait_timeout_ms(const Worker *worker, int64_t now_ms)
 
 	timeout_ms = Min(timeout_ms, commit_watch_timeout_ms(worker, now_ms));
 	timeout_ms = Min(timeout_ms, replay_blockers_timeout_ms(worker));
+	timeout_ms = Min(timeout_ms, walsender_stop_timeout_ms());
 	timeout_ms = Min(timeout_ms, idle_sessions_timeout_ms());
 	timeout_ms = Min(timeout_ms, fenced_writers_timeout_ms());
 	if (worker->records.first != NULL || (worker->channel != NULL && worker->channel_is_readable))
@@ -646,6 +649,7 @@ patroni_worker_main(Datum argument)
 		proc_exit(0);
 	}
 
+	slot_access_init();
 	log_forward_start();
 	worker = worker_create(page);
 	worker->has_shared = shared_attach();

@@ -19,7 +19,8 @@
  *      because this standby has told of its copy (hot_standby_feedback).
  *  (3) restart_lsn, catalog_xmin and confirmed_flush are of one moment, and
  *      this server has replayed up to confirmed_flush.  They never go back.
- *  (4) What was confirmed on another timeline after it was left is thrown away.
+ *  (4) A copy that is ahead of the leader's slot is kept.  By (3) it is on this
+ *      server's history, and a rewind removes all logical slots.
  *
  * Whatever this process waits for, it waits for in a place of its own: the
  * worker goes on.
@@ -45,6 +46,8 @@
 
 #include "backend/compat.h"
 #include "backend/shared.h"
+#include "cluster/name_index.h"
+#include "worker/slot_access.h"
 #include "worker/slot_lists.h"
 
 #define EVERY_MS			1000	/* between two looks at the leader's slots */
@@ -60,6 +63,7 @@ static struct
 	int			n_copies;
 	Copy	   *copies;			/* in TopMemoryContext */
 	bool		has_leader;		/* somebody to ask */
+	uint64 source; /* a hash of where the copies come from */
 	MemoryContext context;
 } copier;
 
@@ -99,6 +103,30 @@ slot_copier_nap(int ms, int socket, int events)
 
 /* --- a round --- */
 
+/*
+ * Only the list of slots has changed.  The copies that are still wanted keep their state, so that
+ * new slots do not delay them.  Returns whether all are still wanted.
+ */
+static bool
+carry_over(Copy *fresh, int n_fresh)
+{
+	NameIndex index = { 0 };
+	bool has_all = true;
+
+	for (int i = 0; i < copier.n_copies; i++)
+	{
+		const Copy *old = &copier.copies[i];
+		Copy *copy = name_index_find(&index, fresh, n_fresh, sizeof(Copy), old->wish.name);
+
+		if (copy != NULL && memcmp(&copy->wish, &old->wish, sizeof(SlotWish)) == 0)
+			*copy = *old;
+		else
+			has_all = false;
+	}
+	name_index_clear(&index);
+	return has_all;
+}
+
 /* What the worker wants now. */
 static void
 read_wishes(void)
@@ -109,6 +137,8 @@ read_wishes(void)
 	char		conninfo[sizeof(share->conninfo)];
 	char		password[sizeof(share->password)];
 	int			n;
+	uint64 source;
+	bool has_all = false;
 
 	LWLockAcquire(patroni_shared_memory()->lock, LW_SHARED);
 	if (share->number == copier.number)
@@ -129,8 +159,13 @@ read_wishes(void)
 
 	slot_leader_set(conninfo, password);
 	explicit_bzero(password, sizeof(password));
+	source = name_hash(name_hash(NAME_HASH_START, conninfo), copier.held_by);
+	if (source == copier.source)
+		has_all = carry_over(fresh, n);
+	copier.source = source;
 	/* copies that were not safe are begun anew: the leader may be another one */
-	ReplicationSlotCleanup(COMPAT_SLOT_CLEANUP_ARGUMENT);
+	if (!has_all)
+		ReplicationSlotCleanup(COMPAT_SLOT_CLEANUP_ARGUMENT);
 	if (copier.copies != NULL)
 		pfree(copier.copies);
 	copier.copies = fresh;
@@ -177,7 +212,7 @@ copy_slots(void)
 
 			slot_leader_find(slots, copier.copies[i].wish.name, &remote);
 			slot_copy_keep(&copier.copies[i], &remote, copier.held_by);
-			if (copier.copies[i].problem[0] != '\0')
+			if (copier.copies[i].problem[0] != '\0' && !copier.copies[i].is_stuck)
 				is_safe = false;
 		}
 	}
@@ -249,6 +284,7 @@ patroni_slot_copier_main(Datum argument)
 	BackgroundWorkerUnblockSignals();
 	if (shared == NULL || shared->version != SHARED_VERSION)
 		proc_exit(0);
+	slot_access_init();
 	before_shmem_exit(detach, (Datum) 0);
 	LWLockAcquire(shared->lock, LW_EXCLUSIVE);
 	if (shared->slots.copier_pid == 0)

@@ -14,10 +14,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "access/timeline.h"
 #include "access/transam.h"
 #include "access/xlog.h"
-#include "access/xlog_internal.h"
 #if PG_VERSION_NUM >= 150000
 #include "access/xlogrecovery.h"
 #endif
@@ -30,11 +28,13 @@
 
 #include "base/clock.h"
 #include "backend/compat.h"
-#include "backend/shared.h"
+#include "worker/slot_access.h"
 
 #define REPLAY_WAIT_MS		1000	/* for this server to come as far as the consumer */
 #define SETTLE_MS			1500	/* feedback that was under way has arrived */
 #define FEEDBACK_EVERY_MS	5000
+
+#define NO_WAL "required WAL is missing here; it is copied once the consumer has advanced"
 
 static int64 feedback_ms;		/* when it was last asked for */
 static int64 replay_deadline_ms;	/* of this round; 0 = it has not waited yet */
@@ -68,48 +68,6 @@ static XLogRecPtr
 replayed(TimeLineID *timeline)
 {
 	return GetXLogReplayRecPtr(timeline);
-}
-
-/* Is the WAL at this position still here?  Its slot keeps it from being removed. */
-static bool
-has_wal(XLogRecPtr lsn)
-{
-	XLogSegNo	segment;
-	TimeLineID	timeline;
-
-	XLByteToSeg(lsn, segment, wal_segment_size);
-	if (segment <= XLogGetLastRemovedSegno() ||
-		lsn < atomic_load(&patroni_lease_page()->health.floor_lsn))
-		return false;
-	(void) replayed(&timeline);
-	for (TimeLineID id = timeline; id > 0; id--)
-	{
-		char		path[MAXPGPATH];
-		char		name[MAXFNAMELEN];
-
-		XLogFileName(name, id, segment, wal_segment_size);
-		snprintf(path, sizeof(path), XLOGDIR "/%s", name);
-		if (access(path, F_OK) == 0)
-			return true;
-	}
-	return false;
-}
-
-/* Where a timeline began whose history is here. */
-static XLogRecPtr
-timeline_begin(TimeLineID timeline)
-{
-	ListCell   *cell;
-	XLogRecPtr	begin = 0;
-
-	foreach(cell, readTimeLineHistory(timeline))
-	{
-		TimeLineHistoryEntry *entry = lfirst(cell);
-
-		if (entry->tli == timeline)
-			begin = entry->begin;
-	}
-	return begin;
 }
 
 /*
@@ -171,6 +129,9 @@ put_values(const Remote *remote)
 	MyReplicationSlot->data.restart_lsn = remote->restart_lsn;
 	MyReplicationSlot->data.confirmed_flush = remote->confirmed_lsn;
 	MyReplicationSlot->data.catalog_xmin = remote->catalog_xmin;
+	MyReplicationSlot->data.two_phase = remote->is_two_phase;
+	MyReplicationSlot->data.two_phase_at = remote->two_phase_at;
+	COMPAT_SLOT_SET_UNSYNCED(MyReplicationSlot, remote->is_failover);
 	SpinLockRelease(&MyReplicationSlot->mutex);
 	ReplicationSlotMarkDirty();
 	ReplicationSlotSave();
@@ -207,12 +168,11 @@ begin_copy(Copy *copy, const Remote *remote, int64 now_ms)
 	strlcpy(NameStr(MyReplicationSlot->data.plugin), remote->plugin, NAMEDATALEN);
 	SpinLockRelease(&MyReplicationSlot->mutex);
 	put_values(remote);
-	if (!has_wal(remote->restart_lsn))
+	if (!slot_access_has_wal(remote->restart_lsn))
 	{
 		ReplicationSlotRelease();
 		ReplicationSlotDrop(copy->wish.name, true);
-		strlcpy(copy->problem, "required WAL is missing here; it is copied once the consumer has advanced",
-				sizeof(copy->problem));
+		strlcpy(copy->problem, NO_WAL, sizeof(copy->problem));
 		return false;
 	}
 	if (remote->snapshot != NULL)
@@ -225,7 +185,10 @@ begin_copy(Copy *copy, const Remote *remote, int64 now_ms)
 	return true;
 }
 
-/* Take the leader's values over, if they are newer. */
+/*
+ * Take the leader's values over, if they are newer.  They are older after a crash or a change of the
+ * leader.  The copy remains usable then, because the consumer has confirmed its position.
+ */
 static void
 update_copy(Copy *copy, const Remote *remote, const ReplicationSlotPersistentData *here)
 {
@@ -236,7 +199,8 @@ update_copy(Copy *copy, const Remote *remote, const ReplicationSlotPersistentDat
 		TransactionIdPrecedes(remote->catalog_xmin, here->catalog_xmin))
 		return;
 	if (remote->restart_lsn == here->restart_lsn && remote->confirmed_lsn == here->confirmed_flush &&
-		remote->catalog_xmin == here->catalog_xmin)
+		remote->catalog_xmin == here->catalog_xmin && remote->two_phase_at == here->two_phase_at &&
+		remote->is_two_phase == here->two_phase)
 		return;
 	if (remote->restart_lsn != here->restart_lsn && remote->snapshot != NULL)
 		write_snapshot(remote->restart_lsn, remote->snapshot);
@@ -306,8 +270,12 @@ why_not(const Copy *copy, const Remote *remote)
 		return "the leader has no such slot";
 	if (remote->is_lost)
 		return "the leader's slot is invalidated: required WAL or rows were removed";
-	if (remote->is_two_phase)
-		return "a slot with two_phase cannot be copied";
+	if (remote->is_two_phase && remote->two_phase_at == InvalidXLogRecPtr)
+		return "the leader has not saved the slot's two_phase option yet";
+	if (copy->wish.plugin[0] == '\0')
+		return NULL;
+	if (remote->is_failover)
+		return "it is a failover slot, but sync_replication_slots is off here";
 	if (strcmp(remote->database, copy->wish.database) != 0 || strcmp(remote->plugin, copy->wish.plugin) != 0)
 		return "the leader's slot has a different database or plugin";
 	return NULL;
@@ -324,24 +292,35 @@ slot_copy_keep(Copy *copy, Remote *remote, const char *held_by)
 	TimeLineID	timeline;
 	int64		now_ms;
 
+	copy->is_stuck = false;
+	/* the server synchronizes it */
+	if (remote->exists && remote->is_failover && COMPAT_SYNCS_SLOTS())
+	{
+		copy->problem[0] = '\0';
+		return;
+	}
 	(void) replayed(&timeline);
 	if (problem == NULL && timeline != remote->timeline)
 		problem = "this standby is not on the leader's timeline yet";
 	if (problem == NULL && is_here &&
 		(here.database == InvalidOid || !is_ours))
 		problem = "a slot of this name is in use here";
+	if (problem == NULL && !is_here && replayed(NULL) > remote->restart_lsn &&
+		!slot_access_has_wal(remote->restart_lsn))
+		problem = NO_WAL;
 	if (problem != NULL)
 	{
+		copy->is_stuck = true;
 		strlcpy(copy->problem, problem, sizeof(copy->problem));
 		return;
 	}
-	if (is_here && here.confirmed_flush > remote->confirmed_lsn &&
-		here.confirmed_flush > timeline_begin(timeline))
+	if (is_here &&
+		(here.database != remote->database_id || strcmp(NameStr(here.plugin), remote->plugin) != 0))
 	{
 		ReplicationSlotDrop(copy->wish.name, true);
 		ereport(LOG,
 				(errmsg("dropped logical replication slot \"%s\" to copy it again", copy->wish.name),
-				 errdetail("It was ahead of the leader, on a timeline that has ended.")));
+				 errdetail("The leader's slot now has a different database or plugin.")));
 		copy->since_ms = 0;
 		is_here = false;
 	}

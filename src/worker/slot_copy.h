@@ -21,6 +21,7 @@ typedef struct Remote
 	bool		exists;
 	bool		is_lost;
 	bool		is_two_phase;
+	bool is_failover;
 	char		database[NAMEDATALEN];
 	char		plugin[NAMEDATALEN];
 	Oid			database_id;
@@ -29,6 +30,7 @@ typedef struct Remote
 	TimeLineID	timeline;		/* of the leader */
 	XLogRecPtr	restart_lsn;
 	XLogRecPtr	confirmed_lsn;
+	XLogRecPtr two_phase_at;
 	const char *snapshot;		/* hexadecimal; NULL: none at restart_lsn, or known */
 } Remote;
 
@@ -38,6 +40,7 @@ typedef struct Copy
 	SlotWish	wish;
 	int64		since_ms;		/* feedback has included it since; 0 = not */
 	XLogRecPtr	bare_lsn;		/* the leader has no snapshot there, as seen last */
+	bool is_stuck; /* the problem does not end within the next rounds */
 	char		problem[96];
 } Copy;
 

@@ -33,6 +33,7 @@
 #include "postgres/archive_backlog.h"
 #include "postgres/postgres_files.h"
 #include "backend/compat.h"
+#include "worker/slot_access.h"
 #include "worker/slot_lists.h"
 
 #define START_EVERY_MS		2000	/* a process that does not come up is not started without end */
@@ -109,6 +110,10 @@ slot_keeper_look(const Worker *worker, HaPostgres *now)
 {
 	pid_t		copier_pid = worker->has_shared ? patroni_shared_memory()->slots.copier_pid : 0;
 	bool		has_logical = false;
+	const Settings *settings = host_settings(worker->host);
+	/* the copier then treats a failover slot like any other */
+	bool copies_native = now->is_in_recovery && settings != NULL &&
+						 settings->ha.keep_logical_slots && !COMPAT_SYNCS_SLOTS();
 
 	ha_postgres_clear_slots(now);
 	if (max_replication_slots <= 0)
@@ -131,7 +136,8 @@ slot_keeper_look(const Worker *worker, HaPostgres *now)
 			memcpy(seen->plugin, NameStr(slot->data.plugin), Min(sizeof(seen->plugin), sizeof(NameData)));
 			seen->is_active = COMPAT_SLOT_PID(slot) != 0;
 			seen->is_logical = SlotIsLogical(slot);
-			seen->is_native = COMPAT_SLOT_IS_NATIVE(slot);
+			seen->is_native =
+				COMPAT_SLOT_IS_NATIVE(slot) && (!copies_native || COMPAT_SLOT_IS_SYNCED(slot));
 			seen->is_lost = COMPAT_SLOT_IS_LOST(slot);
 			seen->is_copying = slot->data.persistency == RS_TEMPORARY;
 			seen->has_xmin = !seen->is_logical &&
@@ -272,24 +278,48 @@ slot_keeper_drop(const HaAction *action)
 			 errdetail_internal("%s", action->because)));
 }
 
-/* HA_ADVANCE_SLOT: as pg_replication_slot_advance() does it. */
+/* The slot is acquired. */
+static void
+set_restart_lsn(XLogRecPtr lsn)
+{
+	SpinLockAcquire(&MyReplicationSlot->mutex);
+	MyReplicationSlot->data.restart_lsn = lsn;
+	SpinLockRelease(&MyReplicationSlot->mutex);
+	ReplicationSlotsComputeRequiredLSN();
+}
+
+/*
+ * HA_ADVANCE_SLOT: as pg_replication_slot_advance() does it.  The slot has no standby here, so its
+ * xmin is released.  On a standby it can also move back, to WAL that is still there.
+ */
 void
 slot_keeper_advance(const HaAction *action)
 {
 	bool		is_logical;
+	XLogRecPtr before;
 
 	if (!is_free(action->slot, &is_logical) || is_logical)
 		return;
 	COMPAT_SLOT_ACQUIRE(action->slot);
-	if (MyReplicationSlot->data.restart_lsn != InvalidXLogRecPtr &&
-		MyReplicationSlot->data.restart_lsn < action->lsn)
+	before = MyReplicationSlot->data.restart_lsn;
+	SpinLockAcquire(&MyReplicationSlot->mutex);
+	MyReplicationSlot->data.xmin = MyReplicationSlot->effective_xmin = InvalidTransactionId;
+	MyReplicationSlot->data.catalog_xmin = InvalidTransactionId;
+	MyReplicationSlot->effective_catalog_xmin = InvalidTransactionId;
+	SpinLockRelease(&MyReplicationSlot->mutex);
+	ReplicationSlotMarkDirty();
+	ReplicationSlotsComputeRequiredXmin(false);
+	if (before != InvalidXLogRecPtr && action->lsn > before)
+		set_restart_lsn(action->lsn);
+	else if (action->lsn != InvalidXLogRecPtr && action->lsn < before && RecoveryInProgress() &&
+			 slot_access_has_wal(action->lsn))
 	{
-		SpinLockAcquire(&MyReplicationSlot->mutex);
-		MyReplicationSlot->data.restart_lsn = action->lsn;
-		SpinLockRelease(&MyReplicationSlot->mutex);
-		ReplicationSlotMarkDirty();
-		ReplicationSlotsComputeRequiredXmin(false);
-		ReplicationSlotsComputeRequiredLSN();
+		/* retain it and check again, as ReplicationSlotReserveWal() does */
+		set_restart_lsn(action->lsn);
+		if (slot_access_has_wal(action->lsn))
+			ReplicationSlotSave();
+		else
+			set_restart_lsn(before);
 	}
 	ReplicationSlotRelease();
 }

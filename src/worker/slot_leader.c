@@ -17,6 +17,8 @@
 
 #include "access/transam.h"
 #include "lib/stringinfo.h"
+#include "port/pg_bswap.h"
+#include "replication/slot.h"
 #include "storage/latch.h"
 
 #include "base/clock.h"
@@ -24,6 +26,13 @@
 
 #define QUERY_TIMEOUT_MS	10000
 #define SNAPSHOT_FILE_MAX	(16 * 1024 * 1024)
+
+/*
+ * Before PostgreSQL 18 only a slot's file has two_phase_at, which is saved as soon as it is set.
+ * Four 32-bit fields precede the slot's data (ReplicationSlotOnDisk in slot.c).
+ */
+#define TWO_PHASE_AT_OFFSET \
+	(4 * sizeof(uint32) + offsetof(ReplicationSlotPersistentData, two_phase_at))
 
 static struct
 {
@@ -152,6 +161,15 @@ lsn_value(const PGresult *result, int row, int column)
 	return ((XLogRecPtr) high << 32) | low;
 }
 
+/* The bytes of an XLogRecPtr, in hexadecimal.  A standby has the leader's byte order. */
+static XLogRecPtr
+stored_lsn_value(const PGresult *result, int row, int column)
+{
+	uint64 bytes = pg_hton64(strtoull(PQgetvalue(result, row, column), NULL, 16));
+
+	return PQgetlength(result, row, column) == 2 * (int) sizeof(bytes) ? bytes : InvalidXLogRecPtr;
+}
+
 static TransactionId
 xid_value(const PGresult *result, int row, int column)
 {
@@ -161,7 +179,7 @@ xid_value(const PGresult *result, int row, int column)
 
 /*
  * Ask for all slots at once; names are of characters that need no quoting.
- * Those that the servers themselves keep on standbys, or the others.
+ * With is_native, only for those that the servers themselves keep on standbys.
  * NULL: it did not work, which has been said.
  */
 LeaderSlots *
@@ -181,10 +199,14 @@ slot_leader_read(const Copy *copies, int n_copies, const char *held_by, bool is_
 					 " CASE WHEN %s AND s.restart_lsn <> k.lsn THEN pg_catalog.encode(pg_catalog.pg_read_binary_file("
 					 "'pg_logical/snapshots/' || pg_catalog.regexp_replace(s.restart_lsn::pg_catalog.text, '/0*', '-') || '.snap',"
 					 " 0, %d, true), 'hex') END,"
-					 " pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()), 8)"
+					 " pg_catalog.left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()), 8),"
+					 " %s, CASE WHEN s.two_phase THEN pg_catalog.encode(pg_catalog.pg_read_binary_file("
+					 "'pg_replslot/' || s.slot_name || '/state', %d, %d, true), 'hex') END"
 					 " FROM pg_catalog.pg_replication_slots s JOIN (VALUES ",
 					 version >= 160000 ? "s.wal_status = 'lost' OR s.conflicting" : "s.wal_status = 'lost'",
-					 version >= 140000 ? "s.two_phase" : "false", is_native ? "false" : "true", SNAPSHOT_FILE_MAX);
+					 version >= 140000 ? "s.two_phase" : "false", is_native ? "false" : "true", SNAPSHOT_FILE_MAX,
+					 version >= 170000 ? "s.failover" : "false", (int) TWO_PHASE_AT_OFFSET,
+					 (int) sizeof(XLogRecPtr));
 	for (int i = 0; i < n_copies; i++)
 	{
 		XLogRecPtr	known = slot_copy_restart_lsn(copies[i].wish.name);
@@ -194,9 +216,8 @@ slot_leader_read(const Copy *copies, int n_copies, const char *held_by, bool is_
 	}
 	appendStringInfo(&query,
 					 ") AS k (name, lsn) ON k.name = s.slot_name LEFT JOIN pg_catalog.pg_replication_slots h"
-					 " ON h.slot_name = '%s' WHERE s.slot_type = 'logical'%s",
-					 held_by, is_native ? " AND s.failover AND NOT s.temporary" :
-					 version >= 170000 ? " AND NOT s.failover" : "");
+					 " ON h.slot_name = '%s' WHERE s.slot_type = 'logical' AND NOT s.temporary%s",
+					 held_by, is_native ? " AND s.failover" : "");
 	return ask(query.data);
 }
 
@@ -224,6 +245,8 @@ slot_leader_find(const LeaderSlots *result, const char *name, Remote *remote)
 		if (!PQgetisnull(result, row, 10))
 			remote->snapshot = PQgetvalue(result, row, 10);
 		remote->timeline = (TimeLineID) strtoul(PQgetvalue(result, row, 11), NULL, 16);
+		remote->is_failover = strcmp(PQgetvalue(result, row, 12), "t") == 0;
+		remote->two_phase_at = stored_lsn_value(result, row, 13);
 		return;
 	}
 }

@@ -9,6 +9,9 @@
 
 #include "worker/worker.h"
 
+extern bool walsender_stop_awaits_consumers(Worker *worker);
+extern void walsender_stop_turn(Worker *worker, void *argument);
+extern int walsender_stop_timeout_ms(void);
 extern void walsender_stop_prepare(void);
 extern void walsender_stop_consumers(Worker *worker, void *argument);
 

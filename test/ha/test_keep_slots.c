@@ -30,6 +30,28 @@ status_written(void)
 	return put->text;
 }
 
+/* Observe the server, and let the DCS accept the key "status", which is returned. */
+static const char *
+publish_status(void)
+{
+	static char text[1024];
+	const HaAction *put;
+
+	tell_postgres();
+	tick(1000);
+	tick(1);
+	put = last_key(HA_PUT_KEY, "status");
+	if (put == NULL)
+		put = last_key(HA_CREATE_KEY, "status");
+	assert_non_null(put);
+	snprintf(text, sizeof(text), "%s", put->text);
+	set_key("status", text);
+	tell_view();
+	reply_to(put, HA_OUTCOME_DONE, false, now, 0);
+	forget();
+	return text;
+}
+
 static void
 use_slots(const char *permanent, const char *ignored)
 {
@@ -110,11 +132,13 @@ moves_slots_on_a_standby(void **state)
 	tell_postgres();
 	tick(1000);
 	assert_int_equal(count(HA_ADVANCE_SLOT), 0);
-	/* one that holds back vacuum for nobody, and one that lost its WAL, are made anew */
+	/* one that holds back vacuum for nobody keeps its position; one that lost its WAL is made anew */
 	slot->has_xmin = true;
 	tell_postgres();
 	tick(1000);
-	assert_string_equal(last(HA_DROP_SLOT)->slot, "node3");
+	assert_int_equal(count(HA_DROP_SLOT), 0);
+	assert_string_equal(last(HA_ADVANCE_SLOT)->slot, "node3");
+	assert_int_equal(last(HA_ADVANCE_SLOT)->lsn, 7000);
 	forget();
 	slot->has_xmin = false;
 	slot->is_lost = true;
@@ -315,7 +339,7 @@ publishes_positions_of_slots(void **state)
 	tell_postgres();
 	set_member("node3", "");
 	tell_view();
-	tick(1000);
+	(void) publish_status();
 	set_key("members/node3", NULL);
 	tell_view();
 	postgres.flush_lsn = 99000000;
@@ -324,7 +348,8 @@ publishes_positions_of_slots(void **state)
 	assert_string_equal(
 		status_written(),
 		"{\"optime\":99000000,\"slots\":{\"feed\":1200,\"node1\":99000000,\"node2\":1000,"
-		"\"node3\":500},\"retain_slots\":[\"node1\",\"node2\",\"node3\"]}");
+		"\"node3\":500},\"retain_slots\":[\"node1\",\"node2\",\"node3\"],"
+		"\"user_slots\":{\"feed\":{\"kind\":\"permanent\"}}}");
 
 	/* a consumer that is ahead is said, once */
 	strcpy(postgres.slots[3].problem, "ahead");
@@ -406,12 +431,12 @@ makes_slots_in_spite_of_nofailover(void **state)
 }
 
 static bool
-reports_missing_slot(void)
+reports(Concern concern)
 {
 	char concerns[CONCERNS_MAX] = "";
 
 	ha_slots_add_concern(node, concerns);
-	return concerns_have(concerns, CONCERN_SLOT_MISSING);
+	return concerns_have(concerns, concern);
 }
 
 static void
@@ -423,13 +448,198 @@ reports_a_slot_that_stays_absent(void **state)
 	add_slot("node2");
 	tell_postgres();
 	tick(HA_SLOT_MISSING_MS - 1000);
-	assert_false(reports_missing_slot());
+	assert_false(reports(CONCERN_SLOT_MISSING));
 	tick(1000);
-	assert_true(reports_missing_slot());
+	assert_true(reports(CONCERN_SLOT_MISSING));
 	add_slot("node3");
 	tell_postgres();
 	tick(1000);
-	assert_false(reports_missing_slot());
+	assert_false(reports(CONCERN_SLOT_MISSING));
+}
+
+static HaSlot *
+add_logical(const char *name)
+{
+	HaSlot *slot = add_slot(name);
+
+	slot->is_logical = true;
+	slot->confirmed_lsn = 1200;
+	strcpy(slot->plugin, "pgoutput");
+	return slot;
+}
+
+static void
+remove_last_slot(void)
+{
+	memset(&postgres.slots[--postgres.n_slots], 0, sizeof(HaSlot));
+}
+
+#define SUB_IS(state) \
+	"{\"optime\":83886080,\"slots\":{\"sub\":1200},\"user_slots\":{\"sub\":" state "}}"
+#define KEPT "{\"kind\":\"kept\"}"
+
+static void
+start_keeping(void (*start)(HaHome), const char *status)
+{
+	start(HA_HOME_WORKER);
+	settings.keep_logical_slots = true;
+	if (status != NULL)
+		set_key("status", status);
+	tell_view();
+	use_slots("", "");
+}
+
+/* Long before loop_wait has passed, the list follows a slot that is created and dropped. */
+static void
+lists_undeclared_slots(void **state)
+{
+	(void) state;
+	start_keeping(start_leader, NULL);
+	add_logical("pg_16400_sync_16390_7");
+	add_logical("sub");
+	assert_non_null(strstr(publish_status(), "\"user_slots\":{\"sub\":" KEPT "}"));
+	remove_last_slot();
+	assert_null(strstr(publish_status(), "sub"));
+	assert_false(reports(CONCERN_SLOT_LOST));
+
+	add_logical("sub");
+	tell_postgres();
+	tick(3 * settings.loop_wait_ms);
+	assert_int_equal(count(HA_DROP_SLOT), 0);
+}
+
+/* A listed slot that this leader never had is lost, until it is created again or given up. */
+static void
+remembers_a_lost_slot(void **state)
+{
+	(void) state;
+	for (int is_given_up = 0; is_given_up <= 1; is_given_up++)
+	{
+		start_keeping(start_leader, SUB_IS(KEPT));
+		assert_non_null(strstr(publish_status(), "\"lost\":true"));
+		tick(3 * settings.loop_wait_ms);
+		assert_true(reports(CONCERN_SLOT_LOST));
+		for (int i = 0; i < n_seen; i++)
+			assert_false(seen[i].kind == HA_CREATE_SLOT && strcmp(seen[i].slot, "sub") == 0);
+		if (is_given_up)
+			use_slots("", "[{\"name\":\"sub\"}]");
+		else
+			add_logical("sub");
+		tell_postgres();
+		tick(1000);
+		assert_false(reports(CONCERN_SLOT_LOST));
+	}
+}
+
+/* An invalidated physical slot is created again, but only its consumer ends the loss. */
+static void
+remembers_a_lost_physical_slot(void **state)
+{
+	HaSlot *slot;
+
+	(void) state;
+	start_leader(HA_HOME_WORKER);
+	use_slots("{\"archive\":null}", "");
+	slot = add_slot("archive");
+	slot->is_lost = true;
+	tell_postgres();
+	tick(1000);
+	assert_string_equal(last(HA_DROP_SLOT)->slot, "archive");
+	slot->is_lost = false;
+	slot->restart_lsn = 9000;
+	tell_postgres();
+	tick(3 * settings.loop_wait_ms);
+	assert_true(reports(CONCERN_SLOT_LOST));
+	slot->restart_lsn++;
+	tell_postgres();
+	tick(1000);
+	assert_false(reports(CONCERN_SLOT_LOST));
+}
+
+static void
+copies_listed_slots(void **state)
+{
+	(void) state;
+	start_keeping(start_follower, SUB_IS(KEPT));
+	tick(HA_SLOT_ENDANGERED_MS - 2000);
+	assert_non_null(strstr(last(HA_COPY_SLOTS)->text, "\"sub\""));
+	assert_false(reports(CONCERN_SLOT_ENDANGERED));
+	tick(3000);
+	assert_true(reports(CONCERN_SLOT_ENDANGERED));
+	add_logical("sub");
+	tell_postgres();
+	tick(1000);
+	assert_false(reports(CONCERN_SLOT_ENDANGERED));
+
+	/* the copy stays if the leader has lost the slot, or the DCS the list */
+	set_key("status", SUB_IS("{\"kind\":\"kept\",\"lost\":true}"));
+	tell_view();
+	tick(3 * settings.loop_wait_ms);
+	set_key("status", NULL);
+	tell_view();
+	tick(3 * settings.loop_wait_ms);
+	assert_int_equal(count(HA_DROP_SLOT), 0);
+	set_key("status", "{\"optime\":83886080,\"slots\":{}}");
+	tell_view();
+	tick(1000);
+	assert_string_equal(last(HA_DROP_SLOT)->slot, "sub");
+}
+
+/* What a candidate's answer means for a switchover. */
+static void
+judges_candidates_by_their_slots(void **state)
+{
+	static const struct
+	{
+		bool is_declared;
+		int list; /* 0 = an older version, 1 = the leader's, 2 = another one */
+		int missing;
+		bool loses;
+	} table[] = {
+		{ false, 1, 0, false }, { false, 1, 1, true }, { false, 2, 0, true }, { false, 0, 0, true },
+		{ true, 1, 0, false },	{ true, 1, 1, true },  { true, 0, 0, false }, { true, 0, 1, true },
+	};
+	char text[HA_REASON_MAX];
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+	{
+		ClusterSlot listed = { .name = "feed",
+							   .kind = table[i].is_declared ? CLUSTER_SLOT_PERMANENT
+															: CLUSTER_SLOT_KEPT };
+		UserSlots list = USER_SLOTS_NONE;
+		HaPeer peer = { .missing_slots = table[i].missing };
+
+		start_keeping(start_leader, NULL);
+		use_slots(table[i].is_declared ? FEED : "", "");
+		assert_false(ha_slots_would_be_lost(node, &peer, text));
+		add_logical("feed");
+		tell_postgres();
+		ha_slots_update_list(node);
+		if (table[i].list == 1)
+			user_slots_add(&list, &listed);
+		peer.slot_list = table[i].list != 0 ? list.fingerprint : 0;
+		assert_int_equal(ha_slots_would_be_lost(node, &peer, text), table[i].loses);
+	}
+}
+
+static void
+sends_feedback_only_for_copies(void **state)
+{
+	Member members[] = { { .name = "node1" }, { .name = "node3", .tags.replicatefrom = "node1" } };
+	ClusterView cluster = { .members = members, .n_members = 1 };
+	HaSettings own = { .name = "node1" };
+
+	(void) state;
+	assert_false(user_slots_need_feedback(&own, &cluster));
+	own.permanent_slots = FEED;
+	assert_true(user_slots_need_feedback(&own, &cluster));
+	own.tags.nofailover = members[0].tags.nofailover = true;
+	assert_false(user_slots_need_feedback(&own, &cluster));
+	cluster.n_members = 2;
+	assert_true(user_slots_need_feedback(&own, &cluster));
+	members[1].tags.nofailover = true;
+	assert_false(user_slots_need_feedback(&own, &cluster));
 }
 
 int
@@ -442,6 +652,12 @@ main(void)
 		TEST(makes_no_logical_slot_with_a_gap), TEST(publishes_positions_of_slots),
 		TEST(prefers_who_has_logical_slots),	TEST(makes_slots_in_spite_of_nofailover),
 		TEST(reports_a_slot_that_stays_absent),
+		TEST(lists_undeclared_slots),
+		TEST(remembers_a_lost_slot),
+		TEST(remembers_a_lost_physical_slot),
+		TEST(copies_listed_slots),
+		TEST(judges_candidates_by_their_slots),
+		TEST(sends_feedback_only_for_copies),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

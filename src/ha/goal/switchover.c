@@ -10,7 +10,8 @@
  * A switchover loses nothing, so maximum_lag_on_failover does not apply to a
  * candidate that streams: the primary runs until it has nearly caught up.  The
  * leader also waits, for the request's wait_ms, for obstacles that end
- * automatically (patience.c).
+ * automatically (patience.c).  Nor does it lose a user's replication slot; a
+ * failover is the operator's way to accept that.
  *-------------------------------------------------------------------------
  */
 #ifdef HA_RULES_ONLY
@@ -124,6 +125,34 @@ describe_candidate(const HaNode *node, const char *name, HaCandidate *candidate)
 	return reasons | HA_WHY(HA_UNFIT_REPLAY_HELD);
 }
 
+/* Would this request, if it is a switchover, lose a user's slot with that candidate? */
+static bool
+lacks_slots(const HaNode *node, const char *name, char text[HA_REASON_MAX])
+{
+	static const char override[] = "; \"patroni_ctl failover\" accepts the loss";
+	const HaPeer *answer = ha_race_answer(node, name);
+	char reason[HA_REASON_MAX];
+
+	if (node->view.failover.leader[0] == '\0' || answer == NULL || !answer->is_reachable ||
+		!ha_slots_would_be_lost(node, answer, reason))
+		return false;
+	snprintf(text, HA_REASON_MAX - strlen(override), "\"%.40s\" %.168s", name, reason);
+	memcpy(text + strlen(text), override, sizeof(override));
+	return true;
+}
+
+/* A race could then be won by a member that would lose a slot. */
+static bool
+anybody_lacks_slots(const HaNode *node)
+{
+	char text[HA_REASON_MAX];
+
+	for (int i = 0; i < node->race.n_asked; i++)
+		if (lacks_slots(node, node->race.asked[i], text))
+			return true;
+	return false;
+}
+
 /* Why a candidate cannot take over; NULL when it can. */
 static const char *
 candidate_problem(const HaNode *node, const char *name, char text[HA_REASON_MAX])
@@ -136,7 +165,7 @@ candidate_problem(const HaNode *node, const char *name, char text[HA_REASON_MAX]
 	/* it would not receive the shutdown checkpoint; a standby leader writes none */
 	if (node->view.failover.wait_ms == 0 || node->settings.is_standby_cluster ||
 		is_streaming(node, name))
-		return NULL;
+		return lacks_slots(node, name, text) ? text : NULL;
 	snprintf(text, HA_REASON_MAX, "\"%.100s\" is not streaming WAL", name);
 	return text;
 }
@@ -229,6 +258,10 @@ waits_for_candidate(HaNode *node, const HaRule *rule, const char *problem)
 	if (!node->switchover.is_wait_logged)
 		ha_log(node, 1, rule->name, "the switchover waits for up to %d s: %s",
 			   (int) ((until_ms - node->now_ms + 999) / 1000), problem);
+	/* a slot's restart_lsn advances only to a record of running transactions (snapbuild.c) */
+	if (!node->switchover.is_wait_logged && node->home == HA_HOME_WORKER &&
+		anybody_lacks_slots(node))
+		ha_add(node, HA_CHECKPOINT, rule->name, "a checkpoint lets logical slots advance");
 	node->switchover.is_wait_logged = true;
 	ask_again(node, rule, HA_ASK_AGAIN_MS);
 	return true;
@@ -266,14 +299,15 @@ wants_warm_up(const HaNode *node)
 
 /*
  * In the race that follows an unnamed switchover, all standbys have the same WAL, so the
- * site and failover_priority decide.  Naming the candidate for a warm-up must not change that.
+ * site and failover_priority decide.  Naming the candidate beforehand must not change that.
  */
 static bool
 is_better_candidate(const HaNode *node, const HaPeer *peer, const HaPeer *than)
 {
 	HaPeer		equal = *peer;
 
-	if (than != NULL && wants_warm_up(node) && ha_replay_backlog(peer) <= HA_REPLAY_BACKLOG_MAX &&
+	if (than != NULL && (wants_warm_up(node) || anybody_lacks_slots(node)) &&
+		ha_replay_backlog(peer) <= HA_REPLAY_BACKLOG_MAX &&
 		ha_replay_backlog(than) <= HA_REPLAY_BACKLOG_MAX)
 	{
 		equal.position = than->position;
@@ -577,6 +611,7 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 				ha_ask_peers(node, RACE_SWITCHOVER, request->candidate, rule->because);
 			return;
 		}
+		ha_slots_update_list(node);
 		refused = find_candidate_problem(node, text);
 		if (refused != NULL && ha_race_was_hasty(node, RACE_SWITCHOVER))
 		{
@@ -592,7 +627,8 @@ ha_do_switchover(HaNode *node, const HaRule *rule)
 		node->switchover.checkpoint_asked_ms = 0;
 		return;
 	}
-	if ((node->settings.is_standby_cluster || request->site[0] != '\0' || wants_warm_up(node)) &&
+	if ((node->settings.is_standby_cluster || request->site[0] != '\0' || wants_warm_up(node) ||
+		 anybody_lacks_slots(node)) &&
 		request->candidate[0] == '\0')
 	{
 		name_candidate(node, rule);

@@ -1,0 +1,17 @@
+/*-------------------------------------------------------------------------
+ *
+ * slot_access.h
+ *      What the worker and the slot copier need to change replication slots.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_WORKER_SLOT_ACCESS_H
+#define PATRONI_WORKER_SLOT_ACCESS_H
+
+#include "postgres.h"
+
+#include "access/xlogdefs.h"
+
+extern void slot_access_init(void);
+extern bool slot_access_has_wal(XLogRecPtr lsn);
+
+#endif /* PATRONI_WORKER_SLOT_ACCESS_H */
