@@ -252,7 +252,10 @@ usleep(2_500_000);
 is(slot($standby, 'late', 'is_safe'), 'f', 'a copy for which vacuum is not held back is not safe');
 like(slot($standby, 'late', 'reason'), qr/does not hold back vacuum/, 'patroni.slot says why');
 $offset = $standby->log_size;
-is($cluster->switch_to($standby), $standby, 'the member with that copy becomes the leader');
+like(($leader->try_sql("SELECT patroni.switchover('$standby->{name}', timeout => '6 s')"))[2],
+	qr/would lose replication slot "late"/, 'a switchover to the member with that copy is refused');
+$leader->try_sql("SELECT patroni.failover('$standby->{name}')");
+$cluster->wait_for_leader(is => $standby);
 ok($standby->wait_for_log(qr/logical slot "late" was not copied here .*it is not recreated/, $offset),
 	'the log says that consumers of the slot have to be looked after');
 is(slots_of($standby) =~ /late/ ? 1 : 0, 0, 'nobody can use it, and it is not made anew with a gap');

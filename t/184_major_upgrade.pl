@@ -189,6 +189,11 @@ $leader->sql("INSERT INTO part VALUES (-2, '2026-01-01')", database => 'app');
 $cluster->wait_for('a logical slot has the change', sub {
 	($leader->try_sql("SELECT data FROM pg_logical_slot_peek_changes('feed', NULL, NULL)", database => 'app'))[1] =~ /id\[integer\]:-2 /;
 });
+# a switchover waits for a copy of the slot, and a new clone lacks the WAL that its consumer has not read
+$cluster->wait_for('the standby has a copy of the slot', sub {
+	$leader->sql($_, database => 'app') for 'CHECKPOINT', "SELECT FROM pg_logical_slot_get_changes('feed', NULL, NULL)";
+	return ($standbys[0]->rest('/patroni')->{json}{missing_slots} // 0) == 0;
+}, every_ms => 500);
 is($cluster->switch_to($standbys[0]), $standbys[0], 'another one takes over');
 $cluster->wait_until_streaming;
 $after->wait_for_more;

@@ -95,7 +95,11 @@ $second->wait_for_sql(q{SELECT NOT EXISTS (SELECT FROM pg_stat_activity WHERE ba
 create_slot('alone');
 my $missed = insert($first);
 
-switchover($second);
+like(($first->try_sql("SELECT patroni.switchover('$second->{name}', timeout => '6 s')"))[2],
+	qr/would lose replication slot "alone"/, 'a switchover that would lose it is refused');
+$first->try_sql("SELECT patroni.failover('$second->{name}')");
+$cluster->wait_for_leader(is => $second);
+$cluster->wait_until_streaming;
 $second->sql($_) for 'ALTER SYSTEM RESET sync_replication_slots', 'SELECT pg_reload_conf()';
 is($second->sql(q{SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots WHERE failover}),
 	'away feed', 'the new primary has the slots that were synchronized');

@@ -34,7 +34,7 @@ sub configure
 	@{$section}{qw(pause_timeout resume_timeout)} = (10, 20);
 	s/bin_dir: .*\n.*data_dir: .*/bin_dir: $node->{directory}\/$self->{from}\/bin\n  data_dir: $node->{data_directory}/;
 	s/(  pg_hba:\n.* peer)/  pg_ident: [tests root postgres, tests postgres postgres]\n$1 map=tests/;
-	s/^( {6}parameters:.*\n)/$1        wal_level: logical\n        max_prepared_transactions: 2\n        max_locks_per_transaction: $self->{locks}\n/m
+	s/^( {6}parameters:.*\n)/$1        max_prepared_transactions: 2\n        max_locks_per_transaction: $self->{locks}\n/m
 	  or die 'setup has written no dynamic parameters';
 	# for a busy machine
 	s/ttl: 10/ttl: 30/;
