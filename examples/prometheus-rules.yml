@@ -66,6 +66,16 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations: {summary: '{{ $labels.name }} is more than 1 GB behind', first_command: 'patroni_ctl check'}
+      - alert: PatroniSlotLost
+        expr: max by (scope) (patroni_cluster_health_reason{reason="slot_lost"}) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations: {summary: 'cluster {{ $labels.scope }} has lost a replication slot', first_command: 'patroni_ctl list'}
+      - alert: PatroniSlotEndangered
+        expr: max by (scope) (patroni_cluster_health_reason{reason="slot_endangered"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations: {summary: 'a failover in cluster {{ $labels.scope }} could lose a replication slot', first_command: 'patroni_ctl list'}
       - alert: PatroniSlotKeepsWal
         expr: patroni_slot_retained_bytes > 10e9
         for: 10m

@@ -57,8 +57,14 @@ const ConcernKind concern_kinds[CONCERN_COUNT] = {
 	[CONCERN_CLIENTS_REJECTED] = { "clients_rejected", CONCERN_IS_REASON,
 								   "PostgreSQL's log names the clients. Correct postgresql.pg_hba, "
 								   "and reload." },
+	[CONCERN_SLOT_LOST] = { "slot_lost", CONCERN_IS_REASON,
+							"Set up its consumer again with a new slot, or give the slot up. For "
+							"details: TABLE patroni.slot" },
 	[CONCERN_SLOT_MISSING] = { "slot_missing", CONCERN_IS_REASON,
 							   "Show the slots and their problems: TABLE patroni.slot" },
+	[CONCERN_SLOT_ENDANGERED] = { "slot_endangered", CONCERN_IS_REASON,
+								  "Start the slot's consumer, or drop the slot. For details, on "
+								  "that member: TABLE patroni.slot" },
 	[CONCERN_CRASHED] = { "crashed", CONCERN_IS_NOTE,
 						  "Find the cause in PostgreSQL's log and in the kernel's: journalctl -k" },
 	[CONCERN_WAL_DISCARDED] = { "wal_discarded", CONCERN_IS_NOTE,

@@ -162,6 +162,8 @@ const Setting setting_table[] = {
 	  DOC("How long the slot of an absent member is kept. A unit is allowed: `30min`.") },
 	{ "dcs", "slots", IS(SLOTS), OLD_NAMES("permanent_slots", "permanent_replication_slots"),
 	  DOC("[Permanent slots](../replication.md#replication-slots) by name. Each has `type` (`physical` by default), and a logical one has `database` and `plugin`.") },
+	{ "dcs", "keep_logical_slots", IS(BOOL), HA(keep_logical_slots),
+	  DOC("Keep logical slots that are in neither `slots` nor `ignore_slots`, and [copy them to the standbys](../internals/slots.md#slots-that-are-not-declared). `setup` turns it on.") },
 	{ "dcs", "ignore_slots", IS(LIST),
 	  DOC("Slots that are never dropped, matched by `name`, `type`, `database` and `plugin`.") },
 	{ "dcs", "isolated_from", IS(TEXT),

@@ -231,6 +231,7 @@ typedef struct Settings
 	bool		synchronous_mode_strict;
 	bool		failsafe_mode;
 	bool		use_slots;
+	bool spares_feedback; /* no setting: the host knows that no copy of a slot needs it here */
 	bool		is_standby_cluster;
 	RemoteSource remote;
 	int64_t		health_connect_timeout_ms;	/* 0 = not looked for */

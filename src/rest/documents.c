@@ -257,6 +257,10 @@ fence_to_json(const RestFacts *facts)
 	if (facts->is_running && facts->is_replica)
 	{
 		set_lsn(json, "checkpoint_redo", facts->status->postgres->checkpoint_redo);
+		if (facts->status->slot_list != 0)
+			set(json, "slot_list", json_integer((json_int_t) facts->status->slot_list));
+		if (facts->status->missing_slot[0] != '\0')
+			set_text(json, "missing_slot", facts->status->missing_slot);
 		set(json, "replay_held", json_boolean(facts->status->postgres->is_replay_held));
 		if (facts->status->postgres->preserved == HA_PRESERVED_DELAYED)
 			set(json, "replay_delayed", json_true());

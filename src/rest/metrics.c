@@ -356,7 +356,7 @@ add_slots(const Page *page, const RestFacts *facts)
 	                                                             : postgres->replayed_lsn;
 
 	add(page, "patroni_missing_slots", "gauge",
-	    "How many permanent logical slots could not be used here after a failover.", "%d",
+	    "How many of the users' slots could not be used here after a failover.", "%d",
 	    facts->is_replica ? facts->status->missing_slots : 0);
 	if (postgres == NULL || postgres->n_slots == 0)
 		return;

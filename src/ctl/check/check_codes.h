@@ -64,6 +64,7 @@
 	X(CHECK_CHECK_FAILED, "check_failed", "problem") \
 	X(CHECK_DCS_SHARES_DEVICE, "dcs_shares_device", "warning") \
 	X(CHECK_SETTING_DIFFERS, "setting_differs", "warning") \
+	X(CHECK_SLOT_NOT_KEPT, "slot_not_kept", "warning") \
 	X(CHECK_UNLIKELY_VALUE, "unlikely_value", "warning") \
 	X(CHECK_PROXY_OUTDATED, "proxy_outdated", "warning") \
 	X(CHECK_PROXY_ON_MEMBER, "proxy_on_member", "warning") \

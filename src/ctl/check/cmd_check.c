@@ -201,7 +201,9 @@ check_reasons(Check *check)
 	}
 	json_array_foreach(json_object_get(check->overview, "slots"), i, row)
 	{
-		if (may_follow_on && strcmp(text_of(row, "kind"), "permanent") == 0 &&
+		static const char *const copied[] = { "permanent", "kept", "failover", NULL };
+
+		if (may_follow_on && word_index(copied, text_of(row, "kind")) >= 0 &&
 			!is_on(row, "is_safe", true))
 			check_found(check, CHECK_SLOT_UNUSABLE,
 						"SELECT * FROM patroni.slot; see docs/replication.md",
