@@ -375,7 +375,8 @@ merge_backup(Merge *merge, json_t *document)
 	derive(parameters, "archive_mode", json_string("on"));
 	derive(parameters, "archive_timeout", json_string("60"));
 	derive(parameters, "archive_command", wal_command(merge->to, NULL, true, "archive-push %p"));
-	if (!merge->to->is_standby_cluster &&
+	/* the other site may use the same repository, but the source of a standby cluster is unknown */
+	if ((!merge->to->is_standby_cluster || value_is_true(json_object_get(document, "multisite"))) &&
 		document_get(document, "postgresql.recovery_conf.restore_command") == NULL)
 		derive(parameters, "restore_command", restore_command(merge->to));
 	return true;

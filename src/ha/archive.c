@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * archive.c
- *      Whether a candidate replays the archive before the election.
+ *      Whether a candidate replays the archive before an election or a site failover.
  *
  * The restore_command of the built-in backups is normally disabled, so that a failover does not
  * depend on the repository.  But when the primary is lost, the archive may have the only copy
@@ -14,6 +14,9 @@
  *  (3) A standby that was current does not access the repository.
  *  (4) After a timeout, reading is suspended until replay has stood still once more.  Recovery
  *      tries the archive first, so a repository that hangs also blocks the WAL in pg_wal.
+ *  (5) A standby site does not take an expired site lease before (1) holds for its leader.  That
+ *      begins to read before the expiry, so a repository that was lost with the other site
+ *      usually adds no delay.
  *-------------------------------------------------------------------------
  */
 #include <string.h>
@@ -63,7 +66,24 @@ is_candidate(const HaNode *node)
 		   !cluster_is_restored_after(&node->view, ha_own_timeline(node));
 }
 
-/* Should restore_command read the repository now?  It does until there is a leader. */
+/* Invariant (5).  A lost source looks connected for a while, so streaming proves nothing. */
+static bool
+is_site_candidate(HaNode *node)
+{
+	const HaSite *site = &node->site;
+	int64_t from_ms;
+
+	if (!node->settings.is_standby_cluster || node->settings.is_paused ||
+		site->standing != SITE_OTHER || site->is_silent || !ha_site_leads(node) ||
+		!ha_is_running(node) || !node->postgres.is_in_recovery || node->origin.is_diverged)
+		return false;
+	from_ms = ha_max(site->watch.since_ms + 2 * ha_site_interval_ms(node),
+					 ha_site_expiry_ms(node) - patience_ms(node));
+	ha_wake(node, from_ms);
+	return node->now_ms >= from_ms;
+}
+
+/* Should restore_command read the repository now?  It does until the lock or lease is taken. */
 bool
 ha_reads_archive(const HaNode *node)
 {
@@ -102,7 +122,8 @@ ha_archive_look(HaNode *node)
 
 	if (ha_is_running(node) && postgres->is_observed && postgres->is_streaming)
 		node->streamed_ms = node->now_ms;
-	if (postgres->archive_replay == HA_ARCHIVE_UNMANAGED || !is_candidate(node) || is_current(node))
+	if (postgres->archive_replay == HA_ARCHIVE_UNMANAGED ||
+		!(is_site_candidate(node) || (is_candidate(node) && !is_current(node))))
 	{
 		memset(wait, 0, sizeof(*wait));
 		return;

@@ -60,14 +60,14 @@ judge_missing_wal(const RejoinEvidence *evidence)
 {
 	if (!evidence->follows_upstream)
 		return verdict(REJOIN_FOLLOW, "its new upstream server may have the WAL that it needs");
-	if (evidence->is_standby_leader)
-		return verdict(
-			REJOIN_UNKNOWN,
-			"the source has removed WAL that this cluster needs; run patroni_ctl site-rebuild");
 	if (evidence->has_archive &&
 		evidence->stalled_ms <
 			(evidence->is_before_gap ? REJOIN_GAP_WAIT_MS : REJOIN_ARCHIVE_WAIT_MS))
 		return verdict(REJOIN_UNKNOWN, "waiting for the archive to supply WAL that it needs");
+	if (evidence->is_standby_leader)
+		return verdict(
+			REJOIN_UNKNOWN,
+			"the source has removed WAL that this cluster needs; run patroni_ctl site-rebuild");
 	return verdict(REJOIN_CLONE, "the WAL that it needs is no longer available");
 }
 

@@ -145,6 +145,11 @@ say_standby(const HaNode *node, SiteVerdict *verdict)
 
 	if (ha_site_leads(node) || lease->system_identifier == 0)
 	{
+		if (ha_awaits_archive(node) && node->now_ms >= ha_site_expiry_ms(node))
+			return ha_site_say(verdict, true, "site-lease-late",
+							   "the site lease of site \"%s\" has expired; replaying the archive "
+							   "before a site failover",
+							   lease->site);
 		/* that the primary site only observes too is no reason to report */
 		if (!ha_site_cannot_take_over(node, false, verdict) || !verdict->has_problem)
 			return say_ready(node, verdict);

@@ -360,7 +360,7 @@ ha_site_take_over(HaNode *node)
 		return;
 	if (request != NULL && request->is_forced && may_be_forced(node))
 	{
-		if (ha_site_is_chosen(node) || has_expired(node))
+		if (ha_site_is_chosen(node) || (has_expired(node) && !ha_awaits_archive(node)))
 			take(node, SITE_CHANGE_FORCED, 0);
 		return;
 	}
@@ -370,7 +370,7 @@ ha_site_take_over(HaNode *node)
 		return;
 	if (ha_site_is_own(node, site->witness.lease.offered_to) && !site->watch.is_rolled_back)
 		accept_offer(node);
-	if (ha_is_pending(node, FOR_SITE_LEASE) || !has_expired(node))
+	if (ha_is_pending(node, FOR_SITE_LEASE) || !has_expired(node) || ha_awaits_archive(node))
 		return;
 	if (may_take_over_alone(node))
 		take(node, SITE_CHANGE_AUTOMATIC, least_allowed_lsn(node));

@@ -124,7 +124,7 @@ control_archive_access(const Supervisor *supervisor, const ClusterView *view)
 	const Member *self = cluster_find_member(view, settings->name);
 	HaTask task = task_running(supervisor->tasks);
 	bool is_current =
-		cluster_is_leader(view, settings->name) ||
+		(cluster_is_leader(view, settings->name) && !settings->is_standby_cluster) ||
 		(task == HA_TASK_NONE && self != NULL && strcmp(self->replication_state, "streaming") == 0);
 	char path[PATH_MAX];
 	bool is_wanted;

@@ -71,6 +71,74 @@ takes_over_after_the_ttl(void **state)
 	assert_true(site_lease().is_promoted && site_lease().timeline == 2);
 }
 
+/* The other site has published more than the lag limit, and is lost. */
+static void
+lose_site_with_archive(void)
+{
+	SiteLease lease;
+
+	start_standby_site();
+	postgres.archive_replay = HA_ARCHIVE_UNREAD;
+	tell_postgres();
+	lease = south_lease(1);
+	lease.lsn += 2 * SITE_MAX_LAG;
+	put_lease(lease);
+	pass(SITE_TTL / 2);
+	assert_false(ha_reads_archive(node));
+	pass(SITE_TTL / 2 - 2000);
+	assert_true(ha_reads_archive(node));
+}
+
+static void
+replay_more(Lsn bytes)
+{
+	postgres.replayed_lsn += bytes;
+	tell_postgres();
+}
+
+static void
+replays_the_archive_first(void **state)
+{
+	(void) state;
+	lose_site_with_archive();
+	for (int i = 0; i < 10; i++)
+	{
+		replay_more(SITE_MAX_LAG);
+		pass(5000);
+		expect_holder("south", 1);
+	}
+	expect_site_rule("site-lease-late");
+	postgres.archive_replay = HA_ARCHIVE_REPLAYED;
+	tell_postgres();
+	expect_holder("north", 2);
+	pass(1000);
+	assert_false(ha_reads_archive(node));
+}
+
+static void
+lag_is_judged_after_the_archive(void **state)
+{
+	(void) state;
+	lose_site_with_archive();
+	postgres.archive_replay = HA_ARCHIVE_REPLAYED;
+	replay_more(SITE_MAX_LAG - 1);
+	pass(SITE_TTL);
+	expect_holder("south", 1);
+	expect_site_rule("site-lagging");
+}
+
+static void
+lost_repository_adds_no_delay(void **state)
+{
+	(void) state;
+	start_standby_site();
+	postgres.archive_replay = HA_ARCHIVE_UNREAD;
+	tell_postgres();
+	put_lease(south_lease(1));
+	pass(SITE_TTL);
+	expect_holder("north", 2);
+}
+
 static void
 lost_source_is_not_compared_with(void **state)
 {
@@ -623,6 +691,9 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(takes_over_after_the_ttl),
+		TEST(replays_the_archive_first),
+		TEST(lag_is_judged_after_the_archive),
+		TEST(lost_repository_adds_no_delay),
 		TEST(lost_source_is_not_compared_with),
 		TEST(renewed_lease_is_left_alone),
 		TEST(expiry_survives_a_change_of_process),
