@@ -15,25 +15,6 @@
 #include "postgres/kept_data.h"
 #include "postgres/postgres_files.h"
 
-/* From this node's configuration file; false, with a message, if that is not a member's. */
-static bool
-read_settings(const Ctl *ctl, Settings *settings)
-{
-	char *text = json_dumps(ctl->document, JSON_COMPACT);
-	LocalConfig *local = text != NULL ? local_config_from_json(text) : NULL;
-	ConfigProblems problems;
-	bool ok;
-
-	config_problems_init(&problems);
-	ok = local != NULL && settings_merge(settings, local, NULL, &problems);
-	if (!ok)
-		ctl_fail_with_problems(&problems);
-	config_problems_free(&problems);
-	local_config_free(local);
-	free(text);
-	return ok;
-}
-
 static int
 discard(const Ctl *ctl, const json_t *kept, const char *data_directory)
 {
@@ -78,7 +59,7 @@ command_discard(Ctl *ctl)
 	int status;
 
 	settings_init(&settings);
-	if (!read_settings(ctl, &settings))
+	if (!ctl_member_settings(ctl, &settings))
 		return CTL_EXIT_ERROR;
 	error_clear(&error);
 	if (!local_server_become_owner(settings.data_dir, &error))

@@ -373,3 +373,25 @@ ctl_settings(const Ctl *ctl, const char *scope, Settings *settings)
 	config_problems_free(&problems);
 	return ok;
 }
+
+/*
+ * Fill initialized settings from this node's configuration file; the caller frees them.
+ * False, with a message, if that file is not a member's.
+ */
+bool
+ctl_member_settings(const Ctl *ctl, Settings *settings)
+{
+	char *text = json_dumps(ctl->document, JSON_COMPACT);
+	LocalConfig *local = text != NULL ? local_config_from_json(text) : NULL;
+	ConfigProblems problems;
+	bool ok;
+
+	config_problems_init(&problems);
+	ok = local != NULL && settings_merge(settings, local, NULL, &problems);
+	if (!ok)
+		ctl_fail_with_problems(&problems);
+	config_problems_free(&problems);
+	local_config_free(local);
+	free(text);
+	return ok;
+}

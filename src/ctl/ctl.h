@@ -243,6 +243,7 @@ extern bool ctl_watch(const Ctl *ctl, bool is_first, bool clear);
 extern int ctl_configure(Ctl *ctl);
 extern int ctl_fail_with_problems(const ConfigProblems *problems);
 extern bool ctl_settings(const Ctl *ctl, const char *scope, Settings *settings);
+extern bool ctl_member_settings(const Ctl *ctl, Settings *settings);
 
 /* --- the cluster: cluster.c --- */
 

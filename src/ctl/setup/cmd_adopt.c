@@ -25,6 +25,7 @@
 
 #include "base/clock.h"
 #include "ctl/agent.h"
+#include "ctl/setup/adopt_citus.h"
 #include "postgres/postgres_files.h"
 
 #define CONTROL_FILE_MAX 65536
@@ -227,6 +228,20 @@ adopt_identifier(Store *store, const char *identifier)
 	return true;
 }
 
+static bool
+has_citus_metadata(const Ctl *ctl)
+{
+	Settings settings;
+	Error error;
+	bool ok;
+
+	settings_init(&settings);
+	ok = ctl_member_settings(ctl, &settings) &&
+		 (adopt_citus_metadata(&settings, &error) || ctl_report(&error));
+	settings_free(&settings);
+	return ok;
+}
+
 static int
 adopt(Ctl *ctl, CtlCluster **cluster, const char *directory)
 {
@@ -257,6 +272,8 @@ adopt(Ctl *ctl, CtlCluster **cluster, const char *directory)
 	group = &(*cluster)->groups[0];
 	if (group->view.has_initialize && upgraded_from != NULL &&
 		!was_last_leader(group, upgraded_from))
+		return CTL_EXIT_ERROR;
+	if (ctl->is_citus && !has_citus_metadata(ctl))
 		return CTL_EXIT_ERROR;
 	if (!adopt_identifier((*cluster)->store, identifier))
 		return CTL_EXIT_ERROR;
