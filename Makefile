@@ -116,7 +116,7 @@ MAIN_OBJS   = $(SUPERVISOR_MAIN) $(STORE_MAIN) $(CTL_MAIN)
 # Flags
 
 MODULES_USED = jansson yaml-0.1 libcurl libcares libevent libevent_openssl openssl libpq
-OUR_CPPFLAGS = -D_GNU_SOURCE -Isrc -Itest $(shell $(PKG_CONFIG) --cflags $(MODULES_USED) 2>/dev/null)
+OUR_CPPFLAGS := -D_GNU_SOURCE -Isrc -Itest $(shell $(PKG_CONFIG) --cflags $(MODULES_USED) 2>/dev/null)
 OUR_CFLAGS   = -std=gnu11 -O2 -g -Wall -Wextra $(WERROR) $(CFLAGS)
 # sim/memo.c stands before member_read(), sim/wire.c before link_submit(); calls into a shared
 # jansson would cost 5 %
@@ -143,6 +143,7 @@ worker_objects = $(addprefix $(BUILD)/pic/,$(WORKER_OBJS)) $(addprefix $(COMMON)
 
 export PG_CONFIG BUILD CLANG WERROR
 .DELETE_ON_ERROR:
+.SUFFIXES:
 .SECONDARY:
 .PHONY: all modules programs clean demo demo-stop docs pictures FORCE
 
