@@ -1,4 +1,5 @@
-# A site failover by hand, to a site that is too far behind; the sites in the web UI; and the removal of both sites.
+# A site failover by hand, to a site that is too far behind; and the removal of both sites.
+# WEB_UI=1 adds the sites in the web UI, which needs a browser that "make check" does not install.
 
 use strict;
 use warnings;
@@ -61,6 +62,7 @@ wait_for_south('south could take over', sub { $_[0]{can_take_over} });
 
 SKIP:
 {
+	last SKIP unless $ENV{WEB_UI};
 	skip 'chromedriver is not installed', 3 unless PatroniCluster::program('chromedriver');
 	my $browser = Browser->new($south);
 
