@@ -53,7 +53,7 @@ elif [ "$1" = demo ]; then
 	packages="$packages etcd-server"
 elif [ "$1" = test ]; then
 	packages="$packages $for_tests pgbackrest"
-	optional="haproxy patroni pgbouncer"
+	optional="dnsmasq-base haproxy patroni pgbouncer prometheus"
 elif [ "$1" = test-all ]; then
 	packages="$packages $for_tests clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev patchelf patroni pgbackrest ccache"
 	# Programs of others that some tests use; without them those tests are skipped.
