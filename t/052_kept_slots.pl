@@ -11,7 +11,7 @@ use Test::More;
 
 my @events = $ENV{PATRONI_TEST_LONG}
   ? qw(crash failover clone switchover switchover crash switchover failover switchover clone
-	clone failover crash clone switchover failover failover crash failover switchover)
+	clone failover crash clone rolling failover failover crash failover switchover)
   : qw(crash failover clone switchover);
 my $cluster = PatroniCluster->new('kept', members => $ENV{PATRONI_TEST_LONG} ? 3 : 2,
 	parameters => { wal_level => 'logical' }, dcs => { SHORT_LEASE, keep_logical_slots => JSON::PP::true });
@@ -71,6 +71,7 @@ my %make = (
 		($cloned) = $cluster->standbys;
 		is(($cluster->patroni_ctl('reinit', $cluster->{scope}, qw(--force --wait), $cloned->{name}))[0], 0, "$cloned->{name} is cloned");
 	},
+	rolling => sub { is(($cluster->patroni_ctl('restart', $cluster->{scope}, qw(--rolling --force)))[0], 0, 'a rolling restart') },
 	# the switchover itself has to wait for the copies
 	switchover => sub { $cluster->switch_to($cloned && $cloned != $leader ? $cloned : ($cluster->standbys)[0]) },
 );

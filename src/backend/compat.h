@@ -185,7 +185,7 @@ compat_shutdown_timeout(void)
 #define COMPAT_SLOT_IS_NATIVE(slot)		(false)
 #define COMPAT_SLOT_IS_OF_PRIMARY(slot) (false)
 #define COMPAT_SLOT_SET_SYNCED(slot)	((void) (slot))
-#define COMPAT_SLOT_IS_SYNCED(slot)		(false)
+#define COMPAT_SLOT_IS_SYNCED(slot)					(false)
 #define COMPAT_SLOT_SET_UNSYNCED(slot, is_failover) ((void) (is_failover))
 #define COMPAT_SYNCS_SLOTS()			(false)
 #endif

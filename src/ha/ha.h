@@ -314,7 +314,7 @@ typedef struct HaPeer
 	bool		watchdog_failed;
 	int			failover_priority;
 	int			missing_slots;		/* logical slots that a consumer could not use there */
-	uint64_t slot_list; /* the fingerprint of user_slots.h (ours); 0 = not told */
+	uint64_t slot_list;				/* the fingerprint of user_slots.h (ours); 0 = not told */
 	char missing_slot[HA_MISSING_SLOT_MAX]; /* SlotShortfall.first (ours) */
 	uint32_t	timeline;
 	Lsn			position;			/* max(received, replayed); primary: location */
@@ -717,7 +717,7 @@ typedef struct HaSlotReport
 {
 	char		name[64];
 	bool		is_logical;
-	const char *kind;				/* as in the view patroni.slot */
+	const char *kind;						/* as in the view patroni.slot */
 	char		member[CLUSTER_NAME_MAX];	/* "" = none */
 	char		database[64];
 	char		plugin[64];

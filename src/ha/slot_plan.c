@@ -525,7 +525,7 @@ slot_differs(const WantedSlot *wanted, const HaSlot *slot)
 {
 	if (wanted->is_logical != slot->is_logical)
 		return true;
-	if (wanted->reason != SLOT_PERMANENT)
+	if (wanted->reason == SLOT_KEPT || wanted->reason == SLOT_FAILOVER)
 		return false;
 	return wanted->is_logical && (strcmp(wanted->plugin, slot->plugin) != 0 ||
 								  (slot->database[0] != '\0' && strcmp(wanted->database, slot->database) != 0));

@@ -49,8 +49,8 @@ typedef enum SlotReason
 	SLOT_FOR_MEMBER,			/* a member that is there */
 	SLOT_RETAINED,				/* a member that was there lately */
 	SLOT_PERMANENT,				/* an entry of "slots" */
-	SLOT_KEPT,	   /* keep_logical_slots: the leader has or had it */
-	SLOT_FAILOVER, /* likewise, but PostgreSQL synchronizes it */
+	SLOT_KEPT,					/* keep_logical_slots: the leader has or had it */
+	SLOT_FAILOVER,				/* likewise, but PostgreSQL synchronizes it */
 } SlotReason;
 
 typedef struct WantedSlot
@@ -59,13 +59,13 @@ typedef struct WantedSlot
 	SlotReason	reason;
 	bool		is_logical;
 	char		database[64];
-	char		plugin[64];	/* like "database", "" if it is not declared */
+	char plugin[64];						/* like "database", "" if it is not declared */
 	char		member[CLUSTER_NAME_MAX];	/* SLOT_FOR_MEMBER */
 	bool		is_used_here;	/* by who streams from this member: it moves by itself */
 	Lsn			lsn;			/* where the one of the leader stands; 0 = unknown */
 	bool		is_published;	/* the key "status" names it */
-	bool is_listed;			  /* as a user's slot */
-	bool is_lost;			  /* and as lost */
+	bool is_listed;				/* as a user's slot */
+	bool is_lost;				/* and as lost */
 } WantedSlot;
 
 /* Zeroed once, then filled by slot_plan_make() and freed by slot_plan_free(). */

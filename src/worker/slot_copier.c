@@ -63,7 +63,7 @@ static struct
 	int			n_copies;
 	Copy	   *copies;			/* in TopMemoryContext */
 	bool		has_leader;		/* somebody to ask */
-	uint64 source; /* a hash of where the copies come from */
+	uint64 source;				/* a hash of where the copies come from */
 	MemoryContext context;
 } copier;
 

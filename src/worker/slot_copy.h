@@ -40,7 +40,7 @@ typedef struct Copy
 	SlotWish	wish;
 	int64		since_ms;		/* feedback has included it since; 0 = not */
 	XLogRecPtr	bare_lsn;		/* the leader has no snapshot there, as seen last */
-	bool is_stuck; /* the problem does not end within the next rounds */
+	bool is_stuck;				/* the problem does not end within the next rounds */
 	char		problem[96];
 } Copy;
 

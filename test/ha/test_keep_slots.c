@@ -623,6 +623,62 @@ judges_candidates_by_their_slots(void **state)
 	}
 }
 
+/* A switchover chooses the member that has the slot, or is refused.  A failover does neither. */
+static void
+switches_over_with_the_slots(void **state)
+{
+	static const struct
+	{
+		const char *request;
+		const char *result; /* part of the key "failover"; NULL = the request proceeds */
+	} table[] = {
+		{ "{\"leader\":\"node1\"}", "\"member\":\"node3\"" },
+		{ "{\"leader\":\"node1\",\"member\":\"node2\"}", "would lose" },
+		{ "{\"member\":\"node2\"}", NULL },
+	};
+
+	(void) state;
+	for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
+	{
+		start_leader(HA_HOME_WORKER);
+		use_slots(FEED, "");
+		add_logical("feed");
+		tell_postgres();
+		set_key("failover", table[i].request);
+		tell_view();
+		answer_from("node2", (Answer){ .missing_slots = 1, .priority = 2 });
+		if (i == 0)
+			answer_from("node3", (Answer){ 0 });
+		if (table[i].result != NULL)
+			assert_non_null(strstr(last_key(HA_PUT_KEY, "failover")->text, table[i].result));
+		assert_int_equal(count(HA_CHECKPOINT), table[i].result == NULL);
+	}
+}
+
+/* If the leader fails while a switchover waits for a slot, the usual election follows. */
+static void
+favors_no_candidate_without_slots(void **state)
+{
+	(void) state;
+	for (int is_handed_over = 0; is_handed_over <= 1; is_handed_over++)
+	{
+		char status[200];
+
+		snprintf(status, sizeof(status), "{\"final\":%s,%s", is_handed_over ? "true" : "false",
+				 &SUB_IS(KEPT)[1]);
+		start_keeping(start_follower, status);
+		set_key("failover", "{\"leader\":\"node2\",\"member\":\"node1\",\"wait_ms\":9000}");
+		set_key("leader", NULL);
+		tell_view();
+		if (count(HA_ACQUIRE) == 0)
+		{
+			answer_from("node2", (Answer){ .is_silent = true });
+			answer_from("node3", (Answer){ 0 });
+		}
+		assert_int_equal(count(HA_ACQUIRE), is_handed_over);
+	}
+}
+
 static void
 sends_feedback_only_for_copies(void **state)
 {
@@ -646,17 +702,24 @@ int
 main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(drops_slots_of_members_gone),		TEST(moves_slots_on_a_standby),
-		TEST(moves_slots_as_the_leader_tells),	TEST(moves_slots_of_cascades),
-		TEST(asks_less_often_for_a_slot),		TEST(makes_and_copies_logical_slots),
-		TEST(makes_no_logical_slot_with_a_gap), TEST(publishes_positions_of_slots),
-		TEST(prefers_who_has_logical_slots),	TEST(makes_slots_in_spite_of_nofailover),
+		TEST(drops_slots_of_members_gone),
+		TEST(moves_slots_on_a_standby),
+		TEST(moves_slots_as_the_leader_tells),
+		TEST(moves_slots_of_cascades),
+		TEST(asks_less_often_for_a_slot),
+		TEST(makes_and_copies_logical_slots),
+		TEST(makes_no_logical_slot_with_a_gap),
+		TEST(publishes_positions_of_slots),
+		TEST(prefers_who_has_logical_slots),
+		TEST(makes_slots_in_spite_of_nofailover),
 		TEST(reports_a_slot_that_stays_absent),
 		TEST(lists_undeclared_slots),
 		TEST(remembers_a_lost_slot),
 		TEST(remembers_a_lost_physical_slot),
 		TEST(copies_listed_slots),
 		TEST(judges_candidates_by_their_slots),
+		TEST(switches_over_with_the_slots),
+		TEST(favors_no_candidate_without_slots),
 		TEST(sends_feedback_only_for_copies),
 	};
 

@@ -703,6 +703,17 @@ look(HaNode *node)
 		node->goal_data.has_response = true;
 }
 
+/* Did the leader fail while that standby lacked a slot?  A peer without a name is this member. */
+static bool
+was_waiting_for_slots(const HaNode *node, const HaPeer *peer)
+{
+	if (node->view.status.is_final)
+		return false;
+	if (peer->name[0] != '\0')
+		return peer->missing_slot[0] != '\0';
+	return user_slots_shortfall(&node->settings, &node->view, &node->postgres).first[0] != '\0';
+}
+
 /*
  * May the request promote this standby without the checks of an election?  A switchover
  * that waits for its candidate must not turn into a failover to that member if the primary
@@ -719,7 +730,8 @@ ha_request_favors(const HaNode *node, const HaPeer *peer)
 	};
 
 	return node->view.failover.wait_ms == 0 || node->settings.is_standby_cluster ||
-		   ha_unfit(&candidate, HA_WHY(HA_UNFIT_OUTDATED) | HA_WHY(HA_UNFIT_LAGS)) == HA_FIT;
+		   (ha_unfit(&candidate, HA_WHY(HA_UNFIT_OUTDATED) | HA_WHY(HA_UNFIT_LAGS)) == HA_FIT &&
+			!was_waiting_for_slots(node, peer));
 }
 
 static bool
