@@ -89,6 +89,7 @@ for my $item (
 	[ { dynamic => '{"backup": {"verify_interval": "1d"}}' }, 'verify backups', '-00-' ],
 	[ { dynamic => '{"disk": {"prefer_writes": true}}' }, 'fill the disk', '000-' ],
 	[ { dynamic => '{"disk": {"prefer_writes": false}}' }, 'fill the disk', '----' ],
+	[ { dynamic => '{"keep_logical_slots": true}' }, 'drops logical slots', '0000' ],
 	[ { dynamic => '{"preferred_primary": {"member": "node1"}}' }, 'switch back', '000-' ],
 	[ { dynamic => '{"postgresql": {"pg_hba_shared": ["host all all 10.0.0.0/8 md5"]}}' }, 'pg_hba_shared', '11--' ],
 	[ { login => "password_file: $base/password" }, 'replication.password: .* reads no password file', '1---' ],

@@ -308,6 +308,8 @@ const MigrationItem migration_items[] = {
 	  .message = "@ does not run this command" },
 	{ "disk.prefer_writes", NULL, ADDED_IN(4, WARNING),
 	  .message = "with @, a failing archive or a stalled slot can fill the disk" },
+	{ "keep_logical_slots", NULL, ADDED_IN(5, WARNING),
+	  .message = "@ drops logical slots that are not declared; first add them to \"slots\"" },
 	{ NULL },
 };
 /* clang-format on */
