@@ -97,6 +97,7 @@ pg_createconfig_patroni --hostip=10.0.0.$host --network=10.0.0.0/24 $major swap
 END_OF_TEXT
 	$hosts->edit($host, $file{$host}, sub {
 		s/loop_wait: 10/loop_wait: 2/;
+		s/^#(.*wal_level:) hot_standby/$1 logical/m;
 		s/^restapi:/$&\n  allowlist_include_members: true/m;
 		s/^postgresql:/$&\n  callbacks: {on_start: &move \/usr\/local\/bin\/move-address, on_stop: *move, on_role_change: *move}/m;
 	});
@@ -140,7 +141,7 @@ my $own = 'ip -brief address | awk \'/ 10.0.0.2\// { sub("@.*", "", $1); print $
 my $interface = $hosts->on(2, $own);
 
 $hosts->on(1, q{cd /; runuser -u postgres -- psql -c 'ALTER ROLE replicator NOLOGIN' -c 'SELECT pg_terminate_backend(pid) FROM pg_stat_replication'});
-soon("the supervisor's hints name its unit", qr/journalctl -u \Q$unit{1}\E"/, sub { run_on(1, 'curl -s http://10.0.0.1:8008/overview') });
+soon("the supervisor's hints name its unit", qr/journalctl -u patroni\@$scope"/, sub { run_on(1, 'curl -s http://10.0.0.1:8008/overview') });
 like(run_on(2, 'patroni_ctl check'), qr/^1 (?!.*patroni_supervisor@).*journalctl -u patroni$/ms, 'and so do those of patroni_ctl');
 sql_on(1, 'ALTER ROLE replicator LOGIN');
 settled(1, 'replication is allowed again');
@@ -168,13 +169,15 @@ like(run_on(2, "dpkg --force-depends --remove postgresql-$major-patroni-bgw"), q
 	'removing the library of a running server is a warning');
 like(run_on(2, 'patroni_ctl check'), qr/^1 .*node2: it would not start again: .*patroni_bgw.so was removed/s, 'and a problem for "check"');
 $hosts->on(2, "$apt --fix-broken install");
-$hosts->on(1, 'patroni_ctl edit-config --force --set heartbeat_timeout=10s');
+$hosts->on(1, 'patroni_ctl edit-config --force --set heartbeat_timeout=10s --set keep_logical_slots=true');
 $hosts->wait_for('the setting has arrived', sub { run_on(2, "cat /var/lib/postgresql/$major/swap/patroni.dynamic.json") =~ /heartbeat_timeout/ });
 like(run_on(2, "$apt install patroni"), qr/^100 .*Patroni ignores heartbeats/s, 'a rollback is refused for what Patroni lacks');
 $hosts->on(2, q{cd /root; mkdir -p old/DEBIAN; dpkg-deb --field /usr/repository/patroni-bgw_* | sed 's/^Version.*/Version: 1.1.0+deb12/' > old/DEBIAN/control;}
 	  . ' dpkg-deb -b old patroni-bgw_old.deb');
 like(run_on(2, "$apt --allow-downgrades install /root/patroni-bgw_old.deb"), qr/^100 .*version 1.1.0 ignores heartbeats/s, 'and so is a downgrade');
-$hosts->on(1, 'patroni_ctl edit-config --force --set heartbeat_timeout=null');
+sql_on(1, "SELECT pg_create_logical_replication_slot('changes', 'pgoutput')");
+like(run_on(1, "patroni_supervisor --check-downgrade=1.4.0 $file{1}"), qr/^1 .*: changes: version 1.4.0 would drop/s, 'a logical slot that would be lost is named');
+$hosts->on(1, 'patroni_ctl edit-config --force --set heartbeat_timeout=null --set keep_logical_slots=null');
 $hosts->wait_for('the setting is gone', sub { run_on($_, "cat /var/lib/postgresql/$major/swap/patroni.dynamic.json") !~ /heartbeat_timeout/ }) for 1, 2;
 swap(2, 'patroni', 'python3');
 settled(1, 'a standby runs Patroni again');
