@@ -86,12 +86,13 @@ PatroniCluster::spew("$base/password", "secret\n");
 chmod 0600, "$base/password";
 for my $item (
 	[ { dynamic => '{"backup": {"repository": "/backups"}}' }, 'stop archiving', '11--' ],
+	[ { dynamic => '{"backup": {"repository": "s3://bucket/path?endpoint=localhost&region=a&key_type=auto"}}' }, 'S3 role', '-11-' ],
 	[ { dynamic => '{"backup": {"verify_interval": "1d"}}' }, 'verify backups', '-00-' ],
 	[ { dynamic => '{"disk": {"prefer_writes": true}}' }, 'fill the disk', '000-' ],
 	[ { dynamic => '{"disk": {"prefer_writes": false}}' }, 'fill the disk', '----' ],
-	[ { dynamic => '{"keep_logical_slots": true}' }, 'drops logical slots', '0000' ],
 	[ { dynamic => '{"preferred_primary": {"member": "node1"}}' }, 'switch back', '000-' ],
 	[ { dynamic => '{"postgresql": {"pg_hba_shared": ["host all all 10.0.0.0/8 md5"]}}' }, 'pg_hba_shared', '11--' ],
+	[ { dynamic => '{"isolated_from": "/backups"}' }, 'isolation', '1111' ],
 	[ { login => "password_file: $base/password" }, 'replication.password: .* reads no password file', '1---' ],
 	[ { server => 'health_command: /bin/true' }, 'does not run this command', '000-' ])
 {

@@ -9,6 +9,7 @@
  */
 #include "supervisor/migration_items.h"
 
+#include <dirent.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
@@ -16,6 +17,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "cluster/text.h"
 #include "config/compat_version.h"
 #include "config/rotation.h"
@@ -214,6 +216,22 @@ has_rotated_passwords(const MigrationNode *node, const char *key, char *detail)
 	return detail[0] != '\0';
 }
 
+/* They are parameters of the repository's URL, or options of pgBackRest. */
+static bool
+uses_s3_role_or_kms(const MigrationNode *node, const char *key, char *detail)
+{
+	static const char *const names[] = { "key_type=", "kms_key_id=", "repo1-s3-key-type",
+										 "repo1-s3-kms-key-id" };
+	const json_t *section = json_object_get(node->dynamic, key);
+
+	detail[0] = '\0';
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (strstr(text_of(section, "repository"), names[i]) != NULL ||
+			json_object_get(json_object_get(section, "options"), names[i]) != NULL)
+			return true;
+	return false;
+}
+
 /* Is a secret of the dynamic configuration encrypted with a key of "rotate-password key"? */
 static bool
 uses_random_key(const MigrationNode *node, const char *key, char *detail)
@@ -225,6 +243,54 @@ uses_random_key(const MigrationNode *node, const char *key, char *detail)
 		name_in(detail, "proxy add pgbouncer");
 	if (document_get(node->dynamic, "backup.credentials") != NULL)
 		name_in(detail, "backup enable --repository");
+	return detail[0] != '\0';
+}
+
+/* The database follows four 32-bit fields and the name (ReplicationSlotOnDisk in PostgreSQL's slot.c). */
+static bool
+is_logical_slot(const char *directory, const char *name)
+{
+	const size_t offset = 4 * sizeof(uint32_t) + 64;
+	char path[2 * PATH_MAX];
+	uint32_t database = 0;
+	size_t length;
+	char *state;
+
+	snprintf(path, sizeof(path), "%s/%s/state", directory, name);
+	state = file_read(path, 4096, &length);
+	if (state != NULL && length >= offset + sizeof(database))
+		memcpy(&database, state + offset, sizeof(database));
+	free(state);
+	return database != 0;
+}
+
+/* Of the rules in ignore_slots, only those with a name are understood here. */
+static bool
+is_declared_slot(const json_t *dynamic, const char *name)
+{
+	const json_t *ignored = json_object_get(dynamic, "ignore_slots");
+
+	for (size_t i = 0; i < json_array_size(ignored); i++)
+		if (strcmp(text_of(json_array_get(ignored, i), "name"), name) == 0)
+			return true;
+	return json_object_get(json_object_get(dynamic, "slots"), name) != NULL;
+}
+
+static bool
+has_undeclared_slots(const MigrationNode *node, const char *key, char *detail)
+{
+	char path[PATH_MAX];
+	bool is_kept = false;
+	DIR *slots;
+
+	snprintf(path, sizeof(path), "%s/pg_replslot", node->settings->data_dir);
+	if (!value_to_bool(json_object_get(node->dynamic, key), &is_kept) || !is_kept ||
+		(slots = opendir(path)) == NULL)
+		return false;
+	for (const struct dirent *entry; (entry = readdir(slots)) != NULL;)
+		if (is_logical_slot(path, entry->d_name) && !is_declared_slot(node->dynamic, entry->d_name))
+			name_in(detail, entry->d_name);
+	closedir(slots);
 	return detail[0] != '\0';
 }
 
@@ -286,6 +352,8 @@ const MigrationItem migration_items[] = {
 	  .message = "@ would stop archiving WAL and taking backups; first set archive_command, schedule your own backups, and remove the section \"backup\"" },
 	{ "backup.cipher_pass", NULL, ADDED_IN(4, ERROR),
 	  .message = "@ cannot use the encrypted repository; first save its passphrase, and change to a repository that is not encrypted" },
+	{ "backup", uses_s3_role_or_kms, SINCE(4, ERROR),
+	  .message = "@ cannot archive with an S3 role or a KMS key; first change to a repository without them" },
 	{ "backup.verify_interval", NULL, SINCE(4, WARNING),
 	  .message = "@ does not verify backups on a schedule" },
 	{ "secrets", uses_random_key, SINCE(4, WARNING),
@@ -308,8 +376,14 @@ const MigrationItem migration_items[] = {
 	  .message = "@ does not run this command" },
 	{ "disk.prefer_writes", NULL, ADDED_IN(4, WARNING),
 	  .message = "with @, a failing archive or a stalled slot can fill the disk" },
-	{ "keep_logical_slots", NULL, ADDED_IN(5, WARNING),
-	  .message = "@ drops logical slots that are not declared; first add them to \"slots\"" },
+	{ "disk.max_retained_wal", NULL, ADDED_IN(5, WARNING),
+	  .message = "@ ignores this limit" },
+	{ "keep_logical_slots", has_undeclared_slots, ADDED_IN(5, ERROR),
+	  .message = "@ would drop these logical slots; first add them to \"slots\" by name" },
+	{ "isolated_from", NULL, ADDED_IN(5, ERROR),
+	  .message = "@ would let this restored cluster act like the original; first end its isolation" },
+	{ "postgresql.event_command", NULL, ADDED_IN(5, WARNING),
+	  .message = "@ does not run this command" },
 	{ NULL },
 };
 /* clang-format on */
