@@ -108,7 +108,7 @@ if ($ENV{PATRONI_TEST_LONG})
 	my $large = $node->sql("SELECT pg_relation_filepath('large')");
 	my ($stored) = glob "$backups/$full/pg_data/$large.*";
 	rename $stored, "$stored.away" or die "could not rename the table's file: $!\n";
-	like(plan_for('--latest'), qr{$full is unusable: file "$full/pg_data/$large" is missing}, '... until that file is missing');
+	like(plan_for('--backup', $full), qr{$full is damaged.*: file "$full/pg_data/$large" is missing}, '... until that file is missing');
 	like(plan_for('--latest'), $release >= 46 ? qr/$incremental is unusable/ : qr/^Backup: +$incremental/m, 'a dependent backup is affected only if it needs that file');
 	rename "$stored.away", $stored or die "could not rename the table's file: $!\n";
 
@@ -136,7 +136,7 @@ if ($ENV{PATRONI_TEST_LONG})
 
 	# Without the key, and with another owner in the file, the cluster is like one that was restored on new hosts.
 	my $file = "$backups/patroni_bgw.owner";
-	$cluster->wait_for('the repository has the result', sub { PatroniCluster::slurp($file) =~ /"$full"/ });
+	$cluster->wait_for('the repository has the retention and the result', sub { PatroniCluster::slurp($file) =~ /retention-full": "?19.*"$full"/s });
 	for my $days (14, 15)
 	{
 		$node->stop;

@@ -18,36 +18,36 @@ sub start
 	my %ports = map { $_ => PatroniCluster::free_port() } map { ("$_.port", "$_.port.grpc") } qw(master volume filer s3);
 	my $self = bless { cluster => $cluster, endpoint => "$host:$ports{'s3.port'}", ca => "$certificate.crt", config => "$directory/s3.json" }, $class;
 
-	$self->write_config(%secrets);
-	local @ENV{qw(no_proxy NO_PROXY)} = ('*', '*');
-	$self->{pid} = $cluster->run_beside(weed => [ 'weed', "-logdir=$directory", 'server', "-ip=$host", qw(-master.telemetry=false -master.volumeSizeLimitMB=64 -volume.max=30),
+	$self->{command} = [ 'weed', "-logdir=$directory", 'server', "-ip=$host", qw(-master.telemetry=false -master.volumeSizeLimitMB=64 -volume.max=30),
 			qw(-volume.preStopSeconds=0 -volume.minFreeSpace=0 -s3 -s3.port.iceberg=0), "-dir=$directory", "-s3.config=$directory/s3.json",
 			"-s3.cert.file=$certificate.crt", "-s3.key.file=$certificate.key", (map { "-$_.localSocket=$directory/$_.sock" } qw(s3 filer)),
-			map { "-$_=$ports{$_}" } keys %ports ]);
+			map { "-$_=$ports{$_}" } keys %ports ];
+	$self->run(%secrets);
 	$cluster->wait_for('SeaweedFS creates the bucket', sub { defined $self->request('', qw(-X PUT)) }, every_ms => 500);
 	return $self;
 }
 
-sub write_config
+sub run
 {
 	my ($self, %secrets) = @_;
 	my ($id) = sort keys %secrets;
 
 	$self->{login} = "$id:$secrets{$id}";
-	return PatroniCluster::spew($self->{config}, JSON::PP::encode_json({ identities =>
+	PatroniCluster::spew($self->{config}, JSON::PP::encode_json({ identities =>
 		[ { name => 'test', actions => ['Admin'], credentials => [ map { { accessKey => $_, secretKey => $secrets{$_} } } keys %secrets ] } ],
 		kms => { default_provider => 'test', providers => { test => { type => 'local', enableOnDemandCreate => JSON::PP::true } } } }));
+	local @ENV{qw(no_proxy NO_PROXY)} = ('*', '*');
+	return $self->{cluster}->run_beside(weed => $self->{command});
 }
 
 # Revoke all access keys, and accept these.
 sub replace_keys
 {
 	my ($self, %secrets) = @_;
-	my $revoked = bless {%$self}, ref $self;
 
-	$self->write_config(%secrets);
-	kill 'HUP', $self->{pid};
-	return $self->{cluster}->wait_for('only the new keys work', sub { defined $self->request('') && !defined $revoked->request('') }, every_ms => 500);
+	$self->{cluster}->stop_beside('weed');
+	$self->run(%secrets);
+	return $self->{cluster}->wait_for('SeaweedFS serves its objects again', sub { eval { $self->objects } }, every_ms => 500);
 }
 
 # The parameters of a repository's URL, without the region.
