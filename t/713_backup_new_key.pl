@@ -40,6 +40,12 @@ my $url = 's3://backups/demo?region=us-east-1&' . $s3->parameters;
 
 $lost->sql('CREATE TABLE t AS SELECT 42');
 like(with_key(old => $lost, qw(backup enable --force --repository), $url), qr/^0 .*passphrase is derived.*backups are encrypted/s, 'an unattended command encrypts');
+
+# The passphrase doubles as PgBouncer's password, because edit-config tells whether the members can decrypt a passphrase.
+my $sealed = $lost->{cluster}->key_json('config')->{backup}{cipher_pass};
+my %proxy = (host => '127.0.0.1', port => PatroniCluster::free_port(), database => 'app', username => 'patroni', password => $sealed);
+like(ctl($lost, qw(edit-config --force), map { ('--set', "proxies.pgbouncer.instances.pool.$_=$proxy{$_}") } sort keys %proxy) . ctl($lost, qw(backup now)),
+	qr/^0 .*Success/s, 'a backup has the password of a proxy');
 archive_segment($lost);
 my $passphrase = ctl($lost, qw(backup key));
 $lost->stop;
@@ -57,6 +63,9 @@ like(with_key(new => $new, qw(restore --latest --force)), qr/^0 /, '... which is
 is($new->sql('TABLE t'), 42, 'the data is back');
 like(ctl($new, qw(backup now)), qr/^0 /, '... and backups continue with the new key');
 is(ctl($new, qw(backup key)), $passphrase, '... and the same passphrase');
+my $recovered = $new->{cluster}->key_json('config')->{proxies}{pgbouncer}{instances}{pool}{password};
+like(ctl($new, qw(edit-config --force --set), "backup.cipher_pass=$sealed"), qr/^1 .*could not decrypt a secret/s, "the lost cluster's key is not known");
+like(ctl($new, qw(edit-config --force --set), "backup.cipher_pass=$recovered"), qr/^0 /, "... but the proxy's password is");
 
 $s3->replace_keys(newer => 'newer secret');
 like(with_key(newer => $new, qw(backup enable --force)), qr/^0 /, 'a running cluster gets a key as the hint says');
