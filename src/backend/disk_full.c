@@ -13,6 +13,7 @@
 
 #include "backend/disk_full.h"
 
+#include "access/xact.h"
 #include "access/xlog.h"
 #include "commands/defrem.h"
 #include "executor/executor.h"
@@ -70,6 +71,14 @@ is_admitted(void)
 		is_listed = lease_pids_add(&patroni_lease_page()->health.space.admitted, MyProcPid);
 	}
 	return admits;
+}
+
+/* A DROP stays admitted until it has committed. */
+static void
+end_transaction(XactEvent event, void *argument)
+{
+	if (is_listed && (event == XACT_EVENT_COMMIT || event == XACT_EVENT_ABORT))
+		(void) is_admitted();
 }
 
 static void
@@ -216,7 +225,6 @@ run_utility(PlannedStmt *statement, const char *query, bool read_only_tree,
 	PG_FINALLY();
 	{
 		is_freeing = false;
-		(void) is_admitted();
 	}
 	PG_END_TRY();
 }
@@ -264,4 +272,5 @@ disk_full_init(void)
 	ProcessUtility_hook = run_utility;
 	previous_log_hook = emit_log_hook;
 	emit_log_hook = explain_cancel;
+	RegisterXactCallback(end_transaction, NULL);
 }

@@ -163,7 +163,7 @@ describe_full(Check *check)
 	bool is_data = atomic_load(&health->is_full) == LEASE_FULL_DATA;
 	int64_t unlogged = atomic_load(&health->space.unlogged_bytes);
 
-	add(check, CONCERN_DISK_FULL, "has a full %s volume: ", is_data ? "data" : "WAL");
+	add(check, CONCERN_DISK_FULL, "has a %s: ", is_data ? "full data volume" : "full WAL volume");
 	describe_volume(check, CONCERN_DISK_FULL, is_data ? &health->data_volume : &health->wal_volume);
 	if (atomic_load(&health->space.unlogged_ms) == 0 || unlogged < (1 << 20))
 		return;

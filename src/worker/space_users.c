@@ -23,6 +23,7 @@
 #include "storage/fd.h"
 #include "storage/procarray.h"
 #include "utils/backend_status.h"
+#include "utils/guc.h"
 #include "utils/timestamp.h"
 
 #include "backend/compat.h"
@@ -138,15 +139,15 @@ space_users_temp_files(const Worker *worker, dev_t device)
 	return files;
 }
 
-/* Not to an admitted session, nor to a waiting commit, whose client would not learn the outcome. */
+/* Not to an admitted session, nor to a commit, whose client would not learn the outcome. */
 static bool
 send_signal(Worker *worker, pid_t pid, int signal_number, int64 now_ms)
 {
 	LeaseSpace *space = &worker->page->health.space;
 	const volatile PGPROC *process = BackendPidGetProc(pid);
 
-	if (process == NULL || process->wait_event_info == WAIT_EVENT_SYNC_REP ||
-		lease_pids_have(&space->admitted, pid))
+	if (process == NULL || process->delayChkptFlags != 0 ||
+		process->wait_event_info == WAIT_EVENT_SYNC_REP || lease_pids_have(&space->admitted, pid))
 		return false;
 	if (now_ms > atomic_load(&space->canceled_ms) + TERMINATE_MS)
 		lease_pids_clear(&space->canceled);
@@ -212,6 +213,9 @@ space_users_cancel_writers(Worker *worker, int64 now_ms)
 	int n_canceled = 0;
 	int n_entries;
 
+	/* the library of an earlier release does not tell which sessions free space */
+	if (GetConfigOption("patroni.ignore_disk_full", true, false) == NULL)
+		return false;
 	pgstat_clear_backend_activity_snapshot();
 	n_entries = pgstat_fetch_stat_numbackends();
 	for (int i = 1; i <= n_entries; i++)

@@ -91,30 +91,17 @@ is_for_archive(const WalHolder *holder)
 	return NameStr(holder->slot)[0] == '\0' || strcmp(NameStr(holder->slot), ARCHIVE_SLOT) == 0;
 }
 
-/* The slot of a member whose key has expired is in no plan of the primary, but in its status. */
-static bool
-is_retained(const Worker *worker, const char *name)
-{
-	const ClusterView *view = host_view(worker->host);
-	const char *list = view != NULL ? view->status.retain_slots_json : NULL;
-
-	/* the name of a slot needs no escapes */
-	return list != NULL && strstr(list, psprintf("\"%s\"", name)) != NULL;
-}
-
 /* "kind" is what patroni.slot shows. */
 static HolderKind
 classify(const Worker *worker, const WalHolder *holder, const char *kind)
 {
 	bool is_standby = worker->end.look.now.is_in_recovery;
-	bool is_foreign = strcmp(kind, "foreign") == 0;
-	bool is_copied = !is_foreign && strcmp(kind, "ignored") != 0;
+	bool is_copied = strcmp(kind, "foreign") != 0 && strcmp(kind, "ignored") != 0;
 
 	if (is_for_archive(holder))
 		return is_standby && NameStr(holder->slot)[0] != '\0' ? HOLDER_SPARE : HOLDER_ARCHIVE;
 	if (strcmp(kind, "member") == 0 || strcmp(kind, "retained") == 0 ||
-		strcmp(NameStr(holder->slot), SITE_LINK_NAME) == 0 ||
-		(is_foreign && is_retained(worker, NameStr(holder->slot))))
+		strcmp(NameStr(holder->slot), SITE_LINK_NAME) == 0)
 		return is_standby && holder->pid == 0 ? HOLDER_SPARE : HOLDER_MEMBER;
 	if (is_standby &&
 		(holder->is_synced || (is_copied && (holder->pid == 0 || holder->is_temporary))))
@@ -122,24 +109,33 @@ classify(const Worker *worker, const WalHolder *holder, const char *kind)
 	return HOLDER_USER;
 }
 
+/* A slot that retains next to nothing is never released or reported, so its kind is not looked up. */
 static void
-classify_all(const Worker *worker, WalHolder *list, int count)
+classify_all(const Worker *worker, WalHolder *list, int count, XLogRecPtr end)
 {
 	int capacity = 2 * max_replication_slots + CLUSTER_MEMBERS_MAX;
-	HaSlotReport *rows = palloc(capacity * sizeof(HaSlotReport));
-	int n_rows = ha_slot_report(host_node(worker->host), rows, capacity);
+	HaSlotReport *rows = NULL;
+	int n_rows = 0;
 
 	for (int i = 0; i < count; i++)
 	{
 		const char *kind = "foreign";
 
+		list[i].kind = HOLDER_MEMBER;
+		if (list[i].lsn + wal_segment_size > end &&
+			(list[i].pid != 0 || !TransactionIdIsValid(list[i].xmin)))
+			continue;
+		if (rows == NULL)
+		{
+			rows = palloc(capacity * sizeof(HaSlotReport));
+			n_rows = ha_slot_report(host_node(worker->host), rows, capacity);
+		}
 		for (int k = 0; k < n_rows; k++)
 			if (strcmp(rows[k].name, NameStr(list[i].slot)) == 0)
 				kind = rows[k].kind;
 		list[i].kind = classify(worker, &list[i], kind);
 		list[i].is_declared = strcmp(kind, "permanent") == 0;
 	}
-	pfree(rows);
 }
 
 static const char *
@@ -166,7 +162,7 @@ wal_holders_find(const Worker *worker, WalHolders *holders)
 
 	list[count].lsn = archive_keeper_unarchived(worker, holders->reads_status);
 	count += list[count].lsn != InvalidXLogRecPtr;
-	classify_all(worker, list, count);
+	classify_all(worker, list, count, holders->end);
 	for (int i = count - 1; i >= 0; i--)
 	{
 		WalHolder *holder = &list[i];
