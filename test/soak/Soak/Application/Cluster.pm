@@ -160,7 +160,10 @@ sub add_routes
 
 	$routes{second} = printed_string($primary, '--bulk') // $routes{list};    # 1.4.0 has only one
 	$routes{standby} = $routes{haproxy} =~ s/\bport=\K(\d+)/$1 + 1/er;
-	$self->edit_config($primary, { proxies => { pgbouncer => { pause_timeout => $self->scaled(2), resume_timeout => $self->scaled(10) } } });
+
+	# On a busy machine, a login to PgBouncer's console takes longer than the default, and then nothing is paused.
+	$self->edit_config($primary, { proxies => { pgbouncer => { connect_timeout => 5, pause_timeout => $self->scaled(2), resume_timeout => $self->scaled(10) } } })
+		if $self->{heartbeat_ms} > 2000;
 	run($_->enter, qw(patroni_ctl -c), $CONFIG, 'renew-certificate') for $self->members;
 	$_->flush for $self->members;
 	$primary->command(qw(reload soak --force));
