@@ -63,8 +63,8 @@ settings_to_ha(Host *host)
 }
 
 /*
- * Decide whether hot_standby_feedback is left to the operator.  Returns true if that has changed.
- * Without the leader's list of slots, the last decision stands.
+ * Decide whether hot_standby_feedback is left to the operator.  Returns true if the server's
+ * parameters may have changed.  Without the leader's list of slots, the last decision stands.
  */
 static bool
 update_feedback(Host *host, const ClusterView *view)
@@ -76,7 +76,8 @@ update_feedback(Host *host, const ClusterView *view)
 		 host->ha_settings.keep_logical_slots))
 		return false;
 	host->settings.spares_feedback = !user_slots_need_feedback(&host->ha_settings, view);
-	return host->settings.spares_feedback != spared;
+	return host->settings.spares_feedback != spared &&
+		   (host->ha_settings.keep_logical_slots || host->ha_settings.permanent_slots != NULL);
 }
 
 /* Settings that were merged without error come into force; takes *fresh over. */

@@ -138,6 +138,7 @@ test_peer(void **state)
 	fill(&peer);
 	end_text(peer.name);
 	end_text(peer.refusal);
+	end_text(peer.missing_slot);
 	end_text(peer.data_id);
 	clear_padding(&peer);
 	result = round_trip(&input);
