@@ -128,7 +128,8 @@ for my $panel (@{ JSON::PP::decode_json(PatroniCluster::slurp('examples/grafana.
 	ok($cluster->wait_for($panel->{title}, sub { scalar %{ query($panel->{targets}[0]{expr} =~ s/\$scope/$cluster->{scope}/gr) } }, every_ms => 200),
 		"the dashboard has values for \"$panel->{title}\"");
 }
-$cluster->is_soon(sub { join ' ', grep { !%{ query($_) } } map { /patroni_\w+/g } $rules =~ /expr: .*/g }, '', 'all series of the alerts exist');
+my @series = grep { $_ ne 'patroni_cluster_health_reason' } map { /patroni_\w+/g } $rules =~ /expr: .*/g;
+$cluster->is_soon(sub { join ' ', grep { !%{ query($_) } } @series }, '', 'all series of the alerts exist');
 
 unlike(alerts(), qr/PatroniFailover/, 'a switchover is no failover');
 
@@ -139,6 +140,7 @@ $cluster->settle;
 $dead->kill9;
 $cluster->wait_for('it sees that a member is dead', sub { alerts() eq 'PatroniClusterDegraded PatroniFailover PatroniMemberDown' }, every_ms => 200, or_undef => 1);
 is($alerts, 'PatroniClusterDegraded PatroniFailover PatroniMemberDown', 'a dead member raises three alerts, and after the failover those alone');
+wait_for_query('the reasons have a series while they apply', 'max(patroni_cluster_health_reason) > bool 0', { '' => 1 });
 wait_for_query('it sees one primary', 'sum(patroni_primary)', { '' => 1 });
 
 # Nobody can lead: no store.

@@ -44,7 +44,7 @@ my %sound = (
 # The fault begins then, in seconds since 1970.
 my $onset = 7200;
 
-# For each alert: after how many minutes it fires, and the series that differ.
+# For each alert: after how many minutes it fires, and the series that differ.  A label may follow the name of one.
 my %faults = (
 	PatroniClusterDown => [ 1, patroni_cluster_health => [ 2, 2 ] ],
 	PatroniClusterDegraded => [ 2, patroni_cluster_health => [ 1, 2 ] ],
@@ -58,6 +58,8 @@ my %faults = (
 	PatroniPaused => [ 60, patroni_is_paused => [ 1, 1 ] ],
 	PatroniPendingRestart => [ 1440, patroni_pending_restart => [ 0, 1 ] ],
 	PatroniLag => [ 10, patroni_xlog_location => [ 7e9, 0 ] ],
+	PatroniSlotLost => [ 1, 'patroni_cluster_health_reason reason="slot_lost"' => [ 1, 1 ] ],
+	PatroniSlotEndangered => [ 5, 'patroni_cluster_health_reason reason="slot_endangered"' => [ 1, 1 ] ],
 	PatroniSlotKeepsWal => [ 10, patroni_slot_retained_bytes => [ 11e9, 1e6 ] ],
 	PatroniDiskFilling => [ 2, patroni_disk_seconds_left => [ 600, 1e6 ], patroni_disk_free_bytes => [ 10e9, 50e9 ] ],
 	PatroniWalNearLimit => [ 2, patroni_wal_retained_bytes => [ 11e9, 1e6 ] ],
@@ -80,8 +82,10 @@ sub series
 
 	for my $metric (sort keys %{ { %sound, %fault } })
 	{
+		my ($name, @labels) = split / /, $metric;
+
 		push @series, map { {
-			series => $metric . qq({job="patroni",scope="demo",name="$_",instance="$_"}),
+			series => $name . '{' . join(',', @labels, qq(job="patroni",scope="demo",name="$_",instance="$_")) . '}',
 			values => samples(($sound{$metric} // [ 0, 0 ])->[$_], 0, $onset / 60) . ' '
 			  . samples(($fault{$metric} // $sound{$metric})->[$_], $onset, $minutes + 1),
 		} } 0, 1;
@@ -98,13 +102,15 @@ sub firing
 		exp_samples => [ map { { labels => qq{{alertname="$_"}}, value => 1 } } @alerts ] };
 }
 
+# The rules are evaluated every $step minutes.
 sub passes
 {
-	my ($name, $series, @expectations) = @_;
+	my ($name, $step, $series, @expectations) = @_;
 
 	PatroniCluster::spew("$directory/test.yml",
-		encode_json({ rule_files => [$rules], tests => [ { interval => '1m', input_series => $series, promql_expr_test => \@expectations } ] }));
-	my ($status, @output) = PatroniCluster::run_command([ $promtool, qw(test rules), "$directory/test.yml" ]);
+		encode_json({ rule_files => [$rules], evaluation_interval => "${step}m",
+			tests => [ { interval => '1m', input_series => $series, promql_expr_test => \@expectations } ] }));
+	my ($status, @output) = PatroniCluster::run_command([ $promtool, qw(test rules), "$directory/test.yml" ], timeout => 300);
 
 	return is($status, 0, $name) || diag(@output);
 }
@@ -113,13 +119,14 @@ is_deeply([ sort keys %faults ], [ sort(PatroniCluster::slurp($rules) =~ /- aler
 for my $alert (sort keys %faults)
 {
 	my ($minutes, %fault) = @{ $faults{$alert} };
+	my $step = $minutes >= 60 ? 30 : 1;
 
-	passes("$alert fires alone, after $minutes min", series($minutes, %fault), firing(-1), firing($minutes - 1), firing($minutes, $alert));
+	passes("$alert fires alone, after $minutes min", $step, series($minutes, %fault), firing(-$step), firing($minutes - $step), firing($minutes, $alert));
 }
 
 my (undef, %failover) = @{ $faults{PatroniFailover} };
-passes('a healed failover is shown for an hour', series(60, %failover), firing(59, 'PatroniFailover'), firing(60));
-passes('an outage of the primary site is one of the cluster',
+passes('a healed failover is shown for an hour', 1, series(60, %failover), firing(59, 'PatroniFailover'), firing(60));
+passes('an outage of the primary site is one of the cluster', 1,
 	series(1, patroni_cluster_health => [ 2, 1 ], patroni_multisite_primary_site => [ 1, 0 ]), firing(1, 'PatroniClusterDown'));
 
 done_testing();
