@@ -97,6 +97,8 @@ pg_createconfig_patroni --hostip=10.0.0.$host --network=10.0.0.0/24 $major swap
 END_OF_TEXT
 	$hosts->edit($host, $file{$host}, sub {
 		s/loop_wait: 10/loop_wait: 2/;
+		s/^#( +- host +all +all )/$1/m;
+		s/^( +password:)$/$1 secret/m;
 		s/^#(.*wal_level:) hot_standby/$1 logical/m;
 		s/^restapi:/$&\n  allowlist_include_members: true/m;
 		s/^postgresql:/$&\n  callbacks: {on_start: &move \/usr\/local\/bin\/move-address, on_stop: *move, on_role_change: *move}/m;
