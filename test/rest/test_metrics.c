@@ -162,7 +162,9 @@ test_primary(void **state)
 	remaining = strstr(node->text, "patroni_lease_remaining_seconds" LABELS " ");
 	assert_non_null(remaining);
 	assert_in_range(atof(strchr(remaining, '}') + 1) * 1000, 50000, 60001);
-	assert_null(strstr(node->text, "patroni_last_"));
+	assert_null(strstr(node->text, "patroni_last_switchover_seconds"));
+	assert_null(strstr(node->text, "patroni_last_failover_seconds"));
+	expect(node, "patroni_last_failover_timestamp_seconds", "0");
 }
 
 static void
@@ -237,7 +239,9 @@ test_takeovers(void **state)
 	    (Takeover){ .exists = true, .handover_ms = 300, .election_ms = 12, .promotion_ms = 88 };
 	node->takeovers.last_failover =
 	    (Takeover){ .exists = true, .handover_ms = -1, .election_ms = 1000, .promotion_ms = 500 };
+	node->takeovers.last_failover.ended_wall_ms = 1700000000500;
 	scrape(node);
+	expect(node, "patroni_last_failover_timestamp_seconds", "1700000000");
 #define PHASE(phase) "{scope=\"de\\\\m\\\"o\",name=\"node1\",phase=\"" phase "\"}"
 	assert_true(has_line(node, "patroni_last_switchover_seconds" PHASE("handover") " 0.300"));
 	assert_true(has_line(node, "patroni_last_switchover_seconds" PHASE("total") " 0.400"));
