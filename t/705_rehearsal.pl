@@ -6,7 +6,7 @@ use warnings;
 
 use Backups qw(archive_segment ctl small_wal wait_for_backups);
 use PatroniCluster;
-use PlainServer qw(append_to init_plain pg_ctl);
+use PlainServer qw(append_to init_plain pg_ctl start_time);
 use Proxies;
 use Restores qw(time_on);
 use Test::More;
@@ -83,7 +83,11 @@ like(ctl($drill, qw(restore --latest --copy --force)), qr/^0 .*subscription "fee
 $production->sql('ALTER SUBSCRIPTION feed DISABLE');
 $publisher->sql('INSERT INTO feed VALUES (2)');
 ok($drill->wait_for_log(qr/worker "$_[^"]*" waits until/), "the worker of $_ is delayed") for 'logical replication', 'pg_cron', 'pg_partman';
-like(ctl($drill, qw(restart --force rehearsal drill)), qr/^0 /, 'the rehearsal is restarted');
+my $started = start_time($drill);
+$drill->stop;
+$drill->start;
+ok($drill->wait_for_sql("SELECT pg_postmaster_start_time() > '$started' AND NOT pg_is_in_recovery()"), 'the rehearsal is restarted');
+$drill->{cluster}->wait_for('it leads', sub { ctl($drill, 'list') =~ /Leader \| running/ }, every_ms => 500);
 like(ctl($drill, qw(backup enable --force --repository), PatroniCluster::make_directory("$cluster->{base}/own")), qr/^0 /, '... and gets its own repository');
 like(ctl($drill, 'list'), qr/runs no subscriptions/, '... but remains isolated, which its verdict says');
 ok(launchers_of($drill) == 0 && !has_run_partman($drill) && rows_of($drill) eq '1', 'it has run no worker, and received no row');
