@@ -19,6 +19,7 @@ sub new_member
 	my $cluster = PatroniCluster->new($name, members => 1, dcs => { LONG_LEASE }, config => sub {
 		$_[1]{scope} = $_[0]{cluster}{scope} = 'keys';
 		$_[1]{bootstrap}{dcs}{backup}{owner_timeout} = 8;
+		$_[1]{postgresql}{parameters}{unix_socket_directories} = "$_[0]{cluster}{base}/s";
 		small_wal(@_);
 	});
 
