@@ -4,6 +4,7 @@
 # distribution's own (packages postgresql-17 and postgresql-server-dev-17), or
 # one that micromamba installs in DIR from conda-forge.  If $LIKE is such a
 # directory, its packages are installed again, which saves reading the index.
+# A variable such as $PG_CONFIG_17 names another server for that version.
 version=$1 dir=$2
 if [ -z "$dir" ]; then
 	echo "usage: $0 VERSION DIR" >&2
@@ -12,6 +13,7 @@ fi
 case $version in
 	*.*) ;;
 	*)
+		! printenv "PG_CONFIG_$version" || exit 0
 		config=/usr/lib/postgresql/$version/bin/pg_config
 		if [ -e "$("$config" --pgxs 2> /dev/null)" ]; then
 			echo "$config"

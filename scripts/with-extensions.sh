@@ -1,0 +1,61 @@
+#!/bin/sh
+# with-extensions.sh COMMAND...: run a command, such as tap.sh, with two servers that have TimescaleDB,
+# PostGIS, pgvector, pg_cron and pg_partman: PostgreSQL 15 of Debian 12, as the default one, and
+# PostgreSQL 17 of Debian 13.  Their packages are unpacked once, and not installed.  Debian 12 lacks
+# TimescaleDB and pgvector, and its pg_cron runs a job at most once a minute, so those three are built
+# from the source packages of Debian 13.
+set -eu
+here=$(dirname "$0")
+# The servers of root's tests run as another user, who may be unable to read the work tree.
+if [ "$(id -u)" -eq 0 ]; then cache=/var/cache/patroni_bgw-tests; else cache=$(realpath -m "${BUILD:-build}/servers/extensions"); fi
+old=$cache/bookworm new=$cache/trixie
+
+# unpack SUITE MAJOR WHAT...: that server, with the extensions that both releases have
+unpack() {
+	suite=$1 major=$2 root=$cache/$1
+	shift 2
+	[ ! -e "$root/complete" ] || return 0
+	echo "unpacking PostgreSQL $major of Debian $suite with its extensions"
+	rm -rf "$root"
+	# PostGIS without the libraries that only its raster support needs
+	"$here/debian-unpack.sh" "$suite" "$root" "postgresql-$major" "postgresql-client-$major" \
+		"only:postgresql-server-dev-$major" only:libpq-dev "only:postgresql-$major-partman" \
+		"only:postgresql-$major-postgis-3" "only:postgresql-$major-postgis-3-scripts" \
+		libproj25 libjson-c5 libprotobuf-c1 only:proj-data "$@"
+	# The headers of this machine's C library may lack these two functions.
+	sed -i 's/^\(#define HAVE_DECL_STRLC\(PY\|AT\)\) 1/\1 0/' "$root/usr/include/postgresql/$major/server/pg_config.h"
+	# LLVM is not unpacked; without this file the server does not try JIT compilation.
+	rm -f "$root/usr/lib/postgresql/$major/lib/llvmjit.so"
+	# as update-alternatives does
+	ln -s postgis-3.control "$root/usr/share/postgresql/$major/extension/postgis.control"
+	# DT_RPATH, unlike DT_RUNPATH, also applies to the libraries that a program loads.
+	loader=$(find "$root" -type f -name 'ld-linux*' | head -n 1)
+	directory=$(basename "$(dirname "$loader")")
+	for program in "$root/usr/lib/postgresql/$major/bin"/*; do
+		[ "$(head -c 2 "$program")" != '#!' ] || continue
+		patchelf --set-interpreter "$loader" "$program"
+		patchelf --force-rpath --set-rpath "$root/lib/$directory:$root/usr/lib/$directory" "$program"
+	done
+	touch "$root/complete"
+}
+
+build_for_old() {
+	echo "building TimescaleDB, pgvector and pg_cron for PostgreSQL 15"
+	for name in pgvector pg-cron; do
+		make -s -C "$new/usr/src/$name" PG_CONFIG="$PG_CONFIG" with_llvm=no COPT='-O0 -w' install
+	done
+	cmake -S "$new/usr/src/timescaledb" -B "$old/timescaledb" -DPG_CONFIG="$PG_CONFIG" -DAPACHE_ONLY=1 \
+		-DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE=-O0 -DREGRESS_CHECKS=OFF -DTAP_CHECKS=OFF \
+		-DUSE_TELEMETRY=OFF -DWARNINGS_AS_ERRORS=OFF -DGENERATE_DOWNGRADE_SCRIPT=OFF > /dev/null
+	make -s -j"$(nproc)" -C "$old/timescaledb" install > /dev/null
+	touch "$old/built"
+}
+
+unpack trixie 17 libgeos-c1t64 only:postgresql-17-timescaledb only:postgresql-17-pgvector only:postgresql-17-cron \
+	source:timescaledb source:pgvector source:pg-cron
+unpack bookworm 15 libgeos-c1v5
+export PG_CONFIG="$old/usr/lib/postgresql/15/bin/pg_config" PG_CONFIG_17="$new/usr/lib/postgresql/17/bin/pg_config"
+[ -e "$old/built" ] || (unset MAKEFLAGS && build_for_old)
+# the pgBackRest of Debian 12 does not know PostgreSQL 17
+"$here/newer-programs.sh" "$cache/bin" pgbackrest:pgbackrest
+PATH=$cache/bin:$PATH PATRONI_TEST_EXTENSIONS=yes PROJ_DATA=$new/usr/share/proj exec "$@"
