@@ -55,6 +55,8 @@ tier-%: test-build
 # A part without a recipe of its own is a tier of t/plan.txt.
 release-%: tier-% ;
 release-kubernetes: kubernetes ;
+release-extensions: test-build
+	@+scripts/install-deps.sh extensions && scripts/with-extensions.sh scripts/tap.sh $$(scripts/plan.pl list extensions)
 release-lint: lint ;
 release-mutants: sim-digests sim-mutants ;
 release-fuzz: fuzz fuzz-node $(BUILD)/test/ha/test_sync_plan

@@ -1,13 +1,13 @@
 #!/bin/sh
-# install-deps.sh [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench|bare]: install the missing Debian packages
+# install-deps.sh [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench|bare|extensions]: install the missing Debian packages
 # that building needs, or "make deb", "make demo", "make check", "make check-all", "make bench" or "make
 # soak".  Does nothing, and needs no privileges, when all are installed.  The tests need
 # Patroni, HAProxy and others: do not run them on a production server.  A policy-rc.d keeps
 # the packages from starting their services during the installation.
 case ${1:-build} in
-	build | deb | deb-check | rpm | arm64 | image | demo | test | test-all | soak | bench | bare) ;;
+	build | deb | deb-check | rpm | arm64 | image | demo | test | test-all | soak | bench | bare | extensions) ;;
 	*)
-		echo "usage: $0 [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench|bare]" >&2
+		echo "usage: $0 [build|deb|deb-check|rpm|arm64|image|demo|test|test-all|soak|bench|bare|extensions]" >&2
 		exit 2
 		;;
 esac
@@ -43,6 +43,8 @@ if [ "${1%-check}" = deb ]; then
 	[ -z "$(apt-cache show postgresql-common-dev 2> /dev/null)" ] || packages="$packages postgresql-common-dev"
 elif [ "$1" = rpm ]; then
 	packages="$packages rpm"
+elif [ "$1" = extensions ]; then
+	packages="$packages $for_tests cmake dpkg-dev libkrb5-dev patchelf"
 elif [ "$1" = arm64 ]; then
 	packages="$packages gcc-aarch64-linux-gnu qemu-user"
 elif [ "$1" = image ]; then
