@@ -21,6 +21,7 @@
 
 #include "access/parallel.h"
 #include "miscadmin.h"
+#include "postmaster/bgworker.h"
 #include "replication/logicalworker.h"
 #include "storage/ipc.h"
 #include "storage/pmsignal.h"
@@ -32,14 +33,16 @@
 #define CHECK_EVERY_US 20000
 
 /*
- * Does this process wait instead of getting an error?  A parallel worker serves its leader's client.
- * An apply worker exits, to release the publisher's slot for the next primary (apply.c).
+ * Does this process wait instead of getting an error?  A parallel worker serves its leader's
+ * client.  An apply worker exits, to release the publisher's slot for the next primary (apply.c).
+ * The workers of Citus must not outlast the lease (citus_fence.c), and Citus restarts them.
  */
 bool
 lease_wait_applies(void)
 {
 	return MyBackendType == B_AUTOVAC_WORKER ||
-		   (MyBackendType == B_BG_WORKER && !IsParallelWorker() && !IsLogicalWorker());
+		   (MyBackendType == B_BG_WORKER && !IsParallelWorker() && !IsLogicalWorker() &&
+			strcmp(MyBgworkerEntry->bgw_library_name, "citus") != 0);
 }
 
 static bool
