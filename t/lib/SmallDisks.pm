@@ -9,21 +9,23 @@ use warnings;
 use PatroniCluster;
 use Test::More;
 
-# Returns the started cluster.  The options are added to the dynamic configuration.
+# Returns the started cluster.  The options are added to the dynamic configuration, except for
+# "members", "archive_mode" and "has_wal_elsewhere".
 sub start
 {
 	my ($name, %dcs) = @_;
+	my ($members, $archive_mode, $has_wal_elsewhere) = delete @dcs{qw(members archive_mode has_wal_elsewhere)};
 
 	plan skip_all => 'a small file system needs root' if $< != 0;
-	my $cluster = PatroniCluster->new($name, members => 2, panics => 1, dcs => \%dcs,
+	my $cluster = PatroniCluster->new($name, members => $members // 2, panics => 1, dcs => \%dcs,
 		node => { map { $_ => { data_directory => 'small/data' } } qw(node1 node2) },
 		config => sub {
 			my ($node, $config) = @_;
 			my $base = $node->{cluster}{base};
 
-			push @{ $config->{bootstrap}{initdb} }, { 'wal-segsize' => 1 };
+			push @{ $config->{bootstrap}{initdb} }, { 'wal-segsize' => 1 }, $has_wal_elsewhere ? { waldir => "$node->{directory}/wal" } : ();
 			@{ $config->{bootstrap}{dcs}{postgresql}{parameters} }{qw(wal_level wal_keep_size min_wal_size max_wal_size archive_mode archive_command)} =
-			  ('logical', '16MB', '4MB', '24MB', 'on', "test ! -e $base/away && touch $base/archive/%f");
+			  ('logical', '16MB', '4MB', '24MB', $archive_mode // 'on', "test ! -e $base/away && touch $base/archive/%f");
 		});
 
 	PatroniCluster::make_directory("$cluster->{base}/archive");
