@@ -195,7 +195,12 @@ level_facts(const SpaceUse *use, const SpaceSettings *settings, SpacePlan *plan)
 		facts |= F(NEAR);
 	if (plan->room_bytes >= plan->near_bytes || use->is_receding)
 		facts |= F(PASSES);
-	if (plan->is_short && settings->has_reserve)
+
+	/* the files of a canceled statement lose their names before their space is free */
+	if (plan->is_short && usable + use->canceled_bytes >= needed &&
+		use->short_ms < SPACE_LASTING_MS)
+		facts |= F(PASSES);
+	else if (plan->is_short && settings->has_reserve)
 		facts |= F(FULL) | (use->short_ms >= SPACE_LASTING_MS ? F(LASTS) : 0);
 	if (use->temp_bytes > 0 && usable + use->temp_bytes >= needed)
 		facts |= F(TEMP);

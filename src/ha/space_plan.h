@@ -19,6 +19,7 @@ typedef struct SpaceUse
 	int64_t total_bytes;
 	int64_t free_bytes;		 /* including what is allocated of the reserve */
 	int64_t temp_bytes;		 /* temporary files of sessions */
+	int64_t canceled_bytes;	 /* temporary files of a statement that was just canceled */
 	int64_t unlogged_bytes;	 /* unlogged and temporary tables; -1 = not measured yet */
 	int64_t spare_bytes;	 /* segments that are recycled, and not written yet */
 	int64_t removable_bytes; /* segments that a checkpoint would remove */

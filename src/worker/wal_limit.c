@@ -59,6 +59,7 @@ typedef struct Volume
 	int64 short_since_ms;
 	int64 receding_until_ms;
 	int64 evicted_ms;
+	int64 canceled_bytes; /* of temporary files, during this shortage */
 	int64 swept_ms;
 	int64 swept_free_bytes;
 } Volume;
@@ -237,6 +238,7 @@ plan_volume(const Worker *worker, Volume *volume, uint32 flag, int64 now_ms)
 	use->was_full = atomic_load(&worker->page->health.is_full) == flag;
 	use->near_ms = volume->near_since_ms != 0 ? now_ms - volume->near_since_ms : 0;
 	use->short_ms = volume->short_since_ms != 0 ? now_ms - volume->short_since_ms : 0;
+	use->canceled_bytes = volume->canceled_bytes;
 	use->is_receding |= now_ms < volume->receding_until_ms && use->short_ms < PATIENCE_MS;
 	use->has_scratch = volume->plan.is_near &&
 					   (volume->evicted_ms == 0 || now_ms < volume->evicted_ms + RECEDING_MS) &&
@@ -250,6 +252,8 @@ plan_volume(const Worker *worker, Volume *volume, uint32 flag, int64 now_ms)
 	note_since(&volume->short_since_ms, volume->plan.is_short, now_ms);
 	if (!volume->plan.is_near)
 		volume->evicted_ms = 0;
+	if (!volume->plan.is_short)
+		volume->canceled_bytes = 0;
 }
 
 /* What the volume was like before the shortage is in the lease page, so it outlasts a crash. */
@@ -378,6 +382,7 @@ apply_remedy(Worker *worker, Volume *volume, const WalHolders *holders, int64 no
 				worker, volume->use.has_data ? data_volume.device : volume->device, true);
 			break;
 		case REMEDY_CANCEL:
+			volume->canceled_bytes = volume->temp.owner_bytes;
 			space_users_cancel_owner(worker, &volume->temp, now_ms);
 			break;
 		case REMEDY_REMOVE_RECYCLED:

@@ -178,6 +178,23 @@ temporary_files_cost_only_their_query(void **state)
 }
 
 static void
+canceled_statement_gets_time_to_free_its_files(void **state)
+{
+	(void) state;
+	use.free_bytes = 270 * MB;
+	use.canceled_bytes = 10 * GB;
+	assert_int_equal(remedy(), REMEDY_WAIT);
+	assert_false(plan().rejects);
+
+	/* nor is the report of another session canceled meanwhile */
+	use.temp_bytes = 50 * MB;
+	assert_int_equal(remedy(), REMEDY_WAIT);
+	use.temp_bytes = 0;
+	use.short_ms = SPACE_LASTING_MS;
+	assert_true(plan().rejects);
+}
+
+static void
 other_causes_do_not_cost_a_slot(void **state)
 {
 	(void) state;
@@ -280,6 +297,7 @@ main(void)
 		cmocka_unit_test_setup(stalled_slot_goes_just_before_the_volume_is_full, set_up),
 		cmocka_unit_test_setup(fast_wal_leaves_time_for_a_checkpoint, set_up),
 		cmocka_unit_test_setup(temporary_files_cost_only_their_query, set_up),
+		cmocka_unit_test_setup(canceled_statement_gets_time_to_free_its_files, set_up),
 		cmocka_unit_test_setup(other_causes_do_not_cost_a_slot, set_up),
 		cmocka_unit_test_setup(member_goes_first_but_only_if_that_helps, set_up),
 		cmocka_unit_test_setup(small_backlog_is_never_discarded, set_up),
