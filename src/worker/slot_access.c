@@ -14,10 +14,16 @@
 #include "access/xlog.h"
 #include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
+#include "catalog/pg_database.h"
 #include "miscadmin.h"
+#include "storage/lock.h"
 #include "storage/proc.h"
+#include "utils/memutils.h"
+#include "utils/wait_event.h"
 
 #include "backend/shared.h"
+
+static List *locked_databases; /* OIDs; in TopMemoryContext */
 
 /*
  * Call this at the start of a process that uses slots and never connects to a database.
@@ -57,6 +63,76 @@ slot_access_has_wal(XLogRecPtr lsn)
 		XLogFileName(name, id, segment, wal_segment_size);
 		snprintf(path, sizeof(path), XLOGDIR "/%s", name);
 		if (access(path, F_OK) == 0)
+			return true;
+	}
+	return false;
+}
+
+static LOCKTAG
+database_tag(Oid database)
+{
+	LOCKTAG tag;
+
+	SET_LOCKTAG_OBJECT(tag, InvalidOid, DatabaseRelationId, database, 0);
+	return tag;
+}
+
+/*
+ * Call this on a standby before using a logical slot of the database.  Replay of DROP DATABASE takes
+ * this lock, and then stops the server if such a slot is in use (dbase_redo() in dbcommands.c).
+ * Never waits; false means that the database is being dropped.  May raise an ERROR.
+ */
+bool
+slot_access_lock_database(Oid database)
+{
+	LOCKTAG tag = database_tag(database);
+	MemoryContext before;
+
+	if (list_member_oid(locked_databases, database))
+		return true;
+	if (LockAcquire(&tag, AccessShareLock, true, true) == LOCKACQUIRE_NOT_AVAIL)
+		return false;
+	before = MemoryContextSwitchTo(TopMemoryContext);
+	locked_databases = lappend_oid(locked_databases, database);
+	MemoryContextSwitchTo(before);
+	return true;
+}
+
+/* Release those locks, after the slots.  Nothing else does, not even the exit of the process. */
+void
+slot_access_unlock_databases(void)
+{
+	while (locked_databases != NIL)
+	{
+		LOCKTAG tag = database_tag(llast_oid(locked_databases));
+
+		locked_databases = list_delete_last(locked_databases);
+		(void) LockRelease(&tag, AccessShareLock, true);
+	}
+}
+
+/*
+ * Does replay wait for one of those locks, or for a slot that it has to invalidate?  The signal of a
+ * recovery conflict (InvalidatePossiblyObsoleteSlot() in slot.c) does not reach a process without a
+ * database.
+ */
+bool
+slot_access_blocks_replay(void)
+{
+	const ListCell *cell;
+
+	foreach (cell, locked_databases)
+	{
+		LOCKTAG tag = database_tag(lfirst_oid(cell));
+
+		if (LockHasWaiters(&tag, AccessShareLock, true))
+			return true;
+	}
+	for (int i = 0; i < NUM_AUXILIARY_PROCS; i++)
+	{
+		const volatile PGPROC *process = &ProcGlobal->allProcs[MaxBackends + i];
+
+		if (process->pid != 0 && process->wait_event_info == WAIT_EVENT_REPLICATION_SLOT_DROP)
 			return true;
 	}
 	return false;

@@ -13,5 +13,8 @@
 
 extern void slot_access_init(void);
 extern bool slot_access_has_wal(XLogRecPtr lsn);
+extern bool slot_access_lock_database(Oid database);
+extern void slot_access_unlock_databases(void);
+extern bool slot_access_blocks_replay(void);
 
 #endif /* PATRONI_WORKER_SLOT_ACCESS_H */

@@ -21,6 +21,7 @@
  *      this server has replayed up to confirmed_flush.  They never go back.
  *  (4) A copy that is ahead of the leader's slot is kept.  By (3) it is on this
  *      server's history, and a rewind removes all logical slots.
+ *  (5) Replay never waits long for a copy: this process exits, and is started again.
  *
  * Whatever this process waits for, it waits for in a place of its own: the
  * worker goes on.
@@ -53,6 +54,7 @@
 #define EVERY_MS			1000	/* between two looks at the leader's slots */
 #define HURRY_MS			300		/* while a copy is not safe yet */
 #define AFTER_ERROR_MS		2000
+#define WATCH_REPLAY_MS		250
 
 extern PGDLLEXPORT void patroni_slot_copier_main(Datum argument);
 
@@ -72,6 +74,10 @@ detach(int code, Datum argument)
 {
 	PatroniShared *shared = patroni_shared_memory();
 
+	if (MyReplicationSlot != NULL)
+		ReplicationSlotRelease();
+	ReplicationSlotCleanup(COMPAT_SLOT_CLEANUP_ARGUMENT);
+	slot_access_unlock_databases();
 	LWLockAcquire(shared->lock, LW_EXCLUSIVE);
 	if (shared->slots.copier_pid == MyProcPid)
 	{
@@ -88,17 +94,29 @@ leave_if_over(void)
 {
 	if (ShutdownRequestPending || !RecoveryInProgress())
 		proc_exit(0);
+	if (slot_access_blocks_replay())
+	{
+		ereport(LOG, (errmsg("restarting the slot copier because replay waits for it")));
+		proc_exit(0);
+	}
 }
 
 /* Wait, also for a socket. */
 void
 slot_copier_nap(int ms, int socket, int events)
 {
-	(void) WaitLatchOrSocket(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH | events, socket, ms,
-							 PG_WAIT_EXTENSION);
-	ResetLatch(MyLatch);
-	CHECK_FOR_INTERRUPTS();
-	leave_if_over();
+	int woken;
+
+	do
+	{
+		woken = WaitLatchOrSocket(MyLatch, WL_LATCH_SET | WL_TIMEOUT | WL_EXIT_ON_PM_DEATH | events,
+								  socket, Min(ms, WATCH_REPLAY_MS), PG_WAIT_EXTENSION);
+		if (woken != WL_TIMEOUT)
+			ResetLatch(MyLatch);
+		CHECK_FOR_INTERRUPTS();
+		leave_if_over();
+		ms -= WATCH_REPLAY_MS;
+	} while (woken == WL_TIMEOUT && ms > 0);
 }
 
 /* --- a round --- */

@@ -308,6 +308,8 @@ slot_copy_keep(Copy *copy, Remote *remote, const char *held_by)
 	if (problem == NULL && !is_here && replayed(NULL) > remote->restart_lsn &&
 		!slot_access_has_wal(remote->restart_lsn))
 		problem = NO_WAL;
+	if (problem == NULL && !slot_access_lock_database(remote->database_id))
+		problem = "its database is being dropped";
 	if (problem != NULL)
 	{
 		copy->is_stuck = true;

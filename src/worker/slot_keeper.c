@@ -266,12 +266,22 @@ is_free(const char *name, bool *is_logical)
 void
 slot_keeper_drop(const HaAction *action)
 {
+	const ReplicationSlot *slot = SearchNamedReplicationSlot(action->slot, true);
 	bool		is_logical;
 
-	if (!is_free(action->slot, &is_logical))
+	if (slot == NULL || !is_free(action->slot, &is_logical) ||
+		(is_logical && RecoveryInProgress() && !slot_access_lock_database(slot->data.database)))
 		return;
-	/* should somebody connect to it right now, this raises an ERROR */
-	ReplicationSlotDrop(action->slot, true);
+	PG_TRY();
+	{
+		/* should somebody connect to it right now, this raises an ERROR */
+		ReplicationSlotDrop(action->slot, true);
+	}
+	PG_FINALLY();
+	{
+		slot_access_unlock_databases();
+	}
+	PG_END_TRY();
 	ereport(LOG,
 			(errmsg("dropped %s replication slot \"%s\"", is_logical ? "logical" : "physical",
 					action->slot),
