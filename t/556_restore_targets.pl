@@ -78,7 +78,7 @@ is_refused('the target is not in the WAL', @$_) for [qw(--name missing)], [qw(--
 my $bundle = "$cluster->{repository}/backup/$cluster->{scope}/" . newest_label() . '/bundle/1';
 rename $bundle, "$bundle.away" or die;
 PatroniCluster::spew($bundle, 'x' x -s "$bundle.away");    # a backup that lacks the file would not be chosen
-is_refused('pgBackRest failed', '--latest');
+is_refused('pgBackRest failed.*may be damaged. Add --backup', '--latest');
 rename "$bundle.away", $bundle or die;
 
 like(ctl($node, qw(restore --force --name invalid)), qr/^1 .*"half" does not accept connections.*has returned to the old data/s, 'an unusable database fails the restore');

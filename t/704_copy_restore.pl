@@ -11,7 +11,9 @@ use Test::More;
 
 plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
 
-my $cluster = backed_up_cluster('transfer', members => 1, parameters => { max_prepared_transactions => 1 });
+my $has_cron = -e "$ENV{PG_BINDIR}/../lib/pg_cron.so";
+my $cluster = backed_up_cluster('transfer', members => 1,
+	parameters => { max_prepared_transactions => 1, $has_cron ? (shared_preload_libraries => 'pg_cron', 'cron.database_name' => 'jobs') : () });
 my ($node) = $cluster->nodes;
 my $database = q{a=b 'c'};
 
@@ -59,6 +61,11 @@ CREATE TABLE big AS SELECT g, md5(g::text) FROM generate_series(1, 20000) g;
 CREATE SCHEMA "S.1" AUTHORIZATION keeper; CREATE EXTENSION citext SCHEMA "S.1";
 CREATE TABLE "S.1".big (id serial PRIMARY KEY); INSERT INTO "S.1".big DEFAULT VALUES; CREATE UNLOGGED TABLE "S.1".cache ();
 END
+$node->sql(<<'END') if $has_cron;
+CREATE DATABASE jobs STRATEGY file_copy;
+\connect jobs
+CREATE EXTENSION pg_cron; GRANT USAGE ON SCHEMA cron TO reader; CREATE TABLE t AS SELECT cron.schedule('0 0 30 2 *', 'SELECT');
+END
 like(ctl($node, qw(backup now)), qr/^0 /, 'there is a backup');
 my %before = (orders => dump_of($database, qw(-t "Or*ders" -t low -t high)), schema => dump_of($database, qw(-n "S.1")), gone => dump_of('gone', '--create'));
 my $file = shop(q{SELECT pg_relation_filepath('big')});
@@ -67,6 +74,7 @@ my $file = shop(q{SELECT pg_relation_filepath('big')});
 
 shop('CREATE TABLE early (); DROP TABLE early; SELECT pg_switch_wal()');
 my $since = time_on($node);
+shop('ALTER SEQUENCE events_id_seq INCREMENT 1');
 shop('REINDEX TABLE events; BEGIN; DROP TABLE big; ROLLBACK; BEGIN; CREATE TABLE own (); DROP TABLE own; COMMIT; VACUUM FULL items; SELECT pg_switch_wal()');
 $node->sql('ALTER DATABASE gone ALLOW_CONNECTIONS false; DROP DATABASE gone');
 shop(<<'END');
@@ -76,7 +84,7 @@ END
 my @drops = drops('--since', $since);
 is(join("\n", map { "$_->{Database}|$_->{Change}|$_->{Tables}" } @drops),
 	join("\n", "$database|rewrite|public.items", 'gone|drop database|', "$database|truncate|public.lines, public.events", ("$database|drop|") x 2),
-	'the list has what removed data, and neither a rollback nor a REINDEX');
+	'the list has what removed data, and no rollback, REINDEX or ALTER SEQUENCE');
 like(ctl($node, qw(copy drops)), qr/^0 (?:.*?\| drop  ){3}.* copy create --database 'a=b .* --lsn $drops[-1]{LSN}\s/s, 'by default it covers an hour, and prints the next command');
 like(ctl($node, qw(copy create --lsn), $drops[1]{LSN}), qr/^0 .*segment \d+ of /s, 'a copy is created just before DROP DATABASE, with progress');
 
@@ -93,6 +101,8 @@ like(restore(qw(-t Or*ders)), qr/^1 .*role "reader" does not exist.*Nothing was 
 is(shop(q{SELECT count(*) FROM pg_class WHERE relname IN ('Or*ders', 'low')}), 0, '... and leaves nothing');
 $node->sql('ALTER ROLE absent RENAME TO reader');
 
+shop('ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC; ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO reader WITH GRANT OPTION');
+my $defaults = shop('SELECT defaclacl FROM pg_default_acl ORDER BY defaclnamespace');
 my $output = restore(qw(-t Or*ders));
 like($output, qr/^0 .*Success/s, 'a partitioned table is restored');
 is(dump_of($database, qw(-t "Or*ders" -t low -t high)), $before{orders}, '... with its rows, indexes, owner and grants');
@@ -104,6 +114,8 @@ is(shop(($output =~ /(ALTER TABLE .*)/)[0] . q{SELECT count(*) FROM pg_constrain
 
 like(restore('-t', 'Or*ders', '--as', 'old; orders'), qr/^0 /, 'a table is loaded under another name');
 is(shop(q{SELECT count(*), (SELECT tableowner FROM pg_tables WHERE tablename = 'old; orders') FROM "old; orders"}), '100|keeper', '... with the rows of all partitions');
+is(shop(q{SELECT has_table_privilege('reader', '"old; orders"', 'SELECT')}), 'f', '... and without the default privileges');
+is(shop('SELECT defaclacl FROM pg_default_acl ORDER BY defaclnamespace'), $defaults, '... which are unchanged');
 
 # --- rows ---
 
@@ -141,6 +153,15 @@ like(ctl($node, qw(copy restore -d gone)), qr/^0 /, 'it is restored, although it
 is(dump_of('gone', '--create'), $before{gone}, '... with its encoding, owner, grants and settings');
 like(ctl($node, qw(copy restore -d gone --as host=x)), qr/^0 /, 'it is loaded under another name');
 is(in_database('host=x', 'SELECT ascii(letter) FROM public.t'), 228, '... with its data');
+SKIP:
+{
+	skip 'pg_cron is not installed', 3 unless $has_cron;
+	$node->sql('DROP DATABASE jobs WITH (FORCE)');
+	like(ctl($node, qw(copy restore -d jobs)), qr/^0 .*pg_cron is not restored/s, 'a database with pg_cron is restored without it');
+	in_database('jobs', 'CREATE EXTENSION pg_cron');
+	like(ctl($node, qw(copy restore -d jobs --table cron.job --data-only)), qr/^0 /, '... and the jobs follow as the warning says');
+	is(in_database('jobs', 'SELECT command FROM t JOIN cron.job ON jobid = t.schedule'), 'SELECT', '... so that nothing is missing');
+}
 like(ctl($node, qw(copy remove)), qr/^0 /, 'the copy is removed');
 
 # The backup has the name for the other database.

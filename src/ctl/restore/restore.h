@@ -145,6 +145,9 @@ extern bool restore_report_gap(Lsn end, Lsn minimum, Error *error);
 extern bool restore_prepare(const Recovery *recovery, Error *error) MUST_CHECK;
 extern bool restore_unstage(const Settings *settings, Error *error) MUST_CHECK;
 extern bool restore_fetch(const Recovery *recovery, Error *error) MUST_CHECK;
+extern bool restore_read_backup(const Settings *source, const char *const *words,
+								const PgBackRestWatch *watch, const char *label,
+								Error *error) MUST_CHECK;
 extern bool restore_link_wal(const char *directory, const char *target, Error *error) MUST_CHECK;
 
 /* restore_scratch.c */

@@ -20,6 +20,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/remove_tree.h"
@@ -32,6 +33,10 @@
 #include "postgres/removal_guard.h"
 
 #define STAGED "patroni-staged"
+
+/* ChecksumError and FormatError in pgBackRest's error.yaml */
+#define EXIT_CHECKSUM 26
+#define EXIT_FORMAT	  29
 
 typedef struct Stage
 {
@@ -79,6 +84,24 @@ report_percent(void *context, int percent)
 	return fetch->crowded == NULL && recovery->progress(recovery->context, text);
 }
 
+/* Run pgBackRest's "restore" of that backup.  Blocks.  False: see "error". */
+bool
+restore_read_backup(const Settings *source, const char *const *words, const PgBackRestWatch *watch,
+					const char *label, Error *error)
+{
+	int status;
+
+	if (pgbackrest_attempt(source, words, watch, NULL, &status, error))
+		return true;
+	if (WIFEXITED(status) &&
+		(WEXITSTATUS(status) == EXIT_CHECKSUM || WEXITSTATUS(status) == EXIT_FORMAT))
+		error_hint(error,
+				   "Backup %s may be damaged. Add --backup with one from before its full backup; "
+				   "see \"patroni_ctl backup list\".",
+				   label);
+	return false;
+}
+
 /* Links that backup.options asks for would lead into the directories of the running server. */
 static bool
 run_pgbackrest(Fetch *fetch, const Settings *settings, Error *error)
@@ -104,9 +127,10 @@ run_pgbackrest(Fetch *fetch, const Settings *settings, Error *error)
 	words = ok ? calloc(json_array_size(list) + 1, sizeof(*words)) : NULL;
 	for (size_t i = 0; words != NULL && i < json_array_size(list); i++)
 		words[i] = json_string_value(json_array_get(list, i));
-	ok = words != NULL ? pgbackrest_configure(settings, error) &&
-							 pgbackrest_run(settings, words, &watch, error)
-					   : error_set(error, "out of memory");
+	ok = words != NULL
+			 ? pgbackrest_configure(settings, error) &&
+				   restore_read_backup(settings, words, &watch, text_of(plan, "label"), error)
+			 : error_set(error, "out of memory");
 	if (fetch->crowded != NULL)
 		ok = error_set(error, "the file system of \"%s\" is almost full", fetch->crowded);
 	free(words);

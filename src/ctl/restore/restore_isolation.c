@@ -86,7 +86,8 @@ restore_subscriptions(const Recovery *recovery, PGconn *conn, Error *error)
 		json_array_append_new(
 			recovery->warnings,
 			json_string("the cluster is isolated until it takes the repository over: it runs no "
-						"subscriptions, scheduled jobs or callbacks, and controls no proxies. If "
+						"subscriptions, scheduled jobs or callbacks, and controls no proxies. "
+						"DROP SUBSCRIPTION here would drop the original's slot. If "
 						"the original is gone for good, that can be done now: patroni_ctl backup "
 						"enable --take-over"));
 	return !undoes_commits(plan) ||

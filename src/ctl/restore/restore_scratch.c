@@ -165,7 +165,8 @@ restore_scratch_fetch(const Recovery *recovery, const Settings *source, const ch
 	if (number_of(plan, "database_oid") != 0)
 		words[count] = include;
 	if (has_room(&guard, source->data_dir, bytes) && pgbackrest_configure(source, error) &&
-		pgbackrest_run(source, words, &(PgBackRestWatch){ may_fetch, &guard }, error))
+		restore_read_backup(source, words, &(PgBackRestWatch){ may_fetch, &guard },
+							text_of(plan, "label"), error))
 		return true;
 	if (guard.is_full)
 		*error = guard.why_full;

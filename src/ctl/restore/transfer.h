@@ -46,6 +46,7 @@ extern bool transfer_run_column(PGconn *conn, const PGresult *statements, int co
 								Error *error) MUST_CHECK;
 extern bool transfer_refuse_if(PGconn *conn, const char *sql, const char *const *parameters,
 							   Error *error) MUST_CHECK;
+extern PGresult *transfer_default_privileges(const Transfer *transfer, Error *error);
 extern bool transfer_commit(PGconn *conn, Error *error) MUST_CHECK;
 
 /* transfer_dump.c */

@@ -18,6 +18,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cluster/text.h"
+
 /* The text of a value of type money depends on it. */
 #define SETTINGS "-c lc_monetary=C"
 
@@ -187,21 +189,42 @@ run_restore(const Transfer *transfer, int dump_fd, int output_fd, const char *fi
 					   error) == 0;
 }
 
-/* Load a dump into a database of the primary, in many transactions.  False: see "error". */
-bool
-transfer_load_database(const Transfer *transfer, int dump_fd, const char *database, Error *error)
+/* The pass in which an entry of "pg_restore --list" is loaded.  "entry" follows its number. */
+typedef enum Pass
 {
-	char option[DATABASE_OPTION_MAX];
-
-	return run_restore(transfer, dump_fd, 0, database_option(database, option), NULL, error);
-}
+	PASS_FIRST,
+	PASS_LAST,
+	PASS_NEVER,
+} Pass;
+typedef Pass (*ChoosePass)(const char *entry);
 
 /*
  * A partition gets the indexes of an existing parent when it is attached, and then could not get
  * those of the dump.  So it is attached last, which also finds the indexes that belong together.
  */
+static Pass
+attach_last(const char *entry)
+{
+	return text_after(entry, INDEX_ATTACH) != NULL	 ? PASS_NEVER
+		   : text_after(entry, TABLE_ATTACH) != NULL ? PASS_LAST
+													 : PASS_FIRST;
+}
+
+/* The entries of pg_cron that are in no schema.  They have two OIDs before their type. */
+static Pass
+without_cron(const char *entry)
+{
+	const char *type = entry + strspn(entry, "; 0123456789");
+
+	return text_after(type, "EXTENSION - pg_cron ") != NULL ||
+				   text_after(type, "COMMENT - EXTENSION pg_cron ") != NULL ||
+				   text_after(type, "ACL - SCHEMA cron ") != NULL
+			   ? PASS_NEVER
+			   : PASS_FIRST;
+}
+
 static bool
-attach_last(const char *path, Error *error)
+rewrite_list(const char *path, ChoosePass choose, Error *error)
 {
 	char *list = file_read(path, (size_t) 1 << 30, NULL);
 	FILE *file = list != NULL ? fopen(path, "we") : NULL;
@@ -211,49 +234,81 @@ attach_last(const char *path, Error *error)
 	for (size_t i = 0; i < length; i++)
 		if (list[i] == '\n')
 			list[i] = '\0';
-	for (int pass = 0; file != NULL && pass < 2; pass++)
+	for (Pass pass = PASS_FIRST; file != NULL && pass < PASS_NEVER; pass++)
 		for (const char *line = list; line < list + length; line += strlen(line) + 1)
-		{
-			const char *rest = line + strspn(line, "0123456789");
-
-			if (strncmp(rest, INDEX_ATTACH, strlen(INDEX_ATTACH)) != 0 &&
-				(strncmp(rest, TABLE_ATTACH, strlen(TABLE_ATTACH)) == 0) == (pass == 1))
+			if (choose(line + strspn(line, "0123456789")) == pass)
 				ok &= fprintf(file, "%s\n", line) > 0;
-		}
 	free(list);
 	return (file != NULL && fclose(file) == 0 && ok) ||
 		   error_set(error, "could not write file \"%s\": %s", path, strerror(errno));
+}
+
+/* Like run_restore(), with the entries that "choose" and the option "filter", or NULL, leave. */
+static bool
+run_with_list(const Transfer *transfer, int dump_fd, int output_fd, const char *target,
+			  const char *filter, ChoosePass choose, Error *error)
+{
+	char path[PATH_MAX];
+	char option[PATH_MAX + 16];
+	int fd = create_file(transfer, path, error);
+	bool ok;
+
+	if (fd < 0)
+		return false;
+	snprintf(option, sizeof(option), "--use-list=%s", path);
+	ok = run_restore(transfer, dump_fd, fd, "--list", filter, error) &&
+		 rewrite_list(path, choose, error) &&
+		 run_restore(transfer, dump_fd, output_fd, target, option, error);
+	close(fd);
+	(void) unlink(path);
+	return ok;
+}
+
+/* The number of rows that a query returns in the copy, or -1 with "error". */
+static int
+count_rows(const Transfer *transfer, const char *sql, const char *const *parameters, Error *error)
+{
+	PGresult *result = transfer_query(transfer->from, sql, parameters, error);
+	int count = result != NULL ? PQntuples(result) : -1;
+
+	PQclear(result);
+	return count;
+}
+
+/*
+ * Load a dump into a database of the primary, in many transactions.  pg_cron is left out, because
+ * it can be created only in the database that cron.database_name names.  False: see "error".
+ */
+bool
+transfer_load_database(const Transfer *transfer, int dump_fd, const char *database, Error *error)
+{
+	char option[DATABASE_OPTION_MAX];
+	int count =
+		count_rows(transfer, "SELECT FROM pg_extension WHERE extname = 'pg_cron'", NULL, error);
+
+	(void) database_option(database, option);
+	if (count <= 0)
+		return count == 0 && run_restore(transfer, dump_fd, 0, option, NULL, error);
+	return run_with_list(transfer, dump_fd, 0, option, "--exclude-schema=cron", without_cron,
+						 error);
 }
 
 /* Write the dump as SQL. */
 static bool
 write_script(const Transfer *transfer, int dump_fd, int output_fd, Error *error)
 {
-	PGresult *single =
-		transfer_query(transfer->from, single_partition_sql,
-					   TRANSFER_PARAMETERS(transfer->tables, transfer->schema), error);
-	int count = single != NULL ? PQntuples(single) : -1;
-	char path[PATH_MAX];
-	char option[PATH_MAX + 16];
-	bool ok;
-	int fd;
+	int count = count_rows(transfer, single_partition_sql,
+						   TRANSFER_PARAMETERS(transfer->tables, transfer->schema), error);
 
-	PQclear(single);
 	if (count <= 0)
 		return count == 0 && run_restore(transfer, dump_fd, output_fd, "--file=-", NULL, error);
-	if ((fd = create_file(transfer, path, error)) < 0)
-		return false;
-	snprintf(option, sizeof(option), "--use-list=%s", path);
-	ok = run_restore(transfer, dump_fd, fd, "--list", NULL, error) && attach_last(path, error) &&
-		 run_restore(transfer, dump_fd, output_fd, "--file=-", option, error);
-	close(fd);
-	(void) unlink(path);
-	return ok;
+	return run_with_list(transfer, dump_fd, output_fd, "--file=-", NULL, attach_last, error);
 }
 
-/* "frame" is the result of frame_sql. */
+/* "frame" is the result of frame_sql, "privileges" that of transfer_default_privileges(). */
 static bool
-load(const Transfer *transfer, int dump_fd, const PGresult *frame, Error *error)
+load(const Transfer *transfer, int dump_fd, const PGresult *frame, const PGresult *privileges,
+	 Error *error)
 {
 	char path[PATH_MAX];
 	char database[DATABASE_OPTION_MAX];
@@ -277,12 +332,12 @@ load(const Transfer *transfer, int dump_fd, const PGresult *frame, Error *error)
 		error);
 	close(ends[0]);
 	(void) signal(SIGPIPE, SIG_IGN);
-	is_sent =
-		psql > 0 &&
-		dprintf(ends[1], "SET client_encoding = UTF8;\nBEGIN;\n%s\n", PQgetvalue(frame, 0, 0)) >
-			0 &&
-		write_script(transfer, dump_fd, ends[1], error) &&
-		dprintf(ends[1], "SET client_encoding = UTF8;\n%s\nCOMMIT;\n", PQgetvalue(frame, 0, 1)) > 0;
+	is_sent = psql > 0 &&
+			  dprintf(ends[1], "SET client_encoding = UTF8;\nBEGIN;\n%s%s\n",
+					  PQgetvalue(privileges, 0, 0), PQgetvalue(frame, 0, 0)) > 0 &&
+			  write_script(transfer, dump_fd, ends[1], error) &&
+			  dprintf(ends[1], "SET client_encoding = UTF8;\n%s%s\nCOMMIT;\n",
+					  PQgetvalue(frame, 0, 1), PQgetvalue(privileges, 0, 1)) > 0;
 	close(ends[1]);
 	code = program_wait(psql);
 	if (psql > 0 && code != 0)
@@ -297,6 +352,7 @@ bool
 transfer_objects(const Transfer *transfer, Error *error)
 {
 	PGresult *frame = NULL;
+	PGresult *privileges = NULL;
 	int fd = -1;
 	bool ok =
 		transfer_refuse_if(
@@ -306,8 +362,10 @@ transfer_objects(const Transfer *transfer, Error *error)
 		(frame = transfer_query(transfer->to, frame_sql,
 								TRANSFER_PARAMETERS(transfer->schema, transfer->new_name),
 								error)) != NULL &&
-		load(transfer, fd, frame, error);
+		(privileges = transfer_default_privileges(transfer, error)) != NULL &&
+		load(transfer, fd, frame, privileges, error);
 
+	PQclear(privileges);
 	PQclear(frame);
 	if (fd >= 0)
 		close(fd);

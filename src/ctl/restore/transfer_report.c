@@ -36,9 +36,12 @@ static const char empty_sql[] = TRANSFER_TREE
 	"relpersistence = 'u' AND relkind = 'r' AND (c.oid IN (TABLE tree) OR nspname = $2::text OR "
 	"$1 = '{}' AND $2 = '') UNION ALL SELECT format('subscription %I is not restored', subname) "
 	"FROM pg_subscription JOIN pg_database d ON d.oid = subdbid "
-	"WHERE datname = current_database() AND $1 = '{}' AND $2 = ''";
+	"WHERE datname = current_database() AND $1 = '{}' AND $2 = '' "
+	"UNION ALL SELECT 'pg_cron is not restored. To run its jobs again, use CREATE EXTENSION "
+	"pg_cron, and repeat this command with --table cron.job --data-only' FROM pg_extension "
+	"WHERE extname = 'pg_cron' AND $1 = '{}' AND $2 = ''";
 
-/* Warn of unlogged tables, and of the subscriptions of a whole database. */
+/* Warn of unlogged tables, and of the subscriptions and jobs of a whole database. */
 void
 transfer_report_empty(const Transfer *transfer)
 {

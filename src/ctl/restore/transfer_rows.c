@@ -192,18 +192,22 @@ load_table(const Transfer *transfer, const PGresult *steps, int step, Error *err
 	return ok;
 }
 
-/* A table with pending checks cannot be altered. */
+/*
+ * "suspended" has statements to run before and after the load, for triggers or default privileges.
+ * A table with pending checks cannot be altered.
+ */
 static bool
-load_tables(const Transfer *transfer, const PGresult *steps, const PGresult *triggers, Error *error)
+load_tables(const Transfer *transfer, const PGresult *steps, const PGresult *suspended,
+			Error *error)
 {
 	PGconn *to = transfer->to;
 	bool ok = transfer_run(to, "BEGIN; SET CONSTRAINTS ALL DEFERRED", error) &&
-			  transfer_run_column(to, triggers, 0, error);
+			  transfer_run_column(to, suspended, 0, error);
 
 	for (int i = 0; ok && i < PQntuples(steps); i++)
 		ok = load_table(transfer, steps, i, error);
 	return ok && transfer_run(to, "SET CONSTRAINTS ALL IMMEDIATE", error) &&
-		   transfer_run_column(to, triggers, 1, error) && transfer_commit(to, error);
+		   transfer_run_column(to, suspended, 1, error) && transfer_commit(to, error);
 }
 
 /*
@@ -215,7 +219,7 @@ transfer_rows(const Transfer *transfer, Error *error)
 {
 	bool is_new = transfer->new_name[0] != '\0';
 	PGresult *steps = NULL;
-	PGresult *triggers = NULL;
+	PGresult *suspended = NULL;
 	bool ok = transfer_run(transfer->from, FORMATS, error) &&
 			  transfer_run(transfer->to, FORMATS, error) &&
 			  transfer_refuse_if(transfer->from, no_table_sql,
@@ -227,14 +231,17 @@ transfer_rows(const Transfer *transfer, Error *error)
 			transfer->from, is_new ? new_step_sql : existing_steps_sql,
 			TRANSFER_PARAMETERS(transfer->tables, is_new ? transfer->new_name : NULL), error);
 	if (steps != NULL)
-		triggers = transfer_query(transfer->to, triggers_sql,
-								  TRANSFER_PARAMETERS(is_new ? "{}" : transfer->tables), error);
-	if (triggers != NULL)
+		suspended = is_new ? transfer_default_privileges(transfer, error)
+						   : transfer_query(transfer->to, triggers_sql,
+											TRANSFER_PARAMETERS(transfer->tables), error);
+	if (suspended != NULL)
 		printf("Loading rows from copy \"%s\" into the primary.%s\n", transfer->copy->name,
-			   PQntuples(triggers) > 0 ? " Triggers are disabled, so other writers wait." : "");
+			   !is_new && PQntuples(suspended) > 0
+				   ? " Triggers are disabled, so other writers wait."
+				   : "");
 	fflush(stdout);
-	ok = triggers != NULL && load_tables(transfer, steps, triggers, error);
-	PQclear(triggers);
+	ok = suspended != NULL && load_tables(transfer, steps, suspended, error);
+	PQclear(suspended);
 	PQclear(steps);
 	return ok;
 }

@@ -99,3 +99,28 @@ transfer_commit(PGconn *conn, Error *error)
 		error_detail(error, TRANSFER_UNKNOWN);
 	return false;
 }
+
+/*
+ * The default privileges of the primary's session would apply to what it creates, and pg_dump does
+ * not revoke them.  Returns one row, which the caller frees: statements that suspend them within a
+ * transaction, and those that put them back.  A restored schema is new, and has none of its own.
+ * NULL: see "error".
+ */
+PGresult *
+transfer_default_privileges(const Transfer *transfer, Error *error)
+{
+	static const char sql[] =
+		"SELECT string_agg(format('%s REVOKE %s FROM %s;', head, what, who), ''), "
+		"string_agg(format('%s GRANT %s TO %s%s;', head, what, who, "
+		"CASE WHEN is_grantable THEN ' WITH GRANT OPTION' END), '') "
+		"FROM pg_default_acl, aclexplode(defaclacl), concat('ALTER DEFAULT PRIVILEGES', "
+		"' IN SCHEMA ' || nullif(defaclnamespace, 0)::regnamespace) head, "
+		"concat(privilege_type, ' ON ', CASE defaclobjtype WHEN 'r' THEN 'TABLES' "
+		"WHEN 'S' THEN 'SEQUENCES' WHEN 'f' THEN 'FUNCTIONS' WHEN 'T' THEN 'TYPES' "
+		"ELSE 'SCHEMAS' END) what, coalesce(nullif(grantee, 0)::regrole::text, 'PUBLIC') who "
+		"WHERE pg_get_userbyid(defaclrole) = current_user AND grantee <> defaclrole AND "
+		"defaclobjtype IN ('r', 'S', 'f', 'T', 'n') AND (defaclnamespace = 0 OR $1 = '') AND "
+		"NOT (grantee = 0 AND defaclobjtype IN ('f', 'T'))";
+
+	return transfer_query(transfer->to, sql, TRANSFER_PARAMETERS(transfer->schema), error);
+}

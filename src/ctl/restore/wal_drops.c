@@ -24,6 +24,7 @@
 #define RM_DBASE_ID	  4
 #define RM_STANDBY_ID 8
 #define RM_HEAP_ID	  10
+#define RM_SEQ_ID	  15
 
 #define OPERATION_MASK			  0x70
 #define XLOG_SMGR_CREATE		  0x10
@@ -126,7 +127,10 @@ part_of(json_t *object, const char *name)
 	return json_object_get(object, name);
 }
 
-/* {"locked": {OID}, "created": {file number}, "before": position, "database": OID} */
+/*
+ * {"locked": {OID}, "created": {file number}, "sequences": {those of them that hold one},
+ * "before": position, "database": OID}
+ */
 static json_t *
 transaction(WalDrops *drops, uint32_t xid)
 {
@@ -222,6 +226,14 @@ classify(const Commit *commit, json_t *created, Drop *drop)
 	return removes_old;
 }
 
+/* ALTER SEQUENCE replaces the file as TRUNCATE does, but takes no lock that is logged. */
+static bool
+has_altered_sequences(const Commit *commit, const json_t *known)
+{
+	return json_object_get(known, "locked") == NULL &&
+		   json_object_size(json_object_get(known, "sequences")) == commit->files.count;
+}
+
 static void
 end_transaction(WalDrops *drops, const WalRecord *record)
 {
@@ -237,7 +249,8 @@ end_transaction(WalDrops *drops, const WalRecord *record)
 	if (drop.database != 0)
 		drop.before = (Lsn) number_of(known, "before");
 	if ((operation == XLOG_XACT_COMMIT || operation == XLOG_XACT_COMMIT_PREPARED) &&
-		(drop.database != 0 || classify(&commit, json_object_get(known, "created"), &drop)))
+		(drop.database != 0 || (!has_altered_sequences(&commit, known) &&
+								classify(&commit, json_object_get(known, "created"), &drop))))
 		drops->visit(drops->context, &drop);
 	json_decref(known);
 }
@@ -263,6 +276,16 @@ read_shared_catalog(WalDrops *drops, const WalRecord *record)
 			json_integer((json_int_t) (was_marked ? drops->inplace : record->start)));
 }
 
+static void
+read_sequence(WalDrops *drops, const WalRecord *record)
+{
+	char key[KEY_BYTES];
+	const json_t *known = json_object_get(drops->open, key_of(record->xid, key));
+
+	if (json_object_get(json_object_get(known, "created"), key_of(record->block.file, key)) != NULL)
+		remember(drops, record->xid, "sequences", record->block.file);
+}
+
 /* Take the next record of a WalScan, whose buffer should hold any commit record.  May call "visit". */
 void
 wal_drops_read(WalDrops *drops, const WalRecord *record)
@@ -273,6 +296,8 @@ wal_drops_read(WalDrops *drops, const WalRecord *record)
 		end_transaction(drops, record);
 	else if (record->manager == RM_HEAP_ID && record->block.tablespace == GLOBAL_TABLESPACE)
 		read_shared_catalog(drops, record);
+	else if (record->manager == RM_SEQ_ID)
+		read_sequence(drops, record);
 	else if (record->manager == RM_SMGR_ID && record->info == XLOG_SMGR_CREATE)
 	{
 		(void) take(&cursor, 1, 2); /* tablespace and database */
