@@ -18,12 +18,13 @@
 
 #include "backend/health_record.h"
 
+#include "backend/compat.h"
+
 #include <sys/mman.h>
 
 #include "access/xact.h"
 #include "common/hashfn.h"
 #include "fmgr.h"
-#include "libpq/libpq-be.h"
 #include "miscadmin.h"
 #include "postmaster/bgworker.h"
 #include "replication/walsender.h"
