@@ -10,7 +10,8 @@
  * Invariants:
  *  (1) What "ignore_slots" names, what somebody uses and what the server
  *      itself keeps is never dropped; nothing is in pause, but for a slot
- *      that is not of the kind that is wanted.
+ *      that is not of the kind that is wanted.  A standby's copy of a kept slot
+ *      is exempt from "ignore_slots" and the pause: it follows the leader's list.
  *  (2) A logical slot that was on the leader before and is not here is not
  *      made anew: its consumer would go on behind a gap without noticing.
  *  (3) There is no limit on the number of slots, and a step takes time in
@@ -436,6 +437,18 @@ keep(HaNode *node, const WantedSlot *wanted, bool is_primary)
 		advance(node, wanted, slot, is_primary);
 }
 
+/* Has this standby copied the slot under keep_logical_slots? */
+static bool
+is_kept_copy(HaNode *node, const HaSlot *slot, bool is_primary)
+{
+	HaSlots *slots = &node->slots;
+	const HaSeenSlot *entry = name_index_find(&slots->seen_index, slots->seen, slots->n_seen,
+											  sizeof(HaSeenSlot), slot->name);
+
+	return entry != NULL && entry->was_kept && slot->is_logical && !is_primary &&
+		   node->settings.keep_logical_slots;
+}
+
 /*
  * One slot that is not wanted.  A member's waits for member_slots_ttl where
  * the leader does not tell; others are given loop_wait, for somebody who is
@@ -444,12 +457,16 @@ keep(HaNode *node, const WantedSlot *wanted, bool is_primary)
 static void
 drop_unwanted(HaNode *node, const HaSlot *slot, bool is_primary)
 {
-	HaSeenSlot *entry = seen(node, slot->name);
+	bool is_copy = is_kept_copy(node, slot, is_primary);
+	HaSeenSlot *entry;
 	bool		is_told = !is_primary && node->view.status.retain_slots_json != NULL;
 	int64_t		drop_ms;
 
+	if (node->settings.is_paused && !is_copy)
+		return;
+	entry = seen(node, slot->name);
 	if (entry == NULL || slot->is_native || slot->is_copying ||
-		slot_is_ignored(&node->slots.configs, slot))
+		(!is_copy && slot_is_ignored(&node->slots.configs, slot)))
 		return;
 	/* without the leader's list, any logical slot may be the last copy of one */
 	if (slot->is_logical && node->settings.keep_logical_slots && !is_primary &&
@@ -463,7 +480,7 @@ drop_unwanted(HaNode *node, const HaSlot *slot, bool is_primary)
 	drop_ms = entry->seen_ms + (entry->is_member && !is_told ? node->settings.member_slots_ttl_ms :
 								node->settings.loop_wait_ms);
 	/* at once, so that a promotion does not bring it back */
-	if (entry->was_kept && !is_primary && node->settings.keep_logical_slots)
+	if (is_copy)
 		drop(node, slot->name, "it was dropped on the leader, or is no longer copied here");
 	else if (node->now_ms < drop_ms)
 		ha_wake(node, drop_ms);
@@ -864,7 +881,7 @@ ha_keep_slots(HaNode *node)
 	keep_wanted(node, is_primary);
 	if (slots->plan.is_incomplete)
 		return;
-	for (int i = 0; i < postgres->n_slots && !node->settings.is_paused; i++)
+	for (int i = 0; i < postgres->n_slots; i++)
 	{
 		if (slot_plan_find(&slots->plan, postgres->slots[i].name) == NULL)
 			drop_unwanted(node, &postgres->slots[i], is_primary);
@@ -1104,7 +1121,8 @@ ha_slot_report(const HaNode *node, HaSlotReport *rows, int max)
 			ha_name_copy(row->because, sizeof(row->because),
 						 !wanted->is_lost ? "it no longer exists"
 										  : "it was not copied here: set up its consumer again, or "
-											"name it in ignore_slots to give it up");
+											"give it up: name it in ignore_slots, and then remove "
+											"that entry");
 		else
 			ha_name_copy(row->because, sizeof(row->because),
 						 !wanted->is_logical ? "it has not been created yet" :

@@ -585,6 +585,31 @@ copies_listed_slots(void **state)
 	assert_string_equal(last(HA_DROP_SLOT)->slot, "sub");
 }
 
+/* A copy that outlasted the leader's slot would retain WAL, and return with a promotion. */
+static void
+drops_unlisted_copies(void **state)
+{
+	(void) state;
+	for (int is_paused = 0; is_paused <= 1; is_paused++)
+	{
+		start_keeping(start_follower, SUB_IS(KEPT));
+		add_logical("sub");
+		add_logical("local");
+		tell_postgres();
+		settings.is_paused = is_paused;
+		use_slots("", is_paused ? "" : "[{\"name\":\"sub\"},{\"name\":\"local\"}]");
+		tick(3 * settings.loop_wait_ms);
+		assert_int_equal(count(HA_DROP_SLOT), 0);
+		set_key("status", "{\"optime\":83886080,\"slots\":{}}");
+		tell_view();
+		tick(1000);
+		assert_string_equal(last(HA_DROP_SLOT)->slot, "sub");
+		for (int i = 0; i < n_seen; i++)
+			assert_false(seen[i].kind == HA_DROP_SLOT && strcmp(seen[i].slot, "local") == 0);
+		settings.is_paused = false;
+	}
+}
+
 /* What a candidate's answer means for a switchover. */
 static void
 judges_candidates_by_their_slots(void **state)
@@ -717,6 +742,7 @@ main(void)
 		TEST(remembers_a_lost_slot),
 		TEST(remembers_a_lost_physical_slot),
 		TEST(copies_listed_slots),
+		TEST(drops_unlisted_copies),
 		TEST(judges_candidates_by_their_slots),
 		TEST(switches_over_with_the_slots),
 		TEST(favors_no_candidate_without_slots),

@@ -78,9 +78,14 @@ static const struct
 	{ CHECK_SLOT_RETAINS_WAL,
 	  GIVEN "SELECT format('slot \"%s\" %s', slot_name, CASE wal_status WHEN 'extended' THEN 'is "
 			"inactive, and retains more WAL than max_wal_size' ELSE 'loses its WAL' END) FROM "
-			"pg_replication_slots, given WHERE leads AND NOT active AND wal_status <> 'reserved'"
-			" AND slot_name <> '" ARCHIVE_SLOT "'",
+			"pg_replication_slots, given WHERE leads AND NOT active AND wal_status IN "
+			"('extended', 'unreserved') AND slot_name <> '" ARCHIVE_SLOT "'",
 	  "start its consumer, or: SELECT pg_drop_replication_slot(...)" },
+	{ CHECK_SLOT_RETAINS_WAL,
+	  GIVEN "SELECT format('slot \"%s\" is invalidated, so its consumer cannot continue', "
+			"slot_name) FROM pg_replication_slots, given WHERE leads AND NOT active AND "
+			"wal_status = 'lost' AND slot_name <> '" ARCHIVE_SLOT "'",
+	  "drop it, and set up its consumer again: SELECT pg_drop_replication_slot(...)" },
 	{ CHECK_TOO_FEW_SENDERS,
 	  GIVEN "SELECT format('%s is %s: too few for %s members and a base backup', name, setting, "
 			"n_members) FROM pg_settings, given WHERE name IN ('max_wal_senders', "
