@@ -110,6 +110,7 @@ $leader->wait_for_sql(q{SELECT count(*) = 0 FROM pg_replication_slots WHERE slot
 is(logical_slots($leader), 2, 'an unused logical slot outlasts an unused physical one');
 
 $subscriber->leader->sql('DROP SUBSCRIPTION sub');
+is(($cluster->patroni_ctl('pause', $cluster->{scope}, '--wait'))[0], 0, 'the other slot is dropped in a pause');
 $leader->sql(q{SELECT pg_drop_replication_slot('feed')});
 for my $node ($cluster->standbys)
 {

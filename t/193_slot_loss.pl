@@ -130,6 +130,7 @@ $cluster->is_soon(sub { $primary->rest('/metrics')->{content} =~ /^patroni_clust
 is($standby->sql(q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'feed'}), 1, 'the former primary keeps the last copy');
 $cluster->edit_config({ ignore_slots => [ { name => 'feed' } ] });
 $cluster->is_soon(sub { finding('slot_lost') }, 'none', 'until the slot is given up', every_ms => 200);
+$cluster->is_soon(sub { $standby->sql(q{SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'feed'}) }, 0, 'which also drops that copy');
 
 # --- an invalidated slot ---
 
@@ -143,6 +144,7 @@ $cluster->wait_for('the slot is invalidated', sub {
 	return $primary->sql(q{SELECT wal_status FROM pg_replication_slots WHERE slot_name = 'stalled'}) eq 'lost';
 });
 like($primary->wait_for_finding('slot_lost'), qr/slot "stalled": required WAL or rows were removed/, 'an invalidated slot is a reason');
+like(($cluster->patroni_ctl('check'))[1], qr/slot "stalled" is invalidated.*\n\s*drop it/, 'check advises dropping it');
 $primary->sql(q{SELECT pg_drop_replication_slot('stalled')});
 $cluster->is_soon(sub { finding('slot_lost') }, 'none', 'until it is dropped', every_ms => 200);
 
