@@ -1,5 +1,6 @@
 # A background worker waits while the fence is closed, before and after its commit.  It commits nothing
-# meanwhile, continues with the lease, and does not delay a shutdown.
+# meanwhile, continues with the lease, and does not delay a shutdown.  It also waits on a full volume,
+# unless that would hinder the remedy.
 
 use strict;
 use warnings;
@@ -75,6 +76,41 @@ for my $case ([ 'commit', '1' ], [ 'call nextval()', q{nextval('s')} ])
 	is(rows(), ++$n_rows, '... and then commits');
 }
 is(lease_counter('refused_commits'), 0, 'no commit counts as refused');
+
+sub job_on_full_volume { lease('full'); start_job(); return outcome(); }
+
+# The scheduler is not restarted.
+sub restart
+{
+	lease('roomy');
+	$offset = -s $node->logfile;
+	$node->restart;
+	return find_scheduler();
+}
+
+define_job('INSERT INTO done VALUES (1)');
+is(job_on_full_volume(), 'scheduler waits for free space', 'on a full volume, a worker waits');
+is(rows(), $n_rows, '... and writes nothing');
+$offset = -s $node->logfile;
+lease('roomy');
+is(outcome(), 'the job is done', '... until there is space');
+
+job_on_full_volume();
+$offset = -s $node->logfile;
+is($node->psql('postgres', "SET lock_timeout = '${PostgreSQL::Test::Utils::timeout_default}s'; TRUNCATE done"), 0, 'it does not block TRUNCATE of its table');
+like(outcome(), qr/^ERROR: +cannot write/, '... but is rejected then');
+$n_rows = 0;
+restart();
+
+job_on_full_volume();
+$offset = -s $node->logfile;
+$node->safe_psql('postgres', "SELECT pg_terminate_backend($pid)");
+like(outcome(), qr/^FATAL: +terminating a process that waits for free space/, 'it can be terminated, although it handles SIGTERM itself');
+restart();
+
+define_job('SELECT pg_current_xact_id(); INSERT INTO done VALUES (1)');
+like(job_on_full_volume(), qr/^ERROR: +cannot write/, 'a transaction that may have written does not wait');
+restart();
 
 define_job('INSERT INTO done VALUES (1)');
 lease('close');

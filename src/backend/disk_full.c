@@ -7,6 +7,7 @@
  * archiving, checkpoints and the statements that free space or stop its use.  A statement is
  * rejected before it begins, because it uses space whether or not it commits.
  * worker/wal_limit.c sets the flag, and worker/space_users.c cancels what is already running.
+ * A background worker waits instead, because many are not restarted after an error.
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
@@ -18,16 +19,24 @@
 #include "commands/defrem.h"
 #include "executor/executor.h"
 #include "miscadmin.h"
+#include "postmaster/bgworker.h"
 #include "storage/ipc.h"
+#include "storage/proc.h"
 #include "tcop/utility.h"
+#include "utils/array.h"
+#include "utils/fmgrprotos.h"
 #include "utils/guc.h"
+#include "utils/memutils.h"
 
 #include "backend/compat.h"
+#include "backend/lease_wait.h"
 #include "backend/shared.h"
 #include "backend/synchronous.h"
 
 /* A cancel request that arrives later than this is not the worker's. */
 #define CANCELED_WITHIN_MS 10000
+
+#define FIND_WAITERS_MS 500
 
 static ProcessUtility_hook_type previous_utility_hook;
 static emit_log_hook_type previous_log_hook;
@@ -81,9 +90,68 @@ end_transaction(XactEvent event, void *argument)
 		(void) is_admitted();
 }
 
+/* Does another process wait for a lock that this one holds? */
+static bool
+blocks_others(void)
+{
+	MemoryContext context =
+		AllocSetContextCreate(CurrentMemoryContext, "lock waiters", ALLOCSET_DEFAULT_SIZES);
+	MemoryContext before = MemoryContextSwitchTo(context);
+	bool blocks = false;
+
+	for (int i = 0; i < MaxBackends && !blocks; i++)
+	{
+		const volatile PGPROC *process = &ProcGlobal->allProcs[i];
+		ArrayType *pids;
+
+		if (process->waitLock == NULL)
+			continue;
+		pids =
+			DatumGetArrayTypeP(DirectFunctionCall1(pg_blocking_pids, Int32GetDatum(process->pid)));
+		for (int k = 0; k < ArrayGetNItems(ARR_NDIM(pids), ARR_DIMS(pids)); k++)
+			blocks |= ((const int32 *) ARR_DATA_PTR(pids))[k] == MyProcPid;
+	}
+	MemoryContextSwitchTo(before);
+	MemoryContextDelete(context);
+	return blocks;
+}
+
+/*
+ * Let a background worker wait until there is space; false if it does not.  That can take days, so it
+ * must not hinder the remedy: a transaction that has written keeps its space and the WAL of logical
+ * slots, and DROP or TRUNCATE may need the worker's lock.  Raises FATAL if the worker has to exit.
+ */
+static bool
+wait_for_space(void)
+{
+	int64 due_ms = 0;
+
+	if (MyBgworkerEntry == NULL || !lease_wait_applies() || proc_exit_inprogress ||
+		TransactionIdIsValid(GetTopTransactionIdIfAny()))
+		return false;
+	ereport(LOG, (errmsg("%s waits for free space", MyBgworkerEntry->bgw_name), errhidestmt(true),
+				  errhidecontext(true)));
+	while (full_volume() != 0)
+	{
+		CHECK_FOR_INTERRUPTS();
+		if (clock_now_ms() >= due_ms)
+		{
+			if (blocks_others())
+				return false;
+			due_ms = clock_now_ms() + FIND_WAITERS_MS;
+		}
+		if (!lease_wait_sleep())
+			ereport(FATAL, (errcode(ERRCODE_ADMIN_SHUTDOWN),
+							errmsg("terminating a process that waits for free space")));
+	}
+	return true;
+}
+
 static void
 refuse(uint32 volume)
 {
+	if (wait_for_space())
+		return;
 	ereport(ERROR,
 			(errcode(ERRCODE_DISK_FULL),
 			 errmsg("cannot write: the %s volume of this server is full",
@@ -181,7 +249,7 @@ needs_space(Node *node)
 	}
 }
 
-/* Raise an ERROR if a volume is full and this query writes, also to an unlogged table. */
+/* Raise an ERROR, or wait, if a volume is full and this query writes, also to an unlogged table. */
 void
 disk_full_refuse_plan(const QueryDesc *query, int flags)
 {

@@ -11,13 +11,15 @@
  * Invariants:
  *  (1) A wait returns true only just after it has seen the fence open.
  *  (2) No wait delays a shutdown.  Many workers handle SIGTERM with a flag of their own, which
- *      cannot be seen here, so the postmaster's status is read.
+ *      cannot be seen here, so the postmaster's status is read, and a sleep looks for the signal.
  *  (3) A wakeup that was meant for the worker's main loop is not lost.
  *-------------------------------------------------------------------------
  */
 #include "postgres.h"
 
 #include "backend/lease_wait.h"
+
+#include <signal.h>
 
 #include "access/parallel.h"
 #include "miscadmin.h"
@@ -52,13 +54,28 @@ must_exit(void)
 		   synchronous_server_is_stopping();
 }
 
-/* A signal ends the sleep early, and the latch is left alone (invariant 3). */
-static void
-sleep_briefly(void)
+/*
+ * One step of a wait.  Returns false if the process has to exit.  Raises no error, and leaves the
+ * latch alone (invariant 3).  The worker's handler of SIGTERM runs after the sleep.
+ */
+bool
+lease_wait_sleep(void)
 {
-	pgstat_report_wait_start(PG_WAIT_EXTENSION);
-	pg_usleep(CHECK_EVERY_US);
-	pgstat_report_wait_end();
+	sigset_t signals;
+	sigset_t before;
+
+	sigemptyset(&signals);
+	sigaddset(&signals, SIGTERM);
+	sigprocmask(SIG_BLOCK, &signals, &before);
+	if (!must_exit())
+	{
+		pgstat_report_wait_start(PG_WAIT_EXTENSION);
+		pg_usleep(CHECK_EVERY_US);
+		pgstat_report_wait_end();
+		sigpending(&signals);
+	}
+	sigprocmask(SIG_SETMASK, &before, NULL);
+	return !sigismember(&signals, SIGTERM);
 }
 
 static void
@@ -82,11 +99,10 @@ lease_wait_before(const char *what)
 	while (fence_is_closed())
 	{
 		CHECK_FOR_INTERRUPTS();
-		if (must_exit())
+		if (!lease_wait_sleep())
 			ereport(FATAL,
 					(errcode(ERRCODE_ADMIN_SHUTDOWN),
 					 errmsg("terminating a process that waits for the leader lease to %s", what)));
-		sleep_briefly();
 	}
 	return true;
 }
@@ -102,10 +118,7 @@ lease_wait_after_commit(void)
 		return false;
 	log_wait("continue after a commit");
 	while (fence_is_closed())
-	{
-		if (must_exit())
+		if (!lease_wait_sleep())
 			return false;
-		sleep_briefly();
-	}
 	return true;
 }

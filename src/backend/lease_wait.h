@@ -10,6 +10,7 @@
 #include "postgres.h"
 
 extern bool lease_wait_applies(void);
+extern bool lease_wait_sleep(void);
 extern bool lease_wait_before(const char *what);
 extern bool lease_wait_after_commit(void);
 

@@ -190,13 +190,14 @@ space_users_cancel_owner(Worker *worker, const TempFiles *files, int64 now_ms)
 			 errhint("Limit such statements with \"temp_file_limit\".")));
 }
 
-/* An index is built concurrently without a transaction ID. */
+/* An index is built concurrently without a transaction ID.  VACUUM gets one to free space. */
 static bool
 is_writing(const LocalPgBackendStatus *entry)
 {
 	const PgBackendStatus *status = &entry->backendStatus;
 
 	return status->st_backendType == B_BACKEND && status->st_state == STATE_RUNNING &&
+		   status->st_progress_command != PROGRESS_COMMAND_VACUUM &&
 		   (TransactionIdIsValid(entry->backend_xid) ||
 			status->st_progress_command == PROGRESS_COMMAND_CREATE_INDEX) &&
 		   TimestampDifferenceExceeds(status->st_activity_start_timestamp, GetCurrentTimestamp(),
