@@ -7,6 +7,7 @@
  *      lease_tool NAME remove
  *      lease_tool NAME open_for MS       deadline that many ms from now
  *      lease_tool NAME never | close
+ *      lease_tool NAME full | roomy      whether the WAL volume counts as full
  *      lease_tool NAME show              one "key=value" a line
  *
  * Prints the deadline in microseconds of CLOCK_BOOTTIME where it sets one.
@@ -68,7 +69,7 @@ main(int argc, char **argv)
 	Error		error;
 
 	if (argc < 3)
-		return fail("usage: lease_tool NAME create|remove|open_for MS|never|close|show");
+		return fail("usage: lease_tool NAME create|remove|open_for MS|never|close|full|roomy|show");
 	if (strcmp(argv[2], "create") == 0)
 		return create(argv[1]);
 	if (strcmp(argv[2], "remove") == 0)
@@ -84,6 +85,11 @@ main(int argc, char **argv)
 		return set_deadline(page, LEASE_NEVER_US);
 	if (strcmp(argv[2], "close") == 0)
 		return set_deadline(page, LEASE_CLOSED_US);
+	if (strcmp(argv[2], "full") == 0 || strcmp(argv[2], "roomy") == 0)
+	{
+		atomic_store(&page->health.is_full, strcmp(argv[2], "full") == 0 ? LEASE_FULL_WAL : 0);
+		return 0;
+	}
 	if (strcmp(argv[2], "show") == 0)
 		return show(page);
 	return fail("unknown command");
