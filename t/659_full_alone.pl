@@ -35,10 +35,13 @@ sub leave
 		[ 'dd', 'if=/dev/zero', "of=$node->{directory}/small/other", 'bs=1M', "count=$count", qw(oflag=append conv=notrunc) ]);
 }
 
-# Rows of 200 kB until a statement is rejected.  Returns the error.
+# Leave so many megabytes, and insert rows of 200 kB until a statement is rejected.  Returns the error.
 sub fill_table
 {
+	my ($mb) = @_;
+
 	$node->sql('CREATE TABLE large (x text); ALTER TABLE large ALTER x SET STORAGE EXTERNAL');
+	leave($mb);
 	return error_of("INSERT INTO large VALUES (repeat('x', 200000)); SELECT pg_sleep(0.1);\n" x 300);
 }
 
@@ -70,8 +73,7 @@ unlink "$node->{directory}/small/other", "$node->{directory}/small/last";
 SmallDisks::write_wal($node, 10);
 $node->sql('CHECKPOINT');
 cmp_ok($node->sql('SELECT count(*) FROM pg_ls_waldir() WHERE name > pg_walfile_name(pg_current_wal_lsn())'), '>', 2, 'there are recycled segments');
-leave(4);
-like(fill_table(), qr/53100/, 'a table that fills the volume is stopped nevertheless');
+like(fill_table(4), qr/53100/, 'a table that fills the volume is stopped nevertheless');
 is(error_of('CHECKPOINT'), '', '... and a checkpoint succeeds');
 unlike($node->log_text, qr/PANIC/, '... without a crash');
 
@@ -86,9 +88,14 @@ $node->stop;
 
 $cluster = SmallDisks::start('apart', members => 1, has_wal_elsewhere => 1);
 $node = $cluster->leader;
-leave(8);
-like(fill_table(), qr/53100: (?:cannot write: the data volume|canceling statement)/, 'a volume with only the data is protected too');
+$node->sql('CREATE TABLE emptied WITH (autovacuum_enabled = off) AS SELECT 1; DELETE FROM emptied');
+like(fill_table(8), qr/53100: (?:cannot write: the data volume|canceling statement)/, 'a volume with only the data is protected too');
 like($node->wait_for_finding('disk_full'), qr/has a full data volume/, '... and reported');
+
+# VACUUM gets a transaction ID to truncate a table.  A reader makes that last for seconds.
+$cluster->run_beside('reader', [ 'psql', '-X', '-h', $cluster->{sockets}, '-p', $node->{port}, qw(-U postgres -c), 'SELECT count(*), pg_sleep(600) FROM emptied' ]);
+$node->wait_for_sql(q{SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'});
+is(error_of('VACUUM emptied'), '', '... a VACUUM that truncates is not canceled');
 $node->sql('CHECKPOINT; DROP TABLE large');
 ok(accepts_writes(), '... and recovers');
 
