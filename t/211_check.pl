@@ -47,12 +47,14 @@ my $tls = PatroniCluster::make_certificate("$cluster->{base}/tls");
 chmod 0600, "$tls.key";
 $one->sql("ALTER ROLE rewinder PASSWORD 'another'; UPDATE pg_extension SET extversion = '1.0';"
 	  . " UPDATE pg_database SET datcollversion = '2.17' WHERE datname = 'template1'");
+$one->sql(q{CREATE DATABASE abroad TEMPLATE template0; UPDATE pg_database SET datctype = 'xx_XX.UTF-8' WHERE datname = 'abroad'});
 $one->sql("SELECT format('ALTER ROLE replicator VALID UNTIL %L', now() + interval '30 days') \\gexec");
 set($one, 'archive_command = false', 'full_page_writes = off', 'patroni.fence = off', "shared_buffers = '20MB'", 'synchronous_commit = local');
 set($two, 'fsync = off', "max_wal_size = '1000TB'", "ssl_cert_file = '$tls.crt'", "ssl_key_file = '$tls.key'", 'ssl = on');
 $one->sql('SELECT pg_switch_wal()');
 $cluster->edit_config({ synchronous_mode => JSON::PP::true, synchronous_mode_strict => JSON::PP::true });
 finds('node1: the rewind role cannot log in', 'node1: the password of "replicator" ends', 'node1: the extension is at 1.0', 'node2: database "template1" was made with version 2.17',
+	'node2: no session can start in database "abroad": this host lacks the locale "xx_XX',
 	'node1: archiving fails', 'node1: full_page_writes is off', 'node1: patroni.fence is off', 'node1: shared_buffers waits for a restart',
 	'node1: synchronous_commit is local', 'node2: fsync is off', 'node2: the disk of its WAL has', 'node2: the certificate of ssl_cert_file has 1 day',
 	'node2: ssl is "on", but "off" on node1', 'test-check: with synchronous_mode_strict and two members');

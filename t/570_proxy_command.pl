@@ -88,6 +88,7 @@ my %refusal = (
 	'add haproxy 10.0.0.21 --clients 10.0.0.0/33' => '--clients takes networks',
 	'add haproxy 10.0.0.21 --pool-mode session' => 'is for add pgbouncer',
 	'add haproxy 10.0.0.21 --max-lag 5s' => 'takes a size',
+	'add haproxy 10.0.0.21 --max-lag 16' => 'takes a size',
 	'add haproxy 10.0.0.21 --max-lag=-1' => 'takes a size',
 	'add pgbouncer 10.0.0.21 --databases app --max-lag 1MB' => 'is for add haproxy',
 	'add pgpool 10.0.0.21' => 'TYPE is pgbouncer or haproxy',

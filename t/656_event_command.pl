@@ -40,7 +40,7 @@ PatroniCluster::spew("$base/$_", '') for qw(hang fail);
 $cluster->switch_to($two);
 my $event = event_to($two->{name}, $two);
 is_deeply([ @{$event}{qw(event scope from cause)} ], [ 'leader_changed', 'test-events', $one->{name}, 'switchover' ], 'the new leader reports a switchover');
-like($event->{text}, qr/new leader "$two->{name}" \(switchover\); writes stopped for [\d.]+ s$/, '... and how long writes stopped');
+like($event->{text}, qr/new leader "$two->{name}" \(switchover\); writes stopped for (?:up to|about) [\d.]+ s$/, '... and how long writes stopped');
 
 $cluster->settle;
 $writer->wait_for_more(2);
@@ -67,5 +67,10 @@ forget_events();
 
 $one->start;
 is(event_to('healthy', $two)->{from}, 'degraded', 'so is the recovery');
+
+$two->{config}{postgresql}{event_command} = "$base/missing --now";
+$two->write_config;
+$two->reload;
+ok($two->wait_for_log(qr/event_command cannot run: ".*missing" is not an executable/), 'a wrong program is reported before it is needed');
 
 done_testing();

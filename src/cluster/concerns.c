@@ -55,8 +55,8 @@ const ConcernKind concern_kinds[CONCERN_COUNT] = {
 								  "PostgreSQL's log names the clients. If they are yours, add them "
 								  "to pg_hba." },
 	[CONCERN_CLIENTS_REJECTED] = { "clients_rejected", CONCERN_IS_REASON,
-								   "PostgreSQL's log names the clients. Correct postgresql.pg_hba, "
-								   "and reload." },
+								   "PostgreSQL's log names the clients and the cause. If that is "
+								   "pg_hba.conf, correct pg_hba or pg_hba_shared." },
 	[CONCERN_SLOT_LOST] = { "slot_lost", CONCERN_IS_REASON,
 							"Set up its consumer again with a new slot, or give the slot up. For "
 							"details: TABLE patroni.slot" },

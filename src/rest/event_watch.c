@@ -43,12 +43,12 @@ make_event(const char *kind, const EventObserver *observer, const char *text, js
 }
 
 static void
-append_outage(char text[TEXT_MAX], const json_t *without_writes_ms)
+append_outage(char text[TEXT_MAX], const char *what, const json_t *without_writes_ms)
 {
 	size_t used = strlen(text);
 
 	if (json_is_integer(without_writes_ms))
-		snprintf(text + used, TEXT_MAX - used, "; writes stopped for %.1f s",
+		snprintf(text + used, TEXT_MAX - used, "; %s %.1f s", what,
 				 (double) json_integer_value(without_writes_ms) / 1000);
 }
 
@@ -101,7 +101,7 @@ event_of_verdict(EventWatch *watch, const EventObserver *observer, const json_t 
 	if (!is_down(watch->verdict))
 		watch->down_began_ms = 0;
 	snprintf(text, sizeof(text), "is %s%s%s", watch->verdict, cause[0] != '\0' ? ": " : "", cause);
-	append_outage(text, outage);
+	append_outage(text, "this member saw it down for", outage);
 	return make_event("verdict_changed", observer, text,
 					  json_pack("{s:o, s:s, s:O?, s:o}", "from",
 								cluster_json_text_or_null(watch->previous), "to", watch->verdict,
@@ -133,7 +133,11 @@ event_of_leader(EventWatch *watch, const EventObserver *observer, const json_t *
 		return NULL;
 	snprintf(text, sizeof(text), "has the new leader \"%s\" (%s)", observer->name,
 			 cause[0] != '\0' ? cause : "cause unknown");
-	append_outage(text, outage);
+	/* the last commit can be much older than the failure */
+	append_outage(text,
+				  json_is_true(json_object_get(change, "is_measured")) ? "writes stopped for up to"
+																	   : "writes stopped for about",
+				  outage);
 	return make_event("leader_changed", observer, text,
 					  json_pack("{s:O?, s:O?, s:O?, s:O?}", "from", json_object_get(change, "from"),
 								"to", json_object_get(change, "to"), "cause",

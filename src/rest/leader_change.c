@@ -156,6 +156,10 @@ complete(LeaderWatch *watch, const Member *leader, const LeaderObservation *obse
 	change->is_standby_leader = leader->role == ROLE_STANDBY_LEADER;
 	change->completed_ms = observation->wall_ms;
 	change->ttl_ms = observation->ttl_ms;
+	/* Only heartbeats replace a leader whose session in the DCS has not expired. */
+	change->lease_ms = has_session && observation->heartbeat_timeout_ms > 0
+						   ? observation->heartbeat_timeout_ms
+						   : observation->ttl_ms;
 }
 
 /*
@@ -215,7 +219,7 @@ writes_ended_ms(const LeaderChange *change, int64_t promoted_ms, int64_t last_co
 	if (change->cause == CHANGE_PRIMARY_STALLED || change->cause == CHANGE_DCS_OUTAGE ||
 		change->noticed_ms > promoted_ms + LATE_NOTICE_MS)
 		return 0;
-	return change->noticed_ms - (change->cause == CHANGE_LEASE_EXPIRED ? change->ttl_ms : 0);
+	return change->noticed_ms - (change->cause == CHANGE_LEASE_EXPIRED ? change->lease_ms : 0);
 }
 
 /*

@@ -38,6 +38,7 @@ typedef struct LeaderChange
 	int64_t noticed_ms;		/* when the DCS first showed the cause */
 	int64_t completed_ms;	/* when it showed "to" in service */
 	int64_t ttl_ms;
+	int64_t lease_ms; /* what had to expire: ttl, or heartbeat_timeout */
 } LeaderChange;
 
 /* What one member has observed of the leader; all zero at first. */
@@ -57,6 +58,7 @@ typedef struct LeaderObservation
 	bool is_dcs_reachable;
 	int64_t ttl_ms;
 	int64_t wall_ms;
+	int64_t heartbeat_timeout_ms; /* 0 = off */
 } LeaderObservation;
 
 extern bool leader_watch_observe(LeaderWatch *watch, const LeaderObservation *observation,

@@ -10,11 +10,13 @@
 #include "supervisor/event_command.h"
 
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/executable.h"
 #include "cluster/cluster_internal.h"
 #include "cluster/text.h"
 #include "daemon/log.h"
@@ -35,6 +37,7 @@ static struct
 	json_t *running; /* the event of "pid" */
 	pid_t pid;		 /* 0 = no command runs */
 	int64_t started_ms;
+	char *checked_line; /* the setting that check_program() has seen; NULL = none */
 } state;
 
 static void
@@ -129,6 +132,24 @@ start_next(ProcessTable *processes, const char *line, int64_t now_ms)
 		finish("could not be started");
 }
 
+/* Warn of a wrong command when it is set, because it may first run at a failover. */
+static void
+check_program(const char *line)
+{
+	char *words[OPTION_WORDS_MAX + 1];
+	int n_words = 0;
+
+	if (state.checked_line != NULL && strcmp(line, state.checked_line) == 0)
+		return;
+	free(state.checked_line);
+	state.checked_line = strdup(line);
+	if (command_words(line, words, &n_words, NULL) && n_words > 0 && !executable_exists(words[0]))
+		log_format(LOG_LEVEL_WARNING,
+				   "postgresql.event_command cannot run: \"%s\" is not an executable file",
+				   words[0]);
+	words_free(words, n_words);
+}
+
 /* Look for events, start the command for the next one, and kill one that hangs.  Never blocks. */
 void
 event_command_turn(Supervisor *supervisor)
@@ -149,6 +170,7 @@ event_command_turn(Supervisor *supervisor)
 		json_array_clear(state.queue);
 		return;
 	}
+	check_program(line);
 	if (now_ms - state.observed_ms >= OBSERVE_EVERY_MS)
 		observe(supervisor, settings, now_ms);
 	if (state.pid == 0 && json_array_size(state.queue) > 0)

@@ -80,6 +80,7 @@ leader_log_turn(Supervisor *supervisor)
 		.is_dcs_reachable = host_store_is_reachable(supervisor->host),
 		.ttl_ms = settings->ttl_ms,
 		.wall_ms = clock_wall_ms(),
+		.heartbeat_timeout_ms = settings->ha.heartbeat_timeout_ms,
 	};
 
 	if (leader_watch_observe(&log->watch, &observation, &log->change))

@@ -93,10 +93,11 @@ test_a_standby_reports_only_an_outage(void **state)
 	assert_string_equal(verdict("down", 20), "is down");
 	assert_string_equal(verdict("degraded", 1), "");
 	assert_string_equal(verdict("down", 9), "");
-	assert_string_equal(verdict("degraded", 100), "is degraded; writes stopped for 30.0 s");
+	assert_string_equal(verdict("degraded", 100),
+						"is degraded; this member saw it down for 30.0 s");
 	assert_string_equal(verdict("healthy", 100), "");
 	assert_string_equal(verdict("down", 7), "is down");
-	assert_string_equal(verdict("healthy", 100), "is healthy; writes stopped for 7.0 s");
+	assert_string_equal(verdict("healthy", 100), "is healthy; this member saw it down for 7.0 s");
 }
 
 static void
@@ -119,7 +120,11 @@ test_leader_changes(void **state)
 	assert_string_equal(changes("[{\"time\": \"3\", \"to\": \"b\", \"cause\": \"lease_expired\", "
 								"\"without_writes_ms\": 2400}]",
 								10),
-						"has the new leader \"b\" (lease_expired); writes stopped for 2.4 s");
+						"has the new leader \"b\" (lease_expired); writes stopped for about 2.4 s");
+	assert_string_equal(changes("[{\"time\": \"3.5\", \"to\": \"b\", \"cause\": \"switchover\", "
+								"\"without_writes_ms\": 900, \"is_measured\": true}]",
+								10),
+						"has the new leader \"b\" (switchover); writes stopped for up to 0.9 s");
 	assert_string_equal(changes("[{\"time\": \"4\", \"to\": \"b\"}]", 10),
 						"has the new leader \"b\" (cause unknown)");
 }

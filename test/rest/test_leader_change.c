@@ -17,10 +17,11 @@
 #include <cmocka.h>
 
 /* Times in the tests count from here. */
-#define WALL_MS INT64_C(1767225600000)
-#define TTL_MS	10000
-#define UNKNOWN (-1)
-#define IDLE	(-WALL_MS) /* no commit was replayed */
+#define WALL_MS		 INT64_C(1767225600000)
+#define TTL_MS		 10000
+#define HEARTBEAT_MS 2000
+#define UNKNOWN		 (-1)
+#define IDLE		 (-WALL_MS) /* no commit was replayed */
 
 static ClusterView view;
 static LeaderWatch watch;
@@ -52,7 +53,8 @@ put_member(const char *name, const char *role, const char *state, int timeline)
 static bool
 observe(int64_t at_ms)
 {
-	const LeaderObservation observation = { &view, is_dcs_reachable, TTL_MS, WALL_MS + at_ms };
+	const LeaderObservation observation = { &view, is_dcs_reachable, TTL_MS, WALL_MS + at_ms,
+											HEARTBEAT_MS };
 
 	return leader_watch_observe(&watch, &observation, &change);
 }
@@ -137,6 +139,16 @@ test_lost_host(void **state)
 	expect("lease_expired", 5000, 10800, false);
 	/* the old primary's clock was ahead */
 	expect("lease_expired", 200000, 10800, false);
+}
+
+/* With heartbeats, the lock is taken while the lost member's key is still there. */
+static void
+test_lost_host_with_heartbeats(void **state)
+{
+	(void) state;
+	promote("b", 102500);
+	expect("lease_expired", IDLE, 2050, false);
+	expect("lease_expired", 100000, 2500, true);
 }
 
 /* A member that has registered again did not release the lock. */
@@ -378,6 +390,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(test_lost_host, setup, teardown),
+		cmocka_unit_test_setup_teardown(test_lost_host_with_heartbeats, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_lost_host_returns, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_stopped_primary, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_quick_shutdown, setup, teardown),

@@ -22,6 +22,8 @@
 
 #define RELOAD "patroni_ctl reload $"
 
+#define INVALID_PARAMETER_VALUE "22023"
+
 /* Two readings of the free space that differ by less are taken for the same volume. */
 #define SAME_VOLUME_BYTES "2 ^ 24"
 
@@ -341,6 +343,35 @@ ask_questions(Check *check, PGconn *conn)
 	PQclear(result);
 }
 
+/*
+ * No session starts in a database whose locale the host lacks (CheckMyDatabase() in PostgreSQL's
+ * postinit.c).  Setting lc_time for one statement asks the C library for that locale too.
+ */
+static void
+check_locales(Check *check, PGconn *conn)
+{
+	PGresult *used = PQexec(conn, "SELECT locale, min(datname::text) FROM pg_database, "
+								  "unnest(ARRAY[datcollate, datctype]::text[]) AS locale "
+								  "WHERE datallowconn GROUP BY locale");
+
+	for (int row = 0; row < PQntuples(used); row++)
+	{
+		const char *locale = PQgetvalue(used, row, 0);
+		PGresult *result = PQexecParams(conn, "SELECT set_config('lc_time', $1, true)", 1, NULL,
+										&locale, NULL, NULL, 0);
+		const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
+
+		if (state != NULL && strcmp(state, INVALID_PARAMETER_VALUE) == 0)
+			check_found(
+				check, CHECK_COLLATION_DIFFERS,
+				"install that locale on the node, then: patroni_ctl restart $",
+				"no session can start in database \"%s\": this host lacks the locale \"%s\"",
+				PQgetvalue(used, row, 1), locale);
+		PQclear(result);
+	}
+	PQclear(used);
+}
+
 static void
 find_remarks(Check *check, PGconn *conn)
 {
@@ -434,6 +465,7 @@ check_server(Check *check)
 	PQsetNoticeProcessor(conn, ignore_notice, NULL);
 	check_certificate(check, conn);
 	ask_questions(check, conn);
+	check_locales(check, conn);
 	find_remarks(check, conn);
 	offer_prefer_writes(check, conn);
 	warn_of_foreign_slots(check);

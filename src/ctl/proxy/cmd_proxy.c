@@ -307,7 +307,8 @@ take_max_lag(Proxy *proxy, Error *error)
 	if (strcmp(text, "off") == 0)
 		return true;
 	value = json_string(text);
-	ok = value != NULL && value_to_int(value, "B", &bytes) && bytes >= 0;
+	/* a small number was probably meant as megabytes or seconds */
+	ok = value != NULL && value_to_int(value, "B", &bytes) && (bytes == 0 || bytes >= 1024);
 	json_decref(value);
 	if (ok)
 		json_object_set_new(proxy->files.record, "max_lag", json_integer(bytes));
