@@ -8,7 +8,7 @@
  *      after their WAL has been saved completely.
  *  (2) Data is removed for a clone only after the new copy is complete, or after
  *      the source has been read to its end.  The exception is a command with a
- *      replica method, which may restore a backup because the source is damaged.
+ *      replica method that may restore a backup because the source is damaged.
  *  (3) If there is room for both, the old data exists until the copy is complete.
  *
  * src/ha decides whether a member is repaired at all.  docs/reference/data-removal.md has
@@ -49,7 +49,7 @@ judge_clone(const DiscardFacts *facts)
 		return protect_commits(facts);
 	if (can_copy_first)
 		return verdict(DISCARD_COPY_AND_REMOVE, "there is room for a second copy");
-	if (facts->uses_script && facts->is_commanded)
+	if (facts->uses_script && facts->is_commanded && !facts->needs_source)
 		return verdict(DISCARD_NOW, "an operator has requested it");
 	if (facts->source == DISCARD_SOURCE_READABLE)
 		return verdict(DISCARD_NOW, "the source has been read to its end");

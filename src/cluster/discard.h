@@ -53,6 +53,7 @@ typedef struct DiscardFacts
 	DiscardSource source;
 	bool is_commanded; /* an operator has requested the reinitialization */
 	bool uses_script;  /* the replica method is not pg_basebackup, and writes in place */
+	bool needs_source; /* every replica method is known to copy the source */
 	bool has_room;	   /* a base backup fits beside the old data */
 	bool can_keep;	   /* the old data can be renamed, and no earlier copy has that name */
 } DiscardFacts;

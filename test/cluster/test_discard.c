@@ -14,7 +14,7 @@
 
 #include "cluster/discard.h"
 
-#define N_COMBINATIONS (4 * 3 * 3 * 4 * 16)
+#define N_COMBINATIONS (4 * 3 * 3 * 4 * 16 * 2)
 
 static DiscardFacts
 combination(int n)
@@ -26,7 +26,8 @@ combination(int n)
 						   .purpose = (DiscardPurpose) (n / 16 % 4),
 						   .source = (DiscardSource) (n / 64 % 4),
 						   .content = (DiscardContent) (n / 256 % 3),
-						   .commits = (DiscardCommits) (n / 768) };
+						   .commits = (DiscardCommits) (n / 768 % 3),
+						   .needs_source = n / 2304 != 0 };
 }
 
 static void
@@ -48,7 +49,7 @@ test_invariants(void **state)
 		if (action == DISCARD_NOW && facts.purpose == DISCARD_FOR_CLONE)
 		{
 			assert_true(facts.source == DISCARD_SOURCE_READABLE ||
-						(facts.is_commanded && facts.uses_script));
+						(facts.is_commanded && facts.uses_script && !facts.needs_source));
 			assert_true(!facts.has_room || facts.uses_script);
 		}
 		if (action == DISCARD_COPY_AND_KEEP)

@@ -288,6 +288,27 @@ static void __attribute__((noreturn)) keep_in_place(Removal *removal, const Disc
 			&error);
 }
 
+/* Is each replica method pg_basebackup, or the script of Debian's template that runs it? */
+static bool
+only_copies_source(const Settings *settings)
+{
+	json_t *methods = settings_replica_methods(settings);
+	bool copies = true;
+
+	for (size_t i = 0; copies && i < json_array_size(methods); i++)
+	{
+		const char *method = json_string_value(json_array_get(methods, i));
+		const char *command;
+
+		if (method == NULL || strcmp(method, "basebackup") == 0)
+			continue;
+		command = settings_text(settings, "postgresql", method, "command");
+		copies = command != NULL && strstr(command, "/pg_clonecluster_patroni") != NULL;
+	}
+	json_decref(methods);
+	return copies;
+}
+
 /* Returns only if the data may be removed now.  Otherwise it is replaced, or the task fails. */
 static void
 replace_or_clear(Removal *removal)
@@ -296,6 +317,7 @@ replace_or_clear(Removal *removal)
 
 	removal->facts.is_commanded = removal->of_leader->is_commanded;
 	removal->facts.uses_script = strcmp(removal->method, "basebackup") != 0;
+	removal->facts.needs_source = only_copies_source(removal->work->settings);
 	removal->work->request = &removal->of_source;
 	if (removal->facts.content == DISCARD_DATA)
 		look_for_room(removal);
