@@ -43,7 +43,7 @@ units() {
 
 # check_unit UNIT OPTION: run that check with the unit's arguments, user, directory and environment
 check_unit() {
-	local words options=("${check_options[@]}") name value output status=0
+	local words options=("${check_options[@]}") name value output status=0 program=$supervisor
 
 	[ "${PATRONI_BGW_SKIP_CHECK:-}" != yes ] || return 0
 	read -ra words <<< "$(property "$1" ExecStart | sed -n 's/.* argv\[\]=\(.*\) ; ignore_errors=.*/\1/p')"
@@ -51,6 +51,8 @@ check_unit() {
 		echo "WARNING:  $1 is not checked, because its command is not $patroni" >&2
 		return 0
 	fi
+	# The recorded version of Patroni applies only under its name.
+	if is_ours && [ "${words[0]}" != $supervisor ]; then program=$patroni; fi
 	# a unit that is not in use
 	if [[ ${words[1]:-} == /* && ! -e ${words[1]} ]] && ! is_running "$1"; then return 0; fi
 	for name in User Group SupplementaryGroups WorkingDirectory Environment; do
@@ -64,7 +66,7 @@ check_unit() {
 	# --pipe would need D-Bus
 	output=$(mktemp -p /run)
 	value=$(systemd-run --quiet --collect -p Type=oneshot -p TimeoutStartSec=60 -p "StandardOutput=file:$output" "${options[@]}" \
-		$supervisor "$2" "${words[@]:1}" 2>&1) || status=$?
+		"$program" "$2" "${words[@]:1}" 2>&1) || status=$?
 	if [ -s "$output" ] || [ $status = 0 ]; then cat "$output"; else echo "$value"; fi >&2
 	rm "$output"
 	return $status

@@ -100,10 +100,25 @@ for my $item (
 
 	is(join('', map { check($_, %$node) =~ /^(\d) .*$words/s ? $1 : '-' } 'rollback', map { "downgrade=1.$_.0" } 2 .. 4), $expected, "@{[ values %$node ]}");
 }
+like(check('downgrade=1.4.0', server => $callback, top => 'compat_version: 3.0.2'), qr/^1 .*instead of "master"/s, 'callbacks would get another role from 1.4.0');
+like(check('downgrade=1.4.0', top => 'compat_version: 3.0.2'), qr/^0 .*patroni_master/s, 'without callbacks, that is a warning');
+is(check('downgrade=1.4.0', server => $callback, top => 'compat_version: 4.0'), '0 ', 'the remedy works');
+is(check('rollback', server => $callback, top => 'compat_version: 3.0.2'), '0 ', 'Patroni 3 passes the same role');
 like(check('downgrade=old'), qr/^2 .*invalid version/, 'a downgrade needs a version');
 
 PatroniCluster::spew("$base/data.patroni-upgraded", qq({"data_dir": "$base/next", "bin_dir": "$base/bin", "config_dir": ""}));
 like(check('rollback'), qr/^1 .*paths from before the major upgrade/s, 'Patroni would start the data of the old version');
+
+# The file lacks data_dir, so the supervisor exits once it has found its entry.
+PatroniCluster::spew("$base/$_->[0].yml", "scope: demo\nmembers: [$_->[1]]\netcd3: {host: 127.0.0.1}\npostgresql: {}\n")
+  for [ 'late', '192.0.2.1' ], [ 'found', '127.0.0.1' ];
+my (undef, $log) = PatroniCluster::run_command([ 'sh', '-c', <<'END_OF_TEXT', 'sh', $patroni, $base ]);
+"$1" "$2/late.yml" 2>&1 | while read -r line; do
+	echo "$line"
+	case $line in *'waiting until'*) mv "$2/found.yml" "$2/late.yml" ;; esac
+done
+END_OF_TEXT
+like($log, qr/waiting until an entry of "members"(?!.*"name" is required).*data_dir/s, 'the supervisor waits until its host is in members');
 
 # needrestart matches the full name of each unit with the keys of override_rc (its needrestart.conf).
 our %nrconf;    ## no critic (ProhibitPackageVars)

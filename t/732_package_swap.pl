@@ -176,7 +176,8 @@ $hosts->wait_for('the setting has arrived', sub { run_on(2, "cat /var/lib/postgr
 like(run_on(2, "$apt install patroni"), qr/^100 .*Patroni ignores heartbeats/s, 'a rollback is refused for what Patroni lacks');
 $hosts->on(2, q{cd /root; mkdir -p old/DEBIAN; dpkg-deb --field /usr/repository/patroni-bgw_* | sed 's/^Version.*/Version: 1.1.0+deb12/' > old/DEBIAN/control;}
 	  . ' dpkg-deb -b old patroni-bgw_old.deb');
-like(run_on(2, "$apt --allow-downgrades install /root/patroni-bgw_old.deb"), qr/^100 .*version 1.1.0 ignores heartbeats/s, 'and so is a downgrade');
+like(run_on(2, "$apt --allow-downgrades install /root/patroni-bgw_old.deb"), qr/^100 .*version 1.1.0 ignores heartbeats.*instead of "master"/s,
+	'and so is a downgrade, also for the recorded version of Patroni');
 sql_on(1, "SELECT pg_create_logical_replication_slot('changes', 'pgoutput')");
 like(run_on(1, "patroni_supervisor --check-downgrade=1.4.0 $file{1}"), qr/^1 .*: changes: version 1.4.0 would drop/s, 'a logical slot that would be lost is named');
 $hosts->on(1, 'patroni_ctl edit-config --force --set heartbeat_timeout=null --set keep_logical_slots=null');

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * listen_wait.c
- *      Waits at startup until this host has the address of the REST API.
+ *      Waits at startup until this host has its address.
  *
  * Patroni's sample unit starts after network.target, which does not mean that an address or DNS
  * is available (systemd.special(7)), and systemd gives up on a unit that fails five times in ten
@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "config/config_internal.h"
 #include "daemon/log.h"
 
 #define WAIT_MINUTES 10 /* an address that is misspelled never comes */
@@ -58,6 +59,17 @@ exit_at_once(int signal_number)
 	_exit(0);
 }
 
+/* Returns the time at which the wait ends, as clock_now_ms(). */
+static int64_t
+begin_wait(const char *message, const char *hint)
+{
+	(void) signal(SIGHUP, SIG_IGN);
+	(void) signal(SIGTERM, exit_at_once);
+	(void) signal(SIGQUIT, exit_at_once);
+	log_write(LOG_LEVEL_WARNING, message, NULL, hint);
+	return clock_now_ms() + (int64_t) WAIT_MINUTES * 60000;
+}
+
 /*
  * Return when the address exists, or after WAIT_MINUTES.  Call it before anything is started: a
  * request to stop ends the process.
@@ -65,18 +77,52 @@ exit_at_once(int signal_number)
 void
 listen_await_address(const Address *address)
 {
-	int64_t deadline_ms = clock_now_ms() + (int64_t) WAIT_MINUTES * 60000;
 	char message[sizeof(address->host) + 64];
+	int64_t deadline_ms;
 
 	if (listen_obstacle(address) != EADDRNOTAVAIL)
 		return;
-	(void) signal(SIGHUP, SIG_IGN);
-	(void) signal(SIGTERM, exit_at_once);
-	(void) signal(SIGQUIT, exit_at_once);
 	snprintf(message, sizeof(message), "waiting until \"%s\" is an address of this host",
 			 address->host);
-	log_write(LOG_LEVEL_WARNING, message, NULL,
-			  "If the network is up, correct restapi.listen and restart the supervisor.");
+	deadline_ms = begin_wait(
+		message, "If the network is up, correct restapi.listen and restart the supervisor.");
 	while (listen_obstacle(address) == EADDRNOTAVAIL && clock_now_ms() < deadline_ms)
 		usleep(POLL_US);
+}
+
+/* own_store_complete() sets restapi.listen when it finds this host. */
+static bool
+lacks_entry(const LocalConfig *local)
+{
+	return local != NULL && json_array_size(json_object_get(local->document, "members")) > 0 &&
+		   document_get(local->document, "restapi.listen") == NULL;
+}
+
+/*
+ * If "local", which may be NULL, is incomplete because no entry of "members" is this host, wait as
+ * listen_await_address() does, and return true: the caller must read the configuration again.
+ */
+bool
+listen_await_membership(const LocalConfig *local, const char *path, char **environment)
+{
+	bool is_missing = lacks_entry(local);
+	int64_t deadline_ms;
+
+	if (!is_missing)
+		return false;
+	deadline_ms =
+		begin_wait("waiting until an entry of \"members\" is this host's name or address",
+				   "If the network is up, correct \"members\", or run \"patroni_ctl node add\".");
+	while (is_missing && clock_now_ms() < deadline_ms)
+	{
+		ConfigProblems problems;
+		LocalConfig *again = NULL;
+
+		usleep(POLL_US);
+		config_problems_init(&problems);
+		is_missing = local_config_read(&again, path, environment, &problems) && lacks_entry(again);
+		local_config_free(again);
+		config_problems_free(&problems);
+	}
+	return true;
 }

@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * listen_wait.h
- *      Waits at startup until this host has the address of the REST API.
+ *      Waits at startup until this host has its address.
  *-------------------------------------------------------------------------
  */
 #ifndef PATRONI_SUPERVISOR_LISTEN_WAIT_H
@@ -11,5 +11,6 @@
 
 extern int listen_obstacle(const Address *address);
 extern void listen_await_address(const Address *address);
+extern bool listen_await_membership(const LocalConfig *local, const char *path, char **environment);
 
 #endif /* PATRONI_SUPERVISOR_LISTEN_WAIT_H */

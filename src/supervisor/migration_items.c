@@ -184,6 +184,21 @@ uses_built_in_dcs(const MigrationNode *node, const char *key, char *detail)
 }
 
 static bool
+says_master(const MigrationNode *node, const char *key, char *detail)
+{
+	(void) key;
+	detail[0] = '\0';
+	return compat_says_master(node->settings->document);
+}
+
+static bool
+has_callbacks_for_master(const MigrationNode *node, const char *key, char *detail)
+{
+	return says_master(node, key, detail) &&
+		   json_object_size(document_get(node->settings->document, key)) > 0;
+}
+
+static bool
 uses_heartbeats(const MigrationNode *node, const char *key, char *detail)
 {
 	(void) key;
@@ -384,6 +399,10 @@ const MigrationItem migration_items[] = {
 	  .message = "@ would let this restored cluster act like the original; first end its isolation" },
 	{ "postgresql.event_command", NULL, ADDED_IN(5, WARNING),
 	  .message = "@ does not run this command" },
+	{ "postgresql.callbacks", has_callbacks_for_master, SINCE(5, ERROR),
+	  .message = "@ passes the role \"primary\" instead of \"master\"; first make the scripts accept both, and set compat_version to 4.0" },
+	{ "compat_version", says_master, SINCE(5, WARNING),
+	  .message = "@ has neither the role \"master\" in the REST API nor the metric patroni_master" },
 	{ NULL },
 };
 /* clang-format on */

@@ -967,6 +967,7 @@ supervisor_run(const char *config_path, const char *trace_path, bool runs_store)
 	LocalConfig *local = NULL;
 	Settings settings;
 	int exit_code = SUPERVISOR_EXIT_CONFIGURATION;
+	bool is_read;
 
 	if (supervisor == NULL || environment == NULL)
 	{
@@ -986,8 +987,16 @@ supervisor_run(const char *config_path, const char *trace_path, bool runs_store)
 
 	config_problems_init(&problems);
 	settings_init(&settings);
-	if (local_config_read(&local, config_path, environment, &problems) &&
-		settings_merge(&settings, local, NULL, &problems))
+	is_read = local_config_read(&local, config_path, environment, &problems);
+	if (is_read && listen_await_membership(local, config_path, environment))
+	{
+		local_config_free(local);
+		local = NULL;
+		config_problems_free(&problems);
+		config_problems_init(&problems);
+		is_read = local_config_read(&local, config_path, environment, &problems);
+	}
+	if (is_read && settings_merge(&settings, local, NULL, &problems))
 	{
 		log_configure(json_object_get(settings.document, "log"));
 		log_format(LOG_LEVEL_LOG,
