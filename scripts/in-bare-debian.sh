@@ -1,6 +1,6 @@
 #!/bin/sh
 # in-bare-debian.sh [--user] SUITE COMMAND...: run a command in a copy of the work tree, in a new
-# Debian that has only apt, make, mount, sudo and ccache.  SUITE is a code name, such as trixie.
+# Debian that has only apt, make, mount, passwd, sudo and ccache.  SUITE is a code name, such as trixie.
 # in-bare-debian.sh --possible: succeed if this machine can do that.  It needs root and namespaces.
 #
 # The command runs as root, or with --user as an ordinary user who may use sudo.  It shares this
@@ -85,7 +85,7 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/patroni_bgw
 compiled=${CCACHE_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/ccache}
 mkdir -p "$cache/packages-$suite/partial" "$compiled"
 scripts/install-deps.sh bare
-flock "$cache" scripts/bare-debian.sh "$suite" "$cache/bare-$suite.tar" --include=make,mount,sudo,ccache
+flock "$cache" scripts/bare-debian.sh "$suite" "$cache/bare-$suite.tar" --include=make,mount,passwd,sudo,ccache
 
 root=$(mktemp -d "${TMPDIR:-/var/tmp}/patroni_bgw-bare.XXXXXX")
 trap 'rm -rf --one-file-system "$root"' EXIT
