@@ -403,6 +403,6 @@ const MigrationItem migration_items[] = {
 	  .message = "@ passes the role \"primary\" instead of \"master\"; first make the scripts accept both, and set compat_version to 4.0" },
 	{ "compat_version", says_master, SINCE(5, WARNING),
 	  .message = "@ has neither the role \"master\" in the REST API nor the metric patroni_master" },
-	{ NULL },
+	{ 0 },
 };
 /* clang-format on */
