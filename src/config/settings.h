@@ -238,8 +238,8 @@ typedef struct Settings
 	int64_t		health_disk_timeout_ms;		/* likewise */
 	int64_t health_command_timeout_ms;
 	int64_t health_window_ms;
-	int health_max_crashes;		/* 0 = crashes cause no failover */
-	int disk_wal_limit_percent; /* -1 = not set, 0 = discard nothing */
+	int health_max_crashes;			 /* 0 = crashes cause no failover */
+	int disk_wal_limit_percent;		 /* -1 = not set, 0 = discard nothing */
 	int64_t disk_max_retained_bytes; /* 0 = no limit */
 	int disk_low_percent;
 	bool disk_prefers_writes;
