@@ -203,8 +203,7 @@ $(BUILD)/patroni_worker.so: $(worker_objects) src/worker/patroni_worker.map
 
 # The stub: PGXS in a directory of its own, sources found by a relative VPATH.
 $(BUILD)/patroni_bgw.so: $(BUILD)/server FORCE
-	@mkdir -p '$(BUILD)/pgxs/src/base' '$(BUILD)/pgxs/src/ha' '$(BUILD)/pgxs/src/node' \
-		'$(BUILD)/pgxs/src/postgres' '$(BUILD)/pgxs/src/backend'
+	@mkdir -p $(foreach folder,$(sort $(dir $(STUB_OBJS))),'$(BUILD)/pgxs/$(folder)')
 	@+$(MAKE) --no-print-directory -C '$(BUILD)/pgxs' -f '$(UP)/scripts/pgxs.mk' \
 		VPATH='$(UP)' STUB_OBJS='$(STUB_OBJS)' CC='$(CC)' $(if $(SANITIZE),COPT='$(SANITIZE_FLAGS)') patroni_bgw.so
 	@cmp -s '$(BUILD)/pgxs/patroni_bgw.so' $@ || cp '$(BUILD)/pgxs/patroni_bgw.so' $@

@@ -59,7 +59,7 @@ else
 fi
 
 # every backend loads src/backend, so it must not depend on these libraries
-if grep -nE '^#[[:space:]]*include <(jansson|yaml|curl/curl)\.h>' src/backend/*.[ch] patroni_bgw.c; then
+if grep -nE '^#[[:space:]]*include <(jansson|yaml|curl/curl)\.h>' src/backend/*.[ch] src/backend/*/*.[ch] patroni_bgw.c; then
 	echo "src/backend uses a library that only the worker links"
 	failed=$((failed + 1))
 else

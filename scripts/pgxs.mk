@@ -18,4 +18,5 @@ override with_llvm = no
 # the server's own warnings are for the compiler that built it
 override CFLAGS := $(filter-out -W%,$(CFLAGS)) -Wall -Wextra -Wno-unused-parameter -Wno-sign-compare $(WERROR)
 
-$(OBJS): ../server $(wildcard $(VPATH)/src/base/*.h $(VPATH)/src/ha/*.h $(VPATH)/src/ha/goal/*.c $(VPATH)/src/postgres/*.h $(VPATH)/src/backend/*.h)
+$(OBJS): ../server $(wildcard $(VPATH)/src/base/*.h $(VPATH)/src/ha/*.h $(VPATH)/src/ha/goal/*.c $(VPATH)/src/postgres/*.h $(VPATH)/src/backend/*.h \
+	$(VPATH)/src/backend/*/*.h)

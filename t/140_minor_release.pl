@@ -24,7 +24,7 @@ sub build_for
 	my ($name, $header, $change) = @_;
 	my ($list) = slurp_file("$root/Makefile") =~ /^STUB_OBJS = (.*\\\n(?:\t.*\n)+)/m;
 	my @sources = map { s/\.o$/.c/r } $list =~ /(\S+\.o)/g;
-	push @sources, map { s{^\Q$root\E/}{}r } glob "$root/src/backend/*.c";
+	push @sources, map { s{^\Q$root\E/}{}r } glob "$root/src/backend/*.c $root/src/backend/*/*.c";
 	local $_ = slurp_file("$include/$header");
 
 	$change->();

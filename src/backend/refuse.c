@@ -42,7 +42,7 @@
 #include "utils/lsyscache.h"
 #include "utils/syscache.h"
 
-#include "backend/citus_fence.h"
+#include "backend/citus/citus_fence.h"
 #include "backend/fence.h"
 
 /*

@@ -38,7 +38,7 @@
 #include "backend/fence_shared.h"
 #include "backend/isolation.h"
 #include "backend/shared.h"
-#include "backend/standalone.h"
+#include "backend/standalone/standalone.h"
 #include "backend/sql.h"
 
 #define RULES_COLUMNS			6

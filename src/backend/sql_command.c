@@ -24,7 +24,7 @@
 #include "utils/syscache.h"
 
 #include "backend/shared.h"
-#include "backend/standalone.h"
+#include "backend/standalone/standalone.h"
 
 PG_FUNCTION_INFO_V1(patroni_command);
 

@@ -53,7 +53,7 @@
 
 #include "base/clock.h"
 #include "node/commit_gate.h"
-#include "backend/citus_fence.h"
+#include "backend/citus/citus_fence.h"
 #include "backend/fence_shared.h"
 #include "backend/shared.h"
 

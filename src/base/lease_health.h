@@ -44,7 +44,7 @@ typedef struct LeaseFailures
 	LeaseText last;
 } LeaseFailures;
 
-/* Written by supervisor/volumes.c.  "total_bytes" is 0 until then. */
+/* Written by supervisor/health/volumes.c.  "total_bytes" is 0 until then. */
 typedef struct LeaseVolume
 {
 	_Atomic int64_t total_bytes;
@@ -93,7 +93,7 @@ typedef struct LeaseSpace
 	/* written by backends: they may use a full volume */
 	LeasePids admitted;
 
-	/* written by supervisor/volumes.c while a volume is full */
+	/* written by supervisor/health/volumes.c while a volume is full */
 	_Atomic int64_t unlogged_bytes; /* unlogged and temporary tables */
 	_Atomic int64_t unlogged_ms;	/* when that measurement began */
 

@@ -55,7 +55,7 @@ typedef enum LeaseHolder
 	LEASE_HOLDER_WORKER = 2,
 } LeaseHolder;
 
-/* Is the server a member of a cluster?  See supervisor/attach.c. */
+/* Is the server a member of a cluster?  See supervisor/migration/attach.c. */
 typedef enum LeaseAttachment
 {
 	LEASE_MEMBER = 0,			/* also in a page of an earlier release */

@@ -100,7 +100,7 @@ typedef struct MemberTags
 	char		replicatefrom[CLUSTER_NAME_MAX];	/* "" = the leader */
 } MemberTags;
 
-/* What a member knows of the WAL archive; see postgres/archive_backlog.c. */
+/* What a member knows of the WAL archive; see postgres/backup/archive_backlog.c. */
 typedef struct ArchiveState
 {
 	uint32_t timeline; /* 0 = it does not archive, or knows nothing */

@@ -11,7 +11,7 @@
  *                     and restorable_from, restorable_to, end_lsn and timeline;
  *                     standby_error, why it was not copied from a standby;
  *                     lacks_later_wal, if the verification failed only for that;
- *                     fault, fault_kind and files_digest (postgres/backup_catalog.h);
+ *                     fault, fault_kind and files_digest (postgres/backup/backup_catalog.h);
  *                     is_replacement, if it followed an incomplete backup
  *     role            "waiting" or "copy"; absent in the owner (ctl/backup/backup_owner.c)
  *     other_owner     as last seen: writer, serial, renewals, and by whom: member, since_ms

@@ -4,7 +4,7 @@
  *      Decides when to switch over to the preferred primary.  No I/O.
  *
  * Every supervisor observes the member, so that its failures are known to whichever becomes the
- * leader.  Only the leader's supervisor decides (supervisor/preferred_driver.c).
+ * leader.  Only the leader's supervisor decides (supervisor/operation/preferred_driver.c).
  *
  * Invariants:
  *  (1) The stable period starts again after every change of the leader, request for one, outage of

@@ -13,7 +13,7 @@
  *  (3) There is at most one switchover.  Any other change of the leader ends a restart.
  *  (4) Each step, and each wait between two steps, ends within step_timeout_ms.
  *  (5) A member that does not start with the new settings ends the operation.  It then
- *      runs with the previous ones: see supervisor/restart_fallback.c.
+ *      runs with the previous ones: see supervisor/operation/restart_fallback.c.
  *
  * The order follows from the PostgreSQL manual, "Hot Standby", "Administrator's Overview":
  * a standby needs at least the primary's values of the parameters in limits[].  A standby

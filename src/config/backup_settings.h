@@ -16,7 +16,7 @@
 /* Files of a member, for backup_path(). */
 #define BACKUP_CONF			"pgbackrest.conf"
 #define BACKUP_READ_ARCHIVE "read-archive" /* restore_command does nothing without it */
-#define BACKUP_GATE			"archive-gate" /* see postgres/repository_owner.c */
+#define BACKUP_GATE			"archive-gate" /* see postgres/backup/repository_owner.c */
 #define BACKUP_COPY			"copy"	 /* the repository is another cluster's: WAL is discarded */
 #define BACKUP_CLONED		"cloned" /* a clone from the repository has not streamed yet */
 

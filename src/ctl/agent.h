@@ -5,7 +5,7 @@
  *
  * The record is the DCS key "rolling" (command/rolling.h) with "agent": true and a "phase".
  * While it is running, or while the member is held, each supervisor runs
- * "patroni_ctl OPERATION-agent" (supervisor/agent_runner.c).  An agent can be killed at any
+ * "patroni_ctl OPERATION-agent" (supervisor/operation/agent_runner.c).  An agent can be killed at any
  * time, so it derives its next action from the record and from its member's files.
  *
  * A held member runs no HA loop, also after a reboot: nothing starts, clones, rewinds or

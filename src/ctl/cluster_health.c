@@ -3,7 +3,7 @@
  * cluster_health.c
  *      The health verdict, as patroni_ctl sees the cluster.
  *
- * It collects the same facts as a supervisor (supervisor/survey.c), so it also works
+ * It collects the same facts as a supervisor (supervisor/health/survey.c), so it also works
  * with members of Patroni and of older versions.
  *-------------------------------------------------------------------------
  */

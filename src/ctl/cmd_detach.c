@@ -32,7 +32,7 @@
 #include "ctl/local_server.h"
 #include "ctl/node/node_file.h"
 #include "ctl/services.h"
-#include "postgres/archive_backlog.h"
+#include "postgres/backup/archive_backlog.h"
 #include "postgres/plain_conf.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"

@@ -12,7 +12,7 @@
 
 #include "cluster/text.h"
 #include "ctl/local_server.h"
-#include "postgres/kept_data.h"
+#include "postgres/replace/kept_data.h"
 #include "postgres/postgres_files.h"
 
 static int

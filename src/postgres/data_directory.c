@@ -17,9 +17,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "postgres/data_bootstrap.h"
-#include "postgres/data_note.h"
-#include "postgres/kept_data.h"
+#include "postgres/marks/data_bootstrap.h"
+#include "postgres/marks/data_note.h"
+#include "postgres/replace/kept_data.h"
 #include "postgres/postgres_files.h"
 
 #define FORMER_SUFFIX		".patroni-former-primary"

@@ -19,7 +19,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "postgres/data_links.h"
+#include "postgres/tablespace/data_links.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 

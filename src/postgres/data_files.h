@@ -9,7 +9,7 @@
 #define PATRONI_POSTGRES_DATA_FILES_H
 
 #include "base/error.h"
-#include "postgres/data_links.h"
+#include "postgres/tablespace/data_links.h"
 
 #define DATA_FILES_DEPTH_MAX	64
 #define DATA_FILES_PREFIX_MAX	32

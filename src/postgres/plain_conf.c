@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "cluster/text.h"
-#include "postgres/archive_backlog.h"
+#include "postgres/backup/archive_backlog.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 

@@ -20,10 +20,10 @@
 #include "postgres/describe.h"
 #include "postgres/manual_conf.h"
 #include "postgres/postgres_dir.h"
-#include "supervisor/agent_runner.h"
-#include "supervisor/archive_hold.h"
+#include "supervisor/operation/agent_runner.h"
+#include "supervisor/backup/archive_hold.h"
 #include "daemon/log.h"
-#include "supervisor/restart_fallback.h"
+#include "supervisor/operation/restart_fallback.h"
 #include "supervisor/shared_files.h"
 #include "supervisor/supervisor_internal.h"
 

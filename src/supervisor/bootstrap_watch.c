@@ -3,7 +3,7 @@
  * bootstrap_watch.c
  *      Removes an outdated note of an unfinished bootstrap.
  *
- * The note (postgres/data_bootstrap.c) remains if an older version has taken the bootstrap for
+ * The note (postgres/marks/data_bootstrap.c) remains if an older version has taken the bootstrap for
  * complete.  It must not cause post_bootstrap to run if the DCS loses its keys later.
  *-------------------------------------------------------------------------
  */
@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 #include "daemon/log.h"
-#include "postgres/data_bootstrap.h"
+#include "postgres/marks/data_bootstrap.h"
 #include "supervisor/supervisor_internal.h"
 
 /* Call this after each event.  It tries once in the life of a process, and logs a failure. */

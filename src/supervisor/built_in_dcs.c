@@ -28,7 +28,7 @@
 #include "config/own_store.h"
 #include "daemon/log.h"
 #include "daemon/marker.h"
-#include "supervisor/agent_runner.h"
+#include "supervisor/operation/agent_runner.h"
 #include "supervisor/supervisor_internal.h"
 #include "supervisor/task/task_work.h"
 

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "postgres/postgres_files.h"
-#include "supervisor/kept_config.h"
+#include "supervisor/backup/kept_config.h"
 #include "daemon/log.h"
 #include "supervisor/supervisor_internal.h"
 

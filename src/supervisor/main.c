@@ -20,8 +20,8 @@
 #include "config/compat_version.h"
 #include "node/trace.h"
 #include "daemon/log.h"
-#include "supervisor/agent_runner.h"
-#include "supervisor/migration_check.h"
+#include "supervisor/operation/agent_runner.h"
+#include "supervisor/migration/migration_check.h"
 #include "supervisor/supervisor.h"
 
 static void

@@ -14,11 +14,11 @@
 #include "base/clock.h"
 #include "cluster/fields.h"
 #include "config/isolated.h"
-#include "supervisor/backup_driver.h"
+#include "supervisor/backup/backup_driver.h"
 #include "supervisor/bootstrap_watch.h"
-#include "supervisor/event_command.h"
-#include "supervisor/preferred_driver.h"
-#include "supervisor/rolling_driver.h"
+#include "supervisor/health/event_command.h"
+#include "supervisor/operation/preferred_driver.h"
+#include "supervisor/operation/rolling_driver.h"
 #include "supervisor/supervisor_internal.h"
 
 typedef struct Participant

@@ -22,7 +22,7 @@
 
 #include "base/clock.h"
 #include "node/combine.h"
-#include "postgres/data_preserved.h"
+#include "postgres/marks/data_preserved.h"
 #include "postgres/history_load.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"

@@ -9,7 +9,7 @@
 
 #include <stdint.h>
 
-#include "postgres/kept_data.h"
+#include "postgres/replace/kept_data.h"
 
 #define SAVED_LOG_COPIES	3
 #define SAVED_LOG_MAX_BYTES (INT64_C(64) << 20) /* of each copy */

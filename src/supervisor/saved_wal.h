@@ -8,7 +8,7 @@
 #ifndef PATRONI_SUPERVISOR_SAVED_WAL_H
 #define PATRONI_SUPERVISOR_SAVED_WAL_H
 
-#include "postgres/kept_data.h"
+#include "postgres/replace/kept_data.h"
 #include "postgres/wal_fork.h"
 
 #define SAVED_WAL_SUFFIX	KEPT_WAL_SUFFIX

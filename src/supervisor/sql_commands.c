@@ -35,7 +35,7 @@
 #include "cluster/text.h"
 #include "command/ctl_words.h"
 #include "daemon/log.h"
-#include "supervisor/backup_driver.h"
+#include "supervisor/backup/backup_driver.h"
 #include "supervisor/supervisor_internal.h"
 
 #define PROGRAM		 "patroni_ctl"

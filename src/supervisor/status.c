@@ -12,7 +12,7 @@
 
 #include "node/heartbeat_link.h"
 #include "rest/tls.h"
-#include "supervisor/restart_fallback.h"
+#include "supervisor/operation/restart_fallback.h"
 #include "supervisor/sql_commands.h"
 
 /* SupervisorOps.answer */

@@ -3,7 +3,7 @@
  * archive_keeper.c
  *      Keeps the WAL that is not archived yet, on every member that may be promoted.
  *
- * postgres/archive_backlog.c computes the position.  A standby removes WAL whatever
+ * postgres/backup/archive_backlog.c computes the position.  A standby removes WAL whatever
  * its status files say (xlogarchive.c, XLogArchiveCheckDone()), so a physical slot
  * retains it.  The engine does not see that slot.
  *-------------------------------------------------------------------------
@@ -25,7 +25,7 @@
 
 #include "backend/compat.h"
 #include "base/file.h"
-#include "postgres/archive_backlog.h"
+#include "postgres/backup/archive_backlog.h"
 
 #define TURN_MS			500
 #define BUSY_TURN_MS	50

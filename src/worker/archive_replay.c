@@ -72,7 +72,7 @@ is_derived(const char *command)
 	return command != NULL && strstr(command, "/" BACKUP_READ_FAILURES) != NULL;
 }
 
-/* The command is empty for a moment after some starts: supervisor/archive_hold.c. */
+/* The command is empty for a moment after some starts: supervisor/backup/archive_hold.c. */
 static bool
 is_managed(const Settings *settings)
 {

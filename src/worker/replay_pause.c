@@ -24,7 +24,7 @@
 #include "storage/lock.h"
 
 #include "ha/rejoin.h"
-#include "postgres/data_preserved.h"
+#include "postgres/marks/data_preserved.h"
 #include "postgres/postgres_files.h"
 
 /* Does pg_control demand a larger value of a parameter than this server has? */

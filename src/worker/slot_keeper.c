@@ -30,7 +30,7 @@
 #include "cluster/name_index.h"
 #include "ha/fitness.h"
 #include "node/isolation_watch.h"
-#include "postgres/archive_backlog.h"
+#include "postgres/backup/archive_backlog.h"
 #include "postgres/postgres_files.h"
 #include "backend/compat.h"
 #include "worker/slot_access.h"

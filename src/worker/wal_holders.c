@@ -25,7 +25,7 @@
 #include "storage/spin.h"
 
 #include "backend/compat.h"
-#include "postgres/archive_backlog.h"
+#include "postgres/backup/archive_backlog.h"
 #include "worker/archive_keeper.h"
 
 /* For what WAL is retained.  The cluster can rebuild the first two. */

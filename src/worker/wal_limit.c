@@ -5,7 +5,7 @@
  *
  * ha/space_plan.c chooses the remedy.  wal_holders.c releases retained WAL, and space_users.c stops
  * sessions.  Only a checkpoint removes WAL, so this file requests one when that helps.  The results
- * go to the lease page, for the backends (backend/disk_full.c), the reserve (supervisor/volumes.c)
+ * go to the lease page, for the backends (backend/disk_full.c), the reserve (supervisor/health/volumes.c)
  * and the verdict.
  *-------------------------------------------------------------------------
  */

@@ -19,7 +19,7 @@
 #include <cmocka.h>
 
 #include "ctl/restore/restore.h"
-#include "postgres/kept_data.h"
+#include "postgres/replace/kept_data.h"
 #include "postgres/data_files.h"
 
 #define EXIT_CRASHED 9

@@ -24,7 +24,7 @@
 #include "base/remove_tree.h"
 #include "cluster/text.h"
 #include "ctl/backup/s3_role.h"
-#include "postgres/pgbackrest.h"
+#include "postgres/backup/pgbackrest.h"
 
 #define SESSION "PUT /latest/api/token *-ttl-seconds: *\r\n\r\n"
 #define ROLES	"GET /latest/meta-data/iam/security-credentials"

@@ -16,7 +16,7 @@
 
 #include <cmocka.h>
 
-#include "postgres/archive_backlog.h"
+#include "postgres/backup/archive_backlog.h"
 
 #define SIZE		(16 * 1024 * 1024)
 #define PATIENCE_MS 30000

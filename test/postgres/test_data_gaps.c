@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-#include "postgres/data_gaps.h"
+#include "postgres/tablespace/data_gaps.h"
 
 #define VERSION_DIR "volume/PG_15_202209061"
 #define SEGMENT		"wal/000000010000000000000001"

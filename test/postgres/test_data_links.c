@@ -21,7 +21,7 @@
 
 #include <cmocka.h>
 
-#include "postgres/data_links.h"
+#include "postgres/tablespace/data_links.h"
 #include "postgres/foreign_conf.h"
 #include "postgres/postgres_files.h"
 

@@ -22,7 +22,7 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/data_files.h"
-#include "postgres/data_swap.h"
+#include "postgres/replace/data_swap.h"
 
 #define EXIT_CRASHED 9
 #define NEW			 "/" DATA_SWAP_NEW

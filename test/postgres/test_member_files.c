@@ -24,7 +24,7 @@
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/data_files.h"
-#include "postgres/member_files.h"
+#include "postgres/replace/member_files.h"
 
 static char top[64];
 static Settings settings;

@@ -16,7 +16,7 @@
 
 #include "base/file.h"
 #include "base/remove_tree.h"
-#include "postgres/removal_guard.h"
+#include "postgres/replace/removal_guard.h"
 
 static void
 test_layout(void **state)

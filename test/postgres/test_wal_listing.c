@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "postgres/wal_listing.h"
+#include "postgres/backup/wal_listing.h"
 
 #define ENTRY(name) "\"" name "\":{\"type\":\"file\",\"size\":9,\"time\":77},"
 

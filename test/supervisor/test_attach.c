@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "base/lease_page.h"
-#include "supervisor/attach.h"
+#include "supervisor/migration/attach.h"
 
 #define IDENTIFIER "7000000000000000001"
 

@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "supervisor/haproxy_plan.h"
+#include "supervisor/haproxy/haproxy_plan.h"
 
 #define HEAD "admin\n\n1\n# be_id be_name srv_id srv_name\n"
 #define SERVER(name, address, state, check, fqdn, port) \

@@ -22,7 +22,7 @@
 
 #include "base/clock.h"
 #include "base/file_system.h"
-#include "postgres/data_bootstrap.h"
+#include "postgres/marks/data_bootstrap.h"
 #include "postgres/empty_lock.h"
 #include "supervisor/task/task_work.h"
 

@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-#include "supervisor/volumes.h"
+#include "supervisor/health/volumes.h"
 
 #define MB (INT64_C(1) << 20)
 

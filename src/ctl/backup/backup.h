@@ -11,7 +11,7 @@
 
 #include "command/backup_state.h"
 #include "ctl/ctl.h"
-#include "postgres/pgbackrest.h"
+#include "postgres/backup/pgbackrest.h"
 
 /* For a cluster that begins to take backups.  The default of the setting is 0, as before version 1.4. */
 #define BACKUP_INITIAL_VERIFY_INTERVAL "7d"

@@ -3,7 +3,7 @@
  * backup_agent.c
  *      The process that checks the repository and takes backups for a supervisor.
  *
- * It is started by supervisor/backup_driver.c, which logs what it prints.  Results go into the
+ * It is started by supervisor/backup/backup_driver.c, which logs what it prints.  Results go into the
  * key "backup"; it fails only if it cannot record them.
  *
  * Invariants:
@@ -22,7 +22,7 @@
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "ctl/local_server.h"
-#include "postgres/backup_catalog.h"
+#include "postgres/backup/backup_catalog.h"
 #include "postgres/session.h"
 
 /* Whether archiving is off, and whether it is set up for something else. */

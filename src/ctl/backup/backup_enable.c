@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
-#include "postgres/repository_owner.h"
+#include "postgres/backup/repository_owner.h"
 
 #define MEMBER_TIMEOUT_MS 120000
 

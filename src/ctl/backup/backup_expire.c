@@ -16,7 +16,7 @@
 
 #include "cluster/fields.h"
 #include "cluster/text.h"
-#include "postgres/backup_catalog.h"
+#include "postgres/backup/backup_catalog.h"
 
 /* What determines the expiry, for the owner's file; a new object. */
 json_t *

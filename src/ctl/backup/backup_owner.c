@@ -3,7 +3,7 @@
  * backup_owner.c
  *      Decides whether this cluster may write to the repository.
  *
- * The owner's leader renews a file there (postgres/repository_owner.h).  The first row applies:
+ * The owner's leader renews a file there (postgres/backup/repository_owner.h).  The first row applies:
  *
  *     the file lists a running member        owner
  *     the cluster is known to be a copy      copy
@@ -29,9 +29,9 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "cluster/text.h"
-#include "postgres/backup_catalog.h"
+#include "postgres/backup/backup_catalog.h"
 #include "ctl/backup/backup_isolation.h"
-#include "postgres/repository_owner.h"
+#include "postgres/backup/repository_owner.h"
 
 #define RENEWALS_OF_LIVE_OWNER 2
 

@@ -18,7 +18,7 @@
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "ctl/local_server.h"
-#include "postgres/backup_catalog.h"
+#include "postgres/backup/backup_catalog.h"
 
 #define LISTING_TIMEOUT_MS 900000
 #define HISTORY_SIZE_MAX   (16 << 20)

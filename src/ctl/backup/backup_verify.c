@@ -31,12 +31,12 @@
 #include "ctl/backup/verify_log.h"
 #include "ctl/local_server.h"
 #include "ctl/scratch_server.h"
-#include "postgres/backup_catalog.h"
+#include "postgres/backup/backup_catalog.h"
 #include "postgres/data_owner.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 #include "postgres/program.h"
-#include "postgres/removal_guard.h"
+#include "postgres/replace/removal_guard.h"
 #include "postgres/session.h"
 
 #define RESERVE_BYTES (INT64_C(1) << 30) /* for WAL, and for a member on the same disk */

@@ -17,7 +17,7 @@
 #include "cluster/text.h"
 #include "ctl/check/check_citus.h"
 #include "ctl/check/check_settings.h"
-#include "postgres/archive_backlog.h"
+#include "postgres/backup/archive_backlog.h"
 #include "postgres/session.h"
 
 #define RELOAD "patroni_ctl reload $"

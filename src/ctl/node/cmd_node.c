@@ -4,7 +4,7 @@
  *      patroni_ctl node: show, add, remove and replace nodes.
  *
  * A change is one compare-and-swap of the DCS key "node_list".  The nodes do the rest
- * (supervisor/node_list_watch.c, store/voters.c), and this command only waits for them.  It can
+ * (supervisor/operation/node_list_watch.c, store/voters.c), and this command only waits for them.  It can
  * therefore be interrupted at any point and run again.
  *-------------------------------------------------------------------------
  */

@@ -145,7 +145,7 @@ proxy_client_names(const json_t *record)
 /*
  * HAProxy passes TLS through, so a node's certificate must have its names.  Returns them as a new
  * array of strings.  "document" is the local configuration.  The records are taken from the copy of
- * supervisor/kept_config.c, because a certificate must be renewable without the DCS.
+ * supervisor/backup/kept_config.c, because a certificate must be renewable without the DCS.
  */
 json_t *
 proxy_names_for_node(const json_t *document)

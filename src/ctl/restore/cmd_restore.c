@@ -22,9 +22,9 @@
 #include "config/backup_settings.h"
 #include "ctl/agent.h"
 #include "ctl/backup/backup.h"
-#include "postgres/backup_catalog.h"
+#include "postgres/backup/backup_catalog.h"
 #include "postgres/data_owner.h"
-#include "postgres/kept_data.h"
+#include "postgres/replace/kept_data.h"
 
 #define ANSWER_MS		5000
 #define TIMEOUT_S		300

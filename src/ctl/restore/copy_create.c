@@ -29,7 +29,7 @@
 #include "postgres/data_files.h"
 #include "postgres/data_owner.h"
 #include "postgres/postgres_dir.h"
-#include "postgres/removal_guard.h"
+#include "postgres/replace/removal_guard.h"
 #include "postgres/session.h"
 
 #define POLL_US 20000

@@ -24,7 +24,7 @@
 #include "ctl/agent.h"
 #include "ctl/services.h"
 #include "postgres/postgres_dir.h"
-#include "postgres/removal_guard.h"
+#include "postgres/replace/removal_guard.h"
 
 #define OUTSIDE_PREFIX "patroni-copy-"
 #define STOP_MS		   60000

@@ -47,7 +47,7 @@
 #include "cluster/restored.h"
 #include "ctl/ctl.h"
 #include "ctl/scratch_server.h"
-#include "postgres/pgbackrest.h"
+#include "postgres/backup/pgbackrest.h"
 #include "postgres/postgres_files.h"
 
 #define RESTORE_OPERATION "restore"

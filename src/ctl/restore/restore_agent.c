@@ -29,7 +29,7 @@
 #include "ctl/agent.h"
 #include "ctl/backup/backup.h"
 #include "ctl/local_server.h"
-#include "postgres/member_files.h"
+#include "postgres/replace/member_files.h"
 
 #define TURN_MS		200
 #define PROGRESS_MS 5000

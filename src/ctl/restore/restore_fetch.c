@@ -25,12 +25,12 @@
 
 #include "base/remove_tree.h"
 #include "cluster/text.h"
-#include "postgres/archive_backlog.h"
+#include "postgres/backup/archive_backlog.h"
 #include "postgres/data_files.h"
-#include "postgres/data_gaps.h"
-#include "postgres/data_swap.h"
+#include "postgres/tablespace/data_gaps.h"
+#include "postgres/replace/data_swap.h"
 #include "postgres/postgres_dir.h"
-#include "postgres/removal_guard.h"
+#include "postgres/replace/removal_guard.h"
 
 #define STAGED "patroni-staged"
 

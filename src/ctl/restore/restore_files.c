@@ -28,9 +28,9 @@
 #include "cluster/text.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/data_files.h"
-#include "postgres/data_swap.h"
-#include "postgres/member_files.h"
-#include "postgres/removal_guard.h"
+#include "postgres/replace/data_swap.h"
+#include "postgres/replace/member_files.h"
+#include "postgres/replace/removal_guard.h"
 
 #define DATA_PLACE "." /* the other places have the names of their links */
 

@@ -14,9 +14,9 @@
 #include <string.h>
 
 #include "cluster/text.h"
-#include "postgres/backup_catalog.h"
+#include "postgres/backup/backup_catalog.h"
 #include "postgres/history_load.h"
-#include "postgres/repository_owner.h"
+#include "postgres/backup/repository_owner.h"
 
 #define FIRST_USER_OID 16384
 

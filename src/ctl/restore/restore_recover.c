@@ -22,7 +22,7 @@
 #include "postgres/describe.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/data_files.h"
-#include "postgres/member_files.h"
+#include "postgres/replace/member_files.h"
 #include "postgres/program.h"
 
 /* In the data directory, during the recovery. */

@@ -19,7 +19,7 @@
 #include "cluster/text.h"
 #include "ctl/local_server.h"
 #include "postgres/data_files.h"
-#include "postgres/data_links.h"
+#include "postgres/tablespace/data_links.h"
 #include "postgres/postgres_dir.h"
 
 #define PROGRESS_MS 5000

@@ -34,7 +34,7 @@
 #include "ctl/local_server.h"
 #include "ctl/setup/setup_directories.h"
 #include "postgres/data_files.h"
-#include "postgres/data_swap.h"
+#include "postgres/replace/data_swap.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 

@@ -5,7 +5,7 @@
  *
  * On the primary, the configuration file is derived from the server, and two roles are created.
  * No existing password, certificate or entry of pg_hba.conf changes, so clients are not affected.
- * The supervisor does the attach itself (supervisor/attach.c).
+ * The supervisor does the attach itself (supervisor/migration/attach.c).
  *
  * The public functions report their errors.
  *-------------------------------------------------------------------------

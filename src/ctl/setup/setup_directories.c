@@ -25,7 +25,7 @@
 #include "base/privilege.h"
 #include "cluster/text.h"
 #include "ctl/services.h"
-#include "postgres/kept_data.h"
+#include "postgres/replace/kept_data.h"
 #include "postgres/postgres_files.h"
 
 /* Leaves room for the names of PostgreSQL's files within its MAXPGPATH. */

@@ -17,7 +17,7 @@
 #include "base/clock.h"
 #include "cluster/text.h"
 #include "config/upgraded.h"
-#include "postgres/archive_backlog.h"
+#include "postgres/backup/archive_backlog.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"

@@ -30,8 +30,8 @@
 #include "cluster/text.h"
 #include "command/rolling.h"
 #include "config/upgraded.h"
-#include "postgres/archive_backlog.h"
-#include "postgres/data_links.h"
+#include "postgres/backup/archive_backlog.h"
+#include "postgres/tablespace/data_links.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 

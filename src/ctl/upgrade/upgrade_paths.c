@@ -25,7 +25,7 @@
 #include "config/upgraded.h"
 #include "postgres/own_conf.h"
 #include "postgres/postgres_dir.h"
-#include "postgres/removal_guard.h"
+#include "postgres/replace/removal_guard.h"
 
 /* The directory that contains an absolute path, as by upgrade_text(). */
 const char *

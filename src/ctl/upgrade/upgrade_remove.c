@@ -13,7 +13,7 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include "postgres/removal_guard.h"
+#include "postgres/replace/removal_guard.h"
 
 #define HEX_8		"[0-9A-F][0-9A-F][0-9A-F][0-9A-F][0-9A-F][0-9A-F][0-9A-F][0-9A-F]"
 #define WAL_ENTRIES "{" HEX_8 HEX_8 HEX_8 "*," HEX_8 ".history,xlogtemp.*,archive_status,summaries}"

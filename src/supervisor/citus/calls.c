@@ -18,7 +18,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "supervisor/citus_watch.h"
+#include "supervisor/citus/citus_watch.h"
 
 #define ANSWER_MS 2000 /* for the requests that are answered at once */
 #define RETRY_MS  2000

@@ -21,7 +21,7 @@
 #include "base/clock.h"
 #include "cluster/text.h"
 #include "supervisor/citus/process.h"
-#include "supervisor/citus_watch.h"
+#include "supervisor/citus/citus_watch.h"
 
 #define DISCOVERY_MS	   60000
 #define DISCOVERY_RETRY_MS 10000

@@ -24,7 +24,7 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
-#include "supervisor/citus_watch.h"
+#include "supervisor/citus/citus_watch.h"
 
 #define SECONDS_MAX 3600
 

@@ -3,7 +3,7 @@
  * task_archive.c
  *      Archives the WAL that a former primary had not archived yet.
  *
- * The new primary archives what it has inherited (postgres/archive_backlog.c).  But
+ * The new primary archives what it has inherited (postgres/backup/archive_backlog.c).  But
  * it may lack some of these files, and a rewind or a clone is about to remove them.
  * Placeholders and status files: PostgreSQL's manual, "Setting Up WAL Archiving",
  * and pgarch.c.

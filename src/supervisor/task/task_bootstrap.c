@@ -18,7 +18,7 @@
 
 #include <libpq-fe.h>
 
-#include "postgres/data_bootstrap.h"
+#include "postgres/marks/data_bootstrap.h"
 #include "postgres/postgres_files.h"
 #include "postgres/session.h"
 #include "postgres/session_timeouts.h"

@@ -19,10 +19,10 @@
 #include "config/backup_settings.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
-#include "postgres/data_check.h"
+#include "postgres/replace/data_check.h"
 #include "postgres/data_files.h"
-#include "postgres/data_swap.h"
-#include "postgres/member_files.h"
+#include "postgres/replace/data_swap.h"
+#include "postgres/replace/member_files.h"
 #include "supervisor/task/task_flush.h"
 #include "supervisor/task/task_repository.h"
 

@@ -25,9 +25,9 @@
 #include <unistd.h>
 
 #include "postgres/postgres_dir.h"
-#include "postgres/data_check.h"
+#include "postgres/replace/data_check.h"
 #include "postgres/data_files.h"
-#include "postgres/data_swap.h"
+#include "postgres/replace/data_swap.h"
 
 /* One that is not there is empty, too. */
 static bool

@@ -12,10 +12,10 @@
 #include <errno.h>
 #include <string.h>
 
-#include "postgres/data_check.h"
+#include "postgres/replace/data_check.h"
 #include "postgres/data_files.h"
-#include "postgres/data_swap.h"
-#include "postgres/member_files.h"
+#include "postgres/replace/data_swap.h"
+#include "postgres/replace/member_files.h"
 #include "supervisor/saved_log.h"
 #include "supervisor/task/task_discard.h"
 

@@ -25,9 +25,9 @@
 #include "base/clock.h"
 #include "base/executable.h"
 #include "postgres/postgres_dir.h"
-#include "postgres/data_check.h"
+#include "postgres/replace/data_check.h"
 #include "postgres/data_files.h"
-#include "postgres/data_swap.h"
+#include "postgres/replace/data_swap.h"
 #include "supervisor/task/task_common_wal.h"
 
 /* A file system needs this and a tenth of the copy besides, for WAL and for growth meanwhile. */

@@ -15,8 +15,8 @@
 #include <unistd.h>
 
 #include "cluster/text.h"
-#include "postgres/backup_catalog.h"
-#include "postgres/repository_owner.h"
+#include "postgres/backup/backup_catalog.h"
+#include "postgres/backup/repository_owner.h"
 
 /*
  * After a point-in-time recovery, the newest backup usually ends on the abandoned timeline.  The

@@ -21,7 +21,7 @@
 #include "postgres/postgres_files.h"
 #include "postgres/wal_fork.h"
 #include "postgres/data_files.h"
-#include "postgres/member_files.h"
+#include "postgres/replace/member_files.h"
 #include "supervisor/task/task_common_wal.h"
 #include "supervisor/task/task_discard.h"
 #include "supervisor/task/task_flush.h"

@@ -12,7 +12,7 @@
 #ifndef PATRONI_SUPERVISOR_TASK_WORK_H
 #define PATRONI_SUPERVISOR_TASK_WORK_H
 
-#include "postgres/data_links.h"
+#include "postgres/tablespace/data_links.h"
 #include "postgres/postgres_files.h"
 #include "supervisor/task/task_internal.h"
 

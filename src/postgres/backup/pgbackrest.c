@@ -1,0 +1,543 @@
+/*-------------------------------------------------------------------------
+ *
+ * pgbackrest.c
+ *      Configuring and running pgBackRest.
+ *
+ * Sources: its Command Reference and Configuration Reference, version 2.45.
+ *-------------------------------------------------------------------------
+ */
+#include "postgres/backup/pgbackrest.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "cluster/text.h"
+#include "config/seal.h"
+#include "postgres/data_owner.h"
+#include "postgres/backup/repository_owner.h"
+
+#define TICK_MS		   1000
+#define INFO_TIMEOUT_S 90
+#define STATUS_OTHER   99 /* of a stanza in "info": the message is an error */
+
+/* What a command has printed. */
+typedef struct Output
+{
+	FILE *copy; /* gets all of it; may be NULL */
+	char line[2 * PATH_MAX];
+	size_t length;
+	int percent;
+	Error error;	 /* the first one */
+	int wait_status; /* -1 if it was not started, or was canceled */
+} Output;
+
+/* --- pgbackrest.conf --- */
+
+/* The sealed text is the key's ID, a newline, and the secret. */
+static bool
+print_keys(FILE *out, const Settings *settings, Error *error)
+{
+	const char *sealed = text_of(backup_section(settings), "credentials");
+	char *keys;
+	size_t length;
+
+	if (!backup_needs_access_key(backup_section(settings)))
+		return true;
+	keys = secret_unseal(settings->document, sealed, error);
+	if (keys == NULL)
+		return error_wrap(error, "could not read backup.credentials");
+	length = strcspn(keys, "\n");
+	fprintf(out, "repo1-s3-key=%.*s\nrepo1-s3-key-secret=%s\n", (int) length, keys,
+			keys + length + (keys[length] != '\0'));
+	secret_free(keys);
+	return true;
+}
+
+static bool
+print_passphrase(FILE *out, const Settings *settings, Error *error)
+{
+	char *passphrase =
+		secret_unseal(settings->document, text_of(backup_section(settings), "cipher_pass"), error);
+
+	if (passphrase == NULL)
+		return error_wrap(error, "could not read backup.cipher_pass");
+	fprintf(out, "repo1-cipher-pass=%s\n", passphrase);
+	secret_free(passphrase);
+	return true;
+}
+
+/* Retention is by time: by count, the full backup after a restore could expire the one it came from. */
+static bool
+print_configuration(FILE *out, const Settings *settings, Error *error)
+{
+	const json_t *section = backup_section(settings);
+	json_t *options = backup_section_options(section, error);
+	json_int_t days = backup_retention_days(section);
+	char stanza[BACKUP_STANZA_MAX];
+	char directory[PATH_MAX];
+	const char *name;
+	json_t *value;
+
+	if (options == NULL)
+		return false;
+	backup_path(settings, "", directory);
+	if (backup_is_encrypted(section))
+		json_object_set_new(options, "repo1-cipher-type", json_string("aes-256-cbc"));
+	json_object_update_missing_new(
+		options,
+		json_pack("{s:s, s:I, s:b, s:s, s:b, s:s, s:s, s:s, s:s}", "repo1-retention-full-type",
+				  "time", "repo1-retention-full", days, "repo1-bundle", true, "compress-type",
+				  "zst", "start-fast", true, "log-level-file", "off", "log-path", directory,
+				  "lock-path", directory, "spool-path", directory));
+	json_object_set_new(options, "expire-auto", json_false()); /* see ctl/backup/backup_expire.c */
+	fprintf(out,
+			"# Do not edit: patroni_bgw writes this file from the section \"backup\".\n"
+			"[%s]\npg1-path=%s\npg1-port=%d\n\n[global]\n",
+			backup_stanza(settings, stanza), settings->data_dir, settings->port);
+	json_object_foreach(options, name, value)
+	{
+		if (json_is_integer(value))
+			fprintf(out, "%s=%lld\n", name, (long long) json_integer_value(value));
+		else if (json_is_boolean(value))
+			fprintf(out, "%s=%c\n", name, json_is_true(value) ? 'y' : 'n');
+		else
+			fprintf(out, "%s=%s\n", name, json_string_value(value));
+	}
+	json_decref(options);
+	return print_keys(out, settings, error) &&
+		   (!backup_is_encrypted(section) || print_passphrase(out, settings, error));
+}
+
+/* Its parent may be /tmp. */
+static bool
+make_private_directory(const char *path, Error *error)
+{
+	struct stat status;
+
+	if ((mkdir(path, 0700) != 0 && errno != EEXIST) || lstat(path, &status) != 0)
+		return error_set(error, "could not create directory \"%s\": %s", path, strerror(errno));
+	return (S_ISDIR(status.st_mode) && status.st_uid == geteuid()) ||
+		   error_set(error, "\"%s\" is not a directory of the user that runs PostgreSQL", path);
+}
+
+/* Write this member's pgbackrest.conf and BACKUP_GATE, unless they are up to date.  False: see "error". */
+bool
+pgbackrest_configure(const Settings *settings, Error *error)
+{
+	char path[PATH_MAX];
+	char *text = NULL;
+	size_t length = 0;
+	FILE *out = open_memstream(&text, &length);
+	bool ok = out != NULL && print_configuration(out, settings, error);
+
+	if (out == NULL || fclose(out) != 0)
+		ok = error_set(error, "out of memory");
+	ok = ok && data_owner_enter(settings, error);
+	if (ok)
+	{
+		ok = make_private_directory(backup_path(settings, "", path), error) &&
+			 file_replace(backup_path(settings, BACKUP_CONF, path), text, length, 0600, error) &&
+			 repository_gate_write(settings, error);
+		data_owner_leave();
+	}
+	secret_free(text);
+	return ok;
+}
+
+/* --- commands --- */
+
+/* A file is logged as "DETAIL: backup file NAME (8KB, 12.34%) ...". */
+static void
+take_line(Output *output, const char *line)
+{
+	const char *percent = strstr(line, "%)");
+	const char *message = strstr(line, "ERROR: ");
+	const char *hint = strstr(line, "HINT: ");
+
+	if (percent != NULL && strstr(line, "DETAIL: ") != NULL)
+	{
+		while (percent > line && *percent != ' ')
+			percent--;
+		output->percent = (int) strtol(percent, NULL, 10);
+	}
+	else if (message != NULL && output->error.message[0] == '\0')
+		error_set(&output->error, "%s", message + strlen("ERROR: "));
+	else if (hint != NULL && output->error.hint[0] == '\0')
+		error_hint(&output->error, "%s", hint + strlen("HINT: "));
+}
+
+/* False at the end of the output. */
+static bool
+read_output(int fd, Output *output)
+{
+	char buffer[8192];
+	ssize_t count = read(fd, buffer, sizeof(buffer));
+
+	if (count > 0 && output->copy != NULL)
+		fwrite(buffer, 1, (size_t) count, output->copy);
+	for (ssize_t i = 0; i < count; i++)
+	{
+		if (buffer[i] == '\n')
+		{
+			output->line[output->length] = '\0';
+			output->length = 0;
+			take_line(output, output->line);
+		}
+		else if (output->length + 1 < sizeof(output->line))
+			output->line[output->length++] = buffer[i];
+	}
+	return count > 0 || (count < 0 && errno == EINTR);
+}
+
+/* False: canceled. */
+static bool
+follow_output(int fd, const PgBackRestWatch *watch, Output *output)
+{
+	struct pollfd readable = { .fd = fd, .events = POLLIN };
+	int64_t tick_ms = clock_now_ms() + TICK_MS;
+
+	while (poll(&readable, 1, TICK_MS) <= 0 || read_output(fd, output))
+	{
+		if (watch == NULL || clock_now_ms() < tick_ms)
+			continue;
+		if (!watch->progress(watch->context, output->percent))
+			return false;
+		tick_ms = clock_now_ms() + TICK_MS;
+	}
+	return true;
+}
+
+/* All HTTP errors have one exit code (httpRequestError() in common/io/http/request.c). */
+static void
+explain_refusal(const Settings *settings, Error *error)
+{
+	if (strstr(error->message, "HTTP request failed with 403") == NULL)
+		return;
+	if (backup_needs_access_key(backup_section(settings)))
+		error_hint(error,
+				   "S3 refuses the access key. Set AWS_ACCESS_KEY_ID and "
+				   "AWS_SECRET_ACCESS_KEY to a valid one, and repeat the command. To give it "
+				   "to the members of a running cluster, run: patroni_ctl backup enable");
+	else
+		error_hint(error, "Allow this node's role to use the bucket.");
+}
+
+static bool
+execute(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
+		Output *output, Error *error)
+{
+	FILE *copy = output->copy;
+	bool is_canceled;
+	int status = -1;
+	int fds[2];
+	pid_t pid;
+
+	output->wait_status = -1;
+	if (pipe2(fds, O_CLOEXEC) != 0)
+		return error_set(error, "could not create pipe: %s", strerror(errno));
+	pid = data_owner_spawn(settings, words, fds[1], SIGTERM, error);
+	close(fds[1]);
+	is_canceled = pid > 0 && !follow_output(fds[0], watch, output);
+	close(fds[0]);
+	if (pid < 0)
+		return false;
+	/* only SIGKILL interrupts a wait for an NFS server */
+	if (is_canceled)
+		kill(pid, SIGKILL);
+	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
+		;
+	if (is_canceled)
+		return error_set(error, "pgBackRest was canceled");
+	output->wait_status = status;
+	/* 1 is no error, but "not found" of repo-get --ignore-missing */
+	if (status == 0 ||
+		(copy != NULL && WIFEXITED(status) && WEXITSTATUS(status) == 1 && ftell(copy) == 0))
+		return true;
+	if (WIFSIGNALED(status))
+		return error_set(error, "pgBackRest was terminated by signal %d", WTERMSIG(status));
+	if (output->error.message[0] == '\0')
+		return error_set(error, "pgBackRest exited with exit code %d", WEXITSTATUS(status));
+	*error = output->error;
+	explain_refusal(settings, error);
+	if (WEXITSTATUS(status) != 127)
+		return error_wrap(error, "pgBackRest failed");
+	error_hint(error, "Install it on every node: apt install pgbackrest");
+	return false;
+}
+
+static bool
+run(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
+	Output *output, bool logs, Error *error)
+{
+	char stanza[BACKUP_STANZA_MAX];
+	char path[PATH_MAX];
+	const char *const first[] = { "pgbackrest",
+								  "--config",
+								  backup_path(settings, BACKUP_CONF, path),
+								  "--stanza",
+								  backup_stanza(settings, stanza),
+								  "--log-level-stderr=off",
+								  !logs ? "--log-level-console=error"
+										: "--log-level-console=detail" };
+	const size_t n_first = sizeof(first) / sizeof(first[0]);
+	const char **all;
+	size_t count = 0;
+	bool ok;
+
+	while (words[count] != NULL)
+		count++;
+	all = calloc(n_first + count + 1, sizeof(*all));
+	if (all == NULL)
+		return error_set(error, "out of memory");
+	memcpy(all, first, sizeof(first));
+	memcpy(all + n_first, words, count * sizeof(*all));
+	ok = execute(settings, all, watch, output, error);
+	free(all);
+	return ok;
+}
+
+/*
+ * Run pgBackRest for this member's stanza.  "words" ends with NULL, and sets no log level.  "watch"
+ * may be NULL.  It is terminated if this process exits.  False: "error" has its message and hint.
+ */
+bool
+pgbackrest_run(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
+			   Error *error)
+{
+	return run(settings, words, watch, &(Output){ 0 }, true, error);
+}
+
+/* Likewise for a command that takes no stanza.  "words" is the whole command line. */
+bool
+pgbackrest_execute(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
+				   Error *error)
+{
+	return execute(settings, words, watch, &(Output){ 0 }, error);
+}
+
+/* Is pgBackRest installed, and a directory that is the repository writable?  False: see "error". */
+bool
+pgbackrest_check_host(const Settings *settings, Error *error)
+{
+	const char *repository = backup_repository(settings);
+	bool ok;
+
+	if (!pgbackrest_execute(settings, (const char *[]){ "pgbackrest", "version", NULL }, NULL,
+							error) ||
+		!data_owner_enter(settings, error))
+		return false;
+	ok = repository[0] != '/' ||
+		 faccessat(AT_FDCWD, repository, R_OK | W_OK | X_OK, AT_EACCESS) == 0;
+	if (!ok)
+	{
+		struct stat status;
+
+		error_set(error, "could not write to directory \"%s\": %s", repository, strerror(errno));
+		if (stat(repository, &status) == 0 && status.st_uid != geteuid())
+			error_hint(error,
+					   "It belongs to user ID %u, but PostgreSQL runs as %u on this node. "
+					   "Give postgres the same user ID on all nodes, and make it the owner.",
+					   (unsigned) status.st_uid, (unsigned) geteuid());
+		else
+			error_hint(error,
+					   "Mount the same directory on every node, and make postgres its owner.");
+	}
+	data_owner_leave();
+	return ok;
+}
+
+static bool
+is_before(void *deadline_ms, int percent)
+{
+	(void) percent;
+	return clock_now_ms() < *(int64_t *) deadline_ms;
+}
+
+/* "info" succeeds even if the repository cannot be read. */
+static json_t *
+parse_info(const char *text, Error *error)
+{
+	json_t *stanzas = json_loads(text, 0, NULL);
+	json_t *info = json_array_get(stanzas, 0);
+	const json_t *status =
+		json_object_get(json_array_get(json_object_get(info, "repo"), 0), "status");
+	const char *message = text_of(status, "message");
+	json_t *result = NULL;
+
+	/* that message quotes the undecrypted file, and so is not valid JSON */
+	if (strstr(text, "\"message\":\"[CryptoError]") != NULL ||
+		strstr(text, "\"message\":\"[FormatError] unable to load info") != NULL)
+	{
+		error_set(error, "could not decrypt the repository, or its list of backups is damaged");
+		error_hint(error, "To give its passphrase, run: patroni_ctl backup enable");
+	}
+	else if (info == NULL)
+		error_set(error, "could not parse the output of \"pgbackrest info\"");
+	else if (number_of(status, "code") == STATUS_OTHER)
+		error_set(error, "could not read the repository: %.*s", (int) strcspn(message, "\n"),
+				  message);
+	else if (json_array_size(json_object_get(info, "db")) == 0)
+	{
+		error_set(error, "the repository has no stanza \"%s\"", text_of(info, "name"));
+		error_hint(error, "Mount the same repository on every node. If it is lost, create it again "
+						  "with \"patroni_ctl backup enable\".");
+	}
+	else
+		result = json_incref(info);
+	json_decref(stanzas);
+	return result;
+}
+
+static char *
+capture(const Settings *settings, const char *const *words, const PgBackRestWatch *watch, bool logs,
+		int *wait_status, Error *error)
+{
+	char *text = NULL;
+	size_t length;
+	Output output = { .copy = open_memstream(&text, &length), .wait_status = -1 };
+	bool ok = output.copy != NULL && run(settings, words, watch, &output, logs, error);
+
+	*wait_status = output.wait_status;
+	if (output.copy == NULL || fclose(output.copy) != 0)
+		error_set(error, "out of memory");
+	else if (ok)
+		return text;
+	free(text);
+	return NULL;
+}
+
+/*
+ * Like pgbackrest_run(), but returns what the command prints, malloc'ed.  With "logs", that includes
+ * its log.  NULL: see "error".
+ */
+char *
+pgbackrest_capture(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
+				   bool logs, Error *error)
+{
+	int status;
+
+	return capture(settings, words, watch, logs, &status, error);
+}
+
+/*
+ * Like pgbackrest_run(), for a caller that tells failures apart.  *wait_status is that of waitpid(),
+ * or -1 if the command was not started or was canceled.  Unless "text" is NULL, it receives the
+ * malloc'ed output or NULL, and a command without "watch" has a time limit.
+ */
+bool
+pgbackrest_attempt(const Settings *settings, const char *const *words, const PgBackRestWatch *watch,
+				   char **text, int *wait_status, Error *error)
+{
+	int64_t deadline_ms = clock_now_ms() + INFO_TIMEOUT_S * INT64_C(1000);
+	const PgBackRestWatch limit = { is_before, &deadline_ms };
+
+	if (text == NULL)
+	{
+		Output output = { .wait_status = -1 };
+		bool ok = run(settings, words, watch, &output, true, error);
+
+		*wait_status = output.wait_status;
+		return ok;
+	}
+	*text = capture(settings, words, watch != NULL ? watch : &limit, false, wait_status, error);
+	if (*text == NULL && watch == NULL && clock_now_ms() >= deadline_ms)
+		error_set(error, "the repository did not respond within %d seconds", INFO_TIMEOUT_S);
+	return *text != NULL;
+}
+
+/* What a short command such as repo-ls prints, malloc'ed.  NULL: see "error". */
+char *
+pgbackrest_output(const Settings *settings, const char *const *words, Error *error)
+{
+	char *text;
+	int status;
+
+	return pgbackrest_attempt(settings, words, NULL, &text, &status, error) ? text : NULL;
+}
+
+/* The stanza as "info --output=json" describes it; a new reference.  NULL: see "error". */
+json_t *
+pgbackrest_info(const Settings *settings, Error *error)
+{
+	static const char *const words[] = { "--output=json", "--io-timeout=10", "info", NULL };
+	char *text = pgbackrest_output(settings, words, error);
+	json_t *info = text != NULL ? parse_info(text, error) : NULL;
+
+	if (info == NULL)
+		explain_refusal(settings, error);
+	free(text);
+	return info;
+}
+
+/*
+ * The element of "db" in "info" for an element of "backup" or "archive", or with NULL the one that
+ * the stanza accepts now.  Borrowed; NULL if there is none.
+ */
+const json_t *
+pgbackrest_database(const json_t *info, const json_t *backup)
+{
+	const json_t *found = NULL;
+	const json_t *database;
+	size_t i;
+
+	json_array_foreach(json_object_get(info, "db"), i, database)
+	{
+		if (backup == NULL ||
+			number_of(database, "id") == number_of(json_object_get(backup, "database"), "id"))
+			found = database;
+	}
+	return found;
+}
+
+/* The system identifier of pgbackrest_database(); 0 if it is unknown. */
+uint64_t
+pgbackrest_system_id(const json_t *info, const json_t *backup)
+{
+	return (uint64_t) number_of(pgbackrest_database(info, backup), "system-id");
+}
+
+/* The newest backup, borrowed from "info"; NULL if there is none or it is of another system. */
+const json_t *
+pgbackrest_newest(const json_t *info, uint64_t system_id)
+{
+	const json_t *backups = json_object_get(info, "backup");
+	const json_t *newest = json_array_get(backups, json_array_size(backups) - 1);
+
+	return newest != NULL && pgbackrest_system_id(info, newest) == system_id ? newest : NULL;
+}
+
+/* A WAL position such as "0/3000060"; 0 for any other text. */
+uint64_t
+pgbackrest_lsn(const char *text)
+{
+	char *slash;
+	uint64_t high = strtoull(text, &slash, 16);
+
+	return *slash == '/' ? high << 32 | strtoull(slash + 1, NULL, 16) : 0;
+}
+
+/* The WAL position at which a backup of pgbackrest_info() ends; 0 for an offline backup. */
+uint64_t
+pgbackrest_end_lsn(const json_t *backup)
+{
+	return pgbackrest_lsn(text_of(json_object_get(backup, "lsn"), "stop"));
+}
+
+/* The timeline of that position; 0 for an offline backup. */
+uint32_t
+pgbackrest_end_timeline(const json_t *backup)
+{
+	char digits[9];
+
+	snprintf(digits, sizeof(digits), "%.8s", text_of(json_object_get(backup, "archive"), "stop"));
+	return (uint32_t) strtoul(digits, NULL, 16);
+}

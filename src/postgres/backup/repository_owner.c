@@ -1,0 +1,157 @@
+/*-------------------------------------------------------------------------
+ *
+ * repository_owner.c
+ *      Reading the owner of a repository, and the script by which archive_command obeys it.
+ *-------------------------------------------------------------------------
+ */
+#include "postgres/backup/repository_owner.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "cluster/text.h"
+#include "postgres/marks/node_id.h"
+#include "postgres/backup/pgbackrest.h"
+
+/*
+ * It reads the file for each segment, and so needs neither the supervisor nor the DCS.  While the
+ * repository is unreadable, the last result applies, so that archive-push-queue-max has effect.
+ * repo-get exits with 1 if the file is missing.
+ */
+static const char gate_script[] =
+	"here=${0%/*}\n"
+	"test -e \"$here/" BACKUP_COPY "\" && exit 0\n"
+	"permit=$here/permitted-$identity\n"
+	"owner=$(\"$1\" \"$2\" \"$3\" --log-level-console=off --log-level-stderr=error \\\n"
+	"  --raw --ignore-missing repo-get \"$record\")\n"
+	"case $?:$owner in\n"
+	"0:*\\\"$identity\\\"* | [01]:) test -e \"$permit\" || touch \"$permit\" ;;\n"
+	"0:*)\n"
+	"  rm -f \"$permit\"\n"
+	"  $archives_as_standby && exit 0\n"
+	"  echo 'another cluster owns the backup repository: see patroni_ctl backup list' >&2\n"
+	"  exit 1 ;;\n"
+	"*) test -e \"$permit\" || exit 1 ;;\n"
+	"esac\n"
+	"exec \"$@\"\n";
+
+/*
+ * A hash (FNV-1a) of the node ID, which no backup contains, and of the address, which differs on a
+ * host that was started from a disk snapshot.  Returns "identity".
+ */
+const char *
+repository_identity(const Member *member, char identity[REPOSITORY_IDENTITY_MAX])
+{
+	const char *parts[] = { member->node_id, member->conn_url };
+	uint64_t hash = UINT64_C(14695981039346656037);
+
+	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+		for (const char *c = parts[i]; *c != '\0'; c++)
+			hash = (hash ^ (unsigned char) *c) * UINT64_C(1099511628211);
+	snprintf(identity, REPOSITORY_IDENTITY_MAX, "%016" PRIx64, hash);
+	return identity;
+}
+
+/* Likewise for this node.  If it cannot store an ID, only the address counts, as in its key. */
+const char *
+repository_own_identity(const Settings *settings, char identity[REPOSITORY_IDENTITY_MAX])
+{
+	Member self = { 0 };
+	Error error;
+
+	if (!node_id_get(settings->data_dir, self.node_id, &error))
+		self.node_id[0] = '\0';
+	memcpy(self.conn_url, settings->conn_url, sizeof(self.conn_url));
+	return repository_identity(&self, identity);
+}
+
+/* The file's name, relative to the repository.  Returns "path". */
+const char *
+repository_owner_path(const Settings *settings, char path[PATH_MAX])
+{
+	char stanza[BACKUP_STANZA_MAX];
+
+	snprintf(path, PATH_MAX, "backup/%s/patroni_bgw.owner", backup_stanza(settings, stanza));
+	return path;
+}
+
+/*
+ * Set *record to a new reference, or to NULL if there is no owner.  A damaged file counts as that
+ * of an unknown cluster.  Blocks.  False: see "error".
+ */
+bool
+repository_owner_read(const Settings *settings, json_t **record, Error *error)
+{
+	char path[PATH_MAX];
+	const char *const words[] = { "--raw",
+								  "--ignore-missing",
+								  "--io-timeout=10",
+								  "repo-get",
+								  repository_owner_path(settings, path),
+								  NULL };
+	char *text = pgbackrest_output(settings, words, error);
+
+	*record = NULL;
+	if (text == NULL)
+		return false;
+	if (text[0] != '\0' && (*record = json_loads(text, 0, NULL)) == NULL)
+		*record = json_pack("{s:s}", "writer", "an unknown address");
+	free(text);
+	return true;
+}
+
+/* Write the script BACKUP_GATE, unless it is up to date.  False: see "error". */
+bool
+repository_gate_write(const Settings *settings, Error *error)
+{
+	const json_t *parameters =
+		json_object_get(json_object_get(settings->document, "postgresql"), "parameters");
+	/* its source archives the same WAL */
+	bool archives_as_standby =
+		settings->is_standby_cluster && strcmp(text_of(parameters, "archive_mode"), "always") == 0;
+	char identity[REPOSITORY_IDENTITY_MAX];
+	char path[PATH_MAX];
+	char *text;
+	bool ok;
+
+	if (asprintf(&text,
+				 "# Do not edit: patroni_bgw writes this file.\n"
+				 "# It runs its arguments unless another cluster owns the backup repository.\n"
+				 "identity=%s\nrecord=%s\narchives_as_standby=%s\n%s",
+				 repository_own_identity(settings, identity), repository_owner_path(settings, path),
+				 archives_as_standby ? "true" : "false", gate_script) < 0)
+		return error_set(error, "out of memory");
+	ok = file_replace(backup_path(settings, BACKUP_GATE, path), text, strlen(text), 0600, error);
+	free(text);
+	return ok;
+}
+
+/*
+ * Does the archive lead to the member at this URL and on this timeline?  That of another cluster
+ * would take a clone past the point where the two have diverged.  Blocks.  False: see "error".
+ */
+bool
+repository_serves_clone(const Settings *settings, const char *source_url, uint32_t timeline,
+						Error *error)
+{
+	char own[REPOSITORY_IDENTITY_MAX];
+	const char *identity;
+	json_t *record;
+	json_t *members;
+	json_t *url;
+	bool ok;
+
+	if (!repository_owner_read(settings, &record, error))
+		return false;
+	members = json_object_get(record, "members");
+	ok = record == NULL || json_object_get(members, repository_own_identity(settings, own)) != NULL;
+	json_object_foreach(members, identity, url)
+	{
+		ok |= strcmp(text_of(members, identity), source_url) == 0 &&
+			  number_of(record, "timeline") == timeline;
+	}
+	json_decref(record);
+	return ok || error_set(error, "this cluster is not known to own it");
+}

@@ -1,0 +1,359 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_driver.c
+ *      Writes pgbackrest.conf, and starts the agent (ctl/backup/backup_agent.c) when it has work.
+ *
+ * Invariants:
+ *  (1) The supervisor never accesses the repository, which may hang.
+ *  (2) A backup begins only on a leader that accepts writes.  It is killed when the server is
+ *      stopped, another member is the leader, or the supervisor exits.
+ *  (3) restore_command reads the repository only on a standby that cannot stream.  PostgreSQL
+ *      runs it several times during a promotion, which must not wait for the repository.
+ *      Before an election, worker/archive_replay.c enables it too.
+ *  (4) A verification competes neither with a primary nor with a restore or upgrade.
+ *-------------------------------------------------------------------------
+ */
+#include "supervisor/backup/backup_driver.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cluster/text.h"
+#include "command/backup_state.h"
+#include "command/rolling.h"
+#include "daemon/log.h"
+#include "postgres/backup/pgbackrest.h"
+#include "supervisor/sql_commands.h"
+#include "supervisor/supervisor_internal.h"
+
+#define RETRY_MS	  15000 /* after a failure of the agent, or of its check */
+#define PAUSE_MS	  500	/* for its last write to arrive here */
+#define LOOK_EVERY_MS 200
+
+/* A process of the agent.  Work that takes hours must not delay the rest, so there are several. */
+typedef struct Job
+{
+	pid_t pid; /* also of its process group; 0 = none */
+	int output_fd;
+	const char *form; /* of "patroni_ctl backup" */
+	bool is_killed;
+	int64_t start_at_ms; /* at the earliest */
+	int64_t ended_ms;	 /* 0 = it has not run */
+} Job;
+
+static struct
+{
+	json_t *state; /* owned; the key */
+	uint64_t version;
+	bool is_configured;
+	int64_t configure_at_ms;
+
+	int64_t look_at_ms;
+	Job backup;				/* also checks the repository */
+	int64_t secrets_serial; /* when that last started */
+	bool accepted_writes;	/* ever since then */
+	Job trial;
+	Job verification;
+	Job source;
+
+	int64_t stalled_ms; /* since then it could stream, but does not; 0 = not so */
+} driver;
+
+static BackupFacts
+gather_facts(const Supervisor *supervisor)
+{
+	const Settings *settings = host_settings(supervisor->host);
+	ClusterKey key;
+
+	if (!host_key(supervisor->host, BACKUP_KEY, &key))
+		key = (ClusterKey){ 0 };
+	if (key.version != driver.version)
+	{
+		json_decref(driver.state);
+		driver.state = key.value != NULL ? json_loads(key.value, 0, NULL) : NULL;
+		driver.version = key.version;
+	}
+	return (BackupFacts){ .section = backup_section(settings),
+						  .state = driver.state,
+						  .view = host_view(supervisor->host),
+						  .is_standby_cluster = settings->is_standby_cluster,
+						  .now = clock_wall_ms() / 1000 };
+}
+
+/* The settings may have changed. */
+void
+backup_driver_configure(void)
+{
+	driver.is_configured = false;
+	driver.configure_at_ms = 0;
+}
+
+static void
+write_configuration(const Settings *settings)
+{
+	Error error;
+
+	if (driver.is_configured || clock_now_ms() < driver.configure_at_ms)
+		return;
+	driver.is_configured = pgbackrest_configure(settings, &error);
+	driver.configure_at_ms = clock_now_ms() + RETRY_MS;
+	if (!driver.is_configured)
+		log_error(LOG_LEVEL_WARNING, &error);
+}
+
+static bool
+has_file(const Settings *settings, const char *name)
+{
+	char path[PATH_MAX];
+
+	return access(backup_path(settings, name, path), F_OK) == 0;
+}
+
+/* Invariant (3).  The key of a dead leader is gone before twice ttl has passed. */
+static void
+control_archive_access(const Supervisor *supervisor, const ClusterView *view)
+{
+	const Settings *settings = host_settings(supervisor->host);
+	const Member *self = cluster_find_member(view, settings->name);
+	HaTask task = task_running(supervisor->tasks);
+	bool is_current =
+		(cluster_is_leader(view, settings->name) && !settings->is_standby_cluster) ||
+		(task == HA_TASK_NONE && self != NULL && strcmp(self->replication_state, "streaming") == 0);
+	char path[PATH_MAX];
+	bool is_wanted;
+	int fd;
+
+	if (is_current || !view->has_leader || !host_store_is_reachable(supervisor->host) ||
+		postmaster_pid(supervisor->postmaster) == 0)
+		driver.stalled_ms = 0;
+	else if (driver.stalled_ms == 0)
+		driver.stalled_ms = clock_now_ms();
+	is_wanted =
+		!is_current &&
+		(task == HA_TASK_REWIND || settings->tags.nostream ||
+		 (driver.stalled_ms != 0 && clock_now_ms() > driver.stalled_ms + 2 * settings->ttl_ms) ||
+		 has_file(settings, BACKUP_CLONED));
+	if (is_current && has_file(settings, BACKUP_CLONED))
+		(void) unlink(backup_path(settings, BACKUP_CLONED, path));
+	if (is_wanted == has_file(settings, BACKUP_READ_ARCHIVE))
+		return;
+	if (postmaster_pid(supervisor->postmaster) == 0)
+		(void) unlink(backup_path(settings, BACKUP_READ_FAILURES, path));
+	backup_path(settings, BACKUP_READ_ARCHIVE, path);
+	if (is_wanted && (fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)) >= 0)
+		close(fd);
+	if (!is_wanted && !has_file(settings, BACKUP_READ_FAILURES))
+		(void) unlink(path);
+}
+
+/* ProcessExited.  The agent prints one line for each event. */
+static void
+agent_exited(void *context, pid_t pid, int wait_status)
+{
+	Job *job = context;
+	char output[4 * ERROR_TEXT_MAX] = "";
+	bool has_failed = wait_status != 0 && !job->is_killed;
+	char *rest = pread(job->output_fd, output, sizeof(output) - 1, 0) > 0 ? output : NULL;
+
+	/* a scratch server needs the chance to release its shared memory */
+	(void) kill(-pid, job == &driver.verification ? SIGTERM : SIGKILL);
+	for (const char *line; (line = strsep(&rest, "\n")) != NULL;)
+	{
+		const char *problem = text_after(line, "Error: ");
+
+		if (line[0] != '\0')
+			log_format(problem != NULL ? LOG_LEVEL_WARNING : LOG_LEVEL_LOG, "%s",
+					   problem != NULL ? problem : line);
+	}
+	process_status_text(wait_status, output, sizeof(output));
+	if (has_failed)
+		log_format(LOG_LEVEL_WARNING, "the backup process %s", output);
+	close(job->output_fd);
+	job->pid = 0;
+	job->ended_ms = clock_now_ms();
+	job->start_at_ms = job->ended_ms + (has_failed ? RETRY_MS : PAUSE_MS);
+}
+
+static void
+start_agent(Supervisor *supervisor, Job *job, const char *form)
+{
+	int fd = memfd_create("backup", MFD_CLOEXEC);
+	pid_t pid = fd >= 0 ? process_fork() : -1;
+
+	if (pid == 0)
+	{
+		if (setpgid(0, 0) != 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) != 0)
+			_exit(127);
+		sql_commands_execute(supervisor, json_pack("[s, s]", "backup", form), fd);
+	}
+	job->start_at_ms = clock_now_ms() + RETRY_MS;
+	if (pid > 0 && process_watch(supervisor->processes, pid, agent_exited, job))
+	{
+		job->pid = pid;
+		job->output_fd = fd;
+		job->form = form;
+		job->is_killed = false;
+		return;
+	}
+	log_format(LOG_LEVEL_WARNING, "could not start the backup process: %s",
+			   strerror(pid < 0 ? errno : EAGAIN));
+	if (pid > 0)
+		(void) kill(pid, SIGKILL);
+	if (fd >= 0)
+		close(fd);
+}
+
+static bool
+is_idle(const Job *job)
+{
+	return job->pid == 0 && clock_now_ms() >= job->start_at_ms;
+}
+
+static bool
+is_running(const Job *job, const char *form)
+{
+	return job->pid != 0 && !job->is_killed && strcmp(job->form, form) == 0;
+}
+
+static void
+cancel(Job *job)
+{
+	job->is_killed = true;
+	(void) kill(job->pid, SIGKILL);
+}
+
+/* Invariant (2).  A fence that closes for a moment does not cost hours of copying. */
+static void
+watch_backup(const Supervisor *supervisor, const ClusterView *view)
+{
+	if (!is_running(&driver.backup, "__take") ||
+		(task_running(supervisor->tasks) != HA_TASK_STOP &&
+		 postmaster_pid(supervisor->postmaster) != 0 &&
+		 (!view->has_leader || cluster_is_leader(view, host_settings(supervisor->host)->name))))
+		return;
+	log_write(LOG_LEVEL_LOG, "canceling the backup: this member is no longer the running primary",
+			  "The next primary takes it.", NULL);
+	cancel(&driver.backup);
+}
+
+static void
+start_backup_or_check(Supervisor *supervisor, const BackupFacts *facts)
+{
+	const Settings *settings = host_settings(supervisor->host);
+	bool accepts_writes = participants_accepts_writes(supervisor);
+	bool takes_backup = backup_due(facts) != NULL && accepts_writes;
+	int64_t serial = rotation_watch_serial(supervisor);
+	/* a check that began before the cluster's key arrived could not decrypt the settings */
+	int64_t ended_ms = serial == driver.secrets_serial ? driver.backup.ended_ms : 0;
+
+	/* a restart or a promotion may have changed archive_mode */
+	if (accepts_writes && !driver.accepted_writes)
+		ended_ms = 0;
+	driver.accepted_writes &= accepts_writes;
+	if (!takes_backup &&
+		!backup_check_is_due(facts, settings->name,
+							 ended_ms == 0 ? INT64_MAX : clock_now_ms() - ended_ms))
+		return;
+	driver.secrets_serial = serial;
+	driver.accepted_writes = accepts_writes;
+	/* somebody may have removed or edited the file */
+	backup_driver_configure();
+	if (backup_is_enabled(settings))
+		write_configuration(settings);
+	start_agent(supervisor, &driver.backup, takes_backup ? "__take" : "__check");
+}
+
+/* Invariant (4).  One that is running continues during a pause. */
+static bool
+may_verify(const Supervisor *supervisor, const BackupFacts *facts)
+{
+	json_t *record = rolling_read(facts->view);
+	bool may = !rolling_is_running(record) && backup_verification_at(facts) != 0 &&
+			   !cluster_is_leader(facts->view, host_settings(supervisor->host)->name);
+
+	json_decref(record);
+	return may;
+}
+
+static void
+drive_verification(Supervisor *supervisor, const BackupFacts *facts)
+{
+	const Settings *settings = host_settings(supervisor->host);
+	Job *job = &driver.verification;
+
+	if (is_running(job, "__verify") && !may_verify(supervisor, facts))
+		cancel(job);
+	if (!is_idle(job))
+		return;
+	if (backup_verification_is_claimed(facts, settings->name))
+		start_agent(supervisor, job, "__clean");
+	else if (!settings->is_paused && backup_verification_is_due(facts, settings->name) &&
+			 may_verify(supervisor, facts))
+		start_agent(supervisor, job, "__verify");
+}
+
+/* Called after each event.  Never blocks. */
+void
+backup_driver_turn(Supervisor *supervisor)
+{
+	const Settings *settings = host_settings(supervisor->host);
+	const ClusterView *view = host_view(supervisor->host);
+	BackupFacts facts;
+
+	if (backup_is_enabled(settings))
+		write_configuration(settings);
+	if (view == NULL)
+		return;
+	if (backup_is_enabled(settings))
+		control_archive_access(supervisor, view);
+	watch_backup(supervisor, view);
+	if (clock_now_ms() < driver.look_at_ms || supervisor->stop != STOP_NOT ||
+		!host_store_is_reachable(supervisor->host))
+		return;
+	driver.look_at_ms = clock_now_ms() + LOOK_EVERY_MS;
+	facts = gather_facts(supervisor);
+	if (is_idle(&driver.trial) && backup_trial_awaits(facts.state, settings->name))
+		start_agent(supervisor, &driver.trial, "__trial");
+	if (is_idle(&driver.backup))
+		start_backup_or_check(supervisor, &facts);
+	if (is_idle(&driver.source) && backup_source(&facts, settings->name) != NULL)
+		start_agent(supervisor, &driver.source, "__serve");
+	drive_verification(supervisor, &facts);
+}
+
+/* See backup_summary(). */
+json_t *
+backup_driver_summary(const Supervisor *supervisor)
+{
+	const BackupFacts facts = gather_facts(supervisor);
+
+	return backup_summary(&facts);
+}
+
+/* The rows of the view patroni.backup; a new array. */
+json_t *
+backup_driver_rows(const Supervisor *supervisor)
+{
+	const BackupFacts facts = gather_facts(supervisor);
+
+	return backup_rows(&facts);
+}
+
+/* "backup" of GET /overview; a new reference, which is null if backups are off. */
+json_t *
+backup_driver_overview(const Supervisor *supervisor)
+{
+	json_t *summary = backup_driver_summary(supervisor);
+
+	if (summary == NULL)
+		return json_null();
+	json_object_set_new(summary, "backups", backup_driver_rows(supervisor));
+	return summary;
+}

@@ -1,0 +1,408 @@
+/*-------------------------------------------------------------------------
+ *
+ * migration_items.c
+ *      The list of what only one side of a migration, rollback or downgrade provides.
+ *
+ * Add a row for each feature whose absence an operator would not notice in time, and update the
+ * table in docs/reference/compat-package.md.
+ *-------------------------------------------------------------------------
+ */
+#include "supervisor/migration/migration_items.h"
+
+#include <dirent.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "cluster/text.h"
+#include "config/compat_version.h"
+#include "config/rotation.h"
+#include "postgres/postgres_dir.h"
+#include "rest/access.h"
+
+#define OLDEST_MAJOR 15
+
+/* Set by compat/services.sh if the package "patroni" is about to be removed. */
+#define REMOVAL_VARIABLE "PATRONI_BGW_REMOVES_PATRONI"
+
+/* Add a word to a list with commas. */
+static void
+name_in(char *detail, const char *word)
+{
+	size_t used = strlen(detail);
+
+	snprintf(detail + used, MIGRATION_DETAIL_SIZE - used, "%s%s", used > 0 ? ", " : "", word);
+}
+
+/* ---------------------------------------------------------------- the server */
+
+static bool
+has_old_server(const MigrationNode *node, const char *key, char *detail)
+{
+	int major;
+
+	(void) key;
+	if (!data_directory_version(node->settings->data_dir, &major, NULL) || major >= OLDEST_MAJOR)
+		return false;
+	snprintf(detail, MIGRATION_DETAIL_SIZE, "PostgreSQL %d", major);
+	return true;
+}
+
+/* The real directory of the server's program.  Without bin_dir, the supervisor searches PATH. */
+static void
+find_programs(const Settings *settings, char directory[PATH_MAX])
+{
+	const char *name = text_of(document_get(settings->document, "postgresql.bin_name"), "postgres");
+	const char *rest = settings->bin_dir[0] != '\0' ? settings->bin_dir : getenv("PATH");
+
+	snprintf(directory, PATH_MAX, "%s", settings->bin_dir);
+	while (rest != NULL && *rest != '\0')
+	{
+		int length = (int) (rest == settings->bin_dir ? strlen(rest) : strcspn(rest, ":"));
+		char path[PATH_MAX];
+		char real[PATH_MAX];
+
+		snprintf(path, sizeof(path), "%.*s/%s", length, rest, name[0] != '\0' ? name : "postgres");
+		if (access(path, X_OK) == 0 && realpath(path, real) != NULL)
+		{
+			snprintf(directory, PATH_MAX, "%s", dirname(real));
+			return;
+		}
+		rest += length + (rest[length] == ':');
+	}
+}
+
+static bool
+has_library(const Settings *settings, const char *name)
+{
+	static const char *const places[] = { "lib", "lib/postgresql", "lib64/pgsql" };
+	char programs[PATH_MAX];
+	char path[PATH_MAX + 64];
+
+	find_programs(settings, programs);
+	for (size_t i = 0; programs[0] != '\0' && i < sizeof(places) / sizeof(places[0]); i++)
+	{
+		snprintf(path, sizeof(path), "%s/../%s/%s.so", programs, places[i], name);
+		if (access(path, F_OK) == 0)
+			return true;
+	}
+	return false;
+}
+
+/* Every installation of PostgreSQL has PL/pgSQL. */
+static bool
+has_unknown_layout(const MigrationNode *node, const char *key, char *detail)
+{
+	(void) key;
+	detail[0] = '\0';
+	return !has_library(node->settings, "plpgsql");
+}
+
+static bool
+lacks_library(const MigrationNode *node, const char *key, char *detail)
+{
+	char programs[PATH_MAX];
+
+	if (has_old_server(node, key, detail) || has_unknown_layout(node, key, detail) ||
+		has_library(node->settings, "patroni_bgw"))
+		return false;
+	find_programs(node->settings, programs);
+	name_in(detail, programs);
+	return true;
+}
+
+/* upgraded_apply() has reported it. */
+static bool
+has_stale_paths(const MigrationNode *node, const char *key, char *detail)
+{
+	(void) key;
+	detail[0] = '\0';
+	for (int i = 0; i < node->problems->count; i++)
+		if (strcmp(node->problems->items[i].place, "major upgrade") == 0)
+			return true;
+	return false;
+}
+
+/* ---------------------------------------------------------------- Patroni's side */
+
+static bool
+names_removed_program(const MigrationNode *node, const char *key, char *detail)
+{
+	static const char *const programs[] = { "patroni_aws", "patroni_barman",
+											"patroni_wale_restore" };
+	const char *local = "/usr/local/bin/";
+	char *text;
+
+	(void) key;
+	if (getenv(REMOVAL_VARIABLE) == NULL)
+		return false;
+	text = json_dumps(node->settings->document, 0);
+	for (size_t i = 0; text != NULL && i < sizeof(programs) / sizeof(programs[0]); i++)
+	{
+		char path[64];
+		char word[64];
+
+		snprintf(path, sizeof(path), "\"/usr/bin/%s", programs[i]);
+		snprintf(word, sizeof(word), "%s%s", local, programs[i]);
+		if (strstr(text, path) == NULL && access(word, X_OK) == 0)
+			continue; /* PATH has another copy */
+		snprintf(word, sizeof(word), "\"%s", programs[i]);
+		if (strstr(text, path) != NULL || strstr(text, word) != NULL)
+			name_in(detail, programs[i]);
+	}
+	free(text);
+	return detail[0] != '\0';
+}
+
+static bool
+has_callbacks_without_version(const MigrationNode *node, const char *key, char *detail)
+{
+	detail[0] = '\0';
+	return json_object_size(document_get(node->settings->document, key)) > 0 &&
+		   compat_version(node->settings->document) == 0 && getenv(REMOVAL_VARIABLE) == NULL;
+}
+
+static bool
+lacks_access_control(const MigrationNode *node, const char *key, char *detail)
+{
+	(void) key;
+	detail[0] = '\0';
+	return !access_is_controlled(node->settings);
+}
+
+/* ---------------------------------------------------------------- patroni_bgw's side */
+
+static bool
+uses_built_in_dcs(const MigrationNode *node, const char *key, char *detail)
+{
+	detail[0] = '\0';
+	return strcmp(node->settings->dcs_driver, key) == 0;
+}
+
+static bool
+says_master(const MigrationNode *node, const char *key, char *detail)
+{
+	(void) key;
+	detail[0] = '\0';
+	return compat_says_master(node->settings->document);
+}
+
+static bool
+has_callbacks_for_master(const MigrationNode *node, const char *key, char *detail)
+{
+	return says_master(node, key, detail) &&
+		   json_object_size(document_get(node->settings->document, key)) > 0;
+}
+
+static bool
+uses_heartbeats(const MigrationNode *node, const char *key, char *detail)
+{
+	(void) key;
+	detail[0] = '\0';
+	return node->settings->ha.heartbeat_timeout_ms > 0;
+}
+
+static bool
+uses_quorum(const MigrationNode *node, const char *key, char *detail)
+{
+	(void) key;
+	detail[0] = '\0';
+	return node->settings->synchronous_mode == SYNC_MODE_QUORUM;
+}
+
+static bool
+has_rotated_passwords(const MigrationNode *node, const char *key, char *detail)
+{
+	const json_t *document = node->local->document;
+	const json_t *written = document_get(document, ROTATION_SECTION ".written");
+
+	(void) key;
+	for (const RotationRole *role = rotation_roles; role->name != NULL; role++)
+	{
+		const json_t *configured = json_object_get(written, role->password);
+
+		if (configured != NULL && !json_equal(configured, document_get(document, role->password)))
+			name_in(detail, role->name);
+	}
+	return detail[0] != '\0';
+}
+
+/* They are parameters of the repository's URL, or options of pgBackRest. */
+static bool
+uses_s3_role_or_kms(const MigrationNode *node, const char *key, char *detail)
+{
+	static const char *const names[] = { "key_type=", "kms_key_id=", "repo1-s3-key-type",
+										 "repo1-s3-kms-key-id" };
+	const json_t *section = json_object_get(node->dynamic, key);
+
+	detail[0] = '\0';
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (strstr(text_of(section, "repository"), names[i]) != NULL ||
+			json_object_get(json_object_get(section, "options"), names[i]) != NULL)
+			return true;
+	return false;
+}
+
+/* Is a secret of the dynamic configuration encrypted with a key of "rotate-password key"? */
+static bool
+uses_random_key(const MigrationNode *node, const char *key, char *detail)
+{
+	(void) key;
+	if (json_array_size(document_get(node->local->document, ROTATION_SECTION ".keys")) == 0)
+		return false;
+	if (document_get(node->dynamic, "proxies.pgbouncer") != NULL)
+		name_in(detail, "proxy add pgbouncer");
+	if (document_get(node->dynamic, "backup.credentials") != NULL)
+		name_in(detail, "backup enable --repository");
+	return detail[0] != '\0';
+}
+
+/* The database follows four 32-bit fields and the name (ReplicationSlotOnDisk in PostgreSQL's slot.c). */
+static bool
+is_logical_slot(const char *directory, const char *name)
+{
+	const size_t offset = 4 * sizeof(uint32_t) + 64;
+	char path[2 * PATH_MAX];
+	uint32_t database = 0;
+	size_t length;
+	char *state;
+
+	snprintf(path, sizeof(path), "%s/%s/state", directory, name);
+	state = file_read(path, 4096, &length);
+	if (state != NULL && length >= offset + sizeof(database))
+		memcpy(&database, state + offset, sizeof(database));
+	free(state);
+	return database != 0;
+}
+
+/* Of the rules in ignore_slots, only those with a name are understood here. */
+static bool
+is_declared_slot(const json_t *dynamic, const char *name)
+{
+	const json_t *ignored = json_object_get(dynamic, "ignore_slots");
+
+	for (size_t i = 0; i < json_array_size(ignored); i++)
+		if (strcmp(text_of(json_array_get(ignored, i), "name"), name) == 0)
+			return true;
+	return json_object_get(json_object_get(dynamic, "slots"), name) != NULL;
+}
+
+static bool
+has_undeclared_slots(const MigrationNode *node, const char *key, char *detail)
+{
+	char path[PATH_MAX];
+	bool is_kept = false;
+	DIR *slots;
+
+	snprintf(path, sizeof(path), "%s/pg_replslot", node->settings->data_dir);
+	if (!value_to_bool(json_object_get(node->dynamic, key), &is_kept) || !is_kept ||
+		(slots = opendir(path)) == NULL)
+		return false;
+	for (const struct dirent *entry; (entry = readdir(slots)) != NULL;)
+		if (is_logical_slot(path, entry->d_name) && !is_declared_slot(node->dynamic, entry->d_name))
+			name_in(detail, entry->d_name);
+	closedir(slots);
+	return detail[0] != '\0';
+}
+
+/* secrets_resolve() has replaced those keys, but their places are kept. */
+static bool
+has_secret_files(const MigrationNode *node, const char *key, char *detail)
+{
+	const Places *places = &node->local->places;
+
+	(void) key;
+	for (int i = 0; i < places->count; i++)
+	{
+		char dotted[CONFIG_PATH_MAX];
+
+		path_show(places->items[i].path, dotted, sizeof(dotted));
+		if (text_cut_suffix(dotted, SECRET_FILE_SUFFIX) && secret_has_file_form(dotted))
+			name_in(detail, dotted);
+	}
+	return detail[0] != '\0';
+}
+
+#define BOTH_WAYS(harm)		  .from_patroni = HARM_##harm, .to_patroni = HARM_##harm
+#define ONLY_IN_PATRONI(harm) .from_patroni = HARM_##harm
+#define NOT_IN_PATRONI(harm)  .to_patroni = HARM_##harm
+#define SINCE(minor, harm)	  .since = VERSION_NUMBER(1, minor, 0), .to_release = HARM_##harm
+#define ADDED_IN(minor, harm) NOT_IN_PATRONI(harm), SINCE(minor, harm)
+
+/* clang-format off */
+const MigrationItem migration_items[] = {
+	{ "raft", uses_built_in_dcs, BOTH_WAYS(ERROR),
+	  .message = "Patroni and patroni_bgw cannot share a built-in DCS; first move to an external one" },
+	{ "pause", NULL, BOTH_WAYS(ERROR),
+	  .message = "PostgreSQL must be restarted, which maintenance mode prevents; first run \"patronictl resume --wait\"" },
+
+	{ "postgresql.data_dir", has_old_server, ONLY_IN_PATRONI(ERROR),
+	  .message = "this version is not supported; first upgrade to version 15 or later" },
+	{ "postgresql.bin_dir", has_unknown_layout, ONLY_IN_PATRONI(WARNING),
+	  .message = "could not find the server's libraries; make sure that patroni_bgw.so is among them" },
+	{ "postgresql.bin_dir", lacks_library, ONLY_IN_PATRONI(ERROR),
+	  .message = "patroni_bgw.so is not installed for this server; first install postgresql-NN-patroni-bgw (RPM: patroni_bgw_NN) for that version" },
+	{ "postgresql", names_removed_program, ONLY_IN_PATRONI(ERROR),
+	  .message = "this is removed with Patroni's package; migrate without patroni-bgw-compat, or use another command" },
+	{ "postgresql.callbacks", has_callbacks_without_version, ONLY_IN_PATRONI(WARNING),
+	  .message = "callbacks will get the role \"primary\" where Patroni before 4.0 passes \"master\"; to keep that word, set compat_version to Patroni's version, or install patroni-bgw-compat" },
+	{ "restapi", lacks_access_control, ONLY_IN_PATRONI(WARNING),
+	  .message = "patroni_bgw will refuse switchovers, restarts and other changes through the REST API until restapi.authentication, restapi.allowlist or restapi.verify_client is set and the unit is reloaded; to accept them from the members' hosts, add \"allowlist_include_members: true\" to this section; automatic failover is not affected" },
+
+	{ "heartbeat_timeout", uses_heartbeats, ADDED_IN(2, ERROR),
+	  .message = "@ ignores heartbeats; first run \"patronictl edit-config --set heartbeat_timeout=0\"" },
+	{ "synchronous_mode", uses_quorum, NOT_IN_PATRONI(WARNING),
+	  .message = "Patroni before 4.0 treats \"quorum\" as off" },
+	{ "postgresql.authentication", has_rotated_passwords, ADDED_IN(3, ERROR),
+	  .message = "the password was rotated, and @ uses the old one in the file; first write the output of \"patroni_ctl show-password\" there" },
+	{ "postgresql.authentication", has_secret_files, NOT_IN_PATRONI(ERROR),
+	  .message = "@ reads no password file; first write the password into the configuration" },
+	{ "postgresql.data_dir", has_stale_paths, ADDED_IN(4, ERROR),
+	  .message = "@ would use paths from before the major upgrade; first write those of the warnings above into the file" },
+	{ "backup.repository", NULL, ADDED_IN(3, ERROR),
+	  .message = "@ would stop archiving WAL and taking backups; first set archive_command, schedule your own backups, and remove the section \"backup\"" },
+	{ "backup.cipher_pass", NULL, ADDED_IN(4, ERROR),
+	  .message = "@ cannot use the encrypted repository; first save its passphrase, and change to a repository that is not encrypted" },
+	{ "backup", uses_s3_role_or_kms, SINCE(4, ERROR),
+	  .message = "@ cannot archive with an S3 role or a KMS key; first change to a repository without them" },
+	{ "backup.verify_interval", NULL, SINCE(4, WARNING),
+	  .message = "@ does not verify backups on a schedule" },
+	{ "secrets", uses_random_key, SINCE(4, WARNING),
+	  .message = "@ cannot decrypt the password that this command has stored; repeat it with that version before the primary restarts" },
+	{ "proxies.pgbouncer", NULL, ADDED_IN(3, ERROR),
+	  .message = "@ does not point PgBouncer at a new primary; first move its clients, and run \"patroni_ctl proxy remove\"" },
+	{ "proxies.haproxy", NULL, ADDED_IN(3, WARNING),
+	  .message = "with @, HAProxy finds a new primary only by its health checks" },
+	{ "pgbouncer.instances", NULL, NOT_IN_PATRONI(WARNING),
+	  .message = "@ does not pause, resume or redirect PgBouncer" },
+	{ "postgresql.pg_hba_shared", NULL, ADDED_IN(3, ERROR),
+	  .message = "@ would leave these lines out of pg_hba.conf; first move them to postgresql.pg_hba" },
+	{ "multisite", NULL, ADDED_IN(2, ERROR),
+	  .message = "@ does not coordinate two sites, so both could accept writes; first run \"patroni_ctl site-leave\"" },
+	{ "citus.databases", NULL, NOT_IN_PATRONI(ERROR),
+	  .message = "@ maintains only citus.database; the other databases would not follow a failover" },
+	{ "preferred_primary.member", NULL, ADDED_IN(4, WARNING),
+	  .message = "@ does not switch back to this member" },
+	{ "postgresql.health_command", NULL, ADDED_IN(4, WARNING),
+	  .message = "@ does not run this command" },
+	{ "disk.prefer_writes", NULL, ADDED_IN(4, WARNING),
+	  .message = "with @, a failing archive or a stalled slot can fill the disk" },
+	{ "disk.max_retained_wal", NULL, ADDED_IN(5, WARNING),
+	  .message = "@ ignores this limit" },
+	{ "keep_logical_slots", has_undeclared_slots, ADDED_IN(5, ERROR),
+	  .message = "@ would drop these logical slots; first add them to \"slots\" by name" },
+	{ "isolated_from", NULL, ADDED_IN(5, ERROR),
+	  .message = "@ would let this restored cluster act like the original; first end its isolation" },
+	{ "postgresql.event_command", NULL, ADDED_IN(5, WARNING),
+	  .message = "@ does not run this command" },
+	{ "postgresql.callbacks", has_callbacks_for_master, SINCE(5, ERROR),
+	  .message = "@ passes the role \"primary\" instead of \"master\"; first make the scripts accept both, and set compat_version to 4.0" },
+	{ "compat_version", says_master, SINCE(5, WARNING),
+	  .message = "@ has neither the role \"master\" in the REST API nor the metric patroni_master" },
+	{ 0 },
+};
+/* clang-format on */
