@@ -9,20 +9,25 @@ use PatroniCluster;
 use Test::More;
 
 my $hosts = create_cluster();
-my @rows = PatroniCluster::slurp('docs/emergency.md') =~ /^(\| .* \| \[.*\]\(#.*)/mg;
+my @tables = PatroniCluster::slurp('docs/emergency.md') =~ /^\|.* includes \| Go to \|\n((?:\|.*\n)+)/mg;
 my $volume = '/var/lib/postgresql/' . Hosts::major();
 my $n_commits = 0;
 
-# The heading of the first row of the page's table that matches this output.
+# The heading to which the page's two tables lead for this output.  test/cluster/test_emergency.c tries all reasons.
 sub heading_for
 {
 	my ($output) = @_;
+	my ($first) = $output =~ /^  - (.*)/m;
 
-	for my $row (@rows)
+	for my $table (0, 1)
 	{
-		my ($heading) = $row =~ /\[(.*?)\]/;
+		for my $row ($tables[$table] =~ /^(\| .* \| \[.*\]\(#.*)/mg)
+		{
+			my ($phrases, $also, $heading) = $row =~ /^\| (.*?)(?:, together with `(.*)`)? \| \[(.*?)\]/;
+			my $text = $table == 0 ? $output : $first // $output;
 
-		return $heading if grep { index($output, $_) >= 0 } $row =~ /`(.*?)`/g;
+			return $heading if index($output, $also // '') >= 0 && grep { index($text, $_) >= 0 } $phrases =~ /`(.*?)`/g;
+		}
 	}
 	return '';
 }

@@ -181,22 +181,22 @@ judge_running_leader(Judgement *judgement)
 	if (verdict_has_fatal_concern(judgement, name))
 		return WRITES_REFUSED;
 	if (text_of(status, "hang")[0] != '\0')
-		verdict_add(judgement, SEVERITY_DOWN, "leader_stalled", name, SEE_ITS_LOG,
+		verdict_add(judgement, REASON_LEADER_STALLED, name, SEE_ITS_LOG,
 					"PostgreSQL on leader \"%s\" is stalled: %s", name, text_of(status, "hang"));
 	else if (facts->is_standby_cluster)
 		return WRITES_READ_ONLY;
 	else if (facts->is_leader_fenced ||
 			 member_role_from_name(text_of(status, "role")) != ROLE_PRIMARY)
 		verdict_add(
-			judgement, SEVERITY_DOWN, "leader_read_only", name,
+			judgement, REASON_LEADER_READ_ONLY, name,
 			facts->is_dcs_reachable ? SEE_ITS_LOG : hint_for_dcs(facts),
 			"leader \"%s\" refuses writes: its lease has expired, or it is not promoted yet", name);
 	else if (commits_are_blocked(facts) && lacks_witness(facts))
-		verdict_add(judgement, SEVERITY_DOWN, "commits_blocked", name,
+		verdict_add(judgement, REASON_COMMITS_BLOCKED, name,
 					"Check the network to the witness DCS, to the other site and to the standbys.",
 					"commits on primary \"%s\" wait for the witness DCS or for a standby", name);
 	else if (commits_are_blocked(facts))
-		verdict_add(judgement, SEVERITY_DOWN, "commits_blocked", name,
+		verdict_add(judgement, REASON_COMMITS_BLOCKED, name,
 					"Start or reconnect a standby. For details: TABLE patroni.synchronous",
 					"commits on primary \"%s\" wait for a standby that does not respond", name);
 	else
@@ -256,7 +256,7 @@ judge_writes(Judgement *judgement)
 
 	if (name[0] == '\0' && may_have_unmanaged_primary(facts))
 	{
-		verdict_add(judgement, SEVERITY_DOWN, "no_leader", NULL,
+		verdict_add(judgement, REASON_NO_LEADER, NULL,
 					"Start its supervisor. Promote another member only if that PostgreSQL is down.",
 					"the cluster has no leader, but \"%s\" may be running as an unfenced primary",
 					facts->view->status.paused_leader);
@@ -264,13 +264,13 @@ judge_writes(Judgement *judgement)
 	}
 	if (name[0] == '\0')
 	{
-		verdict_add(judgement, SEVERITY_DOWN, "no_leader", NULL,
+		verdict_add(judgement, REASON_NO_LEADER, NULL,
 					facts->is_dcs_reachable ? hint_for_stopped(judgement, SEE_EXPLAIN)
 											: hint_for_dcs(facts),
 					facts->is_dcs_reachable ? "the cluster has no leader" : "no leader is known");
 		if (!facts->is_dcs_reachable || !voters_are_awaited(facts->view, awaited, sizeof(awaited)))
 			return failure;
-		verdict_add(judgement, SEVERITY_DOWN, "voters_awaited", NULL,
+		verdict_add(judgement, REASON_VOTERS_AWAITED, NULL,
 					VOTERS_HINT
 					" That is also needed if the members have returned with other REST addresses.",
 					"%s", awaited);
@@ -278,20 +278,20 @@ judge_writes(Judgement *judgement)
 	}
 	verdict_add_concerns(judgement, name);
 	if (leader->contact == LEADER_NOT_ASKED)
-		verdict_add(judgement, SEVERITY_DEGRADED, "not_checked", name, "Try again in a moment.",
+		verdict_add(judgement, REASON_NOT_CHECKED, name, "Try again in a moment.",
 					"leader \"%s\" has not been checked yet", name);
 	else if (leader->contact == LEADER_UNREACHABLE)
-		verdict_add(judgement, SEVERITY_DOWN, "leader_unreachable", name,
+		verdict_add(judgement, REASON_LEADER_UNREACHABLE, name,
 					"Power on that node, or check the network. A failover can start when its lease "
 					"has expired.",
 					"leader \"%s\" does not respond", name);
 	else if (leader->contact == LEADER_PORT_ONLY || verdict_status_is_unknown(leader->status))
-		verdict_add(judgement, SEVERITY_DEGRADED, "leader_state_unknown", name,
+		verdict_add(judgement, REASON_LEADER_STATE_UNKNOWN, name,
 					"Check its supervisor, restapi.connect_address and the firewall.",
 					"leader \"%s\" does not report whether it accepts writes", name);
 	else if (member_state_from_name(text_of(leader->status, "state")) != MEMBER_RUNNING)
 	{
-		verdict_add(judgement, SEVERITY_DOWN, "leader_not_running", name,
+		verdict_add(judgement, REASON_LEADER_NOT_RUNNING, name,
 					hint_for_stopped(judgement, SEE_ITS_LOG),
 					"PostgreSQL on leader \"%s\" is not running: its state is \"%.60s\"%s", name,
 					text_of(leader->status, "state"), LAST_ERROR(judgement, name));
@@ -328,10 +328,10 @@ report_server(Judgement *judgement, const DcsServer *server)
 		hint = "Power on that node, or start patroni_store there. On a new node, run: patroni_ctl "
 			   "node join";
 	if (server->state == DCS_SERVER_DOWN)
-		verdict_add(judgement, SEVERITY_DEGRADED, "dcs_server_down", NULL, hint,
-					"DCS server %s does not respond", server->name);
+		verdict_add(judgement, REASON_DCS_SERVER_DOWN, NULL, hint, "DCS server %s does not respond",
+					server->name);
 	else
-		verdict_add(judgement, SEVERITY_DEGRADED, "dcs_server_not_voting", NULL, SEE_STORE,
+		verdict_add(judgement, REASON_DCS_SERVER_NOT_VOTING, NULL, SEE_STORE,
 					"DCS server %s is joining or cannot reach the others", server->name);
 	verdict_set_node(judgement, host);
 }
@@ -354,13 +354,13 @@ judge_servers(Judgement *judgement)
 	}
 	spare = n_voting - (n_voters / 2 + 1);
 	if (spare < 0)
-		verdict_add(judgement, SEVERITY_DEGRADED, "dcs_no_quorum", NULL, SEE_STORE,
+		verdict_add(judgement, REASON_DCS_NO_QUORUM, NULL, SEE_STORE,
 					"no majority of the %d DCS servers responds", n_voters);
 	else if (spare == 0 && n_voting < n_voters)
-		verdict_add(judgement, SEVERITY_DEGRADED, "dcs_no_spare_vote", NULL, SEE_STORE,
+		verdict_add(judgement, REASON_DCS_NO_SPARE_VOTE, NULL, SEE_STORE,
 					"%d of %d DCS servers are up: the DCS cannot lose another", n_voting, n_voters);
 	else if (spare == 0)
-		verdict_add(judgement, SEVERITY_NOTE, "dcs_not_redundant", NULL,
+		verdict_add(judgement, REASON_DCS_NOT_REDUNDANT, NULL,
 					judgement->facts->has_built_in_dcs
 						? "Add nodes with \"patroni_ctl node add\", and run \"node join\" on them."
 						: "Run three DCS servers.",
@@ -371,7 +371,7 @@ judge_servers(Judgement *judgement)
 			(servers->items[i].state < DCS_SERVER_UP && spare >= 0))
 			report_server(judgement, &servers->items[i]);
 	if (has_alarm)
-		verdict_add(judgement, SEVERITY_DEGRADED, "dcs_alarm", NULL,
+		verdict_add(judgement, REASON_DCS_ALARM, NULL,
 					"For the built-in DCS: patroni_ctl store repair. Otherwise: etcdctl alarm list",
 					"etcd is out of space or corrupt, so no failover is possible");
 	return spare < 0 ? -1 : spare;
@@ -389,23 +389,23 @@ judge_dcs(Judgement *judgement)
 	int spare = -1;
 
 	if (!facts->is_dcs_reachable)
-		verdict_add(judgement, SEVERITY_DEGRADED, "dcs_unreachable", NULL, hint_for_dcs(facts),
+		verdict_add(judgement, REASON_DCS_UNREACHABLE, NULL, hint_for_dcs(facts),
 					"the DCS is unreachable from here, or has no quorum");
 	if (judgement->writes == WRITES_ACCEPTED &&
 		json_is_true(json_object_get(facts->leader->status, "failsafe_mode_is_active")))
-		verdict_add(judgement, SEVERITY_DEGRADED, "failsafe_active", facts->leader->name, SEE_STORE,
+		verdict_add(judgement, REASON_FAILSAFE_ACTIVE, facts->leader->name, SEE_STORE,
 					"primary \"%s\" runs in failsafe mode: writes stop if any member fails",
 					facts->leader->name);
 	if (facts->is_dcs_reachable && is_leader_by_heartbeats(facts))
 		verdict_add(
-			judgement, SEVERITY_DEGRADED, "primary_without_dcs", facts->leader->name,
+			judgement, REASON_PRIMARY_WITHOUT_DCS, facts->leader->name,
 			"Check the network from that node to the DCS. Do not promote another member by hand.",
 			"primary \"%s\" cannot reach the DCS, and runs on heartbeats", facts->leader->name);
 	if (!servers->is_checked)
-		verdict_add(judgement, SEVERITY_DEGRADED, "not_checked", NULL, "Try again in a moment.",
+		verdict_add(judgement, REASON_NOT_CHECKED, NULL, "Try again in a moment.",
 					"the DCS servers have not been checked yet");
 	else if (servers->count == 0)
-		verdict_add(judgement, SEVERITY_NOTE, "dcs_servers_hidden", NULL,
+		verdict_add(judgement, REASON_DCS_SERVERS_HIDDEN, NULL,
 					"Monitor the DCS with its own tools.",
 					"the servers of this DCS cannot be checked from here");
 	else
@@ -468,7 +468,7 @@ report_not_streaming(Judgement *judgement, const Member *member)
 
 	if (strncmp(member->progress, PROGRESS_NEEDS_WAL, strlen(PROGRESS_NEEDS_WAL)) != 0)
 	{
-		verdict_add(judgement, SEVERITY_DEGRADED, "not_replicating", member->name, SEE_ITS_LOG,
+		verdict_add(judgement, REASON_NOT_REPLICATING, member->name, SEE_ITS_LOG,
 					"member \"%s\" is not streaming WAL%s", member->name,
 					LAST_ERROR(judgement, member->name));
 		return;
@@ -476,7 +476,7 @@ report_not_streaming(Judgement *judgement, const Member *member)
 	snprintf(hint, sizeof(hint),
 			 "It waits up to 5 minutes for the archive. To clone it now: patroni_ctl reinit %s %s",
 			 judgement->cluster, member->name);
-	verdict_add(judgement, SEVERITY_DEGRADED, "not_replicating", member->name, hint,
+	verdict_add(judgement, REASON_NOT_REPLICATING, member->name, hint,
 				"member \"%s\" is not streaming WAL: it %s", member->name, member->progress);
 }
 
@@ -489,11 +489,11 @@ judge_standby(Judgement *judgement, const Member *member)
 
 	if (member->hang[0] != '\0' && !verdict_has_fatal_concern(judgement, member->name) &&
 		!concerns_have(member->concerns_json, CONCERN_COMMAND_FAILS))
-		verdict_add(judgement, SEVERITY_DEGRADED, "member_stalled", member->name, SEE_ITS_LOG,
+		verdict_add(judgement, REASON_MEMBER_STALLED, member->name, SEE_ITS_LOG,
 					"PostgreSQL on member \"%s\" is stalled: %s", member->name, member->hang);
 	if (strcmp(member->progress, PROGRESS_APPLY_DELAY) == 0 && !is_replicating(judgement, member))
 	{
-		verdict_add(judgement, SEVERITY_NOTE, "delayed_not_streaming", member->name,
+		verdict_add(judgement, REASON_DELAYED_NOT_STREAMING, member->name,
 					"No action is needed, unless the leader lacks the space to keep the WAL.",
 					"member \"%s\" streams again when recovery_min_apply_delay has passed",
 					member->name);
@@ -512,7 +512,7 @@ static void
 judge_standby_leader(Judgement *judgement, const Member *member)
 {
 	if (member->replication_state[0] == '\0' && member->node_id[0] != '\0')
-		verdict_add(judgement, SEVERITY_DEGRADED, "not_replicating", member->name, SEE_ITS_LOG,
+		verdict_add(judgement, REASON_NOT_REPLICATING, member->name, SEE_ITS_LOG,
 					"standby leader \"%s\" receives no WAL from its source%s", member->name,
 					LAST_ERROR(judgement, member->name));
 }
@@ -538,8 +538,7 @@ report_down(Judgement *judgement, const char *name)
 				 "Power on that node, or start its services. If it was removed permanently: "
 				 "patroni_ctl forget %s %s",
 				 judgement->cluster, name);
-	verdict_add(judgement, SEVERITY_DEGRADED, "member_down", name, hint, "member \"%s\" is down",
-				name);
+	verdict_add(judgement, REASON_MEMBER_DOWN, name, hint, "member \"%s\" is down", name);
 }
 
 /* The cause is that of check_tablespace() in data_gaps.c.  A path with a quote gets no command. */
@@ -575,7 +574,7 @@ report_incomplete(Judgement *judgement, const Member *member, bool is_leader)
 				 "Restore the volume or file, or clone the member again: patroni_ctl reinit %s %s",
 				 scope, member->name);
 	add_tablespace_hint(member, hint, sizeof(hint));
-	verdict_add(judgement, SEVERITY_DEGRADED, "data_incomplete", member->name, hint,
+	verdict_add(judgement, REASON_DATA_INCOMPLETE, member->name, hint,
 				"member \"%s\" has incomplete data: %s", member->name, member->incomplete);
 }
 
@@ -586,7 +585,7 @@ report_reinit(Judgement *judgement, const Member *member)
 
 	snprintf(hint, sizeof(hint), "Copy what you need from it, then: patroni_ctl reinit %s %s",
 			 judgement->cluster, member->name);
-	verdict_add(judgement, SEVERITY_DEGRADED, "needs_reinit", member->name, hint,
+	verdict_add(judgement, REASON_NEEDS_REINIT, member->name, hint,
 				"member \"%s\" waits for a command: %s", member->name, member->progress);
 }
 
@@ -604,7 +603,7 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 
 	/* the concerns in the key of an unreachable member are outdated */
 	if (is_unreachable)
-		verdict_add(judgement, SEVERITY_DEGRADED, "member_unreachable", name,
+		verdict_add(judgement, REASON_MEMBER_UNREACHABLE, name,
 					"Power on that node, or check its supervisor and the network to its REST API.",
 					"member \"%s\" does not respond to the primary's heartbeats", name);
 	else if (!is_leader)
@@ -621,7 +620,7 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 		state = member_state_name(MEMBER_RUNNING);
 	}
 	else if (!is_leader && strcmp(name, judgement->operations.kept) == 0)
-		verdict_add(judgement, SEVERITY_DEGRADED, "standby_kept", name,
+		verdict_add(judgement, REASON_STANDBY_KEPT, name,
 					operation_table[OPERATION_KEPT_STANDBY].advice, "%s",
 					judgement->operations.notes[OPERATION_KEPT_STANDBY]);
 	else if (member == NULL)
@@ -629,11 +628,11 @@ judge_member(Judgement *judgement, const char *name, const json_t *entry)
 	else if (is_unreachable || (is_leader && facts->leader->contact == LEADER_UNREACHABLE))
 		state = MEMBER_UNREACHABLE_NAME;
 	else if (member->state == MEMBER_CREATING_REPLICA)
-		verdict_add(judgement, SEVERITY_DEGRADED, "member_not_running", name,
+		verdict_add(judgement, REASON_MEMBER_NOT_RUNNING, name,
 					"Wait for the copy. Show its progress: patroni_ctl list",
 					"member \"%s\" is being cloned", name);
 	else if (member->state != MEMBER_RUNNING)
-		verdict_add(judgement, SEVERITY_DEGRADED, "member_not_running", name,
+		verdict_add(judgement, REASON_MEMBER_NOT_RUNNING, name,
 					hint_for_stopped(judgement, SEE_ITS_LOG),
 					"PostgreSQL on member \"%s\" is not running: its state is \"%s\"%s", name,
 					state, LAST_ERROR(judgement, name));
@@ -714,7 +713,7 @@ judge_operation(Judgement *judgement)
 	Error ignored;
 
 	if (id != OPERATION_COUNT)
-		verdict_add(judgement, SEVERITY_DEGRADED, "operation", NULL, operation_table[id].advice,
+		verdict_add(judgement, REASON_OPERATION, NULL, operation_table[id].advice,
 					"the %s is in progress: %s", operation_table[id].name,
 					operations->notes[id][0] != '\0' ? operations->notes[id] : "starting");
 	return !operations_admit(operations, INTENT_RESUME, NULL, &ignored);
@@ -726,17 +725,16 @@ judge_failover(Judgement *judgement)
 	const VerdictFacts *facts = judgement->facts;
 
 	if (!judge_operation(judgement) && facts->is_paused)
-		verdict_add(judgement, SEVERITY_DEGRADED, "paused", NULL, hint_for_pause(judgement),
+		verdict_add(judgement, REASON_PAUSED, NULL, hint_for_pause(judgement),
 					"the cluster is paused: there is no automatic failover");
 	if (!facts->is_dcs_reachable || facts->view == NULL)
 		return;
 	if (judgement->n_candidates == 0 && facts->leader->name[0] != '\0')
-		verdict_add(judgement, SEVERITY_DEGRADED, "no_candidate", NULL,
+		verdict_add(judgement, REASON_NO_CANDIDATE, NULL,
 					facts->view->n_members > 1 ? SEE_EXPLAIN : "Start a standby on another node.",
 					"no standby can take over");
 	if (facts->view->ignored_member[0] != '\0')
-		verdict_add(judgement, SEVERITY_DEGRADED, "too_many_members", NULL,
-					"Stop the surplus members.",
+		verdict_add(judgement, REASON_TOO_MANY_MEMBERS, NULL, "Stop the surplus members.",
 					"the cluster has more than %d members: \"%s\" and any further ones are ignored",
 					CLUSTER_MEMBERS_MAX, facts->view->ignored_member);
 }
@@ -776,7 +774,7 @@ judge_heartbeats(Judgement *judgement)
 
 	if (judgement->facts->is_dcs_reachable && judgement->facts->view != NULL &&
 		voters_why_unused(judgement->facts->view, why, sizeof(why)))
-		verdict_add(judgement, SEVERITY_NOTE, "heartbeats_unused", NULL,
+		verdict_add(judgement, REASON_HEARTBEATS_UNUSED, NULL,
 					"Until that changes, a failover after the loss of a host waits for ttl.",
 					"heartbeat_timeout is not in effect: %s", why);
 }
@@ -792,14 +790,13 @@ judge_archive(Judgement *judgement)
 	/* that is how WAL is kept while repository_not_owned says why */
 	if (leader != NULL && leader->archive.failing[0] != '\0' &&
 		strcmp(text_of(facts->backup, "role"), "waiting") != 0)
-		verdict_add(judgement, SEVERITY_DEGRADED, "archive_failing", leader->name,
+		verdict_add(judgement, REASON_ARCHIVE_FAILING, leader->name,
 					"Read PostgreSQL's log on that node. WAL accumulates on all members meanwhile.",
 					"primary \"%s\" cannot archive %s%s", leader->name, leader->archive.failing,
 					LAST_ERROR(judgement, leader->name));
 	if (leader != NULL && leader->archive.gap_lsn != 0)
 		verdict_add(
-			judgement, SEVERITY_DEGRADED, "archive_gap", leader->name,
-			"Take a new base backup from the primary.",
+			judgement, REASON_ARCHIVE_GAP, leader->name, "Take a new base backup from the primary.",
 			"the archive may lack WAL before %X/%X: older backups may not recover beyond it",
 			(unsigned) (leader->archive.gap_lsn >> 32), (unsigned) leader->archive.gap_lsn);
 }
@@ -808,7 +805,7 @@ static void
 report_certificate(Judgement *judgement, const char *name, const char *problem)
 {
 	if (problem != NULL && problem[0] != '\0')
-		verdict_add(judgement, SEVERITY_DEGRADED, "certificate", name,
+		verdict_add(judgement, REASON_CERTIFICATE, name,
 					"On that node, replace restapi.certfile and reload. If setup made it: "
 					"patroni_ctl renew-certificate",
 					"the certificate of member \"%s\" %s", name, problem);
@@ -866,7 +863,7 @@ judge_groups(Judgement *judgement)
 				 "Show the cause: patroni_ctl list --group %d. Use \"patroni_ctl remove\" for a "
 				 "group that is no longer used.",
 				 group->number);
-		verdict_add(judgement, SEVERITY_DOWN, "citus_group_down", NULL, hint,
+		verdict_add(judgement, REASON_CITUS_GROUP_DOWN, NULL, hint,
 					"Citus group %d has no primary, so distributed queries fail", group->number);
 	}
 }
@@ -879,7 +876,7 @@ judge_certainty(Judgement *judgement)
 
 	if (is_down ? judgement->writes == WRITES_UNKNOWN
 				: judgement->writes == WRITES_READ_ONLY && lacks_witness(judgement->facts))
-		verdict_add(judgement, SEVERITY_DEGRADED, "writes_unknown", NULL,
+		verdict_add(judgement, REASON_WRITES_UNKNOWN, NULL,
 					"Ask on another node before you intervene: patroni_ctl list",
 					"it cannot be determined from here whether another member accepts writes");
 }
@@ -896,7 +893,7 @@ judge_sites(Judgement *judgement)
 			judgement->reasons[SEVERITY_NOTE]);
 	else if (facts->view != NULL && facts->view->site_json != NULL)
 		verdict_add(
-			judgement, SEVERITY_DEGRADED, "site_not_configured", NULL,
+			judgement, REASON_SITE_NOT_CONFIGURED, NULL,
 			"Add the section. To return to one site: patroni_ctl site-leave",
 			"the cluster is one of two sites, but this configuration has no section \"multisite\"");
 }

@@ -48,12 +48,13 @@ static void
 add_concern(Judgement *judgement, const char *name, const ConcernKind *kind, const char *text)
 {
 	Severity severity = kind->weight == CONCERN_IS_NOTE ? SEVERITY_NOTE : SEVERITY_DEGRADED;
+	char message[VERDICT_TEXT_MAX];
 
 	if (kind->weight == CONCERN_STOPS_WRITES && strcmp(name, judgement->facts->leader->name) == 0)
 		severity = SEVERITY_DOWN;
+	snprintf(message, sizeof(message), "member \"%s\" %s", name, text);
 	if (text[0] != '\0' && kind->weight != CONCERN_IS_QUOTED)
-		verdict_add(judgement, severity, kind->code, name, kind->hint, "member \"%s\" %s", name,
-					text);
+		verdict_append(judgement, severity, kind->code, name, message, kind->hint);
 }
 
 /* Add that member's concerns in the order of concern_kinds[], then those of later versions. */

@@ -10,6 +10,7 @@
 #include "base/error.h"
 #include "cluster/concerns.h"
 #include "cluster/verdict.h"
+#include "cluster/verdict_codes.h"
 
 #define VERDICT_TEXT_MAX 1024 /* bytes of a message or a hint */
 
@@ -51,9 +52,13 @@ typedef struct VerdictQuote
 } VerdictQuote;
 
 /* verdict_reasons.c */
-extern void verdict_add(Judgement *judgement, Severity severity, const char *code,
-						const char *member, const char *hint, const char *format, ...)
-	PRINTF_LIKE(6, 7);
+extern Severity verdict_severity(VerdictReason reason);
+extern json_t *verdict_new_reason(Severity severity, const char *code, const char *member,
+								  const char *message, const char *hint);
+extern void verdict_append(Judgement *judgement, Severity severity, const char *code,
+						   const char *member, const char *message, const char *hint);
+extern void verdict_add(Judgement *judgement, VerdictReason reason, const char *member,
+						const char *hint, const char *format, ...) PRINTF_LIKE(5, 6);
 extern void verdict_set_node(Judgement *judgement, const char *host);
 extern const json_t *verdict_member_at(const Judgement *judgement, const char *host);
 extern json_t *verdict_sorted_reasons(Judgement *judgement);

@@ -18,30 +18,61 @@
 #include "cluster/text.h"
 #include "cluster/verdict_sites.h"
 
+#define REASON_KIND(name, code, severity, is_cause) { severity, is_cause },
+
+static const struct
+{
+	Severity severity;
+	bool is_cluster_cause;
+} kinds[REASON_COUNT] = { VERDICT_CODES(REASON_KIND) };
+
+/* The severity in the list of codes. */
+Severity
+verdict_severity(VerdictReason reason)
+{
+	return kinds[reason].severity;
+}
+
 /*
- * Append a reason or a note.  "member" may be NULL, and all texts are copied.  Sets is_incomplete
- * when out of memory.
+ * An element of "reasons" or "notes".  "member" may be NULL, and all texts are copied.  Returns a
+ * new object, or NULL when out of memory.
  */
-void
-verdict_add(Judgement *judgement, Severity severity, const char *code, const char *member,
-			const char *hint, const char *format, ...)
+json_t *
+verdict_new_reason(Severity severity, const char *code, const char *member, const char *message,
+				   const char *hint)
 {
 	static const char *const names[] = { "note", "degraded", "down" };
-	char message[VERDICT_TEXT_MAX];
-	va_list args;
 
+	return json_pack("{s:s, s:s, s:o, s:o, s:o}", "code", code, "severity", names[severity],
+					 "member", cluster_json_text_or_null(member), "message",
+					 cluster_json_text(message), "hint", cluster_json_text(hint));
+}
+
+/* Append such an element with any code.  Sets is_incomplete when out of memory. */
+void
+verdict_append(Judgement *judgement, Severity severity, const char *code, const char *member,
+			   const char *message, const char *hint)
+{
 	/* a fault of the standby site stops no writes */
 	if (severity == SEVERITY_DOWN && verdict_other_site_writes(judgement->facts->sites))
 		severity = SEVERITY_DEGRADED;
+	judgement->is_incomplete |=
+		json_array_append_new(judgement->reasons[severity],
+							  verdict_new_reason(severity, code, member, message, hint)) != 0;
+}
+
+/* Likewise for a reason or a note in the list of codes. */
+void
+verdict_add(Judgement *judgement, VerdictReason reason, const char *member, const char *hint,
+			const char *format, ...)
+{
+	char message[VERDICT_TEXT_MAX];
+	va_list args;
+
 	va_start(args, format);
 	vsnprintf(message, sizeof(message), format, args);
 	va_end(args);
-	if (json_array_append_new(
-			judgement->reasons[severity],
-			json_pack("{s:s, s:s, s:o, s:o, s:o}", "code", code, "severity", names[severity],
-					  "member", cluster_json_text_or_null(member), "message",
-					  cluster_json_text(message), "hint", cluster_json_text(hint))) != 0)
-		judgement->is_incomplete = true;
+	verdict_append(judgement, kinds[reason].severity, verdict_code(reason), member, message, hint);
 }
 
 /*
@@ -82,10 +113,11 @@ verdict_set_node(Judgement *judgement, const char *host)
 static bool
 is_cluster_cause(const json_t *reason)
 {
-	static const char *const codes[] = { "no_leader", "voters_awaited", "dcs_unreachable",
-										 "operation", NULL };
-
-	return word_index(codes, text_of(reason, "code")) >= 0;
+	for (VerdictReason kind = 0; kind < REASON_COUNT; kind++)
+		if (kinds[kind].is_cluster_cause &&
+			strcmp(verdict_code(kind), text_of(reason, "code")) == 0)
+			return true;
+	return false;
 }
 
 /* Does the reason concern the node's member, and not its DCS server or a proxy? */

@@ -22,6 +22,7 @@
 #include "base/error.h"
 #include "cluster/cluster_internal.h"
 #include "cluster/text.h"
+#include "cluster/verdict_internal.h"
 
 #define SEE_WITNESS "Check the servers of the witness DCS and the network to them."
 #define SEE_SITE	"Run on a node of that site: patroni_ctl check"
@@ -31,21 +32,17 @@
 typedef struct Findings
 {
 	const SitesFacts *facts;
-	json_t *outages;
-	json_t *reasons;
-	json_t *notes;
+	json_t *lists[SEVERITY_COUNT];
 	bool is_complete; /* false: out of memory */
 } Findings;
 
-static void add(Findings *findings, json_t *list, const char *code, const char *hint,
-				const char *format, ...) PRINTF_LIKE(5, 6);
+static void add(Findings *findings, VerdictReason reason, const char *hint, const char *format, ...)
+	PRINTF_LIKE(4, 5);
 
 static void
-add(Findings *findings, json_t *list, const char *code, const char *hint, const char *format, ...)
+add(Findings *findings, VerdictReason reason, const char *hint, const char *format, ...)
 {
-	const char *severity = list == findings->outages ? "down"
-						   : list == findings->notes ? "note"
-													 : "degraded";
+	Severity severity = verdict_severity(reason);
 	char message[ERROR_TEXT_MAX];
 	va_list args;
 
@@ -53,9 +50,9 @@ add(Findings *findings, json_t *list, const char *code, const char *hint, const 
 	vsnprintf(message, sizeof(message), format, args);
 	va_end(args);
 	findings->is_complete &=
-		json_array_append_new(list, json_pack("{s:s, s:s, s:n, s:o, s:s}", "code", code, "severity",
-											  severity, "member", "message",
-											  cluster_json_text(message), "hint", hint)) == 0;
+		json_array_append_new(
+			findings->lists[severity],
+			verdict_new_reason(severity, verdict_code(reason), NULL, message, hint)) == 0;
 }
 
 static bool
@@ -112,21 +109,21 @@ judge_witness(Findings *findings)
 
 	for (int i = 0; facts->problem == NULL && i < facts->servers->count; i++)
 		if (facts->servers->items[i].state < DCS_SERVER_UP || facts->servers->items[i].has_alarm)
-			add(findings, findings->reasons, "witness_server_down", SEE_WITNESS,
-				"witness DCS server %s %s", facts->servers->items[i].name,
+			add(findings, REASON_WITNESS_SERVER_DOWN, SEE_WITNESS, "witness DCS server %s %s",
+				facts->servers->items[i].name,
 				facts->servers->items[i].has_alarm ? "is out of space or corrupt"
 												   : "does not vote");
 	if (facts->problem != NULL)
-		add(findings, findings->reasons, "witness_unreachable",
+		add(findings, REASON_WITNESS_UNREACHABLE,
 			SEE_WITNESS " The primary site stops writes unless it reaches the witness DCS.",
 			"the witness DCS is unreachable from here, or has no quorum%s%s",
 			facts->problem[0] != '\0' ? ": " : "", facts->problem);
 	else if (facts->view->has_foreign_leader)
-		add(findings, findings->reasons, "no_site_lease",
+		add(findings, REASON_NO_SITE_LEASE,
 			"Set multisite.namespace to a path that nothing else uses.",
 			"the witness DCS has a key \"leader\" at this path, so another program uses it");
 	else if (!facts->view->lease.exists)
-		add(findings, findings->reasons, "no_site_lease",
+		add(findings, REASON_NO_SITE_LEASE,
 			"The leader of the primary site creates it. Read the log on that node.",
 			"the witness DCS has no site lease");
 	else
@@ -136,13 +133,14 @@ judge_witness(Findings *findings)
 
 /* Returns whether the report is there and current. */
 static bool
-judge_report(Findings *findings, const SiteReport *report, const char *role, json_t *if_silent)
+judge_report(Findings *findings, const SiteReport *report, const char *role,
+			 VerdictReason if_silent)
 {
 	char since[40];
 
 	if (report == NULL)
 	{
-		add(findings, findings->reasons, "site_missing",
+		add(findings, REASON_SITE_MISSING,
 			"Start that site. Both sites need the same witness DCS, namespace and scope, and "
 			"different values of multisite.name.",
 			"the witness DCS has no report of a %s site", role);
@@ -151,7 +149,7 @@ judge_report(Findings *findings, const SiteReport *report, const char *role, jso
 	if (is_current(findings->facts, report))
 		return true;
 	timestamp_to_text(report->at_ms, since);
-	add(findings, if_silent, "site_silent",
+	add(findings, if_silent,
 		"Check the members of that site, their clocks, and their network to the witness DCS.",
 		"%s site \"%s\" has not reported since %s", role, report->site, since);
 	return false;
@@ -164,24 +162,24 @@ judge_standby_site(Findings *findings, const SiteReport *standby, const json_t *
 
 	if (!standby->is_streaming ||
 		(primary_status != NULL && !streams_to_other_site(primary_status)))
-		add(findings, findings->reasons, "site_not_following",
+		add(findings, REASON_SITE_NOT_FOLLOWING,
 			SEE_SITE ". If it lacks WAL that was removed: patroni_ctl site-rebuild",
 			"site \"%s\" does not stream WAL from site \"%s\"", standby->site, lease->site);
 	if (!standby->can_take_over)
-		add(findings, findings->reasons, "site_cannot_take_over", SEE_SITE,
-			"site \"%s\" could not take over: %s", standby->site, standby->because);
+		add(findings, REASON_SITE_CANNOT_TAKE_OVER, SEE_SITE, "site \"%s\" could not take over: %s",
+			standby->site, standby->because);
 	else if (lease->is_paused || standby->is_paused)
-		add(findings, findings->reasons, "site_cannot_take_over",
+		add(findings, REASON_SITE_CANNOT_TAKE_OVER,
 			"Run on a node of that site: patroni_ctl resume",
 			"site \"%s\" is paused: there is no site failover",
 			lease->is_paused ? lease->site : standby->site);
 	else if (lease->unfenced[0] != '\0' && standby->mode != SITE_MODE_OBSERVE)
-		add(findings, findings->reasons, "site_cannot_take_over",
+		add(findings, REASON_SITE_CANNOT_TAKE_OVER,
 			"Give all members the section \"multisite\", with the same mode.",
 			"site \"%s\" could not take over: member \"%s\" of site \"%s\" ignores the site lease",
 			standby->site, lease->unfenced, lease->site);
 	if (standby->mode != SITE_MODE_AUTOMATIC)
-		add(findings, findings->notes, "site_not_automatic", "See docs/reference/two-sites.md.",
+		add(findings, REASON_SITE_NOT_AUTOMATIC, "See docs/reference/two-sites.md.",
 			"site \"%s\" has multisite.mode \"%s\", and does not take over by itself",
 			standby->site, site_mode_name(standby->mode));
 }
@@ -194,7 +192,7 @@ bool
 verdict_judge_sites(const SitesFacts *facts, const json_t *primary_status, json_t *outages,
 					json_t *reasons, json_t *notes)
 {
-	Findings findings = { facts, outages, reasons, notes, true };
+	Findings findings = { facts, { notes, reasons, outages }, true };
 	const SiteLease *lease = &facts->view->lease;
 	const SiteReport *primary = sites_report_of(facts->view, lease->site);
 	const SiteReport *standby = sites_other_report(facts->view, lease->site);
@@ -209,22 +207,23 @@ verdict_judge_sites(const SitesFacts *facts, const json_t *primary_status, json_
 
 		/* a third site has no report of its own, and must not be judged by another's */
 		standby = sites_report_of(facts->view, facts->name);
-		if (judge_report(&findings, primary, "primary", needs_lease ? outages : reasons) &&
+		if (judge_report(&findings, primary, "primary",
+						 needs_lease ? REASON_PRIMARY_SITE_SILENT : REASON_SITE_SILENT) &&
 			!accepts_writes(primary))
-			add(&findings, outages, "site_no_primary", SEE_SITE,
+			add(&findings, REASON_SITE_NO_PRIMARY, SEE_SITE,
 				"primary site \"%s\" does not accept writes: %s", primary->site,
 				primary->is_primary ? "its commits wait for a standby" : primary->because);
 		else if (verdict_other_site_is_late(facts))
-			add(&findings, reasons, "site_late", SEE_SITE,
+			add(&findings, REASON_SITE_LATE, SEE_SITE,
 				"the report of primary site \"%s\" is overdue, so it may not accept writes",
 				lease->site);
 	}
-	if (judge_report(&findings, standby, "standby", reasons))
+	if (judge_report(&findings, standby, "standby", REASON_SITE_SILENT))
 		judge_standby_site(&findings, standby, primary_status);
 	/* what only the leader of a site knows, unless it is a consequence of the above */
 	for (int i = 0; i < 2 && json_array_size(outages) + json_array_size(reasons) == n_before; i++)
 		if (facts->view->reports[i].has_problem)
-			add(&findings, reasons, "site_problem", SEE_SITE, "site \"%s\" reports: %s",
+			add(&findings, REASON_SITE_PROBLEM, SEE_SITE, "site \"%s\" reports: %s",
 				facts->view->reports[i].site, facts->view->reports[i].because);
 	return findings.is_complete;
 }

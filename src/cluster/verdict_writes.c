@@ -56,13 +56,13 @@ verdict_judge_copies(Judgement *judgement)
 		has_synchronous |= verdict_sender_is_synchronous(sender);
 	}
 	if (!has_standby)
-		verdict_add(judgement, SEVERITY_DEGRADED, "single_copy", NULL,
+		verdict_add(judgement, REASON_SINGLE_COPY, NULL,
 					"Start or reconnect a standby. Until then, the loss of the primary's disk "
 					"loses these commits.",
 					"acknowledged commits have only one copy: no standby streams from \"%s\"",
 					facts->leader->name);
 	else if (facts->is_synchronous && !has_synchronous)
-		verdict_add(judgement, SEVERITY_DEGRADED, "single_copy", NULL,
+		verdict_add(judgement, REASON_SINGLE_COPY, NULL,
 					"Show why no standby is synchronous: TABLE patroni.synchronous",
 					"acknowledged commits may have only one copy: \"%s\" has no synchronous "
 					"standby",
@@ -82,9 +82,8 @@ report_proxy(Judgement *judgement, bool is_haproxy, const char *host, const char
 			 is_remote		   ? host
 			 : host[0] == '\0' ? "its host"
 							   : "the primary's node");
-	verdict_add(judgement, SEVERITY_DEGRADED,
-				is_haproxy ? "haproxy_unreachable" : "pgbouncer_not_routed", leader, hint,
-				"primary \"%s\" %s", leader, problem);
+	verdict_add(judgement, is_haproxy ? REASON_HAPROXY_UNREACHABLE : REASON_PGBOUNCER_NOT_ROUTED,
+				leader, hint, "primary \"%s\" %s", leader, problem);
 	if (is_remote)
 		verdict_set_node(judgement, host);
 }
