@@ -16,6 +16,7 @@
 
 #include "cluster/fields.h"
 #include "cluster/text.h"
+#include "cluster/verdict_codes.h"
 #include "config/isolated.h"
 
 #define RETRY_FIRST_S	15
@@ -400,12 +401,13 @@ backup_rows(const BackupFacts *facts)
 
 /* Steals the reference to the message. */
 static void
-add_reason(json_t *reasons, const char *code, const char *member, const char *hint, json_t *message)
+add_reason(json_t *reasons, VerdictReason reason, const char *member, const char *hint,
+		   json_t *message)
 {
-	json_array_append_new(reasons,
-						  json_pack("{s:s, s:s, s:o, s:o, s:s}", "code", code, "severity",
-									"degraded", "member", cluster_json_text_or_null(member),
-									"message", message, "hint", hint));
+	json_array_append_new(reasons, json_pack("{s:s, s:s, s:o, s:o, s:s}", "code",
+											 verdict_code(reason), "severity", "degraded", "member",
+											 cluster_json_text_or_null(member), "message", message,
+											 "hint", hint));
 }
 
 static const char *
@@ -462,24 +464,24 @@ judge_backups(const BackupFacts *facts, json_t *reasons)
 	char limit[LIMIT_TEXT_MAX];
 
 	if (is_archive_off(facts))
-		add_reason(reasons, "archive_off", facts->view->leader,
+		add_reason(reasons, REASON_ARCHIVE_OFF, facts->view->leader,
 				   "To turn it on, with a rolling restart if needed: patroni_ctl backup enable",
 				   json_sprintf("backups are enabled, but archive_mode is set to off: %s",
 								restore_limit(facts, limit)));
 	if (failure != NULL)
-		add_reason(reasons, "backup_failed", text_of(failure, "member"),
+		add_reason(reasons, REASON_BACKUP_FAILED, text_of(failure, "member"),
 				   hint_of(failure, "Fix the cause, and run: patroni_ctl backup now"),
 				   json_sprintf("the last backup failed: %s", text_of(failure, "message")));
 	if (newest == NULL &&
 		facts->now > number_of(backup_running(facts), "started_at") + FIRST_BACKUP_S)
-		add_reason(reasons, "backup_overdue", NULL, TAKE_ONE,
+		add_reason(reasons, REASON_BACKUP_OVERDUE, NULL, TAKE_ONE,
 				   json_string("there is no backup yet"));
 	if (next != 0 && facts->now > next + backup_seconds(facts->section, "interval"))
-		add_reason(reasons, "backup_overdue", NULL, TAKE_ONE,
+		add_reason(reasons, REASON_BACKUP_OVERDUE, NULL, TAKE_ONE,
 				   json_sprintf("a scheduled backup was missed: the last one is %lld h old",
 								(long long) (facts->now - number_of(newest, "started_at")) / 3600));
 	if (unusable != NULL)
-		add_reason(reasons, "backup_unusable", NULL, backup_remedy(facts, unusable),
+		add_reason(reasons, REASON_BACKUP_UNUSABLE, NULL, backup_remedy(facts, unusable),
 				   json_sprintf("backup %s %s: %s; %s", text_of(unusable, "label"),
 								text_of(note_of(facts, unusable), "fault")[0] != '\0'
 									? "is unusable"
@@ -495,13 +497,13 @@ judge_verification(const BackupFacts *facts, json_t *reasons)
 
 	if (name != NULL)
 		add_reason(
-			reasons, "backup_unverified", name,
+			reasons, REASON_BACKUP_UNVERIFIED, name,
 			hint_of(backup_verification_of(facts, name),
 					"Correct the cause, and run: patroni_ctl backup verify"),
 			json_sprintf("no standby could check the backup, which may be intact; on \"%s\": %s",
 						 name, text_of(backup_verification_of(facts, name), "message")));
 	else if (at != 0 && facts->now > at + backup_seconds(facts->section, "verify_interval"))
-		add_reason(reasons, "backup_unverified", NULL,
+		add_reason(reasons, REASON_BACKUP_UNVERIFIED, NULL,
 				   "It needs a streaming standby, and waits during a pause. To run it on any node: "
 				   "patroni_ctl backup verify",
 				   json_string("the scheduled verification of a backup is overdue"));
@@ -513,13 +515,13 @@ judge_role(const BackupFacts *facts, json_t *reasons)
 	const char *writer = text_of(backup_state_get(facts, "other_owner"), "writer");
 
 	if (backup_role(facts) == BACKUP_ROLE_WAITING)
-		add_reason(reasons, "repository_not_owned", NULL,
+		add_reason(reasons, REASON_REPOSITORY_NOT_OWNED, NULL,
 				   "Wait for backup.owner_timeout. WAL is kept meanwhile.",
 				   json_sprintf(
 					   "waiting to see whether the cluster at %s still uses the backup repository",
 					   writer));
 	else
-		add_reason(reasons, "repository_not_owned", NULL, BACKUP_COPY_HINT,
+		add_reason(reasons, REASON_REPOSITORY_NOT_OWNED, NULL, BACKUP_COPY_HINT,
 				   json_sprintf("this cluster is a copy, without backups or WAL archiving: the "
 								"repository belongs to the cluster%s%s",
 								writer[0] != '\0' ? " at " : " that it was restored from", writer));
@@ -538,7 +540,7 @@ judge_archive(const BackupFacts *facts, json_t *reasons)
 	/* cluster/verdict.c reports the gap that the leader knows of */
 	if (missing_segment(facts)[0] != '\0' && backup_archive_gap(facts) == 0)
 		add_reason(
-			reasons, "archive_gap", NULL,
+			reasons, REASON_ARCHIVE_GAP, NULL,
 			"A backup follows automatically. To take it now: patroni_ctl backup now",
 			json_sprintf("the repository lacks WAL segment %s: nothing after it can be restored",
 						 missing_segment(facts)));
@@ -549,7 +551,7 @@ judge_archive(const BackupFacts *facts, json_t *reasons)
 	if (json_is_true(json_object_get(archive, "is_timeline_shared")))
 		foreign = number_of(archive, "timeline");
 	if (foreign != 0)
-		add_reason(reasons, "repository_foreign", NULL,
+		add_reason(reasons, REASON_REPOSITORY_FOREIGN, NULL,
 				   "Stop the copy of this cluster that wrote it, and move to a new repository: "
 				   "patroni_ctl backup enable --repository PATH-OR-URL",
 				   json_sprintf("the repository has a timeline %lld and %d backup%s that are not "
@@ -564,19 +566,20 @@ judge_expiry(const BackupFacts *facts, json_t *reasons)
 	const char *held = json_string_value(json_array_get(json_object_get(expiry, "held"), 0));
 
 	if (held != NULL)
-		add_reason(reasons, "backup_expiry_held", NULL,
+		add_reason(reasons, REASON_BACKUP_EXPIRY_HELD, NULL,
 				   "Run \"patroni_ctl backup enable\" with a longer --retention, or with "
 				   "--expire-existing.",
 				   json_sprintf("no backups are expired: that would remove %s, which this cluster "
 								"found in the repository",
 								held));
 	else if (json_object_get(expiry, "kept") != NULL)
-		add_reason(reasons, "backup_expiry_held", NULL,
+		add_reason(reasons, REASON_BACKUP_EXPIRY_HELD, NULL,
 				   "The repository grows meanwhile. Correct what damages the backups, then run "
 				   "\"patroni_ctl backup now\" and \"patroni_ctl backup verify\".",
 				   json_sprintf("no backups are expired: %s", text_of(expiry, "message")));
 	else if (expiry != NULL)
-		add_reason(reasons, "backup_failed", NULL, "Fix the cause, and run: patroni_ctl backup now",
+		add_reason(reasons, REASON_BACKUP_FAILED, NULL,
+				   "Fix the cause, and run: patroni_ctl backup now",
 				   json_sprintf("could not expire backups: %s", text_of(expiry, "message")));
 }
 
@@ -588,7 +591,7 @@ judge_isolation(const BackupFacts *facts, json_t *reasons)
 	json_t *config = text != NULL && strstr(text, ISOLATION_KEY) ? json_loads(text, 0, NULL) : NULL;
 
 	if (text_of(config, ISOLATION_KEY)[0] != '\0')
-		add_reason(reasons, "cluster_isolated", NULL,
+		add_reason(reasons, REASON_CLUSTER_ISOLATED, NULL,
 				   "If it replaces the original, or shares nothing with it, run: " ISOLATION_END,
 				   json_string("this restored cluster runs no subscriptions, scheduled jobs or "
 							   "callbacks, and controls no proxies"));
@@ -618,7 +621,7 @@ list_reasons(const BackupFacts *facts)
 		const json_t *check = json_object_get(backup_state_get(facts, "members"), name);
 
 		if (text_of(check, "message")[0] != '\0')
-			add_reason(reasons, "repository_unreachable", name,
+			add_reason(reasons, REASON_REPOSITORY_UNREACHABLE, name,
 					   hint_of(check, "Restore that node's access to the repository."),
 					   json_sprintf("member \"%s\" cannot use the backup repository: %s", name,
 									text_of(check, "message")));

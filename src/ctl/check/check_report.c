@@ -16,6 +16,7 @@
 #include "base/unit_name.h"
 #include "cluster/fields.h"
 #include "cluster/text.h"
+#include "cluster/verdict_codes.h"
 
 typedef struct Finding
 {
@@ -139,7 +140,7 @@ check_report_health(Check *check)
 	{
 		finding = finding_of(reason, "problem");
 		report_problem(check, check->ctl->scope, &finding);
-		check->is_in_operation |= strcmp(finding.code, "operation") == 0;
+		check->is_in_operation |= strcmp(finding.code, verdict_code(REASON_OPERATION)) == 0;
 	}
 	json_array_foreach(json_object_get(health, "notes"), i, reason)
 	{

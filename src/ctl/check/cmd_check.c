@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "cluster/fields.h"
 #include "cluster/text.h"
+#include "cluster/verdict_codes.h"
 #include "config/node_list.h"
 #include "config/setting_units.h"
 #include "ctl/cluster_health.h"
@@ -365,7 +366,7 @@ check_member(Check *check)
 	if (check->is_in_operation)
 		check_remark(check, CHECK_SKIPPED_IN_OPERATION, "Run this command again afterwards.",
 					 "PostgreSQL is not checked during this operation");
-	else if (!check_has_reason(check, "standby_kept"))
+	else if (!check_has_reason(check, verdict_code(REASON_STANDBY_KEPT)))
 		check_server(check);
 	json_decref(status);
 	json_decref(check->overview);
