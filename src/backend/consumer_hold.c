@@ -10,6 +10,10 @@
  * that it speaks of (next_primary.c).  Later servers can do it by themselves
  * (synchronized_standby_slots, from 17 on).
  *
+ * pg_receivewal continues after its last complete segment (FindStreamingStart()
+ * in pg_receivewal.c), which the next primary refuses if its timeline forked
+ * earlier.  So the end of each segment is withheld from it in the same way.
+ *
  * Invariants:
  *  (1) No position is sent that is beyond what the next primary has, neither
  *      of a change nor in a keepalive.  Of a transaction whose end it lacks the
@@ -28,12 +32,15 @@
 
 #include "backend/compat.h"
 
+#include "access/xlog.h"
 #include "libpq/libpq.h"
 #include "libpq/pqformat.h"
 #include "miscadmin.h"
 #include "postmaster/interrupt.h"
+#include "replication/slot.h"
 #include "replication/syncrep.h"
 #include "replication/walsender.h"
+#include "replication/walsender_private.h"
 #include "storage/ipc.h"
 #include "storage/latch.h"
 #include "tcop/dest.h"
@@ -52,10 +59,12 @@
 #define STOP_LOOK_MS		100		/* it costs the reading of a file */
 #define POSITION_AT			1		/* of both kinds of message: kind, position, ... */
 #define MESSAGE_MIN			17
+#define WAL_HEADER_BYTES 25 /* kind, start, end of WAL, time */
 
 bool		consumer_hold_is_enabled;
 
 static const PQcommMethods *server_methods;
+static void (*put_physical)(char type, const char *message, size_t length);
 static XLogRecPtr safe_lsn;		/* as looked up last */
 static int64 held_since_ms;		/* something is kept back; 0 = nothing is */
 static int64 stop_look_ms;		/* when to look next whether the server stops */
@@ -105,7 +114,8 @@ end_when_stopping(XLogRecPtr lsn)
 	if (!synchronous_server_is_stopping())
 		return;
 	ereport(LOG,
-			(errmsg("terminating the connection of a logical consumer: the server is shutting down, and no standby has its next changes"),
+			(errmsg("terminating the connection of a %s consumer: the server is shutting down, and no standby has its next changes",
+					am_db_walsender ? "logical" : "physical"),
 			 errdetail("They end at %X/%X, and the standbys have the WAL up to %X/%X.",
 					   LSN_FORMAT_ARGS(lsn), LSN_FORMAT_ARGS(safe_lsn)),
 			 errhint("The consumer can continue on the next primary without missing changes.")));
@@ -131,11 +141,11 @@ send_keepalive(void)
 }
 
 static void
-wait_until_safe(XLogRecPtr lsn)
+wait_until_safe(XLogRecPtr lsn, bool is_change)
 {
 	int64		told_ms = clock_now_ms();
 
-	while (is_beyond(lsn, true))
+	while (is_beyond(lsn, is_change))
 	{
 		(void) WaitLatch(NULL, WL_TIMEOUT | WL_EXIT_ON_PM_DEATH, WAIT_MS, PG_WAIT_EXTENSION);
 		CHECK_FOR_INTERRUPTS();
@@ -169,7 +179,7 @@ static void
 put_message(char type, const char *message, size_t length)
 {
 	if (type == 'd' && length >= MESSAGE_MIN && message[0] == 'w')
-		wait_until_safe(position_of(message));
+		wait_until_safe(position_of(message), true);
 	else if (type == 'd' && length >= MESSAGE_MIN && message[0] == 'k' && is_beyond(position_of(message), false))
 	{
 		char	   *copy = palloc(length);
@@ -183,6 +193,45 @@ put_message(char type, const char *message, size_t length)
 		return;
 	}
 	server_methods->putmessage_noblock(type, message, length);
+}
+
+/*
+ * Does the client only store WAL, with a slot of its own?  Such a client
+ * reports no replay position.  One that commits wait for must not be delayed.
+ */
+static bool
+is_wal_archiver(void)
+{
+	return MyWalSnd != NULL && !XLogRecPtrIsInvalid(MyWalSnd->write) &&
+		XLogRecPtrIsInvalid(MyWalSnd->apply) && MyWalSnd->sync_standby_priority == 0 &&
+		MyReplicationSlot != NULL && MyReplicationSlot->data.persistency == RS_PERSISTENT;
+}
+
+/* In the place of the previous function, in physical walsenders. */
+static void
+put_physical_message(char type, const char *message, size_t length)
+{
+	if (type == 'd' && length > WAL_HEADER_BYTES && message[0] == 'w')
+	{
+		XLogRecPtr start = position_of(message);
+		XLogRecPtr end = start + (length - WAL_HEADER_BYTES);
+		XLogRecPtr boundary = end - end % wal_segment_size;
+
+		if (boundary > start && is_wal_archiver())
+			wait_until_safe(boundary, false);
+	}
+	put_physical(type, message, length);
+}
+
+/* A session is a physical walsender: wrap the function in "own" that it sends messages with. */
+void
+consumer_hold_begin_physical(const PQcommMethods *server, PQcommMethods *own)
+{
+	if (patroni_shared_memory() == NULL)
+		return;
+	server_methods = server;
+	put_physical = own->putmessage_noblock;
+	own->putmessage_noblock = put_physical_message;
 }
 
 /* A session is a logical walsender: replace what it sends messages with. */

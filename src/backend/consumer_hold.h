@@ -16,5 +16,6 @@ extern bool consumer_hold_is_enabled;	/* patroni.hold_consumers */
 
 extern void consumer_hold_define(void);		/* for _PG_init() */
 extern void consumer_hold_begin(const PQcommMethods *server, PQcommMethods *own);
+extern void consumer_hold_begin_physical(const PQcommMethods *server, PQcommMethods *own);
 
 #endif							/* PATRONI_WORKER_CONSUMER_HOLD_H */

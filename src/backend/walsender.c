@@ -36,7 +36,10 @@ begin_session(Port *port, int status)
 	if (am_db_walsender)
 		consumer_hold_begin(server_methods, &own_methods);
 	else
+	{
 		wal_sent_begin(server_methods, &own_methods);
+		consumer_hold_begin_physical(server_methods, &own_methods);
+	}
 	PqCommMethods = &own_methods;
 }
 
