@@ -131,7 +131,7 @@ $hosts->on($proxy, 'sed -i /global/d /etc/haproxy/local.cfg; sh', input => $scri
 for my $host (@nodes)
 {
 	soon("node $host has the new configuration", qr/^0/, $host, 'grep -q haproxy /var/lib/postgresql/*/demo.patroni-config');
-	$hosts->on($host, $page->fetch('HAProxy', 'patroni_ctl renew'));
+	$hosts->on($host, $page->fetch('A pair of HAProxy hosts', 'patroni_ctl renew'));
 }
 leads_to('HAProxy', $leader);
 soon('the next port leads to a standby', qr/^0 t/, $proxy, $psql{HAProxy} =~ s/5000/5001/r, input => 'SELECT pg_is_in_recovery()');

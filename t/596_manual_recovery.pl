@@ -59,11 +59,12 @@ my @commands = map { fetch($_) } @new_dcs;
 
 section('recover', 'Most nodes are lost');
 is_deeply([ map { fetch($_) } @new_dcs ], \@commands, 'both procedures create the DCS with the same commands');
-follow(3, $_) for @new_dcs[ 0 .. 2 ];
+follow(3, $new_dcs[0]);
 for my $host (1 .. 3)
 {
 	follow($host, $_) for 'systemctl stop patroni_store', 'rm';
 }
+follow(3, 'mv');
 follow($_, 'systemctl start --no-block') for 1 .. 3;
 promote_alone(3);
 follow($_, 'systemctl start patroni_supervisor') for 1, 2;
