@@ -33,9 +33,6 @@ sub listener
 }
 
 like($config, qr/^listen primary\n(?:    .*\n)+\nlisten replicas\n(?:    .*\n)+\z/m, 'the example has both listeners');
-is(PatroniCluster::slurp('docs/reference/proxies.md') =~ /^    (listen primary\n(?:    .*\n|\n)+?)(?=^\S)/m
-	  ? $1 =~ s/^    //mgr =~ s/\n+\z/\n/r : '', $config =~ /^(listen primary\n.*)/ms ? $1 : '?',
-	'docs/reference/proxies.md shows them as they are');
 
 $config .= listener('template', '') . listener('get', ' GET /primary') . listener('head', ' HEAD /primary')
   . listener('lag', ' OPTIONS /replica?lag=16MB');

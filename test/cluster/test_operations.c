@@ -69,8 +69,21 @@ admits(const Operations *operations, Intent intent, const char *member)
 	return false;
 }
 
-static const char *
-cell(OperationId id, Intent intent)
+#define ROW_MAX 1024
+
+typedef enum Admission
+{
+	ALWAYS,
+	NEVER,
+	OUTSIDE_ITS_PAUSE,
+	AFTER_ITS_PAUSE,
+	WITHOUT_LEADER,
+	UNLESS_KEPT,
+	ADMISSION_COUNT,
+} Admission;
+
+static Admission
+admission(OperationId id, Intent intent)
 {
 	const Operations plain = with_key(samples[id][0], samples[id][1]);
 	Operations before = plain;
@@ -81,11 +94,25 @@ cell(OperationId id, Intent intent)
 	before.is_before_pause = after.is_after_pause = true;
 	leaderless.has_leader = false;
 	if (admits(&plain, intent, "b"))
-		return admits(&plain, intent, "kept") ? "yes" : "(2)";
+		return admits(&plain, intent, "kept") ? ALWAYS : UNLESS_KEPT;
 	if (admits(&after, intent, "b"))
-		return admits(&before, intent, "b") ? "(4)" : "(1)";
+		return admits(&before, intent, "b") ? OUTSIDE_ITS_PAUSE : AFTER_ITS_PAUSE;
 	assert_false(admits(&before, intent, "b"));
-	return admits(&leaderless, intent, "b") ? "(3)" : "no";
+	return admits(&leaderless, intent, "b") ? WITHOUT_LEADER : NEVER;
+}
+
+/* Append a sentence that lists the commands with this admission, if there are any; their number. */
+static int
+append_commands(char row[ROW_MAX], OperationId id, Admission wanted, const char *beginning)
+{
+	int count = 0;
+
+	for (Intent intent = INTENT_OTHER + 1; intent < INTENT_COUNT; intent++)
+		if (admission(id, intent) == wanted)
+			snprintf(row + strlen(row), ROW_MAX - strlen(row), "%s `%s`",
+					 count++ == 0 ? beginning : ",", intent_table[intent].command);
+	snprintf(row + strlen(row), ROW_MAX - strlen(row), "%s", count > 0 ? "." : "");
+	return count;
 }
 
 static void
@@ -103,25 +130,39 @@ assert_in_manual(const char *wanted)
 		fail_msg("the manual lacks this row: %s", wanted);
 }
 
+/* A row lists the allowed commands or the refused ones, whichever are fewer, and then conditions. */
 static void
 every_pair_is_as_documented(void **state)
 {
-	char row[1024];
-	int n = snprintf(row, sizeof(row), "| Command |");
+	static const char *const conditions[ADMISSION_COUNT] = {
+		[OUTSIDE_ITS_PAUSE] = " Outside its own pause, also",
+		[AFTER_ITS_PAUSE] = " After that pause, also",
+		[WITHOUT_LEADER] = " Only without a leader:",
+		[UNLESS_KEPT] = " Only for other members:",
+	};
+	char row[ROW_MAX] = "These commands are checked:";
 
 	(void) state;
+	for (Intent intent = INTENT_OTHER + 1; intent < INTENT_COUNT; intent++)
+		snprintf(row + strlen(row), ROW_MAX - strlen(row), " `%s`%s%s",
+				 intent_table[intent].command, intent_table[intent].has_override ? " †" : "",
+				 intent + 1 < INTENT_COUNT ? "," : ".");
+	assert_in_manual(row);
 	for (OperationId id = 0; id < OPERATION_COUNT; id++)
 	{
-		n += snprintf(row + n, sizeof(row) - n, " %s |", operation_table[id].name);
-		assert_string_equal(cell(id, INTENT_OTHER), "yes");
-	}
-	assert_in_manual(row);
-	for (Intent intent = INTENT_OTHER + 1; intent < INTENT_COUNT; intent++)
-	{
-		n = snprintf(row, sizeof(row), "| `%s`%s |", intent_table[intent].command,
-					 intent_table[intent].has_override ? " †" : "");
-		for (OperationId id = 0; id < OPERATION_COUNT; id++)
-			n += snprintf(row + n, sizeof(row) - n, " %s |", cell(id, intent));
+		char allowed[ROW_MAX] = "";
+		char refused[ROW_MAX] = "";
+		int n_allowed = append_commands(allowed, id, ALWAYS, " Only");
+		int n_refused = append_commands(refused, id, NEVER, " All except");
+
+		assert_int_equal(admission(id, INTENT_OTHER), ALWAYS);
+		snprintf(row, ROW_MAX, "| %s |%s", operation_table[id].name,
+				 n_refused == 0			 ? " All."
+				 : n_allowed < n_refused ? allowed
+										 : refused);
+		for (Admission condition = OUTSIDE_ITS_PAUSE; condition < ADMISSION_COUNT; condition++)
+			(void) append_commands(row, id, condition, conditions[condition]);
+		snprintf(row + strlen(row), ROW_MAX - strlen(row), " |");
 		assert_in_manual(row);
 	}
 }
