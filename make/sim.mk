@@ -1,4 +1,4 @@
-# The simulator: docs/internals/simulator.md.
+# The simulator: docs/internals/simulator.md and test/sim/README.md.
 #
 #   make sim        simulated clusters under faults: SEEDS=n SEED=x NODES=n PROFILE=p TRACE=yes
 #   make sim-check sim-regressions sim-patches   the parts of "make check-all"

@@ -19,7 +19,7 @@ sub has_target
 	return -e $file && (!$anchor || grep { lc($_) =~ s/[^\w -]//gr =~ tr/ /-/r eq $anchor } PatroniCluster::slurp($file) =~ /^#+ (.*)/mg);
 }
 
-for my $page (glob '*.md docs/*.md docs/*/*.md')
+for my $page (glob '*.md docs/*.md docs/*/*.md test/*/README.md')
 {
 	is(join(' ', grep { !has_target($page, $_) } PatroniCluster::slurp($page) =~ /\]\(([^):]+)\)/g), '', "links of $page");
 }

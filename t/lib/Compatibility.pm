@@ -437,7 +437,6 @@ sub common_fields
 sub write
 {
 	my ($self, $file, $version) = @_;
-	my $states = join '', map { "- $self->{title}{$_}\n" } @{ $self->{columns} };
 	my $differences = join '', table_head(qw(Difference Example Result)),
 	  map { table_row($IntendedDifferences::list[ $_ - 1 ]{reason}, $self->example($_)) } 1 .. @IntendedDifferences::list;
 	my $fields = join '', table_head(qw(Path Fields)), map { table_row(quoted($_), $self->common_fields($_)) } qw(/patroni /cluster);
@@ -465,11 +464,11 @@ $fields
 ## Method
 
 `t/087_compatibility.pl` sends the same $count requests to a two-member cluster of each product: health checks, status documents, changes and malformed requests.
-It compares status codes, header names, JSON keys and types, texts and metrics, and fails on any difference that is not listed above. The requests go to members in these states:
-
+It compares status codes, header names, JSON keys and types, texts and metrics, and fails on any difference that is not listed above.
+The members are primaries and standbys that run, start, lag, are synchronous, stopped or paused, or have lost the DCS.
 END
 	open(my $out, '>', $file) or die "could not write $file: $!";
-	print $out $page, $states;
+	print $out $page;
 	close $out or die "could not write $file: $!";
 }
 
