@@ -18,7 +18,7 @@
 #   make kubernetes the tests that need a Kubernetes API server
 #   make experimental   build and test for PostgreSQL 19
 #   make compatibility  write docs/internals/compatibility.md from t/087_compatibility.pl
-#   make soak       a cluster under random faults (docs/internals/soak.md), as root: SEED=x
+#   make soak       a cluster under random faults (test/soak/README.md), as root: SEED=x
 #                   MINUTES=20 TOPOLOGY=default|witness|sites|citus; SOAK_OPTIONS=--help lists more.
 #                   MODE=life runs operations instead of faults, MODE=application an ordinary application
 #
