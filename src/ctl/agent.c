@@ -178,6 +178,24 @@ agent_update(Agent *agent, json_t *patch)
 	return outcome == DCS_DONE;
 }
 
+/*
+ * As agent_update(), provided that the record in the DCS is still exactly "expected", which was
+ * agent->record.  For a decision that depends on all of it.
+ */
+bool
+agent_swap(Agent *agent, const json_t *expected, json_t *patch)
+{
+	json_t *record = expected == agent->record ? json_deep_copy(expected) : NULL;
+	bool ok =
+		json_object_update_recursive(record, patch) == 0 &&
+		swap_key(agent, ROLLING_KEY, json_dumps(record, JSON_COMPACT), agent->version) == DCS_DONE;
+
+	json_decref(record);
+	json_decref(patch);
+	agent_wait(agent, 0);
+	return ok;
+}
+
 /* End the operation as "done", "failed" or "canceled".  Fails as agent_update() does. */
 bool
 agent_end(Agent *agent, const char *state, const char *message)
@@ -221,8 +239,9 @@ set_pause_state(Agent *agent, const char *state)
 	return agent_update(agent, json_pack("{s:s}", OPERATION_PAUSE, state));
 }
 
-static bool
-is_cluster_paused(const Agent *agent)
+/* Does the dynamic configuration say "pause", whoever has set it? */
+bool
+agent_is_paused(const Agent *agent)
 {
 	json_t *config = agent_get_key(agent->store, "config");
 	bool is_paused = ctl_setting_is_on(config, "pause");
@@ -248,7 +267,7 @@ write_pause(Agent *agent, bool is_paused)
 static bool
 acquire_pause(Agent *agent)
 {
-	if (!is_cluster_paused(agent))
+	if (!agent_is_paused(agent))
 		return set_pause_state(agent, OPERATION_PAUSE_OWNED) && write_pause(agent, true);
 	/* with an outdated record, it may be the pause of another agent */
 	if (agent->version == store_view(agent->store)->rolling_version)
@@ -360,18 +379,35 @@ agent_is_held(const Agent *agent)
 		   access(path, F_OK) == 0;
 }
 
+/*
+ * Hold the member for an operation, when its server is stopped; with NULL, give it back to the HA
+ * loop.  That takes effect when the agent exits with ROLLING_EXIT_HOLD.
+ */
+bool
+agent_set_hold(Agent *agent, const char *operation, Error *error)
+{
+	char path[PATH_MAX];
+
+	if (!path_beside(path, agent->settings.data_dir, ROLLING_HOLD_SUFFIX))
+		return error_set(error, "data directory name is too long");
+	/* the file may exist although it could not be flushed */
+	if (operation != NULL)
+		return file_replace(path, operation, strlen(operation), 0600, error) ||
+			   agent_is_held(agent);
+	if (unlink(path) != 0)
+		return error_set(error, "could not remove file \"%s\": %s", path, strerror(errno));
+	if (!directory_sync(dirname(path), error))
+		(void) ctl_report(error);
+	return true;
+}
+
 /* Hold the member, whose server must be stopped, and exit.  Returns true if it is held already. */
 bool
 agent_hold(Agent *agent, const char *operation, Error *error)
 {
-	char path[PATH_MAX];
-
 	if (agent_is_held(agent))
 		return true;
-	if (!path_beside(path, agent->settings.data_dir, ROLLING_HOLD_SUFFIX))
-		return error_set(error, "data directory name is too long");
-	/* the file may exist although it could not be flushed */
-	if (file_replace(path, operation, strlen(operation), 0600, error) || agent_is_held(agent))
+	if (agent_set_hold(agent, operation, error))
 		exit(ROLLING_EXIT_HOLD);
 	return false;
 }
@@ -380,13 +416,9 @@ agent_hold(Agent *agent, const char *operation, Error *error)
 bool
 agent_release(Agent *agent, Error *error)
 {
-	char path[PATH_MAX];
-
-	if (!agent_is_held(agent) || !path_beside(path, agent->settings.data_dir, ROLLING_HOLD_SUFFIX))
+	if (!agent_is_held(agent))
 		return true;
-	if (unlink(path) != 0)
-		return error_set(error, "could not remove file \"%s\": %s", path, strerror(errno));
-	if (!directory_sync(dirname(path), error))
-		(void) ctl_report(error);
-	exit(ROLLING_EXIT_HOLD);
+	if (agent_set_hold(agent, NULL, error))
+		exit(ROLLING_EXIT_HOLD);
+	return false;
 }

@@ -31,9 +31,11 @@ extern bool agent_open(Agent *agent, Ctl *ctl);
 extern void agent_close(Agent *agent);
 extern void agent_wait(Agent *agent, int timeout_ms);
 extern bool agent_update(Agent *agent, json_t *patch);
+extern bool agent_swap(Agent *agent, const json_t *expected, json_t *patch);
 extern bool agent_end(Agent *agent, const char *state, const char *message);
 extern bool agent_put_key(Agent *agent, const char *name, const json_t *value);
 extern json_t *agent_get_key(const Store *store, const char *name);
+extern bool agent_is_paused(const Agent *agent);
 extern bool agent_set_pause(Agent *agent, bool is_paused);
 extern bool agent_all_paused(const Agent *agent);
 extern bool agent_server_runs(const char *data_directory);
@@ -41,6 +43,7 @@ extern bool agent_stop_server(const char *data_directory, int signal_number, int
 							  Error *error);
 extern void agent_request_start(Agent *agent);
 extern bool agent_is_held(const Agent *agent);
+extern bool agent_set_hold(Agent *agent, const char *operation, Error *error);
 extern bool agent_hold(Agent *agent, const char *operation, Error *error);
 extern bool agent_release(Agent *agent, Error *error);
 
@@ -51,5 +54,8 @@ extern bool adopt_identifier(Store *store, const char *identifier);
 extern int operation_begin(Ctl *ctl, const char *operation, const json_t *fields);
 extern int operation_follow(Ctl *ctl, json_t **last);
 extern int operation_cancel(Ctl *ctl);
+extern int operation_begin_groups(Ctl *ctl, const char *operation, const json_t *fields_by_group);
+extern Ctl operation_in_group(const Ctl *ctl, int group);
+extern json_t *operation_key(const CtlCluster *cluster, int group, const char *name);
 
 #endif /* PATRONI_CTL_AGENT_H */

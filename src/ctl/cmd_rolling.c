@@ -14,10 +14,12 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "cluster/citus_groups.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
 #include "ctl/admit.h"
 #include "ctl/agent.h"
+#include "ctl/phases.h"
 #include "ctl/upgrade/upgrade_report.h"
 
 #define POLL_US		 250000
@@ -198,7 +200,8 @@ report_end(const json_t *record)
 
 /*
  * Print the progress until the operation ends.  Returns the exit code.  Unless "last" is NULL,
- * it receives the record as last read, or NULL, which the caller frees.
+ * it receives the record as last read, or NULL, which the caller frees.  Without a group, a Citus
+ * cluster is followed in group 0, which ends last.
  */
 int
 operation_follow(Ctl *ctl, json_t **last)
@@ -224,7 +227,9 @@ operation_follow(Ctl *ctl, json_t **last)
 		}
 		if (text_of(record, "message")[0] == '\0' && clock_now_ms() >= unseen_ms)
 		{
-			(void) write_record(ctl, NULL, text_of(record, "operation"));
+			(void) (rolling_has_agents(record)
+						? operation_cancel(ctl)
+						: write_record(ctl, NULL, text_of(record, "operation")));
 			ctl_fail("No member has begun the operation. It needs a running supervisor of "
 					 "patroni_bgw %s or later",
 					 rolling_has_agents(record) ? "1.3" : "1.2");
@@ -253,10 +258,176 @@ operation_begin(Ctl *ctl, const char *operation, const json_t *fields)
 	return begin(ctl, &request);
 }
 
-/* Ask the agents to cancel the operation that has this command's name.  Returns the exit code. */
+/* The same command line for one Citus group.  It borrows everything from "ctl". */
+Ctl
+operation_in_group(const Ctl *ctl, int group)
+{
+	Ctl one = *ctl;
+
+	one.has_group = one.is_citus;
+	one.group = group;
+	return one;
+}
+
+/* As agent_get_key(), for a cluster that was loaded with one group or with all. */
+json_t *
+operation_key(const CtlCluster *cluster, int group, const char *name)
+{
+	char path[CLUSTER_NAME_MAX + 32];
+	json_t *value;
+
+	snprintf(path, sizeof(path), "%d/%s", group, name);
+	value = agent_get_key(cluster->store, path);
+	return value != NULL ? value : agent_get_key(cluster->store, name);
+}
+
+/* An older agent would pass the commit point without the other groups. */
+static bool
+may_begin_in_group(const CtlGroup *group, const char *operation, const json_t *fields)
+{
+	RollingRequest request = {
+		.operation = operation,
+		.step_timeout_ms = ROLLING_STEP_TIMEOUT_MS,
+		.agent_fields = fields,
+	};
+	Answer answer;
+	char *text = rolling_begin(&request, &group->view, &answer);
+
+	if (text == NULL)
+		return report_refusal(&answer) == CTL_EXIT_OK;
+	free(text);
+	for (int i = 0; i < group->view.n_members; i++)
+		if (strverscmp(group->view.members[i].product_version, "1.5") < 0)
+			return ctl_refuse("cannot begin a %s of a Citus cluster: member \"%s\" must run "
+							  "patroni_bgw 1.5 or later",
+							  rolling_name(operation), group->view.members[i].name);
+	return true;
+}
+
+/* The numbers of the groups that take part, ascending, as a new array.  NULL after a refusal. */
+static json_t *
+list_groups(Ctl *ctl, const char *operation, const json_t *fields_by_group)
+{
+	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
+	json_t *numbers = json_array();
+	bool ok = cluster != NULL;
+
+	for (int i = 0; ok && i < cluster->n_groups; i++)
+	{
+		const json_t *fields;
+		char number[16];
+
+		snprintf(number, sizeof(number), "%d", cluster->groups[i].number);
+		fields = json_object_get(fields_by_group, number);
+		if (fields == NULL)
+			continue;
+		ok = may_begin_in_group(&cluster->groups[i], operation, fields);
+		json_array_append_new(numbers, json_integer(cluster->groups[i].number));
+	}
+	cluster_unload(cluster);
+	if (ok && (json_array_size(numbers) != json_object_size(fields_by_group) ||
+			   json_object_get(fields_by_group, "0") == NULL))
+		ok = ctl_refuse("the groups have changed in the meantime: run the command again");
+	if (ok)
+		return numbers;
+	json_decref(numbers);
+	return NULL;
+}
+
+/*
+ * Begin one operation in the Citus groups whose numbers are the keys of "fields_by_group", which
+ * include 0.  "ctl" must have no group.  Returns the exit code.  The groups give up by themselves
+ * if this is interrupted before all have their record.
+ */
+int
+operation_begin_groups(Ctl *ctl, const char *operation, const json_t *fields_by_group)
+{
+	json_t *numbers = list_groups(ctl, operation, fields_by_group);
+	int status = numbers != NULL ? CTL_EXIT_OK : CTL_EXIT_ERROR;
+	char id[20];
+
+	snprintf(id, sizeof(id), "%llx", (unsigned long long) clock_wall_ms());
+	for (size_t i = 0; status == CTL_EXIT_OK && i < json_array_size(numbers); i++)
+	{
+		Ctl one = operation_in_group(ctl, (int) json_integer_value(json_array_get(numbers, i)));
+		json_t *fields = json_pack("{s:s, s:O}", "id", id, PHASE_GROUPS, numbers);
+		char number[16];
+
+		snprintf(number, sizeof(number), "%d", one.group);
+		json_object_update_missing(fields, json_object_get(fields_by_group, number));
+		status = operation_begin(&one, operation, fields);
+		json_decref(fields);
+		if (status != CTL_EXIT_OK && i > 0)
+			(void) operation_cancel(ctl);
+	}
+	json_decref(numbers);
+	return status;
+}
+
+/* The group may have no running member that could store the commit of group 0. */
+static void
+store_commit(const Ctl *ctl, json_t *coordinator)
+{
+	Agent client = { 0 };
+	Settings settings;
+	json_t *patch;
+	Error error;
+
+	if (!ctl_settings(ctl, ctl->scope, &settings))
+		return;
+	if (store_open(&client.store, &settings, &error))
+	{
+		agent_wait(&client, 0);
+		patch = phase_follow_commit(client.record, coordinator);
+		if (patch != NULL)
+			(void) agent_update(&client, patch);
+	}
+	json_decref(client.record);
+	store_close(client.store);
+	settings_free(&settings);
+}
+
+/* Group 0 comes first.  If it no longer has the operation, the other groups may. */
+static int
+cancel_groups(Ctl *ctl, const char *operation)
+{
+	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
+	int status = CTL_EXIT_OK;
+	bool has_found = false;
+	json_t *first;
+
+	if (cluster == NULL)
+		return CTL_EXIT_ERROR;
+	first = rolling_read(&cluster->groups[0].view);
+	for (int i = 0; status == CTL_EXIT_OK && i < cluster->n_groups; i++)
+	{
+		Ctl one = operation_in_group(ctl, cluster->groups[i].number);
+		json_t *record = rolling_read(&cluster->groups[i].view);
+		bool is_meant =
+			rolling_is_running(record) && strcmp(text_of(record, "operation"), operation) == 0;
+
+		if (is_meant && one.group != CITUS_COORDINATOR)
+			store_commit(&one, first);
+		/* a group may have followed the first one, and ended */
+		if (is_meant && write_record(&one, NULL, operation) != CTL_EXIT_OK && !has_found)
+			status = CTL_EXIT_ERROR;
+		has_found |= is_meant;
+		json_decref(record);
+	}
+	json_decref(first);
+	cluster_unload(cluster);
+	return has_found ? status : ctl_fail("no %s is in progress", rolling_name(operation));
+}
+
+/*
+ * Ask the agents to cancel the operation that has this command's name; in all Citus groups if
+ * "ctl" has none.  Returns the exit code.
+ */
 int
 operation_cancel(Ctl *ctl)
 {
+	if (ctl->is_citus && !ctl->has_group)
+		return cancel_groups(ctl, ctl->command->name);
 	return write_record(ctl, NULL, ctl->command->name);
 }
 

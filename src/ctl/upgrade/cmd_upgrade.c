@@ -274,10 +274,9 @@ replace_running(const Request *request)
 static bool
 is_reversible(const json_t *record)
 {
-	for (const UpgradePhase *phase = upgrade_phases; phase->name != NULL; phase++)
-		if (strcmp(phase->name, text_of(record, "phase")) == 0)
-			return phase->kind == PHASE_REVERSIBLE;
-	return false;
+	const Phase *phase = phase_find(&upgrade_table, text_of(record, "phase"));
+
+	return phase != NULL && phase->kind == PHASE_REVERSIBLE;
 }
 
 /* Does the running operation have other options than this command? */

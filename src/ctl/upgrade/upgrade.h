@@ -11,7 +11,7 @@
 
 #include <libpq-fe.h>
 
-#include "ctl/agent.h"
+#include "ctl/phase_loop.h"
 
 /* The record as of the commit point.  It exists until "upgrade finish". */
 #define UPGRADE_KEY "upgraded"
@@ -41,51 +41,21 @@ typedef struct UpgradeSide
 typedef struct Upgrade
 {
 	Agent agent;
-	json_t *record;			 /* as it was when the current step began */
-	bool is_cancelable;		 /* the current step is before the commit point */
-	bool is_step_done;		 /* but perhaps not reported yet */
+	PhaseLoop loop;
+	json_t *record;			 /* that of "loop" */
 	bool has_upgraded;		 /* this process has run pg_upgrade */
 	bool has_paused_clients; /* and has sent PAUSE in this phase */
 	json_t *plan;			 /* this member's file of that name; NULL = none */
 	UpgradeSide old;		 /* these point into the plan */
 	UpgradeSide new;
 	const char *work_dir;
-	json_t *texts;	  /* of upgrade_text() */
-	PGconn *conn;	  /* of upgrade_connect() */
-	int64_t phase_ms; /* when this process first saw the phase */
-	int64_t beat_ms;  /* when it last showed that it is alive */
-	json_t *heard;	  /* by member: [its last sign of life, when that was seen] */
+	json_t *texts; /* of upgrade_text() */
+	PGconn *conn;  /* of upgrade_connect() */
 	Error error;
 } Upgrade;
 
-typedef enum StepResult
-{
-	STEP_FAILED,
-	STEP_WAITS, /* "error" says for what */
-	STEP_DONE,
-} StepResult;
-
-typedef StepResult (*UpgradeStep)(Upgrade *up);
-
-/* What happens if a member fails, waits for too long or is silent. */
-typedef enum PhaseKind
-{
-	PHASE_REVERSIBLE,	/* the operation continues with the phase "undo" */
-	PHASE_NEEDS_LEADER, /* the leader's step is repeated; other members catch up later */
-	PHASE_BEST_EFFORT,	/* the operation continues without that member */
-} PhaseKind;
-
-typedef struct UpgradePhase
-{
-	const char *name;
-	PhaseKind kind;
-	UpgradeStep on_leader;
-	UpgradeStep on_others; /* NULL = nothing */
-	const char *next;	   /* NULL = the operation ends */
-	const char *message;
-} UpgradePhase;
-
 /* upgrade_agent.c */
+extern const PhaseTable upgrade_table;
 extern bool upgrade_update(Upgrade *up, json_t *patch);
 extern bool upgrade_tick(Upgrade *up);
 extern bool upgrade_remark(Upgrade *up, const char *list, const char *text);
@@ -93,7 +63,7 @@ extern bool upgrade_is_named(const Upgrade *up, const json_t *object, const char
 extern bool upgrade_is_overdue(const Upgrade *up);
 
 /* upgrade_steps.c */
-extern const UpgradePhase upgrade_phases[];
+extern const Phase upgrade_phases[];
 extern bool upgrade_follow_leader(Upgrade *up);
 extern StepResult upgrade_catch_up(Upgrade *up);
 
@@ -114,7 +84,7 @@ extern bool upgrade_enable_old(Upgrade *up, bool is_enabled);
 extern bool upgrade_copy_own_files(Upgrade *up, const UpgradeSide *side);
 extern bool upgrade_sync(Upgrade *up);
 extern bool upgrade_prepare_clone(Upgrade *up, const UpgradeSide *side);
-extern bool upgrade_switch(Upgrade *up, const UpgradeSide *to);
+extern StepResult upgrade_switch(Upgrade *up, const UpgradeSide *to);
 
 /* upgrade_paths.c */
 extern const char *upgrade_parent(Upgrade *up, const char *path);

@@ -436,16 +436,15 @@ check_format(Upgrade *up, PGconn *leader)
 	differences = upgrade_query(
 		up, upgrade_connect(up),
 		"SELECT string_agg(format('%s is %s, but %s on the primary', key, own.value, p.value), "
-		"'; ') FROM pg_control_init() c, json_each_text(to_json(c)) own JOIN json_each_text($1) p "
+		"'; ') || CASE WHEN bool_or(key = 'data_page_checksum_version') THEN '; enable checksums "
+		"with pg_checksums, or' ELSE ';' END "
+		"FROM pg_control_init() c, json_each_text(to_json(c)) own JOIN json_each_text($1) p "
 		"USING (key) WHERE own.value <> p.value AND (key, p.value) <> "
 		"('data_page_checksum_version', '0')",
 		format);
 	return differences != NULL &&
 		   (differences[0] == '\0' ||
-			error_set(&up->error, "%s; %srun \"patroni_ctl reinit %s %s\"", differences,
-					  strstr(differences, "checksum") != NULL
-						  ? "enable checksums with pg_checksums, or "
-						  : "",
+			error_set(&up->error, "%s run \"patroni_ctl reinit %s %s\"", differences,
 					  up->agent.settings.scope, up->agent.settings.name));
 }
 

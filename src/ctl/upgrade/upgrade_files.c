@@ -431,21 +431,21 @@ is_configured(const Upgrade *up, const UpgradeSide *side)
 }
 
 /*
- * Release the held member with the directories of this side, and exit.  Returns only on failure.
+ * Release the held member with the directories of this side: STEP_SWITCHED or STEP_FAILED.
  * Its configuration may name either side, so one of the last two changes takes effect.
  */
-bool
+StepResult
 upgrade_switch(Upgrade *up, const UpgradeSide *to)
 {
 	if (to == &up->new &&
 		!(upgrade_enable_old(up, false) && copy_node_id(up) &&
 		  write_json(up, to->data_dir, ROLLING_PLAN_SUFFIX, up->plan) && detach_old_wal(up)))
-		return false;
+		return STEP_FAILED;
 	if (write_moves(up, to) && remove_file(up, to->data_dir, ROLLING_HOLD_SUFFIX) &&
 		remove_file(up, to->data_dir, UPGRADED_SUFFIX) &&
 		(is_configured(up, to) ||
 		 write_json(up, other_side(up, to)->data_dir, UPGRADED_SUFFIX,
 					json_object_get(up->plan, to == &up->new ? "new" : "old"))))
-		exit(ROLLING_EXIT_HOLD);
-	return false;
+		return STEP_SWITCHED;
+	return STEP_FAILED;
 }

@@ -36,9 +36,8 @@ upgrade_next_message(const json_t *record, size_t *n_seen)
 		/* "back" inherits this entry when it replaces a running upgrade */
 		if (has_action(record, "back") && strcmp(name, "pause") == 0)
 			continue;
-		for (const UpgradePhase *phase = upgrade_phases; phase->name != NULL; phase++)
-			if (strcmp(phase->name, name) == 0)
-				return phase->message;
+		if (phase_find(&upgrade_table, name) != NULL)
+			return phase_find(&upgrade_table, name)->message;
 	}
 	return NULL;
 }

@@ -69,17 +69,7 @@ leads(const Upgrade *up)
 static bool
 has_begun(const Upgrade *up, const char *phase)
 {
-	return number_of(json_object_get(up->record, "began_ms"), phase) != 0;
-}
-
-static bool
-is_paused(const Upgrade *up)
-{
-	json_t *config = agent_get_key(up->agent.store, "config");
-	bool result = value_is_true(json_object_get(config, "pause"));
-
-	json_decref(config);
-	return result;
+	return phase_has_begun(&up->loop.record, phase);
 }
 
 /* A DCS key that lives until the end of the step; NULL if there is none. */
@@ -108,7 +98,7 @@ await_service(Upgrade *up)
 {
 	PostmasterFile file;
 
-	if (is_paused(up))
+	if (agent_is_paused(&up->agent))
 		agent_request_start(&up->agent);
 	if (!postmaster_file_read(up->agent.settings.data_dir, &file) ||
 		strcmp(file.status, "ready") != 0)
@@ -118,32 +108,21 @@ await_service(Upgrade *up)
 	return await(up, STREAMS_SQL, NULL, "it neither leads nor streams");
 }
 
-/* Stop the server and hold the member.  The HA loop releases the leader lock in between. */
-static StepResult
-stop_and_hold(Upgrade *up)
-{
-	if (!is_paused(up))
-		return fails(up, "the cluster was resumed");
-	if (agent_is_held(&up->agent))
-		return STEP_DONE;
-	if (!agent_stop_server(up->agent.settings.data_dir, SIGINT, 1000, &up->error))
-		return waits(up, "PostgreSQL does not stop");
-	if (leads(up))
-		return waits(up, "the leader lock has not been released");
-	return result_of(agent_hold(&up->agent, "upgrade", &up->error));
-}
-
 /* --- before the commit point --- */
 
 static StepResult
-check_member(Upgrade *up)
+check_member(void *context)
 {
+	Upgrade *up = context;
+
 	return result_of(upgrade_check(up));
 }
 
 static StepResult
-pause_cluster(Upgrade *up)
+pause_cluster(void *context)
 {
+	Upgrade *up = context;
+
 	if (!agent_set_pause(&up->agent, true) || !agent_all_paused(&up->agent))
 		return waits(up, "not all members have seen the pause");
 	return STEP_DONE;
@@ -156,16 +135,19 @@ checkpoint(Upgrade *up)
 }
 
 static StepResult
-prepare_primary(Upgrade *up)
+prepare_primary(void *context)
 {
+	Upgrade *up = context;
+
 	if (!leads(up))
 		return fails(up, "it is no longer the leader");
 	return pause_cluster(up) == STEP_DONE ? checkpoint(up) : STEP_WAITS;
 }
 
 static StepResult
-prepare_standby(Upgrade *up)
+prepare_standby(void *context)
 {
+	Upgrade *up = context;
 	StepResult result = await(
 		up, "SELECT pg_last_wal_replay_lsn() - '0/0' > $1::numeric - 16 * 1024 * 1024",
 		upgrade_text(up, "%" PRIu64, view_of(up)->status.optime), "it lags behind the primary");
@@ -175,14 +157,15 @@ prepare_standby(Upgrade *up)
 
 /* The checkpoint is recorded now, because pg_upgrade starts the old server and moves it. */
 static StepResult
-stop_primary(Upgrade *up)
+stop_primary(void *context)
 {
+	Upgrade *up = context;
 	ControlFile control;
 	StepResult result;
 
 	if (agent_server_runs(up->old.data_dir) && !upgrade_pause_pgbouncer(up))
 		return STEP_FAILED;
-	result = stop_and_hold(up);
+	result = phase_loop_stop_and_hold(&up->loop);
 	if (result != STEP_DONE)
 		return result;
 	if (!control_file_load(up->old.data_dir, &control, &up->error))
@@ -195,8 +178,10 @@ stop_primary(Upgrade *up)
 }
 
 static StepResult
-upgrade_primary(Upgrade *up)
+upgrade_primary(void *context)
 {
+	Upgrade *up = context;
+
 	if (upgrade_exists(up, up->work_dir, "/begun"))
 		return fails(up, "pg_upgrade was interrupted");
 	/* only this process knows that no reboot has lost what pg_upgrade has not flushed */
@@ -206,8 +191,9 @@ upgrade_primary(Upgrade *up)
 }
 
 static StepResult
-replay_shutdown(Upgrade *up)
+replay_shutdown(void *context)
 {
+	Upgrade *up = context;
 	StepResult result;
 
 	if (!agent_server_runs(up->old.data_dir))
@@ -219,8 +205,9 @@ replay_shutdown(Upgrade *up)
 }
 
 static StepResult
-save_seed(Upgrade *up)
+save_seed(void *context)
 {
+	Upgrade *up = context;
 	char first_wal[PATH_MAX];
 	const char *digest = NULL;
 	ControlFile control;
@@ -257,9 +244,10 @@ is_at_shutdown(Upgrade *up, const json_t *record)
 }
 
 static StepResult
-stop_standby(Upgrade *up)
+stop_standby(void *context)
 {
-	StepResult result = stop_and_hold(up);
+	Upgrade *up = context;
+	StepResult result = phase_loop_stop_and_hold(&up->loop);
 
 	return result == STEP_DONE ? result_of(is_at_shutdown(up, up->record)) : result;
 }
@@ -310,8 +298,10 @@ adopt(Upgrade *up, const char *identifier)
 }
 
 static StepResult
-adopt_new(Upgrade *up)
+adopt_new(void *context)
 {
+	Upgrade *up = context;
+
 	return written(up, adopt(up, text_of(up->record, "new_identifier")) && retain_slots(up));
 }
 
@@ -337,12 +327,13 @@ awaits_standbys(const Upgrade *up)
 }
 
 static StepResult
-start_primary(Upgrade *up)
+start_primary(void *context)
 {
+	Upgrade *up = context;
 	StepResult result;
 
 	if (agent_is_held(&up->agent))
-		return result_of(upgrade_switch(up, &up->new));
+		return upgrade_switch(up, &up->new);
 	result = await_service(up);
 	if (result == STEP_DONE && awaits_standbys(up))
 		result = await(up,
@@ -365,7 +356,7 @@ link_standby(Upgrade *up, PGconn *leader, const json_t *upgraded)
 		   upgrade_verify_standby(up) && upgrade_sync(up);
 }
 
-/* Move a held standby to the new version.  Does not return if that succeeds.  Invariant (3). */
+/* Move a held standby to the new version.  Invariant (3). */
 static StepResult
 convert_standby(Upgrade *up)
 {
@@ -374,7 +365,7 @@ convert_standby(Upgrade *up)
 	bool is_connected;
 
 	if (upgrade_is_converted(up))
-		return result_of(upgrade_switch(up, &up->new));
+		return upgrade_switch(up, &up->new);
 	leader = upgrade_connect_leader(up);
 	is_linked = leader != NULL && link_standby(up, leader, read_key(up, UPGRADE_KEY));
 	is_connected = is_linked;
@@ -383,7 +374,7 @@ convert_standby(Upgrade *up)
 	PQfinish(leader);
 	if (!is_connected)
 	{
-		up->phase_ms = view_of(up)->has_leader ? up->phase_ms : clock_now_ms();
+		up->loop.phase_ms = view_of(up)->has_leader ? up->loop.phase_ms : clock_now_ms();
 		return STEP_WAITS;
 	}
 	if (!is_linked)
@@ -393,13 +384,15 @@ convert_standby(Upgrade *up)
 			upgrade_text(up, "it is cloned instead of converted: %s", up->error.message));
 		(void) upgrade_update(up, json_pack("{s:{s:b}}", "cloned", up->agent.settings.name, true));
 	}
-	return result_of((is_linked || upgrade_prepare_clone(up, &up->new)) &&
-					 upgrade_switch(up, &up->new));
+	return is_linked || upgrade_prepare_clone(up, &up->new) ? upgrade_switch(up, &up->new)
+															: STEP_FAILED;
 }
 
 static StepResult
-start_standby(Upgrade *up)
+start_standby(void *context)
 {
+	Upgrade *up = context;
+
 	if (upgrade_is_named(up, up->record, "keep"))
 		return STEP_DONE;
 	if (agent_is_held(&up->agent))
@@ -415,18 +408,21 @@ start_standby(Upgrade *up)
 }
 
 static StepResult
-resume_cluster(Upgrade *up)
+resume_cluster(void *context)
 {
+	Upgrade *up = context;
+
 	if (agent_set_pause(&up->agent, false) && upgrade_resume_pgbouncer(up))
 		return STEP_DONE;
-	up->phase_ms = clock_now_ms(); /* it must not stay paused after an outage of the DCS */
+	up->loop.phase_ms = clock_now_ms(); /* it must not stay paused after an outage of the DCS */
 	return written(up, false);
 }
 
 /* pg_upgrade transfers most statistics from PostgreSQL 18 on. */
 static StepResult
-analyze(Upgrade *up)
+analyze(void *context)
 {
+	Upgrade *up = context;
 	const char *hint = "run \"vacuumdb --all --analyze-only\"";
 
 	if (await(up, "SELECT NOT pg_is_in_recovery()", NULL, hint) != STEP_DONE)
@@ -462,18 +458,20 @@ stop_temporary_server(Upgrade *up)
 		   agent_stop_server(up->new.data_dir, SIGQUIT, UPGRADE_STOP_MS, &up->error);
 }
 
-/* Release a held member on the old version.  Does not return if that succeeds. */
-static bool
+/* Release a held member on the old version. */
+static StepResult
 return_to_old(Upgrade *up)
 {
 	if (upgrade_is_converted(up))
 		return agent_stop_server(up->new.data_dir, SIGINT, UPGRADE_STOP_MS, &up->error) &&
-			   (upgrade_exists(up, up->old.data_dir, "/global/pg_control") ||
-				upgrade_prepare_clone(up, &up->old)) &&
-			   upgrade_switch(up, &up->old);
+					   (upgrade_exists(up, up->old.data_dir, "/global/pg_control") ||
+						upgrade_prepare_clone(up, &up->old))
+				   ? upgrade_switch(up, &up->old)
+				   : STEP_FAILED;
 	return agent_stop_server(up->old.data_dir, SIGINT, UPGRADE_STOP_MS, &up->error) &&
-		   upgrade_remove_side(up, &up->new) && upgrade_enable_old(up, true) &&
-		   agent_release(&up->agent, &up->error);
+				   upgrade_remove_side(up, &up->new) && upgrade_enable_old(up, true)
+			   ? STEP_RELEASE
+			   : STEP_FAILED;
 }
 
 /*
@@ -487,20 +485,20 @@ upgrade_catch_up(Upgrade *up)
 	const json_t *upgraded = read_key(up, UPGRADE_KEY);
 
 	if (up->plan == NULL)
-		return result_of(agent_release(&up->agent, &up->error));
+		return STEP_RELEASE;
 	if (!upgrade_remove_scratch(up))
 		return STEP_FAILED;
 	if (identifier[0] == '\0')
 		return waits(up, "the DCS has no system identifier, so the cluster's version is unknown");
 	if (strcmp(identifier, text_of(up->plan, "old_identifier")) == 0)
-		return result_of(return_to_old(up));
+		return return_to_old(up);
 	if (upgrade_uses(up, &up->new))
-		return result_of(agent_release(&up->agent, &up->error));
+		return STEP_RELEASE;
 	if (strcmp(identifier, text_of(upgraded, "new_identifier")) != 0)
 		return waits(up,
 					 "the DCS has no record of this upgrade; see docs/internals/major-upgrade.md");
 	if (upgrade_is_named(up, upgraded, "leader"))
-		return result_of(upgrade_switch(up, &up->new));
+		return upgrade_switch(up, &up->new);
 	return upgrade_is_named(up, upgraded, "keep") ? result_of(stop_temporary_server(up))
 												  : convert_standby(up);
 }
@@ -524,13 +522,14 @@ end_shutdown(Upgrade *up)
 	if (!agent_server_runs(directory) || !postmaster_file_read(directory, &file) ||
 		strcmp(file.status, "stopping") != 0)
 		return true;
-	return clock_now_ms() - up->phase_ms > number_of(up->record, "step_timeout_ms") / 2 &&
+	return clock_now_ms() - up->loop.phase_ms > number_of(up->record, "step_timeout_ms") / 2 &&
 		   agent_stop_server(directory, SIGQUIT, 1000, &up->error);
 }
 
 static StepResult
-undo(Upgrade *up)
+undo(void *context)
 {
+	Upgrade *up = context;
 	bool was_primary = upgrade_is_named(up, up->record, "primary");
 
 	if (was_primary && !upgrade_update(up, json_pack("{s:b}", "primary_is_held", false)))
@@ -541,7 +540,7 @@ undo(Upgrade *up)
 		return waits(up, "PostgreSQL does not stop");
 	if (strcmp(text_of(up->plan, "id"), text_of(up->record, "id")) == 0 && !upgrade_clean_up(up))
 		return STEP_FAILED;
-	if (!has_paused_cluster(up) || !is_paused(up))
+	if (!has_paused_cluster(up) || !agent_is_paused(&up->agent))
 		return STEP_DONE;
 	/* the HA loop starts the others after the resume, and repairs them if necessary */
 	return was_primary && (leads(up) || !view_of(up)->has_leader) ? await_service(up) : STEP_DONE;
@@ -549,8 +548,9 @@ undo(Upgrade *up)
 
 /* A primary that is still held accepts no writes, so the others need not wait for it (ha/pause.c). */
 static StepResult
-undo_pause(Upgrade *up)
+undo_pause(void *context)
 {
+	Upgrade *up = context;
 	json_t *status = read_key(up, "status");
 
 	if (json_is_true(json_object_get(up->record, "primary_is_held")) &&
@@ -562,8 +562,10 @@ undo_pause(Upgrade *up)
 }
 
 static StepResult
-check_kept(Upgrade *up)
+check_kept(void *context)
 {
+	Upgrade *up = context;
+
 	if (up->plan == NULL || !agent_is_held(&up->agent))
 		return fails(up, "it is not stopped on the old version");
 	return result_of(is_at_shutdown(up, up->record) && stop_temporary_server(up) &&
@@ -571,8 +573,10 @@ check_kept(Upgrade *up)
 }
 
 static StepResult
-check_plan(Upgrade *up)
+check_plan(void *context)
 {
+	Upgrade *up = context;
+
 	if (up->plan == NULL)
 		return fails(up, "it has no directories for the old version; remove the member first");
 	return result_of(upgrade_run(up, up->old.bin_dir, UPGRADE_WORDS("postgres", "--version")) ||
@@ -580,102 +584,124 @@ check_plan(Upgrade *up)
 }
 
 static StepResult
-stop_for_return(Upgrade *up)
+stop_for_return(void *context)
 {
+	Upgrade *up = context;
+
 	if (leads(up) && agent_server_runs(up->new.data_dir) && !upgrade_pause_pgbouncer(up))
 		return STEP_FAILED;
 	return view_of(up)->has_leader && !leads(up) ? waits(up, "the primary has not stopped")
-												 : stop_and_hold(up);
+												 : phase_loop_stop_and_hold(&up->loop);
 }
 
 static StepResult
-adopt_old(Upgrade *up)
+adopt_old(void *context)
 {
+	Upgrade *up = context;
+
 	return written(up, adopt(up, text_of(up->record, "old_identifier")) &&
 						   agent_put_key(&up->agent, "voters", NULL) &&
 						   agent_set_pause(&up->agent, false));
 }
 
 static StepResult
-promote_kept(Upgrade *up)
+promote_kept(void *context)
 {
-	StepResult result =
-		agent_is_held(&up->agent) ? result_of(return_to_old(up)) : await_service(up);
+	Upgrade *up = context;
+	StepResult result = agent_is_held(&up->agent) ? return_to_old(up) : await_service(up);
 
 	return result == STEP_DONE ? resume_cluster(up) : result;
 }
 
 static StepResult
-rejoin_old(Upgrade *up)
+rejoin_old(void *context)
 {
-	return result_of(!agent_is_held(&up->agent) || return_to_old(up));
+	Upgrade *up = context;
+
+	return agent_is_held(&up->agent) ? return_to_old(up) : STEP_DONE;
 }
 
 /* --- finishing --- */
 
 static StepResult
-await_member(Upgrade *up)
+await_member(void *context)
 {
+	Upgrade *up = context;
+
 	if (agent_is_held(&up->agent))
-		return upgrade_catch_up(up) == STEP_DONE ? convert_standby(up) : STEP_WAITS;
+	{
+		StepResult result = upgrade_catch_up(up);
+
+		if (result == STEP_DONE)
+			return convert_standby(up);
+		return result == STEP_FAILED ? STEP_WAITS : result;
+	}
 	if (data_mark_is_locked(up->agent.settings.data_dir))
-		up->phase_ms = clock_now_ms(); /* a clone takes as long as it takes */
+		up->loop.phase_ms = clock_now_ms(); /* a clone takes as long as it takes */
 	return await_service(up);
 }
 
 static StepResult
-clean_up(Upgrade *up)
+clean_up(void *context)
 {
+	Upgrade *up = context;
+
 	return result_of(upgrade_clean_up(up));
 }
 
 static StepResult
-forget_upgrade(Upgrade *up)
+forget_upgrade(void *context)
 {
+	Upgrade *up = context;
+
 	return written(up, json_object_size(json_object_get(up->record, "problems")) > 0 ||
 						   agent_put_key(&up->agent, UPGRADE_KEY, NULL));
 }
 
 /* In the phases "back-*", the record's leader is the standby that was kept. */
-const UpgradePhase upgrade_phases[] = {
+const Phase upgrade_phases[] = {
 	{ "check", PHASE_REVERSIBLE, check_member, check_member, "pause",
-	  "checking the members and rehearsing the schema" },
+	  .message = "checking the members and rehearsing the schema", .collects_problems = true },
 	{ "pause", PHASE_REVERSIBLE, prepare_primary, prepare_standby, "stop",
-	  "pausing automatic failover" },
-	{ "stop", PHASE_REVERSIBLE, stop_primary, NULL, "pg_upgrade", "stopping the primary" },
+	  .message = "pausing automatic failover" },
+	{ "stop", PHASE_REVERSIBLE, stop_primary, NULL, "pg_upgrade",
+	  .message = "stopping the primary" },
 	{ "pg_upgrade", PHASE_REVERSIBLE, upgrade_primary, replay_shutdown, "seed",
-	  "running pg_upgrade; the standbys serve reads" },
-	{ "seed", PHASE_REVERSIBLE, save_seed, stop_standby, "adopt", "stopping the standbys" },
-	{ "adopt", PHASE_NEEDS_LEADER, adopt_new, NULL, "start", "committing to the new version" },
+	  .message = "running pg_upgrade; the standbys serve reads" },
+	{ "seed", PHASE_REVERSIBLE, save_seed, stop_standby, "adopt",
+	  .message = "stopping the standbys" },
+	{ "adopt", PHASE_NEEDS_LEADER, adopt_new, NULL, "start",
+	  .message = "committing to the new version" },
 	{ "start", PHASE_NEEDS_LEADER, start_primary, start_standby, "resume",
-	  "starting the primary and converting the standbys" },
+	  .message = "starting the primary and converting the standbys" },
 	{ "resume", PHASE_BEST_EFFORT, resume_cluster, resume_cluster, "analyze",
-	  "resuming automatic failover" },
+	  .message = "resuming automatic failover" },
 	{ "analyze", PHASE_BEST_EFFORT, analyze, NULL, NULL,
-	  "collecting planner statistics; the cluster accepts writes" },
+	  .message = "collecting planner statistics; the cluster accepts writes" },
 
-	{ "undo", PHASE_BEST_EFFORT, undo, undo, "undo-resume", "returning to the previous state" },
+	{ "undo", PHASE_BEST_EFFORT, undo, undo, "undo-resume",
+	  .message = "returning to the previous state" },
 	{ "undo-resume", PHASE_BEST_EFFORT, undo_pause, undo_pause, NULL,
-	  "returning to the previous state" },
+	  .message = "returning to the previous state" },
 
 	{ "back-check", PHASE_REVERSIBLE, check_kept, check_plan, "back-pause",
-	  "checking the standby that was kept" },
+	  .message = "checking the standby that was kept" },
 	{ "back-pause", PHASE_REVERSIBLE, pause_cluster, NULL, "back-stop",
-	  "pausing automatic failover" },
+	  .message = "pausing automatic failover" },
 	{ "back-stop", PHASE_REVERSIBLE, stop_for_return, stop_for_return, "back-adopt",
-	  "stopping the new version" },
+	  .message = "stopping the new version" },
 	{ "back-adopt", PHASE_NEEDS_LEADER, adopt_old, NULL, "back-start",
-	  "committing to the old version" },
+	  .message = "committing to the old version" },
 	{ "back-start", PHASE_NEEDS_LEADER, promote_kept, NULL, "back-clone",
-	  "promoting the standby that was kept" },
+	  .message = "promoting the standby that was kept" },
 	{ "back-clone", PHASE_BEST_EFFORT, rejoin_old, rejoin_old, NULL,
-	  "returning the other members to the old version" },
+	  .message = "returning the other members to the old version" },
 
 	{ "finish", PHASE_REVERSIBLE, await_member, await_member, "remove",
-	  "waiting for all members to stream on the cluster's version" },
+	  .message = "waiting for all members to stream on the cluster's version" },
 	{ "remove", PHASE_BEST_EFFORT, clean_up, clean_up, "forget",
-	  "removing the data of the other version" },
+	  .message = "removing the data of the other version" },
 	{ "forget", PHASE_BEST_EFFORT, forget_upgrade, NULL, NULL,
-	  "removing the data of the other version" },
+	  .message = "removing the data of the other version" },
 	{ .name = NULL },
 };
