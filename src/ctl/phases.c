@@ -456,7 +456,7 @@ consider_undoing(const Turn *turn, bool is_ready)
 	return NULL;
 }
 
-/* After the commit point, a gate is not kept closed for a group that has ended or is silent. */
+/* Outside the reversible phases, a gate is not kept closed for a group that has ended or is silent. */
 static bool
 is_left_behind(const Turn *turn, const Group *group)
 {
@@ -479,9 +479,17 @@ proceed(const Turn *turn)
 	{
 		bool is_awaited = (group.number == CITUS_COORDINATOR) == is_worker(turn);
 
-		if (is_awaited && !is_same(group.record.ready, name) &&
-			!phase_has_begun(&group.record, name) && !is_left_behind(turn, &group))
+		if (!is_awaited)
+			continue;
+		if (!is_same(group.record.ready, name) && !phase_has_begun(&group.record, name) &&
+			!is_left_behind(turn, &group))
 			return await_group(turn, &group);
+		if (is_worker(turn))
+			continue;
+		/* its record may be replaced before this one ends */
+		json_object_update(turn->problems, group.record.problems);
+		if (group.record.json == NULL)
+			add_group_problem(turn, &group, "it does not respond");
 	}
 	return enter(turn, turn->next, is_commit ? PHASE_COMMITTED : PHASE_UNDECIDED);
 }

@@ -682,7 +682,7 @@ const Phase upgrade_phases[] = {
 	{ "undo", PHASE_BEST_EFFORT, undo, undo, "undo-resume",
 	  .message = "returning to the previous state" },
 	{ "undo-resume", PHASE_BEST_EFFORT, undo_pause, undo_pause, NULL,
-	  .message = "returning to the previous state" },
+	  .message = "returning to the previous state", .awaits_groups = true },
 
 	{ "back-check", PHASE_REVERSIBLE, check_kept, check_plan, "back-pause",
 	  .message = "checking the standby that was kept" },
