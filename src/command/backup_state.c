@@ -17,6 +17,7 @@
 #include "cluster/fields.h"
 #include "cluster/text.h"
 #include "cluster/verdict_codes.h"
+#include "command/restore_points.h"
 #include "config/isolated.h"
 
 #define RETRY_FIRST_S	15
@@ -510,6 +511,19 @@ judge_verification(const BackupFacts *facts, json_t *reasons)
 }
 
 static void
+judge_points(const BackupFacts *facts, json_t *reasons)
+{
+	const json_t *failure = restore_points_lasting_failure(facts);
+
+	if (failure != NULL)
+		add_reason(reasons, REASON_BACKUP_OVERDUE, NULL,
+				   hint_of(failure, "Check all groups with: patroni_ctl list"),
+				   json_sprintf("no restore point could be created for %lld min: %s",
+								(long long) (facts->now - number_of(failure, "since") + 59) / 60,
+								text_of(failure, "message")));
+}
+
+static void
 judge_role(const BackupFacts *facts, json_t *reasons)
 {
 	const char *writer = text_of(backup_state_get(facts, "other_owner"), "writer");
@@ -611,6 +625,7 @@ list_reasons(const BackupFacts *facts)
 	{
 		judge_backups(facts, reasons);
 		judge_verification(facts, reasons);
+		judge_points(facts, reasons);
 		judge_archive(facts, reasons);
 		judge_expiry(facts, reasons);
 		judge_isolation(facts, reasons);

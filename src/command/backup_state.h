@@ -35,8 +35,10 @@
  *     requested       serial number of the last request; "full_requested", of a full backup
  *     served          the last request that was made before a successful backup began
  *     gap_lsn         the gap in the archive that was known at that time
- *     trial           id and section, which all members are asked to check; is_edit
+ *     trial           id and section, which all members are asked to check; is_edit; or creator,
+ *                     the member that is asked to create the stanza
  *     answers         by name, the result: id, message, hint, warning, needs_restart
+ *     points          of a Citus coordinator: see restore_points.h
  *     passphrases     by repository, sealed: those that "backup enable" has chosen or replaced
  *
  * Times are Unix seconds.  The repository is the authority: if the key is lost, a full backup follows.

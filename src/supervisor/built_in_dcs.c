@@ -29,6 +29,7 @@
 #include "daemon/log.h"
 #include "daemon/marker.h"
 #include "supervisor/operation/agent_runner.h"
+#include "supervisor/backup/backup_inherit.h"
 #include "supervisor/supervisor_internal.h"
 #include "supervisor/task/task_work.h"
 
@@ -230,7 +231,7 @@ built_in_dcs_turn(BuiltInDcs *dcs)
 
 	if (!dcs->is_used)
 	{
-		host_withhold_bootstrap(host, false);
+		host_withhold_bootstrap(host, backup_inherit_is_pending(dcs->supervisor));
 		return;
 	}
 	was_removed = host_key(host, STORE_REMOVED_KEY, &record);
@@ -249,7 +250,8 @@ built_in_dcs_turn(BuiltInDcs *dcs)
 	if (is_refused && !exists && view != NULL && !dcs->has_warned &&
 		!has_file(settings->data_dir, "PG_VERSION"))
 		warn_of_missing_data(dcs, settings);
-	host_withhold_bootstrap(host, is_refused || is_forming);
+	host_withhold_bootstrap(host,
+							is_refused || is_forming || backup_inherit_is_pending(dcs->supervisor));
 }
 
 /* ---------------------------------------------------------------- start and end */

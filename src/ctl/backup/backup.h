@@ -16,6 +16,11 @@
 /* For a cluster that begins to take backups.  The default of the setting is 0, as before version 1.4. */
 #define BACKUP_INITIAL_VERIFY_INTERVAL "7d"
 
+/* Likewise for the coordinator of a Citus cluster, since version 1.5. */
+#define BACKUP_INITIAL_POINT_INTERVAL "5min"
+
+#define BACKUP_TIME_TEXT_MAX 40
+
 /* An open connection to the DCS. */
 typedef struct BackupSession
 {
@@ -40,7 +45,15 @@ extern bool backup_request_full(BackupSession *session);
 extern const char *backup_older_member(const ClusterView *view);
 extern bool backup_report(const json_t *problem, const char *action, const char *member);
 
+/* backup_groups.c, backup_points.c */
+extern bool backup_open_group(Ctl *ctl, int group, BackupSession *session);
+extern bool backup_means_all_groups(const Ctl *ctl);
+extern int backup_for_all_groups(Ctl *ctl, const char *form);
+extern json_t *backup_points_read(const Settings *settings, Error *error);
+extern bool backup_points_request(const Ctl *ctl, bool waits);
+
 /* backup_node.c */
+extern bool backup_is_own_group(const Ctl *ctl);
 extern bool backup_load_settings(const Ctl *ctl, const json_t *dynamic, Settings *settings);
 extern json_t *backup_section_create(const json_t *local_document, const char *repository,
 									 bool may_ask);
@@ -50,6 +63,8 @@ extern void backup_section_save(const Ctl *ctl, const json_t *section);
 extern bool backup_section_update(const Ctl *ctl, const json_t *section, Error *error) MUST_CHECK;
 extern bool backup_section_set_retention(json_t *section, const char *retention);
 extern bool backup_check_host(const Settings *settings);
+extern bool backup_with_private_config(Settings *settings, BackupProbe probe, void *context,
+									   Error *error) MUST_CHECK;
 extern bool backup_probe(const Ctl *ctl, const json_t *section, BackupProbe probe, void *context,
 						 Error *error) MUST_CHECK;
 
@@ -62,7 +77,7 @@ extern void backup_secrets_recover(const json_t *document, json_t *config, const
 extern bool backup_key_choose(const Ctl *ctl, json_t *section, bool is_in_use);
 extern bool backup_cipher_for_setup(const Ctl *ctl, const json_t *local_document, json_t *section);
 extern bool backup_cipher_for_reading(const Ctl *ctl, const json_t *in_force, json_t *section);
-extern bool backup_cipher_for_enable(BackupSession *session, json_t *section);
+extern bool backup_cipher_for_enable(BackupSession *session, const json_t *model, json_t *section);
 extern void backup_cipher_explain(const json_t *section, const char *config_path);
 extern bool backup_print_passphrase(BackupSession *session);
 
@@ -70,6 +85,7 @@ extern bool backup_print_passphrase(BackupSession *session);
 extern bool backup_options_check(const Settings *settings, void *unused, Error *error) MUST_CHECK;
 extern bool backup_stanza_check(const Settings *settings, void *unused, Error *error) MUST_CHECK;
 extern bool backup_try_on_members(BackupSession *session, const json_t *section, json_t *restarts);
+extern bool backup_create_on_leader(BackupSession *session, const json_t *section);
 extern bool backup_try_edit(Ctl *ctl, const json_t *old_config, const json_t *new_config);
 
 /* backup_agent.c, backup_enable.c, backup_verify.c, cmd_backup.c */
@@ -77,10 +93,18 @@ extern bool backup_agent_check(BackupSession *session);
 extern bool backup_agent_take(BackupSession *session);
 extern bool backup_agent_trial(BackupSession *session);
 extern bool backup_agent_serve(BackupSession *session);
+extern bool backup_agent_point(BackupSession *session);
+extern json_t *backup_listing(const json_t *info);
 extern bool backup_enable(BackupSession *session);
+extern int64_t backup_enable_group(BackupSession *session, json_t **model);
 extern bool backup_verify(BackupSession *session);
 extern bool backup_verify_scheduled(BackupSession *session);
 extern bool backup_verify_clean(BackupSession *session);
+extern const char *backup_time_text(const json_t *object, const char *key,
+									char text[BACKUP_TIME_TEXT_MAX]);
+extern bool backup_refuse_disabled(void);
+extern bool backup_list(BackupSession *session);
+extern int64_t backup_ask(BackupSession *session);
 extern bool backup_follow(BackupSession *session, int64_t request);
 
 #endif /* PATRONI_CTL_BACKUP_H */

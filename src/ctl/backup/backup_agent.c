@@ -63,6 +63,18 @@ inspect_server(const BackupAgent *agent, bool *is_off, Error *error)
 	return ok;
 }
 
+/* BackupProbe.  Whether an existing stanza is this cluster's is left to "backup enable". */
+static bool
+create_stanza(const Settings *settings, void *unused, Error *error)
+{
+	static const char *const create[] = { "--no-online", "--io-timeout=10", "stanza-create", NULL };
+	Error absent;
+
+	return backup_stanza_check(settings, unused, &absent) ||
+		   (pgbackrest_check_host(settings, error) &&
+			pgbackrest_run(settings, create, NULL, error));
+}
+
 /* An edit is not refused for an outage of the repository, during which options may have to change. */
 static bool
 try_section(const BackupAgent *agent, const json_t *trial, json_t *answer, Error *error)
@@ -73,6 +85,9 @@ try_section(const BackupAgent *agent, const json_t *trial, json_t *answer, Error
 	bool is_off = false;
 	Error outage;
 
+	if (json_object_get(trial, "creator") != NULL)
+		return strcmp(text_of(trial, "creator"), agent->settings.name) != 0 ||
+			   backup_probe(ctl, section, create_stanza, NULL, error);
 	if (!backup_probe(ctl, section, backup_options_check, NULL, error))
 		return false;
 	if (!backup_probe(ctl, section, backup_stanza_check, NULL, error))
@@ -104,8 +119,9 @@ answer_trial(BackupAgent *agent)
 						json_pack("{s:{s:o}}", "answers", agent->settings.name, answer));
 }
 
-static json_t *
-list_backups(const json_t *info)
+/* "backups" of the key for pgbackrest_info(), as a new array. */
+json_t *
+backup_listing(const json_t *info)
 {
 	json_t *list = json_array();
 	json_int_t full_at = 0;
@@ -139,7 +155,7 @@ list_backups(const json_t *info)
 static json_t *
 listing_patch(const BackupSession *session, const json_t *info)
 {
-	json_t *backups = list_backups(info);
+	json_t *backups = backup_listing(info);
 	json_t *notes = json_pack("{}");
 	json_t *members = json_pack("{}");
 	const char *name;
@@ -413,7 +429,8 @@ run_backup(BackupAgent *agent, const char *type)
 											"served", request, "gap_lsn", gap, "system_id",
 											json_sprintf("%" PRIu64, agent->system_id)));
 	json_decref(info);
-	return backup_patch(session, patch);
+	return backup_patch(session, patch) &&
+		   (!agent->settings.citus.is_enabled || backup_points_request(session->ctl, false));
 }
 
 /* Forget what the key says about the former repository. */
@@ -428,6 +445,8 @@ begin_repository(BackupAgent *agent)
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
 		json_object_set_new(patch, names[i], json_null());
+	if (json_object_get(agent->session->state, "points") != NULL)
+		json_object_set_new(patch, "points", json_pack("{s:n, s:n}", "recent", "failure"));
 	return backup_patch(agent->session, patch);
 }
 
@@ -512,6 +531,13 @@ bool
 backup_agent_take(BackupSession *session)
 {
 	return run_agent(session, take_backup);
+}
+
+/* Create the restore point of a Citus cluster that is due. */
+bool
+backup_agent_point(BackupSession *session)
+{
+	return run_agent(session, backup_points_create);
 }
 
 /* Answer a trial (backup_trial.c). */

@@ -32,6 +32,9 @@ extern json_t *backup_retention_of(const json_t *section);
 extern json_t *backup_found(const BackupFacts *facts, const json_t *record, const json_t *info);
 extern json_t *backup_expire(BackupAgent *agent);
 
+/* backup_points.c */
+extern bool backup_points_create(BackupAgent *agent);
+
 /* backup_survey.c */
 extern bool backup_survey(BackupAgent *agent, const json_t *info, json_t *patch,
 						  Error *error) MUST_CHECK;

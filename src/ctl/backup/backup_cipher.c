@@ -338,11 +338,17 @@ choose_for_new_stanza(const BackupSession *session, json_t *section)
 }
 
 static bool
-choose(const BackupSession *session, json_t *section, Stanza stanza)
+choose(const BackupSession *session, const json_t *model, json_t *section, Stanza stanza)
 {
 	const Ctl *ctl = session->ctl;
+	const json_t *known =
+		backup_is_encrypted(session->facts.section) ? session->facts.section : model;
 	Error error;
 
+	if (stanza == STANZA_ABSENT && backup_is_encrypted(model))
+		return json_object_set(section, "cipher_pass", json_object_get(model, "cipher_pass")) == 0;
+	if (stanza == STANZA_ABSENT && model != NULL && !is_required(ctl, session->facts.section))
+		return true;
 	if (stanza == STANZA_ABSENT)
 		return choose_for_new_stanza(session, section);
 	/* invariant (2) */
@@ -356,7 +362,7 @@ choose(const BackupSession *session, json_t *section, Stanza stanza)
 		return ctl_report(&error);
 	}
 	return stanza == STANZA_PLAIN ||
-		   find_passphrase(ctl, section, text_of(session->facts.section, "cipher_pass"),
+		   find_passphrase(ctl, section, text_of(known, "cipher_pass"),
 						   text_of(json_object_get(session->state, "passphrases"),
 								   text_of(section, "repository")));
 }
@@ -375,9 +381,13 @@ warn_of_replacement(const Ctl *ctl, const json_t *in_force, const json_t *sectio
 	secret_free(after);
 }
 
-/* Check this node's access to the repository, set or remove the passphrase, and seal for the DCS. */
+/*
+ * Check this node's access to the repository, set or remove the passphrase, and seal for the DCS.
+ * "model" is NULL, or the section of another Citus group in that repository, whose passphrase a new
+ * stanza gets.
+ */
 bool
-backup_cipher_for_enable(BackupSession *session, json_t *section)
+backup_cipher_for_enable(BackupSession *session, const json_t *model, json_t *section)
 {
 	Stanza stanza = STANZA_ABSENT;
 	Error error;
@@ -387,7 +397,7 @@ backup_cipher_for_enable(BackupSession *session, json_t *section)
 		return false;
 	if (!backup_probe(session->ctl, section, inspect_for_writing, &stanza, &error))
 		return ctl_report(&error);
-	if (!choose(session, section, stanza))
+	if (!choose(session, model, section, stanza))
 		return false;
 	if (backup_is_encrypted(session->facts.section) &&
 		strcmp(text_of(session->facts.section, "repository"), text_of(section, "repository")) != 0)

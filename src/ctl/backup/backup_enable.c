@@ -4,7 +4,8 @@
  *      patroni_ctl backup enable.
  *
  * This node creates the stanza, and every member must find it before the configuration changes.
- * That detects a directory that is not shared.  Each step can be repeated.
+ * That detects a directory that is not shared.  Each step can be repeated.  The stanza of another
+ * Citus group is created by its leader.
  *-------------------------------------------------------------------------
  */
 #include "ctl/backup/backup_agent.h"
@@ -13,6 +14,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "cluster/citus_groups.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
 #include "postgres/backup/repository_owner.h"
@@ -36,15 +38,40 @@ cluster_is_ready(const BackupSession *session)
 	return true;
 }
 
-/* The section in force, with the repository and keys of the command line.  A new reference. */
+/* A group without backups takes all of the model's settings that it lacks. */
+static void
+follow_model(json_t *section, const json_t *model, int group)
+{
+	json_t *inherited = json_deep_copy(model);
+
+	if (group != CITUS_COORDINATOR)
+		json_object_del(inherited, "point_interval");
+	if (text_of(section, "repository")[0] == '\0')
+		json_object_update_missing(section, inherited);
+	json_object_set(section, "repository", json_object_get(model, "repository"));
+	json_object_del(section, "credentials");
+	json_object_update_new(
+		section, json_pack("{s:O*}", "credentials", json_object_get(model, "credentials")));
+	json_decref(inherited);
+}
+
+/*
+ * The section in force, with the repository and keys of "model" or else of the command line.  A new
+ * reference.
+ */
 static json_t *
-wanted_section(const BackupSession *session)
+wanted_section(const BackupSession *session, const json_t *model)
 {
 	const Ctl *ctl = session->ctl;
 	json_t *section = json_is_object(session->facts.section)
 						  ? json_deep_copy(session->facts.section)
 						  : json_pack("{}");
 
+	if (model != NULL)
+	{
+		follow_model(section, model, ctl->group);
+		return section;
+	}
 	if (text_of(section, "repository")[0] == '\0' &&
 		json_object_get(section, "verify_interval") == NULL &&
 		backup_older_member(session->facts.view) == NULL)
@@ -155,20 +182,13 @@ finish_earlier_run(BackupSession *session)
  * An attempt before the restart fails because archive_mode is off; that failure is forgotten.
  */
 static bool
-begin_backups(BackupSession *session, const json_t *restarts)
+begin_backups(BackupSession *session, const json_t *restarts, int64_t *request)
 {
-	int64_t request = 0;
-
-	if (!session->facts.is_standby_cluster && (request = backup_request(session, false)) == 0)
+	if (!session->facts.is_standby_cluster && (*request = backup_request(session, false)) == 0)
 		return false;
-	if (json_object_size(restarts) > 0 &&
-		(!wait_for_pending_restarts(session, restarts) || !restart_members(session) ||
-		 !backup_patch(session, json_pack("{s:n}", "failure"))))
-		return false;
-	if (request == 0)
-		return puts("Success: this standby cluster takes backups once it is promoted") >= 0;
-	puts("Waiting for a backup. The primary takes it even if this command is interrupted.");
-	return backup_follow(session, request);
+	return json_object_size(restarts) == 0 ||
+		   (wait_for_pending_restarts(session, restarts) && restart_members(session) &&
+			backup_patch(session, json_pack("{s:n}", "failure")));
 }
 
 static bool
@@ -256,10 +276,11 @@ open_stanza(const Settings *settings, void *context, Error *error)
 								.system_id = strtoull(
 									contents->session->facts.view->system_identifier, NULL, 10) };
 	Error creation;
-	bool is_created = pgbackrest_run(settings, create, NULL, &creation);
+	bool is_own = backup_is_own_group(contents->session->ctl);
+	bool is_created = is_own && pgbackrest_run(settings, create, NULL, &creation);
 
 	contents->info = pgbackrest_info(settings, error);
-	if (!is_created &&
+	if (is_own && !is_created &&
 		(contents->info == NULL || pgbackrest_system_id(contents->info, NULL) == agent.system_id))
 	{
 		*error = creation;
@@ -305,12 +326,14 @@ review_repository(BackupSession *session, const json_t *section, json_t *patch)
 }
 
 static bool
-enable_section(BackupSession *session, json_t *section, json_t *restarts, json_t *consent)
+enable_section(BackupSession *session, const json_t *model, json_t *section, json_t *restarts,
+			   json_t *consent)
 {
 	if (!finish_earlier_run(session) || !cluster_is_ready(session))
 		return false;
 	puts("Checking the repository on all members.");
-	if (!backup_cipher_for_enable(session, section) ||
+	if (!backup_cipher_for_enable(session, model, section) ||
+		(!backup_is_own_group(session->ctl) && !backup_create_on_leader(session, section)) ||
 		!review_repository(session, section, consent) ||
 		!backup_try_on_members(session, section, restarts))
 		return false;
@@ -321,24 +344,71 @@ enable_section(BackupSession *session, json_t *section, json_t *restarts, json_t
 	/* the new retention precedes the consent to apply it */
 	if (!write_section(session, section) || !backup_patch(session, json_incref(consent)))
 		return false;
+	if (!backup_is_own_group(session->ctl))
+		return true;
 	backup_section_save(session->ctl, section);
 	backup_cipher_explain(section, session->ctl->path);
-	return begin_backups(session, restarts);
+	return true;
+}
+
+/* Sets *request, except in a standby cluster.  "section" may be NULL after an error. */
+static bool
+enable(BackupSession *session, const json_t *model, json_t *section, int64_t *request)
+{
+	json_t *restarts = json_pack("{}");
+	json_t *consent = json_pack("{}");
+	bool ok = section != NULL &&
+			  backup_section_set_retention(section, session->ctl->values[OPTION_RETENTION]) &&
+			  enable_section(session, model, section, restarts, consent) &&
+			  begin_backups(session, restarts, request);
+
+	json_decref(consent);
+	json_decref(restarts);
+	return ok;
 }
 
 /* Without --repository, this completes the setup of the configured one. */
 bool
 backup_enable(BackupSession *session)
 {
-	json_t *section = wanted_section(session);
-	json_t *restarts = json_pack("{}");
-	json_t *consent = json_pack("{}");
-	bool ok = section != NULL &&
-			  backup_section_set_retention(section, session->ctl->values[OPTION_RETENTION]) &&
-			  enable_section(session, section, restarts, consent);
+	json_t *section = wanted_section(session, NULL);
+	int64_t request = 0;
+	bool ok = enable(session, NULL, section, &request);
 
-	json_decref(consent);
 	json_decref(section);
-	json_decref(restarts);
-	return ok;
+	if (!ok)
+		return false;
+	if (request == 0)
+		return puts("Success: this standby cluster takes backups once it is promoted") >= 0;
+	puts("Waiting for a backup. The primary takes it even if this command is interrupted.");
+	return backup_follow(session, request);
+}
+
+/*
+ * The same for one of all groups of a Citus cluster, up to the request for a backup, whose number is
+ * returned; 0 on failure.  *model is NULL, or the caller's reference to the section for a group that
+ * has none, or with --repository for every group.  The coordinator's replaces it.
+ */
+int64_t
+backup_enable_group(BackupSession *session, json_t **model)
+{
+	const Ctl *ctl = session->ctl;
+	bool keeps_own = ctl->values[OPTION_REPOSITORY] == NULL &&
+					 text_of(session->facts.section, "repository")[0] != '\0';
+	const json_t *followed = keeps_own ? NULL : *model;
+	json_t *section = wanted_section(session, followed);
+	int64_t request = 0;
+
+	if (ctl->group == CITUS_COORDINATOR)
+		json_object_update_missing_new(
+			section, json_pack("{s:s}", "point_interval", BACKUP_INITIAL_POINT_INTERVAL));
+	if (!enable(session, followed, section, &request))
+		request = 0;
+	else if (ctl->group == CITUS_COORDINATOR)
+	{
+		json_decref(*model);
+		*model = json_incref(section);
+	}
+	json_decref(section);
+	return request;
 }

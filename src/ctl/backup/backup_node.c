@@ -186,9 +186,19 @@ local_config_of(const Ctl *ctl)
 	return local;
 }
 
+/* Is this node a member of the cluster or Citus group that the command is for? */
+bool
+backup_is_own_group(const Ctl *ctl)
+{
+	const json_t *own = json_object_get(json_object_get(ctl->document, "citus"), "group");
+
+	return !ctl->has_group || !json_is_integer(own) || json_integer_value(own) == ctl->group;
+}
+
 /*
  * The settings of this node's member, which the caller frees after true.  If "dynamic" is NULL,
- * bootstrap.dcs and the copy of the section take its place.
+ * bootstrap.dcs and the copy of the section take its place.  For another Citus group they name that
+ * group's stanza, but still this member's data directory.
  */
 bool
 backup_load_settings(const Ctl *ctl, const json_t *dynamic, Settings *settings)
@@ -215,11 +225,8 @@ backup_load_settings(const Ctl *ctl, const json_t *dynamic, Settings *settings)
 	ok = text != NULL && settings_merge(settings, local, usable != NULL ? usable : text, &problems);
 	if (!ok && text != NULL)
 		ctl_fail_with_problems(&problems);
-	if (ok && ctl->has_group && settings->citus.is_enabled && ctl->group != settings->citus.group)
-	{
-		ok = ctl_refuse("this command must run on a node of group %d", ctl->group);
-		settings_free(settings);
-	}
+	if (ok && settings->citus.is_enabled && !backup_is_own_group(ctl))
+		settings_choose_group(settings, ctl->group);
 	config_problems_free(&problems);
 	local_config_free(local);
 	free(usable);
@@ -366,9 +373,12 @@ backup_check_host(const Settings *settings)
 		   ok;
 }
 
-/* The member's own pgbackrest.conf may be in use, so this one goes into a temporary directory. */
-static bool
-try_settings(Settings *settings, BackupProbe probe, void *context, Error *error)
+/*
+ * Call "probe" with a pgbackrest.conf in a temporary directory, because the member's own may be in
+ * use.  The caller acts as the owner of the data.  This changes settings->pgpass.  False: see "error".
+ */
+bool
+backup_with_private_config(Settings *settings, BackupProbe probe, void *context, Error *error)
 {
 	char directory[SETTINGS_PATH_MAX - 8];
 	bool ok;
@@ -400,7 +410,7 @@ backup_probe(const Ctl *ctl, const json_t *section, BackupProbe probe, void *con
 		 data_owner_enter(&settings, error);
 	if (ok)
 	{
-		ok = try_settings(&settings, probe, context, error);
+		ok = backup_with_private_config(&settings, probe, context, error);
 		data_owner_leave();
 	}
 	settings_free(&settings);

@@ -130,6 +130,35 @@ judge_answer(const char *name, const json_t *answer, bool is_edit)
 }
 
 /*
+ * Have the leader create the stanza unless it exists; pgBackRest needs its data directory for that.
+ * This is a trial with "creator", which the other members answer without trying anything.
+ */
+bool
+backup_create_on_leader(BackupSession *session, const json_t *section)
+{
+	int64_t deadline_ms = clock_now_ms() + ANSWER_TIMEOUT_MS;
+	const Member *leader = backup_leader(&session->facts);
+	json_int_t id = clock_wall_ms();
+	Member creator;
+	bool ok;
+
+	if (leader == NULL || strverscmp(leader->product_version, "1.5") < 0)
+		return ctl_refuse("the leader of group %d does not run patroni_bgw 1.5 or later: run this "
+						  "command on a node of that group, with --group %d",
+						  session->ctl->group, session->ctl->group);
+	creator = (Member){ 0 };
+	memcpy(creator.name, leader->name, sizeof(creator.name));
+	if (!backup_patch(session, json_pack("{s:n, s:n}", "trial", "answers")) ||
+		!backup_patch(session, json_pack("{s:{s:I, s:O, s:s}}", "trial", "id", id, "section",
+										 section, "creator", creator.name)))
+		return false;
+	while (answer_of(session, &creator, id) == NULL && clock_now_ms() < deadline_ms)
+		backup_wait(session, 500);
+	ok = judge_answer(creator.name, answer_of(session, &creator, id), false);
+	return backup_patch(session, json_pack("{s:n, s:n}", "trial", "answers")) && ok;
+}
+
+/*
  * Can all running members use the section?  Those whose archive_mode is off are added to the object
  * "restarts", which is NULL for an edit of the section in force.
  */

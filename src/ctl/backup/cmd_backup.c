@@ -11,19 +11,20 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "postgres/backup/backup_catalog.h"
+#include "postgres/backup/repository_owner.h"
 
 #define BEGIN_TIMEOUT_MS 180000 /* for a leader to begin a requested backup */
-#define TIME_TEXT_MAX	 40
 
 /* In the form that "restore --time" accepts; "" if the object has no such time. */
-static const char *
-time_text(const json_t *object, const char *key, char text[TIME_TEXT_MAX])
+const char *
+backup_time_text(const json_t *object, const char *key, char text[BACKUP_TIME_TEXT_MAX])
 {
 	time_t time = (time_t) number_of(object, key);
 	struct tm parts;
 
 	if (time == 0 || gmtime_r(&time, &parts) == NULL ||
-		strftime(text, TIME_TEXT_MAX, "%Y-%m-%d %H:%M:%S+00", &parts) == 0)
+		strftime(text, BACKUP_TIME_TEXT_MAX, "%Y-%m-%d %H:%M:%S+00", &parts) == 0)
 		return "";
 	return text;
 }
@@ -36,7 +37,7 @@ megabytes(const json_t *object, const char *key)
 
 /* For the column "Verified". */
 static const char *
-verified_text(const BackupFacts *facts, const json_t *backup, char text[TIME_TEXT_MAX])
+verified_text(const BackupFacts *facts, const json_t *backup, char text[BACKUP_TIME_TEXT_MAX])
 {
 	const char *name = backup_verification_obstacle(facts);
 
@@ -46,7 +47,7 @@ verified_text(const BackupFacts *facts, const json_t *backup, char text[TIME_TEX
 		strcmp(text_of(backup_verification_of(facts, name), "label"), text_of(backup, "label")) ==
 			0)
 		return "could not check";
-	return time_text(backup, "verified_at", text);
+	return backup_time_text(backup, "verified_at", text);
 }
 
 static void
@@ -73,8 +74,8 @@ print_summary(const BackupFacts *facts)
 	json_int_t omitted = json_integer_value(backup_state_get(facts, "omitted"));
 	const json_t *note =
 		json_object_get(backup_state_get(facts, "notes"), text_of(backup_newest(facts), "label"));
-	char time[TIME_TEXT_MAX];
-	char end[TIME_TEXT_MAX];
+	char time[BACKUP_TIME_TEXT_MAX];
+	char end[BACKUP_TIME_TEXT_MAX];
 	const json_t *range;
 	const json_t *reason;
 	size_t i;
@@ -85,9 +86,11 @@ print_summary(const BackupFacts *facts)
 	json_array_foreach(json_object_get(summary, "ranges"), i, range)
 	{
 		printf(" Restorable: %s to %s (PostgreSQL %s, timeline %lld)\n",
-			   time_text(range, "from", time), time_text(range, "to", end),
+			   backup_time_text(range, "from", time), backup_time_text(range, "to", end),
 			   text_of(range, "version"), (long long) number_of(range, "timeline"));
 	}
+	if (facts->is_standby_cluster)
+		puts(" The primary site or cluster takes the backups, and shows the current ranges.");
 	if (backup_is_encrypted(facts->section))
 		puts(" Encryption: on");
 	printf(" Repository: %s\n WAL archiving: %s\n", text_of(summary, "repository"),
@@ -96,11 +99,11 @@ print_summary(const BackupFacts *facts)
 		printf(" In progress: %s backup on %s, %d%%\n", text_of(running, "type"),
 			   text_of(running, "member"), (int) number_of(running, "percent"));
 	else if (number_of(summary, "next_backup_at") != 0)
-		printf(" Next backup: %s\n", time_text(summary, "next_backup_at", time));
+		printf(" Next backup: %s\n", backup_time_text(summary, "next_backup_at", time));
 	if (backup_verifying_member(facts) != NULL)
 		printf(" Verifying: on %s\n", backup_verifying_member(facts));
 	else if (number_of(summary, "next_verification_at") != 0)
-		printf(" Next verification: %s\n", time_text(summary, "next_verification_at", time));
+		printf(" Next verification: %s\n", backup_time_text(summary, "next_verification_at", time));
 	if (text_of(note, "standby_error")[0] != '\0')
 		printf(" The last backup could not use a standby: %s\n", text_of(note, "standby_error"));
 	json_array_foreach(json_object_get(summary, "reasons"), i, reason)
@@ -110,12 +113,59 @@ print_summary(const BackupFacts *facts)
 	json_decref(summary);
 }
 
-static bool
-backup_list(BackupSession *session)
+static const char *
+format_of(const Ctl *ctl)
 {
-	const char *format = session->ctl->values[OPTION_FORMAT] != NULL
-							 ? session->ctl->values[OPTION_FORMAT]
-							 : "pretty";
+	return ctl->values[OPTION_FORMAT] != NULL ? ctl->values[OPTION_FORMAT] : "pretty";
+}
+
+/* BackupProbe that puts the repository's backups and their verifications into a copy of the key. */
+static bool
+read_backups(const Settings *settings, void *state, Error *error)
+{
+	json_t *info = pgbackrest_info(settings, error);
+	json_t *owner = NULL;
+	bool ok = info != NULL && repository_owner_read(settings, &owner, error);
+
+	if (ok)
+	{
+		json_t *backups = backup_listing(info);
+		json_t *news =
+			json_pack("{s:s, s:I, s:O, s:o}", "repository", backup_repository(settings), "omitted",
+					  (json_int_t) (json_array_size(json_object_get(info, "backup")) -
+									json_array_size(backups)),
+					  "backups", backups, "notes", backup_results(json_object_get(owner, "notes")));
+
+		json_object_update_recursive(state, news);
+		json_decref(news);
+		json_decref(backups);
+	}
+	json_decref(owner);
+	json_decref(info);
+	return ok;
+}
+
+/* Another cluster takes the backups of a standby cluster, so its key does not follow them. */
+static void
+refresh_standby(BackupSession *session)
+{
+	json_t *state = backup_state_get(&session->facts, "repository") != NULL
+						? json_deep_copy(session->state)
+						: json_pack("{}");
+	Error error;
+
+	error_set(&error, "this host is not a node of the cluster");
+	if (json_object_get(session->ctl->document, "postgresql") == NULL ||
+		!backup_probe(session->ctl, session->facts.section, read_backups, state, &error))
+		ctl_warn("the list may be out of date: %s", error.message);
+	json_decref(session->state);
+	session->facts.state = session->state = state;
+}
+
+static void
+print_list(BackupSession *session)
+{
+	const char *format = format_of(session->ctl);
 	json_t *columns = json_pack("[ssssssss]", "Backup", "Type", "Finished", "Member", "Database MB",
 								"Stored MB", "Verified", "PostgreSQL");
 	bool is_pretty = strcmp(format, "pretty") == 0;
@@ -132,22 +182,22 @@ backup_list(BackupSession *session)
 	}
 	json_array_foreach(backups, i, backup)
 	{
-		char finished[TIME_TEXT_MAX];
-		char verified[TIME_TEXT_MAX];
+		char finished[BACKUP_TIME_TEXT_MAX];
+		char verified[BACKUP_TIME_TEXT_MAX];
 
 		json_array_append_new(
 			rows,
 			json_pack("[ssssIIss]", text_of(backup, "label"), text_of(backup, "type"),
-					  time_text(backup, "finished_at", finished), text_of(backup, "member"),
+					  backup_time_text(backup, "finished_at", finished), text_of(backup, "member"),
 					  megabytes(backup, "database_bytes"), megabytes(backup, "repository_bytes"),
 					  verified_text(&session->facts, backup, verified),
 					  text_of(backup, "version")));
 		if (is_pretty)
 			continue;
 		json_array_append_new(json_array_get(rows, i),
-							  json_string(time_text(backup, "restorable_from", finished)));
+							  json_string(backup_time_text(backup, "restorable_from", finished)));
 		json_array_append_new(json_array_get(rows, i),
-							  json_string(time_text(backup, "restorable_to", finished)));
+							  json_string(backup_time_text(backup, "restorable_to", finished)));
 	}
 	ctl_print_rows(format, NULL, columns, "llllrrllll", rows, "\t");
 	if (is_pretty)
@@ -155,7 +205,24 @@ backup_list(BackupSession *session)
 	json_decref(columns);
 	json_decref(backups);
 	json_decref(rows);
+}
+
+/* patroni_ctl backup list */
+bool
+backup_list(BackupSession *session)
+{
+	if (session->facts.is_standby_cluster)
+		refresh_standby(session);
+	print_list(session);
 	return true;
+}
+
+/* Returns false. */
+bool
+backup_refuse_disabled(void)
+{
+	return ctl_refuse(
+		"backups are not enabled: run \"patroni_ctl backup enable --repository PATH-OR-URL\"");
 }
 
 static bool
@@ -224,22 +291,45 @@ backup_follow(BackupSession *session, int64_t request)
 	return report_backup(&session->facts);
 }
 
-/* Ask the leader for a backup, and wait for it unless --no-wait was given. */
+/* Ask the leader for the backup of "backup now".  Returns the request's number; 0 on failure. */
+int64_t
+backup_ask(BackupSession *session)
+{
+	int64_t request = 0;
+
+	if (session->facts.is_standby_cluster)
+		ctl_fail("a standby cluster takes no backups: run this command in the primary cluster");
+	else if (backup_role(&session->facts) == BACKUP_ROLE_COPY)
+		(void) refuse_copy();
+	else if ((request = backup_request(session, session->ctl->flags[OPTION_FULL])) != 0)
+		puts("Requested a backup. The primary takes it even if this command is interrupted.");
+	return request;
+}
+
 static bool
 backup_now(BackupSession *session)
 {
-	int64_t request;
+	int64_t request = backup_ask(session);
 
-	if (session->facts.is_standby_cluster)
-		return ctl_refuse(
-			"a standby cluster takes no backups: run this command in the primary cluster");
-	if (backup_role(&session->facts) == BACKUP_ROLE_COPY)
-		return refuse_copy();
-	request = backup_request(session, session->ctl->flags[OPTION_FULL]);
-	if (request == 0)
-		return false;
-	puts("Requested a backup. The primary takes it even if this command is interrupted.");
-	return session->ctl->flags[OPTION_NO_WAIT] || backup_follow(session, request);
+	return request != 0 && (session->ctl->flags[OPTION_NO_WAIT] || backup_follow(session, request));
+}
+
+static bool
+refuse_points(BackupSession *session)
+{
+	(void) session;
+	return ctl_refuse("only a Citus cluster has a list of restore points; see \"patroni_ctl backup "
+					  "list\" for the times that can be restored");
+}
+
+/* Programs read the other formats of "list", which have no column for the group. */
+static bool
+is_for_all_groups(const Ctl *ctl, const char *form)
+{
+	if (strcmp(form, "points") == 0)
+		return ctl->is_citus;
+	return backup_means_all_groups(ctl) && form[0] != '_' && strcmp(form, "key") != 0 &&
+		   (strcmp(form, "list") != 0 || strcmp(format_of(ctl), "pretty") == 0);
 }
 
 /* The supervisor's unit protects it from the OOM killer, which its children inherit (proc(5)). */
@@ -258,20 +348,21 @@ drop_oom_protection(void)
 int
 command_backup(Ctl *ctl)
 {
-	static const char *const names[] = { "list",	 "enable",	"now",	   "verify",
-										 "key",		 "__check", "__take",  "__trial",
-										 "__verify", "__clean", "__serve", NULL };
+	static const char *const names[] = { "list",	"enable",  "now",	  "verify",	  "key",
+										 "__check", "__take",  "__trial", "__verify", "__clean",
+										 "__serve", "__point", "points",  NULL };
 	static bool (*const forms[])(
 		BackupSession *) = { backup_list,		  backup_enable,		   backup_now,
 							 backup_verify,		  backup_print_passphrase, backup_agent_check,
 							 backup_agent_take,	  backup_agent_trial,	   backup_verify_scheduled,
-							 backup_verify_clean, backup_agent_serve };
+							 backup_verify_clean, backup_agent_serve,	   backup_agent_point,
+							 refuse_points };
 	int index = ctl->n_words > 0 ? word_index(names, ctl->words[0]) : 0;
 	BackupSession session;
 	bool ok;
 
 	if (index < 0)
-		return ctl_usage_error(ctl, "Expected list, enable, now, verify or key.");
+		return ctl_usage_error(ctl, "Expected list, enable, now, verify, points or key.");
 	if ((ctl->values[OPTION_REPOSITORY] != NULL && forms[index] != backup_enable) ||
 		(ctl->values[OPTION_DIRECTORY] != NULL && forms[index] != backup_verify) ||
 		((ctl->flags[OPTION_FULL] || ctl->flags[OPTION_NO_WAIT]) && forms[index] != backup_now))
@@ -286,12 +377,15 @@ command_backup(Ctl *ctl)
 	if (getenv("PG_OOM_ADJUST_FILE") != NULL)
 		drop_oom_protection();
 	setvbuf(stdout, NULL, _IOLBF, 0);
+	if (is_for_all_groups(ctl, names[index]))
+		return backup_for_all_groups(ctl, names[index]);
+	if (names[index][0] == '_' && !backup_is_own_group(ctl))
+		return ctl_fail("this command must run on a node of group %d", ctl->group);
 	if (!backup_open(ctl, &session))
 		return CTL_EXIT_ERROR;
 	if (names[index][0] != '_' && ctl->values[OPTION_REPOSITORY] == NULL &&
 		text_of(session.facts.section, "repository")[0] == '\0')
-		ok = ctl_refuse(
-			"backups are not enabled: run \"patroni_ctl backup enable --repository PATH-OR-URL\"");
+		ok = backup_refuse_disabled();
 	else
 		ok = forms[index](&session);
 	backup_close(&session);

@@ -25,11 +25,14 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "cluster/citus_groups.h"
 #include "cluster/text.h"
 #include "command/backup_state.h"
+#include "command/restore_points.h"
 #include "command/rolling.h"
 #include "daemon/log.h"
 #include "postgres/backup/pgbackrest.h"
+#include "supervisor/backup/backup_inherit.h"
 #include "supervisor/sql_commands.h"
 #include "supervisor/supervisor_internal.h"
 
@@ -62,6 +65,7 @@ static struct
 	Job trial;
 	Job verification;
 	Job source;
+	Job point;
 
 	int64_t stalled_ms; /* since then it could stream, but does not; 0 = not so */
 } driver;
@@ -299,14 +303,33 @@ drive_verification(Supervisor *supervisor, const BackupFacts *facts)
 		start_agent(supervisor, job, "__verify");
 }
 
+/* A restore or an upgrade must find the servers as it has left them. */
+static bool
+point_is_wanted(const Supervisor *supervisor, const BackupFacts *facts)
+{
+	const CitusSettings *citus = &host_settings(supervisor->host)->citus;
+	json_t *record;
+	bool is_wanted;
+
+	if (!citus->is_enabled || citus->group != CITUS_COORDINATOR || !restore_point_is_due(facts) ||
+		!participants_accepts_writes(supervisor))
+		return false;
+	record = rolling_read(facts->view);
+	is_wanted = !rolling_is_running(record) || !json_is_true(json_object_get(record, "agent"));
+	json_decref(record);
+	return is_wanted;
+}
+
 /* Called after each event.  Never blocks. */
 void
 backup_driver_turn(Supervisor *supervisor)
 {
 	const Settings *settings = host_settings(supervisor->host);
-	const ClusterView *view = host_view(supervisor->host);
+	const ClusterView *view;
 	BackupFacts facts;
 
+	backup_inherit_turn(supervisor);
+	view = host_view(supervisor->host);
 	if (backup_is_enabled(settings))
 		write_configuration(settings);
 	if (view == NULL)
@@ -325,6 +348,8 @@ backup_driver_turn(Supervisor *supervisor)
 		start_backup_or_check(supervisor, &facts);
 	if (is_idle(&driver.source) && backup_source(&facts, settings->name) != NULL)
 		start_agent(supervisor, &driver.source, "__serve");
+	if (is_idle(&driver.point) && point_is_wanted(supervisor, &facts))
+		start_agent(supervisor, &driver.point, "__point");
 	drive_verification(supervisor, &facts);
 }
 

@@ -371,6 +371,8 @@ const MigrationItem migration_items[] = {
 	  .message = "@ cannot archive with an S3 role or a KMS key; first change to a repository without them" },
 	{ "backup.verify_interval", NULL, SINCE(4, WARNING),
 	  .message = "@ does not verify backups on a schedule" },
+	{ "backup.point_interval", NULL, SINCE(5, WARNING),
+	  .message = "@ creates no restore points for Citus" },
 	{ "secrets", uses_random_key, SINCE(4, WARNING),
 	  .message = "@ cannot decrypt the password that this command has stored; repeat it with that version before the primary restarts" },
 	{ "proxies.pgbouncer", NULL, ADDED_IN(3, ERROR),

@@ -1,0 +1,314 @@
+/*-------------------------------------------------------------------------
+ *
+ * backup_groups.c
+ *      patroni_ctl backup for all groups of a Citus cluster.
+ *
+ * Each group has its own section, key and stanza, so a form runs for one group after the other, the
+ * coordinator first.  A group that fails does not keep the others from their backups.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/backup/backup.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/citus_groups.h"
+#include "cluster/text.h"
+#include "command/restore_points.h"
+
+typedef struct Round
+{
+	Ctl *ctl;
+	json_t *groups;	  /* owned; objects with "number", and for a backup "request" */
+	json_t *group;	  /* the present one */
+	json_t *model;	  /* owned; for backup_enable_group() */
+	json_t *points;	  /* owned */
+	json_t *failure;  /* owned; of the last attempt to create a point */
+	bool has_points;  /* the coordinator creates them */
+	char failed[128]; /* the numbers of groups */
+} Round;
+
+typedef bool (*GroupStep)(Round *round, BackupSession *session);
+
+/* Like backup_open(), after making "ctl" that of a group. */
+bool
+backup_open_group(Ctl *ctl, int group, BackupSession *session)
+{
+	ctl->has_group = true;
+	ctl->group = group;
+	return backup_open(ctl, session);
+}
+
+/* Was a Citus cluster named, but none of its groups? */
+bool
+backup_means_all_groups(const Ctl *ctl)
+{
+	const char *given =
+		ctl->values[OPTION_GROUP] != NULL ? ctl->values[OPTION_GROUP] : getenv("PATRONICTL_GROUP");
+
+	return ctl->is_citus && (given == NULL || given[0] == '\0');
+}
+
+/* Keys may be left of a group that was removed.  The caller calls end_round() in any case. */
+static bool
+begin_round(Round *round, Ctl *ctl)
+{
+	CtlCluster *cluster;
+	bool is_unreadable;
+
+	*round = (Round){ .ctl = ctl, .groups = json_array() };
+	ctl->has_group = false;
+	if ((cluster = cluster_read(ctl, ctl->scope, &is_unreadable)) == NULL)
+		return false;
+	for (int i = 0; i < cluster->n_groups; i++)
+	{
+		const CtlGroup *group = &cluster->groups[i];
+
+		if (i == 0 || group->initialize != NULL || group->n_members > 0)
+			json_array_append_new(round->groups, json_pack("{s:i}", "number", group->number));
+	}
+	cluster_unload(cluster);
+	return true;
+}
+
+/* Returns the exit code. */
+static int
+end_round(Round *round, bool ok)
+{
+	if (round->failed[0] != '\0')
+		ctl_fail("the command failed for group%s %s", strchr(round->failed, ',') != NULL ? "s" : "",
+				 round->failed);
+	json_decref(round->groups);
+	json_decref(round->model);
+	json_decref(round->points);
+	json_decref(round->failure);
+	return ok && round->failed[0] == '\0' ? CTL_EXIT_OK : CTL_EXIT_ERROR;
+}
+
+/* Run a step for each group that has not failed.  False: one has, now or before. */
+static bool
+for_each_group(Round *round, GroupStep step, bool has_heading)
+{
+	size_t i;
+
+	json_array_foreach(round->groups, i, round->group)
+	{
+		int number = (int) number_of(round->group, "number");
+		size_t length = strlen(round->failed);
+		BackupSession session;
+		bool ok;
+
+		if (json_object_get(round->group, "has_failed") != NULL)
+			continue;
+		if (has_heading)
+			printf("Group %d:\n", number);
+		round->ctl->is_admitted = false;
+		if ((ok = backup_open_group(round->ctl, number, &session)))
+		{
+			ok = step(round, &session);
+			backup_close(&session);
+		}
+		if (ok)
+			continue;
+		json_object_set_new(round->group, "has_failed", json_true());
+		snprintf(round->failed + length, sizeof(round->failed) - length, "%s%d",
+				 length > 0 ? ", " : "", number);
+	}
+	return round->failed[0] == '\0';
+}
+
+static bool
+is_enabled(const BackupSession *session)
+{
+	return text_of(session->facts.section, "repository")[0] != '\0';
+}
+
+static bool
+note_request(Round *round, int64_t request)
+{
+	return request != 0 && json_object_set_new(round->group, "request", json_integer(request)) == 0;
+}
+
+static bool
+follow_step(Round *round, BackupSession *session)
+{
+	return backup_follow(session, number_of(round->group, "request"));
+}
+
+/* The groups take their backups at the same time. */
+static bool
+follow_all(Round *round)
+{
+	return for_each_group(round, follow_step, true) && backup_points_request(round->ctl, true);
+}
+
+static bool
+find_model_step(Round *round, BackupSession *session)
+{
+	if (round->model == NULL && is_enabled(session))
+		round->model = json_deep_copy(session->facts.section);
+	return true;
+}
+
+/* The coordinator's failure is usually that of the command line, or the operator's "no". */
+static bool
+enable_step(Round *round, BackupSession *session)
+{
+	bool is_coordinator = round->ctl->group == CITUS_COORDINATOR;
+
+	if (!is_coordinator && json_object_get(json_array_get(round->groups, 0), "has_failed") != NULL)
+		return ctl_refuse("this group was left unchanged, because the coordinator failed");
+	return note_request(round, backup_enable_group(session, &round->model));
+}
+
+static bool
+enable_all(Round *round)
+{
+	if (round->ctl->values[OPTION_REPOSITORY] == NULL)
+	{
+		if (!for_each_group(round, find_model_step, false))
+			return false;
+		if (round->model == NULL)
+			return backup_refuse_disabled();
+	}
+	(void) for_each_group(round, enable_step, true);
+	return follow_all(round);
+}
+
+static bool
+now_step(Round *round, BackupSession *session)
+{
+	return is_enabled(session) ? note_request(round, backup_ask(session))
+							   : backup_refuse_disabled();
+}
+
+static bool
+now_all(Round *round)
+{
+	(void) for_each_group(round, now_step, true);
+	return round->ctl->flags[OPTION_NO_WAIT] || follow_all(round);
+}
+
+static bool
+verify_step(Round *round, BackupSession *session)
+{
+	(void) round;
+	return is_enabled(session) ? backup_verify(session) : backup_refuse_disabled();
+}
+
+static bool
+verify_all(Round *round)
+{
+	return for_each_group(round, verify_step, true);
+}
+
+static bool
+list_step(Round *round, BackupSession *session)
+{
+	if (round->ctl->group == CITUS_COORDINATOR)
+	{
+		round->points = json_deep_copy(restore_points_state(&session->facts, "recent"));
+		round->failure = json_deep_copy(restore_points_state(&session->facts, "failure"));
+		round->has_points = restore_points_are_on(&session->facts);
+	}
+	restore_points_keep_usable(round->points, round->ctl->group, &session->facts);
+	if (is_enabled(session))
+		return backup_list(session);
+	puts(" Problem: this group has no backups, so the cluster cannot be restored\n"
+		 "   Run: patroni_ctl backup enable");
+	return true;
+}
+
+static void
+print_points(const Round *round)
+{
+	const char *format = round->ctl->values[OPTION_FORMAT];
+	json_t *columns = json_pack("[sss]", "Restore point", "Time", "Groups");
+	json_t *rows = json_array();
+	const json_t *point;
+	size_t i;
+
+	json_array_foreach(round->points, i, point)
+	{
+		char *groups = json_dumps(json_object_get(point, "groups"), JSON_COMPACT);
+		char time[BACKUP_TIME_TEXT_MAX];
+
+		if (groups != NULL)
+			json_array_append_new(rows, json_pack("[sss%]", text_of(point, "name"),
+												  backup_time_text(point, "at", time), groups + 1,
+												  strlen(groups) - 2));
+		free(groups);
+	}
+	ctl_print_rows(format != NULL ? format : "pretty", NULL, columns, "lll", rows, "\t");
+	json_decref(columns);
+	json_decref(rows);
+}
+
+static bool
+list_all(Round *round)
+{
+	if (!for_each_group(round, find_model_step, false))
+		return false;
+	if (round->model == NULL)
+		return backup_refuse_disabled();
+	if (!for_each_group(round, list_step, true))
+		return false;
+	if (json_array_size(round->points) > 0)
+	{
+		puts("The newest restore points that all groups have (\"backup points\" lists all):");
+		print_points(round);
+	}
+	else
+		puts("There is no recent restore point that all groups have.");
+	if (!round->has_points)
+		puts(" None are being created. To change that, run: patroni_ctl backup enable");
+	else if (round->failure != NULL)
+		printf(" The last attempt failed: %s\n", text_of(round->failure, "message"));
+	return true;
+}
+
+/* BackupProbe */
+static bool
+read_points(const Settings *settings, void *round, Error *error)
+{
+	return (((Round *) round)->points = backup_points_read(settings, error)) != NULL;
+}
+
+static bool
+points_step(Round *round, BackupSession *session)
+{
+	Error error;
+
+	if (round->ctl->group == CITUS_COORDINATOR)
+	{
+		if (!is_enabled(session))
+			return backup_refuse_disabled();
+		if (!backup_probe(round->ctl, session->facts.section, read_points, round, &error))
+			return ctl_report(&error);
+	}
+	restore_points_keep_usable(round->points, round->ctl->group, &session->facts);
+	return true;
+}
+
+static bool
+points_all(Round *round)
+{
+	if (!for_each_group(round, points_step, false))
+		return false;
+	print_points(round);
+	return true;
+}
+
+/* Run the form "list", "enable", "now", "verify" or "points".  Returns the exit code. */
+int
+backup_for_all_groups(Ctl *ctl, const char *form)
+{
+	static const char *const names[] = { "list", "enable", "now", "verify", "points", NULL };
+	static bool (*const forms[])(Round *) = { list_all, enable_all, now_all, verify_all,
+											  points_all };
+	int index = word_index(names, form);
+	Round round;
+	bool ok = begin_round(&round, ctl) && index >= 0 && forms[index](&round);
+
+	return end_round(&round, ok);
+}

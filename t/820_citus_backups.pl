@@ -1,0 +1,96 @@
+# "backup" covers all Citus groups, a new group inherits the backups, and the coordinator creates restore points.
+
+use strict;
+use warnings;
+
+use Backups qw(ctl reasons_of small_wal wait_for_backups);
+use CitusCluster;
+use CitusLedger;
+use PatroniCluster;
+use Test::More;
+
+plan skip_all => CitusCluster::MISSING unless CitusCluster::is_installed();
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+
+my $citus = CitusCluster->new('points', groups => 3, members => 1, dcs => { LONG_LEASE }, config => \&small_wal);
+my @nodes = $citus->nodes;
+my $repository = PatroniCluster::make_directory("$citus->{base}/repository");
+
+sub points { return $citus->group(0)->key_json('backup')->{points}; }
+
+sub wait_for_point
+{
+	my $before = points()->{recent}[-1]{at};
+
+	return $citus->wait_for('another restore point', sub { my $point = points()->{recent}[-1]; $point->{at} > $before && $point }, every_ms => 500);
+}
+
+sub wait_for_failure
+{
+	my ($pattern) = @_;
+
+	return $citus->wait_for("an attempt fails with $pattern", sub { ((points()->{failure} // {})->{message} // '') =~ $pattern }, every_ms => 500);
+}
+
+# Returns a function that ends the transaction.
+sub hold_lock
+{
+	my ($node, $table) = @_;
+	my $holder = "FROM pg_stat_activity WHERE query LIKE 'BEGIN; LOCK%' AND wait_event = 'PgSleep'";
+
+	$citus->run_beside("hold-$table", [ 'psql', '-X', '-h', $node->{sockets} // $citus->{sockets}, '-p', $node->{port}, qw(-U postgres -d citus -c),
+		"BEGIN; LOCK $table IN ROW SHARE MODE; SELECT pg_sleep(3600)" ], in => $node->{name});
+	$node->wait_for_sql("SELECT count(*) = 1 $holder");
+	return sub { $node->sql("SELECT pg_terminate_backend(pid) $holder"); $citus->stop_beside("hold-$table", 0); };
+}
+
+$citus->start_etcd;
+$_->start for @nodes[ 0, 1 ];
+$citus->group($_)->wait_until_published for 0, 1;
+$citus->wait_for('the worker is registered', sub { ($nodes[0]->try_sql('SELECT count(*) FROM pg_dist_node WHERE isactive', database => 'citus'))[1] eq '2' },
+	every_ms => 500);
+
+like(ctl($nodes[1], qw(backup now)), qr/^1 .*backups are not enabled/s, 'no group has backups at first');
+like(ctl($nodes[1], qw(backup enable --force --encrypt --repository), $repository),
+	qr/^0 .*Group 0:.*Success: backup.*Group 1:.*Success: backup.*Success: all groups can be restored to patroni_\d{8}T\d{6}Z/s,
+	'"backup enable" on one node backs up all groups, and waits for a restore point');
+is(ctl($nodes[0], qw(backup key)), ctl($nodes[1], qw(backup key)), '... with one passphrase');
+
+$nodes[2]->start;
+wait_for_backups($citus->group(2), 1);
+unlike($nodes[2]->log_text, qr/archive_mode/, 'a new group inherits the backups, without a restart');
+$citus->wait_for_metadata;
+ctl($nodes[0], qw(edit-config --force --group 0 --set backup.point_interval=3));
+$citus->wait_for('a point has the new group', sub { "@{ points()->{recent}[-1]{groups} }" eq '0 1 2' }, every_ms => 500);
+
+my $ledger = CitusLedger->new(nodes => [ $nodes[0] ], database => 'citus');
+$ledger->create;
+$ledger->start;
+$ledger->wait_for_transfers(5);
+my $point = wait_for_point();
+like(ctl($nodes[2], qw(backup list)), qr/^0 Group 0:.*Group 1:.*Group 2:.*all groups have.*patroni_\S+ .*\| 0,1,2 /s, '"backup list" shows all groups and their points');
+is(scalar(() = ctl($nodes[2], qw(backup list -f tsv)) =~ /\tfull\t/g), 1, '... but for programs only the own group, as before');
+like(ctl($nodes[2], qw(backup points -f tsv)), qr/^0 .*\t0,1\n.*^$point->{name}\t.*\t0,1,2\s/ms, '"backup points" reads all from the repository');
+
+my $release = hold_lock($nodes[1], 'pg_dist_transaction');
+ok(wait_for_failure(qr/could not lock.*group 1/), 'an attempt gives up a lock that a worker does not grant');
+$ledger->wait_for_transfers(20);
+pass('... and distributed commits continue');
+$release->();
+wait_for_point();
+
+$release = hold_lock($nodes[0], 'pg_dist_node');
+ok(wait_for_failure(qr/a long transaction of process \d+/), 'no lock is requested behind a long transaction');
+ok($citus->wait_for('the verdict', sub { reasons_of($nodes[0]) eq 'backup_overdue' }, every_ms => 1000), '... and the verdict reports a lasting failure');
+$release->();
+$ledger->stop;
+$ledger->check('no transfer was lost');
+
+like(ctl($nodes[0], qw(backup now)), qr/^0 .*(?:Success: backup.*){3}Success: all groups/s, '"backup now" covers all groups');
+is(scalar @{ $citus->group(2)->key_json('backup')->{backups} }, 2, '... also the last');
+ok($citus->wait_for('the verdict', sub { reasons_of($nodes[0]) eq '' }, every_ms => 500), '... and the reason is gone');
+like(ctl($nodes[0], qw(backup now --group 1)), qr/^0 (?!.*Group).*Success: backup/s, '--group names one');
+like(ctl($nodes[0], qw(backup verify)), qr/^0 .*(?:Group \d:.*was restored and checked.*){3}/s, '"backup verify" checks all groups on this node');
+ok($citus->group(2)->key_json('backup')->{verification}{at}, '... and records that in each');
+
+done_testing();
