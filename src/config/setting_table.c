@@ -181,6 +181,8 @@ const Setting setting_table[] = {
 	  DOC("How far back a restore remains possible, rounded up to days.") },
 	{ "dcs.backup", "verify_interval", TIME(0, 31622400), DEFAULT("0"),
 	  DOC("Time between [verifications](backups.md#scheduled-verification). 0 disables them.") },
+	{ "dcs.backup", "point_interval", TIME(0, 86400), DEFAULT("0"),
+	  DOC("On a Citus coordinator, the time between [restore points](backups.md#citus). 0 disables them.") },
 	{ "dcs.backup", "verify_directory", IS(TEXT), DOC("Where they restore the backup.", .initial = "beside `postgresql.pgpass`") },
 	{ "dcs.backup", "standby_port", INTEGER(0, 65535), DEFAULT("0"),
 	  DOC("Port for [backups from a standby](backups.md#backups-from-a-standby). 0 disables them.") },

@@ -529,8 +529,9 @@ const CtlCommand ctl_commands[] = {
 	  "archiving "
 	  "and scheduled backups. An S3 repository is s3://BUCKET/PATH?endpoint=HOST&region=REGION. "
 	  "The form verify restores the newest backup on this node and checks it. "
-	  "The form key prints the passphrase of an encrypted repository.",
-	  "[list|enable|now|verify|key]", 0, 1, false, true, backup_options, command_backup },
+	  "The form key prints the passphrase of an encrypted repository. "
+	  "With Citus, all groups are meant without --group, and points lists the restore points.",
+	  "[list|enable|now|verify|points|key]", 0, 1, false, true, backup_options, command_backup },
 	{ "check",
 	  "Show the cluster's health and check that a failover would work.\nRun it on a member, with "
 	  "that member's configuration file. It changes nothing, and exits with 1 if it finds a "
