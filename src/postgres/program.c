@@ -14,6 +14,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -21,6 +22,8 @@
 #include "base/executable.h"
 #include "postgres/postgres_files.h"
 #include "postgres/session.h"
+
+#define TICK_US 5000
 
 /* Write the path of a PostgreSQL program by bin_dir and bin_name to "path", and return that. */
 const char *
@@ -126,4 +129,32 @@ program_run(const Program *program, Error *error)
 	else if (pid > 0 && code != 0)
 		error_set(error, "\"%s\" failed with exit code %d", program->words[0], code);
 	return code;
+}
+
+/*
+ * Call "work" in a child process, and "tick" here every few milliseconds until that has exited.
+ * Returns the result of "work", which must not use this process's connections.  False: see "error".
+ */
+bool
+program_call(bool (*work)(void *context, Error *error), void (*tick)(void *context), void *context,
+			 Error *error)
+{
+	Error *shared =
+		mmap(NULL, sizeof(Error), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	int status = -1;
+	pid_t pid;
+
+	if (shared == MAP_FAILED)
+		return error_set(error, "out of memory");
+	error_set(shared, "a child process was terminated");
+	if ((pid = fork()) == 0)
+		_exit(work(context, shared) ? 0 : 1);
+	if (pid < 0)
+		error_set(shared, "could not fork: %s", strerror(errno));
+	for (; pid > 0 && waitpid(pid, &status, WNOHANG) == 0; usleep(TICK_US))
+		tick(context);
+	if (status != 0)
+		*error = *shared;
+	(void) munmap(shared, sizeof(Error));
+	return status == 0;
 }

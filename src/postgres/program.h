@@ -39,5 +39,7 @@ extern const char *program_path(const Settings *settings, const char *name, char
 extern pid_t program_start(const Program *program, Error *error);
 extern int program_wait(pid_t pid);
 extern int program_run(const Program *program, Error *error);
+extern bool program_call(bool (*work)(void *context, Error *error), void (*tick)(void *context),
+						 void *context, Error *error) MUST_CHECK;
 
 #endif /* PATRONI_POSTGRES_PROGRAM_H */

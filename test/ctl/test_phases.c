@@ -19,6 +19,7 @@
 #include "cluster/text.h"
 #include "command/rolling.h"
 #include "ctl/phases.h"
+#include "ctl/restore/restore.h"
 #include "ctl/upgrade/upgrade.h"
 
 #define GROUPS_MAX	3
@@ -47,6 +48,7 @@ static const Subject subjects[] = {
 	{ &upgrade_table, "check", "check", NULL },
 	{ &upgrade_table, "back", "back-check", "back-adopt" },
 	{ &upgrade_table, "finish", "finish", "remove" },
+	{ &restore_table, "restore", "check", "commit" },
 };
 
 typedef enum Fault

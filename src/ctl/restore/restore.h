@@ -46,6 +46,7 @@
 
 #include "cluster/restored.h"
 #include "ctl/ctl.h"
+#include "ctl/phases.h"
 #include "ctl/scratch_server.h"
 #include "postgres/backup/pgbackrest.h"
 #include "postgres/postgres_files.h"
@@ -99,6 +100,9 @@ extern const char *restore_read_options(const Ctl *ctl, json_t *plan);
 extern bool restore_choose_source(const Ctl *ctl, const CtlCluster *cluster, Settings *settings,
 								  json_t *plan);
 extern void restore_print_warnings(const json_t *warnings);
+
+/* restore_steps.c */
+extern const PhaseTable restore_table;
 
 /* restore_plan.c */
 extern bool restore_plan(json_t *plan, const Settings *settings, const ClusterView *view,

@@ -71,7 +71,7 @@ restore_subscriptions(const Recovery *recovery, PGconn *conn, Error *error)
 	char outcome[sizeof(DISABLED) + sizeof(UNCERTAIN)] = DISABLED;
 	PGresult *result;
 
-	/* see check_last_commits() in restore_agent.c */
+	/* see check_last_commits() in restore_steps.c */
 	if (!undoes_commits(plan))
 		snprintf(outcome, sizeof(outcome),
 				 is_set(plan, "had_primary") && !is_set(plan, "is_detached") ? "continues%s"

@@ -31,6 +31,7 @@
 #define HBA_FILE	FILE_PREFIX "hba"
 
 #define HISTORY_BYTES_MAX ((size_t) 256 << 20)
+#define POLL_US			  20000
 
 /* --- the configuration --- */
 
@@ -105,6 +106,17 @@ start_server(ScratchServer *server, Error *error)
 					  "--recovery_target_inclusive=off", "--recovery_min_apply_delay=0",
 					  "--archive_mode=on", "--patroni.lease_page="),
 		error);
+}
+
+/* The shutdown checkpoint can take longer than a member may be silent. */
+static void
+stop_server(ScratchServer *server, bool is_clean)
+{
+	if (is_clean && server->pid != 0 && kill(server->pid, SIGINT) == 0)
+		while (scratch_is_running(server) &&
+			   server->progress(server->context, "writing the restored data to disk"))
+			usleep(POLL_US);
+	scratch_stop(server, SIGQUIT);
 }
 
 /* --- the new timeline --- */
@@ -249,7 +261,7 @@ restore_recover(Recovery *recovery, Error *error)
 			  restore_subscriptions(recovery, conn, error);
 
 	PQfinish(conn);
-	scratch_stop(&server, ok ? SIGINT : SIGQUIT);
+	stop_server(&server, ok);
 	snprintf(recovery->last_commit, sizeof(recovery->last_commit), "%s",
 			 server.last_commit[0] != '\0' ? server.last_commit
 										   : text_of(recovery->plan, "last_commit"));

@@ -1,0 +1,168 @@
+/*-------------------------------------------------------------------------
+ *
+ * restore_record.c
+ *      Reads the record of a restore, and says how the restore has ended.  Pure.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/restore_agent.h"
+
+#include <string.h>
+
+#include "cluster/text.h"
+
+static bool
+is_set(const json_t *object, const char *key)
+{
+	return json_is_true(json_object_get(object, key));
+}
+
+/* "json" may be NULL, or the record of another operation. */
+RestoreRecord
+restore_record(json_t *json)
+{
+	json_t *plan = json_object_get(json, "plan");
+
+	return (RestoreRecord){
+		.restoring = text_of(plan, "member"),
+		.primary = text_of(json, "leader"),
+		.stopped_at = text_of(json, "stopped_at"),
+		.late = text_of(json, "late"),
+		.known_lsn = (Lsn) number_of(json, "known_lsn"),
+		.keeps = json_object_get(json, "keeps"),
+		.stopped = json_object_get(json, "stopped"),
+		.returned = json_object_get(json, "returned"),
+		.plan = plan,
+		.timeline = (uint32_t) number_of(plan, "timeline"),
+		.left_timeline = (uint32_t) number_of(plan, "left_timeline"),
+		.is_latest = strcmp(text_of(json_object_get(plan, "request"), "kind"), "latest") == 0,
+		.may_discard = is_set(plan, "may_discard"),
+		.is_primary_down = is_set(plan, "is_primary_down"),
+		.accepts_gap = is_set(plan, "accepts_gap"),
+		.is_detached = is_set(plan, "is_detached"),
+		.is_other_system = is_set(plan, "is_other_system"),
+		.had_primary = is_set(plan, "had_primary"),
+		.is_prepared = is_set(plan, "is_prepared"),
+		.is_staged = is_set(plan, "is_staged"),
+	};
+}
+
+/*
+ * The patch, which the caller frees, that adds what the engine needs to a record with only "phase"
+ * and "plan"; NULL if it has that.  A restore that version 1.4 or earlier has begun continues with
+ * it in any phase: each member runs its step of that phase again.
+ */
+json_t *
+restore_record_complete(json_t *json)
+{
+	RestoreRecord record = restore_record(json);
+	const char *phase = text_of(json, "phase");
+	const char *failure = text_of(json, "failure");
+	const json_t *name;
+	json_t *reports;
+	size_t i;
+
+	if (json_object_get(json, "reports") != NULL)
+		return NULL;
+	reports = json_pack("{}");
+	json_array_foreach(json_object_get(json, "members"), i, name)
+	{
+		json_object_set_new(reports, json_string_value(name), json_string(""));
+	}
+	if (strcmp(phase, "check") == 0 && record.is_prepared)
+		phase = "recheck";
+	return json_pack("{s:s, s:s, s:o, s:I, s:o*}", "phase", phase, RESTORE_LEADER_KEY,
+					 record.restoring, "reports", reports, "step_timeout_ms",
+					 (json_int_t) number_of(record.plan, "timeout") * 1000, "problems",
+					 failure[0] != '\0' ? json_pack("{s:b}", failure, true) : NULL);
+}
+
+/* A member that takes part and has no entry in a list such as "keeps"; NULL = none. */
+const char *
+restore_record_awaited(const PhaseRecord *record, const json_t *list)
+{
+	const char *name;
+	json_t *report;
+
+	json_object_foreach(record->reports, name, report)
+	{
+		if (json_is_string(report) && json_object_get(list, name) == NULL)
+			return name;
+	}
+	return NULL;
+}
+
+/* Append a sentence to the message. */
+static void PRINTF_LIKE(2, 3) append(PhaseEnd *end, const char *format, ...)
+{
+	size_t length = strlen(end->message);
+	va_list args;
+
+	if (length > 0)
+		snprintf(end->message + length, sizeof(end->message) - length, "%s ",
+				 end->message[length - 1] == '.' ? "" : ".");
+	length = strlen(end->message);
+	va_start(args, format);
+	vsnprintf(end->message + length, sizeof(end->message) - length, format, args);
+	va_end(args);
+}
+
+static void
+conclude_undone(const PhaseRecord *phases, const Phase *last, PhaseEnd *end)
+{
+	RestoreRecord record = restore_record(phases->json);
+	const char *late = restore_record_awaited(phases, record.returned);
+	const char *problem = phase_first_problem(phases);
+	bool has_stopped = strcmp(last->name, "withdraw") != 0;
+	bool is_discarded = record.stopped_at[0] != '\0' && !is_set(record.keeps, record.restoring);
+
+	end->state = "failed";
+	append(end, "%s", phases->is_canceled || problem == NULL ? "canceled by an operator" : problem);
+	if (has_stopped && late != NULL)
+		append(end, "Member \"%s\" has not returned to the old data yet", late);
+	else if (is_discarded)
+		append(end,
+			   "The old data of member \"%s\" was discarded; any other members have returned to "
+			   "theirs",
+			   record.restoring);
+	else
+	{
+		append(end, "%s",
+			   has_stopped ? "The cluster has returned to the old data" : "Nothing was changed");
+		end->state = phases->is_canceled ? "canceled" : "failed";
+	}
+}
+
+static void
+conclude_restored(const PhaseRecord *phases, PhaseEnd *end)
+{
+	const char *late = restore_record(phases->json).late;
+	const char *problem = phase_first_problem(phases);
+
+	end->state = "done";
+	if (late[0] != '\0')
+		append(end, "the cluster is restored, but member \"%s\" has not joined yet", late);
+	else if (problem != NULL)
+		append(end, "the cluster is restored, with a problem of %s", problem);
+	else
+		append(end, "the cluster is restored");
+}
+
+/* PhaseTable.conclude */
+void
+restore_record_conclude(const PhaseRecord *record, const Phase *last, PhaseEnd *end)
+{
+	end->message[0] = '\0';
+	if (last->may_be_abandoned)
+	{
+		end->state = "failed";
+		append(
+			end,
+			"member \"%s\" did not start with the restored data. Run \"patroni_ctl resume\", and "
+			"restore again on another node",
+			record->leader);
+	}
+	else if (strcmp(last->name, "withdraw") == 0 || strcmp(last->name, "resume") == 0)
+		conclude_undone(record, last, end);
+	else
+		conclude_restored(record, end);
+}

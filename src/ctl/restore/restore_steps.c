@@ -1,0 +1,428 @@
+/*-------------------------------------------------------------------------
+ *
+ * restore_steps.c
+ *      The phases of a restore.  See docs/internals/restore.md.
+ *
+ * The restoring member is the leader of the phases.
+ *
+ * Invariants:
+ *  (1) Before the phase "commit", only the restoring member's files change.
+ *  (2) The other members give up their data only after the restored server has become the leader.
+ *  (3) Nothing is stopped before "prepare" has succeeded.  That can take hours, so the members are
+ *      checked both before and after it.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/restore/restore_agent.h"
+
+#include <string.h>
+
+#include "base/clock.h"
+#include "cluster/text.h"
+#include "command/rolling.h"
+#include "ctl/backup/backup.h"
+#include "postgres/replace/member_files.h"
+
+/* --- a recovery --- */
+
+static bool
+load_settings(Restore *restore, Settings *settings)
+{
+	json_t *config = restore_config(&restore->agent, restore->record.plan);
+	bool ok;
+
+	settings_free(settings);
+	settings_init(settings);
+	json_object_set(config, "backup", json_object_get(restore->record.plan, "section"));
+	ok = backup_load_settings(restore->agent.ctl, config, settings);
+	json_decref(config);
+	return ok || error_set(&restore->error, "the configuration is invalid: see the member's log");
+}
+
+static uint32_t
+highest_timeline(const Restore *restore)
+{
+	const ClusterView *view = restore_view(restore);
+	uint32_t highest = (uint32_t) number_of(restore->record.plan, "highest_timeline");
+
+	if (cluster_timeline(view) > highest)
+		highest = cluster_timeline(view);
+	if (view->n_taken > 0 && view->taken[view->n_taken - 1].timeline > highest)
+		highest = view->taken[view->n_taken - 1].timeline;
+	return highest;
+}
+
+/* "settings" is initialized, and freed by end_recovery(). */
+static Recovery
+begin_recovery(Restore *restore, Settings *settings)
+{
+	const RestoreRecord *record = &restore->record;
+	LeftTimeline left = restore_left_timeline(restore->loop.record.json);
+	Recovery recovery = { .settings = settings,
+						  .plan = json_deep_copy(record->plan),
+						  .config_path = restore->agent.ctl->path,
+						  .highest_timeline = highest_timeline(restore),
+						  .left_end = record->is_other_system ? 0 : left.end,
+						  .stopped_at = record->stopped_at,
+						  .progress = restore_show_progress,
+						  .context = restore,
+						  .warnings = json_array() };
+
+	if (!record->is_detached && record->timeline == record->left_timeline)
+		recovery.minimum_lsn = left.is_exact ? left.end : record->known_lsn;
+	json_array_extend(recovery.warnings, json_object_get(record->plan, "warnings"));
+	settings_init(settings);
+	return recovery;
+}
+
+/* Steals the patch, which is NULL after a failure.  An outage of the DCS must not repeat the work. */
+static StepResult
+end_recovery(Restore *restore, Recovery *recovery, Settings *settings, json_t *patch)
+{
+	bool ok = patch != NULL;
+
+	while (ok && !phase_loop_update(&restore->loop, json_incref(patch)))
+	{
+		agent_wait(&restore->agent, 1000);
+		ok = rolling_is_running(restore->agent.record) && phase_loop_tick(&restore->loop);
+	}
+	json_decref(patch);
+	json_decref(recovery->plan);
+	json_decref(recovery->warnings);
+	settings_free(settings);
+	return ok ? STEP_DONE : restore_fail(restore);
+}
+
+/* --- before the commit point --- */
+
+/* A patch is merged, so it must name the tablespaces that a new choice lacks. */
+static json_t *
+patch_after_prepare(const Restore *restore, const Recovery *recovery)
+{
+	json_t *plan = recovery->plan;
+	json_t *tablespaces = json_object_get(plan, "tablespaces");
+	const char *oid;
+	json_t *value;
+
+	json_object_foreach(json_object_get(restore->record.plan, "tablespaces"), oid, value)
+	{
+		if (json_object_get(tablespaces, oid) == NULL)
+			json_object_set_new(tablespaces, oid, json_null());
+	}
+	json_object_set(plan, "warnings", recovery->warnings);
+	json_object_set_new(plan, "is_prepared", json_true());
+	return json_pack("{s:O, s:n, s:n}", "plan", plan, "keeps", "known_lsn");
+}
+
+static StepResult
+step_prepare(void *context)
+{
+	Restore *restore = context;
+	Settings settings;
+	Recovery recovery;
+	json_t *patch = NULL;
+	Error cleanup;
+
+	if (restore->record.is_prepared)
+		return STEP_DONE;
+	recovery = begin_recovery(restore, &settings);
+	if (load_settings(restore, &settings) && restore_prepare(&recovery, &restore->error))
+		patch = patch_after_prepare(restore, &recovery);
+	else if (!restore_unstage(&restore->agent.settings, &cleanup))
+		(void) ctl_report(&cleanup);
+	return end_recovery(restore, &recovery, &settings, patch);
+}
+
+static StepResult
+step_pause(void *context)
+{
+	Restore *restore = context;
+	const ClusterView *view;
+
+	if (!agent_set_pause(&restore->agent, true) || !agent_all_paused(&restore->agent))
+		return restore_wait(restore, "could not pause all members");
+	view = restore_view(restore);
+	return restore_update(
+		restore,
+		json_pack("{s:s}", "leader", view->has_leader ? view->leader : view->status.paused_leader),
+		STEP_DONE);
+}
+
+/* Also for a member that starts during a later phase. */
+static StepResult
+step_hold(void *context)
+{
+	Restore *restore = context;
+	StepResult result;
+
+	/* "start" resumes the cluster */
+	if (agent_is_held(&restore->agent) && restore->loop.phase->kind != PHASE_REVERSIBLE)
+		return STEP_DONE;
+	if ((result = phase_loop_stop_and_hold(&restore->loop)) == STEP_FAILED)
+		return restore_fail(restore);
+	/* a primary archives its last segment during a fast shutdown, which may never succeed */
+	if (result == STEP_WAITS && phase_loop_is_overdue(&restore->loop) &&
+		agent_server_runs(restore->agent.settings.data_dir))
+	{
+		if (!restore_stop_now(restore))
+			return restore_fail(restore);
+		restore->loop.phase_ms = clock_now_ms();
+	}
+	return result;
+}
+
+/* The primary stops first, so that the standbys have all of its WAL. */
+static StepResult
+step_stop(void *context)
+{
+	Restore *restore = context;
+	const char *primary = restore->record.primary;
+	StepResult result;
+
+	if (primary[0] != '\0' && strcmp(primary, restore->name) != 0 &&
+		json_object_get(restore->record.stopped, primary) == NULL)
+	{
+		/* one that takes part has its own timeout */
+		if (json_is_string(json_object_get(restore->loop.record.reports, primary)))
+			restore->loop.phase_ms = clock_now_ms();
+		return restore_wait(restore, "the primary \"%s\" has not stopped", primary);
+	}
+	if ((result = step_hold(restore)) != STEP_DONE)
+		return result;
+	return restore_update(restore,
+						  json_pack("{s:{s:b}, s:{s:o*}}", "stopped", restore->name, true, "ends",
+									restore->name,
+									restore_left_inspect(restore->agent.settings.data_dir,
+														 restore->record.left_timeline)),
+						  STEP_DONE);
+}
+
+/*
+ * "latest" on a running cluster promises all of its commits.  Only the primary's clean shutdown
+ * completes the last segment, and shows where the WAL ends.
+ */
+static bool
+check_last_commits(Restore *restore)
+{
+	const RestoreRecord *record = &restore->record;
+
+	if (!record->is_latest || !record->had_primary || record->is_detached || record->accepts_gap ||
+		record->timeline != record->left_timeline ||
+		restore_left_timeline(restore->loop.record.json).is_exact)
+		return true;
+	error_set(&restore->error,
+			  "the primary failed during the restore, so its last commits may not be archived");
+	error_hint(&restore->error,
+			   "Restore again when there is a primary, or add --accept-data-loss.");
+	return false;
+}
+
+/* The first round of "recover".  The data is still in place. */
+static StepResult
+note_stop(Restore *restore)
+{
+	char now[48];
+
+	if (!check_last_commits(restore))
+		return restore_fail(restore);
+	when_to_text(&(When){ .wall_us = clock_wall_ms() * 1000 }, now);
+	(void) phase_loop_update(&restore->loop, json_pack("{s:s, s:s+}", "stopped_at", now, "message",
+													   "restoring backup ",
+													   text_of(restore->record.plan, "label")));
+	return restore_wait(restore, "could not update the record in the DCS");
+}
+
+static StepResult
+step_recover(void *context)
+{
+	Restore *restore = context;
+	Settings settings;
+	Recovery recovery;
+	json_t *patch = NULL;
+	StepResult result = step_hold(restore);
+
+	if (result != STEP_DONE)
+		return result;
+	if (restore->record.stopped_at[0] == '\0')
+		return note_stop(restore);
+	recovery = begin_recovery(restore, &settings);
+	/* the backup may bring another dynamic configuration */
+	if (restore_clear_directories(restore) && load_settings(restore, &settings) &&
+		restore_fetch(&recovery, &restore->error) && load_settings(restore, &settings) &&
+		restore_recover(&recovery, &restore->error))
+		patch = json_pack("{s:s, s:O}", "last_commit", recovery.last_commit, "warnings",
+						  recovery.warnings);
+	/* The supervisor then kills pgBackRest's workers, which could write into the old data. */
+	restore->loop.must_exit = patch == NULL;
+	return end_recovery(restore, &recovery, &settings, patch);
+}
+
+/* --- after it --- */
+
+static StepResult
+step_commit(void *context)
+{
+	Restore *restore = context;
+	Agent *agent = &restore->agent;
+
+	if (restore_view(restore)->has_leader)
+		return restore_wait(restore, "\"%s\" holds the leader lock", restore_view(restore)->leader);
+	if (!restore_keys_write(agent, restore->record.plan, &restore->error) ||
+		!restore_files_commit(&agent->settings, &restore->error))
+		return restore_fail(restore);
+	member_files_forget(&agent->settings);
+	return STEP_DONE;
+}
+
+static StepResult
+step_start(void *context)
+{
+	Restore *restore = context;
+
+	if (agent_is_held(&restore->agent))
+		return STEP_RELEASE;
+	agent_request_start(&restore->agent);
+	if (restore_is_primary(restore, restore->name) && agent_set_pause(&restore->agent, false))
+		return STEP_DONE;
+	return restore_wait(restore, "the restored server is not the primary yet: see its log");
+}
+
+/* A member that takes part and does not follow the leader yet; NULL = none. */
+static const char *
+awaited_standby(const Restore *restore)
+{
+	const char *name;
+	json_t *report;
+
+	json_object_foreach(restore->loop.record.reports, name, report)
+	{
+		const Member *member = cluster_find_member(restore_view(restore), name);
+
+		/* a key from before the restore says "paused" */
+		if (json_is_string(report) && !restore_is_primary(restore, name) &&
+			(member == NULL || member->is_paused || member->state != MEMBER_RUNNING ||
+			 (strcmp(member->replication_state, "streaming") != 0 && !member->tags.nostream)))
+			return name;
+	}
+	return NULL;
+}
+
+static StepResult
+step_await_clones(void *context)
+{
+	Restore *restore = context;
+	const char *name = awaited_standby(restore);
+	const Member *member = name != NULL ? cluster_find_member(restore_view(restore), name) : NULL;
+	bool is_busy = member != NULL && member->progress[0] != '\0' && !member->needs_reinit;
+	char text[CLUSTER_NAME_MAX + CLUSTER_PROGRESS_MAX + 32];
+
+	if (name == NULL)
+		return STEP_DONE;
+	if (is_busy)
+		restore->loop.phase_ms = clock_now_ms();
+	if (restore->loop.record.is_canceled || phase_loop_is_overdue(&restore->loop))
+	{
+		/* the problem is for the coordinator of a Citus cluster */
+		error_set(&restore->error, "member \"%s\" has not joined yet", name);
+		return restore_update(restore, json_pack("{s:s}", "late", name), STEP_FAILED);
+	}
+	snprintf(text, sizeof(text), "member \"%s\": %s", name,
+			 is_busy ? member->progress : "waiting for it to join");
+	(void) restore_show_progress(restore, text);
+	return restore_wait(restore, "member \"%s\" has not joined yet", name);
+}
+
+static StepResult
+step_clone(void *context)
+{
+	StepResult result = restore_release_for_clone(context);
+
+	/* a failure is repeated until the timeout */
+	return result == STEP_FAILED ? STEP_WAITS : result;
+}
+
+/* --- undoing --- */
+
+/* Has this member to start as the primary?  In a resumed cluster, another may have become that. */
+static bool
+returns_as_primary(const Restore *restore)
+{
+	const RestoreRecord *record = &restore->record;
+	const ClusterView *view = restore_view(restore);
+	bool is_discarded = restore->is_restoring && record->stopped_at[0] != '\0' &&
+						!json_is_true(json_object_get(record->keeps, restore->name));
+
+	return strcmp(record->primary, restore->name) == 0 && !is_discarded &&
+		   (!view->has_leader || cluster_is_leader(view, restore->name));
+}
+
+static StepResult
+step_return(void *context)
+{
+	Restore *restore = context;
+	StepResult result = restore_release_with_old_data(restore);
+
+	/* a failure is repeated until the timeout */
+	if (result != STEP_DONE)
+		return result == STEP_FAILED ? STEP_WAITS : result;
+	if (returns_as_primary(restore))
+	{
+		agent_request_start(&restore->agent);
+		if (!restore_is_primary(restore, restore->name) ||
+			!agent_server_runs(restore->agent.settings.data_dir))
+			return restore_wait(restore, "the former primary has not started: see its log");
+	}
+	return restore_update(restore, json_pack("{s:{s:b}}", "returned", restore->name, true),
+						  STEP_DONE);
+}
+
+static StepResult
+step_resume(void *context)
+{
+	Restore *restore = context;
+
+	return agent_set_pause(&restore->agent, false)
+			   ? STEP_DONE
+			   : restore_wait(restore, "could not resume the cluster");
+}
+
+/* clang-format off */
+static const Phase phases[] = {
+	{ "check", PHASE_REVERSIBLE, restore_step_check, restore_step_check, "prepare",
+	  "checking the members", .undo = "withdraw", .awaits_only_leader = true },
+	{ "prepare", PHASE_REVERSIBLE, step_prepare, NULL, "recheck",
+	  "checking the WAL and fetching the backup", .undo = "withdraw" },
+	{ "recheck", PHASE_REVERSIBLE, restore_step_check, restore_step_check, "pause",
+	  "checking the members again", .undo = "withdraw", .awaits_groups = true,
+	  .awaits_only_leader = true },
+	{ "pause", PHASE_REVERSIBLE, step_pause, NULL, "stop",
+	  "pausing the cluster", .awaits_groups = true },
+	{ "stop", PHASE_REVERSIBLE, step_stop, step_stop, "recover",
+	  "stopping PostgreSQL", .awaits_groups = true },
+	{ "recover", PHASE_REVERSIBLE, step_recover, step_hold, "commit",
+	  "exchanging the data", .awaits_groups = true, .awaits_only_leader = true },
+
+	{ "commit", PHASE_NEEDS_LEADER, step_commit, step_hold, "start",
+	  "recording the new timeline", .awaits_only_leader = true, .may_be_abandoned = true },
+	{ "start", PHASE_NEEDS_LEADER, step_start, step_hold, "clone",
+	  "starting the primary", .awaits_only_leader = true, .may_be_abandoned = true },
+	{ "clone", PHASE_BEST_EFFORT, step_await_clones, step_clone, NULL,
+	  "cloning the standbys", .awaits_only_leader = true },
+
+	{ "withdraw", PHASE_BEST_EFFORT, NULL, NULL, NULL, .message = "ending the restore" },
+
+	{ "return", PHASE_BEST_EFFORT, step_return, step_return, "resume",
+	  .message = "returning to the old data" },
+	{ "resume", PHASE_BEST_EFFORT, step_resume, step_resume, NULL,
+	  .message = "resuming the cluster" },
+	{ NULL },
+};
+/* clang-format on */
+
+const PhaseTable restore_table = {
+	.operation = RESTORE_OPERATION,
+	.phases = phases,
+	.undo = "return",
+	.leader_key = RESTORE_LEADER_KEY,
+	.includes_newcomers = true,
+	.conclude = restore_record_conclude,
+};

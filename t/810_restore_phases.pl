@@ -1,0 +1,90 @@
+# A restore that version 1.4 has begun is completed after an upgrade.  A restore returns to the old data by itself if the
+# cluster is resumed before it has stopped, or if the restoring member is silent, but not if that member is only slow.
+
+use strict;
+use warnings;
+
+use Backups qw(ctl);
+use PatroniCluster;
+use Restores qw(backed_up_cluster kept_on time_on);
+use Test::More;
+use TwoReleases qw(install programs_of start_with use_old_release use_own_server);
+
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
+plan skip_all => 'release 1.4.0 is not built' unless use_old_release('1.4.0');
+
+my $cluster = do {
+	local $ENV{PATRONI_SUPERVISOR} = programs_of('old') . '/patroni_supervisor';
+
+	backed_up_cluster('phases', members => 2, config => sub { use_own_server(@_); install($_[0], 'old') });
+};
+my ($one, $two) = $cluster->nodes;
+
+sub record { return $cluster->key_json('rolling') // {}; }
+
+sub begin_restore
+{
+	my ($release, $node, @words) = @_;
+	my $last = record()->{id} // '';
+
+	$cluster->run_beside('restore', [ programs_of($release) . '/patroni_ctl', '-c', $node->{yaml}, qw(restore --force), @words ]);
+	$cluster->wait_for('the restore has begun', sub { (record()->{id} // '') ne $last && record()->{message} }, every_ms => 200);
+	$cluster->stop_beside('restore', 'KILL');
+	return;
+}
+
+sub begin_until_recovery
+{
+	my (@arguments) = @_;
+
+	unlink "$cluster->{gate}.reached";
+	PatroniCluster::spew($cluster->{gate}, '');
+	begin_restore(@arguments);
+	$cluster->wait_for('the recovery has begun', sub { -e "$cluster->{gate}.reached" }, every_ms => 200);
+	return;
+}
+
+$one->sql('CREATE TABLE commits AS SELECT 1');
+my @target = ('--time', time_on($one));
+$one->sql('INSERT INTO commits VALUES (2)');
+
+begin_until_recovery('old', $two, @target);
+ok(!record()->{reports}, 'the record is that of version 1.4');
+$_->kill9 for $one, $two;
+unlink $cluster->{gate};
+$_->remove_traces for $one, $two;
+start_with($_, 'new') for $one, $two;
+like(ctl($one, 'restore'), qr/^0 .*Success: the cluster is restored$/ms, 'this version completes it');
+is($_->sql('TABLE commits'), 1, "$_->{name} has the restored data") for $two, $one;
+$cluster->settle;
+$two->sql('INSERT INTO commits VALUES (3)');
+
+# The primary's shutdown cannot end meanwhile.
+my $checkpointer = $two->sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'");
+my $offset = $two->log_size;
+kill 'STOP', $checkpointer;
+begin_restore('new', $one, @target);
+$two->wait_for_log(qr/received fast shutdown request/, $offset);
+my $config = $cluster->key_json('config');
+delete $config->{pause};
+$cluster->put_key('config', JSON::PP::encode_json($config));
+$cluster->wait_for('the restore is undone', sub { record()->{phase} ne 'stop' });
+kill 'CONT', $checkpointer;
+like(ctl($one, 'restore'), qr/^1 .*the cluster was resumed.*has returned to the old data/s, 'a resumed cluster is not restored');
+$cluster->settle;
+
+my $primary = $cluster->wait_for_leader;
+my ($standby) = $cluster->standbys;
+begin_until_recovery('new', $standby, @target, qw(--timeout 25));
+$cluster->wait_for('the timeout has passed', sub { time > record()->{began_ms}{recover} / 1000 + 30 }, every_ms => 1000);
+is(record()->{phase}, 'recover', 'a slow recovery continues');
+$standby->kill9;
+unlink $cluster->{gate};
+like(ctl($primary, 'restore'), qr/^1 .*$standby->{name}: it does not respond.*has not returned/s, 'without the restoring member, the restore ends');
+is($primary->sql('INSERT INTO commits VALUES (4); TABLE commits'), "1\n3\n4", '... and the old data accepts writes');
+$standby->remove_traces;
+$standby->start;
+$cluster->settle;
+is($standby->sql('TABLE commits'), "1\n3\n4", 'that member returns to the old data too');
+is(scalar kept_on($standby), 1, '... and has only the copy from the first restore');
+done_testing();
