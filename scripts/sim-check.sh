@@ -33,6 +33,7 @@ series 200 'simulator, damaged data' --profile damage "$@"
 series 100 'simulator, name conflicts' --profile namesake "$@"
 series 150 'simulator, with and without heartbeats' --profile differential "$@"
 series 150 'simulator, lost replies' --with lost-replies "$@"
+series 100 'simulator, slow WAL receivers' --profile crash --with slow-receiver "$@"
 
 echo "in all, $n_setup of $n_runs runs ($((100 * n_setup / n_runs)) %) have heartbeats and quorum commit"
 scripts/tally.sh 'simulator, half of the runs have the settings of setup' \

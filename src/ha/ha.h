@@ -320,6 +320,7 @@ typedef struct HaPeer
 	Lsn			position;			/* max(received, replayed); primary: location */
 	Lsn			replayed_lsn;		/* of a standby; 0 = not told */
 	bool		is_replay_held;		/* as in HaPostgres */
+	bool is_streaming;				/* as in HaPostgres; its position may still change */
 	bool		is_fence_unlimited;	/* a primary whose fence has no deadline, as in a pause */
 	Lsn			checkpoint_redo;	/* of a standby's last restartpoint (ours); 0 = not told */
 	char		data_id[CLUSTER_DATA_ID_MAX];	/* of its directory (ours); "" = not told */

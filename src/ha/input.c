@@ -92,7 +92,10 @@ take_view(HaNode *node, const ClusterView *view)
 	if (node->view.has_leader && node->race.purpose == RACE_LEADER)
 		node->race.purpose = RACE_NONE;
 	if (node->view.has_leader)
+	{
 		node->successor[0] = '\0';
+		ha_name_copy(node->seen.last_leader, sizeof(node->seen.last_leader), node->view.leader);
+	}
 }
 
 static void

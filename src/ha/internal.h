@@ -152,6 +152,7 @@ typedef struct HaRace
 	int64_t		patient_ms;		/* those whose key is alive, then; 0 = no later than the others */
 	int64_t		ended_ms;		/* 0 = still asking */
 	bool		is_patient;		/* the second time: a slow member is not a silent one */
+	bool has_logged_stream;		/* that it waits for the end of a WAL stream */
 	int			n_asked;
 	int			n_answered;
 	char		asked[CLUSTER_MEMBERS_MAX][CLUSTER_NAME_MAX];
@@ -494,6 +495,7 @@ struct HaNode
 		int64_t stopping_since_ms;	/* 0 = it is not stopping */
 		int64_t		stream_lost_ms;	/* 0 = streams */
 		int64_t		leader_since_ms;	/* when this leader was first seen in place of another; 0 = it always led */
+		char last_leader[CLUSTER_NAME_MAX]; /* in the newest view that had one; "" = none */
 		uint64_t	patience_version;	/* of the request that names another member, see step.c; 0 = none waits */
 		uint32_t	claimed_timeline;
 		bool		is_wal_end_known;

@@ -5,6 +5,7 @@
  *
  * All peers are asked at once; a silent one costs peer_timeout_ms, or up to
  * HA_PATIENT_ASK_MS if its member key says that it is a running standby.
+ * After a crash of the primary, a standby is asked again until its WAL stream has ended.
  * Positions are compared as (timeline, LSN): WAL of an older timeline is
  * never better.  Equal positions go to who is not far behind in replay, then to
  * the higher failover_priority, to who has more of the permanent logical slots,
@@ -18,6 +19,9 @@
 
 #include "cluster/restored.h"
 #include "ha/internal.h"
+
+#define STREAM_ASK_MIN_MS 3 /* between two questions whether a WAL stream has ended */
+#define STREAM_ASK_SHARE  8 /* or one part in so many of the time that the round has taken */
 
 static bool
 is_known_peer(const HaNode *node, const char *name)
@@ -64,6 +68,46 @@ is_worth_waiting(const HaNode *node, const char *name)
 }
 
 /*
+ * Has the last leader reported that its server has crashed, so that its WAL streams are about to
+ * end?  Those of a lost host last until wal_receiver_timeout, but bring no more WAL.  After a clean
+ * shutdown the lock is released when a candidate has all WAL.
+ */
+static bool
+has_leader_crashed(const HaNode *node)
+{
+	const HaPeer *leader = ha_race_answer(node, node->seen.last_leader);
+
+	return leader != NULL && (leader->state == MEMBER_CRASHED || leader->state == MEMBER_STARTING ||
+							  leader->state == MEMBER_START_FAILED);
+}
+
+/*
+ * Is this a candidate that may still store WAL of a crashed primary?  A standby reports what its WAL
+ * receiver has flushed.  The receiver first reads what is left in its socket, and flushes that
+ * before it stops streaming (WalRcvDie() in walreceiver.c).  If this member were promoted with less
+ * WAL, that standby would have to be rewound.
+ *
+ * This member's own stream does not matter, because more WAL only confirms that it is the best.
+ * A cascading standby has no more than its upstream, and its stream does not end.
+ */
+static bool
+is_still_receiving(const HaNode *node, int index)
+{
+	const HaRace *race = &node->race;
+	const Member *member;
+
+	if (!race->answers[index].is_streaming || race->purpose != RACE_LEADER ||
+		node->now_ms >= node->lease.free_since_ms + HA_PATIENT_ASK_MS ||
+		node->settings.is_standby_cluster || !has_leader_crashed(node))
+		return false;
+	member = cluster_find_member(&node->view, race->asked[index]);
+	return member != NULL && ha_is_candidate(node, member) &&
+		   ha_race_willing(node, member->name) != NULL &&
+		   (cluster_find_member(&node->view, member->tags.replicatefrom) == NULL ||
+			strcmp(member->tags.replicatefrom, node->seen.last_leader) == 0);
+}
+
+/*
  * Does the round still wait for this member?  A supervisor whose worker is slow
  * answers without a position; that is final only if it says that the server is down.
  */
@@ -73,6 +117,8 @@ is_awaited(const HaNode *node, int index)
 	const HaRace *race = &node->race;
 	const HaPeer *peer = &race->answers[index];
 
+	if (is_still_receiving(node, index))
+		return true;
 	if (race->has_answered[index] &&
 		(peer->is_reachable || (peer->state != MEMBER_RUNNING && peer->state != MEMBER_STATE_UNKNOWN)))
 		return false;
@@ -89,16 +135,15 @@ awaits_any(const HaNode *node)
 }
 
 static void
-send_question(HaNode *node, const char *name, const char *api_url, const char *because)
+send_question(HaNode *node, const char *name, const char *api_url, int64_t until_ms,
+			  const char *because)
 {
-	const HaRace *race = &node->race;
 	HaAction   *action = ha_add(node, HA_ASK_PEER, "ask", "%s", because);
 
 	ha_name_copy(action->member, sizeof(action->member), name);
 	ha_name_copy(action->url, sizeof(action->url), api_url);
-	action->round = race->round;
-	action->timeout_ms = (int) ((is_worth_waiting(node, name) ? race->patient_ms : race->deadline_ms) -
-								node->now_ms);
+	action->round = node->race.round;
+	action->timeout_ms = (int) (until_ms - node->now_ms);
 }
 
 static void
@@ -113,7 +158,8 @@ ask_peer(HaNode *node, const char *name, const char *api_url, const char *only, 
 		return;
 	ha_name_copy(race->asked[race->n_asked], CLUSTER_NAME_MAX, name);
 	race->n_asked++;
-	send_question(node, name, api_url, because);
+	send_question(node, name, api_url,
+				  is_worth_waiting(node, name) ? race->patient_ms : race->deadline_ms, because);
 }
 
 static void
@@ -176,20 +222,52 @@ ha_peer_answered(HaNode *node, const HaPeer *peer)
 		return;
 	for (int i = 0; i < race->n_asked; i++)
 	{
+		HaPeer *answer = &race->answers[i];
+		int64_t pause_ms = HA_ASK_AGAIN_MS;
+
 		if (strcmp(race->asked[i], peer->name) != 0 ||
-			(race->has_answered[i] && race->answers[i].is_reachable))
+			(answer->is_reachable && !answer->is_streaming))
 			continue;
 		if (!race->has_answered[i])
 			race->n_answered++;
 		race->has_answered[i] = true;
-		race->answers[i] = *peer;
-		race->again_ms[i] = node->now_ms + HA_ASK_AGAIN_MS;
+		/* a position is replaced only by a newer one */
+		if (peer->is_reachable || !answer->is_reachable)
+			*answer = *peer;
+		if (peer->is_streaming)
+			pause_ms =
+				ha_max(STREAM_ASK_MIN_MS,
+					   ha_min((node->now_ms - race->started_ms) / STREAM_ASK_SHARE, pause_ms));
+		race->again_ms[i] = node->now_ms + pause_ms;
 	}
 	if (race->n_answered == race->n_asked && race->ended_ms == 0 && !awaits_any(node))
 		race->ended_ms = node->now_ms;
 }
 
-/* Ask those members again that are awaited and have told no position.  Called in each step. */
+static void
+ask_again(HaNode *node, int index)
+{
+	HaRace *race = &node->race;
+	const Member *member = cluster_find_member(&node->view, race->asked[index]);
+	bool is_streaming = race->answers[index].is_streaming;
+
+	if (is_streaming && !race->has_logged_stream &&
+		node->now_ms >= race->started_ms + HA_LAST_WAL_MS)
+	{
+		race->has_logged_stream = true;
+		ha_log(node, 1, "stream-first",
+			   "delaying the election: \"%.100s\" may still receive WAL of the crashed primary",
+			   member->name);
+	}
+	race->again_ms[index] = 0;
+	send_question(
+		node, member->name, member->api_url, race->patient_ms,
+		is_streaming
+			? "its WAL stream from the crashed primary has not ended"
+			: "its member key shows it as running, but it has not reported a WAL position");
+}
+
+/* Ask those members again that are awaited and have told no final position.  Called in each step. */
 void
 ha_race_look(HaNode *node)
 {
@@ -197,16 +275,14 @@ ha_race_look(HaNode *node)
 
 	for (int i = 0; i < race->n_asked && race->purpose != RACE_NONE && race->ended_ms == 0; i++)
 	{
+		if (is_still_receiving(node, i))
+			ha_wake(node, node->lease.free_since_ms + HA_PATIENT_ASK_MS);
 		if (race->again_ms[i] == 0 || !is_awaited(node, i))
 			continue;
 		if (node->now_ms < race->again_ms[i])
 			ha_wake(node, race->again_ms[i]);
 		else
-		{
-			race->again_ms[i] = 0;
-			send_question(node, race->asked[i], cluster_find_member(&node->view, race->asked[i])->api_url,
-						  "its member key shows it as running, but it has not reported a WAL position");
-		}
+			ask_again(node, i);
 	}
 }
 

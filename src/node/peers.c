@@ -190,6 +190,7 @@ peer_from_status(HaPeer *peer, const char *body, size_t length)
 		const json_t *ours = json_object_get(status, "patroni_bgw");
 		const json_t *held = json_object_get(ours, "replay_held");
 		const char *missing = json_string_value(json_object_get(ours, "missing_slot"));
+		const char *replication = json_string_value(json_object_get(status, "replication_state"));
 
 		peer->slot_list = json_lsn(ours, "slot_list");
 		snprintf(peer->missing_slot, sizeof(peer->missing_slot), "%s",
@@ -197,6 +198,7 @@ peer_from_status(HaPeer *peer, const char *body, size_t length)
 		/* only members that tell this compare replay; see ha_replay_is_comparable() */
 		peer->replayed_lsn = json_is_boolean(held) ? replayed : 0;
 		peer->is_replay_held = json_is_true(held);
+		peer->is_streaming = replication != NULL && strcmp(replication, "streaming") == 0;
 		peer->checkpoint_redo = json_lsn(json_object_get(status, "patroni_bgw"), "checkpoint_redo");
 		peer->position = received > replayed ? received : replayed;
 	}

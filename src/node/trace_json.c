@@ -133,6 +133,7 @@ static const Field peer_fields[] = {
 	FIELD(HaPeer, position),
 	FIELD(HaPeer, replayed_lsn),
 	FIELD(HaPeer, is_replay_held),
+	FIELD(HaPeer, is_streaming),
 	FIELD(HaPeer, is_fence_unlimited),
 	FIELD(HaPeer, checkpoint_redo),
 	FIELD(HaPeer, state),

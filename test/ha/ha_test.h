@@ -262,6 +262,8 @@ typedef struct Answer
 	Lsn			checkpoint_redo;
 	int			missing_slots;
 	const char *data_id;
+	bool is_streaming;
+	MemberState state; /* 0 = running */
 } Answer;
 
 static inline void
@@ -285,7 +287,8 @@ answer_from(const char *name, Answer answer)
 	peer.position = answer.position ? answer.position : END_OF_WAL;
 	peer.checkpoint_redo = answer.checkpoint_redo;
 	snprintf(peer.data_id, sizeof(peer.data_id), "%s", answer.data_id ? answer.data_id : "");
-	peer.state = MEMBER_RUNNING;
+	peer.is_streaming = answer.is_streaming;
+	peer.state = answer.state ? answer.state : MEMBER_RUNNING;
 	input.peer = &peer;
 	step(&input);
 }

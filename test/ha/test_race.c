@@ -1243,6 +1243,73 @@ static const RuleCase cases[] = {
 	{ "better-placed", better_placed },
 };
 
+/* node2 was the primary and reports this; node3 still streams, and has no more WAL so far. */
+static void
+start_race_with_stream(Answer of_leader, const char *node3)
+{
+	start_follower(HA_HOME_WORKER);
+	set_member("node3", node3);
+	set_key("leader", NULL);
+	tell_view();
+	answer_from("node3", (Answer){ .position = END_OF_WAL - 1, .is_streaming = true });
+	answer_from("node2", of_leader);
+}
+
+static void
+stream_of_crashed_primary_is_awaited(void **state)
+{
+	const Answer crashed = { .is_silent = true, .state = MEMBER_CRASHED };
+	int64_t begun_ms;
+
+	(void) state;
+	for (Lsn position = END_OF_WAL; position <= END_OF_WAL + 1; position++)
+	{
+		start_race_with_stream(crashed, "");
+		expect_rule("asking");
+		forget();
+		tick(5);
+		assert_string_equal(last(HA_ASK_PEER)->member, "node3");
+		answer_from("node3", (Answer){ .is_silent = true });
+		expect_rule("asking");
+		tick(100);
+		answer_from("node3", (Answer){ .position = position });
+		expect_rule(position > END_OF_WAL ? "better-placed" : "race-for-lease");
+	}
+
+	/* a stream that does not end */
+	start_race_with_stream(crashed, "");
+	for (begun_ms = now; count(HA_ACQUIRE) == 0 && now < begun_ms + 5000;)
+	{
+		forget();
+		tick(100);
+		if (count(HA_ASK_PEER) == 0)
+			continue;
+		assert_true(last(HA_ASK_PEER)->timeout_ms > 0);
+		answer_from("node3", (Answer){ .position = END_OF_WAL - 1, .is_streaming = true });
+	}
+	assert_int_equal(now - begun_ms, 2000);
+}
+
+static void
+other_streams_are_not_awaited(void **state)
+{
+	const Answer crashed = { .is_silent = true, .state = MEMBER_CRASHED };
+
+	(void) state;
+	/* a lost host, and a switchover */
+	start_race_with_stream((Answer){ .is_silent = true, .state = MEMBER_STATE_UNKNOWN }, "");
+	expect_rule("race-for-lease");
+	start_race_with_stream((Answer){ .is_silent = true, .state = MEMBER_STOPPING }, "");
+	expect_rule("race-for-lease");
+
+	start_race_with_stream(crashed, ",\"tags\":{\"nofailover\":true}");
+	expect_rule("race-for-lease");
+	start_race_with_stream(crashed, ",\"tags\":{\"replicatefrom\":\"node1\"}");
+	expect_rule("race-for-lease");
+	start_race_with_stream(crashed, ",\"tags\":{\"replicatefrom\":\"node2\"}");
+	expect_rule("asking");
+}
+
 static void
 every_rule_decides(void **state)
 {
@@ -1260,6 +1327,8 @@ main(void)
 		TEST(replay_decides_between_equal_wal),
 		TEST(slow_standby_is_awaited),
 		TEST(wait_for_slow_standby_ends),
+		TEST(stream_of_crashed_primary_is_awaited),
+		TEST(other_streams_are_not_awaited),
 		TEST(former_primary_at_the_fork_is_a_candidate),
 		TEST(needed_vote_is_waited_for),
 		TEST(nobody_waits_for_a_leader_that_gave_up),

@@ -39,6 +39,16 @@ read_peer(const char *text)
 }
 
 static void
+test_stream(void **state)
+{
+	(void) state;
+	assert_true(read_peer("{\"xlog\": {}, \"replication_state\": \"streaming\"}").is_streaming);
+	assert_false(
+		read_peer("{\"xlog\": {}, \"replication_state\": \"in archive recovery\"}").is_streaming);
+	assert_false(read_peer("{\"xlog\": {}}").is_streaming);
+}
+
+static void
 test_replica(void **state)
 {
 	HaPeer peer = read_peer("{\"state\": \"running\", \"role\": \"replica\", \"timeline\": 3,"
@@ -232,6 +242,7 @@ main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_replica), cmocka_unit_test(test_primary),
+		cmocka_unit_test(test_stream),
 		cmocka_unit_test(test_tags),    cmocka_unit_test(test_unreachable),
 		cmocka_unit_test(test_silence), cmocka_unit_test(test_answer),
 	};

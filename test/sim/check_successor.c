@@ -2,7 +2,8 @@
  *
  * check_successor.c
  *      No failover loses writes that it could have kept (S4, S5), no query delays
- *      a promotion (L8), and a primary without a DCS majority steps down (L7).
+ *      a promotion (L8), a primary without a DCS majority steps down (L7), and a
+ *      killed postmaster costs no standby a rewind (L11).
  *
  * These promises hold for members that are undisturbed: all their processes
  * run, and the links that matter have had no fault for a while.  A slow answer
@@ -25,6 +26,7 @@ typedef struct Observed
 	int64_t not_fenced_us;	/* it last was anything but a fenced primary in a minority */
 	int64_t majority_us;	/* it last was in no minority */
 	int64_t not_blocked_us; /* it last was not in a promotion that a query blocks */
+	int64_t slow_rest_us;	/* its REST API last was slow, frozen or down */
 	SimPosition at_vacancy; /* its WAL when the leader key went */
 	uint32_t rivals;		/* who could have led instead when it got the key, a bit each */
 } Observed;
@@ -80,6 +82,9 @@ check_successor_step(void)
 
 		if (!is_well)
 			member->disturbed_us = sim.now_us;
+		if (node->rest_delay_us > 0 || !node->process[SIM_SUPERVISOR].is_alive ||
+			node->process[SIM_SUPERVISOR].n_pauses > 0)
+			member->slow_rest_us = sim.now_us;
 		if (!is_well || !node->server.is_in_recovery || node->data.is_former_primary ||
 			node->task.task != HA_TASK_NONE)
 			member->no_standby_us = sim.now_us;
@@ -141,6 +146,31 @@ check_successor_elected(int winner)
 			members[winner].rivals |= UINT32_C(1) << n;
 }
 
+/* Could the winner get a response from this member at once, ever since the leader key went? */
+static bool
+has_responded(int winner, int n)
+{
+	return members[n].slow_rest_us < vacancy_us[sim.site] &&
+		   sim_link_is_calm(winner, n, vacancy_us[sim.site]);
+}
+
+/*
+ * L11: after the release by a killed primary, no undisturbed candidate has WAL that the successor
+ * lacks, flushed or not.  Without the hardship, the end of a connection can overtake its data.
+ */
+static void
+check_no_rewind(int winner, int releaser, SimPosition from)
+{
+	if (!sim_has(SIM_WITH_SLOW_RECEIVER) || releaser < 0 || check.is_named[winner] ||
+		!has_responded(winner, releaser))
+		return;
+	for (int n = 0; n < sim.n_nodes; n++)
+		if ((members[winner].rivals >> n & 1) != 0 && has_responded(winner, n) &&
+			!sim_wal_contains(from, sim_stream_final_end(n)))
+			sim_fail("L11 %s was promoted with less WAL than %s, which needs a rewind",
+					 check_name(winner), check_name(n));
+}
+
 /*
  * A member becomes the primary under the lease, with the WAL up to "from".
  *
@@ -156,6 +186,7 @@ check_successor(int winner, SimPosition from)
 	int releaser = released_by[sim.site];
 
 	released_by[sim.site] = -1;
+	check_no_rewind(winner, releaser, from);
 	for (int i = 0; i < sim.n_writes && !check.is_forced[winner]; i++)
 	{
 		const SimWrite *write = &sim.write[i];

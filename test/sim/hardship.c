@@ -59,6 +59,8 @@ static const struct
 								 "faults are drawn apart from delays, so that a seed keeps them" },
 	[SIM_WITH_LOST_REPLIES] = { "lost-replies", 1000, false, true,
 								"each kind of write loses a reply, and its writer may be killed" },
+	[SIM_WITH_SLOW_RECEIVER] = { "slow-receiver", 1000, false, true,
+								 "a standby has not flushed the last WAL of a killed primary" },
 };
 
 uint32_t sim_hardships_allowed;
@@ -237,6 +239,28 @@ slow_election(int unused, int64_t number, void *owned)
 			  NULL);
 }
 
+/* The postmaster is killed when a standby has WAL that it has neither flushed nor reported. */
+static void
+kill_with_unflushed_wal(int unused, int64_t number, void *owned)
+{
+	int leader = sim_store_leader();
+	int slow = sim_some_live_node();
+
+	(void) unused;
+	(void) number;
+	(void) owned;
+	if (!sim.is_faulty || leader < 0 || slow < 0 || sim.node[slow].server.stream_from != leader)
+		return;
+	if (sim.node[leader].server.state != HA_SERVER_RUNNING ||
+		sim.node[leader].server.is_in_recovery || sim.node[leader].disk_hangs ||
+		sim.node[leader].process[SIM_SERVER].n_pauses > 0)
+		return;
+	sim_stream_stall(slow, sim_between(SIM_MS(5), SIM_MS(1000)));
+	sim_server_insert(leader, 100);
+	sim_server_flush(leader);
+	sim_faults_strike(SIM_FAULT_SERVER_KILL, leader, -1);
+}
+
 static void
 plan(SimHardship hardship, SimFault fault, int count)
 {
@@ -263,6 +287,8 @@ sim_hardships_start(void)
 	plan(SIM_WITH_SLOW_PEERS, SIM_FAULT_SLOW_PEER, 2);
 	if (sim_has(SIM_WITH_SLOW_PEERS))
 		sim_later(sim_between(0, sim.profile.duration_us), slow_election, -1, 0, NULL);
+	for (int i = 0; i < 3 && sim_has(SIM_WITH_SLOW_RECEIVER); i++)
+		sim_later(sim_between(0, sim.profile.duration_us), kill_with_unflushed_wal, -1, 0, NULL);
 	plan(SIM_WITH_MINORITY, SIM_FAULT_STORE_MINORITY, 2);
 }
 

@@ -70,6 +70,8 @@ extern void sim_stream_restore(int node);	/* replay what the archive has */
 extern void sim_stream_end(int node);		/* walreceiver ends */
 extern void sim_stream_upstream_gone(int node);	/* this server's walsenders end */
 extern void sim_stream_flushed(int node);	/* more WAL to send */
+extern void sim_stream_stall(int node, int64_t duration_us);
+extern SimPosition sim_stream_final_end(int node);
 extern bool sim_stream_all_have(int node);	/* every connected receiver has all */
 
 /* client.c */

@@ -252,7 +252,7 @@ typedef struct SimServer
 
 	/* private to server.c and stream.c */
 	bool		is_promoting;
-	bool		is_archive_held;	/* restore_command is off until it runs: supervisor/backup/archive_hold.c */
+	bool is_archive_held;			/* restore_command is off until it runs: see archive_hold.c */
 	int64_t		archive_from_us;	/* and until then, so that it streams first */
 	bool		is_inconsistent;	/* STARTING, and waits for the WAL up to data.consistent_at */
 	SimPosition streamed;		/* end of what the walreceiver has flushed */
@@ -267,6 +267,9 @@ typedef struct SimServer
 	SimPosition in_flight;
 	int64_t		heard_us;		/* from the upstream */
 	int64_t		stop_until_us;	/* of waiting for receivers */
+
+	/* the walreceiver gets no CPU, or waits for its disk */
+	int64_t stalled_until_us;
 } SimServer;
 
 /* The task of the supervisor that runs: tasks.c. */

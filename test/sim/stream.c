@@ -13,6 +13,9 @@
  * one that TCP sends again 200 ms later.  A walreceiver tries to connect each
  * second.  Both ends notice a silent peer after the same time, one each run.
  *
+ * A stalled walreceiver neither flushes nor reports what has arrived.  It does both before it
+ * notices the end of its connection, as WalRcvDie() does.
+ *
  * A standby that has other WAL under its upstream's timeline ID does not stream.
  * A real one receives WAL and cannot replay it.
  *-------------------------------------------------------------------------
@@ -45,6 +48,35 @@ is_current(int node, int64_t generation)
 
 	return server->stream_generation == (uint32_t) generation && server->is_streaming &&
 		server->stream_from >= 0;
+}
+
+/* If the walreceiver is stalled, repeat this event "after_us" after the stall and return true. */
+static bool
+is_postponed(int node, int64_t generation, void (*event)(int, int64_t, void *), int64_t after_us)
+{
+	int64_t left_us = sim.node[node].server.stalled_until_us - sim.now_us;
+
+	if (left_us > 0)
+		sim_later_in(node, SIM_SERVER, left_us + after_us, event, generation, NULL);
+	return left_us > 0;
+}
+
+/* The walreceiver does nothing for so long. */
+void
+sim_stream_stall(int node, int64_t duration_us)
+{
+	sim_trace(node, "its walreceiver stalls for %d ms", (int) (duration_us / 1000));
+	sim.node[node].server.stalled_until_us = sim.now_us + duration_us;
+}
+
+/* Where this standby's WAL will end if its upstream sends no more. */
+SimPosition
+sim_stream_final_end(int node)
+{
+	const SimServer *server = &sim.node[node].server;
+
+	return server->is_sending && sim.now_us < server->stalled_until_us ? server->in_flight
+																	   : sim.node[node].data.end;
 }
 
 /* The sender's side of a connection is over. */
@@ -343,7 +375,7 @@ static void
 disconnected_later(int node, int64_t generation, void *owned)
 {
 	(void) owned;
-	if (is_current(node, generation))
+	if (is_current(node, generation) && !is_postponed(node, generation, disconnected_later, 1))
 		disconnected(node);
 }
 
@@ -409,7 +441,8 @@ received(int node, int64_t generation, void *owned)
 	uint32_t	timeline = server->timeline;
 
 	(void) owned;
-	if (!is_current(node, generation) || !server->is_in_recovery)
+	if (!is_current(node, generation) || !server->is_in_recovery ||
+		is_postponed(node, generation, received, 0))
 		return;
 	server->is_sending = false;
 	if (self->disk_is_full)
@@ -506,7 +539,7 @@ keepalive(int node, int64_t generation, void *owned)
 	const SimNode *other;
 
 	(void) owned;
-	if (!is_current(node, generation))
+	if (!is_current(node, generation) || is_postponed(node, generation, keepalive, 1))
 		return;
 	other = &sim.node[upstream];
 	if (!sim_is_connected(node, upstream) || !other->host_is_up ||
