@@ -177,3 +177,13 @@ file_replace(const char *path, const char *content, size_t length, mode_t mode, 
 	file.temporary = temporary;
 	return is_same || file_write(&file, error);
 }
+
+/* Does "name", a relative path, exist in the directory?  False also if that cannot be found out. */
+bool
+directory_has(const char *directory, const char *name)
+{
+	char path[PATH_MAX];
+
+	return snprintf(path, sizeof(path), "%s/%s", directory, name) < (int) sizeof(path) &&
+		   access(path, F_OK) == 0;
+}

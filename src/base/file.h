@@ -28,6 +28,7 @@ extern char *file_read(const char *path, size_t max, size_t *length);
 extern bool file_write(const NewFile *file, Error *error) MUST_CHECK;
 extern bool file_replace(const char *path, const char *content, size_t length, mode_t mode,
 						 Error *error) MUST_CHECK;
+extern bool directory_has(const char *directory, const char *name);
 extern bool directory_sync(const char *path, Error *error) MUST_CHECK;
 
 #endif /* PATRONI_BASE_FILE_H */

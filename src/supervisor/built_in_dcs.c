@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "config/own_store.h"
 #include "daemon/log.h"
 #include "daemon/marker.h"
@@ -152,15 +153,6 @@ restart_due(evutil_socket_t fd, short what, void *context)
 
 /* ---------------------------------------------------------------- the bootstrap */
 
-static bool
-has_file(const char *directory, const char *name)
-{
-	char path[SETTINGS_PATH_MAX + 32];
-
-	snprintf(path, sizeof(path), "%s/%s", directory, name);
-	return access(path, F_OK) == 0;
-}
-
 /* Would the bootstrap create an empty cluster, rather than restore or copy one? */
 static bool
 bootstraps_by_initdb(const Settings *settings)
@@ -173,13 +165,13 @@ bootstraps_by_initdb(const Settings *settings)
 static void
 write_markers(BuiltInDcs *dcs, const Settings *settings)
 {
-	if (!dcs->postgres_marker.is_written && has_file(settings->data_dir, "PG_VERSION"))
+	if (!dcs->postgres_marker.is_written && directory_has(settings->data_dir, "PG_VERSION"))
 	{
 		marker_write(&dcs->postgres_marker);
 		dcs->has_had_data = true;
 		dcs->has_warned = false;
 	}
-	if (dcs->is_voter && !dcs->etcd_marker.is_written && has_file(dcs->data_dir, "member/wal"))
+	if (dcs->is_voter && !dcs->etcd_marker.is_written && directory_has(dcs->data_dir, "member/wal"))
 		marker_write(&dcs->etcd_marker);
 }
 
@@ -238,7 +230,7 @@ built_in_dcs_turn(BuiltInDcs *dcs)
 	if (!exists)
 	{
 		dcs->has_had_data = marker_exists(&dcs->postgres_marker);
-		is_forming = dcs->is_voter && has_file(dcs->data_dir, STORE_FORMING_FILE);
+		is_forming = dcs->is_voter && directory_has(dcs->data_dir, STORE_FORMING_FILE);
 	}
 	else if (view->system_identifier[0] != '\0')
 	{
@@ -248,7 +240,7 @@ built_in_dcs_turn(BuiltInDcs *dcs)
 	}
 	is_refused = dcs->has_had_data && !was_removed && bootstraps_by_initdb(settings);
 	if (is_refused && !exists && view != NULL && !dcs->has_warned &&
-		!has_file(settings->data_dir, "PG_VERSION"))
+		!directory_has(settings->data_dir, "PG_VERSION"))
 		warn_of_missing_data(dcs, settings);
 	host_withhold_bootstrap(host,
 							is_refused || is_forming || backup_inherit_is_pending(dcs->supervisor));

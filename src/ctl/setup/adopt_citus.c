@@ -16,6 +16,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "ctl/local_server.h"
 #include "ctl/scratch_server.h"
 #include "postgres/postgres_files.h"
@@ -24,14 +25,6 @@
 /* Without a background worker, the maintenance daemon of Citus contacts no other node. */
 static const char *const server_options[] = { "--max_worker_processes=0", "--autovacuum=off",
 											  NULL };
-
-static bool
-has_file(const char *directory, const char *name)
-{
-	char path[PATH_MAX];
-
-	return path_join(path, sizeof(path), directory, name) && access(path, F_OK) == 0;
-}
 
 static bool
 finds_row(PGconn *conn, const char *sql, bool *is_found, Error *error)
@@ -114,9 +107,9 @@ adopt_citus_metadata(const Settings *settings, Error *error)
 							 .data_dir = settings->data_dir };
 	bool ok;
 
-	if (!has_file(settings->data_dir, "postgresql.conf") ||
-		has_file(settings->data_dir, "postgresql.base.conf") ||
-		has_file(settings->data_dir, "standby.signal"))
+	if (!directory_has(settings->data_dir, "postgresql.conf") ||
+		directory_has(settings->data_dir, "postgresql.base.conf") ||
+		directory_has(settings->data_dir, "standby.signal"))
 		return true;
 	if (!local_server_become_owner(settings->data_dir, error))
 		return false;

@@ -28,6 +28,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/file.h"
 #include "cluster/ascii.h"
 #include "config/config_internal.h"
 #include "postgres/manual_conf.h"
@@ -147,14 +148,6 @@ take_from_files(Restore *restore, bool (*find)(const Settings *, const char *, c
 			json_object_set_new(restore->recovery, names[i], json_string_nocheck(value));
 }
 
-static bool
-has_file(const char *data_dir, const char *name)
-{
-	char path[PATH_MAX];
-
-	return path_join(path, sizeof(path), data_dir, name) && access(path, F_OK) == 0;
-}
-
 /*
  * Fill restore->recovery, before writing the configuration removes what the
  * command has set.  The section wins over postgresql.conf, and
@@ -187,8 +180,8 @@ collect_recovery(Restore *restore, Error *error)
 			return error_set(error, "%s is longer than %d bytes", name, VALUE_MAX - 2);
 	}
 	restore->has_signal = json_object_size(section) > 0 ||
-						  (restore->keeps_recovery && (has_file(data_dir, "recovery.signal") ||
-													   has_file(data_dir, "standby.signal")));
+						  (restore->keeps_recovery && (directory_has(data_dir, "recovery.signal") ||
+													   directory_has(data_dir, "standby.signal")));
 	return true;
 }
 
