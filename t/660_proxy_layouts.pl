@@ -162,7 +162,7 @@ open_session('waiting', $virtual, "$where; SELECT pg_sleep(3600);");
 unplug($passive);
 soon('a client that waits for a response from a lost proxy gets an error', qr/reset by peer|closed the connection/, $app, 'cat waiting');
 is($hosts->on($app, "$psql '$virtual' -c '$write'"), "10.0.0.$leader", 'and writes through the other');
-soon('the lost proxy is one problem', qr/^1 .*^demo: [^\n]*HAProxy "haproxy\d".*proxy remove haproxy 10.0.0.$passive.*problems: 1\b/ms, 1, 'patroni_ctl check');
+soon('the lost proxy is one problem', qr/^1 .*^demo: [^\n]*HAProxy "haproxy\d-\d".*"haproxy\d" is gone: patroni_ctl proxy remove haproxy 10.0.0.$passive.*problems: 1\b/ms, 1, 'patroni_ctl check');
 add_proxy($active, q{--virtual-ip ''});
 unlike($hosts->on($active, 'ip address'), qr{ 10.0.0.100/}, 'the virtual IP can be withdrawn');
 $hosts->power_off($active);

@@ -155,7 +155,7 @@ participants_turn(Supervisor *supervisor)
 		participants[i].turn(supervisor);
 }
 
-/* The proxies that this member cannot use, as a new array of objects with "message" and "hint". */
+/* The proxies that this member cannot use, as a new array; see participants_add_problem(). */
 json_t *
 participants_problems(const Supervisor *supervisor)
 {
@@ -169,10 +169,11 @@ participants_problems(const Supervisor *supervisor)
 
 /* Append an element for participants_problems(), unless the message is empty. */
 void
-participants_add_problem(json_t *problems, const Error *problem)
+participants_add_problem(json_t *problems, const char *type, const char *host, const Error *problem)
 {
 	if (problem->message[0] != '\0')
-		json_array_append_new(problems, json_pack("{s:o, s:o}", "message",
+		json_array_append_new(problems, json_pack("{s:s, s:o, s:o, s:o}", "type", type, "host",
+												  cluster_json_text(host), "message",
 												  cluster_json_text(problem->message), "hint",
 												  cluster_json_text(problem->hint)));
 }

@@ -34,7 +34,8 @@ extern json_t *participants_problems(const struct Supervisor *supervisor);
 
 /* For the participants themselves. */
 extern bool participants_accepts_writes(const struct Supervisor *supervisor);
-extern void participants_add_problem(json_t *problems, const Error *problem);
+extern void participants_add_problem(json_t *problems, const char *type, const char *host,
+									 const Error *problem);
 extern void participants_add_failed(json_t *proxies, const char *type, const char *host,
 									const Error *problem);
 extern struct evdns_base *participants_create_resolver(struct Supervisor *supervisor);

@@ -1150,7 +1150,8 @@ void
 bouncers_add_problems(const Bouncers *bouncers, json_t *problems)
 {
 	for (int i = 0; i < bouncers->n_targets; i++)
-		participants_add_problem(problems, &bouncers->targets[i].shared_port);
+		participants_add_problem(problems, "pgbouncer", bouncers->targets[i].where.host,
+								 &bouncers->targets[i].shared_port);
 }
 
 void

@@ -755,8 +755,10 @@ routes_add_problems(const Routes *all, json_t *problems)
 {
 	for (int i = 0; i < all->n_routes; i++)
 	{
-		participants_add_problem(problems, &all->routes[i].problem);
-		participants_add_problem(problems, &all->routes[i].shared_port);
+		const char *host = all->routes[i].databases[0].where.host;
+
+		participants_add_problem(problems, "pgbouncer", host, &all->routes[i].problem);
+		participants_add_problem(problems, "pgbouncer", host, &all->routes[i].shared_port);
 	}
 }
 

@@ -73,7 +73,7 @@ extern bool proxy_record_is_valid(const json_t *record, Error *error) MUST_CHECK
 
 /* proxy_check.c */
 extern void check_name_proxies(const Check *check, json_t *health);
-extern bool check_proxy_is_reported(const Check *check, const char *message);
+extern bool check_proxy_is_reported(const Check *check, const json_t *problem);
 extern void check_proxy_hosts(Check *check, const json_t *health);
 
 /* proxy_primary.c */

@@ -15,7 +15,9 @@
 
 #include "base/address.h"
 #include "cluster/text.h"
+#include "cluster/verdict_codes.h"
 #include "config/config_internal.h"
+#include "config/node_list.h"
 #include "config/seal.h"
 #include "ctl/certificate.h"
 #include "postgres/session.h"
@@ -78,29 +80,37 @@ check_node_certificates(Check *check, json_t *names)
 	check->member = NULL;
 }
 
-/* The recorded proxy of which a message quotes an instance, or NULL.  *suffix follows its name. */
+/* The name of the recorded proxy of this type on this host, or NULL. */
 static const char *
-proxy_named_in(const Check *check, const char *message, const char **suffix)
+proxy_at(const Check *check, const char *type, const char *host)
 {
 	const char *name;
 	json_t *record;
 
 	json_object_foreach(proxy_records(check->group->config), name, record)
 	{
-		char start[ADDRESS_MAX];
-		int length = snprintf(start, sizeof(start), "%s \"%s-",
-							  proxy_is_haproxy(record) ? "HAProxy" : "PgBouncer", name);
-		const char *found = length < ADDRESS_MAX ? strstr(message, start) : NULL;
-
-		if (found == NULL)
-			continue;
-		*suffix = found + length - 1;
-		return name;
+		if (strcmp(text_of(record, "type"), type) == 0 &&
+			strcmp(text_of(record, "host"), host) == 0)
+			return name;
 	}
 	return NULL;
 }
 
-/* In the reasons of the verdict, name recorded proxies as "proxy list" does, and extend the hint. */
+/* The same for a reason of the verdict, whose "node" is a host, or the member on it. */
+static const char *
+proxy_of_reason(const Check *check, const json_t *reason)
+{
+	const json_t *member = node_named(check->health, "members", text_of(reason, "node"));
+	const char *host = member != NULL ? text_of(member, "host") : text_of(reason, "node");
+
+	if (strcmp(text_of(reason, "code"), verdict_code(REASON_HAPROXY_UNREACHABLE)) == 0)
+		return proxy_at(check, "haproxy", host);
+	if (strcmp(text_of(reason, "code"), verdict_code(REASON_PGBOUNCER_NOT_ROUTED)) == 0)
+		return proxy_at(check, "pgbouncer", host);
+	return NULL;
+}
+
+/* Name the recorded proxy as "proxy list" does in the hint of each reason that concerns one. */
 void
 check_name_proxies(const Check *check, json_t *health)
 {
@@ -109,37 +119,31 @@ check_name_proxies(const Check *check, json_t *health)
 
 	json_array_foreach(json_object_get(health, "reasons"), i, reason)
 	{
-		const char *message = text_of(reason, "message");
-		const char *suffix = NULL;
-		const char *name = proxy_named_in(check, message, &suffix);
+		const char *name = proxy_of_reason(check, reason);
 		const json_t *record;
 
 		if (name == NULL)
 			continue;
 		record = json_object_get(proxy_records(check->group->config), name);
-		json_object_set_new(reason, "proxy", json_string(name));
-		json_object_set_new(reason, "message",
-							json_sprintf("%.*s%s", (int) (suffix - message), message,
-										 suffix + strcspn(suffix, "\"")));
-		json_object_set_new(reason, "hint",
-							json_sprintf("%s If that host is gone: patroni_ctl proxy remove %s %s",
-										 text_of(reason, "hint"), text_of(record, "type"),
-										 text_of(record, "host")));
+		json_object_set_new(
+			reason, "hint",
+			json_sprintf("%s If the host of \"%s\" is gone: patroni_ctl proxy remove %s %s",
+						 text_of(reason, "hint"), name, text_of(record, "type"),
+						 text_of(record, "host")));
 	}
 }
 
-/* Is a member's message about a proxy for which check_name_proxies() has found a reason? */
+/* Is an element of a member's "proxy_problems" about a recorded proxy that the verdict reports? */
 bool
-check_proxy_is_reported(const Check *check, const char *message)
+check_proxy_is_reported(const Check *check, const json_t *problem)
 {
-	const char *suffix;
-	const char *name = proxy_named_in(check, message, &suffix);
+	const char *name = proxy_at(check, text_of(problem, "type"), text_of(problem, "host"));
 	const json_t *reason;
 	size_t i;
 
 	json_array_foreach(json_object_get(check->health, "reasons"), i, reason)
 	{
-		if (name != NULL && strcmp(text_of(reason, "proxy"), name) == 0)
+		if (name != NULL && proxy_of_reason(check, reason) == name)
 			return true;
 	}
 	return false;

@@ -323,7 +323,7 @@ haproxies_add_problems(const HaProxies *all, json_t *problems)
 			error_hint(&problem, "Repeat \"patroni_ctl proxy add\" in both sites. In your own "
 								 "configuration, add a \"server\" line for each member.");
 		}
-		participants_add_problem(problems, &problem);
+		participants_add_problem(problems, "haproxy", instance->where.host, &problem);
 	}
 }
 
