@@ -296,7 +296,8 @@ operations_read(Operations *operations, const ClusterView *view, const Operation
 	operations->has_leader = view->has_leader;
 	read_rolling(operations, parse(&json, view->rolling_json));
 	read_upgraded(operations, view, parse(&json, keys->upgraded));
-	read_node_list(operations, view, parse(&json, keys->node_list));
+	read_node_list(operations, view,
+				   keys->node_list != NULL ? parse(&json, keys->node_list) : keys->shared_nodes);
 	if (parse(&json, keys->claim) != NULL)
 		activate(operations, operation_of_record(json), "started by %s at %s",
 				 text_of(json, "owner"), text_of(json, "started_at"));

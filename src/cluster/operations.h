@@ -108,6 +108,7 @@ typedef struct OperationKeys
 	const char *secrets;
 	const char *node_list;
 	const char *backup;
+	const json_t *shared_nodes; /* of node_list_shared(), in place of "node_list" */
 } OperationKeys;
 
 /* What is in progress.  It owns no memory. */

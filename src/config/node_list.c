@@ -92,6 +92,18 @@ node_list_supersedes(const json_t *list, const json_t *previous)
 		   !json_equal(list, previous);
 }
 
+/*
+ * This node's copy of the list that all groups of a Citus cluster with the built-in DCS share, and
+ * that only the coordinator has among its keys.  Borrowed from the configuration, or NULL.
+ */
+const json_t *
+node_list_shared(const json_t *document)
+{
+	if (json_object_get(document, "citus") == NULL || json_object_get(document, "raft") == NULL)
+		return NULL;
+	return json_object_get(document, NODE_LIST_KEY);
+}
+
 /* The node's address as in Voter.peer.  False, and "": it does not run patroni_store. */
 bool
 node_peer(const json_t *node, char peer[NODE_PEER_MAX])

@@ -33,6 +33,7 @@
 extern json_t *node_list_parse(const char *text);
 extern bool node_list_is_valid(const json_t *list);
 extern bool node_list_supersedes(const json_t *list, const json_t *previous);
+extern const json_t *node_list_shared(const json_t *document);
 extern bool node_host_is_valid(const char *host);
 extern bool node_peer(const json_t *node, char peer[NODE_PEER_MAX]);
 extern json_t *node_named(const json_t *list, const char *part, const char *name);

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "cluster/citus_groups.h"
+#include "config/node_list.h"
 
 /*
  * The first row that matches applies.  rotate-password and site-switchover do not load the
@@ -111,6 +112,7 @@ admit(const Ctl *ctl, const CtlCluster *cluster, Intent intent, const char *memb
 		Operations operations;
 		Error why;
 
+		keys.shared_nodes = node_list_shared(ctl->document);
 		operations_read(&operations, &cluster->groups[i].view, &keys);
 		if (!decide(ctl, &operations, intent, member, &why))
 			return ctl_report(&why);
@@ -151,6 +153,7 @@ admit_now(const Ctl *ctl, Intent intent, bool has_begun, Error *why)
 	if (!ok)
 		return !has_begun;
 	keys = admit_keys(store, 0);
+	keys.shared_nodes = node_list_shared(ctl->document);
 	operations_read(&operations, store_view(store), &keys);
 	store_close(store);
 	if (has_begun)

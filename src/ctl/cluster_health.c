@@ -19,6 +19,7 @@
 #include "cluster/text.h"
 #include "cluster/verdict_sites.h"
 #include "command/backup_state.h"
+#include "config/node_list.h"
 #include "config/unit_hints.h"
 #include "ctl/admit.h"
 #include "ctl/site/witness.h"
@@ -170,6 +171,7 @@ read_cluster(Ctl *ctl, const CtlCluster *cluster, VerdictFacts *facts, LeaderRep
 	facts->is_dcs_reachable = true;
 	facts->roster = cluster_find_key(cluster, ROSTER_KEY, &key) ? key.value : NULL;
 	facts->operation_keys = admit_keys(cluster->store, cluster->groups[0].number);
+	facts->operation_keys.shared_nodes = node_list_shared(ctl->document);
 	read_dynamic_settings(facts, &cluster->groups[0]);
 	facts->backup = summarize_backups(cluster);
 	leader->optime = view->status.optime;

@@ -14,13 +14,14 @@
 #include "cluster/text.h"
 #include "command/move.h"
 #include "command/rolling.h"
+#include "config/node_list.h"
 #include "node/host_internal.h"
 
 /* The keys as last seen, borrowed until the DCS client runs again. */
 OperationKeys
 host_operation_keys(const Host *host)
 {
-	OperationKeys keys = { 0 };
+	OperationKeys keys = { .shared_nodes = node_list_shared(host->settings.document) };
 	ClusterKey key;
 
 	for (int i = 0; host->dcs != NULL && dcs_key(host->dcs, i, &key); i++)
