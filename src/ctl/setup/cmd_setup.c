@@ -34,6 +34,7 @@
 #include "config/config_internal.h"
 #include "config/node_list.h"
 #include "config/own_store.h"
+#include "config/rotation.h"
 #include "config/sample.h"
 #include "config/seal.h"
 #include "ctl/backup/backup.h"
@@ -53,6 +54,7 @@
 #include "postgres/drivers.h"
 #include "postgres/postgres_files.h"
 #include "store/disk.h"
+#include "store/keeper.h"
 #include "store/peer_record.h"
 
 #define DEFAULT_FILE SERVICES_DIRECTORY "main.yml"
@@ -524,6 +526,37 @@ members_match_store(const Setup *setup)
 	return ok;
 }
 
+/* The certificate authority of a running patroni_store is derived from its password. */
+static bool
+running_store_has_password(const Setup *setup)
+{
+	static OwnKeys keys;
+	char path[PATH_MAX];
+	size_t length;
+	char *running = path_join(path, sizeof(path), setup->store.data_dir, AUTHORITY_FILE)
+						? file_read(path, sizeof(keys.authority), &length)
+						: NULL;
+	bool is_other = running != NULL && strchr(setup->store.password, ROTATION_SEPARATOR) == NULL &&
+					own_keys_make(&keys, setup->store.password, "DNS:localhost") &&
+					strstr(running, keys.authority) == NULL;
+	Error error;
+
+	free(running);
+	explicit_bzero(&keys, sizeof(keys));
+	if (!is_other)
+		return true;
+	error_clear(&error);
+	error_set(&error, "%s is running with another password than that in %s", setup->services.store,
+			  setup->path);
+	error_hint(
+		&error,
+		"To keep its keys, run on each of its hosts: systemctl restart %s. If no cluster uses "
+		"that DCS any more, run on each instead: systemctl stop %s; rm -r %s/" DATA " " ETCD_MARKER,
+		setup->services.store, setup->services.store, setup->store.data_dir,
+		setup->store.voters[setup->store.self].peer);
+	return ctl_report(&error);
+}
+
 static bool
 store_can_run(const Setup *setup)
 {
@@ -539,7 +572,7 @@ store_can_run(const Setup *setup)
 	ok &= !own_store_votes(&setup->store) ||
 		  has_space(setup->store.data_dir, DISK_ROOM_MB, DISK_ROOM_MB);
 	if (service_is_running(setup->services.store))
-		return ok;
+		return running_store_has_password(setup) && ok;
 	ok &= port_is_free((int) strtol(strrchr(setup->store.bound.peer, ':') + 1, NULL, 10), "");
 	ok &= port_is_free((int) strtol(strrchr(setup->store.bound.client, ':') + 1, NULL, 10), "");
 	return ok;
@@ -757,9 +790,22 @@ require_mounts(const Setup *setup, const char *store, const char *supervisor)
 	return RUN("systemctl", "daemon-reload") || ctl_refuse("could not reload systemd");
 }
 
+/* Has this node had data in the built-in DCS that is gone?  No new DCS is then created (store/join.c). */
+static bool
+has_lost_store_data(const Setup *setup, char marker[PATH_MAX])
+{
+	if (!runs_store(setup))
+		return false;
+	snprintf(marker, PATH_MAX, ETCD_MARKER, setup->store.voters[setup->store.self].peer);
+	return access(marker, F_OK) == 0 && !has_store_data(setup);
+}
+
 static bool
 start(const Setup *setup)
 {
+	char marker[PATH_MAX];
+	/* "node join" is for a DCS that runs */
+	bool may_wait = has_lost_store_data(setup, marker) && setup->ctl->command->run == command_setup;
 	const char *store = runs_store(setup) ? setup->services.store : NULL;
 	const char *supervisor = setup->is_witness ? NULL : setup->services.supervisor;
 
@@ -780,8 +826,15 @@ start(const Setup *setup)
 	if (!RUN("systemctl", "enable", "--now", "--no-block", store != NULL ? store : supervisor,
 			 store != NULL ? supervisor : NULL))
 		return ctl_refuse("could not start the services; see \"journalctl -u 'patroni_*'\"");
-	puts(setup->is_added ? "Started. Wait until \"patroni_ctl check\" reports no problem."
-						 : "Started. A new cluster is initialized once all of its nodes are up.");
+	if (may_wait)
+		printf("This node's DCS server is waiting, because its data is missing. It joins when a "
+			   "majority of "
+			   "the other servers runs.\nTo create a new, empty DCS instead, run: rm %s\n",
+			   marker);
+	else
+		puts(setup->is_added
+				 ? "Started. Wait until \"patroni_ctl check\" reports no problem."
+				 : "Started. A new cluster is initialized once all of its nodes are up.");
 	return true;
 }
 
@@ -948,22 +1001,20 @@ print_new_files(const Setup *setup)
 static bool
 markers_allow_cluster(const Setup *setup)
 {
-	char own[PATH_MAX] = "";
+	char own[PATH_MAX];
 	glob_t found;
 	Error error;
 
 	if (setup->services.store[0] == '\0' || glob(MARKERS, 0, NULL, &found) != 0)
 		return true;
 	globfree(&found);
-	if (runs_store(setup))
-		snprintf(own, sizeof(own), ETCD_MARKER, setup->store.voters[setup->store.self].peer);
 	error_clear(&error);
 	error_set(
 		&error,
 		"this host has been part of a cluster, which can prevent a new one from being initialized");
 	error_hint(&error, "If that cluster is gone permanently, run on every node: rm -f " MARKERS
 					   " " NODE_LISTS);
-	return refuse_if(access(own, F_OK) == 0 && !has_store_data(setup), &error);
+	return refuse_if(has_lost_store_data(setup, own), &error);
 }
 
 /* Only a warning for an existing file, because the cluster may have changed its list since. */

@@ -237,7 +237,8 @@ static bool
 can_be_first_site(const Plan *plan)
 {
 	if (plan->settings.multisite.is_enabled)
-		return ctl_refuse("this cluster is one of two sites already");
+		return ctl_refuse("this cluster is one of two sites already. To replace the other, see "
+						  "\"Returning to one site\" in docs/reference/two-sites.md");
 	if (plan->settings.citus.is_enabled)
 		return ctl_refuse(MULTISITE_NO_CITUS);
 	if (json_object_get(plan->file, "members") == NULL ||
@@ -283,14 +284,9 @@ read_dynamic(const Plan *plan)
 	json_decref(secrets);
 	json_object_del(dynamic, "pause");
 
-	/* the second site cannot read what the first has sealed */
+	/* a proxy must be written again with the members of both sites */
 	if (json_object_del(dynamic, "proxies") == 0)
-		ctl_warn("the second site will not control the proxies: see docs/reference/proxies.md");
-	if ((secret_is_sealed(text_of(json_object_get(dynamic, "backup"), "credentials")) ||
-		 secret_is_sealed(text_of(json_object_get(dynamic, "backup"), "cipher_pass"))) &&
-		json_object_del(dynamic, "backup") == 0)
-		ctl_warn("the backup passphrase and S3 keys are not copied: "
-				 "run \"patroni_ctl backup enable\" in the second site too");
+		ctl_warn("repeat \"patroni_ctl proxy add\" in both sites when the second one runs");
 	return dynamic;
 }
 
@@ -343,23 +339,41 @@ admit_own_subnets(const Plan *plan, json_t *document)
 	json_decref(subnets);
 }
 
+/* The line that admits a node of the other site; a new reference. */
+static json_t *
+node_line(const Plan *plan, const json_t *host)
+{
+	bool has_ssl =
+		value_is_true(settings_value(&plan->settings, "postgresql", "parameters", "ssl"));
+
+	return json_sprintf("%s all,replication all %s%s scram-sha-256", has_ssl ? "hostssl" : "host",
+						json_string_value(host), hba_host_mask(json_string_value(host)));
+}
+
+/* Delete the lines for these hosts, which the file has if it had a second site before. */
+static void
+dismiss(const Plan *plan, json_t *document, const json_t *hosts)
+{
+	json_t *lines = hba_lines(document);
+
+	for (size_t i = 0; i < json_array_size(hosts); i++)
+	{
+		json_t *line = node_line(plan, json_array_get(hosts, i));
+
+		for (size_t k = json_array_size(lines); k-- > 0;)
+			if (json_equal(json_array_get(lines, k), line))
+				json_array_remove(lines, k);
+		json_decref(line);
+	}
+}
+
 /* Admit these hosts for replication and pg_rewind, before any line that rejects those roles. */
 static void
 admit(const Plan *plan, json_t *document, const json_t *hosts)
 {
-	json_t *lines = hba_lines(document);
-	bool has_ssl =
-		value_is_true(settings_value(&plan->settings, "postgresql", "parameters", "ssl"));
-
+	dismiss(plan, document, hosts);
 	for (size_t i = json_array_size(hosts); i-- > 0;)
-	{
-		const char *host = json_string_value(json_array_get(hosts, i));
-
-		json_array_insert_new(lines, 0,
-							  json_sprintf("%s all,replication all %s%s scram-sha-256",
-										   has_ssl ? "hostssl" : "host", host,
-										   hba_host_mask(host)));
-	}
+		json_array_insert_new(hba_lines(document), 0, node_line(plan, json_array_get(hosts, i)));
 }
 
 /* The file of site 0 or 1, so far as they are alike; a new reference. */
@@ -403,9 +417,41 @@ second_site_document(const Plan *plan, json_t *dynamic)
 	/* it must not create a cluster of its own if it is started before the first site has joined */
 	json_object_set_new(document, "bootstrap",
 						json_pack("{s:O, s:b}", "dcs", dynamic, "attach_only", true));
+	dismiss(plan, document, plan->hosts[1]);
 	if (!hba_follows_nodes(document))
 		admit(plan, document, plan->hosts[1]);
 	return document;
+}
+
+/* Seal the passphrase and the access key of the backups for the second site, whose key differs. */
+static bool
+carry_backup_secrets(const Plan *plan, const json_t *document, json_t *section)
+{
+	const char *name;
+	json_t *value;
+
+	json_object_foreach(section, name, value)
+	{
+		Error error;
+		char *plain;
+		char *sealed;
+		bool ok;
+
+		if (!secret_is_sealed(json_string_value(value)))
+			continue;
+		error_clear(&error);
+		plain = secret_unseal(plan->settings.document, json_string_value(value), &error);
+		sealed = plain != NULL ? secret_seal(document, plain, &error) : NULL;
+		ok = sealed != NULL &&
+			 (json_string_set(value, sealed) == 0 || error_set(&error, "out of memory"));
+		secret_free(plain);
+		free(sealed);
+		if (ok)
+			continue;
+		error_wrap(&error, "could not copy backup.%s for the second site", name);
+		return ctl_report(&error);
+	}
+	return true;
 }
 
 /* ---------------------------------------------------------------- the files */
@@ -513,7 +559,7 @@ copy_certificates(const Plan *plan)
 }
 
 static bool
-write_files(Plan *plan, json_t *dynamic)
+write_files(Plan *plan, json_t *second)
 {
 	bool ok;
 
@@ -529,7 +575,7 @@ write_files(Plan *plan, json_t *dynamic)
 								  json_object_get(plan->witness, "partner_addrs"), "raft",
 								  "password", json_object_get(plan->witness, "password"))) &&
 		 write_document(plan, 0, site_document(plan, 0)) &&
-		 write_document(plan, 1, second_site_document(plan, dynamic)) && copy_certificates(plan);
+		 write_document(plan, 1, json_incref(second)) && copy_certificates(plan);
 	privilege_raise(ROOT_OWN_FILE);
 	ok = ok &&
 		 (rename(plan->draft, plan->directory) == 0 ||
@@ -557,7 +603,7 @@ name_directory(Plan *plan, char home[PATH_MAX])
 }
 
 static void
-print_steps(const Plan *plan, const char *home)
+print_steps(const Plan *plan, const char *home, const char *repository)
 {
 	const char *name = file_name(plan->path);
 
@@ -575,6 +621,10 @@ print_steps(const Plan *plan, const char *home)
 		   "    patroni_ctl setup %s/%s\n"
 		   "4. Remove %s, which contains passwords and keys.\n",
 		   plan->directory, plan->names[1], home, home, name, plan->directory);
+	if (repository[0] != '\0')
+		printf("The second site has the same backup settings. Its nodes need pgBackRest, and "
+			   "access to %s.\n",
+			   repository);
 	if (!json_is_array(hba_lines(plan->file)))
 		puts("Before step 3, admit the nodes of both sites in pg_hba.conf, as the replication user "
 			 "and as the superuser.");
@@ -598,6 +648,7 @@ setup_sites(const Ctl *ctl, const char *path)
 	static Plan plan;
 	char home[PATH_MAX];
 	json_t *dynamic = NULL;
+	json_t *second = NULL;
 	Error error;
 	bool ok;
 
@@ -619,9 +670,13 @@ setup_sites(const Ctl *ctl, const char *path)
 				   .hosts = { json_array(), json_array() } };
 	ok = check_names(&plan) && read_cluster_file(&plan) && can_be_first_site(&plan) &&
 		 plan_second_site(&plan) && plan_witness(&plan) && name_directory(&plan, home) &&
-		 (dynamic = read_dynamic(&plan)) != NULL && write_files(&plan, dynamic);
+		 (dynamic = read_dynamic(&plan)) != NULL &&
+		 (second = second_site_document(&plan, dynamic)) != NULL &&
+		 carry_backup_secrets(&plan, second, json_object_get(dynamic, "backup")) &&
+		 write_files(&plan, second);
 	if (ok)
-		print_steps(&plan, home);
+		print_steps(&plan, home, text_of(json_object_get(dynamic, "backup"), "repository"));
+	json_decref(second);
 	json_decref(dynamic);
 	json_decref(plan.witness);
 	json_decref(plan.hosts[0]);
