@@ -5,6 +5,7 @@ use strict;
 use warnings;
 
 use CitusCluster;
+use ManualPage;
 use PatroniCluster;
 use SetupCluster qw(setup_cluster ctl_on join_node adapt_to_tests);
 use Test::More;
@@ -17,6 +18,7 @@ my $cluster = setup_cluster('citus', members => 6, spare => 2, edit => \&adapt_t
 
 	return (qw(--citus shop --members), "c1=$some[0]{host},c2=$some[1]{host}", '--worker', "w1a=$some[2]{host},w1b=$some[3]{host}");
 });
+my $page = ManualPage->new('docs/citus.md', 15);
 my %node;
 
 @node{qw(c1 c2 w1a w1b w2a w2b)} = $cluster->nodes;
@@ -76,18 +78,33 @@ like(ctl(qw(node add --group 1), $node{w2a}{host}), qr/^1 .*in group 2 already/s
 groups_are('001122', 'the coordinator registers the group');
 $cluster->is_soon(sub { scalar(() = ctl(qw(node list)) =~ /\| yes/g) }, 5, 'five nodes vote', every_ms => 2000);
 check_passes('w2b');
-sql('SELECT rebalance_table_shards()');
+sql($page->fetch('Adding a worker group', 'SELECT'));
 is(sql('SELECT count(DISTINCT groupid) FROM pg_dist_placement'), 2, 'shards move to the new group');
 sql(q{SELECT run_command_on_all_nodes($$INSERT INTO pg_dist_authinfo VALUES (0, 'app', 'password=secret')$$)});
 is(sql('SET ROLE app; SELECT count(*) FROM account'), 100, "an application's role reaches all groups");
 
 # --- a removal ---
 
-like(ctl(qw(node remove --force w2a)), qr/^1 .*it is the leader/s, 'the leader of another group is not removed');
+like(ctl(qw(node remove --force w2a)), qr/^1 .*it is the leader.*switchover --group 2/s, 'the leader of another group is not removed');
 like(ctl(qw(switchover --force --group 2)), qr/^0 /, 'after a switchover');
-like(ctl(qw(node remove --force w2a)), qr/^0 .*Removed/s, 'it is');
+$cluster->wait_for('w2a is a standby', sub { ctl(qw(list --group 2)) =~ /w2a .*streaming/ }, every_ms => 1000);
+$node{w2a}->freeze('supervisor');
+like(ctl(qw(node remove --force --timeout 1 w2a)), qr/^1 .*still waiting for member "w2a"/s, 'its removal begins');
+like(ctl(qw(restart demo --rolling --force --group 2)), qr/^1 .*A node removal is in progress/s, 'which is an operation of its group');
+$node{w2a}->thaw;
+like(ctl(qw(node remove --force w2a)), qr/^0 .*Removed node.*Changing passwords by hand/s, 'and ends');
 groups_are('00112', 'and leaves the metadata');
 $node{$_}->wait_for_sql("SELECT count(*) = 0 FROM pg_hba_file_rules WHERE address = '$node{w2a}{host}'") for qw(c1 w1a w2b);
 is(sql('SELECT count(*) FROM account'), 100, 'all rows are there');
+
+# --- the removal of a group ---
+
+like(ctl(qw(node remove --force w2b)), qr/^1 .*group 2 still has 2 shards in database "shop"/s, 'a group with shards is not removed');
+sql($page->fetch('Removing a worker group', 'SELECT') =~ s/10\.0\.0\.21/$node{w2b}{host}/r);
+like(ctl(qw(node remove --force w2b)), qr/^0 .*Removed Citus group 2/s, 'a drained one is');
+groups_are('0011', 'it leaves the metadata');
+unlike(ctl('list'), qr/w2|group:? 2/i, 'and the DCS');
+check_passes('c1');
+is(sql('SELECT count(*) FROM account'), 100, 'no row went with it');
 
 done_testing();

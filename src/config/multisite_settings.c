@@ -11,8 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/text.h"
 #include "config/config_internal.h"
-#include "config/proxies.h"
+#include "config/seal.h"
+#include "config/site_compared.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
@@ -158,6 +160,35 @@ check_addresses(const Merge *merge)
 	return remote_source_read(&merge->reporter, "multisite", copy.hosts, copy.ports, &source);
 }
 
+/* By the built-in backups, or by the user's own archive_command. */
+static bool
+archives(const json_t *document)
+{
+	const json_t *mode = document_get(document, "postgresql.parameters.archive_mode");
+	bool is_on;
+
+	return text_of(json_object_get(document, "backup"), "repository")[0] != '\0' ||
+		   (value_is_true(mode) && (!value_to_bool(mode, &is_on) || is_on));
+}
+
+/*
+ * The witness DCS must reveal no password, so this is only 16 bits of a digest of all three.  A new
+ * reference, or NULL.
+ */
+static json_t *
+password_checksum(const Settings *settings)
+{
+	char text[3 * sizeof(settings->superuser.password)];
+	char digest[SECRET_TEXT_SIZE];
+	bool ok;
+
+	snprintf(text, sizeof(text), "%s\n%s\n%s", settings->superuser.password,
+			 settings->replication.password, settings->rewind.password);
+	ok = secret_digest(text, digest);
+	explicit_bzero(text, sizeof(text));
+	return ok ? json_stringn(digest, 4) : NULL;
+}
+
 /*
  * The settings that should be alike in both sites, as a JSON object of texts; a new reference.
  * A standby does not start if one of the limits is lower than on its primary (the PostgreSQL
@@ -181,6 +212,9 @@ compared_settings(const Merge *merge, const json_t *document)
 	json_object_set_new(
 		compared, PROXIES_COMPARED,
 		json_sprintf("%zu", json_object_size(document_get(merge->dynamic, "proxies.hosts"))));
+	json_object_set_new(compared, ARCHIVING_COMPARED,
+						json_string(archives(document) ? "on" : "off"));
+	json_object_set_new(compared, PASSWORDS_COMPARED, password_checksum(settings));
 	for (size_t i = 0; i < sizeof(parameters) / sizeof(parameters[0]); i++)
 	{
 		const json_t *value =

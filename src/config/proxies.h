@@ -9,9 +9,6 @@
 
 #include "config/config_internal.h"
 
-/* Among the settings that two sites compare: the size of "proxies.hosts". */
-#define PROXIES_COMPARED "the number of proxies"
-
 extern bool proxies_are_in_file(const json_t *local, const char *type);
 extern bool merge_shared_proxies(Merge *merge, json_t *document);
 

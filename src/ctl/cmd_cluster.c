@@ -5,7 +5,7 @@
  *
  *-------------------------------------------------------------------------
  */
-#include "ctl/ctl.h"
+#include "ctl/cmd_cluster.h"
 #include "ctl/admit.h"
 #include "ctl/site/witness.h"
 #include "config/own_store.h"
@@ -187,9 +187,9 @@ is_to_remove(const ClusterKey *key, bool keeps_config)
 	return key->value != NULL && !(keeps_config && strcmp(key->name, "config") == 0);
 }
 
-/* All keys, the leader's last: until then nobody begins anew. */
-static bool
-remove_keys(CtlCluster *cluster, bool keeps_config)
+/* Delete all keys, the leader's last, so that no member begins anew.  False: it was reported. */
+bool
+cluster_remove_keys(CtlCluster *cluster, bool keeps_config)
 {
 	char *names[CLUSTER_MEMBERS_MAX * 2];
 	Error error;
@@ -299,7 +299,7 @@ command_remove(Ctl *ctl)
 	else
 	{
 		members_print(ctl, cluster, format != NULL ? format : "pretty", false);
-		if (confirm_removal(cluster, keeps_config) && remove_keys(cluster, keeps_config) &&
+		if (confirm_removal(cluster, keeps_config) && cluster_remove_keys(cluster, keeps_config) &&
 			(keeps_config ? prepare_config_for_restore(cluster) : record_removal(ctl, cluster)) &&
 			(!witness_is_configured(ctl) || witness_remove_site(ctl)))
 			status = CTL_EXIT_OK;

@@ -190,6 +190,38 @@ refuses_what_would_stop_writes(void **state)
 }
 
 static void
+a_drained_group_needs_no_leader(void **state)
+{
+	(void) state;
+	begin("MM");
+	strcpy(facts.group_option, " --group 2");
+	assert_refused(REMOVE(1), "it is the leader");
+	assert_non_null(strstr(error.hint, "switchover --group 2"));
+	view.has_leader = false;
+	assert_refused(REMOVE(2), "no leader");
+	facts.is_drained = true;
+	assert_string_equal(REMOVE(2), "");
+	assert_int_equal(node_plan_count_group(list, 2), 1);
+	view.has_leader = true;
+	assert_string_equal(REMOVE(1), "");
+	assert_int_equal(node_plan_count_group(list, 2), 0);
+}
+
+static void
+counts_the_nodes_of_a_group(void **state)
+{
+	json_t *shared =
+		json_loads("{\"nodes\":[{\"group\":0},{\"group\":2,\"port\":2390},{\"port\":2390},"
+				   "{\"group\":2,\"port\":2390,\"witness\":true}]}",
+				   0, NULL);
+
+	(void) state;
+	assert_int_equal(node_plan_count_group(shared, 1), 0);
+	assert_int_equal(node_plan_count_group(shared, 2), 1);
+	json_decref(shared);
+}
+
+static void
 refuses_in_an_unsuitable_cluster(void **state)
 {
 	(void) state;
@@ -269,6 +301,8 @@ main(void)
 		cmocka_unit_test(keeps_the_quorum),
 		cmocka_unit_test(a_repeated_change_changes_nothing),
 		cmocka_unit_test(refuses_what_would_stop_writes),
+		cmocka_unit_test(a_drained_group_needs_no_leader),
+		cmocka_unit_test(counts_the_nodes_of_a_group),
 		cmocka_unit_test(refuses_in_an_unsuitable_cluster),
 		cmocka_unit_test(refuses_bad_names_and_addresses),
 		cmocka_unit_test(adapts_the_configuration_of_another_member),

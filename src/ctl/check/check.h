@@ -16,6 +16,10 @@
 	"patroni_ctl renew-certificate on that node if setup made it; else replace the files, then: " \
 	"patroni_ctl reload $"
 
+/* In an element of Check.rows. */
+#define CHECK_COLUMN_MESSAGE 2
+#define CHECK_COLUMN_HINT	 3
+
 typedef struct Check
 {
 	Ctl *ctl;

@@ -2,7 +2,7 @@
  *
  * check_citus.c
  *      patroni_ctl check: the Citus metadata and the prepared transactions of
- *      a primary.
+ *      a primary, and what all groups need alike.
  *-------------------------------------------------------------------------
  */
 #include "ctl/check/check_citus.h"
@@ -11,9 +11,9 @@
 #include <string.h>
 
 #include "cluster/text.h"
+#include "ctl/member_login.h"
+#include "ctl/rotate/rotate.h"
 #include "ha/citus_plan.h"
-#include "postgres/session.h"
-
 
 #define SEE_COORDINATOR \
 	"if this persists, search the log of the coordinator's primary for \"Citus database\""
@@ -169,19 +169,23 @@ is_synchronous(const CtlGroup *group)
 		   (json_is_string(mode) && strcmp(json_string_value(mode), "quorum") == 0);
 }
 
-/* The DCS is read again, because the command may be limited to one group. */
+/* The DCS is read again, because the command is limited to one group.  NULL: that was reported. */
+static CtlCluster *
+load_all_groups(const Check *check)
+{
+	Ctl whole = *check->ctl;
+
+	whole.has_group = false;
+	return cluster_load(&whole, whole.scope);
+}
+
 static void
 check_metadata(Check *check, PGconn *conn)
 {
-	Ctl *ctl = check->ctl;
-	bool has_group = ctl->has_group;
 	const CtlGroup *own = NULL;
 	CitusWanted *groups;
-	CtlCluster *cluster;
+	CtlCluster *cluster = load_all_groups(check);
 
-	ctl->has_group = false;
-	cluster = cluster_load(ctl, ctl->scope);
-	ctl->has_group = has_group;
 	groups = cluster != NULL ? calloc((size_t) cluster->n_groups, sizeof(CitusWanted)) : NULL;
 	for (int i = 0; groups != NULL && i < cluster->n_groups; i++)
 	{
@@ -229,4 +233,63 @@ check_citus(Check *check, PGconn *conn)
 	PQclear(rows);
 	if (check->ctl->is_citus)
 		check_metadata(check, conn);
+}
+
+static bool
+has_backups(const CtlGroup *group)
+{
+	return text_of(json_object_get(group->config, "backup"), "repository")[0] != '\0';
+}
+
+static void
+compare_backups(Check *check, const CtlCluster *all)
+{
+	const CtlGroup *with = NULL;
+
+	for (int i = 0; with == NULL && i < all->n_groups; i++)
+		if (has_backups(&all->groups[i]))
+			with = &all->groups[i];
+	for (int i = 0; with != NULL && i < all->n_groups; i++)
+		if (all->groups[i].config != NULL && !has_backups(&all->groups[i]))
+			check_found(check, CHECK_GROUP_DIFFERS, "patroni_ctl backup enable",
+						"Citus group %d has no backups, so those of group %d cannot restore the "
+						"cluster",
+						all->groups[i].number, with->number);
+}
+
+/*
+ * Citus repeats ALTER ROLE on the workers only for roles that it has distributed, which the
+ * replication role is not.  With an external DCS, each group may have its own file and password.
+ */
+static void
+compare_replication_password(Check *check, const CtlGroup *group)
+{
+	const CtlMember *leader = group->leader_member;
+	SessionTarget target = member_login(check->ctl, "replication", leader->host, leader->port);
+	PGconn *conn = session_attempt(&target);
+	bool is_shared = json_object_get(check->ctl->document, "raft") != NULL;
+
+	if (PQstatus(conn) != CONNECTION_OK && PQconnectionUsedPassword(conn))
+		check_found(check, is_shared ? CHECK_GROUP_DIFFERS : CHECK_SETTING_DIFFERS,
+					"Set it on the primary of every group; see " ROTATE_BY_HAND ".",
+					"the primary of Citus group %d refuses this node's replication password",
+					group->number);
+	PQfinish(conn);
+}
+
+/* Report what the groups of a Citus cluster should have alike.  Does nothing without Citus. */
+void
+check_citus_groups(Check *check)
+{
+	CtlCluster *all = check->ctl->is_citus ? load_all_groups(check) : NULL;
+
+	if (all == NULL)
+		return; /* check_metadata() counts an unreadable DCS */
+	compare_backups(check, all);
+	for (const CtlGroup *group = all->groups; group < all->groups + all->n_groups; group++)
+		if (group->number != check->group->number && group->leader_member != NULL &&
+			group->leader_member->known.state == MEMBER_RUNNING && !check->is_in_operation &&
+			member_role(check->ctl, "replication") != NULL)
+			compare_replication_password(check, group);
+	cluster_unload(all);
 }

@@ -12,6 +12,7 @@
 
 #include "ctl/check/check.h"
 
+extern void check_citus_groups(Check *check);
 extern void check_citus(Check *check, PGconn *conn);
 
 #endif /* PATRONI_CTL_CHECK_CITUS_H */

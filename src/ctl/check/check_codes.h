@@ -57,6 +57,8 @@
 	X(CHECK_PROXY_CERTIFICATE_EXPIRES, "proxy_certificate_expires", "problem") \
 	X(CHECK_CERTIFICATE_LACKS_PROXY, "certificate_lacks_proxy", "problem") \
 	X(CHECK_SITE_DIFFERS, "site_differs", "problem") \
+	X(CHECK_SITE_ACCESS, "site_access", "problem") \
+	X(CHECK_GROUP_DIFFERS, "group_differs", "problem") \
 	X(CHECK_CITUS_METADATA, "citus_metadata", "problem") \
 	X(CHECK_CITUS_CANNOT_CONNECT, "citus_cannot_connect", "problem") \
 	X(CHECK_CITUS_ASYNCHRONOUS, "citus_asynchronous", "problem") \

@@ -17,8 +17,8 @@
 #include "cluster/text.h"
 #include "ctl/check/check_citus.h"
 #include "ctl/check/check_settings.h"
+#include "ctl/member_login.h"
 #include "postgres/backup/archive_backlog.h"
-#include "postgres/session.h"
 
 #define RELOAD "patroni_ctl reload $"
 
@@ -212,27 +212,12 @@ static const char alike_sql[] =
 	"'shared_preload_libraries', 'ssl') "
 	"UNION ALL SELECT 'the number of rules in pg_hba.conf', count(*)::text FROM pg_hba_file_rules";
 
-static json_t *
-role_of(const Check *check, const char *kind)
-{
-	return json_object_get(
-		json_object_get(json_object_get(check->ctl->document, "postgresql"), "authentication"),
-		kind);
-}
-
 /* As "superuser", "replication" or "rewind"; NULL: that was a problem. */
 static PGconn *
 log_in(Check *check, const char *kind)
 {
-	const char *database = text_of(json_object_get(check->ctl->document, "postgresql"), "database");
-	const SessionTarget target = { .kind = strcmp(kind, "replication") == 0 ? SESSION_REPLICATION
-																			: SESSION_SQL,
-								   .role = role_of(check, kind),
-								   .host = check->member->host,
-								   .port = check->member->port,
-								   .database = database[0] != '\0' ? database : "postgres",
-								   .parameters = SESSION_PARAMETERS("connect_timeout", "10"),
-								   .settings = "-c statement_timeout=10s" };
+	const SessionTarget target =
+		member_login(check->ctl, kind, check->member->host, check->member->port);
 	Error error;
 	PGconn *conn = session_open(&target, &error);
 
@@ -304,9 +289,9 @@ what_is_given(const Check *check)
 		check->member == check->group->leader_member, "may_lead", !tags->nofailover, "streams",
 		!tags->nostream, "n_members", check->group->n_members, "wal_free",
 		json_object_get(space, "wal_free"), "data_free", json_object_get(space, "data_free"),
-		"days", CHECK_DAYS, "roles", text_of(role_of(check, "superuser"), "username"),
-		text_of(role_of(check, "replication"), "username"),
-		text_of(role_of(check, "rewind"), "username"));
+		"days", CHECK_DAYS, "roles", text_of(member_role(check->ctl, "superuser"), "username"),
+		text_of(member_role(check->ctl, "replication"), "username"),
+		text_of(member_role(check->ctl, "rewind"), "username"));
 	char *text = json_dumps(given, JSON_COMPACT);
 
 	json_decref(given);
@@ -455,9 +440,9 @@ check_server(Check *check)
 					"PostgreSQL is not running: %s", text_of(check->member->data, "state"));
 		return;
 	}
-	if (role_of(check, "replication") != NULL)
+	if (member_role(check->ctl, "replication") != NULL)
 		PQfinish(log_in(check, "replication"));
-	if (role_of(check, "rewind") != NULL)
+	if (member_role(check->ctl, "rewind") != NULL)
 		check_rewind_role(check);
 	conn = log_in(check, "superuser");
 	if (conn == NULL)

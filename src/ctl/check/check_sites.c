@@ -7,15 +7,28 @@
  * could take over is part of the health verdict.
  *-------------------------------------------------------------------------
  */
+#include "ctl/check/check_sites.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "cluster/text.h"
-#include "config/proxies.h"
+#include "config/site_compared.h"
+#include "ctl/rotate/rotate.h"
 #include "ctl/site/witness.h"
 
-#define ADD_IN_BOTH "run \"patroni_ctl proxy add\" or \"proxy remove\" in both sites"
-#define SET_ALIKE	"use the same value in both sites; each has its own file and its own edit-config"
+static const char *
+remedy_for(const char *name)
+{
+	if (strcmp(name, PROXIES_COMPARED) == 0)
+		return "run \"patroni_ctl proxy add\" or \"proxy remove\" in both sites";
+	if (strcmp(name, ARCHIVING_COMPARED) == 0)
+		return "backups end when the site without it takes over; run there: patroni_ctl backup "
+			   "enable --repository PATH-OR-URL";
+	if (strcmp(name, PASSWORDS_COMPARED) == 0)
+		return "use the same postgresql.authentication in both sites; see " ROTATE_BY_HAND;
+	return "use the same value in both sites; each has its own file and its own edit-config";
+}
 
 /* What a site publishes of its settings, as texts by name; the caller frees it. */
 static json_t *
@@ -44,8 +57,7 @@ compare_settings(Check *check, const SiteReport *own, const SiteReport *other)
 	{
 		if (json_object_get(there, name) != NULL &&
 			!json_equal(value, json_object_get(there, name)))
-			check_found(check, CHECK_SITE_DIFFERS,
-						strcmp(name, PROXIES_COMPARED) == 0 ? ADD_IN_BOTH : SET_ALIKE,
+			check_found(check, CHECK_SITE_DIFFERS, remedy_for(name),
 						"%s is \"%s\" in site \"%s\", but \"%s\" in site \"%s\"", name,
 						text_of(here, name), own->site, text_of(there, name), other->site);
 	}
@@ -69,21 +81,6 @@ check_times(Check *check, const SiteReport *report)
 				 text);
 }
 
-/* Is this one of the comma-separated items? */
-static bool
-list_has(const char *list, const char *item)
-{
-	while (*(list += strspn(list, ", ")) != '\0')
-	{
-		size_t length = strcspn(list, ", ");
-
-		if (length == strlen(item) && strncmp(list, item, length) == 0)
-			return true;
-		list += length;
-	}
-	return false;
-}
-
 /* Only a warning, because the list may name a proxy or other addresses of the members. */
 static void
 check_addresses(Check *check, const SiteReport *report)
@@ -92,7 +89,7 @@ check_addresses(Check *check, const SiteReport *report)
 	{
 		char text[ERROR_TEXT_MAX];
 
-		if (list_has(report->host, report->members[i].host))
+		if (site_lists_host(report, report->members[i].host))
 			continue;
 		snprintf(text, sizeof(text), "multisite.host of site \"%s\" does not list %s", report->site,
 				 report->members[i].host);
@@ -126,6 +123,8 @@ check_sites(Check *check)
 	other = sites_other_report(&witness->view, witness->site);
 	if (own != NULL && other != NULL)
 		compare_settings(check, own, other);
+	if (own != NULL && other != NULL && !check->is_in_operation)
+		check_site_access(check, own, other);
 	for (int i = 0; i < 2; i++)
 		if (witness->view.reports[i].exists)
 		{
@@ -133,4 +132,29 @@ check_sites(Check *check)
 			check_addresses(check, &witness->view.reports[i]);
 		}
 	witness_close(witness);
+}
+
+/* Warn on standard error of what a switchover to the standby site would break.  Takes up to 6 s. */
+void
+check_before_site_switchover(const Ctl *ctl, const SitesView *sites)
+{
+	const SiteReport *primary = sites_report_of(sites, sites->lease.site);
+	const SiteReport *standby = sites_other_report(sites, sites->lease.site);
+	Ctl own = *ctl;
+	Check check = { .ctl = &own, .rows = json_array() };
+	const json_t *row;
+	size_t i;
+
+	if (primary != NULL && standby != NULL && check.rows != NULL)
+	{
+		compare_settings(&check, primary, standby);
+		check_next_primary_access(&check, primary, standby);
+	}
+	json_array_foreach(check.rows, i, row)
+	{
+		fprintf(stderr, "WARNING: %s\n    %s\n",
+				json_string_value(json_array_get(row, CHECK_COLUMN_MESSAGE)),
+				json_string_value(json_array_get(row, CHECK_COLUMN_HINT)));
+	}
+	json_decref(check.rows);
 }

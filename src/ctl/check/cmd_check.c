@@ -18,10 +18,11 @@
 #include "cluster/verdict_codes.h"
 #include "config/node_list.h"
 #include "config/setting_units.h"
+#include "ctl/check/check_citus.h"
+#include "ctl/check/check_sites.h"
 #include "ctl/cluster_health.h"
 #include "ctl/rotate/rotate.h"
 #include "ctl/proxy/proxy.h"
-#include "ctl/site/witness.h"
 #include "ha/facts.h"
 
 #define ANSWER_MS		10000
@@ -233,7 +234,7 @@ check_proxies(Check *check)
 
 	json_array_foreach(json_object_get(check->overview, "proxy_problems"), i, row)
 	{
-		if (!check_proxy_is_reported(check, text_of(row, "message")))
+		if (!check_proxy_is_reported(check, row))
 			check_found(check, CHECK_PROXY_PROBLEM, text_of(row, "hint"), "%s",
 						text_of(row, "message"));
 	}
@@ -425,6 +426,7 @@ command_check(Ctl *ctl)
 		check_cluster(&check);
 		check_units(&check);
 		check_sites(&check);
+		check_citus_groups(&check);
 		check_rotation(&check, cluster);
 		check_proxy_hosts(&check, health);
 		n_members = check_members(&check, cluster);

@@ -21,10 +21,12 @@
 #include "ctl/admit.h"
 #include "ctl/host_name.h"
 #include "ctl/cmd_store.h"
+#include "ctl/node/node_citus.h"
 #include "ctl/node/node_groups.h"
 #include "ctl/node/node_plan.h"
 #include "ctl/node/node_transfer.h"
 #include "ctl/proxy/proxy.h"
+#include "ctl/rotate/rotate.h"
 #include "ctl/rotate/sealing_key.h"
 
 #define DEFAULT_WAIT_SECONDS 300
@@ -37,7 +39,7 @@ typedef struct Nodes
 	json_t *health; /* owned */
 	json_t *list;	/* owned; from node_plan_current() */
 	uint64_t version;
-	int group; /* with has_all_groups(): the one that "facts" describes */
+	int group; /* the Citus group that "facts" describes; 0 without Citus */
 	OwnStore store;
 	NodeFacts facts;
 } Nodes;
@@ -119,6 +121,9 @@ read_nodes(Nodes *nodes)
 					 ctl_setting_is_on(group->config, "synchronous_mode_strict") &&
 					 !group_is_standby_cluster(group),
 	};
+	if (ctl->is_citus)
+		snprintf(nodes->facts.group_option, sizeof(nodes->facts.group_option), " --group %d",
+				 nodes->group);
 	nodes->list = node_plan_current(json_object_get(ctl->document, NODE_LIST_KEY), &nodes->facts);
 	return (nodes->health != NULL && nodes->list != NULL) || ctl_refuse("out of memory");
 }
@@ -251,6 +256,34 @@ is_admitted(const Nodes *nodes, const NodeChange *change)
 				 text_of(node_plan_find(nodes->list, "nodes", change->old, &ignored), "name"));
 }
 
+/* Does the change remove the last node of a Citus worker group? */
+static bool
+ends_group(const Nodes *nodes, const NodeChange *change)
+{
+	Error ignored;
+	const json_t *node = nodes->group != 0 && change->address == NULL
+							 ? node_plan_find(nodes->list, "nodes", change->old, &ignored)
+							 : NULL;
+
+	return node != NULL && !json_is_true(json_object_get(node, "witness")) &&
+		   node_plan_count_group(nodes->list, nodes->group) == 1;
+}
+
+/* The nodes of a worker group that is down can be removed too, if it has no shards. */
+static bool
+check_shards(Nodes *nodes, const NodeChange *change, bool is_last)
+{
+	Error error;
+
+	if (nodes->group == 0 || change->address != NULL || (!is_last && nodes->facts.view->has_leader))
+		return true;
+	nodes->facts.is_drained = node_citus_is_drained(nodes->ctl, nodes->group, &error);
+	if (nodes->facts.is_drained || !is_last)
+		return true;
+	error_wrap(&error, "cannot remove node \"%s\", the last of its group", change->old);
+	return ctl_report(&error);
+}
+
 /* The cluster is read again after the question, because it may have changed meanwhile. */
 static bool
 make_change(Nodes *nodes, const NodeChange *change)
@@ -260,10 +293,11 @@ make_change(Nodes *nodes, const NodeChange *change)
 	do
 	{
 		int64_t serial = number_of(nodes->list, "serial");
+		bool is_last = ends_group(nodes, change);
 		DcsOutcome outcome;
 		Error error;
 
-		if (!is_admitted(nodes, change))
+		if (!is_admitted(nodes, change) || !check_shards(nodes, change, is_last))
 			return false;
 		if (!node_plan_change(nodes->list, change, &nodes->facts, &error))
 			return ctl_report(&error);
@@ -272,11 +306,14 @@ make_change(Nodes *nodes, const NodeChange *change)
 		if (!list_is_usable(nodes) ||
 			(has_all_groups(nodes->ctl) && !node_groups_can_change(nodes->cluster, nodes->health)))
 			return false;
+		if (is_confirmed && is_last && !node_citus_disable(nodes->ctl, nodes->group, &error))
+			return ctl_report(&error);
 		if (is_confirmed && (outcome = write_list(nodes)) != DCS_LOST_RACE)
 			return outcome == DCS_DONE;
 		if (!is_confirmed &&
-			!ctl_confirm("Remove node %s from cluster %s? Its PostgreSQL server is stopped",
-						 change->old, nodes->ctl->scope))
+			!ctl_confirm("Remove node %s from cluster %s? Its PostgreSQL server is stopped%s",
+						 change->old, nodes->ctl->scope,
+						 is_last ? ", and its Citus group is removed" : ""))
 			return ctl_refuse("Aborted, nothing was changed");
 		is_confirmed = true;
 	} while (read_nodes(nodes));
@@ -316,6 +353,22 @@ vote_is_changing(const Nodes *nodes, const json_t *node)
 	return !node_votes(node) || !node_plan_is_voting(&nodes->facts, node);
 }
 
+/* Only a leader updates the roster and the key "sync", so without one the member key decides. */
+static bool
+member_is_leaving(const Nodes *nodes, const json_t *node)
+{
+	const json_t *member = node_plan_member(&nodes->facts, node);
+	const CtlGroup *group = &nodes->cluster->groups[0];
+	const char *name = text_of(node, "name");
+
+	for (int i = 1; i < nodes->cluster->n_groups; i++)
+		if (nodes->cluster->groups[i].number == number_of(member != NULL ? member : node, "group"))
+			group = &nodes->cluster->groups[i];
+	if (group->number != 0 && !group->view.has_leader)
+		return group_find_member(group, name) != NULL;
+	return member != NULL || sync_names_standby(&group->view.sync, name);
+}
+
 /* Put what has not happened yet into "text".  False: the change is complete. */
 static bool
 find_unfinished(const Nodes *nodes, char *text, size_t size)
@@ -327,8 +380,7 @@ find_unfinished(const Nodes *nodes, char *text, size_t size)
 	{
 		const char *name = text_of(node, "name");
 
-		if (node_plan_member(&nodes->facts, node) != NULL ||
-			sync_names_standby(&nodes->facts.view->sync, name))
+		if (member_is_leaving(nodes, node))
 			return snprintf(text, size, "member \"%s\" to leave the cluster", name) > 0;
 		if (vote_is_changing(nodes, node))
 			return snprintf(text, size, "node \"%s\" to leave the DCS", name) > 0;
@@ -423,11 +475,15 @@ print_outcome(const Nodes *nodes, const NodeChange *change)
 		old = node_plan_find(nodes->list, "removed", change->old, &ignored);
 	if (old != NULL)
 		printf("Removed node \"%s\". Its data directory is kept.\n"
-			   "It still knows the passwords. To lock it out, run \"patroni_ctl rotate-password "
-			   "all\" when all nodes are up.\n",
-			   text_of(old, "name"));
+			   "It still knows the passwords. To lock it out, %s when all nodes are up.\n",
+			   text_of(old, "name"),
+			   rotate_is_possible(nodes->ctl) ? "run \"patroni_ctl rotate-password all\""
+											  : "follow " ROTATE_BY_HAND);
 	if (change->address != NULL)
 		print_added(nodes, change);
+	if (json_object_get(nodes->ctl->document, "multisite") != NULL)
+		puts("The other site's pg_hba does not follow this change. \"patroni_ctl check\" shows "
+			 "what to edit.");
 	if (change->address != NULL && proxy_records(nodes->cluster->groups[0].config) != NULL)
 		puts("When it has joined, repeat \"patroni_ctl proxy add\" for each proxy.");
 	if (nodes->facts.store == NULL)
@@ -504,6 +560,20 @@ choose_address(const Ctl *ctl, NodeChange *change)
 		change->name = host;
 }
 
+/* This also completes an interrupted run, whose node has been removed already. */
+static bool
+forget_empty_group(Nodes *nodes)
+{
+	Error error;
+
+	if (nodes->group == 0 || node_plan_count_group(nodes->list, nodes->group) > 0)
+		return true;
+	if (!node_citus_forget(nodes->ctl, nodes->group, &error))
+		return ctl_report(&error);
+	printf("Removed Citus group %d.\n", nodes->group);
+	return true;
+}
+
 static bool
 change_nodes(Nodes *nodes)
 {
@@ -519,7 +589,8 @@ change_nodes(Nodes *nodes)
 	choose_address(ctl, &change);
 	if (has_all_groups(ctl) && !choose_group(nodes, &change))
 		return false;
-	if (!make_change(nodes, &change) || !wait_for_nodes(nodes))
+	if (!make_change(nodes, &change) || !wait_for_nodes(nodes) ||
+		(change.address == NULL && !forget_empty_group(nodes)))
 		return false;
 	print_outcome(nodes, &change);
 	if (change.old != NULL)
@@ -563,6 +634,7 @@ run_with_nodes(Ctl *ctl, bool (*run)(Nodes *nodes))
 		return ctl_refuse("--group is for a Citus cluster with the built-in DCS. With another DCS, "
 						  "run this command on a member of that group");
 	nodes.ctl = ctl;
+	nodes.group = ctl->is_citus && !has_all_groups(ctl) ? ctl->group : 0;
 	ok = read_nodes(&nodes) && run(&nodes);
 	free_nodes(&nodes);
 	return ok;

@@ -261,6 +261,24 @@ node_plan_find(const json_t *list, const char *part, const char *word, Error *er
 	return NULL;
 }
 
+/* How many nodes may run a member of this Citus group?  With an external DCS, all of the list. */
+int
+node_plan_count_group(const json_t *list, int group)
+{
+	const json_t *node;
+	int count = 0;
+	size_t i;
+
+	json_array_foreach(nodes_of(list), i, node)
+	{
+		bool is_shared = number_of(node, "port") != 0; /* by all groups, as the built-in DCS is */
+
+		count += !is_witness(node) &&
+				 (node_has_group(node) ? number_of(node, "group") == group : !is_shared);
+	}
+	return count;
+}
+
 /* ---------------------------------------------------------------- refusals */
 
 static bool
@@ -271,14 +289,15 @@ cluster_can_change(const json_t *list, const NodeFacts *facts, Error *error)
 	if (facts->is_paused)
 	{
 		error_set(error, "cannot change the nodes while the cluster is paused");
-		error_hint(error, "Run \"patroni_ctl resume\" first.");
+		error_hint(error, "Run \"patroni_ctl resume%s\" first.", facts->group_option);
 		return false;
 	}
-	if (!facts->view->has_leader)
+	if (!facts->view->has_leader && !facts->is_drained)
 	{
 		error_set(error, "cannot change the nodes while the cluster has no leader");
 		error_detail(error, "A node that is down may have the only copy of the last commits.");
-		error_hint(error, "\"patroni_ctl explain\" shows why no member is promoted.");
+		error_hint(error, "\"patroni_ctl explain%s\" shows why no member is promoted.",
+				   facts->group_option);
 		return false;
 	}
 	/* that field came with the release that follows the list */
@@ -394,19 +413,26 @@ may_remove(const json_t *list, const NodeFacts *facts, const json_t *node, Error
 {
 	const char *name = name_of(node);
 
-	if (cluster_is_leader(facts->view, name))
+	if (cluster_is_leader(facts->view, name) && !facts->is_drained)
 	{
 		error_set(error, "cannot remove node \"%s\": it is the leader", name);
-		error_hint(error, "First run \"patroni_ctl switchover\". If the node is down, wait for the "
-						  "failover.");
+		error_hint(error,
+				   "First run \"patroni_ctl switchover%s\". If the node is down, wait for the "
+				   "failover.%s",
+				   facts->group_option,
+				   facts->group_option[0] != '\0'
+					   ? " To remove a worker group, begin with its standbys."
+					   : "");
 		return false;
 	}
 	if (facts->is_strict && is_last_synchronous(list, facts, name))
 	{
 		error_set(error, "cannot remove node \"%s\": it is the last synchronous standby", name);
 		error_detail(error, "With synchronous_mode_strict, all commits would wait.");
-		error_hint(error, "First add a standby with \"patroni_ctl node add\", or run: patroni_ctl "
-						  "edit-config -s synchronous_mode_strict=false");
+		error_hint(error,
+				   "First add a standby with \"patroni_ctl node add\", or run: patroni_ctl "
+				   "edit-config%s -s synchronous_mode_strict=false",
+				   facts->group_option);
 		return false;
 	}
 	return quorum_survives(list, facts, node, error);

@@ -18,7 +18,9 @@ typedef struct NodeFacts
 	const OwnStore *store;	/* NULL: the DCS is external */
 	const json_t *document; /* the local configuration, for its "nodes"; may be NULL */
 	bool is_paused;
-	bool is_strict; /* commits wait if there is no synchronous standby */
+	bool is_strict;		   /* commits wait if there is no synchronous standby */
+	bool is_drained;	   /* a Citus worker group without shards, which needs no leader any more */
+	char group_option[24]; /* for hints: " --group N", or "" */
 } NodeFacts;
 
 /* An addition, a removal, or with both a replacement. */
@@ -36,6 +38,7 @@ extern json_t *node_plan_current(const json_t *stored, const NodeFacts *facts);
 extern json_t *node_plan_find(const json_t *list, const char *part, const char *word, Error *error);
 extern bool node_plan_change(json_t *list, const NodeChange *change, const NodeFacts *facts,
 							 Error *error) MUST_CHECK;
+extern int node_plan_count_group(const json_t *list, int group);
 extern const json_t *node_plan_member(const NodeFacts *facts, const json_t *node);
 extern const char *node_plan_server_state(const NodeFacts *facts, const json_t *node);
 extern bool node_plan_is_voting(const NodeFacts *facts, const json_t *node);

@@ -23,7 +23,7 @@
 #define PASSWORD_DIGITS	  32
 #define OLD_PASSWORD_MAX  200 /* the old and the new one must fit into one setting */
 #define ROLES			  "superuser, replication, rewind, restapi"
-#define MANUAL_HINT		  "Change the password by hand, as in docs/reference/security.md."
+#define MANUAL_HINT		  "Follow " ROTATE_BY_HAND "."
 
 static const char *const step_texts[][ROTATION_FINISH + 1] = {
 	[ROTATION_DCS] = { "accepting the new password, with a restart of each DCS server",
@@ -73,6 +73,14 @@ configuration_allows(Rotate *rotate)
 	if (json_object_get(ctl->document, "kubernetes") != NULL)
 		return refuse(rotate, "in Kubernetes, because a pod does not keep its files", MANUAL_HINT);
 	return true;
+}
+
+/* Can "rotate-password" change the passwords of a cluster with this configuration? */
+bool
+rotate_is_possible(const Ctl *ctl)
+{
+	return !ctl->is_citus && json_object_get(ctl->document, "multisite") == NULL &&
+		   json_object_get(ctl->document, "kubernetes") == NULL;
 }
 
 static bool

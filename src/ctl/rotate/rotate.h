@@ -14,6 +14,9 @@
 #include "config/rotation.h"
 #include "ctl/check/check.h"
 
+/* For hints: the procedure for clusters that "rotate-password" refuses. */
+#define ROTATE_BY_HAND "\"Changing passwords by hand\" in docs/reference/security.md"
+
 typedef struct Rotate
 {
 	Ctl *ctl;		  /* its document has the passwords of "state" */
@@ -64,6 +67,7 @@ extern json_t *rotate_synchronous(const Rotate *rotate);
 extern bool rotate_await_streaming(Rotate *rotate, const json_t *synchronous) MUST_CHECK;
 
 /* cmd_rotate.c */
+extern bool rotate_is_possible(const Ctl *ctl);
 extern void check_rotation(Check *check, const CtlCluster *cluster);
 
 #endif /* PATRONI_CTL_ROTATE_H */

@@ -223,8 +223,13 @@ bool
 rotate_only_key(Rotate *rotate)
 {
 	if (!is_supported(rotate->ctl))
-		return error_set(&rotate->error, "cannot use a random key with Citus, in Kubernetes, or "
-										 "without the configuration of a member");
+	{
+		error_set(&rotate->error, "cannot use a random key with Citus, in Kubernetes, or without "
+								  "the configuration of a member");
+		error_hint(&rotate->error, "The key is derived from a configured password. To change "
+								   "that, follow " ROTATE_BY_HAND ".");
+		return false;
+	}
 	return rotate_open(rotate) && renew_and_reseal(rotate, true);
 }
 

@@ -13,6 +13,7 @@
 
 #include "base/clock.h"
 #include "ctl/admit.h"
+#include "ctl/check/check_sites.h"
 #include "ctl/site/witness.h"
 #include "ha/facts.h"
 #include "ha/patience.h"
@@ -47,6 +48,8 @@ confirm(const Ctl *ctl, const Witness *witness, const SiteRequest *request)
 		fprintf(stderr,
 				"WARNING: Site \"%s\" lacks at least %llu bytes of WAL, which will be lost.\n",
 				target->site, (unsigned long long) (lease->lsn - target->lsn));
+	if (!request->is_failover)
+		check_before_site_switchover(ctl, &witness->view);
 	if (ctl->flags[OPTION_FORCE])
 		return true;
 	if (ctl->flags[OPTION_OTHER_SITE_IS_OFF])

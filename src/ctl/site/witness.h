@@ -26,7 +26,4 @@ extern void witness_close(Witness *witness);
 extern bool witness_remove_site(const Ctl *ctl);
 extern void witness_print_sites(const json_t *health);
 
-/* check_sites.c */
-extern void check_sites(Check *check);
-
 #endif /* PATRONI_CTL_WITNESS_H */

@@ -1,0 +1,36 @@
+/*-------------------------------------------------------------------------
+ *
+ * member_login.c
+ *      How patroni_ctl logs in to another node with a role of its configuration.
+ *-------------------------------------------------------------------------
+ */
+#include "ctl/member_login.h"
+
+#include <string.h>
+
+#include "cluster/text.h"
+
+/* The section "superuser", "replication" or "rewind" of the configuration; borrowed, or NULL. */
+json_t *
+member_role(const Ctl *ctl, const char *kind)
+{
+	return json_object_get(
+		json_object_get(json_object_get(ctl->document, "postgresql"), "authentication"), kind);
+}
+
+/* For session_open() as that role, with limits of 10 s.  The result borrows from the arguments. */
+SessionTarget
+member_login(const Ctl *ctl, const char *kind, const char *host, int port)
+{
+	static const char *const parameters[] = { "connect_timeout", "10", NULL };
+	const char *database = text_of(json_object_get(ctl->document, "postgresql"), "database");
+
+	return (SessionTarget){ .kind = strcmp(kind, "replication") == 0 ? SESSION_REPLICATION
+																	 : SESSION_SQL,
+							.role = member_role(ctl, kind),
+							.host = host,
+							.port = port,
+							.database = database[0] != '\0' ? database : "postgres",
+							.parameters = parameters,
+							.settings = "-c statement_timeout=10s" };
+}

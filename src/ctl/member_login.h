@@ -1,0 +1,16 @@
+/*-------------------------------------------------------------------------
+ *
+ * member_login.h
+ *      How patroni_ctl logs in to another node with a role of its configuration.
+ *-------------------------------------------------------------------------
+ */
+#ifndef PATRONI_CTL_MEMBER_LOGIN_H
+#define PATRONI_CTL_MEMBER_LOGIN_H
+
+#include "ctl/ctl.h"
+#include "postgres/session.h"
+
+extern json_t *member_role(const Ctl *ctl, const char *kind);
+extern SessionTarget member_login(const Ctl *ctl, const char *kind, const char *host, int port);
+
+#endif /* PATRONI_CTL_MEMBER_LOGIN_H */

@@ -1,0 +1,57 @@
+# PasswordsByHand: follows "Changing passwords by hand" in docs/reference/security.md on Hosts.
+
+package PasswordsByHand;
+
+use strict;
+use warnings;
+
+use Hosts;
+use ManualPage;
+use Test::More;
+
+my $HEADING = 'Changing passwords by hand';
+my $FILE = '/etc/patroni_bgw/main.yml';
+
+# Each password is replaced by itself with a prefix, so those that were equal remain so.
+sub change_passwords { return s/^(\s+password: ["']?)(?=\w)/$1new/gm; }
+
+# The password of the section "superuser" or "replication" in a host's file.
+sub password_of
+{
+	my ($hosts, $host, $section) = @_;
+
+	return ($hosts->on($host, "cat $FILE") =~ /^\s+$section:.*?password: ["']?(\w+)/ms)[0];
+}
+
+# Each host has one member, which is its whole site or group.  The options are:
+#   members, primaries, witnesses  arrays of hosts
+#   has_backups                    they are encrypted
+#   after_pause                    a function that waits for what step 2 says
+sub follow
+{
+	my ($hosts, %option) = @_;
+	my $page = ManualPage->new('docs/reference/security.md', Hosts::major());
+	my @members = @{ $option{members} };
+	my $run = sub { my ($start, @on) = @_; return map { $hosts->on($_, $page->fetch($HEADING, $start)) } @on; };
+	my @passphrases = $option{has_backups} ? $run->('patroni_ctl backup key', @members) : ();
+	my $typed = join '', map { ('new' . password_of($hosts, $members[0], $_) . "\n") x 2 } qw(superuser replication);
+
+	$run->('patroni_ctl pause', @members);
+	$option{after_pause}->() if $option{after_pause};
+	# without a terminal, psql reads the passwords from its input
+	$hosts->on($_, 'cd /; setsid -w ' . $page->fetch($HEADING, 'runuser'), input => $typed) for @{ $option{primaries} };
+	$hosts->edit($_, $FILE, \&change_passwords) for @members;
+	$hosts->edit($_, '/etc/patroni_bgw/witness.yml', \&change_passwords) for @{ $option{witnesses} // [] };
+	$run->('systemctl restart patroni_store@main', @members);
+	$run->('systemctl restart patroni_store@witness', @{ $option{witnesses} // [] });
+	$run->('systemctl reload', @members);
+	$run->('patroni_ctl resume', @members);
+	for my $i (0 .. $#passphrases)
+	{
+		$hosts->on($members[$i], $page->fetch($HEADING, 'PGBACKREST') =~ s/=PASSPHRASE/=$passphrases[$i]/r);
+		is(($run->('patroni_ctl backup key', $members[$i]))[0], $passphrases[$i], "host $members[$i] has its passphrase");
+	}
+	return $page->fetch($HEADING, 'patroni_ctl check');
+}
+
+1;
