@@ -116,7 +116,7 @@ reconfigure($south, sub { s/typo// });
 like(run_on($north, 'patroni_ctl rotate-password all --force'), qr/^1 .*Changing passwords by hand/s, 'rotate-password names the procedure');
 $hosts->on($third, "cp -p $etc/witness.yml $etc/old.yml");
 
-my $check = PasswordsByHand::follow($hosts, members => [ $north, $south ], primaries => [$north], witnesses => [ $north, $south, $third ], has_backups => 1,
+my $check = PasswordsByHand::follow($hosts, members => [ $north, $south ], primaries => [$north], witnesses => [ $north, $south, $third ], backups => [ $north, $south ],
 	after_pause => sub { soon('the witness DCS has the pause', qr/site "north" is paused/, $north, 'patroni_ctl list') });
 
 soon("after it, check finds nothing else on host $_", $is_ready, $_, $check) for $north, $south;

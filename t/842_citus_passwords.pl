@@ -7,6 +7,7 @@ use warnings;
 use CitusCluster;
 use Hosts;
 use PasswordsByHand;
+use PatroniCluster;
 use Test::More;
 
 plan skip_all => CitusCluster::MISSING unless CitusCluster::is_installed();
@@ -14,6 +15,7 @@ plan skip_all => CitusCluster::MISSING unless CitusCluster::is_installed();
 my $obstacle = Hosts::obstacle();
 
 plan skip_all => "the procedures of the manual need hosts with systemd: $obstacle" if $obstacle;
+plan skip_all => 'pgBackRest is not installed' unless PatroniCluster::program('pgbackrest');
 
 my $hosts = Hosts->new;
 my @all = (1, 2, 3);
@@ -32,7 +34,7 @@ sub soon
 }
 
 $hosts->boot($_) for @all;
-$hosts->on(1, 'patroni_ctl setup --secure --scope demo --citus shop --members c=10.0.0.1 --worker w1=10.0.0.2 --worker w2=10.0.0.3 --force');
+$hosts->on(1, 'patroni_ctl setup --secure --scope demo --citus shop --members c=10.0.0.1 --worker w1=10.0.0.2 --worker w2=10.0.0.3 --backup-repository /var/lib/pgbackrest --encrypt --force');
 # time limits for a busy machine
 $hosts->edit(1, '/etc/patroni_bgw/main.yml', sub { s/ttl: 10/ttl: 60/; s/retry_timeout: 3/retry_timeout: 20/; s/heartbeat_timeout: 2s/heartbeat_timeout: 25s/ });
 $hosts->on(1, 'systemctl reload patroni_supervisor@main || true');
@@ -44,9 +46,10 @@ for my $host (2, 3)
 soon('the groups are registered', qr/^0 3/, 1, "$psql -d shop -c 'SELECT count(*) FROM pg_dist_node WHERE isactive'");
 $hosts->on(1, "$psql -d shop", input => q{CREATE TABLE account (id int PRIMARY KEY); SELECT create_distributed_table('account', 'id', shard_count => 4);});
 soon('check finds nothing else', $is_ready, 1, 'patroni_ctl check');
+like($hosts->on(1, 'patroni_ctl show-config'), qr/point_interval: 5min/, 'a new cluster creates restore points');
 like(run_on(1, "patroni_ctl rotate-password $_ --force"), qr/^1 .*Changing passwords by hand/s, "rotate-password $_ names the procedure") for qw(all key);
 
-my $check = PasswordsByHand::follow($hosts, members => \@all, primaries => \@all);
+my $check = PasswordsByHand::follow($hosts, members => \@all, primaries => \@all, backups => [1]);
 
 soon("after it, check finds nothing else on host $_", $is_ready, $_, $check) for @all;
 like(run_on($_, "$psql -d shop -c 'INSERT INTO account SELECT generate_series(${_}00, ${_}20)'"), qr/^0 /, "host $_ writes to all shards") for @all;

@@ -23,9 +23,9 @@ sub password_of
 	return ($hosts->on($host, "cat $FILE") =~ /^\s+$section:.*?password: ["']?(\w+)/ms)[0];
 }
 
-# Each host has one member, which is its whole site or group.  The options are:
+# Each host has one member, which is its whole site or group.  The backups are encrypted.  The options are:
 #   members, primaries, witnesses  arrays of hosts
-#   has_backups                    they are encrypted
+#   backups                        the hosts on which the passphrase is stored again
 #   after_pause                    a function that waits for what step 2 says
 sub follow
 {
@@ -33,7 +33,7 @@ sub follow
 	my $page = ManualPage->new('docs/reference/security.md', Hosts::major());
 	my @members = @{ $option{members} };
 	my $run = sub { my ($start, @on) = @_; return map { $hosts->on($_, $page->fetch($HEADING, $start)) } @on; };
-	my @passphrases = $option{has_backups} ? $run->('patroni_ctl backup key', @members) : ();
+	my @passphrases = $run->('patroni_ctl backup key', @members);
 	my $typed = join '', map { ('new' . password_of($hosts, $members[0], $_) . "\n") x 2 } qw(superuser replication);
 
 	$run->('patroni_ctl pause', @members);
@@ -46,11 +46,8 @@ sub follow
 	$run->('systemctl restart patroni_store@witness', @{ $option{witnesses} // [] });
 	$run->('systemctl reload', @members);
 	$run->('patroni_ctl resume', @members);
-	for my $i (0 .. $#passphrases)
-	{
-		$hosts->on($members[$i], $page->fetch($HEADING, 'PGBACKREST') =~ s/=PASSPHRASE/=$passphrases[$i]/r);
-		is(($run->('patroni_ctl backup key', $members[$i]))[0], $passphrases[$i], "host $members[$i] has its passphrase");
-	}
+	$hosts->on($_, $page->fetch($HEADING, 'PGBACKREST') =~ s/=PASSPHRASE/=$passphrases[0]/r) for @{ $option{backups} };
+	is_deeply([ $run->('patroni_ctl backup key', @members) ], \@passphrases, 'all members have their passphrase');
 	return $page->fetch($HEADING, 'patroni_ctl check');
 }
 

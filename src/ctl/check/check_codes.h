@@ -72,6 +72,7 @@
 	X(CHECK_PROXY_ON_MEMBER, "proxy_on_member", "warning") \
 	X(CHECK_SITE_TTL_SHORT, "site_ttl_short", "warning") \
 	X(CHECK_SITE_HOST_UNLISTED, "site_host_unlisted", "warning") \
+	X(CHECK_NO_RESTORE_POINTS, "no_restore_points", "warning") \
 	X(CHECK_NO_MEMBER_ON_NODE, "no_member_on_node", "note") \
 	X(CHECK_NOT_ARCHIVED, "not_archived", "note") \
 	X(CHECK_PREFER_WRITES_UNSET, "prefer_writes_unset", "note") \

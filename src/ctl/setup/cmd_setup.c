@@ -268,6 +268,9 @@ choose_backup(Setup *setup)
 										  !setup->ctl->flags[OPTION_FORCE]);
 	json_object_set_new(setup->backup, "verify_interval",
 						json_string(BACKUP_INITIAL_VERIFY_INTERVAL));
+	if (setup->ctl->values[OPTION_CITUS] != NULL)
+		json_object_set_new(setup->backup, "point_interval",
+							json_string(BACKUP_INITIAL_POINT_INTERVAL));
 	ok = setup->backup != NULL && backup_cipher_for_setup(setup->ctl, document, setup->backup);
 	json_decref(document);
 	return ok && backup_section_set_retention(setup->backup, setup->ctl->values[OPTION_RETENTION]);
