@@ -1,27 +1,42 @@
-# The benchmarks: docs/internals/benchmarks.md.
+# The benchmarks: docs/internals/benchmarks.md.  BENCH_OPTIONS: see bench/bench.pl --help.
 #
-#   make bench         connection pools, the floor and an idle cluster; takes an hour
-#   make bench-all     all products and scenarios; takes hours
-#   make bench-quick   a sample, in minutes
-#   make bench-many    1, 100 and 1000 idle clusters on one etcd; takes 7 minutes
-#   make bench-stores  patroni_bgw beside Patroni on each DCS
+#   make bench-prepare  install, download and build what "make bench" needs
+#   make bench          measure what the results lack for this build, and update that page; 45 minutes
+#   make bench-report   only update the page from the results, and print the README's table
+#   make bench-all      "make bench" and further scenarios
+#   make bench-smoke    test the benchmark itself; the machine may be busy
+#   make bench-quick    a sample, in minutes
+#   make bench-many     1, 100 and 1000 idle clusters on one etcd; takes 7 minutes
+#   make bench-stores   patroni_bgw beside Patroni on each DCS
 
-.PHONY: bench bench-all bench-quick bench-many bench-stores
+.PHONY: bench-prepare bench bench-report bench-all bench-smoke bench-quick bench-many bench-stores
 
-# BENCH_OPTIONS: bench/bench.pl --help
-bench: BENCH_SELECTION = --only '[.]pool-|^(ours-setup|patroni-30)[.]idle|^(ours-setup|floor)[.](switchover|postmaster)'
-bench bench-all: all
+BENCH_PAGE = --results bench/results/benchmarks.json --report docs/internals/benchmarks.md
+
+bench-prepare: all
 	@scripts/install-deps.sh bench
-	@bench/bench.pl $(BENCH_SELECTION) --disk --runs 10 --peer-runs 10 --other-runs 1 --freeze 12 --outage 12 --idle 60 \
-		--results bench/results/benchmarks.json --report docs/internals $(BENCH_OPTIONS)
+	@bench/bench.pl --disk --prepare
+
+bench: bench-prepare
+	@bench/bench.pl --disk --keep --keep-logs $(BENCH_PAGE) $(BENCH_OPTIONS)
+
+bench-report:
+	@bench/bench.pl --report-only $(BENCH_PAGE)
+
+bench-all: bench
+	@bench/bench.pl --disk --keep --parts more $(BENCH_PAGE) $(BENCH_OPTIONS)
+
+bench-smoke: all
+	@scripts/install-deps.sh bench
+	@bench/bench.pl --smoke $(BENCH_OPTIONS)
 
 bench-quick: all
-	@bench/bench.pl --quick --results bench/results/quick.json $(BENCH_OPTIONS)
+	@bench/bench.pl --parts fastest --runs 1 --results bench/results/quick.json $(BENCH_OPTIONS)
 
 # MANY: what bench/many_clusters.sh shall measure, if not all; --help says how
 bench-many: $(BUILD)/many_clusters
 	@RESULTS=bench/results/many_clusters.json bench/many_clusters.sh $(MANY)
-	@bench/bench.pl --report-only --results bench/results/benchmarks.json --report docs/internals
+	@bench/bench.pl --report-only $(BENCH_PAGE)
 
 # Us and Patroni on each store; most of an hour.
 bench-stores: all

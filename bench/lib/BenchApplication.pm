@@ -12,10 +12,10 @@ use Time::HiRes qw(sleep time);
 
 sub scenarios
 {
-	return pairmap { ("pool-$a" => { title => $b->[0], run => $b->[1], has_pools => 1 }) } (
-		dead => [ 'primary\'s host lost', \&dead ],
+	return pairmap { ("pool-$a" => { title => $b->[0], run => $b->[1] }) } (
+		dead => [ 'host lost', \&dead ],
 		cut => [ 'primary partitioned', \&cut ],
-		proxy => [ 'active proxy\'s host lost', \&proxy ],
+		proxy => [ 'active proxy lost', \&proxy ],
 		postmaster => [ 'postmaster killed', \&postmaster ],
 		switchover => [ 'switchover', sub { my ($cluster) = @_; switchover($cluster); } ],
 		consumer => [ 'switchover with a logical consumer', sub { my ($cluster) = @_; with_consumer($cluster, 'CONT'); } ],
@@ -42,11 +42,11 @@ sub measure
 	my $begin_ms = 1000 * time;
 
 	$step{do}->($primary, $standby);
-	my ($new) = $pools->wait_until_steady(1000 * time) =~ /(\d+)$/;
+	my ($new) = $pools->wait_until_steady(1000 * time, 1) =~ /(\d+)$/;
 
 	$pools->stop;
 	die "the event did not happen as planned; the primary was host $primary and is host $new\n" unless $step{check}->($primary, $standby, $new);
-	my $metrics = $pools->metrics($begin_ms, split /\n/, $cluster->sql($new, 'app', 'TABLE writes; TRUNCATE writes'));
+	my $metrics = $pools->metrics($begin_ms, "10.0.0.$new", split /\n/, $cluster->sql($new, 'app', 'TABLE writes; TRUNCATE writes'));
 
 	$step{repair}->($primary, $new) if $step{repair};
 	return $metrics;
@@ -69,7 +69,7 @@ sub dead
 
 	# the worst case for a list of hosts
 	$cluster->switchover(1) if $cluster->has_route('list') && ($cluster->settle)[0] != 1;
-	return measure($cluster, [qw(local pair list)], check => \&is_replaced,
+	return measure($cluster, [BenchHosts::ROUTES], check => \&is_replaced,
 		do => sub { my ($primary) = @_; lose_host($cluster, $primary); },
 		repair => sub { my ($primary) = @_; $cluster->hosts->boot($primary); });
 }
@@ -79,7 +79,7 @@ sub cut
 {
 	my ($cluster) = @_;
 
-	return measure($cluster, [qw(local pair list)], check => \&is_replaced,
+	return measure($cluster, [BenchHosts::ROUTES], check => \&is_replaced,
 		do => sub {
 			my ($primary) = @_;
 			my $others = join ', ', map { "10.0.0.$_" } grep { $_ != $primary } BenchHosts::NODES;
@@ -130,7 +130,7 @@ sub switchover
 	my ($cluster, %step) = @_;
 
 	return measure($cluster, ['local'], %step,
-		do => sub { my (undef, $standby) = @_; $cluster->switchover($standby); },
+		do => sub { my ($primary, $standby) = @_; $cluster->switchover($standby, $primary); },
 		check => sub { my (undef, $standby, $new) = @_; $new == $standby; });
 }
 

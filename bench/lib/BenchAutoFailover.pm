@@ -32,7 +32,7 @@ sub version
 {
 	my ($version) = `pg_autoctl version` =~ /version ([\d.]+)/;
 
-	return "pg_auto_failover $version";
+	return $version;
 }
 
 sub monitor_directory { return "$_[0]{base}/monitor"; }
@@ -52,7 +52,7 @@ sub autoctl
 sub autoctl_now
 {
 	my ($self, @words) = @_;
-	my ($status, $out, $err) = PatroniCluster::run_command([ $self->autoctl(@words) ], timeout => 90);
+	my ($status, $out, $err) = PatroniCluster::run_command([ $self->autoctl(@words) ], timeout => 400);
 
 	die "pg_autoctl @words: status $status: $out $err\n" if $status != 0;
 }
@@ -97,7 +97,7 @@ sub up
 	$self->run_at($first->{name}, 'pg_checksums', '--enable', '-D', $first->{data_directory});
 	settings_file($first->{data_directory}, BenchCluster::parameters(%{ $self->{bench} }));
 	$self->start_node($first);
-	$self->wait_for('the first member is there', sub { $self->leader }, timeout => 60);
+	$self->wait_for('the first member is there', sub { $self->leader });
 	for my $node (@others)
 	{
 		$self->autoctl_now($node->{name}, 'create', 'postgres', $self->node_words($node));

@@ -20,6 +20,7 @@ sub new
 	my ($class, $cluster, %option) = @_;
 	my $number = ++$n_clients;
 	my @hosts = @{ $option{hosts} // [ map { [ $_->{host}, $_->{port} ] } $cluster->nodes ] };
+	my $slowdown = $cluster->{bench}{smoke} ? 10 : 1;
 	my $self = bless {
 		cluster => $cluster,
 		log => "$cluster->{log_directory}/client$number.log",
@@ -33,7 +34,8 @@ sub new
 	$self->{pid} = PatroniCluster::spawn(
 		[ ($option{namespace} ? $cluster->in_namespace($option{namespace}) : ()), PatroniCluster::as_user(),
 			PatroniCluster::Writer::build(), '-f', $self->{first_id}, '-i', 5,
-			'-p', $option{patience_ms} // 1000, '-c', $option{connect_ms} // 400, '-r', $option{retry_ms} // 2, $option{any} ? '-a' : (),
+			'-p', $slowdown * ($option{patience_ms} // 1000), '-c', $slowdown * ($option{connect_ms} // 400),
+			'-r', $slowdown**2 * ($option{retry_ms} // 2), $option{any} ? '-a' : (),
 			"dbname=$cluster->{database} user=writer sslmode=disable password=$cluster->{password}", join(',', map { "$_->[0]:$_->[1]" } @hosts) ],
 		$self->{log});
 	return $self;

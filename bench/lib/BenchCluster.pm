@@ -21,6 +21,8 @@
 #   health_path         for a load balancer; undef: there is none
 #   tells_proxies       it tells HAProxy and PgBouncer of a new primary
 #   phases(NODE, KIND)  where the time of the last "switchover" or "failover" went
+#   period_s            faults are spread over this time, to hit each phase of its timers
+#   set_synchronous(ON) whether commits wait for a standby; only for the throughput
 #   set_failsafe(ON)    writes go on without the store; undef: it has no such thing
 
 package BenchCluster;
@@ -43,14 +45,14 @@ sub parameters
 	my (%option) = @_;
 
 	return (
-		shared_buffers => $option{is_large} ? '2GB' : '64MB',
+		shared_buffers => $option{is_large} && !$option{smoke} ? '2GB' : '64MB',
 		fsync => $option{fsync} ? 'on' : 'off',
-		wal_keep_size => '512MB',		# a member that was away need not be copied anew
+		wal_keep_size => $option{is_large} ? '512MB' : '128MB',		# a member that was away need not be copied anew
 		max_wal_size => '1GB',
 		max_connections => $option{is_large} ? 900 : 100,
 		max_wal_senders => 10,
 		max_replication_slots => 10,
-		wal_level => 'replica',
+		wal_level => 'logical',		# as after setup
 		wal_log_hints => 'on',
 		hot_standby => 'on',
 		dynamic_shared_memory_type => 'mmap',
@@ -60,7 +62,7 @@ sub parameters
 		ssl_key_file => "$option{certificate}.key");
 }
 
-# Options: label, namespaces, fsync, disk, store, dcs, load, paths, templates, is_large, and is_secure
+# Options: label, namespaces, fsync, disk, store, dcs, load, paths, smoke, is_large, and is_secure
 # for synchronous replication and TLS.
 sub new
 {
@@ -84,6 +86,7 @@ sub health_path { return; }
 sub tells_proxies { return 0; }
 sub set_failsafe { return; }
 sub phases { return; }
+sub period_s { return 0; }
 sub store_pids { return; }
 sub wait_until_prepared { return; }
 sub after_crash { return; }
@@ -140,7 +143,7 @@ sub words_at
 sub run_at
 {
 	my ($self, $name, @command) = @_;
-	my ($status, $out, $err) = PatroniCluster::run_command([ $self->words_at($name, @command) ], timeout => 120);
+	my ($status, $out, $err) = PatroniCluster::run_command([ $self->words_at($name, @command) ], timeout => 400);
 
 	die "@command: status $status: $out $err\n" if $status != 0;
 	return $out;
@@ -163,7 +166,7 @@ sub create_tables
 
 	$self->create_writes_table;
 	return if !$self->{bench}{load} || $self->{bench}{is_large};
-	$self->run_at($leader->{name}, 'pgbench', '-i', '-q', '-s', 4, '-h', $self->{sockets}, '-p', $leader->{port},
+	$self->run_at($leader->{name}, 'pgbench', '-i', '-q', '-s', $self->{bench}{smoke} ? 1 : 4, '-h', $self->{sockets}, '-p', $leader->{port},
 		'-U', 'postgres', 'postgres');
 	$leader->sql('CHECKPOINT');
 	$self->wait_until_replayed;
@@ -176,13 +179,31 @@ sub start_load
 	my $hosts = join ',', map { $_->{host} } $self->nodes;
 	my $ports = join ',', map { $_->{port} } $self->nodes;
 	my $rate = $self->{bench}{load} =~ /^\d+$/ ? "-R $self->{bench}{load}" : '';
+	my $timeout_s = $self->{bench}{smoke} ? 20 : 2;
 
 	return unless $self->{bench}{load};
 	$self->{load_pid} = PatroniCluster::spawn(
 		[ PatroniCluster::as_user(), 'sh', '-c', "trap 'kill \$!; exit' TERM; while :; do pgbench -n -N -c 4 -T 3600 $rate "
-			  . "'host=$hosts port=$ports user=postgres dbname=$self->{database} connect_timeout=2 password=$self->{password}"
+			  . "'host=$hosts port=$ports user=postgres dbname=$self->{database} connect_timeout=$timeout_s password=$self->{password}"
 			  . " target_session_attrs=read-write' & wait \$!; sleep 0.1; done" ],
 		'/dev/null');
+}
+
+# The load is part of what is measured, so a run without it fails.
+sub wait_for_load
+{
+	my ($self, $leader) = @_;
+
+	return unless $self->{load_pid};
+	return $leader->wait_for_sql("SELECT count(*) >= 4 FROM pg_stat_activity WHERE application_name = 'pgbench'");
+}
+
+# This changes when a member starts from the result of pg_rewind or of a base backup.
+sub last_repair
+{
+	my ($self, $node) = @_;
+
+	return PatroniCluster::slurp("$node->{data_directory}/backup_label.old");
 }
 
 sub stop_load

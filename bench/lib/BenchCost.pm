@@ -10,10 +10,8 @@ use PatroniCluster;
 
 our @scenarios = (
 	idle => {
-		title => 'nothing to do: processor, memory, requests',
-		runs => 3,
-		is_idle => 1,
-		products => { map { $_ => 1 } qw(ours-setup ours-30 patroni-30) },
+		title => 'idle',
+		is_joint => 1,
 		run => \&idle,
 	},
 );
@@ -63,44 +61,40 @@ sub sessions
 	return split /\n/, $out;
 }
 
-# Means over the members; a member's agent counts with its sessions in the
-# server, and "node" is everything: agent and server.
+# Begin to watch a cluster.  Returns a function that ends this, and returns the means over the members.
+# An agent counts with its sessions in the server, and a "node" is the agent and the server, without the DCS.
+sub watch
+{
+	my ($cluster) = @_;
+	my @nodes = $cluster->nodes;
+	my @agents = grep { PatroniCluster::is_alive($_) } map { ($cluster->agent_pids($_), sessions($cluster, $_)) } @nodes;
+	my @all = map { $_->pids('all') } @nodes;
+	my $requests = $cluster->store_requests;
+	my ($begin_us, $agents_us, $all_us) = (now_us(), spent_us(@agents), spent_us(@all));
+
+	return sub {
+		my $node_us = (now_us() - $begin_us) * @nodes;
+		my %result = (agent_cpu_percent => 100 * (spent_us(@agents) - $agents_us) / $node_us,
+			node_cpu_percent => 100 * (spent_us(@all) - $all_us) / $node_us, agent_pss_mb => pss_kb(@agents) / 1024 / @nodes);
+
+		die "a process of an agent has exited\n" if grep { !PatroniCluster::is_alive($_) } @agents;
+		$result{requests_per_minute} = ($cluster->store_requests - $requests) / ($node_us / 60e6) if defined $requests;
+		return \%result;
+	};
+}
+
+# All clusters are watched during the same time.
 sub idle
 {
-	my ($cluster, $option) = @_;
-	my @nodes = $cluster->nodes;
-	my (%agent, %all, %agent_us, %all_us);
+	my ($clusters, $option) = @_;
 
-	$cluster->wait_for_leader;
-	# what was begun comes to rest: the server itself writes a little WAL for a minute
-	pause_until(now_us() + ($option->{quick} ? 4e6 : 60e6));
-	for my $node (@nodes)
-	{
-		$agent{$node} = [ $cluster->agent_pids($node), sessions($cluster, $node) ];
-		$all{$node} = [ $node->pids('all') ];
-	}
-	my $requests = $cluster->has_store ? $cluster->store_requests : undef;
-	my $begin_us = now_us();
-	for my $node (@nodes)
-	{
-		$agent_us{$node} = spent_us(@{ $agent{$node} });
-		$all_us{$node} = spent_us(@{ $all{$node} });
-	}
-	pause_until($begin_us + $option->{idle_s} * 1e6);
-	my $end_us = now_us();
-	my %result = (agent_cpu_percent => 0, node_cpu_percent => 0, agent_pss_mb => 0);
-	for my $node (@nodes)
-	{
-		my @still = grep { PatroniCluster::is_alive($_) } @{ $agent{$node} };
+	$_->wait_until_prepared for @$clusters;
+	# a new server still writes some WAL
+	pause_until(now_us() + $option->{idle_s} / 2 * 1e6);
+	my @watches = map { watch($_) } @$clusters;
 
-		$result{agent_cpu_percent} += (spent_us(@still) - $agent_us{$node}) / ($end_us - $begin_us) * 100 / @nodes;
-		$result{node_cpu_percent} += (spent_us(@{ $all{$node} }) - $all_us{$node}) / ($end_us - $begin_us) * 100 / @nodes;
-		$result{agent_pss_mb} += pss_kb(@still) / 1024 / @nodes;
-	}
-	# the question itself is no request: it is asked over another door, or counted out
-	$result{requests_per_minute} = ($cluster->store_requests - $requests) / @nodes / (($end_us - $begin_us) / 60e6)
-	  if defined $requests;
-	return \%result;
+	pause_until(now_us() + $option->{idle_s} * 1e6);
+	return map { $_->() } @watches;
 }
 
 1;

@@ -6,10 +6,14 @@ package BenchDatabase;
 use strict;
 use warnings;
 
+use BenchCache;
 use IO::Socket::INET;
 use PatroniCluster;
 
 use constant { SCALE => 100, TABLES => 20_000, SESSIONS => 800, IDLE_SECONDS => 5 };
+
+# A smoke test has a fiftieth of each amount.
+sub amount { my ($cluster, $full) = @_; return $cluster->{bench}{smoke} ? $full / 50 : $full; }
 
 sub run
 {
@@ -35,8 +39,8 @@ sub build
 	run(@psql, "ALTER ROLE postgres $login; CREATE ROLE replicator REPLICATION $login; CREATE ROLE rewinder SUPERUSER $login");
 	if ($cluster->{bench}{is_large})
 	{
-		run(qw(pgbench -i -q -s), SCALE, @server);
-		run(@psql, 'DO $$ BEGIN FOR i IN 1 .. ' . TABLES
+		run(qw(pgbench -i -q -s), amount($cluster, SCALE), @server);
+		run(@psql, 'DO $$ BEGIN FOR i IN 1 .. ' . amount($cluster, TABLES)
 			  . q{ LOOP EXECUTE format('CREATE TABLE t%s AS SELECT 1 AS id', i); COMMIT; END LOOP; END $$});
 		run(@psql, 'VACUUM ANALYZE pg_class, pg_attribute, pg_type, pg_depend');
 	}
@@ -49,16 +53,25 @@ sub build
 	return;
 }
 
+# The directory from which the members of this cluster are copied.
+sub template
+{
+	my ($cluster) = @_;
+	my ($version) = run(qw(postgres --version)) =~ /([\d.]+)/;
+	my $name = $cluster->{bench}{is_large} ? 'scale-' . amount($cluster, SCALE) : 'empty';
+	my $template = PatroniCluster::make_directory(BenchCache::directory() . '/templates') . "/$name-$version";
+
+	build($cluster, $template) unless -d $template;
+	return $template;
+}
+
 # Give all members the same data; all but the first become standbys.
 sub install
 {
 	my ($cluster) = @_;
-	my ($major) = run(qw(postgres --version)) =~ /(\d+)/;
-	my $template = "$cluster->{bench}{templates}/" . ($cluster->{bench}{is_large} ? 'large' : 'empty') . "-$major";
+	my $template = template($cluster);
 	my (undef, @standbys) = $cluster->nodes;
 
-	run('mkdir', '-p', $cluster->{bench}{templates});
-	build($cluster, $template) unless -d $template;
 	run('cp', '-a', $template, $_->{data_directory}) for $cluster->nodes;
 	PatroniCluster::spew("$_->{data_directory}/standby.signal", '') for @standbys;
 	run('sync', '-f', $cluster->{base});
@@ -72,7 +85,7 @@ sub open_idle_sessions
 	my $startup = pack 'N(Z*)*', 3 << 16, user => 'writer', database => 'postgres', '';
 	my @sockets;
 
-	for (1 .. SESSIONS)
+	for (1 .. amount($node->{cluster}, SESSIONS))
 	{
 		my $socket = IO::Socket::INET->new("$node->{host}:$node->{port}") or die "could not connect to $node->{name}: $!\n";
 		my $response = '';

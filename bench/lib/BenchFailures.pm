@@ -11,18 +11,15 @@ use PatroniCluster;
 
 our @scenarios = (
 	switchover => {
-		title => 'planned switchover',
-		is_main => 1,
+		title => 'switchover',
 		run => \&switchover,
 	},
 	postmaster => {
-		title => 'postmaster of the primary killed (SIGKILL)',
-		is_main => 1,
+		title => 'postmaster killed',
 		run => sub { return postmaster($_[0], paths => 1); },
 	},
 	dead => {
-		title => 'the primary\'s host dies, packets dropped',
-		is_main => 1,
+		title => 'host lost',
 		if => sub { $_[0]{is_namespaced} ? undef : 'needs root and network namespaces' },
 		run => \&dead,
 	},
@@ -31,11 +28,11 @@ our @scenarios = (
 		run => sub { return postmaster($_[0], alone => 1); },
 	},
 	node => {
-		title => 'every process of the primary\'s node killed (SIGKILL)',
+		title => 'all processes killed',
 		run => sub { return episode($_[0], paths => 1, replaces => 1, do => sub { $_[0]->kill9 }); },
 	},
 	cut => {
-		title => 'the primary\'s node cut off by the network, packets dropped',
+		title => 'primary partitioned',
 		if => sub { $_[0]{is_namespaced} ? undef : 'needs root and network namespaces' },
 		run => \&cut,
 	},
@@ -72,9 +69,8 @@ sub postmaster
 	my ($cluster, %option) = @_;
 	my $is_large = $cluster->{bench}{is_large};
 	my $old = $cluster->wait_for_leader;
-	my $offset = $old->log_size;
 	my $received_mb;
-	my $result = episode($cluster, %option, replaces => $is_large, do => sub {
+	my $result = episode($cluster, %option, replaces => $is_large || $cluster->{bench}{is_from_setup}, do => sub {
 		$received_mb = $cluster->received_mb($old) if $is_large && $cluster->{is_namespaced};
 		if ($is_large)
 		{
@@ -88,7 +84,7 @@ sub postmaster
 	});
 
 	return $result unless $is_large && $cluster->has_store;
-	my $kind = $old->log_text($offset) =~ /Rule "rewind"|running pg_rewind/ ? 'rewound' : 'rejoined';
+	my $kind = $result->{rewound_old} ? 'rewound' : 'rejoined';
 
 	$result->{"${kind}_ms"} = ($result->{healed_us} - $result->{begin_us}) / 1000;
 	$result->{"${kind}_mb"} = $cluster->received_mb($old) - $received_mb if defined $received_mb;

@@ -10,7 +10,7 @@ use BenchScenario;
 
 our @scenarios = (
 	agent => {
-		title => 'the primary\'s agent frozen (SIGSTOP), its server not',
+		title => 'agent frozen',
 		run => sub {
 			my ($cluster, $option) = @_;
 
@@ -18,14 +18,25 @@ our @scenarios = (
 		},
 	},
 	host => {
-		title => 'every process of the primary\'s node frozen (SIGSTOP)',
-		run => sub {
-			my ($cluster, $option) = @_;
-
-			return frozen($cluster, $option, sub { $cluster->freeze_pids($_[0]->pids('all')) for 1 .. 2; });
-		},
+		title => 'primary frozen',
+		run => \&frozen_host,
 	},
 );
+
+# Its kernel still accepts connections, so the client has the short timeouts that it has for a lost host.
+# It is thawed after another member has been promoted.  What it then acknowledges must not be lost.
+sub frozen_host
+{
+	my ($cluster) = @_;
+	my $result = episode($cluster, pinned => 1, replaces => 1, client => { patience_ms => 300, connect_ms => 100 }, do => sub {
+		my ($old) = @_;
+
+		$cluster->freeze_pids($old->pids('all'), $cluster->store_pids($old)) for 1 .. 2;
+	});
+
+	$result->{lost} += delete $result->{lost_pinned};
+	return $result;
+}
 
 # One client knows all members, one only the old primary.  Whatever they were
 # told in that time must be there afterwards.

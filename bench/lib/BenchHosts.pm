@@ -2,9 +2,12 @@
 #
 # The product's option "routes" lists how the application can reach it:
 #
-#   local   HAProxy on the application's host
-#   pair    two HAProxy hosts with a virtual IP
-#   list    the addresses of all members
+#   local      HAProxy on the application's host
+#   pair       two HAProxy hosts with a virtual IP
+#   single     one HAProxy host
+#   pgbouncer  one PgBouncer host
+#   list       the addresses of all members
+#   bulk       the same, with the string of "dsn --bulk"
 #
 # With "has_witness", the third host is a witness node.  With "has_slot", there is a permanent logical slot.
 # "has_newer_psycopg" is for a list whose first host is lost, with which Debian 12's psycopg cannot connect.
@@ -22,14 +25,20 @@ use PatroniCluster;
 use constant { APPLICATION => 50, VIRTUAL_IP => '10.0.0.100', PASSWORD => 'bench', CA => '/etc/patroni_bgw/main.ca.crt' };
 use constant NODES => (1, 2, 3);
 use constant PAIR => (21, 22);
+use constant { SINGLE => 23, PGBOUNCER => 24 };
+use constant ROUTES => qw(local pair single pgbouncer list bulk);
 
-my %dsn_options = (local => '--host localhost --port 5000', pair => '--host ' . VIRTUAL_IP . ' --port 5000', list => '');
+my %dsn_options = (local => '--host localhost --port 5000', pair => '--host ' . VIRTUAL_IP . ' --port 5000',
+	single => '--host 10.0.0.' . SINGLE . ' --port 5000', pgbouncer => '--host 10.0.0.' . PGBOUNCER . ' --port 6432', list => '', bulk => '--bulk');
+
+# What the manual prescribes for PgBouncer before 1.21.  For psycopg, pool.py does the same.
+my %without_prepared_statements = (jdbc => '&prepareThreshold=0', pgx => ' prefer_simple_protocol=true');
 my $hosts;    # one network serves all clusters in turn
 
 sub missing
 {
 	return join ' ', grep { !BenchPools::package_version($_) } BenchPools::packages(),
-	  qw(default-jdk-headless golang-go haproxy keepalived nftables patroni);
+	  qw(default-jdk-headless golang-go haproxy keepalived nftables patroni pgbouncer);
 }
 
 sub obstacle { return Hosts::obstacle(); }
@@ -49,22 +58,15 @@ sub new
 sub hosts { return $hosts; }
 sub wait_for { my ($self, @arguments) = @_; return $hosts->wait_for(@arguments); }
 sub has_route { my ($self, $route) = @_; return scalar grep { $_ eq $route } @{ $self->{bench}{routes} }; }
-sub ctl { return 'patroni_ctl'; }
 
-sub version
-{
-	my ($self) = @_;
-	my ($version) = $hosts->on(1, 'patroni_supervisor --version') =~ /([\d.]+)/;
-
-	return "patroni_bgw $version" . ($self->{psycopg} ? ", psycopg $self->{psycopg}" : '');
-}
+sub version { my ($self) = @_; return $self->{psycopg} // ''; }
 
 # Faults are spread over this time, so that they hit each phase of the product's timers.
 sub period_s { return 1; }
 
 sub clean_up
 {
-	$hosts->discard($_) for NODES, PAIR, APPLICATION;
+	$hosts->discard($_) for NODES, PAIR, SINGLE, PGBOUNCER, APPLICATION;
 	$hosts->on_network('nft flush ruleset');
 	return;
 }
@@ -87,23 +89,23 @@ sub up
 	$hosts->on(2, 'patroni_ctl setup --force');
 	$hosts->on(3, 'patroni_ctl setup --force' . ($self->{bench}{has_witness} ? ' --witness' : ''));
 	$hosts->copy(1, CA, APPLICATION, '/etc/patroni_bgw');
+	$self->wait_for('the timeouts are raised', sub {
+		($hosts->try_on(1, 'patroni_ctl edit-config --force -s ttl=30 -s retry_timeout=10 -s heartbeat_timeout=10s'))[0] == 0;
+	}) if $self->{bench}{smoke};
 	$self->settle;
-	$self->add_haproxy(APPLICATION, '--local') if $self->has_route('local');
-	return unless $self->has_route('pair');
-	for my $host (PAIR)
-	{
-		$hosts->boot($host);
-		$self->add_haproxy($host, '--virtual-ip ' . VIRTUAL_IP);
-	}
-	$hosts->on($_, 'patroni_ctl renew-certificate') for @{ $self->{members} };
+	$self->add_proxy('haproxy', APPLICATION, '--local') if $self->has_route('local');
+	$self->add_proxy('haproxy', $_, '--virtual-ip ' . VIRTUAL_IP) for $self->has_route('pair') ? PAIR : ();
+	$self->add_proxy('haproxy', SINGLE, '') if $self->has_route('single');
+	$hosts->on($_, 'patroni_ctl renew-certificate') for $self->has_route('pair') || $self->has_route('single') ? @{ $self->{members} } : ();
 	return;
 }
 
-sub add_haproxy
+sub add_proxy
 {
-	my ($self, $host, $options) = @_;
+	my ($self, $kind, $host, $options) = @_;
 
-	return $hosts->on($host, 'sh', input => $hosts->on(1, "patroni_ctl proxy add haproxy 10.0.0.$host $options") . "\n");
+	$hosts->boot($host) if $host != APPLICATION;
+	return $hosts->on($host, 'sh', input => $hosts->on(1, "patroni_ctl proxy add $kind 10.0.0.$host $options") . "\n");
 }
 
 sub create_tables
@@ -113,10 +115,8 @@ sub create_tables
 
 	$self->sql($primary, 'postgres', "CREATE USER app REPLICATION PASSWORD '${\PASSWORD}'; CREATE DATABASE app OWNER app");
 	$self->sql($primary, 'app', 'SET ROLE app; ' . BenchPools::TABLE);
+	$self->add_proxy('pgbouncer', PGBOUNCER, '--databases app') if $self->has_route('pgbouncer');
 	return unless $self->{bench}{has_slot};
-	$hosts->on(1, 'patroni_ctl edit-config --force --pg wal_level=logical');
-	$self->wait_for('a restart is pending', sub { $self->sql($primary, 'postgres', 'SELECT bool_and(pending_restart) FROM patroni.member') eq 't' });
-	$hosts->on(1, 'patroni_ctl restart demo --force');
 	$hosts->on(1, join ' -s slots.feed.', 'patroni_ctl edit-config --force', qw(type=logical database=app plugin=test_decoding));
 	return;
 }
@@ -165,7 +165,7 @@ sub switchover
 {
 	my ($self, $candidate) = @_;
 
-	return $hosts->on($candidate, $self->ctl . " switchover --candidate 10.0.0.$candidate --force");
+	return $hosts->on($candidate, "patroni_ctl switchover --candidate 10.0.0.$candidate --force");
 }
 
 # The connection string and the note for a driver.
@@ -176,6 +176,7 @@ sub connection
 
 	die "dsn failed: $note\n" if $status != 0;
 	set_sysctl($1, $2) if $note =~ /(net[.]\S+); set that sysctl to (\d+)/;
+	$string .= $without_prepared_statements{$driver} // '' if $route eq 'pgbouncer';
 	return ($string, $note);
 }
 

@@ -1,5 +1,5 @@
-# BenchHostsPatroni: Debian's Patroni and etcd on the hosts of BenchHosts, with synchronous replication and TLS.
-# The timeouts are Patroni's defaults, and the application's host runs the haproxy.cfg of Patroni's package.
+# BenchHostsPatroni: Debian 13's Patroni, and etcd, on the hosts of BenchHosts, with synchronous replication and TLS.
+# The application's host runs an HAProxy with the checks of "proxy add", in which new connections also wait for a primary.
 
 package BenchHostsPatroni;
 
@@ -8,17 +8,47 @@ use warnings;
 
 use parent 'BenchHosts';
 
+use BenchCache;
 use JSON::PP ();
 use PatroniCluster;
 
-use constant { HAPROXY_EXAMPLE => '/usr/share/doc/patroni/examples/haproxy.cfg', KEY => '/var/lib/postgresql/server.key' };
+use constant { KEY => '/var/lib/postgresql/server.key', MODULES => '/var/lib/patroni-4' };
+use constant HAPROXY => <<'END_OF_TEXT';
+defaults
+    mode tcp
+    maxconn 1000
+    timeout client 30m
+    timeout server 30m
+    timeout connect 250ms
+    timeout check 5s
+listen stats
+    mode http
+    bind *:7000
+    stats enable
+    stats uri /
+listen primary
+    bind *:5000
+    option httpchk OPTIONS /primary
+    http-check expect status 200
+    retries 40
+    option redispatch 1
+    server _wait 127.0.0.1:1 backup
+    default-server inter 1s fall 2 rise 1 on-marked-down shutdown-sessions
+END_OF_TEXT
 
 my @addresses = map { "10.0.0.$_" } BenchHosts::NODES;
 
-sub version { return 'Patroni ' . BenchPools::package_version('patroni'); }
-sub ctl { return 'patronictl -c /etc/patroni/config.yml'; }
+sub version { return BenchCache::patroni_version(); }
 sub cluster_url { return 'http://10.0.0.1:8008/cluster'; }
-sub period_s { return 10; }
+sub period_s { my ($self) = @_; return $self->{bench}{dcs}{loop_wait}; }
+
+sub switchover
+{
+	my ($self, $candidate, $primary) = @_;
+
+	return $self->hosts->on($candidate, qq{curl -sS --fail-with-body -d '{"leader": "10.0.0.$primary", "candidate": "10.0.0.$candidate"}'}
+		  . " http://10.0.0.$primary:8008/switchover");
+}
 
 # HAProxy must have found the primary too.
 sub is_ready
@@ -31,7 +61,7 @@ sub is_ready
 
 sub configuration
 {
-	my ($address) = @_;
+	my ($self, $address) = @_;
 	my %login = (password => BenchHosts::PASSWORD, sslmode => 'verify-full', sslrootcert => BenchHosts::CA);
 
 	return JSON::PP::encode_json({
@@ -40,7 +70,7 @@ sub configuration
 		restapi => { listen => "$address:8008", connect_address => "$address:8008" },
 		etcd3 => { hosts => [ map { "$_:2379" } @addresses ] },
 		bootstrap => {
-			dcs => { synchronous_mode => JSON::PP::true, postgresql => { use_pg_rewind => JSON::PP::true } },
+			dcs => { %{ $self->{bench}{dcs} }, synchronous_mode => JSON::PP::true, postgresql => { use_pg_rewind => JSON::PP::true } },
 			initdb => [ { encoding => 'UTF8' }, 'data-checksums' ],
 		},
 		postgresql => {
@@ -61,7 +91,10 @@ sub start_node
 	my $peers = join ',', map { "$_=http://$_:2380" } @addresses;
 	my $url = "http://10.0.0.$host";
 
-	$self->hosts->on($host, 'cat > /etc/patroni/config.yml', input => configuration("10.0.0.$host"));
+	system('cp', '-a', BenchCache::patroni_modules(), $self->hosts->path($host, MODULES)) == 0 or die "could not install Patroni\n";
+	BenchCache::write_patroni($self->hosts->path($host, '/root/patroni'), MODULES);
+	$self->hosts->on($host, 'install /root/patroni /usr/bin');
+	$self->hosts->on($host, 'cat > /etc/patroni/config.yml', input => $self->configuration("10.0.0.$host"));
 	$self->hosts->on($host, 'cat > /etc/default/etcd', input => <<"END_OF_TEXT");
 ETCD_NAME=10.0.0.$host
 ETCD_INITIAL_CLUSTER=$peers
@@ -78,7 +111,7 @@ sub up
 	my ($self) = @_;
 	my $hosts = $self->hosts;
 	my $names = join ',IP:', 'DNS:localhost', @addresses;
-	my $haproxy = PatroniCluster::slurp(HAPROXY_EXAMPLE) =~ s/^ *server .*\n//mgr or die 'could not read ' . HAPROXY_EXAMPLE . "\n";
+	my $haproxy = HAPROXY;
 
 	$hosts->boot($_) for BenchHosts::NODES, BenchHosts::APPLICATION;
 	$hosts->on(1, 'openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=demo'
@@ -86,7 +119,7 @@ sub up
 	$hosts->copy(1, BenchHosts::CA, $_, '/etc/patroni_bgw') for 2, 3, BenchHosts::APPLICATION;
 	$hosts->copy(1, KEY, $_, '/var/lib/postgresql') for 2, 3;
 	$self->start_node($_) for BenchHosts::NODES;
-	$haproxy .= "    server $_ $_:5432 maxconn 100 check port 8008\n" for @addresses;
+	$haproxy .= "    server $_ $_:5432 check port 8008\n" for @addresses;
 	return $hosts->on(BenchHosts::APPLICATION, 'cat > /etc/haproxy/haproxy.cfg && systemctl start haproxy', input => $haproxy);
 }
 

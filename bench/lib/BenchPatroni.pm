@@ -1,4 +1,4 @@
-# Drivers for patroni_bgw and for Debian's Patroni: one configuration file, one
+# Drivers for patroni_bgw and for Debian 13's Patroni: one configuration file, one
 # HTTP API, one layout of the store, so one driver.
 
 package BenchPatroni;
@@ -6,6 +6,7 @@ package BenchPatroni;
 use strict;
 use warnings;
 
+use BenchCache;
 use BenchCluster;
 use BenchPaths;
 use JSON::PP ();
@@ -18,17 +19,17 @@ sub missing
 	return system('patroni --version > /dev/null 2>&1') == 0 ? undef : 'patroni';
 }
 
-sub version
+sub version { return BenchCache::patroni_version(); }
+sub period_s { my ($self) = @_; return $self->{bench}{dcs}{loop_wait}; }
+
+sub program
 {
 	my ($self) = @_;
-	my ($version) = `patroni --version` =~ /([\d.]+)/;
 
-	return "Patroni $version";
+	return $self->{program} //= BenchCache::write_patroni("$self->{base}/patroni", BenchCache::patroni_modules());
 }
 
-sub program { return 'patroni'; }
-
-# Patroni 3 has no quorum commit.
+# With quorum commit, a new primary's commits would also wait until the other standby follows it.
 sub synchronous_mode { return JSON::PP::true; }
 
 sub wait_until_prepared { $_[0]->wait_until_synchronous if $_[0]{bench}{is_secure}; }
@@ -140,12 +141,29 @@ sub missing { return; }
 sub program { return undef; }
 sub synchronous_mode { return 'quorum'; }
 
-sub version
+sub version { return ''; }
+sub period_s { return 0; }
+
+# The dynamic configuration that "patroni_ctl setup" writes for these members.
+sub dcs_of_setup
 {
 	my ($self) = @_;
-	my ($version) = `\$PATRONI_SUPERVISOR --version` =~ /([\d.]+)/;
+	my @nodes = $self->nodes;
+	my $directory = PatroniCluster::make_directory("$self->{base}/setup");
+	local @ENV{qw(PATRONI_POSTGRESQL_BIN_DIR PATRONI_POSTGRESQL_DATA_DIR)} = ($ENV{PG_BINDIR}, "$directory/data");
 
-	return 'patroni_bgw ' . ($version // '');
+	$self->run_at($nodes[0]{name}, qw(patroni_ctl -c), "$directory/main.yml", qw(setup --force --secure --scope demo --dcs-dir), "$directory/dcs",
+		'--members', join ',', map { $self->{store}->host($_->{number}) } @nodes);
+	return JSON::PP::decode_json($self->run_at($nodes[0]{name}, '/usr/bin/python3', '-c',
+			'import json, sys, yaml; print(json.dumps(yaml.safe_load(open(sys.argv[1]))["bootstrap"]["dcs"]))', "$directory/main.yml"));
+}
+
+sub set_synchronous
+{
+	my ($self, $on) = @_;
+
+	$self->set_sync_mode($on ? 'quorum' : 'off');
+	return $self->wait_until_synchronous;
 }
 
 sub tells_proxies { return 1; }
@@ -155,7 +173,14 @@ sub configure
 	my ($self, $node) = @_;
 	my ($base, $ca) = @{ $self->{bench} }{qw(certificate ca)};
 	my %tls = (certfile => "$base.crt", keyfile => "$base.key");
+	my $dcs = \$node->{config}{bootstrap}{dcs};
 
+	if ($self->{bench}{is_from_setup})
+	{
+		$$dcs = $self->{dcs_of_setup} //= $self->dcs_of_setup;
+		$$dcs->{postgresql}{parameters}{unix_socket_directories} = $self->{sockets};
+	}
+	@$$dcs{qw(ttl retry_timeout heartbeat_timeout)} = (30, 10, 10_000) if $self->{bench}{smoke} && $$dcs->{heartbeat_timeout};
 	$self->SUPER::configure($node);
 	%{ $node->{config} } = (%{ $node->{config} }, BenchPaths::member_sections($self));
 	return unless $self->{bench}{is_secure};
@@ -186,7 +211,7 @@ sub store_pids
 sub wait_until_prepared
 {
 	my ($self) = @_;
-	my $timeout_ms = $self->{bench}{dcs}{heartbeat_timeout};
+	my $timeout_ms = (($self->nodes)[0]{config}{bootstrap}{dcs}{heartbeat_timeout} // 0) =~ s/(?<=\d)s$/000/r;
 
 	$self->SUPER::wait_until_prepared;
 	return if !$timeout_ms || $self->{has_failsafe};

@@ -12,7 +12,7 @@ use DBI;
 use PatroniCluster;
 
 sub missing { return; }
-sub version { return 'PostgreSQL'; }
+sub version { return ''; }
 sub has_store { return 0; }
 sub leader { my ($self) = @_; return $self->{primary}; }
 
@@ -65,6 +65,15 @@ sub wait_until_prepared
 	$_->{session} = DBI->connect("dbi:Pg:host=$self->{sockets} port=$_->{port} dbname=postgres",
 		'postgres', '', { RaiseError => 1, AutoInactiveDestroy => 1 }) for $self->standbys;
 	return;
+}
+
+sub set_synchronous
+{
+	my ($self, $on) = @_;
+	my $names = $on ? 'ANY 1 (*)' : '';
+
+	$self->{primary}->sql("ALTER SYSTEM SET synchronous_standby_names = '$names'; SELECT pg_reload_conf()");
+	return $self->{primary}->wait_for_sql("SELECT current_setting('synchronous_standby_names') = '$names'");
 }
 
 sub promote

@@ -24,7 +24,7 @@ sub version
 {
 	my ($version) = `"\$PG_BINDIR/repmgr" --version` =~ /([\d.]+)/;
 
-	return "repmgr $version";
+	return $version;
 }
 
 sub has_store { return 0; }

@@ -1,5 +1,5 @@
-# BenchReport: results as JSON, as Markdown and, by BenchPlot, as a picture.
-# Whatever is printed comes from the JSON; nobody edits numbers by hand.
+# BenchReport: the results of BenchResults as tables in Markdown.  In the page, each table stands between
+# the lines "<!--NAME-->" and "<!--end-->"; the text around them is written by hand.
 
 package BenchReport;
 
@@ -7,111 +7,16 @@ use strict;
 use warnings;
 use utf8;
 
-use BenchPlot;
-use BenchPools;
-use BenchStatistics;
-use File::Basename qw(dirname);
-use File::Path qw(make_path);
-use JSON::PP ();
-use List::Util qw(max);
-use POSIX ();
-use Time::HiRes qw(usleep);
+use BenchPlan;
+use BenchResults;
+use BenchStatistics qw(median median_interval);
+use List::Util qw(any max pairkeys pairs sum0);
 
-my $json = JSON::PP->new->canonical->pretty;
+use constant { BUSY_PERCENT => 25, NONE => '–' };
+use constant TABLES => qw(conditions pools outages ratios details throughput idle failures many);
 
-sub read_text
-{
-	my ($path) = @_;
-
-	open(my $file, '<:utf8', $path) or return;
-	local $/;
-	return scalar <$file>;
-}
-
-sub write_text
-{
-	my ($path, $text) = @_;
-
-	make_path(dirname($path));
-	open(my $file, '>:utf8', "$path.new") or die "could not write $path: $!\n";
-	print $file $text;
-	close $file or die "could not write $path: $!\n";
-	rename "$path.new", $path or die "could not write $path: $!\n";
-}
-
-# What bench/many_clusters.sh has written; undef if it was never run.
-sub load_many_clusters
-{
-	my ($path) = @_;
-	my $text = read_text($path);
-
-	return defined $text ? $json->decode($text) : undef;
-}
-
-sub load
-{
-	my ($path, $is_wanted) = @_;
-	my $text = $is_wanted ? read_text($path) : undef;
-
-	return defined $text ? $json->decode($text) : { products => {} };
-}
-
-# With the summary of each list of values beside it.
-sub save
-{
-	my ($results, $path) = @_;
-
-	for my $product (values %{ $results->{products} })
-	{
-		for my $slot (values %{ $product->{scenarios} // {} })
-		{
-			$slot->{summary}{$_} = BenchStatistics::summary(@{ $slot->{values}{$_} }) for keys %{ $slot->{values} // {} };
-		}
-	}
-	write_text($path, $json->encode($results));
-}
-
-# How much of the processors others use, before we begin, in percent.
-sub busy_percent
-{
-	my @before = split / +/, (split /\n/, read_text('/proc/stat'))[0];
-
-	usleep(2_000_000);
-	my @after = split / +/, (split /\n/, read_text('/proc/stat'))[0];
-	my @spent = map { $after[$_] - $before[$_] } 1 .. 8;
-	my $sum = 0;
-
-	$sum += $_ for @spent;
-	return 100 * ($sum - $spent[3] - $spent[4]) / $sum;
-}
-
-sub describe_machine
-{
-	my ($results, $option) = @_;
-	my ($model) = (read_text('/proc/cpuinfo') // '') =~ /^model name\s*: (.*)/m;
-	my ($kb) = read_text('/proc/meminfo') =~ /^MemTotal: +(\d+)/m;
-	my ($postgres) = `"\$PG_BINDIR/postgres" --version` =~ /([\d.]+)/;
-	my ($etcd) = `etcd --version` =~ /etcd Version: ([\d.]+)/;
-	my ($version) = `"\$PATRONI_SUPERVISOR" --version` =~ /([\d.]+)/;
-
-	die "the results are of version $results->{version}; measure again without --keep\n" if ($results->{version} //= $version) ne $version;
-	$results->{note} = $option->{note} if defined $option->{note};
-	$results->{packages}{$_} = BenchPools::package_version($_) // '(not installed)' for BenchPools::packages(), 'haproxy';
-	$results->{machine} = {
-		processors => POSIX::sysconf(84) + 0,		# _SC_NPROCESSORS_ONLN
-		model => $model // 'unknown',
-		memory_gb => int($kb / 1024 / 1024 + 0.5),
-		kernel => (POSIX::uname())[2],
-		postgresql => $postgres // '',
-		etcd => $etcd // '',
-		date => POSIX::strftime('%Y-%m-%d', gmtime),
-	};
-	$results->{conditions} = { map { $_ => $option->{$_} } qw(runs peer_runs other_runs rounds load fsync disk namespaces freeze_s outage_s idle_s) };
-}
-
-# --- tables ---
-
-my %metric_title = (
+my @routes = (local => 'local', pair => 'pair', single => 'single', pgbouncer => 'PgBouncer', list => 'list', bulk => 'bulk');
+my @details = (
 	rewound_ms => 'until the former primary streams, with `pg_rewind`',
 	rewound_mb => '… MB that it received',
 	rejoined_ms => 'until the former primary streams, if it had not diverged',
@@ -119,12 +24,8 @@ my %metric_title = (
 	phase_handover_ms => 'from the request until the leader lock is released',
 	phase_election_ms => '… without a leader',
 	phase_promotion_ms => '… until the promotion is complete',
-	refused_after_ms => 'refused after',
-	back_after_ms => 'back after the store\'s return',
-	agent_cpu_percent => 'CPU of an agent and its sessions, % of a core',
-	node_cpu_percent => 'CPU of a node with its server, % of a core',
-	agent_pss_mb => 'memory of an agent and its sessions (PSS), MB',
-	requests_per_minute => 'DCS requests per minute and node',
+	refused_after_ms => 'writes refused after',
+	back_after_ms => 'writes again after the DCS has returned',
 	rate => 'requests/s',
 	rate_of_patroni => '… Patroni',
 	p99_ms => '99th percentile',
@@ -141,10 +42,14 @@ my %metric_title = (
 	switchover_warm_ms => 'from the request to the new primary, with the warm-up',
 	switchover_cold_ms => '… without',
 );
-my @metric_order = qw(rewound_ms rewound_mb rejoined_ms rejoined_mb phase_handover_ms phase_election_ms phase_promotion_ms
-  refused_after_ms back_after_ms agent_cpu_percent node_cpu_percent agent_pss_mb requests_per_minute
-  rate rate_of_patroni p99_ms p99_of_patroni_ms cpu_per_request cpu_per_request_of_patroni tps_both tps_with tps_without ratio ratio_both
-  reads_warm reads_cold switchover_warm_ms switchover_cold_ms);
+
+# $scenarios is the list of the names and definitions of all scenarios.
+sub new
+{
+	my ($class, $results, $scenarios) = @_;
+
+	return bless { %$results, scenarios => [ pairkeys @$scenarios ], titles => { map { $_->[0] => $_->[1]{title} } pairs @$scenarios } }, $class;
+}
 
 sub number
 {
@@ -159,86 +64,249 @@ sub number
 	return $value == int($value) || $value >= 100 ? sprintf('%.0f', $value) : sprintf('%.2f', $value);
 }
 
-# The median, and the range if there is one.
-sub figure
-{
-	my ($summary, $metric) = @_;
-	my $s = $summary->{$metric} or return '–';
-	my ($median, $min, $max) = map { number($s->{$_}, $metric) } qw(median min max);
+sub seconds { my ($ms) = @_; return sprintf $ms < 9995 ? '%.2f' : '%.1f', $ms / 1000; }
+sub values_of { my ($series, $metric) = @_; return $series ? @{ $series->{values}{$metric} // [] } : (); }
 
-	return $min eq $max ? $median : "$median ($min to $max)";
+# The median of a metric, formatted by number() or by $format.
+sub median_of
+{
+	my ($series, $metric, $format) = @_;
+	my @values = values_of($series, $metric) or return NONE;
+
+	return $format ? $format->(median(@values)) : number(median(@values), $metric);
 }
 
-sub row { my (@cells) = @_; return '| ' . join(' | ', @cells) . " |\n"; }
-
-# What the clients saw of one scenario, and its other metrics.
-sub scenario_tables
+# The first $n_left columns are text, and the others numbers.  The first cell is not repeated in the next row.
+sub table
 {
-	my ($results, $scenario) = @_;
-	my ($outages, $others, $remarks) = ('', '', '');
+	my ($head, $n_left, @rows) = @_;
+	my $previous = '';
 
-	for my $product (grep { $results->{products}{$_} } @{ $results->{product_order} })
+	return '' unless @rows;
+	for my $row (@rows)
 	{
-		my $slot = $results->{products}{$product}{scenarios}{$scenario} or next;
-		my $s = $slot->{summary} // {};
-		my $busy = sprintf '%.0f %%', $slot->{busy_percent};
-
-		$outages .= row($product, figure($s, 'gap_ms'),
-			(map { $s->{$_} ? number($s->{$_}{median}, $_) : '–' } qw(gap_haproxy_ms gap_pgbouncer_ms)),
-			max(map { $s->{$_}{max} } grep { /^lost/ } keys %$s),
-			join(' / ', map { $s->{$_}{max} } sort grep { /^errors/ } keys %$s), $s->{gap_ms}{runs}, $busy)
-		  if $s->{gap_ms};
-		$others .= row($product, $metric_title{$_}, figure($s, $_), $s->{$_}{runs}, $busy) for grep { $s->{$_} } @metric_order;
-		$remarks .= "- $product is left out: it $slot->{left_out}.\n" if $slot->{left_out};
-		$remarks .= "- A run of $product failed: $_\n" for @{ $slot->{failures} // [] };
+		if ($row->[0] eq $previous) { $row->[0] = ''; }
+		else { $previous = $row->[0]; }
 	}
-	$outages &&= "| product | outage | through HAProxy | through PgBouncer | lost | errors | runs | other load |\n|---|"
-	  . '--:|' x 7 . "\n$outages";
-	$others &&= "| product | | result | runs | other load |\n|---|---|--:|--:|--:|\n$others";
-	return join "\n", grep { $_ } $outages, $others, $remarks;
+	return join '', '| ' . join(' | ', @$head) . " |\n|" . '---|' x $n_left . '--:|' x (@$head - $n_left) . "\n", map { '| ' . join(' | ', @$_) . " |\n" } @rows;
 }
 
-# What the pools saw in all scenarios: a row for each product and route.
-sub pool_table
+# The signs that conditions() explains.
+sub marks
 {
-	my ($results) = @_;
-	my ($rows, $remarks) = ('', '');
+	my ($self, @series) = @_;
 
-	for my $scenario (grep { /^pool-/ } @{ $results->{order} })
+	return ((any { $_->{build} ne $self->{latest} } @series) ? '†' : '') . ((any { $_->{busy_percent} > BUSY_PERCENT } @series) ? '‡' : '');
+}
+
+# Those series that have this metric, in the order of the report, each with its "event" and "cluster".
+sub having
+{
+	my ($self, $metric) = @_;
+	my @found;
+
+	for my $scenario (@{ $self->{scenarios} })
 	{
-		my $title = $results->{scenarios}{$scenario};
-
-		for my $product (grep { $results->{products}{$_} } @{ $results->{product_order} })
+		for my $product (BenchPlan::product_names())
 		{
-			my $slot = $results->{products}{$product}{scenarios}{$scenario} or next;
-			my $s = $slot->{summary} // {};
+			my $series = $self->{series}{"$product.$scenario"};
 
-			for my $route (grep { $s->{"${_}_ms"} } qw(local pair list))
-			{
-				my $slowest = $s->{"${route}_ms"};
-
-				$rows .= row($title, $product, $route, sprintf('**%.2f** (%.2f–%.2f)', map { $_ / 1000 } @$slowest{qw(median min max)}),
-					(map { sprintf '%.2f', $s->{"${route}_${_}_ms"}{median} / 1000 } qw(psycopg jdbc pgx)), $s->{lost}{max}, $slowest->{runs});
-				$title = '';
-			}
-			$remarks .= "\nA run of $product.$scenario failed: $_\n" for @{ $slot->{failures} // [] };
+			next unless values_of($series, $metric);
+			push @found, { %$series, product => $product, scenario => $scenario, event => $self->{titles}{$scenario},
+				cluster => BenchPlan::product($product)->{title} =~ s/%s/$series->{version}/r . $self->marks($series) };
 		}
 	}
-	return $rows && "| event | cluster | route | slowest pool | psycopg | JDBC | pgx | lost | runs |\n|---|---|---|" . '--:|' x 6 . "\n$rows$remarks";
+	return @found;
 }
 
-sub tables
+sub conditions
 {
-	my ($results, $heading) = @_;
+	my ($self) = @_;
+	my $build = $self->{builds}{ $self->{latest} // return '' };
+	my @older = map { $self->{builds}{$_} } grep { $_ ne $self->{latest} } sort keys %{ $self->{builds} };
+	my %version = map { $_ => $build->{packages}{$_} // NONE } keys %{ $build->{packages} };
+	my $pgbouncer = $version{pgbouncer} ? "PgBouncer $version{pgbouncer}, " : '';
+	my $text = "The figures are for patroni_bgw $build->{name} on $build->{processors} CPUs ($build->{model}) with $build->{memory_gb} GB, "
+	  . "PostgreSQL $build->{postgresql}, etcd $version{'etcd-server'}, HAProxy $version{haproxy}, ${pgbouncer}psycopg $version{'python3-psycopg'}, "
+	  . "pgjdbc $version{'libpostgresql-jdbc-java'} with HikariCP $version{'libhikaricp-java'}, and pgx $version{'golang-github-jackc-pgx-v4-dev'}.\n";
+
+	$text .= "$build->{note}\n" if $build->{note};
+	$text .= '† Measured with ' . join('; ', map { "patroni_bgw $_->{name}." . ($_->{note} ? " $_->{note}" : '') } @older) . "\n" if @older;
+	$text .= "‡ Measured while other work used the CPUs.\n" if $self->marks(values %{ $self->{series} }) =~ /‡/;
+	return $text;
+}
+
+# The median or, with $choose, another value of a route or of one of its pools, in seconds.
+sub pool_seconds
+{
+	my ($series, $name, $choose) = @_;
+	my @values = values_of($series, "${name}_ms") or return NONE;
+
+	return (values_of($series, "${name}_waiting") ? '>' : '') . seconds(($choose // \&median)->(@values));
+}
+
+sub pools
+{
+	my ($self) = @_;
+	my @rows;
+
+	for my $series (grep { $_->{scenario} =~ /^pool-/ } $self->having('lost'))
+	{
+		for (grep { values_of($series, "$_->[0]_ms") } pairs @routes)
+		{
+			my ($route, $title) = @$_;
+
+			push @rows, [ @$series{qw(event cluster)}, $title, '**' . pool_seconds($series, $route) . '**', pool_seconds($series, $route, \&max),
+				join('/', map { pool_seconds($series, "${route}_$_") } qw(psycopg jdbc pgx)), sum0(values_of($series, 'lost')), scalar @{ $series->{seconds} } ];
+		}
+	}
+	return table([ qw(event cluster route median worst psycopg/JDBC/pgx lost runs) ], 3, @rows);
+}
+
+sub outages
+{
+	my ($self) = @_;
+	my @rows;
+
+	for my $series ($self->having('gap_ms'))
+	{
+		my @metrics = sort keys %{ $series->{values} };
+
+		push @rows, [ @$series{qw(event cluster)}, '**' . median_of($series, 'gap_ms', \&seconds) . '**', seconds(max values_of($series, 'gap_ms')),
+			values_of($series, 'gap_haproxy_ms') ? join('/', map { median_of($series, "gap_${_}_ms", \&seconds) } qw(haproxy pgbouncer)) : NONE,
+			join('/', map { max values_of($series, $_) } grep { /^errors/ } @metrics),
+			sum0(map { values_of($series, $_) } grep { /^lost/ } @metrics), scalar @{ $series->{seconds} } ];
+	}
+	return table([ qw(event cluster median worst HAProxy/PgBouncer errors lost runs) ], 2, @rows);
+}
+
+# A row with the quotient of a metric's medians in two series, if they are of one build.
+sub ratio_row
+{
+	my ($self, $title, $metric, @keys) = @_;
+	my @series = grep { values_of($_, $metric) } map { $self->{series}{$_} } @keys;
+
+	return if @series < 2 || $series[0]{build} ne $series[1]{build};
+	return [ $title . $self->marks(@series), sprintf '%.2f', median(values_of($series[0], $metric)) / median(values_of($series[1], $metric)) ];
+}
+
+sub ratios
+{
+	my ($self) = @_;
+	my $kills = $self->{series}{'ours-setup.postmaster'};
+	my @rows = map { $self->ratio_row("$self->{titles}{$_}, over the floor", 'gap_ms', "ours-setup.$_", "floor.$_") } qw(switchover postmaster);
+
+	if (my @gaps = values_of($kills, 'gap_ms'))
+	{
+		push @rows, [ 'worst of ' . @gaps . ' kills, over their median' . $self->marks($kills), sprintf '%.2f', max(@gaps) / median(@gaps) ];
+	}
+	if (my @rewound = values_of($kills, 'rewound'))
+	{
+		push @rows, [ 'surviving standbys that were rewound' . $self->marks($kills), sum0(@rewound) ];
+	}
+	push @rows, $self->ratio_row("idle CPU $_->[0] heartbeats, over Patroni's", 'agent_cpu_percent', "$_->[1].idle", 'patroni-30.idle')
+	  for pairs without => 'ours-30', with => 'ours-setup';
+	return table([ 'patroni_bgw', 'result' ], 1, @rows);
+}
+
+sub details
+{
+	my ($self) = @_;
+	my %rows;
+
+	for (pairs @details)
+	{
+		my ($metric, $title) = @$_;
+
+		push @{ $rows{"$_->{scenario} $_->{product}"} }, [ "$_->{event}: $_->{cluster}", $title, median_of($_, $metric) ] for $self->having($metric);
+	}
+	return table([ 'event', 'phase', 'median' ], 2, map { @{ $rows{$_} } } sort keys %rows);
+}
+
+sub throughput
+{
+	my ($self) = @_;
+	my @rows;
+
+	for my $series (grep { $_->{product} ne 'floor' } $self->having('tps_ratio'))
+	{
+		my @ratios = values_of($series, 'tps_ratio');
+
+		push @rows, [ $series->{event} . $self->marks($series), sprintf('**%.3f**', median(@ratios)),
+			join('–', map { sprintf '%.3f', $_ } median_interval(@ratios)) || NONE, median_of($series, 'tps'),
+			median_of($self->{series}{"floor.$series->{scenario}"}, 'tps'), scalar @ratios ];
+	}
+	return table([ 'workload', 'ratio', '95% interval', 'patroni_bgw, tps', 'floor, tps', 'rounds' ], 1, @rows) || "The throughput has not been measured for this version.\n";
+}
+
+sub idle
+{
+	my ($self) = @_;
+	my @rows;
+
+	for my $series ($self->having('agent_cpu_percent'))
+	{
+		push @rows, [ $series->{cluster}, (map { median_of($series, $_, sub { sprintf '%.3f', @_ }) } qw(agent_cpu_percent node_cpu_percent)),
+			map { median_of($series, $_, sub { sprintf '%.0f', @_ }) } qw(agent_pss_mb requests_per_minute) ];
+	}
+	return table([ 'cluster', 'agent, % of a core', 'with its server', 'agent, MB (PSS)', 'DCS requests/minute' ], 1, @rows);
+}
+
+sub failures
+{
+	my ($self) = @_;
 	my $text = '';
 
-	for my $scenario (grep { $results->{scenarios}{$_} && !/^pool-/ } @{ $results->{order} })
+	for my $key (sort keys %{ $self->{series} })
 	{
-		my $tables = scenario_tables($results, $scenario) or next;
+		my ($product, $scenario) = split /[.]/, $key;
+		my $title = BenchPlan::product($product)->{title} =~ s/ %s//r;
 
-		$text .= "\n" . ($heading // '#') . " $scenario: $results->{scenarios}{$scenario}\n\n$tables";
+		$text .= "- **A run failed** ($title; $self->{titles}{$scenario}): `$_`\n" for @{ $self->{series}{$key}{failures} };
 	}
-	return $text;
+	return $text || "No run has failed.\n";
+}
+
+sub many { return many_clusters(BenchResults::read_json('bench/results/many_clusters.json')); }
+
+# The README's table: the slowest pool through a local HAProxy.
+sub headline
+{
+	my ($self) = @_;
+	my %series = map { ("$_->{product}.$_->{scenario}" => $_) } $self->having('local_ms');
+	my ($title, @rows);
+
+	for my $scenario (map { "pool-$_" } qw(dead cut postmaster switchover))
+	{
+		my @pair = grep { $_ } map { $series{"$_.$scenario"} } qw(ours-hosts patroni-hosts-tuned);
+
+		next if @pair < 2;
+		$title = $pair[1]{cluster};
+		push @rows, [ ucfirst $pair[0]{event} . $self->marks(@pair), map { median_of($_, 'local_ms', sub { sprintf '%.1f s', $_[0] / 1000 }) } @pair ];
+	}
+	return table([ 'Event', 'patroni_bgw from `setup` and `proxy add`', $title ], 1, @rows);
+}
+
+sub text
+{
+	my ($self) = @_;
+	my $headline = $self->headline;
+
+	return join '', (map { "\n$_" } grep { $_ } map { $self->$_ } TABLES), $headline && "\nFor the README:\n\n$headline";
+}
+
+sub update_page
+{
+	my ($self, $path) = @_;
+	my $page = BenchResults::read_text($path) // die "could not read $path: $!\n";
+
+	for my $name (TABLES)
+	{
+		my $text = $self->$name;
+
+		$page =~ s/^(<!--$name-->\n).*?^(?=<!--end-->$)/$1 . ($text && "\n$text\n")/mse or die "$path has no place for the table \"$name\"\n";
+	}
+	return BenchResults::write_text($path, $page);
 }
 
 # What bench/many_clusters.sh has measured: a list, or undef.
@@ -292,101 +360,6 @@ $delays
 etcd checks for expired leases every half second. The last column shows that delay alone, for a key with a lease of 2 s that is polled every 5 ms:
 the median of five, before the clusters start and while they run. Only the delay beyond it is caused by patroni_bgw.
 END_OF_TEXT
-}
-
-# What bench/bench.pl has measured and, if there is any, what bench/many_clusters.sh has.
-sub write_report
-{
-	my ($results, $directory, $many_clusters) = @_;
-	my ($machine, $conditions, $packages) = @$results{qw(machine conditions packages)};
-	my $load = $conditions->{load} eq 'full' ? '`pgbench -N -c 4` as fast as it can'
-	  : $conditions->{load} ? "`pgbench -N -c 4 -R $conditions->{load}`" : 'nothing';
-	my $products = join '', map {
-		my $entry = $results->{products}{$_};
-		!$entry ? '' : $entry->{left_out} ? "| $_ | left out: $entry->{left_out} | | |\n"
-		  : $entry->{version} ? "| $_ | $entry->{version} | " . ($entry->{is_secure} ? 'synchronous, TLS' : 'asynchronous') . " | $entry->{settings} |\n" : '';
-	} @{ $results->{product_order} };
-
-	my $text = <<"END_OF_TEXT";
-# Benchmarks
-
-`make bench` writes this page from `bench/results/benchmarks.json`. All figures are for patroni_bgw $results->{version}.
-
-An **outage** is the longest time between two acknowledged writes. A figure is the median, with the range in parentheses.
-**Lost** is the largest number of acknowledged writes that were missing after a run.
-A run fails, and is reported here, if its event did not happen, for example if a switchover ends with another primary than the candidate.
-
-## Conditions
-
-All nodes, proxies and clients share one machine without network delay: $machine->{processors} CPUs ($machine->{model}), $machine->{memory_gb} GB, Linux $machine->{kernel},
-PostgreSQL $machine->{postgresql}, etcd $machine->{etcd} and HAProxy $packages->{haproxy}. No product has a watchdog device.
-${\($results->{note} ? "\n$results->{note}\n" : '')}
-| cluster | product | replication | settings |
-|---|---|---|---|
-$products
-## What applications see
-
-Outages in seconds:
-
-${\pool_table($results)}
-Each host is a systemd in its own namespaces, with its files in memory. The pools are Debian's psycopg $packages->{'python3-psycopg'},
-pgjdbc $packages->{'libpostgresql-jdbc-java'} with HikariCP $packages->{'libhikaricp-java'}, and pgx $packages->{'golang-github-jackc-pgx-v4-dev'}.
-They use SCRAM, `verify-full`, and the strings and settings that `patroni_ctl dsn --driver` prints. Everything else, including the pool size, is the default.
-In each pool, one thread inserts a row and pauses ${\BenchPools::PAUSE_MS} ms, also after an error. There is no other database load.
-All pools of a cluster observe the same event, and compete for the CPUs while they reconnect.
-
-| Route | Configuration |
-|---|---|
-| local | HAProxy on the application's host, from `proxy add --local`, and no timeout in any driver. Patroni has the `haproxy.cfg` of its own package, which checks every 3 s. |
-| pair | Two HAProxy hosts from `proxy add --virtual-ip`. |
-| list | No proxy; the string lists all members. The lost host is the first of them, which is the worst case. JDBC notices it only after twice its `socketTimeout`. psycopg is Debian 13's, because 3.1.7 cannot connect until that host returns. |
-
-A connection that is waiting for a response when the active proxy is lost needs its own timeout; with these short statements, that is rare.
-A lost host sends no reset. A partitioned primary cannot reach the other nodes, but clients and proxies still reach it.
-The consumer is `pg_recvlogical`, connected directly; a stalled one is suspended before the switchover.
-
-## The server's part
-
-Here the client is built to add no delay. It uses libpq without TLS, lists all members, writes a row every 5 ms, and reconnects at once.
-It waits 1 s for a response and 400 ms for a connection (300 and 100 ms where the host dies). The load beside it is $load, from 1 s before the event.
-The database has `pgbench` scale 4 and 64 MB of `shared_buffers`, with `fsync` ${\($conditions->{fsync} ? 'on' : 'off')} and all data ${\($conditions->{disk} ? 'on one disk' : 'in memory')}.
-Each cluster has three members, ${\($conditions->{namespaces} ? 'in separate' : 'without')} network namespaces, and one etcd server unless its settings say otherwise.
-
-The **floor** is PostgreSQL without a manager. Its switchover is a checkpoint, `pg_ctl stop -m fast` (which polls every 100 ms), `pg_promote()`, and a new `primary_conninfo` for the other standby.
-After a kill, it promotes the standby with the most WAL as soon as both streams have ended.
-
-The CPUs are saturated during an outage, mostly by the backends of reconnecting clients. The DCS, the proxies and the restart of the former primary share them, which they would not on separate hosts.
-The floor has none of these three. patroni_bgw may [raise its CPU priority](../reference/heartbeats.md#cpu-priority), as under its systemd units.
-Its [switch to a new WAL segment](../reference/switchover.md) delays commits once before the outage of a switchover, which is not included.
-
-HAProxy checks `/primary` every second, and PgBouncer pools transactions. patroni_bgw notifies both of a new primary. Patroni cannot, so its PgBouncer has an HAProxy behind it that checks every 100 ms.
-An idle cluster is watched for $conditions->{idle_s} s, without proxies.
-
-**Errors** is the most that a client saw in a run: direct / through HAProxy / through PgBouncer.
-**Other load** is the share of the CPUs that other work used just before the cluster was created.
-
-![The range and median of the outages, on a logarithmic scale](benchmarks.svg)
-${\tables($results, '###')}${\many_clusters($many_clusters)}
-## Running the benchmarks
-
-As root, `make bench` installs the packages that it needs and writes this page, in about an hour. `make bench-quick` prints a sample in a few minutes.
-`make bench-all` takes hours, and also measures the following, which these options of `bench/bench.pl` select:
-
-| Subject | Options |
-|---|---|
-| pg_auto_failover and repmgr, with default and with short timeouts. Install `pg-auto-failover-cli`, `postgresql-15-auto-failover` and `postgresql-15-repmgr` first. | `--products auto_failover,auto_failover-fast,repmgr,repmgr-fast` |
-| Patroni with the same client; a lost host; an idle member without heartbeats | `--products ours-setup,patroni,ours-30` |
-| Scale 100, 20,000 tables, 2 GB of `shared_buffers` and 800 idle sessions, without proxies. The walsenders are stopped 20 ms before a kill, so that the former primary must be rewound. | `--products ours-large,floor-large,patroni-large` |
-| Asynchronous replication with short timeouts; frozen processes ($conditions->{freeze_s} s) and a DCS outage ($conditions->{outage_s} s) | `--products ours,patroni-20` |
-| Throughput with the write fence and `patroni.wal_send_wait` | `--scenarios fence` |
-| The REST API under load | `--scenarios rest` |
-| The warm-up before a switchover | `--scenarios warmup` |
-
-`make bench-many` measures up to 1,000 idle clusters on one etcd, and `make bench-stores` compares the kinds of DCS.
-END_OF_TEXT
-
-	write_text("$directory/benchmarks.md", $text);
-	write_text("$directory/benchmarks.svg", BenchPlot::svg($results));
 }
 
 1;

@@ -4,15 +4,15 @@
 #   name => {
 #       title => what happens, in words,
 #       run => sub ($cluster, $option) { ... return { metric => number, ... } },
-#       runs => how often at most,
-#       is_main => every product runs it, with each of its settings,
-#       is_idle => it gets a new cluster without load and load balancers,
+#       is_joint => run gets the list of a step's clusters, and returns the metrics of each,
+#       alone => it needs no cluster,
 #       if => sub ($cluster) { why it cannot be run with this product, or nothing },
 #   }
 #
 # A metric that ends in _ms is a time; "lost" counts acknowledged writes that the
 # cluster does not have in the end; "errors" counts writes that were refused, cut
-# off or given up.
+# off or given up.  "rewound" counts the other members that were rewound or cloned
+# again, and "rewound_old" is 1 if the former primary was.
 
 package BenchScenario;
 
@@ -72,6 +72,9 @@ sub episode
 	my $old = $cluster->wait_for_leader;
 	$cluster->wait_until_prepared;
 	$cluster->wait_for_synchronous_standby($old);
+	my %repair = map { $_ => $cluster->last_repair($_) } $cluster->nodes;
+
+	pause_until(now_us() + 1e6 * $cluster->period_s * rand);
 	my @idle = $cluster->{bench}{is_large} ? BenchDatabase::open_idle_sessions($old) : ();
 	my $client = $cluster->client(%{ $option{client} // {} });
 	my $pinned = $option{pinned}
@@ -84,9 +87,10 @@ sub episode
 	$cluster->start_load unless $option{alone};
 	my $started_us = now_us();
 	pause_until($started_us + BenchDatabase::IDLE_SECONDS * 1e6) if @idle;
+	$cluster->wait_for_load($old);
 	$cluster->wait_for('clients write', sub {
 		!grep { $_ && $_->steady($started_us + 500_000) < $steady_acks } $client, $pinned, values %paths;
-	}, every_ms => 50, timeout => 30);
+	}, every_ms => 50);
 
 	my $begin_us = now_us();
 	$option{do}->($old);
@@ -97,7 +101,7 @@ sub episode
 	# one that was held back may have had no error, and may have begun to wait before the outage
 	my $outage_us = max($begin_us, $client->last_error_us);
 	$cluster->wait_for("clients write again by way of $_", sub { $paths{$_}->steady($outage_us) >= $steady_acks },
-		every_ms => 50, timeout => 60) for sort keys %paths;
+		every_ms => 50) for sort keys %paths;
 	my $end_us = now_us();
 
 	$cluster->stop_load unless $option{alone};
@@ -110,6 +114,10 @@ sub episode
 	my $leader = $cluster->wait_for_leader;
 
 	die "$old->{name} is still the primary\n" if $option{replaces} && $leader == $old;
+	my @repaired = grep { $cluster->last_repair($_) ne $repair{$_} } $cluster->nodes;
+
+	$result{rewound} = grep { $_ != $old } @repaired;
+	$result{rewound_old} = @repaired - $result{rewound};
 	$result{gap_ms} = $client->gap_ms($begin_us, $end_us);
 	$result{errors} = $client->errors_since($begin_us);
 	$result{lost} = count_lost('client', $client, $leader, $begin_us, $done_us);

@@ -1,25 +1,35 @@
-# Numbers: least, median, 99th percentile, greatest.
+# BenchStatistics: the median, and how well it is known.
 
 package BenchStatistics;
 
 use strict;
 use warnings;
 
-# Of a list of numbers; the 99th percentile is the smallest one that 99 % of them
-# do not exceed, so with less than 100 runs it is the greatest.
-sub summary
-{
-	my @sorted = sort { $a <=> $b } @_;
-	my $n = @sorted or return;
-	my $middle = int($n / 2);
+use Exporter qw(import);
+our @EXPORT_OK = qw(median median_interval);
 
-	return {
-		runs => $n,
-		min => $sorted[0],
-		median => $n % 2 ? $sorted[$middle] : ($sorted[ $middle - 1 ] + $sorted[$middle]) / 2,
-		p99 => $sorted[ POSIX::ceil(0.99 * $n) - 1 ],
-		max => $sorted[-1],
-	};
+sub median
+{
+	my (@values) = @_;
+	my @sorted = sort { $a <=> $b } @values;
+
+	return ($sorted[ $#sorted / 2 ] + $sorted[ @sorted / 2 ]) / 2;
+}
+
+# The two values between which the true median lies with a confidence of at least 95%, whatever the
+# distribution (the sign test).  Nothing for fewer than six values.
+sub median_interval
+{
+	my (@values) = @_;
+	my @sorted = sort { $a <=> $b } @values;
+	my ($n_outside, $probability, $tail) = (0, 0.5**@sorted, 0);
+
+	while (($tail += $probability) <= 0.025)
+	{
+		$probability *= (@sorted - $n_outside) / ($n_outside + 1);
+		$n_outside++;
+	}
+	return $n_outside ? @sorted[ $n_outside - 1, -$n_outside ] : ();
 }
 
 1;

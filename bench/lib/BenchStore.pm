@@ -10,7 +10,7 @@ use BenchScenario;
 
 our @scenarios = (
 	store => {
-		title => 'the store is gone for a while',
+		title => 'DCS down',
 		if => sub { $_[0]->has_store ? undef : 'has no store' },
 		run => sub {
 			my ($cluster, $option) = @_;
@@ -20,7 +20,7 @@ our @scenarios = (
 		},
 	},
 	failsafe => {
-		title => 'the same, with failsafe_mode on',
+		title => 'DCS down, with failsafe_mode',
 		if => sub { $_[0]->can('set_failsafe') == \&BenchCluster::set_failsafe ? 'has no failsafe mode' : undef },
 		run => sub {
 			my ($cluster, $option) = @_;

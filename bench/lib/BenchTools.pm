@@ -10,12 +10,10 @@ use FindBin;
 our @scenarios = (
 	rest => {
 		title => 'GET /primary under wrk -t1 -c16',
-		runs => 1,
 		alone => 1,
-		products => { ours => 1 },
 		run => sub {
 			my ($cluster, $option) = @_;
-			my $text = run_tool('rest.sh', $option->{quick} ? (1, 2) : (5, 5));
+			my $text = run_tool('rest.sh', $option->{smoke} ? (1, 2) : (5, 5));
 			my ($rate, $theirs) = $text =~ m{^median: ours ([\d.]+) requests/s, Patroni ([\d.]+)}m
 			  or die "rest.sh says nothing\n";
 			my ($p99, $their_p99) = $text =~ /99th percentile: ours ([\d.]+) ms, Patroni ([\d.]+) ms/;
@@ -27,12 +25,10 @@ our @scenarios = (
 	},
 	fence => {
 		title => 'pgbench -N -c4 with one standby: what the write fence and patroni.wal_send_wait cost',
-		runs => 1,
 		alone => 1,
-		products => { ours => 1 },
 		run => sub {
 			my ($cluster, $option) = @_;
-			my $text = run_tool('fence_overhead.sh', $option->{quick} ? (2, 2) : (21, 2));
+			my $text = run_tool('fence_overhead.sh', $option->{smoke} ? (2, 2) : (21, 2));
 			my ($both, $fence, $plain, $ratio, $ratio_both) =
 			  $text =~ /^median tps: both ([\d.]+), fence ([\d.]+), plain ([\d.]+), ratios ([\d.]+) ([\d.]+)/m
 			  or die "fence_overhead.sh says nothing\n";

@@ -15,9 +15,7 @@ sub scenarios
 	return (
 		warmup => {
 			title => "pgbench -S -c4 -s$SCALE in the first $SECONDS s after a switchover; data on a disk, and not in the candidate's page cache",
-			runs => 1,
 			alone => 1,
-			products => { ours => 1 },
 			run => \&measure,
 		});
 }
@@ -90,7 +88,7 @@ sub measure
 	local $ENV{TMPDIR} = '/var/tmp';
 	my $cluster = PatroniCluster->new('warmup', members => 2, dcs => { ttl => 30, retry_timeout => 10 },
 		parameters => { shared_buffers => '512MB', autovacuum => 'off' });
-	my $result = eval { measure_pairs($cluster, $option->{quick} ? 1 : 6) };
+	my $result = eval { measure_pairs($cluster, $option->{smoke} ? 1 : 6) };
 	my $why = $@;
 
 	$cluster->clean_up;

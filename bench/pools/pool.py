@@ -10,7 +10,9 @@ from psycopg_pool import ConnectionPool
 
 
 def write(route, conninfo, statement, pause_s):
-    pool = ConnectionPool(conninfo)
+    # PgBouncer before 1.21 cannot pool prepared statements.
+    options = {"prepare_threshold": None} if route == "pgbouncer" else {}
+    pool = ConnectionPool(conninfo, kwargs=options)
     pool.wait()
     while True:
         try:

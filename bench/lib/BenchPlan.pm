@@ -1,0 +1,108 @@
+# BenchPlan: the clusters that are measured, and the order and the number of the runs.
+
+package BenchPlan;
+
+use strict;
+use warnings;
+
+use List::Util qw(pairkeys pairmap pairs);
+
+my %default = (ttl => 30, loop_wait => 10, retry_timeout => 10);
+my %tuned = (ttl => 20, loop_wait => 1, retry_timeout => 3, primary_start_timeout => 0);
+my %hosts = (title => 'patroni_bgw', driver => 'BenchHosts');
+my %patroni_hosts = (driver => 'BenchHostsPatroni', routes => ['local']);
+my %setup = (driver => 'BenchOurs', store => 'Own', is_secure => 1, is_from_setup => 1);
+my %large = (is_secure => 1, is_large => 1, paths => 0);
+
+# In the order of the report.  "is_secure" means synchronous replication and TLS.  In a title,
+# "%s" stands for the version.
+my @products = (
+	'ours-hosts' => { %hosts, routes => [qw(local pair)] },
+	'ours-single' => { %hosts, routes => [qw(single pgbouncer)] },
+	'ours-list' => { %hosts, routes => [qw(list bulk)], has_newer_psycopg => 1 },
+	'ours-witness' => { %hosts, title => 'patroni_bgw, witness', routes => ['local'], has_witness => 1 },
+	'ours-logical' => { %hosts, title => 'patroni_bgw, slot', routes => ['local'], has_slot => 1 },
+	'patroni-hosts-tuned' => { title => 'Patroni %s, tuned', %patroni_hosts, dcs => \%tuned },
+	'patroni-hosts' => { title => 'Patroni %s', %patroni_hosts, dcs => \%default },
+	'ours-setup' => { title => 'patroni_bgw', %setup },
+	floor => { title => 'floor', driver => 'BenchPlain', is_secure => 1 },
+	'patroni-tuned' => { title => 'Patroni %s, tuned', driver => 'BenchPatroni', is_secure => 1, dcs => \%tuned },
+	patroni => { title => 'Patroni %s', driver => 'BenchPatroni', is_secure => 1, dcs => \%default },
+	auto_failover => { title => 'pg_auto_failover %s', driver => 'BenchAutoFailover', is_secure => 1 },
+	repmgr => { title => 'repmgr %s', driver => 'BenchRepmgr', is_secure => 1 },
+	ours => { title => 'patroni_bgw, fastest', driver => 'BenchOurs',
+		dcs => { ttl => 10, loop_wait => 5, retry_timeout => 3, heartbeat_timeout => 500 } },
+	'auto_failover-fast' => { title => 'pg_auto_failover %s, fastest', driver => 'BenchAutoFailover', is_fast => 1 },
+	'repmgr-fast' => { title => 'repmgr %s, fastest', driver => 'BenchRepmgr', is_fast => 1 },
+	'ours-large' => { title => 'patroni_bgw, large', %setup, %large },
+	'floor-large' => { title => 'floor, large', driver => 'BenchPlain', %large },
+	'patroni-large' => { title => 'Patroni %s, tuned, large', driver => 'BenchPatroni', %large, dcs => \%tuned },
+	'ours-30' => { title => 'patroni_bgw, no heartbeats', driver => 'BenchOurs', dcs => \%default },
+	'patroni-30' => { title => 'Patroni %s', driver => 'BenchPatroni', dcs => \%default },
+);
+
+# A step starts a cluster of each of its products, and repeats each scenario on them until it has that
+# many runs, including those of earlier steps.  An outage that consists of a long timeout gets one run.
+sub step
+{
+	my ($products, $options, @runs) = @_;
+
+	return { products => [ split ' ', $products ], options => $options, runs => [ pairs @runs ] };
+}
+
+sub on
+{
+	my ($product, @runs) = @_;
+
+	return step($product, {}, @runs);
+}
+
+sub pools
+{
+	my ($product, @runs) = @_;
+
+	return on($product, pairmap { ("pool-$a" => $b) } @runs);
+}
+
+# The most important first.  The last one runs only on request.
+my @parts = (
+	routes => [
+		pools('ours-hosts', dead => 5, cut => 3, switchover => 3, postmaster => 3, proxy => 2),
+		pools('ours-single', cut => 2, dead => 2),
+		pools('ours-list', cut => 2, dead => 1),
+	],
+	kills => [
+		on('ours-setup', switchover => 8, postmaster => 50),
+		on('floor', switchover => 15, postmaster => 15),
+		on('ours-setup', switchover => 15, postmaster => 100, dead => 3, host => 2),
+	],
+	throughput => [ step('ours-setup floor', { paths => 0 }, map { ($_ => 20) } qw(write-sync read connect write-async)) ],
+	idle => [ step('patroni-30 patroni-tuned ours-30 ours-setup', { paths => 0, load => '' }, idle => 1) ],
+	tuned => [
+		pools('patroni-hosts-tuned', switchover => 3, postmaster => 3, cut => 1, dead => 1),
+		on('patroni-tuned', switchover => 3, postmaster => 3, host => 1, dead => 1),
+	],
+	fastest => [ map { on($_, switchover => 2, postmaster => 2, dead => 1) } qw(ours repmgr-fast auto_failover-fast) ],
+	large => [ map { on("$_-large", switchover => 1, postmaster => 1) } qw(ours floor patroni) ],
+	layouts => [
+		pools('ours-witness', cut => 1, dead => 1),
+		pools('ours-logical', switchover => 1, consumer => 1, stalled => 1),
+	],
+	defaults => [
+		(map { on($_, switchover => 1, postmaster => 1, dead => 1) } qw(patroni auto_failover repmgr)),
+		pools('patroni-hosts', switchover => 1, postmaster => 1, cut => 1, dead => 1),
+	],
+	more => [
+		(map { on($_, map { ($_ => 1) } qw(postmaster-alone node cut agent store failsafe)) } qw(ours patroni-tuned)),
+		(map { on($_, map { ($_ => 1) } qw(node cut agent host store)) } qw(auto_failover-fast repmgr-fast)),
+		on('ours-30', dead => 1),
+		on('ours', rest => 1, fence => 1, warmup => 1),
+	],
+);
+
+sub product_names { return pairkeys @products; }
+sub product { my ($name) = @_; return {@products}->{$name} // die "there is no product \"$name\"\n"; }
+sub part_names { return pairkeys @parts; }
+sub steps { my ($part) = @_; return @{ {@parts}->{$part} // die "there is no part \"$part\"\n" }; }
+
+1;
