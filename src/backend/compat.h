@@ -278,6 +278,13 @@ compat_shutdown_timeout(void)
 #define CHECKPOINT_IMMEDIATE			CHECKPOINT_FAST
 #endif
 
+/* 19: the state of a buffer has 64 bits. */
+#if PG_VERSION_NUM >= 190000
+#define COMPAT_BUFFER_STATE(buffer) pg_atomic_read_u64(&(buffer)->state)
+#else
+#define COMPAT_BUFFER_STATE(buffer) pg_atomic_read_u32(&(buffer)->state)
+#endif
+
 /* 19: CLUSTER is a kind of REPACK. */
 #if PG_VERSION_NUM < 190000
 #define T_RepackStmt					T_ClusterStmt

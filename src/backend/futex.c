@@ -20,7 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "pgstat.h"
+#include "utils/wait_event.h"
 
 /* Initialize a futex in new shared memory. */
 void

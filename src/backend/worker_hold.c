@@ -24,6 +24,8 @@
 #include "utils/memutils.h"
 #include "utils/wait_event.h"
 
+#include "backend/compat.h"
+
 #define OWN_PREFIX "patroni_"
 
 PGDLLEXPORT void patroni_held_worker_main(Datum argument);
@@ -53,7 +55,7 @@ wait_for_release(void)
 		}
 	}
 	BackgroundWorkerBlockSignals();
-	pqsignal(SIGHUP, SIG_IGN);
+	pqsignal(SIGHUP, PG_SIG_IGN);
 }
 
 /* The entry point.  The argument points to the original registration, in the postmaster's memory. */

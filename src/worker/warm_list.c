@@ -83,7 +83,7 @@ compare_runs(const void *a_pointer, const void *b_pointer)
 static size_t
 list_buffers(WarmRun *runs)
 {
-	const uint32 wanted = BM_VALID | BM_PERMANENT;
+	const uint64 wanted = BM_VALID | BM_PERMANENT;
 	size_t n_runs = 0;
 
 	for (int i = 0; i < NBuffers; i++)
@@ -92,7 +92,7 @@ list_buffers(WarmRun *runs)
 		const BufferTag tag = buffer->tag;
 
 		CHECK_FOR_INTERRUPTS();
-		if ((pg_atomic_read_u32(&buffer->state) & wanted) == wanted &&
+		if ((COMPAT_BUFFER_STATE(buffer) & wanted) == wanted &&
 			COMPAT_TAG_DATABASE(tag) != InvalidOid && tag.forkNum != FSM_FORKNUM)
 			runs[n_runs++] = (WarmRun){
 				.database = COMPAT_TAG_DATABASE(tag),
