@@ -4,6 +4,7 @@
 #   NAME          that package, and the shared libraries that it depends on, directly or not
 #   only:NAME     that package alone
 #   source:NAME   that source package, in ROOT/usr/src/NAME
+# The suite "experimental" is incomplete: only PostgreSQL comes from it, and the rest from "sid".
 set -eu
 suite=$1
 mkdir -p "$2/usr/src"
@@ -19,7 +20,8 @@ private_apt() {
 	shift
 	"$program" -qq -o Dir::Etc::SourceList="$work/sources.list" -o Dir::Etc::SourceParts="$work/none" \
 		-o Dir::State::Lists="$work/lists" -o Dir::State::status=/dev/null -o Dir::Cache="$work/cache" \
-		-o Acquire::Languages=none -o Acquire::Check-Valid-Until=false -o APT::Sandbox::User="$(id -un)" "$@"
+		-o Dir::Etc::Preferences="$work/preferences" -o Acquire::Languages=none -o Acquire::Check-Valid-Until=false \
+		-o APT::Sandbox::User="$(id -un)" "$@"
 }
 
 whole='' alone='' sources=''
@@ -35,9 +37,14 @@ done
 mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep '/debian/*$' | head -n 1)
 [ -n "$mirror" ]
 mkdir -p none lists/partial cache/archives/partial
+suites=$suite
+[ "$suite" != experimental ] || suites="sid $suite"
 for type in deb ${sources:+deb-src}; do
-	echo "$type [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main"
+	for name in $suites; do
+		echo "$type [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $name main"
+	done
 done > sources.list
+printf 'Package: src:postgresql-*\nPin: release a=experimental\nPin-Priority: 900\n' > preferences
 private_apt apt-get update
 
 # shellcheck disable=SC2046,SC2086 # package names have no spaces

@@ -4,6 +4,7 @@
 # distribution's own (packages postgresql-17 and postgresql-server-dev-17), or
 # one that micromamba installs in DIR from conda-forge.  If $LIKE is such a
 # directory, its packages are installed again, which saves reading the index.
+# PostgreSQL 19 is Debian's newest build, unpacked once; remove it to get a newer one.
 # A variable such as $PG_CONFIG_17 names another server for that version.
 version=$1 dir=$2
 if [ -z "$dir" ]; then
@@ -21,6 +22,17 @@ case $version in
 		fi
 		;;
 esac
+if [ "$version" = 19 ]; then
+	# The servers of root's tests run as another user, who may be unable to read the work tree.
+	if [ "$(id -u)" -eq 0 ]; then dir=/var/cache/patroni_bgw-tests/$version; else dir=$(realpath -m "$dir"); fi
+	if ! [ -e "$dir/complete" ]; then
+		rm -rf "$dir"
+		"$(dirname "$0")/unpack-server.sh" experimental "$version" "$dir" >&2 || exit 1
+		touch "$dir/complete"
+	fi
+	echo "$dir/usr/lib/postgresql/$version/bin/pg_config"
+	exit
+fi
 if ! [ -e "$dir/installed" ]; then
 	if ! command -v micromamba > /dev/null; then
 		echo "PostgreSQL $version is not installed" >&2

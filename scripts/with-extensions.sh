@@ -18,24 +18,11 @@ unpack() {
 	echo "unpacking PostgreSQL $major of Debian $suite with its extensions"
 	rm -rf "$root"
 	# PostGIS without the libraries that only its raster support needs
-	"$here/debian-unpack.sh" "$suite" "$root" "postgresql-$major" "postgresql-client-$major" \
-		"only:postgresql-server-dev-$major" only:libpq-dev "only:postgresql-$major-partman" \
+	"$here/unpack-server.sh" "$suite" "$major" "$root" "only:postgresql-$major-partman" \
 		"only:postgresql-$major-postgis-3" "only:postgresql-$major-postgis-3-scripts" \
 		libproj25 libjson-c5 libprotobuf-c1 only:proj-data "$@"
-	# The headers of this machine's C library may lack these two functions.
-	sed -i 's/^\(#define HAVE_DECL_STRLC\(PY\|AT\)\) 1/\1 0/' "$root/usr/include/postgresql/$major/server/pg_config.h"
-	# LLVM is not unpacked; without this file the server does not try JIT compilation.
-	rm -f "$root/usr/lib/postgresql/$major/lib/llvmjit.so"
 	# as update-alternatives does
 	ln -s postgis-3.control "$root/usr/share/postgresql/$major/extension/postgis.control"
-	# DT_RPATH, unlike DT_RUNPATH, also applies to the libraries that a program loads.
-	loader=$(find "$root" -type f -name 'ld-linux*' | head -n 1)
-	directory=$(basename "$(dirname "$loader")")
-	for program in "$root/usr/lib/postgresql/$major/bin"/*; do
-		[ "$(head -c 2 "$program")" != '#!' ] || continue
-		patchelf --set-interpreter "$loader" "$program"
-		patchelf --force-rpath --set-rpath "$root/lib/$directory:$root/usr/lib/$directory" "$program"
-	done
 	touch "$root/complete"
 }
 

@@ -106,9 +106,11 @@ for library in "$@"; do
 			;;
 		*) cp "$work/found_somewhere" "$work/all" ;;
 	esac
-	# names the server shares with libraries, weak names of the tool chain
+	# names the server shares with libraries, those of its C library, which may be newer
+	# than this machine's, weak names of the tool chain
 	{
 		defined "$server" | names
+		defined "$(ldd "$server" | awk '$1 ~ /^libc\.so/ {print $3}')" | names
 		printf '%s\n' __cxa_finalize __gmon_start__ _ITM_deregisterTMCloneTable \
 			_ITM_registerTMCloneTable
 	} | sort -u - "$work/all" > "$work/known"
