@@ -6,7 +6,7 @@ package BenchThroughput;
 use strict;
 use warnings;
 
-use List::Util qw(pairmap);
+use List::Util qw(pairs);
 
 use constant { CLIENTS => 4, SECONDS => 1 };
 
@@ -14,11 +14,11 @@ my $n_rounds = 0;
 
 sub scenarios
 {
-	return pairmap {
-		my ($title, $is_synchronous, @options) = @$b;
+	return map {
+		my ($title, @workload) = @{ $_->value };
 
-		($a => { title => $title, is_joint => 1, run => sub { my ($clusters) = @_; round($clusters, $is_synchronous, @options); } });
-	} (
+		($_->key => { title => $title, is_joint => 1, run => sub { my ($clusters) = @_; round($clusters, @workload); } });
+	} pairs(
 		'write-sync' => [ 'writes, synchronous', 1, '-N' ],
 		'write-async' => [ 'writes, asynchronous', 0, '-N' ],
 		read => [ 'read-only', 1, qw(-S -M prepared) ],
@@ -36,6 +36,7 @@ sub pgbench
 	my ($tps) = $out =~ /^tps = ([\d.]+)/m or die "pgbench has no result: $out\n";
 	my $lsn = $primary->sql('SELECT pg_current_wal_flush_lsn()');
 
+	die "pgbench ran another workload: $out\n" if index($out, $options[0] eq '-S' ? 'select only' : 'simple update') < 0;
 	# The standbys must not work during the other cluster's turn.
 	$primary->wait_for_sql("SELECT count(*) = 2 FROM pg_stat_replication WHERE replay_lsn >= '$lsn' AND sync_state = "
 		  . ($is_synchronous ? q{'quorum'} : q{'async'}));
