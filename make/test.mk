@@ -16,7 +16,6 @@
 #   make fuzz       100,000 malformed requests to the sanitized HTTP server
 #   make fuzz-node  the same against a running member with a sanitized supervisor
 #   make kubernetes the tests that need a Kubernetes API server
-#   make experimental   build and test for PostgreSQL 19
 #   make compatibility  write docs/internals/compatibility.md from t/087_compatibility.pl
 #   make soak       a cluster under random faults (test/soak/README.md), as root: SEED=x
 #                   MINUTES=20 TOPOLOGY=default|witness|sites|citus; SOAK_OPTIONS=--help lists more.
@@ -31,7 +30,7 @@
 
 .PHONY: check check-all check-bare check-release record-times test-build unit-programs test-programs sanitized-programs unit sanitize fuzz fuzz-node \
 	compatibility pure layering headers lint symbols store regress tap soak kubernetes \
-	other-servers experimental major-upgrades mixed-releases tap-sanitized clang released plan repeat
+	other-servers major-upgrades mixed-releases tap-sanitized clang released plan repeat
 
 check:
 	@+scripts/check.sh
@@ -57,6 +56,8 @@ release-%: tier-% ;
 release-kubernetes: kubernetes ;
 release-extensions: test-build
 	@+scripts/install-deps.sh extensions && scripts/with-extensions.sh scripts/tap.sh $$(scripts/plan.pl list extensions)
+release-postgresql-19: other-server-19
+	@+$(MAKE) --no-print-directory tier-postgresql-19
 release-lint: lint ;
 release-mutants: sim-digests sim-mutants ;
 release-fuzz: fuzz fuzz-node $(BUILD)/test/ha/test_sync_plan
@@ -186,10 +187,6 @@ kubernetes: all $(BUILD)/store_contract
 other-servers: other-server-15 other-server-16 other-server-17 other-server-18
 other-server-%: all $(BUILD)/patroni_replay $(BUILD)/test/config/test_parameters
 	@+scripts/other-server.sh $*
-
-# The same on PostgreSQL 19, in a Debian of its own; wants root, and minutes more at the first time.
-experimental:
-	@scripts/experimental.sh
 
 # What only it can find: a step of docs/reference/manual-upgrade.md that fails or loses data, from one major release of PostgreSQL to another.
 # 15.18, as later ones write what 17.10 cannot read: a new server has to be as recent as the old one
