@@ -860,8 +860,8 @@ judge_groups(Judgement *judgement)
 			group_has_primary(group))
 			continue;
 		snprintf(hint, sizeof(hint),
-				 "Show the cause: patroni_ctl list --group %d. Use \"patroni_ctl remove\" for a "
-				 "group that is no longer used.",
+				 "Show the cause: patroni_ctl list --group %d. To remove a group that is no "
+				 "longer used, see docs/citus.md.",
 				 group->number);
 		verdict_add(judgement, REASON_CITUS_GROUP_DOWN, NULL, hint,
 					"Citus group %d has no primary, so distributed queries fail", group->number);
