@@ -60,6 +60,10 @@ site_request_make(SiteRequest *request, const SitesView *sites, char why[CLUSTER
 		return true;
 	if (strcmp(request->target, lease->site) == 0)
 		return REFUSE("site \"%s\" is already the primary site", lease->site);
+	/* a site that has stopped for this reason has no leader to update its report */
+	if (site_lease_is_after(lease, target->system_identifier, target->timeline))
+		return REFUSE("site \"%s\" still has the data from before the last restore or upgrade",
+					  target->site);
 	if (!request->is_failover)
 		return can_switch_over(lease, target, why);
 	if (target->mode == SITE_MODE_OBSERVE)

@@ -12,12 +12,17 @@
 
 #include "cluster/cluster_internal.h"
 
-const char *const site_key_names[SITE_KEY_COUNT] = { "sites", "sites_1", "sites_2",
-													 "sites_request" };
+const char *const site_key_names[SITE_KEY_COUNT] = { "sites", "sites_1", "sites_2", "sites_request",
+													 "sites_operation" };
 
 static const char *const mode_names[] = { "automatic", "manual", "observe", NULL };
 static const char *const change_names[] = { "automatic failover", "switchover", "manual failover",
 											"forced failover", NULL };
+
+#define MARK_FIELD(of, field) FIELD_NAMED(of, mark.field, #field)
+#define MARK_FIELDS(of) \
+	MARK_FIELD(of, former_identifier), MARK_FIELD(of, restored_timeline), \
+		MARK_FIELD(of, fork_timeline), MARK_FIELD(of, fork_lsn)
 
 static const Field lease_fields[] = {
 	FIELD(SiteLease, number),
@@ -31,6 +36,8 @@ static const Field lease_fields[] = {
 	FIELD(SiteLease, port),
 	FIELD(SiteLease, has_slot),
 	FIELD(SiteLease, system_identifier),
+	FIELD(SiteLease, next_identifier),
+	MARK_FIELDS(SiteLease),
 	FIELD(SiteLease, is_promoted),
 	FIELD(SiteLease, timeline),
 	FIELD(SiteLease, lsn),
@@ -66,7 +73,8 @@ static const Field report_fields[] = {
 	FIELD(SiteReport, local_ttl_ms),  FIELD(SiteReport, primary_start_timeout_ms),
 	FIELD(SiteReport, maximum_lag),	  FIELD(SiteReport, compared),
 	FIELD(SiteReport, n_all_members), FIELD(SiteReport, commits_wait),
-	FIELD(SiteReport, interval_ms),
+	FIELD(SiteReport, interval_ms),	  FIELD(SiteReport, is_full),
+	FIELD(SiteReport, knows_marks),
 };
 
 static const Field member_fields[] = {
@@ -85,6 +93,7 @@ static const Field mirror_fields[] = {
 	FIELD(SiteMirror, term),		FIELD(SiteMirror, is_primary), FIELD(SiteMirror, primary_site),
 	FIELD(SiteMirror, host),		FIELD(SiteMirror, port),	   FIELD(SiteMirror, has_slot),
 	FIELD(SiteMirror, is_unfenced), FIELD(SiteMirror, site),	   FIELD(SiteMirror, generation),
+	MARK_FIELDS(SiteMirror),
 };
 
 /* A list of structs in a member of the JSON object. */

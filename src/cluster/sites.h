@@ -1,7 +1,7 @@
 /*-------------------------------------------------------------------------
  *
  * sites.h
- *      The keys of failover between two sites: four in the witness DCS, and one
+ *      The keys of failover between two sites: five in the witness DCS, and one
  *      in the DCS of each site.  See docs/internals/multisite.md.
  *
  * All of them are permanent, and are written only by compare-and-swap.  The
@@ -68,6 +68,15 @@ typedef struct SiteChange
 	int64_t at_ms; /* wall clock */
 } SiteChange;
 
+/* Which data the last restore or major upgrade has superseded.  See site_mark.c. */
+typedef struct SiteMark
+{
+	uint64_t former_identifier; /* the system identifier before it was replaced; 0 = never */
+	uint32_t restored_timeline; /* of the last restore since then; 0 = none */
+	uint32_t fork_timeline;		/* where that timeline branches off */
+	Lsn fork_lsn;
+} SiteMark;
+
 /* The key "sites": the site lease. */
 typedef struct SiteLease
 {
@@ -83,6 +92,8 @@ typedef struct SiteLease
 	char port[SITE_PORTS_MAX];
 	bool has_slot;				/* SITE_LINK_NAME is kept there */
 	uint64_t system_identifier; /* 0 = the cluster is being created */
+	uint64_t next_identifier;	/* the holder may replace it by this one; 0 = none */
+	SiteMark mark;
 
 	bool is_promoted;  /* the site has had a primary in this term */
 	uint32_t timeline; /* of that primary; until then, of the previous site's */
@@ -133,6 +144,7 @@ typedef struct SiteReport
 	uint64_t system_identifier;
 	bool is_primary;   /* its leader is a primary with an open fence */
 	bool commits_wait; /* for standbys that confirm no WAL */
+	bool is_full;	   /* it rejects writes, because a volume is full */
 	bool is_streaming;
 	uint32_t timeline;
 	Lsn lsn;
@@ -142,6 +154,7 @@ typedef struct SiteReport
 	bool has_problem;				  /* as in HaSiteStatus */
 	char because[CLUSTER_REASON_MAX]; /* what the site does, and why */
 
+	bool knows_marks; /* its leader obeys and keeps SiteLease.mark, as from version 1.5 on */
 	SiteMode mode;
 	bool is_paused;
 	int64_t ttl_ms;
@@ -196,6 +209,7 @@ typedef struct SiteMirror
 	char port[SITE_PORTS_MAX];
 	bool has_slot;	  /* the primary site keeps SITE_LINK_NAME, and the standby site uses it */
 	bool is_unfenced; /* the lease says that not every member of this site obeys it */
+	SiteMark mark;
 } SiteMirror;
 
 /* Parse the keys in a view of the witness, or the mirror in a view of the local DCS. */
@@ -221,6 +235,32 @@ extern bool sites_lease_is_former(const SitesView *sites, const SiteMirror *mirr
 
 extern const char *site_mode_name(SiteMode mode);
 extern const char *site_change_name(SiteChangeKind kind);
+
+/* --- site_mark.c: restores and major upgrades --- */
+
+/* The data directory of a member.  0 = unknown. */
+typedef struct SiteData
+{
+	uint64_t system_identifier;
+	uint32_t timeline;
+	Lsn lsn; /* that it has replayed */
+} SiteData;
+
+/* What an operation needs of the lease before its commit point.  0 = nothing. */
+typedef struct SiteClaim
+{
+	const char *site;
+	uint64_t term;				/* in which the operation began */
+	uint64_t system_identifier; /* of the new data */
+	uint32_t timeline;			/* likewise */
+} SiteClaim;
+
+extern bool site_mark_equals(const SiteMark *a, const SiteMark *b);
+extern bool site_mark_supersedes(const SiteMark *mark, uint64_t system_identifier, SiteData data);
+extern bool site_lease_is_after(const SiteLease *lease, uint64_t system_identifier,
+								uint32_t timeline);
+extern bool site_lease_claim(SiteLease *lease, const SiteClaim *claim,
+							 char why[CLUSTER_REASON_MAX]);
 
 /* --- site_request.c: the commands --- */
 

@@ -340,6 +340,7 @@ static const struct
 	{"sites_1", apply_witness_key},
 	{"sites_2", apply_witness_key},
 	{"sites_request", apply_witness_key},
+	{ "sites_operation", apply_witness_key },
 	{VOTERS_WITNESS_KEY, apply_voting_witness},
 };
 

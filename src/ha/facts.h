@@ -134,6 +134,7 @@ __extension__ typedef unsigned __int128 HaFacts;
 	X(SITE_BLOCKS,		"the site lease does not allow a primary on this member") \
 	X(SITE_UNDECIDED,	"the site lease does not say how this site gets its data") \
 	X(SITE_WAL_ELSEWHERE,	"only another member has the WAL with which this site took over") \
+	X(SITE_SUPERSEDED,	"a restore or upgrade in the primary site has superseded the data") \
 	X(SITE_REQUEST,		"a site switchover is requested") \
 	X(NOT_LISTED,		"this member is not in the /failsafe key") \
 	X(HANGS,			"this server " HA_HANGS) \

@@ -79,6 +79,7 @@ typedef struct HaSite
 	bool was_enabled;
 	bool is_bound;					  /* this member accepts writes only under the site lease */
 	bool is_offering;				  /* the other site may still accept an offer of the lease */
+	bool is_superseded;				  /* see site_replaced.c */
 	char request_id[SITE_ID_MAX];	  /* the switchover that this member handled last */
 	int64_t request_seen_ms;		  /* when it first saw that request */
 	char refusal[CLUSTER_REASON_MAX]; /* why that failed; "" = it has not */
@@ -120,7 +121,13 @@ extern HaFacts ha_site_facts(HaNode *node);
 extern bool ha_site_save(const HaNode *node, json_t *all);
 extern void ha_site_load(HaNode *node, const json_t *all);
 
+/* site_replaced.c */
+extern bool ha_site_is_related(const HaNode *node);
+extern void ha_site_describe_mark(const HaNode *node, SiteLease *next);
+extern void ha_site_look_at_mark(HaNode *node);
+
 /* site_takeover.c */
+extern bool ha_site_is_forced(const HaNode *node);
 extern bool ha_site_is_unfit(const HaNode *node, SiteVerdict *verdict);
 extern bool ha_site_cannot_take_over(const HaNode *node, bool accepts_loss, SiteVerdict *verdict);
 extern bool ha_site_expects_takeover(const HaNode *node);

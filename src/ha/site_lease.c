@@ -140,6 +140,7 @@ ha_site_look(HaNode *node)
 	if (ha_lease_is_over(node) && node->now_ms >= node->lease.left_fence_ms)
 		drop_hold(node);
 	ha_site_judge_standing(node);
+	ha_site_look_at_mark(node);
 	if (is_replaced(node))
 	{
 		/* not what was sent: that may be a takeover */
@@ -189,7 +190,8 @@ ha_site_cannot_renew(const HaNode *node, SiteVerdict *verdict)
 	bool is_planned = node->goal == HA_GOAL_SITE_SWITCHOVER || node->goal == HA_GOAL_SWITCHOVER ||
 					  node->site.is_offering;
 
-	if (ha_is_outdated(node) || (ha_is_primary(node) && own != 0 && own < lease->timeline))
+	if (ha_is_outdated(node) || (ha_is_primary(node) && own != 0 && own < lease->timeline &&
+								 lease->next_identifier != ha_site_system_identifier(node)))
 		return ha_site_say(
 			verdict, true, "site-outdated",
 			"this primary is on timeline %u, but a later one has accepted writes; to "
@@ -295,6 +297,7 @@ ha_site_begin_lease(const HaNode *node, SiteLease *next)
 	next->is_paused = settings->is_paused || ha_fence_is_unlimited(node) ||
 					  node->view.status.paused_leader[0] != '\0';
 	ha_name_copy(next->unfenced, sizeof(next->unfenced), unfenced_name(node));
+	ha_site_describe_mark(node, next);
 	describe_position(node, next);
 	ha_site_describe_switchover(node, next);
 }
@@ -384,6 +387,7 @@ has_news(const SiteLease *next, const SiteLease *shown)
 		   next->is_paused != shown->is_paused || next->has_slot != shown->has_slot ||
 		   next->is_lsn_stale != shown->is_lsn_stale ||
 		   next->system_identifier != shown->system_identifier ||
+		   !site_mark_equals(&next->mark, &shown->mark) ||
 		   (next->unfenced[0] == '\0') != (shown->unfenced[0] == '\0') ||
 		   strcmp(next->offered_to, shown->offered_to) != 0 ||
 		   strcmp(next->refused_id, shown->refused_id) != 0;
@@ -471,6 +475,8 @@ ha_site_facts(HaNode *node)
 		return facts;
 	if (node->postgres.is_observed && lacks_needed_wal(node) && has_member_with_needed_wal(node))
 		facts |= HA_FACT(SITE_WAL_ELSEWHERE);
+	if (site->is_superseded)
+		facts |= HA_FACT(SITE_SUPERSEDED);
 	if (ha_site_switchover_is_requested(node))
 		facts |= HA_FACT(SITE_REQUEST);
 	/* the standby site only copies, which needs no bootstrap section */
@@ -500,6 +506,7 @@ static const Field saved_fields[] = {
 	FIELD(HaSite, was_enabled),
 	FIELD(HaSite, is_bound),
 	FIELD(HaSite, is_offering),
+	FIELD(HaSite, is_superseded),
 	FIELD(HaSite, request_id),
 	FIELD(HaSite, refusal),
 };

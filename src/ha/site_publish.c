@@ -113,6 +113,7 @@ put_mirror(HaNode *node)
 	HaAction *action;
 
 	mirror.generation = lease->generation;
+	mirror.mark = lease->mark;
 	mirror.is_primary = node->site.standing == SITE_OURS;
 	/* set after the lease says so, and cleared before the lease stops saying so */
 	mirror.is_unfenced =
@@ -124,7 +125,7 @@ put_mirror(HaNode *node)
 	if ((shown->term == mirror.term && shown->generation == mirror.generation &&
 		 shown->is_primary == mirror.is_primary && shown->has_slot == mirror.has_slot &&
 		 shown->is_unfenced == mirror.is_unfenced && strcmp(shown->host, mirror.host) == 0 &&
-		 strcmp(shown->port, mirror.port) == 0) ||
+		 strcmp(shown->port, mirror.port) == 0 && site_mark_equals(&shown->mark, &mirror.mark)) ||
 		!ha_is_ready(node, FOR_SITE_MIRROR))
 		return;
 	action =
@@ -186,6 +187,8 @@ describe_role(HaNode *node, SiteReport *report)
 	report->generation = node->site.mirror.generation;
 	report->is_primary = ha_is_primary(node) && node->lease.fence_ms > node->now_ms;
 	report->commits_wait = ha_commits_wait(node) || node->postgres.is_isolated;
+	report->is_full =
+		report->is_primary && concerns_have(node->postgres.concerns, CONCERN_DISK_FULL);
 	report->interval_ms = ha_site_interval_ms(node);
 	if (report->is_primary)
 		report->interval_ms = ha_min(report->interval_ms, PRIMARY_REPORT_MS);
@@ -217,6 +220,7 @@ describe_site(const HaNode *node, SiteReport *report)
 	ha_site_verdict(node, &verdict);
 	ha_name_copy(report->because, sizeof(report->because), verdict.because);
 	report->has_problem = verdict.has_problem;
+	report->knows_marks = true;
 	report->mode = settings->multisite.mode;
 	report->ttl_ms = settings->multisite.ttl_ms;
 	report->local_ttl_ms = settings->ttl_ms;
@@ -242,7 +246,8 @@ put_report(HaNode *node)
 		report.term == shown->term && report.is_primary == shown->is_primary &&
 		report.is_streaming == shown->is_streaming && report.is_paused == shown->is_paused &&
 		report.timeline == shown->timeline && report.can_be_promoted == shown->can_be_promoted &&
-		report.can_take_over == shown->can_take_over && report.commits_wait == shown->commits_wait)
+		report.can_take_over == shown->can_take_over &&
+		report.commits_wait == shown->commits_wait && report.is_full == shown->is_full)
 		due_ms = node->site.reported_ms + report.interval_ms;
 	ha_wake(node, due_ms);
 	if (node->now_ms < due_ms || !ha_is_ready(node, FOR_SITE_REPORT))

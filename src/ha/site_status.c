@@ -179,6 +179,10 @@ ha_site_verdict(const HaNode *node, SiteVerdict *verdict)
 					"this member has no multisite section, but its cluster is site \"%s\"; add the "
 					"section, or run: patroni_ctl site-leave",
 					site->mirror.site);
+	else if (site->is_superseded)
+		ha_site_say(verdict, true, "site-superseded",
+					"this member has data from before the last restore or upgrade of the primary "
+					"site, and waits for its replacement");
 	else if (site->is_silent)
 		ha_site_say(verdict, true, "witness-unreachable", "the witness DCS is unreachable");
 	else if (site->standing == SITE_UNKNOWN)

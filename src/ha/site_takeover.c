@@ -25,6 +25,9 @@ ha_site_is_unfit(const HaNode *node, SiteVerdict *verdict)
 		why = "is not running";
 	else if (ha_is_primary(node) || (node->goal != HA_GOAL_NONE && node->goal != HA_GOAL_REPAIR))
 		why = "is about to be stopped";
+	else if (site_lease_is_after(&node->site.witness.lease, ha_site_system_identifier(node),
+								 ha_own_timeline(node)))
+		why = "has the data from before the last restore or upgrade";
 	else if (node->origin.is_diverged)
 		why = "has diverged from the primary site";
 	else if (node->settings.tags.nofailover)
@@ -152,6 +155,15 @@ failover_request(const HaNode *node)
 		!ha_site_request_is_fresh(node))
 		return NULL;
 	return request;
+}
+
+/* Has an operator confirmed that the other site is off, and requested a failover to this one? */
+bool
+ha_site_is_forced(const HaNode *node)
+{
+	const SiteRequest *request = failover_request(node);
+
+	return request != NULL && request->is_forced;
 }
 
 /* Is this a member of an empty site that could run initdb? */

@@ -165,7 +165,6 @@ standing_of(const HaNode *node)
 {
 	const HaSite *site = &node->site;
 	const SiteLease *lease = &site->witness.lease;
-	uint64_t identifier = ha_site_system_identifier(node);
 
 	if (!node->settings.multisite.is_enabled || !site->witness.is_loaded || !node->view.is_loaded)
 		return SITE_UNKNOWN;
@@ -173,7 +172,7 @@ standing_of(const HaNode *node)
 		return SITE_CONFLICT;
 	if (site->mirror.exists && !ha_site_is_own(node, site->mirror.site))
 		return SITE_MISNAMED;
-	if (identifier != 0 && lease->system_identifier != 0 && identifier != lease->system_identifier)
+	if (!ha_site_is_related(node))
 		return SITE_FOREIGN;
 	if (sites_lease_is_former(&site->witness, &site->mirror))
 		return SITE_MISSING;

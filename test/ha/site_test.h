@@ -452,4 +452,51 @@ site_handover(void)
 	assert_true(site_lease().lsn > END_OF_WAL + 500);
 }
 
+/* The other site was restored to that position on timeline 1. */
+static inline SiteLease
+restored_south_lease(Lsn fork_lsn)
+{
+	SiteLease lease = south_lease(1);
+
+	lease.timeline = lease.claimed_timeline = 2;
+	lease.lsn = fork_lsn;
+	lease.mark = (SiteMark){ .restored_timeline = 2, .fork_timeline = 1, .fork_lsn = fork_lsn };
+	return lease;
+}
+
+static inline void
+stop_superseded(void)
+{
+	start_standby_site();
+	put_lease(restored_south_lease(END_OF_WAL - 1));
+	serve();
+	swap_home(HA_HOME_SUPERVISOR);
+	assert_int_equal(expect_task(HA_TASK_STOP)->stop_mode, HA_STOP_FAST);
+}
+
+static inline void
+superseded_leader(void)
+{
+	stop_superseded();
+	tell_witness();
+	be_stopped(HA_CONTROL_SHUTDOWNED_IN_RECOVERY);
+	postgres.minimum_recovery_lsn = END_OF_WAL;
+	tell_postgres();
+	end_task(HA_TASK_OK, HA_DIVERGENCE_UNKNOWN, 0);
+	assert_int_equal(count(HA_RELEASE), 1);
+}
+
+static inline void
+superseded(void)
+{
+	superseded_leader();
+	set_key("leader", NULL);
+	reply(HA_RELEASE, HA_OUTCOME_DONE);
+	tell_view();
+	forget();
+	tick(1000);
+	assert_int_equal(count(HA_START_TASK), 0);
+	expect_site_rule("site-superseded");
+}
+
 #endif /* HA_SITE_TEST_H */

@@ -686,6 +686,74 @@ switchover_waits_for_the_other_site(void **state)
 	assert_string_equal(ha_goal_name(node), "site switchover");
 }
 
+/* It can stream the new timeline, as can a backup that a replica method has restored. */
+static void
+site_from_before_the_target_of_a_restore_runs_but_does_not_take_over(void **state)
+{
+	SiteRequest request = { .exists = true,
+							.id = "1",
+							.is_failover = true,
+							.accepts_loss = true,
+							.target = "north",
+							.term = 1 };
+
+	(void) state;
+	start_standby_site();
+	expect_no_takeover(restored_south_lease(END_OF_WAL), "site-unfit");
+	expect_rule("standby-lead");
+	expect_refusal(request, "from before the last restore");
+	request.number = site_lease().number;
+	request.at_ms = 1700000000000 + now;
+	set_witness(SITE_KEY_REQUEST, site_request_to_text(&request));
+	tell_witness();
+	expect_holder("south", 1);
+	request_site((SiteRequest){ .is_failover = true, .is_forced = true });
+	expect_holder("north", 2);
+	assert_int_equal(site_lease().mark.restored_timeline, 0);
+	assert_int_equal(site_lease().claimed_timeline, 3);
+}
+
+static void
+paused_site_keeps_superseded_data_running(void **state)
+{
+	(void) state;
+	start_standby_site();
+	settings.is_paused = true;
+	tell_settings();
+	put_lease(restored_south_lease(END_OF_WAL - 1));
+	assert_int_equal(count(HA_YIELD), 0);
+}
+
+/* Only the identifier that an operation has announced replaces that of the lease. */
+static void
+unannounced_system_is_foreign(void **state)
+{
+	SiteClaim claim = { .site = "north", .term = 1, .system_identifier = SYSID };
+	char why[CLUSTER_REASON_MAX];
+	SiteLease lease;
+
+	(void) state;
+	start_primary_site();
+	lease = site_lease();
+	lease.system_identifier = SYSID + 1;
+	lease.timeline = 5;
+	put_lease(lease);
+	pass(SITE_TTL);
+	expect_site_rule("site-foreign");
+	assert_false(accepts_writes());
+	lease = site_lease();
+	assert_true(site_lease_claim(&lease, &claim, why));
+	assert_true(lease.is_paused);
+	put_lease(lease);
+	pass(1000);
+	assert_true(accepts_writes());
+	lease = site_lease();
+	assert_true(lease.system_identifier == SYSID && lease.mark.former_identifier == SYSID + 1);
+	assert_true(lease.next_identifier == 0 && lease.timeline == 1);
+	claim.term = 2;
+	assert_false(site_lease_claim(&lease, &claim, why));
+}
+
 int
 main(void)
 {
@@ -722,6 +790,9 @@ main(void)
 		TEST(unclean_stop_is_not_offered),
 		TEST(hopeless_switchover_stops_nothing),
 		TEST(switchover_waits_for_the_other_site),
+		TEST(site_from_before_the_target_of_a_restore_runs_but_does_not_take_over),
+		TEST(paused_site_keeps_superseded_data_running),
+		TEST(unannounced_system_is_foreign),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

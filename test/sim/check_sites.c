@@ -2,8 +2,8 @@
  *
  * check_sites.c
  *      What two sites promise: one writer (S1), one use of each timeline ID (S6),
- *      a bounded loss (S10), no change of site without a cause (S11), and the
- *      outcome of each scenario (L9).
+ *      a bounded loss (S10), no change of site without a cause (S11), no return
+ *      to data that was replaced (S12), and the outcome of each scenario (L9).
  *
  * The checks of one cluster apply within each site.  Their exceptions for a pause
  * and for an operator's choice of member do not apply between the sites.
@@ -37,6 +37,9 @@ typedef struct SitesCheck
 	bool
 		has_lost_writes; /* the witness has, and the site of the last primary has not written since */
 	bool was_restored;	 /* from a backup, and not emptied */
+	bool is_claimed;	 /* an operation has the lease, and has not resumed its site */
+	bool is_forced;		 /* an operator has confirmed that the holder is off */
+	int replaced;		 /* the branch of the last restore or upgrade; 0 = none, or it was undone */
 	int n_changes;
 	int64_t gone_us;  /* when a scenario took the primary site away; 0 = not yet */
 	int64_t acked_us; /* the last acknowledgement */
@@ -90,6 +93,73 @@ sim_check_site_is_gone(void)
 	sites.gone_us = sim.now_us;
 }
 
+/* The lease has the claim of a restore or upgrade, or the site has been resumed. */
+void
+sim_check_site_claimed(bool is_claimed)
+{
+	sites.is_claimed = is_claimed;
+}
+
+/* An operator has requested a forced failover. */
+void
+sim_check_site_forced(void)
+{
+	sites.is_forced = true;
+}
+
+/* An operation has committed to the data of this node, and so given up the writes that it lacks. */
+void
+sim_check_data_replaced(int node)
+{
+	SimPosition end = sim.node[node].data.end;
+
+	sites.replaced = end.branch;
+	check.kind[end.branch] = BRANCH_LEASE;
+	check.cluster[0].n_optimes = check.cluster[1].n_optimes = 0;
+	for (int i = 0; i < sim.n_writes; i++)
+		if (!sim_wal_contains(end, sim.write[i].commit))
+		{
+			sim.write[i].is_left = true;
+			sim.write[i].is_shown = false;
+			sim.write[i].is_lost = sim.write[i].acked_us >= 0;
+		}
+}
+
+static bool
+has_replaced_data(int node)
+{
+	int branch = sim.node[node].data.end.branch;
+
+	while (branch > sites.replaced)
+		branch = sim.branch[branch].parent;
+	return branch == sites.replaced;
+}
+
+/* S12: this member of the standby site has had the time to learn that its data is superseded. */
+void
+sim_check_superseded_stops(int node)
+{
+	if (sites.replaced != 0 && !sites.is_forced && sim.node[node].server.state == HA_SERVER_RUNNING)
+		sim_fail("S12 %s still serves data that a restore or upgrade has superseded",
+				 check_name(node));
+}
+
+/* S12: only a forced failover interrupts an operation, or returns to the data before it. */
+static void
+check_replaced_data(int node)
+{
+	if (sites.is_claimed && !sites.is_forced)
+		sim_fail("S12 %s took the site lease during a restore or upgrade", check_name(node));
+	if (sites.replaced != 0 && !has_replaced_data(node))
+	{
+		if (!sites.is_forced)
+			sim_fail("S12 %s took the site lease with data from before a restore or upgrade",
+					 check_name(node));
+		sites.replaced = 0;
+	}
+	sites.is_claimed = false;
+}
+
 static bool
 is_automatic(void)
 {
@@ -109,6 +179,7 @@ check_new_holder(int node, int holder)
 		sites.has_lost_writes && (sites.was_restored || sites.accepts_loss);
 	sites.is_forgotten[sites.holder] = sites.has_lost_writes;
 	sites.n_changes++;
+	check_replaced_data(node);
 	if (!sites.is_offered && !sites.is_requested && !is_automatic() && holder != sites.primary)
 		sim_fail("S11 %s took the site lease in the mode %s", check_name(node), sim_sites.mode);
 	if (sim_sites.scenario == SIM_SCENARIO_HARMLESS || sim_sites.scenario == SIM_SCENARIO_LOCAL ||
@@ -332,6 +403,7 @@ void
 sim_check_sites_end(void)
 {
 	if (sim_sites.scenario != SIM_SCENARIO_RANDOM && sim_sites.scenario != SIM_SCENARIO_FORKED &&
+		(sim_sites.scenario != SIM_SCENARIO_REPLACED || sites.n_changes == 0) &&
 		!check_all_have_joined())
 		sim_fail("L9 a member has not rejoined without a base backup");
 	if (sim_sites.scenario == SIM_SCENARIO_PLANNED && sites.n_changes != 2)

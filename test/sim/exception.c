@@ -197,6 +197,7 @@ static const struct
 	{ "multisite", SIM_EXCEPT_WITNESS_TWO_BRANCHES, 3 },
 	{ "operators", SIM_EXCEPT_UNFENCED_BY_HAND, 250 },
 	{ "quorum", SIM_EXCEPT_CUT_OFF_COMMIT, 600 },
+	{ "replaced", SIM_EXCEPT_SITE_ORDERED, 400 },
 	{ "sites", SIM_EXCEPT_CUT_OFF_COMMIT, 600 },
 	{ "standby", SIM_EXCEPT_LEADERLESS_SOURCE, 200 },
 	{ "standby", SIM_EXCEPT_STUCK_REWIND, 100 },

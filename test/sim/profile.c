@@ -187,10 +187,11 @@ static const Kind kinds[] = {
 	{"multisite", {site_faults, witness_faults, process_faults, freeze_faults, network_faults, store_faults,
 	site_operator_faults}, {10, 5, 4, 3, 2, 1, 4}},
 	{ "differential", { quiet_faults }, { 1 } },
+	{ "replaced", { site_faults }, { 1 } },
 };
 
 #define N_KINDS ((int) (sizeof(kinds) / sizeof(kinds[0])))
-#define N_KINDS_NAMED 12 /* the last ones */
+#define N_KINDS_NAMED 13 /* the last ones */
 
 static const Kind *kind = &kinds[0];
 
@@ -401,8 +402,8 @@ sim_profile_draw(const char *name, int n_nodes)
 	profile->has_namesake = is_named("default") && sim.seed % 4 == 1;
 	if (is_named("heartbeats"))
 		sim_heartbeats_draw();
-	if (is_named("multisite"))
-		sim_sites_draw(n_nodes);
+	if (is_named("multisite") || is_named("replaced"))
+		sim_sites_draw(n_nodes, is_named("replaced"));
 	sim_hardships_draw();
 	profile->engine_keeps_sync = profile->sync_mode != SIM_ASYNC;
 	/* from the seed, so that all other draws are what they were */

@@ -61,14 +61,14 @@ draw_site_nodes(void)
 
 /* Draw sim_sites, and replace what it decides in sim.profile.  n_nodes: of both sites; 0 = random. */
 void
-sim_sites_draw(int n_nodes)
+sim_sites_draw(int n_nodes, bool is_replaced)
 {
 	SimProfile *profile = &sim.profile;
 	int64_t ttl_s = sim_between(2, 5);
 	int mode = sim_pick(10);
 
 	profile->is_multisite = true;
-	sim_sites.scenario = draw_scenario();
+	sim_sites.scenario = is_replaced ? SIM_SCENARIO_REPLACED : draw_scenario();
 	for (int site = 0; site < SIM_SITES; site++)
 		sim_sites.n_nodes[site] = draw_site_nodes();
 	if (n_nodes >= SIM_SITES)
@@ -95,6 +95,8 @@ sim_sites_draw(int n_nodes)
 	profile->duration_us = sim_sites.ttl_us + SIM_MS(8000);
 	profile->tail_us = 0;
 	profile->maximum_lag = sim_sites.maximum_lag = LARGE_LAG;
+	if (is_replaced)
+		profile->duration_us += 3 * sim_sites.ttl_us;
 	if (sim_sites.scenario != SIM_SCENARIO_STALE)
 		return;
 	sim_sites.maximum_lag = sim_between(500, 4000);

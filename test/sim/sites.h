@@ -25,6 +25,7 @@ typedef enum SimScenario
 	SIM_SCENARIO_PLANNED,	   /* site switchovers */
 	SIM_SCENARIO_STALE,		   /* the link is cut, and later the primary site fails */
 	SIM_SCENARIO_FORKED,	   /* the same, with a local switchover in between */
+	SIM_SCENARIO_REPLACED,	   /* a restore or an upgrade: the profile "replaced" */
 } SimScenario;
 
 typedef struct SimSites
@@ -43,7 +44,7 @@ extern SimSites sim_sites;
 /* sites.c */
 extern int sim_site_count(void);
 extern const char *sim_site_name(int site);
-extern void sim_sites_draw(int n_nodes);
+extern void sim_sites_draw(int n_nodes, bool is_replaced);
 extern uint32_t sim_sites_hardships(void);
 extern void sim_sites_fit_profile(void);
 extern void sim_sites_start(void);
@@ -56,7 +57,14 @@ extern void sim_sites_strike_somewhere(SimFault fault);
 extern bool sim_strike_sites(SimFault fault);
 extern void sim_sites_apply_link(SimFault fault, int site, int64_t amount, bool is_refusing);
 
+/* sites_replace.c */
+extern void sim_replacement_plan(void);
+
 /* check_sites.c */
+extern void sim_check_site_claimed(bool is_claimed);
+extern void sim_check_data_replaced(int node);
+extern void sim_check_site_forced(void);
+extern void sim_check_superseded_stops(int node);
 extern int sim_holder_site(void);
 extern void sim_check_witness_write(int node, int64_t made_us, const char *key, const char *value);
 extern void sim_check_witness_restored(bool is_empty);

@@ -312,6 +312,9 @@ scenario_is_due(int unused, int64_t number, void *owned)
 		case SIM_SCENARIO_FORKED:
 			strike_site(sim_holder_site(), SIM_FAULT_SITE_FORKED, 0);
 			break;
+		case SIM_SCENARIO_REPLACED:
+			sim_replacement_plan();
+			break;
 		case SIM_SCENARIO_RANDOM:
 			break;
 	}

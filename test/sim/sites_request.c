@@ -80,6 +80,8 @@ sim_request_site_change(bool is_failover)
 	(void) sim_store_put(site_key_names[SITE_KEY_REQUEST], text, "");
 	sim.site = site;
 	free(text);
+	if (request.is_forced)
+		sim_check_site_forced();
 	if (is_failover)
 		sim_check_site_failover_requested(request.accepts_loss);
 	return true;

@@ -93,7 +93,8 @@ witness_remove_site(const Ctl *ctl)
 		if (strcmp(witness->view.reports[i].site, witness->site) == 0)
 			ok = delete_key(witness, SITE_KEY_REPORT_1 + i);
 	if (ok && other == NULL)
-		ok = delete_key(witness, SITE_KEY_REQUEST) && delete_key(witness, SITE_KEY_LEASE);
+		ok = delete_key(witness, SITE_KEY_OPERATION) && delete_key(witness, SITE_KEY_REQUEST) &&
+			 delete_key(witness, SITE_KEY_LEASE);
 	else if (ok)
 		printf("The witness DCS keeps the site lease until site \"%s\" is removed as well\n",
 			   other->site);

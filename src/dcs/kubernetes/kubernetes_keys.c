@@ -48,6 +48,7 @@ static const Record records[] = {
 	{ "sites", "sites", { NULL } },
 	{ "sites_1", "sites", { NULL } },
 	{ "sites_2", "sites", { NULL } },
+	{ "sites_operation", "sites", { NULL } },
 	{ "sites_request", "sites", { NULL } },
 	{ "status", "leader", { "optime", "slots", "retain_slots", "current_site" } },
 	{ "sync", "sync", { "leader", "quorum", "sync_standby", "data_ids" } },

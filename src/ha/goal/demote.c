@@ -1,7 +1,8 @@
 /*-------------------------------------------------------------------------
  *
  * demote.c
- *      The goal of stopping a primary that may not be one any longer.
+ *      The goal of stopping a primary that may not be one any longer, or a
+ *      standby whose data is superseded (site_replaced.c).
  *-------------------------------------------------------------------------
  */
 #ifdef HA_RULES_ONLY
@@ -24,7 +25,8 @@ static bool
 is_reached(const HaNode *node)
 {
 	return node->postgres.server == HA_SERVER_STOPPED ||
-		   (ha_is_running(node) && node->postgres.is_in_recovery && !node->promotion.is_running);
+		   (ha_is_running(node) && node->postgres.is_in_recovery && !node->promotion.is_running &&
+			!node->site.is_superseded);
 }
 
 /* The other process may have known a newer configuration, which makes this a standby cluster. */
