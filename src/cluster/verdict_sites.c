@@ -61,10 +61,17 @@ is_current(const SitesFacts *facts, const SiteReport *report)
 	return facts->problem == NULL && facts->wall_ms - report->at_ms <= report->ttl_ms;
 }
 
+/* Such a site stops, and so its last report may be from before that. */
+static bool
+is_superseded(const SitesFacts *facts, const SiteReport *report)
+{
+	return site_lease_is_after(&facts->view->lease, report->system_identifier, report->timeline);
+}
+
 static bool
 accepts_writes(const SiteReport *report)
 {
-	return report->is_primary && !report->commits_wait;
+	return report->is_primary && !report->commits_wait && !report->is_full;
 }
 
 /* Does the other site report that it accepts writes?  "facts" may be NULL. */
@@ -165,7 +172,12 @@ judge_standby_site(Findings *findings, const SiteReport *standby, const json_t *
 		add(findings, REASON_SITE_NOT_FOLLOWING,
 			SEE_SITE ". If it lacks WAL that was removed: patroni_ctl site-rebuild",
 			"site \"%s\" does not stream WAL from site \"%s\"", standby->site, lease->site);
-	if (!standby->can_take_over)
+	if (is_superseded(findings->facts, standby))
+		add(findings, REASON_SITE_CANNOT_TAKE_OVER,
+			"It gets the new data automatically. If that does not advance, read its members' logs.",
+			"site \"%s\" still has the data from before the last restore or upgrade",
+			standby->site);
+	else if (!standby->can_take_over)
 		add(findings, REASON_SITE_CANNOT_TAKE_OVER, SEE_SITE, "site \"%s\" could not take over: %s",
 			standby->site, standby->because);
 	else if (lease->is_paused || standby->is_paused)
@@ -212,7 +224,9 @@ verdict_judge_sites(const SitesFacts *facts, const json_t *primary_status, json_
 			!accepts_writes(primary))
 			add(&findings, REASON_SITE_NO_PRIMARY, SEE_SITE,
 				"primary site \"%s\" does not accept writes: %s", primary->site,
-				primary->is_primary ? "its commits wait for a standby" : primary->because);
+				!primary->is_primary ? primary->because
+				: primary->is_full	 ? "its primary has a full volume"
+									 : "its commits wait for a standby");
 		else if (verdict_other_site_is_late(facts))
 			add(&findings, REASON_SITE_LATE, SEE_SITE,
 				"the report of primary site \"%s\" is overdue, so it may not accept writes",
@@ -271,9 +285,11 @@ state_of(const SitesFacts *facts, const SiteReport *report, bool is_primary_site
 {
 	if (!is_current(facts, report))
 		return "unknown";
+	if (is_primary_site && report->is_full)
+		return "rejects writes";
 	if (is_primary_site)
 		return accepts_writes(report) ? "accepts writes" : "no primary";
-	return report->is_streaming ? "streaming" : "not streaming";
+	return report->is_streaming && !is_superseded(facts, report) ? "streaming" : "not streaming";
 }
 
 static json_t *
@@ -293,10 +309,10 @@ site_to_json(const SitesFacts *facts, const SiteReport *report)
 		"leader", cluster_json_text(report->member), "api_url", cluster_json_text(report->api_url),
 		"timeline", (json_int_t) report->timeline, "lsn", position_to_json(report->lsn), "lag", lag,
 		"mode", site_mode_name(report->mode), "can_take_over",
-		is_primary_site
-			? json_null()
-			: json_boolean(is_current(facts, report) && report->can_take_over &&
-						   !report->is_paused && !lease->is_paused && lease->unfenced[0] == '\0'),
+		is_primary_site ? json_null()
+						: json_boolean(is_current(facts, report) && report->can_take_over &&
+									   !is_superseded(facts, report) && !report->is_paused &&
+									   !lease->is_paused && lease->unfenced[0] == '\0'),
 		"reason", cluster_json_text(report->because), "reported_at", time_to_json(report->at_ms),
 		"member_count", report->n_all_members, "members", members_to_json(report));
 }

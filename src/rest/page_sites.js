@@ -7,7 +7,7 @@ import { $, element, formatBytes, note, show, state, table, time } from './page_
 import { pageUrlOf } from './page_members.js';
 import { detail } from './page_panels.js';
 
-const TONES = { 'accepts writes': 'good', 'streaming': 'good', 'not streaming': 'warn', 'no primary': 'bad' };
+const TONES = { 'accepts writes': 'good', 'streaming': 'good', 'not streaming': 'warn', 'no primary': 'bad', 'rejects writes': 'bad' };
 
 function leaderCell(site) {
 	const url = pageUrlOf(site);

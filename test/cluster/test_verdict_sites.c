@@ -206,6 +206,34 @@ test_unconfirmed_writes(void **state)
 	assert_string_equal(reasons(), "site_silent");
 }
 
+static void
+test_full_volume(void **state)
+{
+	json_t *document;
+
+	(void) state;
+	north->is_full = true;
+	facts.name = "south";
+	assert_string_equal(reasons(), "site_no_primary");
+	document = verdict_sites_document(&facts);
+	assert_string_equal(text_of(json_array_get(json_object_get(document, "sites"), 0), "state"),
+						"rejects writes");
+	json_decref(document);
+}
+
+/* The standby site has stopped before it could report again. */
+static void
+test_superseded_report(void **state)
+{
+	(void) state;
+	south->timeline = 1;
+	view.lease.mark.restored_timeline = 2;
+	assert_string_equal(reasons(), "site_cannot_take_over");
+	assert_false(shows_takeover());
+	south->timeline = 2;
+	assert_string_equal(reasons(), "");
+}
+
 int
 main(void)
 {
@@ -216,6 +244,8 @@ main(void)
 		cmocka_unit_test_setup_teardown(test_outdated_report, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_takeover_would_be_refused, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_in_standby_site, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_full_volume, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_superseded_report, set_up, tear_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
