@@ -59,7 +59,7 @@
 #define STOP_LOOK_MS		100		/* it costs the reading of a file */
 #define POSITION_AT			1		/* of both kinds of message: kind, position, ... */
 #define MESSAGE_MIN			17
-#define WAL_HEADER_BYTES 25 /* kind, start, end of WAL, time */
+#define WAL_HEADER_BYTES	25 /* kind, start, end of WAL, time */
 
 bool		consumer_hold_is_enabled;
 
@@ -114,7 +114,8 @@ end_when_stopping(XLogRecPtr lsn)
 	if (!synchronous_server_is_stopping())
 		return;
 	ereport(LOG,
-			(errmsg("terminating the connection of a %s consumer: the server is shutting down, and no standby has its next changes",
+			(errmsg("terminating the connection of a %s consumer: the server is shutting down, and "
+					"no standby has its next changes",
 					am_db_walsender ? "logical" : "physical"),
 			 errdetail("They end at %X/%X, and the standbys have the WAL up to %X/%X.",
 					   LSN_FORMAT_ARGS(lsn), LSN_FORMAT_ARGS(safe_lsn)),
@@ -203,8 +204,8 @@ static bool
 is_wal_archiver(void)
 {
 	return MyWalSnd != NULL && !XLogRecPtrIsInvalid(MyWalSnd->write) &&
-		XLogRecPtrIsInvalid(MyWalSnd->apply) && MyWalSnd->sync_standby_priority == 0 &&
-		MyReplicationSlot != NULL && MyReplicationSlot->data.persistency == RS_PERSISTENT;
+		   XLogRecPtrIsInvalid(MyWalSnd->apply) && MyWalSnd->sync_standby_priority == 0 &&
+		   MyReplicationSlot != NULL && MyReplicationSlot->data.persistency == RS_PERSISTENT;
 }
 
 /* In the place of the previous function, in physical walsenders. */
