@@ -55,9 +55,9 @@ elif [ "$1" = demo ]; then
 	packages="$packages etcd-server"
 elif [ "$1" = test ]; then
 	packages="$packages $for_tests pgbackrest"
-	optional="dnsmasq-base haproxy patroni pgbouncer prometheus"
+	optional="dnsmasq-base haproxy patroni python3-etcd pgbouncer prometheus"
 elif [ "$1" = test-all ]; then
-	packages="$packages $for_tests clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev patchelf patroni pgbackrest ccache"
+	packages="$packages $for_tests clang clang-format clang-tidy shellcheck libperl-critic-perl libclang-rt-dev patchelf patroni python3-etcd pgbackrest ccache"
 	# Programs of others that some tests use; without them those tests are skipped.
 	optional="barman gdb haproxy keepalived nftables pgbouncer prometheus vde-switch vde-wirefilter vip-manager wrk
 		chromium-driver default-jre-headless dnsmasq-base libzookeeper-java python3-consul python3-kazoo

@@ -59,12 +59,25 @@ sub set_option
 	return;
 }
 
+# Wait for input.  The test modules of PostgreSQL 17 catch SIGCHLD, which interrupts select().
+sub is_readable
+{
+	my ($socket) = @_;
+	my $end = time + $timeout;
+
+	until (IO::Select->new($socket)->can_read($timeout))
+	{
+		return 0 if time >= $end;
+	}
+	return 1;
+}
+
 # The next connection to the node that this test plays.
 sub accept_peer
 {
 	my ($socket) = @_;
 
-	IO::Select->new($socket)->can_read($timeout) or die 'nobody connects';
+	is_readable($socket) or die 'nobody connects';
 	return scalar $socket->accept;
 }
 
@@ -76,7 +89,7 @@ sub command
 
 	while ($line !~ /\n/)
 	{
-		IO::Select->new($peer)->can_read($timeout) or return 'no command';
+		is_readable($peer) or return 'no command';
 		sysread($peer, $line, 1, length $line) or return 'closed';
 	}
 	chomp $line;
