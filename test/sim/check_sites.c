@@ -3,7 +3,7 @@
  * check_sites.c
  *      What two sites promise: one writer (S1), one use of each timeline ID (S6),
  *      a bounded loss (S10), no change of site without a cause (S11), no return
- *      to data that was replaced (S12), and the outcome of each scenario (L9).
+ *      to data that was replaced (S13), and the outcome of each scenario (L9).
  *
  * The checks of one cluster apply within each site.  Their exceptions for a pause
  * and for an operator's choice of member do not apply between the sites.
@@ -135,25 +135,25 @@ has_replaced_data(int node)
 	return branch == sites.replaced;
 }
 
-/* S12: this member of the standby site has had the time to learn that its data is superseded. */
+/* S13: this member of the standby site has had the time to learn that its data is superseded. */
 void
 sim_check_superseded_stops(int node)
 {
 	if (sites.replaced != 0 && !sites.is_forced && sim.node[node].server.state == HA_SERVER_RUNNING)
-		sim_fail("S12 %s still serves data that a restore or upgrade has superseded",
+		sim_fail("S13 %s still serves data that a restore or upgrade has superseded",
 				 check_name(node));
 }
 
-/* S12: only a forced failover interrupts an operation, or returns to the data before it. */
+/* S13: only a forced failover interrupts an operation, or returns to the data before it. */
 static void
 check_replaced_data(int node)
 {
 	if (sites.is_claimed && !sites.is_forced)
-		sim_fail("S12 %s took the site lease during a restore or upgrade", check_name(node));
+		sim_fail("S13 %s took the site lease during a restore or upgrade", check_name(node));
 	if (sites.replaced != 0 && !has_replaced_data(node))
 	{
 		if (!sites.is_forced)
-			sim_fail("S12 %s took the site lease with data from before a restore or upgrade",
+			sim_fail("S13 %s took the site lease with data from before a restore or upgrade",
 					 check_name(node));
 		sites.replaced = 0;
 	}

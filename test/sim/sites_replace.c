@@ -22,7 +22,7 @@
 
 #define TURN_US	   SIM_MS(100)
 #define TIMEOUT_US SIM_MS(8000) /* of a reversible step */
-#define NOTICE_US  SIM_MS(8000) /* S12: for a member to stop, after its watch was broken too */
+#define NOTICE_US  SIM_MS(8000) /* S13: for a member to stop, after its watch was broken too */
 
 typedef enum Step
 {
