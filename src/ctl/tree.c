@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "ctl/proxy/proxy.h"
+#include "ctl/site/site_operation.h"
 #include "postgres/drivers.h"
 
 static const char *const roles[] = { "leader", "primary", "standby-leader", "replica", "standby",
@@ -300,6 +301,8 @@ static const CtlOption restore_options[] = {
 	  "Accept a gap in the archive with --latest, or an unusable database", NULL, false },
 	{ OPTION_PRIMARY_IS_DOWN, "--primary-is-down", NULL,
 	  "Confirm that a primary that cannot be reached is stopped", NULL, false },
+	{ OPTION_OTHER_SITE_IS_OFF, "--other-site-is-off", NULL,
+	  "Do not wait for the standby site, which follows when it returns", NULL, false },
 	{ OPTION_TIMEOUT, "--timeout", "TEXT", "Wait so long for a member (300 seconds)", NULL, false },
 	{ OPTION_CANCEL, "--cancel", NULL, "Cancel the restore that is in progress", NULL, false },
 	FORCE,
@@ -498,6 +501,8 @@ static const CtlOption upgrade_options[] = {
 	  NULL, false },
 	{ OPTION_ACCEPT_SLOT_LOSS, "--accept-slot-loss", NULL,
 	  "Continue although logical slots and subscriptions lose their position", NULL, false },
+	{ OPTION_OTHER_SITE_IS_OFF, "--other-site-is-off", NULL,
+	  "With finish: do not wait for the standby site", NULL, false },
 	{ OPTION_TIMEOUT, "--timeout", "INTEGER",
 	  "Seconds to wait for a member that is down or lags (60)", NULL, false },
 	{ OPTION_CANCEL, "--cancel", NULL, "Cancel the upgrade, unless it is past its commit point",
@@ -646,6 +651,8 @@ const CtlCommand ctl_commands[] = {
 	{ "show-password",
 	  "Print a current system password.\nROLE is superuser, replication, rewind, restapi or dcs.",
 	  "ROLE", 1, 1, false, false, no_options, command_show_password },
+	{ "site-agent", "Follow a restore or upgrade of the other site", "", 0, 0, false, false,
+	  no_options, command_site_agent },
 	{ "site-failover",
 	  "Make the standby site the primary site after the other one has failed.\nIt waits until the "
 	  "site lease has expired. What the site has not received is lost.",

@@ -85,6 +85,10 @@ ha_site_describe_mark(const HaNode *node, SiteLease *next)
 	add_restore(node, next);
 }
 
+/*
+ * After a shutdown, pg_control can show less than was replayed.  The server then starts once more,
+ * and the next shutdown records the position (CreateRestartPoint() in xlog.c).
+ */
 static SiteData
 own_data(const HaNode *node)
 {

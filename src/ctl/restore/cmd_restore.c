@@ -22,6 +22,7 @@
 #include "config/backup_settings.h"
 #include "ctl/agent.h"
 #include "ctl/backup/backup.h"
+#include "ctl/site/site_operation.h"
 #include "postgres/backup/backup_catalog.h"
 #include "postgres/data_owner.h"
 #include "postgres/replace/kept_data.h"
@@ -116,9 +117,6 @@ check_cluster(const CtlGroup *group, const Settings *settings)
 {
 	const CtlMember *self = group_find_member(group, settings->name);
 
-	if (settings->multisite.is_enabled || group->view.site_json != NULL)
-		return ctl_refuse("cannot restore one of two sites: the other would take over with the old "
-						  "data. Run \"patroni_ctl site-leave\" first");
 	if (group_is_standby_cluster(group))
 		return ctl_refuse("cannot restore a standby cluster: restore its source");
 	if (group_is_paused(group))
@@ -479,6 +477,7 @@ follow(Ctl *ctl)
 		print_advice(record);
 		fflush(stdout);
 		mark_reported(ctl, record);
+		site_command_follow(ctl, record);
 	}
 	json_decref(record);
 	return status;
@@ -506,7 +505,8 @@ begin(Ctl *ctl, const CtlCluster *cluster, json_t *plan)
 	bool ok;
 
 	settings_init(&settings);
-	ok = make_plan(ctl, cluster, &settings, plan);
+	ok = site_command_admit(ctl, &cluster->groups[0], "restore", SITE_NEED_REPORT, fields) &&
+		 make_plan(ctl, cluster, &settings, plan);
 	if (ok)
 		print_plan(ctl, cluster, &settings, plan);
 	if (ok && !ctl->flags[OPTION_FORCE])

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "cluster/text.h"
+#include "ctl/site/site_operation.h"
 
 static bool
 is_set(const json_t *object, const char *key)
@@ -138,8 +139,10 @@ conclude_restored(const PhaseRecord *phases, PhaseEnd *end)
 	const char *late = restore_record(phases->json).late;
 	const char *problem = phase_first_problem(phases);
 
-	end->state = "done";
-	if (late[0] != '\0')
+	end->state = json_object_get(phases->json, SITE_LOST) != NULL ? "failed" : "done";
+	if (json_object_get(phases->json, SITE_LOST) != NULL && problem != NULL)
+		append(end, "%s", problem);
+	else if (late[0] != '\0')
 		append(end, "the cluster is restored, but member \"%s\" has not joined yet", late);
 	else if (problem != NULL)
 		append(end, "the cluster is restored, with a problem of %s", problem);

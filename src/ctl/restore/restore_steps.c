@@ -20,6 +20,7 @@
 #include "cluster/text.h"
 #include "command/rolling.h"
 #include "ctl/backup/backup.h"
+#include "ctl/site/site_operation.h"
 #include "postgres/replace/member_files.h"
 
 /* --- a recovery --- */
@@ -387,24 +388,32 @@ step_resume(void *context)
 
 /* clang-format off */
 static const Phase phases[] = {
-	{ "check", PHASE_REVERSIBLE, restore_step_check, restore_step_check, "prepare",
+	{ "check", PHASE_REVERSIBLE, restore_step_check, restore_step_check, "site-check",
 	  "checking the members", .undo = "withdraw", .awaits_only_leader = true },
+	{ "site-check", PHASE_REVERSIBLE, site_restore_check, NULL, "prepare",
+	  "checking the members of the other site", .undo = "withdraw", .only_with = SITE_PHASES },
 	{ "prepare", PHASE_REVERSIBLE, step_prepare, NULL, "recheck",
 	  "checking the WAL and fetching the backup", .undo = "withdraw" },
 	{ "recheck", PHASE_REVERSIBLE, restore_step_check, restore_step_check, "pause",
 	  "checking the members again", .undo = "withdraw", .awaits_groups = true,
 	  .awaits_only_leader = true },
-	{ "pause", PHASE_REVERSIBLE, step_pause, NULL, "stop",
+	{ "pause", PHASE_REVERSIBLE, step_pause, NULL, "site-pause",
 	  "pausing the cluster", .awaits_groups = true },
+	{ "site-pause", PHASE_REVERSIBLE, site_restore_pause, NULL, "stop",
+	  "pausing site failover", .only_with = SITE_PHASES },
 	{ "stop", PHASE_REVERSIBLE, step_stop, step_stop, "recover",
 	  "stopping PostgreSQL", .awaits_groups = true },
-	{ "recover", PHASE_REVERSIBLE, step_recover, step_hold, "commit",
+	{ "recover", PHASE_REVERSIBLE, step_recover, step_hold, "site-claim",
 	  "exchanging the data", .awaits_groups = true, .awaits_only_leader = true },
+	{ "site-claim", PHASE_REVERSIBLE, site_restore_claim, step_hold, "commit",
+	  "reserving the new timeline", .only_with = SITE_PHASES, .awaits_only_leader = true },
 
 	{ "commit", PHASE_NEEDS_LEADER, step_commit, step_hold, "start",
 	  "recording the new timeline", .awaits_only_leader = true, .may_be_abandoned = true },
-	{ "start", PHASE_NEEDS_LEADER, step_start, step_hold, "clone",
+	{ "start", PHASE_NEEDS_LEADER, step_start, step_hold, "site-confirm",
 	  "starting the primary", .awaits_only_leader = true, .may_be_abandoned = true },
+	{ "site-confirm", PHASE_BEST_EFFORT, site_restore_confirm, NULL, "clone",
+	  "waiting for the site lease", .only_with = SITE_PHASES },
 	{ "clone", PHASE_BEST_EFFORT, step_await_clones, step_clone, NULL,
 	  "cloning the standbys", .awaits_only_leader = true },
 
@@ -414,7 +423,7 @@ static const Phase phases[] = {
 	  .message = "returning to the old data" },
 	{ "resume", PHASE_BEST_EFFORT, step_resume, step_resume, NULL,
 	  .message = "resuming the cluster" },
-	{ NULL },
+	{ .name = NULL },
 };
 /* clang-format on */
 

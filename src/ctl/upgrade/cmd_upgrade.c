@@ -13,6 +13,7 @@
 #include "cluster/roster.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
+#include "ctl/site/site_operation.h"
 
 #define TIMEOUT_S			 60
 #define WRITE_TRIES			 10 /* the agents write the same key */
@@ -76,7 +77,8 @@ is_supported(const Request *request)
 			 (request->group != NULL && request->group->view.site_json != NULL))
 		reason = "cannot upgrade a cluster with two sites: the other site would take over on the "
 				 "old version";
-	else if (request->group != NULL && group_is_standby_cluster(request->group))
+	else if (request->group != NULL && request->group->view.site_json == NULL &&
+			 group_is_standby_cluster(request->group))
 		reason = "cannot upgrade a standby cluster: it must have the version of its source";
 	return reason == NULL || refuse(reason, "See docs/reference/manual-upgrade.md.");
 }
@@ -152,6 +154,19 @@ may_keep(const Request *request, const char *name)
 			   "cannot keep the only standby: synchronous_mode_strict would block all commits");
 }
 
+/* With two sites, the record gets their phases. */
+static bool
+admit_sites(const Request *request, SiteNeed need)
+{
+	return site_command_admit(request->ctl, request->group, "upgrade", need, request->fields);
+}
+
+static bool
+has_sites(const Request *request)
+{
+	return json_object_get(request->fields, SITE_PHASES) != NULL;
+}
+
 static bool
 prepare_upgrade(const Request *request)
 {
@@ -161,6 +176,8 @@ prepare_upgrade(const Request *request)
 
 	if (to < 16 || to > 99)
 		return ctl_refuse("--to must be a major version of PostgreSQL, 16 or later");
+	if (!admit_sites(request, SITE_NEED_STREAM))
+		return false;
 	if (request->upgraded != NULL)
 		return refuse("the last upgrade is not finished", "Run \"patroni_ctl upgrade finish\".");
 	if (!is_cluster_ready(request) || !add_members(request, NULL) ||
@@ -170,8 +187,9 @@ prepare_upgrade(const Request *request)
 	add_setting(request, "recovery_conf", "restore_command", ctl->values[OPTION_RESTORE_COMMAND]);
 	if (json_object_update_new(
 			request->fields,
-			json_pack("{s:s, s:i, s:s*, s:s*, s:b, s:s, s:o}", "phase", "check", "to", (int) to,
-					  "keep", keep, "bin_dir", ctl->values[OPTION_BIN_DIR], "accept_slot_loss",
+			json_pack("{s:s, s:i, s:s*, s:s*, s:b, s:s, s:o}", "phase",
+					  has_sites(request) ? "site-check" : "check", "to", (int) to, "keep", keep,
+					  "bin_dir", ctl->values[OPTION_BIN_DIR], "accept_slot_loss",
 					  ctl->flags[OPTION_ACCEPT_SLOT_LOSS], "old_identifier",
 					  request->group->view.system_identifier, "success",
 					  json_sprintf("the cluster %s PostgreSQL %ld",
@@ -202,6 +220,8 @@ prepare_back(const Request *request)
 																 : text_of(upgrade, "keep");
 	char since[40];
 
+	if (!admit_sites(request, SITE_NEED_NOTHING))
+		return false;
 	if (upgrade == NULL || keep[0] == '\0')
 		return refuse("no standby was kept on the old version",
 					  "Name one that has not been converted with --keep, or restore a backup.");
@@ -235,12 +255,14 @@ prepare_back(const Request *request)
 static bool
 prepare_finish(const Request *request)
 {
-	if (!is_cluster_ready(request) || !add_members(request, request->upgraded))
+	if (!admit_sites(request, SITE_NEED_REPORT) || !is_cluster_ready(request) ||
+		!add_members(request, request->upgraded))
 		return false;
 	puts("The data directories of the version that is not in use will be removed on all members.");
 	return json_object_update_new(request->fields,
-								  json_pack("{s:s, s:s}", "phase", "finish", "success",
-											"the upgrade is finished")) == 0;
+								  json_pack("{s:s, s:s}", "phase",
+											has_sites(request) ? "site-finish" : "finish",
+											"success", "the upgrade is finished")) == 0;
 }
 
 /* "back" can replace an upgrade that is stuck after its commit point. */
@@ -431,6 +453,9 @@ run(Request *request, int64_t timeout_s)
 		puts("The members continue if this command is interrupted.");
 		status = operation_follow(request->ctl, &last);
 		print_result(request, last);
+		if (status == CTL_EXIT_OK && json_object_get(last, "old_identifier") != NULL &&
+			strcmp(text_of(last, "action"), "check") != 0)
+			site_command_follow(request->ctl, last);
 	}
 	json_decref(last);
 	json_decref(record);

@@ -49,8 +49,9 @@ typedef struct Upgrade
 	UpgradeSide old;		 /* these point into the plan */
 	UpgradeSide new;
 	const char *work_dir;
-	json_t *texts; /* of upgrade_text() */
-	PGconn *conn;  /* of upgrade_connect() */
+	json_t *texts;			/* of upgrade_text() */
+	PGconn *conn;			/* of upgrade_connect() */
+	struct SiteAgent *site; /* instead of "loop", in the standby site; else NULL */
 	Error error;
 } Upgrade;
 
@@ -65,6 +66,7 @@ extern bool upgrade_is_overdue(const Upgrade *up);
 /* upgrade_steps.c */
 extern const Phase upgrade_phases[];
 extern bool upgrade_follow_leader(Upgrade *up);
+extern bool upgrade_patch_config(Upgrade *up, const json_t *change);
 extern StepResult upgrade_catch_up(Upgrade *up);
 
 /* upgrade_check.c */

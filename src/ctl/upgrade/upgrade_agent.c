@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 
 #include "cluster/text.h"
+#include "ctl/site/site_operation.h"
 #include "postgres/postgres_files.h"
 
 /* Does this key of the object have the member's name? */
@@ -39,14 +40,15 @@ upgrade_update(Upgrade *up, json_t *patch)
 bool
 upgrade_tick(Upgrade *up)
 {
-	return phase_loop_tick(&up->loop);
+	return up->site != NULL ? site_agent_tick(up->site) : phase_loop_tick(&up->loop);
 }
 
 /* See phase_loop_remark(). */
 bool
 upgrade_remark(Upgrade *up, const char *list, const char *text)
 {
-	return phase_loop_remark(&up->loop, list, text);
+	return up->site != NULL ? site_agent_remark(up->site, list, text)
+							: phase_loop_remark(&up->loop, list, text);
 }
 
 static bool

@@ -100,7 +100,7 @@ static bool
 report_physical_slots(Upgrade *up)
 {
 	const json_t *members = json_object_get(up->record, "members");
-	const char *names = ARCHIVE_SLOT;
+	const char *names = ARCHIVE_SLOT " " SITE_LINK_NAME;
 	char slot[64];
 
 	for (size_t i = 0; i < json_array_size(members); i++)

@@ -23,6 +23,7 @@
 
 #include "base/clock.h"
 #include "cluster/text.h"
+#include "ctl/site/site_operation.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/postgres_files.h"
 
@@ -79,6 +80,13 @@ read_key(Upgrade *up, const char *name)
 	json_t *value = agent_get_key(up->agent.store, name);
 
 	return json_array_append_new(up->texts, value) == 0 ? value : NULL;
+}
+
+/* The record as of the commit point, likewise.  The standby site has it from the witness. */
+static const json_t *
+read_upgraded(Upgrade *up)
+{
+	return up->site != NULL ? up->record : read_key(up, UPGRADE_KEY);
 }
 
 /* Wait until the query returns true on this member. */
@@ -254,11 +262,11 @@ stop_standby(void *context)
 
 /* --- after the commit point --- */
 
-/* Apply the record's "config_patch", which has the commands of the WAL archive. */
-static bool
-patch_config(Upgrade *up)
+/* Apply a change with the commands of the WAL archive to the dynamic configuration. */
+bool
+upgrade_patch_config(Upgrade *up, const json_t *change)
 {
-	char *patch = json_dumps(json_object_get(up->record, "config_patch"), 0);
+	char *patch = json_dumps(change, 0);
 	char *text = patch != NULL ? dynamic_patch(view_of(up)->config_json, patch, &up->error) : NULL;
 	json_t *config = text != NULL ? json_loads(text, 0, NULL) : NULL;
 	bool ok = config != NULL && (json_equal(config, read_key(up, "config")) ||
@@ -292,7 +300,8 @@ retain_slots(Upgrade *up)
 static bool
 adopt(Upgrade *up, const char *identifier)
 {
-	return agent_put_key(&up->agent, UPGRADE_KEY, up->record) && patch_config(up) &&
+	return agent_put_key(&up->agent, UPGRADE_KEY, up->record) &&
+		   upgrade_patch_config(up, json_object_get(up->record, "config_patch")) &&
 		   agent_put_key(&up->agent, "failsafe", NULL) &&
 		   adopt_identifier(up->agent.store, identifier);
 }
@@ -335,6 +344,8 @@ start_primary(void *context)
 	if (agent_is_held(&up->agent))
 		return upgrade_switch(up, &up->new);
 	result = await_service(up);
+	if (result == STEP_DONE)
+		result = site_step_confirm(&up->loop);
 	if (result == STEP_DONE && awaits_standbys(up))
 		result = await(up,
 					   "SELECT EXISTS (SELECT FROM pg_stat_replication WHERE sync_state IN "
@@ -367,7 +378,7 @@ convert_standby(Upgrade *up)
 	if (upgrade_is_converted(up))
 		return upgrade_switch(up, &up->new);
 	leader = upgrade_connect_leader(up);
-	is_linked = leader != NULL && link_standby(up, leader, read_key(up, UPGRADE_KEY));
+	is_linked = leader != NULL && link_standby(up, leader, read_upgraded(up));
 	is_connected = is_linked;
 	if (!is_linked && leader != NULL)
 		is_connected = upgrade_query(up, leader, "SELECT 1", NULL) != NULL;
@@ -482,7 +493,7 @@ StepResult
 upgrade_catch_up(Upgrade *up)
 {
 	const char *identifier = view_of(up)->system_identifier;
-	const json_t *upgraded = read_key(up, UPGRADE_KEY);
+	const json_t *upgraded = read_upgraded(up);
 
 	if (up->plan == NULL)
 		return STEP_RELEASE;
@@ -608,8 +619,11 @@ static StepResult
 promote_kept(void *context)
 {
 	Upgrade *up = context;
-	StepResult result = agent_is_held(&up->agent) ? return_to_old(up) : await_service(up);
+	StepResult result =
+		agent_is_held(&up->agent) ? return_to_old(up) : site_step_confirm(&up->loop);
 
+	if (result == STEP_DONE && json_object_get(up->agent.record, SITE_LOST) == NULL)
+		result = await_service(up);
 	return result == STEP_DONE ? resume_cluster(up) : result;
 }
 
@@ -660,16 +674,22 @@ forget_upgrade(void *context)
 
 /* In the phases "back-*", the record's leader is the standby that was kept. */
 const Phase upgrade_phases[] = {
+	{ "site-check", PHASE_REVERSIBLE, site_upgrade_check, NULL, "check",
+	  .message = "checking the members of the other site", .only_with = SITE_PHASES },
 	{ "check", PHASE_REVERSIBLE, check_member, check_member, "pause",
 	  .message = "checking the members and rehearsing the schema", .collects_problems = true },
-	{ "pause", PHASE_REVERSIBLE, prepare_primary, prepare_standby, "stop",
+	{ "pause", PHASE_REVERSIBLE, prepare_primary, prepare_standby, "site-pause",
 	  .message = "pausing automatic failover" },
+	{ "site-pause", PHASE_REVERSIBLE, site_upgrade_pause, NULL, "stop",
+	  .message = "pausing site failover", .only_with = SITE_PHASES },
 	{ "stop", PHASE_REVERSIBLE, stop_primary, NULL, "pg_upgrade",
 	  .message = "stopping the primary" },
 	{ "pg_upgrade", PHASE_REVERSIBLE, upgrade_primary, replay_shutdown, "seed",
 	  .message = "running pg_upgrade; the standbys serve reads" },
-	{ "seed", PHASE_REVERSIBLE, save_seed, stop_standby, "adopt",
+	{ "seed", PHASE_REVERSIBLE, save_seed, stop_standby, "site-claim",
 	  .message = "stopping the standbys" },
+	{ "site-claim", PHASE_REVERSIBLE, site_upgrade_claim, NULL, "adopt",
+	  .message = "announcing the new version to the other site", .only_with = SITE_PHASES },
 	{ "adopt", PHASE_NEEDS_LEADER, adopt_new, NULL, "start",
 	  .message = "committing to the new version" },
 	{ "start", PHASE_NEEDS_LEADER, start_primary, start_standby, "resume",
@@ -686,8 +706,10 @@ const Phase upgrade_phases[] = {
 
 	{ "back-check", PHASE_REVERSIBLE, check_kept, check_plan, "back-pause",
 	  .message = "checking the standby that was kept" },
-	{ "back-pause", PHASE_REVERSIBLE, pause_cluster, NULL, "back-stop",
+	{ "back-pause", PHASE_REVERSIBLE, pause_cluster, NULL, "back-site",
 	  .message = "pausing automatic failover" },
+	{ "back-site", PHASE_REVERSIBLE, site_upgrade_back, NULL, "back-stop",
+	  .message = "pausing site failover", .only_with = SITE_PHASES },
 	{ "back-stop", PHASE_REVERSIBLE, stop_for_return, stop_for_return, "back-adopt",
 	  .message = "stopping the new version" },
 	{ "back-adopt", PHASE_NEEDS_LEADER, adopt_old, NULL, "back-start",
@@ -697,6 +719,8 @@ const Phase upgrade_phases[] = {
 	{ "back-clone", PHASE_BEST_EFFORT, rejoin_old, rejoin_old, NULL,
 	  .message = "returning the other members to the old version" },
 
+	{ "site-finish", PHASE_REVERSIBLE, site_upgrade_finish, NULL, "finish",
+	  .message = "finishing the upgrade in the other site", .only_with = SITE_PHASES },
 	{ "finish", PHASE_REVERSIBLE, await_member, await_member, "remove",
 	  .message = "waiting for all members to stream on the cluster's version" },
 	{ "remove", PHASE_BEST_EFFORT, clean_up, clean_up, "forget",

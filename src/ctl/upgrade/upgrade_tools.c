@@ -24,6 +24,7 @@
 #include "cluster/text.h"
 #include "ctl/local_server.h"
 #include "ctl/scratch_server.h"
+#include "ctl/site/site_operation.h"
 #include "postgres/postgres_files.h"
 #include "postgres/program.h"
 #include "postgres/session.h"
@@ -308,13 +309,15 @@ upgrade_connect_leader(Upgrade *up)
 	const Credentials *user = settings->rewind.exists ? &settings->rewind : &settings->superuser;
 	const ClusterView *view = store_view(up->agent.store);
 	const Member *leader = view->has_leader ? cluster_find_member(view, view->leader) : NULL;
+	const char *url = site_agent_source(up->site);
 	char conninfo[CONNINFO_MAX];
 	PGconn *conn = NULL;
 
-	if (leader == NULL)
+	if (url == NULL && leader != NULL)
+		url = leader->conn_url;
+	if (url == NULL)
 		error_set(&up->error, "the cluster has no leader");
-	else if (conninfo_for_tool(settings, user, leader->conn_url, NULL, conninfo, sizeof(conninfo),
-							   &up->error))
+	else if (conninfo_for_tool(settings, user, url, NULL, conninfo, sizeof(conninfo), &up->error))
 		conn = session_open(&(SessionTarget){ .conninfo = conninfo, .password = user->password },
 							&up->error);
 	return conn;

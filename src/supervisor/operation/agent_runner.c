@@ -19,9 +19,11 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "cluster/site_order.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
 #include "daemon/log.h"
+#include "node/host_witness.h"
 #include "postgres/postgres_files.h"
 #include "supervisor/supervisor_internal.h"
 
@@ -35,11 +37,28 @@ static struct
 	bool is_held;
 	char operation[OPERATION_MAX]; /* whose agent has to run; "" = none */
 	uint64_t version;			   /* of the record that was last read */
-	pid_t child;				   /* also its process group; 0 = none */
+	uint64_t order_version;		   /* likewise of the keys "sites_operation" and "site" */
+	uint64_t role_version;
+	bool follows_site; /* they ask for this member's agent */
+	pid_t child;	   /* also its process group; 0 = none */
 	bool must_execute_again;
 	int64_t next_ms; /* nothing is started before */
 	struct event *timer;
 } runner;
+
+/* Whose agent has to run; "" = none.  An operation in this site comes first. */
+static const char *
+wanted_operation(void)
+{
+	return runner.operation[0] == '\0' && runner.follows_site ? SITE_OPERATION : runner.operation;
+}
+
+static const char *
+operation_name(void)
+{
+	return strcmp(wanted_operation(), SITE_OPERATION) == 0 ? "other site's restore or upgrade"
+														   : rolling_name(runner.operation);
+}
 
 /* Call this before the HA loop is started.  Returns true if it must not be. */
 bool
@@ -56,7 +75,7 @@ agent_runner_begin(Supervisor *supervisor)
 	snprintf(runner.operation, sizeof(runner.operation), "%s", text != NULL ? text : "");
 	free(text);
 	log_format(LOG_LEVEL_LOG, "not managing PostgreSQL during the %s: file \"%s\" exists",
-			   rolling_name(runner.operation), runner.hold_path);
+			   operation_name(), runner.hold_path);
 	return true;
 }
 
@@ -117,7 +136,7 @@ execute_agent(const Supervisor *supervisor, pid_t parent)
 	const char *with_file[] = { PROGRAM, "-c", supervisor->config_path, command, NULL };
 	const char *without[] = { PROGRAM, command, NULL };
 
-	snprintf(command, sizeof(command), "%s-agent", runner.operation);
+	snprintf(command, sizeof(command), "%s-agent", wanted_operation());
 	process_child_init(-1);
 	environ = supervisor->environment;
 	if (setsid() < 0 || prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || getppid() != parent ||
@@ -143,7 +162,7 @@ agent_exited(void *context, pid_t pid, int wait_status)
 	if (is_urgent || wait_status == 0)
 		return;
 	process_status_text(wait_status, how, sizeof(how));
-	log_format(LOG_LEVEL_WARNING, "the agent of the %s %s", rolling_name(runner.operation), how);
+	log_format(LOG_LEVEL_WARNING, "the agent of the %s %s", operation_name(), how);
 }
 
 static void
@@ -173,6 +192,25 @@ read_record(const ClusterView *view)
 	json_decref(record);
 }
 
+static void
+read_order(const Host *host, const ClusterView *view)
+{
+	const ClusterView *witness = host_witness_view(host);
+	uint64_t version = witness != NULL ? witness->sites_seen[SITE_KEY_OPERATION] : 0;
+	const char *text = witness != NULL ? witness->sites_json[SITE_KEY_OPERATION] : NULL;
+	SiteMirror role;
+	json_t *order;
+
+	if (version == runner.order_version && view->site_seen == runner.role_version)
+		return;
+	runner.order_version = version;
+	runner.role_version = view->site_seen;
+	order = text != NULL ? json_loads(text, 0, NULL) : NULL;
+	site_mirror_read(&role, view);
+	runner.follows_site = site_order_awaits(order, &role, host_settings(host)->name);
+	json_decref(order);
+}
+
 /* Call this after each event.  It may end the supervisor's loop. */
 void
 agent_runner_turn(Supervisor *supervisor)
@@ -183,8 +221,10 @@ agent_runner_turn(Supervisor *supervisor)
 		supervisor_end(supervisor, SUPERVISOR_EXIT_OK);
 	if (!runner.is_held && view != NULL && view->rolling_version != runner.version)
 		read_record(view);
+	if (!runner.is_held && view != NULL)
+		read_order(supervisor->host, view);
 	if (supervisor->is_over || supervisor->stop != STOP_NOT || runner.child != 0 ||
-		(runner.operation[0] == '\0' && !runner.must_execute_again))
+		(wanted_operation()[0] == '\0' && !runner.must_execute_again))
 		return;
 	if (clock_now_ms() < runner.next_ms)
 	{

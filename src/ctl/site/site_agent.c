@@ -1,0 +1,721 @@
+/*-------------------------------------------------------------------------
+ *
+ * site_agent.c
+ *      Lets one member follow a restore or a major upgrade of the other site.
+ *
+ * The supervisor runs this agent (ctl/agent.h) until it has reported "done" in the order
+ * (cluster/site_order.h).  It has no phases: it compares the member's files with the site lease, so
+ * a member that was down does the same later.  The HA loop stops a server with superseded data.
+ *
+ * Invariants:
+ *  (1) Data is replaced only if the site lease supersedes it, neither site is paused, and the
+ *      primary site responds with the new data.  Until then, a forced failover can use it.
+ *  (2) One member gets the new data from the primary site.  The others keep theirs until that one
+ *      streams, and get it from there.
+ *  (3) The data is replaced as on a standby of the primary site, and kept in the same way.
+ *-------------------------------------------------------------------------
+ */
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "cluster/fields.h"
+#include "cluster/roster.h"
+#include "cluster/site_order.h"
+#include "cluster/text.h"
+#include "command/rolling.h"
+#include "ctl/restore/restore.h"
+#include "ctl/site/other_site.h"
+#include "ctl/site/site_operation.h"
+#include "ctl/site/witness.h"
+#include "ctl/upgrade/upgrade.h"
+#include "node/site_role.h"
+#include "postgres/replace/kept_data.h"
+
+#define ROUND_MS	250
+#define IDLE_MS		2000 /* after a failure, or while the witness is unreachable */
+#define BEAT_MS		3000
+#define WRITE_TRIES 10
+
+/* In the local DCS: this site's values of the settings that an upgrade has replaced. */
+#define BACK_PATCH_KEY "upgraded_config"
+
+typedef struct SiteAgent
+{
+	Upgrade up; /* its agent and error serve a restore too */
+	Witness *witness;
+	json_t *order;	 /* as it was when the round began */
+	json_t *remarks; /* the lists "problems" and "notes" of this stage */
+	SiteMirror role;
+	char key[SITE_REPORTER_MAX];  /* of this member's report */
+	char source[CLUSTER_URL_MAX]; /* of the primary site, if an upgrade reads from there */
+	const char *state;			  /* for the next report */
+	int64_t beat_ms;
+	json_t *first_report; /* that of the member "first", as last seen */
+	int64_t first_seen_ms;
+} SiteAgent;
+
+static bool
+has_text(const json_t *object, const char *key, const char *text)
+{
+	return strcmp(text_of(object, key), text) == 0;
+}
+
+static const ClusterView *
+view_of(const SiteAgent *site)
+{
+	return store_view(site->up.agent.store);
+}
+
+static const SiteLease *
+lease_of(const SiteAgent *site)
+{
+	return &site->witness->view.lease;
+}
+
+static bool
+is_lease_of(const SiteAgent *site, const char *identifier)
+{
+	return strtoull(identifier, NULL, 10) == lease_of(site)->system_identifier;
+}
+
+static StepResult
+waits(SiteAgent *site, const char *reason)
+{
+	error_set(&site->up.error, "%s", reason);
+	return STEP_WAITS;
+}
+
+/* --- the order --- */
+
+static bool
+is_same_stage(const json_t *a, const json_t *b)
+{
+	return has_text(a, "id", text_of(b, "id")) && has_text(a, "stage", text_of(b, "stage"));
+}
+
+/* Merge a patch, which is stolen, into the order.  False: its stage has ended, or the DCS failed. */
+static bool
+update_order(SiteAgent *site, json_t *patch)
+{
+	bool is_current = true;
+	bool ok = false;
+
+	for (int i = 0; i < WRITE_TRIES && is_current && !ok; i++)
+	{
+		json_t *shown = site_order_read(site->witness);
+		json_t *order = json_deep_copy(shown);
+		uint64_t version = site->witness->view.versions[SITE_KEY_OPERATION];
+
+		is_current = is_same_stage(order, site->order);
+		ok = is_current && json_object_update_recursive(order, patch) == 0 &&
+			 (json_equal(order, shown) || site_order_swap(site->witness, order, &(Error){ 0 }));
+		is_current &= site->witness->view.versions[SITE_KEY_OPERATION] != version;
+		json_decref(order);
+		json_decref(shown);
+	}
+	json_decref(patch);
+	return ok;
+}
+
+/* Write this member's report if it has changed.  "is_busy" adds a sign of life now and then. */
+static bool
+report(SiteAgent *site, const char *message, bool is_busy)
+{
+	json_t *own =
+		json_pack("{s:s, s:o}", "state", site->state, "message", cluster_json_text(message));
+
+	json_object_update(own, site->remarks);
+	if (is_busy && clock_now_ms() >= site->beat_ms + BEAT_MS)
+	{
+		json_object_set_new(own, "beat", json_integer(clock_wall_ms()));
+		site->beat_ms = clock_now_ms();
+	}
+	return update_order(site, json_pack("{s:{s:o}}", "reports", site->key, own));
+}
+
+/* As upgrade_tick().  Only a check is given up when its stage ends. */
+bool
+site_agent_tick(SiteAgent *site)
+{
+	bool is_check = has_text(site->order, "stage", "check");
+	json_t *order;
+	bool is_current;
+
+	if (clock_now_ms() < site->beat_ms + BEAT_MS)
+		return true;
+	agent_wait(&site->up.agent, 0);
+	witness_refresh(site->witness, 0);
+	(void) report(site, is_check ? "checking" : "changing the version", true);
+	order = site_order_read(site->witness);
+	is_current = is_same_stage(order, site->order);
+	json_decref(order);
+	return !is_check || is_current || error_set(&site->up.error, "the check has ended");
+}
+
+/* As upgrade_remark(), for this member's report. */
+bool
+site_agent_remark(SiteAgent *site, const char *list, const char *text)
+{
+	json_t *line = cluster_json_text(text);
+	json_t *patch = json_pack("{s:{s:b}}", list, json_string_value(line), true);
+
+	ctl_warn("%s of site \"%s\": %s", rolling_name(text_of(site->order, "operation")),
+			 text_of(site->order, "site"), text);
+	json_object_update_recursive(site->remarks, patch);
+	json_decref(patch);
+	json_decref(line);
+	return true;
+}
+
+/* The conn_url to use instead of this site's leader, borrowed; NULL = none.  "site" may be NULL. */
+const char *
+site_agent_source(const SiteAgent *site)
+{
+	return site != NULL && site->source[0] != '\0' ? site->source : NULL;
+}
+
+static bool
+use_primary_site(SiteAgent *site)
+{
+	ConfigProblems problems;
+	LocalConfig *local = NULL;
+	Settings settings;
+
+	config_problems_init(&problems);
+	settings_init(&settings);
+	if (local_config_read(&local, site->up.agent.ctl->path, environ, &problems) &&
+		site_role_merge(&settings, local, NULL, &site->role, &problems))
+		memcpy(site->source, settings.remote.url, sizeof(site->source));
+	settings_free(&settings);
+	local_config_free(local);
+	config_problems_free(&problems);
+	return site->source[0] != '\0' ||
+		   error_set(&site->up.error, "the address of the primary site is not known");
+}
+
+/* --- the stage "check" --- */
+
+static bool
+can_keep_data(SiteAgent *site, const json_t *plan, bool *keeps)
+{
+	const Settings *settings = &site->up.agent.settings;
+	Error *error = &site->up.error;
+	char copy[sizeof(settings->data_dir)];
+	const char *parent = dirname(memcpy(copy, settings->data_dir, sizeof(copy)));
+
+	if (access(parent, W_OK) != 0)
+		return error_set(error, "directory \"%s\" must be writable for the owner of the data",
+						 parent);
+	if (!restore_check_version(settings, plan, error))
+		return false;
+	*keeps = restore_files_can_keep(settings, plan, error);
+	return *keeps || json_is_true(json_object_get(plan, "may_discard")) ||
+		   error_wrap(error, "cannot keep the old data");
+}
+
+/* A member that is down now would have no plan for its conversion. */
+static void
+report_absent_members(SiteAgent *site)
+{
+	Upgrade *up = &site->up;
+	json_t *roster = agent_get_key(up->agent.store, ROSTER_KEY);
+	const char *name;
+	json_t *entry;
+
+	json_object_foreach(roster, name, entry)
+	{
+		if (cluster_find_member(view_of(site), name) == NULL)
+			(void) site_agent_remark(
+				site, "problems",
+				upgrade_text(up,
+							 "member \"%s\" is down: start it, or run in that site \"patroni_ctl "
+							 "forget %s %s\"",
+							 name, up->agent.settings.scope, name));
+	}
+	json_decref(roster);
+}
+
+static bool
+check_upgrade(SiteAgent *site)
+{
+	Upgrade *up = &site->up;
+
+	if (cluster_is_leader(view_of(site), up->agent.settings.name))
+		report_absent_members(site);
+	if (up->agent.settings.multisite.restore_command[0] != '\0')
+		(void) site_agent_remark(site, "problems",
+								 "multisite.restore_command reads the old version's archive; "
+								 "remove it for the upgrade");
+	if (!use_primary_site(site) || !upgrade_check(up))
+		(void) site_agent_remark(site, "problems", up->error.message);
+	return !has_text(up->plan, "id", text_of(up->record, "id")) || upgrade_clean_up(up);
+}
+
+static StepResult
+run_check(SiteAgent *site)
+{
+	Upgrade *up = &site->up;
+	bool keeps;
+
+	up->record = json_object_get(site->order, "check");
+	if (has_text(site->order, "operation", "upgrade") ? !check_upgrade(site)
+													  : !can_keep_data(site, up->record, &keeps))
+		(void) site_agent_remark(site, "problems", up->error.message);
+	return STEP_DONE;
+}
+
+/* --- before the commit point --- */
+
+/* Does the operation still have its claim on the lease? */
+static bool
+is_undecided(const SiteAgent *site)
+{
+	const SiteLease *lease = lease_of(site);
+	uint64_t number = (uint64_t) number_of(site->order, "number");
+
+	return number != 0 && has_text(site->order, "site", lease->site) &&
+		   (lease->is_paused || lease->number < number);
+}
+
+/* The plan needs a running server, so it is made now. */
+static StepResult
+get_ready(SiteAgent *site)
+{
+	Upgrade *up = &site->up;
+	const char *has_caught_up;
+
+	if (has_text(site_order_report(site->order, site->role.site, up->agent.settings.name), "state",
+				 "ready") ||
+		!has_text(up->record, "id", text_of(site->order, "id")) ||
+		!is_lease_of(site, text_of(up->record, "old_identifier")))
+		return STEP_DONE;
+	if (!has_text(up->plan, "id", text_of(up->record, "id")) ||
+		!upgrade_exists(up, up->work_dir, "/server.conf"))
+	{
+		if (!upgrade_make_plan(up))
+			return STEP_FAILED;
+	}
+	has_caught_up =
+		upgrade_query(up, upgrade_connect(up),
+					  "SELECT pg_last_wal_replay_lsn() - '0/0' > $1::numeric - 16 * 1024 * 1024",
+					  upgrade_text(up, "%" PRIu64, lease_of(site)->lsn));
+	if (has_caught_up == NULL)
+		return STEP_FAILED;
+	return strcmp(has_caught_up, "t") == 0 ? STEP_DONE : waits(site, "it lags behind the primary");
+}
+
+/* --- replacing the data --- */
+
+static bool
+is_superseded(const SiteAgent *site)
+{
+	const SiteLease *lease = lease_of(site);
+	ControlFile control;
+
+	return strcmp(lease->site, site->role.site) != 0 &&
+		   control_file_load(site->up.agent.settings.data_dir, &control, NULL) &&
+		   site_mark_supersedes(
+			   &lease->mark, lease->system_identifier,
+			   (SiteData){ .system_identifier = control.system_identifier,
+						   .timeline = CONTROL_TIMELINE(&control),
+						   .lsn = control.minimum_recovery_lsn > control.checkpoint_lsn
+									  ? control.minimum_recovery_lsn
+									  : control.checkpoint_lsn });
+}
+
+static bool
+has_current_system(const SiteAgent *site)
+{
+	ControlFile control;
+
+	return control_file_load(site->up.agent.settings.data_dir, &control, NULL) &&
+		   control.system_identifier == lease_of(site)->system_identifier;
+}
+
+/* Does the lease name the version that this member does not use? */
+static bool
+needs_other_version(const SiteAgent *site)
+{
+	const Upgrade *up = &site->up;
+
+	return up->plan != NULL &&
+		   is_lease_of(site, upgrade_uses(up, &up->old) ? text_of(up->record, "new_identifier")
+														: text_of(up->plan, "old_identifier"));
+}
+
+static bool
+primary_site_responds(const SiteAgent *site)
+{
+	const SiteLease *lease = lease_of(site);
+	json_t *section = json_pack("{s:s, s:s}", "host", lease->host, "port", lease->port);
+	OtherSite other;
+
+	other_site_ask(site->up.agent.ctl, section, &other);
+	json_decref(section);
+	return other.has_primary && other.system_identifier == lease->system_identifier &&
+		   other.timeline >= lease->mark.restored_timeline;
+}
+
+static bool
+streams(const Member *member)
+{
+	return member != NULL && member->state == MEMBER_RUNNING &&
+		   (strcmp(member->replication_state, "streaming") == 0 || member->tags.nostream);
+}
+
+/* Does another member get the data first, and is it alive?  A held one has no key, but reports. */
+static bool
+is_first_awaited(SiteAgent *site)
+{
+	const char *first = text_of(site->order, "first");
+	json_t *shown = json_object_get(json_object_get(site->order, "reports"), first);
+	const char *name = strrchr(first, '/');
+
+	if (first[0] == '\0' || strcmp(first, site->key) == 0)
+		return false;
+	if (!json_equal(shown, site->first_report) ||
+		(name != NULL && cluster_find_member(view_of(site), name + 1) != NULL))
+		site->first_seen_ms = clock_now_ms();
+	json_decref(site->first_report);
+	site->first_report = json_incref(shown);
+	return clock_now_ms() - site->first_seen_ms <= number_of(site->order, "timeout_ms");
+}
+
+/* Invariant (2).  The compare-and-swap chooses one of several members. */
+static bool
+has_turn(SiteAgent *site)
+{
+	const ClusterView *view = view_of(site);
+	const char *first = text_of(site->order, "first");
+	json_t *order;
+	bool ok;
+
+	if (view->has_leader)
+		return streams(cluster_find_member(view, view->leader));
+	if (strcmp(first, site->key) == 0)
+		return true;
+	if (site->up.agent.settings.tags.nofailover)
+		return false;
+	order = site_order_read(site->witness);
+	ok = json_equal(order, site->order) &&
+		 json_object_set_new(order, "first", json_string(site->key)) == 0 &&
+		 site_order_swap(site->witness, order, &site->up.error);
+	json_decref(order);
+	return ok;
+}
+
+/* Invariant (1). */
+static StepResult
+begin_replacing(SiteAgent *site)
+{
+	Upgrade *up = &site->up;
+	const json_t *plan = json_object_get(site->order, "restore");
+	bool keeps;
+
+	if (agent_is_paused(&up->agent))
+		return waits(site, "waiting until this site is resumed");
+	if (agent_server_runs(up->agent.settings.data_dir) ||
+		cluster_is_leader(view_of(site), up->agent.settings.name) ||
+		!site_mark_equals(&site->role.mark, &lease_of(site)->mark))
+		return waits(site, "stopping PostgreSQL");
+	if (!needs_other_version(site))
+	{
+		if (plan == NULL ||
+			(!has_text(site->order, "operation", "restore") && !has_current_system(site)))
+			return waits(site,
+						 "this member has missed the operation; give it an empty data_dir and "
+						 "the bin_dir of the primary site's version, and restart its "
+						 "supervisor");
+		if (!can_keep_data(site, plan, &keeps))
+			return STEP_FAILED;
+	}
+	if (lease_of(site)->is_paused)
+		return waits(site, "waiting until the primary site is resumed");
+	if (!view_of(site)->has_leader && is_first_awaited(site))
+		return waits(site, "waiting for a leader with the new data");
+	if (!primary_site_responds(site))
+	{
+		error_set(&up->error, "waiting for a replication connection to the primary site");
+		return STEP_FAILED;
+	}
+	return has_turn(site) ? STEP_HOLD : waits(site, "waiting for a leader with the new data");
+}
+
+/* The patch that restores this site's values of the settings in "patch".  A new object. */
+static json_t *
+inverse_of(json_t *patch, const json_t *config)
+{
+	json_t *inverse = json_pack("{}");
+	const char *key;
+	json_t *value;
+
+	json_object_foreach(patch, key, value)
+	{
+		json_t *own = json_object_get(config, key);
+
+		json_object_set_new(inverse, key,
+							json_is_object(value) ? inverse_of(value, own)
+							: own != NULL		  ? json_incref(own)
+												  : json_null());
+	}
+	return inverse;
+}
+
+/* Apply the commands of the WAL archive for the version that the lease names. */
+static bool
+patch_config(SiteAgent *site)
+{
+	Upgrade *up = &site->up;
+	json_t *forward = json_object_get(up->record, "config_patch");
+	json_t *config = agent_get_key(up->agent.store, "config");
+	json_t *back = agent_get_key(up->agent.store, BACK_PATCH_KEY);
+	bool is_forward = is_lease_of(site, text_of(up->record, "new_identifier"));
+	bool ok = true;
+
+	if (json_object_size(forward) > 0 && is_forward && back == NULL)
+		ok = agent_put_key(&up->agent, BACK_PATCH_KEY, back = inverse_of(forward, config));
+	if (ok && json_object_size(forward) > 0)
+		ok = upgrade_patch_config(up, is_forward	 ? forward
+									  : back != NULL ? back
+													 : json_object_get(up->record, "back_patch"));
+	json_decref(back);
+	json_decref(config);
+	return ok;
+}
+
+/* Make the DCS of this site describe the new data.  A leader has that already. */
+static bool
+adopt(SiteAgent *site, bool is_upgrade)
+{
+	Upgrade *up = &site->up;
+
+	if (view_of(site)->has_leader && is_lease_of(site, view_of(site)->system_identifier))
+		return true;
+	if ((is_upgrade && !patch_config(site)) || !agent_put_key(&up->agent, "failsafe", NULL) ||
+		!adopt_identifier(up->agent.store,
+						  upgrade_text(up, "%" PRIu64, lease_of(site)->system_identifier)))
+		return error_set(&up->error, "could not write to the DCS");
+	for (int i = 0; i < WRITE_TRIES && !is_lease_of(site, view_of(site)->system_identifier); i++)
+		agent_wait(&up->agent, ROUND_MS);
+	return is_lease_of(site, view_of(site)->system_identifier) ||
+		   error_set(&up->error, "the DCS does not show the new system identifier");
+}
+
+/* Invariant (3).  The member is held, and may have been interrupted. */
+static StepResult
+replace_data(SiteAgent *site)
+{
+	Upgrade *up = &site->up;
+	const Settings *settings = &up->agent.settings;
+	const json_t *plan = json_object_get(site->order, "restore");
+	char note[PATH_MAX];
+	bool has_begun =
+		path_beside(note, settings->data_dir, RESTORE_NOTE_SUFFIX) && access(note, F_OK) == 0;
+	bool keeps = true;
+
+	if (!has_begun && (needs_other_version(site) || !is_superseded(site)))
+	{
+		if (up->plan == NULL)
+			return STEP_RELEASE;
+		if (!adopt(site, true) ||
+			(!view_of(site)->has_leader && !site->role.is_primary && !use_primary_site(site)))
+			return STEP_FAILED;
+		return upgrade_catch_up(up);
+	}
+	if (plan == NULL || (!has_begun && !can_keep_data(site, plan, &keeps)))
+		return restore_files_return(settings, &up->error) ? STEP_RELEASE : STEP_FAILED;
+	ctl_warn("site \"%s\" was restored: %s the data of this member, which is then cloned",
+			 lease_of(site)->site, keeps ? "renaming" : "removing");
+	return adopt(site, false) && restore_files_clear(settings, plan, keeps, &up->error) &&
+				   restore_files_commit(settings, &up->error)
+			   ? STEP_RELEASE
+			   : STEP_FAILED;
+}
+
+/* --- afterward --- */
+
+/*
+ * If the upgrade ran in this site before a site change, its key is still here.  A standby that was
+ * kept needs it for its conversion, which begins when the key no longer names it.
+ */
+static bool
+forget_upgrade(SiteAgent *site)
+{
+	Upgrade *up = &site->up;
+	json_t *upgraded = agent_get_key(up->agent.store, UPGRADE_KEY);
+	bool ok = agent_put_key(&up->agent, BACK_PATCH_KEY, NULL);
+
+	if (text_of(upgraded, "keep")[0] != '\0')
+		ok = ok && json_object_set(upgraded, "was_kept", json_object_get(upgraded, "keep")) == 0 &&
+			 json_object_del(upgraded, "keep") == 0 &&
+			 agent_put_key(&up->agent, UPGRADE_KEY, upgraded);
+	else if (text_of(upgraded, "was_kept")[0] == '\0' || upgrade_is_named(up, upgraded, "was_kept"))
+		ok = ok && agent_put_key(&up->agent, UPGRADE_KEY, NULL);
+	json_decref(upgraded);
+	return ok || error_set(&up->error, "could not write to the DCS");
+}
+
+static StepResult
+await_stream(SiteAgent *site)
+{
+	Upgrade *up = &site->up;
+	const Member *self = cluster_find_member(view_of(site), up->agent.settings.name);
+	bool is_finish = has_text(site->order, "stage", "finish");
+
+	/* the upgrade was undone, or taken back before this member was converted */
+	if (!is_finish && up->plan != NULL && !upgrade_is_converted(up) &&
+		is_lease_of(site, text_of(up->plan, "old_identifier")) && !upgrade_clean_up(up))
+		return STEP_FAILED;
+	if (self != NULL && self->progress[0] != '\0')
+		return waits(site, self->progress);
+	if (self == NULL || !is_lease_of(site, view_of(site)->system_identifier) ||
+		!agent_server_runs(up->agent.settings.data_dir) || needs_other_version(site) ||
+		self->timeline < lease_of(site)->mark.restored_timeline ||
+		!(streams(self) || self->role == ROLE_PRIMARY))
+		return waits(site, "waiting until it streams");
+	return !is_finish || (upgrade_clean_up(up) && forget_upgrade(site)) ? STEP_DONE : STEP_FAILED;
+}
+
+static StepResult
+run_follow(SiteAgent *site)
+{
+	StepResult result;
+
+	site->up.record = json_object_get(site->order, "upgrade");
+	if (!lease_of(site)->exists || sites_lease_is_former(&site->witness->view, &site->role))
+		return waits(site, "the witness DCS has no site lease");
+	if (agent_is_held(&site->up.agent))
+		return replace_data(site);
+	if (is_superseded(site))
+		return begin_replacing(site);
+	if (!is_undecided(site))
+		return await_stream(site);
+	if ((result = get_ready(site)) != STEP_DONE)
+		return result;
+	site->state = "ready";
+	return waits(site, "waiting until the primary site is resumed");
+}
+
+/* --- the loop --- */
+
+/* Read both DCSs.  False: the witness is unreachable. */
+static bool
+begin_round(SiteAgent *site)
+{
+	Agent *agent = &site->up.agent;
+	json_t *order;
+
+	if (site->witness == NULL && agent->settings.multisite.is_enabled)
+		site->witness = witness_open(&agent->settings);
+	if (site->witness == NULL || site->witness->store == NULL)
+	{
+		witness_close(site->witness);
+		site->witness = NULL;
+		return false;
+	}
+	agent_wait(agent, 0);
+	witness_refresh(site->witness, 0);
+	order = site_order_read(site->witness);
+	if (!is_same_stage(order, site->order))
+		json_object_clear(site->remarks);
+	json_decref(site->order);
+	site->order = order;
+	site_mirror_read(&site->role, view_of(site));
+	site_order_reporter(site->key, site->witness->site, agent->settings.name);
+	json_array_clear(site->up.texts);
+	error_clear(&site->up.error);
+	site->source[0] = '\0';
+	site->state = "busy";
+	return true;
+}
+
+/* An operation in this site needs the supervisor to run another agent. */
+static bool
+is_wanted(const SiteAgent *site)
+{
+	const Agent *agent = &site->up.agent;
+
+	return agent_is_held(agent) ||
+		   (site_order_awaits(site->order, &site->role, agent->settings.name) &&
+			!(rolling_is_running(agent->record) && rolling_has_agents(agent->record)));
+}
+
+static void
+log_obstacle(const char *text)
+{
+	static char last[ERROR_TEXT_MAX];
+
+	if (strcmp(last, text) != 0)
+		ctl_warn("following the other site: %s", text);
+	snprintf(last, sizeof(last), "%s", text);
+}
+
+/* Returns the exit code, or -1 to go on. */
+static int
+run_round(SiteAgent *site)
+{
+	Agent *agent = &site->up.agent;
+	Error *error = &site->up.error;
+	StepResult result;
+
+	if (!begin_round(site))
+	{
+		log_obstacle("the witness DCS is unreachable");
+		agent_wait(agent, IDLE_MS);
+		return agent_is_held(agent) ? -1 : CTL_EXIT_OK;
+	}
+	if (!is_wanted(site))
+		return CTL_EXIT_OK;
+	result = has_text(site->order, "stage", "check") && !agent_is_held(agent) ? run_check(site)
+																			  : run_follow(site);
+	if (result == STEP_HOLD || result == STEP_RELEASE || result == STEP_SWITCHED)
+	{
+		(void) report(site, result == STEP_HOLD ? "replacing its data" : "starting", true);
+		if (result == STEP_SWITCHED ||
+			agent_set_hold(agent, result == STEP_HOLD ? SITE_OPERATION : NULL, error))
+			return ROLLING_EXIT_HOLD;
+		result = STEP_FAILED;
+	}
+	if (result == STEP_DONE)
+		site->state = "done";
+	else if (result == STEP_FAILED)
+		log_obstacle(error->message);
+	(void) report(site, result == STEP_DONE ? "" : error->message,
+				  data_mark_is_locked(agent->settings.data_dir));
+	if (result != STEP_DONE)
+		usleep(1000 * (result == STEP_FAILED ? IDLE_MS : ROUND_MS));
+	return -1;
+}
+
+/* The hidden command that the supervisor runs.  Returns the exit code. */
+int
+command_site_agent(Ctl *ctl)
+{
+	static SiteAgent site;
+	Upgrade *up = &site.up;
+	int code = CTL_EXIT_ERROR;
+
+	up->site = &site;
+	up->texts = json_array();
+	site.remarks = json_pack("{}");
+	if (agent_open(&up->agent, ctl) && (upgrade_load_plan(up) || ctl_report(&up->error)))
+	{
+		umask(data_directory_file_mode(up->agent.settings.data_dir) & S_IRGRP ? 027 : 077);
+		while ((code = run_round(&site)) < 0)
+			continue;
+	}
+	PQfinish(up->conn);
+	witness_close(site.witness);
+	json_decref(site.order);
+	json_decref(site.remarks);
+	json_decref(site.first_report);
+	json_decref(up->plan);
+	json_decref(up->texts);
+	agent_close(&up->agent);
+	return code;
+}

@@ -1,0 +1,279 @@
+/*-------------------------------------------------------------------------
+ *
+ * site_steps.c
+ *      What the steps of a restore and of a major upgrade do in the witness.
+ *
+ * The member that leads the phases runs them.  They leave their reason in loop->error.
+ *-------------------------------------------------------------------------
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "cluster/site_order.h"
+#include "cluster/text.h"
+#include "ctl/site/site_operation.h"
+#include "ctl/site/witness.h"
+
+#define ECHO_MS 5000 /* for the view to show a write */
+
+/* Open until the agent exits. */
+static Witness *witness;
+
+static bool
+has_text(const json_t *object, const char *key, const char *text)
+{
+	return strcmp(text_of(object, key), text) == 0;
+}
+
+static const json_t *
+sites_of(const PhaseLoop *loop)
+{
+	return json_object_get(loop->record.json, SITE_PHASES);
+}
+
+/* Compare and swap, then wait until the view shows the winner.  Frees "text". */
+static bool
+swap_key(Witness *to, SiteKey key, char *text, Error *error)
+{
+	uint64_t version = to->view.versions[key];
+	int64_t until_ms;
+	DcsOutcome outcome;
+
+	if (text == NULL)
+		return error_set(error, "out of memory");
+	outcome = store_write(to->store, version != 0 ? DCS_PUT : DCS_CREATE, site_key_names[key], text,
+						  version, error);
+	free(text);
+	if (outcome != DCS_DONE && outcome != DCS_LOST_RACE)
+		return error_wrap(error, "could not write to the witness DCS");
+	until_ms = clock_now_ms() + ECHO_MS;
+	for (witness_refresh(to, 0); to->view.versions[key] == version && clock_now_ms() < until_ms;)
+		witness_refresh(to, 100);
+	return outcome == DCS_DONE ||
+		   error_set(error, "the key \"%s\" of the witness DCS was changed concurrently",
+					 site_key_names[key]);
+}
+
+/* The key "sites_operation" as of the last refresh, which the caller frees; NULL = none. */
+json_t *
+site_order_read(const Witness *from)
+{
+	const char *text = store_view(from->store)->sites_json[SITE_KEY_OPERATION];
+
+	return text != NULL ? json_loads(text, 0, NULL) : NULL;
+}
+
+/* Replace that key, unless it has changed since.  False: read it again, and try again. */
+bool
+site_order_swap(Witness *to, const json_t *order, Error *error)
+{
+	return swap_key(to, SITE_KEY_OPERATION, json_dumps(order, JSON_COMPACT), error);
+}
+
+/* The witness with a fresh view, borrowed; NULL if it is unreachable.  Blocks for up to 10 s. */
+const Witness *
+site_step_witness(PhaseLoop *loop)
+{
+	if (witness == NULL && loop->agent->settings.multisite.is_enabled)
+		witness = witness_open(&loop->agent->settings);
+	if (witness == NULL)
+		error_set(loop->error, "this member has no section \"multisite\"");
+	else if (witness->store == NULL)
+	{
+		error_set(loop->error, "the witness DCS is unreachable: %s", witness->problem.message);
+		witness_close(witness);
+		witness = NULL;
+	}
+	else
+		witness_refresh(witness, 0);
+	return witness;
+}
+
+/* Write a claim (cluster/site_mark.c) into the site lease.  All members must be paused. */
+StepResult
+site_step_claim(PhaseLoop *loop, uint64_t system_identifier, uint32_t timeline)
+{
+	SiteClaim claim = { .site = loop->agent->settings.multisite.name,
+						.term = (uint64_t) number_of(sites_of(loop), "term"),
+						.system_identifier = system_identifier,
+						.timeline = timeline };
+	char why[CLUSTER_REASON_MAX] = "the cluster was resumed";
+	SiteLease lease;
+	SiteMirror role;
+
+	if (site_step_witness(loop) == NULL)
+		return STEP_WAITS;
+	site_mirror_read(&role, store_view(loop->agent->store));
+	lease = witness->view.lease;
+	lease.exists &= !sites_lease_is_former(&witness->view, &role);
+	if (!agent_is_paused(loop->agent) || !site_lease_claim(&lease, &claim, why))
+	{
+		error_set(loop->error, "%s", why);
+		return STEP_FAILED;
+	}
+	return swap_key(witness, SITE_KEY_LEASE, site_lease_to_text(&lease), loop->error) ? STEP_DONE
+																					  : STEP_WAITS;
+}
+
+static json_t *
+awaited_members(const PhaseLoop *loop)
+{
+	const SiteReport *other = sites_report_of(&witness->view, text_of(sites_of(loop), "other"));
+	json_t *names = json_array();
+
+	for (int i = 0; other != NULL && i < other->n_members; i++)
+		if (!json_is_true(json_object_get(sites_of(loop), "is_off")))
+			json_array_append_new(names, json_string(other->members[i].name));
+	return names;
+}
+
+/* A new reference. */
+static json_t *
+new_order(const PhaseLoop *loop, const char *stage, const json_t *last)
+{
+	return json_pack(
+		"{s:s, s:s, s:s, s:s, s:I, s:I, s:o, s:O*, s:O*, s:{}}", "id", loop->record.id, "operation",
+		loop->record.operation, "site", witness->site, "stage", stage, "number",
+		(json_int_t) (strcmp(stage, "follow") == 0 ? witness->view.lease.number : 0), "timeout_ms",
+		(json_int_t) loop->record.timeout_ms, "members", awaited_members(loop), "restore",
+		json_object_get(last, "restore"), "upgrade", json_object_get(last, "upgrade"), "reports");
+}
+
+/*
+ * Begin a stage of the order (cluster/site_order.h), unless it has begun, and set its fields.
+ * Steals them; NULL keeps those of the last operation.
+ */
+StepResult
+site_step_order(PhaseLoop *loop, const char *stage, json_t *fields)
+{
+	const char *key = strcmp(stage, "check") == 0 ? stage : loop->record.operation;
+	json_t *last;
+	json_t *order;
+	bool ok;
+
+	if (site_step_witness(loop) == NULL)
+	{
+		json_decref(fields);
+		return STEP_WAITS;
+	}
+	last = site_order_read(witness);
+	order = has_text(last, "id", loop->record.id) && has_text(last, "stage", stage)
+				? json_deep_copy(last)
+				: new_order(loop, stage, last);
+	if (fields != NULL)
+		json_object_set_new(order, key, fields);
+	ok = json_equal(order, last) || site_order_swap(witness, order, loop->error);
+	json_decref(order);
+	json_decref(last);
+	return ok ? STEP_DONE : STEP_WAITS;
+}
+
+/* Add a list of a member's report to that list in a patch of the record. */
+static void
+copy_remarks(json_t *patch, const char *list, const json_t *report, const char *who)
+{
+	const char *text;
+	json_t *value;
+
+	json_object_foreach(json_object_get(report, list), text, value)
+	{
+		json_t *remark = phase_remark(patch, list, who, text);
+
+		json_object_update_recursive(patch, remark);
+		json_decref(remark);
+	}
+}
+
+/* The members may need any time, as long as one of them reports progress. */
+static void
+extend_timeout(PhaseLoop *loop, json_t *reports)
+{
+	static json_t *seen;
+
+	if (!json_equal(reports, seen))
+		loop->phase_ms = clock_now_ms();
+	json_decref(seen);
+	seen = json_incref(reports);
+}
+
+/*
+ * Wait until each member of the other site has reported this state, or is done.  Their problems and
+ * notes are then added to the record.
+ */
+StepResult
+site_step_await(PhaseLoop *loop, const char *state)
+{
+	const char *site = text_of(sites_of(loop), "other");
+	StepResult result = STEP_DONE;
+	const json_t *item;
+	json_t *order;
+	json_t *patch;
+	size_t i;
+
+	if (site_step_witness(loop) == NULL)
+		return STEP_WAITS;
+	order = site_order_read(witness);
+	patch = json_pack("{}");
+	extend_timeout(loop, json_object_get(order, "reports"));
+	json_array_foreach(json_object_get(order, "members"), i, item)
+	{
+		const char *name = json_is_string(item) ? json_string_value(item) : "";
+		const json_t *report = site_order_report(order, site, name);
+		char who[SITE_REPORTER_MAX + 16];
+
+		snprintf(who, sizeof(who), "site \"%s\", %s", site, name);
+		copy_remarks(patch, "problems", report, who);
+		copy_remarks(patch, "notes", report, who);
+		if (has_text(report, "state", state) || has_text(report, "state", "done"))
+			continue;
+		result = STEP_WAITS;
+		error_set(loop->error, "%s: %s", who,
+				  report != NULL ? text_of(report, "message")
+								 : "it does not respond, or runs patroni_bgw 1.4 or earlier");
+	}
+	if (!has_text(order, "id", loop->record.id))
+	{
+		error_set(loop->error, "the witness DCS has lost the request to site \"%s\"", site);
+		result = STEP_FAILED;
+	}
+	if (result == STEP_DONE && !phase_loop_update(loop, json_incref(patch)))
+		result = STEP_WAITS;
+	json_decref(patch);
+	json_decref(order);
+	return result;
+}
+
+/*
+ * After the commit point: wait until the leader has written the lease for the new data.  If the
+ * other site has taken over instead, that is a problem, and the operation goes on to its end.
+ */
+StepResult
+site_step_confirm(PhaseLoop *loop)
+{
+	const ClusterView *view = store_view(loop->agent->store);
+	const SiteLease *lease;
+	char text[2 * CLUSTER_SITE_MAX + 128];
+
+	if (sites_of(loop) == NULL || json_object_get(loop->record.json, SITE_LOST) != NULL)
+		return STEP_DONE;
+	if (site_step_witness(loop) == NULL)
+		return STEP_WAITS;
+	lease = &witness->view.lease;
+	if (lease->exists && strcmp(lease->site, witness->site) != 0)
+	{
+		snprintf(
+			text, sizeof(text),
+			"site \"%s\" has taken over meanwhile, so its data is valid, and this site follows it",
+			lease->site);
+		return phase_loop_remark(loop, "problems", text) &&
+					   phase_loop_update(loop, json_pack("{s:b}", SITE_LOST, true))
+				   ? STEP_DONE
+				   : STEP_WAITS;
+	}
+	if (lease->system_identifier == strtoull(view->system_identifier, NULL, 10) &&
+		lease->mark.restored_timeline >= number_of(sites_of(loop), "timeline"))
+		return STEP_DONE;
+	error_set(loop->error, "the witness DCS has not confirmed the site lease for the new data");
+	return STEP_WAITS;
+}

@@ -1,0 +1,111 @@
+/*-------------------------------------------------------------------------
+ *
+ * site_upgrade.c
+ *      The phases that a major upgrade has only with two sites.  The context is the Upgrade.
+ *-------------------------------------------------------------------------
+ */
+#include <stdlib.h>
+
+#include "cluster/text.h"
+#include "ctl/site/site_operation.h"
+#include "ctl/site/witness.h"
+#include "ctl/upgrade/upgrade.h"
+
+/* What a standby needs of the record, as far as that has it yet.  A new object. */
+static json_t *
+fields_of(const json_t *record)
+{
+	static const char *const keys[] = {
+		"id",			"to",		  "bin_dir",		"archive_command", "restore_command",
+		"config_patch", "back_patch", "old_identifier", "new_identifier",  "checkpoint",
+		"seed",			"first_wal",
+	};
+	json_t *fields = json_pack("{}");
+
+	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+		json_object_set(fields, keys[i], json_object_get(record, keys[i]));
+	return fields;
+}
+
+static StepResult
+claim(Upgrade *up, const char *identifier_key)
+{
+	return site_step_claim(&up->loop, strtoull(text_of(up->record, identifier_key), NULL, 10), 0);
+}
+
+/* Let the members of the other site run the checks of a standby. */
+StepResult
+site_upgrade_check(void *context)
+{
+	Upgrade *up = context;
+	StepResult result = site_step_order(&up->loop, "check", fields_of(up->record));
+
+	return result == STEP_DONE ? site_step_await(&up->loop, "done") : result;
+}
+
+/* Forbid a takeover, and wait until those members have their plans and have caught up. */
+StepResult
+site_upgrade_pause(void *context)
+{
+	Upgrade *up = context;
+	StepResult result;
+
+	if (json_object_get(json_object_get(up->record, SITE_PHASES), "is_ordered") != NULL)
+		return site_step_await(&up->loop, "ready");
+	if ((result = claim(up, "old_identifier")) != STEP_DONE ||
+		(result = site_step_order(&up->loop, "follow", fields_of(up->record))) != STEP_DONE)
+		return result;
+	(void) upgrade_update(up, json_pack("{s:{s:b}}", SITE_PHASES, "is_ordered", true));
+	error_set(&up->error, "could not update the record in the DCS");
+	return STEP_WAITS;
+}
+
+/*
+ * The last step before the commit point: announce the new system identifier.  Without the shutdown
+ * checkpoint the other site would have to be cloned, so the upgrade is rather undone.
+ */
+StepResult
+site_upgrade_claim(void *context)
+{
+	Upgrade *up = context;
+	const char *site = text_of(json_object_get(up->record, SITE_PHASES), "other");
+	const Witness *witness = site_step_witness(&up->loop);
+	const SiteReport *other = witness != NULL ? sites_report_of(&witness->view, site) : NULL;
+	StepResult result;
+
+	if (witness == NULL)
+		return STEP_WAITS;
+	if (other != NULL && other->lsn <= (Lsn) number_of(up->record, "checkpoint"))
+	{
+		error_set(&up->error, "site \"%s\" has not received the primary's shutdown checkpoint",
+				  site);
+		return STEP_WAITS;
+	}
+	result = claim(up, "new_identifier");
+	return result == STEP_DONE ? site_step_order(&up->loop, "follow", fields_of(up->record))
+							   : result;
+}
+
+/* Forbid a takeover, and announce the old system identifier. */
+StepResult
+site_upgrade_back(void *context)
+{
+	Upgrade *up = context;
+	StepResult result = claim(up, "old_identifier");
+
+	return result == STEP_DONE ? site_step_order(&up->loop, "follow", NULL) : result;
+}
+
+/* Let the other site remove its unused data, while this one still has the seed. */
+StepResult
+site_upgrade_finish(void *context)
+{
+	Upgrade *up = context;
+	json_t *upgraded = agent_get_key(up->agent.store, UPGRADE_KEY);
+	/* the witness may have lost the fields; the record of "back" lacks them */
+	json_t *fields = json_object_get(upgraded, "seed") != NULL ? fields_of(upgraded) : NULL;
+	StepResult result = site_step_order(&up->loop, "finish", fields);
+
+	json_decref(upgraded);
+	return result == STEP_DONE ? site_step_await(&up->loop, "done") : result;
+}
