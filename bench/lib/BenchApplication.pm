@@ -46,7 +46,8 @@ sub measure
 
 	$pools->stop;
 	die "the event did not happen as planned; the primary was host $primary and is host $new\n" unless $step{check}->($primary, $standby, $new);
-	my $metrics = $pools->metrics($begin_ms, "10.0.0.$new", split /\n/, $cluster->sql($new, 'app', 'TABLE writes; TRUNCATE writes'));
+	# TRUNCATE would wait for the open transaction of a session whose proxy was lost.
+	my $metrics = $pools->metrics($begin_ms, "10.0.0.$new", split /\n/, $cluster->sql($new, 'app', 'TABLE writes; DELETE FROM writes'));
 
 	$step{repair}->($primary, $new) if $step{repair};
 	return $metrics;

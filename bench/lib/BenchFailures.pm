@@ -70,7 +70,7 @@ sub postmaster
 	my $is_large = $cluster->{bench}{is_large};
 	my $old = $cluster->wait_for_leader;
 	my $received_mb;
-	my $result = episode($cluster, %option, replaces => $is_large || $cluster->{bench}{is_from_setup}, do => sub {
+	my $result = episode($cluster, %option, replaces => $is_large, do => sub {
 		$received_mb = $cluster->received_mb($old) if $is_large && $cluster->{is_namespaced};
 		if ($is_large)
 		{
