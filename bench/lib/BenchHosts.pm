@@ -113,10 +113,11 @@ sub create_tables
 	my ($self) = @_;
 	my ($primary) = $self->settle;
 
-	$self->sql($primary, 'postgres', "CREATE USER app REPLICATION PASSWORD '${\PASSWORD}'; CREATE DATABASE app OWNER app");
+	$self->sql($primary, 'postgres', "CREATE USER app PASSWORD '${\PASSWORD}'; CREATE DATABASE app OWNER app");
 	$self->sql($primary, 'app', 'SET ROLE app; ' . BenchPools::TABLE);
 	$self->add_proxy('pgbouncer', PGBOUNCER, '--databases app') if $self->has_route('pgbouncer');
 	return unless $self->{bench}{has_slot};
+	$self->sql($primary, 'postgres', 'ALTER ROLE app REPLICATION');
 	$hosts->on(1, join ' -s slots.feed.', 'patroni_ctl edit-config --force', qw(type=logical database=app plugin=test_decoding));
 	return;
 }
