@@ -303,6 +303,8 @@ static const CtlOption restore_options[] = {
 	  "Confirm that a primary that cannot be reached is stopped", NULL, false },
 	{ OPTION_OTHER_SITE_IS_OFF, "--other-site-is-off", NULL,
 	  "Do not wait for the standby site, which follows when it returns", NULL, false },
+	{ OPTION_EMPTY_GROUPS, "--empty-groups", "TEXT",
+	  "Empty these Citus groups, which were added after the target", NULL, false },
 	{ OPTION_TIMEOUT, "--timeout", "TEXT", "Wait so long for a member (300 seconds)", NULL, false },
 	{ OPTION_CANCEL, "--cancel", NULL, "Cancel the restore that is in progress", NULL, false },
 	FORCE,

@@ -6,25 +6,16 @@ use strict;
 use warnings;
 
 use Exporter qw(import);
-our @EXPORT_OK = qw(backed_up_cluster kept_on time_on);
+our @EXPORT_OK = qw(add_gates backed_up_cluster kept_on time_on);
 
 use Backups qw(small_wal wait_for_backups);
 use PatroniCluster;
 
-# A running cluster with a backup in its {repository}.  The options are those of PatroniCluster.
-# While the file {gate} exists, the recovery creates {gate}.reached and waits.  {gate}.fetch does the same to "pgbackrest restore",
-# and {gate}.backup to "pgbackrest backup".
-sub backed_up_cluster
+# For the members that start afterwards.  While the file {gate} exists, the recovery creates {gate}.reached and waits.
+# {gate}.fetch does the same to "pgbackrest restore", and {gate}.backup to "pgbackrest backup".
+sub add_gates
 {
-	my ($name, %option) = @_;
-	my $cluster = PatroniCluster->new($name, dcs => { ttl => 20, loop_wait => 1, retry_timeout => 5 }, %option, config => sub {
-		my ($node, $config) = @_;
-
-		small_wal($node, $config);
-		$config->{bootstrap}{dcs}{backup}{repository} = $node->{cluster}{repository} //= PatroniCluster::make_directory("$node->{cluster}{base}/repository");
-		$config->{bootstrap}{dcs}{backup}{interval} = 0;
-		$option{config}->($node, $config) if $option{config};
-	});
+	my ($cluster) = @_;
 	my $bin = PatroniCluster::make_directory("$cluster->{base}/bin");
 	my $real = PatroniCluster::program('pgbackrest');
 
@@ -40,6 +31,23 @@ hold $bin/gate.fetch
 END
 	chmod 0755, "$bin/pgbackrest";
 	$ENV{PATH} = "$bin:$ENV{PATH}";    ## no critic (RequireLocalizedPunctuationVars)
+	return;
+}
+
+# A running cluster with gates, and with a backup in its {repository}.  The options are those of PatroniCluster.
+sub backed_up_cluster
+{
+	my ($name, %option) = @_;
+	my $cluster = PatroniCluster->new($name, dcs => { ttl => 20, loop_wait => 1, retry_timeout => 5 }, %option, config => sub {
+		my ($node, $config) = @_;
+
+		small_wal($node, $config);
+		$config->{bootstrap}{dcs}{backup}{repository} = $node->{cluster}{repository} //= PatroniCluster::make_directory("$node->{cluster}{base}/repository");
+		$config->{bootstrap}{dcs}{backup}{interval} = 0;
+		$option{config}->($node, $config) if $option{config};
+	});
+
+	add_gates($cluster);
 	if ($cluster->nodes > 1)
 	{
 		$cluster->start;

@@ -6,16 +6,15 @@
  * The members' agents execute it (restore_agent.c), so interrupting the command has no effect.
  *-------------------------------------------------------------------------
  */
-#include "ctl/restore/restore.h"
+#include "ctl/restore/restore_parts.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/clock.h"
-#include "base/remove_tree.h"
 #include "base/version.h"
+#include "cluster/citus_groups.h"
 #include "cluster/roster.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
@@ -113,22 +112,22 @@ restore_read_options(const Ctl *ctl, json_t *plan)
 /* --- the plan --- */
 
 static bool
-check_cluster(const CtlGroup *group, const Settings *settings)
+check_cluster(const CtlGroup *group, const char *name)
 {
-	const CtlMember *self = group_find_member(group, settings->name);
+	const CtlMember *self = group_find_member(group, name);
 
 	if (group_is_standby_cluster(group))
 		return ctl_refuse("cannot restore a standby cluster: restore its source");
-	if (group_is_paused(group))
+	if (group_is_paused(group) && !restore_parts_is_left_paused(group))
 		return ctl_refuse("cannot restore a paused cluster: run \"patroni_ctl resume\" first");
 	if (self == NULL || !self->has_key)
 		return ctl_refuse("member \"%s\" is not running: start its supervisor, or run this command "
 						  "on another node",
-						  settings->name);
+						  name);
 	if (self->known.tags.nofailover)
 		return ctl_refuse("member \"%s\" is tagged nofailover and would become the primary: run "
 						  "this command on another node",
-						  settings->name);
+						  name);
 	for (int i = 0; i < group->n_members; i++)
 	{
 		const Member *member = &group->members[i].known;
@@ -192,33 +191,30 @@ find_repository(const Ctl *ctl, const CtlGroup *group, Settings *settings)
 	return ok;
 }
 
+/* A BackupProbe for a RestorePart. */
+static bool
+plan_part(const Settings *source, void *context, Error *error)
+{
+	RestorePart *part = context;
+
+	return restore_plan(part->plan, source, &part->cluster->groups[0].view, error);
+}
+
 /* The member's pgbackrest.conf is in use, and may name another repository. */
 static bool
-read_repository(json_t *plan, const Settings *settings, const ClusterView *view, Error *error)
+read_repository(RestorePart *part, Error *error)
 {
-	Settings source = *settings;
-	char directory[SETTINGS_PATH_MAX - 8];
-	Error cleanup;
+	Settings source = part->settings;
 	bool ok;
 
-	if (!data_owner_enter(settings, error))
+	if (!data_owner_enter(&source, error))
 		return false;
-	errno = ENAMETOOLONG;
-	if (snprintf(directory, sizeof(directory), "%s.XXXXXX", settings->pgpass) >=
-			(int) sizeof(directory) ||
-		mkdtemp(directory) == NULL)
-		ok = error_set(error, "could not create a directory next to \"%s\": %s", settings->pgpass,
-					   strerror(errno));
-	else
-	{
-		snprintf(source.pgpass, sizeof(source.pgpass), "%s/pgpass", directory);
-		ok = restore_plan(plan, &source, view, error) ||
-			 error_wrap(error, "cannot restore from \"%s\"", backup_repository(settings));
-		if (!remove_tree(directory, &cleanup))
-			ctl_warn("%s", cleanup.message);
-	}
+	ok = backup_with_private_config(&source, plan_part, part, error);
 	data_owner_leave();
-	return ok;
+	if (!ok && part->ctl.is_citus)
+		return error_wrap(error, "cannot restore group %d from \"%s\"", part->ctl.group,
+						  backup_repository(&source));
+	return ok || error_wrap(error, "cannot restore from \"%s\"", backup_repository(&source));
 }
 
 /* Note in the plan whether the cluster writes to the repository that is read.  A copy remains one. */
@@ -269,32 +265,34 @@ restore_choose_source(const Ctl *ctl, const CtlCluster *cluster, Settings *setti
 	return true;
 }
 
+/* The part has its command line, and a plan with the options. */
 static bool
-make_plan(const Ctl *ctl, const CtlCluster *cluster, Settings *settings, json_t *plan)
+make_plan(RestorePart *parts, int index)
 {
-	const CtlGroup *group = &cluster->groups[0];
-	time_t now = time(NULL);
-	struct tm parts;
-	char suffix[64];
+	RestorePart *part = &parts[index];
+	Settings *settings = &part->settings;
+	const Ctl *ctl = &part->ctl;
+	json_t *plan = part->plan;
+	const CtlGroup *group;
 	Error error;
 
-	if (strcmp(ctl->scope, text_of(ctl->document, "scope")) != 0)
-		return ctl_refuse(
-			"this node does not belong to cluster \"%s\": run this command on one of its nodes",
-			ctl->scope);
+	if ((part->cluster = cluster_load(&part->ctl, ctl->scope)) == NULL)
+		return false;
+	group = &part->cluster->groups[0];
 	if (group->config == NULL)
 		return ctl_refuse("the cluster is not initialized: run \"patroni_ctl setup\" on all nodes, "
 						  "and wait until \"patroni_ctl list\" shows a leader");
-	if (!load_settings(ctl, group->config, settings) || !check_cluster(group, settings) ||
-		!restore_choose_source(ctl, cluster, settings, plan))
+	if (!load_settings(ctl, group->config, settings))
 		return false;
-	strftime(suffix, sizeof(suffix), KEPT_RESTORE_SUFFIX "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
-	if (json_object_update_new(plan, json_pack("{s:s, s:s, s:O}", "member", settings->name,
-											   "suffix", suffix, "section",
-											   json_object_get(settings->document, "backup"))) != 0)
+	json_object_set_new(plan, "member", json_string(settings->name));
+	if ((ctl->is_citus && !restore_parts_begin(parts, index)) ||
+		!check_cluster(group, text_of(plan, "member")) ||
+		!restore_choose_source(ctl, part->cluster, settings, plan))
+		return false;
+	if (json_object_set(plan, "section", json_object_get(settings->document, "backup")) != 0)
 		return ctl_refuse("out of memory");
 	error_clear(&error);
-	if (!read_repository(plan, settings, &group->view, &error) ||
+	if (!read_repository(part, &error) ||
 		(settings->bin_dir[0] != '\0' && !restore_check_version(settings, plan, &error)))
 		return ctl_report(&error);
 	return !ctl->flags[OPTION_COPY] || json_is_true(json_object_get(plan, "is_detached")) ||
@@ -352,49 +350,79 @@ is_up(Ctl *ctl, const CtlMember *member)
 }
 
 static void
-print_plan(Ctl *ctl, const CtlCluster *cluster, const Settings *settings, const json_t *plan)
+print_source(const RestorePart *part)
 {
-	const ClusterView *view = &cluster->groups[0].view;
-	const Member *leader = cluster_find_member(view, view->leader);
-	json_t *roster = agent_get_key(cluster->store, ROSTER_KEY);
-	bool may_change = json_is_true(json_object_get(plan, "has_earlier")) &&
-					  ctl->values[OPTION_TARGET_NAME] != NULL;
+	const json_t *plan = part->plan;
+	const char *name = part->ctl.values[OPTION_TARGET_NAME];
+	bool may_change = json_is_true(json_object_get(plan, "has_earlier")) && name != NULL;
 	char time[48];
-	const char *name;
-	json_t *entry;
 
+	if (part->ctl.is_citus)
+		printf("Group %d\n", part->ctl.group);
 	when_to_text(&(When){ .wall_us = number_of(plan, "last_wal_time") * 1000000 }, time);
-	printf("Repository:  %s, last WAL archived at %s\n", backup_repository(settings),
+	printf("Repository:  %s, last WAL archived at %s\n", backup_repository(&part->settings),
 		   number_of(plan, "last_wal_time") != 0 ? time : "an unknown time");
 	when_to_text(&(When){ .wall_us = number_of(plan, "backup_time") * 1000000 }, time);
 	printf("Backup:      %s, finished at %s%s\n"
 		   "Timeline:    %u\n"
-		   "New primary: %s\n"
-		   "Old data:    %s%s on each node%s\n",
+		   "New primary: %s\n%s",
 		   text_of(plan, "label"), time,
 		   may_change ? ", or the last one before the restore point" : "",
-		   (unsigned) number_of(plan, "timeline"), settings->name, settings->data_dir,
-		   text_of(plan, "suffix"),
-		   json_is_true(json_object_get(plan, "may_discard")) ? "; REMOVED where it cannot be kept"
-															  : "");
-	print_loss(plan);
+		   (unsigned) number_of(plan, "timeline"), text_of(plan, "member"),
+		   part->ctl.is_citus ? "\n" : "");
+}
+
+static void
+print_risks(Ctl *ctl, const RestorePart *part)
+{
+	const CtlGroup *group = &part->cluster->groups[0];
+	const ClusterView *view = &group->view;
+	const Member *leader = cluster_find_member(view, view->leader);
+	const json_t *plan = part->plan;
+	json_t *roster = agent_get_key(part->cluster->store, ROSTER_KEY);
+	char prefix[32] = "";
+	const char *name;
+	json_t *entry;
+
+	if (ctl->is_citus)
+		snprintf(prefix, sizeof(prefix), "Group %d: ", group->number);
 	if (leader != NULL && leader->archive.failing[0] != '\0' &&
 		!json_is_true(json_object_get(plan, "is_other_system")))
-		puts("ARCHIVING IS FAILING. The old data will be the only copy of the unarchived WAL,\n"
-			 "without which this restore cannot be undone completely.");
+		printf("%sARCHIVING IS FAILING. The old data will be the only copy of the unarchived WAL,\n"
+			   "without which this restore cannot be undone completely.\n",
+			   prefix);
 	if (json_is_true(json_object_get(plan, "may_discard")) &&
-		(!view->has_leader || cluster_is_leader(view, settings->name)))
-		puts("No other member is the primary. If this node cannot keep its data and the recovery "
-			 "fails,\nNO DATA may be left except the repository.");
+		(!view->has_leader || cluster_is_leader(view, text_of(plan, "member"))))
+		printf("%sNo other member is the primary. If %s cannot keep its data and the recovery "
+			   "fails,\nNO DATA may be left except the repository.\n",
+			   prefix, text_of(plan, "member"));
 	json_object_foreach(roster, name, entry)
 	{
-		if (!is_up(ctl, group_find_member(&cluster->groups[0], name)))
+		if (!is_up(ctl, group_find_member(group, name)))
 			printf("Member %s is down. %s\n", name,
 				   json_is_true(json_object_get(plan, "is_other_system"))
 					   ? "Empty its data directory before you start it."
 					   : "When it returns, it is rewound or cloned as after a failover.");
 	}
 	json_decref(roster);
+}
+
+static void
+print_plan(Ctl *ctl, RestorePart *parts, int count)
+{
+	const json_t *plan = parts[0].plan;
+
+	for (int i = 0; i < count; i++)
+		print_source(&parts[i]);
+	printf("Old data:    %s%s on each node%s\n", parts[0].settings.data_dir,
+		   text_of(plan, "suffix"),
+		   json_is_true(json_object_get(plan, "may_discard")) ? "; REMOVED where it cannot be kept"
+															  : "");
+	print_loss(plan);
+	if (ctl->is_citus)
+		restore_parts_print(parts, count);
+	for (int i = 0; i < count; i++)
+		print_risks(ctl, &parts[i]);
 }
 
 /* --- the operation --- */
@@ -418,35 +446,99 @@ mark_reported(Ctl *ctl, json_t *record)
 	cluster_unload(cluster);
 }
 
-static void
-print_advice(const json_t *record)
+/* Returns whether the old data of the record's group has WAL that the repository may lack. */
+static bool
+print_unarchived(const json_t *record, const char *prefix)
 {
 	const json_t *plan = json_object_get(record, "plan");
 	unsigned timeline = (unsigned) number_of(plan, "left_timeline");
 	LeftTimeline left = restore_left_timeline(record);
-	bool has_undo = !json_is_true(json_object_get(plan, "is_other_system")) &&
-					!json_is_true(json_object_get(plan, "is_detached"));
 
-	if (left.unarchived[0] != '\0' && !json_is_true(json_object_get(plan, "is_other_system")))
-		printf("The WAL from segment %s on is NOT ARCHIVED. Its only copy is the old data;\n"
+	if (json_is_true(json_object_get(plan, "is_other_system")))
+		return false;
+	if (left.unarchived[0] != '\0')
+		printf("%sThe WAL from segment %s on is NOT ARCHIVED. Its only copy is the old data;\n"
 			   "that of member \"%s\" is complete.\n",
-			   left.unarchived, left.primary);
-	else if (has_undo && !left.is_exact)
-		printf("No clean shutdown of a primary was seen, so the last WAL of timeline %u may be\n"
+			   prefix, left.unarchived, left.primary);
+	else if (!json_is_true(json_object_get(plan, "is_detached")) && !left.is_exact)
+		printf("%sNo clean shutdown of a primary was seen, so the last WAL of timeline %u may be\n"
 			   "only in the old data.\n",
-			   timeline);
+			   prefix, timeline);
 	else
-	{
-		if (has_undo)
-			printf("To undo the restore: patroni_ctl restore --latest --timeline %u\n", timeline);
-		puts("To remove the old data, on each node: patroni_ctl discard");
-		return;
-	}
+		return false;
 	if (json_is_false(json_object_get(json_object_get(record, "keeps"), left.primary)))
 		puts("However, --discard-old-data has removed the old data of that member.");
 	printf("Keep the old data while you may need to return to timeline %u: see \"Undoing a "
 		   "restore\"\nin the manual.\n",
 		   timeline);
+	return true;
+}
+
+/* "records" is an array with the record of each group. */
+static void
+print_outcome(const json_t *records)
+{
+	const json_t *first = json_array_get(records, 0);
+	const json_t *plan = json_object_get(first, "plan");
+	json_t *warnings = json_array();
+	const char *last_commit = text_of(first, "last_commit");
+	bool needs_old_data = false;
+	const json_t *record;
+	size_t i;
+
+	json_array_foreach(records, i, record)
+	{
+		json_t *warning;
+		size_t k;
+
+		json_array_foreach(json_object_get(record, "warnings"), k, warning)
+		{
+			if (!has_item(warnings, warning))
+				json_array_append(warnings, warning);
+		}
+	}
+	restore_print_warnings(warnings);
+	json_decref(warnings);
+	if (last_commit[0] != '\0')
+		printf("The last restored transaction%s ended at %s.\n",
+			   json_array_size(records) > 1 ? " of the coordinator" : "", last_commit);
+	json_array_foreach(records, i, record)
+	{
+		const json_t *number = json_array_get(json_object_get(first, PHASE_GROUPS), i);
+		char prefix[32] = "";
+
+		if (number != NULL)
+			snprintf(prefix, sizeof(prefix), "Group %d: ", (int) json_integer_value(number));
+		needs_old_data |= print_unarchived(record, prefix);
+	}
+	if (needs_old_data)
+		return;
+	if (!json_is_true(json_object_get(plan, "is_detached")))
+		printf("To undo the restore: patroni_ctl restore --latest --timeline %u\n",
+			   (unsigned) number_of(plan, "left_timeline"));
+	puts("To remove the old data, on each node: patroni_ctl discard");
+}
+
+/* The records of all groups, as a new array.  One that is gone is null. */
+static json_t *
+read_records(Ctl *ctl, json_t *first)
+{
+	const json_t *numbers = json_object_get(first, PHASE_GROUPS);
+	CtlCluster *cluster = numbers != NULL ? cluster_load(ctl, ctl->scope) : NULL;
+	json_t *records = json_pack("[O]", first);
+
+	for (size_t i = 1; i < json_array_size(numbers); i++)
+	{
+		int number = (int) json_integer_value(json_array_get(numbers, i));
+		json_t *record = cluster != NULL ? operation_key(cluster, number, ROLLING_KEY) : NULL;
+
+		json_array_append(records, strcmp(text_of(record, "id"), text_of(first, "id")) == 0
+									   ? record
+									   : json_null());
+		json_decref(record);
+	}
+	cluster_unload(cluster);
+	return records;
 }
 
 /* Print an array such as Recovery.warnings. */
@@ -471,12 +563,13 @@ follow(Ctl *ctl)
 
 	if (status == CTL_EXIT_OK)
 	{
-		restore_print_warnings(json_object_get(record, "warnings"));
-		if (text_of(record, "last_commit")[0] != '\0')
-			printf("The last restored transaction ended at %s.\n", text_of(record, "last_commit"));
-		print_advice(record);
+		json_t *records = read_records(ctl, record);
+		Ctl coordinator = operation_in_group(ctl, CITUS_COORDINATOR);
+
+		print_outcome(records);
+		json_decref(records);
 		fflush(stdout);
-		mark_reported(ctl, record);
+		mark_reported(&coordinator, record);
 		site_command_follow(ctl, record);
 	}
 	json_decref(record);
@@ -485,10 +578,12 @@ follow(Ctl *ctl)
 
 /* The answer may have taken long. */
 static bool
-is_unchanged(Ctl *ctl, const ClusterView *before, const Settings *settings)
+is_unchanged(RestorePart *part)
 {
-	CtlCluster *cluster = cluster_load(ctl, ctl->scope);
-	bool ok = cluster != NULL && check_cluster(&cluster->groups[0], settings) &&
+	const ClusterView *before = &part->cluster->groups[0].view;
+	CtlCluster *cluster = cluster_load(&part->ctl, part->ctl.scope);
+	bool ok = cluster != NULL &&
+			  check_cluster(&cluster->groups[0], text_of(part->plan, "member")) &&
 			  ((cluster->groups[0].view.taken_version == before->taken_version &&
 				cluster->groups[0].view.rolling_version == before->rolling_version) ||
 			   ctl_refuse("the cluster has changed in the meantime: run the command again"));
@@ -497,25 +592,82 @@ is_unchanged(Ctl *ctl, const ClusterView *before, const Settings *settings)
 	return ok;
 }
 
-static int
-begin(Ctl *ctl, const CtlCluster *cluster, json_t *plan)
+static bool
+confirm(Ctl *ctl, RestorePart *parts, int count)
 {
-	json_t *fields = json_pack("{s:s, s:O}", "phase", "check", "plan", plan);
-	Settings settings;
-	bool ok;
+	bool ok = true;
 
-	settings_init(&settings);
-	ok = site_command_admit(ctl, &cluster->groups[0], "restore", SITE_NEED_REPORT, fields) &&
-		 make_plan(ctl, cluster, &settings, plan);
-	if (ok)
-		print_plan(ctl, cluster, &settings, plan);
-	if (ok && !ctl->flags[OPTION_FORCE])
-		ok = ctl_confirm("Are you sure you want to restore cluster %s?", ctl->scope)
-				 ? is_unchanged(ctl, &cluster->groups[0].view, &settings)
-				 : ctl_refuse("Aborted, nothing was changed");
-	ok = ok && operation_begin(ctl, RESTORE_OPERATION, fields) == CTL_EXIT_OK;
-	settings_free(&settings);
+	print_plan(ctl, parts, count);
+	if (ctl->flags[OPTION_FORCE])
+		return true;
+	if (!ctl_confirm("Are you sure you want to restore cluster %s?", ctl->scope))
+		return ctl_refuse("Aborted, nothing was changed");
+	for (int i = 0; ok && i < count; i++)
+		ok = is_unchanged(&parts[i]);
+	return ok;
+}
+
+/* The agents add the other fields (restore_record_complete()).  Returns the exit code. */
+static int
+write_records(Ctl *ctl, const RestorePart *parts, int count, json_t *common)
+{
+	json_t *fields = json_pack("{}");
+	int status;
+
+	for (int i = 0; i < count; i++)
+	{
+		bool has_pause = json_is_true(json_object_get(parts[i].plan, "stays_paused"));
+		char number[16];
+
+		snprintf(number, sizeof(number), "%d", parts[i].ctl.group);
+		json_object_set_new(fields, number,
+							json_pack("{s:s, s:O, s:s*}", "phase", "check", "plan", parts[i].plan,
+									  OPERATION_PAUSE, has_pause ? OPERATION_PAUSE_OWNED : NULL));
+		json_object_update(json_object_get(fields, number), common);
+	}
+	status = ctl->is_citus ? operation_begin_groups(ctl, RESTORE_OPERATION, fields)
+						   : operation_begin(ctl, RESTORE_OPERATION, json_object_get(fields, "0"));
 	json_decref(fields);
+	return status;
+}
+
+/* "options" is what all plans begin with. */
+static int
+begin(Ctl *ctl, const CtlCluster *cluster, json_t *options)
+{
+	RestorePart *parts = calloc((size_t) cluster->n_groups, sizeof(RestorePart));
+	json_t *common = json_pack("{}");
+	bool ok = (parts != NULL || ctl_refuse("out of memory")) &&
+			  site_command_admit(ctl, &cluster->groups[0], "restore", SITE_NEED_REPORT, common);
+	time_t now = time(NULL);
+	struct tm utc;
+	char suffix[64];
+	int count = 0;
+
+	strftime(suffix, sizeof(suffix), KEPT_RESTORE_SUFFIX "%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
+	json_object_set_new(options, "suffix", json_string(suffix));
+	for (int i = 0; ok && i < cluster->n_groups; i++)
+	{
+		const CtlGroup *group = &cluster->groups[i];
+
+		/* what a removed group has left */
+		if (i > 0 && group->config == NULL && group->n_members == 0)
+			continue;
+		parts[count].ctl = operation_in_group(ctl, group->number);
+		parts[count].plan = json_deep_copy(options);
+		settings_init(&parts[count].settings);
+		ok = make_plan(parts, count++);
+	}
+	ok = ok && (!ctl->is_citus || restore_parts_check(parts, count)) &&
+		 confirm(ctl, parts, count) && write_records(ctl, parts, count, common) == CTL_EXIT_OK;
+	for (int i = 0; i < count; i++)
+	{
+		cluster_unload(parts[i].cluster);
+		settings_free(&parts[i].settings);
+		json_decref(parts[i].plan);
+	}
+	free(parts);
+	json_decref(common);
 	if (!ok)
 		return CTL_EXIT_ERROR;
 	puts("The restore continues if this command is interrupted.");
@@ -525,7 +677,7 @@ begin(Ctl *ctl, const CtlCluster *cluster, json_t *plan)
 static int
 cancel(Ctl *ctl, const json_t *record)
 {
-	if (!rolling_is_running(record))
+	if (!rolling_is_running(record) && !ctl->is_citus)
 		return ctl_fail("no restore is in progress");
 	if (operation_cancel(ctl) != CTL_EXIT_OK)
 		return CTL_EXIT_ERROR;
@@ -540,7 +692,8 @@ dispatch(Ctl *ctl, const CtlCluster *cluster, const json_t *record, json_t *plan
 {
 	const json_t *request = json_object_get(plan, "request");
 	bool has_target = json_object_get(request, "kind") != NULL;
-	bool is_same = json_equal(request, json_object_get(json_object_get(record, "plan"), "request"));
+	bool is_same = json_equal(request, json_object_get(json_object_get(record, "plan"),
+													   ctl->is_citus ? "command" : "request"));
 
 	if (ctl->flags[OPTION_CANCEL])
 		return cancel(ctl, record);
@@ -558,6 +711,10 @@ dispatch(Ctl *ctl, const CtlCluster *cluster, const json_t *record, json_t *plan
 							 json_object_get(record, "reported") == NULL))
 		printf("The last restore ended at %s. %s to restore again.\n",
 			   text_of(record, "finished_at"), has_target ? "Repeat the command" : "Give a target");
+	else if (strcmp(ctl->scope, text_of(ctl->document, "scope")) != 0)
+		return ctl_fail(
+			"this node does not belong to cluster \"%s\": run this command on one of its nodes",
+			ctl->scope);
 	else
 		return begin(ctl, cluster, plan);
 	return follow(ctl);
@@ -575,11 +732,11 @@ command_restore(Ctl *ctl)
 	CtlCluster *cluster;
 	int status = CTL_EXIT_ERROR;
 
+	if (mistake == NULL)
+		mistake = restore_parts_read_options(ctl, plan);
+	ctl->has_group = false; /* the groups of Citus are restored together */
 	if (mistake != NULL)
 		status = ctl_usage_error(ctl, "%s", mistake);
-	else if (ctl->is_citus)
-		ctl_fail("cannot restore a Citus cluster: its groups must be restored together, by hand, "
-				 "to a point of citus_create_restore_point()");
 	else if ((cluster = cluster_load(ctl, ctl->scope)) != NULL)
 	{
 		json_t *record = rolling_read(&cluster->groups[0].view);

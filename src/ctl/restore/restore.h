@@ -28,6 +28,15 @@
  *      highest_timeline    in the archive
  *      last_segment, last_wal_time     in the archive, not of a later timeline
  *      has_earlier     an earlier backup could be used too
+ *      timeline_left_at    when an earlier restore left that timeline, if one did
+ *
+ * Each Citus group has its own plan (restore_parts.c), with these in addition:
+ *
+ *      command         the operator's request, from which that of the group is derived
+ *      primaries       {GROUP: {host, port}} of the restoring members, without emptied groups
+ *      timeline_us     recovery follows the timeline of this time instead of the target's
+ *      is_emptied      the group did not exist at the target, and gets empty Citus databases
+ *      stays_paused    an abandoned restore has left the group paused; a failure does so too
  *
  * The phases "check" and "prepare" may change the timelines and the backup, and add:
  *
@@ -36,6 +45,7 @@
  *      is_prepared, is_reachable, is_staged    see restore_prepare()
  *      stop_lsn        recovery ends before this position; absent for "latest"
  *      replay_lsn      the WAL before it can be replayed beside the running member; 0 = none
+ *      point_us        when the restore point was created
  *      last_commit, warnings   of that replay
  *-------------------------------------------------------------------------
  */
@@ -56,6 +66,9 @@
 
 /* A file system needs this and a tenth of the backup besides, for WAL and what its replay adds. */
 #define RESTORE_SPARE_BYTES (INT64_C(64) << 20)
+
+/* The records of one restore point have times within this range in all Citus groups. */
+#define RESTORE_SKEW_US INT64_C(10000000)
 
 /* The reason in a timeline history file.  The time is in UTC. */
 #define RESTORE_REASON_PRINT RESTORED_REASON "%u at %s from timeline %u"
@@ -109,6 +122,7 @@ extern bool restore_plan(json_t *plan, const Settings *settings, const ClusterVi
 						 Error *error) MUST_CHECK;
 extern bool restore_plan_revise(json_t *plan, const Settings *settings, bool takes_earlier,
 								RestoreHistory *history, Error *error) MUST_CHECK;
+extern void restore_plan_hint_empty(const json_t *plan, const Settings *settings, Error *error);
 extern int64_t restore_target_time(const json_t *request);
 extern Lsn restore_target_lsn(const json_t *request);
 extern bool restore_history_parse(const char *text, RestoreHistory *history,
@@ -177,6 +191,10 @@ extern bool restore_history_load(const char *data_directory, uint32_t *timeline,
 /* restore_isolation.c */
 extern bool restore_isolates(const json_t *plan);
 extern bool restore_subscriptions(const Recovery *recovery, PGconn *conn, Error *error) MUST_CHECK;
+
+/* restore_citus.c */
+extern char *restore_citus_server_option(const Settings *settings, int major);
+extern bool restore_citus(const Recovery *recovery, PGconn *conn, Error *error) MUST_CHECK;
 
 /* restore_roles.c */
 extern bool restore_roles(const Recovery *recovery, PGconn *conn, Error *error) MUST_CHECK;

@@ -32,6 +32,7 @@ typedef struct RestoreRecord
 	json_t *plan;
 	uint32_t timeline;
 	uint32_t left_timeline;
+	int64_t point_us;
 	bool is_latest;
 	bool may_discard;
 	bool is_primary_down;
@@ -41,6 +42,7 @@ typedef struct RestoreRecord
 	bool had_primary;
 	bool is_prepared;
 	bool is_staged;
+	bool stays_paused;
 } RestoreRecord;
 
 typedef struct Restore
@@ -72,6 +74,12 @@ extern bool restore_stop_now(Restore *restore);
 extern bool restore_clear_directories(Restore *restore);
 extern StepResult restore_release_with_old_data(Restore *restore);
 extern StepResult restore_release_for_clone(Restore *restore);
+
+/* restore_groups.c; without Citus, there is nothing to wait for */
+extern const char *restore_groups_stopped_at(const Restore *restore, const char *now);
+extern bool restore_groups_allow_start(Restore *restore);
+extern StepResult restore_step_compare(void *context);
+extern StepResult restore_step_resolve(void *context);
 
 /* restore_members.c */
 extern StepResult restore_step_check(void *context);

@@ -38,8 +38,8 @@ awaits_primary(const Restore *restore)
 	const RestoreRecord *record = &restore->record;
 	bool has_leader = restore_view(restore)->has_leader;
 
-	/* that WAL is of no use for a backup of another system */
-	if (record->is_other_system && !has_leader)
+	/* that WAL is of no use for a backup of another system, and no primary starts in a pause */
+	if ((record->is_other_system || record->stays_paused) && !has_leader)
 		return false;
 	/* the first check has already waited for it in vain */
 	if (record->is_prepared && !record->had_primary && !has_leader)

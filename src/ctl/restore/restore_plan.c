@@ -13,7 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/citus_groups.h"
 #include "cluster/text.h"
+#include "command/restore_points.h"
 #include "postgres/backup/backup_catalog.h"
 #include "postgres/history_load.h"
 #include "postgres/backup/repository_owner.h"
@@ -27,11 +29,12 @@ typedef struct Planner
 	const Settings *settings;
 	json_t *info;
 	uint64_t system_id;
-	const char *label; /* of the backup that must be used; "" = any */
-	int64_t target_us; /* INT64_MAX unless the target is a time */
-	Lsn target_lsn;	   /* UINT64_MAX unless it is a position */
-	Lineage history;   /* of the timeline that recovery follows */
-	json_t *owner;	   /* the file of the repository's owner; NULL = none */
+	const char *label;	 /* of the backup that must be used; "" = any */
+	int64_t target_us;	 /* the backup must have ended before; INT64_MAX = the time is unknown */
+	int64_t timeline_us; /* recovery follows the timeline of this time; likewise */
+	Lsn target_lsn;		 /* UINT64_MAX unless it is a position */
+	Lineage history;	 /* of the timeline that recovery follows */
+	json_t *owner;		 /* the file of the repository's owner; NULL = none */
 } Planner;
 
 /* Replace "history", which must be initialized, with the entries of a timeline history file. */
@@ -106,6 +109,17 @@ last_backup(const Planner *planner)
 	return found;
 }
 
+/* If the plan is that of a Citus worker, extend the hint of "error" for a target that it lacks. */
+void
+restore_plan_hint_empty(const json_t *plan, const Settings *settings, Error *error)
+{
+	Error before = *error;
+
+	if (json_object_get(plan, "primaries") != NULL && settings->citus.group != CITUS_COORDINATOR)
+		error_hint(error, "%s If group %d was added after the target, add --empty-groups %d.",
+				   before.hint, settings->citus.group, settings->citus.group);
+}
+
 static bool
 report_no_backup(const Planner *planner, Error *error)
 {
@@ -126,6 +140,8 @@ report_no_backup(const Planner *planner, Error *error)
 		error_detail(error, "The earliest possible target is %s.", time);
 	}
 	error_hint(error, "\"patroni_ctl backup list\" shows the backups.");
+	if (first != NULL && planner->label[0] == '\0')
+		restore_plan_hint_empty(planner->plan, planner->settings, error);
 	return false;
 }
 
@@ -138,6 +154,14 @@ choose_system(Planner *planner, const ClusterView *view, Error *error)
 	const json_t *database;
 	size_t i;
 
+	/* the label may be of another Citus group */
+	if (backup == NULL && planner->label[0] != '\0' &&
+		json_object_get(planner->plan, "primaries") != NULL)
+	{
+		planner->label = "";
+		json_object_del(json_object_get(planner->plan, "request"), "backup");
+		backup = last_backup(planner);
+	}
 	if (backup == NULL)
 		return report_no_backup(planner, error);
 	planner->system_id = pgbackrest_system_id(planner->info, backup);
@@ -280,7 +304,7 @@ timeline_at_target(const Planner *planner)
 		When when;
 
 		if (sscanf(planner->history.entries[i].reason, RESTORE_REASON_SCAN, time, &left) == 2 &&
-			when_parse(time, 0, &when) && when.wall_us > planner->target_us &&
+			when_parse(time, 0, &when) && when.wall_us > planner->timeline_us &&
 			left < planner->history.timeline)
 			return left;
 	}
@@ -325,10 +349,13 @@ note_timeline_end(const Planner *planner, const TimelineHistory *entries, int co
 		unsigned left;
 		unsigned high;
 		unsigned low;
+		int n_read = sscanf(entries[i].reason, RESTORE_REASON_SCAN RESTORE_REASON_END, time, &left,
+							&high, &low);
 
-		if (sscanf(entries[i].reason, RESTORE_REASON_SCAN RESTORE_REASON_END, time, &left, &high,
-				   &low) == 4 &&
-			left == planner->history.timeline)
+		if (n_read < 2 || left != planner->history.timeline)
+			continue;
+		json_object_set_new(planner->plan, "timeline_left_at", json_string(time));
+		if (n_read == 4)
 			json_object_set_new(planner->plan, "timeline_end",
 								json_integer((json_int_t) ((Lsn) high << 32 | low)));
 	}
@@ -457,7 +484,8 @@ find_usable(const Planner *planner, BackupCatalog *catalog, size_t *end, Error *
 			error_detail(error, "No usable backup precedes the target.");
 			error_hint(error, "To use it in spite of that, add: --backup %s", label);
 		}
-		else if (strcmp(text_of(planner->request, "kind"), "name") == 0)
+		else if (strcmp(text_of(planner->request, "kind"), "name") == 0 &&
+				 planner->target_us == INT64_MAX)
 		{
 			error_detail(error,
 						 "After an earlier backup, the name may match an earlier restore point.");
@@ -568,6 +596,24 @@ read_manifest(Planner *planner, Error *error)
 		   error_set(error, "file \"%s\" in the repository lists no data", path);
 }
 
+/* The name of a scheduled restore point has its time, to the second and on the coordinator's clock. */
+static void
+set_times(Planner *planner)
+{
+	int64_t point_s = strcmp(text_of(planner->request, "kind"), "name") == 0
+						  ? restore_point_time(text_of(planner->request, "target"))
+						  : 0;
+
+	planner->target_us = planner->timeline_us = restore_target_time(planner->request);
+	if (point_s != 0)
+	{
+		planner->timeline_us = point_s * 1000000;
+		planner->target_us = planner->timeline_us + RESTORE_SKEW_US;
+	}
+	if (number_of(planner->plan, "timeline_us") != 0)
+		planner->timeline_us = number_of(planner->plan, "timeline_us");
+}
+
 static bool
 open_planner(Planner *planner, json_t *plan, const Settings *settings, Error *error)
 {
@@ -578,8 +624,8 @@ open_planner(Planner *planner, json_t *plan, const Settings *settings, Error *er
 						  .settings = settings,
 						  .system_id = strtoull(text_of(plan, "identifier"), NULL, 10),
 						  .label = text_of(request, "backup"),
-						  .target_us = restore_target_time(request),
 						  .target_lsn = restore_target_lsn(request) };
+	set_times(planner);
 	return pgbackrest_configure(settings, error) &&
 		   (planner->info = pgbackrest_info(settings, error)) != NULL &&
 		   repository_owner_read(settings, &planner->owner, error);

@@ -11,6 +11,8 @@
 #include "cluster/text.h"
 #include "ctl/site/site_operation.h"
 
+#define AGAIN "Do not resume it, because its groups may have different data: restore again"
+
 static bool
 is_set(const json_t *object, const char *key)
 {
@@ -35,6 +37,7 @@ restore_record(json_t *json)
 		.plan = plan,
 		.timeline = (uint32_t) number_of(plan, "timeline"),
 		.left_timeline = (uint32_t) number_of(plan, "left_timeline"),
+		.point_us = number_of(plan, "point_us"),
 		.is_latest = strcmp(text_of(json_object_get(plan, "request"), "kind"), "latest") == 0,
 		.may_discard = is_set(plan, "may_discard"),
 		.is_primary_down = is_set(plan, "is_primary_down"),
@@ -44,6 +47,7 @@ restore_record(json_t *json)
 		.had_primary = is_set(plan, "had_primary"),
 		.is_prepared = is_set(plan, "is_prepared"),
 		.is_staged = is_set(plan, "is_staged"),
+		.stays_paused = is_set(plan, "stays_paused"),
 	};
 }
 
@@ -112,13 +116,22 @@ conclude_undone(const PhaseRecord *phases, const Phase *last, PhaseEnd *end)
 {
 	RestoreRecord record = restore_record(phases->json);
 	const char *late = restore_record_awaited(phases, record.returned);
-	const char *problem = phase_first_problem(phases);
+	const char *problem = phases->is_canceled ? NULL : phase_first_problem(phases);
+	const char *other;
+	json_t *value;
 	bool has_stopped = strcmp(last->name, "withdraw") != 0;
 	bool is_discarded = record.stopped_at[0] != '\0' && !is_set(record.keeps, record.restoring);
 
-	end->state = "failed";
-	append(end, "%s", phases->is_canceled || problem == NULL ? "canceled by an operator" : problem);
-	if (has_stopped && late != NULL)
+	append(end, "%s", problem != NULL ? problem : "canceled by an operator");
+	/* the record has only the problems of the other groups, also those of their return */
+	json_object_foreach(phases->groups != NULL ? phases->problems : NULL, other, value)
+	{
+		if (other != problem && strlen(end->message) + strlen(other) < sizeof(end->message) / 2)
+			append(end, "%s", other);
+	}
+	if (record.stays_paused)
+		append(end, "The cluster remains paused. " AGAIN);
+	else if (has_stopped && late != NULL)
 		append(end, "Member \"%s\" has not returned to the old data yet", late);
 	else if (is_discarded)
 		append(end,
@@ -155,15 +168,16 @@ void
 restore_record_conclude(const PhaseRecord *record, const Phase *last, PhaseEnd *end)
 {
 	end->message[0] = '\0';
-	if (last->may_be_abandoned)
-	{
-		end->state = "failed";
+	end->state = "failed";
+	if (last->may_be_abandoned && record->groups != NULL)
+		append(end, "not all groups have started with the restored data, and the cluster remains "
+					"paused. " AGAIN);
+	else if (last->may_be_abandoned)
 		append(
 			end,
 			"member \"%s\" did not start with the restored data. Run \"patroni_ctl resume\", and "
 			"restore again on another node",
 			record->leader);
-	}
 	else if (strcmp(last->name, "withdraw") == 0 || strcmp(last->name, "resume") == 0)
 		conclude_undone(record, last, end);
 	else

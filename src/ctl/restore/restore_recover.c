@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "cluster/text.h"
+#include "ctl/local_server.h"
 #include "postgres/describe.h"
 #include "postgres/postgres_dir.h"
 #include "postgres/data_files.h"
@@ -29,6 +30,9 @@
 #define FILE_PREFIX "patroni.restore."
 #define CONF_FILE	FILE_PREFIX "conf"
 #define HBA_FILE	FILE_PREFIX "hba"
+
+/* A prepared transaction keeps its locks. */
+#define LOCK_TIMEOUT_SQL "SET lock_timeout = '10s'"
 
 #define HISTORY_BYTES_MAX ((size_t) 256 << 20)
 #define POLL_US			  20000
@@ -93,19 +97,27 @@ configure(const Recovery *recovery, Error *error)
 
 /* With archive_mode, the WAL of the new timeline is kept until the member archives it. */
 static bool
-start_server(ScratchServer *server, Error *error)
+start_server(const Recovery *recovery, ScratchServer *server, Error *error)
 {
+	char *libraries = NULL;
 	char conf[PATH_MAX];
 	char hba[PATH_MAX];
+	bool ok;
 
+	if (recovery->settings->citus.is_enabled &&
+		(libraries = restore_citus_server_option(recovery->settings,
+												 (int) number_of(recovery->plan, "major"))) == NULL)
+		return error_set(error, "could not determine the libraries to load");
 	snprintf(conf, sizeof(conf), "--config-file=%s/" CONF_FILE, server->data_dir);
 	snprintf(hba, sizeof(hba), "--hba_file=%s/" HBA_FILE, server->data_dir);
-	return scratch_start(
+	ok = scratch_start(
 		server,
 		PROGRAM_WORDS(conf, hba, "--hot_standby=off", "--recovery_target_action=promote",
 					  "--recovery_target_inclusive=off", "--recovery_min_apply_delay=0",
-					  "--archive_mode=on", "--patroni.lease_page="),
+					  "--archive_mode=on", "--patroni.lease_page=", libraries),
 		error);
+	free(libraries);
+	return ok;
 }
 
 /* The shutdown checkpoint can take longer than a member may be silent. */
@@ -253,12 +265,14 @@ restore_recover(Recovery *recovery, Error *error)
 								 recovery->plan, directory,
 								 (Lsn) number_of(recovery->plan, "stop_lsn")) };
 	PGconn *conn = NULL;
-	bool ok = configure(recovery, error) && start_server(&server, error) &&
+	bool ok = configure(recovery, error) && start_server(recovery, &server, error) &&
 			  scratch_wait(&server, error) &&
 			  (conn = scratch_connect(&server, settings, database, "UTF8", error)) != NULL &&
+			  local_server_run(conn, LOCK_TIMEOUT_SQL, NULL, error) &&
 			  restore_roles(recovery, conn, error) &&
 			  restore_check_databases(recovery, conn, error) &&
-			  restore_subscriptions(recovery, conn, error);
+			  restore_subscriptions(recovery, conn, error) &&
+			  (!settings->citus.is_enabled || restore_citus(recovery, conn, error));
 
 	PQfinish(conn);
 	stop_server(&server, ok);

@@ -70,6 +70,9 @@ begin_recovery(Restore *restore, Settings *settings)
 
 	if (!record->is_detached && record->timeline == record->left_timeline)
 		recovery.minimum_lsn = left.is_exact ? left.end : record->known_lsn;
+	/* the groups can be restored to their ends only if these are exact */
+	if (restore->loop.record.groups != NULL && !left.is_exact)
+		recovery.left_end = 0;
 	json_array_extend(recovery.warnings, json_object_get(record->plan, "warnings"));
 	settings_init(settings);
 	return recovery;
@@ -177,13 +180,15 @@ step_stop(void *context)
 {
 	Restore *restore = context;
 	const char *primary = restore->record.primary;
+	bool takes_part = json_is_string(json_object_get(restore->loop.record.reports, primary));
 	StepResult result;
 
-	if (primary[0] != '\0' && strcmp(primary, restore->name) != 0 &&
+	if ((takes_part || cluster_find_member(restore_view(restore), primary) != NULL) &&
+		strcmp(primary, restore->name) != 0 &&
 		json_object_get(restore->record.stopped, primary) == NULL)
 	{
-		/* one that takes part has its own timeout */
-		if (json_is_string(json_object_get(restore->loop.record.reports, primary)))
+		/* it has its own timeout */
+		if (takes_part)
 			restore->loop.phase_ms = clock_now_ms();
 		return restore_wait(restore, "the primary \"%s\" has not stopped", primary);
 	}
@@ -205,15 +210,17 @@ static bool
 check_last_commits(Restore *restore)
 {
 	const RestoreRecord *record = &restore->record;
+	bool is_group = restore->loop.record.groups != NULL;
 
-	if (!record->is_latest || !record->had_primary || record->is_detached || record->accepts_gap ||
+	if (!record->is_latest || (!record->had_primary && !is_group) || record->is_detached ||
+		record->accepts_gap || (is_group && number_of(record->plan, "timeline_end") != 0) ||
 		record->timeline != record->left_timeline ||
 		restore_left_timeline(restore->loop.record.json).is_exact)
 		return true;
 	error_set(&restore->error,
 			  "the primary failed during the restore, so its last commits may not be archived");
-	error_hint(&restore->error,
-			   "Restore again when there is a primary, or add --accept-data-loss.");
+	error_hint(&restore->error, "Restore again when there is a primary, or %s.",
+			   is_group ? "to a restore point" : "add --accept-data-loss");
 	return false;
 }
 
@@ -221,15 +228,18 @@ check_last_commits(Restore *restore)
 static StepResult
 note_stop(Restore *restore)
 {
+	const char *stopped_at;
 	char now[48];
 
 	if (!check_last_commits(restore))
 		return restore_fail(restore);
 	when_to_text(&(When){ .wall_us = clock_wall_ms() * 1000 }, now);
-	(void) phase_loop_update(&restore->loop, json_pack("{s:s, s:s+}", "stopped_at", now, "message",
-													   "restoring backup ",
-													   text_of(restore->record.plan, "label")));
-	return restore_wait(restore, "could not update the record in the DCS");
+	stopped_at = restore_groups_stopped_at(restore, now);
+	if (stopped_at[0] != '\0')
+		(void) phase_loop_update(&restore->loop, json_pack("{s:s, s:s+}", "stopped_at", stopped_at,
+														   "message", "restoring backup ",
+														   text_of(restore->record.plan, "label")));
+	return restore_wait(restore, "could not record the time of the stop");
 }
 
 static StepResult
@@ -279,6 +289,11 @@ step_start(void *context)
 {
 	Restore *restore = context;
 
+	if (agent_is_held(&restore->agent) && !restore_groups_allow_start(restore))
+	{
+		(void) restore_show_progress(restore, restore->error.message);
+		return STEP_WAITS;
+	}
 	if (agent_is_held(&restore->agent))
 		return STEP_RELEASE;
 	agent_request_start(&restore->agent);
@@ -352,7 +367,7 @@ returns_as_primary(const Restore *restore)
 	bool is_discarded = restore->is_restoring && record->stopped_at[0] != '\0' &&
 						!json_is_true(json_object_get(record->keeps, restore->name));
 
-	return strcmp(record->primary, restore->name) == 0 && !is_discarded &&
+	return strcmp(record->primary, restore->name) == 0 && !is_discarded && !record->stays_paused &&
 		   (!view->has_leader || cluster_is_leader(view, restore->name));
 }
 
@@ -381,7 +396,7 @@ step_resume(void *context)
 {
 	Restore *restore = context;
 
-	return agent_set_pause(&restore->agent, false)
+	return restore->record.stays_paused || agent_set_pause(&restore->agent, false)
 			   ? STEP_DONE
 			   : restore_wait(restore, "could not resume the cluster");
 }
@@ -394,17 +409,23 @@ static const Phase phases[] = {
 	  "checking the members of the other site", .undo = "withdraw", .only_with = SITE_PHASES },
 	{ "prepare", PHASE_REVERSIBLE, step_prepare, NULL, "recheck",
 	  "checking the WAL and fetching the backup", .undo = "withdraw" },
-	{ "recheck", PHASE_REVERSIBLE, restore_step_check, restore_step_check, "pause",
+	{ "recheck", PHASE_REVERSIBLE, restore_step_check, restore_step_check, "compare",
 	  "checking the members again", .undo = "withdraw", .awaits_groups = true,
 	  .awaits_only_leader = true },
+	{ "compare", PHASE_REVERSIBLE, restore_step_compare, NULL, "pause",
+	  "comparing the targets of the groups", .undo = "withdraw", .only_with = PHASE_GROUPS },
 	{ "pause", PHASE_REVERSIBLE, step_pause, NULL, "site-pause",
 	  "pausing the cluster", .awaits_groups = true },
 	{ "site-pause", PHASE_REVERSIBLE, site_restore_pause, NULL, "stop",
 	  "pausing site failover", .only_with = SITE_PHASES },
 	{ "stop", PHASE_REVERSIBLE, step_stop, step_stop, "recover",
 	  "stopping PostgreSQL", .awaits_groups = true },
-	{ "recover", PHASE_REVERSIBLE, step_recover, step_hold, "site-claim",
+	{ "recover", PHASE_REVERSIBLE, step_recover, step_hold, "recompare",
 	  "exchanging the data", .awaits_groups = true, .awaits_only_leader = true },
+	/* a member without room for the backup may have found its target only now */
+	{ "recompare", PHASE_REVERSIBLE, restore_step_compare, step_hold, "site-claim",
+	  "comparing the targets of the groups", .only_with = PHASE_GROUPS, .awaits_groups = true,
+	  .awaits_only_leader = true },
 	{ "site-claim", PHASE_REVERSIBLE, site_restore_claim, step_hold, "commit",
 	  "reserving the new timeline", .only_with = SITE_PHASES, .awaits_only_leader = true },
 
@@ -414,8 +435,10 @@ static const Phase phases[] = {
 	  "starting the primary", .awaits_only_leader = true, .may_be_abandoned = true },
 	{ "site-confirm", PHASE_BEST_EFFORT, site_restore_confirm, NULL, "clone",
 	  "waiting for the site lease", .only_with = SITE_PHASES },
-	{ "clone", PHASE_BEST_EFFORT, step_await_clones, step_clone, NULL,
+	{ "clone", PHASE_BEST_EFFORT, step_await_clones, step_clone, "resolve",
 	  "cloning the standbys", .awaits_only_leader = true },
+	{ "resolve", PHASE_BEST_EFFORT, restore_step_resolve, step_clone, NULL,
+	  "resolving prepared transactions", .only_with = PHASE_GROUPS, .awaits_only_leader = true },
 
 	{ "withdraw", PHASE_BEST_EFFORT, NULL, NULL, NULL, .message = "ending the restore" },
 

@@ -35,6 +35,7 @@ typedef struct Search
 	Lsn stop;
 	Lsn replay; /* the last record that was read, or the first that changes a tablespace */
 	bool has_tablespace;
+	int64_t point_us;		/* of the restore point, when it is found */
 	int64_t last_commit_us; /* 0 = none was read */
 } Search;
 
@@ -44,6 +45,7 @@ visit_record(void *context, const WalRecord *record)
 {
 	Search *search = context;
 	bool is_end = record->kind == WAL_RECORD_END_OF_TRANSACTION;
+	bool is_point = record->kind == WAL_RECORD_RESTORE_POINT;
 
 	if (search->reader.is_done || record->start >= search->reader.branch)
 		return;
@@ -53,13 +55,13 @@ visit_record(void *context, const WalRecord *record)
 	if (record->start < search->backup_end)
 		return;
 	if (record->start >= search->lsn ||
-		(record->kind == WAL_RECORD_RESTORE_POINT && search->name != NULL &&
-		 strcmp(record->name, search->name) == 0))
+		(is_point && search->name != NULL && strcmp(record->name, search->name) == 0))
 	{
 		search->reader.is_done = true;
 		search->stop = record->start;
+		search->point_us = search->name != NULL ? record->wall_us : 0;
 	}
-	else if (is_end && record->wall_us >= search->wall_us)
+	else if ((is_end || is_point) && record->wall_us >= search->wall_us)
 		search->reader.is_done = true;
 	else if (is_end || (record->kind == WAL_RECORD_PREPARE && record->wall_us < search->wall_us))
 		search->stop = record->end;
@@ -146,6 +148,8 @@ find_target(Search *search, const ControlFile *control, json_t *plan, bool may_c
 				 why.message, time);
 	error_hint(error, search->name != NULL ? "Check the name, --timeline and --backup."
 										   : "Choose an earlier target, or --latest.");
+	if (search->name != NULL)
+		restore_plan_hint_empty(plan, search->reader.source, error);
 	return false;
 }
 
@@ -182,6 +186,8 @@ restore_find_target(const Recovery *recovery, const Settings *source, bool may_c
 	json_object_set_new(
 		plan, "replay_lsn",
 		json_integer(search.replay >= search.backup_end ? (json_int_t) search.replay : 0));
+	if (search.point_us != 0)
+		json_object_set_new(plan, "point_us", json_integer(search.point_us));
 	json_object_set_new(plan, "is_reachable", json_boolean(ok));
 	return ok;
 }

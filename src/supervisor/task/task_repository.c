@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cluster/restored.h"
 #include "cluster/text.h"
 #include "postgres/backup/backup_catalog.h"
 #include "postgres/backup/repository_owner.h"
@@ -43,6 +44,30 @@ is_in_history(const BackupCatalog *catalog, const json_t *backup, const Divergen
 	return ok;
 }
 
+/*
+ * A restore begins its timeline with a shutdown checkpoint.  There a hot standby reads the records
+ * of prepared transactions from the segment of the old timeline (xlog_redo() in PostgreSQL's
+ * xlog.c).  It has fetched only that of the new one, and fails at every start.
+ */
+static bool
+can_replay(const Settings *settings, const json_t *backup, const DivergenceFacts *leader,
+		   Error *error)
+{
+	int64_t n_prepared = 0;
+
+	(void) value_to_int(
+		settings_value(settings, "postgresql", "parameters", "max_prepared_transactions"), NULL,
+		&n_prepared);
+	for (int i = 0; (settings->citus.is_enabled || n_prepared > 0) && i < leader->n_leader_history;
+		 i++)
+		if (leader->leader_history[i].timeline >= pgbackrest_end_timeline(backup) &&
+			text_after(leader->leader_history[i].reason, RESTORED_REASON) != NULL)
+			return error_set(
+				error, "backup %s precedes a restore that may have kept prepared transactions",
+				text_of(backup, "label"));
+	return true;
+}
+
 /* An older backup is not tried, because the leader can be cloned instead. */
 static bool
 can_clone(const Settings *settings, const json_t *info, const json_t *backup,
@@ -51,6 +76,7 @@ can_clone(const Settings *settings, const json_t *info, const json_t *backup,
 	BackupCatalog catalog = { .settings = settings, .info = info };
 	json_t *owner = NULL;
 	bool ok = is_in_history(&catalog, backup, leader, error) &&
+			  can_replay(settings, backup, leader, error) &&
 			  repository_owner_read(settings, &owner, error);
 
 	catalog.notes = json_object_get(owner, "notes");
