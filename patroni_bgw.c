@@ -40,6 +40,7 @@
 #include "backend/synchronous.h"
 #include "backend/wal_sent.h"
 #include "backend/worker_hold.h"
+#include "backend/worker_wakeup.h"
 
 #define MODULE_VERSION			"1.0"
 #define WORKER_RESTART_SECONDS	1
@@ -364,6 +365,7 @@ _PG_init(void)
 		origin_hold_init();
 		recovery_init();
 		rewind_source_init();
+		worker_wakeup_init();
 	}
 	if (socket_path[0] != '\0' || standalone_socket[0] != '\0')
 		register_worker();

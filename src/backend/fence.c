@@ -101,6 +101,7 @@
 #include "backend/synchronous.h"
 #include "backend/wal_sent.h"
 #include "backend/walsender.h"
+#include "backend/worker_wakeup.h"
 
 /* What pqcomm.c collects before it sends, and what a message adds to its text. */
 #define SEND_BUFFER_BYTES		8192
@@ -701,6 +702,7 @@ before_durable(const char *what)
 	if (patroni_lease_page() == NULL)
 		return;
 	refuse_or_wait(what, false);
+	worker_wakeup_for_commit();
 	wrap_session();
 	watch_exit();
 }

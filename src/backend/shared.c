@@ -28,6 +28,7 @@
 #include "base/clock.h"
 #include "backend/compat.h"
 #include "backend/long_text.h"
+#include "backend/worker_wakeup.h"
 
 #define SHARED_NAME			"patroni"
 
@@ -109,7 +110,7 @@ shared_worker_pid(void)
 }
 
 /*
- * A palloc'ed copy of the latest snapshot, or NULL when the worker has made
+ * A palloc'ed copy of a current snapshot, or NULL when the worker has made
  * none yet.  *number and *taken_ms (CLOCK_BOOTTIME) say which one it is.
  */
 char *
@@ -117,6 +118,7 @@ shared_snapshot(uint64 *number, int64 *taken_ms)
 {
 	char	   *text = NULL;
 
+	worker_wakeup_for_snapshot();
 	LWLockAcquire(shared->lock, LW_SHARED);
 	*number = patroni_socket_path()[0] != '\0' ? shared->snapshot_number : 0;
 	*taken_ms = shared->snapshot_taken_ms;

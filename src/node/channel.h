@@ -21,7 +21,9 @@
  *    sql_command {id, kind, arguments}   for supervisor/sql_commands.c
  *
  *  supervisor -> worker
- *    config  {local: {...}}          local configuration, after hello and on each reload
+ *    config  {local: {...}, keeps_postgres}   local configuration, after hello and on each
+ *                                    reload; with the flag, the worker may send
+ *                                    "postgres": true for the same state as the last time
  *    baton   {generation, saved}     the worker drives from now on (the page says WORKER already)
  *    give    {reason, goal_command}  please give the baton back; goal_command: HaCommand to
  *                                    apply first, e.g. shutdown

@@ -61,8 +61,9 @@ config_message(void *context)
 
 	return supervisor->local_document == NULL
 			   ? NULL
-			   : json_pack("{s:s, s:O, s:s}", "type", "config", "local", supervisor->local_document,
-						   "trace", supervisor->trace_path);
+			   : json_pack("{s:s, s:O, s:s, s:b}", "type", "config", "local",
+						   supervisor->local_document, "trace", supervisor->trace_path,
+						   "keeps_postgres", true);
 }
 
 /* This link is the worker's from now on.  False: it speaks another protocol. */
@@ -138,13 +139,17 @@ got_home_message(void *context, const char *type, const json_t *message)
 static void
 got_message(Link *link, const json_t *message)
 {
-	static HaPostgres postgres;
+	static HaPostgres postgres; /* the last one that the worker has sent */
+	static bool is_valid;
 	Supervisor *supervisor = link->supervisor;
 	const char *type = json_string_value(json_object_get(message, "type"));
 	const json_t *state = json_object_get(message, "postgres");
-	bool has_state = json_is_object(state) && postgres_from_json(&postgres, state);
+	bool has_state = state != NULL && link == supervisor->worker;
 	Error ignored;
 
+	if (has_state && !json_is_true(state))
+		is_valid = json_is_object(state) && postgres_from_json(&postgres, state);
+	has_state = has_state && is_valid;
 	/* the worker leaves out a long history */
 	if (has_state && postgres.n_history == 0)
 		(void) history_file_load(host_settings(supervisor->host)->data_dir, &postgres, &ignored);

@@ -60,11 +60,11 @@
 #include "worker/wal_switch.h"
 #include "worker/walsender_stop.h"
 #include "backend/server_layout.h"
+#include "backend/worker_wakeup.h"
 
 COMPAT_MODULE_MAGIC("patroni_worker", PATRONI_BGW_VERSION);
 
 #define LEAVE_FLUSH_MS			20
-#define SNAPSHOT_EVERY_MS		50
 #define WAIT_MAX_MS				1000
 #define ERRORS_BEFORE_PAUSE		3
 #define TRACE_GIVE_MS			10000
@@ -73,6 +73,17 @@ extern PGDLLEXPORT void _PG_init(void);
 extern PGDLLEXPORT void patroni_worker_main(Datum argument);
 
 static volatile sig_atomic_t must_leave = false;
+
+/* NULL if the server has loaded the library of an earlier release. */
+static WorkerWakeup *wakeup;
+
+/* The last state of the server that was sent on this connection, if the supervisor keeps it. */
+static HaPostgres sent_postgres;
+static bool has_sent_postgres;
+static bool supervisor_keeps_postgres;
+
+/* The supervisor has sent a verdict since the last snapshot. */
+static bool has_new_verdict;
 
 static void
 handle_leave(SIGNAL_ARGS)
@@ -180,6 +191,7 @@ connect_supervisor(void *context)
 		ereport(LOG, (errmsg("connected to the supervisor")));
 	worker->connect_failure_is_logged = false;
 	worker->channel_is_readable = true;
+	has_sent_postgres = supervisor_keeps_postgres = false;
 	forget_wait_set(worker);
 	atomic_store(&worker->page->worker_pid, (int32_t) MyProcPid);
 	return true;
@@ -197,13 +209,27 @@ upstream_end_lsn(void)
 	return lsn;
 }
 
+/* The member "postgres" of a message: true stands for the same state as in the last one. */
+static json_t *
+state_to_send(const HaPostgres *postgres)
+{
+	json_t *state;
+
+	if (has_sent_postgres && ha_postgres_equal(postgres, &sent_postgres))
+		return json_true();
+	state = postgres_to_json(postgres);
+	has_sent_postgres = supervisor_keeps_postgres && state != NULL;
+	ha_postgres_copy(&sent_postgres, postgres);
+	return state;
+}
+
 static bool
 send_message(void *context, json_t *message, const HaPostgres *postgres)
 {
 	Worker	   *worker = context;
 
 	if (postgres != NULL)
-		json_object_set_new(message, "postgres", postgres_to_json(postgres));
+		json_object_set_new(message, "postgres", state_to_send(postgres));
 	/* who asks is told as well what changes all the time */
 	if (postgres != NULL && json_object_get(message, "id") != NULL)
 	{
@@ -276,6 +302,7 @@ got_config(Worker *worker, void *argument)
 
 	strlcpy(worker->trace_wish, trace != NULL ? trace : "", sizeof(worker->trace_wish));
 	follow_trace_settings(worker);
+	supervisor_keeps_postgres = json_is_true(json_object_get(message, "keeps_postgres"));
 	if (json_is_object(document))
 		text = json_dumps(document, JSON_COMPACT);
 	config_problems_init(&problems);
@@ -321,7 +348,10 @@ got_message(void *context, const char *type, const json_t *message)
 	else if (strcmp(type, "snapshot") == 0)
 		send_snapshot(context);
 	else if (strcmp(type, "health") == 0)
+	{
 		snapshot_take_health(((Worker *) context)->host, message);
+		has_new_verdict = true;
+	}
 	else if (strcmp(type, "citus") == 0)
 		snapshot_take_citus(((Worker *) context)->host, message);
 	else if (strcmp(type, "sql_answer") == 0)
@@ -379,22 +409,39 @@ leave(Worker *worker)
 
 /* --- a turn --- */
 
+/*
+ * A snapshot costs more than all else in a turn, and most are never read.  So backends ask for
+ * one.  Those of an earlier release cannot, and get one for each change.  If this process stalls
+ * or exits, they see the periodic one, which must not have an outdated verdict.
+ */
+static bool
+snapshot_is_due(const Worker *worker, int64_t now_ms)
+{
+	const Settings *settings = host_settings(worker->host);
+	int64_t age_ms = now_ms - worker->snapshot_at_ms;
+
+	/* a little more than loop_wait: the renewal of the lease may bring a new one */
+	if (age_ms >= SNAPSHOT_EVERY_MS + (settings != NULL ? settings->loop_wait_ms : 10000))
+		return true;
+	if (wakeup != NULL)
+		return worker->snapshot_at_ms == 0 || has_new_verdict ||
+			   atomic_load(&wakeup->snapshot_wanted_ms) != 0;
+	return age_ms >= SNAPSHOT_EVERY_MS &&
+		   host_snapshot_number(worker->host) != worker->snapshot_number;
+}
+
 static void
 publish_snapshot(Worker *worker, int64_t now_ms)
 {
 	static SnapshotCache cache;
-	const Settings *settings = host_settings(worker->host);
 	uint64_t	number = host_snapshot_number(worker->host);
-	/* a little more: the renewal of the lease brings a new one */
-	int64_t		at_least_every_ms = SNAPSHOT_EVERY_MS +
-		(settings != NULL ? settings->loop_wait_ms : 10000);
 	char	   *text;
 
-	if (!worker->has_shared)
+	if (!worker->has_shared || !snapshot_is_due(worker, now_ms))
 		return;
-	if (now_ms - worker->snapshot_at_ms <
-		(number != worker->snapshot_number ? SNAPSHOT_EVERY_MS : at_least_every_ms))
-		return;
+	if (wakeup != NULL)
+		atomic_store(&wakeup->snapshot_wanted_ms, 0);
+	has_new_verdict = false;
 	worker->snapshot_at_ms = now_ms;
 	text = snapshot_complete(worker->host, now_ms, &cache);
 	if (text == NULL)
@@ -652,6 +699,9 @@ patroni_worker_main(Datum argument)
 	slot_access_init();
 	log_forward_start();
 	worker = worker_create(page);
+	wakeup = *find_rendezvous_variable(WORKER_WAKEUP_NAME);
+	if (wakeup != NULL)
+		atomic_store(&wakeup->snapshot_pid, (int32_t) MyProcPid);
 	worker->has_shared = shared_attach();
 	if (!worker->has_shared)
 		ereport(WARNING,

@@ -21,7 +21,9 @@
 #include <string.h>
 
 #include "access/xlog.h"
+#include "access/xlog_internal.h"
 #include "access/xlogrecovery.h"
+#include "fmgr.h"
 #include "lib/stringinfo.h"
 #include "miscadmin.h"
 #include "pgstat.h"
@@ -54,12 +56,14 @@
 #include "worker/replay_pause.h"
 #include "worker/warm_up.h"
 #include "backend/slots.h"
+#include "backend/worker_wakeup.h"
 
 /* utils/builtins.h declares SQL functions that have the names of jansson's. */
 extern bool parse_bool(const char *value, bool *result);
 
 #define RECONNECT_MS		5000	/* so long a standby hurries to stream from a new leader */
 #define RECONNECT_EVERY_MS	100
+#define QUIET_MS			1000 /* without a commit, until the next one has to wake the worker */
 #define NAMELESS_EVERY_MS	1000	/* an empty application name is looked up again so often */
 
 /* The application name of a walsender, remembered while its process lives. */
@@ -95,6 +99,10 @@ struct Observer
 	SenderName *sender_names;	/* in the order of WalSndCtl->walsnds */
 	WatchedSender *watched;		/* in the order of now.senders */
 	int64_t		names_at_ms;	/* when application names were last looked up */
+
+	WorkerWakeup *wakeup; /* NULL if the server has loaded an earlier release */
+	bool wants_commit;	  /* as this process has set it there */
+	int64_t commit_ms;	  /* when a commit last woke this process */
 };
 
 const LookPace observer_pace = {
@@ -142,6 +150,7 @@ observer_create(void)
 		return NULL;
 	}
 	observer->settings_are_stale = true;
+	observer->wakeup = *find_rendezvous_variable(WORKER_WAKEUP_NAME);
 	learn_parameters();
 	return observer;
 }
@@ -732,12 +741,45 @@ observer_replayed_at_ms(void)
 
 /* --- looking and telling --- */
 
+/*
+ * Is this a primary whose standbys have all WAL, and that the next commit wakes?  Then no commit
+ * waits for a standby, and there is no need to poll for one.
+ */
+static bool
+awaits_commit(Observer *observer, const Look *look, int64_t now_ms)
+{
+	const HaPostgres *now = &look->now;
+	/* the insert position is behind the header of a page that has no record yet */
+	Lsn end = now->flush_lsn + (now->flush_lsn % XLOG_BLCKSZ == 0 ? SizeOfXLogLongPHD : 0);
+
+	if (observer->wants_commit && atomic_load(&observer->wakeup->wants_commit) == 0)
+	{
+		observer->wants_commit = false;
+		observer->commit_ms = now_ms;
+	}
+	if (observer->wakeup == NULL || now->is_in_recovery || now->n_senders == 0 ||
+		now_ms - Max(observer->commit_ms, look->moved_ms) < QUIET_MS)
+		return false;
+	for (int i = 0; i < now->n_senders; i++)
+		if (!now->senders[i].is_streaming || (now->senders[i].sync_state != SYNC_WALSENDER_ASYNC &&
+											  now->senders[i].sync_lsn < now->flush_lsn))
+			return false;
+	if (!observer->wants_commit)
+		atomic_store(&observer->wakeup->wants_commit, 1);
+	observer->wants_commit = true;
+
+	/* a transaction that has not seen the flag has written its changes before */
+	return GetXLogInsertRecPtr() <= end;
+}
+
 /* WorkerOps.add_facts */
 void
 observer_add_facts(void *context, LookFacts *facts)
 {
 	const Worker *worker = context;
 
+	if (facts->is_synchronous && awaits_commit(worker->observer, &worker->end.look, facts->now_ms))
+		facts->is_synchronous = false;
 	facts->is_reconnecting = is_reconnecting(worker->observer, facts->now_ms);
 	facts->settling_ms = sync_watch_interval_ms(worker, facts->now_ms);
 	if (facts->settling_ms == 0)
