@@ -237,10 +237,11 @@ peer_answered(void *context, const HaPeer *peer)
 void
 host_postgres(Host *host, const HaPostgres *postgres)
 {
+	if (!host->has_postgres || !ha_postgres_equal(postgres, &host->postgres))
+		host->snapshot_number++;
 	ha_postgres_copy(&host->postgres, postgres);
 	host->has_postgres = true;
 	host->postgres_at_ms = clock_now_ms();
-	host->snapshot_number++;
 	if (host->is_driving)
 		queue_push_once(host, HA_INPUT_POSTGRES, &host->postgres_is_queued);
 }

@@ -43,6 +43,7 @@ extern char **environ;
 
 #define SETTINGS_PROBLEMS_SHOWN 50
 #define PROGRESS_SAID_MS		10000
+#define EARLY_CHECK_MIN_MS		500
 
 /* HostOps.log and its like; the loggers have the names of Patroni's modules. */
 static void
@@ -450,6 +451,20 @@ check_due(evutil_socket_t fd, short what, void *arg)
 	arm_check(arg, true);
 }
 
+/*
+ * An idle supervisor that is awake anyway checks early, which saves a wakeup.  While something is
+ * suspected the interval is short, and two checks must not follow each other at once.
+ */
+static void
+check_early(Supervisor *supervisor)
+{
+	int64_t checked_ms = atomic_load(&supervisor->page->supervisor_heartbeat_ms);
+
+	if (supervisor->check_every_ms >= EARLY_CHECK_MIN_MS &&
+		clock_now_ms() - checked_ms >= supervisor->check_every_ms * 2 / 3)
+		check_due(-1, EV_TIMEOUT, supervisor);
+}
+
 static void
 observe_due(evutil_socket_t fd, short what, void *arg)
 {
@@ -571,6 +586,7 @@ turn(Supervisor *supervisor)
 {
 	int64_t now_ms = clock_now_ms();
 
+	check_early(supervisor);
 	built_in_dcs_turn(supervisor->built_in_dcs);
 	host_process(supervisor->host, now_ms);
 	node_list_watch_turn(supervisor);
@@ -691,6 +707,24 @@ watch_events(Supervisor *supervisor, Error *error)
 	return true;
 }
 
+/*
+ * By default libevent reads CLOCK_MONOTONIC_COARSE (evutil_time.c), which advances every 4 to 10 ms.
+ * That lengthens each short wait of a failover, and makes timers expire in several steps.
+ */
+static struct event_base *
+create_event_base(void)
+{
+	struct event_config *config = event_config_new();
+	struct event_base *base;
+
+	if (config == NULL)
+		return NULL;
+	(void) event_config_set_flag(config, EVENT_BASE_FLAG_PRECISE_TIMER);
+	base = event_base_new_with_config(config);
+	event_config_free(config);
+	return base;
+}
+
 static bool
 make_parts(Supervisor *supervisor, Error *error)
 {
@@ -719,7 +753,7 @@ make_parts(Supervisor *supervisor, Error *error)
 			 "--patroni.lease_page=%s", supervisor->page_name);
 	snprintf(supervisor->socket_argument, sizeof(supervisor->socket_argument),
 			 "--patroni.socket=%s", supervisor->socket_path);
-	supervisor->base = event_base_new();
+	supervisor->base = create_event_base();
 	if (supervisor->base == NULL)
 		return error_set(error, "could not set up the event loop");
 	supervisor->processes = process_table_create(supervisor->base);

@@ -94,7 +94,7 @@ struct Survey
 	int64_t judged_ms;
 	uint64_t judged_number; /* host_snapshot_number() at that time */
 	int judged_fence;		/* fence_state() at that time */
-	bool has_news;			/* a request has ended since */
+	bool has_news;			/* a request has had a new result since */
 	pid_t told_pid;			/* of the worker that has this verdict; 0 = none */
 };
 
@@ -157,18 +157,51 @@ hurry(Survey *survey, int64_t now_ms)
 
 /* --- asking the leader --- */
 
+/* Set a member of "to" as it is in "from", if both have it with the same type. */
+static void
+copy_member(json_t *to, const json_t *from, const char *name)
+{
+	json_t *value = json_object_get(from, name);
+
+	if (json_is_integer(value) && json_is_integer(json_object_get(to, name)))
+		json_object_set(to, name, value);
+}
+
+/*
+ * Does a response repeat the last report, apart from two times that the verdict does not use?
+ * Those are overwritten in the last report.
+ */
+static bool
+repeats_report(Survey *survey, LeaderContact contact, json_t *status)
+{
+	LeaderReport *last = &survey->report;
+	const LeaderReport *asked = &survey->asked;
+
+	copy_member(last->status, status, "dcs_last_seen");
+	copy_member(json_object_get(last->status, "patroni_bgw"),
+				json_object_get(status, "patroni_bgw"), "lease_remaining_ms");
+	return strcmp(asked->name, last->name) == 0 && contact == last->contact &&
+		   asked->optime == last->optime && asked->is_stuck == last->is_stuck &&
+		   asked->has_bad_certificate == last->has_bad_certificate &&
+		   json_equal(status, last->status);
+}
+
 /* Steals the reference to "status". */
 static void
 take_report(Survey *survey, LeaderContact contact, json_t *status)
 {
 	survey->asked.is_stuck = strcmp(survey->asked.name, survey->report.name) == 0 &&
 							 verdict_commits_are_stuck(survey->report.status, status);
+	/* the other groups of Citus change without notice */
+	if (!repeats_report(survey, contact, status) ||
+		host_settings(survey->supervisor->host)->citus.is_enabled ||
+		clock_now_ms() >= survey->judged_ms + VERDICT_HEARTBEAT_MS)
+		survey->has_news = true;
 	json_decref(survey->report.status);
 	survey->report = survey->asked;
 	survey->report.contact = contact;
 	survey->report.status = status;
 	survey->reported_ms = clock_now_ms();
-	survey->has_news = true;
 }
 
 /* "text" is the leader's response, or NULL if there was none. */
