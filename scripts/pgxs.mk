@@ -10,7 +10,8 @@ PG_CFLAGS = -std=gnu11
 # no copy as bitcode: nothing here is worth inlining into queries
 with_llvm = no
 
-SHLIB_LINK = -Wl,--version-script=$(VPATH)/src/backend/patroni_bgw.map
+# the hooks call the exported accessors directly, and not through the PLT
+SHLIB_LINK = -Wl,--version-script=$(VPATH)/src/backend/patroni_bgw.map -Wl,-Bsymbolic-functions
 
 PGXS := $(shell $(PG_CONFIG) --pgxs)
 include $(PGXS)

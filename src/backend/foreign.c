@@ -149,7 +149,8 @@ foreign_refuse_statement(const Node *node)
 {
 	ListCell *cell;
 
-	if (!fence_is_closed() || !IsTransactionState())
+	if (!(IsA(node, CopyStmt) || IsA(node, TruncateStmt)) || !fence_is_closed() ||
+		!IsTransactionState())
 		return;
 	foreach (cell, tables_of(node))
 		if (get_rel_relkind(lfirst_oid(cell)) == RELKIND_FOREIGN_TABLE)

@@ -95,14 +95,25 @@ start_executor(QueryDesc *query, int flags)
 	ExecSetExecProcNode(query->planstate, next_needed_file);
 }
 
-/* Define the option and install the hook.  Called once, in the postmaster. */
+/* Only a session that has set the option gets the hook, so that other queries do not pay for it. */
+static void
+assign_common_wal(const char *value, void *extra)
+{
+	static bool is_installed;
+
+	if (is_installed || value == NULL || value[0] == '\0')
+		return;
+	is_installed = true;
+	previous_executor_hook = ExecutorStart_hook;
+	ExecutorStart_hook = start_executor;
+}
+
+/* Define the option.  Called once, in the postmaster. */
 void
 rewind_source_init(void)
 {
 	DefineCustomStringVariable(
 		"patroni_rewind.common_wal", "WAL segments that the target of pg_rewind has.", NULL,
 		&common_wal, "", PGC_BACKEND, GUC_NO_SHOW_ALL | GUC_NOT_IN_SAMPLE | GUC_DISALLOW_IN_FILE,
-		NULL, NULL, NULL);
-	previous_executor_hook = ExecutorStart_hook;
-	ExecutorStart_hook = start_executor;
+		NULL, assign_common_wal, NULL);
 }

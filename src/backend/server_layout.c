@@ -65,9 +65,12 @@ has_bits(int release)
 bool
 server_has_standby_names(void)
 {
+	static uint8 mask; /* this is asked at the end of every transaction */
 	const volatile uint8 *state = (uint8 *) WalSndCtl + COMPAT_STANDBYS_DEFINED_AT;
 
-	return has_bits(running_release()) ? (*state & STANDBYS_DEFINED) != 0 : *state != 0;
+	if (mask == 0)
+		mask = has_bits(running_release()) ? STANDBYS_DEFINED : PG_UINT8_MAX;
+	return (*state & mask) != 0;
 }
 
 /* The server keeps where the last part of this array begins; NULL: there is no array yet. */

@@ -118,6 +118,11 @@ has_lsn(XLogRecPtr lsn, bool is_commit)
 
 	if (!SyncRepRequested() || mode == SYNC_REP_NO_WAIT)
 		return true;
+#ifdef PG_HAVE_8BYTE_SINGLE_COPY_ATOMICITY
+	/* The position only grows, so the usual case needs no SyncRepLock, for which commits compete. */
+	if (*(volatile XLogRecPtr *) &WalSndCtl->lsn[mode] >= lsn)
+		return true;
+#endif
 	if (!replicated_lsn(mode, &replicated) || replicated >= lsn)
 		return true;
 	if (had_standby_names)
