@@ -15,7 +15,6 @@
 
 #include "base/clock.h"
 #include "base/privilege.h"
-#include "cluster/fields.h"
 #include "cluster/text.h"
 #include "command/rolling.h"
 #include "postgres/postgres_dir.h"
@@ -194,16 +193,6 @@ agent_swap(Agent *agent, const json_t *expected, json_t *patch)
 	json_decref(patch);
 	agent_wait(agent, 0);
 	return ok;
-}
-
-/* End the operation as "done", "failed" or "canceled".  Fails as agent_update() does. */
-bool
-agent_end(Agent *agent, const char *state, const char *message)
-{
-	json_t *patch = json_pack("{s:s, s:o}", "state", state, "message", cluster_json_text(message));
-
-	rolling_set_time(patch, "finished_at", clock_wall_ms());
-	return agent_update(agent, patch);
 }
 
 /* Replace a key as it was last seen, or delete it if "value" is NULL.  False: try again. */
@@ -399,26 +388,4 @@ agent_set_hold(Agent *agent, const char *operation, Error *error)
 	if (!directory_sync(dirname(path), error))
 		(void) ctl_report(error);
 	return true;
-}
-
-/* Hold the member, whose server must be stopped, and exit.  Returns true if it is held already. */
-bool
-agent_hold(Agent *agent, const char *operation, Error *error)
-{
-	if (agent_is_held(agent))
-		return true;
-	if (agent_set_hold(agent, operation, error))
-		exit(ROLLING_EXIT_HOLD);
-	return false;
-}
-
-/* Give the member back to the HA loop, and exit.  Returns true if it is not held. */
-bool
-agent_release(Agent *agent, Error *error)
-{
-	if (!agent_is_held(agent))
-		return true;
-	if (agent_set_hold(agent, NULL, error))
-		exit(ROLLING_EXIT_HOLD);
-	return false;
 }

@@ -32,7 +32,6 @@ extern void agent_close(Agent *agent);
 extern void agent_wait(Agent *agent, int timeout_ms);
 extern bool agent_update(Agent *agent, json_t *patch);
 extern bool agent_swap(Agent *agent, const json_t *expected, json_t *patch);
-extern bool agent_end(Agent *agent, const char *state, const char *message);
 extern bool agent_put_key(Agent *agent, const char *name, const json_t *value);
 extern json_t *agent_get_key(const Store *store, const char *name);
 extern bool agent_is_paused(const Agent *agent);
@@ -44,8 +43,6 @@ extern bool agent_stop_server(const char *data_directory, int signal_number, int
 extern void agent_request_start(Agent *agent);
 extern bool agent_is_held(const Agent *agent);
 extern bool agent_set_hold(Agent *agent, const char *operation, Error *error);
-extern bool agent_hold(Agent *agent, const char *operation, Error *error);
-extern bool agent_release(Agent *agent, Error *error);
 
 /* cmd_adopt.c */
 extern bool adopt_identifier(Store *store, const char *identifier);
