@@ -73,10 +73,6 @@ is_supported(const Request *request)
 	else if (json_object_get(document, "kubernetes") != NULL)
 		reason =
 			"cannot upgrade a cluster on Kubernetes: the image of a pod determines its version";
-	else if (json_object_get(document, "multisite") != NULL ||
-			 (request->group != NULL && request->group->view.site_json != NULL))
-		reason = "cannot upgrade a cluster with two sites: the other site would take over on the "
-				 "old version";
 	else if (request->group != NULL && request->group->view.site_json == NULL &&
 			 group_is_standby_cluster(request->group))
 		reason = "cannot upgrade a standby cluster: it must have the version of its source";
